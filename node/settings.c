@@ -51,8 +51,8 @@ static enum db_err find_place(struct node_env *env, struct errmsg *em)
 	env->members = options->members > 0 ? options->members : count;
 	members_standard_ports(&env->entry, &env->config, options->node);
 	if (ports[0] != 0)
-		env->entry =
-		    (struct members_entry){MEMBERS_VOTER, (uint16_t)ports[0], (uint16_t)ports[1], (uint16_t)ports[2]};
+		env->entry = (struct members_entry){
+		    MEMBERS_VOTER, (uint16_t)ports[0], (uint16_t)ports[1], (uint16_t)ports[2], 0, ""};
 	return DB_OK;
 }
 

@@ -68,6 +68,7 @@ struct cluster_config {
 	unsigned http_port;
 	enum durability durability;
 	uint64_t commit_timeout_ms;
+	uint64_t lease_ms;
 	unsigned commit_pipeline_depth;
 	struct {
 		uint64_t interval_ms;
@@ -140,6 +141,11 @@ struct cluster_config {
 	} logging;
 };
 
+/* How long a replica keeps to a master that it does not hear: lease_ms, or CONFIG_LEASE_MS where that is 0. */
+#define CONFIG_LEASE_MS 500u
+uint64_t config_patience_ms(const struct cluster_config *c);
+
+void config_host_address(const char *host, unsigned port, char out[CONFIG_ADDRESS_MAX]); /* "host:port" */
 /* Addresses of node i, 1-based; "host:port" with [] around an IPv6 host. */
 enum config_port { CONFIG_HTTP, CONFIG_REPLICATION, CONFIG_ACKS };
 void config_node_address(const struct cluster_config *c, unsigned node, enum config_port which,

@@ -5,11 +5,16 @@
 
 #include "common/base/config.h"
 
+void config_host_address(const char *host, unsigned port, char out[CONFIG_ADDRESS_MAX])
+{
+	const char *form = strchr(host, ':') != NULL ? "[%s]:%u" : "%s:%u";
+
+	snprintf(out, CONFIG_ADDRESS_MAX, form, host, port);
+}
+
 void config_address(const struct cluster_config *c, unsigned port, char out[CONFIG_ADDRESS_MAX])
 {
-	const char *form = strchr(c->bind, ':') != NULL ? "[%s]:%u" : "%s:%u";
-
-	snprintf(out, CONFIG_ADDRESS_MAX, form, c->bind, port);
+	config_host_address(c->bind, port, out);
 }
 
 unsigned config_node_port(const struct cluster_config *c, unsigned node, enum config_port which)
@@ -52,4 +57,9 @@ unsigned config_acks_of(enum durability durability, unsigned nodes)
 unsigned config_ack_nodes(const struct cluster_config *c)
 {
 	return config_acks_of(c->durability, config_node_count(c));
+}
+
+uint64_t config_patience_ms(const struct cluster_config *c)
+{
+	return c->lease_ms == 0 ? CONFIG_LEASE_MS : c->lease_ms;
 }

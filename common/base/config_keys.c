@@ -72,6 +72,11 @@ const struct config_key config_keys[] = {
     {"", "insecure", CONFIG_MAY_DIFFER, FLAG(insecure),
      "Allows an address in `bind` that other machines can reach without `tls`. Tokens and data then cross the network "
      "in the clear: set it only where every machine on that network is trusted."},
+    {"", "lease_ms", 0, NUMBER(lease_ms, 0, 60000, CONFIG_LEASE_MS),
+     "With several hosts: for how many milliseconds the replicas keep to a master that they no longer hear. A "
+     "failover after the death of a host takes this long. The master answers reads by itself for 0.9 of that time. "
+     "With 0 it asks a majority before each linearizable read instead, and the replicas wait 500 ms: use that where a "
+     "host's clock may stand still, as in virtual machines that are paused or moved."},
     {"", "commit_pipeline_depth", CONFIG_MAY_DIFFER, NUMBER(commit_pipeline_depth, 0, 64, 2),
      "How many commits may be on their way to disks and replicas while the master executes the next one. With 0 it "
      "executes nothing while a commit is on its way."},

@@ -12,6 +12,7 @@ enum exit_code {
 	EXIT_CODE_CONFIG = 2, /* wrong options or configuration: trying again will not help */
 	EXIT_CODE_LOG = 4,    /* its log cannot be written or synced any more */
 	EXIT_CODE_READ = 5,   /* a page of its files could not be read */
+	EXIT_CODE_FORGOT = 6, /* its files hold less than it is known to have had (common/base/floor.h) */
 };
 
 #endif

@@ -1,12 +1,14 @@
 /* members.c - see members.h. */
 #include "common/base/members.h"
 
+#include <stdio.h>
 #include <string.h>
 
 static const char *const state_names[] = {"none",    "voter",   "readonly", "learning", "learning-readonly",
 					  "joining", "leaving", "removed"};
 
 #define STATE_COUNT (sizeof(state_names) / sizeof(state_names[0]))
+#define WITH_HOSTS  128u /* added to the count of entries, see members_put() */
 
 void members_standard_ports(struct members_entry *e, const struct cluster_config *config, unsigned node)
 {
@@ -116,6 +118,72 @@ bool members_state_parse(const char *name, enum members_state *out)
 	return false;
 }
 
+static bool entry_equal(const struct members_entry *a, const struct members_entry *b)
+{
+	return a->state == b->state && a->http_port == b->http_port && a->replication_port == b->replication_port &&
+	       a->ack_port == b->ack_port && a->endpoint_port == b->endpoint_port && strcmp(a->host, b->host) == 0;
+}
+
+bool members_equal(const struct members *a, const struct members *b)
+{
+	unsigned n;
+
+	if (a->version != b->version)
+		return false;
+	for (n = 0; n < MEMBERS_MAX; n++)
+		if (!entry_equal(&a->entries[n], &b->entries[n]))
+			return false;
+	return true;
+}
+
+/* ---- hosts */
+
+bool members_name_hosts(const struct members *m)
+{
+	unsigned n;
+
+	for (n = 0; n < MEMBERS_MAX && m->version > 0; n++)
+		if (m->entries[n].state != MEMBERS_NONE)
+			return m->entries[n].host[0] != '\0';
+	return false;
+}
+
+bool members_is_on(const struct members_entry *e, const char *host)
+{
+	return e->host[0] == '\0' || strcmp(e->host, host) == 0;
+}
+
+uint32_t members_on_host(const struct members *m, const char *host)
+{
+	uint32_t set = 0;
+	unsigned n;
+
+	for (n = 0; n < MEMBERS_MAX; n++)
+		if (members_present(m->entries[n].state) && members_is_on(&m->entries[n], host))
+			set |= 1u << n;
+	return set;
+}
+
+void members_set_host(struct members *m, const char *host, uint16_t endpoint_port)
+{
+	unsigned n;
+
+	for (n = 0; n < MEMBERS_MAX; n++) {
+		struct members_entry *e = &m->entries[n];
+
+		if (e->state == MEMBERS_NONE || e->host[0] != '\0')
+			continue;
+		snprintf(e->host, sizeof(e->host), "%s", host);
+		e->endpoint_port = endpoint_port;
+	}
+}
+
+void members_host_address(const struct members_entry *e, const struct cluster_config *config, unsigned port,
+			  char out[CONFIG_ADDRESS_MAX])
+{
+	config_host_address(e->host[0] == '\0' ? config->bind : e->host, port, out);
+}
+
 void members_address(const struct members_entry *e, const struct cluster_config *config, enum config_port which,
 		     char out[CONFIG_ADDRESS_MAX])
 {
@@ -123,26 +191,40 @@ void members_address(const struct members_entry *e, const struct cluster_config 
 			: which == CONFIG_REPLICATION ? e->replication_port
 						      : e->ack_port;
 
-	config_address(config, port, out);
+	members_host_address(e, config, port, out);
 }
 
 /* ---- bytes */
 
 void members_put(struct buf *b, const struct members *m)
 {
+	bool hosts = members_name_hosts(m);
 	unsigned count = MEMBERS_MAX;
 	unsigned n;
 
 	while (count > 0 && m->entries[count - 1].state == MEMBERS_NONE)
 		count--;
 	buf_put_u64le(b, m->version);
-	buf_put_u8(b, (uint8_t)count);
+	buf_put_u8(b, (uint8_t)(hosts ? count + WITH_HOSTS : count));
 	for (n = 0; n < count; n++) {
 		buf_put_u8(b, (uint8_t)m->entries[n].state);
 		buf_put_u16le(b, m->entries[n].http_port);
 		buf_put_u16le(b, m->entries[n].replication_port);
 		buf_put_u16le(b, m->entries[n].ack_port);
+		if (hosts) {
+			buf_put_u16le(b, m->entries[n].endpoint_port);
+			buf_put_u32le(b, (uint32_t)strlen(m->entries[n].host));
+			buf_puts(b, m->entries[n].host);
+		}
 	}
+}
+
+static bool host_valid(const struct members_entry *e, bool named)
+{
+	if (!named || e->state == MEMBERS_NONE)
+		return e->host[0] == '\0' && e->endpoint_port == 0;
+	return e->host[0] != '\0' && e->host[strspn(e->host, "0123456789abcdefABCDEF.:")] == '\0' &&
+	       e->endpoint_port != 0;
 }
 
 static bool entry_valid(const struct members_entry *e)
@@ -155,12 +237,13 @@ static bool entry_valid(const struct members_entry *e)
 
 bool members_valid(const struct members *m)
 {
+	bool hosts = members_name_hosts(m);
 	unsigned passing = 0;
 	bool any = false;
 	unsigned n;
 
 	for (n = 0; n < MEMBERS_MAX; n++) {
-		if (!entry_valid(&m->entries[n]))
+		if (!entry_valid(&m->entries[n]) || !host_valid(&m->entries[n], hosts))
 			return false;
 		any = any || m->entries[n].state != MEMBERS_NONE;
 		passing += members_passing(m->entries[n].state);
@@ -173,11 +256,14 @@ bool members_valid(const struct members *m)
 void members_get(struct rd *r, struct members *m)
 {
 	unsigned count;
+	bool hosts;
 	unsigned n;
 
 	memset(m, 0, sizeof(*m));
 	m->version = rd_u64le(r);
 	count = rd_u8(r);
+	hosts = count >= WITH_HOSTS;
+	count %= WITH_HOSTS;
 	if (count > MEMBERS_MAX)
 		r->bad = true;
 	for (n = 0; n < count && !r->bad; n++) {
@@ -185,8 +271,12 @@ void members_get(struct rd *r, struct members *m)
 		m->entries[n].http_port = rd_u16le(r);
 		m->entries[n].replication_port = rd_u16le(r);
 		m->entries[n].ack_port = rd_u16le(r);
+		if (hosts) {
+			m->entries[n].endpoint_port = rd_u16le(r);
+			rd_str(r, m->entries[n].host, sizeof(m->entries[n].host));
+		}
 	}
-	if (r->bad || !members_valid(m)) {
+	if (r->bad || !members_valid(m) || hosts != members_name_hosts(m)) {
 		r->bad = true;
 		memset(m, 0, sizeof(*m));
 	}

@@ -10,6 +10,10 @@
  *            NONE -> LEARNING_READONLY -> READONLY                          READONLY -> REMOVED
  *   undone:  LEARNING*, JOINING -> NONE; LEAVING -> VOTER
  *
+ * The members of a cluster on one host name no hosts. The version that adds a node on a second host names the host of
+ * every entry, and so does each later version. From then on the log alone decides which version is in force, and an
+ * addition that is undone ends in REMOVED (docs/replication.md).
+ *
  * Pure values, any thread. Numbers count from 1 outside and index entries from 0 here.
  */
 #ifndef GRIZZLY_COMMON_BASE_MEMBERS_H
@@ -24,7 +28,10 @@
 
 #define MEMBERS_MAX       CONFIG_NODES_MAX
 #define MEMBERS_NOBODY    UINT32_MAX
-#define MEMBERS_BYTES_MAX (8u + 1u + MEMBERS_MAX * 7u)
+#define MEMBERS_HOST_MAX  46u /* an IP address as text, with its NUL */
+#define MEMBERS_BYTES_MAX (8u + 1u + MEMBERS_MAX * (7u + 2u + 4u + MEMBERS_HOST_MAX))
+/* Other hosts reach a node's control socket this far above its HTTP port, and a supervisor above its endpoint's. */
+#define MEMBERS_CONTROL_SPREAD 300u
 
 /* Stored and sent as they are: add, never renumber. */
 enum members_state {
@@ -43,6 +50,8 @@ struct members_entry {
 	uint16_t http_port; /* the three are 0 where state is MEMBERS_NONE */
 	uint16_t replication_port;
 	uint16_t ack_port;
+	uint16_t endpoint_port;      /* http_port in the settings of its host; 0 where host is "" */
+	char host[MEMBERS_HOST_MAX]; /* the IP address that its host binds; "": the members name no hosts */
 };
 
 struct members {
@@ -75,11 +84,23 @@ const char *members_state_name(enum members_state state); /* "voter", "learning"
 /* False: there is no such name. */
 bool members_state_parse(const char *name, enum members_state *out);
 
-/* "host:port" of an entry, at the configuration's bind address. */
+bool members_equal(const struct members *a, const struct members *b);
+bool members_name_hosts(const struct members *m);
+bool members_is_on(const struct members_entry *e, const char *host); /* true also if the entry names no host */
+uint32_t members_on_host(const struct members *m, const char *host); /* bit n: entry n is present, and there */
+/* Gives this host to every entry that names none. */
+void members_set_host(struct members *m, const char *host, uint16_t endpoint_port);
+
+/* "host:port" for a port of the entry's host. Without a host in the entry that is the configuration's bind address. */
+void members_host_address(const struct members_entry *e, const struct cluster_config *config, unsigned port,
+			  char out[CONFIG_ADDRESS_MAX]);
+/* The same for one of the entry's own ports. */
 void members_address(const struct members_entry *e, const struct cluster_config *config, enum config_port which,
 		     char out[CONFIG_ADDRESS_MAX]);
 
-/* version u64, count u8, then for each entry up to the last used one: state u8, three ports u16. */
+/* version u64, count u8, then for each entry up to the last used one: state u8, three ports u16. If the members name
+ * hosts, 128 is added to count, and each entry ends with endpoint_port u16 and host as a string. Programs that know no
+ * hosts refuse that form. */
 void members_put(struct buf *b, const struct members *m);
 /* Sets r->bad for what no members_put() writes: a state or port out of range, two changes at once, nobody who votes
  * (but none at all is what version 0 may be: unknown). */

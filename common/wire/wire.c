@@ -283,6 +283,23 @@ static void get_ack(struct rd *r, struct wire_ack *m)
 
 /* ---- control */
 
+static void put_ask(struct buf *b, const struct wire_ask *m)
+{
+	buf_put_u8(b, m->hosts);
+	buf_put_u64le(b, m->released_term);
+	buf_put_u64le(b, m->failovers);
+}
+
+static void get_ask(struct rd *r, struct wire_ask *m, uint8_t minor)
+{
+	memset(m, 0, sizeof(*m));
+	if (minor < WIRE_MINOR_HOSTS)
+		return;
+	m->hosts = get_bool(r);
+	m->released_term = rd_u64le(r);
+	m->failovers = rd_u64le(r);
+}
+
 static void put_status(struct buf *b, const struct wire_node_status *m)
 {
 	buf_put_u8(b, (uint8_t)m->role);
@@ -312,6 +329,9 @@ static void put_status(struct buf *b, const struct wire_node_status *m)
 	buf_put_u64le(b, m->catch_up.done);
 	buf_put_u64le(b, m->catch_up.total);
 	buf_put_u64le(b, m->catch_up.left_ms);
+	buf_put_u64le(b, m->lease_left_ms);
+	buf_put_u64le(b, m->failovers);
+	members_put(b, &m->log_members);
 }
 
 static void get_catch_up(struct rd *r, struct wire_catch_up *m)
@@ -361,6 +381,13 @@ static void get_status(struct rd *r, struct wire_node_status *m, uint8_t minor)
 	memset(&m->catch_up, 0, sizeof(m->catch_up));
 	if (minor >= 2)
 		get_catch_up(r, &m->catch_up);
+	m->minor = minor;
+	m->lease_left_ms = minor >= WIRE_MINOR_HOSTS ? rd_u64le(r) : 0;
+	m->failovers = minor >= WIRE_MINOR_HOSTS ? rd_u64le(r) : 0;
+	if (minor >= WIRE_MINOR_HOSTS)
+		members_get(r, &m->log_members);
+	else
+		memset(&m->log_members, 0, sizeof(m->log_members));
 }
 
 static void put_text(struct buf *b, const struct wire_text *m)
@@ -425,6 +452,8 @@ static void put_body(struct buf *b, const struct wire_msg *msg, const void **tai
 		return;
 	case WIRE_HEARTBEAT:
 	case WIRE_SET_TERM:
+		put_ask(b, &msg->body.ask);
+		return;
 	case WIRE_DRAIN:
 	case WIRE_RESUME:
 		return; /* the head says it all */
@@ -447,7 +476,7 @@ void wire_encode_split(struct buf *b, const struct wire_msg *msg, const void **t
 	*tail_len = 0;
 	put_head(b, &msg->head);
 	put_body(b, msg, tail, tail_len);
-#if WIRE_MINOR > 2 /* what a successor may add: that we can do with it is tried before there is one */
+#if WIRE_MINOR > 3 /* what a successor may add: that we can do with it is tried before there is one */
 	if (*tail == NULL)
 		buf_put_u64le(b, WIRE_MINOR);
 #endif
@@ -455,8 +484,8 @@ void wire_encode_split(struct buf *b, const struct wire_msg *msg, const void **t
 
 static void get_additions(struct rd *r, const struct wire_msg *msg)
 {
-#if WIRE_MINOR > 2
-	if (msg->head.minor > 2 && r->left > 0)
+#if WIRE_MINOR > 3
+	if (msg->head.minor > 3 && r->left > 0)
 		r->bad = rd_u64le(r) != WIRE_MINOR || r->bad;
 #else
 	(void)r;
@@ -518,6 +547,8 @@ static bool get_body(struct rd *r, struct wire_msg *msg)
 		return true;
 	case WIRE_HEARTBEAT:
 	case WIRE_SET_TERM:
+		get_ask(r, &msg->body.ask, msg->head.minor);
+		return true;
 	case WIRE_DRAIN:
 	case WIRE_RESUME:
 		return true;

@@ -27,24 +27,25 @@
 #define WIRE_MAGIC   0x314d7a47u /* "GzM1" read little-endian */
 #define WIRE_VERSION 3u          /* bump when a body changes; peers of another version are refused by name */
 #ifndef WIRE_MINOR               /* a test builds a successor */
-#define WIRE_MINOR 2u            /* bump when fields are added as said above */
+#define WIRE_MINOR 3u            /* bump when fields are added as said above */
 #endif
 /* Minor version 1 added wire_node_status.version; 2 added wire_node_status.catch_up, wire_snapshot_begin.stale_pages,
  * and: */
 #define WIRE_MINOR_MOVES  2u /* SNAPSHOT_BEGIN may come again inside a snapshot, which goes on at that newer LSN */
 #define WIRE_MINOR_DELTAS 2u /* a replica can read records of WAL_FORMAT_DELTAS */
+#define WIRE_MINOR_HOSTS  3u /* members may name hosts; struct wire_ask; the lease */
 #define WIRE_NAME_MAX     64 /* node ids and "host:port" addresses, NUL included */
 #define WIRE_REASON_MAX   256
 #define WIRE_TERMS_MAX    1024              /* newest entries of a term history that travel */
 #define WIRE_CHUNK_MAX    ((size_t)1 << 20) /* record bytes in one message */
 #define WIRE_WINDOW_PAGES 4096u             /* pages of a snapshot whose hashes make one message */
 
-/* Terms begin at 1 and grow by one with each election: a higher one than WIRE_TERM_MAX comes from nobody honest. Nor
- * does a peer on the record stream know of a term so far ahead of ours that WIRE_TERM_STEP_MAX elections were missed.
+/* Terms begin at 1 and grow by up to 32 with each election: a higher one than WIRE_TERM_MAX comes from nobody honest. Nor
+ * does a peer on the record stream know of a term so far ahead of ours that a million elections were missed.
  * Whoever may speak there could otherwise use up all terms there are with a single message, and no election would ever
  * succeed again. */
 #define WIRE_TERM_MAX      WAL_TERM_MAX
-#define WIRE_TERM_STEP_MAX ((uint64_t)1 << 20)
+#define WIRE_TERM_STEP_MAX ((uint64_t)1 << 25)
 
 enum wire_type {
 	/* master -> replica, PUSH/PULL at the replica's replication address */
@@ -186,6 +187,13 @@ struct wire_catch_up {
 	uint64_t left_ms;         /* until done is total; UINT64_MAX: not known */
 };
 
+/* Body of HEARTBEAT and SET_TERM. All zero while the members name no hosts. */
+struct wire_ask {
+	bool hosts;             /* the members name hosts: open the control port, and keep to the lease */
+	uint64_t released_term; /* the master of this term has certainly ended, so its lease binds nobody; 0: none */
+	uint64_t failovers;     /* the sender's count; nodes pass the highest on to the other supervisors */
+};
+
 struct wire_node_status {
 	enum wire_role role;
 	enum wire_node_state state;
@@ -213,6 +221,14 @@ struct wire_node_status {
 	char reason[WIRE_REASON_MAX]; /* why not accepted, or why state is what it is; may be empty */
 	char version[WIRE_NAME_MAX];  /* of its program; "": it does not say (minor version 0) */
 	struct wire_catch_up catch_up;
+	uint8_t minor; /* the sender's minor version; set when decoded */
+	/* Master: for how much longer enough replicas keep to it. Replica: for how much longer it keeps to its master
+	 * and refuses newer terms. */
+	uint64_t lease_left_ms;
+	uint64_t failovers; /* see struct wire_ask */
+	/* Version 0 unless they name hosts. Master: the members that it counts by. Replica: the newest in its log,
+	 * committed or not; exact from its promise of a term until it follows a master. */
+	struct members log_members;
 };
 
 /* A message with a body of JSON text (WIRE_CLI_*). */
@@ -238,8 +254,9 @@ struct wire_msg {
 		struct wire_ack ack;
 		struct wire_node_status status;
 		struct wire_text text;
+		struct wire_ask ask;
 		struct members members; /* of PROMOTE and MEMBERS */
-	} body;                         /* HEARTBEAT, SET_TERM, DRAIN, RESUME have none: head.term says it all */
+	} body;                         /* DRAIN and RESUME have none: head.term says it all */
 };
 
 /* Appends the encoded message to b; a failed allocation, or a text longer than WIRE_CHUNK_MAX, shows in b->failed.

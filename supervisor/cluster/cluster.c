@@ -47,7 +47,7 @@ static enum db_err take_members(struct cluster *c, const struct cluster_options 
 		c->membership = *o->members;
 	} else {
 		for (n = 0; n < o->node_count; n++)
-			c->membership.entries[n] = (struct members_entry){MEMBERS_VOTER, 1, 1, 1};
+			c->membership.entries[n] = (struct members_entry){MEMBERS_VOTER, 1, 1, 1, 0, ""};
 	}
 	c->durable_membership = c->membership;
 	c->last_version = c->membership.version;
@@ -355,6 +355,8 @@ static void handle(struct cluster *c, const struct cluster_event *ev, uint64_t n
 	case CLUSTER_STOP:
 		stop_begin(c, now_ms);
 		return;
+	case CLUSTER_WITNESS:
+	case CLUSTER_CLAIMED:
 	case CLUSTER_TICK:
 		return;
 	}

@@ -20,6 +20,11 @@
  * the members by which the master counts. So a version of the members is durable here before the master gets it, and
  * between two sets of voters lies a version that needs the quorums of both; the next version follows only when the
  * master's log has committed it.
+ *
+ * Once the members name hosts, each host has a supervisor with a core of its own. A core asks every node, but starts
+ * and ends only those of its host. Any core may elect, switch over and change the members; the nodes decide between
+ * them. (1) holds because no two hosts take the same terms, (3) by the lease, and (4) because an election counts by its
+ * candidate's log. hosts.c and watch.c have these rules.
  */
 #ifndef GRIZZLY_SUPERVISOR_CLUSTER_CLUSTER_H
 #define GRIZZLY_SUPERVISOR_CLUSTER_CLUSTER_H
@@ -31,6 +36,7 @@
 
 #include "common/base/config.h"
 #include "common/base/err.h"
+#include "common/base/floor.h"
 #include "common/base/log.h"
 #include "common/base/members.h"
 #include "common/wire/wire.h"
@@ -75,6 +81,12 @@ struct cluster_options {
 	uint64_t failovers;   /* as last persisted */
 	bool all;             /* every voter must acknowledge: what ack_nodes follows when their number changes */
 	const struct members *members; /* as last persisted, copied; NULL: node_count voters, never changed */
+	/* The rest matters once the members name hosts. */
+	char host[MEMBERS_HOST_MAX];            /* ours */
+	uint16_t endpoint_port;                 /* ours */
+	uint64_t lease_ms;                      /* config_patience_ms() */
+	bool claims;                            /* each term must be claimed from a coordinator: CLUSTER_CLAIM */
+	struct floor floors[CLUSTER_NODES_MAX]; /* cluster_floors() of an earlier run */
 };
 
 enum cluster_event_type {
@@ -86,9 +98,11 @@ enum cluster_event_type {
 	CLUSTER_PERSIST_FAILED, /* see (a) */
 	CLUSTER_TICK,
 	CLUSTER_SWITCHOVER,
-	CLUSTER_ADD,    /* adds node; undoes its removal, if one is under way */
-	CLUSTER_REMOVE, /* removes node; undoes its addition, if one is under way */
-	CLUSTER_STOP,
+	CLUSTER_ADD,     /* adds node; undoes its removal, if one is under way */
+	CLUSTER_REMOVE,  /* removes node; undoes its addition, if one is under way */
+	CLUSTER_STOP,    /* ends the nodes of this host */
+	CLUSTER_WITNESS, /* the supervisor of node's host has told its cluster_floors() */
+	CLUSTER_CLAIMED, /* the coordinator's answer to CLUSTER_CLAIM */
 };
 
 struct cluster_event {
@@ -117,7 +131,13 @@ struct cluster_event {
 			const struct wire_node_status *status; /* of a REPLY; borrowed during the call */
 		} reply;
 		bool advancing;           /* PROGRESS */
-		struct members_entry add; /* ADD: its ports; state MEMBERS_VOTER or MEMBERS_READONLY */
+		struct members_entry add; /* ADD: ports, host ("": ours); state MEMBERS_VOTER or MEMBERS_READONLY */
+		bool all_hosts; /* STOP: the other hosts stop too, so a master here does not hand over first */
+		const struct floor *floors; /* WITNESS: CLUSTER_NODES_MAX of them; borrowed during the call */
+		struct {
+			uint64_t term;
+			uint64_t taken_term; /* 0: term is ours; else the coordinator's term, which is not lower */
+		} claimed;
 	} u;
 };
 
@@ -129,6 +149,7 @@ enum cluster_action_type {
 	 * it still opens its files. */
 	CLUSTER_PROBE,
 	CLUSTER_PERSIST,
+	CLUSTER_CLAIM, /* ask the coordinator for a term; it may never answer */
 	CLUSTER_LOG,
 	CLUSTER_NOTE,            /* for the timeline */
 	CLUSTER_SWITCHOVER_DONE, /* ok and text: the result of the last CLUSTER_SWITCHOVER event */
@@ -141,7 +162,11 @@ struct cluster_action {
 	enum cluster_action_type type;
 	unsigned node; /* SPAWN, KILL, SEND, PROBE, RETIRE; NOTE: the node that it is about, or CLUSTER_NOBODY */
 	union {
-		bool as_master; /* SPAWN: as the master of the term that was persisted just before */
+		struct {
+			bool as_master;     /* of the term that was persisted just before */
+			struct floor floor; /* with less, the node must end with EXIT_CODE_FORGOT */
+		} spawn;
+		uint64_t claim_term;
 		int signal;     /* KILL */
 		struct {
 			bool compare, starting;
@@ -152,6 +177,7 @@ struct cluster_action {
 			uint32_t seq;
 			uint64_t timeout_ms;
 			const struct members *members; /* of PROMOTE and MEMBERS; the core's, until the next step */
+			struct wire_ask ask;           /* of HEARTBEAT and SET_TERM */
 		} send;
 		struct {
 			uint64_t term;
@@ -186,7 +212,15 @@ unsigned cluster_promises_needed(const struct cluster_options *options);
 /* The present members; the core's, until the next step. */
 const struct members *cluster_members(const struct cluster *c);
 
+/* The members as they are persisted. If they name hosts, no election can take this version back. */
+const struct members *cluster_agreed_members(const struct cluster *c);
+/* Host and ports of a node that an action names. */
+const struct members_entry *cluster_entry(const struct cluster *c, unsigned node);
+/* What each of the CLUSTER_NODES_MAX nodes was seen to hold. The caller keeps it, and tells the other supervisors. */
+const struct floor *cluster_floors(const struct cluster *c);
+
 struct cluster_node_view {
+	bool local;   /* on this host; else its answers are all that is known of its process */
 	bool present; /* a member, or one that is being removed; else nothing below means anything */
 	bool voting;
 	enum members_state membership;
@@ -194,7 +228,7 @@ struct cluster_node_view {
 	bool running;      /* there is a process, or one that was killed and is not gone yet */
 	bool answered;     /* this process has answered; else status is all zero */
 	bool keeps_up;     /* it is up, or catching up and no more than a moment behind */
-	const char *state; /* "starting", "up", "catching-up", "hung", "down", "diverged"; static */
+	const char *state; /* "starting", "up", "catching-up", "hung", "down", "diverged", "away"; static */
 	const char *role;  /* "master", "replica"; static */
 	uint64_t heard_ms; /* time of the last answer, when answered */
 	uint64_t restarts;

@@ -100,7 +100,7 @@ void member_start(struct cluster *c, unsigned n, bool as_master, uint64_t now_ms
 	member_heard(m, now_ms);
 	m->next_send_ms = now_ms;
 	member_set_phase(c, n, MEMBER_STARTING, "");
-	cluster_emit(c, CLUSTER_SPAWN, n)->u.as_master = as_master;
+	cluster_emit(c, CLUSTER_SPAWN, n)->u.spawn.as_master = as_master;
 }
 
 void member_adopt(struct cluster *c, unsigned n, bool answered, uint64_t now_ms)

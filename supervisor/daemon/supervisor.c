@@ -67,8 +67,8 @@ static void start_node(struct supervisor *s, const struct cluster_action *a, boo
 	struct cluster_event failed = {.type = CLUSTER_NODE_EXITED, .node = a->node};
 
 	failed.u.exited.code = -1;
-	failed.u.exited.why =
-	    stored || !a->u.as_master ? nodes_start(s->nodes, a->node, a->u.as_master) : "its term could not be stored";
+	failed.u.exited.why = stored || !a->u.spawn.as_master ? nodes_start(s->nodes, a->node, a->u.spawn.as_master)
+							      : "its term could not be stored";
 	if (failed.u.exited.why != NULL)
 		feed(s, &failed);
 }
@@ -170,6 +170,8 @@ static void carry_out(struct supervisor *s)
 			break;
 		case CLUSTER_PERSIST:
 			stored = persist(s, a);
+			break;
+		case CLUSTER_CLAIM: /* not asked for */
 			break;
 		case CLUSTER_LOG:
 			log_line(a);

@@ -69,7 +69,7 @@ static void do_spawn(struct world *w, const struct cluster_action *a)
 	FUZZ_CHECK(!w->nodes[a->node].running && !w->stopped);
 	w->nodes[a->node].running = true;
 	w->nodes[a->node].seq = 0;
-	if (a->u.as_master) {
+	if (a->u.spawn.as_master) {
 		FUZZ_CHECK(w->promoted_term == 0 && w->persisted_term == 1);
 		w->promoted_term = 1;
 	}

@@ -176,7 +176,7 @@ def terms_of_the_past_and_of_no_time_are_ignored(c):
     term = c.status()["term"]
     for port in ports(c):
         peer = sp.Peer(port)
-        for named in (0, term - 1, term + (1 << 20) + 1, 1 << 40, (1 << 62), (1 << 62) + 1, (1 << 63), (1 << 64) - 1):
+        for named in (0, term - 1, term + (1 << 25) + 1, 1 << 40, (1 << 62), (1 << 62) + 1, (1 << 63), (1 << 64) - 1):
             for body in well_formed(cluster_id(c), named, "127.0.0.1:1"):
                 assert peer.send(body), "port %d has hung up" % port
         peer.send(b"x") # answered by a hang-up: everything before it was read
@@ -212,7 +212,7 @@ def a_newer_term_that_somebody_made_up_costs_an_election_at_most(c):
     c.ok("CREATE TABLE IF NOT EXISTS kept(v); INSERT INTO kept VALUES (2)")
     pids = c.pids()
     rows = c.query("SELECT count(*) FROM kept").value
-    for jump in (1, 1 << 20):
+    for jump in (1, 1 << 25):
         term = c.status()["term"]
         for port in ports(c):
             peer = sp.Peer(port)

@@ -77,7 +77,7 @@ static void do_spawn(struct world *w, const struct cluster_action *a)
 		supervisor_later(w, EV_EXIT, a->node, rng_between(&w->rng, MS(2), MS(8)), 1, UINT32_MAX);
 		return;
 	}
-	node_spawn(n, a->u.as_master, members_count(cluster_members(s->cluster)));
+	node_spawn(n, a->u.spawn.as_master, members_count(cluster_members(s->cluster)));
 	s->watched[a->node] = n->process;
 	s->answered[a->node] = false;
 	roster_changed(w);
@@ -198,7 +198,7 @@ static void carry_out(struct world *w)
 
 		switch (a->type) {
 		case CLUSTER_SPAWN:
-			if (stored || !a->u.as_master)
+			if (stored || !a->u.spawn.as_master)
 				do_spawn(w, a);
 			else
 				enqueue_not_started(s, a->node, "its term could not be stored");
@@ -215,6 +215,8 @@ static void carry_out(struct world *w)
 			break;
 		case CLUSTER_PERSIST:
 			stored = do_persist(w, a);
+			break;
+		case CLUSTER_CLAIM: /* not asked for */
 			break;
 		case CLUSTER_LOG:
 			trace(w, "supervisor: %s", a->text);
@@ -314,7 +316,7 @@ static void on_change(struct world *w, const struct event *ev)
 	struct cluster_event event = {.type = ev->a == CHANGE_REMOVE ? CLUSTER_REMOVE : CLUSTER_ADD, .node = ev->node};
 
 	if (event.type == CLUSTER_ADD) {
-		event.u.add = (struct members_entry){MEMBERS_VOTER, 1, 1, 1};
+		event.u.add = (struct members_entry){MEMBERS_VOTER, 1, 1, 1, 0, ""};
 		if (ev->a == CHANGE_ADD_READONLY)
 			event.u.add.state = MEMBERS_READONLY;
 		if (w->node_count <= ev->node)
@@ -402,7 +404,7 @@ void super_first_members(struct world *w, struct members *out)
 
 	memset(out, 0, sizeof(*out));
 	for (n = 0; n < w->first_count; n++)
-		out->entries[n] = (struct members_entry){MEMBERS_VOTER, 1, 1, 1};
+		out->entries[n] = (struct members_entry){MEMBERS_VOTER, 1, 1, 1, 0, ""};
 }
 
 void super_start(struct world *w)

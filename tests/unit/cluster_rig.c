@@ -135,7 +135,7 @@ static void do_spawn(struct rig *r, const struct cluster_action *a)
 	n->spawns++;
 	n->promoted_term = 0;
 	n->role = WIRE_ROLE_REPLICA;
-	if (!a->u.as_master)
+	if (!a->u.spawn.as_master)
 		return;
 	CU_ASSERT(r->persisted_term == 1 && r->promoted_term == 0);
 	r->promoted_term = 1;
@@ -227,6 +227,8 @@ void rig_step(struct rig *r, const struct cluster_event *ev)
 			persist_failed = r->persist_fails;
 			if (!persist_failed)
 				do_persist(r, a);
+			break;
+		case CLUSTER_CLAIM: /* not asked for */
 			break;
 		case CLUSTER_LOG:
 			r->warnings += a->u.level >= LOG_LEVEL_WARN;
@@ -442,7 +444,7 @@ void rig_add(struct rig *r, unsigned n, bool readonly)
 {
 	struct cluster_event ev = {.type = CLUSTER_ADD, .node = n};
 
-	ev.u.add = (struct members_entry){readonly ? MEMBERS_READONLY : MEMBERS_VOTER, 1, 1, 1};
+	ev.u.add = (struct members_entry){readonly ? MEMBERS_READONLY : MEMBERS_VOTER, 1, 1, 1, 0, ""};
 	r->change_done = false;
 	rig_step(r, &ev);
 }

@@ -48,8 +48,8 @@ static void first_start_makes_node1_master_of_term_1(void)
 	rig_init(&r, 3);
 	rig_begin(&r, true);
 	CU_ASSERT_EQUAL(r.persisted_term, 1);
-	CU_ASSERT(find(&r, CLUSTER_SPAWN, 0)->u.as_master);
-	CU_ASSERT(!find(&r, CLUSTER_SPAWN, 1)->u.as_master && !find(&r, CLUSTER_SPAWN, 2)->u.as_master);
+	CU_ASSERT(find(&r, CLUSTER_SPAWN, 0)->u.spawn.as_master);
+	CU_ASSERT(!find(&r, CLUSTER_SPAWN, 1)->u.spawn.as_master && !find(&r, CLUSTER_SPAWN, 2)->u.spawn.as_master);
 	CU_ASSERT_EQUAL(rig_master(&r), CLUSTER_NOBODY);
 	CU_ASSERT(rig_reason(&r)[0] != '\0');
 	rig_answer_all(&r);

@@ -194,7 +194,7 @@ static void a_recovery_begins_without_an_election(void)
 		if (a->type == CLUSTER_PERSIST) {
 			CU_ASSERT_EQUAL(a->u.persist.term, 8);
 			persisted = true;
-		} else if (a->type == CLUSTER_SPAWN && a->u.as_master) {
+		} else if (a->type == CLUSTER_SPAWN && a->u.spawn.as_master) {
 			CU_ASSERT(persisted && a->node == 2);
 			masters++;
 		}

@@ -34,7 +34,8 @@ static struct members members_of(unsigned replicas)
 
 static void set(struct members *m, unsigned n, enum members_state state)
 {
-	m->entries[n] = (struct members_entry){state, (uint16_t)(8081 + n), (uint16_t)(8181 + n), (uint16_t)(8281 + n)};
+	m->entries[n] =
+	    (struct members_entry){state, (uint16_t)(8081 + n), (uint16_t)(8181 + n), (uint16_t)(8281 + n), 0, ""};
 	m->version++;
 }
 
@@ -345,7 +346,7 @@ static void a_port_that_is_taken_is_noticed(void)
 
 	CU_ASSERT_FATAL(fd >= 0 && bind(fd, (struct sockaddr *)&a, sizeof(a)) == 0 && listen(fd, 1) == 0 &&
 			getsockname(fd, (struct sockaddr *)&a, &len) == 0);
-	e = (struct members_entry){MEMBERS_VOTER, ntohs(a.sin_port), ntohs(a.sin_port), ntohs(a.sin_port)};
+	e = (struct members_entry){MEMBERS_VOTER, ntohs(a.sin_port), ntohs(a.sin_port), ntohs(a.sin_port), 0, ""};
 	CU_ASSERT_EQUAL(addresses_check_free(&e, &c, &em), DB_BUSY);
 	CU_ASSERT(strstr(em.text, "in use") != NULL);
 	close(fd);

@@ -40,10 +40,10 @@ static void fill_members(struct members *m)
 {
 	memset(m, 0, sizeof(*m));
 	m->version = 77;
-	m->entries[0] = (struct members_entry){MEMBERS_VOTER, 8081, 8181, 8281};
-	m->entries[1] = (struct members_entry){MEMBERS_REMOVED, 8082, 8182, 8282};
-	m->entries[3] = (struct members_entry){MEMBERS_JOINING, 8084, 8184, 8284};
-	m->entries[4] = (struct members_entry){MEMBERS_READONLY, 9000, 9100, 9200};
+	m->entries[0] = (struct members_entry){MEMBERS_VOTER, 8081, 8181, 8281, 0, ""};
+	m->entries[1] = (struct members_entry){MEMBERS_REMOVED, 8082, 8182, 8282, 0, ""};
+	m->entries[3] = (struct members_entry){MEMBERS_JOINING, 8084, 8184, 8284, 0, ""};
+	m->entries[4] = (struct members_entry){MEMBERS_READONLY, 9000, 9100, 9200, 0, ""};
 }
 
 static void fill_status(struct wire_node_status *s)
@@ -231,7 +231,7 @@ static void golden_bytes_of_an_ack(void)
 {
 	static const uint8_t golden[] = {
 	    'G', 'z', 'M', '1', WIRE_VERSION,
-	    2,   17,  0, /* magic, version, minor version, type */
+	    3,   17,  0, /* magic, version, minor version, type */
 	    0,   1,   2,   3,   4,
 	    5,   6,   7,   8,   9,
 	    10,  11,  12,  13,  14,
@@ -423,6 +423,11 @@ static void other_minor_versions_are_understood(void)
 	CU_ASSERT_EQUAL(got.head.minor, WIRE_MINOR);
 	CU_ASSERT_STRING_EQUAL(got.body.status.version, "1.2.3");
 	CU_ASSERT_EQUAL(got.body.status.catch_up.left_ms, 3000);
+	free(copy);
+	b.data[5] = 2;
+	b.len -= 8 + 8 + 9; /* lease, failovers, no members of the log */
+	CU_ASSERT_EQUAL(decode_exact(&got, b.data, b.len, &copy), DB_OK);
+	CU_ASSERT_EQUAL(got.body.status.minor, 2);
 	free(copy);
 	b.data[5] = 1;
 	CU_ASSERT_EQUAL(decode_exact(&got, b.data, b.len - catch_up_bytes, &copy), DB_OK);
