@@ -35,6 +35,7 @@ include replica/sources.am
 include gateway/sources.am
 include node/sources.am
 include supervisor/sources.am
+include shell/sources.am
 include tests/rooms/sources.am
 include tests/unit/sources.am
 include tests/fuzz/sources.am

@@ -49,6 +49,7 @@ dnl SSL_CTX_load_verify_file()
 GRIZZLY_PKG([CRYPTO], [libcrypto], [3.0], [libssl-dev])
 GRIZZLY_PKG([SSL], [libssl], [3.0], [libssl-dev])
 GRIZZLY_PKG([ZLIB], [zlib], [1.2], [zlib1g-dev])
+GRIZZLY_PKG([EDIT], [libedit], [3.1], [libedit-dev])
 GRIZZLY_PKG([CUNIT], [cunit], [2.1], [libcunit1-dev])
 # NNG ships no pkg-config file on Debian 12: the newest function that the code calls is looked for.
 AC_CHECK_LIB([nng], [nng_aio_reap], [NNG_LIBS=-lnng],

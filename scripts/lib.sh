@@ -7,7 +7,7 @@
 
 top_dir=$(cd "$(dirname "${BASH_SOURCE[0]}")/.." && pwd)
 build_packages=(build-essential autoconf automake pkg-config libevent-dev libnng-dev libcjson-dev libsqlite3-dev
-	libcurl4-openssl-dev libxxhash-dev libssl-dev zlib1g-dev libcunit1-dev curl openssl)
+	libcurl4-openssl-dev libedit-dev libxxhash-dev libssl-dev zlib1g-dev libcunit1-dev curl openssl)
 
 say() {
 	printf '%s\n' "$*"

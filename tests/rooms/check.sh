@@ -28,6 +28,10 @@ supervisor/cluster     common/wal common/wire
 supervisor/daemon      common/auth common/http common/query common/store common/wal common/wire supervisor/cluster
 supervisor/commands    common/archive common/auth common/client common/store common/wal common/wire
 supervisor/commands    supervisor/cluster supervisor/daemon
+shell/base             common/query
+shell/client           common/client common/query common/rows shell/base
+shell/output           common/query shell/base
+shell                  shell/client shell/output
 supervisor/main.c      supervisor/commands
 master/main.c          node
 replica/main.c         node
@@ -37,7 +41,7 @@ common/base/planted.h  tests/sim
 core=supervisor/cluster
 core_system='assert.h inttypes.h limits.h signal.h stdarg.h stdbool.h stddef.h stdint.h stdio.h stdlib.h string.h'
 
-sources=$(find common master replica gateway node supervisor -name '*.[ch]')
+sources=$(find common master replica gateway node supervisor shell -name '*.[ch]')
 
 # shellcheck disable=SC2086 # words: names of files, without spaces
 grep '^#include' $sources | awk -F '["<>]' -v rooms="$rooms" -v core="$core" -v core_system="$core_system" '

@@ -1,0 +1,81 @@
+/* screen_text.c - see screen_text.h. */
+#include "shell/base/screen_text.h"
+
+#include <wchar.h>
+
+#include "common/base/text.h"
+
+#define NOT_UTF8 0x110000
+
+/* The character at text, and in *size its bytes. */
+static uint32_t decode(const char *text, size_t left, size_t *size)
+{
+	uint32_t c = (uint8_t)text[0];
+	size_t bytes = c < 0x80 ? 1 : text_utf8_size(text, left);
+
+	*size = bytes > 0 ? bytes : 1;
+	if (bytes <= 1)
+		return bytes == 1 ? c : NOT_UTF8;
+	c &= 0x7fu >> bytes;
+	for (size_t i = 1; i < bytes; i++)
+		c = c << 6 | (text[i] & 0x3f);
+	return c;
+}
+
+bool screen_is_text(const char *text, size_t len)
+{
+	for (size_t at = 0, size; at < len; at += size)
+		if (decode(text + at, len - at, &size) == NOT_UTF8 || text[at] == '\0')
+			return false;
+	return true;
+}
+
+void screen_put_escaped(struct buf *out, const char *text, size_t len)
+{
+	for (size_t at = 0, size; at < len; at += size) {
+		uint32_t c = decode(text + at, len - at, &size);
+
+		if (c == NOT_UTF8)
+			buf_printf(out, "\\x%02x", (uint8_t)text[at]);
+		else if ((c < ' ' && c != '\n' && c != '\t') || (c >= 0x7f && c < 0xa0))
+			buf_printf(out, "\\x%02x", c);
+		else
+			buf_put(out, text + at, size);
+	}
+}
+
+struct screen_line screen_wrap(const char *text, size_t len, size_t width_max)
+{
+	struct screen_line line = {0}, at_blank = {0};
+
+	while (line.len < len) {
+		size_t size;
+		uint32_t c = decode(text + line.len, len - line.len, &size);
+		int known = c < 0x80 ? 1 : wcwidth((wchar_t)c);
+		size_t width = known < 0 ? 1 : (size_t)known;
+
+		if (c == '\n' || c == ' ')
+			at_blank = (struct screen_line){line.len, line.width, line.len + 1};
+		if (c == '\n')
+			return at_blank;
+		if (line.width + width > width_max && line.len > 0)
+			return at_blank.width > width_max / 2 ? at_blank : line;
+		line.width += width;
+		line.next = line.len += size;
+	}
+	return line;
+}
+
+size_t screen_width(const char *text, size_t len)
+{
+	size_t widest = 0;
+
+	for (size_t at = 0; at < len;) {
+		struct screen_line line = screen_wrap(text + at, len - at, SIZE_MAX);
+
+		if (line.width > widest)
+			widest = line.width;
+		at += line.next;
+	}
+	return widest;
+}

@@ -1,0 +1,66 @@
+/* status.c - see status.h. */
+#include "shell/base/status.h"
+
+#include <poll.h>
+#include <signal.h>
+#include <stdio.h>
+#include <unistd.h>
+
+#include "common/base/clock.h"
+#include "shell/base/screen_text.h"
+
+#define SLEEP_SLICE_MS 100 /* a signal that comes just before poll() is noticed this late */
+
+static volatile sig_atomic_t interrupted;
+
+enum shell_status shell_report(enum shell_status status, const char *fmt, ...)
+{
+	char message[4 * ERRMSG_TEXT_MAX];
+	struct buf shown = {0};
+	va_list args;
+
+	va_start(args, fmt);
+	vsnprintf(message, sizeof(message), fmt, args);
+	va_end(args);
+	if (isatty(STDERR_FILENO))
+		screen_put_escaped(&shown, message, strlen(message));
+	else
+		buf_puts(&shown, message);
+	buf_put_u8(&shown, 0);
+	fprintf(stderr, "grizzly: %s\n", shown.failed ? "out of memory" : (const char *)shown.data);
+	buf_fini(&shown);
+	return status;
+}
+
+static void on_signal(int number)
+{
+	if (number == SIGINT)
+		interrupted = 1;
+}
+
+void interrupt_install(void)
+{
+	struct sigaction action = {.sa_handler = on_signal};
+
+	sigaction(SIGINT, &action, NULL);
+	sigaction(SIGPIPE, &action, NULL); /* not SIG_IGN, which pagers and editors would inherit */
+}
+
+bool interrupt_pending(void)
+{
+	return interrupted != 0;
+}
+
+void interrupt_clear(void)
+{
+	interrupted = 0;
+}
+
+bool interrupt_sleep(unsigned long ms)
+{
+	uint64_t now_ms = clock_mono_ms(), until_ms = now_ms + ms;
+
+	for (; now_ms < until_ms && !interrupted; now_ms = clock_mono_ms())
+		poll(NULL, 0, until_ms - now_ms < SLEEP_SLICE_MS ? (int)(until_ms - now_ms) : SLEEP_SLICE_MS);
+	return !interrupted;
+}

@@ -1,0 +1,253 @@
+/* client.c - see client.h. */
+#include "shell/client/client.h"
+
+#include <errno.h>
+#include <inttypes.h>
+#include <stdlib.h>
+#include <sys/param.h>
+#include <unistd.h>
+
+#include "common/base/clock.h"
+#include "common/query/sql_text.h"
+#include "shell/client/reply.h"
+#include "shell/client/resume.h"
+
+#define TIMEOUT_MS     3600000
+#define RETRY_MS       30000
+#define PAUSE_FIRST_MS 10
+#define PAUSE_MAX_MS   500
+
+static const char *const consistency_names[] = {
+    [QUERY_LINEARIZABLE] = "linearizable", [QUERY_SESSION] = "session", [QUERY_STALE] = "stale"};
+
+/* A request through all its attempts. */
+struct call {
+	const char *path;
+	const struct buf *body;
+	FILE *file;
+	bool once; /* it must not be sent again after it may have been executed */
+	struct resume resume;
+	size_t failures; /* since the last progress */
+	uint64_t give_up_ms;
+};
+
+enum shell_status client_init(struct client *c, const struct target_options *options)
+{
+	enum shell_status status;
+
+	*c = (struct client){.timeout_ms = TIMEOUT_MS, .retry_ms = RETRY_MS};
+	if (curl_global_init(CURL_GLOBAL_DEFAULT) != CURLE_OK)
+		return shell_report(SHELL_FAILED, "libcurl cannot be initialized");
+	status = target_find(&c->target, options);
+	if (status == SHELL_OK && (c->connection = connection_create(&c->target)) == NULL)
+		return shell_report(SHELL_FAILED, "out of memory");
+	return status;
+}
+
+void client_fini(struct client *c)
+{
+	connection_free(c->connection);
+	target_fini(&c->target);
+	curl_global_cleanup();
+}
+
+bool client_set_consistency(struct client *c, const char *name)
+{
+	for (enum query_consistency level = QUERY_LINEARIZABLE; level <= QUERY_STALE; level++) {
+		if (strcmp(name, consistency_names[level]) == 0) {
+			c->consistency = level;
+			return true;
+		}
+	}
+	return false;
+}
+
+const char *client_consistency(const struct client *c)
+{
+	return consistency_names[c->consistency];
+}
+
+static enum shell_status fail(struct query_error *error, enum query_code code, const char *message)
+{
+	query_error_set(error, code, "%s", message);
+	return SHELL_FAILED;
+}
+
+/* ---- attempts */
+
+/* docs/errors.md, "When the outcome is unknown". */
+static bool leaves_outcome_unknown(enum reply_end end, const struct query_error *error)
+{
+	if (end != REPLY_REFUSED)
+		return end == REPLY_LOST || end == REPLY_INTERRUPTED;
+	return query_code_http_status(error->code) >= 502 &&
+	       (strstr(error->message, "may still be committed") != NULL ||
+		strstr(error->message, "may have been committed") != NULL);
+}
+
+static bool is_temporary(const struct query_error *error)
+{
+	return error->code == QUERY_NO_MASTER || error->code == QUERY_NO_QUORUM || error->code == QUERY_OVERLOADED ||
+	       leaves_outcome_unknown(REPLY_REFUSED, error);
+}
+
+static enum reply_end attempt(struct client *c, struct call *call, struct query_error *error)
+{
+	struct exchange x = {
+	    .url = c->target.urls[c->url_index], .path = call->path, .body = call->body, .once = call->once};
+	struct reply reply = {.sink = resume_begin(&call->resume), .file = call->file};
+	uint64_t delivered = call->resume.delivered.calls;
+	enum reply_end end;
+
+	if (!call->once)
+		x.probe_path = c->consistency == QUERY_LINEARIZABLE ? "/ready" : "/health";
+	end = reply_fetch(&reply, c->connection, &x, error);
+	c->reached |= end != REPLY_NOT_SENT && end != REPLY_FOREIGN;
+	c->outcome_unknown |= leaves_outcome_unknown(end, error);
+	c->lsn = MAX(c->lsn, reply.lsn);
+	if (call->resume.delivered.calls > delivered)
+		call->failures = 0;
+	return end;
+}
+
+/* Turns to the next address, and pauses when all have failed. False: it is time to give up. */
+static bool prepare_retry(struct client *c, struct call *call)
+{
+	size_t rounds;
+
+	if (call->failures++ == 0)
+		call->give_up_ms = clock_mono_ms() + c->retry_ms;
+	c->url_index = (c->url_index + 1) % c->target.url_count;
+	if (call->once && c->outcome_unknown)
+		return false;
+	if (call->failures % c->target.url_count != 0)
+		return true;
+	rounds = call->failures / c->target.url_count;
+	return c->reached && clock_mono_ms() < call->give_up_ms &&
+	       interrupt_sleep(MIN(PAUSE_FIRST_MS * rounds * rounds, PAUSE_MAX_MS));
+}
+
+static bool empty_file(FILE *file)
+{
+	return ftello(file) <= 0 ||
+	       (fseeko(file, 0, SEEK_SET) == 0 && (fileno(file) < 0 || ftruncate(fileno(file), 0) == 0));
+}
+
+static enum shell_status run_call(struct client *c, struct call *call, struct query_error *error)
+{
+	const struct resume *resume = &call->resume;
+	enum reply_end end;
+
+	c->outcome_unknown = false;
+	do {
+		if (call->file != NULL && !empty_file(call->file))
+			return fail(error, QUERY_INTERNAL, strerror(errno));
+		end = attempt(c, call, error);
+		if (end == REPLY_INTERRUPTED)
+			return SHELL_INTERRUPTED;
+		if (resume->abandoned)
+			return fail(error, QUERY_OK, "the result could not be written");
+		if (resume->differs || (end == REPLY_OK && resume->current.calls < resume->delivered.calls))
+			return fail(error, QUERY_CONFLICT,
+				    "the result is incomplete: the connection broke, and the rows received before have "
+				    "changed since");
+		if (end == REPLY_OK)
+			return SHELL_OK;
+		if (error->code == QUERY_UNAUTHORIZED && c->target.token == NULL)
+			return fail(error, QUERY_UNAUTHORIZED,
+				    "a token is needed: give --token-file FILE or set GRIZZLY_TOKEN");
+		if (end == REPLY_REFUSED && !is_temporary(error))
+			return SHELL_FAILED;
+	} while (prepare_retry(c, call));
+	return interrupt_pending() ? SHELL_INTERRUPTED : SHELL_UNREACHABLE;
+}
+
+/* ---- queries */
+
+enum repeat { REPEAT_BY_ID, REPEAT_FREELY, REPEAT_NEVER };
+
+static enum shell_status send_query(struct client *c, const struct buf *members, enum repeat repeat,
+				    const struct result_sink *sink, struct query_error *error)
+{
+	struct buf body = {0};
+	struct call call = {.path = "/query", .body = &body, .once = repeat == REPEAT_NEVER};
+	enum shell_status status;
+
+	if (sink != NULL)
+		call.resume.receiver = *sink;
+	buf_printf(&body, "{\"timeout_ms\":%lu,\"consistency\":\"%s\",", c->timeout_ms, client_consistency(c));
+	if (c->consistency == QUERY_SESSION)
+		buf_printf(&body, "\"min_lsn\":%" PRIu64 ",", c->lsn);
+	c->request_id[0] = '\0';
+	if (repeat == REPEAT_BY_ID) { /* ids that ascend share their pages in the server's table */
+		snprintf(c->request_id, sizeof(c->request_id), "%014" PRIx64 "-%08x%08x", clock_wall_us(), arc4random(),
+			 arc4random());
+		buf_printf(&body, "\"request_id\":\"%s\",", c->request_id);
+	}
+	buf_put(&body, members->data, members->len);
+	buf_put_u8(&body, '}');
+	status =
+	    body.failed || members->failed ? fail(error, QUERY_INTERNAL, "out of memory") : run_call(c, &call, error);
+	buf_fini(&body);
+	return status;
+}
+
+enum shell_status client_query(struct client *c, const struct buf *members, const struct result_sink *sink,
+			       struct query_error *error)
+{
+	return send_query(c, members, REPEAT_BY_ID, sink, error);
+}
+
+static enum repeat repeat_of(const char *sql, const char *end)
+{
+	sql = sql_skip_blank(sql, end);
+	if (sql_verb(sql, end) == SQL_VERB_VACUUM || sql_take_name(sql, end, "SHOW", false) != NULL)
+		return REPEAT_FREELY;
+	if (sql_take_name(sql, end, "ADD", false) != NULL || sql_take_name(sql, end, "REMOVE", false) != NULL)
+		return REPEAT_NEVER;
+	return REPEAT_BY_ID;
+}
+
+enum shell_status client_sql(struct client *c, const char *sql, size_t len, const struct result_sink *sink,
+			     struct query_error *error)
+{
+	struct buf members = {0};
+	enum shell_status status;
+
+	buf_puts(&members, "\"sql\":");
+	json_put_string(&members, sql, len);
+	status = send_query(c, &members, repeat_of(sql, sql + len), sink, error);
+	/* The write was undone because its RETURNING rows are too many to be recorded with an id. */
+	if (status == SHELL_FAILED && error->code == QUERY_TOO_LARGE && strstr(error->message, "request_id") != NULL)
+		status = send_query(c, &members, REPEAT_NEVER, sink, error);
+	buf_fini(&members);
+	return status;
+}
+
+/* ---- other paths */
+
+enum shell_status client_download(struct client *c, const char *path, FILE *file, struct query_error *error)
+{
+	struct call call = {.path = path, .file = file};
+	enum shell_status status = run_call(c, &call, error);
+
+	return status == SHELL_OK && fflush(file) != 0 ? fail(error, QUERY_INTERNAL, strerror(errno)) : status;
+}
+
+enum shell_status client_get_json(struct client *c, const char *path, struct json **document, struct query_error *error)
+{
+	char *text = NULL;
+	size_t len = 0;
+	FILE *file = open_memstream(&text, &len);
+	enum shell_status status;
+
+	*document = NULL;
+	if (file == NULL)
+		return fail(error, QUERY_INTERNAL, "out of memory");
+	status = client_download(c, path, file, error);
+	fclose(file);
+	if (status == SHELL_OK && (*document = json_parse(text, len, NULL)) == NULL)
+		status = fail(error, QUERY_REMOTE_ERROR, "the server's answer is not JSON");
+	free(text);
+	return status;
+}

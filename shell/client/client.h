@@ -1,0 +1,54 @@
+/*
+ * client.h - requests to a cluster that survive its failovers.
+ *
+ * A request whose answer is lost, or that finds no master, is sent again, to the next address if there are several. Its
+ * request_id makes a write take effect once; a read goes on behind the last row delivered (resume.h).
+ *
+ * The functions block, print nothing, and fill *error unless they return SHELL_OK:
+ *   SHELL_FAILED       the server's error; or error->code is QUERY_OK, and the sink returned false
+ *   SHELL_UNREACHABLE  no address answered at the first request, or none worked within retry_ms
+ *   SHELL_INTERRUPTED  Ctrl-C
+ */
+#ifndef GRIZZLY_SHELL_CLIENT_CLIENT_H
+#define GRIZZLY_SHELL_CLIENT_CLIENT_H
+
+#include <stdio.h>
+
+#include "common/base/json.h"
+#include "shell/base/result_sink.h"
+#include "shell/client/exchange.h"
+
+struct client {
+	struct target target;
+	struct connection *connection;
+	size_t url_index;         /* of the address that is asked next */
+	bool reached;             /* some server has taken a request */
+	unsigned long timeout_ms; /* of a statement; the server lowers it to its own maximum */
+	unsigned long retry_ms;
+	enum query_consistency consistency;
+	uint64_t lsn;                              /* the highest one seen, for QUERY_SESSION */
+	char request_id[QUERY_REQUEST_ID_MAX + 1]; /* of the last query; "": it had none */
+	bool outcome_unknown;                      /* the last request failed, but may have been executed */
+};
+
+/* Opens no connection yet. Reports its errors. Call client_fini() in any case. */
+enum shell_status client_init(struct client *c, const struct target_options *options);
+void client_fini(struct client *c);
+/* False: there is no consistency of that name. */
+bool client_set_consistency(struct client *c, const char *name);
+const char *client_consistency(const struct client *c);
+
+/* POST /query. members are those of its JSON object, without braces: `"sql":…,"params":…` or `"statements":[…]`. sink may be NULL. */
+enum shell_status client_query(struct client *c, const struct buf *members, const struct result_sink *sink,
+			       struct query_error *error);
+/* The same for SQL text without parameters; VACUUM, which takes no request_id, is allowed here. */
+enum shell_status client_sql(struct client *c, const char *sql, size_t len, const struct result_sink *sink,
+			     struct query_error *error);
+
+/* GET path into file, which is empty and seekable: after a failover it is written anew. */
+enum shell_status client_download(struct client *c, const char *path, FILE *file, struct query_error *error);
+/* GET path; *document is the caller's, for json_free(). */
+enum shell_status client_get_json(struct client *c, const char *path, struct json **document,
+				  struct query_error *error);
+
+#endif

@@ -1,0 +1,40 @@
+/*
+ * exchange.h - one HTTP request to one server, on libcurl. The connection is kept for the next request.
+ *
+ * A statement may take minutes, so silence alone is no failure. A server that is silent for two seconds is asked on a
+ * second connection whether it still works; that finds a frozen process or a lost host.
+ */
+#ifndef GRIZZLY_SHELL_CLIENT_EXCHANGE_H
+#define GRIZZLY_SHELL_CLIENT_EXCHANGE_H
+
+#include "shell/client/target.h"
+
+enum exchange_end {
+	EXCHANGE_WHOLE,       /* the answer came whole, with any HTTP status */
+	EXCHANGE_NOT_SENT,    /* there was no connection */
+	EXCHANGE_BROKEN,      /* the server may have executed the request */
+	EXCHANGE_STOPPED,     /* by on_body() */
+	EXCHANGE_INTERRUPTED, /* by Ctrl-C; the connection is closed */
+};
+
+struct exchange {
+	const char *url, *path;
+	const struct buf *body; /* JSON to POST; NULL: GET */
+	const char *probe_path; /* is asked while the server is silent; NULL: no probes */
+	bool once;              /* use a new connection: libcurl repeats a request by itself when a kept one breaks */
+	long timeout_ms;        /* 0: none */
+	bool (*on_body)(struct exchange *x, const void *bytes, size_t len); /* false: stop. NULL: discard the body */
+	void *arg;
+	/* Results. */
+	long http_status;         /* set before on_body() */
+	const char *content_type; /* valid within on_body() */
+	char why[CURL_ERROR_SIZE];
+};
+
+struct connection;
+
+struct connection *connection_create(const struct target *target); /* borrows target; NULL: out of memory */
+void connection_free(struct connection *c);                        /* NULL is fine */
+enum exchange_end exchange_run(struct connection *c, struct exchange *x);
+
+#endif

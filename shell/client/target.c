@@ -1,0 +1,150 @@
+/* target.c - see target.h. */
+#include "shell/client/target.h"
+
+#include <ctype.h>
+#include <errno.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <unistd.h>
+
+#include "common/base/token.h"
+
+static const char *option_or_variable(const char *option, const char *variable)
+{
+	const char *value = getenv(variable);
+
+	return option == NULL && value != NULL && value[0] != '\0' ? value : option;
+}
+
+static enum shell_status add_url(struct target *t, const char *url, size_t len)
+{
+	bool has_scheme = memmem(url, len, "://", 3) != NULL;
+	CURLU *parsed;
+	bool valid;
+
+	while (len > 0 && url[len - 1] == '/')
+		len--;
+	if (t->url_count == TARGET_URLS_MAX || len + sizeof("http://") > TARGET_URL_MAX)
+		return shell_report(SHELL_USAGE, "--url takes %d addresses of 500 bytes at most", TARGET_URLS_MAX);
+	snprintf(t->urls[t->url_count], TARGET_URL_MAX, "%s%.*s", has_scheme ? "" : "http://", (int)len, url);
+	url = t->urls[t->url_count++];
+	parsed = curl_url();
+	valid = curl_url_set(parsed, CURLUPART_URL, url, CURLU_DISALLOW_USER) == CURLUE_OK &&
+		strpbrk(url, "?#") == NULL && (strncmp(url, "http:", 5) == 0 || strncmp(url, "https:", 6) == 0);
+	curl_url_cleanup(parsed);
+	return valid ? SHELL_OK
+		     : shell_report(SHELL_USAGE, "--url: address %zu is not like http://HOST:PORT or https://HOST:PORT",
+				    t->url_count);
+}
+
+static enum shell_status add_urls(struct target *t, const char *list)
+{
+	enum shell_status status;
+
+	do {
+		size_t len = strcspn(list, ", ");
+
+		status = add_url(t, list, len);
+		list += len + strspn(list + len, ", ");
+	} while (status == SHELL_OK && *list != '\0');
+	return status;
+}
+
+/* A directory that may not be read counts, so that the user is told why it cannot be used. NULL: there is none. */
+static const char *find_data_dir(void)
+{
+	static const char *const places[] = {"data", ".", "/var/lib/grizzly"};
+
+	for (size_t i = 0; i < sizeof(places) / sizeof(places[0]); i++) {
+		char path[PATH_MAX];
+
+		snprintf(path, sizeof(path), "%s/cluster.json", places[i]);
+		if (access(path, F_OK) == 0 || (errno == EACCES && places[i][0] == '/'))
+			return places[i];
+	}
+	return NULL;
+}
+
+static void use_cluster_tls(struct target *t, const struct cluster_config *config, const char *dir)
+{
+	const char **files[] = {&t->tls.ca_file, &t->tls.cert_file, &t->tls.key_file, &t->tls.holder_file};
+
+	client_tls_own(&t->tls, config);
+	for (size_t i = 0; i < sizeof(files) / sizeof(files[0]); i++) {
+		if (*files[i] == NULL)
+			continue;
+		snprintf(t->tls_paths[i], PATH_MAX, "%s/%s", (*files[i])[0] == '/' ? "" : dir, *files[i]);
+		*files[i] = t->tls_paths[i];
+	}
+}
+
+/* Takes the cluster's certificates, and its endpoint unless addresses were given. */
+static enum shell_status use_data_dir(struct target *t, const char *dir)
+{
+	char path[PATH_MAX], address[CONFIG_ADDRESS_MAX];
+	struct cluster_config config;
+	struct errmsg em = {0};
+
+	snprintf(path, sizeof(path), "%s/cluster.json", dir);
+	if (config_load(&config, path, &em) != DB_OK)
+		return shell_report(SHELL_USAGE, "%s; without the data directory, give --url and --token-file",
+				    em.text);
+	use_cluster_tls(t, &config, dir);
+	config_endpoint_address(&config, address);
+	if (t->url_count == 0)
+		snprintf(t->urls[t->url_count++], TARGET_URL_MAX, "%s://%s", client_tls_scheme(&t->tls), address);
+	return SHELL_OK;
+}
+
+static enum shell_status find_token(struct target *t, const char *file, const char *dir)
+{
+	const char *token = option_or_variable(NULL, "GRIZZLY_TOKEN");
+	char path[PATH_MAX];
+	struct errmsg em = {0};
+
+	if (file == NULL && token != NULL) {
+		for (const char *p = token; *p != '\0'; p++)
+			if (!isgraph((unsigned char)*p))
+				return shell_report(SHELL_USAGE,
+						    "GRIZZLY_TOKEN has a blank or a character that no token has");
+		t->token = strdup(token);
+		return t->token != NULL ? SHELL_OK : shell_report(SHELL_FAILED, "out of memory");
+	}
+	if (file == NULL && dir == NULL)
+		return SHELL_OK; /* the server will ask for one */
+	if (file == NULL) {
+		snprintf(path, sizeof(path), "%s/token", dir);
+		file = path;
+	}
+	return token_load(&t->token, file, &em) == DB_OK ? SHELL_OK : shell_report(SHELL_USAGE, "%s", em.text);
+}
+
+enum shell_status target_find(struct target *t, const struct target_options *options)
+{
+	const char *dir = options->data_dir, *ca_file = option_or_variable(options->ca_file, "GRIZZLY_CA_FILE");
+	const char *urls = dir != NULL ? options->urls : option_or_variable(options->urls, "GRIZZLY_URL");
+	enum shell_status status = SHELL_OK;
+
+	memset(t, 0, sizeof(*t));
+	if (urls != NULL) /* no directory is searched then: its token must not go to another server */
+		status = add_urls(t, urls);
+	else if (dir == NULL && (dir = find_data_dir()) == NULL)
+		return shell_report(SHELL_UNREACHABLE, "found no cluster in ./data or /var/lib/grizzly; name one with "
+						       "--data-dir DIR, or with --url URL and --token-file FILE");
+	if (status == SHELL_OK && dir != NULL)
+		status = use_data_dir(t, dir);
+	if (ca_file != NULL)
+		t->tls =
+		    (struct client_tls){.ca_file = ca_file, .cert_file = t->tls.cert_file, .key_file = t->tls.key_file};
+	if (options->cert_file != NULL) {
+		t->tls.cert_file = options->cert_file;
+		t->tls.key_file = options->key_file;
+	}
+	t->tls.on = true; /* each URL's scheme decides */
+	return status == SHELL_OK ? find_token(t, options->token_file, dir) : status;
+}
+
+void target_fini(struct target *t)
+{
+	free(t->token);
+}

@@ -1,0 +1,35 @@
+/*
+ * target.h - which servers to ask, and with which token: from options, the environment, or a local data directory.
+ */
+#ifndef GRIZZLY_SHELL_CLIENT_TARGET_H
+#define GRIZZLY_SHELL_CLIENT_TARGET_H
+
+#include <limits.h>
+
+#include "common/client/client_tls.h"
+#include "shell/base/status.h"
+
+#define TARGET_URLS_MAX 64
+#define TARGET_URL_MAX  512
+
+/* As on the command line; NULL: not given. */
+struct target_options {
+	const char *urls; /* separated by commas */
+	const char *data_dir;
+	const char *token_file;
+	const char *ca_file, *cert_file, *key_file;
+};
+
+struct target {
+	char urls[TARGET_URLS_MAX][TARGET_URL_MAX]; /* with a scheme, without a slash at the end */
+	size_t url_count;
+	char *token;
+	struct client_tls tls;       /* points into tls_paths, or at the options' strings */
+	char tls_paths[4][PATH_MAX]; /* the local cluster's files */
+};
+
+/* Opens no connection. Reports its errors. Call target_fini() in any case. */
+enum shell_status target_find(struct target *t, const struct target_options *options);
+void target_fini(struct target *t);
+
+#endif

@@ -1,0 +1,163 @@
+/* options.c - see options.h. */
+#include "shell/options.h"
+
+#include <stdlib.h>
+
+#define SECONDS_MAX 86400
+
+void options_print_help(void)
+{
+	puts("Usage: grizzly [OPTION]... [SQL]...\n"
+	     "       grizzly [OPTION]... import FILE|- [TABLE]       see grizzly import --help\n"
+	     "       grizzly [OPTION]... export TABLE|SQL [-o FILE]  see grizzly export --help\n"
+	     "Runs SQL from the arguments, from files or from standard input.\n"
+	     "On a terminal without these it prompts; .help lists the commands there.\n"
+	     "\n"
+	     "Connection (default: the cluster in ./data or /var/lib/grizzly):\n"
+	     "  --data-dir DIR       take address, token and certificates from this cluster\n"
+	     "  --url URL[,URL]...   the next is asked when one fails (or GRIZZLY_URL)\n"
+	     "  --token-file FILE    a file with the token (or the token in GRIZZLY_TOKEN)\n"
+	     "  --ca-file FILE       the authority to trust for https (or GRIZZLY_CA_FILE)\n"
+	     "  --cert-file FILE, --key-file FILE   a client certificate\n"
+	     "  --timeout SECONDS    for each statement (the most that the server allows)\n"
+	     "  --retry-for SECONDS  how long to try again after a failure (30)\n"
+	     "  --consistency LEVEL  linearizable (default), session or stale\n"
+	     "Input:\n"
+	     "  -f FILE              run this script; - is standard input\n"
+	     "  --keep-going         go on after an error; the exit code is still 1\n"
+	     "Output (default: box on a terminal, else list):\n"
+	     "  --box --line --list --csv --tsv --json --jsonl --markdown --insert[=TABLE]\n"
+	     "  --header, --no-header   the columns' names (default: all modes but list)\n"
+	     "  --null TEXT          how NULL is shown\n"
+	     "  --help, --version\n"
+	     "\n"
+	     "Exit code: 0 done, 1 SQL failed, 2 wrong usage, 3 unreachable, 130 Ctrl-C.");
+}
+
+/* Where the value of the option "--name" or "--name=value" goes; NULL: it is no option with a value. */
+static const char **value_place(struct options *o, const char *word)
+{
+	const struct {
+		const char *name;
+		const char **place;
+	} table[] = {
+	    {"--url", &o->target.urls},
+	    {"--data-dir", &o->target.data_dir},
+	    {"--token-file", &o->target.token_file},
+	    {"--ca-file", &o->target.ca_file},
+	    {"--cert-file", &o->target.cert_file},
+	    {"--key-file", &o->target.key_file},
+	    {"--timeout", &o->timeout},
+	    {"--retry-for", &o->retry},
+	    {"--consistency", &o->consistency},
+	    {"--null", o->subcommand == NULL ? &o->style.null_text : NULL},
+	};
+	size_t len = strcspn(word, "=");
+
+	for (size_t i = 0; i < sizeof(table) / sizeof(table[0]); i++)
+		if (strlen(table[i].name) == len && memcmp(word, table[i].name, len) == 0)
+			return table[i].place;
+	return NULL;
+}
+
+static enum shell_status take_flag(struct options *o, const char *word)
+{
+	const char *name = word + (word[1] == '-' ? 2 : 1); /* -csv, as sqlite3 has it, is taken too */
+
+	if (strncmp(name, "insert=", strlen("insert=")) == 0) {
+		o->style.table = strchr(name, '=') + 1;
+		name = "insert";
+	}
+	if (output_mode_parse(name, &o->style.mode))
+		o->mode_given = true;
+	else if (strcmp(name, "header") == 0)
+		o->style.header = HEADER_ON;
+	else if (strcmp(name, "no-header") == 0)
+		o->style.header = HEADER_OFF;
+	else if (strcmp(name, "keep-going") == 0)
+		o->keep_going = true;
+	else if (strcmp(name, "version") == 0)
+		o->version = true;
+	else if (strncmp(name, "token", strlen("token")) == 0)
+		return shell_report(
+		    SHELL_USAGE,
+		    "other users could see a token among the arguments: give --token-file FILE or set GRIZZLY_TOKEN");
+	else if (!o->help)
+		return shell_report(SHELL_USAGE, "unknown option %s; try --help", word);
+	return SHELL_OK;
+}
+
+/* SQL may begin with a "--" comment, which ends with a line feed. */
+static bool is_option(const char *word)
+{
+	return word[0] == '-' && strchr(word, '\n') == NULL;
+}
+
+/* The subcommand that the first argument which is no option names. It is moved to argv[1]. */
+static const struct subcommand *find_subcommand(struct options *o, const struct subcommand *s, int argc, char **argv)
+{
+	int i = 1;
+
+	while (i < argc && is_option(argv[i]) && strcmp(argv[i], "-f") != 0)
+		i += value_place(o, argv[i]) != NULL && strchr(argv[i], '=') == NULL ? 2 : 1;
+	for (; i < argc && s->name != NULL; s++) {
+		char *name = argv[i];
+
+		if (strcmp(name, s->name) == 0) {
+			memmove(argv + 2, argv + 1, (size_t)(i - 1) * sizeof(*argv));
+			argv[1] = name;
+			return s;
+		}
+	}
+	return NULL;
+}
+
+enum shell_status options_parse(struct options *o, const struct subcommand *subcommands, int argc, char **argv)
+{
+	*o = (struct options){.words = argv};
+	o->subcommand = find_subcommand(o, subcommands, argc, argv);
+	for (int i = 1; i < argc; i++) {
+		char *word = argv[i];
+		const char **place = value_place(o, word);
+		bool is_script = o->subcommand == NULL && strcmp(word, "-f") == 0;
+
+		o->help |= strcmp(word, "--help") == 0 || strcmp(word, "-h") == 0;
+		if (place != NULL && strchr(word, '=') != NULL) {
+			*place = strchr(word, '=') + 1;
+		} else if ((place != NULL || is_script) && i + 1 == argc) {
+			return shell_report(SHELL_USAGE, "%s needs a value", word);
+		} else if (place != NULL) {
+			*place = argv[++i];
+		} else if (is_script || o->subcommand != NULL || !is_option(word)) {
+			o->words[o->word_count++] = word;
+			if (is_script)
+				o->words[o->word_count++] = argv[++i];
+		} else if (strcmp(word, "--") != 0 && take_flag(o, word) != SHELL_OK) {
+			return SHELL_USAGE;
+		}
+	}
+	o->words[o->word_count] = NULL;
+	return SHELL_OK;
+}
+
+static bool parse_seconds(const char *text, unsigned long *ms)
+{
+	char *end;
+	double seconds = strtod(text, &end);
+
+	if (end == text || *end != '\0' || !(seconds >= 0 && seconds <= SECONDS_MAX))
+		return false;
+	*ms = (unsigned long)(seconds * 1000);
+	return true;
+}
+
+enum shell_status options_apply(const struct options *o, struct client *client)
+{
+	if (o->timeout != NULL && (!parse_seconds(o->timeout, &client->timeout_ms) || client->timeout_ms == 0))
+		return shell_report(SHELL_USAGE, "--timeout takes seconds from 0.001 to %d", SECONDS_MAX);
+	if (o->retry != NULL && !parse_seconds(o->retry, &client->retry_ms))
+		return shell_report(SHELL_USAGE, "--retry-for takes seconds from 0 to %d", SECONDS_MAX);
+	if (o->consistency != NULL && !client_set_consistency(client, o->consistency))
+		return shell_report(SHELL_USAGE, "--consistency takes linearizable, session or stale");
+	return SHELL_OK;
+}

@@ -1,0 +1,32 @@
+/*
+ * options.h - the command line of `grizzly`.
+ */
+#ifndef GRIZZLY_SHELL_OPTIONS_H
+#define GRIZZLY_SHELL_OPTIONS_H
+
+#include "shell/client/client.h"
+#include "shell/output/output.h"
+
+/* `grizzly NAME …`. run() gets NAME as argv[0], and the arguments without the options of the connection. */
+struct subcommand {
+	const char *name;
+	enum shell_status (*run)(struct client *client, int argc, char **argv);
+};
+
+struct options {
+	struct target_options target;
+	const char *timeout, *retry, *consistency; /* as typed; NULL: not given */
+	struct output_style style;
+	bool mode_given, keep_going, help, version;
+	const struct subcommand *subcommand; /* NULL: the shell */
+	char **words; /* the subcommand's arguments; or the shell's SQL texts and pairs of "-f" and a file */
+	int word_count;
+};
+
+/* subcommands ends with a NULL name. Reuses argv for o->words. Reports its errors. */
+enum shell_status options_parse(struct options *o, const struct subcommand *subcommands, int argc, char **argv);
+/* Gives the client its timeout, retry time and consistency. Reports its errors. */
+enum shell_status options_apply(const struct options *o, struct client *client);
+void options_print_help(void);
+
+#endif

@@ -1,0 +1,230 @@
+/* output.c - see output.h. */
+#include "shell/output/output.h"
+
+#include <errno.h>
+#include <stdlib.h>
+
+#include "common/query/sql_tokens.h"
+#include "shell/base/screen_text.h"
+#include "shell/output/grid.h"
+#include "shell/output/value_text.h"
+
+static const char *const mode_names[] = {
+    [OUTPUT_LIST] = "list",   [OUTPUT_BOX] = "box",           [OUTPUT_LINE] = "line",
+    [OUTPUT_CSV] = "csv",     [OUTPUT_TSV] = "tsv",           [OUTPUT_JSON] = "json",
+    [OUTPUT_JSONL] = "jsonl", [OUTPUT_MARKDOWN] = "markdown", [OUTPUT_INSERT] = "insert",
+};
+
+bool output_mode_parse(const char *name, enum output_mode *mode)
+{
+	for (enum output_mode m = OUTPUT_LIST; m <= OUTPUT_INSERT; m++) {
+		if (strcmp(name, mode_names[m]) == 0) {
+			*mode = m;
+			return true;
+		}
+	}
+	return false;
+}
+
+const char *output_mode_name(enum output_mode mode)
+{
+	return mode_names[mode];
+}
+
+/* Keeps errno if this is the first failure. Returns whether all went well so far. */
+static bool check(struct output *o, bool ok)
+{
+	if (!ok && o->failure == 0)
+		o->failure = errno != 0 ? errno : EIO;
+	return o->failure == 0;
+}
+
+static bool write_text(struct output *o)
+{
+	const struct buf *text = &o->text;
+
+	if (o->style.screen_width > 0) {
+		screen_put_escaped(&o->scratch, (const char *)o->text.data, o->text.len);
+		text = &o->scratch;
+	}
+	if (check(o, !o->text.failed && !text->failed) && text->len > 0)
+		check(o, fwrite(text->data, 1, text->len, o->file) == text->len);
+	buf_clear(&o->text);
+	buf_clear(&o->scratch);
+	return o->failure == 0;
+}
+
+/* ---- list, csv, tsv */
+
+static void put_separated(struct output *o, const struct query_value *v, size_t column)
+{
+	const char *null_text = o->style.null_text != NULL ? o->style.null_text : "";
+	char separator = o->style.mode == OUTPUT_CSV ? ',' : o->style.mode == OUTPUT_TSV ? '\t' : '|';
+
+	if (o->style.mode == OUTPUT_LIST)
+		value_put_plain(&o->text, v, null_text);
+	else
+		value_put_field(&o->text, v, separator, null_text);
+	buf_put_u8(&o->text, column + 1 < o->column_count ? separator : '\n');
+}
+
+static void put_separated_header(struct output *o)
+{
+	if (o->style.header == HEADER_OFF || (o->style.header == HEADER_BY_MODE && o->style.mode == OUTPUT_LIST))
+		return;
+	for (size_t i = 0; i < o->column_count; i++) {
+		struct query_value name = value_of_string(o->names[i]);
+
+		put_separated(o, &name, i);
+	}
+}
+
+/* ---- json, jsonl */
+
+static bool name_is_taken(const struct output *o, size_t column)
+{
+	for (size_t i = 0; i < column; i++)
+		if (strcmp(o->names[i], o->names[column]) == 0)
+			return true;
+	return false;
+}
+
+/* A repeated name becomes name:1, name:2, as in the server's format "objects". */
+static bool make_names_unique(struct output *o, const char *const *names)
+{
+	for (size_t column = 1; column < o->column_count; column++) {
+		size_t repeats = 0;
+
+		for (size_t i = 0; i < column; i++)
+			repeats += strcmp(names[i], names[column]) == 0;
+		for (size_t suffix = repeats > 0 ? repeats : 1; name_is_taken(o, column); suffix++) {
+			char *name;
+
+			if (asprintf(&name, "%s:%zu", names[column], suffix) < 0)
+				return false;
+			free(o->names[column]);
+			o->names[column] = name;
+		}
+	}
+	return true;
+}
+
+static void put_object(struct output *o, const struct query_value *values)
+{
+	if (o->style.mode == OUTPUT_JSON)
+		buf_puts(&o->text, o->rows == 0 ? "[" : ",\n");
+	for (size_t i = 0; i < o->column_count; i++) {
+		buf_put_u8(&o->text, i == 0 ? '{' : ',');
+		json_put_string(&o->text, o->names[i], strlen(o->names[i]));
+		buf_put_u8(&o->text, ':');
+		json_put_value(&o->text, &values[i]);
+	}
+	buf_puts(&o->text, o->style.mode == OUTPUT_JSON ? "}" : "}\n");
+}
+
+/* ---- insert */
+
+static void put_insert(struct output *o, const struct query_value *values)
+{
+	const char *table = o->style.table != NULL ? o->style.table : "table";
+
+	buf_puts(&o->text, "INSERT INTO ");
+	sql_put_identifier(&o->text, table, strlen(table));
+	if (o->style.header != HEADER_OFF) {
+		for (size_t i = 0; i < o->column_count; i++) {
+			buf_put_u8(&o->text, i == 0 ? '(' : ',');
+			sql_put_identifier(&o->text, o->names[i], strlen(o->names[i]));
+		}
+		buf_put_u8(&o->text, ')');
+	}
+	for (size_t i = 0; i < o->column_count; i++) {
+		buf_puts(&o->text, i == 0 ? " VALUES(" : ",");
+		value_put_sql(&o->text, &values[i]);
+	}
+	buf_puts(&o->text, ");\n");
+}
+
+/* ---- the sink */
+
+static bool copy_names(struct output *o, const char *const *names, size_t count)
+{
+	o->names = calloc(count, sizeof(*o->names));
+	for (; o->names != NULL && o->column_count < count; o->column_count++)
+		if ((o->names[o->column_count] = strdup(names[o->column_count])) == NULL)
+			return false;
+	return o->names != NULL;
+}
+
+static bool on_columns(void *arg, const char *const *names, size_t count)
+{
+	struct output *o = arg;
+	enum output_mode mode = o->style.mode;
+
+	o->rows = 0;
+	if (mode == OUTPUT_BOX || mode == OUTPUT_LINE || mode == OUTPUT_MARKDOWN) {
+		o->grid = grid_create(o->file, &o->style, names, count);
+		return check(o, o->grid != NULL);
+	}
+	if (!check(o, copy_names(o, names, count)))
+		return false;
+	if (mode == OUTPUT_JSON || mode == OUTPUT_JSONL)
+		return check(o, make_names_unique(o, names));
+	if (mode != OUTPUT_INSERT)
+		put_separated_header(o);
+	return write_text(o);
+}
+
+static bool on_row(void *arg, const struct query_value *values, size_t count)
+{
+	struct output *o = arg;
+
+	if (o->grid != NULL)
+		check(o, grid_add_row(o->grid, values));
+	else if (o->style.mode == OUTPUT_JSON || o->style.mode == OUTPUT_JSONL)
+		put_object(o, values);
+	else if (o->style.mode == OUTPUT_INSERT)
+		put_insert(o, values);
+	else
+		for (size_t i = 0; i < count; i++)
+			put_separated(o, &values[i], i);
+	o->rows++;
+	return write_text(o);
+}
+
+static bool close_result(struct output *o)
+{
+	if (o->grid != NULL && o->failure == 0)
+		check(o, grid_finish(o->grid));
+	grid_free(o->grid);
+	o->grid = NULL;
+	while (o->column_count > 0)
+		free(o->names[--o->column_count]);
+	free(o->names);
+	o->names = NULL;
+	return write_text(o);
+}
+
+static bool on_end(void *arg, int64_t rows_affected)
+{
+	struct output *o = arg;
+
+	o->rows_affected = rows_affected;
+	if (o->names != NULL && o->style.mode == OUTPUT_JSON) /* an array that broke off stays open */
+		buf_puts(&o->text, o->rows == 0 ? "[]\n" : "]\n");
+	return close_result(o);
+}
+
+struct result_sink output_init(struct output *o, FILE *file, const struct output_style *style)
+{
+	*o = (struct output){.style = *style, .file = file};
+	return (struct result_sink){on_columns, on_row, on_end, o};
+}
+
+int output_fini(struct output *o)
+{
+	close_result(o);
+	check(o, fflush(o->file) == 0);
+	buf_fini(&o->text);
+	buf_fini(&o->scratch);
+	return o->failure;
+}
