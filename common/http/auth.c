@@ -20,6 +20,7 @@
 
 #include "common/base/clock.h"
 #include "common/base/log.h"
+#include "common/query/base64.h"
 
 #define RETRY_AFTER_S "2"
 
@@ -81,17 +82,48 @@ bool http_request_authenticate(struct http_request *req, const char *token)
 	return req->role != AUTH_NONE;
 }
 
+/* The text behind the scheme; NULL: the header has another scheme. */
+static const char *credentials_of(const char *authorization, const char *scheme)
+{
+	size_t len = strlen(scheme);
+
+	if (strncasecmp(authorization, scheme, len) != 0 || authorization[len] != ' ')
+		return NULL;
+	return authorization + len + strspn(authorization + len, " ");
+}
+
+/* Basic authentication (RFC 7617) has the token as its password, with any user name. No answer offers this scheme, so
+ * browsers do not keep such a password and send it on behalf of other pages. */
+static bool decode_password(char out[TOKEN_LEN_MAX + 1], const char *credentials)
+{
+	char pair[2 * TOKEN_LEN_MAX + 8];
+	size_t len = strlen(credentials);
+	const char *colon;
+
+	if (BASE64_DECODED_MAX(len) >= sizeof(pair) || !base64_decode((uint8_t *)pair, &len, credentials, len))
+		return false;
+	pair[len] = '\0';
+	colon = strchr(pair, ':');
+	if (strlen(pair) != len || colon == NULL || strlen(colon + 1) > TOKEN_LEN_MAX)
+		return false;
+	strcpy(out, colon + 1);
+	return true;
+}
+
 void http_request_read_header(struct http_request *req)
 {
-	static const char scheme[] = "Bearer ";
 	const char *authorization = http_request_header(req, "Authorization");
+	const char *basic;
 
 	req->has_authorization = authorization != NULL;
-	if (authorization == NULL || strncasecmp(authorization, scheme, sizeof(scheme) - 1) != 0)
+	if (authorization == NULL)
 		return;
-	req->bearer = authorization + sizeof(scheme) - 1;
-	req->bearer += strspn(req->bearer, " ");
-	http_request_authenticate(req, req->bearer);
+	req->bearer = credentials_of(authorization, "Bearer");
+	basic = req->bearer == NULL ? credentials_of(authorization, "Basic") : NULL;
+	if (basic != NULL && decode_password(req->password, basic))
+		req->bearer = req->password;
+	if (req->bearer != NULL)
+		http_request_authenticate(req, req->bearer);
 }
 
 enum auth_role http_request_role(const struct http_request *req)

@@ -115,6 +115,14 @@ void http_cors_free(struct http_server *s)
 	}
 }
 
+bool http_request_origin_allowed(const struct http_request *req)
+{
+	const struct config_cors *cors = http_cors_of(req->worker->server);
+	const char *origin = http_request_header(req, "Origin");
+
+	return origin == NULL || (cors != NULL && config_cors_allowed(cors, origin) != NULL);
+}
+
 static void put_header(void *headers, const char *name, const char *value)
 {
 	evhttp_add_header(headers, name, value);

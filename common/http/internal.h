@@ -171,8 +171,9 @@ struct http_request {
 	struct http_worker *worker;
 	struct http_conn *conn; /* NULL when the client has gone */
 	struct evhttp_request *ereq;
-	const char *path;   /* borrowed from ereq, without the query part */
-	const char *bearer; /* borrowed from ereq's headers */
+	const char *path;                 /* borrowed from ereq, without the query part */
+	const char *bearer;               /* borrowed from ereq's headers, or from password */
+	char password[TOKEN_LEN_MAX + 1]; /* of Basic authentication */
 	bool has_authorization;
 	enum auth_role role;                 /* AUTH_NONE: no valid token so far */
 	enum auth_verdict verdict;           /* on the token that was looked at last */
@@ -187,6 +188,12 @@ struct http_request {
 	uint64_t started_us;
 	struct http_stream *stream;
 	atomic_bool gone;
+	struct http_request *child; /* its subrequest; NULL: none */
+	/* Of a subrequest. */
+	struct http_request *parent; /* NULL: this is a client's own request */
+	const void *body;
+	size_t body_len;
+	struct http_subrequest_handler handler;
 };
 
 /* Headers that are in every reply, put among evhttp's own for as long as it writes them: evhttp would copy each. */
@@ -304,7 +311,12 @@ void http_trace_refused(struct http_worker *w, const struct query_error *error, 
 void http_trace_failed(struct http_request *req, const struct query_error *error);
 void http_trace_answered(struct http_request *req, int status); /* when LOG_LEVEL_DEBUG is wanted */
 
+/* subrequest.c */
+void http_subrequest_deliver(struct http_request *sub, const void *bytes, size_t len);
+void http_subrequest_end(struct http_request *sub, bool whole); /* frees it */
+
 /* stream.c */
+void http_stream_pause(struct http_stream *st, bool paused); /* of a subrequest */
 void http_stream_client_gone(struct http_stream *st);
 void http_stream_note_progress(struct http_stream *st); /* the client took something that does not show in the output */
 bool http_stream_has_begun(const struct http_stream *st);         /* its head was sent */

@@ -11,6 +11,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <strings.h>
 #include <sys/queue.h>
 
 #include "common/base/clock.h"
@@ -27,6 +28,8 @@ void http_request_client_gone(struct http_request *req)
 	atomic_store(&req->gone, true);
 	if (req->stream != NULL)
 		http_stream_client_gone(req->stream);
+	if (req->child != NULL)
+		http_request_client_gone(req->child);
 }
 
 void http_request_forget(struct http_request *req)
@@ -141,6 +144,11 @@ void http_reply(struct http_request *req, int status, const char *content_type, 
 	struct evbuffer *out = evhttp_request_get_output_buffer(ereq);
 	struct http_lent lent;
 
+	if (req->parent != NULL) {
+		http_subrequest_deliver(req, body->data, body->len);
+		http_subrequest_end(req, !body->failed);
+		goto done;
+	}
 	if (c == NULL) {
 		http_request_drop(req);
 		goto done;
@@ -213,6 +221,10 @@ const void *http_request_body(struct http_request *req, size_t *len)
 	struct evbuffer *in = evhttp_request_get_input_buffer(req->ereq);
 	const void *bytes;
 
+	if (req->parent != NULL) {
+		*len = req->body_len;
+		return req->body;
+	}
 	*len = evbuffer_get_length(in);
 	if (*len == 0)
 		return "";
@@ -224,6 +236,8 @@ const void *http_request_body(struct http_request *req, size_t *len)
 
 const char *http_request_header(const struct http_request *req, const char *name)
 {
+	if (req->parent != NULL && (strcasecmp(name, "Content-Type") == 0 || strcasecmp(name, "Accept") == 0))
+		return NULL;
 	return evhttp_find_header(evhttp_request_get_input_headers(req->ereq), name);
 }
 

@@ -30,7 +30,7 @@ enum http_method { HTTP_GET = 1, HTTP_POST = 2, HTTP_HEAD = 4, HTTP_OTHER = 8 };
 
 enum http_access {
 	HTTP_OPEN,          /* no token asked */
-	HTTP_TOKEN,         /* Authorization: Bearer must match, checked before the handler runs */
+	HTTP_TOKEN,         /* Authorization must have a valid token, checked before the handler runs */
 	HTTP_TOKEN_OR_BODY, /* the header is checked when present; when absent the handler checks the body's token
 			       itself */
 };
@@ -110,7 +110,7 @@ const char *http_request_options(const struct http_request *req); /* behind the 
 const char *http_request_method_name(const struct http_request *req);
 bool http_request_authorized(const struct http_request *req);     /* its token is valid: the header's, or see below */
 enum auth_role http_request_role(const struct http_request *req); /* what it allows; AUTH_NONE: not authorized */
-const char *http_request_bearer(const struct http_request *req);  /* the header's token; NULL: none */
+const char *http_request_bearer(const struct http_request *req);  /* the header's token, also of Basic; NULL: none */
 /* Checks a token that came in the body instead; false: it is not valid, and the request is not authorized. */
 bool http_request_authenticate(struct http_request *req, const char *token);
 uint64_t http_request_started_us(const struct http_request *req); /* clock_mono_us() when it was complete */
@@ -122,6 +122,8 @@ const char *http_request_id(const struct http_request *req);
 void http_request_set_id(struct http_request *req, const char *id);
 /* For the audit log: 'token "shop" from 127.0.0.1', 'the first token from ::1'. Cut at size. */
 void http_request_put_client(const struct http_request *req, char *out, size_t size);
+/* False: it comes from a web page whose origin is not in http_options.cors. */
+bool http_request_origin_allowed(const struct http_request *req);
 /* Becomes true when the client has gone; may be read by any thread while the request lives. */
 const atomic_bool *http_request_gone(const struct http_request *req);
 
@@ -148,6 +150,8 @@ void http_stream_give_up(struct http_stream *st);
 /* For a producer on the stream's own worker, which must never wait: takes a copy of bytes. DB_BUSY: more than 256 KiB
  * wait, nothing was taken. DB_CLOSED: the client has gone. DB_NOMEM. */
 enum db_err http_stream_try_write(struct http_stream *st, const void *bytes, size_t len);
+/* The same, but b is always taken (left cleared). DB_BUSY: more than 256 KiB wait now. */
+enum db_err http_stream_put(struct http_stream *st, struct buf *b);
 /* Such a producer is called, on the worker's thread and from its loop: after a DB_BUSY when there is room again, and
  * once when the client has gone. Not after it has ended the stream. */
 void http_stream_set_wakeup(struct http_stream *st, void (*wakeup)(void *arg), void *arg);
@@ -159,5 +163,21 @@ void http_stream_end(struct http_stream *st, bool whole);
 /* Producer's thread: instead of any write, answers with an error in the usual shape, and frees st. */
 void http_stream_error(struct http_stream *st, const struct query_error *error);
 const atomic_bool *http_stream_gone(const struct http_stream *st);
+
+/* Subrequests: a handler lets another handler work for its client, and gets the answer. On the worker's thread. */
+struct http_subrequest_handler {
+	void (*on_body)(void *arg, const void *bytes, size_t len); /* a piece of the answer, also of an error */
+	void (*on_end)(void *arg, bool whole);                     /* once; the subrequest has been freed */
+	void *arg;
+};
+/* A request with parent's client, name, starting time and headers (without Content-Type and Accept), and a role of at
+ * most role_max. Pass it to a route's handler, which may answer before it returns. Until on_end, body is borrowed, and
+ * parent must neither be ended nor get another subrequest. NULL: out of memory. */
+struct http_request *http_subrequest_create(struct http_request *parent, const void *body, size_t len,
+					    enum auth_role role_max, const struct http_subrequest_handler *handler);
+/* Makes the producer of a streamed answer wait, as a slow client would. Pieces that are on their way still come. */
+void http_subrequest_pause(struct http_request *sub, bool paused);
+/* As if its client had gone: no more on_body; on_end follows, but not within this call. */
+void http_subrequest_cancel(struct http_request *sub);
 
 #endif

@@ -137,6 +137,17 @@ void http_stream_note_progress(struct http_stream *st)
 	pthread_mutex_unlock(&st->lock);
 }
 
+/* A pause looks to the producer like a full output buffer. */
+void http_stream_pause(struct http_stream *st, bool paused)
+{
+	pthread_mutex_lock(&st->lock);
+	st->in_output = paused ? HTTP_STREAM_PENDING_MAX + 1 : 0;
+	st->progress_ms = clock_mono_ms();
+	pthread_cond_signal(&st->room);
+	post_wakeup(st);
+	pthread_mutex_unlock(&st->lock);
+}
+
 /* Callback on the connection's output buffer: it grew or the socket took something. */
 void http_stream_on_output(struct evbuffer *output, const struct evbuffer_cb_info *info, void *stream)
 {
@@ -187,6 +198,13 @@ static bool send_pieces(struct http_stream *st, struct pieces *pieces)
 {
 	struct piece *piece;
 
+	if (st->req->parent != NULL) {
+		STAILQ_FOREACH(piece, pieces, entry) {
+			st->started = true;
+			http_subrequest_deliver(st->req, piece->bytes, piece->len);
+		}
+		return true;
+	}
 	while ((piece = STAILQ_FIRST(pieces)) != NULL) {
 		if (!st->started)
 			start(st);
@@ -253,7 +271,9 @@ static void finish(struct http_stream *st, enum stream_end end)
 {
 	struct http_request *req = st->req;
 
-	if (req->conn == NULL) {
+	if (req->parent != NULL && (end != STREAM_ERROR || st->started)) {
+		http_subrequest_end(req, end == STREAM_WHOLE);
+	} else if (req->parent == NULL && req->conn == NULL) {
 		http_request_drop(req);
 	} else if (end == STREAM_ERROR && !st->started) {
 		evhttp_remove_header(evhttp_request_get_output_headers(req->ereq), "Content-Length");
@@ -418,7 +438,8 @@ static bool wait_for_room(struct http_stream *st, uint64_t stall_ms)
 	return true;
 }
 
-enum db_err http_stream_write(struct http_stream *st, struct buf *b, uint64_t stall_ms)
+/* Takes b's content for the worker, however much waits already. */
+static enum db_err hand_over(struct http_stream *st, struct buf *b)
 {
 	bool failed = b->failed;
 	struct piece *piece;
@@ -426,7 +447,6 @@ enum db_err http_stream_write(struct http_stream *st, struct buf *b, uint64_t st
 	uint8_t *bytes;
 	size_t len = 0;
 
-	assert(!http_worker_is_self(st->worker)); /* it would wait for itself */
 	bytes = buf_take(b, &len);
 	buf_fini(b);
 	if (failed)
@@ -444,7 +464,17 @@ enum db_err http_stream_write(struct http_stream *st, struct buf *b, uint64_t st
 	}
 	enqueue(st, piece);
 	post_and_unlock(st);
+	return DB_OK;
+}
 
+enum db_err http_stream_write(struct http_stream *st, struct buf *b, uint64_t stall_ms)
+{
+	bool is_empty = b->len == 0;
+	enum db_err err = hand_over(st, b);
+
+	assert(!http_worker_is_self(st->worker)); /* it would wait for itself */
+	if (err != DB_OK || is_empty)
+		return err;
 	pthread_mutex_lock(&st->lock);
 	if (!wait_for_room(st, stall_ms)) {
 		st->stalled = true;
@@ -491,6 +521,13 @@ enum db_err http_stream_try_write(struct http_stream *st, const void *bytes, siz
 	enqueue(st, piece);
 	post_and_unlock(st);
 	return DB_OK;
+}
+
+enum db_err http_stream_put(struct http_stream *st, struct buf *b)
+{
+	enum db_err err = hand_over(st, b);
+
+	return err == DB_OK ? http_stream_try_write(st, NULL, 0) : err;
 }
 
 void http_stream_set_wakeup(struct http_stream *st, void (*wakeup)(void *arg), void *arg)

@@ -1,0 +1,57 @@
+/*
+ * subrequest.c - see server.h: a request that a handler makes to another handler, on behalf of its own client.
+ *
+ * A subrequest is a copy of its parent with another body. It borrows the parent's connection and headers and never
+ * writes to the connection: request.c and stream.c hand its answer to the functions here.
+ */
+#include "common/http/internal.h"
+
+#include <assert.h>
+#include <stdlib.h>
+
+struct http_request *http_subrequest_create(struct http_request *parent, const void *body, size_t len,
+					    enum auth_role role_max, const struct http_subrequest_handler *handler)
+{
+	struct http_request *sub = malloc(sizeof(*sub));
+
+	assert(parent->child == NULL);
+	if (sub == NULL)
+		return NULL;
+	*sub = *parent;
+	sub->parent = parent;
+	sub->body = body;
+	sub->body_len = len;
+	sub->handler = *handler;
+	sub->stream = NULL;
+	if (sub->role > role_max)
+		sub->role = role_max;
+	parent->child = sub;
+	return sub;
+}
+
+void http_subrequest_pause(struct http_request *sub, bool paused)
+{
+	if (sub->stream != NULL)
+		http_stream_pause(sub->stream, paused);
+}
+
+void http_subrequest_cancel(struct http_request *sub)
+{
+	http_request_client_gone(sub);
+}
+
+void http_subrequest_deliver(struct http_request *sub, const void *bytes, size_t len)
+{
+	if (sub->conn != NULL && len > 0)
+		sub->handler.on_body(sub->handler.arg, bytes, len);
+}
+
+void http_subrequest_end(struct http_request *sub, bool whole)
+{
+	const struct http_subrequest_handler handler = sub->handler;
+
+	whole = whole && sub->conn != NULL;
+	sub->parent->child = NULL;
+	free(sub);
+	handler.on_end(handler.arg, whole);
+}
