@@ -14,6 +14,11 @@ void member_versions_init(struct member_versions *v, const struct members *membe
 enum db_err member_versions_found(struct member_versions *v, const struct members *in_log, struct errmsg *em)
 {
 	v->in_log = *in_log;
+	if (members_name_hosts(in_log) && !members_equal(in_log, &v->force))
+		return errmsg_set(
+		    em, DB_INVALID,
+		    "cannot be promoted: the election did not count by the members in its log, version %" PRIu64,
+		    in_log->version);
 	if (in_log->version <= v->force.version)
 		return DB_OK;
 	return errmsg_set(em, DB_INVALID,
@@ -24,13 +29,40 @@ enum db_err member_versions_found(struct member_versions *v, const struct member
 
 void member_versions_on_ready(struct member_versions *v)
 {
+	v->ready = true;
 	if (v->in_log.version > v->committed.version)
 		v->committed = v->in_log;
+}
+
+/* Whether next only takes a joint version back to its old voters. */
+static bool undoes_joint(const struct members *joint, const struct members *next)
+{
+	uint32_t voters = members_old_set(joint);
+
+	return members_new_set(joint) != voters && members_pending(next) == MEMBERS_NOBODY &&
+	       members_new_set(next) == voters;
+}
+
+static enum db_err check_follows(const struct member_versions *v, const struct members *next, struct errmsg *em)
+{
+	if (next->version != v->force.version + 1 || !members_name_hosts(next))
+		return errmsg_set(em, DB_STALE_TERM,
+				  "these members do not follow version %" PRIu64 ", which is in force",
+				  v->force.version);
+	if (!v->ready || (v->committed.version != v->force.version && !undoes_joint(&v->force, next)))
+		return errmsg_set(em, DB_BUSY, "members version %" PRIu64 " is not committed yet", v->force.version);
+	return DB_OK;
 }
 
 enum db_err member_versions_told(const struct member_versions *v, const struct members *members, bool *newer,
 				 struct errmsg *em)
 {
+	if (members_name_hosts(&v->force) && !members_equal(members, &v->force)) {
+		enum db_err err = check_follows(v, members, em);
+
+		*newer = err == DB_OK;
+		return err;
+	}
 	*newer = members->version > v->force.version;
 	if (members->version >= v->force.version)
 		return DB_OK;

@@ -25,20 +25,26 @@ struct member_versions {
 	struct members committed; /* in the log. Version 0: none */
 	struct members written;   /* by the write under way, or the last one */
 	bool writing;
+	bool ready; /* a record of our term is committed */
 };
 
 /* A term begins with members, as the supervisor told. */
 void member_versions_init(struct member_versions *v, const struct members *members);
 
 /* What the whole log, committed or not, says about the members; version 0: nothing. DB_INVALID: the supervisor told an
- * older version, by which too few would be counted, and the term must not begin. */
+ * older version, by which too few would be counted, and the term must not begin. If the log names hosts, the
+ * supervisor must have told exactly the log's members. */
 enum db_err member_versions_found(struct member_versions *v, const struct members *in_log, struct errmsg *em);
 
 /* The first record of our term is committed. */
 void member_versions_on_ready(struct member_versions *v);
 
 /* The supervisor tells members. *newer: they are, and come into force with member_versions_set() once the caller can
- * count by them. DB_STALE_TERM: they are older than those in force. */
+ * count by them. DB_STALE_TERM: they are older than those in force.
+ *
+ * Once the members name hosts, several supervisors may tell versions. Then only the version in force or the next one is
+ * taken (else DB_STALE_TERM). The next one needs a ready master, and the version in force committed, unless it undoes a
+ * joint version (else DB_BUSY). */
 enum db_err member_versions_told(const struct member_versions *v, const struct members *members, bool *newer,
 				 struct errmsg *em);
 void member_versions_set(struct member_versions *v, const struct members *members);

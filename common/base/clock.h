@@ -13,6 +13,7 @@
 
 uint64_t clock_mono_us(void); /* CLOCK_MONOTONIC in microseconds */
 uint64_t clock_mono_ms(void); /* CLOCK_MONOTONIC in milliseconds */
+uint64_t clock_boot_us(void); /* CLOCK_BOOTTIME, for leases: it also runs while the host is suspended */
 uint64_t clock_wall_us(void); /* microseconds since 1970-01-01 UTC */
 
 /* Puts wall_us as strftime() would, in UTC. Microseconds since 1970 always have a date. */
