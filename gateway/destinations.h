@@ -27,6 +27,8 @@ void ask_supervisor(struct front_request *req);
 void forward_start(struct front_request *req, const char *master_http);
 /* park.c: until the role changes, a moment passes, or its deadline. */
 void park_request(struct front_request *req);
+/* park.c: until this master has its lease or steps down; for commit_timeout_ms at most. */
+void park_for_lease(struct front_request *req);
 /* wait_for_lsn.c: until this node shows min_lsn, or its deadline. */
 void wait_for_lsn(struct front_request *req);
 
@@ -38,9 +40,7 @@ void wait_for_lsn_dispatch_all(struct front_worker *w);
 void wait_for_lsn_dispatch_due(struct front_worker *w);
 /* The visible LSN has moved; any thread, while w exists. */
 void wait_for_lsn_on_visible(struct front_worker *w);
-/* Gives up requests to any other master than this one that may be asked again, so that they are. "": there is none. */
-void forward_on_master_change(struct front_worker *w, const char *master_http);
-/* Now and then: gives up what no client is there for any more. */
+/* Now and then, and when the master changes: gives up requests whose client has gone or whose master was replaced. */
 void forward_look_after(struct front_worker *w);
 
 /* ---- what destinations use of each other */

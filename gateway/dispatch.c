@@ -9,7 +9,9 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "common/base/clock.h"
 #include "gateway/destinations.h"
+#include "master/lease.h"
 
 /* What preparing the statements has shown. */
 struct prepared {
@@ -28,7 +30,7 @@ static void get_facts(struct route_facts *f, const struct front_request *req, co
 	f->is_forwarded = req->is_forwarded;
 	f->is_master = view->role == WIRE_ROLE_MASTER;
 	f->is_ready = view->ready;
-	f->knows_master = view->master_http[0] != '\0';
+	f->knows_master = view->master_http[0] != '\0' && view->contact == MASTER_HEARD;
 	f->lag_known = view->lag_known;
 	f->lag_ms = view->lag_ms;
 	f->visible_lsn = store_visible_lsn(frontend_get_options(req->worker->frontend)->store);
@@ -43,6 +45,18 @@ static void get_facts(struct route_facts *f, const struct front_request *req, co
 	f->min_lsn = query->min_lsn;
 	f->max_lag_ms = query->max_lag_ms;
 	f->has_request_id = query->request_id != NULL;
+}
+
+/* Any moment between a request's arrival and its execution will do for the lease, so one host never reads the clock. */
+static void add_lease(struct route_facts *f, struct front_request *req, uint64_t until_us)
+{
+	if (!f->is_master || until_us == LEASE_FOREVER)
+		return;
+	if (req->lease_asked_us == 0)
+		req->lease_asked_us = clock_boot_us();
+	f->lacks_lease = req->lease_asked_us >= until_us;
+	f->lag_known = until_us > 0;
+	f->lag_ms = f->lacks_lease ? (req->lease_asked_us - until_us) / 1000 + 1 : 0;
 }
 
 static void add_prepared(struct route_facts *f, const struct prepared *p, const struct query_request *query)
@@ -107,6 +121,9 @@ static void hand_over(struct front_request *req, enum route route, const struct 
 	case ROUTE_OTHER_CLUSTER:
 		federate_start(req);
 		break;
+	case ROUTE_WAIT_FOR_LEASE:
+		park_for_lease(req);
+		break;
 	case ROUTE_WAIT_FOR_LSN:
 		wait_for_lsn(req);
 		break;
@@ -151,6 +168,7 @@ static void dispatch(struct front_request *req, struct prepared *p)
 
 	role->get_view(role->roles, &view);
 	get_facts(&facts, req, &view);
+	add_lease(&facts, req, view.lease_until_us);
 	while ((route = route_of(&facts)) == ROUTE_PREPARE) {
 		if (!prepare(req, p))
 			return;

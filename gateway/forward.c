@@ -10,7 +10,8 @@
  * answer was lost is sent again if it has a request_id, and ends as REMOTE_ERROR if it has none: its outcome is
  * unknown. An answer that breaks off reaches the client as one that breaks off. What may be repeated and waits for a
  * master that has been replaced is given up and asked again at once. Another write is not: a master that handed over
- * answers it still (a dead one's connection breaks), and its answer is the only way to know its outcome.
+ * answers it still (a dead one's connection breaks), and its answer is the only way to know its outcome. A master
+ * that was replaced because its host fell silent will not answer, so all its requests count as broken connections.
  *
  * The pool of the process, whose connections it takes, makes no pauses for it after failures (at_once): who is master
  * we hear from the cluster, and a new one is asked without delay.
@@ -38,6 +39,7 @@ struct forward {
 	LIST_ENTRY(forward) listed; /* worker's list */
 	struct front_request *req;
 	char master_http[WIRE_NAME_MAX];
+	bool master_was_lost; /* MASTER_LOST, when it last was the master */
 	struct front_fetch *fetch;
 	int status;
 	char content_type[64];
@@ -302,30 +304,34 @@ void forward_start(struct front_request *req, const char *master_http)
 
 /* ---- looking after those under way */
 
-void forward_on_master_change(struct front_worker *w, const char *master_http)
+static bool client_has_gone(struct forward *f)
 {
-	struct forward *f, *next;
+	if (f->stream != NULL)
+		return http_stream_stalled_ms(f->stream) >= STALL_MS;
+	return atomic_load(http_request_gone(f->req->http)) && is_read(f->req);
+}
 
-	for (f = LIST_FIRST(&w->forwards); f != NULL; f = next) {
-		next = LIST_NEXT(f, listed);
-		if (f->stream == NULL && f->body.len == 0 && strcmp(f->master_http, master_http) != 0 &&
-		    is_repeatable(f->req))
-			front_fetch_cancel(f->fetch);
+static bool master_has_gone(struct forward *f, const struct roles_view *view)
+{
+	if (strcmp(f->master_http, view->master_http) == 0) {
+		f->master_was_lost = view->contact == MASTER_LOST;
+		return false;
 	}
+	return f->master_was_lost || (f->stream == NULL && f->body.len == 0 && is_repeatable(f->req));
 }
 
 void forward_look_after(struct front_worker *w)
 {
+	const struct role_functions *role = &frontend_get_options(w->frontend)->role;
 	struct forward *f, *next;
-	bool useless;
+	struct roles_view view;
 
+	if (LIST_EMPTY(&w->forwards))
+		return;
+	role->get_view(role->roles, &view);
 	for (f = LIST_FIRST(&w->forwards); f != NULL; f = next) {
 		next = LIST_NEXT(f, listed);
-		if (f->stream != NULL)
-			useless = http_stream_stalled_ms(f->stream) >= STALL_MS;
-		else
-			useless = atomic_load(http_request_gone(f->req->http)) && is_read(f->req);
-		if (useless)
+		if (client_has_gone(f) || master_has_gone(f, &view))
 			front_fetch_cancel(f->fetch);
 	}
 }

@@ -97,7 +97,8 @@ struct front_request {
 	uint64_t started_us;
 	uint64_t parsed_us; /* since when it is understood */
 	uint64_t deadline_ms;
-	bool is_forwarded; /* by a node of this cluster */
+	uint64_t lease_asked_us; /* clock_boot_us() when it first needed the lease; 0: it has not */
+	bool is_forwarded;       /* by a node of this cluster */
 	/* A master that had the write was lost: it may be done already. It has a request_id, and is sent again. Until
 	 * its outcome is known, no answer says that it was not executed. */
 	bool in_doubt;

@@ -78,12 +78,9 @@ void frontend_on_visible(struct frontend *f)
 static void on_role_task(struct http_task *task)
 {
 	struct front_worker *w = CONTAINER_OF(task, struct front_worker, role_task);
-	const struct role_functions *role = &w->frontend->options.role;
-	struct roles_view view;
 
 	atomic_store(&w->role_task_posted, false);
-	role->get_view(role->roles, &view);
-	forward_on_master_change(w, view.role == WIRE_ROLE_MASTER ? "" : view.master_http);
+	forward_look_after(w);
 	wait_for_lsn_dispatch_all(w);
 	park_dispatch_all(w);
 }

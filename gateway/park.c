@@ -8,9 +8,19 @@
 #include "common/base/no_master.h"
 #include "gateway/destinations.h"
 
-void park_request(struct front_request *req)
+static void enlist(struct front_request *req)
 {
 	struct front_worker *w = req->worker;
+
+	if (!req->was_parked)
+		front_count(&w->counts.parked);
+	req->was_parked = true;
+	TAILQ_INSERT_TAIL(&w->parked, req, listed);
+	front_worker_arm_tick(w);
+}
+
+void park_request(struct front_request *req)
+{
 	char reason[ERRMSG_TEXT_MAX];
 
 	if (front_request_is_over(req))
@@ -20,11 +30,24 @@ void park_request(struct front_request *req)
 		front_request_fail(req, QUERY_NO_MASTER, reason);
 		return;
 	}
-	if (!req->was_parked)
-		front_count(&w->counts.parked);
-	req->was_parked = true;
-	TAILQ_INSERT_TAIL(&w->parked, req, listed);
-	front_worker_arm_tick(w);
+	enlist(req);
+}
+
+void park_for_lease(struct front_request *req)
+{
+	const struct frontend_options *options = frontend_get_options(req->worker->frontend);
+	uint64_t waited_ms = (clock_boot_us() - req->lease_asked_us) / 1000;
+
+	if (front_request_is_over(req))
+		return;
+	if (clock_mono_ms() >= req->deadline_ms || waited_ms >= options->config->commit_timeout_ms) {
+		front_request_fail(req, QUERY_NO_QUORUM,
+				   "this master has no lease: it does not reach a majority of the voters, and may have "
+				   "been replaced; the request was not executed");
+		return;
+	}
+	enlist(req);
+	options->role.renew_lease(options->role.roles);
 }
 
 void park_dispatch_all(struct front_worker *w)

@@ -15,6 +15,13 @@
 
 struct roles;
 
+/* With several hosts, how a replica hears its master. A host that has died closes no connection. */
+enum master_contact {
+	MASTER_HEARD,
+	MASTER_LATE, /* nothing more is forwarded: the outcome of a write might stay unknown */
+	MASTER_LOST, /* silent for nearly as long as causes an election */
+};
+
 struct roles_view {
 	enum wire_role role;
 	bool ready;                      /* master: serves; replica: streams from its master */
@@ -23,6 +30,8 @@ struct roles_view {
 	uint64_t lag_ms;                 /* replica; UINT64_MAX: it is being rebuilt, nothing shall be read here */
 	bool lag_known;                  /* replica: it has had all that its master had; else it may lag any time */
 	char master_http[WIRE_NAME_MAX]; /* replica: where to forward to; "" unknown */
+	enum master_contact contact;     /* replica */
+	uint64_t lease_until_us;         /* master: see lease_until_us() */
 };
 
 /* Each is called with `roles`, by any thread. */
@@ -33,8 +42,10 @@ struct role_functions {
 	enum db_err (*submit)(struct roles *r, struct write_job *job, struct errmsg *em);
 	/* As writer_find(); WRITER_UNSURE: not the master. */
 	enum writer_knowledge (*find_write)(struct roles *r, const char *request_id);
-	/* As the master counts them; on a replica, or before the first change, those of the configuration. */
+	/* As the master counts them; before the first change, and on a replica of a cluster on one host, those of the configuration. */
 	void (*get_members)(struct roles *r, struct members *out);
+	/* Asks the replicas at once; frontend_on_role_change() follows when the lease has grown. */
+	void (*renew_lease)(struct roles *r);
 };
 
 #endif

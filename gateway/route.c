@@ -65,6 +65,18 @@ static enum route route_here(const struct route_facts *f)
 	}
 }
 
+/*
+ * Without the lease a master answers only the reads that a replica may answer. Writes wait before they are executed: a
+ * write that fails, changes nothing or finds its receipt is a read, and no quorum would confirm it.
+ */
+static bool needs_lease(const struct route_facts *f)
+{
+	bool may_read = f->kind == REQUEST_SQL || f->kind == REQUEST_READ || f->kind == REQUEST_LONG_READ ||
+			f->kind == REQUEST_JOIN;
+
+	return !may_read || !may_read_on_replica(f);
+}
+
 enum route route_of(const struct route_facts *f)
 {
 	bool shipped = f->kind == REQUEST_SHIP_READ || f->kind == REQUEST_SHIP_WRITE;
@@ -79,6 +91,8 @@ enum route route_of(const struct route_facts *f)
 		return f->is_master ? ROUTE_SUPERVISOR : to_master(f);
 	if (f->is_master && !f->is_ready)
 		return ROUTE_PARK;
+	if (f->lacks_lease && needs_lease(f))
+		return ROUTE_WAIT_FOR_LEASE;
 	if (f->kind == REQUEST_WRITE_STATE)
 		return f->is_master ? ROUTE_WRITE_STATE : to_master(f);
 	return f->is_master || may_read_on_replica(f) ? route_here(f) : to_master(f);

@@ -44,23 +44,26 @@ struct route_facts {
 	bool is_master;
 	bool is_ready;     /* a master that serves */
 	bool knows_master; /* a replica that knows the master's address */
+	bool lacks_lease;  /* a master that may have had a successor when the request came */
 	bool lag_known;
-	uint64_t lag_ms; /* of a replica; UINT64_MAX: it is being rebuilt, nothing may be read here */
+	uint64_t
+	    lag_ms; /* UINT64_MAX: a replica is being rebuilt, nothing may be read here. Master: since its lease ended */
 	uint64_t visible_lsn;
 };
 
 enum route {
-	ROUTE_PREPARE,       /* nowhere yet: prepare the statements, and ask again with what they are */
-	ROUTE_READ_HERE,     /* answered at once, on the HTTP worker */
-	ROUTE_READ_SLOWLY,   /* to a slow-query thread */
-	ROUTE_WRITE,         /* to the writer */
-	ROUTE_FILL,          /* to a slow-query thread for the other clusters' rows, then to the writer */
-	ROUTE_WRITE_STATE,   /* the master's answer to GET /writes/ID */
-	ROUTE_SUPERVISOR,    /* which keeps the members */
-	ROUTE_MASTER,        /* forwarded */
-	ROUTE_OTHER_CLUSTER, /* sent there whole */
-	ROUTE_PARK,          /* waits until there is a master that serves */
-	ROUTE_WAIT_FOR_LSN,  /* waits until this node shows min_lsn */
+	ROUTE_PREPARE,        /* nowhere yet: prepare the statements, and ask again with what they are */
+	ROUTE_READ_HERE,      /* answered at once, on the HTTP worker */
+	ROUTE_READ_SLOWLY,    /* to a slow-query thread */
+	ROUTE_WRITE,          /* to the writer */
+	ROUTE_FILL,           /* to a slow-query thread for the other clusters' rows, then to the writer */
+	ROUTE_WRITE_STATE,    /* the master's answer to GET /writes/ID */
+	ROUTE_SUPERVISOR,     /* which keeps the members */
+	ROUTE_MASTER,         /* forwarded */
+	ROUTE_OTHER_CLUSTER,  /* sent there whole */
+	ROUTE_PARK,           /* waits until there is a master that serves */
+	ROUTE_WAIT_FOR_LEASE, /* waits until a majority confirms this master */
+	ROUTE_WAIT_FOR_LSN,   /* waits until this node shows min_lsn */
 	/* Answered with an error: */
 	ROUTE_REFUSE_ROLE,       /* its token does not allow it */
 	ROUTE_REFUSE_HOPS,       /* passed on too often: clusters may refer to each other in a circle */

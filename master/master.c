@@ -57,6 +57,15 @@ static void on_deposed(void *arg, uint64_t term)
 	m->options.on_deposed(m->options.arg, term);
 }
 
+static void tell_committed_members(struct master *m)
+{
+	struct members committed;
+
+	master_get_members(m, &committed);
+	if (members_name_hosts(&committed))
+		replication_on_members_committed(m->replication, committed.version);
+}
+
 /* Readers first: whoever is told that its write is done must be able to read it. */
 static void on_committed(void *arg, uint64_t lsn)
 {
@@ -67,6 +76,7 @@ static void on_committed(void *arg, uint64_t lsn)
 		pthread_mutex_lock(&m->members_mutex);
 		member_versions_on_ready(&m->versions);
 		pthread_mutex_unlock(&m->members_mutex);
+		tell_committed_members(m);
 		log_info("master of term %" PRIu64 " is ready at lsn=%" PRIu64, m->options.term, lsn);
 		m->options.on_ready(m->options.arg);
 	}
@@ -94,6 +104,7 @@ static enum db_err find_members(struct master *m, const struct members *told, st
 	else
 		members_init(&members, m->options.config);
 	member_versions_init(&m->versions, &members);
+	m->versions.recovering = told == NULL && members_name_hosts(&members);
 	if (!members_votes(members.entries[m->options.node - 1].state))
 		return errmsg_set(em, DB_INVALID, "cannot be promoted: it is not a voting member");
 	return member_versions_found(&m->versions, in_log, em);
@@ -197,16 +208,19 @@ void master_free(struct master *m)
 static void on_members_written(struct write_job *job)
 {
 	struct master *m = CONTAINER_OF(job, struct master, job);
+	bool done = job->outcome == WRITE_DONE;
 
 	pthread_mutex_lock(&m->members_mutex);
-	if (job->outcome == WRITE_DONE)
+	if (done)
 		log_info("members version %" PRIu64 " is committed at lsn=%" PRIu64, m->versions.written.version,
 			 job->lsn);
 	else if (job->outcome == WRITE_ERROR)
 		log_warn("members version %" PRIu64 " is not written: %s", m->versions.written.version,
 			 job->error.message);
-	member_versions_end_write(&m->versions, job->outcome == WRITE_DONE);
+	member_versions_end_write(&m->versions, done);
 	pthread_mutex_unlock(&m->members_mutex);
+	if (done)
+		tell_committed_members(m);
 }
 
 static const struct query_request nobodys;
@@ -254,6 +268,8 @@ enum db_err master_set_members(struct master *m, const struct members *members, 
 			log_info("members version %" PRIu64 ": %u members, %u of them vote", members->version,
 				 members_count(members), members_voters(members));
 	}
+	if (newer && err == DB_OK)
+		m->options.on_members(m->options.arg, members);
 	pthread_mutex_lock(&m->members_mutex);
 	if (err == DB_OK) {
 		member_versions_set(&m->versions, members);
@@ -269,6 +285,18 @@ void master_get_members(struct master *m, struct members *out)
 	pthread_mutex_lock(&m->members_mutex);
 	*out = m->versions.committed;
 	pthread_mutex_unlock(&m->members_mutex);
+}
+
+void master_get_members_in_force(struct master *m, struct members *out)
+{
+	pthread_mutex_lock(&m->members_mutex);
+	*out = m->versions.force;
+	pthread_mutex_unlock(&m->members_mutex);
+}
+
+void master_redial(struct master *m, uint32_t nodes)
+{
+	replication_redial(m->replication, nodes);
 }
 
 enum db_err master_submit(struct master *m, struct write_job *job)

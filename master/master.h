@@ -33,6 +33,8 @@ struct master_options {
 	void (*on_ready)(void *arg);                      /* once: the term's first record is committed */
 	void (*on_deposed)(void *arg, uint64_t term);     /* a replica answers to a newer term */
 	void (*on_failed)(void *arg, const char *reason); /* the log cannot be written any more */
+	/* master_set_members() has put a newer version in force, and is about to write it. */
+	void (*on_members)(void *arg, const struct members *members);
 	void *arg;
 	struct timings *timings; /* as writer_options.timings */
 };
@@ -50,6 +52,8 @@ void master_free(struct master *m); /* stops first; NULL is fine */
 enum db_err master_set_members(struct master *m, const struct members *members, struct errmsg *em);
 /* The newest members that our log has committed; version 0: none. */
 void master_get_members(struct master *m, struct members *out);
+void master_get_members_in_force(struct master *m, struct members *out);
+void master_redial(struct master *m, uint32_t nodes); /* as replication_redial() */
 
 enum db_err master_submit(struct master *m, struct write_job *job);          /* as writer_submit() */
 enum writer_knowledge master_find(struct master *m, const char *request_id); /* as writer_find() */

@@ -57,7 +57,9 @@ static enum db_err check_follows(const struct member_versions *v, const struct m
 enum db_err member_versions_told(const struct member_versions *v, const struct members *members, bool *newer,
 				 struct errmsg *em)
 {
-	if (members_name_hosts(&v->force) && !members_equal(members, &v->force)) {
+	bool leaves_hosts = v->recovering && !members_name_hosts(members);
+
+	if (members_name_hosts(&v->force) && !leaves_hosts && !members_equal(members, &v->force)) {
 		enum db_err err = check_follows(v, members, em);
 
 		*newer = err == DB_OK;
@@ -74,6 +76,7 @@ void member_versions_set(struct member_versions *v, const struct members *member
 {
 	assert(members->version >= v->force.version); /* (1) */
 	v->force = *members;
+	v->recovering = v->recovering && members_name_hosts(members);
 }
 
 bool member_versions_begin_write(struct member_versions *v)
@@ -91,4 +94,12 @@ void member_versions_end_write(struct member_versions *v, bool committed)
 	v->writing = false;
 	if (committed)
 		v->committed = v->written;
+}
+
+unsigned member_versions_quorums(const struct members *members, enum durability durability, bool settled,
+				 struct members_quorum out[2])
+{
+	if (durability == DURABILITY_ASYNC && !settled && members_name_hosts(members))
+		durability = DURABILITY_QUORUM;
+	return members_quorums(members, durability, out);
 }

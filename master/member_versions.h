@@ -25,7 +25,8 @@ struct member_versions {
 	struct members committed; /* in the log. Version 0: none */
 	struct members written;   /* by the write under way, or the last one */
 	bool writing;
-	bool ready; /* a record of our term is committed */
+	bool recovering; /* set by the owner: no election made this master, and it may be told members without hosts */
+	bool ready;      /* a record of our term is committed */
 };
 
 /* A term begins with members, as the supervisor told. */
@@ -53,5 +54,10 @@ void member_versions_set(struct member_versions *v, const struct members *member
  * came of it. */
 bool member_versions_begin_write(struct member_versions *v);
 void member_versions_end_write(struct member_versions *v, bool committed);
+
+/* As members_quorums(). settled: the master is ready, and these members are committed. Until then members that name
+ * hosts count by majorities also with `async`, because supervisors take a committed version as final. */
+unsigned member_versions_quorums(const struct members *members, enum durability durability, bool settled,
+				 struct members_quorum out[2]);
 
 #endif

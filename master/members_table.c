@@ -8,7 +8,9 @@
 
 #include "common/base/log.h"
 
-#define TABLE "_grizzly_members"
+#define TABLE        "_grizzly_members"
+#define COLUMNS      "node, state, http_port, replication_port, ack_port, version"
+#define HOST_COLUMNS ", host, endpoint_port" /* only once the members have named hosts */
 
 static void put_cluster(char out[33], const uint8_t cluster_id[16])
 {
@@ -20,23 +22,31 @@ static void put_cluster(char out[33], const uint8_t cluster_id[16])
 
 void members_table_put_sql(struct buf *out, const struct members *members, const uint8_t cluster_id[16])
 {
+	bool hosts = members_name_hosts(members);
 	const char *separator = "";
 	char cluster[33];
 	unsigned n;
 
 	put_cluster(cluster, cluster_id);
-	buf_puts(out, "CREATE TABLE IF NOT EXISTS " TABLE "(node INTEGER PRIMARY KEY, state TEXT NOT NULL, "
-		      "http_port INTEGER NOT NULL, replication_port INTEGER NOT NULL, ack_port INTEGER NOT NULL, "
-		      "version INTEGER NOT NULL, cluster TEXT NOT NULL); DELETE FROM " TABLE "; INSERT INTO " TABLE
-		      "(node, state, http_port, replication_port, ack_port, version, cluster) VALUES ");
+	if (hosts) /* the table may lack their columns */
+		buf_puts(out, "DROP TABLE IF EXISTS " TABLE "; ");
+	buf_printf(out,
+		   "CREATE TABLE IF NOT EXISTS " TABLE "(node INTEGER PRIMARY KEY, state TEXT NOT NULL, "
+		   "http_port INTEGER NOT NULL, replication_port INTEGER NOT NULL, ack_port INTEGER NOT NULL, "
+		   "version INTEGER NOT NULL, cluster TEXT NOT NULL%s); DELETE FROM " TABLE "; INSERT INTO " TABLE
+		   "(" COLUMNS ", cluster%s) VALUES ",
+		   hosts ? ", host TEXT, endpoint_port INTEGER" : "", hosts ? HOST_COLUMNS : "");
 	for (n = 0; n < MEMBERS_MAX; n++) {
 		const struct members_entry *e = &members->entries[n];
 
 		if (e->state == MEMBERS_NONE)
 			continue;
-		buf_printf(out, "%s(%u, '%s', %u, %u, %u, %" PRIu64 ", '%s')", separator, n + 1,
+		buf_printf(out, "%s(%u, '%s', %u, %u, %u, %" PRIu64 ", '%s'", separator, n + 1,
 			   members_state_name(e->state), e->http_port, e->replication_port, e->ack_port,
 			   members->version, cluster);
+		if (hosts)
+			buf_printf(out, ", '%s', %u", e->host, e->endpoint_port);
+		buf_puts(out, ")");
 		separator = ", ";
 	}
 	buf_put(out, "", 1);
@@ -48,6 +58,16 @@ static bool take_port(sqlite3_stmt *stmt, int column, uint16_t *out)
 
 	*out = (uint16_t)v;
 	return v > 0 && v <= UINT16_MAX;
+}
+
+static bool take_host(struct members_entry *e, sqlite3_stmt *stmt)
+{
+	const char *host = sqlite3_column_count(stmt) > 6 ? (const char *)sqlite3_column_text(stmt, 6) : NULL;
+
+	if (host == NULL)
+		return true;
+	return snprintf(e->host, sizeof(e->host), "%s", host) < (int)sizeof(e->host) &&
+	       take_port(stmt, 7, &e->endpoint_port);
 }
 
 /* One row. False: it makes no sense. */
@@ -64,7 +84,7 @@ static bool take_row(struct members *m, sqlite3_stmt *stmt)
 	m->version = (uint64_t)version;
 	e = &m->entries[node - 1];
 	return members_state_parse(state, &e->state) && take_port(stmt, 2, &e->http_port) &&
-	       take_port(stmt, 3, &e->replication_port) && take_port(stmt, 4, &e->ack_port);
+	       take_port(stmt, 3, &e->replication_port) && take_port(stmt, 4, &e->ack_port) && take_host(e, stmt);
 }
 
 static enum db_err take_rows(struct members *out, sqlite3 *db, sqlite3_stmt *stmt, struct errmsg *em)
@@ -83,27 +103,28 @@ static enum db_err take_rows(struct members *out, sqlite3 *db, sqlite3_stmt *stm
 	return DB_OK;
 }
 
-static bool has_table(sqlite3 *db)
+static bool has_column(sqlite3 *db, const char *name)
 {
-	return sqlite3_table_column_metadata(db, "main", TABLE, "cluster", NULL, NULL, NULL, NULL, NULL) == SQLITE_OK;
+	return sqlite3_table_column_metadata(db, "main", TABLE, name, NULL, NULL, NULL, NULL, NULL) == SQLITE_OK;
 }
 
 enum db_err members_table_read(struct members *out, struct store *store, const uint8_t cluster_id[16],
 			       struct errmsg *em)
 {
-	static const char sql[] =
-	    "SELECT node, state, http_port, replication_port, ack_port, version FROM " TABLE " WHERE cluster = ?1";
+	const char *sql = "SELECT " COLUMNS " FROM " TABLE " WHERE cluster = ?1";
 	sqlite3_stmt *stmt = NULL;
 	sqlite3 *db = NULL;
 	char cluster[33];
 	enum db_err err;
 
 	memset(out, 0, sizeof(*out));
-	err = store_open_writer(store, &db, em); /* readers do not see what is not committed */
+	err = store_open_reader_at(store, store_tip_lsn(store), &db, em);
 	if (err != DB_OK)
 		return err;
-	if (!has_table(db))
+	if (!has_column(db, "cluster"))
 		goto close_db; /* the members never changed */
+	if (has_column(db, "host"))
+		sql = "SELECT " COLUMNS HOST_COLUMNS " FROM " TABLE " WHERE cluster = ?1";
 	put_cluster(cluster, cluster_id);
 	if (sqlite3_prepare_v2(db, sql, -1, &stmt, NULL) != SQLITE_OK ||
 	    sqlite3_bind_text(stmt, 1, cluster, -1, SQLITE_STATIC) != SQLITE_OK)

@@ -2,11 +2,13 @@
 #include "master/replication.h"
 
 #include <pthread.h>
+#include <stdatomic.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "common/base/clock.h"
 #include "master/commit.h"
+#include "master/member_versions.h"
 
 #define TICKS_QUIET 3
 
@@ -20,10 +22,12 @@ struct replication {
 	struct mesh *mesh;                   /* borrowed */
 	unsigned node;                       /* our own number, from 1 */
 	struct members_entry self;
+	atomic_bool hosts; /* the members name hosts */
 	pthread_rwlock_t senders_lock;
 	struct sender *senders[MEMBERS_MAX]; /* NULL: no member, or ourselves */
 	pthread_mutex_t mutex;               /* guards commit and the fields below */
 	struct commit *commit;
+	struct members members;
 	struct write_load load;
 	uint64_t announced_lsn; /* what on_committed was told */
 	bool announcing;        /* a thread is telling it */
@@ -154,7 +158,8 @@ void replication_on_message(struct replication *r, const struct wire_msg *msg)
 	}
 	if (msg->head.term > r->term) {
 		pthread_rwlock_unlock(&r->senders_lock);
-		r->on_deposed(r->arg, msg->head.term);
+		if (!atomic_load(&r->hosts))
+			r->on_deposed(r->arg, msg->head.term);
 		return;
 	}
 	if (sender_note_minor(r->senders[index], msg->head.minor))
@@ -175,6 +180,17 @@ void replication_cut_slow(struct replication *r, uint64_t keep_lsn)
 	for (i = 0; i < MEMBERS_MAX; i++)
 		if (r->senders[i] != NULL)
 			sender_cut(r->senders[i], keep_lsn);
+	pthread_rwlock_unlock(&r->senders_lock);
+}
+
+void replication_redial(struct replication *r, uint32_t nodes)
+{
+	size_t i;
+
+	pthread_rwlock_rdlock(&r->senders_lock);
+	for (i = 0; i < MEMBERS_MAX; i++)
+		if (r->senders[i] != NULL && (nodes >> i & 1) != 0)
+			sender_redial(r->senders[i]);
 	pthread_rwlock_unlock(&r->senders_lock);
 }
 
@@ -260,18 +276,27 @@ static void remove_sender(struct replication *r, size_t index)
 	sender_free(s);
 }
 
-static void set_quorums(struct replication *r, const struct members *members)
+/* Unless other members have come into force since. */
+static void set_quorums(struct replication *r, uint64_t version, bool settled)
 {
 	struct members_quorum quorums[2];
-	unsigned count = members_quorums(members, r->config->durability, quorums);
-	bool moved;
+	bool moved = false;
 
 	pthread_mutex_lock(&r->mutex);
-	moved = commit_set_quorums(r->commit, quorums, count) > r->announced_lsn;
-	note_load(r);
+	if (version == r->members.version) {
+		unsigned count = member_versions_quorums(&r->members, r->config->durability, settled, quorums);
+
+		moved = commit_set_quorums(r->commit, quorums, count) > r->announced_lsn;
+		note_load(r);
+	}
 	pthread_mutex_unlock(&r->mutex);
 	if (moved)
 		announce(r);
+}
+
+void replication_on_members_committed(struct replication *r, uint64_t version)
+{
+	set_quorums(r, version, true);
 }
 
 enum db_err replication_set_members(struct replication *r, const struct members *members, struct errmsg *em)
@@ -279,12 +304,17 @@ enum db_err replication_set_members(struct replication *r, const struct members 
 	enum db_err err = DB_OK;
 	size_t i;
 
+	r->self = members->entries[r->node - 1];
 	for (i = 0; i < MEMBERS_MAX && err == DB_OK; i++)
 		if (members_present(members->entries[i].state) && i + 1 != r->node && r->senders[i] == NULL)
 			err = add_sender(r, i, &members->entries[i], em);
 	if (err != DB_OK)
 		return err;
-	set_quorums(r, members);
+	atomic_store(&r->hosts, members_name_hosts(members));
+	pthread_mutex_lock(&r->mutex);
+	r->members = *members;
+	pthread_mutex_unlock(&r->mutex);
+	set_quorums(r, members->version, false);
 	for (i = 0; i < MEMBERS_MAX; i++)
 		if (!members_present(members->entries[i].state) && r->senders[i] != NULL)
 			remove_sender(r, i);
@@ -333,7 +363,6 @@ enum db_err replication_create(struct replication **out, const struct replicatio
 	r->config = options->config;
 	r->mesh = options->mesh;
 	r->node = options->node;
-	r->self = options->members->entries[options->node - 1];
 	init_locks(r);
 	/* The quorums of the members replace what it begins with before anything is durable. */
 	err = commit_create(&r->commit, COMMIT_NODES_MAX, COMMIT_NODES_MAX, options->term_start_lsn, em);

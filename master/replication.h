@@ -35,7 +35,8 @@ struct replication_options {
 	uint64_t term_start_lsn;
 	/* The committed LSN moved. Called in order of LSN, never by two threads at once. */
 	void (*on_committed)(void *arg, uint64_t committed_lsn);
-	/* A replica has promised a newer term: we are deposed. Called from the acks' receiver. */
+	/* A replica has promised a newer term: we are deposed. Called from the acks' receiver. Not once the members
+	 * name hosts: there a promise may come from an election that failed. */
 	void (*on_deposed)(void *arg, uint64_t term);
 	void *arg;
 };
@@ -48,6 +49,8 @@ void replication_free(struct replication *r);
  * acknowledged from here on satisfies them. One call at a time, holding no lock that a callback of replication takes.
  * On an error (DB_NOMEM, DB_INVALID, …) the quorums are those of before. */
 enum db_err replication_set_members(struct replication *r, const struct members *members, struct errmsg *em);
+/* That version and a record of our term are committed: see member_versions_quorums(). Also from on_committed. */
+void replication_on_members_committed(struct replication *r, uint64_t version);
 
 void replication_on_sealed(struct replication *r);                      /* new records lie in the log */
 void replication_on_local_durable(struct replication *r, uint64_t lsn); /* our own fdatasync returned */
@@ -58,6 +61,9 @@ uint64_t replication_committed_lsn(struct replication *r);
 /* The log has reached its cap: senders that hold records below keep_lsn let go of them, and their replicas are sent
  * snapshots when they are heard of again. Any thread. */
 void replication_cut_slow(struct replication *r, uint64_t keep_lsn);
+
+/* Replaces the connections to these replicas (bit n: entry n), which were unreachable. Any thread. */
+void replication_redial(struct replication *r, uint32_t nodes);
 
 /* Fills at most max entries, returns how many. */
 size_t replication_get_peers(struct replication *r, struct replication_peer *out, size_t max);

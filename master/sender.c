@@ -307,6 +307,11 @@ void sender_kick(struct sender *s)
 	pump_kick(s->pump);
 }
 
+void sender_redial(struct sender *s)
+{
+	pump_reconnect(s->pump);
+}
+
 bool sender_note_minor(struct sender *s, uint8_t minor)
 {
 	return atomic_exchange(&s->minor, minor) != minor;

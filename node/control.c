@@ -2,6 +2,7 @@
 #include "node/control.h"
 
 #include <inttypes.h>
+#include <pthread.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -13,6 +14,7 @@
 #include "common/base/log.h"
 #include "common/query/answer.h"
 #include "common/wire/link.h"
+#include "common/wire/mesh.h"
 #include "node/env.h"
 #include "node/roles.h"
 #include "node/tokens.h"
@@ -20,9 +22,20 @@
 struct control {
 	struct node_env *env;
 	struct link_rep *link;
-	struct wire_msg request, reply; /* large; the handler runs one at a time */
-	struct errmsg refused;          /* what was last refused, and logged: an election asks again and again */
+	bool open_to_hosts, open_failed; /* the main thread's */
+	pthread_mutex_t mutex;           /* one request at a time; guards the rest */
+	uint64_t failovers;              /* the highest count that a supervisor has told */
+	struct wire_msg request, reply;  /* large */
+	struct errmsg refused;           /* what was last refused, and logged: an election asks again and again */
 };
+
+static void note_ask(struct control *c, const struct wire_ask *ask)
+{
+	if (ask->hosts)
+		roles_note_hosts(c->env->roles);
+	if (ask->failovers > c->failovers)
+		c->failovers = ask->failovers;
+}
 
 static enum db_err carry_out(struct control *c, const struct wire_msg *request, struct errmsg *em)
 {
@@ -30,9 +43,11 @@ static enum db_err carry_out(struct control *c, const struct wire_msg *request, 
 
 	switch (request->head.type) {
 	case WIRE_HEARTBEAT:
+		note_ask(c, &request->body.ask);
 		return DB_OK;
 	case WIRE_SET_TERM:
-		return roles_set_term(roles, request->head.term, em);
+		note_ask(c, &request->body.ask);
+		return roles_set_term(roles, request->head.term, &request->body.ask, em);
 	case WIRE_PROMOTE:
 		return roles_promote(roles, request->head.term, &request->body.members, em);
 	case WIRE_MEMBERS:
@@ -58,6 +73,7 @@ static void fill_reply(struct control *c, enum db_err err, const struct errmsg *
 	memcpy(head->cluster_id, c->env->config.cluster_id, sizeof(head->cluster_id));
 	snprintf(head->sender, sizeof(head->sender), "%s", c->env->options.id);
 	status->accepted = err == DB_OK;
+	status->failovers = c->failovers;
 	status->pid = (uint32_t)getpid();
 	snprintf(status->version, sizeof(status->version), "%s", PACKAGE_VERSION);
 	members_address(&c->env->entry, &c->env->config, CONFIG_HTTP, status->http_address);
@@ -102,17 +118,11 @@ static void answer_command_line(struct control *c, struct buf *reply)
 	buf_fini(&text);
 }
 
-static void on_request(void *arg, const void *bytes, size_t len, struct buf *reply)
+static void answer_supervisor(struct control *c, const void *bytes, size_t len, struct buf *reply)
 {
-	struct control *c = arg;
 	struct errmsg em = {0};
-	enum db_err err;
+	enum db_err err = wire_decode(&c->request, bytes, len, c->env->config.cluster_id, &em);
 
-	if (wire_decode(&c->request, bytes, len, NULL, &em) == DB_OK && c->request.head.type == WIRE_CLI_REQUEST) {
-		answer_command_line(c, reply); /* it knows no cluster id, but could enter run/ */
-		return;
-	}
-	err = wire_decode(&c->request, bytes, len, c->env->config.cluster_id, &em);
 	if (err != DB_OK) {
 		log_warn("control: dropped a message: %s", em.text);
 		return;
@@ -127,6 +137,42 @@ static void on_request(void *arg, const void *bytes, size_t len, struct buf *rep
 	wire_encode(reply, &c->reply);
 }
 
+static void on_request(void *arg, const void *bytes, size_t len, struct buf *reply)
+{
+	struct control *c = arg;
+	struct errmsg em = {0};
+
+	pthread_mutex_lock(&c->mutex);
+	if (wire_decode(&c->request, bytes, len, NULL, &em) == DB_OK && c->request.head.type == WIRE_CLI_REQUEST)
+		answer_command_line(c, reply); /* it knows no cluster id, but could enter run/ */
+	else
+		answer_supervisor(c, bytes, len, reply);
+	pthread_mutex_unlock(&c->mutex);
+}
+
+static void on_request_of_host(void *arg, const void *bytes, size_t len, struct buf *reply)
+{
+	struct control *c = arg;
+
+	pthread_mutex_lock(&c->mutex);
+	answer_supervisor(c, bytes, len, reply);
+	pthread_mutex_unlock(&c->mutex);
+}
+
+void control_open_to_hosts(struct control *c)
+{
+	char address[CONFIG_ADDRESS_MAX];
+	struct errmsg em = {0};
+
+	if (c->open_to_hosts || !roles_has_hosts(c->env->roles))
+		return;
+	config_address(&c->env->config, c->env->entry.http_port + MEMBERS_CONTROL_SPREAD, address);
+	c->open_to_hosts = mesh_serve_control(c->env->mesh, address, on_request_of_host, c, &em) == DB_OK;
+	if (!c->open_to_hosts && !c->open_failed)
+		log_error("other hosts cannot reach the control port %s: %s; trying again", address, em.text);
+	c->open_failed = !c->open_to_hosts;
+}
+
 enum db_err control_create(struct control **out, struct node_env *env, struct errmsg *em)
 {
 	struct control *c = calloc(1, sizeof(*c));
@@ -137,12 +183,13 @@ enum db_err control_create(struct control **out, struct node_env *env, struct er
 	if (c == NULL)
 		return errmsg_set(em, DB_NOMEM, "out of memory");
 	c->env = env;
+	pthread_mutex_init(&c->mutex, NULL);
 	snprintf(path, sizeof(path), "run/%.32s.ctl", env->options.id);
 	err = link_ipc_url(url, path, em);
 	if (err == DB_OK)
 		err = link_rep_create(&c->link, url, on_request, c, em);
 	if (err != DB_OK) {
-		free(c);
+		control_free(c);
 		return err;
 	}
 	*out = c;
@@ -153,6 +200,8 @@ void control_free(struct control *c)
 {
 	if (c == NULL)
 		return;
+	mesh_stop_control(c->env->mesh);
 	link_rep_free(c->link);
+	pthread_mutex_destroy(&c->mutex);
 	free(c);
 }

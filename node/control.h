@@ -17,6 +17,9 @@ struct node_env;
 
 /* DB_BUSY: another process serves this node already. */
 enum db_err control_create(struct control **out, struct node_env *env, struct errmsg *em);
+/* Once the cluster has several hosts: answers their supervisors at the HTTP port + MEMBERS_CONTROL_SPREAD. The command
+ * line is not served there. On the main thread, again and again: a port that is in use is tried again. */
+void control_open_to_hosts(struct control *c);
 void control_free(struct control *c); /* NULL is fine */
 
 #endif

@@ -15,6 +15,8 @@
 #include "node/status.h"
 #include "node/tokens.h"
 
+#define NO_MAJORITY "this master does not reach a majority of the voters"
+
 static void on_query(void *arg, struct http_request *req)
 {
 	(void)arg;
@@ -41,25 +43,49 @@ static void on_ready(void *arg, struct http_request *req)
 	struct node_env *env = arg;
 	struct buf body = {0};
 	struct roles_view view;
+	const char *why = "this replica is not being streamed to by a master";
 	char reason[1024];
 	bool is_master, readable;
 
 	roles_get_view(env->roles, &view);
 	readable = schema_watch_is_readable(env->schema, reason, sizeof(reason));
 	is_master = view.role == WIRE_ROLE_MASTER;
+	if (is_master)
+		why = view.ready ? NO_MAJORITY : "this master does not have a quorum for its term yet";
+	if (is_master ? roles_lease_left_ms(env->roles) == 0 : view.contact == MASTER_LOST)
+		view.ready = false;
 	buf_printf(&body, "{\"status\":\"%s\"", view.ready && readable ? "ok" : "error");
 	if (!readable) {
 		buf_printf(&body, ",\"code\":\"%s\",\"message\":", query_code_name(QUERY_INTERNAL));
 		json_put_string(&body, reason, strlen(reason));
 	} else if (!view.ready) {
-		no_master_reason(reason, sizeof(reason),
-				 is_master ? "this master does not have a quorum for its term yet"
-					   : "this replica is not being streamed to by a master");
+		no_master_reason(reason, sizeof(reason), why);
 		buf_printf(&body, ",\"code\":\"%s\",\"message\":", query_code_name(QUERY_NO_MASTER));
 		json_put_string(&body, reason, strlen(reason));
 	}
 	buf_printf(&body, ",\"role\":\"%s\",\"term\":%" PRIu64 "}\n", is_master ? "master" : "replica", view.term);
 	http_reply(req, view.ready && readable ? 200 : 503, "application/json", &body);
+}
+
+/* For load balancers. */
+static void on_master(void *arg, struct http_request *req)
+{
+	struct node_env *env = arg;
+	struct query_error error = {.statement = -1};
+	struct buf body = {0};
+	struct roles_view view;
+
+	roles_get_view(env->roles, &view);
+	if (view.role != WIRE_ROLE_MASTER)
+		query_error_set(&error, QUERY_NO_MASTER, "this node is a replica");
+	else if (!view.ready || roles_lease_left_ms(env->roles) == 0)
+		query_error_set(&error, QUERY_NO_QUORUM, "%s", NO_MAJORITY);
+	if (error.code != QUERY_OK) {
+		http_reply_error(req, &error);
+		return;
+	}
+	buf_printf(&body, "{\"status\":\"ok\",\"role\":\"master\",\"term\":%" PRIu64 "}\n", view.term);
+	http_reply(req, 200, "application/json", &body);
 }
 
 static void on_status(void *arg, struct http_request *req)
@@ -130,6 +156,7 @@ enum db_err endpoints_create_server(struct http_server **out, struct node_env *e
 	    {"/writes/*", HTTP_GET | HTTP_HEAD, HTTP_TOKEN, AUTH_READ, on_writes},
 	    {"/health", HTTP_GET | HTTP_HEAD, HTTP_OPEN, AUTH_NONE, on_health},
 	    {"/ready", HTTP_GET | HTTP_HEAD, HTTP_OPEN, AUTH_NONE, on_ready},
+	    {"/master", HTTP_GET | HTTP_HEAD, HTTP_OPEN, AUTH_NONE, on_master},
 	    {"/status", HTTP_GET | HTTP_HEAD, HTTP_TOKEN, AUTH_READ, on_status},
 	    {"/backup", HTTP_GET, HTTP_TOKEN, AUTH_ADMIN, on_backup},
 	    {"/metrics", HTTP_GET | HTTP_HEAD, HTTP_TOKEN, AUTH_READ, on_metrics},

@@ -24,6 +24,7 @@
 #include "common/base/wake.h"
 #include "common/http/server.h"
 #include "gateway/frontend.h"
+#include "node/control.h"
 #include "node/end_watch.h"
 #include "node/env.h"
 #include "node/last_words.h"
@@ -111,7 +112,8 @@ static enum db_err follow_role(struct node_env *env, struct snapshot_target **sn
 	is_master = view.role == WIRE_ROLE_MASTER;
 	prctl(PR_SET_NAME, is_master ? "grizzly-master" : "grizzly-replica"); /* what ps and top show */
 	if (env->endpoint_fd >= 0)
-		http_server_set_accepting(env->server, env->endpoint_listener, is_master && view.ready);
+		http_server_set_accepting(env->server, env->endpoint_listener,
+					  roles_serves_endpoint(env->roles, &view));
 	frontend_on_role_change(env->frontend);
 	return DB_OK;
 }
@@ -137,6 +139,8 @@ static enum db_err run_loop(struct node_env *env, struct snapshot_target **snaps
 	enum db_err err = follow_role(env, snapshot, em);
 
 	while (err == DB_OK && *snapshot == NULL) {
+		control_open_to_hosts(env->control);
+		roles_look_after_hosts(env->roles);
 		if (poll(fds, 3, TOKENS_LOOK_MS) < 0) {
 			if (errno == EINTR)
 				continue;
@@ -196,6 +200,13 @@ static int finish(struct node_env *env, struct snapshot_target *snapshot, bool s
 	return exit_code;
 }
 
+static int exit_code_of(enum db_err err)
+{
+	if (err == DB_STALE_TERM)
+		return EXIT_CODE_FORGOT;
+	return err == DB_INVALID ? EXIT_CODE_CONFIG : EXIT_CODE_FAILED;
+}
+
 int node_run(const struct node_options *options)
 {
 	struct node_env env = {.options = *options,
@@ -224,7 +235,7 @@ int node_run(const struct node_options *options)
 			failed = err == DB_IO;
 		}
 		if (err != DB_OK)
-			exit_code = failed ? EXIT_CODE_LOG : err == DB_INVALID ? EXIT_CODE_CONFIG : EXIT_CODE_FAILED;
+			exit_code = failed ? EXIT_CODE_LOG : exit_code_of(err);
 	}
 	if (err != DB_OK)
 		say_error(em.text);

@@ -1,6 +1,7 @@
 /* options.c - see options.h. */
 #include "node/options.h"
 
+#include <ctype.h>
 #include <errno.h>
 #include <getopt.h>
 #include <stdbool.h>
@@ -21,18 +22,20 @@ static const char *program_name(enum node_program program)
 
 static void print_usage(FILE *out, enum node_program program)
 {
-	fprintf(out,
-		"usage: %s --data-dir D --id nodeN [options]\n"
-		"\n"
-		"One node of a Grizzly cluster. grizzly-supervisor starts it; start it by hand for debugging only.\n"
-		"\n"
-		"  --data-dir D     the cluster's directory; the node's own files are below D/nodeN\n"
-		"  --id nodeN       which node this is, N counting from 1\n"
-		"  --config F       the cluster's configuration (D/cluster.json)\n"
-		"  --token-file F   the cluster's first token (D/token)\n"
-		"  --ports H,R,A    HTTP, replication and ack port (http_port + N, + 100 + N, + 200 + N)\n"
-		"  --members N      how many nodes the cluster has (replicas + 1)\n",
-		program_name(program));
+	fprintf(
+	    out,
+	    "usage: %s --data-dir D --id nodeN [options]\n"
+	    "\n"
+	    "One node of a Grizzly cluster. grizzly-supervisor starts it; start it by hand for debugging only.\n"
+	    "\n"
+	    "  --data-dir D     the cluster's directory; the node's own files are below D/nodeN\n"
+	    "  --id nodeN       which node this is, N counting from 1\n"
+	    "  --config F       the cluster's configuration (D/cluster.json)\n"
+	    "  --token-file F   the cluster's first token (D/token)\n"
+	    "  --ports H,R,A    HTTP, replication and ack port (http_port + N, + 100 + N, + 200 + N)\n"
+	    "  --members N      how many nodes the cluster has (replicas + 1)\n"
+	    "  --floor T,LSN    the cluster has several hosts; end unless the files hold this promised term and LSN\n",
+	    program_name(program));
 	if (program == NODE_PROGRAM_MASTER)
 		fprintf(out, "  --term T         become master of term T, which must be newer than any promised (1)\n");
 	fprintf(out,
@@ -41,7 +44,8 @@ static void print_usage(FILE *out, enum node_program program)
 		"\n"
 		"The endpoint's listening socket is inherited as descriptor 3 when LISTEN_FDS and LISTEN_PID say so.\n"
 		"Exit codes: 0 stopped by a signal, 1 failed, 2 usage or configuration error, or a port in use,\n"
-		"4 the log cannot be written or synced, 5 the disk did not deliver a page of the node's files.\n");
+		"4 the log cannot be written or synced, 5 the disk did not deliver a page of the node's files,\n"
+		"6 the files hold less than --floor.\n");
 }
 
 static bool parse_node(const char *id, unsigned *node)
@@ -91,6 +95,18 @@ static bool parse_term(const char *text, uint64_t *term)
 	return text[0] >= '1' && text[0] <= '9' && *end == '\0' && errno == 0 && *term < UINT64_MAX;
 }
 
+static bool parse_floor(const char *text, struct floor *floor)
+{
+	char *end;
+
+	errno = 0;
+	floor->promised_term = strtoull(text, &end, 10);
+	if (!isdigit((unsigned char)text[0]) || end[0] != ',' || !isdigit((unsigned char)end[1]))
+		return false;
+	floor->lsn = strtoull(end + 1, &end, 10);
+	return *end == '\0' && errno == 0;
+}
+
 static int usage_error(enum node_program program, const char *what, const char *value)
 {
 	fprintf(stderr, "%s: %s%s%s\nTry --help.\n", program_name(program), what, value != NULL ? ": " : "",
@@ -110,11 +126,17 @@ static int check(const struct node_options *o, enum node_program program)
 int node_options_parse(struct node_options *out, enum node_program program, int argc, char **argv)
 {
 	static const struct option known[] = {
-	    {"data-dir", required_argument, NULL, 'd'}, {"id", required_argument, NULL, 'i'},
-	    {"config", required_argument, NULL, 'c'},   {"token-file", required_argument, NULL, 't'},
-	    {"ports", required_argument, NULL, 'p'},    {"members", required_argument, NULL, 'm'},
-	    {"term", required_argument, NULL, 'T'},     {"help", no_argument, NULL, 'h'},
-	    {"version", no_argument, NULL, 'V'},        {NULL, 0, NULL, 0},
+	    {"data-dir", required_argument, NULL, 'd'},
+	    {"id", required_argument, NULL, 'i'},
+	    {"config", required_argument, NULL, 'c'},
+	    {"token-file", required_argument, NULL, 't'},
+	    {"ports", required_argument, NULL, 'p'},
+	    {"members", required_argument, NULL, 'm'},
+	    {"term", required_argument, NULL, 'T'},
+	    {"help", no_argument, NULL, 'h'},
+	    {"version", no_argument, NULL, 'V'},
+	    {"floor", required_argument, NULL, 'f'},
+	    {NULL, 0, NULL, 0},
 	};
 	int c;
 
@@ -140,6 +162,10 @@ int node_options_parse(struct node_options *out, enum node_program program, int 
 		} else if (c == 'm') {
 			if (!parse_members(optarg, &out->members))
 				return usage_error(program, "--members expects a number from 1", optarg);
+		} else if (c == 'f') {
+			out->has_floor = true;
+			if (!parse_floor(optarg, &out->floor))
+				return usage_error(program, "--floor expects a term and an LSN like 33,1200", optarg);
 		} else if (c == 'T' && program == NODE_PROGRAM_MASTER) {
 			if (!parse_term(optarg, &out->term))
 				return usage_error(program, "--term expects a number from 1", optarg);

@@ -4,9 +4,11 @@
 #ifndef GRIZZLY_NODE_OPTIONS_H
 #define GRIZZLY_NODE_OPTIONS_H
 
+#include <stdbool.h>
 #include <stdint.h>
 
 #include "common/base/err.h"
+#include "common/base/floor.h"
 
 struct node_options {
 	const char *data_dir;    /* the cluster's directory */
@@ -17,6 +19,8 @@ struct node_options {
 	unsigned node;           /* from id */
 	unsigned members;        /* of the cluster; 0: as the configuration says */
 	unsigned ports[3];       /* HTTP, replication, acks; all 0: as the configuration says */
+	bool has_floor;          /* and so the cluster has several hosts */
+	struct floor floor;
 };
 
 enum node_program { NODE_PROGRAM_MASTER, NODE_PROGRAM_REPLICA };

@@ -78,7 +78,7 @@ static enum db_err start_gateway(struct node_env *env, struct errmsg *em)
 {
 	struct frontend_options options = {
 	    .store = env->own.store,
-	    .role = {env->roles, roles_get_view, roles_submit, roles_find_write, roles_get_members},
+	    .role = {env->roles, roles_get_view, roles_submit, roles_find_write, roles_get_members, roles_renew_lease},
 	    .lost_writes = env->lost_writes,
 	    .config = &env->config,
 	    .node_id = env->options.id,
@@ -118,7 +118,8 @@ static enum db_err start_http(struct node_env *env, struct errmsg *em)
  * them if they were changed. */
 static enum db_err begin_as_master(struct node_env *env, struct errmsg *em)
 {
-	enum db_err err = roles_set_term(env->roles, env->options.term, em);
+	const struct wire_ask ask = {0};
+	enum db_err err = roles_set_term(env->roles, env->options.term, &ask, em);
 
 	return err == DB_OK ? roles_promote(env->roles, env->options.term, NULL, em) : err;
 }

@@ -12,8 +12,10 @@
 #include "common/base/wake.h"
 #include "node/disk_watch.h"
 #include "replica/lost_writes.h"
+#include "replica/promise.h"
 
 #define TELL_AGAIN_MS 1000u
+#define DRAIN_MS      5000u /* with several hosts a drain ends by itself: its supervisor may be cut off */
 
 /* ---- callbacks of the roles: they leave news and wake the main thread */
 
@@ -21,6 +23,13 @@
 static void tell_main(struct roles *r)
 {
 	wake_up(r->env->wake_fd);
+}
+
+static void set_master_http(struct roles *r, const char *address)
+{
+	pthread_mutex_lock(&r->news_mutex);
+	snprintf(r->master_http, sizeof(r->master_http), "%s", address);
+	pthread_mutex_unlock(&r->news_mutex);
 }
 
 static enum db_err keep_promise(void *arg, uint64_t term, struct errmsg *em)
@@ -31,16 +40,13 @@ static enum db_err keep_promise(void *arg, uint64_t term, struct errmsg *em)
 
 	store_u64le(bytes, term);
 	err = slotfile_write(&r->promise_file, bytes, sizeof(bytes), em);
-	if (err == DB_OK)
-		atomic_store(&r->promised_term, term);
-	return err;
-}
-
-static void set_master_http(struct roles *r, const char *address)
-{
-	pthread_mutex_lock(&r->news_mutex);
-	snprintf(r->master_http, sizeof(r->master_http), "%s", address);
-	pthread_mutex_unlock(&r->news_mutex);
+	if (err != DB_OK)
+		return err;
+	atomic_store(&r->promised_term, term);
+	if (roles_has_hosts(r))
+		set_master_http(r, ""); /* a dead host refuses no connection: requests would wait there */
+	lease_links_set_term(r->lease, term);
+	return DB_OK;
 }
 
 static void on_master(void *arg, const char *id, const char *http_address, uint64_t term)
@@ -131,8 +137,11 @@ static enum db_err start_master(struct roles *r, uint64_t term, const struct mem
 					       .on_ready = on_ready,
 					       .on_deposed = on_deposed,
 					       .on_failed = on_failed,
+					       .on_members = roles_lead,
 					       .timings = &r->env->timings,
 					       .arg = r};
+	struct members in_force;
+	enum db_err err;
 
 	/* What was heard while we were master of an older term, or were told by somebody who made it up, does not
 	 * concern this one: whoever has a newer term says so again. */
@@ -141,7 +150,15 @@ static enum db_err start_master(struct roles *r, uint64_t term, const struct mem
 	pthread_mutex_unlock(&r->news_mutex);
 	r->draining = false;
 	r->master_term = term;
-	return master_create(&r->master, &options, em);
+	err = master_create(&r->master, &options, em);
+	if (err != DB_OK)
+		return err;
+	r->answered_term = 0;
+	master_get_members_in_force(r->master, &in_force);
+	/* A master that is being recovered has no lease until it is told members without the lost hosts. */
+	if (members != NULL || !members_name_hosts(&in_force))
+		roles_lead(r, &in_force);
+	return DB_OK;
 }
 
 /* Stops acknowledging at once, then turns replica. When that fails the node has no role left and must end. */
@@ -150,6 +167,8 @@ static enum db_err step_down(struct roles *r, uint64_t newer_term, struct errmsg
 	enum db_err err;
 
 	log_info("steps down: term %" PRIu64 " is superseded by %" PRIu64, r->master_term, newer_term);
+	lease_links_step_down(r->lease);
+	atomic_store(&r->drain_until_ms, 0);
 	master_free(r->master);
 	r->master = NULL;
 	r->draining = false;
@@ -166,7 +185,7 @@ static enum db_err check_has_role(const struct roles *r, struct errmsg *em)
 	return DB_OK;
 }
 
-static enum db_err set_term_locked(struct roles *r, uint64_t term, struct errmsg *em)
+static enum db_err set_term_locked(struct roles *r, uint64_t term, const struct wire_ask *ask, struct errmsg *em)
 {
 	uint64_t promised_term = atomic_load(&r->promised_term);
 	enum db_err err = check_has_role(r, em);
@@ -177,14 +196,21 @@ static enum db_err set_term_locked(struct roles *r, uint64_t term, struct errmsg
 		return errmsg_set(em, DB_STALE_TERM, "promised term %" PRIu64 " already", promised_term);
 	if (r->master != NULL && r->master_term == term)
 		return DB_OK;
-	if (r->master != NULL)
+	err = lease_links_take_term(r->lease, term, ask, em);
+	if (err == DB_OK && r->master != NULL)
 		err = step_down(r, term, em);
 	if (err == DB_OK)
 		err = replica_set_term(r->replica, term, em);
+	if (err != DB_OK) {
+		lease_links_set_term(r->lease, atomic_load(&r->promised_term));
+		return err;
+	}
+	roles_read_tip_members(r);
 	/* The promise stands, it only does not count. */
-	if (err == DB_OK && atomic_load(&r->rebuilding))
-		err = errmsg_set(em, DB_INVALID, "cannot be counted on: %s", REBUILDING_TEXT);
-	return err;
+	if (atomic_load(&r->rebuilding))
+		return errmsg_set(em, DB_INVALID, "cannot be counted on: %s", REBUILDING_TEXT);
+	r->answered_term = term;
+	return DB_OK;
 }
 
 static enum db_err promote_locked(struct roles *r, uint64_t term, const struct members *members, struct errmsg *em)
@@ -207,6 +233,10 @@ static enum db_err promote_locked(struct roles *r, uint64_t term, const struct m
 		return errmsg_set(em, DB_INVALID, "cannot be promoted: %s", status.reason);
 	if (status.state == WALRECEIVER_REPLACED)
 		return errmsg_set(em, DB_INVALID, "cannot be promoted: a snapshot takes its store's place");
+	if (roles_has_hosts(r))
+		err = promise_check_promotion(term, r->answered_term, wal_last(store_wal(r->env->own.store)).term, em);
+	if (err != DB_OK)
+		return err;
 	replica_free(r->replica);
 	r->replica = NULL;
 	err = start_master(r, term, members, em);
@@ -220,12 +250,14 @@ static enum db_err promote_locked(struct roles *r, uint64_t term, const struct m
 	return err;
 }
 
-enum db_err roles_set_term(struct roles *r, uint64_t term, struct errmsg *em)
+enum db_err roles_set_term(struct roles *r, uint64_t term, const struct wire_ask *ask, struct errmsg *em)
 {
-	enum db_err err;
+	enum db_err err = lease_links_check_term(r->lease, term, ask, em);
 
+	if (err != DB_OK) /* refused without the lock, which would hold up records and reads */
+		return err;
 	pthread_rwlock_wrlock(&r->lock);
-	err = set_term_locked(r, term, em);
+	err = set_term_locked(r, term, ask, em);
 	pthread_rwlock_unlock(&r->lock);
 	tell_main(r);
 	return err;
@@ -259,20 +291,25 @@ enum db_err roles_set_members(struct roles *r, uint64_t term, const struct membe
 	return err;
 }
 
+void roles_set_draining(struct roles *r, bool draining)
+{
+	if (draining != r->draining)
+		log_info("%s", draining ? "drains: writes wait, a switchover is under way"
+					: "resumes: the switchover was given up");
+	r->draining = draining;
+	atomic_store(&r->drain_until_ms, draining && roles_has_hosts(r) ? clock_mono_ms() + DRAIN_MS : 0);
+	master_set_draining(r->master, draining);
+}
+
 enum db_err roles_drain(struct roles *r, bool draining, struct errmsg *em)
 {
 	enum db_err err = DB_OK;
 
 	pthread_rwlock_wrlock(&r->lock);
-	if (r->master == NULL) {
+	if (r->master == NULL)
 		err = errmsg_set(em, DB_INVALID, "not the master");
-	} else {
-		if (draining != r->draining)
-			log_info("%s", draining ? "drains: writes wait, a switchover is under way"
-						: "resumes: the switchover was given up");
-		r->draining = draining;
-		master_set_draining(r->master, draining);
-	}
+	else
+		roles_set_draining(r, draining);
 	pthread_rwlock_unlock(&r->lock);
 	return err;
 }
@@ -285,6 +322,7 @@ enum db_err roles_settle(struct roles *r, struct errmsg *em)
 
 	pthread_mutex_lock(&r->news_mutex);
 	newer_term = r->deposed_by_term;
+	r->deposed_by_term = 0;
 	memcpy(failure, r->failure, sizeof(failure));
 	pthread_mutex_unlock(&r->news_mutex);
 	if (failure[0] != '\0')
@@ -368,12 +406,32 @@ void roles_set_rebuilt(struct roles *r)
 	atomic_store(&r->rebuilding, false);
 }
 
+/* True: the message was a clock or an echo. Takes no lock of the roles. */
+static bool take_for_lease(struct roles *r, const struct wire_msg *msg)
+{
+	uint64_t promised_term = atomic_load(&r->promised_term);
+
+	if (msg->head.type != WIRE_CLOCK && msg->head.type != WIRE_ECHO)
+		return false;
+	if (!wire_term_is_credible(msg->head.term, promised_term))
+		return true;
+	if (msg->head.type == WIRE_CLOCK && msg->head.term >= promised_term)
+		roles_note_hosts(r);
+	if (lease_links_on_message(r->lease, msg))
+		on_deposed(r, msg->head.term);
+	return true;
+}
+
 bool roles_on_replication_message(struct roles *r, const struct wire_msg *msg)
 {
 	bool welcome = true;
 
+	if (take_for_lease(r, msg))
+		return true;
 	pthread_rwlock_rdlock(&r->lock);
 	if (r->replica != NULL) {
+		if (msg->head.type == WIRE_HELLO && lease_links_take_missed(r->lease))
+			replica_drop_ack_link(r->replica);
 		welcome = replica_on_message(r->replica, msg);
 		look_for_news(r);
 	} else if (msg->head.type == WIRE_HELLO && msg->head.term > r->master_term &&
@@ -386,6 +444,8 @@ bool roles_on_replication_message(struct roles *r, const struct wire_msg *msg)
 
 void roles_on_ack_message(struct roles *r, const struct wire_msg *msg)
 {
+	if (take_for_lease(r, msg))
+		return;
 	pthread_rwlock_rdlock(&r->lock);
 	if (r->master != NULL)
 		master_on_message(r->master, msg);
@@ -416,6 +476,20 @@ static enum db_err open_promise(struct roles *r, struct errmsg *em)
 	return err;
 }
 
+static enum db_err check_floor(struct roles *r, struct errmsg *em)
+{
+	const struct node_options *options = &r->env->options;
+	const struct floor held = {atomic_load(&r->promised_term), store_tip_lsn(r->env->own.store)};
+	struct errmsg why = {0};
+
+	if (!options->has_floor ||
+	    promise_check_floor(&options->floor, &held, atomic_load(&r->rebuilding), &why) == DB_OK)
+		return DB_OK;
+	return errmsg_set(em, DB_STALE_TERM,
+			  "%s was emptied or is an older copy: %.120s; REMOVE REPLICA, then add a new one", options->id,
+			  why.text);
+}
+
 static void init_locks(struct roles *r)
 {
 	pthread_rwlockattr_t attr;
@@ -439,14 +513,20 @@ enum db_err roles_create(struct roles **out, struct node_env *env, struct errmsg
 	r->env = env;
 	r->promise_file.fd = -1;
 	atomic_init(&r->rebuilding, !standing_counts(env->own.standing));
+	atomic_init(&r->hosts, env->options.has_floor);
 	init_locks(r);
 	err = open_promise(r, em);
+	if (err == DB_OK)
+		err = check_floor(r, em);
+	if (err == DB_OK)
+		err = lease_links_create(&r->lease, env, atomic_load(&r->promised_term), em);
 	if (err == DB_OK)
 		err = start_replica(r, em);
 	if (err != DB_OK) {
 		roles_free(r);
 		return err;
 	}
+	roles_read_tip_members(r);
 	*out = r;
 	return DB_OK;
 }
@@ -456,6 +536,8 @@ void roles_stop(struct roles *r)
 	if (r == NULL)
 		return;
 	pthread_rwlock_wrlock(&r->lock);
+	if (r->master != NULL)
+		lease_links_step_down(r->lease);
 	master_free(r->master);
 	replica_free(r->replica);
 	r->master = NULL;
@@ -468,6 +550,7 @@ void roles_free(struct roles *r)
 	if (r == NULL)
 		return;
 	roles_stop(r);
+	lease_links_free(r->lease);
 	snapshot_target_free(r->snapshot);
 	slotfile_close(&r->promise_file);
 	pthread_rwlock_destroy(&r->lock);

@@ -23,7 +23,7 @@
 
 struct node_env;
 
-/* Starts as a replica. */
+/* Starts as a replica. DB_STALE_TERM: its files hold less than --floor. */
 enum db_err roles_create(struct roles **out, struct node_env *env, struct errmsg *em);
 /* Ends the role for good: waiting writes are answered, the view says replica without a master. NULL is fine. */
 void roles_stop(struct roles *r);
@@ -34,6 +34,7 @@ void roles_get_view(struct roles *r, struct roles_view *out);
 enum db_err roles_submit(struct roles *r, struct write_job *job, struct errmsg *em);
 enum writer_knowledge roles_find_write(struct roles *r, const char *request_id);
 void roles_get_members(struct roles *r, struct members *out);
+void roles_renew_lease(struct roles *r);
 
 /* Messages of the replication socket and of the ack socket, decoded. False: the connection should be closed, see
  * walreceiver_on_message(). */
@@ -41,8 +42,8 @@ bool roles_on_replication_message(struct roles *r, const struct wire_msg *msg);
 void roles_on_ack_message(struct roles *r, const struct wire_msg *msg);
 
 /* The supervisor's commands; each is idempotent. DB_STALE_TERM: a newer term is promised. DB_INVALID: not possible in
- * the present role, em says why. */
-enum db_err roles_set_term(struct roles *r, uint64_t term, struct errmsg *em);
+ * the present role, em says why. DB_BUSY: not yet. */
+enum db_err roles_set_term(struct roles *r, uint64_t term, const struct wire_ask *ask, struct errmsg *em);
 /* members NULL: those that the log knows, or else the configuration's. */
 enum db_err roles_promote(struct roles *r, uint64_t term, const struct members *members, struct errmsg *em);
 enum db_err roles_set_members(struct roles *r, uint64_t term, const struct members *members, struct errmsg *em);
@@ -51,6 +52,15 @@ enum db_err roles_drain(struct roles *r, bool draining, struct errmsg *em);
 /* On the main thread, which is woken (env.h: wake_fd) when the view has changed or there is work for these. Steps down
  * when a newer term was seen. DB_IO: the log cannot be written any more, the process must end. */
 enum db_err roles_settle(struct roles *r, struct errmsg *em);
+
+/* Several hosts. A node learns of them from --floor, a supervisor, the members or a clock, and wakes the main thread. */
+void roles_note_hosts(struct roles *r);
+bool roles_has_hosts(struct roles *r);
+uint64_t roles_lease_left_ms(struct roles *r); /* as in wire_node_status */
+/* Whether this node accepts at its host's endpoint: the master does, and replicas where no master is on their host. */
+bool roles_serves_endpoint(struct roles *r, const struct roles_view *view);
+/* In each turn of the main thread: renews links to replicas that are back, ends a drain whose supervisor is gone. */
+void roles_look_after_hosts(struct roles *r);
 
 /* What the owner has to do for the roles. */
 struct roles_news {

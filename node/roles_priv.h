@@ -1,5 +1,6 @@
 /*
- * roles_priv.h - what roles.c (the roles and the switch between them) and roles_status.c (what is told of them) share.
+ * roles_priv.h - what roles.c (the roles and the switch between them), roles_hosts.c (several hosts) and
+ * roles_status.c (what is told of them) share.
  */
 #ifndef GRIZZLY_NODE_ROLES_PRIV_H
 #define GRIZZLY_NODE_ROLES_PRIV_H
@@ -9,6 +10,7 @@
 
 #include "common/base/slotfile.h"
 #include "node/env.h"
+#include "node/lease_links.h"
 #include "node/roles.h"
 #include "replica/replica.h"
 
@@ -20,21 +22,37 @@ struct roles {
 	atomic_uint_fast64_t promised_term; /* durable; written under the lock or by the replica's message thread */
 
 	atomic_bool rebuilding;
+	atomic_bool hosts;                   /* the cluster is known to have several */
+	atomic_uint_fast64_t drain_until_ms; /* 0: no drain ends by itself */
+	struct lease_links *lease;
+	uint64_t tip_members_checksum; /* of the record at which tip_members were read; under the replica's mutex */
 
 	pthread_rwlock_t lock; /* guards the two pointers: exactly one is set, none after roles_stop() */
 	struct replica *replica;
 	struct master *master;
 	uint64_t master_term;
+	uint64_t answered_term; /* see promise_check_promotion() */
 	bool draining;
 	struct members log_members; /* as seen when it was last to be promoted */
 
 	pthread_mutex_t news_mutex; /* guards everything below; taken last */
 	char master_http[WIRE_NAME_MAX];
+	struct members tip_members; /* with several hosts: the newest in a replica's log */
 	uint64_t deposed_by_term;
 	char failure[ERRMSG_TEXT_MAX];
 	struct snapshot_target *snapshot; /* received whole, not taken yet */
 	bool diverged, rebuilt;           /* for roles_take_news() */
 	uint64_t told_ms;                 /* when the main thread was last woken for them */
 };
+
+/* roles.c. On a master, with the lock held exclusively. */
+void roles_set_draining(struct roles *r, bool draining);
+
+/* roles_hosts.c. With the lock held. */
+void roles_lead(void *arg, const struct members *members); /* arg: the roles. The master's lease counts by these */
+/* The rest on a replica. Reading is skipped while a message is handled, which the exclusive lock rules out. */
+void roles_read_tip_members(struct roles *r);
+void roles_get_tip_members(struct roles *r, struct members *out);     /* reads them again if they may have changed */
+void roles_get_replica_members(struct roles *r, struct members *out); /* its master's, or else its log's */
 
 #endif

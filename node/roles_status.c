@@ -23,10 +23,12 @@ void roles_get_view(struct roles *r, struct roles_view *out)
 		out->role = WIRE_ROLE_MASTER;
 		out->ready = master_is_ready(r->master);
 		out->draining = r->draining;
+		out->lease_until_us = lease_links_until_us(r->lease);
 	} else if (r->replica != NULL) {
 		out->role = WIRE_ROLE_REPLICA;
 		replica_get_status(r->replica, &status);
 		out->ready = status.state == WALRECEIVER_STREAMING;
+		out->contact = lease_links_contact(r->lease);
 		out->lag_known = status.caught_up;
 		out->lag_ms = walreceiver_lag_ms(&status, clock_mono_ms());
 		if (atomic_load(&r->rebuilding))
@@ -57,6 +59,8 @@ void roles_get_members(struct roles *r, struct members *out)
 	pthread_rwlock_rdlock(&r->lock);
 	if (r->master != NULL)
 		master_get_members(r->master, out);
+	else
+		roles_get_replica_members(r, out);
 	pthread_rwlock_unlock(&r->lock);
 	if (out->version == 0)
 		members_init(out, &r->env->config);
@@ -120,6 +124,17 @@ static void put_health(struct roles *r, struct wire_node_status *out)
 	}
 }
 
+static void put_hosts(struct roles *r, struct wire_node_status *out)
+{
+	out->lease_left_ms = lease_links_left_ms(r->lease);
+	if (r->master != NULL)
+		master_get_members_in_force(r->master, &out->log_members);
+	else if (r->replica != NULL && roles_has_hosts(r))
+		roles_get_tip_members(r, &out->log_members);
+	if (!members_name_hosts(&out->log_members))
+		memset(&out->log_members, 0, sizeof(out->log_members));
+}
+
 void roles_get_status(struct roles *r, struct wire_node_status *out)
 {
 	struct store_status store;
@@ -137,6 +152,7 @@ void roles_get_status(struct roles *r, struct wire_node_status *out)
 		put_master_status(r, out);
 	else if (r->replica != NULL)
 		put_replica_status(r, out);
+	put_hosts(r, out);
 	put_health(r, out);
 	pthread_rwlock_unlock(&r->lock);
 }

@@ -17,8 +17,8 @@
 #include "node/tokens.h"
 
 #define DESCRIPTORS_NEEDED 96u /* beside the log's files: links, epoll, sockets, scratch files */
-/* Strangers at two ports. Of each member a tunnel in and one out, with two ends and the link's one, and a gate. */
-#define TUNNELS_NEEDED    (2 * TUNNEL_HANDSHAKES_MAX + 7 * MEMBERS_MAX)
+/* Strangers at three ports. Of each member two tunnels in and two out, with two ends and the link's one, and a gate. */
+#define TUNNELS_NEEDED    (3 * TUNNEL_HANDSHAKES_MAX + 14 * MEMBERS_MAX)
 #define CONNECTIONS_LEAST 16u
 #define REMOTES_EXPECTED  4u /* addresses that are asked at a time: the master, and other clusters */
 

@@ -52,6 +52,33 @@ static void put_peers(struct buf *out, struct roles *roles)
 	buf_puts(out, "]");
 }
 
+/* With several hosts: the lease, and where the members are. */
+static void put_hosts(struct buf *out, const struct node_env *env, uint64_t lease_left_ms)
+{
+	const char *separator = "";
+	char address[CONFIG_ADDRESS_MAX];
+	struct members members;
+	unsigned n;
+
+	roles_get_members(env->roles, &members);
+	if (!members_name_hosts(&members))
+		return;
+	put_number(out, "lease_left_ms", lease_left_ms);
+	buf_puts(out, ",\"members\":[");
+	for (n = 0; n < MEMBERS_MAX; n++) {
+		if (!members_present(members.entries[n].state))
+			continue;
+		members_address(&members.entries[n], &env->config, CONFIG_HTTP, address);
+		buf_printf(out, "%s{\"id\":\"node%u\"", separator, n + 1);
+		put_text(out, "state", members_state_name(members.entries[n].state));
+		put_text(out, "host", members.entries[n].host);
+		put_text(out, "http", address);
+		buf_puts(out, "}");
+		separator = ",";
+	}
+	buf_puts(out, "]");
+}
+
 /* How far a replica is in getting what it lacks. */
 static void put_catch_up(struct buf *out, const struct wire_catch_up *c)
 {
@@ -161,6 +188,7 @@ void status_put_json(struct buf *out, const struct node_env *env)
 	put_number(out, "wal_size_bytes", store.wal_bytes);
 	if (env->tls != NULL)
 		put_number(out, "certificate_expires_s", (uint64_t)tls_server_expires_s(env->tls));
+	put_hosts(out, env, node.lease_left_ms);
 	put_log(out, env, &store);
 	put_archive(out, env);
 	put_remote(out, env->pool);

@@ -536,6 +536,21 @@ enum db_err replica_set_term(struct replica *r, uint64_t term, struct errmsg *em
 	return err;
 }
 
+void replica_drop_ack_link(struct replica *r)
+{
+	pthread_mutex_lock(&r->mutex);
+	r->outbox.master[0] = '\0';
+	pthread_mutex_unlock(&r->mutex);
+}
+
+void replica_try_while_idle(struct replica *r, void (*fn)(void *arg), void *arg)
+{
+	if (pthread_mutex_trylock(&r->mutex) != 0)
+		return;
+	fn(arg);
+	pthread_mutex_unlock(&r->mutex);
+}
+
 uint64_t replica_stuck_ms(struct replica *r)
 {
 	return work_pulse_stuck_ms(&r->pulse, clock_mono_ms());

@@ -42,6 +42,10 @@ void replica_free(struct replica *r); /* no message may be under way; NULL is fi
 
 bool replica_on_message(struct replica *r, const struct wire_msg *msg);
 enum db_err replica_set_term(struct replica *r, uint64_t term, struct errmsg *em);
+/* The next HELLO opens a new connection for acknowledgements: the present one may be stalled. */
+void replica_drop_ack_link(struct replica *r);
+/* Calls fn as the owner of the store's tip, unless a message is being handled. */
+void replica_try_while_idle(struct replica *r, void (*fn)(void *arg), void *arg);
 /* How long a message has been processed without getting on; 0: none is. Any thread; asked again and again. */
 uint64_t replica_stuck_ms(struct replica *r);
 /* As of the last message; never waits for one being applied. Any thread. */

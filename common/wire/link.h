@@ -113,7 +113,8 @@ struct link_pull;
 /* Called for one message at a time, those of one connection in order; while it runs nothing is read: back-pressure.
  * Returns false for what is no message of ours: the connection that brought it is closed.
  * When a peer reconnects, what its old connection has left may still arrive, even after the first messages of the new
- * one: a stream id in the message (wire.h) tells them apart. */
+ * one: a stream id in the message (wire.h) tells them apart.
+ * The exception: after link_pull_add_lane(), urgent messages come on a second thread, beside the others. */
 typedef bool (*link_message_fn)(void *arg, const void *bytes, size_t len);
 
 /* Listens at url, with a thread of its own. An ipc:// file that a killed process left behind is taken over. DB_BUSY:
@@ -123,6 +124,10 @@ enum db_err link_pull_create(struct link_pull **out, const char *url, link_messa
 /* Listens at another address, too: messages that come there are the same to on_message. Errors as above; then nothing
  * has changed. Before another thread knows of the link. */
 enum db_err link_pull_also(struct link_pull *p, const char *url, struct errmsg *em);
+/* A connection that brings an urgent message moves to a second thread, where it does not wait for on_message of other
+ * connections. From then on it may bring only urgent messages. The thread is started for the first such connection. */
+typedef bool (*link_urgent_fn)(const void *bytes, size_t len);
+void link_pull_add_lane(struct link_pull *p, link_urgent_fn is_urgent);
 uint16_t link_pull_port(const struct link_pull *p); /* the TCP port bound: of interest after asking for port 0 */
 void link_pull_free(struct link_pull *p);           /* NULL is fine */
 

@@ -12,6 +12,8 @@
  *
  * The event's number is that of a seat, so that an event of a connection that has just been closed finds its seat free,
  * or a socket that has nothing to read.
+ *
+ * The lane for urgent messages is a second link without doors. It gets its connections from the first.
  */
 #include "common/wire/link.h"
 
@@ -36,7 +38,7 @@
 
 #define DOORS_MAX  2
 #define DOOR_SEAT  LINK_PIPES_MAX          /* events of the doors have the numbers from here on */
-#define WAKE_SEAT  (DOOR_SEAT + DOORS_MAX) /* link_pull_free() */
+#define WAKE_SEAT  (DOOR_SEAT + DOORS_MAX) /* link_pull_free(), or arrivals */
 #define EVENTS_MAX 16
 #define REST_MS    100 /* without descriptors or memory nobody is let in for so long */
 
@@ -50,6 +52,7 @@ struct pull_peer {
 	int fd;            /* -1: the seat is free */
 	bool spoke;        /* it has brought something of use */
 	uint64_t since_ms; /* the last time it did; or when it came */
+	bool urgent;       /* it has brought an urgent message */
 	struct pipeline_in in;
 };
 
@@ -64,7 +67,15 @@ struct link_pull {
 	atomic_size_t door_count; /* the thread looks after so many */
 	struct pull_door doors[DOORS_MAX];
 	struct pull_peer peers[LINK_PIPES_MAX]; /* the thread's */
+	_Atomic(link_urgent_fn) is_urgent;      /* NULL: no message is */
+	struct link_pull *lane;                 /* the thread's; NULL: none yet */
+	pthread_mutex_t mutex;                  /* guards the arrivals */
+	size_t arrival_count;
+	struct pull_peer arrivals[LINK_PIPES_MAX]; /* of a lane: connections that have no seat yet */
 };
+
+static enum db_err pull_create(struct link_pull **out, const char *url, link_message_fn on_message, void *arg,
+			       struct errmsg *em);
 
 static bool watch(struct link_pull *p, int op, int fd, uint32_t seat, uint32_t events)
 {
@@ -85,17 +96,39 @@ static void dismiss(struct pull_peer *peer)
 /* Hands over the messages that are whole. False: the peer is none of ours. */
 static bool take_messages(struct link_pull *p, struct pull_peer *peer)
 {
+	link_urgent_fn is_urgent = atomic_load(&p->is_urgent);
 	enum pipeline_next next = PIPELINE_MORE;
 	const uint8_t *body;
 	size_t len;
 
 	while (!atomic_load(&p->closing) && (next = pipeline_in_next(&peer->in, &body, &len)) == PIPELINE_MESSAGE) {
-		if (!p->on_message(p->arg, body, len))
+		if (!peer->urgent)
+			peer->urgent = is_urgent != NULL && is_urgent(body, len);
+		if ((peer->urgent && !is_urgent(body, len)) || !p->on_message(p->arg, body, len))
 			return false;
 		peer->spoke = true;
 		peer->since_ms = clock_mono_ms();
 	}
 	return next != PIPELINE_BROKEN;
+}
+
+/* If that fails, the connection stays, and moves after its next message. */
+static void move_to_lane(struct link_pull *p, struct pull_peer *peer)
+{
+	struct errmsg em = {0};
+
+	if (p->lane == NULL && pull_create(&p->lane, NULL, p->on_message, p->arg, &em) != DB_OK) {
+		log_warn("link: %s", em.text);
+		return;
+	}
+	atomic_store(&p->lane->is_urgent, atomic_load(&p->is_urgent));
+	pthread_mutex_lock(&p->lane->mutex);
+	if (p->lane->arrival_count < LINK_PIPES_MAX && watch(p, EPOLL_CTL_DEL, peer->fd, 0, 0)) {
+		p->lane->arrivals[p->lane->arrival_count++] = *peer;
+		*peer = (struct pull_peer){.fd = -1};
+	}
+	pthread_mutex_unlock(&p->lane->mutex);
+	wake_up(p->lane->wake_fd);
 }
 
 /* Reads once, so that everybody gets a turn. */
@@ -113,6 +146,8 @@ static void hear(struct link_pull *p, struct pull_peer *peer)
 		pipeline_in_came(&peer->in, (size_t)got);
 		if (!take_messages(p, peer))
 			dismiss(peer);
+		else if (peer->urgent && p->door_count > 0)
+			move_to_lane(p, peer);
 	} else if (got == 0 || (errno != EAGAIN && errno != EINTR)) {
 		dismiss(peer);
 	}
@@ -186,6 +221,21 @@ static void let_in(struct link_pull *p, const struct pull_door *door)
 		dismiss(peer);
 }
 
+static void seat_arrivals(struct link_pull *p)
+{
+	uint32_t seat;
+
+	wake_clear(p->wake_fd);
+	pthread_mutex_lock(&p->mutex);
+	while (p->arrival_count > 0) {
+		seat = find_seat(p);
+		p->peers[seat] = p->arrivals[--p->arrival_count];
+		if (!watch(p, EPOLL_CTL_ADD, p->peers[seat].fd, seat, EPOLLIN))
+			dismiss(&p->peers[seat]);
+	}
+	pthread_mutex_unlock(&p->mutex);
+}
+
 /* ---- the thread */
 
 static void on_event(struct link_pull *p, uint32_t seat)
@@ -193,7 +243,9 @@ static void on_event(struct link_pull *p, uint32_t seat)
 	if (seat < LINK_PIPES_MAX) {
 		if (p->peers[seat].fd >= 0)
 			hear(p, &p->peers[seat]);
-	} else if (seat < WAKE_SEAT && p->rest_ms == 0) {
+	} else if (seat == WAKE_SEAT) {
+		seat_arrivals(p);
+	} else if (p->rest_ms == 0) {
 		let_in(p, &p->doors[seat - DOOR_SEAT]);
 	}
 }
@@ -277,6 +329,7 @@ static enum db_err pull_open(struct link_pull *p, struct errmsg *em)
 
 	for (i = 0; i < LINK_PIPES_MAX; i++)
 		p->peers[i].fd = -1;
+	pthread_mutex_init(&p->mutex, NULL);
 	p->wake_fd = -1;
 	p->epoll_fd = epoll_create1(EPOLL_CLOEXEC);
 	if (p->epoll_fd >= 0)
@@ -296,6 +349,9 @@ static void pull_close(struct link_pull *p)
 	for (i = 0; i < LINK_PIPES_MAX; i++)
 		if (p->peers[i].fd >= 0)
 			dismiss(&p->peers[i]);
+	for (i = 0; i < p->arrival_count; i++)
+		dismiss(&p->arrivals[i]);
+	pthread_mutex_destroy(&p->mutex);
 	if (p->wake_fd >= 0)
 		close(p->wake_fd);
 	if (p->epoll_fd >= 0)
@@ -303,8 +359,9 @@ static void pull_close(struct link_pull *p)
 	free(p);
 }
 
-enum db_err link_pull_create(struct link_pull **out, const char *url, link_message_fn on_message, void *arg,
-			     struct errmsg *em)
+/* url NULL: a lane. */
+static enum db_err pull_create(struct link_pull **out, const char *url, link_message_fn on_message, void *arg,
+			       struct errmsg *em)
 {
 	struct link_pull *p = calloc(1, sizeof(*p));
 	enum db_err err;
@@ -317,7 +374,7 @@ enum db_err link_pull_create(struct link_pull **out, const char *url, link_messa
 	p->arg = arg;
 	atomic_init(&p->closing, false);
 	err = pull_open(p, em);
-	if (err == DB_OK)
+	if (err == DB_OK && url != NULL)
 		err = link_pull_also(p, url, em);
 	if (err != DB_OK)
 		goto fail;
@@ -326,10 +383,21 @@ enum db_err link_pull_create(struct link_pull **out, const char *url, link_messa
 	if (rc == 0)
 		return DB_OK;
 	*out = NULL;
-	err = errmsg_errno(em, rc, "cannot start a thread for %s", url);
+	err = errmsg_errno(em, rc, "cannot start a thread for %s", url != NULL ? url : "urgent messages");
 fail:
 	pull_close(p);
 	return err;
+}
+
+enum db_err link_pull_create(struct link_pull **out, const char *url, link_message_fn on_message, void *arg,
+			     struct errmsg *em)
+{
+	return pull_create(out, url, on_message, arg, em);
+}
+
+void link_pull_add_lane(struct link_pull *p, link_urgent_fn is_urgent)
+{
+	atomic_store(&p->is_urgent, is_urgent);
 }
 
 uint16_t link_pull_port(const struct link_pull *p)
@@ -349,5 +417,6 @@ void link_pull_free(struct link_pull *p)
 	atomic_store(&p->closing, true);
 	wake_up(p->wake_fd);
 	pthread_join(p->thread, NULL);
+	link_pull_free(p->lane);
 	pull_close(p);
 }

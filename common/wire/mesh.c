@@ -15,6 +15,8 @@ struct mesh {
 	struct tls_members *tls; /* NULL, like tunnels: TCP in the clear */
 	struct tunnels *tunnels;
 	struct tunnel_gate *gates[2]; /* the ports that are listened at: replication, acks */
+	struct link_rep *control;     /* for other hosts; NULL: not served */
+	struct tunnel_gate *control_gate;
 };
 
 struct mesh_way {
@@ -93,12 +95,38 @@ enum db_err mesh_listen(struct link_pull **out, struct mesh *m, enum config_port
 		err = link_pull_create(out, url, on_message, arg, em);
 	if (err != DB_OK)
 		return err;
+	link_pull_add_lane(*out, wire_is_for_lease);
 	err = open_port(m, *out, which, address, path, em);
 	if (err != DB_OK) { /* no gate leads there */
 		link_pull_free(*out);
 		*out = NULL;
 	}
 	return err;
+}
+
+enum db_err mesh_serve_control(struct mesh *m, const char *address, link_request_fn on_request, void *arg,
+			       struct errmsg *em)
+{
+	char path[TUNNEL_PATH_MAX], url[LINK_URL_MAX];
+	enum db_err err;
+
+	snprintf(path, sizeof(path), "run/node%u.hosts", m->node);
+	err = m->tunnels != NULL ? link_ipc_url(url, path, em) : link_tcp_url(url, address, em);
+	if (err == DB_OK)
+		err = link_rep_create(&m->control, url, on_request, arg, em);
+	if (err == DB_OK && m->tunnels != NULL)
+		err = tunnel_listen(&m->control_gate, m->tunnels, address, path, em);
+	if (err != DB_OK)
+		mesh_stop_control(m);
+	return err;
+}
+
+void mesh_stop_control(struct mesh *m)
+{
+	tunnel_close(m->control_gate);
+	link_rep_free(m->control);
+	m->control_gate = NULL;
+	m->control = NULL;
 }
 
 void mesh_unlisten(struct mesh *m)
@@ -138,34 +166,31 @@ static bool is_local(const struct mesh *m, const char *address)
 }
 
 /* Where a link finds address: itself, or the file of a gate that carries to it. */
-static enum db_err far_url(char out[LINK_URL_MAX], struct mesh_way *w, struct mesh *m, const char *address,
-			   struct errmsg *em)
+static enum db_err far_url(char out[LINK_URL_MAX], struct mesh_way *w, struct mesh *m, const char *gate_name,
+			   const char *address, struct errmsg *em)
 {
 	char path[TUNNEL_PATH_MAX];
 	enum db_err err = link_tcp_url(out, address, em); /* looks at what the address is made of, too */
 
 	if (err != DB_OK || m->tunnels == NULL)
 		return err;
-	if (snprintf(path, sizeof(path), "run/node%u.tls.%s", m->node, address) >= (int)sizeof(path))
+	if (snprintf(path, sizeof(path), "run/node%u.%s.%s", m->node, gate_name, address) >= (int)sizeof(path))
 		return errmsg_set(em, DB_INVALID, "\"%s\" is too long for an address", address);
 	err = link_ipc_url(out, path, em);
 	return err == DB_OK ? tunnel_dial(&w->gate, m->tunnels, path, address, em) : err;
 }
 
-enum db_err mesh_way_open(struct mesh_way **out, struct pump **pump, struct mesh *m, const char *peer,
-			  enum config_port which, const char *address, const struct pump_owner *owner,
-			  struct errmsg *em)
+static enum db_err open_way(struct mesh_way **out, struct pump **pump, struct mesh *m, const char *gate_name,
+			    unsigned node, enum config_port which, const char *address, const struct pump_owner *owner,
+			    struct errmsg *em)
 {
 	char path[TUNNEL_PATH_MAX], url[LINK_URL_MAX], near_url[LINK_URL_MAX] = "";
 	struct mesh_way *w = NULL;
-	unsigned node = number_of(peer);
 	bool near = m->config->replication.local == REPLICATION_IPC && is_local(m, address);
 	enum db_err err = DB_OK;
 
 	*out = NULL;
 	*pump = NULL;
-	if (node == 0)
-		return errmsg_set(em, DB_INVALID, "\"%s\" is not the name of a node", peer);
 	w = calloc(1, sizeof(*w));
 	if (w == NULL)
 		return errmsg_set(em, DB_NOMEM, "out of memory");
@@ -174,7 +199,7 @@ enum db_err mesh_way_open(struct mesh_way **out, struct pump **pump, struct mesh
 		err = link_ipc_url(near_url, path, em);
 	}
 	if (err == DB_OK)
-		err = far_url(url, w, m, address, em);
+		err = far_url(url, w, m, gate_name, address, em);
 	if (err == DB_OK)
 		err = pump_create(pump, url, near ? near_url : NULL, owner, em);
 	w->pump = *pump;
@@ -185,6 +210,26 @@ enum db_err mesh_way_open(struct mesh_way **out, struct pump **pump, struct mesh
 	}
 	*out = w;
 	return DB_OK;
+}
+
+enum db_err mesh_way_open(struct mesh_way **out, struct pump **pump, struct mesh *m, const char *peer,
+			  enum config_port which, const char *address, const struct pump_owner *owner,
+			  struct errmsg *em)
+{
+	unsigned node = number_of(peer);
+
+	if (node != 0)
+		return open_way(out, pump, m, "tls", node, which, address, owner, em);
+	*out = NULL;
+	*pump = NULL;
+	return errmsg_set(em, DB_INVALID, "\"%s\" is not the name of a node", peer);
+}
+
+enum db_err mesh_lease_way_open(struct mesh_way **out, struct pump **pump, struct mesh *m, unsigned node,
+				enum config_port which, const char *address, const struct pump_owner *owner,
+				struct errmsg *em)
+{
+	return open_way(out, pump, m, "lease", node, which, address, owner, em);
 }
 
 void mesh_way_get_failure(struct mesh_way *w, char out[MESH_REASON_MAX])

@@ -30,6 +30,11 @@ enum db_err mesh_reload(struct mesh *m, struct errmsg *em);
 enum db_err mesh_listen(struct link_pull **out, struct mesh *m, enum config_port which, const char *address,
 			link_message_fn on_message, void *arg, struct errmsg *em);
 
+/* Answers control requests of other hosts at address. Once; mesh_stop_control() ends it. Errors as mesh_listen(). */
+enum db_err mesh_serve_control(struct mesh *m, const char *address, link_request_fn on_request, void *arg,
+			       struct errmsg *em);
+void mesh_stop_control(struct mesh *m);
+
 /* Closes the ports that speak TLS and what came in there: before the links end behind which they lead. */
 void mesh_unlisten(struct mesh *m);
 
@@ -38,6 +43,10 @@ void mesh_unlisten(struct mesh *m);
 enum db_err mesh_way_open(struct mesh_way **out, struct pump **pump, struct mesh *m, const char *peer,
 			  enum config_port which, const char *address, const struct pump_owner *owner,
 			  struct errmsg *em);
+/* A second way to that address, for clocks or echoes. node: the peer's number, from 1. */
+enum db_err mesh_lease_way_open(struct mesh_way **out, struct pump **pump, struct mesh *m, unsigned node,
+				enum config_port which, const char *address, const struct pump_owner *owner,
+				struct errmsg *em);
 #define MESH_REASON_MAX 200
 /* Why the last connection to the peer was refused, by it or by us, while none has worked since; "": none was. */
 void mesh_way_get_failure(struct mesh_way *w, char out[MESH_REASON_MAX]);

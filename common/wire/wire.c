@@ -281,6 +281,49 @@ static void get_ack(struct rd *r, struct wire_ack *m)
 	m->db_checksum = rd_u64le(r);
 }
 
+/* ---- the lease */
+
+static void put_echo(struct buf *b, const struct wire_clock *m)
+{
+	buf_put_u8(b, m->node);
+	buf_put_u64le(b, m->clock_us);
+}
+
+static void get_echo(struct rd *r, struct wire_clock *m)
+{
+	m->node = rd_u8(r);
+	m->clock_us = rd_u64le(r);
+	if (m->node >= MEMBERS_MAX)
+		r->bad = true;
+}
+
+static void put_clock(struct buf *b, const struct wire_clock *m)
+{
+	put_echo(b, m);
+	buf_put_u32le(b, m->redials);
+	members_put(b, &m->members);
+}
+
+static void get_clock(struct rd *r, struct wire_clock *m)
+{
+	get_echo(r, m);
+	m->redials = rd_u32le(r);
+	members_get(r, &m->members);
+	if (r->bad || !members_name_hosts(&m->members) || !members_present(m->members.entries[m->node].state))
+		r->bad = true;
+}
+
+bool wire_is_for_lease(const void *bytes, size_t len)
+{
+	struct rd r;
+	uint16_t type;
+
+	rd_init(&r, bytes, len);
+	rd_bytes(&r, 6); /* magic and versions */
+	type = rd_u16le(&r);
+	return !r.bad && (type == WIRE_CLOCK || type == WIRE_ECHO);
+}
+
 /* ---- control */
 
 static void put_ask(struct buf *b, const struct wire_ask *m)
@@ -443,6 +486,12 @@ static void put_body(struct buf *b, const struct wire_msg *msg, const void **tai
 	case WIRE_POSITION:
 		put_position(b, &msg->body.position);
 		return;
+	case WIRE_CLOCK:
+		put_clock(b, &msg->body.clock);
+		return;
+	case WIRE_ECHO:
+		put_echo(b, &msg->body.clock);
+		return;
 	case WIRE_ACK:
 		put_ack(b, &msg->body.ack);
 		return;
@@ -535,6 +584,12 @@ static bool get_body(struct rd *r, struct wire_msg *msg)
 		return true;
 	case WIRE_POSITION:
 		get_position(r, &msg->body.position);
+		return true;
+	case WIRE_CLOCK:
+		get_clock(r, &msg->body.clock);
+		return true;
+	case WIRE_ECHO:
+		get_echo(r, &msg->body.clock);
 		return true;
 	case WIRE_ACK:
 		get_ack(r, &msg->body.ack);
@@ -638,6 +693,10 @@ const char *wire_type_name(enum wire_type type)
 		return "snapshot-want";
 	case WIRE_POSITION:
 		return "position";
+	case WIRE_CLOCK:
+		return "clock";
+	case WIRE_ECHO:
+		return "echo";
 	case WIRE_ACK:
 		return "ack";
 	case WIRE_HEARTBEAT:

@@ -57,10 +57,12 @@ enum wire_type {
 	WIRE_SNAPSHOT_PAGES = 6,
 	WIRE_SNAPSHOT_END = 7,
 	WIRE_SNAPSHOT_HASHES = 8, /* of the pages that come next; the replica answers with WIRE_SNAPSHOT_WANT */
+	WIRE_CLOCK = 9,           /* renews the lease, on a connection of its own; the replica answers with WIRE_ECHO */
 	/* replica -> master, PUSH/PULL at the master's ack address */
 	WIRE_POSITION = 16,      /* the replica's log: last position, checksum, term history; asks for WIRE_START */
 	WIRE_ACK = 17,           /* how far the replica is */
 	WIRE_SNAPSHOT_WANT = 18, /* which of the pages it has not got already */
+	WIRE_ECHO = 19,          /* on a connection of its own */
 	/* supervisor -> node, REQ/REP at the node's control address; each is idempotent */
 	WIRE_HEARTBEAT = 32, /* how are you? */
 	WIRE_SET_TERM =
@@ -170,6 +172,15 @@ struct wire_snapshot_want {
 	uint8_t bits[WIRE_WINDOW_PAGES / 8]; /* bit i % 8 of byte i / 8: page first_pgno + i; none set beyond count */
 };
 
+/* Body of CLOCK and ECHO (master/lease.h). They are sent only once the members name hosts. */
+struct wire_clock {
+	uint8_t node;      /* the sender's index among the members */
+	uint64_t clock_us; /* the master's; 0: it binds nobody */
+	/* CLOCK only: */
+	uint32_t redials;       /* changes when the master has missed this replica's echoes */
+	struct members members; /* in force */
+};
+
 enum wire_node_state {
 	WIRE_STATE_STARTING = 1,
 	WIRE_STATE_UP = 2,
@@ -252,6 +263,7 @@ struct wire_msg {
 		struct wire_snapshot_want snapshot_want;
 		struct wire_position position;
 		struct wire_ack ack;
+		struct wire_clock clock;
 		struct wire_node_status status;
 		struct wire_text text;
 		struct wire_ask ask;
@@ -271,6 +283,9 @@ void wire_encode_split(struct buf *b, const struct wire_msg *msg, const void **t
  * its cluster yet, or the command line). DB_INVALID with a reason, never more; what msg holds is then undefined. */
 enum db_err wire_decode(struct wire_msg *msg, const void *bytes, size_t len, const uint8_t *cluster_id,
 			struct errmsg *em);
+
+/* Whether the bytes, not decoded yet, claim to be a CLOCK or an ECHO. */
+bool wire_is_for_lease(const void *bytes, size_t len);
 
 /* Whether a term that a peer on the record stream names is to be believed by one who knows of `ours`. */
 bool wire_term_is_credible(uint64_t term, uint64_t ours);

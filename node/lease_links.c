@@ -1,0 +1,485 @@
+/*
+ * lease_links.c - see lease_links.h.
+ *
+ * One thread opens, closes and kicks the links; other threads change the state and wake it. On one host it only sleeps.
+ */
+#include "node/lease_links.h"
+
+#include <pthread.h>
+#include <stdatomic.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "common/base/clock.h"
+#include "common/base/log.h"
+#include "common/base/wake.h"
+#include "common/wire/mesh.h"
+#include "gateway/frontend.h"
+#include "master/lease.h"
+#include "node/env.h"
+#include "replica/promise.h"
+
+/* A master is late, and then lost, after so many tenths of the patience without a clock. */
+#define LATE_TENTHS 3u
+#define LOST_TENTHS 8u
+/* A silent replica is dialled anew after the patience, kept within these bounds. */
+#define REDIAL_US_MIN 500000u
+#define REDIAL_US_MAX 2000000u
+
+struct peer {
+	struct lease_links *links;
+	/* The thread's. */
+	char address[CONFIG_ADDRESS_MAX]; /* "": no link is wanted */
+	struct mesh_way *way;
+	struct pump *pump;
+	/* Under the mutex. */
+	bool due;           /* a clock or an echo is to be sent */
+	bool redial;        /* the connection is to be replaced */
+	bool silent;        /* master: it was dialled anew, and has not answered since */
+	uint32_t redials;   /* wire_clock.redials: the last one sent to this replica, or heard from this master */
+	uint64_t redial_us; /* master: when to dial anew unless it answers */
+};
+
+struct lease_links {
+	struct node_env *env;
+	unsigned self;
+	pthread_t thread;
+	atomic_uint_fast64_t until_us;
+	atomic_uint_fast64_t heard_us; /* the last clock of the promised term; 0: none */
+	atomic_uint returned;
+	atomic_bool missed, master_is_near;
+
+	pthread_mutex_t mutex; /* guards the rest */
+	pthread_cond_t wake;
+	bool has_news, stopping;
+	struct promise promise;
+	struct members members;
+	unsigned master; /* self: this node leads; MEMBERS_NOBODY: none is known */
+	struct lease lease;
+	uint64_t next_clock_us;
+	bool awaited;     /* by a request */
+	uint64_t echo_us; /* replica: the clock to echo */
+	struct peer peers[MEMBERS_MAX];
+};
+
+/* The static functions are called with the mutex held, unless they take it. */
+
+static bool leads(const struct lease_links *l)
+{
+	return l->master == l->self;
+}
+
+static void wake_thread(struct lease_links *l)
+{
+	l->has_news = true;
+	pthread_cond_signal(&l->wake);
+}
+
+static uint64_t redial_time(const struct lease_links *l, uint64_t now_us)
+{
+	uint64_t us = l->promise.patience_us;
+
+	return now_us + (us < REDIAL_US_MIN ? REDIAL_US_MIN : us > REDIAL_US_MAX ? REDIAL_US_MAX : us);
+}
+
+/* ---- sending */
+
+static void fill_message(struct wire_msg *msg, const struct lease_links *l, const struct peer *p)
+{
+	msg->head = (struct wire_head){.type = leads(l) ? WIRE_CLOCK : WIRE_ECHO, .term = l->promise.term};
+	memcpy(msg->head.cluster_id, l->env->config.cluster_id, sizeof(msg->head.cluster_id));
+	snprintf(msg->head.sender, sizeof(msg->head.sender), "%s", l->env->options.id);
+	msg->body.clock.node = (uint8_t)l->self;
+	msg->body.clock.clock_us = leads(l) ? lease_clock(&l->lease, clock_boot_us()) : l->echo_us;
+	msg->body.clock.redials = p->redials;
+	msg->body.clock.members = l->members;
+}
+
+static nng_msg *next_message(void *arg)
+{
+	struct peer *p = arg;
+	struct wire_msg msg;
+	bool due;
+
+	pthread_mutex_lock(&p->links->mutex);
+	due = p->due;
+	p->due = false;
+	if (due)
+		fill_message(&msg, p->links, p);
+	pthread_mutex_unlock(&p->links->mutex);
+	return due ? link_msg_encode(&msg) : NULL;
+}
+
+static void on_connected(void *arg, bool connected)
+{
+	struct peer *p = arg;
+
+	pthread_mutex_lock(&p->links->mutex);
+	p->due = connected;
+	pthread_mutex_unlock(&p->links->mutex);
+}
+
+/* Without the mutex. A link that could not be opened is tried again in the next turn, and logged once. */
+static void set_link(struct peer *p, unsigned n, enum config_port port, const char *address)
+{
+	const struct pump_owner owner = {next_message, on_connected, p};
+	bool changed = strcmp(p->address, address) != 0;
+	struct errmsg em = {0};
+
+	if (changed) {
+		mesh_way_close(p->way);
+		p->way = NULL;
+		snprintf(p->address, sizeof(p->address), "%s", address);
+	}
+	if (p->way != NULL || address[0] == '\0')
+		return;
+	if (mesh_lease_way_open(&p->way, &p->pump, p->links->env->mesh, n + 1, port, address, &owner, &em) != DB_OK &&
+	    changed)
+		log_error("lease: no link to node%u: %s", n + 1, em.text);
+}
+
+static bool wants_link(const struct lease_links *l, unsigned n)
+{
+	if (n == l->self || !members_name_hosts(&l->members))
+		return false;
+	return leads(l) ? members_present(l->members.entries[n].state) : n == l->master;
+}
+
+/* Gives the mutex up meanwhile. */
+static void tend_peer(struct lease_links *l, unsigned n)
+{
+	struct peer *p = &l->peers[n];
+	enum config_port port = leads(l) ? CONFIG_REPLICATION : CONFIG_ACKS;
+	char address[CONFIG_ADDRESS_MAX] = "";
+	bool redial = p->redial;
+
+	if (wants_link(l, n))
+		members_address(&l->members.entries[n], &l->env->config, port, address);
+	p->redial = false;
+	pthread_mutex_unlock(&l->mutex);
+	if (p->way != NULL && redial)
+		pump_reconnect(p->pump);
+	set_link(p, n, port, address);
+	if (p->way != NULL)
+		pump_kick(p->pump);
+	pthread_mutex_lock(&l->mutex);
+}
+
+static void begin_round(struct lease_links *l, uint64_t now_us)
+{
+	unsigned n;
+
+	for (n = 0; n < MEMBERS_MAX; n++) {
+		struct peer *p = &l->peers[n];
+
+		p->due = wants_link(l, n);
+		if (!p->due || p->redial_us == 0) {
+			p->redial_us = redial_time(l, now_us);
+		} else if (now_us >= p->redial_us) {
+			p->redial_us = redial_time(l, now_us);
+			p->redial = p->silent = true;
+			p->redials++;
+		}
+	}
+}
+
+static void publish_nearness(struct lease_links *l)
+{
+	bool near = l->master != MEMBERS_NOBODY && lease_links_contact(l) != MASTER_LOST &&
+		    members_is_on(&l->members.entries[l->master], l->members.entries[l->self].host);
+
+	if (atomic_exchange(&l->master_is_near, near) != near)
+		wake_up(l->env->wake_fd);
+}
+
+static void *run(void *arg)
+{
+	struct lease_links *l = arg;
+	uint64_t interval_us = lease_interval_us(config_patience_ms(&l->env->config)), now_us;
+	unsigned n;
+
+	pthread_setname_np(pthread_self(), "lease");
+	pthread_mutex_lock(&l->mutex);
+	while (!l->stopping) {
+		now_us = clock_boot_us();
+		l->has_news = false;
+		if (now_us >= l->next_clock_us) {
+			l->next_clock_us = now_us + interval_us;
+			if (leads(l))
+				begin_round(l, now_us);
+		}
+		publish_nearness(l);
+		for (n = 0; n < MEMBERS_MAX; n++)
+			tend_peer(l, n);
+		if (!l->has_news && members_name_hosts(&l->members))
+			clock_wait(&l->wake, &l->mutex, clock_mono_us() + (l->next_clock_us - now_us));
+		else if (!l->has_news)
+			pthread_cond_wait(&l->wake, &l->mutex);
+	}
+	pthread_mutex_unlock(&l->mutex);
+	return NULL;
+}
+
+/* ---- receiving */
+
+/* A master of a newer term than the promised one is answered, too: it then renews the connection that brings its HELLO.
+ */
+static void on_clock(struct lease_links *l, uint64_t term, const struct wire_clock *clock)
+{
+	struct peer *p = &l->peers[clock->node];
+	uint64_t now_us = clock_boot_us();
+
+	if (leads(l) || term < l->promise.term)
+		return;
+	l->echo_us = promise_on_clock(&l->promise, term, clock->clock_us, now_us);
+	if (term == l->promise.term)
+		atomic_store(&l->heard_us, now_us);
+	if (p->redials != clock->redials) {
+		p->redial = true;
+		atomic_store(&l->missed, true);
+	}
+	l->master = clock->node;
+	l->members = clock->members;
+	p->redials = clock->redials;
+	p->due = true;
+	wake_thread(l);
+}
+
+/* True: requests wait for the lease, and it has grown. */
+static bool on_echo(struct lease_links *l, uint64_t term, const struct wire_clock *echo)
+{
+	struct peer *p = &l->peers[echo->node];
+	uint64_t now_us = clock_boot_us(), until_us;
+
+	if (!leads(l))
+		return false;
+	p->redial_us = redial_time(l, now_us);
+	if (p->silent) {
+		p->silent = false;
+		atomic_fetch_or(&l->returned, 1u << echo->node);
+		wake_up(l->env->wake_fd);
+	}
+	if (term == l->promise.term)
+		lease_on_echo(&l->lease, echo->node, echo->clock_us, now_us);
+	until_us = lease_until_us(&l->lease);
+	if (atomic_exchange(&l->until_us, until_us) == until_us || !l->awaited)
+		return false;
+	l->awaited = false;
+	return true;
+}
+
+bool lease_links_on_message(struct lease_links *l, const struct wire_msg *msg)
+{
+	bool grown = false, deposed;
+
+	if (msg->body.clock.node == l->self)
+		return false;
+	pthread_mutex_lock(&l->mutex);
+	deposed = leads(l) && msg->head.type == WIRE_CLOCK && msg->head.term > l->promise.term;
+	if (msg->head.type == WIRE_CLOCK)
+		on_clock(l, msg->head.term, &msg->body.clock);
+	else
+		grown = on_echo(l, msg->head.term, &msg->body.clock);
+	pthread_mutex_unlock(&l->mutex);
+	if (grown)
+		frontend_on_role_change(l->env->frontend);
+	return deposed;
+}
+
+/* ---- terms and roles */
+
+static void forget_master(struct lease_links *l)
+{
+	l->master = MEMBERS_NOBODY;
+	l->echo_us = 0;
+	atomic_store(&l->until_us, 0);
+	atomic_store(&l->heard_us, 0);
+	if (members_name_hosts(&l->members))
+		wake_thread(l);
+}
+
+static void set_term(struct lease_links *l, uint64_t term)
+{
+	if (term != l->promise.term)
+		forget_master(l);
+	promise_set_term(&l->promise, term);
+}
+
+enum db_err lease_links_check_term(struct lease_links *l, uint64_t term, const struct wire_ask *ask, struct errmsg *em)
+{
+	enum db_err err;
+
+	pthread_mutex_lock(&l->mutex);
+	err = promise_check_term(&l->promise, term, ask, clock_boot_us(), em);
+	pthread_mutex_unlock(&l->mutex);
+	return err;
+}
+
+enum db_err lease_links_take_term(struct lease_links *l, uint64_t term, const struct wire_ask *ask, struct errmsg *em)
+{
+	enum db_err err;
+
+	pthread_mutex_lock(&l->mutex);
+	err = promise_check_term(&l->promise, term, ask, clock_boot_us(), em);
+	if (err == DB_OK)
+		set_term(l, term);
+	pthread_mutex_unlock(&l->mutex);
+	return err;
+}
+
+void lease_links_set_term(struct lease_links *l, uint64_t term)
+{
+	pthread_mutex_lock(&l->mutex);
+	set_term(l, term);
+	pthread_mutex_unlock(&l->mutex);
+}
+
+static void begin_term(struct lease_links *l)
+{
+	unsigned n;
+
+	l->master = l->self;
+	l->awaited = false;
+	promise_on_promoted(&l->promise);
+	lease_init(&l->lease, l->self, l->env->config.lease_ms);
+	for (n = 0; n < MEMBERS_MAX; n++) {
+		l->peers[n].silent = false;
+		l->peers[n].redial_us = 0;
+	}
+}
+
+static void send_clocks_now(struct lease_links *l)
+{
+	if (!members_name_hosts(&l->members))
+		return;
+	l->next_clock_us = 0;
+	wake_thread(l);
+}
+
+void lease_links_lead(struct lease_links *l, const struct members *members)
+{
+	pthread_mutex_lock(&l->mutex);
+	if (!leads(l) || !members_name_hosts(&l->members))
+		begin_term(l);
+	l->members = *members;
+	lease_set_members(&l->lease, members, clock_boot_us());
+	atomic_store(&l->until_us, lease_until_us(&l->lease));
+	send_clocks_now(l);
+	pthread_mutex_unlock(&l->mutex);
+}
+
+void lease_links_step_down(struct lease_links *l)
+{
+	pthread_mutex_lock(&l->mutex);
+	forget_master(l);
+	pthread_mutex_unlock(&l->mutex);
+}
+
+void lease_links_renew(struct lease_links *l)
+{
+	pthread_mutex_lock(&l->mutex);
+	if (!l->awaited)
+		send_clocks_now(l);
+	l->awaited = true;
+	pthread_mutex_unlock(&l->mutex);
+}
+
+/* ---- questions */
+
+uint64_t lease_links_until_us(struct lease_links *l)
+{
+	return atomic_load(&l->until_us);
+}
+
+uint64_t lease_links_left_ms(struct lease_links *l)
+{
+	uint64_t ms;
+
+	pthread_mutex_lock(&l->mutex);
+	ms = leads(l) ? lease_left_ms(&l->lease, clock_boot_us()) : promise_bound_ms(&l->promise, clock_boot_us());
+	pthread_mutex_unlock(&l->mutex);
+	return ms;
+}
+
+enum master_contact lease_links_contact(struct lease_links *l)
+{
+	uint64_t heard_us = atomic_load(&l->heard_us);
+	uint64_t tenths = heard_us == 0 ? 0 : (clock_boot_us() - heard_us) * 10 / l->promise.patience_us;
+
+	return tenths >= LOST_TENTHS ? MASTER_LOST : tenths >= LATE_TENTHS ? MASTER_LATE : MASTER_HEARD;
+}
+
+bool lease_links_master_is_near(struct lease_links *l)
+{
+	return atomic_load(&l->master_is_near);
+}
+
+void lease_links_get_members(struct lease_links *l, struct members *out)
+{
+	pthread_mutex_lock(&l->mutex);
+	*out = l->members;
+	pthread_mutex_unlock(&l->mutex);
+}
+
+uint32_t lease_links_take_returned(struct lease_links *l)
+{
+	return atomic_exchange(&l->returned, 0);
+}
+
+bool lease_links_take_missed(struct lease_links *l)
+{
+	return atomic_exchange(&l->missed, false);
+}
+
+/* ---- life */
+
+static void destroy(struct lease_links *l)
+{
+	unsigned n;
+
+	for (n = 0; n < MEMBERS_MAX; n++)
+		mesh_way_close(l->peers[n].way);
+	pthread_cond_destroy(&l->wake);
+	pthread_mutex_destroy(&l->mutex);
+	free(l);
+}
+
+enum db_err lease_links_create(struct lease_links **out, struct node_env *env, uint64_t promised_term,
+			       struct errmsg *em)
+{
+	struct lease_links *l = calloc(1, sizeof(*l));
+	unsigned n;
+	int rc;
+
+	*out = NULL;
+	if (l == NULL)
+		return errmsg_set(em, DB_NOMEM, "out of memory");
+	l->env = env;
+	l->self = env->options.node - 1;
+	l->master = MEMBERS_NOBODY;
+	for (n = 0; n < MEMBERS_MAX; n++)
+		l->peers[n].links = l;
+	promise_init(&l->promise, promised_term, config_patience_ms(&env->config), clock_boot_us());
+	pthread_mutex_init(&l->mutex, NULL);
+	pthread_cond_init(&l->wake, NULL);
+	rc = pthread_create(&l->thread, NULL, run, l);
+	if (rc != 0) {
+		destroy(l);
+		return errmsg_errno(em, rc, "cannot start the lease's thread");
+	}
+	*out = l;
+	return DB_OK;
+}
+
+void lease_links_free(struct lease_links *l)
+{
+	if (l == NULL)
+		return;
+	pthread_mutex_lock(&l->mutex);
+	l->stopping = true;
+	wake_thread(l);
+	pthread_mutex_unlock(&l->mutex);
+	pthread_join(l->thread, NULL);
+	destroy(l);
+}

@@ -1,0 +1,132 @@
+/* roles_hosts.c - what the roles do in addition when the cluster has several hosts; see roles.h. */
+#include <string.h>
+
+#include "common/base/clock.h"
+#include "common/base/log.h"
+#include "common/base/wake.h"
+#include "master/members_table.h"
+#include "node/roles_priv.h"
+
+void roles_note_hosts(struct roles *r)
+{
+	if (!atomic_exchange(&r->hosts, true))
+		wake_up(r->env->wake_fd);
+}
+
+bool roles_has_hosts(struct roles *r)
+{
+	return atomic_load(&r->hosts);
+}
+
+void roles_lead(void *arg, const struct members *members)
+{
+	struct roles *r = arg;
+
+	if (members_name_hosts(members))
+		roles_note_hosts(r);
+	lease_links_lead(r->lease, members);
+}
+
+void roles_renew_lease(struct roles *r)
+{
+	lease_links_renew(r->lease);
+}
+
+uint64_t roles_lease_left_ms(struct roles *r)
+{
+	return lease_links_left_ms(r->lease);
+}
+
+bool roles_serves_endpoint(struct roles *r, const struct roles_view *view)
+{
+	if (view->role == WIRE_ROLE_MASTER)
+		return view->ready || roles_has_hosts(r);
+	return roles_has_hosts(r) && !lease_links_master_is_near(r->lease);
+}
+
+/* ---- the main thread's chores */
+
+static void redial_returned(struct roles *r)
+{
+	uint32_t returned = lease_links_take_returned(r->lease);
+
+	if (returned == 0)
+		return;
+	pthread_rwlock_rdlock(&r->lock);
+	if (r->master != NULL)
+		master_redial(r->master, returned);
+	pthread_rwlock_unlock(&r->lock);
+}
+
+static bool drain_is_over(struct roles *r)
+{
+	uint64_t until_ms = atomic_load(&r->drain_until_ms);
+
+	return until_ms != 0 && clock_mono_ms() >= until_ms;
+}
+
+void roles_look_after_hosts(struct roles *r)
+{
+	redial_returned(r);
+	if (!drain_is_over(r))
+		return;
+	pthread_rwlock_wrlock(&r->lock);
+	if (r->master != NULL && drain_is_over(r))
+		roles_set_draining(r, false);
+	pthread_rwlock_unlock(&r->lock);
+}
+
+/* ---- the members in a replica's log */
+
+/* While the replica handles no message. */
+static void read_tip_members(void *arg)
+{
+	struct roles *r = arg;
+	struct store_status store;
+	struct members members;
+	struct errmsg em = {0};
+
+	store_get_status(r->env->own.store, &store);
+	if (store.tip_checksum == r->tip_members_checksum || store.applied_lsn != store.tip.lsn)
+		return;
+	if (members_table_read(&members, r->env->own.store, r->env->config.cluster_id, &em) != DB_OK) {
+		log_warn("the members in the log cannot be read: %s", em.text);
+		return;
+	}
+	r->tip_members_checksum = store.tip_checksum;
+	pthread_mutex_lock(&r->news_mutex);
+	r->tip_members = members;
+	pthread_mutex_unlock(&r->news_mutex);
+}
+
+void roles_read_tip_members(struct roles *r)
+{
+	if (roles_has_hosts(r))
+		replica_try_while_idle(r->replica, read_tip_members, r);
+}
+
+static void copy_tip_members(struct roles *r, struct members *out)
+{
+	pthread_mutex_lock(&r->news_mutex);
+	*out = r->tip_members;
+	pthread_mutex_unlock(&r->news_mutex);
+}
+
+void roles_get_tip_members(struct roles *r, struct members *out)
+{
+	struct members heard;
+
+	lease_links_get_members(r->lease, &heard);
+	copy_tip_members(r, out);
+	if (heard.version == out->version && lease_links_left_ms(r->lease) > 0)
+		return;
+	roles_read_tip_members(r);
+	copy_tip_members(r, out);
+}
+
+void roles_get_replica_members(struct roles *r, struct members *out)
+{
+	lease_links_get_members(r->lease, out);
+	if (!members_name_hosts(out))
+		copy_tip_members(r, out);
+}
