@@ -11,26 +11,11 @@
 static const uint8_t cluster[16] = {0, 1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 14, 15};
 
 static const enum wire_type all_types[] = {
-    WIRE_HELLO,
-    WIRE_START,
-    WIRE_RECORDS,
-    WIRE_COMMIT,
-    WIRE_SNAPSHOT_BEGIN,
-    WIRE_SNAPSHOT_PAGES,
-    WIRE_SNAPSHOT_HASHES,
-    WIRE_SNAPSHOT_WANT,
-    WIRE_SNAPSHOT_END,
-    WIRE_POSITION,
-    WIRE_ACK,
-    WIRE_HEARTBEAT,
-    WIRE_SET_TERM,
-    WIRE_PROMOTE,
-    WIRE_DRAIN,
-    WIRE_RESUME,
-    WIRE_NODE_STATUS,
-    WIRE_CLI_REQUEST,
-    WIRE_CLI_REPLY,
-    WIRE_MEMBERS,
+    WIRE_HELLO,          WIRE_START,           WIRE_RECORDS,       WIRE_COMMIT,      WIRE_SNAPSHOT_BEGIN,
+    WIRE_SNAPSHOT_PAGES, WIRE_SNAPSHOT_HASHES, WIRE_SNAPSHOT_WANT, WIRE_CLOCK,       WIRE_ECHO,
+    WIRE_SNAPSHOT_END,   WIRE_POSITION,        WIRE_ACK,           WIRE_HEARTBEAT,   WIRE_SET_TERM,
+    WIRE_PROMOTE,        WIRE_DRAIN,           WIRE_RESUME,        WIRE_NODE_STATUS, WIRE_CLI_REQUEST,
+    WIRE_CLI_REPLY,      WIRE_MEMBERS,
 };
 #define TYPE_COUNT (sizeof(all_types) / sizeof(all_types[0]))
 
@@ -111,6 +96,16 @@ static struct wire_msg *sample(enum wire_type type)
 	case WIRE_SNAPSHOT_HASHES:
 		msg.body.snapshot_hashes =
 		    (struct wire_snapshot_hashes){11, 12, 2, (const uint8_t *)"0123456789abcdef"};
+		break;
+	case WIRE_CLOCK:
+		m->body.clock.redials = 3;
+		m->body.clock.members.version = 4;
+		m->body.clock.members.entries[1] =
+		    (struct members_entry){MEMBERS_VOTER, 8082, 8182, 8282, 8080, "10.0.0.2"};
+		/* fall through */
+	case WIRE_ECHO:
+		m->body.clock.node = 1;
+		m->body.clock.clock_us = 123456789;
 		break;
 	case WIRE_SNAPSHOT_WANT:
 		msg.body.snapshot_want = (struct wire_snapshot_want){11, 12, 11, {0xa5, 0x07}};
