@@ -15,6 +15,9 @@
  *
  * When the master's log has the version without a node, the node's process is ended and its directory kept aside
  * (CLUSTER_RETIRE).
+ *
+ * Once the members name hosts, a version is only proposed to the master and is stored when it is committed (hosts.c).
+ * Several supervisors may then drive the same change, so the operator's answer follows from the members at its end.
  */
 #include "supervisor/cluster/cluster.h"
 
@@ -31,6 +34,7 @@
 #define LEARNER_FAILURES_MAX                                                                                           \
 	5u /* exits of a learner's process, other than to install a snapshot, before it is given up */
 #define LEARNER_LAG_MS    1000u /* a learner that is less behind has caught up */
+#define LEARNER_AWAY_MS   60000u /* a learner on another host that is silent for so long is given up */
 #define FAST_POLLS_MS     2000u
 #define RETRY_MS          200u /* after a PERSIST that failed */
 #define HANDOVER_RETRY_MS 1000u
@@ -59,6 +63,29 @@ static void PRINTF_LIKE(3, 4) set_outcome(struct cluster *c, bool ok, const char
 	c->change.ok = ok;
 }
 
+/* The answer for a change that has brought n into this state. */
+static void set_success(struct cluster *c, unsigned n, enum members_state state)
+{
+	set_outcome(c, true, NODE_NAME_FMT " is %s", NODE_NAME(n),
+		    state == MEMBERS_VOTER      ? "a voting member"
+		    : state == MEMBERS_READONLY ? "a member that does not vote"
+						: "removed");
+}
+
+static void judge_outcome(struct cluster *c)
+{
+	const struct members_entry *goal = &c->change.goal;
+	const struct members_entry *is = &c->membership.entries[c->change.node];
+
+	if (is->state == goal->state && is->http_port == goal->http_port && members_is_on(goal, is->host))
+		set_success(c, c->change.node, is->state);
+	else if (c->change.ok || c->change.text[0] == '\0')
+		set_outcome(c, false,
+			    NODE_NAME_FMT
+			    " was not %s: another change or a failover came between, or its host gave it up; try again",
+			    NODE_NAME(c->change.node), goal->state == MEMBERS_REMOVED ? "removed" : "added");
+}
+
 /* The change is over: logs and answers how it went. */
 static void finish(struct cluster *c)
 {
@@ -76,16 +103,23 @@ static void finish(struct cluster *c)
 
 static void set_version(struct cluster *c, unsigned n, struct members_entry entry, uint64_t now_ms)
 {
+	c->proposed = c->hosts;
+	if (c->proposed)
+		c->last_version = c->membership.version;
 	cluster_log(c, LOG_LEVEL_INFO, "members version %" PRIu64 ": " NODE_NAME_FMT " %s->%s", c->last_version + 1,
 		    NODE_NAME(n), members_state_name(c->membership.entries[n].state), members_state_name(entry.state));
-	cluster_before_persist(c);
 	c->durable_membership = c->membership;
 	c->membership.entries[n] = entry;
 	c->membership.version = ++c->last_version;
-	c->membership_unsure = true;
+	if (entry.host[0] != '\0')
+		members_set_host(&c->membership, c->opt.host, c->opt.endpoint_port);
 	c->change.since_ms = now_ms;
 	cluster_recount(c);
-	cluster_persist(c); /* (4) before the master hears of it */
+	if (!c->proposed) {
+		cluster_before_persist(c);
+		c->membership_unsure = true;
+		cluster_persist(c); /* (4) before the master hears of it */
+	}
 	if (c->master != CLUSTER_NOBODY)
 		member_ask_now(&c->members[c->master], now_ms);
 }
@@ -108,9 +142,34 @@ static bool committed(const struct cluster *c)
 	return c->master != CLUSTER_NOBODY && c->members[c->master].status.members.version >= c->membership.version;
 }
 
+/* With hosts a master gets its own version or our proposal for the next, never a version from another log. */
+bool change_is_unsent(const struct cluster *c)
+{
+	const struct wire_node_status *s = &c->members[c->master].status;
+
+	return s->members.version < c->membership.version &&
+	       (!members_name_hosts(&s->log_members) || c->proposed || hosts_master_agrees(c));
+}
+
+/* Can a version follow the present one now? Only a joint version may be undone before it is committed. */
+static bool can_undo(const struct cluster *c, unsigned n)
+{
+	return c->phase == PHASE_SERVING &&
+	       (!c->hosts || (hosts_master_agrees(c) && (committed(c) || member_votes(c, n))));
+}
+
+void change_on_members(struct cluster *c, uint64_t now_ms)
+{
+	c->change.since_ms = now_ms;
+	c->change.goal_lsn = 0;
+	c->change.failures = 0;
+	c->change.failed_for_good = false;
+}
+
 void change_learn(struct cluster *c, unsigned n, uint64_t now_ms)
 {
-	const struct members *told = &c->members[n].status.members;
+	const struct wire_node_status *s = &c->members[n].status;
+	const struct members *told = members_name_hosts(&s->log_members) ? &s->log_members : &s->members;
 
 	if (told->version <= c->membership.version || c->members[n].distrusted || !members_valid(told) ||
 	    members_count(told) == 0)
@@ -129,6 +188,8 @@ void change_learn(struct cluster *c, unsigned n, uint64_t now_ms)
 	c->change.since_ms = now_ms;
 	cluster_recount(c);
 	cluster_persist(c);
+	if (c->hosts)
+		watch_look_for_master(c, now_ms); /* our term may be another host's */
 }
 
 /* The caller could not store a version, and sent it to no node. The file may have it nevertheless, so its number is not
@@ -139,6 +200,7 @@ void change_persist_failed(struct cluster *c, uint64_t now_ms)
 		return;
 	c->membership_unsure = false;
 	c->membership = c->durable_membership;
+	c->hosts = false; /* that version may have been the first to name them */
 	c->change.retry_ms = now_ms + RETRY_MS;
 	cluster_recount(c);
 	if (members_pending(&c->membership) != MEMBERS_NOBODY)
@@ -159,21 +221,21 @@ static bool blocked(struct cluster *c)
 		emit_done(c, false, "another change of the members is under way: %.200s", text);
 	else if (c->phase != PHASE_SERVING)
 		emit_done(c, false, "there is no master at the moment: %.200s", c->reason);
+	else if (!cluster_serves(c))
+		emit_done(c, false, "the master does not hear a majority of the voters");
 	else
 		return false;
 	return true;
 }
 
-static void begin(struct cluster *c, unsigned n, uint64_t now_ms)
+static void begin(struct cluster *c, unsigned n, struct members_entry goal, uint64_t now_ms)
 {
 	c->change.asked = true;
 	c->change.node = n;
 	c->change.removing = false;
 	c->change.ok = false;
-	c->change.goal_lsn = 0;
-	c->change.failures = 0;
-	c->change.failed_for_good = false;
-	c->change.since_ms = now_ms;
+	c->change.goal = goal;
+	change_on_members(c, now_ms);
 	c->change.text[0] = '\0';
 }
 
@@ -182,7 +244,29 @@ static void undo(struct cluster *c, unsigned n, const char *why, uint64_t now_ms
 	bool leaving = c->membership.entries[n].state == MEMBERS_LEAVING;
 
 	set_outcome(c, false, NODE_NAME_FMT " was not %s: %.200s", NODE_NAME(n), leaving ? "removed" : "added", why);
-	advance(c, n, leaving ? MEMBERS_VOTER : MEMBERS_NONE, now_ms);
+	advance(c, n, leaving ? MEMBERS_VOTER : c->hosts ? MEMBERS_REMOVED : MEMBERS_NONE, now_ms);
+}
+
+/* Makes the new entry name a host exactly if the members will. False: they cannot, and the operator was told why. */
+static bool settle_host(struct cluster *c, struct members_entry *entry)
+{
+	unsigned n;
+
+	if (members_is_on(entry, c->opt.host)) {
+		snprintf(entry->host, sizeof(entry->host), "%s", c->hosts ? c->opt.host : "");
+		entry->endpoint_port = c->hosts ? c->opt.endpoint_port : 0;
+		return true;
+	}
+	for (n = 0; n < c->count && !c->hosts; n++) {
+		if (member_present(c, n) && c->members[n].status.minor < WIRE_MINOR_HOSTS) {
+			emit_done(c, false,
+				  NODE_NAME_FMT " is not up, or runs a version that knows only one host: upgrade every "
+						"node first (grizzly-supervisor restart all)",
+				  NODE_NAME(n));
+			return false;
+		}
+	}
+	return true;
 }
 
 void change_begin_add(struct cluster *c, const struct cluster_event *ev, uint64_t now_ms)
@@ -190,7 +274,7 @@ void change_begin_add(struct cluster *c, const struct cluster_event *ev, uint64_
 	unsigned n = ev->node;
 	struct members_entry entry = ev->u.add;
 
-	if (c->membership.entries[n].state == MEMBERS_LEAVING && c->phase == PHASE_SERVING) {
+	if (c->membership.entries[n].state == MEMBERS_LEAVING && can_undo(c, n)) {
 		emit_done(c, true, "the removal of " NODE_NAME_FMT " is undone", NODE_NAME(n));
 		undo(c, n, "it was added again meanwhile", now_ms);
 		return;
@@ -205,7 +289,9 @@ void change_begin_add(struct cluster *c, const struct cluster_event *ev, uint64_
 		emit_done(c, false, NODE_NAME_FMT " was a member before; numbers are not used again", NODE_NAME(n));
 		return;
 	}
-	begin(c, n, now_ms);
+	if (!settle_host(c, &entry))
+		return;
+	begin(c, n, entry, now_ms);
 	entry.state = entry.state == MEMBERS_READONLY ? MEMBERS_LEARNING_READONLY : MEMBERS_LEARNING;
 	set_version(c, n, entry, now_ms);
 	cluster_emit(c, CLUSTER_RETIRE, n); /* an old directory of that number is not for the new member */
@@ -237,10 +323,11 @@ static bool may_leave(struct cluster *c, unsigned n, uint64_t now_ms)
 
 void change_begin_remove(struct cluster *c, unsigned n, uint64_t now_ms)
 {
-	enum members_state state = c->membership.entries[n].state;
+	struct members_entry goal = c->membership.entries[n];
+	enum members_state state = goal.state;
 	bool adding = members_passing(state) && state != MEMBERS_LEAVING;
 
-	if (adding && c->phase == PHASE_SERVING && n != c->master) {
+	if (adding && can_undo(c, n) && n != c->master) {
 		emit_done(c, true, "the addition of " NODE_NAME_FMT " is undone", NODE_NAME(n));
 		undo(c, n, "it was removed meanwhile", now_ms);
 		return;
@@ -253,12 +340,13 @@ void change_begin_remove(struct cluster *c, unsigned n, uint64_t now_ms)
 	}
 	if (state == MEMBERS_VOTER && !may_leave(c, n, now_ms))
 		return;
-	begin(c, n, now_ms);
+	goal.state = MEMBERS_REMOVED;
+	begin(c, n, goal, now_ms);
 	if (n == c->master) {
 		c->change.removing = true; /* change_progress() makes it hand over first */
 		return;
 	}
-	set_outcome(c, true, NODE_NAME_FMT " is removed", NODE_NAME(n));
+	set_success(c, n, MEMBERS_REMOVED);
 	advance(c, n, state == MEMBERS_READONLY ? MEMBERS_REMOVED : MEMBERS_LEAVING, now_ms);
 }
 
@@ -274,7 +362,7 @@ void change_on_exit(struct cluster *c, unsigned n, const struct cluster_event *e
 	 * process of an earlier supervisor may have been in its way, and is gone by the next attempt. */
 	if (ev->u.exited.code != 0)
 		c->change.failures++;
-	if (ev->u.exited.code == EXIT_CODE_CONFIG || c->change.failures >= LEARNER_FAILURES_MAX)
+	if (ev->u.exited.code == EXIT_CODE_CONFIG || c->members[n].forgot || c->change.failures >= LEARNER_FAILURES_MAX)
 		c->change.failed_for_good = true;
 }
 
@@ -319,13 +407,25 @@ static void remove_master(struct cluster *c, uint64_t now_ms)
 		hand_over(c, now_ms);
 		return;
 	}
+	if (c->hosts && !committed(c))
+		return; /* another supervisor has begun a change */
 	c->change.removing = false;
-	if (c->membership.entries[n].state != MEMBERS_VOTER || !may_leave(c, n, now_ms)) {
+	if (c->membership.entries[n].state != MEMBERS_VOTER)
+		return; /* another supervisor has removed it */
+	if (!may_leave(c, n, now_ms)) {
 		c->change.asked = false; /* may_leave() has answered */
 		return;
 	}
-	set_outcome(c, true, NODE_NAME_FMT " is removed", NODE_NAME(n));
+	set_success(c, n, MEMBERS_REMOVED);
 	advance(c, n, MEMBERS_LEAVING, now_ms);
+}
+
+static bool stays_away(const struct cluster *c, unsigned n, uint64_t now_ms)
+{
+	const struct member *m = &c->members[n];
+
+	return !m->local && now_ms - m->answered_ms >= LEARNER_AWAY_MS &&
+	       now_ms - c->change.since_ms >= LEARNER_AWAY_MS;
 }
 
 /* Takes the next step, as the present version is committed. */
@@ -339,15 +439,19 @@ static void pass_on(struct cluster *c, unsigned n, uint64_t now_ms)
 		if (c->change.failed_for_good) {
 			snprintf(why, sizeof(why), "%s", c->members[n].reason);
 			undo(c, n, why, now_ms);
+		} else if (stays_away(c, n, now_ms)) {
+			snprintf(why, sizeof(why), "it does not answer at port %u of %s",
+				 cluster_entry(c, n)->http_port + MEMBERS_CONTROL_SPREAD, cluster_entry(c, n)->host);
+			undo(c, n, why, now_ms);
 		} else if (caught_up(c, n, now_ms) && c->membership.entries[n].state == MEMBERS_LEARNING) {
 			advance(c, n, MEMBERS_JOINING, now_ms);
 		} else if (caught_up(c, n, now_ms)) {
-			set_outcome(c, true, NODE_NAME_FMT " is a member that does not vote", NODE_NAME(n));
+			set_success(c, n, MEMBERS_READONLY);
 			advance(c, n, MEMBERS_READONLY, now_ms);
 		}
 		return;
 	case MEMBERS_JOINING:
-		set_outcome(c, true, NODE_NAME_FMT " is a voting member", NODE_NAME(n));
+		set_success(c, n, MEMBERS_VOTER);
 		advance(c, n, MEMBERS_VOTER, now_ms);
 		return;
 	case MEMBERS_LEAVING:
@@ -357,7 +461,7 @@ static void pass_on(struct cluster *c, unsigned n, uint64_t now_ms)
 			c->change.retry_ms = now_ms + HANDOVER_RETRY_MS;
 			return;
 		}
-		set_outcome(c, true, NODE_NAME_FMT " is removed", NODE_NAME(n));
+		set_success(c, n, MEMBERS_REMOVED);
 		advance(c, n, MEMBERS_REMOVED, now_ms);
 		return;
 	default:
@@ -408,12 +512,18 @@ static bool is_stuck(const struct cluster *c, unsigned n, uint64_t now_ms)
 }
 
 /* There is no master, and the old voters alone could elect one, but the version in force needs the new ones, too. Not
- * if the version was learnt from a log: a later one without the old voters may have been in force. */
+ * with hosts, or if the version was learnt from a log: a later one without the old voters may have been in force. */
 static bool blocks_the_election(const struct cluster *c, unsigned n, uint64_t now_ms)
 {
 	return n != MEMBERS_NOBODY && members_votes(c->membership.entries[n].state) && !c->membership_learnt &&
-	       now_ms >= c->change.retry_ms &&
+	       !c->hosts && now_ms >= c->change.retry_ms &&
 	       election_needs_only(c, members_old_set(&c->membership), CLUSTER_CHANGE_MS, now_ms);
+}
+
+/* With hosts, the supervisors of the operator, the master and the node concerned drive a change; the others watch. */
+static bool drives(const struct cluster *c, unsigned n)
+{
+	return c->change.asked || c->members[c->master].local || c->members[n].local;
 }
 
 void change_progress(struct cluster *c, uint64_t now_ms)
@@ -424,7 +534,9 @@ void change_progress(struct cluster *c, uint64_t now_ms)
 		undo(c, n, "an election found no quorum of the new voters", now_ms);
 	if (c->phase != PHASE_SERVING || (now_ms < c->change.retry_ms && n != MEMBERS_NOBODY))
 		return;
-	if (c->change.removing) {
+	if (c->hosts && (!hosts_master_agrees(c) || (n != MEMBERS_NOBODY && !drives(c, n))))
+		return;
+	if (c->change.removing && n == MEMBERS_NOBODY) {
 		remove_master(c, now_ms);
 	} else if (!committed(c)) {
 		if (is_stuck(c, n, now_ms))
@@ -432,6 +544,8 @@ void change_progress(struct cluster *c, uint64_t now_ms)
 	} else if (n != MEMBERS_NOBODY) {
 		pass_on(c, n, now_ms);
 	} else if (!retire(c, now_ms) && (c->change.asked || c->change.text[0] != '\0')) {
+		if (c->hosts && c->change.asked)
+			judge_outcome(c);
 		finish(c);
 	}
 }
@@ -467,7 +581,7 @@ uint64_t change_wake_ms(const struct cluster *c, uint64_t now_ms)
 	for (n = 0; n < c->count; n++)
 		if (!member_present(c, n) && c->members[n].phase == MEMBER_ENDING && c->members[n].restart_ms < wake_ms)
 			wake_ms = c->members[n].restart_ms;
-	return wake_ms;
+	return c->hosts && wake_ms <= now_ms ? UINT64_MAX : wake_ms; /* overdue: it waits for the master's answer */
 }
 
 bool change_is_ending(const struct cluster *c)

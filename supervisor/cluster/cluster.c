@@ -21,18 +21,34 @@ const struct members *cluster_members(const struct cluster *c)
 	return &c->membership;
 }
 
+bool cluster_serves(const struct cluster *c)
+{
+	return c->phase == PHASE_SERVING && (!c->hosts || c->members[c->master].status.lease_left_ms > 0);
+}
+
 void cluster_recount(struct cluster *c)
 {
 	unsigned n;
 
+	if (!c->hosts) {
+		c->agreed = c->membership;
+		c->hosts = members_name_hosts(&c->agreed);
+	}
 	c->need = quorum_promises(c, members_new_set(&c->membership));
 	c->count = 0;
 	for (n = 0; n < CLUSTER_NODES_MAX; n++) {
-		if (c->members[n].phase == MEMBER_ABSENT && member_present(c, n)) {
-			memset(&c->members[n], 0, sizeof(c->members[n]));
-			c->members[n].fresh = true;
+		struct member *m = &c->members[n];
+
+		if (m->phase == MEMBER_ABSENT && member_present(c, n)) {
+			memset(m, 0, sizeof(*m));
+			m->fresh = true;
+			m->local = members_is_on(cluster_entry(c, n), c->opt.host);
+			m->phase = m->local ? MEMBER_DOWN : MEMBER_ALIVE;
+		} else if (m->phase != MEMBER_ABSENT && !m->local && !member_present(c, n)) {
+			memset(m, 0, sizeof(*m)); /* its own supervisor ends it */
+			m->phase = MEMBER_ABSENT;
 		}
-		if (c->members[n].phase != MEMBER_ABSENT)
+		if (m->phase != MEMBER_ABSENT)
 			c->count = n + 1;
 	}
 }
@@ -78,7 +94,12 @@ enum db_err cluster_create(struct cluster **out, const struct cluster_options *o
 		free(c);
 		return err;
 	}
-	c->term = o->term;
+	if (c->opt.lease_ms == 0)
+		c->opt.lease_ms = CONFIG_LEASE_MS;
+	memcpy(c->floors, o->floors, sizeof(c->floors));
+	c->store_ms = UINT64_MAX;
+	c->watch.stranded_ms = UINT64_MAX;
+	c->term = c->seen_term = o->term;
 	c->failovers = o->failovers;
 	c->master = CLUSTER_NOBODY;
 	c->last_failed = CLUSTER_NOBODY;
@@ -191,9 +212,9 @@ void cluster_persist(struct cluster *c)
 {
 	struct cluster_action *a = cluster_emit(c, CLUSTER_PERSIST, CLUSTER_NOBODY);
 
-	a->u.persist.term = c->term;
+	a->u.persist.term = c->hosts && c->seen_term > c->term ? c->seen_term : c->term;
 	a->u.persist.failovers = c->failovers;
-	a->u.persist.members = &c->membership;
+	a->u.persist.members = &c->agreed;
 }
 
 /* ---- events */
@@ -204,6 +225,8 @@ static void begin_member(struct cluster *c, unsigned n, const struct cluster_eve
 {
 	bool adopted = ev->u.begin.adopted >> n & 1;
 
+	if (!members_is_on(cluster_entry(c, n), c->opt.host))
+		return;
 	if (!member_present(c, n) && !adopted) {
 		if (c->membership.entries[n].state == MEMBERS_REMOVED)
 			cluster_emit(c, CLUSTER_RETIRE, n); /* an earlier supervisor may not have done it */
@@ -215,6 +238,8 @@ static void begin_member(struct cluster *c, unsigned n, const struct cluster_eve
 	}
 	if (adopted)
 		member_adopt(c, n, ev->u.begin.answered >> n & 1, now_ms);
+	else if (c->awaits_witnesses)
+		member_set_phase(c, n, MEMBER_DOWN, "it starts when the supervisor of another host confirms its files");
 	else
 		member_start(c, n, n == master, now_ms);
 }
@@ -240,7 +265,7 @@ static void on_begin(struct cluster *c, const struct cluster_event *ev, uint64_t
 	unsigned master = first ? 0 : ev->u.begin.recover ? ev->u.begin.master : CLUSTER_NOBODY;
 	unsigned n;
 
-	if (master >= CLUSTER_NODES_MAX || !member_present(c, master))
+	if (master >= CLUSTER_NODES_MAX || !member_present(c, master) || c->hosts)
 		master = CLUSTER_NOBODY;
 	assert(c->phase == PHASE_IDLE && !(first && ev->u.begin.recover));
 	assert(master == CLUSTER_NOBODY || ev->u.begin.adopted == 0);
@@ -248,6 +273,8 @@ static void on_begin(struct cluster *c, const struct cluster_event *ev, uint64_t
 		c->term++;
 		cluster_persist(c);
 	}
+	c->begun_ms = now_ms;
+	c->awaits_witnesses = c->hosts && ev->u.begin.adopted == 0;
 	for (n = 0; n < CLUSTER_NODES_MAX; n++)
 		begin_member(c, n, ev, master, now_ms);
 	cluster_recount(c);
@@ -255,7 +282,7 @@ static void on_begin(struct cluster *c, const struct cluster_event *ev, uint64_t
 	c->lost_ms = now_ms;
 	if (master != CLUSTER_NOBODY) {
 		begin_with_master(c, master, first, now_ms);
-	} else if (ev->u.begin.adopted != 0) {
+	} else if (ev->u.begin.adopted != 0 || c->hosts) {
 		cluster_set_phase(c, PHASE_GATHERING, now_ms);
 		cluster_set_reason(c, "the running nodes are asked which of them is master");
 	} else {
@@ -272,9 +299,19 @@ static void settle(struct cluster *c, uint64_t now_ms)
 		return;
 	}
 	health_progress(c, now_ms);
-	gathering_progress(c, now_ms);
+	if (c->hosts) {
+		hosts_progress(c, now_ms);
+		watch_progress(c, now_ms);
+	} else {
+		gathering_progress(c, now_ms);
+	}
 	election_progress(c, now_ms);
 	switchover_progress(c, now_ms);
+	if (c->hands_over && c->switchover.stage == SWITCHOVER_NONE) {
+		stop_begin(c, now_ms);
+		stop_progress(c, now_ms);
+		return;
+	}
 	change_progress(c, now_ms);
 	request_send_due(c, now_ms);
 	member_restart_due(c, now_ms);
@@ -293,7 +330,7 @@ static uint64_t member_wake_ms(const struct cluster *c, unsigned n, uint64_t now
 	uint64_t wake_ms = UINT64_MAX;
 
 	if (m->phase == MEMBER_DOWN)
-		return member_present(c, n) ? m->restart_ms : UINT64_MAX;
+		return member_restart_ms(c, n);
 	if (!member_runs(m))
 		return UINT64_MAX; /* its exit is an event */
 	if (m->seq == 0)
@@ -315,6 +352,10 @@ static uint64_t next_wake_ms(const struct cluster *c, uint64_t now_ms)
 		earlier(&wake_ms, member_wake_ms(c, n, now_ms));
 	earlier(&wake_ms, election_wake_ms(c, now_ms));
 	earlier(&wake_ms, change_wake_ms(c, now_ms));
+	if (c->hosts) {
+		earlier(&wake_ms, hosts_wake_ms(c));
+		earlier(&wake_ms, watch_wake_ms(c, now_ms));
+	}
 	if (c->switchover.stage != SWITCHOVER_NONE)
 		earlier(&wake_ms, c->switchover.deadline_ms);
 	return wake_ms > now_ms ? wake_ms : now_ms + 1;
@@ -340,6 +381,7 @@ static void handle(struct cluster *c, const struct cluster_event *ev, uint64_t n
 		health_on_progress(c, ev, now_ms);
 		return;
 	case CLUSTER_PERSIST_FAILED:
+		hosts_persist_failed(c, now_ms);
 		election_persist_failed(c, now_ms);
 		change_persist_failed(c, now_ms);
 		return;
@@ -353,10 +395,14 @@ static void handle(struct cluster *c, const struct cluster_event *ev, uint64_t n
 		change_begin_remove(c, ev->node, now_ms);
 		return;
 	case CLUSTER_STOP:
-		stop_begin(c, now_ms);
+		stop_on_request(c, ev->u.all_hosts, now_ms);
 		return;
 	case CLUSTER_WITNESS:
+		hosts_on_witness(c, ev);
+		return;
 	case CLUSTER_CLAIMED:
+		election_on_claimed(c, ev, now_ms);
+		return;
 	case CLUSTER_TICK:
 		return;
 	}
@@ -366,7 +412,7 @@ void cluster_step(struct cluster *c, const struct cluster_event *ev, uint64_t no
 {
 	assert(ev->type != CLUSTER_NODE_EXITED || ev->node < CLUSTER_NODES_MAX);
 	assert((ev->type != CLUSTER_REPLY && ev->type != CLUSTER_NO_REPLY) || ev->node < CLUSTER_NODES_MAX);
-	assert(ev->type != CLUSTER_PROGRESS || ev->node < CLUSTER_NODES_MAX);
+	assert((ev->type != CLUSTER_PROGRESS && ev->type != CLUSTER_WITNESS) || ev->node < CLUSTER_NODES_MAX);
 	assert((ev->type != CLUSTER_ADD && ev->type != CLUSTER_REMOVE) || ev->node < CLUSTER_NODES_MAX);
 	out->count = 0;
 	if (c->phase == PHASE_ENDED)

@@ -4,6 +4,7 @@
  * cluster.c: a step. member.c: starts and ends of processes. request.c: what they are asked, and their answers.
  * quorum.c: counting votes. health.c: which are alive. election.c: terms, promises, promotion. switchover.c: the
  * planned handover. change.c: adding and removing members. stop.c: the end. cluster_view.c: what others may see.
+ * With several hosts: hosts.c learns the members from the log; watch.c follows masters and decides when to elect.
  */
 #ifndef GRIZZLY_SUPERVISOR_CLUSTER_CLUSTER_INTERNAL_H
 #define GRIZZLY_SUPERVISOR_CLUSTER_CLUSTER_INTERNAL_H
@@ -20,6 +21,8 @@ enum member_phase {
 
 struct member {
 	enum member_phase phase;
+	bool local;     /* on our host. The others are ALIVE for as long as they are members */
+	bool forgot;    /* its files hold less than its floor: it is not started again */
 	bool may_serve; /* it may be a master: started or promoted as one, or adopted; until gone or stepped down */
 	bool wait;      /* an election that could decide still waits a little for it */
 	bool promised;  /* promised c->term, in this election */
@@ -30,6 +33,7 @@ struct member {
 	bool stuck;        /* its process has made no progress */
 	bool seen_working; /* its process has, which was logged */
 	bool distrusted;   /* named an impossible term: a restart would not help */
+	uint64_t named_term; /* the highest term in its last answer, believed or not */
 	uint64_t probed_ms;
 	/* what was last noted in the timeline about it */
 	bool told;
@@ -46,6 +50,9 @@ struct member {
 	uint64_t restarts;
 	uint32_t seq;                   /* the request under way; 0: none */
 	enum wire_type asked;           /* what it is */
+	uint64_t asked_ms;              /* when it was sent */
+	uint64_t status_ms;             /* when the request was sent that status answers */
+	uint64_t master_term; /* with hosts: it was the master of this term in its last answer; 0: it was none */
 	uint64_t next_send_ms;          /* when none is under way */
 	struct wire_node_status status; /* last answer of this process; all zero before */
 	char reason[CLUSTER_TEXT_MAX];  /* of phase */
@@ -54,7 +61,7 @@ struct member {
 
 enum cluster_phase {
 	PHASE_IDLE,      /* before CLUSTER_BEGIN */
-	PHASE_GATHERING, /* nodes were adopted: is one of them master? */
+	PHASE_GATHERING, /* is one of the running nodes master? With hosts: whenever we know none and do not elect */
 	PHASE_ELECTING,  /* c->term was made durable; promises are collected */
 	PHASE_PROMOTING, /* c->master was told; it is not ready yet */
 	PHASE_SERVING,   /* c->master is ready */
@@ -65,6 +72,12 @@ enum cluster_phase {
 enum election_cause { ELECTION_COLD, ELECTION_FAILURE, ELECTION_SWITCHOVER };
 
 enum switchover_stage { SWITCHOVER_NONE, SWITCHOVER_DRAIN, SWITCHOVER_CATCH_UP, SWITCHOVER_ELECT };
+
+enum watch_stage {
+	WATCH_CONTENT, /* no election is needed, or none could succeed */
+	WATCH_WAITS,   /* a majority has no master; the supervisors before us have their turn */
+	WATCH_ASKS,    /* our turn: the nodes are asked once more */
+};
 
 struct cluster {
 	struct cluster_options opt;
@@ -108,6 +121,7 @@ struct cluster {
 		enum switchover_stage stage;
 		unsigned target;
 		bool drain_accepted;
+		uint64_t drained_term; /* we have sent DRAIN to the master of this term, and no RESUME since */
 		uint64_t begun_ms;
 		bool internal;       /* a change of the members began it: no operator waits for the result */
 		struct wal_pos goal; /* the master's last record, once drained */
@@ -116,6 +130,7 @@ struct cluster {
 	struct {
 		bool asked;           /* an operator waits for CLUSTER_CHANGE_DONE */
 		unsigned node;        /* the node that it is about, when asked */
+		struct members_entry goal; /* its entry if the change succeeds */
 		bool removing;        /* the node is the master and must hand over before its removal begins */
 		bool ok;              /* the answer to come */
 		uint64_t since_ms;    /* of the present stage */
@@ -125,6 +140,28 @@ struct cluster {
 		bool failed_for_good; /* the learner's: another start would not help */
 		char text[CLUSTER_TEXT_MAX];
 	} change;
+	/* several hosts */
+	bool hosts;            /* the members name hosts */
+	struct members agreed; /* see hosts.c; without hosts the same as membership */
+	bool proposed;         /* membership is our proposal, which the master has not taken yet */
+	uint64_t store_ms;     /* when agreed is to be persisted; UINT64_MAX: it is */
+	struct floor floors[CLUSTER_NODES_MAX];
+	bool awaits_witnesses; /* our nodes are not started yet */
+	uint32_t witnesses;    /* bit n: the supervisor of n has told its floors */
+	uint64_t begun_ms;
+	uint64_t released_term; /* see watch.c */
+	bool claiming;          /* ELECTING: the coordinator has not granted the term yet */
+	bool hands_over;        /* we stop as soon as the switchover is over */
+	struct {
+		enum watch_stage stage;
+		uint64_t turn_ms;       /* WAITS, ASKS: when it is our turn */
+		uint64_t promised_term; /* the highest that a node has promised */
+		uint64_t master_term;   /* the highest whose master has answered */
+		uint64_t election_term; /* of the last election that we know of, ours or another supervisor's */
+		uint64_t election_ms;   /* it has time until then */
+		unsigned doublings;     /* of that time */
+		uint64_t stranded_ms;   /* when the master is elected anew; UINT64_MAX: no need */
+	} watch;
 	uint64_t wake_ms;
 	char reason[CLUSTER_TEXT_MAX]; /* why there is no master */
 	struct cluster_actions *out;   /* during a step */
@@ -147,6 +184,7 @@ void cluster_set_phase(struct cluster *c, enum cluster_phase phase, uint64_t now
 void cluster_before_persist(struct cluster *c);
 void cluster_persist(struct cluster *c); /* c->term, c->failovers and c->membership */
 void cluster_recount(struct cluster *c); /* call it after a change of the members, or of a phase to or from ABSENT */
+bool cluster_serves(const struct cluster *c); /* the master is ready and, with hosts, has its lease */
 
 /* quorum.c */
 unsigned quorum_acks(const struct cluster *c, unsigned voters);     /* how many of so many voters must acknowledge */
@@ -154,11 +192,15 @@ unsigned quorum_promises(const struct cluster *c, uint32_t voters); /* how many 
 /* By every set of voters that counts: are these nodes enough to elect a master, and to acknowledge a record? */
 bool quorum_elects(const struct cluster *c, uint32_t nodes);
 bool quorum_acknowledges(const struct cluster *c, uint32_t nodes);
+/* The same by other members than c->membership. */
+bool quorum_elects_by(const struct cluster *c, const struct members *members, uint32_t nodes);
+bool quorum_is_majority(const struct members *members, uint32_t nodes);
 
 /* member.c */
 bool member_present(const struct cluster *c, unsigned n);
 bool member_votes(const struct cluster *c, unsigned n);
 bool member_runs(const struct member *m);   /* STARTING or ALIVE */
+bool member_has_process(const struct member *m); /* on this host, and not gone yet */
 bool member_usable(const struct member *m); /* ALIVE, and its log may be relied on */
 /* Of a usable member: it has every record, or follows the log a moment behind, as a replica under load does most of the
  * time. */
@@ -169,6 +211,7 @@ void member_start(struct cluster *c, unsigned n, bool as_master, uint64_t now_ms
 void member_adopt(struct cluster *c, unsigned n, bool answered, uint64_t now_ms); /* its process runs already */
 void member_kill(struct cluster *c, unsigned n, const char *why);
 void member_on_exit(struct cluster *c, const struct cluster_event *ev, uint64_t now_ms);
+uint64_t member_restart_ms(const struct cluster *c, unsigned n); /* of a member that is DOWN; UINT64_MAX: never */
 void member_restart_due(struct cluster *c, uint64_t now_ms);
 
 /* request.c */
@@ -205,6 +248,8 @@ bool election_can_replace(const struct cluster *c, unsigned n, uint64_t now_ms);
 void election_observe(struct cluster *c, unsigned n, uint64_t now_ms);
 void election_note_outage(struct cluster *c, bool planned, uint64_t now_ms, const char *why);
 void election_master_lost(struct cluster *c, uint64_t now_ms, const char *why);
+void election_on_claimed(struct cluster *c, const struct cluster_event *ev, uint64_t now_ms);
+void election_adopt(struct cluster *c, unsigned n, uint64_t now_ms); /* n is the master of c->term already */
 void gathering_progress(struct cluster *c, uint64_t now_ms);
 uint64_t election_wake_ms(const struct cluster *c, uint64_t now_ms);
 
@@ -215,6 +260,8 @@ void change_progress(struct cluster *c, uint64_t now_ms);
 void change_on_exit(struct cluster *c, unsigned n, const struct cluster_event *ev); /* a member's process ended */
 void change_on_switchover(struct cluster *c, bool ok, const char *why);             /* which change.c began */
 void change_learn(struct cluster *c, unsigned n, uint64_t now_ms); /* a node's log may know newer members */
+void change_on_members(struct cluster *c, uint64_t now_ms);        /* hosts.c has replaced c->membership */
+bool change_is_unsent(const struct cluster *c);                    /* the master is to be sent c->membership */
 void change_persist_failed(struct cluster *c, uint64_t now_ms);
 void change_stopping(struct cluster *c);
 bool change_polls(const struct cluster *c, unsigned n, uint64_t now_ms);
@@ -223,15 +270,44 @@ bool change_is_ending(const struct cluster *c);                        /* an ope
 void change_describe(const struct cluster *c, char *out, size_t size); /* "": none is under way */
 
 /* stop.c */
+void stop_on_request(struct cluster *c, bool all_hosts, uint64_t now_ms);
 void stop_begin(struct cluster *c, uint64_t now_ms);
 void stop_progress(struct cluster *c, uint64_t now_ms);
 uint64_t stop_wake_ms(const struct cluster *c);
 
 /* switchover.c */
 void switchover_begin(struct cluster *c, unsigned target, bool internal, uint64_t now_ms);
+/* The best node to hand over to; elsewhere: only one of another host. CLUSTER_NOBODY: none is up. */
+unsigned switchover_target(const struct cluster *c, bool elsewhere, uint64_t now_ms);
 void switchover_progress(struct cluster *c, uint64_t now_ms);
 void switchover_on_drain(struct cluster *c, uint64_t now_ms);
 void switchover_cancel(struct cluster *c, uint64_t now_ms, const char *why);
 bool switchover_polls(const struct cluster *c, unsigned n); /* it gets heartbeats at short intervals */
+
+/* hosts.c */
+bool hosts_votes_elsewhere(const struct cluster *c, const struct members *members); /* a voter is on another host */
+void hosts_set_members(struct cluster *c, const struct members *members, uint64_t now_ms); /* those of a log */
+void hosts_drop_proposal(struct cluster *c, uint64_t now_ms); /* it was meant for the master that is gone */
+void hosts_learn_members(struct cluster *c, unsigned n, uint64_t now_ms);
+bool hosts_master_agrees(const struct cluster *c);                           /* it counts by c->membership */
+const struct members *hosts_members_of(const struct cluster *c, unsigned n); /* an election of n counts by these */
+void hosts_persist_failed(struct cluster *c, uint64_t now_ms);
+void hosts_note_floor(struct cluster *c, unsigned n);
+void hosts_on_witness(struct cluster *c, const struct cluster_event *ev);
+struct floor hosts_floor_of(const struct cluster *c, unsigned n); /* for its start */
+void hosts_progress(struct cluster *c, uint64_t now_ms);
+uint64_t hosts_wake_ms(const struct cluster *c);
+
+/* watch.c */
+unsigned watch_own_node(const struct cluster *c); /* our lowest voter, else our lowest member, else CLUSTER_NOBODY */
+uint64_t watch_own_term(const struct cluster *c, uint64_t lowest);         /* our first term from lowest on */
+void watch_on_election(struct cluster *c, uint64_t term, uint64_t now_ms); /* it is given time to succeed */
+void watch_release(struct cluster *c, uint64_t term, uint64_t now_ms);     /* the master of term has certainly ended */
+bool watch_is_free(const struct cluster *c, const struct member *m);       /* by its last answer no lease binds it */
+void watch_look_for_master(struct cluster *c, uint64_t now_ms);            /* enters PHASE_GATHERING */
+void watch_on_status(struct cluster *c, unsigned n, uint64_t now_ms);
+uint64_t watch_poll_ms(const struct cluster *c, const struct member *m, uint64_t now_ms);
+void watch_progress(struct cluster *c, uint64_t now_ms);
+uint64_t watch_wake_ms(const struct cluster *c, uint64_t now_ms);
 
 #endif

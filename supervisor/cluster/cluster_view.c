@@ -11,13 +11,15 @@
 
 #include "supervisor/cluster/cluster_internal.h"
 
+#define NO_LEASE_FMT NODE_NAME_FMT " is the master of term %" PRIu64 ", but does not hear a majority of the voters"
+
 void cluster_view(const struct cluster *c, struct cluster_view *out)
 {
 	memset(out, 0, sizeof(*out));
 	out->term = c->term;
 	out->failovers = c->failovers;
 	out->node_count = c->count;
-	out->master = c->phase == PHASE_SERVING ? c->master : CLUSTER_NOBODY;
+	out->master = cluster_serves(c) ? c->master : CLUSTER_NOBODY;
 	out->switching = c->switchover.stage != SWITCHOVER_NONE;
 	change_describe(c, out->change, sizeof(out->change));
 	out->ending = change_is_ending(c);
@@ -25,8 +27,10 @@ void cluster_view(const struct cluster *c, struct cluster_view *out)
 	if (out->ending && c->change.ok)
 		memcpy(out->outcome, c->change.text, sizeof(out->outcome));
 	out->changing = out->change[0] != '\0';
-	out->stopping = c->phase == PHASE_STOPPING || c->phase == PHASE_ENDED;
-	if (out->master == CLUSTER_NOBODY)
+	out->stopping = c->phase == PHASE_STOPPING || c->phase == PHASE_ENDED || c->hands_over;
+	if (out->master == CLUSTER_NOBODY && c->phase == PHASE_SERVING)
+		snprintf(out->reason, sizeof(out->reason), NO_LEASE_FMT, NODE_NAME(c->master), c->term);
+	else if (out->master == CLUSTER_NOBODY)
 		memcpy(out->reason, c->reason, sizeof(out->reason));
 }
 
@@ -38,6 +42,8 @@ static const char *state_of(const struct cluster *c, const struct member *m, uin
 		return "down";
 	if (m->phase == MEMBER_STARTING)
 		return "starting";
+	if (!m->local && member_silent(c, m, now_ms))
+		return "away";
 	if (m->phase == MEMBER_ENDING || member_silent(c, m, now_ms) || member_stalled(c, m, why))
 		return "hung";
 	if (m->status.state == WIRE_STATE_FAILED)
@@ -53,20 +59,25 @@ void cluster_node_view(const struct cluster *c, unsigned n, uint64_t now_ms, str
 	assert(n < CLUSTER_NODES_MAX);
 	m = &c->members[n];
 	memset(out, 0, sizeof(*out));
-	out->entry = c->membership.entries[n];
+	out->entry = c->membership.entries[n].state != MEMBERS_NONE ? c->membership.entries[n] : *cluster_entry(c, n);
+	out->local = members_is_on(&out->entry, c->opt.host);
 	out->membership = out->entry.state;
 	out->present = member_present(c, n) || m->phase != MEMBER_ABSENT;
 	out->voting = member_votes(c, n);
-	out->running = m->phase != MEMBER_DOWN && m->phase != MEMBER_ABSENT;
+	out->running = m->local ? member_has_process(m) : member_runs(m) && !member_silent(c, m, now_ms);
 	out->answered = m->status.role != 0;
 	out->state = state_of(c, m, now_ms);
-	is_master = out->answered ? m->status.role == WIRE_ROLE_MASTER : out->running && n == c->master;
+	is_master = out->running && (out->answered ? m->status.role == WIRE_ROLE_MASTER : n == c->master);
 	out->role = is_master ? "master" : "replica";
 	out->heard_ms = m->silent_since_ms;
 	out->restarts = m->restarts;
 	out->status = m->status;
-	out->keeps_up = member_usable(m) && strcmp(out->state, "hung") != 0 && member_keeps_up(m);
+	out->keeps_up = out->running && member_usable(m) && strcmp(out->state, "hung") != 0 && member_keeps_up(m);
 	memcpy(out->ended, m->ended, sizeof(out->ended));
+	if (!out->local && !out->running) {
+		snprintf(out->reason, sizeof(out->reason), "no answer from %s", out->entry.host);
+		return;
+	}
 	if (member_stalled(c, m, out->reason))
 		return;
 	snprintf(out->reason, sizeof(out->reason), "%s",
@@ -110,13 +121,15 @@ static void put_member(struct text *t, const struct cluster *c, unsigned n, uint
 	put(t, NODE_NAME_FMT " ", NODE_NAME(n));
 	if (m->phase == MEMBER_DOWN) {
 		put(t, "is down (%.160s", m->reason);
-		if (m->restart_ms > now_ms)
+		if (m->restart_ms > now_ms && !m->forgot)
 			put(t, "; restarts in %.1f s", (double)(m->restart_ms - now_ms) / 1000);
 		put(t, ")");
 	} else if (m->phase == MEMBER_ENDING) {
 		put(t, "is being killed (%.160s)", m->reason);
 	} else if (m->phase == MEMBER_STARTING) {
 		put(t, "has been starting for %.1f s", (double)(now_ms - m->started_ms) / 1000);
+	} else if (!m->local && member_silent(c, m, now_ms)) {
+		put(t, "on %s is away", cluster_entry(c, n)->host);
 	} else if (member_silent(c, m, now_ms)) {
 		put(t, "hangs (no answer for %.1f s)", (double)(now_ms - m->silent_since_ms) / 1000);
 	} else if (m->status.role != 0 && !member_usable(m)) {
@@ -125,6 +138,8 @@ static void put_member(struct text *t, const struct cluster *c, unsigned n, uint
 		put(t, "promised");
 	} else if (electing && m->refused) {
 		put(t, "refused (%.160s)", m->status.reason);
+	} else if (c->hosts && m->status.role == WIRE_ROLE_REPLICA && !electing) {
+		put(t, "%s", watch_is_free(c, m) ? "hears no master" : "keeps to its last master");
 	} else if (electing) {
 		put(t, "was asked");
 	} else {
@@ -151,9 +166,9 @@ static void put_stopping(struct text *t, const struct cluster *c)
 	const char *separator = ", waiting for ";
 	unsigned n;
 
-	put(t, "the cluster is being stopped");
+	put(t, "%s", c->reason);
 	for (n = 0; n < c->count; n++) {
-		if (c->members[n].phase == MEMBER_DOWN || c->members[n].phase == MEMBER_ABSENT)
+		if (!member_has_process(&c->members[n]))
 			continue;
 		put(t, "%s" NODE_NAME_FMT, separator, NODE_NAME(n));
 		separator = ", ";
@@ -168,13 +183,35 @@ static void put_electing(struct text *t, const struct cluster *c)
 
 	for (n = 0; n < c->count; n++)
 		promised += member_votes(c, n) && c->members[n].promised && member_usable(&c->members[n]);
-	if (promised < c->need)
+	if (c->claiming)
+		put(t, "election for term %" PRIu64 " waits for the coordinator (etcd)", c->term);
+	else if (promised < c->need)
 		put(t, "election for term %" PRIu64 " waits for enough nodes, %u of the %u needed promised", c->term,
 		    promised, c->need);
 	else
 		put(t, "%s", c->reason);
 	if (c->outage.open)
 		put(t, " (%.120s)", c->outage.why);
+}
+
+/* False: this host reaches a majority, and nothing was put. */
+static bool put_minority(struct text *t, const struct cluster *c, uint64_t now_ms)
+{
+	uint32_t reached = 0;
+	unsigned voters = 0;
+	unsigned n;
+
+	for (n = 0; n < c->count; n++) {
+		if (!member_votes(c, n))
+			continue;
+		voters++;
+		reached |= (uint32_t)(c->members[n].local || !member_silent(c, &c->members[n], now_ms)) << n;
+	}
+	if (quorum_is_majority(&c->membership, reached))
+		return false;
+	put(t, "%s reaches %d of the %u voters, and waits for a majority of %u", c->opt.host,
+	    __builtin_popcount(reached), voters, voters / 2 + 1);
+	return true;
 }
 
 void cluster_reason(const struct cluster *c, uint64_t now_ms, char *out, size_t size)
@@ -184,7 +221,11 @@ void cluster_reason(const struct cluster *c, uint64_t now_ms, char *out, size_t 
 	out[0] = '\0';
 	switch (c->phase) {
 	case PHASE_SERVING:
-		return;
+		if (cluster_serves(c))
+			return;
+		if (!put_minority(&t, c, now_ms))
+			put(&t, NO_LEASE_FMT, NODE_NAME(c->master), c->term);
+		break;
 	case PHASE_IDLE:
 		put(&t, "the supervisor is starting");
 		return;
@@ -205,7 +246,8 @@ void cluster_reason(const struct cluster *c, uint64_t now_ms, char *out, size_t 
 		break;
 	case PHASE_GATHERING:
 	case PHASE_PROMOTING:
-		put(&t, "%s", c->reason);
+		if (!put_minority(&t, c, now_ms))
+			put(&t, "%s", c->reason);
 		break;
 	}
 	put_members(&t, c, now_ms);

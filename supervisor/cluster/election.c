@@ -33,10 +33,14 @@ static bool too_many_elections(struct cluster *c, uint64_t now_ms)
 /* No election before delay_ms; until then there is no master, and promises do not count. */
 void election_hold(struct cluster *c, uint64_t delay_ms, uint64_t now_ms)
 {
+	c->retry_ms = now_ms + delay_ms;
+	if (c->hosts) {
+		watch_look_for_master(c, now_ms);
+		return;
+	}
 	cluster_set_phase(c, PHASE_ELECTING, now_ms);
 	c->master = CLUSTER_NOBODY;
 	c->held = true;
-	c->retry_ms = now_ms + delay_ms;
 }
 
 static void persist_term(struct cluster *c, uint64_t term)
@@ -48,17 +52,59 @@ static void persist_term(struct cluster *c, uint64_t term)
 	cluster_persist(c);
 }
 
-void election_start(struct cluster *c, enum election_cause cause, uint64_t now_ms, const char *why)
+/* (1) before any SET_TERM */
+static uint64_t take_term(struct cluster *c, uint64_t now_ms)
 {
 	uint64_t term = (c->term > c->seen_term ? c->term : c->seen_term) + 1;
+
+	if (c->hosts) {
+		c->seen_term = term = watch_own_term(c, term); /* c->term goes back if an older master serves on */
+		c->claiming = c->opt.claims;
+		hosts_drop_proposal(c, now_ms);
+		watch_on_election(c, term, now_ms);
+	}
+	persist_term(c, term);
+	if (c->claiming)
+		cluster_emit(c, CLUSTER_CLAIM, CLUSTER_NOBODY)->u.claim_term = term;
+	return term;
+}
+
+void election_on_claimed(struct cluster *c, const struct cluster_event *ev, uint64_t now_ms)
+{
+	uint64_t taken_term = ev->u.claimed.taken_term;
 	unsigned n;
 
+	if (c->phase != PHASE_ELECTING || !c->claiming || ev->u.claimed.term != c->term)
+		return;
+	if (taken_term != 0) {
+		if (taken_term > c->seen_term && taken_term <= CLUSTER_TERM_MAX)
+			c->seen_term = taken_term;
+		cluster_set_reason(c, "another host has claimed term %" PRIu64 " from the coordinator", taken_term);
+		c->watch.election_ms = 0;
+		election_hold(c, REFUSED_RETRY_MS, now_ms);
+		return;
+	}
+	c->claiming = false;
+	c->phase_ms = now_ms;
+	for (n = 0; n < c->count; n++)
+		member_ask_now(&c->members[n], now_ms);
+}
+
+void election_start(struct cluster *c, enum election_cause cause, uint64_t now_ms, const char *why)
+{
+	uint64_t term;
+	unsigned n;
+
+	if (c->hosts && watch_own_node(c) == CLUSTER_NOBODY) { /* removed during its switchover: it has no terms */
+		election_hold(c, 0, now_ms);
+		return;
+	}
 	if (too_many_elections(c, now_ms)) {
 		cluster_set_reason(c, "too many elections within a second, the last because of: %.180s", why);
 		election_hold(c, BURST_MS, now_ms);
 		return;
 	}
-	persist_term(c, term); /* (1) before any SET_TERM */
+	term = take_term(c, now_ms);
 	cluster_set_phase(c, PHASE_ELECTING, now_ms);
 	cluster_log(c, LOG_LEVEL_INFO, "election for term %" PRIu64 " why=\"%.200s\"", term, why);
 	cluster_note(c, TIMELINE_ELECTION, CLUSTER_NOBODY, "%s", why);
@@ -71,7 +117,7 @@ void election_start(struct cluster *c, enum election_cause cause, uint64_t now_m
 	for (n = 0; n < c->count; n++) {
 		struct member *m = &c->members[n];
 
-		m->wait = member_votes(c, n) &&
+		m->wait = member_votes(c, n) && (m->local || n != c->last_failed || n == c->preferred) &&
 			  (cause == ELECTION_COLD ? member_runs(m)
 						  : m->phase == MEMBER_ALIVE && !member_silent(c, m, now_ms));
 		m->promised = false;
@@ -96,7 +142,7 @@ void election_persist_failed(struct cluster *c, uint64_t now_ms)
 	c->term = c->durable_term;
 	for (n = 0; n < c->count; n++)
 		c->members[n].seq = 0;
-	if (c->phase == PHASE_ELECTING) {
+	if (c->phase == PHASE_ELECTING || c->hosts) {
 		election_hold(c, PERSIST_RETRY_MS, now_ms);
 	} else { /* the term was that of a master to be adopted, which serves meanwhile */
 		c->master = CLUSTER_NOBODY;
@@ -130,14 +176,20 @@ void election_master_lost(struct cluster *c, uint64_t now_ms, const char *why)
 		c->lost_ms = now_ms;
 	/* A promoted node may have served before its answer said so. Masters lost before another one serves are one
 	 * failover. */
-	if (c->promote_asked) {
+	if (c->promote_asked)
 		election_note_outage(c, false, now_ms, text);
+	if (c->promote_asked && !c->hosts) { /* with hosts, the supervisor that elects counts it */
 		c->failovers += !c->outage.counted;
 		c->outage.counted = true;
 	}
 	cluster_note(c, TIMELINE_MASTER_LOST, c->master, "%s", why);
 	switchover_cancel(c, now_ms, text);
-	election_start(c, ELECTION_FAILURE, now_ms, text);
+	if (c->hosts) {
+		watch_look_for_master(c, now_ms);
+		memcpy(c->reason, text, sizeof(c->reason));
+	} else {
+		election_start(c, ELECTION_FAILURE, now_ms, text);
+	}
 }
 
 /* ---- answers */
@@ -164,7 +216,8 @@ void election_on_promise(struct cluster *c, unsigned n, uint64_t now_ms)
 		cluster_log(c, LOG_LEVEL_WARN, NODE_NAME_FMT " did not promise term %" PRIu64 ": %.180s", NODE_NAME(n),
 			    c->term, s->accepted ? "its answer contradicts itself" : s->reason);
 	m->refused = true;
-	if (m->may_serve) { /* (3) it does not step down, so it must be killed */
+	if (m->may_serve &&
+	    (!c->hosts || s->role == WIRE_ROLE_MASTER)) { /* (3) it does not step down, so it must be killed */
 		snprintf(why, sizeof(why), "it did not step down for term %" PRIu64, c->term);
 		member_kill(c, n, why);
 	}
@@ -211,6 +264,10 @@ static void note_ready(struct cluster *c, uint64_t now_ms)
 {
 	struct timeline_note *note;
 
+	if (!c->outage.open && c->hosts) {
+		cluster_note(c, TIMELINE_MASTER_READY, c->master, "serves on %s", cluster_entry(c, c->master)->host);
+		return;
+	}
 	if (!c->outage.open) {
 		cluster_note(c, TIMELINE_MASTER_READY, c->master, "serves, %" PRIu64 " ms after the start",
 			     now_ms - c->lost_ms);
@@ -261,7 +318,7 @@ void election_observe(struct cluster *c, unsigned n, uint64_t now_ms)
 		snprintf(why, sizeof(why), "it serves term %" PRIu64 ", not %" PRIu64, s->promised_term, c->term);
 		election_master_lost(c, now_ms, why);
 	} else if (!member_usable(&c->members[n])) {
-		if (!election_can_replace(c, n, now_ms))
+		if (!c->members[n].local || !election_can_replace(c, n, now_ms))
 			return;
 		snprintf(why, sizeof(why), "it failed: %.200s", s->reason);
 		member_kill(c, n, why);
@@ -273,12 +330,8 @@ void election_observe(struct cluster *c, unsigned n, uint64_t now_ms)
 
 /* ---- adoption */
 
-static void adopt_master(struct cluster *c, unsigned n, uint64_t now_ms)
+void election_adopt(struct cluster *c, unsigned n, uint64_t now_ms)
 {
-	const struct wire_node_status *s = &c->members[n].status;
-
-	if (s->promised_term != c->term)
-		persist_term(c, s->promised_term);
 	c->master = n;
 	c->promote_asked = true;
 	cluster_log(c, LOG_LEVEL_INFO, "adopted master " NODE_NAME_FMT " of term %" PRIu64, NODE_NAME(n), c->term);
@@ -309,7 +362,9 @@ void gathering_progress(struct cluster *c, uint64_t now_ms)
 			found = n;
 	}
 	if (found != CLUSTER_NOBODY && (!pending || highest == c->term)) {
-		adopt_master(c, found, now_ms);
+		if (highest != c->term)
+			persist_term(c, highest);
+		election_adopt(c, found, now_ms);
 	} else if (!pending) {
 		c->lost_ms = c->phase_ms;
 		election_start(c, ELECTION_COLD, now_ms, "none of the running nodes is master");
@@ -358,10 +413,36 @@ static uint32_t promises_for(const struct cluster *c, unsigned candidate)
 	if (candidate == CLUSTER_NOBODY)
 		return 0;
 	for (n = 0; n < c->count; n++)
-		if (c->members[n].promised && member_votes(c, n) &&
+		if (c->members[n].promised && members_votes(hosts_members_of(c, candidate)->entries[n].state) &&
 		    wal_pos_cmp(c->members[n].promised_pos, c->members[candidate].promised_pos) <= 0)
 			promises |= 1u << n;
 	return promises;
+}
+
+static bool can_win(const struct cluster *c, unsigned n)
+{
+	uint32_t promises;
+
+	if (!c->members[n].promised || !member_usable(&c->members[n]))
+		return false;
+	promises = promises_for(c, n);
+	return (promises >> n & 1) && quorum_elects_by(c, hosts_members_of(c, n), promises);
+}
+
+/* With hosts, a master that has just failed wins only if no other node can: its host may be the fault, and the records
+ * that it alone holds were never acknowledged. */
+static unsigned find_winner(const struct cluster *c)
+{
+	bool avoid = c->hosts && !c->opt.async && c->preferred == CLUSTER_NOBODY;
+	unsigned last_resort = avoid ? c->last_failed : CLUSTER_NOBODY;
+	unsigned best = CLUSTER_NOBODY;
+	unsigned n;
+
+	for (n = 0; n < c->count; n++)
+		if (can_win(c, n) &&
+		    (best == CLUSTER_NOBODY || best == last_resort || (n != last_resort && better(c, n, best))))
+			best = n;
+	return best;
 }
 
 bool election_needs_only(const struct cluster *c, uint32_t voters, uint64_t for_ms, uint64_t now_ms)
@@ -471,6 +552,8 @@ static void promote(struct cluster *c, unsigned n, unsigned count, uint64_t now_
 {
 	struct member *m = &c->members[n];
 
+	if (c->hosts)
+		hosts_set_members(c, hosts_members_of(c, n), now_ms);
 	note_candidates(c, n, now_ms);
 	cluster_note(c, TIMELINE_PROMOTION, n, "chosen for %s; %u promises, %u needed", why_it_wins(c, n), count,
 		     c->need)
@@ -481,7 +564,7 @@ static void promote(struct cluster *c, unsigned n, unsigned count, uint64_t now_
 		    NODE_NAME(n), c->term, m->promised_pos.term, m->promised_pos.lsn, count, c->need);
 	c->master = n;
 	c->promote_asked = false;
-	m->may_serve = true;
+	m->may_serve = m->local;
 	member_ask_now(m, now_ms);
 	cluster_set_phase(c, PHASE_PROMOTING, now_ms);
 	snprintf(c->reason, sizeof(c->reason),
@@ -491,26 +574,24 @@ static void promote(struct cluster *c, unsigned n, unsigned count, uint64_t now_
 void election_progress(struct cluster *c, uint64_t now_ms)
 {
 	unsigned candidate;
-	uint32_t promises;
-	unsigned count;
+	bool leased;
 	unsigned n;
 
-	if (c->phase != PHASE_ELECTING)
+	if (c->phase != PHASE_ELECTING || c->claiming)
 		return;
 	if (c->held) {
 		if (now_ms >= c->retry_ms)
 			election_start(c, ELECTION_FAILURE, now_ms, "another attempt");
 		return;
 	}
-	candidate = best_candidate(c);
-	promises = promises_for(c, candidate);
-	count = (unsigned)__builtin_popcount(promises);
-	if (!quorum_elects(c, promises)) {
+	candidate = find_winner(c);
+	if (candidate == CLUSTER_NOBODY) {
 		if (now_ms - c->phase_ms >= c->window_ms)
-			say_what_is_missing(c, promises, now_ms);
+			say_what_is_missing(c, promises_for(c, best_candidate(c)), now_ms);
 		return;
 	}
-	for (n = 0; n < c->count; n++) {
+	leased = hosts_votes_elsewhere(c, hosts_members_of(c, candidate)); /* (3) the promises waited for the lease */
+	for (n = 0; n < c->count && !leased; n++) {
 		const struct member *m = &c->members[n];
 
 		if (m->may_serve && m->phase != MEMBER_DOWN && m->phase != MEMBER_ABSENT && !m->promised) { /* (3) */
@@ -525,7 +606,7 @@ void election_progress(struct cluster *c, uint64_t now_ms)
 	for (n = 0; n < c->count; n++)
 		if (waits_for(c, n, now_ms))
 			return;
-	promote(c, candidate, count, now_ms);
+	promote(c, candidate, (unsigned)__builtin_popcount(promises_for(c, candidate)), now_ms);
 }
 
 uint64_t election_wake_ms(const struct cluster *c, uint64_t now_ms)

@@ -17,6 +17,8 @@
  * another one. If they cannot (it is alone, or all are on the same disk) it is left running: reads go on, and the disk
  * may come back. So is a replica whose disk hangs, as a new process would hang as well. A replica where only the thread
  * hangs is killed.
+ *
+ * A silent member of another host is only called away. Its own supervisor samples and kills it.
  */
 #include "supervisor/cluster/cluster.h"
 
@@ -42,7 +44,7 @@ static uint64_t budget_ms(const struct cluster *c)
 
 uint64_t member_hung_after_ms(const struct cluster *c, const struct member *m)
 {
-	bool slow = (m->seq != 0 && m->asked != WIRE_HEARTBEAT) || c->phase == PHASE_GATHERING;
+	bool slow = (m->seq != 0 && m->asked != WIRE_HEARTBEAT) || (c->phase == PHASE_GATHERING && m->local);
 
 	return slow && budget_ms(c) < CLUSTER_COMMAND_GRACE_MS ? CLUSTER_COMMAND_GRACE_MS : budget_ms(c);
 }
@@ -53,6 +55,8 @@ static uint64_t silent_after_ms(const struct cluster *c, const struct member *m)
 	uint64_t hung_ms = member_hung_after_ms(c, m);
 	uint64_t patience_ms = budget_ms(c) * CLUSTER_PATIENCE;
 
+	if (!m->local)
+		return budget_ms(c);
 	return m->stuck || hung_ms > patience_ms ? hung_ms : patience_ms;
 }
 
@@ -92,7 +96,7 @@ static uint64_t probe_due_ms(const struct cluster *c, const struct member *m)
 
 	if (m->phase == MEMBER_STARTING)
 		return (m->probed ? m->probed_ms : m->silent_since_ms) + CLUSTER_STARTING_GRACE_MS / 3;
-	if (m->phase != MEMBER_ALIVE || m->stuck)
+	if (m->phase != MEMBER_ALIVE || m->stuck || !m->local)
 		return UINT64_MAX;
 	if (!m->probed)
 		return m->silent_since_ms + (first_ms > interval_ms ? first_ms : interval_ms + interval_ms / 2);
@@ -257,7 +261,7 @@ void health_notice_pause(struct cluster *c, uint64_t now_ms)
 
 		if (m->phase == MEMBER_STARTING)
 			m->silent_since_ms += late_ms; /* its sample stays: pauses may be frequent while it starts */
-		else
+		else if (m->local || !member_silent(c, m, c->wake_ms))
 			member_heard(m, now_ms);
 	}
 	c->switchover.deadline_ms += late_ms;
@@ -295,6 +299,8 @@ void health_progress(struct cluster *c, uint64_t now_ms)
 	for (n = 0; n < c->count; n++) {
 		const struct member *m = &c->members[n];
 
+		if (!m->local)
+			continue;
 		if (failed(c, n, now_ms)) {
 			snprintf(why, sizeof(why), "it failed: %.200s", m->status.reason);
 			member_kill(c, n, why);
@@ -309,7 +315,7 @@ void health_progress(struct cluster *c, uint64_t now_ms)
 uint64_t health_wake_ms(const struct cluster *c, unsigned n, uint64_t now_ms)
 {
 	const struct member *m = &c->members[n];
-	uint64_t wake_ms = m->silent_since_ms + kill_after_ms(c, n);
+	uint64_t wake_ms = m->local ? m->silent_since_ms + kill_after_ms(c, n) : UINT64_MAX;
 	uint64_t probe_ms = probe_due_ms(c, m);
 	uint64_t silent_ms = m->silent_since_ms + silent_after_ms(c, m);
 

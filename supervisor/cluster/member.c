@@ -17,9 +17,12 @@
 #define SPARE_RESTART_DELAY_MS 30u   /* see restart_delay_ms() */
 #define KEEPS_UP_LAG_MS        1000u /* a replica that is less behind catches up in a moment */
 
+/* A node votes only after a committed version has added it, but we may have missed that version. */
 bool member_present(const struct cluster *c, unsigned n)
 {
-	return members_present(c->membership.entries[n].state);
+	enum members_state state = c->agreed.entries[n].state;
+
+	return members_present(state) || (state == MEMBERS_NONE && member_votes(c, n));
 }
 
 bool member_votes(const struct cluster *c, unsigned n)
@@ -41,6 +44,11 @@ void member_set_phase(struct cluster *c, unsigned n, enum member_phase phase, co
 bool member_runs(const struct member *m)
 {
 	return m->phase == MEMBER_STARTING || m->phase == MEMBER_ALIVE;
+}
+
+bool member_has_process(const struct member *m)
+{
+	return m->local && m->phase != MEMBER_DOWN && m->phase != MEMBER_ABSENT;
 }
 
 bool member_usable(const struct member *m)
@@ -83,6 +91,8 @@ static void forget_process(struct member *m)
 	m->seq = 0;
 	m->disk_works_since_ms = 0;
 	m->distrusted = false;
+	m->named_term = 0;
+	m->master_term = 0;
 	m->told = false;
 	memset(&m->status, 0, sizeof(m->status));
 }
@@ -90,6 +100,7 @@ static void forget_process(struct member *m)
 void member_start(struct cluster *c, unsigned n, bool as_master, uint64_t now_ms)
 {
 	struct member *m = &c->members[n];
+	struct cluster_action *spawn;
 
 	forget_process(m);
 	m->may_serve = as_master;
@@ -100,7 +111,9 @@ void member_start(struct cluster *c, unsigned n, bool as_master, uint64_t now_ms
 	member_heard(m, now_ms);
 	m->next_send_ms = now_ms;
 	member_set_phase(c, n, MEMBER_STARTING, "");
-	cluster_emit(c, CLUSTER_SPAWN, n)->u.spawn.as_master = as_master;
+	spawn = cluster_emit(c, CLUSTER_SPAWN, n);
+	spawn->u.spawn.as_master = as_master;
+	spawn->u.spawn.floor = hosts_floor_of(c, n);
 }
 
 void member_adopt(struct cluster *c, unsigned n, bool answered, uint64_t now_ms)
@@ -108,6 +121,7 @@ void member_adopt(struct cluster *c, unsigned n, bool answered, uint64_t now_ms)
 	struct member *m = &c->members[n];
 
 	forget_process(m);
+	m->local = true;
 	m->may_serve = true; /* it may be the master, until its answer says otherwise */
 	m->fresh = false;
 	m->started_ms = now_ms;
@@ -157,6 +171,11 @@ static void describe_exit(const struct cluster *c, unsigned n, const struct clus
 		snprintf(out, size, "ended by signal %d: %.200s", ev->u.exited.signal, ev->u.exited.said);
 	else if (ev->u.exited.signal != 0)
 		snprintf(out, size, "ended by signal %d", ev->u.exited.signal);
+	else if (ev->u.exited.code == EXIT_CODE_FORGOT)
+		snprintf(out, size,
+			 "its files were emptied or are an older copy: REMOVE REPLICA " NODE_NAME_FMT
+			 ", then ADD REPLICA %s:%u",
+			 NODE_NAME(n), c->opt.host, c->opt.endpoint_port);
 	else if (ev->u.exited.code == EXIT_CODE_CONFIG && ev->u.exited.said == NULL)
 		snprintf(out, size, "configuration error (exit code 2), see log/" NODE_NAME_FMT ".log", NODE_NAME(n));
 	else if (ev->u.exited.code > 0 && ev->u.exited.said != NULL)
@@ -173,13 +192,13 @@ static void note_exit(struct cluster *c, unsigned n, const struct cluster_event 
 	uint64_t restart_ms = m->restart_ms - now_ms;
 	struct timeline_note *note;
 
-	if (c->phase == PHASE_STOPPING || restart_ms == 0)
+	if (c->phase == PHASE_STOPPING || m->forgot || restart_ms == 0)
 		note = cluster_note(c, TIMELINE_NODE_EXIT, n, "%s", why);
 	else
 		note = cluster_note(c, TIMELINE_NODE_EXIT, n, "%.200s; restarts in %" PRIu64 " ms", why, restart_ms);
 	note->code = ev->u.exited.code;
 	note->signal = ev->u.exited.signal;
-	if (c->phase != PHASE_STOPPING)
+	if (c->phase != PHASE_STOPPING && !m->forgot)
 		note->restart_ms = restart_ms;
 	if (m->phase == MEMBER_ENDING && m->may_serve)
 		cluster_note(c, TIMELINE_FENCED, n, "it may have been master of an older term: its end is confirmed");
@@ -192,8 +211,10 @@ void member_on_exit(struct cluster *c, const struct cluster_event *ev, uint64_t 
 	bool was_master = n == c->master;
 	char why[CLUSTER_TEXT_MAX];
 
-	if (m->phase == MEMBER_DOWN || m->phase == MEMBER_ABSENT)
+	if (m->phase == MEMBER_DOWN || m->phase == MEMBER_ABSENT || !m->local)
 		return;
+	watch_release(c, was_master && c->promote_asked ? c->term : m->master_term, now_ms);
+	m->forgot = ev->u.exited.code == EXIT_CODE_FORGOT;
 	describe_exit(c, n, ev, why, sizeof(why));
 	memcpy(m->ended, why, sizeof(m->ended));
 	m->restart_ms = now_ms + restart_delay_ms(c, n, ev->u.exited.code, was_master || n == c->last_failed, now_ms);
@@ -205,11 +226,17 @@ void member_on_exit(struct cluster *c, const struct cluster_event *ev, uint64_t 
 		election_master_lost(c, now_ms, why);
 }
 
+uint64_t member_restart_ms(const struct cluster *c, unsigned n)
+{
+	return member_present(c, n) && !c->members[n].forgot && !c->awaits_witnesses ? c->members[n].restart_ms
+										     : UINT64_MAX;
+}
+
 void member_restart_due(struct cluster *c, uint64_t now_ms)
 {
 	unsigned n;
 
 	for (n = 0; n < c->count; n++)
-		if (c->members[n].phase == MEMBER_DOWN && member_present(c, n) && now_ms >= c->members[n].restart_ms)
+		if (c->members[n].phase == MEMBER_DOWN && now_ms >= member_restart_ms(c, n))
 			member_start(c, n, false, now_ms);
 }

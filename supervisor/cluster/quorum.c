@@ -42,8 +42,22 @@ unsigned quorum_promises(const struct cluster *c, uint32_t set)
 
 bool quorum_elects(const struct cluster *c, uint32_t nodes)
 {
-	uint32_t old_set = members_old_set(&c->membership);
-	uint32_t new_set = members_new_set(&c->membership);
+	return quorum_elects_by(c, &c->membership, nodes);
+}
+
+bool quorum_is_majority(const struct members *members, uint32_t nodes)
+{
+	uint32_t old_set = members_old_set(members);
+	uint32_t new_set = members_new_set(members);
+
+	return 2 * __builtin_popcount(nodes & old_set) > __builtin_popcount(old_set) &&
+	       2 * __builtin_popcount(nodes & new_set) > __builtin_popcount(new_set);
+}
+
+bool quorum_elects_by(const struct cluster *c, const struct members *members, uint32_t nodes)
+{
+	uint32_t old_set = members_old_set(members);
+	uint32_t new_set = members_new_set(members);
 
 	if (PLANTED(BUG_ELECT_NEW_MEMBERS))
 		old_set = new_set;

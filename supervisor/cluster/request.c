@@ -19,14 +19,28 @@
 
 /* ---- answers */
 
+/* Another host has given out a term that high if a majority names one. */
+static bool majority_names(const struct cluster *c, uint64_t term)
+{
+	uint32_t nodes = 0;
+	unsigned n;
+
+	for (n = 0; n < c->count; n++)
+		nodes |= (uint32_t)(c->members[n].named_term >= term) << n;
+	return c->hosts && term < WIRE_TERM_MAX - WIRE_TERM_STEP_MAX && quorum_is_majority(&c->membership, nodes);
+}
+
 /* Never adopts an implausible term: the node that names it is marked as failed. */
 static void distrust(struct cluster *c, unsigned n)
 {
 	struct member *m = &c->members[n];
 	uint64_t seen = m->status.promised_term > m->status.last.term ? m->status.promised_term : m->status.last.term;
 
-	if (seen <= CLUSTER_TERM_MAX || seen <= c->term)
+	m->named_term = seen;
+	if (seen <= CLUSTER_TERM_MAX || seen <= c->term || majority_names(c, seen)) {
+		m->distrusted = m->distrusted && !c->hosts;
 		return;
+	}
 	if (!m->distrusted)
 		cluster_log(c, LOG_LEVEL_ERROR, NODE_NAME_FMT " names an impossible term", NODE_NAME(n));
 	m->distrusted = true;
@@ -46,7 +60,7 @@ static bool learn_term(struct cluster *c, unsigned n, uint64_t now_ms)
 
 	if (seen > c->seen_term)
 		c->seen_term = seen;
-	if (seen <= c->term || c->held ||
+	if (seen <= c->term || c->held || c->hosts ||
 	    (c->phase != PHASE_ELECTING && c->phase != PHASE_PROMOTING && c->phase != PHASE_SERVING))
 		return false;
 	snprintf(why, sizeof(why), NODE_NAME_FMT " knows of term %" PRIu64, NODE_NAME(n), seen);
@@ -63,7 +77,7 @@ static uint64_t poll_ms(const struct cluster *c, unsigned n, uint64_t now_ms)
 
 	if ((promoting || switchover_polls(c, n) || change_polls(c, n, now_ms)) && CLUSTER_POLL_MS < c->opt.interval_ms)
 		return CLUSTER_POLL_MS;
-	return c->opt.interval_ms;
+	return c->hosts ? watch_poll_ms(c, &c->members[n], now_ms) : c->opt.interval_ms;
 }
 
 /* Notes a new role, and whether and why the node can or cannot be relied on. Catching up is not noted. */
@@ -94,6 +108,7 @@ void request_on_reply(struct cluster *c, const struct cluster_event *ev, uint64_
 		return; /* late: the request was superseded, or the process is gone */
 	m->seq = 0;
 	m->status = *ev->u.reply.status;
+	m->status_ms = m->asked_ms;
 	m->answered_ms = now_ms;
 	member_heard(m, now_ms);
 	health_on_status(c, m, now_ms);
@@ -105,15 +120,23 @@ void request_on_reply(struct cluster *c, const struct cluster_event *ev, uint64_
 	}
 	distrust(c, n);
 	note_state(c, n);
-	change_learn(c, n, now_ms);
+	if (!c->hosts)
+		change_learn(c, n, now_ms);
 	if (learn_term(c, n, now_ms))
 		return;
+	if (c->hosts) {
+		hosts_note_floor(c, n);
+		watch_on_status(c, n, now_ms);
+		hosts_learn_members(c, n, now_ms);
+	}
 	if (m->asked == WIRE_SET_TERM)
 		election_on_promise(c, n, now_ms);
 	else if (m->asked == WIRE_PROMOTE)
 		election_on_promoted(c, n, now_ms);
 	else if (m->asked == WIRE_DRAIN)
 		switchover_on_drain(c, now_ms);
+	else if (m->asked == WIRE_RESUME)
+		c->switchover.drained_term = 0;
 	if (m->phase == MEMBER_ALIVE)
 		election_observe(c, n, now_ms);
 }
@@ -132,23 +155,37 @@ void request_on_no_reply(struct cluster *c, const struct cluster_event *ev, uint
 
 /* ---- what is asked next */
 
+/* With hosts, a replica that keeps to a lease would only refuse. Its master's promise releases it. */
+static bool may_promise(const struct cluster *c, const struct member *m)
+{
+	return !c->hosts || (!c->claiming && (m->status.role == WIRE_ROLE_MASTER || watch_is_free(c, m)));
+}
+
+/* With hosts, a replica learns the term from its master. A former master of ours is told, in case it hears nobody. */
+static bool lacks_term(const struct cluster *c, const struct member *m)
+{
+	return m->phase == MEMBER_ALIVE && m->status.role != 0 && m->status.promised_term < c->term &&
+	       (!c->hosts || (m->local && m->status.role == WIRE_ROLE_MASTER));
+}
+
 static enum wire_type next_request(const struct cluster *c, unsigned n)
 {
 	const struct member *m = &c->members[n];
 	bool settled = c->phase == PHASE_PROMOTING || c->phase == PHASE_SERVING;
 
-	if (c->phase == PHASE_ELECTING && !c->held && !m->promised)
+	if (c->phase == PHASE_ELECTING && !c->held && !m->promised && may_promise(c, m))
 		return WIRE_SET_TERM;
 	if (settled && n == c->master) {
 		if (!c->promote_asked)
 			return WIRE_PROMOTE;
 		if (c->switchover.stage == SWITCHOVER_DRAIN && !c->switchover.drain_accepted)
 			return WIRE_DRAIN;
-		if (c->switchover.stage == SWITCHOVER_NONE && m->status.draining)
+		if (c->switchover.stage == SWITCHOVER_NONE && m->status.draining &&
+		    (!c->hosts || c->switchover.drained_term == c->term))
 			return WIRE_RESUME; /* until it says that it is not draining any more */
-		if (m->status.members.version < c->membership.version)
+		if (change_is_unsent(c))
 			return WIRE_MEMBERS; /* until its log has them committed */
-	} else if (settled && m->phase == MEMBER_ALIVE && m->status.role != 0 && m->status.promised_term < c->term) {
+	} else if (settled && lacks_term(c, m)) {
 		return WIRE_SET_TERM; /* it was not there when the term began */
 	}
 	return WIRE_HEARTBEAT;
@@ -162,6 +199,8 @@ static uint64_t answer_timeout_ms(const struct cluster *c, const struct member *
 
 	if (m->phase == MEMBER_STARTING)
 		return CONNECT_TIMEOUT_MS;
+	if (!m->local && silent_ms > c->opt.lease_ms)
+		silent_ms = c->opt.lease_ms; /* the request may be lost, and its host may be back at any time */
 	return silent_ms > hung_ms ? silent_ms : hung_ms;
 }
 
@@ -174,10 +213,15 @@ static void send_request(struct cluster *c, unsigned n, uint64_t now_ms)
 	if (++c->last_seq == 0)
 		c->last_seq = 1;
 	m->seq = c->last_seq;
+	m->asked_ms = now_ms;
 	a->u.send.type = m->asked;
 	a->u.send.term = c->term;
 	a->u.send.seq = m->seq;
 	a->u.send.timeout_ms = answer_timeout_ms(c, m, now_ms);
+	if (c->hosts)
+		a->u.send.ask = (struct wire_ask){true, c->released_term, c->failovers};
+	if (m->asked == WIRE_DRAIN)
+		c->switchover.drained_term = c->term;
 	if (m->asked == WIRE_PROMOTE || m->asked == WIRE_MEMBERS)
 		a->u.send.members = &c->membership;
 	if (m->asked == WIRE_PROMOTE)

@@ -3,12 +3,32 @@
  *
  * The master is told first: while its replicas live it can still acknowledge the writes under way. The replicas are
  * told when it is gone, or after a quarter of the time. Nodes that still run when the time is over are killed.
+ *
+ * Only the nodes of this host end. While other hosts go on, a master here first hands over to one of them.
  */
 #include "supervisor/cluster/cluster.h"
 
 #include <signal.h>
 
 #include "supervisor/cluster/cluster_internal.h"
+
+void stop_on_request(struct cluster *c, bool all_hosts, uint64_t now_ms)
+{
+	unsigned target = CLUSTER_NOBODY;
+
+	if (c->hosts && !all_hosts && c->switchover.stage != SWITCHOVER_NONE) {
+		c->hands_over = true;
+		return;
+	}
+	if (!all_hosts && cluster_serves(c) && c->members[c->master].local)
+		target = switchover_target(c, true, now_ms);
+	if (target == CLUSTER_NOBODY) {
+		stop_begin(c, now_ms);
+		return;
+	}
+	c->hands_over = true;
+	switchover_begin(c, target, true, now_ms);
+}
 
 void stop_begin(struct cluster *c, uint64_t now_ms)
 {
@@ -19,10 +39,12 @@ void stop_begin(struct cluster *c, uint64_t now_ms)
 	switchover_cancel(c, now_ms, "the cluster is being stopped");
 	change_stopping(c);
 	cluster_log(c, LOG_LEVEL_INFO, "stopping every node");
-	cluster_note(c, TIMELINE_STOPPING, CLUSTER_NOBODY, "every node is stopped");
+	cluster_note(c, TIMELINE_STOPPING, CLUSTER_NOBODY, "every node%s is stopped", c->hosts ? " of this host" : "");
 	cluster_set_phase(c, PHASE_STOPPING, now_ms);
 	c->stop_ms = now_ms;
-	cluster_set_reason(c, "the cluster is being stopped");
+	cluster_set_reason(c, "%s is being stopped", c->hosts ? "this host" : "the cluster");
+	if (c->master != CLUSTER_NOBODY && !c->members[c->master].local)
+		c->master = CLUSTER_NOBODY;
 	if (c->master != CLUSTER_NOBODY && c->members[c->master].phase != MEMBER_DOWN)
 		cluster_emit(c, CLUSTER_KILL, c->master)->u.signal = SIGTERM;
 	for (n = 0; n < c->count; n++)
@@ -34,7 +56,7 @@ static bool all_down(const struct cluster *c)
 	unsigned n;
 
 	for (n = 0; n < c->count; n++)
-		if (c->members[n].phase != MEMBER_DOWN && c->members[n].phase != MEMBER_ABSENT)
+		if (member_has_process(&c->members[n]))
 			return false;
 	return true;
 }
@@ -44,7 +66,7 @@ static void signal_members(struct cluster *c, int signal, unsigned except)
 	unsigned n;
 
 	for (n = 0; n < c->count; n++)
-		if (n != except && c->members[n].phase != MEMBER_DOWN && c->members[n].phase != MEMBER_ABSENT)
+		if (n != except && member_has_process(&c->members[n]))
 			cluster_emit(c, CLUSTER_KILL, n)->u.signal = signal;
 }
 

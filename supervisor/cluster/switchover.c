@@ -5,7 +5,8 @@
  * No acknowledged record can be lost on the way: until the new term begins the old master can go on (RESUME), and
  * afterwards the rules of every election hold. RESUME is not tracked: a serving master that says it is draining while
  * no switchover runs gets RESUME until it stops saying so (next_request() in request.c). That also repairs a switchover
- * whose supervisor died.
+ * whose supervisor died. With hosts another supervisor may be switching over, so we resume only what we have drained,
+ * and the master ends a forgotten DRAIN itself.
  */
 #include "supervisor/cluster/cluster.h"
 
@@ -63,13 +64,13 @@ static bool can_take_over(const struct cluster *c, unsigned n, uint64_t now_ms)
 	       member_keeps_up(m) && !member_silent(c, m, now_ms);
 }
 
-static unsigned default_target(const struct cluster *c, uint64_t now_ms)
+unsigned switchover_target(const struct cluster *c, bool elsewhere, uint64_t now_ms)
 {
 	unsigned best = CLUSTER_NOBODY;
 	unsigned n;
 
 	for (n = 0; n < c->count; n++)
-		if (can_take_over(c, n, now_ms) &&
+		if (can_take_over(c, n, now_ms) && !(elsewhere && c->members[n].local) &&
 		    (best == CLUSTER_NOBODY ||
 		     wal_pos_cmp(c->members[n].status.last, c->members[best].status.last) > 0))
 			best = n;
@@ -99,12 +100,16 @@ void switchover_begin(struct cluster *c, unsigned target, bool internal, uint64_
 		refuse(c, why);
 		return;
 	}
+	if (c->hosts && watch_own_node(c) == CLUSTER_NOBODY) {
+		refuse(c, "this host has no member any more: ask another one");
+		return;
+	}
 	if (target == c->master) {
 		finish(c, true, NODE_NAME_FMT " is already the master", NODE_NAME(target));
 		return;
 	}
 	if (target == CLUSTER_NOBODY)
-		target = default_target(c, now_ms);
+		target = switchover_target(c, false, now_ms);
 	if (target == CLUSTER_NOBODY || target >= c->count) {
 		refuse(c, "there is no replica that is up");
 		return;

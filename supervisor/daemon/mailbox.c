@@ -87,13 +87,14 @@ static void on_reply(void *arg, enum db_err err, const void *bytes, size_t len)
 		mail->err = wire_decode(&msg, bytes, len, mail->owner->cluster_id, NULL);
 	if (mail->err == DB_OK && msg.head.type != WIRE_NODE_STATUS)
 		mail->err = DB_INVALID;
-	if (mail->err == DB_OK)
+	if (mail->err == DB_OK) {
 		mail->status = msg.body.status;
+		memcpy(mail->sender, msg.head.sender, sizeof(mail->sender));
+	}
 	post(mail->owner, mail);
 }
 
-enum db_err mailbox_ask(struct mailbox *m, struct link_req *link, const struct wire_head *head, unsigned node,
-			uint32_t seq, const struct members *members, uint64_t timeout_ms)
+enum db_err mailbox_ask(struct mailbox *m, struct link_req *link, const struct cluster_action *a)
 {
 	struct mail *mail = calloc(1, sizeof(*mail));
 	struct buf bytes = {0};
@@ -106,13 +107,17 @@ enum db_err mailbox_ask(struct mailbox *m, struct link_req *link, const struct w
 		goto free_all;
 	}
 	mail->owner = m;
-	mail->node = node;
-	mail->seq = seq;
-	msg->head = *head;
-	if (members != NULL)
-		msg->body.members = *members;
+	mail->node = a->node;
+	mail->seq = a->u.send.seq;
+	msg->head = (struct wire_head){.type = a->u.send.type, .term = a->u.send.term, .sender = "supervisor"};
+	memcpy(msg->head.cluster_id, m->cluster_id, sizeof(m->cluster_id));
+	if (a->u.send.members != NULL)
+		msg->body.members = *a->u.send.members;
+	else
+		msg->body.ask = a->u.send.ask;
 	wire_encode(&bytes, msg);
-	err = bytes.failed ? DB_NOMEM : link_req_send(link, bytes.data, bytes.len, timeout_ms, on_reply, mail);
+	err =
+	    bytes.failed ? DB_NOMEM : link_req_send(link, bytes.data, bytes.len, a->u.send.timeout_ms, on_reply, mail);
 	if (err == DB_OK)
 		mail = NULL; /* it comes back through on_reply() */
 free_all:

@@ -15,6 +15,7 @@
 #include "common/base/err.h"
 #include "common/wire/link.h"
 #include "common/wire/wire.h"
+#include "supervisor/cluster/cluster.h"
 
 struct mailbox; /* body in mailbox.c */
 
@@ -24,6 +25,7 @@ struct mail {
 	uint32_t seq;
 	enum db_err err; /* DB_OK: status is the answer */
 	struct wire_node_status status;
+	char sender[WIRE_NAME_MAX];
 	struct mailbox *owner;
 };
 
@@ -37,9 +39,8 @@ int mailbox_fd(const struct mailbox *m); /* readable when there is mail */
 /* Sets *out to everything that has come, oldest first; the caller free()s each. Loop thread. */
 void mailbox_take(struct mailbox *m, struct mail_list *out);
 
-/* Sends a message with the given head over link, and members as its body unless NULL. The outcome comes as mail with
- * node and seq. DB_NOMEM, DB_CLOSED: no mail will come. Loop thread. */
-enum db_err mailbox_ask(struct mailbox *m, struct link_req *link, const struct wire_head *head, unsigned node,
-			uint32_t seq, const struct members *members, uint64_t timeout_ms);
+/* Sends the request of a CLUSTER_SEND over link. The outcome comes as mail with its node and seq. DB_NOMEM,
+ * DB_CLOSED: no mail will come. Loop thread. */
+enum db_err mailbox_ask(struct mailbox *m, struct link_req *link, const struct cluster_action *a);
 
 #endif

@@ -82,20 +82,24 @@ static void remove_link_files(unsigned node)
 enum db_err managed_start(struct managed *m, const struct managed_start *start, struct errmsg *em)
 {
 	char id[16];
-	char term[24];
+	char value[48];
+	const char *option = start->as_master ? "--term" : start->floor != NULL ? "--floor" : NULL;
 	char log_path[64];
 	char ports[32];
 	char members[16];
 	struct launch launch = {.program = start->program,
 				.args = {start->as_master ? "grizzly-master" : "grizzly-replica", "--data-dir",
-					 start->data_dir, "--id", id, "--ports", ports, "--members", members,
-					 start->as_master ? "--term" : NULL, start->as_master ? term : NULL},
+					 start->data_dir, "--id", id, "--ports", ports, "--members", members, option,
+					 option != NULL ? value : NULL},
 				.log_path = log_path,
 				.listen_fd = start->listen_fd};
 	enum db_err err;
 
 	snprintf(id, sizeof(id), "node%u", m->index + 1);
-	snprintf(term, sizeof(term), "%" PRIu64, start->term);
+	if (start->as_master)
+		snprintf(value, sizeof(value), "%" PRIu64, start->term);
+	else if (start->floor != NULL)
+		snprintf(value, sizeof(value), "%" PRIu64 ",%" PRIu64, start->floor->promised_term, start->floor->lsn);
 	snprintf(log_path, sizeof(log_path), "log/%s.log", id);
 	snprintf(ports, sizeof(ports), "%u,%u,%u", start->entry->http_port, start->entry->replication_port,
 		 start->entry->ack_port);

@@ -11,6 +11,7 @@
 #include <stdint.h>
 
 #include "common/base/err.h"
+#include "common/base/floor.h"
 #include "common/base/members.h"
 #include "common/wire/link.h"
 #include "supervisor/daemon/launcher.h"
@@ -39,6 +40,7 @@ struct managed_start {
 	const char *data_dir;
 	const struct members_entry *entry; /* its ports */
 	unsigned members;                  /* of the cluster */
+	const struct floor *floor;         /* NULL: the members name no hosts */
 	int listen_fd;
 };
 

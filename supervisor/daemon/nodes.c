@@ -2,6 +2,7 @@
 #include "supervisor/daemon/nodes.h"
 
 #include <assert.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
@@ -9,10 +10,18 @@
 #include "common/base/clock.h"
 #include "common/base/log.h"
 #include "supervisor/daemon/datadir.h"
+#include "supervisor/daemon/far_link.h"
 #include "supervisor/daemon/mailbox.h"
 #include "supervisor/daemon/managed.h"
 
 #define RECORD_DELAY_MS 20
+
+/* A node of another host. */
+struct far_node {
+	struct far_link link;
+	uint32_t seq; /* of the last request */
+	bool failed;  /* the link could not be opened, which was logged */
+};
 
 struct nodes {
 	struct nodes_options options;
@@ -23,6 +32,8 @@ struct nodes {
 	struct event *mail_event;
 	struct event *record_event;
 	struct managed items[CLUSTER_NODES_MAX];
+	struct far_net net;
+	struct far_node far[CLUSTER_NODES_MAX];
 };
 
 /* ---- run/supervisor.json */
@@ -117,13 +128,16 @@ enum db_err nodes_adopt(struct nodes *ns, unsigned n, const struct process *proc
 	return managed_attach(m, em);
 }
 
-const char *nodes_start(struct nodes *ns, unsigned n, bool as_master)
+const char *nodes_start(struct nodes *ns, const struct cluster_action *a)
 {
+	unsigned n = a->node;
+	bool as_master = a->u.spawn.as_master;
 	const struct members *members = cluster_members(ns->options.cluster);
 	struct managed_start start = {.program = as_master ? ns->master_program : ns->replica_program,
 				      .as_master = as_master,
 				      .data_dir = ns->options.data_dir,
-				      .entry = &members->entries[n],
+				      .entry = cluster_entry(ns->options.cluster, n),
+				      .floor = members_name_hosts(members) ? &a->u.spawn.floor : NULL,
 				      .members = members_count(members),
 				      .listen_fd = ns->options.endpoint_fd};
 	struct managed *m = &ns->items[n];
@@ -162,15 +176,61 @@ pid_t nodes_pid(const struct nodes *ns, unsigned n)
 
 /* ---- requests */
 
+static bool is_far(const struct nodes *ns, unsigned n)
+{
+	return !members_is_on(cluster_entry(ns->options.cluster, n), ns->options.config->bind);
+}
+
+/* Closes the links to former members. */
+static void close_unused(struct nodes *ns)
+{
+	unsigned n;
+
+	for (n = 0; n < CLUSTER_NODES_MAX; n++)
+		if (ns->far[n].link.req != NULL && !members_present(cluster_entry(ns->options.cluster, n)->state))
+			far_link_close(&ns->far[n].link);
+}
+
+static bool ask_far(struct nodes *ns, const struct cluster_action *a)
+{
+	const struct members_entry *entry = cluster_entry(ns->options.cluster, a->node);
+	struct far_node *far = &ns->far[a->node];
+	char address[CONFIG_ADDRESS_MAX];
+	struct errmsg em = {0};
+
+	config_host_address(entry->host, entry->http_port + MEMBERS_CONTROL_SPREAD, address);
+	if (far_link_open(&far->link, &ns->net, address, &em) != DB_OK && !far->failed)
+		log_error("node%u cannot be asked: %s", a->node + 1, em.text);
+	far->failed = far->link.req == NULL;
+	far->seq = a->u.send.seq;
+	return !far->failed && mailbox_ask(ns->mailbox, far->link.req, a) == DB_OK;
+}
+
+enum db_err nodes_reload(struct nodes *ns, struct errmsg *em)
+{
+	return far_net_reload(&ns->net, em);
+}
+
 bool nodes_ask(struct nodes *ns, const struct cluster_action *a)
 {
 	const struct managed *m = &ns->items[a->node];
-	struct wire_head head = {.type = a->u.send.type, .term = a->u.send.term, .sender = "supervisor"};
 
-	memcpy(head.cluster_id, ns->options.config->cluster_id, sizeof(head.cluster_id));
-	return m->process.pidfd >= 0 && m->link != NULL &&
-	       mailbox_ask(ns->mailbox, m->link, &head, a->node, a->u.send.seq, a->u.send.members,
-			   a->u.send.timeout_ms) == DB_OK;
+	close_unused(ns);
+	if (is_far(ns, a->node))
+		return ask_far(ns, a);
+	return m->process.pidfd >= 0 && m->link != NULL && mailbox_ask(ns->mailbox, m->link, a) == DB_OK;
+}
+
+/* Is this an answer of that node? Another node may have its port by now. */
+static bool check_far_mail(struct nodes *ns, const struct mail *mail)
+{
+	struct far_node *far = &ns->far[mail->node];
+	char name[WIRE_NAME_MAX];
+
+	if (mail->err != DB_OK && mail->seq == far->seq)
+		far_link_close(&far->link);
+	snprintf(name, sizeof(name), "node%u", mail->node + 1);
+	return mail->err == DB_OK && strcmp(name, mail->sender) == 0;
 }
 
 /* Tells the core the outcome of a request. */
@@ -180,14 +240,16 @@ static void take_mail(struct nodes *ns, const struct mail *mail)
 	struct cluster_event ev = {.type = CLUSTER_NO_REPLY, .node = mail->node};
 
 	ev.u.reply.seq = mail->seq;
-	if (mail->err == DB_INVALID) {
+	ev.u.reply.status = &mail->status;
+	if (is_far(ns, mail->node)) {
+		ev.type = check_far_mail(ns, mail) ? CLUSTER_REPLY : CLUSTER_NO_REPLY;
+	} else if (mail->err == DB_INVALID) {
 		log_debug("node%u sent an answer that is not understood", mail->node + 1);
 	} else if (mail->err == DB_OK && mail->status.pid != (uint32_t)m->process.pid) {
 		log_warn("node%u is answered for by process %u instead of %d", mail->node + 1, mail->status.pid,
 			 (int)m->process.pid);
 	} else if (mail->err == DB_OK) {
 		ev.type = CLUSTER_REPLY;
-		ev.u.reply.status = &mail->status;
 	}
 	ns->options.tell(ns->options.arg, &ev);
 	if (ev.type == CLUSTER_REPLY && !m->answered && m->process.pidfd >= 0) {
@@ -233,6 +295,7 @@ enum db_err nodes_create(struct nodes **out, const struct nodes_options *options
 	if (ns == NULL)
 		return errmsg_set(em, DB_NOMEM, "no memory for the nodes");
 	ns->options = *options;
+	ns->net.config = options->config;
 	for (n = 0; n < CLUSTER_NODES_MAX; n++)
 		ns->items[n] = (struct managed){
 		    .owner = ns, .index = n, .base = options->base, .process = PROCESS_NONE, .on_exit = on_exit_seen};
@@ -259,8 +322,11 @@ void nodes_free(struct nodes *ns)
 
 	if (ns == NULL)
 		return;
-	for (n = 0; n < CLUSTER_NODES_MAX; n++)
+	for (n = 0; n < CLUSTER_NODES_MAX; n++) {
 		managed_fini(&ns->items[n]);
+		far_link_close(&ns->far[n].link);
+	}
+	far_net_fini(&ns->net);
 	if (ns->record_event != NULL)
 		event_free(ns->record_event);
 	if (ns->mail_event != NULL)

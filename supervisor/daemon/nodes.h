@@ -37,15 +37,16 @@ void nodes_free(struct nodes *ns); /* nodes that run go on running; NULL is fine
 enum db_err nodes_adopt(struct nodes *ns, unsigned n, const struct process *process, const struct roster_node *record,
 			struct errmsg *em);
 
-/* Starts node n, as_master: as the master of the present term. Returns NULL, or why it cannot be started, valid until
- * its next start. */
-const char *nodes_start(struct nodes *ns, unsigned n, bool as_master);
+/* Starts the node of a CLUSTER_SPAWN. Returns NULL, or why it cannot be started, valid until its next start. */
+const char *nodes_start(struct nodes *ns, const struct cluster_action *a);
 /* Sends a signal to node n's process, if there is one. */
 enum db_err nodes_signal(struct nodes *ns, unsigned n, int signal, struct errmsg *em);
 /* Sends the request of a CLUSTER_SEND. False: it cannot be sent, and will not be answered. */
 bool nodes_ask(struct nodes *ns, const struct cluster_action *a);
 /* Takes a sample of node n's process. Did it work since the one before? */
 bool nodes_probe(struct nodes *ns, unsigned n, bool starting);
+/* Reads the certificates again that the links to other hosts use. */
+enum db_err nodes_reload(struct nodes *ns, struct errmsg *em);
 pid_t nodes_pid(const struct nodes *ns, unsigned n); /* 0: none runs */
 
 /* Writes run/supervisor.json, now or in a moment: a failover should not wait for it. */

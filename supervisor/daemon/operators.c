@@ -106,6 +106,8 @@ static bool reload(void *arg, struct buf *said)
 	service_manager_reloading(o->service_manager);
 	ok = reload_config(o->options.config, said, &em);
 	tls_ok = !ok || try_tls(o->options.config, said);
+	if (ok && tls_ok && nodes_reload(o->nodes, &em) != DB_OK)
+		log_error("the links to other hosts keep the old certificate: %s", em.text);
 	for (n = 0; ok && n < CLUSTER_NODES_MAX; n++)
 		if (nodes_signal(o->nodes, n, SIGHUP, &em) != DB_OK)
 			log_error("node%u is not told to reload: %s", n + 1, em.text);

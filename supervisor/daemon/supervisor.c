@@ -67,8 +67,8 @@ static void start_node(struct supervisor *s, const struct cluster_action *a, boo
 	struct cluster_event failed = {.type = CLUSTER_NODE_EXITED, .node = a->node};
 
 	failed.u.exited.code = -1;
-	failed.u.exited.why = stored || !a->u.spawn.as_master ? nodes_start(s->nodes, a->node, a->u.spawn.as_master)
-							      : "its term could not be stored";
+	failed.u.exited.why =
+	    stored || !a->u.spawn.as_master ? nodes_start(s->nodes, a) : "its term could not be stored";
 	if (failed.u.exited.why != NULL)
 		feed(s, &failed);
 }

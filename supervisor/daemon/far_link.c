@@ -1,0 +1,68 @@
+/* far_link.c - see far_link.h. */
+#include "supervisor/daemon/far_link.h"
+
+#include <stdio.h>
+
+enum db_err far_net_tunnels(struct far_net *net, struct tunnels **out, struct errmsg *em)
+{
+	enum db_err err = DB_OK;
+
+	if (net->tls == NULL && config_has_tls(net->config))
+		err = tls_members_create(&net->tls, net->config, em);
+	if (net->tls != NULL && net->tunnels == NULL)
+		err = tunnels_create(&net->tunnels, net->tls, em);
+	*out = net->tunnels;
+	return err;
+}
+
+enum db_err far_net_reload(struct far_net *net, struct errmsg *em)
+{
+	return net->tls == NULL ? DB_OK : tls_members_reload(net->tls, net->config, em);
+}
+
+void far_net_fini(struct far_net *net)
+{
+	tunnels_free(net->tunnels);
+	tls_members_free(net->tls);
+	net->tunnels = NULL;
+	net->tls = NULL;
+}
+
+/* Where the link finds address: itself, or the file of a gate that carries to it. */
+static enum db_err find_url(char url[LINK_URL_MAX], struct far_link *l, struct far_net *net, const char *address,
+			    struct errmsg *em)
+{
+	char path[TUNNEL_PATH_MAX];
+	struct tunnels *tunnels;
+	enum db_err err = far_net_tunnels(net, &tunnels, em);
+
+	if (err != DB_OK)
+		return err;
+	if (tunnels == NULL)
+		return link_tcp_url(url, address, em);
+	snprintf(path, sizeof(path), "run/supervisor.tls.%.64s", address);
+	err = link_ipc_url(url, path, em);
+	return err == DB_OK ? tunnel_dial(&l->gate, tunnels, path, address, em) : err;
+}
+
+enum db_err far_link_open(struct far_link *l, struct far_net *net, const char *address, struct errmsg *em)
+{
+	char url[LINK_URL_MAX];
+	enum db_err err;
+
+	if (l->req != NULL)
+		return DB_OK;
+	err = find_url(url, l, net, address, em);
+	if (err == DB_OK)
+		err = link_req_create(&l->req, url, em);
+	if (err != DB_OK)
+		far_link_close(l);
+	return err;
+}
+
+void far_link_close(struct far_link *l)
+{
+	link_req_free(l->req);
+	tunnel_close(l->gate);
+	*l = (struct far_link){0};
+}
