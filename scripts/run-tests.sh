@@ -232,7 +232,7 @@ build_test_programs() {
 }
 
 if [ "${GRIZZLY_TESTS_PART:-packages}" = packages ]; then
-	install_packages "${build_packages[@]}" python3
+	install_packages "${build_packages[@]}" python3 iproute2 nftables
 	fetch_program usr/bin/promtool "$top_dir/build-tools" promtool prometheus
 	[ -z "${GRIZZLY_TESTS_PART:-}" ] || exit 0
 fi

@@ -177,11 +177,11 @@ class Ports:
 class Cluster:
     """ctx: the scenario's Context (build directory, scratch directory, factor for deadlines)."""
 
-    def __init__(self, ctx, replicas=2, settings=None, data_dir=None):
+    def __init__(self, ctx, replicas=2, settings=None, data_dir=None, address="127.0.0.1", port=None):
         self.ctx = ctx
         self.replica_count = replicas
-        self.ports = Ports(replicas)
-        self.port = self.ports.base
+        self.ports = None if port else Ports(replicas)
+        self.address, self.port = address, port or self.ports.base
         self.data_dir = data_dir or os.path.join(ctx.directory, "d%d" % self.port)
         self.supervisor = None
         self.tls = None                 # the ssl.SSLContext of its clients; None: plain HTTP
@@ -189,7 +189,7 @@ class Cluster:
         self.last_pids, self.last_master, self.last_replicas = {}, None, []
         self.supervisor_bin = os.path.join(ctx.build_dir, "grizzly-supervisor")
         os.makedirs(self.data_dir, exist_ok=True)
-        self.config = {"cluster": uuid.uuid4().hex, "replicas": replicas, "bind": "127.0.0.1", "http_port": self.port,
+        self.config = {"cluster": uuid.uuid4().hex, "replicas": replicas, "bind": address, "http_port": self.port,
                        "commit_timeout_ms": 15000}  # a slow machine has not lost its quorum
         if ctx.slow > 1:  # a sanitizer's pauses are not a hang
             self.config["heartbeat"] = {"interval_ms": 100, "misses": 3 * ctx.slow, "stall_ms": 3000 * ctx.slow}
@@ -211,13 +211,14 @@ class Cluster:
     def environment(self):
         return self.ctx.environment()
 
-    def start_supervisor(self):
+    def start_supervisor(self, *words):
         """Starts `grizzly-supervisor run` in the foreground of a session of its own; returns at once."""
         self.started += 1
-        out = open(os.path.join(self.ctx.directory, "supervisor-%d-%d.out" % (self.port, self.started)), "ab")
+        name = self.port if self.ports else self.address
+        out = open(os.path.join(self.ctx.directory, "supervisor-%s-%d.out" % (name, self.started)), "ab")
         with out:
             self.supervisor = subprocess.Popen(
-                [self.supervisor_bin, "run", "--data-dir", self.data_dir], stdin=subprocess.DEVNULL, stdout=out,
+                [self.supervisor_bin, "run", "--data-dir", self.data_dir, *words], stdin=subprocess.DEVNULL, stdout=out,
                 stderr=out, env=self.environment(), start_new_session=True)
         return self.supervisor
 
@@ -250,7 +251,7 @@ class Cluster:
     def are_all_up(self):
         """Every node up, one of them master: then what status says."""
         status = self.status()
-        return status["master"] and len(status["nodes"]) == self.replica_count + 1 and all(
+        return status["master"] and len(status["nodes"]) == self.node_count() and all(
             n["state"] == "up" for n in status["nodes"]) and status
 
     def wait_all_up(self, deadline_s=20):
@@ -288,7 +289,8 @@ class Cluster:
         try:
             self.kill_all()
         finally:
-            self.ports.release()
+            if self.ports:
+                self.ports.release()
 
     # -- looking
 
@@ -325,11 +327,11 @@ class Cluster:
         """The supervisor's word, once it has seen what has ended: it answers sooner than it hears of a kill."""
         give_up = time.monotonic() + NOTICE_S
         status = self.ask_supervisor({"command": "status"})
-        while time.monotonic() < give_up and not all(alive(n["pid"]) for n in status["nodes"] if n["pid"]):
+        while time.monotonic() < give_up and not all(map(alive, self.pids_in(status).values())):
             time.sleep(POLL_FIRST_S)
             status = self.ask_supervisor({"command": "status"})
         # What was last seen, for scenarios that then freeze the supervisor and can ask it no more.
-        self.last_pids = {n["id"]: n["pid"] for n in status["nodes"] if n["pid"]}
+        self.last_pids = self.pids_in(status)
         self.last_master = status["master"]
         self.last_replicas = [n["id"] for n in status["nodes"] if n["id"] != status["master"]]
         return status
@@ -347,7 +349,20 @@ class Cluster:
         return [n["id"] for n in status["nodes"] if n["id"] != status["master"]]
 
     def pids(self):
-        return {n["id"]: n["pid"] for n in self.status()["nodes"] if n["pid"]}
+        return self.pids_in(self.status())
+
+    def pids_in(self, status):
+        return {n["id"]: n["pid"] for n in status["nodes"] if n["pid"] and self.is_own(n)}
+
+    def is_own(self, node):
+        """Whether a node of the status runs under this supervisor."""
+        return True
+
+    def node_count(self):
+        return self.replica_count + 1
+
+    def node_address(self, node_id):
+        return self.address
 
     def log_bytes(self, node_id):
         """How large the files of a node's log are together; it may remove some meanwhile."""
@@ -377,7 +392,8 @@ class Cluster:
             token = self.token
         except FileNotFoundError:
             token = None
-        return Client("127.0.0.1", port, token, timeout_s * self.ctx.slow, keep_alive, self.tls)
+        address = self.address if node_id is None else self.node_address(node_id)
+        return Client(address, port, token, timeout_s * self.ctx.slow, keep_alive, self.tls)
 
     def query(self, sql=None, params=None, statements=None, node=None, **more):
         """One query on a fresh connection; an Answer."""
@@ -390,7 +406,7 @@ class Cluster:
         """A socket on which the query was sent, and nothing was read. The server closes it behind the answer."""
         body = json.dumps(dict({"sql": sql}, **more)).encode()
         port = self.port if node is None else self.node_port(node)
-        s = socket.create_connection(("127.0.0.1", port), timeout=60 * self.ctx.slow)
+        s = socket.create_connection((self.address, port), timeout=60 * self.ctx.slow)
         s.sendall(b"POST /query HTTP/1.1\r\nHost: x\r\nConnection: close\r\nAuthorization: Bearer %s\r\n"
                   b"Content-Length: %d\r\n\r\n%s" % (self.token.encode(), len(body), body))
         return s
@@ -410,7 +426,7 @@ class Cluster:
         nodes = [n["id"] for n in self.status()["nodes"]]
         seen = [self.node_status(n) for n in nodes]
         places = {(s["applied_lsn"], s["committed_lsn"], s["db_checksum"]) for s in seen}
-        return places.pop() if len(places) == 1 and len(seen) == self.replica_count + 1 else None
+        return places.pop() if len(places) == 1 and len(seen) == self.node_count() else None
 
     def wait_converged(self, deadline_s=20):
         return self.wait(self.converged, deadline_s, "equal LSNs and checksums on all nodes", interval_s=0.02)

@@ -83,6 +83,10 @@ class Context:
             found += glob.glob(os.path.join(c.data_dir, "log", "*"))
         return sorted(f for f in set(found) if os.path.isfile(f))
 
+    def log_name(self, path):
+        """A name for a copy of a log: several clusters or hosts have logs of the same names."""
+        return os.path.relpath(path, self.directory).replace("/log/", ".").replace("/", ".").lstrip(".")
+
     def check_logs(self):
         """A sanitizer's report or a failed assertion in any process fails the scenario, whatever it saw itself."""
         for path in self.logs():
@@ -98,7 +102,7 @@ class Context:
             with open(path, errors="replace") as f:
                 tail = f.read().splitlines()[-lines:]
             if tail:
-                parts.append("--- %s\n%s" % (os.path.basename(path), "\n".join(line[:300] for line in tail)))
+                parts.append("--- %s\n%s" % (self.log_name(path), "\n".join(line[:300] for line in tail)))
         return "\n".join(parts)
 
 

@@ -134,7 +134,7 @@ def run_scenario(spec, ctx, shared, failures_dir, full_name):
         shutil.rmtree(kept, ignore_errors=True)
         os.makedirs(kept)
         for path in watched.logs():
-            shutil.copy(path, kept)
+            shutil.copy(path, os.path.join(kept, watched.log_name(path)))
         with open(os.path.join(kept, "reason.txt"), "w") as f:
             f.write(report["text"])
     return report

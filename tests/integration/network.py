@@ -1,0 +1,111 @@
+"""A private network of test hosts on this machine: a network namespace for each, joined by a bridge.
+
+The thread that creates a Network moves into the bridge's namespace and is the clients' machine from then on, as are the
+threads and processes that it starts. No route leads out. The namespaces have no names: they vanish with their last
+process, however a test ends. Needs root, iproute2 and nftables. Hosts share files, process numbers and clocks.
+"""
+import contextlib
+import ctypes
+import os
+import shutil
+import subprocess
+
+CLONE_NEWNET = 0x40000000
+CLIENTS = 100  # the number in the clients' address
+LIBC = ctypes.CDLL(None, use_errno=True)
+
+
+class Unavailable(Exception):
+    """This machine cannot make test hosts."""
+
+
+def address(host):
+    return "10.77.0.%d" % host
+
+
+def call(function, *arguments):
+    if function(*arguments) != 0:
+        raise OSError(ctypes.get_errno(), function.__name__)
+
+
+def own_namespace():
+    return os.open("/proc/thread-self/ns/net", os.O_RDONLY)
+
+
+def feed(command, lines):
+    done = subprocess.run(command, input="\n".join(lines) + "\n", capture_output=True, text=True, check=False)
+    assert done.returncode == 0, "%s: %s" % (lines, done.stderr)
+
+
+def ip(*lines):
+    feed(["ip", "-batch", "-"], lines)
+
+
+def nft(*lines):
+    feed(["nft", "-f", "-"], lines)
+
+
+class Network:
+    def __init__(self):
+        if not (shutil.which("ip") and shutil.which("nft")):
+            raise Unavailable("test hosts need iproute2 and nftables")
+        self.outside = own_namespace()
+        try:
+            call(LIBC.unshare, CLONE_NEWNET)
+        except OSError as e:
+            os.close(self.outside)
+            raise Unavailable("test hosts need root: %s" % e)
+        self.namespaces = {}
+        ip("link set lo up", "link add hub address 02:00:00:00:01:00 type bridge",
+           "address add %s/24 dev hub" % address(CLIENTS), "link set hub up")
+        nft("add table bridge faults", "add chain bridge faults lost { type filter hook forward priority 0; }")
+
+    def close(self):
+        """The creating thread returns to the machine's own network."""
+        call(LIBC.setns, self.outside, CLONE_NEWNET)
+        for fd in [self.outside, *self.namespaces.values()]:
+            os.close(fd)
+
+    @contextlib.contextmanager
+    def inside(self, host):
+        """Sockets and processes that this thread makes meanwhile are on that host."""
+        before = own_namespace()
+        try:
+            if host in self.namespaces:
+                call(LIBC.setns, self.namespaces[host], CLONE_NEWNET)
+            else:
+                call(LIBC.unshare, CLONE_NEWNET)
+                self.namespaces[host] = own_namespace()
+            yield
+        finally:
+            call(LIBC.setns, before, CLONE_NEWNET)
+            os.close(before)
+
+    def plug(self, host):
+        """Boots the host's network: it knows no earlier connection."""
+        if host in self.namespaces:
+            ip("link delete port%d" % host)
+            os.close(self.namespaces.pop(host))
+        hub = own_namespace()
+        with self.inside(host):
+            ip("link add eth0 address 02:00:00:00:00:%02x type veth peer name port%d netns /proc/%d/fd/%d" % (
+                host, host, os.getpid(), hub),
+               "address add %s/24 dev eth0" % address(host), "link set eth0 up", "link set lo up")
+        os.close(hub)
+        ip("link set port%d master hub up" % host)
+
+    @staticmethod
+    def unplug(host):
+        ip("link set port%d nomaster" % host)
+
+    @staticmethod
+    def cut(senders, receivers, one_way=False, port=None):
+        """Packets between these hosts are lost; with a port only those sent to it. Clients still reach every host."""
+        ways = [(senders, receivers)] + ([] if one_way else [(receivers, senders)])
+        only = "tcp dport %d" % port if port else ""
+        nft(*("add rule bridge faults lost ip saddr %s ip daddr %s %s drop" % (address(a), address(b), only)
+              for sources, targets in ways for a in sources for b in targets))
+
+    @staticmethod
+    def heal():
+        nft("flush chain bridge faults lost")
