@@ -13,6 +13,7 @@
 #include "node/roles.h"
 #include "node/schema_watch.h"
 #include "node/status.h"
+#include "node/token_sync.h"
 #include "node/tokens.h"
 
 #define NO_MAJORITY "this master does not reach a majority of the voters"
@@ -159,6 +160,8 @@ enum db_err endpoints_create_server(struct http_server **out, struct node_env *e
 	    {"/master", HTTP_GET | HTTP_HEAD, HTTP_OPEN, AUTH_NONE, on_master},
 	    {"/status", HTTP_GET | HTTP_HEAD, HTTP_TOKEN, AUTH_READ, on_status},
 	    {"/backup", HTTP_GET, HTTP_TOKEN, AUTH_ADMIN, on_backup},
+	    {"/tokens", HTTP_POST, HTTP_TOKEN, AUTH_ADMIN, token_sync_on_offer},
+	    {"/tokens/*", HTTP_GET, HTTP_TOKEN, AUTH_ADMIN, token_sync_on_state},
 	    {"/metrics", HTTP_GET | HTTP_HEAD, HTTP_TOKEN, AUTH_READ, on_metrics},
 	    {NULL, 0, HTTP_OPEN, AUTH_NONE, NULL},
 	};

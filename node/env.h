@@ -48,6 +48,7 @@ struct node_env {
 	struct frontend *frontend;
 	struct backups *backups;
 	struct archiver *archiver;
+	struct token_sync *token_sync;
 	struct http_server *server;
 	struct checkpointer *checkpointer;
 	struct link_pull *acks, *replication;

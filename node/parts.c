@@ -28,6 +28,7 @@
 #include "node/roles.h"
 #include "node/schema_watch.h"
 #include "node/sockets.h"
+#include "node/token_sync.h"
 #include "node/tokens.h"
 #include "replica/lost_writes.h"
 
@@ -108,6 +109,8 @@ static enum db_err start_http(struct node_env *env, struct errmsg *em)
 	if (err == DB_OK)
 		err = archiver_create(&env->archiver, env, em);
 	if (err == DB_OK)
+		err = token_sync_create(&env->token_sync, env, em);
+	if (err == DB_OK)
 		err = endpoints_create_server(&env->server, env, em);
 	if (err == DB_OK && env->endpoint_fd >= 0)
 		err = http_server_listen(env->server, env->endpoint_fd, false, &env->endpoint_listener, em);
@@ -165,6 +168,7 @@ static void close_fd(int fd)
 void parts_stop(struct node_env *env, bool failed, uint64_t grace_ms)
 {
 	control_free(env->control);
+	token_sync_stop(env->token_sync);
 	frontend_stop(env->frontend);
 	if (failed)
 		roles_stop(env->roles);
@@ -179,6 +183,7 @@ void parts_stop(struct node_env *env, bool failed, uint64_t grace_ms)
 	roles_stop(env->roles);
 	http_server_free(env->server);        /* clients are gone: long queries give up */
 	checkpointer_free(env->checkpointer); /* it tells backups and roles which log they can no longer have */
+	token_sync_free(env->token_sync);
 	backups_free(env->backups);
 	frontend_free(env->frontend);
 	remote_pool_free(env->pool);

@@ -26,7 +26,7 @@ struct tokens {
 	uint8_t cluster_id[16];
 	pthread_mutex_t mutex; /* guards what follows */
 	struct seen token, file;
-	uint64_t failures_total;
+	uint64_t failures_total, changes_total;
 };
 
 /* Looked at before it is read: a change in between is seen the next time. True: it is another one than before. */
@@ -52,6 +52,7 @@ static enum db_err load_first(struct tokens *t, struct errmsg *em)
 	char *token = NULL;
 	enum db_err err = token_load(&token, t->token_path, em);
 
+	t->changes_total++;
 	if (err != DB_OK)
 		return err;
 	err = auth_set_first(t->auth, token, em);
@@ -69,6 +70,7 @@ static enum db_err load_file(struct tokens *t, struct errmsg *em)
 	enum db_err err = token_file_load(&f, TOKENS_PATH, t->cluster_id, em);
 	size_t count = f.count;
 
+	t->changes_total++;
 	if (err != DB_OK && err != DB_NOTFOUND)
 		return err;
 	auth_set_file(t->auth, &f); /* none: nobody but who has the first token */
@@ -158,5 +160,6 @@ void tokens_get_counters(struct tokens *t, struct tokens_counters *out)
 	out->tokens = auth_token_count(t->auth);
 	pthread_mutex_lock(&t->mutex);
 	out->failures_total = t->failures_total;
+	out->changes_total = t->changes_total;
 	pthread_mutex_unlock(&t->mutex);
 }

@@ -32,6 +32,7 @@ enum db_err tokens_reload(struct tokens *t, uint64_t *checksum, struct errmsg *e
 struct tokens_counters {
 	size_t tokens;           /* of the tokens file, in force */
 	uint64_t failures_total; /* a file could not be used */
+	uint64_t changes_total;  /* a file was loaded, or that was tried */
 };
 void tokens_get_counters(struct tokens *t, struct tokens_counters *out);
 

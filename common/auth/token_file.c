@@ -15,6 +15,7 @@
 #include <unistd.h>
 #include <xxhash.h>
 
+#include "common/base/hex.h"
 #include "common/base/owner.h"
 #include "common/base/text.h"
 
@@ -23,45 +24,6 @@
 #define HASHED_PREFIX  "grizzly token 1"
 #define FILE_BYTES_MAX ((size_t)512 << 10) /* TOKEN_FILE_MAX lines are shorter */
 #define CLUSTER_SIZE   16
-
-/* ---- hex */
-
-static void put_hex(struct buf *out, const uint8_t *bytes, size_t len)
-{
-	size_t i;
-
-	for (i = 0; i < len; i++)
-		buf_printf(out, "%02x", bytes[i]);
-}
-
-static int hex_value(char c)
-{
-	if (c >= '0' && c <= '9')
-		return c - '0';
-	return c >= 'a' && c <= 'f' ? c - 'a' + 10 : -1;
-}
-
-static bool is_hex(const char *text, size_t len)
-{
-	size_t i;
-
-	for (i = 0; i < len; i++)
-		if (hex_value(text[i]) < 0)
-			return false;
-	return true;
-}
-
-/* text is exactly 2 * size digits. */
-static bool parse_hex(uint8_t *out, size_t size, const char *text)
-{
-	size_t i;
-
-	if (strlen(text) != 2 * size || !is_hex(text, 2 * size))
-		return false;
-	for (i = 0; i < size; i++)
-		out[i] = (uint8_t)(hex_value(text[2 * i]) << 4 | hex_value(text[2 * i + 1]));
-	return true;
-}
 
 static bool parse_u64(const char *text, uint64_t *out)
 {
@@ -88,8 +50,8 @@ const char *token_text_id(const char *token, size_t len)
 {
 	const char *id = token + sizeof(PREFIX) - 1;
 
-	if (len != TOKEN_TEXT_LEN || memcmp(token, PREFIX, sizeof(PREFIX) - 1) != 0 || !is_hex(id, TOKEN_ID_LEN) ||
-	    id[TOKEN_ID_LEN] != '_')
+	if (len != TOKEN_TEXT_LEN || memcmp(token, PREFIX, sizeof(PREFIX) - 1) != 0 ||
+	    !hex_is_digits(id, TOKEN_ID_LEN) || id[TOKEN_ID_LEN] != '_')
 		return NULL;
 	return id;
 }
@@ -113,7 +75,7 @@ enum db_err token_hash(uint8_t out[TOKEN_HASH_SIZE], const uint8_t salt[TOKEN_SA
 	return done ? DB_OK : DB_NOMEM;
 }
 
-static struct token_entry *find_name(const struct token_file *f, const char *name)
+struct token_entry *token_file_find(const struct token_file *f, const char *name)
 {
 	size_t i;
 
@@ -123,14 +85,24 @@ static struct token_entry *find_name(const struct token_file *f, const char *nam
 	return NULL;
 }
 
-static bool has_id(const struct token_file *f, const char *id)
+bool token_file_has_id(const struct token_file *f, const char *id)
 {
 	size_t i;
 
 	for (i = 0; i < f->count; i++)
-		if (memcmp(f->entries[i].id, id, TOKEN_ID_LEN) == 0)
+		if (strncmp(f->entries[i].id, id, TOKEN_ID_LEN) == 0)
 			return true;
 	return false;
+}
+
+bool token_file_same_ids(const struct token_file *a, const struct token_file *b)
+{
+	size_t i;
+
+	for (i = 0; i < a->count && i < b->count; i++)
+		if (strcmp(a->entries[i].id, b->entries[i].id) != 0)
+			return false;
+	return a->count == b->count;
 }
 
 static bool append(struct token_file *f, const struct token_entry *e)
@@ -173,14 +145,14 @@ enum db_err token_file_add(struct token_file *f, const struct token_entry *like,
 		return errmsg_set(em, DB_INVALID,
 				  "\"%.80s\" cannot be the name of a token: 1 to %d letters, digits, '.', '_' or '-'",
 				  like->name, TOKEN_NAME_MAX);
-	if (find_name(f, like->name) != NULL)
+	if (token_file_find(f, like->name) != NULL)
 		return errmsg_set(em, DB_EXISTS, "there is a token \"%s\" already: revoke it first", like->name);
 	if (f->count >= TOKEN_FILE_MAX)
 		return errmsg_set(em, DB_FULL, "there are %d tokens already, which is the limit: revoke some",
 				  TOKEN_FILE_MAX);
 	do
 		err = make_token(token, em);
-	while (err == DB_OK && has_id(f, token + sizeof(PREFIX) - 1));
+	while (err == DB_OK && token_file_has_id(f, token + sizeof(PREFIX) - 1));
 	if (err == DB_OK && getentropy(e.salt, sizeof(e.salt)) != 0)
 		err = errmsg_errno(em, errno, "cannot get random bytes");
 	if (err == DB_OK && token_hash(e.hash, e.salt, cluster_id, token, TOKEN_TEXT_LEN) != DB_OK)
@@ -198,7 +170,7 @@ enum db_err token_file_add(struct token_file *f, const struct token_entry *like,
 
 enum db_err token_file_remove(struct token_file *f, const char *name, struct errmsg *em)
 {
-	struct token_entry *e = find_name(f, name);
+	struct token_entry *e = token_file_find(f, name);
 
 	if (e == NULL)
 		return errmsg_set(em, DB_NOTFOUND, "there is no token \"%.80s\"", name);
@@ -221,14 +193,14 @@ void token_file_put(struct buf *out, struct token_file *f, const uint8_t cluster
 	size_t start = out->len;
 
 	buf_printf(out, MAGIC " %d ", TOKEN_FILE_VERSION);
-	put_hex(out, cluster_id, CLUSTER_SIZE);
+	hex_put(out, cluster_id, CLUSTER_SIZE);
 	buf_puts(out, "\n");
 	for (e = f->entries; e < f->entries + f->count; e++) {
 		buf_printf(out, "%s %s %" PRIu64 " %" PRIu64 " ", e->id, auth_role_name(e->role), e->created_us,
 			   e->expires_us);
-		put_hex(out, e->salt, sizeof(e->salt));
+		hex_put(out, e->salt, sizeof(e->salt));
 		buf_puts(out, " ");
-		put_hex(out, e->hash, sizeof(e->hash));
+		hex_put(out, e->hash, sizeof(e->hash));
 		buf_printf(out, " %s\n", e->name);
 	}
 	if (out->failed)
@@ -282,7 +254,7 @@ static enum db_err parse_head(struct parser *p, char **at, const uint8_t cluster
 	if (version != TOKEN_FILE_VERSION)
 		return errmsg_set(p->em, DB_INVALID, "%s has format %" PRIu64 ", this program knows format %d", p->path,
 				  version, TOKEN_FILE_VERSION);
-	if (!parse_hex(cluster, sizeof(cluster), words[2]))
+	if (!hex_parse(cluster, sizeof(cluster), words[2]))
 		return damaged(p, "bad cluster");
 	if (memcmp(cluster, cluster_id, sizeof(cluster)) != 0)
 		return errmsg_set(p->em, DB_INVALID, "%s: these are the tokens of another cluster", p->path);
@@ -295,14 +267,14 @@ static enum db_err parse_entry(struct parser *p, struct token_file *f, char **at
 	char *words[7];
 
 	p->line++;
-	if (!cut_line(at, words, 7) || strlen(words[0]) != TOKEN_ID_LEN || !is_hex(words[0], TOKEN_ID_LEN) ||
+	if (!cut_line(at, words, 7) || strlen(words[0]) != TOKEN_ID_LEN || !hex_is_digits(words[0], TOKEN_ID_LEN) ||
 	    !auth_role_parse(words[1], &e.role) || !parse_u64(words[2], &e.created_us) ||
-	    !parse_u64(words[3], &e.expires_us) || !parse_hex(e.salt, sizeof(e.salt), words[4]) ||
-	    !parse_hex(e.hash, sizeof(e.hash), words[5]) || !name_ok(words[6]))
+	    !parse_u64(words[3], &e.expires_us) || !hex_parse(e.salt, sizeof(e.salt), words[4]) ||
+	    !hex_parse(e.hash, sizeof(e.hash), words[5]) || !name_ok(words[6]))
 		return damaged(p, "bad line");
 	memcpy(e.id, words[0], TOKEN_ID_LEN + 1);
 	snprintf(e.name, sizeof(e.name), "%s", words[6]);
-	if (has_id(f, e.id) || find_name(f, e.name) != NULL)
+	if (token_file_has_id(f, e.id) || token_file_find(f, e.name) != NULL)
 		return damaged(p, "a token is in it twice");
 	if (f->count >= TOKEN_FILE_MAX)
 		return damaged(p, "too many tokens");
@@ -318,7 +290,7 @@ static enum db_err parse_end(struct parser *p, struct token_file *f, char *at, u
 
 	p->line++;
 	if (!cut_line(&at, words, 3) || *at != '\0' || !parse_u64(words[1], &count) || count != f->count ||
-	    !parse_hex(bytes, sizeof(bytes), words[2]))
+	    !hex_parse(bytes, sizeof(bytes), words[2]))
 		return damaged(p, "its last line is wrong");
 	for (i = 0; i < sizeof(bytes); i++)
 		said = said << 8 | bytes[i];
@@ -404,8 +376,10 @@ enum db_err token_file_load(struct token_file *out, const char *path, const uint
 	return err;
 }
 
-static enum db_err write_new(const struct buf *text, const char *path, struct errmsg *em)
+static enum db_err write_new(const struct buf *text, const char *path, uint64_t modified_us, struct errmsg *em)
 {
+	const struct timespec times[2] = {{0, UTIME_OMIT},
+					  {(time_t)(modified_us / 1000000), (long)(modified_us % 1000000 * 1000)}};
 	int fd = open(path, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC | O_NOFOLLOW, 0600);
 	size_t written = 0;
 	ssize_t n;
@@ -420,6 +394,8 @@ static enum db_err write_new(const struct buf *text, const char *path, struct er
 			rc = errno;
 		written += n > 0 ? (size_t)n : 0;
 	}
+	if (rc == 0 && modified_us != 0 && futimens(fd, times) != 0)
+		rc = errno;
 	if (rc == 0 && fsync(fd) != 0)
 		rc = errno;
 	if (close(fd) != 0 && rc == 0)
@@ -437,38 +413,48 @@ static enum db_err sync_directory(struct errmsg *em)
 	return rc == 0 ? DB_OK : errmsg_errno(em, rc, "cannot sync the data directory");
 }
 
-enum db_err token_file_store(struct token_file *f, const char *path, const uint8_t cluster_id[16], struct errmsg *em)
+enum db_err token_file_replace(const char *path, const struct buf *text, uint64_t modified_us, struct errmsg *em)
 {
 	char temporary[256];
-	struct buf text = {0};
 	enum db_err err = DB_OK;
 
 	snprintf(temporary, sizeof(temporary), "%s.new", path);
-	token_file_put(&text, f, cluster_id);
-	if (text.failed)
+	if (text->failed)
 		err = errmsg_set(em, DB_NOMEM, "out of memory for \"%s\"", path);
 	if (err == DB_OK)
-		err = write_new(&text, temporary, em);
+		err = write_new(text, temporary, modified_us, em);
 	if (err == DB_OK && rename(temporary, path) != 0)
 		err = errmsg_errno(em, errno, "cannot rename \"%s\"", temporary);
 	if (err != DB_OK)
 		unlink(temporary);
 	if (err == DB_OK)
 		err = sync_directory(em);
+	return err;
+}
+
+enum db_err token_file_store(struct token_file *f, const char *path, const uint8_t cluster_id[16], struct errmsg *em)
+{
+	struct buf text = {0};
+	enum db_err err;
+
+	token_file_put(&text, f, cluster_id);
+	err = token_file_replace(path, &text, 0, em);
 	buf_fini(&text);
 	return err;
 }
 
-enum db_err token_file_lock(int *fd, struct errmsg *em)
+enum db_err token_file_lock(int *fd, bool wait, struct errmsg *em)
 {
 	*fd = open(".", O_RDONLY | O_DIRECTORY | O_CLOEXEC);
 	if (*fd < 0)
 		return errmsg_errno(em, errno, "cannot open the data directory");
-	while (flock(*fd, LOCK_EX) != 0) {
+	while (flock(*fd, wait ? LOCK_EX : LOCK_EX | LOCK_NB) != 0) {
 		if (errno == EINTR)
 			continue;
 		close(*fd);
 		*fd = -1;
+		if (errno == EWOULDBLOCK)
+			return errmsg_set(em, DB_BUSY, "another process is changing the tokens");
 		return errmsg_errno(em, errno, "cannot lock the data directory");
 	}
 	return DB_OK;

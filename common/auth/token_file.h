@@ -59,6 +59,9 @@ struct token_file {
 };
 
 void token_file_fini(struct token_file *f);
+struct token_entry *token_file_find(const struct token_file *f, const char *name); /* NULL: there is none */
+bool token_file_has_id(const struct token_file *f, const char *id);
+bool token_file_same_ids(const struct token_file *a, const struct token_file *b); /* in the same order */
 
 /* Pure. DB_CORRUPT: damaged; DB_INVALID: of a newer format or of another cluster. The message names path and line. On
  * an error *out is empty. */
@@ -71,9 +74,12 @@ enum db_err token_file_load(struct token_file *out, const char *path, const uint
 /* Durable, mode 0600, when it returns DB_OK. On an error the old file stands, or (the directory could not be synced)
  * the new one may. */
 enum db_err token_file_store(struct token_file *f, const char *path, const uint8_t cluster_id[16], struct errmsg *em);
+/* Likewise for another secret file of the current directory. modified_us: its time of modification; 0: now. */
+enum db_err token_file_replace(const char *path, const struct buf *text, uint64_t modified_us, struct errmsg *em);
 
-/* Serialises those who change the file: an advisory lock on the directory it lies in, the current one. close() *fd. */
-enum db_err token_file_lock(int *fd, struct errmsg *em);
+/* Serialises those who change the file: an advisory lock on the directory it lies in, the current one. close() *fd.
+ * DB_BUSY: it is taken, and wait is false. */
+enum db_err token_file_lock(int *fd, bool wait, struct errmsg *em);
 
 /* Adds a line and fills token, NUL-terminated: nobody can learn it later; wipe it after use. DB_EXISTS: the name is
  * taken; DB_INVALID: a bad name; DB_FULL: TOKEN_FILE_MAX. */

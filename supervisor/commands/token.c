@@ -3,7 +3,8 @@
  *
  * Works with and without a supervisor: the file decides, and each node has its own control socket. The data directory
  * stays locked until every node has answered, so that each answer is about this change and not the next. A new token
- * goes to stdout, once; everything else to stderr. Main thread.
+ * goes to stdout, once; everything else to stderr. With several hosts the nodes take the change from the file into the
+ * log (token_hosts.h). Main thread.
  */
 #include <inttypes.h>
 #include <pthread.h>
@@ -12,7 +13,7 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "common/auth/token_file.h"
+#include "common/auth/token_share.h"
 #include "common/base/audit.h"
 #include "common/base/buf.h"
 #include "common/base/clock.h"
@@ -22,6 +23,7 @@
 #include "supervisor/commands/commands.h"
 #include "supervisor/daemon/launcher.h"
 #include "supervisor/commands/time_text.h"
+#include "supervisor/commands/token_hosts.h"
 
 #define NODE_TIMEOUT_MS 2000u
 
@@ -44,8 +46,10 @@ static enum db_err open_tokens(const char *data_dir, struct cluster_config *conf
 		config_init(config);
 		err = config_load(config, DATADIR_CONFIG, em);
 	}
+	if (err == DB_OK && lock != NULL) /* a file that is written anew would revoke the tokens of a lost one */
+		err = token_share_repair(config->cluster_id, em);
 	if (err == DB_OK && lock != NULL)
-		err = token_file_lock(lock, em);
+		err = token_file_lock(lock, true, em);
 	if (err != DB_OK)
 		return err;
 	err = token_file_load(f, DATADIR_TOKENS, config->cluster_id, em);
@@ -234,7 +238,34 @@ static enum db_err store(struct token_file *f, const struct cluster_config *conf
 	return token_file_store(f, DATADIR_TOKENS, config->cluster_id, em);
 }
 
-/* The token is printed after the nodes have it, so it can be used at once. */
+/* True, and printed: the token has lost to a simultaneous change on another host (common/auth/token_set.h). */
+static bool was_dropped(const struct cluster_config *config, const char *id)
+{
+	struct token_file f;
+	bool dropped =
+	    token_file_load(&f, DATADIR_TOKENS, config->cluster_id, NULL) == DB_OK && !token_file_has_id(&f, id);
+
+	token_file_fini(&f);
+	if (dropped)
+		fprintf(stderr,
+			"grizzly-supervisor: the token is not valid: another host has taken its name meanwhile\n");
+	return dropped;
+}
+
+/* Returns when the nodes have f, in which the token with this id was added or removed. False: see what is printed. */
+static bool put_in_force(const struct token_file *f, const struct cluster_config *config, const char *id, int *lock)
+{
+	bool added = token_file_has_id(f, id), confirmed;
+	struct members members;
+
+	if (!token_hosts_load(&members))
+		return tell_nodes(f->checksum);
+	close(*lock); /* the nodes need it to merge the change */
+	*lock = -1;
+	confirmed = token_hosts_await(&members, config, id, added);
+	return !(added && was_dropped(config, id)) && confirmed;
+}
+
 static void close_tokens(struct token_file *f, int lock)
 {
 	token_file_fini(f);
@@ -242,6 +273,7 @@ static void close_tokens(struct token_file *f, int lock)
 		close(lock);
 }
 
+/* The token is printed after the nodes have it, so it can be used at once. */
 static enum exit_code print_token(const char *token, bool all)
 {
 	if (puts(token) >= 0 && fflush(stdout) == 0)
@@ -297,7 +329,7 @@ enum exit_code command_token_add(const char *data_dir, const char *name, enum au
 	if (err == DB_OK) {
 		fprintf(stderr, "token \"%s\", role %s, expires %s; it is shown this once\n", name,
 			auth_role_name(role), until);
-		code = print_token(token, tell_nodes(f.checksum));
+		code = print_token(token, put_in_force(&f, &config, f.entries[f.count - 1].id, &lock));
 	} else {
 		code = fail(err, &em);
 	}
@@ -308,6 +340,8 @@ enum exit_code command_token_add(const char *data_dir, const char *name, enum au
 
 enum exit_code command_token_revoke(const char *data_dir, const char *name)
 {
+	const struct token_entry *entry;
+	char id[TOKEN_ID_LEN + 1];
 	struct cluster_config config;
 	struct errmsg em = {0};
 	struct token_file f;
@@ -318,6 +352,8 @@ enum exit_code command_token_revoke(const char *data_dir, const char *name)
 
 	err = open_tokens(data_dir, &config, &f, &lock, &em);
 	inside = err == DB_OK;
+	entry = token_file_find(&f, name);
+	snprintf(id, sizeof(id), "%s", entry != NULL ? entry->id : "");
 	if (err == DB_OK)
 		err = token_file_remove(&f, name, &em);
 	if (err == DB_OK)
@@ -326,7 +362,7 @@ enum exit_code command_token_revoke(const char *data_dir, const char *name)
 		audit("token-revoke", name, "", err == DB_OK ? NULL : &em);
 	if (err == DB_OK) {
 		fprintf(stderr, "token \"%s\" is revoked\n", name);
-		code = tell_nodes(f.checksum) ? EXIT_OK : EXIT_FAILED;
+		code = put_in_force(&f, &config, id, &lock) ? EXIT_OK : EXIT_FAILED;
 	} else {
 		code = fail(err, &em);
 	}

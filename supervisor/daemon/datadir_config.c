@@ -15,6 +15,7 @@
 #include <unistd.h>
 
 #include "common/auth/auth.h"
+#include "common/auth/token_share.h"
 #include "common/base/bind.h"
 #include "common/base/buf.h"
 #include "common/base/config_show.h"
@@ -324,7 +325,9 @@ enum db_err datadir_token(const struct cluster_config *config, struct errmsg *em
 				  "GRIZZLY_TOKEN is a token that everybody knows: it works on loopback addresses only, "
 				  "and \"bind\" is %s",
 				  config->bind);
-	err = token_create(DATADIR_TOKEN, preset != NULL && preset[0] != '\0' ? preset : NULL, em);
+	err = token_share_repair(config->cluster_id, em);
+	if (err == DB_OK)
+		err = token_create(DATADIR_TOKEN, preset != NULL && preset[0] != '\0' ? preset : NULL, em);
 	if (err != DB_OK)
 		return err;
 	err = token_file_load(&f, DATADIR_TOKENS, config->cluster_id, em);

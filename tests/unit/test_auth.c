@@ -137,7 +137,7 @@ static void test_file_is_replaced_whole_and_private(void)
 	CU_ASSERT_EQUAL_FATAL(chdir(dir), 0);
 	CU_ASSERT_EQUAL(token_file_load(&read, "tokens", here, &em), DB_NOTFOUND);
 	add(&f, "one", AUTH_READ, 0, token);
-	UNIT_OK(token_file_lock(&lock, &em), &em);
+	UNIT_OK(token_file_lock(&lock, true, &em), &em);
 	UNIT_OK(token_file_store(&f, "tokens", here, &em), &em);
 	close(lock);
 	CU_ASSERT(stat("tokens", &st) == 0 && (st.st_mode & 07777) == 0600);

@@ -1,0 +1,227 @@
+/* token_share.c - see token_share.h. */
+#include "common/auth/token_share.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "common/base/hex.h"
+#include "common/base/textfile.h"
+#include "common/base/token.h"
+
+#define FIRST_PATH "token"
+#define FILE_PATH  "tokens"
+#define KEY_DIGITS (2 * TOKEN_KEY_SIZE)
+
+void token_share_fini(struct token_share *s)
+{
+	token_set_fini(&s->set);
+	explicit_bzero(&s->key, sizeof(s->key));
+}
+
+/* ---- reading */
+
+static enum db_err parse(struct token_share *out, const char *text, const uint8_t cluster_id[16], struct errmsg *em)
+{
+	char digits[KEY_DIGITS + 1];
+
+	memcpy(out->key.cluster_id, cluster_id, sizeof(out->key.cluster_id));
+	snprintf(digits, sizeof(digits), "%.*s", KEY_DIGITS, text);
+	if (!hex_parse(out->key.secret, TOKEN_KEY_SIZE, digits))
+		return errmsg_set(em, DB_CORRUPT, "the key of the tokens is damaged");
+	return token_unseal(&out->set, text + KEY_DIGITS, &out->key, em);
+}
+
+enum db_err token_share_load(struct token_share *out, const uint8_t cluster_id[16], struct errmsg *em)
+{
+	struct buf text = {0};
+	enum db_err err = textfile_read(&text, AT_FDCWD, TOKEN_SHARE_PATH, KEY_DIGITS + TOKEN_SEALED_MAX, em);
+
+	*out = (struct token_share){0};
+	buf_put_u8(&text, 0); /* textfile_read() has left room */
+	if (err == DB_OK)
+		err = parse(out, (const char *)text.data, cluster_id, em);
+	if (err == DB_CORRUPT || err == DB_NOTFOUND)
+		errmsg_context(em, "stop this host, remove \"" FIRST_PATH "\" and \"" FILE_PATH
+				   "\", and copy \"" TOKEN_SHARE_PATH "\" from another host");
+	buf_fini(&text);
+	return err;
+}
+
+/* Takes D/token into set. An invalid file changes nothing, as an operator may be writing it. DB_NOTFOUND. */
+static enum db_err take_first(struct token_set *set, struct errmsg *em)
+{
+	char *token = NULL;
+	enum db_err err = token_load(&token, FIRST_PATH, em);
+	struct stat st;
+
+	if (err != DB_OK)
+		return err == DB_INVALID && set->first[0] != '\0' ? DB_OK : err;
+	if (stat(FIRST_PATH, &st) == 0)
+		token_set_take_first(set, token,
+				     (uint64_t)st.st_mtim.tv_sec * 1000000 + (uint64_t)st.st_mtim.tv_nsec / 1000);
+	else
+		err = errmsg_errno(em, errno, "cannot read \"" FIRST_PATH "\"");
+	explicit_bzero(token, strlen(token));
+	free(token);
+	return err;
+}
+
+/* ---- writing */
+
+static enum db_err put(struct buf *text, const struct token_share *s, struct errmsg *em)
+{
+	hex_put(text, s->key.secret, TOKEN_KEY_SIZE);
+	return token_seal(text, &s->set, &s->key, em);
+}
+
+static enum db_err store_share(const struct token_share *s, struct errmsg *em)
+{
+	struct buf text = {0};
+	enum db_err err = put(&text, s, em);
+
+	if (err == DB_OK)
+		err = token_file_replace(TOKEN_SHARE_PATH, &text, 0, em);
+	buf_fini(&text);
+	return err;
+}
+
+static enum db_err store_first(const struct token_set *set, struct errmsg *em)
+{
+	struct buf text = {0};
+	enum db_err err;
+
+	buf_printf(&text, "%s\n", set->first);
+	err = token_file_replace(FIRST_PATH, &text, set->first_us, em);
+	buf_fini(&text);
+	return err;
+}
+
+/* ---- updating */
+
+/* Takes D/tokens into the set, merges others, and writes D/tokens if it differs then. */
+static enum db_err update_file(struct token_share *s, const struct token_set *others, struct errmsg *em)
+{
+	struct token_file file;
+	enum db_err err = token_file_load(&file, FILE_PATH, s->key.cluster_id, em);
+	bool lost = err == DB_NOTFOUND || err == DB_CORRUPT;
+
+	if (err == DB_OK)
+		err = token_set_take_file(&s->set, &file, em);
+	if (err == DB_OK || lost)
+		err = token_set_merge(&s->set, others, em);
+	if (err == DB_OK && (lost || !token_file_same_ids(&file, &s->set.file)))
+		err = token_file_store(&s->set.file, FILE_PATH, s->key.cluster_id, em);
+	token_file_fini(&file);
+	return err;
+}
+
+/* The same for D/token and D/tokens. */
+static enum db_err update_files(struct token_share *s, const struct token_set *others, struct errmsg *em)
+{
+	char in_file[TOKEN_LEN_MAX + 1] = "";
+	enum db_err err = take_first(&s->set, em);
+
+	if (err == DB_OK)
+		memcpy(in_file, s->set.first, sizeof(in_file));
+	if (err == DB_OK || err == DB_NOTFOUND)
+		err = update_file(s, others, em);
+	if (err == DB_OK && strcmp(in_file, s->set.first) != 0)
+		err = store_first(&s->set, em);
+	explicit_bzero(in_file, sizeof(in_file));
+	return err;
+}
+
+enum db_err token_share_update(struct token_share *s, const struct token_set *others, struct errmsg *em)
+{
+	struct token_set stored = {0};
+	enum db_err err = token_set_merge(&stored, &s->set, em);
+
+	if (err == DB_OK)
+		err = update_files(s, others, em);
+	if (err == DB_OK && !token_set_equal(&stored, &s->set))
+		err = store_share(s, em);
+	token_set_fini(&stored);
+	return err;
+}
+
+enum db_err token_share_repair(const uint8_t cluster_id[16], struct errmsg *em)
+{
+	const struct token_set none = {0};
+	struct token_share s;
+	enum db_err err;
+	int lock;
+
+	if (access(TOKEN_SHARE_PATH, F_OK) != 0)
+		return DB_OK;
+	err = token_file_lock(&lock, true, em);
+	if (err != DB_OK)
+		return err;
+	err = token_share_load(&s, cluster_id, em);
+	if (err == DB_OK)
+		err = token_share_update(&s, &none, em);
+	token_share_fini(&s);
+	close(lock);
+	return err;
+}
+
+/* ---- joining */
+
+/* Takes the changes made on this host into s, and writes no file. */
+static enum db_err take_files(struct token_share *s, struct errmsg *em)
+{
+	struct token_file file;
+	enum db_err err = token_file_load(&file, FILE_PATH, s->key.cluster_id, em);
+
+	if (err == DB_OK)
+		err = token_set_take_file(&s->set, &file, em);
+	token_file_fini(&file);
+	return err == DB_OK || err == DB_NOTFOUND ? take_first(&s->set, em) : err;
+}
+
+static enum db_err create_share(struct token_share *s, const uint8_t cluster_id[16], struct errmsg *em)
+{
+	enum db_err err;
+
+	memcpy(s->key.cluster_id, cluster_id, sizeof(s->key.cluster_id));
+	if (getentropy(s->key.secret, TOKEN_KEY_SIZE) != 0)
+		return errmsg_errno(em, errno, "cannot get random bytes");
+	err = take_files(s, em);
+	return err == DB_OK ? store_share(s, em) : err;
+}
+
+/* Takes no lock, so that the supervisor's loop never waits for a command. The set is read before the other files, and
+ * written after them: they are never older than it. */
+enum db_err token_share_export(struct buf *text, const uint8_t cluster_id[16], bool create, struct errmsg *em)
+{
+	struct token_share s;
+	enum db_err err = token_share_load(&s, cluster_id, em);
+
+	if (err == DB_OK)
+		err = take_files(&s, em);
+	else if (err == DB_NOTFOUND && create)
+		err = create_share(&s, cluster_id, em);
+	if (err == DB_OK)
+		err = put(text, &s, em);
+	token_share_fini(&s);
+	return err;
+}
+
+enum db_err token_share_import(const char *text, const uint8_t cluster_id[16], struct errmsg *em)
+{
+	struct token_share s = {0};
+	enum db_err err = parse(&s, text, cluster_id, em);
+
+	if (err == DB_OK)
+		err = token_file_store(&s.set.file, FILE_PATH, cluster_id, em);
+	if (err == DB_OK)
+		err = store_first(&s.set, em);
+	if (err == DB_OK)
+		err = store_share(&s, em);
+	token_share_fini(&s);
+	return err;
+}

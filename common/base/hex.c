@@ -1,0 +1,38 @@
+/* hex.c - see hex.h. */
+#include "common/base/hex.h"
+
+void hex_put(struct buf *out, const uint8_t *bytes, size_t len)
+{
+	size_t i;
+
+	for (i = 0; i < len; i++)
+		buf_printf(out, "%02x", bytes[i]);
+}
+
+static int hex_value(char c)
+{
+	if (c >= '0' && c <= '9')
+		return c - '0';
+	return c >= 'a' && c <= 'f' ? c - 'a' + 10 : -1;
+}
+
+bool hex_is_digits(const char *text, size_t len)
+{
+	size_t i;
+
+	for (i = 0; i < len; i++)
+		if (hex_value(text[i]) < 0)
+			return false;
+	return true;
+}
+
+bool hex_parse(uint8_t *out, size_t size, const char *text)
+{
+	size_t i;
+
+	if (strlen(text) != 2 * size || !hex_is_digits(text, 2 * size))
+		return false;
+	for (i = 0; i < size; i++)
+		out[i] = (uint8_t)(hex_value(text[2 * i]) << 4 | hex_value(text[2 * i + 1]));
+	return true;
+}

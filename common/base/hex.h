@@ -1,0 +1,12 @@
+/* hex.h - bytes as lower-case hexadecimal digits. Pure. */
+#ifndef GRIZZLY_COMMON_BASE_HEX_H
+#define GRIZZLY_COMMON_BASE_HEX_H
+
+#include "common/base/buf.h"
+
+void hex_put(struct buf *out, const uint8_t *bytes, size_t len);
+bool hex_is_digits(const char *text, size_t len);
+/* False: text is not exactly 2 * size digits. */
+bool hex_parse(uint8_t *out, size_t size, const char *text);
+
+#endif

@@ -1,0 +1,348 @@
+/* token_sync.c - see token_sync.h. */
+#include "node/token_sync.h"
+
+#include <pthread.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "common/auth/token_share.h"
+#include "common/base/clock.h"
+#include "common/base/container.h"
+#include "common/base/log.h"
+#include "common/base/thread.h"
+#include "common/client/remote_pool.h"
+#include "node/env.h"
+#include "node/roles.h"
+#include "node/token_table.h"
+#include "node/tokens.h"
+
+#define LOOK_MS  100
+#define RETRY_MS 1000
+
+struct token_sync {
+	struct node_env *env;
+	pthread_t thread;
+	atomic_bool stopping;
+
+	/* The thread's own. */
+	struct token_table table;
+	uint64_t file_changes; /* tokens_counters.changes_total at the last look */
+	bool merge_due;        /* the row, a file or the offers have changed since the last merge */
+	uint64_t publish_ms;   /* not before this time */
+	struct errmsg failure; /* as last logged */
+
+	atomic_bool writing; /* the writer has job and job_sql */
+	struct write_job job;
+	struct buf job_sql;
+
+	pthread_mutex_t mutex; /* guards what follows; the thread alone changes the first three */
+	pthread_cond_t wake;
+	bool merged;             /* at least once */
+	struct token_share host; /* as of the last merge, and in force */
+	struct token_set logged; /* the row as of the last merge; empty without a row that our key opens */
+	struct token_set offers; /* of other hosts, since the last merge */
+};
+
+static bool is_empty(const struct token_set *set)
+{
+	return set->first[0] == '\0';
+}
+
+/* ---- from the log into the files */
+
+/* With the directory locked. Fills host and logged. Offers are dropped on an error: their senders repeat them. */
+static enum db_err merge_files(struct token_sync *t, struct token_share *host, struct token_set *logged,
+			       struct errmsg *em)
+{
+	enum db_err err = token_share_load(host, t->env->config.cluster_id, em);
+	struct token_set others;
+
+	if (err == DB_OK && t->table.sealed != NULL) {
+		err = token_unseal(logged, t->table.sealed, &host->key, em);
+		if (err == DB_CORRUPT)
+			err = DB_OK; /* a restored database has the row of another cluster: the master replaces it */
+	}
+	pthread_mutex_lock(&t->mutex);
+	others = t->offers;
+	t->offers = (struct token_set){0};
+	pthread_mutex_unlock(&t->mutex);
+	if (err == DB_OK)
+		err = token_set_merge(&others, logged, em);
+	if (err == DB_OK)
+		err = token_share_update(host, &others, em);
+	token_set_fini(&others);
+	return err;
+}
+
+/* Takes host and logged. */
+static void put_in_force(struct token_sync *t, const struct token_share *host, const struct token_set *logged)
+{
+	tokens_look(t->env->tokens);
+	if (t->merged && strcmp(host->set.first, t->host.set.first) != 0)
+		log_info("tokens: the first token was replaced");
+	if (!token_set_equal(&host->set, &t->host.set))
+		t->publish_ms = 0;
+	pthread_mutex_lock(&t->mutex);
+	token_share_fini(&t->host);
+	token_set_fini(&t->logged);
+	t->host = *host;
+	t->logged = *logged;
+	t->merged = true;
+	pthread_mutex_unlock(&t->mutex);
+}
+
+/* DB_BUSY: a command or another node has the lock. */
+static enum db_err merge(struct token_sync *t, struct errmsg *em)
+{
+	struct token_set logged = {0};
+	struct token_share host;
+	int lock;
+	enum db_err err = token_file_lock(&lock, false, em);
+
+	if (err != DB_OK)
+		return err;
+	err = merge_files(t, &host, &logged, em);
+	close(lock);
+	if (err != DB_OK) {
+		token_share_fini(&host);
+		token_set_fini(&logged);
+		return err;
+	}
+	put_in_force(t, &host, &logged);
+	t->merge_due = false;
+	return DB_OK;
+}
+
+/* ---- from the files into the log */
+
+static void on_written(struct write_job *job)
+{
+	struct token_sync *t = CONTAINER_OF(job, struct token_sync, job);
+
+	if (job->outcome == WRITE_ERROR)
+		log_warn("tokens: a change is not in the log yet: %s", job->error.message);
+	buf_fini(&job->answer);
+	atomic_store(&t->writing, false);
+}
+
+static enum db_err write_row(struct token_sync *t, const struct buf *sealed, struct errmsg *em)
+{
+	static const struct query_request no_request;
+	enum db_err err;
+
+	buf_clear(&t->job_sql);
+	token_table_put_sql(&t->job_sql, (const char *)sealed->data);
+	if (t->job_sql.failed)
+		return errmsg_set(em, DB_NOMEM, "out of memory");
+	t->job = (struct write_job){.request = &no_request,
+				    .trusted_sql = (const char *)t->job_sql.data,
+				    .deadline_ms = clock_mono_ms() + t->env->config.commit_timeout_ms,
+				    .done = on_written};
+	atomic_store(&t->writing, true);
+	err = roles_submit(t->env->roles, &t->job, em);
+	if (err != DB_OK)
+		atomic_store(&t->writing, false);
+	return err;
+}
+
+/* Asks with the log's first token: the master does not know a replacement made on this host. */
+static enum db_err send_offer(struct token_sync *t, const char *master, const struct buf *sealed, struct errmsg *em)
+{
+	const struct remote_request request = {.address = master,
+					       .path = "/tokens",
+					       .token = is_empty(&t->logged) ? t->host.set.first : t->logged.first,
+					       .body = sealed->data,
+					       .body_len = sealed->len,
+					       .deadline_ms = clock_mono_ms() + RETRY_MS,
+					       .member = true,
+					       .is_read = true, /* it may be sent twice */
+					       .at_once = true};
+	struct remote_fetch *fetch = NULL;
+	const char *content_type;
+	int status = 0;
+	enum db_err err = remote_fetch_start(&fetch, t->env->pool, &request, em);
+
+	if (err == DB_OK)
+		err = remote_fetch_head(fetch, &t->stopping, &status, &content_type, em);
+	remote_fetch_free(fetch);
+	if (err == DB_OK && status != 200)
+		return errmsg_set(em, DB_INVALID, "the master at %s answers with status %d", master, status);
+	return err;
+}
+
+/* DB_BUSY: it is not the time for it. */
+static enum db_err publish(struct token_sync *t, struct errmsg *em)
+{
+	struct buf sealed = {0};
+	struct roles_view view;
+	enum db_err err;
+
+	roles_get_view(t->env->roles, &view);
+	if (!view.ready || (view.role == WIRE_ROLE_REPLICA && !view.lag_known) || atomic_load(&t->writing) ||
+	    clock_mono_ms() < t->publish_ms)
+		return DB_BUSY;
+	t->publish_ms = clock_mono_ms() + RETRY_MS;
+	err = token_seal(&sealed, &t->host.set, &t->host.key, em);
+	if (err == DB_OK && view.role == WIRE_ROLE_MASTER)
+		err = write_row(t, &sealed, em);
+	else if (err == DB_OK)
+		err = send_offer(t, view.master_http, &sealed, em);
+	buf_fini(&sealed);
+	return err;
+}
+
+/* ---- the thread */
+
+static enum db_err synchronize(struct token_sync *t, struct errmsg *em)
+{
+	struct tokens_counters counters;
+	enum db_err err = token_table_look(&t->table, &t->merge_due, em);
+
+	tokens_look(t->env->tokens);
+	tokens_get_counters(t->env->tokens, &counters);
+	t->merge_due |= counters.changes_total != t->file_changes;
+	t->file_changes = counters.changes_total;
+	if (err == DB_OK && t->merge_due)
+		err = merge(t, em);
+	if (err == DB_OK && !token_set_equal(&t->host.set, &t->logged))
+		err = publish(t, em);
+	return err;
+}
+
+/* Logs each failure once. */
+static void look(struct token_sync *t)
+{
+	struct errmsg em = {0};
+	enum db_err err;
+
+	if (!t->merged && access(TOKEN_SHARE_PATH, F_OK) != 0)
+		return;
+	err = synchronize(t, &em);
+	if (err == DB_OK) {
+		t->failure.text[0] = '\0';
+	} else if (err != DB_BUSY && err != DB_CLOSED && strcmp(em.text, t->failure.text) != 0) {
+		log_warn("tokens: this host and the log may differ: %s", em.text);
+		t->failure = em;
+	}
+}
+
+static void *run(void *arg)
+{
+	struct token_sync *t = arg;
+
+	thread_begin("token-sync", 0);
+	while (!atomic_load(&t->stopping)) {
+		look(t);
+		pthread_mutex_lock(&t->mutex);
+		if (!atomic_load(&t->stopping))
+			clock_wait(&t->wake, &t->mutex, clock_mono_us() + (uint64_t)LOOK_MS * 1000);
+		t->merge_due |= !is_empty(&t->offers);
+		pthread_mutex_unlock(&t->mutex);
+	}
+	return NULL;
+}
+
+enum db_err token_sync_create(struct token_sync **out, struct node_env *env, struct errmsg *em)
+{
+	struct token_sync *t = calloc(1, sizeof(*t));
+
+	*out = NULL;
+	if (t == NULL)
+		return errmsg_set(em, DB_NOMEM, "out of memory");
+	t->env = env;
+	t->table.store = env->own.store;
+	t->merge_due = true;
+	pthread_mutex_init(&t->mutex, NULL);
+	pthread_cond_init(&t->wake, NULL);
+	if (pthread_create(&t->thread, NULL, run, t) != 0) {
+		token_sync_free(t);
+		return errmsg_set(em, DB_NOMEM, "cannot start the thread that shares the tokens");
+	}
+	*out = t;
+	return DB_OK;
+}
+
+void token_sync_stop(struct token_sync *t)
+{
+	if (t == NULL)
+		return;
+	pthread_mutex_lock(&t->mutex);
+	atomic_store(&t->stopping, true);
+	pthread_cond_signal(&t->wake);
+	pthread_mutex_unlock(&t->mutex);
+	pthread_join(t->thread, NULL);
+}
+
+void token_sync_free(struct token_sync *t)
+{
+	if (t == NULL)
+		return;
+	token_table_fini(&t->table);
+	buf_fini(&t->job_sql);
+	token_share_fini(&t->host);
+	token_set_fini(&t->logged);
+	token_set_fini(&t->offers);
+	pthread_cond_destroy(&t->wake);
+	pthread_mutex_destroy(&t->mutex);
+	free(t);
+}
+
+/* ---- HTTP workers */
+
+static enum db_err take_offer(struct token_sync *t, const char *sealed, struct errmsg *em)
+{
+	struct token_set offer = {0};
+	enum db_err err;
+
+	pthread_mutex_lock(&t->mutex);
+	err = t->merged ? token_unseal(&offer, sealed, &t->host.key, em)
+			: errmsg_set(em, DB_INVALID, "this node shares no tokens with other hosts");
+	if (err == DB_OK)
+		err = token_set_merge(&t->offers, &offer, em);
+	if (err == DB_OK)
+		pthread_cond_signal(&t->wake);
+	pthread_mutex_unlock(&t->mutex);
+	token_set_fini(&offer);
+	return err;
+}
+
+static void reply_state(struct http_request *req, const char *state)
+{
+	struct buf body = {0};
+
+	buf_printf(&body, "{\"status\":\"ok\",\"state\":\"%s\"}\n", state);
+	http_reply(req, 200, "application/json", &body);
+}
+
+void token_sync_on_offer(void *arg, struct http_request *req)
+{
+	const struct node_env *env = arg;
+	struct errmsg em = {DB_NOMEM, "out of memory"};
+	struct query_error error;
+	size_t len = 0;
+	const char *body = http_request_body(req, &len);
+	char *sealed = strndup(body != NULL ? body : "", len < TOKEN_SEALED_MAX ? len : TOKEN_SEALED_MAX);
+
+	if (sealed != NULL && take_offer(env->token_sync, sealed, &em) == DB_OK) {
+		reply_state(req, "pending");
+	} else {
+		query_error_set(&error, em.err == DB_NOMEM ? QUERY_INTERNAL : QUERY_BAD_REQUEST, "%s", em.text);
+		http_reply_error(req, &error);
+	}
+	free(sealed);
+}
+
+void token_sync_on_state(void *arg, struct http_request *req)
+{
+	const struct node_env *env = arg;
+	struct token_sync *t = env->token_sync;
+	const char *id = strrchr(http_request_path(req), '/') + 1;
+	bool accepted, agreed;
+
+	pthread_mutex_lock(&t->mutex);
+	accepted = token_file_has_id(&t->host.set.file, id);
+	agreed = !is_empty(&t->logged) && accepted == token_file_has_id(&t->logged.file, id);
+	pthread_mutex_unlock(&t->mutex);
+	reply_state(req, !agreed ? "pending" : accepted ? "valid" : "none");
+}

@@ -1,0 +1,59 @@
+/* token_table.c - see token_table.h. */
+#include "node/token_table.h"
+
+#include <sqlite3.h>
+#include <stdlib.h>
+#include <string.h>
+
+#define TABLE "_grizzly_tokens"
+
+void token_table_fini(struct token_table *t)
+{
+	sqlite3_close(t->db);
+	free(t->sealed);
+}
+
+void token_table_put_sql(struct buf *out, const char *sealed)
+{
+	buf_printf(out,
+		   "CREATE TABLE IF NOT EXISTS " TABLE "(sealed TEXT NOT NULL); DELETE FROM " TABLE
+		   "; INSERT INTO " TABLE " VALUES ('%s')",
+		   sealed);
+	buf_put_u8(out, 0);
+}
+
+static enum db_err take_row(struct token_table *t, sqlite3_stmt *row, bool *changed, struct errmsg *em)
+{
+	const char *sealed = (const char *)sqlite3_column_text(row, 0);
+
+	if (sealed != NULL && t->sealed != NULL && strcmp(sealed, t->sealed) == 0)
+		return DB_OK;
+	free(t->sealed);
+	t->sealed = sealed != NULL ? strdup(sealed) : NULL;
+	*changed = true;
+	return t->sealed != NULL ? DB_OK : errmsg_set(em, DB_NOMEM, "out of memory for the tokens");
+}
+
+enum db_err token_table_look(struct token_table *t, bool *changed, struct errmsg *em)
+{
+	uint64_t lsn = store_visible_lsn(t->store);
+	enum db_err err = t->db == NULL ? store_open_reader(t->store, &t->db, em) : DB_OK;
+	sqlite3_stmt *stmt = NULL;
+	int rc;
+
+	if (err != DB_OK || lsn == t->lsn)
+		return err;
+	rc = sqlite3_prepare_v2(t->db, "SELECT sealed FROM " TABLE, -1, &stmt, NULL);
+	if (rc == SQLITE_OK)
+		rc = sqlite3_step(stmt);
+	else if (rc == SQLITE_ERROR)
+		rc = SQLITE_DONE; /* no such table yet */
+	if (rc == SQLITE_ROW)
+		err = take_row(t, stmt, changed, em);
+	else if (rc != SQLITE_DONE)
+		err = errmsg_set(em, DB_IO, "cannot read " TABLE ": %s", sqlite3_errmsg(t->db));
+	sqlite3_finalize(stmt);
+	if (err == DB_OK)
+		t->lsn = lsn;
+	return err;
+}

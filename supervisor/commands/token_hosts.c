@@ -1,0 +1,125 @@
+/* token_hosts.c - see token_hosts.h. */
+#include "supervisor/commands/token_hosts.h"
+
+#include <poll.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "common/auth/token_share.h"
+#include "common/base/clock.h"
+#include "common/base/json.h"
+#include "common/base/token.h"
+#include "supervisor/commands/fetch.h"
+#include "supervisor/daemon/coordinator.h"
+#include "supervisor/daemon/datadir.h"
+
+#define ASK_MS     1000 /* for one answer */
+#define PAUSE_MS   50
+#define OTHERS_MS  2000 /* for the remaining nodes, once a majority has the change */
+#define ANSWER_MAX 1024
+
+struct waiting {
+	const struct members *members;
+	const struct cluster_config *config;
+	char path[32];
+	const char *state;              /* that the nodes shall name */
+	uint32_t missing;               /* bit n: that node has not named it yet */
+	struct errmsg why[MEMBERS_MAX]; /* for each of these */
+};
+
+bool token_hosts_load(struct members *out)
+{
+	struct coordinator_state stored;
+	struct coordinator coordinator;
+
+	if (access(DATADIR_TERM, F_OK) != 0 || coordinator_open(&coordinator, DATADIR_TERM, &stored, NULL) != DB_OK)
+		return false;
+	coordinator_close(&coordinator);
+	*out = stored.members;
+	return members_name_hosts(out);
+}
+
+static enum db_err check_state(const struct buf *answer, const char *wanted, struct errmsg *em)
+{
+	struct json *json = json_parse(answer->data, answer->len, NULL);
+	const char *state = json_get_string(json, "state");
+	bool reached = state != NULL && strcmp(state, wanted) == 0;
+
+	json_free(json);
+	return reached ? DB_OK : errmsg_set(em, DB_BUSY, "it has not read it from the log");
+}
+
+/* Reads the first token each time: it may be replaced meanwhile. */
+static enum db_err ask_node(const struct waiting *w, unsigned n, struct errmsg *em)
+{
+	char address[CONFIG_ADDRESS_MAX], *token = NULL;
+	struct buf answer = {0};
+	struct client_tls tls;
+	enum db_err err = token_load(&token, DATADIR_TOKEN, em);
+	const struct fetch f = {.address = address, .path = w->path, .token = token, .tls = &tls, .timeout_ms = ASK_MS};
+
+	client_tls_own(&tls, w->config);
+	members_address(&w->members->entries[n], w->config, CONFIG_HTTP, address);
+	if (err == DB_OK)
+		err = fetch_text(&f, ANSWER_MAX, &answer, em);
+	if (err == DB_OK)
+		err = check_state(&answer, w->state, em);
+	buf_fini(&answer);
+	free(token);
+	return err;
+}
+
+static void ask_missing(struct waiting *w)
+{
+	unsigned n;
+
+	poll(NULL, 0, PAUSE_MS);
+	for (n = 0; n < MEMBERS_MAX; n++)
+		if ((w->missing & 1u << n) != 0 && ask_node(w, n, &w->why[n]) == DB_OK)
+			w->missing &= ~(1u << n);
+}
+
+static bool has_majority(const struct waiting *w)
+{
+	return (unsigned)__builtin_popcount(members_new_set(w->members) & ~w->missing) > members_voters(w->members) / 2;
+}
+
+static void print_outcome(const struct waiting *w)
+{
+	unsigned n;
+
+	for (n = 0; n < MEMBERS_MAX; n++)
+		if ((w->missing & 1u << n) != 0)
+			fprintf(stderr, "node%u on %s has not confirmed the change: %s\n", n + 1,
+				w->members->entries[n].host, w->why[n].text);
+	if (w->missing == 0)
+		fprintf(stderr, "it is in force on all %u nodes of all hosts\n", members_count(w->members));
+	else if (has_majority(w))
+		fprintf(stderr, "it is in the log, and in force on the other nodes; these get it when they catch up\n");
+	else if (access(TOKEN_SHARE_PATH, F_OK) != 0)
+		fprintf(stderr, "grizzly-supervisor: the change holds on this host alone: \"" TOKEN_SHARE_PATH
+				"\" is missing\n");
+	else
+		fprintf(stderr, "grizzly-supervisor: the change is stored on this host; the other hosts get it when a "
+				"node of this one reaches a master\n");
+}
+
+bool token_hosts_await(const struct members *members, const struct cluster_config *config, const char *id, bool valid)
+{
+	struct waiting w = {.members = members, .config = config, .state = valid ? "valid" : "none"};
+	uint64_t until_ms = clock_mono_ms() + config->commit_timeout_ms + OTHERS_MS;
+	unsigned n;
+
+	snprintf(w.path, sizeof(w.path), "/tokens/%s", id);
+	for (n = 0; n < MEMBERS_MAX; n++)
+		w.missing |= members_present(members->entries[n].state) ? 1u << n : 0;
+	while (!has_majority(&w) && clock_mono_ms() < until_ms)
+		ask_missing(&w);
+	until_ms = clock_mono_ms() + OTHERS_MS;
+	while (has_majority(&w) && w.missing != 0 && clock_mono_ms() < until_ms)
+		ask_missing(&w);
+	print_outcome(&w);
+	return has_majority(&w);
+}
