@@ -98,14 +98,14 @@ static struct wire_msg *sample(enum wire_type type)
 		    (struct wire_snapshot_hashes){11, 12, 2, (const uint8_t *)"0123456789abcdef"};
 		break;
 	case WIRE_CLOCK:
-		m->body.clock.redials = 3;
-		m->body.clock.members.version = 4;
-		m->body.clock.members.entries[1] =
+		msg.body.clock.redials = 3;
+		msg.body.clock.members.version = 4;
+		msg.body.clock.members.entries[1] =
 		    (struct members_entry){MEMBERS_VOTER, 8082, 8182, 8282, 8080, "10.0.0.2"};
 		/* fall through */
 	case WIRE_ECHO:
-		m->body.clock.node = 1;
-		m->body.clock.clock_us = 123456789;
+		msg.body.clock.node = 1;
+		msg.body.clock.clock_us = 123456789;
 		break;
 	case WIRE_SNAPSHOT_WANT:
 		msg.body.snapshot_want = (struct wire_snapshot_want){11, 12, 11, {0xa5, 0x07}};
