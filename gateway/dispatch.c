@@ -21,6 +21,18 @@ struct prepared {
 	struct query_error error; /* code QUERY_OK: kind holds */
 };
 
+/* At http_read_port the default is weaker. Not on a replica that has just started: it shows its last checkpoint. */
+static enum query_consistency consistency_of(const struct front_request *req, const struct roles_view *view)
+{
+	unsigned read_port = frontend_get_options(req->worker->frontend)->config->http_read_port;
+	const struct query_request *query = req->query;
+
+	if (read_port == 0 || query->names_consistency || http_request_local_port(req->http) != read_port ||
+	    (view->role == WIRE_ROLE_REPLICA && !view->lag_known))
+		return query->consistency;
+	return query->max_lag_ms == UINT64_MAX ? QUERY_SESSION : QUERY_STALE;
+}
+
 static void get_facts(struct route_facts *f, const struct front_request *req, const struct roles_view *view)
 {
 	const struct query_request *query = req->query;
@@ -41,7 +53,7 @@ static void get_facts(struct route_facts *f, const struct front_request *req, co
 		return;
 	}
 	f->role = query->role;
-	f->consistency = query->consistency;
+	f->consistency = consistency_of(req, view);
 	f->min_lsn = query->min_lsn;
 	f->max_lag_ms = query->max_lag_ms;
 	f->has_request_id = query->request_id != NULL;

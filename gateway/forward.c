@@ -11,7 +11,7 @@
  * unknown. An answer that breaks off reaches the client as one that breaks off. What may be repeated and waits for a
  * master that has been replaced is given up and asked again at once. Another write is not: a master that handed over
  * answers it still (a dead one's connection breaks), and its answer is the only way to know its outcome. A master
- * that was replaced because its host fell silent will not answer, so all its requests count as broken connections.
+ * that was replaced because its host fell silent will not answer, so all that were sent to it count as broken connections.
  *
  * The pool of the process, whose connections it takes, makes no pauses for it after failures (at_once): who is master
  * we hear from the cluster, and a new one is asked without delay.
@@ -39,7 +39,6 @@ struct forward {
 	LIST_ENTRY(forward) listed; /* worker's list */
 	struct front_request *req;
 	char master_http[WIRE_NAME_MAX];
-	bool master_was_lost; /* MASTER_LOST, when it last was the master */
 	struct front_fetch *fetch;
 	int status;
 	char content_type[64];
@@ -311,13 +310,12 @@ static bool client_has_gone(struct forward *f)
 	return atomic_load(http_request_gone(f->req->http)) && is_read(f->req);
 }
 
-static bool master_has_gone(struct forward *f, const struct roles_view *view)
+static void leave_former_master(struct forward *f, bool was_lost)
 {
-	if (strcmp(f->master_http, view->master_http) == 0) {
-		f->master_was_lost = view->contact == MASTER_LOST;
-		return false;
-	}
-	return f->master_was_lost || (f->stream == NULL && f->body.len == 0 && is_repeatable(f->req));
+	if (was_lost)
+		front_fetch_withdraw(f->fetch);
+	else if (f->stream == NULL && f->body.len == 0 && is_repeatable(f->req))
+		front_fetch_cancel(f->fetch);
 }
 
 void forward_look_after(struct front_worker *w)
@@ -331,7 +329,9 @@ void forward_look_after(struct front_worker *w)
 	role->get_view(role->roles, &view);
 	for (f = LIST_FIRST(&w->forwards); f != NULL; f = next) {
 		next = LIST_NEXT(f, listed);
-		if (client_has_gone(f) || master_has_gone(f, &view))
+		if (client_has_gone(f))
 			front_fetch_cancel(f->fetch);
+		else if (strcmp(f->master_http, view.master_http) != 0)
+			leave_former_master(f, view.former_master_lost);
 	}
 }

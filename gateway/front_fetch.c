@@ -170,6 +170,11 @@ void front_fetch_cancel(struct front_fetch *f)
 	end(f, DB_CLOSED, &em);
 }
 
+void front_fetch_withdraw(struct front_fetch *f)
+{
+	remote_fetch_withdraw(f->fetch);
+}
+
 void front_fetch_stop(struct front_worker *w)
 {
 	while (!LIST_EMPTY(&w->fetches))

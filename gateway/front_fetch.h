@@ -22,6 +22,7 @@ enum db_err front_fetch_start(struct front_fetch **out, struct front_worker *w, 
 void front_fetch_resume(struct front_fetch *f);
 /* on_end is called with DB_CLOSED before this returns; also from on_head and on_body. */
 void front_fetch_cancel(struct front_fetch *f);
+void front_fetch_withdraw(struct front_fetch *f); /* as remote_fetch_withdraw(): on_end comes later */
 /* Cancels all of the worker's. */
 void front_fetch_stop(struct front_worker *w);
 

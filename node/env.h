@@ -28,7 +28,8 @@ struct node_env {
 	int endpoint_fd; /* the cluster's, inherited */
 	int fdpass_fd;   /* hands endpoint_fd to a new supervisor */
 	int http_fd;     /* our own port */
-	int endpoint_listener;
+	int read_fd;     /* http_read_port, shared with the other nodes of this host */
+	int endpoint_listener, read_listener;
 
 	/* Figures. */
 	struct timings timings; /* of all threads but the HTTP workers, who have their own */

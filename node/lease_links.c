@@ -48,7 +48,7 @@ struct lease_links {
 	atomic_uint_fast64_t until_us;
 	atomic_uint_fast64_t heard_us; /* the last clock of the promised term; 0: none */
 	atomic_uint returned;
-	atomic_bool missed, master_is_near;
+	atomic_bool missed, master_is_near, former_master_lost;
 
 	pthread_mutex_t mutex; /* guards the rest */
 	pthread_cond_t wake;
@@ -239,6 +239,8 @@ static void on_clock(struct lease_links *l, uint64_t term, const struct wire_clo
 		p->redial = true;
 		atomic_store(&l->missed, true);
 	}
+	if (l->members.version != clock->members.version)
+		wake_up(l->env->wake_fd);
 	l->master = clock->node;
 	l->members = clock->members;
 	p->redials = clock->redials;
@@ -291,6 +293,8 @@ bool lease_links_on_message(struct lease_links *l, const struct wire_msg *msg)
 
 static void forget_master(struct lease_links *l)
 {
+	if (leads(l) || atomic_load(&l->heard_us) != 0)
+		atomic_store(&l->former_master_lost, lease_links_contact(l) == MASTER_LOST);
 	l->master = MEMBERS_NOBODY;
 	l->echo_us = 0;
 	atomic_store(&l->until_us, 0);
@@ -408,6 +412,11 @@ enum master_contact lease_links_contact(struct lease_links *l)
 	uint64_t tenths = heard_us == 0 ? 0 : (clock_boot_us() - heard_us) * 10 / l->promise.patience_us;
 
 	return tenths >= LOST_TENTHS ? MASTER_LOST : tenths >= LATE_TENTHS ? MASTER_LATE : MASTER_HEARD;
+}
+
+bool lease_links_former_master_lost(struct lease_links *l)
+{
+	return atomic_load(&l->former_master_lost);
 }
 
 bool lease_links_master_is_near(struct lease_links *l)

@@ -43,6 +43,7 @@ void lease_links_renew(struct lease_links *l);
 uint64_t lease_links_left_ms(struct lease_links *l); /* wire_node_status.lease_left_ms */
 
 enum master_contact lease_links_contact(struct lease_links *l);
+bool lease_links_former_master_lost(struct lease_links *l); /* as in roles_view */
 /* Whether this replica hears a master on its own host. The main thread is woken when that changes. */
 bool lease_links_master_is_near(struct lease_links *l);
 /* The members that the last master counted by; version 0: no clock has come. */

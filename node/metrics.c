@@ -259,6 +259,9 @@ static void put_log(struct metrics_text *m, const struct wire_node_status *node,
 		    behind(store->tip.lsn, store->checkpoint_lsn));
 	metrics_one_ms(m, "replication_lag_seconds", "How long ago this node last had everything that its master had.",
 		       node->lag_ms);
+	metrics_one_ms(m, "lease_left_seconds",
+		       "With several hosts: how much longer the lease holds, as this node sees it.",
+		       node->lease_left_ms);
 	metrics_one(m, "replication_lag_records", "gauge", "Committed log records that are not applied here yet.",
 		    behind(node->committed_lsn, node->applied_lsn));
 	metrics_one(m, "database_size_bytes", "gauge", "Size of the database.",

@@ -215,7 +215,8 @@ int node_run(const struct node_options *options)
 			       .signal_fd = -1,
 			       .endpoint_fd = -1,
 			       .fdpass_fd = -1,
-			       .http_fd = -1};
+			       .http_fd = -1,
+			       .read_fd = -1};
 	struct snapshot_target *snapshot = NULL;
 	struct errmsg em = {0};
 	enum db_err err;

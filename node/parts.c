@@ -148,7 +148,7 @@ static enum db_err start_links(struct node_env *env, struct errmsg *em)
 enum db_err parts_start(struct node_env *env, struct errmsg *em)
 {
 	static enum db_err (*const steps[])(struct node_env * env, struct errmsg * em) = {
-	    sockets_bind_http, start_store, start_role, start_gateway, start_http, start_links};
+	    sockets_bind_http, start_store, start_role, start_gateway, start_http, sockets_join_read_port, start_links};
 	enum db_err err = http_client_init_library(em);
 	size_t i;
 
@@ -167,6 +167,7 @@ static void close_fd(int fd)
 
 void parts_stop(struct node_env *env, bool failed, uint64_t grace_ms)
 {
+	sockets_leave_read_port(env);
 	control_free(env->control);
 	token_sync_stop(env->token_sync);
 	frontend_stop(env->frontend);
@@ -196,6 +197,7 @@ void parts_stop(struct node_env *env, bool failed, uint64_t grace_ms)
 	disk_watch_free(env->disk);
 	close_fd(env->fdpass_fd);
 	close_fd(env->http_fd);
+	close_fd(env->read_fd);
 	close_fd(env->wake_fd);
 	close_fd(env->signal_fd);
 	mesh_free(env->mesh);

@@ -43,9 +43,9 @@ static enum db_err keep_promise(void *arg, uint64_t term, struct errmsg *em)
 	if (err != DB_OK)
 		return err;
 	atomic_store(&r->promised_term, term);
+	lease_links_set_term(r->lease, term);
 	if (roles_has_hosts(r))
 		set_master_http(r, ""); /* a dead host refuses no connection: requests would wait there */
-	lease_links_set_term(r->lease, term);
 	return DB_OK;
 }
 

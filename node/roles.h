@@ -59,7 +59,7 @@ bool roles_has_hosts(struct roles *r);
 uint64_t roles_lease_left_ms(struct roles *r); /* as in wire_node_status */
 /* Whether this node accepts at its host's endpoint: the master does, and replicas where no master is on their host. */
 bool roles_serves_endpoint(struct roles *r, const struct roles_view *view);
-/* In each turn of the main thread: renews links to replicas that are back, ends a drain whose supervisor is gone. */
+/* In each turn of the main thread: tells federation the members' addresses, renews links to replicas that are back, ends a drain whose supervisor is gone. */
 void roles_look_after_hosts(struct roles *r);
 
 /* What the owner has to do for the roles. */

@@ -1,9 +1,8 @@
 /* roles_hosts.c - what the roles do in addition when the cluster has several hosts; see roles.h. */
-#include <string.h>
-
 #include "common/base/clock.h"
 #include "common/base/log.h"
 #include "common/base/wake.h"
+#include "common/client/remote_access.h"
 #include "master/members_table.h"
 #include "node/roles_priv.h"
 
@@ -22,9 +21,11 @@ void roles_lead(void *arg, const struct members *members)
 {
 	struct roles *r = arg;
 
-	if (members_name_hosts(members))
-		roles_note_hosts(r);
 	lease_links_lead(r->lease, members);
+	if (!members_name_hosts(members))
+		return;
+	atomic_store(&r->hosts, true);
+	wake_up(r->env->wake_fd);
 }
 
 void roles_renew_lease(struct roles *r)
@@ -67,6 +68,12 @@ static bool drain_is_over(struct roles *r)
 
 void roles_look_after_hosts(struct roles *r)
 {
+	struct members members;
+
+	if (!roles_has_hosts(r))
+		return;
+	roles_get_host_members(r, &members);
+	remote_access_set_members(r->env->access, &members);
 	redial_returned(r);
 	if (!drain_is_over(r))
 		return;
@@ -124,7 +131,7 @@ void roles_get_tip_members(struct roles *r, struct members *out)
 	copy_tip_members(r, out);
 }
 
-void roles_get_replica_members(struct roles *r, struct members *out)
+void roles_get_host_members(struct roles *r, struct members *out)
 {
 	lease_links_get_members(r->lease, out);
 	if (!members_name_hosts(out))

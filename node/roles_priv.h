@@ -48,11 +48,11 @@ struct roles {
 /* roles.c. On a master, with the lock held exclusively. */
 void roles_set_draining(struct roles *r, bool draining);
 
-/* roles_hosts.c. With the lock held. */
+/* roles_hosts.c */
+void roles_get_host_members(struct roles *r, struct members *out); /* the last master's, or else the log's */
 void roles_lead(void *arg, const struct members *members); /* arg: the roles. The master's lease counts by these */
-/* The rest on a replica. Reading is skipped while a message is handled, which the exclusive lock rules out. */
+/* The rest on a replica, with the lock held. Reading is skipped while a message is handled, which the exclusive lock rules out. */
 void roles_read_tip_members(struct roles *r);
-void roles_get_tip_members(struct roles *r, struct members *out);     /* reads them again if they may have changed */
-void roles_get_replica_members(struct roles *r, struct members *out); /* its master's, or else its log's */
+void roles_get_tip_members(struct roles *r, struct members *out); /* reads them again if they may have changed */
 
 #endif

@@ -37,6 +37,7 @@ void roles_get_view(struct roles *r, struct roles_view *out)
 		memcpy(out->master_http, r->master_http, sizeof(out->master_http));
 		pthread_mutex_unlock(&r->news_mutex);
 	}
+	out->former_master_lost = lease_links_former_master_lost(r->lease);
 	pthread_rwlock_unlock(&r->lock);
 }
 
@@ -60,7 +61,7 @@ void roles_get_members(struct roles *r, struct members *out)
 	if (r->master != NULL)
 		master_get_members(r->master, out);
 	else
-		roles_get_replica_members(r, out);
+		roles_get_host_members(r, out);
 	pthread_rwlock_unlock(&r->lock);
 	if (out->version == 0)
 		members_init(out, &r->env->config);

@@ -9,6 +9,7 @@
 #include "common/base/bind.h"
 #include "common/base/fdpass.h"
 #include "common/base/log.h"
+#include "common/http/server.h"
 #include "common/wire/link.h"
 #include "common/wire/mesh.h"
 #include "node/env.h"
@@ -41,6 +42,24 @@ enum db_err sockets_bind_http(struct node_env *env, struct errmsg *em)
 	members_address(&env->entry, &env->config, CONFIG_HTTP, name);
 	return errmsg_set(em, DB_BUSY, "HTTP port %s is in use; it follows from http_port in %s", name,
 			  env->options.config_path);
+}
+
+enum db_err sockets_join_read_port(struct node_env *env, struct errmsg *em)
+{
+	env->read_listener = -1;
+	if (env->config.http_read_port == 0)
+		return DB_OK;
+	if (bind_listen_shared(&env->read_fd, env->config.bind, env->config.http_read_port, 1024, em) != DB_OK)
+		return errmsg_context(em, "http_read_port in %s", env->options.config_path);
+	return http_server_listen(env->server, env->read_fd, true, &env->read_listener, em);
+}
+
+void sockets_leave_read_port(struct node_env *env)
+{
+	if (env->read_fd < 0 || env->read_listener < 0)
+		return;
+	http_server_set_accepting(env->server, env->read_listener, false);
+	shutdown(env->read_fd, SHUT_RD);
 }
 
 enum db_err sockets_offer_endpoint(struct node_env *env, struct errmsg *em)

@@ -20,4 +20,9 @@ enum db_err sockets_start_receivers(struct node_env *env, struct errmsg *em);
 /* From now on a supervisor may ask for the endpoint's socket: the main thread answers on fdpass_fd. */
 enum db_err sockets_offer_endpoint(struct node_env *env, struct errmsg *em);
 
+/* Accepts at http_read_port, if there is one. */
+enum db_err sockets_join_read_port(struct node_env *env, struct errmsg *em);
+/* New connections there go to the other nodes from now on. */
+void sockets_leave_read_port(struct node_env *env);
+
 #endif

@@ -63,7 +63,7 @@ enum db_err bind_find(struct addrinfo **out, const char *host, unsigned port, st
 				    gai_strerror(rc));
 }
 
-enum db_err bind_listen(int *fd, const char *host, unsigned port, int backlog, struct errmsg *em)
+static enum db_err listen_at(int *fd, const char *host, unsigned port, int backlog, bool shared, struct errmsg *em)
 {
 	const struct addrinfo *at;
 	struct addrinfo *found;
@@ -76,6 +76,7 @@ enum db_err bind_listen(int *fd, const char *host, unsigned port, int backlog, s
 	at = bind_choose(found);
 	*fd = socket(at->ai_family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
 	if (*fd < 0 || setsockopt(*fd, SOL_SOCKET, SO_REUSEADDR, &on, sizeof(on)) != 0 ||
+	    (shared && setsockopt(*fd, SOL_SOCKET, SO_REUSEPORT, &on, sizeof(on)) != 0) ||
 	    bind(*fd, at->ai_addr, at->ai_addrlen) != 0 || listen(*fd, backlog) != 0) {
 		err = errno == EADDRNOTAVAIL
 			  ? errmsg_set(em, DB_INVALID, "%s is not an address of this host (setting \"bind\")", host)
@@ -86,6 +87,16 @@ enum db_err bind_listen(int *fd, const char *host, unsigned port, int backlog, s
 	}
 	freeaddrinfo(found);
 	return err;
+}
+
+enum db_err bind_listen(int *fd, const char *host, unsigned port, int backlog, struct errmsg *em)
+{
+	return listen_at(fd, host, port, backlog, false, em);
+}
+
+enum db_err bind_listen_shared(int *fd, const char *host, unsigned port, int backlog, struct errmsg *em)
+{
+	return listen_at(fd, host, port, backlog, true, em);
 }
 
 void bind_explain(char out[BIND_TEXT_MAX], const char *host)

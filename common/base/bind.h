@@ -25,6 +25,8 @@ const struct addrinfo *bind_choose(const struct addrinfo *found);
 /* A socket that listens there, non-blocking and closed by exec. port 0: any. DB_BUSY: it is in use. DB_INVALID: the
  * name has no address, or it is none of this host's. DB_IO. The message names the setting. */
 enum db_err bind_listen(int *fd, const char *host, unsigned port, int backlog, struct errmsg *em);
+/* The same beside other processes of this user that do so: the kernel spreads the connections over them. */
+enum db_err bind_listen_shared(int *fd, const char *host, unsigned port, int backlog, struct errmsg *em);
 /* " (ADDRESS)" for a name, "" for an address: to be printed behind host. */
 void bind_explain(char out[BIND_TEXT_MAX], const char *host);
 /* Copies text if it is an address or can be a name, an IPv6 address without its brackets. False: it is neither, or too

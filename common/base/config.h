@@ -66,6 +66,7 @@ struct cluster_config {
 	char bind[CONFIG_HOST_MAX];
 	bool insecure;
 	unsigned http_port;
+	unsigned http_read_port; /* 0: none */
 	enum durability durability;
 	uint64_t commit_timeout_ms;
 	uint64_t lease_ms;

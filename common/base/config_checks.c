@@ -1,6 +1,7 @@
 /* config_checks.c - settings that must go together. See config.h and config_key.h. */
 #include "common/base/bind.h"
 #include "common/base/config_key.h"
+#include "common/base/members.h"
 
 #define LOG_SEGMENTS_MIN 4u /* below, the cap would not leave room to work (common/wal/retention.c) */
 #define GIB              ((uint64_t)1 << 30)
@@ -39,6 +40,14 @@ static enum db_err check_tls(const struct cluster_config *c, struct errmsg *em)
 	return DB_OK;
 }
 
+static bool is_kept_for_nodes(const struct cluster_config *c, unsigned port)
+{
+	unsigned offset = port - c->http_port;
+
+	return port >= c->http_port && offset <= MEMBERS_CONTROL_SPREAD + MEMBERS_MAX &&
+	       offset % 100 <= config_node_count(c);
+}
+
 enum db_err config_check(const struct cluster_config *c, struct errmsg *em)
 {
 	unsigned highest = CONFIG_PORT_SPREAD + config_node_count(c);
@@ -46,6 +55,10 @@ enum db_err config_check(const struct cluster_config *c, struct errmsg *em)
 	if (c->http_port + highest > 65535)
 		return errmsg_set(em, DB_INVALID, "http_port: %u leaves no room for the nodes' ports (up to +%u)",
 				  c->http_port, highest);
+	if (is_kept_for_nodes(c, c->http_read_port))
+		return errmsg_set(em, DB_INVALID,
+				  "http_read_port: %u is a port of the endpoint or a node, which follow from http_port",
+				  c->http_read_port);
 	if (c->log.max_bytes < c->log.keep_bytes)
 		return errmsg_set(em, DB_INVALID, "log.max_bytes: expected at least log.keep_bytes");
 	if (c->log.max_bytes / LOG_SEGMENTS_MIN < c->store.segment_size_bytes)

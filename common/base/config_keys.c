@@ -39,6 +39,9 @@ const struct config_key config_keys[] = {
     {"", "http_port", CONFIG_COMMON, NUMBER(http_port, 1, 65535 - CONFIG_PORT_SPREAD, 8080),
      "The port P of the endpoint. Node i listens at P + i for HTTP, at P + 100 + i for replication and at P + 200 + i "
      "for acknowledgements. The highest must not exceed 65535."},
+    {"", "http_read_port", CONFIG_MAY_DIFFER, NUMBER(http_read_port, 0, 65535, 0),
+     "A second endpoint, on which all nodes of this host accept, so that reads spread over the replicas. A read there "
+     "is `session` unless it names a consistency; writes are forwarded. With 0 there is none."},
     {"", "durability", CONFIG_COMMON, WORD(durability, durability_words, DURABILITY_QUORUM),
      "Which nodes must have synced a write to disk before it is answered `ok`: with `quorum` a majority, with `all` "
      "every one, with `async` the master alone, so that a failover may lose the write."},

@@ -542,6 +542,11 @@ void http_call_resume(struct http_call *call)
 	curl_loop_kick(call->client->loop);
 }
 
+bool http_call_was_sent(const struct http_call *call)
+{
+	return call->sent;
+}
+
 void http_call_cancel(struct http_call *call)
 {
 	call_end_with(call, DB_CLOSED, "the request was cancelled");

@@ -80,6 +80,7 @@ struct http_call_handler {
 enum db_err http_call_start(struct http_call **call, struct http_client *c, const struct http_call_request *request,
 			    const struct http_call_handler *handler, struct errmsg *em);
 void http_call_resume(struct http_call *call);
-void http_call_cancel(struct http_call *call); /* on_end is called with DB_CLOSED before this returns */
+bool http_call_was_sent(const struct http_call *call); /* false: certainly no byte of it, so far */
+void http_call_cancel(struct http_call *call);         /* on_end is called with DB_CLOSED before this returns */
 
 #endif

@@ -2,7 +2,7 @@
  * remote_access.c - see remote_access.h. Tables made at the start and a cache of token files behind a mutex.
  *
  * Invariant: a token leaves remote_access_token() only for an address that an entry of remote.nodes covers, or that is
- * one of this cluster's own as the configuration spells it. Loopback and remote.allow open the door and give no key.
+ * one of this cluster's own as the configuration or the members spell it. Loopback and remote.allow open the door and give no key.
  */
 #include "common/client/remote_access.h"
 
@@ -23,11 +23,17 @@ struct token_cache {
 	char token[REMOTE_TOKEN_MAX]; /* "": nothing is cached */
 };
 
+struct known_members {
+	pthread_mutex_t mutex;
+	struct members members;
+};
+
 struct remote_access {
 	const struct cluster_config *config;
 	const char *own_token_path;
 	char (*own)[CONFIG_ADDRESS_MAX]; /* the endpoint and the members */
 	size_t own_count;
+	struct known_members *known;
 	pthread_mutex_t mutex; /* guards what follows */
 	struct token_cache cache[CONFIG_REMOTE_NODES_MAX];
 	struct token_cache own_cache;
@@ -202,6 +208,37 @@ static size_t find_node(const struct remote_access *a, const char *address)
 	return found;
 }
 
+static bool is_at(const struct members_entry *e, unsigned port, const char *address)
+{
+	char own[CONFIG_ADDRESS_MAX];
+
+	config_host_address(e->host, port, own);
+	return remote_access_matches(own, address);
+}
+
+static bool is_member(struct known_members *known, const char *address)
+{
+	bool found = false;
+	unsigned n;
+
+	pthread_mutex_lock(&known->mutex);
+	for (n = 0; n < MEMBERS_MAX && !found; n++) {
+		const struct members_entry *e = &known->members.entries[n];
+
+		found = members_present(e->state) &&
+			(is_at(e, e->http_port, address) || is_at(e, e->endpoint_port, address));
+	}
+	pthread_mutex_unlock(&known->mutex);
+	return found;
+}
+
+void remote_access_set_members(struct remote_access *a, const struct members *members)
+{
+	pthread_mutex_lock(&a->known->mutex);
+	a->known->members = *members;
+	pthread_mutex_unlock(&a->known->mutex);
+}
+
 static bool is_own(const struct remote_access *a, const char *address)
 {
 	size_t i;
@@ -209,7 +246,7 @@ static bool is_own(const struct remote_access *a, const char *address)
 	for (i = 0; i < a->own_count; i++)
 		if (remote_access_matches(a->own[i], address))
 			return true;
-	return false;
+	return is_member(a->known, address);
 }
 
 static bool is_allowed(const struct remote_access *a, const char *address)
@@ -286,16 +323,24 @@ enum db_err remote_access_create(struct remote_access **out, const struct cluste
 	*out = NULL;
 	if (a == NULL)
 		return errmsg_set(em, DB_NOMEM, "out of memory");
-	a->own = calloc(2 * ((size_t)config_node_count(config) + 1), sizeof(*a->own));
-	if (a->own == NULL) {
+	a->own = calloc(2 * ((size_t)config_node_count(config) + 2), sizeof(*a->own));
+	a->known = calloc(1, sizeof(*a->known));
+	if (a->own == NULL || a->known == NULL) {
+		free(a->own);
+		free(a->known);
 		free(a);
 		return errmsg_set(em, DB_NOMEM, "out of memory");
 	}
 	a->config = config;
 	a->own_token_path = own_token_path;
 	pthread_mutex_init(&a->mutex, NULL);
+	pthread_mutex_init(&a->known->mutex, NULL);
 	config_endpoint_address(config, address);
 	add_own(a, address);
+	if (config->http_read_port != 0) {
+		config_address(config, config->http_read_port, address);
+		add_own(a, address);
+	}
 	for (node = 1; node <= config_node_count(config); node++) {
 		config_node_address(config, node, CONFIG_HTTP, address);
 		add_own(a, address);
@@ -309,6 +354,8 @@ void remote_access_free(struct remote_access *a)
 	if (a == NULL)
 		return;
 	pthread_mutex_destroy(&a->mutex);
+	pthread_mutex_destroy(&a->known->mutex);
+	free(a->known);
 	free(a->own);
 	explicit_bzero(a->cache, sizeof(a->cache));
 	explicit_bzero(&a->own_cache, sizeof(a->own_cache));

@@ -18,6 +18,7 @@
 #include <stdbool.h>
 
 #include "common/base/config.h"
+#include "common/base/members.h"
 #include "common/client/client_tls.h"
 
 #define REMOTE_TOKEN_MAX 257 /* with its NUL */
@@ -29,6 +30,9 @@ struct remote_access;
 enum db_err remote_access_create(struct remote_access **out, const struct cluster_config *config,
 				 const char *own_token_path, struct errmsg *em);
 void remote_access_free(struct remote_access *a); /* NULL is fine */
+
+/* Members that name hosts: their nodes and their hosts' endpoints are this cluster's own, too. Any thread. */
+void remote_access_set_members(struct remote_access *a, const struct members *members);
 
 /* Any thread. DB_OK: the address may be asked; token is "" when there is none for it. DB_INVALID: it is not allowed.
  * Other errors: its token file cannot be used. The message names the address. Wipe or drop the token after use. */

@@ -142,6 +142,11 @@ enum db_err remote_fetch_start(struct remote_fetch **out, struct remote_pool *p,
 	return DB_OK;
 }
 
+void remote_fetch_withdraw(struct remote_fetch *f)
+{
+	remote_pool_post(f->pool, f, REMOTE_POST_WITHDRAW);
+}
+
 void remote_fetch_free(struct remote_fetch *f)
 {
 	bool under_way;

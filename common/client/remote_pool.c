@@ -91,7 +91,9 @@ static void on_flush(evutil_socket_t fd, short what, void *arg)
 
 static void serve(struct remote_fetch *f, unsigned posted)
 {
-	if ((posted & REMOTE_POST_CANCEL) != 0 || (f->pool->ended && f->place != FETCH_ENDED))
+	if ((posted & REMOTE_POST_WITHDRAW) != 0)
+		f->withdrawn_unsent = f->call == NULL || !http_call_was_sent(f->call);
+	if ((posted & (REMOTE_POST_CANCEL | REMOTE_POST_WITHDRAW)) != 0 || (f->pool->ended && f->place != FETCH_ENDED))
 		remote_fetch_cancel(f, "the request was cancelled");
 	else if ((posted & REMOTE_POST_START) != 0)
 		remote_fetch_begin(f);

@@ -121,6 +121,8 @@ enum db_err remote_fetch_read(struct remote_fetch *f, const atomic_bool *cancell
 /* The same without blocking: DB_BUSY, and notify will be called. */
 enum db_err remote_fetch_try_head(struct remote_fetch *f, int *status, const char **content_type, struct errmsg *em);
 enum db_err remote_fetch_try_read(struct remote_fetch *f, void *bytes, size_t max, size_t *got, struct errmsg *em);
+/* Ends it soon, and lets the reader know whether it was sent: DB_UNAVAILABLE if not, else DB_CLOSED. */
+void remote_fetch_withdraw(struct remote_fetch *f);
 /* Gives up what is under way, without waiting for it. Not from notify. NULL is fine. */
 void remote_fetch_free(struct remote_fetch *f);
 

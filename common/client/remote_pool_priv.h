@@ -18,7 +18,7 @@
 #include "common/client/remote_pool.h"
 
 /* What a reader asks of the pool; or-ed when several wait. */
-enum remote_post { REMOTE_POST_START = 1, REMOTE_POST_RESUME = 2, REMOTE_POST_CANCEL = 4 };
+enum remote_post { REMOTE_POST_START = 1, REMOTE_POST_RESUME = 2, REMOTE_POST_CANCEL = 4, REMOTE_POST_WITHDRAW = 8 };
 
 enum fetch_place { FETCH_NEW, FETCH_QUEUED, FETCH_RUNNING, FETCH_ENDED };
 
@@ -54,6 +54,7 @@ struct remote_fetch {
 	uint64_t patient_till_ms; /* an address that fails is waited for so long; 0: it has not waited yet */
 	bool is_probe;            /* it went to look whether its address still fails */
 	bool head_told;
+	bool withdrawn_unsent;
 	bool out_of_memory; /* why it was cancelled */
 
 	/* Under mutex: from the pool's thread to the reader. */

@@ -140,7 +140,7 @@ static void fetch_end(struct remote_fetch *f, enum db_err err, const struct errm
 		if (f->at != NULL)
 			f->at->failures++;
 	}
-	remote_fetch_on_end(f, err, em);
+	remote_fetch_on_end(f, f->withdrawn_unsent ? DB_UNAVAILABLE : err, em);
 	remote_pool_mark_dirty(f);
 	remote_fetch_unref(f); /* the dirty list has it still */
 }

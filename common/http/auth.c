@@ -39,6 +39,19 @@ static struct peer peer_of(const struct http_request *req)
 	return p;
 }
 
+uint16_t http_request_local_port(const struct http_request *req)
+{
+	struct sockaddr_in6 local = {0}; /* an IPv4 address has its port in the same place */
+	socklen_t len = sizeof(local);
+
+	if (req->conn == NULL)
+		return 0;
+	if (req->conn->local_port == 0 &&
+	    getsockname(bufferevent_getfd(req->conn->bev), (struct sockaddr *)&local, &len) == 0)
+		req->conn->local_port = ntohs(local.sin6_port);
+	return req->conn->local_port;
+}
+
 static void peer_text(char out[INET6_ADDRSTRLEN], const struct peer *p)
 {
 	const void *bytes = p->address.ss_family == AF_INET

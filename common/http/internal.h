@@ -57,6 +57,7 @@ struct http_conn {
 	TAILQ_ENTRY(http_conn) in_held, in_ready, in_flush;
 	bool is_held, is_ready, is_flush; /* whether it is on that list of the worker's */
 	struct http_request *req;         /* CONN_PENDING: the handler's; else NULL */
+	uint16_t local_port;              /* 0: not looked up yet */
 	struct http_frame frame;
 	struct auth_memo memo; /* of the token it sent last */
 	struct evbuffer *held; /* bytes of the next request, put back when evhttp is ready for it */

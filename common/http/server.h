@@ -120,6 +120,7 @@ uint64_t http_request_started_us(const struct http_request *req); /* clock_mono_
 const char *http_request_id(const struct http_request *req);
 /* The name that its body gives it; one that is not as above is ignored. */
 void http_request_set_id(struct http_request *req, const char *id);
+uint16_t http_request_local_port(const struct http_request *req); /* at which it came; 0: the client has gone */
 /* For the audit log: 'token "shop" from 127.0.0.1', 'the first token from ::1'. Cut at size. */
 void http_request_put_client(const struct http_request *req, char *out, size_t size);
 /* False: it comes from a web page whose origin is not in http_options.cors. */

@@ -60,9 +60,10 @@ struct query_request {
 	size_t statement_count;
 	bool from_statements; /* it came as `statements`: the answer has `results` even for one */
 	enum query_consistency consistency;
-	uint64_t min_lsn;    /* 0: not given */
-	uint64_t max_lag_ms; /* UINT64_MAX: not given */
-	uint64_t timeout_ms; /* 0: not given */
+	bool names_consistency; /* else it is the default */
+	uint64_t min_lsn;       /* 0: not given */
+	uint64_t max_lag_ms;    /* UINT64_MAX: not given */
+	uint64_t timeout_ms;    /* 0: not given */
 	enum query_format format;
 	bool integer_texts; /* in the answer, integers beyond +-2^53 are {"$int":"…"} */
 	bool typed; /* a read is answered as typed rows: the frontend sets it, for QUERY_ROWS only; the body does not */

@@ -82,6 +82,7 @@ enum query_code options_take(struct query_request *r, struct options_given *give
 	case CONSISTENCY:
 		code = read_word(&word, name, consistencies, "\"linearizable\", \"session\" or \"stale\"", v, error);
 		r->consistency = (enum query_consistency)word;
+		r->names_consistency = true;
 		return code;
 	case FORMAT:
 		code = read_word(&word, name, formats, "\"rows\", \"objects\" or \"ndjson\"", v, error);

@@ -122,18 +122,31 @@ static enum db_err fetch(int *fd, const struct cluster_config *config, const str
 	return err;
 }
 
+/* With no node running. The nodes share the read port, so they would not notice another cluster that has it. */
+static enum db_err bind_first(int *fd, const struct cluster_config *config, unsigned *port, struct errmsg *em)
+{
+	*port = config->http_read_port;
+	if (*port != 0) {
+		if (bind_listen(fd, config->bind, *port, 1, em) != DB_OK)
+			return errmsg_context(em, "the endpoint for reads (setting \"http_read_port\")");
+		close(*fd);
+	}
+	*port = config->http_port;
+	return bind_endpoint(fd, config, em);
+}
+
 /* After a crash of everything, old processes may exist for a moment, and their sockets with them. */
 static enum db_err bind_patiently(int *fd, const struct cluster_config *config, struct errmsg *em)
 {
 	const struct timespec rest = {.tv_nsec = REST_MS * 1000000L};
-	enum db_err err = bind_endpoint(fd, config, em);
-	unsigned tries;
+	unsigned tries, port;
+	enum db_err err = bind_first(fd, config, &port, em);
 
 	for (tries = 0; err == DB_BUSY && tries < BIND_TRIES_MAX; tries++) {
 		nanosleep(&rest, NULL);
-		err = bind_endpoint(fd, config, em);
+		err = bind_first(fd, config, &port, em);
 	}
-	return err == DB_BUSY ? resident_blame(em, config->http_port) : err;
+	return err == DB_BUSY ? resident_blame(em, port) : err;
 }
 
 /* Nodes that have just been started, or are slow, get some time. */

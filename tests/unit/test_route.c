@@ -67,6 +67,28 @@ static void test_on_a_master_that_does_not_serve_yet(void)
 	check(cases);
 }
 
+static void test_on_a_master_without_lease(void)
+{
+#define CUT_OFF MASTER, .lacks_lease = true, .lag_known = true, .lag_ms = 300
+	static const struct route_case cases[] = {
+	    {"a query", ROUTE_WAIT_FOR_LEASE, {CUT_OFF, .kind = REQUEST_SQL}},
+	    {"a join with other clusters", ROUTE_WAIT_FOR_LEASE, {CUT_OFF, .kind = REQUEST_JOIN}},
+	    {"what became of a write", ROUTE_WAIT_FOR_LEASE, {CUT_OFF, .kind = REQUEST_WRITE_STATE}},
+	    {"a stale query is prepared", ROUTE_PREPARE, {CUT_OFF, .kind = REQUEST_SQL, .consistency = QUERY_STALE}},
+	    {"it reads", ROUTE_READ_HERE, {CUT_OFF, .kind = REQUEST_READ, .consistency = QUERY_STALE}},
+	    {"it writes", ROUTE_WAIT_FOR_LEASE, {CUT_OFF, .kind = REQUEST_WRITE, .consistency = QUERY_STALE}},
+	    {"its table is missing",
+	     ROUTE_WAIT_FOR_LEASE,
+	     {CUT_OFF, .kind = REQUEST_FAULTY, .consistency = QUERY_STALE}},
+	    {"it allows less lag",
+	     ROUTE_WAIT_FOR_LEASE,
+	     {CUT_OFF, .kind = REQUEST_READ, .consistency = QUERY_STALE, .max_lag_ms = 299}},
+	    {"a session read", ROUTE_READ_HERE, {CUT_OFF, .kind = REQUEST_READ, .consistency = QUERY_SESSION}},
+	    {NULL}};
+
+	check(cases);
+}
+
 static void test_on_a_replica(void)
 {
 	static const struct route_case cases[] = {
@@ -193,6 +215,7 @@ int main(void)
 	static const struct unit_test tests[] = {
 	    {"on a master", test_on_a_master},
 	    {"on a master that does not serve yet", test_on_a_master_that_does_not_serve_yet},
+	    {"on a master without lease", test_on_a_master_without_lease},
 	    {"on a replica", test_on_a_replica},
 	    {"stale reads by their lag", test_stale_reads_by_their_lag},
 	    {"statements that cannot be prepared", test_statements_that_cannot_be_prepared},
