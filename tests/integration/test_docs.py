@@ -118,7 +118,7 @@ def run_examples(c, text):
 @scenario(timeout_s=60)
 def protocol_examples_are_answered_as_printed(c):
     pairs, gets = run_examples(c, "\n".join(read_document(c, "docs/%s.md" % page) for page in EXAMPLE_PAGES))
-    assert pairs >= 10 and gets == 6, (pairs, gets)
+    assert pairs >= 10 and gets >= 7, (pairs, gets)
     c.ctx.note("%d examples" % (pairs + gets))
 
 

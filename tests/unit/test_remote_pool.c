@@ -687,6 +687,27 @@ static void test_deadline_covers_the_queue_and_the_answer(void)
 	rig_close(&rig);
 }
 
+static void test_withdrawn_fetch_tells_whether_it_was_sent(void)
+{
+	struct remote_fetch *sent, *queued;
+	struct errmsg em = {0};
+	struct buf body = {0};
+	struct rig rig;
+
+	rig_open(&rig, (struct remote_pool_options){.max_connections = 1});
+	stub_hold(&rig.stub, true);
+	sent = start(&rig, "/held");
+	queued = start(&rig, "/ok");
+	AWAIT(stub_requests(&rig.stub) == 1);
+	remote_fetch_withdraw(queued);
+	CU_ASSERT_EQUAL(finish(queued, &body, &em), DB_UNAVAILABLE);
+	remote_fetch_withdraw(sent);
+	CU_ASSERT_EQUAL(finish(sent, &body, &em), DB_CLOSED);
+	stub_hold(&rig.stub, false);
+	buf_fini(&body);
+	rig_close(&rig);
+}
+
 static void test_unused_connections_are_closed(void)
 {
 	struct rig rig;
@@ -1205,6 +1226,7 @@ int main(void)
 	    {"nested requests get through when others hold all connections",
 	     test_nested_requests_get_through_when_others_hold_all_connections},
 	    {"deadline covers the queue and the answer", test_deadline_covers_the_queue_and_the_answer},
+    {"a withdrawn fetch tells whether it was sent", test_withdrawn_fetch_tells_whether_it_was_sent},
 	    {"unused connections are closed", test_unused_connections_are_closed},
 	    {"cancel anywhere", test_cancel_anywhere},
 	    {"attempts that are given up are not counted for ever",
