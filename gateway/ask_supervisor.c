@@ -40,7 +40,7 @@ static void put_rows_request(struct buf *out, const struct buf *rows)
 	    "SELECT value->>'id' AS id, value->>'address' AS address, value->>'replication' AS replication, "
 	    "value->>'role' AS role, value->>'voting' AS voting, value->>'state' AS state, "
 	    "value->>'durable_lsn' AS durable_lsn, value->>'applied_lsn' AS applied_lsn, value->>'lag_ms' AS lag_ms, "
-	    "value->>'member' AS member FROM json_each(?1, '$.replicas')";
+	    "value->>'member' AS member, value->>'host' AS host FROM json_each(?1, '$.replicas')";
 
 	buf_puts(out, "{\"sql\":");
 	json_put_string(out, sql, strlen(sql));

@@ -4,7 +4,7 @@
 # Writes to DIR (mode 0700, keys 0600): ca.pem and ca.key, made once and used again; node.pem and node.key for the
 # cluster's nodes; client.pem and client.key for clients that must show a certificate; cluster-tls.json, the line for
 # cluster.json when DIR lies in the data directory. Existing files stay; --renew replaces certificates and keys, but
-# never the CA.
+# never the CA. With --for ADDRESS also DIR/ADDRESS/, the three files for that host of a cluster over several hosts.
 set -euo pipefail
 
 # shellcheck source=scripts/lib.sh
@@ -12,15 +12,17 @@ set -euo pipefail
 
 usage() {
 	cat <<-END
-		Usage: make-certs.sh [--host NAME]... [--days N] [--renew] DIR
+		Usage: make-certs.sh [--host NAME]... [--for ADDRESS]... [--days N] [--renew] DIR
 		Makes a private CA and certificates in DIR, to try Grizzly with TLS.
 		  --host NAME  a name or an IP address that clients use for the nodes, besides localhost, 127.0.0.1 and ::1
+		  --for ADDRESS  a host of the cluster: DIR/ADDRESS gets ca.pem, and a node.pem and node.key of its own
 		  --days N     how long the certificates are valid (365)
 		  --renew      replace certificates and keys, with the same CA
 	END
 }
 
 hosts=(localhost 127.0.0.1 ::1)
+members=()
 days=365
 renew=0
 dir=
@@ -29,6 +31,14 @@ while [ $# -gt 0 ]; do
 	--host)
 		take_value "$1" $#
 		hosts+=("$2")
+		shift
+		;;
+	--for)
+		take_value "$1" $#
+		case $2 in
+		*[!0-9a-zA-Z.:-]* | .* | '') usage_error "--for \"$2\" is neither a name nor an address" ;;
+		esac
+		members+=("$2")
 		shift
 		;;
 	--days)
@@ -67,9 +77,10 @@ new_key() {
 	quietly openssl ecparam -name prime256v1 -genkey -noout -out "$1"
 }
 
+# names [NAME]: the names of --host, and NAME.
 names() {
 	local host list=
-	for host in "${hosts[@]}"; do
+	for host in "${hosts[@]}" "$@"; do
 		case $host in
 		*[!0-9a-zA-Z.:*-]* | '') die "--host \"$host\" is neither a name nor an address" ;;
 		*:* | *[0-9].[0-9]*.[0-9]*.[0-9]*) list+=,IP:$host ;;
@@ -109,6 +120,11 @@ if [ ! -e "$dir/ca.pem" ]; then
 fi
 sign node "Grizzly nodes" "extendedKeyUsage=serverAuth,clientAuth" "subjectAltName=$(names)"
 sign client "Grizzly client" "extendedKeyUsage=clientAuth"
+for member in "${members[@]}"; do
+	mkdir -p "$work/$member" "$dir/$member"
+	sign "$member/node" "Grizzly host" "extendedKeyUsage=serverAuth,clientAuth" "subjectAltName=$(names "$member")"
+	cp "$dir/ca.pem" "$dir/$member/ca.pem"
+done
 name=$(basename "$dir")
 printf '"tls": {"cert_file": "%s/node.pem", "key_file": "%s/node.key", "ca_file": "%s/ca.pem"}\n' "$name" "$name" "$name" \
 	>"$dir/cluster-tls.json"

@@ -8,6 +8,7 @@ set -euo pipefail
 ready_timeout_s=${GRIZZLY_READY_TIMEOUT_S:-60}
 data_dir=./data
 foreground=no
+joins=no
 run_options=()
 http_port=8080
 bind=127.0.0.1
@@ -15,6 +16,7 @@ bind=127.0.0.1
 print_help() {
 	cat <<-END
 	Usage: scripts/start-cluster.sh [--replicas N] [--data-dir DIR] [--http-port PORT] [--bind ADDRESS] [--foreground]
+	           [--config FILE] [--insecure | --ca-file FILE] [--join HOST:PORT | --standby] [--token-file FILE]
 
 	Installs missing Debian packages, builds Grizzly in build/ when needed, starts a supervisor with one master and
 	its replicas, and waits until the cluster answers.
@@ -24,9 +26,17 @@ print_help() {
 	  --http-port PORT  the cluster's HTTP endpoint (8080); node N uses PORT+N, PORT+100+N and PORT+200+N
 	  --bind ADDRESS    the address that all sockets bind to (127.0.0.1)
 	  --foreground      the supervisor stays in this terminal; Ctrl-C stops the cluster
+	  --config FILE     the settings to begin with
 	  --help            this text
 
-	--replicas, --http-port and --bind are for the first start; later starts read DIR/cluster.json.
+	Several hosts (docs/hosts.md): the first begins with --bind A --replicas 0, each further one joins it.
+	  --insecure        allow other machines without TLS, on a trusted network
+	  --ca-file FILE    TLS with this CA, and node.pem and node.key beside it (scripts/make-certs.sh)
+	  --token-file FILE the cluster's token: a copy of DIR/token of the first host
+	  --join HOST:PORT  join the cluster with that endpoint; returns when this host's node votes
+	  --standby         wait in the background until the cluster gets ADD REPLICA ADDRESS:PORT
+
+	The options about settings are for the first start; later starts read DIR/cluster.json, and may repeat them.
 	If the cluster runs already, the script says so. If only the supervisor has died, a new one takes over the nodes.
 	GRIZZLY_TOKEN sets the access token at the first start; by default a random one is written to DIR/token.
 	Exit codes: 0 running, 1 failed, 2 bad options.
@@ -38,7 +48,7 @@ while [ $# -gt 0 ]; do
 	--*=*) # --option=value: the same as two words
 		set -- "${1%%=*}" "${1#*=}" "${@:2}"
 		case $1 in
-		--replicas | --data-dir | --http-port | --bind) ;;
+		--replicas | --data-dir | --http-port | --bind | --config | --ca-file | --token-file | --join) ;;
 		*) usage_error "unknown option: $1=$2" ;;
 		esac
 		;;
@@ -69,6 +79,16 @@ while [ $# -gt 0 ]; do
 		bind=$2
 		run_options+=("$1" "$2")
 		shift 2
+		;;
+	--config | --ca-file | --token-file | --join)
+		take_value "$1" $#
+		[ "$1" != --join ] || joins=yes
+		run_options+=("$1" "$2")
+		shift 2
+		;;
+	--insecure | --standby)
+		run_options+=("$1")
+		shift
 		;;
 	--foreground)
 		foreground=yes
@@ -160,15 +180,27 @@ has_master() {
 	[ -n "$("$programs_dir/grizzly-supervisor" status --data-dir "$data_dir" --json 2>/dev/null | json_text master)" ]
 }
 
+# Ends the script if `status` has a line that begins so. Such a host needs other hosts, which may be started after it.
+leave_if_status() {
+	if "$programs_dir/grizzly-supervisor" status --data-dir "$data_dir" 2>/dev/null | grep "^$1"; then
+		exit 0
+	fi
+}
+
 # Waits for GET /ready to say 200, and for `status` to know it, for as long as a supervisor runs.
 wait_until_ready() {
-	local give_up=$((SECONDS + ready_timeout_s)) seen=$SECONDS answer=000
+	local give_up=$((SECONDS + ready_timeout_s)) begun=$SECONDS seen=$SECONDS answer=000
 	while [ "$SECONDS" -lt "$give_up" ]; do
 		if is_running; then
 			seen=$SECONDS
-			find_endpoint
-			answer=$(curl -sS -o /dev/null -m 5 -w '%{http_code}' "${curl_options[@]}" "$scheme://$endpoint/ready" 2>/dev/null) || true
-			[ "$answer" != 200 ] || ! has_master || return 0
+			if has_master; then
+				find_endpoint
+				answer=$(curl -sS -o /dev/null -m 5 -w '%{http_code}' "${curl_options[@]}" "$scheme://$endpoint/ready" 2>/dev/null) || true
+				[ "$answer" != 200 ] || return 0
+			else
+				leave_if_status 'this host is on standby'
+				[ "$((SECONDS - begun))" -lt 3 ] || leave_if_status 'this host is in a minority'
+			fi
 		elif [ "$((SECONDS - seen))" -gt 10 ]; then
 			printf 'the supervisor does not answer\n' >&2
 			return 1
@@ -198,6 +230,9 @@ mkdir -p "$data_dir" || die "cannot create $data_dir"
 data_dir=$(cd "$data_dir" && pwd)
 
 if is_running; then
+	if [ "$joins" = yes ]; then # waits for the vote
+		"$programs_dir/grizzly-supervisor" run --data-dir "$data_dir" "${run_options[@]}" --daemon
+	fi
 	wait_until_ready || die "a cluster runs in $data_dir but does not answer; see $data_dir/log"
 	say "the cluster in $data_dir is running already"
 	print_cluster

@@ -6,12 +6,14 @@ set -euo pipefail
 . "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
 
 data_dir=./data
+stop_options=()
 
 print_help() {
 	cat <<-END
-	Usage: scripts/stop-cluster.sh [--data-dir DIR]
+	Usage: scripts/stop-cluster.sh [--data-dir DIR] [--all]
 
 	Stops the supervisor and every node of the cluster in DIR (./data): requests under way are answered first.
+	With several hosts it stops this host only, after a switchover if the master is here; --all stops every host.
 	Exit codes: 0 stopped or not running, 1 failed, 2 bad options.
 	END
 }
@@ -25,6 +27,10 @@ while [ $# -gt 0 ]; do
 		;;
 	--data-dir=*)
 		data_dir=${1#*=}
+		shift
+		;;
+	--all)
+		stop_options+=("$1")
 		shift
 		;;
 	--help | -h)
@@ -60,9 +66,10 @@ if ! find_programs; then
 	exit 0
 fi
 code=0
-said=$("$programs_dir/grizzly-supervisor" stop --data-dir "$data_dir") || code=$?
+said=$("$programs_dir/grizzly-supervisor" stop --data-dir "$data_dir" "${stop_options[@]}") || code=$?
 case $code:$said in
 0:"nothing runs") say "no cluster runs in $data_dir" ;;
+0:*"other hosts"*) say "$said" ;;
 0:*) say "the cluster in $data_dir is stopped" ;;
 *) die "the cluster in $data_dir could not be stopped (exit code $code)" ;;
 esac

@@ -15,13 +15,13 @@ enum db_err config_check_exposure(const struct cluster_config *c, const char *pa
 {
 	if (bind_is_loopback(c->bind) || config_has_tls(c) || c->insecure)
 		return DB_OK;
-	return errmsg_set(
-	    em, DB_INVALID,
-	    "%s: bind: \"%s\" can be reached from other machines, and without TLS whoever listens on the "
-	    "way reads tokens and data and may change them. Set up \"tls\" (scripts/make-certs.sh makes "
-	    "certificates for a trial), or bind to \"127.0.0.1\", or say \"insecure\": true if every machine "
-	    "on that network is trusted",
-	    path, c->bind);
+	return errmsg_set(em, DB_INVALID,
+			  "%s: bind: \"%s\" can be reached from other machines, and without TLS whoever listens on the "
+			  "way reads tokens and data and may change them. Set up \"tls\" (scripts/make-certs.sh makes "
+			  "certificates for a trial), or bind to \"127.0.0.1\", or say \"insecure\": true (--insecure) "
+			  "if every machine "
+			  "on that network is trusted",
+			  path, c->bind);
 }
 
 static enum db_err check_tls(const struct cluster_config *c, struct errmsg *em)

@@ -57,6 +57,8 @@ const char *config_string(const struct json_reader *r);
 /* Whether the settings go together. DB_INVALID: the message names them. */
 enum db_err config_check(const struct cluster_config *c, struct errmsg *em);
 
+/* Adds the setting to a document of the form of cluster.json. */
+void config_add_key(struct json *root, const struct cluster_config *c, const struct config_key *k);
 /* "http.workers" */
 void config_put_name(struct buf *out, const struct config_key *k);
 /* As JSON. */

@@ -27,35 +27,35 @@ const char *config_client_certificates_name(enum client_certificates which)
 }
 
 const struct config_key config_keys[] = {
-    {"", "cluster", CONFIG_COMMON, OTHER(config_id, cluster_id),
+    {"", "cluster", CONFIG_COMMON | CONFIG_AGREED, OTHER(config_id, cluster_id),
      "The cluster's identity, made at random at the first start. Never change it: a node refuses the files of another "
      "cluster."},
-    {"", "replicas", CONFIG_COMMON, NUMBER(replicas, 0, CONFIG_NODES_MAX - 1, 2),
+    {"", "replicas", CONFIG_COMMON | CONFIG_AGREED, NUMBER(replicas, 0, CONFIG_NODES_MAX - 1, 2),
      "How many nodes a new cluster has besides the first. Leave it as it is afterwards, for a start with another "
      "number is refused: `grizzly-supervisor add-replica` and `remove-replica` change the members."},
-    {"", "bind", CONFIG_COMMON, OTHER(config_bind, bind),
+    {"", "bind", CONFIG_COMMON | CONFIG_OWN, OTHER(config_bind, bind),
      "The address of every socket. If it is a name, its first IPv4 address is used, and `grizzly-supervisor run` "
      "prints that. An address that other machines can reach needs `tls` or `insecure`."},
-    {"", "http_port", CONFIG_COMMON, NUMBER(http_port, 1, 65535 - CONFIG_PORT_SPREAD, 8080),
+    {"", "http_port", CONFIG_COMMON | CONFIG_OWN, NUMBER(http_port, 1, 65535 - CONFIG_PORT_SPREAD, 8080),
      "The port P of the endpoint. Node i listens at P + i for HTTP, at P + 100 + i for replication and at P + 200 + i "
      "for acknowledgements. The highest must not exceed 65535."},
     {"", "http_read_port", CONFIG_MAY_DIFFER, NUMBER(http_read_port, 0, 65535, 0),
      "A second endpoint, on which all nodes of this host accept, so that reads spread over the replicas. A read there "
      "is `session` unless it names a consistency; writes are forwarded. With 0 there is none."},
-    {"", "durability", CONFIG_COMMON, WORD(durability, durability_words, DURABILITY_QUORUM),
+    {"", "durability", CONFIG_COMMON | CONFIG_AGREED, WORD(durability, durability_words, DURABILITY_QUORUM),
      "Which nodes must have synced a write to disk before it is answered `ok`: with `quorum` a majority, with `all` "
      "every one, with `async` the master alone, so that a failover may lose the write."},
     {"", "commit_timeout_ms", CONFIG_COMMON, NUMBER(commit_timeout_ms, 1, DAY_MS, 5000),
      "How many milliseconds a write may wait for the nodes that `durability` asks for, and 1 second more for each 4 "
      "MB of log that the replicas have yet to confirm. Then it is answered NO_QUORUM."},
-    {"tls", "cert_file", CONFIG_COMMON | CONFIG_MAY_DIFFER, OTHER(config_path, tls.cert_file),
+    {"tls", "cert_file", CONFIG_COMMON | CONFIG_MAY_DIFFER | CONFIG_OWN, OTHER(config_path, tls.cert_file),
      "The nodes' certificate in PEM form, followed by the intermediate ones up to its CA. With it and `tls.key_file` "
      "every HTTP port speaks HTTPS only, and the ports for replication and acknowledgements speak TLS and admit "
      "members only. As with all files of `tls`, a relative path begins in the data directory, and a reload reads the "
      "file again."},
-    {"tls", "key_file", CONFIG_COMMON | CONFIG_MAY_DIFFER, OTHER(config_path, tls.key_file),
+    {"tls", "key_file", CONFIG_COMMON | CONFIG_MAY_DIFFER | CONFIG_OWN, OTHER(config_path, tls.key_file),
      "The private key of `tls.cert_file` in PEM form, without a passphrase."},
-    {"tls", "ca_file", CONFIG_COMMON | CONFIG_MAY_DIFFER, OTHER(config_path, tls.ca_file),
+    {"tls", "ca_file", CONFIG_COMMON | CONFIG_MAY_DIFFER | CONFIG_OWN, OTHER(config_path, tls.ca_file),
      "The private CA whose certificates make a node a member. Without it members accept exactly `tls.cert_file` from "
      "each other."},
     {"http", "cors_origins", CONFIG_COMMON | CONFIG_RELOAD, OTHER(config_origins, http.cors),
@@ -64,7 +64,7 @@ const struct config_key config_keys[] = {
     {"archive", "dir", CONFIG_COMMON, OTHER(config_path, archive.dir),
      "The directory that the master copies the committed log to, the same for every node. A relative path begins in "
      "the data directory. Without it nothing is archived."},
-    {"remote", "nodes", CONFIG_COMMON | CONFIG_MAY_DIFFER, OTHER(config_nodes, remote.nodes),
+    {"remote", "nodes", CONFIG_COMMON | CONFIG_MAY_DIFFER | CONFIG_OWN, OTHER(config_nodes, remote.nodes),
      "Nodes of other clusters that may be asked for tables, with the file that holds the token for them: "
      "`{\"host:port\": {\"token_file\": \"path\", \"tls\": {\"ca_file\": \"path\"}}}`. Host and port may hold `*`. "
      "With `tls` the node is asked over HTTPS and must show a certificate for its name, signed by that CA or, with "
@@ -72,10 +72,10 @@ const struct config_key config_keys[] = {
     {"logging", "level", CONFIG_COMMON | CONFIG_RELOAD, WORD(logging.level, level_words, LOG_LEVEL_INFO),
      "Lines below this level are not logged."},
 
-    {"", "insecure", CONFIG_MAY_DIFFER, FLAG(insecure),
+    {"", "insecure", CONFIG_MAY_DIFFER | CONFIG_OWN, FLAG(insecure),
      "Allows an address in `bind` that other machines can reach without `tls`. Tokens and data then cross the network "
      "in the clear: set it only where every machine on that network is trusted."},
-    {"", "lease_ms", 0, NUMBER(lease_ms, 0, 60000, CONFIG_LEASE_MS),
+    {"", "lease_ms", CONFIG_AGREED, NUMBER(lease_ms, 0, 60000, CONFIG_LEASE_MS),
      "With several hosts: for how many milliseconds the replicas keep to a master that they no longer hear. A "
      "failover after the death of a host takes this long. The master answers reads by itself for 0.9 of that time. "
      "With 0 it asks a majority before each linearizable read instead, and the replicas wait 500 ms: use that where a "

@@ -6,19 +6,20 @@
 
 #include "common/base/config_key.h"
 
+void config_add_key(struct json *root, const struct cluster_config *c, const struct config_key *k)
+{
+	if (k->section[0] != '\0' && json_get(root, k->section) == NULL)
+		json_add(root, k->section, json_new_object());
+	k->type->add(k->section[0] == '\0' ? root : json_get(root, k->section), c, k);
+}
+
 void config_put_json(struct buf *out, const struct cluster_config *c)
 {
-	struct json *root = json_new_object(), *object;
+	struct json *root = json_new_object();
 	const struct config_key *k;
 
-	for (k = config_keys; k->name != NULL; k++) {
-		object = k->section[0] == '\0' ? root : json_get(root, k->section);
-		if (object == NULL) {
-			object = json_new_object();
-			json_add(root, k->section, object);
-		}
-		k->type->add(object, c, k);
-	}
+	for (k = config_keys; k->name != NULL; k++)
+		config_add_key(root, c, k);
 	json_write_indented(out, root);
 	buf_puts(out, "\n");
 	json_free(root);

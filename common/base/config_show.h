@@ -15,6 +15,8 @@ enum config_use {
 	/* `run --config F` starts a cluster whose cluster.json has another value than F: the first release did not
 	 * compare it, or had another default, which F may repeat. */
 	CONFIG_MAY_DIFFER = 4,
+	CONFIG_OWN = 8,     /* about one host: a host that joins does not take it over */
+	CONFIG_AGREED = 16, /* all hosts of a cluster must have the same value */
 };
 
 /* Every key with its value; reading it gives the same configuration. out->failed when memory is short. */

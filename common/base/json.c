@@ -192,6 +192,11 @@ struct json *json_new_array(void)
 	return (struct json *)cJSON_CreateArray();
 }
 
+struct json *json_copy(const struct json *v)
+{
+	return (struct json *)cJSON_Duplicate(item(v), true);
+}
+
 void json_add(struct json *container, const char *key, struct json *v)
 {
 	cJSON *to = item(container);

@@ -46,6 +46,7 @@ const char *json_key(const struct json *v); /* NULL: it is in no object */
  * object. */
 struct json *json_new_object(void); /* for json_free() or json_add() */
 struct json *json_new_array(void);
+struct json *json_copy(const struct json *v);
 void json_add(struct json *container, const char *key, struct json *v);          /* takes v; NULL: memory was short */
 void json_add_string(struct json *container, const char *key, const char *text); /* not UTF-8: '?'; NULL: null */
 void json_add_int(struct json *container, const char *key, int64_t v);

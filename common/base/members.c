@@ -164,6 +164,18 @@ uint32_t members_on_host(const struct members *m, const char *host)
 	return set;
 }
 
+uint32_t members_first_on_hosts(const struct members *m, uint32_t nodes)
+{
+	uint32_t first = 0;
+	unsigned n;
+
+	for (n = 0; n < MEMBERS_MAX; n++)
+		if ((nodes >> n & 1) != 0 && members_present(m->entries[n].state) &&
+		    (members_on_host(m, m->entries[n].host) & first) == 0)
+			first |= 1u << n;
+	return first;
+}
+
 void members_set_host(struct members *m, const char *host, uint16_t endpoint_port)
 {
 	unsigned n;

@@ -88,6 +88,8 @@ bool members_equal(const struct members *a, const struct members *b);
 bool members_name_hosts(const struct members *m);
 bool members_is_on(const struct members_entry *e, const char *host); /* true also if the entry names no host */
 uint32_t members_on_host(const struct members *m, const char *host); /* bit n: entry n is present, and there */
+/* Of these nodes, the first present one on each host. */
+uint32_t members_first_on_hosts(const struct members *m, uint32_t nodes);
 /* Gives this host to every entry that names none. */
 void members_set_host(struct members *m, const char *host, uint16_t endpoint_port);
 

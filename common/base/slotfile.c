@@ -85,7 +85,7 @@ static enum db_err write_slot(const struct slotfile *f, const uint8_t *slot, off
 	return DB_OK;
 }
 
-static enum db_err read_newest(struct slotfile *f, void *data, size_t size, size_t *len, struct errmsg *em)
+static enum db_err read_newest(struct slotfile *f, bool settle, void *data, size_t size, size_t *len, struct errmsg *em)
 {
 	uint8_t slots[2][SLOTFILE_SLOT_SIZE];
 	const uint8_t *best = NULL;
@@ -121,7 +121,7 @@ static enum db_err read_newest(struct slotfile *f, void *data, size_t size, size
 	/* The slot may be in the page cache only: when a sync fails, the writing process ends. So the same bytes are
 	 * written again, in the same place: that needs no room, and a torn write of them changes nothing. */
 	at = best == slots[0] ? 0 : (off_t)SLOTFILE_SLOT_SIZE;
-	return write_slot(f, best, at, em);
+	return settle ? write_slot(f, best, at, em) : DB_OK;
 }
 
 /* Both slots get their place at once: on a disk that has filled up meanwhile a term must still be promised. On one that
@@ -153,9 +153,23 @@ enum db_err slotfile_open(struct slotfile *f, const char *path, void *data, size
 	if (err == DB_OK)
 		err = reserve_slots(f, created ? 0 : st.st_size, em);
 	if (err == DB_OK)
-		err = read_newest(f, data, size, len, em);
+		err = read_newest(f, true, data, size, len, em);
 	if (err != DB_OK)
 		slotfile_close(f);
+	return err;
+}
+
+enum db_err slotfile_peek(const char *path, void *data, size_t size, size_t *len, struct errmsg *em)
+{
+	struct slotfile f = {.fd = open(path, O_RDONLY | O_CLOEXEC)};
+	enum db_err err;
+
+	*len = 0;
+	if (f.fd < 0)
+		return errno == ENOENT ? DB_OK : errmsg_errno(em, errno, "cannot open \"%s\"", path);
+	snprintf(f.path, sizeof(f.path), "%s", path);
+	err = read_newest(&f, false, data, size, len, em);
+	slotfile_close(&f);
 	return err;
 }
 

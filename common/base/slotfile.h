@@ -28,6 +28,8 @@ struct slotfile {
  * whatever became of the sync of whoever wrote it. */
 enum db_err slotfile_open(struct slotfile *f, const char *path, void *data, size_t size, size_t *len,
 			  struct errmsg *em);
+/* Reads as slotfile_open() does, but writes nothing, so another process may have the file open. No file: *len is 0. */
+enum db_err slotfile_peek(const char *path, void *data, size_t size, size_t *len, struct errmsg *em);
 /* Durable when it returns DB_OK; on an error the blob written before still stands. len <= SLOTFILE_DATA_MAX. */
 enum db_err slotfile_write(struct slotfile *f, const void *data, size_t len, struct errmsg *em);
 void slotfile_close(struct slotfile *f);

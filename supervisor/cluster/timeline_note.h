@@ -40,6 +40,9 @@
 	X(SWITCHOVER_FAILED, "switchover-failed")                                                                      \
 	X(SALVAGE, "salvage") /* a node has set rows aside that the cluster does not have */                           \
 	X(RECOVER, "recover") /* an operator accepted a loss */                                                        \
+	X(HOST_UP, "host-up") /* the supervisor of another host answers */                                             \
+	X(HOST_AWAY, "host-away")                                                                                      \
+	X(SETTINGS_DIFFER, "settings-differ")                                                                          \
 	X(STOPPING, "stopping")
 
 enum timeline_kind {

@@ -29,6 +29,7 @@
 #include "common/store/standing.h"
 #include "supervisor/commands/backup_file.h"
 #include "supervisor/commands/commands.h"
+#include "supervisor/daemon/coordinator.h"
 #include "supervisor/daemon/datadir.h"
 #include "supervisor/commands/fetch.h"
 #include "supervisor/commands/time_text.h"
@@ -83,6 +84,9 @@ static void progress_end(struct progress *p)
 struct source {
 	char id[BACKUP_NODE_MAX];
 	char address[CONFIG_ADDRESS_MAX];
+	char host[MEMBERS_HOST_MAX]; /* "": the members name no hosts */
+	bool near;                   /* on this host */
+	uint64_t term;
 	bool replica;
 	bool whole;             /* a replica with every record of its master */
 	uint64_t committed_lsn; /* as far as it knows */
@@ -93,6 +97,7 @@ struct online {
 	struct backup_info info; /* as the answer's head says */
 	unsigned heads;          /* how many of its headers have come */
 	struct progress *progress;
+	char host[MEMBERS_HOST_MAX]; /* of the source */
 };
 
 #define HEADS_NEEDED 7u
@@ -158,6 +163,7 @@ static bool look_at(struct source *s, const struct client_tls *tls, const char *
 		json = NULL;
 		goto fini;
 	}
+	s->term = (uint64_t)json_get_int(json, "term");
 	s->replica = strcmp(role, "replica") == 0;
 	s->whole = strcmp(state, "up") == 0 && json_get_int(json, "lag_ms") == 0;
 	s->committed_lsn = (uint64_t)json_get_int(json, "committed_lsn");
@@ -169,7 +175,7 @@ fini:
 	return true;
 }
 
-/* Replicas with every record come first, then the master, then lagging replicas; among equals the more advanced one. */
+/* Replicas with every record come first, then the master, then lagging replicas; among equals one on this host, if it has every record, else the more advanced one. */
 static int by_merit(const void *a, const void *b)
 {
 	const struct source *x = a, *y = b;
@@ -177,33 +183,52 @@ static int by_merit(const void *a, const void *b)
 
 	if (rank_x != rank_y)
 		return rank_x - rank_y;
+	if (x->whole && x->near != y->near)
+		return y->near - x->near;
 	return x->committed_lsn > y->committed_lsn ? -1 : x->committed_lsn < y->committed_lsn;
+}
+
+/* A node that is cut off from the others may not know that it is behind. */
+static void doubt_cut_off(struct source *sources, unsigned count)
+{
+	unsigned i, k;
+
+	for (i = 0; i < count; i++)
+		for (k = 0; k < count; k++)
+			sources[i].whole &= sources[i].term >= sources[k].term;
 }
 
 static enum db_err find_sources(struct source *out, unsigned *count, const struct cluster_config *config,
 				const char *only, const char *token, struct errmsg *em)
 {
-	unsigned n, total = config_node_count(config), last = datadir_last_node();
+	struct coordinator_state stored;
 	struct client_tls tls;
 	struct source s;
 	bool known = false;
+	unsigned n;
 
 	client_tls_own(&tls, config);
-	if (last > total)
-		total = last; /* members were added */
+	/* A backup matters most when files are damaged: then the nodes of the configuration are asked. */
+	if (coordinator_read(DATADIR_TERM, &stored, NULL) != DB_OK || stored.members.version == 0)
+		members_init(&stored.members, config);
 	*count = 0;
-	for (n = 1; n <= total && n <= CONFIG_NODES_MAX; n++) {
+	for (n = 1; n <= CONFIG_NODES_MAX; n++) {
+		const struct members_entry *e = &stored.members.entries[n - 1];
+
 		memset(&s, 0, sizeof(s));
 		snprintf(s.id, sizeof(s.id), "node%u", n);
-		config_node_address(config, n, CONFIG_HTTP, s.address);
-		if (only != NULL && strcmp(only, s.id) != 0)
+		members_address(e, config, CONFIG_HTTP, s.address);
+		memcpy(s.host, e->host, sizeof(s.host));
+		s.near = datadir_has_node(n);
+		if (!members_present(e->state) || (only != NULL && strcmp(only, s.id) != 0))
 			continue;
 		known = true;
 		if (look_at(&s, &tls, token, em))
 			out[(*count)++] = s;
 	}
 	if (!known)
-		return errmsg_set(em, DB_INVALID, "there is no %s; the nodes are node1 to node%u", only, total);
+		return errmsg_set(em, DB_INVALID, "there is no %s; grizzly-supervisor replicas lists the nodes", only);
+	doubt_cut_off(out, *count);
 	qsort(out, *count, sizeof(*out), by_merit);
 	if (*count > 0)
 		return DB_OK;
@@ -227,6 +252,7 @@ static enum db_err fetch_from(struct online *o, const struct source *s, const st
 
 	memset(&o->info, 0, sizeof(o->info));
 	o->heads = 0;
+	memcpy(o->host, s->host, sizeof(o->host));
 	memcpy(o->info.node, s->id, sizeof(o->info.node));
 	if (err == DB_OK)
 		err = fetch_get(&f, em);
@@ -403,13 +429,14 @@ static enum db_err back_up_offline(struct online *o, const struct backup_options
 
 /* ---- the command */
 
-static void print_result(const struct backup_info *info, const char *path)
+static void print_result(const struct backup_info *info, const char *host, const char *path)
 {
 	char time[TIME_TEXT_MAX];
 
 	time_text_put(info->time_us, time);
-	printf("backup of %s at lsn=%" PRIu64 " term=%" PRIu64 " time=%s: %" PRIu64 " bytes in %s\n", info->node,
-	       info->pos.lsn, info->pos.term, time, info->size_bytes, path);
+	printf("backup of %s at lsn=%" PRIu64 " term=%" PRIu64 " time=%s: %" PRIu64 " bytes in %s%s%s\n", info->node,
+	       info->pos.lsn, info->pos.term, time, info->size_bytes, path, host[0] == '\0' ? "" : ", from host ",
+	       host);
 }
 
 /* The clock may have run ahead when the last record was written; a backup must not be of the future. */
@@ -446,6 +473,6 @@ enum exit_code command_backup(const struct backup_options *options)
 	backup_writer_free(o.writer);
 	if (err != DB_OK)
 		return report(err, &em);
-	print_result(&o.info, path);
+	print_result(&o.info, o.host, path);
 	return EXIT_OK;
 }

@@ -29,6 +29,11 @@ static const char usage_text[] =
     "      --replicas N    replicas beside the master, 0 to 30 (first start; 2)\n"
     "      --http-port P   port of the endpoint; node i uses P+i, P+100+i, P+200+i (first start; 8080)\n"
     "      --bind A        address to bind (first start; 127.0.0.1)\n"
+    "      --insecure      allow other machines without TLS, on a trusted network (first start)\n"
+    "      --ca-file C     TLS with this CA, and node.pem and node.key beside it (first start)\n"
+    "      --token-file F  the cluster's token (first start; a random one)\n"
+    "      --join A:P      become a further host of the cluster with that endpoint\n"
+    "      --standby       wait until a cluster adds this host with ADD REPLICA\n"
     "      --daemon        go to the background once the supervisor is up\n"
     "  status      show master, nodes and their state\n"
     "      --json          as JSON\n"
@@ -36,6 +41,7 @@ static const char usage_text[] =
     "  switchover  make another node the master; requests wait meanwhile, and none fails\n"
     "      --to ID         to this node, e.g. node2 (the most advanced replica)\n"
     "  add-replica ADDRESS     start a node at host:port and make it a member (port: http-port + number)\n"
+    "                          on a host that is on standby, port is its http-port\n"
     "      --readonly      it serves reads and never votes\n"
     "  remove-replica ADDRESS  end a member, by its address or id; its files are kept in D/nodeN.removed\n"
     "  replicas    show the members\n"
@@ -52,8 +58,9 @@ static const char usage_text[] =
     "      --to-lsn N      exactly this LSN, or\n"
     "      --to-time T     the last record not later than T (RFC 3339, or seconds since 1970), or\n"
     "      --to-end        the end of the archive\n"
-    "      --config, --replicas, --http-port, --bind as for run\n"
-    "  stop        end all nodes and the supervisor\n"
+    "      --config, --replicas, --http-port, --bind, --insecure, --ca-file as for run\n"
+    "  stop        end the nodes and the supervisor of this host\n"
+    "      --all           of every host\n"
     "  restart nodeN|all|supervisor  restart it while the cluster serves, for example after an upgrade\n"
     "  reload      apply the changes of D/cluster.json that need no restart, and name the others\n"
     "  check-config  check D/cluster.json, or a file, and print the effective values\n"
@@ -83,8 +90,12 @@ static const char usage_text[] =
 
 static enum exit_code run_command(const struct arguments *a)
 {
-	const struct run_options o = {.data_dir = a->data_dir, .daemon = a->daemon, .config = a->config};
+	struct run_options o = {.data_dir = a->data_dir, .daemon = a->daemon, .join = a->join, .config = a->config};
 
+	if (a->config.joins && a->config.replicas > 0)
+		return options_error("a host joins with one node: leave out --replicas, and add more with add-replica",
+				     NULL);
+	o.config.has_replicas &= !a->config.joins;
 	return command_run(&o);
 }
 
@@ -140,7 +151,7 @@ static enum exit_code replicas_command(const struct arguments *a)
 
 static enum exit_code stop_command(const struct arguments *a)
 {
-	return command_stop(a->data_dir);
+	return command_stop(a->data_dir, a->all);
 }
 
 static enum exit_code events_command(const struct arguments *a)
@@ -211,9 +222,13 @@ static const struct command {
 	const char *name;
 	enum exit_code (*run)(const struct arguments *a);
 	const char *missing;        /* says that its argument is missing; NULL: it takes none */
-	enum option_id options[10]; /* beside --data-dir; OPTION_NONE ends them */
+	enum option_id options[12]; /* beside --data-dir; OPTION_NONE ends them */
 } commands[] = {
-    {"run", run_command, NULL, {OPTION_CONFIG, OPTION_REPLICAS, OPTION_HTTP_PORT, OPTION_BIND, OPTION_DAEMON}},
+    {"run",
+     run_command,
+     NULL,
+     {OPTION_CONFIG, OPTION_REPLICAS, OPTION_HTTP_PORT, OPTION_BIND, OPTION_INSECURE, OPTION_CA_FILE, OPTION_TOKEN_FILE,
+      OPTION_JOIN, OPTION_STANDBY, OPTION_DAEMON}},
     {"status", status_command, NULL, {OPTION_JSON, OPTION_WATCH}},
     {"switchover", switchover_command, NULL, {OPTION_TO}},
     {"add-replica", add_replica_command, NO_ADDRESS, {OPTION_READONLY}},
@@ -224,8 +239,8 @@ static const struct command {
      restore_command,
      NULL,
      {OPTION_FROM, OPTION_ARCHIVE, OPTION_TO_LSN, OPTION_TO_TIME, OPTION_TO_END, OPTION_CONFIG, OPTION_REPLICAS,
-      OPTION_HTTP_PORT, OPTION_BIND}},
-    {"stop", stop_command, NULL, {OPTION_NONE}},
+      OPTION_HTTP_PORT, OPTION_BIND, OPTION_INSECURE, OPTION_CA_FILE}},
+    {"stop", stop_command, NULL, {OPTION_ALL}},
     {"restart", restart_command, NO_PART, {OPTION_NONE}},
     {"reload", reload_command, NULL, {OPTION_NONE}},
     {"check-config", check_config_command, NULL, {OPTION_CONFIG}},

@@ -138,32 +138,33 @@ enum exit_code command_status(const char *data_dir, bool json, bool watch)
 
 /* ---- switchover */
 
+enum db_err command_read_result(const struct json *answer, struct command_result *out, struct errmsg *em)
+{
+	const char *status = json_get_string(answer, "status"), *code = json_get_string(answer, "code");
+	const char *message = json_get_string(answer, "message");
+
+	if (status == NULL || code == NULL || message == NULL || json_get_int(answer, "pid") <= 0)
+		return errmsg_set(em, DB_INVALID, "the supervisor's answer is not understood");
+	snprintf(out->status, sizeof(out->status), "%s", status);
+	snprintf(out->code, sizeof(out->code), "%s", code);
+	snprintf(out->message, sizeof(out->message), "%s", message);
+	out->id = (uint64_t)json_get_int(answer, "id");
+	out->pid = (int)json_get_int(answer, "pid");
+	return DB_OK;
+}
+
 enum db_err command_ask_for_result(const char *request, struct command_result *out, struct errmsg *em)
 {
 	struct buf reply = {0};
 	struct wire_text answer = {0};
-	const char *status, *code, *message;
-	struct json *json = NULL;
-	enum db_err err;
+	enum db_err err = command_ask(request, &reply, &answer, em);
 
-	err = command_ask(request, &reply, &answer, em);
-	if (err != DB_OK)
-		goto fini;
-	json = json_parse(answer.text, answer.len, NULL);
-	status = json_get_string(json, "status");
-	code = json_get_string(json, "code");
-	message = json_get_string(json, "message");
-	if (status == NULL || code == NULL || message == NULL || json_get_int(json, "pid") <= 0) {
-		err = errmsg_set(em, DB_INVALID, "the supervisor's answer is not understood");
-		goto fini;
+	if (err == DB_OK) {
+		struct json *json = json_parse(answer.text, answer.len, NULL);
+
+		err = command_read_result(json, out, em);
+		json_free(json);
 	}
-	snprintf(out->status, sizeof(out->status), "%s", status);
-	snprintf(out->code, sizeof(out->code), "%s", code);
-	snprintf(out->message, sizeof(out->message), "%s", message);
-	out->id = (uint64_t)json_get_int(json, "id");
-	out->pid = (int)json_get_int(json, "pid");
-fini:
-	json_free(json);
 	buf_fini(&reply);
 	return err;
 }

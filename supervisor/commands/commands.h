@@ -13,6 +13,7 @@
 
 #include "common/archive/replay.h"
 #include "common/auth/role.h"
+#include "common/base/json.h"
 #include "common/wire/wire.h"
 #include "supervisor/cluster/cluster.h"
 #include "supervisor/daemon/datadir.h"
@@ -23,6 +24,7 @@ enum exit_code { EXIT_OK = 0, EXIT_FAILED = 1, EXIT_USAGE = 2, EXIT_UNREACHABLE 
 struct run_options {
 	const char *data_dir;
 	bool daemon;
+	const char *join; /* endpoints with commas; NULL with config.joins: --standby */
 	struct datadir_options config;
 };
 
@@ -90,9 +92,10 @@ struct command_result {
 	pid_t pid;
 };
 enum db_err command_ask_for_result(const char *request, struct command_result *out, struct errmsg *em);
+enum db_err command_read_result(const struct json *answer, struct command_result *out, struct errmsg *em);
 
 /* stop.c */
-enum exit_code command_stop(const char *data_dir);
+enum exit_code command_stop(const char *data_dir, bool all_hosts);
 
 /* restart.c: "node2", "all" or "supervisor" */
 enum exit_code command_restart(const char *data_dir, const char *what);

@@ -31,8 +31,10 @@ static const struct {
 } options[OPTION_COUNT] = {
     [OPTION_DATA_DIR] = {"data-dir", A_TEXT},
     [OPTION_ACCEPT_LOSS] = {"accept-loss", NULL},
+    [OPTION_ALL] = {"all", NULL},
     [OPTION_ARCHIVE] = {"archive", A_TEXT},
     [OPTION_BIND] = {"bind", "an IPv4 or IPv6 address, or a name of this host"},
+    [OPTION_CA_FILE] = {"ca-file", "a path"},
     [OPTION_CONFIG] = {"config", A_TEXT},
     [OPTION_DAEMON] = {"daemon", NULL},
     [OPTION_EXPIRES] = {"expires", A_TIME ", seconds since 1970, or 90d, 12h, 30m, 45s from now"},
@@ -40,6 +42,8 @@ static const struct {
     [OPTION_FORCE] = {"force", NULL},
     [OPTION_FROM] = {"from", A_TEXT},
     [OPTION_HTTP_PORT] = {"http-port", "a port from 1 to " RANGE_TO(PORT_MAX)},
+    [OPTION_INSECURE] = {"insecure", NULL},
+    [OPTION_JOIN] = {"join", "the endpoint of a member, like 10.0.0.1:8080"},
     [OPTION_JSON] = {"json", NULL},
     [OPTION_KEEP] = {"keep", NULL},
     [OPTION_LAST] = {"last", "a number from 1"},
@@ -50,10 +54,12 @@ static const struct {
     [OPTION_REPLICAS] = {"replicas", "a number from 0 to " RANGE_TO(REPLICAS_MAX)},
     [OPTION_ROLE] = {"role", "read, write or admin"},
     [OPTION_SECONDS] = {"seconds", "a number from 1 to " RANGE_TO(SECONDS_MAX)},
+    [OPTION_STANDBY] = {"standby", NULL},
     [OPTION_TO] = {"to", A_TEXT},
     [OPTION_TO_END] = {"to-end", NULL},
     [OPTION_TO_LSN] = {"to-lsn", "a number from 1"},
     [OPTION_TO_TIME] = {"to-time", A_TIME ", or seconds since 1970"},
+    [OPTION_TOKEN_FILE] = {"token-file", "a path"},
     [OPTION_WATCH] = {"watch", NULL},
 };
 
@@ -85,6 +91,11 @@ static bool parse_text(const char *text, const char **out)
 {
 	*out = text;
 	return text[0] != '\0';
+}
+
+static bool parse_path(const char *text, char out[PATH_MAX])
+{
+	return text[0] != '\0' && datadir_absolute(out, text, NULL) == DB_OK;
 }
 
 static bool parse_lsn(const char *text, uint64_t *out)
@@ -136,6 +147,8 @@ static bool take_value(struct arguments *a, enum option_id id, const char *value
 	case OPTION_BIND:
 		a->config.bind = a->bind;
 		return bind_take(a->bind, sizeof(a->bind), value);
+	case OPTION_CA_FILE:
+		return parse_path(value, a->config.ca_file);
 	case OPTION_CONFIG:
 		return parse_text(value, &a->config.config_path);
 	case OPTION_EXPIRES:
@@ -145,6 +158,9 @@ static bool take_value(struct arguments *a, enum option_id id, const char *value
 	case OPTION_HTTP_PORT:
 		a->config.has_http_port = true;
 		return parse_number(value, 1, PORT_MAX, &a->config.http_port);
+	case OPTION_JOIN:
+		a->config.joins = true;
+		return parse_text(value, &a->join);
 	case OPTION_LAST:
 		return parse_number(value, 1, UINT_MAX, &a->last);
 	case OPTION_NODE:
@@ -162,6 +178,8 @@ static bool take_value(struct arguments *a, enum option_id id, const char *value
 		return take_goal(a, REPLAY_TO_LSN) && parse_lsn(value, &a->goal.lsn);
 	case OPTION_TO_TIME:
 		return take_goal(a, REPLAY_TO_TIME) && time_text_parse(value, &a->goal.time_us);
+	case OPTION_TOKEN_FILE:
+		return parse_path(value, a->config.token_file);
 	default:
 		return false;
 	}
@@ -170,6 +188,9 @@ static bool take_value(struct arguments *a, enum option_id id, const char *value
 static void take_flag(struct arguments *a, enum option_id id)
 {
 	a->accept_loss |= id == OPTION_ACCEPT_LOSS;
+	a->all |= id == OPTION_ALL;
+	a->config.insecure |= id == OPTION_INSECURE;
+	a->config.joins |= id == OPTION_STANDBY;
 	a->daemon |= id == OPTION_DAEMON;
 	a->follow |= id == OPTION_FOLLOW;
 	a->force |= id == OPTION_FORCE;

@@ -17,8 +17,10 @@ enum option_id {
 	OPTION_NONE, /* ends a command's list */
 	OPTION_DATA_DIR,
 	OPTION_ACCEPT_LOSS,
+	OPTION_ALL,
 	OPTION_ARCHIVE,
 	OPTION_BIND,
+	OPTION_CA_FILE,
 	OPTION_CONFIG,
 	OPTION_DAEMON,
 	OPTION_EXPIRES,
@@ -26,6 +28,8 @@ enum option_id {
 	OPTION_FORCE,
 	OPTION_FROM,
 	OPTION_HTTP_PORT,
+	OPTION_INSECURE,
+	OPTION_JOIN,
 	OPTION_JSON,
 	OPTION_KEEP,
 	OPTION_LAST,
@@ -36,10 +40,12 @@ enum option_id {
 	OPTION_REPLICAS,
 	OPTION_ROLE,
 	OPTION_SECONDS,
+	OPTION_STANDBY,
 	OPTION_TO,
 	OPTION_TO_END,
 	OPTION_TO_LSN,
 	OPTION_TO_TIME,
+	OPTION_TOKEN_FILE,
 	OPTION_WATCH,
 	OPTION_COUNT
 };
@@ -50,9 +56,10 @@ struct arguments {
 	const char *address; /* or name: what the command is about */
 	struct datadir_options config;
 	char bind[CONFIG_HOST_MAX];
-	bool accept_loss, daemon, follow, force, json, keep, offline, progress, readonly, watch;
+	bool accept_loss, all, daemon, follow, force, json, keep, offline, progress, readonly, watch;
 	const char *archive;
 	const char *from;
+	const char *join;
 	const char *node;
 	const char *to;
 	unsigned last;

@@ -5,7 +5,7 @@
  * way on exists, and an operator must accept a loss. The command shows what survives and what may be missing. With
  * --accept-loss it sets the other nodes' directories aside (it never deletes them), marks their successors as not to be
  * counted until they are rebuilt, and orders the next start to make the best surviving node the master of a new term
- * without an election (supervisor/daemon/recovery_mark.h).
+ * without an election (supervisor/daemon/recovery_mark.h). The nodes of all other hosts are removed.
  *
  * No process may run meanwhile. An interruption is harmless: until the order is written a start finds a cluster without
  * a quorum, as before, and the command can be given again.
@@ -22,6 +22,7 @@
 #include "common/base/owner.h"
 #include "common/store/dirs.h"
 #include "common/store/standing.h"
+#include "supervisor/commands/other_hosts.h"
 #include "supervisor/daemon/adopt.h"
 #include "supervisor/cluster/cluster.h"
 #include "supervisor/commands/commands.h"
@@ -29,6 +30,11 @@
 #include "supervisor/daemon/recovery_mark.h"
 #include "supervisor/commands/survey.h"
 #include "supervisor/daemon/timeline.h"
+
+/* Other hosts may have gone on without this one, and may come back against all advice. Their versions of the members
+ * stay below ours, and their nodes do not believe a term so far ahead, so they never elect a master that deposes ours. */
+#define HOSTS_VERSION_LEAP 1000u
+#define HOSTS_TERM_LEAP    (2 * WIRE_TERM_STEP_MAX)
 
 static enum exit_code fail(const struct errmsg *em)
 {
@@ -101,7 +107,7 @@ static enum db_err set_others_aside(const struct survey *s, struct errmsg *em)
 
 	clock_format(stamp, sizeof(stamp), clock_wall_us(), "%Y%m%dT%H%M%SZ");
 	for (n = 0; n < s->node_count && err == DB_OK; n++) {
-		if (n == s->best)
+		if (n == s->best || s->nodes[n].state >= SURVEY_ELSEWHERE)
 			continue;
 		snprintf(dir, sizeof(dir), "node%u", n + 1);
 		err = standing_write(dir, STANDING_REBUILD, em);
@@ -122,11 +128,44 @@ static enum db_err raise_term(const struct survey *s, uint64_t *term, struct err
 		return err;
 	if (state.term < s->term)
 		state.term = s->term;
+	if (members_name_hosts(&s->members))
+		state.term += HOSTS_TERM_LEAP;
 	*term = state.term + 1;
 	if (*term > CLUSTER_TERM_MAX)
 		err = errmsg_set(em, DB_INVALID, "term %" PRIu64 " is out of range", *term);
 	if (err == DB_OK)
 		err = coordinator_store(&k, &state, em);
+	coordinator_close(&k);
+	return err;
+}
+
+/* The members become those of a cluster on one host, and the other supervisors' key is given up. */
+static enum db_err remove_other_hosts(const struct survey *s, struct errmsg *em)
+{
+	struct coordinator_state state;
+	struct coordinator k;
+	enum db_err err = datadir_renew_hosts_key(NULL, em);
+	unsigned n;
+
+	if (err == DB_OK)
+		err = coordinator_open(&k, DATADIR_TERM, &state, em);
+	if (err != DB_OK)
+		return err;
+	state.members.version += HOSTS_VERSION_LEAP;
+	for (n = 0; n < MEMBERS_MAX; n++) {
+		struct members_entry *e = &state.members.entries[n];
+
+		if (s->nodes[n].state == SURVEY_ELSEWHERE)
+			printf("node%u is removed: never start host %s with its data directory again\n", n + 1,
+			       e->host);
+		if (n == s->best)
+			e->state = MEMBERS_VOTER;
+		else if (s->nodes[n].state == SURVEY_ELSEWHERE || members_passing(e->state))
+			e->state = MEMBERS_REMOVED;
+		e->host[0] = '\0';
+		e->endpoint_port = 0;
+	}
+	err = coordinator_store(&k, &state, em);
 	coordinator_close(&k);
 	return err;
 }
@@ -167,6 +206,8 @@ static enum db_err accept_loss(const struct survey *s, struct errmsg *em)
 		err = standing_write(dir, STANDING_WHOLE, em);
 	if (err == DB_OK)
 		err = recovery_mark_write(s->best, em);
+	if (err == DB_OK && members_name_hosts(&s->members))
+		err = remove_other_hosts(s, em);
 	if (err != DB_OK)
 		return err;
 	note(s, term);
@@ -183,8 +224,13 @@ static bool has_quorum(const struct survey *s, const struct cluster_config *conf
 	const struct cluster_options o = {.node_count = s->node_count,
 					  .ack_nodes = config_ack_nodes(config),
 					  .async = config->durability == DURABILITY_ASYNC};
+	unsigned n, voters = members_voters(&s->members), whole = 0;
 
-	return s->whole >= cluster_promises_needed(&o);
+	if (!members_name_hosts(&s->members))
+		return s->whole >= cluster_promises_needed(&o);
+	for (n = 0; n < s->node_count; n++)
+		whole += s->nodes[n].state == SURVEY_WHOLE && s->members.entries[n].state == MEMBERS_VOTER;
+	return whole > voters / 2 && whole >= config_acks_of(config->durability, voters);
 }
 
 static enum db_err decide(const struct survey *s, const struct cluster_config *config, bool accept, bool *accepted,
@@ -204,6 +250,9 @@ static enum db_err decide(const struct survey *s, const struct cluster_config *c
 		return errmsg_set(em, DB_INVALID,
 				  "too few nodes survive for an election. If the others will never come back, and you "
 				  "accept that writes may be lost: grizzly-supervisor recover --accept-loss");
+	err = other_hosts_check_gone(em);
+	if (err != DB_OK)
+		return err;
 	*accepted = true;
 	err = accept_loss(s, em);
 	audit_user(by, sizeof(by));

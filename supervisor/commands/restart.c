@@ -5,7 +5,7 @@
  * This is how an upgrade takes effect, after the programs on disk were replaced. A replica is told to end, the
  * supervisor starts it again, and the command waits until it has every record; a master hands over first. The
  * supervisor becomes the program that runs this command (replace.h). After a step that fails nothing more is restarted.
- * Main thread.
+ * nodeN may be on any host; `all` and `supervisor` mean this host, because programs are replaced host by host. Main thread.
  */
 #include <limits.h>
 #include <poll.h>
@@ -17,6 +17,7 @@
 #include "common/base/clock.h"
 #include "common/base/json.h"
 #include "supervisor/commands/commands.h"
+#include "supervisor/commands/other_hosts.h"
 
 #define POLL_MS      50
 #define PATIENCE_MS  10000u /* for an obstacle to pass */
@@ -30,6 +31,7 @@ struct node_state {
 	char state[16];
 	char version[64];
 	char reason[256];
+	char host[MEMBERS_HOST_MAX];
 	pid_t pid; /* 0: none */
 	uint64_t restarts;
 	bool keeps_up; /* up, or a moment behind */
@@ -43,6 +45,8 @@ struct cluster_state {
 	char master[16]; /* "": none */
 	char version[64];
 	uint64_t uptime_ms;
+	char host[MEMBERS_HOST_MAX]; /* ours */
+	bool has_hosts;              /* there are others */
 };
 
 /* ---- how things stand */
@@ -61,6 +65,7 @@ static void take_node(struct node_state *n, const struct json *json)
 	snprintf(n->state, sizeof(n->state), "%s", text_in(json, "state"));
 	snprintf(n->version, sizeof(n->version), "%s", text_in(json, "version"));
 	snprintf(n->reason, sizeof(n->reason), "%s", text_in(json, "reason"));
+	snprintf(n->host, sizeof(n->host), "%s", text_in(json, "host"));
 	n->pid = (pid_t)json_get_int(json, "pid");
 	n->restarts = (uint64_t)json_get_int(json, "restarts");
 	n->answers = json_type_of(json_get(json, "term")) == JSON_INTEGER;
@@ -90,6 +95,8 @@ static enum db_err look(struct cluster_state *c, struct errmsg *em)
 		take_node(&c->nodes[c->count++], node);
 	snprintf(c->master, sizeof(c->master), "%s", text_in(json, "master"));
 	snprintf(c->version, sizeof(c->version), "%s", text_in(json, "version"));
+	snprintf(c->host, sizeof(c->host), "%s", text_in(json, "host"));
+	c->has_hosts = json_count(json_get(json, "hosts")) > 1;
 	c->uptime_ms = (uint64_t)json_get_int(json, "uptime_ms");
 fini:
 	json_free(json);
@@ -105,6 +112,11 @@ static const struct node_state *find(const struct cluster_state *c, const char *
 		if (strcmp(c->nodes[i].id, id) == 0)
 			return &c->nodes[i];
 	return NULL;
+}
+
+static bool is_here(const struct cluster_state *c, const struct node_state *n)
+{
+	return n != NULL && strcmp(n->host, c->host) == 0;
 }
 
 static const char *named(const char *version)
@@ -138,8 +150,8 @@ static enum exit_code await_up(const char *data_dir, const struct node_state *be
 		if (n == NULL)
 			return fail(before->id, "is no member any more");
 		if (n->pid != 0 && n->pid != before->pid && n->keeps_up) {
-			printf("%s runs %s, up after %.1f s\n", n->id, named(n->version),
-			       (double)(now_ms - begun_ms) / 1000);
+			printf("%s%s%s runs %s, up after %.1f s\n", n->id, c->has_hosts ? " on host " : "",
+			       c->has_hosts ? n->host : "", named(n->version), (double)(now_ms - begun_ms) / 1000);
 			fflush(stdout);
 			return EXIT_OK;
 		}
@@ -175,8 +187,9 @@ static bool is_alone(const struct cluster_state *c)
 	return voters <= 1;
 }
 
-/* The supervisor's objection may pass: just after a handover, or after another node's restart, not every node is up. */
-static enum exit_code order(const char *data_dir, const char *request, uint64_t patience_ms)
+/* The supervisor's objection may pass: just after a handover, or after another node's restart, not every node is up.
+ * host NULL: ours. */
+static enum exit_code order(const char *data_dir, const char *host, const char *request, uint64_t patience_ms)
 {
 	uint64_t deadline_ms = clock_mono_ms() + patience_ms;
 	struct command_result r = {0};
@@ -184,9 +197,9 @@ static enum exit_code order(const char *data_dir, const char *request, uint64_t 
 	enum db_err err;
 
 	do {
-		err = command_ask_for_result(request, &r, &em);
+		err = host != NULL ? other_hosts_ask(host, request, &r, &em) : command_ask_for_result(request, &r, &em);
 		if (err != DB_OK)
-			return command_unreachable(data_dir, err, &em);
+			return host != NULL ? fail(em.text, "") : command_unreachable(data_dir, err, &em);
 		if (strcmp(r.code, "NOT_NOW") != 0)
 			break;
 		poll(NULL, 0, POLL_MS);
@@ -215,7 +228,8 @@ static enum exit_code restart_node(const char *data_dir, const char *id, uint64_
 	}
 	snprintf(request, sizeof(request), "{\"command\":\"restart\",\"address\":\"%s\"}", before.id);
 	if (code == EXIT_OK)
-		code = order(data_dir, request, patience_ms);
+		code = order(data_dir, is_here(c, &before) ? NULL : before.host, request,
+			     c->has_hosts ? PATIENCE_MS : patience_ms);
 	return code == EXIT_OK ? await_up(data_dir, &before, c) : code;
 }
 
@@ -229,7 +243,7 @@ static const struct node_state *not_heard_of(const struct cluster_state *before,
 
 	for (i = 0; i < before->count; i++) {
 		n = find(c, before->nodes[i].id);
-		if (before->nodes[i].answers && n != NULL && !n->answers)
+		if (before->nodes[i].answers && is_here(c, n) && !n->answers)
 			return n;
 	}
 	return NULL;
@@ -251,7 +265,8 @@ static enum exit_code await_successor(const char *data_dir, uint64_t begun_ms, s
 			continue;
 		silent = not_heard_of(&before, c);
 		if (silent == NULL) {
-			printf("the supervisor runs %s, and has taken over the nodes\n", named(c->version));
+			printf("the supervisor%s%s runs %s, and has taken over the nodes\n",
+			       c->has_hosts ? " of host " : "", c->has_hosts ? c->host : "", named(c->version));
 			return EXIT_OK;
 		}
 	}
@@ -282,7 +297,7 @@ static enum exit_code replace_supervisor(const char *data_dir, const char *self,
 		fail("the supervisor is not replaced", em.text);
 		code = EXIT_USAGE;
 	} else {
-		code = order(data_dir, request, 0);
+		code = order(data_dir, NULL, request, 0);
 		if (code == EXIT_OK)
 			code = await_successor(data_dir, begun_ms, c);
 	}
@@ -300,9 +315,9 @@ static enum exit_code restart_all(const char *data_dir, const char *self, struct
 	size_t i;
 
 	for (i = 0; i < before.count && code == EXIT_OK; i++)
-		if (strcmp(before.nodes[i].id, before.master) != 0)
+		if (is_here(&before, &before.nodes[i]) && strcmp(before.nodes[i].id, before.master) != 0)
 			code = restart_node(data_dir, before.nodes[i].id, PATIENCE_MS, c);
-	if (code == EXIT_OK && before.master[0] != '\0')
+	if (code == EXIT_OK && is_here(&before, find(&before, before.master)))
 		code = restart_node(data_dir, before.master, PATIENCE_MS, c);
 	return code == EXIT_OK ? replace_supervisor(data_dir, self, c) : code;
 }

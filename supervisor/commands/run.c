@@ -4,7 +4,7 @@
  *
  * With --daemon all work is done in a child that is forked first, as NNG and libevent start threads and cannot be
  * forked later. The child reports the start through a pipe: one byte, the exit code as a digit, then the text to print.
- * So the waiting parent returns 0 only when the supervisor is up.
+ * So the waiting parent returns 0 only when the supervisor is up; with --join, when this host's node votes.
  */
 #include "supervisor/commands/commands.h"
 
@@ -22,6 +22,8 @@
 #include "common/base/bind.h"
 #include "common/base/log.h"
 #include "common/base/owner.h"
+#include "supervisor/commands/join.h"
+#include "supervisor/commands/standby.h"
 #include "supervisor/daemon/claim.h"
 #include "supervisor/daemon/supervisor.h"
 #include "supervisor/daemon/timeline.h"
@@ -86,12 +88,8 @@ static void note_refusal(const char *text)
 static enum db_err prepare(struct cluster_config *config, const struct run_options *o, int original_dir,
 			   struct errmsg *em)
 {
-	enum db_err err = claim_check_lost(em);
+	enum db_err err = datadir_config(config, &o->config, original_dir, em);
 
-	if (err != DB_OK)
-		return err;
-	claim_renew(&o->config);
-	err = datadir_config(config, &o->config, original_dir, em);
 	if (err == DB_OK)
 		err = owner_become(DATADIR_ROSTER, em);
 	if (err == DB_OK && config_has_tls(config)) /* otherwise nodes would be started and end one after the other */
@@ -99,7 +97,7 @@ static enum db_err prepare(struct cluster_config *config, const struct run_optio
 	if (err != DB_OK)
 		return err;
 	log_set(config->logging.level, config->logging.format);
-	return datadir_token(config, em);
+	return datadir_token(config, &o->config, em);
 }
 
 static void report_started(int report_fd, const struct cluster_config *config, const char *data_dir, const char *by)
@@ -116,7 +114,29 @@ static void report_started(int report_fd, const struct cluster_config *config, c
 	report(report_fd, EXIT_OK, text);
 }
 
-static enum exit_code run_locked(const struct run_options *o, int original_dir, int report_fd, const char *data_dir)
+/* Returns when the data directory is a member's. With --standby the start is reported before; then *report_fd is -1. */
+static enum db_err become_member(const struct run_options *o, int original_dir, int *report_fd, struct errmsg *em)
+{
+	struct cluster_config config;
+	struct standby *s = NULL;
+	bool needed = false;
+	enum db_err err = join_prepare(&needed, &config, &o->config, original_dir, em);
+
+	if (err == DB_OK && needed)
+		err = standby_create(&s, &config, o->join, em);
+	if (s == NULL)
+		return err;
+	log_info("%s", standby_text(s));
+	if (o->join == NULL) {
+		report(*report_fd, EXIT_OK, standby_text(s));
+		*report_fd = -1;
+	}
+	err = standby_wait(s, em);
+	standby_free(s);
+	return err;
+}
+
+static enum exit_code run_member(const struct run_options *o, int original_dir, int report_fd, const char *data_dir)
 {
 	char by[AUDIT_BY_MAX];
 	struct cluster_config config;
@@ -145,6 +165,23 @@ static enum exit_code run_locked(const struct run_options *o, int original_dir, 
 	code = serve(s);
 	supervisor_free(s);
 	return code;
+}
+
+static enum exit_code run_locked(const struct run_options *o, int original_dir, int report_fd, const char *data_dir)
+{
+	struct errmsg em = {0};
+	enum db_err err = claim_check_lost(&em);
+
+	if (err == DB_OK)
+		claim_renew(&o->config);
+	if (err == DB_OK && o->config.joins)
+		err = become_member(o, original_dir, &report_fd, &em);
+	if (err == DB_OK)
+		return run_member(o, original_dir, report_fd, data_dir);
+	if (err == DB_CLOSED)
+		return report(report_fd, report_fd < 0 ? EXIT_OK : EXIT_FAILED, em.text);
+	note_refusal(em.text);
+	return report_error(report_fd, err, &em);
 }
 
 /* In the data directory. */
@@ -246,7 +283,7 @@ static enum exit_code run_in_background(const struct run_options *o, int origina
 		code = await_report(ends[0]);
 	}
 	close(ends[0]);
-	return code;
+	return code == EXIT_OK && o->join != NULL ? join_await_vote(o->data_dir) : code;
 }
 
 enum exit_code command_run(const struct run_options *o)

@@ -9,7 +9,7 @@
 #include "common/base/config.h"
 #include "common/base/json.h"
 
-#define COLUMNS  12
+#define COLUMNS  13
 #define CELL_MAX 80
 
 struct table {
@@ -50,6 +50,7 @@ static void fill_row(char row[COLUMNS][CELL_MAX], const struct json *node)
 	number_cell(row[9], node, "lag_ms", " ms");
 	number_cell(row[10], node, "restarts", "");
 	snprintf(row[11], CELL_MAX, "%s", json_get_bool(node, "voting") ? "yes" : "no");
+	snprintf(row[12], CELL_MAX, "%s", string_of(node, "host", "-"));
 }
 
 static void put_table(struct buf *b, const struct table *t, const bool right[COLUMNS])
@@ -121,6 +122,16 @@ static void put_change(struct buf *b, const struct json *json)
 
 	if (change != NULL)
 		buf_printf(b, "members: %s\n", change);
+}
+
+static void put_warnings(struct buf *b, const struct json *json)
+{
+	const struct json *warning;
+
+	if (json_count(json_get(json, "hosts")) > 1)
+		buf_printf(b, "as seen from host %s\n", string_of(json, "host", "-"));
+	for (warning = json_first(json_get(json, "warnings")); warning != NULL; warning = json_next(warning))
+		buf_printf(b, "%s\n", json_as_string(warning));
 }
 
 static void put_refused(struct buf *b, const struct json *json)
@@ -199,8 +210,9 @@ free_all:
 
 enum db_err status_text_put(struct buf *b, const char *text, size_t len, struct errmsg *em)
 {
-	static const char *const titles[COLUMNS] = {"ID",      "ROLE",    "STATE",     "PID", "HTTP",     "TERM",
-						    "DURABLE", "APPLIED", "COMMITTED", "LAG", "RESTARTS", "VOTING"};
+	static const char *const titles[COLUMNS] = {"ID",       "ROLE",    "STATE",   "PID",       "HTTP",
+						    "TERM",     "DURABLE", "APPLIED", "COMMITTED", "LAG",
+						    "RESTARTS", "VOTING",  "HOST"};
 	static const bool right[COLUMNS] = {
 	    [3] = true, [5] = true, [6] = true, [7] = true, [8] = true, [9] = true, [10] = true};
 	struct table *t = calloc(1, sizeof(*t));
@@ -217,6 +229,10 @@ enum db_err status_text_put(struct buf *b, const char *text, size_t len, struct 
 		err = errmsg_set(em, DB_INVALID, "the supervisor's answer is not understood");
 		goto free_all;
 	}
+	if (json_get_bool(json, "standby")) {
+		buf_printf(b, "%s\n", string_of(json, "reason", "-"));
+		goto free_all;
+	}
 	put_headline(b, json);
 	t->columns = COLUMNS;
 	for (i = 0; i < COLUMNS; i++)
@@ -226,6 +242,7 @@ enum db_err status_text_put(struct buf *b, const char *text, size_t len, struct 
 		fill_row(t->cells[t->rows++], node);
 	put_table(b, t, right);
 	put_change(b, json);
+	put_warnings(b, json);
 	put_versions(b, json);
 	put_refused(b, json);
 	for (node = json_first(nodes); node != NULL; node = json_next(node)) {

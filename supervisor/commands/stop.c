@@ -1,5 +1,5 @@
 /*
- * stop.c - `grizzly-supervisor stop`: afterwards no process of the cluster runs, whatever its state was.
+ * stop.c - `grizzly-supervisor stop`: afterwards no process of the cluster runs on this host, whatever its state was.
  *
  * Asks the supervisor to end its nodes and itself. A supervisor that does not react is killed. Nodes that run without a
  * supervisor are ended from here.
@@ -14,11 +14,12 @@
 #include "common/base/clock.h"
 #include "common/base/owner.h"
 #include "supervisor/commands/commands.h"
+#include "supervisor/commands/other_hosts.h"
 #include "supervisor/daemon/adopt.h"
 #include "supervisor/daemon/resident.h"
 
 #define ASK_TIMEOUT_MS  5000u
-#define STOP_TIMEOUT_MS (CLUSTER_STOP_MS + 10000u)
+#define STOP_TIMEOUT_MS (CLUSTER_SWITCHOVER_MS + CLUSTER_STOP_MS + 10000u)
 #define STOP_RETRY_MS   100u
 #define KILL_TIMEOUT_MS 5000u
 
@@ -37,14 +38,14 @@ static bool await_end(const struct process *p, uint64_t deadline_ms)
 }
 
 /* Asks until the supervisor answers or the time is over. DB_OK: it is stopping, or gone. */
-static enum db_err ask_to_stop(const struct process *supervisor, struct errmsg *em)
+static enum db_err ask_to_stop(const struct process *supervisor, bool all_hosts, struct errmsg *em)
 {
 	uint64_t deadline_ms = clock_mono_ms() + ASK_TIMEOUT_MS;
 	struct command_result r = {0};
 	enum db_err err;
 
 	do {
-		err = command_ask_for_result("{\"command\":\"stop\"}", &r, em);
+		err = command_ask_for_result(all_hosts ? STOP_ALL_REQUEST : "{\"command\":\"stop\"}", &r, em);
 		/* A supervisor that ends quickly may be gone before its answer was sent; one that has just been started
 		 * does not listen yet. */
 		if (err != DB_OK && await_end(supervisor, clock_mono_ms() + STOP_RETRY_MS))
@@ -55,7 +56,7 @@ static enum db_err ask_to_stop(const struct process *supervisor, struct errmsg *
 
 /* Ends the supervisor, by force if it does not react. That is safe: nodes run without it, and its term file is durable.
  * EXIT_OK: it is gone, but its nodes may still run. */
-static enum exit_code stop_supervisor(pid_t pid)
+static enum exit_code stop_supervisor(pid_t pid, bool all_hosts)
 {
 	struct process supervisor;
 	struct errmsg em = {0};
@@ -64,7 +65,7 @@ static enum exit_code stop_supervisor(pid_t pid)
 
 	if (process_adopt(&supervisor, pid, 0, &em) != DB_OK)
 		return EXIT_OK; /* it has just ended */
-	heard = ask_to_stop(&supervisor, &em) == DB_OK;
+	heard = ask_to_stop(&supervisor, all_hosts, &em) == DB_OK;
 	if (heard && await_end(&supervisor, clock_mono_ms() + STOP_TIMEOUT_MS))
 		goto close_process;
 	fprintf(stderr,
@@ -186,7 +187,7 @@ static enum db_err lock_as_owner(int *fd, pid_t *holder, struct errmsg *em)
 	return err;
 }
 
-enum exit_code command_stop(const char *data_dir)
+static enum exit_code stop_this_host(const char *data_dir, bool all_hosts)
 {
 	char path[PATH_MAX];
 	struct errmsg em = {0};
@@ -213,7 +214,7 @@ enum exit_code command_stop(const char *data_dir)
 	err = lock_as_owner(&lock_fd, &holder, &em);
 	if (err == DB_BUSY && holder > 0) {
 		had_supervisor = true;
-		code = stop_supervisor(holder);
+		code = stop_supervisor(holder, all_hosts);
 		if (code != EXIT_OK)
 			return code;
 		err = lock_as_owner(&lock_fd, &holder, &em);
@@ -225,10 +226,25 @@ enum exit_code command_stop(const char *data_dir)
 	code = stop_left_nodes(&count); /* none is left by a supervisor that ended in order */
 	close(lock_fd);
 	if (code == EXIT_OK && had_supervisor)
-		printf("stopped\n");
+		printf("stopped%s\n", all_hosts || !other_hosts_exist()
+					  ? ""
+					  : " this host; the other hosts go on (--all stops them, too)");
 	else if (code == EXIT_OK && count == 0)
 		printf("nothing runs\n");
 	else if (code == EXIT_OK)
 		printf("stopped %u node%s that ran without a supervisor\n", count, count == 1 ? "" : "s");
 	return code;
+}
+
+enum exit_code command_stop(const char *data_dir, bool all_hosts)
+{
+	enum exit_code others, own;
+	char path[PATH_MAX];
+
+	resident_plain_path(path, data_dir);
+	if (!all_hosts || datadir_enter(path, false, NULL) != DB_OK)
+		return stop_this_host(data_dir, all_hosts);
+	others = other_hosts_stop();
+	own = stop_this_host(path, true);
+	return own != EXIT_OK ? own : others;
 }

@@ -11,9 +11,11 @@
 #include "common/base/slotfile.h"
 #include "common/store/store.h"
 #include "common/store/standing.h"
+#include "supervisor/daemon/addresses.h"
+#include "supervisor/daemon/coordinator.h"
 #include "supervisor/daemon/datadir.h"
 
-static const char *const state_names[] = {"whole", "rebuilding", "wrong", "lost", "damaged"};
+static const char *const state_names[] = {"whole", "rebuilding", "wrong", "lost", "damaged", "elsewhere", "removed"};
 
 /* ---- one node */
 
@@ -106,6 +108,34 @@ static void note_term(struct survey *s, uint64_t term)
 		s->term = term;
 }
 
+/* With several hosts only the members on this one are looked at. */
+static enum db_err take_members(struct survey *s, const struct cluster_config *config, struct errmsg *em)
+{
+	struct coordinator_state stored;
+	char host[MEMBERS_HOST_MAX];
+	enum db_err err = coordinator_read(DATADIR_TERM, &stored, em);
+	unsigned n;
+
+	s->members = stored.members;
+	if (err != DB_OK || !members_name_hosts(&s->members))
+		return err;
+	err = addresses_own_host(host, config, em);
+	for (n = 0; n < MEMBERS_MAX && err == DB_OK; n++) {
+		const struct members_entry *e = &s->members.entries[n];
+
+		if (!members_present(e->state)) {
+			s->nodes[n].state = SURVEY_REMOVED;
+			continue;
+		}
+		s->node_count = n + 1;
+		if (members_is_on(e, host) || datadir_has_node(n + 1)) /* the disk may be in a new machine */
+			continue;
+		s->nodes[n].state = SURVEY_ELSEWHERE;
+		snprintf(s->nodes[n].why, sizeof(s->nodes[n].why), "on host %s", e->host);
+	}
+	return err;
+}
+
 enum db_err survey_take(struct survey *s, const struct cluster_config *config, struct errmsg *em)
 {
 	enum db_err err;
@@ -116,8 +146,10 @@ enum db_err survey_take(struct survey *s, const struct cluster_config *config, s
 	/* Members may have been added since the configuration was written. */
 	s->node_count =
 	    datadir_last_node() > config_node_count(config) ? datadir_last_node() : config_node_count(config);
+	err = take_members(s, config, em);
 	s->best = s->seen_best = s->node_count;
-	err = store_init_sqlite(em);
+	if (err == DB_OK)
+		err = store_init_sqlite(em);
 	if (err == DB_OK)
 		err = ledger_read(&s->seen, em);
 	if (err == DB_CORRUPT) {
@@ -127,7 +159,8 @@ enum db_err survey_take(struct survey *s, const struct cluster_config *config, s
 	}
 	for (n = 0; n < s->node_count && err == DB_OK; n++) {
 		snprintf(dir, sizeof(dir), "node%u", n + 1);
-		err = look_at(&s->nodes[n], dir, config, em);
+		if (s->nodes[n].state < SURVEY_ELSEWHERE)
+			err = look_at(&s->nodes[n], dir, config, em);
 		if (better(s, n))
 			s->best = n;
 		s->whole += s->nodes[n].state == SURVEY_WHOLE;
@@ -194,7 +227,8 @@ void survey_print(const struct survey *s)
 	unsigned n;
 
 	for (n = 0; n < s->node_count; n++)
-		print_node(s, n);
+		if (s->nodes[n].state != SURVEY_REMOVED)
+			print_node(s, n);
 	if (s->best < s->node_count)
 		print_missing(s);
 	else

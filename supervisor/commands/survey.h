@@ -11,6 +11,7 @@
 
 #include "common/base/config.h"
 #include "common/base/err.h"
+#include "common/base/members.h"
 #include "common/wal/record.h"
 #include "supervisor/daemon/ledger.h"
 
@@ -20,16 +21,19 @@ enum survey_state {
 	SURVEY_WRONG,      /* it differed from its master's database */
 	SURVEY_LOST,       /* there is nothing */
 	SURVEY_DAMAGED,    /* it cannot be opened */
+	SURVEY_ELSEWHERE,  /* on another host */
+	SURVEY_REMOVED,    /* no member of a cluster over several hosts */
 };
 
 struct survey_node {
 	enum survey_state state;
 	struct wal_pos last; /* of what can be opened */
 	uint64_t promised_term;
-	char why[ERRMSG_TEXT_MAX]; /* LOST, DAMAGED */
+	char why[ERRMSG_TEXT_MAX]; /* LOST, DAMAGED, ELSEWHERE */
 };
 
 struct survey {
+	struct members members; /* as the supervisor has stored them */
 	unsigned node_count;
 	unsigned whole; /* how many are SURVEY_WHOLE */
 	unsigned best;  /* the node that would be the master; node_count: none can be */

@@ -21,10 +21,12 @@
 #include "supervisor/daemon/timeline.h"
 
 #define READ_BYTES     65536u
+#define HOST_KEY       ",\"host\":"
 #define FOLLOW_POLL_MS 200
 
 struct shown {
 	bool json;
+	bool hosts; /* the table has a column for the host that noted an event */
 	size_t damaged;
 };
 
@@ -47,11 +49,13 @@ static void put_cell(const struct json *event, const char *key, int width)
 		printf("  %*s", width, "-");
 }
 
-static void put_row(const struct json *event)
+static void put_row(const struct json *event, bool hosts)
 {
 	printf("%-24s  %-17s  %-6s", string_of(event, "time"), string_of(event, "event"), string_of(event, "node"));
 	put_cell(event, "term", 5);
 	put_cell(event, "lsn", 9);
+	if (hosts)
+		printf("  %-15s", string_of(event, "host"));
 	printf("  %s\n", string_of(event, "text"));
 }
 
@@ -64,13 +68,14 @@ static void show_line(struct shown *s, const char *line, size_t len)
 	else if (s->json)
 		printf("%.*s\n", (int)len, line);
 	else
-		put_row(event);
+		put_row(event, s->hosts);
 	json_free(event);
 }
 
-static void put_titles(void)
+static void put_titles(bool hosts)
 {
-	printf("%-24s  %-17s  %-6s  %5s  %9s  %s\n", "TIME (UTC)", "EVENT", "NODE", "TERM", "LSN", "WHAT HAPPENED");
+	printf("%-24s  %-17s  %-6s  %5s  %9s  %s%s\n", "TIME (UTC)", "EVENT", "NODE", "TERM", "LSN",
+	       hosts ? "SEEN ON HOST     " : "", "WHAT HAPPENED");
 }
 
 /* ---- files */
@@ -191,8 +196,9 @@ enum db_err timeline_show(const struct timeline_view *view, struct errmsg *em)
 		err = read_more(&b, fd, em);
 	if (err == DB_OK && b.failed)
 		err = errmsg_set(em, DB_NOMEM, "no memory for the timeline");
+	s.hosts = b.len > 0 && memmem(b.data, b.len, HOST_KEY, strlen(HOST_KEY)) != NULL;
 	if (err == DB_OK && !view->json)
-		put_titles();
+		put_titles(s.hosts);
 	if (err == DB_OK)
 		show_lines(&s, &b, start_of_last(&b, view->last));
 	if (err == DB_OK && view->follow)

@@ -17,7 +17,6 @@
 #include "common/base/log.h"
 #include "supervisor/daemon/resident.h"
 
-#define HOST_MAX        256
 #define REPLICATION_OFF 100u
 #define ACKS_OFF        200u
 #define PORT_LOOK_MS    20
@@ -25,7 +24,7 @@
 
 /* ---- reading an address */
 
-static enum db_err split(const char *text, char host[HOST_MAX], unsigned *port, struct errmsg *em)
+enum db_err addresses_split(const char *text, char host[ADDRESSES_NAME_MAX], unsigned *port, struct errmsg *em)
 {
 	const char *colon = strrchr(text, ':');
 	size_t len = colon == NULL ? 0 : (size_t)(colon - text);
@@ -34,7 +33,7 @@ static enum db_err split(const char *text, char host[HOST_MAX], unsigned *port, 
 
 	if (colon != NULL && colon[1] >= '0' && colon[1] <= '9' && strlen(colon + 1) <= 5)
 		v = strtoul(colon + 1, &end, 10);
-	if (end == NULL || *end != '\0' || v < 1 || v > 65535 || len == 0 || len >= HOST_MAX)
+	if (end == NULL || *end != '\0' || v < 1 || v > 65535 || len == 0 || len >= ADDRESSES_NAME_MAX)
 		return errmsg_set(em, DB_INVALID, "\"%.100s\" is not an address like host:port", text);
 	if (text[0] == '[' && text[len - 1] == ']') {
 		text++;
@@ -101,58 +100,125 @@ static bool is_of_interface(const struct address *a)
 
 static bool is_own_name(const char *host)
 {
-	char own[HOST_MAX] = "";
+	char own[ADDRESSES_NAME_MAX] = "";
 
 	if (strcasecmp(host, "localhost") == 0)
 		return true;
 	return gethostname(own, sizeof(own) - 1) == 0 && strcasecmp(host, own) == 0;
 }
 
-/* Every node listens at "bind": the address has to be that one, or lead to it. */
-static enum db_err check_host(const char *host, const struct cluster_config *config, struct errmsg *em)
+enum db_err addresses_own_host(char out[MEMBERS_HOST_MAX], const struct cluster_config *config, struct errmsg *em)
 {
-	struct address given, bound;
-	bool known = parse_numeric(host, &given);
+	const struct addrinfo *at;
+	struct addrinfo *found;
+	enum db_err err = bind_find(&found, config->bind, 0, em);
 
-	if (strcasecmp(host, config->bind) == 0 || is_own_name(host) || (known && is_loopback(&given)))
-		return DB_OK;
-	if (!known || !is_of_interface(&given))
-		return errmsg_set(
-		    em, DB_INVALID,
-		    "\"%.100s\" is not an address of this host; nodes on other hosts need a coordinator that "
-		    "spans hosts, which is not available",
-		    host);
-	if (parse_numeric(config->bind, &bound) && !is_wildcard(&bound) && memcmp(&given, &bound, sizeof(given)) != 0)
-		return errmsg_set(em, DB_INVALID,
-				  "every node of this cluster listens at %s (setting \"bind\"), not at %s",
-				  config->bind, host);
-	return DB_OK;
+	if (err != DB_OK)
+		return err;
+	at = bind_choose(found);
+	if (getnameinfo(at->ai_addr, at->ai_addrlen, out, MEMBERS_HOST_MAX, NULL, 0, NI_NUMERICHOST) != 0)
+		err = errmsg_set(em, DB_INVALID, "bind: \"%s\" has no usable address", config->bind);
+	freeaddrinfo(found);
+	return err;
 }
 
-static enum db_err read_address(const char *text, const struct cluster_config *config, unsigned *port,
-				struct errmsg *em)
+bool addresses_names_one_host(const char *host)
 {
-	char host[HOST_MAX];
-	enum db_err err = split(text, host, port, em);
+	struct address a;
 
-	return err == DB_OK ? check_host(host, config, em) : err;
+	return parse_numeric(host, &a) && !is_wildcard(&a) && strcmp(host, "127.0.0.1") != 0 &&
+	       strcmp(host, "::1") != 0;
+}
+
+uint16_t addresses_endpoint_port(const struct members *m, const char *host)
+{
+	uint32_t there = members_on_host(m, host);
+
+	return there == 0 ? 0 : m->entries[__builtin_ctz(there)].endpoint_port;
+}
+
+/* The node that the port belongs to on a host with this endpoint; 0: none. */
+static unsigned standard_node(unsigned endpoint_port, unsigned port)
+{
+	unsigned k = port - endpoint_port;
+
+	if (port > endpoint_port && k <= MEMBERS_MAX)
+		return k;
+	k -= REPLICATION_OFF;
+	return port > endpoint_port + REPLICATION_OFF && k <= MEMBERS_MAX ? k : 0;
+}
+
+/* An address that a client has given. */
+struct place {
+	char host[MEMBERS_HOST_MAX]; /* as the members name it, or would */
+	unsigned port;
+	bool own;
+	unsigned endpoint_port; /* of that host; 0: it is another host, without members */
+};
+
+/* Whether an address other than "bind" leads to the nodes of this host, or is commonly written for it. */
+static bool means_this_host(const struct address *given, const struct place *at, const struct addresses *a)
+{
+	struct address bound;
+
+	if (addresses_endpoint_port(a->members, at->host) != 0)
+		return false;
+	if (parse_numeric(a->host, &bound) && is_wildcard(&bound))
+		return is_loopback(given) || is_of_interface(given);
+	return is_loopback(given) &&
+	       (!addresses_names_one_host(at->host) || standard_node(a->config->http_port, at->port) != 0);
+}
+
+static enum db_err read_address(struct place *at, const char *text, const struct addresses *a, struct errmsg *em)
+{
+	char host[ADDRESSES_NAME_MAX];
+	struct address given;
+	enum db_err err = addresses_split(text, host, &at->port, em);
+
+	if (err != DB_OK)
+		return err;
+	at->own = strcasecmp(host, a->config->bind) == 0 || is_own_name(host);
+	if (!at->own) {
+		if (!parse_numeric(host, &given) || is_wildcard(&given))
+			return errmsg_set(em, DB_INVALID,
+					  "\"%.100s\" is not an address of this host; another host is named by the IP "
+					  "address that it binds",
+					  host);
+		inet_ntop(given.family, &given.u, at->host, sizeof(at->host));
+		at->own = strcmp(at->host, a->host) == 0 || means_this_host(&given, at, a);
+	}
+	if (at->own)
+		snprintf(at->host, sizeof(at->host), "%s", a->host);
+	at->endpoint_port = at->own ? a->config->http_port : addresses_endpoint_port(a->members, at->host);
+	return DB_OK;
 }
 
 /* ---- members */
 
-static bool uses(const struct members_entry *e, unsigned port)
+static uint32_t members_at(const struct members *m, const struct place *at)
 {
-	return members_present(e->state) &&
-	       (e->http_port == port || e->replication_port == port || e->ack_port == port);
+	return at->endpoint_port == 0 ? 0 : members_on_host(m, at->host);
 }
 
-static unsigned member_at(const struct members *m, unsigned port)
+/* The ports at which the entry's node listens; returns how many. */
+static size_t ports_of(const struct members_entry *e, unsigned out[4])
 {
-	unsigned n;
+	out[0] = e->http_port;
+	out[1] = e->replication_port;
+	out[2] = e->ack_port;
+	out[3] = e->http_port + MEMBERS_CONTROL_SPREAD;
+	return e->host[0] == '\0' ? 3 : 4;
+}
+
+static unsigned member_at(const struct members *m, uint32_t among, unsigned port)
+{
+	unsigned n, ports[4];
+	size_t i;
 
 	for (n = 0; n < MEMBERS_MAX; n++)
-		if (uses(&m->entries[n], port))
-			return n;
+		for (i = (among >> n & 1) != 0 ? ports_of(&m->entries[n], ports) : 0; i > 0; i--)
+			if (ports[i - 1] == port)
+				return n;
 	return MEMBERS_NOBODY;
 }
 
@@ -170,10 +236,11 @@ static bool parse_node_id(const char *text, unsigned *out)
 	return true;
 }
 
-enum db_err addresses_find(unsigned *out, const char *text, const struct members *m,
-			   const struct cluster_config *config, struct errmsg *em)
+enum db_err addresses_find(unsigned *out, const char *text, const struct addresses *a, struct errmsg *em)
 {
-	unsigned port;
+	const struct members *m = a->members;
+	struct place at;
+	uint32_t there;
 	enum db_err err;
 
 	if (parse_node_id(text, out)) {
@@ -181,24 +248,17 @@ enum db_err addresses_find(unsigned *out, const char *text, const struct members
 			return DB_OK;
 		return errmsg_set(em, DB_NOTFOUND, "there is no node \"%.60s\" in this cluster", text);
 	}
-	err = read_address(text, config, &port, em);
+	err = read_address(&at, text, a, em);
 	if (err != DB_OK)
 		return err;
-	*out = member_at(m, port);
+	there = members_at(m, &at);
+	if (members_name_hosts(m) && at.port == at.endpoint_port && __builtin_popcount(there) == 1)
+		*out = (unsigned)__builtin_ctz(there);
+	else
+		*out = member_at(m, there, at.port);
 	if (*out == MEMBERS_NOBODY)
 		return errmsg_set(em, DB_NOTFOUND, "no node of this cluster has the address \"%.100s\"", text);
 	return DB_OK;
-}
-
-/* The node that the port belongs to by the configuration; 0: none. */
-static unsigned standard_node(const struct cluster_config *config, unsigned port)
-{
-	unsigned k = port - config->http_port;
-
-	if (port > config->http_port && k <= MEMBERS_MAX)
-		return k;
-	k -= REPLICATION_OFF;
-	return port > config->http_port + REPLICATION_OFF && k <= MEMBERS_MAX ? k : 0;
 }
 
 static unsigned next_number(const struct members *m)
@@ -210,17 +270,16 @@ static unsigned next_number(const struct members *m)
 	return n;
 }
 
-static enum db_err check_ports(const struct members_entry *e, const struct members *m,
-			       const struct cluster_config *config, struct errmsg *em)
+static enum db_err check_ports(const struct members_entry *e, const struct members *m, const struct place *at,
+			       struct errmsg *em)
 {
-	const unsigned ports[] = {e->http_port, e->replication_port, e->ack_port};
-	unsigned n;
-	size_t i;
+	unsigned n, ports[4];
+	size_t i, count = ports_of(e, ports);
 
-	for (i = 0; i < sizeof(ports) / sizeof(ports[0]); i++) {
-		if (ports[i] == config->http_port)
+	for (i = 0; i < count; i++) {
+		if (ports[i] == at->endpoint_port)
 			return errmsg_set(em, DB_INVALID, "port %u is the endpoint's", ports[i]);
-		n = member_at(m, ports[i]);
+		n = member_at(m, members_at(m, at), ports[i]);
 		if (n != MEMBERS_NOBODY)
 			return errmsg_set(
 			    em, DB_INVALID,
@@ -230,36 +289,76 @@ static enum db_err check_ports(const struct members_entry *e, const struct membe
 	return DB_OK;
 }
 
-enum db_err addresses_new(unsigned *out, struct members_entry *entry, const char *text, const struct members *m,
-			  const struct cluster_config *config, struct errmsg *em)
+/* Other hosts must be able to reach this one by the address that it binds. */
+static enum db_err check_reachable(const struct place *at, const struct addresses *a, struct errmsg *em)
 {
-	unsigned port, k;
-	enum db_err err = read_address(text, config, &port, em);
+	struct address own, other;
 
+	if (parse_numeric(a->host, &own) && parse_numeric(at->host, &other) && !is_wildcard(&own) &&
+	    is_loopback(&own) == is_loopback(&other))
+		return DB_OK;
+	return errmsg_set(em, DB_INVALID,
+			  "%s is not an address of this host, and another host cannot reach this one at %s: set "
+			  "\"bind\" to its own address on their network, then stop and start it",
+			  at->host, a->host);
+}
+
+/* Chooses the number and the ports. On a host without members the given port is the endpoint's. */
+static enum db_err place_node(unsigned *out, struct members_entry *entry, const struct place *at,
+			      const struct members *m, struct errmsg *em)
+{
+	unsigned endpoint_port = at->endpoint_port != 0 ? at->endpoint_port : at->port;
+	unsigned k = standard_node(endpoint_port, at->port), port = at->port;
+	bool standard = k > 0 && m->entries[k - 1].state == MEMBERS_NONE;
+	bool hosts = !at->own || members_name_hosts(m);
+	unsigned spread = hosts ? MEMBERS_CONTROL_SPREAD : ACKS_OFF;
+
+	*out = standard ? k - 1 : next_number(m);
+	if (*out >= MEMBERS_MAX)
+		return errmsg_set(em, DB_FULL, "every number from node1 to node%u was used already", MEMBERS_MAX);
+	if (standard || (hosts && port == endpoint_port))
+		port = endpoint_port + *out + 1;
+	if (port + spread > 65535)
+		return errmsg_set(em, DB_INVALID, "port %u leaves no room for the ports up to port + %u", port, spread);
+	*entry = (struct members_entry){.state = MEMBERS_VOTER,
+					.http_port = (uint16_t)port,
+					.replication_port = (uint16_t)(port + REPLICATION_OFF),
+					.ack_port = (uint16_t)(port + ACKS_OFF)};
+	if (hosts) {
+		entry->endpoint_port = (uint16_t)endpoint_port;
+		memcpy(entry->host, at->host, sizeof(entry->host));
+	}
+	return check_ports(entry, m, at, em);
+}
+
+enum db_err addresses_new(unsigned *out, struct members_entry *entry, const char *text, const struct addresses *a,
+			  struct errmsg *em)
+{
+	const struct members *m = a->members;
+	struct place at = {0};
+	enum db_err err = read_address(&at, text, a, em);
+	uint32_t there;
+
+	if (err == DB_OK && !at.own)
+		err = check_reachable(&at, a, em);
 	if (err != DB_OK)
 		return err;
-	*out = member_at(m, port);
-	if (*out != MEMBERS_NOBODY) {
-		*entry = m->entries[*out];
-		return DB_OK;
+	there = members_at(m, &at);
+	*out = member_at(m, there, at.port);
+	if (members_name_hosts(m) && at.port == at.endpoint_port && there != 0) {
+		*out = (unsigned)__builtin_ctz(there);
+		if (!members_passing(m->entries[*out].state))
+			return errmsg_set(
+			    em, DB_INVALID,
+			    "host %s is a member already, with node%u. If its data directory was emptied, "
+			    "send REMOVE REPLICA node%u first: a node never comes back without its files. "
+			    "For a further node there, give that node's port",
+			    at.host, *out + 1, *out + 1);
 	}
-	k = standard_node(config, port);
-	if (k > 0 && m->entries[k - 1].state == MEMBERS_NONE) {
-		*out = k - 1;
-		members_standard_ports(entry, config, k);
-	} else {
-		*out = next_number(m);
-		if (*out >= MEMBERS_MAX)
-			return errmsg_set(em, DB_FULL, "every number from node1 to node%u was used already",
-					  MEMBERS_MAX);
-		if (port + ACKS_OFF > 65535)
-			return errmsg_set(em, DB_INVALID, "port %u leaves no room for port + 100 and port + 200", port);
-		entry->http_port = (uint16_t)port;
-		entry->replication_port = (uint16_t)(port + REPLICATION_OFF);
-		entry->ack_port = (uint16_t)(port + ACKS_OFF);
-	}
-	entry->state = MEMBERS_VOTER;
-	return check_ports(entry, m, config, em);
+	if (*out == MEMBERS_NOBODY)
+		return place_node(out, entry, &at, m, em);
+	*entry = m->entries[*out];
+	return DB_OK;
 }
 
 /* ---- free ports */
@@ -268,12 +367,12 @@ enum db_err addresses_new(unsigned *out, struct members_entry *entry, const char
 static enum db_err try_ports(const struct members_entry *entry, const struct cluster_config *config, unsigned *taken,
 			     struct errmsg *em)
 {
-	const unsigned ports[] = {entry->http_port, entry->replication_port, entry->ack_port};
+	unsigned ports[4];
+	size_t i, count = ports_of(entry, ports);
 	enum db_err err = DB_OK;
-	size_t i;
 	int fd;
 
-	for (i = 0; i < sizeof(ports) / sizeof(ports[0]) && err == DB_OK; i++) {
+	for (i = 0; i < count && err == DB_OK; i++) {
 		err = bind_listen(&fd, config->bind, ports[i], 1, em);
 		if (err == DB_OK)
 			close(fd);
@@ -285,7 +384,10 @@ static enum db_err try_ports(const struct members_entry *entry, const struct clu
 /* DB_BUSY, with the process that has the port. */
 static enum db_err name_taken(unsigned port, struct errmsg *em)
 {
-	errmsg_set(em, DB_BUSY, "port %u is in use; a node needs its port, port + 100 and port + 200", port);
+	errmsg_set(
+	    em, DB_BUSY,
+	    "port %u is in use; a node needs its port, port + 100 and port + 200 (with several hosts also + 300)",
+	    port);
 	return resident_blame(em, port);
 }
 
@@ -296,6 +398,26 @@ enum db_err addresses_check_free(const struct members_entry *entry, const struct
 	enum db_err err = try_ports(entry, config, &taken, em);
 
 	return err == DB_BUSY ? name_taken(taken, em) : err;
+}
+
+enum db_err addresses_check_control_ports(const struct members *m, const struct cluster_config *config,
+					  struct errmsg *em)
+{
+	unsigned n;
+	int fd;
+
+	for (n = 0; n < MEMBERS_MAX; n++) {
+		unsigned port = m->entries[n].http_port + MEMBERS_CONTROL_SPREAD;
+
+		if (!members_present(m->entries[n].state))
+			continue;
+		if (port > 65535)
+			return errmsg_set(em, DB_INVALID, "node%u would need port %u for other hosts", n + 1, port);
+		if (bind_listen(&fd, config->bind, port, 1, em) != DB_OK)
+			return errmsg_context(em, "node%u needs port %u for other hosts", n + 1, port);
+		close(fd);
+	}
+	return DB_OK;
 }
 
 /* Ports of processes that were just killed are free soon. */

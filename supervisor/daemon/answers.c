@@ -13,7 +13,7 @@
 #include "supervisor/daemon/addresses.h"
 #include "supervisor/daemon/status_json.h"
 
-static void put_result(struct buf *reply, const char *status, const char *code, const char *message, uint64_t id)
+void answers_put_result(struct buf *reply, const char *status, const char *code, const char *message, uint64_t id)
 {
 	struct json *json = json_new_object();
 
@@ -36,7 +36,7 @@ static bool put_ending(const struct answers *a, uint64_t id, struct buf *reply)
 	snprintf(code, sizeof(code), "ENDING node%u", v.ending_node + 1);
 	if (id != a->change.id || a->change.done || v.outcome[0] == '\0')
 		return false;
-	put_result(reply, "running", code, v.outcome, id);
+	answers_put_result(reply, "running", code, v.outcome, id);
 	return true;
 }
 
@@ -46,13 +46,13 @@ static void put_pending(const struct pending_answer *p, const char *what, uint64
 
 	snprintf(text, sizeof(text), "another %s was requested meanwhile", what);
 	if (id != p->id)
-		put_result(reply, "error", "FAILED", text, id);
+		answers_put_result(reply, "error", "FAILED", text, id);
 	else if (!p->done)
-		put_result(reply, "running", "", "", id);
+		answers_put_result(reply, "running", "", "", id);
 	else if (p->ok)
-		put_result(reply, "ok", "", p->text, id);
+		answers_put_result(reply, "ok", "", p->text, id);
 	else
-		put_result(reply, "error", "FAILED", p->text, id);
+		answers_put_result(reply, "error", "FAILED", p->text, id);
 }
 
 static void set_done(struct pending_answer *p, bool ok, const char *text)
@@ -62,19 +62,23 @@ static void set_done(struct pending_answer *p, bool ok, const char *text)
 	snprintf(p->text, sizeof(p->text), "%s", text);
 }
 
+static enum db_err find_node(const struct answers *a, unsigned *out, const char *text, struct errmsg *em)
+{
+	return addresses_find(out, text, &(struct addresses){cluster_members(a->cluster), a->config, a->host}, em);
+}
+
 static void answer_switchover(struct answers *a, const char *to, struct buf *reply)
 {
 	struct cluster_event ev = {.type = CLUSTER_SWITCHOVER, .node = CLUSTER_NOBODY};
 	struct errmsg em = {0};
 
-	if (to != NULL && (strncmp(to, "node", 4) != 0 ||
-			   addresses_find(&ev.node, to, cluster_members(a->cluster), a->config, &em) != DB_OK)) {
+	if (to != NULL && (strncmp(to, "node", 4) != 0 || find_node(a, &ev.node, to, &em) != DB_OK)) {
 		errmsg_set(&em, DB_NOTFOUND, "there is no node \"%.60s\" in this cluster", to);
-		put_result(reply, "error", "UNKNOWN_NODE", em.text, 0);
+		answers_put_result(reply, "error", "UNKNOWN_NODE", em.text, 0);
 		return;
 	}
 	if (a->switchover.id != 0 && !a->switchover.done) {
-		put_result(reply, "error", "FAILED", "another switchover is under way", 0);
+		answers_put_result(reply, "error", "FAILED", "another switchover is under way", 0);
 		return;
 	}
 	a->switchover.id++;
@@ -85,21 +89,63 @@ static void answer_switchover(struct answers *a, const char *to, struct buf *rep
 
 /* ---- members */
 
-/* During the step the core answers what it refuses, and what only undoes another request. Anything else it has
- * accepted. */
-static void ask_for_change(struct answers *a, const struct cluster_event *ev, struct buf *reply)
+/* During the step the core answers what it refuses, and what only undoes another request: true, and the answer is in
+ * a->immediate. Anything else it has accepted. */
+static bool is_answered_at_once(struct answers *a, const struct cluster_event *ev)
 {
 	a->asking_change = true;
 	a->immediate = (struct pending_answer){0};
 	a->feed(a->arg, ev);
 	a->asking_change = false;
-	if (a->immediate.done) {
-		put_pending(&a->immediate, "change", 0, reply);
-		return;
-	}
+	return a->immediate.done;
+}
+
+static void begin_change(struct answers *a, struct buf *reply)
+{
+	a->change_before = a->change;
 	a->change.id++;
 	a->change.done = false;
 	put_pending(&a->change, "change", a->change.id, reply);
+}
+
+static void ask_for_change(struct answers *a, const struct cluster_event *ev, struct buf *reply)
+{
+	if (is_answered_at_once(a, ev))
+		put_pending(&a->immediate, "change", 0, reply);
+	else
+		begin_change(a, reply);
+}
+
+static void put_busy(struct buf *reply)
+{
+	answers_put_result(reply, "error", "FAILED", "another change of the members is under way", 0);
+}
+
+static void on_invited(void *arg, const char *refusal)
+{
+	struct answers *a = arg;
+
+	a->inviting = false;
+	if (refusal != NULL)
+		set_done(&a->change, false, refusal);
+	else if (is_answered_at_once(a, &a->invited))
+		set_done(&a->change, a->immediate.ok, a->immediate.text);
+}
+
+/* The core hears of a node on another host only when that host has said that it can run it. */
+static void invite(struct answers *a, const struct cluster_event *ev, struct buf *reply)
+{
+	struct errmsg em = {0};
+
+	if (a->change.id != 0 && !a->change.done) {
+		put_busy(reply);
+	} else if (peers_invite(a->peers, &ev->u.add, on_invited, a, &em) != DB_OK) {
+		answers_put_result(reply, "error", "FAILED", em.text, 0);
+	} else {
+		a->inviting = true;
+		a->invited = *ev;
+		begin_change(a, reply);
+	}
 }
 
 static void answer_add(struct answers *a, const char *address, bool readonly, struct buf *reply)
@@ -107,42 +153,70 @@ static void answer_add(struct answers *a, const char *address, bool readonly, st
 	const struct members *members = cluster_members(a->cluster);
 	struct cluster_event ev = {.type = CLUSTER_ADD};
 	struct errmsg em = {0};
-	enum db_err err;
+	enum db_err err =
+	    addresses_new(&ev.node, &ev.u.add, address, &(struct addresses){members, a->config, a->host}, &em);
+	bool is_new = err == DB_OK && !members_present(members->entries[ev.node].state);
 
-	err = addresses_new(&ev.node, &ev.u.add, address, members, a->config, &em);
-	if (err == DB_OK && !members_present(members->entries[ev.node].state))
+	if (is_new && members_is_on(&ev.u.add, a->host))
 		err = addresses_check_free(&ev.u.add, a->config, &em);
-	if (err != DB_OK) {
-		put_result(reply, "error", err == DB_BUSY || err == DB_FULL ? "FAILED" : "BAD_REQUEST", em.text, 0);
-		return;
-	}
 	ev.u.add.state = readonly ? MEMBERS_READONLY : MEMBERS_VOTER;
-	ask_for_change(a, &ev, reply);
+	if (err != DB_OK)
+		answers_put_result(reply, "error", err == DB_BUSY || err == DB_FULL ? "FAILED" : "BAD_REQUEST", em.text,
+				   0);
+	else if (a->inviting)
+		put_busy(reply);
+	else if (is_new && !members_is_on(&ev.u.add, a->host))
+		invite(a, &ev, reply);
+	else
+		ask_for_change(a, &ev, reply);
 }
 
 static void answer_remove(struct answers *a, const char *address, struct buf *reply)
 {
 	struct cluster_event ev = {.type = CLUSTER_REMOVE};
 	struct errmsg em = {0};
-	enum db_err err = addresses_find(&ev.node, address, cluster_members(a->cluster), a->config, &em);
+	enum db_err err = find_node(a, &ev.node, address, &em);
 
-	if (err == DB_OK)
+	if (err == DB_OK && a->inviting)
+		put_busy(reply);
+	else if (err == DB_OK)
 		ask_for_change(a, &ev, reply);
 	else
-		put_result(reply, "error", err == DB_NOTFOUND ? "UNKNOWN_NODE" : "BAD_REQUEST", em.text, 0);
+		answers_put_result(reply, "error", err == DB_NOTFOUND ? "UNKNOWN_NODE" : "BAD_REQUEST", em.text, 0);
+}
+
+static struct status_source source_of(const struct answers *a)
+{
+	struct status_source s = {.cluster = a->cluster,
+				  .config = a->config,
+				  .host = a->host,
+				  .peers = a->peers,
+				  .started_ms = a->started_ms,
+				  .now_ms = clock_mono_ms()};
+
+	a->get_pids(a->arg, s.pids);
+	return s;
 }
 
 static void answer_replicas(struct answers *a, struct buf *reply)
 {
-	replicas_json_put(reply, a->cluster, a->config, clock_mono_ms());
+	const struct status_source s = source_of(a);
+
+	replicas_json_put(reply, &s);
 }
 
 static void answer_status(struct answers *a, struct buf *reply)
 {
-	pid_t pids[CLUSTER_NODES_MAX] = {0};
+	const struct status_source s = source_of(a);
 
-	a->get_pids(a->arg, pids);
-	status_json_put(reply, a->cluster, a->config, pids, a->started_ms, clock_mono_ms());
+	status_json_put(reply, &s);
+}
+
+struct json *answers_own_nodes(const struct answers *a)
+{
+	const struct status_source s = source_of(a);
+
+	return status_json_own_nodes(&s);
 }
 
 /* Why the node's process may not be restarted now; NULL: it may. */
@@ -163,6 +237,8 @@ static const char *objection(const struct answers *a, unsigned node)
 	cluster_node_view(a->cluster, node, clock_mono_ms(), &v);
 	if (c.stopping || c.switching || c.changing)
 		return "the cluster is stopping, or a switchover or a change of the members is under way";
+	if (!v.local)
+		return "it is on another host";
 	if (!v.running)
 		return "it does not run, and is being started";
 	if (voters > 1 && c.master == node)
@@ -179,18 +255,18 @@ static void answer_restart(struct answers *a, const char *address, struct buf *r
 	const char *why;
 	unsigned node;
 
-	if (addresses_find(&node, address, cluster_members(a->cluster), a->config, &em) != DB_OK) {
-		put_result(reply, "error", "UNKNOWN_NODE", em.text, 0);
+	if (find_node(a, &node, address, &em) != DB_OK) {
+		answers_put_result(reply, "error", "UNKNOWN_NODE", em.text, 0);
 		return;
 	}
 	why = objection(a, node);
 	snprintf(text, sizeof(text), "node%u is not restarted: %s", node + 1, why != NULL ? why : "");
 	if (why != NULL)
-		put_result(reply, "error", "NOT_NOW", text, 0);
+		answers_put_result(reply, "error", "NOT_NOW", text, 0);
 	else if (a->restart(a->arg, node, &em) != DB_OK)
-		put_result(reply, "error", "FAILED", em.text, 0);
+		answers_put_result(reply, "error", "FAILED", em.text, 0);
 	else
-		put_result(reply, "ok", "", "it is being restarted", 0);
+		answers_put_result(reply, "ok", "", "it is being restarted", 0);
 }
 
 static void answer_replace(struct answers *a, const char *program, struct buf *reply)
@@ -198,9 +274,9 @@ static void answer_replace(struct answers *a, const char *program, struct buf *r
 	struct errmsg em = {0};
 
 	if (a->replace(a->arg, program, &em) != DB_OK)
-		put_result(reply, "error", "FAILED", em.text, 0);
+		answers_put_result(reply, "error", "FAILED", em.text, 0);
 	else
-		put_result(reply, "ok", "", "the supervisor is being replaced", 0);
+		answers_put_result(reply, "ok", "", "the supervisor is being replaced", 0);
 }
 
 static void answer_reload(struct answers *a, struct buf *reply)
@@ -212,7 +288,7 @@ static void answer_reload(struct answers *a, struct buf *reply)
 	if (said.failed)
 		reply->failed = true;
 	else
-		put_result(reply, ok ? "ok" : "error", ok ? "" : "FAILED", (const char *)said.data, 0);
+		answers_put_result(reply, ok ? "ok" : "error", ok ? "" : "FAILED", (const char *)said.data, 0);
 	buf_fini(&said);
 }
 
@@ -249,15 +325,15 @@ done:
 
 void answers_command(void *arg, const char *text, size_t len, struct buf *reply)
 {
-	const struct cluster_event stop = {.type = CLUSTER_STOP};
 	struct answers *a = arg;
 	struct json *json = json_parse(text, len, NULL);
 	const char *command = json_get_string(json, "command");
 	const char *address = json_get_string(json, "address");
 	uint64_t id = (uint64_t)json_get_int(json, "id");
+	const struct cluster_event stop = {.type = CLUSTER_STOP, .u.all_hosts = json_get_bool(json, "all")};
 
 	if (command == NULL) {
-		put_result(reply, "error", "BAD_REQUEST", "the request is not understood", 0);
+		answers_put_result(reply, "error", "BAD_REQUEST", "the request is not understood", 0);
 	} else if (strcmp(command, "status") == 0) {
 		answer_status(a, reply);
 	} else if (strcmp(command, "switchover") == 0) {
@@ -272,7 +348,8 @@ void answers_command(void *arg, const char *text, size_t len, struct buf *reply)
 		answer_remove(a, address, reply);
 	} else if (strcmp(command, "change-result") == 0) {
 		if (!put_ending(a, id, reply))
-			put_pending(&a->change, "change of the members", id, reply);
+			put_pending(id == a->change_before.id ? &a->change_before : &a->change, "change of the members",
+				    id, reply);
 	} else if (strcmp(command, "reload") == 0) {
 		answer_reload(a, reply);
 	} else if (strcmp(command, "restart") == 0 && address != NULL) {
@@ -280,10 +357,10 @@ void answers_command(void *arg, const char *text, size_t len, struct buf *reply)
 	} else if (strcmp(command, "replace") == 0 && json_get_string(json, "program") != NULL) {
 		answer_replace(a, json_get_string(json, "program"), reply);
 	} else if (strcmp(command, "stop") == 0) {
-		put_result(reply, "ok", "", "stopping", 0);
+		answers_put_result(reply, "ok", "", "stopping", 0);
 		a->feed(a->arg, &stop);
 	} else {
-		put_result(reply, "error", "BAD_REQUEST", "there is no such command", 0);
+		answers_put_result(reply, "error", "BAD_REQUEST", "there is no such command", 0);
 	}
 	if (command != NULL)
 		audit(command, json, reply);

@@ -18,6 +18,7 @@
 #include "common/base/buf.h"
 #include "common/base/config.h"
 #include "supervisor/cluster/cluster.h"
+#include "supervisor/daemon/peers.h"
 
 /* The last switchover, or change of the members, that was asked for. */
 struct pending_answer {
@@ -30,6 +31,8 @@ struct pending_answer {
 struct answers {
 	const struct cluster *cluster; /* borrowed, like config */
 	const struct cluster_config *config;
+	const char *host;
+	struct peers *peers;
 	void (*feed)(void *arg,
 		     const struct cluster_event *ev); /* gives the core an event, and carries out what follows */
 	void (*get_pids)(void *arg, pid_t *pids);     /* each node's, 0: none runs */
@@ -42,12 +45,18 @@ struct answers {
 	void *arg;
 	struct pending_answer switchover;
 	struct pending_answer change;
+	struct pending_answer change_before; /* its client may not have fetched the result yet */
+	bool inviting;                       /* change waits for peers_invite(); then the core gets invited */
+	struct cluster_event invited;
 	bool asking_change;              /* the core is taking a request: what it answers now belongs to it … */
 	struct pending_answer immediate; /* … and is put here; later answers belong to change */
 };
 
 /* Fills reply; reply->failed when memory is short. arg: struct answers (it is a control_answer_fn). */
 void answers_command(void *arg, const char *text, size_t len, struct buf *reply);
+void answers_put_result(struct buf *reply, const char *status, const char *code, const char *message, uint64_t id);
+/* See struct peers_options. */
+struct json *answers_own_nodes(const struct answers *a);
 /* The core's CLUSTER_SWITCHOVER_DONE. */
 void answers_switchover_done(struct answers *a, bool ok, const char *text);
 /* The core's CLUSTER_CHANGE_DONE. */

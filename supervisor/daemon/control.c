@@ -91,11 +91,10 @@ unlock:
 	pthread_mutex_unlock(&c->lock);
 }
 
-enum db_err control_create(struct control **out, const char *path, const uint8_t cluster_id[16],
+enum db_err control_create(struct control **out, const char *url, const uint8_t cluster_id[16],
 			   control_answer_fn answer, void *arg, struct errmsg *em)
 {
 	struct control *c = calloc(1, sizeof(*c));
-	char url[LINK_URL_MAX];
 	enum db_err err;
 
 	*out = NULL;
@@ -111,9 +110,7 @@ enum db_err control_create(struct control **out, const char *path, const uint8_t
 		err = errmsg_errno(em, errno, "cannot create an eventfd");
 		goto free_control;
 	}
-	err = link_ipc_url(url, path, em);
-	if (err == DB_OK)
-		err = link_rep_create(&c->rep, url, on_request, c, em);
+	err = link_rep_create(&c->rep, url, on_request, c, em);
 	if (err != DB_OK)
 		goto free_control;
 	*out = c;

@@ -17,8 +17,8 @@ struct control; /* body in control.c */
 /* Answers one request: JSON text in, JSON text out. On the loop thread. */
 typedef void (*control_answer_fn)(void *arg, const char *text, size_t len, struct buf *reply);
 
-/* Listens at the ipc path; cluster_id is put on answers. DB_BUSY: somebody listens there. */
-enum db_err control_create(struct control **out, const char *path, const uint8_t cluster_id[16],
+/* Listens at url; cluster_id is put on answers. DB_BUSY: somebody listens there. */
+enum db_err control_create(struct control **out, const char *url, const uint8_t cluster_id[16],
 			   control_answer_fn answer, void *arg, struct errmsg *em);
 int control_fd(const struct control *c); /* readable: call control_serve(), now or after wake_clear() */
 void control_serve(struct control *c);   /* loop thread; does nothing when no request waits */

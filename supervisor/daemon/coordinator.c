@@ -41,6 +41,18 @@ enum db_err coordinator_open(struct coordinator *k, const char *path, struct coo
 	return errmsg_set(em, DB_CORRUPT, "\"%s\" holds %zu bytes that are not understood", path, len);
 }
 
+enum db_err coordinator_read(const char *path, struct coordinator_state *state, struct errmsg *em)
+{
+	uint8_t bytes[SIZE_MAX_EVER];
+	size_t len;
+	enum db_err err = slotfile_peek(path, bytes, sizeof(bytes), &len, em);
+
+	memset(state, 0, sizeof(*state));
+	if (err != DB_OK || len == 0 || decode(state, bytes, len))
+		return err;
+	return errmsg_set(em, DB_CORRUPT, "\"%s\" holds %zu bytes that are not understood", path, len);
+}
+
 enum db_err coordinator_store(struct coordinator *k, const struct coordinator_state *state, struct errmsg *em)
 {
 	struct buf b = {0};

@@ -29,6 +29,8 @@ struct coordinator_state {
 /* Opens or creates; *state is zero when nothing was ever stored. DB_CORRUPT, DB_IO, DB_FULL. */
 enum db_err coordinator_open(struct coordinator *k, const char *path, struct coordinator_state *state,
 			     struct errmsg *em);
+/* Only reads; the supervisor may run meanwhile. */
+enum db_err coordinator_read(const char *path, struct coordinator_state *state, struct errmsg *em);
 /* Durable when DB_OK; after an error it may be stored or not. */
 enum db_err coordinator_store(struct coordinator *k, const struct coordinator_state *state, struct errmsg *em);
 void coordinator_close(struct coordinator *k);

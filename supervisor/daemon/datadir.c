@@ -151,6 +151,14 @@ enum db_err datadir_retire(unsigned node, struct errmsg *em)
 	return err == DB_OK ? set_aside(from, base, em) : err;
 }
 
+bool datadir_has_node(unsigned node)
+{
+	char dir[16];
+
+	snprintf(dir, sizeof(dir), "node%u", node);
+	return access(dir, F_OK) == 0;
+}
+
 bool datadir_has_nodes(void)
 {
 	bool found = false;

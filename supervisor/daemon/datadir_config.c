@@ -12,12 +12,15 @@
 #include <string.h>
 #include <strings.h>
 #include <sys/random.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include "common/auth/auth.h"
+#include "common/auth/tls_members.h"
 #include "common/auth/token_share.h"
 #include "common/base/bind.h"
 #include "common/base/buf.h"
+#include "common/base/config_hosts.h"
 #include "common/base/config_show.h"
 #include "common/base/log.h"
 #include "common/base/owner.h"
@@ -63,7 +66,38 @@ static enum db_err check_options(const struct cluster_config *c, const struct da
 		return contradiction("http_port", DATADIR_CONFIG, em);
 	if (o->bind != NULL && strcmp(o->bind, c->bind) != 0)
 		return contradiction("bind", DATADIR_CONFIG, em);
+	if (o->insecure && !c->insecure)
+		return contradiction("insecure", DATADIR_CONFIG, em);
+	if (o->ca_file[0] != '\0' && !config_has_tls(c))
+		return contradiction("tls", DATADIR_CONFIG, em);
 	return DB_OK;
+}
+
+/* --ca-file, where the settings name no certificate: this host's is beside it, as scripts/make-certs.sh leaves it. */
+static enum db_err take_ca_file(struct cluster_config *c, const char *path, struct errmsg *em)
+{
+	int dir_len = (int)(strrchr(path, '/') - path);
+
+	if (snprintf(c->tls.ca_file, CONFIG_PATH_MAX, "%s", path) >= CONFIG_PATH_MAX ||
+	    snprintf(c->tls.cert_file, CONFIG_PATH_MAX, "%.*s/node.pem", dir_len, path) >= CONFIG_PATH_MAX ||
+	    snprintf(c->tls.key_file, CONFIG_PATH_MAX, "%.*s/node.key", dir_len, path) >= CONFIG_PATH_MAX)
+		return errmsg_set(em, DB_INVALID, "--ca-file: the path is longer than %d bytes", CONFIG_PATH_MAX - 1);
+	if (tls_check(c, em) == DB_OK)
+		return DB_OK;
+	errmsg_context(em, "--ca-file needs this host's node.pem and node.key beside it, or \"tls\" in the settings");
+	return DB_INVALID;
+}
+
+static enum db_err take_options(struct cluster_config *c, const struct datadir_options *o, struct errmsg *em)
+{
+	if (o->has_replicas)
+		c->replicas = o->replicas;
+	if (o->has_http_port)
+		c->http_port = o->http_port;
+	if (o->bind != NULL && snprintf(c->bind, sizeof(c->bind), "%s", o->bind) >= (int)sizeof(c->bind))
+		return errmsg_set(em, DB_INVALID, "address \"%s\" is too long", o->bind);
+	c->insecure |= o->insecure;
+	return o->ca_file[0] != '\0' && !config_has_tls(c) ? take_ca_file(c, o->ca_file, em) : DB_OK;
 }
 
 /* Makes text UTF-8 without a byte-order mark, so that members can be added to it. */
@@ -135,9 +169,10 @@ static void insert_members(struct buf *out, const struct buf *text, const struct
 	size_t open = skip_blank(text, 0);
 	size_t next = skip_blank(text, open + 1);
 
+	out->failed |= members->failed;
 	buf_put(out, text->data, open + 1);
 	buf_put(out, members->data, members->len);
-	if (next < text->len && text->data[next] != '}')
+	if (members->len > 0 && next < text->len && text->data[next] != '}')
 		buf_puts(out, ",");
 	buf_put(out, text->data + open + 1, text->len - open - 1);
 }
@@ -174,6 +209,24 @@ static void put_cluster_id(struct buf *b, const uint8_t id[16])
 	buf_printf(b, "\n\t\"cluster\": \"%s\"", text);
 }
 
+/* Adds "insecure" and "tls" as members for insert_members(), where the options set them and c does not. */
+static enum db_err put_security(struct buf *members, const struct cluster_config *c, const struct datadir_options *o,
+				struct errmsg *em)
+{
+	struct cluster_config with = *c;
+	enum db_err err = take_options(&with, o, em);
+	struct json *changed = config_changed(&with, 0);
+
+	if (with.insecure != c->insecure)
+		buf_printf(members, "%s\n\t\"insecure\": true", members->len > 0 ? "," : "");
+	if (config_has_tls(&with) != config_has_tls(c)) {
+		buf_printf(members, "%s\n\t\"tls\": ", members->len > 0 ? "," : "");
+		json_write(members, json_get(changed, "tls"));
+	}
+	json_free(changed);
+	return err;
+}
+
 /* The first start with --config: copies the file with its comments, and adds the options and a cluster id. */
 static enum db_err copy_given(struct cluster_config *c, const struct datadir_options *o, int dir, struct errmsg *em)
 {
@@ -190,6 +243,8 @@ static enum db_err copy_given(struct cluster_config *c, const struct datadir_opt
 		err = random_cluster_id(id, em);
 		put_cluster_id(&members, id);
 	}
+	if (err == DB_OK)
+		err = put_security(&members, c, o, em);
 	if (err != DB_OK)
 		goto fini;
 	if (o->has_replicas && o->replicas != c->replicas)
@@ -198,11 +253,8 @@ static enum db_err copy_given(struct cluster_config *c, const struct datadir_opt
 		buf_printf(&members, "%s\n\t\"http_port\": %u", members.len > 0 ? "," : "", o->http_port);
 	if (o->bind != NULL && strcmp(o->bind, c->bind) != 0)
 		buf_printf(&members, "%s\n\t\"bind\": \"%s\"", members.len > 0 ? "," : "", o->bind);
-	if (members.len > 0)
-		insert_members(&whole, &text, &members);
-	else
-		buf_put(&whole, text.data, text.len);
-	if (whole.failed || members.failed) {
+	insert_members(&whole, &text, &members);
+	if (whole.failed) {
 		err = errmsg_set(em, DB_NOMEM, "no memory for the configuration");
 		goto fini;
 	}
@@ -223,19 +275,26 @@ fini:
 
 static enum db_err create_config(struct cluster_config *c, const struct datadir_options *o, struct errmsg *em)
 {
+	struct buf text = {0}, members = {0}, whole = {0};
 	enum db_err err;
 
 	config_init(c);
-	c->replicas = o->has_replicas ? o->replicas : 2;
-	if (o->has_http_port)
-		c->http_port = o->http_port;
-	if (o->bind != NULL) {
-		if (strlen(o->bind) >= sizeof(c->bind))
-			return errmsg_set(em, DB_INVALID, "address \"%s\" is too long", o->bind);
-		memcpy(c->bind, o->bind, strlen(o->bind) + 1);
+	err = put_security(&members, c, o, em); /* config_put_new() has these settings in comments only */
+	if (err == DB_OK)
+		err = take_options(c, o, em);
+	if (err == DB_OK)
+		err = random_cluster_id(c->cluster_id, em);
+	config_put_new(&text, c);
+	if (text.failed)
+		err = errmsg_set(em, DB_NOMEM, "no memory for the configuration");
+	if (err == DB_OK) {
+		insert_members(&whole, &text, &members);
+		err = textfile_create(DATADIR_CONFIG, &whole, em);
 	}
-	err = random_cluster_id(c->cluster_id, em);
-	return err == DB_OK ? config_write_new(c, DATADIR_CONFIG, em) : err;
+	buf_fini(&text);
+	buf_fini(&members);
+	buf_fini(&whole);
+	return err;
 }
 
 /* --config with an existing cluster.json may only repeat it, except for the settings that a reload applies: those may
@@ -261,6 +320,9 @@ static enum db_err compare_given(const struct cluster_config *c, const struct da
 		given.http_port = c->http_port;
 	if (o->bind != NULL)
 		memcpy(given.bind, c->bind, sizeof(c->bind));
+	given.insecure |= o->insecure;
+	if (o->ca_file[0] != '\0')
+		given.tls = c->tls;
 	config_copy_used(&given, c, CONFIG_RELOAD);
 	config_put_differences(&others, c, &given);
 	config_copy_used(&given, c, CONFIG_MAY_DIFFER);
@@ -302,9 +364,24 @@ enum db_err datadir_config(struct cluster_config *config, const struct datadir_o
 	err = check_options(config, o, em);
 	if (err == DB_OK)
 		err = config_check_exposure(config, DATADIR_CONFIG, em);
-	if (err == DB_OK && o->config_path != NULL && !o->new_cluster)
+	if (err == DB_OK && o->config_path != NULL && !o->new_cluster && !o->joins)
 		err = compare_given(config, o, original_dir, em);
 	return err;
+}
+
+enum db_err datadir_own_config(struct cluster_config *config, const struct datadir_options *o, int original_dir,
+			       struct errmsg *em)
+{
+	struct buf text = {0};
+	enum db_err err = DB_OK;
+
+	config_init(config);
+	if (access(DATADIR_CONFIG, F_OK) == 0)
+		err = config_load(config, DATADIR_CONFIG, em);
+	else if (o->config_path != NULL)
+		err = read_given(config, &text, o, original_dir, em);
+	buf_fini(&text);
+	return err == DB_OK ? take_options(config, o, em) : err;
 }
 
 /* Can clients on this host use a loopback address? */
@@ -313,10 +390,40 @@ static bool has_loopback(const char *host)
 	return strcmp(host, "0.0.0.0") == 0 || strcmp(host, "::") == 0 || bind_is_loopback(host);
 }
 
-enum db_err datadir_token(const struct cluster_config *config, struct errmsg *em)
+static enum db_err replace_secret(const char *path, const char *secret, struct errmsg *em)
+{
+	if (unlink(path) != 0 && errno != ENOENT)
+		return errmsg_errno(em, errno, "cannot remove \"%s\"", path);
+	return token_create(path, secret, em);
+}
+
+enum db_err datadir_renew_hosts_key(const char *key, struct errmsg *em)
+{
+	return replace_secret(DATADIR_HOSTS_KEY, key, em);
+}
+
+enum db_err datadir_renew_token(const struct datadir_options *o, struct errmsg *em)
+{
+	const char *preset = getenv("GRIZZLY_TOKEN");
+	char *given = NULL;
+	enum db_err err;
+
+	if (o->token_file[0] != '\0' && token_load(&given, o->token_file, em) != DB_OK) {
+		errmsg_context(em, "--token-file");
+		return DB_INVALID;
+	}
+	if (given != NULL)
+		preset = given;
+	err = replace_secret(DATADIR_TOKEN, preset != NULL && preset[0] != '\0' ? preset : NULL, em);
+	free(given);
+	return err;
+}
+
+enum db_err datadir_token(const struct cluster_config *config, const struct datadir_options *o, struct errmsg *em)
 {
 	const char *preset = getenv("GRIZZLY_TOKEN");
 	struct token_file f;
+	struct stat st;
 	enum db_err err;
 
 	if (preset != NULL && strcmp(preset, AUTH_WELL_KNOWN) == 0 && access(DATADIR_TOKEN, F_OK) != 0 &&
@@ -326,8 +433,8 @@ enum db_err datadir_token(const struct cluster_config *config, struct errmsg *em
 				  "and \"bind\" is %s",
 				  config->bind);
 	err = token_share_repair(config->cluster_id, em);
-	if (err == DB_OK)
-		err = token_create(DATADIR_TOKEN, preset != NULL && preset[0] != '\0' ? preset : NULL, em);
+	if (err == DB_OK && lstat(DATADIR_TOKEN, &st) != 0)
+		err = datadir_renew_token(o, em);
 	if (err != DB_OK)
 		return err;
 	err = token_file_load(&f, DATADIR_TOKENS, config->cluster_id, em);

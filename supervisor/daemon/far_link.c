@@ -40,7 +40,7 @@ static enum db_err find_url(char url[LINK_URL_MAX], struct far_link *l, struct f
 		return err;
 	if (tunnels == NULL)
 		return link_tcp_url(url, address, em);
-	snprintf(path, sizeof(path), "run/supervisor.tls.%.64s", address);
+	snprintf(path, sizeof(path), "run/%.24s.tls.%.64s", l->name == NULL ? "supervisor" : l->name, address);
 	err = link_ipc_url(url, path, em);
 	return err == DB_OK ? tunnel_dial(&l->gate, tunnels, path, address, em) : err;
 }
@@ -64,5 +64,5 @@ void far_link_close(struct far_link *l)
 {
 	link_req_free(l->req);
 	tunnel_close(l->gate);
-	*l = (struct far_link){0};
+	*l = (struct far_link){.name = l->name};
 }

@@ -28,6 +28,7 @@ void far_net_fini(struct far_net *net);                             /* after its
 struct far_link {
 	struct link_req *req;     /* NULL: closed */
 	struct tunnel_gate *gate; /* NULL: no TLS */
+	const char *name;         /* NULL, or a word that tells several links to one address apart; borrowed */
 };
 
 /* Makes l->req lead to address ("host:port"), unless it is open. Does not wait for the connection. */

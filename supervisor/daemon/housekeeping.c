@@ -25,7 +25,7 @@ struct housekeeping {
 	struct event *timer;
 	struct ledger *ledger;              /* NULL: it cannot be written */
 	struct refusal *refusal;            /* NULL: there is no endpoint */
-	uint64_t absent_ms;                 /* when the master was lost; 0: there is one */
+	uint64_t absent_ms;                 /* since when no node accepts at the endpoint; 0: one does */
 	bool removed;                       /* the data directory was removed, which was logged */
 	bool failing;                       /* run/no-master could not be written, which was logged */
 	char told[CLUSTER_REASON_MAX];      /* the text in run/no-master; empty: there is no such file */
@@ -148,15 +148,27 @@ static void note_positions(struct housekeeping *h, uint64_t now_ms)
 						   .committed_lsn = view.status.committed_lsn,
 						   .seen_us = clock_wall_us() - (now_ms - view.heard_ms) * 1000});
 	}
+	if (h->ledger != NULL && members_name_hosts(cluster_members(h->options.cluster)))
+		ledger_note_floors(h->ledger, cluster_floors(h->options.cluster));
 }
 
-static bool has_no_master(void *arg)
+/* Whether no node accepts at the endpoint. On one host only the master does; with several hosts replicas do, too. */
+static bool is_unattended(void *arg)
 {
 	const struct housekeeping *h = arg;
+	struct cluster_node_view node;
 	struct cluster_view view;
+	unsigned n;
 
 	cluster_view(h->options.cluster, &view);
-	return view.master == CLUSTER_NOBODY;
+	if (!members_name_hosts(cluster_members(h->options.cluster)))
+		return view.master == CLUSTER_NOBODY;
+	for (n = 0; n < view.node_count; n++) {
+		cluster_node_view(h->options.cluster, n, clock_mono_ms(), &node);
+		if (node.local && node.running && node.answered)
+			return false;
+	}
+	return true;
 }
 
 static void on_round(evutil_socket_t fd, short what, void *arg)
@@ -168,11 +180,13 @@ static void on_round(evutil_socket_t fd, short what, void *arg)
 	(void)fd;
 	(void)what;
 	cluster_reason(h->options.cluster, now_ms, reason, sizeof(reason));
+	tell_reason(h, reason);
 	if (reason[0] == '\0')
+		snprintf(reason, sizeof(reason), "no node of this host runs: ask another host");
+	if (!is_unattended(h))
 		h->absent_ms = 0;
 	else if (h->absent_ms == 0)
 		h->absent_ms = now_ms;
-	tell_reason(h, reason);
 	refusal_set(h->refusal, h->absent_ms > 0 && now_ms - h->absent_ms >= ENDPOINT_PATIENCE_MS ? reason : NULL);
 	watch_directory(h);
 	watch_salvage(h);
@@ -189,7 +203,7 @@ enum db_err housekeeping_create(struct housekeeping **out, const struct housekee
 	const struct refusal_options refusal = {.base = options->base,
 						.listen_fd = options->endpoint_fd,
 						.config = options->config,
-						.wanted = has_no_master,
+						.wanted = is_unattended,
 						.arg = h};
 	struct errmsg ledger_em = {0};
 	enum db_err err = DB_OK;

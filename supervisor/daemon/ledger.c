@@ -14,7 +14,8 @@
 
 #define LEDGER_VERSION 1u
 #define ENTRY_SIZE     32u
-#define BOOK_SIZE_MAX  (8u + CONFIG_NODES_MAX * ENTRY_SIZE)
+#define FLOOR_SIZE     16u
+#define BOOK_SIZE_MAX  (8u + CONFIG_NODES_MAX * (ENTRY_SIZE + FLOOR_SIZE))
 
 struct ledger {
 	struct slotfile file;
@@ -41,6 +42,10 @@ static size_t encode(const struct ledger_book *book, uint8_t bytes[BOOK_SIZE_MAX
 		store_u64le(p + 16, book->nodes[n].committed_lsn);
 		store_u64le(p + 24, book->nodes[n].seen_us);
 	}
+	for (n = 0; book->has_floors && n < book->node_count; n++, p += FLOOR_SIZE) {
+		store_u64le(p, book->floors[n].promised_term);
+		store_u64le(p + 8, book->floors[n].lsn);
+	}
 	return (size_t)(p - bytes);
 }
 
@@ -54,14 +59,17 @@ static enum db_err decode(struct ledger_book *book, const uint8_t *bytes, size_t
 		return DB_OK;
 	if (len >= 4 && load_u32le(bytes) > LEDGER_VERSION)
 		return errmsg_newer(em, LEDGER_PATH, load_u32le(bytes), LEDGER_VERSION);
+	book->has_floors = len > 8 && len == 8 + load_u32le(bytes + 4) * (ENTRY_SIZE + FLOOR_SIZE);
 	if (len < 8 || load_u32le(bytes) != LEDGER_VERSION || load_u32le(bytes + 4) > CONFIG_NODES_MAX ||
-	    len != 8 + load_u32le(bytes + 4) * ENTRY_SIZE)
+	    (!book->has_floors && len != 8 + load_u32le(bytes + 4) * ENTRY_SIZE))
 		return errmsg_set(em, DB_CORRUPT, "\"%s\" is not understood", LEDGER_PATH);
 	book->node_count = load_u32le(bytes + 4);
 	for (n = 0; n < book->node_count; n++, p += ENTRY_SIZE)
 		book->nodes[n] = (struct ledger_entry){.last = {load_u64le(p), load_u64le(p + 8)},
 						       .committed_lsn = load_u64le(p + 16),
 						       .seen_us = load_u64le(p + 24)};
+	for (n = 0; book->has_floors && n < book->node_count; n++, p += FLOOR_SIZE)
+		book->floors[n] = (struct floor){load_u64le(p), load_u64le(p + 8)};
 	return DB_OK;
 }
 
@@ -206,6 +214,18 @@ void ledger_note(struct ledger *l, unsigned node, const struct ledger_entry *now
 	if (now->last.lsn > 0 && wal_pos_cmp(now->last, known->last) >= 0 &&
 	    (wal_pos_cmp(now->last, known->last) > 0 || now->committed_lsn > known->committed_lsn)) {
 		*known = *now;
+		l->changed = true;
+		pthread_cond_signal(&l->wake);
+	}
+	pthread_mutex_unlock(&l->mutex);
+}
+
+void ledger_note_floors(struct ledger *l, const struct floor floors[CONFIG_NODES_MAX])
+{
+	pthread_mutex_lock(&l->mutex);
+	if (memcmp(l->book.floors, floors, sizeof(l->book.floors)) != 0) {
+		memcpy(l->book.floors, floors, sizeof(l->book.floors));
+		l->book.has_floors = true;
 		l->changed = true;
 		pthread_cond_signal(&l->wake);
 	}

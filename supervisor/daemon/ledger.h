@@ -5,6 +5,7 @@
  * of its highest durable record, committed_lsn u64 as the node knew it, wall time of that in microseconds u64. A node
  * that comes back with less (an empty directory) does not lower its entry: an operator who gives the node up wants to
  * know what it had acknowledged. A higher term does replace the entry, as the old tail was then cut in order.
+ * With several hosts the floors follow (common/base/floor.h): promised term u64 and lsn u64 for each node.
  *
  * The loop thread notes positions, and a thread of the ledger writes them, at most every LEDGER_WRITE_MS, so that a
  * stalled disk does not stall the supervisor. After a crash the last second may be missing.
@@ -17,6 +18,7 @@
 
 #include "common/base/config.h"
 #include "common/base/err.h"
+#include "common/base/floor.h"
 #include "common/wal/record.h"
 
 #define LEDGER_PATH     "supervisor.positions"
@@ -31,6 +33,8 @@ struct ledger_entry {
 struct ledger_book {
 	unsigned node_count;
 	struct ledger_entry nodes[CONFIG_NODES_MAX];
+	bool has_floors;
+	struct floor floors[CONFIG_NODES_MAX];
 };
 
 /* What is recorded; all zero when nothing ever was. DB_CORRUPT, DB_IO. */
@@ -42,6 +46,7 @@ struct ledger; /* body in ledger.c */
 
 enum db_err ledger_create(struct ledger **out, unsigned node_count, struct errmsg *em);
 void ledger_note(struct ledger *l, unsigned node, const struct ledger_entry *now);
+void ledger_note_floors(struct ledger *l, const struct floor floors[CONFIG_NODES_MAX]);
 void ledger_free(struct ledger *l); /* writes what was noted; NULL is fine */
 
 #endif

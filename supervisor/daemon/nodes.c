@@ -178,7 +178,7 @@ pid_t nodes_pid(const struct nodes *ns, unsigned n)
 
 static bool is_far(const struct nodes *ns, unsigned n)
 {
-	return !members_is_on(cluster_entry(ns->options.cluster, n), ns->options.config->bind);
+	return !members_is_on(cluster_entry(ns->options.cluster, n), ns->options.host);
 }
 
 /* Closes the links to former members. */

@@ -22,6 +22,7 @@ struct nodes_options {
 	struct event_base *base; /* borrowed, like the rest */
 	const struct cluster *cluster;
 	const struct cluster_config *config;
+	const char *host;
 	struct timeline *timeline; /* may be NULL */
 	char *data_dir;            /* PATH_MAX bytes, see datadir_follow() */
 	int endpoint_fd;           /* the nodes inherit it */

@@ -106,7 +106,7 @@ static bool reload(void *arg, struct buf *said)
 	service_manager_reloading(o->service_manager);
 	ok = reload_config(o->options.config, said, &em);
 	tls_ok = !ok || try_tls(o->options.config, said);
-	if (ok && tls_ok && nodes_reload(o->nodes, &em) != DB_OK)
+	if (ok && tls_ok && (nodes_reload(o->nodes, &em) != DB_OK || peers_reload(o->answers.peers, &em) != DB_OK))
 		log_error("the links to other hosts keep the old certificate: %s", em.text);
 	for (n = 0; ok && n < CLUSTER_NODES_MAX; n++)
 		if (nodes_signal(o->nodes, n, SIGHUP, &em) != DB_OK)
@@ -238,6 +238,49 @@ void operators_change_done(struct operators *o, bool ok, const char *text)
 	nodes_record_soon(o->nodes);
 }
 
+/* ---- other hosts */
+
+static struct json *own_nodes(void *arg)
+{
+	const struct operators *o = arg;
+
+	return answers_own_nodes(&o->answers);
+}
+
+static struct json *command_from_peer(void *arg, const struct json *request)
+{
+	struct operators *o = arg;
+	struct buf text = {0}, reply = {0};
+	struct json *answer;
+
+	json_write(&text, request);
+	answers_command(&o->answers, (const char *)text.data, text.len, &reply);
+	answer = json_parse(reply.data, reply.len, NULL);
+	buf_fini(&text);
+	buf_fini(&reply);
+	return answer;
+}
+
+static enum db_err create_peers(struct operators *o, struct errmsg *em)
+{
+	const struct peers_options peers = {.base = o->options.base,
+					    .cluster = o->options.cluster,
+					    .config = o->options.config,
+					    .host = o->options.host,
+					    .timeline = o->options.timeline,
+					    .tell = tell,
+					    .own_nodes = own_nodes,
+					    .command = command_from_peer,
+					    .arg = o};
+
+	return peers_create(&o->answers.peers, &peers, em);
+}
+
+void operators_members_changed(struct operators *o)
+{
+	peers_members_changed(o->answers.peers);
+}
+
 /* ---- life */
 
 static struct event *take_signal(struct operators *o, int sig, event_callback_fn fn)
@@ -282,6 +325,7 @@ enum db_err operators_listen(struct operators *o, struct nodes *nodes, struct er
 	o->nodes = nodes;
 	o->answers = (struct answers){.cluster = o->options.cluster,
 				      .config = o->options.config,
+				      .host = o->options.host,
 				      .feed = tell,
 				      .get_pids = get_pids,
 				      .reload = reload,
@@ -289,8 +333,10 @@ enum db_err operators_listen(struct operators *o, struct nodes *nodes, struct er
 				      .replace = replace,
 				      .started_ms = o->options.started_ms,
 				      .arg = o};
-	err = control_create(&o->control, DATADIR_CONTROL, o->options.config->cluster_id, answers_command, &o->answers,
-			     em);
+	err = create_peers(o, em);
+	if (err == DB_OK)
+		err = control_create(&o->control, DATADIR_CONTROL_URL, o->options.config->cluster_id, answers_command,
+				     &o->answers, em);
 	if (err != DB_OK)
 		return err;
 	o->control_event = event_new(o->options.base, control_fd(o->control), EV_READ | EV_PERSIST, on_control, o);
@@ -310,6 +356,7 @@ void operators_free(struct operators *o)
 	if (o == NULL)
 		return;
 	control_free(o->control);
+	peers_free(o->answers.peers);
 	service_manager_free(o->service_manager);
 	free_event(o->control_event);
 	free_event(o->answer_event);

@@ -25,6 +25,8 @@ struct operators_options {
 	const struct cluster *cluster;
 	struct cluster_config *config; /* changed by a reload */
 	char *data_dir;                /* PATH_MAX bytes, see datadir_follow() */
+	const char *host;
+	struct timeline *timeline;
 	uint64_t started_ms;
 	void (*tell)(void *arg, const struct cluster_event *ev);
 	void *arg;
@@ -32,12 +34,14 @@ struct operators_options {
 
 /* Takes signals from now on; they are handled once the loop runs. DB_NOMEM. */
 enum db_err operators_create(struct operators **out, const struct operators_options *options, struct errmsg *em);
-/* Listens for commands. DB_BUSY, DB_INVALID, DB_IO, DB_NOMEM. */
+/* Listens for commands, and to the other hosts (supervisor/daemon/peers.h). DB_BUSY, DB_INVALID, DB_IO, DB_NOMEM. */
 enum db_err operators_listen(struct operators *o, struct nodes *nodes, struct errmsg *em);
 /* Tells the service manager that the supervisor is up. */
 void operators_ready(struct operators *o);
 void operators_free(struct operators *o); /* NULL is fine */
 
+/* A new version of the members was stored. */
+void operators_members_changed(struct operators *o);
 /* The results of the core: CLUSTER_SWITCHOVER_DONE, CLUSTER_CHANGE_DONE. */
 void operators_switchover_done(struct operators *o, bool ok, const char *text);
 void operators_change_done(struct operators *o, bool ok, const char *text);

@@ -13,6 +13,7 @@
 #include "common/query/crash_list.h"
 #include "common/query/explain.h"
 #include "supervisor/daemon/salvage_list.h"
+#include "supervisor/daemon/status_hosts.h"
 
 static void add_number(struct json *to, const char *key, uint64_t v)
 {
@@ -107,26 +108,54 @@ static void add_id(struct json *to, const char *key, unsigned n)
 	json_add_string(to, key, id);
 }
 
-static struct json *node_to_json(const struct cluster *c, const struct cluster_config *config, unsigned n, pid_t pid,
-				 uint64_t now_ms)
+/* Fills *v. For a node of another host returns what its supervisor reports of it; NULL: nothing. */
+static const struct json *look_at(struct cluster_node_view *v, const struct status_source *s, unsigned n)
+{
+	const struct json *told;
+	const char *state, *reason, *ended;
+	char id[16];
+
+	cluster_node_view(s->cluster, n, s->now_ms, v);
+	if (v->local)
+		return NULL;
+	snprintf(id, sizeof(id), "node%u", n + 1);
+	told = json_get(peers_view(s->peers, v->entry.host).nodes, id);
+	state = json_get_string(told, "state");
+	reason = json_get_string(told, "reason");
+	ended = json_get_string(told, "last_end");
+	v->restarts = (uint64_t)json_get_int(told, "restarts");
+	snprintf(v->ended, sizeof(v->ended), "%s", ended == NULL ? "" : ended);
+	/* Its supervisor knows why it does not answer. */
+	if (strcmp(v->state, "away") == 0 && state != NULL && strcmp(state, "up") != 0 &&
+	    strcmp(state, "catching-up") != 0) {
+		v->state = state;
+		snprintf(v->reason, sizeof(v->reason), "%s", reason == NULL ? "" : reason);
+	}
+	return told;
+}
+
+static struct json *node_to_json(const struct status_source *s, unsigned n)
 {
 	struct json *to = json_new_object();
 	struct cluster_node_view v;
+	const struct json *told = look_at(&v, s, n);
+	pid_t pid = v.local ? s->pids[n] : strcmp(v.state, "away") == 0 ? 0 : (pid_t)json_get_int(told, "pid");
 	char checksum[17];
 
-	cluster_node_view(c, n, now_ms, &v);
+	if (!v.local && v.keeps_up)
+		pid = (pid_t)v.status.pid;
 	snprintf(checksum, sizeof(checksum), "%016" PRIx64, v.status.db_checksum);
 	add_id(to, "id", n);
 	json_add_string(to, "role", v.role);
 	json_add_string(to, "state", v.state);
 	add_known(to, "pid", pid > 0, (uint64_t)pid);
-	add_addresses(to, &v, config, "http");
+	add_addresses(to, &v, s->config, "http");
 	add_known(to, "term", v.answered, v.status.promised_term);
 	add_known(to, "durable_lsn", v.answered, v.status.durable_lsn);
 	add_known(to, "applied_lsn", v.answered, v.status.applied_lsn);
 	add_known(to, "committed_lsn", v.answered, v.status.committed_lsn);
 	add_known(to, "lag_ms", v.answered, v.status.lag_ms);
-	add_known(to, "heartbeat_age_ms", v.answered, now_ms - v.heard_ms);
+	add_known(to, "heartbeat_age_ms", v.answered, s->now_ms - v.heard_ms);
 	add_number(to, "restarts", v.restarts);
 	json_add_string(to, "db_checksum", v.answered ? checksum : NULL);
 	json_add_bool(to, "draining", v.status.draining);
@@ -134,8 +163,12 @@ static struct json *node_to_json(const struct cluster *c, const struct cluster_c
 	json_add_bool(to, "voting", v.voting);
 	json_add_string(to, "member", members_state_name(v.membership));
 	add_text(to, "reason", v.reason);
-	add_salvage(to, n);
+	if (json_get(told, "salvage") != NULL)
+		json_add(to, "salvage", json_copy(json_get(told, "salvage")));
+	else
+		add_salvage(to, n);
 	add_disk(to, &v);
+	json_add_string(to, "host", v.local ? s->host : v.entry.host);
 	return to;
 }
 
@@ -149,23 +182,36 @@ static void add_log(struct json *to, const struct cluster_config *config)
 	add_text(to, "archive", config->archive.dir);
 }
 
-static void add_nodes(struct json *to, const struct cluster *c, const struct cluster_config *config, const pid_t *pids,
-		      unsigned node_count, uint64_t now_ms)
+static void add_nodes(struct json *to, const struct status_source *s)
 {
 	struct json *nodes = json_new_array();
 	struct cluster_node_view node;
 	unsigned i;
 
-	for (i = 0; i < node_count; i++) {
-		cluster_node_view(c, i, now_ms, &node);
+	for (i = 0; i < CLUSTER_NODES_MAX; i++) {
+		cluster_node_view(s->cluster, i, s->now_ms, &node);
 		if (node.present)
-			json_add(nodes, NULL, node_to_json(c, config, i, pids[i], now_ms));
+			json_add(nodes, NULL, node_to_json(s, i));
 	}
 	json_add(to, "nodes", nodes);
 }
 
-static void add_cluster(struct json *to, const struct cluster *c, const struct cluster_config *config,
-			const pid_t *pids, uint64_t now_ms)
+struct json *status_json_own_nodes(const struct status_source *s)
+{
+	uint32_t own = members_on_host(cluster_members(s->cluster), s->host);
+	struct json *nodes = json_new_object();
+	char id[16];
+	unsigned i;
+
+	for (i = 0; i < CLUSTER_NODES_MAX; i++) {
+		snprintf(id, sizeof(id), "node%u", i + 1);
+		if ((own >> i & 1) != 0)
+			json_add(nodes, id, node_to_json(s, i));
+	}
+	return nodes;
+}
+
+static void add_cluster(struct json *to, const struct cluster *c, const struct cluster_config *config, uint64_t now_ms)
 {
 	struct cluster_view v;
 	char endpoint[CONFIG_ADDRESS_MAX];
@@ -192,7 +238,6 @@ static void add_cluster(struct json *to, const struct cluster *c, const struct c
 	add_text(to, "reason", reason);
 	add_text(to, "change", v.change);
 	add_log(to, config);
-	add_nodes(to, c, config, pids, v.node_count, now_ms);
 }
 
 /* The statements that crashed a node and are refused since, without their values. */
@@ -220,14 +265,15 @@ static void add_refused(struct json *to)
 	json_add(to, "refused_statements", list);
 }
 
-void status_json_put(struct buf *b, const struct cluster *c, const struct cluster_config *config, const pid_t *pids,
-		     uint64_t started_ms, uint64_t now_ms)
+void status_json_put(struct buf *b, const struct status_source *s)
 {
 	struct json *v = json_new_object();
 
-	add_cluster(v, c, config, pids, now_ms);
+	add_cluster(v, s->cluster, s->config, s->now_ms);
+	add_nodes(v, s);
+	status_hosts_add(v, s);
 	json_add_string(v, "version", PACKAGE_VERSION);
-	add_number(v, "uptime_ms", now_ms - started_ms);
+	add_number(v, "uptime_ms", s->now_ms - s->started_ms);
 	add_refused(v);
 	json_write_indented(b, v);
 	json_free(v);
@@ -235,12 +281,12 @@ void status_json_put(struct buf *b, const struct cluster *c, const struct cluste
 
 /* ---- the members */
 
-static struct json *replica_to_json(const struct cluster_node_view *v, const struct cluster_config *config, unsigned n)
+static struct json *replica_to_json(const struct cluster_node_view *v, const struct status_source *s, unsigned n)
 {
 	struct json *to = json_new_object();
 
 	add_id(to, "id", n);
-	add_addresses(to, v, config, "address");
+	add_addresses(to, v, s->config, "address");
 	json_add_string(to, "role", v->role);
 	json_add_bool(to, "voting", v->voting);
 	json_add_string(to, "member", members_state_name(v->membership));
@@ -248,25 +294,26 @@ static struct json *replica_to_json(const struct cluster_node_view *v, const str
 	add_known(to, "durable_lsn", v->answered, v->status.durable_lsn);
 	add_known(to, "applied_lsn", v->answered, v->status.applied_lsn);
 	add_known(to, "lag_ms", v->answered, v->status.lag_ms);
+	json_add_string(to, "host", v->local ? s->host : v->entry.host);
 	return to;
 }
 
-void replicas_json_put(struct buf *b, const struct cluster *c, const struct cluster_config *config, uint64_t now_ms)
+void replicas_json_put(struct buf *b, const struct status_source *s)
 {
 	struct json *v = json_new_object(), *list = json_new_array();
 	struct cluster_node_view node;
 	struct cluster_view view;
 	unsigned i;
 
-	cluster_view(c, &view);
+	cluster_view(s->cluster, &view);
 	for (i = 0; i < view.node_count; i++) {
-		cluster_node_view(c, i, now_ms, &node);
+		look_at(&node, s, i);
 		if (members_present(node.membership))
-			json_add(list, NULL, replica_to_json(&node, config, i));
+			json_add(list, NULL, replica_to_json(&node, s, i));
 	}
 	json_add_string(v, "status", "ok");
 	add_text(v, "change", view.change);
-	add_number(v, "version", cluster_members(c)->version);
+	add_number(v, "version", cluster_members(s->cluster)->version);
 	json_add(v, "replicas", list);
 	json_write_indented(b, v);
 	json_free(v);

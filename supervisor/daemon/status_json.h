@@ -12,12 +12,24 @@
 #include "common/base/buf.h"
 #include "common/base/config.h"
 #include "supervisor/cluster/cluster.h"
+#include "supervisor/daemon/peers.h"
 
-/* pids[n]: 0 where no process runs. b->failed when memory is short. Loop thread. */
-void status_json_put(struct buf *b, const struct cluster *c, const struct cluster_config *config, const pid_t *pids,
-		     uint64_t started_ms, uint64_t now_ms);
+/* What is shown; the pointers are borrowed. */
+struct status_source {
+	const struct cluster *cluster;
+	const struct cluster_config *config;
+	const char *host;
+	const struct peers *peers;
+	pid_t pids[CLUSTER_NODES_MAX]; /* 0: no process runs on this host */
+	uint64_t started_ms, now_ms;
+};
+
+/* b->failed when memory is short. Loop thread. */
+void status_json_put(struct buf *b, const struct status_source *s);
+/* The nodes of this host by their ids, for the other hosts' status. For json_free(). */
+struct json *status_json_own_nodes(const struct status_source *s);
 
 /* The members alone, for SHOW REPLICAS: {"status","change","version","replicas":[…]}. */
-void replicas_json_put(struct buf *b, const struct cluster *c, const struct cluster_config *config, uint64_t now_ms);
+void replicas_json_put(struct buf *b, const struct status_source *s);
 
 #endif

@@ -25,7 +25,9 @@
 #include "supervisor/daemon/coordinator.h"
 #include "supervisor/daemon/datadir.h"
 #include "supervisor/daemon/endpoint.h"
+#include "supervisor/daemon/founding.h"
 #include "supervisor/daemon/housekeeping.h"
+#include "supervisor/daemon/ledger.h"
 #include "supervisor/daemon/membership.h"
 #include "supervisor/daemon/metrics.h"
 #include "supervisor/daemon/nodes.h"
@@ -37,6 +39,7 @@
 
 struct supervisor {
 	struct cluster_config config;
+	char host[MEMBERS_HOST_MAX];
 	char data_dir[PATH_MAX];
 	uint64_t started_ms;
 	struct coordinator coordinator;
@@ -99,6 +102,13 @@ static void probe_node(struct supervisor *s, const struct cluster_action *a)
 		feed(s, &ev);
 }
 
+/* With several hosts each event says where it was noted. */
+static void name_host(struct supervisor *s)
+{
+	if (members_name_hosts(&s->stored.members))
+		timeline_set_host(s->timeline, s->host);
+}
+
 static bool persist(struct supervisor *s, const struct cluster_action *a)
 {
 	const struct coordinator_state state = {.term = a->u.persist.term,
@@ -109,7 +119,10 @@ static bool persist(struct supervisor *s, const struct cluster_action *a)
 	struct errmsg em = {0};
 
 	if (coordinator_store(&s->coordinator, &state, &em) == DB_OK) {
+		if (state.members.version != s->stored.members.version)
+			operators_members_changed(s->operators);
 		s->stored = state;
+		name_host(s);
 		return true;
 	}
 	log_error("term %" PRIu64 " (members version %" PRIu64 ") cannot be stored: %s", a->u.persist.term,
@@ -245,6 +258,17 @@ static void on_tick(evutil_socket_t fd, short what, void *arg)
 
 /* ---- the start: what is stored, what runs already */
 
+static void read_floors(struct floor floors[CLUSTER_NODES_MAX])
+{
+	struct ledger_book book;
+	struct errmsg em = {0};
+
+	if (ledger_read(&book, &em) == DB_OK)
+		memcpy(floors, book.floors, sizeof(book.floors));
+	else
+		log_error("only the other hosts know what the nodes must hold: %s", em.text);
+}
+
 static enum db_err create_cluster(struct supervisor *s, struct errmsg *em)
 {
 	struct cluster_options o = {.node_count = config_node_count(&s->config),
@@ -254,6 +278,8 @@ static enum db_err create_cluster(struct supervisor *s, struct errmsg *em)
 				    .async = s->config.durability == DURABILITY_ASYNC,
 				    .interval_ms = s->config.heartbeat.interval_ms,
 				    .misses = s->config.heartbeat.misses,
+				    .endpoint_port = (uint16_t)s->config.http_port,
+				    .lease_ms = config_patience_ms(&s->config),
 				    .stall_ms = s->config.heartbeat.stall_ms};
 	enum db_err err;
 
@@ -261,9 +287,17 @@ static enum db_err create_cluster(struct supervisor *s, struct errmsg *em)
 	if (err != DB_OK)
 		return err;
 	s->coordinator_is_open = true;
-	err = membership_check(&s->config, &s->coordinator, &s->stored, em);
+	err = addresses_own_host(s->host, &s->config, em);
+	if (err == DB_OK)
+		err = founding_check(&s->stored, &s->config, s->host, em);
+	if (err == DB_OK)
+		err = membership_check(&s->config, &s->coordinator, &s->stored, em);
 	if (err != DB_OK)
 		return err;
+	name_host(s);
+	if (members_name_hosts(&s->stored.members))
+		read_floors(o.floors);
+	memcpy(o.host, s->host, sizeof(o.host));
 	o.term = s->stored.term;
 	o.failovers = s->stored.failovers;
 	return cluster_create(&s->cluster, &o, em);
@@ -289,6 +323,8 @@ static enum db_err create_operators(struct supervisor *s, struct errmsg *em)
 					    .cluster = s->cluster,
 					    .config = &s->config,
 					    .data_dir = s->data_dir,
+					    .host = s->host,
+					    .timeline = s->timeline,
 					    .started_ms = s->started_ms,
 					    .tell = feed,
 					    .arg = s};
@@ -301,6 +337,7 @@ static enum db_err create_nodes(struct supervisor *s, struct errmsg *em)
 	const struct nodes_options o = {.base = s->base,
 					.cluster = s->cluster,
 					.config = &s->config,
+					.host = s->host,
 					.timeline = s->timeline,
 					.data_dir = s->data_dir,
 					.endpoint_fd = s->endpoint_fd,
@@ -322,12 +359,13 @@ static uint32_t running_of(const struct process *processes)
 
 static bool is_first_start(const struct supervisor *s)
 {
-	return s->stored.term == 0 && !datadir_has_nodes();
+	return s->stored.term == 0 && !members_name_hosts(&s->stored.members) && !datadir_has_nodes();
 }
 
 /* Checks that the cluster can run here beside these processes, and gets the endpoint from them or binds it. */
 static enum db_err check_place(struct supervisor *s, struct process *processes, struct errmsg *em)
 {
+	uint32_t elsewhere = ~members_on_host(&s->stored.members, s->host);
 	enum db_err err = adopt_check_copy(em);
 
 	if (err == DB_OK)
@@ -335,8 +373,8 @@ static enum db_err check_place(struct supervisor *s, struct process *processes, 
 	if (err == DB_OK)
 		err = endpoint_open(&s->endpoint_fd, &s->config, processes, em);
 	if (err == DB_OK)
-		err = addresses_check_members(&s->stored.members, running_of(processes), is_first_start(s), &s->config,
-					      em);
+		err = addresses_check_members(&s->stored.members, running_of(processes) | elsewhere, is_first_start(s),
+					      &s->config, em);
 	return err;
 }
 

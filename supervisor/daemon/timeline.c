@@ -15,6 +15,7 @@
 #include "common/base/log.h"
 
 struct timeline {
+	const char *host; /* NULL: not named */
 	int fd;
 	uint64_t size_bytes;
 	bool failing; /* the last append failed, which was logged */
@@ -115,6 +116,12 @@ enum db_err timeline_open(struct timeline **out, struct errmsg *em)
 	return DB_OK;
 }
 
+void timeline_set_host(struct timeline *t, const char *host)
+{
+	if (t != NULL)
+		t->host = host;
+}
+
 void timeline_close(struct timeline *t)
 {
 	if (t == NULL)
@@ -169,6 +176,8 @@ void timeline_append(struct timeline *t, const struct timeline_note *note, uint3
 	if (t == NULL)
 		return;
 	json = to_json(note, node, text);
+	if (t->host != NULL)
+		json_add_string(json, "host", t->host);
 	json_write(&line, json);
 	json_free(json);
 	buf_puts(&line, "\n");

@@ -26,6 +26,8 @@ struct timeline; /* body in timeline.c */
 
 /* Opens TIMELINE_PATH below the current directory for appending, ending a torn last line. DB_IO, DB_FULL, DB_NOMEM. */
 enum db_err timeline_open(struct timeline **out, struct errmsg *em);
+/* Later events name this host. host is borrowed; t may be NULL. */
+void timeline_set_host(struct timeline *t, const char *host);
 /* If the file cannot be written, that is logged once until it works again. t may be NULL: nothing happens. */
 void timeline_append(struct timeline *t, const struct timeline_note *note, uint32_t node, const char *text);
 /* Appends a note with a process and a term. */

@@ -42,13 +42,13 @@ class Head:
 
 
 class Peer:
-    """One connection. address: a port of 127.0.0.1, or the path of a socket. protocol: ours; None: no handshake."""
+    """One connection. address: a port of 127.0.0.1, (host, port), or a path. protocol: ours; None: no handshake."""
 
     def __init__(self, address, protocol=PUSH, timeout_s=10.0):
         self.ipc = isinstance(address, str)
         self.socket = socket.socket(socket.AF_UNIX if self.ipc else socket.AF_INET)
         self.socket.settimeout(timeout_s)
-        self.socket.connect(address if self.ipc else ("127.0.0.1", address))
+        self.socket.connect(("127.0.0.1", address) if isinstance(address, int) else address)
         if protocol is not None:
             self.shake(protocol)
 

@@ -237,6 +237,8 @@ static void wrong_statements_are_refused(void)
 
 /* ---- addresses */
 
+#define AGAINST(members, config) (&(struct addresses){members, config, (config)->bind})
+
 static void check_new(const char *text, const struct members *m, unsigned number, unsigned port)
 {
 	struct cluster_config c = config_of(2);
@@ -244,7 +246,7 @@ static void check_new(const char *text, const struct members *m, unsigned number
 	struct errmsg em = {0};
 	unsigned n = 99;
 
-	UNIT_OK(addresses_new(&n, &e, text, m, &c, &em), &em);
+	UNIT_OK(addresses_new(&n, &e, text, AGAINST(m, &c), &em), &em);
 	CU_ASSERT_EQUAL(n, number - 1);
 	CU_ASSERT(e.http_port == port && e.replication_port == port + 100 && e.ack_port == port + 200);
 }
@@ -259,7 +261,7 @@ static void an_address_names_its_node_or_gets_the_next_number(void)
 	check_new("127.0.0.1:8184", &m, 4, 8084); /* its replication address */
 	check_new("localhost:8111", &m, 31, 8111);
 	check_new("[::1]:8086", &m, 6, 8086);
-	check_new("127.0.0.2:9000", &m, 4, 9000);
+	check_new("127.0.0.1:9000", &m, 4, 9000);
 	check_new("127.0.0.1:8082", &m, 2, 8082); /* a member already */
 	CU_ASSERT_EQUAL(gethostname(own, sizeof(own) - 1), 0);
 	snprintf(text, sizeof(text), "%s:8084", own);
@@ -278,7 +280,7 @@ static void check_refused(const char *text, const struct members *m, const char 
 	struct errmsg em = {0};
 	unsigned n;
 
-	CU_ASSERT(addresses_new(&n, &e, text, m, &c, &em) != DB_OK);
+	CU_ASSERT(addresses_new(&n, &e, text, AGAINST(m, &c), &em) != DB_OK);
 	if (strstr(em.text, why) == NULL)
 		printf("\"%s\": %s\n", text, em.text);
 	CU_ASSERT(strstr(em.text, why) != NULL);
@@ -316,23 +318,23 @@ static void members_are_found_by_id_and_by_any_address(void)
 	struct errmsg em = {0};
 	unsigned n;
 
-	UNIT_OK(addresses_find(&n, "node3", &m, &c, &em), &em);
+	UNIT_OK(addresses_find(&n, "node3", AGAINST(&m, &c), &em), &em);
 	CU_ASSERT_EQUAL(n, 2);
-	UNIT_OK(addresses_find(&n, "NODE1", &m, &c, &em), &em);
+	UNIT_OK(addresses_find(&n, "NODE1", AGAINST(&m, &c), &em), &em);
 	CU_ASSERT_EQUAL(n, 0);
-	UNIT_OK(addresses_find(&n, "127.0.0.1:8082", &m, &c, &em), &em);
+	UNIT_OK(addresses_find(&n, "127.0.0.1:8082", AGAINST(&m, &c), &em), &em);
 	CU_ASSERT_EQUAL(n, 1);
-	UNIT_OK(addresses_find(&n, "127.0.0.1:8182", &m, &c, &em), &em);
+	UNIT_OK(addresses_find(&n, "127.0.0.1:8182", AGAINST(&m, &c), &em), &em);
 	CU_ASSERT_EQUAL(n, 1);
-	UNIT_OK(addresses_find(&n, "127.0.0.1:8282", &m, &c, &em), &em);
+	UNIT_OK(addresses_find(&n, "127.0.0.1:8282", AGAINST(&m, &c), &em), &em);
 	CU_ASSERT_EQUAL(n, 1);
-	CU_ASSERT_EQUAL(addresses_find(&n, "127.0.0.1:8084", &m, &c, &em), DB_NOTFOUND);
-	CU_ASSERT_EQUAL(addresses_find(&n, "node4", &m, &c, &em), DB_NOTFOUND);
-	CU_ASSERT_EQUAL(addresses_find(&n, "node99999", &m, &c, &em), DB_NOTFOUND);
-	CU_ASSERT_EQUAL(addresses_find(&n, "node", &m, &c, &em), DB_INVALID);
+	CU_ASSERT_EQUAL(addresses_find(&n, "127.0.0.1:8084", AGAINST(&m, &c), &em), DB_NOTFOUND);
+	CU_ASSERT_EQUAL(addresses_find(&n, "node4", AGAINST(&m, &c), &em), DB_NOTFOUND);
+	CU_ASSERT_EQUAL(addresses_find(&n, "node99999", AGAINST(&m, &c), &em), DB_NOTFOUND);
+	CU_ASSERT_EQUAL(addresses_find(&n, "node", AGAINST(&m, &c), &em), DB_INVALID);
 	set(&m, 1, MEMBERS_REMOVED);
-	CU_ASSERT_EQUAL(addresses_find(&n, "node2", &m, &c, &em), DB_NOTFOUND);
-	CU_ASSERT_EQUAL(addresses_find(&n, "127.0.0.1:8082", &m, &c, &em), DB_NOTFOUND);
+	CU_ASSERT_EQUAL(addresses_find(&n, "node2", AGAINST(&m, &c), &em), DB_NOTFOUND);
+	CU_ASSERT_EQUAL(addresses_find(&n, "127.0.0.1:8082", AGAINST(&m, &c), &em), DB_NOTFOUND);
 }
 
 static void a_port_that_is_taken_is_noticed(void)

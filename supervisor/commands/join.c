@@ -1,0 +1,158 @@
+/* join.c - see join.h. */
+#include "supervisor/commands/join.h"
+
+#include <poll.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "common/base/clock.h"
+#include "common/base/json.h"
+#include "common/base/owner.h"
+#include "supervisor/daemon/addresses.h"
+#include "supervisor/daemon/coordinator.h"
+
+#define POLL_MS     50
+#define PROGRESS_MS 5000u
+#define STUCK_MS    60000u /* without a master, or without an answer of the new node */
+
+/* ---- before */
+
+static bool has_node_directory(const struct members *m)
+{
+	unsigned n;
+
+	for (n = 0; n < MEMBERS_MAX; n++)
+		if (members_present(m->entries[n].state) && datadir_has_node(n + 1))
+			return true;
+	return false;
+}
+
+static enum db_err is_needed(bool *needed, const struct cluster_config *config, struct errmsg *em)
+{
+	struct coordinator_state stored;
+	char host[MEMBERS_HOST_MAX];
+	enum db_err err = coordinator_read(DATADIR_TERM, &stored, em);
+
+	if (err == DB_OK)
+		err = addresses_own_host(host, config, em);
+	if (err != DB_OK)
+		return err;
+	if (members_name_hosts(&stored.members)) {
+		*needed = members_on_host(&stored.members, host) == 0 && !has_node_directory(&stored.members);
+		return DB_OK;
+	}
+	*needed = stored.term == 0 && !datadir_has_nodes();
+	if (*needed || access(DATADIR_HOSTS_KEY, F_OK) == 0) /* with the key: it had joined, and was recovered since */
+		return DB_OK;
+	return errmsg_set(em, DB_INVALID,
+			  "the data directory holds a cluster of its own, whose data cannot be merged into another: "
+			  "join with an empty directory, or leave out --join and --standby");
+}
+
+static enum db_err take_token(const struct datadir_options *o, struct errmsg *em)
+{
+	const char *preset = getenv("GRIZZLY_TOKEN");
+
+	if (o->token_file[0] != '\0' || (preset != NULL && preset[0] != '\0'))
+		return datadir_renew_token(o, em);
+	if (access(DATADIR_TOKEN, F_OK) == 0)
+		return DB_OK;
+	return errmsg_set(em, DB_INVALID,
+			  "--token-file is missing: a copy of the file \"token\" in a member's data directory");
+}
+
+enum db_err join_prepare(bool *needed, struct cluster_config *config, const struct datadir_options *o, int original_dir,
+			 struct errmsg *em)
+{
+	enum db_err err = datadir_own_config(config, o, original_dir, em);
+
+	if (err == DB_OK)
+		err = is_needed(needed, config, em);
+	if (err != DB_OK || !*needed)
+		return err;
+	err = config_check_exposure(config, DATADIR_CONFIG, em);
+	if (err == DB_OK)
+		err = take_token(o, em);
+	return err == DB_OK ? owner_become(DATADIR_ROSTER, em) : err;
+}
+
+/* ---- after */
+
+static bool says(const struct json *object, const char *key, const char *value)
+{
+	const char *text = json_get_string(object, key);
+
+	return text != NULL && value != NULL && strcmp(text, value) == 0;
+}
+
+/* DB_OK: it is a member. DB_BUSY: it is on its way. DB_UNAVAILABLE: it makes no progress. DB_NOTFOUND: it was given up.
+ * em has a sentence in each case. */
+static enum db_err judge_status(const struct json *status, struct errmsg *em)
+{
+	const struct json *node = json_first(json_get(status, "nodes"));
+	const char *reason = json_get_string(status, "reason"), *id;
+
+	while (node != NULL &&
+	       (!says(node, "host", json_get_string(status, "host")) || says(node, "member", "removed")))
+		node = json_next(node);
+	id = json_get_string(node, "id");
+	if (id == NULL && !json_get_bool(status, "standby"))
+		return errmsg_set(em, DB_NOTFOUND,
+				  "this host's node was removed, or could not be added (see %s): stop this host, then "
+				  "join again",
+				  DATADIR_LOG);
+	if (says(node, "member", "voter") || says(node, "member", "readonly")) {
+		snprintf(em->text, sizeof(em->text), "this host is in the cluster with %s", id);
+		return DB_OK;
+	}
+	if (reason != NULL)
+		return errmsg_set(em, DB_UNAVAILABLE, "no master: %s", reason);
+	if (says(node, "state", "up") || says(node, "state", "catching-up"))
+		return errmsg_set(em, DB_BUSY, "%s catches up", id);
+	return errmsg_set(em, DB_UNAVAILABLE, "%s is not up, see log/%s.log", id, id);
+}
+
+static enum db_err look(struct errmsg *em)
+{
+	struct wire_text answer = {0};
+	struct buf reply = {0};
+	enum db_err err = command_ask("{\"command\":\"status\"}", &reply, &answer, em);
+
+	if (err == DB_OK) {
+		struct json *status = json_parse(answer.text, answer.len, NULL);
+
+		err = judge_status(status, em);
+		json_free(status);
+	} else if (datadir_lock_holder() == 0) {
+		err = errmsg_set(em, DB_NOTFOUND, "the supervisor has ended, see %s", DATADIR_LOG);
+	}
+	buf_fini(&reply);
+	return err;
+}
+
+enum exit_code join_await_vote(const char *data_dir)
+{
+	uint64_t moved_ms = clock_mono_ms(), told_ms = moved_ms;
+	struct errmsg em = {0};
+	enum db_err err;
+
+	while ((err = look(&em)) != DB_OK) {
+		uint64_t now_ms = clock_mono_ms();
+
+		if (err == DB_BUSY)
+			moved_ms = now_ms;
+		if (err == DB_NOTFOUND || now_ms - moved_ms >= STUCK_MS) {
+			fprintf(stderr, "grizzly-supervisor: \"%s\" has not joined: %s\n", data_dir, em.text);
+			return EXIT_FAILED;
+		}
+		if (now_ms - told_ms >= PROGRESS_MS) {
+			fprintf(stderr, "joining: %s\n", em.text);
+			told_ms = now_ms;
+		}
+		poll(NULL, 0, POLL_MS);
+	}
+	printf("%s\n", em.text);
+	return EXIT_OK;
+}

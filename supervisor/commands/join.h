@@ -1,0 +1,19 @@
+/*
+ * join.h - `run --join` and `run --standby`: what comes before and after the time on standby (standby.h).
+ *
+ * Both options are ignored once the data directory is a member's, so a host is always started with the same command.
+ */
+#ifndef GRIZZLY_SUPERVISOR_COMMANDS_JOIN_H
+#define GRIZZLY_SUPERVISOR_COMMANDS_JOIN_H
+
+#include "supervisor/commands/commands.h"
+
+/* With the supervisor's lock held. *needed: this host has no node in a cluster; then *config has its own settings, and
+ * D/token the cluster's token. DB_INVALID: the directory holds a cluster of its own, or an option is missing. */
+enum db_err join_prepare(bool *needed, struct cluster_config *config, const struct datadir_options *o, int original_dir,
+			 struct errmsg *em);
+
+/* Asks the running supervisor until this host's node is a full member, however long it catches up. */
+enum exit_code join_await_vote(const char *data_dir);
+
+#endif

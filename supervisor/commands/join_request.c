@@ -1,0 +1,180 @@
+/* join_request.c - see join_request.h. */
+#include "supervisor/commands/join_request.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "common/base/clock.h"
+#include "common/base/json.h"
+#include "common/base/log.h"
+#include "common/client/http_client.h"
+#include "supervisor/daemon/addresses.h"
+
+#define RETRY_MS         300
+#define CALL_TIMEOUT_MS  10000u
+#define ANSWER_BYTES_MAX 4096u
+
+struct join_request {
+	struct join_request_options options;
+	char endpoints[CONFIG_NODES_MAX][CONFIG_REMOTE_ADDRESS_MAX];
+	unsigned count, turn;
+	struct http_client *client;
+	struct event *timer;
+	uint64_t give_up_ms;
+	int status;
+	struct buf answer;
+	struct errmsg logged; /* the last reason to ask again */
+};
+
+static void on_head(void *arg, int status, const char *content_type)
+{
+	struct join_request *j = arg;
+
+	(void)content_type;
+	j->status = status;
+}
+
+static bool on_body(void *arg, const void *bytes, size_t len)
+{
+	struct join_request *j = arg;
+
+	if (j->answer.len + len <= ANSWER_BYTES_MAX)
+		buf_put(&j->answer, bytes, len);
+	return true;
+}
+
+/* DB_INVALID: asking again would not help. DB_BUSY: it is another node's turn. */
+static enum db_err judge_answer(const struct join_request *j, struct errmsg *em)
+{
+	struct json *answer = json_parse(j->answer.data, j->answer.len, NULL);
+	const char *message = json_get_string(answer, "message");
+
+	if (j->status == 401 || j->status == 403)
+		errmsg_set(em, DB_INVALID,
+			   "the token is refused: --token-file must hold what the file \"token\" in a member's data "
+			   "directory holds");
+	else if (message == NULL)
+		errmsg_set(em, DB_INVALID, "it answers %d, but has not taken this host in", j->status);
+	else if (strstr(message, "is under way") != NULL)
+		errmsg_set(em, DB_BUSY, "%s", message);
+	else
+		errmsg_set(em, j->status == 400 ? DB_INVALID : DB_UNAVAILABLE, "%s", message);
+	json_free(answer);
+	return em->err;
+}
+
+static void on_end(void *arg, enum db_err err, const struct errmsg *failure)
+{
+	const struct timeval pause = {0, RETRY_MS * 1000};
+	struct join_request *j = arg;
+	struct errmsg em = {0};
+
+	if (err == DB_CLOSED)
+		return; /* join_request_free() */
+	if (err != DB_OK)
+		errmsg_set(&em, DB_UNAVAILABLE, "%s (asked %s TLS)", failure->text,
+			   config_has_tls(j->options.config) ? "with" : "without");
+	else if (judge_answer(j, &em) == DB_BUSY)
+		j->give_up_ms = clock_mono_ms() + JOIN_PATIENCE_MS;
+	errmsg_context(&em, "cannot join the cluster at %s", j->endpoints[j->turn]);
+	j->turn = (j->turn + 1) % j->count;
+	if (em.err == DB_INVALID || clock_mono_ms() >= j->give_up_ms || event_add(j->timer, &pause) != 0)
+		j->options.failed(j->options.arg, &em);
+	else if (strcmp(em.text, j->logged.text) != 0)
+		log_info("%s; trying again", em.text);
+	j->logged = em;
+}
+
+static void on_due(evutil_socket_t fd, short what, void *arg)
+{
+	struct join_request *j = arg;
+	const struct http_call_handler handler = {.on_head = on_head, .on_body = on_body, .on_end = on_end, .arg = j};
+	char body[CONFIG_ADDRESS_MAX + 32];
+	struct http_call_request request = {.address = j->endpoints[j->turn],
+					    .path = "/query",
+					    .bearer_token = j->options.token,
+					    .body = body,
+					    .deadline_ms = clock_mono_ms() + CALL_TIMEOUT_MS};
+	struct errmsg em = {0};
+	struct http_call *call;
+
+	(void)fd;
+	(void)what;
+	request.body_len =
+	    (size_t)snprintf(body, sizeof(body), "{\"sql\":\"ADD REPLICA '%s'\"}", j->options.own_address);
+	buf_clear(&j->answer);
+	if (http_call_start(&call, j->client, &request, &handler, &em) != DB_OK)
+		j->options.failed(j->options.arg, &em);
+}
+
+/* Always offers our certificate: whether the cluster asks clients for one is not known yet. */
+static void tls_of(const void *arg, const char *address, bool member, struct client_tls *tls)
+{
+	const struct cluster_config *config = arg;
+
+	(void)address;
+	(void)member;
+	client_tls_own(tls, config);
+	tls->cert_file = config->tls.cert_file;
+	tls->key_file = config->tls.key_file;
+}
+
+/* Leaves this host out, so that all hosts can be given the same list. */
+static enum db_err read_endpoints(struct join_request *j, struct errmsg *em)
+{
+	const char *text = j->options.endpoints;
+	char own[ADDRESSES_NAME_MAX], host[ADDRESSES_NAME_MAX];
+	unsigned port;
+	enum db_err err = addresses_split(j->options.own_address, own, &port, em);
+
+	while (err == DB_OK && *text != '\0' && j->count < CONFIG_NODES_MAX) {
+		size_t len = strcspn(text, ",");
+
+		snprintf(j->endpoints[j->count], sizeof(j->endpoints[0]), "%.*s", (int)len, text);
+		err = addresses_split(j->endpoints[j->count], host, &port, em);
+		j->count += err == DB_OK && strcmp(host, own) != 0;
+		text += len + (text[len] == ',');
+	}
+	if (err == DB_OK && j->count == 0)
+		err = errmsg_set(em, DB_INVALID, "%s is this host; each host needs an address of its own", own);
+	return err == DB_OK ? DB_OK : errmsg_context(em, "--join");
+}
+
+enum db_err join_request_create(struct join_request **out, const struct join_request_options *options,
+				struct errmsg *em)
+{
+	const struct http_client_options client = {.tls_of = tls_of, .tls_arg = options->config};
+	struct join_request *j = calloc(1, sizeof(*j));
+	enum db_err err;
+
+	*out = NULL;
+	if (j == NULL)
+		return errmsg_set(em, DB_NOMEM, "out of memory");
+	j->options = *options;
+	j->give_up_ms = clock_mono_ms() + JOIN_PATIENCE_MS;
+	j->timer = event_new(options->base, -1, 0, on_due, j);
+	err = j->timer == NULL ? errmsg_set(em, DB_NOMEM, "cannot set up the event loop") : read_endpoints(j, em);
+	if (err == DB_OK)
+		err = http_client_init_library(em);
+	if (err == DB_OK)
+		err = http_client_create(&j->client, options->base, &client, em);
+	if (err != DB_OK) {
+		join_request_free(j);
+		return err;
+	}
+	event_active(j->timer, EV_TIMEOUT, 0);
+	*out = j;
+	return DB_OK;
+}
+
+void join_request_free(struct join_request *j)
+{
+	if (j == NULL)
+		return;
+	http_client_free(j->client);
+	if (j->timer != NULL)
+		event_free(j->timer);
+	buf_fini(&j->answer);
+	free(j);
+}

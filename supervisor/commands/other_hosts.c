@@ -1,0 +1,217 @@
+/* other_hosts.c - see other_hosts.h. */
+#include "supervisor/commands/other_hosts.h"
+
+#include <errno.h>
+#include <poll.h>
+#include <stdio.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "common/base/audit.h"
+#include "common/base/bind.h"
+#include "common/base/clock.h"
+#include "supervisor/daemon/addresses.h"
+#include "supervisor/daemon/coordinator.h"
+#include "supervisor/daemon/host_link.h"
+
+#define CALL_TIMEOUT_MS    3000u
+#define CONNECT_TIMEOUT_MS 1000
+#define STOP_TIMEOUT_MS    (CLUSTER_STOP_MS + 10000u)
+#define POLL_MS            50
+
+/* What the data directory says of the cluster. */
+struct known {
+	struct cluster_config config;
+	struct coordinator_state stored;
+	char host[MEMBERS_HOST_MAX];
+};
+
+static enum db_err load(struct known *k, struct errmsg *em)
+{
+	enum db_err err = coordinator_read(DATADIR_TERM, &k->stored, em);
+
+	k->host[0] = '\0';
+	config_init(&k->config);
+	if (err != DB_OK || !members_name_hosts(&k->stored.members))
+		return err;
+	err = config_load(&k->config, DATADIR_CONFIG, em);
+	return err == DB_OK ? addresses_own_host(k->host, &k->config, em) : err;
+}
+
+/* ---- one request */
+
+struct call {
+	struct event_base *base;
+	struct command_result *result;
+	enum db_err err;
+};
+
+static void on_reply(void *arg, enum db_err err, const struct json *answer)
+{
+	struct call *call = arg;
+
+	call->err = err == DB_OK ? command_read_result(answer, call->result, NULL) : err;
+	event_base_loopbreak(call->base);
+}
+
+static enum db_err ask_over(struct host_links *links, const struct members_entry *to, const char *own_host,
+			    const char *text, struct call *call, struct errmsg *em)
+{
+	char key[HOST_KEY_MAX], name[32], user[AUDIT_BY_MAX], by[AUDIT_BY_MAX + MEMBERS_HOST_MAX + 8];
+	struct host_link *link;
+	struct json *request;
+	enum db_err err = host_key_load(key, DATADIR_HOSTS_KEY, em);
+
+	snprintf(name, sizeof(name), "command%d", (int)getpid());
+	if (err == DB_OK)
+		err = host_link_create(&link, links, to, name, em);
+	if (err != DB_OK)
+		return err;
+	audit_user(user, sizeof(user));
+	snprintf(by, sizeof(by), "%s on %s", user, own_host);
+	request = json_parse(text, strlen(text), NULL);
+	json_add_string(request, "by", by);
+	host_link_ask(link, key, request, CALL_TIMEOUT_MS, on_reply, call);
+	err = event_base_dispatch(call->base) < 0 ? DB_IO : call->err;
+	host_link_free(link);
+	if (err == DB_OK)
+		return DB_OK;
+	return errmsg_set(em, err, "the supervisor of host %s %s", to->host,
+			  err == DB_INVALID ? "refuses our " DATADIR_HOSTS_KEY : "does not answer");
+}
+
+static enum db_err ask(const struct known *k, const char *host, const char *request, struct command_result *out,
+		       struct errmsg *em)
+{
+	struct members_entry to = {.endpoint_port = addresses_endpoint_port(&k->stored.members, host)};
+	struct call call = {.base = event_base_new(), .result = out};
+	struct host_links *links;
+	enum db_err err;
+
+	if (call.base == NULL)
+		return errmsg_set(em, DB_NOMEM, "cannot set up the event loop");
+	snprintf(to.host, sizeof(to.host), "%s", host);
+	err = host_links_create(&links, call.base, &k->config, em);
+	if (err == DB_OK && to.endpoint_port == 0)
+		err = errmsg_set(em, DB_NOTFOUND, "host %s has no node of this cluster", host);
+	if (err == DB_OK)
+		err = ask_over(links, &to, k->host, request, &call, em);
+	host_links_free(links);
+	event_base_free(call.base);
+	return err;
+}
+
+enum db_err other_hosts_ask(const char *host, const char *request, struct command_result *out, struct errmsg *em)
+{
+	struct known k;
+	enum db_err err = load(&k, em);
+
+	return err == DB_OK ? ask(&k, host, request, out, em) : err;
+}
+
+/* ---- whether anything runs there */
+
+enum port_state { PORT_CLOSED, PORT_OPEN, PORT_SILENT };
+
+static enum port_state try_port(const char *host, unsigned port)
+{
+	const struct timeval patience = {CONNECT_TIMEOUT_MS / 1000, 0};
+	enum port_state state = PORT_SILENT;
+	struct addrinfo *at;
+	int fd;
+
+	if (bind_find(&at, host, port, NULL) != DB_OK)
+		return PORT_SILENT;
+	fd = socket(at->ai_family, SOCK_STREAM | SOCK_CLOEXEC, 0);
+	if (fd >= 0 && setsockopt(fd, SOL_SOCKET, SO_SNDTIMEO, &patience, sizeof(patience)) == 0) {
+		if (connect(fd, at->ai_addr, at->ai_addrlen) == 0)
+			state = PORT_OPEN;
+		else if (errno == ECONNREFUSED)
+			state = PORT_CLOSED;
+	}
+	if (fd >= 0)
+		close(fd);
+	freeaddrinfo(at);
+	return state;
+}
+
+/* The supervisor and all nodes of a host hold its endpoint, so that closes when the last of them has ended. */
+static bool await_end(const struct members_entry *e, uint64_t timeout_ms)
+{
+	uint64_t deadline_ms = clock_mono_ms() + timeout_ms;
+
+	while (try_port(e->host, e->endpoint_port) != PORT_CLOSED) {
+		if (clock_mono_ms() >= deadline_ms)
+			return false;
+		poll(NULL, 0, POLL_MS);
+	}
+	return true;
+}
+
+/* One node of each other host. */
+static uint32_t others_of(const struct known *k)
+{
+	const struct members *m = &k->stored.members;
+
+	return members_first_on_hosts(m, ~members_on_host(m, k->host));
+}
+
+bool other_hosts_exist(void)
+{
+	struct known k;
+
+	return load(&k, NULL) == DB_OK && others_of(&k) != 0;
+}
+
+enum exit_code other_hosts_stop(void)
+{
+	enum exit_code code = EXIT_OK;
+	struct command_result result;
+	struct errmsg em = {0};
+	uint32_t told = 0;
+	struct known k;
+	const struct members_entry *entries = k.stored.members.entries;
+	unsigned n;
+
+	if (load(&k, &em) != DB_OK) {
+		fprintf(stderr, "grizzly-supervisor: the other hosts are not stopped: %s\n", em.text);
+		return EXIT_FAILED;
+	}
+	for (n = 0; n < MEMBERS_MAX; n++)
+		if ((others_of(&k) >> n & 1) != 0 &&
+		    try_port(entries[n].host, entries[n].endpoint_port) != PORT_CLOSED &&
+		    ask(&k, entries[n].host, STOP_ALL_REQUEST, &result, &em) == DB_OK)
+			told |= 1u << n;
+	for (n = 0; n < MEMBERS_MAX; n++) {
+		if ((others_of(&k) >> n & 1) == 0)
+			continue;
+		if (await_end(&entries[n], (told >> n & 1) != 0 ? STOP_TIMEOUT_MS : CONNECT_TIMEOUT_MS)) {
+			printf("host %s is stopped\n", entries[n].host);
+			continue;
+		}
+		fprintf(stderr, "grizzly-supervisor: host %s may still run, its supervisor %s: give `stop` there\n",
+			entries[n].host, (told >> n & 1) != 0 ? "does not end" : "does not answer");
+		code = EXIT_FAILED;
+	}
+	return code;
+}
+
+enum db_err other_hosts_check_gone(struct errmsg *em)
+{
+	struct known k;
+	enum db_err err = load(&k, em);
+	unsigned n;
+
+	for (n = 0; n < MEMBERS_MAX && err == DB_OK; n++) {
+		const struct members_entry *e = &k.stored.members.entries[n];
+
+		if (members_present(e->state) && !members_is_on(e, k.host) &&
+		    try_port(e->host, e->http_port) == PORT_OPEN)
+			err = errmsg_set(
+			    em, DB_BUSY,
+			    "node%u on host %s runs. A recovery removes all other hosts, and they must be off "
+			    "for good: stop that host first, or start this one with grizzly-supervisor run",
+			    n + 1, e->host);
+	}
+	return err;
+}

@@ -1,0 +1,244 @@
+/* standby.c - see standby.h. */
+#include "supervisor/commands/standby.h"
+
+#include <signal.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "common/base/bind.h"
+#include "supervisor/commands/join_request.h"
+#include "supervisor/daemon/addresses.h"
+#include "supervisor/daemon/admission.h"
+#include "supervisor/daemon/answers.h"
+#include "supervisor/daemon/control.h"
+#include "supervisor/daemon/datadir.h"
+#include "supervisor/daemon/host_link.h"
+#include "supervisor/daemon/resident.h"
+#include "supervisor/daemon/service_manager.h"
+
+enum { EVENT_TERM, EVENT_INT, EVENT_COMMAND, EVENT_COUNT };
+
+struct standby {
+	const struct cluster_config *config;
+	char host[MEMBERS_HOST_MAX];
+	char address[CONFIG_ADDRESS_MAX]; /* of our endpoint */
+	char token[HOST_KEY_MAX];
+	char text[CLUSTER_TEXT_MAX];
+	struct event_base *base;
+	struct event *events[EVENT_COUNT];
+	struct control *control;
+	struct host_links *links;
+	struct service_manager *service_manager;
+	struct join_request *join_request;
+	struct errmsg outcome;
+};
+
+static void finish(void *arg, const struct errmsg *outcome)
+{
+	struct standby *s = arg;
+
+	s->outcome = *outcome;
+	event_base_loopbreak(s->base);
+}
+
+static struct json *answer_cluster(void *arg, const struct json *request)
+{
+	struct standby *s = arg;
+	struct errmsg em = {0};
+
+	if (host_message_is(request, "invite"))
+		return admission_answer_invite(request, s->config, s->host);
+	if (host_message_is(request, "welcome")) {
+		em.err = admission_take_welcome(request, s->config, s->host, &em);
+		finish(s, &em);
+	}
+	return json_new_object();
+}
+
+/* ---- operators */
+
+static void stop(struct standby *s)
+{
+	finish(s, &(struct errmsg){.err = DB_CLOSED, .text = "stopped before this host has joined"});
+}
+
+static void on_signal(evutil_socket_t sig, short what, void *arg)
+{
+	(void)sig;
+	(void)what;
+	stop(arg);
+}
+
+static void put_status(struct buf *reply, const struct standby *s)
+{
+	struct json *status = json_new_object();
+
+	json_add_bool(status, "standby", true);
+	json_add_null(status, "master");
+	json_add_string(status, "endpoint", s->address);
+	json_add_int(status, "supervisor_pid", getpid());
+	json_add_string(status, "reason", s->text);
+	json_add(status, "nodes", json_new_array());
+	json_add_string(status, "host", s->host);
+	json_add(status, "hosts", json_new_array());
+	json_write_indented(reply, status);
+	json_free(status);
+}
+
+static void answer_operator(void *arg, const char *text, size_t len, struct buf *reply)
+{
+	struct json *request = json_parse(text, len, NULL);
+	struct standby *s = arg;
+
+	if (host_message_is(request, "status")) {
+		put_status(reply, s);
+	} else if (host_message_is(request, "stop")) {
+		answers_put_result(reply, "ok", "", "stopping", 0);
+		stop(s);
+	} else {
+		answers_put_result(reply, "error", "FAILED", s->text, 0);
+	}
+	json_free(request);
+}
+
+static void on_command(evutil_socket_t fd, short what, void *arg)
+{
+	(void)fd;
+	(void)what;
+	control_serve(arg);
+}
+
+static bool is_alive(void *arg)
+{
+	(void)arg;
+	return true;
+}
+
+static void describe(void *arg, char *out, size_t size)
+{
+	snprintf(out, size, "%s", standby_text(arg));
+}
+
+static enum db_err listen_to_operators(struct standby *s, struct errmsg *em)
+{
+	const struct service_manager_options manager = {
+	    .base = s->base, .alive = is_alive, .describe = describe, .arg = s};
+	enum db_err err =
+	    control_create(&s->control, DATADIR_CONTROL_URL, s->config->cluster_id, answer_operator, s, em);
+	unsigned i;
+
+	if (err != DB_OK)
+		return err;
+	s->events[EVENT_TERM] = evsignal_new(s->base, SIGTERM, on_signal, s);
+	s->events[EVENT_INT] = evsignal_new(s->base, SIGINT, on_signal, s);
+	s->events[EVENT_COMMAND] =
+	    event_new(s->base, control_fd(s->control), EV_READ | EV_PERSIST, on_command, s->control);
+	for (i = 0; i < EVENT_COUNT; i++)
+		if (s->events[i] == NULL || event_add(s->events[i], NULL) != 0)
+			return errmsg_set(em, DB_NOMEM, "cannot set up the event loop");
+	return service_manager_create(&s->service_manager, &manager, em);
+}
+
+/* ---- life */
+
+/* The endpoint stays closed until there is a node behind it, but the supervisor will need its port. */
+static enum db_err check_place(struct standby *s, struct errmsg *em)
+{
+	enum db_err err = addresses_own_host(s->host, s->config, em);
+	int fd;
+
+	if (err != DB_OK)
+		return err;
+	if (!addresses_names_one_host(s->host))
+		return errmsg_set(em, DB_INVALID,
+				  "a host joins with the address at which the other hosts reach it: give that with "
+				  "--bind, instead of %s",
+				  s->config->bind);
+	config_host_address(s->host, s->config->http_port, s->address);
+	if (bind_listen(&fd, s->host, s->config->http_port, 1, em) != DB_OK)
+		return resident_blame(em, s->config->http_port);
+	close(fd);
+	return DB_OK;
+}
+
+static enum db_err begin(struct standby *s, const char *join, struct errmsg *em)
+{
+	const struct join_request_options request = {.base = s->base,
+						     .config = s->config,
+						     .endpoints = join,
+						     .own_address = s->address,
+						     .token = s->token,
+						     .failed = finish,
+						     .arg = s};
+	enum db_err err = check_place(s, em);
+
+	if (err == DB_OK)
+		err = host_key_load(s->token, DATADIR_TOKEN, em);
+	if (err == DB_OK)
+		err = host_links_create(&s->links, s->base, s->config, em);
+	if (err == DB_OK)
+		err = host_links_listen(s->links, s->host, s->config->http_port, s->token, answer_cluster, s, em);
+	if (err == DB_OK)
+		err = listen_to_operators(s, em);
+	if (err != DB_OK)
+		return err;
+	if (join != NULL) {
+		snprintf(s->text, sizeof(s->text), "this host asks %.150s to add it to the cluster", join);
+		return join_request_create(&s->join_request, &request, em);
+	}
+	snprintf(s->text, sizeof(s->text), "this host is on standby: send ADD REPLICA %s to the cluster", s->address);
+	service_manager_ready(s->service_manager);
+	return DB_OK;
+}
+
+enum db_err standby_create(struct standby **out, const struct cluster_config *config, const char *join,
+			   struct errmsg *em)
+{
+	struct standby *s = calloc(1, sizeof(*s));
+	enum db_err err;
+
+	*out = NULL;
+	if (s == NULL)
+		return errmsg_set(em, DB_NOMEM, "out of memory");
+	s->config = config;
+	s->base = event_base_new();
+	err = s->base == NULL ? errmsg_set(em, DB_NOMEM, "cannot set up the event loop") : begin(s, join, em);
+	if (err == DB_OK)
+		*out = s;
+	else
+		standby_free(s);
+	return err;
+}
+
+const char *standby_text(const struct standby *s)
+{
+	return s->text;
+}
+
+enum db_err standby_wait(struct standby *s, struct errmsg *em)
+{
+	if (event_base_dispatch(s->base) < 0)
+		return errmsg_set(em, DB_IO, "the event loop failed");
+	*em = s->outcome;
+	return em->err;
+}
+
+void standby_free(struct standby *s)
+{
+	unsigned i;
+
+	if (s == NULL)
+		return;
+	join_request_free(s->join_request);
+	service_manager_free(s->service_manager);
+	for (i = 0; i < EVENT_COUNT; i++)
+		if (s->events[i] != NULL)
+			event_free(s->events[i]);
+	control_free(s->control);
+	host_links_free(s->links);
+	if (s->base != NULL)
+		event_base_free(s->base);
+	free(s);
+}

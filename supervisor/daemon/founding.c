@@ -1,0 +1,76 @@
+/* founding.c - see founding.h. */
+#include "supervisor/daemon/founding.h"
+
+#include <poll.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "common/base/bind.h"
+#include "supervisor/daemon/addresses.h"
+#include "supervisor/daemon/datadir.h"
+
+#define LISTEN_MS 1200 /* a supervisor connects anew at least every second to a host that does not answer */
+#define REJOIN                                                                                                         \
+	"Send REMOVE REPLICA for this host's nodes to another host, then start here with --join and an empty "         \
+	"directory"
+
+/* Whether anybody connects to the supervisor's port; from: their address. */
+static bool is_asked_for(const char *host, unsigned endpoint_port, char from[MEMBERS_HOST_MAX])
+{
+	struct pollfd port = {.events = POLLIN};
+	struct sockaddr_storage peer;
+	socklen_t len = sizeof(peer);
+	int fd = -1;
+
+	if (bind_listen(&port.fd, host, endpoint_port + MEMBERS_CONTROL_SPREAD, 1, NULL) != DB_OK)
+		return false; /* a cluster on one host does not need this port */
+	if (poll(&port, 1, LISTEN_MS) == 1)
+		fd = accept4(port.fd, (struct sockaddr *)&peer, &len, SOCK_CLOEXEC);
+	close(port.fd);
+	if (fd < 0)
+		return false;
+	close(fd);
+	return getnameinfo((struct sockaddr *)&peer, len, from, MEMBERS_HOST_MAX, NULL, 0, NI_NUMERICHOST) == 0;
+}
+
+static enum db_err check_address(const struct members *m, const struct cluster_config *config, const char *host,
+				 struct errmsg *em)
+{
+	unsigned n;
+
+	for (n = 0; n < MEMBERS_MAX; n++) {
+		const struct members_entry *e = &m->entries[n];
+
+		if (!members_present(e->state) ||
+		    (members_is_on(e, host) ? e->endpoint_port == config->http_port : !datadir_has_node(n + 1)))
+			continue;
+		return errmsg_set(em, DB_INVALID,
+				  "the cluster knows node%u on host %s with \"http_port\" %u, but \"bind\" is %s and "
+				  "\"http_port\" %u. Change them back. Or, to move the host: " REJOIN,
+				  n + 1, e->host, e->endpoint_port, host, config->http_port);
+	}
+	return DB_OK;
+}
+
+enum db_err founding_check(const struct coordinator_state *stored, const struct cluster_config *config,
+			   const char *host, struct errmsg *em)
+{
+	char from[MEMBERS_HOST_MAX];
+
+	if (members_name_hosts(&stored->members))
+		return check_address(&stored->members, config, host, em);
+	if (stored->term > 0)
+		return DB_OK;
+	if (access(DATADIR_HOSTS_KEY, F_OK) == 0)
+		return errmsg_set(em, DB_INVALID,
+				  "this host belongs to a cluster of several hosts, but has lost \"%s\". " REJOIN
+				  ". If no other host is left, remove \"%s\"",
+				  DATADIR_TERM, DATADIR_HOSTS_KEY);
+	if (addresses_names_one_host(host) && is_asked_for(host, config->http_port, from))
+		return errmsg_set(em, DB_INVALID,
+				  "no new cluster is made: host %s asks for this host as a member of its cluster, so "
+				  "the data directory was emptied. " REJOIN ". For a new cluster, stop the other hosts "
+				  "first",
+				  from);
+	return DB_OK;
+}

@@ -1,0 +1,397 @@
+/* peers.c - see peers.h. */
+#include "supervisor/daemon/peers.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "config.h"
+
+#include "common/base/clock.h"
+#include "common/base/config_hosts.h"
+#include "common/base/log.h"
+#include "supervisor/daemon/addresses.h"
+#include "supervisor/daemon/admission.h"
+#include "supervisor/daemon/datadir.h"
+
+#define ROUND_MS          200
+#define REPORT_TIMEOUT_MS 800u
+#define INVITE_TIMEOUT_MS 3000u
+#define AWAY_MS           1500u /* without a report */
+
+struct peer {
+	struct peers *owner;
+	struct members_entry at; /* host and endpoint_port */
+	struct host_link *link;  /* NULL: the place is free */
+	bool asking;
+	bool refuses;
+	uint64_t heard_ms;
+	struct json *report; /* NULL: it is away */
+	char differences[CLUSTER_TEXT_MAX];
+};
+
+struct invitation {
+	struct host_link *link; /* NULL: none is under way */
+	struct members_entry entry;
+	bool with_token;
+	peers_invited_fn done;
+	void *arg;
+};
+
+struct peers {
+	struct peers_options options;
+	struct event *round_event;
+	struct host_links *links;
+	char key[HOST_KEY_MAX]; /* "" until the port is open */
+	bool failing;           /* the port cannot be opened, which was logged */
+	struct invitation invitation;
+	struct peer items[MEMBERS_MAX];
+};
+
+/* ---- our answers */
+
+static struct json *own_report(const struct peers *ps)
+{
+	const struct floor *floors = cluster_floors(ps->options.cluster);
+	struct json *report = json_new_object(), *list = json_new_array();
+	unsigned n;
+
+	for (n = 0; n < CLUSTER_NODES_MAX; n++) {
+		struct json *floor = json_new_object();
+
+		json_add_int(floor, "term", (int64_t)floors[n].promised_term);
+		json_add_int(floor, "lsn", (int64_t)floors[n].lsn);
+		json_add(list, NULL, floor);
+	}
+	json_add_string(report, "version", PACKAGE_VERSION);
+	json_add(report, "settings", config_agreed(ps->options.config));
+	json_add(report, "floors", list);
+	json_add(report, "nodes", ps->options.own_nodes(ps->options.arg));
+	return report;
+}
+
+static struct json *answer(void *arg, const struct json *request)
+{
+	const struct peers *ps = arg;
+	struct json *refusal;
+
+	if (host_message_is(request, "report"))
+		return own_report(ps);
+	if (host_message_is(request, "invite"))
+		return admission_answer_invite(request, ps->options.config, ps->options.host);
+	if (host_message_is(request, "restart") || host_message_is(request, "stop"))
+		return ps->options.command(ps->options.arg, request);
+	refusal = json_new_object();
+	json_add_string(refusal, "error", "this command is not taken from another host");
+	return refusal;
+}
+
+static enum db_err open_port(struct peers *ps, struct errmsg *em)
+{
+	enum db_err err;
+
+	if (ps->key[0] != '\0')
+		return DB_OK;
+	if (host_key_load(ps->key, DATADIR_HOSTS_KEY, em) != DB_OK) {
+		errmsg_context(em, "copy \"%s\" from another host of the cluster", DATADIR_HOSTS_KEY);
+		return DB_INVALID;
+	}
+	err = host_links_listen(ps->links, ps->options.host, ps->options.config->http_port, ps->key, answer, ps, em);
+	if (err != DB_OK)
+		ps->key[0] = '\0';
+	return err;
+}
+
+/* ---- their reports */
+
+static void note(const struct peer *p, enum timeline_kind kind, const char *what)
+{
+	const struct timeline_note event = timeline_note_of(kind);
+	char text[2 * CLUSTER_TEXT_MAX];
+
+	snprintf(text, sizeof(text), "host %s: %s", p->at.host, what);
+	(kind == TIMELINE_HOST_UP ? log_info : log_warn)("%s", text);
+	timeline_append(p->owner->options.timeline, &event, TIMELINE_NOBODY, text);
+}
+
+static void tell_floors(const struct peer *p)
+{
+	const struct peers_options *o = &p->owner->options;
+	const struct json *told = json_first(json_get(p->report, "floors"));
+	uint32_t there = members_on_host(cluster_members(o->cluster), p->at.host);
+	struct floor floors[CLUSTER_NODES_MAX] = {0};
+	struct cluster_event ev = {.type = CLUSTER_WITNESS, .u.floors = floors};
+	unsigned n;
+
+	for (n = 0; n < CLUSTER_NODES_MAX && told != NULL; n++, told = json_next(told))
+		floors[n] = (struct floor){(uint64_t)json_get_int(told, "term"), (uint64_t)json_get_int(told, "lsn")};
+	if (there == 0 || n < CLUSTER_NODES_MAX)
+		return;
+	ev.node = (unsigned)__builtin_ctz(there);
+	o->tell(o->arg, &ev);
+}
+
+static void take_report(struct peer *p, const struct json *report)
+{
+	bool agreed = p->differences[0] == '\0';
+
+	if (p->report == NULL)
+		note(p, TIMELINE_HOST_UP, "its supervisor answers");
+	json_free(p->report);
+	p->report = json_copy(report);
+	p->heard_ms = clock_mono_ms();
+	config_compare_agreed(p->owner->options.config, json_get(report, "settings"), p->differences,
+			      sizeof(p->differences));
+	if (p->differences[0] == '\0')
+		tell_floors(p);
+	else if (agreed)
+		note(p, TIMELINE_SETTINGS_DIFFER, p->differences);
+}
+
+/* The next report shows whether the welcome has worked; a host that cannot use it tells its own operator. */
+static void on_welcomed(void *arg, enum db_err err, const struct json *reply)
+{
+	struct peer *p = arg;
+
+	(void)err;
+	(void)reply;
+	p->asking = false;
+}
+
+/* Only a supervisor that sees a master knows that its members are the present ones. */
+static void welcome(struct peer *p)
+{
+	const struct peers_options *o = &p->owner->options;
+	const struct members *agreed = cluster_agreed_members(o->cluster);
+	char token[HOST_KEY_MAX];
+	struct cluster_view view;
+	struct errmsg em = {0};
+	struct json *request;
+
+	cluster_view(o->cluster, &view);
+	if (view.master == CLUSTER_NOBODY || !admission_is_new(agreed, p->at.host) ||
+	    !admission_is_new(cluster_members(o->cluster), p->at.host))
+		return;
+	if (host_key_load(token, DATADIR_TOKEN, &em) != DB_OK ||
+	    admission_welcome(&request, o->config, agreed, p->owner->key, &em) != DB_OK) {
+		log_error("host %s cannot be taken in: %s", p->at.host, em.text);
+		return;
+	}
+	p->asking = true;
+	p->refuses = false;
+	host_link_ask(p->link, token, request, REPORT_TIMEOUT_MS, on_welcomed, p);
+}
+
+static void on_report(void *arg, enum db_err err, const struct json *report)
+{
+	struct peer *p = arg;
+
+	p->asking = false;
+	p->refuses = err == DB_INVALID;
+	if (err == DB_OK) {
+		take_report(p, report);
+	} else if (p->report != NULL && clock_mono_ms() - p->heard_ms >= AWAY_MS) {
+		note(p, TIMELINE_HOST_AWAY, "its supervisor does not answer");
+		json_free(p->report);
+		p->report = NULL;
+		p->differences[0] = '\0';
+	}
+	if (p->refuses)
+		welcome(p);
+}
+
+/* ---- the round */
+
+/* The place of that host in items; "": a free place. MEMBERS_MAX: there is none. */
+static unsigned place_of(const struct peers *ps, const char *host)
+{
+	unsigned i = 0;
+
+	while (i < MEMBERS_MAX && strcmp(ps->items[i].at.host, host) != 0)
+		i++;
+	return i;
+}
+
+static void forget(struct peer *p)
+{
+	host_link_free(p->link);
+	json_free(p->report);
+	memset(p, 0, sizeof(*p));
+}
+
+/* Keeps one peer for each other host with a member. */
+static enum db_err follow_members(struct peers *ps, struct errmsg *em)
+{
+	const struct members *m = cluster_members(ps->options.cluster);
+	enum db_err err = DB_OK;
+	unsigned i;
+
+	for (i = 0; i < MEMBERS_MAX; i++) {
+		struct peer *p = &ps->items[i];
+
+		if (p->link != NULL && addresses_endpoint_port(m, p->at.host) != p->at.endpoint_port)
+			forget(p);
+	}
+	for (i = 0; i < MEMBERS_MAX && err == DB_OK; i++) {
+		const struct members_entry *e = &m->entries[i];
+		struct host_link *link;
+
+		if (!members_present(e->state) || members_is_on(e, ps->options.host) ||
+		    place_of(ps, e->host) < MEMBERS_MAX)
+			continue;
+		err = host_link_create(&link, ps->links, e, NULL, em);
+		if (err == DB_OK)
+			ps->items[place_of(ps, "")] = (struct peer){.owner = ps, .at = *e, .link = link};
+	}
+	return err;
+}
+
+static void on_round(evutil_socket_t fd, short what, void *arg)
+{
+	const struct timeval pause = {0, ROUND_MS * 1000};
+	struct peers *ps = arg;
+	struct errmsg em = {0};
+	bool ok = open_port(ps, &em) == DB_OK && follow_members(ps, &em) == DB_OK;
+	struct peer *p;
+
+	(void)fd;
+	(void)what;
+	if (!ok && !ps->failing)
+		log_error("the other hosts cannot be asked: %s", em.text);
+	ps->failing = !ok;
+	for (p = ps->items; p < ps->items + MEMBERS_MAX; p++) {
+		if (p->link == NULL || p->asking)
+			continue;
+		p->asking = true;
+		host_link_ask(p->link, ps->key, host_message_new("report"), REPORT_TIMEOUT_MS, on_report, p);
+	}
+	if (event_add(ps->round_event, &pause) != 0)
+		log_error("cannot arm the timer for the other hosts");
+}
+
+void peers_members_changed(struct peers *ps)
+{
+	if (members_name_hosts(cluster_members(ps->options.cluster)))
+		event_active(ps->round_event, EV_TIMEOUT, 0);
+}
+
+struct peer_view peers_view(const struct peers *ps, const char *host)
+{
+	unsigned i = place_of(ps, host);
+	const struct peer *p = &ps->items[i];
+
+	if (i == MEMBERS_MAX)
+		return (struct peer_view){0};
+	return (struct peer_view){.up = p->report != NULL,
+				  .refuses = p->refuses,
+				  .version = json_get_string(p->report, "version"),
+				  .nodes = json_get(p->report, "nodes"),
+				  .differences = p->differences[0] == '\0' ? NULL : p->differences};
+}
+
+/* ---- invitations */
+
+static void on_invited(void *arg, enum db_err err, const struct json *reply);
+
+static enum db_err send_invite(struct peers *ps, bool with_token, struct errmsg *em)
+{
+	struct invitation *inv = &ps->invitation;
+	char token[HOST_KEY_MAX];
+	enum db_err err = with_token ? host_key_load(token, DATADIR_TOKEN, em) : DB_OK;
+
+	inv->with_token = with_token;
+	if (err == DB_OK)
+		host_link_ask(inv->link, with_token ? token : ps->key, admission_invite(&inv->entry), INVITE_TIMEOUT_MS,
+			      on_invited, ps);
+	return err;
+}
+
+static void end_invitation(struct peers *ps)
+{
+	host_link_free(ps->invitation.link);
+	ps->invitation.link = NULL;
+}
+
+/* A host without members either still has our key, or waits with the token. */
+static void on_invited(void *arg, enum db_err err, const struct json *reply)
+{
+	struct peers *ps = arg;
+	const struct members *m = cluster_members(ps->options.cluster);
+	const struct invitation *inv = &ps->invitation;
+	struct errmsg em = {0};
+
+	if (err == DB_INVALID && !inv->with_token && addresses_endpoint_port(m, inv->entry.host) == 0) {
+		err = send_invite(ps, true, &em);
+		if (err == DB_OK)
+			return;
+	} else {
+		err = admission_judge_answer(&inv->entry, err, reply, &em);
+	}
+	if (err == DB_OK && !members_name_hosts(m))
+		err = admission_prepare(ps->options.config, m, &em);
+	if (err == DB_OK)
+		err = open_port(ps, &em);
+	end_invitation(ps);
+	inv->done(inv->arg, err == DB_OK ? NULL : em.text);
+}
+
+enum db_err peers_invite(struct peers *ps, const struct members_entry *entry, peers_invited_fn done, void *arg,
+			 struct errmsg *em)
+{
+	enum db_err err;
+
+	ps->invitation = (struct invitation){.entry = *entry, .done = done, .arg = arg};
+	err = host_link_create(&ps->invitation.link, ps->links, entry, "invite", em);
+	if (err == DB_OK)
+		err = send_invite(ps, ps->key[0] == '\0', em);
+	if (err != DB_OK)
+		end_invitation(ps);
+	return err;
+}
+
+/* ---- life */
+
+enum db_err peers_reload(struct peers *ps, struct errmsg *em)
+{
+	return host_links_reload(ps->links, em);
+}
+
+enum db_err peers_create(struct peers **out, const struct peers_options *options, struct errmsg *em)
+{
+	struct peers *ps = calloc(1, sizeof(*ps));
+	enum db_err err;
+
+	*out = NULL;
+	if (ps == NULL)
+		return errmsg_set(em, DB_NOMEM, "no memory for the other hosts");
+	ps->options = *options;
+	ps->round_event = event_new(options->base, -1, 0, on_round, ps);
+	if (ps->round_event == NULL)
+		err = errmsg_set(em, DB_NOMEM, "cannot set up the event loop");
+	else
+		err = host_links_create(&ps->links, options->base, options->config, em);
+	if (err == DB_OK && members_name_hosts(cluster_members(options->cluster)))
+		err = open_port(ps, em);
+	if (err != DB_OK) {
+		peers_free(ps);
+		return err;
+	}
+	peers_members_changed(ps);
+	*out = ps;
+	return DB_OK;
+}
+
+void peers_free(struct peers *ps)
+{
+	unsigned i;
+
+	if (ps == NULL)
+		return;
+	for (i = 0; i < MEMBERS_MAX; i++)
+		forget(&ps->items[i]);
+	end_invitation(ps);
+	host_links_free(ps->links);
+	if (ps->round_event != NULL)
+		event_free(ps->round_event);
+	free(ps);
+}

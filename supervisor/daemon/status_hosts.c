@@ -1,0 +1,142 @@
+/* status_hosts.c - see status_hosts.h. */
+#include "supervisor/daemon/status_hosts.h"
+
+#include <string.h>
+
+#include "config.h"
+
+static unsigned count_of(uint32_t nodes)
+{
+	return (unsigned)__builtin_popcount(nodes);
+}
+
+static void put_removals(struct buf *out, uint32_t nodes, unsigned count)
+{
+	unsigned n;
+
+	for (n = MEMBERS_MAX; n > 0 && count > 0; n--)
+		if ((nodes >> (n - 1) & 1) != 0)
+			buf_printf(out, "REMOVE REPLICA node%u%s", n, --count > 0 ? ", " : "");
+}
+
+void status_hosts_put_risk(struct buf *out, const struct members *m)
+{
+	uint32_t voters = members_new_set(m), most = 0;
+	unsigned n, hosts = count_of(members_first_on_hosts(m, voters)), others, kept;
+
+	for (n = 0; n < MEMBERS_MAX; n++) {
+		uint32_t there = members_on_host(m, m->entries[n].host) & voters;
+
+		if (count_of(there) > count_of(most))
+			most = there;
+	}
+	others = count_of(voters & ~most);
+	if (!members_name_hosts(m) || others > count_of(most))
+		return;
+	if (hosts == 2 && others == count_of(most)) {
+		buf_puts(out, "with two hosts the death of either stops writes: add a third host");
+		return;
+	}
+	buf_printf(out, "host %s holds %s of the voters (%u of %u), so its death stops writes: ",
+		   m->entries[__builtin_ctz(most)].host, others == count_of(most) ? "half" : "a majority",
+		   count_of(most), count_of(voters));
+	kept = hosts == 1 ? 1 : hosts == 2 ? others : others - 1;
+	if (hosts < 3)
+		buf_printf(out, "add %s%s", hosts == 1 ? "two more hosts" : "a third host",
+			   count_of(most) > kept ? ", then " : "");
+	put_removals(out, most, count_of(most) - kept);
+}
+
+static void put_minority(struct buf *out, const struct status_source *s)
+{
+	const struct members *m = cluster_members(s->cluster);
+	uint32_t voters = members_new_set(m), away = 0;
+	unsigned n, need = count_of(voters) / 2 + 1;
+	struct cluster_node_view v;
+
+	for (n = 0; n < MEMBERS_MAX; n++) {
+		cluster_node_view(s->cluster, n, s->now_ms, &v);
+		if ((voters >> n & 1) != 0 && !v.local && strcmp(v.state, "away") == 0)
+			away |= 1u << n;
+	}
+	if (count_of(voters & ~away) >= need)
+		return;
+	buf_printf(out, "this host is in a minority: it reaches %u of %u voters, a majority is %u. It waits for",
+		   count_of(voters & ~away), count_of(voters), need);
+	for (n = 0; n < MEMBERS_MAX; n++)
+		if ((away >> n & 1) != 0)
+			buf_printf(out, " node%u on %s%s", n + 1, m->entries[n].host, away >> n > 1 ? "," : ".");
+	buf_puts(out, " Only if their hosts are gone for good: stop, then grizzly-supervisor recover");
+}
+
+static void put_peer_trouble(struct buf *out, const struct members *m, const char *host, const struct peer_view *peer)
+{
+	uint32_t there = members_on_host(m, host);
+
+	if (peer->differences != NULL) {
+		buf_printf(out,
+			   "host %s has other settings: %s. They must agree; the host that was changed starts no voter "
+			   "until they do",
+			   host, peer->differences);
+	} else if (peer->refuses) {
+		buf_printf(out, "host %s lacks the cluster's hosts.key. If its data directory was emptied: ", host);
+		put_removals(out, there, count_of(there));
+		buf_puts(out, ", then let it join again");
+	} else if (!peer->up) {
+		buf_printf(out, "the supervisor of host %s is away", host);
+	}
+}
+
+/* Adds text to the list unless it is empty, and empties it. */
+static void add_warning(struct json *list, struct buf *text)
+{
+	buf_put(text, "", 1);
+	if (text->failed)
+		json_add(list, NULL, NULL);
+	else if (text->len > 1)
+		json_add_string(list, NULL, (const char *)text->data);
+	buf_clear(text);
+}
+
+static struct json *host_to_json(const char *host, const struct peer_view *peer)
+{
+	struct json *to = json_new_object();
+
+	json_add_string(to, "host", host);
+	json_add_string(to, "supervisor", peer->up ? "up" : "away");
+	return to;
+}
+
+void status_hosts_add(struct json *status, const struct status_source *s)
+{
+	const struct members *m = cluster_members(s->cluster);
+	struct json *hosts = json_new_array(), *warnings = json_new_array();
+	struct buf text = {0};
+	unsigned n;
+
+	if (members_on_host(m, s->host) == 0)
+		buf_puts(&text, "this host has no node in the cluster any more: stop it, or add it with ADD REPLICA");
+	else
+		put_minority(&text, s);
+	add_warning(warnings, &text);
+	for (n = 0; n < MEMBERS_MAX; n++) {
+		bool own = members_is_on(&m->entries[n], s->host);
+		const char *host = own ? s->host : m->entries[n].host;
+		const struct peer_view peer = own ? (struct peer_view){.up = true} : peers_view(s->peers, host);
+
+		if ((members_first_on_hosts(m, UINT32_MAX) >> n & 1) == 0)
+			continue;
+		json_add(hosts, NULL, host_to_json(host, &peer));
+		put_peer_trouble(&text, m, host, &peer);
+		add_warning(warnings, &text);
+		if (peer.version != NULL && strcmp(peer.version, PACKAGE_VERSION) != 0)
+			buf_printf(&text, "the supervisor of host %s runs version %.60s", host, peer.version);
+		add_warning(warnings, &text);
+	}
+	status_hosts_put_risk(&text, m);
+	add_warning(warnings, &text);
+	buf_fini(&text);
+	json_add_string(status, "host", s->host);
+	json_add(status, "hosts", hosts);
+	json_add(status, "warnings", warnings);
+}

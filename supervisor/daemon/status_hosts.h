@@ -1,0 +1,16 @@
+/*
+ * status_hosts.h - the hosts in `status --json`, and warnings about them in whole sentences. Loop thread.
+ */
+#ifndef GRIZZLY_SUPERVISOR_DAEMON_STATUS_HOSTS_H
+#define GRIZZLY_SUPERVISOR_DAEMON_STATUS_HOSTS_H
+
+#include "supervisor/daemon/status_json.h"
+
+/* Adds "host", "hosts" and "warnings". */
+void status_hosts_add(struct json *status, const struct status_source *s);
+
+/* Appends a warning if the death of a single host would leave no majority of the voters, and what helps. Nothing while
+ * the members name no hosts. Pure. */
+void status_hosts_put_risk(struct buf *out, const struct members *m);
+
+#endif

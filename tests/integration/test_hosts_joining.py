@@ -1,0 +1,162 @@
+"""How hosts come into a cluster and leave it, with the scripts and commands that an operator types."""
+import json
+import os
+import shutil
+
+import certs
+import sp
+from harness import scenario
+from hosts import PORT, Hosts
+
+
+def succeeds(done, *words):
+    said = done.stdout + done.stderr
+    assert done.returncode == 0 and all(word in said for word in words), (done.returncode, said)
+    return done.stdout
+
+
+def fails(done, code, *words):
+    assert done.returncode == code and all(word in done.stderr for word in words), done
+
+
+def script(host, name, *options):
+    return host.run(os.path.join(host.ctx.source_dir, "scripts", name), "--data-dir", host.data_dir, *options)
+
+
+def empty(*hosts):
+    for host in hosts:
+        shutil.rmtree(host.data_dir)
+
+
+def settled(host, sql):
+    """A change of the members, once the one before it is over."""
+    def answer():
+        got = host.query(sql)
+        return [got] if "under way" not in got.text and "no master" not in got.text else None
+    return host.wait(answer, 20, sql)[0]
+
+
+def await_warning(host, text):
+    host.wait(lambda: any(text in warning for warning in host.status()["warnings"]), 20, "the warning: " + text)
+
+
+@scenario(start=False, timeout_s=120, cases={"insecure": (False,), "tls": (True,)}, quick=("tls",))
+def the_same_commands_make_the_cluster_and_start_it_again(ctx, tls):
+    hosts = Hosts(ctx)
+    first = hosts[1]
+    settings = os.path.join(ctx.directory, "settings.json")
+    with open(settings, "w") as f:
+        json.dump({key: first.config[key] for key in ("lease_ms", "heartbeat", "commit_timeout_ms") if key in first.config}, f)
+    empty(*hosts)
+    ca = certs.make_certs(ctx, os.path.join(ctx.directory, "ca"), *(w for h in hosts for w in ("--for", h.address)))
+    commands = {}
+    for host in hosts:
+        host.tls = certs.trusting(ca) if tls else None
+        security = ["--ca-file", os.path.join(ca, host.address, "ca.pem")] if tls else ["--insecure"]
+        role = ["--replicas", "0", "--config", settings] if host is first else [
+            "--join", "%s:%d" % (first.address, PORT), "--token-file", os.path.join(first.data_dir, "token")]
+        commands[host] = ["--bind", host.address, *role, *security]
+        fails(host.command("run", "--bind", host.address, *role), 2, "--insecure")
+        succeeds(script(host, "start-cluster.sh", *commands[host]), "the cluster is ready")
+        assert host.node(host.own_node())["voting"]
+    hosts[3].ok("CREATE TABLE t(x); INSERT INTO t VALUES (1)")
+    everybody = [{"host": host.address, "supervisor": "up"} for host in hosts]
+    for host in hosts:
+        host.wait(lambda: host.status()["hosts"] == everybody and not host.status()["warnings"], 20, "all hosts up")
+    assert [row[-1] for row in hosts[2].query("SHOW REPLICAS").rows] == [host.address for host in hosts]
+    table = succeeds(hosts[2].command("status")).splitlines()[1:5]
+    assert [line.split()[-1] for line in table] == ["HOST"] + [host.address for host in hosts], table
+    succeeds(hosts[3].command("check-config"), '"commit_timeout_ms": 15000')
+
+    succeeds(script(hosts[2], "stop-cluster.sh", "--all"))
+    for host in hosts:
+        host.wait(lambda: host.command("status").returncode == 3, 10, "the supervisor to be gone")
+    succeeds(script(hosts[3], "start-cluster.sh", *commands[hosts[3]]), "minority", first.address)
+    succeeds(script(first, "start-cluster.sh", *commands[first]))
+    assert hosts.wait(lambda: hosts[3].query("SELECT x FROM t").rows, 20, "a read") == [[1]]
+
+
+@scenario(start=False, timeout_s=120)
+def a_host_on_standby_is_added_and_removed(ctx):
+    hosts = Hosts(ctx).start(1)
+    first, second, third = hosts
+    token = os.path.join(first.data_dir, "token")
+    wrong = os.path.join(ctx.directory, "wrong")
+    with open(wrong, "w") as f:
+        f.write("x" * 32)
+    add = "ADD REPLICA %s:%d" % (second.address, PORT)
+    assert "--standby" in first.query(add).must_fail(409, "CONFLICT")["message"]
+    fails(second.command("run", "--standby"), 2, "--token-file")
+    fails(second.command("run", "--join", "%s:%d" % (first.address, PORT), "--token-file", wrong), 2, "token is refused")
+    succeeds(second.command("run", "--standby", "--token-file", wrong, "--daemon"), add)
+    assert "another token" in first.query(add).text
+    succeeds(second.command("status"), "standby")
+    succeeds(second.command("stop"))
+
+    succeeds(script(second, "start-cluster.sh", "--standby", "--token-file", token), add)
+    assert "node2 is a voting member" in first.query(add).text, "the failed attempts have used up a number"
+    await_warning(first, "two hosts")
+    peer = sp.Peer((first.address, PORT + 300), sp.REQ, 10)
+    peer.send(sp.request(sp.message(sp.CLI_REQUEST, bytes(16), 0, sp.text("0" * 64 + '{"command":"stop"}'), "x")))
+    refusal = peer.receive()
+    peer.close()
+    assert refusal.endswith(b"refused") and bytes.fromhex(first.config["cluster"]) not in refusal
+
+    settled(first, "ADD REPLICA %s:%d" % (second.address, PORT + 3)).must()
+    await_warning(first, "REMOVE REPLICA node3")
+    assert os.path.isdir(os.path.join(second.data_dir, "node3"))
+    settled(first, "REMOVE REPLICA node3").must()
+    settled(first, "REMOVE REPLICA %s:%d" % (second.address, PORT)).must()
+    await_warning(second, "no node in the cluster")
+    assert "node4 is a voting member" in settled(first, add).text
+
+    third.config["cluster"] = "ab" * 16
+    third.config["replicas"] = 0
+    third.write_config()
+    third.start().stop()
+    fails(third.command("run", *third.join_options(first)), 2, "a cluster of its own")
+
+
+@scenario(start=False, timeout_s=120)
+def two_hosts_join_at_once_and_an_interrupted_join_goes_on(ctx):
+    hosts = Hosts(ctx, 4).start(1)
+    for host in hosts[2], hosts[3]:
+        host.start_supervisor(*host.join_options(hosts[1]))
+    hosts.wait(lambda: [n["member"] for n in hosts[1].status()["nodes"]] == ["voter"] * 3, 30, "three voters")
+    late = hosts[4]
+    hosts.net.cut([1, 2, 3], [4], one_way=True, port=PORT + 104)  # its node cannot catch up
+    late.start_supervisor(*late.join_options(hosts[2]))
+    late.wait(lambda: late.node("node4")["pid"], 30, "the new node")
+    late.kill_all()
+    hosts.net.heal()
+    succeeds(late.command("run", "--daemon", *late.join_options(hosts[2])), "node4")
+
+
+@scenario(start=False, timeout_s=120, quick=False)
+def a_changed_or_emptied_host_says_what_to_do(ctx):
+    hosts = Hosts(ctx).start()
+    first, second, _ = hosts
+    first.ok("CREATE TABLE t(x); INSERT INTO t VALUES (1)")
+    first.stop()
+    original = dict(first.config)
+    first.config["bind"] = "127.0.0.1"
+    first.write_config()
+    fails(first.command("run"), 2, "Change them back", first.address)
+
+    first.config = dict(original, lease_ms=9000)
+    first.write_config()
+    first.start_supervisor()
+    await_warning(second, "lease_ms is 9000 there")
+    await_warning(first, "9000 here")
+    assert not first.pids()
+    first.kill_all()
+
+    os.unlink(os.path.join(first.data_dir, "supervisor.term"))
+    fails(first.command("run"), 2, "has lost", "REMOVE REPLICA")
+    empty(first)
+    fails(first.command("run", "--bind", first.address, "--insecure", "--daemon"), 2, "no new cluster", "--join")
+    join = ["run", "--daemon", *first.join_options(second)]
+    fails(first.command(*join), 2, "REMOVE REPLICA node1")
+    settled(second, "REMOVE REPLICA node1").must()
+    succeeds(first.command(*join), "node4")
+    assert first.query("SELECT x FROM t").value == 1
