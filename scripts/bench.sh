@@ -18,7 +18,7 @@ print_help() {
 
 	  --quick          short runs: a smoke test, not a measurement
 	  --only NAME      one of disk, store, pipeline, catchup, snapshot, memory, reads, writes, bulk, lag,
-	                   failover, restart, add-replica, federation, flood, greedy, guarded, large; may be repeated
+	                   failover, restart, add-replica, federation, flood, greedy, guarded, hosts, large; may be repeated
 	  --size-gb N      large: size of the database (1); it takes four times that on the disk, some parts seven times
 	  --part NAME      large: measure only this: the rest of a name tests/bench/large_NAME.py; may be repeated
 	  --postgres       compare with scratch servers of PostgreSQL 15, which is installed for it: writes with two standbys
@@ -61,7 +61,7 @@ while [ $# -gt 0 ]; do
 	esac
 done
 
-install_packages "${build_packages[@]}" "${yardstick_packages[@]}" python3
+install_packages "${build_packages[@]}" "${yardstick_packages[@]}" python3 iproute2 nftables
 mkdir -p "$build_dir"
 build_dir=$(cd "$build_dir" && pwd)
 build "$build_dir" "all bench-programs"

@@ -529,13 +529,24 @@ class Bench:
     def guarded(self):
         guarded.guarded(self)
 
+    def hosts(self):
+        program = os.path.join(os.path.dirname(os.path.abspath(__file__)), "host_failover.py")
+        self.results["hosts"] = self.run_json(program, "--build-dir", self.args.build_dir, "--work-dir", self.work_dir,
+                                              "--rounds", 2 if self.args.quick else 20)
+        print()
+        self.line("three hosts: longest wait for a write", "median ms", "worst ms", "failed", "lost", "doubled")
+        for name, r in self.results["hosts"].items():
+            self.line(name, "%.1f" % r["median_ms"], "%.1f" % r["worst_ms"], r["failed"], r["lost"], r["doubled"])
+        if any(r["lost"] or r["doubled"] for r in self.results["hosts"].values()):
+            raise BenchError("acknowledged writes were lost or doubled")
+
     def large(self):
         large.large(self)
 
     # -- all of it
 
     STANDALONE = ("disk", "store", "pipeline", "catchup", "snapshot", "add-replica", "federation", "flood",
-                  "greedy", "guarded", "large")
+                  "greedy", "guarded", "hosts", "large")
     CLUSTERED = ("memory", "reads", "writes", "bulk", "lag", "failover", "restart")
 
     def run(self):

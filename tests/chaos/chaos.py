@@ -2,7 +2,7 @@
 """Real processes under attack: clients that remember, faults that a seed decides, and a judgement of what was told.
 
     chaos.py --build-dir B [--seed N] [--seconds S] [--workload register|append|bank|insert|all] [--runs R] [--keep DIR]
-             [--links FORM]
+             [--links FORM] [--hosts] [--lease-ms N] [--pause-ms N]
     chaos.py --check HISTORY       judges a register's history once more
 
 A run: a cluster of three nodes, its data on a small file system of its own where mounting is permitted; clients that
@@ -13,7 +13,9 @@ end with the same checksum and pass SQLite's integrity check. The seed decides f
 own timing is not in its hand. SIGKILL of everything stands for a power cut as far as processes go: the kernel keeps what
 was written and not synced, so what fdatasync is worth is tests/sim's and the log's own tests' to show.
 
-Ends with "N passed, N failed" (runs). Exit codes: 0 no violation, 1 violations, 2 usage.
+With --hosts each node is on a test host of its own, and hosts are cut off, paused and switched off (host_faults.py).
+
+Ends with "N passed, N failed" (runs). Exit codes: 0 no violation, 1 violations, 2 usage, 77 no test hosts here.
 """
 import argparse
 import collections
@@ -37,9 +39,11 @@ import checks  # noqa: E402
 import history  # noqa: E402
 import schedule  # noqa: E402
 import workloads  # noqa: E402
-from cluster import ClusterError, remove_directory  # noqa: E402
+from cluster import ClusterError, Skip, remove_directory  # noqa: E402
 from faults import Breaker  # noqa: E402
 from harness import Context, build_sanitizer  # noqa: E402
+from host_faults import HostBreaker  # noqa: E402
+from hosts import Hosts  # noqa: E402
 
 SETTINGS = {"commit_timeout_ms": 2000,
             "store": {"segment_size_bytes": 1 << 20, "checkpoint_bytes": 4 << 20, "keep_bytes": 8 << 20}}
@@ -74,11 +78,18 @@ class Run:
             if err:
                 self.errors[err] += 1
 
+    def client(self, worker, node):
+        return self.cluster.client(node, timeout_s=12, keep_alive=True)
+
+    def choose_node(self, dice, mode):
+        """Whose own port a request goes to; None: the endpoint."""
+        return dice.choice(self.nodes) if mode != "linearizable" or dice.random() < 0.25 else None
+
     # -- one after the other
 
     def execute(self):
         """Runs everything; the list of violations."""
-        faults = schedule.make(self.seed, self.options.seconds, self.slow)
+        faults = schedule.make(self.seed, self.options.seconds, self.slow, self.options.hosts)
         links = self.options.links or LINKS[self.seed % len(LINKS)]
         print("seed %s: %d faults in %g s, links over %s" % (self.seed, len(faults), self.options.seconds, links))
         if self.options.verbose:
@@ -86,17 +97,30 @@ class Run:
         sys.stdout.flush()
         settings = dict(SETTINGS, durability=self.options.durability,
                         replication={"local": "ipc" if links == "ipc" else "tcp"})
+        try:
+            return self.attack(self.set_up(settings, links, faults))
+        finally:
+            self.stopping.set()
+            self.close()
+
+    def set_up(self, settings, links, faults):
+        """Starts the cluster; returns the thread that will break it."""
         if links == "tls":
             settings["tls"] = certs.FILES
         self.cluster = self.ctx.cluster(replicas=2, settings=settings, data_dir=self.mount())
         if links == "tls":
             certs.make_certs(self.ctx, certs.certs_of(self.cluster))
             self.cluster.tls = certs.trusting(certs.certs_of(self.cluster))
-        try:
-            return self.attack(faults)
-        finally:
-            self.stopping.set()
-            self.cluster.close()
+        self.cluster.start()
+        return Breaker(self.cluster, faults, self.seed, self.disk_is_ours)
+
+    def close(self):
+        for cluster in self.ctx.clusters:
+            cluster.close()
+
+    def workloads_of_workers(self, chosen):
+        """All kinds at once share the processors of a few clients of each."""
+        return [w for w in chosen for _ in range(w.workers if len(chosen) == 1 else max(2, w.workers // 2))]
 
     def mount(self):
         """A small file system for the data, so that a full disk hurts nobody else."""
@@ -107,21 +131,15 @@ class Run:
             capture_output=True, check=False).returncode == 0
         return place
 
-    def attack(self, faults):
+    def attack(self, breaker):
         c = self.cluster
-        c.start()
-        self.nodes = ["node%d" % (i + 1) for i in range(c.replica_count + 1)]
+        self.nodes = ["node%d" % (i + 1) for i in range(c.node_count())]
         chosen = [workloads.BY_NAME[n](self.seed) for n in self.options.workloads]
         for w in chosen:
             c.ok("; ".join(w.tables()))
         self.history = history.History(self.history_path)
-        # All kinds at once share the processors of a few clients of each.
-        workers, number = [], 0
-        for w in chosen:
-            for _ in range(w.workers if len(chosen) == 1 else max(2, w.workers // 2)):
-                workers.append(workloads.Worker(self, number, w))
-                number += 1
-        breaker = Breaker(c, faults, self.seed, self.disk_is_ours)
+        workers = [workloads.Worker(self, i, w) for i, w in enumerate(self.workloads_of_workers(chosen))]
+        number = len(workers)
         for thread in [*workers, breaker]:
             thread.start()
         breaker.join(self.options.seconds * 4 + 120 * self.slow)
@@ -199,6 +217,34 @@ class Run:
                         "failovers": getattr(self, "failovers", 0) or 0}
 
 
+class HostsRun(Run):
+    """Each client keeps to one host, so that the clients of the other hosts go on when it is away."""
+    hosts = None
+
+    def set_up(self, settings, links, faults):
+        lease_ms = self.options.lease_ms
+        if lease_ms is None:
+            lease_ms = 0 if self.seed % 4 == 0 and self.slow == 1 else 500 * self.slow
+        print("\tthree hosts, lease_ms %d" % lease_ms)
+        self.hosts = Hosts(self.ctx, settings=dict(settings, lease_ms=lease_ms), tls=links == "tls")
+        self.cluster = self.hosts.start()[1]
+        return HostBreaker(self.hosts, faults, self.seed)
+
+    def close(self):
+        if self.hosts is not None:
+            self.hosts.close()
+
+    def client(self, worker, node):
+        return self.hosts[worker % 3 + 1].client(timeout_s=5, keep_alive=True)
+
+    def choose_node(self, dice, mode):
+        return None
+
+    def workloads_of_workers(self, chosen):
+        readers = [workloads.RegisterReader(self.seed)] * 3 if "register" in self.options.workloads else []
+        return readers + super().workloads_of_workers(chosen)
+
+
 def keep(run, options, bad):
     """Leaves what is needed to find out: history, logs, the violations."""
     place = os.path.join(options.keep, "seed-%s" % run.seed)
@@ -206,7 +252,7 @@ def keep(run, options, bad):
     os.makedirs(place)
     for path in [run.history_path, *run.ctx.logs()]:
         if os.path.exists(path):
-            shutil.copy(path, place)
+            shutil.copy(path, os.path.join(place, run.ctx.log_name(path)))
     with open(os.path.join(place, "violations.txt"), "w") as f:
         f.write("\n\n".join(bad) + "\n")
     return place
@@ -214,13 +260,17 @@ def keep(run, options, bad):
 
 def run_seed(options, seed, totals):
     directory = tempfile.mkdtemp(prefix="gz-chaos-")
-    run = Run(options, seed, directory)
+    run = (HostsRun if options.hosts else Run)(options, seed, directory)
     started = time.monotonic()
     try:
         bad = run.execute()
         for name in ("operations", "faults", "skipped"):
             totals[name].update(run.summary[name])
         totals["failovers"] += run.summary["failovers"]
+    except Skip as e:
+        remove_directory(directory)
+        print("SKIP: %s" % e)
+        sys.exit(77)
     except (AssertionError, OSError) as e:
         bad = ["the run broke off: %r" % e]
     totals["seconds"] += time.monotonic() - started
@@ -255,6 +305,9 @@ def main():
     parser.add_argument("--durability", choices=("quorum", "all", "async"), default="quorum",
                         help="async promises less: a few runs must find lost writes, which shows that losses are found")
     parser.add_argument("--links", choices=LINKS, help="what the nodes' records cross (by the seed); tls: clients, too")
+    parser.add_argument("--hosts", action="store_true", help="over three test hosts; needs root")
+    parser.add_argument("--lease-ms", type=int, help="with --hosts (by the seed: 500, or 0 in every fourth run)")
+    parser.add_argument("--pause-ms", type=float, default=0, help="of each client between two requests (0)")
     parser.add_argument("--runs", type=int, default=1, help="runs, each with the next seed (1)")
     parser.add_argument("--keep", metavar="DIR", help="where failed runs leave their files (BUILD-DIR/chaos-failures)")
     parser.add_argument("--verbose", action="store_true", help="print the schedule and what was done")

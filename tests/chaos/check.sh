@@ -1,5 +1,5 @@
 #!/bin/sh
-# check.sh - the chaos room's own tests, then a short attack with a fresh seed, as one test of `make check`.
+# check.sh - the chaos room's own tests, then short attacks on one host and on three, as one test of `make check`.
 # The last line is "N passed, N failed". CHAOS_SECONDS: how long the attack takes (20).
 # GRIZZLY_SKIP_INTEGRATION: left out (exit 77, automake's "skipped"), for callers that run it themselves.
 if [ -n "${GRIZZLY_SKIP_INTEGRATION:-}" ]; then
@@ -28,10 +28,23 @@ for name in test_linear test_checks; do
 	failed=$((failed + bad))
 done
 
-if python3 "$here/chaos.py" --build-dir "${top_builddir:-.}" --seconds "${CHAOS_SECONDS:-20}"; then
-	passed=$((passed + 1))
-else
-	failed=$((failed + 1))
-fi
+attack() {
+	python3 "$here/chaos.py" --build-dir "${top_builddir:-.}" --seconds "${CHAOS_SECONDS:-20}" "$@"
+}
+
+count() {
+	case $1 in
+	0) passed=$((passed + 1)) ;;
+	77) ;;
+	*) failed=$((failed + 1)) ;;
+	esac
+}
+
+# Both at once: the attack over hosts mostly waits for leases.
+attack --hosts --pause-ms 10 &
+attack
+count $?
+wait $!
+count $?
 echo "$passed passed, $failed failed"
 [ "$failed" -eq 0 ]

@@ -239,14 +239,17 @@ class Breaker(threading.Thread):
 
     def stop(self, fault):
         victims = self.find(fault.target)
-        for _, pid in victims:
+        self.freeze([pid for _, pid in victims], fault.seconds)
+        return victims
+
+    def freeze(self, pids, seconds):
+        for pid in pids:
             try:
                 pidfd = os.pidfd_open(pid)
             except ProcessLookupError:
                 continue
             self.send(pid, signal.SIGSTOP)
-            self.later(fault.seconds, lambda pidfd=pidfd: self.thaw(pidfd))
-        return victims
+            self.later(seconds, lambda pidfd=pidfd: self.thaw(pidfd))
 
     @staticmethod
     def thaw(pidfd):
@@ -293,13 +296,13 @@ class Breaker(threading.Thread):
 
     def switchover(self, fault):
         (name, _), = self.find("replica")
-        thread = threading.Thread(target=self.command_switchover, args=(name,), daemon=True)
+        thread = threading.Thread(target=self.command_switchover, args=(self.c, name), daemon=True)
         thread.start()
         return "to %s" % name
 
-    def command_switchover(self, name):
+    def command_switchover(self, c, name):
         """Its outcome is open: the target may die on the way. The history tells whether it did harm."""
-        done = self.c.command("switchover", "--to", name, timeout_s=60)
+        done = c.command("switchover", "--to", name, timeout_s=60)
         self.log.append("         switchover to %s: exit %d %s" % (name, done.returncode, done.stderr.strip()[:120]))
 
     def wipe(self, fault):

@@ -27,20 +27,43 @@ KINDS = [
     ("wipe", "replica", 1, None),              # killed, and its files are gone
     ("disk", "all", 1, (0.3, 1.5)),            # full
 ]
+# Over test hosts (host_faults.py). Most faults outlast a lease.
+HOST_KINDS = [
+    ("isolate", "master", 5, (0.3, 2.0)),      # its host from both others
+    ("isolate", "replica", 2, (0.3, 2.0)),
+    ("split", "master", 2, (0.5, 2.0)),        # from one other only
+    ("mute", "master", 2, (0.3, 2.0)),         # nothing leaves its host
+    ("deafen", "master", 2, (0.3, 2.0)),       # nothing reaches it
+    ("deafen", "replica", 1, (0.3, 2.0)),
+    ("acks", "master", 1, (0.5, 2.5)),         # only its port for acknowledgements is closed
+    ("power", "master", 4, (0.1, 2.0)),
+    ("power", "replica", 2, (0.1, 2.0)),
+    ("power", "all", 1, (0.0, 0.5)),
+    ("pause", "master", 3, (0.3, 1.5)),        # every process of its host
+    ("orphan", "master", 1, (0.1, 2.0)),       # its supervisor is killed
+    ("orphan", "replica", 1, (0.1, 2.0)),
+    ("kill", "master", 3, None),
+    ("kill", "replica", 2, None),
+    ("stop", "master", 1, (0.1, 1.5)),
+    ("switchover", "replica", 4, None),
+]
 PAUSES = (0.0, 0.05, 0.2, 0.4, 0.8, 1.5)       # between two faults
 
 
-def make(seed, seconds, slow=1):
+def make(seed, seconds, slow=1, hosts=False):
     """[Fault] in order of time within seconds. slow: how many times slower than normal the processes are."""
     dice = random.Random(seed)
     pace = 1 + (slow - 1) * 0.3                # recovering takes longer, but not that much
+    kinds = HOST_KINDS if hosts else KINDS
+    if hosts:
+        pace = 2 * slow                        # a failover takes a lease
     faults, now = [], 0.5 * pace
     while True:
         now += dice.choice(PAUSES) * pace
         if dice.random() < 0.12:
             now += 2.0 * pace                  # a time to recover in
-        kind, target, _, span = dice.choices(KINDS, [k[2] for k in KINDS])[0]
-        length = round(dice.uniform(*span) * (slow if kind in ("stop", "disk") else 1), 3) if span else 0.0
+        kind, target, _, span = dice.choices(kinds, [k[2] for k in kinds])[0]
+        length = round(dice.uniform(*span) * (slow if hosts or kind in ("stop", "disk") else 1), 3) if span else 0.0
         if now >= seconds:
             return faults
         faults.append(Fault(round(now, 3), kind, target, length))

@@ -59,7 +59,7 @@ class Worker(threading.Thread):
         if self.dice.random() < 0.02:  # a fresh connection now and then
             self.drop(node)
         if node not in self.clients:
-            self.clients[node] = self.run_state.cluster.client(node, timeout_s=12, keep_alive=True)
+            self.clients[node] = self.run_state.client(self.number, node)
         return self.clients[node]
 
     def drop(self, node):
@@ -75,6 +75,7 @@ class Worker(threading.Thread):
 
     def work(self):
         while not self.run_state.stopping.is_set():
+            time.sleep(self.run_state.options.pause_ms / 1000)
             request = self.workload.make(self)
             retry = self.attempt(request)
             while retry and not self.run_state.stopping.is_set():
@@ -86,7 +87,7 @@ class Worker(threading.Thread):
     def attempt(self, request):
         """One try. True when the same write may and should be tried again."""
         run = self.run_state
-        node = self.dice.choice(run.nodes) if request.mode != "linearizable" or self.dice.random() < 0.25 else None
+        node = run.choose_node(self.dice, request.mode)
         writes = request.f in WRITES
         body = dict(request.body, timeout_ms=4000 * run.slow)
         recorded = {"f": request.f, "k": request.key, "v": request.value, "via": node}
@@ -174,6 +175,13 @@ class Register(Workload):
 
     def check(self, ops, query):
         return checks.check_register([op for op in ops if op.f in ("read", "write", "cas")])
+
+
+class RegisterReader(Register):
+    """Only reads, so no write holds it up at a master that is cut off. Register judges what it has read."""
+
+    def make(self, worker):
+        return self.read(worker.dice.randrange(self.keys), "linearizable")
 
 
 class Append(Workload):
