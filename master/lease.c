@@ -1,6 +1,8 @@
 /* lease.c - see lease.h. */
 #include "master/lease.h"
 
+#include "common/base/planted.h"
+
 #define INTERVAL_MS_MIN 1u
 #define INTERVAL_MS_MAX 50u
 
@@ -62,7 +64,7 @@ static uint64_t quorum_time(const struct lease *l, const uint64_t times[MEMBERS_
 
 uint64_t lease_clock(const struct lease *l, uint64_t now_us)
 {
-	return now_us < quorum_time(l, l->answered_us, l->patience_us) ? now_us : 0;
+	return now_us < quorum_time(l, l->answered_us, l->patience_us) || PLANTED(BUG_DEAF_MASTER) ? now_us : 0;
 }
 
 void lease_on_echo(struct lease *l, unsigned node, uint64_t clock_us, uint64_t now_us)
@@ -71,7 +73,7 @@ void lease_on_echo(struct lease *l, unsigned node, uint64_t clock_us, uint64_t n
 		return; /* this master has sent no such clock */
 	l->answered_us[node] = now_us;
 	if (clock_us > l->echoed_us[node])
-		l->echoed_us[node] = clock_us;
+		l->echoed_us[node] = PLANTED(BUG_FROM_RECEIPT) ? now_us : clock_us;
 }
 
 static uint64_t trusted_span_us(const struct lease *l)

@@ -5,6 +5,8 @@
 #include <inttypes.h>
 #include <string.h>
 
+#include "common/base/planted.h"
+
 void member_versions_init(struct member_versions *v, const struct members *members)
 {
 	memset(v, 0, sizeof(*v));
@@ -14,6 +16,8 @@ void member_versions_init(struct member_versions *v, const struct members *membe
 enum db_err member_versions_found(struct member_versions *v, const struct members *in_log, struct errmsg *em)
 {
 	v->in_log = *in_log;
+	if (PLANTED(BUG_OLD_MEMBERS) || PLANTED(BUG_ELECTION_UNDOES))
+		return DB_OK;
 	if (members_name_hosts(in_log) && !members_equal(in_log, &v->force))
 		return errmsg_set(
 		    em, DB_INVALID,

@@ -3,11 +3,13 @@
 
 #include <inttypes.h>
 
+#include "common/base/planted.h"
+
 void promise_init(struct promise *p, uint64_t term, uint64_t patience_ms, uint64_t now_us)
 {
 	p->term = term;
 	p->patience_us = patience_ms * 1000;
-	p->bound_until_us = now_us + p->patience_us;
+	p->bound_until_us = PLANTED(BUG_RESTART_FORGETS) ? 0 : now_us + p->patience_us;
 }
 
 uint64_t promise_on_clock(struct promise *p, uint64_t term, uint64_t clock_us, uint64_t now_us)
@@ -26,7 +28,7 @@ uint64_t promise_bound_ms(const struct promise *p, uint64_t now_us)
 enum db_err promise_check_term(const struct promise *p, uint64_t term, const struct wire_ask *ask, uint64_t now_us,
 			       struct errmsg *em)
 {
-	bool released = ask->released_term >= p->term;
+	bool released = ask->released_term >= (PLANTED(BUG_RELEASE_ANY) ? 1 : p->term) || PLANTED(BUG_NO_LEASE);
 
 	if (!ask->hosts || term <= p->term || released || promise_bound_ms(p, now_us) == 0)
 		return DB_OK;
@@ -57,6 +59,8 @@ enum db_err promise_check_promotion(uint64_t term, uint64_t answered_term, uint6
 
 enum db_err promise_check_floor(const struct floor *floor, const struct floor *held, bool rebuilding, struct errmsg *em)
 {
+	if (PLANTED(BUG_NEW_DISK) && held->promised_term == 0)
+		return DB_OK;
 	if (held->promised_term < floor->promised_term)
 		return errmsg_set(em, DB_STALE_TERM, "it had promised term %" PRIu64 ", but its files say %" PRIu64,
 				  floor->promised_term, held->promised_term);

@@ -18,7 +18,9 @@
 
 #define CONFIG_FILE_BYTES_MAX ((size_t)1 << 20)
 
-#define CONFIG_NODES_MAX   31
+#ifndef CONFIG_NODES_MAX /* the simulator has smaller tables */
+#define CONFIG_NODES_MAX 31
+#endif
 #define CONFIG_HOST_MAX    48
 #define CONFIG_ADDRESS_MAX 64
 #define CONFIG_PATH_MAX    256

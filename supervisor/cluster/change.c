@@ -33,7 +33,7 @@
 
 #define LEARNER_FAILURES_MAX                                                                                           \
 	5u /* exits of a learner's process, other than to install a snapshot, before it is given up */
-#define LEARNER_LAG_MS    1000u /* a learner that is less behind has caught up */
+#define LEARNER_LAG_MS    1000u  /* a learner that is less behind has caught up */
 #define LEARNER_AWAY_MS   60000u /* a learner on another host that is silent for so long is given up */
 #define FAST_POLLS_MS     2000u
 #define RETRY_MS          200u /* after a PERSIST that failed */
@@ -247,6 +247,21 @@ static void undo(struct cluster *c, unsigned n, const char *why, uint64_t now_ms
 	advance(c, n, leaving ? MEMBERS_VOTER : c->hosts ? MEMBERS_REMOVED : MEMBERS_NONE, now_ms);
 }
 
+/* An operator takes back the change that is under way. With hosts that is only a proposal, so the answer waits for
+ * the result, unless the change's own operator waits here and gets it. */
+static void take_back(struct cluster *c, unsigned n, uint64_t now_ms)
+{
+	bool leaving = c->membership.entries[n].state == MEMBERS_LEAVING;
+	bool waits = c->hosts && !c->change.asked;
+
+	if (!waits)
+		emit_done(c, true, "the %s of " NODE_NAME_FMT " is %sundone", leaving ? "removal" : "addition",
+			  NODE_NAME(n), c->hosts ? "being " : "");
+	undo(c, n, leaving ? "it was added again meanwhile" : "it was removed meanwhile", now_ms);
+	if (waits)
+		begin(c, n, c->membership.entries[n], now_ms);
+}
+
 /* Makes the new entry name a host exactly if the members will. False: they cannot, and the operator was told why. */
 static bool settle_host(struct cluster *c, struct members_entry *entry)
 {
@@ -275,8 +290,7 @@ void change_begin_add(struct cluster *c, const struct cluster_event *ev, uint64_
 	struct members_entry entry = ev->u.add;
 
 	if (c->membership.entries[n].state == MEMBERS_LEAVING && can_undo(c, n)) {
-		emit_done(c, true, "the removal of " NODE_NAME_FMT " is undone", NODE_NAME(n));
-		undo(c, n, "it was added again meanwhile", now_ms);
+		take_back(c, n, now_ms);
 		return;
 	}
 	if (blocked(c))
@@ -328,8 +342,7 @@ void change_begin_remove(struct cluster *c, unsigned n, uint64_t now_ms)
 	bool adding = members_passing(state) && state != MEMBERS_LEAVING;
 
 	if (adding && can_undo(c, n) && n != c->master) {
-		emit_done(c, true, "the addition of " NODE_NAME_FMT " is undone", NODE_NAME(n));
-		undo(c, n, "it was removed meanwhile", now_ms);
+		take_back(c, n, now_ms);
 		return;
 	}
 	if (blocked(c))

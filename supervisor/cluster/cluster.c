@@ -274,7 +274,7 @@ static void on_begin(struct cluster *c, const struct cluster_event *ev, uint64_t
 		cluster_persist(c);
 	}
 	c->begun_ms = now_ms;
-	c->awaits_witnesses = c->hosts && ev->u.begin.adopted == 0;
+	c->awaits_witnesses = c->hosts;
 	for (n = 0; n < CLUSTER_NODES_MAX; n++)
 		begin_member(c, n, ev, master, now_ms);
 	cluster_recount(c);

@@ -23,16 +23,17 @@ struct member {
 	enum member_phase phase;
 	bool local;     /* on our host. The others are ALIVE for as long as they are members */
 	bool forgot;    /* its files hold less than its floor: it is not started again */
+	bool vetted;    /* a process of it has answered, so its files have passed their floor */
 	bool may_serve; /* it may be a master: started or promoted as one, or adopted; until gone or stepped down */
 	bool wait;      /* an election that could decide still waits a little for it */
 	bool promised;  /* promised c->term, in this election */
 	bool refused;   /* refused to, without naming a higher term */
 	bool fresh;     /* never started in this cluster's run: its next start is no restart */
 	/* while it does not answer, see health.c */
-	bool probed;       /* the shell has a sample of its process, taken at probed_ms */
-	bool stuck;        /* its process has made no progress */
-	bool seen_working; /* its process has, which was logged */
-	bool distrusted;   /* named an impossible term: a restart would not help */
+	bool probed;         /* the shell has a sample of its process, taken at probed_ms */
+	bool stuck;          /* its process has made no progress */
+	bool seen_working;   /* its process has, which was logged */
+	bool distrusted;     /* named an impossible term: a restart would not help */
 	uint64_t named_term; /* the highest term in its last answer, believed or not */
 	uint64_t probed_ms;
 	/* what was last noted in the timeline about it */
@@ -48,12 +49,12 @@ struct member {
 	uint64_t restart_ms;      /* DOWN */
 	uint64_t backoff_ms;      /* delay of the next restart */
 	uint64_t restarts;
-	uint32_t seq;                   /* the request under way; 0: none */
-	enum wire_type asked;           /* what it is */
-	uint64_t asked_ms;              /* when it was sent */
-	uint64_t status_ms;             /* when the request was sent that status answers */
-	uint64_t master_term; /* with hosts: it was the master of this term in its last answer; 0: it was none */
-	uint64_t next_send_ms;          /* when none is under way */
+	uint32_t seq;          /* the request under way; 0: none */
+	enum wire_type asked;  /* what it is */
+	uint64_t asked_ms;     /* when it was sent */
+	uint64_t status_ms;    /* when the request was sent that status answers */
+	uint64_t master_term;  /* with hosts: it was the master of this term in its last answer; 0: it was none */
+	uint64_t next_send_ms; /* when none is under way */
 	struct wire_node_status status; /* last answer of this process; all zero before */
 	char reason[CLUSTER_TEXT_MAX];  /* of phase */
 	char ended[CLUSTER_TEXT_MAX];   /* how its last process ended */
@@ -128,13 +129,13 @@ struct cluster {
 		uint64_t deadline_ms;
 	} switchover;
 	struct {
-		bool asked;           /* an operator waits for CLUSTER_CHANGE_DONE */
-		unsigned node;        /* the node that it is about, when asked */
+		bool asked;                /* an operator waits for CLUSTER_CHANGE_DONE */
+		unsigned node;             /* the node that it is about, when asked */
 		struct members_entry goal; /* its entry if the change succeeds */
-		bool removing;        /* the node is the master and must hand over before its removal begins */
-		bool ok;              /* the answer to come */
-		uint64_t since_ms;    /* of the present stage */
-		uint64_t retry_ms;    /* not before, after a failed PERSIST or switchover */
+		bool removing;             /* the node is the master and must hand over before its removal begins */
+		bool ok;                   /* the answer to come */
+		uint64_t since_ms;         /* of the present stage */
+		uint64_t retry_ms;         /* not before, after a failed PERSIST or switchover */
 		uint64_t goal_lsn;    /* the end of the master's log when the learner began to stream; 0: it has not */
 		unsigned failures;    /* of the learner's process */
 		bool failed_for_good; /* the learner's: another start would not help */
@@ -146,7 +147,7 @@ struct cluster {
 	bool proposed;         /* membership is our proposal, which the master has not taken yet */
 	uint64_t store_ms;     /* when agreed is to be persisted; UINT64_MAX: it is */
 	struct floor floors[CLUSTER_NODES_MAX];
-	bool awaits_witnesses; /* our nodes are not started yet */
+	bool awaits_witnesses; /* only vetted nodes are started yet */
 	uint32_t witnesses;    /* bit n: the supervisor of n has told its floors */
 	uint64_t begun_ms;
 	uint64_t released_term; /* see watch.c */
@@ -161,6 +162,8 @@ struct cluster {
 		uint64_t election_ms;   /* it has time until then */
 		unsigned doublings;     /* of that time */
 		uint64_t stranded_ms;   /* when the master is elected anew; UINT64_MAX: no need */
+		uint32_t
+		    unheard; /* bit n: n is on the host of a master that lost its lease, in the election after that */
 	} watch;
 	uint64_t wake_ms;
 	char reason[CLUSTER_TEXT_MAX]; /* why there is no master */
@@ -199,9 +202,9 @@ bool quorum_is_majority(const struct members *members, uint32_t nodes);
 /* member.c */
 bool member_present(const struct cluster *c, unsigned n);
 bool member_votes(const struct cluster *c, unsigned n);
-bool member_runs(const struct member *m);   /* STARTING or ALIVE */
+bool member_runs(const struct member *m);        /* STARTING or ALIVE */
 bool member_has_process(const struct member *m); /* on this host, and not gone yet */
-bool member_usable(const struct member *m); /* ALIVE, and its log may be relied on */
+bool member_usable(const struct member *m);      /* ALIVE, and its log may be relied on */
 /* Of a usable member: it has every record, or follows the log a moment behind, as a replica under load does most of the
  * time. */
 bool member_keeps_up(const struct member *m);

@@ -13,6 +13,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "common/base/planted.h"
 #include "supervisor/cluster/cluster_internal.h"
 
 #define PREFERRED_WINDOW_MS 1000u /* how long an election waits for the target of a switchover */
@@ -429,20 +430,32 @@ static bool can_win(const struct cluster *c, unsigned n)
 	return (promises >> n & 1) && quorum_elects_by(c, hosts_members_of(c, n), promises);
 }
 
-/* With hosts, a master that has just failed wins only if no other node can: its host may be the fault, and the records
- * that it alone holds were never acknowledged. */
-static unsigned find_winner(const struct cluster *c)
+/* With hosts, some nodes win only if no other can. A master that answers but has lost its lease may be on a host that
+ * acknowledgements do not reach, and its neighbours would fail likewise. A master that has just failed is passed over
+ * too, unless the records that it alone holds may have been acknowledged. */
+static uint32_t last_resorts(const struct cluster *c)
 {
-	bool avoid = c->hosts && !c->opt.async && c->preferred == CLUSTER_NOBODY;
-	unsigned last_resort = avoid ? c->last_failed : CLUSTER_NOBODY;
+	if (!c->hosts || c->preferred != CLUSTER_NOBODY)
+		return 0;
+	return c->watch.unheard | (c->opt.async || c->last_failed == CLUSTER_NOBODY ? 0 : 1u << c->last_failed);
+}
+
+static unsigned best_winner(const struct cluster *c, uint32_t among)
+{
 	unsigned best = CLUSTER_NOBODY;
 	unsigned n;
 
 	for (n = 0; n < c->count; n++)
-		if (can_win(c, n) &&
-		    (best == CLUSTER_NOBODY || best == last_resort || (n != last_resort && better(c, n, best))))
+		if ((among >> n & 1) && can_win(c, n) && (best == CLUSTER_NOBODY || better(c, n, best)))
 			best = n;
 	return best;
+}
+
+static unsigned find_winner(const struct cluster *c)
+{
+	unsigned best = best_winner(c, ~last_resorts(c));
+
+	return best != CLUSTER_NOBODY ? best : best_winner(c, last_resorts(c));
 }
 
 bool election_needs_only(const struct cluster *c, uint32_t voters, uint64_t for_ms, uint64_t now_ms)
@@ -554,6 +567,8 @@ static void promote(struct cluster *c, unsigned n, unsigned count, uint64_t now_
 
 	if (c->hosts)
 		hosts_set_members(c, hosts_members_of(c, n), now_ms);
+	if (PLANTED(BUG_ELECTION_UNDOES) && members_old_set(&c->membership) > members_new_set(&c->membership))
+		c->membership.entries[members_pending(&c->membership)].state = MEMBERS_VOTER;
 	note_candidates(c, n, now_ms);
 	cluster_note(c, TIMELINE_PROMOTION, n, "chosen for %s; %u promises, %u needed", why_it_wins(c, n), count,
 		     c->need)

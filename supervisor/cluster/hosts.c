@@ -14,6 +14,7 @@
 
 #include <inttypes.h>
 
+#include "common/base/planted.h"
 #include "supervisor/cluster/cluster_internal.h"
 
 #define STORE_RETRY_MS 1000u
@@ -101,6 +102,8 @@ const struct members *hosts_members_of(const struct cluster *c, unsigned n)
 {
 	const struct members *log = &c->members[n].status.log_members;
 
+	if (PLANTED(BUG_OLD_MEMBERS))
+		return &c->agreed;
 	return c->hosts && members_name_hosts(log) ? log : &c->membership;
 }
 
@@ -143,17 +146,27 @@ void hosts_on_witness(struct cluster *c, const struct cluster_event *ev)
 	if (!c->hosts || !member_present(c, ev->node) || c->members[ev->node].local)
 		return;
 	c->witnesses |= members_on_host(&c->agreed, cluster_entry(c, ev->node)->host) | 1u << ev->node;
-	for (n = 0; n < CLUSTER_NODES_MAX; n++)
+	for (n = 0; n < CLUSTER_NODES_MAX && !PLANTED(BUG_OLD_DISK); n++)
 		raise_floor(&c->floors[n], ev->u.floors[n]);
 }
 
-/* Where all voters are on this host, only we elect, and a node that has lost its files is rebuilt. */
+static bool has_member_elsewhere(const struct cluster *c)
+{
+	unsigned n;
+
+	for (n = 0; n < c->count; n++)
+		if (member_present(c, n) && !c->members[n].local)
+			return true;
+	return false;
+}
+
+/* Where all members are on this host, only we elect, and a node that has lost its files is rebuilt. That all voters
+ * are here is not enough: our own file may be an older copy, from before the others got their votes. */
 struct floor hosts_floor_of(const struct cluster *c, unsigned n)
 {
 	enum members_state state = cluster_entry(c, n)->state;
 
-	if (state == MEMBERS_READONLY || state == MEMBERS_LEARNING_READONLY ||
-	    (!hosts_votes_elsewhere(c, &c->agreed) && !hosts_votes_elsewhere(c, &c->membership)))
+	if (state == MEMBERS_READONLY || state == MEMBERS_LEARNING_READONLY || !has_member_elsewhere(c))
 		return (struct floor){0};
 	return c->floors[n];
 }

@@ -122,6 +122,7 @@ void member_adopt(struct cluster *c, unsigned n, bool answered, uint64_t now_ms)
 
 	forget_process(m);
 	m->local = true;
+	m->vetted = answered;
 	m->may_serve = true; /* it may be the master, until its answer says otherwise */
 	m->fresh = false;
 	m->started_ms = now_ms;
@@ -228,8 +229,9 @@ void member_on_exit(struct cluster *c, const struct cluster_event *ev, uint64_t 
 
 uint64_t member_restart_ms(const struct cluster *c, unsigned n)
 {
-	return member_present(c, n) && !c->members[n].forgot && !c->awaits_witnesses ? c->members[n].restart_ms
-										     : UINT64_MAX;
+	const struct member *m = &c->members[n];
+
+	return member_present(c, n) && !m->forgot && (m->vetted || !c->awaits_witnesses) ? m->restart_ms : UINT64_MAX;
 }
 
 void member_restart_due(struct cluster *c, uint64_t now_ms)

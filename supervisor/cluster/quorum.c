@@ -59,6 +59,8 @@ bool quorum_elects_by(const struct cluster *c, const struct members *members, ui
 	uint32_t old_set = members_old_set(members);
 	uint32_t new_set = members_new_set(members);
 
+	if (PLANTED(BUG_ELECTION_UNDOES))
+		new_set = old_set;
 	if (PLANTED(BUG_ELECT_NEW_MEMBERS))
 		old_set = new_set;
 	return (unsigned)__builtin_popcount(nodes & old_set) >= quorum_promises(c, old_set) &&

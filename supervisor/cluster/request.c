@@ -109,6 +109,7 @@ void request_on_reply(struct cluster *c, const struct cluster_event *ev, uint64_
 	m->seq = 0;
 	m->status = *ev->u.reply.status;
 	m->status_ms = m->asked_ms;
+	m->vetted = true;
 	m->answered_ms = now_ms;
 	member_heard(m, now_ms);
 	health_on_status(c, m, now_ms);

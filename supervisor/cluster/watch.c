@@ -14,6 +14,7 @@
 #include <inttypes.h>
 #include <stdio.h>
 
+#include "common/base/planted.h"
 #include "supervisor/cluster/cluster_internal.h"
 
 #define TERM_CYCLE    (CLUSTER_NODES_MAX + 1u)
@@ -42,11 +43,14 @@ unsigned watch_own_node(const struct cluster *c)
 /* A number belongs to one host for ever, and so do the terms that leave it as their remainder. */
 uint64_t watch_own_term(const struct cluster *c, uint64_t lowest)
 {
+	if (PLANTED(BUG_SAME_TERM))
+		return lowest;
 	return lowest + (NODE_NAME(watch_own_node(c)) + TERM_CYCLE - lowest % TERM_CYCLE) % TERM_CYCLE;
 }
 
 void watch_on_election(struct cluster *c, uint64_t term, uint64_t now_ms)
 {
+	c->watch.unheard = 0;
 	c->watch.election_term = term;
 	c->watch.election_ms = now_ms + (c->opt.lease_ms << c->watch.doublings);
 	c->watch.doublings += c->watch.doublings < DOUBLINGS_MAX;
@@ -75,6 +79,9 @@ bool watch_is_free(const struct cluster *c, const struct member *m)
 {
 	const struct wire_node_status *s = &m->status;
 
+	if (s->role == WIRE_ROLE_REPLICA &&
+	    (PLANTED(BUG_NO_LEASE) || (PLANTED(BUG_RELEASE_ANY) && c->released_term > 0)))
+		return true;
 	return s->lease_left_ms == 0 || (s->role == WIRE_ROLE_REPLICA && s->promised_term <= c->released_term);
 }
 
@@ -194,6 +201,8 @@ static bool majority_is_free(const struct cluster *c, uint64_t since_ms, uint64_
 		if (newest == CLUSTER_NOBODY || wal_pos_cmp(m->status.last, c->members[newest].status.last) > 0)
 			newest = n;
 	}
+	if (PLANTED(BUG_OLD_ELECTOR))
+		return quorum_is_majority(&c->agreed, free_nodes);
 	return newest != CLUSTER_NOBODY && quorum_is_majority(hosts_members_of(c, newest), free_nodes);
 }
 
@@ -235,13 +244,18 @@ static uint64_t held_until_ms(const struct cluster *c)
 
 static void elect(struct cluster *c, uint64_t now_ms)
 {
-	if (c->master != CLUSTER_NOBODY)
+	uint32_t unheard = 0;
+
+	if (c->master != CLUSTER_NOBODY) {
+		unheard = members_on_host(&c->membership, cluster_entry(c, c->master)->host);
 		election_master_lost(c, now_ms, "a majority has not heard it for as long as its lease lasts");
+	}
 	if (c->outage.open && !c->outage.counted) {
 		c->failovers++;
 		c->outage.counted = true;
 	}
 	election_start(c, ELECTION_FAILURE, now_ms, c->outage.open ? c->outage.why : "a majority has no master");
+	c->watch.unheard = unheard;
 }
 
 static void suspect(struct cluster *c, uint64_t now_ms)
@@ -285,7 +299,7 @@ static void rescue_stranded(struct cluster *c, uint64_t now_ms)
 	unsigned n = master_has_lease(c, now_ms) ? find_stranded(c, now_ms) : CLUSTER_NOBODY;
 	char why[CLUSTER_TEXT_MAX];
 
-	if (n == CLUSTER_NOBODY || c->switchover.stage != SWITCHOVER_NONE) {
+	if (n == CLUSTER_NOBODY || c->switchover.stage != SWITCHOVER_NONE || PLANTED(BUG_STRANDED)) {
 		c->watch.stranded_ms = UINT64_MAX;
 		return;
 	}
@@ -327,6 +341,8 @@ static void lose_silent_master(struct cluster *c, uint64_t now_ms)
 		return;
 	snprintf(why, sizeof(why), "no answer from %s for %" PRIu64 " ms", cluster_entry(c, c->master)->host,
 		 now_ms - m->answered_ms);
+	if (PLANTED(BUG_LOOKS_DEAD))
+		watch_release(c, c->term, now_ms);
 	election_master_lost(c, now_ms, why);
 }
 

@@ -5,8 +5,10 @@
  * The first byte chooses. Core: a list of events, the nodes' answers among them as well-formed messages with any
  * content; what the core wants done must keep its promises all the same: terms are stored before they are announced,
  * only ever grow and never run out, no term has two promotions, nobody but a process that runs is spoken to or killed,
- * and the view can always be shown as JSON and as text. Answers: any text as a client's request, whose answer is JSON;
- * any text as the supervisor's answer, which a command line shows or refuses.
+ * and the view can always be shown as JSON and as text. Over hosts the nodes also tell any members, and operators,
+ * witnesses and the coordinator speak: only this host's nodes are started, only its terms are promoted in, and the
+ * members stay valid. Answers: any text as a client's request, whose answer is JSON; any text as the supervisor's
+ * answer, which a command line shows or refuses.
  */
 #include <stdio.h>
 #include <stdlib.h>
@@ -19,7 +21,12 @@
 #include "supervisor/commands/status_text.h"
 #include "tests/fuzz/fuzz.h"
 
+#define OUR_HOST    "192.0.2.1"
+#define SPARE_NODES 2 /* numbers that a cluster over hosts can add */
+
 struct world {
+	bool hosts;
+	uint64_t claimed_term;
 	struct cluster *c;
 	struct cluster_config config;
 	unsigned node_count;
@@ -39,15 +46,32 @@ static struct wire_msg msg, decoded; /* large */
 
 static void step(struct world *w, const struct cluster_event *ev);
 
+/* Over hosts every third node is ours. */
+static bool is_far(const struct world *w, unsigned n)
+{
+	return w->hosts && n % 3 != 0;
+}
+
+static struct members_entry entry_of(unsigned n, enum members_state state)
+{
+	struct members_entry entry = {state, 1, 2, 3, 4, ""};
+
+	snprintf(entry.host, sizeof(entry.host), "192.0.2.%u", n % 3 + 1);
+	return state == MEMBERS_NONE ? (struct members_entry){0} : entry;
+}
+
 /* ---- what the core wants done */
 
 static void do_send(struct world *w, const struct cluster_action *a)
 {
 	FUZZ_CHECK(w->nodes[a->node].running && a->u.send.seq != 0 && a->u.send.timeout_ms > 0);
-	if (a->u.send.type == WIRE_SET_TERM || a->u.send.type == WIRE_PROMOTE)
+	FUZZ_CHECK(a->u.send.members == NULL || members_valid(a->u.send.members));
+	/* Over hosts SET_TERM also passes on the terms of other supervisors. */
+	if ((a->u.send.type == WIRE_SET_TERM && !w->hosts) || a->u.send.type == WIRE_PROMOTE)
 		FUZZ_CHECK(a->u.send.term <= w->persisted_term && a->u.send.term <= WIRE_TERM_MAX);
 	if (a->u.send.type == WIRE_PROMOTE) {
 		FUZZ_CHECK(a->u.send.term > w->promoted_term);
+		FUZZ_CHECK(!is_far(w, (unsigned)((a->u.send.term - 1) % (CLUSTER_NODES_MAX + 1))));
 		w->promoted_term = a->u.send.term;
 	}
 	w->nodes[a->node].seq = a->u.send.seq;
@@ -60,6 +84,7 @@ static bool do_persist(struct world *w, const struct cluster_action *a)
 	if (w->persist_fails)
 		return true;
 	FUZZ_CHECK(a->u.persist.term >= w->persisted_term && a->u.persist.term <= WIRE_TERM_MAX);
+	FUZZ_CHECK(members_valid(a->u.persist.members));
 	w->persisted_term = a->u.persist.term;
 	return false;
 }
@@ -93,7 +118,9 @@ static void carry_out(struct world *w, const struct cluster_actions *actions)
 		else if (a->type == CLUSTER_SEND && !lost)
 			do_send(w, a);
 		else if (a->type == CLUSTER_KILL || a->type == CLUSTER_PROBE)
-			FUZZ_CHECK(w->nodes[a->node].running);
+			FUZZ_CHECK(w->nodes[a->node].running && !is_far(w, a->node));
+		else if (a->type == CLUSTER_CLAIM)
+			w->claimed_term = a->u.claim_term;
 		else if (a->type == CLUSTER_PERSIST)
 			lost = do_persist(w, a);
 		else if (a->type == CLUSTER_STOPPED)
@@ -118,6 +145,21 @@ static void step(struct world *w, const struct cluster_event *ev)
 
 /* ---- events */
 
+/* The core's own members, or those with another version and one other entry. */
+static void fill_members(const struct world *w, struct fuzz_in *in, struct members *out)
+{
+	uint8_t how = in_u8(in);
+	unsigned n = (how >> 5) % w->node_count;
+
+	*out = how & 1 ? *cluster_agreed_members(w->c) : *cluster_members(w->c);
+	if (how & 2) {
+		out->version = in_number(in, out->version + 1);
+		out->entries[n] = entry_of(n, (enum members_state)(how >> 2 & 7));
+	}
+	if (!members_valid(out))
+		memset(out, 0, sizeof(*out));
+}
+
 static void fill_status(struct world *w, unsigned n, struct fuzz_in *in, struct wire_node_status *s)
 {
 	uint8_t flags = in_u8(in);
@@ -136,6 +178,11 @@ static void fill_status(struct world *w, unsigned n, struct fuzz_in *in, struct 
 	s->applied_lsn = s->committed_lsn;
 	s->lag_ms = in_number(in, 0);
 	snprintf(s->reason, sizeof(s->reason), "%s", flags & 128 ? "\xff\"\\ told so" : "");
+	if (!w->hosts)
+		return;
+	s->lease_left_ms = in_number(in, flags & 1 ? CONFIG_LEASE_MS : 0);
+	fill_members(w, in, &s->members);
+	fill_members(w, in, &s->log_members);
 }
 
 static void reply(struct world *w, unsigned n, struct fuzz_in *in)
@@ -160,7 +207,7 @@ static void node_event(struct world *w, enum cluster_event_type type, unsigned n
 {
 	struct cluster_event ev = {.type = type, .node = n};
 
-	if (!w->nodes[n].running)
+	if (!w->nodes[n].running || (is_far(w, n) && type != CLUSTER_NO_REPLY))
 		return;
 	if (type == CLUSTER_NODE_EXITED) {
 		ev.u.exited.code = (int8_t)in_u8(in);
@@ -171,6 +218,25 @@ static void node_event(struct world *w, enum cluster_event_type type, unsigned n
 		ev.u.reply.seq = (uint32_t)in_number(in, w->nodes[n].seq);
 	} else {
 		ev.u.advancing = in_u8(in) % 2 == 0;
+	}
+	step(w, &ev);
+}
+
+static void hosts_event(struct world *w, unsigned n, struct fuzz_in *in)
+{
+	static const enum cluster_event_type types[] = {CLUSTER_ADD, CLUSTER_REMOVE, CLUSTER_WITNESS, CLUSTER_CLAIMED};
+	uint8_t how = in_u8(in);
+	struct cluster_event ev = {.type = types[how & 3], .node = n};
+	struct floor floors[CLUSTER_NODES_MAX] = {{0}};
+
+	if (ev.type == CLUSTER_ADD) {
+		ev.u.add = entry_of(n, how & 4 ? MEMBERS_READONLY : MEMBERS_VOTER);
+	} else if (ev.type == CLUSTER_WITNESS) {
+		floors[0].promised_term = in_number(in, w->persisted_term);
+		ev.u.floors = floors;
+	} else if (ev.type == CLUSTER_CLAIMED) {
+		ev.u.claimed.term = in_number(in, w->claimed_term);
+		ev.u.claimed.taken_term = in_number(in, 0);
 	}
 	step(w, &ev);
 }
@@ -226,7 +292,7 @@ static void check_view(struct world *w)
 	struct errmsg em = {0};
 
 	cluster_view(w->c, &view);
-	FUZZ_CHECK(view.term <= WIRE_TERM_MAX && view.node_count == w->node_count);
+	FUZZ_CHECK(view.term <= WIRE_TERM_MAX && (w->hosts || view.node_count == w->node_count));
 	FUZZ_CHECK(view.master == CLUSTER_NOBODY || (view.master < w->node_count && view.reason[0] == '\0'));
 	ask(w, request, strlen(request), &out);
 	FUZZ_CHECK(status_text_put(&lines, (const char *)out.data, out.len, &em) == DB_OK && lines.len > 0);
@@ -236,8 +302,25 @@ static void check_view(struct world *w)
 
 /* ---- the two kinds of input */
 
-static void begin(struct world *w, struct fuzz_in *in)
+static void name_hosts(struct world *w, struct cluster_options *options, struct members *members)
 {
+	unsigned n;
+
+	w->hosts = true;
+	*members = (struct members){.version = 1};
+	for (n = 0; n < w->node_count; n++)
+		members->entries[n] = entry_of(n, MEMBERS_VOTER);
+	w->node_count += SPARE_NODES;
+	for (n = 0; n < w->node_count; n++)
+		w->nodes[n].running = is_far(w, n);
+	options->members = members;
+	options->endpoint_port = members->entries[0].endpoint_port;
+	memcpy(options->host, OUR_HOST, sizeof(OUR_HOST));
+}
+
+static void begin(struct world *w, struct fuzz_in *in, bool hosts)
+{
+	struct members members;
 	struct cluster_event ev = {.type = CLUSTER_BEGIN};
 	struct cluster_options options = {.interval_ms = 100, .misses = 3};
 	struct errmsg em = {0};
@@ -253,6 +336,9 @@ static void begin(struct world *w, struct fuzz_in *in)
 	options.term = how & 16 ? in_number(in, 7) % (CLUSTER_TERM_MAX + 2) : 0;
 	w->persisted_term = w->promoted_term = options.term;
 	w->now_ms = 1000;
+	options.claims = (how & 128) != 0;
+	if (hosts)
+		name_hosts(w, &options, &members);
 	if (cluster_create(&w->c, &options, &em) != DB_OK) {
 		FUZZ_CHECK(w->c == NULL && em.text[0] != '\0');
 		return;
@@ -261,7 +347,7 @@ static void begin(struct world *w, struct fuzz_in *in)
 	    (struct answers){.cluster = w->c, .config = &w->config, .feed = feed, .get_pids = get_pids, .arg = w};
 	ev.u.begin.first_start = options.term == 0 && (how & 32) != 0;
 	for (n = 0; n < w->node_count && !ev.u.begin.first_start; n++) {
-		if (in_u8(in) % 2 == 0)
+		if (in_u8(in) % 2 == 0 || is_far(w, n))
 			continue;
 		w->nodes[n].running = true;
 		ev.u.begin.adopted |= 1u << n;
@@ -270,7 +356,7 @@ static void begin(struct world *w, struct fuzz_in *in)
 	step(w, &ev);
 }
 
-static void fuzz_core(struct fuzz_in *in)
+static void fuzz_core(struct fuzz_in *in, bool hosts)
 {
 	const struct cluster_event stop = {.type = CLUSTER_STOP};
 	struct cluster_event ev = {.type = CLUSTER_SWITCHOVER};
@@ -278,7 +364,7 @@ static void fuzz_core(struct fuzz_in *in)
 	uint8_t op;
 	unsigned n;
 
-	begin(&w, in);
+	begin(&w, in, hosts);
 	while (in->left > 0 && w.c != NULL && !w.stopped) {
 		op = in_u8(in);
 		n = (op >> 4) % w.node_count;
@@ -308,7 +394,10 @@ static void fuzz_core(struct fuzz_in *in)
 			pass_time(&w, in);
 			break;
 		default:
-			reply(&w, n, in);
+			if (hosts && (op & 15) == 7)
+				hosts_event(&w, n, in);
+			else
+				reply(&w, n, in);
 		}
 	}
 	if (w.c != NULL)
@@ -324,7 +413,7 @@ static void fuzz_texts(struct fuzz_in *in)
 	struct buf lines = {0};
 	struct world w;
 
-	begin(&w, &how);
+	begin(&w, &how, false);
 	if (status_text_put(&lines, (const char *)in->p, in->left, &em) != DB_OK)
 		FUZZ_CHECK(em.text[0] != '\0');
 	buf_fini(&lines);
@@ -336,10 +425,11 @@ static void fuzz_texts(struct fuzz_in *in)
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
 	struct fuzz_in in = {data, size};
+	uint8_t kind = in_u8(&in);
 
-	if (in_u8(&in) % 4u == 0)
+	if (kind % 4u == 0)
 		fuzz_texts(&in);
 	else
-		fuzz_core(&in);
+		fuzz_core(&in, kind == 'h');
 	return 0;
 }

@@ -284,6 +284,11 @@ def cluster():
     yield "silent", b"\1\x22" + (tick + b"\x0f\xff\x0a\1\x1a\1") * 8
     yield "impossible_term", b"\1\x22" + tick + bytes([0x10, 2, 7]) + struct.pack("<Q", 1 << 62) + bytes(6) + (tick + up) * 3
     yield "unstorable", b"\1\x22" + tick + answer(0, 3) + up + b"\x0b\1\x08\1\0" + (tick + up) * 3 + b"\x0b\0" + (tick + up) * 3
+    free = b"".join(answer(n, 2) + bytes(3) for n in range(3))
+    led = answer(0, 3) + bytes(3) + free + tick
+    for name, rest in (("add", b"\x47\0"), ("remove", b"\x17\1"), ("switchover", b"\x1c"), ("stop", b"\x0d\0"),
+                       ("failover", b"\x08\1\0" + (free + tick) * 4), ("witness", b"\x17\2\0")):
+        yield "hosts_" + name, b"h\x52\0\1\0\0\0\0" + led * 2 + rest + led * 5
     for i, text in enumerate(("status", "switchover", "switchover-result", "stop", "nonsense")):
         yield "ask%d" % i, b"\0" + ('{"command": "%s", "to": "node2", "id": 1}' % text).encode()
     yield "show", b"\0" + b'{"cluster":"00","term":3,"master":"node1","endpoint":"a:1","failovers":1,"reason":"","nodes":[{"id":"node1","role":"master","state":"up","pid":4,"lag_ms":0}]}'

@@ -21,6 +21,23 @@ static const struct {
     [BUG_COUNT_NEW_MEMBERS] = {"count-new-members", "a master counts by the new voters only during a change"},
     [BUG_ELECT_NEW_MEMBERS] = {"elect-new-members", "an election asks the new voters only during a change"},
     [BUG_CHANGE_NOT_AWAITED] = {"change-not-awaited", "a change goes on before its versions are committed"},
+    [BUG_NO_LEASE] = {"no-lease", "a replica promises a new term while it hears its master"},
+    [BUG_RESTART_FORGETS] = {"restart-forgets", "a replica promises right after its start"},
+    [BUG_LOOKS_DEAD] = {"looks-dead", "replicas are released from a master that is only silent"},
+    [BUG_RELEASE_ANY] = {"release-any", "a release of an older term frees a replica"},
+    [BUG_SAME_TERM] = {"same-term", "all hosts take their terms from one sequence"},
+    [BUG_CLOCK_STOPS] = {"clock-stops", "leases are used on hosts whose clocks stop in a pause"},
+    [BUG_FROM_RECEIPT] = {"from-receipt", "a lease begins when the echo arrives"},
+    [BUG_READ_AT_ONCE] = {"read-at-once", "a lease lets a master read before its term has committed anything"},
+    [BUG_OLD_MEMBERS] = {"old-members", "an election counts by its supervisor's members, not by the log's"},
+    [BUG_ELECTION_UNDOES] = {"election-undoes",
+			     "an election over hosts asks the old voters only, and undoes the change"},
+    [BUG_REBUILT_COUNTS] = {"rebuilt-counts", "a node that lost its log is counted in elections over hosts"},
+    [BUG_NEW_DISK] = {"new-disk", "a node with an empty directory serves under its old number"},
+    [BUG_OLD_DISK] = {"old-disk", "a supervisor ignores what other hosts have noted of its nodes"},
+    [BUG_DEAF_MASTER] = {"deaf-master", "a master that gets no answers keeps its replicas bound"},
+    [BUG_STRANDED] = {"stranded", "a voter that promised more than its master's term is left alone"},
+    [BUG_OLD_ELECTOR] = {"old-elector", "a supervisor waits for a majority of outdated members"},
 };
 
 bool bug_planted(enum bug bug)
@@ -41,6 +58,23 @@ const char *bug_name(enum bug bug)
 const char *bug_text(enum bug bug)
 {
 	return bugs[bug].text;
+}
+
+uint64_t bug_first_seed(enum bug bug)
+{
+	static const uint64_t seeds[BUG_COUNT] = {
+	    [BUG_NO_TERM_CHECK] = 3557,
+	    [BUG_ELECT_NEW_MEMBERS] = 4853,
+	    [BUG_CHANGE_NOT_AWAITED] = 2199,
+	    [BUG_COMMIT_OLD_TERM] = 1324,
+	};
+
+	return seeds[bug];
+}
+
+bool bug_needs_hosts(enum bug bug)
+{
+	return bug >= BUG_NO_LEASE;
 }
 
 enum bug bug_find(const char *name)

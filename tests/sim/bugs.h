@@ -8,7 +8,7 @@
 #define GRIZZLY_TESTS_SIM_BUGS_H
 
 #include <stdbool.h>
-#include <stddef.h>
+#include <stdint.h>
 
 enum bug {
 	BUG_NONE,
@@ -24,6 +24,23 @@ enum bug {
 	BUG_COUNT_NEW_MEMBERS,
 	BUG_ELECT_NEW_MEMBERS,
 	BUG_CHANGE_NOT_AWAITED,
+	/* from here on: in clusters over several hosts */
+	BUG_NO_LEASE,
+	BUG_RESTART_FORGETS,
+	BUG_LOOKS_DEAD,
+	BUG_RELEASE_ANY,
+	BUG_SAME_TERM,
+	BUG_CLOCK_STOPS,
+	BUG_FROM_RECEIPT,
+	BUG_READ_AT_ONCE,
+	BUG_OLD_MEMBERS,
+	BUG_ELECTION_UNDOES,
+	BUG_REBUILT_COUNTS,
+	BUG_NEW_DISK,
+	BUG_OLD_DISK,
+	BUG_DEAF_MASTER,
+	BUG_STRANDED,
+	BUG_OLD_ELECTOR,
 	BUG_COUNT,
 };
 
@@ -34,6 +51,9 @@ void bug_plant(enum bug bug); /* BUG_NONE: none */
 /* The name that --plant takes, and what it does, in words. */
 const char *bug_name(enum bug bug);
 const char *bug_text(enum bug bug);
+bool bug_needs_hosts(enum bug bug);
+/* Where the test suite begins its search. For bugs that few schedules show, it is a seed that once did. */
+uint64_t bug_first_seed(enum bug bug);
 /* BUG_NONE: there is no such name. */
 enum bug bug_find(const char *name);
 

@@ -5,16 +5,20 @@
  * the first master whose commit tracking calls a record committed writes it there, and from then on
  *  (1) no other record is ever committed at that LSN, on any node, in any term;
  *  (2) enough nodes hold it on their disks at that moment;
- *  (3) no master of a later term begins without it, and no node cuts it away;
- *  (4) a term has one master that commits;
+ *  (3) no master of a later term begins without it, and no node cuts it away; (3b) over hosts, a master
+ *      begins with the members in its log, and the promises for it meet every majority of those;
+ *  (4) a term has one promotion and one master;
  *  (5) readers, base files and snapshots everywhere show only what is in it, with the database it says;
- *  (6) a linearizable read shows all that any client had been told before it was asked;
+ *  (6) a linearizable read shows all that any client had been told before it was asked, and no master has
+ *      a lease once a later master has committed;
  *  (7) when the faults are over, there is a master that commits, no change of the members is left undone, and every
- *      member comes to have all of the history, also of the members;
- *  (8) only voters become masters, and a version of the members says one thing, once and for ever.
+ *      member comes to have all of the history, also of the members (recovery.c);
+ *  (8) only voters become masters, and a version of the members says one thing, once and for ever; where
+ *      they name hosts that holds of committed versions, and only those move directories;
+ *  (9) a node whose disk was emptied or replaced by an older copy never serves again.
  *
  * With async durability a failover may lose what only the master had. All of this holds until one does (c->lossy), and
- * (2), (4), (7) and (8) afterwards; and (3a) a majority of the voters has nothing that a new master lacks.
+ * (2), (4), (7) and (8) afterwards; and (3a) on one host a majority of the voters has nothing that a new master lacks.
  */
 #include "tests/sim/world.h"
 
@@ -28,15 +32,15 @@
 bool check_init(struct checker *c)
 {
 	c->committed = calloc(SIM_LSN_MAX, sizeof(*c->committed));
-	c->term_master = calloc(TERMS_MAX, sizeof(*c->term_master));
+	c->terms = calloc(TERMS_MAX, sizeof(*c->terms));
 	c->versions = calloc(SIM_VERSIONS_MAX, sizeof(*c->versions));
-	return c->committed != NULL && c->term_master != NULL && c->versions != NULL;
+	return c->committed != NULL && c->terms != NULL && c->versions != NULL;
 }
 
 void check_fini(struct checker *c)
 {
 	free(c->committed);
-	free(c->term_master);
+	free(c->terms);
 	free(c->versions);
 }
 
@@ -44,10 +48,9 @@ void check_reset(struct world *w)
 {
 	struct checker *c = &w->checker;
 
-	c->committed_lsn = c->acked_lsn = c->read_lsn = 0;
-	memset(c->term_master, 0, TERMS_MAX * sizeof(*c->term_master));
+	c->committed_lsn = c->acked_lsn = c->read_lsn = c->master_term = 0;
+	c->term_count = 0;
 	memset(&c->committed[0], 0, sizeof(c->committed[0]));
-	memset(c->versions, 0, (c->versions_seen + 1) * sizeof(*c->versions));
 	c->versions_seen = 0;
 	c->lossy = false;
 }
@@ -72,37 +75,96 @@ static bool same_registers(const struct disk_state *a, const struct disk_state *
 	return memcmp(a->registers, b->registers, sizeof(a->registers)) == 0;
 }
 
+static struct term_use *use_of(struct world *w, uint64_t term)
+{
+	struct checker *c = &w->checker;
+	size_t i = c->term_count;
+
+	while (i-- > 0)
+		if (c->terms[i].term == term)
+			return &c->terms[i];
+	if (c->term_count == TERMS_MAX)
+		violated(w, "more than %u masters were elected", TERMS_MAX);
+	else
+		c->terms[c->term_count++] = (struct term_use){.term = term};
+	return &c->terms[c->term_count - 1];
+}
+
 /* (4) */
+void check_promote_sent(struct world *w, uint64_t term)
+{
+	struct term_use *use = use_of(w, term);
+
+	if (use->promoted)
+		violated(w, "two promotions in term %" PRIu64, term);
+	use->promoted = true;
+}
+
 static void note_master(struct node *n, uint64_t term)
 {
 	uint64_t who = (uint64_t)n->process << 8 | (n->index + 1);
-	uint64_t *seat = &n->world->checker.term_master[term < TERMS_MAX ? term : 0];
+	uint64_t *seat = &use_of(n->world, term)->master;
 
 	if (*seat != 0 && *seat != who)
 		violated(n->world, "two masters in term %" PRIu64 ": node%u and node%u", term, (unsigned)(*seat & 0xff),
 			 n->index + 1);
 	*seat = who;
+	if (term > n->world->checker.master_term)
+		n->world->checker.master_term = term;
 }
 
 /* (8) */
-void check_members(struct world *w, const struct members *members)
+uint64_t check_members(struct world *w, const struct members *members)
 {
 	struct checker *c = &w->checker;
-	struct members *known;
+	uint64_t i;
 
 	if (members->version == 0)
-		return;
-	if (members->version >= SIM_VERSIONS_MAX) {
-		violated(w, "the simulator has no room for version %" PRIu64 " of the members", members->version);
-		return;
+		return 0;
+	for (i = c->versions_seen; i > 0; i--) {
+		if (members_equal(&c->versions[i], members))
+			return i;
+		if (c->versions[i].version == members->version && !members_name_hosts(members) &&
+		    !members_name_hosts(&c->versions[i]))
+			violated(w, "version %" PRIu64 " of the members says two things", members->version);
 	}
-	known = &c->versions[members->version];
-	if (known->version == 0)
-		*known = *members;
-	else if (memcmp(known, members, sizeof(*known)) != 0)
-		violated(w, "version %" PRIu64 " of the members says two things", members->version);
-	if (members->version > c->versions_seen)
-		c->versions_seen = members->version;
+	if (c->versions_seen + 1 == SIM_VERSIONS_MAX)
+		violated(w, "the simulator has no room for version %" PRIu64 " of the members", members->version);
+	else
+		c->versions[++c->versions_seen] = *members;
+	return c->versions_seen;
+}
+
+const struct members *check_members_of(const struct world *w, const struct disk_state *state)
+{
+	return &w->checker.versions[disk_members(state)];
+}
+
+const struct members *check_committed_members(const struct world *w)
+{
+	return check_members_of(w, &w->checker.committed[w->checker.committed_lsn].state);
+}
+
+/* The first version that names hosts is stored before it is committed, as on one host. */
+void check_members_stored(struct world *w, const struct members *members)
+{
+	const struct checker *c = &w->checker;
+	uint64_t index = check_members(w, members), lsn;
+
+	if (c->lossy || !members_name_hosts(members) || !members_name_hosts(check_committed_members(w)))
+		return;
+	for (lsn = c->committed_lsn; lsn > 0; lsn--)
+		if (disk_members(&c->committed[lsn].state) == index)
+			return;
+	violated(w, "a supervisor stores version %" PRIu64 " of the members, which is not committed", members->version);
+}
+
+void check_retired(struct node *n)
+{
+	const struct members *members = check_committed_members(n->world);
+
+	if (!n->world->checker.lossy && members_name_hosts(members) && members_votes(members->entries[n->index].state))
+		violated(n->world, "the directory of node%u is put aside, though it votes", n->index + 1);
 }
 
 /* (3a) */
@@ -128,6 +190,28 @@ static void check_most_advanced(struct node *n, uint64_t term)
 				 n->index + 1, term);
 }
 
+/* (3b) */
+static void check_elected(struct node *n, uint64_t term)
+{
+	struct world *w = n->world;
+	const struct members *members = check_members_of(w, &n->disk.applied);
+	struct members_quorum quorums[2];
+	unsigned count = members_name_hosts(members) ? members_quorums(members, DURABILITY_QUORUM, quorums) : 0;
+	uint32_t unpromised = 0, i;
+
+	if (count > 0 && !members_equal(members, &n->master.versions.force))
+		violated(w, "node%u becomes master with other members than those in its log", n->index + 1);
+	for (i = 0; i < SIM_NODES_MAX; i++)
+		if (w->nodes[i].voted_term < term)
+			unpromised |= 1u << i;
+	while (count-- > 0)
+		if ((unsigned)__builtin_popcount(unpromised & quorums[count].nodes) >= quorums[count].acks)
+			violated(w,
+				 "node%u becomes master of term %" PRIu64
+				 ", which a majority of voters %x has not promised",
+				 n->index + 1, term, quorums[count].nodes);
+}
+
 /* Does it lack anything that is committed? */
 static bool lacks(const struct node *n, uint64_t lsn)
 {
@@ -147,7 +231,8 @@ void check_promoted(struct node *n, uint64_t term)
 	if (!members_votes(n->master.versions.force.entries[n->index].state))
 		violated(n->world, "node%u becomes master of term %" PRIu64 ", which does not vote", n->index + 1,
 			 term);
-	if (n->world->durability == DURABILITY_ASYNC)
+	check_elected(n, term);
+	if (n->world->durability == DURABILITY_ASYNC && !members_name_hosts(&n->master.versions.force))
 		check_most_advanced(n, term);
 	if (c->lossy || lsn == 0 || term <= c->committed[lsn].term || !lacks(n, lsn))
 		return;
@@ -170,7 +255,7 @@ static unsigned holders(const struct world *w, uint32_t set, uint64_t lsn, uint6
 		const struct node *n = &w->nodes[i];
 
 		if ((set >> i & 1) &&
-		    (n->disk.rotten || n->disk.base.lsn >= lsn ||
+		    (n->disk.rotten || n->forgot || n->disk.base.lsn >= lsn ||
 		     (n->disk.durable_lsn >= lsn && record_of(n, lsn, &theirs) && theirs == checksum)))
 			count++;
 	}
@@ -212,13 +297,30 @@ static void extend(struct node *n, uint64_t lsn)
 	c->committed_lsn = lsn;
 }
 
+/* (6), whether or not a client asks at this moment. */
+static void check_lease(struct node *n)
+{
+	const struct checker *c = &n->world->checker;
+	uint64_t term = c->committed[c->committed_lsn].term;
+
+	if (n->master.running && n->master.ready && n->master.term < term &&
+	    host_now_us(n->host) < lease_until_us(&n->master.lease))
+		violated(n->world,
+			 "node%u, master of term %" PRIu64 ", would answer reads from the past: term %" PRIu64
+			 " has committed",
+			 n->index + 1, n->master.term, term);
+}
+
 void check_committed(struct node *n, uint64_t lsn)
 {
 	struct world *w = n->world;
 	struct checker *c = &w->checker;
 	uint64_t known = lsn < c->committed_lsn ? lsn : c->committed_lsn, checksum;
+	uint32_t i;
 
 	note_master(n, n->master.term);
+	if (w->durability == DURABILITY_ASYNC && w->host_count > 1 && n->master.term < c->master_term)
+		c->lossy = true; /* a deposed master needs nobody to commit */
 	if (c->lossy) {
 		if (record_of(n, lsn, &checksum))
 			check_held(n, lsn, checksum);
@@ -235,6 +337,8 @@ void check_committed(struct node *n, uint64_t lsn)
 		return;
 	extend(n, lsn);
 	check_held(n, lsn, c->committed[lsn].checksum);
+	for (i = 0; i < w->node_count; i++)
+		check_lease(&w->nodes[i]);
 }
 
 void check_acked(struct world *w, uint32_t node, uint64_t lsn)
@@ -271,6 +375,9 @@ void check_node(struct node *n)
 
 	if (!n->alive || n->world->checker.lossy)
 		return;
+	if (n->up && n->forgot) /* (9) */
+		violated(n->world, "node%u serves again, though it has forgotten promises or records", n->index + 1);
+	check_lease(n);
 	if (d->visible_lsn != n->seen_visible_lsn && record_of(n, d->visible_lsn, &checksum))
 		shows(n, "the snapshot for readers", d->visible_lsn, checksum,
 		      d->applied.lsn == d->visible_lsn ? &d->applied : NULL);
@@ -308,112 +415,20 @@ void check_linearizable_read(struct node *n, uint64_t floor_lsn, uint64_t visibl
 			 n->index + 1, visible_lsn);
 }
 
-/* ---- the end */
-
-/* With async durability a replica may hold committed records that a failover has passed over: people have to look. */
-static bool is_refused(const struct node *n, const struct node *master)
-{
-	const struct sender *s = &master->master.senders[n->index];
-	struct walsender_status status;
-
-	if (!n->world->checker.lossy || s->walsender == NULL)
-		return false;
-	walsender_get_status(s->walsender, &status);
-	return status.state == WALSENDER_REFUSED;
-}
-
-static bool replica_is_well(const struct node *n, const struct node *master, const char **why)
-{
-	*why = "a replica does not have all that its master has";
-	return is_refused(n, master) ||
-	       (n->disk.last.lsn == master->disk.last.lsn && n->disk.last_checksum == master->disk.last_checksum &&
-		n->disk.visible_lsn == n->disk.last.lsn);
-}
-
-/* A learner that is refused waits to be removed. */
-static bool members_are_well(struct world *w, const struct cluster_view *view, const char **why)
-{
-	uint32_t pending = members_pending(cluster_members(w->supervisor.cluster));
-
-	if (pending != MEMBERS_NOBODY && is_refused(&w->nodes[pending], &w->nodes[view->master]))
-		return true;
-	*why = "a change of the members is not completed";
-	if (view->changing || view->ending)
-		return false;
-	*why = "a change of the members is not answered";
-	return w->supervisor.changes_asked == 0;
-}
-
-static bool node_is_well(const struct node *n, const struct node *master, const char **why)
-{
-	*why = "the process of a former member lives";
-	if (!members_present(cluster_members(n->world->supervisor.cluster)->entries[n->index].state))
-		return !n->alive;
-	*why = "a node is down, or does not count yet";
-	if (!n->up || n->rebuilding)
-		return false;
-	return n == master || (n->replica.running && replica_is_well(n, master, why));
-}
-
-bool check_is_well(struct world *w, const char **why)
-{
-	struct cluster_view view;
-	const struct node *master;
-	uint32_t i;
-
-	*why = "there is no supervisor";
-	if (!w->supervisor.alive)
-		return false;
-	cluster_view(w->supervisor.cluster, &view);
-	snprintf(w->why, sizeof(w->why), "there is no master: %s", view.reason);
-	*why = w->why;
-	if (view.master == CLUSTER_NOBODY)
-		return false;
-	master = &w->nodes[view.master];
-	*why = "the master does not serve";
-	if (!master->up || !master->master.running || !master->master.ready || !master->accepting ||
-	    master->master.draining)
-		return false;
-	for (i = 0; i < SIM_NODES_MAX; i++)
-		if (!node_is_well(&w->nodes[i], master, why))
-			return false;
-	if (!members_are_well(w, &view, why))
-		return false;
-	*why = "what the master has is not committed";
-	return master->disk.visible_lsn == master->disk.last.lsn;
-}
-
 /* What it holds is the history, and its database what that makes. */
-static void check_whole(struct node *n, const struct node *master)
+void check_whole(struct node *n, const struct node *master)
 {
 	const struct checker *c = &n->world->checker;
 	struct disk_state state;
 	uint64_t lsn = n->disk.last.lsn, checksum;
 
-	if (c->lossy
-		? is_refused(n, master)
-		: lsn != c->committed_lsn || !record_of(n, lsn, &checksum) || checksum != c->committed[lsn].checksum) {
-		if (!c->lossy)
-			violated(n->world, "in the end node%u does not hold the committed history", n->index + 1);
+	if (!c->lossy &&
+	    (lsn != c->committed_lsn || !record_of(n, lsn, &checksum) || checksum != c->committed[lsn].checksum)) {
+		violated(n->world, "in the end node%u does not hold the committed history", n->index + 1);
 		return;
 	}
 	if (!disk_state_at(&n->disk, lsn, &state) || !same_registers(&n->disk.applied, &state) ||
 	    n->disk.applied.db_checksum != state.db_checksum ||
 	    !same_registers(&state, c->lossy ? &master->disk.applied : &c->committed[lsn].state))
 		violated(n->world, "in the end node%u's database is not what was committed", n->index + 1);
-}
-
-void check_end(struct world *w)
-{
-	const struct members *members = cluster_members(w->supervisor.cluster);
-	struct cluster_view view;
-	uint32_t i;
-
-	cluster_view(w->supervisor.cluster, &view);
-	for (i = 0; i < SIM_NODES_MAX; i++)
-		if (members_present(members->entries[i].state))
-			check_whole(&w->nodes[i], &w->nodes[view.master]);
-	if (disk_members_version(&w->nodes[view.master].disk.applied) != members->version)
-		violated(w, "in the end the log has version %" PRIu64 " of the members, the supervisor %" PRIu64,
-			 disk_members_version(&w->nodes[view.master].disk.applied), members->version);
 }

@@ -10,8 +10,6 @@
 #include <inttypes.h>
 #include <string.h>
 
-#include "tests/sim/bugs.h"
-
 #define RETRY_US   MS(10)
 #define TIMEOUT_US MS(3000)
 #define HOPS_MAX   3
@@ -51,6 +49,7 @@ void client_begin(struct world *w, uint32_t c)
 	client->operation = ++w->last_operation;
 	client->is_write = rng_below(&w->rng, 10) < 6;
 	client->floor_lsn = w->checker.acked_lsn > w->checker.read_lsn ? w->checker.acked_lsn : w->checker.read_lsn;
+	client->arrived_us = 0;
 	client->node = target;
 	client->process = w->nodes[target].process;
 	node_later(&w->nodes[target], EV_REQUEST, network_delay(w), c, client->operation);
@@ -62,9 +61,10 @@ static void forward(struct node *n, const struct event *ev, struct client *clien
 	uint32_t master = n->replica.running ? n->replica.master : NOBODY;
 
 	if (master == NOBODY || !n->world->nodes[master].up || rng_once_in(&n->world->rng, 4)) {
-		node_later(n, EV_REQUEST, RETRY_US, ev->a, ev->b);
+		node_later(n, EV_REQUEST, RETRY_US * n->world->host_count, ev->a, ev->b);
 		return;
 	}
+	client->arrived_us = 0;
 	client->node = master;
 	client->process = n->world->nodes[master].process;
 	node_later(&n->world->nodes[master], EV_REQUEST, network_delay(n->world), ev->a, ev->b);
@@ -77,10 +77,12 @@ void client_on_request(struct node *n, const struct event *ev)
 
 	if (client->operation != ev->b)
 		return; /* the client has gone */
+	if (client->arrived_us == 0)
+		client->arrived_us = host_now_us(n->host);
 	if (!n->master.running) {
 		forward(n, ev, client);
-	} else if (!n->master.ready) {
-		node_later(n, EV_REQUEST, RETRY_US, ev->a, ev->b);
+	} else if (!n->master.ready || client->arrived_us >= lease_until_us(&n->master.lease)) {
+		node_later(n, EV_REQUEST, RETRY_US * n->world->host_count, ev->a, ev->b);
 	} else if (client->is_write) {
 		master_submit(n, (struct job){(uint32_t)ev->a, ev->b});
 	} else {

@@ -44,6 +44,19 @@ void disk_clear(struct disk *d)
 	d->full = d->sync_fails = d->rotten = false;
 }
 
+void disk_copy(struct disk *to, const struct disk *from)
+{
+	struct disk_record *log = to->log;
+	uint64_t lsn;
+
+	*to = *from;
+	to->log = log;
+	for (lsn = from->first_lsn; lsn <= from->last.lsn; lsn++) {
+		log[lsn] = from->log[lsn];
+		log[lsn].r.payload = log[lsn].bytes + WAL_RECORD_HEADER_SIZE;
+	}
+}
+
 void disk_set_aside(struct disk *d)
 {
 	clear_store(d);
@@ -54,7 +67,7 @@ unsigned disk_register_of(uint64_t value)
 	return value & SIM_MEMBERS_VALUE ? SIM_REGISTERS - 1 : (unsigned)(value % (SIM_REGISTERS - 1));
 }
 
-uint64_t disk_members_version(const struct disk_state *s)
+uint64_t disk_members(const struct disk_state *s)
 {
 	return s->registers[SIM_REGISTERS - 1] & ~SIM_MEMBERS_VALUE;
 }

@@ -9,11 +9,6 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-uint64_t now_ms(const struct world *w)
-{
-	return w->now_us / 1000;
-}
-
 static bool before(const struct event *a, const struct event *b)
 {
 	return a->at_us != b->at_us ? a->at_us < b->at_us : a->order < b->order;
@@ -81,14 +76,16 @@ void node_later(struct node *n, enum event_kind kind, uint64_t delay_us, uint64_
 					   .b = b});
 }
 
-void supervisor_later(struct world *w, enum event_kind kind, uint32_t node, uint64_t delay_us, uint64_t a, uint64_t b)
+void supervisor_later(struct sim_supervisor *s, enum event_kind kind, uint32_t node, uint64_t delay_us, uint64_t a,
+		      uint64_t b)
 {
-	event_add(w, (struct event){.at_us = w->now_us + delay_us,
-				    .kind = kind,
-				    .node = node,
-				    .process = w->supervisor.process,
-				    .a = a,
-				    .b = b});
+	event_add(s->world, (struct event){.at_us = s->world->now_us + delay_us,
+					   .kind = kind,
+					   .node = node,
+					   .host = s->host->index,
+					   .process = s->process,
+					   .a = a,
+					   .b = b});
 }
 
 void world_later(struct world *w, enum event_kind kind, uint32_t node, uint64_t delay_us, uint64_t a, uint64_t b)

@@ -8,6 +8,7 @@
 
 #include <inttypes.h>
 #include <signal.h>
+#include <string.h>
 
 enum fault {
 	FAULT_KILL,
@@ -40,14 +41,26 @@ void faults_plan(struct world *w)
 	struct fault_plan *f = &w->faults;
 	unsigned kinds = (unsigned)rng_between(&w->rng, 2, 7);
 
-	f->kinds = 0;
+	memset(f, 0, sizeof(*f));
 	while (kinds-- > 0)
 		f->kinds |= 1u << rng_below(&w->rng, FAULT_COUNT);
 	if (rng_once_in(&w->rng, 3))
 		f->kinds |= 1u << FAULT_MEMBERS;
 	f->gap_min_us = MS(rng_between(&w->rng, 5, 150));
 	f->gap_max_us = f->gap_min_us + MS(rng_between(&w->rng, 50, 700));
-	f->end_us = MS(rng_between(&w->rng, 1200, 4000));
+	f->length_us = MS(rng_between(&w->rng, 1200, 4000));
+}
+
+void faults_begin(struct world *w)
+{
+	w->faults.end_us = w->now_us + w->faults.length_us;
+	world_later(w, EV_FAULT, 0, rng_between(&w->rng, MS(20), MS(600)), 0, 0);
+	world_later(w, EV_HEAL, 0, w->faults.length_us, 0, 0);
+}
+
+struct host *faults_any_host(struct world *w)
+{
+	return &w->hosts[w->host_count == 1 ? 0 : rng_below(&w->rng, w->host_count)];
 }
 
 static struct node *any_node(struct world *w)
@@ -55,7 +68,7 @@ static struct node *any_node(struct world *w)
 	return &w->nodes[rng_below(&w->rng, w->node_count)];
 }
 
-static struct node *some_master(struct world *w)
+struct node *faults_some_master(struct world *w)
 {
 	uint32_t i;
 
@@ -75,11 +88,10 @@ static void power_all(struct world *w)
 {
 	uint32_t i;
 
-	trace(w, "power cut");
-	super_die(w);
-	for (i = 0; i < w->node_count; i++)
-		node_die(&w->nodes[i], DEATH_POWER, -1, SIGKILL);
-	world_later(w, EV_SUPERVISOR_UP, 0, rng_between(&w->rng, MS(10), MS(300)), 0, 0);
+	for (i = 0; i < w->host_count; i++) {
+		host_power_off(&w->hosts[i]);
+		host_up_later(&w->hosts[i], rng_between(&w->rng, MS(10), MS(300)));
+	}
 }
 
 static void pause_node(struct world *w, struct node *n)
@@ -90,20 +102,10 @@ static void pause_node(struct world *w, struct node *n)
 	n->paused_us = w->now_us + us;
 }
 
-static void pause_supervisor(struct world *w, uint64_t us)
+static void pause_supervisor(struct sim_supervisor *s, uint64_t us)
 {
-	trace(w, "supervisor is paused for %" PRIu64 " ms", us / 1000);
-	w->supervisor.paused_us = w->now_us + us;
-}
-
-static void pause_host(struct world *w)
-{
-	uint64_t us = rng_between(&w->rng, MS(50), MS(2000));
-	uint32_t i;
-
-	for (i = 0; i < w->node_count; i++)
-		w->nodes[i].paused_us = w->now_us + us;
-	pause_supervisor(w, us);
+	trace(s->world, "supervisor%u is paused for %" PRIu64 " ms", s->host->index + 1, us / 1000);
+	s->paused_us = s->world->now_us + us;
 }
 
 static void block(struct world *w, uint32_t from, uint32_t to, uint64_t until_us)
@@ -138,7 +140,7 @@ static void cut_control(struct world *w)
 
 static void break_links(struct world *w)
 {
-	uint32_t count = (uint32_t)rng_between(&w->rng, 1, 4), master = some_master(w)->index, node;
+	uint32_t count = (uint32_t)rng_between(&w->rng, 1, 4), master = faults_some_master(w)->index, node;
 
 	while (count-- > 0) {
 		node = (uint32_t)rng_below(&w->rng, w->node_count);
@@ -177,12 +179,14 @@ static bool survives_rot(const struct world *w, const struct members *members)
 }
 
 /* The members that the supervisor goes by are not those in its file when it could not be told that they were stored. */
-static void rot(struct world *w)
+void faults_rot(struct world *w)
 {
 	struct node *n = any_node(w);
-	const struct sim_supervisor *s = &w->supervisor;
+	const struct sim_supervisor *s = &n->host->supervisor;
 
-	if (!survives_rot(w, &s->members) || (s->alive && !survives_rot(w, cluster_members(s->cluster))))
+	if (w->host_count > 1 && (n->forgot || !recovery_is_possible(w, 1u << n->index)))
+		return;
+	if (!survives_rot(w, &s->files.members) || (s->alive && !survives_rot(w, cluster_members(s->cluster))))
 		return;
 	kill_node(w, n, DEATH_KILLED);
 	if (disk_rot(&n->disk, &w->rng))
@@ -190,7 +194,7 @@ static void rot(struct world *w)
 }
 
 /* Whatever an operator may ask, also what makes no sense: adding members, and removing present ones, more often. */
-static void change_members(struct world *w)
+static void change_members(struct world *w, struct sim_supervisor *s)
 {
 	enum change what = rng_once_in(&w->rng, 2)   ? CHANGE_REMOVE
 			   : rng_once_in(&w->rng, 4) ? CHANGE_ADD_READONLY
@@ -198,23 +202,24 @@ static void change_members(struct world *w)
 	enum members_state wanted = what == CHANGE_REMOVE ? MEMBERS_VOTER : MEMBERS_NONE;
 	uint32_t node = (uint32_t)rng_below(&w->rng, SIM_NODES_MAX), tries = 8;
 
-	if (!w->supervisor.alive)
+	if (!s->alive)
 		return;
-	while (tries-- > 0 && cluster_members(w->supervisor.cluster)->entries[node].state != wanted)
+	while (tries-- > 0 && cluster_members(s->cluster)->entries[node].state != wanted)
 		node = (uint32_t)rng_below(&w->rng, SIM_NODES_MAX);
-	supervisor_later(w, EV_CHANGE, node, 0, what, 0);
+	supervisor_later(s, EV_CHANGE, node, 0, what, faults_any_host(w)->index);
 }
 
 static void strike(struct world *w, enum fault fault)
 {
 	struct node *n = any_node(w);
+	struct sim_supervisor *s = &faults_any_host(w)->supervisor;
 
 	switch (fault) {
 	case FAULT_KILL:
 		kill_node(w, n, rng_once_in(&w->rng, 3) ? DEATH_TORN : DEATH_KILLED);
 		return;
 	case FAULT_KILL_MASTER:
-		kill_node(w, some_master(w), rng_once_in(&w->rng, 3) ? DEATH_TORN : DEATH_KILLED);
+		kill_node(w, faults_some_master(w), rng_once_in(&w->rng, 3) ? DEATH_TORN : DEATH_KILLED);
 		return;
 	case FAULT_KILL_IN_WRITE:
 		n->dies_in = (unsigned)rng_between(&w->rng, 1, 4);
@@ -230,21 +235,21 @@ static void strike(struct world *w, enum fault fault)
 		pause_node(w, n);
 		return;
 	case FAULT_PAUSE_MASTER:
-		pause_node(w, some_master(w));
+		pause_node(w, faults_some_master(w));
 		return;
 	case FAULT_PAUSE_HOST:
-		pause_host(w);
+		host_pause(s->host, rng_between(&w->rng, MS(50), MS(2000)), false);
 		return;
 	case FAULT_KILL_SUPERVISOR:
-		if (w->supervisor.alive)
-			world_later(w, EV_SUPERVISOR_UP, 0, rng_between(&w->rng, MS(1), MS(500)), 0, 0);
-		super_die(w);
+		if (s->alive)
+			host_up_later(s->host, rng_between(&w->rng, MS(1), MS(500)));
+		super_die(s);
 		return;
 	case FAULT_PAUSE_SUPERVISOR:
-		pause_supervisor(w, rng_between(&w->rng, MS(10), MS(1500)));
+		pause_supervisor(s, rng_between(&w->rng, MS(10), MS(1500)));
 		return;
 	case FAULT_TERM_FILE:
-		w->supervisor.store_fails = (unsigned)rng_between(&w->rng, 1, 3);
+		s->store_fails = (unsigned)rng_between(&w->rng, 1, 3);
 		return;
 	case FAULT_PARTITION:
 		partition(w);
@@ -271,25 +276,31 @@ static void strike(struct world *w, enum fault fault)
 		n->disk.sync_fails = !n->disk.sync_fails;
 		return;
 	case FAULT_ROT:
-		rot(w);
+		faults_rot(w);
 		return;
 	case FAULT_CLOCK:
 		w->wall_us[n->index] += (int64_t)rng_below(&w->rng, MS(20000)) - (int64_t)MS(10000);
 		return;
 	case FAULT_SWITCHOVER:
-		if (w->supervisor.alive)
-			supervisor_later(w, EV_SWITCHOVER, 0, 0,
+		if (s->alive)
+			supervisor_later(s, EV_SWITCHOVER, 0, 0,
 					 rng_once_in(&w->rng, 2) ? NOBODY : rng_below(&w->rng, w->node_count), 0);
 		return;
 	case FAULT_MEMBERS:
-		change_members(w);
+		change_members(w, s);
 		return;
 	case FAULT_COUNT:
 		return;
 	}
 }
 
-void faults_strike(struct world *w)
+void faults_aim(struct world *w)
+{
+	if (w->faults.aimed && w->faults.end_us != 0 && w->healed_us == 0 && rng_once_in(&w->rng, 3))
+		world_later(w, rng_once_in(&w->rng, 4) ? EV_HEAL : EV_FAULT, 0, rng_below(&w->rng, MS(2)), true, 0);
+}
+
+void faults_strike(struct world *w, bool aimed)
 {
 	struct fault_plan *f = &w->faults;
 	uint64_t gap_us = rng_between(&w->rng, f->gap_min_us, f->gap_max_us);
@@ -301,10 +312,15 @@ void faults_strike(struct world *w)
 	if ((f->kinds >> FAULT_MEMBERS & 1) && rng_once_in(&w->rng, 4))
 		kind = FAULT_MEMBERS;
 	w->totals.faults++;
-	strike(w, (enum fault)kind);
+	if (f->host_kinds != 0 && rng_once_in(&w->rng, 2))
+		host_faults_strike(w);
+	else
+		strike(w, (enum fault)kind);
 	if (kind == FAULT_MEMBERS && rng_once_in(&w->rng, 2)) /* in the midst of it */
 		gap_us = rng_between(&w->rng, MS(1), MS(80));
-	if (w->now_us + f->gap_min_us < f->end_us)
+	else if (f->host_kinds != 0 && rng_once_in(&w->rng, 4)) /* in the midst of an election or a switchover */
+		gap_us = rng_below(&w->rng, MS(3));
+	if (!aimed && w->now_us + f->gap_min_us < f->end_us)
 		world_later(w, EV_FAULT, 0, gap_us, 0, 0);
 }
 
@@ -324,6 +340,11 @@ void faults_end(struct world *w)
 		n->disk.full = n->disk.sync_fails = false;
 		n->dies_in = 0;
 	}
-	w->supervisor.store_fails = 0;
+	for (i = 0; i < w->host_count; i++)
+		w->hosts[i].supervisor.store_fails = 0;
+	memset(w->network.cut_us, 0, sizeof(w->network.cut_us));
+	memset(w->network.deaf_us, 0, sizeof(w->network.deaf_us));
+	w->network.straggle_us = w->coordinator.away_us = 0;
+	w->faults.lasting = NULL;
 	w->network.delay_max_us = w->network.delay_tail_us = 120;
 }

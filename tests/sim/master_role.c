@@ -15,6 +15,7 @@
 
 #define PIPELINE_DEPTH    2
 #define COMMIT_TIMEOUT_US MS(1000)
+#define DRAIN_US          MS(5000) /* over hosts a DRAIN ends by itself */
 #define SWEEP_US          MS(100)
 
 /* A snapshot does not move for ever: it must end while clients go on writing. */
@@ -154,7 +155,8 @@ static bool next_message(struct sender *s)
 	struct world *w = n->world;
 
 	move_snapshot(s);
-	return walsender_next(s->walsender, commit_lsn(n->master.commit), s->flush_commit, now_ms(w), w->outgoing);
+	return walsender_next(s->walsender, commit_lsn(n->master.commit), s->flush_commit, host_now_ms(n->host),
+			      w->outgoing);
 }
 
 static void pump(struct sender *s)
@@ -181,7 +183,7 @@ void master_on_connected(struct node *n, uint32_t peer, bool connected)
 
 	if (s == NULL)
 		return;
-	walsender_on_connected(s->walsender, connected, now_ms(n->world));
+	walsender_on_connected(s->walsender, connected, host_now_ms(n->host));
 	if (connected)
 		pump(s);
 }
@@ -210,6 +212,15 @@ static void tick_soon(struct node *n)
 	node_later(n, EV_TICK, MS(WALSENDER_NOTICE_MS) + rng_below(&n->world->rng, 1000), 1, m->term);
 }
 
+static void set_quorums(struct node *n, const struct members *members, bool settled)
+{
+	struct members_quorum quorums[2];
+	unsigned count = member_versions_quorums(members, n->world->durability, settled, quorums);
+
+	n->master.settled = settled;
+	commit_set_quorums(n->master.commit, quorums, count);
+}
+
 /* on_committed() of master/master.c: readers first, then whoever waits. */
 static void announce(struct node *n)
 {
@@ -234,6 +245,10 @@ static void announce(struct node *n)
 		m->batch_count--;
 		memmove(&m->batches[0], &m->batches[1], m->batch_count * sizeof(m->batches[0]));
 	}
+	if (!m->settled && m->versions.committed.version == m->versions.force.version) {
+		set_quorums(n, &m->versions.force, true);
+		announce(n);
+	}
 	tick_soon(n);
 	run_writer(n);
 }
@@ -249,12 +264,10 @@ void master_on_message(struct node *n, const struct wire_msg *msg)
 	struct master_role *m = &n->master;
 	struct sender *s = sender_to(n, (uint32_t)(msg->head.sender[4] - '1'));
 
-	if (s == NULL)
+	if (s == NULL || (msg->head.term > m->term && members_name_hosts(&m->versions.force)))
 		return;
 	if (msg->head.term > m->term && !bug_planted(BUG_NO_TERM_CHECK)) {
-		if (msg->head.term > n->deposed_by_term)
-			n->deposed_by_term = msg->head.term;
-		node_wake_main(n);
+		node_depose(n, msg->head.term);
 		return;
 	}
 	if (msg->head.term < m->term)
@@ -300,7 +313,8 @@ static void seal(struct node *n)
 {
 	struct master_role *m = &n->master;
 	struct batch *b = &m->batches[m->batch_count];
-	uint64_t value = m->members_queued ? SIM_MEMBERS_VALUE | m->versions.written.version : ++n->world->last_value;
+	uint64_t value = m->members_queued ? SIM_MEMBERS_VALUE | check_members(n->world, &m->versions.written)
+					   : ++n->world->last_value;
 	struct errmsg em = {0};
 
 	if (!node_disk_op(n))
@@ -312,6 +326,7 @@ static void seal(struct node *n)
 	*b = (struct batch){.lsn = n->disk.last.lsn, .value = value, .sealed_us = n->world->now_us};
 	m->batch_count++;
 	if (m->members_queued) {
+		faults_aim(n->world);
 		b->is_members = true;
 		m->members_queued = false;
 		return;
@@ -357,6 +372,7 @@ void master_submit(struct node *n, struct job job)
 void master_set_draining(struct node *n, bool draining)
 {
 	n->master.draining = draining;
+	n->master.drained_us = n->world->now_us;
 	run_writer(n);
 }
 
@@ -393,6 +409,8 @@ void master_on_sweep(struct node *n, const struct event *ev)
 	if (!m->running || ev->b != m->term)
 		return;
 	node_later(n, EV_SWEEP, SWEEP_US, 0, m->term);
+	if (m->draining && n->knows_hosts && n->world->now_us - m->drained_us >= DRAIN_US)
+		master_set_draining(n, false);
 	if (m->batch_count == 0 || n->world->now_us - m->batches[0].sealed_us < COMMIT_TIMEOUT_US)
 		return;
 	for (i = 0; i < m->batch_count; i++) {
@@ -418,7 +436,7 @@ void master_on_tick(struct node *n, const struct event *ev)
 		if (m->senders[i].walsender == NULL)
 			continue;
 		m->senders[i].flush_commit = true;
-		walsender_on_tick(m->senders[i].walsender, now_ms(n->world));
+		walsender_on_tick(m->senders[i].walsender, host_now_ms(n->host));
 		pump(&m->senders[i]);
 	}
 }
@@ -474,8 +492,6 @@ static void remove_sender(struct node *n, uint32_t peer)
 /* replication_set_members() of master/replication.c. */
 static enum db_err count_by(struct node *n, const struct members *members, struct errmsg *em)
 {
-	struct members_quorum quorums[2];
-	unsigned count = members_quorums(members, n->world->durability, quorums);
 	enum db_err err = DB_OK;
 	uint32_t peer;
 
@@ -484,7 +500,8 @@ static enum db_err count_by(struct node *n, const struct members *members, struc
 			err = add_sender(n, peer, em);
 	if (err != DB_OK)
 		return err;
-	commit_set_quorums(n->master.commit, quorums, count);
+	set_quorums(n, members, false);
+	lease_role_set_members(n, members);
 	for (peer = 0; peer < SIM_NODES_MAX; peer++)
 		if (!members_present(members->entries[peer].state))
 			remove_sender(n, peer);
@@ -515,12 +532,6 @@ enum db_err master_set_members(struct node *n, const struct members *members, st
 	return DB_OK;
 }
 
-/* Version 0: the database knows none. */
-static void members_of_log(const struct node *n, struct members *out)
-{
-	*out = n->world->checker.versions[disk_members_version(&n->disk.applied)];
-}
-
 enum db_err master_start(struct node *n, uint64_t term, const struct members *members, struct errmsg *em)
 {
 	struct world *w = n->world;
@@ -531,13 +542,14 @@ enum db_err master_start(struct node *n, uint64_t term, const struct members *me
 	m->queue_count = m->batch_count = 0;
 	m->syncing = m->tick_soon = m->members_queued = false;
 	m->term = term;
+	lease_init(&m->lease, n->index, w->lease_ms);
 	check_members(w, members);
 	member_versions_init(&m->versions, members);
 	err = disk_apply(&n->disk, n->disk.last.lsn, em);
 	if (err == DB_OK && !node_disk_op(n))
 		err = errmsg_set(em, DB_IO, "the process was killed");
 	if (err == DB_OK) {
-		members_of_log(n, &n->log_members);
+		n->log_members = *check_members_of(w, &n->disk.applied);
 		err = member_versions_found(&m->versions, &n->log_members, em);
 	}
 	if (err == DB_OK)
@@ -548,7 +560,7 @@ enum db_err master_start(struct node *n, uint64_t term, const struct members *me
 		return err;
 	m->running = true;
 	m->term_start_lsn = n->disk.last.lsn;
-	m->ready = bug_planted(BUG_READY_AT_ONCE);
+	m->ready = bug_planted(BUG_READY_AT_ONCE) || (bug_planted(BUG_READ_AT_ONCE) && n->knows_hosts);
 	if (m->ready)
 		node_wake_main(n);
 	err = commit_create(&m->commit, SIM_NODES_MAX, SIM_NODES_MAX, m->term_start_lsn, em);
@@ -559,6 +571,7 @@ enum db_err master_start(struct node *n, uint64_t term, const struct members *me
 		return err;
 	}
 	w->totals.promotions++;
+	faults_aim(w);
 	node_later(n, EV_TICK, MS(WALSENDER_KEEPALIVE_MS), 0, term);
 	node_later(n, EV_SWEEP, SWEEP_US, 0, term);
 	start_sync(n);

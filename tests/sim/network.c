@@ -12,7 +12,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-#define WINDOW 16u /* messages that a connection takes before the sender has to wait */
+#define WINDOW    16u /* messages that a connection takes before the sender has to wait */
+#define RESEND_US MS(400)
 
 void network_reset(struct world *w)
 {
@@ -31,9 +32,25 @@ uint64_t network_delay(struct world *w)
 	return rng_between(&w->rng, net->delay_min_us, max_us);
 }
 
+uint64_t network_arrival_us(struct world *w, uint64_t blocked_us, bool between_hosts)
+{
+	if (blocked_us > w->now_us)
+		return rng_once_in(&w->rng, 2) ? blocked_us : NEVER;
+	if (between_hosts && w->network.straggle_us > 0 && rng_once_in(&w->rng, 4))
+		return w->now_us + rng_below(&w->rng, w->network.straggle_us);
+	return w->now_us + network_delay(w);
+}
+
 bool network_blocked(const struct world *w, uint32_t from, uint32_t to)
 {
 	return w->network.blocked_us[from][to] > w->now_us;
+}
+
+bool network_joins(const struct host *a, const struct host *b)
+{
+	const struct world *w = a->world;
+
+	return w->network.cut_us[a->index][b->index] <= w->now_us && w->network.cut_us[b->index][a->index] <= w->now_us;
 }
 
 uint64_t pipe_id(enum pipe_use use, uint32_t from, uint32_t to)
@@ -59,6 +76,19 @@ static uint32_t to_of(uint64_t id)
 static enum pipe_use use_of(uint64_t id)
 {
 	return id < (uint64_t)SIM_NODES_MAX * SIM_NODES_MAX ? PIPE_RECORDS : PIPE_ACKS;
+}
+
+uint64_t pipe_blocked_us(const struct world *w, uint64_t id)
+{
+	const struct network *net = &w->network;
+	uint32_t from = w->nodes[from_of(id)].host->index, to = w->nodes[to_of(id)].host->index;
+	uint64_t until_us = net->blocked_us[from_of(id)][to_of(id)];
+
+	if (net->cut_us[from][to] > until_us)
+		until_us = net->cut_us[from][to];
+	if (use_of(id) == PIPE_ACKS && from != to && net->deaf_us[to] > until_us)
+		until_us = net->deaf_us[to];
+	return until_us;
 }
 
 static void dial(struct world *w, uint64_t id, uint64_t delay_us)
@@ -126,7 +156,8 @@ void network_on_dial(struct world *w, const struct event *ev)
 
 	if (!p->open || p->connected || ev->b != p->connection || ev->process != w->nodes[from].process)
 		return;
-	if (!w->nodes[to].up || network_blocked(w, from, to) || network_blocked(w, to, from)) {
+	if (!w->nodes[to].up || pipe_blocked_us(w, ev->a) > w->now_us || network_blocked(w, to, from) ||
+	    !network_joins(w->nodes[from].host, w->nodes[to].host)) {
 		dial(w, ev->a, rng_between(&w->rng, MS(5), MS(60)));
 		return;
 	}
@@ -184,7 +215,7 @@ bool network_arrives(struct world *w, struct event *ev)
 {
 	struct pipe *p = pipe_of(w, ev->a);
 	uint32_t connection = (uint32_t)ev->b, number = (uint32_t)(ev->b >> 32), *arrived = &p->arrived;
-	uint64_t until_us = w->network.blocked_us[from_of(ev->a)][to_of(ev->a)];
+	uint64_t until_us = pipe_blocked_us(w, ev->a);
 
 	if (connection != p->connection) {
 		if (connection != p->lingering || w->now_us > p->linger_us)
@@ -192,7 +223,7 @@ bool network_arrives(struct world *w, struct event *ev)
 		arrived = &p->lingering_arrived;
 	}
 	if (until_us > w->now_us) { /* TCP sends again, until it gets through */
-		network_keep(w, ev, until_us);
+		network_keep(w, ev, until_us == NEVER ? w->now_us + RESEND_US : until_us);
 		return false;
 	}
 	if (number != *arrived + 1) { /* one before it is kept back */
@@ -212,7 +243,18 @@ void network_on_death(struct world *w, uint32_t node)
 	for (use = 0; use < 2; use++) {
 		for (other = 0; other < SIM_NODES_MAX; other++) {
 			pipe_close(w, use, node, other);
-			pipe_break(w, pipe_id(use, other, node));
+			if (!w->nodes[node].host->off) /* else no kernel tells the other end */
+				pipe_break(w, pipe_id(use, other, node));
 		}
+	}
+}
+
+void network_reset_links_to(struct world *w, uint32_t node)
+{
+	uint32_t other;
+
+	for (other = 0; other < SIM_NODES_MAX; other++) {
+		pipe_break(w, pipe_id(PIPE_RECORDS, other, node));
+		pipe_break(w, pipe_id(PIPE_ACKS, other, node));
 	}
 }

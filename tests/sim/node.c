@@ -13,6 +13,9 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/base/exit_code.h"
+#include "tests/sim/bugs.h"
+
 const uint8_t sim_cluster_id[16] = "simulated-------";
 
 uint64_t node_wall_us(const struct node *n)
@@ -46,7 +49,19 @@ void node_wake_main(struct node *n)
 		   n->work_us + rng_between(&n->world->rng, 10, rng_once_in(&n->world->rng, 8) ? 3000 : 200), 0, 0);
 }
 
+void node_depose(struct node *n, uint64_t newer_term)
+{
+	if (newer_term > n->deposed_by_term)
+		n->deposed_by_term = newer_term;
+	node_wake_main(n);
+}
+
 /* ---- roles */
+
+static bool counts(const struct node *n)
+{
+	return !n->rebuilding || bug_planted(BUG_REBUILT_COUNTS);
+}
 
 static enum db_err start_replica(struct node *n, struct errmsg *em)
 {
@@ -81,8 +96,12 @@ static enum db_err set_term(struct node *n, uint64_t term, struct errmsg *em)
 		err = step_down(n, term, em);
 	if (err == DB_OK)
 		err = walreceiver_set_term(n->replica.walreceiver, term, em);
-	if (err == DB_OK && n->rebuilding)
+	if (err == DB_OK && !counts(n))
 		err = errmsg_set(em, DB_INVALID, "cannot be counted on: its log is being rebuilt");
+	if (err == DB_OK)
+		n->answered_term = term;
+	if (err == DB_OK && !n->disk.rotten)
+		n->voted_term = term;
 	return err;
 }
 
@@ -100,7 +119,7 @@ static enum db_err promote(struct node *n, uint64_t term, const struct members *
 		return errmsg_set(em, DB_STALE_TERM, "another term is promised");
 	if (n->master.running)
 		return errmsg_set(em, DB_INVALID, "already master of term %" PRIu64, n->master.term);
-	if (n->rebuilding)
+	if (!counts(n))
 		return errmsg_set(em, DB_INVALID, "cannot be promoted: its log is being rebuilt");
 	if (!members_votes(members->entries[n->index].state))
 		return errmsg_set(em, DB_INVALID, "cannot be promoted: it is not a voting member");
@@ -109,6 +128,10 @@ static enum db_err promote(struct node *n, uint64_t term, const struct members *
 		return errmsg_set(em, DB_INVALID, "cannot be promoted: %s", status.reason);
 	if (status.state == WALRECEIVER_REPLACED)
 		return errmsg_set(em, DB_INVALID, "cannot be promoted: a snapshot takes its store's place");
+	if (n->knows_hosts && promise_check_promotion(term, n->answered_term, n->disk.last.term, em) != DB_OK)
+		return em->err;
+	n->answered_term = 0;
+	promise_on_promoted(&n->promise);
 	replica_stop(n);
 	err = master_start(n, term, members, em);
 	if (err == DB_OK) {
@@ -159,6 +182,9 @@ static void put_master_status(struct node *n, struct wire_node_status *out)
 	out->ready = n->master.ready;
 	out->draining = n->master.draining;
 	out->members = n->master.versions.committed;
+	if (members_name_hosts(&n->master.versions.force))
+		out->log_members = n->master.versions.force;
+	out->lease_left_ms = lease_left_ms(&n->master.lease, host_now_us(n->host));
 	out->committed_lsn = commit_lsn(n->master.commit);
 	out->state = out->ready ? WIRE_STATE_UP : WIRE_STATE_STARTING;
 	if (out->draining && !master_is_drained(n))
@@ -167,17 +193,21 @@ static void put_master_status(struct node *n, struct wire_node_status *out)
 
 static void put_replica_status(struct node *n, struct wire_node_status *out)
 {
+	const struct members *members = check_members_of(n->world, &n->disk.applied);
 	struct walreceiver_status status;
 
 	walreceiver_get_status(n->replica.walreceiver, &status);
 	out->role = WIRE_ROLE_REPLICA;
 	out->members = n->log_members;
+	out->lease_left_ms = promise_bound_ms(&n->promise, host_now_us(n->host));
+	if (members_name_hosts(members))
+		out->log_members = *members;
 	out->ready = status.state == WALRECEIVER_STREAMING;
-	out->lag_ms = walreceiver_lag_ms(&status, now_ms(n->world));
+	out->lag_ms = walreceiver_lag_ms(&status, host_now_ms(n->host));
 	memcpy(out->reason, status.reason, sizeof(out->reason));
 	if (status.state == WALRECEIVER_FAILED)
 		out->state = WIRE_STATE_FAILED;
-	else if (status.diverged || (n->rebuilding))
+	else if (status.diverged || !counts(n))
 		out->state = WIRE_STATE_DIVERGED;
 	else
 		out->state = out->ready && out->lag_ms == 0 ? WIRE_STATE_UP : WIRE_STATE_CATCHING_UP;
@@ -193,6 +223,8 @@ static void fill_status(struct node *n, struct wire_node_status *out)
 	out->committed_lsn = n->disk.visible_lsn;
 	out->db_checksum = n->disk.applied.db_checksum;
 	out->pid = n->pid;
+	out->minor = WIRE_MINOR;
+	out->failovers = n->failovers;
 	if (n->master.running)
 		put_master_status(n, out);
 	else if (n->replica.running)
@@ -203,10 +235,17 @@ static enum db_err carry_out(struct node *n, const struct wire_msg *msg, struct 
 {
 	const struct wire_head *head = &msg->head;
 
+	if (head->type == WIRE_HEARTBEAT || head->type == WIRE_SET_TERM) {
+		n->knows_hosts |= msg->body.ask.hosts;
+		if (msg->body.ask.failovers > n->failovers)
+			n->failovers = msg->body.ask.failovers;
+	}
 	switch (head->type) {
 	case WIRE_HEARTBEAT:
 		return DB_OK;
 	case WIRE_SET_TERM:
+		if (promise_check_term(&n->promise, head->term, &msg->body.ask, host_now_us(n->host), em) != DB_OK)
+			return em->err;
 		return set_term(n, head->term, em);
 	case WIRE_PROMOTE:
 		return promote(n, head->term, &msg->body.members, em);
@@ -225,9 +264,7 @@ static void on_control(struct node *n, const struct event *ev)
 {
 	struct world *w = n->world;
 	struct wire_msg *reply = w->outgoing;
-	struct event answer = {.kind = EV_ANSWER, .node = n->index, .process = w->supervisor.process, .a = ev->a};
 	struct errmsg em = {0};
-	struct buf bytes = {0};
 	enum db_err err;
 
 	if (wire_decode(w->incoming, ev->bytes, ev->len, sim_cluster_id, &em) != DB_OK) {
@@ -235,6 +272,10 @@ static void on_control(struct node *n, const struct event *ev)
 		return;
 	}
 	err = carry_out(n, w->incoming, &em);
+	if (w->incoming->head.type != WIRE_HEARTBEAT)
+		trace(w, "node%u: %s of supervisor%u, term %" PRIu64 ": %s", n->index + 1,
+		      wire_type_name(w->incoming->head.type), ev->host + 1u, w->incoming->head.term,
+		      err == DB_OK ? "done" : em.text);
 	if (n->dying)
 		return;
 	memset(&reply->head, 0, sizeof(reply->head));
@@ -242,18 +283,12 @@ static void on_control(struct node *n, const struct event *ev)
 	reply->head.type = WIRE_NODE_STATUS;
 	reply->head.term = n->disk.promised_term;
 	memcpy(reply->head.cluster_id, sim_cluster_id, sizeof(sim_cluster_id));
-	snprintf(reply->head.sender, sizeof(reply->head.sender), "node%u", n->index + 1);
+	memcpy(reply->head.sender, "node", sizeof("node"));
 	reply->body.status.accepted = err == DB_OK;
 	if (err != DB_OK)
 		snprintf(reply->body.status.reason, sizeof(reply->body.status.reason), "%.*s",
 			 (int)sizeof(reply->body.status.reason) - 1, em.text);
-	if (network_blocked(w, n->index, SIM_SUPERVISOR))
-		return; /* the supervisor's deadline will pass */
-	wire_encode(&bytes, reply);
-	answer.bytes = buf_take(&bytes, &answer.len);
-	answer.b = n->process;
-	answer.at_us = w->now_us + n->work_us + network_delay(w);
-	event_add(w, answer);
+	control_answer(n, ev, reply);
 }
 
 /* ---- the main thread */
@@ -341,13 +376,28 @@ static enum db_err open_store(struct node *n, struct errmsg *em)
 	return err;
 }
 
+static bool has_forgotten(const struct node *n, struct errmsg *em)
+{
+	const struct floor held = {n->disk.promised_term, n->disk.last.lsn};
+
+	return n->knows_hosts && promise_check_floor(&n->floor, &held, n->rebuilding, em) != DB_OK;
+}
+
 static void on_up(struct node *n)
 {
 	struct members first;
 	struct errmsg em = {0};
 	enum db_err err = open_store(n, &em);
 
+	if (err == DB_OK && has_forgotten(n, &em)) {
+		if (!n->forgot && !n->retired)
+			violated(n->world, "node%u is shut out, though it has forgotten nothing: %s", n->index + 1,
+				 em.text);
+		node_die(n, DEATH_EXIT, EXIT_CODE_FORGOT, 0);
+		return;
+	}
 	n->seen_visible_lsn = n->seen_base_lsn = 0;
+	promise_init(&n->promise, n->disk.promised_term, CONFIG_LEASE_MS, host_now_us(n->host));
 	if (err == DB_OK)
 		err = replica_start(n, &em);
 	if (err == DB_OK && n->as_master) {
@@ -380,7 +430,7 @@ void node_spawn(struct node *n, bool as_master, unsigned members)
 	n->alive = true;
 	n->up = n->dying = n->failure = n->main_woken = n->accepting = false;
 	n->news_diverged = n->news_rebuilt = n->news_snapshot = false;
-	n->deposed_by_term = 0;
+	n->deposed_by_term = n->answered_term = n->failovers = 0;
 	n->process++;
 	n->pid = ++w->last_pid;
 	n->as_master = as_master;
@@ -415,7 +465,7 @@ void node_die(struct node *n, enum death death, int code, int signal)
 		disk_power_cut(&n->disk, &w->rng);
 	else if (death == DEATH_TORN)
 		disk_torn_write(&n->disk);
-	super_exit_seen(w, n->index, process, code, signal);
+	super_exit_seen(&n->host->supervisor, n->index, process, code, signal);
 }
 
 /* ---- messages */
@@ -462,9 +512,7 @@ static void on_replication_message(struct node *n, const struct wire_msg *msg)
 		replica_on_message(n, msg);
 		look_for_news(n);
 	} else if (n->master.running && msg->head.type == WIRE_HELLO && msg->head.term > n->master.term) {
-		if (msg->head.term > n->deposed_by_term)
-			n->deposed_by_term = msg->head.term;
-		node_wake_main(n);
+		node_depose(n, msg->head.term);
 	}
 }
 
@@ -520,6 +568,11 @@ static void handle(struct node *n, struct event *ev)
 	case EV_SWEEP:
 		master_on_sweep(n, ev);
 		return;
+	case EV_LEASE_TICK:
+	case EV_CLOCK:
+	case EV_ECHO:
+		lease_role_handle(n, ev);
+		return;
 	case EV_MAIN:
 		on_main(n);
 		return;
@@ -560,6 +613,7 @@ void node_reset(struct world *w, uint32_t index)
 	memset(n, 0, sizeof(*n));
 	n->world = w;
 	n->index = index;
+	n->host = &w->hosts[0];
 	n->disk = disk;
 	n->replica.position = position;
 	n->replica.ack = ack;

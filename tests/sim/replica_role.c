@@ -217,6 +217,7 @@ static enum db_err io_promise(void *arg, uint64_t term, struct errmsg *em)
 	if (!node_disk_op(n))
 		return dead(em);
 	n->disk.promised_term = term;
+	promise_set_term(&n->promise, term);
 	return DB_OK;
 }
 
@@ -309,7 +310,7 @@ void replica_on_connected(struct node *n, bool connected)
 
 void replica_on_message(struct node *n, const struct wire_msg *msg)
 {
-	walreceiver_on_message(n->replica.walreceiver, msg, now_ms(n->world));
+	walreceiver_on_message(n->replica.walreceiver, msg, host_now_ms(n->host));
 }
 
 enum db_err replica_start(struct node *n, struct errmsg *em)
@@ -345,7 +346,8 @@ enum db_err replica_start(struct node *n, struct errmsg *em)
 	snprintf(id, sizeof(id), "node%u", n->index + 1);
 	r->master = NOBODY;
 	r->position_due = r->want_due = r->ack_due = r->ack_known = r->receiving = false;
-	err = walreceiver_create(&r->walreceiver, &io, sim_cluster_id, id, n->disk.promised_term, now_ms(n->world), em);
+	err = walreceiver_create(&r->walreceiver, &io, sim_cluster_id, id, n->disk.promised_term, host_now_ms(n->host),
+				 em);
 	r->running = err == DB_OK;
 	return err;
 }

@@ -21,7 +21,7 @@
 
 struct options {
 	uint64_t seed, seed_base, schedules, seconds;
-	bool one, forever, trace, plants;
+	bool one, hosts, forever, keep_going, trace, plants;
 	enum bug bug;
 	const char *regressions, *check;
 };
@@ -54,20 +54,24 @@ static void print_totals(const struct sim_totals *t, double cpu_s)
 	       (double)t->simulated_us / n / 1e6, (double)t->faults / n, (double)t->elections / n, (double)t->acked / n,
 	       (double)t->reads / n, (double)t->cuts / n, (double)t->snapshots / n, (double)t->switchovers / n,
 	       (double)t->changes / n, (double)t->losses / n, (double)t->events / n);
+	if (t->lasting + t->forgotten + t->hopeless > 0)
+		printf("%" PRIu64 " recoveries while a fault lasted, %" PRIu64 " emptied or older disks, %" PRIu64
+		       " schedules left too few voters to recover\n",
+		       t->lasting, t->forgotten, t->hopeless);
 }
 
-static bool run_one(struct world *w, uint64_t seed, bool tracing)
+static bool run_one(struct world *w, uint64_t seed, bool hosts, bool tracing)
 {
 	sim_log_to(tracing ? w : NULL);
-	return world_run(w, seed, tracing);
+	return world_run(w, seed, hosts, tracing);
 }
 
 static void report(const struct world *w, uint64_t seed, enum bug bug)
 {
 	printf("seed %" PRIu64 " breaks a promise after %.3f s: %s\n", seed, (double)(w->now_us - MS(1000)) / 1e6,
 	       w->why);
-	printf("replay: sim --seed %" PRIu64 "%s%s --trace\n", seed, bug == BUG_NONE ? "" : " --plant ",
-	       bug == BUG_NONE ? "" : bug_name(bug));
+	printf("replay: sim --seed %" PRIu64 "%s%s%s --trace\n", seed, w->host_count > 1 ? " --hosts" : "",
+	       bug == BUG_NONE ? "" : " --plant ", bug == BUG_NONE ? "" : bug_name(bug));
 	fflush(stdout);
 }
 
@@ -81,7 +85,7 @@ static bool find_bug(struct world *w, enum bug bug, uint64_t seed_base, uint64_t
 
 	bug_plant(bug);
 	while (used < (double)seconds && seconds_of(CLOCK_MONOTONIC) < late && !stopped) {
-		bool kept = run_one(w, seed_base + count++, false);
+		bool kept = run_one(w, seed_base + count++, bug_needs_hosts(bug), false);
 
 		used = seconds_of(CLOCK_PROCESS_CPUTIME_ID) - started;
 		if (kept)
@@ -106,11 +110,13 @@ static int find_bugs(struct world *w, const struct options *o)
 	if (o->bug != BUG_NONE)
 		return find_bug(w, o->bug, o->seed_base, seconds) ? 0 : 1;
 	for (bug = BUG_NONE + 1; bug < BUG_COUNT; bug++)
-		all = find_bug(w, (enum bug)bug, o->seed_base, seconds) && all;
+		all = find_bug(w, (enum bug)bug, o->check != NULL ? bug_first_seed((enum bug)bug) : o->seed_base,
+			       seconds) &&
+		      all;
 	return all ? 0 : 1;
 }
 
-/* The seeds in the file, one a line; what follows a '#' is a comment. */
+/* The seeds in the file, one a line, with " hosts" after those for --hosts; what follows a '#' is a comment. */
 static int run_regressions(struct world *w, const char *path)
 {
 	FILE *f = fopen(path, "r");
@@ -128,7 +134,7 @@ static int run_regressions(struct world *w, const char *path)
 		if (end == line)
 			continue;
 		count++;
-		if (!run_one(w, seed, false)) {
+		if (!run_one(w, seed, strncmp(end, " hosts", strlen(" hosts")) == 0, false)) {
 			report(w, seed, BUG_NONE);
 			failed++;
 		}
@@ -145,14 +151,15 @@ static int run_many(struct world *w, const struct options *o)
 	uint64_t seed = o->seed_base;
 	int code = 0;
 
-	printf("seeds from %" PRIu64 "\n", seed);
+	memset(&w->totals, 0, sizeof(w->totals));
+	printf("seeds from %" PRIu64 ", %s\n", seed, o->hosts ? "over several hosts" : "on one host");
 	while (!stopped && (o->forever || (o->schedules > 0 ? w->totals.schedules < o->schedules
 							    : now - started < (double)o->seconds &&
 								  seconds_of(CLOCK_MONOTONIC) < late))) {
-		if (!run_one(w, seed++, false)) {
+		if (!run_one(w, seed++, o->hosts, false)) {
 			report(w, seed - 1, BUG_NONE);
 			code = 1;
-			if (!o->forever)
+			if (!o->forever && !o->keep_going)
 				break;
 		}
 		now = seconds_of(CLOCK_PROCESS_CPUTIME_ID);
@@ -168,23 +175,27 @@ static int run_many(struct world *w, const struct options *o)
 
 /* Under a sanitizer everything takes ten times as long and finds other things. */
 #if defined(__SANITIZE_ADDRESS__) || defined(__SANITIZE_THREAD__)
-#define CHECK_SECONDS 3u
+#define CHECK_SECONDS 1u
+#define CHECK_HOSTS   50u
 #define CHECK_PLANTS  false
 #else
-#define CHECK_SECONDS 20u
+#define CHECK_SECONDS 5u
+#define CHECK_HOSTS   2000u
 #define CHECK_PLANTS  true
 #endif
 
-/* What the test suite runs: the seeds that once failed, fresh ones, and the planted bugs, from seeds that do not
- * change. */
+/* What the test suite runs: the seeds that once failed, fresh ones on one host, and from seeds that do not change
+ * schedules over hosts and the planted bugs. */
 static int check(struct world *w, const struct options *o)
 {
 	const struct options fresh = {.seed_base = o->seed_base, .seconds = CHECK_SECONDS};
-	const struct options plants = {.seed_base = 1, .seconds = 60};
-	int total = CHECK_PLANTS ? 3 : 2, failed = run_regressions(w, o->check);
+	const struct options hosts = {.seed_base = 1, .schedules = CHECK_HOSTS, .hosts = true};
+	const struct options plants = {.check = o->check, .seconds = 60};
+	int total = CHECK_PLANTS ? 4 : 3, failed = run_regressions(w, o->check);
 
 	fflush(stdout);
 	failed += run_many(w, &fresh);
+	failed += run_many(w, &hosts);
 	fflush(stdout);
 	if (CHECK_PLANTS)
 		failed += find_bugs(w, &plants);
@@ -202,7 +213,7 @@ static int run(struct world *w, const struct options *o)
 		bool kept;
 
 		bug_plant(o->bug);
-		kept = run_one(w, o->seed, o->trace);
+		kept = run_one(w, o->seed, o->hosts, o->trace);
 		if (kept)
 			printf("seed %" PRIu64 " keeps every promise\n", o->seed);
 		else
@@ -220,9 +231,11 @@ static void print_help(void)
 	int bug;
 
 	puts("usage: sim [options]\n"
+	     "  --hosts           clusters that grow over several hosts (default: one host)\n"
 	     "  --schedules N     run N schedules (default 1000)\n"
 	     "  --seconds N       run for N seconds of processor time\n"
 	     "  --forever         until interrupted; failing seeds are printed\n"
+	     "  --keep-going      do not end at the first failing seed\n"
 	     "  --seed-base S     the first seed (default: drawn from the clock, and printed)\n"
 	     "  --seed N          run this one\n"
 	     "  --trace           print every step of it\n"
@@ -249,6 +262,8 @@ enum {
 	OPT_SCHEDULES,
 	OPT_SECONDS,
 	OPT_FOREVER,
+	OPT_KEEP_GOING,
+	OPT_HOSTS,
 	OPT_TRACE,
 	OPT_PLANT,
 	OPT_PLANTS,
@@ -265,6 +280,8 @@ static int parse_options(struct options *o, int argc, char **argv)
 					      {"schedules", required_argument, NULL, OPT_SCHEDULES},
 					      {"seconds", required_argument, NULL, OPT_SECONDS},
 					      {"forever", no_argument, NULL, OPT_FOREVER},
+					      {"keep-going", no_argument, NULL, OPT_KEEP_GOING},
+					      {"hosts", no_argument, NULL, OPT_HOSTS},
 					      {"trace", no_argument, NULL, OPT_TRACE},
 					      {"plant", required_argument, NULL, OPT_PLANT},
 					      {"plants", no_argument, NULL, OPT_PLANTS},
@@ -292,6 +309,12 @@ static int parse_options(struct options *o, int argc, char **argv)
 			break;
 		case OPT_FOREVER:
 			o->forever = true;
+			break;
+		case OPT_KEEP_GOING:
+			o->keep_going = true;
+			break;
+		case OPT_HOSTS:
+			o->hosts = true;
 			break;
 		case OPT_TRACE:
 			o->trace = true;

@@ -1,5 +1,5 @@
 /*
- * super.c - the supervisor's process: supervisor/daemon/supervisor.c, re-created around the real cluster core.
+ * super.c - a supervisor's process: supervisor/daemon/supervisor.c, re-created around the real cluster core.
  *
  * It can die at any instant and be started again: then it has the term file, the roster (written a little after what it
  * says has happened), and what listens on the nodes' control sockets.
@@ -16,8 +16,8 @@
 #include "tests/sim/bugs.h"
 
 #define ROSTER_DELAY_US MS(20)
-
-static void feed(struct world *w, const struct cluster_event *ev);
+#define ROUND_US        MS(200)
+#define ENDPOINT_PORT   1
 
 static void enqueue(struct sim_supervisor *s, const struct cluster_event *ev)
 {
@@ -34,26 +34,25 @@ static void enqueue_not_started(struct sim_supervisor *s, uint32_t node, const c
 	enqueue(s, &ev);
 }
 
-static void roster_changed(struct world *w)
+static void roster_changed(struct sim_supervisor *s)
 {
-	if (w->supervisor.roster_due)
+	if (s->roster_due)
 		return;
-	w->supervisor.roster_due = true;
-	supervisor_later(w, EV_ROSTER, 0, ROSTER_DELAY_US, 0, 0);
+	s->roster_due = true;
+	supervisor_later(s, EV_ROSTER, 0, ROSTER_DELAY_US, 0, 0);
 }
 
-static void write_roster(struct world *w)
+static void write_roster(struct sim_supervisor *s)
 {
-	struct sim_supervisor *s = &w->supervisor;
 	struct cluster_node_view view;
 	uint32_t n;
 
 	s->roster_due = false;
 	for (n = 0; n < SIM_NODES_MAX; n++) {
-		cluster_node_view(s->cluster, n, now_ms(w), &view);
-		s->roster_restarts[n] = view.restarts;
-		s->roster_process[n] = s->watched[n];
-		s->roster_answered[n] = s->answered[n];
+		cluster_node_view(s->cluster, n, host_now_ms(s->host), &view);
+		s->files.roster_restarts[n] = view.restarts;
+		s->files.roster_process[n] = s->watched[n];
+		s->files.roster_answered[n] = s->answered[n];
 	}
 }
 
@@ -61,12 +60,16 @@ static void write_roster(struct world *w)
 
 /* A process that the supervisor does not know may have the node's directory: one with a socket is found and killed, one
  * without keeps the new one from opening its files. */
-static void do_spawn(struct world *w, const struct cluster_action *a)
+static void do_spawn(struct sim_supervisor *s, const struct cluster_action *a)
 {
-	struct sim_supervisor *s = &w->supervisor;
-	struct node *n = &w->nodes[a->node];
+	struct node *n = &s->world->nodes[a->node];
 
 	assert(s->watched[a->node] == 0);
+	if (n->host != s->host && (n->alive || n->disk.has_store)) {
+		violated(s->world, "node%u is started on two hosts", a->node + 1);
+		return;
+	}
+	n->host = s->host;
 	if (n->alive && n->up) {
 		node_die(n, DEATH_KILLED, -1, SIGKILL);
 		enqueue_not_started(s, a->node, "a process that was not ours had its socket and was killed");
@@ -74,17 +77,20 @@ static void do_spawn(struct world *w, const struct cluster_action *a)
 	}
 	if (n->alive) {
 		s->watched[a->node] = UINT32_MAX; /* the new process, which will not get far */
-		supervisor_later(w, EV_EXIT, a->node, rng_between(&w->rng, MS(2), MS(8)), 1, UINT32_MAX);
+		supervisor_later(s, EV_EXIT, a->node, rng_between(&s->world->rng, MS(2), MS(8)), 1, UINT32_MAX);
 		return;
 	}
 	node_spawn(n, a->u.spawn.as_master, members_count(cluster_members(s->cluster)));
+	n->knows_hosts = members_name_hosts(cluster_members(s->cluster));
+	n->floor = a->u.spawn.floor;
 	s->watched[a->node] = n->process;
 	s->answered[a->node] = false;
-	roster_changed(w);
+	roster_changed(s);
 }
 
-static void do_kill(struct world *w, const struct cluster_action *a)
+static void do_kill(struct sim_supervisor *s, const struct cluster_action *a)
 {
+	struct world *w = s->world;
 	struct node *n = &w->nodes[a->node];
 	uint64_t delay_us = rng_between(&w->rng, 100, rng_once_in(&w->rng, 10) ? MS(120) : MS(3));
 	struct event ev = {.at_us = w->now_us + delay_us,
@@ -96,241 +102,272 @@ static void do_kill(struct world *w, const struct cluster_action *a)
 
 	if (a->u.signal == SIGTERM && n->paused_us > w->now_us)
 		ev.at_us = n->paused_us + delay_us;
-	if (n->alive && w->supervisor.watched[a->node] == n->process)
+	if (n->alive && s->watched[a->node] == n->process)
 		event_add(w, ev);
 }
 
-static void do_probe(struct world *w, const struct cluster_action *a)
+static void do_probe(struct sim_supervisor *s, const struct cluster_action *a)
 {
+	struct world *w = s->world;
 	const struct node *n = &w->nodes[a->node];
 	bool advancing = n->alive && n->paused_us <= w->now_us && (n->busy_us <= w->now_us || rng_once_in(&w->rng, 2));
 	struct cluster_event ev = {.type = CLUSTER_PROGRESS, .node = a->node};
 
 	ev.u.advancing = advancing && !(a->u.probe.starting && n->up);
 	if (a->u.probe.compare)
-		enqueue(&w->supervisor, &ev);
+		enqueue(s, &ev);
 }
 
-static void do_send(struct world *w, const struct cluster_action *a)
+static bool do_persist(struct sim_supervisor *s, const struct cluster_action *a)
 {
-	struct sim_supervisor *s = &w->supervisor;
-	struct node *n = &w->nodes[a->node];
-	struct wire_msg *msg = w->outgoing;
-	struct event ev = {.kind = EV_CONTROL, .node = a->node, .process = n->process, .a = a->u.send.seq};
-	struct buf bytes = {0};
-
-	supervisor_later(w, EV_NO_ANSWER, a->node, a->u.send.timeout_ms * 1000, a->u.send.seq, 0);
-	s->seq[a->node] = a->u.send.seq;
-	if (s->watched[a->node] != n->process || network_blocked(w, SIM_SUPERVISOR, a->node))
-		return;
-	memset(&msg->head, 0, sizeof(msg->head));
-	msg->head.type = a->u.send.type;
-	msg->head.term = a->u.send.term;
-	memcpy(msg->head.cluster_id, sim_cluster_id, sizeof(sim_cluster_id));
-	memcpy(msg->head.sender, "supervisor", sizeof("supervisor"));
-	if (a->u.send.members != NULL)
-		msg->body.members = *a->u.send.members;
-	wire_encode(&bytes, msg);
-	ev.bytes = buf_take(&bytes, &ev.len);
-	ev.b = s->process;
-	ev.at_us = w->now_us + network_delay(w);
-	event_add(w, ev);
-}
-
-static bool do_persist(struct world *w, const struct cluster_action *a)
-{
-	struct sim_supervisor *s = &w->supervisor;
+	struct world *w = s->world;
 	const struct cluster_event failed = {.type = CLUSTER_PERSIST_FAILED};
 
 	if (bug_planted(BUG_TERM_NOT_STORED)) {
-		s->ever_started = true;
+		s->files.ever_started = true;
 		return true;
 	}
 	if (s->store_fails > 0) {
 		s->store_fails--;
 		if (rng_once_in(&w->rng, 2)) { /* stored after all */
-			s->term = a->u.persist.term;
-			s->members = *a->u.persist.members;
+			s->files.term = a->u.persist.term;
+			s->files.members = *a->u.persist.members;
 		}
 		enqueue(s, &failed);
 		return false;
 	}
-	s->ever_started = true;
-	s->term = a->u.persist.term;
-	s->failovers = a->u.persist.failovers;
-	s->members = *a->u.persist.members;
-	check_members(w, &s->members);
+	s->files.ever_started = true;
+	s->files.term = a->u.persist.term;
+	s->files.failovers = a->u.persist.failovers;
+	s->files.members = *a->u.persist.members;
+	check_members_stored(w, &s->files.members);
 	w->totals.elections++;
 	return true;
 }
 
 /* What lies in its directory makes way. A process that is there all the same was left by a supervisor that died: it has
  * lost its files, and is killed as a stranger at the next start. */
-static void do_retire(struct world *w, const struct cluster_action *a)
+static void do_retire(struct sim_supervisor *s, const struct cluster_action *a)
 {
-	struct node *n = &w->nodes[a->node];
+	struct node *n = &s->world->nodes[a->node];
 
-	assert(w->supervisor.watched[a->node] == 0);
-	trace(w, "node%u: its directory is put aside", a->node + 1);
+	assert(s->watched[a->node] == 0);
+	if (n->host != s->host)
+		return;
+	check_retired(n);
+	trace(s->world, "node%u: its directory is put aside", a->node + 1);
 	node_die(n, DEATH_KILLED, -1, SIGKILL);
+	n->retired |= n->disk.has_store;
 	disk_clear(&n->disk);
 	memset(&n->replica.incoming_state, 0, sizeof(n->replica.incoming_state));
 }
 
-static void change_done(struct world *w, const struct cluster_action *a)
+static void do_claim(struct sim_supervisor *s, uint64_t term)
 {
-	trace(w, "supervisor: change of the members %s: %s", a->u.ok ? "done" : "not done", a->text);
-	if (w->supervisor.changes_asked == 0)
+	struct world *w = s->world;
+	struct coordinator *c = &w->coordinator;
+	uint64_t taken_term = c->term >= term ? c->term : 0;
+	bool away = c->away_us > w->now_us;
+
+	if (taken_term == 0 && (!away || rng_once_in(&w->rng, 2))) /* only its answer may be lost */
+		c->term = term;
+	if (!away)
+		supervisor_later(s, EV_CLAIMED, 0, MS(2) + network_delay(w), term, taken_term);
+}
+
+static void change_done(struct sim_supervisor *s, const struct cluster_action *a)
+{
+	struct world *w = s->world;
+
+	trace(w, "supervisor%u: change of the members %s: %s", s->host->index + 1, a->u.ok ? "done" : "not done",
+	      a->text);
+	if (s->changes_asked == 0)
 		violated(w, "a change of the members is answered twice: %s", a->text);
 	else
-		w->supervisor.changes_asked--;
+		s->changes_asked--;
 	w->totals.changes += a->u.ok;
 }
 
-static void carry_out(struct world *w)
+static void carry_out(struct sim_supervisor *s)
 {
-	struct sim_supervisor *s = &w->supervisor;
+	struct world *w = s->world;
 	bool stored = true;
 	size_t i;
 
-	for (i = 0; i < s->actions->count && s->alive; i++) {
-		const struct cluster_action *a = &s->actions->items[i];
+	for (i = 0; i < w->actions->count && s->alive; i++) {
+		const struct cluster_action *a = &w->actions->items[i];
 
 		switch (a->type) {
 		case CLUSTER_SPAWN:
 			if (stored || !a->u.spawn.as_master)
-				do_spawn(w, a);
+				do_spawn(s, a);
 			else
 				enqueue_not_started(s, a->node, "its term could not be stored");
 			break;
 		case CLUSTER_KILL:
-			do_kill(w, a);
+			do_kill(s, a);
 			break;
 		case CLUSTER_SEND:
 			if (stored)
-				do_send(w, a);
+				control_send(s, a);
 			break;
 		case CLUSTER_PROBE:
-			do_probe(w, a);
+			do_probe(s, a);
 			break;
 		case CLUSTER_PERSIST:
-			stored = do_persist(w, a);
+			stored = do_persist(s, a);
 			break;
-		case CLUSTER_CLAIM: /* not asked for */
+		case CLUSTER_CLAIM:
+			if (stored)
+				do_claim(s, a->u.claim_term);
 			break;
 		case CLUSTER_LOG:
-			trace(w, "supervisor: %s", a->text);
+			trace(w, "supervisor%u: %s", s->host->index + 1, a->text);
 			break;
 		case CLUSTER_SWITCHOVER_DONE:
 			w->totals.switchovers += a->u.ok;
-			roster_changed(w);
+			roster_changed(s);
 			break;
 		case CLUSTER_CHANGE_DONE:
-			change_done(w, a);
+			change_done(s, a);
 			break;
 		case CLUSTER_RETIRE:
 			if (stored)
-				do_retire(w, a);
+				do_retire(s, a);
 			break;
 		case CLUSTER_NOTE: /* for people; the log lines say the same */
+			break;
 		case CLUSTER_STOPPED:
+			super_die(s);
+			host_up_later(s->host, rng_between(&w->rng, MS(1), MS(1000)));
 			break;
 		}
 	}
 }
 
-static void arm_tick(struct world *w)
+static void arm_tick(struct sim_supervisor *s)
 {
-	struct sim_supervisor *s = &w->supervisor;
+	struct world *w = s->world;
 	uint64_t wake_ms = cluster_wake_ms(s->cluster);
-	uint64_t at_us = wake_ms == UINT64_MAX ? 0 : wake_ms * 1000;
+	uint64_t at_us = wake_ms == UINT64_MAX ? 0 : host_time_of(s->host, wake_ms);
 
 	if (at_us == 0 || (s->tick_us != 0 && s->tick_us <= at_us && s->tick_us >= w->now_us))
 		return; /* a tick that comes too early does no harm */
 	s->tick_us = at_us;
-	supervisor_later(w, EV_SUPERVISOR_TICK, 0, at_us > w->now_us ? at_us - w->now_us : 0, at_us, 0);
+	supervisor_later(s, EV_SUPERVISOR_TICK, 0, at_us - w->now_us, at_us, 0);
 }
 
-static void step(struct world *w, const struct cluster_event *ev)
+static void step(struct sim_supervisor *s, const struct cluster_event *ev)
 {
-	cluster_step(w->supervisor.cluster, ev, now_ms(w), w->supervisor.actions);
-	carry_out(w);
+	cluster_step(s->cluster, ev, host_now_ms(s->host), s->world->actions);
+	carry_out(s);
 }
 
-static void feed(struct world *w, const struct cluster_event *ev)
+static void feed(struct sim_supervisor *s, const struct cluster_event *ev)
 {
-	struct sim_supervisor *s = &w->supervisor;
-
 	assert(!s->stepping);
 	s->stepping = true;
-	step(w, ev);
+	step(s, ev);
 	while (s->queue_count > 0 && s->alive) {
 		struct cluster_event next = s->queue[0];
 
 		s->queue_count--;
 		memmove(&s->queue[0], &s->queue[1], s->queue_count * sizeof(s->queue[0]));
-		step(w, &next);
+		step(s, &next);
 	}
 	s->stepping = false;
 	if (s->alive)
-		arm_tick(w);
+		arm_tick(s);
 }
 
 /* ---- events */
 
-static void on_node_exit(struct world *w, const struct event *ev)
+static void on_node_exit(struct sim_supervisor *s, const struct event *ev)
 {
 	struct cluster_event exited = {.type = CLUSTER_NODE_EXITED, .node = ev->node};
 
-	if (w->supervisor.watched[ev->node] == 0)
+	if (s->watched[ev->node] == 0)
 		return;
-	w->supervisor.watched[ev->node] = 0;
-	w->supervisor.answered[ev->node] = false;
+	s->watched[ev->node] = 0;
+	s->answered[ev->node] = false;
 	exited.u.exited.code = ev->b == 0 || ev->b == UINT32_MAX ? (int)(int64_t)ev->a : -1;
 	exited.u.exited.signal = ev->b == UINT32_MAX ? 0 : (int)ev->b;
-	feed(w, &exited);
-	roster_changed(w);
+	feed(s, &exited);
+	roster_changed(s);
 }
 
-static void on_answer(struct world *w, const struct event *ev)
+static void on_answer(struct sim_supervisor *s, const struct event *ev)
 {
-	struct sim_supervisor *s = &w->supervisor;
 	struct cluster_event reply = {.type = CLUSTER_REPLY, .node = ev->node};
-	struct errmsg em = {0};
 
-	if (ev->b != s->watched[ev->node])
+	if (s->world->nodes[ev->node].host == s->host && ev->b != s->watched[ev->node])
 		return; /* its process is gone */
+	if (ev->a == s->seq[ev->node])
+		s->seq[ev->node] = 0;
 	reply.u.reply.seq = (uint32_t)ev->a;
-	if (wire_decode(w->incoming, ev->bytes, ev->len, sim_cluster_id, &em) != DB_OK)
-		reply.type = CLUSTER_NO_REPLY; /* of a node that is about to end and has no role any more */
-	reply.u.reply.status = &w->incoming->body.status;
-	feed(w, &reply);
+	reply.u.reply.status = control_status_of(s->world, ev);
+	if (reply.u.reply.status == NULL)
+		reply.type = CLUSTER_NO_REPLY;
+	feed(s, &reply);
 	if (s->alive && reply.type == CLUSTER_REPLY && !s->answered[ev->node] && s->watched[ev->node] != 0) {
 		s->answered[ev->node] = true;
-		roster_changed(w);
+		roster_changed(s);
 	}
 }
 
-static void on_change(struct world *w, const struct event *ev)
+static void on_change(struct sim_supervisor *s, const struct event *ev)
 {
+	struct world *w = s->world;
 	struct cluster_event event = {.type = ev->a == CHANGE_REMOVE ? CLUSTER_REMOVE : CLUSTER_ADD, .node = ev->node};
 
 	if (event.type == CLUSTER_ADD) {
 		event.u.add = (struct members_entry){MEMBERS_VOTER, 1, 1, 1, 0, ""};
+		if (ev->b != s->host->index) {
+			memcpy(event.u.add.host, w->hosts[ev->b].address, sizeof(event.u.add.host));
+			event.u.add.endpoint_port = ENDPOINT_PORT;
+		}
 		if (ev->a == CHANGE_ADD_READONLY)
 			event.u.add.state = MEMBERS_READONLY;
 		if (w->node_count <= ev->node)
 			w->node_count = ev->node + 1;
 	}
-	trace(w, "supervisor is asked to %s node%u%s", event.type == CLUSTER_ADD ? "add" : "remove", ev->node + 1,
+	trace(w, "supervisor%u is asked to %s node%u%s", s->host->index + 1,
+	      event.type == CLUSTER_ADD ? "add" : "remove", ev->node + 1,
 	      ev->a == CHANGE_ADD_READONLY ? ", not to vote" : "");
-	w->supervisor.changes_asked++;
-	feed(w, &event);
+	s->changes_asked++;
+	feed(s, &event);
 }
 
-void super_handle(struct world *w, struct event *ev)
+static void ask_witness(struct sim_supervisor *s, const struct host *h)
 {
-	struct sim_supervisor *s = &w->supervisor;
+	struct cluster_event event = {.type = CLUSTER_WITNESS};
+	uint32_t nodes;
+
+	if ((s->witnesses >> h->index & 1) || !h->supervisor.alive || h->supervisor.paused_us > s->world->now_us ||
+	    !network_joins(s->host, h))
+		return;
+	nodes = members_on_host(cluster_members(s->cluster), h->address);
+	if (nodes == 0 || !members_name_hosts(cluster_members(s->cluster)))
+		return;
+	s->witnesses |= 1u << h->index;
+	event.node = (unsigned)__builtin_ctz(nodes);
+	event.u.floors = cluster_floors(h->supervisor.cluster);
+	feed(s, &event);
+}
+
+static void on_round(struct sim_supervisor *s)
+{
+	uint32_t h;
+
+	memcpy(s->files.floors, cluster_floors(s->cluster), sizeof(s->files.floors));
+	supervisor_later(s, EV_ROUND, 0, ROUND_US, 0, 0);
+	for (h = 0; h < s->world->host_count && s->alive; h++)
+		if (h != s->host->index)
+			ask_witness(s, &s->world->hosts[h]);
+}
+
+void super_handle(struct sim_supervisor *s, struct event *ev)
+{
 	struct cluster_event event = {.type = CLUSTER_TICK, .node = ev->node};
 
 	switch (ev->kind) {
@@ -338,61 +375,75 @@ void super_handle(struct world *w, struct event *ev)
 		if (ev->a != s->tick_us)
 			return;
 		s->tick_us = 0;
-		feed(w, &event);
+		feed(s, &event);
 		return;
 	case EV_EXIT:
-		on_node_exit(w, ev);
+		on_node_exit(s, ev);
 		return;
 	case EV_ANSWER:
-		on_answer(w, ev);
+		on_answer(s, ev);
 		return;
-	case EV_NO_ANSWER:
-		if (ev->a != s->seq[ev->node])
+	case EV_DEADLINE:
+		if (!control_is_overdue(s, ev))
 			return;
 		event.type = CLUSTER_NO_REPLY;
-		event.u.reply.seq = (uint32_t)ev->a;
-		feed(w, &event);
+		event.u.reply.seq = s->seq[ev->node];
+		s->seq[ev->node] = 0;
+		feed(s, &event);
+		return;
+	case EV_ROUND:
+		on_round(s);
+		return;
+	case EV_CLAIMED:
+		event.type = CLUSTER_CLAIMED;
+		event.u.claimed.term = ev->a;
+		event.u.claimed.taken_term = ev->b;
+		feed(s, &event);
+		return;
+	case EV_STOP:
+		event.type = CLUSTER_STOP;
+		event.u.all_hosts = ev->a != 0;
+		feed(s, &event);
 		return;
 	case EV_ROSTER:
-		write_roster(w);
+		write_roster(s);
 		return;
 	case EV_SWITCHOVER:
 		event.type = CLUSTER_SWITCHOVER;
 		event.node = ev->a == NOBODY ? CLUSTER_NOBODY : (unsigned)ev->a;
-		feed(w, &event);
+		feed(s, &event);
 		return;
 	case EV_CHANGE:
-		on_change(w, ev);
+		on_change(s, ev);
 		return;
 	default:
 		assert(!"an event that is not the supervisor's");
 	}
 }
 
-void super_exit_seen(struct world *w, uint32_t node, uint32_t process, int code, int signal)
+void super_exit_seen(struct sim_supervisor *s, uint32_t node, uint32_t process, int code, int signal)
 {
-	if (w->supervisor.alive && w->supervisor.watched[node] == process)
-		supervisor_later(w, EV_EXIT, node, rng_between(&w->rng, 20, 500), (uint64_t)(int64_t)code,
+	if (s->alive && s->watched[node] == process)
+		supervisor_later(s, EV_EXIT, node, rng_between(&s->world->rng, 20, 500), (uint64_t)(int64_t)code,
 				 (uint64_t)signal);
 }
 
 /* ---- life */
 
 /* What it finds running: by the roster, or by a control socket that somebody listens on. */
-static void adopt(struct world *w, struct cluster_event *begin)
+static void adopt(struct sim_supervisor *s, struct cluster_event *begin)
 {
-	struct sim_supervisor *s = &w->supervisor;
 	uint32_t n;
 
 	for (n = 0; n < SIM_NODES_MAX; n++) {
-		const struct node *node = &w->nodes[n];
-		bool written = s->roster_process[n] == node->process;
+		const struct node *node = &s->world->nodes[n];
+		bool written = s->files.roster_process[n] == node->process;
 
-		begin->u.begin.restarts[n] = s->roster_restarts[n];
-		if (!node->alive || (!written && !node->up))
+		begin->u.begin.restarts[n] = s->files.roster_restarts[n];
+		if (node->host != s->host || !node->alive || (!written && !node->up))
 			continue;
 		s->watched[n] = node->process;
-		s->answered[n] = written && s->roster_answered[n];
+		s->answered[n] = written && s->files.roster_answered[n];
 		begin->u.begin.adopted |= 1u << n;
 		begin->u.begin.answered |= s->answered[n] ? 1u << n : 0;
 	}
@@ -407,63 +458,71 @@ void super_first_members(struct world *w, struct members *out)
 		out->entries[n] = (struct members_entry){MEMBERS_VOTER, 1, 1, 1, 0, ""};
 }
 
-void super_start(struct world *w)
+static enum db_err create_core(struct sim_supervisor *s, struct errmsg *em)
 {
-	struct sim_supervisor *s = &w->supervisor;
-	struct cluster_event begin = {.type = CLUSTER_BEGIN, .node = CLUSTER_NOBODY};
+	const struct world *w = s->world;
 	struct cluster_options o = {.node_count = w->first_count,
 				    .ack_nodes = config_acks_of(w->durability, w->first_count),
 				    .all = w->durability == DURABILITY_ALL,
 				    .async = w->durability == DURABILITY_ASYNC,
-				    .members = &s->members,
+				    .members = &s->files.members,
 				    .interval_ms = 100,
 				    .misses = 3,
-				    .term = s->term,
-				    .failovers = s->failovers};
+				    .term = s->files.term,
+				    .failovers = s->files.failovers,
+				    .endpoint_port = ENDPOINT_PORT,
+				    .lease_ms = CONFIG_LEASE_MS,
+				    .claims = w->coordinator.used};
+
+	memcpy(o.host, s->host->address, sizeof(o.host));
+	memcpy(o.floors, s->files.floors, sizeof(o.floors));
+	return cluster_create(&s->cluster, &o, em);
+}
+
+void super_start(struct sim_supervisor *s)
+{
+	struct world *w = s->world;
+	struct cluster_event begin = {.type = CLUSTER_BEGIN, .node = CLUSTER_NOBODY};
 	struct errmsg em = {0};
 
+	if (create_core(s, &em) != DB_OK) {
+		violated(w, "the supervisor's core cannot be created: %s", em.text);
+		return;
+	}
 	s->alive = true;
 	s->process++;
 	s->paused_us = s->tick_us = 0;
 	s->stepping = s->roster_due = false;
-	s->queue_count = 0;
-	s->changes_asked = 0;
-	if (members_count(&s->members) == 0)
-		super_first_members(w, &s->members);
+	s->queue_count = s->changes_asked = s->witnesses = 0;
 	memset(s->watched, 0, sizeof(s->watched));
+	memset(s->timer_us, 0, sizeof(s->timer_us));
 	memset(s->seq, 0, sizeof(s->seq));
-	if (cluster_create(&s->cluster, &o, &em) != DB_OK) {
-		violated(w, "the supervisor's core cannot be created: %s", em.text);
-		s->alive = false;
-		return;
-	}
-	adopt(w, &begin);
-	begin.u.begin.first_start = s->term == 0 && begin.u.begin.adopted == 0 && !s->ever_started;
-	trace(w, "supervisor starts, adopts %x", begin.u.begin.adopted);
-	feed(w, &begin);
-	if (s->alive)
-		write_roster(w);
+	adopt(s, &begin);
+	begin.u.begin.first_start = s->files.term == 0 && begin.u.begin.adopted == 0 && !s->files.ever_started;
+	trace(w, "supervisor%u starts, adopts %x", s->host->index + 1, begin.u.begin.adopted);
+	feed(s, &begin);
+	write_roster(s);
+	if (w->host_count > 1)
+		supervisor_later(s, EV_ROUND, 0, MS(1), 0, 0);
 }
 
-void super_die(struct world *w)
+void super_die(struct sim_supervisor *s)
 {
-	struct sim_supervisor *s = &w->supervisor;
-
 	if (!s->alive)
 		return;
-	trace(w, "supervisor is killed");
+	trace(s->world, "supervisor%u is gone", s->host->index + 1);
 	s->alive = false;
 	s->process++;
 	cluster_free(s->cluster);
 	s->cluster = NULL;
 }
 
-void super_reset(struct world *w)
+void super_reset(struct host *h)
 {
-	struct sim_supervisor *s = &w->supervisor;
-	struct cluster_actions *actions = s->actions;
+	struct sim_supervisor *s = &h->supervisor;
 
 	cluster_free(s->cluster);
 	memset(s, 0, sizeof(*s));
-	s->actions = actions;
+	s->world = h->world;
+	s->host = h;
 }

@@ -5,9 +5,6 @@
 #include <stdlib.h>
 #include <string.h>
 
-#define PROGRESS_US                                                                                                    \
-	MS(60000) /* so long after the faults everything must be well; the longest grace of the product is 30 s */
-
 static bool alloc_node(struct node *n)
 {
 	n->replica.position = calloc(1, sizeof(*n->replica.position));
@@ -26,11 +23,11 @@ struct world *world_create(void)
 	w->events.heap = calloc(SIM_EVENTS_MAX, sizeof(*w->events.heap));
 	w->incoming = calloc(1, sizeof(*w->incoming));
 	w->outgoing = calloc(1, sizeof(*w->outgoing));
-	w->supervisor.actions = calloc(1, sizeof(*w->supervisor.actions));
-	ok = w->events.heap != NULL && w->incoming != NULL && w->outgoing != NULL && w->supervisor.actions != NULL &&
+	w->actions = calloc(1, sizeof(*w->actions));
+	ok = w->events.heap != NULL && w->incoming != NULL && w->outgoing != NULL && w->actions != NULL &&
 	     check_init(&w->checker);
 	for (i = 0; i < SIM_NODES_MAX; i++)
-		ok = alloc_node(&w->nodes[i]) && ok;
+		ok = alloc_node(&w->nodes[i]) && disk_init(&w->image.disks[i]) && ok;
 	if (!ok) {
 		world_free(w);
 		return NULL;
@@ -45,15 +42,17 @@ void world_free(struct world *w)
 	if (w == NULL)
 		return;
 	event_clear(w);
-	super_reset(w);
+	for (i = 0; i < SIM_HOSTS_MAX; i++)
+		host_reset(w, i);
 	for (i = 0; i < SIM_NODES_MAX; i++) {
 		node_reset(w, i);
+		disk_fini(&w->image.disks[i]);
 		disk_fini(&w->nodes[i].disk);
 		free(w->nodes[i].replica.position);
 		free(w->nodes[i].replica.ack);
 	}
 	check_fini(&w->checker);
-	free(w->supervisor.actions);
+	free(w->actions);
 	free(w->incoming);
 	free(w->outgoing);
 	free(w->events.heap);
@@ -108,39 +107,14 @@ static void to_node(struct world *w, struct event *ev)
 
 static void to_supervisor(struct world *w, struct event *ev)
 {
-	struct sim_supervisor *s = &w->supervisor;
+	struct sim_supervisor *s = &w->hosts[ev->host].supervisor;
 
 	if (!s->alive || ev->process != s->process)
 		return;
 	if (s->paused_us > w->now_us)
 		put_off(w, ev, s->paused_us);
 	else
-		super_handle(w, ev);
-}
-
-static void look(struct world *w)
-{
-	const char *why;
-
-	if (check_is_well(w, &why)) {
-		if (w->totals.acked == w->acked_at_heal && !w->clients_stop) {
-			world_later(w, EV_LOOK, 0, MS(20), 0, 0); /* it is to commit something yet */
-			return;
-		}
-		w->over = true;
-		check_end(w);
-		return;
-	}
-	if (w->totals.acked > w->acked_at_heal && w->now_us > w->healed_us + MS(200))
-		w->clients_stop = true;
-	if (w->now_us > w->healed_us + PROGRESS_US) {
-		char text[sizeof(w->why)];
-
-		memcpy(text, why, strlen(why) + 1);
-		violated(w, "no progress within %u s of the last fault: %s", (unsigned)(PROGRESS_US / MS(1000)), text);
-		return;
-	}
-	world_later(w, EV_LOOK, 0, MS(20), 0, 0);
+		super_handle(s, ev);
 }
 
 static void to_world(struct world *w, struct event *ev)
@@ -156,9 +130,14 @@ static void to_world(struct world *w, struct event *ev)
 		if (w->nodes[ev->node].alive && w->nodes[ev->node].process == ev->process)
 			node_die(&w->nodes[ev->node], (enum death)ev->a, -1, (int)ev->b);
 		return;
-	case EV_SUPERVISOR_UP:
-		if (!w->supervisor.alive)
-			super_start(w);
+	case EV_FAR_CONTROL:
+		control_on_far(w, ev);
+		return;
+	case EV_HOST_UP:
+		host_up(&w->hosts[ev->host]);
+		return;
+	case EV_OPERATOR:
+		operator_act(w);
 		return;
 	case EV_CLIENT:
 		if (!w->clients_stop)
@@ -172,18 +151,14 @@ static void to_world(struct world *w, struct event *ev)
 		return;
 	case EV_FAULT:
 		if (w->healed_us == 0)
-			faults_strike(w);
+			faults_strike(w, ev->a);
 		return;
 	case EV_HEAL:
-		faults_end(w);
-		w->healed_us = w->now_us;
-		w->acked_at_heal = w->totals.acked;
-		if (!w->supervisor.alive)
-			super_start(w);
-		world_later(w, EV_LOOK, 0, MS(20), 0, 0);
+		if (w->healed_us == 0)
+			recovery_begin(w);
 		return;
 	case EV_LOOK:
-		look(w);
+		recovery_look(w);
 		return;
 	default:
 		violated(w, "an event of kind %d is nobody's", (int)ev->kind);
@@ -216,11 +191,30 @@ static void draw(struct world *w)
 	faults_plan(w);
 }
 
+/* Schedules over hosts last longer, as each lease must run out; so their clients take more time, too. */
+static void draw_hosts(struct world *w)
+{
+	uint32_t i;
+
+	operator_plan(w);
+	host_faults_plan(w);
+	w->think_max_us *= 3 * w->client_count;
+	w->lease_ms = rng_once_in(&w->rng, 5) ? 0 : CONFIG_LEASE_MS;
+	w->coordinator.used = rng_once_in(&w->rng, 6);
+	for (i = 0; i < w->host_count; i++) {
+		w->hosts[i].clock_us = rng_below(&w->rng, MS(100000));
+		w->hosts[i].clock_per_mille = 995 + 5 * rng_below(&w->rng, 3);
+	}
+	trace(w, "%u hosts, layout %s, lease_ms %" PRIu64 "%s, faults of hosts %x", w->host_count, w->layout,
+	      w->lease_ms, w->coordinator.used ? ", a coordinator" : "", w->faults.host_kinds);
+}
+
 static void reset(struct world *w, uint64_t seed, bool tracing)
 {
 	uint32_t i;
 
-	super_reset(w);
+	for (i = 0; i < SIM_HOSTS_MAX; i++)
+		host_reset(w, i);
 	for (i = 0; i < SIM_NODES_MAX; i++)
 		node_reset(w, i);
 	event_clear(w);
@@ -232,29 +226,35 @@ static void reset(struct world *w, uint64_t seed, bool tracing)
 	w->last_operation = w->last_value = 0;
 	w->last_pid = 0;
 	w->healed_us = 0;
+	w->host_count = 1;
+	w->lease_ms = CONFIG_LEASE_MS;
+	w->image.host = NULL;
+	memset(&w->coordinator, 0, sizeof(w->coordinator));
 	memset(w->clients, 0, sizeof(w->clients));
 	memset(w->wall_us, 0, sizeof(w->wall_us));
 	network_reset(w);
 	check_reset(w);
 }
 
-bool world_run(struct world *w, uint64_t seed, bool tracing)
+bool world_run(struct world *w, uint64_t seed, bool hosts, bool tracing)
 {
 	struct event ev;
 	uint32_t c;
 
 	reset(w, seed, tracing);
 	draw(w);
-	w->faults.end_us += w->now_us;
-	trace(w, "seed %" PRIu64 ": %u nodes, %u acknowledge, %u clients, faults %x", seed, w->node_count,
-	      config_acks_of(w->durability, w->node_count), w->client_count, w->faults.kinds);
-	super_start(w);
+	if (hosts)
+		draw_hosts(w);
+	trace(w, "seed %" PRIu64 ": %u nodes, %u of 3 would acknowledge, %u clients, faults %x", seed, w->node_count,
+	      config_acks_of(w->durability, 3), w->client_count, w->faults.kinds);
+	super_first_members(w, &w->hosts[0].supervisor.files.members);
+	host_up(&w->hosts[0]);
 	for (c = 0; c < w->client_count; c++) {
 		w->clients[c].favourite = NOBODY;
 		world_later(w, EV_CLIENT, 0, MS(10), c, 0);
 	}
-	world_later(w, EV_FAULT, 0, rng_between(&w->rng, MS(20), MS(600)), 0, 0);
-	world_later(w, EV_HEAL, 0, w->faults.end_us - w->now_us, 0, 0);
+	if (!hosts || rng_once_in(&w->rng, 4)) /* else when the cluster has grown */
+		faults_begin(w);
 	while (!w->over && !w->failed && event_take(w, &ev)) {
 		w->now_us = ev.at_us;
 		w->totals.events++;

@@ -1,15 +1,14 @@
 /*
- * world.h - everything that a schedule consists of: simulated time, the events to come, nodes, network, supervisor,
- * clients, and the chance that drives them.
+ * world.h - everything that a schedule consists of: simulated time, the events to come, hosts with their nodes and
+ * supervisors, network, clients, and the chance that drives them.
  *
  * One thread, no clock, no I/O: sim_run() takes the next event, carries it out, and has the invariants checked
  * (check.c), until the schedule is over. Equal seeds are equal schedules, whatever the machine.
  *
- * The deciding code is the product's own, linked: supervisor/cluster (with election, health, switchover, stop),
- * master/commit, walsender and join, replica/walreceiver, the record and message codecs. The shells around it are
- * re-created here as thinly as they can be: a change of decision in master/replication.c, master/master.c,
- * master/writer.c, replica/replica.c, node/roles.c, node/node.c or supervisor/daemon/supervisor.c belongs here too, or
- * better, into a core.
+ * The deciding code is the product's own, linked: supervisor/cluster, master/commit, lease, walsender and join,
+ * replica/promise and walreceiver, the record and message codecs. The shells around it are re-created here as thinly as
+ * they can be: a change of decision in master/replication.c, master/master.c, master/writer.c, replica/replica.c,
+ * node/roles.c, node/node.c or supervisor/daemon/supervisor.c belongs here too, or better, into a core.
  */
 #ifndef GRIZZLY_TESTS_SIM_WORLD_H
 #define GRIZZLY_TESTS_SIM_WORLD_H
@@ -23,20 +22,24 @@
 #include "common/base/members.h"
 #include "common/wire/wire.h"
 #include "master/commit.h"
+#include "master/lease.h"
 #include "master/member_versions.h"
 #include "master/walsender.h"
+#include "replica/promise.h"
 #include "replica/walreceiver.h"
 #include "supervisor/cluster/cluster.h"
 #include "tests/sim/disk.h"
 #include "tests/sim/rng.h"
 
 #define SIM_NODES_MAX    7
+#define SIM_HOSTS_MAX    5
 #define SIM_CLIENTS_MAX  4
 #define SIM_EVENTS_MAX   8192
 #define SIM_QUEUE_MAX    16 /* write requests that wait for a master's writer */
 #define SIM_BATCHES_MAX  4
 #define SIM_VERSIONS_MAX 512           /* of the members, in one schedule */
-#define SIM_SUPERVISOR   SIM_NODES_MAX /* its place in the tables of the network */
+#define SIM_SUPERVISOR   SIM_NODES_MAX /* the place of all supervisors in network.blocked_us */
+#define NEVER            UINT64_MAX
 #define NOBODY           UINT32_MAX
 
 #define MS(n) ((uint64_t)(n)*1000u) /* simulated time is counted in microseconds */
@@ -45,34 +48,41 @@ enum event_kind {
 	/* of a node's process: dropped when it is gone, late when it is paused or at work */
 	EV_PACKET,     /* bytes: a message from another node; a: pipe, b: its connection */
 	EV_LINK_LOST,  /* a: pipe */
-	EV_CONTROL,    /* bytes: the supervisor's request; a: seq */
+	EV_CONTROL,    /* bytes: a request of host's supervisor; a: seq, b: its process */
 	EV_REQUEST,    /* a client's request; a: client, b: operation */
 	EV_SYNCED,     /* the master's fdatasync has returned; a: how far, b: its term */
 	EV_TICK,       /* the master's ticker; b: its term */
 	EV_SWEEP,      /* the master's writer looks at deadlines; b: its term */
+	EV_LEASE_TICK, /* the master sends its clock; a: its term */
+	EV_CLOCK,      /* of sender; a: term, b: clock */
+	EV_ECHO,       /* the same */
 	EV_MAIN,       /* the main thread was woken */
 	EV_CHECKPOINT, /* the checkpointer */
 	EV_NODE_UP,    /* the process has opened its files and begins */
 	/* of the kernel, about a node */
-	EV_DIAL, /* a: pipe, b: its connection */
-	EV_DIES, /* the process is killed; a: how (enum death) */
-	/* of the supervisor's process */
+	EV_DIAL,        /* a: pipe, b: its connection */
+	EV_DIES,        /* the process is killed; a: how (enum death) */
+	EV_FAR_CONTROL, /* an EV_CONTROL from another host, until it finds a process that listens */
+	/* of the process of host's supervisor */
 	EV_SUPERVISOR_TICK,
-	EV_EXIT,      /* a node's process is gone; a: code, b: signal */
-	EV_ANSWER,    /* bytes: a node's answer; a: seq */
-	EV_NO_ANSWER, /* a: seq */
-	EV_PROGRESS,  /* a: advancing */
+	EV_EXIT,     /* a node's process is gone; a: code, b: signal */
+	EV_ANSWER,   /* bytes: a node's answer; a: seq */
+	EV_DEADLINE, /* of a request to node, perhaps; a: its time */
+	EV_ROUND,    /* it stores its floors, and asks the other supervisors for theirs */
+	EV_CLAIMED,  /* a: term, b: the coordinator's, if that refuses */
+	EV_STOP,
 	EV_ROSTER,
 	EV_SWITCHOVER,
-	EV_CHANGE,        /* of the members: node; a: enum change */
-	EV_SUPERVISOR_UP, /* it is started again */
+	EV_CHANGE, /* of the members: node; a: enum change, b: the host of a new node */
 	/* of the world */
+	EV_HOST_UP, /* host gets its power back, and a supervisor */
+	EV_OPERATOR,
 	EV_CLIENT,         /* a: client begins its next operation */
 	EV_CLIENT_REPLY,   /* a: client, b: operation; node holds the outcome */
 	EV_CLIENT_TIMEOUT, /* a: client, b: operation */
-	EV_FAULT,
-	EV_HEAL, /* the faults end */
-	EV_LOOK, /* is everything well again? */
+	EV_FAULT,          /* a: it is aimed */
+	EV_HEAL,           /* the faults end */
+	EV_LOOK,           /* is everything well again? */
 };
 
 struct event {
@@ -80,6 +90,7 @@ struct event {
 	uint64_t order; /* among those of one time */
 	enum event_kind kind;
 	uint32_t node;
+	uint32_t host, sender;
 	uint32_t process; /* the node's or supervisor's process that it is for */
 	uint64_t a, b;
 	uint8_t *bytes; /* owned */
@@ -114,7 +125,10 @@ struct pipe {
 struct network {
 	struct pipe pipes[2][SIM_NODES_MAX][SIM_NODES_MAX];        /* use, from, to */
 	uint64_t blocked_us[SIM_NODES_MAX + 1][SIM_NODES_MAX + 1]; /* nothing passes from, to until then */
+	uint64_t cut_us[SIM_HOSTS_MAX][SIM_HOSTS_MAX];             /* the same between hosts */
+	uint64_t deaf_us[SIM_HOSTS_MAX]; /* its ack ports are closed to other hosts until then */
 	uint64_t delay_min_us, delay_max_us, delay_tail_us;
+	uint64_t straggle_us; /* some control messages, clocks and echoes between hosts take up to this much longer */
 };
 
 /* ---- a node */
@@ -154,6 +168,10 @@ struct master_role {
 	bool running;
 	uint64_t term, term_start_lsn;
 	bool ready, draining;
+	uint64_t drained_us; /* the last DRAIN */
+	struct lease lease;
+	bool sends_clocks;
+	bool settled; /* it counts as after the commit of the members in force */
 	struct commit *commit;
 	uint64_t announced_lsn;
 	struct member_versions versions;
@@ -182,13 +200,18 @@ struct replica_role {
 struct node {
 	struct world *world;
 	uint32_t index;
+	struct host *host;
 	struct disk disk;
+	bool retired; /* its store was put aside */
+	bool forgot;  /* its disk was emptied or replaced by an older copy */
 	/* the process */
 	bool alive;       /* there is one */
 	bool up;          /* it has opened its files and listens */
 	uint32_t process; /* counts them */
 	uint32_t pid;
 	bool as_master;
+	bool knows_hosts; /* that the members name hosts */
+	struct floor floor;
 	unsigned members;            /* of the cluster, when it was started */
 	struct members log_members;  /* as seen when it was last to be promoted */
 	uint64_t paused_us, busy_us; /* it does nothing before */
@@ -197,6 +220,9 @@ struct node {
 	bool dying;                  /* it was, in the handler under way */
 	enum death death;
 	/* node/roles.c and node/node.c */
+	struct promise promise;
+	uint64_t answered_term; /* of the last SET_TERM that this process accepted */
+	uint64_t failovers;
 	bool rebuilding;
 	bool main_woken;
 	uint64_t deposed_by_term;
@@ -207,33 +233,67 @@ struct node {
 	struct replica_role replica;
 	/* what check.c has seen of it */
 	uint64_t seen_visible_lsn, seen_base_lsn;
+	uint64_t voted_term; /* of the last SET_TERM that it accepted with an undamaged log */
 };
 
-/* ---- the supervisor */
+/* ---- a host and its supervisor */
+
+struct supervisor_files {
+	uint64_t term, failovers;
+	bool ever_started;
+	struct members members; /* none: the host stands by */
+	struct floor floors[CLUSTER_NODES_MAX];
+	uint64_t roster_process[SIM_NODES_MAX]; /* written down as running; 0: none */
+	bool roster_answered[SIM_NODES_MAX];
+	uint64_t roster_restarts[SIM_NODES_MAX];
+};
 
 struct sim_supervisor {
+	struct world *world;
+	struct host *host;
 	bool alive;
 	uint32_t process;
 	uint64_t paused_us;
 	struct cluster *cluster;
-	struct cluster_actions *actions;
 	bool stepping;
 	struct cluster_event queue[4 * CLUSTER_NODES_MAX];
 	size_t queue_count;
-	uint64_t tick_us; /* the tick that is due; 0: none */
-	uint32_t seq[SIM_NODES_MAX];
-	uint32_t watched[SIM_NODES_MAX]; /* the process that is its node's; 0: none */
+	uint64_t tick_us;                    /* the tick that is due; 0: none */
+	uint32_t seq[SIM_NODES_MAX];         /* of the request under way; 0: none */
+	uint64_t deadline_us[SIM_NODES_MAX]; /* of that request */
+	uint64_t timer_us[SIM_NODES_MAX];    /* of the EV_DEADLINE that counts; 0: none */
+	uint32_t watched[SIM_NODES_MAX];     /* the process that is its node's; 0: none */
 	bool answered[SIM_NODES_MAX];
 	bool roster_due;
 	unsigned changes_asked; /* and not answered yet */
-	/* durable */
-	uint64_t term, failovers;
-	bool ever_started;
-	struct members members;
-	uint64_t roster_process[SIM_NODES_MAX]; /* written down as running; 0: none */
-	bool roster_answered[SIM_NODES_MAX];
-	uint64_t roster_restarts[SIM_NODES_MAX];
+	uint32_t witnesses;     /* bit h: host h has told its floors */
+	struct supervisor_files files;
 	unsigned store_fails; /* so many of the next attempts to store the term fail */
+};
+
+struct host {
+	struct world *world;
+	uint32_t index;
+	char address[MEMBERS_HOST_MAX];
+	bool off; /* without power */
+	/* Its monotonic clock shows clock_us until clock_since_us, and then runs at its own rate. */
+	uint64_t clock_us, clock_since_us;
+	uint64_t clock_per_mille;
+	struct sim_supervisor supervisor;
+};
+
+/* A copy of a host's disks, which a fault may put back later. */
+struct host_image {
+	struct host *host; /* NULL: none was taken */
+	struct supervisor_files files;
+	struct disk disks[SIM_NODES_MAX];
+};
+
+/* The store of terms that supervisors may have to ask. */
+struct coordinator {
+	bool used;
+	uint64_t term;
+	uint64_t away_us; /* it does not answer until then */
 };
 
 /* ---- clients */
@@ -243,6 +303,7 @@ struct client {
 	bool is_write;
 	uint64_t floor_lsn;     /* a linearizable read must see so much */
 	uint32_t node, process; /* that has it */
+	uint64_t arrived_us;    /* there, by that node's clock; 0: not yet */
 	uint32_t favourite;     /* a node that it has a connection to */
 };
 
@@ -254,29 +315,41 @@ struct truth {
 	struct disk_state state;
 };
 
+struct term_use {
+	uint64_t term;
+	uint64_t master; /* process << 8 | node + 1; 0: none yet */
+	bool promoted;   /* a supervisor has sent its PROMOTE */
+};
+
 struct checker {
 	struct truth *committed; /* by LSN */
 	uint64_t committed_lsn;
-	uint64_t acked_lsn;    /* the highest that a client was told */
-	uint64_t read_lsn;     /* the highest that a linearizable read has shown */
-	uint64_t *term_master; /* by term: node + 1, process */
+	uint64_t acked_lsn; /* the highest that a client was told */
+	uint64_t read_lsn;  /* the highest that a linearizable read has shown */
+	struct term_use *terms;
+	size_t term_count;
+	uint64_t master_term; /* the highest that has had a master */
 	/* With async durability a failover has passed over committed records, as it may: from then on there is no one
 	 * history any more, and what is promised of it is not checked. */
 	bool lossy;
-	struct members *versions; /* by version; that of one not seen yet is 0 */
-	uint64_t versions_seen;   /* none beyond */
+	struct members *versions; /* all that were seen; a database holds an index into these, 0 for none */
+	uint64_t versions_seen;   /* the highest index */
 };
 
 /* Which accidents a schedule has, and how often; drawn from its seed. */
 struct fault_plan {
 	uint32_t kinds; /* bit n: enum fault n happens */
 	uint64_t gap_min_us, gap_max_us;
-	uint64_t end_us;
+	uint32_t host_kinds; /* the same for enum host_fault */
+	bool aimed;          /* see faults_aim() */
+	uint64_t length_us;
+	uint64_t end_us;      /* 0: they have not begun */
+	struct host *lasting; /* its fault outlasts the others; NULL: none does */
 };
 
 struct sim_totals {
 	uint64_t schedules, faults, elections, promotions, acked, reads, switchovers, snapshots, cuts, crashes, events,
-	    changes, losses;
+	    changes, losses, lasting, forgotten, hopeless;
 	uint64_t simulated_us;
 };
 
@@ -290,7 +363,13 @@ struct world {
 	enum durability durability;
 	struct network network;
 	struct node nodes[SIM_NODES_MAX];
-	struct sim_supervisor supervisor;
+	struct host hosts[SIM_HOSTS_MAX];
+	unsigned host_count;
+	const char *layout; /* the host that each node is meant for: "0012" */
+	uint64_t lease_ms;  /* the setting */
+	struct host_image image;
+	struct coordinator coordinator;
+	struct cluster_actions *actions; /* of the supervisor's step under way: large */
 	struct client clients[SIM_CLIENTS_MAX];
 	unsigned client_count;
 	uint64_t think_max_us;
@@ -298,7 +377,7 @@ struct world {
 	uint32_t last_pid;
 	struct checker checker;
 	struct fault_plan faults;
-	uint64_t healed_us, acked_at_heal; /* EV_HEAL */
+	uint64_t healed_us, acked_at_heal, reads_at_heal; /* EV_HEAL */
 	bool clients_stop;
 	bool over;
 	bool failed;
@@ -311,19 +390,19 @@ struct world {
 /* Allocates; once for many schedules. NULL: out of memory. */
 struct world *world_create(void);
 void world_free(struct world *w);
-/* Runs one schedule. False: w->why says which invariant was broken. */
-bool world_run(struct world *w, uint64_t seed, bool trace);
+/* Runs one schedule, over several hosts or on one. False: w->why says which invariant was broken. */
+bool world_run(struct world *w, uint64_t seed, bool hosts, bool trace);
 
 /* ---- time and events (event.c) */
 
-uint64_t now_ms(const struct world *w); /* monotonic, as the cores want it */
 /* Takes bytes. */
 void event_add(struct world *w, struct event ev);
 bool event_take(struct world *w, struct event *out);
 void event_clear(struct world *w);
 /* An event for a node's present process, after delay_us. */
 void node_later(struct node *n, enum event_kind kind, uint64_t delay_us, uint64_t a, uint64_t b);
-void supervisor_later(struct world *w, enum event_kind kind, uint32_t node, uint64_t delay_us, uint64_t a, uint64_t b);
+void supervisor_later(struct sim_supervisor *s, enum event_kind kind, uint32_t node, uint64_t delay_us, uint64_t a,
+		      uint64_t b);
 void world_later(struct world *w, enum event_kind kind, uint32_t node, uint64_t delay_us, uint64_t a, uint64_t b);
 void trace(const struct world *w, const char *fmt, ...) PRINTF_LIKE(2, 3);
 /* An invariant was broken; the first one counts. */
@@ -334,8 +413,12 @@ void violated(struct world *w, const char *fmt, ...) PRINTF_LIKE(2, 3);
 void network_reset(struct world *w);
 uint64_t network_delay(struct world *w);
 bool network_blocked(const struct world *w, uint32_t from, uint32_t to);
+bool network_joins(const struct host *a, const struct host *b); /* in both directions */
+/* When a message outside of pipes arrives, on a way that is blocked until blocked_us; NEVER: it is lost. */
+uint64_t network_arrival_us(struct world *w, uint64_t blocked_us, bool between_hosts);
 struct pipe *pipe_of(struct world *w, uint64_t id);
 uint64_t pipe_id(enum pipe_use use, uint32_t from, uint32_t to);
+uint64_t pipe_blocked_us(const struct world *w, uint64_t id); /* nothing passes before */
 void pipe_open(struct world *w, enum pipe_use use, uint32_t from, uint32_t to);
 void pipe_close(struct world *w, enum pipe_use use, uint32_t from, uint32_t to);
 bool pipe_may_send(struct world *w, enum pipe_use use, uint32_t from, uint32_t to);
@@ -350,6 +433,28 @@ bool network_arrives(struct world *w, struct event *ev);
 /* A message that its receiver cannot take yet is kept back. */
 void network_keep(struct world *w, struct event *ev, uint64_t until_us);
 void network_on_death(struct world *w, uint32_t node);
+void network_reset_links_to(struct world *w, uint32_t node);
+
+/* ---- between supervisors and nodes (control.c) */
+
+void control_send(struct sim_supervisor *s, const struct cluster_action *a);
+bool control_is_overdue(struct sim_supervisor *s, const struct event *deadline);
+/* NULL: the node was about to end, and had no role any more. */
+const struct wire_node_status *control_status_of(struct world *w, const struct event *answer);
+void control_on_far(struct world *w, struct event *ev);
+void control_answer(struct node *n, const struct event *request, const struct wire_msg *reply);
+
+/* ---- hosts (host.c) */
+
+void host_reset(struct world *w, uint32_t index);
+uint64_t host_now_us(const struct host *h);
+uint64_t host_now_ms(const struct host *h);                     /* monotonic, as the cores want it */
+uint64_t host_time_of(const struct host *h, uint64_t clock_ms); /* when its clock shows that; now at the earliest */
+uint32_t host_nodes(const struct host *h);                      /* bit n: node n is there */
+void host_up_later(struct host *h, uint64_t delay_us);
+void host_up(struct host *h);
+void host_power_off(struct host *h);
+void host_pause(struct host *h, uint64_t us, bool clock_stops);
 
 /* ---- nodes (node.c) */
 
@@ -359,6 +464,7 @@ void node_reset(struct world *w, uint32_t index);
 void node_spawn(struct node *n, bool as_master, unsigned members);
 void node_die(struct node *n, enum death death, int code, int signal);
 void node_wake_main(struct node *n);
+void node_depose(struct node *n, uint64_t newer_term);
 void node_kick(struct node *n, enum pipe_use use, uint32_t peer); /* the pipe takes messages again */
 void node_on_connected(struct node *n, enum pipe_use use, uint32_t peer, bool connected);
 void node_handle(struct node *n, struct event *ev);
@@ -382,6 +488,10 @@ void master_on_sweep(struct node *n, const struct event *ev);
 void master_pump(struct node *n, uint32_t peer);
 void master_on_connected(struct node *n, uint32_t peer, bool connected);
 
+/* lease_role.c */
+void lease_role_set_members(struct node *n, const struct members *members);
+void lease_role_handle(struct node *n, const struct event *ev);
+
 /* replica_role.c */
 enum db_err replica_start(struct node *n, struct errmsg *em);
 void replica_stop(struct node *n);
@@ -391,13 +501,18 @@ void replica_on_connected(struct node *n, bool connected);
 
 /* ---- supervisor (super.c) */
 
-void super_reset(struct world *w);
-void super_start(struct world *w);
-void super_die(struct world *w);
-void super_handle(struct world *w, struct event *ev);
+void super_reset(struct host *h);
+void super_start(struct sim_supervisor *s);
+void super_die(struct sim_supervisor *s);
+void super_handle(struct sim_supervisor *s, struct event *ev);
 /* What each schedule begins with: voters, version 0. */
 void super_first_members(struct world *w, struct members *out);
-void super_exit_seen(struct world *w, uint32_t node, uint32_t process, int code, int signal);
+void super_exit_seen(struct sim_supervisor *s, uint32_t node, uint32_t process, int code, int signal);
+
+/* ---- the operator of several hosts (operator.c) */
+
+void operator_plan(struct world *w);
+void operator_act(struct world *w);
 
 /* ---- clients (client.c) */
 
@@ -411,8 +526,20 @@ void client_on_death(struct world *w, uint32_t node);
 /* ---- accidents (faults.c) */
 
 void faults_plan(struct world *w);
-void faults_strike(struct world *w);
+void faults_begin(struct world *w);
+void faults_strike(struct world *w, bool aimed);
+/* A master begins, or writes members: a fault may be aimed at the next moment. */
+void faults_aim(struct world *w);
+void faults_rot(struct world *w);
 void faults_end(struct world *w);
+struct host *faults_any_host(struct world *w);
+struct node *faults_some_master(struct world *w); /* any node, if there is none */
+
+/* host_faults.c */
+void host_faults_plan(struct world *w);
+void host_faults_strike(struct world *w);
+void host_faults_on_election(struct host *h); /* may cut it off while it asks for promises */
+void host_faults_leave_one(struct world *w);  /* may set w->faults.lasting */
 
 /* ---- invariants (check.c) */
 
@@ -421,13 +548,24 @@ void check_fini(struct checker *c);
 void check_reset(struct world *w);
 void check_promoted(struct node *n, uint64_t term);
 void check_committed(struct node *n, uint64_t lsn);
-/* A version of the members says the same wherever it is told. */
-void check_members(struct world *w, const struct members *members);
+void check_promote_sent(struct world *w, uint64_t term);
+/* A version of the members is told somewhere. Returns its index in checker.versions. */
+uint64_t check_members(struct world *w, const struct members *members);
+void check_members_stored(struct world *w, const struct members *members); /* by a supervisor */
+const struct members *check_members_of(const struct world *w, const struct disk_state *state);
+const struct members *check_committed_members(const struct world *w);
+void check_retired(struct node *n);
 void check_acked(struct world *w, uint32_t node, uint64_t lsn);
 void check_linearizable_read(struct node *n, uint64_t floor_lsn, uint64_t visible_lsn);
 void check_node(struct node *n); /* after every step of it */
 void check_cut(struct node *n, uint64_t keep_lsn);
-bool check_is_well(struct world *w, const char **why); /* everybody up and equal */
-void check_end(struct world *w);
+void check_whole(struct node *n, const struct node *master); /* in the end */
+
+/* ---- recovery after the faults (recovery.c) */
+
+/* Are enough voters left without these nodes (bit n: node n), and without those whose disks are damaged? */
+bool recovery_is_possible(const struct world *w, uint32_t without);
+void recovery_begin(struct world *w);
+void recovery_look(struct world *w);
 
 #endif

@@ -1,0 +1,249 @@
+/*
+ * recovery.c - invariant (7) of check.c: the cluster recovers when the faults end.
+ *
+ * Over several hosts the fault of one host may outlast the others. The remaining hosts must then serve writes and reads,
+ * with all their voters, before that fault ends too.
+ */
+#include "tests/sim/world.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+
+#define LOOK_US     MS(20)
+#define PROGRESS_US MS(60000) /* until everything must be well; the longest grace of the product is 30 s */
+
+/* With async durability a replica may hold committed records that a failover has passed over: people have to look. */
+static bool is_refused(const struct node *n, const struct node *master)
+{
+	const struct sender *s = &master->master.senders[n->index];
+	struct walsender_status status;
+
+	if (!n->world->checker.lossy || s->walsender == NULL)
+		return false;
+	if (!master->master.ready && n->disk.visible_lsn > master->disk.visible_lsn &&
+	    n->disk.last.term < master->master.term)
+		return true; /* it takes no snapshot that is older than what its readers see */
+	walsender_get_status(s->walsender, &status);
+	return status.state == WALSENDER_REFUSED;
+}
+
+static const struct node *newest_master(const struct world *w)
+{
+	const struct node *master = NULL;
+	uint32_t i;
+
+	for (i = 0; i < w->node_count; i++)
+		if (w->nodes[i].master.running && (master == NULL || w->nodes[i].master.term > master->master.term))
+			master = &w->nodes[i];
+	return master;
+}
+
+static bool has_quorums(const struct world *w, const struct members *members, uint32_t nodes)
+{
+	struct members_quorum quorums[2];
+	unsigned count =
+	    members_quorums(members, w->durability == DURABILITY_ALL ? DURABILITY_ALL : DURABILITY_QUORUM, quorums);
+
+	while (count-- > 0)
+		if ((unsigned)__builtin_popcount(quorums[count].nodes & nodes) < quorums[count].acks)
+			return false;
+	return members_name_hosts(members);
+}
+
+static uint32_t damaged_nodes(const struct world *w)
+{
+	const struct node *master = newest_master(w);
+	uint32_t nodes = 0, i;
+
+	for (i = 0; i < w->node_count; i++)
+		if (w->nodes[i].forgot || w->nodes[i].disk.rotten || !standing_counts(w->nodes[i].disk.standing) ||
+		    (master != NULL && is_refused(&w->nodes[i], master)))
+			nodes |= 1u << i;
+	return nodes;
+}
+
+/* The members count that the most advanced of the remaining logs has, and those that a master has in force. */
+bool recovery_is_possible(const struct world *w, uint32_t without)
+{
+	uint32_t able = ~(without | damaged_nodes(w)), i;
+	const struct disk *best = NULL;
+	struct disk_state state;
+
+	for (i = 0; i < w->node_count; i++) {
+		const struct node *n = &w->nodes[i];
+
+		if (n->master.running && !has_quorums(w, &n->master.versions.force, able))
+			return false;
+		if ((able >> i & 1) && (best == NULL || wal_pos_cmp(n->disk.last, best->last) > 0))
+			best = &n->disk;
+	}
+	return best != NULL && disk_state_at(best, best->last.lsn, &state) &&
+	       has_quorums(w, check_members_of(w, &state), able) &&
+	       (w->checker.lossy || has_quorums(w, check_committed_members(w), able));
+}
+
+/* A supervisor learns the members from nodes. It cannot, if all that it knows were removed while it was away. */
+static bool is_left_behind(const struct sim_supervisor *s, const struct node *master)
+{
+	uint32_t i;
+
+	for (i = 0; i < SIM_NODES_MAX && s->alive; i++)
+		if (members_present(cluster_agreed_members(s->cluster)->entries[i].state) &&
+		    members_present(master->master.versions.force.entries[i].state))
+			return false;
+	return s->alive;
+}
+
+/* Each *_trouble() says what is not well yet; NULL: nothing. */
+
+static const char *node_trouble(const struct node *n, const struct node *master)
+{
+	if (!members_present(master->master.versions.force.entries[n->index].state))
+		return n->alive && !is_left_behind(&n->host->supervisor, master)
+			   ? "the process of a former member lives"
+			   : NULL;
+	if (!n->up || n->rebuilding)
+		return "a node is down, or does not count yet";
+	if (n == master || is_refused(n, master))
+		return NULL;
+	if (!n->replica.running || n->disk.last_checksum != master->disk.last_checksum ||
+	    n->disk.visible_lsn != n->disk.last.lsn || n->disk.promised_term != master->master.term)
+		return "a replica does not have all that its master has";
+	return NULL;
+}
+
+static const char *supervisor_trouble(const struct sim_supervisor *s, const struct node *master)
+{
+	const struct members *members = &master->master.versions.force;
+	uint32_t pending = members_pending(members);
+	struct cluster_view view;
+
+	if (members_on_host(members, s->host->address) == 0 || (s->host->index > 0 && !members_name_hosts(members)))
+		return NULL;
+	if (!s->alive)
+		return "a host has no supervisor";
+	cluster_view(s->cluster, &view);
+	if (view.master != master->index)
+		return "a supervisor does not know the master";
+	if (!members_equal(cluster_members(s->cluster), members))
+		return "a supervisor has other members than the master";
+	if (pending != MEMBERS_NOBODY && is_refused(&s->world->nodes[pending], master))
+		return NULL; /* the learner waits to be removed */
+	if (view.changing || view.ending)
+		return "a change of the members is not completed";
+	return s->changes_asked > 0 ? "a change of the members is not answered" : NULL;
+}
+
+static const char *service_trouble(const struct world *w, const struct node *master)
+{
+	if (master == NULL)
+		return "there is no master";
+	if (!master->up || !master->master.ready || !master->accepting || master->master.draining)
+		return "the master does not serve";
+	if (w->totals.acked == w->acked_at_heal)
+		return "no write is acknowledged";
+	return w->totals.reads == w->reads_at_heal ? "no read is answered" : NULL;
+}
+
+static const char *trouble_beside_fault(const struct world *w, const struct node *master)
+{
+	const char *trouble = service_trouble(w, master);
+	uint32_t i;
+
+	if (trouble == NULL && master->host == w->faults.lasting)
+		return "no other host takes over";
+	for (i = 0; i < w->node_count && trouble == NULL; i++)
+		if (w->nodes[i].host != w->faults.lasting && !w->nodes[i].forgot &&
+		    members_votes(master->master.versions.force.entries[i].state))
+			trouble = node_trouble(&w->nodes[i], master);
+	return trouble;
+}
+
+static const char *any_trouble(const struct world *w, const struct node *master)
+{
+	const char *trouble = service_trouble(w, master);
+	uint32_t i;
+
+	for (i = 0; i < SIM_NODES_MAX && trouble == NULL; i++)
+		trouble = node_trouble(&w->nodes[i], master);
+	for (i = 0; i < w->host_count && trouble == NULL; i++)
+		trouble = supervisor_trouble(&w->hosts[i].supervisor, master);
+	if (trouble != NULL)
+		return trouble;
+	if (check_members_of(w, &master->disk.applied)->version != master->master.versions.force.version)
+		return "the log lacks the members that are in force";
+	return master->disk.visible_lsn != master->disk.last.lsn ? "what the master has is not committed" : NULL;
+}
+
+static void finish(struct world *w, const struct node *master)
+{
+	uint32_t i;
+
+	w->over = true;
+	for (i = 0; i < SIM_NODES_MAX; i++)
+		if (members_present(master->master.versions.force.entries[i].state) &&
+		    !is_refused(&w->nodes[i], master))
+			check_whole(&w->nodes[i], master);
+}
+
+void recovery_begin(struct world *w)
+{
+	uint32_t i;
+
+	faults_end(w);
+	if (w->host_count > 1 && w->healed_us == 0)
+		host_faults_leave_one(w);
+	w->healed_us = w->now_us;
+	w->acked_at_heal = w->totals.acked;
+	w->reads_at_heal = w->totals.reads;
+	for (i = 0; i < w->host_count; i++)
+		host_up(&w->hosts[i]);
+	for (i = 0; i < w->client_count && w->clients_stop; i++)
+		world_later(w, EV_CLIENT, 0, 0, i, 0);
+	w->clients_stop = false;
+	world_later(w, EV_LOOK, 0, LOOK_US, 0, 0);
+}
+
+/* A removal after a disk was lost may leave too few voters. Only `recover` helps then. */
+static bool is_hopeless(const struct world *w)
+{
+	return w->host_count > 1 && w->now_us > w->healed_us + PROGRESS_US / 4 && damaged_nodes(w) != 0 &&
+	       !recovery_is_possible(w, 0);
+}
+
+/* For a quorum, or as the only witness that a supervisor knows: its stored members may be older than the log's. */
+static bool is_needed(const struct host *h)
+{
+	const struct world *w = h->world;
+	uint32_t i;
+
+	for (i = 0; i < w->host_count && w->now_us > w->healed_us + PROGRESS_US / 4; i++)
+		if (i != h->index && w->hosts[i].supervisor.alive && w->hosts[i].supervisor.witnesses == 0 &&
+		    w->hosts[i].supervisor.files.members.version < check_committed_members(w)->version)
+			return true;
+	return !recovery_is_possible(w, host_nodes(h));
+}
+
+void recovery_look(struct world *w)
+{
+	const struct host *lasting = w->faults.lasting;
+	const struct node *master = newest_master(w);
+	const char *trouble = lasting != NULL ? trouble_beside_fault(w, master) : any_trouble(w, master);
+
+	if (lasting != NULL && (trouble == NULL || is_needed(lasting))) {
+		w->totals.lasting += trouble == NULL;
+		recovery_begin(w);
+	} else if (trouble == NULL) {
+		finish(w, master);
+	} else if (is_hopeless(w)) {
+		w->totals.hopeless++;
+		w->over = true;
+	} else if (w->now_us > w->healed_us + PROGRESS_US) {
+		violated(w, "no progress within %" PRIu64 " s %s: %s", PROGRESS_US / MS(1000),
+			 lasting != NULL ? "while one fault lasts" : "of the last fault", trouble);
+	} else {
+		if (w->now_us > w->healed_us + MS(200) && service_trouble(w, master) == NULL)
+			w->clients_stop = true;
+		world_later(w, EV_LOOK, 0, LOOK_US, 0, 0);
+	}
+}
