@@ -46,8 +46,7 @@ enum db_err token_share_load(struct token_share *out, const uint8_t cluster_id[1
 	if (err == DB_OK)
 		err = parse(out, (const char *)text.data, cluster_id, em);
 	if (err == DB_CORRUPT || err == DB_NOTFOUND)
-		errmsg_context(em, "stop this host, remove \"" FIRST_PATH "\" and \"" FILE_PATH
-				   "\", and copy \"" TOKEN_SHARE_PATH "\" from another host");
+		errmsg_context(em, TOKEN_SHARE_ADVICE);
 	buf_fini(&text);
 	return err;
 }

@@ -14,6 +14,8 @@
 #include "common/auth/token_seal.h"
 
 #define TOKEN_SHARE_PATH "tokens.shared"
+#define TOKEN_SHARE_ADVICE                                                                                             \
+	"stop this host, remove \"token\" and \"tokens\", and copy \"tokens.shared\" from another host"
 
 struct token_share {
 	struct token_key key;

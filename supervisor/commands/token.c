@@ -238,32 +238,16 @@ static enum db_err store(struct token_file *f, const struct cluster_config *conf
 	return token_file_store(f, DATADIR_TOKENS, config->cluster_id, em);
 }
 
-/* True, and printed: the token has lost to a simultaneous change on another host (common/auth/token_set.h). */
-static bool was_dropped(const struct cluster_config *config, const char *id)
-{
-	struct token_file f;
-	bool dropped =
-	    token_file_load(&f, DATADIR_TOKENS, config->cluster_id, NULL) == DB_OK && !token_file_has_id(&f, id);
-
-	token_file_fini(&f);
-	if (dropped)
-		fprintf(stderr,
-			"grizzly-supervisor: the token is not valid: another host has taken its name meanwhile\n");
-	return dropped;
-}
-
 /* Returns when the nodes have f, in which the token with this id was added or removed. False: see what is printed. */
 static bool put_in_force(const struct token_file *f, const struct cluster_config *config, const char *id, int *lock)
 {
-	bool added = token_file_has_id(f, id), confirmed;
 	struct members members;
 
 	if (!token_hosts_load(&members))
 		return tell_nodes(f->checksum);
 	close(*lock); /* the nodes need it to merge the change */
 	*lock = -1;
-	confirmed = token_hosts_await(&members, config, id, added);
-	return !(added && was_dropped(config, id)) && confirmed;
+	return token_hosts_await(&members, config, id, token_file_has_id(f, id));
 }
 
 static void close_tokens(struct token_file *f, int lock)

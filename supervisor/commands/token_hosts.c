@@ -32,11 +32,9 @@ struct waiting {
 bool token_hosts_load(struct members *out)
 {
 	struct coordinator_state stored;
-	struct coordinator coordinator;
 
-	if (access(DATADIR_TERM, F_OK) != 0 || coordinator_open(&coordinator, DATADIR_TERM, &stored, NULL) != DB_OK)
+	if (access(DATADIR_TERM, F_OK) != 0 || coordinator_read(DATADIR_TERM, &stored, NULL) != DB_OK)
 		return false;
-	coordinator_close(&coordinator);
 	*out = stored.members;
 	return members_name_hosts(out);
 }
@@ -86,6 +84,17 @@ static bool has_majority(const struct waiting *w)
 	return (unsigned)__builtin_popcount(members_new_set(w->members) & ~w->missing) > members_voters(w->members) / 2;
 }
 
+/* A new token may lose to a simultaneous change on another host (common/auth/token_set.h). */
+static bool was_dropped(const struct cluster_config *config, const char *id)
+{
+	struct token_file f;
+	enum db_err err = token_file_load(&f, DATADIR_TOKENS, config->cluster_id, NULL);
+	bool dropped = err == DB_OK && !token_file_has_id(&f, id);
+
+	token_file_fini(&f);
+	return dropped;
+}
+
 static void print_outcome(const struct waiting *w)
 {
 	unsigned n;
@@ -115,8 +124,13 @@ bool token_hosts_await(const struct members *members, const struct cluster_confi
 	snprintf(w.path, sizeof(w.path), "/tokens/%s", id);
 	for (n = 0; n < MEMBERS_MAX; n++)
 		w.missing |= members_present(members->entries[n].state) ? 1u << n : 0;
-	while (!has_majority(&w) && clock_mono_ms() < until_ms)
+	while (!has_majority(&w) && clock_mono_ms() < until_ms) {
 		ask_missing(&w);
+		if (valid && was_dropped(config, id)) {
+			fprintf(stderr, "grizzly-supervisor: the token is void: another host has taken its name\n");
+			return false;
+		}
+	}
 	until_ms = clock_mono_ms() + OTHERS_MS;
 	while (has_majority(&w) && w.missing != 0 && clock_mono_ms() < until_ms)
 		ask_missing(&w);

@@ -5,6 +5,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "common/auth/token_share.h"
 #include "common/base/bind.h"
 #include "supervisor/daemon/addresses.h"
 #include "supervisor/daemon/datadir.h"
@@ -57,6 +58,10 @@ enum db_err founding_check(const struct coordinator_state *stored, const struct 
 {
 	char from[MEMBERS_HOST_MAX];
 
+	if (members_name_hosts(&stored->members) && access(TOKEN_SHARE_PATH, F_OK) != 0)
+		return errmsg_set(em, DB_INVALID,
+				  "without \"" TOKEN_SHARE_PATH
+				  "\" no revocation would reach this host: " TOKEN_SHARE_ADVICE);
 	if (members_name_hosts(&stored->members))
 		return check_address(&stored->members, config, host, em);
 	if (stored->term > 0)
