@@ -110,6 +110,18 @@ fetch_program() {
 	rm -rf "$dir/fetched"
 }
 
+# fetch_server NAME DIRECTORY: the same for usr/sbin/NAME of the package NAME, and installs the libraries that it lacks.
+fetch_server() {
+	local libraries
+	fetch_program "usr/sbin/$1" "$2" "$1"
+	[[ -x $2/$1 && $(ldd "$2/$1") == *'not found'* ]] || return 0
+	mapfile -t libraries < <(LC_ALL=C apt-cache depends "$1" | awk '$1 == "Depends:" && $2 ~ /^lib/ { print $2 }')
+	if ! (install_packages "${libraries[@]}") || [[ $(ldd "$2/$1") == *'not found'* ]]; then
+		rm "$2/$1"
+		say "$1 lacks libraries: going on without it"
+	fi
+}
+
 # download_any PACKAGE…: the first of them that there is, into the current directory.
 download_any() {
 	local package

@@ -60,6 +60,27 @@ struct config_remote_node {
 	char ca_file[CONFIG_PATH_MAX]; /* "": whom the system trusts */
 };
 
+#define CONFIG_ETCD_MAX 9
+
+struct config_etcd_url {
+	bool tls;
+	char address[CONFIG_REMOTE_ADDRESS_MAX]; /* host:port */
+};
+
+struct config_etcd {
+	size_t count;
+	struct config_etcd_url urls[CONFIG_ETCD_MAX];
+};
+
+struct config_coordinator {
+	struct config_etcd etcd;
+	char ca_file[CONFIG_PATH_MAX];
+	char cert_file[CONFIG_PATH_MAX];
+	char key_file[CONFIG_PATH_MAX];
+	char user[128];
+	char password_file[CONFIG_PATH_MAX];
+};
+
 /* Fields are called as the keys are; config_keys.c says what they mean, and their defaults. Paths are relative to the
  * data directory; "" is none. */
 struct cluster_config {
@@ -137,6 +158,7 @@ struct cluster_config {
 		char allow[CONFIG_REMOTE_NODES_MAX][CONFIG_REMOTE_ADDRESS_MAX]; /* as the addresses of nodes */
 		size_t allow_count;
 	} remote;
+	struct config_coordinator coordinator;
 	struct {
 		enum log_level level;
 		enum log_format format;

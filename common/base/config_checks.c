@@ -72,5 +72,9 @@ enum db_err config_check(const struct cluster_config *c, struct errmsg *em)
 				  "much");
 	if (c->query.timeout_ms > c->query.timeout_max_ms)
 		return errmsg_set(em, DB_INVALID, "query.timeout_ms: expected at most query.timeout_max_ms");
+	if ((c->coordinator.cert_file[0] == '\0') != (c->coordinator.key_file[0] == '\0'))
+		return errmsg_set(em, DB_INVALID, "coordinator: cert_file and key_file go together: give both or none");
+	if ((c->coordinator.user[0] == '\0') != (c->coordinator.password_file[0] == '\0'))
+		return errmsg_set(em, DB_INVALID, "coordinator: user and password_file go together: give both or none");
 	return check_tls(c, em);
 }

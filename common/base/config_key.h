@@ -42,9 +42,10 @@ struct config_key {
 
 extern const struct config_key config_keys[]; /* ends with a row without a name */
 
-extern const struct config_type config_number, config_flag, config_word, config_path, config_id, config_bind;
+extern const struct config_type config_number, config_flag, config_word, config_path, config_name, config_id, config_bind;
 extern const struct config_type config_origins;                     /* config_cors.c */
 extern const struct config_type config_nodes, config_allowed_nodes; /* config_remote.c */
+extern const struct config_type config_etcd_urls;                   /* config_etcd.c */
 
 /* For numbers, words and flags; does nothing to other fields. */
 void config_set_number(struct cluster_config *c, const struct config_key *k, uint64_t value);
@@ -53,6 +54,8 @@ void config_set_number(struct cluster_config *c, const struct config_key *k, uin
 void config_refuse(struct json_reader *r, const struct config_key *k, const char *fmt, ...) PRINTF_LIKE(3, 4);
 /* The string that r has come to; NULL: it is none, or has a NUL inside. */
 const char *config_string(const struct json_reader *r);
+/* host:port, either of them with stars; an IPv6 address stands in []. */
+bool config_is_address(const char *text);
 
 /* Whether the settings go together. DB_INVALID: the message names them. */
 enum db_err config_check(const struct cluster_config *c, struct errmsg *em);

@@ -10,8 +10,7 @@
 
 #include "common/base/config_key.h"
 
-/* host:port, either of them with stars; an IPv6 address stands in []. */
-static bool is_address(const char *text)
+bool config_is_address(const char *text)
 {
 	const char *colon = strrchr(text, ':');
 	char *end;
@@ -86,7 +85,7 @@ static void read_nodes(struct cluster_config *c, const struct config_key *k, str
 	if (r->value.type != JSON_OBJECT)
 		config_refuse(r, k, "expected an object with an entry for each address");
 	while (json_reader_next(r)) {
-		if (!is_address(r->key) || c->remote.node_count == CONFIG_REMOTE_NODES_MAX) {
+		if (!config_is_address(r->key) || c->remote.node_count == CONFIG_REMOTE_NODES_MAX) {
 			config_refuse(r, k, "expected host:port as a key, %d of them at the most",
 				      CONFIG_REMOTE_NODES_MAX);
 			return;
@@ -128,7 +127,7 @@ static void read_allowed(struct cluster_config *c, const struct config_key *k, s
 		config_refuse(r, k, "expected a list of addresses");
 	while (json_reader_next(r)) {
 		address = config_string(r);
-		if (address == NULL || !is_address(address) || c->remote.allow_count == CONFIG_REMOTE_NODES_MAX)
+		if (address == NULL || !config_is_address(address) || c->remote.allow_count == CONFIG_REMOTE_NODES_MAX)
 			config_refuse(r, k, "expected host:port, %d of them at the most", CONFIG_REMOTE_NODES_MAX);
 		else
 			put_address(c->remote.allow[c->remote.allow_count++], address);

@@ -111,14 +111,14 @@ static void add_word(struct json *object, const struct cluster_config *c, const 
 
 /* ---- texts */
 
-static void read_path(struct cluster_config *c, const struct config_key *k, struct json_reader *r)
+static void read_text(struct cluster_config *c, const struct config_key *k, struct json_reader *r)
 {
-	const char *path = config_string(r);
+	const char *text = config_string(r);
 
-	if (path == NULL || r->value.len >= k->size)
-		config_refuse(r, k, "expected a path of at most %zu bytes", k->size - 1);
+	if (text == NULL || r->value.len >= k->size)
+		config_refuse(r, k, "expected %s of at most %zu bytes", k->type->allowed, k->size - 1);
 	else
-		memcpy((char *)c + k->offset, path, r->value.len + 1);
+		memcpy((char *)c + k->offset, text, r->value.len + 1);
 }
 
 static void add_text(struct json *object, const struct cluster_config *c, const struct config_key *k)
@@ -160,7 +160,8 @@ static void add_id(struct json *object, const struct cluster_config *c, const st
 const struct config_type config_number = {read_number, add_number, NULL};
 const struct config_type config_flag = {read_flag, add_flag, "true or false"};
 const struct config_type config_word = {read_word, add_word, NULL};
-const struct config_type config_path = {read_path, add_text, "a path"};
+const struct config_type config_path = {read_text, add_text, "a path"};
+const struct config_type config_name = {read_text, add_text, "a name"};
 const struct config_type config_bind = {read_bind, add_text, "an IPv4 or IPv6 address or a name of this host"};
 const struct config_type config_id = {read_id, add_id, "a string of 32 hexadecimal digits"};
 

@@ -328,6 +328,8 @@ static void give_up(struct cluster *c, uint64_t now_ms)
 {
 	cluster_set_reason(c, "the election for term %" PRIu64 " was given up: %s", c->term,
 			   c->claiming ? "the coordinator (etcd) does not answer" : "too few nodes promised");
+	if (c->claiming) /* no node was asked, so the old master serves on */
+		switchover_cancel(c, now_ms, "the coordinator (etcd) does not answer");
 	watch_look_for_master(c, now_ms);
 }
 

@@ -33,6 +33,7 @@ static const char usage_text[] =
     "      --ca-file C     TLS with this CA, and node.pem and node.key beside it (first start)\n"
     "      --token-file F  the cluster's token (first start; a random one)\n"
     "      --join A:P      become a further host of the cluster with that endpoint\n"
+    "      --join etcd     the same, with the hosts that coordinator.etcd lists\n"
     "      --standby       wait until a cluster adds this host with ADD REPLICA\n"
     "      --daemon        go to the background once the supervisor is up\n"
     "  status      show master, nodes and their state\n"

@@ -10,8 +10,11 @@
 #include "common/base/clock.h"
 #include "common/base/json.h"
 #include "common/base/owner.h"
+#include "common/client/http_client.h"
+#include "supervisor/commands/join_request.h"
 #include "supervisor/daemon/addresses.h"
 #include "supervisor/daemon/coordinator.h"
+#include "supervisor/etcd/etcd_keys.h"
 
 #define POLL_MS     50
 #define PROGRESS_MS 5000u
@@ -76,6 +79,36 @@ enum db_err join_prepare(bool *needed, struct cluster_config *config, const stru
 	if (err == DB_OK)
 		err = take_token(o, em);
 	return err == DB_OK ? owner_become(DATADIR_ROSTER, em) : err;
+}
+
+/* Waits for a first host to appear: all hosts may be started at once. */
+static enum db_err find_in_etcd(struct buf *out, const struct cluster_config *config, struct errmsg *em)
+{
+	uint64_t give_up_ms = clock_mono_ms() + JOIN_PATIENCE_MS;
+	struct etcd_client *client = NULL;
+	enum db_err err = http_client_init_library(em);
+
+	if (err == DB_OK)
+		err = etcd_client_create(&client, config, em);
+	if (err != DB_OK)
+		return err;
+	while ((err = etcd_find_hosts(client, config, out, em)) != DB_OK && err != DB_INVALID &&
+	       clock_mono_ms() < give_up_ms)
+		poll(NULL, 0, ETCD_RENEW_MS);
+	etcd_client_free(client);
+	return err;
+}
+
+enum db_err join_find_endpoints(struct buf *out, const char *join, const struct cluster_config *config,
+				struct errmsg *em)
+{
+	if (strcmp(join, "etcd") != 0) {
+		buf_put(out, join, strlen(join) + 1);
+		return out->failed ? errmsg_set(em, DB_NOMEM, "out of memory") : DB_OK;
+	}
+	if (config->coordinator.etcd.count == 0)
+		return errmsg_set(em, DB_INVALID, "--join etcd needs coordinator.etcd in the file of --config");
+	return find_in_etcd(out, config, em);
 }
 
 /* ---- after */

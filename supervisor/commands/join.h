@@ -13,6 +13,10 @@
 enum db_err join_prepare(bool *needed, struct cluster_config *config, const struct datadir_options *o, int original_dir,
 			 struct errmsg *em);
 
+/* Puts the endpoints that the value of --join names, NUL-terminated. "etcd" names those that coordinator.etcd lists. */
+enum db_err join_find_endpoints(struct buf *out, const char *join, const struct cluster_config *config,
+				struct errmsg *em);
+
 /* Asks the running supervisor until this host's node is a full member, however long it catches up. */
 enum exit_code join_await_vote(const char *data_dir);
 

@@ -118,12 +118,16 @@ static void report_started(int report_fd, const struct cluster_config *config, c
 static enum db_err become_member(const struct run_options *o, int original_dir, int *report_fd, struct errmsg *em)
 {
 	struct cluster_config config;
+	struct buf endpoints = {0};
 	struct standby *s = NULL;
 	bool needed = false;
 	enum db_err err = join_prepare(&needed, &config, &o->config, original_dir, em);
 
+	if (err == DB_OK && needed && o->join != NULL)
+		err = join_find_endpoints(&endpoints, o->join, &config, em);
 	if (err == DB_OK && needed)
-		err = standby_create(&s, &config, o->join, em);
+		err = standby_create(&s, &config, (const char *)endpoints.data, em);
+	buf_fini(&endpoints);
 	if (s == NULL)
 		return err;
 	log_info("%s", standby_text(s));

@@ -34,6 +34,7 @@
 #include "supervisor/daemon/operators.h"
 #include "supervisor/daemon/recovery_mark.h"
 #include "supervisor/daemon/timeline.h"
+#include "supervisor/etcd/etcd.h"
 
 #define QUEUE_MAX (4 * CLUSTER_NODES_MAX)
 
@@ -55,6 +56,7 @@ struct supervisor {
 	struct housekeeping *housekeeping;
 	struct metrics *metrics;
 	struct timeline *timeline; /* NULL: it cannot be written */
+	struct etcd *etcd;         /* NULL: the settings name none */
 	bool stepping;
 	size_t queue_count;
 	struct cluster_event queue[QUEUE_MAX];
@@ -184,7 +186,8 @@ static void carry_out(struct supervisor *s)
 		case CLUSTER_PERSIST:
 			stored = persist(s, a);
 			break;
-		case CLUSTER_CLAIM: /* not asked for */
+		case CLUSTER_CLAIM:
+			etcd_claim(s->etcd, a->u.claim_term);
 			break;
 		case CLUSTER_LOG:
 			log_line(a);
@@ -244,6 +247,7 @@ static void feed(void *arg, const struct cluster_event *ev)
 		carry_out(s);
 	}
 	s->stepping = false;
+	etcd_follow(s->etcd);
 	arm_tick(s);
 }
 
@@ -280,6 +284,7 @@ static enum db_err create_cluster(struct supervisor *s, struct errmsg *em)
 				    .misses = s->config.heartbeat.misses,
 				    .endpoint_port = (uint16_t)s->config.http_port,
 				    .lease_ms = config_patience_ms(&s->config),
+				    .claims = s->config.coordinator.etcd.count > 0,
 				    .stall_ms = s->config.heartbeat.stall_ms};
 	enum db_err err;
 
@@ -423,6 +428,14 @@ static enum db_err create_housekeeping(struct supervisor *s, struct errmsg *em)
 	return err == DB_OK ? metrics_create(&s->metrics, &metrics, em) : err;
 }
 
+static enum db_err create_etcd(struct supervisor *s, struct errmsg *em)
+{
+	const struct etcd_options o = {
+	    .base = s->base, .cluster = s->cluster, .config = &s->config, .host = s->host, .tell = feed, .arg = s};
+
+	return etcd_create(&s->etcd, &o, em);
+}
+
 /* Everything but the first decisions. Fills *begin, their event. */
 static enum db_err prepare(struct supervisor *s, struct cluster_event *begin, struct errmsg *em)
 {
@@ -441,6 +454,8 @@ static enum db_err prepare(struct supervisor *s, struct cluster_event *begin, st
 		err = operators_listen(s->operators, s->nodes, em);
 	if (err == DB_OK)
 		err = create_housekeeping(s, em);
+	if (err == DB_OK)
+		err = create_etcd(s, em);
 	begin->u.begin.first_start = !begin->u.begin.recover && begin->u.begin.adopted == 0 && is_first_start(s);
 	return err;
 }
@@ -498,6 +513,7 @@ void supervisor_free(struct supervisor *s)
 	if (s == NULL)
 		return;
 	operators_free(s->operators);
+	etcd_free(s->etcd);
 	metrics_free(s->metrics);
 	housekeeping_free(s->housekeeping);
 	nodes_free(s->nodes);

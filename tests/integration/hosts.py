@@ -22,13 +22,14 @@ class Host(Cluster):
 
     def __init__(self, hosts, number, settings):
         self.hosts, self.number = hosts, number
+        self.variables = {}  # for the environment of its processes
         super().__init__(hosts.ctx, 0, settings, os.path.join(hosts.ctx.directory, "host%d" % number),
                          network.address(number), PORT)
         hosts.ctx.clusters.append(self)
         hosts.net.plug(number)
 
     def environment(self):
-        return dict(super().environment(), **{TAG: self.data_dir})
+        return dict(super().environment(), **{TAG: self.data_dir}, **self.variables)
 
     def start_supervisor(self, *words):
         with self.hosts.net.inside(self.number):
@@ -43,6 +44,15 @@ class Host(Cluster):
         with self.hosts.net.inside(self.number):
             return subprocess.run(words, stdin=subprocess.DEVNULL, capture_output=True, text=True, check=False,
                                   env=self.environment(), timeout=timeout_s * self.ctx.patience)
+
+    def spawn(self, program, *words):
+        """Starts another project's server on this host. It ends with the host."""
+        if not shutil.which(program):
+            raise Skip("%s is not installed" % program)
+        path = os.path.join(self.ctx.directory, "%s-%s.out" % (program, self.address))
+        with self.hosts.net.inside(self.number), open(path, "ab") as out:
+            return subprocess.Popen([program, *words], stdin=subprocess.DEVNULL, stdout=out, stderr=out,
+                                    env=dict(self.environment(), LD_PRELOAD=""), start_new_session=True)
 
     def is_own(self, node):
         return node.get("host", self.address) == self.address
@@ -59,17 +69,17 @@ class Host(Cluster):
         """The id of the first node on this host."""
         return next(n["id"] for n in self.status()["nodes"] if self.is_own(n))
 
-    def join_options(self, member):
-        options = ["--bind", self.address, "--join", "%s:%d" % (member.address, PORT),
+    def join_options(self, member, through=None):
+        options = ["--bind", self.address, "--join", through or "%s:%d" % (member.address, PORT),
                    "--token-file", os.path.join(member.data_dir, "token")]
         return options + (["--ca-file", os.path.join(certs.certs_of(self), "ca.pem")] if self.tls else ["--insecure"])
 
-    def join(self, member):
-        """Returns when this host's node votes."""
+    def join(self, member, through=None):
+        """Returns when this host's node votes. through: the value of --join, if not the member's endpoint."""
         def votes():
             self.check_supervisor()
             return any(self.is_own(n) and n["member"] == "voter" and n["state"] == "up" for n in self.status()["nodes"])
-        self.start_supervisor(*self.join_options(member))
+        self.start_supervisor(*self.join_options(member, through))
         self.wait(votes, 30, "host %d to vote" % self.number)
 
     def kill_all(self):
@@ -151,6 +161,11 @@ class Hosts:
             place = len(named) == 1 and None not in named and hosts[0].node_address(named.pop())
             return next((host for host in hosts if host.address == place), None)
         return self.wait(agreed, 20, "a master that the hosts agree on")
+
+    def move_master(self, host):
+        def moved():
+            return self.master() is host or host.command("switchover", "--to", host.own_node()).returncode == 0
+        self.wait(moved, 20, "the master to move to host %d" % host.number)
 
     def wait_all_up(self, deadline_s=20):
         self.wait(lambda: all(host.are_all_up() for host in self.running()), deadline_s, "all nodes up, on every host")

@@ -25,9 +25,11 @@ gateway                master replica
 node                   common/archive common/auth common/client common/http common/query common/store common/wal common/wire
 node                   gateway master replica
 supervisor/cluster     common/wal common/wire
+supervisor/etcd        common/client common/query supervisor/cluster
+supervisor/daemon      supervisor/etcd
 supervisor/daemon      common/auth common/http common/query common/store common/wal common/wire supervisor/cluster
 supervisor/commands    common/archive common/auth common/client common/store common/wal common/wire
-supervisor/commands    supervisor/cluster supervisor/daemon
+supervisor/commands    supervisor/cluster supervisor/daemon supervisor/etcd
 shell/base             common/query
 shell/client           common/client common/query common/rows shell/base
 shell/output           common/query shell/base

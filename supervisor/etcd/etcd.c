@@ -1,0 +1,254 @@
+/* etcd.c - see etcd.h. The mutex is never held during a request. */
+#include "supervisor/etcd/etcd.h"
+
+#include <pthread.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <unistd.h>
+
+#include "common/base/clock.h"
+#include "common/base/thread.h"
+#include "common/base/thread_signals.h"
+#include "common/base/wake.h"
+#include "common/client/http_client.h"
+#include "supervisor/etcd/etcd_keys.h"
+#include "supervisor/etcd/etcd_kv.h"
+
+#define CLAIM_RETRY_MS 50u
+#define STOP_MS        500u
+
+struct worker {
+	pthread_t thread;
+	bool started;
+	struct etcd_client *client;
+	enum db_err outcome; /* of its last try */
+};
+
+struct etcd {
+	struct etcd_options options;
+	struct cluster_config config; /* with our host as bind, which might be a name */
+	struct worker claimer, publisher;
+	int wake_fd; /* claimed is new */
+	struct event *wake_event;
+
+	pthread_mutex_t mutex; /* guards what follows */
+	pthread_cond_t changed;
+	bool stopping;
+	uint64_t wanted_term; /* 0: no claim is open */
+	struct cluster_event claimed;
+	struct etcd_report report;
+};
+
+/* ---- the threads */
+
+/* Logs the beginning and the end of a failure. */
+static void note_outcome(struct worker *w, const char *what, enum db_err err, const struct errmsg *em)
+{
+	if (err == w->outcome || err == DB_BUSY)
+		return;
+	if (err == DB_OK)
+		log_info("%s works again", what);
+	else
+		log_warn("%s fails: %s", what, em->text);
+	w->outcome = err;
+}
+
+/* One try, and the pause after a failure. Called with the mutex held. */
+static void try_claim(struct etcd *e, uint64_t term)
+{
+	struct cluster_event claimed = {.type = CLUSTER_CLAIMED, .node = CLUSTER_NOBODY, .u.claimed.term = term};
+	struct errmsg em = {0};
+	enum db_err err;
+
+	pthread_mutex_unlock(&e->mutex);
+	err = etcd_claim_term(e->claimer.client, &e->config, term, &claimed.u.claimed.taken_term, &em);
+	note_outcome(&e->claimer, "claiming a term in etcd", err, &em);
+	pthread_mutex_lock(&e->mutex);
+	if (e->wanted_term != term || e->stopping)
+		return;
+	if (err == DB_OK) {
+		e->wanted_term = 0;
+		e->claimed = claimed;
+		wake_up(e->wake_fd);
+	} else {
+		uint64_t pause_ms = err == DB_INVALID ? ETCD_RENEW_MS : CLAIM_RETRY_MS;
+
+		clock_wait(&e->changed, &e->mutex, clock_mono_us() + pause_ms * 1000);
+	}
+}
+
+static void *run_claimer(void *arg)
+{
+	struct etcd *e = arg;
+
+	thread_begin("etcd-claim", 0);
+	pthread_mutex_lock(&e->mutex);
+	while (!e->stopping) {
+		if (e->wanted_term != 0)
+			try_claim(e, e->wanted_term);
+		else
+			pthread_cond_wait(&e->changed, &e->mutex);
+	}
+	pthread_mutex_unlock(&e->mutex);
+	return NULL;
+}
+
+/* Waits until *report is outdated or its lease is due, and updates it. False: the thread shall end. */
+static bool await_report(struct etcd *e, struct etcd_report *report)
+{
+	uint64_t due_us = clock_mono_us() + (uint64_t)ETCD_RENEW_MS * 1000;
+	bool due = false, stopping;
+
+	pthread_mutex_lock(&e->mutex);
+	while (!due && !e->stopping && etcd_report_equal(report, &e->report))
+		due = !clock_wait(&e->changed, &e->mutex, due_us);
+	*report = e->report;
+	stopping = e->stopping;
+	pthread_mutex_unlock(&e->mutex);
+	return !stopping;
+}
+
+static void *run_publisher(void *arg)
+{
+	struct etcd_report report = {.master = MEMBERS_NOBODY};
+	struct etcd_publication published = {0};
+	struct errmsg em = {0};
+	struct etcd *e = arg;
+
+	thread_begin("etcd-publish", 0);
+	while (await_report(e, &report)) {
+		enum db_err err = etcd_publish(e->publisher.client, &e->config, &published, &report, &em);
+
+		note_outcome(&e->publisher, "publishing in etcd", err, &em);
+	}
+	if (etcd_lease_revoke(e->publisher.client, published.lease, &em) != DB_OK)
+		log_info("this host's keys stay until their lease ends: %s", em.text);
+	return NULL;
+}
+
+/* ---- the loop */
+
+void etcd_claim(struct etcd *e, uint64_t term)
+{
+	pthread_mutex_lock(&e->mutex);
+	e->wanted_term = term;
+	pthread_cond_broadcast(&e->changed);
+	pthread_mutex_unlock(&e->mutex);
+}
+
+static void on_claimed(evutil_socket_t fd, short what, void *arg)
+{
+	struct cluster_event claimed;
+	struct etcd *e = arg;
+
+	(void)what;
+	if (!wake_clear(fd))
+		return;
+	pthread_mutex_lock(&e->mutex);
+	claimed = e->claimed;
+	pthread_mutex_unlock(&e->mutex);
+	e->options.tell(e->options.arg, &claimed);
+}
+
+void etcd_follow(struct etcd *e)
+{
+	struct etcd_report report;
+	struct cluster_view view;
+	bool is_here;
+
+	if (e == NULL)
+		return;
+	cluster_view(e->options.cluster, &view);
+	report.members = *cluster_agreed_members(e->options.cluster);
+	is_here =
+	    view.master != CLUSTER_NOBODY && (members_on_host(&report.members, e->config.bind) >> view.master & 1);
+	report.master = is_here ? view.master : MEMBERS_NOBODY;
+	report.term = is_here ? view.term : 0;
+	pthread_mutex_lock(&e->mutex);
+	if (!etcd_report_equal(&report, &e->report)) {
+		e->report = report;
+		pthread_cond_broadcast(&e->changed);
+	}
+	pthread_mutex_unlock(&e->mutex);
+}
+
+static enum db_err start_worker(struct etcd *e, struct worker *w, void *(*run)(void *), struct errmsg *em)
+{
+	enum db_err err = etcd_client_create(&w->client, &e->config, em);
+	sigset_t before;
+
+	if (err != DB_OK)
+		return err;
+	thread_signals_block(&before);
+	w->started = pthread_create(&w->thread, NULL, run, e) == 0;
+	pthread_sigmask(SIG_SETMASK, &before, NULL);
+	return w->started ? DB_OK : errmsg_set(em, DB_NOMEM, "cannot start a thread for etcd");
+}
+
+static enum db_err start(struct etcd *e, struct errmsg *em)
+{
+	enum db_err err;
+
+	e->wake_fd = wake_create();
+	if (e->wake_fd >= 0)
+		e->wake_event = event_new(e->options.base, e->wake_fd, EV_READ | EV_PERSIST, on_claimed, e);
+	if (e->wake_event == NULL || event_add(e->wake_event, NULL) != 0)
+		return errmsg_set(em, DB_IO, "cannot wait for answers of etcd");
+	err = http_client_init_library(em);
+	if (err == DB_OK)
+		err = start_worker(e, &e->claimer, run_claimer, em);
+	return err == DB_OK ? start_worker(e, &e->publisher, run_publisher, em) : err;
+}
+
+enum db_err etcd_create(struct etcd **out, const struct etcd_options *options, struct errmsg *em)
+{
+	struct etcd *e;
+	enum db_err err;
+
+	*out = NULL;
+	if (options->config->coordinator.etcd.count == 0)
+		return DB_OK;
+	e = calloc(1, sizeof(*e));
+	if (e == NULL)
+		return errmsg_set(em, DB_NOMEM, "no memory for etcd");
+	e->options = *options;
+	e->config = *options->config;
+	snprintf(e->config.bind, sizeof(e->config.bind), "%s", options->host);
+	e->report.master = MEMBERS_NOBODY;
+	pthread_mutex_init(&e->mutex, NULL);
+	pthread_cond_init(&e->changed, NULL);
+	err = start(e, em);
+	if (err == DB_OK)
+		*out = e;
+	else
+		etcd_free(e);
+	return err;
+}
+
+static void end_worker(struct worker *w, uint64_t grace_ms)
+{
+	if (w->started) {
+		etcd_client_end_at(w->client, clock_mono_ms() + grace_ms);
+		pthread_join(w->thread, NULL);
+	}
+	etcd_client_free(w->client);
+}
+
+void etcd_free(struct etcd *e)
+{
+	if (e == NULL)
+		return;
+	pthread_mutex_lock(&e->mutex);
+	e->stopping = true;
+	pthread_cond_broadcast(&e->changed);
+	pthread_mutex_unlock(&e->mutex);
+	end_worker(&e->claimer, 0);
+	end_worker(&e->publisher, STOP_MS);
+	if (e->wake_event != NULL)
+		event_free(e->wake_event);
+	if (e->wake_fd >= 0)
+		close(e->wake_fd);
+	pthread_cond_destroy(&e->changed);
+	pthread_mutex_destroy(&e->mutex);
+	free(e);
+}

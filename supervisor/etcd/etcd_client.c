@@ -1,0 +1,278 @@
+/* etcd_client.c - see etcd_client.h. */
+#include "supervisor/etcd/etcd_client.h"
+
+#include <fcntl.h>
+#include <stdatomic.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "common/base/clock.h"
+#include "common/base/textfile.h"
+#include "common/client/client_tls.h"
+#include "common/client/http_call_request.h"
+
+/* A member that has just lost its leader holds a request for seconds, so it is given up early and asked again. The time
+ * doubles when all members exceed it, for an etcd that is merely slow, and falls back after a while. */
+#define TIMEOUT_MIN_MS     300u
+#define TIMEOUT_MAX_MS     2400u
+#define SLOW_FOR_MS        60000u
+#define POLL_MS            50
+#define ANSWER_BYTES_MAX   ((size_t)4 << 20)
+#define PASSWORD_BYTES_MAX 1024
+
+struct etcd_client {
+	struct config_coordinator settings;
+	CURLM *multi;  /* keeps the connections */
+	size_t member; /* index of the URL to ask */
+	uint64_t timeout_ms;
+	uint64_t slow_until_ms; /* timeout_ms falls back then */
+	atomic_uint_fast64_t end_ms;
+	char authorization[2048]; /* the header; "": not logged in */
+};
+
+struct reply {
+	long status;
+	struct json *json;
+};
+
+static size_t nearest_member(const struct cluster_config *config)
+{
+	char own[CONFIG_ADDRESS_MAX];
+	size_t i;
+
+	config_address(config, 0, own);
+	for (i = 0; i < config->coordinator.etcd.count; i++)
+		if (strncmp(config->coordinator.etcd.urls[i].address, own, strlen(own) - 1) == 0) /* but for the port */
+			return i;
+	return 0;
+}
+
+enum db_err etcd_client_create(struct etcd_client **out, const struct cluster_config *config, struct errmsg *em)
+{
+	struct etcd_client *c = calloc(1, sizeof(*c));
+
+	*out = NULL;
+	if (c != NULL)
+		c->multi = curl_multi_init();
+	if (c == NULL || c->multi == NULL) {
+		free(c);
+		return errmsg_set(em, DB_NOMEM, "no memory for a client of etcd");
+	}
+	c->settings = config->coordinator;
+	c->member = nearest_member(config);
+	atomic_init(&c->end_ms, UINT64_MAX);
+	*out = c;
+	return DB_OK;
+}
+
+void etcd_client_free(struct etcd_client *c)
+{
+	if (c == NULL)
+		return;
+	curl_multi_cleanup(c->multi);
+	free(c);
+}
+
+void etcd_client_end_at(struct etcd_client *c, uint64_t end_ms)
+{
+	atomic_store(&c->end_ms, end_ms);
+}
+
+/* ---- one exchange with one member */
+
+static size_t on_bytes(const char *bytes, size_t size, size_t count, void *arg)
+{
+	struct buf *text = arg;
+
+	buf_put(text, bytes, size * count);
+	return text->failed || text->len > ANSWER_BYTES_MAX ? 0 : size * count;
+}
+
+/* The supervisor starts nodes, and replaces itself, by exec. */
+static curl_socket_t open_socket(void *arg, curlsocktype purpose, struct curl_sockaddr *address)
+{
+	(void)arg;
+	(void)purpose;
+	return socket(address->family, address->socktype | SOCK_CLOEXEC, address->protocol);
+}
+
+static const char *unless_empty(const char *text)
+{
+	return text[0] != '\0' ? text : NULL;
+}
+
+static bool set_request(const struct etcd_client *c, CURL *easy, const char *path, const char *body,
+			struct curl_slist **header_list)
+{
+	const struct config_etcd_url *url = &c->settings.etcd.urls[c->member];
+	/* With the first header a member without a leader refuses at once. */
+	const char *const headers[] = {"Grpc-Metadata-Hasleader: true", unless_empty(c->authorization), NULL};
+	const struct client_tls tls = {.on = url->tls,
+				       .ca_file = unless_empty(c->settings.ca_file),
+				       .cert_file = unless_empty(c->settings.cert_file),
+				       .key_file = unless_empty(c->settings.key_file)};
+	char whole_path[64];
+	const struct http_call_request request = {
+	    .address = url->address, .path = whole_path, .headers = headers, .body = body, .body_len = strlen(body)};
+
+	snprintf(whole_path, sizeof(whole_path), "/v3/%s", path);
+	return http_call_request_apply(&request, &tls, easy, header_list) &&
+	       curl_easy_setopt(easy, CURLOPT_HTTP_VERSION, (long)CURL_HTTP_VERSION_1_1) == CURLE_OK &&
+	       curl_easy_setopt(easy, CURLOPT_NOSIGNAL, 1L) == CURLE_OK &&
+	       curl_easy_setopt(easy, CURLOPT_PROXY, "") == CURLE_OK &&
+	       curl_easy_setopt(easy, CURLOPT_OPENSOCKETFUNCTION, open_socket) == CURLE_OK &&
+	       curl_easy_setopt(easy, CURLOPT_WRITEFUNCTION, on_bytes) == CURLE_OK;
+}
+
+static CURLcode perform(struct etcd_client *c, CURL *easy, uint64_t timeout_ms)
+{
+	uint64_t until_ms = clock_mono_ms() + timeout_ms;
+	CURLMcode rc = curl_multi_add_handle(c->multi, easy);
+	const CURLMsg *done = NULL;
+	CURLcode result;
+	int count;
+
+	while (rc == CURLM_OK && done == NULL && clock_mono_ms() < until_ms &&
+	       clock_mono_ms() < atomic_load(&c->end_ms)) {
+		rc = curl_multi_poll(c->multi, NULL, 0, POLL_MS, NULL);
+		if (rc == CURLM_OK)
+			rc = curl_multi_perform(c->multi, &count);
+		done = curl_multi_info_read(c->multi, &count);
+	}
+	result = done != NULL ? done->data.result : rc == CURLM_OK ? CURLE_OPERATION_TIMEDOUT : CURLE_OUT_OF_MEMORY;
+	curl_multi_remove_handle(c->multi, easy);
+	return result;
+}
+
+/* etcd leaves out what is zero or false, so any other server's "{}" would pass for an answer. */
+static bool is_of_etcd(const struct json *json)
+{
+	return json_get(json, "header") != NULL || json_get(json_get(json, "result"), "header") != NULL;
+}
+
+static enum db_err judge(const struct reply *r, const char *address, struct errmsg *em)
+{
+	const char *message = json_get_string(r->json, "message");
+
+	if (r->status == 200 && is_of_etcd(r->json))
+		return DB_OK;
+	if (message == NULL)
+		message = json_get_string(json_get(r->json, "error"), "message"); /* of a keep-alive */
+	if (message == NULL)
+		return errmsg_set(em, DB_UNAVAILABLE, "etcd at %s: its answer with status %ld is not understood",
+				  address, r->status);
+	if (r->status / 100 != 4)
+		return errmsg_set(em, DB_UNAVAILABLE, "etcd at %s: %s", address, message);
+	return errmsg_set(em, r->status == 404 ? DB_NOTFOUND : DB_INVALID, "etcd at %s refuses: %s", address, message);
+}
+
+/* Replaces *r. body NULL: memory was short. */
+static enum db_err exchange(struct etcd_client *c, const char *path, const char *body, uint64_t timeout_ms,
+			    struct reply *r, struct errmsg *em)
+{
+	const char *address = c->settings.etcd.urls[c->member].address;
+	CURLcode result = CURLE_OUT_OF_MEMORY;
+	struct curl_slist *headers = NULL;
+	CURL *easy = curl_easy_init();
+	struct buf text = {0};
+
+	json_free(r->json);
+	*r = (struct reply){0};
+	if (easy != NULL && body != NULL && set_request(c, easy, path, body, &headers) &&
+	    curl_easy_setopt(easy, CURLOPT_WRITEDATA, &text) == CURLE_OK)
+		result = perform(c, easy, timeout_ms);
+	if (result == CURLE_OK)
+		result = curl_easy_getinfo(easy, CURLINFO_RESPONSE_CODE, &r->status);
+	if (result == CURLE_OK && text.len > 0)
+		r->json = json_parse(text.data, text.len, NULL);
+	curl_easy_cleanup(easy);
+	curl_slist_free_all(headers);
+	buf_fini(&text);
+	if (result != CURLE_OK)
+		return errmsg_set(em, DB_UNAVAILABLE, "etcd at %s: %s", address, curl_easy_strerror(result));
+	return judge(r, address, em);
+}
+
+/* ---- logging in */
+
+static enum db_err make_login(char **body, const struct config_coordinator *settings, struct errmsg *em)
+{
+	struct buf password = {0};
+	enum db_err err = textfile_read(&password, AT_FDCWD, settings->password_file, PASSWORD_BYTES_MAX, em);
+
+	if (err == DB_OK) {
+		struct json *request = json_new_object();
+
+		buf_put_u8(&password, 0); /* textfile_read() has left room */
+		password.data[strcspn((const char *)password.data, "\r\n")] = '\0';
+		json_add_string(request, "name", settings->user);
+		json_add_string(request, "password", (const char *)password.data);
+		*body = json_to_text(request);
+	}
+	buf_fini(&password);
+	return err == DB_OK ? DB_OK : errmsg_context(em, "coordinator.password_file");
+}
+
+static enum db_err log_in(struct etcd_client *c, struct reply *r, struct errmsg *em)
+{
+	char *body = NULL;
+	enum db_err err = make_login(&body, &c->settings, em);
+	const char *token;
+
+	c->authorization[0] = '\0';
+	if (err == DB_OK) /* etcd hashes the password slowly */
+		err = exchange(c, "auth/authenticate", body, TIMEOUT_MAX_MS, r, em);
+	free(body);
+	if (err != DB_OK)
+		return err;
+	token = json_get_string(r->json, "token");
+	if (token == NULL || strpbrk(token, "\r\n") != NULL ||
+	    snprintf(c->authorization, sizeof(c->authorization), "Authorization: %s", token) >=
+		(int)sizeof(c->authorization))
+		return errmsg_set(em, DB_INVALID, "etcd has answered the login without a usable token");
+	return DB_OK;
+}
+
+/* etcd refuses a missing or outdated login with 400 or 401. */
+static enum db_err ask_member(struct etcd_client *c, const char *path, const char *body, struct reply *r,
+			      struct errmsg *em)
+{
+	enum db_err err = exchange(c, path, body, c->timeout_ms, r, em);
+
+	if (c->settings.user[0] == '\0' || (r->status != 400 && r->status != 401))
+		return err;
+	err = log_in(c, r, em);
+	return err == DB_OK ? exchange(c, path, body, c->timeout_ms, r, em) : err;
+}
+
+enum db_err etcd_call(struct etcd_client *c, const char *path, struct json *request, struct json **answer,
+		      struct errmsg *em)
+{
+	uint64_t begun_ms = clock_mono_ms();
+	char *body = json_to_text(request);
+	enum db_err err = DB_UNAVAILABLE;
+	struct reply r = {0};
+	size_t tries;
+
+	if (begun_ms >= c->slow_until_ms)
+		c->timeout_ms = TIMEOUT_MIN_MS;
+	for (tries = 0; tries < c->settings.etcd.count && err == DB_UNAVAILABLE; tries++) {
+		err = ask_member(c, path, body, &r, em);
+		if (err == DB_UNAVAILABLE)
+			c->member = (c->member + 1) % c->settings.etcd.count;
+	}
+	free(body);
+	if (err == DB_UNAVAILABLE && clock_mono_ms() - begun_ms >= tries * c->timeout_ms &&
+	    c->timeout_ms < TIMEOUT_MAX_MS) {
+		c->timeout_ms *= 2;
+		c->slow_until_ms = begun_ms + SLOW_FOR_MS;
+	}
+	if (err != DB_OK || answer == NULL) {
+		json_free(r.json);
+		r.json = NULL;
+	}
+	if (answer != NULL)
+		*answer = r.json;
+	return err;
+}
