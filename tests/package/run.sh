@@ -89,12 +89,12 @@ make_system() {
 	fi
 	mountpoint -q "$root/proc" || mount -t proc proc "$root/proc"
 	[ -c "$root/dev/null" ] || mount --bind /dev "$root/dev"
-	in_root apt-get update -qq >"$work/update.log" 2>&1 || { tail "$work/update.log" >&2 && die "apt-get update failed"; }
 }
 
+# As the Dockerfile does.
 install_package() {
-	cp "$1" "$root/tmp/"
-	in_root apt-get install -y -qq --no-install-recommends "/tmp/${1##*/}" >"$work/install.log" 2>&1 ||
+	cp "$1" "$top_dir/packaging/install-package.sh" "$root/tmp/"
+	in_root /tmp/install-package.sh "/tmp/${1##*/}" >"$work/install.log" 2>&1 ||
 		{ tail -n 30 "$work/install.log" >&2 && die "the package cannot be installed"; }
 }
 

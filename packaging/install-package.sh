@@ -1,0 +1,10 @@
+#!/bin/sh
+# install-package.sh PACKAGE.deb - installs Grizzly into a minimal Debian system without a service manager.
+# The Dockerfile makes its image with this script, and tests/package/run.sh its chroot.
+set -eu
+
+package=$(realpath "${1:?usage: install-package.sh PACKAGE.deb}")
+export DEBIAN_FRONTEND=noninteractive
+apt-get update -qq
+apt-get install -y -qq --no-install-recommends "$package"
+apt-get clean
