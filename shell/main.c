@@ -3,10 +3,15 @@
 #include <locale.h>
 
 #include "config.h"
+#include "shell/export/export.h"
+#include "shell/import/import.h"
 #include "shell/options.h"
 
 /* With --help among the arguments, run() gets no client. */
 static const struct subcommand subcommands[] = {
+    {"import", import_command},
+    {"export", export_command},
+    {"dump", dump_command},
     {NULL, NULL},
 };
 

@@ -11,7 +11,7 @@
 
 #define SLEEP_SLICE_MS 100 /* a signal that comes just before poll() is noticed this late */
 
-static volatile sig_atomic_t interrupted;
+static _Atomic int interrupted; /* an import reads it on two threads */
 
 enum shell_status shell_report(enum shell_status status, const char *fmt, ...)
 {

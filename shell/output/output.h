@@ -28,6 +28,7 @@ struct output_style {
 	const char *table;     /* of OUTPUT_INSERT; NULL: "table" */
 	size_t screen_width;   /* not 0: the file is a terminal, so cells wrap and control characters are escaped */
 	bool colours;
+	bool (*also_quote)(const char *text, size_t len); /* CSV and TSV: further texts that get quotes */
 };
 
 struct output {

@@ -18,7 +18,7 @@ static void put_hex(struct buf *out, const struct query_value *v)
 	buf_put_u8(out, '\'');
 }
 
-static void put_quoted(struct buf *out, const struct query_value *v, char quote)
+void value_put_quoted(struct buf *out, const struct query_value *v, char quote)
 {
 	buf_put_u8(out, quote);
 	for (size_t i = 0; i < v->data.len; i++) {
@@ -68,7 +68,7 @@ static bool needs_quotes(const char *text, size_t len, char separator, const cha
 void value_put_field(struct buf *out, const struct query_value *v, char separator, const char *null_text)
 {
 	if (v->type == QUERY_TEXT && needs_quotes(v->data.bytes, v->data.len, separator, null_text))
-		put_quoted(out, v, '"');
+		value_put_quoted(out, v, '"');
 	else
 		value_put_plain(out, v, null_text);
 }
@@ -81,7 +81,7 @@ void value_put_sql(struct buf *out, const struct query_value *v)
 		value_put_plain(out, v, "NULL");
 	} else if (screen_is_text(v->data.bytes, v->data.len) &&
 		   memmem(v->data.bytes, v->data.len, "\r\n", 2) == NULL) {
-		put_quoted(out, v, '\'');
+		value_put_quoted(out, v, '\'');
 	} else { /* SQL text cannot hold these bytes, and sqlite3 drops a CR at a line's end */
 		buf_puts(out, "CAST(");
 		put_hex(out, v);

@@ -8,6 +8,8 @@
 
 /* Numbers exact, Inf and -Inf, text as it is, a blob as x'00ff', NULL as null_text. */
 void value_put_plain(struct buf *out, const struct query_value *v, const char *null_text);
+/* A text between quotes; those inside are doubled. */
+void value_put_quoted(struct buf *out, const struct query_value *v, char quote);
 /* A field of RFC 4180. Text is quoted also if it is empty, equals null_text, or has a blank at either end. */
 void value_put_field(struct buf *out, const struct query_value *v, char separator, const char *null_text);
 /* An SQL expression that gives the same value and type. */

@@ -8,6 +8,7 @@ travels from machine to machine, the absolute figure does not.
 
 import argparse
 import json
+import keyword
 import os
 import shutil
 import signal
@@ -24,6 +25,7 @@ import federation  # noqa: E402
 import flood  # noqa: E402
 import greedy  # noqa: E402
 import guarded  # noqa: E402
+import imports  # noqa: E402
 import large  # noqa: E402
 from cluster import BenchError, Client, Cluster, cpu_seconds, memory_kib  # noqa: E402
 from postgres import Postgres  # noqa: E402
@@ -335,6 +337,9 @@ class Bench:
             out.append({"connections": connections, "rows_per_s": rows, "ours": mine, "ratio": ratio})
         self.results["bulk"] = {"runs": out, "sqlite": in_process}
 
+    def import_(self):
+        imports.measure(self)
+
     def lag(self):
         replica = self.cluster.replica_nodes()[0]
         out = {}
@@ -547,7 +552,7 @@ class Bench:
 
     STANDALONE = ("disk", "store", "pipeline", "catchup", "snapshot", "add-replica", "federation", "flood",
                   "greedy", "guarded", "hosts", "large")
-    CLUSTERED = ("memory", "reads", "writes", "bulk", "lag", "failover", "restart")
+    CLUSTERED = ("memory", "reads", "writes", "bulk", "lag", "failover", "restart", "import")
 
     def run(self):
         wanted = self.args.only or list(self.STANDALONE + self.CLUSTERED)
@@ -583,7 +588,7 @@ class Bench:
 
     def run_one(self, name, failed):
         try:
-            getattr(self, name.replace("-", "_"))()
+            getattr(self, name.replace("-", "_") + "_" * keyword.iskeyword(name))()
         except (BenchError, OSError, subprocess.TimeoutExpired) as e:
             print("\n%s: FAILED: %s" % (name, e), flush=True)
             self.results[name] = {"error": str(e)}

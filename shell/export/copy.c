@@ -1,0 +1,241 @@
+/* copy.c - see copy.h. */
+#include "shell/export/copy.h"
+
+#include <errno.h>
+
+#include "common/query/sql_tokens.h"
+#include "shell/output/value_text.h"
+#include "shell/transfer/copy_steps.h"
+
+/* ---- writing */
+
+static bool check_written(struct copy *c, bool ok)
+{
+	if (!ok && c->db != NULL)
+		errmsg_set(c->em, DB_IO, "cannot write: %s", sqlite3_errmsg(c->db));
+	else if (!ok)
+		errmsg_errno(c->em, errno, "cannot write");
+	return ok;
+}
+
+static bool put_statement(struct copy *c, const char *sql)
+{
+	sqlite3_stmt *stmt = NULL;
+	bool ok;
+
+	if (c->db == NULL) /* the text of a view or an index may end within a comment */
+		return check_written(c, fprintf(c->text, "%s%s;\n", sql, strstr(sql, "--") != NULL ? "\n" : "") >= 0);
+	ok = check_written(c, sqlite3_prepare_v2(c->db, sql, -1, &stmt, NULL) == SQLITE_OK &&
+				  sqlite3_step(stmt) == SQLITE_DONE);
+	sqlite3_finalize(stmt);
+	return ok;
+}
+
+static bool end_sql(struct copy *c, const char *ending)
+{
+	buf_put(&c->sql, ending, strlen(ending) + 1);
+	if (c->sql.failed)
+		errmsg_set(c->em, DB_NOMEM, "out of memory");
+	return !c->sql.failed;
+}
+
+static void begin_sql(struct copy *c, const char *verb)
+{
+	buf_clear(&c->sql);
+	buf_puts(&c->sql, verb);
+	sql_put_identifier(&c->sql, c->table, strlen(c->table));
+}
+
+/* columns: a list for INSERT; NULL: all. */
+static bool begin_rows(struct copy *c, const char *columns, size_t count)
+{
+	begin_sql(c, "INSERT INTO ");
+	if (columns != NULL)
+		buf_printf(&c->sql, "(%s)", columns);
+	buf_puts(&c->sql, " VALUES(");
+	c->insert_len = c->sql.len;
+	if (c->db == NULL)
+		return true;
+	for (size_t i = 1; i < count; i++)
+		buf_puts(&c->sql, "?,");
+	sqlite3_finalize(c->insert);
+	c->insert = NULL;
+	return end_sql(c, "?)") && check_written(c, sqlite3_prepare_v2(c->db, (const char *)c->sql.data, -1, &c->insert,
+								       NULL) == SQLITE_OK);
+}
+
+static int bind_value(sqlite3_stmt *stmt, int index, const struct query_value *v)
+{
+	if (v->type == QUERY_TEXT)
+		return sqlite3_bind_text(stmt, index, v->data.len > 0 ? v->data.bytes : "", (int)v->data.len,
+					 SQLITE_STATIC);
+	if (v->type == QUERY_BLOB)
+		return sqlite3_bind_blob(stmt, index, v->data.len > 0 ? v->data.bytes : "", (int)v->data.len,
+					 SQLITE_STATIC);
+	if (v->type == QUERY_REAL)
+		return sqlite3_bind_double(stmt, index, v->real);
+	return v->type == QUERY_INTEGER ? sqlite3_bind_int64(stmt, index, v->integer) : sqlite3_bind_null(stmt, index);
+}
+
+static bool put_row(void *arg, const struct query_value *values, size_t count)
+{
+	struct copy *c = arg;
+
+	c->rows += strcmp(c->table, "sqlite_sequence") != 0;
+	if (c->db != NULL) {
+		int rc = sqlite3_reset(c->insert);
+
+		for (size_t i = 0; i < count && rc == SQLITE_OK; i++)
+			rc = bind_value(c->insert, (int)i + 1, &values[i]);
+		return check_written(c, rc == SQLITE_OK && sqlite3_step(c->insert) == SQLITE_DONE);
+	}
+	c->sql.len = c->insert_len;
+	for (size_t i = 0; i < count; i++) {
+		value_put_sql(&c->sql, &values[i]);
+		buf_put_u8(&c->sql, i + 1 < count ? ',' : ')');
+	}
+	return end_sql(c, ";\n") && check_written(c, fputs((const char *)c->sql.data, c->text) >= 0);
+}
+
+static bool begin(struct copy *c)
+{
+	c->has_begun = true;
+	return put_statement(c, "PRAGMA foreign_keys=OFF") && put_statement(c, "BEGIN TRANSACTION");
+}
+
+static enum db_err finish(struct copy *c)
+{
+	sqlite3_finalize(c->insert);
+	if (c->em->err == DB_OK && c->has_begun)
+		put_statement(c, "COMMIT");
+	buf_fini(&c->steps);
+	buf_fini(&c->sql);
+	return c->em->err;
+}
+
+/* ---- tables */
+
+static bool keep_step(void *arg, const struct query_value *values, size_t count)
+{
+	struct buf *steps = arg;
+
+	for (size_t i = 0; i < STEP_COLUMN_COUNT; i++) {
+		if (i < count && values[i].type == QUERY_TEXT && values[i].data.len > 0)
+			buf_put(steps, values[i].data.bytes, strnlen(values[i].data.bytes, values[i].data.len));
+		buf_put_u8(steps, '\0');
+	}
+	return !steps->failed;
+}
+
+static bool next_step(const struct buf *steps, size_t *at, const char *step[STEP_COLUMN_COUNT])
+{
+	if (*at == steps->len)
+		return false;
+	for (size_t i = 0; i < STEP_COLUMN_COUNT; i++) {
+		step[i] = (const char *)steps->data + *at;
+		*at += strlen(step[i]) + 1;
+	}
+	return true;
+}
+
+/* Writes the statements up to the next step with rows, and begins those. */
+static bool run_to_rows(struct copy *c, size_t column_count)
+{
+	const char *step[STEP_COLUMN_COUNT];
+
+	while (next_step(&c->steps, &c->next_step, step)) {
+		const char *columns = step[STEP_COLUMNS];
+
+		if (columns[0] != '\0') {
+			c->table = step[STEP_NAME];
+			return begin_rows(c, strstr(columns, "_rowid_,") == columns ? columns : NULL, column_count);
+		}
+		if (!put_statement(c, step[STEP_SQL]))
+			break;
+	}
+	return false;
+}
+
+static bool on_table_columns(void *arg, const char *const *names, size_t count)
+{
+	struct copy *c = arg;
+
+	(void)names;
+	return !c->has_begun || run_to_rows(c, count);
+}
+
+/* The first row of the answer is the schema's version. */
+static bool on_table_row(void *arg, const struct query_value *values, size_t count)
+{
+	struct copy *c = arg;
+
+	if (c->table != NULL)
+		return put_row(c, values, count);
+	if (values[0].integer == c->schema_version)
+		return begin(c);
+	errmsg_set(c->em, DB_BUSY, "the schema changed meanwhile; try again");
+	return false;
+}
+
+static void read_rows(struct copy *c)
+{
+	struct result_sink sink = {.columns = on_table_columns, .row = on_table_row, .arg = c};
+	const char *step[STEP_COLUMN_COUNT];
+	struct buf sql = {0};
+
+	buf_puts(&sql, "PRAGMA schema_version");
+	for (size_t at = 0; next_step(&c->steps, &at, step);)
+		if (step[STEP_COLUMNS][0] != '\0')
+			buf_printf(&sql, ";%s", step[STEP_SQL]);
+	if (sql.failed)
+		errmsg_set(c->em, DB_NOMEM, "out of memory");
+	else if (remote_query(c->client, &sink, c->em, "%.*s", (int)sql.len, sql.data) == DB_OK)
+		run_to_rows(c, 0);
+	buf_fini(&sql);
+}
+
+enum db_err copy_tables(struct copy *c, char *const *tables, size_t count)
+{
+	char *query = copy_steps_query(tables, count, c->db != NULL);
+
+	if (query == NULL)
+		return errmsg_set(c->em, DB_NOMEM, "out of memory");
+	for (size_t i = 0; i < count; i++)
+		if (remote_integer(c->client, c->em, "SELECT 1 FROM sqlite_schema WHERE tbl_name LIKE %Q", tables[i]) ==
+			0 &&
+		    c->em->err == DB_OK)
+			errmsg_set(c->em, DB_NOTFOUND, "no such table: %s", tables[i]);
+	c->schema_version = remote_integer(c->client, c->em, "PRAGMA schema_version");
+	if (remote_query(c->client, &(struct result_sink){.row = keep_step, .arg = &c->steps}, c->em, "%s", query) ==
+	    DB_OK)
+		read_rows(c);
+	sqlite3_free(query);
+	return finish(c);
+}
+
+/* ---- a query */
+
+static bool on_query_columns(void *arg, const char *const *names, size_t count)
+{
+	struct copy *c = arg;
+
+	begin_sql(c, "CREATE TABLE IF NOT EXISTS ");
+	for (size_t i = 0; i < count; i++) {
+		for (size_t earlier = 0; earlier < i; earlier++)
+			if (strcasecmp(names[earlier], names[i]) == 0)
+				errmsg_set(c->em, DB_INVALID, "two columns are named \"%s\"; rename one with AS",
+					   names[i]);
+		buf_puts(&c->sql, i == 0 ? "(" : ", ");
+		sql_put_identifier(&c->sql, names[i], strlen(names[i]));
+	}
+	return c->em->err == DB_OK && end_sql(c, ")") && begin(c) && put_statement(c, (const char *)c->sql.data) &&
+	       begin_rows(c, NULL, count);
+}
+
+enum db_err copy_query(struct copy *c, const char *query, const char *table)
+{
+	c->table = table;
+	remote_query(c->client, &(struct result_sink){.columns = on_query_columns, .row = put_row, .arg = c}, c->em,
+		     "%s", query);
+	return finish(c);
+}

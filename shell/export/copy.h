@@ -1,0 +1,36 @@
+/*
+ * copy.h - copies tables with their schema, or a query's result, out of the cluster: as SQL text or into a SQLite file.
+ *
+ * One request reads the steps (shell/transfer/copy_steps.h), a second one all rows, and so from one snapshot.
+ */
+#ifndef GRIZZLY_SHELL_EXPORT_COPY_H
+#define GRIZZLY_SHELL_EXPORT_COPY_H
+
+#include <sqlite3.h>
+
+#include "shell/transfer/remote.h"
+
+/* Set client, em, and one of text and db; all else is zero. */
+struct copy {
+	struct client *client;
+	FILE *text;
+	sqlite3 *db;
+	struct errmsg *em;
+	uint64_t rows;
+	/* The rest is private. */
+	struct buf steps;       /* their texts, each with a NUL */
+	size_t next_step;       /* in steps */
+	int64_t schema_version; /* when the steps were read */
+	bool has_begun;
+	const char *table;    /* that is being filled */
+	struct buf sql;       /* the INSERT for it */
+	size_t insert_len;    /* of sql, up to its values */
+	sqlite3_stmt *insert; /* the same, in db */
+};
+
+/* tables: as for copy_steps_query(). DB_BUSY: the schema changed between the two requests. */
+enum db_err copy_tables(struct copy *c, char *const *tables, size_t count);
+/* Makes a table of the query's result. */
+enum db_err copy_query(struct copy *c, const char *query, const char *table);
+
+#endif

@@ -1,0 +1,238 @@
+/* export.c - the command lines of export and dump, and the choice of the writer; see export.h. */
+#include "shell/export/export.h"
+
+#include <getopt.h>
+#include <inttypes.h>
+#include <unistd.h>
+
+#include "common/query/sql_text.h"
+#include "common/query/sql_tokens.h"
+#include "shell/export/copy.h"
+#include "shell/export/export_rows.h"
+#include "shell/export/whole_file.h"
+#include "shell/transfer/file_format.h"
+
+#define ATTEMPTS_MAX 3 /* a file is begun again when a failover cuts the answer and the rows have changed */
+
+struct export_job {
+	struct client *client;
+	char **subjects; /* tables, or one query */
+	size_t subject_count;
+	const char *path;  /* NULL: stdout */
+	const char *table; /* the name for a query's result in SQL; NULL: not given */
+	enum file_format format;
+	bool is_dump, bom, no_header, help;
+	char *query; /* NULL: tables are copied with their schema */
+	uint64_t rows;
+};
+
+static void print_help(void)
+{
+	puts("Usage: grizzly export [OPTION]... TABLE|SQL\n"
+	     "       grizzly dump [OPTION]... [TABLE]...\n"
+	     "export writes the rows of a table or a query. dump writes tables with their\n"
+	     "indexes and triggers, or the whole database. Both read one snapshot.\n"
+	     "\n"
+	     "  -o, --output FILE  appears only when it is whole; FILE.gz is compressed\n"
+	     "  --format FORMAT    default: by FILE's extension, else csv; for dump sql\n"
+	     "  --csv --tsv --json --jsonl --sql --sqlite   the formats, in short\n"
+	     "  --bom              begin CSV with a byte-order mark, for Excel\n"
+	     "  --no-header        leave out the names in CSV\n"
+	     "  --table NAME       the table for a query's rows in sql and sqlite (result)\n"
+	     "\n"
+	     "grizzly --help lists the options of the connection.");
+}
+
+static enum shell_status parse_options(struct export_job *e, int argc, char **argv)
+{
+	static const struct option known[] = {{"output", required_argument, NULL, 'o'},
+					      {"format", required_argument, NULL, 'f'},
+					      {"table", required_argument, NULL, 't'},
+					      {"bom", no_argument, NULL, 'b'},
+					      {"no-header", no_argument, NULL, 'N'},
+					      {"help", no_argument, NULL, 'h'},
+					      {"csv", no_argument, NULL, 'f'},
+					      {"tsv", no_argument, NULL, 'f'},
+					      {"json", no_argument, NULL, 'f'},
+					      {"jsonl", no_argument, NULL, 'f'},
+					      {"sql", no_argument, NULL, 'f'},
+					      {"sqlite", no_argument, NULL, 'f'},
+					      {NULL, 0, NULL, 0}};
+	int letter, index = 0;
+
+	optind = 0; /* the shell may have parsed another command before */
+	while ((letter = getopt_long(argc, argv, ":ho:", known, &index)) != -1) {
+		const char *value = optarg != NULL ? optarg : known[index].name;
+
+		if (letter == '?' || letter == ':')
+			return shell_report(SHELL_USAGE, "%s %s; try export --help",
+					    letter == '?' ? "unknown option" : "a value must follow", argv[optind - 1]);
+		if (letter == 'f' && (e->format = file_format_named(value)) == FILE_UNKNOWN)
+			return shell_report(SHELL_USAGE, "unknown format \"%s\"; try export --help", value);
+		if (letter == 'o')
+			e->path = strcmp(value, "-") != 0 ? value : NULL;
+		if (letter == 't')
+			e->table = value;
+		e->bom |= letter == 'b';
+		e->no_header |= letter == 'N';
+		e->help |= letter == 'h';
+	}
+	e->subjects = argv + optind;
+	e->subject_count = argc - optind;
+	if (e->format == FILE_UNKNOWN && e->path != NULL)
+		e->format = file_format_of_path(e->path);
+	if (e->format == FILE_UNKNOWN)
+		e->format = e->is_dump ? FILE_SQL : FILE_CSV;
+	return SHELL_OK;
+}
+
+static const char *usage_error(const struct export_job *e)
+{
+	if (!e->is_dump && e->subject_count != 1)
+		return "usage: export [OPTION]... TABLE|SQL [-o FILE]; put a query in quotes";
+	if (e->is_dump && !file_format_has_schema(e->format))
+		return "dump writes sql or sqlite; export writes a table in other formats";
+	if ((e->bom || e->no_header) && e->format != FILE_CSV && e->format != FILE_TSV)
+		return "--bom and --no-header are for CSV and TSV";
+	if (e->table != NULL && (e->is_dump || !file_format_has_schema(e->format)))
+		return "--table is for export as sql or sqlite";
+	if (e->format == FILE_SQLITE && (e->path == NULL || whole_file_is_gzip(e->path)))
+		return "a SQLite file needs -o FILE, without .gz";
+	return NULL;
+}
+
+static bool is_one_read(const char *sql, const char *end)
+{
+	enum sql_verb verb = sql_verb(sql, end);
+
+	/* The verb behind WITH and its tables is the first one that follows a parenthesis. */
+	for (struct sql_lexer l = {sql, end}; verb == SQL_VERB_WITH && l.p < end;) {
+		const char *behind = sql_skip_parentheses(sql_skip_space(l.p, end), end);
+		struct query_error malformed;
+		struct sql_token t;
+
+		if (behind != NULL) {
+			l.p = sql_skip_space(behind, end);
+			verb = sql_verb(l.p, end) != SQL_VERB_OTHER ? sql_verb(l.p, end) : verb;
+		} else if (sql_token_next(&l, &t, &malformed) != QUERY_OK || t.kind == SQL_TOKEN_END ||
+			   sql_token_is_mark(&t, '(')) {
+			break;
+		}
+	}
+	return verb == SQL_VERB_READING && !sql_looks_several(sql, end);
+}
+
+/* Decides whether the subject is a table or a query, and sets e->query. */
+static enum db_err find_query(struct export_job *e, struct errmsg *em)
+{
+	const char *subject = e->subjects[0], *end = subject + strlen(subject);
+
+	if (file_format_has_schema(e->format) && e->table == NULL &&
+	    remote_integer(e->client, em, "SELECT 1 FROM pragma_table_list(%Q) WHERE type <> 'view'", subject) != 0)
+		return DB_OK;
+	if (remote_exists(e->client, subject, em)) {
+		e->query = sqlite3_mprintf("SELECT * FROM \"%w\"", subject);
+		e->table = e->table != NULL ? e->table : subject;
+	} else if (em->err != DB_OK) {
+		return em->err;
+	} else if (is_one_read(sql_skip_blank(subject, end), end)) {
+		e->query = sqlite3_mprintf("%s", subject);
+	} else {
+		return errmsg_set(em, DB_NOTFOUND, "no such table, and not a single SELECT: %s", subject);
+	}
+	return e->query != NULL ? DB_OK : errmsg_set(em, DB_NOMEM, "out of memory");
+}
+
+/* SQLite would apply the journal of the file that is replaced to the new file. */
+static bool has_journal(const char *path, const char *suffix)
+{
+	char journal[PATH_MAX + 16];
+
+	snprintf(journal, sizeof(journal), "%s%s", path, suffix);
+	return access(journal, F_OK) == 0;
+}
+
+static enum db_err open_database(sqlite3 **db, const char *path, const struct whole_file *file, struct errmsg *em)
+{
+	if (file->temporary[0] == '\0')
+		return errmsg_set(em, DB_INVALID, "a SQLite file cannot be written to a pipe or a device");
+	if (has_journal(path, "-wal") || has_journal(path, "-journal"))
+		return errmsg_set(em, DB_EXISTS, "%s has a journal and may be in use; choose another name", path);
+	if (sqlite3_open(file->temporary, db) != SQLITE_OK ||
+	    sqlite3_exec(*db, "PRAGMA journal_mode=OFF; PRAGMA synchronous=OFF", NULL, NULL, NULL) != SQLITE_OK)
+		return errmsg_set(em, DB_IO, "cannot write: %s", sqlite3_errmsg(*db));
+	return DB_OK;
+}
+
+static void write_copy(struct export_job *e, const struct whole_file *file, struct errmsg *em)
+{
+	struct copy copy = {.client = e->client, .text = file->stream, .em = em};
+
+	if (e->format == FILE_SQL || open_database(&copy.db, e->path, file, em) == DB_OK) {
+		if (e->query != NULL)
+			copy_query(&copy, e->query, e->table != NULL ? e->table : "result");
+		else
+			copy_tables(&copy, e->subjects, e->subject_count);
+	}
+	e->rows = copy.rows;
+	sqlite3_close(copy.db);
+}
+
+static void write_rows(struct export_job *e, FILE *file, struct errmsg *em)
+{
+	static const enum output_mode modes[] = {
+	    [FILE_CSV] = OUTPUT_CSV, [FILE_TSV] = OUTPUT_TSV, [FILE_JSON] = OUTPUT_JSON, [FILE_JSONL] = OUTPUT_JSONL};
+	struct output_style style = {.mode = modes[e->format], .header = e->no_header ? HEADER_OFF : HEADER_ON};
+
+	if (file == stdout && isatty(STDOUT_FILENO))
+		style.screen_width = SIZE_MAX; /* escapes control characters */
+	if (e->bom)
+		fputs("\xef\xbb\xbf", file);
+	export_rows(e->client, e->query, file, style, &e->rows, em);
+}
+
+static void write_file(struct export_job *e, struct errmsg *em)
+{
+	struct whole_file file;
+	int tried = 0;
+
+	do {
+		*em = (struct errmsg){0};
+		if (whole_file_open(&file, e->path, em) == DB_OK && file_format_has_schema(e->format))
+			write_copy(e, &file, em);
+		else if (em->err == DB_OK)
+			write_rows(e, file.stream, em);
+	} while (whole_file_close(&file, em) == DB_BUSY && file.temporary[0] != '\0' && ++tried < ATTEMPTS_MAX);
+}
+
+static enum shell_status run(struct export_job *e, int argc, char **argv)
+{
+	struct errmsg em = {0};
+	const char *misuse;
+
+	if (parse_options(e, argc, argv) != SHELL_OK)
+		return SHELL_USAGE;
+	if (e->help || e->client == NULL) {
+		print_help();
+		return SHELL_OK;
+	}
+	misuse = usage_error(e);
+	if (misuse != NULL)
+		return shell_report(SHELL_USAGE, "%s", misuse);
+	if (e->is_dump || find_query(e, &em) == DB_OK)
+		write_file(e, &em);
+	sqlite3_free(e->query);
+	if (em.err == DB_OK && e->path != NULL)
+		fprintf(stderr, "exported %" PRIu64 " row%s to %s\n", e->rows, e->rows == 1 ? "" : "s", e->path);
+	return remote_report(argv[0], &em);
+}
+
+enum shell_status export_command(struct client *client, int argc, char **argv)
+{
+	return run(&(struct export_job){.client = client}, argc, argv);
+}
+
+enum shell_status dump_command(struct client *client, int argc, char **argv)
+{
+	return run(&(struct export_job){.client = client, .is_dump = true}, argc, argv);
+}

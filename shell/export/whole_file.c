@@ -1,0 +1,78 @@
+/* whole_file.c - see whole_file.h. */
+#include "shell/export/whole_file.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <unistd.h>
+#include <zlib.h>
+
+bool whole_file_is_gzip(const char *path)
+{
+	const char *dot = strrchr(path, '.');
+
+	return dot != NULL && strcasecmp(dot, ".gz") == 0;
+}
+
+static ssize_t write_gzip(void *gzip, const char *bytes, size_t len)
+{
+	return gzfwrite(bytes, 1, len, gzip);
+}
+
+static int close_gzip(void *gzip)
+{
+	return gzclose(gzip) == Z_OK ? 0 : EOF;
+}
+
+/* On a descriptor of its own, so that fd can be synced after the stream is closed. */
+static FILE *open_stream(int fd, bool compress)
+{
+	int own = dup(fd);
+	gzFile gzip = compress ? gzdopen(own, "wb") : NULL;
+	FILE *stream = compress ? NULL : fdopen(own, "w");
+
+	if (gzip != NULL)
+		stream = fopencookie(gzip, "w", (cookie_io_functions_t){.write = write_gzip, .close = close_gzip});
+	if (stream == NULL && gzip != NULL)
+		gzclose(gzip);
+	else if (stream == NULL && own >= 0)
+		close(own);
+	return stream;
+}
+
+enum db_err whole_file_open(struct whole_file *f, const char *path, struct errmsg *em)
+{
+	struct stat old = {.st_mode = S_IFREG | 0666};
+
+	*f = (struct whole_file){.stream = stdout, .fd = -1};
+	if (path == NULL || strcmp(path, "/dev/stdout") == 0)
+		return DB_OK;
+	if (stat(path, &old) != 0 || realpath(path, f->path) == NULL)
+		snprintf(f->path, sizeof(f->path), "%s", path);
+	if (S_ISREG(old.st_mode)) {
+		snprintf(f->temporary, sizeof(f->temporary), "%s.part-%08x", f->path, arc4random());
+		f->fd = open(f->temporary, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, old.st_mode & 0666);
+	} else {
+		f->fd = open(path, O_WRONLY | O_CLOEXEC);
+	}
+	f->stream = f->fd >= 0 ? open_stream(f->fd, whole_file_is_gzip(path)) : NULL;
+	return f->stream != NULL ? DB_OK : errmsg_errno(em, errno, "cannot create %s", path);
+}
+
+enum db_err whole_file_close(struct whole_file *f, struct errmsg *em)
+{
+	bool failed = f->stream == NULL || ferror(f->stream);
+
+	if (f->stream != NULL)
+		failed |= (f->stream == stdout ? fflush(stdout) : fclose(f->stream)) != 0;
+	if (em->err == DB_OK &&
+	    (failed || (f->temporary[0] != '\0' && (fsync(f->fd) != 0 || rename(f->temporary, f->path) != 0))))
+		errmsg_errno(em, errno, "cannot write");
+	if (f->fd >= 0 && em->err != DB_OK && f->temporary[0] != '\0')
+		unlink(f->temporary);
+	if (f->fd >= 0)
+		close(f->fd);
+	return em->err;
+}

@@ -1,0 +1,25 @@
+/* whole_file.h - a file that gets its name only when it is whole and synced. A name that ends with .gz compresses it. */
+#ifndef GRIZZLY_SHELL_EXPORT_WHOLE_FILE_H
+#define GRIZZLY_SHELL_EXPORT_WHOLE_FILE_H
+
+#include <limits.h>
+#include <stdbool.h>
+#include <stdio.h>
+
+#include "common/base/err.h"
+
+struct whole_file {
+	FILE *stream;
+	char temporary[PATH_MAX + 16]; /* its name until then; "": it is stdout, a pipe or a device */
+	/* The rest is private. */
+	char path[PATH_MAX];
+	int fd;
+};
+
+bool whole_file_is_gzip(const char *path);
+/* path NULL: stdout. whole_file_close() must follow in any case. */
+enum db_err whole_file_open(struct whole_file *f, const char *path, struct errmsg *em);
+/* Gives the file its name, or removes it if em has an error. */
+enum db_err whole_file_close(struct whole_file *f, struct errmsg *em);
+
+#endif

@@ -1,0 +1,104 @@
+/* import.c - see import.h. */
+#include "shell/import/import.h"
+
+#include <stdlib.h>
+
+#include "shell/import/job.h"
+
+#define ATTEMPTS_MAX 3 /* the last batch of a killed import may commit after the next import has begun */
+
+/* "exports/cubs.csv.gz" gives "cubs". */
+static void name_after_file(char name[NAME_MAX + 1], const char *path)
+{
+	bool is_gzip = true;
+	char *dot;
+
+	snprintf(name, NAME_MAX + 1, "%s", basename(path));
+	while (is_gzip && (dot = strrchr(name, '.')) != NULL && dot > name) {
+		is_gzip = strcasecmp(dot, ".gz") == 0;
+		*dot = '\0';
+	}
+}
+
+static enum shell_status check_usage(const struct import_options *o, const struct input *in)
+{
+	if (o->csv_option != NULL && in->format != FILE_CSV && in->format != FILE_TSV)
+		return shell_report(SHELL_USAGE, "--%s is for CSV; if %s is that, add --format csv", o->csv_option,
+				    o->path);
+	if (o->rows_option != NULL && file_format_has_schema(in->format))
+		return shell_report(SHELL_USAGE, "--%s is for CSV and JSON, but %s is neither", o->rows_option,
+				    o->path);
+	if (o->table != NULL && in->format == FILE_SQL)
+		return shell_report(SHELL_USAGE, "%s is SQL, which names its tables itself", o->path);
+	if (!file_format_has_schema(in->format) && (o->table != NULL ? o->table[0] == '\0' : in->identity[0] != '/'))
+		return shell_report(SHELL_USAGE, "name the table: import %s TABLE", o->path);
+	return SHELL_OK;
+}
+
+static enum db_err attempt(struct job *job, struct errmsg *em)
+{
+	const struct import_options *o = &job->options;
+	struct input *in = &job->input;
+
+	*em = (struct errmsg){0};
+	loader_close(&job->loader);
+	if (loader_open(&job->loader, job->client, in->identity, o->table != NULL ? o->table : "", o->restart, em) !=
+	    DB_OK)
+		return em->err;
+	if (in->format == FILE_SQLITE)
+		import_database(job, em);
+	else if (in->format == FILE_SQL)
+		import_script(job, em);
+	else
+		import_rows(job, em);
+	progress_clear(&job->checking);
+	if (em->err == DB_OK)
+		input_check_unchanged(in, em);
+	return o->dry_run ? em->err : loader_finish(&job->loader, em);
+}
+
+static enum shell_status run(struct job *job)
+{
+	struct import_options *o = &job->options;
+	const char *shown = strcmp(o->path, "-") == 0 ? "standard input" : o->path;
+	enum shell_status status;
+	struct errmsg em = {0};
+
+	if (input_open(&job->input, o->path, o->format, o->encoding, &em) != DB_OK)
+		return remote_report(shown, &em);
+	if (check_usage(o, &job->input) != SHELL_OK)
+		return SHELL_USAGE;
+	if (o->table == NULL && !file_format_has_schema(job->input.format))
+		name_after_file(o->table = job->default_table, o->path);
+	for (int tried = 1; attempt(job, &em) == DB_BUSY; tried++)
+		if (tried == ATTEMPTS_MAX || o->restart)
+			break;
+	status = remote_report(shown, &em);
+	loader_print_summary(&job->loader, status == SHELL_OK && !o->dry_run);
+	return status;
+}
+
+enum shell_status import_command(struct client *client, int argc, char **argv)
+{
+	struct job *job = calloc(1, sizeof(*job));
+	enum shell_status status;
+
+	if (job == NULL)
+		return shell_report(SHELL_FAILED, "out of memory");
+	status = import_options_parse(&job->options, argc, argv);
+	if (status == SHELL_OK && (job->options.help || client == NULL)) {
+		import_options_print_help();
+	} else if (status == SHELL_OK) {
+		enum query_consistency chosen = client->consistency;
+
+		client->consistency = QUERY_LINEARIZABLE; /* the bookmark and the schema must be current */
+		job->client = client;
+		job->notes.to = stderr;
+		status = run(job);
+		loader_close(&job->loader);
+		input_close(&job->input);
+		client->consistency = chosen;
+	}
+	free(job);
+	return status;
+}

@@ -1,0 +1,178 @@
+/*
+ * import_database.c - imports a SQLite file, by the steps of copy_steps.h; see job.h.
+ *
+ * The steps are walked twice in one read transaction. The first walk reads every row and builds the schema in an empty
+ * database in memory, which finds damage, and collations or functions that only the file's own program has.
+ */
+#include <inttypes.h>
+
+#include "shell/import/job.h"
+
+struct database_job {
+	struct job *job;
+	sqlite3 *file, *trial;
+	sqlite3_stmt *steps;
+	bool is_checking;
+	uint64_t step_count;
+	struct buf row;
+};
+
+static enum db_err fail_reading(const struct database_job *d, struct errmsg *em)
+{
+	return errmsg_set(em, DB_CORRUPT, "SQLite cannot read it: %s", sqlite3_errmsg(d->file));
+}
+
+/* Returns NULL, or why a request cannot carry the value. */
+static const char *put_value(struct buf *out, sqlite3_stmt *row, int column)
+{
+	int type = sqlite3_column_type(row, column);
+	const void *bytes;
+	size_t len;
+
+	if (type == SQLITE_NULL)
+		buf_puts(out, "null");
+	else if (type == SQLITE_INTEGER)
+		json_put_int(out, sqlite3_column_int64(row, column));
+	else if (type == SQLITE_FLOAT)
+		json_put_real(out, sqlite3_column_double(row, column));
+	if (type != SQLITE_TEXT && type != SQLITE_BLOB)
+		return NULL;
+	bytes = type == SQLITE_TEXT ? sqlite3_column_text(row, column) : sqlite3_column_blob(row, column);
+	len = sqlite3_column_bytes(row, column);
+	if (out->len + len > RECORD_BYTES_MAX)
+		return "makes the row too large for an import";
+	if (type == SQLITE_BLOB)
+		json_put_blob(out, len > 0 ? bytes : "", len);
+	else if (bytes != NULL && text_stream_valid_len(bytes, len) == len)
+		json_put_string(out, bytes, len);
+	else
+		return "has text that is not UTF-8";
+	return NULL;
+}
+
+static enum db_err encode_row(struct database_job *d, sqlite3_stmt *row, const char *table, uint64_t number,
+			      struct errmsg *em)
+{
+	buf_clear(&d->row);
+	for (int i = 0; i < sqlite3_column_count(row); i++) {
+		const char *refusal;
+
+		buf_puts(&d->row, i > 0 ? "," : "");
+		refusal = put_value(&d->row, row, i);
+		if (refusal != NULL)
+			return errmsg_set(em, DB_INVALID,
+					  "table \"%s\", row %" PRIu64 ": column \"%s\" %s; "
+					  "`grizzly-supervisor restore` takes the file as it is",
+					  table, number, sqlite3_column_name(row, i), refusal);
+	}
+	return DB_OK;
+}
+
+static enum db_err begin_rows(struct database_job *d, const struct row_target *target, struct errmsg *em)
+{
+	sqlite3_stmt *count = NULL;
+
+	if (sqlite3_prepare_v2(d->file, "SELECT count(*) FROM pragma_index_list(?)", -1, &count, NULL) != SQLITE_OK ||
+	    sqlite3_bind_text(count, 1, target->table, -1, SQLITE_STATIC) != SQLITE_OK ||
+	    sqlite3_step(count) != SQLITE_ROW)
+		fail_reading(d, em);
+	else
+		loader_begin_rows(&d->job->loader, target, sqlite3_column_int(count, 0), em);
+	sqlite3_finalize(count);
+	return em->err;
+}
+
+static void copy_rows(struct database_job *d, const char *table, const char *select, const char *columns,
+		      struct errmsg *em)
+{
+	struct loader *loader = &d->job->loader;
+	sqlite3_stmt *rows = NULL;
+	int rc = sqlite3_prepare_v2(d->file, select, -1, &rows, NULL);
+	struct row_target target = {table, columns, sqlite3_column_count(rows), CONFLICT_STOP};
+
+	for (uint64_t number = 1; rows != NULL && em->err == DB_OK && (rc = sqlite3_step(rows)) == SQLITE_ROW;
+	     number++) {
+		if (encode_row(d, rows, table, number, em) != DB_OK)
+			break;
+		if (d->is_checking) {
+			loader->total += strcmp(table, "sqlite_sequence") != 0;
+			job_checked(d->job, loader->total, em);
+		} else if (number > 1 || begin_rows(d, &target, em) == DB_OK) {
+			loader_row(loader, &d->row, number, em);
+		}
+	}
+	if (em->err == DB_OK && rc != SQLITE_DONE)
+		fail_reading(d, em);
+	sqlite3_finalize(rows);
+}
+
+/* Executes the first statement alone: SQLite ignores what follows it in a schema, and the server will refuse it. */
+static void try_statement(struct database_job *d, const char *sql, struct errmsg *em)
+{
+	sqlite3_stmt *stmt = NULL;
+
+	if (sqlite3_prepare_v2(d->trial, sql, -1, &stmt, NULL) != SQLITE_OK || sqlite3_step(stmt) != SQLITE_DONE)
+		errmsg_set(em, DB_INVALID, "%s, in: %.100s; `grizzly-supervisor restore` takes the file as it is",
+			   sqlite3_errmsg(d->trial), sql);
+	sqlite3_finalize(stmt);
+}
+
+static void check_statement(struct database_job *d, const char *name, const char *sql, struct errmsg *em)
+{
+	struct job *job = d->job;
+
+	job_preview(job, "", sql, strlen(sql), ";");
+	try_statement(d, sql, em);
+	if (loader_is_replaying(&job->loader))
+		return;
+	if (name[0] != '\0' && remote_exists(job->client, name, em))
+		job_fail_exists(job, name, em);
+	if (strstr(sql, "PRAGMA user_version") == sql && remote_integer(job->client, em, "PRAGMA user_version") != 0)
+		notes_add(&job->notes, NULL, NULL, "the file's user_version replaces the database's");
+}
+
+static enum db_err walk(struct database_job *d, struct errmsg *em)
+{
+	int rc = SQLITE_DONE;
+
+	for (d->step_count = 0; em->err == DB_OK && (rc = sqlite3_step(d->steps)) == SQLITE_ROW; d->step_count++) {
+		const char *name = (const char *)sqlite3_column_text(d->steps, STEP_NAME);
+		const char *sql = (const char *)sqlite3_column_text(d->steps, STEP_SQL);
+		const char *columns = (const char *)sqlite3_column_text(d->steps, STEP_COLUMNS);
+
+		if (name == NULL || sql == NULL || columns == NULL)
+			errmsg_set(em, DB_CORRUPT, "its schema is damaged");
+		else if (columns[0] != '\0')
+			copy_rows(d, name, sql, columns, em);
+		else if (d->is_checking)
+			check_statement(d, name, sql, em);
+		else if (name[0] == '\0' || loader_expect(&d->job->loader, name, false, em) == DB_OK)
+			loader_statement(&d->job->loader, sql, strlen(sql), 0, em);
+	}
+	if (em->err == DB_OK && rc != SQLITE_DONE)
+		fail_reading(d, em);
+	sqlite3_reset(d->steps);
+	return em->err;
+}
+
+enum db_err import_database(struct job *job, struct errmsg *em)
+{
+	struct database_job d = {.job = job, .file = job->input.db, .is_checking = true};
+	char *table = job->options.table, *query = copy_steps_query(&table, table != NULL, true);
+
+	job->loader.sender.line_word = "row";
+	if (query == NULL || sqlite3_open(":memory:", &d.trial) != SQLITE_OK)
+		errmsg_set(em, DB_NOMEM, "out of memory");
+	else if (sqlite3_prepare_v2(d.file, query, -1, &d.steps, NULL) != SQLITE_OK)
+		fail_reading(&d, em);
+	else if (walk(&d, em) == DB_OK && d.step_count == 0)
+		errmsg_set(em, DB_NOTFOUND, "the file has no table %s", table != NULL ? table : "at all");
+	d.is_checking = false;
+	if (job_may_write(job, em) && loader_ignore_foreign_keys(&job->loader, em) == DB_OK)
+		walk(&d, em);
+	sqlite3_finalize(d.steps);
+	sqlite3_close(d.trial);
+	sqlite3_free(query);
+	buf_fini(&d.row);
+	return em->err;
+}

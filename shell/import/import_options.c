@@ -1,0 +1,173 @@
+/* import_options.c - see import_options.h. */
+#include "shell/import/import_options.h"
+
+#include <getopt.h>
+
+#include "common/base/json_reader.h"
+
+/* The letters only tell the options apart. */
+#define CSV_OPTIONS  "sKRHNbq"
+#define ROWS_OPTIONS CSV_OPTIONS "tDdac"
+
+static const struct option known[] = {
+    {"format", required_argument, NULL, 'f'},
+    {"encoding", required_argument, NULL, 'e'},
+    {"dry-run", no_argument, NULL, 'n'},
+    {"strict", no_argument, NULL, 'S'},
+    {"restart", no_argument, NULL, 'r'},
+    {"help", no_argument, NULL, 'h'},
+    {"csv", no_argument, NULL, 'C'},
+    {"type", required_argument, NULL, 't'},
+    {"date", required_argument, NULL, 'D'},
+    {"decimal", required_argument, NULL, 'd'},
+    {"alter", no_argument, NULL, 'a'},
+    {"on-conflict", required_argument, NULL, 'c'},
+    {"separator", required_argument, NULL, 's'},
+    {"skip", required_argument, NULL, 'K'},
+    {"skip-row", required_argument, NULL, 'R'},
+    {"header", no_argument, NULL, 'H'},
+    {"no-header", no_argument, NULL, 'N'},
+    {"keep-blanks", no_argument, NULL, 'b'},
+    {"no-quotes", no_argument, NULL, 'q'},
+    {NULL, 0, NULL, 0},
+};
+
+void import_options_print_help(void)
+{
+	puts("Usage: grizzly import [OPTION]... FILE|- [TABLE]\n"
+	     "Loads CSV, TSV, JSON, JSON Lines, SQL or a SQLite file, also compressed with gzip.\n"
+	     "TABLE defaults to the file's name; of a SQLite file it selects one table.\n"
+	     "The same command continues an import that was interrupted.\n"
+	     "\n"
+	     "  --dry-run           show the table, the notes and five rows; write nothing\n"
+	     "  --strict            stop if there is any note\n"
+	     "  --restart           begin at the first row again; deletes nothing\n"
+	     "  --format FORMAT     csv, tsv, json, jsonl or sql (default: by content)\n"
+	     "  --encoding NAME     such as cp1252 (default: UTF-8, or by byte-order mark)\n"
+	     "CSV and JSON:\n"
+	     "  --type COLUMN=TYPE  TEXT, INTEGER, REAL, NUMERIC, BLOB or ANY\n"
+	     "  --date COLUMN=FORM  make ISO dates of dmy, mdy, ymd, serial, epoch, epoch-ms\n"
+	     "  --decimal .|,       the decimal mark\n"
+	     "  --alter             add the columns that the table lacks\n"
+	     "  --on-conflict skip|replace   for rows whose key is in the table\n"
+	     "CSV:\n"
+	     "  --separator CHAR    one character, or tab (default: , ; tab or | by content)\n"
+	     "  --header, --no-header   the first line has the names, or is data\n"
+	     "  --skip N            ignore the first N lines\n"
+	     "  --skip-row N        leave out the row in line N; up to 64 times\n"
+	     "  --keep-blanks       keep blanks around unquoted values and names\n"
+	     "  --no-quotes         \" is an ordinary character\n"
+	     "\n"
+	     "grizzly --help lists the options of the connection.");
+}
+
+static const char *type_named(const char *name)
+{
+	static const char *const types[] = {"TEXT", "INTEGER", "INT", "REAL", "NUMERIC", "BLOB"};
+
+	for (size_t i = 0; i < sizeof(types) / sizeof(types[0]); i++)
+		if (strcasecmp(name, types[i]) == 0)
+			return types[i];
+	return strcasecmp(name, "ANY") == 0 ? "" : NULL;
+}
+
+static bool take_choice(struct plan_options *o, const char *value, bool is_type)
+{
+	const char *equals = strrchr(value, '=');
+	struct column_choice *choice;
+
+	if (equals == NULL || o->choice_count == COLUMN_CHOICES_MAX)
+		return false;
+	choice = &o->choices[o->choice_count++];
+	*choice = (struct column_choice){value, equals - value, type_named(equals + 1), date_form_named(equals + 1)};
+	return is_type ? choice->type != NULL : choice->date != DATE_NONE;
+}
+
+static bool take_count(uint64_t *count, const char *value)
+{
+	int64_t number = -1;
+	bool is_number = json_parse_int(value, strlen(value), &number);
+
+	*count = number;
+	return is_number && number >= 0;
+}
+
+static bool take_separator(struct csv_options *o, const char *value)
+{
+	if (strcmp(value, "tab") == 0 || strcmp(value, "\\t") == 0)
+		value = "\t";
+	o->separator = value[0];
+	return strlen(value) == 1 && (uint8_t)value[0] < 0x80 && strchr("\"\r\n", value[0]) == NULL;
+}
+
+static bool take_value(struct import_options *o, int letter, const char *value)
+{
+	switch (letter) {
+	case 'f':
+		o->format = file_format_named(value);
+		return o->format != FILE_UNKNOWN;
+	case 'e':
+		o->encoding = value;
+		return true;
+	case 'd':
+		o->plan.decimal = value[0];
+		return strcmp(value, ".") == 0 || strcmp(value, ",") == 0;
+	case 'c':
+		o->on_conflict = strcmp(value, "skip") == 0 ? CONFLICT_SKIP : CONFLICT_REPLACE;
+		return o->on_conflict == CONFLICT_SKIP || strcmp(value, "replace") == 0;
+	case 's':
+		return take_separator(&o->csv, value);
+	case 'K':
+		return take_count(&o->csv.skip_lines, value);
+	case 'R':
+		return o->csv.skipped_row_count < SKIPPED_ROWS_MAX &&
+		       take_count(&o->csv.skipped_rows[o->csv.skipped_row_count++], value);
+	default:
+		return take_choice(&o->plan, value, letter == 't');
+	}
+}
+
+static void take_flag(struct import_options *o, int letter)
+{
+	o->dry_run |= letter == 'n';
+	o->strict |= letter == 'S';
+	o->restart |= letter == 'r';
+	o->help |= letter == 'h';
+	o->plan.alter |= letter == 'a';
+	o->plan.header_is_sure = o->csv.header |= letter == 'H';
+	o->csv.no_header |= letter == 'N';
+	o->csv.keep_blanks |= letter == 'b';
+	o->csv.no_quotes |= letter == 'q';
+	if (letter == 'C') /* as in sqlite3's .import */
+		o->format = FILE_CSV;
+}
+
+enum shell_status import_options_parse(struct import_options *o, int argc, char **argv)
+{
+	int letter, index = 0;
+
+	optind = 0; /* the shell may have parsed another command before */
+	while ((letter = getopt_long(argc, argv, ":h", known, &index)) != -1) {
+		if (letter == '?' || letter == ':')
+			return shell_report(SHELL_USAGE, "%s %s; try import --help",
+					    letter == '?' ? "unknown option" : "a value must follow", argv[optind - 1]);
+		if (optarg == NULL)
+			take_flag(o, letter);
+		else if (!take_value(o, letter, optarg))
+			return shell_report(SHELL_USAGE, "--%s cannot be \"%s\"; try import --help", known[index].name,
+					    optarg);
+		if (strchr(CSV_OPTIONS, letter) != NULL)
+			o->csv_option = known[index].name;
+		if (strchr(ROWS_OPTIONS, letter) != NULL)
+			o->rows_option = known[index].name;
+	}
+	if (!o->help && (argc - optind < 1 || argc - optind > 2))
+		return shell_report(SHELL_USAGE, "usage: import [OPTION]... FILE|- [TABLE]");
+	if (o->csv.header && o->csv.no_header)
+		return shell_report(SHELL_USAGE, "--header and --no-header exclude each other");
+	o->path = optind < argc ? argv[optind] : NULL;
+	o->table = optind + 1 < argc ? argv[optind + 1] : NULL;
+	if (o->format == FILE_TSV && o->csv.separator == 0)
+		o->csv.separator = '\t';
+	return SHELL_OK;
+}

@@ -1,0 +1,188 @@
+/* import_rows.c - imports CSV or JSON into one table: survey, plan, check, load. See job.h. */
+#include <stdlib.h>
+
+#include "common/query/sql_tokens.h"
+#include "shell/import/job.h"
+
+struct rows_job {
+	struct job *job;
+	struct records *records;
+	struct table table;
+	struct survey survey;
+	struct plan plan;
+	struct buf row, sql;
+};
+
+static bool take_column(void *arg, const struct query_value *values, size_t count)
+{
+	struct table *t = arg;
+	struct table_column *c;
+
+	if (count != 5 || t->column_count == COLUMNS_MAX)
+		return false;
+	c = &t->columns[t->column_count++];
+	*c = (struct table_column){remote_copy_text(&values[0]), remote_copy_text(&values[1]), values[2].integer != 0,
+				   values[3].integer != 0, values[4].integer != 0};
+	return c->name != NULL && c->type != NULL;
+}
+
+static enum db_err read_table(struct rows_job *r, struct errmsg *em)
+{
+	const char *name = r->job->options.table;
+
+	return remote_query(
+	    r->job->client, &(struct result_sink){.row = take_column, .arg = &r->table}, em,
+	    "SELECT name, type, \"notnull\", pk AND 'pk' NOT IN (SELECT origin FROM pragma_index_list(%Q)), "
+	    "hidden FROM pragma_table_xinfo(%Q) WHERE hidden <> 1",
+	    name, name);
+}
+
+static enum db_err survey_file(struct rows_job *r, struct errmsg *em)
+{
+	struct job *job = r->job;
+	struct input *in = &job->input;
+
+	if (text_stream_rewind(&in->text, em) != DB_OK)
+		return em->err;
+	if (in->format == FILE_JSON || in->format == FILE_JSONL)
+		r->records = json_records_open(&in->text, in->format == FILE_JSONL, &job->notes, em);
+	else
+		r->records = csv_records_open(&in->text, &job->options.csv, &job->notes, em);
+	if (r->records == NULL || r->records->rewind(r->records, em) != DB_OK)
+		return em->err;
+	while (r->records->next(r->records, em) && job_checked(job, r->survey.rows, em) == DB_OK)
+		survey_add_row(&r->survey, r->records);
+	progress_clear(&job->checking);
+	return em->err;
+}
+
+static void begin_statement(struct rows_job *r, const char *verb)
+{
+	r->sql.len = 0;
+	buf_puts(&r->sql, verb);
+	sql_put_identifier(&r->sql, r->job->options.table, strlen(r->job->options.table));
+}
+
+static void put_definition(struct buf *sql, const char *before, const struct planned_column *c)
+{
+	buf_puts(sql, before);
+	sql_put_identifier(sql, c->name, strlen(c->name));
+	if (c->type[0] != '\0')
+		buf_printf(sql, " %s", c->type);
+}
+
+static void end_statement(struct rows_job *r)
+{
+	job_preview(r->job, "", r->sql.data, r->sql.len, ";");
+	loader_prepare(&r->job->loader, (const char *)r->sql.data, r->sql.len);
+}
+
+/* CREATE TABLE, or ALTER TABLE for each new column. */
+static void prepare_table(struct rows_job *r)
+{
+	const struct planned_column *columns = r->plan.columns;
+
+	if (r->table.column_count == 0) {
+		begin_statement(r, "CREATE TABLE ");
+		for (size_t i = 0; i < r->plan.column_count; i++)
+			put_definition(&r->sql, i == 0 ? "(" : ", ", &columns[i]);
+		buf_put_u8(&r->sql, ')');
+		end_statement(r);
+		return;
+	}
+	for (size_t i = 0; i < r->plan.column_count; i++) {
+		if (columns[i].target == NULL && !columns[i].is_left_out) {
+			begin_statement(r, "ALTER TABLE ");
+			put_definition(&r->sql, " ADD COLUMN ", &columns[i]);
+			end_statement(r);
+		}
+	}
+}
+
+static enum db_err begin_rows(struct rows_job *r, struct errmsg *em)
+{
+	struct job *job = r->job;
+	struct row_target target = {.table = job->options.table, .on_conflict = job->options.on_conflict};
+	int64_t index_count = remote_integer(job->client, em,
+					     "SELECT count(*) FROM sqlite_schema WHERE tbl_name = %Q COLLATE NOCASE "
+					     "AND (type = 'index' OR rootpage = 0)",
+					     target.table);
+
+	r->sql.len = 0;
+	for (const struct planned_column *c = r->plan.columns; c < r->plan.columns + r->plan.column_count; c++) {
+		const char *name = c->target != NULL ? c->target->name : c->name;
+
+		if (c->is_left_out)
+			continue;
+		buf_puts(&r->sql, target.column_count++ > 0 ? ", " : "");
+		sql_put_identifier(&r->sql, name, strlen(name));
+	}
+	if (r->table.column_count > 0)
+		job_preview(job, "-- into the columns ", r->sql.data, r->sql.len, "");
+	buf_put_u8(&r->sql, '\0');
+	if (r->sql.failed)
+		return errmsg_set(em, DB_NOMEM, "out of memory");
+	target.columns = (const char *)r->sql.data;
+	job->loader.total = r->survey.rows;
+	return em->err != DB_OK ? em->err : loader_begin_rows(&job->loader, &target, index_count, em);
+}
+
+static bool next_row(struct rows_job *r, struct errmsg *em)
+{
+	buf_clear(&r->row);
+	return em->err == DB_OK && r->records->next(r->records, em) && plan_put_row(&r->plan, &r->row, em) == DB_OK;
+}
+
+/* Types that were chosen from the values fit them all; other types are tried on every row. */
+static void check_rows(struct rows_job *r, struct errmsg *em)
+{
+	bool all_fit = r->table.column_count == 0 && r->job->options.plan.choice_count == 0;
+
+	r->records->rewind(r->records, em);
+	for (uint64_t count = 0; (!all_fit || count < DRY_RUN_ROWS) && next_row(r, em); count++) {
+		if (count < DRY_RUN_ROWS)
+			job_preview(r->job, "-- ", r->row.data, r->row.len, "");
+		job_checked(r->job, count, em);
+	}
+}
+
+static void run(struct rows_job *r, struct errmsg *em)
+{
+	if (read_table(r, em) != DB_OK || survey_file(r, em) != DB_OK)
+		return;
+	r->plan.records = r->records;
+	r->plan.survey = &r->survey;
+	r->plan.table = &r->table;
+	r->plan.options = &r->job->options.plan;
+	r->plan.notes = &r->job->notes;
+	if (plan_make(&r->plan, em) != DB_OK)
+		return;
+	prepare_table(r);
+	if (begin_rows(r, em) == DB_OK)
+		check_rows(r, em);
+	if (!job_may_write(r->job, em))
+		return;
+	r->records->rewind(r->records, em);
+	for (uint64_t count = 0; count < r->survey.rows && next_row(r, em); count++)
+		loader_row(&r->job->loader, &r->row, r->records->line, em);
+}
+
+enum db_err import_rows(struct job *job, struct errmsg *em)
+{
+	struct rows_job *r = calloc(1, sizeof(*r));
+
+	if (r == NULL)
+		return errmsg_set(em, DB_NOMEM, "out of memory");
+	r->job = job;
+	run(r, em);
+	plan_fini(&r->plan);
+	records_free(r->records);
+	for (size_t i = 0; i < r->table.column_count; i++) {
+		free(r->table.columns[i].name);
+		free(r->table.columns[i].type);
+	}
+	buf_fini(&r->row);
+	buf_fini(&r->sql);
+	free(r);
+	return em->err;
+}

@@ -1,0 +1,223 @@
+/* loader.c - see loader.h. */
+#include "shell/import/load/loader.h"
+
+#include <inttypes.h>
+#include <xxhash.h>
+
+#include "common/base/clock.h"
+#include "common/query/sql_text.h"
+
+/* A batch should take the writer less than its first turn (master/turns.h). A row without indexes costs 1. */
+#define BATCH_COST_MAX  8000
+#define BATCH_BYTES_MAX ((size_t)640 << 10)
+#define INDEX_COST      3
+#define STATEMENT_COST  10
+
+#define OFFER_RESTART "--restart imports the file from its beginning, and deletes nothing"
+
+enum db_err loader_open(struct loader *l, struct client *c, const char *source, const char *target, bool restart,
+			struct errmsg *em)
+{
+	*l = (struct loader){.sender = {.client = c, .line_word = "line"}, .began_us = clock_mono_us()};
+	if (bookmark_read(&l->bookmark, c, source, target, em) == DB_OK && !restart)
+		l->start = l->bookmark.place;
+	return em->err;
+}
+
+void loader_close(struct loader *l)
+{
+	batch_fini(&l->batch);
+	sender_fini(&l->sender);
+	for (size_t i = 0; i < LOADER_SWITCHES; i++)
+		buf_fini(&l->switches[i]);
+}
+
+static const char *unit_of(const struct loader *l)
+{
+	return l->counts_statements ? "statement" : "row";
+}
+
+/* ---- what an earlier run has written */
+
+bool loader_is_replaying(const struct loader *l)
+{
+	return l->place.count < l->start.count;
+}
+
+enum db_err loader_expect(struct loader *l, const char *table, bool has_rows, struct errmsg *em)
+{
+	struct client *c = l->sender.client;
+	bool exists;
+
+	if (!loader_is_replaying(l))
+		return DB_OK;
+	exists = remote_exists(c, table, em);
+	if ((exists && (!has_rows || remote_integer(c, em, "SELECT 1 FROM \"%w\" LIMIT 1", table) != 0)) ||
+	    em->err != DB_OK)
+		return em->err;
+	return errmsg_set(em, DB_INVALID, "\"%s\" was %s after this file was imported; " OFFER_RESTART, table,
+			  exists ? "emptied" : "dropped");
+}
+
+static enum db_err fail_changed(struct errmsg *em)
+{
+	return errmsg_set(
+	    em, DB_INVALID,
+	    "the part of the file that was imported before has changed, or is read differently now; " OFFER_RESTART);
+}
+
+/* ---- batches */
+
+static enum db_err await_batch(struct loader *l, struct errmsg *em)
+{
+	if (!l->sender.is_running || sender_wait(&l->sender, em) != DB_OK)
+		return em->err;
+	if (l->target.on_conflict == CONFLICT_SKIP)
+		l->skipped += l->sent - l->committed - l->sender.rows_affected;
+	l->committed = l->sent;
+	if (l->total > 0)
+		progress_show(&l->progress, l->committed, unit_of(l), "committed",
+			      (double)l->committed / (double)l->total);
+	return DB_OK;
+}
+
+static enum db_err flush(struct loader *l, bool is_last, struct errmsg *em)
+{
+	bool is_large = l->batch.text.len > 2 * BATCH_BYTES_MAX;
+
+	if (await_batch(l, em) != DB_OK ||
+	    sender_start(&l->sender, &l->batch, &l->bookmark, l->place, is_last, em) != DB_OK)
+		return em->err;
+	l->sent = l->taken;
+	l->batch_cost = 0;
+	if (is_large) { /* hold the copies of only one huge row at a time */
+		await_batch(l, em);
+		sender_fini(&l->sender);
+	}
+	return em->err;
+}
+
+/* Moves the place over an item. True: the item is new, and the batch has room for it. */
+static bool admit(struct loader *l, const void *text, size_t len, bool is_row, struct errmsg *em)
+{
+	bool is_new = !loader_is_replaying(l);
+	bool is_full =
+	    l->batch_cost >= BATCH_COST_MAX || (l->batch_cost > 0 && l->batch.text.len + len > BATCH_BYTES_MAX);
+
+	if (interrupt_pending())
+		errmsg_set(em, DB_CLOSED, "interrupted");
+	if (em->err != DB_OK || (is_full && !l->is_one_request && flush(l, false, em) != DB_OK))
+		return false;
+	l->place = (struct place){l->place.count + 1, XXH3_64bits_withSeed(text, len, l->place.checksum)};
+	l->taken += is_row ? strcmp(l->target.table, "sqlite_sequence") != 0 : l->counts_statements;
+	if (!is_new) {
+		l->earlier = l->sent = l->committed = l->taken;
+		if (l->place.count == l->start.count && l->place.checksum != l->start.checksum)
+			fail_changed(em);
+		return false;
+	}
+	for (size_t i = 0; l->batch_cost == 0 && i < LOADER_SWITCHES; i++)
+		if (l->switches[i].len > 0)
+			loader_prepare(l, (const char *)l->switches[i].data, l->switches[i].len);
+	l->batch_cost += is_row ? l->row_cost : STATEMENT_COST;
+	return true;
+}
+
+void loader_prepare(struct loader *l, const char *sql, size_t len)
+{
+	batch_add_statement(&l->batch, sql, len, 0);
+}
+
+static enum db_err keep_switch(struct loader *l, const char *sql, size_t len, struct errmsg *em)
+{
+	static const char *const names[LOADER_SWITCHES] = {"foreign_keys",       "defer_foreign_keys",
+							   "legacy_alter_table", "recursive_triggers",
+							   "writable_schema",    "ignore_check_constraints"};
+
+	if (sql_verb(sql, sql + len) != SQL_VERB_PRAGMA ||
+	    (memchr(sql, '=', len) == NULL && memchr(sql, '(', len) == NULL))
+		return em->err;
+	for (size_t i = 0; i < LOADER_SWITCHES; i++) {
+		if (!sql_has_word(sql, sql + len, names[i]))
+			continue;
+		buf_clear(&l->switches[i]);
+		buf_put(&l->switches[i], sql, len);
+		if (l->switches[i].failed)
+			return errmsg_set(em, DB_NOMEM, "out of memory");
+	}
+	return em->err;
+}
+
+enum db_err loader_ignore_foreign_keys(struct loader *l, struct errmsg *em)
+{
+	static const char pragma[] = "PRAGMA foreign_keys=OFF";
+
+	return keep_switch(l, pragma, strlen(pragma), em);
+}
+
+enum db_err loader_statement(struct loader *l, const char *sql, size_t len, uint64_t line, struct errmsg *em)
+{
+	if (admit(l, sql, len, false, em))
+		batch_add_statement(&l->batch, sql, len, line);
+	return keep_switch(l, sql, len, em);
+}
+
+enum db_err loader_begin_rows(struct loader *l, const struct row_target *target, size_t index_count, struct errmsg *em)
+{
+	if (l->batch.insert.len > 0 && flush(l, false, em) != DB_OK)
+		return em->err;
+	l->target = *target;
+	l->row_cost = 1 + INDEX_COST * index_count;
+	return loader_expect(l, target->table, true, em);
+}
+
+enum db_err loader_row(struct loader *l, const struct buf *values, uint64_t line, struct errmsg *em)
+{
+	if (values->failed)
+		return errmsg_set(em, DB_NOMEM, "out of memory");
+	if (admit(l, values->data, values->len, true, em))
+		batch_add_row(&l->batch, &l->target, values, line);
+	return em->err;
+}
+
+enum db_err loader_finish(struct loader *l, struct errmsg *em)
+{
+	struct errmsg last = {0};
+
+	if (em->err == DB_OK && loader_is_replaying(l))
+		fail_changed(em);
+	if (em->err == DB_OK &&
+	    (l->batch.count > 0 || !l->bookmark.finished || l->bookmark.place.count != l->place.count))
+		flush(l, true, em);
+	if (await_batch(l, &last) != DB_OK)
+		*em = last;
+	progress_clear(&l->progress);
+	return em->err;
+}
+
+void loader_print_summary(const struct loader *l, bool succeeded)
+{
+	uint64_t count = l->committed - l->earlier - l->skipped;
+	double took_s = (double)(clock_mono_us() - l->began_us) / 1e6;
+	bool in_doubt = l->sent > l->committed && l->sender.client->outcome_unknown;
+	const char *target = l->bookmark.target;
+
+	if (!succeeded && l->committed == l->earlier && !in_doubt) {
+		fputs("nothing was written\n", stderr);
+	} else if (!succeeded) {
+		fprintf(stderr,
+			"%s%" PRIu64 " of %" PRIu64 " %ss are committed; the same command continues from there\n",
+			in_doubt ? "at least " : "", l->committed, l->total, unit_of(l));
+	} else {
+		fprintf(stderr, "imported %" PRIu64 " %s%s%s%s in %.1f s", count, unit_of(l), count == 1 ? "" : "s",
+			target[0] != '\0' ? " into " : "", target, took_s);
+		if (count >= BATCH_COST_MAX)
+			fprintf(stderr, " (%.0f %ss/s)", (double)count / took_s, unit_of(l));
+		if (l->skipped > 0)
+			fprintf(stderr, "; %" PRIu64 " skipped for a conflict", l->skipped);
+		if (l->earlier > 0)
+			fprintf(stderr, "; %" PRIu64 " already imported%s", l->earlier,
+				l->earlier == l->committed ? " (--restart imports them again)" : "");
+		fputc('\n', stderr);
+	}
+}

@@ -1,0 +1,57 @@
+/*
+ * loader.h - takes a file's rows and statements in their order and writes each exactly once, in batches.
+ *
+ * The caller always hands over the whole file. The loader passes over what the bookmark says is there already, and
+ * compares its checksum. Batches are small enough for other clients' writes to go on between them.
+ */
+#ifndef GRIZZLY_SHELL_IMPORT_LOAD_LOADER_H
+#define GRIZZLY_SHELL_IMPORT_LOAD_LOADER_H
+
+#include "shell/import/load/progress.h"
+#include "shell/import/load/sender.h"
+
+#define LOADER_SWITCHES 6 /* PRAGMAs that last until their request ends */
+
+struct loader {
+	/* The caller sets these after loader_open(). */
+	uint64_t total;         /* of rows, or of statements */
+	bool counts_statements; /* the file is SQL */
+	bool is_one_request;
+	/* The rest is private. */
+	struct bookmark bookmark;
+	struct place place, start; /* behind the last item taken; where this run begins to write */
+	struct batch batch;
+	struct sender sender;
+	struct row_target target;
+	size_t row_cost, batch_cost;
+	struct buf switches[LOADER_SWITCHES];              /* the last statement for each, to repeat in every batch */
+	uint64_t taken, earlier, sent, committed, skipped; /* counted as total is */
+	uint64_t began_us;
+	struct progress progress;
+};
+
+/* Reads the bookmark; with restart it is ignored. Borrows the arguments. loader_close() must follow in any case. */
+enum db_err loader_open(struct loader *l, struct client *c, const char *source, const char *target, bool restart,
+			struct errmsg *em);
+void loader_close(struct loader *l);
+
+/* Whether the next item was written by an earlier run. */
+bool loader_is_replaying(const struct loader *l);
+/* While replaying, fails if the table has been dropped, or, with has_rows, emptied. */
+enum db_err loader_expect(struct loader *l, const char *table, bool has_rows, struct errmsg *em);
+
+/* Before the first item: rows may come before the rows that they refer to. */
+enum db_err loader_ignore_foreign_keys(struct loader *l, struct errmsg *em);
+/* A statement that is not part of the file, for the first batch. */
+void loader_prepare(struct loader *l, const char *sql, size_t len);
+enum db_err loader_statement(struct loader *l, const char *sql, size_t len, uint64_t line, struct errmsg *em);
+/* Borrows the target's texts for the rows that follow. index_count: the table's indexes and triggers. */
+enum db_err loader_begin_rows(struct loader *l, const struct row_target *target, size_t index_count, struct errmsg *em);
+enum db_err loader_row(struct loader *l, const struct buf *values, uint64_t line, struct errmsg *em);
+
+/* Writes the rest unless em has an error, and waits for the batch that is under way. */
+enum db_err loader_finish(struct loader *l, struct errmsg *em);
+/* The last line on stderr: what was written. */
+void loader_print_summary(const struct loader *l, bool succeeded);
+
+#endif

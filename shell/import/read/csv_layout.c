@@ -1,0 +1,158 @@
+/* csv_layout.c - see csv_layout.h. */
+#include "shell/import/read/csv_layout.h"
+
+#include <strings.h>
+
+#include "shell/import/read/numeral.h"
+
+#define SAMPLE_ROWS 200
+
+struct sampled_row {
+	const char *start;
+	size_t count, filled; /* of fields */
+	bool first_filled, has_number, before_blank_row;
+	bool has_hash, is_comment; /* it begins with "#"; with "# " or "##" */
+};
+
+/* The first rows that are not empty, as one separator splits them. */
+struct sample {
+	struct sampled_row rows[SAMPLE_ROWS];
+	size_t count;
+	size_t width; /* the most frequent number of fields above 1; else 1 */
+	size_t score; /* 0: this is not the separator */
+};
+
+static struct sampled_row describe(const struct csv_row *row, const char *start)
+{
+	struct sampled_row r = {.start = start, .count = row->count, .filled = row->filled};
+
+	r.first_filled = row->cells[0].len > 0;
+	r.has_hash = *start == '#';
+	r.is_comment = r.has_hash && row->cells[0].len > 1 && (start[1] == ' ' || start[1] == '#');
+	for (size_t i = 0; i < row->count && !r.has_number; i++)
+		r.has_number = numeral_is_number(row->cells[i].text, row->cells[i].len);
+	return r;
+}
+
+static void rate(struct sample *sample)
+{
+	uint8_t rows_of_width[COLUMNS_MAX + 1] = {0};
+	size_t split = 0, above = 0, below = 0; /* rows that are split; others above and below the first of these */
+
+	sample->width = 1;
+	for (size_t i = 0; i < sample->count; i++) {
+		const struct sampled_row *r = &sample->rows[i];
+
+		if (r->is_comment)
+			continue;
+		if (r->count > 1 && ++rows_of_width[r->count] >= rows_of_width[sample->width])
+			sample->width = r->count;
+		split += r->count > 1;
+		above += split == 0 && !r->has_hash;
+		below += split > 0 && r->count == 1;
+	}
+	sample->score = split * SAMPLE_ROWS + rows_of_width[sample->width];
+	/* In a single column some values may have the character. */
+	if (above > 0 && (split < 2 || above > split + 1 || below * 4 > split)) {
+		sample->score = 0;
+		sample->width = 1;
+	}
+}
+
+static void take_sample(struct sample *sample, const struct csv_options *o, const struct text_stream *s,
+			struct csv_row *row)
+{
+	const char *p = s->p;
+
+	sample->count = 0;
+	for (; sample->count < SAMPLE_ROWS && csv_split(row, o, p, s->end, s->is_last) == CSV_ROW; p = row->next) {
+		if (row->filled > 0)
+			sample->rows[sample->count++] = describe(row, p);
+		else if (sample->count > 0)
+			sample->rows[sample->count - 1].before_blank_row = true;
+	}
+	rate(sample);
+}
+
+static enum db_err find_separator(struct csv_options *o, const struct text_stream *s, struct csv_row *row,
+				  struct errmsg *em)
+{
+	static const char separators[] = ",;\t|";
+	static const char *const names[] = {"','", "';'", "tab", "'|'"};
+	size_t best = 0, rival = 0, best_score = 0;
+	struct sample sample;
+
+	for (size_t i = 0; separators[i] != '\0'; i++) {
+		o->separator = separators[i];
+		take_sample(&sample, o, s, row);
+		if (sample.score > best_score) {
+			best_score = sample.score;
+			best = rival = i;
+		} else if (sample.score == best_score && best_score > 0) {
+			rival = i;
+		}
+	}
+	o->separator = separators[best];
+	if (rival != best)
+		return stop_at_line(em, s->line, "the separator may be %s or %s; choose one with --separator",
+				    names[best], names[rival]);
+	return DB_OK;
+}
+
+/* Excel's hint, a first line "sep=;". */
+static void take_separator_line(struct csv_options *o, struct text_stream *s)
+{
+	bool quoted = s->p < s->end && *s->p == '"';
+	const char *p = s->p + quoted;
+
+	if (s->end - p < 6 + quoted || strncasecmp(p, "sep=", 4) != 0 ||
+	    (p[5 + quoted] != '\r' && p[5 + quoted] != '\n'))
+		return;
+	if (o->separator == 0)
+		o->separator = p[4];
+	text_stream_advance(s, p + 5 + quoted);
+}
+
+/* Whether r, which is followed by another row, stands above the table. */
+static bool is_title(const struct sampled_row *r, size_t width)
+{
+	const struct sampled_row *next = r + 1;
+
+	if (width == 1)
+		return r->is_comment;
+	if (r->has_hash) /* "#,name" and "# x,y" above numbers are headers */
+		return r->count != width || r->filled == 1 || next->is_comment || (r->is_comment && !next->has_number);
+	if (r->count == 1)
+		return true;
+	if (r->count < width && r->before_blank_row)
+		return next->count == width && !next->has_number;
+	/* A spreadsheet pads its title with separators. */
+	if (r->filled > 1 || !r->first_filled || next->has_number)
+		return false;
+	return next->filled > (r->before_blank_row ? 1 : 2) ||
+	       (next->filled == 1 && next->before_blank_row && width > 2);
+}
+
+enum db_err csv_layout_find(struct csv_options *o, struct text_stream *s, struct csv_row *row, struct notes *notes,
+			    struct errmsg *em)
+{
+	struct tally titles = {0};
+	struct sample sample;
+
+	take_separator_line(o, s);
+	if (o->separator == 0 && find_separator(o, s, row, em) != DB_OK)
+		return em->err;
+	take_sample(&sample, o, s, row);
+	for (size_t i = 0; i + 1 < sample.count && is_title(&sample.rows[i], sample.width); i++) {
+		const char *start = sample.rows[i].start;
+
+		if ((o->header || o->no_header) && !sample.rows[i].is_comment)
+			break;
+		text_stream_advance(s, start);
+		tally_add(&titles, s->line, start, csv_line_end(start, s->end) - start);
+		text_stream_advance(s, sample.rows[i + 1].start);
+	}
+	notes_add(notes, NULL, &titles,
+		  "a title or comment above the table is skipped; if it has the names, use --header");
+	return DB_OK;
+}

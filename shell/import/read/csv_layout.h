@@ -1,0 +1,16 @@
+/*
+ * csv_layout.h - finds a CSV file's separator and where its table begins, from its first rows.
+ *
+ * The separator is the character that splits the most rows, and among equals the most rows into equally many fields.
+ */
+#ifndef GRIZZLY_SHELL_IMPORT_READ_CSV_LAYOUT_H
+#define GRIZZLY_SHELL_IMPORT_READ_CSV_LAYOUT_H
+
+#include "shell/import/read/csv_split.h"
+
+/* Sets o->separator unless it is set, and moves the stream over a line "sep=;", titles and comments, within its
+ * present window. row is scratch space. */
+enum db_err csv_layout_find(struct csv_options *o, struct text_stream *s, struct csv_row *row, struct notes *notes,
+			    struct errmsg *em);
+
+#endif

@@ -1,0 +1,195 @@
+/* csv_records.c - the rows of a CSV or TSV file, each as wide as the header; see records.h. */
+#include <inttypes.h>
+#include <stdlib.h>
+
+#include "shell/import/read/csv_layout.h"
+#include "shell/import/read/records.h"
+
+struct csv_records {
+	struct records records; /* first, so that one pointer is both */
+	struct csv_options options;
+	struct csv_row row;
+	uint64_t table_line; /* of the header, or of the first row if there is none */
+	bool header_quoted;
+};
+
+static enum db_err skip_to_line(struct text_stream *s, uint64_t line, struct errmsg *em)
+{
+	while (s->line < line && !(s->p == s->end && s->is_last)) {
+		const char *p = csv_line_end(s->p, s->end);
+
+		if (s->end - p >= 2 || s->is_last) {
+			p += p < s->end && *p == '\r';
+			p += p < s->end && *p == '\n';
+			text_stream_advance(s, p);
+		} else if (text_stream_more(s, em) != DB_OK) {
+			return em->err;
+		}
+	}
+	return DB_OK;
+}
+
+static void report(enum csv_outcome outcome, uint64_t line, struct errmsg *em)
+{
+	if (outcome == CSV_OPEN_QUOTE)
+		stop_at_line(em, line, "a quote in this row is never closed; close it, or use --no-quotes");
+	else if (outcome == CSV_TEXT_AFTER_QUOTE)
+		stop_at_line(em, line,
+			     "a quote in this row is left open, or one inside a value is not doubled (\"\"); "
+			     "mend it, or use --no-quotes");
+	else if (outcome == CSV_TOO_WIDE)
+		stop_at_line(em, line, "a table cannot have more than %d columns", COLUMNS_MAX);
+	else if (outcome == CSV_NOMEM)
+		errmsg_set(em, DB_NOMEM, "out of memory");
+}
+
+static bool split_next(struct csv_records *c, struct errmsg *em)
+{
+	struct text_stream *s = c->records.stream;
+	enum csv_outcome outcome;
+
+	while ((outcome = csv_split(&c->row, &c->options, s->p, s->end, s->is_last)) == CSV_MORE)
+		if (text_stream_more(s, em) != DB_OK)
+			return false;
+	c->records.line = s->line;
+	report(outcome, s->line, em);
+	return outcome == CSV_ROW;
+}
+
+static bool cut_nuls(struct csv_records *c, struct errmsg *em)
+{
+	c->row.filled = 0;
+	for (size_t i = 0; i < c->row.count; i++) {
+		if (records_cut_nul(&c->records, &c->row.cells[i], em) != DB_OK)
+			return false;
+		c->row.filled += c->row.cells[i].len > 0;
+	}
+	return true;
+}
+
+static bool is_skipped(const struct csv_records *c)
+{
+	for (size_t i = 0; i < c->options.skipped_row_count; i++)
+		if (c->options.skipped_rows[i] == c->records.line)
+			return true;
+	return false;
+}
+
+/* The next row that has a value. "" is one, unless the file quotes everything. */
+static bool read_row(struct csv_records *c, struct errmsg *em)
+{
+	struct text_stream *s = c->records.stream;
+
+	while (split_next(c, em)) {
+		bool has_nul = memchr(s->p, '\0', c->row.next - s->p) != NULL;
+
+		text_stream_advance(s, c->row.next);
+		if (is_skipped(c))
+			continue;
+		if (has_nul && !cut_nuls(c, em))
+			return false;
+		if (c->row.filled > 0 || (c->row.quoted > 0 && !c->header_quoted))
+			return true;
+	}
+	return false;
+}
+
+static enum db_err fit_to_header(struct csv_records *c, struct errmsg *em)
+{
+	struct records *r = &c->records;
+	size_t count = c->row.count;
+
+	for (size_t i = r->column_count; i < count; i++)
+		if (r->cells[i].len > 0)
+			return stop_at_line(em, r->line,
+					    "the row has %zu fields, but line %" PRIu64
+					    " has %zu; quote values that contain "
+					    "the separator, or use --skip-row %" PRIu64 ", --skip or --separator",
+					    count, c->table_line, r->column_count, r->line);
+	if (count >= r->column_count)
+		return DB_OK;
+	if (count == 1 && r->cells[0].len == 3 && memcmp(r->cells[0].text, "```", 3) == 0)
+		return stop_at_line(em, r->line, "a code fence (```) is not data; remove it");
+	if (!c->row.has_line_end && r->short_rows.count == 0)
+		return stop_at_line(em, r->line,
+				    "the file seems cut off after %zu of %zu fields; if it is whole, add a line end",
+				    count, r->column_count);
+	tally_add(&r->short_rows, r->line, r->cells[0].text, r->cells[0].len);
+	while (count < r->column_count)
+		r->cells[count++] = (struct cell){.text = ""};
+	return DB_OK;
+}
+
+static bool csv_next(struct records *r, struct errmsg *em)
+{
+	struct csv_records *c = (struct csv_records *)r;
+
+	if (!read_row(c, em))
+		return false;
+	r->all_quoted = r->all_quoted && c->row.quoted == c->row.count;
+	return fit_to_header(c, em) == DB_OK;
+}
+
+static enum db_err csv_rewind(struct records *r, struct errmsg *em)
+{
+	struct csv_records *c = (struct csv_records *)r;
+
+	r->short_rows.count = 0;
+	if (text_stream_rewind(r->stream, em) == DB_OK && skip_to_line(r->stream, c->table_line, em) == DB_OK &&
+	    r->header_line != 0)
+		read_row(c, em);
+	return em->err;
+}
+
+static void csv_free(struct records *r)
+{
+	struct csv_records *c = (struct csv_records *)r;
+
+	buf_fini(&c->row.unescaped);
+	free(c);
+}
+
+static enum db_err read_header(struct csv_records *c, struct notes *notes, struct errmsg *em)
+{
+	struct records *r = &c->records;
+	struct tally cut = {0};
+
+	if (!read_row(c, em))
+		return em->err != DB_OK ? em->err : errmsg_set(em, DB_INVALID, "the file is empty: no header, no rows");
+	c->table_line = r->line;
+	r->header_line = c->options.no_header ? 0 : r->line;
+	r->separator = c->options.separator;
+	r->all_quoted = c->header_quoted = c->row.quoted == c->row.count;
+	for (size_t i = 0; i < c->row.count; i++) {
+		const struct cell *name = &r->cells[i];
+
+		if (records_add_column(r, name->text, r->header_line != 0 ? name->len : 0, em) != DB_OK)
+			return em->err;
+		if (name->blanks_cut && r->header_line != 0)
+			tally_add(&cut, r->line, name->text, name->len);
+	}
+	notes_add(notes, NULL, &cut, "blanks around a name are cut; --keep-blanks keeps them");
+	return DB_OK;
+}
+
+struct records *csv_records_open(struct text_stream *s, const struct csv_options *options, struct notes *notes,
+				 struct errmsg *em)
+{
+	struct csv_records *c = calloc(1, sizeof(*c));
+
+	if (c == NULL) {
+		errmsg_set(em, DB_NOMEM, "out of memory");
+		return NULL;
+	}
+	c->records.rewind = csv_rewind;
+	c->records.next = csv_next;
+	c->records.free = csv_free;
+	c->records.stream = s;
+	c->options = *options;
+	c->row.cells = c->records.cells;
+	if (skip_to_line(s, options->skip_lines + 1, em) == DB_OK && text_stream_more(s, em) == DB_OK &&
+	    csv_layout_find(&c->options, s, &c->row, notes, em) == DB_OK && read_header(c, notes, em) == DB_OK)
+		return &c->records;
+	records_free(&c->records);
+	return NULL;
+}

@@ -1,0 +1,118 @@
+/* csv_split.c - see csv_split.h. */
+#include "shell/import/read/csv_split.h"
+
+#define DOS_END_OF_FILE '\x1a'
+
+static bool is_blank(char c, char separator)
+{
+	return (c == ' ' || c == '\t') && c != separator;
+}
+
+static bool ends_field(char c, char separator)
+{
+	return c == separator || (c <= '\r' && (c == '\n' || c == '\r'));
+}
+
+static const char *skip_blanks(const char *p, const char *end, char separator)
+{
+	while (p < end && is_blank(*p, separator))
+		p++;
+	return p;
+}
+
+/* Halves the cell's doubled quotes. out has room. */
+static void unescape(struct cell *cell, struct buf *out)
+{
+	size_t from = out->len;
+
+	for (size_t i = 0; i < cell->len; i += cell->text[i] == '"' ? 2 : 1)
+		out->data[out->len++] = cell->text[i];
+	cell->text = (const char *)out->data + from;
+	cell->len = out->len - from;
+}
+
+/* p is behind the opening quote. Returns the place behind the closing one; NULL: there is none. */
+static const char *read_quoted(struct cell *cell, struct buf *unescaped, const char *p, const char *end)
+{
+	const char *quote = memchr(p, '"', end - p), *first = quote;
+
+	while (quote != NULL && quote + 1 < end && quote[1] == '"')
+		quote = memchr(quote + 2, '"', end - quote - 2);
+	if (quote == NULL)
+		return NULL;
+	*cell = (struct cell){.text = p, .len = quote - p, .kind = CELL_QUOTED};
+	if (quote != first)
+		unescape(cell, unescaped);
+	return quote + 1;
+}
+
+/* The field begins at p, and its first byte that is not blank is at text. Returns its end. */
+static const char *read_bare(struct cell *cell, const struct csv_options *o, const char *p, const char *text,
+			     const char *end)
+{
+	const char *field_end = text, *text_end;
+
+	while (field_end < end && !ends_field(*field_end, o->separator))
+		field_end++;
+	text_end = field_end;
+	if (o->keep_blanks)
+		text = p;
+	else
+		while (text_end > text && is_blank(text_end[-1], o->separator))
+			text_end--;
+	*cell = (struct cell){.text = text,
+			      .len = text_end - text,
+			      .kind = text_end > text ? CELL_BARE : CELL_NULL,
+			      .blanks_cut = text != p || text_end != field_end};
+	return field_end;
+}
+
+/* p is behind the last field. */
+static enum csv_outcome end_row(struct csv_row *row, const char *p, const char *end, bool is_last)
+{
+	if (end - p < 2 && !is_last)
+		return CSV_MORE;
+	row->has_line_end = p < end;
+	if (p < end && *p != '\r' && *p != '\n')
+		return CSV_TEXT_AFTER_QUOTE;
+	p += p < end && *p == '\r';
+	p += p < end && *p == '\n';
+	row->next = p;
+	return CSV_ROW;
+}
+
+enum csv_outcome csv_split(struct csv_row *row, const struct csv_options *o, const char *p, const char *end,
+			   bool is_last)
+{
+	end -= is_last && p < end && end[-1] == DOS_END_OF_FILE;
+	if (p == end)
+		return is_last ? CSV_END : CSV_MORE;
+	row->count = row->filled = row->quoted = row->unescaped.len = 0;
+	if (!buf_reserve(&row->unescaped, end - p)) /* now, so that it does not move under the cells */
+		return CSV_NOMEM;
+	for (; row->count < COLUMNS_MAX; p++) {
+		struct cell *cell = &row->cells[row->count++];
+		const char *text = skip_blanks(p, end, o->separator);
+
+		if (text < end && *text == '"' && !o->no_quotes) {
+			p = read_quoted(cell, &row->unescaped, text + 1, end);
+			if (p == NULL)
+				return is_last ? CSV_OPEN_QUOTE : CSV_MORE;
+			p = skip_blanks(p, end, o->separator);
+			row->quoted++;
+		} else {
+			p = read_bare(cell, o, p, text, end);
+		}
+		row->filled += cell->len > 0;
+		if (p == end || *p != o->separator)
+			return end_row(row, p, end, is_last);
+	}
+	return CSV_TOO_WIDE;
+}
+
+const char *csv_line_end(const char *p, const char *end)
+{
+	while (p < end && *p != '\r' && *p != '\n')
+		p++;
+	return p;
+}

@@ -1,0 +1,218 @@
+/* input.c - see input.h. */
+#include "shell/import/read/input.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <regex.h>
+#include <stdlib.h>
+#include <unistd.h>
+
+#include "common/query/sql_text.h"
+#include "shell/base/status.h"
+#include "shell/import/read/csv_split.h"
+#include "shell/import/read/json_frames.h"
+
+#define SQLITE_MAGIC "SQLite format 3"
+#define COPY_BYTES   (64 << 10)
+#define LOCK_WAIT_MS 5000
+
+/* How files begin; is_like() has turned each run of white space into one blank. */
+#define JSON_START "^(\\{ ?([\"'}/]|\\w+ ?:|$)|\\[ ?([][{\"/]|-?[0-9.]+ ?,|null|$))"
+#define SQL_START                                                                                                      \
+	"^(PRAGMA [a-z_.]+ ?[=(;]|BEGIN( (TRANSACTION|DEFERRED|IMMEDIATE|EXCLUSIVE))* ?;( |CREATE |INSERT )|"          \
+	"(CREATE|DROP|ALTER)( \\w+)? (TABLE|INDEX|VIEW|TRIGGER)[ \"`[]|(INSERT( OR \\w+)?|REPLACE) INTO[ \"`[]|"       \
+	"DELETE FROM |UPDATE [^ ,;]+ SET )"
+
+/* ---- the format of a text */
+
+static bool is_like(const char *pattern, const char *p, const char *end)
+{
+	char head[256] = {0};
+	regex_t compiled;
+	bool matches;
+
+	for (size_t len = 0; p < end && len < sizeof(head) - 1; p++)
+		if (!json_is_space(*p) || (len > 0 && head[len - 1] != ' '))
+			head[len++] = json_is_space(*p) ? ' ' : *p;
+	if (regcomp(&compiled, pattern, REG_EXTENDED | REG_ICASE | REG_NOSUB) != 0)
+		return false;
+	matches = regexec(&compiled, head, 0, NULL, 0) == 0;
+	regfree(&compiled);
+	return matches;
+}
+
+static const char *skip_comments(const char *p, const char *end)
+{
+	p = sql_skip_space(p, end);
+	while (end - p >= 2 && (p[0] == '#' || (p[0] == '/' && p[1] == '/')))
+		p = sql_skip_space(csv_line_end(p, end), end);
+	return p;
+}
+
+static enum db_err find_text_format(struct input *in, enum file_format by_name, struct errmsg *em)
+{
+	const char *end = in->text.end, *p = skip_comments(in->text.p, end);
+	uint64_t line = 1 + text_stream_count_lines(in->text.p, p);
+
+	if (is_like("^(```|~~~)", p, end))
+		return stop_at_line(em, line, "a code fence (```) is not data; remove it here and at the end");
+	if (in->format != FILE_UNKNOWN)
+		return DB_OK;
+	if (is_like("^<(\\?xml|!DOCTYPE|html|table)", p, end))
+		return stop_at_line(em, line, "this is HTML or XML; save the data as CSV or JSON");
+	if (is_like(JSON_START, p, end))
+		in->format = by_name == FILE_JSONL ? FILE_JSONL : FILE_JSON;
+	else if (is_like(SQL_START, p, end) || (by_name == FILE_SQL && !is_like("^[^ ]*[,;|]", p, end)))
+		in->format = FILE_SQL;
+	else
+		in->format = FILE_CSV;
+	return DB_OK;
+}
+
+/* ---- the bytes */
+
+static enum db_err refuse_other_formats(const char *head, struct errmsg *em)
+{
+	static const struct {
+		const char *magic, *what;
+	} others[] = {
+	    {"PK\3\4", "a ZIP archive or a workbook; unpack it, or save the sheet as CSV"},
+	    {"\xd0\xcf\x11\xe0", "an Excel workbook; save the sheet as CSV"},
+	    {"PAR1\x15", "a Parquet file; convert it to CSV"},
+	    {"\3757zXZ", "compressed with xz; pipe it through xzcat"},
+	    {"\x28\xb5\x2f\xfd", "compressed with zstd; pipe it through zstdcat"},
+	    {"BZh91AY", "compressed with bzip2; pipe it through bzcat"},
+	};
+
+	for (size_t i = 0; i < sizeof(others) / sizeof(others[0]); i++)
+		if (strncmp(head, others[i].magic, strlen(others[i].magic)) == 0)
+			return errmsg_set(em, DB_INVALID, "this is %s", others[i].what);
+	return DB_OK;
+}
+
+static enum db_err open_database(struct input *in, const char *path, bool is_copy, struct errmsg *em)
+{
+	char *uri = is_copy ? sqlite3_mprintf("file:%s?immutable=1", path) : sqlite3_mprintf("%s", path);
+
+	if (uri == NULL || sqlite3_open_v2(uri, &in->db, SQLITE_OPEN_READONLY | SQLITE_OPEN_URI, NULL) != SQLITE_OK)
+		errmsg_set(em, DB_IO, "%s", sqlite3_errmsg(in->db));
+	sqlite3_free(uri);
+	return em->err;
+}
+
+static enum db_err begin_reading(sqlite3 *db, struct errmsg *em)
+{
+	sqlite3_busy_timeout(db, LOCK_WAIT_MS);
+	if (sqlite3_exec(db, "BEGIN; SELECT count(*) FROM sqlite_schema", NULL, NULL, NULL) == SQLITE_OK)
+		return DB_OK;
+	if (sqlite3_extended_errcode(db) == SQLITE_READONLY_ROLLBACK)
+		return errmsg_set(em, DB_IO,
+				  "a crash has left a journal; read the file with sqlite3 once to recover it");
+	return errmsg_set(em, DB_CORRUPT, "SQLite cannot read it: %s", sqlite3_errmsg(db));
+}
+
+/* chunk has the first len bytes. */
+static enum db_err copy_rest(struct input *in, gzFile from, char *chunk, int len, struct errmsg *em)
+{
+	unsigned long crc = 0;
+	int code;
+
+	for (; len > 0; len = gzread(from, chunk, COPY_BYTES)) {
+		if (interrupt_pending())
+			return errmsg_set(em, DB_CLOSED, "interrupted");
+		crc = crc32(crc, (const Bytef *)chunk, len);
+		errno = ENOSPC; /* the cause of a short write */
+		if (write(in->fd, chunk, len) != len)
+			return errmsg_errno(em, errno, "cannot write a temporary copy (TMPDIR names the directory)");
+	}
+	if (in->identity[0] == '\0')
+		snprintf(in->identity, sizeof(in->identity), INPUT_PIPE_PREFIX "%ld:%08lx", (long)gztell(from), crc);
+	gzerror(from, &code);
+	if (code == Z_ERRNO)
+		return errmsg_errno(em, errno, "cannot be read");
+	return code == Z_OK ? DB_OK : errmsg_set(em, DB_CORRUPT, "the gzip data is damaged or cut off");
+}
+
+/* Replaces in->fd by a copy without a name. SQLite needs the name until it has opened the copy. */
+static enum db_err make_copy(struct input *in, gzFile from, char *chunk, int len, struct errmsg *em)
+{
+	const char *dir = getenv("TMPDIR");
+	char path[PATH_MAX];
+
+	snprintf(path, sizeof(path), "%s/grizzly-import-XXXXXX", dir != NULL && dir[0] != '\0' ? dir : "/var/tmp");
+	close(in->fd);
+	in->fd = mkostemp(path, O_CLOEXEC);
+	if (in->fd < 0)
+		return errmsg_errno(em, errno, "cannot create %s (TMPDIR names the directory)", path);
+	if (in->format != FILE_SQLITE) {
+		unlink(path);
+		return copy_rest(in, from, chunk, len, em);
+	}
+	if (copy_rest(in, from, chunk, len, em) == DB_OK)
+		open_database(in, path, true, em);
+	unlink(path);
+	return em->err;
+}
+
+/* Looks at the first bytes, and copies the file if it cannot be read where it is. */
+static enum db_err examine(struct input *in, struct errmsg *em)
+{
+	gzFile from = gzdopen(dup(in->fd), "rb");
+	char chunk[COPY_BYTES] = {0};
+	int len;
+
+	if (from == NULL)
+		return errmsg_errno(em, errno, "cannot be read");
+	len = gzread(from, chunk, sizeof(chunk));
+	if (memcmp(chunk, SQLITE_MAGIC, sizeof(SQLITE_MAGIC)) == 0)
+		in->format = FILE_SQLITE;
+	if (refuse_other_formats(chunk, em) == DB_OK &&
+	    (in->identity[0] == '\0' || (in->format == FILE_SQLITE && !gzdirect(from))))
+		make_copy(in, from, chunk, len, em);
+	gzclose(from);
+	return em->err;
+}
+
+enum db_err input_open(struct input *in, const char *path, enum file_format format, const char *encoding,
+		       struct errmsg *em)
+{
+	bool is_stdin = strcmp(path, "-") == 0;
+
+	*in = (struct input){.format = format, .fd = is_stdin ? dup(STDIN_FILENO) : open(path, O_RDONLY | O_CLOEXEC)};
+	if (in->fd < 0 || fstat(in->fd, &in->opened) != 0)
+		return errmsg_errno(em, errno, "cannot be opened");
+	if (S_ISDIR(in->opened.st_mode))
+		return errmsg_errno(em, EISDIR, "cannot be read");
+	if (is_stdin || !S_ISREG(in->opened.st_mode) || realpath(path, in->identity) == NULL)
+		in->identity[0] = '\0';
+	if (examine(in, em) != DB_OK)
+		return em->err;
+	if (in->format == FILE_SQLITE)
+		return in->db != NULL || open_database(in, in->identity, false, em) == DB_OK ? begin_reading(in->db, em)
+											     : em->err;
+	if (text_stream_open(&in->text, in->fd, encoding, em) != DB_OK)
+		return em->err;
+	return find_text_format(in, file_format_of_path(path), em);
+}
+
+void input_close(struct input *in)
+{
+	text_stream_close(&in->text);
+	sqlite3_close(in->db);
+	if (in->fd >= 0)
+		close(in->fd);
+}
+
+enum db_err input_check_unchanged(const struct input *in, struct errmsg *em)
+{
+	struct stat now;
+
+	if (in->db != NULL || in->identity[0] != '/')
+		return DB_OK;
+	if (fstat(in->fd, &now) != 0)
+		return errmsg_errno(em, errno, "cannot be read");
+	if (now.st_size != in->opened.st_size || now.st_mtim.tv_sec != in->opened.st_mtim.tv_sec ||
+	    now.st_mtim.tv_nsec != in->opened.st_mtim.tv_nsec)
+		return errmsg_set(em, DB_INVALID, "the file is being changed; repeat the command when it is whole");
+	return DB_OK;
+}

@@ -1,0 +1,193 @@
+/* numeral.c - see numeral.h. */
+#include "shell/import/read/numeral.h"
+
+#include <float.h>
+#include <locale.h>
+#include <math.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "common/base/json_reader.h"
+
+struct cursor {
+	const char *p, *end;
+	char *out;
+};
+
+static inline bool take(struct cursor *c, const char *text)
+{
+	size_t len = strlen(text);
+
+	if ((size_t)(c->end - c->p) < len || memcmp(c->p, text, len) != 0)
+		return false;
+	c->p += len;
+	return true;
+}
+
+static inline size_t copy_digits(struct cursor *c)
+{
+	const char *p = c->p, *end = c->end;
+	char *out = c->out;
+	size_t count = 0;
+
+	for (; p + count < end && p[count] >= '0' && p[count] <= '9'; count++)
+		out[count] = p[count];
+	c->p += count;
+	c->out += count;
+	return count;
+}
+
+static char take_group(struct cursor *c, char mark)
+{
+	if (c->p == c->end || *c->p == mark)
+		return 0;
+	if (*c->p == ',' || *c->p == '.' || *c->p == '\'' || *c->p == ' ')
+		return *c->p++;
+	if (take(c, "\u2019"))
+		return '\'';
+	return take(c, "\u00a0") || take(c, "\u202f") || take(c, "\u2009") ? ' ' : 0;
+}
+
+static bool read_integer_part(struct numeral *n, struct cursor *c, char mark)
+{
+	size_t digits;
+	char group;
+
+	for (; c->end - c->p > 1 && c->p[0] == '0' && c->p[1] >= '0' && c->p[1] <= '9'; c->p++)
+		n->is_padded = true;
+	digits = copy_digits(c);
+	if (digits == 0) {
+		*c->out++ = '0';
+		return c->end - c->p > 1 && c->p[0] == mark && c->p[1] >= '0' && c->p[1] <= '9';
+	}
+	if (digits > 3 || *(c->out - digits) == '0')
+		return true;
+	while ((group = take_group(c, mark)) != 0) {
+		if ((n->group != 0 && group != n->group) || copy_digits(c) != 3)
+			return false;
+		n->group = group;
+	}
+	return true;
+}
+
+static void read_fraction(struct numeral *n, struct cursor *c)
+{
+	n->is_real = n->has_mark = true;
+	c->p++;
+	*c->out++ = '.';
+	copy_digits(c);
+	while (c->out[-1] == '0')
+		c->out--;
+	n->is_whole = c->out[-1] == '.';
+	if (n->is_whole)
+		*c->out++ = '0';
+}
+
+static bool read_exponent(struct numeral *n, struct cursor *c)
+{
+	bool is_zero;
+	locale_t plain;
+
+	*c->out = '\0';
+	is_zero = strpbrk(n->json, "123456789") == NULL;
+	n->is_real = true;
+	n->is_whole = false;
+	*c->out++ = 'e';
+	if (take(c, "-"))
+		*c->out++ = '-';
+	else if (!take(c, "+"))
+		n->bare_exponent = !n->has_mark;
+	if (copy_digits(c) == 0)
+		return false;
+	*c->out = '\0';
+	plain = newlocale(LC_ALL_MASK, "C", (locale_t)0); /* a constant of the C library: cannot fail */
+	n->value = strtod_l(n->json, NULL, plain);
+	freelocale(plain);
+	n->is_infinite = isinf(n->value);
+	n->is_rounded = n->is_rounded || n->is_infinite || (n->value == 0 && !is_zero);
+	return true;
+}
+
+/* For a numeral of many digits, which end at end. */
+static void check_range(struct numeral *n, char *end)
+{
+	const char *significant;
+	int64_t value = 0;
+
+	*end = '\0';
+	n->is_huge = !json_parse_int(n->json, n->integer_len, &value);
+	n->is_infinite = n->integer_len > DBL_MAX_10_EXP;
+	significant = n->json + strspn(n->json, "-0.");
+	if (n->is_whole && !n->is_huge)
+		n->is_rounded = (double)value >= 0x1p63 || (int64_t)(double)value != value;
+	else
+		n->is_rounded = end - significant - (strchr(significant, '.') != NULL) > DBL_DECIMAL_DIG;
+}
+
+bool numeral_parse(struct numeral *n, const char *text, size_t len, char mark)
+{
+	struct cursor c = {text, text + len, n->json};
+
+	if (len == 0 || len > NUMERAL_LEN_MAX)
+		return false;
+	memset(n, 0, offsetof(struct numeral, json));
+	n->is_whole = true;
+	n->odd_minus = take(&c, "\u2212");
+	if (n->odd_minus || take(&c, "-"))
+		*c.out++ = '-';
+	else
+		n->is_padded = take(&c, "+");
+	if (!read_integer_part(n, &c, mark))
+		return false;
+	n->integer_len = c.out - n->json;
+	if (c.p < c.end && *c.p == mark && (mark == '.' || c.p + 1 < c.end))
+		read_fraction(n, &c);
+	if (c.out - n->json > DBL_DIG)
+		check_range(n, c.out);
+	if ((take(&c, "e") || take(&c, "E")) && !read_exponent(n, &c))
+		return false;
+	*c.out = '\0';
+	n->len = c.out - n->json;
+	return c.p == c.end;
+}
+
+bool numeral_is_number(const char *text, size_t len)
+{
+	struct numeral n;
+
+	return numeral_parse(&n, text, len, '.') || numeral_parse(&n, text, len, ',');
+}
+
+bool numeral_is_inf(const char *text, size_t len)
+{
+	return (len == 3 && memcmp(text, "Inf", 3) == 0) || (len == 4 && memcmp(text, "-Inf", 4) == 0);
+}
+
+/* list: words in lower case, each between blanks. */
+static bool is_listed(const char *list, const char *word)
+{
+	return strstr(list, word) != NULL;
+}
+
+enum numeral_word numeral_word(const char *text, size_t len)
+{
+	char word[sizeof(" +infinity ")] = " ";
+
+	if (len == 0 || len > sizeof(word) - 3)
+		return WORD_OTHER;
+	for (size_t i = 0; i < len; i++) {
+		if (text[i] == ' ' || text[i] == '\0')
+			return WORD_OTHER;
+		word[i + 1] = text[i] >= 'A' && text[i] <= 'Z' ? (char)(text[i] | 0x20) : text[i];
+	}
+	word[len + 1] = ' ';
+	if (is_listed(" true false ", word))
+		return word[1] == 't' ? WORD_TRUE : WORD_FALSE;
+	if (is_listed(" inf +inf -inf infinity +infinity -infinity ", word))
+		return word[1] == '-' ? WORD_MINUS_INFINITY : WORD_INFINITY;
+	if (is_listed(" n/a na n.a. <na> null none nan -nan \\n - -- \u2013 \u2014 "
+		      "#n/a #div/0! #value! #ref! #name? #num! #null! ",
+		      word))
+		return WORD_MISSING;
+	return WORD_OTHER;
+}

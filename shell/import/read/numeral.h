@@ -1,0 +1,56 @@
+/*
+ * numeral.h - numbers as people write them: 12, -1.5e+3, 1,234.5, 1 234,5.
+ *
+ * A numeral is turned into JSON's spelling digit by digit, so nothing is rounded on the way. Pure; ignores the locale.
+ */
+#ifndef GRIZZLY_SHELL_IMPORT_READ_NUMERAL_H
+#define GRIZZLY_SHELL_IMPORT_READ_NUMERAL_H
+
+#include <stdbool.h>
+#include <stddef.h>
+
+#define NUMERAL_LEN_MAX 400 /* the largest double, written out, is shorter */
+
+struct numeral {
+	bool is_real;  /* it has a decimal mark or an exponent */
+	bool is_whole; /* no exponent, and only zeros behind the mark */
+	bool has_mark;
+	bool is_padded;     /* a leading zero or plus, as in postal codes and telephone numbers */
+	bool bare_exponent; /* 1e5, without mark and sign, as in article numbers */
+	bool is_huge;       /* the digits before the mark exceed 64 bits */
+	bool is_rounded;    /* a double cannot hold it */
+	bool is_infinite;   /* beyond the largest double */
+	bool odd_minus;     /* U+2212 */
+	char group;         /* between thousands: ',', '.', '\'', ' ' for any blank; 0: none */
+	double value;       /* set only if it has an exponent */
+	size_t len;         /* of json */
+	size_t integer_len; /* of its part before the point */
+	char json[NUMERAL_LEN_MAX + 4];
+};
+
+/* Whether the whole text is a number with the decimal mark '.' or ','. */
+bool numeral_parse(struct numeral *n, const char *text, size_t len, char mark);
+/* Whether it is one with either mark. */
+bool numeral_is_number(const char *text, size_t len);
+/* Whether it is Inf or -Inf, exactly as an export writes infinity. */
+bool numeral_is_inf(const char *text, size_t len);
+
+/* Whether the spelling matters, so that it is better kept as text. In JSON 1e5 is a number beyond doubt. */
+static inline bool numeral_is_code(const struct numeral *n, bool is_json)
+{
+	return n->is_padded || (n->is_huge && !n->is_real) || (n->bare_exponent && !is_json);
+}
+
+enum numeral_word {
+	WORD_OTHER,
+	WORD_MISSING, /* n/a, NULL, NaN, #DIV/0! and the like */
+	WORD_INFINITY,
+	WORD_MINUS_INFINITY,
+	WORD_TRUE,
+	WORD_FALSE,
+};
+
+/* What a word stands for in place of a number. */
+enum numeral_word numeral_word(const char *text, size_t len);
+
+#endif

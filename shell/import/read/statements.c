@@ -1,0 +1,148 @@
+/* statements.c - see statements.h. */
+#include "shell/import/read/statements.h"
+
+#include "common/query/sql_text.h"
+#include "common/query/sql_tokens.h"
+#include "shell/base/splitter.h"
+#include "shell/transfer/copy_steps.h"
+
+static struct sql_token next_token(struct sql_lexer *l)
+{
+	struct sql_token t;
+	struct query_error malformed; /* the server will report it */
+
+	if (sql_token_next(l, &t, &malformed) != QUERY_OK)
+		t = (struct sql_token){.kind = SQL_TOKEN_END, .start = l->end, .end = l->end};
+	return t;
+}
+
+static bool take(struct sql_lexer *l, const char *word)
+{
+	const char *behind = sql_take_name(sql_skip_space(l->p, l->end), l->end, word, false);
+
+	if (behind != NULL)
+		l->p = behind;
+	return behind != NULL;
+}
+
+/* Leaves name empty if it has a schema before it, or is too long. */
+static void take_name(struct sql_lexer *l, char name[STATEMENT_TABLE_SIZE])
+{
+	struct sql_token t = next_token(l), after = next_token(l);
+	bool quoted = t.kind == SQL_TOKEN_QUOTED;
+
+	if (!sql_token_is_name(&t) || sql_token_is_mark(&after, '.') || t.end - t.start >= STATEMENT_TABLE_SIZE)
+		return;
+	for (const char *p = t.start + quoted; p < t.end - quoted; p += quoted && *p == t.end[-1] ? 2 : 1)
+		*name++ = *p;
+	*name = '\0';
+}
+
+static bool is_bookkeeping(const char *name)
+{
+	return strcmp(name, BOOKMARK_TABLE) == 0 || strncmp(name, "_grizzly_", strlen("_grizzly_")) == 0;
+}
+
+/* Whether a statement that changes rows calls a function that tells of earlier statements. *selects: it has a SELECT. */
+static bool uses_state(struct sql_lexer l, bool *selects)
+{
+	for (struct sql_token t = next_token(&l); t.kind != SQL_TOKEN_END; t = next_token(&l)) {
+		if (t.kind != SQL_TOKEN_WORD)
+			continue;
+		*selects = *selects || sql_token_is_word(&t, "SELECT");
+		if (sql_token_is_word(&t, "last_insert_rowid") ||
+		    ((sql_token_is_word(&t, "changes") || sql_token_is_word(&t, "total_changes")) && l.end - l.p >= 2 &&
+		     memcmp(l.p, "()", 2) == 0))
+			return true;
+	}
+	return false;
+}
+
+static enum statement_kind classify_change(struct sql_lexer l, char table[STATEMENT_TABLE_SIZE])
+{
+	bool selects = false;
+
+	if (uses_state(l, &selects))
+		return STATEMENT_STATEFUL;
+	if (take(&l, "DELETE"))
+		return take(&l, "FROM") && take(&l, "sqlite_sequence") ? STATEMENT_OTHER : STATEMENT_REMOVAL;
+	if (selects || !take(&l, "INSERT") || !take(&l, "INTO"))
+		return STATEMENT_OTHER;
+	if (take(&l, "sqlite_schema") || take(&l, "sqlite_master"))
+		return STATEMENT_VIRTUAL_TABLE;
+	take_name(&l, table);
+	return is_bookkeeping(table) ? STATEMENT_BOOKKEEPING : STATEMENT_INSERT;
+}
+
+/* l is behind CREATE. */
+static enum statement_kind classify_create(struct sql_lexer l, char table[STATEMENT_TABLE_SIZE])
+{
+	bool is_table = take(&l, "TABLE");
+
+	if (!is_table && !take(&l, "INDEX"))
+		return take(&l, "TEMP") || take(&l, "TEMPORARY") ? STATEMENT_STATEFUL : STATEMENT_OTHER;
+	if (!take(&l, "IF"))
+		take_name(&l, table);
+	return is_bookkeeping(table) ? STATEMENT_BOOKKEEPING : is_table ? STATEMENT_CREATE_TABLE : STATEMENT_OTHER;
+}
+
+static enum statement_kind classify(struct sql_lexer l, char table[STATEMENT_TABLE_SIZE])
+{
+	table[0] = '\0';
+	switch (sql_verb(l.p, l.end)) {
+	case SQL_VERB_DML:
+	case SQL_VERB_WITH:
+		return classify_change(l, table);
+	case SQL_VERB_PRAGMA:
+		return STATEMENT_PRAGMA;
+	case SQL_VERB_VACUUM:
+		return STATEMENT_VACUUM;
+	case SQL_VERB_TRANSACTION:
+		if (take(&l, "BEGIN"))
+			return STATEMENT_BEGIN;
+		if (take(&l, "COMMIT") || take(&l, "END"))
+			return STATEMENT_COMMIT;
+		return take(&l, "ROLLBACK") && !sql_has_word(l.p, l.end, "TO") ? STATEMENT_ROLLBACK
+									       : STATEMENT_STATEFUL;
+	default:
+		if (take(&l, "CREATE"))
+			return classify_create(l, table);
+		return take(&l, "DROP") || take(&l, "ALTER") ? STATEMENT_REMOVAL : STATEMENT_OTHER;
+	}
+}
+
+/* Gets the text up to a statement's semicolon, or up to the file's end, into the window; returns its end. */
+static const char *frame(struct text_stream *s, bool *has_semicolon, struct errmsg *em)
+{
+	struct splitter splitter = {0};
+	size_t scanned = 0, len;
+
+	while ((len = splitter_scan(&splitter, s->p + scanned, s->end - s->p - scanned)) == 0 && !s->is_last) {
+		scanned = s->end - s->p;
+		if (text_stream_more(s, em) != DB_OK)
+			return NULL;
+	}
+	*has_semicolon = len > 0;
+	return len > 0 ? s->p + scanned + len : s->end;
+}
+
+bool statements_next(struct text_stream *s, struct file_statement *out, struct errmsg *em)
+{
+	const char *end;
+
+	do {
+		if (em->err != DB_OK || (s->p == s->end && s->is_last) ||
+		    (end = frame(s, &out->has_semicolon, em)) == NULL)
+			return false;
+		text_stream_advance(s, sql_skip_blank(s->p, end));
+	} while (s->p == end);
+	out->sql = s->p;
+	out->len = end - s->p;
+	out->line = s->line;
+	text_stream_advance(s, end);
+	if (memchr(out->sql, '\0', out->len) != NULL)
+		stop_at_line(em, out->line, "the statement has a NUL; remove it");
+	else
+		out->kind = classify((struct sql_lexer){out->sql, end}, out->table);
+	return em->err == DB_OK;
+}

@@ -1,0 +1,37 @@
+/* statements.h - the statements of an SQL file, and what each means for loading the file in several requests. */
+#ifndef GRIZZLY_SHELL_IMPORT_READ_STATEMENTS_H
+#define GRIZZLY_SHELL_IMPORT_READ_STATEMENTS_H
+
+#include "shell/import/read/text_stream.h"
+
+#define STATEMENT_TABLE_SIZE 256
+
+enum statement_kind {
+	STATEMENT_OTHER,
+	STATEMENT_CREATE_TABLE,
+	STATEMENT_INSERT,
+	STATEMENT_REMOVAL, /* DROP, ALTER, DELETE: rows that the file has inserted may be gone afterwards */
+	STATEMENT_PRAGMA,
+	STATEMENT_BEGIN,
+	STATEMENT_COMMIT,
+	STATEMENT_ROLLBACK,
+	STATEMENT_STATEFUL,      /* savepoints, temporary tables, last_insert_rowid(): they end with their request */
+	STATEMENT_VIRTUAL_TABLE, /* a dump's INSERT INTO sqlite_schema */
+	STATEMENT_VACUUM,
+	STATEMENT_BOOKKEEPING, /* creates or fills another cluster's own tables */
+};
+
+struct file_statement {
+	const char *sql; /* in the stream's window, with its semicolon */
+	size_t len;
+	uint64_t line;
+	bool has_semicolon;
+	enum statement_kind kind;
+	char table
+	    [STATEMENT_TABLE_SIZE]; /* of INSERT … VALUES, and of CREATE TABLE without IF NOT EXISTS; "": not known */
+};
+
+/* False at the end, and after an error: em->err tells which. */
+bool statements_next(struct text_stream *s, struct file_statement *out, struct errmsg *em);
+
+#endif

@@ -1,0 +1,192 @@
+/* text_stream.c - see text_stream.h. zlib reads files that are not compressed as they are. */
+#include "shell/import/read/text_stream.h"
+
+#include <errno.h>
+#include <inttypes.h>
+#include <stdio.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "common/base/text.h"
+
+#define LONG_READ_BYTES ((size_t)1 << 20) /* within a long record, which is scanned again after each read */
+
+enum db_err stop_at_line(struct errmsg *em, uint64_t line, const char *fmt, ...)
+{
+	char text[ERRMSG_TEXT_MAX];
+	va_list args;
+
+	va_start(args, fmt);
+	vsnprintf(text, sizeof(text), fmt, args);
+	va_end(args);
+	return errmsg_set(em, DB_INVALID, "line %" PRIu64 ": %s", line, text);
+}
+
+uint64_t text_stream_count_lines(const char *p, const char *end)
+{
+	uint64_t count = 0;
+
+	for (const char *lf = p; (lf = memchr(lf, '\n', end - lf)) != NULL; lf++)
+		count++;
+	for (const char *cr = p; (cr = memchr(cr, '\r', end - cr)) != NULL; cr++)
+		count += cr + 1 == end || cr[1] != '\n';
+	return count;
+}
+
+size_t text_stream_valid_len(const char *text, size_t len)
+{
+	size_t at = 0, size = 1;
+
+	while (at < len && size > 0) {
+		bool ascii = len - at >= 8 && (load_u64le((const uint8_t *)text + at) & 0x8080808080808080u) == 0;
+
+		size = ascii ? 8 : text_utf8_size(text + at, len - at);
+		at += size;
+	}
+	return at;
+}
+
+static void drop_front(struct buf *b, size_t len)
+{
+	if (len > 0)
+		memmove(b->data, b->data + len, b->len - len);
+	b->len -= len;
+}
+
+/* Moves what can be converted from raw to the window, which has room for it. */
+static void convert(struct text_stream *s)
+{
+	char *in = (char *)s->raw.data, *out = (char *)s->window.data + s->window.len;
+	size_t left = s->raw.len, room = s->window.cap - s->window.len;
+
+	if (s->converter == NULL) {
+		left -= text_stream_valid_len(in, left);
+		buf_put(&s->window, in, s->raw.len - left);
+	} else {
+		iconv(s->converter, &in, &left, &out, &room); /* a failure shows as bytes that are left */
+		if (gzeof(s->file))
+			iconv(s->converter, NULL, NULL, &out, &room);
+		s->window.len = s->window.cap - room;
+	}
+	drop_front(&s->raw, s->raw.len - left);
+	s->p = (const char *)s->window.data;
+	s->end = s->p + s->window.len;
+}
+
+static enum db_err read_raw(struct text_stream *s, size_t wanted, struct errmsg *em)
+{
+	int got, code;
+
+	if (!buf_reserve(&s->raw, wanted) || !buf_reserve(&s->window, TEXT_UTF8_MAX * (s->raw.len + wanted)))
+		return errmsg_set(em, DB_NOMEM, "out of memory");
+	got = gzread(s->file, s->raw.data + s->raw.len, (unsigned)wanted);
+	gzerror(s->file, &code);
+	if (code == Z_ERRNO)
+		return errmsg_errno(em, errno, "cannot be read");
+	if (got < 0 || code != Z_OK)
+		return errmsg_set(em, DB_CORRUPT, "the gzip data is damaged or cut off; get the file again");
+	s->raw.len += got;
+	return DB_OK;
+}
+
+enum db_err text_stream_more(struct text_stream *s, struct errmsg *em)
+{
+	size_t kept = s->end - s->p;
+
+	if (kept >= RECORD_BYTES_MAX)
+		return stop_at_line(
+		    em, s->line, "the row or statement that begins here is longer than %d MiB; is a quote left open?",
+		    RECORD_MIB_MAX);
+	drop_front(&s->window, s->window.len - kept);
+	if (read_raw(s, kept < TEXT_STREAM_READ_BYTES ? TEXT_STREAM_READ_BYTES : LONG_READ_BYTES, em) != DB_OK)
+		return em->err;
+	convert(s);
+	s->is_last = gzeof(s->file);
+	if (s->raw.len >= (s->is_last ? 1 : TEXT_UTF8_MAX))
+		return stop_at_line(em, s->line + text_stream_count_lines(s->p, s->end),
+				    "the byte 0x%02X is not %s; name the file's encoding, such as --encoding cp1252",
+				    s->raw.data[0], s->encoding != NULL ? s->encoding : "UTF-8");
+	return DB_OK;
+}
+
+enum db_err text_stream_rewind(struct text_stream *s, struct errmsg *em)
+{
+	if (gzrewind(s->file) != 0)
+		return errmsg_set(em, DB_IO, "the file is damaged or cannot be read");
+	if (s->converter != NULL)
+		iconv(s->converter, NULL, NULL, NULL, NULL);
+	buf_clear(&s->raw);
+	s->p = s->end;
+	s->line = 1;
+	if (text_stream_more(s, em) != DB_OK)
+		return em->err;
+	while (s->end - s->p >= 3 && memcmp(s->p, "\xef\xbb\xbf", 3) == 0)
+		s->p += 3;
+	return DB_OK;
+}
+
+static const char *encoding_of(gzFile file, const char *named)
+{
+	char head[4] = {1, 1, 1, 1};
+
+	if (gzread(file, head, sizeof(head)) < 2)
+		return named;
+	if (memcmp(head, "\xef\xbb\xbf", 3) == 0)
+		return NULL;
+	if (memcmp(head, "\xff\xfe\0\0", 4) == 0)
+		return "UTF-32LE";
+	if (memcmp(head, "\0\0\xfe\xff", 4) == 0)
+		return "UTF-32BE";
+	if (memcmp(head, "\xff\xfe", 2) == 0 || (named == NULL && head[1] == 0 && head[3] == 0))
+		return "UTF-16LE";
+	if (memcmp(head, "\xfe\xff", 2) == 0 || (named == NULL && head[0] == 0 && head[2] == 0))
+		return "UTF-16BE";
+	return named;
+}
+
+enum db_err text_stream_open(struct text_stream *s, int fd, const char *encoding, struct errmsg *em)
+{
+	struct stat st;
+	int own;
+
+	*s = (struct text_stream){0};
+	if (fstat(fd, &st) != 0 || lseek(fd, 0, SEEK_SET) != 0 || (own = dup(fd)) < 0)
+		return errmsg_errno(em, errno, "cannot be read");
+	s->file_bytes = st.st_size;
+	s->file = gzdopen(own, "rb");
+	if (s->file == NULL) {
+		close(own);
+		return errmsg_set(em, DB_NOMEM, "out of memory");
+	}
+	s->encoding = encoding_of(s->file, encoding);
+	if (s->encoding != NULL) {
+		iconv_t converter = iconv_open("UTF-8", s->encoding);
+
+		if (converter == (iconv_t)-1)
+			return errmsg_set(em, DB_INVALID, "unknown encoding \"%s\"; `iconv -l` lists them",
+					  s->encoding);
+		s->converter = converter;
+	}
+	return text_stream_rewind(s, em);
+}
+
+void text_stream_close(struct text_stream *s)
+{
+	if (s->file != NULL)
+		gzclose(s->file);
+	if (s->converter != NULL)
+		iconv_close(s->converter);
+	buf_fini(&s->raw);
+	buf_fini(&s->window);
+}
+
+void text_stream_advance(struct text_stream *s, const char *to)
+{
+	s->line += text_stream_count_lines(s->p, to);
+	s->p = to;
+}
+
+double text_stream_fraction(const struct text_stream *s)
+{
+	return s->file_bytes > 0 ? (double)gzoffset(s->file) / (double)s->file_bytes : 1;
+}

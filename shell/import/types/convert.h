@@ -1,0 +1,41 @@
+/*
+ * convert.h - turns a cell into a parameter of a request, or says why its column cannot hold it unchanged.
+ *
+ * The rule is the same for a new table and for an existing one, so a continued import sends the same values. Pure.
+ */
+#ifndef GRIZZLY_SHELL_IMPORT_TYPES_CONVERT_H
+#define GRIZZLY_SHELL_IMPORT_TYPES_CONVERT_H
+
+#include "shell/import/read/records.h"
+#include "shell/import/types/dates.h"
+
+enum column_kind {
+	KIND_TEXT,
+	KIND_INTEGER,
+	KIND_REAL,
+	KIND_NUMERIC, /* NUMERIC, DECIMAL, BOOLEAN: any number */
+	KIND_MIXED,   /* DATE, JSON and other types with SQLite's numeric affinity: numbers and words */
+	KIND_ANY,     /* no type, BLOB, ANY */
+};
+
+struct conversion {
+	enum column_kind kind;
+	enum date_form date;
+	char mark;          /* the decimal one */
+	bool mark_in_doubt; /* so 1,234 is not a number */
+	bool is_forced;     /* by --type: 007 may become 7 */
+	bool all_quoted;    /* quotes mean nothing in this file */
+	bool not_null;
+};
+
+enum column_kind column_kind_of(const char *declared_type);
+
+static inline bool column_kind_is_number(enum column_kind kind)
+{
+	return kind == KIND_INTEGER || kind == KIND_REAL || kind == KIND_NUMERIC;
+}
+
+/* Appends the value as JSON and returns NULL; or returns the reason and remedy, to follow the value in a sentence. */
+const char *convert_cell(struct buf *out, const struct cell *cell, const struct conversion *how);
+
+#endif

@@ -1,0 +1,152 @@
+/* dates.c - see dates.h. */
+#include "shell/import/types/dates.h"
+
+#include <stdint.h>
+#include <stdio.h>
+#include <string.h>
+#include <strings.h>
+#include <time.h>
+
+#define DIGITS         "0123456789"
+#define DAY_S          86400
+#define SERIAL_OF_1970 25569
+#define SERIAL_MIN     61 /* spreadsheets disagree about the days before March 1900 */
+#define DATE_TEXT_MAX  48
+
+static const char *const form_names[] = {"", "dmy", "mdy", "ymd", "serial", "epoch", "epoch-ms"};
+
+enum date_form date_form_named(const char *name)
+{
+	for (enum date_form form = DATE_DMY; form <= DATE_EPOCH_MS; form++)
+		if (strcasecmp(name, form_names[form]) == 0)
+			return form;
+	return DATE_NONE;
+}
+
+/* -1: too few digits. */
+static int64_t take_number(const char **p, size_t digits_min, size_t digits_max)
+{
+	size_t digits = strspn(*p, DIGITS);
+	int64_t value = 0;
+
+	if (digits < digits_min)
+		return -1;
+	for (size_t i = 0; i < digits && i < digits_max; i++)
+		value = value * 10 + *(*p)++ - '0';
+	return value;
+}
+
+static int take_month(const char **p)
+{
+	static const char *const names[] = {"january", "february", "march",     "april",   "may",      "june",
+					    "july",    "august",   "september", "october", "november", "december"};
+	size_t len = strcspn(*p, DIGITS " ,./-");
+
+	for (int i = 0; i < 12 && len >= 3; i++) {
+		if (strncasecmp(*p, names[i], len) == 0) {
+			*p += len;
+			return i + 1;
+		}
+	}
+	return (int)take_number(p, 1, 2);
+}
+
+static bool take_day(const char **p, const char *order, struct tm *day)
+{
+	struct tm normal;
+
+	for (const char *part = order; *part != '\0'; part++) {
+		if (part > order)
+			*p += strspn(*p, " ,./-");
+		if (*part == 'y')
+			day->tm_year = (int)take_number(p, 4, 4) - 1900;
+		else if (*part == 'm')
+			day->tm_mon = take_month(p) - 1;
+		else
+			day->tm_mday = (int)take_number(p, 1, 2);
+	}
+	normal = *day;
+	timegm(&normal); /* turns 30 February into a day of March */
+	return day->tm_year > -1900 && normal.tm_mon == day->tm_mon && normal.tm_mday == day->tm_mday;
+}
+
+/* Appends the time at p: " 5:07 PM", "T17:07:30.25+01:00". */
+static bool append_time(char out[DATE_SIZE], const char *p)
+{
+	size_t len = strlen(out), gap = strspn(p, " ,T");
+	int hour, minute, second = 0, fraction_len = 0;
+	const char *fraction = "";
+
+	p += gap;
+	hour = (int)take_number(&p, 1, 2);
+	if (gap == 0 || hour < 0 || *p++ != ':')
+		return false;
+	minute = (int)take_number(&p, 2, 2);
+	if (*p == ':') {
+		p++;
+		second = (int)take_number(&p, 2, 2);
+		fraction = p;
+		fraction_len = *p == '.' ? 1 + (int)strspn(p + 1, DIGITS) : 0;
+	}
+	p += fraction_len + strspn(p + fraction_len, " ");
+	if (hour <= 12 && (strncasecmp(p, "am", 2) == 0 || strncasecmp(p, "pm", 2) == 0)) {
+		hour = hour % 12 + ((*p | 0x20) == 'p' ? 12 : 0);
+		p += 2 + strspn(p + 2, " ");
+	}
+	if (hour > 23 || minute < 0 || minute > 59 || second < 0 || second > 60)
+		return false;
+	if (*p != '\0' && strcmp(p, "Z") != 0 &&
+	    !((*p == '+' || *p == '-') && p[1 + strspn(p + 1, DIGITS ":")] == '\0'))
+		return false;
+	return snprintf(out + len, DATE_SIZE - len, " %02d:%02d:%02d%.*s%s", hour, minute, second, fraction_len,
+			fraction, p) < (int)(DATE_SIZE - len);
+}
+
+static bool count_to_iso(char out[DATE_SIZE], const char *p, enum date_form form)
+{
+	int64_t sign = *p == '-' ? -1 : 1, whole, ms;
+	double fraction = 0, scale = 1;
+	time_t seconds;
+	struct tm moment;
+	size_t len;
+
+	p += sign < 0;
+	whole = take_number(&p, 1, form == DATE_SERIAL ? 7 : 15);
+	if (*p == '.' || *p == ',')
+		for (p++; *p >= '0' && *p <= '9'; p++)
+			fraction += (*p - '0') / (scale *= 10);
+	if (whole < 0 || *p != '\0' || (form == DATE_SERIAL && sign * whole < SERIAL_MIN))
+		return false;
+	if (form == DATE_SERIAL)
+		ms = ((whole - SERIAL_OF_1970) * DAY_S + (int64_t)(fraction * DAY_S + 0.5)) * 1000;
+	else
+		ms = sign * (form == DATE_EPOCH ? whole * 1000 + (int64_t)(fraction * 1000 + 0.5) : whole);
+	seconds = ms / 1000 - (ms % 1000 < 0);
+	if (gmtime_r(&seconds, &moment) == NULL || moment.tm_year <= -1900 || moment.tm_year > 9999 - 1900)
+		return false;
+	len = strftime(out, DATE_SIZE, form == DATE_SERIAL && fraction == 0 ? "%04Y-%m-%d" : "%04Y-%m-%d %T", &moment);
+	if (ms % 1000 != 0)
+		snprintf(out + len, DATE_SIZE - len, ".%03d", (int)(ms - seconds * 1000));
+	return true;
+}
+
+bool date_to_iso(char out[DATE_SIZE], const char *text, size_t len, enum date_form form)
+{
+	char copy[DATE_TEXT_MAX + 1] = {0};
+	const char *p = copy;
+	struct tm day = {0};
+
+	if (len > DATE_TEXT_MAX)
+		return false;
+	memcpy(copy, text, len);
+	if (strspn(p, DIGITS) == 4 && p[4] == '-') /* ISO already */
+		form = DATE_YMD;
+	if (form >= DATE_SERIAL)
+		return count_to_iso(out, p, form);
+	if (strspn(p, DIGITS) > 4 && strspn(p, DIGITS) != 8) /* 2024111 may be January or November */
+		return false;
+	if (!take_day(&p, form_names[form], &day))
+		return false;
+	strftime(out, DATE_SIZE, "%04Y-%m-%d", &day);
+	return *p == '\0' || append_time(out, p);
+}

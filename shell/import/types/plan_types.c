@@ -1,0 +1,187 @@
+/* plan_types.c - chooses each column's decimal mark and type, and notes what the choice does to values; see plan.h. */
+#include <inttypes.h>
+
+#include "shell/import/types/plan.h"
+
+#define WORDS_PER_NUMBER_MAX 9 /* with more words it is a column of texts, and a number among them needs no note */
+
+/* One column and what is known of it. */
+struct evidence {
+	const struct plan *plan;
+	struct planned_column *column;
+	const struct column_survey *seen;
+	const struct reading *reading; /* by the column's mark */
+};
+
+/* Which decimal marks the columns of a file prove. */
+struct marks {
+	bool point, comma;
+};
+
+static void note(const struct evidence *e, const struct tally *seen, const char *text)
+{
+	notes_add(e->plan->notes, e->column->name, seen, "%s", text);
+}
+
+static bool proves(const struct reading *r)
+{
+	return r->proofs.count > 0 && r->words.count == 0;
+}
+
+static void choose_mark(struct evidence *e, struct marks file)
+{
+	const struct column_survey *seen = e->seen;
+	struct conversion *how = &e->column->conversion;
+	bool is_json = e->plan->records->separator == 0;
+	char named = e->plan->options->decimal;
+
+	how->mark = named != 0 ? named : seen->comma.proofs.count > seen->point.proofs.count ? ',' : '.';
+	e->reading = how->mark == ',' && !is_json ? &seen->comma : &seen->point;
+	if (named == 0 && is_json)
+		how->mark_in_doubt = true; /* for numbers in strings */
+	else if (named == 0 && e->reading->proofs.count == 0)
+		how->mark_in_doubt = e->reading->grouped.count > 0 || (file.comma && seen->two_readings.count > 0);
+}
+
+/* A column of numbers whose only word is in the first or last row. */
+static enum db_err check_units_and_totals(const struct evidence *e, struct errmsg *em)
+{
+	const struct tally *word = &e->reading->words;
+	const struct survey *s = e->plan->survey;
+
+	if (word->count != 1 || e->reading->numbers.count < 2 || e->reading->codes.count > 0 ||
+	    (word->line != s->first_line && word->line != s->last_line))
+		return DB_OK;
+	return stop_at_line(
+	    em, word->line,
+	    "\"%s\" is the only word among the numbers of column \"%.100s\"; if this is a row of %s, use "
+	    "--skip-row %" PRIu64 ", else --type '%.100s=TEXT'",
+	    word->example, e->column->name, word->line == s->first_line ? "units" : "totals", word->line,
+	    e->column->name);
+}
+
+/* For a column of nothing but numbers. fallback: the type that keeps values as they are. */
+static const char *number_type(const struct evidence *e, const char *fallback)
+{
+	const struct reading *r = e->reading;
+
+	if (r->reals.count + e->seen->infinities.count == 0)
+		return "INTEGER";
+	note(e, &r->wide, "REAL would round this integer; the column keeps its values as they are");
+	if (r->wide.count > 0)
+		return fallback;
+	if (r->fractions.count == 0 && e->plan->records->separator != 0)
+		note(e, &r->reals,
+		     "whole numbers with a decimal mark make the column REAL; --type COLUMN=INTEGER changes that");
+	return "REAL";
+}
+
+static const char *csv_type(const struct evidence *e)
+{
+	const struct column_survey *seen = e->seen;
+	const struct reading *r = e->reading;
+	const struct tally *words = r->words.count > 0 ? &r->words : &seen->booleans;
+
+	if (seen->booleans.count > 0 && seen->booleans.count == seen->values)
+		return "INTEGER";
+	if (r->numbers.count == 0 || r->codes.count > 0)
+		return "TEXT";
+	if (words->count > 0) {
+		if (words->count <= r->numbers.count * WORDS_PER_NUMBER_MAX)
+			note(e, words, "a word among numbers; the column is TEXT, as typed");
+		return "TEXT";
+	}
+	if (e->column->conversion.mark_in_doubt) {
+		note(e, r->grouped.count > 0 ? &r->grouped : &seen->two_readings,
+		     "the column does not show its decimal mark and stays TEXT; name it with --decimal . or --decimal "
+		     ",");
+		return "TEXT";
+	}
+	return number_type(e, "TEXT");
+}
+
+static const char *json_type(const struct evidence *e)
+{
+	const struct column_survey *seen = e->seen;
+	const struct tally *codes = &e->reading->codes;
+	bool has_numbers = e->reading->numbers.count + seen->infinities.count + codes->count > 0;
+	const struct tally *other = seen->strings.count > 0 ? &seen->strings
+				    : seen->blobs.count > 0 ? &seen->blobs
+							    : &seen->booleans;
+
+	note(e, codes, "an integer beyond 64 bits is kept as TEXT");
+	if (has_numbers + (seen->strings.count > 0) + (seen->blobs.count > 0) + (seen->booleans.count > 0) > 1) {
+		note(e, other, "values of several types; the column has no type and keeps them as they are");
+		return "";
+	}
+	if (has_numbers)
+		return codes->count > 0 ? "TEXT" : number_type(e, "");
+	if (seen->strings.count <= seen->quoted_numbers.count * WORDS_PER_NUMBER_MAX)
+		note(e, &seen->quoted_numbers, "numbers in quotes stay TEXT; --type COLUMN=NUMERIC converts them");
+	return seen->blobs.count > 0 ? "BLOB" : seen->booleans.count > 0 ? "INTEGER" : "TEXT";
+}
+
+static void note_changes(const struct evidence *e, struct marks file)
+{
+	const struct conversion *how = &e->column->conversion;
+	const struct column_survey *seen = e->seen;
+	bool is_number = column_kind_is_number(how->kind);
+	char separator = e->plan->records->separator;
+
+	note(e, &seen->blanks_cut, "blanks around a value are cut; --keep-blanks keeps them");
+	note(e, &seen->nul_cut, "a NUL at the end of a value is cut");
+	if (is_number || separator == 0 || how->date != DATE_NONE)
+		note(e, &seen->missing, "stored as NULL");
+	if (how->kind != KIND_TEXT && how->kind != KIND_INTEGER && !how->is_forced)
+		note(e, &e->reading->rounded, "REAL rounds this number; a TEXT column would keep its digits");
+	if (!is_number || how->date != DATE_NONE)
+		return;
+	if (!how->is_forced || seen->quoted_numbers.count < seen->strings.count)
+		note(e, &seen->strings, "a string is read as a number, or as NULL if it is a word like n/a");
+	if (e->plan->options->decimal != 0 || how->mark_in_doubt)
+		return;
+	note(e, &e->reading->restyled,
+	     how->mark == ',' ? "read as a number with a decimal comma" : "read as a number with a decimal point");
+	if (separator == ';' && !file.point && e->reading->proofs.count == 0)
+		note(e, &seen->two_readings, "read with a decimal point; use --decimal , if points separate thousands");
+}
+
+static enum db_err plan_type(struct evidence *e, struct marks file, struct errmsg *em)
+{
+	struct planned_column *c = e->column;
+	struct conversion *how = &c->conversion;
+
+	choose_mark(e, file);
+	how->is_forced = c->type != NULL;
+	how->all_quoted = e->plan->records->all_quoted;
+	how->not_null = c->target != NULL && c->target->not_null && !c->target->is_rowid;
+	if (c->type == NULL && c->target != NULL)
+		c->type = c->target->type;
+	if (c->type == NULL && how->date != DATE_NONE)
+		c->type = "TEXT";
+	if (c->type == NULL) {
+		if (check_units_and_totals(e, em) != DB_OK)
+			return em->err;
+		c->type = e->plan->records->separator != 0 ? csv_type(e) : json_type(e);
+	}
+	how->kind = column_kind_of(c->type);
+	note_changes(e, file);
+	return DB_OK;
+}
+
+enum db_err plan_types(struct plan *p, struct errmsg *em)
+{
+	struct marks file = {false, false};
+
+	for (size_t i = 0; i < p->column_count; i++) {
+		file.point = file.point || proves(&p->survey->columns[i].point);
+		file.comma = file.comma || proves(&p->survey->columns[i].comma);
+	}
+	for (size_t i = 0; i < p->column_count; i++) {
+		struct evidence e = {.plan = p, .column = &p->columns[i], .seen = &p->survey->columns[i]};
+
+		if (!e.column->is_left_out && plan_type(&e, file, em) != DB_OK)
+			return em->err;
+	}
+	return DB_OK;
+}

@@ -1,0 +1,107 @@
+/* survey.c - see survey.h. Pure. */
+#include "shell/import/types/survey.h"
+
+#include <strings.h>
+
+#include "shell/import/read/numeral.h"
+
+static inline void count_if(bool applies, struct tally *t, const struct cell *cell, uint64_t line)
+{
+	if (applies)
+		tally_add(t, line, cell->text, cell->len);
+}
+
+/* n is NULL if this mark cannot read the cell. */
+static void count_reading(struct reading *r, const struct numeral *n, char mark, bool other_can,
+			  const struct cell *cell, uint64_t line)
+{
+	if (n == NULL || numeral_is_code(n, cell->kind == CELL_LITERAL)) {
+		tally_add(n == NULL ? &r->words : &r->codes, line, cell->text, cell->len);
+		return;
+	}
+	tally_add(&r->numbers, line, cell->text, cell->len);
+	/* Points alone prove nothing: 192.168.100.200 is no number. */
+	count_if(!other_can && (n->has_mark || n->group == ','), &r->proofs, cell, line);
+	count_if(n->is_real, &r->reals, cell, line);
+	count_if(!n->is_whole, &r->fractions, cell, line);
+	count_if(n->group != 0, &r->grouped, cell, line);
+	count_if(n->group != 0 || n->odd_minus || (n->has_mark && mark == ','), &r->restyled, cell, line);
+	count_if(n->is_rounded, n->is_real ? &r->rounded : &r->wide, cell, line);
+}
+
+static void count_word(struct column_survey *c, const struct cell *cell, uint64_t line)
+{
+	enum numeral_word word = numeral_word(cell->text, cell->len);
+
+	count_if(word == WORD_MISSING, &c->missing, cell, line);
+	count_if(word == WORD_INFINITY || word == WORD_MINUS_INFINITY, &c->infinities, cell, line);
+	count_if(word == WORD_TRUE || word == WORD_FALSE, &c->booleans, cell, line);
+	count_if(word == WORD_OTHER, &c->point.words, cell, line);
+	count_if(word == WORD_OTHER, &c->comma.words, cell, line);
+}
+
+static void count_untyped(struct column_survey *c, const struct cell *cell, uint64_t line)
+{
+	struct numeral by_point, by_comma;
+	const struct numeral *point = NULL, *comma = NULL;
+
+	if (numeral_parse(&by_point, cell->text, cell->len, '.'))
+		point = &by_point;
+	if (point != NULL && !point->has_mark && point->group != ',')
+		comma = point;
+	else if (cell->kind != CELL_LITERAL && numeral_parse(&by_comma, cell->text, cell->len, ','))
+		comma = &by_comma;
+	if (point == NULL && comma == NULL) {
+		count_word(c, cell, line);
+		return;
+	}
+	count_if(point != NULL && comma == &by_comma, &c->two_readings, cell, line);
+	count_reading(&c->point, point, '.', comma != NULL, cell, line);
+	count_reading(&c->comma, comma, ',', point != NULL, cell, line);
+}
+
+static void count_cell(struct column_survey *c, const struct cell *cell, uint64_t line)
+{
+	struct numeral n;
+
+	count_if(cell->blanks_cut, &c->blanks_cut, cell, line);
+	count_if(cell->nul_cut, &c->nul_cut, cell, line);
+	c->values += cell->len > 0;
+	if (cell->kind == CELL_STRING) {
+		tally_add(&c->strings, line, cell->text, cell->len);
+		count_if(numeral_parse(&n, cell->text, cell->len, '.') && n.group == 0 && !numeral_is_code(&n, false),
+			 &c->quoted_numbers, cell, line);
+	} else if (cell->kind == CELL_BLOB) {
+		tally_add(&c->blobs, line, cell->text, cell->len);
+	} else if (cell->len > 0) {
+		count_untyped(c, cell, line);
+	}
+}
+
+static bool is_total(const struct cell *cell)
+{
+	static const char *const labels[] = {"total", "totals", "grand total", "sum", "summe", "gesamt", "totale"};
+	size_t len = cell->len - (cell->text[cell->len - 1] == ':');
+
+	for (size_t i = 0; cell->text[0] >= 'A' && i < sizeof(labels) / sizeof(labels[0]); i++)
+		if ((cell->text[0] | 0x20) == labels[i][0] && len == strlen(labels[i]) &&
+		    strncasecmp(cell->text, labels[i], len) == 0)
+			return true;
+	return false;
+}
+
+void survey_add_row(struct survey *s, const struct records *r)
+{
+	const struct cell *first = NULL;
+
+	if (s->rows++ == 0)
+		s->first_line = r->line;
+	s->last_line = r->line;
+	for (size_t i = 0; i < r->column_count; i++) {
+		count_cell(&s->columns[i], &r->cells[i], r->line);
+		if (first == NULL && r->cells[i].len > 0)
+			first = &r->cells[i];
+	}
+	s->total_row.count = 0;
+	count_if(r->separator != 0 && first != NULL && is_total(first), &s->total_row, first, r->line);
+}

@@ -1,0 +1,105 @@
+/*
+ * fuzz_import.c - the files that `grizzly import` reads. An input is a file, and is read as CSV, as JSON and as SQL.
+ *
+ * What must hold: a file that passed the survey gives as many rows again; the types chosen for it refuse no value; and
+ * each row is valid JSON with a value for each column, so that no file can add anything to a request.
+ */
+#include <stdlib.h>
+#include <sys/mman.h>
+#include <unistd.h>
+
+#include "common/base/json_reader.h"
+#include "shell/import/read/statements.h"
+#include "shell/import/types/plan.h"
+#include "tests/fuzz/fuzz.h"
+
+struct parts {
+	struct survey survey;
+	struct table table;
+	struct plan_options options;
+	struct plan plan;
+};
+
+/* row is "[" and values; this closes and frees it. */
+static void check_values(struct buf *row, size_t expected)
+{
+	struct json_reader reader;
+	size_t count = 0;
+
+	buf_put_u8(row, ']');
+	json_reader_init(&reader, row->data, row->len);
+	for (json_reader_next(&reader); json_reader_next(&reader); count++)
+		json_reader_skip(&reader);
+	FUZZ_CHECK(reader.error.err == DB_OK && count == expected);
+	json_reader_fini(&reader);
+	buf_fini(row);
+}
+
+static void check_conversion(const struct cell *cell, struct conversion how)
+{
+	struct buf value = {0};
+
+	buf_put_u8(&value, '[');
+	if (convert_cell(&value, cell, &how) == NULL)
+		check_values(&value, 1);
+	buf_fini(&value);
+}
+
+static void check_rows(struct records *r, const struct plan *plan)
+{
+	struct errmsg em = {0};
+	uint64_t rows = 0;
+
+	for (r->rewind(r, &em); r->next(r, &em); rows++) {
+		struct buf row = {0};
+
+		buf_put_u8(&row, '[');
+		FUZZ_CHECK(plan_put_row(plan, &row, &em) == DB_OK);
+		check_values(&row, plan->column_count);
+		for (enum column_kind kind = KIND_TEXT; kind <= KIND_ANY; kind++)
+			check_conversion(r->cells, (struct conversion){.kind = kind, .mark = ',', .is_forced = true});
+		for (enum date_form form = DATE_DMY; form <= DATE_EPOCH_MS; form++)
+			check_conversion(r->cells, (struct conversion){.date = form});
+	}
+	FUZZ_CHECK(em.err == DB_OK && rows == plan->survey->rows);
+}
+
+static void check_records(struct records *r, struct notes *notes)
+{
+	struct parts *p = r != NULL ? calloc(1, sizeof(*p)) : NULL;
+	struct errmsg em = {0};
+
+	if (p == NULL)
+		return;
+	for (r->rewind(r, &em); r->next(r, &em);)
+		survey_add_row(&p->survey, r);
+	p->plan = (struct plan){
+	    .records = r, .survey = &p->survey, .table = &p->table, .options = &p->options, .notes = notes};
+	if (em.err == DB_OK && plan_make(&p->plan, &em) == DB_OK)
+		check_rows(r, &p->plan);
+	plan_fini(&p->plan);
+	records_free(r);
+	free(p);
+}
+
+int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
+{
+	struct notes notes = {.to = fopen("/dev/null", "w")};
+	int fd = memfd_create("input", 0);
+	struct file_statement statement;
+	struct text_stream s;
+	struct errmsg em = {0};
+
+	FUZZ_CHECK(notes.to != NULL && write(fd, data, size) == (ssize_t)size);
+	if (text_stream_open(&s, fd, NULL, &em) == DB_OK) {
+		check_records(csv_records_open(&s, &(struct csv_options){0}, &notes, &(struct errmsg){0}), &notes);
+		if (text_stream_rewind(&s, &em) == DB_OK)
+			check_records(json_records_open(&s, false, &notes, &(struct errmsg){0}), &notes);
+		for (text_stream_rewind(&s, &em); statements_next(&s, &statement, &em);)
+			FUZZ_CHECK(statement.len > 0);
+	}
+	text_stream_close(&s);
+	close(fd);
+	fclose(notes.to);
+	return 0;
+}

@@ -1,0 +1,253 @@
+"""`grizzly import`, `export` and `dump`: restarts, failovers, SQL and SQLite files, and the way out and back in."""
+import contextlib
+import glob
+import gzip
+import os
+import pty
+import random
+import signal
+import sqlite3
+import subprocess
+import time
+
+from harness import scenario
+from transfer import assert_same, columns_of, command, fresh_name, grizzly, rows_of, save
+
+SHARED = {"replicas": 0}
+LIBRARY = """
+    CREATE TABLE book(title TEXT, author REFERENCES author, twice AS (author * 2));
+    CREATE TABLE author(id INTEGER PRIMARY KEY AUTOINCREMENT, name TEXT UNIQUE);
+    CREATE TABLE "odd ""name"(k PRIMARY KEY, v) WITHOUT ROWID;
+    CREATE INDEX titles ON book(title);
+    CREATE VIEW names AS SELECT name FROM author;
+    CREATE VIRTUAL TABLE words USING fts5(title, content=book);
+    CREATE VIRTUAL TABLE boxes USING rtree(id, x0, x1);
+    INSERT INTO author VALUES (1, 'Åse;'), (9, 'gone');
+    DELETE FROM author WHERE id = 9;
+    WITH n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n WHERE i < 2600)
+        INSERT INTO book(rowid, title, author) SELECT i * 3, 'title ' || i, 1 FROM n;
+    INSERT INTO "odd ""name" VALUES (1, x''), (2, 'a' || char(0, 13, 10)), (3, 9e999), (4, 1.0), (5, NULL);
+    INSERT INTO words(words) VALUES ('rebuild');
+    INSERT INTO boxes VALUES (7, 1, 2);
+    CREATE TRIGGER renames AFTER INSERT ON book BEGIN UPDATE author SET name = 'fired'; END;
+    PRAGMA user_version = 5"""
+LIBRARY_QUESTIONS = (
+    "SELECT name, sql FROM sqlite_schema WHERE name NOT LIKE '%grizzly%' ORDER BY 1", "SELECT rowid, * FROM book",
+    "SELECT * FROM names", "SELECT * FROM sqlite_sequence", "SELECT title FROM words('2599')",
+    "SELECT id FROM boxes WHERE x0 < 2", 'SELECT k, typeof(v), hex(v) FROM "odd ""name"', "PRAGMA user_version")
+
+
+def numbered(count, first=0):
+    return "".join("%d,x\n" % i for i in range(first, first + count))
+
+
+def counts(c, table):
+    return c.ok("SELECT count(*), count(DISTINCT n) FROM " + table)["rows"][0]
+
+
+def table_with_small_batches(c, columns="n INTEGER, v TEXT"):
+    """Indexes make batches smaller; these stay empty."""
+    table = fresh_name()
+    c.ok("CREATE TABLE %s(%s);" % (table, columns) +
+         "".join("CREATE INDEX %s_%d ON %s(n) WHERE n < 0;" % (table, i, table) for i in range(20)))
+    return table
+
+
+@scenario(shared=True)
+def the_last_row_decides_types_and_stops_before_any_write(c):
+    table = fresh_name()
+    path = save(c, "n,v\n" + numbered(50000) + "007,x\n", table + ".csv")
+    shown = grizzly(c, "import", path, "--dry-run").stdout.decode().splitlines()
+    assert shown == ['CREATE TABLE "%s"("n" TEXT, "v" TEXT);' % table] + ['-- "%d","x"' % i for i in range(5)], shown
+    c.ok("CREATE TABLE %s(n INTEGER, v)" % table)
+    grizzly(c, "import", path, code=1, says=["line 50002", "nothing was written"])
+    assert counts(c, table) == [0, 0]
+
+
+@scenario(shared=True)
+def a_refused_row_is_named_and_the_import_continues(c):
+    for choice, value in (("skip", "x"), ("replace", "y")):
+        table = table_with_small_batches(c, "n INTEGER PRIMARY KEY, v TEXT")
+        path = save(c, "n,v\n" + numbered(300) + "5,y\n" + numbered(300, 300))
+        grizzly(c, "import", path, table, code=1, says=["line 302: UNIQUE", "--on-conflict", "of 601 rows"])
+        grizzly(c, "import", path, table, "--on-conflict", choice, says=["; 1 skipped"] * (choice == "skip"))
+        assert counts(c, table) == [600, 600] and rows_of(c, table)[5] == [5, value]
+
+
+@scenario(shared=True)
+def a_repeated_command_doubles_nothing(c):
+    table = fresh_name()
+    for count, says in ((3, "imported 3 rows"), (3, "3 already imported"), (5, "imported 2 rows")):
+        path = save(c, "n,v\n" + numbered(count), table)
+        grizzly(c, "import", path, says=[says])
+        assert counts(c, table) == [count, count]
+    for other in (numbered(4), numbered(6, 1)):
+        grizzly(c, "import", save(c, "n,v\n" + other, table), code=1, says=["changed", "--restart"])
+    for sql, says in (("DELETE FROM ", "emptied"), ("DROP TABLE ", "dropped")):
+        c.ok(sql + table)
+        grizzly(c, "import", path, code=1, says=[says, "--restart"])
+        grizzly(c, "import", path, "--restart")
+        assert counts(c, table) == [6, 6]
+
+
+@scenario(shared=True)
+def pipes_are_known_by_their_content(c):
+    table = table_with_small_batches(c, "n INTEGER, v TEXT CHECK (v <> 'bad')")
+    good = numbered(300)
+    for rows, code in ((good + "300,bad\n", 1), (good + "300,x\n", 0), (good + "300,x\n", 0), ("301,x\n", 0)):
+        grizzly(c, "import", "-", table, stdin=("n,v\n" + rows).encode(), code=code)
+    assert counts(c, table) == [302, 302]
+    grizzly(c, "import", "-", stdin=b"a\n1\n", code=2, says=["name the table"])
+
+
+@scenario(shared=True)
+def two_imports_at_once_double_nothing(c):
+    table, path = table_with_small_batches(c), save(c, "n,v\n" + numbered(3000))
+    both = [subprocess.Popen(command(c, "import", path, table), env=c.environment(), stderr=subprocess.DEVNULL)
+            for _ in range(2)]
+    assert min([process.wait() for process in both]) == 0
+    assert counts(c, table) == [3000, 3000]
+
+
+@scenario(timeout_s=180, quick=False)
+def every_row_once_although_import_and_master_are_killed(c):
+    rng, table = random.Random(1), table_with_small_batches(c)
+    victims = ["master"] * 3 + [signal.SIGINT] * 2 + [signal.SIGKILL] * 15
+    rng.shuffle(victims)
+    for victim in victims:
+        before = counts(c, table)[0]
+        path = save(c, "n,v\n" + numbered(before + 5000), "growing.csv")
+        with subprocess.Popen(command(c, "import", path, table), env=c.environment(), stderr=subprocess.PIPE) as process:
+            c.wait(lambda: counts(c, table)[0] > before, 20, "a batch", 0.005)
+            time.sleep(rng.random() * 0.005)
+            if victim == "master":
+                c.kill(c.master())
+            else:
+                process.send_signal(victim)
+            stderr = process.stderr.read()
+        assert process.returncode == 0 or victim != "master" and process.returncode in (130, -victim), stderr
+        c.wait_all_up()
+    grizzly(c, "import", path, table)
+    assert counts(c, table) == [before + 5000] * 2
+
+
+@scenario(shared=True)
+def progress_shows_on_a_terminal(c):
+    ours, theirs = pty.openpty()
+    words = command(c, "import", save(c, "n,v\n" + numbered(400)), table_with_small_batches(c))
+    subprocess.run(words, env=c.environment(), stderr=theirs, check=True)
+    shown = b""
+    while not shown.endswith(b"\n"):
+        shown += os.read(ours, 4096)
+    os.close(ours)
+    os.close(theirs)
+    assert all(part in shown for part in (b"rows committed", b"%", b"rows/s", b"left", b"\x1b[Kimported 400")), shown
+
+
+@scenario(replicas=0, quick=False)
+def a_write_token_needs_the_table_of_bookmarks(c):
+    added = subprocess.check_output([c.supervisor_bin, "token", "add", "loader", "--role", "write",
+                                     "--data-dir", c.data_dir], text=True, stderr=subprocess.DEVNULL)
+    token = save(c, next(word for word in added.split() if word.startswith("gz_")))
+    os.chmod(token, 0o600)
+    c.ok("CREATE TABLE t(n, v)")
+    words = ("--token-file", token, "import", save(c, "n,v\n1,x\n"), "t")
+    refusal = grizzly(c, *words, code=1).stderr
+    c.ok(refusal[refusal.index("CREATE TABLE"):].splitlines()[0])
+    grizzly(c, *words)
+    assert b"VALUES(1,'x');" in grizzly(c, "--token-file", token, "dump").stdout
+
+
+@scenario(shared=True)
+def a_bad_sql_file_writes_nothing(c):
+    create, insert = "CREATE TABLE script(n CHECK (n > 0));\n", "INSERT INTO script VALUES (1);\n"
+    large = create + insert * 5001
+    for text, says in ((create + insert + insert.replace("1", "0"), "line 3: CHECK"),
+                       ("BEGIN;\n" + create, "line 1: this BEGIN"),
+                       ("BEGIN;\n" + create + "ROLLBACK; -- due to errors\n", "line 3"),
+                       (create + "INSERT INTO script VALUES ('x", "line 2"),
+                       (large + "INSERT script;", "line 5003: near"),
+                       (large + insert.replace("1", "last_insert_rowid()"), "line 5003")):
+        grizzly(c, "import", save(c, text), code=1, says=[says])
+        assert not columns_of(c, "script")
+    grizzly(c, "import", save(c, large + insert.replace("1", "0"), "large"), code=1, says=["line 5003: CHECK"])
+    grizzly(c, "import", save(c, large + insert, "large"), says=["already imported"])
+    assert counts(c, "script") == [5002, 1]
+
+
+def answers_of_file(path, script=""):
+    with contextlib.closing(sqlite3.connect(path)) as db:
+        db.executescript(script)
+    with contextlib.closing(sqlite3.connect(path)) as db:
+        return [[list(row) for row in db.execute(question)] for question in LIBRARY_QUESTIONS]
+
+
+def virtual_tables_first(dump):
+    """The order in which sqlite3 writes them: before the tables with their data."""
+    lines = dump.split(";\n")
+    early = [line for line in lines if "writable_schema=ON" in line or "INTO sqlite_schema" in line]
+    return ";\n".join(lines[:2] + early + [line for line in lines[2:] if line not in early])
+
+
+@scenario(replicas=0)
+def a_whole_database_goes_in_and_out(c):
+    def import_library(path, **more):
+        for name in ("words", "boxes", "book", "author", '"odd ""name"'):
+            c.ok("DROP VIEW IF EXISTS names; DROP TABLE IF EXISTS " + name)
+        grizzly(c, "import", path, **more)
+        grizzly(c, "import", path, says=["imported 0"], **more)
+        assert_same([c.ok(question)["rows"] for question in LIBRARY_QUESTIONS], expected)
+
+    for (name,) in c.ok("SELECT name FROM sqlite_schema WHERE type = 'table' AND name NOT LIKE '%grizzly%'")["rows"]:
+        c.ok("DROP TABLE " + name)
+    original, copy = save(c, b""), save(c, b"", "copy.db")
+    expected = answers_of_file(original, "PRAGMA journal_mode = WAL;" + LIBRARY)
+    import_library(original)
+    grizzly(c, "dump", "-o", copy)
+    assert_same(answers_of_file(copy), expected)
+    grizzly(c, "import", copy, code=1, says=['"book" already exists', "nothing was written"])
+    dump = grizzly(c, "dump").stdout.decode()
+    assert_same(answers_of_file(save(c, b""), dump), expected)
+    import_library(save(c, virtual_tables_first(dump)))
+    with open(original, "rb") as f:
+        content = f.read()
+    import_library("-", stdin=gzip.compress(content))
+    grizzly(c, "import", save(c, content[:-5000]), code=1, says=["malformed"])
+    part = grizzly(c, "dump", "BOXES", "auth%").stdout
+    assert b"boxes_node" in part and b"TABLE author" in part and b"book" not in part, part
+
+
+@scenario(shared=True, cases={name: (name,) for name in ("csv", "tsv", "json", "jsonl.gz", "sql", "db")})
+def an_export_comes_back_equal_from(c, extension):
+    table, rng = fresh_name(), random.Random(2)
+    texts = ["", " x ", "007", "5", "1.50", "1,5", "NULL", "n/a", "true", "Inf", "x'00'", 'a"b\r\nc;\t|', "#", "熊", None]
+    reals = [1.0, 1.234, 1e+20, 0.1 + 0.2, -2.5e-10, {"$real": "-inf"}, None]
+    integers, blobs = [0, 2 ** 63 - 1, -2 ** 63], [{"$blob": ""}, {"$blob": "AP8="}]
+    c.ok('CREATE TABLE %s("# t" TEXT, r REAL, "2024" INTEGER, b BLOB, "any; thing")' % table)
+    c.ok(statements=[{"sql": "INSERT INTO %s VALUES (?, ?, ?, ?, ?)" % table,
+                      "params": [texts[i % len(texts)], reals[i % len(reals)], rng.choice(integers), rng.choice(blobs), v]}
+                     for i, v in enumerate(texts + reals + integers + blobs)])
+    expected, path = rows_of(c, table), save(c, "old", table + "." + extension)
+    grizzly(c, "export", table, "-o", path, says=["exported 27 rows"])
+    c.ok(("DROP TABLE " if extension in ("sql", "db") else "DELETE FROM ") + table)
+    grizzly(c, "import", path, "--strict")
+    assert_same(rows_of(c, table), expected)
+
+
+@scenario(shared=True)
+def a_query_is_exported(c):
+    assert grizzly(c, "export", "SELECT 1 AS a, '' AS b", "--bom").stdout == b'\xef\xbb\xbfa,b\n1,""\n'
+    grizzly(c, "import", "-", stdin=grizzly(c, "export", "SELECT 1.0 AS a", "--sql", "--table", "ones").stdout)
+    for write in ("DELETE FROM ones", "WITH x AS (SELECT 1) DELETE FROM ones", "SELECT 1; DELETE FROM ones"):
+        grizzly(c, "export", write, code=1, says=["not a single SELECT"])
+    assert_same(rows_of(c, "ones"), [[1.0]])
+    grizzly(c, "export", "SELECT NULL", says=["only NULLs: 1"])
+
+
+@scenario(shared=True)
+def a_failed_export_leaves_the_old_file(c):
+    path = save(c, "old", "kept.csv")
+    grizzly(c, "export", "WITH n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n) "
+            "SELECT printf('%99d', i), json(iif(i < 9000, 1, 'x')) FROM n", "-o", path, code=1, says=["malformed JSON"])
+    assert glob.glob(path + "*") == [path] and os.path.getsize(path) == 3
+    grizzly(c, "export", "SELECT 1", "-o", "/dev/full", code=1, says=["No space"])

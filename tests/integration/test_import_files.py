@@ -1,0 +1,167 @@
+"""How `grizzly import` reads CSV and JSON as people save them: the table "What a file may have" of docs/import.md."""
+import gzip
+
+from harness import scenario
+from transfer import assert_same, columns_of, fresh_name, grizzly, rows_of, save
+
+SHARED = {"replicas": 0}
+INF, MINUS_INF = {"$real": "inf"}, {"$real": "-inf"}
+CSV, JSON, ROWS = "a,b\n1,Åse\n2,Bo\n", '[{"a":1,"b":"Åse"},\n{"a":2,"b":"Bo"}]\n', [[1, "Åse"], [2, "Bo"]]
+LINES = '{"a":1,"b":"Åse"}\n{"a":2,"b":"Bo"}\n'
+ODD = "x\r\ny\t<b>&amp;\x1b[31m熊 e\u0301 \u00e9"
+
+
+def run(c, content, options, into, **expected):
+    table = fresh_name()
+    if into:
+        c.ok("CREATE TABLE %s(%s)" % (table, into))
+    return table, grizzly(c, "import", save(c, content), table, *options.split(), **expected).stderr
+
+
+def reads(content, rows, columns=None, note=None, options="", into=None):
+    """A check that the file gives these rows, and a note only if one is expected."""
+    def check(c):
+        table, stderr = run(c, content, options, into, says=[note or ""])
+        assert ("note:" in stderr) == bool(note), (content, stderr)
+        assert_same(rows_of(c, table), rows)
+        assert columns in (None, columns_of(c, table)), columns_of(c, table)
+    return check
+
+
+def stops(content, *says, options="", into=None):
+    def check(c):
+        table, _ = run(c, content, options, into, code=1, says=says)
+        assert not (rows_of(c, table) if into else columns_of(c, table))
+    return check
+
+
+def column(texts, values=None, **more):
+    """A CSV column "v" with these texts; without values they must stay as typed."""
+    return reads("k\tv\n" + "".join("k\t%s\n" % text for text in texts), [["k", v] for v in values or texts], **more)
+
+
+def key(texts, values, **more):
+    return reads("".join('{"v":%s}\n' % text for text in texts), [[v] for v in values], **more)
+
+
+def stays_text(*words, **more):
+    """Each word, in a column of its own between two integers, makes that column TEXT."""
+    rows = [["1"] * len(words), list(words), ["2"] * len(words)]
+    return reads("".join("\t".join(row) + "\n" for row in ["abcdefgh"[:len(words)]] + rows), rows, **more)
+
+
+FILES = {
+    "byte_order_marks": [reads(("\ufeff" + text).encode(encoding), ROWS, "a INTEGER, b TEXT") for text, encoding in (
+        (CSV, "utf-8"), (CSV, "utf-16-le"), (CSV, "utf-32-le"), (JSON, "utf-8"), (JSON, "utf-16-be"))],
+    "code_pages": [
+        stops(CSV.encode("cp1252"), "line 2", "--encoding cp1252"),
+        stops(LINES.encode() + b"\xc3", "line 3", "--encoding cp1252"),
+        reads(CSV.encode("cp1252"), ROWS, options="--encoding cp1252")],
+    "gzip": [reads(gzip.compress(CSV.encode("utf-16")), ROWS), stops(gzip.compress(CSV.encode())[:-6], "cut off")],
+    "line_ends": [
+        reads("\na,b\r1,Åse\r\n  \n,\n2,Bo", ROWS), reads(CSV + ",\n\n\x1a", ROWS),
+        reads(LINES.replace("\n", "\r\r\n \n").strip(), ROWS)],
+    "separators": [
+        *(reads(CSV.replace(",", separator), ROWS) for separator in ";\t|"),
+        reads("sep=;\r\na,x;b\r\np,q;1\r\n", [["p,q", 1]]),
+        reads("name\nBo\nx;y\nCy\n", [["Bo"], ["x;y"], ["Cy"]]),
+        reads("[id];begin\n1;x, y, z\n", [[1, "x, y, z"]]),
+        stops("a,b;c\nx,y;z\n", "--separator"), reads("a,b;c\nx,y;z\n", [["x,y", "z"]], options="--separator ;")],
+    "json_layouts": [
+        reads('{"data":%s}' % JSON, ROWS), reads('{"a":1,"b":"Åse"}', ROWS[:1]),
+        reads('{"n":[2],"data":%s,"next":{}}' % JSON, ROWS, note="left out"),
+        stops('{"x":%s,"y":%s}' % (JSON, JSON), "several arrays"), stops(JSON + JSON, "line 3"),
+        stops("[[1,2]]", "as an object")],
+    "quotes": [
+        reads('"a","b"\n"1","Åse"\n"2","Bo"\n', ROWS), column(['"say ""hi"""', '5" nail'], ['say "hi"', '5" nail']),
+        column(['"a" b'], options="--no-quotes"), key(['"1"', '"2"'], ["1", "2"], note="in quotes")],
+    "blanks": [
+        reads('a , b\n 1 , "Åse"\n2, Bo \n', ROWS, "a INTEGER, b TEXT", note='column "b", line 3 ("Bo"), 1 time'),
+        column([" x "], options="--keep-blanks"), column(['" x "'], [" x "]), key(['" x "'], [" x "])],
+    "odd_texts": [column(['"%s"' % ODD], [ODD]), key([r'"\u00e9\ud83d\udc3b\n"'], ["é🐻\n"])],
+    "nul": [
+        column(["x\0\0"], ["x"], note="NUL"), stops("name\nx\0y\n", "line 2", "NUL"),
+        key([r'"x\u0000"'], ["x"], note="NUL"), stops(r'{"a":"x\u0000y"}', "NUL")],
+    "empty_values": [
+        column(["x", "", '""'], ["x", None, ""]), column(["1", '""'], [1, None]),
+        reads('"a","b"\n"x",""\n"",""\n', [["x", None]]),
+        reads('{"a":null}\n{"b":""}\n{}', [[None, None], [None, ""], [None, None]])],
+    "missing_numbers": [
+        column(["1", "n/a", "NULL", "NaN", "-", "#DIV/0!"], [1] + [None] * 5, note='line 3 ("n/a"), 5 times'),
+        column(["x", "n/a", "NULL"]), key(["1.5", "NaN"], [1.5, None], note="NULL")],
+    "infinity": [
+        column(["1", "inf", "-Infinity"], [1.0, INF, MINUS_INF]), key(["1", "-Infinity"], [1.0, MINUS_INF])],
+    "units_and_totals": [
+        stops("a,b\nkg,\n1,x\n2,y\n", "--skip-row 2"), stops(CSV + "Total,\n", "--skip-row 4"),
+        reads(CSV + "Total,\n", ROWS, options="--skip-row 4"),
+        reads("a,b\nx,1\nTotal,1\n", [["x", 1], ["Total", 1]], note="--skip-row 3")],
+    "words_among_numbers": [
+        stays_text("5 kg", "(5)", "5-", "５", "true", note='column "e"'),
+        key(["1", '"5 kg"', "2.0", '"7"'], [1, "5 kg", 2.0, "7"], columns="v", note="no type")],
+    "codes": [
+        stays_text("00601", "+49", "9223372036854775808", "1e5"),
+        column(["007"], [7], options="--type v=integer"), column(["7"], options="--type V=TEXT"),
+        column(["-9223372036854775808", "9223372036854775807"], [-2 ** 63, 2 ** 63 - 1]),
+        key(["18446744073709551615"], ["18446744073709551615"], note="64 bits")],
+    "reals": [
+        column(["1.2E+03", ".5", "0.30000000000000004"], [1200.0, 0.5, 0.1 + 0.2]),
+        column(["12.0", "3"], [12.0, 3.0], note="REAL"), key(["12.0", "1e5"], [12.0, 1e5]),
+        column(["9007199254740993", "0.5"], note="round"), column(["0.1000000000000000000001"], [0.1], note="round")],
+    "decimal_marks": [
+        column(["12,5", "1.234,5", "1\u00a0234,5", "1.234"], [12.5, 1234.5, 1234.5, 1234.0], note="decimal comma"),
+        column(["1,234.5", "1,234"], [1234.5, 1234.0], note="decimal point"), column(["−5"], [-5], note="number"),
+        column(["1,234"], note="--decimal"), column(["1,234"], [1.234], options="--decimal ,"),
+        column(["192.168.100.200"]), column(["1.5", "2,5", "3.5"], note="TEXT"), key(['"12,5"'], ["12,5"]),
+        reads("a;b\n1,5;1.234\n", [[1.5, "1.234"]], note="--decimal"),
+        stops("a;b\n1;1,234\n", "line 2", "--decimal", into="a, b REAL")],
+    "booleans": [column(["true", "FALSE", ""], [1, 0, None]), column(["true", "maybe"]), key(["true", "false"], [1, 0])],
+    "dates": [
+        column(["01/02/2024", "31.01.2024", "2024-01-31T10:00+01:00"]),
+        column(["01/02/2024", "31 Jan 2024 5:07 PM"], ["2024-02-01", "2024-01-31 17:07:00"], options="--date v=dmy"),
+        key(['"01/02/2024"'], ["2024-01-02"], options="--date v=mdy"),
+        stops("v\n30.02.2024\n", "line 2", "not a date", options="--date v=dmy")],
+    "titles": [
+        reads("Bears\n" + CSV, ROWS, note="skipped"), reads("Bears,\n,\n" + CSV, ROWS, note="skipped"),
+        reads("# made today, by me\n#\n" + CSV, ROWS, note="2 times"), reads("#,b\n1,Åse\n2,Bo\n", ROWS),
+        stops("// bears\n" + JSON, "line 1", "comment")],
+    "names": [
+        reads("a,b,\n1,2,3\n", [[1, 2, 3]], "a INTEGER, b INTEGER, column3 INTEGER", note="no name"),
+        stops("x,,y,\na,b,c,d\n1,2,3,4\n", "--skip 1"), reads("x,y\n" + CSV, ROWS, options="--skip 1"),
+        reads("a,a,A\nx,y,z\n", [["x", "y", "z"]], "a TEXT, a_2 TEXT, A_3 TEXT", note="twice"),
+        stops('{"a":1,\n"a":2}', "line 2", "duplicate key")],
+    "numbers_in_the_first_line": [
+        stops(CSV[4:], "--header", "--no-header"), reads(CSV[4:], ROWS[1:], options="--header"),
+        reads(CSV[4:], ROWS, "column1 INTEGER, column2 TEXT", options="--no-header"),
+        reads(CSV[4:], ROWS, options="--no-header", into="x INT, y TEXT")],
+    "other_columns_than_the_table": [
+        reads("ÜBER ALL,id\n007,12.0\n", [[12, "007"]], into="ID INTEGER, über_all TEXT"),
+        reads(CSV, [[1], [2]], into="a INT", note="--alter"), reads(JSON, ROWS, into="a INT", options="--alter"),
+        reads("a\n1\n", [[1, None, 7]], into="a INT, b, c DEFAULT 7", note="not in the file"),
+        stops(CSV, "no column", into="x")],
+    "values_that_do_not_fit_the_table": [
+        stops("a\n1\n00601\n", "line 3", "altered", into="a INTEGER"), stops("a\n1.5\n", "line 2", into="a INTEGER"),
+        stops("a\n9007199254740993\n", "altered", into="a REAL"), stops('{"a":"x"}', "not a number", into="a REAL"),
+        stops("a\n01022024\n", "altered", into="a DATE"), stops("a,b\n1,\n", "NOT NULL", into="a, b NOT NULL"),
+        reads("a,b,c\n2024-01-31,TRUE,1.2E+03\n", [["2024-01-31", 1, 1200]], into="a DATE, b BOOLEAN, c INT")],
+    "short_and_long_rows": [
+        reads("a,b\n1\n2,Bo,,\n", [[1, None], [2, "Bo"]], note="too short"),
+        stops('a,b\n1,"x\ny"\n2,Bo,Jr\n', "line 4", "3 fields")],
+    "an_empty_last_column": [reads(CSV.replace("\n", ",\n"), ROWS)],
+    "damage": [
+        stops("```csv\n" + CSV + "```\n", "line 1", "code fence"), stops(CSV + '3,"x\n4,y\n', "line 4", "quote"),
+        stops(CSV + '3,"x\n4,"y"\n', "line 4", "quote"), stops(CSV + "3", "line 4", "cut off"),
+        stops(JSON.replace("]", ",\n]"), "line 2", "trailing comma"), stops('[{"a":1,}]', "trailing comma"),
+        stops(JSON[:-2], "line 1", "cut off"), stops(LINES[:-4], "line 2", "cut off"), stops(b"PK\3\4", "as CSV")],
+    "no_rows": [reads("a,b\n", [], "a TEXT, b TEXT"), stops("", "empty"), stops("[]", "no rows")],
+    "nested_values": [key(['{"x": [1, "a b"]}', "[ ]", '{"$blob":"?"}'], ['{"x":[1,"a b"]}', "[]", '{"$blob":"?"}'])],
+    "notes_under_strict": [stops("a\n1\nn/a\n", "line 3", options="--strict"), reads(CSV, ROWS, options="--strict")],
+    "sizes_beyond_the_limits": [
+        stops('a\n"' + "x" * (11 << 20), "line 2", "8 MiB"), stops("a," * 2000 + "a\n", "2000 columns"),
+        stops('{"a":%s}' % ("[" * 2000 + "1" + "]" * 2000), "more than 1000")],
+}
+
+
+@scenario(shared=True, cases=FILES)
+def a_file_with(c, *checks):
+    for check in checks:
+        check(c)
