@@ -33,6 +33,7 @@ include common/http/sources.am
 include master/sources.am
 include replica/sources.am
 include gateway/sources.am
+include gateway/dialects/sources.am
 include node/sources.am
 include supervisor/sources.am
 include shell/sources.am

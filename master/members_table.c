@@ -108,19 +108,13 @@ static bool has_column(sqlite3 *db, const char *name)
 	return sqlite3_table_column_metadata(db, "main", TABLE, name, NULL, NULL, NULL, NULL, NULL) == SQLITE_OK;
 }
 
-enum db_err members_table_read(struct members *out, struct store *store, const uint8_t cluster_id[16],
-			       struct errmsg *em)
+static enum db_err read_and_close(struct members *out, sqlite3 *db, const uint8_t cluster_id[16], struct errmsg *em)
 {
 	const char *sql = "SELECT " COLUMNS " FROM " TABLE " WHERE cluster = ?1";
 	sqlite3_stmt *stmt = NULL;
-	sqlite3 *db = NULL;
 	char cluster[33];
-	enum db_err err;
+	enum db_err err = DB_OK;
 
-	memset(out, 0, sizeof(*out));
-	err = store_open_reader_at(store, store_tip_lsn(store), &db, em);
-	if (err != DB_OK)
-		return err;
 	if (!has_column(db, "cluster"))
 		goto close_db; /* the members never changed */
 	if (has_column(db, "host"))
@@ -135,4 +129,24 @@ enum db_err members_table_read(struct members *out, struct store *store, const u
 close_db:
 	sqlite3_close(db);
 	return err;
+}
+
+enum db_err members_table_read(struct members *out, struct store *store, const uint8_t cluster_id[16],
+			       struct errmsg *em)
+{
+	sqlite3 *db = NULL;
+	enum db_err err = store_open_reader_at(store, store_tip_lsn(store), &db, em);
+
+	memset(out, 0, sizeof(*out));
+	return err == DB_OK ? read_and_close(out, db, cluster_id, em) : err;
+}
+
+enum db_err members_table_read_committed(struct members *out, struct store *store, const uint8_t cluster_id[16],
+					 struct errmsg *em)
+{
+	sqlite3 *db = NULL;
+	enum db_err err = store_open_reader(store, &db, em);
+
+	memset(out, 0, sizeof(*out));
+	return err == DB_OK ? read_and_close(out, db, cluster_id, em) : err;
 }

@@ -19,5 +19,8 @@ void members_table_put_sql(struct buf *out, const struct members *members, const
  * makes sense, which is logged. The whole log is applied, and does not change meanwhile. DB_NOMEM, DB_IO, … */
 enum db_err members_table_read(struct members *out, struct store *store, const uint8_t cluster_id[16],
 			       struct errmsg *em);
+/* The same as of the newest committed snapshot; any thread. */
+enum db_err members_table_read_committed(struct members *out, struct store *store, const uint8_t cluster_id[16],
+					 struct errmsg *em);
 
 #endif

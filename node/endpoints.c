@@ -6,6 +6,8 @@
 
 #include "common/base/audit.h"
 #include "common/base/no_master.h"
+#include "gateway/dialects/handlers.h"
+#include "gateway/dialects/rqlite_request.h"
 #include "gateway/frontend.h"
 #include "node/backup.h"
 #include "node/env.h"
@@ -89,6 +91,15 @@ static void on_master(void *arg, struct http_request *req)
 	http_reply(req, 200, "application/json", &body);
 }
 
+/* rqlite's name for /ready. With the option noleader it asks only whether the node runs. */
+static void on_readyz(void *arg, struct http_request *req)
+{
+	if (rqlite_has_option(http_request_options(req), "noleader"))
+		on_health(arg, req);
+	else
+		on_ready(arg, req);
+}
+
 static void on_status(void *arg, struct http_request *req)
 {
 	struct node_env *env = arg;
@@ -159,6 +170,13 @@ enum db_err endpoints_create_server(struct http_server **out, struct node_env *e
 	    {"/ready", HTTP_GET | HTTP_HEAD, HTTP_OPEN, AUTH_NONE, on_ready},
 	    {"/master", HTTP_GET | HTTP_HEAD, HTTP_OPEN, AUTH_NONE, on_master},
 	    {"/status", HTTP_GET | HTTP_HEAD, HTTP_TOKEN, AUTH_READ, on_status},
+	    {"/db/execute", HTTP_POST, HTTP_TOKEN, AUTH_WRITE, rqlite_on_execute},
+	    {"/db/query", HTTP_GET | HTTP_POST, HTTP_TOKEN, AUTH_READ, rqlite_on_query},
+	    {"/db/request", HTTP_POST, HTTP_TOKEN, AUTH_READ, rqlite_on_request},
+	    {"/nodes", HTTP_GET, HTTP_TOKEN, AUTH_READ, rqlite_on_nodes},
+	    {"/readyz", HTTP_GET | HTTP_HEAD, HTTP_OPEN, AUTH_NONE, on_readyz},
+	    {"/", HTTP_POST, HTTP_TOKEN, AUTH_READ, libsql_on_batch},
+	    {"/mcp", HTTP_POST, HTTP_TOKEN, AUTH_READ, mcp_on_message},
 	    {"/backup", HTTP_GET, HTTP_TOKEN, AUTH_ADMIN, on_backup},
 	    {"/tokens", HTTP_POST, HTTP_TOKEN, AUTH_ADMIN, token_sync_on_offer},
 	    {"/tokens/*", HTTP_GET, HTTP_TOKEN, AUTH_ADMIN, token_sync_on_state},

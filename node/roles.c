@@ -25,9 +25,10 @@ static void tell_main(struct roles *r)
 	wake_up(r->env->wake_fd);
 }
 
-static void set_master_http(struct roles *r, const char *address)
+static void set_master(struct roles *r, const char *id, const char *address)
 {
 	pthread_mutex_lock(&r->news_mutex);
+	snprintf(r->master_id, sizeof(r->master_id), "%s", id);
 	snprintf(r->master_http, sizeof(r->master_http), "%s", address);
 	pthread_mutex_unlock(&r->news_mutex);
 }
@@ -45,7 +46,7 @@ static enum db_err keep_promise(void *arg, uint64_t term, struct errmsg *em)
 	atomic_store(&r->promised_term, term);
 	lease_links_set_term(r->lease, term);
 	if (roles_has_hosts(r))
-		set_master_http(r, ""); /* a dead host refuses no connection: requests would wait there */
+		set_master(r, "", ""); /* a dead host refuses no connection: requests would wait there */
 	return DB_OK;
 }
 
@@ -54,7 +55,7 @@ static void on_master(void *arg, const char *id, const char *http_address, uint6
 	struct roles *r = arg;
 
 	log_info("master is %s at %s, term %" PRIu64, id, http_address, term);
-	set_master_http(r, http_address);
+	set_master(r, id, http_address);
 	tell_main(r);
 }
 
@@ -120,7 +121,7 @@ static enum db_err start_replica(struct roles *r, struct errmsg *em)
 						.on_cut = on_cut,
 						.arg = r};
 
-	set_master_http(r, "");
+	set_master(r, "", "");
 	return replica_create(&r->replica, &options, em);
 }
 

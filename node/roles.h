@@ -34,6 +34,8 @@ void roles_get_view(struct roles *r, struct roles_view *out);
 enum db_err roles_submit(struct roles *r, struct write_job *job, struct errmsg *em);
 enum writer_knowledge roles_find_write(struct roles *r, const char *request_id);
 void roles_get_members(struct roles *r, struct members *out);
+/* Of a replica: the master that it heard of last; "": none. */
+void roles_get_master_id(struct roles *r, char out[WIRE_NAME_MAX]);
 void roles_renew_lease(struct roles *r);
 
 /* Messages of the replication socket and of the ack socket, decoded. False: the connection should be closed, see

@@ -36,7 +36,7 @@ struct roles {
 	struct members log_members; /* as seen when it was last to be promoted */
 
 	pthread_mutex_t news_mutex; /* guards everything below; taken last */
-	char master_http[WIRE_NAME_MAX];
+	char master_id[WIRE_NAME_MAX], master_http[WIRE_NAME_MAX];
 	struct members tip_members; /* with several hosts: the newest in a replica's log */
 	uint64_t deposed_by_term;
 	char failure[ERRMSG_TEXT_MAX];

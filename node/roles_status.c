@@ -54,6 +54,13 @@ static void put_master_status(struct roles *r, struct wire_node_status *out)
 		out->committed_lsn = out->last.lsn > 0 ? out->last.lsn - 1 : 0;
 }
 
+void roles_get_master_id(struct roles *r, char out[WIRE_NAME_MAX])
+{
+	pthread_mutex_lock(&r->news_mutex);
+	memcpy(out, r->master_id, WIRE_NAME_MAX);
+	pthread_mutex_unlock(&r->news_mutex);
+}
+
 void roles_get_members(struct roles *r, struct members *out)
 {
 	memset(out, 0, sizeof(*out));

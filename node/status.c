@@ -154,6 +154,18 @@ static void put_remote(struct buf *out, struct remote_pool *pool)
 	free(list);
 }
 
+/* The part of rqlite's /status that its clients read. */
+static void put_rqlite_store(struct buf *out, const struct node_env *env, bool is_master)
+{
+	char heard_of[WIRE_NAME_MAX];
+	const char *master = is_master ? env->options.id : heard_of;
+
+	roles_get_master_id(env->roles, heard_of);
+	buf_printf(out, ",\"store\":{\"node_id\":\"%s\",\"leader\":{\"node_id\":", env->options.id);
+	json_put_string(out, master, strlen(master));
+	buf_printf(out, "},\"raft\":{\"state\":\"%s\"}}", is_master ? "Leader" : "Follower");
+}
+
 void status_put_json(struct buf *out, const struct node_env *env)
 {
 	struct wire_node_status node;
@@ -192,6 +204,7 @@ void status_put_json(struct buf *out, const struct node_env *env)
 	put_log(out, env, &store);
 	put_archive(out, env);
 	put_remote(out, env->pool);
+	put_rqlite_store(out, env, node.role == WIRE_ROLE_MASTER);
 	put_number(out, "uptime_ms", clock_mono_ms() - env->started_ms);
 	if (node.role == WIRE_ROLE_MASTER)
 		put_peers(out, env->roles);

@@ -88,6 +88,7 @@ struct cluster_config {
 	unsigned replicas;      /* in the beginning: see common/base/members.h */
 	char bind[CONFIG_HOST_MAX];
 	bool insecure;
+	bool mcp;
 	unsigned http_port;
 	unsigned http_read_port; /* 0: none */
 	enum durability durability;

@@ -80,6 +80,8 @@ const struct config_key config_keys[] = {
      "failover after the death of a host takes this long. The master answers reads by itself for 0.9 of that time. "
      "With 0 it asks a majority before each linearizable read instead, and the replicas wait 500 ms: use that where a "
      "host's clock may stand still, as in virtual machines that are paused or moved."},
+    {"", "mcp", CONFIG_MAY_DIFFER, FLAG(mcp),
+     "Serves `POST /mcp`, through which a client of the Model Context Protocol reads the database."},
     {"", "commit_pipeline_depth", CONFIG_MAY_DIFFER, NUMBER(commit_pipeline_depth, 0, 64, 2),
      "How many commits may be on their way to disks and replicas while the master executes the next one. With 0 it "
      "executes nothing while a commit is on its way."},

@@ -69,7 +69,8 @@ static bool fail(struct json_reader *r, const char *at, const char *fmt, ...)
 
 void json_reader_refuse(struct json_reader *r, const char *why)
 {
-	fail(r, r->copy + r->from, "%s", why);
+	if (r->error.err == DB_OK)
+		fail(r, r->copy + r->from, "%s", why);
 }
 
 static bool fail_nomem(struct json_reader *r)

@@ -71,7 +71,7 @@ void json_reader_skip(struct json_reader *r);
 /* Whether text is an integer as JSON has it, and nothing else, that fits into 64 bits. A NUL stands behind it. */
 bool json_parse_int(const char *text, size_t len, int64_t *out);
 
-/* Makes the value that r has just come to an error, with its place. */
+/* Makes the value that r has just come to an error, with its place. An earlier error stays. */
 void json_reader_refuse(struct json_reader *r, const char *why);
 
 #endif

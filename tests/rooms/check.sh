@@ -22,8 +22,9 @@ replica                common/query common/store common/wal common/wire
 master                 common/federation common/query common/store common/wal common/wire
 gateway                common/client common/federation common/http common/query common/rows common/store common/wire
 gateway                master replica
+gateway/dialects       common/auth common/http common/query common/rows gateway master
 node                   common/archive common/auth common/client common/http common/query common/store common/wal common/wire
-node                   gateway master replica
+node                   gateway gateway/dialects master replica
 supervisor/cluster     common/wal common/wire
 supervisor/etcd        common/client common/query supervisor/cluster
 supervisor/daemon      supervisor/etcd

@@ -1,0 +1,186 @@
+/*
+ * entries.c - see entries.h.
+ *
+ * Each element of /query's "statements" holds one statement, so an entry with several is split. One that also has
+ * parameters is not, for only SQLite knows which statement takes which; it works when it is alone, as "sql".
+ */
+#include "gateway/dialects/entries.h"
+
+#include "common/query/sql_text.h"
+#include "common/query/sql_tokens.h"
+
+struct entry {
+	size_t text_from, text_to; /* without the comma behind it */
+	size_t first_statement, last_statement;
+	bool is_split;
+};
+
+static struct entry entry_at(const struct entries *e, size_t i)
+{
+	struct entry entry;
+
+	memcpy(&entry, e->index.data + i * sizeof(entry), sizeof(entry));
+	return entry;
+}
+
+void entries_fini(struct entries *e)
+{
+	buf_fini(&e->text);
+	buf_fini(&e->index);
+}
+
+/* ---- the SQL text */
+
+/* Moves *p behind the keyword and the space after it, if the keyword is there. */
+static bool take_keyword(const char **p, const char *end, const char *keyword)
+{
+	const char *behind = sql_take_name(*p, end, keyword, false);
+
+	if (behind != NULL)
+		*p = sql_skip_space(behind, end);
+	return behind != NULL;
+}
+
+static bool creates_trigger(const char *p, const char *end)
+{
+	if (!take_keyword(&p, end, "CREATE"))
+		return false;
+	if (!take_keyword(&p, end, "TEMP"))
+		take_keyword(&p, end, "TEMPORARY");
+	return take_keyword(&p, end, "TRIGGER");
+}
+
+/* As sql_skip_statement(), but a trigger goes on until an END follows a semicolon. */
+static const char *skip_statement(const char *p, const char *end)
+{
+	if (creates_trigger(p, end)) {
+		while (p < end && !take_keyword(&p, end, "END"))
+			p = sql_skip_blank(sql_skip_statement(p, end), end);
+	}
+	return sql_skip_statement(p, end);
+}
+
+static bool names_other_cluster(const char *sql, const char *end)
+{
+	struct sql_lexer lexer = {sql, end};
+	struct query_error error;
+	struct sql_token token;
+
+	if (memchr(sql, '@', (size_t)(end - sql)) == NULL)
+		return false;
+	while (sql_token_next(&lexer, &token, &error) == QUERY_OK && token.kind != SQL_TOKEN_END)
+		if (token.kind == SQL_TOKEN_REF)
+			return true;
+	return false;
+}
+
+static bool shares_state(const char *sql, const char *end)
+{
+	enum sql_verb verb = sql_verb(sql, end);
+
+	if (verb == SQL_VERB_PRAGMA)
+		return memchr(sql, '=', (size_t)(end - sql)) != NULL || sql_has_word(sql, end, "foreign_keys");
+	return verb == SQL_VERB_TRANSACTION || sql_has_word(sql, end, "last_insert_rowid") ||
+	       sql_has_word(sql, end, "changes(");
+}
+
+/* ---- the list */
+
+static void put_element(struct buf *out, const char *sql, const char *end, const struct buf *params)
+{
+	buf_puts(out, "{\"sql\":");
+	json_put_string(out, sql, (size_t)(end - sql));
+	if (params->len > 0) {
+		buf_puts(out, ",\"params\":");
+		buf_put(out, params->data, params->len);
+	}
+	buf_puts(out, "},");
+	out->failed = out->failed || params->failed;
+}
+
+void entries_add(struct entries *e, const char *sql, size_t len, const struct buf *params)
+{
+	struct entry entry = {.text_from = e->text.len, .first_statement = e->statement_count};
+	const char *end = sql + len, *p = sql_skip_blank(sql, end);
+
+	while (p < end && e->statement_count <= e->statements_max) {
+		const char *behind = skip_statement(p, end);
+
+		if (params->len == 0)
+			put_element(&e->text, p, behind, params);
+		e->share_state = e->share_state || shares_state(p, behind);
+		entry.last_statement = e->statement_count++;
+		p = sql_skip_blank(behind, end);
+	}
+	if (e->statement_count == entry.first_statement)
+		return;
+	if (params->len > 0)
+		put_element(&e->text, sql, end, params);
+	e->name_other_clusters = e->name_other_clusters || names_other_cluster(sql, end);
+	entry.text_to = e->text.len - 1;
+	entry.is_split = params->len == 0 && entry.last_statement > entry.first_statement;
+	buf_put(&e->index, &entry, sizeof(entry));
+	e->count++;
+}
+
+enum query_code entries_check(const struct entries *e, const struct json_error *json, struct query_error *error)
+{
+	if (e->text.failed || e->index.failed || (json != NULL && json->err == DB_NOMEM))
+		return query_error_set(error, QUERY_INTERNAL, "out of memory");
+	if (json != NULL && json->err != DB_OK)
+		return query_error_set(error, QUERY_BAD_REQUEST, "invalid body at line %u, column %u: %s", json->line,
+				       json->column, json->text);
+	if (e->statement_count > e->statements_max)
+		return query_error_set(error, QUERY_TOO_LARGE, "the request has more than %zu statements",
+				       e->statements_max);
+	if (e->count == 0)
+		return query_error_set(error, QUERY_BAD_REQUEST, "the request has no statement");
+	return QUERY_OK;
+}
+
+void entries_put_query(const struct entries *e, struct buf *body, size_t first, size_t end)
+{
+	size_t from = entry_at(e, first).text_from, len = entry_at(e, end - 1).text_to - from;
+
+	if (end - first == 1 && !entry_at(e, first).is_split) {
+		buf_put(body, e->text.data + from, len - 1);
+		return;
+	}
+	buf_puts(body, "{\"statements\":[");
+	buf_put(body, e->text.data + from, len);
+	buf_put_u8(body, ']');
+}
+
+size_t entries_last_statement(const struct entries *e, size_t first, size_t entry)
+{
+	return entry_at(e, entry).last_statement - entry_at(e, first).first_statement;
+}
+
+/* ---- parameters */
+
+void entries_put_params(struct buf *out, struct json_reader *json,
+			void (*put_value)(struct buf *out, struct json_reader *json))
+{
+	bool named = json->value.type == JSON_OBJECT;
+	size_t count;
+
+	buf_put_u8(out, named ? '{' : '[');
+	for (count = 0; json_reader_next(json); count++) {
+		if (count > 0)
+			buf_put_u8(out, ',');
+		if (named) {
+			json_put_string(out, json->key, json->key_len);
+			buf_put_u8(out, ':');
+		}
+		put_value(out, json);
+	}
+	buf_put_u8(out, named ? '}' : ']');
+}
+
+void entries_put_scalar(struct buf *out, struct json_reader *json)
+{
+	if (json->value.type == JSON_ARRAY || json->value.type == JSON_OBJECT)
+		json_reader_refuse(json, "a parameter must be a number, a string, a boolean, null or a blob");
+	else
+		buf_put(out, json->text + json->from, json->to - json->from);
+}

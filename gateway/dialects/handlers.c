@@ -1,0 +1,85 @@
+/* handlers.c - see handlers.h: hands each dialect its part of the HTTP request, and starts the exchange. */
+#include "gateway/dialects/handlers.h"
+
+#include <strings.h>
+
+#include "gateway/dialects/exchange.h"
+#include "gateway/dialects/libsql_batch.h"
+#include "gateway/dialects/mcp.h"
+#include "gateway/dialects/rqlite.h"
+#include "gateway/front_request.h"
+
+#define PLAIN_TYPE "text/plain"
+
+static const struct cluster_config *config_of(const struct http_request *http)
+{
+	const struct front_worker *w = http_worker_data(http_request_worker(http));
+
+	return frontend_get_options(w->frontend)->config;
+}
+
+static void start_rqlite(struct http_request *http, enum rqlite_endpoint endpoint)
+{
+	const char *type = http_request_header(http, "Content-Type");
+	struct rqlite_input input = {.endpoint = endpoint,
+				     .options = http_request_options(http),
+				     .is_plain_text =
+					 type != NULL && strncasecmp(type, PLAIN_TYPE, strlen(PLAIN_TYPE)) == 0,
+				     .statements_max = config_of(http)->query.statements_max};
+
+	if (strcmp(http_request_method_name(http), "POST") == 0)
+		input.body = http_request_body(http, &input.body_len);
+	exchange_start(http, rqlite_translate(&input));
+}
+
+void rqlite_on_execute(void *arg, struct http_request *http)
+{
+	(void)arg;
+	start_rqlite(http, RQLITE_EXECUTE);
+}
+
+void rqlite_on_query(void *arg, struct http_request *http)
+{
+	(void)arg;
+	start_rqlite(http, RQLITE_QUERY);
+}
+
+void rqlite_on_request(void *arg, struct http_request *http)
+{
+	(void)arg;
+	start_rqlite(http, RQLITE_REQUEST);
+}
+
+void libsql_on_batch(void *arg, struct http_request *http)
+{
+	size_t len;
+	const void *body = http_request_body(http, &len);
+
+	(void)arg;
+	exchange_start(http, libsql_batch_translate(body, len, config_of(http)->query.statements_max));
+}
+
+static enum query_code check_mcp_access(const struct http_request *http, struct query_error *error)
+{
+	if (!config_of(http)->mcp)
+		return query_error_set(error, QUERY_NOT_FOUND, "/mcp is off; the setting \"mcp\" turns it on");
+	if (!http_request_origin_allowed(http))
+		return query_error_set(error, QUERY_FORBIDDEN, "the request's Origin is not in \"http.cors_origins\"");
+	return QUERY_OK;
+}
+
+void mcp_on_message(void *arg, struct http_request *http)
+{
+	struct mcp_input input = {.version = http_request_header(http, "MCP-Protocol-Version"),
+				  .method = http_request_header(http, "Mcp-Method"),
+				  .name = http_request_header(http, "Mcp-Name")};
+	struct query_error error;
+
+	(void)arg;
+	if (check_mcp_access(http, &error) != QUERY_OK) {
+		http_reply_error(http, &error);
+		return;
+	}
+	input.body = http_request_body(http, &input.body_len);
+	exchange_start(http, mcp_translate(&input));
+}

@@ -1,0 +1,276 @@
+/* mcp.c - see mcp.h: messages, versions and methods. The tools are in mcp_tools.c. */
+#include "gateway/dialects/mcp.h"
+
+#include <stdlib.h>
+
+#include "config.h"
+#include "gateway/dialects/mcp_tools.h"
+
+#define BODY_BYTES_MAX ((size_t)1 << 20)
+#define META_PREFIX    "io.modelcontextprotocol/"
+#define SERVER_INFO    "{\"name\":\"grizzly\",\"version\":\"" PACKAGE_VERSION "\"}"
+#define CAPABILITIES   "\"capabilities\":{\"tools\":{}}"
+#define CACHE_HINTS    ",\"ttlMs\":60000,\"cacheScope\":\"private\""
+
+enum rpc_code {
+	RPC_PARSE_ERROR = -32700,
+	RPC_INVALID_REQUEST = -32600,
+	RPC_METHOD_NOT_FOUND = -32601,
+	RPC_INVALID_PARAMS = -32602,
+	RPC_HEADER_MISMATCH = -32020,
+	RPC_UNSUPPORTED_VERSION = -32022,
+};
+
+/* Newest first. All but the first begin with "initialize". */
+static const char *const versions[] = {"2026-07-28", "2025-11-25", "2025-06-18", "2025-03-26", NULL};
+
+struct mcp {
+	struct translation t;
+	struct json *message;
+	const struct json *id;     /* NULL: it has no valid one */
+	const struct json *params; /* NULL: none */
+	const char *method;
+	bool is_current; /* of versions[0] */
+	struct mcp_call call;
+};
+
+static bool is_same(const char *a, const char *b)
+{
+	return a != NULL && b != NULL && strcmp(a, b) == 0;
+}
+
+static bool is_among(const char *version, const char *const *list)
+{
+	while (*list != NULL && !is_same(version, *list))
+		list++;
+	return *list != NULL;
+}
+
+static void put_versions(struct buf *out)
+{
+	size_t i;
+
+	for (i = 0; versions[i] != NULL; i++)
+		buf_printf(out, "%c\"%s\"", i == 0 ? '[' : ',', versions[i]);
+	buf_put_u8(out, ']');
+}
+
+/* ---- answers */
+
+/* Up to the opening brace of the member "result" or "error". */
+static void begin_answer(struct mcp *m, const char *member)
+{
+	buf_puts(&m->t.out, "{\"jsonrpc\":\"2.0\",\"id\":");
+	if (m->id != NULL)
+		json_write(&m->t.out, m->id);
+	else
+		buf_puts(&m->t.out, "null");
+	buf_printf(&m->t.out, ",\"%s\":{", member);
+}
+
+static void end_answer(struct mcp *m, int status)
+{
+	buf_puts(&m->t.out, "}}\n");
+	m->t.status = status;
+	m->t.is_done = true;
+}
+
+static void end_result(struct mcp *m)
+{
+	if (m->is_current)
+		buf_puts(&m->t.out,
+			 ",\"resultType\":\"complete\",\"_meta\":{\"" META_PREFIX "serverInfo\":" SERVER_INFO "}");
+	end_answer(m, 200);
+}
+
+static void begin_error(struct mcp *m, enum rpc_code code, const char *message)
+{
+	begin_answer(m, "error");
+	buf_printf(&m->t.out, "\"code\":%d,\"message\":", code);
+	json_put_string(&m->t.out, message, strlen(message));
+}
+
+static void fail(struct mcp *m, int status, enum rpc_code code, const char *message)
+{
+	begin_error(m, code, message);
+	end_answer(m, status);
+}
+
+static void refuse_version(struct mcp *m, const char *version)
+{
+	begin_error(m, RPC_UNSUPPORTED_VERSION, "unsupported protocol version");
+	buf_puts(&m->t.out, ",\"data\":{\"supported\":");
+	put_versions(&m->t.out);
+	buf_puts(&m->t.out, ",\"requested\":");
+	json_put_string(&m->t.out, version, strlen(version));
+	buf_put_u8(&m->t.out, '}');
+	end_answer(m, 400);
+}
+
+/* ---- calling a tool */
+
+static void put_query(void *arg, struct buf *body)
+{
+	const struct mcp *m = arg;
+
+	mcp_call_put_query(&m->call, body);
+}
+
+static void on_row(void *arg, const struct answer_result *result, struct span row)
+{
+	struct mcp *m = arg;
+
+	mcp_call_add_row(&m->call, result, row);
+	m->t.has_enough = m->call.is_truncated;
+}
+
+static void on_result(void *arg, const struct answer_result *result)
+{
+	struct mcp *m = arg;
+
+	mcp_call_end_result(&m->call, result);
+}
+
+static void on_end(void *arg, const struct query_error *error, uint64_t lsn)
+{
+	struct mcp *m = arg;
+
+	(void)lsn;
+	begin_answer(m, "result");
+	mcp_call_put_result(&m->call, error, &m->t.out);
+	end_result(m);
+}
+
+/* Wrong arguments are a failure of the tool, not of the protocol: the model sees it, and can correct them. */
+static void call_tool(struct mcp *m)
+{
+	struct query_error error;
+
+	m->call.tool = mcp_tool_find(json_get_string(m->params, "name"));
+	m->call.arguments = json_get(m->params, "arguments");
+	if (m->call.tool == NULL)
+		fail(m, 200, RPC_INVALID_PARAMS, "unknown tool; tools/list names the tools");
+	else if (mcp_call_check(&m->call, &error) != QUERY_OK)
+		on_end(m, &error, 0);
+}
+
+/* ---- the other methods */
+
+static void initialize(struct mcp *m)
+{
+	const char *wanted = json_get_string(m->params, "protocolVersion");
+
+	begin_answer(m, "result");
+	buf_printf(&m->t.out, "\"protocolVersion\":\"%s\"," CAPABILITIES ",\"serverInfo\":" SERVER_INFO,
+		   is_among(wanted, versions + 1) ? wanted : versions[1]);
+	end_result(m);
+}
+
+static void discover(struct mcp *m)
+{
+	begin_answer(m, "result");
+	buf_puts(&m->t.out, CAPABILITIES CACHE_HINTS ",\"supportedVersions\":");
+	put_versions(&m->t.out);
+	end_result(m);
+}
+
+static void list_tools(struct mcp *m)
+{
+	begin_answer(m, "result");
+	buf_puts(&m->t.out, "\"tools\":");
+	mcp_tools_put_list(&m->t.out);
+	buf_puts(&m->t.out, m->is_current ? CACHE_HINTS : "");
+	end_result(m);
+}
+
+static void ping(struct mcp *m)
+{
+	begin_answer(m, "result");
+	end_result(m);
+}
+
+static void run_method(struct mcp *m)
+{
+	if (is_same(m->method, "tools/call"))
+		call_tool(m);
+	else if (is_same(m->method, "tools/list"))
+		list_tools(m);
+	else if (is_same(m->method, "server/discover"))
+		discover(m);
+	else if (!m->is_current && is_same(m->method, "initialize"))
+		initialize(m);
+	else if (!m->is_current && is_same(m->method, "ping"))
+		ping(m);
+	else
+		fail(m, m->is_current ? 404 : 200, RPC_METHOD_NOT_FOUND,
+		     "method not found; this server has tools only");
+}
+
+/* ---- the message */
+
+/* A proxy may route or permit a request by these headers, so they must say what the body says. */
+static bool headers_agree(const struct mcp *m, const struct mcp_input *input, const char *version)
+{
+	return is_same(input->version, version) && is_same(input->method, m->method) &&
+	       (!is_same(m->method, "tools/call") || is_same(input->name, json_get_string(m->params, "name")));
+}
+
+static void take_request(struct mcp *m, const struct mcp_input *input)
+{
+	const char *in_body = json_get_string(json_get(m->params, "_meta"), META_PREFIX "protocolVersion");
+	const char *version = in_body != NULL ? in_body : input->version;
+
+	m->is_current = is_same(in_body, versions[0]) || is_same(input->version, versions[0]);
+	if (version != NULL && !is_among(version, versions))
+		refuse_version(m, version);
+	else if (m->is_current && !headers_agree(m, input, in_body))
+		fail(m, 400, RPC_HEADER_MISMATCH,
+		     "the headers MCP-Protocol-Version, Mcp-Method and Mcp-Name must repeat the values of the body");
+	else
+		run_method(m);
+}
+
+static void take_message(struct mcp *m, const struct mcp_input *input)
+{
+	const struct json *id = json_get(m->message, "id");
+
+	m->id = json_type_of(id) == JSON_STRING || json_type_of(id) == JSON_INTEGER ? id : NULL;
+	m->method = json_get_string(m->message, "method");
+	m->params = json_get(m->message, "params");
+	if (!is_same(json_get_string(m->message, "jsonrpc"), "2.0") || m->method == NULL || m->id != id) {
+		fail(m, 400, RPC_INVALID_REQUEST, "expected one request or notification of JSON-RPC 2.0");
+	} else if (id != NULL) {
+		take_request(m, input);
+	} else { /* a notification; none concerns a server without sessions */
+		m->t.status = 202;
+		m->t.is_done = true;
+	}
+}
+
+static void destroy(void *arg)
+{
+	struct mcp *m = arg;
+
+	json_free(m->message);
+	buf_fini(&m->call.output);
+	buf_fini(&m->t.out);
+	free(m);
+}
+
+struct translation *mcp_translate(const struct mcp_input *input)
+{
+	static const struct dialect dialect = {put_query, {on_row, on_result}, on_end, destroy};
+	struct mcp *m = calloc(1, sizeof(*m));
+	struct json_error error;
+
+	if (m == NULL)
+		return NULL;
+	m->t = (struct translation){.dialect = &dialect, .role_max = AUTH_READ, .status = 200};
+	if (input->body_len > BODY_BYTES_MAX)
+		fail(m, 413, RPC_INVALID_REQUEST, "the message is larger than 1 MiB");
+	else if ((m->message = json_parse(input->body, input->body_len, &error)) == NULL)
+		fail(m, 400, RPC_PARSE_ERROR, error.text);
+	else
+		take_message(m, input);
+	return &m->t;
+}

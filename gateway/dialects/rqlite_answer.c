@@ -1,0 +1,254 @@
+/* rqlite_answer.c - see rqlite_answer.h. Like rqlite, it leaves out zeros and an empty "values". */
+#include "gateway/dialects/rqlite_answer.h"
+
+#include <inttypes.h>
+#include <sqlite3.h>
+
+#include "common/query/base64.h"
+
+#define BOOLEAN_TYPE "\"boolean\""
+
+static void open_result(struct rqlite_answer *a)
+{
+	buf_puts(a->out, a->result_count++ > 0 ? ",{" : "{");
+	a->has_member = false;
+}
+
+static void put_key(struct rqlite_answer *a, const char *key)
+{
+	buf_puts(a->out, a->has_member ? ",\"" : "\"");
+	buf_puts(a->out, key);
+	buf_puts(a->out, "\":");
+	a->has_member = true;
+}
+
+static void put_unless_zero(struct rqlite_answer *a, const char *key, int64_t value)
+{
+	if (value == 0)
+		return;
+	put_key(a, key);
+	json_put_int(a->out, value);
+}
+
+static void put_time(struct rqlite_answer *a, uint64_t elapsed_us)
+{
+	if (!a->request->timings)
+		return;
+	put_key(a, "time");
+	buf_printf(a->out, "%" PRIu64 ".%06u", elapsed_us / 1000000, (unsigned)(elapsed_us % 1000000));
+}
+
+/* ---- rows */
+
+/* The storage class of a value; "" for NULL. */
+static const char *type_of(struct span value)
+{
+	struct span base64;
+	const char *p;
+
+	if (*value.p == '"')
+		return "text";
+	if (*value.p == 'n')
+		return "";
+	if (span_is_blob(value, &base64))
+		return "blob";
+	for (p = value.p; p < value.end; p++)
+		if (*p != '-' && (*p < '0' || *p > '9'))
+			return "real";
+	return "integer";
+}
+
+/* The next value of a row, and its key if rows are objects. */
+static bool next_value(const struct rqlite_answer *a, struct span *items, struct span *key, struct span *value)
+{
+	return (!a->request->associative || span_next(items, key)) && span_next(items, value);
+}
+
+static void put_item_start(struct rqlite_answer *a, size_t index, struct span key)
+{
+	if (index > 0)
+		buf_put_u8(a->out, ',');
+	if (a->request->associative) {
+		span_put(a->out, key);
+		buf_put_u8(a->out, ':');
+	}
+}
+
+/* A column without a declared type gets the type of its value in the first row. */
+static void put_head(struct rqlite_answer *a, const struct answer_result *result, struct span first_row)
+{
+	struct span names = span_inside(span_of(&result->columns)), types = span_inside(span_of(&result->types));
+	struct span values = span_inside(first_row), name, type, value;
+	size_t i;
+
+	if (!a->request->associative) {
+		put_key(a, "columns");
+		span_put(a->out, span_of(&result->columns));
+	}
+	put_key(a, "types");
+	buf_put_u8(a->out, a->request->associative ? '{' : '[');
+	a->has_booleans = false;
+	for (i = 0; span_next(&names, &name) && span_next(&types, &type); i++) {
+		bool has_value = next_value(a, &values, &name, &value);
+
+		put_item_start(a, i, name);
+		if (has_value && span_is(type, "\"\""))
+			buf_printf(a->out, "\"%s\"", type_of(value));
+		else
+			span_put(a->out, type);
+		a->has_booleans = a->has_booleans || span_is(type, BOOLEAN_TYPE);
+	}
+	buf_put_u8(a->out, a->request->associative ? '}' : ']');
+}
+
+static void put_byte_array(struct buf *out, struct span base64)
+{
+	const char *comma = "";
+	uint8_t bytes[3];
+	size_t count, i;
+
+	buf_put_u8(out, '[');
+	for (; span_len(base64) >= 4 && base64_decode(bytes, &count, base64.p, 4); base64.p += 4) {
+		for (i = 0; i < count; i++, comma = ",") {
+			buf_puts(out, comma);
+			json_put_int(out, bytes[i]);
+		}
+	}
+	buf_put_u8(out, ']');
+}
+
+static void put_value(struct rqlite_answer *a, struct span value, bool is_boolean)
+{
+	struct span base64;
+
+	if (is_boolean && (span_is(value, "0") || span_is(value, "1"))) {
+		buf_puts(a->out, *value.p == '1' ? "true" : "false");
+	} else if (!span_is_blob(value, &base64)) {
+		span_put_plain(a->out, value);
+	} else if (a->request->blob_array) {
+		put_byte_array(a->out, base64);
+	} else {
+		buf_put_u8(a->out, '"');
+		span_put(a->out, base64);
+		buf_put_u8(a->out, '"');
+	}
+}
+
+void rqlite_answer_put_row(struct rqlite_answer *a, const struct answer_result *result, struct span row)
+{
+	struct span values = span_inside(row), types = span_inside(span_of(&result->types)), key = row, type, value;
+	size_t i;
+
+	if (a->request->queue)
+		return;
+	if (!a->in_rows) {
+		open_result(a);
+		put_head(a, result, row);
+		put_key(a, a->request->associative ? "rows" : "values");
+	}
+	buf_put_u8(a->out, a->in_rows ? ',' : '[');
+	a->in_rows = true;
+	buf_put_u8(a->out, a->request->associative ? '{' : '[');
+	for (i = 0; next_value(a, &values, &key, &value); i++) {
+		put_item_start(a, i, key);
+		put_value(a, value, a->has_booleans && span_next(&types, &type) && span_is(type, BOOLEAN_TYPE));
+	}
+	buf_put_u8(a->out, a->request->associative ? '}' : ']');
+}
+
+/* ---- results */
+
+/* Leaves a result open that takes further members. */
+static void end_rows(struct rqlite_answer *a)
+{
+	if (a->in_rows)
+		buf_put_u8(a->out, ']');
+	else
+		open_result(a);
+	a->in_rows = false;
+}
+
+static void put_no_rows(struct rqlite_answer *a, const struct answer_result *result)
+{
+	const struct buf no_row = {0};
+	bool has_columns = result->columns.len > 0;
+
+	if (has_columns)
+		put_head(a, result, span_of(&no_row));
+	if (a->request->associative) {
+		put_key(a, "rows");
+		buf_puts(a->out, has_columns ? "[]" : "null");
+	}
+}
+
+void rqlite_answer_put_result(struct rqlite_answer *a, const struct answer_result *result, uint64_t elapsed_us)
+{
+	if (a->request->queue)
+		return;
+	end_rows(a);
+	if (result->row_count == 0)
+		put_no_rows(a, result);
+	put_unless_zero(a, "last_insert_id", result->last_insert_id);
+	put_unless_zero(a, "rows_affected", result->rows_affected);
+	put_time(a, elapsed_us);
+	buf_put_u8(a->out, '}');
+}
+
+/* SQLite's extended result code, as far as code and message tell it; SQLITE_OK: the error is none of SQLite's. */
+static int sqlite_code_of(const struct query_error *error)
+{
+	static const struct {
+		enum query_code code;
+		const char *prefix;
+		int sqlite_code;
+	} known[] = {
+	    {QUERY_CONSTRAINT, "UNIQUE constraint", SQLITE_CONSTRAINT_UNIQUE},
+	    {QUERY_CONSTRAINT, "NOT NULL constraint", SQLITE_CONSTRAINT_NOTNULL},
+	    {QUERY_CONSTRAINT, "CHECK constraint", SQLITE_CONSTRAINT_CHECK},
+	    {QUERY_CONSTRAINT, "FOREIGN KEY constraint", SQLITE_CONSTRAINT_FOREIGNKEY},
+	    {QUERY_CONSTRAINT, "", SQLITE_CONSTRAINT},
+	    {QUERY_SQL_ERROR, "datatype mismatch", SQLITE_MISMATCH},
+	    {QUERY_SQL_ERROR, "", SQLITE_ERROR},
+	    {QUERY_FORBIDDEN, "", SQLITE_AUTH},
+	    {QUERY_TOO_LARGE, "", SQLITE_TOOBIG},
+	};
+	size_t i;
+
+	for (i = 0; i < sizeof(known) / sizeof(known[0]); i++)
+		if (known[i].code == error->code &&
+		    strncmp(error->message, known[i].prefix, strlen(known[i].prefix)) == 0)
+			return known[i].sqlite_code;
+	return SQLITE_OK;
+}
+
+void rqlite_answer_put_error(struct rqlite_answer *a, const struct query_error *error)
+{
+	int code = sqlite_code_of(error);
+
+	end_rows(a);
+	put_key(a, "error");
+	json_put_string(a->out, error->message, strlen(error->message));
+	buf_puts(a->out, ",\"error_v2\":{\"message\":");
+	json_put_string(a->out, error->message, strlen(error->message));
+	if (code != SQLITE_OK)
+		buf_printf(a->out, ",\"sqlite\":{\"code\":%d,\"extended_code\":%d}", code & 0xFF, code);
+	buf_puts(a->out, "}}");
+}
+
+/* ---- the answer */
+
+void rqlite_answer_begin(struct rqlite_answer *a, const struct rqlite_request *request, struct buf *out)
+{
+	*a = (struct rqlite_answer){.request = request, .out = out};
+	buf_puts(out, "{\"results\":[");
+}
+
+void rqlite_answer_end(struct rqlite_answer *a, uint64_t lsn, uint64_t elapsed_us)
+{
+	buf_put_u8(a->out, ']');
+	a->has_member = true;
+	if (a->request->queue)
+		buf_printf(a->out, ",\"sequence_number\":%" PRIu64, lsn);
+	put_time(a, elapsed_us);
+	buf_puts(a->out, "}\n");
+}

@@ -1,0 +1,204 @@
+/*
+ * rqlite_nodes.c - rqlite's GET /nodes, from which its clients learn the addresses of all nodes.
+ *
+ * The members are those of this node's database, and each is asked for its /ready. So the answer needs neither a master
+ * nor a supervisor. On an HTTP worker's thread.
+ */
+#include <stdio.h>
+#include <stdlib.h>
+
+#include "common/base/clock.h"
+#include "common/base/json.h"
+#include "gateway/dialects/handlers.h"
+#include "gateway/dialects/indenter.h"
+#include "gateway/dialects/rqlite_request.h"
+#include "gateway/front_fetch.h"
+#include "gateway/front_request.h"
+#include "master/members_table.h"
+
+#define PROBE_MS       1000
+#define PROBE_BODY_MAX 4096
+
+/* The question to one member. */
+struct probe {
+	struct survey *survey; /* NULL: the member is not listed */
+	struct buf body;
+	struct errmsg error;
+	bool is_reachable, is_ready;
+	int64_t master_term; /* 0: it is not a master that serves */
+};
+
+struct survey {
+	struct http_request *http;
+	const struct cluster_config *config;
+	struct members members;
+	struct probe probes[MEMBERS_MAX];
+	unsigned pending;    /* probes under way, and one more while they are being started */
+	int64_t master_term; /* the highest of the probes */
+};
+
+/* ---- the answer */
+
+/* A node that listens at all addresses of its machine is reached under the name that the client has used. */
+static void get_address(const struct survey *s, const struct members_entry *e, unsigned port,
+			char out[CONFIG_ADDRESS_MAX])
+{
+	const char *host = http_request_header(s->http, "Host");
+	bool is_wildcard = strcmp(s->config->bind, "0.0.0.0") == 0 || strcmp(s->config->bind, "::") == 0;
+
+	if (e->host[0] == '\0' && is_wildcard && host != NULL && strlen(host) < CONFIG_HOST_MAX)
+		snprintf(out, CONFIG_ADDRESS_MAX, "%.*s:%u",
+			 (int)(host[0] == '[' ? strcspn(host, "]") + 1 : strcspn(host, ":")), host, port);
+	else
+		members_host_address(e, s->config, port, out);
+}
+
+static struct json *describe(const struct survey *s, unsigned index, const char *id)
+{
+	const struct members_entry *e = &s->members.entries[index];
+	const struct probe *p = &s->probes[index];
+	struct json *node = json_new_object();
+	char address[CONFIG_ADDRESS_MAX], url[CONFIG_ADDRESS_MAX + 16];
+
+	json_add_string(node, "id", id);
+	get_address(s, e, e->http_port, address);
+	snprintf(url, sizeof(url), "%s://%s", config_has_tls(s->config) ? "https" : "http", address);
+	json_add_string(node, "api_addr", url);
+	get_address(s, e, e->replication_port, address);
+	json_add_string(node, "addr", address);
+	json_add_bool(node, "voter", members_votes(e->state));
+	json_add_bool(node, "reachable", p->is_reachable);
+	json_add_bool(node, "leader", p->master_term > 0 && p->master_term == s->master_term);
+	if (!p->is_reachable)
+		json_add_string(node, "error", p->error.text);
+	return node;
+}
+
+/* With ver=2 the nodes are an array; otherwise an object, by their ids. */
+static void put_nodes(const struct survey *s, struct buf *out)
+{
+	struct buf version = {0};
+	bool as_array = rqlite_get_option(http_request_options(s->http), "ver", &version) && version.data[0] == '2';
+	struct json *nodes = as_array ? json_new_array() : json_new_object();
+	char id[16];
+	unsigned i;
+
+	for (i = 0; i < MEMBERS_MAX; i++) {
+		snprintf(id, sizeof(id), "node%u", i + 1);
+		if (s->probes[i].survey != NULL)
+			json_add(nodes, as_array ? NULL : id, describe(s, i, id));
+	}
+	buf_puts(out, as_array ? "{\"nodes\":" : "");
+	json_write(out, nodes);
+	buf_puts(out, as_array ? "}\n" : "\n");
+	json_free(nodes);
+	buf_fini(&version);
+}
+
+static void count_down(struct survey *s)
+{
+	struct indenter indenter = {0};
+	struct buf body = {0};
+
+	if (--s->pending > 0)
+		return;
+	put_nodes(s, &body);
+	if (rqlite_has_option(http_request_options(s->http), "pretty"))
+		indenter_rewrite(&indenter, &body);
+	http_reply(s->http, 200, "application/json", &body);
+	free(s);
+}
+
+/* ---- asking the members */
+
+static void on_head(void *arg, int status, const char *content_type)
+{
+	struct probe *p = arg;
+
+	(void)content_type;
+	p->is_reachable = true;
+	p->is_ready = status == 200;
+}
+
+static bool on_body(void *arg, const void *bytes, size_t len)
+{
+	struct probe *p = arg;
+
+	if (p->body.len + len <= PROBE_BODY_MAX)
+		buf_put(&p->body, bytes, len);
+	return true;
+}
+
+static void on_end(void *arg, enum db_err err, const struct errmsg *em)
+{
+	struct probe *p = arg;
+	struct json *ready = p->is_ready && p->body.len > 0 ? json_parse(p->body.data, p->body.len, NULL) : NULL;
+	const char *role = json_get_string(ready, "role");
+
+	if (err != DB_OK)
+		p->error = *em;
+	if (role != NULL && strcmp(role, "master") == 0)
+		p->master_term = json_get_int(ready, "term");
+	if (p->master_term > p->survey->master_term)
+		p->survey->master_term = p->master_term;
+	json_free(ready);
+	buf_fini(&p->body);
+	count_down(p->survey);
+}
+
+static void start_probe(struct survey *s, struct front_worker *w, unsigned index)
+{
+	struct probe *p = &s->probes[index];
+	char address[CONFIG_ADDRESS_MAX];
+	const struct http_call_handler handler = {.on_head = on_head, .on_body = on_body, .on_end = on_end, .arg = p};
+	const struct remote_request request = {.address = address,
+					       .path = "/ready",
+					       .deadline_ms = clock_mono_ms() + PROBE_MS,
+					       .is_read = true,
+					       .member = true,
+					       .at_once = true};
+	struct front_fetch *started;
+
+	p->survey = s;
+	members_address(&s->members.entries[index], s->config, CONFIG_HTTP, address);
+	if (front_fetch_start(&started, w, &request, &handler, &p->error) == DB_OK)
+		s->pending++;
+}
+
+static enum db_err read_members(struct survey *s, const struct front_worker *w, struct errmsg *em)
+{
+	const struct frontend_options *options = frontend_get_options(w->frontend);
+	enum db_err err = members_table_read_committed(&s->members, options->store, options->config->cluster_id, em);
+
+	s->config = options->config;
+	if (err == DB_OK && s->members.version == 0)
+		members_init(&s->members, s->config);
+	return err;
+}
+
+void rqlite_on_nodes(void *arg, struct http_request *http)
+{
+	struct front_worker *w = http_worker_data(http_request_worker(http));
+	bool with_nonvoters = rqlite_has_option(http_request_options(http), "nonvoters");
+	struct survey *s = calloc(1, sizeof(*s));
+	struct query_error error;
+	struct errmsg em = {0};
+	unsigned i;
+
+	(void)arg;
+	if (s == NULL || read_members(s, w, &em) != DB_OK) {
+		query_error_set(&error, QUERY_INTERNAL, "%s", s == NULL ? "out of memory" : em.text);
+		http_reply_error(http, &error);
+		free(s);
+		return;
+	}
+	s->http = http;
+	s->pending = 1;
+	for (i = 0; i < MEMBERS_MAX; i++) {
+		enum members_state state = s->members.entries[i].state;
+
+		if (with_nonvoters ? members_present(state) : members_votes(state))
+			start_probe(s, w, i);
+	}
+	count_down(s);
+}
