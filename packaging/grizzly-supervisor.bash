@@ -17,7 +17,7 @@ _grizzly_supervisor()
 		mapfile -t COMPREPLY < <(compgen -d -- "$cur")
 		return
 		;;
-	*:--config | backup:--to | restore:--from)
+	*:--config | *:--ca-file | *:--token-file | backup:--to | restore:--from)
 		mapfile -t COMPREPLY < <(compgen -f -- "$cur")
 		return
 		;;
@@ -30,7 +30,7 @@ _grizzly_supervisor()
 		mapfile -t COMPREPLY < <(compgen -W "$ids" -- "$cur")
 		return
 		;;
-	*:--replicas | *:--http-port | *:--bind | *:--last | *:--to-lsn | *:--to-time | *:--seconds)
+	*:--replicas | *:--http-port | *:--bind | *:--join | *:--last | *:--to-lsn | *:--to-time | *:--seconds)
 		return
 		;;
 	esac
@@ -44,13 +44,14 @@ _grizzly_supervisor()
 		[ "$prev" = --role ] || options+=" --role --expires --json"
 	fi
 	case $command in
-	run) options+=" --config --replicas --http-port --bind --daemon" ;;
+	run) options+=" --config --replicas --http-port --bind --insecure --ca-file --token-file --join --standby --daemon" ;;
 	status) options+=" --json --watch" ;;
 	switchover) options+=" --to" ;;
 	add-replica) options+=" --readonly" ;;
 	replicas | salvage) options+=" --json" ;;
 	backup) options+=" --to --node --offline --force --progress" ;;
-	restore) options+=" --from --archive --to-lsn --to-time --to-end --config --replicas --http-port --bind" ;;
+	restore) options+=" --from --archive --to-lsn --to-time --to-end --config --replicas --http-port --bind --insecure --ca-file" ;;
+	stop) options+=" --all" ;;
 	check-config) options+=" --config" ;;
 	selftest) options+=" --seconds --replicas --json --keep" ;;
 	events) options+=" --json --last --follow" ;;

@@ -180,10 +180,10 @@ has_master() {
 	[ -n "$("$programs_dir/grizzly-supervisor" status --data-dir "$data_dir" --json 2>/dev/null | json_text master)" ]
 }
 
-# Ends the script if `status` has a line that begins so. Such a host needs other hosts, which may be started after it.
+# leave_if_status CODE TEXT: if a line of `status` begins with TEXT, prints it and ends the script.
 leave_if_status() {
-	if "$programs_dir/grizzly-supervisor" status --data-dir "$data_dir" 2>/dev/null | grep "^$1"; then
-		exit 0
+	if "$programs_dir/grizzly-supervisor" status --data-dir "$data_dir" 2>/dev/null | grep "^$2"; then
+		exit "$1"
 	fi
 }
 
@@ -197,9 +197,11 @@ wait_until_ready() {
 				find_endpoint
 				answer=$(curl -sS -o /dev/null -m 5 -w '%{http_code}' "${curl_options[@]}" "$scheme://$endpoint/ready" 2>/dev/null) || true
 				[ "$answer" != 200 ] || return 0
+				leave_if_status 1 'this host has no node'
 			else
-				leave_if_status 'this host is on standby'
-				[ "$((SECONDS - begun))" -lt 3 ] || leave_if_status 'this host is in a minority'
+				leave_if_status 0 'this host is on standby'
+				# No error: the other hosts may be started after this one.
+				[ "$((SECONDS - begun))" -lt 3 ] || leave_if_status 0 'this host is in a minority'
 			fi
 		elif [ "$((SECONDS - seen))" -gt 10 ]; then
 			printf 'the supervisor does not answer\n' >&2

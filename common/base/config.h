@@ -200,7 +200,5 @@ const char *config_cors_allowed(const struct config_cors *cors, const char *orig
 enum db_err config_check_exposure(const struct cluster_config *c, const char *path, struct errmsg *em);
 /* The text of a new cluster.json: the outermost common settings as c has them, all others as comments. */
 void config_put_new(struct buf *out, const struct cluster_config *c);
-/* Writes that file: mode 0600, whole or not at all. DB_EXISTS: there is one already. */
-enum db_err config_write_new(const struct cluster_config *c, const char *path, struct errmsg *em);
 
 #endif

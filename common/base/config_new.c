@@ -1,5 +1,5 @@
 /*
- * config_new.c - the cluster.json of a new cluster, with a word on every setting: see config_write_new().
+ * config_new.c - the cluster.json of a new cluster, with a word on every setting: see config_put_new().
  *
  * The settings that people set stand first, those of other objects commented out. The others follow in one long
  * comment, in which they do not repeat objects that the file has.
@@ -7,7 +7,6 @@
 #include <string.h>
 
 #include "common/base/config_key.h"
-#include "common/base/textfile.h"
 
 #define LINE_COLUMNS 110u
 
@@ -98,15 +97,4 @@ void config_put_new(struct buf *out, const struct cluster_config *c)
 	buf_puts(out, rare_head);
 	put_keys(out, c, &rare);
 	buf_puts(out, "\t*/\n}\n");
-}
-
-enum db_err config_write_new(const struct cluster_config *c, const char *path, struct errmsg *em)
-{
-	struct buf out = {0};
-	enum db_err err;
-
-	config_put_new(&out, c);
-	err = textfile_create(path, &out, em);
-	buf_fini(&out);
-	return err;
 }

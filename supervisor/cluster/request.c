@@ -162,11 +162,13 @@ static bool may_promise(const struct cluster *c, const struct member *m)
 	return !c->hosts || (!c->claiming && (m->status.role == WIRE_ROLE_MASTER || watch_is_free(c, m)));
 }
 
-/* With hosts, a replica learns the term from its master. A former master of ours is told, in case it hears nobody. */
+/* With hosts, a replica learns the term from its master. A former master of ours is told, in case it hears nobody.
+ * So is a node of ours that is too many terms behind to believe its master. */
 static bool lacks_term(const struct cluster *c, const struct member *m)
 {
 	return m->phase == MEMBER_ALIVE && m->status.role != 0 && m->status.promised_term < c->term &&
-	       (!c->hosts || (m->local && m->status.role == WIRE_ROLE_MASTER));
+	       (!c->hosts || (m->local && (m->status.role == WIRE_ROLE_MASTER ||
+					   !wire_term_is_credible(c->term, m->status.promised_term))));
 }
 
 static enum wire_type next_request(const struct cluster *c, unsigned n)

@@ -15,7 +15,7 @@
 #include "supervisor/daemon/host_link.h"
 
 #define CALL_TIMEOUT_MS    3000u
-#define CONNECT_TIMEOUT_MS 1000
+#define CONNECT_TIMEOUT_MS 1000u
 #define STOP_TIMEOUT_MS    (CLUSTER_STOP_MS + 10000u)
 #define POLL_MS            50
 

@@ -22,6 +22,7 @@
 #include "common/base/clock.h"
 #include "common/base/config.h"
 #include "common/base/slotfile.h"
+#include "common/base/textfile.h"
 #include "common/base/token.h"
 #include "common/store/checksum.h"
 #include "common/store/snapshot_copy.h"
@@ -37,6 +38,7 @@ static void fuzz_config(struct fuzz_in *in)
 {
 	static struct cluster_config c, again; /* static: no padding that differs */
 	char path[FUZZ_PATH_MAX], address[CONFIG_ADDRESS_MAX];
+	struct buf written = {0};
 	struct errmsg em = {0};
 	unsigned node;
 
@@ -53,7 +55,9 @@ static void fuzz_config(struct fuzz_in *in)
 		config_node_address(&c, node, CONFIG_ACKS, address);
 	fuzz_path(path, "cluster.json");
 	unlink(path);
-	FUZZ_CHECK(config_write_new(&c, path, &em) == DB_OK);
+	config_put_new(&written, &c);
+	FUZZ_CHECK(textfile_create(path, &written, &em) == DB_OK);
+	buf_fini(&written);
 	FUZZ_CHECK(config_load(&again, path, &em) == DB_OK);
 	FUZZ_CHECK(again.http_port == c.http_port && again.replicas == c.replicas && strcmp(again.bind, c.bind) == 0);
 	FUZZ_CHECK(memcmp(again.cluster_id, c.cluster_id, 16) == 0 && again.durability == c.durability);

@@ -1,6 +1,7 @@
 """How hosts come into a cluster and leave it, with the scripts and commands that an operator types."""
 import json
 import os
+import re
 import shutil
 
 import certs
@@ -126,7 +127,7 @@ def two_hosts_join_at_once_and_an_interrupted_join_goes_on(ctx):
     late = hosts[4]
     hosts.net.cut([1, 2, 3], [4], one_way=True, port=PORT + 104)  # its node cannot catch up
     late.start_supervisor(*late.join_options(hosts[2]))
-    late.wait(lambda: late.node("node4")["pid"], 30, "the new node")
+    late.wait(late.pids, 30, "the new node")
     late.kill_all()
     hosts.net.heal()
     succeeds(late.command("run", "--daemon", *late.join_options(hosts[2])), "node4")
@@ -160,3 +161,24 @@ def a_changed_or_emptied_host_says_what_to_do(ctx):
     settled(second, "REMOVE REPLICA node1").must()
     succeeds(first.command(*join), "node4")
     assert first.query("SELECT x FROM t").value == 1
+
+
+@scenario(start=False, timeout_s=120, quick=False)
+def a_cluster_on_loopback_grows_to_three_hosts_by_the_advice_of_status(ctx):
+    hosts = Hosts(ctx)
+    first, second, third = hosts
+    first.config.update(replicas=2, bind="127.0.0.1")
+    first.write_config()
+    first.start_supervisor()
+    first.wait_all_up()
+    fails(first.command("add-replica", "%s:%d" % (second.address, PORT)), 2, '"bind"')
+    first.stop()
+    first.config["bind"] = first.address
+    first.write_config()
+    hosts.start()
+    await_warning(third, "holds a majority of the voters (3 of 5)")
+    for statement in re.findall(r"REMOVE REPLICA \w+", succeeds(third.command("status"))):
+        settled(third, statement).must()
+    hosts.wait(lambda: not third.status()["warnings"], 20, "no warning")
+    first.power_off()
+    third.wait_writable()

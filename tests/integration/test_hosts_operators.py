@@ -11,7 +11,7 @@ from test_hosts_joining import await_warning, empty, fails, succeeds
 
 @scenario(start=False, timeout_s=120)
 def commands_work_from_any_host(ctx):
-    hosts = Hosts(ctx, tls=True).start()
+    hosts = Hosts(ctx, settings={"lease_ms": 3000}, tls=True).start()
     first, second, third = hosts
     load = Load(third, writers=1, pause_s=0.02)
     succeeds(third.command("switchover", "--to", "node2"))
@@ -29,10 +29,10 @@ def commands_work_from_any_host(ctx):
     hosts.wait_all_up()
     leaving = hosts.master()
     staying = hosts.others(leaving)[0]
+    known = len(succeeds(leaving.command("events", "--json")).splitlines())
     leaving.stop()
-    last = [json.loads(line) for line in succeeds(leaving.command("events", "--json")).splitlines()]
-    kinds = [event["event"] for event in last]
-    assert "switchover-end" in kinds[-12:] and last[-1]["host"] == leaving.address, kinds
+    events = [json.loads(line) for line in succeeds(leaving.command("events", "--json")).splitlines()[known:]]
+    assert ("switchover-end", leaving.address) in [(event["event"], event["host"]) for event in events], events
     staying.wait_writable()
     await_warning(staying, "the supervisor of host %s is away" % leaving.address)
     succeeds(staying.command("events"), "host-away", "HOST")

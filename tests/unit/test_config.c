@@ -10,6 +10,7 @@
 
 #include "common/base/config_key.h"
 #include "common/base/config_show.h"
+#include "common/base/textfile.h"
 #include "tests/unit/unit.h"
 
 static enum db_err parse(struct cluster_config *c, const char *text, struct errmsg *em)
@@ -461,6 +462,17 @@ static void as_many_nodes_must_have_a_record_as_was_promised(void)
 
 /* ---- files */
 
+static enum db_err write_new(const struct cluster_config *c, const char *path, struct errmsg *em)
+{
+	struct buf text = {0};
+	enum db_err err;
+
+	config_put_new(&text, c);
+	err = textfile_create(path, &text, em);
+	buf_fini(&text);
+	return err;
+}
+
 static void a_written_file_says_everything_and_reads_back(void)
 {
 	static const char *const said[] = {"replicas",    "bind",       "durability",
@@ -482,7 +494,7 @@ static void a_written_file_says_everything_and_reads_back(void)
 	c.durability = DURABILITY_ASYNC;
 	c.commit_timeout_ms = 77;
 	snprintf(c.bind, sizeof(c.bind), "::1");
-	UNIT_OK(config_write_new(&c, path, &em), &em);
+	UNIT_OK(write_new(&c, path, &em), &em);
 	config_init(&back);
 	UNIT_OK(config_load(&back, path, &em), &em);
 	CU_ASSERT_EQUAL(memcmp(&c, &back, sizeof(c)), 0);
@@ -532,7 +544,7 @@ static void an_existing_file_is_never_replaced(void)
 	unit_path(path, "cluster.json");
 	unit_write_file(path, "{\"replicas\": 7}", 15);
 	config_init(&c);
-	CU_ASSERT_EQUAL(config_write_new(&c, path, &em), DB_EXISTS);
+	CU_ASSERT_EQUAL(write_new(&c, path, &em), DB_EXISTS);
 	UNIT_OK(config_load(&c, path, &em), &em);
 	CU_ASSERT_EQUAL(c.replicas, 7);
 }

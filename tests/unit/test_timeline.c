@@ -175,8 +175,10 @@ static void the_ledger_keeps_the_highest_position(void)
 	UNIT_OK(ledger_create(&l, 3, &em), &em);
 	ledger_note(l, 1, &entries[3]); /* a newer term: its tail was cut in order */
 	ledger_note(l, 1, &entries[4]);
+	ledger_note_floors(l, (struct floor[CONFIG_NODES_MAX]){[2] = {33, 6}});
 	ledger_free(l);
 	UNIT_OK(ledger_read(&book, &em), &em);
+	CU_ASSERT(book.floors[2].promised_term == 33 && book.floors[2].lsn == 6);
 	CU_ASSERT(book.nodes[1].last.term == 2 && book.nodes[1].last.lsn == 7);
 	memset(&book, 0, sizeof(book));
 	book.node_count = 2;
