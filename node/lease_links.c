@@ -26,6 +26,8 @@
 /* A silent replica is dialled anew after the patience, kept within these bounds. */
 #define REDIAL_US_MIN 500000u
 #define REDIAL_US_MAX 2000000u
+/* Every fourth attempt gets four times as long, in case the handshakes are merely slow. */
+#define LONG_ATTEMPT 4u
 
 struct peer {
 	struct lease_links *links;
@@ -76,11 +78,11 @@ static void wake_thread(struct lease_links *l)
 	pthread_cond_signal(&l->wake);
 }
 
-static uint64_t redial_time(const struct lease_links *l, uint64_t now_us)
+static uint64_t redial_span_us(const struct lease_links *l)
 {
 	uint64_t us = l->promise.patience_us;
 
-	return now_us + (us < REDIAL_US_MIN ? REDIAL_US_MIN : us > REDIAL_US_MAX ? REDIAL_US_MAX : us);
+	return us < REDIAL_US_MIN ? REDIAL_US_MIN : us > REDIAL_US_MAX ? REDIAL_US_MAX : us;
 }
 
 /* ---- sending */
@@ -117,6 +119,8 @@ static void on_connected(void *arg, bool connected)
 
 	pthread_mutex_lock(&p->links->mutex);
 	p->due = connected;
+	if (connected) /* the replica has yet to connect for its echo */
+		p->redial_us = clock_boot_us() + redial_span_us(p->links);
 	pthread_mutex_unlock(&p->links->mutex);
 }
 
@@ -175,11 +179,11 @@ static void begin_round(struct lease_links *l, uint64_t now_us)
 
 		p->due = wants_link(l, n);
 		if (!p->due || p->redial_us == 0) {
-			p->redial_us = redial_time(l, now_us);
+			p->redial_us = now_us + redial_span_us(l);
 		} else if (now_us >= p->redial_us) {
-			p->redial_us = redial_time(l, now_us);
 			p->redial = p->silent = true;
 			p->redials++;
+			p->redial_us = now_us + redial_span_us(l) * (p->redials % LONG_ATTEMPT == 0 ? LONG_ATTEMPT : 1);
 		}
 	}
 }
@@ -256,7 +260,7 @@ static bool on_echo(struct lease_links *l, uint64_t term, const struct wire_cloc
 
 	if (!leads(l))
 		return false;
-	p->redial_us = redial_time(l, now_us);
+	p->redial_us = now_us + redial_span_us(l);
 	if (p->silent) {
 		p->silent = false;
 		atomic_fetch_or(&l->returned, 1u << echo->node);
