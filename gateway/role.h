@@ -47,6 +47,7 @@ struct role_functions {
 	void (*get_members)(struct roles *r, struct members *out);
 	/* Asks the replicas at once; frontend_on_role_change() follows when the lease has grown. */
 	void (*renew_lease)(struct roles *r);
+	bool (*is_cut_off)(struct roles *r); /* a master that no majority keeps to any more */
 };
 
 #endif

@@ -42,6 +42,15 @@ static void answer(struct front_request *req, struct write *w)
 	front_request_free(req);
 }
 
+/* With `async` no quorum confirms a write, so a long write must not be acknowledged after the lease has ended. */
+static bool outlasted_lease(const struct front_request *req)
+{
+	const struct frontend_options *options = frontend_get_options(req->worker->frontend);
+
+	return options->config->durability == DURABILITY_ASYNC && req->lease_asked_us != 0 &&
+	       options->role.is_cut_off(options->role.roles);
+}
+
 /* Back on the worker's thread with the writer's verdict. */
 static void on_written(struct http_task *task)
 {
@@ -51,7 +60,12 @@ static void on_written(struct http_task *task)
 	front_request_speaks(req);
 	switch (w->job.outcome) {
 	case WRITE_DONE:
-		answer(req, w);
+		if (outlasted_lease(req))
+			front_request_fail(
+			    req, QUERY_NO_QUORUM,
+			    "this master has lost its lease meanwhile; the write may still be committed");
+		else
+			answer(req, w);
 		break;
 	case WRITE_ERROR:
 		front_request_fail_with(req, &w->job.error);

@@ -55,7 +55,7 @@ static void on_ready(void *arg, struct http_request *req)
 	is_master = view.role == WIRE_ROLE_MASTER;
 	if (is_master)
 		why = view.ready ? NO_MAJORITY : "this master does not have a quorum for its term yet";
-	if (is_master ? roles_lease_left_ms(env->roles) == 0 : view.contact == MASTER_LOST)
+	if (is_master ? roles_is_cut_off(env->roles) : view.contact == MASTER_LOST)
 		view.ready = false;
 	buf_printf(&body, "{\"status\":\"%s\"", view.ready && readable ? "ok" : "error");
 	if (!readable) {
@@ -81,7 +81,7 @@ static void on_master(void *arg, struct http_request *req)
 	roles_get_view(env->roles, &view);
 	if (view.role != WIRE_ROLE_MASTER)
 		query_error_set(&error, QUERY_NO_MASTER, "this node is a replica");
-	else if (!view.ready || roles_lease_left_ms(env->roles) == 0)
+	else if (!view.ready || roles_is_cut_off(env->roles))
 		query_error_set(&error, QUERY_NO_QUORUM, "%s", NO_MAJORITY);
 	if (error.code != QUERY_OK) {
 		http_reply_error(req, &error);

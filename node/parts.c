@@ -77,15 +77,15 @@ static void on_visible(void *arg)
 
 static enum db_err start_gateway(struct node_env *env, struct errmsg *em)
 {
-	struct frontend_options options = {
-	    .store = env->own.store,
-	    .role = {env->roles, roles_get_view, roles_submit, roles_find_write, roles_get_members, roles_renew_lease},
-	    .lost_writes = env->lost_writes,
-	    .config = &env->config,
-	    .node_id = env->options.id,
-	    .node = env->options.node,
-	    .timings = &env->timings,
-	    .slow_log = &env->slow_log};
+	struct frontend_options options = {.store = env->own.store,
+					   .role = {env->roles, roles_get_view, roles_submit, roles_find_write,
+						    roles_get_members, roles_renew_lease, roles_is_cut_off},
+					   .lost_writes = env->lost_writes,
+					   .config = &env->config,
+					   .node_id = env->options.id,
+					   .node = env->options.node,
+					   .timings = &env->timings,
+					   .slow_log = &env->slow_log};
 	struct remote_pool_options pool = {.max_connections = env->config.remote.max_connections};
 	enum db_err err = remote_access_create(&env->access, &env->config, env->options.token_path, em);
 

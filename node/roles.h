@@ -37,6 +37,7 @@ void roles_get_members(struct roles *r, struct members *out);
 /* Of a replica: the master that it heard of last; "": none. */
 void roles_get_master_id(struct roles *r, char out[WIRE_NAME_MAX]);
 void roles_renew_lease(struct roles *r);
+bool roles_is_cut_off(struct roles *r);
 
 /* Messages of the replication socket and of the ack socket, decoded. False: the connection should be closed, see
  * walreceiver_on_message(). */
@@ -58,7 +59,6 @@ enum db_err roles_settle(struct roles *r, struct errmsg *em);
 /* Several hosts. A node learns of them from --floor, a supervisor, the members or a clock, and wakes the main thread. */
 void roles_note_hosts(struct roles *r);
 bool roles_has_hosts(struct roles *r);
-uint64_t roles_lease_left_ms(struct roles *r); /* as in wire_node_status */
 /* Whether this node accepts at its host's endpoint: the master does, and replicas where no master is on their host. */
 bool roles_serves_endpoint(struct roles *r, const struct roles_view *view);
 /* In each turn of the main thread: tells federation the members' addresses, renews links to replicas that are back, ends a drain whose supervisor is gone. */

@@ -33,9 +33,14 @@ void roles_renew_lease(struct roles *r)
 	lease_links_renew(r->lease);
 }
 
-uint64_t roles_lease_left_ms(struct roles *r)
+bool roles_is_cut_off(struct roles *r)
 {
-	return lease_links_left_ms(r->lease);
+	bool cut_off;
+
+	pthread_rwlock_rdlock(&r->lock);
+	cut_off = r->master != NULL && lease_links_left_ms(r->lease) == 0;
+	pthread_rwlock_unlock(&r->lock);
+	return cut_off;
 }
 
 bool roles_serves_endpoint(struct roles *r, const struct roles_view *view)
