@@ -20,6 +20,9 @@
 /* How long a replica that went away, or cannot be helped, keeps the log it needs next from being trimmed. */
 #define HOLD_MS 60000u
 
+/* On a connection this young, TCP cannot have backed off far. */
+#define YOUNG_MS 700u
+
 #define MINOR_UNKNOWN (-1)
 
 struct sender {
@@ -43,8 +46,9 @@ struct sender {
 	bool resting;                     /* between two messages of it */
 	uint64_t held_ms;                 /* when the cursor was last of use */
 	uint64_t cut_offs;
-	bool flush_commit;   /* tell the committed LSN even when there is nothing else to say */
-	struct wire_msg msg; /* the message being built: large, hence not on the stack */
+	uint64_t young_until_ms; /* of its connection; 0: there is none */
+	bool flush_commit;       /* tell the committed LSN even when there is nothing else to say */
+	struct wire_msg msg;     /* the message being built: large, hence not on the stack */
 };
 
 const char *sender_id(const struct sender *s)
@@ -291,6 +295,7 @@ static void on_connected(void *arg, bool connected)
 	struct sender *s = arg;
 
 	pthread_mutex_lock(&s->mutex);
+	s->young_until_ms = connected ? clock_mono_ms() + YOUNG_MS : 0;
 	walsender_on_connected(s->walsender, connected, clock_mono_ms());
 	note_state(s);
 	pthread_mutex_unlock(&s->mutex);
@@ -309,7 +314,13 @@ void sender_kick(struct sender *s)
 
 void sender_redial(struct sender *s)
 {
-	pump_reconnect(s->pump);
+	bool young;
+
+	pthread_mutex_lock(&s->mutex);
+	young = clock_mono_ms() < s->young_until_ms;
+	pthread_mutex_unlock(&s->mutex);
+	if (!young)
+		pump_reconnect(s->pump);
 }
 
 bool sender_note_minor(struct sender *s, uint8_t minor)
