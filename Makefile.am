@@ -15,7 +15,7 @@ dist_doc_DATA = README.md LICENSE
 AM_DISTCHECK_CONFIGURE_FLAGS = --with-systemdsystemunitdir='$${prefix}/lib/systemd/system'
 
 # Everything a node is made of, users before what they use.
-node_libs = libnode.a libgateway.a libmaster.a libreplica.a libhttp.a libfederation.a librows.a libclient.a libquery.a libgzarchive.a libstore.a libwal.a libwire.a \
+node_libs = libnode.a libconsole.a libgateway.a libmaster.a libreplica.a libhttp.a libfederation.a librows.a libclient.a libquery.a libgzarchive.a libstore.a libwal.a libwire.a \
 	libauth.a libbase.a $(EVENT_OPENSSL_LIBS) $(EVENT_LIBS) $(EVENT_PTHREADS_LIBS) $(CJSON_LIBS) $(SQLITE_LIBS) $(CURL_LIBS) $(XXHASH_LIBS) \
 	$(SSL_LIBS) $(CRYPTO_LIBS) $(ZLIB_LIBS) $(NNG_LIBS)
 
@@ -34,6 +34,7 @@ include master/sources.am
 include replica/sources.am
 include gateway/sources.am
 include gateway/dialects/sources.am
+include console/sources.am
 include node/sources.am
 include supervisor/sources.am
 include shell/sources.am

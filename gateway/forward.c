@@ -235,6 +235,11 @@ static void end_unasked(struct front_request *req, enum db_err err, const struct
 		front_request_fail(req, QUERY_INTERNAL, em->text);
 }
 
+static bool cancels_on_close(const struct front_request *req)
+{
+	return http_request_header(req->http, CANCEL_HEADER) != NULL;
+}
+
 static enum db_err start_fetch(struct forward *f, struct errmsg *em)
 {
 	struct front_request *req = f->req;
@@ -248,6 +253,7 @@ static enum db_err start_fetch(struct forward *f, struct errmsg *em)
 				       hops,
 				       role_max,
 				       trace,
+				       cancels_on_close(req) ? CANCEL_HEADER ": 1" : CANCEL_HEADER ":", /* not sent */
 				       typed ? "Accept: " TYPED_ROWS_TYPE : NULL,
 				       NULL};
 	struct remote_request request = {.address = f->master_http,
@@ -307,7 +313,7 @@ static bool client_has_gone(struct forward *f)
 {
 	if (f->stream != NULL)
 		return http_stream_stalled_ms(f->stream) >= STALL_MS;
-	return atomic_load(http_request_gone(f->req->http)) && is_read(f->req);
+	return atomic_load(http_request_gone(f->req->http)) && (is_read(f->req) || cancels_on_close(f->req));
 }
 
 static void leave_former_master(struct forward *f, bool was_lost)

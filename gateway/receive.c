@@ -98,6 +98,7 @@ static void start(struct http_request *http, struct query_request *query)
 		front_request_fail_with(req, &error);
 		return;
 	}
+	query->cancelled = http_request_header(http, CANCEL_HEADER) != NULL ? http_request_gone(http) : NULL;
 	query->typed = req->kind == REQUEST_SQL && query->format == QUERY_ROWS &&
 		       typed_rows_accepted(http_request_header(http, "Accept"));
 	front_request_dispatch(req);

@@ -8,6 +8,8 @@
 #include "common/base/no_master.h"
 #include "gateway/dialects/handlers.h"
 #include "gateway/dialects/rqlite_request.h"
+#include "console/assets.h"
+#include "console/reports.h"
 #include "gateway/frontend.h"
 #include "node/backup.h"
 #include "node/env.h"
@@ -144,6 +146,13 @@ static void on_metrics(void *arg, struct http_request *req)
 	http_reply(req, 200, "text/plain; version=0.0.4", &body);
 }
 
+static void on_report(void *arg, struct http_request *req)
+{
+	struct node_env *env = arg;
+
+	reports_on_request(env->reports, req);
+}
+
 static enum db_err worker_start(void *arg, struct http_worker *worker, void **data, struct errmsg *em)
 {
 	struct node_env *env = arg;
@@ -177,6 +186,11 @@ enum db_err endpoints_create_server(struct http_server **out, struct node_env *e
 	    {"/readyz", HTTP_GET | HTTP_HEAD, HTTP_OPEN, AUTH_NONE, on_readyz},
 	    {"/", HTTP_POST, HTTP_TOKEN, AUTH_READ, libsql_on_batch},
 	    {"/mcp", HTTP_POST, HTTP_TOKEN, AUTH_READ, mcp_on_message},
+	    {"/console*", HTTP_GET | HTTP_HEAD, HTTP_OPEN, AUTH_NONE, console_on_asset},
+	    {"/cluster", HTTP_GET | HTTP_HEAD, HTTP_TOKEN, AUTH_READ, on_report},
+	    {"/events", HTTP_GET | HTTP_HEAD, HTTP_TOKEN, AUTH_READ, on_report},
+	    {"/history", HTTP_GET | HTTP_HEAD, HTTP_TOKEN, AUTH_READ, on_report},
+	    {"/slow", HTTP_GET | HTTP_HEAD, HTTP_TOKEN, AUTH_READ, on_report},
 	    {"/backup", HTTP_GET, HTTP_TOKEN, AUTH_ADMIN, on_backup},
 	    {"/tokens", HTTP_POST, HTTP_TOKEN, AUTH_ADMIN, token_sync_on_offer},
 	    {"/tokens/*", HTTP_GET, HTTP_TOKEN, AUTH_ADMIN, token_sync_on_state},

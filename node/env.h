@@ -50,6 +50,7 @@ struct node_env {
 	struct backups *backups;
 	struct archiver *archiver;
 	struct token_sync *token_sync;
+	struct reports *reports;
 	struct http_server *server;
 	struct checkpointer *checkpointer;
 	struct link_pull *acks, *replication;

@@ -17,6 +17,7 @@
 #include "common/query/guard.h"
 #include "common/wire/link.h"
 #include "common/wire/mesh.h"
+#include "console/reports.h"
 #include "gateway/frontend.h"
 #include "node/archiver.h"
 #include "node/backup.h"
@@ -101,8 +102,17 @@ static enum db_err start_gateway(struct node_env *env, struct errmsg *em)
 	return err;
 }
 
+static void collect_timings(void *arg, struct timings *sum)
+{
+	struct node_env *env = arg;
+
+	timings_collect(sum, &env->timings);
+	frontend_collect_timings(env->frontend, sum);
+}
+
 static enum db_err start_http(struct node_env *env, struct errmsg *em)
 {
+	const struct reports_options reports = {env->options.id, &env->slow_log, collect_timings, env};
 	int own_listener;
 	enum db_err err = backups_create(&env->backups, env, em);
 
@@ -110,6 +120,8 @@ static enum db_err start_http(struct node_env *env, struct errmsg *em)
 		err = archiver_create(&env->archiver, env, em);
 	if (err == DB_OK)
 		err = token_sync_create(&env->token_sync, env, em);
+	if (err == DB_OK)
+		err = reports_create(&env->reports, &reports, em);
 	if (err == DB_OK)
 		err = endpoints_create_server(&env->server, env, em);
 	if (err == DB_OK && env->endpoint_fd >= 0)
@@ -180,11 +192,13 @@ void parts_stop(struct node_env *env, bool failed, uint64_t grace_ms)
 	link_pull_free(env->replication);
 	link_pull_free(env->acks);
 	archiver_stop(env->archiver);
+	reports_stop(env->reports);
 	frontend_finish(env->frontend);
 	roles_stop(env->roles);
 	http_server_free(env->server);        /* clients are gone: long queries give up */
 	checkpointer_free(env->checkpointer); /* it tells backups and roles which log they can no longer have */
 	token_sync_free(env->token_sync);
+	reports_free(env->reports);
 	backups_free(env->backups);
 	frontend_free(env->frontend);
 	remote_pool_free(env->pool);

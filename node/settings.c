@@ -81,6 +81,7 @@ enum db_err settings_load(struct node_env *env, struct errmsg *em)
 	if (err != DB_OK)
 		return err;
 	log_set(config->logging.level, config->logging.format);
+	env->slow_log.node_id = env->options.id;
 	slow_log_set(&env->slow_log, config->logging.slow_query_ms);
 	err = config_check_exposure(config, env->options.config_path, em);
 	if (err == DB_OK)

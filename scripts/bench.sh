@@ -17,7 +17,7 @@ print_help() {
 	Prints a table: what was measured, the yardstick taken in the same run, the ratio of both, p50 and p99.
 
 	  --quick          short runs: a smoke test, not a measurement
-	  --only NAME      one of disk, store, pipeline, catchup, snapshot, memory, reads, writes, bulk, import, lag,
+	  --only NAME      one of disk, store, pipeline, catchup, snapshot, memory, reads, writes, bulk, import, lag, tools,
 	                   failover, restart, add-replica, federation, flood, greedy, guarded, hosts, large; may be repeated
 	  --size-gb N      large: size of the database (1); it takes four times that on the disk, some parts seven times
 	  --part NAME      large: measure only this: the rest of a name tests/bench/large_NAME.py; may be repeated
@@ -61,7 +61,7 @@ while [ $# -gt 0 ]; do
 	esac
 done
 
-install_packages "${build_packages[@]}" "${yardstick_packages[@]}" python3 sqlite3 iproute2 nftables
+install_packages "${build_packages[@]}" "${yardstick_packages[@]}" python3 sqlite3 chromium-driver iproute2 nftables
 mkdir -p "$build_dir"
 build_dir=$(cd "$build_dir" && pwd)
 build "$build_dir" "all bench-programs"

@@ -160,6 +160,8 @@ print_cluster() {
 	endpoint: $scheme://$endpoint
 	token:    $(shell_word "$data_dir/token")
 	try:      curl -sS$options $url -H "Authorization: Bearer \$(cat $token)" -d '{"sql":"SELECT 1 AS one"}'
+	shell:    $(shell_word "$programs_dir/grizzly") --data-dir $dir
+	console:  $scheme://$endpoint/console
 	status:   $(shell_word "$programs_dir/grizzly-supervisor") status --data-dir $dir
 	stop:     $(shell_word "$top_dir/scripts/stop-cluster.sh") --data-dir $dir
 	END

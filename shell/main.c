@@ -1,11 +1,14 @@
 /* main.c - the program `grizzly`: the SQL shell, import and export. */
 #include <langinfo.h>
 #include <locale.h>
+#include <unistd.h>
 
 #include "config.h"
 #include "shell/export/export.h"
 #include "shell/import/import.h"
 #include "shell/options.h"
+#include "shell/prompt/prompt.h"
+#include "shell/session/input.h"
 
 /* With --help among the arguments, run() gets no client. */
 static const struct subcommand subcommands[] = {
@@ -22,18 +25,37 @@ static void use_utf8(void)
 		setlocale(LC_CTYPE, "C.UTF-8");
 }
 
+static enum shell_status run_arguments(struct session *s, char **words)
+{
+	enum shell_status failure = SHELL_OK;
+
+	for (; *words != NULL && input_goes_on(s, failure); words++) {
+		enum shell_status status =
+		    strcmp(*words, "-f") == 0 ? input_run_file(s, *++words) : input_run_text(s, *words, strlen(*words));
+
+		if (status != SHELL_OK)
+			failure = status;
+	}
+	return failure;
+}
+
 static enum shell_status run_shell(struct client *client, const struct options *o)
 {
-	struct output output;
-	struct result_sink sink = output_init(&output, stdout, &o->style);
-	struct query_error error;
-	enum shell_status status = SHELL_OK;
+	struct session s = {.client = client,
+			    .transaction.client = client,
+			    .subcommands = subcommands,
+			    .display.style = o->style,
+			    .keep_going = o->keep_going};
+	enum shell_status status, closed;
 
-	for (int i = 0; i < o->word_count && status == SHELL_OK; i++)
-		status = client_sql(client, o->words[i], strlen(o->words[i]), &sink, &error);
-	if (output_fini(&output) != 0)
-		return shell_report(SHELL_FAILED, "cannot write: %s", strerror(output.failure));
-	return status == SHELL_OK ? status : shell_report(status, "%s", error.message);
+	if (!o->mode_given && isatty(STDOUT_FILENO))
+		s.display.style.mode = OUTPUT_BOX;
+	if (o->word_count > 0)
+		status = run_arguments(&s, o->words);
+	else
+		status = isatty(STDIN_FILENO) ? prompt_run(&s) : input_run_file(&s, "-");
+	closed = session_fini(&s);
+	return status != SHELL_OK || s.at_prompt ? status : closed;
 }
 
 static enum shell_status run(const struct options *o)

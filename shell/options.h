@@ -4,14 +4,7 @@
 #ifndef GRIZZLY_SHELL_OPTIONS_H
 #define GRIZZLY_SHELL_OPTIONS_H
 
-#include "shell/client/client.h"
-#include "shell/output/output.h"
-
-/* `grizzly NAME …`. run() gets NAME as argv[0], and the arguments without the options of the connection. */
-struct subcommand {
-	const char *name;
-	enum shell_status (*run)(struct client *client, int argc, char **argv);
-};
+#include "shell/session/session.h"
 
 struct options {
 	struct target_options target;

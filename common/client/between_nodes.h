@@ -19,6 +19,9 @@
  */
 #define ROLE_MAX_HEADER "Grizzly-Role-Max"
 
+/* A write that is still executing when its connection closes is undone. Without it only reads end then. */
+#define CANCEL_HEADER "Grizzly-Cancel-On-Close"
+
 /* The request's name in logs (common/http/trace.c), so that the other node uses it, too. */
 #define REQUEST_ID_HEADER "X-Request-Id"
 

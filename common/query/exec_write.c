@@ -54,11 +54,13 @@ static enum query_code run_guarded(struct run *r, uint64_t deadline_ms)
 {
 	enum query_outcome outcome;
 
-	guard_arm(&r->c->guard, 0, deadline_ms, NULL);
+	guard_arm(&r->c->guard, 0, deadline_ms, r->request->cancelled);
 	pace_begin(&r->c->pace, r->c->write_pace, r->request);
 	outcome = run_request(r);
 	pace_end(&r->c->pace);
 	guard_disarm(&r->c->guard);
+	if (outcome == QUERY_GONE)
+		return query_error_set(r->error, QUERY_TIMEOUT, "the client has left; its write was undone");
 	return outcome == QUERY_ANSWERED ? QUERY_OK : r->error->code;
 }
 

@@ -12,6 +12,7 @@
 #ifndef GRIZZLY_COMMON_QUERY_REQUEST_H
 #define GRIZZLY_COMMON_QUERY_REQUEST_H
 
+#include <stdatomic.h>
 #include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
@@ -73,6 +74,7 @@ struct query_request {
 	const struct query_request
 	    *asked; /* the client's, for which this one stands in: its fingerprint counts; NULL: none */
 	const struct query_copies *copies; /* rows of other nodes that the writer needs (copies.h); NULL: none */
+	const atomic_bool *cancelled;      /* stops and undoes a write that is executing; NULL: nothing does */
 	void *document;                    /* private: the memory that query_request_free() frees; NULL in a copy */
 };
 

@@ -5,6 +5,8 @@
 #include <stdio.h>
 
 #include "common/base/buf.h"
+#include "common/base/clock.h"
+#include "common/base/json_log.h"
 #include "common/base/log.h"
 #include "common/query/explain.h"
 
@@ -19,6 +21,19 @@ static const char *text_of(struct buf *b)
 {
 	buf_put(b, "", 1);
 	return b->failed ? "(out of memory)" : (const char *)b->data;
+}
+
+static void keep(const char *node_id, const char *kind, uint64_t elapsed_us, const char *sql, const char *plan)
+{
+	struct json *entry = json_log_entry(clock_wall_us(), node_id);
+	struct errmsg em = {0};
+
+	json_add_string(entry, "kind", kind);
+	json_add_int(entry, "elapsed_us", (int64_t)elapsed_us);
+	json_add_string(entry, "sql", sql);
+	json_add_string(entry, "plan", plan);
+	if (json_log_append(SLOW_LOG_PATH, entry, &em) != DB_OK)
+		log_warn("%s", em.text);
 }
 
 void slow_log_write(struct slow_log *l, struct query_conn *c, const struct query_request *request, const char *kind,
@@ -36,6 +51,8 @@ void slow_log_write(struct slow_log *l, struct query_conn *c, const struct query
 	    LOG_LEVEL_WARN, "slow query",
 	    (const struct log_field[]){{"kind", kind}, {"ms", ms}, {"sql", text_of(&sql)}, {"plan", text_of(&plan)}},
 	    4);
+	if (l->node_id != NULL)
+		keep(l->node_id, kind, elapsed_us, text_of(&sql), text_of(&plan));
 	buf_fini(&sql);
 	buf_fini(&plan);
 }

@@ -12,7 +12,10 @@
 
 #include "common/query/exec.h"
 
+#define SLOW_LOG_PATH "log/slow.jsonl"
+
 struct slow_log {
+	const char *node_id;               /* not NULL: the lines also go to SLOW_LOG_PATH, for GET /slow */
 	atomic_uint_fast64_t threshold_us; /* 0: nothing is slow */
 	atomic_uint_fast64_t slow_total;
 };

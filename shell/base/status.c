@@ -64,3 +64,13 @@ bool interrupt_sleep(unsigned long ms)
 		poll(NULL, 0, until_ms - now_ms < SLEEP_SLICE_MS ? (int)(until_ms - now_ms) : SLEEP_SLICE_MS);
 	return !interrupted;
 }
+
+bool interrupt_read_byte(char *byte)
+{
+	struct pollfd input = {.fd = STDIN_FILENO, .events = POLLIN};
+
+	while (!interrupted)
+		if (poll(&input, 1, SLEEP_SLICE_MS) > 0 && !interrupted)
+			return read(STDIN_FILENO, byte, 1) == 1;
+	return false;
+}

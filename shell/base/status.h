@@ -25,5 +25,7 @@ bool interrupt_pending(void);
 void interrupt_clear(void);
 /* False: Ctrl-C ended the sleep early. */
 bool interrupt_sleep(unsigned long ms);
+/* Waits for a byte of standard input. False: Ctrl-C, or the input has ended. */
+bool interrupt_read_byte(char *byte);
 
 #endif

@@ -25,10 +25,10 @@ struct call {
 	const char *path;
 	const struct buf *body;
 	FILE *file;
-	bool once; /* it must not be sent again after it may have been executed */
+	bool file_written; /* by the last attempt */
+	bool once;         /* it must not be sent again after it may have been executed */
 	struct resume resume;
-	size_t failures; /* since the last progress */
-	uint64_t give_up_ms;
+	struct retries retries;
 };
 
 enum shell_status client_init(struct client *c, const struct target_options *options)
@@ -75,22 +75,6 @@ static enum shell_status fail(struct query_error *error, enum query_code code, c
 
 /* ---- attempts */
 
-/* docs/errors.md, "When the outcome is unknown". */
-static bool leaves_outcome_unknown(enum reply_end end, const struct query_error *error)
-{
-	if (end != REPLY_REFUSED)
-		return end == REPLY_LOST || end == REPLY_INTERRUPTED;
-	return query_code_http_status(error->code) >= 502 &&
-	       (strstr(error->message, "may still be committed") != NULL ||
-		strstr(error->message, "may have been committed") != NULL);
-}
-
-static bool is_temporary(const struct query_error *error)
-{
-	return error->code == QUERY_NO_MASTER || error->code == QUERY_NO_QUORUM || error->code == QUERY_OVERLOADED ||
-	       leaves_outcome_unknown(REPLY_REFUSED, error);
-}
-
 static enum reply_end attempt(struct client *c, struct call *call, struct query_error *error)
 {
 	struct exchange x = {
@@ -99,38 +83,40 @@ static enum reply_end attempt(struct client *c, struct call *call, struct query_
 	uint64_t delivered = call->resume.delivered.calls;
 	enum reply_end end;
 
+	if (c->deadline_ms != 0)
+		x.timeout_ms = MAX(1, (long)(c->deadline_ms - clock_mono_ms()));
 	if (!call->once)
 		x.probe_path = c->consistency == QUERY_LINEARIZABLE ? "/ready" : "/health";
 	end = reply_fetch(&reply, c->connection, &x, error);
+	call->file_written = call->file != NULL && x.http_status == 200;
 	c->reached |= end != REPLY_NOT_SENT && end != REPLY_FOREIGN;
-	c->outcome_unknown |= leaves_outcome_unknown(end, error);
+	c->outcome_unknown |= reply_leaves_outcome_unknown(end, error);
+	c->lsn_outdated &= reply.lsn == 0;
 	c->lsn = MAX(c->lsn, reply.lsn);
 	if (call->resume.delivered.calls > delivered)
-		call->failures = 0;
+		call->retries.failures = 0;
 	return end;
 }
 
-/* Turns to the next address, and pauses when all have failed. False: it is time to give up. */
-static bool prepare_retry(struct client *c, struct call *call)
+bool client_prepare_retry(struct client *c, struct retries *retries)
 {
 	size_t rounds;
 
-	if (call->failures++ == 0)
-		call->give_up_ms = clock_mono_ms() + c->retry_ms;
+	if (retries->failures++ == 0)
+		retries->give_up_ms = clock_mono_ms() + c->retry_ms;
 	c->url_index = (c->url_index + 1) % c->target.url_count;
-	if (call->once && c->outcome_unknown)
+	if (c->deadline_ms != 0 && clock_mono_ms() >= c->deadline_ms)
 		return false;
-	if (call->failures % c->target.url_count != 0)
+	if (retries->failures % c->target.url_count != 0)
 		return true;
-	rounds = call->failures / c->target.url_count;
-	return c->reached && clock_mono_ms() < call->give_up_ms &&
+	rounds = retries->failures / c->target.url_count;
+	return c->reached && clock_mono_ms() < retries->give_up_ms &&
 	       interrupt_sleep(MIN(PAUSE_FIRST_MS * rounds * rounds, PAUSE_MAX_MS));
 }
 
 static bool empty_file(FILE *file)
 {
-	return ftello(file) <= 0 ||
-	       (fseeko(file, 0, SEEK_SET) == 0 && (fileno(file) < 0 || ftruncate(fileno(file), 0) == 0));
+	return fseeko(file, 0, SEEK_SET) == 0 && (fileno(file) < 0 || ftruncate(fileno(file), 0) == 0);
 }
 
 static enum shell_status run_call(struct client *c, struct call *call, struct query_error *error)
@@ -140,8 +126,8 @@ static enum shell_status run_call(struct client *c, struct call *call, struct qu
 
 	c->outcome_unknown = false;
 	do {
-		if (call->file != NULL && !empty_file(call->file))
-			return fail(error, QUERY_INTERNAL, strerror(errno));
+		if (call->file_written && !empty_file(call->file))
+			return fail(error, QUERY_INTERNAL, "the connection broke, and the file cannot be written anew");
 		end = attempt(c, call, error);
 		if (end == REPLY_INTERRUPTED)
 			return SHELL_INTERRUPTED;
@@ -156,9 +142,9 @@ static enum shell_status run_call(struct client *c, struct call *call, struct qu
 		if (error->code == QUERY_UNAUTHORIZED && c->target.token == NULL)
 			return fail(error, QUERY_UNAUTHORIZED,
 				    "a token is needed: give --token-file FILE or set GRIZZLY_TOKEN");
-		if (end == REPLY_REFUSED && !is_temporary(error))
+		if (end == REPLY_REFUSED && !reply_error_is_temporary(error))
 			return SHELL_FAILED;
-	} while (prepare_retry(c, call));
+	} while (!(call->once && c->outcome_unknown) && client_prepare_retry(c, &call->retries));
 	return interrupt_pending() ? SHELL_INTERRUPTED : SHELL_UNREACHABLE;
 }
 
@@ -175,7 +161,8 @@ static enum shell_status send_query(struct client *c, const struct buf *members,
 
 	if (sink != NULL)
 		call.resume.receiver = *sink;
-	buf_printf(&body, "{\"timeout_ms\":%lu,\"consistency\":\"%s\",", c->timeout_ms, client_consistency(c));
+	buf_printf(&body, "{\"timeout_ms\":%lu,\"consistency\":\"%s\",", c->timeout_ms,
+		   consistency_names[c->lsn_outdated ? QUERY_LINEARIZABLE : c->consistency]);
 	if (c->consistency == QUERY_SESSION)
 		buf_printf(&body, "\"min_lsn\":%" PRIu64 ",", c->lsn);
 	c->request_id[0] = '\0';

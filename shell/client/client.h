@@ -25,8 +25,10 @@ struct client {
 	bool reached;             /* some server has taken a request */
 	unsigned long timeout_ms; /* of a statement; the server lowers it to its own maximum */
 	unsigned long retry_ms;
+	uint64_t deadline_ms; /* not 0: requests end by this clock_mono_ms(), whatever the server does */
 	enum query_consistency consistency;
 	uint64_t lsn;                              /* the highest one seen, for QUERY_SESSION */
+	bool lsn_outdated;                         /* a transaction was committed at an LSN that is not known */
 	char request_id[QUERY_REQUEST_ID_MAX + 1]; /* of the last query; "": it had none */
 	bool outcome_unknown;                      /* the last request failed, but may have been executed */
 };
@@ -45,10 +47,19 @@ enum shell_status client_query(struct client *c, const struct buf *members, cons
 enum shell_status client_sql(struct client *c, const char *sql, size_t len, const struct result_sink *sink,
 			     struct query_error *error);
 
-/* GET path into file, which is empty and seekable: after a failover it is written anew. */
+/* GET path into file, which is empty. After a failover it is written anew, if it can seek. */
 enum shell_status client_download(struct client *c, const char *path, FILE *file, struct query_error *error);
 /* GET path; *document is the caller's, for json_free(). */
 enum shell_status client_get_json(struct client *c, const char *path, struct json **document,
 				  struct query_error *error);
+
+/* The failed attempts of one request; zero-initialise it. */
+struct retries {
+	size_t failures; /* since the last progress */
+	uint64_t give_up_ms;
+};
+
+/* Turns to the next address, and pauses when all have failed. False: it is time to give up. */
+bool client_prepare_retry(struct client *c, struct retries *retries);
 
 #endif

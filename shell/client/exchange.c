@@ -5,6 +5,7 @@
 #include <stdlib.h>
 
 #include "common/base/clock.h"
+#include "common/client/between_nodes.h"
 #include "common/rows/rows_reader.h"
 
 #define CONNECT_TIMEOUT_MS 3000L
@@ -22,7 +23,8 @@ struct connection {
 struct transfer {
 	struct exchange *x;
 	CURL *easy;
-	uint64_t heard_ms; /* the server's last sign of life */
+	struct curl_slist headers; /* the exchange's line before the connection's */
+	uint64_t heard_ms;         /* the server's last sign of life */
 	bool sent, stopped;
 };
 
@@ -44,7 +46,7 @@ struct connection *connection_create(const struct target *target)
 	c->target = target;
 	c->multi = curl_multi_init();
 	if (c->multi != NULL && add_header(c, ROWS_ACCEPT_HEADER) && add_header(c, "Content-Type: application/json") &&
-	    add_header(c, "Expect:"))
+	    add_header(c, "Expect:") && add_header(c, CANCEL_HEADER ": 1"))
 		return c;
 	connection_free(c);
 	return NULL;
@@ -88,7 +90,8 @@ static bool set_options(const struct connection *c, struct transfer *t)
 
 	snprintf(url, sizeof(url), "%s%s", t->x->url, t->x->path);
 	curl_easy_setopt(easy, CURLOPT_ERRORBUFFER, t->x->why);
-	curl_easy_setopt(easy, CURLOPT_HTTPHEADER, c->headers);
+	t->headers = (struct curl_slist){t->x->header, c->headers};
+	curl_easy_setopt(easy, CURLOPT_HTTPHEADER, t->x->header != NULL ? &t->headers : c->headers);
 	curl_easy_setopt(easy, CURLOPT_HTTPAUTH, CURLAUTH_BEARER);
 	curl_easy_setopt(easy, CURLOPT_FRESH_CONNECT, (long)t->x->once);
 	curl_easy_setopt(easy, CURLOPT_NOSIGNAL, 1L);

@@ -20,6 +20,7 @@ enum exchange_end {
 struct exchange {
 	const char *url, *path;
 	const struct buf *body; /* JSON to POST; NULL: GET */
+	char *header;           /* one more line; NULL: none */
 	const char *probe_path; /* is asked while the server is silent; NULL: no probes */
 	bool once;              /* use a new connection: libcurl repeats a request by itself when a kept one breaks */
 	long timeout_ms;        /* 0: none */

@@ -136,6 +136,7 @@ static void take_text(struct json_answer *a, const char *text)
 	if (same(a->key, "code") && a->error.code == QUERY_OK) {
 		a->error.code = code_named(text);
 		a->error.statement = -1;
+		a->expired = same(text, "STREAM_EXPIRED");
 	} else if (same(a->key, "message") && a->error.message[0] == '\0') {
 		snprintf(a->error.message, sizeof(a->error.message), "%s", text);
 	} else if (same(a->key, "baton")) {

@@ -8,15 +8,20 @@ static void add(struct resume *r, unsigned kind, const void *bytes, size_t len)
 	r->current.checksum = XXH3_64bits_withSeed(bytes, len, r->current.checksum + kind);
 }
 
-/* Counts a call. True: the receiver has not had it yet. */
+/* Counts a call. True: the receiver is to get it. */
 static bool is_new(struct resume *r)
 {
 	if (++r->current.calls > r->delivered.calls) {
 		r->delivered = r->current;
-		return true;
+		return !r->abandoned;
 	}
 	r->differs = r->current.calls == r->delivered.calls && r->current.checksum != r->delivered.checksum;
 	return false;
+}
+
+static bool goes_on(const struct resume *r)
+{
+	return !r->differs && (!r->abandoned || r->read_to_end);
 }
 
 static bool on_columns(void *arg, const char *const *names, size_t count)
@@ -27,7 +32,7 @@ static bool on_columns(void *arg, const char *const *names, size_t count)
 		add(r, 'C', names[i], strlen(names[i]));
 	if (is_new(r) && r->receiver.columns != NULL)
 		r->abandoned = !r->receiver.columns(r->receiver.arg, names, count);
-	return !r->differs && !r->abandoned;
+	return goes_on(r);
 }
 
 static bool on_row(void *arg, const struct query_value *values, size_t count)
@@ -42,7 +47,7 @@ static bool on_row(void *arg, const struct query_value *values, size_t count)
 	}
 	if (is_new(r) && r->receiver.row != NULL)
 		r->abandoned = !r->receiver.row(r->receiver.arg, values, count);
-	return !r->differs && !r->abandoned;
+	return goes_on(r);
 }
 
 static bool on_end(void *arg, int64_t rows_affected)
@@ -52,7 +57,7 @@ static bool on_end(void *arg, int64_t rows_affected)
 	add(r, 'E', &rows_affected, sizeof(rows_affected));
 	if (is_new(r) && r->receiver.end != NULL)
 		r->abandoned = !r->receiver.end(r->receiver.arg, rows_affected);
-	return !r->differs && !r->abandoned;
+	return goes_on(r);
 }
 
 struct result_sink resume_begin(struct resume *r)

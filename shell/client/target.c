@@ -86,6 +86,7 @@ static enum shell_status use_data_dir(struct target *t, const char *dir)
 	struct errmsg em = {0};
 
 	snprintf(path, sizeof(path), "%s/cluster.json", dir);
+	config_init(&config);
 	if (config_load(&config, path, &em) != DB_OK)
 		return shell_report(SHELL_USAGE, "%s; without the data directory, give --url and --token-file",
 				    em.text);

@@ -27,6 +27,7 @@ import greedy  # noqa: E402
 import guarded  # noqa: E402
 import imports  # noqa: E402
 import large  # noqa: E402
+import tools  # noqa: E402
 from cluster import BenchError, Client, Cluster, cpu_seconds, memory_kib  # noqa: E402
 from postgres import Postgres  # noqa: E402
 
@@ -525,6 +526,9 @@ class Bench:
     def federation(self):
         federation.federation(self)
 
+    def tools(self):
+        tools.tools(self)
+
     def flood(self):
         flood.flood(self, {"point SELECT": POINT_READ, "durable INSERT": INSERT})
 
@@ -551,7 +555,7 @@ class Bench:
     # -- all of it
 
     STANDALONE = ("disk", "store", "pipeline", "catchup", "snapshot", "add-replica", "federation", "flood",
-                  "greedy", "guarded", "hosts", "large")
+                  "tools", "greedy", "guarded", "hosts", "large")
     CLUSTERED = ("memory", "reads", "writes", "bulk", "lag", "failover", "restart", "import")
 
     def run(self):

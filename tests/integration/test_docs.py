@@ -151,7 +151,7 @@ def metrics_are_all_documented(c):
 @scenario(start=False, timeout_s=30, quick=False)
 def command_line_options_are_all_in_the_manual_pages(ctx):
     c = ctx.cluster(replicas=0)
-    for program in ("grizzly-supervisor", "grizzly-master", "grizzly-replica"):
+    for program in ("grizzly", "grizzly-supervisor", "grizzly-master", "grizzly-replica"):
         usage = subprocess.run([os.path.join(ctx.build_dir, program), "--help"], capture_output=True, text=True,
                                env=c.environment(), check=True).stdout
         manual = read_document(c, "docs/man/%s.1" % program).replace("\\-", "-")
@@ -178,7 +178,7 @@ def links_between_pages_lead_somewhere(ctx):
         for target, anchor in re.findall(r"\]\(([^)#\s]*)#?([^)\s]*)\)", FENCE.sub("", text)):
             links += 1
             to = os.path.normpath(os.path.join(os.path.dirname(page), target)) if target else page
-            if to not in texts or (anchor and anchor not in anchors(texts[to])):
+            if not os.path.exists(os.path.join(ctx.source_dir, to)) or (anchor and anchor not in anchors(texts[to])):
                 broken.append("%s: %s#%s" % (page, target, anchor))
     assert links > 50 and not broken, (links, broken)
     linked = set(re.findall(r"\]\((docs/[\w-]+\.md)\)", texts["README.md"]))
@@ -189,7 +189,8 @@ def links_between_pages_lead_somewhere(ctx):
 def pages_named_in_the_sources_exist(ctx):
     """A comment names a page, and sometimes one of its headings: page, comma, heading in quotes."""
     c, named, missing = ctx.cluster(), 0, []
-    for room in ("common", "gateway", "master", "node", "replica", "supervisor", "scripts", "tests", "packaging"):
+    for room in ("common", "gateway", "master", "node", "replica", "supervisor", "shell", "console",
+                 "scripts", "tests", "packaging"):
         for directory, _, files in os.walk(os.path.join(ctx.source_dir, room)):
             for name in files:
                 if not name.endswith((".c", ".h", ".py", ".sh", ".yml")):
@@ -233,7 +234,7 @@ def normal(text):
     """What must be equal: no ids, times, pids, positions or directories; rows in any order, one space between."""
     text = re.sub(r"\b[0-9a-f]{32}\b", "ID", text)
     text = re.sub(r"/\S*/data\b", "DATA", text)
-    text = re.sub(r"/\S*/(?=grizzly-(supervisor|master|replica)\b)", "build/", text)
+    text = re.sub(r"/\S*/(?=grizzly(-supervisor\b|-master\b|-replica\b| --))", "build/", text)
     text = re.sub(r"/\S*/scripts/", "scripts/", text)
     text = re.sub(r'"(lsn|time_ms|bytes|ms)":[\d.]+', r'"\1":N', text)
     text = re.sub(r"pid \d+", "pid N", text)

@@ -152,7 +152,7 @@ say "ok   installs"
 expect "programs run" "$(in_root grizzly-supervisor --version)" "grizzly-supervisor"
 expect "has a user" "$(in_root id grizzly)" "(grizzly)"
 expect "the data directory is private" "$(in_root stat -c '%a %U' /var/lib/grizzly)" "700 grizzly"
-expect "manual pages" "$(find "$root/usr/share/man" -name 'grizzly*' | wc -l)" "4"
+expect "manual pages" "$(find "$root/usr/share/man" -name 'grizzly*' | wc -l)" "5"
 expect "the service file is clean" "$(in_root systemd-analyze verify --man=no grizzly.service 2>&1 | grep -i grizzly ||
 	echo clean)" "clean"
 sed -i "s|^GRIZZLY_OPTIONS=.*|GRIZZLY_OPTIONS=\"--http-port $port --replicas 2\"|" "$root/etc/default/grizzly"
@@ -160,6 +160,7 @@ start_service
 expect "writes" "$(query '{"statements":[{"sql":"CREATE TABLE t(a)"},{"sql":"INSERT INTO t VALUES(42)"}]}')" '"ok"'
 expect "logs where logs belong" "$(ls "$root/var/log/grizzly")" "node1.log"
 expect "check-config" "$(as_grizzly grizzly-supervisor check-config --data-dir /var/lib/grizzly)" "\"http_port\": $port"
+expect "the shell finds the service" "$(in_root grizzly 'SELECT 6 * 7')" "42"
 expect "logrotate" "$(in_root sh -c 'command -v logrotate >/dev/null || apt-get install -y -qq logrotate >/dev/null 2>&1;
 	logrotate --force /etc/logrotate.d/grizzly && ls /var/log/grizzly')" "node1.log.1"
 

@@ -23,12 +23,15 @@ master                 common/federation common/query common/store common/wal co
 gateway                common/client common/federation common/http common/query common/rows common/store common/wire
 gateway                master replica
 gateway/dialects       common/auth common/http common/query common/rows gateway master
+console                common/http common/query common/wire
+node                   console
 node                   common/archive common/auth common/client common/http common/query common/store common/wal common/wire
 node                   gateway gateway/dialects master replica
 supervisor/cluster     common/wal common/wire
 supervisor/etcd        common/client common/query supervisor/cluster
 supervisor/daemon      supervisor/etcd
 supervisor/daemon      common/auth common/http common/query common/store common/wal common/wire supervisor/cluster
+supervisor/daemon      console
 supervisor/commands    common/archive common/auth common/client common/store common/wal common/wire
 supervisor/commands    supervisor/cluster supervisor/daemon supervisor/etcd
 shell/base             common/query
@@ -41,7 +44,9 @@ shell/import/load      common/query shell/import/read shell/transfer
 shell/import           common/query shell/base shell/client shell/import/load shell/import/read shell/import/types
 shell/export           common/query shell/base shell/client shell/import/read shell/output shell/transfer
 shell/main.c           shell/export shell/import
-shell                  shell/client shell/output
+shell/session          common/query shell/base shell/client shell/export shell/output
+shell/prompt           shell/base shell/client shell/output shell/session
+shell                  shell/prompt shell/session
 supervisor/main.c      supervisor/commands
 master/main.c          node
 replica/main.c         node
@@ -51,7 +56,7 @@ common/base/planted.h  tests/sim
 core=supervisor/cluster
 core_system='assert.h inttypes.h limits.h signal.h stdarg.h stdbool.h stddef.h stdint.h stdio.h stdlib.h string.h'
 
-sources=$(find common master replica gateway node supervisor shell -name '*.[ch]')
+sources=$(find common master replica gateway node supervisor shell console -name '*.[ch]')
 
 # shellcheck disable=SC2086 # words: names of files, without spaces
 grep '^#include' $sources | awk -F '["<>]' -v rooms="$rooms" -v core="$core" -v core_system="$core_system" '

@@ -1,0 +1,88 @@
+// answer.js - sends SQL, reads the answer with exact numbers and up to a bound, and shows its rows as a table or CSV.
+import {ApiError, request} from './api.js';
+import {counted, html, numberCell, table} from './dom.js';
+
+const ANSWER_LENGTH_MAX = 4 << 20;
+const CELL_LENGTH_MAX = 1000;
+const TIMEOUT_MS = 300e3;
+
+// The beginning of an answer up to its last whole row, closed so that it is JSON.
+function closeAtLastRow(text) {
+  let closers = '';
+  let cut = null;
+  let inString = false;
+  for (let i = 0; i < text.length; i++) {
+    const c = text[i];
+    if (c === '\\') i++;
+    else if (c === '"') inString = !inString;
+    else if (inString) continue;
+    else if (c === '[' || c === '{') closers = (c === '[' ? ']' : '}') + closers;
+    else if (c === ']' || c === '}') {
+      if (closers.startsWith(']]')) cut = {at: i, closers};
+      closers = closers.slice(1);
+    }
+  }
+  if (!cut) throw new ApiError({code: 'TOO_LARGE', message: 'the first row is too large for the console; use the program grizzly'});
+  return text.slice(0, cut.at) + cut.closers;
+}
+
+// A number in a row becomes {$number: its text}, so that 1.0 stays 1.0. Browsers without context.source still show
+// integers exactly, since large ones are asked for as text.
+function keepSource(key, value, context) {
+  return typeof value === 'number' && Array.isArray(this) ? {$number: context?.source ?? String(value)} : value;
+}
+
+async function readAnswer(response) {
+  const reader = response.body.pipeThrough(new TextDecoderStream()).getReader();
+  let text = '';
+  while (text.length <= ANSWER_LENGTH_MAX) {
+    const {done, value} = await reader.read().catch(() =>
+      Promise.reject(new ApiError({code: 'UNREACHABLE', message: 'the answer broke off'})));
+    if (done) return JSON.parse(text, keepSource);
+    text += value;
+  }
+  await reader.cancel();
+  return {...JSON.parse(closeAtLastRow(text), keepSource), cut: true};
+}
+
+// body is that of POST /query. The answer always has results; cut is set if it was not read to its end.
+export async function runSql(body, {allowWrites, signal} = {}) {
+  const answer = await readAnswer(await request('/query', {
+    method: 'POST',
+    headers: allowWrites ? {'Grizzly-Cancel-On-Close': '1'} : {'Grizzly-Role-Max': 'read'},
+    body: JSON.stringify({...body, integers: 'text', timeout_ms: TIMEOUT_MS}),
+    signal,
+  }));
+  if (answer.status === 'error') throw new ApiError(answer);
+  return {results: [answer], ...answer};
+}
+
+// As the program grizzly writes a value that is not NULL.
+export function valueText(value) {
+  if (typeof value === 'string') return value;
+  if (value.$blob === undefined) return value.$number ?? value.$int ?? value.$real.replace('inf', 'Inf');
+  return `x'${Array.from(atob(value.$blob), byte => byte.charCodeAt(0).toString(16).padStart(2, '0')).join('')}'`;
+}
+
+function valueCell(value) {
+  if (value === null) return html('td', {class: 'null'}, 'NULL');
+  const text = valueText(value);
+  if (typeof value !== 'string' && value.$blob === undefined) return numberCell(text);
+  return html('div', {class: 'value'}, text.slice(0, CELL_LENGTH_MAX), text.length > CELL_LENGTH_MAX &&
+    html('span', {class: 'null'}, ` … ${counted(text.length, 'character')} in all`));
+}
+
+export const resultTable = (label, {columns, rows}) => table(label, columns, rows.map(row => row.map(valueCell)));
+
+function csvField(value) {
+  if (value === null) return '';
+  const text = valueText(value);
+  return /^$|^\s|\s$|[",\r\n]/.test(text) ? `"${text.replaceAll('"', '""')}"` : text;
+}
+
+export function saveCsv({columns, rows}) {
+  const lines = [columns, ...rows].map(row => `${row.map(csvField).join(',')}\n`);
+  const url = URL.createObjectURL(new Blob(lines, {type: 'text/csv'}));
+  html('a', {href: url, download: 'result.csv'}).click();
+  URL.revokeObjectURL(url);
+}

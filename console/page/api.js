@@ -1,0 +1,29 @@
+// api.js - requests to the node that served the page. The token is kept in sessionStorage, never in a cookie.
+
+const REPORT_TIMEOUT_MS = 8000;  // the endpoint holds a request for 5 s before it says why there is no master
+
+export const hasToken = () => Boolean(sessionStorage.getItem('token'));
+export const setToken = token => sessionStorage.setItem('token', token);
+
+// code is one of docs/errors.md, or UNREACHABLE.
+export class ApiError extends Error {
+  constructor({code, message}) {
+    super(message);
+    this.code = code;
+  }
+}
+
+// The response, if its status is 200.
+export async function request(path, {headers, ...options}) {
+  const token = sessionStorage.getItem('token');
+  const unreachable = {code: 'UNREACHABLE', message: `${location.host} does not answer`};
+  const response = await fetch(path, {...options, cache: 'no-store', headers: {...headers, Authorization: `Bearer ${token}`}})
+    .catch(() => Promise.reject(new ApiError(unreachable)));
+  if (response.ok) return response;
+  if (response.status === 401 && token === sessionStorage.getItem('token')) dispatchEvent(new Event('unauthorized'));
+  throw new ApiError(await response.json().catch(() => unreachable));
+}
+
+export async function get(path) {
+  return (await request(path, {signal: AbortSignal.timeout(REPORT_TIMEOUT_MS)})).json();
+}

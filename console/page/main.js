@@ -1,0 +1,71 @@
+// main.js - signs in, shows the page that the address names, and refreshes it.
+//
+// A page is a module with create(argument), which returns {element, refresh, intervalMs}; the last two are optional.
+import {hasToken, setToken} from './api.js';
+import * as cluster from './cluster.js';
+import {setText} from './dom.js';
+
+const byId = id => document.getElementById(id);
+const links = [...document.querySelectorAll('nav a')];
+let visit = 0;  // counts the pages shown; work for an earlier one ends
+
+async function keepFresh(page, ownVisit) {
+  let problem = '';
+  try {
+    await page.refresh();
+  } catch (error) {
+    problem = `This page is not up to date: ${error.message}`;
+  }
+  if (visit !== ownVisit) return;
+  setText(byId('problem'), problem);
+  if (page.intervalMs || problem) {
+    setTimeout(() => visit === ownVisit && keepFresh(page, ownVisit), page.intervalMs ?? 2000);
+  }
+}
+
+async function openPage(link, argument, ownVisit) {
+  const module = link === links[0] ? cluster : await import(`./${link.hash.slice(1)}.js`);
+  if (visit !== ownVisit) return;
+  const page = module.create(argument && decodeURIComponent(argument));
+  byId('page').replaceChildren(page.element);
+  page.element.querySelector('[data-focus]')?.focus();
+  if (page.refresh) keepFresh(page, ownVisit);
+}
+
+function show() {
+  const [hash, argument] = location.hash.split('/');
+  const current = links.find(link => link.hash === hash) ?? links[0];
+  visit++;
+  for (const link of links) link.setAttribute('aria-current', link === current ? 'page' : 'false');
+  document.title = `${current.textContent} · Grizzly`;
+  byId('sign-in').hidden = hasToken();
+  byId('sign-out').hidden = !hasToken();
+  byId('problem').textContent = '';
+  byId('page').replaceChildren();
+  if (!hasToken()) {
+    byId('token').focus();
+    return;
+  }
+  openPage(current, argument, visit).catch(error => {
+    byId('problem').textContent = `This page could not be opened; reload to try again. ${error.message}`;
+  });
+}
+
+function useToken(token, refusal = '') {
+  setToken(token);
+  byId('token').value = '';
+  byId('refusal').textContent = refusal;
+  show();
+}
+
+byId('sign-in').addEventListener('submit', event => {
+  event.preventDefault();
+  useToken(byId('token').value.trim());
+});
+byId('sign-out').addEventListener('click', () => {
+  sessionStorage.clear();
+  useToken('');
+});
+addEventListener('unauthorized', () => useToken('', 'The token is wrong, expired or revoked.'));
+addEventListener('hashchange', show);
+show();

@@ -1,0 +1,39 @@
+// slow.js - the page with slow statements and their plans, from GET /slow.
+import {get} from './api.js';
+import {duration, html, moment, note, numberCell, table, update, withCode} from './dom.js';
+
+// One row for each SQL text, the one with the most time first.
+function rowsOf(statements) {
+  const bySql = new Map();
+  for (const last of statements) {
+    const {count = 0, totalUs = 0, worstUs = 0} = bySql.get(last.sql) ?? {};
+    bySql.set(last.sql, {last, count: count + 1, totalUs: totalUs + last.elapsed_us, worstUs: Math.max(worstUs, last.elapsed_us)});
+  }
+  return [...bySql.values()].sort((a, b) => b.totalUs - a.totalUs).map(({last, count, totalUs, worstUs}) => [
+    [html('code', {}, last.sql), note(last.plan.replaceAll('; ', '\n'))],
+    ...[count, duration(totalUs / 1000), duration(worstUs / 1000)].map(numberCell),
+    [moment(last.time), note(last.node)],
+  ]);
+}
+
+function explanation(thresholdMs, count) {
+  if (thresholdMs === 0) {
+    return 'Slow statements are not being recorded. Put `"logging": {"slow_query_ms": 100}` into `cluster.json` and run ' +
+      '`grizzly-supervisor reload`.';
+  }
+  if (count === 0) return `No request on this host has taken more than ${thresholdMs} ms.`;
+  return `Recent requests on this host that took more than ${thresholdMs} ms, with \`?\` for values. ` +
+    '`SCAN` in a plan reads a whole table: an index may help.';
+}
+
+export function create() {
+  const content = html('div');
+
+  async function refresh() {
+    const {statements, slow_query_ms: thresholdMs} = await get('/slow');
+    update(content, html('p', {}, withCode(explanation(thresholdMs, statements.length))), statements.length > 0 &&
+      table('Slow statements', ['Statement and plan', 'Times', 'Total', 'Longest', 'Last'], rowsOf(statements)));
+  }
+
+  return {element: html('div', {}, html('h1', {}, 'Slow statements'), content), refresh, intervalMs: 2000};
+}

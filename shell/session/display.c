@@ -1,0 +1,96 @@
+/* display.c - see display.h. */
+#include "shell/session/display.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <stdlib.h>
+#include <sys/ioctl.h>
+#include <unistd.h>
+
+#include "shell/output/pager.h"
+
+bool display_has_colours(void)
+{
+	const char *no_color = getenv("NO_COLOR"), *term = getenv("TERM");
+
+	return isatty(STDOUT_FILENO) && (no_color == NULL || no_color[0] == '\0') && term != NULL &&
+	       strcmp(term, "dumb") != 0;
+}
+
+static struct winsize screen_size(int terminal_fd)
+{
+	struct winsize size = {0};
+
+	if (ioctl(terminal_fd, TIOCGWINSZ, &size) != 0 || size.ws_col == 0 || size.ws_row == 0)
+		size = (struct winsize){.ws_col = 80, .ws_row = 24};
+	return size;
+}
+
+size_t display_screen_width(int terminal_fd)
+{
+	return screen_size(terminal_fd).ws_col;
+}
+
+struct result_sink display_begin(struct display *d, const struct output_style *style)
+{
+	struct output_style fitted = style != NULL ? *style : d->style;
+	FILE *pager = NULL;
+
+	if (isatty(STDOUT_FILENO)) {
+		struct winsize size = screen_size(STDOUT_FILENO);
+
+		fitted.screen_width = size.ws_col;
+		fitted.colours = display_has_colours();
+		if (!d->unpaged && isatty(STDIN_FILENO))
+			pager = pager_open(size.ws_col, size.ws_row);
+	}
+	return output_init(&d->output, pager != NULL ? pager : stdout, &fitted);
+}
+
+enum shell_status display_end(struct display *d)
+{
+	int failure = output_fini(&d->output);
+
+	if (d->output.file != stdout && fclose(d->output.file) != 0 && failure == 0)
+		failure = errno;
+	clearerr(stdout);
+	d->reader_left = failure == EPIPE;
+	if (failure == 0 || d->reader_left)
+		return SHELL_OK;
+	return interrupt_pending() ? SHELL_INTERRUPTED
+				   : shell_report(SHELL_FAILED, "cannot write the result: %s", strerror(failure));
+}
+
+enum shell_status display_redirect(struct display *d, const char *where, bool once)
+{
+	enum shell_status status = display_restore(d);
+
+	if (status != SHELL_OK)
+		return status;
+	d->is_pipe = where[0] == '|';
+	d->redirection = d->is_pipe ? popen(where + 1, "we") : fopen(where, "we");
+	if (d->redirection == NULL)
+		return shell_report(SHELL_FAILED, "cannot open %s: %s", where, strerror(errno));
+	d->once = once;
+	d->saved_stdout = fcntl(STDOUT_FILENO, F_DUPFD_CLOEXEC, 0);
+	if (d->saved_stdout < 0 || dup2(fileno(d->redirection), STDOUT_FILENO) < 0) {
+		status = shell_report(SHELL_FAILED, "cannot redirect to %s: %s", where, strerror(errno));
+		display_restore(d);
+	}
+	return status;
+}
+
+enum shell_status display_restore(struct display *d)
+{
+	bool ok = fflush(stdout) == 0 || errno == EPIPE;
+
+	if (d->redirection != NULL) {
+		ok &= dup2(d->saved_stdout, STDOUT_FILENO) >= 0 && close(d->saved_stdout) == 0;
+		ok &= (d->is_pipe ? pclose(d->redirection) : fclose(d->redirection)) == 0;
+	}
+	d->redirection = NULL;
+	d->once = false;
+	return ok ? SHELL_OK
+		  : shell_report(SHELL_FAILED, "the output's %s",
+				 d->is_pipe ? "command failed" : "file could not be written");
+}

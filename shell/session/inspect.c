@@ -1,0 +1,125 @@
+/* inspect.c - see inspect.h. */
+#include "shell/session/inspect.h"
+
+#include <sqlite3.h>
+
+#include "shell/export/whole_file.h"
+#include "shell/output/value_text.h"
+
+#define EVENTS_SHOWN 20
+
+static enum shell_status list_objects(struct session *s, const struct command_line *line, const char *column,
+				      const char *condition, const char *order)
+{
+	const char *pattern = line->count > 1 ? line->words[1] : "%";
+	char *sql =
+	    sqlite3_mprintf("SELECT %s FROM sqlite_schema WHERE " INSPECT_USER_OBJECTS
+			    " AND name NOT GLOB '_grizzly_*' AND %s AND (tbl_name LIKE %Q OR name LIKE %Q) ORDER BY %s",
+			    column, condition, pattern, pattern, order);
+	const struct output_style plain = {.mode = OUTPUT_LIST};
+	struct submission what = {.sql = sql, .style = &plain, .in_transaction = transaction_is_open(&s->transaction)};
+	enum shell_status status;
+
+	if (sql == NULL)
+		return shell_report(SHELL_FAILED, "out of memory");
+	what.len = strlen(sql);
+	status = session_explain(s, &what, session_submit(s, &what));
+	if (status == SHELL_OK && s->at_prompt && s->display.output.rows == 0)
+		fputs("none found\n", stderr);
+	sqlite3_free(sql);
+	return status;
+}
+
+enum shell_status inspect_tables(struct session *s, const struct command_line *line)
+{
+	return list_objects(s, line, "name", "type IN ('table', 'view')", "name");
+}
+
+enum shell_status inspect_schema(struct session *s, const struct command_line *line)
+{
+	return list_objects(s, line, "sql || ';'", "sql IS NOT NULL", "rowid");
+}
+
+enum shell_status inspect_describe(struct session *s, const struct command_line *line)
+{
+	return line->count > 1 ? inspect_schema(s, line) : inspect_tables(s, line);
+}
+
+enum shell_status inspect_indexes(struct session *s, const struct command_line *line)
+{
+	return list_objects(s, line, "name", "type = 'index'", "name");
+}
+
+/* Shows some keys of each object in an array. */
+static enum shell_status show_objects(struct session *s, const struct json *array, const char *const *keys,
+				      size_t count)
+{
+	struct result_sink sink = display_begin(&s->display, NULL);
+	struct query_value values[8];
+	bool ok = sink.columns(sink.arg, keys, count);
+
+	for (const struct json *object = json_first(array); ok && object != NULL; object = json_next(object)) {
+		for (size_t i = 0; i < count; i++) {
+			const struct json *v = json_get(object, keys[i]);
+
+			values[i] = value_of_string(v != NULL ? json_as_string(v) : "");
+			if (json_type_of(v) == JSON_INTEGER)
+				values[i] = (struct query_value){.type = QUERY_INTEGER, .integer = json_as_int(v)};
+		}
+		ok = sink.row(sink.arg, values, count);
+	}
+	if (ok)
+		sink.end(sink.arg, 0);
+	return display_end(&s->display);
+}
+
+enum shell_status inspect_status(struct session *s, const struct command_line *line)
+{
+	static const char *const keys[] = {"id", "http", "role", "state", "member", "applied_lsn", "lag_ms"};
+	struct query_error error;
+	struct json *answer;
+	enum shell_status status = client_get_json(s->client, "/cluster", &answer, &error);
+
+	(void)line;
+	if (status != SHELL_OK)
+		return session_report(s, status, "%s", error.message);
+	status = show_objects(s, json_get(answer, "nodes"), keys, sizeof(keys) / sizeof(keys[0]));
+	json_free(answer);
+	return status;
+}
+
+enum shell_status inspect_events(struct session *s, const struct command_line *line)
+{
+	static const char *const keys[] = {"time", "event", "node", "text"};
+	int64_t count = EVENTS_SHOWN;
+	struct query_error error;
+	enum shell_status status;
+	struct json *answer;
+	char path[64];
+
+	if (line->count > 1 && (!json_parse_int(line->words[1], strlen(line->words[1]), &count) || count < 1))
+		return SHELL_USAGE;
+	snprintf(path, sizeof(path), "/events?last=%lld", (long long)count);
+	status = client_get_json(s->client, path, &answer, &error);
+	if (status != SHELL_OK)
+		return session_report(s, status, "%s", error.message);
+	status = show_objects(s, json_get(answer, "events"), keys, sizeof(keys) / sizeof(keys[0]));
+	json_free(answer);
+	return status;
+}
+
+enum shell_status inspect_backup(struct session *s, const struct command_line *line)
+{
+	enum shell_status status = SHELL_OK;
+	struct errmsg em = {0};
+	struct query_error error;
+	struct whole_file copy;
+
+	if (whole_file_open(&copy, line->words[1], &em) == DB_OK)
+		status = client_download(s->client, "/backup", copy.stream, &error);
+	if (status != SHELL_OK)
+		errmsg_set(&em, DB_IO, "%s", error.message);
+	if (whole_file_close(&copy, &em) == DB_OK)
+		return SHELL_OK;
+	return session_report(s, status != SHELL_OK ? status : SHELL_FAILED, "%s", em.text);
+}

@@ -1,0 +1,115 @@
+/* session.c - see session.h. */
+#include "shell/session/session.h"
+
+#include <stdlib.h>
+
+#include "common/base/clock.h"
+
+#define OUTCOME_WAIT_MS 700
+#define OUTCOME_POLL_MS 50
+
+enum shell_status session_report(const struct session *s, enum shell_status status, const char *fmt, ...)
+{
+	char message[2 * ERRMSG_TEXT_MAX];
+	va_list args;
+
+	va_start(args, fmt);
+	vsnprintf(message, sizeof(message), fmt, args);
+	va_end(args);
+	if (s->place.file == NULL)
+		return shell_report(status, "%s", message);
+	return shell_report(status, "%s, line %lu: %s", s->place.file, s->place.line, message);
+}
+
+enum shell_status session_submit(struct session *s, struct submission *what)
+{
+	struct result_sink sink = display_begin(&s->display, what->style);
+	uint64_t begun_us = clock_mono_us(), elapsed_us;
+	enum shell_status status, shown;
+
+	if (what->in_transaction)
+		status = transaction_run(&s->transaction, what->step, what->sql, what->len, &sink, &what->error);
+	else
+		status = client_sql(s->client, what->sql, what->len, &sink, &what->error);
+	elapsed_us = clock_mono_us() - begun_us;
+	shown = display_end(&s->display);
+	if (s->timer)
+		fprintf(stderr, "Time: %.3f ms\n", (double)elapsed_us / 1000);
+	if (status != SHELL_OK && what->error.code != QUERY_OK)
+		return status;
+	what->error.code = QUERY_OK;
+	return shown;
+}
+
+/* Asks what became of the last write. NULL: it is still pending, or no server answers. */
+static const char *ask_outcome(struct client *client)
+{
+	char path[sizeof("/writes/") + QUERY_REQUEST_ID_MAX];
+	const char *outcome = NULL;
+	struct query_error error;
+	struct json *answer;
+
+	snprintf(path, sizeof(path), "/writes/%s", client->request_id);
+	client->deadline_ms = clock_mono_ms() + OUTCOME_WAIT_MS;
+	while (outcome == NULL && interrupt_sleep(OUTCOME_POLL_MS) && clock_mono_ms() < client->deadline_ms &&
+	       client_get_json(client, path, &answer, &error) == SHELL_OK) {
+		const char *state = json_get_string(answer, "state");
+
+		if (state != NULL && strcmp(state, "pending") != 0)
+			outcome = strcmp(state, "committed") == 0 ? "the write was done: it is committed"
+								  : "the write was not done";
+		json_free(answer);
+	}
+	client->deadline_ms = 0;
+	return outcome;
+}
+
+static void tell_outcome(struct client *client, enum shell_status status)
+{
+	const char *outcome = NULL;
+
+	if (client->request_id[0] == '\0') {
+		shell_report(status,
+			     "it is not known whether the write was done: look at the data before you repeat it");
+		return;
+	}
+	if (status == SHELL_INTERRUPTED) {
+		interrupt_clear();
+		outcome = ask_outcome(client);
+	}
+	if (outcome != NULL)
+		shell_report(status, "%s", outcome);
+	else
+		shell_report(status, "the write may still be committed; GET /writes/%s will tell", client->request_id);
+}
+
+enum shell_status session_explain(struct session *s, const struct submission *what, enum shell_status status)
+{
+	if (status == SHELL_OK || what->error.code == QUERY_OK)
+		return status;
+	session_report(s, status, "%s", status == SHELL_INTERRUPTED ? "interrupted" : what->error.message);
+	if (what->writes && s->client->outcome_unknown)
+		tell_outcome(s->client, status);
+	else if (what->in_transaction && !transaction_is_open(&s->transaction))
+		shell_report(status, "the transaction is rolled back");
+	else if (what->writes && status == SHELL_INTERRUPTED)
+		shell_report(status, "the write was not done");
+	return status;
+}
+
+enum shell_status session_fini(struct session *s)
+{
+	enum shell_status status = display_restore(&s->display);
+
+	if ((s->batch.open && !s->batch.failed) || transaction_is_open(&s->transaction))
+		status = shell_report(SHELL_FAILED, "the transaction did not reach its COMMIT and is rolled back");
+	interrupt_clear();
+	transaction_close(&s->transaction);
+	buf_fini(&s->batch.sql);
+	buf_fini(&s->batch.entries);
+	buf_fini(&s->batch.savepoints);
+	buf_fini(&s->last_statement);
+	free(s->null_text);
+	free(s->table);
+	return status;
+}

@@ -1,0 +1,232 @@
+/* statements.c - see statements.h. */
+#include "shell/session/statements.h"
+
+#include <inttypes.h>
+#include <unistd.h>
+
+#include "shell/base/screen_text.h"
+
+#define BATCH_BYTES_MAX ((size_t)7 << 20) /* with JSON's usual escapes it fits the default http.body_bytes_max */
+
+struct batch_entry {
+	size_t end; /* in batch.sql */
+	unsigned long line;
+	enum step_kind step;
+};
+
+static enum shell_status submit(struct session *s, struct submission *what)
+{
+	return session_explain(s, what, session_submit(s, what));
+}
+
+static bool begins_transaction(const struct statement_facts *facts)
+{
+	return facts->kind == STATEMENT_BEGIN || facts->kind == STATEMENT_SAVEPOINT;
+}
+
+/* ---- a script's transaction */
+
+static void clear_batch(struct batch *b)
+{
+	buf_clear(&b->sql);
+	buf_clear(&b->entries);
+}
+
+static void add_entry(struct session *s, enum step_kind step)
+{
+	struct batch_entry entry = {s->batch.sql.len, s->place.line, step};
+
+	buf_put(&s->batch.entries, &entry, sizeof(entry));
+}
+
+/* Follows the stack of savepoints. True: the statement releases the outermost one. */
+static bool track_savepoints(struct buf *stack, const struct statement_facts *facts)
+{
+	if (facts->kind == STATEMENT_SAVEPOINT) {
+		buf_put_u8(stack, 0);
+		buf_put(stack, facts->name.start, (size_t)(facts->name.end - facts->name.start));
+	}
+	if (facts->kind != STATEMENT_RELEASE && facts->kind != STATEMENT_ROLLBACK_TO)
+		return false;
+	for (size_t end = stack->len, start; end > 0; end = start) {
+		const char *names = (const char *)stack->data, *nul = memrchr(names, 0, end);
+		struct sql_token name = statement_next_token(&(struct sql_lexer){nul + 1, names + end});
+
+		start = (size_t)(nul - names);
+		if (sql_token_same_name(&name, &facts->name)) {
+			stack->len = facts->kind == STATEMENT_RELEASE ? start : end;
+			return stack->len == 0;
+		}
+	}
+	return false;
+}
+
+void statements_abort(struct session *s)
+{
+	if (!s->batch.open)
+		return;
+	transaction_close(&s->transaction);
+	clear_batch(&s->batch);
+	s->batch.failed = true;
+}
+
+enum shell_status statements_flush(struct session *s)
+{
+	const struct batch_entry *entries = (const struct batch_entry *)s->batch.entries.data;
+	size_t count = s->batch.entries.len / sizeof(*entries);
+	enum shell_status status = SHELL_OK;
+
+	for (size_t first = 0, last, from = 0; first < count && status == SHELL_OK; first = last + 1) {
+		struct submission what = {.sql = (const char *)s->batch.sql.data + from,
+					  .in_transaction = true,
+					  .step = entries[first].step,
+					  .writes = true};
+
+		for (last = first;
+		     what.step == STEP_SCRIPT && last + 1 < count && entries[last + 1].step == STEP_SCRIPT;)
+			last++;
+		what.len = entries[last].end - from;
+		from = entries[last].end;
+		s->place.line = entries[first].line;
+		status = submit(s, &what);
+		if (status == SHELL_FAILED && entries[last].line > entries[first].line)
+			session_report(s, status, "the statement that failed is between here and line %lu",
+				       entries[last].line);
+	}
+	clear_batch(&s->batch);
+	if (status != SHELL_OK)
+		statements_abort(s);
+	return status;
+}
+
+static enum shell_status send_whole_batch(struct session *s)
+{
+	const struct batch_entry *entries = (const struct batch_entry *)s->batch.entries.data;
+	struct submission what = {.sql = (const char *)s->batch.sql.data, .len = s->batch.sql.len, .writes = true};
+	enum shell_status status = session_submit(s, &what);
+
+	if (status != SHELL_OK && (size_t)what.error.statement < s->batch.entries.len / sizeof(*entries))
+		s->place.line = entries[what.error.statement].line;
+	clear_batch(&s->batch);
+	return session_explain(s, &what, status);
+}
+
+static void open_batch(struct session *s)
+{
+	s->batch.open = true;
+	s->batch.failed = false;
+	buf_clear(&s->batch.savepoints);
+	for (size_t count = kept_pragmas_put(&s->pragmas, &s->batch.sql); count > 0; count--)
+		add_entry(s, STEP_SCRIPT);
+}
+
+static enum shell_status collect(struct session *s, const struct statement_facts *facts, const char *sql, size_t len)
+{
+	struct batch *b = &s->batch;
+	bool is_first = !b->open, is_last = facts->kind == STATEMENT_COMMIT || facts->kind == STATEMENT_ROLLBACK;
+	enum shell_status status = SHELL_OK;
+
+	if (is_first)
+		open_batch(s);
+	if (is_first || b->savepoints.len > 0)
+		is_last |= track_savepoints(&b->savepoints, facts);
+	if (!b->failed) {
+		buf_put(&b->sql, sql, len);
+		buf_puts(&b->sql, "\n;"); /* an argument may end in a comment, and without a semicolon */
+		add_entry(s, is_last ? STEP_COMMIT : facts->returns_rows ? STEP_STATEMENT : STEP_SCRIPT);
+	}
+	if (b->sql.failed || b->entries.failed || b->savepoints.failed) {
+		statements_abort(s);
+		status = session_report(s, SHELL_FAILED, "out of memory");
+	} else if (is_last && !b->failed && !transaction_is_open(&s->transaction)) {
+		status = send_whole_batch(s);
+	} else if (is_last || b->sql.len > BATCH_BYTES_MAX) {
+		status = statements_flush(s);
+	}
+	b->open = !is_last;
+	return status;
+}
+
+/* ---- single statements */
+
+static enum shell_status run_step(struct session *s, const struct statement_facts *facts, const char *sql, size_t len)
+{
+	struct submission what = {
+	    .sql = sql, .len = len, .in_transaction = true, .writes = facts->kind != STATEMENT_READ};
+
+	if (facts->kind == STATEMENT_COMMIT || facts->kind == STATEMENT_RELEASE)
+		what.step = STEP_COMMIT;
+	if (facts->kind != STATEMENT_ROLLBACK)
+		return submit(s, &what);
+	transaction_close(&s->transaction);
+	return SHELL_OK;
+}
+
+/* Outside a transaction; it may begin one. */
+static enum shell_status run_alone(struct session *s, const struct statement_facts *facts, const char *sql, size_t len)
+{
+	struct submission what = {
+	    .in_transaction = begins_transaction(facts), .step = STEP_SCRIPT, .writes = facts->kind != STATEMENT_READ};
+	struct buf text = {0};
+	enum shell_status status;
+
+	if (facts->kind == STATEMENT_COMMIT || facts->kind == STATEMENT_ROLLBACK)
+		return session_report(s, SHELL_FAILED, "no transaction is open");
+	if (kept_pragmas_set(&s->pragmas, facts))
+		return SHELL_OK;
+	if (what.in_transaction || facts->kind == STATEMENT_CHANGE || facts->kind == STATEMENT_SCHEMA)
+		kept_pragmas_put(&s->pragmas, &text);
+	if (!kept_pragmas_put_query(&s->pragmas, facts, &text))
+		buf_put(&text, sql, len);
+	what.sql = (const char *)text.data;
+	what.len = text.len;
+	status = text.failed ? session_report(s, SHELL_FAILED, "out of memory") : submit(s, &what);
+	buf_fini(&text);
+	return status;
+}
+
+/* Reads byte by byte, so that the lines typed ahead stay for the prompt. */
+static bool user_confirms(const char *danger)
+{
+	char first = '\0', c = '\0';
+
+	fprintf(stderr, "%s Are you sure? [y/N] ", danger);
+	while (c != '\n' && c != '\r' && interrupt_read_byte(&c))
+		if (first == '\0')
+			first = c;
+	return (first == 'y' || first == 'Y') && !interrupt_pending();
+}
+
+static void tell_rows(const struct output *o, enum statement_kind kind)
+{
+	if (kind == STATEMENT_CHANGE)
+		fprintf(stderr, "%" PRId64 " row%s changed\n", o->rows_affected, o->rows_affected == 1 ? "" : "s");
+	else if (kind == STATEMENT_READ && o->rows != 1 && o->failure == 0)
+		fprintf(stderr, "%" PRIu64 " rows\n", o->rows);
+}
+
+enum shell_status statements_run(struct session *s, const char *sql, size_t len)
+{
+	struct statement_facts facts = statement_examine(sql, len);
+	enum shell_status status;
+
+	if (!screen_is_text(sql, len)) {
+		statements_abort(s);
+		return session_report(
+		    s, SHELL_FAILED,
+		    "the statement is not UTF-8 text; convert it first, for example with iconv -f cp1252");
+	}
+	if (s->at_prompt && facts.danger != NULL && !user_confirms(facts.danger))
+		return shell_report(SHELL_FAILED, "not executed");
+	if (s->batch.open || (begins_transaction(&facts) && !s->at_prompt && !transaction_is_open(&s->transaction)))
+		status = collect(s, &facts, sql, len);
+	else if (transaction_is_open(&s->transaction))
+		status = run_step(s, &facts, sql, len);
+	else
+		status = run_alone(s, &facts, sql, len);
+	if (facts.kind == STATEMENT_COMMIT || facts.kind == STATEMENT_ROLLBACK)
+		kept_pragmas_end_transaction(&s->pragmas);
+	if (status == SHELL_OK && s->at_prompt)
+		tell_rows(&s->display.output, facts.kind);
+	return status;
+}

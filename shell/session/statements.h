@@ -1,0 +1,19 @@
+/*
+ * statements.h - decides how a statement is sent: alone, as a step of a typed transaction, or in a script's batch.
+ *
+ * A script's BEGIN … COMMIT is one request with a request_id. It moves to a stream (transaction.h) only if it grows too
+ * large for a request, or has a command in its middle.
+ */
+#ifndef GRIZZLY_SHELL_SESSION_STATEMENTS_H
+#define GRIZZLY_SHELL_SESSION_STATEMENTS_H
+
+#include "shell/session/session.h"
+
+/* sql is one statement. */
+enum shell_status statements_run(struct session *s, const char *sql, size_t len);
+/* Executes what the batch has collected; its transaction stays open. */
+enum shell_status statements_flush(struct session *s);
+/* Rolls the batch's transaction back, if there is one. Its remaining statements will be skipped. */
+void statements_abort(struct session *s);
+
+#endif

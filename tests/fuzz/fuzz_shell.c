@@ -1,0 +1,57 @@
+/*
+ * fuzz_shell.c - what the program `grizzly` reads: a server's answer in JSON, and SQL text.
+ *
+ * The first byte chooses the output mode and the screen's width. The output is the same however the answer is cut into
+ * pieces, and no escape character reaches a terminal.
+ */
+#include <stdlib.h>
+
+#include "shell/base/splitter.h"
+#include "shell/client/json_answer.h"
+#include "shell/output/output.h"
+#include "shell/session/statement_kind.h"
+#include "tests/fuzz/fuzz.h"
+
+/* The caller frees the result. */
+static char *show(const char *text, size_t len, size_t piece, const struct output_style *style)
+{
+	char *shown = NULL;
+	size_t shown_len = 0;
+	FILE *file = open_memstream(&shown, &shown_len);
+	struct output output;
+	struct result_sink sink = output_init(&output, file, style);
+	struct json_answer answer = {.sink = &sink};
+
+	for (size_t at = 0; at < len && json_answer_feed(&answer, text + at, piece);)
+		at += piece;
+	json_answer_fini(&answer);
+	FUZZ_CHECK(output_fini(&output) == 0 && fclose(file) == 0);
+	return shown;
+}
+
+static void split(const char *text, size_t len)
+{
+	struct splitter splitter = {0};
+
+	for (size_t taken; (taken = splitter_scan(&splitter, text, len)) > 0; text += taken, len -= taken) {
+		FUZZ_CHECK(text[taken - 1] == ';' && splitter_is_blank(&splitter));
+		statement_examine(text, taken);
+	}
+	statement_examine(text, len);
+}
+
+int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
+{
+	struct fuzz_in in = {data, size};
+	uint8_t choice = in_u8(&in);
+	const struct output_style style = {.mode = choice % (OUTPUT_INSERT + 1), .screen_width = choice / 16 * 10};
+	char *whole = show((const char *)in.p, in.left, in.left, &style);
+	char *bytewise = show((const char *)in.p, in.left, 1, &style);
+
+	FUZZ_CHECK(strcmp(whole, bytewise) == 0);
+	FUZZ_CHECK(style.screen_width == 0 || strchr(whole, '\033') == NULL);
+	free(whole);
+	free(bytewise);
+	split((const char *)in.p, in.left);
+	return 0;
+}
