@@ -261,6 +261,9 @@ static enum db_err fetch_from(struct online *o, const struct source *s, const st
 	if (err == DB_OK)
 		progress_show(o->progress, o->info.size_bytes, o->info.size_bytes, true);
 	progress_end(o->progress);
+	if (err == DB_OK && !s->whole && s->host[0] != '\0')
+		fprintf(stderr, "grizzly-supervisor: %s is behind or cut off: the backup may lack the newest writes\n",
+			s->id);
 	return err;
 }
 

@@ -18,7 +18,7 @@
 
 #define POLL_MS     50
 #define PROGRESS_MS 5000u
-#define STUCK_MS    60000u /* without a master, or without an answer of the new node */
+#define STUCK_MS    60000u /* without a master, or without progress of the new node */
 
 /* ---- before */
 
@@ -142,8 +142,12 @@ static enum db_err judge_status(const struct json *status, struct errmsg *em)
 	}
 	if (reason != NULL)
 		return errmsg_set(em, DB_UNAVAILABLE, "no master: %s", reason);
-	if (says(node, "state", "up") || says(node, "state", "catching-up"))
+	if (says(node, "state", "up") || says(node, "state", "starting") ||
+	    json_type_of(json_get(node, "catch_up")) == JSON_OBJECT)
 		return errmsg_set(em, DB_BUSY, "%s catches up", id);
+	if (says(node, "state", "catching-up"))
+		return errmsg_set(em, DB_UNAVAILABLE,
+				  "%s gets nothing from the master: are its ports open to the other hosts?", id);
 	return errmsg_set(em, DB_UNAVAILABLE, "%s is not up, see log/%s.log", id, id);
 }
 

@@ -169,7 +169,7 @@ enum exit_code other_hosts_stop(void)
 	struct command_result result;
 	struct errmsg em = {0};
 	uint32_t told = 0;
-	struct known k;
+	struct known k = {0};
 	const struct members_entry *entries = k.stored.members.entries;
 	unsigned n;
 

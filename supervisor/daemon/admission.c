@@ -137,8 +137,9 @@ static enum db_err write_config(const struct cluster_config *config, struct errm
 	struct buf text = {0};
 	enum db_err err;
 
-	buf_puts(&text, "// Written when this host joined its cluster: the settings that differ from the defaults.\n"
-			"// `grizzly-supervisor check-config` prints all of them; see grizzly-cluster.json(5).\n");
+	buf_puts(&text, ADMISSION_CONFIG_MARK
+		 " It has the settings that differ from the defaults.\n"
+		 "// `grizzly-supervisor check-config` prints all of them; see grizzly-cluster.json(5).\n");
 	json_write_indented(&text, changed);
 	buf_puts(&text, "\n");
 	if (rename(DATADIR_CONFIG, CONFIG_BEFORE) != 0 && errno != ENOENT)

@@ -28,6 +28,9 @@ enum db_err admission_welcome(struct json **out, const struct cluster_config *co
 
 /* ---- the new host's side */
 
+/* How the cluster.json of a host that has joined begins. */
+#define ADMISSION_CONFIG_MARK "// Written when this host joined its cluster."
+
 struct json *admission_answer_invite(const struct json *invite, const struct cluster_config *config, const char *host);
 /* Fills the data directory. The members are written last: after an interruption the host is welcomed again. */
 enum db_err admission_take_welcome(const struct json *welcome, const struct cluster_config *own, const char *host,

@@ -1,13 +1,16 @@
 /* founding.c - see founding.h. */
 #include "supervisor/daemon/founding.h"
 
+#include <fcntl.h>
 #include <poll.h>
 #include <string.h>
 #include <unistd.h>
 
 #include "common/auth/token_share.h"
 #include "common/base/bind.h"
+#include "common/base/textfile.h"
 #include "supervisor/daemon/addresses.h"
+#include "supervisor/daemon/admission.h"
 #include "supervisor/daemon/datadir.h"
 
 #define LISTEN_MS 1200 /* a supervisor connects anew at least every second to a host that does not answer */
@@ -32,6 +35,17 @@ static bool is_asked_for(const char *host, unsigned endpoint_port, char from[MEM
 		return false;
 	close(fd);
 	return getnameinfo((struct sockaddr *)&peer, len, from, MEMBERS_HOST_MAX, NULL, 0, NI_NUMERICHOST) == 0;
+}
+
+static bool has_config_of_a_join(void)
+{
+	const size_t len = strlen(ADMISSION_CONFIG_MARK);
+	struct buf text = {0};
+	bool has = textfile_read(&text, AT_FDCWD, DATADIR_CONFIG, CONFIG_FILE_BYTES_MAX, NULL) == DB_OK &&
+		   text.len >= len && memcmp(text.data, ADMISSION_CONFIG_MARK, len) == 0;
+
+	buf_fini(&text);
+	return has;
 }
 
 static enum db_err check_address(const struct members *m, const struct cluster_config *config, const char *host,
@@ -71,6 +85,11 @@ enum db_err founding_check(const struct coordinator_state *stored, const struct 
 				  "this host belongs to a cluster of several hosts, but has lost \"%s\". " REJOIN
 				  ". If no other host is left, remove \"%s\"",
 				  DATADIR_TERM, DATADIR_HOSTS_KEY);
+	if (!datadir_has_nodes() && has_config_of_a_join())
+		return errmsg_set(
+		    em, DB_INVALID,
+		    "no new cluster is made: by its first line, \"%s\" is that of a host that had joined one. " REJOIN,
+		    DATADIR_CONFIG);
 	if (addresses_names_one_host(host) && is_asked_for(host, config->http_port, from))
 		return errmsg_set(em, DB_INVALID,
 				  "no new cluster is made: host %s asks for this host as a member of its cluster, so "

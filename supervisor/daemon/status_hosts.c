@@ -110,6 +110,7 @@ static struct json *host_to_json(const char *host, const struct peer_view *peer)
 void status_hosts_add(struct json *status, const struct status_source *s)
 {
 	const struct members *m = cluster_members(s->cluster);
+	const struct peer_view self = {.up = true};
 	struct json *hosts = json_new_array(), *warnings = json_new_array();
 	struct buf text = {0};
 	unsigned n;
@@ -122,7 +123,7 @@ void status_hosts_add(struct json *status, const struct status_source *s)
 	for (n = 0; n < MEMBERS_MAX; n++) {
 		bool own = members_is_on(&m->entries[n], s->host);
 		const char *host = own ? s->host : m->entries[n].host;
-		const struct peer_view peer = own ? (struct peer_view){.up = true} : peers_view(s->peers, host);
+		const struct peer_view peer = own ? self : peers_view(s->peers, host);
 
 		if ((members_first_on_hosts(m, UINT32_MAX) >> n & 1) == 0)
 			continue;

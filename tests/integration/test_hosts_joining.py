@@ -47,7 +47,7 @@ def the_same_commands_make_the_cluster_and_start_it_again(ctx, tls):
     first = hosts[1]
     settings = os.path.join(ctx.directory, "settings.json")
     with open(settings, "w") as f:
-        json.dump({key: first.config[key] for key in ("lease_ms", "heartbeat", "commit_timeout_ms") if key in first.config}, f)
+        json.dump({k: v for k, v in first.config.items() if k in ("lease_ms", "heartbeat", "commit_timeout_ms")}, f)
     empty(*hosts)
     ca = certs.make_certs(ctx, os.path.join(ctx.directory, "ca"), *(w for h in hosts for w in ("--for", h.address)))
     commands = {}
@@ -88,7 +88,8 @@ def a_host_on_standby_is_added_and_removed(ctx):
     add = "ADD REPLICA %s:%d" % (second.address, PORT)
     assert "--standby" in first.query(add).must_fail(409, "CONFLICT")["message"]
     fails(second.command("run", "--standby"), 2, "--token-file")
-    fails(second.command("run", "--join", "%s:%d" % (first.address, PORT), "--token-file", wrong), 2, "token is refused")
+    fails(second.command("run", "--join", "%s:%d" % (first.address, PORT), "--token-file", wrong),
+          2, "token is refused")
     succeeds(second.command("run", "--standby", "--token-file", wrong, "--daemon"), add)
     assert "another token" in first.query(add).text
     succeeds(second.command("status"), "standby")
@@ -161,6 +162,14 @@ def a_changed_or_emptied_host_says_what_to_do(ctx):
     settled(second, "REMOVE REPLICA node1").must()
     succeeds(first.command(*join), "node4")
     assert first.query("SELECT x FROM t").value == 1
+
+    hosts.isolate(first)
+    first.wait(lambda: first.node("node4")["state"] == "catching-up", 20, "the node to miss its master")
+    succeeds(first.command("backup", "--to", os.path.join(ctx.directory, "b.db"), "--node", "node4"), "may lack")
+    first.kill_all()
+    os.rename(os.path.join(first.data_dir, "cluster.json"), os.path.join(ctx.directory, "kept.json"))
+    empty(first)
+    fails(first.command("run", "--daemon", "--config", os.path.join(ctx.directory, "kept.json")), 2, "had joined")
 
 
 @scenario(start=False, timeout_s=120, quick=False)
