@@ -15,7 +15,7 @@ dist_doc_DATA = README.md LICENSE
 AM_DISTCHECK_CONFIGURE_FLAGS = --with-systemdsystemunitdir='$${prefix}/lib/systemd/system'
 
 # Everything a node is made of, users before what they use.
-node_libs = libnode.a libconsole.a libgateway.a libmaster.a libreplica.a libhttp.a libfederation.a librows.a libclient.a libquery.a libgzarchive.a libstore.a libwal.a libwire.a \
+node_libs = libnode.a libconsole.a libgateway.a libmaster.a libreplica.a libhttp.a libstream.a libfederation.a librows.a libclient.a libquery.a libgzarchive.a libstore.a libwal.a libwire.a \
 	libauth.a libbase.a $(EVENT_OPENSSL_LIBS) $(EVENT_LIBS) $(EVENT_PTHREADS_LIBS) $(CJSON_LIBS) $(SQLITE_LIBS) $(CURL_LIBS) $(XXHASH_LIBS) \
 	$(SSL_LIBS) $(CRYPTO_LIBS) $(ZLIB_LIBS) $(NNG_LIBS)
 
@@ -26,6 +26,7 @@ include common/store/sources.am
 include common/archive/sources.am
 include common/wire/sources.am
 include common/query/sources.am
+include common/stream/sources.am
 include common/client/sources.am
 include common/rows/sources.am
 include common/federation/sources.am

@@ -21,6 +21,8 @@ void write_here(struct front_request *req, bool alone);
 void fill_and_write(struct front_request *req);
 /* write_state.c: answers what became of a write. */
 void write_state_answer(struct front_request *req);
+/* hrana.c: runs a pipeline or a cursor on its stream, on the master of that term. */
+void hrana_start(struct front_request *req, uint64_t term);
 /* ask_supervisor.c: asks the supervisor. */
 void ask_supervisor(struct front_request *req);
 /* forward.c: asks the master, at its HTTP address. */

@@ -106,7 +106,8 @@ static void refuse_hops(struct front_request *req)
 	front_request_fail(req, QUERY_REMOTE_ERROR, why);
 }
 
-static void hand_over(struct front_request *req, enum route route, const struct prepared *p, const char *master_http)
+static void hand_over(struct front_request *req, enum route route, const struct prepared *p,
+		      const struct roles_view *view)
 {
 	switch (route) {
 	case ROUTE_READ_HERE:
@@ -124,11 +125,14 @@ static void hand_over(struct front_request *req, enum route route, const struct 
 	case ROUTE_WRITE_STATE:
 		write_state_answer(req);
 		break;
+	case ROUTE_STREAM:
+		hrana_start(req, view->term);
+		break;
 	case ROUTE_SUPERVISOR:
 		ask_supervisor(req);
 		break;
 	case ROUTE_MASTER:
-		forward_start(req, master_http);
+		forward_start(req, view->master_http);
 		break;
 	case ROUTE_OTHER_CLUSTER:
 		federate_start(req);
@@ -186,7 +190,7 @@ static void dispatch(struct front_request *req, struct prepared *p)
 			return;
 		add_prepared(&facts, p, req->query);
 	}
-	hand_over(req, route, p, view.master_http);
+	hand_over(req, route, p, &view);
 }
 
 /* When it has to wait now, its statements are prepared again afterwards: the schema may have changed by then. */

@@ -27,6 +27,7 @@
 #include "common/query/typed_rows.h"
 #include "gateway/destinations.h"
 #include "gateway/front_fetch.h"
+#include "gateway/hrana.h"
 #include "gateway/script_body.h"
 
 #define WHOLE_BYTES_MAX ((size_t)64 << 10) /* an answer up to this goes back in one piece */
@@ -119,6 +120,8 @@ static bool is_read(struct front_request *req)
 	struct query_error error;
 	enum query_kind kind;
 
+	if (req->kind == REQUEST_STREAM)
+		return hrana_is_repeatable(req->hrana);
 	if (req->kind == REQUEST_SQL)
 		return query_classify_briefly(req->worker->conn, req->query, &kind, &error) == QUERY_ANSWERED &&
 		       kind == QUERY_KIND_READ;
@@ -256,15 +259,15 @@ static enum db_err start_fetch(struct forward *f, struct errmsg *em)
 				       cancels_on_close(req) ? CANCEL_HEADER ": 1" : CANCEL_HEADER ":", /* not sent */
 				       typed ? "Accept: " TYPED_ROWS_TYPE : NULL,
 				       NULL};
-	struct remote_request request = {.address = f->master_http,
-					 .path = req->query != NULL ? path : http_request_path(req->http),
-					 .token = http_request_bearer(req->http),
-					 .headers = headers,
-					 .deadline_ms = req->deadline_ms +
-							(left_ms / 2 < GRACE_MS_MAX ? left_ms / 2 : GRACE_MS_MAX),
-					 .is_read = req->query != NULL && req->query->request_id != NULL,
-					 .member = true,
-					 .at_once = true};
+	struct remote_request request = {
+	    .address = f->master_http,
+	    .path = req->query != NULL && req->hrana == NULL ? path : http_request_path(req->http),
+	    .token = http_request_bearer(req->http),
+	    .headers = headers,
+	    .deadline_ms = req->deadline_ms + (left_ms / 2 < GRACE_MS_MAX ? left_ms / 2 : GRACE_MS_MAX),
+	    .is_read = req->query != NULL && req->query->request_id != NULL,
+	    .member = true,
+	    .at_once = true};
 	const struct http_call_handler handler = {.on_head = on_head, .on_body = on_body, .on_end = on_end, .arg = f};
 
 	left_ms -= left_ms / 10 < MARGIN_MS_MAX ? left_ms / 10 : MARGIN_MS_MAX;

@@ -6,6 +6,7 @@
 #include "common/base/clock.h"
 #include "common/base/log.h"
 #include "common/query/typed_rows.h"
+#include "gateway/hrana.h"
 
 void front_request_speaks(const struct front_request *req)
 {
@@ -36,6 +37,7 @@ void front_request_init(struct front_request *req, struct http_request *http, ui
 
 void front_request_free(struct front_request *req)
 {
+	hrana_free(req->hrana);
 	federated_request_free(req->federated);
 	query_request_free(req->query);
 	free(req);

@@ -30,6 +30,7 @@
 struct forward;
 struct front_fetch;
 struct front_request;
+struct hrana;
 struct ship;
 
 struct frontend {
@@ -40,6 +41,7 @@ struct frontend {
 	 * ours. */
 	struct slow_pool *federated_pool;
 	struct admin *admin;
+	struct streams *streams;
 	pthread_mutex_t mutex; /* guards workers */
 	LIST_HEAD(, front_worker) workers;
 	atomic_bool stopping;
@@ -54,7 +56,7 @@ TAILQ_HEAD(request_list, front_request);
 
 /* Requests that this worker sent to a destination. */
 struct front_counts {
-	atomic_uint_fast64_t reads_here, reads_slow, writes, forwarded, parked;
+	atomic_uint_fast64_t reads_here, reads_slow, writes, forwarded, parked, conflicts;
 };
 
 static inline void front_count(atomic_uint_fast64_t *count)
@@ -68,9 +70,10 @@ struct front_worker {
 	struct frontend *frontend;
 	struct http_worker *worker;
 	struct query_conn *conn;
-	struct buf answer;  /* reused by every read that is answered at once */
-	bool stopping;      /* nothing is parked or sent any more */
-	struct event *tick; /* runs while something below waits */
+	struct query_conn *private_conn; /* for BEGIN CONCURRENT; NULL until that is used */
+	struct buf answer;               /* reused by every read that is answered at once */
+	bool stopping;                   /* nothing is parked or sent any more */
+	struct event *tick;              /* runs while something below waits */
 	bool ticking;
 
 	/* What is under way; each list belongs to the file that is named. */
@@ -94,6 +97,7 @@ struct front_request {
 	enum request_kind kind;              /* REQUEST_SQL: what it is shows when it is prepared */
 	struct query_request *query;         /* NULL: REQUEST_WRITE_STATE */
 	struct federated_request *federated; /* NULL: names no tables of other clusters */
+	struct hrana *hrana;                 /* of REQUEST_STREAM, whose query has only role, name and samples */
 	uint64_t started_us;
 	uint64_t parsed_us; /* since when it is understood */
 	uint64_t deadline_ms;
@@ -136,6 +140,12 @@ void front_request_fail(struct front_request *req, enum query_code code, const c
 /* Answers with an error that preparing or running the request gave. */
 void front_request_fail_with(struct front_request *req, const struct query_error *error);
 
+/* ---- receive.c */
+
+/* What the request may do: what its token allows and, when another node sends it for a client of its own, no more than
+ * that node says. A client that sends the header itself can only take from what it may do. */
+enum auth_role front_role_of(const struct http_request *http);
+
 /* ---- dispatch.c */
 
 /* Decides where it goes now, and hands it over. */
@@ -147,5 +157,6 @@ void front_dispatch_list(struct request_list *list);
 /* ---- frontend.c */
 
 void front_worker_arm_tick(struct front_worker *w); /* there is something to look after */
+enum db_err front_worker_open_private(struct front_worker *w, struct errmsg *em);
 
 #endif

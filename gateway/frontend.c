@@ -12,6 +12,7 @@
 #include "gateway/admin.h"
 #include "gateway/destinations.h"
 #include "gateway/front_fetch.h"
+#include "gateway/streams.h"
 
 #define TICK_MS 10
 
@@ -96,6 +97,11 @@ void frontend_on_role_change(struct frontend *f)
 	pthread_mutex_unlock(&f->mutex);
 }
 
+void frontend_sweep_streams(struct frontend *f, uint64_t keep_lsn)
+{
+	streams_sweep(f->streams, keep_lsn);
+}
+
 /* ---- figures */
 
 void frontend_collect_timings(struct frontend *f, struct timings *sum)
@@ -112,7 +118,7 @@ void frontend_get_counters(struct frontend *f, struct frontend_counters *out)
 {
 	struct front_worker *w;
 
-	*out = (struct frontend_counters){0};
+	*out = (struct frontend_counters){.streams = streams_count(f->streams)};
 	pthread_mutex_lock(&f->mutex);
 	LIST_FOREACH(w, &f->workers, listed) {
 		out->reads_inline += atomic_load(&w->counts.reads_here);
@@ -120,26 +126,33 @@ void frontend_get_counters(struct frontend *f, struct frontend_counters *out)
 		out->writes += atomic_load(&w->counts.writes);
 		out->forwarded += atomic_load(&w->counts.forwarded);
 		out->parked += atomic_load(&w->counts.parked);
+		out->conflicts += atomic_load(&w->counts.conflicts);
 	}
 	pthread_mutex_unlock(&f->mutex);
 }
 
 /* ---- life */
 
-static enum db_err open_conn(struct front_worker *w, struct errmsg *em)
+static enum db_err open_conn(struct front_worker *w, bool is_private, struct errmsg *em)
 {
 	const struct frontend_options *options = &w->frontend->options;
 	const struct query_conn_options conn_options = {
 	    .node_id = options->node_id, .snapshot_lsn = store_snapshot_lsn, .watch_reads = store_watch_reads};
 	sqlite3 *db = NULL;
-	enum db_err err = store_open_reader(options->store, &db, em);
+	enum db_err err =
+	    is_private ? store_open_trial(options->store, &db, em) : store_open_reader(options->store, &db, em);
 
 	if (err != DB_OK)
 		return err;
-	err = query_conn_create(&w->conn, db, &conn_options, em);
+	err = query_conn_create(is_private ? &w->private_conn : &w->conn, db, &conn_options, em);
 	if (err != DB_OK)
 		sqlite3_close(db);
 	return err;
+}
+
+enum db_err front_worker_open_private(struct front_worker *w, struct errmsg *em)
+{
+	return open_conn(w, true, em);
 }
 
 /* It is on no list. */
@@ -148,6 +161,7 @@ static void worker_free(struct front_worker *w)
 	if (w->tick != NULL)
 		event_free(w->tick);
 	query_conn_free(w->conn);
+	query_conn_free(w->private_conn);
 	buf_fini(&w->answer);
 	free(w);
 }
@@ -167,7 +181,7 @@ enum db_err front_worker_create(struct front_worker **out, struct frontend *f, s
 	w->visible_task.run = on_visible_task;
 	TAILQ_INIT(&w->parked);
 	TAILQ_INIT(&w->waiting);
-	err = open_conn(w, em);
+	err = open_conn(w, false, em);
 	if (err == DB_OK && (w->tick = evtimer_new(http_worker_base(worker), on_tick, w)) == NULL)
 		err = errmsg_set(em, DB_NOMEM, "out of memory");
 	if (err != DB_OK) {
@@ -238,7 +252,8 @@ enum db_err frontend_create(struct frontend **out, const struct frontend_options
 		return errmsg_set(em, DB_NOMEM, "out of memory");
 	f->options = *options;
 	pthread_mutex_init(&f->mutex, NULL);
-	err = start_threads(f, em);
+	f->streams = streams_create(&f->options);
+	err = f->streams != NULL ? start_threads(f, em) : errmsg_set(em, DB_NOMEM, "out of memory");
 	if (err != DB_OK) {
 		frontend_free(f);
 		return err;
@@ -273,6 +288,7 @@ void frontend_free(struct frontend *f)
 	slow_pool_free(f->federated_pool);
 	slow_pool_free(f->slow_pool);
 	federation_free(f->federation);
+	streams_free(f->streams);
 	pthread_mutex_destroy(&f->mutex);
 	free(f);
 }

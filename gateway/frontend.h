@@ -28,6 +28,7 @@ struct front_worker;
 struct frontend_options {
 	struct store *store;
 	struct role_functions role;
+	struct auth *auth;
 	struct lost_writes *lost_writes;
 	struct remote_access *access;
 	struct remote_pool *pool;
@@ -40,6 +41,7 @@ struct frontend_options {
 
 struct frontend_counters {
 	uint64_t reads_inline, reads_slow, writes, forwarded, parked;
+	uint64_t streams, conflicts;
 };
 
 enum db_err frontend_create(struct frontend **out, const struct frontend_options *options, struct errmsg *em);
@@ -59,6 +61,12 @@ void front_worker_free(struct front_worker *w);
 /* Handlers of POST /query and of GET /writes/REQUEST_ID; the worker's data is its front_worker. */
 void frontend_on_query(struct http_request *http);
 void frontend_on_writes(struct http_request *http);
+/* The same for pipelines and cursors of libSQL's protocol. */
+void frontend_on_hrana(struct http_request *http);
+
+/* Closes the streams that have expired, and those that hold a snapshot before keep_lsn. Any thread, several times a
+ * second. */
+void frontend_sweep_streams(struct frontend *f, uint64_t keep_lsn);
 
 /* The role changed: every worker dispatches its waiting requests again. Any thread. */
 void frontend_on_role_change(struct frontend *f);

@@ -21,9 +21,7 @@ static bool is_authorized(struct http_request *http, const struct query_request 
 	return bearer != NULL ? auth_same_token(bearer, query->token) : http_request_authenticate(http, query->token);
 }
 
-/* What the request may do: what its token allows and, when another node sends it for a client of its own, no more than
- * that node says. A client that sends the header itself can only take from what it may do. */
-static enum auth_role role_of(const struct http_request *http)
+enum auth_role front_role_of(const struct http_request *http)
 {
 	const char *text = http_request_header(http, ROLE_MAX_HEADER);
 	enum auth_role role = http_request_role(http), role_max = AUTH_READ;
@@ -124,6 +122,6 @@ void frontend_on_query(struct http_request *http)
 		http_reply_unauthorized(http);
 		return;
 	}
-	query->role = role_of(http);
+	query->role = front_role_of(http);
 	start(http, query);
 }

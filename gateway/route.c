@@ -93,6 +93,8 @@ enum route route_of(const struct route_facts *f)
 		return ROUTE_PARK;
 	if (f->lacks_lease && needs_lease(f))
 		return ROUTE_WAIT_FOR_LEASE;
+	if (f->kind == REQUEST_STREAM)
+		return f->is_master ? ROUTE_STREAM : to_master(f);
 	if (f->kind == REQUEST_WRITE_STATE)
 		return f->is_master ? ROUTE_WRITE_STATE : to_master(f);
 	return f->is_master || may_read_on_replica(f) ? route_here(f) : to_master(f);

@@ -26,6 +26,7 @@ enum request_kind {
 	REQUEST_SHOW_REPLICAS,   /* SHOW REPLICAS */
 	REQUEST_CHANGE_REPLICAS, /* ADD REPLICA, REMOVE REPLICA */
 	REQUEST_WRITE_STATE,     /* GET /writes/ID: what became of a write */
+	REQUEST_STREAM,          /* a pipeline or cursor of libSQL's protocol */
 };
 
 struct route_facts {
@@ -58,6 +59,7 @@ enum route {
 	ROUTE_WRITE,          /* to the writer */
 	ROUTE_FILL,           /* to a slow-query thread for the other clusters' rows, then to the writer */
 	ROUTE_WRITE_STATE,    /* the master's answer to GET /writes/ID */
+	ROUTE_STREAM,         /* runs on a stream of this master */
 	ROUTE_SUPERVISOR,     /* which keeps the members */
 	ROUTE_MASTER,         /* forwarded */
 	ROUTE_OTHER_CLUSTER,  /* sent there whole */

@@ -34,7 +34,7 @@ struct slow_job {
 	STAILQ_ENTRY(slow_job) queued;
 	struct query_request *request;
 	struct federated_request *federated; /* NULL: names no tables of other nodes */
-	struct http_stream *stream;          /* NULL: a fill */
+	struct http_stream *stream;          /* NULL: a fill that sends nothing */
 	struct slow_fill *fill;
 	uint64_t started_us;
 	uint64_t deadline_ms;
@@ -48,6 +48,7 @@ struct slow_thread {
 	pthread_t thread;
 	struct query_conn *conn;
 	bool started;
+	struct http_stream *lent; /* by the fill that runs; under the pool's mutex */
 	/* Of the job that it works at; the thread's own: */
 	struct slow_job *job;
 	uint64_t began_us, began_cpu_us;
@@ -101,6 +102,8 @@ static bool must_break_off(void *arg)
 	struct slow_thread *t = arg;
 	uint64_t turn_us = t->is_long ? turns_patient_us(t->job->turns) : FIRST_US;
 
+	if (t->job->fill != NULL && atomic_load(&t->pool->fills_stopped))
+		return true;
 	if (t->is_broken_off || clock_mono_us() - t->began_us < turn_us || thread_cpu_us() - t->began_cpu_us < turn_us)
 		return t->is_broken_off;
 	t->is_broken_off = (t->is_long ? atomic_load(&t->pool->broken_off_now) > 0 : !become_long(t)) && !t->must_stay;
@@ -253,6 +256,28 @@ static void wait_for_next_turn(struct slow_pool *p, struct slow_job *job)
 	pthread_mutex_unlock(&p->mutex);
 }
 
+static void set_lent(struct slow_thread *t, struct http_stream *stream)
+{
+	pthread_mutex_lock(&t->pool->mutex);
+	t->lent = stream;
+	pthread_mutex_unlock(&t->pool->mutex);
+}
+
+static void run_owners_read(struct slow_thread *t, struct slow_job *job)
+{
+	const struct query_sink sink = {flush_to_stream, t, CHUNK_BYTES};
+	bool is_done;
+
+	t->must_stay = false;
+	set_lent(t, job->stream);
+	is_done = job->fill->read(job->fill, t->conn, &sink);
+	set_lent(t, NULL);
+	if (is_done || atomic_load(&t->pool->fills_stopped))
+		end_fill(t->pool, job);
+	else
+		wait_for_next_turn(t->pool, job);
+}
+
 static void run_job(struct slow_thread *t, struct slow_job *job)
 {
 	uint64_t began_us, ended_us;
@@ -263,7 +288,10 @@ static void run_job(struct slow_thread *t, struct slow_job *job)
 		return;
 	}
 	if (job->fill != NULL) {
-		run_fill(t, job);
+		if (job->fill->read != NULL)
+			run_owners_read(t, job);
+		else
+			run_fill(t, job);
 		return;
 	}
 	began_us = clock_mono_us();
@@ -448,16 +476,22 @@ enum db_err slow_pool_submit_fill(struct slow_pool *p, struct slow_fill *fill)
 	if (job == NULL)
 		return DB_NOMEM;
 	job->fill = fill;
+	job->stream = fill->stream;
 	job->deadline_ms = fill->deadline_ms;
 	return submit(p, job);
 }
 
 void slow_pool_stop_fills(struct slow_pool *p)
 {
+	unsigned i;
+
 	if (p == NULL)
 		return;
 	atomic_store(&p->fills_stopped, true);
 	pthread_mutex_lock(&p->mutex);
+	for (i = 0; i < p->thread_count; i++)
+		if (p->threads[i].lent != NULL)
+			http_stream_give_up(p->threads[i].lent);
 	while (p->fills > 0)
 		pthread_cond_wait(&p->no_fills, &p->mutex);
 	pthread_mutex_unlock(&p->mutex);

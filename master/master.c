@@ -123,6 +123,7 @@ static enum db_err start_parts(struct master *m, struct errmsg *em)
 	const struct writer_options writer = {.store = m->options.store,
 					      .node_id = m->options.node_id,
 					      .commit_timeout_ms = m->options.config->commit_timeout_ms,
+					      .turn_ms = m->options.config->query.turn_ms,
 					      .queue_max = m->options.config->query.write_queue_max,
 					      .pipeline_depth = m->options.config->commit_pipeline_depth,
 					      .receipts = {.count_max = m->options.config->retries.count_max,
@@ -302,6 +303,11 @@ void master_redial(struct master *m, uint32_t nodes)
 enum db_err master_submit(struct master *m, struct write_job *job)
 {
 	return writer_submit(m->writer, job);
+}
+
+void master_abandon_turn(struct master *m, uint64_t holder)
+{
+	writer_abandon_turn(m->writer, holder);
 }
 
 enum writer_knowledge master_find(struct master *m, const char *request_id)

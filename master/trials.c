@@ -9,6 +9,7 @@
 #include "common/base/thread.h"
 #include "common/query/exec.h"
 #include "common/federation/grizzly_rows.h"
+#include "common/stream/stream.h"
 #include "master/turns.h"
 
 #define NICE    10 /* this work may be for nothing */
@@ -81,7 +82,9 @@ static void try_job(struct trial_thread *t, const struct write_job *job, struct 
 	}
 	if (!job->alone && query_batch_begin(conn, &em) != DB_OK)
 		query_error_set(error, QUERY_INTERNAL, "%s", em.text);
-	else if (query_write(conn, job->request, job->deadline_ms, &answer, error, &lost) == QUERY_OK)
+	else if ((job->stream != NULL
+		      ? stream_run_write(job->stream, conn, error, &lost)
+		      : query_write(conn, job->request, job->deadline_ms, &answer, error, &lost)) == QUERY_OK)
 		error->code = QUERY_OK;
 	else if (store_trial_error(db, &em) != DB_OK)
 		job_use_stores_reason(error, &em);

@@ -42,7 +42,7 @@ static bool is_long_next(const struct writer *w, uint64_t now_us)
 /* Whether jobs may be executed, should there be any. */
 static bool may_execute(const struct writer *w)
 {
-	return !w->draining && w->running.count < BATCH_JOBS_MAX && !must_wait(w);
+	return !w->draining && !w->txn.turn.is_exclusive && w->running.count < BATCH_JOBS_MAX && !must_wait(w);
 }
 
 /* Whether to execute jobs now: some wait, and all that are expected have come, or it is time (due_us()). */
@@ -57,7 +57,7 @@ static bool may_run(const struct writer *w, uint64_t now_us)
 /* A batch goes out beside another one only when it is worth a batch's costs. */
 static bool may_seal(const struct writer *w)
 {
-	if (!w->open)
+	if (!w->open || w->txn.turn.is_exclusive)
 		return false;
 	if (w->in_flight > 0 && w->in_flight >= w->options.pipeline_depth)
 		return false;
@@ -76,8 +76,10 @@ static void wait_for_work(struct writer *w, uint64_t now_us)
 {
 	if (w->queue.head != NULL && may_execute(w))
 		clock_wait(&w->work, &w->mutex, due_us(w));
+	else if (w->txn.waiting.head != NULL && w->txn.turn.next_us > now_us)
+		clock_wait(&w->work, &w->mutex, w->txn.turn.next_us);
 	else if (w->open || w->queue.head != NULL || w->proven.head != NULL || w->build != NULL ||
-		 w->indexes.head != NULL)
+		 w->indexes.head != NULL || w->txn.turn.holder != 0 || w->txn.waiting.head != NULL)
 		clock_wait(&w->work, &w->mutex, now_us + SWEEP_MS * 1000u);
 	else
 		pthread_cond_wait(&w->work, &w->mutex);
@@ -91,6 +93,8 @@ static void run_queue(struct writer *w)
 	while (!w->stopping && !w->draining && w->running.count < BATCH_JOBS_MAX &&
 	       (job = job_list_take(is_long_next(w, clock_mono_us()) ? &w->proven : &w->queue)) != NULL) {
 		w->current = job;
+		if (job->trusted_sql != NULL)
+			w->txn.own_write_waits = false;
 		pthread_mutex_unlock(&w->mutex);
 		work_pulse_begin(&w->pulse);
 		log_set_request_id(job->trace_id);
@@ -99,6 +103,16 @@ static void run_queue(struct writer *w)
 		work_pulse_end(&w->pulse);
 		pthread_mutex_lock(&w->mutex);
 	}
+}
+
+/* Called and left with the mutex held. */
+static void work_unlocked(struct writer *w, void (*work)(struct writer *w))
+{
+	pthread_mutex_unlock(&w->mutex);
+	work_pulse_begin(&w->pulse);
+	work(w);
+	work_pulse_end(&w->pulse);
+	pthread_mutex_lock(&w->mutex);
 }
 
 static void *run_writer(void *arg)
@@ -111,26 +125,18 @@ static void *run_writer(void *arg)
 	pthread_mutex_lock(&w->mutex);
 	while (!w->stopping) {
 		now_us = clock_mono_us();
-		if (w->open && writer_is_stalled(w, now_us / 1000)) {
-			pthread_mutex_unlock(&w->mutex);
-			work_pulse_begin(&w->pulse);
-			abandon_open(w);
-			work_pulse_end(&w->pulse);
-			pthread_mutex_lock(&w->mutex);
+		if (w->open && !w->txn.turn.is_exclusive && writer_is_stalled(w, now_us / 1000)) {
+			work_unlocked(w, abandon_open);
 		} else if (writer_index_is_due(w, now_us)) {
-			pthread_mutex_unlock(&w->mutex);
-			work_pulse_begin(&w->pulse);
-			writer_run_index(w);
-			work_pulse_end(&w->pulse);
-			pthread_mutex_lock(&w->mutex);
+			work_unlocked(w, writer_run_index);
+		} else if (writer_turn_is_due(w, now_us)) {
+			if (w->txn.turn.holder == 0)
+				run_queue(w); /* between two turns the others write */
+			work_unlocked(w, writer_run_turn);
 		} else if (may_run(w, now_us)) {
 			run_queue(w);
 		} else if (may_seal(w)) {
-			pthread_mutex_unlock(&w->mutex);
-			work_pulse_begin(&w->pulse);
-			writer_seal(w);
-			work_pulse_end(&w->pulse);
-			pthread_mutex_lock(&w->mutex);
+			work_unlocked(w, writer_seal);
 		} else {
 			wait_for_work(w, now_us);
 		}
@@ -173,6 +179,29 @@ static void *run_sync(void *arg)
 
 /* ---- life */
 
+/* Mutex held, as below. */
+static unsigned waiting_count(const struct writer *w)
+{
+	return w->queue.count + w->proven.count + w->txn.waiting.count + w->txn.held.count;
+}
+
+/* True: the writer thread is to be woken. */
+static bool enqueue(struct writer *w, struct write_job *job)
+{
+	if (job->turn_holder != 0) {
+		job_list_append(job->has_turn ? &w->txn.resumed : &w->txn.waiting, job);
+		return job->has_turn || w->txn.waiting.count == 1;
+	}
+	job_list_append(&w->queue, job);
+	if (job->trusted_sql != NULL && w->txn.turn.holder != 0)
+		w->txn.own_write_waits = true;
+	w->last_queued_us = job->submitted_us;
+	if (w->queue.count == 1)
+		w->first_queued_us = job->submitted_us;
+	/* The first one sets the clock for the rest, the last one expected ends the wait. */
+	return w->queue.count == 1 || w->queue.count + w->running.count == w->expected_jobs;
+}
+
 enum db_err writer_submit(struct writer *w, struct write_job *job)
 {
 	enum db_err err = DB_OK;
@@ -188,20 +217,14 @@ enum db_err writer_submit(struct writer *w, struct write_job *job)
 	job->awaited_pgno = 0;
 	job->proven_us = 0;
 	job->repeated_lsn = 0;
-	job->in_one_piece = false;
+	job->in_one_piece = job->stream != NULL;
 	memset(&job->error, 0, sizeof(job->error));
 	pthread_mutex_lock(&w->mutex);
 	if (w->stopping)
 		err = DB_CLOSED;
-	else if (w->queue.count + w->proven.count >= w->options.queue_max)
+	else if (!job->has_turn && waiting_count(w) >= w->options.queue_max)
 		err = DB_BUSY;
-	else
-		job_list_append(&w->queue, job);
-	w->last_queued_us = now_us;
-	if (w->queue.count == 1)
-		w->first_queued_us = now_us;
-	/* The first one sets the clock for the rest, the last one expected ends the wait. */
-	wake = err == DB_OK && (w->queue.count == 1 || w->queue.count + w->running.count == w->expected_jobs);
+	wake = err == DB_OK && enqueue(w, job);
 	pthread_mutex_unlock(&w->mutex);
 	if (wake)
 		pthread_cond_signal(&w->work);
@@ -222,7 +245,8 @@ bool writer_is_drained(struct writer *w)
 
 	pthread_mutex_lock(&w->mutex);
 	/* One that was taken from the queue may not have begun its transaction yet; one that runs alone never does. */
-	drained = w->draining && !w->open && w->current == NULL && w->running.head == NULL && STAILQ_EMPTY(&w->batches);
+	drained = w->draining && w->txn.turn.holder == 0 && !w->open && w->current == NULL && w->running.head == NULL &&
+		  STAILQ_EMPTY(&w->batches);
 	pthread_mutex_unlock(&w->mutex);
 	return drained;
 }
@@ -241,7 +265,8 @@ enum writer_knowledge writer_find(struct writer *w, const char *request_id)
 	}
 	if (job_list_has(&w->queue, request_id) || job_list_has(&w->running, request_id) ||
 	    job_list_has(&w->proven, request_id) || trials_has(w->trials, request_id) ||
-	    job_list_has(&w->indexes, request_id) || job_list_has(&w->building, request_id))
+	    job_list_has(&w->indexes, request_id) || job_list_has(&w->building, request_id) ||
+	    job_list_has(&w->txn.held, request_id))
 		found = WRITER_PENDING;
 	if (w->current != NULL && job_has_id(w->current, request_id))
 		found = WRITER_PENDING;
@@ -259,7 +284,9 @@ void writer_get_counters(struct writer *w, struct writer_counters *out)
 	pthread_mutex_lock(&w->mutex);
 	out->batches_total = w->batches_total;
 	out->jobs_total = w->jobs_total;
-	out->queue_length = w->queue.count;
+	out->queue_length = waiting_count(w) - w->proven.count;
+	memcpy(out->turn_ends_total, w->txn.turn.ends_total, sizeof(out->turn_ends_total));
+	out->turn_total_us = w->txn.turn.held_total_us;
 	out->trials_total = w->trials_total;
 	pthread_mutex_unlock(&w->mutex);
 }
@@ -305,6 +332,7 @@ enum db_err writer_create(struct writer **out, const struct writer_options *opti
 		return errmsg_set(em, DB_NOMEM, "out of memory");
 	w->options = *options;
 	w->sealed_lsn = options->first_lsn;
+	w->txn.turn.limit_us = options->turn_ms * 1000;
 	STAILQ_INIT(&w->batches);
 	work_pulse_init(&w->pulse);
 	pthread_mutex_init(&w->mutex, NULL);
@@ -352,6 +380,7 @@ void writer_stop(struct writer *w)
 		query_batch_rollback(w->conn);
 	w->open = false;
 	writer_drop_index(w);
+	writer_drop_turn(w);
 	job_list_prepend(&w->queue, &w->running);
 	job_list_prepend(&w->queue, &w->proven);
 	while ((job = job_list_take(&w->queue)) != NULL)

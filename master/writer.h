@@ -24,9 +24,11 @@
 #include "common/query/receipts.h"
 #include "common/query/request.h"
 #include "common/store/store.h"
+#include "master/write_turn.h"
 
 struct writer;
 struct timings;
+struct stream_run;
 
 enum write_outcome {
 	WRITE_DONE,  /* answer holds everything but the trailer, lsn is committed */
@@ -47,19 +49,22 @@ enum write_again {
 struct write_job {
 	struct write_job *next;              /* private */
 	const struct query_request *request; /* borrowed; an empty one beside trusted_sql */
-	const char *trace_id;    /* what it is called in logs; borrowed; NULL: nothing, it is the node's own */
-	const char *trusted_sql; /* the node's own statements in its place; borrowed; NULL: a client's request */
-	bool alone;              /* outside any transaction: QUERY_KIND_WRITE_ALONE */
-	uint64_t deadline_ms;    /* clock_mono_ms() */
-	uint64_t submitted_ms;   /* private */
-	uint64_t submitted_us;   /* private */
-	enum write_again again;  /* private */
-	uint64_t text;           /* private: job_text() */
-	unsigned trials;         /* private: how often it was on trial (trials.h) */
-	unsigned yields;         /* private: how often others ran before it while the disk read a page for it */
-	uint32_t awaited_pgno;   /* private: the last of these pages */
-	uint64_t proven_us;      /* private: processor time that it took there */
-	bool in_one_piece;       /* private: its index cannot be built in slices (index_build.h) */
+	const char *trace_id;      /* what it is called in logs; borrowed; NULL: nothing, it is the node's own */
+	const char *trusted_sql;   /* the node's own statements in its place; borrowed; NULL: a client's request */
+	struct stream_run *stream; /* its next segment runs in the request's place; borrowed; NULL: none does */
+	uint64_t turn_holder;      /* not 0: that needs the write turn, for the stream of this number */
+	bool has_turn;             /* since an earlier job */
+	bool alone;                /* outside any transaction: QUERY_KIND_WRITE_ALONE */
+	uint64_t deadline_ms;      /* clock_mono_ms() */
+	uint64_t submitted_ms;     /* private */
+	uint64_t submitted_us;     /* private */
+	enum write_again again;    /* private */
+	uint64_t text;             /* private: job_text() */
+	unsigned trials;           /* private: how often it was on trial (trials.h) */
+	unsigned yields;           /* private: how often others ran before it while the disk read a page for it */
+	uint32_t awaited_pgno;     /* private: the last of these pages */
+	uint64_t proven_us;        /* private: processor time that it took there */
+	bool in_one_piece;         /* private: its index cannot be built in slices (index_build.h) */
 	enum write_outcome outcome;
 	struct buf answer;
 	struct query_error error;
@@ -72,6 +77,7 @@ struct writer_options {
 	struct store *store;
 	const char *node_id;             /* borrowed */
 	uint64_t commit_timeout_ms;      /* how long a write may wait for its quorum */
+	uint64_t turn_ms;                /* how long the write turn may keep others waiting */
 	unsigned queue_max;              /* jobs waiting */
 	struct receipts_bounds receipts; /* how long answers are kept for repeats */
 	unsigned pipeline_depth;         /* batches under way at a time; 0: one, and nothing is executed meanwhile */
@@ -88,6 +94,8 @@ struct writer_counters {
 	uint64_t jobs_total;
 	uint64_t queue_length;
 	uint64_t trials_total; /* writes that took long while others waited */
+	uint64_t turn_ends_total[TURN_END_COUNT];
+	uint64_t turn_total_us;
 };
 
 /* Opens the store's writer connection. Jobs may be submitted at once; they run after writer_start(). */
@@ -101,6 +109,9 @@ void writer_free(struct writer *w); /* after writer_stop(); NULL is fine */
 
 /* DB_OK: done() will be called. DB_BUSY: the queue is full. DB_CLOSED: stopped. Any thread. */
 enum db_err writer_submit(struct writer *w, struct write_job *job);
+/* The stream of that number is gone: if it has the write turn, its transaction is undone. Any thread. */
+void writer_abandon_turn(struct writer *w, uint64_t holder);
+
 /* Everything up to lsn is committed: answers the jobs concerned. Any thread, one at a time. */
 void writer_on_committed(struct writer *w, uint64_t lsn);
 /* While draining, jobs are queued but not executed. What was executed is sealed. */

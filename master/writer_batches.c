@@ -34,6 +34,8 @@ void writer_sweep(struct writer *w)
 			batch->unsure = true;
 	job_list_expire(&w->queue, now_ms, timeout_ms, 0, stalled, &expired);
 	job_list_expire(&w->proven, now_ms, timeout_ms, 0, stalled, &expired);
+	job_list_expire(&w->txn.waiting, now_ms, timeout_ms, 0, stalled, &expired);
+	job_list_expire(&w->txn.held, now_ms, timeout_ms, 0, stalled, &expired);
 	job_list_expire(&w->indexes, now_ms, timeout_ms, 0, stalled, &expired);
 	job_list_expire(&w->building, now_ms, timeout_ms, 0, stalled, &expired);
 	job_list_expire(trials_waiting(w->trials), now_ms, timeout_ms, 0, stalled, &expired);

@@ -298,11 +298,11 @@ static void run_slice(struct writer *w)
 
 bool writer_index_is_due(const struct writer *w, uint64_t now_us)
 {
-	if (w->draining || (w->in_flight > 0 && w->in_flight >= w->options.pipeline_depth))
+	if (w->draining || w->txn.turn.holder != 0 || (w->in_flight > 0 && w->in_flight >= w->options.pipeline_depth))
 		return false;
 	if (w->build == NULL)
 		return w->indexes.head != NULL;
-	return (w->queue.head == NULL || turns_long_is_due(&w->turns, now_us)) &&
+	return ((w->queue.head == NULL && w->txn.waiting.head == NULL) || turns_long_is_due(&w->turns, now_us)) &&
 	       index_build_is_due(w->build, w->committed_lsn);
 }
 

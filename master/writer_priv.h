@@ -1,6 +1,7 @@
 /*
- * writer_priv.h - the writer's struct, for its four files: writer.c has its threads, writer_run.c executes jobs,
- * writer_batches.c answers them, writer_index.c builds indexes.
+ * writer_priv.h - the writer's struct, for its five files: writer.c has its threads, writer_run.c executes jobs,
+ * writer_batches.c answers them, writer_index.c builds indexes, writer_turn.c runs transactions that span
+ * requests.
  *
  * A job is on exactly one list at a time: queue -> running (the open transaction) -> a sealed batch -> done; one that
  * takes long while others wait goes from the queue to trials -> proven -> running. The mutex guards the lists and the
@@ -14,6 +15,7 @@
 
 #include "common/base/pulse.h"
 #include "common/query/exec.h"
+#include "common/stream/stream.h"
 #include "master/index_build.h"
 #include "master/trials.h"
 #include "master/turns.h"
@@ -41,6 +43,21 @@ struct turn {
 	bool is_index;         /* broken off even if nobody waits: it goes on in slices (writer_index.c) */
 };
 
+/* Transactions that span requests (writer_turn.c). */
+struct writer_txn {
+	struct write_turn turn;  /* holder and is_exclusive are changed by the writer thread only */
+	struct job_list waiting; /* for the turn */
+	struct job_list resumed; /* of streams that have it, or had */
+	struct job_list held;    /* writes of others that wait for its end */
+	bool own_write_waits;    /* one with trusted_sql, perhaps for the turn's end */
+
+	/* Writer thread only. */
+	struct txn_log log; /* of the holder's transaction */
+	bool checks_each;   /* job of others against the log, instead of each batch */
+	bool is_running;    /* a job of the holder */
+	enum turn_end stopped_by;
+};
+
 struct writer {
 	struct writer_options options;
 	sqlite3 *db; /* belongs to conn; for sqlite3_interrupt() */
@@ -58,6 +75,7 @@ struct writer {
 	struct job_list proven; /* back from their trial: long ones */
 	struct trials *trials;  /* its lists; the pointer never changes */
 	struct turns turns;
+	struct writer_txn txn;
 	struct batches batches; /* sealed, not committed, by their LSNs */
 	unsigned in_flight;     /* how many these are */
 	uint64_t sealed_lsn;
@@ -97,6 +115,9 @@ void writer_enqueue_batch(struct writer *w, struct batch *batch, uint64_t lsn);
 
 /* Ends the jobs of the open transaction, which has been rolled back. */
 void writer_fail_running(struct writer *w, enum query_code code, const char *message);
+bool writer_begin_batch(struct writer *w);
+void writer_add_running(struct writer *w, struct write_job *job);
+bool writer_use_stores_reason(struct writer *w, struct query_error *error); /* as job_use_stores_reason() */
 void writer_seal(struct writer *w);
 /* Has a long job run beside the writer, instead of the writer. */
 void writer_put_on_trial(struct writer *w, struct write_job *job);
@@ -127,5 +148,20 @@ void writer_find_left_index(struct writer *w);
 void writer_restart_index(struct writer *w);
 /* Ends the build and gives the jobs back to the queue; after the threads have ended. */
 void writer_drop_index(struct writer *w);
+
+/* writer_turn.c; on the writer thread */
+
+/* Whether writer_run_turn() has something to do. Mutex held. */
+bool writer_turn_is_due(struct writer *w, uint64_t now_us);
+/* Ends the turn, or runs one job that needs it. */
+void writer_run_turn(struct writer *w);
+/* Whether the holder's running statement is to be stopped. */
+bool writer_turn_must_stop(struct writer *w);
+/* Whether the open batch leaves the holder, if there is one, with what it was shown. */
+bool writer_turn_is_kept(struct writer *w, bool *batch_lost);
+/* The job, undone, runs when the turn has ended. */
+void writer_hold_for_turn(struct writer *w, struct write_job *job);
+/* Gives the jobs back to the queue; after the threads have ended, and the open batch was rolled back. */
+void writer_drop_turn(struct writer *w);
 
 #endif

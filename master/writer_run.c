@@ -35,7 +35,7 @@ void writer_fail_running(struct writer *w, enum query_code code, const char *mes
 	job_list_finish(&failed, 0, &error);
 }
 
-static void add_running(struct writer *w, struct write_job *job)
+void writer_add_running(struct writer *w, struct write_job *job)
 {
 	pthread_mutex_lock(&w->mutex);
 	job_list_append(&w->running, job);
@@ -68,7 +68,7 @@ static void retry_running(struct writer *w, enum write_again again)
 	pthread_mutex_unlock(&w->mutex);
 }
 
-static bool use_stores_reason(struct writer *w, struct query_error *error)
+bool writer_use_stores_reason(struct writer *w, struct query_error *error)
 {
 	struct errmsg why = {0};
 
@@ -76,7 +76,7 @@ static bool use_stores_reason(struct writer *w, struct query_error *error)
 	return job_use_stores_reason(error, &why);
 }
 
-static bool begin(struct writer *w)
+bool writer_begin_batch(struct writer *w)
 {
 	struct errmsg em = {0};
 
@@ -91,7 +91,7 @@ static bool begin(struct writer *w)
 	return true;
 }
 
-void writer_seal(struct writer *w)
+static void commit_batch(struct writer *w)
 {
 	struct errmsg em = {0}, why = {0};
 	struct batch *batch = calloc(1, sizeof(*batch));
@@ -124,12 +124,26 @@ void writer_seal(struct writer *w)
 	writer_fail_running(w, err == DB_TOO_LARGE ? QUERY_TOO_LARGE : QUERY_INTERNAL, em.text);
 }
 
+void writer_seal(struct writer *w)
+{
+	bool batch_lost;
+
+	if (w->txn.checks_each || writer_turn_is_kept(w, &batch_lost)) {
+		commit_batch(w);
+		return;
+	}
+	w->txn.checks_each = true;
+	query_batch_rollback(w->conn);
+	retry_running(w, WRITE_AGAIN_TOGETHER);
+}
+
 /* ---- turns */
 
 /* Whether somebody waits for the job that runs. Mutex held. */
 static bool others_wait(const struct writer *w)
 {
-	return w->queue.head != NULL || w->proven.head != NULL || w->running.head != NULL;
+	return w->queue.head != NULL || w->proven.head != NULL || w->running.head != NULL ||
+	       w->txn.waiting.head != NULL || w->txn.resumed.head != NULL;
 }
 
 bool writer_must_break_off(void *arg)
@@ -138,6 +152,8 @@ bool writer_must_break_off(void *arg)
 	struct turn *turn = &w->turn;
 	uint64_t elapsed_us = clock_mono_us() - turn->began_us;
 
+	if (w->txn.is_running)
+		return writer_turn_must_stop(w);
 	if (turn->broken_off || elapsed_us < turn->allowed_us ||
 	    !turns_is_over(turn->allowed_us, thread_cpu_us() - turn->began_cpu_us, elapsed_us))
 		return turn->broken_off;
@@ -203,6 +219,10 @@ static bool begin_turn(struct writer *w, struct write_job *job)
 	}
 	if (job->trusted_sql != NULL)
 		return true;
+	if (job->alone && w->txn.turn.holder != 0) {
+		writer_hold_for_turn(w, job);
+		return false;
+	}
 	if (job->alone && !check_vacuum(w, job))
 		return false;
 	if (writer_drops_large_index(w, job) && writer_take_index(w, job))
@@ -211,8 +231,8 @@ static bool begin_turn(struct writer *w, struct write_job *job)
 	w->turn.allowed_us = job->trials > 0 ? turns_proven_us(job->proven_us, job->trials)
 					     : turns_first_us(&w->turns, job->text, now_us);
 	/* While the disk reads a page for this job the next ones run, and ask for theirs: it reads many at a time. */
-	w->turn.may_yield =
-	    job->yields < YIELDS_MAX && !job->alone && job->again == WRITE_FIRST && w->queue.head != NULL;
+	w->turn.may_yield = job->yields < YIELDS_MAX && job->stream == NULL && !job->alone &&
+			    job->again == WRITE_FIRST && w->queue.head != NULL;
 	/* Clients that write now will write again before a write without end is over. */
 	w->turn.is_index = writer_is_index(job);
 	to_trial = w->turn.allowed_us == 0 && (others_wait(w) || w->in_flight > 0 || w->expected_jobs > 1);
@@ -289,7 +309,9 @@ static void execute(struct writer *w, struct write_job *job, bool *batch_lost)
 		query_set_write_pace(w->conn, job->trials > 0 ? QUERY_PROVEN : QUERY_BRISK);
 		if (w->turn.may_yield)
 			store_yield_to_disk(w->options.store, w->turn.began_us + YIELD_US, job->awaited_pgno);
-		code = query_write(w->conn, request, job->deadline_ms, &job->answer, &job->error, batch_lost);
+		code = job->stream != NULL
+			   ? stream_run_write(job->stream, w->conn, &job->error, batch_lost)
+			   : query_write(w->conn, request, job->deadline_ms, &job->answer, &job->error, batch_lost);
 		yielded_pgno = store_end_yielding(w->options.store);
 		if (code != QUERY_OK)
 			w->turn.yielded_pgno = yielded_pgno;
@@ -297,7 +319,7 @@ static void execute(struct writer *w, struct write_job *job, bool *batch_lost)
 	}
 	if (code == QUERY_OK) {
 		job->error.code = QUERY_OK;
-		job->repeated_lsn = job->trusted_sql == NULL ? query_repeated_lsn(w->conn) : 0;
+		job->repeated_lsn = job->trusted_sql == NULL && job->stream == NULL ? query_repeated_lsn(w->conn) : 0;
 	}
 	if (w->turn.yielded_pgno == 0)
 		end_turn(w, job);
@@ -314,7 +336,7 @@ static void run_alone(struct writer *w, struct write_job *job)
 		query_error_set(&job->error, QUERY_INTERNAL, "out of memory");
 	else
 		execute(w, job, &batch_lost);
-	use_stores_reason(w, &job->error);
+	writer_use_stores_reason(w, &job->error);
 	if (was_broken_off(w, job)) {
 		free(batch);
 		writer_put_on_trial(w, job);
@@ -325,7 +347,7 @@ static void run_alone(struct writer *w, struct write_job *job)
 		writer_fail_current(w, job);
 		return;
 	}
-	add_running(w, job);
+	writer_add_running(w, job);
 	writer_enqueue_batch(w, batch, store_tip_lsn(w->options.store));
 	w->options.on_sealed(w->options.arg);
 	writer_restart_index(w);
@@ -346,7 +368,7 @@ static void run_later(struct writer *w, struct write_job *job)
 /* The job has taken the whole transaction with it: the others run again. */
 static void lose_batch(struct writer *w, struct write_job *job)
 {
-	bool by_store = use_stores_reason(w, &job->error);
+	bool by_store = writer_use_stores_reason(w, &job->error);
 
 	query_batch_rollback(w->conn);
 	if (w->turn.yielded_pgno != 0) {
@@ -360,29 +382,55 @@ static void lose_batch(struct writer *w, struct write_job *job)
 		return;
 	}
 	if (by_store && w->running.head != NULL) { /* each may fit into a record of its own */
-		add_running(w, job);
+		writer_add_running(w, job);
 		retry_running(w, WRITE_AGAIN_APART);
 		return;
 	}
 	retry_running(w, WRITE_AGAIN_TOGETHER);
 	if (job->error.code == QUERY_OK)
 		query_error_set(&job->error, QUERY_INTERNAL, "the transaction was lost");
-	if (job_error_rests_on_data(job->error.code) && begin(w))
-		add_running(w, job); /* its error is told when the others are committed */
+	if (job_error_rests_on_data(job->error.code) && writer_begin_batch(w))
+		writer_add_running(w, job); /* its error is told when the others are committed */
 	else
 		writer_fail_current(w, job);
+}
+
+/* As execute(), in a guarded turn that checks each job. False: the job would change what the holder was shown; it was
+ * undone, and waits. */
+static bool execute_checked(struct writer *w, struct write_job *job, bool *batch_lost)
+{
+	bool keeps;
+
+	*batch_lost = query_savepoint_open(w->conn, &job->error) != QUERY_OK;
+	if (!*batch_lost)
+		execute(w, job, batch_lost);
+	if (*batch_lost)
+		return true;
+	keeps = job->error.code != QUERY_OK || writer_turn_is_kept(w, batch_lost);
+	*batch_lost = *batch_lost || query_savepoint_close(w->conn, keeps, &job->error) != QUERY_OK;
+	if (keeps)
+		return true;
+	if (*batch_lost) {
+		query_batch_rollback(w->conn);
+		retry_running(w, WRITE_AGAIN_TOGETHER);
+	}
+	writer_hold_for_turn(w, job);
+	return false;
 }
 
 void writer_run_in_batch(struct writer *w, struct write_job *job)
 {
 	bool batch_lost = false;
 
-	if (!w->open && !begin(w)) {
+	if (!w->open && !writer_begin_batch(w)) {
 		query_error_set(&job->error, QUERY_INTERNAL, "cannot begin a transaction");
 		writer_fail_current(w, job);
 		return;
 	}
-	execute(w, job, &batch_lost);
+	if (!w->txn.checks_each)
+		execute(w, job, &batch_lost);
+	else if (!execute_checked(w, job, &batch_lost))
+		return;
 	if (batch_lost)
 		lose_batch(w, job);
 	else if (w->turn.yielded_pgno != 0)
@@ -390,7 +438,7 @@ void writer_run_in_batch(struct writer *w, struct write_job *job)
 	else if (was_broken_off(w, job))
 		writer_put_on_trial(w, job);
 	else if (job->error.code == QUERY_OK || job_error_rests_on_data(job->error.code))
-		add_running(w, job);
+		writer_add_running(w, job);
 	else
 		writer_fail_current(w, job);
 }

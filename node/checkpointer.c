@@ -9,6 +9,7 @@
 #include "common/base/clock.h"
 #include "common/base/log.h"
 #include "common/wal/retention.h"
+#include "gateway/frontend.h"
 #include "node/archiver.h"
 #include "node/backup.h"
 #include "node/disk_watch.h"
@@ -72,6 +73,7 @@ static bool do_what_is_due(struct checkpointer *c)
 	}
 	spare_disk(c);
 	over = decide(c, &plan);
+	frontend_sweep_streams(c->env->frontend, over ? plan.keep_lsn : 0);
 	if (!over && !store_checkpoint_due(c->env->own.store))
 		return ok;
 	if (over) {

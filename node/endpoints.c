@@ -28,6 +28,12 @@ static void on_query(void *arg, struct http_request *req)
 	frontend_on_query(req);
 }
 
+static void on_hrana(void *arg, struct http_request *req)
+{
+	(void)arg;
+	frontend_on_hrana(req);
+}
+
 static void on_writes(void *arg, struct http_request *req)
 {
 	(void)arg;
@@ -174,6 +180,16 @@ enum db_err endpoints_create_server(struct http_server **out, struct node_env *e
 {
 	static const struct http_route routes[] = {
 	    {"/query", HTTP_POST, HTTP_TOKEN_OR_BODY, AUTH_NONE, on_query}, /* by statement */
+	    {"/v2/pipeline", HTTP_POST, HTTP_TOKEN, AUTH_READ, on_hrana},
+	    {"/v3/pipeline", HTTP_POST, HTTP_TOKEN, AUTH_READ, on_hrana},
+	    {"/v3/cursor", HTTP_POST, HTTP_TOKEN, AUTH_READ, on_hrana},
+	    {"/concurrent/v2/pipeline", HTTP_POST, HTTP_TOKEN, AUTH_READ, on_hrana},
+	    {"/concurrent/v3/pipeline", HTTP_POST, HTTP_TOKEN, AUTH_READ, on_hrana},
+	    {"/concurrent/v3/cursor", HTTP_POST, HTTP_TOKEN, AUTH_READ, on_hrana},
+	    {"/v2", HTTP_GET | HTTP_HEAD, HTTP_OPEN, AUTH_NONE, on_health},
+	    {"/v3", HTTP_GET | HTTP_HEAD, HTTP_OPEN, AUTH_NONE, on_health},
+	    {"/concurrent/v2", HTTP_GET | HTTP_HEAD, HTTP_OPEN, AUTH_NONE, on_health},
+	    {"/concurrent/v3", HTTP_GET | HTTP_HEAD, HTTP_OPEN, AUTH_NONE, on_health},
 	    {"/writes/*", HTTP_GET | HTTP_HEAD, HTTP_TOKEN, AUTH_READ, on_writes},
 	    {"/health", HTTP_GET | HTTP_HEAD, HTTP_OPEN, AUTH_NONE, on_health},
 	    {"/ready", HTTP_GET | HTTP_HEAD, HTTP_OPEN, AUTH_NONE, on_ready},

@@ -67,6 +67,25 @@ static void put_tokens(struct metrics_text *m, struct tokens *t)
 		    tokens.failures_total);
 }
 
+static void put_transactions(struct metrics_text *m, const struct frontend_counters *front,
+			     const struct writer_counters *writer)
+{
+	char labels[32];
+	int end;
+
+	metrics_one(m, "streams_open", "gauge", "Streams that wait for their clients' next requests.", front->streams);
+	metrics_one(m, "transaction_conflicts_total", "counter", "Transactions refused with SQLITE_BUSY.",
+		    front->conflicts);
+	metrics_family(m, "write_turn_seconds_total", "counter",
+		       "Time for which the write turn was held in this term.");
+	metrics_sample_ms(m, "", writer->turn_total_us / 1000);
+	metrics_family(m, "write_turns_total", "counter", "Write turns of this term, by how they ended.");
+	for (end = TURN_FINISHED; end < TURN_END_COUNT; end++) {
+		snprintf(labels, sizeof(labels), "end=\"%s\"", turn_end_name(end));
+		metrics_sample(m, labels, writer->turn_ends_total[end]);
+	}
+}
+
 static void put_queries(struct metrics_text *m, const struct node_env *env)
 {
 	struct frontend_counters front;
@@ -89,6 +108,7 @@ static void put_queries(struct metrics_text *m, const struct node_env *env)
 		    "Writes of this term that took long while others waited, and first ran beside them.",
 		    writer.trials_total);
 	metrics_one(m, "write_queue_length", "gauge", "Write requests waiting for the writer.", writer.queue_length);
+	put_transactions(m, &front, &writer);
 }
 
 struct address_metric {

@@ -79,8 +79,10 @@ static void on_visible(void *arg)
 static enum db_err start_gateway(struct node_env *env, struct errmsg *em)
 {
 	struct frontend_options options = {.store = env->own.store,
-					   .role = {env->roles, roles_get_view, roles_submit, roles_find_write,
-						    roles_get_members, roles_renew_lease, roles_is_cut_off},
+					   .role = {env->roles, roles_get_view, roles_submit, roles_abandon_turn,
+						    roles_find_write, roles_get_members, roles_renew_lease,
+						    roles_is_cut_off},
+					   .auth = tokens_auth(env->tokens),
 					   .lost_writes = env->lost_writes,
 					   .config = &env->config,
 					   .node_id = env->options.id,

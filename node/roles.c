@@ -357,6 +357,14 @@ enum db_err roles_submit(struct roles *r, struct write_job *job, struct errmsg *
 	return err == DB_OK ? DB_OK : errmsg_set(em, err, "%s", db_err_text(err));
 }
 
+void roles_abandon_turn(struct roles *r, uint64_t holder)
+{
+	pthread_rwlock_rdlock(&r->lock);
+	if (r->master != NULL)
+		master_abandon_turn(r->master, holder);
+	pthread_rwlock_unlock(&r->lock);
+}
+
 enum writer_knowledge roles_find_write(struct roles *r, const char *request_id)
 {
 	enum writer_knowledge found = WRITER_UNSURE;

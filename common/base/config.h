@@ -122,6 +122,9 @@ struct cluster_config {
 		uint64_t result_bytes_max;
 		unsigned slow_queue_max;
 		unsigned write_queue_max;
+		uint64_t turn_ms;
+		uint64_t stream_idle_ms;
+		unsigned streams_max;
 	} query;
 	struct {
 		size_t segment_size_bytes;

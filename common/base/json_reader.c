@@ -288,7 +288,7 @@ static bool read_real(struct json_reader *r, char *p)
 	}
 	r->value.type = JSON_REAL;
 	r->value.real = parse_real(r->p);
-	if (isinf(r->value.real))
+	if (isinf(r->value.real) && !r->takes_any_number)
 		return fail(r, r->p, "real number overflow");
 	r->p = p;
 	return true;
@@ -324,7 +324,7 @@ static bool read_number(struct json_reader *r)
 
 	if (end == r->p)
 		return fail(r, r->p, "a number has no digits, or a needless 0 before them");
-	if (*end == '.' || *end == 'e' || *end == 'E')
+	if (*end == '.' || *end == 'e' || *end == 'E' || (!fits && r->takes_any_number))
 		return read_real(r, end);
 	if (!fits)
 		return fail(r, r->p, "too big integer: it does not fit into 64 bits");
@@ -512,6 +512,7 @@ void json_reader_init(struct json_reader *r, const void *text, size_t len)
 {
 	r->key = NULL;
 	r->error = (struct json_error){0};
+	r->takes_any_number = false;
 	r->text = text;
 	r->keys = NULL;
 	r->key_count = r->keys_max = 0;

@@ -15,6 +15,7 @@
 #define QUERY_CODE_LIST(X)                                                                                             \
 	X(BAD_REQUEST, 400)                                                                                            \
 	X(SQL_ERROR, 400)                                                                                              \
+	X(STREAM_EXPIRED, 400)                                                                                         \
 	X(CONSTRAINT, 409)                                                                                             \
 	X(CONFLICT, 409)                                                                                               \
 	X(UNAUTHORIZED, 401)                                                                                           \
@@ -69,7 +70,8 @@ void json_put_int_text(struct buf *out, int64_t v); /* beyond +-2^53, where doub
 /* Shortest decimal that reads back as the same double, always with a point or exponent; {"$real":"inf"},
  * {"$real":"-inf"}; NaN is null. */
 void json_put_real(struct buf *out, double v);
-void json_put_blob(struct buf *out, const void *bytes, size_t len); /* {"$blob":"base64"} */
+void json_put_blob(struct buf *out, const void *bytes, size_t len);   /* {"$blob":"base64"} */
+void json_put_base64(struct buf *out, const void *bytes, size_t len); /* "base64" */
 
 struct query_value; /* request.h */
 /* Appends a value of a row or of a parameter, by the functions above; NULL as null. */

@@ -52,3 +52,17 @@ bool base64_decode(uint8_t *out, size_t *out_len, const char *text, size_t len)
 	}
 	return true;
 }
+
+bool base64_decode_any_padding(uint8_t *out, size_t *out_len, const char *text, size_t len)
+{
+	size_t rest = len % 4;
+
+	if (!base64_decode(out, out_len, text, len - rest))
+		return false;
+	if (rest == 0)
+		return true;
+	if (rest == 1 || *out_len % 3 != 0 || !decode_group(out + *out_len, text + len - rest, 4 - rest))
+		return false;
+	*out_len += rest - 1;
+	return true;
+}

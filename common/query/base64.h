@@ -12,4 +12,7 @@
  * white space, missing padding or bits beyond the end included. */
 bool base64_decode(uint8_t *out, size_t *out_len, const char *text, size_t len);
 
+/* The same, but the padding may be missing; out holds len bytes. */
+bool base64_decode_any_padding(uint8_t *out, size_t *out_len, const char *text, size_t len);
+
 #endif

@@ -13,7 +13,7 @@ void binder_init(struct binder *b, const struct query_statement *from)
 		memset(b->used, 0, sizeof(b->used));
 }
 
-static int bind_value(sqlite3_stmt *stmt, int index, const struct query_value *v)
+int bind_value(sqlite3_stmt *stmt, int index, const struct query_value *v)
 {
 	switch (v->type) {
 	case QUERY_INTEGER:

@@ -2,10 +2,6 @@
 #include "common/query/run.h"
 #include "common/query/sql_text.h"
 
-/* Of SQLite's parser and planner, while they prepare a request's statements. */
-#define BRIEF_ALLOCATIONS 50000    /* 20 ms, about */
-#define MOST_ALLOCATIONS  30000000 /* what 16 MiB of SQL may take, and 3 GiB of memory */
-
 /* One pass over a request's statements. */
 struct classifier {
 	struct query_conn *c;
@@ -128,7 +124,7 @@ enum query_outcome query_classify_briefly(struct query_conn *c, const struct que
 			statement_cache_forget_old_schema(c->cache);
 		*error = none;
 		guard_arm(&c->guard, 0, 0, NULL);
-		c->guard.allocations_max = BRIEF_ALLOCATIONS;
+		c->guard.allocations_max = GUARD_BRIEF_ALLOCATIONS;
 		code = query_classify(c, request, kind, error);
 		stop = code == QUERY_OK ? GUARD_GO : c->guard.stop;
 		guard_disarm(&c->guard);
@@ -145,7 +141,7 @@ enum query_code query_classify_within(struct query_conn *c, const struct query_r
 	enum query_code code;
 
 	guard_arm(&c->guard, 0, limits->deadline_ms, limits->cancelled);
-	c->guard.allocations_max = MOST_ALLOCATIONS;
+	c->guard.allocations_max = GUARD_MOST_ALLOCATIONS;
 	code = query_classify(c, request, kind, error);
 	guard_disarm(&c->guard);
 	return code;

@@ -123,6 +123,8 @@ enum db_err query_conn_create(struct query_conn **out, sqlite3 *db, const struct
 		rc = functions_install_unistr(db);
 	if (rc == SQLITE_OK)
 		rc = counters_init(&c->counters, db);
+	if (rc == SQLITE_OK)
+		rc = random_tape_install(db, &c->random);
 	for (i = 0; i < CONN_CONTROL_COUNT && rc == SQLITE_OK; i++)
 		rc = sqlite3_prepare_v3(db, control_sql[i], -1, SQLITE_PREPARE_PERSISTENT, &c->control[i], NULL);
 	if (rc == SQLITE_OK)

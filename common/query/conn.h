@@ -12,6 +12,7 @@
 #include "common/query/exec.h"
 #include "common/query/guard.h"
 #include "common/query/pace.h"
+#include "common/query/random_tape.h"
 #include "common/query/receipts.h"
 #include "common/query/script_scope.h"
 #include "common/query/statement_cache.h"
@@ -40,6 +41,7 @@ struct query_conn {
 	struct pace pace;
 	enum query_pace write_pace; /* see query_set_write_pace() */
 	struct counters counters;
+	struct random_tape *random; /* of the running statement; NULL: it has none */
 	struct statement_cache *cache;
 	sqlite3_stmt *control[CONN_CONTROL_COUNT];
 	struct receipts receipts;

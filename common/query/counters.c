@@ -119,6 +119,30 @@ static int64_t last_rowid(const struct counters *c)
 	return rowid != c->unset ? rowid : c->last_rowid;
 }
 
+struct counter_values counters_get(const struct counters *c)
+{
+	int64_t total = sqlite3_total_changes64(c->db);
+
+	return (struct counter_values){.last_rowid = last_rowid(c),
+				       .changes = total == c->set_at_total ? c->set_changes : sqlite3_changes64(c->db),
+				       .total_changes = total - c->total_before};
+}
+
+void counters_set(struct counters *c, const struct counter_values *values)
+{
+	sqlite3_set_last_insert_rowid(c->db, values->last_rowid);
+	c->set_changes = values->changes;
+	c->set_at_total = sqlite3_total_changes64(c->db);
+	c->total_before = c->set_at_total - values->total_changes;
+}
+
+static void changes(sqlite3_context *context, int argc, sqlite3_value **argv)
+{
+	(void)argc;
+	(void)argv;
+	sqlite3_result_int64(context, counters_get(sqlite3_user_data(context)).changes);
+}
+
 static void last_insert_rowid(sqlite3_context *context, int argc, sqlite3_value **argv)
 {
 	(void)argc;
@@ -145,6 +169,8 @@ int counters_init(struct counters *c, sqlite3 *db)
 	rc = sqlite3_create_function(db, "last_insert_rowid", 0, flags, c, last_insert_rowid, NULL, NULL);
 	if (rc == SQLITE_OK)
 		rc = sqlite3_create_function(db, "total_changes", 0, flags, c, total_changes, NULL, NULL);
+	if (rc == SQLITE_OK)
+		rc = sqlite3_create_function(db, "changes", 0, flags, c, changes, NULL, NULL);
 	return rc;
 }
 
@@ -190,5 +216,6 @@ int64_t counters_end_statement(struct counters *c)
 {
 	int64_t rowid = sqlite3_last_insert_rowid(c->db);
 
+	c->set_at_total = -1;
 	return rowid != c->unset ? rowid : 0;
 }

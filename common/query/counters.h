@@ -4,8 +4,8 @@
  * SQLite keeps them for as long as a connection lives, but requests share connections: here they begin at 0 with each
  * request, and go on from statement to statement. One per connection, on the connection's thread.
  *
- * changes() stays SQLite's own; a DELETE that changes nothing sets it to 0, for SQLite has no call that does. The other
- * two functions are replaced by ours. Before a statement runs, SQLite's last rowid is set to `unset`, a random value.
+ * The three functions are replaced by ours. changes() is SQLite's count, which a DELETE that changes nothing sets to 0,
+ * for SQLite has no call that does. Before a statement runs, SQLite's last rowid is set to `unset`, a random value.
  * If that is still there afterwards, the statement has inserted no row, and the answer's last_insert_id is 0.
  */
 #ifndef GRIZZLY_COMMON_QUERY_COUNTERS_H
@@ -19,6 +19,8 @@ struct counters {
 	int64_t unset;
 	int64_t last_rowid;           /* of the request's earlier statements; counts while SQLite's own is `unset` */
 	int64_t total_before;         /* SQLite's total_changes when the request began */
+	int64_t set_changes;          /* of counters_set(); counts while SQLite's total_changes is set_at_total */
+	int64_t set_at_total;         /* -1: it does not count */
 	sqlite3_stmt *change_nothing; /* NULL until it is needed */
 };
 
@@ -33,5 +35,13 @@ int counters_begin_request(struct counters *c);
  * none. */
 void counters_begin_statement(struct counters *c);
 int64_t counters_end_statement(struct counters *c);
+
+/* For a stream, which takes them from one connection to the next. */
+struct counter_values {
+	int64_t last_rowid, changes, total_changes;
+};
+
+struct counter_values counters_get(const struct counters *c);
+void counters_set(struct counters *c, const struct counter_values *values);
 
 #endif

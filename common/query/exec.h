@@ -124,6 +124,10 @@ enum db_err query_batch_begin(struct query_conn *c, struct errmsg *em);
 enum db_err query_batch_commit(struct query_conn *c, struct errmsg *em); /* on error it has been rolled back */
 void query_batch_rollback(struct query_conn *c);
 
+/* A savepoint inside the batch; they may nest. After an error of the second the batch is lost. */
+enum query_code query_savepoint_open(struct query_conn *c, struct query_error *error);
+enum query_code query_savepoint_close(struct query_conn *c, bool keeps, struct query_error *error);
+
 /* Runs one request of kind WRITE inside the batch, in a savepoint of its own: a failure undoes this request alone and
  * is returned in *error (out untouched). On QUERY_OK out holds the answer without its trailer (answer_put_trailer()
  * ends it, once the batch is committed). Foreign keys that are deferred are checked at the end of the request. Outside

@@ -39,6 +39,36 @@ void query_batch_rollback(struct query_conn *c)
 	conn_rollback(c);
 }
 
+/* The guard may be armed, and must not interrupt it. */
+static enum query_code control_unguarded(struct query_conn *c, enum conn_control which, struct query_error *error)
+{
+	bool armed = c->guard.armed;
+	int rc;
+
+	c->guard.armed = false;
+	rc = conn_control(c, which);
+	c->guard.armed = armed;
+	return rc == SQLITE_OK ? QUERY_OK : conn_error(c, rc, error);
+}
+
+enum query_code query_savepoint_open(struct query_conn *c, struct query_error *error)
+{
+	return control_unguarded(c, CONN_SAVEPOINT, error);
+}
+
+enum query_code query_savepoint_close(struct query_conn *c, bool keeps, struct query_error *error)
+{
+	enum query_code code = keeps ? QUERY_OK : control_unguarded(c, CONN_ROLLBACK_TO, error);
+
+	if (code == QUERY_OK)
+		code = control_unguarded(c, CONN_RELEASE, error);
+	if (code != QUERY_OK) {
+		guard_disarm(&c->guard);
+		conn_rollback(c);
+	}
+	return code;
+}
+
 /* Undoes the request. Returns false when that took the whole transaction, or SQLite had taken it already. */
 static bool undo(struct query_conn *c)
 {

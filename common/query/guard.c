@@ -43,6 +43,11 @@ static int on_progress(void *arg)
 	return count(arg, GUARD_PERIOD_OPS);
 }
 
+bool guard_spend(struct guard *g, uint64_t ops)
+{
+	return !count(g, ops);
+}
+
 bool guard_work(struct guard *g, size_t steps)
 {
 	g->steps += steps;

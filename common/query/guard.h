@@ -23,6 +23,10 @@
 #define GUARD_PERIOD_STEPS     ((size_t)1 << 18) /* of guard_work() */
 #define GUARD_ALLOCATION_BYTES (64 << 10)        /* of SQLite's, from which on the guard is asked */
 
+/* Of SQLite's parser and planner, while they prepare a request's statements. */
+#define GUARD_BRIEF_ALLOCATIONS 50000    /* 20 ms, about */
+#define GUARD_MOST_ALLOCATIONS  30000000 /* what 16 MiB of SQL may take, and 3 GiB of memory */
+
 enum guard_stop { GUARD_GO, GUARD_OVER_BUDGET, GUARD_TOO_LATE, GUARD_CANCELLED };
 
 struct guard {
@@ -51,6 +55,9 @@ void guard_set_preparing(bool preparing);
 
 /* Asks the clock and the flag at once, the budget aside. */
 enum guard_stop guard_check(struct guard *g);
+
+/* Counts ops operations for work beside SQLite. False: the statement is not to begin. */
+bool guard_spend(struct guard *g, uint64_t ops);
 
 /* Counts steps, of about a nanosecond each, that an SQL function has done. False: it is to end with SQLITE_INTERRUPT.
  */

@@ -160,16 +160,23 @@ static void put_base64(uint8_t *at, const uint8_t *p, size_t len)
 	at[3] = '=';
 }
 
-void json_put_blob(struct buf *out, const void *bytes, size_t len)
+void json_put_base64(struct buf *out, const void *bytes, size_t len)
 {
 	size_t encoded = len / 3 * 4 + (len % 3 != 0 ? 4 : 0);
 
-	buf_puts(out, "{\"$blob\":\"");
+	buf_puts(out, "\"");
 	if (!buf_reserve(out, encoded))
 		return;
 	put_base64(out->data + out->len, bytes, len);
 	out->len += encoded;
-	buf_puts(out, "\"}");
+	buf_puts(out, "\"");
+}
+
+void json_put_blob(struct buf *out, const void *bytes, size_t len)
+{
+	buf_puts(out, "{\"$blob\":");
+	json_put_base64(out, bytes, len);
+	buf_puts(out, "}");
 }
 
 void json_put_value(struct buf *out, const struct query_value *v)

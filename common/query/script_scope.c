@@ -182,7 +182,7 @@ static enum query_code commit(struct query_conn *c, struct query_error *error)
 	return end_transaction(c, error);
 }
 
-static enum query_code roll_back(struct query_conn *c, struct query_error *error)
+enum query_code scope_roll_back(struct query_conn *c, struct query_error *error)
 {
 	if (run_savepoint(c, "ROLLBACK TO", 0, error) != QUERY_OK || run_savepoint(c, "RELEASE", 0, error) != QUERY_OK)
 		return error->code;
@@ -305,7 +305,7 @@ enum query_code scope_run(struct query_conn *c, const struct query_request *requ
 	case CONTROL_COMMIT:
 		return commit(c, error);
 	case CONTROL_ROLLBACK:
-		return roll_back(c, error);
+		return scope_roll_back(c, error);
 	case CONTROL_RELEASE:
 	case CONTROL_ROLLBACK_TO:
 		return run_named(c, s, error);
@@ -343,6 +343,16 @@ enum query_code scope_finish(struct query_conn *c, bool wrote, struct query_erro
 void scope_stop_enforcing(struct query_conn *c)
 {
 	turn(c, SWITCH_FOREIGN_KEYS, false); /* cannot fail */
+}
+
+enum query_code scope_set_switches(struct query_conn *c, const bool switched[SWITCH_COUNT], struct query_error *error)
+{
+	int which, rc = SQLITE_OK;
+
+	for (which = 0; which < SWITCH_COUNT && rc == SQLITE_OK; which++)
+		if (c->scope.switched[which] != switched[which])
+			rc = turn(c, which, switches[which].usual != switched[which]);
+	return rc == SQLITE_OK ? QUERY_OK : conn_error(c, rc, error);
 }
 
 void scope_reset(struct query_conn *c)

@@ -55,6 +55,10 @@ enum query_code scope_drop_temporary(struct query_conn *c, struct query_error *e
 /* Turns foreign keys off until scope_reset(), or until the request turns them on. */
 void scope_stop_enforcing(struct query_conn *c);
 
+/* For a stream: sets the switches as it left them on another connection; rolls back its open transaction. */
+enum query_code scope_set_switches(struct query_conn *c, const bool switched[SWITCH_COUNT], struct query_error *error);
+enum query_code scope_roll_back(struct query_conn *c, struct query_error *error);
+
 /* Puts everything back: after every request, a failed one only when it has been undone. */
 void scope_reset(struct query_conn *c);
 

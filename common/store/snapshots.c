@@ -106,6 +106,12 @@ void snapshots_pin_memory(struct snapshots *sn, struct pin_slot *slot)
 	atomic_store(&slot->epoch, atomic_load(&sn->epoch));
 }
 
+void snapshots_keep_lsn(struct pin_slot *slot, uint64_t lsn)
+{
+	atomic_store(&slot->lsn, lsn);
+	atomic_store(&slot->epoch, 0);
+}
+
 void snapshots_unpin(struct pin_slot *slot)
 {
 	atomic_store_explicit(&slot->lsn, UINT64_MAX, memory_order_release);

@@ -48,6 +48,8 @@ struct snapshot snapshots_visible(struct snapshots *sn);
 struct snapshot snapshots_pin(struct snapshots *sn, struct pin_slot *slot);
 /* Keeps what the index holds from being freed, without holding back checkpoints: for the owner, who reads the tip. */
 void snapshots_pin_memory(struct snapshots *sn, struct pin_slot *slot);
+/* Keeps the snapshot at lsn, which is not older than the slot's, without reading it. UINT64_MAX: none. */
+void snapshots_keep_lsn(struct pin_slot *slot, uint64_t lsn);
 void snapshots_unpin(struct pin_slot *slot);
 
 uint64_t snapshots_oldest_lsn(struct snapshots *sn); /* UINT64_MAX: none is pinned */

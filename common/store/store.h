@@ -93,6 +93,8 @@ enum db_err store_open_reader_at(struct store *s, uint64_t lsn, sqlite3 **out, s
 /* Has may_read(arg) asked before each page that db reads from now on, on its thread: some operations of SQLite read a
  * whole table. False: the operation of a reader fails with SQLITE_INTERRUPT; one that writes reads on. */
 void store_watch_reads(sqlite3 *db, bool (*may_read)(void *arg), void *arg);
+/* For SQL on the calling thread it is wall_us (clock_wall_us()) from now on; 0: the clock runs again. */
+void store_stop_clock(uint64_t wall_us);
 /* The LSN of the snapshot that db's current read transaction holds; visible_lsn when it holds none. */
 uint64_t store_snapshot_lsn(sqlite3 *db);
 

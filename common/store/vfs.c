@@ -273,11 +273,24 @@ static int vfs_current_time(sqlite3_vfs *methods, double *julian_day)
 	return v->os->xCurrentTime(v->os, julian_day);
 }
 
+#define UNIX_EPOCH_JULIAN_MS 210866760000000
+
+/* Of the thread, for SQLite does not say which connection asks for the time. */
+static _Thread_local uint64_t stopped_clock_us;
+
+void store_stop_clock(uint64_t wall_us)
+{
+	stopped_clock_us = wall_us;
+}
+
 static int vfs_current_time_ms(sqlite3_vfs *methods, sqlite3_int64 *julian_ms)
 {
 	struct vfs *v = methods->pAppData;
 
-	return v->os->xCurrentTimeInt64(v->os, julian_ms);
+	if (stopped_clock_us == 0)
+		return v->os->xCurrentTimeInt64(v->os, julian_ms);
+	*julian_ms = UNIX_EPOCH_JULIAN_MS + (sqlite3_int64)(stopped_clock_us / 1000);
+	return SQLITE_OK;
 }
 
 static int vfs_last_error(sqlite3_vfs *methods, int size, char *out)

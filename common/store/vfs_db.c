@@ -99,7 +99,7 @@ static void pin(struct db_file *f)
 	else
 		f->snapshot = snapshots_pin(&f->store->snapshots, f->pin);
 	if (f->is_fixed)
-		f->snapshot = f->fixed; /* not older than what is pinned: every version it needs is kept */
+		f->snapshot = f->fixed; /* held, or not older than what is pinned: every version it needs is kept */
 }
 
 static int db_close(sqlite3_file *file)

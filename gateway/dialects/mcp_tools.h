@@ -8,7 +8,7 @@
 #define GRIZZLY_GATEWAY_DIALECTS_MCP_TOOLS_H
 
 #include "common/base/json.h"
-#include "gateway/dialects/answer_reader.h"
+#include "common/rows/answer_reader.h"
 
 #define MCP_ROWS_MAX         1000
 #define MCP_OUTPUT_BYTES_MAX ((size_t)256 << 10)

@@ -9,7 +9,7 @@
 #define GRIZZLY_GATEWAY_DIALECTS_TRANSLATION_H
 
 #include "common/auth/role.h"
-#include "gateway/dialects/answer_reader.h"
+#include "common/rows/answer_reader.h"
 
 #define TRANSLATION_NO_RESULT "the statement was executed, but the answer has no result for it"
 

@@ -16,12 +16,13 @@ common/archive         common/store common/wal
 common/client          common/auth
 common/query           common/auth
 common/rows            common/query
+common/stream          common/query common/rows common/store
 common/federation      common/client common/query common/rows
 common/http            common/auth common/query
 replica                common/query common/store common/wal common/wire
-master                 common/federation common/query common/store common/wal common/wire
+master                 common/federation common/query common/store common/stream common/wal common/wire
 gateway                common/client common/federation common/http common/query common/rows common/store common/wire
-gateway                master replica
+gateway                common/stream master replica
 gateway/dialects       common/auth common/http common/query common/rows gateway master
 console                common/http common/query common/wire
 node                   console

@@ -5,8 +5,8 @@
  * comes from a node and is not validated, but no text makes the reader leave its buffer. Memory is about twice the
  * longest row. Pure.
  */
-#ifndef GRIZZLY_GATEWAY_DIALECTS_ANSWER_READER_H
-#define GRIZZLY_GATEWAY_DIALECTS_ANSWER_READER_H
+#ifndef GRIZZLY_COMMON_ROWS_ANSWER_READER_H
+#define GRIZZLY_COMMON_ROWS_ANSWER_READER_H
 
 #include "common/query/answer.h"
 

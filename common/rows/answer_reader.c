@@ -4,7 +4,7 @@
  * The keys of a result are the same whether it stands in "results" or in the answer itself, so the reader treats the
  * answer as one flat list of members, in which a closing brace ends a result.
  */
-#include "gateway/dialects/answer_reader.h"
+#include "common/rows/answer_reader.h"
 
 #include <stdio.h>
 #include <stdlib.h>

@@ -1,0 +1,74 @@
+/* holds.c - see holds.h. */
+#include "common/store/holds.h"
+
+#include <assert.h>
+#include <stdlib.h>
+
+#include "common/store/store_internal.h"
+#include "common/store/vfs.h"
+
+struct store_holds {
+	struct snapshots *snapshots;
+	pthread_mutex_t mutex; /* guards what follows */
+	struct pin_slot *slot;
+	TAILQ_HEAD(, store_hold) held; /* oldest first */
+};
+
+struct store_holds *store_holds_create(struct store *s)
+{
+	struct store_holds *h = calloc(1, sizeof(*h));
+
+	if (h == NULL || (h->slot = snapshots_slot_acquire(&s->snapshots)) == NULL) {
+		free(h);
+		return NULL;
+	}
+	h->snapshots = &s->snapshots;
+	pthread_mutex_init(&h->mutex, NULL);
+	TAILQ_INIT(&h->held);
+	return h;
+}
+
+void store_holds_free(struct store_holds *h)
+{
+	if (h == NULL)
+		return;
+	assert(TAILQ_EMPTY(&h->held));
+	snapshots_slot_release(h->slot);
+	pthread_mutex_destroy(&h->mutex);
+	free(h);
+}
+
+static void keep_oldest(struct store_holds *h)
+{
+	snapshots_keep_lsn(h->slot, TAILQ_EMPTY(&h->held) ? UINT64_MAX : TAILQ_FIRST(&h->held)->snapshot.lsn);
+}
+
+void store_hold(struct store_holds *h, struct store_hold *hold)
+{
+	pthread_mutex_lock(&h->mutex);
+	hold->snapshot = TAILQ_EMPTY(&h->held) ? snapshots_pin(h->snapshots, h->slot) : snapshots_visible(h->snapshots);
+	hold->is_held = true;
+	TAILQ_INSERT_TAIL(&h->held, hold, listed);
+	keep_oldest(h);
+	pthread_mutex_unlock(&h->mutex);
+}
+
+void store_release(struct store_holds *h, struct store_hold *hold)
+{
+	if (!hold->is_held)
+		return;
+	pthread_mutex_lock(&h->mutex);
+	hold->is_held = false;
+	TAILQ_REMOVE(&h->held, hold, listed);
+	keep_oldest(h);
+	pthread_mutex_unlock(&h->mutex);
+}
+
+void store_read_at(sqlite3 *db, const struct store_hold *hold)
+{
+	struct db_file *f = db_file_of(db);
+
+	f->is_fixed = hold != NULL;
+	if (hold != NULL)
+		f->fixed = hold->snapshot;
+}

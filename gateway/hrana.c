@@ -1,0 +1,258 @@
+/* hrana.c - see hrana.h: a request's arrival, its stream, and its answer. */
+#include "gateway/hrana.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "common/base/clock.h"
+
+#define CONCURRENT_PREFIX "/concurrent/"
+
+#define STREAM_GONE                                                                                                    \
+	"the stream has expired, and its transaction was undone: it was idle for too long, the master has changed, "   \
+	"or the baton was used before"
+
+static struct streams *streams_of(const struct hrana *h)
+{
+	return h->req->worker->frontend->streams;
+}
+
+static const char *content_type_of(const struct hrana *h)
+{
+	return h->pipeline.is_cursor ? "application/x-ndjson" : "application/json";
+}
+
+/* ---- arrival */
+
+/* NULL: out of memory. */
+static struct hrana *hrana_create(struct http_request *http)
+{
+	const char *timeout_ms = http_request_header(http, FORWARDED_TIMEOUT_HEADER);
+	struct front_request *req = calloc(1, sizeof(*req));
+	struct query_request *query = calloc(1, sizeof(*query));
+	struct hrana *h = calloc(1, sizeof(*h));
+
+	if (req == NULL || query == NULL || h == NULL) {
+		free(req);
+		free(query);
+		free(h);
+		return NULL;
+	}
+	front_request_init(req, http, timeout_ms != NULL ? strtoull(timeout_ms, NULL, 10) : 0);
+	req->kind = REQUEST_STREAM;
+	req->query = query;
+	req->hrana = h;
+	query->role = front_role_of(http);
+	query->statements = h->samples;
+	snprintf(query->trace_id, sizeof(query->trace_id), "%s", http_request_id(http));
+	h->req = req;
+	return h;
+}
+
+void frontend_on_hrana(struct http_request *http)
+{
+	const struct front_worker *w = http_worker_data(http_request_worker(http));
+	const struct cluster_config *config = frontend_get_options(w->frontend)->config;
+	const struct query_request_limits limits = {config->query.sql_length_max, config->query.statements_max};
+	const char *path = http_request_path(http);
+	struct hrana *h = hrana_create(http);
+	struct query_error error;
+	size_t len;
+	const void *body = http_request_body(http, &len);
+
+	if (h == NULL) {
+		query_error_set(&error, QUERY_INTERNAL, "out of memory");
+		http_reply_error(http, &error);
+		return;
+	}
+	h->all_concurrent = strncmp(path, CONCURRENT_PREFIX, strlen(CONCURRENT_PREFIX)) == 0;
+	h->keeps_empty_stream = strstr(path, "/v2/") != NULL;
+	if (pipeline_parse(&h->pipeline, body, len, strstr(path, "/cursor") != NULL, &limits, &error) == QUERY_OK)
+		front_request_dispatch(h->req);
+	else
+		front_request_fail_with(h->req, &error);
+}
+
+bool hrana_is_repeatable(const struct hrana *h)
+{
+	return (h->pipeline.baton == NULL && pipeline_only_reads(&h->pipeline)) || pipeline_only_ends(&h->pipeline);
+}
+
+/* ---- the stream */
+
+static void end_run(struct hrana *h)
+{
+	h->req->query->statement_count = 0;
+	stream_run_fini(&h->run);
+	streams_close(streams_of(h), h->stream);
+	h->stream = NULL;
+}
+
+void hrana_free(struct hrana *h)
+{
+	if (h == NULL)
+		return;
+	end_run(h);
+	if (!h->has_started && h->pipeline.baton != NULL) /* clients give a stream up at any HTTP error */
+		streams_close_baton(streams_of(h), h->pipeline.baton);
+	pipeline_fini(&h->pipeline);
+	free(h);
+}
+
+static void begin_run(struct hrana *h)
+{
+	const struct cluster_config *config = frontend_get_options(h->req->worker->frontend)->config;
+	struct query_request *query = h->req->query;
+	const struct run_options options = {.role = query->role,
+					    .all_concurrent = h->all_concurrent,
+					    .limits = {.ops_max = config->query.inline_ops,
+						       .deadline_ms = h->req->deadline_ms,
+						       .result_rows_max = config->query.result_rows_max,
+						       .result_bytes_max = config->query.result_bytes_max}};
+	size_t i;
+
+	if (h->stream == NULL) {
+		front_request_fail(h->req, QUERY_INTERNAL, "out of memory");
+		return;
+	}
+	stream_run_init(&h->run, &h->stream->stream, &h->pipeline, &options);
+	for (i = 0; i < h->pipeline.step_count && query->statement_count < HRANA_SAMPLES_MAX; i++)
+		if (step_executes(&h->pipeline.steps[i]))
+			h->samples[query->statement_count++] = h->pipeline.steps[i].statement;
+	h->timing = TIMING_READ_WHOLE;
+	hrana_go_on(h);
+}
+
+/* ROLLBACK and close succeed on a stream that is gone, since that is what has happened to it. They run on a stand-in
+ * whose transaction has failed. */
+static void end_expired(struct hrana *h)
+{
+	end_run(h);
+	h->keeps_empty_stream = false;
+	h->stream = streams_open(streams_of(h), "", 0);
+	if (h->stream != NULL)
+		h->stream->stream.state.txn = TXN_FAILED;
+	begin_run(h);
+}
+
+void hrana_start(struct front_request *req, uint64_t term)
+{
+	struct hrana *h = req->hrana;
+	const char *token = http_request_bearer(req->http);
+	enum db_err err = DB_OK;
+
+	h->has_started = true;
+	if (h->pipeline.baton == NULL)
+		h->stream = streams_open(streams_of(h), token, term);
+	else
+		err = streams_take(streams_of(h), h->pipeline.baton, token, term, &h->stream);
+	if (err == DB_OK)
+		begin_run(h);
+	else if (err != DB_BUSY)
+		hrana_fail(h, QUERY_STREAM_EXPIRED, STREAM_GONE);
+	else if (clock_mono_ms() < req->deadline_ms)
+		park_request(req);
+	else
+		hrana_fail(h, QUERY_TIMEOUT, "the stream's cursor was not read to its end");
+}
+
+/* ---- the answer */
+
+bool hrana_open_reply(struct hrana *h)
+{
+	return h->reply != NULL || http_stream_create(&h->reply, h->req->http, 200, content_type_of(h)) == DB_OK;
+}
+
+/* False: the stream would need one, and gets none. */
+static bool put_baton(struct hrana *h)
+{
+	bool is_needed = stream_run_needs_stream(&h->run);
+	bool has_baton = (is_needed || (h->keeps_empty_stream && !h->stream->stream.state.is_closed)) &&
+			 streams_give_baton(streams_of(h), h->stream);
+
+	step_answer_put_baton(&h->run.answer, has_baton ? h->stream->baton : NULL);
+	return has_baton || !is_needed;
+}
+
+bool hrana_prepare_piece(struct hrana *h)
+{
+	h->has_sent = h->has_sent || !h->pipeline.is_cursor || put_baton(h);
+	return h->has_sent;
+}
+
+static bool send_last(struct hrana *h, struct buf *piece)
+{
+	enum db_err err = http_stream_put(h->reply, piece);
+
+	return err == DB_OK || err == DB_BUSY;
+}
+
+void hrana_finish(struct hrana *h)
+{
+	struct front_request *req = h->req;
+	struct front_counts *counts = &req->worker->counts;
+
+	if (!(h->pipeline.is_cursor && h->has_sent) && !put_baton(h)) {
+		hrana_fail(h, QUERY_OVERLOADED, "too many streams are open (query.streams_max), or they are too large");
+		return;
+	}
+	if (h->timing == TIMING_WRITE_WHOLE)
+		front_count(&counts->writes);
+	else
+		front_count(h->timing == TIMING_SLOW_WHOLE ? &counts->reads_slow : &counts->reads_here);
+	front_request_note(req, h->timing);
+	/* A client that has left without its baton cannot come back for its transaction. */
+	if (h->stream->baton[0] != '\0' && (h->reply != NULL || !atomic_load(http_request_gone(req->http)))) {
+		streams_keep(streams_of(h), h->stream);
+		h->stream = NULL;
+	}
+	if (h->reply != NULL)
+		http_stream_end(h->reply, send_last(h, &h->run.answer.out));
+	else
+		http_reply(req->http, 200, content_type_of(h), &h->run.answer.out);
+	front_request_free(req);
+}
+
+/* The beginning of the answer was sent. A cursor has a line for an error; a pipeline can only break off. */
+static void break_off(struct hrana *h, const struct query_error *error)
+{
+	struct buf line = {0};
+
+	step_answer_put_cursor_error(&line, error);
+	http_stream_end(h->reply, h->pipeline.is_cursor && send_last(h, &line));
+	buf_fini(&line);
+}
+
+void hrana_fail(struct hrana *h, enum query_code code, const char *message)
+{
+	struct query_error error;
+
+	if (code == QUERY_STREAM_EXPIRED && h->reply == NULL && pipeline_only_ends(&h->pipeline)) {
+		end_expired(h);
+		return;
+	}
+	/* After these two codes, nodes and clients send a request again. */
+	if (h->has_written && (code == QUERY_NO_MASTER || code == QUERY_STREAM_EXPIRED))
+		code = QUERY_NO_QUORUM;
+	query_error_set(&error, code, "%s%s", message,
+			h->has_written ? "; earlier statements of this request may have been committed" : "");
+	end_run(h);
+	if (h->has_sent)
+		break_off(h, &error);
+	else if (h->reply != NULL)
+		http_stream_error(h->reply, &error);
+	else
+		http_reply_error(h->req->http, &error);
+	front_request_free(h->req);
+}
+
+void hrana_lose_master(struct hrana *h)
+{
+	if (h->pipeline.baton != NULL || h->has_written || h->reply != NULL) {
+		hrana_fail(h, QUERY_STREAM_EXPIRED, "the master has changed; the open transaction was undone");
+		return;
+	}
+	end_run(h);
+	park_request(h->req);
+}

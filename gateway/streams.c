@@ -1,0 +1,276 @@
+/* streams.c - see streams.h. The mutex is never held while the role is asked for anything. */
+#include "gateway/streams.h"
+
+#include <malloc.h>
+#include <openssl/rand.h>
+#include <pthread.h>
+#include <stdlib.h>
+#include <string.h>
+#include <xxhash.h>
+
+#include "common/base/clock.h"
+
+#define BUCKETS    4096
+#define TRIM_AFTER 256 /* streams swept */
+
+LIST_HEAD(stream_chain, client_stream);
+TAILQ_HEAD(stream_list, client_stream);
+
+struct streams {
+	const struct frontend_options *options;
+	struct store_holds *holds;
+	atomic_uint_fast64_t last_number;
+	atomic_size_t swept; /* since memory was given back */
+
+	pthread_mutex_t mutex; /* guards what follows */
+	struct stream_chain buckets[BUCKETS];
+	struct stream_list empty, in_use; /* the idle ones, oldest first */
+	size_t count, idle_bytes;
+};
+
+/* ---- the table; mutex held */
+
+static struct stream_chain *chain_of(struct streams *t, const char *baton)
+{
+	return &t->buckets[XXH3_64bits(baton, strlen(baton)) % BUCKETS];
+}
+
+static struct client_stream *find(struct streams *t, const char *baton)
+{
+	struct client_stream *s = LIST_FIRST(chain_of(t, baton));
+
+	while (s != NULL && !auth_same_token(s->baton, baton))
+		s = LIST_NEXT(s, chained);
+	return s;
+}
+
+static struct stream_list *list_of(struct streams *t, const struct client_stream *s)
+{
+	return stream_is_empty(&s->stream) ? &t->empty : &t->in_use;
+}
+
+static void take_out(struct streams *t, struct client_stream *s)
+{
+	if (s->is_idle) {
+		TAILQ_REMOVE(list_of(t, s), s, idle);
+		t->idle_bytes -= stream_bytes(&s->stream);
+	}
+	LIST_REMOVE(s, chained);
+	t->count--;
+	s->is_idle = false;
+	s->baton[0] = '\0';
+}
+
+/* ---- a stream */
+
+struct client_stream *streams_open(struct streams *t, const char *token, uint64_t term)
+{
+	size_t token_size = strlen(token) + 1;
+	struct client_stream *s = malloc(sizeof(*s) + token_size);
+
+	if (s == NULL)
+		return NULL;
+	*s = (struct client_stream){.stream.holds = t->holds, .number = ++t->last_number, .term = term};
+	memcpy(s->token, token, token_size);
+	return s;
+}
+
+enum db_err streams_take(struct streams *t, const char *baton, const char *token, uint64_t term,
+			 struct client_stream **out)
+{
+	enum db_err err = DB_NOTFOUND;
+	struct client_stream *s;
+
+	pthread_mutex_lock(&t->mutex);
+	s = find(t, baton);
+	if (s != NULL && s->term == term && auth_same_token(s->token, token))
+		err = s->is_idle ? DB_OK : DB_BUSY;
+	if (err == DB_OK)
+		take_out(t, s);
+	pthread_mutex_unlock(&t->mutex);
+	*out = err == DB_OK ? s : NULL;
+	return err;
+}
+
+static bool draw_baton(char baton[BATON_LEN + 1])
+{
+	static const char digits[] = "0123456789abcdef";
+	unsigned char bits[BATON_LEN / 2];
+	size_t i;
+
+	if (RAND_bytes(bits, sizeof(bits)) != 1)
+		return false;
+	for (i = 0; i < sizeof(bits); i++) {
+		baton[2 * i] = digits[bits[i] >> 4];
+		baton[2 * i + 1] = digits[bits[i] & 15];
+	}
+	baton[BATON_LEN] = '\0';
+	return true;
+}
+
+bool streams_give_baton(struct streams *t, struct client_stream *s)
+{
+	size_t count_max = t->options->config->query.streams_max;
+	struct client_stream *evicted = NULL;
+	bool fits;
+
+	if (!draw_baton(s->baton))
+		return false;
+	pthread_mutex_lock(&t->mutex);
+	if (t->count >= count_max && (evicted = TAILQ_FIRST(&t->empty)) != NULL)
+		take_out(t, evicted);
+	fits = t->count < count_max && t->idle_bytes + stream_bytes(&s->stream) <= STREAMS_BYTES_MAX;
+	if (fits) {
+		LIST_INSERT_HEAD(chain_of(t, s->baton), s, chained);
+		t->count++;
+	} else {
+		s->baton[0] = '\0';
+	}
+	pthread_mutex_unlock(&t->mutex);
+	streams_close(t, evicted);
+	return fits;
+}
+
+void streams_keep(struct streams *t, struct client_stream *s)
+{
+	stored_sql_free_closed(&s->stream.stored);
+	pthread_mutex_lock(&t->mutex);
+	s->is_idle = true;
+	s->idle_since_ms = clock_mono_ms();
+	TAILQ_INSERT_TAIL(list_of(t, s), s, idle);
+	t->idle_bytes += stream_bytes(&s->stream);
+	pthread_mutex_unlock(&t->mutex);
+}
+
+void streams_close(struct streams *t, struct client_stream *s)
+{
+	const struct role_functions *role = &t->options->role;
+
+	if (s == NULL)
+		return;
+	if (s->baton[0] != '\0') {
+		pthread_mutex_lock(&t->mutex);
+		take_out(t, s);
+		pthread_mutex_unlock(&t->mutex);
+	}
+	if (s->stream.state.txn == TXN_TURN)
+		role->abandon_turn(role->roles, s->number);
+	stream_fini(&s->stream);
+	explicit_bzero(s->token, strlen(s->token));
+	free(s);
+}
+
+void streams_close_baton(struct streams *t, const char *baton)
+{
+	struct client_stream *s;
+
+	pthread_mutex_lock(&t->mutex);
+	s = find(t, baton);
+	if (s != NULL && s->is_idle)
+		take_out(t, s);
+	else
+		s = NULL;
+	pthread_mutex_unlock(&t->mutex);
+	streams_close(t, s);
+}
+
+/* ---- all streams */
+
+/* What a stream needs to stay. */
+struct sweep {
+	uint64_t term, keep_lsn, idle_max_ms;
+};
+
+static bool is_over(struct streams *t, const struct client_stream *s, const struct sweep *sweep, uint64_t now_ms)
+{
+	const struct store_hold *hold = &s->stream.snapshot;
+	struct auth_memo memo = {0};
+	char name[TOKEN_NAME_MAX + 1];
+
+	if (s->term < sweep->term || now_ms - s->idle_since_ms >= sweep->idle_max_ms ||
+	    (hold->is_held && hold->snapshot.lsn < sweep->keep_lsn))
+		return true;
+	return s->stream.state.txn == TXN_TURN &&
+	       auth_check(t->options->auth, &memo, s->token, strlen(s->token), true, name) != AUTH_OK;
+}
+
+static void sweep_list(struct streams *t, struct stream_list *list, const struct sweep *sweep)
+{
+	struct stream_list over = TAILQ_HEAD_INITIALIZER(over);
+	struct client_stream *s, *next;
+	uint64_t now_ms;
+
+	pthread_mutex_lock(&t->mutex);
+	now_ms = clock_mono_ms();
+	for (s = TAILQ_FIRST(list); s != NULL; s = next) {
+		next = TAILQ_NEXT(s, idle);
+		if (is_over(t, s, sweep, now_ms)) {
+			take_out(t, s);
+			TAILQ_INSERT_TAIL(&over, s, idle);
+		}
+	}
+	pthread_mutex_unlock(&t->mutex);
+	for (s = TAILQ_FIRST(&over); s != NULL; s = next) {
+		next = TAILQ_NEXT(s, idle);
+		streams_close(t, s);
+		t->swept++;
+	}
+}
+
+void streams_sweep(struct streams *t, uint64_t keep_lsn)
+{
+	const struct role_functions *role = &t->options->role;
+	struct sweep sweep = {.keep_lsn = keep_lsn, .idle_max_ms = t->options->config->query.stream_idle_ms};
+	struct roles_view view;
+
+	if (streams_count(t) == 0)
+		return;
+	role->get_view(role->roles, &view);
+	sweep.term = view.term;
+	sweep_list(t, &t->in_use, &sweep);
+	if (sweep.idle_max_ms > STREAM_EMPTY_IDLE_MS)
+		sweep.idle_max_ms = STREAM_EMPTY_IDLE_MS;
+	sweep_list(t, &t->empty, &sweep);
+	if (t->swept >= TRIM_AFTER && t->swept >= streams_count(t)) {
+		t->swept = 0;
+		malloc_trim(0); /* small blocks do not go back to the system by themselves */
+	}
+}
+
+size_t streams_count(struct streams *t)
+{
+	size_t count;
+
+	pthread_mutex_lock(&t->mutex);
+	count = t->count;
+	pthread_mutex_unlock(&t->mutex);
+	return count;
+}
+
+struct streams *streams_create(const struct frontend_options *options)
+{
+	struct streams *t = calloc(1, sizeof(*t));
+
+	if (t == NULL || (t->holds = store_holds_create(options->store)) == NULL) {
+		free(t);
+		return NULL;
+	}
+	t->options = options;
+	pthread_mutex_init(&t->mutex, NULL);
+	TAILQ_INIT(&t->empty);
+	TAILQ_INIT(&t->in_use);
+	return t;
+}
+
+void streams_free(struct streams *t)
+{
+	const struct sweep all = {.term = UINT64_MAX};
+
+	if (t == NULL)
+		return;
+	sweep_list(t, &t->in_use, &all);
+	sweep_list(t, &t->empty, &all);
+	store_holds_free(t->holds);
+	pthread_mutex_destroy(&t->mutex);
+	free(t);
+}
