@@ -20,6 +20,7 @@
 #define TERM_CYCLE    (CLUSTER_NODES_MAX + 1u)
 #define RANK_MS       50u
 #define DOUBLINGS_MAX 3u    /* of the time that an election is given, while one after the other fails */
+#define FRESH_LEASES  4u    /* how long a new master that answers may take to reach its replicas */
 #define FAST_POLLS_MS 1000u /* after the loss of a master */
 
 /* ---- terms */
@@ -121,7 +122,13 @@ static void on_master(struct cluster *c, unsigned n, uint64_t now_ms)
 	}
 	if (s->promised_term > c->watch.master_term)
 		c->watch.master_term = s->promised_term;
-	if (n != c->master || !s->ready || s->lease_left_ms == 0)
+	if (n != c->master)
+		return;
+	/* It may still connect and shake hands with its replicas, and a successor would take as long. */
+	if (c->phase == PHASE_PROMOTING && !s->ready && now_ms - c->phase_ms < (FRESH_LEASES - 1) * c->opt.lease_ms &&
+	    c->watch.election_ms < now_ms + c->opt.lease_ms)
+		c->watch.election_ms = now_ms + c->opt.lease_ms;
+	if (!s->ready || s->lease_left_ms == 0)
 		return;
 	c->watch.doublings = 0;
 	if (s->promised_term >= c->watch.election_term)
