@@ -48,7 +48,7 @@ struct reports {
 
 	pthread_mutex_t mutex; /* guards what follows */
 	pthread_cond_t news;
-	STAILQ_HEAD(, job) jobs;
+	STAILQ_HEAD(job_queue, job) jobs;
 	size_t job_count;
 	bool stopping;
 };

@@ -122,10 +122,11 @@ static bool empty_file(FILE *file)
 static enum shell_status run_call(struct client *c, struct call *call, struct query_error *error)
 {
 	const struct resume *resume = &call->resume;
-	enum reply_end end;
 
 	c->outcome_unknown = false;
 	do {
+		enum reply_end end;
+
 		if (call->file_written && !empty_file(call->file))
 			return fail(error, QUERY_INTERNAL, "the connection broke, and the file cannot be written anew");
 		end = attempt(c, call, error);

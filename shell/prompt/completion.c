@@ -10,7 +10,7 @@
 #include "shell/output/value_text.h"
 #include "shell/session/inspect.h"
 
-#define WAIT_MS 1000
+#define WAIT_MS 5000
 
 #define TABLES_SQL  "SELECT name FROM sqlite_schema WHERE type IN ('table', 'view') AND " INSPECT_USER_OBJECTS
 #define COLUMNS_SQL "SELECT DISTINCT c.name FROM (" TABLES_SQL ") t, pragma_table_xinfo(t.name) c"

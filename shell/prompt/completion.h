@@ -1,7 +1,7 @@
 /*
  * completion.h - what Tab offers: commands, files, tables, columns and keywords.
  *
- * Names are asked of the server when Tab is pressed, for a second at most; without an answer only keywords are offered.
+ * Names are asked of the server when Tab is pressed, for five seconds at most; without an answer only keywords are offered.
  */
 #ifndef GRIZZLY_SHELL_PROMPT_COMPLETION_H
 #define GRIZZLY_SHELL_PROMPT_COMPLETION_H

@@ -112,9 +112,9 @@ static enum shell_status read_script(struct session *s, const struct command_lin
 
 static enum shell_status watch_once(struct session *s, const char *sql, double seconds)
 {
-	char now[sizeof("00:00:00")];
-
 	if (isatty(STDOUT_FILENO)) {
+		char now[sizeof("00:00:00")];
+
 		clock_format(now, sizeof(now), clock_wall_us(), "%H:%M:%S");
 		printf("%s%s UTC, every %g s; Ctrl-C ends it\n", display_has_colours() ? "\033[H\033[2J" : "", now,
 		       seconds);

@@ -173,8 +173,8 @@ enum shell_status input_run_file(struct session *s, const char *path)
 		return session_report(s, SHELL_FAILED, "cannot open %s: %s", path, strerror(errno));
 	s->script_depth++;
 	s->at_prompt = false;
-	while (input_goes_on(s, in.status) && take_from_file(&in, file, &raw))
-		continue;
+	for (bool more = true; more && input_goes_on(s, in.status);)
+		more = take_from_file(&in, file, &raw);
 	finish(&in);
 	s->script_depth--;
 	s->at_prompt = at_prompt;

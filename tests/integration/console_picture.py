@@ -20,7 +20,7 @@ def take_picture(c, path):
     c.wait_writable()
     c.wait_all_up()
     with Browser(c.environment(), 60) as b:
-        b.look("light", 1200, 570)
+        b.look("light", 1200, 590)
         b.sign_in("127.0.0.1:%d" % c.port, c.token)
         b.wait_for("All 3 nodes are up")
         b.screenshot(path)

@@ -14,7 +14,7 @@ from fakes import FakeNode, Listener, typed_rows
 from harness import SANITIZER_MARKS, scenario
 from terminal import PROMPT, Terminal
 
-SHARED = {"replicas": 0, "settings": {"heartbeat": {"misses": 50}}}
+SHARED = {"replicas": 0, "settings": {"heartbeat": {"misses": 100, "stall_ms": 30000}}}
 ENDLESS = "WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n) "
 VALUES = "9223372036854775807 AS i, 1.0 AS r, NULL AS n, '' AS e, 'a,\"b''' AS t, x'00ff' AS b, -9e999 AS i"
 VALUES_JSON = ('{"i":9223372036854775807,"r":1.0,"n":null,"e":"","t":"a,\\"b\'","b":{"$blob":"AP8="},'
@@ -53,6 +53,10 @@ def prompt(c, *words, size=(24, 120), **variables):
     t = Terminal(["grizzly", "--data-dir", c.data_dir, *words], environment, 10 * c.ctx.patience, size, environment["HOME"])
     t.expect(PROMPT)
     return t
+
+
+def other_requests(c):
+    return int(re.search(r"requests_in_flight\{.* (\d+)", c.client().request("GET", "/metrics").text)[1]) - 1
 
 
 def response(body, kind="application/json", missing=0):
@@ -132,7 +136,8 @@ def certificates_are_checked(ctx):
 
 @scenario(shared=True)
 def transaction_of_a_script_is_one_request(c):
-    script = "PRAGMA foreign_keys=OFF;\r\nBEGIN;\r\nCREATE TABLE kid(p REFERENCES gone(id));\r\nINSERT INTO kid VALUES('é;');\r\n" \
+    script = "PRAGMA foreign_keys=OFF;\r\nBEGIN;\r\nCREATE TABLE kid(p REFERENCES gone(id));\r\n" \
+             "INSERT INTO kid VALUES('é;');\r\n" \
              "CREATE TRIGGER k AFTER DELETE ON kid BEGIN\r\nSELECT CASE 1 WHEN 1 THEN 2 END;\r\nEND;\r\n"
     node = FakeNode(lambda _, s: s.sendall(response(b'{"status":"ok"}')))
     run(c, "--url", node.address, script=script + "COMMIT;")
@@ -142,6 +147,17 @@ def transaction_of_a_script_is_one_request(c):
     assert run(c, script=(script + "COMMIT; PRAGMA foreign_keys; SELECT * FROM kid").encode("utf-16")) == "0\né;\n"
     assert run(c, "SAVEPOINT a; CREATE TABLE s(a); SAVEPOINT A; INSERT INTO s VALUES (1); ROLLBACK TO a; RELEASE a",
                "INSERT INTO s VALUES (2) -- kept", "RELEASE \"a\"; VACUUM; SELECT * FROM s") == "2\n"
+
+
+@scenario(shared=True, quick=False)
+def transaction_beyond_one_request_stays_whole(c):
+    c.ok("CREATE TABLE large(a)")
+    rows = "INSERT INTO large VALUES (length('%s'));\n" % ("x" * 1000000) * 18
+    assert run(c, script="BEGIN;\n" + rows + "SELECT count(*) FROM large; COMMIT;") == "18\n"
+    broken = "BEGIN; DELETE FROM large;\n.mode csv\nSELECT nowhere;\n.mode list\n" \
+             "DELETE FROM large; COMMIT; SELECT count(*) FROM large"
+    assert finish(start(c, "--keep-going"), broken, 1)[0] == "18\n"
+    assert len(run(c, "DELETE FROM large RETURNING zeroblob(100000)").splitlines()) == 18
 
 
 @scenario(shared=True)
@@ -192,6 +208,7 @@ def terminal_gets_wrapped_escaped_and_paged_results(c):
 @scenario(shared=True)
 def ctrl_c_drops_the_text_and_ends_a_statement(c):
     c.ok("CREATE TABLE endless(a)")
+    c.wait(lambda: other_requests(c) == 0, 10, "earlier requests to end")
     with prompt(c, "--list") as t:
         assert t.enter("SELECT 'open") == "    ...> "
         t.send("more\x03")
@@ -199,11 +216,11 @@ def ctrl_c_drops_the_text_and_ends_a_statement(c):
         for verb, said in (("", "interrupted\ngrizzly> "), ("INSERT INTO endless ", "the write (was not done|may still be)")):
             t.send(ENDLESS + verb + "SELECT max(i) FROM n;\n")
             t.expect(";\n")
-            c.wait(lambda: re.search(r"http_requests_in_flight\S* [2-9]", c.client().request("GET", "/metrics").text), 10, "it to run")
+            c.wait(lambda: other_requests(c) > 0, 10, "it to run")
             t.send("\x03")
             assert re.search(said, t.expect(PROMPT))
             assert t.enter("SELECT count(*) FROM endless;") == "0\ngrizzly> "
-            c.wait(lambda: re.search(r"http_requests_in_flight\S* 1", c.client().request("GET", "/metrics").text), 10, "it to end")
+            c.wait(lambda: other_requests(c) == 0, 10, "it to end")
 
 
 @scenario(shared=True)
@@ -281,7 +298,7 @@ def fail_over(c):
     c.kill(c.wait_all_up()["master"])
 
 
-@scenario(timeout_s=120)
+@scenario(timeout_s=120, settings=SHARED["settings"])
 def scripts_results_and_transactions_survive_failovers(c):
     c.ok("CREATE TABLE t(a)")
     writer = start(c, "".join("INSERT INTO t VALUES (%d) RETURNING a, zeroblob(2000);" % i for i in range(60)), bufsize=0)
@@ -291,3 +308,16 @@ def scripts_results_and_transactions_survive_failovers(c):
     for first, process, numbers in zip(firsts, (writer, reader), (range(60), range(1, 2001))):
         assert [int(line.split("|")[0]) for line in (first + finish(process)[0]).splitlines()] == list(numbers)
     assert c.query("SELECT count(*) FROM t").value == 60
+
+    with prompt(c, "--jsonl") as t:
+        assert t.enter("BEGIN; DELETE FROM t WHERE a > 0;") == "59 rows changed\ngrizzly*> "
+        assert t.enter("SELECT nowhere;").endswith("nowhere\ngrizzly*> ")
+        assert VALUES_JSON in t.enter("SELECT %s;" % VALUES)
+        assert c.query("SELECT count(*) FROM t").value == 60
+        fail_over(c)
+        assert t.enter("INSERT INTO t VALUES (1); COMMIT;") == "1 row changed\ngrizzly> "
+        t.enter("BEGIN; DELETE FROM t WHERE a = 0; ROLLBACK; BEGIN; SELECT count(*) FROM t;")
+        fail_over(c)
+        run(c, "INSERT INTO t VALUES (2)")
+        assert t.enter("DELETE FROM t WHERE a = 1;").endswith("rolled back\ngrizzly> ")
+    assert run(c, "SELECT a FROM t") == "0\n1\n2\n"
