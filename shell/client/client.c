@@ -91,6 +91,8 @@ static enum reply_end attempt(struct client *c, struct call *call, struct query_
 	call->file_written = call->file != NULL && x.http_status == 200;
 	c->reached |= end != REPLY_NOT_SENT && end != REPLY_FOREIGN;
 	c->outcome_unknown |= reply_leaves_outcome_unknown(end, error);
+	if (reply.json.last_rowid != 0)
+		c->last_rowid = reply.json.last_rowid;
 	c->lsn_outdated &= reply.lsn == 0;
 	c->lsn = MAX(c->lsn, reply.lsn);
 	if (call->resume.delivered.calls > delivered)

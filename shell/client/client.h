@@ -29,6 +29,7 @@ struct client {
 	enum query_consistency consistency;
 	uint64_t lsn;                              /* the highest one seen, for QUERY_SESSION */
 	bool lsn_outdated;                         /* a transaction was committed at an LSN that is not known */
+	int64_t last_rowid;                        /* of the last row inserted */
 	char request_id[QUERY_REQUEST_ID_MAX + 1]; /* of the last query; "": it had none */
 	bool outcome_unknown;                      /* the last request failed, but may have been executed */
 };

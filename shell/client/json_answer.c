@@ -136,9 +136,10 @@ static void take_text(struct json_answer *a, const char *text)
 	if (same(a->key, "code") && a->error.code == QUERY_OK) {
 		a->error.code = code_named(text);
 		a->error.statement = -1;
-		a->expired = same(text, "STREAM_EXPIRED");
 	} else if (same(a->key, "message") && a->error.message[0] == '\0') {
 		snprintf(a->error.message, sizeof(a->error.message), "%s", text);
+	} else if (same(a->key, "last_insert_rowid")) {
+		json_parse_int(text, strlen(text), &a->last_rowid);
 	} else if (same(a->key, "baton")) {
 		snprintf(a->baton, sizeof(a->baton), "%s", text);
 	}
@@ -149,6 +150,8 @@ static void take_number(struct json_answer *a, int64_t number)
 	if (same(a->key, "rows_affected") || same(a->key, "affected_row_count")) {
 		a->in_result = true;
 		a->rows_affected = number;
+	} else if (same(a->key, "last_insert_id") && number != 0) {
+		a->last_rowid = number;
 	} else if (same(a->key, "lsn")) {
 		a->lsn = (uint64_t)number;
 	} else if (same(a->key, "statement")) {

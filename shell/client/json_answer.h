@@ -19,8 +19,8 @@ struct json_answer {
 	bool recognized;                /* it has a "status" or a "baton" */
 	struct query_error error;       /* the first error in the answer; QUERY_OK: none */
 	uint64_t lsn;
+	int64_t last_rowid;                /* 0: nothing was inserted */
 	char baton[JSON_ANSWER_BATON_MAX]; /* Hrana; "": the stream is closed */
-	bool expired;                      /* Hrana: the error is STREAM_EXPIRED */
 	bool autocommit;                   /* Hrana: no transaction is open */
 	/* The rest is private. */
 	enum { IN_OBJECT, IN_RESULTS, IN_ROWS } levels[JSON_ANSWER_DEPTH_MAX];

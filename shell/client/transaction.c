@@ -68,10 +68,13 @@ static enum reply_end send_step(struct transaction *t, const struct step *step, 
 	end = body.failed ? give_up(a, error, "out of memory") : reply_fetch(&reply, t->client->connection, &x, error);
 	buf_fini(&body);
 	snprintf(t->baton, sizeof(t->baton), "%s", reply.json.whole ? reply.json.baton : "");
+	if (reply.json.last_rowid != 0)
+		t->client->last_rowid = reply.json.last_rowid;
 	t->client->reached |= end == REPLY_OK;
 	if (end == REPLY_REFUSED && reply_leaves_outcome_unknown(end, error))
 		return REPLY_LOST;
-	if (end == REPLY_REFUSED && (reply.json.expired || (x.http_status != 200 && reply_error_is_temporary(error))))
+	if (end == REPLY_REFUSED &&
+	    (error->code == QUERY_STREAM_EXPIRED || (x.http_status != 200 && reply_error_is_temporary(error))))
 		return REPLY_NOT_SENT;
 	a->ended = (end == REPLY_OK || end == REPLY_REFUSED) && (reply.json.autocommit || t->baton[0] == '\0');
 	return end;

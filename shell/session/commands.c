@@ -293,13 +293,9 @@ static enum shell_status dispatch(struct session *s, const char *typed, char *co
 
 enum shell_status commands_run(struct session *s, const char *line, size_t len)
 {
-	struct place place = s->place;
-	enum shell_status status = statements_flush(s);
+	enum shell_status status;
 	char *typed, *copy;
 
-	if (status != SHELL_OK)
-		return status;
-	s->place = place;
 	while (strchr(BLANKS ";", line[len - 1]) != NULL)
 		len--;
 	typed = strndup(line, len);

@@ -81,8 +81,10 @@ static void take_line(struct input *in, const char *line, size_t len)
 	while (indent + 1 < len && (line[indent] == ' ' || line[indent] == '\t'))
 		indent++;
 	if (in->statement.len == 0 && (line[indent] == '.' || line[indent] == '\\')) {
+		note(in, statements_flush(in->session));
 		in->session->place = (struct place){in->file, in->line};
-		note(in, commands_run(in->session, line + indent, len - indent));
+		if (input_goes_on(in->session, in->status))
+			note(in, commands_run(in->session, line + indent, len - indent));
 	} else {
 		take_sql(in, line, len);
 	}

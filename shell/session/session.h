@@ -20,9 +20,11 @@ struct subcommand {
 /* A script's statements from BEGIN on, collected to be sent as one request. */
 struct batch {
 	bool open;
-	bool failed;           /* the rest of the transaction is skipped */
-	struct buf sql;        /* not sent yet */
-	struct buf entries;    /* struct batch_entry of statements.c, one for each statement in sql */
+	bool failed; /* the rest of the transaction is skipped */
+	size_t
+	    idle_pragmas;   /* kept PRAGMAs at its beginning, while no statement writes: the server would refuse them */
+	struct buf sql;     /* not sent yet */
+	struct buf entries; /* struct batch_entry of statements.c, one for each statement in sql */
 	struct buf savepoints; /* their names, each behind a NUL, if the transaction began with SAVEPOINT */
 };
 
@@ -45,6 +47,7 @@ struct session {
 	struct place place;
 	struct batch batch;
 	struct kept_pragmas pragmas;
+	int64_t changes;           /* for kept_counters.h */
 	struct buf last_statement; /* that was typed */
 	char *null_text, *table;   /* of display.style, when a command has set them */
 };

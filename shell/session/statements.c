@@ -2,9 +2,9 @@
 #include "shell/session/statements.h"
 
 #include <inttypes.h>
-#include <unistd.h>
 
 #include "shell/base/screen_text.h"
+#include "shell/session/kept_counters.h"
 
 #define BATCH_BYTES_MAX ((size_t)7 << 20) /* with JSON's usual escapes it fits the default http.body_bytes_max */
 
@@ -102,11 +102,13 @@ enum shell_status statements_flush(struct session *s)
 static enum shell_status send_whole_batch(struct session *s)
 {
 	const struct batch_entry *entries = (const struct batch_entry *)s->batch.entries.data;
-	struct submission what = {.sql = (const char *)s->batch.sql.data, .len = s->batch.sql.len, .writes = true};
+	size_t skipped = s->batch.idle_pragmas, from = skipped > 0 ? entries[skipped - 1].end : 0;
+	struct submission what = {
+	    .sql = (const char *)s->batch.sql.data + from, .len = s->batch.sql.len - from, .writes = true};
 	enum shell_status status = session_submit(s, &what);
 
-	if (status != SHELL_OK && (size_t)what.error.statement < s->batch.entries.len / sizeof(*entries))
-		s->place.line = entries[what.error.statement].line;
+	if (status != SHELL_OK && (size_t)what.error.statement < s->batch.entries.len / sizeof(*entries) - skipped)
+		s->place.line = entries[skipped + what.error.statement].line;
 	clear_batch(&s->batch);
 	return session_explain(s, &what, status);
 }
@@ -116,7 +118,8 @@ static void open_batch(struct session *s)
 	s->batch.open = true;
 	s->batch.failed = false;
 	buf_clear(&s->batch.savepoints);
-	for (size_t count = kept_pragmas_put(&s->pragmas, &s->batch.sql); count > 0; count--)
+	s->batch.idle_pragmas = kept_pragmas_put(&s->pragmas, &s->batch.sql);
+	for (size_t i = 0; i < s->batch.idle_pragmas; i++)
 		add_entry(s, STEP_SCRIPT);
 }
 
@@ -130,6 +133,8 @@ static enum shell_status collect(struct session *s, const struct statement_facts
 		open_batch(s);
 	if (is_first || b->savepoints.len > 0)
 		is_last |= track_savepoints(&b->savepoints, facts);
+	if (facts->kind == STATEMENT_CHANGE || facts->kind == STATEMENT_SCHEMA)
+		b->idle_pragmas = 0;
 	if (!b->failed) {
 		buf_put(&b->sql, sql, len);
 		buf_puts(&b->sql, "\n;"); /* an argument may end in a comment, and without a semicolon */
@@ -185,6 +190,38 @@ static enum shell_status run_alone(struct session *s, const struct statement_fac
 	return status;
 }
 
+static enum shell_status route(struct session *s, const struct statement_facts *facts, const char *sql, size_t len)
+{
+	bool is_open = transaction_is_open(&s->transaction);
+
+	if (s->batch.open || (begins_transaction(facts) && !s->at_prompt && !is_open))
+		return collect(s, facts, sql, len);
+	return is_open ? run_step(s, facts, sql, len) : run_alone(s, facts, sql, len);
+}
+
+static enum shell_status route_with_counters(struct session *s, const struct statement_facts *facts, const char *sql,
+					     size_t len)
+{
+	const struct kept_counters counters = {s->client->last_rowid, s->changes};
+	struct buf text = {0};
+	enum shell_status status;
+
+	if (!kept_counters_put(&counters, sql, len, &text) && !s->batch.open && !transaction_is_open(&s->transaction)) {
+		status = session_report(
+		    s, SHELL_FAILED,
+		    "this count of changes is known only inside its transaction: ask for it between BEGIN and COMMIT");
+	} else if (text.failed) {
+		statements_abort(s);
+		status = session_report(s, SHELL_FAILED, "out of memory");
+	} else {
+		status = route(s, facts, (const char *)text.data, text.len);
+		if (facts->kind == STATEMENT_CHANGE)
+			s->changes = s->batch.open ? CHANGES_UNKNOWN : s->display.output.rows_affected;
+	}
+	buf_fini(&text);
+	return status;
+}
+
 /* Reads byte by byte, so that the lines typed ahead stay for the prompt. */
 static bool user_confirms(const char *danger)
 {
@@ -218,12 +255,10 @@ enum shell_status statements_run(struct session *s, const char *sql, size_t len)
 	}
 	if (s->at_prompt && facts.danger != NULL && !user_confirms(facts.danger))
 		return shell_report(SHELL_FAILED, "not executed");
-	if (s->batch.open || (begins_transaction(&facts) && !s->at_prompt && !transaction_is_open(&s->transaction)))
-		status = collect(s, &facts, sql, len);
-	else if (transaction_is_open(&s->transaction))
-		status = run_step(s, &facts, sql, len);
+	if (facts.kind == STATEMENT_READ || facts.kind == STATEMENT_CHANGE)
+		status = route_with_counters(s, &facts, sql, len);
 	else
-		status = run_alone(s, &facts, sql, len);
+		status = route(s, &facts, sql, len);
 	if (facts.kind == STATEMENT_COMMIT || facts.kind == STATEMENT_ROLLBACK)
 		kept_pragmas_end_transaction(&s->pragmas);
 	if (status == SHELL_OK && s->at_prompt)

@@ -149,6 +149,16 @@ def transaction_of_a_script_is_one_request(c):
                "INSERT INTO s VALUES (2) -- kept", "RELEASE \"a\"; VACUUM; SELECT * FROM s") == "2\n"
 
 
+@scenario(shared=True)
+def session_keeps_counters_and_pragmas_between_requests(c):
+    script = """CREATE TABLE counted(id INTEGER PRIMARY KEY, of); INSERT INTO counted VALUES (6, 0), (7, 0);
+        SELECT last_insert_rowid(), changes(), 'changes()' AS text ORDER BY 1, changes();
+        BEGIN; INSERT INTO counted(of) VALUES (last_insert_rowid()); SELECT changes(); COMMIT;
+        PRAGMA foreign_keys = off; BEGIN; SELECT * FROM counted WHERE id = last_insert_rowid(); COMMIT"""
+    assert run(c, "--csv", script) == "last_insert_rowid(),changes(),text\n7,2,changes()\nchanges()\n1\nid,of\n8,7\n"
+    assert "between BEGIN and COMMIT" in fail(c, 1, "BEGIN; DELETE FROM counted; COMMIT; SELECT changes()")
+
+
 @scenario(shared=True, quick=False)
 def transaction_beyond_one_request_stays_whole(c):
     c.ok("CREATE TABLE large(a)")
