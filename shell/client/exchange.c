@@ -82,6 +82,16 @@ static int on_connected(void *arg, char *peer_address, char *own_address, int pe
 	return CURL_PREREQFUNC_OK;
 }
 
+/* A reset tells the server at once that the client has left. After an orderly close it must probe first. */
+static int reset_on_close(void *arg, curl_socket_t fd, curlsocktype purpose)
+{
+	const struct linger linger = {.l_onoff = 1};
+
+	(void)arg, (void)purpose;
+	return setsockopt(fd, SOL_SOCKET, SO_LINGER, &linger, sizeof(linger)) == 0 ? CURL_SOCKOPT_OK
+										   : CURL_SOCKOPT_ERROR;
+}
+
 static bool set_options(const struct connection *c, struct transfer *t)
 {
 	const struct buf *body = t->x->body;
@@ -95,6 +105,7 @@ static bool set_options(const struct connection *c, struct transfer *t)
 	curl_easy_setopt(easy, CURLOPT_HTTPAUTH, CURLAUTH_BEARER);
 	curl_easy_setopt(easy, CURLOPT_FRESH_CONNECT, (long)t->x->once);
 	curl_easy_setopt(easy, CURLOPT_NOSIGNAL, 1L);
+	curl_easy_setopt(easy, CURLOPT_SOCKOPTFUNCTION, reset_on_close);
 	curl_easy_setopt(easy, CURLOPT_TCP_KEEPALIVE, 1L);
 	curl_easy_setopt(easy, CURLOPT_CONNECTTIMEOUT_MS, CONNECT_TIMEOUT_MS);
 	curl_easy_setopt(easy, CURLOPT_TIMEOUT_MS, t->x->timeout_ms);

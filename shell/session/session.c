@@ -5,7 +5,7 @@
 
 #include "common/base/clock.h"
 
-#define OUTCOME_WAIT_MS 700
+#define OUTCOME_WAIT_MS 850
 #define OUTCOME_POLL_MS 50
 
 enum shell_status session_report(const struct session *s, enum shell_status status, const char *fmt, ...)
