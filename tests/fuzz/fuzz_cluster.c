@@ -22,7 +22,8 @@
 #include "tests/fuzz/fuzz.h"
 
 #define OUR_HOST    "192.0.2.1"
-#define SPARE_NODES 2 /* numbers that a cluster over hosts can add */
+#define KIND_HOSTS  0x99 /* the first byte */
+#define SPARE_NODES 2    /* numbers that a cluster over hosts can add */
 
 struct world {
 	bool hosts;
@@ -284,6 +285,20 @@ static void ask(struct world *w, const char *text, size_t len, struct buf *out)
 	check_json(out);
 }
 
+/* The status command needs the daemon's sockets for other hosts, so this asks the core itself. */
+static void check_nodes(const struct world *w)
+{
+	char reason[CLUSTER_REASON_MAX];
+	struct cluster_node_view view;
+	unsigned n;
+
+	cluster_reason(w->c, w->now_ms, reason, sizeof(reason));
+	for (n = 0; n < w->node_count; n++) {
+		cluster_node_view(w->c, n, w->now_ms, &view);
+		FUZZ_CHECK(!view.present || view.local == !is_far(w, n));
+	}
+}
+
 static void check_view(struct world *w)
 {
 	static const char request[] = "{\"command\":\"status\"}";
@@ -294,6 +309,10 @@ static void check_view(struct world *w)
 	cluster_view(w->c, &view);
 	FUZZ_CHECK(view.term <= WIRE_TERM_MAX && (w->hosts || view.node_count == w->node_count));
 	FUZZ_CHECK(view.master == CLUSTER_NOBODY || (view.master < w->node_count && view.reason[0] == '\0'));
+	if (w->hosts) {
+		check_nodes(w);
+		return;
+	}
 	ask(w, request, strlen(request), &out);
 	FUZZ_CHECK(status_text_put(&lines, (const char *)out.data, out.len, &em) == DB_OK && lines.len > 0);
 	buf_fini(&out);
@@ -430,6 +449,6 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 	if (kind % 4u == 0)
 		fuzz_texts(&in);
 	else
-		fuzz_core(&in, kind == 'h');
+		fuzz_core(&in, kind == KIND_HOSTS);
 	return 0;
 }

@@ -288,7 +288,7 @@ def cluster():
     led = answer(0, 3) + bytes(3) + free + tick
     for name, rest in (("add", b"\x47\0"), ("remove", b"\x17\1"), ("switchover", b"\x1c"), ("stop", b"\x0d\0"),
                        ("failover", b"\x08\1\0" + (free + tick) * 4), ("witness", b"\x17\2\0")):
-        yield "hosts_" + name, b"h\x52\0\1\0\0\0\0" + led * 2 + rest + led * 5
+        yield "hosts_" + name, b"\x99\x52\0\1\0\0\0\0" + led * 2 + rest + led * 5
     for i, text in enumerate(("status", "switchover", "switchover-result", "stop", "nonsense")):
         yield "ask%d" % i, b"\0" + ('{"command": "%s", "to": "node2", "id": 1}' % text).encode()
     yield "show", b"\0" + b'{"cluster":"00","term":3,"master":"node1","endpoint":"a:1","failovers":1,"reason":"","nodes":[{"id":"node1","role":"master","state":"up","pid":4,"lag_ms":0}]}'

@@ -319,18 +319,21 @@ void host_faults_leave_one(struct world *w)
 	struct host *h = victim(w);
 	uint64_t how = rng_below(&w->rng, 8);
 
-	if (how > 3 || !recovery_is_possible(w, host_nodes(h)))
+	if (how > 4 || !recovery_is_possible(w, host_nodes(h)))
 		return;
 	trace(w, "a fault of host%u lasts", h->index + 1);
 	if (how != 0)
 		host_up(h);
 	w->faults.lasting = h;
+	w->faults.lasting_pair = how == 4;
 	if (how == 0)
 		host_power_off(h);
 	else if (how == 1)
 		cut_both_ways(w, 1u << h->index, ~(1u << h->index), NEVER);
 	else if (how == 2)
 		cut_one_way(h, NEVER);
-	else
+	else if (how == 3)
 		close_ack_ports(h, NEVER);
+	else
+		cut_both_ways(w, 1u << h->index, 1u << faults_any_host(w)->index, NEVER);
 }

@@ -151,7 +151,7 @@ static const char *trouble_beside_fault(const struct world *w, const struct node
 	uint32_t i;
 
 	if (trouble == NULL && master->host == w->faults.lasting)
-		return "no other host takes over";
+		return w->faults.lasting_pair ? NULL : "no other host takes over";
 	for (i = 0; i < w->node_count && trouble == NULL; i++)
 		if (w->nodes[i].host != w->faults.lasting && !w->nodes[i].forgot &&
 		    members_votes(master->master.versions.force.entries[i].state))

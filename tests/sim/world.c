@@ -245,8 +245,11 @@ bool world_run(struct world *w, uint64_t seed, bool hosts, bool tracing)
 	draw(w);
 	if (hosts)
 		draw_hosts(w);
-	trace(w, "seed %" PRIu64 ": %u nodes, %u of 3 would acknowledge, %u clients, faults %x", seed, w->node_count,
-	      config_acks_of(w->durability, 3), w->client_count, w->faults.kinds);
+	trace(w, "seed %" PRIu64 ": %u nodes, durability %s, %u clients, faults %x", seed, w->node_count,
+	      w->durability == DURABILITY_ASYNC ? "async"
+	      : w->durability == DURABILITY_ALL ? "all"
+						: "quorum",
+	      w->client_count, w->faults.kinds);
 	super_first_members(w, &w->hosts[0].supervisor.files.members);
 	host_up(&w->hosts[0]);
 	for (c = 0; c < w->client_count; c++) {

@@ -345,6 +345,7 @@ struct fault_plan {
 	uint64_t length_us;
 	uint64_t end_us;      /* 0: they have not begun */
 	struct host *lasting; /* its fault outlasts the others; NULL: none does */
+	bool lasting_pair;    /* it is cut off from one host only, so the master may be on either */
 };
 
 struct sim_totals {
