@@ -156,27 +156,6 @@ size_t entries_last_statement(const struct entries *e, size_t first, size_t entr
 	return entry_at(e, entry).last_statement - entry_at(e, first).first_statement;
 }
 
-/* ---- parameters */
-
-void entries_put_params(struct buf *out, struct json_reader *json,
-			void (*put_value)(struct buf *out, struct json_reader *json))
-{
-	bool named = json->value.type == JSON_OBJECT;
-	size_t count;
-
-	buf_put_u8(out, named ? '{' : '[');
-	for (count = 0; json_reader_next(json); count++) {
-		if (count > 0)
-			buf_put_u8(out, ',');
-		if (named) {
-			json_put_string(out, json->key, json->key_len);
-			buf_put_u8(out, ':');
-		}
-		put_value(out, json);
-	}
-	buf_put_u8(out, named ? '}' : ']');
-}
-
 void entries_put_scalar(struct buf *out, struct json_reader *json)
 {
 	if (json->value.type == JSON_ARRAY || json->value.type == JSON_OBJECT)

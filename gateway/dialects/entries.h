@@ -33,11 +33,7 @@ void entries_put_query(const struct entries *e, struct buf *body, size_t first, 
 /* The index of the last statement of `entry`, in a request that begins with the entry `first`. */
 size_t entries_last_statement(const struct entries *e, size_t first, size_t entry);
 
-/* Appends the array or object of parameters that json has come to. put_value appends the value that json has come to
- * as /query takes it, or refuses it. */
-void entries_put_params(struct buf *out, struct json_reader *json,
-			void (*put_value)(struct buf *out, struct json_reader *json));
-/* Appends the value that json has come to as it is; refuses arrays and objects. */
+/* Appends the parameter that json has come to as it is; refuses arrays and objects. */
 void entries_put_scalar(struct buf *out, struct json_reader *json);
 
 #endif

@@ -44,10 +44,28 @@ static void put_param(struct buf *out, struct json_reader *json)
 	json_reader_refuse(json, "a parameter that is an object must be {\"base64\": \"...\"}");
 }
 
+static void put_params(struct buf *out, struct json_reader *json)
+{
+	bool named = json->value.type == JSON_OBJECT;
+	size_t count;
+
+	buf_put_u8(out, named ? '{' : '[');
+	for (count = 0; json_reader_next(json); count++) {
+		if (count > 0)
+			buf_put_u8(out, ',');
+		if (named) {
+			json_put_string(out, json->key, json->key_len);
+			buf_put_u8(out, ':');
+		}
+		put_param(out, json);
+	}
+	buf_put_u8(out, named ? '}' : ']');
+}
+
 static void read_params(struct buf *params, struct json_reader *json)
 {
 	if (json->value.type == JSON_ARRAY || json->value.type == JSON_OBJECT)
-		entries_put_params(params, json, put_param);
+		put_params(params, json);
 	else if (json->value.type != JSON_NULL)
 		json_reader_refuse(json, "\"params\" must be an array or an object");
 }

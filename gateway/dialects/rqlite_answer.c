@@ -1,6 +1,7 @@
 /* rqlite_answer.c - see rqlite_answer.h. Like rqlite, it leaves out zeros and an empty "values". */
 #include "gateway/dialects/rqlite_answer.h"
 
+#include <ctype.h>
 #include <inttypes.h>
 #include <sqlite3.h>
 
@@ -36,6 +37,52 @@ static void put_time(struct rqlite_answer *a, uint64_t elapsed_us)
 		return;
 	put_key(a, "time");
 	buf_printf(a->out, "%" PRIu64 ".%06u", elapsed_us / 1000000, (unsigned)(elapsed_us % 1000000));
+}
+
+/* ---- times. rqlite gives those of columns that are declared so in the form of RFC 3339, and its clients parse that. */
+
+static bool is_time_type(struct span type)
+{
+	return span_is(type, "\"date\"") || span_is(type, "\"datetime\"") || span_is(type, "\"timestamp\"");
+}
+
+/* Takes the beginning off the text if it matches the pattern, in which 0 stands for any digit. */
+static bool take_pattern(struct span *text, const char *pattern)
+{
+	const char *p;
+
+	for (p = text->p; *pattern != '\0'; p++, pattern++)
+		if (p == text->end || (*pattern == '0' ? !isdigit((unsigned char)*p) : *p != *pattern))
+			return false;
+	text->p = p;
+	return true;
+}
+
+/* False: the value is not a text in one of SQLite's forms for dates, and nothing was appended. */
+static bool put_date(struct buf *out, struct span value)
+{
+	struct span rest = value;
+	const char *date_end;
+	bool has_clock, has_seconds, has_zone;
+
+	if (!take_pattern(&rest, "\"0000-00-00"))
+		return false;
+	date_end = rest.p;
+	has_clock = take_pattern(&rest, " 00:00") || take_pattern(&rest, "T00:00");
+	has_seconds = has_clock && take_pattern(&rest, ":00");
+	if (has_seconds && take_pattern(&rest, ".0")) {
+		while (take_pattern(&rest, "0"))
+			;
+	}
+	has_zone =
+	    has_seconds && (take_pattern(&rest, "Z") || take_pattern(&rest, "+00:00") || take_pattern(&rest, "-00:00"));
+	if (!span_is(rest, "\""))
+		return false;
+	span_put(out, (struct span){value.p, date_end});
+	buf_puts(out, has_clock ? "T" : "T00:00");
+	span_put(out, (struct span){date_end + has_clock, rest.p});
+	buf_printf(out, "%s%s\"", has_seconds ? "" : ":00", has_zone ? "" : "Z");
+	return true;
 }
 
 /* ---- rows */
@@ -87,7 +134,7 @@ static void put_head(struct rqlite_answer *a, const struct answer_result *result
 	}
 	put_key(a, "types");
 	buf_put_u8(a->out, a->request->associative ? '{' : '[');
-	a->has_booleans = false;
+	a->types_matter = false;
 	for (i = 0; span_next(&names, &name) && span_next(&types, &type); i++) {
 		bool has_value = next_value(a, &values, &name, &value);
 
@@ -96,34 +143,41 @@ static void put_head(struct rqlite_answer *a, const struct answer_result *result
 			buf_printf(a->out, "\"%s\"", type_of(value));
 		else
 			span_put(a->out, type);
-		a->has_booleans = a->has_booleans || span_is(type, BOOLEAN_TYPE);
+		a->types_matter = a->types_matter || span_is(type, BOOLEAN_TYPE) || is_time_type(type);
 	}
 	buf_put_u8(a->out, a->request->associative ? '}' : ']');
 }
 
 static void put_byte_array(struct buf *out, struct span base64)
 {
-	const char *comma = "";
 	uint8_t bytes[3];
-	size_t count, i;
+	size_t count, i, total = 0;
 
 	buf_put_u8(out, '[');
 	for (; span_len(base64) >= 4 && base64_decode(bytes, &count, base64.p, 4); base64.p += 4) {
-		for (i = 0; i < count; i++, comma = ",") {
-			buf_puts(out, comma);
+		for (i = 0; i < count; i++) {
+			buf_puts(out, total++ > 0 ? "," : "");
 			json_put_int(out, bytes[i]);
 		}
 	}
 	buf_put_u8(out, ']');
 }
 
-static void put_value(struct rqlite_answer *a, struct span value, bool is_boolean)
+/* False: the column's declared type does not change the value, and nothing was appended. */
+static bool put_by_type(struct buf *out, struct span value, struct span type)
+{
+	if (span_is(type, BOOLEAN_TYPE) && (span_is(value, "0") || span_is(value, "1"))) {
+		buf_puts(out, *value.p == '1' ? "true" : "false");
+		return true;
+	}
+	return is_time_type(type) && put_date(out, value);
+}
+
+static void put_value(struct rqlite_answer *a, struct span value)
 {
 	struct span base64;
 
-	if (is_boolean && (span_is(value, "0") || span_is(value, "1"))) {
-		buf_puts(a->out, *value.p == '1' ? "true" : "false");
-	} else if (!span_is_blob(value, &base64)) {
+	if (!span_is_blob(value, &base64)) {
 		span_put_plain(a->out, value);
 	} else if (a->request->blob_array) {
 		put_byte_array(a->out, base64);
@@ -151,7 +205,8 @@ void rqlite_answer_put_row(struct rqlite_answer *a, const struct answer_result *
 	buf_put_u8(a->out, a->request->associative ? '{' : '[');
 	for (i = 0; next_value(a, &values, &key, &value); i++) {
 		put_item_start(a, i, key);
-		put_value(a, value, a->has_booleans && span_next(&types, &type) && span_is(type, BOOLEAN_TYPE));
+		if (!a->types_matter || !span_next(&types, &type) || !put_by_type(a->out, value, type))
+			put_value(a, value);
 	}
 	buf_put_u8(a->out, a->request->associative ? '}' : ']');
 }

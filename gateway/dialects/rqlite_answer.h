@@ -15,7 +15,7 @@ struct rqlite_answer {
 	size_t result_count;
 	bool has_member; /* the open result has one */
 	bool in_rows;
-	bool has_booleans; /* the open result has a column that is declared so */
+	bool types_matter; /* the open result has a column of booleans or times */
 };
 
 void rqlite_answer_begin(struct rqlite_answer *a, const struct rqlite_request *request, struct buf *out);

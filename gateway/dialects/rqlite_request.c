@@ -8,8 +8,10 @@
 
 #include "common/base/text.h"
 #include "common/query/request.h"
+#include "common/query/sql_tokens.h"
 
 #define DURATION_MS_MAX 1e15
+#define NAMES_MAX       100000 /* places of parameters that are looked at in one text */
 
 /* The byte that two hexadecimal digits stand for; -1: they are none. */
 static int hex_byte(const char *p)
@@ -207,13 +209,77 @@ static void put_value(struct buf *out, struct json_reader *json)
 	buf_fini(&bytes);
 }
 
+/* Of a parameter, without its sign. */
+struct name {
+	const char *text;
+	size_t len;
+};
+
+static struct name name_of(const char *text, size_t len)
+{
+	size_t sign = len > 0 && strchr(":@$", text[0]) != NULL;
+
+	return (struct name){text + sign, len - sign};
+}
+
+static int compare_names(const void *left, const void *right)
+{
+	const struct name *a = left, *b = right;
+
+	if (a->len != b->len)
+		return a->len < b->len ? -1 : 1;
+	return memcmp(a->text, b->text, a->len);
+}
+
+/* Fills names with the parameters of the SQL, sorted, and returns their number. */
+static size_t find_names(struct buf *names, const struct json_value *sql)
+{
+	struct sql_lexer lexer = {sql->text, sql->text + sql->len};
+	struct query_error error;
+	struct sql_token token;
+
+	while (names->len < NAMES_MAX * sizeof(struct name) && sql_token_next(&lexer, &token, &error) == QUERY_OK &&
+	       token.kind != SQL_TOKEN_END) {
+		const struct name name = name_of(token.start, (size_t)(token.end - token.start));
+
+		if (token.kind == SQL_TOKEN_VARIABLE)
+			buf_put(names, &name, sizeof(name));
+	}
+	if (names->len > 0)
+		qsort(names->data, names->len / sizeof(struct name), sizeof(struct name), compare_names);
+	return names->len / sizeof(struct name);
+}
+
+/* Leaves out the values that the SQL does not use: rqlite ignores them, /query would refuse them. */
+static void put_named_params(struct buf *out, struct json_reader *json, const struct json_value *sql)
+{
+	struct buf names = {0};
+	size_t count = find_names(&names, sql);
+
+	while (json_reader_next(json)) {
+		const struct name name = name_of(json->key, json->key_len);
+
+		if (count == 0 || bsearch(&name, names.data, count, sizeof(name), compare_names) == NULL) {
+			json_reader_skip(json);
+			continue;
+		}
+		buf_put_u8(out, out->len == 0 ? '{' : ',');
+		json_put_string(out, json->key, json->key_len);
+		buf_put_u8(out, ':');
+		put_value(out, json);
+	}
+	buf_puts(out, out->len > 0 ? "}" : "");
+	out->failed = out->failed || names.failed;
+	buf_fini(&names);
+}
+
 /* The items behind the SQL text: one object, or any number of values. */
-static void put_params(struct buf *out, struct json_reader *json)
+static void put_params(struct buf *out, struct json_reader *json, const struct json_value *sql)
 {
 	if (!json_reader_next(json))
 		return;
 	if (json->value.type == JSON_OBJECT) {
-		entries_put_params(out, json, put_value);
+		put_named_params(out, json, sql);
 		if (json_reader_next(json))
 			json_reader_refuse(json, "nothing may follow the named parameters");
 		return;
@@ -239,7 +305,7 @@ static void read_entry(struct entries *entries, struct json_reader *json)
 		return;
 	}
 	if (is_array)
-		put_params(&params, json);
+		put_params(&params, json, &sql);
 	entries_add(entries, sql.text, sql.len, &params);
 	buf_fini(&params);
 }

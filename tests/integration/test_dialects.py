@@ -68,13 +68,15 @@ def rqlite_results_have_its_shapes(c, on_replica):
     same(results(c, "/db/query", ["SELECT * FROM t", ["SELECT name FROM t WHERE 0"]], node),
          [{"columns": ["id", "name"], "types": ["integer", "text"], "values": [[1, "a"], [5, "b"]]},
           {"columns": ["name"], "types": ["text"]}])
-    same(results(c, "/db/request?associative", [insert("c"), "SELECT count(*) AS n FROM t", "SELECT id FROM t WHERE 0"], node),
+    mixed = [insert("c"), "SELECT count(*) AS n FROM t", "SELECT id FROM t WHERE 0"]
+    same(results(c, "/db/request?associative", mixed, node),
          [{"last_insert_id": 6, "rows_affected": 1, "rows": None}, {"types": {"n": "integer"}, "rows": [{"n": 3}]},
           {"types": {"id": "integer"}, "rows": []}])
     query = urllib.parse.urlencode({"q": "SELECT '{\"ä\\\": [1+1]&'"})
     got = c.client(node).request("GET", "/db/query?pretty&timings=false&level=strong&" + query)
     assert got.text.startswith('{\n    "results": [\n        {\n'), got.text
-    assert got.json["results"][0]["values"] == [['{"ä\\": [1+1]&']] and got.json["time"] >= got.json["results"][0]["time"] > 0
+    assert got.json["results"][0]["values"] == [['{"ä\\": [1+1]&']]
+    assert got.json["time"] >= got.json["results"][0]["time"] > 0
     plain = c.client(node).request("POST", "/db/execute?queue&wait", "DELETE FROM t", {"Content-Type": "text/plain"})
     assert plain.json["results"] == [] and plain.json["sequence_number"] > 0 and names(c) == [], plain.text
 
@@ -89,6 +91,12 @@ def rqlite_values_are_exact(c):
     same(results(c, "/db/query?blob_array", [statement])[0]["values"][0][5:8], [[0, 255, 1, 2], [0, 255], []])
     c.ok("CREATE TABLE flags(n INT, yes BOOLEAN); INSERT INTO flags VALUES (1, 1), (0, 0), (1, NULL)")
     same(results(c, "/db/query", ["SELECT * FROM flags"])[0]["values"], [[1, True], [0, False], [1, None]])
+    dates = {"2026-01-02": "2026-01-02T00:00:00Z", "2026-01-02 03:04": "2026-01-02T03:04:00Z", "2026-01-02 or so": None,
+             "2026-01-02 03:04:05.678": "2026-01-02T03:04:05.678Z", "2026-01-02T03:04:05-08:00": None, 7: None}
+    c.ok("CREATE TABLE dates(at DATETIME, plain)")
+    found = results(c, "/db/request", [["INSERT INTO dates VALUES (:d, @d)", {"at": [], "d": d}] for d in dates]
+                    + ["SELECT * FROM dates"])
+    same(found[-1]["values"], [[changed or d, d] for d, changed in dates.items()])
 
 
 @scenario(shared=True, cases=PLACES)
@@ -129,7 +137,8 @@ def rqlite_transaction_is_all_or_nothing(c):
                              ("SELECT 1", "SELECT last_insert_rowid()")):
         same(results(c, "/db/execute", [opening, *failing, closing]), [{}, {}, {}, error])
     assert names(c) == []
-    same(errors(results(c, "/db/query?transaction", ["SELECT 1", "SELECT x", "SELECT 2"])), [None, "no such column: x", None])
+    same(errors(results(c, "/db/query?transaction", ["SELECT 1", "SELECT x", "SELECT 2"])),
+         [None, "no such column: x", None])
     for _ in range(2):
         same(errors(results(c, "/db/execute?transaction&request_id=once", [insert("a"), insert("b")])), [None, None])
     assert names(c) == ["a", "b"]
@@ -149,14 +158,16 @@ def rqlite_entry_may_hold_several_statements(c):
 def malformed_requests_change_nothing(c):
     fresh_table(c)
     good = "INSERT INTO t(name) VALUES ('a')"
-    for bad in (7, [], [7], ["SELECT ?", [256]], ["SELECT ?", 1, {}], ["SELECT :a", {"a": 1}, 2], ["SELECT ?", 2 ** 63]):
+    for bad in (7, [], [7], ["SELECT ?", [256]], ["SELECT ?", 1, {}], ["SELECT :a", {"a": 1}, 2],
+                ["SELECT ?", 2 ** 63]):
         post(c, "/db/execute", [good, bad]).must_fail(400, "BAD_REQUEST")
     for bad in (7, {"q": 1}, {"q": "SELECT ?", "params": 1}, {"q": "SELECT ?", "params": [{"base64": "*"}]}):
         post(c, "/", {"statements": [good, bad]}).must_fail(400, "BAD_REQUEST")
     for body in ("", "[]", "{}", "[" * 5000, json.dumps([good]) + "x", json.dumps({"statements": [good]}) + "x"):
         for path in ("/db/execute", "/"):
             c.client().request("POST", path, body).must_fail(400, "BAD_REQUEST")
-    for options in ("timeout=5", "timeout=-1s", "level=none&freshness=1e99h", "request_id=two", "transaction&request_id"):
+    for options in ("timeout=5", "timeout=-1s", "level=none&freshness=1e99h", "request_id=two",
+                    "transaction&request_id"):
         post(c, "/db/execute?" + options, [good, good]).must_fail(400, "BAD_REQUEST")
     for options in ("", "?q", "?q=SELECT+'%ff'"):
         c.client().request("GET", "/db/query" + options).must_fail(400, "BAD_REQUEST")
@@ -210,7 +221,8 @@ def long_answers_are_whole_or_end_with_their_error(c, on_replica):
     assert "time" in results(c, "/db/query?timeout=50ms", ["SELECT count(*) FROM (%s)" % ENDLESS], node)[0]["error"]
 
 
-@scenario(shared=True, cases={"one_result": ([ENDLESS],), "many_results": (["SELECT zeroblob(150000)", "SELECT x"] * 1500,)})
+@scenario(shared=True, cases={"one_result": ([ENDLESS],),
+                              "many_results": (["SELECT zeroblob(150000)", "SELECT x"] * 1500,)})
 def client_that_stops_reading_costs_no_memory(c, statements):
     node = c.replicas()[0]
     pid = c.pid(node)
@@ -235,14 +247,16 @@ def nodes(c, node, options=""):
 def rqlite_clients_see_the_members_and_their_failures(c):
     fresh_table(c)
     post(c, "/mcp", {}).must_fail(404, "NOT_FOUND")
-    added = post(c, "/db/execute", ["ADD REPLICA 127.0.0.1:%d READONLY" % (c.port + 4)], headers={"X-Request-Id": "grow"})
+    added = post(c, "/db/execute", ["ADD REPLICA 127.0.0.1:%d READONLY" % (c.port + 4)],
+                 headers={"X-Request-Id": "grow"})
     assert added.json == {"results": [{}]} and added.headers["X-Request-Id"] == "grow", added.text
     with open(os.path.join(c.data_dir, "log", "audit.jsonl")) as f:
         assert [line for line in f if "grow" in line and "the first token from 127.0.0.1" in line]
     master, (replica, other, _) = c.master(), c.replicas()
     c.wait(lambda: len(nodes(c, replica, "?nonvoters&ver=2")["nodes"]) == 4, 10, "the new member")
     expected = {n: {"id": n, "api_addr": "http://127.0.0.1:%d" % c.node_port(n), "voter": True, "reachable": True,
-                    "addr": "127.0.0.1:%d" % (c.node_port(n) + 100), "leader": n == master} for n in (master, replica, other)}
+                    "addr": "127.0.0.1:%d" % (c.node_port(n) + 100), "leader": n == master}
+                for n in (master, replica, other)}
     c.wait(lambda: nodes(c, replica) == expected, 10, "all voters to answer")
     assert {c.node_status(n)["store"]["leader"]["node_id"] for n in expected} == {master}
     assert c.client(replica).request("GET", "/readyz", token=None).http == 200
@@ -251,7 +265,7 @@ def rqlite_clients_see_the_members_and_their_failures(c):
     c.kill("supervisor")
     for node in (replica, other):
         c.freeze_pid(pids[node])
-    unknown = results(c, "/db/execute?timeout=300ms", [insert("a")])  # after an error status, clients would send it again
+    unknown = results(c, "/db/execute?timeout=300ms", [insert("a")])  # an error status would make clients resend it
     assert "error" in unknown[0], unknown
     c.thaw(pids[replica])
     os.kill(pids[master], signal.SIGKILL)
@@ -299,7 +313,8 @@ def mcp_tools_only_read_and_cut_long_results(c, on_replica):
     cut = call_tool(c, "query", node, sql=ENDLESS)
     assert json.loads(cut["content"][0]["text"]) == cut["structuredContent"]
     assert len(cut["structuredContent"]["rows"]) == 1000 and cut["structuredContent"]["truncated"]
-    same(call_tool(c, "query", node, sql="SELECT zeroblob(300000)")["structuredContent"], {"rows": [], "truncated": True})
+    same(call_tool(c, "query", node, sql="SELECT zeroblob(300000)")["structuredContent"],
+         {"rows": [], "truncated": True})
 
 
 @scenario(shared=True)
