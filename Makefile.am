@@ -43,6 +43,7 @@ include tests/rooms/sources.am
 include tests/unit/sources.am
 include tests/fuzz/sources.am
 include tests/integration/sources.am
+include tests/clients/sources.am
 include tests/bench/sources.am
 include tests/chaos/sources.am
 include tests/sim/sources.am

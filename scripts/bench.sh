@@ -18,11 +18,13 @@ print_help() {
 
 	  --quick          short runs: a smoke test, not a measurement
 	  --only NAME      one of disk, store, pipeline, catchup, snapshot, memory, reads, writes, bulk, import, lag, tools,
-	                   failover, restart, add-replica, federation, flood, greedy, guarded, hosts, large; may be repeated
+	                   failover, restart, add-replica, federation, flood, greedy, guarded, hosts, clients, large;
+	                   may be repeated
 	  --size-gb N      large: size of the database (1); it takes four times that on the disk, some parts seven times
 	  --part NAME      large: measure only this: the rest of a name tests/bench/large_NAME.py; may be repeated
 	  --postgres       compare with scratch servers of PostgreSQL 15, which is installed for it: writes with two standbys
-	                   of which one must confirm, federation with postgres_fdw between two servers
+	                   of which one must confirm, federation with postgres_fdw between two servers; clients uses it
+	                   whenever it is installed
 	  --json FILE      write every figure there
 	  --build-dir DIR  where to build (build/)
 	  --work-dir DIR   where databases are written (\$TMPDIR or /tmp): its disk is the one that is measured

@@ -233,6 +233,7 @@ build_test_programs() {
 
 if [ "${GRIZZLY_TESTS_PART:-packages}" = packages ]; then
 	install_packages "${build_packages[@]}" chromium-driver python3 iproute2 nftables
+	command -v npm >/dev/null 2>&1 || install_packages nodejs npm ca-certificates
 	fetch_program usr/bin/promtool "$top_dir/build-tools" promtool prometheus
 	fetch_program usr/bin/etcd "$top_dir/build-tools" etcd-server
 	fetch_server haproxy "$top_dir/build-tools"

@@ -21,6 +21,7 @@ import time
 
 sys.path.insert(0, os.path.dirname(os.path.abspath(__file__)))
 import behind  # noqa: E402
+import clients  # noqa: E402
 import federation  # noqa: E402
 import flood  # noqa: E402
 import greedy  # noqa: E402
@@ -523,6 +524,9 @@ class Bench:
                       "%.2f" % behind.middle_of(runs, ratio), "", "", what)
         self.results["snapshot"] = runs
 
+    def clients(self):
+        clients.clients(self, ROWS)
+
     def federation(self):
         federation.federation(self)
 
@@ -555,7 +559,7 @@ class Bench:
     # -- all of it
 
     STANDALONE = ("disk", "store", "pipeline", "catchup", "snapshot", "add-replica", "federation", "flood",
-                  "tools", "greedy", "guarded", "hosts", "large")
+                  "tools", "clients", "greedy", "guarded", "hosts", "large")
     CLUSTERED = ("memory", "reads", "writes", "bulk", "lag", "failover", "restart", "import")
 
     def run(self):

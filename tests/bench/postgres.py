@@ -19,11 +19,15 @@ from cluster import BenchError
 BIN = "/usr/lib/postgresql/15/bin"
 
 
+def is_installed():
+    return os.access(os.path.join(BIN, "initdb"), os.X_OK)
+
+
 class Postgres:
     """Use with `with`; no server runs before start() or start_standby()."""
 
     def __init__(self):
-        if not os.access(os.path.join(BIN, "initdb"), os.X_OK):
+        if not is_installed():
             raise BenchError("PostgreSQL 15 is not installed: scripts/bench.sh --postgres does that")
         self.user = {}
         if os.getuid() == 0:

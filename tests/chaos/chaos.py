@@ -45,7 +45,7 @@ from harness import Context, build_sanitizer  # noqa: E402
 from host_faults import HostBreaker  # noqa: E402
 from hosts import Hosts  # noqa: E402
 
-SETTINGS = {"commit_timeout_ms": 2000,
+SETTINGS = {"commit_timeout_ms": 2000, "query": {"turn_ms": 500},
             "store": {"segment_size_bytes": 1 << 20, "checkpoint_bytes": 4 << 20, "keep_bytes": 8 << 20}}
 DISK_BYTES = 256 << 20
 LINKS = ("ipc", "tcp", "tls")  # what the nodes' records cross

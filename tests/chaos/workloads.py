@@ -4,16 +4,20 @@ Each Worker is a thread with a connection of its own to the endpoint or to some 
 a generator seeded with the run's seed and its number, records them in the history and never repeats a write, unless it
 was refused for certain. What comes out is judged by checks.py, not here.
 """
+import contextlib
 import http.client
 import random
 import threading
 import time
 
 import checks
+from hrana import CLOSE, HranaError, Stream
 
 WRITES = ("write", "cas", "append", "transfer", "insert")
 UNDONE = {"NO_MASTER", "OVERLOADED", "TOO_LARGE"}  # nothing was executed, whatever the message
 UNKNOWN_WORDS = ("may still be", "may have been", "for the answer")
+# The codes with which a fault or another client may end a transaction.
+EXCUSED = UNDONE | {"STREAM_EXPIRED", "SQLITE_BUSY", "NO_QUORUM", "TIMEOUT", "INTERNAL", "REMOTE_ERROR"}
 
 
 class Request:
@@ -21,6 +25,13 @@ class Request:
 
     def __init__(self, f, key, value, body, result, mode="linearizable"):
         self.f, self.key, self.value, self.body, self.result, self.mode = f, key, value, body, result, mode
+
+
+class Transaction:
+    """A write that spans requests. f, value: as in the history; steps(execute) -> what was seen."""
+
+    def __init__(self, f, value, begin, steps):
+        self.f, self.value, self.begin, self.steps = f, value, begin, steps
 
 
 def judge(answer, writes):
@@ -77,7 +88,7 @@ class Worker(threading.Thread):
         while not self.run_state.stopping.is_set():
             time.sleep(self.run_state.options.pause_ms / 1000)
             request = self.workload.make(self)
-            retry = self.attempt(request)
+            retry = self.transact(request) if isinstance(request, Transaction) else self.attempt(request)
             while retry and not self.run_state.stopping.is_set():
                 time.sleep(0.01)
                 retry = self.attempt(request)
@@ -111,6 +122,34 @@ class Worker(threading.Thread):
         outcome, wrong = judge(answer, writes)
         more = {"wrong": answer.text[:300]} if wrong else {}
         return self.finish(n, request, outcome, err="%s %s" % (answer.http, answer.code), **more)
+
+    def transact(self, transaction):
+        """As attempt(). Each statement may go to another node. Only a COMMIT can have an unknown outcome."""
+        run = self.run_state
+        stream, sent = Stream(None, "/v3"), []
+        stream.headers["Grizzly-Timeout-Ms"] = str(4000 * run.slow)
+
+        def execute(sql, *args):
+            stream.client = self.client(run.choose_node(self.dice, "linearizable"))
+            sent.append(sql)
+            return stream.rows(sql, *args)
+
+        n = run.history.invoke(self.process, f=transaction.f, v=transaction.value, mode=transaction.begin)
+        try:
+            execute(transaction.begin)
+            seen = transaction.steps(execute)
+            execute("COMMIT")
+            self.oks += 1
+            return self.finish(n, transaction, "ok", v=seen)
+        except HranaError as e:
+            unknown = any(words in e.message for words in UNKNOWN_WORDS)
+            what = {"err": e.code} if e.code in EXCUSED else {"err": e.code, "wrong": e.message}
+        except (OSError, http.client.HTTPException) as e:
+            unknown, what = True, {"err": type(e).__name__}
+        if stream.baton is not None:
+            with contextlib.suppress(HranaError, OSError, http.client.HTTPException):  # then the stream expires
+                stream.pipeline(CLOSE)
+        return self.finish(n, transaction, "info" if unknown and "COMMIT" in sent else "fail", **what)
 
     def finish(self, n, request, outcome, **what):
         run = self.run_state
@@ -227,7 +266,7 @@ class Append(Workload):
 
 
 class Bank(Workload):
-    """Transfers between accounts, and reads of all of them at once."""
+    """Transfers between accounts, in one request or in several, and reads of all of them at once."""
     name, workers, accounts, opening = "bank", 4, 8, 100
 
     def tables(self):
@@ -243,12 +282,27 @@ class Bank(Workload):
                            lambda w, json: json["rows"], self.read_mode(dice))
         source, target = dice.sample(range(self.accounts), 2)
         t = {"t": worker.unique(), "s": source, "d": target, "a": dice.randint(1, 40)}
-        return Request("transfer", None, (t["t"], source, target, t["a"]), {"statements": [
+        value = (t["t"], source, target, t["a"])
+        if dice.random() < 0.5:
+            begin = "BEGIN " + dice.choice(("IMMEDIATE", "DEFERRED", "CONCURRENT"))
+            return Transaction("transfer", value, begin, lambda execute: self.transfer(execute, *value))
+        return Request("transfer", None, value, {"statements": [
             {"sql": "INSERT INTO transfer SELECT :t, :s, :d, :a WHERE (SELECT balance FROM bank WHERE id = :s) >= :a",
              "params": t},
             {"sql": "UPDATE bank SET balance = balance + CASE id WHEN :s THEN -:a ELSE :a END "
              "WHERE id IN (:s, :d) AND EXISTS (SELECT 1 FROM transfer WHERE id = :t)", "params": t}]},
             lambda w, json: json["results"][0]["rows_affected"])
+
+    @staticmethod
+    def transfer(execute, number, source, target, amount):
+        """The client computes the new balances, so an update that is lost shows in the sum."""
+        balances = dict(execute("SELECT id, balance FROM bank WHERE id IN (?, ?)", source, target))
+        if balances[source] < amount:
+            return 0
+        execute("UPDATE bank SET balance = ? WHERE id = ?", balances[source] - amount, source)
+        execute("UPDATE bank SET balance = ? WHERE id = ?", balances[target] + amount, target)
+        execute("INSERT INTO transfer VALUES (?, ?, ?, ?)", number, source, target, amount)
+        return 1
 
     def final(self, worker):
         pass
