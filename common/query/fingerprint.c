@@ -7,7 +7,9 @@
  */
 #include "common/query/request.h"
 
+#include <endian.h>
 #include <string.h>
+#define XXH_INLINE_ALL /* each parameter takes four short hashes, on the writer's thread */
 #include <xxhash.h>
 
 #include "common/base/buf.h"
@@ -36,13 +38,9 @@ struct chain {
 static void add_bytes(struct chain *c, const void *bytes, size_t len)
 {
 	XXH128_hash_t item = len > 0 ? XXH3_128bits(bytes, len) : (XXH128_hash_t){0, 0};
-	uint8_t block[40];
+	uint64_t block[] = {htole64(c->hash.low64), htole64(c->hash.high64), htole64(item.low64), htole64(item.high64),
+			    htole64(len)};
 
-	store_u64le(block, c->hash.low64);
-	store_u64le(block + 8, c->hash.high64);
-	store_u64le(block + 16, item.low64);
-	store_u64le(block + 24, item.high64);
-	store_u64le(block + 32, len);
 	c->hash = XXH3_128bits(block, sizeof(block));
 }
 
