@@ -2,6 +2,7 @@
 #include "shell/export/copy.h"
 
 #include <errno.h>
+#include <math.h>
 
 #include "common/query/sql_tokens.h"
 #include "shell/output/value_text.h"
@@ -77,6 +78,22 @@ static int bind_value(sqlite3_stmt *stmt, int index, const struct query_value *v
 	return v->type == QUERY_INTEGER ? sqlite3_bind_int64(stmt, index, v->integer) : sqlite3_bind_null(stmt, index);
 }
 
+/* SQLite misreads the last bit of a few reals in their shortest spelling; those get more digits. */
+static void put_literal(struct copy *c, const struct query_value *v)
+{
+	size_t from = c->sql.len;
+
+	value_put_sql(&c->sql, v);
+	if (v->type != QUERY_REAL || !isfinite(v->real) || c->sql.failed)
+		return;
+	sqlite3_bind_text(c->read_real, 1, (const char *)c->sql.data + from, (int)(c->sql.len - from), SQLITE_STATIC);
+	if (sqlite3_step(c->read_real) != SQLITE_ROW || sqlite3_column_double(c->read_real, 0) != v->real) {
+		c->sql.len = from;
+		buf_printf(&c->sql, "%.17e", v->real);
+	}
+	sqlite3_reset(c->read_real);
+}
+
 static bool put_row(void *arg, const struct query_value *values, size_t count)
 {
 	struct copy *c = arg;
@@ -91,7 +108,7 @@ static bool put_row(void *arg, const struct query_value *values, size_t count)
 	}
 	c->sql.len = c->insert_len;
 	for (size_t i = 0; i < count; i++) {
-		value_put_sql(&c->sql, &values[i]);
+		put_literal(c, &values[i]);
 		buf_put_u8(&c->sql, i + 1 < count ? ',' : ')');
 	}
 	return end_sql(c, ";\n") && check_written(c, fputs((const char *)c->sql.data, c->text) >= 0);
@@ -99,6 +116,11 @@ static bool put_row(void *arg, const struct query_value *values, size_t count)
 
 static bool begin(struct copy *c)
 {
+	if (sqlite3_open(":memory:", &c->scratch) != SQLITE_OK ||
+	    sqlite3_prepare_v2(c->scratch, "SELECT CAST(? AS REAL)", -1, &c->read_real, NULL) != SQLITE_OK) {
+		errmsg_set(c->em, DB_NOMEM, "out of memory");
+		return false;
+	}
 	c->has_begun = true;
 	return put_statement(c, "PRAGMA foreign_keys=OFF") && put_statement(c, "BEGIN TRANSACTION");
 }
@@ -108,6 +130,8 @@ static enum db_err finish(struct copy *c)
 	sqlite3_finalize(c->insert);
 	if (c->em->err == DB_OK && c->has_begun)
 		put_statement(c, "COMMIT");
+	sqlite3_finalize(c->read_real);
+	sqlite3_close(c->scratch);
 	buf_fini(&c->steps);
 	buf_fini(&c->sql);
 	return c->em->err;
@@ -201,8 +225,7 @@ enum db_err copy_tables(struct copy *c, char *const *tables, size_t count)
 	if (query == NULL)
 		return errmsg_set(c->em, DB_NOMEM, "out of memory");
 	for (size_t i = 0; i < count; i++)
-		if (remote_integer(c->client, c->em, "SELECT 1 FROM sqlite_schema WHERE tbl_name LIKE %Q", tables[i]) ==
-			0 &&
+		if (strchr(tables[i], '%') == NULL && !remote_exists(c->client, tables[i], c->em) &&
 		    c->em->err == DB_OK)
 			errmsg_set(c->em, DB_NOTFOUND, "no such table: %s", tables[i]);
 	c->schema_version = remote_integer(c->client, c->em, "PRAGMA schema_version");

@@ -26,6 +26,8 @@ struct copy {
 	struct buf sql;       /* the INSERT for it */
 	size_t insert_len;    /* of sql, up to its values */
 	sqlite3_stmt *insert; /* the same, in db */
+	sqlite3 *scratch;
+	sqlite3_stmt *read_real; /* in scratch: what SQLite makes of a number's text */
 };
 
 /* tables: as for copy_steps_query(). DB_BUSY: the schema changed between the two requests. */

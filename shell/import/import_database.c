@@ -90,8 +90,9 @@ static void copy_rows(struct database_job *d, const char *table, const char *sel
 	int rc = sqlite3_prepare_v2(d->file, select, -1, &rows, NULL);
 	struct row_target target = {table, columns, sqlite3_column_count(rows), CONFLICT_STOP};
 
-	for (uint64_t number = 1; rows != NULL && em->err == DB_OK && (rc = sqlite3_step(rows)) == SQLITE_ROW;
-	     number++) {
+	if (rc != SQLITE_OK)
+		fail_reading(d, em);
+	for (uint64_t number = 1; em->err == DB_OK && (rc = sqlite3_step(rows)) == SQLITE_ROW; number++) {
 		if (encode_row(d, rows, table, number, em) != DB_OK)
 			break;
 		if (d->is_checking) {

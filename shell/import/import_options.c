@@ -7,7 +7,7 @@
 
 /* The letters only tell the options apart. */
 #define CSV_OPTIONS  "sKRHNbq"
-#define ROWS_OPTIONS CSV_OPTIONS "tDdac"
+#define ROWS_OPTIONS CSV_OPTIONS "tDdacF"
 
 static const struct option known[] = {
     {"format", required_argument, NULL, 'f'},
@@ -22,6 +22,7 @@ static const struct option known[] = {
     {"decimal", required_argument, NULL, 'd'},
     {"alter", no_argument, NULL, 'a'},
     {"on-conflict", required_argument, NULL, 'c'},
+    {"no-foreign-keys", no_argument, NULL, 'F'},
     {"separator", required_argument, NULL, 's'},
     {"skip", required_argument, NULL, 'K'},
     {"skip-row", required_argument, NULL, 'R'},
@@ -50,6 +51,7 @@ void import_options_print_help(void)
 	     "  --decimal .|,       the decimal mark\n"
 	     "  --alter             add the columns that the table lacks\n"
 	     "  --on-conflict skip|replace   for rows whose key is in the table\n"
+	     "  --no-foreign-keys   do not check them, for rows that refer to later rows\n"
 	     "CSV:\n"
 	     "  --separator CHAR    one character, or tab (default: , ; tab or | by content)\n"
 	     "  --header, --no-header   the first line has the names, or is data\n"
@@ -132,6 +134,7 @@ static void take_flag(struct import_options *o, int letter)
 	o->dry_run |= letter == 'n';
 	o->strict |= letter == 'S';
 	o->restart |= letter == 'r';
+	o->no_foreign_keys |= letter == 'F';
 	o->help |= letter == 'h';
 	o->plan.alter |= letter == 'a';
 	o->plan.header_is_sure = o->csv.header |= letter == 'H';

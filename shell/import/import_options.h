@@ -16,7 +16,7 @@ struct import_options {
 	struct csv_options csv;
 	struct plan_options plan;
 	enum on_conflict on_conflict;
-	bool strict, dry_run, restart, help;
+	bool strict, dry_run, restart, no_foreign_keys, help;
 	const char *csv_option, *rows_option; /* the name of a given option that needs CSV; that needs CSV or JSON */
 };
 

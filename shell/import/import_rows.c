@@ -160,6 +160,8 @@ static void run(struct rows_job *r, struct errmsg *em)
 	prepare_table(r);
 	if (begin_rows(r, em) == DB_OK)
 		check_rows(r, em);
+	if (r->job->options.no_foreign_keys)
+		loader_ignore_foreign_keys(&r->job->loader, em);
 	if (!job_may_write(r->job, em))
 		return;
 	r->records->rewind(r->records, em);

@@ -60,7 +60,7 @@ int64_t remote_integer(struct client *c, struct errmsg *em, const char *fmt, ...
 	va_start(args, fmt);
 	query(c, &(struct result_sink){.row = take_integer, .arg = &value}, em, fmt, args);
 	va_end(args);
-	return em->err == DB_OK ? value : 0;
+	return value;
 }
 
 bool remote_exists(struct client *c, const char *name, struct errmsg *em)

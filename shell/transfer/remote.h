@@ -2,7 +2,7 @@
  * remote.h - requests of import and export to the cluster, with errors as struct errmsg.
  *
  * DB_UNAVAILABLE: no server answers. DB_BUSY: the database changed meanwhile, and starting over may help.
- * Formats are those of sqlite3_mprintf(): %Q for a text, "%w" for a name.
+ * Nothing is sent while em has an error. Formats are those of sqlite3_mprintf(): %Q for a text, "%w" for a name.
  */
 #ifndef GRIZZLY_SHELL_TRANSFER_REMOTE_H
 #define GRIZZLY_SHELL_TRANSFER_REMOTE_H
@@ -15,9 +15,9 @@ enum db_err remote_error(enum shell_status status, const struct query_error *err
 enum shell_status remote_report(const char *subject, const struct errmsg *em);
 
 enum db_err remote_query(struct client *c, const struct result_sink *sink, struct errmsg *em, const char *fmt, ...);
-/* The integer that a query gives; 0 without a row, and after an error. */
+/* The integer that a query gives; 0 without a row. */
 int64_t remote_integer(struct client *c, struct errmsg *em, const char *fmt, ...);
-/* Whether a table, view or index has this name; false after an error. */
+/* Whether a table, view or index has this name. */
 bool remote_exists(struct client *c, const char *name, struct errmsg *em);
 
 /* A copy of a text value, for free(); of another value "". NULL when memory is short. */

@@ -117,7 +117,8 @@ def every_row_once_although_import_and_master_are_killed(c):
     for victim in victims:
         before = counts(c, table)[0]
         path = save(c, "n,v\n" + numbered(before + 5000), "growing.csv")
-        with subprocess.Popen(command(c, "import", path, table), env=c.environment(), stderr=subprocess.PIPE) as process:
+        with subprocess.Popen(command(c, "import", path, table), env=c.environment(),
+                              stderr=subprocess.PIPE) as process:
             c.wait(lambda: counts(c, table)[0] > before, 20, "a batch", 0.005)
             time.sleep(rng.random() * 0.005)
             if victim == "master":
@@ -220,12 +221,14 @@ def a_whole_database_goes_in_and_out(c):
 @scenario(shared=True, cases={name: (name,) for name in ("csv", "tsv", "json", "jsonl.gz", "sql", "db")})
 def an_export_comes_back_equal_from(c, extension):
     table, rng = fresh_name(), random.Random(2)
-    texts = ["", " x ", "007", "5", "1.50", "1,5", "NULL", "n/a", "true", "Inf", "x'00'", 'a"b\r\nc;\t|', "#", "熊", None]
-    reals = [1.0, 1.234, 1e+20, 0.1 + 0.2, -2.5e-10, {"$real": "-inf"}, None]
+    texts = ["", " x ", "007", "5", "1.50", "1,5", "NULL", "n/a", "true", "Inf", "x'00'", 'a"b\r\nc;\t|',
+             "#", "熊", None]
+    reals = [1.0, 1.234, 1e+20, 0.707056753354459, -2.5e-10, {"$real": "-inf"}, None]
     integers, blobs = [0, 2 ** 63 - 1, -2 ** 63], [{"$blob": ""}, {"$blob": "AP8="}]
     c.ok('CREATE TABLE %s("# t" TEXT, r REAL, "2024" INTEGER, b BLOB, "any; thing")' % table)
     c.ok(statements=[{"sql": "INSERT INTO %s VALUES (?, ?, ?, ?, ?)" % table,
-                      "params": [texts[i % len(texts)], reals[i % len(reals)], rng.choice(integers), rng.choice(blobs), v]}
+                      "params": [texts[i % len(texts)], reals[i % len(reals)], rng.choice(integers),
+                                 rng.choice(blobs), v]}
                      for i, v in enumerate(texts + reals + integers + blobs)])
     expected, path = rows_of(c, table), save(c, "old", table + "." + extension)
     grizzly(c, "export", table, "-o", path, says=["exported 27 rows"])

@@ -66,6 +66,7 @@ FILES = {
         reads("sep=;\r\na,x;b\r\np,q;1\r\n", [["p,q", 1]]),
         reads("name\nBo\nx;y\nCy\n", [["Bo"], ["x;y"], ["Cy"]]),
         reads("[id];begin\n1;x, y, z\n", [[1, "x, y, z"]]),
+        stops("Bears\na;b\n1;2\n3;4\nSource: the zoo\n", "--skip"),
         stops("a,b;c\nx,y;z\n", "--separator"), reads("a,b;c\nx,y;z\n", [["x,y", "z"]], options="--separator ;")],
     "json_layouts": [
         reads('{"data":%s}' % JSON, ROWS), reads('{"a":1,"b":"Åse"}', ROWS[:1]),
@@ -93,7 +94,7 @@ FILES = {
         column(["1", "inf", "-Infinity"], [1.0, INF, MINUS_INF]), key(["1", "-Infinity"], [1.0, MINUS_INF])],
     "units_and_totals": [
         stops("a,b\nkg,\n1,x\n2,y\n", "--skip-row 2"), stops(CSV + "Total,\n", "--skip-row 4"),
-        reads(CSV + "Total,\n", ROWS, options="--skip-row 4"),
+        reads(CSV + "Total,\n", ROWS, options="--skip-row 4"), stops("a,b\n-,\n1,x\n", "--skip-row 2"),
         reads("a,b\nx,1\nTotal,1\n", [["x", 1], ["Total", 1]], note="--skip-row 3")],
     "words_among_numbers": [
         stays_text("5 kg", "(5)", "5-", "５", "true", note='column "e"'),
@@ -114,7 +115,8 @@ FILES = {
         column(["192.168.100.200"]), column(["1.5", "2,5", "3.5"], note="TEXT"), key(['"12,5"'], ["12,5"]),
         reads("a;b\n1,5;1.234\n", [[1.5, "1.234"]], note="--decimal"),
         stops("a;b\n1;1,234\n", "line 2", "--decimal", into="a, b REAL")],
-    "booleans": [column(["true", "FALSE", ""], [1, 0, None]), column(["true", "maybe"]), key(["true", "false"], [1, 0])],
+    "booleans": [
+        column(["true", "FALSE", ""], [1, 0, None]), column(["true", "maybe"]), key(["true", "false"], [1, 0])],
     "dates": [
         column(["01/02/2024", "31.01.2024", "2024-01-31T10:00+01:00"]),
         column(["01/02/2024", "31 Jan 2024 5:07 PM"], ["2024-02-01", "2024-01-31 17:07:00"], options="--date v=dmy"),
@@ -143,6 +145,9 @@ FILES = {
         stops("a\n9007199254740993\n", "altered", into="a REAL"), stops('{"a":"x"}', "not a number", into="a REAL"),
         stops("a\n01022024\n", "altered", into="a DATE"), stops("a,b\n1,\n", "NOT NULL", into="a, b NOT NULL"),
         reads("a,b,c\n2024-01-31,TRUE,1.2E+03\n", [["2024-01-31", 1, 1200]], into="a DATE, b BOOLEAN, c INT")],
+    "references_to_missing_rows": [
+        stops("a\n1\n", "line 2", into="a REFERENCES later"),
+        reads("a\n1\n", [[1]], into="a REFERENCES later", options="--no-foreign-keys")],
     "short_and_long_rows": [
         reads("a,b\n1\n2,Bo,,\n", [[1, None], [2, "Bo"]], note="too short"),
         stops('a,b\n1,"x\ny"\n2,Bo,Jr\n', "line 4", "3 fields")],

@@ -23,9 +23,9 @@ def command(c, *words):
     return [os.path.join(c.ctx.build_dir, "grizzly"), "--data-dir", c.data_dir, *words]
 
 
-def grizzly(c, *words, code=0, says=(), stdin=b"", **more):
+def grizzly(c, *words, code=0, says=(), stdin=b""):
     """Checks the exit code, and that stderr has each text of says."""
-    done = subprocess.run(command(c, *words), input=stdin, capture_output=True, env=c.environment(), check=False, **more)
+    done = subprocess.run(command(c, *words), input=stdin, capture_output=True, env=c.environment(), check=False)
     done.stderr = done.stderr.decode(errors="replace")
     assert not any(mark in done.stderr for mark in SANITIZER_MARKS), done.stderr
     assert done.returncode == code and all(text in done.stderr for text in says), (words, done.returncode, done.stderr)
@@ -37,7 +37,8 @@ def rows_of(c, table):
 
 
 def columns_of(c, table):
-    return ", ".join(row[0] for row in c.ok("SELECT rtrim(name || ' ' || type) FROM pragma_table_info(?)", [table])["rows"])
+    rows = c.ok("SELECT name, type FROM pragma_table_info(?)", [table])["rows"]
+    return ", ".join(" ".join(row).rstrip() for row in rows)
 
 
 def assert_same(got, expected):

@@ -10,7 +10,7 @@ void batch_clear(struct batch *b)
 	buf_clear(&b->text);
 	buf_clear(&b->items);
 	buf_clear(&b->insert);
-	b->count = 0;
+	b->count = b->row_count = 0;
 }
 
 void batch_fini(struct batch *b)
@@ -27,6 +27,7 @@ static void add(struct batch *b, const void *text, size_t len, uint64_t line, bo
 	buf_put(&b->text, text, len);
 	buf_put(&b->items, &item, sizeof(item));
 	b->count++;
+	b->row_count += is_row;
 }
 
 void batch_add_statement(struct batch *b, const char *sql, size_t len, uint64_t line)
@@ -36,7 +37,7 @@ void batch_add_statement(struct batch *b, const char *sql, size_t len, uint64_t 
 
 void batch_add_row(struct batch *b, const struct row_target *target, const struct buf *values, uint64_t line)
 {
-	if (b->insert.len == 0) {
+	if (b->row_count == 0) {
 		buf_puts(&b->insert, target->on_conflict == CONFLICT_REPLACE ? "REPLACE INTO " : "INSERT INTO ");
 		sql_put_identifier(&b->insert, target->table, strlen(target->table));
 		buf_printf(&b->insert, "(%s) VALUES ", target->columns);

@@ -26,8 +26,8 @@ struct batch_item {
 /* All zero at first. */
 struct batch {
 	struct buf text, items;
-	size_t count;
-	struct buf insert; /* the INSERT for its rows, up to VALUES */
+	size_t count, row_count; /* of items; of the rows among them */
+	struct buf insert;       /* the INSERT for its rows, up to VALUES */
 	size_t column_count;
 	enum on_conflict on_conflict;
 };

@@ -164,7 +164,7 @@ enum db_err loader_statement(struct loader *l, const char *sql, size_t len, uint
 
 enum db_err loader_begin_rows(struct loader *l, const struct row_target *target, size_t index_count, struct errmsg *em)
 {
-	if (l->batch.insert.len > 0 && flush(l, false, em) != DB_OK)
+	if (l->batch.row_count > 0 && flush(l, false, em) != DB_OK)
 		return em->err;
 	l->target = *target;
 	l->row_cost = 1 + INDEX_COST * index_count;

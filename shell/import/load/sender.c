@@ -18,7 +18,9 @@ static void send_request(struct sender *s, bool one_by_one)
 	batch_put_statements(&s->batch, &s->request, one_by_one);
 	if (!s->request.failed)
 		s->request.data[s->request.len - 1] = ']';
-	s->rows_affected = -1; /* the bookmark is a row, too */
+	if (one_by_one)
+		buf_fini(&s->batch.text); /* not needed again, and a huge row has enough copies */
+	s->rows_affected = -1;            /* the bookmark is a row, too */
 	s->status =
 	    client_query(s->client, &s->request, &(struct result_sink){.end = add_rows_affected, .arg = s}, &s->error);
 }
@@ -26,10 +28,11 @@ static void send_request(struct sender *s, bool one_by_one)
 static void *send_batch(void *arg)
 {
 	struct sender *s = arg;
+	bool has_many_rows = s->batch.row_count > 1;
 
-	send_request(s, false);
+	send_request(s, !has_many_rows);
 	/* The server names the statement that failed: with one for each row, it names the row. */
-	if (s->status == SHELL_FAILED && s->error.statement >= (int)s->opening.count && s->batch.insert.len > 0)
+	if (s->status == SHELL_FAILED && s->error.statement >= (int)s->opening.count && has_many_rows)
 		send_request(s, true);
 	return NULL;
 }

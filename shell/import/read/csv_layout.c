@@ -18,8 +18,9 @@ struct sampled_row {
 struct sample {
 	struct sampled_row rows[SAMPLE_ROWS];
 	size_t count;
-	size_t width; /* the most frequent number of fields above 1; else 1 */
-	size_t score; /* 0: this is not the separator */
+	size_t width;     /* the most frequent number of fields above 1; else 1 */
+	size_t score;     /* 0: this is not the separator */
+	bool is_doubtful; /* the score is 0, although many rows are split */
 };
 
 static struct sampled_row describe(const struct csv_row *row, const char *start)
@@ -57,6 +58,7 @@ static void rate(struct sample *sample)
 		sample->score = 0;
 		sample->width = 1;
 	}
+	sample->is_doubtful = sample->score == 0 && split >= 2 && split * 5 >= sample->count;
 }
 
 static void take_sample(struct sample *sample, const struct csv_options *o, const struct text_stream *s,
@@ -80,11 +82,14 @@ static enum db_err find_separator(struct csv_options *o, const struct text_strea
 	static const char separators[] = ",;\t|";
 	static const char *const names[] = {"','", "';'", "tab", "'|'"};
 	size_t best = 0, rival = 0, best_score = 0;
+	const char *doubtful = NULL;
 	struct sample sample;
 
 	for (size_t i = 0; separators[i] != '\0'; i++) {
 		o->separator = separators[i];
 		take_sample(&sample, o, s, row);
+		if (sample.is_doubtful)
+			doubtful = names[i];
 		if (sample.score > best_score) {
 			best_score = sample.score;
 			best = rival = i;
@@ -93,6 +98,11 @@ static enum db_err find_separator(struct csv_options *o, const struct text_strea
 		}
 	}
 	o->separator = separators[best];
+	if (best_score == 0 && doubtful != NULL)
+		return stop_at_line(em, s->line,
+				    "only some lines have %s; use --skip N for lines above the table, "
+				    "or for a single column a --separator that it lacks",
+				    doubtful);
 	if (rival != best)
 		return stop_at_line(em, s->line, "the separator may be %s or %s; choose one with --separator",
 				    names[best], names[rival]);

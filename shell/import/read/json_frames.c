@@ -187,11 +187,12 @@ enum db_err json_frames_open(struct json_frames *f, struct text_stream *s, bool 
 enum db_err json_frames_rewind(struct json_frames *f, struct errmsg *em)
 {
 	struct text_stream *s = f->stream;
-	char key[EXAMPLE_SIZE];
 
 	if (text_stream_rewind(s, em) != DB_OK)
 		return em->err;
 	if (f->layout == LAYOUT_WRAPPED && peek(s, em) == '{') {
+		char key[EXAMPLE_SIZE];
+
 		s->p++;
 		for (size_t i = 0; next_member(s, i == 0, 1, key, em) && i < f->member; i++)
 			skip_member(s, em);

@@ -18,8 +18,7 @@ struct json_records {
 	struct json_frames frames;
 	struct hsearch_data columns; /* from a key to its cell */
 	struct json_reader reader;   /* of the current row; it holds the strings */
-	struct buf scratch;
-	struct buf nested; /* the row's arrays and objects without white space */
+	struct buf nested;           /* the row's arrays and objects without white space */
 };
 
 static bool is_wide_number(const char *text, size_t len)
@@ -152,13 +151,15 @@ static enum db_err parse_masked_row(struct json_records *j, const char *row, siz
 {
 	const struct json_error *error = &j->reader.error;
 	const char *hint = "";
+	struct buf masked = {0};
 
-	buf_clear(&j->scratch);
-	buf_put(&j->scratch, row, len);
-	if (j->scratch.failed)
+	buf_put(&masked, row, len);
+	if (masked.failed)
 		return errmsg_set(em, DB_NOMEM, "out of memory");
-	mask_wide_numbers((char *)j->scratch.data, (char *)j->scratch.data + len);
-	if (parse_row(j, row, j->scratch.data, len, em) != DB_OK || error->err == DB_OK)
+	mask_wide_numbers((char *)masked.data, (char *)masked.data + len);
+	parse_row(j, row, masked.data, len, em);
+	buf_fini(&masked);
+	if (em->err != DB_OK || error->err == DB_OK)
 		return em->err;
 	if (strstr(error->text, "found '}'") != NULL || strstr(error->text, "found ']'") != NULL)
 		hint = "; remove a trailing comma";
@@ -192,7 +193,6 @@ static void json_records_free(struct records *r)
 
 	hdestroy_r(&j->columns);
 	json_reader_fini(&j->reader);
-	buf_fini(&j->scratch);
 	buf_fini(&j->nested);
 	free(j);
 }

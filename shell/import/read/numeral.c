@@ -128,7 +128,7 @@ bool numeral_parse(struct numeral *n, const char *text, size_t len, char mark)
 {
 	struct cursor c = {text, text + len, n->json};
 
-	if (len == 0 || len > NUMERAL_LEN_MAX)
+	if (len == 0 || len > NUMERAL_LEN_MAX || (text[0] >= 'A' && text[0] <= 'z'))
 		return false;
 	memset(n, 0, offsetof(struct numeral, json));
 	n->is_whole = true;
@@ -163,31 +163,33 @@ bool numeral_is_inf(const char *text, size_t len)
 	return (len == 3 && memcmp(text, "Inf", 3) == 0) || (len == 4 && memcmp(text, "-Inf", 4) == 0);
 }
 
-/* list: words in lower case, each between blanks. */
-static bool is_listed(const char *list, const char *word)
+/* words: in lower case, up to a NULL. */
+static bool is_listed(const char *const *words, const char *word)
 {
-	return strstr(list, word) != NULL;
+	while (*words != NULL && (**words != *word || strcmp(*words, word) != 0))
+		words++;
+	return *words != NULL;
 }
 
 enum numeral_word numeral_word(const char *text, size_t len)
 {
-	char word[sizeof(" +infinity ")] = " ";
+	static const char *const booleans[] = {"true", "false", NULL};
+	static const char *const infinities[] = {"inf", "+inf", "-inf", "infinity", "+infinity", "-infinity", NULL};
+	static const char *const missing[] = {"n/a",     "na",      "n.a.",  "<na>",   "null",   "none",   "nan",
+					      "-nan",    "\\n",     "-",     "--",     "\u2013", "\u2014", "#n/a",
+					      "#div/0!", "#value!", "#ref!", "#name?", "#num!",  "#null!", NULL};
+	char word[sizeof("+infinity")] = "";
 
-	if (len == 0 || len > sizeof(word) - 3)
+	if (len >= sizeof(word))
 		return WORD_OTHER;
 	for (size_t i = 0; i < len; i++) {
-		if (text[i] == ' ' || text[i] == '\0')
+		if ((uint8_t)text[i] <= ' ')
 			return WORD_OTHER;
-		word[i + 1] = text[i] >= 'A' && text[i] <= 'Z' ? (char)(text[i] | 0x20) : text[i];
+		word[i] = text[i] >= 'A' && text[i] <= 'Z' ? (char)(text[i] | 0x20) : text[i];
 	}
-	word[len + 1] = ' ';
-	if (is_listed(" true false ", word))
-		return word[1] == 't' ? WORD_TRUE : WORD_FALSE;
-	if (is_listed(" inf +inf -inf infinity +infinity -infinity ", word))
-		return word[1] == '-' ? WORD_MINUS_INFINITY : WORD_INFINITY;
-	if (is_listed(" n/a na n.a. <na> null none nan -nan \\n - -- \u2013 \u2014 "
-		      "#n/a #div/0! #value! #ref! #name? #num! #null! ",
-		      word))
-		return WORD_MISSING;
-	return WORD_OTHER;
+	if (is_listed(booleans, word))
+		return word[0] == 't' ? WORD_TRUE : WORD_FALSE;
+	if (is_listed(infinities, word))
+		return word[0] == '-' ? WORD_MINUS_INFINITY : WORD_INFINITY;
+	return is_listed(missing, word) ? WORD_MISSING : WORD_OTHER;
 }

@@ -72,8 +72,7 @@ static const char *put_word(struct buf *out, const struct cell *cell, const stru
 /* Whether a numeral with an exponent is an integer that a double holds exactly, as 1.2E+03 is. */
 static bool is_exact_integer(const struct numeral *n)
 {
-	return strchr(n->json, 'e') != NULL && n->value > -0x1p53 && n->value < 0x1p53 &&
-	       n->value == (double)(int64_t)n->value;
+	return strchr(n->json, 'e') != NULL && fabs(n->value) < 0x1p53 && n->value == (double)(int64_t)n->value;
 }
 
 static const char *put_number(struct buf *out, const struct cell *cell, const struct conversion *how)

@@ -105,7 +105,7 @@ static bool append_time(char out[DATE_SIZE], const char *p)
 static bool count_to_iso(char out[DATE_SIZE], const char *p, enum date_form form)
 {
 	int64_t sign = *p == '-' ? -1 : 1, whole, ms;
-	double fraction = 0, scale = 1;
+	double fraction = 0;
 	time_t seconds;
 	struct tm moment;
 	size_t len;
@@ -113,8 +113,8 @@ static bool count_to_iso(char out[DATE_SIZE], const char *p, enum date_form form
 	p += sign < 0;
 	whole = take_number(&p, 1, form == DATE_SERIAL ? 7 : 15);
 	if (*p == '.' || *p == ',')
-		for (p++; *p >= '0' && *p <= '9'; p++)
-			fraction += (*p - '0') / (scale *= 10);
+		for (double scale = 10; *++p >= '0' && *p <= '9'; scale *= 10)
+			fraction += (*p - '0') / scale;
 	if (whole < 0 || *p != '\0' || (form == DATE_SERIAL && sign * whole < SERIAL_MIN))
 		return false;
 	if (form == DATE_SERIAL)

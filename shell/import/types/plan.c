@@ -91,6 +91,11 @@ static enum db_err check_header(const struct plan *p, struct errmsg *em)
 				    "%zu columns have no name; use --skip %" PRIu64
 				    " if the names are in the next line, --header if these are the names",
 				    unnamed, line);
+	if (p->survey->begins_with_dashes)
+		return stop_at_line(em, p->survey->first_line,
+				    "the row below the names has only dashes; use --skip-row %" PRIu64
+				    " if it is a rule or a row of units, else --header",
+				    p->survey->first_line);
 	return DB_OK;
 }
 
@@ -214,7 +219,6 @@ enum db_err plan_put_row(const struct plan *p, struct buf *out, struct errmsg *e
 	for (size_t i = 0; i < p->column_count; i++) {
 		const struct planned_column *c = &p->columns[i];
 		const struct cell *cell = &p->records->cells[i];
-		char example[EXAMPLE_SIZE];
 		const char *refusal;
 
 		if (c->is_left_out)
@@ -222,7 +226,7 @@ enum db_err plan_put_row(const struct plan *p, struct buf *out, struct errmsg *e
 		refusal = convert_cell(out, cell, &c->conversion);
 		if (refusal != NULL)
 			return stop_at_line(em, p->records->line, "column \"%.100s\" (%s): \"%s\" %s", c->name, c->type,
-					    notes_example(example, cell->text, cell->len), refusal);
+					    notes_example((char[EXAMPLE_SIZE]){0}, cell->text, cell->len), refusal);
 		buf_put_u8(out, ',');
 	}
 	if (out->failed)

@@ -90,6 +90,15 @@ static bool is_total(const struct cell *cell)
 	return false;
 }
 
+static bool has_only_dashes(const struct records *r)
+{
+	for (size_t i = 0; i < r->column_count; i++)
+		for (size_t at = 0; at < r->cells[i].len; at++)
+			if (r->cells[i].text[at] != '-' || r->cells[i].kind != CELL_BARE)
+				return false;
+	return true;
+}
+
 void survey_add_row(struct survey *s, const struct records *r)
 {
 	const struct cell *first = NULL;
@@ -102,6 +111,8 @@ void survey_add_row(struct survey *s, const struct records *r)
 		if (first == NULL && r->cells[i].len > 0)
 			first = &r->cells[i];
 	}
+	if (s->rows == 1)
+		s->begins_with_dashes = r->column_count > 1 && first != NULL && has_only_dashes(r);
 	s->total_row.count = 0;
 	count_if(r->separator != 0 && first != NULL && is_total(first), &s->total_row, first, r->line);
 }
