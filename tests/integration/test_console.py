@@ -7,7 +7,9 @@ import urllib.parse
 
 import browser
 from browser import CONTROL, ENTER, ESCAPE, Browser
+from cluster import Skip
 from harness import scenario
+from test_clients import provide_clients
 
 SETTINGS = {"logging": {"slow_query_ms": 1}, "heartbeat": {"misses": 100, "stall_ms": 30000}}
 MARKUP = "<img src=x onerror=alert(1)>"
@@ -192,6 +194,11 @@ def open_without_a_master(c, b):
 def every_page_works_in_chromium(c):
     if not browser.is_installed():
         c.ctx.skip("chromium-driver is not installed")
+    try:
+        provide_clients(c.ctx)
+        assert pathlib.Path(c.ctx.directory, AXE).exists()
+    except Skip as reason:
+        c.ctx.note("without axe-core: %s" % reason)
     with Browser(c.environment(), 30 * c.ctx.patience) as b:
         for step in (sign_in, browse_tables, query_and_save, watch_a_failover, lose_the_login, diagnose_faults,
                      try_another_origin, open_without_a_master):
