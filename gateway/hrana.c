@@ -44,6 +44,7 @@ static struct hrana *hrana_create(struct http_request *http)
 	req->query = query;
 	req->hrana = h;
 	query->role = front_role_of(http);
+	query->cancelled = http_request_header(http, CANCEL_HEADER) != NULL ? http_request_gone(http) : NULL;
 	query->statements = h->samples;
 	snprintf(query->trace_id, sizeof(query->trace_id), "%s", http_request_id(http));
 	h->req = req;
@@ -108,6 +109,7 @@ static void begin_run(struct hrana *h)
 					    .all_concurrent = h->all_concurrent,
 					    .limits = {.ops_max = config->query.inline_ops,
 						       .deadline_ms = h->req->deadline_ms,
+						       .cancelled = query->cancelled,
 						       .result_rows_max = config->query.result_rows_max,
 						       .result_bytes_max = config->query.result_bytes_max}};
 	size_t i;

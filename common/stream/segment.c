@@ -225,9 +225,11 @@ static bool enter(struct segment *g)
 
 	g->has_entered = true;
 	if (run->stream->temporaries.len > 0 &&
-	    temporaries_restore(c, &run->stream->temporaries, &run->error) != QUERY_OK)
-		end = EXECUTION_FATAL;
-	else if (run->at.state.txn != TXN_NONE)
+	    temporaries_restore(c, &run->stream->temporaries, &run->error) != QUERY_OK) {
+		end_segment(g, PLACE_FAILED);
+		return false;
+	}
+	if (run->at.state.txn != TXN_NONE)
 		end = txn_log_replay(g->log, &g->on, is_on_writer(g) ? REPLAY_ALL : REPLAY_EFFECTS, &run->error);
 	else if (conn_state_set(c, &run->at.state.conn, &run->error) == QUERY_OK)
 		end = EXECUTION_DONE;

@@ -56,11 +56,15 @@ static void close_text(struct stored_sql *s, int32_t id)
 	s->bytes -= t->len;
 }
 
-static void look_up(struct stored_sql *s, struct step *step)
+static void look_up(struct stored_sql *s, struct step *step, size_t *used_bytes)
 {
 	const struct stored_text *t = *find(s, step->sql_id);
 
 	step->refusal = t == NULL ? "no SQL is stored under this sql_id" : NULL;
+	if (t != NULL && (*used_bytes += t->len) > STORED_SQL_USED_BYTES_MAX) {
+		step->refusal = "the request refers to too much stored SQL; split it";
+		t = NULL;
+	}
 	step->statement.sql = t == NULL ? "" : t->sql;
 	step->statement.sql_len = t == NULL ? 0 : t->len;
 	if (t != NULL)
@@ -69,7 +73,7 @@ static void look_up(struct stored_sql *s, struct step *step)
 
 void stored_sql_apply(struct stored_sql *s, struct pipeline *p)
 {
-	size_t i;
+	size_t i, used_bytes = 0;
 
 	for (i = 0; i < p->step_count; i++) {
 		struct step *step = &p->steps[i];
@@ -79,7 +83,7 @@ void stored_sql_apply(struct stored_sql *s, struct pipeline *p)
 		else if (step->kind == STEP_CLOSE_SQL)
 			close_text(s, step->sql_id);
 		else if (step->has_sql_id)
-			look_up(s, step);
+			look_up(s, step, &used_bytes);
 	}
 }
 

@@ -8,8 +8,9 @@
 
 #include "common/stream/pipeline.h"
 
-#define STORED_SQL_COUNT_MAX 256
-#define STORED_SQL_BYTES_MAX ((size_t)16 << 20)
+#define STORED_SQL_COUNT_MAX      256
+#define STORED_SQL_BYTES_MAX      ((size_t)16 << 20)
+#define STORED_SQL_USED_BYTES_MAX ((size_t)64 << 20) /* by the steps of one pipeline together */
 
 struct stored_text;
 

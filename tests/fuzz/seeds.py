@@ -5,6 +5,7 @@ The corpora in the tree have grown from these; scripts/fuzz.sh mixes them in aga
 format has changed does not begin from noise. Each target's own comment says what its inputs mean.
 """
 
+import json
 import os
 import random
 import struct
@@ -321,7 +322,29 @@ def files():
             yield "copy%x_%d" % (how, at), bytes([6, how & 9]) + bytes(3) + struct.pack("<HBB", at, 0, 4) + b"\1\xff\x80\7"
 
 
-TARGETS = {"cluster": cluster, "federation": federation, "files": files, "http": http, "json": json_texts, "pipeline": pipeline, "request": request, "rows": rows, "sql": sql,
+def hrana():
+    work = ("SELECT *, random() FROM t\nSAVEPOINT s|INSERT INTO u VALUES (5)\nCOMMIT\nROLLBACK TO s|RELEASE s\n",
+            "UPDATE t SET b = randomblob(3)|INSERT OR ROLLBACK INTO t VALUES (1, 1)\nSELECT 1|ROLLBACK\n",
+            "PRAGMA foreign_keys=off\nCREATE TEMP TABLE x AS SELECT * FROM t\nEND|VACUUM\nBEGIN\nSELECT * FROM x\n")
+    for i, begin in enumerate(("BEGIN", "BEGIN IMMEDIATE", "BEGIN CONCURRENT", "BEGIN READONLY", "DELETE FROM u")):
+        for k, lines in enumerate(work):
+            yield "sql%d_%d" % (i, k), (begin + "\n|"[k % 2] + lines + "COMMIT\n").encode()
+    args = [{"type": "integer", "value": "7"}, {"type": "blob", "base64": "AP8"}, {"type": "float", "value": 1.5}]
+    named = [{"name": "a", "value": {"type": "text", "value": "x"}}]
+    either = {"type": "or", "conds": [{"type": "not", "cond": {"type": "error", "step": 1}}, {"type": "is_autocommit"}]}
+    for i, table in enumerate(("t", "h:1@t")):
+        batch = {"steps": [{"stmt": {"sql": "BEGIN"}}, {"stmt": {"sql_id": 1, "args": args}},
+                           {"stmt": {"sql": "DELETE FROM t WHERE b = :a", "named_args": named, "want_rows": False}},
+                           {"stmt": {"sql": "COMMIT"}, "condition": either}]}
+        first = [{"type": "store_sql", "sql_id": 1, "sql": "SELECT ?, ?, ? FROM " + table},
+                 {"type": "describe", "sql_id": 1}, {"type": "batch", "batch": batch}]
+        last = [{"type": "sequence", "sql": "BEGIN; CREATE TRIGGER g DELETE ON t BEGIN SELECT 1; END; DELETE FROM t"},
+                {"type": "close_sql", "sql_id": 1}, {"type": "get_autocommit"}, {"type": "close"}]
+        bodies = {"baton": None, "requests": first}, {"batch": batch}, {"requests": last}
+        yield "json%d" % i, ("%s\n!%s\n%s\n" % tuple(map(json.dumps, bodies))).encode()
+
+
+TARGETS = {"cluster": cluster, "federation": federation, "files": files, "hrana": hrana, "http": http, "json": json_texts, "pipeline": pipeline, "request": request, "rows": rows, "sql": sql,
            "stream": stream, "wal": wal, "wire": wire}
 
 

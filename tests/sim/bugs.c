@@ -21,6 +21,8 @@ static const struct {
     [BUG_COUNT_NEW_MEMBERS] = {"count-new-members", "a master counts by the new voters only during a change"},
     [BUG_ELECT_NEW_MEMBERS] = {"elect-new-members", "an election asks the new voters only during a change"},
     [BUG_CHANGE_NOT_AWAITED] = {"change-not-awaited", "a change goes on before its versions are committed"},
+    [BUG_UNGUARDED_TURN] = {"unguarded-turn", "single writes change what the holder of the write turn has read"},
+    [BUG_STREAM_OUTLIVES_TERM] = {"stream-outlives-term", "an open transaction goes on with the next master"},
     [BUG_NO_LEASE] = {"no-lease", "a replica promises a new term while it hears its master"},
     [BUG_RESTART_FORGETS] = {"restart-forgets", "a replica promises right after its start"},
     [BUG_LOOKS_DEAD] = {"looks-dead", "replicas are released from a master that is only silent"},
@@ -70,6 +72,11 @@ uint64_t bug_first_seed(enum bug bug)
 	};
 
 	return seeds[bug];
+}
+
+bool bug_needs_transfers(enum bug bug)
+{
+	return bug == BUG_UNGUARDED_TURN || bug == BUG_STREAM_OUTLIVES_TERM;
 }
 
 bool bug_needs_hosts(enum bug bug)

@@ -24,6 +24,8 @@ enum bug {
 	BUG_COUNT_NEW_MEMBERS,
 	BUG_ELECT_NEW_MEMBERS,
 	BUG_CHANGE_NOT_AWAITED,
+	BUG_UNGUARDED_TURN,
+	BUG_STREAM_OUTLIVES_TERM,
 	/* from here on: in clusters over several hosts */
 	BUG_NO_LEASE,
 	BUG_RESTART_FORGETS,
@@ -52,6 +54,7 @@ void bug_plant(enum bug bug); /* BUG_NONE: none */
 const char *bug_name(enum bug bug);
 const char *bug_text(enum bug bug);
 bool bug_needs_hosts(enum bug bug);
+bool bug_needs_transfers(enum bug bug);
 /* Where the test suite begins its search. For bugs that few schedules show, it is a seed that once did. */
 uint64_t bug_first_seed(enum bug bug);
 /* BUG_NONE: there is no such name. */

@@ -48,6 +48,7 @@ void client_begin(struct world *w, uint32_t c)
 	}
 	client->operation = ++w->last_operation;
 	client->is_write = rng_below(&w->rng, 10) < 6;
+	transfers_draw(w, client);
 	client->floor_lsn = w->checker.acked_lsn > w->checker.read_lsn ? w->checker.acked_lsn : w->checker.read_lsn;
 	client->arrived_us = 0;
 	client->node = target;
@@ -83,6 +84,8 @@ void client_on_request(struct node *n, const struct event *ev)
 		forward(n, ev, client);
 	} else if (!n->master.ready || client->arrived_us >= lease_until_us(&n->master.lease)) {
 		node_later(n, EV_REQUEST, RETRY_US * n->world->host_count, ev->a, ev->b);
+	} else if (client->transfer.is_wanted) {
+		transfers_on_request(n, &(struct job){(uint32_t)ev->a, ev->b});
 	} else if (client->is_write) {
 		master_submit(n, (struct job){(uint32_t)ev->a, ev->b});
 	} else {

@@ -314,7 +314,7 @@ static void seal(struct node *n)
 	struct master_role *m = &n->master;
 	struct batch *b = &m->batches[m->batch_count];
 	uint64_t value = m->members_queued ? SIM_MEMBERS_VALUE | check_members(n->world, &m->versions.written)
-					   : ++n->world->last_value;
+					   : transfers_next_value(n);
 	struct errmsg em = {0};
 
 	if (!node_disk_op(n))
@@ -349,12 +349,33 @@ static void run_writer(struct node *n)
 {
 	struct master_role *m = &n->master;
 
-	if (n->dying || m->draining || (m->queue_count == 0 && !m->members_queued) ||
+	if (transfers_judge(n) || n->dying || m->draining || (m->queue_count == 0 && !m->members_queued) ||
 	    m->batch_count >= PIPELINE_DEPTH || n->disk.last.lsn + 1 >= SIM_LSN_MAX)
 		return;
 	seal(n);
 	start_sync(n);
 	send_all(n);
+}
+
+bool master_seal_now(struct node *n, struct job job)
+{
+	struct master_role *m = &n->master;
+	bool members_queued = m->members_queued;
+
+	if (m->queue_count == SIM_QUEUE_MAX || m->batch_count == SIM_BATCHES_MAX || n->disk.last.lsn + 1 >= SIM_LSN_MAX)
+		return false;
+	m->queue[m->queue_count++] = job;
+	m->members_queued = false; /* they come next */
+	seal(n);
+	m->members_queued = members_queued;
+	start_sync(n);
+	send_all(n);
+	return true;
+}
+
+bool master_is_stalled(const struct node *n)
+{
+	return n->master.batch_count > 0 && n->world->now_us - n->master.batches[0].sealed_us >= COMMIT_TIMEOUT_US;
 }
 
 void master_submit(struct node *n, struct job job)
@@ -378,7 +399,7 @@ void master_set_draining(struct node *n, bool draining)
 
 bool master_is_drained(const struct node *n)
 {
-	return n->master.draining && n->master.batch_count == 0;
+	return n->master.draining && n->master.batch_count == 0 && n->master.bank.turn.holder == 0;
 }
 
 void master_on_synced(struct node *n, const struct event *ev)
@@ -411,7 +432,9 @@ void master_on_sweep(struct node *n, const struct event *ev)
 	node_later(n, EV_SWEEP, SWEEP_US, 0, m->term);
 	if (m->draining && n->knows_hosts && n->world->now_us - m->drained_us >= DRAIN_US)
 		master_set_draining(n, false);
-	if (m->batch_count == 0 || n->world->now_us - m->batches[0].sealed_us < COMMIT_TIMEOUT_US)
+	if (n->world->has_transfers)
+		run_writer(n); /* a turn may have expired */
+	if (!master_is_stalled(n))
 		return;
 	for (i = 0; i < m->batch_count; i++) {
 		answer_batch(n, &m->batches[i], OUTCOME_UNKNOWN);

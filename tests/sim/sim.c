@@ -83,6 +83,8 @@ static bool find_bug(struct world *w, enum bug bug, uint64_t seed_base, uint64_t
 	double used = 0;
 	uint64_t count = 0;
 
+	if (bug_needs_transfers(bug) && seed_base < SIM_TRANSFER_SEEDS)
+		seed_base += SIM_TRANSFER_SEEDS;
 	bug_plant(bug);
 	while (used < (double)seconds && seconds_of(CLOCK_MONOTONIC) < late && !stopped) {
 		bool kept = run_one(w, seed_base + count++, bug_needs_hosts(bug), false);
@@ -184,18 +186,22 @@ static int run_many(struct world *w, const struct options *o)
 #define CHECK_PLANTS  true
 #endif
 
+#define CHECK_TRANSFERS 200
+
 /* What the test suite runs: the seeds that once failed, fresh ones on one host, and from seeds that do not change
- * schedules over hosts and the planted bugs. */
+ * schedules over hosts, schedules with transfers, and the planted bugs. */
 static int check(struct world *w, const struct options *o)
 {
 	const struct options fresh = {.seed_base = o->seed_base, .seconds = CHECK_SECONDS};
 	const struct options hosts = {.seed_base = 1, .schedules = CHECK_HOSTS, .hosts = true};
+	const struct options transfers = {.seed_base = SIM_TRANSFER_SEEDS, .schedules = CHECK_TRANSFERS};
 	const struct options plants = {.check = o->check, .seconds = 60};
-	int total = CHECK_PLANTS ? 4 : 3, failed = run_regressions(w, o->check);
+	int total = CHECK_PLANTS ? 5 : 4, failed = run_regressions(w, o->check);
 
 	fflush(stdout);
 	failed += run_many(w, &fresh);
 	failed += run_many(w, &hosts);
+	failed += run_many(w, &transfers);
 	fflush(stdout);
 	if (CHECK_PLANTS)
 		failed += find_bugs(w, &plants);

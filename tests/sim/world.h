@@ -30,6 +30,7 @@
 #include "supervisor/cluster/cluster.h"
 #include "tests/sim/disk.h"
 #include "tests/sim/rng.h"
+#include "tests/sim/transfers.h"
 
 #define SIM_NODES_MAX    7
 #define SIM_HOSTS_MAX    5
@@ -170,6 +171,7 @@ struct master_role {
 	bool ready, draining;
 	uint64_t drained_us; /* the last DRAIN */
 	struct lease lease;
+	struct bank bank;
 	bool sends_clocks;
 	bool settled; /* it counts as after the commit of the members in force */
 	struct commit *commit;
@@ -301,6 +303,7 @@ struct coordinator {
 struct client {
 	uint64_t operation; /* under way; 0: none */
 	bool is_write;
+	struct transfer transfer;
 	uint64_t floor_lsn;     /* a linearizable read must see so much */
 	uint32_t node, process; /* that has it */
 	uint64_t arrived_us;    /* there, by that node's clock; 0: not yet */
@@ -373,6 +376,7 @@ struct world {
 	struct cluster_actions *actions; /* of the supervisor's step under way: large */
 	struct client clients[SIM_CLIENTS_MAX];
 	unsigned client_count;
+	bool has_transfers;
 	uint64_t think_max_us;
 	uint64_t last_operation, last_value;
 	uint32_t last_pid;
@@ -481,6 +485,8 @@ enum db_err master_set_members(struct node *n, const struct members *members, st
 void master_stop(struct node *n);
 void master_on_message(struct node *n, const struct wire_msg *msg);
 void master_submit(struct node *n, struct job job);
+bool master_seal_now(struct node *n, struct job job); /* with those that wait; false: there is no room now */
+bool master_is_stalled(const struct node *n);
 void master_set_draining(struct node *n, bool draining);
 bool master_is_drained(const struct node *n);
 void master_on_synced(struct node *n, const struct event *ev);

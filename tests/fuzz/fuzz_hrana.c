@@ -1,0 +1,209 @@
+/*
+ * fuzz_hrana.c - pipelines and cursors of libSQL's protocol, parsed and run on one stream over a real store.
+ *
+ * Each line of the input is a request: a JSON body, after a '!' that of a cursor; or else SQL, which becomes one
+ * `execute` for each part between two '|'. Nothing is committed. Every run ends; a pipeline's answer is JSON with one
+ * result for each request; connections are left without a transaction or a setting of the stream.
+ */
+#include <stdlib.h>
+#include <string.h>
+
+#include "common/base/clock.h"
+#include "common/base/json.h"
+#include "common/stream/as_query.h"
+#include "tests/fuzz/fuzz.h"
+
+#define DEADLINE_MS  100
+#define SEGMENTS_MAX 100000
+
+static struct store *store;
+static struct store_holds *holds;
+static struct query_conn *reader, *private, *writer;
+static struct txn_log turn_log;
+static bool is_exclusive;
+
+static struct query_conn *open_conn(enum db_err (*open_db)(struct store *, sqlite3 **, struct errmsg *))
+{
+	const struct query_conn_options options = {.node_id = "node1", .result_bytes_max = 1 << 20};
+	struct errmsg em = {0};
+	struct query_conn *c;
+	sqlite3 *db;
+
+	FUZZ_CHECK(open_db(store, &db, &em) == DB_OK && query_conn_create(&c, db, &options, &em) == DB_OK);
+	return c;
+}
+
+static void close_all(void)
+{
+	query_conn_free(reader);
+	query_conn_free(private);
+	query_conn_free(writer);
+	store_holds_free(holds);
+	store_close(store);
+}
+
+static void open_all(void)
+{
+	char dir[FUZZ_PATH_MAX];
+	const struct store_options options = {.dir = dir, .segment_size_bytes = 4u << 20};
+	struct errmsg em = {0};
+
+	fuzz_path(dir, "store");
+	FUZZ_CHECK(store_init_sqlite(&em) == DB_OK && store_open(&store, &options, &em) == DB_OK);
+	store_set_term(store, 1);
+	writer = open_conn(store_open_writer);
+	FUZZ_CHECK(conn_run(writer, "CREATE TABLE t(a INTEGER PRIMARY KEY, b UNIQUE); INSERT INTO t VALUES (1, 1);"
+				    "CREATE TABLE u(a REFERENCES t DEFERRABLE INITIALLY DEFERRED)") == SQLITE_OK);
+	FUZZ_CHECK(store_sync(store, NULL, &em) == DB_OK);
+	store_set_committed(store, store_tip_lsn(store));
+	reader = open_conn(store_open_reader);
+	private = open_conn(store_open_trial);
+	holds = store_holds_create(store);
+	FUZZ_CHECK(holds != NULL && atexit(close_all) == 0);
+}
+
+static void check_clean(const struct query_conn *c)
+{
+	FUZZ_CHECK(!conn_in_transaction(c) && c->scope.depth == 0 && !c->scope.temporary);
+	FUZZ_CHECK(memchr(c->scope.switched, true, sizeof(c->scope.switched)) == NULL);
+}
+
+static void leave_turn(bool keeps_log)
+{
+	query_batch_rollback(writer);
+	conn_state_reset(writer);
+	is_exclusive = false;
+	if (!keeps_log)
+		txn_log_clear(&turn_log);
+}
+
+static void run_on_writer(struct stream_run *run)
+{
+	struct query_error error;
+	struct errmsg em = {0};
+	enum turn_need need;
+	bool lost;
+
+	FUZZ_CHECK(is_exclusive || query_batch_begin(writer, &em) == DB_OK);
+	if (run->next == PLACE_BATCH) {
+		FUZZ_CHECK(!is_exclusive && turn_log.first == NULL);
+		stream_run_write(run, writer, &error, &lost);
+		query_batch_rollback(writer);
+		check_clean(writer);
+		return;
+	}
+	need = stream_run_in_turn(run, writer, &turn_log, is_exclusive);
+	is_exclusive = need == TURN_NEEDS_CONNECTION;
+	if (!is_exclusive)
+		leave_turn(need == TURN_NEEDS_LOG);
+}
+
+static void run_as_query(struct stream_run *run)
+{
+	static const char answer[] =
+	    "{\"status\":\"ok\",\"columns\":[\"a\"],\"types\":[\"\"],\"rows\":[[1],[\"x\"]],\"row_count\":2}\n";
+	struct as_query q;
+
+	as_query_begin(&q, run, reader, DEADLINE_MS);
+	answer_reader_feed(&q.reader, answer, strlen(answer));
+	as_query_end(&q, true);
+}
+
+static void run_to_end(struct stream_run *run)
+{
+	const struct query_sink never_full = {.chunk_bytes = SIZE_MAX};
+	unsigned segments = 0;
+
+	while (run->next != PLACE_DONE && run->next != PLACE_FAILED) {
+		FUZZ_CHECK(++segments < SEGMENTS_MAX);
+		if (run->next == PLACE_BATCH || run->next == PLACE_TURN)
+			run_on_writer(run);
+		else if (run->next == PLACE_QUERY)
+			run_as_query(run);
+		else
+			stream_run_read(run, run->next == PLACE_PRIVATE ? private : reader,
+					run->next == PLACE_SLOW_READER ? &never_full : NULL, NULL);
+		check_clean(reader);
+		check_clean(private);
+		stream_run_go_on(run);
+	}
+}
+
+static void check_answer(struct stream_run *run)
+{
+	struct json_reader r;
+	size_t i, missing = 0;
+
+	for (i = 0; i < run->pipeline->step_count; i++)
+		missing += run->pipeline->steps[i].kind < STEP_OF_BATCH;
+	step_answer_put_baton(&run->answer, NULL);
+	json_reader_init(&r, run->answer.out.data, run->answer.out.len);
+	r.takes_any_number = true;
+	FUZZ_CHECK(json_reader_next(&r) && json_reader_next(&r) && r.value.type == JSON_ARRAY);
+	for (; json_reader_next(&r); missing--)
+		json_reader_skip(&r);
+	FUZZ_CHECK(missing == 0 && r.error.err == DB_OK);
+	json_reader_fini(&r);
+}
+
+static void put_body(struct buf *body, const char *p, const char *end)
+{
+	const char *bar;
+
+	if (*p == '{' || *p == '!') {
+		p += *p == '!';
+		buf_put(body, p, (size_t)(end - p));
+		return;
+	}
+	buf_puts(body, "{\"requests\":[");
+	for (; p != NULL; p = bar != NULL ? bar + 1 : NULL) {
+		bar = memchr(p, '|', (size_t)(end - p));
+		buf_puts(body, "{\"type\":\"execute\",\"stmt\":{\"sql\":");
+		json_put_string(body, p, (size_t)((bar != NULL ? bar : end) - p));
+		buf_puts(body, bar != NULL ? "}}," : "}}]}");
+	}
+}
+
+/* False: the stream is closed. */
+static bool run_line(struct stream *stream, const char *p, const char *end)
+{
+	const struct query_request_limits limits = {.sql_length_max = 4096, .statements_max = 100};
+	const struct run_options options = {
+	    .role = AUTH_ADMIN,
+	    .limits = {.ops_max = 1000, .deadline_ms = clock_mono_ms() + DEADLINE_MS, .result_bytes_max = 1 << 20}};
+	struct query_error error;
+	struct pipeline pipeline;
+	struct stream_run run;
+	struct buf body = {0};
+	bool goes_on = true;
+
+	put_body(&body, p, end);
+	if (pipeline_parse(&pipeline, body.data, body.len, *p == '!', &limits, &error) == QUERY_OK) {
+		stream_run_init(&run, stream, &pipeline, &options);
+		run_to_end(&run);
+		goes_on = run.next == PLACE_DONE;
+		if (goes_on && !pipeline.is_cursor)
+			check_answer(&run);
+		stream_run_fini(&run);
+	}
+	pipeline_fini(&pipeline);
+	buf_fini(&body);
+	return goes_on;
+}
+
+int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
+{
+	const char *p = (const char *)data, *line_end;
+	struct stream stream = {0};
+
+	if (store == NULL)
+		open_all();
+	stream.holds = holds;
+	while (size > 0 && (line_end = memchr(p, '\n', size)) != NULL && run_line(&stream, p, line_end)) {
+		size -= (size_t)(line_end + 1 - p);
+		p = line_end + 1;
+	}
+	leave_turn(false);
+	stream_fini(&stream);
+	return 0;
+}

@@ -1,0 +1,47 @@
+/*
+ * transfers.h - transactions that span requests: master/writer_turn.c and gateway/streams.c re-created, around the real
+ * master/write_turn.c.
+ *
+ * In schedules from SIM_TRANSFER_SEEDS on, the value of each record holds the balances of a small bank. A transfer takes
+ * the write turn, reads two balances at the tip in a request each, and commits what it has computed from them. Single
+ * writes move money between the last two accounts. A lost update changes the sum.
+ */
+#ifndef GRIZZLY_TESTS_SIM_TRANSFERS_H
+#define GRIZZLY_TESTS_SIM_TRANSFERS_H
+
+#include "master/write_turn.h"
+
+#define SIM_TRANSFER_SEEDS 1000000000000000000u
+
+struct client;
+struct job;
+struct node;
+struct world;
+
+/* A client's. */
+struct transfer {
+	bool is_wanted; /* its write is a transfer */
+	unsigned reads; /* done */
+	unsigned accounts[2];
+	uint8_t balances[2];
+	uint64_t term; /* of its baton; 0: it has not begun */
+	bool waits;    /* for the turn */
+};
+
+/* A master's; all zero at first. */
+struct bank {
+	struct write_turn turn;
+	bool blocks_writes;                /* they would change what the holder was shown */
+	const struct transfer *committing; /* with the next record; NULL: none is */
+};
+
+void transfers_draw(struct world *w, struct client *client); /* with each new operation */
+void transfers_on_request(struct node *n, const struct job *job);
+
+/* Ends the turn if that is due. True: single writes must wait for it. */
+bool transfers_judge(struct node *n);
+
+/* The value of the next record of clients' writes. */
+uint64_t transfers_next_value(struct node *n);
+
+#endif
