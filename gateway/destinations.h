@@ -47,6 +47,10 @@ void forward_look_after(struct front_worker *w);
 
 /* ---- what destinations use of each other */
 
+/* write.c: with `async` no quorum confirms a write, so a long write must not be acknowledged after the lease has ended. */
+bool write_outlasted_lease(const struct front_request *req);
+#define WRITE_LEASE_LOST "this master has lost its lease meanwhile; the write may still be committed"
+
 /* write.c: as write_here(), with the rows of other clusters, which are taken out of *rows. */
 void write_filled(struct front_request *req, struct slow_fill *rows);
 /* slow_step.c: a slow-query thread does the part of the request that takes long, then the worker calls then(), which

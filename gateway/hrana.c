@@ -101,6 +101,19 @@ void hrana_free(struct hrana *h)
 	free(h);
 }
 
+/* libSQL's Rust driver runs a statement that was prepared before BEGIN as: a batch of one, get_autocommit, close. That
+ * rolls the transaction back, and after a success the program would go on outside it. */
+static void refuse_accidental_close(struct hrana *h)
+{
+	struct step *steps = h->pipeline.steps;
+
+	if (!h->keeps_empty_stream && h->stream->stream.state.txn != TXN_NONE && h->pipeline.step_count == 5 &&
+	    steps[1].kind == STEP_OF_BATCH && !text_is_control(steps[1].text.kind) &&
+	    steps[3].kind == STEP_GET_AUTOCOMMIT && steps[4].kind == STEP_CLOSE)
+		steps[1].refusal = "this request closes the stream inside its transaction, which is undone: prepare "
+				   "the statement after BEGIN";
+}
+
 static void begin_run(struct hrana *h)
 {
 	const struct cluster_config *config = frontend_get_options(h->req->worker->frontend)->config;
@@ -119,6 +132,7 @@ static void begin_run(struct hrana *h)
 		return;
 	}
 	stream_run_init(&h->run, &h->stream->stream, &h->pipeline, &options);
+	refuse_accidental_close(h);
 	for (i = 0; i < h->pipeline.step_count && query->statement_count < HRANA_SAMPLES_MAX; i++)
 		if (step_executes(&h->pipeline.steps[i]))
 			h->samples[query->statement_count++] = h->pipeline.steps[i].statement;

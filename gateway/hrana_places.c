@@ -43,12 +43,15 @@ static void on_written(struct http_task *task)
 	struct trip *t = CONTAINER_OF(task, struct trip, task);
 	struct hrana *h = t->hrana;
 	const struct write_job *job = &t->job;
+	bool is_committed = job->outcome == WRITE_DONE && job->lsn != 0; /* else it may be inside a turn */
 
 	log_set_request_id(job->trace_id);
 	if (job->outcome == WRITE_MOVED) {
 		hrana_lose_master(h);
+	} else if (is_committed && write_outlasted_lease(h->req)) {
+		hrana_fail(h, QUERY_NO_QUORUM, WRITE_LEASE_LOST);
 	} else if (job->outcome == WRITE_DONE || job->error.code == QUERY_CONSTRAINT) { /* see stream_run_write() */
-		h->has_written = h->has_written || (job->outcome == WRITE_DONE && job->lsn != 0);
+		h->has_written = h->has_written || is_committed;
 		if (h->run.met_conflict)
 			front_count(&h->req->worker->counts.conflicts);
 		hrana_go_on(h);

@@ -42,8 +42,7 @@ static void answer(struct front_request *req, struct write *w)
 	front_request_free(req);
 }
 
-/* With `async` no quorum confirms a write, so a long write must not be acknowledged after the lease has ended. */
-static bool outlasted_lease(const struct front_request *req)
+bool write_outlasted_lease(const struct front_request *req)
 {
 	const struct frontend_options *options = frontend_get_options(req->worker->frontend);
 
@@ -60,10 +59,8 @@ static void on_written(struct http_task *task)
 	front_request_speaks(req);
 	switch (w->job.outcome) {
 	case WRITE_DONE:
-		if (outlasted_lease(req))
-			front_request_fail(
-			    req, QUERY_NO_QUORUM,
-			    "this master has lost its lease meanwhile; the write may still be committed");
+		if (write_outlasted_lease(req))
+			front_request_fail(req, QUERY_NO_QUORUM, WRITE_LEASE_LOST);
 		else
 			answer(req, w);
 		break;

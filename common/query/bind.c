@@ -9,6 +9,7 @@ void binder_init(struct binder *b, const struct query_statement *from)
 	b->params = from->params;
 	b->count = from->param_count;
 	b->taken = 0;
+	b->allows_unused = false;
 	if (b->count > 0)
 		memset(b->used, 0, sizeof(b->used));
 }
@@ -104,7 +105,7 @@ static enum query_code bind_named(struct binder *b, struct query_conn *c, const 
 				       variables, b->count);
 	for (i = 1; i <= variables && code == QUERY_OK; i++)
 		code = bind_variable(b, c, to->stmt, (int)i, error);
-	if (code == QUERY_OK && to->last)
+	if (code == QUERY_OK && to->last && !b->allows_unused)
 		code = check_all_used(b, error);
 	return code;
 }

@@ -13,6 +13,7 @@
 struct binder {
 	const struct query_param *params; /* borrowed from the request, as the values bound are */
 	size_t count;
+	bool allows_unused;                                /* named values; may be set after binder_init() */
 	size_t taken;                                      /* positional ones given out */
 	uint64_t used[(QUERY_NAMED_PARAMS_MAX + 63) / 64]; /* a bit for each name */
 };

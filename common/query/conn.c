@@ -26,6 +26,8 @@ static const char *const control_sql[CONN_CONTROL_COUNT] = {
     [CONN_SAVEPOINT] = "SAVEPOINT grizzly_request",
     [CONN_RELEASE] = "RELEASE grizzly_request",
     [CONN_ROLLBACK_TO] = "ROLLBACK TO grizzly_request",
+    [CONN_CLIENT_BEGIN] = "SAVEPOINT grizzly_level_0",
+    [CONN_CLIENT_COMMIT] = "RELEASE grizzly_level_0",
 };
 
 /* What stays of the virtual tables that SQLite has built in: some are tables without being created, and would read

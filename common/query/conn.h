@@ -30,6 +30,8 @@ enum conn_control {
 	CONN_SAVEPOINT,
 	CONN_RELEASE,
 	CONN_ROLLBACK_TO,
+	CONN_CLIENT_BEGIN, /* the outermost savepoint of script_scope.h */
+	CONN_CLIENT_COMMIT,
 	CONN_CONTROL_COUNT
 };
 

@@ -24,8 +24,13 @@ static enum query_code run_savepoint(struct query_conn *c, const char *verb, siz
 	char sql[64];
 	int rc;
 
-	sqlite3_snprintf(sizeof(sql), sql, "%s grizzly_level_%llu", verb, (unsigned long long)depth);
-	rc = conn_run(c, sql);
+	if (depth == 0 && strcmp(verb, "SAVEPOINT") == 0)
+		rc = conn_control(c, CONN_CLIENT_BEGIN);
+	else if (depth == 0 && strcmp(verb, "RELEASE") == 0)
+		rc = conn_control(c, CONN_CLIENT_COMMIT);
+	else
+		rc = conn_run(
+		    c, sqlite3_snprintf(sizeof(sql), sql, "%s grizzly_level_%llu", verb, (unsigned long long)depth));
 	return rc == SQLITE_OK ? QUERY_OK : conn_error(c, rc, error);
 }
 

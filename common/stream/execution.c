@@ -278,6 +278,7 @@ static enum execution_end run_prepared(const struct executor *on, struct executi
 	x->has_effect = s->writes || s->control != CONTROL_NONE;
 	pace_begin(&c->pace, on->pace, &request);
 	binder_init(&binder, x->statement);
+	binder.allows_unused = true;
 	if (binder_bind(&binder, c, s, x->error) != QUERY_OK)
 		end = failed(x);
 	else if (s->control != CONTROL_NONE)

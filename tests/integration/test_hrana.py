@@ -30,7 +30,7 @@ def values_and_results_have_their_shape(c):
     result = s.ask({"type": "execute", "stmt": {"sql": "SELECT ?, ?, typeof(?), -9e999;", "args": odd, "x": [{}]}})
     assert rows_of(result["result"]) == [(b"\0\xff", 1e20, "real", float("-inf"))]
     s.run("CREATE TABLE shape(id INTEGER PRIMARY KEY, v VarChar(3))")
-    named = [{"name": "a", "value": encode(7)}, {"name": "$b", "value": encode("x")}]
+    named = [{"name": name, "value": encode(v)} for name, v in (("a", 7), ("$b", "x"), ("unused", 0))]
     insert = {"sql": "INSERT INTO shape VALUES (:a, $b) RETURNING 1 AS one", "named_args": named, "want_rows": False}
     assert s.ask({"type": "execute", "stmt": insert})["result"] == {
         "cols": [{"name": "one", "decltype": None}], "rows": [], "affected_row_count": 1, "last_insert_rowid": "7"}
@@ -90,6 +90,14 @@ def batons_are_given_when_needed_and_good_once(c):
         assert [r["type"] for r in results] == ["ok"] * 3 and results[1]["response"]["is_autocommit"]
         assert s.baton is None
     assert others.pipeline(CLOSE, execute("SELECT 1"))[1]["error"]["code"] == "STREAM_CLOSED"
+
+
+@scenario(shared=True)
+def a_statement_that_closes_its_transaction_by_accident_fails(c):
+    s = open_stream(c, prefix="/v3").run("CREATE TABLE acc(v)", "BEGIN", "INSERT INTO acc VALUES (1)")
+    batch = {"type": "batch", "batch": {"steps": [{"stmt": statement("INSERT INTO acc VALUES (2)")}]}}
+    assert codes(s.pipeline(batch, {"type": "get_autocommit"}, CLOSE)[0]["response"]) == ["SQLITE_MISUSE"]
+    assert s.rows("SELECT * FROM acc") == []
 
 
 @scenario(shared=True)

@@ -8,6 +8,7 @@ from concurrent.futures import ThreadPoolExecutor
 from harness import scenario
 from hrana import CLOSE, HranaError, execute, fails, open_stream, transaction
 from test_disk_full import STORE, fill, small_disk
+from test_federation_ship import ROWS
 from test_membership import address
 from test_quorum import lose_quorum
 from test_tokens import add, metric, revoke
@@ -205,6 +206,16 @@ def all_kinds_together_lose_no_update(c):
     done = sum(client.result() for client in clients)
     assert c.query("SELECT sum(n), (SELECT n FROM moves) FROM a").rows == [[0, done]]
     c.wait_converged()
+    c.check_integrity()
+
+
+@scenario(replicas=0, settings=PATIENT, quick=False)
+def an_index_is_built_between_turns(c):
+    c.ok("CREATE TABLE big(id INTEGER PRIMARY KEY, name, amount, x); " + ROWS % (150000, "big"))
+    s, build = open_stream(c), later(open_stream(c).run, "CREATE INDEX names ON big(x, name)")
+    while not build.done():
+        s.run("BEGIN IMMEDIATE", "UPDATE big SET x = random() WHERE id = (SELECT abs(random() % 150000))", "COMMIT")
+    build.result()
     c.check_integrity()
 
 
