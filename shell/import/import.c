@@ -1,11 +1,13 @@
 /* import.c - see import.h. */
 #include "shell/import/import.h"
 
+#include <malloc.h>
 #include <stdlib.h>
 
 #include "shell/import/job.h"
 
-#define ATTEMPTS_MAX 3 /* the last batch of a killed import may commit after the next import has begun */
+#define ATTEMPTS_MAX   3         /* the last batch of a killed import may commit after the next import has begun */
+#define HEAP_BLOCK_MAX (2 << 20) /* above the size of an ordinary batch */
 
 /* "exports/cubs.csv.gz" gives "cubs". */
 static void name_after_file(char name[NAME_MAX + 1], const char *path)
@@ -92,6 +94,9 @@ enum shell_status import_command(struct client *client, int argc, char **argv)
 		enum query_consistency chosen = client->consistency;
 
 		client->consistency = QUERY_LINEARIZABLE; /* the bookmark and the schema must be current */
+		/* Else glibc keeps the freed copies of a huge row. */
+		mallopt(M_MMAP_THRESHOLD, HEAP_BLOCK_MAX);
+		mallopt(M_TRIM_THRESHOLD, HEAP_BLOCK_MAX);
 		job->client = client;
 		job->notes.to = stderr;
 		status = run(job);
