@@ -17,7 +17,7 @@ unit_limit_s=300 # one test program
 # The scenarios run under ThreadSanitizer: a start, a load with replicas, each kind of takeover, an orderly stop, joins.
 tsan_scenarios=(replication/replicas_are_equal_after_load failover/killed_master_loses_no_acknowledged_insert_on_fresh
 	switchover/switchover_under_load_fails_no_request_on_kept links/over_tls_if_there_is_tls restart/orderly_stop
-	streaming/streams_are_one_snapshot transactions/all_kinds_together dialects/long_answers
+	streaming/streams_are_one_snapshot transactions/all_kinds_together dialects/mcp_tools
 	query/runaway_query federation_joins/crowds_join_at_once)
 # Programs of one thread: nothing can race there. So are the replays of fuzzed inputs, and the simulator.
 tsan_skips=(test_answer test_change test_cluster test_cluster_random test_cluster_stall test_config test_federation

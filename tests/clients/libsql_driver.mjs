@@ -26,6 +26,10 @@ for (const [place, address] of Object.entries({ endpoint: url, replica: replicaU
     assert.equal(insertAll.immediate(["south", "east"]), 3n);
     assert.equal(count(), 3n);
 
+    const preparedBefore = db.prepare("INSERT INTO den(name) VALUES (?)");
+    assert.throws(db.transaction(() => ["west", "up"].forEach((name) => preparedBefore.run(name))));
+    assert.equal(count(), 3n);
+
     const many = "WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n LIMIT 10000) SELECT i FROM n";
     assert.equal(db.prepare(many).all().reduce((sum, { i }) => sum + i, 0n), 50005000n);
     assert.throws(() => db.prepare("SELECT * FROM nowhere").all(), /no such table/);

@@ -13,6 +13,9 @@ from test_hosts_joining import await_warning, empty, fails, succeeds
 def commands_work_from_any_host(ctx):
     hosts = Hosts(ctx, settings={"lease_ms": 3000}, tls=True).start()
     first, second, third = hosts
+    urls = ["https://%s:%d" % (host.address, host.node_port(host.own_node())) for host in hosts]
+    hosts.wait(lambda: urls == [node["api_addr"] for node in third.client().request("GET", "/nodes").json.values()
+                                if node["reachable"]], 20, "/nodes to name the host of each node")
     load = Load(third, writers=1, pause_s=0.02)
     succeeds(third.command("switchover", "--to", "node2"))
     before = {host: host.pids() for host in hosts}
