@@ -47,7 +47,8 @@ void forward_look_after(struct front_worker *w);
 
 /* ---- what destinations use of each other */
 
-/* write.c: with `async` no quorum confirms a write, so a long write must not be acknowledged after the lease has ended. */
+/* write.c: with `async` no quorum confirms a write, so a long write must not be acknowledged after the lease has
+ * ended. */
 bool write_outlasted_lease(const struct front_request *req);
 #define WRITE_LEASE_LOST "this master has lost its lease meanwhile; the write may still be committed"
 

@@ -2,8 +2,8 @@
  * hrana.h - a request in Hrana, the protocol of libSQL's clients: POST /v2/pipeline, /v3/pipeline, /v3/cursor.
  *
  * Private to gateway/. It is dispatched like any request, and runs on the master: hrana.c receives and answers it,
- * hrana_places.c takes its run (common/stream/stream.h) from place to place, hrana_query.c to /query. Between two places
- * it is on its worker's thread.
+ * hrana_places.c takes its run (common/stream/stream.h) from place to place, hrana_query.c to /query. Between two
+ * places it is on its worker's thread.
  */
 #ifndef GRIZZLY_GATEWAY_HRANA_H
 #define GRIZZLY_GATEWAY_HRANA_H

@@ -43,16 +43,16 @@ void slow_pool_free(struct slow_pool *p);
 enum db_err slow_pool_submit(struct slow_pool *p, struct query_request *request, struct federated_request *federated,
 			     struct http_stream *stream, uint64_t started_us, uint64_t deadline_ms);
 /* Of a request that goes on elsewhere, the part that takes long: the SELECT of an INSERT that names tables of other
- * nodes, finding out what the request does (query_classify_within()), or a stream's reads. In its owner's hands but between
- * slow_pool_submit_fill() and done(). */
+ * nodes, finding out what the request does (query_classify_within()), or a stream's reads. In its owner's hands but
+ * between slow_pool_submit_fill() and done(). */
 struct slow_fill {
 	const struct federated_request *federated; /* borrowed; NULL: `request` is classified */
 	const struct query_request *request;       /* borrowed */
 	enum query_kind kind;                      /* what it is, unless error.code says why that is not known */
 	uint64_t deadline_ms;
 	void (*done)(struct slow_fill *f); /* any thread, no lock held; the pool's last access */
-	/* Not NULL: it is called instead, with a sink that writes to stream, which stays the owner's to end. False: it has
-	 * given way to other reads, and is to be called again. */
+	/* Not NULL: it is called instead, with a sink that writes to stream, which stays the owner's to end. False: it
+	 * has given way to other reads, and is to be called again. */
 	bool (*read)(struct slow_fill *f, struct query_conn *c, const struct query_sink *sink);
 	struct http_stream *stream;
 	struct query_request *filled; /* the request for the writer, the owner's to free; NULL: error */

@@ -1,9 +1,10 @@
 /*
  * writer_turn.c - the writer's part in transactions that span requests (write_turn.h, writer_priv.h).
  *
- * The holder's requests are jobs, each run in a batch that has nothing else. In a guarded turn that batch is rolled back
- * afterwards, and the next request replays the transaction's log; in an exclusive turn it stays open. Requests within
- * the turn are answered at once. The one that ends it is sealed, and answered when everything it saw is committed.
+ * The holder's requests are jobs, each run in a batch that has nothing else. In a guarded turn that batch is rolled
+ * back afterwards, and the next request replays the transaction's log; in an exclusive turn it stays open. Requests
+ * within the turn are answered at once. The one that ends it is sealed, and answered when everything it saw is
+ * committed.
  *
  * Invariant: behind all that is sealed, the log shows what it has shown. So each batch of others is checked before it
  * is sealed. If that fails the batch is undone, and for the rest of the turn its jobs and later ones are checked one by

@@ -11,7 +11,7 @@ struct store_holds {
 	struct snapshots *snapshots;
 	pthread_mutex_t mutex; /* guards what follows */
 	struct pin_slot *slot;
-	TAILQ_HEAD(, store_hold) held; /* oldest first */
+	TAILQ_HEAD(hold_list, store_hold) held; /* oldest first */
 };
 
 struct store_holds *store_holds_create(struct store *s)

@@ -268,7 +268,8 @@ void as_query_begin(struct as_query *q, struct stream_run *run, struct query_con
 	buf_puts(&q->body, "}");
 }
 
-/* /query tells nothing of the statements before the one that fails. So the first one without a result gets the error. */
+/* /query tells nothing of the statements before the one that fails. So the first one without a result gets the
+ * error. */
 static void fail(struct as_query *q, const struct query_error *error)
 {
 	struct stream_run *run = q->run;

@@ -17,10 +17,15 @@ void stream_fini(struct stream *s)
 	buf_fini(&s->temporaries);
 }
 
+static bool is_empty_in(const struct stream *s, const struct stream_state *state)
+{
+	return state->txn == TXN_NONE && s->stored.count == 0 && s->temporaries.len == 0 &&
+	       memchr(state->conn.switched, 1, sizeof(state->conn.switched)) == NULL;
+}
+
 bool stream_is_empty(const struct stream *s)
 {
-	return s->state.txn == TXN_NONE && s->stored.count == 0 && s->temporaries.len == 0 &&
-	       memchr(s->state.conn.switched, true, sizeof(s->state.conn.switched)) == NULL;
+	return is_empty_in(s, &s->state);
 }
 
 size_t stream_bytes(const struct stream *s)
@@ -85,7 +90,6 @@ void stream_run_go_on(struct stream_run *run)
 
 bool stream_run_needs_stream(const struct stream_run *run)
 {
-	struct stream now = *run->stream;
 	size_t i;
 
 	for (i = run->at.step; i < run->pipeline->step_count; i++) {
@@ -94,8 +98,7 @@ bool stream_run_needs_stream(const struct stream_run *run)
 		if (text_is_control(kind) || kind == TEXT_PRAGMA || kind == TEXT_SCHEMA)
 			return true;
 	}
-	now.state = run->at.state;
-	return !now.state.is_closed && !stream_is_empty(&now);
+	return !run->at.state.is_closed && !is_empty_in(run->stream, &run->at.state);
 }
 
 void stream_run_cut_short(struct stream_run *run)

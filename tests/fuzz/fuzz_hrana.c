@@ -65,7 +65,7 @@ static void open_all(void)
 static void check_clean(const struct query_conn *c)
 {
 	FUZZ_CHECK(!conn_in_transaction(c) && c->scope.depth == 0 && !c->scope.temporary);
-	FUZZ_CHECK(memchr(c->scope.switched, true, sizeof(c->scope.switched)) == NULL);
+	FUZZ_CHECK(memchr(c->scope.switched, 1, sizeof(c->scope.switched)) == NULL);
 }
 
 static void leave_turn(bool keeps_log)

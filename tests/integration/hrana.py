@@ -68,7 +68,8 @@ class Stream:
         self.headers = {}
 
     def post(self, path, **body):
-        answer = self.client.request("POST", self.prefix + path, json.dumps({"baton": self.baton, **body}), self.headers)
+        body["baton"] = self.baton
+        answer = self.client.request("POST", self.prefix + path, json.dumps(body), self.headers)
         if answer.http != 200:
             assert answer.headers["Content-Type"] == "application/json", answer.headers
             raise HranaError(answer.http, answer.json)

@@ -162,8 +162,8 @@ STATEMENTS = ["BEGIN", "BEGIN IMMEDIATE", "COMMIT", "COMMIT", "ROLLBACK", "SAVEP
               "INSERT OR FAIL INTO p(v) VALUES (N), (N)", "UPDATE p SET v = N WHERE id > N", "DELETE FROM k",
               "WITH x AS (SELECT N) DELETE FROM p WHERE v IN x", "SELECT last_insert_rowid()",
               COUNT % 3000 + "SELECT count(*) FROM n"]
-RARE = ["CREATE TABLE d(v)", "DROP TABLE d", "SELECT * FROM d", "CREATE TEMP TABLE t AS SELECT * FROM p", "DROP TABLE t",
-        "SELECT rowid, * FROM t", "DELETE FROM t WHERE v < N"]
+RARE = ["CREATE TABLE d(v)", "DROP TABLE d", "SELECT * FROM d", "CREATE TEMP TABLE t AS SELECT * FROM p",
+        "DROP TABLE t", "SELECT rowid, * FROM t", "DELETE FROM t WHERE v < N"]
 
 
 def answer_of_sqlite(db, sql):
@@ -177,7 +177,8 @@ def answer_of_sqlite(db, sql):
 def random_pipelines_answer_as_sqlite_does(c, prefix, seed):
     rng = random.Random(seed)
     schema = """DROP TABLE IF EXISTS k; DROP TABLE IF EXISTS p; DROP TABLE IF EXISTS d;
-        CREATE TABLE p(id INTEGER PRIMARY KEY, v UNIQUE); CREATE TABLE k(p REFERENCES p DEFERRABLE INITIALLY DEFERRED)"""
+        CREATE TABLE p(id INTEGER PRIMARY KEY, v UNIQUE);
+        CREATE TABLE k(p REFERENCES p DEFERRABLE INITIALLY DEFERRED)"""
     for _ in range(12):
         db = sqlite3.connect(":memory:", isolation_level=None, cached_statements=0)
         db.executescript("PRAGMA foreign_keys=on;" + schema)
@@ -190,7 +191,8 @@ def random_pipelines_answer_as_sqlite_does(c, prefix, seed):
             *results, last = s.pipeline(*map(execute, sqls), {"type": "get_autocommit"})
             got = [r["error"]["message"] if "error" in r else rows_of(r["response"]["result"]) for r in results]
             expected = [answer_of_sqlite(db, sql) for sql in sqls]
-            assert (got, last["response"]["is_autocommit"]) == (expected, not db.in_transaction), (got, expected, history)
+            assert got == expected, (got, expected, history)
+            assert last["response"]["is_autocommit"] != db.in_transaction, history
         s.ask(CLOSE)
         db.rollback()
         assert open_stream(c).rows("SELECT * FROM p") == answer_of_sqlite(db, "SELECT * FROM p"), history

@@ -159,7 +159,8 @@ def settings_counters_and_temporary_tables_are_one_streams(c):
     mine, other = open_stream(c, prefix="/v3"), open_stream(c)
     mine.run("CREATE TABLE orphan(a REFERENCES a)", "PRAGMA foreign_keys=off", "INSERT INTO orphan VALUES (8), (9)")
     state = "SELECT changes(), total_changes(), last_insert_rowid(), foreign_keys FROM pragma_foreign_keys"
-    assert (mine.rows(state), other.rows(state), c.query(state).rows) == ([(2, 2, 2, 0)], [(0, 0, 0, 1)], [[0, 0, 0, 1]])
+    assert mine.rows(state) == [(2, 2, 2, 0)]
+    assert other.rows(state) == [(0, 0, 0, 1)] and c.query(state).rows == [[0, 0, 0, 1]]
     with fails("SQLITE_CONSTRAINT"):
         other.run("INSERT INTO orphan VALUES (7)")
     mine.run("DROP TABLE orphan", "PRAGMA foreign_keys=on",
