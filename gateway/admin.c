@@ -12,6 +12,7 @@
 
 #define CALL_TIMEOUT_MS 3000u
 #define POLL_MS         20u
+#define AGAIN_MS        300u /* each attempt is a line of the audit log */
 
 struct admin {
 	char url[LINK_URL_MAX];
@@ -93,6 +94,10 @@ static bool take_answer(struct admin *a, struct admin_job *job, const struct jso
 	if (strcmp(status, "ok") == 0 || strcmp(code, a->ending) == 0) {
 		snprintf(job->message, sizeof(job->message), "%s", message);
 		return true;
+	}
+	if (strcmp(code, "AGAIN") == 0) {
+		job->next_ms += AGAIN_MS;
+		return false;
 	}
 	if (strcmp(status, "running") != 0)
 		return fail(job, code_of(code), message);

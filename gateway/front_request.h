@@ -109,7 +109,7 @@ struct front_request {
 
 	/* park.c and wait_for_lsn.c */
 	TAILQ_ENTRY(front_request) listed;
-	bool was_parked; /* is counted */
+	uint64_t parked_ms; /* when it was first parked; 0: never */
 	/* forward.c */
 	unsigned forward_breaks; /* how often the connection broke while the master had it */
 };

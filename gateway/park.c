@@ -12,11 +12,27 @@ static void enlist(struct front_request *req)
 {
 	struct front_worker *w = req->worker;
 
-	if (!req->was_parked)
+	if (req->parked_ms == 0) {
 		front_count(&w->counts.parked);
-	req->was_parked = true;
+		req->parked_ms = clock_mono_ms();
+	}
 	TAILQ_INSERT_TAIL(&w->parked, req, listed);
 	front_worker_arm_tick(w);
+}
+
+/* With several hosts, a replica that finds no master for longer than a failover takes is probably in a minority. Its
+ * client should ask another host, unless the request itself says how long to wait. */
+static bool should_ask_another_host(const struct front_request *req)
+{
+	const struct frontend_options *options = frontend_get_options(req->worker->frontend);
+	uint64_t limit_ms = options->config->commit_timeout_ms + 2 * config_patience_ms(options->config);
+	struct roles_view view;
+
+	if (req->parked_ms == 0 || clock_mono_ms() - req->parked_ms < limit_ms ||
+	    (req->query != NULL && req->query->timeout_ms != 0))
+		return false;
+	options->role.get_view(options->role.roles, &view);
+	return view.has_hosts && view.role == WIRE_ROLE_REPLICA;
 }
 
 void park_request(struct front_request *req)
@@ -25,7 +41,7 @@ void park_request(struct front_request *req)
 
 	if (front_request_is_over(req))
 		return;
-	if (clock_mono_ms() >= req->deadline_ms) {
+	if (clock_mono_ms() >= req->deadline_ms || should_ask_another_host(req)) {
 		no_master_message(reason, sizeof(reason));
 		front_request_fail(req, QUERY_NO_MASTER, reason);
 		return;

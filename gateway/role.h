@@ -30,6 +30,7 @@ struct roles_view {
 	uint64_t lag_ms;                 /* replica; UINT64_MAX: it is being rebuilt, nothing shall be read here */
 	bool lag_known;                  /* replica: it has had all that its master had; else it may lag any time */
 	char master_http[WIRE_NAME_MAX]; /* replica: where to forward to; "" unknown */
+	bool has_hosts;                  /* the cluster has several hosts */
 	enum master_contact contact;     /* replica */
 	bool former_master_lost;         /* the master before the present term was MASTER_LOST in the end */
 	uint64_t lease_until_us;         /* master: see lease_until_us() */

@@ -6,6 +6,7 @@
  */
 #include "node/parts.h"
 
+#include <poll.h>
 #include <inttypes.h>
 #include <unistd.h>
 
@@ -32,6 +33,8 @@
 #include "node/token_sync.h"
 #include "node/tokens.h"
 #include "replica/lost_writes.h"
+
+#define LAST_CLIENTS_MS 100
 
 /* ---- starting */
 
@@ -179,10 +182,27 @@ static void close_fd(int fd)
 		close(fd);
 }
 
+/* With several hosts a replica takes clients at the endpoint. New connections now wait in the kernel for its next
+ * process, and those that were just accepted get time to send their request. */
+static void leave_endpoint(struct node_env *env)
+{
+	struct roles_view view;
+
+	if (env->server == NULL || env->roles == NULL || env->endpoint_fd < 0)
+		return;
+	roles_get_view(env->roles, &view);
+	if (view.role != WIRE_ROLE_REPLICA || !view.ready || !roles_serves_endpoint(env->roles, &view))
+		return;
+	http_server_set_accepting(env->server, env->endpoint_listener, false);
+	poll(NULL, 0, LAST_CLIENTS_MS);
+}
+
 void parts_stop(struct node_env *env, bool failed, uint64_t grace_ms)
 {
 	sockets_leave_read_port(env);
 	control_free(env->control);
+	if (!failed)
+		leave_endpoint(env);
 	token_sync_stop(env->token_sync);
 	frontend_stop(env->frontend);
 	if (failed)

@@ -189,6 +189,15 @@ leave_if_status() {
 	fi
 }
 
+# Ends the script if this host's node will not start until the operator acts.
+leave_if_node_is_refused() {
+	find_endpoint
+	leave_if_status 1 "node[0-9]*: its files were emptied.* ${endpoint//[][]/}\$"
+	if [[ $("$programs_dir/grizzly-supervisor" status --data-dir "$data_dir" 2>&1) == *'confirms its files'* ]]; then
+		leave_if_status 1 'host .* has other settings'
+	fi
+}
+
 # Waits for GET /ready to say 200, and for `status` to know it, for as long as a supervisor runs.
 wait_until_ready() {
 	local give_up=$((SECONDS + ready_timeout_s)) begun=$SECONDS seen=$SECONDS answer=000
@@ -205,6 +214,7 @@ wait_until_ready() {
 				# No error: the other hosts may be started after this one.
 				[ "$((SECONDS - begun))" -lt 3 ] || leave_if_status 0 'this host is in a minority'
 			fi
+			[ "$((SECONDS - begun))" -lt 3 ] || leave_if_node_is_refused
 		elif [ "$((SECONDS - seen))" -gt 10 ]; then
 			printf 'the supervisor does not answer\n' >&2
 			return 1

@@ -156,6 +156,18 @@ struct place {
 	unsigned endpoint_port; /* of that host; 0: it is another host, without members */
 };
 
+/* For a loopback address: whether the port of a supervisor on standby is in use there. */
+static bool has_supervisor(const struct place *at)
+{
+	unsigned port = at->port + MEMBERS_CONTROL_SPREAD;
+	int fd;
+	enum db_err err = port > 65535 ? DB_INVALID : bind_listen(&fd, at->host, port, 1, NULL);
+
+	if (err == DB_OK)
+		close(fd);
+	return err == DB_BUSY;
+}
+
 /* Whether an address other than "bind" leads to the nodes of this host, or is commonly written for it. */
 static bool means_this_host(const struct address *given, const struct place *at, const struct addresses *a)
 {
@@ -165,8 +177,8 @@ static bool means_this_host(const struct address *given, const struct place *at,
 		return false;
 	if (parse_numeric(a->host, &bound) && is_wildcard(&bound))
 		return is_loopback(given) || is_of_interface(given);
-	return is_loopback(given) &&
-	       (!addresses_names_one_host(at->host) || standard_node(a->config->http_port, at->port) != 0);
+	return is_loopback(given) && (!addresses_names_one_host(at->host) ||
+				      standard_node(a->config->http_port, at->port) != 0 || !has_supervisor(at));
 }
 
 static enum db_err read_address(struct place *at, const char *text, const struct addresses *a, struct errmsg *em)

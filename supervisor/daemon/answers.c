@@ -121,6 +121,18 @@ static void put_busy(struct buf *reply)
 	answers_put_result(reply, "error", "FAILED", "another change of the members is under way", 0);
 }
 
+/* The client of a removed master has its answer before that process has ended, and may send its next change at once. */
+static bool put_again(const struct answers *a, struct buf *reply)
+{
+	struct cluster_view v;
+
+	cluster_view(a->cluster, &v);
+	if (v.ending)
+		answers_put_result(reply, "error", "AGAIN",
+				   "another change of the members is under way: a removed node's process ends", 0);
+	return v.ending;
+}
+
 static void on_invited(void *arg, const char *refusal)
 {
 	struct answers *a = arg;
@@ -343,9 +355,11 @@ void answers_command(void *arg, const char *text, size_t len, struct buf *reply)
 	} else if (strcmp(command, "replicas") == 0) {
 		answer_replicas(a, reply);
 	} else if (strcmp(command, "add-replica") == 0 && address != NULL) {
-		answer_add(a, address, json_get_bool(json, "readonly"), reply);
+		if (!put_again(a, reply))
+			answer_add(a, address, json_get_bool(json, "readonly"), reply);
 	} else if (strcmp(command, "remove-replica") == 0 && address != NULL) {
-		answer_remove(a, address, reply);
+		if (!put_again(a, reply))
+			answer_remove(a, address, reply);
 	} else if (strcmp(command, "change-result") == 0) {
 		if (!put_ending(a, id, reply))
 			put_pending(id == a->change_before.id ? &a->change_before : &a->change, "change of the members",

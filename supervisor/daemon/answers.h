@@ -5,8 +5,8 @@
  * A request is a JSON object with "command". status and replicas are answered by supervisor/daemon/status_json.h, the
  * others with {"status","code","message","id","pid"}. A switchover and a change of the members take time: their answer
  * is "running" and an id, and the commands switchover-result and change-result ask for the outcome. "running" with the
- * code "ENDING nodeN" means that only that node's process still has to end. Requests come from the command line, and
- * from nodes on behalf of their clients (gateway/admin.h). Loop thread.
+ * code "ENDING nodeN" means that only that node's process still has to end; meanwhile further changes get the error
+ * "AGAIN". Requests come from the command line, and from nodes on behalf of their clients (gateway/admin.h). Loop thread.
  */
 #ifndef GRIZZLY_SUPERVISOR_DAEMON_ANSWERS_H
 #define GRIZZLY_SUPERVISOR_DAEMON_ANSWERS_H

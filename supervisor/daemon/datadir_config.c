@@ -70,17 +70,20 @@ static enum db_err check_options(const struct cluster_config *c, const struct da
 		return contradiction("insecure", DATADIR_CONFIG, em);
 	if (o->ca_file[0] != '\0' && !config_has_tls(c))
 		return contradiction("tls", DATADIR_CONFIG, em);
+	if (o->ca_file[0] != '\0' && c->tls.ca_file[0] == '\0')
+		log_warn("--ca-file is not followed: add tls.ca_file to \"%s\"", DATADIR_CONFIG);
 	return DB_OK;
 }
 
-/* --ca-file, where the settings name no certificate: this host's is beside it, as scripts/make-certs.sh leaves it. */
+/* --ca-file. If the settings name no certificate, this host's is beside it, as scripts/make-certs.sh leaves it. */
 static enum db_err take_ca_file(struct cluster_config *c, const char *path, struct errmsg *em)
 {
 	int dir_len = (int)(strrchr(path, '/') - path);
 
 	if (snprintf(c->tls.ca_file, CONFIG_PATH_MAX, "%s", path) >= CONFIG_PATH_MAX ||
-	    snprintf(c->tls.cert_file, CONFIG_PATH_MAX, "%.*s/node.pem", dir_len, path) >= CONFIG_PATH_MAX ||
-	    snprintf(c->tls.key_file, CONFIG_PATH_MAX, "%.*s/node.key", dir_len, path) >= CONFIG_PATH_MAX)
+	    (!config_has_tls(c) &&
+	     (snprintf(c->tls.cert_file, CONFIG_PATH_MAX, "%.*s/node.pem", dir_len, path) >= CONFIG_PATH_MAX ||
+	      snprintf(c->tls.key_file, CONFIG_PATH_MAX, "%.*s/node.key", dir_len, path) >= CONFIG_PATH_MAX)))
 		return errmsg_set(em, DB_INVALID, "--ca-file: the path is longer than %d bytes", CONFIG_PATH_MAX - 1);
 	if (tls_check(c, em) == DB_OK)
 		return DB_OK;
@@ -97,7 +100,7 @@ static enum db_err take_options(struct cluster_config *c, const struct datadir_o
 	if (o->bind != NULL && snprintf(c->bind, sizeof(c->bind), "%s", o->bind) >= (int)sizeof(c->bind))
 		return errmsg_set(em, DB_INVALID, "address \"%s\" is too long", o->bind);
 	c->insecure |= o->insecure;
-	return o->ca_file[0] != '\0' && !config_has_tls(c) ? take_ca_file(c, o->ca_file, em) : DB_OK;
+	return o->ca_file[0] != '\0' && c->tls.ca_file[0] == '\0' ? take_ca_file(c, o->ca_file, em) : DB_OK;
 }
 
 /* Makes text UTF-8 without a byte-order mark, so that members can be added to it. */

@@ -3,6 +3,7 @@ import json
 import os
 import re
 import shutil
+import socket
 
 import certs
 import sp
@@ -22,6 +23,20 @@ def fails(done, code, *words):
 
 def script(host, name, *options):
     return host.run(os.path.join(host.ctx.source_dir, "scripts", name), "--data-dir", host.data_dir, *options)
+
+
+def start_is_refused(host, reason):
+    host.wait(lambda: host.status()["master"], 20, "the host to see the master")
+    done = script(host, "start-cluster.sh")
+    assert done.returncode == 1 and reason in done.stdout, done
+
+
+def certificate_settings(host, ca):
+    """A file for --config that names the host's certificate and key, but no CA."""
+    path, own = os.path.join(ca, "settings.json"), os.path.join(ca, host.address, "node")
+    with open(path, "w") as f:
+        json.dump({"tls": {"cert_file": own + ".pem", "key_file": own + ".key"}}, f)
+    return path
 
 
 def empty(*hosts):
@@ -54,6 +69,8 @@ def the_same_commands_make_the_cluster_and_start_it_again(ctx, tls):
     for host in hosts:
         host.tls = certs.trusting(ca) if tls else None
         security = ["--ca-file", os.path.join(ca, host.address, "ca.pem")] if tls else ["--insecure"]
+        if tls and host is hosts[3]:
+            security = ["--ca-file", os.path.join(ca, "ca.pem"), "--config", certificate_settings(host, ca)]
         role = ["--replicas", "0", "--config", settings] if host is first else [
             "--join", "%s:%d" % (first.address, PORT), "--token-file", os.path.join(first.data_dir, "token")]
         commands[host] = ["--bind", host.address, *role, *security]
@@ -151,6 +168,14 @@ def a_changed_or_emptied_host_says_what_to_do(ctx):
     await_warning(second, "lease_ms is 9000 there")
     await_warning(first, "9000 here")
     assert not first.pids()
+    start_is_refused(first, "has other settings")
+    first.kill_all()
+
+    first.config = original
+    first.write_config()
+    shutil.rmtree(os.path.join(first.data_dir, "node1"))
+    first.start_supervisor()
+    start_is_refused(first, "REMOVE REPLICA node1")
     first.kill_all()
 
     os.unlink(os.path.join(first.data_dir, "supervisor.term"))
@@ -163,6 +188,7 @@ def a_changed_or_emptied_host_says_what_to_do(ctx):
     succeeds(first.command(*join), "node4")
     assert first.query("SELECT x FROM t").value == 1
 
+    first.wait(lambda: first.node("node4")["state"] == "up", 20, "its own supervisor to see the node up")
     hosts.isolate(first)
     first.wait(lambda: first.node("node4")["state"] == "catching-up", 20, "the node to miss its master")
     succeeds(first.command("backup", "--to", os.path.join(ctx.directory, "b.db"), "--node", "node4"), "may lack")
@@ -191,3 +217,29 @@ def a_cluster_on_loopback_grows_to_three_hosts_by_the_advice_of_status(ctx):
     hosts.wait(lambda: not third.status()["warnings"], 20, "no warning")
     first.power_off()
     third.wait_writable()
+
+
+@scenario(quick=False)
+def a_removal_may_follow_the_masters_removal_at_once(c):
+    c.wait_all_up()
+    old = c.status()["master"]
+    leaving, staying = (n["id"] for n in c.status()["nodes"] if n["id"] != old)
+    with socket.create_connection((c.address, c.node_port(old))) as unfinished:
+        unfinished.sendall(b"POST /query HTTP/1.1\r\n")  # delays the end of the old master's process
+        c.ok("REMOVE REPLICA " + old)
+        c.client(staying).query("REMOVE REPLICA " + leaving).must()
+
+
+@scenario(start=False, timeout_s=120, quick=False)
+def a_loopback_address_is_another_host_only_where_a_supervisor_waits(ctx):
+    host = Hosts(ctx, 1)[1]
+    host.config["bind"] = "127.0.0.1"
+    host.write_config()
+    host.start_supervisor()
+    host.wait_all_up()
+    succeeds(host.command("add-replica", "127.0.0.2:9000"))
+    succeeds(host.run(os.path.join(ctx.build_dir, "grizzly-supervisor"), "run", "--daemon", "--bind", "127.0.0.3",
+                      "--data-dir", os.path.join(ctx.directory, "beside"), "--join", "127.0.0.1:%d" % PORT,
+                      "--token-file", os.path.join(host.data_dir, "token")))
+    assert [node["host"] for node in host.status()["nodes"]] == ["127.0.0.1", "127.0.0.1", "127.0.0.3"]
+    succeeds(host.command("stop", "--all"))

@@ -3,6 +3,7 @@ import os
 import time
 from concurrent.futures import ThreadPoolExecutor
 
+import sp
 from faults import Faults
 from harness import scenario
 from hosts import PORT, Hosts
@@ -104,3 +105,48 @@ def lease_outlasts_slow_disks_but_not_a_closed_port(ctx):
     others = hosts.others(master)
     hosts.net.cut([host.number for host in others], [master.number], one_way=True, port=master.node_port(node) + 200)
     hosts.master(others).wait_writable()
+
+
+@scenario(start=False, timeout_s=120, quick=False)
+def drain_ends_by_itself(ctx):
+    master = start(Hosts(ctx, 2, {"lease_ms": 3000}))
+    node, term = master.own_node(), get(master, "/status").json["term"]
+    for host in master.hosts:  # a supervisor would end the drain
+        host.supervisor.kill()
+        host.supervisor.wait()
+    peer = sp.Peer((master.address, master.node_port(node) + 300), sp.REQ)
+    peer.send(sp.request(sp.message(sp.DRAIN, bytes.fromhex(master.config["cluster"]), term, sender="supervisor")))
+    peer.receive()
+    peer.close()
+    master.ok("INSERT INTO t VALUES (2)")
+    with open(os.path.join(master.data_dir, "log", node + ".log")) as log:
+        assert "drains: writes wait" in log.read()
+    for host in master.hosts:
+        host.kill_all()
+
+
+@scenario(start=False, timeout_s=120, quick=False)
+def async_write_that_outlasts_the_lease_is_not_acknowledged(ctx):
+    hosts = Hosts(ctx, 2, {"durability": "async", "lease_ms": 1500, "heartbeat": {"stall_ms": 600000}})
+    faults = Faults(ctx)
+    for host in hosts:
+        faults.prepare(host)
+    master = start(hosts)
+    master.wait_converged()
+    faults.hang("write", os.path.realpath(os.path.join(master.data_dir, master.own_node())))
+    with ThreadPoolExecutor() as pool:
+        write = pool.submit(master.query, "INSERT INTO t VALUES (2)")
+        faults.wait_hit("write")
+        hosts.isolate(master)
+        hosts.wait(lambda: not says_master(master), 20, "the lease to end")
+        faults.off("write")
+    assert "lost its lease meanwhile" in write.result().must_fail(503, "NO_QUORUM")["message"]
+
+
+@scenario(start=False, timeout_s=120, quick=False)
+def replica_in_a_minority_refuses_before_the_query_timeout(ctx):
+    hour_ms = 3600000
+    hosts = Hosts(ctx, 2, {"commit_timeout_ms": 2000, "query": {"timeout_ms": hour_ms, "timeout_max_ms": hour_ms}})
+    hosts.start().master().power_off()
+    last, = hosts.running()
+    last.query("SELECT 1").must_fail(503, "NO_MASTER")
