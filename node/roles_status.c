@@ -50,8 +50,9 @@ static void put_master_status(struct roles *r, struct wire_node_status *out)
 	master_get_members(r->master, &out->members);
 	out->committed_lsn = master_committed_lsn(r->master);
 	out->state = out->ready ? WIRE_STATE_UP : WIRE_STATE_STARTING;
-	/* Not drained while a batch is open, even when everything sealed is committed. */
-	if (r->draining && !master_is_drained(r->master))
+	/* Not drained while a batch is open, even when everything sealed is committed. The LSN is only ever lowered
+	 * for that: supervisors take it as the node's floor. */
+	if (r->draining && out->committed_lsn >= out->last.lsn && !master_is_drained(r->master))
 		out->committed_lsn = out->last.lsn > 0 ? out->last.lsn - 1 : 0;
 }
 
