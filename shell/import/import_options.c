@@ -7,7 +7,7 @@
 
 /* The letters only tell the options apart. */
 #define CSV_OPTIONS  "sKRHNbq"
-#define ROWS_OPTIONS CSV_OPTIONS "tDdacF"
+#define ROWS_OPTIONS CSV_OPTIONS "tDdacFx"
 
 static const struct option known[] = {
     {"format", required_argument, NULL, 'f'},
@@ -16,7 +16,12 @@ static const struct option known[] = {
     {"strict", no_argument, NULL, 'S'},
     {"restart", no_argument, NULL, 'r'},
     {"help", no_argument, NULL, 'h'},
-    {"csv", no_argument, NULL, 'C'},
+    {"csv", no_argument, NULL, 'f'},
+    {"tsv", no_argument, NULL, 'f'},
+    {"json", no_argument, NULL, 'f'},
+    {"jsonl", no_argument, NULL, 'f'},
+    {"sql", no_argument, NULL, 'f'},
+    {"exact", no_argument, NULL, 'x'},
     {"type", required_argument, NULL, 't'},
     {"date", required_argument, NULL, 'D'},
     {"decimal", required_argument, NULL, 'd'},
@@ -46,6 +51,7 @@ void import_options_print_help(void)
 	     "  --format FORMAT     csv, tsv, json, jsonl or sql (default: by content)\n"
 	     "  --encoding NAME     such as cp1252 (default: UTF-8, or by byte-order mark)\n"
 	     "CSV and JSON:\n"
+	     "  --exact             take every row and value as grizzly export wrote it\n"
 	     "  --type COLUMN=TYPE  TEXT, INTEGER, REAL, NUMERIC, BLOB or ANY\n"
 	     "  --date COLUMN=FORM  make ISO dates of dmy, mdy, ymd, serial, epoch, epoch-ms\n"
 	     "  --decimal .|,       the decimal mark\n"
@@ -129,7 +135,7 @@ static bool take_value(struct import_options *o, int letter, const char *value)
 	}
 }
 
-static void take_flag(struct import_options *o, int letter)
+static void take_flag(struct import_options *o, int letter, const char *name)
 {
 	o->dry_run |= letter == 'n';
 	o->strict |= letter == 'S';
@@ -141,8 +147,9 @@ static void take_flag(struct import_options *o, int letter)
 	o->csv.no_header |= letter == 'N';
 	o->csv.keep_blanks |= letter == 'b';
 	o->csv.no_quotes |= letter == 'q';
-	if (letter == 'C') /* as in sqlite3's .import */
-		o->format = FILE_CSV;
+	o->plan.exact = o->csv.exact |= letter == 'x';
+	if (letter == 'f')
+		o->format = file_format_named(name);
 }
 
 enum shell_status import_options_parse(struct import_options *o, int argc, char **argv)
@@ -155,7 +162,7 @@ enum shell_status import_options_parse(struct import_options *o, int argc, char 
 			return shell_report(SHELL_USAGE, "%s %s; try import --help",
 					    letter == '?' ? "unknown option" : "a value must follow", argv[optind - 1]);
 		if (optarg == NULL)
-			take_flag(o, letter);
+			take_flag(o, letter, known[index].name);
 		else if (!take_value(o, letter, optarg))
 			return shell_report(SHELL_USAGE, "--%s cannot be \"%s\"; try import --help", known[index].name,
 					    optarg);

@@ -45,7 +45,8 @@ static enum db_err survey_file(struct rows_job *r, struct errmsg *em)
 	if (text_stream_rewind(&in->text, em) != DB_OK)
 		return em->err;
 	if (in->format == FILE_JSON || in->format == FILE_JSONL)
-		r->records = json_records_open(&in->text, in->format == FILE_JSONL, &job->notes, em);
+		r->records =
+		    json_records_open(&in->text, in->format == FILE_JSONL, job->options.plan.exact, &job->notes, em);
 	else
 		r->records = csv_records_open(&in->text, &job->options.csv, &job->notes, em);
 	if (r->records == NULL || r->records->rewind(r->records, em) != DB_OK)

@@ -94,7 +94,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 	if (text_stream_open(&s, fd, NULL, &em) == DB_OK) {
 		check_records(csv_records_open(&s, &(struct csv_options){0}, &notes, &(struct errmsg){0}), &notes);
 		if (text_stream_rewind(&s, &em) == DB_OK)
-			check_records(json_records_open(&s, false, &notes, &(struct errmsg){0}), &notes);
+			check_records(json_records_open(&s, false, false, &notes, &(struct errmsg){0}), &notes);
 		for (text_stream_rewind(&s, &em); statements_next(&s, &statement, &em);)
 			FUZZ_CHECK(statement.len > 0);
 	}

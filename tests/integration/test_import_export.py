@@ -237,6 +237,40 @@ def an_export_comes_back_equal_from(c, extension):
     assert_same(rows_of(c, table), expected)
 
 
+@scenario(shared=True, cases={name: (name,) for name in ("csv", "tsv", "json")})
+def an_exact_import_keeps_any_value_in_any_column_from(c, extension):
+    values = [None, "", "n/a", "true", "1,5", "007", "Inf", "x'00'", "a\0b\0", 7, 1.5, 1e+20, {"$real": "inf"},
+              {"$blob": "AP8="}, "Total", None]
+    for columns in (["t TEXT", "i INTEGER", "r REAL", "b BOOLEAN", "d DATE", "a"], ['"1" TEXT']):
+        table = fresh_name()
+        c.ok("CREATE TABLE %s(%s)" % (table, ",".join(columns)))
+        insert = "INSERT INTO %s VALUES (%s)" % (table, ",".join(["?1"] * len(columns)))
+        c.ok(statements=[{"sql": insert, "params": [v]} for v in values])
+        expected, path = rows_of(c, table), save(c, "", table + "." + extension)
+        grizzly(c, "export", table, "-o", path, says=["import --exact"])
+        c.ok("DELETE FROM " + table)
+        for target in (table, fresh_name()):
+            grizzly(c, "import", path, target, "--exact", "--strict")
+            assert_same(rows_of(c, target), expected)
+
+
+@scenario(timeout_s=120, quick=False)
+def an_export_is_one_snapshot_across_a_failover(c):
+    c.ok("CREATE TABLE t AS WITH n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n LIMIT 2000) SELECT i, 0 AS v FROM n")
+    with contextlib.ExitStack() as stack:
+        # The pipes are not read, so each answer of 40 MB is still under way when the master dies.
+        exports = [stack.enter_context(subprocess.Popen(
+            command(c, "export", "SELECT %s, hex(zeroblob(10000)) FROM t" % first), env=c.environment(), bufsize=0,
+            stdout=subprocess.PIPE, stderr=subprocess.PIPE)) for first in ("i", "v")]
+        assert [process.stdout.read(1) for process in exports] == [b"i", b"v"]
+        c.ok("UPDATE t SET v = 1")
+        c.kill(c.master())
+        (unchanged, _), (changed, error) = [process.communicate() for process in exports]
+    assert [process.returncode for process in exports] == [0, 1] and b"incomplete" in error, error
+    assert [int(line.split(b",")[0]) for line in unchanged.splitlines()[1:]] == list(range(1, 2001))
+    assert b"\n1," not in changed
+
+
 @scenario(shared=True)
 def a_query_is_exported(c):
     assert grizzly(c, "export", "SELECT 1 AS a, '' AS b", "--bom").stdout == b'\xef\xbb\xbfa,b\n1,""\n'
@@ -245,6 +279,7 @@ def a_query_is_exported(c):
         grizzly(c, "export", write, code=1, says=["not a single SELECT"])
     assert_same(rows_of(c, "ones"), [[1.0]])
     grizzly(c, "export", "SELECT NULL", says=["only NULLs: 1"])
+    grizzly(c, "export", "SELECT '' AS [2024]", says=["import --exact"])
 
 
 @scenario(shared=True)

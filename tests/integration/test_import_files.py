@@ -65,6 +65,7 @@ FILES = {
         *(reads(CSV.replace(",", separator), ROWS) for separator in ";\t|"),
         reads("sep=;\r\na,x;b\r\np,q;1\r\n", [["p,q", 1]]),
         reads("name\nBo\nx;y\nCy\n", [["Bo"], ["x;y"], ["Cy"]]),
+        reads('a;b\nx;"p,q\nr,s\nt,u"\n', [["x", "p,q\nr,s\nt,u"]]),
         reads("[id];begin\n1;x, y, z\n", [[1, "x, y, z"]]),
         stops("Bears\na;b\n1;2\n3;4\nSource: the zoo\n", "--skip"),
         stops("a,b;c\nx,y;z\n", "--separator"), reads("a,b;c\nx,y;z\n", [["x,y", "z"]], options="--separator ;")],
@@ -126,6 +127,14 @@ FILES = {
         reads("Bears\n" + CSV, ROWS, note="skipped"), reads("Bears,\n,\n" + CSV, ROWS, note="skipped"),
         reads("# made today, by me\n#\n" + CSV, ROWS, note="2 times"), reads("#,b\n1,Åse\n2,Bo\n", ROWS),
         stops("// bears\n" + JSON, "line 1", "comment")],
+    "commas_in_titles": [
+        reads("Bears, all of them\n\n" + CSV, ROWS, note="skipped"),
+        reads("Bears, 2024\na,b,c\n1,2,3\n", [[1, 2, 3]], note="skipped"),
+        reads("a, b\nx,y\n", [["x", "y"]], note="blanks")],
+    "doubtful_headers": [
+        reads("2024-01-01,x\n2024-01-02,y\n", [["2024-01-02", "y"]], note="--no-header"),
+        reads("a,b\nx,y\na,b\n", [["x", "y"], ["a", "b"]], note="repeats the names"),
+        stops(CSV.replace("\n", "\x85"), "U+0085")],
     "names": [
         reads("a,b,\n1,2,3\n", [[1, 2, 3]], "a INTEGER, b INTEGER, column3 INTEGER", note="no name"),
         stops("x,,y,\na,b,c,d\n1,2,3,4\n", "--skip 1"), reads("x,y\n" + CSV, ROWS, options="--skip 1"),
@@ -151,7 +160,8 @@ FILES = {
     "short_and_long_rows": [
         reads("a,b\n1\n2,Bo,,\n", [[1, None], [2, "Bo"]], note="too short"),
         stops('a,b\n1,"x\ny"\n2,Bo,Jr\n', "line 4", "3 fields")],
-    "an_empty_last_column": [reads(CSV.replace("\n", ",\n"), ROWS)],
+    "an_empty_last_column": [
+        reads(("sep=,\n" + CSV).replace("\n", ",\n"), ROWS), reads('"a","b",\n"x","",\n', [["x", None]])],
     "damage": [
         stops("```csv\n" + CSV + "```\n", "line 1", "code fence"), stops(CSV + '3,"x\n4,y\n', "line 4", "quote"),
         stops(CSV + '3,"x\n4,"y"\n', "line 4", "quote"), stops(CSV + "3", "line 4", "cut off"),

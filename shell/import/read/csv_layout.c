@@ -6,12 +6,14 @@
 #include "shell/import/read/numeral.h"
 
 #define SAMPLE_ROWS 200
+#define SEPARATORS  ",;\t|"
 
 struct sampled_row {
 	const char *start;
 	size_t count, filled; /* of fields */
 	bool first_filled, has_number, before_blank_row;
 	bool has_hash, is_comment; /* it begins with "#"; with "# " or "##" */
+	bool is_prose;             /* a blank follows its first comma, as in "Bears, May 2024" */
 };
 
 /* The first rows that are not empty, as one separator splits them. */
@@ -28,6 +30,8 @@ static struct sampled_row describe(const struct csv_row *row, const char *start)
 	struct sampled_row r = {.start = start, .count = row->count, .filled = row->filled};
 
 	r.first_filled = row->cells[0].len > 0;
+	r.is_prose = r.first_filled && row->count > 1 && row->cells[1].kind == CELL_BARE && row->cells[1].blanks_cut &&
+		     row->cells[1].text[-1] == ' ' && row->cells[1].text[-2] == ',';
 	r.has_hash = *start == '#';
 	r.is_comment = r.has_hash && row->cells[0].len > 1 && (start[1] == ' ' || start[1] == '#');
 	for (size_t i = 0; i < row->count && !r.has_number; i++)
@@ -61,6 +65,21 @@ static void rate(struct sample *sample)
 	sample->is_doubtful = sample->score == 0 && split >= 2 && split * 5 >= sample->count;
 }
 
+/* Whether a bare field opens a quote behind another separator: the next lines may then be parts of one value. */
+static bool opens_quote_inside(const struct csv_row *row)
+{
+	for (const struct cell *c = row->cells; c < row->cells + row->count; c++) {
+		bool is_open = false;
+
+		for (size_t i = 1; c->kind == CELL_BARE && i < c->len; i++)
+			if (c->text[i] == '"')
+				is_open = !is_open && strchr(SEPARATORS, c->text[i - 1]) != NULL;
+		if (is_open)
+			return true;
+	}
+	return false;
+}
+
 static void take_sample(struct sample *sample, const struct csv_options *o, const struct text_stream *s,
 			struct csv_row *row)
 {
@@ -68,6 +87,8 @@ static void take_sample(struct sample *sample, const struct csv_options *o, cons
 
 	sample->count = 0;
 	for (; sample->count < SAMPLE_ROWS && csv_split(row, o, p, s->end, s->is_last) == CSV_ROW; p = row->next) {
+		if (!o->no_quotes && opens_quote_inside(row))
+			break;
 		if (row->filled > 0)
 			sample->rows[sample->count++] = describe(row, p);
 		else if (sample->count > 0)
@@ -79,7 +100,7 @@ static void take_sample(struct sample *sample, const struct csv_options *o, cons
 static enum db_err find_separator(struct csv_options *o, const struct text_stream *s, struct csv_row *row,
 				  struct errmsg *em)
 {
-	static const char separators[] = ",;\t|";
+	static const char separators[] = SEPARATORS;
 	static const char *const names[] = {"','", "';'", "tab", "'|'"};
 	size_t best = 0, rival = 0, best_score = 0;
 	const char *doubtful = NULL;
@@ -109,18 +130,20 @@ static enum db_err find_separator(struct csv_options *o, const struct text_strea
 	return DB_OK;
 }
 
-/* Excel's hint, a first line "sep=;". */
+/* Excel's hint, a first line "sep=;". It may be padded with separators. */
 static void take_separator_line(struct csv_options *o, struct text_stream *s)
 {
 	bool quoted = s->p < s->end && *s->p == '"';
-	const char *p = s->p + quoted;
+	const char *p = s->p + quoted, *end = csv_line_end(s->p, s->end);
 
-	if (s->end - p < 6 + quoted || strncasecmp(p, "sep=", 4) != 0 ||
-	    (p[5 + quoted] != '\r' && p[5 + quoted] != '\n'))
+	if (end == s->end || end - p < 5 + quoted || strncasecmp(p, "sep=", 4) != 0)
 		return;
+	for (const char *rest = p + 5 + quoted; rest < end; rest++)
+		if (*rest != p[4] && *rest != ' ')
+			return;
 	if (o->separator == 0)
 		o->separator = p[4];
-	text_stream_advance(s, p + 5 + quoted);
+	text_stream_advance(s, end);
 }
 
 /* Whether r, which is followed by another row, stands above the table. */
@@ -136,6 +159,8 @@ static bool is_title(const struct sampled_row *r, size_t width)
 		return true;
 	if (r->count < width && r->before_blank_row)
 		return next->count == width && !next->has_number;
+	if (r->is_prose && !next->is_prose && next->filled == width && !next->has_number)
+		return r->count < width || (r->before_blank_row && !next->before_blank_row);
 	/* A spreadsheet pads its title with separators. */
 	if (r->filled > 1 || !r->first_filled || next->has_number)
 		return false;
@@ -149,9 +174,12 @@ enum db_err csv_layout_find(struct csv_options *o, struct text_stream *s, struct
 	struct tally titles = {0};
 	struct sample sample;
 
-	take_separator_line(o, s);
+	if (!o->exact)
+		take_separator_line(o, s);
 	if (o->separator == 0 && find_separator(o, s, row, em) != DB_OK)
 		return em->err;
+	if (o->exact)
+		return DB_OK;
 	take_sample(&sample, o, s, row);
 	for (size_t i = 0; i + 1 < sample.count && is_title(&sample.rows[i], sample.width); i++) {
 		const char *start = sample.rows[i].start;

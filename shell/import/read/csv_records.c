@@ -86,6 +86,8 @@ static bool read_row(struct csv_records *c, struct errmsg *em)
 		text_stream_advance(s, c->row.next);
 		if (is_skipped(c))
 			continue;
+		if (c->options.exact && c->row.count >= c->records.column_count)
+			return true;
 		if (has_nul && !cut_nuls(c, em))
 			return false;
 		if (c->row.filled > 0 || (c->row.quoted > 0 && !c->header_quoted))
@@ -120,13 +122,22 @@ static enum db_err fit_to_header(struct csv_records *c, struct errmsg *em)
 	return DB_OK;
 }
 
+/* A separator at the line's end does not count as a field without quotes. */
+static bool is_all_quoted(const struct csv_records *c)
+{
+	size_t last = c->row.count - 1;
+	bool has_name = last < c->records.column_count && (c->options.no_header || c->records.names[last][0] != '\0');
+
+	return c->row.quoted + (!has_name && c->row.cells[last].kind == CELL_NULL) == c->row.count;
+}
+
 static bool csv_next(struct records *r, struct errmsg *em)
 {
 	struct csv_records *c = (struct csv_records *)r;
 
 	if (!read_row(c, em))
 		return false;
-	r->all_quoted = r->all_quoted && c->row.quoted == c->row.count;
+	r->all_quoted = r->all_quoted && is_all_quoted(c);
 	return fit_to_header(c, em) == DB_OK;
 }
 
@@ -159,7 +170,6 @@ static enum db_err read_header(struct csv_records *c, struct notes *notes, struc
 	c->table_line = r->line;
 	r->header_line = c->options.no_header ? 0 : r->line;
 	r->separator = c->options.separator;
-	r->all_quoted = c->header_quoted = c->row.quoted == c->row.count;
 	for (size_t i = 0; i < c->row.count; i++) {
 		const struct cell *name = &r->cells[i];
 
@@ -168,6 +178,7 @@ static enum db_err read_header(struct csv_records *c, struct notes *notes, struc
 		if (name->blanks_cut && r->header_line != 0)
 			tally_add(&cut, r->line, name->text, name->len);
 	}
+	r->all_quoted = c->header_quoted = !c->options.exact && is_all_quoted(c);
 	notes_add(notes, NULL, &cut, "blanks around a name are cut; --keep-blanks keeps them");
 	return DB_OK;
 }

@@ -19,6 +19,7 @@ struct json_records {
 	struct hsearch_data columns; /* from a key to its cell */
 	struct json_reader reader;   /* of the current row; it holds the strings */
 	struct buf nested;           /* the row's arrays and objects without white space */
+	bool keep_nuls;
 };
 
 static bool is_wide_number(const char *text, size_t len)
@@ -141,7 +142,7 @@ static enum db_err parse_row(struct json_records *j, const char *row, const void
 		if (cell == NULL)
 			return em->err;
 		*cell = read_cell(j, row, row + len);
-		if (cell->kind == CELL_STRING && records_cut_nul(r, cell, em) != DB_OK)
+		if (cell->kind == CELL_STRING && !j->keep_nuls && records_cut_nul(r, cell, em) != DB_OK)
 			return em->err;
 	}
 	return DB_OK;
@@ -197,7 +198,8 @@ static void json_records_free(struct records *r)
 	free(j);
 }
 
-struct records *json_records_open(struct text_stream *s, bool is_lines, struct notes *notes, struct errmsg *em)
+struct records *json_records_open(struct text_stream *s, bool is_lines, bool keep_nuls, struct notes *notes,
+				  struct errmsg *em)
 {
 	struct json_records *j = calloc(1, sizeof(*j));
 
@@ -210,6 +212,7 @@ struct records *json_records_open(struct text_stream *s, bool is_lines, struct n
 	j->records.next = json_next;
 	j->records.free = json_records_free;
 	j->records.stream = s;
+	j->keep_nuls = keep_nuls;
 	if (json_frames_open(&j->frames, s, is_lines, notes, em) == DB_OK)
 		return &j->records;
 	records_free(&j->records);

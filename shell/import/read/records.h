@@ -54,6 +54,7 @@ struct csv_options {
 	char separator; /* 0: find it */
 	bool keep_blanks, no_quotes;
 	bool header, no_header; /* the user says what the first line is */
+	bool exact;             /* NULs and rows without values are kept; there are no titles */
 	uint64_t skip_lines;
 	uint64_t skipped_rows[SKIPPED_ROWS_MAX]; /* by their lines */
 	size_t skipped_row_count;
@@ -62,7 +63,8 @@ struct csv_options {
 /* Both borrow their arguments, and return NULL after an error. is_lines: a single object is a row, whatever it has. */
 struct records *csv_records_open(struct text_stream *s, const struct csv_options *options, struct notes *notes,
 				 struct errmsg *em);
-struct records *json_records_open(struct text_stream *s, bool is_lines, struct notes *notes, struct errmsg *em);
+struct records *json_records_open(struct text_stream *s, bool is_lines, bool keep_nuls, struct notes *notes,
+				  struct errmsg *em);
 void records_free(struct records *r); /* NULL is fine */
 
 /* For the implementations. */

@@ -179,5 +179,5 @@ const char *convert_cell(struct buf *out, const struct cell *cell, const struct 
 		return put_as_it_is(out, cell, how);
 	if (cell->kind == CELL_LITERAL && numeral_word(cell->text, cell->len) == WORD_MISSING)
 		return put_null(out, how);
-	return put_text(out, cell);
+	return how->exact && cell->kind == CELL_BARE && put_hex_blob(out, cell) ? NULL : put_text(out, cell);
 }

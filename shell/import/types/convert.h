@@ -25,6 +25,7 @@ struct conversion {
 	bool mark_in_doubt; /* so 1,234 is not a number */
 	bool is_forced;     /* by --type: 007 may become 7 */
 	bool all_quoted;    /* quotes mean nothing in this file */
+	bool exact;         /* a bare x'00' is a blob in a TEXT column, too */
 	bool not_null;
 };
 

@@ -71,15 +71,30 @@ static bool table_has(const struct table *t, const char *name)
 	return false;
 }
 
+static bool is_date(const char *text)
+{
+	char iso[DATE_SIZE];
+	size_t len = strlen(text);
+
+	return date_to_iso(iso, text, len, DATE_YMD) || date_to_iso(iso, text, len, DATE_DMY) ||
+	       date_to_iso(iso, text, len, DATE_MDY);
+}
+
 static enum db_err check_header(const struct plan *p, struct errmsg *em)
 {
 	uint64_t line = p->records->header_line;
+	struct tally dates = {0};
 	size_t unnamed = 0;
 
 	for (size_t i = 0; i < p->column_count; i++) {
 		const char *name = p->records->names[i];
 
 		unnamed += name[0] == '\0';
+		if (is_date(name) && !table_has(p->table, name))
+			tally_add(&dates, line, name, strlen(name));
+		if (p->survey->rows == 0 && (strstr(name, "\xc2\x85") != NULL || strstr(name, "\u2028") != NULL))
+			return stop_at_line(em, line,
+					    "the lines end with U+0085 or U+2028; replace these by line feeds");
 		if (numeral_is_number(name, strlen(name)) && !table_has(p->table, name))
 			return stop_at_line(em, line,
 					    "the first row has the number %s; say --header if it has the names of the "
@@ -96,6 +111,7 @@ static enum db_err check_header(const struct plan *p, struct errmsg *em)
 				    "the row below the names has only dashes; use --skip-row %" PRIu64
 				    " if it is a rule or a row of units, else --header",
 				    p->survey->first_line);
+	notes_add(p->notes, NULL, &dates, "a date is taken as a column's name; use --no-header if the row is data");
 	return DB_OK;
 }
 
@@ -190,7 +206,7 @@ enum db_err plan_make(struct plan *p, struct errmsg *em)
 	if (count == 0)
 		return errmsg_set(em, DB_INVALID, "the file is empty: it has no rows with columns");
 	p->column_count = count;
-	if (r->header_line != 0 && !p->options->header_is_sure)
+	if (r->header_line != 0 && !p->options->header_is_sure && !p->options->exact)
 		check_header(p, em);
 	for (size_t i = 0; i < count && em->err == DB_OK; i++)
 		name_column(p, i, em);
@@ -201,6 +217,10 @@ enum db_err plan_make(struct plan *p, struct errmsg *em)
 	if (em->err != DB_OK || plan_types(p, em) != DB_OK)
 		return em->err;
 	notes_add(p->notes, NULL, &r->short_rows, "a row is too short; its missing values are NULL");
+	if (p->options->exact)
+		return DB_OK;
+	notes_add(p->notes, NULL, &p->survey->repeated_headers,
+		  "a row repeats the names; --skip-row LINE leaves it out");
 	notes_add(p->notes, NULL, &p->survey->total_row,
 		  "the last row may be totals; --skip-row %" PRIu64 " leaves it out", p->survey->last_line);
 	return DB_OK;

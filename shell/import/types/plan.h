@@ -25,6 +25,7 @@ struct plan_options {
 	char decimal;        /* 0: find it */
 	bool alter;          /* add columns that the table lacks */
 	bool header_is_sure; /* --header */
+	bool exact;          /* the file is an export: each value shows its own type */
 };
 
 struct table_column {

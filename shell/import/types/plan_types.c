@@ -152,6 +152,7 @@ static enum db_err plan_type(struct evidence *e, struct marks file, struct errms
 	struct conversion *how = &c->conversion;
 
 	choose_mark(e, file);
+	how->exact = e->plan->options->exact;
 	how->is_forced = c->type != NULL;
 	how->all_quoted = e->plan->records->all_quoted;
 	how->not_null = c->target != NULL && c->target->not_null && !c->target->is_rowid;
@@ -159,12 +160,16 @@ static enum db_err plan_type(struct evidence *e, struct marks file, struct errms
 		c->type = c->target->type;
 	if (c->type == NULL && how->date != DATE_NONE)
 		c->type = "TEXT";
+	if (c->type == NULL && how->exact)
+		c->type = "";
 	if (c->type == NULL) {
 		if (check_units_and_totals(e, em) != DB_OK)
 			return em->err;
 		c->type = e->plan->records->separator != 0 ? csv_type(e) : json_type(e);
 	}
 	how->kind = column_kind_of(c->type);
+	if (how->exact && !how->is_forced && column_kind_is_number(how->kind))
+		how->kind = KIND_MIXED;
 	note_changes(e, file);
 	return DB_OK;
 }

@@ -99,6 +99,20 @@ static bool has_only_dashes(const struct records *r)
 	return true;
 }
 
+/* As in files that were joined with cat; the later ones may bring their byte-order marks. */
+static bool repeats_header(const struct records *r)
+{
+	for (size_t i = 0; i < r->column_count; i++) {
+		const struct cell *cell = &r->cells[i];
+		size_t mark = cell->len >= 3 && memcmp(cell->text, "\xef\xbb\xbf", 3) == 0 ? 3 : 0;
+
+		if (cell->len - mark != strlen(r->names[i]) ||
+		    memcmp(cell->text + mark, r->names[i], cell->len - mark) != 0)
+			return false;
+	}
+	return r->header_line != 0 && r->column_count > 1;
+}
+
 void survey_add_row(struct survey *s, const struct records *r)
 {
 	const struct cell *first = NULL;
@@ -113,6 +127,7 @@ void survey_add_row(struct survey *s, const struct records *r)
 	}
 	if (s->rows == 1)
 		s->begins_with_dashes = r->column_count > 1 && first != NULL && has_only_dashes(r);
+	count_if(repeats_header(r), &s->repeated_headers, &r->cells[0], r->line);
 	s->total_row.count = 0;
 	count_if(r->separator != 0 && first != NULL && is_total(first), &s->total_row, first, r->line);
 }

@@ -34,7 +34,8 @@ struct column_survey {
 struct survey {
 	uint64_t rows, first_line, last_line;
 	bool begins_with_dashes; /* the first row has nothing else: a rule, or units */
-	struct tally total_row;  /* the last row, if it begins with a word like "Total" */
+	struct tally repeated_headers;
+	struct tally total_row; /* the last row, if it begins with a word like "Total" */
 	struct column_survey columns[COLUMNS_MAX];
 };
 
