@@ -322,6 +322,8 @@ static void reply_other_method(struct http_request *req, const struct http_route
 	put_methods(allow, req->worker->server, route);
 	if (req->method == FRAME_OPTIONS && cors != NULL && config_cors_is_set(cors))
 		http_cors_preflight(req, allow);
+	else if (strcmp(req->path, "/") == 0) /* browsers and probes ask for a page there */
+		reply_not_found(req);
 	else
 		reply_wrong_method(req, allow);
 }

@@ -23,7 +23,7 @@ def query_bytes(c, sql, *lines):
     return head(c, "POST", "/query", "Content-Length: %d" % len(body), *lines) + body
 
 
-@scenario(shared=True, cases={"other": ("/nowhere",), "below": ("/query/x",), "case": ("/Query",),
+@scenario(shared=True, cases={"root": ("/",), "other": ("/nowhere",), "below": ("/query/x",), "case": ("/Query",),
                               "dots": ("/../etc/passwd",), "long": ("/" + "a" * 3000,)})
 def unknown_paths_answer_404(c, path):
     c.client().request("GET", path).must_fail(404, "NOT_FOUND")
