@@ -74,7 +74,7 @@ enum query_code temporaries_save(struct query_conn *c, struct buf *saved, struct
 	sqlite3_stmt *things = NULL;
 	int rc;
 
-	authorizer_enter(&c->authorizer, AUTHORIZER_TRUSTED);
+	authorizer_enter(&c->authorizer, AUTHORIZER_STEP); /* a client's view can hide pragma_table_list */
 	rc = sqlite3_prepare_v2(c->db, things_sql, -1, &things, NULL);
 	while (rc == SQLITE_OK && (rc = sqlite3_step(things)) == SQLITE_ROW)
 		rc = save_thing(c->db, things, saved);
@@ -86,7 +86,6 @@ enum query_code temporaries_save(struct query_conn *c, struct buf *saved, struct
 				       "that makes them",
 				       TEMPORARIES_BYTES_MAX);
 	sqlite3_finalize(things); /* returns rc again */
-	c->authorizer.phase = AUTHORIZER_STEP;
 	return code;
 }
 
