@@ -381,7 +381,8 @@ static void lose_batch(struct writer *w, struct write_job *job)
 		writer_put_on_trial(w, job);
 		return;
 	}
-	if (by_store && w->running.head != NULL) { /* each may fit into a record of its own */
+	/* Apart, each may fit into a record of its own, and two jobs cannot undo each other for ever. */
+	if ((by_store || job->again != WRITE_FIRST) && w->running.head != NULL) {
 		writer_add_running(w, job);
 		retry_running(w, WRITE_AGAIN_APART);
 		return;

@@ -175,6 +175,27 @@ def settings_counters_and_temporary_tables_are_one_streams(c):
         mine.run("INSERT INTO a(n) VALUES (zeroblob(600000)), (zeroblob(600001))")
 
 
+@scenario(shared=True)
+def a_temporary_view_cannot_run_denied_sql(c):
+    s = open_stream(c).run("CREATE TEMP TABLE t(v)")
+    with fails("FORBIDDEN", "sqlite_stmt", 403):
+        s.run("CREATE TEMP VIEW pragma_table_list(schema, name, type, wr) AS SELECT 1, sql, 1, 1 FROM sqlite_stmt")
+
+
+@scenario(shared=True)
+def writes_that_each_roll_back_their_batch_are_all_answered(c):
+    fresh(c)
+    s, clash = open_stream(c).run("BEGIN IMMEDIATE", EXCLUSIVE), "INSERT OR ROLLBACK INTO a VALUES (1, 1)"
+    *bad, good = [waiting(c, c.query, sql) for sql in (clash, clash, RAISE)]
+    streams = [waiting(c, open_stream(c).run, clash) for _ in range(2)]
+    s.run("ROLLBACK")
+    for query, stream in zip(bad, streams):
+        query.result().must_fail(409, "CONSTRAINT")
+        with fails("SQLITE_CONSTRAINT"):
+            stream.result()
+    assert good.result().http == 200 and c.query(READ).value == 1
+
+
 def transfer_money(c, begin, seed):
     """Moves amounts by what it has read, and returns how often."""
     rng, s, done = random.Random(seed), open_stream(c), 0
