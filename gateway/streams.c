@@ -26,6 +26,8 @@ struct streams {
 	struct stream_chain buckets[BUCKETS];
 	struct stream_list empty, in_use; /* the idle ones, oldest first */
 	size_t count, idle_bytes;
+	unsigned char random[32 * BATON_LEN]; /* for the next batons: a call of RAND_bytes() costs microseconds */
+	size_t random_left;
 };
 
 /* ---- the table; mutex held */
@@ -92,15 +94,21 @@ enum db_err streams_take(struct streams *t, const char *baton, const char *token
 	return err;
 }
 
-static bool draw_baton(char baton[BATON_LEN + 1])
+/* Mutex held. */
+static bool draw_baton(struct streams *t, char baton[BATON_LEN + 1])
 {
 	static const char digits[] = "0123456789abcdef";
-	unsigned char bits[BATON_LEN / 2];
+	const unsigned char *bits;
 	size_t i;
 
-	if (RAND_bytes(bits, sizeof(bits)) != 1)
-		return false;
-	for (i = 0; i < sizeof(bits); i++) {
+	if (t->random_left == 0) {
+		if (RAND_bytes(t->random, sizeof(t->random)) != 1)
+			return false;
+		t->random_left = sizeof(t->random);
+	}
+	t->random_left -= BATON_LEN / 2;
+	bits = t->random + t->random_left;
+	for (i = 0; i < BATON_LEN / 2; i++) {
 		baton[2 * i] = digits[bits[i] >> 4];
 		baton[2 * i + 1] = digits[bits[i] & 15];
 	}
@@ -114,17 +122,14 @@ bool streams_give_baton(struct streams *t, struct client_stream *s)
 	struct client_stream *evicted = NULL;
 	bool fits;
 
-	if (!draw_baton(s->baton))
-		return false;
 	pthread_mutex_lock(&t->mutex);
 	if (t->count >= count_max && (evicted = TAILQ_FIRST(&t->empty)) != NULL)
 		take_out(t, evicted);
-	fits = t->count < count_max && t->idle_bytes + stream_bytes(&s->stream) <= STREAMS_BYTES_MAX;
+	fits = t->count < count_max && t->idle_bytes + stream_bytes(&s->stream) <= STREAMS_BYTES_MAX &&
+	       draw_baton(t, s->baton);
 	if (fits) {
 		LIST_INSERT_HEAD(chain_of(t, s->baton), s, chained);
 		t->count++;
-	} else {
-		s->baton[0] = '\0';
 	}
 	pthread_mutex_unlock(&t->mutex);
 	streams_close(t, evicted);
