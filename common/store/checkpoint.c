@@ -23,6 +23,7 @@
 #include <string.h>
 
 #include "common/base/log.h"
+#include "common/wal/file.h"
 
 struct page_version {
 	uint32_t pgno;
@@ -110,12 +111,30 @@ static enum db_err write_intent(struct checkpoint *cp, struct errmsg *em)
 	return store_write_meta(s, &m, em);
 }
 
+/* In portions: see WAL_PORTION_BYTES. The last one is left to the sync. */
+static enum db_err write_pages(struct base_file *base, const struct base_write *pages, size_t count, struct errmsg *em)
+{
+	const size_t portion = WAL_PORTION_BYTES / WAL_PAGE_SIZE;
+	enum db_err err = DB_OK;
+
+	for (; count > portion && err == DB_OK; pages += portion, count -= portion) {
+		uint32_t span = pages[portion].pgno - pages[0].pgno;
+
+		err = base_file_write(base, pages, portion, em);
+		if (err == DB_OK)
+			err = base_file_write_begin(base, pages[0].pgno, span, em);
+		if (err == DB_OK)
+			err = base_file_write_wait(base, pages[0].pgno, span, em);
+	}
+	return err == DB_OK ? base_file_write(base, pages, count, em) : err;
+}
+
 static enum db_err write_base(struct checkpoint *cp, struct errmsg *em)
 {
 	struct store *s = cp->s;
 	enum db_err err;
 
-	err = base_file_write(&s->base, cp->writes, cp->write_count, em);
+	err = write_pages(&s->base, cp->writes, cp->write_count, em);
 	if (err == DB_OK)
 		err = base_file_resize(&s->base, cp->target->db_size_pages, em);
 	if (err == DB_OK)

@@ -128,6 +128,19 @@ enum db_err wal_file_write(const struct wal_dir *d, int fd, const char *name, ui
 	return wal_file_writev(d, fd, name, offset, &piece, 1, em);
 }
 
+/* Waits until the disk has taken the portion that ends at `end`. That does not make it durable. */
+static enum db_err write_portion(const struct wal_dir *d, int fd, const char *name, uint64_t end, struct errmsg *em)
+{
+	int slot = disk_pulse_begin(d->pulse);
+	int failed = 0;
+
+	if (sync_file_range(fd, (off_t)(end - WAL_PORTION_BYTES), WAL_PORTION_BYTES,
+			    SYNC_FILE_RANGE_WRITE | SYNC_FILE_RANGE_WAIT_AFTER) != 0)
+		failed = errno;
+	disk_pulse_end(d->pulse, slot, false);
+	return failed == 0 ? DB_OK : errmsg_errno(em, failed, "cannot write \"%s\"", name);
+}
+
 enum db_err wal_file_zero(const struct wal_dir *d, int fd, const char *name, uint64_t offset, uint64_t len,
 			  struct errmsg *em)
 {
@@ -138,6 +151,8 @@ enum db_err wal_file_zero(const struct wal_dir *d, int fd, const char *name, uin
 	for (; len > 0 && err == DB_OK; offset += n, len -= n) {
 		n = len < sizeof(zeros) ? (size_t)len : sizeof(zeros);
 		err = wal_file_write(d, fd, name, offset, zeros, n, em);
+		if (err == DB_OK && n < len && (offset + n) % WAL_PORTION_BYTES == 0)
+			err = write_portion(d, fd, name, offset + n, em);
 	}
 	return err;
 }

@@ -32,6 +32,8 @@ enum db_err wal_file_writev(const struct wal_dir *d, int fd, const char *name, u
 			    const struct iovec *pieces, size_t piece_count, struct errmsg *em);
 enum db_err wal_file_write(const struct wal_dir *d, int fd, const char *name, uint64_t offset, const void *bytes,
 			   size_t len, struct errmsg *em);
+/* Large writes in the background go to the disk in portions, so that a commit's sync waits behind one portion at most. */
+#define WAL_PORTION_BYTES ((size_t)512 << 10)
 enum db_err wal_file_zero(const struct wal_dir *d, int fd, const char *name, uint64_t offset, uint64_t len,
 			  struct errmsg *em);
 /* fdatasync(): the content, and the size when it changed. */

@@ -8,7 +8,7 @@
 #include "common/query/sql_text.h"
 
 /* A batch should take the writer less than its first turn (master/turns.h). A row without indexes costs 1. */
-#define BATCH_COST_MAX  8000
+#define BATCH_COST_MAX  4000
 #define BATCH_BYTES_MAX ((size_t)640 << 10)
 #define INDEX_COST      3
 #define STATEMENT_COST  10
