@@ -98,7 +98,7 @@ static bool fail_unexpected(struct json_reader *r, const char *expected)
 
 /* The first byte from p on that is a quote, a backslash, a control character or no ASCII; end when there is none
  * before it. */
-static char *find_special(char *p, const char *end)
+static inline char *find_special(char *p, const char *end)
 {
 	const uint64_t ones = 0x0101010101010101u, highs = 0x8080808080808080u;
 	uint64_t w, quote, backslash, hit;
@@ -379,7 +379,7 @@ static bool read_key(struct json_reader *r)
 	}
 	if (!read_string(r, &r->key, &r->key_len))
 		return false;
-	if (strlen(r->key) != r->key_len)
+	if (r->key + r->key_len + 1 != r->p && strlen(r->key) != r->key_len) /* only an escape can make a NUL */
 		return fail(r, r->key - 1, "a key has a NUL");
 	r->keys[r->key_count++] = (struct json_key){r->key, r->key_len};
 	return true;

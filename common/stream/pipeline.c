@@ -16,6 +16,7 @@
 /* Clients store and close SQL beside the statements that query.statements_max counts. */
 #define STEPS_PER_STATEMENT 4
 #define STEPS_SPARE         8
+#define STEPS_OF_A_BATCH    7 /* of a client's batch with one statement, up to its close */
 
 enum condition_kind { IF_OK, IF_ERROR, IF_NOT, IF_ALL, IF_ANY, IF_AUTOCOMMIT };
 
@@ -90,7 +91,7 @@ static int read_choice(struct parser *p, const char *const *names)
 	if (!expect(p, JSON_STRING))
 		return -1;
 	for (i = 0; names[i] != NULL; i++)
-		if (strcmp(names[i], p->json.value.text) == 0)
+		if (names[i][0] == p->json.value.text[0] && strcmp(names[i], p->json.value.text) == 0)
 			return i;
 	return -1;
 }
@@ -104,7 +105,7 @@ static int32_t read_int32(struct parser *p)
 	return (int32_t)p->json.value.integer;
 }
 
-static bool append(struct parser *p, struct buf *array, const void *item, size_t size)
+static inline bool append(struct parser *p, struct buf *array, const void *item, size_t size)
 {
 	buf_put(array, item, size);
 	if (array->failed)
@@ -318,6 +319,7 @@ static void read_batch(struct parser *p)
 	size_t batch = p->pipeline->step_count;
 
 	expect(p, JSON_OBJECT);
+	buf_grow(&p->pipeline->step_array, STEPS_OF_A_BATCH * sizeof(struct step)); /* a failure shows in append() */
 	add_step(p, &(struct step){.kind = STEP_BATCH});
 	while (next_member(p)) {
 		if (is_key(p, "steps") && expect(p, JSON_ARRAY))

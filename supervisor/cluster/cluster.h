@@ -167,7 +167,7 @@ struct cluster_action {
 			struct floor floor; /* with less, the node must end with EXIT_CODE_FORGOT */
 		} spawn;
 		uint64_t claim_term;
-		int signal;     /* KILL */
+		int signal; /* KILL */
 		struct {
 			bool compare, starting;
 		} probe;

@@ -67,8 +67,8 @@ static void answer(struct client *c, size_t head_len)
 	buf_puts(&body, "{\"status\":\"error\",\"code\":\"NO_MASTER\",\"message\":");
 	json_put_string(&body, message, strlen(message));
 	buf_puts(&body, "}\n");
-	if (head == NULL ||
-	    !(http_cors_put_preflight(&out, cors, head, head_len) || console_put_asset_response(&out, head, head_len))) {
+	if (head == NULL || !(http_cors_put_preflight(&out, cors, head, head_len) ||
+			      console_put_asset_response(&out, head, head_len))) {
 		buf_printf(&out,
 			   "HTTP/1.1 503 Service Unavailable\r\nContent-Type: application/json\r\nRetry-After: 1\r\n"
 			   "Connection: close\r\nContent-Length: %zu\r\n",
