@@ -1,4 +1,4 @@
-"""How long a person waits: for the shell's prompt, for the first of ten million rows, for the console's first picture."""
+"""How long a person waits: for the shell's prompt, the first of ten million rows, the console's first picture."""
 import os
 import re
 import statistics
@@ -16,7 +16,8 @@ FILL = "CREATE TABLE big AS WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i 
        "SELECT i AS id, 'row ' || i AS name FROM n"
 # Resolves after the first frame that has the nodes, with the milliseconds since the page was requested.
 WATCH_FRAMES = """window.firstPicture = new Promise(resolve => requestAnimationFrame(function look() {
-    if (document.querySelector('.node')) setTimeout(() => resolve(performance.now())); else requestAnimationFrame(look); }))"""
+    if (document.querySelector('.node')) setTimeout(() => resolve(performance.now()));
+    else requestAnimationFrame(look); }))"""
 
 
 def prompt_ms(grizzly):
@@ -66,7 +67,8 @@ def tools(bench):
         for name, runs in (("the shell's prompt", (prompt_ms(grizzly) for _ in range(times))),
                            ("the console's first picture", picture_ms(cluster, times))):
             took = results[name] = list(runs)
-            bench.line(name, "%.0f ms" % statistics.median(took), "", "", "", "", "slowest of %d: %.0f ms" % (times, max(took)))
+            bench.line(name, "%.0f ms" % statistics.median(took), "", "", "", "",
+                       "slowest of %d: %.0f ms" % (times, max(took)))
         cluster.client().query(FILL % rows, timeout_ms=300000)
         cluster.wait_whole()
         for mode in ("list", "box"):

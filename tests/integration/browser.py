@@ -24,7 +24,8 @@ class Browser:
         environment = {**environment, "HOME": self.home, "TMPDIR": self.home, "LD_PRELOAD": ""}
         self.driver = subprocess.Popen(["chromedriver", "--port=0"], stdin=subprocess.DEVNULL, stdout=subprocess.PIPE,
                                        stderr=subprocess.DEVNULL, text=True, env=environment)
-        self.port = next(int(m[1]) for line in self.driver.stdout if (m := re.search(r"successfully on port (\d+)", line)))
+        self.port = next(int(m[1]) for line in self.driver.stdout
+                         if (m := re.search(r"successfully on port (\d+)", line)))
         self.session = "/session"
         wishes = {"goog:chromeOptions": {"args": FLAGS}, "goog:loggingPrefs": {"browser": "ALL"},
                   "timeouts": {"implicit": timeout_s * 1000, "script": timeout_s * 1000}}
@@ -85,7 +86,8 @@ class Browser:
 
     def look(self, scheme, width, height=800):
         self.devtools("Emulation.setEmulatedMedia", features=[{"name": "prefers-color-scheme", "value": scheme}])
-        self.devtools("Emulation.setDeviceMetricsOverride", width=width, height=height, deviceScaleFactor=1, mobile=False)
+        self.devtools("Emulation.setDeviceMetricsOverride", width=width, height=height, deviceScaleFactor=1,
+                      mobile=False)
 
     def screenshot(self, path):
         with open(path, "wb") as file:

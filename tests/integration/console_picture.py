@@ -31,7 +31,8 @@ def main():
     parser.add_argument("build_dir", type=pathlib.Path)
     parser.add_argument("picture")
     options = parser.parse_args()
-    ctx = Context(str(options.build_dir.resolve()), str(pathlib.Path(__file__).resolve().parents[2]), tempfile.mkdtemp(), "")
+    ctx = Context(str(options.build_dir.resolve()), str(pathlib.Path(__file__).resolve().parents[2]),
+                  tempfile.mkdtemp(), "")
     try:
         take_picture(ctx.cluster().start(), options.picture)
     finally:

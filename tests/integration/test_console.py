@@ -37,7 +37,8 @@ def reports_need_a_token_and_outlive_a_failover(c):
         get(c, "/events?" + options).must_fail(400, "BAD_REQUEST")
     c.ok("CREATE TABLE t(a)")
     c.ok(SLOW)
-    slow = c.wait(lambda: [s for s in get(c, "/slow").json["statements"] if "max" in s["sql"]], 10, "the slow statement")
+    slow = c.wait(lambda: [s for s in get(c, "/slow").json["statements"] if "max" in s["sql"]], 10,
+                  "the slow statement")
     sample = c.wait(lambda: [s for s in get(c, "/history").json["samples"] if s["writes"]], 20, "a sample", 0.3)[0]
     assert 0 < sample["p50_us"] <= sample["p99_us"], sample
     c.kill(c.master())
@@ -45,7 +46,8 @@ def reports_need_a_token_and_outlive_a_failover(c):
     assert sample in get(c, "/history").json["samples"] and slow[0] in get(c, "/slow").json["statements"]
     assert "SCAN" in slow[0]["plan"] and "private" not in slow[0]["sql"], slow
     events = get(c, "/events").json["events"]
-    assert events and events == [json.loads(line) for line in c.command("events", "--json").stdout.splitlines()][:len(events)]
+    assert events and events == [json.loads(line)
+                                 for line in c.command("events", "--json").stdout.splitlines()][:len(events)]
 
 
 @scenario(replicas=0)
@@ -111,7 +113,8 @@ def query_and_save(c, b):
     b.wait_for("Cancelled")
     run_sql(b, ENDLESS + "SELECT '\"]]' || hex(zeroblob(100000)) FROM n", "rows only")
     b.type("#allow-writes", " ")
-    run_sql(b, "INSERT INTO a VALUES (9223372036854775807) RETURNING a, 1.0 b, NULL c, '' d, 'x\"' e", "9223372036854775807")
+    run_sql(b, "INSERT INTO a VALUES (9223372036854775807) RETURNING a, 1.0 b, NULL c, '' d, 'x\"' e",
+            "9223372036854775807")
     check_page(c, b)
     b.devtools("Browser.setDownloadBehavior", behavior="allow", downloadPath=c.ctx.directory)
     b.press("Save as CSV")
@@ -138,7 +141,8 @@ def watch_a_failover(c, b):
     b.wait_for("%(outage_ms)d ms outage" % ready)
     c.ctx.note("failover shown after %.1f s" % (time.monotonic() - began))
     check_page(c, b)
-    for page, text in (("Timeline", "Failover to %(node)s: %(outage_ms)d ms"), ("Load", "%(node)s took over"), ("Slow", "SCAN")):
+    for page, text in (("Timeline", "Failover to %(node)s: %(outage_ms)d ms"), ("Load", "%(node)s took over"),
+                       ("Slow", "SCAN")):
         b.press(page)
         b.wait_for(text % ready)
         check_page(c, b)
@@ -161,7 +165,8 @@ def lose_the_login(c, b):
 def diagnose_faults(c, b):
     def said(changes, **more):
         nodes = [dict(id="node%d" % i, host="h%d" % i, state="up", voting=True) | changes.get(i, {}) for i in (1, 2, 3)]
-        return b.run("return import('/console/diagnosis.js').then(m => m.diagnose(arguments[0]).map(f => f.text).join(' '))",
+        return b.run("return import('/console/diagnosis.js')"
+                     ".then(m => m.diagnose(arguments[0]).map(f => f.text).join(' '))",
                      {"master": "node1", "nodes": nodes, **more}).removeprefix("node1 is the master. ")
     down = {"state": "down"}
     assert said({2: {"state": "catching-up", "lag_ms": 12000}}) == "node2 is 12 s behind."
@@ -173,9 +178,11 @@ def diagnose_faults(c, b):
 
 def try_another_origin(c, b):
     b.open("http://127.0.0.1:%d/health" % c.node_port(c.wait_all_up()["master"]))
-    outcomes = b.run("""const post = more => fetch(arguments[0], {method: 'POST', body: '{"sql":"DELETE FROM a"}', ...more})
+    outcomes = b.run("""const post = more => fetch(arguments[0],
+            {method: 'POST', body: '{"sql":"DELETE FROM a"}', ...more})
             .then(response => response.type, () => 'blocked');
-        return Promise.all([post({mode: 'no-cors', credentials: 'include'}), post({headers: {Authorization: arguments[1]}})])""",
+        return Promise.all([post({mode: 'no-cors', credentials: 'include'}),
+                            post({headers: {Authorization: arguments[1]}})])""",
                      "http://127.0.0.1:%d/query" % c.port, "Bearer " + c.token)
     assert outcomes[1] == "blocked" and c.query("SELECT count(*) FROM a").value == 1, outcomes
 

@@ -49,8 +49,10 @@ def scratch(c):
 
 
 def prompt(c, *words, size=(24, 120), **variables):
-    environment = {**c.environment(), "TERM": "xterm", "NO_COLOR": "1", "PAGER": "", "HOME": str(scratch(c)), **variables}
-    t = Terminal(["grizzly", "--data-dir", c.data_dir, *words], environment, 10 * c.ctx.patience, size, environment["HOME"])
+    environment = {**c.environment(), "TERM": "xterm", "NO_COLOR": "1", "PAGER": "", "HOME": str(scratch(c)),
+                   **variables}
+    t = Terminal(["grizzly", "--data-dir", c.data_dir, *words], environment, 10 * c.ctx.patience, size,
+                 environment["HOME"])
     t.expect(PROMPT)
     return t
 
@@ -60,7 +62,8 @@ def other_requests(c):
 
 
 def response(body, kind="application/json", missing=0):
-    return b"HTTP/1.1 200 OK\r\nContent-Type: %s\r\nContent-Length: %d\r\n\r\n%s" % (kind.encode(), len(body) + missing, body)
+    return b"HTTP/1.1 200 OK\r\nContent-Type: %s\r\nContent-Length: %d\r\n\r\n%s" % (
+        kind.encode(), len(body) + missing, body)
 
 
 # ---- arguments and scripts
@@ -78,7 +81,8 @@ def every_mode_writes_exact_values(c):
                     "VALUES(9223372036854775807,1.0,NULL,'','a,\"b''',x'00ff',-9e999);\n"}
     c.ok("CREATE TABLE returned(a)")
     for mode, text in modes.items():  # a read is answered in typed rows, a write in JSON
-        assert run(c, "--" + mode, "SELECT " + VALUES, "INSERT INTO returned VALUES (1) RETURNING " + VALUES) == 2 * text, mode
+        assert run(c, "--" + mode, "SELECT " + VALUES,
+                   "INSERT INTO returned VALUES (1) RETURNING " + VALUES) == 2 * text, mode
     assert run(c, "--json", "SELECT 1 WHERE 0") == "[]\n"
     assert run(c, "--header", "--null", "-", "SELECT NULL AS a, char(27) AS b") == "a|b\n-|\x1b\n"
     assert run(c, "--markdown", "SELECT 'a|b' || char(10) AS t") == "| t        |\n|----------|\n| a\\|b<br> |\n"
@@ -113,7 +117,8 @@ def addresses_are_tried_in_turn_and_get_no_local_token(c):
         assert "does not answer like Grizzly" in fail(c, 3, "--url", stranger.address, "SELECT 1")
         assert c.token not in stranger.requests[0][0]
         assert "a token is needed" in fail(c, 1, "--url", live, "SELECT 1")
-        assert run(c, "SELECT 1", env=dict(c.environment(), GRIZZLY_URL=dead + "," + live, GRIZZLY_TOKEN=c.token)) == "1\n"
+        assert run(c, "SELECT 1",
+                   env=dict(c.environment(), GRIZZLY_URL=dead + "," + live, GRIZZLY_TOKEN=c.token)) == "1\n"
 
 
 @scenario(shared=True, quick=False)
@@ -173,8 +178,10 @@ def transaction_beyond_one_request_stays_whole(c):
 @scenario(shared=True)
 def commands_show_the_schema_and_write_files(c):
     schema, files = "CREATE TABLE den(a);\nCREATE INDEX by_a ON den(a);\n", scratch(c)
-    assert run(c, schema, ".tables de%", "\\dt %grizzly%", ".indexes den", ".schema den", "\\d den") == "den\nby_a\n" + 2 * schema
-    assert run(c, "--data-dir", c.data_dir, ".once 'a b'", "SELECT 1", "SELECT 2", ".output |tr 3 4 >c", "SELECT 3", ".output",
+    assert run(c, schema, ".tables de%", "\\dt %grizzly%", ".indexes den", ".schema den",
+               "\\d den") == "den\nby_a\n" + 2 * schema
+    assert run(c, "--data-dir", c.data_dir, ".once 'a b'", "SELECT 1", "SELECT 2", ".output |tr 3 4 >c",
+               "SELECT 3", ".output",
                ".backup copy.db", ".consistency session", ".consistency", "\\x", "SELECT 5 AS x", "\\q", "SELECT 6",
                cwd=files) == "2\nsession\nx = 5\n"
     assert [(files / name).read_text() for name in ("a b", "c")] == ["1\n", "4\n"]
@@ -223,7 +230,8 @@ def ctrl_c_drops_the_text_and_ends_a_statement(c):
         assert t.enter("SELECT 'open") == "    ...> "
         t.send("more\x03")
         assert t.expect(PROMPT).endswith("grizzly> ")
-        for verb, said in (("", "interrupted\ngrizzly> "), ("INSERT INTO endless ", "the write (was not done|may still be)")):
+        for verb, said in (("", "interrupted\ngrizzly> "),
+                           ("INSERT INTO endless ", "the write (was not done|may still be)")):
             t.send(ENDLESS + verb + "SELECT max(i) FROM n;\n")
             t.expect(";\n")
             c.wait(lambda: other_requests(c) > 0, 10, "it to run")
@@ -249,7 +257,8 @@ def history_keeps_whole_statements_privately(c):
 
 @scenario(shared=True)
 def tab_completes_names_keywords_commands_and_files(c):
-    c.ok("""CREATE TABLE "honey pot"(weight, where_from); CREATE TABLE wasp(weird); INSERT INTO "honey pot" VALUES (5, 'x')""")
+    c.ok("""CREATE TABLE "honey pot"(weight, where_from); CREATE TABLE wasp(weird);
+            INSERT INTO "honey pot" VALUES (5, 'x')""")
     home = scratch(c)
     (home / "script.sql").write_text("SELECT 8")
     with prompt(c, "--list", HOME=str(home)) as t:
@@ -311,7 +320,8 @@ def fail_over(c):
 @scenario(timeout_s=120, settings=SHARED["settings"])
 def scripts_results_and_transactions_survive_failovers(c):
     c.ok("CREATE TABLE t(a)")
-    writer = start(c, "".join("INSERT INTO t VALUES (%d) RETURNING a, zeroblob(2000);" % i for i in range(60)), bufsize=0)
+    writer = start(c, "".join("INSERT INTO t VALUES (%d) RETURNING a, zeroblob(2000);" % i for i in range(60)),
+                   bufsize=0)
     reader = start(c, ENDLESS + "SELECT i, hex(zeroblob(5000)) FROM n LIMIT 2000", bufsize=0)
     firsts = [os.read(process.stdout.fileno(), 1).decode() for process in (writer, reader)]
     fail_over(c)

@@ -1,0 +1,45 @@
+#!/usr/bin/env bash
+# lint.sh - runs clang-format, cppcheck, shellcheck, flake8 and mypy over the files that are newer than this check.
+# The last line is "N passed, N failed" (tools). Exit codes: 0 nothing was found, 1 something was.
+set -euo pipefail
+# shellcheck source=scripts/lib.sh
+. "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
+
+last_unchecked=b312b91 # the files of this commit are not checked
+passed=0
+failed=0
+
+# check 'PATHSPEC…' PROGRAM OPTIONS…: PROGRAM is also the name of its Debian package.
+check() {
+	local patterns files
+	read -r -a patterns <<<"$1"
+	shift
+	mapfile -t files < <(git diff --name-only --diff-filter=A "$last_unchecked" -- "${patterns[@]}")
+	[ "${#files[@]}" -gt 0 ] || return 0
+	install_packages "$1"
+	if PATH=/usr/bin:$PATH "$@" "${files[@]}"; then
+		passed=$((passed + 1))
+	else
+		say "FAIL $1"
+		failed=$((failed + 1))
+	fi
+}
+
+cd "$top_dir"
+install_packages build-essential
+if git cat-file -e "$last_unchecked" 2>/dev/null; then
+	if [[ $(cat /etc/debian_version 2>/dev/null) == 12* ]]; then
+		check '*.c *.h' clang-format --dry-run --Werror
+		check '*.c' cppcheck --quiet --error-exitcode=1 --enable=warning,portability --inline-suppr -D__GNUC__ -I . \
+			--include="/usr/include/$(gcc -print-multiarch)/sys/queue.h"
+	else
+		say "SKIP clang-format, cppcheck: the sources follow Debian 12's versions"
+	fi
+	check '*.sh *.bash' shellcheck --external-sources
+	check '*.py' flake8
+	check '*.py :!tests' mypy --strict
+else
+	say "SKIP lint: it needs the git history"
+fi
+say "$passed passed, $failed failed"
+[ "$failed" -eq 0 ]
