@@ -20,10 +20,10 @@ tsan_scenarios=(replication/replicas_are_equal_after_load failover/killed_master
 	streaming/streams_are_one_snapshot transactions/all_kinds_together dialects/mcp_tools
 	query/runaway_query federation_joins/crowds_join_at_once)
 # Programs of one thread: nothing can race there. So are the replays of fuzzed inputs, and the simulator.
-tsan_skips=(test_answer test_change test_cluster test_cluster_random test_cluster_stall test_config test_federation
+tsan_skips=(test_answer test_change test_cluster test_cluster_hosts test_cluster_random test_cluster_stall test_config test_federation
 	test_formats test_query_memory test_query_read test_query_write test_receipts test_record test_remote_sql test_request
 	test_roles test_row_store test_rows_reader test_settings test_ship_request test_shipped_answer test_store test_store_apply
-	test_store_crash test_store_memory test_token test_typed_rows test_wire)
+	test_store_crash test_store_memory test_token test_typed_rows test_wire test_lease)
 # They take longest, for they wait.
 long_programs=(test_supervisor test_link)
 

@@ -376,6 +376,8 @@ bool disk_rot(struct disk *d, struct rng *rng)
 	if (!d->log[d->last.lsn].intact || newest <= d->base.lsn || newest >= d->last.lsn)
 		return false;
 	lsn = rng_between(rng, d->base.lsn + 1, newest);
+	if (d->durable_lsn <= d->base.lsn || lsn > d->log[d->durable_lsn].synced_lsn)
+		return false; /* a power cut could take the frame that tells this damage from a torn tail */
 	d->log[lsn].intact = false;
 	d->rotten = true;
 	return true;

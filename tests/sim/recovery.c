@@ -16,12 +16,13 @@
 static bool is_refused(const struct node *n, const struct node *master)
 {
 	const struct sender *s = &master->master.senders[n->index];
+	const struct member_versions *versions = &master->master.versions;
+	bool needs_majority = !master->master.ready || versions->committed.version < versions->force.version;
 	struct walsender_status status;
 
 	if (!n->world->checker.lossy || s->walsender == NULL)
 		return false;
-	if (!master->master.ready && n->disk.visible_lsn > master->disk.visible_lsn &&
-	    n->disk.last.term < master->master.term)
+	if (needs_majority && n->disk.visible_lsn > master->disk.visible_lsn && n->disk.last.term < master->master.term)
 		return true; /* it takes no snapshot that is older than what its readers see */
 	walsender_get_status(s->walsender, &status);
 	return status.state == WALSENDER_REFUSED;
