@@ -141,11 +141,14 @@ void hosts_note_floor(struct cluster *c, unsigned n)
 
 void hosts_on_witness(struct cluster *c, const struct cluster_event *ev)
 {
+	const struct members_entry *entry = cluster_entry(c, ev->node); /* its addition may not be committed */
 	unsigned n;
 
-	if (!c->hosts || !member_present(c, ev->node) || c->members[ev->node].local)
+	if (members_is_on(entry, c->opt.host))
 		return;
-	c->witnesses |= members_on_host(&c->agreed, cluster_entry(c, ev->node)->host) | 1u << ev->node;
+	for (n = 0; n < c->count; n++)
+		if (member_present(c, n) && members_is_on(cluster_entry(c, n), entry->host))
+			c->witnesses |= 1u << n;
 	for (n = 0; n < CLUSTER_NODES_MAX && !PLANTED(BUG_OLD_DISK); n++)
 		raise_floor(&c->floors[n], ev->u.floors[n]);
 }
