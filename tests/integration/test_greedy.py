@@ -128,7 +128,7 @@ def a_switchover_takes_writes_on_trial_along(c):
     load = Load(c, writers=2)
     answers = []
     sql = "INSERT INTO long " + ENDLESS.replace("FROM c)", "FROM c LIMIT 1000000)") + "SELECT n FROM c"
-    writer = threading.Thread(target=lambda: answers.append(c.query(sql, timeout_ms=60000)))
+    writer = threading.Thread(target=lambda: answers.append(c.query(sql, timeout_ms=60000 * c.ctx.slow)))
     writer.start()
     time.sleep(0.3)  # it is somewhere between its first turn and its last
     c.command("switchover", "--to", c.replicas()[0])

@@ -10,7 +10,7 @@
 #include <stdio.h>
 
 #define LOOK_US     MS(20)
-#define PROGRESS_US MS(60000) /* until everything must be well; the longest grace of the product is 30 s */
+#define PROGRESS_US MS(90000) /* until everything must be well; the longest grace of the product is 60 s */
 
 /* With async durability a replica may hold committed records that a failover has passed over: people have to look. */
 static bool is_refused(const struct node *n, const struct node *master)
