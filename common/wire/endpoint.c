@@ -59,6 +59,18 @@ enum db_err endpoint_file(struct endpoint *out, const char *path, struct errmsg 
 	return DB_OK;
 }
 
+enum db_err endpoint_of_url(struct endpoint *out, const char *url, bool passive, struct errmsg *em)
+{
+	const size_t scheme_len = strlen("ipc://");
+
+	if (strncmp(url, "ipc://", scheme_len) == 0)
+		return endpoint_file(out, url + scheme_len, em);
+	if (strncmp(url, "tcp://", scheme_len) == 0)
+		return endpoint_resolve(out, url + scheme_len, passive, passive, em);
+	return errmsg_set(em, DB_INVALID, "cannot %s %s: tcp:// or ipc:// expected",
+			  passive ? "listen at" : "connect to", url);
+}
+
 /* A file that nobody listens behind any more is in the way of a new one. */
 static void remove_stale(const struct endpoint *e)
 {

@@ -23,6 +23,8 @@ enum db_err endpoint_resolve(struct endpoint *out, const char *address, bool nam
 			     struct errmsg *em) MUST_CHECK;
 /* DB_INVALID: the path is longer than a Unix socket's name may be. */
 enum db_err endpoint_file(struct endpoint *out, const char *path, struct errmsg *em) MUST_CHECK;
+/* "ipc://path" or "tcp://host:port". Only an address to listen at (passive) may have a host name. */
+enum db_err endpoint_of_url(struct endpoint *out, const char *url, bool passive, struct errmsg *em) MUST_CHECK;
 
 /* *fd: a listening socket that does not block, the caller's to close (and its file, made with mode 0600, the caller's
  * to remove). A file that a killed process has left behind is taken over. name is what errors call it. DB_BUSY: in use.

@@ -280,12 +280,7 @@ static enum db_err door_open(struct pull_door *door, const char *url, struct err
 		return errmsg_set(em, DB_INVALID, "\"%s\" is too long for an address", url);
 	memcpy(door->url, url, strlen(url) + 1);
 	door->ipc = link_url_is_ipc(url);
-	if (door->ipc)
-		err = endpoint_file(&e, url + strlen("ipc://"), em);
-	else if (link_url_is_tcp(url))
-		err = endpoint_resolve(&e, url + strlen("tcp://"), true, true, em);
-	else
-		err = errmsg_set(em, DB_INVALID, "cannot listen at %s: tcp:// or ipc:// expected", url);
+	err = endpoint_of_url(&e, url, true, em);
 	if (err == DB_OK)
 		err = endpoint_listen(&door->fd, &e, door->url, em);
 	if (err == DB_OK && !door->ipc) {

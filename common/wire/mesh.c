@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "common/base/members.h"
+#include "common/wire/rpc_server.h"
 #include "common/wire/tunnel.h"
 
 struct mesh {
@@ -15,7 +16,7 @@ struct mesh {
 	struct tls_members *tls; /* NULL, like tunnels: TCP in the clear */
 	struct tunnels *tunnels;
 	struct tunnel_gate *gates[2]; /* the ports that are listened at: replication, acks */
-	struct link_rep *control;     /* for other hosts; NULL: not served */
+	struct rpc_server *control;   /* for other hosts; NULL: not served */
 	struct tunnel_gate *control_gate;
 };
 
@@ -113,7 +114,7 @@ enum db_err mesh_serve_control(struct mesh *m, const char *address, link_request
 	snprintf(path, sizeof(path), "run/node%u.hosts", m->node);
 	err = m->tunnels != NULL ? link_ipc_url(url, path, em) : link_tcp_url(url, address, em);
 	if (err == DB_OK)
-		err = link_rep_create(&m->control, url, on_request, arg, em);
+		err = rpc_server_create(&m->control, url, on_request, arg, em);
 	if (err == DB_OK && m->tunnels != NULL)
 		err = tunnel_listen(&m->control_gate, m->tunnels, address, path, em);
 	if (err != DB_OK)
@@ -124,7 +125,7 @@ enum db_err mesh_serve_control(struct mesh *m, const char *address, link_request
 void mesh_stop_control(struct mesh *m)
 {
 	tunnel_close(m->control_gate);
-	link_rep_free(m->control);
+	rpc_server_free(m->control);
 	m->control_gate = NULL;
 	m->control = NULL;
 }

@@ -83,7 +83,7 @@ static enum pipeline_next take_hello(struct pipeline_in *p)
 {
 	if (p->in.len < PIPELINE_HELLO_LEN)
 		return PIPELINE_MORE;
-	p->greeted = memcmp(p->in.data, pipeline_sender_hello, PIPELINE_HELLO_LEN) == 0;
+	p->greeted = memcmp(p->in.data, p->hello != NULL ? p->hello : pipeline_sender_hello, PIPELINE_HELLO_LEN) == 0;
 	p->taken = PIPELINE_HELLO_LEN;
 	return p->greeted ? PIPELINE_MESSAGE : PIPELINE_BROKEN;
 }

@@ -5,7 +5,7 @@
  * bytes of hello each way, "\0SP\0", the kind of socket, two zeros; then messages, each behind its length in eight
  * bytes, most significant first, which on a Unix socket follow a byte that is 1.
  *
- * The buffer grows as bytes come, not as the peer announces them. Used by link_pull.c, and by the
+ * The buffer grows as bytes come, not as the peer announces them. Used by link_pull.c, rpc_conn.c and the
  * fuzzer; link_push.c has the other end.
  */
 #ifndef GRIZZLY_COMMON_WIRE_PIPELINE_IN_H
@@ -27,9 +27,10 @@ extern const uint8_t pipeline_sender_hello[PIPELINE_HELLO_LEN];
 size_t pipeline_header(uint8_t out[PIPELINE_HEADER_MAX], size_t len, bool on_file);
 
 struct pipeline_in {
-	bool on_file; /* a Unix socket's framing; {.on_file = …} is one that has heard nothing yet */
-	bool greeted; /* the hello was right */
-	size_t taken; /* of in: handed over */
+	bool on_file;         /* a Unix socket's framing; {.on_file = …} is one that has heard nothing yet */
+	bool greeted;         /* the hello was right */
+	const uint8_t *hello; /* that the peer must say; NULL: pipeline_sender_hello */
+	size_t taken;         /* of in: handed over */
 	struct buf in;
 };
 

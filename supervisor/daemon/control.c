@@ -1,8 +1,8 @@
 /*
  * control.c - see control.h.
  *
- * One slot, guarded by lock: IDLE -> WAITING (NNG's thread) -> TAKEN -> ANSWERED (loop) -> IDLE (NNG's thread). When
- * NNG's thread gives up, it frees the slot itself if nobody took the request, else it leaves it ABANDONED for the loop.
+ * One slot, guarded by lock: IDLE -> WAITING (the server's thread) -> TAKEN -> ANSWERED (loop) -> IDLE (the server's thread). When
+ * the server's thread gives up, it frees the slot itself if nobody took the request, else it leaves it ABANDONED for the loop.
  */
 #include "supervisor/daemon/control.h"
 
@@ -15,7 +15,7 @@
 #include <unistd.h>
 
 #include "common/base/wake.h"
-#include "common/wire/link.h"
+#include "common/wire/rpc_server.h"
 #include "common/wire/wire.h"
 
 #define ANSWER_TIMEOUT_S 3
@@ -23,7 +23,7 @@
 enum slot_state { SLOT_IDLE, SLOT_WAITING, SLOT_TAKEN, SLOT_ANSWERED, SLOT_ABANDONED };
 
 struct control {
-	struct link_rep *rep;
+	struct rpc_server *rep;
 	uint8_t cluster_id[16];
 	control_answer_fn answer;
 	void *arg;
@@ -65,7 +65,7 @@ static void await_answer(struct control *c)
 			return;
 }
 
-/* On a thread of NNG. */
+/* On the server's thread. */
 static void on_request(void *arg, const void *bytes, size_t len, struct buf *out)
 {
 	struct control *c = arg;
@@ -110,7 +110,7 @@ enum db_err control_create(struct control **out, const char *url, const uint8_t 
 		err = errmsg_errno(em, errno, "cannot create an eventfd");
 		goto free_control;
 	}
-	err = link_rep_create(&c->rep, url, on_request, c, em);
+	err = rpc_server_create(&c->rep, url, on_request, c, em);
 	if (err != DB_OK)
 		goto free_control;
 	*out = c;
@@ -137,7 +137,7 @@ void control_serve(struct control *c)
 	pthread_mutex_unlock(&c->lock);
 	if (!mine)
 		return;
-	/* The slot is ours: NNG's thread touches neither buffer while it is TAKEN or ABANDONED. */
+	/* The slot is ours: the server's thread touches neither buffer while it is TAKEN or ABANDONED. */
 	c->answer(c->arg, (const char *)c->request.data, c->request.len, &c->reply);
 	pthread_mutex_lock(&c->lock);
 	c->state = c->state == SLOT_TAKEN ? SLOT_ANSWERED : SLOT_IDLE;
@@ -153,7 +153,7 @@ void control_free(struct control *c)
 	c->closing = true;
 	pthread_cond_broadcast(&c->changed);
 	pthread_mutex_unlock(&c->lock);
-	link_rep_free(c->rep);
+	rpc_server_free(c->rep);
 	if (c->fd >= 0)
 		close(c->fd);
 	buf_fini(&c->request);

@@ -1,7 +1,7 @@
 /*
  * control.h - the supervisor's control socket: takes a request, answers it on the loop thread.
  *
- * NNG's thread hands the request to the loop and waits a limited time for the answer. So a supervisor whose loop is
+ * The server's thread hands the request to the loop and waits a limited time for the answer. So a supervisor whose loop is
  * stuck does not answer. Requests come one at a time.
  */
 #ifndef GRIZZLY_SUPERVISOR_DAEMON_CONTROL_H

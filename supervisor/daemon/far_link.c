@@ -54,7 +54,7 @@ enum db_err far_link_open(struct far_link *l, struct far_net *net, const char *a
 		return DB_OK;
 	err = find_url(url, l, net, address, em);
 	if (err == DB_OK)
-		err = link_req_create(&l->req, url, em);
+		err = rpc_client_create(&l->req, net->base, url, em);
 	if (err != DB_OK)
 		far_link_close(l);
 	return err;
@@ -62,7 +62,7 @@ enum db_err far_link_open(struct far_link *l, struct far_net *net, const char *a
 
 void far_link_close(struct far_link *l)
 {
-	link_req_free(l->req);
+	rpc_client_free(l->req);
 	tunnel_close(l->gate);
 	*l = (struct far_link){.name = l->name};
 }

@@ -9,11 +9,12 @@
 
 #include "common/base/config.h"
 #include "common/base/err.h"
-#include "common/wire/link.h"
 #include "common/wire/tunnel.h"
+#include "supervisor/daemon/rpc_client.h"
 
-/* What the links of one owner share. Begins as {.config = …}; certificates are read when they are first needed. */
+/* What the links of one owner share. Begins as {.base = …, .config = …}; certificates are read when they are first needed. */
 struct far_net {
+	struct event_base *base;             /* borrowed */
 	const struct cluster_config *config; /* borrowed */
 	struct tls_members *tls;
 	struct tunnels *tunnels;
@@ -26,7 +27,7 @@ void far_net_fini(struct far_net *net);                             /* after its
 
 /* Begins all zero. */
 struct far_link {
-	struct link_req *req;     /* NULL: closed */
+	struct rpc_client *req;   /* NULL: closed */
 	struct tunnel_gate *gate; /* NULL: no TLS */
 	const char *name;         /* NULL, or a word that tells several links to one address apart; borrowed */
 };

@@ -1,7 +1,6 @@
 /* host_link.c - see host_link.h. Messages travel as WIRE_CLI_REQUEST and WIRE_CLI_REPLY, without a cluster id. */
 #include "supervisor/daemon/host_link.h"
 
-#include <stdatomic.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -38,8 +37,8 @@ struct host_link {
 	struct buf request;
 	host_reply_fn on_reply;
 	void *arg;
-	struct buf reply; /* written by NNG's thread before err */
-	_Atomic enum db_err err;
+	struct buf reply;
+	enum db_err err;
 };
 
 enum db_err host_key_load(char key[HOST_KEY_MAX], const char *path, struct errmsg *em)
@@ -130,6 +129,7 @@ enum db_err host_links_create(struct host_links **out, struct event_base *base, 
 	if (ls == NULL)
 		return errmsg_set(em, DB_NOMEM, "no memory for links to other hosts");
 	ls->base = base;
+	ls->net.base = base;
 	ls->net.config = config;
 	return DB_OK;
 }
@@ -150,7 +150,7 @@ void host_links_free(struct host_links *ls)
 
 /* ---- asking */
 
-/* On a thread of NNG. */
+/* The owner is told in a later turn of the loop, for it may ask again or free the link. */
 static void keep_reply(void *arg, enum db_err err, const void *bytes, size_t len)
 {
 	struct host_link *l = arg;
@@ -195,7 +195,7 @@ void host_link_ask(struct host_link *l, const char *key, struct json *request, u
 	msg.body.text = (struct wire_text){(const char *)l->request.data, l->request.len};
 	wire_encode(&bytes, &msg);
 	if (l->request.failed || bytes.failed || far_link_open(&l->far, l->net, l->address, NULL) != DB_OK ||
-	    link_req_send(l->far.req, bytes.data, bytes.len, timeout_ms, keep_reply, l) != DB_OK)
+	    rpc_client_send(l->far.req, &bytes, timeout_ms, keep_reply, l) != DB_OK)
 		keep_reply(l, DB_UNAVAILABLE, NULL, 0);
 	buf_fini(&bytes);
 }

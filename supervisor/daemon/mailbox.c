@@ -76,7 +76,7 @@ void mailbox_take(struct mailbox *m, struct mail_list *out)
 	pthread_mutex_unlock(&m->lock);
 }
 
-/* On a thread of NNG. */
+/* On a thread of NNG, or for another host on the loop. */
 static void on_reply(void *arg, enum db_err err, const void *bytes, size_t len)
 {
 	struct mail *mail = arg;
@@ -94,7 +94,8 @@ static void on_reply(void *arg, enum db_err err, const void *bytes, size_t len)
 	post(mail->owner, mail);
 }
 
-enum db_err mailbox_ask(struct mailbox *m, struct link_req *link, const struct cluster_action *a)
+enum db_err mailbox_ask(struct mailbox *m, struct link_req *link, struct rpc_client *far,
+			const struct cluster_action *a)
 {
 	struct mail *mail = calloc(1, sizeof(*mail));
 	struct buf bytes = {0};
@@ -116,8 +117,11 @@ enum db_err mailbox_ask(struct mailbox *m, struct link_req *link, const struct c
 	else
 		msg->body.ask = a->u.send.ask;
 	wire_encode(&bytes, msg);
-	err =
-	    bytes.failed ? DB_NOMEM : link_req_send(link, bytes.data, bytes.len, a->u.send.timeout_ms, on_reply, mail);
+	if (link == NULL)
+		err = rpc_client_send(far, &bytes, a->u.send.timeout_ms, on_reply, mail);
+	else
+		err = bytes.failed ? DB_NOMEM
+				   : link_req_send(link, bytes.data, bytes.len, a->u.send.timeout_ms, on_reply, mail);
 	if (err == DB_OK)
 		mail = NULL; /* it comes back through on_reply() */
 free_all:

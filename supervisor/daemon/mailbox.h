@@ -16,6 +16,7 @@
 #include "common/wire/link.h"
 #include "common/wire/wire.h"
 #include "supervisor/cluster/cluster.h"
+#include "supervisor/daemon/rpc_client.h"
 
 struct mailbox; /* body in mailbox.c */
 
@@ -39,8 +40,9 @@ int mailbox_fd(const struct mailbox *m); /* readable when there is mail */
 /* Sets *out to everything that has come, oldest first; the caller free()s each. Loop thread. */
 void mailbox_take(struct mailbox *m, struct mail_list *out);
 
-/* Sends the request of a CLUSTER_SEND over link. The outcome comes as mail with its node and seq. DB_NOMEM,
+/* Sends the request of a CLUSTER_SEND over link, or over far if link is NULL. The outcome comes as mail with its node and seq. DB_NOMEM,
  * DB_CLOSED: no mail will come. Loop thread. */
-enum db_err mailbox_ask(struct mailbox *m, struct link_req *link, const struct cluster_action *a);
+enum db_err mailbox_ask(struct mailbox *m, struct link_req *link, struct rpc_client *far,
+			const struct cluster_action *a);
 
 #endif

@@ -203,7 +203,7 @@ static bool ask_far(struct nodes *ns, const struct cluster_action *a)
 		log_error("node%u cannot be asked: %s", a->node + 1, em.text);
 	far->failed = far->link.req == NULL;
 	far->seq = a->u.send.seq;
-	return !far->failed && mailbox_ask(ns->mailbox, far->link.req, a) == DB_OK;
+	return !far->failed && mailbox_ask(ns->mailbox, NULL, far->link.req, a) == DB_OK;
 }
 
 enum db_err nodes_reload(struct nodes *ns, struct errmsg *em)
@@ -218,7 +218,7 @@ bool nodes_ask(struct nodes *ns, const struct cluster_action *a)
 	close_unused(ns);
 	if (is_far(ns, a->node))
 		return ask_far(ns, a);
-	return m->process.pidfd >= 0 && m->link != NULL && mailbox_ask(ns->mailbox, m->link, a) == DB_OK;
+	return m->process.pidfd >= 0 && m->link != NULL && mailbox_ask(ns->mailbox, m->link, NULL, a) == DB_OK;
 }
 
 /* Is this an answer of that node? Another node may have its port by now. */
@@ -295,6 +295,7 @@ enum db_err nodes_create(struct nodes **out, const struct nodes_options *options
 	if (ns == NULL)
 		return errmsg_set(em, DB_NOMEM, "no memory for the nodes");
 	ns->options = *options;
+	ns->net.base = options->base;
 	ns->net.config = options->config;
 	for (n = 0; n < CLUSTER_NODES_MAX; n++)
 		ns->items[n] = (struct managed){
