@@ -217,8 +217,9 @@ void election_on_promise(struct cluster *c, unsigned n, uint64_t now_ms)
 		cluster_log(c, LOG_LEVEL_WARN, NODE_NAME_FMT " did not promise term %" PRIu64 ": %.180s", NODE_NAME(n),
 			    c->term, s->accepted ? "its answer contradicts itself" : s->reason);
 	m->refused = true;
-	if (m->may_serve &&
-	    (!c->hosts || s->role == WIRE_ROLE_MASTER)) { /* (3) it does not step down, so it must be killed */
+	if (c->hosts && s->role == WIRE_ROLE_REPLICA) { /* it keeps to a lease, or its promise does not count */
+		m->may_serve = m->may_serve && s->promised_term < c->term;
+	} else if (m->may_serve) { /* (3) it does not step down, so it must be killed */
 		snprintf(why, sizeof(why), "it did not step down for term %" PRIu64, c->term);
 		member_kill(c, n, why);
 	}

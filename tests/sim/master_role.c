@@ -81,6 +81,8 @@ static enum db_err describe_snapshot(struct sender *s, struct wire_snapshot_begi
 	if (!disk_state_at(d, d->visible_lsn, &s->snapshot) ||
 	    disk_describe(d, d->visible_lsn, &out->pos.term, &out->record_checksum, em) != DB_OK)
 		return errmsg_set(em, DB_NOTFOUND, "nothing to take a snapshot of");
+	if (d->visible_lsn == d->base.lsn)
+		out->pos = d->base; /* the log may no longer know the term */
 	out->db_checksum = s->snapshot.db_checksum;
 	out->db_size_pages = SIM_REGISTERS;
 	s->cursor_lsn = out->pos.lsn + 1;

@@ -103,7 +103,7 @@ static const char *node_trouble(const struct node *n, const struct node *master)
 		return n->alive && !is_left_behind(&n->host->supervisor, master)
 			   ? "the process of a former member lives"
 			   : NULL;
-	if (!n->up || n->rebuilding)
+	if (!n->up || (n->rebuilding && !is_refused(n, master)))
 		return "a node is down, or does not count yet";
 	if (n == master || is_refused(n, master))
 		return NULL;
