@@ -52,7 +52,7 @@ enum execution_end execution_run(const struct executor *on, struct execution *x)
 enum execution_end execution_describe(const struct executor *on, struct execution *x);
 struct result_columns execution_params_of(sqlite3_stmt *stmt); /* for a description */
 
-/* What libSQL's clients call an error that POST /query calls code. NULL: it is no fault of the statement. */
+/* libSQL's name for an error code of POST /query. NULL: the statement is not at fault. */
 const char *execution_code_of(enum query_code code);
 
 #endif

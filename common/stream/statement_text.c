@@ -16,7 +16,7 @@ static bool take(struct sql_lexer *l, const char *word)
 	return behind != NULL;
 }
 
-/* What follows BEGIN. CONCURRENT and READONLY never reach SQLite, so nothing else may stand behind them. */
+/* The word after BEGIN. CONCURRENT and READONLY never reach SQLite, so nothing else may stand behind them. */
 static enum begin_kind read_begin(struct sql_lexer l)
 {
 	enum begin_kind kind = BEGIN_DEFERRED;

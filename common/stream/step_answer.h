@@ -1,7 +1,7 @@
 /*
  * step_answer.h - the answer to a pipeline (one JSON object) or to a cursor (JSON lines), written step by step.
  *
- * What has not been sent can be taken back to a mark, for steps may run more than once. Memory: out.failed.
+ * Unsent output can be taken back to a mark, for steps may run more than once. Memory: out.failed.
  */
 #ifndef GRIZZLY_COMMON_STREAM_STEP_ANSWER_H
 #define GRIZZLY_COMMON_STREAM_STEP_ANSWER_H

@@ -18,7 +18,7 @@
 #include "common/stream/stored_sql.h"
 #include "common/stream/txn_log.h"
 
-/* What statements change of a stream. */
+/* The part of a stream that statements change. */
 struct stream_state {
 	struct conn_state conn;
 	enum txn_state txn;

@@ -1,7 +1,7 @@
 /*
  * temporaries.c - see temporaries.h.
  *
- * What is saved never leaves the process: statements, each followed by the values of each time that it is to run.
+ * The saved form never leaves the process: statements, each followed by the values for each of its runs.
  *   saved = (sql, (1, value*)*, 0)*        value = type, 8 bytes or a blob
  */
 #include "common/stream/temporaries.h"
