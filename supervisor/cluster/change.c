@@ -396,7 +396,7 @@ static bool caught_up(struct cluster *c, unsigned n, uint64_t now_ms)
 static void hand_over(struct cluster *c, uint64_t now_ms)
 {
 	if (c->switchover.stage == SWITCHOVER_NONE)
-		switchover_begin(c, CLUSTER_NOBODY, true, now_ms);
+		switchover_begin(c, CLUSTER_NOBODY, SWITCHOVER_FOR_REMOVAL, now_ms);
 }
 
 void change_on_switchover(struct cluster *c, bool ok, const char *why)

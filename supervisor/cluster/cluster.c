@@ -386,7 +386,7 @@ static void handle(struct cluster *c, const struct cluster_event *ev, uint64_t n
 		change_persist_failed(c, now_ms);
 		return;
 	case CLUSTER_SWITCHOVER:
-		switchover_begin(c, ev->node, false, now_ms);
+		switchover_begin(c, ev->node, SWITCHOVER_FOR_OPERATOR, now_ms);
 		return;
 	case CLUSTER_ADD:
 		change_begin_add(c, ev, now_ms);

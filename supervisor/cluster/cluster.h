@@ -59,6 +59,7 @@
 #define CLUSTER_REPLICA_HUNG_MS    3000u  /* a silent replica is killed after this */
 #define CLUSTER_PATIENCE           10u    /* times interval * misses: the longest silence of a process that works */
 #define CLUSTER_COMMAND_GRACE_MS   1000u  /* silence allowed while a command with an fsync in it is carried out */
+#define CLUSTER_CHOOSE_MS          2000u  /* how long a switchover waits for a target that is up */
 #define CLUSTER_SWITCHOVER_MS      5000u  /* for drain and catching up */
 #define CLUSTER_CHANGE_MS                                                                                              \
 	10000u                          /* a version with old and new voters that is not committed, or keeps an        \

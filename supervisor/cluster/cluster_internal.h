@@ -72,7 +72,13 @@ enum cluster_phase {
 
 enum election_cause { ELECTION_COLD, ELECTION_FAILURE, ELECTION_SWITCHOVER };
 
-enum switchover_stage { SWITCHOVER_NONE, SWITCHOVER_DRAIN, SWITCHOVER_CATCH_UP, SWITCHOVER_ELECT };
+enum switchover_stage { SWITCHOVER_NONE, SWITCHOVER_CHOOSE, SWITCHOVER_DRAIN, SWITCHOVER_CATCH_UP, SWITCHOVER_ELECT };
+
+enum switchover_cause {
+	SWITCHOVER_FOR_OPERATOR, /* answered by CLUSTER_SWITCHOVER_DONE */
+	SWITCHOVER_FOR_REMOVAL,  /* of the master */
+	SWITCHOVER_FOR_STOP,     /* of the master's host: the target must be on another one */
+};
 
 enum watch_stage {
 	WATCH_CONTENT, /* no election is needed, or none could succeed */
@@ -120,11 +126,11 @@ struct cluster {
 	bool stop_killed;   /* STOPPING: SIGKILL was sent */
 	struct {
 		enum switchover_stage stage;
-		unsigned target;
+		enum switchover_cause cause;
+		unsigned target; /* CHOOSE: CLUSTER_NOBODY for the best one */
 		bool drain_accepted;
 		uint64_t drained_term; /* we have sent DRAIN to the master of this term, and no RESUME since */
 		uint64_t begun_ms;
-		bool internal;       /* a change of the members began it: no operator waits for the result */
 		struct wal_pos goal; /* the master's last record, once drained */
 		uint64_t deadline_ms;
 	} switchover;
@@ -220,6 +226,7 @@ void member_restart_due(struct cluster *c, uint64_t now_ms);
 /* request.c */
 void request_on_reply(struct cluster *c, const struct cluster_event *ev, uint64_t now_ms);
 void request_on_no_reply(struct cluster *c, const struct cluster_event *ev, uint64_t now_ms);
+void request_heartbeats_now(struct cluster *c, uint64_t now_ms); /* to all members that carry out no command */
 void request_send_due(struct cluster *c, uint64_t now_ms);
 
 /* health.c */
@@ -279,9 +286,8 @@ void stop_progress(struct cluster *c, uint64_t now_ms);
 uint64_t stop_wake_ms(const struct cluster *c);
 
 /* switchover.c */
-void switchover_begin(struct cluster *c, unsigned target, bool internal, uint64_t now_ms);
-/* The best node to hand over to; elsewhere: only one of another host. CLUSTER_NOBODY: none is up. */
-unsigned switchover_target(const struct cluster *c, bool elsewhere, uint64_t now_ms);
+void switchover_begin(struct cluster *c, unsigned target, enum switchover_cause cause, uint64_t now_ms);
+void switchover_on_master_change(struct cluster *c, uint64_t now_ms); /* with hosts: c->master is given up */
 void switchover_progress(struct cluster *c, uint64_t now_ms);
 void switchover_on_drain(struct cluster *c, uint64_t now_ms);
 void switchover_cancel(struct cluster *c, uint64_t now_ms, const char *why);

@@ -231,6 +231,15 @@ static void send_request(struct cluster *c, unsigned n, uint64_t now_ms)
 		c->promote_asked = true; /* (1) never again in this term */
 }
 
+void request_heartbeats_now(struct cluster *c, uint64_t now_ms)
+{
+	unsigned n;
+
+	for (n = 0; n < c->count; n++)
+		if (c->members[n].seq == 0 || c->members[n].asked == WIRE_HEARTBEAT)
+			member_ask_now(&c->members[n], now_ms);
+}
+
 void request_send_due(struct cluster *c, uint64_t now_ms)
 {
 	unsigned n;

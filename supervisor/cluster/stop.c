@@ -14,20 +14,14 @@
 
 void stop_on_request(struct cluster *c, bool all_hosts, uint64_t now_ms)
 {
-	unsigned target = CLUSTER_NOBODY;
+	bool others_go_on = c->hosts && !all_hosts;
 
-	if (c->hosts && !all_hosts && c->switchover.stage != SWITCHOVER_NONE) {
+	if (others_go_on && c->switchover.stage == SWITCHOVER_NONE && cluster_serves(c) && c->members[c->master].local)
+		switchover_begin(c, CLUSTER_NOBODY, SWITCHOVER_FOR_STOP, now_ms);
+	if (others_go_on && c->switchover.stage != SWITCHOVER_NONE)
 		c->hands_over = true;
-		return;
-	}
-	if (!all_hosts && cluster_serves(c) && c->members[c->master].local)
-		target = switchover_target(c, true, now_ms);
-	if (target == CLUSTER_NOBODY) {
+	else
 		stop_begin(c, now_ms);
-		return;
-	}
-	c->hands_over = true;
-	switchover_begin(c, target, true, now_ms);
 }
 
 void stop_begin(struct cluster *c, uint64_t now_ms)

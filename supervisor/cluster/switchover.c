@@ -2,6 +2,9 @@
  * switchover.c - the planned handover: drain the master, wait until the target has its last record, then hold an
  * election, which the target wins by its position.
  *
+ * The target is chosen first, while the master serves on. That may take CLUSTER_CHOOSE_MS: just after an election the
+ * replicas' last answers say that they have no master yet.
+ *
  * No acknowledged record can be lost on the way: until the new term begins the old master can go on (RESUME), and
  * afterwards the rules of every election hold. RESUME is not tracked: a serving master that says it is draining while
  * no switchover runs gets RESUME until it stops saying so (next_request() in request.c). That also repairs a switchover
@@ -22,7 +25,7 @@ static void tell(struct cluster *c, bool ok, const char *text)
 {
 	struct cluster_action *a;
 
-	if (c->switchover.internal) {
+	if (c->switchover.cause != SWITCHOVER_FOR_OPERATOR) {
 		change_on_switchover(c, ok, text);
 		return;
 	}
@@ -56,70 +59,70 @@ void switchover_cancel(struct cluster *c, uint64_t now_ms, const char *why)
 	finish(c, false, "given up: %.200s", why);
 }
 
+/* ---- choosing the target */
+
+static bool is_candidate(const struct cluster *c, unsigned n)
+{
+	return n != c->master && c->membership.entries[n].state == MEMBERS_VOTER &&
+	       (c->switchover.target == CLUSTER_NOBODY || n == c->switchover.target) &&
+	       !(c->switchover.cause == SWITCHOVER_FOR_STOP && c->members[n].local);
+}
+
 static bool can_take_over(const struct cluster *c, unsigned n, uint64_t now_ms)
 {
 	const struct member *m = &c->members[n];
 
-	return n != c->master && c->membership.entries[n].state == MEMBERS_VOTER && member_usable(m) &&
-	       member_keeps_up(m) && !member_silent(c, m, now_ms);
+	return is_candidate(c, n) && member_usable(m) && member_keeps_up(m) && !member_silent(c, m, now_ms);
 }
 
-unsigned switchover_target(const struct cluster *c, bool elsewhere, uint64_t now_ms)
+static unsigned best_target(const struct cluster *c, uint64_t now_ms)
 {
 	unsigned best = CLUSTER_NOBODY;
 	unsigned n;
 
 	for (n = 0; n < c->count; n++)
-		if (can_take_over(c, n, now_ms) && !(elsewhere && c->members[n].local) &&
+		if (can_take_over(c, n, now_ms) &&
 		    (best == CLUSTER_NOBODY ||
 		     wal_pos_cmp(c->members[n].status.last, c->members[best].status.last) > 0))
 			best = n;
 	return best;
 }
 
-static void refuse(struct cluster *c, const char *why)
+static bool has_running_candidate(const struct cluster *c)
 {
+	unsigned n;
+
+	for (n = 0; n < c->count; n++)
+		if (is_candidate(c, n) && member_runs(&c->members[n]))
+			return true;
+	return false;
+}
+
+/* With hosts, another supervisor may have moved the master since the last heartbeat. */
+static bool master_is_known(const struct cluster *c)
+{
+	return c->phase == PHASE_SERVING && (!c->hosts || c->members[c->master].status_ms >= c->switchover.begun_ms);
+}
+
+static void refuse(struct cluster *c)
+{
+	unsigned target = c->switchover.target;
+	char why[CLUSTER_TEXT_MAX];
+
+	if (!master_is_known(c))
+		snprintf(why, sizeof(why), "there is no master to hand over from: %.180s",
+			 c->phase == PHASE_SERVING ? "it does not answer" : c->reason);
+	else if (target >= c->count)
+		snprintf(why, sizeof(why), "there is no replica that is up");
+	else
+		snprintf(why, sizeof(why), NODE_NAME_FMT " is %s", NODE_NAME(target),
+			 c->membership.entries[target].state == MEMBERS_VOTER ? "not up" : "not a voting member");
+	c->switchover.stage = SWITCHOVER_NONE;
 	tell(c, false, why);
 }
 
-void switchover_begin(struct cluster *c, unsigned target, bool internal, uint64_t now_ms)
+static void begin_drain(struct cluster *c, unsigned target, uint64_t now_ms)
 {
-	char why[CLUSTER_TEXT_MAX];
-
-	if (c->switchover.stage != SWITCHOVER_NONE) {
-		struct cluster_action *a = cluster_emit(c, CLUSTER_SWITCHOVER_DONE, CLUSTER_NOBODY);
-
-		assert(!internal); /* change.c begins none while one runs */
-		a->u.ok = false;
-		snprintf(a->text, sizeof(a->text), "another switchover is under way");
-		return;
-	}
-	c->switchover.internal = internal;
-	if (c->phase != PHASE_SERVING) {
-		snprintf(why, sizeof(why), "there is no master to hand over from: %.180s", c->reason);
-		refuse(c, why);
-		return;
-	}
-	if (c->hosts && watch_own_node(c) == CLUSTER_NOBODY) {
-		refuse(c, "this host has no member any more: ask another one");
-		return;
-	}
-	if (target == c->master) {
-		finish(c, true, NODE_NAME_FMT " is already the master", NODE_NAME(target));
-		return;
-	}
-	if (target == CLUSTER_NOBODY)
-		target = switchover_target(c, false, now_ms);
-	if (target == CLUSTER_NOBODY || target >= c->count) {
-		refuse(c, "there is no replica that is up");
-		return;
-	}
-	if (!can_take_over(c, target, now_ms)) {
-		snprintf(why, sizeof(why), NODE_NAME_FMT " is %s", NODE_NAME(target),
-			 c->membership.entries[target].state == MEMBERS_VOTER ? "not up" : "not a voting member");
-		refuse(c, why);
-		return;
-	}
 	cluster_log(c, LOG_LEVEL_INFO, "switchover " NODE_NAME_FMT "->" NODE_NAME_FMT " begins", NODE_NAME(c->master),
 		    NODE_NAME(target));
 	cluster_note(c, TIMELINE_SWITCHOVER_BEGIN, target, "from " NODE_NAME_FMT " to " NODE_NAME_FMT,
@@ -132,6 +135,57 @@ void switchover_begin(struct cluster *c, unsigned target, bool internal, uint64_
 	member_ask_now(&c->members[c->master], now_ms);
 	member_ask_now(&c->members[target], now_ms);
 }
+
+static void choose_progress(struct cluster *c, uint64_t now_ms)
+{
+	unsigned target = best_target(c, now_ms);
+	bool known = master_is_known(c);
+
+	if (known && c->switchover.target == c->master)
+		finish(c, true, NODE_NAME_FMT " is already the master", NODE_NAME(c->master));
+	else if (known && target != CLUSTER_NOBODY)
+		begin_drain(c, target, now_ms);
+	else if (now_ms >= c->switchover.deadline_ms || (known && !has_running_candidate(c)))
+		refuse(c);
+}
+
+void switchover_begin(struct cluster *c, unsigned target, enum switchover_cause cause, uint64_t now_ms)
+{
+	if (c->switchover.stage != SWITCHOVER_NONE) {
+		struct cluster_action *a = cluster_emit(c, CLUSTER_SWITCHOVER_DONE, CLUSTER_NOBODY);
+
+		assert(cause == SWITCHOVER_FOR_OPERATOR); /* the core begins none while one runs */
+		a->u.ok = false;
+		snprintf(a->text, sizeof(a->text), "another switchover is under way");
+		return;
+	}
+	c->switchover.cause = cause;
+	if (c->hosts && watch_own_node(c) == CLUSTER_NOBODY) {
+		tell(c, false, "this host has no member any more: ask another one");
+		return;
+	}
+	c->switchover.target = target;
+	c->switchover.begun_ms = now_ms;
+	if (c->phase != PHASE_SERVING && (!c->hosts || c->phase == PHASE_STOPPING)) {
+		refuse(c);
+		return;
+	}
+	c->switchover.stage = SWITCHOVER_CHOOSE;
+	c->switchover.deadline_ms = now_ms + CLUSTER_CHOOSE_MS;
+	choose_progress(c, now_ms);
+	if (c->switchover.stage == SWITCHOVER_CHOOSE)
+		request_heartbeats_now(c, now_ms);
+}
+
+void switchover_on_master_change(struct cluster *c, uint64_t now_ms)
+{
+	bool still_open = c->switchover.stage == SWITCHOVER_CHOOSE && c->switchover.cause == SWITCHOVER_FOR_OPERATOR;
+
+	if (c->switchover.stage != SWITCHOVER_ELECT && !still_open)
+		switchover_cancel(c, now_ms, "the master has changed");
+}
+
+/* ---- handing over */
 
 void switchover_on_drain(struct cluster *c, uint64_t now_ms)
 {
@@ -148,6 +202,8 @@ void switchover_on_drain(struct cluster *c, uint64_t now_ms)
 
 bool switchover_polls(const struct cluster *c, unsigned n)
 {
+	if (c->switchover.stage == SWITCHOVER_CHOOSE)
+		return is_candidate(c, n);
 	return (c->switchover.stage == SWITCHOVER_DRAIN || c->switchover.stage == SWITCHOVER_CATCH_UP) &&
 	       (n == c->master || n == c->switchover.target);
 }
@@ -198,6 +254,10 @@ void switchover_progress(struct cluster *c, uint64_t now_ms)
 
 	if (c->switchover.stage == SWITCHOVER_NONE)
 		return;
+	if (c->switchover.stage == SWITCHOVER_CHOOSE) {
+		choose_progress(c, now_ms);
+		return;
+	}
 	if (c->switchover.stage == SWITCHOVER_ELECT) {
 		elect_progress(c, now_ms);
 		return;

@@ -58,22 +58,13 @@ void watch_on_election(struct cluster *c, uint64_t term, uint64_t now_ms)
 	c->watch.stage = WATCH_CONTENT;
 }
 
-static void ask_all(struct cluster *c, uint64_t now_ms)
-{
-	unsigned n;
-
-	for (n = 0; n < c->count; n++)
-		if (c->members[n].seq == 0 || c->members[n].asked == WIRE_HEARTBEAT)
-			member_ask_now(&c->members[n], now_ms);
-}
-
 void watch_release(struct cluster *c, uint64_t term, uint64_t now_ms)
 {
 	if (term <= c->released_term)
 		return;
 	c->released_term = term;
 	if (c->hosts && c->phase == PHASE_ELECTING)
-		ask_all(c, now_ms);
+		request_heartbeats_now(c, now_ms);
 }
 
 bool watch_is_free(const struct cluster *c, const struct member *m)
@@ -90,8 +81,7 @@ bool watch_is_free(const struct cluster *c, const struct member *m)
 
 void watch_look_for_master(struct cluster *c, uint64_t now_ms)
 {
-	if (c->switchover.stage != SWITCHOVER_ELECT)
-		switchover_cancel(c, now_ms, "the master has changed");
+	switchover_on_master_change(c, now_ms);
 	hosts_drop_proposal(c, now_ms);
 	c->master = CLUSTER_NOBODY;
 	c->held = false;
@@ -149,7 +139,7 @@ static void on_promise(struct cluster *c, unsigned n, uint64_t now_ms)
 		return;
 	watch_look_for_master(c, now_ms);
 	cluster_set_reason(c, "another host holds an election for term %" PRIu64, s->promised_term);
-	ask_all(c, now_ms);
+	request_heartbeats_now(c, now_ms);
 }
 
 void watch_on_status(struct cluster *c, unsigned n, uint64_t now_ms)
@@ -277,7 +267,7 @@ static void suspect(struct cluster *c, uint64_t now_ms)
 	}
 	if (c->watch.stage == WATCH_WAITS && now_ms >= c->watch.turn_ms) {
 		c->watch.stage = WATCH_ASKS; /* another supervisor may have elected since the last answers */
-		ask_all(c, now_ms);
+		request_heartbeats_now(c, now_ms);
 	}
 	if (c->watch.stage == WATCH_ASKS && majority_is_free(c, c->watch.turn_ms, now_ms))
 		elect(c, now_ms);

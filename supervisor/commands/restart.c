@@ -163,21 +163,6 @@ static enum exit_code await_up(const char *data_dir, const struct node_state *be
 	return fail(what, n == NULL ? "" : n->reason);
 }
 
-static enum exit_code hand_over(const char *data_dir, const char *id, struct cluster_state *c)
-{
-	enum exit_code code = command_hand_over(data_dir, NULL);
-	struct errmsg em = {0};
-	enum db_err err;
-
-	fflush(stdout);
-	if (code != EXIT_OK)
-		return code;
-	err = look(c, &em);
-	if (err != DB_OK)
-		return command_unreachable(data_dir, err, &em);
-	return strcmp(c->master, id) == 0 ? fail(id, "is still the master") : EXIT_OK;
-}
-
 static bool is_alone(const struct cluster_state *c)
 {
 	size_t i, voters = 0;
@@ -187,49 +172,72 @@ static bool is_alone(const struct cluster_state *c)
 	return voters <= 1;
 }
 
+/* host NULL: ours. EXIT_OK: r has the supervisor's answer. */
+static enum exit_code order(const char *data_dir, const char *host, const char *request, struct command_result *r)
+{
+	struct errmsg em = {0};
+	enum db_err err;
+
+	err = host != NULL ? other_hosts_ask(host, request, r, &em) : command_ask_for_result(request, r, &em);
+	if (err == DB_OK)
+		return EXIT_OK;
+	return host != NULL ? fail(em.text, "") : command_unreachable(data_dir, err, &em);
+}
+
+static enum exit_code judge(const struct command_result *r)
+{
+	if (strcmp(r->status, "ok") == 0)
+		return EXIT_OK;
+	fprintf(stderr, "grizzly-supervisor: %s\n", r->message);
+	return strcmp(r->code, "UNKNOWN_NODE") == 0 ? EXIT_USAGE : EXIT_FAILED;
+}
+
 /* The supervisor's objection may pass: just after a handover, or after another node's restart, not every node is up.
- * host NULL: ours. */
-static enum exit_code order(const char *data_dir, const char *host, const char *request, uint64_t patience_ms)
+ * Each attempt looks for the master again, because another host may just have moved it. */
+static enum exit_code order_restart(const char *data_dir, const struct node_state *n, uint64_t patience_ms,
+				    struct cluster_state *c)
 {
 	uint64_t deadline_ms = clock_mono_ms() + patience_ms;
 	struct command_result r = {0};
 	struct errmsg em = {0};
+	enum exit_code code;
 	enum db_err err;
+	char request[96];
 
-	do {
-		err = host != NULL ? other_hosts_ask(host, request, &r, &em) : command_ask_for_result(request, &r, &em);
-		if (err != DB_OK)
-			return host != NULL ? fail(em.text, "") : command_unreachable(data_dir, err, &em);
-		if (strcmp(r.code, "NOT_NOW") != 0)
-			break;
+	snprintf(request, sizeof(request), "{\"command\":\"restart\",\"address\":\"%s\"}", n->id);
+	for (;;) {
+		if (strcmp(c->master, n->id) == 0 && !is_alone(c)) {
+			code = command_hand_over(data_dir, NULL);
+			fflush(stdout);
+			if (code != EXIT_OK)
+				return code;
+		}
+		code = order(data_dir, is_here(c, n) ? NULL : n->host, request, &r);
+		if (code != EXIT_OK)
+			return code;
+		if (strcmp(r.code, "NOT_NOW") != 0 || clock_mono_ms() >= deadline_ms)
+			return judge(&r);
 		poll(NULL, 0, POLL_MS);
-	} while (clock_mono_ms() < deadline_ms);
-	if (strcmp(r.status, "ok") == 0)
-		return EXIT_OK;
-	fprintf(stderr, "grizzly-supervisor: %s\n", r.message);
-	return strcmp(r.code, "UNKNOWN_NODE") == 0 ? EXIT_USAGE : EXIT_FAILED;
+		err = look(c, &em);
+		if (err != DB_OK)
+			return command_unreachable(data_dir, err, &em);
+	}
 }
 
-static enum exit_code restart_node(const char *data_dir, const char *id, uint64_t patience_ms, struct cluster_state *c)
+/* patient: an objection is waited out even where the node is a replica on the only host. */
+static enum exit_code restart_node(const char *data_dir, const char *id, bool patient, struct cluster_state *c)
 {
 	const struct node_state *n = find(c, id);
 	struct node_state before;
-	enum exit_code code = EXIT_OK;
-	char request[96];
+	enum exit_code code;
 
 	if (n == NULL) {
 		fprintf(stderr, "grizzly-supervisor: there is no node \"%.60s\" in this cluster\n", id);
 		return EXIT_USAGE;
 	}
 	before = *n;
-	if (strcmp(c->master, before.id) == 0 && !is_alone(c)) {
-		code = hand_over(data_dir, before.id, c);
-		patience_ms = PATIENCE_MS;
-	}
-	snprintf(request, sizeof(request), "{\"command\":\"restart\",\"address\":\"%s\"}", before.id);
-	if (code == EXIT_OK)
-		code = order(data_dir, is_here(c, &before) ? NULL : before.host, request,
-			     c->has_hosts ? PATIENCE_MS : patience_ms);
+	patient = patient || c->has_hosts || (strcmp(c->master, id) == 0 && !is_alone(c));
+	code = order_restart(data_dir, &before, patient ? PATIENCE_MS : 0, c);
 	return code == EXIT_OK ? await_up(data_dir, &before, c) : code;
 }
 
@@ -283,6 +291,7 @@ static enum exit_code replace_supervisor(const char *data_dir, const char *self,
 	uint64_t begun_ms = clock_mono_ms();
 	struct json *json = json_new_object();
 	char *request;
+	struct command_result r = {0};
 	struct cluster_config config;
 	struct errmsg em = {0};
 	enum exit_code code;
@@ -297,7 +306,9 @@ static enum exit_code replace_supervisor(const char *data_dir, const char *self,
 		fail("the supervisor is not replaced", em.text);
 		code = EXIT_USAGE;
 	} else {
-		code = order(data_dir, NULL, request, 0);
+		code = order(data_dir, NULL, request, &r);
+		if (code == EXIT_OK)
+			code = judge(&r);
 		if (code == EXIT_OK)
 			code = await_successor(data_dir, begun_ms, c);
 	}
@@ -316,9 +327,9 @@ static enum exit_code restart_all(const char *data_dir, const char *self, struct
 
 	for (i = 0; i < before.count && code == EXIT_OK; i++)
 		if (is_here(&before, &before.nodes[i]) && strcmp(before.nodes[i].id, before.master) != 0)
-			code = restart_node(data_dir, before.nodes[i].id, PATIENCE_MS, c);
+			code = restart_node(data_dir, before.nodes[i].id, true, c);
 	if (code == EXIT_OK && is_here(&before, find(&before, before.master)))
-		code = restart_node(data_dir, before.master, PATIENCE_MS, c);
+		code = restart_node(data_dir, before.master, true, c);
 	return code == EXIT_OK ? replace_supervisor(data_dir, self, c) : code;
 }
 
@@ -346,7 +357,7 @@ enum exit_code command_restart(const char *data_dir, const char *what)
 	else if (strcmp(what, "supervisor") == 0)
 		code = replace_supervisor(data_dir, self, c);
 	else
-		code = restart_node(data_dir, what, 0, c);
+		code = restart_node(data_dir, what, false, c);
 free_state:
 	free(c);
 	return code;

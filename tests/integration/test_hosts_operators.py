@@ -1,6 +1,7 @@
 """An operator's commands on a cluster over three hosts: from any host, and after hosts were lost."""
 import json
 import os
+import random
 import shutil
 
 from harness import scenario
@@ -42,6 +43,22 @@ def commands_work_from_any_host(ctx):
     hosts.net.unplug(leaving.number)
     fails(staying.command("stop", "--all"), 1, "host %s may still run" % leaving.address)
     assert [host.supervisor.wait(30) for host in hosts.running()] == [0, 0]
+
+
+@scenario(start=False, timeout_s=120)
+def commands_follow_each_other_at_once_on_changing_hosts(ctx):
+    hosts = Hosts(ctx, settings={"lease_ms": 3000}).start()
+    rng = random.Random(1)
+    load = Load(hosts[1], writers=1, pause_s=0.01)
+    for _ in range(6):
+        for _ in range(3):
+            host, target = hosts[rng.randint(1, 3)], hosts[rng.randint(1, 3)]
+            succeeds(host.command("switchover", "--to", "node%d" % target.number))
+            assert target.client().request("GET", "/master").http == 200
+        if target is not hosts[1]:
+            succeeds(hosts[rng.randint(1, 3)].command("restart", "node%d" % target.number))
+    load.stop()
+    load.verify()
 
 
 @scenario(start=False, timeout_s=120, quick=False)

@@ -1084,17 +1084,39 @@ static void a_switchover_to_a_node_that_is_not_up_is_refused(void)
 	r.nodes[1].lag_ms = 5000;
 	rig_run(&r, 200);
 	rig_switchover(&r, 1);
+	rig_run(&r, CLUSTER_CHOOSE_MS - 10);
+	CU_ASSERT(!r.switchover_done && !r.nodes[0].draining);
+	rig_run(&r, 20);
 	CU_ASSERT(r.switchover_done && !r.switchover_ok);
 	r.nodes[1].lag_ms = 20; /* since it was started */
 	r.nodes[1].ready = false;
 	rig_run(&r, 200);
 	rig_switchover(&r, 1);
+	rig_run(&r, CLUSTER_CHOOSE_MS + 10);
 	CU_ASSERT(r.switchover_done && !r.switchover_ok);
 	CU_ASSERT_EQUAL(rig_master(&r), 0);
 	rig_fini(&r);
 	rig_serve(&r, 1);
 	rig_switchover(&r, CLUSTER_NOBODY);
 	CU_ASSERT(r.switchover_done && !r.switchover_ok);
+	rig_fini(&r);
+}
+
+static void a_switchover_waits_for_replicas_that_still_look_for_their_master(void)
+{
+	struct rig r;
+
+	rig_serve(&r, 3);
+	r.nodes[1].state = r.nodes[2].state = WIRE_STATE_CATCHING_UP;
+	r.nodes[1].ready = r.nodes[2].ready = false;
+	rig_run(&r, 200);
+	rig_switchover(&r, CLUSTER_NOBODY);
+	rig_run(&r, 300);
+	r.nodes[2].state = WIRE_STATE_UP;
+	r.nodes[2].ready = true;
+	rig_run(&r, 100);
+	CU_ASSERT(r.switchover_done && r.switchover_ok);
+	CU_ASSERT_EQUAL(rig_master(&r), 2);
 	rig_fini(&r);
 }
 
@@ -1353,6 +1375,7 @@ static const struct unit_test tests[] = {
     TEST(a_switchover_without_a_target_takes_the_most_advanced),
     TEST(a_switchover_to_the_master_is_done_already),
     TEST(a_switchover_to_a_node_that_is_not_up_is_refused),
+    TEST(a_switchover_waits_for_replicas_that_still_look_for_their_master),
     TEST(a_switchover_goes_to_a_node_that_is_a_little_behind),
     TEST(a_drain_that_does_not_end_is_undone),
     TEST(a_target_that_dies_ends_the_switchover),

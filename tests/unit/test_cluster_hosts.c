@@ -374,6 +374,29 @@ static void a_switchover_works_from_a_third_host(void)
 	CU_ASSERT(master() == 2 && s.released_term == TERM);
 }
 
+static void a_switchover_starts_from_a_master_that_another_host_has_just_elected(void)
+{
+	serve("abc", 'b');
+	make_master(2, TERM + 2);
+	step((struct cluster_event){.type = CLUSTER_SWITCHOVER, .node = 0});
+	run(50);
+	CU_ASSERT(master() == 0 && s.nodes[0].status.role == WIRE_ROLE_MASTER);
+}
+
+static void stop_waits_for_a_replica_to_hand_over_to(void)
+{
+	serve("ab", 'a');
+	s.nodes[1].status.state = WIRE_STATE_CATCHING_UP;
+	s.nodes[1].status.ready = false;
+	run(200);
+	step((struct cluster_event){.type = CLUSTER_STOP});
+	run(100);
+	CU_ASSERT(s.nodes[0].signal == 0);
+	s.nodes[1].status.ready = true;
+	run(100);
+	CU_ASSERT(s.nodes[1].status.role == WIRE_ROLE_MASTER && s.nodes[0].signal == SIGTERM);
+}
+
 static void the_drain_of_another_supervisor_is_left_alone(void)
 {
 	serve("abc", 'a');
@@ -492,6 +515,8 @@ static const struct unit_test tests[] = {
     TEST(an_election_counts_by_the_candidates_log),
     TEST(no_promise_is_asked_before_the_coordinator_grants_the_term),
     TEST(a_switchover_works_from_a_third_host),
+    TEST(a_switchover_starts_from_a_master_that_another_host_has_just_elected),
+    TEST(stop_waits_for_a_replica_to_hand_over_to),
     TEST(the_drain_of_another_supervisor_is_left_alone),
     TEST(stop_hands_over_to_another_host_and_ends_only_our_nodes),
     TEST(only_a_committed_version_is_stored_and_ends_a_node),
