@@ -158,9 +158,10 @@ class Cluster:
         return json.loads(done.stdout)
 
     def wait_whole(self, timeout_s=60.0):
-        """Waits until there is a master and every node is up and has everything committed."""
+        """Waits until there is a master and every node is up and has what was committed at the first look. The nodes'
+        figures are of different moments, so under load they may never agree within one status."""
         deadline = time.monotonic() + timeout_s
-        last = None
+        last = top = None
         while time.monotonic() < deadline:
             try:
                 last = self.status()
@@ -169,7 +170,8 @@ class Cluster:
                 time.sleep(0.05)
                 continue
             nodes = last["nodes"]
-            top = max((n["committed_lsn"] or 0 for n in nodes), default=0)
+            if top is None and last.get("master"):
+                top = max(n["committed_lsn"] or 0 for n in nodes)
             if (last.get("master") and len(nodes) == self.replicas + 1
                     and all(n["state"] == "up" and (n["applied_lsn"] or 0) >= top for n in nodes)):
                 return last
