@@ -13,15 +13,15 @@
 #include "common/base/json.h"
 #include "common/base/log.h"
 #include "common/query/answer.h"
-#include "common/wire/link.h"
 #include "common/wire/mesh.h"
+#include "common/wire/rpc_server.h"
 #include "node/env.h"
 #include "node/roles.h"
 #include "node/tokens.h"
 
 struct control {
 	struct node_env *env;
-	struct link_rep *link;
+	struct rpc_server *link;
 	bool open_to_hosts, open_failed; /* the main thread's */
 	pthread_mutex_t mutex;           /* one request at a time; guards the rest */
 	uint64_t failovers;              /* the highest count that a supervisor has told */
@@ -187,7 +187,7 @@ enum db_err control_create(struct control **out, struct node_env *env, struct er
 	snprintf(path, sizeof(path), "run/%.32s.ctl", env->options.id);
 	err = link_ipc_url(url, path, em);
 	if (err == DB_OK)
-		err = link_rep_create(&c->link, url, on_request, c, em);
+		err = rpc_server_create(&c->link, url, on_request, c, em);
 	if (err != DB_OK) {
 		control_free(c);
 		return err;
@@ -201,7 +201,7 @@ void control_free(struct control *c)
 	if (c == NULL)
 		return;
 	mesh_stop_control(c->env->mesh);
-	link_rep_free(c->link);
+	rpc_server_free(c->link);
 	pthread_mutex_destroy(&c->mutex);
 	free(c);
 }

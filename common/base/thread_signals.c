@@ -16,14 +16,3 @@ void thread_signals_block(sigset_t *before)
 		sigdelset(&set, faults[i]);
 	pthread_sigmask(SIG_BLOCK, &set, before);
 }
-
-void thread_signals_admit_faults(void)
-{
-	sigset_t set;
-	size_t i;
-
-	sigemptyset(&set);
-	for (i = 0; i < FAULT_COUNT; i++)
-		sigaddset(&set, faults[i]);
-	pthread_sigmask(SIG_UNBLOCK, &set, NULL);
-}

@@ -12,7 +12,5 @@
 /* For a thread about to be created: blocks all signals but faults. The caller restores *before with pthread_sigmask().
  */
 void thread_signals_block(sigset_t *before);
-/* For a thread that another library created with all signals blocked. */
-void thread_signals_admit_faults(void);
 
 #endif

@@ -1,11 +1,11 @@
 /*
- * link.c - addresses, messages and dialers of all links; link_rpc.c, link_push.c and link_pull.c hold the patterns,
- * link_door.c listens.
+ * link.c - addresses, messages and dialers of all links; link_rpc.c, link_push.c and link_pull.c hold the patterns.
  *
  * Any thread; nothing here blocks except a dial that is asked to wait.
  *
- * A dialer may have died without a word, as a listener may: link_door.c tells the story. Whoever owns a dialer asks
- * link_dialer_stalled() now and then while there is no connection.
+ * A dialer of NNG 1.5 may die silently (nanomsg/nng issue 1518, mended in 1.6): when the peer hangs up before the
+ * handshake is sent, the dialer believes that it was closed itself, and never connects again. Only the counter "other"
+ * of NNG's statistics shows it. So a dialer's owner asks link_dialer_stalled() now and then.
  */
 #include "common/wire/link.h"
 
@@ -15,7 +15,6 @@
 #include <string.h>
 
 #include "common/base/log.h"
-#include "common/base/thread_signals.h"
 #include "common/wire/link_priv.h"
 
 #define LINK_IPC_PATH_MAX 107 /* sun_path of a struct sockaddr_un, without its NUL */
@@ -129,15 +128,6 @@ nng_msg *link_msg_alloc(size_t len)
 	return nng_msg_alloc(&msg, len) == 0 ? msg : NULL;
 }
 
-nng_msg *link_msg_from_buf(const struct buf *b)
-{
-	nng_msg *msg = b->failed ? NULL : link_msg_alloc(b->len);
-
-	if (msg != NULL && b->len > 0)
-		memcpy(nng_msg_body(msg), b->data, b->len);
-	return msg;
-}
-
 nng_msg *link_msg_encode(const struct wire_msg *msg)
 {
 	struct buf head = {0};
@@ -191,15 +181,6 @@ enum db_err link_dial(nng_dialer *dialer, nng_socket sock, const char *url, bool
 	return link_error(em, rv, "cannot connect to", url);
 }
 
-void link_admit_faults(void)
-{
-	static _Thread_local bool admitted;
-
-	if (!admitted)
-		thread_signals_admit_faults();
-	admitted = true;
-}
-
 /* ---- counters */
 
 static uint64_t stat_value(nng_stat *scope, const char *name)
@@ -224,9 +205,9 @@ static void add_up(struct link_tally *out, nng_stat *scope)
 			out->events += nng_stat_value(stat);
 }
 
-/* kind: "listener" or "dialer". False: no memory, no such thing, or an NNG built without statistics. NNG 1.5's own
- * nng_stat_find_listener() returns the first one of the process, whichever is asked for. */
-bool link_tally_read(struct link_tally *out, const char *kind, int id)
+/* False: no memory, no such dialer, or an NNG built without statistics. NNG 1.5's own nng_stat_find_dialer() returns the
+ * first one of the process, whichever is asked for. */
+static bool read_tally(struct link_tally *out, int id)
 {
 	nng_stat *scope;
 	nng_stat *all;
@@ -235,7 +216,7 @@ bool link_tally_read(struct link_tally *out, const char *kind, int id)
 	if (nng_stats_get(&all) != 0)
 		return false;
 	for (scope = nng_stat_child(all); scope != NULL && !found; scope = nng_stat_next(scope)) {
-		found = strcmp(nng_stat_name(scope), kind) == 0 && stat_value(scope, "id") == (uint64_t)id;
+		found = strcmp(nng_stat_name(scope), "dialer") == 0 && stat_value(scope, "id") == (uint64_t)id;
 		if (found)
 			add_up(out, scope);
 	}
@@ -248,7 +229,7 @@ bool link_dialer_stalled(nng_dialer dialer, struct link_tally *before)
 	struct link_tally now;
 	bool same;
 
-	if (!link_tally_read(&now, "dialer", nng_dialer_id(dialer)))
+	if (!read_tally(&now, nng_dialer_id(dialer)))
 		return false;
 	same = now.events == before->events;
 	*before = now;

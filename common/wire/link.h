@@ -31,12 +31,10 @@ enum db_err link_ipc_url(char out[LINK_URL_MAX], const char *path, struct errmsg
 
 /* Encodes msg, copying the bytes of a RECORDS or SNAPSHOT_PAGES message once only. NULL: out of memory. */
 nng_msg *link_msg_encode(const struct wire_msg *msg);
-/* A message with a copy of b's content, or of len uninitialised bytes to fill (nng_msg_body()). NULL: out of memory, or
- * b->failed. */
-nng_msg *link_msg_from_buf(const struct buf *b);
+/* A message of len uninitialised bytes to fill (nng_msg_body()). NULL: out of memory. */
 nng_msg *link_msg_alloc(size_t len);
 
-/* ---- REQ: the supervisor asks a node; any number of requests may be under way at a time */
+/* ---- REQ: asks an rpc_server (rpc_server.h); any number of requests may be under way at a time */
 
 struct link_req;
 
@@ -63,20 +61,6 @@ enum db_err link_req_call(const char *url, const void *bytes, size_t len, uint64
  * reply's. DB_INVALID: no supervisor has answered. */
 enum db_err link_cli_call(const char *url, const char *sender, const char *request, uint64_t timeout_ms,
 			  struct buf *reply, struct wire_text *answer, struct errmsg *em);
-
-/* ---- REP: a node or the supervisor answers, one request at a time */
-
-struct link_rep;
-
-/* Fills reply; left empty (or failed), the request is dropped and the peer runs into its deadline. */
-typedef void (*link_request_fn)(void *arg, const void *bytes, size_t len, struct buf *reply);
-
-/* Listens at url. An ipc:// file that a killed process left behind is taken over. DB_BUSY: somebody listens there;
- * DB_INVALID, DB_NOMEM, DB_IO. */
-enum db_err link_rep_create(struct link_rep **out, const char *url, link_request_fn on_request, void *arg,
-			    struct errmsg *em);
-uint16_t link_rep_port(const struct link_rep *r); /* the TCP port bound: of interest after asking for port 0 */
-void link_rep_free(struct link_rep *r);           /* NULL is fine */
 
 /* ---- PUSH: one stream of messages to one peer */
 

@@ -257,7 +257,6 @@ static void *listen_to_all(void *arg)
 	int i, n;
 
 	pthread_setname_np(pthread_self(), "link-pull");
-	link_admit_faults();
 	while (!atomic_load(&p->closing)) {
 		n = epoll_wait(p->epoll_fd, events, EVENTS_MAX, p->rest_ms == 0 ? -1 : REST_MS);
 		if (p->rest_ms != 0 && clock_mono_ms() >= p->rest_ms)

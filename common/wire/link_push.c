@@ -405,7 +405,6 @@ static void *tend(void *arg)
 	bool orphaned;
 
 	pthread_setname_np(pthread_self(), "link-push");
-	link_admit_faults();
 	while (tend_once(p)) {
 		if (p->soon)
 			pause_ms = LINK_RECONNECT_MIN_MS;

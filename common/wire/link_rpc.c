@@ -1,5 +1,5 @@
 /*
- * link_rpc.c - REQ and REP: see link.h.
+ * link_rpc.c - REQ: see link.h.
  *
  * link_req_send() also looks after the dialer, once a second at most: without requests nobody needs the connection.
  *
@@ -10,7 +10,6 @@
  */
 #include "common/wire/link.h"
 
-#include <nng/protocol/reqrep0/rep.h>
 #include <nng/protocol/reqrep0/req.h>
 #include <pthread.h>
 #include <stdio.h>
@@ -22,10 +21,7 @@
 #include "common/base/log.h"
 #include "common/wire/link_priv.h"
 
-#define LINK_RETRY_MS       10        /* pause after a receive that failed for want of memory */
 #define LINK_TIMEOUT_MAX_MS 86400000u /* NNG counts in int32 */
-
-/* ---- REQ */
 
 struct link_call {
 	LIST_ENTRY(link_call) entry;
@@ -338,121 +334,4 @@ enum db_err link_cli_call(const char *url, const char *sender, const char *reque
 	buf_fini(&bytes);
 	free(msg);
 	return err;
-}
-
-/* ---- REP */
-
-struct link_rep {
-	nng_socket sock;
-	nng_ctx ctx;
-	nng_aio *aio;
-	link_request_fn on_request;
-	void *arg;
-	struct buf reply;
-	bool replying; /* the aio sends; else it receives */
-	struct link_door door;
-	uint16_t port;
-};
-
-/* Answers the request in msg and frees it; false when there is nothing to send. */
-static bool answer(struct link_rep *r, nng_msg *msg)
-{
-	nng_msg *reply;
-
-	buf_clear(&r->reply);
-	r->on_request(r->arg, nng_msg_body(msg), nng_msg_len(msg), &r->reply);
-	if (r->reply.len > 0)
-		link_door_heard(&r->door, nng_msg_get_pipe(msg));
-	nng_msg_free(msg);
-	reply = r->reply.len == 0 ? NULL : link_msg_from_buf(&r->reply);
-	if (reply == NULL)
-		return false; /* receiving again discards the request */
-	r->replying = true;
-	nng_aio_set_msg(r->aio, reply);
-	nng_ctx_send(r->ctx, r->aio);
-	return true;
-}
-
-static void rep_step(void *arg)
-{
-	struct link_rep *r = arg;
-	int rv = nng_aio_result(r->aio);
-	nng_msg *msg = nng_aio_get_msg(r->aio);
-	bool was_reply = r->replying;
-
-	link_admit_faults();
-	r->replying = false;
-	nng_aio_set_msg(r->aio, NULL);
-	if (rv == NNG_ECLOSED || rv == NNG_ECANCELED) {
-		nng_msg_free(msg);
-		return; /* link_rep_free() */
-	}
-	if (was_reply) {
-		nng_msg_free(msg); /* non-NULL when it could not be sent; the peer runs into its deadline */
-	} else if (rv != 0) {
-		nng_sleep_aio(LINK_RETRY_MS, r->aio); /* comes back here with 0 and no message */
-		return;
-	} else if (msg != NULL && answer(r, msg)) {
-		return;
-	}
-	nng_ctx_recv(r->ctx, r->aio);
-}
-
-static enum db_err rep_open(struct link_rep *r, const char *url, struct errmsg *em)
-{
-	enum db_err err;
-	int rv = nng_rep0_open(&r->sock);
-
-	if (rv != 0)
-		return link_error(em, rv, "cannot open a socket for", url);
-	rv = nng_ctx_open(&r->ctx, r->sock);
-	if (rv == 0)
-		rv = nng_aio_alloc(&r->aio, rep_step, r);
-	err = rv == 0 ? link_socket_options(r->sock, url, em) : link_error(em, rv, "cannot listen at", url);
-	if (err == DB_OK)
-		err = link_listen(&r->door, r->sock, url, &r->port, em);
-	if (err == DB_OK)
-		return DB_OK;
-	nng_close(r->sock);
-	nng_aio_free(r->aio); /* NULL is fine */
-	return err;
-}
-
-enum db_err link_rep_create(struct link_rep **out, const char *url, link_request_fn on_request, void *arg,
-			    struct errmsg *em)
-{
-	struct link_rep *r = calloc(1, sizeof(*r));
-	enum db_err err;
-
-	*out = NULL;
-	if (r == NULL)
-		return errmsg_set(em, DB_NOMEM, "out of memory");
-	r->on_request = on_request;
-	r->arg = arg;
-	err = rep_open(r, url, em);
-	if (err != DB_OK) {
-		free(r);
-		return err;
-	}
-	*out = r;
-	nng_ctx_recv(r->ctx, r->aio);
-	return DB_OK;
-}
-
-uint16_t link_rep_port(const struct link_rep *r)
-{
-	return r->port;
-}
-
-void link_rep_free(struct link_rep *r)
-{
-	if (r == NULL)
-		return;
-	link_unlisten(&r->door);
-	nng_aio_stop(r->aio); /* waits for rep_step() */
-	nng_close(r->sock);
-	link_door_fini(&r->door);
-	nng_aio_free(r->aio);
-	buf_fini(&r->reply);
-	free(r);
 }

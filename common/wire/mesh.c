@@ -7,7 +7,6 @@
 #include <string.h>
 
 #include "common/base/members.h"
-#include "common/wire/rpc_server.h"
 #include "common/wire/tunnel.h"
 
 struct mesh {

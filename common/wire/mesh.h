@@ -12,7 +12,7 @@
 #define GRIZZLY_COMMON_WIRE_MESH_H
 
 #include "common/base/config.h"
-#include "common/wire/link.h"
+#include "common/wire/rpc_server.h"
 #include "common/wire/pump.h"
 
 struct mesh;

@@ -26,7 +26,7 @@
 #include "common/base/fdpass.h"
 #include "common/base/log.h"
 #include "common/base/slotfile.h"
-#include "common/wire/link.h"
+#include "common/wire/rpc_server.h"
 
 #define ENDPOINT_FD 3
 
@@ -270,7 +270,7 @@ int fake_node_main(int argc, char **argv)
 	const char *id = option(argc, argv, "--id");
 	const char *term = option(argc, argv, "--term");
 	const char *listen_pid = getenv("LISTEN_PID");
-	struct link_rep *rep = NULL;
+	struct rpc_server *rep = NULL;
 	struct errmsg em = {0};
 	char path[64];
 	char url[LINK_URL_MAX];
@@ -296,7 +296,7 @@ int fake_node_main(int argc, char **argv)
 		return 1;
 	}
 	snprintf(path, sizeof(path), "run/%s.ctl", id);
-	if (link_ipc_url(url, path, &em) != DB_OK || link_rep_create(&rep, url, on_request, &node, &em) != DB_OK) {
+	if (link_ipc_url(url, path, &em) != DB_OK || rpc_server_create(&rep, url, on_request, &node, &em) != DB_OK) {
 		log_error("%s", em.text);
 		return 1;
 	}

@@ -26,6 +26,7 @@
 #include <unistd.h>
 
 #include "common/base/clock.h"
+#include "common/wire/rpc_server.h"
 #include "tests/unit/unit.h"
 
 #define WAIT_MS  10000
@@ -262,13 +263,9 @@ static void encoded_messages_can_be_decoded_at_the_other_end(void)
 	CU_ASSERT_PTR_NOT_NULL_FATAL(out);
 	UNIT_OK(wire_decode(&got, nng_msg_body(out), nng_msg_len(out), NULL, &em), &em);
 	CU_ASSERT_TRUE(got.body.records.len == 300 && memcmp(got.body.records.bytes, bytes, 300) == 0);
-	nng_msg_free(out);
 	wire_encode(&b, &msg);
-	out = link_msg_from_buf(&b);
-	CU_ASSERT_TRUE(out != NULL && nng_msg_len(out) == b.len && memcmp(nng_msg_body(out), b.data, b.len) == 0);
+	CU_ASSERT_TRUE(nng_msg_len(out) == b.len && memcmp(nng_msg_body(out), b.data, b.len) == 0);
 	nng_msg_free(out);
-	b.failed = true;
-	CU_ASSERT_PTR_NULL(link_msg_from_buf(&b));
 	buf_fini(&b);
 }
 
@@ -595,7 +592,7 @@ static void a_name_that_nobody_has_is_asked_for_again(void)
 /* ---- request and reply */
 
 struct server {
-	struct link_rep *link;
+	struct rpc_server *link;
 	sem_t asked;
 	atomic_uint count;
 	atomic_uint last; /* number in the last request */
@@ -619,12 +616,12 @@ static enum db_err server_open(struct server *s, const char *url, struct errmsg 
 {
 	memset(s, 0, sizeof(*s));
 	sem_init(&s->asked, 0, 0);
-	return link_rep_create(&s->link, url, on_request, s, em);
+	return rpc_server_create(&s->link, url, on_request, s, em);
 }
 
 static void server_close(struct server *s)
 {
-	link_rep_free(s->link);
+	rpc_server_free(s->link);
 	sem_destroy(&s->asked);
 }
 
@@ -769,6 +766,7 @@ static void a_blocking_call_answers_or_says_why_not(void)
 	char tcp[LINK_URL_MAX];
 	struct errmsg em = {0};
 	struct buf reply = {0};
+	struct receiver finds_a_port;
 	struct server s;
 	uint64_t before_ms = clock_mono_ms();
 
@@ -782,8 +780,9 @@ static void a_blocking_call_answers_or_says_why_not(void)
 	atomic_store(&s.mute, true);
 	CU_ASSERT_EQUAL(link_req_call(url, "ask!", 4, 30, &reply, &em), DB_TIMEOUT);
 	server_close(&s);
-	UNIT_OK(server_open(&s, "tcp://127.0.0.1:0", &em), &em);
-	loopback_url(tcp, link_rep_port(s.link));
+	receiver_open_any(&finds_a_port, tcp);
+	receiver_close(&finds_a_port);
+	UNIT_OK(server_open(&s, tcp, &em), &em);
 	UNIT_OK(link_req_call(tcp, "ask!", 4, WAIT_MS, &reply, &em), &em);
 	server_close(&s);
 	CU_ASSERT_EQUAL(link_req_call(tcp, "ask!", 4, 30, &reply, &em), DB_UNAVAILABLE);
