@@ -142,9 +142,25 @@ static void *run_thread(void *arg)
 	return NULL;
 }
 
+/* Called for a trial, so that a promotion does not wait for it. False: no thread runs. */
+static bool start_threads(struct trials *t)
+{
+	struct trial_thread *thread;
+	bool any = false;
+
+	for (thread = t->threads; thread < t->threads + THREADS; thread++) {
+		if (!thread->started) {
+			thread->trials = t;
+			thread->started = pthread_create(&thread->thread, NULL, run_thread, thread) == 0;
+		}
+		any = any || thread->started;
+	}
+	return any;
+}
+
 bool trials_add(struct trials *t, struct write_job *job)
 {
-	if (t->waiting.count >= t->options.waiting_max && !atomic_load(&t->stopping))
+	if (!atomic_load(&t->stopping) && (t->waiting.count >= t->options.waiting_max || !start_threads(t)))
 		return false;
 	job_list_append(&t->waiting, job);
 	atomic_store(&t->waiting_count, t->waiting.count);
@@ -170,19 +186,12 @@ struct job_list *trials_waiting(struct trials *t)
 enum db_err trials_create(struct trials **out, const struct trials_options *options, struct errmsg *em)
 {
 	struct trials *t = calloc(1, sizeof(*t));
-	unsigned i;
 
 	*out = t;
 	if (t == NULL)
 		return errmsg_set(em, DB_NOMEM, "out of memory");
 	t->options = *options;
 	pthread_cond_init(&t->work, NULL);
-	for (i = 0; i < THREADS; i++) {
-		t->threads[i].trials = t;
-		if (pthread_create(&t->threads[i].thread, NULL, run_thread, &t->threads[i]) != 0)
-			return errmsg_set(em, DB_NOMEM, "cannot start a thread for writes on trial");
-		t->threads[i].started = true;
-	}
 	return DB_OK;
 }
 

@@ -30,13 +30,13 @@ struct trials_options {
 	void *arg;
 };
 
-/* Starts the threads. Mutex not held, as for the next two. */
+/* Mutex not held, as for the next two. */
 enum db_err trials_create(struct trials **out, const struct trials_options *options, struct errmsg *em);
 /* Ends the threads. Jobs that ran or waited were not executed, and are put before those in left. */
 void trials_stop(struct trials *t, struct job_list *left);
 void trials_free(struct trials *t); /* after trials_stop(); NULL is fine */
 
-bool trials_add(struct trials *t, struct write_job *job); /* false: too many wait */
+bool trials_add(struct trials *t, struct write_job *job); /* false: too many wait, or no thread can start */
 bool trials_has(const struct trials *t, const char *request_id);
 /* The jobs that wait for a thread, for job_list_expire(). */
 struct job_list *trials_waiting(struct trials *t);
