@@ -1,4 +1,4 @@
-/* writer.c - see writer.h: the two threads, and the life of a writer (writer_priv.h has its parts). */
+/* writer.c - see writer.h: the threads, and the life of a writer (writer_priv.h has its parts). */
 #include "master/writer_priv.h"
 
 #include <assert.h>
@@ -150,28 +150,39 @@ static void *run_sync(void *arg)
 	struct writer *w = arg;
 	struct errmsg em = {0};
 	uint64_t durable_lsn = 0;
-	uint64_t swept_ms = 0;
 
 	pthread_setname_np(pthread_self(), "wal-sync");
 	pthread_mutex_lock(&w->mutex);
 	while (!w->stopping) {
-		if (w->sealed_lsn <= durable_lsn)
-			clock_wait(&w->sealed, &w->mutex, clock_mono_us() + SWEEP_MS * 1000u);
-		if (w->sealed_lsn > durable_lsn) {
-			pthread_mutex_unlock(&w->mutex);
-			if (store_sync(w->options.store, &durable_lsn, &em) != DB_OK) {
-				w->options.on_failed(w->options.arg, em.text);
-				return NULL;
-			}
-			w->options.on_durable(w->options.arg, durable_lsn);
-			pthread_mutex_lock(&w->mutex);
+		if (w->sealed_lsn <= durable_lsn) {
+			pthread_cond_wait(&w->sealed, &w->mutex);
+			continue;
 		}
-		if (clock_mono_ms() - swept_ms >= SWEEP_MS) {
-			pthread_mutex_unlock(&w->mutex);
-			writer_sweep(w);
-			swept_ms = clock_mono_ms();
-			pthread_mutex_lock(&w->mutex);
+		pthread_mutex_unlock(&w->mutex);
+		if (store_sync(w->options.store, &durable_lsn, &em) != DB_OK) {
+			w->options.on_failed(w->options.arg, em.text);
+			return NULL;
 		}
+		w->options.on_durable(w->options.arg, durable_lsn);
+		pthread_mutex_lock(&w->mutex);
+	}
+	pthread_mutex_unlock(&w->mutex);
+	return NULL;
+}
+
+/* A thread of its own, because the other two stand still while the disk hangs. */
+static void *run_sweeper(void *arg)
+{
+	struct writer *w = arg;
+
+	pthread_setname_np(pthread_self(), "write-timeouts");
+	pthread_mutex_lock(&w->mutex);
+	while (!w->stopping) {
+		pthread_mutex_unlock(&w->mutex);
+		writer_sweep(w);
+		pthread_mutex_lock(&w->mutex);
+		if (!w->stopping)
+			clock_wait(&w->stopped, &w->mutex, clock_mono_us() + SWEEP_MS * 1000u);
 	}
 	pthread_mutex_unlock(&w->mutex);
 	return NULL;
@@ -299,6 +310,9 @@ enum db_err writer_start(struct writer *w, struct errmsg *em)
 	if (pthread_create(&w->sync_thread, NULL, run_sync, w) != 0)
 		return errmsg_set(em, DB_NOMEM, "cannot start the sync thread");
 	w->sync_started = true;
+	if (pthread_create(&w->sweeper_thread, NULL, run_sweeper, w) != 0)
+		return errmsg_set(em, DB_NOMEM, "cannot start the thread for time-outs");
+	w->sweeper_started = true;
 	return DB_OK;
 }
 
@@ -338,6 +352,7 @@ enum db_err writer_create(struct writer **out, const struct writer_options *opti
 	pthread_mutex_init(&w->mutex, NULL);
 	pthread_cond_init(&w->work, NULL);
 	pthread_cond_init(&w->sealed, NULL);
+	pthread_cond_init(&w->stopped, NULL);
 	err = store_open_writer(options->store, &w->db, em);
 	if (err == DB_OK) {
 		err = query_conn_create(&w->conn, w->db, &conn_options, em);
@@ -366,14 +381,17 @@ void writer_stop(struct writer *w)
 	w->stopping = true;
 	pthread_cond_broadcast(&w->work);
 	pthread_cond_broadcast(&w->sealed);
+	pthread_cond_broadcast(&w->stopped);
 	pthread_mutex_unlock(&w->mutex);
+	if (w->sweeper_started)
+		pthread_join(w->sweeper_thread, NULL);
 	if (w->writer_started) {
 		sqlite3_interrupt(w->db);
 		pthread_join(w->writer_thread, NULL);
 	}
 	if (w->sync_started)
 		pthread_join(w->sync_thread, NULL);
-	w->writer_started = w->sync_started = false;
+	w->writer_started = w->sync_started = w->sweeper_started = false;
 	if (w->trials != NULL)
 		trials_stop(w->trials, &w->queue);
 	if (w->open)
@@ -401,6 +419,7 @@ void writer_free(struct writer *w)
 	trials_free(w->trials);
 	query_conn_free(w->conn);
 	pthread_cond_destroy(&w->work);
+	pthread_cond_destroy(&w->stopped);
 	pthread_cond_destroy(&w->sealed);
 	pthread_mutex_destroy(&w->mutex);
 	work_pulse_fini(&w->pulse);

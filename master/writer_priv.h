@@ -64,13 +64,15 @@ struct writer {
 	struct query_conn *conn;
 	pthread_t writer_thread;
 	pthread_t sync_thread;
-	bool writer_started, sync_started;
+	pthread_t sweeper_thread;
+	bool writer_started, sync_started, sweeper_started;
 	struct work_pulse pulse; /* of the writer thread */
 	struct turn turn;
 
 	pthread_mutex_t mutex; /* guards everything below */
 	pthread_cond_t work;   /* the writer thread waits: queue, in_flight, draining, stopping */
 	pthread_cond_t sealed; /* the sync thread waits: sealed_lsn, stopping */
+	pthread_cond_t stopped; /* the sweeper waits: stopping */
 	struct job_list queue;
 	struct job_list proven; /* back from their trial: long ones */
 	struct trials *trials;  /* its lists; the pointer never changes */

@@ -112,11 +112,13 @@ def a_replica_whose_disk_hangs_is_hung_and_left_alone(ctx):
 @scenario(start=False)
 def a_hung_disk_below_all_nodes_ends_none_of_them(ctx):
     """Nobody could do better: what there is stays, and goes on when the disk does."""
-    c, faults = start(ctx, settings=QUICK)
+    c, faults = start(ctx, settings=dict(QUICK, commit_timeout_ms=2000))
     c.ok("CREATE TABLE t(v)")
     before = c.pids()
     faults.hang("sync", os.path.realpath(c.data_dir))
     c.wait(lambda: all(n["state"] == "hung" for n in c.status()["nodes"]), 20, "all nodes to count as hung")
+    assert "may still be committed" in c.query("INSERT INTO t VALUES (0)").must_fail(503, "NO_QUORUM")["message"]
+    assert "not executed" in c.query("INSERT INTO t VALUES (0)", timeout_ms=200).must_fail(503, "NO_QUORUM")["message"]
     assert c.query("SELECT count(*) FROM t", node="node1", consistency="stale").value == 0
     faults.off("sync")
     c.wait_all_up(30)
