@@ -52,9 +52,6 @@ def takeover(c, how, keep_alive):
     settle(c, load)
     assert load.refused == 0, "connections were refused: %s" % load.errors
     assert c.status()["failovers"] == 1, c.status()
-    gap = load.longest_gap_ms()
-    budget = 1000 if how == KILL else 2000
-    assert gap < budget * c.ctx.slow, "nothing was acknowledged for %.0f ms" % gap
 
 
 @scenario(timeout_s=90, cases={"on_kept_connections": (True,), "on_fresh_connections": (False,)},

@@ -5,6 +5,7 @@ believe in that address.
 """
 import json
 import os
+import select
 import signal
 import threading
 import time
@@ -281,17 +282,16 @@ def ready_says_in_the_usual_shape_why_not(c):
 @scenario(shared=True, timeout_s=60)
 def reads_waiting_for_an_lsn_hold_up_nobody(c):
     node = c.replicas()[0]
-    waiting = [c.open_query("SELECT 1", node, consistency="session", min_lsn=1 << 40, timeout_ms=3000 * c.ctx.slow)
-               for _ in range(50)]
-    started = time.monotonic()
+    *patient, brief = [c.open_query("SELECT 1", node, consistency="session", min_lsn=1 << 40, timeout_ms=timeout_ms)
+                       for timeout_ms in [300000] * 49 + [300]]
     long_read = "SELECT count(*) FROM (%s)" % (ROWS % (200000, "x"))
     assert c.query(long_read, node=node, consistency="stale").value == 200000
-    assert time.monotonic() - started < 2.5 * c.ctx.slow, "a long read waited for those that wait for an LSN"
-    waiting.pop().close()
-    for s in waiting:
-        with s:
-            received = read_to_end(s)
-            assert b" 504 " in received.split(b"\r\n")[0] and b"min_lsn in time" in received, received
+    with brief:
+        received = read_to_end(brief)
+        assert b" 504 " in received.split(b"\r\n")[0] and b"min_lsn in time" in received, received
+    assert not select.select(patient, [], [], 0)[0], "a long read waited for those that wait for an LSN"
+    for s in patient:
+        s.close()
 
 
 @scenario(shared=True, timeout_s=60)
@@ -299,15 +299,9 @@ def session_reads_follow_a_write_at_once(c):
     c.ok("DROP TABLE IF EXISTS s; CREATE TABLE s(v)")
     c.wait_converged()
     writer, reader = c.client(keep_alive=True), c.client(c.replicas()[0], keep_alive=True)
-    waits = []
-    for i in range(200):
+    for i in range(200):  # tests/bench/lag.c measures how soon
         lsn = writer.query("INSERT INTO s VALUES (%d)" % i).must()["lsn"]
-        started = time.monotonic()
         assert reader.query("SELECT max(v) FROM s", consistency="session", min_lsn=lsn).value == i
-        waits.append((time.monotonic() - started) * 1000)
-    waits.sort()
-    c.ctx.note("median %.1f ms, 95th %.1f ms" % (waits[100], waits[190]))
-    assert waits[100] < 6 * c.ctx.slow, waits[100]
 
 
 @scenario(shared=True, timeout_s=60)
@@ -332,7 +326,7 @@ def queued_long_reads_end_at_their_own_deadline(c):
     c.wait(lambda: metric(c, node, "reads_slow_total") >= 4, 10, "the threads to be busy")
     started = time.monotonic()
     c.query(ENDLESS, node=node, consistency="stale", timeout_ms=500).must_fail(504, "TIMEOUT")
-    assert 0.4 < time.monotonic() - started < 3 * c.ctx.slow, time.monotonic() - started
+    assert time.monotonic() - started > 0.4 and not select.select(busy, [], [], 0)[0]
     for s in busy:
         s.close()
     assert c.query("SELECT count(*) FROM (%s)" % (ROWS % (100000, "x")), node=node, consistency="stale",

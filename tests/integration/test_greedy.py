@@ -1,4 +1,5 @@
 """Statements that take long, or have no end, beside everybody else's."""
+import select
 import threading
 import time
 
@@ -37,27 +38,26 @@ class Greedy:
     def run(self, sql):
         client = self.cluster.client()
         while not self.stopping.is_set():
-            began = time.monotonic()
             answer = client.query(sql, timeout_ms=TIMEOUT_MS)
-            self.answers.append((answer.http, answer.code, (time.monotonic() - began) * 1000))
+            self.answers.append((answer.http, answer.code))
         client.close()
 
     def stop(self):
         self.stopping.set()
         for t in self.threads:
             t.join(20 * self.cluster.ctx.slow)
-        assert self.answers and all(a[:2] == (504, "TIMEOUT") for a in self.answers), self.answers
-        return max(a[2] for a in self.answers)
+            assert not t.is_alive(), "a statement outlives its time-out"
+        assert set(self.answers) == {(504, "TIMEOUT")}, self.answers
 
 
-def percentile(c, ask, seconds=3.0):
-    """The time in ms that 95 of 100 calls stay below."""
-    took, end = [], time.monotonic() + seconds
-    while time.monotonic() < end or len(took) < 20:
-        began = time.monotonic()
+def beside_unanswered(c, statements, asks):
+    """Each of asks is answered 20 times before any of the statements is. tests/bench/greedy.py measures how fast."""
+    sockets = [c.open_query(sql, timeout_ms=300000) for sql in statements]
+    for ask in asks * 20:
         ask()
-        took.append((time.monotonic() - began) * 1000)
-    return sorted(took)[int(len(took) * 0.95)]
+    assert not select.select(sockets, [], [], 0)[0], "others had to wait for a statement without end"
+    for s in sockets:
+        s.close()
 
 
 @scenario(timeout_s=90, cases={k.replace(" ", "_"): (k,) for k in GREEDY})
@@ -65,20 +65,15 @@ def endless_statements_hold_nobody(c, kind):
     c.ok("CREATE TABLE g(n); CREATE TABLE rows(id INTEGER PRIMARY KEY, v); CREATE TABLE w(n)")
     c.ok("INSERT INTO rows " + ENDLESS.replace("FROM c)", "FROM c LIMIT 20000)") + "SELECT n, 1 FROM c")
     client, replica = c.client(), c.client(c.replicas()[0])
-    others = {
-        "point read": lambda: client.query("SELECT v FROM rows WHERE id = 7").must(),
-        "insert": lambda: client.query("INSERT INTO w VALUES (1)").must(),
-        "short read of a slow thread": lambda: client.query("SELECT sum(v) FROM rows").must(),
-        "session read": lambda: replica.query("SELECT v FROM rows WHERE id = 7", consistency="session").must(),
-        "health": lambda: client.request("GET", "/health"),
-    }
+    others = [lambda: client.query("SELECT v FROM rows WHERE id = 7").must(),
+              lambda: client.query("INSERT INTO w VALUES (1)").must(),
+              lambda: client.query("SELECT sum(v) FROM rows").must(),  # on a slow-query thread
+              lambda: replica.query("SELECT v FROM rows WHERE id = 7", consistency="session").must(),
+              lambda: client.request("GET", "/health")]
     greedy = Greedy(c, GREEDY[kind])
-    times = {name: percentile(c, ask) for name, ask in others.items()}
-    longest_ms = greedy.stop()
-    c.ctx.note("%s; time-outs after %.0f ms" % (", ".join("%s %.0f ms" % t for t in times.items()), longest_ms))
-    # The product's aim is 100 ms and twice the time-out, alone on its machine; here others compile.
-    assert max(times.values()) < 400 * c.ctx.slow, times
-    assert longest_ms < 3 * TIMEOUT_MS * c.ctx.slow, longest_ms
+    c.wait(lambda: [ask() for ask in others] and len(greedy.answers) >= 8, 30, "two rounds of time-outs")
+    greedy.stop()
+    beside_unanswered(c, GREEDY[kind], others)
     assert c.ok("SELECT (SELECT count(*) FROM g), (SELECT sum(v) FROM rows)")["rows"] == [[0, 20000]]
     c.query("SELECT * FROM h").must_fail(400, "SQL_ERROR")
     c.wait_converged()
@@ -92,11 +87,8 @@ def more_endless_reads_than_threads_take_turns(c):
     # Longer than a short read, shorter than those without end: it is broken off, and comes to its end all the same.
     long = ENDLESS.replace("FROM c)", "FROM c LIMIT 1500000)") + "SELECT count(*) FROM c"
     assert c.query(long, timeout_ms=50000).value == 1500000
-    short_ms = percentile(c, lambda: c.ok("SELECT sum(v) FROM rows"), 2.0)
-    longest_ms = greedy.stop()
-    c.ctx.note("short reads %.0f ms; time-outs after %.0f ms" % (short_ms, longest_ms))
-    assert short_ms < 800 * c.ctx.slow, short_ms
-    assert longest_ms < 2 * TIMEOUT_MS * c.ctx.slow, longest_ms
+    greedy.stop()
+    beside_unanswered(c, GREEDY["reads"][:1] * 6, [lambda: c.ok("SELECT sum(v) FROM rows")])
 
 
 @scenario(timeout_s=90)
@@ -167,8 +159,8 @@ def statements_without_end_for_the_planner_hold_nobody(c):
     begin = "WITH c0(x) AS (SELECT 1)" + "".join(
         ", c%d(x) AS (SELECT x FROM c%d UNION ALL SELECT x FROM c%d)" % (i, i - 1, i - 1) for i in range(1, 40))
     c.ok("CREATE TABLE g(n)")
-    greedy = Greedy(c, [begin + " SELECT count(*) FROM c39", begin + " INSERT INTO g SELECT x FROM c39"] * 2)
-    short_ms = percentile(c, lambda: c.ok("SELECT count(*) FROM g"), 2.0)
-    longest_ms = greedy.stop()
-    c.ctx.note("short reads %.0f ms; time-outs after %.0f ms" % (short_ms, longest_ms))
-    assert short_ms < 800 * c.ctx.slow, short_ms
+    statements = [begin + " SELECT count(*) FROM c39", begin + " INSERT INTO g SELECT x FROM c39"] * 2
+    greedy = Greedy(c, statements)
+    c.wait(lambda: len(greedy.answers) >= 4, 30, "time-outs")
+    greedy.stop()
+    beside_unanswered(c, statements, [lambda: c.ok("SELECT count(*) FROM g")])
