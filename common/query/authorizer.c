@@ -169,7 +169,6 @@ static int authorize(void *arg, int action, const char *name, const char *detail
 {
 	struct authorizer *a = arg;
 
-	(void)trigger;
 	if (a->phase == AUTHORIZER_TRUSTED)
 		return SQLITE_OK;
 	switch (action) {
@@ -198,6 +197,8 @@ static int authorize(void *arg, int action, const char *name, const char *detail
 	case SQLITE_CREATE_VTABLE:
 		return check_virtual(a, detail, schema);
 	case SQLITE_INSERT:
+		if (name != NULL && trigger == NULL && a->inserts_into[0] == '\0')
+			sqlite3_snprintf(sizeof(a->inserts_into), a->inserts_into, "%s", name);
 		if (name != NULL && strcasecmp(name, "sqlite_temp_master") == 0)
 			a->makes_temporary = true; /* nothing else shows of CREATE TRIGGER temp.x */
 		return check_table(a, name);
@@ -247,5 +248,6 @@ void authorizer_enter(struct authorizer *a, enum authorizer_phase phase)
 	a->patterns = false;
 	a->snippets = false;
 	a->pragma_writes_allowed = false;
+	a->inserts_into[0] = '\0';
 	a->reason[0] = '\0';
 }

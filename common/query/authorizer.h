@@ -54,6 +54,7 @@ struct authorizer {
 	bool pragma_writes;         /* seen while preparing: the statement is a PRAGMA that changes the database */
 	bool function_writes;       /* seen while preparing: the statement calls a function that changes the database */
 	bool pragma_writes_allowed; /* in phase STEP: the running statement is such a PRAGMA itself */
+	char inserts_into[128];     /* seen while preparing: the table of its own INSERT, cut if long; "": none */
 	char reason[192];           /* of the last denial, for the client */
 };
 

@@ -125,12 +125,14 @@ struct counter_values counters_get(const struct counters *c)
 
 	return (struct counter_values){.last_rowid = last_rowid(c),
 				       .changes = total == c->set_at_total ? c->set_changes : sqlite3_changes64(c->db),
-				       .total_changes = total - c->total_before};
+				       .total_changes = total - c->total_before,
+				       .rowid_is_hidden = c->rowid_is_hidden};
 }
 
 void counters_set(struct counters *c, const struct counter_values *values)
 {
 	sqlite3_set_last_insert_rowid(c->db, values->last_rowid);
+	c->rowid_is_hidden = values->rowid_is_hidden;
 	c->set_changes = values->changes;
 	c->set_at_total = sqlite3_total_changes64(c->db);
 	c->total_before = c->set_at_total - values->total_changes;

@@ -12,6 +12,7 @@
 #define GRIZZLY_COMMON_QUERY_COUNTERS_H
 
 #include <sqlite3.h>
+#include <stdbool.h>
 #include <stdint.h>
 
 struct counters {
@@ -21,6 +22,7 @@ struct counters {
 	int64_t total_before;         /* SQLite's total_changes when the request began */
 	int64_t set_changes;          /* of counters_set(); counts while SQLite's total_changes is set_at_total */
 	int64_t set_at_total;         /* -1: it does not count */
+	bool rowid_is_hidden;         /* the last one; set by streams (common/stream/hidden_rowid.h) */
 	sqlite3_stmt *change_nothing; /* NULL until it is needed */
 };
 
@@ -39,6 +41,7 @@ int64_t counters_end_statement(struct counters *c);
 /* For a stream, which takes them from one connection to the next. */
 struct counter_values {
 	int64_t last_rowid, changes, total_changes;
+	bool rowid_is_hidden;
 };
 
 struct counter_values counters_get(const struct counters *c);

@@ -68,6 +68,7 @@ static void statement_fini(struct statement *s)
 	sqlite3_finalize(s->stmt);
 	result_shape_fini(&s->shape);
 	free(s->argument);
+	free(s->inserts_into);
 	memset(s, 0, sizeof(*s));
 }
 
@@ -297,7 +298,10 @@ static int examine(struct statement_cache *c, struct statement *s, const char *s
 	s->alone = verb == SQL_VERB_VACUUM;
 	s->makes_temporary = c->authorizer->makes_temporary;
 	s->needs = needed_role(s, verb);
-	return SQLITE_OK;
+	if (!s->dml || c->authorizer->inserts_into[0] == '\0')
+		return SQLITE_OK;
+	s->inserts_into = strdup(c->authorizer->inserts_into);
+	return s->inserts_into != NULL ? SQLITE_OK : SQLITE_NOMEM;
 }
 
 int statement_cache_forget_old_schema(struct statement_cache *c)

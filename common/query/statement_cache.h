@@ -40,6 +40,7 @@ struct statement {
 	enum script_control control; /* not CONTROL_NONE: scope_run() does it, SQLite does not */
 	const struct pragma *pragma; /* of CONTROL_PRAGMA */
 	char *argument;              /* a PRAGMA's value, a savepoint's name */
+	char *inserts_into;          /* the table of an INSERT; else NULL */
 	struct result_shape shape;
 };
 

@@ -246,7 +246,7 @@ static void on_result(void *arg, const struct answer_result *result)
 	if (step->kind != STEP_SEQUENCE && (result->row_count == 0 || !wants_rows(step)))
 		put_columns(q, result);
 	if (step->kind != STEP_SEQUENCE && step->kind != STEP_DESCRIBE)
-		step_answer_end_result(&run->answer, run->at.step, result->rows_affected, counters->last_rowid);
+		step_answer_end_result(&run->answer, run->at.step, result->rows_affected, &counters->last_rowid);
 	run_pass_statement(run);
 }
 

@@ -8,6 +8,7 @@
 #include "common/query/crash_list.h"
 #include "common/query/run.h"
 #include "common/store/store.h"
+#include "common/stream/hidden_rowid.h"
 
 #define OPS_OF_A_STATEMENT 50 /* what it costs beside its operations: a budget ends many small ones, too */
 #define SQL_BYTES_OF_AN_OP 64
@@ -249,14 +250,23 @@ static enum execution_end run_control(struct query_conn *c, struct execution *x,
 
 static enum execution_end end_result(const struct executor *on, struct execution *x, const struct statement *s)
 {
-	struct counter_values counters = counters_get(&on->conn->counters);
+	struct query_conn *c = on->conn;
+	struct counter_values counters = counters_get(&c->counters);
 	int64_t changes = s->dml ? counters.changes : 0;
+	const int64_t *last_rowid = &counters.last_rowid;
 
+	if (!x->hides_rowids)
+		c->counters.rowid_is_hidden = false;
+	else if (changes > 0 && s->inserts_into != NULL)
+		c->counters.rowid_is_hidden = rowid_is_hidden(c, s->inserts_into);
+	if (c->counters.rowid_is_hidden)
+		last_rowid = NULL;
+	else
+		show(x, last_rowid, sizeof(*last_rowid));
 	show(x, &changes, sizeof(changes));
-	show(x, &counters.last_rowid, sizeof(counters.last_rowid));
 	if (x->answer == NULL)
 		return EXECUTION_DONE;
-	step_answer_end_result(x->answer, x->step, changes, counters.last_rowid);
+	step_answer_end_result(x->answer, x->step, changes, last_rowid);
 	return s->control == CONTROL_NONE ? check_answer(on, x) : EXECUTION_DONE;
 }
 

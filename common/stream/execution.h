@@ -38,6 +38,7 @@ struct execution {
 	size_t step;                /* whose result it is */
 	struct random_tape *random; /* not NULL: it is logged or replayed; the clock stands at time_us */
 	uint64_t time_us;
+	bool hides_rowids; /* see hidden_rowid.h */
 
 	/* Found. */
 	uint64_t shown;   /* with `random`: the hash of all that the client learns of it */

@@ -77,7 +77,7 @@ void run_pass_without_rows(struct stream_run *run)
 		step_answer_put_description(&run->answer, run->at.step, &(struct description){.is_readonly = true});
 	} else if (run_current(run)->kind != STEP_SEQUENCE) {
 		step_answer_begin_result(&run->answer, run->at.step, &(struct result_columns){0});
-		step_answer_end_result(&run->answer, run->at.step, 0, run->at.state.conn.counters.last_rowid);
+		step_answer_end_result(&run->answer, run->at.step, 0, &run->at.state.conn.counters.last_rowid);
 	}
 	run_pass_statement(run);
 }
@@ -311,6 +311,7 @@ static void execute(struct segment *g, const struct query_statement *statement, 
 	enum execution_end end;
 
 	x.time_us = x.random != NULL ? clock_wall_us() : 0;
+	x.hides_rowids = x.random != NULL && run->at.state.begin == BEGIN_CONCURRENT;
 	on.may_write = on.may_write && !is_readonly(&run->at.state);
 	end = execution_run(&on, &x);
 	if (end == EXECUTION_DONE || end == EXECUTION_FAILED) {

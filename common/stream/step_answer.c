@@ -146,14 +146,18 @@ void step_answer_end_row(struct step_answer *a)
 	buf_puts(&a->out, a->pipeline->is_cursor ? "]}\n" : "]");
 }
 
-void step_answer_end_result(struct step_answer *a, size_t step, int64_t changes, int64_t last_rowid)
+void step_answer_end_result(struct step_answer *a, size_t step, int64_t changes, const int64_t *last_rowid)
 {
 	buf_puts(&a->out, a->pipeline->is_cursor ? "{\"type\":\"step_end\"" : "]");
 	buf_puts(&a->out, ",\"affected_row_count\":");
 	json_put_int(&a->out, changes);
-	buf_puts(&a->out, ",\"last_insert_rowid\":\"");
-	json_put_int(&a->out, last_rowid);
-	buf_puts(&a->out, "\"}");
+	if (last_rowid == NULL) {
+		buf_puts(&a->out, ",\"last_insert_rowid\":null}");
+	} else {
+		buf_puts(&a->out, ",\"last_insert_rowid\":\"");
+		json_put_int(&a->out, *last_rowid);
+		buf_puts(&a->out, "\"}");
+	}
 	if (a->pipeline->is_cursor)
 		buf_puts(&a->out, "\n");
 	else if (a->pipeline->steps[step].kind == STEP_EXECUTE)

@@ -29,7 +29,8 @@ void step_answer_begin_result(struct step_answer *a, size_t step, const struct r
 void step_answer_begin_row(struct step_answer *a, bool is_first);
 void step_answer_put_value(struct step_answer *a, const struct query_value *v, bool is_first);
 void step_answer_end_row(struct step_answer *a);
-void step_answer_end_result(struct step_answer *a, size_t step, int64_t changes, int64_t last_rowid);
+/* last_rowid NULL: it is not told. */
+void step_answer_end_result(struct step_answer *a, size_t step, int64_t changes, const int64_t *last_rowid);
 
 struct description {
 	struct result_columns columns;

@@ -11,7 +11,7 @@
 struct txn_entry {
 	struct txn_entry *next, *next_effect;
 	struct query_statement statement;
-	bool wants_rows;
+	bool wants_rows, hides_rowids;
 	uint64_t time_us, shown;
 	struct random_tape random;
 	struct query_param params[];
@@ -74,6 +74,7 @@ static void fill_entry(struct txn_entry *e, const struct execution *x)
 	size_t i;
 
 	*e = (struct txn_entry){.statement = *s, .wants_rows = x->wants_rows, .time_us = x->time_us, .shown = x->shown};
+	e->hides_rowids = x->hides_rowids;
 	e->statement.sql = keep(&room, s->sql, s->sql_len + 1);
 	e->statement.params = e->params;
 	e->random.is_replayed = true;
@@ -150,6 +151,7 @@ static enum execution_end replay_entry(const struct txn_entry *e, const struct e
 			      .wants_rows = e->wants_rows,
 			      .random = &random,
 			      .time_us = e->time_us,
+			      .hides_rowids = e->hides_rowids,
 			      .error = error};
 	enum execution_end end = execution_run(on, &x);
 

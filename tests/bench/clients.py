@@ -72,12 +72,13 @@ class Clients:
     def writes(self):
         return self.load("/query", {"sql": INSERT, "params": ["name", "%s"]}, '"rows_affected":1')
 
-    def transactions(self, path, generated_keys=False, connections=CLIENTS, rest_ms=0):
+    def transactions(self, path, generated_keys=False, table="entry", connections=CLIENTS, rest_ms=0):
         def entries():
-            return self.cluster.client().query("SELECT count(*), coalesce(max(id), 0) FROM entry")["rows"][0]
+            return self.cluster.client().query(
+                "SELECT count(*), coalesce(max(CAST(id AS INTEGER)), 0) FROM " + table)["rows"][0]
 
-        insert = (("INSERT INTO entry(account) VALUES(?)", ["%r"]) if generated_keys else
-                  ("INSERT INTO entry VALUES(?,?)", ["%s", "%r"]))
+        insert = (("INSERT INTO %s(account) VALUES(?)" % table, ["%r"]) if generated_keys else
+                  ("INSERT INTO %s VALUES(?,?)" % table, ["%s", "%r"]))
         steps = [batch(0, READ, ["%r"], "BEGIN IMMEDIATE"), batch(1, "UPDATE t SET amount=amount+1 WHERE id=?", ["%r"]),
                  batch(2, *insert), [execute("COMMIT"), CLOSE]]
         count, last_id = entries()
@@ -117,6 +118,7 @@ class Clients:
     def beside_postgres(self):
         title = "SELECT, UPDATE, INSERT, COMMIT, %d clients" % CLIENTS
         candidates = {"concurrent": lambda: self.transactions("/concurrent/v2/pipeline"),
+                      "concurrent, text keys": lambda: self.transactions("/concurrent/v2/pipeline", table="named"),
                       "write turn": lambda: self.transactions("/v2/pipeline"),
                       "write turn, generated keys": lambda: self.transactions("/v2/pipeline", generated_keys=True)}
         if not postgres.is_installed():
@@ -175,6 +177,7 @@ def clients(bench, rows):
         cluster.start()
         bench.fill_tables(cluster)
         cluster.client().query("CREATE TABLE entry(id INTEGER PRIMARY KEY, account INTEGER)")
+        cluster.client().query("CREATE TABLE named(id TEXT PRIMARY KEY, account INTEGER)")
         section = Clients(bench, cluster, rows)
         section.abandoned_streams()
         section.single_requests()

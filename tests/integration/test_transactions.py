@@ -124,6 +124,33 @@ def concurrent_transactions_wait_for_nobody_and_conflict_at_commit(c):
     assert c.query(READ).value == 72 and turns(c, "finished") == before + 1, "a long one takes the turn"
 
 
+@scenario(shared=True)
+def concurrent_inserts_conflict_only_over_rowids_that_were_shown(c):
+    c.ok("CREATE TABLE named(id TEXT PRIMARY KEY); CREATE TABLE counted(id INTEGER PRIMARY KEY, named_rowid)")
+
+    def begin(sql):
+        s = open_stream(c).run("BEGIN CONCURRENT")
+        return s, s.ask(execute(sql))["result"]["last_insert_rowid"]
+
+    streams = [begin("INSERT INTO named VALUES ('%s')" % name) for name in "abc"]
+    assert [rowid for _, rowid in streams] == [None] * 3
+    first, second, third = (s for s, _ in streams)
+    assert second.ask(execute("SELECT 1"))["result"]["last_insert_rowid"] is None
+    assert second.ask(execute("INSERT INTO counted VALUES (7, last_insert_rowid())"))["result"]["last_insert_rowid"] == "7"
+    assert third.value("SELECT last_insert_rowid()") == 1
+    assert first.run("COMMIT").ask(execute("SELECT 1"))["result"]["last_insert_rowid"] == "1"
+    second.run("COMMIT")
+    with fails("SQLITE_BUSY"):
+        third.run("COMMIT")
+    assert c.query("SELECT named.id FROM counted JOIN named ON named.rowid = named_rowid").value == "b"
+
+    (first, rowid), (second, _) = (begin("INSERT INTO counted DEFAULT VALUES") for _ in range(2))
+    assert rowid == "8"
+    first.run("COMMIT")
+    with fails("SQLITE_BUSY"):
+        second.run("COMMIT")
+
+
 @scenario(shared=True, cases={"guarded": (["BEGIN IMMEDIATE"],), "exclusive": (["BEGIN", "PRAGMA user_version=1"],),
                               "concurrent": (["BEGIN CONCURRENT"],)})
 def errors_undo_the_statement_or_everything(c, begin):
