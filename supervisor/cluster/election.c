@@ -491,7 +491,9 @@ static const char *member_word(const struct cluster *c, unsigned n, uint64_t now
 		return "is starting";
 	if (m->refused)
 		return "refused";
-	return member_silent(c, m, now_ms) ? "is hung" : "was asked";
+	if (!member_silent(c, m, now_ms))
+		return "was asked";
+	return m->local ? "is hung" : "is away";
 }
 
 /* Names the set of voters whose promises are missing, where there are two. */
