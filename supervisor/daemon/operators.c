@@ -355,10 +355,10 @@ void operators_free(struct operators *o)
 {
 	if (o == NULL)
 		return;
+	free_event(o->control_event); /* before its descriptor is closed */
 	control_free(o->control);
 	peers_free(o->answers.peers);
 	service_manager_free(o->service_manager);
-	free_event(o->control_event);
 	free_event(o->answer_event);
 	free_event(o->replace_event);
 	free_event(o->term_event);

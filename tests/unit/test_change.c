@@ -255,7 +255,7 @@ static void a_master_that_cannot_hand_over_stays(void)
 	r.nodes[1].lag_ms = r.nodes[2].lag_ms = 5000;
 	rig_run(&r, 300);
 	rig_remove(&r, 0);
-	rig_run(&r, 300);
+	rig_run(&r, CLUSTER_CHOOSE_MS + 300);
 	CU_ASSERT(r.change_done && !r.change_ok && strstr(r.change_text, "switch over") != NULL);
 	CU_ASSERT(rig_master(&r) == 0 && state_of(&r, 0) == MEMBERS_VOTER);
 	drop(&r);
