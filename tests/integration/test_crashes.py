@@ -3,6 +3,7 @@ import http.client
 import os
 
 from harness import build_preloaded, scenario
+from hosts import Hosts
 
 REFUSED = "crashed on this statement: every node refuses it"
 
@@ -11,12 +12,32 @@ def restarts(c):
     return sum(n["restarts"] for n in c.status()["nodes"])
 
 
-@scenario(start=False)
-def a_statement_that_crashes_a_node_is_refused_by_all(ctx):
+def crashing_library(ctx):
     if ctx.sanitizer:
         ctx.skip("a preloaded library and a sanitizer's runtime both want to be first in a process")
     library = os.path.join(ctx.directory, "crashes.so")
     build_preloaded(os.path.join(ctx.source_dir, "tests", "integration", "crashes.c"), library)
+    return library
+
+
+@scenario(start=False, timeout_s=120)
+def a_statement_crashes_each_host_once_at_most(ctx):
+    hosts = Hosts(ctx)
+    library = crashing_library(ctx)
+    for host in hosts:
+        host.variables["LD_PRELOAD"] = library
+    hosts.start()
+    hosts[1].ok("CREATE TABLE t(x); INSERT INTO t VALUES (1)")
+    for host in hosts:
+        host.wait(lambda: REFUSED in host.query("SELECT 'crash here'").message, 30, "the statement to be refused")
+    hosts.wait_all_up()
+    assert all(host.node(host.own_node())["restarts"] <= 1 for host in hosts)
+    assert hosts[2].query("UPDATE t SET x = x + 1 RETURNING x").value == 2
+
+
+@scenario(start=False)
+def a_statement_that_crashes_a_node_is_refused_by_all(ctx):
+    library = crashing_library(ctx)
     c = ctx.cluster()
     plain = c.environment
     c.environment = lambda: dict(plain(), LD_PRELOAD=library)
