@@ -98,6 +98,7 @@ enum db_err cluster_create(struct cluster **out, const struct cluster_options *o
 		c->opt.lease_ms = CONFIG_LEASE_MS;
 	memcpy(c->floors, o->floors, sizeof(c->floors));
 	c->store_ms = UINT64_MAX;
+	c->voter_witness_ms = UINT64_MAX;
 	c->watch.stranded_ms = UINT64_MAX;
 	c->term = c->seen_term = o->term;
 	c->failovers = o->failovers;
@@ -398,7 +399,7 @@ static void handle(struct cluster *c, const struct cluster_event *ev, uint64_t n
 		stop_on_request(c, ev->u.all_hosts, now_ms);
 		return;
 	case CLUSTER_WITNESS:
-		hosts_on_witness(c, ev);
+		hosts_on_witness(c, ev, now_ms);
 		return;
 	case CLUSTER_CLAIMED:
 		election_on_claimed(c, ev, now_ms);

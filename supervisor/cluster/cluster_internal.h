@@ -155,6 +155,7 @@ struct cluster {
 	struct floor floors[CLUSTER_NODES_MAX];
 	bool awaits_witnesses; /* only vetted nodes are started yet */
 	uint32_t witnesses;    /* bit n: the supervisor of n has told its floors */
+	uint64_t voter_witness_ms; /* when the first of them with a voter did; UINT64_MAX: none has */
 	uint64_t begun_ms;
 	uint64_t released_term; /* see watch.c */
 	bool claiming;          /* ELECTING: the coordinator has not granted the term yet */
@@ -300,9 +301,10 @@ void hosts_drop_proposal(struct cluster *c, uint64_t now_ms); /* it was meant fo
 void hosts_learn_members(struct cluster *c, unsigned n, uint64_t now_ms);
 bool hosts_master_agrees(const struct cluster *c);                           /* it counts by c->membership */
 const struct members *hosts_members_of(const struct cluster *c, unsigned n); /* an election of n counts by these */
+bool hosts_may_elect(const struct cluster *c, unsigned n);                   /* this supervisor may promote n */
 void hosts_persist_failed(struct cluster *c, uint64_t now_ms);
 void hosts_note_floor(struct cluster *c, unsigned n);
-void hosts_on_witness(struct cluster *c, const struct cluster_event *ev);
+void hosts_on_witness(struct cluster *c, const struct cluster_event *ev, uint64_t now_ms);
 struct floor hosts_floor_of(const struct cluster *c, unsigned n); /* for its start */
 void hosts_progress(struct cluster *c, uint64_t now_ms);
 uint64_t hosts_wake_ms(const struct cluster *c);

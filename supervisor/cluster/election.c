@@ -425,7 +425,7 @@ static bool can_win(const struct cluster *c, unsigned n)
 {
 	uint32_t promises;
 
-	if (!c->members[n].promised || !member_usable(&c->members[n]))
+	if (!c->members[n].promised || !member_usable(&c->members[n]) || !hosts_may_elect(c, n))
 		return false;
 	promises = promises_for(c, n);
 	return (promises >> n & 1) && quorum_elects_by(c, hosts_members_of(c, n), promises);

@@ -107,6 +107,14 @@ const struct members *hosts_members_of(const struct cluster *c, unsigned n)
 	return c->hosts && members_name_hosts(log) ? log : &c->membership;
 }
 
+/* While n's log names no hosts, its master may know of none and hold no lease. Only the supervisor of the voters' one
+ * host may replace that master, for it can end the process. */
+bool hosts_may_elect(const struct cluster *c, unsigned n)
+{
+	return !c->hosts || members_name_hosts(&c->members[n].status.log_members) ||
+	       !hosts_votes_elsewhere(c, &c->membership);
+}
+
 void hosts_persist_failed(struct cluster *c, uint64_t now_ms)
 {
 	unsigned n;
@@ -139,16 +147,20 @@ void hosts_note_floor(struct cluster *c, unsigned n)
 	raise_floor(&c->floors[n], seen);
 }
 
-void hosts_on_witness(struct cluster *c, const struct cluster_event *ev)
+void hosts_on_witness(struct cluster *c, const struct cluster_event *ev, uint64_t now_ms)
 {
 	const struct members_entry *entry = cluster_entry(c, ev->node); /* its addition may not be committed */
 	unsigned n;
 
 	if (members_is_on(entry, c->opt.host))
 		return;
-	for (n = 0; n < c->count; n++)
-		if (member_present(c, n) && members_is_on(cluster_entry(c, n), entry->host))
-			c->witnesses |= 1u << n;
+	for (n = 0; n < c->count; n++) {
+		if (!member_present(c, n) || !members_is_on(cluster_entry(c, n), entry->host))
+			continue;
+		c->witnesses |= 1u << n;
+		if (member_votes(c, n) && c->voter_witness_ms == UINT64_MAX)
+			c->voter_witness_ms = now_ms;
+	}
 	for (n = 0; n < CLUSTER_NODES_MAX && !PLANTED(BUG_OLD_DISK); n++)
 		raise_floor(&c->floors[n], ev->u.floors[n]);
 }
@@ -174,7 +186,8 @@ struct floor hosts_floor_of(const struct cluster *c, unsigned n)
 	return c->floors[n];
 }
 
-/* When our nodes may be started. A host with a majority of the voters cannot depend on the others. */
+/* When our nodes may be started. A host with a majority of the voters cannot depend on the others. A host
+ * without a voter is not enough of a witness: it may be new, and never have seen our nodes. */
 static uint64_t witnessed_ms(const struct cluster *c)
 {
 	uint32_t own = members_on_host(&c->agreed, c->opt.host);
@@ -185,7 +198,9 @@ static uint64_t witnessed_ms(const struct cluster *c)
 			break;
 	if (n == c->count)
 		return 0;
-	return c->witnesses != 0 || quorum_is_majority(&c->agreed, own) ? c->begun_ms + WITNESSES_MS : UINT64_MAX;
+	if (quorum_is_majority(&c->agreed, own))
+		return c->begun_ms + WITNESSES_MS;
+	return c->voter_witness_ms == UINT64_MAX ? UINT64_MAX : c->voter_witness_ms + WITNESSES_MS;
 }
 
 /* ---- what is due */

@@ -200,7 +200,8 @@ static bool majority_is_free(const struct cluster *c, uint64_t since_ms, uint64_
 	}
 	if (PLANTED(BUG_OLD_ELECTOR))
 		return quorum_is_majority(&c->agreed, free_nodes);
-	return newest != CLUSTER_NOBODY && quorum_is_majority(hosts_members_of(c, newest), free_nodes);
+	return newest != CLUSTER_NOBODY && hosts_may_elect(c, newest) &&
+	       quorum_is_majority(hosts_members_of(c, newest), free_nodes);
 }
 
 static bool master_has_lease(const struct cluster *c, uint64_t now_ms)

@@ -343,8 +343,7 @@ static void ask_witness(struct sim_supervisor *s, const struct host *h)
 	struct cluster_event event = {.type = CLUSTER_WITNESS};
 	uint32_t nodes;
 
-	if ((s->witnesses >> h->index & 1) || !h->supervisor.alive || h->supervisor.paused_us > s->world->now_us ||
-	    !network_joins(s->host, h))
+	if (!h->supervisor.alive || h->supervisor.paused_us > s->world->now_us || !network_joins(s->host, h))
 		return;
 	nodes = members_on_host(cluster_members(s->cluster), h->address);
 	if (nodes == 0 || !members_name_hosts(cluster_members(s->cluster)))

@@ -347,6 +347,21 @@ static void an_election_counts_by_the_candidates_log(void)
 	CU_ASSERT(master() == 2);
 }
 
+static void a_master_that_knows_no_hosts_is_not_replaced_from_another_host(void)
+{
+	unsigned n;
+
+	prepare("aaab", 'b');
+	s.members.entries[3].state = MEMBERS_LEARNING;
+	begin(8);
+	for (n = 0; n < NODES; n++)
+		s.nodes[n].status.members = s.nodes[n].status.log_members = (struct members){0};
+	s.nodes[0].silent = true;
+	end_leases();
+	run(5000);
+	CU_ASSERT(s.set_terms == 0);
+}
+
 static void no_promise_is_asked_before_the_coordinator_grants_the_term(void)
 {
 	prepare("abc", 'b');
@@ -469,7 +484,9 @@ static void a_node_waits_for_a_witness_though_its_neighbour_runs(void)
 	begin(2);
 	run(5000);
 	CU_ASSERT(s.nodes[2].spawns == 0);
-	witness(0, 2, (struct floor){TERM, 9});
+	witness(0, 2, (struct floor){TERM, 8});
+	run(100);
+	witness(3, 2, (struct floor){TERM, 9}); /* a further one is waited for, however late the first came */
 	CU_ASSERT(s.nodes[2].spawns == 1 && s.nodes[2].floor.promised_term == TERM && s.nodes[2].floor.lsn == 9);
 }
 
@@ -489,6 +506,20 @@ static void a_floor_has_only_what_is_durable_and_committed(void)
 	s.nodes[1].status.committed_lsn = s.nodes[2].status.durable_lsn = 15;
 	run(200);
 	CU_ASSERT(cluster_floors(s.c)[1].lsn == 15 && cluster_floors(s.c)[2].lsn == 15);
+}
+
+static void a_host_without_a_voter_is_not_enough_of_a_witness(void)
+{
+	prepare("abcd", 'b');
+	s.members.entries[3].state = MEMBERS_LEARNING;
+	begin(0);
+	s.nodes[0].silent = s.nodes[2].silent = true;
+	witness(3, 1, (struct floor){0, 0});
+	run(5000);
+	CU_ASSERT(s.nodes[1].spawns == 0);
+	witness(0, 1, (struct floor){TERM, 9});
+	run(500);
+	CU_ASSERT(s.nodes[1].spawns == 1 && s.nodes[1].floor.lsn == 9);
 }
 
 static void a_node_that_has_forgotten_is_not_started_again(void)
@@ -513,6 +544,7 @@ static const struct unit_test tests[] = {
     TEST(a_master_without_answers_is_succeeded_on_another_host),
     TEST(a_stranded_voter_has_the_master_elected_anew),
     TEST(an_election_counts_by_the_candidates_log),
+    TEST(a_master_that_knows_no_hosts_is_not_replaced_from_another_host),
     TEST(no_promise_is_asked_before_the_coordinator_grants_the_term),
     TEST(a_switchover_works_from_a_third_host),
     TEST(a_switchover_starts_from_a_master_that_another_host_has_just_elected),
@@ -525,6 +557,7 @@ static const struct unit_test tests[] = {
     TEST(a_node_waits_for_a_witness_though_its_neighbour_runs),
     TEST(the_floor_holds_where_our_file_knows_the_others_only_as_learners),
     TEST(a_floor_has_only_what_is_durable_and_committed),
+    TEST(a_host_without_a_voter_is_not_enough_of_a_witness),
     TEST(a_node_that_has_forgotten_is_not_started_again),
     {NULL, NULL},
 };
