@@ -419,8 +419,11 @@ void cluster_step(struct cluster *c, const struct cluster_event *ev, uint64_t no
 	if (c->phase == PHASE_ENDED)
 		return;
 	c->out = out;
-	if (ev->type == CLUSTER_REPLY || ev->type == CLUSTER_TICK)
-		c->membership_unsure = c->term_unsure = false; /* the last step has been carried out */
+	if (ev->type == CLUSTER_REPLY || ev->type == CLUSTER_TICK) { /* the last step has been carried out */
+		c->membership_unsure = c->term_unsure = false;
+		if (c->store_ms == UINT64_MAX)
+			c->unstored = 0;
+	}
 	health_notice_pause(c, now_ms);
 	handle(c, ev, now_ms);
 	settle(c, now_ms);

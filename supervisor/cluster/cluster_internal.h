@@ -152,6 +152,7 @@ struct cluster {
 	struct members agreed; /* see hosts.c; without hosts the same as membership */
 	bool proposed;         /* membership is our proposal, which the master has not taken yet */
 	uint64_t store_ms;     /* when agreed is to be persisted; UINT64_MAX: it is */
+	uint32_t unstored; /* bit n: our new node n starts when agreed is stored; a later supervisor must know of it */
 	struct floor floors[CLUSTER_NODES_MAX];
 	bool awaits_witnesses; /* only vetted nodes are started yet */
 	uint32_t witnesses;    /* bit n: the supervisor of n has told its floors */

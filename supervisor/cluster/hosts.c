@@ -63,6 +63,7 @@ static void learn_agreed(struct cluster *c, const struct members *committed, uin
 	if (committed->version <= c->agreed.version || !members_name_hosts(committed))
 		return;
 	cluster_log(c, LOG_LEVEL_INFO, "members version %" PRIu64 " is committed", committed->version);
+	c->unstored |= members_on_host(committed, c->opt.host) & ~members_on_host(&c->agreed, c->opt.host);
 	c->agreed = *committed;
 	c->store_ms = now_ms;
 	if (committed->version >= c->membership.version)
@@ -220,5 +221,7 @@ uint64_t hosts_wake_ms(const struct cluster *c)
 {
 	uint64_t wake_ms = c->awaits_witnesses ? witnessed_ms(c) : UINT64_MAX;
 
+	if (c->unstored != 0 && c->store_ms == UINT64_MAX)
+		return 0; /* the next step learns that they are stored */
 	return wake_ms < c->store_ms ? wake_ms : c->store_ms;
 }

@@ -231,7 +231,9 @@ uint64_t member_restart_ms(const struct cluster *c, unsigned n)
 {
 	const struct member *m = &c->members[n];
 
-	return member_present(c, n) && !m->forgot && (m->vetted || !c->awaits_witnesses) ? m->restart_ms : UINT64_MAX;
+	if (!member_present(c, n) || m->forgot || (c->unstored >> n & 1))
+		return UINT64_MAX;
+	return m->vetted || !c->awaits_witnesses ? m->restart_ms : UINT64_MAX;
 }
 
 void member_restart_due(struct cluster *c, uint64_t now_ms)

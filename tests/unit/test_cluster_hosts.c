@@ -33,6 +33,7 @@ struct scene {
 	uint64_t now_ms;
 	struct node nodes[NODES];
 	bool commits; /* the master commits the members that it takes */
+	bool cannot_store;
 	unsigned set_terms;
 	uint64_t released_term, claimed_term;
 	unsigned answers; /* to changes of the members */
@@ -73,11 +74,18 @@ static void carry_out(const struct cluster_action *a)
 
 static void step(struct cluster_event ev)
 {
+	bool failed = false;
 	size_t i;
 
 	cluster_step(s.c, &ev, s.now_ms, &s.out);
-	for (i = 0; i < s.out.count; i++)
-		carry_out(&s.out.items[i]);
+	for (i = 0; i < s.out.count; i++) {
+		if (s.out.items[i].type == CLUSTER_PERSIST && s.cannot_store)
+			failed = true;
+		else
+			carry_out(&s.out.items[i]);
+	}
+	if (failed)
+		step((struct cluster_event){.type = CLUSTER_PERSIST_FAILED});
 }
 
 /* The replicas that may follow it do so at once. */
@@ -445,6 +453,20 @@ static void only_a_committed_version_is_stored_and_ends_a_node(void)
 	CU_ASSERT(s.stored.version == VERSION + 2 && s.nodes[2].signal == SIGTERM);
 }
 
+static void a_new_node_starts_when_its_host_has_stored_it(void)
+{
+	serve("abc", 'b');
+	witness(0, 1, (struct floor){0, 0});
+	s.cannot_store = true;
+	s.nodes[0].status.log_members.entries[3] = voter_on('b');
+	log_version(0, 3, MEMBERS_LEARNING, true);
+	run(5000);
+	CU_ASSERT(s.nodes[3].spawns == 0);
+	s.cannot_store = false;
+	run(2000);
+	CU_ASSERT(s.nodes[3].spawns == 1 && members_present(s.stored.entries[3].state));
+}
+
 static void of_two_additions_with_one_number_the_second_fails(void)
 {
 	serve("abc", 'b');
@@ -552,6 +574,7 @@ static const struct unit_test tests[] = {
     TEST(the_drain_of_another_supervisor_is_left_alone),
     TEST(stop_hands_over_to_another_host_and_ends_only_our_nodes),
     TEST(only_a_committed_version_is_stored_and_ends_a_node),
+    TEST(a_new_node_starts_when_its_host_has_stored_it),
     TEST(of_two_additions_with_one_number_the_second_fails),
     TEST(undoing_an_addition_is_answered_by_its_result),
     TEST(a_node_waits_for_a_witness_though_its_neighbour_runs),
