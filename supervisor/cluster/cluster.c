@@ -98,7 +98,7 @@ enum db_err cluster_create(struct cluster **out, const struct cluster_options *o
 		c->opt.lease_ms = CONFIG_LEASE_MS;
 	memcpy(c->floors, o->floors, sizeof(c->floors));
 	c->store_ms = UINT64_MAX;
-	c->voter_witness_ms = UINT64_MAX;
+	c->first_witness_ms = UINT64_MAX;
 	c->watch.stranded_ms = UINT64_MAX;
 	c->term = c->seen_term = o->term;
 	c->failovers = o->failovers;

@@ -156,11 +156,14 @@ void hosts_on_witness(struct cluster *c, const struct cluster_event *ev, uint64_
 	if (members_is_on(entry, c->opt.host))
 		return;
 	for (n = 0; n < c->count; n++) {
+		/* A host with only learners may be new, and never have seen our nodes. */
+		bool is_settled = member_votes(c, n) || c->membership.entries[n].state == MEMBERS_READONLY;
+
 		if (!member_present(c, n) || !members_is_on(cluster_entry(c, n), entry->host))
 			continue;
 		c->witnesses |= 1u << n;
-		if (member_votes(c, n) && c->voter_witness_ms == UINT64_MAX)
-			c->voter_witness_ms = now_ms;
+		if (is_settled && c->first_witness_ms == UINT64_MAX)
+			c->first_witness_ms = now_ms;
 	}
 	for (n = 0; n < CLUSTER_NODES_MAX && !PLANTED(BUG_OLD_DISK); n++)
 		raise_floor(&c->floors[n], ev->u.floors[n]);
@@ -187,8 +190,7 @@ struct floor hosts_floor_of(const struct cluster *c, unsigned n)
 	return c->floors[n];
 }
 
-/* When our nodes may be started. A host with a majority of the voters cannot depend on the others. A host
- * without a voter is not enough of a witness: it may be new, and never have seen our nodes. */
+/* When our nodes may be started. A host with a majority of the voters cannot depend on the others. */
 static uint64_t witnessed_ms(const struct cluster *c)
 {
 	uint32_t own = members_on_host(&c->agreed, c->opt.host);
@@ -201,7 +203,7 @@ static uint64_t witnessed_ms(const struct cluster *c)
 		return 0;
 	if (quorum_is_majority(&c->agreed, own))
 		return c->begun_ms + WITNESSES_MS;
-	return c->voter_witness_ms == UINT64_MAX ? UINT64_MAX : c->voter_witness_ms + WITNESSES_MS;
+	return c->first_witness_ms == UINT64_MAX ? UINT64_MAX : c->first_witness_ms + WITNESSES_MS;
 }
 
 /* ---- what is due */

@@ -63,10 +63,21 @@ static uint32_t damaged_nodes(const struct world *w)
 	return nodes;
 }
 
+/* Their supervisors never start them again, even if an outdated log counts on them. */
+static uint32_t removed_nodes(const struct world *w)
+{
+	uint32_t nodes = 0, i;
+
+	for (i = 0; i < w->node_count; i++)
+		if (w->nodes[i].host->supervisor.files.members.entries[i].state == MEMBERS_REMOVED)
+			nodes |= 1u << i;
+	return nodes;
+}
+
 /* The members count that the most advanced of the remaining logs has, and those that a master has in force. */
 bool recovery_is_possible(const struct world *w, uint32_t without)
 {
-	uint32_t able = ~(without | damaged_nodes(w)), i;
+	uint32_t able = ~(without | damaged_nodes(w) | removed_nodes(w)), i;
 	const struct disk *best = NULL;
 	struct disk_state state;
 

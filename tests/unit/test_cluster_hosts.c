@@ -530,7 +530,7 @@ static void a_floor_has_only_what_is_durable_and_committed(void)
 	CU_ASSERT(cluster_floors(s.c)[1].lsn == 15 && cluster_floors(s.c)[2].lsn == 15);
 }
 
-static void a_host_without_a_voter_is_not_enough_of_a_witness(void)
+static void a_new_host_is_not_enough_of_a_witness(void)
 {
 	prepare("abcd", 'b');
 	s.members.entries[3].state = MEMBERS_LEARNING;
@@ -580,7 +580,7 @@ static const struct unit_test tests[] = {
     TEST(a_node_waits_for_a_witness_though_its_neighbour_runs),
     TEST(the_floor_holds_where_our_file_knows_the_others_only_as_learners),
     TEST(a_floor_has_only_what_is_durable_and_committed),
-    TEST(a_host_without_a_voter_is_not_enough_of_a_witness),
+    TEST(a_new_host_is_not_enough_of_a_witness),
     TEST(a_node_that_has_forgotten_is_not_started_again),
     {NULL, NULL},
 };
