@@ -20,10 +20,10 @@
 #include "common/store/scratch.h"
 #include "common/wal/record.h"
 
-#define MEMORY_PAGES      512u  /* of a chunk: one huge page of the processor */
+#define MEMORY_PAGES      256u  /* of a chunk */
 #define FILE_PAGES        4096u /* likewise: each chunk is a mapping, and a process may have some 65000 of these */
 #define MEMORY_CHUNKS_MAX (IMAGES_MEMORY_MAX / WAL_PAGE_SIZE / MEMORY_PAGES)
-#define EMPTY_CHUNKS_MAX  4u /* kept for the next images: the kernel takes its time to clear new memory */
+#define EMPTY_CHUNKS_MAX  8u /* kept for the next images: the kernel takes its time to clear new memory */
 
 struct free_place {
 	struct free_place *next;
@@ -94,22 +94,13 @@ void images_free(struct images *im)
 	free(im);
 }
 
-/* Chunks after the first ask for a huge page. The kernel frees those much faster when the process is killed, and a
- * failover waits for that. */
-static enum db_err map_memory(const struct images *im, struct chunk *c, struct errmsg *em)
+static enum db_err map_memory(struct chunk *c, struct errmsg *em)
 {
-	size_t bytes = chunk_bytes(c), before;
-	uint8_t *wide = mmap(NULL, 2 * bytes, PROT_READ | PROT_WRITE, MAP_PRIVATE | MAP_ANONYMOUS, -1, 0);
+	void *addr = mmap(NULL, chunk_bytes(c), PROT_READ | PROT_WRITE, MAP_PRIVATE | MAP_ANONYMOUS, -1, 0);
 
-	if (wide == MAP_FAILED)
+	if (addr == MAP_FAILED)
 		return errmsg_set(em, DB_NOMEM, "no memory for page images");
-	before = -(uintptr_t)wide % bytes;
-	c->bytes = wide + before;
-	if (before > 0)
-		munmap(wide, before);
-	munmap(c->bytes + bytes, bytes - before);
-	if (im->memory_chunks > 0)
-		madvise(c->bytes, bytes, MADV_HUGEPAGE); /* a kernel without them gives small pages */
+	c->bytes = addr;
 	return DB_OK;
 }
 
@@ -165,7 +156,7 @@ static enum db_err add_chunk(struct images *im, struct chunk **out, struct errms
 		return errmsg_set(em, DB_NOMEM, "no memory for page images");
 	c->in_file = im->memory_chunks >= MEMORY_CHUNKS_MAX;
 	c->pages = c->in_file ? FILE_PAGES : MEMORY_PAGES;
-	err = c->in_file ? map_file(im, c, em) : map_memory(im, c, em);
+	err = c->in_file ? map_file(im, c, em) : map_memory(c, em);
 	if (err != DB_OK)
 		return err;
 	im->memory_chunks += !c->in_file;
