@@ -341,6 +341,7 @@ static void on_change(struct sim_supervisor *s, const struct event *ev)
 static void ask_witness(struct sim_supervisor *s, const struct host *h)
 {
 	struct cluster_event event = {.type = CLUSTER_WITNESS};
+	enum members_state state;
 	uint32_t nodes;
 
 	if (!h->supervisor.alive || h->supervisor.paused_us > s->world->now_us || !network_joins(s->host, h))
@@ -348,8 +349,10 @@ static void ask_witness(struct sim_supervisor *s, const struct host *h)
 	nodes = members_on_host(cluster_members(s->cluster), h->address);
 	if (nodes == 0 || !members_name_hosts(cluster_members(s->cluster)))
 		return;
-	s->witnesses |= 1u << h->index;
 	event.node = (unsigned)__builtin_ctz(nodes);
+	state = cluster_members(s->cluster)->entries[event.node].state;
+	if (members_votes(state) || state == MEMBERS_READONLY) /* a learner's host is not enough */
+		s->witnesses |= 1u << h->index;
 	event.u.floors = cluster_floors(h->supervisor.cluster);
 	feed(s, &event);
 }
