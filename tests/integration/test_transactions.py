@@ -136,7 +136,8 @@ def concurrent_inserts_conflict_only_over_rowids_that_were_shown(c):
     assert [rowid for _, rowid in streams] == [None] * 3
     first, second, third = (s for s, _ in streams)
     assert second.ask(execute("SELECT 1"))["result"]["last_insert_rowid"] is None
-    assert second.ask(execute("INSERT INTO counted VALUES (7, last_insert_rowid())"))["result"]["last_insert_rowid"] == "7"
+    counted = second.ask(execute("INSERT INTO counted VALUES (7, last_insert_rowid())"))
+    assert counted["result"]["last_insert_rowid"] == "7"
     assert third.value("SELECT last_insert_rowid()") == 1
     assert first.run("COMMIT").ask(execute("SELECT 1"))["result"]["last_insert_rowid"] == "1"
     second.run("COMMIT")
