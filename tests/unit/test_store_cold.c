@@ -5,9 +5,11 @@
  * The page cache is asked (mincore()) how many pages of the file it has. Where it cannot be emptied, as on tmpfs, there
  * is nothing to see.
  */
+#include <errno.h>
 #include <fcntl.h>
 #include <sys/mman.h>
 #include <sys/stat.h>
+#include <sys/uio.h>
 #include <unistd.h>
 
 #include "tests/unit/store_fixture.h"
@@ -18,6 +20,21 @@
 #define NEARBY   4
 #define FEW_LEFT 100
 #define WAIT_MS  10000
+
+/* Replaces the C library's, which the store calls with RWF_NOWAIT. The kernel also delivers a cold page if the disk
+ * answers before the call returns; here a cold page is always missing. */
+ssize_t preadv2(int fd, const struct iovec *pieces, int count, off_t at, int flags)
+{
+	void *map = mmap(NULL, 1, PROT_READ, MAP_SHARED, fd, at - at % sysconf(_SC_PAGESIZE));
+	unsigned char resident = 0;
+
+	CU_ASSERT_FATAL(flags == RWF_NOWAIT && map != MAP_FAILED && mincore(map, 1, &resident) == 0);
+	munmap(map, 1);
+	if (resident & 1)
+		return preadv(fd, pieces, count, at);
+	errno = EAGAIN;
+	return -1;
+}
 
 /* Pages of the base file in the page cache. */
 static size_t pages_in_memory(const char *dir)
