@@ -205,8 +205,8 @@ static void add_up(struct link_tally *out, nng_stat *scope)
 			out->events += nng_stat_value(stat);
 }
 
-/* False: no memory, no such dialer, or an NNG built without statistics. NNG 1.5's own nng_stat_find_dialer() returns the
- * first one of the process, whichever is asked for. */
+/* False: no memory, no such dialer, or an NNG built without statistics. It searches the statistics itself: NNG 1.5's
+ * nng_stat_find_listener() ignores the id, and its sibling for dialers is not relied on either. */
 static bool read_tally(struct link_tally *out, int id)
 {
 	nng_stat *scope;

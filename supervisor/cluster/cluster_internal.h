@@ -156,7 +156,7 @@ struct cluster {
 	struct floor floors[CLUSTER_NODES_MAX];
 	bool awaits_witnesses; /* only vetted nodes are started yet */
 	uint32_t witnesses;    /* bit n: the supervisor of n has told its floors */
-	uint64_t first_witness_ms; /* when the first did whose host is not new; UINT64_MAX: none has */
+	uint64_t first_witness_ms; /* when a host with a voter or readonly node first told them; UINT64_MAX: never */
 	uint64_t begun_ms;
 	uint64_t released_term; /* see watch.c */
 	bool claiming;          /* ELECTING: the coordinator has not granted the term yet */
