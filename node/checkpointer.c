@@ -65,9 +65,11 @@ static bool do_what_is_due(struct checkpointer *c)
 	struct retention_plan plan;
 	struct errmsg em = {0};
 	uint64_t started_ms = clock_mono_ms();
+	enum db_err err = wal_prepare(store_wal(c->env->own.store), &em);
 	bool ok = true, over;
 
-	if (wal_prepare(store_wal(c->env->own.store), &em) != DB_OK) {
+	disk_watch_set_log_full(c->env->disk, err == DB_FULL);
+	if (err != DB_OK) {
 		log_warn("cannot prepare a log segment: %s", em.text);
 		ok = false;
 	}

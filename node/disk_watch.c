@@ -18,6 +18,7 @@
 #define LOOK_MS     200u
 #define STOP_MS     1000u /* how long the end of the thread is waited for */
 #define PROBE_BYTES 512u  /* one sector: overwritten in place it needs no space and no metadata */
+#define FREED_BYTES ((uint64_t)1 << 20) /* with so much more room, a log that was full may be able to grow */
 
 struct disk_watch {
 	char dir[512];
@@ -26,7 +27,8 @@ struct disk_watch {
 	struct disk_pulse pulse;
 	int probe_fd; /* the thread's; -1: not open */
 	uint64_t probes;
-	atomic_bool low;
+	atomic_bool low, probe_full;
+	_Atomic uint64_t log_full_bytes; /* the log counts as full while fewer bytes are free */
 	_Atomic uint64_t free_bytes;
 	bool started;
 	pthread_t thread;
@@ -123,17 +125,18 @@ static void probe(struct disk_watch *w)
 	struct errmsg em = {0};
 	int slot = disk_pulse_begin(&w->pulse);
 	enum db_err err = open_probe(w, &em);
-	bool said;
+	bool was_full = atomic_load(&w->probe_full), said;
 
 	if (err == DB_OK)
 		err = write_probe(w, &em);
 	disk_pulse_end(&w->pulse, slot, err == DB_OK);
+	atomic_store(&w->probe_full, err == DB_FULL);
 	if (err != DB_OK && w->probe_fd >= 0) {
 		close(w->probe_fd);
 		w->probe_fd = -1;
 	}
 	pthread_mutex_lock(&w->mutex);
-	said = strcmp(w->failure, em.text) == 0;
+	said = strcmp(w->failure, em.text) == 0 || (was_full && err == DB_FULL);
 	memcpy(w->failure, err == DB_FULL ? "" : em.text, err == DB_FULL ? 1 : sizeof(em.text));
 	pthread_mutex_unlock(&w->mutex);
 	if (err != DB_OK && !said)
@@ -152,7 +155,7 @@ static void *run(void *arg)
 		pthread_mutex_unlock(&w->mutex);
 		if (look_at_space(w, &em) != DB_OK)
 			log_debug("%s", em.text); /* the probe will say what is wrong */
-		if (disk_pulse_age_ms(&w->pulse, clock_mono_ms()) >= w->probe_ms)
+		if (disk_pulse_age_ms(&w->pulse, clock_mono_ms()) >= w->probe_ms || atomic_load(&w->probe_full))
 			probe(w);
 		until_us = clock_mono_us() + LOOK_MS * 1000u;
 		pthread_mutex_lock(&w->mutex);
@@ -236,6 +239,12 @@ void disk_watch_get_report(struct disk_watch *w, struct disk_report *out)
 	out->free_bytes = atomic_load(&w->free_bytes);
 	out->low_space_bytes = w->low_space_bytes;
 	out->low_space = atomic_load(&w->low);
+	out->full = atomic_load(&w->probe_full) || out->free_bytes < atomic_load(&w->log_full_bytes);
+}
+
+void disk_watch_set_log_full(struct disk_watch *w, bool full)
+{
+	atomic_store(&w->log_full_bytes, full ? atomic_load(&w->free_bytes) + FREED_BYTES : 0);
 }
 
 void disk_watch_say_low(const struct disk_report *report, char *text, size_t size)

@@ -31,6 +31,7 @@ struct disk_report {
 	uint64_t free_bytes;           /* as of the last look; UINT64_MAX: not known yet */
 	uint64_t low_space_bytes;      /* the mark */
 	bool low_space;                /* below it, and not well above it since */
+	bool full;                     /* the log or the probe has found no room, whatever free_bytes says */
 	char failure[ERRMSG_TEXT_MAX]; /* of the last probe; empty: it succeeded */
 };
 
@@ -44,6 +45,8 @@ void disk_watch_free(struct disk_watch *w);
 struct disk_pulse *disk_watch_pulse(struct disk_watch *w);
 bool disk_watch_is_low(struct disk_watch *w);                              /* any thread, one atomic load */
 void disk_watch_get_report(struct disk_watch *w, struct disk_report *out); /* any thread; never waits for the disk */
+/* Whether the log's last attempt to prepare its next file found no room. Any thread. */
+void disk_watch_set_log_full(struct disk_watch *w, bool full);
 /* What a client whose write is refused for want of space is told, and status. */
 void disk_watch_say_low(const struct disk_report *report, char *text, size_t size);
 

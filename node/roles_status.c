@@ -100,6 +100,18 @@ static void put_replica_status(struct roles *r, struct wire_node_status *out)
 		snprintf(out->reason, sizeof(out->reason), "it receives a snapshot of the database");
 }
 
+/* Gathers the reasons why another node should be the master (supervisor/cluster/handover.c). */
+static const char *why_unfit(struct roles *r, const struct disk_report *disk, const struct wire_node_status *s)
+{
+	uint64_t stall_ms = r->env->config.heartbeat.stall_ms;
+
+	if (s->disk_busy_ms >= stall_ms && s->disk_age_ms >= stall_ms)
+		return "its disk hangs";
+	if (disk->low_space || disk->full)
+		return "its disk has no room for the log";
+	return "";
+}
+
 /* What the disk and the log's thread say; what keeps the node from its promises goes before what its role said. */
 static void put_health(struct roles *r, struct wire_node_status *out)
 {
@@ -114,6 +126,7 @@ static void put_health(struct roles *r, struct wire_node_status *out)
 	out->stuck_ms = r->master != NULL    ? master_stuck_ms(r->master)
 			: r->replica != NULL ? replica_stuck_ms(r->replica)
 					     : 0;
+	snprintf(out->unfit, sizeof(out->unfit), "%s", why_unfit(r, &disk, out));
 	pthread_mutex_lock(&r->news_mutex);
 	if (r->failure[0] != '\0') {
 		out->state = WIRE_STATE_FAILED;

@@ -331,6 +331,8 @@ static void put_ask(struct buf *b, const struct wire_ask *m)
 	buf_put_u8(b, m->hosts);
 	buf_put_u64le(b, m->released_term);
 	buf_put_u64le(b, m->failovers);
+	buf_put_u64le(b, m->blocked_lsn);
+	buf_put_u64le(b, m->round_trip_ms);
 }
 
 static void get_ask(struct rd *r, struct wire_ask *m, uint8_t minor)
@@ -341,6 +343,10 @@ static void get_ask(struct rd *r, struct wire_ask *m, uint8_t minor)
 	m->hosts = get_bool(r);
 	m->released_term = rd_u64le(r);
 	m->failovers = rd_u64le(r);
+	if (minor < WIRE_MINOR_UNFIT)
+		return;
+	m->blocked_lsn = rd_u64le(r);
+	m->round_trip_ms = rd_u64le(r);
 }
 
 static void put_status(struct buf *b, const struct wire_node_status *m)
@@ -375,6 +381,8 @@ static void put_status(struct buf *b, const struct wire_node_status *m)
 	buf_put_u64le(b, m->lease_left_ms);
 	buf_put_u64le(b, m->failovers);
 	members_put(b, &m->log_members);
+	put_str(b, m->unfit, sizeof(m->unfit));
+	buf_put_u8(b, m->starved);
 }
 
 static void get_catch_up(struct rd *r, struct wire_catch_up *m)
@@ -431,6 +439,12 @@ static void get_status(struct rd *r, struct wire_node_status *m, uint8_t minor)
 		members_get(r, &m->log_members);
 	else
 		memset(&m->log_members, 0, sizeof(m->log_members));
+	m->unfit[0] = '\0';
+	m->starved = false;
+	if (minor < WIRE_MINOR_UNFIT)
+		return;
+	get_str(r, m->unfit, sizeof(m->unfit));
+	m->starved = get_bool(r);
 }
 
 static void put_text(struct buf *b, const struct wire_text *m)
@@ -525,7 +539,7 @@ void wire_encode_split(struct buf *b, const struct wire_msg *msg, const void **t
 	*tail_len = 0;
 	put_head(b, &msg->head);
 	put_body(b, msg, tail, tail_len);
-#if WIRE_MINOR > 3 /* what a successor may add: that we can do with it is tried before there is one */
+#if WIRE_MINOR > 4 /* what a successor may add: that we can do with it is tried before there is one */
 	if (*tail == NULL)
 		buf_put_u64le(b, WIRE_MINOR);
 #endif
@@ -533,8 +547,8 @@ void wire_encode_split(struct buf *b, const struct wire_msg *msg, const void **t
 
 static void get_additions(struct rd *r, const struct wire_msg *msg)
 {
-#if WIRE_MINOR > 3
-	if (msg->head.minor > 3 && r->left > 0)
+#if WIRE_MINOR > 4
+	if (msg->head.minor > 4 && r->left > 0)
 		r->bad = rd_u64le(r) != WIRE_MINOR || r->bad;
 #else
 	(void)r;

@@ -27,13 +27,14 @@
 #define WIRE_MAGIC   0x314d7a47u /* "GzM1" read little-endian */
 #define WIRE_VERSION 3u          /* bump when a body changes; peers of another version are refused by name */
 #ifndef WIRE_MINOR               /* a test builds a successor */
-#define WIRE_MINOR 3u            /* bump when fields are added as said above */
+#define WIRE_MINOR 4u            /* bump when fields are added as said above */
 #endif
 /* Minor version 1 added wire_node_status.version; 2 added wire_node_status.catch_up, wire_snapshot_begin.stale_pages,
  * and: */
 #define WIRE_MINOR_MOVES  2u /* SNAPSHOT_BEGIN may come again inside a snapshot, which goes on at that newer LSN */
 #define WIRE_MINOR_DELTAS 2u /* a replica can read records of WAL_FORMAT_DELTAS */
 #define WIRE_MINOR_HOSTS  3u /* members may name hosts; struct wire_ask; the lease */
+#define WIRE_MINOR_UNFIT  4u /* a node says why it is unfit to be master */
 #define WIRE_NAME_MAX     64 /* node ids and "host:port" addresses, NUL included */
 #define WIRE_REASON_MAX   256
 #define WIRE_TERMS_MAX    1024              /* newest entries of a term history that travel */
@@ -198,11 +199,13 @@ struct wire_catch_up {
 	uint64_t left_ms;         /* until done is total; UINT64_MAX: not known */
 };
 
-/* Body of HEARTBEAT and SET_TERM. All zero while the members name no hosts. */
+/* Body of HEARTBEAT and SET_TERM. All zero but blocked_lsn while the members name no hosts. */
 struct wire_ask {
 	bool hosts;             /* the members name hosts: open the control port, and keep to the lease */
 	uint64_t released_term; /* the master of this term has certainly ended, so its lease binds nobody; 0: none */
 	uint64_t failovers;     /* the sender's count; nodes pass the highest on to the other supervisors */
+	uint64_t blocked_lsn;   /* to the master of head.term: this record does not get through to a quorum; 0: none */
+	uint64_t round_trip_ms; /* from the sender's host to the farthest other one */
 };
 
 struct wire_node_status {
@@ -240,6 +243,8 @@ struct wire_node_status {
 	/* Version 0 unless they name hosts. Master: the members that it counts by. Replica: the newest in its log,
 	 * committed or not; exact from its promise of a term until it follows a master. */
 	struct members log_members;
+	char unfit[WIRE_REASON_MAX]; /* why another node should be the master; "": it is fit */
+	bool starved;                /* replica: it is idle, and gets neither records nor a snapshot */
 };
 
 /* A message with a body of JSON text (WIRE_CLI_*). */

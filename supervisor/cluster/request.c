@@ -222,7 +222,8 @@ static void send_request(struct cluster *c, unsigned n, uint64_t now_ms)
 	a->u.send.seq = m->seq;
 	a->u.send.timeout_ms = answer_timeout_ms(c, m, now_ms);
 	if (c->hosts)
-		a->u.send.ask = (struct wire_ask){true, c->released_term, c->failovers};
+		a->u.send.ask =
+		    (struct wire_ask){.hosts = true, .released_term = c->released_term, .failovers = c->failovers};
 	if (m->asked == WIRE_DRAIN)
 		c->switchover.drained_term = c->term;
 	if (m->asked == WIRE_PROMOTE || m->asked == WIRE_MEMBERS)

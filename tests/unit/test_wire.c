@@ -57,6 +57,8 @@ static void fill_status(struct wire_node_status *s)
 	strcpy(s->reason, "disk \"full\", caf\xc3\xa9");
 	strcpy(s->version, "1.2.3");
 	s->catch_up = (struct wire_catch_up){WIRE_CATCH_UP_SNAPSHOT, 10, 20, 3000};
+	strcpy(s->unfit, "full");
+	s->starved = true;
 }
 
 /* A legal message of each type with every field set. msg is static: it is large. */
@@ -226,7 +228,7 @@ static void golden_bytes_of_an_ack(void)
 {
 	static const uint8_t golden[] = {
 	    'G', 'z', 'M', '1', WIRE_VERSION,
-	    3,   17,  0, /* magic, version, minor version, type */
+	    4,   17,  0, /* magic, version, minor version, type */
 	    0,   1,   2,   3,   4,
 	    5,   6,   7,   8,   9,
 	    10,  11,  12,  13,  14,
@@ -418,6 +420,12 @@ static void other_minor_versions_are_understood(void)
 	CU_ASSERT_EQUAL(got.head.minor, WIRE_MINOR);
 	CU_ASSERT_STRING_EQUAL(got.body.status.version, "1.2.3");
 	CU_ASSERT_EQUAL(got.body.status.catch_up.left_ms, 3000);
+	CU_ASSERT(strcmp(got.body.status.unfit, "full") == 0 && got.body.status.starved);
+	free(copy);
+	b.data[5] = 3;
+	b.len -= 4 + strlen("full") + 1;
+	CU_ASSERT_EQUAL(decode_exact(&got, b.data, b.len, &copy), DB_OK);
+	CU_ASSERT(got.body.status.unfit[0] == '\0' && !got.body.status.starved);
 	free(copy);
 	b.data[5] = 2;
 	b.len -= 8 + 8 + 9; /* lease, failovers, no members of the log */
