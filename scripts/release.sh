@@ -67,7 +67,7 @@ update_release() {
 			apt-get clean'
 }
 
-# test_release NAME OPTIONS…: the quick suite in that release, in build-release/NAME, which stays for the next time.
+# test_release NAME OPTIONS…: run-tests.sh with these options in that release, in build-release/NAME, which stays for the next time.
 test_release() {
 	local root=$top_dir/build-release/$1 name=$1
 	shift
@@ -78,6 +78,6 @@ test_release() {
 	make_release "$root" "$name"
 	update_release "$root" "$name"
 	copy_tree "$root/grizzly"
-	in_release "$root" env GRIZZLY_TESTS_PART=packages /grizzly/scripts/run-tests.sh
-	in_release --net "$root" sh -c 'ip link set lo up && exec /grizzly/scripts/run-tests.sh --quick "$@"' sh "$@"
+	in_release "$root" env GRIZZLY_TESTS_PART=packages /grizzly/scripts/run-tests.sh "$@"
+	in_release --net "$root" sh -c 'ip link set lo up && exec /grizzly/scripts/run-tests.sh "$@"' sh "$@"
 }

@@ -8,12 +8,26 @@ set -euo pipefail
 . "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
 
 arguments=("$@")
-quick=no
+suite=all # or quick, rest, plain
 filter=
 release=
 passed=0
 failed=0
 unit_limit_s=300 # one test program
+# The scenarios of --quick, as patterns of run.py --filter. They need no root, and no package beyond Python.
+quick_scenarios=(
+	query/read_answers_with query/write_answers_with query/integers_are_exact
+	replication/replicas_are_equal_after_load replication/writes_on_a_replica_are_forwarded
+	replication/replica_far_behind_gets_a_snapshot
+	failover/killed_master_loses_no_acknowledged_insert_on_fresh failover/frozen_master_loses_no_acknowledged_insert_on_kept
+	failover/old_master_returns switchover/switchover_under_load_fails_no_request_on_kept
+	quorum/no_quorum_refuses_writes restart/kill_of_everything_at_once membership/a_replica_is_added_and_removed_by_sql
+	retries/retries_while_the_master_is_killed transactions/all_kinds_together
+	backup/copies_under_concurrent_transfers restore/backup_becomes_a_cluster_of_its_own
+	tls/every_port_and_every_hop tokens/every_role_and_every_path
+	hrana/values_and_results dialects/rqlite_values_are_exact federation_join/joins_ask_by_keys
+	shell/every_mode_writes_exact_values import_export/a_whole_database_goes_in_and_out
+)
 # The scenarios run under ThreadSanitizer: a start, a load with replicas, each kind of takeover, an orderly stop, joins.
 tsan_scenarios=(replication/replicas_are_equal_after_load failover/killed_master_loses_no_acknowledged_insert_on_fresh
 	switchover/switchover_under_load_fails_no_request_on_kept links/over_tls_if_there_is_tls restart/orderly_stop
@@ -29,15 +43,17 @@ long_programs=(test_supervisor test_link)
 
 print_help() {
 	cat <<-END
-	Usage: scripts/run-tests.sh [--quick] [--filter PATTERN] [--release NAME]
+	Usage: scripts/run-tests.sh [--quick | --rest | --plain] [--filter PATTERN] [--release NAME]
 
 	Installs missing packages, then builds and tests three times; the next build runs while one is tested:
 	  build-plain  warnings are errors; unit tests, every integration scenario, 20 s of chaos
 	  build-asan   AddressSanitizer and UBSan; unit tests, integration scenarios, 12 s of chaos
 	  build-tsan   ThreadSanitizer; unit tests, a few integration scenarios, 12 s of chaos
 
-	  --quick           the first build only
-	  --filter PATTERN  only test programs and scenarios whose name contains PATTERN
+	  --quick           a few minutes: the first build, its unit tests and a selection of scenarios
+	  --rest            everything that --quick leaves out
+	  --plain           the first build only, with all its tests
+	  --filter PATTERN  only test programs and scenarios whose name contains PATTERN; with --quick, any scenario
 	  --release NAME    the first build only, in a chroot of that Debian release: bookworm, trixie. The chroot stays
 	                    in build-release/NAME. Needs root, the network and 2 GB
 	  --help            this text
@@ -48,7 +64,7 @@ print_help() {
 
 while [ $# -gt 0 ]; do
 	case $1 in
-	--quick) quick=yes ;;
+	--quick | --rest | --plain) suite=${1#--} ;;
 	--filter)
 		take_value "$1" $#
 		filter=$2
@@ -76,7 +92,8 @@ bookworm | trixie)
 	[ "$(id -u)" -eq 0 ] || die "--release needs root, for debootstrap and chroot"
 	# shellcheck source=scripts/release.sh
 	. "$top_dir/scripts/release.sh"
-	test_release "$release" ${filter:+--filter "$filter"}
+	[ "$suite" = quick ] || suite=plain
+	test_release "$release" "--$suite" ${filter:+--filter "$filter"}
 	exit
 	;;
 *) usage_error "--release: \"$release\" is neither bookworm nor trixie" ;;
@@ -111,7 +128,12 @@ count_program() {
 
 # is_skipped LABEL PROGRAM
 is_skipped() {
-	[ "$1" = tsan ] && [[ $2 == tests/fuzz/* || $2 == tests/sim/* || " ${tsan_skips[*]} " == *" ${2##*/} "* ]]
+	case $1:$suite in
+	plain:quick) [[ $2 != tests/unit/* ]] ;;
+	plain:rest) [[ $2 == tests/unit/* ]] ;;
+	tsan:*) [[ $2 == tests/fuzz/* || $2 == tests/sim/* || " ${tsan_skips[*]} " == *" ${2##*/} "* ]] ;;
+	*) return 1 ;;
+	esac
 }
 
 # all_tests DIRECTORY: what `make check` runs, in one line.
@@ -152,6 +174,7 @@ unit_tests() {
 	done
 	programs=("${long[@]}" "${programs[@]}")
 	[ "${#programs[@]}" -gt 0 ] || return 0
+	say "unit tests, $label: running ${#programs[@]} programs"
 	find "$dir" -name '*.trs' -delete
 	# ThreadSanitizer has each process sleep a second at its end, unless told.
 	TSAN_OPTIONS=atexit_sleep_ms=0 make -C "$dir" -j3 check TESTS="${programs[*]}" check_PROGRAMS= \
@@ -177,6 +200,7 @@ unit_tests() {
 scenarios() {
 	local dir=$1 label=$2 log=$1/integration.log counts ok bad started=$SECONDS
 	shift 2
+	say "integration scenarios, $label: running; $log shows the progress"
 	python3 "$top_dir/tests/integration/run.py" --build-dir "$dir" "$@" >"$log" 2>&1 || true # its last line is counted
 	grep -v '^ok  ' "$log" | sed '$d' || true
 	counts=$(tail -n 1 "$log")
@@ -196,7 +220,8 @@ scenarios() {
 # chaos DIRECTORY LABEL SECONDS: a short attack on real processes with a fresh seed; shown in full when it fails.
 chaos() {
 	local dir=$1 label=$2 log=$1/chaos.log counts ok=0 bad=1 started=$SECONDS
-	[[ chaos == *"$filter"* ]] || return 0
+	[[ chaos == *"$filter"* && $suite != quick ]] || return 0
+	say "chaos, $label: running for $3 s"
 	CHAOS_SECONDS=$3 top_builddir=$dir "$top_dir/tests/chaos/check.sh" >"$log" 2>&1 || true # its last line is counted
 	counts=$(tail -n 1 "$log")
 	if [[ $counts =~ ^([0-9]+)\ passed,\ ([0-9]+)\ failed$ ]]; then
@@ -218,11 +243,14 @@ build_for_tests() {
 	fi
 }
 
-# build_test_programs DIRECTORY STAGE: all in the plain build; with a sanitizer those that its stage runs, whose own
-# sources are not optimized then: what is tested is, and the simulator, which has a given time.
+# build_test_programs DIRECTORY STAGE: all in the plain build; with --quick or a sanitizer those that the stage runs. With
+# a sanitizer their own sources are not optimized: what is tested is, and the simulator, which has a given time.
 build_test_programs() {
 	local dir=$1 stage=$2 options=()
-	if [ "$stage" != plain ]; then
+	say "make test programs ($dir)"
+	if [ "$suite" = quick ]; then
+		options=(check_PROGRAMS="$(test_programs "$dir" "$stage")")
+	elif [ "$stage" != plain ]; then
 		options=(CFLAGS='-O0 -g1' check_PROGRAMS="$(test_programs "$dir" "$stage")")
 		is_skipped "$stage" tests/sim/sim ||
 			run_logged "$dir/make-sim.log" "make tests/sim/sim" make -C "$dir" -j2 tests/sim/sim || return 1
@@ -232,12 +260,15 @@ build_test_programs() {
 }
 
 if [ "${GRIZZLY_TESTS_PART:-packages}" = packages ]; then
-	install_packages "${build_packages[@]}" chromium-driver python3 iproute2 nftables
-	command -v npm >/dev/null 2>&1 || install_packages nodejs npm ca-certificates
-	fetch_program usr/bin/promtool "$top_dir/build-tools" promtool prometheus
-	fetch_program usr/bin/etcd "$top_dir/build-tools" etcd-server
-	fetch_server haproxy "$top_dir/build-tools"
-	fetch_server keepalived "$top_dir/build-tools"
+	install_packages "${build_packages[@]}" python3
+	if [ "$suite" != quick ]; then
+		install_packages chromium-driver iproute2 nftables
+		command -v npm >/dev/null 2>&1 || install_packages nodejs npm ca-certificates
+		fetch_program usr/bin/promtool "$top_dir/build-tools" promtool prometheus
+		fetch_program usr/bin/etcd "$top_dir/build-tools" etcd-server
+		fetch_server haproxy "$top_dir/build-tools"
+		fetch_server keepalived "$top_dir/build-tools"
+	fi
 	[ -z "${GRIZZLY_TESTS_PART:-}" ] || exit 0
 fi
 
@@ -260,6 +291,11 @@ if [ -n "${GRIZZLY_TESTS_PART:-}" ]; then
 	tsan:build) build_for_tests tsan --enable-tsan --enable-werror CFLAGS='-O1 -g1' || true ;;
 	*:units) unit_tests "$dir" "$stage" ;;
 	plain:processes)
+		if [ "$suite" = rest ]; then
+			scenario_options+=("${quick_scenarios[@]/#/--exclude=}")
+		elif [ "$suite" = quick ] && [ -z "$filter" ]; then
+			scenario_options=("${quick_scenarios[@]/#/--filter=}")
+		fi
 		scenarios "$dir" plain --jobs 5 "${scenario_options[@]}"
 		chaos "$dir" plain 20
 		;;
@@ -268,11 +304,7 @@ if [ -n "${GRIZZLY_TESTS_PART:-}" ]; then
 		chaos "$dir" asan 12
 		;;
 	tsan:processes)
-		if [ -z "$filter" ]; then
-			for name in "${tsan_scenarios[@]}"; do
-				scenario_options+=(--filter "$name")
-			done
-		fi
+		[ -n "$filter" ] || scenario_options=("${tsan_scenarios[@]/#/--filter=}")
 		scenarios "$dir" tsan --jobs 2 "${scenario_options[@]}"
 		chaos "$dir" tsan 12
 		;;
@@ -290,24 +322,21 @@ if setarch "$(uname -m)" -R true 2>/dev/null; then
 fi
 
 stages=(plain asan tsan)
-[ "$quick" = no ] || stages=(plain)
+[[ $suite == all || $suite == rest ]] || stages=(plain)
 results=$(mktemp -d -t grizzly-tests-XXXXXX)
 
-# run_part STAGE PART NICENESS: runs build, units or processes of a stage and shows what it said when it is done. Its
+# run_part STAGE PART NICENESS: runs build, units or processes of a stage and shows what it says. Its
 # counts stay in $results/STAGE:PART. 1 when something failed.
 run_part() {
-	local part=$1:$2 options=() prefix=(nice -n "$3") counts
+	local part=$1:$2 prefix=(nice -n "$3") counts pattern='^[0-9]+ passed, [0-9]+ failed$'
 	[ "$1" = plain ] || prefix=("${fixed_addresses[@]}" "${prefix[@]}")
-	[ -z "$filter" ] || options=(--filter "$filter")
-	GRIZZLY_TESTS_PART=$part "${prefix[@]}" "${BASH_SOURCE[0]}" "${options[@]}" >"$results/$part.text" 2>&1 3>&- 4<&- || true # counted
+	GRIZZLY_TESTS_PART=$part "${prefix[@]}" "${BASH_SOURCE[0]}" "${arguments[@]}" 2>&1 3>&- 4<&- |
+		tee "$results/$part.text" | grep --text --line-buffered -v -E "$pattern" || true # counted
 	counts=$(tail -n 1 "$results/$part.text")
-	if [[ $counts =~ ^[0-9]+\ passed,\ [0-9]+\ failed$ ]]; then
-		sed -i '$d' "$results/$part.text"
-	else
+	if ! [[ $counts =~ $pattern ]]; then
 		counts="0 passed, 1 failed"
-		say "FAIL $part ended without a count:" >>"$results/$part.text"
+		say "FAIL $part ended without a count"
 	fi
-	cat "$results/$part.text"
 	say "$counts" >"$results/$part.counts"
 	[[ $counts == *" 0 failed" ]]
 }

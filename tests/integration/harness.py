@@ -1,6 +1,7 @@
 """What a file of scenarios imports: the scenario decorator and the Context a scenario runs in."""
 import glob
 import os
+import resource
 import subprocess
 
 from cluster import TAG, Cluster, Skip
@@ -14,8 +15,8 @@ def scenario(timeout_s=60, shared=False, start=True, replicas=2, settings=None, 
     """Registers a function(c) in its module's SCENARIOS; c is a started Cluster, with start=False a Context.
 
     shared: c is the one cluster of the file (the module's SHARED: keyword arguments of Cluster). cases: {suffix:
-    arguments}, one scenario per entry, called as function(c, *arguments). quick=False: left out of --quick runs, which
-    are those under AddressSanitizer: for what has nothing of our C code do what another scenario has not had it do (texts
+    arguments}, one scenario per entry, called as function(c, *arguments). quick=False: left out of run.py --quick, the
+    runs under AddressSanitizer: for what has nothing of our C code do what another scenario has not had it do (texts
     and scripts are looked at, a build is made, the same is done more often, another parameter is given), or finds by its
     length what a sanitizer does not look for. With cases also the suffixes of those that are kept.
     """
@@ -63,6 +64,11 @@ class Context:
 
     def skip(self, reason):
         raise Skip(reason)
+
+    def need_open_files(self, count):
+        limit = resource.getrlimit(resource.RLIMIT_NOFILE)[0]
+        if limit < count:
+            self.skip("needs %d open files; ulimit -n allows %d" % (count, limit))
 
     def environment(self):
         e = dict(os.environ)

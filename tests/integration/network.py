@@ -47,6 +47,8 @@ def nft(*lines):
 
 class Network:
     def __init__(self):
+        if os.geteuid() != 0:
+            raise Unavailable("test hosts need root")
         if not (shutil.which("ip") and shutil.which("nft")):
             raise Unavailable("test hosts need iproute2 and nftables")
         self.outside = own_namespace()

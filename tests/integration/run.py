@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """Runs the integration scenarios: real processes, real sockets, real signals.
 
-    run.py --build-dir DIR [--filter PATTERN]… [--jobs N] [--quick] [--list]
+    run.py --build-dir DIR [--filter PATTERN]… [--exclude PATTERN]… [--jobs N] [--quick] [--list]
 
 Every scenario runs in a child process with a hard timeout and a scratch directory of its own; whatever it leaves
 behind is killed and removed. Scenarios run --jobs at a time, those that share their file's cluster one after the other;
@@ -16,6 +16,7 @@ import fnmatch
 import importlib
 import json
 import os
+import resource
 import select
 import shutil
 import signal
@@ -25,6 +26,7 @@ import time
 import traceback
 
 PR_SET_PDEATHSIG = 1
+OPEN_FILES = 20000
 HERE = os.path.dirname(os.path.abspath(__file__))
 sys.path.insert(0, HERE)
 sys.dont_write_bytecode = True
@@ -33,7 +35,11 @@ from cluster import Skip, kill_tagged, remove_directory  # noqa: E402
 from harness import Context, build_preloaded, build_sanitizer  # noqa: E402
 
 
-def find_scenarios(patterns, quick):
+def matches(file_name, spec, patterns):
+    return any(fnmatch.fnmatch("%s/%s" % (file_name, spec["name"]), "*" + p + "*") for p in patterns)
+
+
+def find_scenarios(patterns, excluded, quick):
     """[(file name, module, [scenario])] of those wanted, in file order."""
     found = []
     for entry in sorted(os.listdir(HERE)):
@@ -41,8 +47,8 @@ def find_scenarios(patterns, quick):
             continue
         module = importlib.import_module(entry[:-3])
         name = entry[len("test_"):-3]
-        wanted = [s for s in getattr(module, "SCENARIOS", []) if (s["quick"] or not quick) and (
-            not patterns or any(fnmatch.fnmatch("%s/%s" % (name, s["name"]), "*" + p + "*") for p in patterns))]
+        wanted = [s for s in getattr(module, "SCENARIOS", []) if (s["quick"] or not quick) and
+                  matches(name, s, patterns or [""]) and not matches(name, s, excluded)]
         if wanted:
             found.append((name, module, wanted))
     return found
@@ -68,7 +74,11 @@ def run_body(spec, ctx, shared):
         result, text = "skip", str(e)
     except BaseException:  # whatever it is, it is this scenario's failure, and the next one shall run
         result = "fail"
-        text = traceback.format_exc(limit=-4) + (shared.ctx if spec["shared"] else ctx).log_tails()
+        text = traceback.format_exc(limit=-4)
+        try:
+            text += (shared.ctx if spec["shared"] else ctx).log_tails()
+        except OSError as e:  # the scenario may have used up its descriptors
+            text += "cannot read the logs: %s" % e
     return {"result": result, "seconds": time.monotonic() - started, "text": text, "notes": ctx.notes}
 
 
@@ -107,17 +117,18 @@ def read_report(fd, deadline):
 
 def run_scenario(spec, ctx, shared, failures_dir, full_name):
     timeout_s = spec["timeout_s"] * ctx.patience
+    started = time.monotonic()
     read_fd, write_fd = os.pipe()
     pid = os.fork()
     if pid == 0:
         os.close(read_fd)
         child_main(spec, ctx, shared, write_fd, timeout_s)
     os.close(write_fd)
-    data = read_report(read_fd, time.monotonic() + timeout_s + 1)
+    data = read_report(read_fd, started + timeout_s + 1)
     os.close(read_fd)
     if data is None:
         os.killpg(pid, signal.SIGKILL)
-    os.waitpid(pid, 0)
+    code = os.waitstatus_to_exitcode(os.waitpid(pid, 0)[1])
     watched = shared.ctx if spec["shared"] else ctx
     if not watched.clusters:  # made in the child: find its logs by where they must be
         watched = Context(ctx.build_dir, ctx.source_dir, ctx.directory, ctx.sanitizer)
@@ -126,8 +137,9 @@ def run_scenario(spec, ctx, shared, failures_dir, full_name):
     if data:
         report = json.loads(data)
     else:
-        what = "timed out after %d s" % timeout_s if data is None else "its process died"
-        report = {"result": "fail", "seconds": timeout_s, "notes": [], "text": what + "\n" + watched.log_tails()}
+        what = "timed out after %d s" % timeout_s if data is None else "its process died with exit code %d" % code
+        report = {"result": "fail", "seconds": time.monotonic() - started, "notes": [],
+                  "text": what + "\n" + watched.log_tails()}
     kill_tagged(ctx.directory)
     if report["result"] == "fail":
         kept = os.path.join(failures_dir, full_name.replace("/", "."))
@@ -252,11 +264,17 @@ def main():
     parser.add_argument("--build-dir", default=os.environ.get("GRIZZLY_BUILD_DIR", "build"))
     parser.add_argument("--filter", action="append", default=[], metavar="PATTERN",
                         help="only file/scenario names that contain it; * and ? as in file names; may be repeated")
+    parser.add_argument("--exclude", action="append", default=[], metavar="PATTERN",
+                        help="leave out the names that contain it; may be repeated")
     parser.add_argument("--jobs", type=int, default=1, help="scenarios that run at the same time (1)")
     parser.add_argument("--quick", action="store_true", help="leave out the scenarios marked as long")
     parser.add_argument("--list", action="store_true", help="print the names only")
     options = parser.parse_args()
-    files = find_scenarios(options.filter, options.quick)
+    files = find_scenarios(options.filter, options.exclude, options.quick)
+    for pattern in options.filter:
+        if not any(matches(name, spec, [pattern]) for name, _, wanted in files for spec in wanted):
+            print("no scenario matches the filter %s" % pattern, file=sys.stderr)
+            return 1
     if options.list:
         for name, _, wanted in files:
             print("\n".join("%s/%s" % (name, s["name"]) for s in wanted))
@@ -272,6 +290,8 @@ def main():
         library = os.path.join(options.build_dir, "closes.so")
         build_preloaded(os.path.join(HERE, "closes.c"), library)
         os.environ["LD_PRELOAD"] = library
+    soft, hard = resource.getrlimit(resource.RLIMIT_NOFILE)
+    resource.setrlimit(resource.RLIMIT_NOFILE, (max(soft, min(hard, OPEN_FILES)), hard))
     root = tempfile.mkdtemp(prefix="gz-")
     signal.signal(signal.SIGTERM, lambda *_: sys.exit(143))
     main_pid = os.getpid()
@@ -281,9 +301,6 @@ def main():
         if os.getpid() == main_pid:
             remove_directory(root)
     print("%d passed, %d failed" % (counts["pass"], counts["fail"]))
-    if counts["pass"] + counts["fail"] + counts["skip"] == 0:
-        print("no scenario matches the filter", file=sys.stderr)
-        return 1
     return 1 if counts["fail"] else 0
 
 

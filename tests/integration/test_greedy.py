@@ -120,11 +120,12 @@ def a_switchover_takes_writes_on_trial_along(c):
     load = Load(c, writers=2)
     answers = []
     sql = "INSERT INTO long " + ENDLESS.replace("FROM c)", "FROM c LIMIT 1000000)") + "SELECT n FROM c"
-    writer = threading.Thread(target=lambda: answers.append(c.query(sql, timeout_ms=60000 * c.ctx.slow)))
+    client = c.client(timeout_s=70)
+    writer = threading.Thread(target=lambda: answers.append(client.query(sql, timeout_ms=60000 * c.ctx.slow)))
     writer.start()
     time.sleep(0.3)  # it is somewhere between its first turn and its last
     c.command("switchover", "--to", c.replicas()[0])
-    writer.join(60 * c.ctx.slow)
+    writer.join()
     assert answers and answers[0].must()["rows_affected"] == 1000000
     greedy.stop()
     load.stop()

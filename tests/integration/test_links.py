@@ -287,6 +287,7 @@ class Attack(threading.Thread):
 
 @scenario(start=False, timeout_s=120)
 def strangers_neither_cut_a_link_nor_keep_a_member_out(ctx):
+    ctx.need_open_files(4096)
     c = serve(ctx, replicas=2, **OVER_TCP)
     c.wait_all_up()
     load = Load(c, writers=2)
