@@ -173,8 +173,8 @@ const struct config_key config_keys[] = {
      "Writes with a `request_id` that the database remembers, so that sending one again changes nothing. When there "
      "are more, the oldest is forgotten. 100000 take some 15 MB, and more with long answers."},
     {"retries", "age_max_ms", CONFIG_MAY_DIFFER, NUMBER(retries.age_max_ms, 1000, 366 * DAY_MS, DAY_MS),
-     "Milliseconds for which a write with a `request_id` is remembered, by the master's wall clock: one that jumps "
-     "ahead forgets early."},
+     "Milliseconds for which a write with a `request_id` is remembered at least. Wall clocks do not matter: a new "
+     "or restarted master counts from its own start."},
     {"retries", "bytes_max", CONFIG_MAY_DIFFER, NUMBER(retries.bytes_max, 64 * KIB, 64 * GIB, 64 * MIB),
      "Bytes of the answers and ids of remembered writes, with 64 more for each. When there are more, the oldest write "
      "is forgotten."},

@@ -7,6 +7,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/base/clock.h"
 #include "common/base/log.h"
 #include "common/query/functions.h"
 #include "common/query/sql_functions.h"
@@ -116,6 +117,7 @@ enum db_err query_conn_create(struct query_conn **out, sqlite3 *db, const struct
 		c->options.receipts.age_max_ms = RECEIPTS_AGE_MAX_MS;
 	if (c->options.receipts.bytes_max == 0)
 		c->options.receipts.bytes_max = RECEIPTS_BYTES_MAX;
+	receipt_ages_init(&c->receipts.ages, c->options.receipts.age_max_ms, clock_mono_ms());
 	rc = configure(db);
 	if (rc == SQLITE_OK)
 		rc = functions_install_text(db, &c->guard);

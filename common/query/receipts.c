@@ -5,7 +5,7 @@
  *   seq          1, 2, 3, … without gaps: rows are added behind the last and removed before the first
  *   request_id   the client's
  *   lsn          of the log record that has the write and this row
- *   time_ms      wall clock of the master that wrote it
+ *   time_ms      wall clock of the master that wrote it; only informs
  *   bytes        what the row counts for: RECEIPTS_ROW_BYTES and the lengths of request_id and answer
  *   bytes_end    the sum of bytes of this row and all before it, removed ones too
  *   fingerprint  query_request_fingerprint()
@@ -30,7 +30,7 @@ static const char create_sql[] =
 static const char *const statement_sql[RECEIPTS_STATEMENT_COUNT] = {
     [RECEIPTS_FIND] = "SELECT lsn, fingerprint, answer FROM " TABLE " WHERE request_id = ?1",
     [RECEIPTS_LAST] = "SELECT seq, bytes_end FROM " TABLE " ORDER BY seq DESC LIMIT 1",
-    [RECEIPTS_OLDEST] = "SELECT seq, time_ms, bytes_end - bytes FROM " TABLE " ORDER BY seq LIMIT 1",
+    [RECEIPTS_OLDEST] = "SELECT seq, bytes_end - bytes FROM " TABLE " ORDER BY seq LIMIT 1",
     [RECEIPTS_INSERT] = "INSERT INTO " TABLE " VALUES(?1, ?2, ?3, ?4, ?5, ?6, ?7, ?8)",
     [RECEIPTS_DELETE] = "DELETE FROM " TABLE " WHERE seq = ?1",
 };
@@ -224,7 +224,7 @@ static int read_last(struct query_conn *c, struct ends *e)
 }
 
 static int insert(struct query_conn *c, const struct query_request *request, const void *answer, size_t len,
-		  int64_t bytes, int64_t now_ms, struct ends *e)
+		  int64_t bytes, struct ends *e)
 {
 	sqlite3_stmt *stmt = c->receipts.statements[RECEIPTS_INSERT];
 	uint64_t lsn = c->options.next_lsn != NULL ? c->options.next_lsn(c->options.next_lsn_arg) : 0;
@@ -234,13 +234,14 @@ static int insert(struct query_conn *c, const struct query_request *request, con
 	query_request_fingerprint(request, fingerprint);
 	e->last_seq++;
 	e->bytes_end += bytes;
+	receipt_ages_note(&c->receipts.ages, e->last_seq, clock_mono_ms());
 	rc = sqlite3_bind_int64(stmt, 1, e->last_seq);
 	if (rc == SQLITE_OK)
 		rc = sqlite3_bind_text(stmt, 2, request->request_id, -1, SQLITE_STATIC);
 	if (rc == SQLITE_OK)
 		rc = sqlite3_bind_int64(stmt, 3, (int64_t)lsn);
 	if (rc == SQLITE_OK)
-		rc = sqlite3_bind_int64(stmt, 4, now_ms);
+		rc = sqlite3_bind_int64(stmt, 4, (int64_t)(clock_wall_us() / 1000));
 	if (rc == SQLITE_OK)
 		rc = sqlite3_bind_int64(stmt, 5, bytes);
 	if (rc == SQLITE_OK)
@@ -254,19 +255,19 @@ static int insert(struct query_conn *c, const struct query_request *request, con
 	return finish(c, RECEIPTS_INSERT, rc);
 }
 
-/* Whether the oldest receipt, of which seq, time_ms and the bytes before it are given, has to go. */
-static bool is_over(const struct receipts_bounds *bounds, const struct ends *e, int64_t seq, int64_t time_ms,
-		    int64_t bytes_before, int64_t now_ms)
+/* Whether the oldest receipt, of which seq and the bytes before it are given, has to go. */
+static bool is_over(const struct query_conn *c, const struct ends *e, int64_t seq, int64_t bytes_before)
 {
+	const struct receipts_bounds *bounds = &c->options.receipts;
+
 	if (seq >= e->last_seq)
 		return false; /* the newest one stays in any case */
 	return (uint64_t)(e->last_seq - seq) >= bounds->count_max ||
-	       (uint64_t)(e->bytes_end - bytes_before) > bounds->bytes_max ||
-	       (now_ms > time_ms && (uint64_t)(now_ms - time_ms) > bounds->age_max_ms);
+	       (uint64_t)(e->bytes_end - bytes_before) > bounds->bytes_max || seq <= c->receipts.ages.expired_seq;
 }
 
 /* Removes the oldest receipt if it has to go. */
-static int prune_one(struct query_conn *c, const struct ends *e, int64_t now_ms, bool *pruned)
+static int prune_one(struct query_conn *c, const struct ends *e, bool *pruned)
 {
 	sqlite3_stmt *oldest = c->receipts.statements[RECEIPTS_OLDEST];
 	int64_t seq = 0;
@@ -275,8 +276,7 @@ static int prune_one(struct query_conn *c, const struct ends *e, int64_t now_ms,
 	*pruned = false;
 	if (rc == SQLITE_ROW) {
 		seq = sqlite3_column_int64(oldest, 0);
-		*pruned = is_over(&c->options.receipts, e, seq, sqlite3_column_int64(oldest, 1),
-				  sqlite3_column_int64(oldest, 2), now_ms);
+		*pruned = is_over(c, e, seq, sqlite3_column_int64(oldest, 1));
 	}
 	rc = finish(c, RECEIPTS_OLDEST, rc);
 	if (rc != SQLITE_OK || !*pruned)
@@ -287,14 +287,14 @@ static int prune_one(struct query_conn *c, const struct ends *e, int64_t now_ms,
 	return finish(c, RECEIPTS_DELETE, rc);
 }
 
-static int prune(struct query_conn *c, const struct ends *e, int64_t bytes, int64_t now_ms)
+static int prune(struct query_conn *c, const struct ends *e, int64_t bytes)
 {
 	int64_t left = PRUNE_ROWS_MIN + bytes / RECEIPTS_ROW_BYTES; /* no row counts for less than RECEIPTS_ROW_BYTES */
 	bool pruned = true;
 	int rc = SQLITE_OK;
 
 	while (rc == SQLITE_OK && pruned && left-- > 0)
-		rc = prune_one(c, e, now_ms, &pruned);
+		rc = prune_one(c, e, &pruned);
 	return rc;
 }
 
@@ -302,7 +302,6 @@ enum query_code receipts_keep(struct query_conn *c, const struct query_request *
 			      struct query_error *error)
 {
 	int64_t bytes = (int64_t)(RECEIPTS_ROW_BYTES + strlen(request->request_id) + len);
-	int64_t now_ms = (int64_t)(clock_wall_us() / 1000);
 	struct ends ends;
 	bool exists;
 	int rc;
@@ -316,9 +315,9 @@ enum query_code receipts_keep(struct query_conn *c, const struct query_request *
 	if (rc == SQLITE_OK)
 		rc = read_last(c, &ends);
 	if (rc == SQLITE_OK)
-		rc = insert(c, request, answer, len, bytes, now_ms, &ends);
+		rc = insert(c, request, answer, len, bytes, &ends);
 	if (rc == SQLITE_OK)
-		rc = prune(c, &ends, bytes, now_ms);
+		rc = prune(c, &ends, bytes);
 	return rc == SQLITE_OK ? QUERY_OK : failed(c, rc, error);
 }
 

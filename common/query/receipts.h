@@ -12,7 +12,7 @@
  * PRUNE_ROWS_MIN. Invariant: once below its bounds by count and size, the table stays below them.
  *
  * On the connection's thread, inside the transaction of its caller; nothing is remembered outside the table but
- * prepared statements, so that a rollback needs no care.
+ * prepared statements and the receipts' ages (receipt_ages.h), and a rollback needs no care.
  */
 #ifndef GRIZZLY_COMMON_QUERY_RECEIPTS_H
 #define GRIZZLY_COMMON_QUERY_RECEIPTS_H
@@ -25,6 +25,7 @@
 #include "common/base/buf.h"
 #include "common/base/err.h"
 #include "common/query/answer.h"
+#include "common/query/receipt_ages.h"
 #include "common/query/request.h"
 
 #define RECEIPTS_PREFIX     "_grizzly_"       /* names that begin so are not the clients' to make or change */
@@ -43,7 +44,7 @@ struct receipts_bounds {
 
 struct query_conn;
 
-/* The statements of one connection, made when first needed; part of query_conn. */
+/* The state of one connection, whose statements are made when first needed; part of query_conn. */
 enum receipts_statement {
 	RECEIPTS_FIND,
 	RECEIPTS_LAST,
@@ -54,6 +55,7 @@ enum receipts_statement {
 };
 struct receipts {
 	sqlite3_stmt *statements[RECEIPTS_STATEMENT_COUNT];
+	struct receipt_ages ages;
 };
 void receipts_fini(struct receipts *r);
 

@@ -311,14 +311,53 @@ static void test_the_oldest_go_when_they_are_too_old(void)
 	use_bounds(&b, 0, 1, 0);
 	fixture_write_ok(&b, "CREATE TABLE t(a)");
 	insert_many(&b, 0, 1, 2);
-	then_ms = clock_wall_us() / 1000;
-	while (clock_wall_us() / 1000 < then_ms + 3)
+	then_ms = clock_mono_ms();
+	while (clock_mono_ms() < then_ms + 3)
 		;
 	write_id_ok(&b, "INSERT INTO t VALUES(1) RETURNING hex(zeroblob(1))", "id0", true); /* until a new one comes */
 	insert_many(&b, 1, 1, 2);
 	CU_ASSERT_EQUAL(number(&b, "SELECT count(*) FROM _grizzly_receipts WHERE request_id = 'id0'"), 0);
 	check_sums(&b);
 	fixture_fini(&b);
+}
+
+static void test_the_stored_time_does_not_count(void)
+{
+	struct query_fixture b;
+	sqlite3 *db;
+
+	fixture_init(&b);
+	fixture_write_ok(&b, "CREATE TABLE t(a)");
+	insert_many(&b, 0, 2, 2);
+	CU_ASSERT_EQUAL_FATAL(sqlite3_open(sqlite3_db_filename(b.writer_db, "main"), &db), SQLITE_OK);
+	CU_ASSERT_EQUAL(sqlite3_exec(db, "UPDATE _grizzly_receipts SET time_ms = 1", 0, 0, 0), SQLITE_OK);
+	sqlite3_close(db);
+	insert_many(&b, 2, 1, 2);
+	CU_ASSERT_EQUAL(number(&b, "SELECT count(*) FROM _grizzly_receipts"), 3);
+	fixture_fini(&b);
+}
+
+static void test_receipts_expire_after_their_age_and_never_before(void)
+{
+	enum { AGE_MS = 3100, LATE_MS = 101, STEPS = 20000, INHERITED = 5 };
+	static uint64_t written_ms[INHERITED + STEPS + 1];
+	uint64_t now_ms = 777;
+	struct receipt_ages ages;
+	unsigned seed = 1;
+	int64_t seq;
+
+	receipt_ages_init(&ages, AGE_MS, now_ms);
+	for (seq = 1; seq <= INHERITED; seq++)
+		written_ms[seq] = now_ms;
+	for (int step = 0; step < STEPS; step++, seq++) {
+		now_ms += (uint64_t)rand_r(&seed) % (step % 200 == 199 ? 3 * AGE_MS : 60);
+		written_ms[seq] = now_ms;
+		receipt_ages_note(&ages, seq, now_ms);
+		CU_ASSERT_FATAL(ages.expired_seq == 0 || now_ms - written_ms[ages.expired_seq] > AGE_MS);
+		CU_ASSERT_FATAL(now_ms - written_ms[ages.expired_seq + 1] <= AGE_MS + LATE_MS);
+		if (rand_r(&seed) % 8 == 0 && seq > 3)
+			seq -= 3; /* a rollback */
+	}
 }
 
 static void test_an_answer_too_large_to_keep_undoes_the_write(void)
@@ -394,6 +433,8 @@ int main(void)
 	    {"the oldest go when there are too many", test_the_oldest_go_when_there_are_too_many},
 	    {"the oldest go when they are too large", test_the_oldest_go_when_they_are_too_large},
 	    {"the oldest go when they are too old", test_the_oldest_go_when_they_are_too_old},
+	    {"the stored time does not count", test_the_stored_time_does_not_count},
+	    {"receipts expire after their age and never before", test_receipts_expire_after_their_age_and_never_before},
 	    {"an answer too large to keep undoes the write", test_an_answer_too_large_to_keep_undoes_the_write},
 	    {"a foreign table of the name is an error of the node",
 	     test_a_foreign_table_of_the_name_is_an_error_of_the_node},
