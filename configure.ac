@@ -41,8 +41,8 @@ GRIZZLY_PKG([EVENT_OPENSSL], [libevent_openssl], [2.1.12], [libevent-dev])
 dnl cJSON_ParseWithLength()
 GRIZZLY_PKG([CJSON], [libcjson], [1.7.13], [libcjson-dev])
 GRIZZLY_PKG([SQLITE], [sqlite3], [3.40], [libsqlite3-dev])
-dnl CURLOPT_PROTOCOLS_STR
-GRIZZLY_PKG([CURL], [libcurl], [7.85], [libcurl4-openssl-dev])
+dnl CURLOPT_QUICK_EXIT
+GRIZZLY_PKG([CURL], [libcurl], [7.87], [libcurl4-openssl-dev])
 dnl XXH3
 GRIZZLY_PKG([XXHASH], [libxxhash], [0.8], [libxxhash-dev])
 dnl SSL_CTX_load_verify_file()

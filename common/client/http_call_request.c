@@ -6,6 +6,8 @@
 #include <string.h>
 #include <strings.h>
 
+#include "common/client/resolver.h"
+
 static bool add_header(struct curl_slist **headers, const char *line)
 {
 	struct curl_slist *longer = curl_slist_append(*headers, line);
@@ -68,7 +70,7 @@ static bool set_body(const struct http_call_request *request, CURL *easy)
 bool http_call_request_apply(const struct http_call_request *request, const struct client_tls *tls, CURL *easy,
 			     struct curl_slist **headers)
 {
-	return set_url(request, tls, easy) && client_tls_apply(easy, tls) &&
+	return set_url(request, tls, easy) && client_tls_apply(easy, tls) && resolver_apply(easy) &&
 	       (request->body == NULL || set_body(request, easy)) && add_headers(headers, request) &&
 	       curl_easy_setopt(easy, CURLOPT_HTTPHEADER, *headers) == CURLE_OK;
 }

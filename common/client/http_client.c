@@ -28,6 +28,7 @@
 #include "common/base/clock.h"
 #include "common/client/curl_loop.h"
 #include "common/client/http_call_request.h"
+#include "common/client/resolver.h"
 
 #define RECEIVE_BUFFER_BYTES (64L * 1024L)
 #define SPARE_HANDLES_MAX    32u
@@ -278,6 +279,15 @@ static void on_deadline(evutil_socket_t fd, short what, void *arg)
 
 /* --- What libcurl tells a running call. --- */
 
+static int on_resolver_start(void *state, void *reserved, void *arg)
+{
+	struct http_call *call = arg;
+
+	(void)state;
+	(void)reserved;
+	return !resolver_may_start(call->easy, call->client->counters.in_flight);
+}
+
 static int on_about_to_send(void *arg, char *remote_ip, char *local_ip, int remote_port, int local_port)
 {
 	struct http_call *call = arg;
@@ -493,6 +503,8 @@ static struct http_call *call_create(struct http_client *c, const struct http_ca
 		c->options.tls_of(c->options.tls_arg, request->address, request->member, &tls);
 	if (!http_call_request_apply(request, &tls, call->easy, &call->headers))
 		goto fail;
+	curl_easy_setopt(call->easy, CURLOPT_RESOLVER_START_FUNCTION, on_resolver_start);
+	curl_easy_setopt(call->easy, CURLOPT_RESOLVER_START_DATA, call);
 	r = remote_get(c, request->address);
 	if (r == NULL)
 		goto fail;

@@ -17,6 +17,7 @@
 
 #include "common/base/clock.h"
 #include "common/base/log.h"
+#include "common/base/thread.h"
 #include "common/base/wake.h"
 #include "common/client/backoff.h"
 #include "common/client/remote_access.h"
@@ -159,6 +160,7 @@ static void *run(void *arg)
 {
 	struct remote_pool *p = arg;
 
+	thread_begin("remote-pool", 0); /* resolver.c counts threads by name */
 	event_base_loop(p->base, EVLOOP_NO_EXIT_ON_EMPTY);
 	return NULL;
 }

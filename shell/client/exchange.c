@@ -6,6 +6,7 @@
 
 #include "common/base/clock.h"
 #include "common/client/between_nodes.h"
+#include "common/client/resolver.h"
 #include "common/rows/rows_reader.h"
 
 #define CONNECT_TIMEOUT_MS 3000L
@@ -122,7 +123,7 @@ static bool set_options(const struct connection *c, struct transfer *t)
 	return curl_easy_setopt(easy, CURLOPT_URL, url) == CURLE_OK &&
 	       curl_easy_setopt(easy, CURLOPT_PROXY, "") == CURLE_OK &&
 	       curl_easy_setopt(easy, CURLOPT_XOAUTH2_BEARER, c->target->token) == CURLE_OK &&
-	       client_tls_apply(easy, &c->target->tls);
+	       client_tls_apply(easy, &c->target->tls) && resolver_apply(easy);
 }
 
 /* A node that is not ready for another reason, such as low disk space, still answers reads. */

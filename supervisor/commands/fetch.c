@@ -6,6 +6,8 @@
 #include <string.h>
 #include <strings.h>
 
+#include "common/client/resolver.h"
+
 #define ERROR_BODY_MAX  ((size_t)4096)
 #define HEADER_LINE_MAX 512
 
@@ -90,7 +92,7 @@ static enum db_err set_options(struct transfer *t, const char *url, struct curl_
 	bool ok = true;
 
 	ok = ok && curl_easy_setopt(curl, CURLOPT_URL, url) == CURLE_OK;
-	ok = ok && client_tls_apply(curl, t->f->tls);
+	ok = ok && client_tls_apply(curl, t->f->tls) && resolver_apply(curl);
 	ok = ok && curl_easy_setopt(curl, CURLOPT_HTTPHEADER, headers) == CURLE_OK;
 	ok = ok && curl_easy_setopt(curl, CURLOPT_NOSIGNAL, 1L) == CURLE_OK;
 	ok = ok && curl_easy_setopt(curl, CURLOPT_PROXY, "") == CURLE_OK;
