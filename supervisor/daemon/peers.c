@@ -26,6 +26,7 @@ struct peer {
 	bool asking;
 	bool refuses;
 	uint64_t heard_ms;
+	int64_t asked_wall_ms, clock_offset_ms;
 	struct json *report; /* NULL: it is away */
 	char differences[CLUSTER_TEXT_MAX];
 };
@@ -50,6 +51,11 @@ struct peers {
 
 /* ---- our answers */
 
+static int64_t wall_ms(void)
+{
+	return (int64_t)(clock_wall_us() / 1000);
+}
+
 static struct json *own_report(const struct peers *ps)
 {
 	const struct floor *floors = cluster_floors(ps->options.cluster);
@@ -64,6 +70,7 @@ static struct json *own_report(const struct peers *ps)
 		json_add(list, NULL, floor);
 	}
 	json_add_string(report, "version", PACKAGE_VERSION);
+	json_add_int(report, "time_ms", wall_ms());
 	json_add(report, "settings", config_agreed(ps->options.config));
 	json_add(report, "floors", list);
 	json_add(report, "nodes", ps->options.own_nodes(ps->options.arg));
@@ -131,6 +138,12 @@ static void tell_floors(const struct peer *p)
 	o->tell(o->arg, &ev);
 }
 
+/* The peer read its clock between our request and now, so a slow answer does not count as an offset. */
+static int64_t clock_offset_ms(int64_t asked_ms, int64_t told_ms, int64_t now_ms)
+{
+	return told_ms > now_ms ? told_ms - now_ms : told_ms < asked_ms ? told_ms - asked_ms : 0;
+}
+
 static void take_report(struct peer *p, const struct json *report)
 {
 	bool agreed = p->differences[0] == '\0';
@@ -140,6 +153,7 @@ static void take_report(struct peer *p, const struct json *report)
 	json_free(p->report);
 	p->report = json_copy(report);
 	p->heard_ms = clock_mono_ms();
+	p->clock_offset_ms = clock_offset_ms(p->asked_wall_ms, json_get_int(report, "time_ms"), wall_ms());
 	config_compare_agreed(p->owner->options.config, json_get(report, "settings"), p->differences,
 			      sizeof(p->differences));
 	if (p->differences[0] == '\0')
@@ -263,6 +277,7 @@ static void on_round(evutil_socket_t fd, short what, void *arg)
 		if (p->link == NULL || p->asking)
 			continue;
 		p->asking = true;
+		p->asked_wall_ms = wall_ms();
 		host_link_ask(p->link, ps->key, host_message_new("report"), REPORT_TIMEOUT_MS, on_report, p);
 	}
 	if (event_add(ps->round_event, &pause) != 0)
@@ -284,6 +299,8 @@ struct peer_view peers_view(const struct peers *ps, const char *host)
 		return (struct peer_view){0};
 	return (struct peer_view){.up = p->report != NULL,
 				  .refuses = p->refuses,
+				  .has_clock = json_get(p->report, "time_ms") != NULL,
+				  .clock_offset_ms = p->clock_offset_ms,
 				  .version = json_get_string(p->report, "version"),
 				  .nodes = json_get(p->report, "nodes"),
 				  .differences = p->differences[0] == '\0' ? NULL : p->differences};

@@ -1,7 +1,7 @@
 /*
  * peers.h - the supervisors of the other hosts: asks each for its report a few times a second, and answers them.
  *
- * A report has the sender's version, its settings that must agree, the processes of its nodes, and the floors that it
+ * A report has the sender's version and time, its settings that must agree, its nodes' processes, and the floors that it
  * has noted (common/base/floor.h). The core gets the floors as CLUSTER_WITNESS, and starts its voters only then. It
  * does not get them from a host with other settings. Nothing else here takes part in an election.
  *
@@ -47,6 +47,8 @@ struct peer_view {
 	const char *version;      /* NULL unless up, like nodes */
 	const struct json *nodes; /* its own_nodes() */
 	const char *differences;  /* of the settings that must agree, for people; NULL: none */
+	bool has_clock;           /* it is up, and new enough to report its time */
+	int64_t clock_offset_ms;  /* its wall clock is at least so far ahead of ours; negative: behind */
 };
 
 struct peer_view peers_view(const struct peers *ps, const char *host);

@@ -5,6 +5,8 @@
 
 #include "config.h"
 
+#include "supervisor/daemon/status_clocks.h"
+
 static unsigned count_of(uint32_t nodes)
 {
 	return (unsigned)__builtin_popcount(nodes);
@@ -104,13 +106,15 @@ static struct json *host_to_json(const char *host, const struct peer_view *peer)
 
 	json_add_string(to, "host", host);
 	json_add_string(to, "supervisor", peer->up ? "up" : "away");
+	if (peer->has_clock)
+		json_add_int(to, "clock_offset_ms", peer->clock_offset_ms);
 	return to;
 }
 
 void status_hosts_add(struct json *status, const struct status_source *s)
 {
 	const struct members *m = cluster_members(s->cluster);
-	const struct peer_view self = {.up = true};
+	const struct peer_view self = {.up = true, .has_clock = true};
 	struct json *hosts = json_new_array(), *warnings = json_new_array();
 	struct buf text = {0};
 	unsigned n;
@@ -134,6 +138,7 @@ void status_hosts_add(struct json *status, const struct status_source *s)
 			buf_printf(&text, "the supervisor of host %s runs version %.60s", host, peer.version);
 		add_warning(warnings, &text);
 	}
+	status_clocks_warn(warnings, hosts, s->host);
 	status_hosts_put_risk(&text, m);
 	add_warning(warnings, &text);
 	buf_fini(&text);
