@@ -162,7 +162,8 @@ static enum db_err judge(const struct reply *r, const char *address, struct errm
 	if (message == NULL)
 		return errmsg_set(em, DB_UNAVAILABLE, "etcd at %s: its answer with status %ld is not understood",
 				  address, r->status);
-	if (r->status / 100 != 4)
+	/* From etcd 3.6 on a learner refuses with 400. */
+	if (r->status / 100 != 4 || strstr(message, "learner") != NULL)
 		return errmsg_set(em, DB_UNAVAILABLE, "etcd at %s: %s", address, message);
 	return errmsg_set(em, r->status == 404 ? DB_NOTFOUND : DB_INVALID, "etcd at %s refuses: %s", address, message);
 }
@@ -240,7 +241,7 @@ static enum db_err ask_member(struct etcd_client *c, const char *path, const cha
 {
 	enum db_err err = exchange(c, path, body, c->timeout_ms, r, em);
 
-	if (c->settings.user[0] == '\0' || (r->status != 400 && r->status != 401))
+	if (c->settings.user[0] == '\0' || err != DB_INVALID || (r->status != 400 && r->status != 401))
 		return err;
 	err = log_in(c, r, em);
 	return err == DB_OK ? exchange(c, path, body, c->timeout_ms, r, em) : err;
@@ -252,17 +253,23 @@ enum db_err etcd_call(struct etcd_client *c, const char *path, struct json *requ
 	uint64_t begun_ms = clock_mono_ms();
 	char *body = json_to_text(request);
 	enum db_err err = DB_UNAVAILABLE;
+	struct errmsg refusal = {0};
 	struct reply r = {0};
 	size_t tries;
 
 	if (begun_ms >= c->slow_until_ms)
 		c->timeout_ms = TIMEOUT_MIN_MS;
-	for (tries = 0; tries < c->settings.etcd.count && err == DB_UNAVAILABLE; tries++) {
+	for (tries = 0; tries < c->settings.etcd.count; tries++) {
 		err = ask_member(c, path, body, &r, em);
-		if (err == DB_UNAVAILABLE)
-			c->member = (c->member + 1) % c->settings.etcd.count;
+		if (err != DB_UNAVAILABLE && err != DB_INVALID)
+			break;
+		if (err == DB_INVALID)
+			refusal = *em;
+		c->member = (c->member + 1) % c->settings.etcd.count;
 	}
 	free(body);
+	if (err == DB_UNAVAILABLE && refusal.text[0] != '\0') /* it says more than a member that is down */
+		err = errmsg_set(em, DB_INVALID, "%s", refusal.text);
 	if (err == DB_UNAVAILABLE && clock_mono_ms() - begun_ms >= tries * c->timeout_ms &&
 	    c->timeout_ms < TIMEOUT_MAX_MS) {
 		c->timeout_ms *= 2;

@@ -20,7 +20,8 @@ void etcd_client_free(struct etcd_client *c); /* NULL is fine */
 void etcd_client_end_at(struct etcd_client *c, uint64_t end_ms);
 
 /* path: below /v3/. Takes request. *answer is the caller's, and NULL on an error; answer NULL: not wanted.
- * DB_UNAVAILABLE: no member with a leader answered. DB_NOTFOUND, DB_INVALID: etcd refused it. */
+ * DB_UNAVAILABLE: no member with a leader answered. DB_NOTFOUND: a member refused it with 404.
+ * DB_INVALID: every member that answered refused it. */
 enum db_err etcd_call(struct etcd_client *c, const char *path, struct json *request, struct json **answer,
 		      struct errmsg *em);
 

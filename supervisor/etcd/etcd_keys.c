@@ -12,6 +12,7 @@
 #define ROOT           "/grizzly/"
 #define CLUSTER_DIGITS 32
 #define LEASE_S        5
+#define MASTER_KEYS    4
 
 static const char *key_of(char out[ETCD_KEY_MAX], const struct cluster_config *config, const char *name)
 {
@@ -154,6 +155,40 @@ static enum db_err write_master(struct etcd_client *c, const struct cluster_conf
 	return etcd_commit(c, puts, stored.key, stored.revision, em);
 }
 
+struct listing {
+	size_t prefix_len;
+	uint32_t nodes;       /* with a key below hosts/ */
+	unsigned master_keys; /* of the MASTER_KEYS that write_master() writes */
+};
+
+static void note_key(void *arg, const char *key, const struct json *value)
+{
+	static const char *const names[MASTER_KEYS] = {"term", "master", "master_host", "members"};
+	struct listing *l = arg;
+	const char *name = key + strnlen(key, l->prefix_len);
+	unsigned n;
+
+	(void)value;
+	if (sscanf(name, "hosts/node%2u", &n) == 1 && n >= 1 && n <= MEMBERS_MAX)
+		l->nodes |= 1u << (n - 1);
+	for (n = 0; n < MASTER_KEYS; n++)
+		l->master_keys += strcmp(name, names[n]) == 0;
+}
+
+/* A lease outlives keys that were deleted. DB_NOTFOUND: one of the report's keys is missing. */
+static enum db_err check_keys(struct etcd_client *c, const struct cluster_config *config,
+			      const struct etcd_report *report, struct errmsg *em)
+{
+	char prefix[ETCD_KEY_MAX];
+	struct listing l = {.prefix_len = strlen(key_of(prefix, config, ""))};
+	enum db_err err = etcd_list(c, prefix, note_key, &l, em);
+
+	if (err == DB_OK && ((members_on_host(&report->members, config->bind) & ~l.nodes) != 0 ||
+			     (report->master != MEMBERS_NOBODY && l.master_keys < MASTER_KEYS)))
+		return errmsg_set(em, DB_NOTFOUND, "a key below %s is missing", prefix);
+	return err;
+}
+
 /* A new report gets a new lease. Revoking the old lease then removes just the keys that no host has written since. */
 enum db_err etcd_publish(struct etcd_client *c, const struct cluster_config *config, struct etcd_publication *p,
 			 const struct etcd_report *report, struct errmsg *em)
@@ -163,6 +198,8 @@ enum db_err etcd_publish(struct etcd_client *c, const struct cluster_config *con
 
 	if (p->lease != 0 && etcd_report_equal(&p->report, report)) {
 		err = etcd_lease_renew(c, p->lease, em);
+		if (err == DB_OK)
+			err = check_keys(c, config, report, em);
 		if (err != DB_NOTFOUND)
 			return err;
 	}

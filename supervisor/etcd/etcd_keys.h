@@ -29,7 +29,7 @@ struct etcd_publication {
 };
 
 bool etcd_report_equal(const struct etcd_report *a, const struct etcd_report *b);
-/* Writes the keys, or renews their lease if the report is unchanged. Due every ETCD_RENEW_MS. */
+/* Writes the keys, or renews their lease if the report is unchanged and no key is missing. Due every ETCD_RENEW_MS. */
 #define ETCD_RENEW_MS 1000u
 enum db_err etcd_publish(struct etcd_client *c, const struct cluster_config *config, struct etcd_publication *p,
 			 const struct etcd_report *report, struct errmsg *em);

@@ -1,10 +1,12 @@
 """A cluster with coordinator.etcd, against a real etcd on the same test hosts."""
 import pathlib
 import shutil
+import socket
 import time
 
 import certs
-from etcd import Etcd
+from etcd import Etcd, encoded
+from fakes import FakeNode
 from harness import scenario
 from hosts import PORT, Hosts
 
@@ -93,6 +95,29 @@ def without_etcd_the_master_serves_and_nobody_elects(ctx):
         etcd.start_member(host)
     assert wait_published(hosts, etcd)["master"]["term"] > term
     assert hosts.master().query("SELECT x FROM t").value == 1
+
+
+@scenario(start=False, quick=False, cases={"learner": (b"etcdserver: rpc not supported for learner",),
+                                           "other": (b"etcdserver: not capable",)})
+def a_refusing_member_is_skipped_and_deleted_keys_return(ctx, message):
+    def refuse(number, s):
+        body = b'{"code":9,"message":"%s"}' % message
+        s.sendall(b"HTTP/1.1 400 Bad Request\r\nContent-Length: %d\r\n\r\n%s" % (len(body), body))
+        return True
+
+    hosts = Hosts(ctx, count=1)
+    etcd = Etcd(hosts)
+    with hosts.net.inside(1):
+        refusing = FakeNode(refuse, socket.create_server((hosts[1].address, 0)))
+    configure(hosts, etcd)
+    hosts[1].config["coordinator"]["etcd"].insert(0, "http://%s:%d" % (hosts[1].address, refusing.port))
+    hosts[1].write_config()
+    hosts.start()
+    keys = wait_published(hosts, etcd)
+    assert refusing.requests
+    for key in keys:
+        assert etcd.call("kv/deleterange", key=encoded(prefix(hosts) + key))["deleted"] == "1"
+        hosts.wait(lambda: etcd.below(prefix(hosts)) == keys, 10, key + " to be written again")
 
 
 def make_client_certificate(directory):
