@@ -1,5 +1,6 @@
 # Alerts for Grizzly, for Prometheus' rule_files. They expect the job to be called "grizzly", with every node as a target.
-# Every node exports the supervisor's figures, so the rules combine them with max().
+# With several clusters, give each one's targets a label "cluster". Every node exports the figures of its host's supervisor,
+# and keeps exporting the last ones when that supervisor dies.
 groups:
   - name: grizzly
     rules:
@@ -11,34 +12,41 @@ groups:
           summary: "{{ $labels.instance }} is not scraped"
           description: "Its process is gone, does not answer, or refuses the token. grizzly-supervisor status says which."
       - alert: GrizzlyNoMaster
-        expr: max(grizzly_is_master * on(instance) grizzly_ready) == 0 or absent(grizzly_is_master)
+        expr: |
+          max by (cluster) (up{job="grizzly"} or grizzly_is_master)
+            unless on (cluster) (grizzly_is_master == 1 and on (cluster, instance) grizzly_ready == 1)
+          or absent(up{job="grizzly"} or grizzly_is_master)
         for: 15s
         labels: {severity: critical}
         annotations:
           summary: "no node accepts writes"
           description: "No node is a master with a quorum. grizzly-supervisor status says which nodes are missing (no master: ...)."
       - alert: GrizzlySupervisorGone
-        expr: time() - max(grizzly_supervisor_seen_timestamp_seconds) > 30 or absent(grizzly_supervisor_seen_timestamp_seconds)
+        expr: |
+          max by (cluster, instance) (grizzly_is_master or grizzly_supervisor_seen_timestamp_seconds)
+            unless on (cluster, instance) time() - grizzly_supervisor_seen_timestamp_seconds <= 30
         for: 30s
         labels: {severity: critical}
         annotations:
-          summary: "no supervisor runs"
-          description: "The nodes go on serving, but a lost master is not replaced. Start the supervisor: it takes over the running nodes."
+          summary: "no supervisor runs on the host of {{ $labels.instance }}"
+          description: "The nodes go on serving, but this host restarts no node and elects no master. Start the supervisor: it takes over the running nodes."
       - alert: GrizzlyFailover
-        expr: max(increase(grizzly_supervisor_failovers_total[15m])) > 0
+        expr: max by (cluster) (increase(grizzly_supervisor_failovers_total[15m])) > 0
         labels: {severity: warning}
         annotations:
           summary: "a master was lost and replaced"
           description: "grizzly-supervisor events says why, and how long there was no master."
       - alert: GrizzlyMemberDown
-        expr: max by (member) (grizzly_supervisor_node_up) == 0
+        expr: |
+          max by (cluster, member) (grizzly_supervisor_node_up
+            and on (cluster, instance) time() - grizzly_supervisor_seen_timestamp_seconds <= 30) == 0
         for: 5m
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.member }} is not up"
           description: "If another node is lost, there may be no quorum. grizzly-supervisor status says what is wrong with this one."
       - alert: GrizzlyMemberRestarts
-        expr: max by (member) (increase(grizzly_supervisor_node_restarts_total[30m])) > 3
+        expr: max by (cluster, member) (increase(grizzly_supervisor_node_restarts_total[30m])) > 3
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.member }} ends again and again"
@@ -69,15 +77,15 @@ groups:
           summary: "the log was not kept for {{ $labels.replica }}: it needs a snapshot"
       - alert: GrizzlyErrors
         expr: |
-          sum by (instance) (rate(grizzly_http_replies_total{class="5xx"}[5m]))
-            > 0.05 * sum by (instance) (rate(grizzly_http_replies_total[5m]))
+          sum by (cluster, instance) (rate(grizzly_http_replies_total{class="5xx"}[5m]))
+            > 0.05 * sum by (cluster, instance) (rate(grizzly_http_replies_total[5m]))
         for: 2m
         labels: {severity: critical}
         annotations:
           summary: "more than one in twenty answers of {{ $labels.instance }} is an error of the server"
       - alert: GrizzlySlowDisk
         expr: |
-          histogram_quantile(0.99, sum by (le, node)
+          histogram_quantile(0.99, sum by (le, cluster, node)
             (rate(grizzly_request_stage_seconds_bucket{kind="write",stage="sync"}[5m]))) > 0.1
         for: 5m
         labels: {severity: warning}

@@ -75,3 +75,67 @@ tests:
             exp_annotations:
               summary: "node3 does not get nearer to its master"
               description: "Clients write more than it can take. Compare its disk and processor with the master's."
+  - interval: 15s
+    input_series: # the supervisor of b dies after 1m, that of d is stopped; the host of node3 dies after 2m
+      - {series: 'grizzly_supervisor_seen_timestamp_seconds{instance="a"}', values: "0+15x40"}
+      - {series: 'grizzly_supervisor_seen_timestamp_seconds{instance="b"}', values: "0+15x4 60x35"}
+      - {series: 'grizzly_supervisor_seen_timestamp_seconds{instance="d"}', values: "0+15x4 stale"}
+      - {series: 'grizzly_is_master{instance="d"}', values: "0x40"}
+      - {series: 'grizzly_supervisor_node_up{instance="a",member="node3"}', values: "1x8 0x31"}
+      - {series: 'grizzly_supervisor_node_up{instance="b",member="node3"}', values: "1x40"}
+    alert_rule_test:
+      - {eval_time: 1m, alertname: GrizzlySupervisorGone, exp_alerts: []}
+      - eval_time: 3m
+        alertname: GrizzlySupervisorGone
+        exp_alerts:
+          - exp_labels: {severity: critical, instance: b}
+            exp_annotations:
+              summary: "no supervisor runs on the host of b"
+              description: &gone "The nodes go on serving, but this host restarts no node and elects no master. Start the supervisor: it takes over the running nodes."
+          - exp_labels: {severity: critical, instance: d}
+            exp_annotations: {summary: "no supervisor runs on the host of d", description: *gone}
+      - {eval_time: 6m, alertname: GrizzlyMemberDown, exp_alerts: []}
+      - eval_time: 8m
+        alertname: GrizzlyMemberDown
+        exp_alerts:
+          - exp_labels: {severity: warning, member: node3}
+            exp_annotations: &down
+              summary: "node3 is not up"
+              description: "If another node is lost, there may be no quorum. grizzly-supervisor status says what is wrong with this one."
+  - interval: 15s
+    input_series: # three clusters: one is well, one has no master, one is not scraped
+      - {series: 'grizzly_is_master{cluster="well",instance="a"}', values: "1x40"}
+      - {series: 'grizzly_ready{cluster="well",instance="a"}', values: "1x40"}
+      - {series: 'grizzly_supervisor_seen_timestamp_seconds{cluster="well",instance="a"}', values: "0+15x40"}
+      - {series: 'grizzly_supervisor_node_up{cluster="well",instance="a",member="node3"}', values: "1x40"}
+      - {series: 'grizzly_is_master{cluster="ill",instance="b"}', values: "0x40"}
+      - {series: 'grizzly_ready{cluster="ill",instance="b"}', values: "1x40"}
+      - {series: 'grizzly_supervisor_seen_timestamp_seconds{cluster="ill",instance="b"}', values: "0+15x40"}
+      - {series: 'grizzly_supervisor_node_up{cluster="ill",instance="b",member="node3"}', values: "0x40"}
+      - {series: 'grizzly_supervisor_failovers_total{cluster="ill",instance="b"}', values: "0x8 1x31"}
+      - {series: 'grizzly_supervisor_node_restarts_total{cluster="ill",instance="b",member="node3"}', values: "0+1x40"}
+      - {series: 'up{job="grizzly",cluster="dark",instance="c"}', values: "0x40"}
+    alert_rule_test:
+      - eval_time: 1m
+        alertname: GrizzlyNoMaster
+        exp_alerts:
+          - exp_labels: {severity: critical, cluster: ill}
+            exp_annotations: &no_master
+              summary: "no node accepts writes"
+              description: "No node is a master with a quorum. grizzly-supervisor status says which nodes are missing (no master: ...)."
+          - {exp_labels: {severity: critical, cluster: dark}, exp_annotations: *no_master}
+      - eval_time: 8m
+        alertname: GrizzlyMemberDown
+        exp_alerts: [{exp_labels: {severity: warning, cluster: ill, member: node3}, exp_annotations: *down}]
+      - eval_time: 8m
+        alertname: GrizzlyMemberRestarts
+        exp_alerts:
+          - exp_labels: {severity: warning, cluster: ill, member: node3}
+            exp_annotations: {summary: "node3 ends again and again"}
+      - eval_time: 8m
+        alertname: GrizzlyFailover
+        exp_alerts:
+          - exp_labels: {severity: warning, cluster: ill}
+            exp_annotations:
+              summary: "a master was lost and replaced"
+              description: "grizzly-supervisor events says why, and how long there was no master."

@@ -4,11 +4,14 @@ import os
 import pathlib
 import re
 import signal
+import socket
 
 import network
-from client import Client
+from client import Client, read_to_end
 from harness import scenario
 from hosts import PORT, Hosts
+from test_greedy import ENDLESS
+from test_metrics import metrics
 from test_service import Manager
 
 VIRTUAL = network.address(200)
@@ -33,6 +36,10 @@ def haproxy_and_keepalived_follow_the_master(ctx):
             hosts.wait(lambda: all(client.request("GET", "/master").http == 200 for _ in range(6))
                        and client.query("SELECT x FROM t").value == 1, 20, address + " to lead to the master")
 
+    def query(sql):
+        body = json.dumps({"sql": sql, "token": hosts[1].token, "timeout_ms": 300000}).encode()
+        return b"POST /query HTTP/1.1\r\nHost: x\r\nContent-Length: %d\r\n\r\n%s" % (len(body), body)
+
     hosts = Hosts(ctx, count=4).start(3)
     proxy = hosts[4]
     hosts[1].ok("CREATE TABLE t(x); INSERT INTO t VALUES (1)")
@@ -44,8 +51,16 @@ def haproxy_and_keepalived_follow_the_master(ctx):
     wait_for_both()
     hosts.move_master(hosts[2])
     wait_for_both()
+    idle, waiting = (socket.create_connection((proxy.address, PORT), timeout=10 * ctx.patience) for _ in range(2))
+    idle.sendall(query("SELECT 1"))
+    assert idle.recv(65536).startswith(b"HTTP/1.1 200")
+    waiting.sendall(query(ENDLESS + "SELECT count(*) FROM c"))
+    hosts.wait(lambda: sum(metrics(hosts[2])["grizzly_reads_slow_total"].values()), 10, "the endless query to run")
     hosts[2].power_off()
+    idle.sendall(query("SELECT 1"))
     wait_for_both()
+    for connection in (idle, waiting):
+        assert b"HTTP/1.1" not in read_to_end(connection)
 
 
 @scenario(start=False, timeout_s=120, quick=False)

@@ -1,4 +1,5 @@
 """Living on a machine: what the service manager is told, reloading, check-config, and the files that are installed."""
+import configparser
 import glob
 import json
 import os
@@ -196,6 +197,17 @@ def service_file_is_clean(ctx):
             f.write(line + "\n")
     done = subprocess.run([verify, "verify", "--man=no", path], capture_output=True, text=True, check=False)
     assert done.returncode == 0 and "grizzly" not in done.stderr, done.stderr
+
+
+@scenario(start=False, quick=False)
+def service_is_restarted_for_as_long_as_its_port_is_busy(ctx):
+    unit = configparser.ConfigParser(interpolation=None)
+    unit.read(os.path.join(ctx.build_dir, "packaging", "grizzly.service"))
+    c = ctx.cluster(replicas=0)
+    with socket.create_server((c.address, c.port)):
+        code = c.command("run").returncode
+    assert str(code) not in ["0", *unit["Service"]["RestartPreventExitStatus"].split()]
+    assert unit["Service"]["Restart"] == "on-failure" and unit["Unit"]["StartLimitIntervalSec"] == "0"
 
 
 @scenario(start=False, timeout_s=60, quick=False)
