@@ -188,7 +188,9 @@ enum exchange_end exchange_run(struct connection *c, struct exchange *x)
 		return EXCHANGE_INTERRUPTED;
 	if (t.stopped)
 		return EXCHANGE_STOPPED;
-	if (x->why[0] == '\0' || code == CURLE_COULDNT_CONNECT)
+	if (code == CURLE_COULDNT_CONNECT && c->target->data_dir != NULL)
+		snprintf(x->why, sizeof(x->why), "the cluster in \"%s\" is stopped", c->target->data_dir);
+	else if (x->why[0] == '\0' || code == CURLE_COULDNT_CONNECT)
 		snprintf(x->why, sizeof(x->why), "%s", curl_easy_strerror(code));
 	return t.sent ? EXCHANGE_BROKEN : EXCHANGE_NOT_SENT;
 }

@@ -7,6 +7,7 @@
 #include <stdlib.h>
 #include <unistd.h>
 
+#include "common/base/local_cluster.h"
 #include "common/base/token.h"
 
 static const char *option_or_variable(const char *option, const char *variable)
@@ -50,21 +51,6 @@ static enum shell_status add_urls(struct target *t, const char *list)
 	return status;
 }
 
-/* A directory that may not be read counts, so that the user is told why it cannot be used. NULL: there is none. */
-static const char *find_data_dir(void)
-{
-	static const char *const places[] = {"data", ".", "/var/lib/grizzly"};
-
-	for (size_t i = 0; i < sizeof(places) / sizeof(places[0]); i++) {
-		char path[PATH_MAX];
-
-		snprintf(path, sizeof(path), "%s/cluster.json", places[i]);
-		if (access(path, F_OK) == 0 || (errno == EACCES && places[i][0] == '/'))
-			return places[i];
-	}
-	return NULL;
-}
-
 static void use_cluster_tls(struct target *t, const struct cluster_config *config, const char *dir)
 {
 	const char **files[] = {&t->tls.ca_file, &t->tls.cert_file, &t->tls.key_file, &t->tls.holder_file};
@@ -87,13 +73,18 @@ static enum shell_status use_data_dir(struct target *t, const char *dir)
 
 	snprintf(path, sizeof(path), "%s/cluster.json", dir);
 	config_init(&config);
+	if (access(path, R_OK) != 0 && errno == EACCES)
+		return shell_report(SHELL_USAGE, "no permission to read %s: use sudo, or give --url and --token-file",
+				    path);
 	if (config_load(&config, path, &em) != DB_OK)
 		return shell_report(SHELL_USAGE, "%s; without the data directory, give --url and --token-file",
 				    em.text);
 	use_cluster_tls(t, &config, dir);
 	config_endpoint_address(&config, address);
-	if (t->url_count == 0)
+	if (t->url_count == 0) {
 		snprintf(t->urls[t->url_count++], TARGET_URL_MAX, "%s://%s", client_tls_scheme(&t->tls), address);
+		t->data_dir = dir;
+	}
 	return SHELL_OK;
 }
 
@@ -129,8 +120,8 @@ enum shell_status target_find(struct target *t, const struct target_options *opt
 	memset(t, 0, sizeof(*t));
 	if (urls != NULL) /* no directory is searched then: its token must not go to another server */
 		status = add_urls(t, urls);
-	else if (dir == NULL && (dir = find_data_dir()) == NULL)
-		return shell_report(SHELL_UNREACHABLE, "found no cluster in ./data or /var/lib/grizzly; name one with "
+	else if (dir == NULL && (dir = local_cluster_find()) == NULL)
+		return shell_report(SHELL_UNREACHABLE, "found no cluster in " LOCAL_CLUSTER_PLACES "; name one with "
 						       "--data-dir DIR, or with --url URL and --token-file FILE");
 	if (status == SHELL_OK && dir != NULL)
 		status = use_data_dir(t, dir);

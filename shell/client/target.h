@@ -23,6 +23,7 @@ struct target_options {
 struct target {
 	char urls[TARGET_URLS_MAX][TARGET_URL_MAX]; /* with a scheme, without a slash at the end */
 	size_t url_count;
+	const char *data_dir; /* borrowed; NULL unless the address is that of this directory's cluster */
 	char *token;
 	struct client_tls tls;       /* points into tls_paths, or at the options' strings */
 	char tls_paths[4][PATH_MAX]; /* the local cluster's files */

@@ -11,6 +11,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "common/base/local_cluster.h"
 #include "supervisor/commands/commands.h"
 #include "supervisor/commands/options.h"
 
@@ -22,6 +23,7 @@
 
 static const char usage_text[] =
     "usage: grizzly-supervisor COMMAND --data-dir D [OPTION]...\n"
+    "status, replicas and events find D in " LOCAL_CLUSTER_PLACES ".\n"
     "\n"
     "commands\n"
     "  run         start the cluster in D, or take over one that runs there\n"
@@ -285,6 +287,9 @@ static enum exit_code run_one(const struct command *c, int argc, char **argv)
 
 	if (code != EXIT_OK)
 		return code;
+	/* Only commands that change nothing may guess the cluster. */
+	if (a.data_dir == NULL && (c->run == status_command || c->run == replicas_command || c->run == events_command))
+		a.data_dir = local_cluster_find();
 	if (a.data_dir == NULL && (c->run != check_config_command || a.config.config_path == NULL))
 		return options_error("--data-dir is missing", NULL);
 	if (c->missing != NULL && a.address == NULL)

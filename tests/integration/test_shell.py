@@ -121,6 +121,24 @@ def addresses_are_tried_in_turn_and_get_no_local_token(c):
                    env=dict(c.environment(), GRIZZLY_URL=dead + "," + live, GRIZZLY_TOKEN=c.token)) == "1\n"
 
 
+@scenario(start=False, quick=False)
+def a_local_cluster_is_found_and_its_state_is_explained(ctx):
+    def supervisor(command):
+        return subprocess.run(["grizzly-supervisor", command], cwd=ctx.directory, env=c.environment(),
+                              capture_output=True, text=True, check=False)
+
+    c = ctx.cluster(replicas=0, data_dir=os.path.join(ctx.directory, "data")).start()
+    assert "node1" in supervisor("status").stdout
+    assert "--data-dir is missing" in supervisor("stop").stderr
+    c.stop()
+    assert 'the cluster in "data" is stopped' in fail(c, 3, "SELECT 1", cwd=ctx.directory)
+    os.chmod(os.path.join(c.data_dir, "cluster.json"), 0)
+    unprivileged = ["setpriv", "--bounding-set=-dac_override,-dac_read_search"] if os.geteuid() == 0 else []
+    done = subprocess.run([*unprivileged, "grizzly", "SELECT 1"], cwd=ctx.directory, env=c.environment(),
+                          capture_output=True, text=True, check=False)
+    assert done.returncode == 2 and "use sudo" in done.stderr, done
+
+
 @scenario(shared=True, quick=False)
 def frozen_server_is_left_for_the_next(c):
     class Frozen(Listener):
