@@ -39,7 +39,7 @@ tsan_skips=(test_answer test_change test_cluster test_cluster_hosts test_cluster
 	test_roles test_row_store test_rows_reader test_settings test_ship_request test_shipped_answer test_store test_store_apply
 	test_store_crash test_store_memory test_token test_typed_rows test_wire test_lease test_pace)
 # They take longest, for they wait.
-long_programs=(test_supervisor test_link)
+long_programs=(test_supervisor test_link test_writer test_pace)
 
 print_help() {
 	cat <<-END
