@@ -418,6 +418,7 @@ static void fill_identity(const struct sender_options *o, struct walsender_ident
 {
 	memset(identity, 0, sizeof(*identity));
 	identity->term = o->term;
+	identity->lease_ms = o->config->lease_ms;
 	memcpy(identity->cluster_id, o->config->cluster_id, sizeof(identity->cluster_id));
 	snprintf(identity->node_id, sizeof(identity->node_id), "node%u", o->node);
 	members_address(&o->self, o->config, CONFIG_ACKS, identity->ack_address);

@@ -534,6 +534,13 @@ void walsender_on_tick(struct walsender *w, uint64_t now_ms)
 		start_over(w, "the replica does not say which pages of the snapshot it wants");
 }
 
+static bool hello_is_overdue(const struct walsender *w, uint64_t now_ms)
+{
+	uint64_t ms = now_ms - w->spoken_ms;
+
+	return ms >= WALSENDER_HELLO_RETRY_MS && (ms >= w->identity.lease_ms || ms >= WALSENDER_HELLO_RETRY_MS_MAX);
+}
+
 bool walsender_next(struct walsender *w, uint64_t committed_lsn, bool flush_commit, uint64_t now_ms,
 		    struct wire_msg *msg)
 {
@@ -546,7 +553,7 @@ bool walsender_next(struct walsender *w, uint64_t committed_lsn, bool flush_comm
 	else if (w->state == WALSENDER_SNAPSHOT)
 		send = next_of_snapshot(w, msg);
 	if (w->state != WALSENDER_STREAMING && w->state != WALSENDER_SNAPSHOT && !send) {
-		if (!w->hello_due && now_ms - w->spoken_ms >= WALSENDER_HELLO_RETRY_MS)
+		if (!w->hello_due && hello_is_overdue(w, now_ms))
 			say_hello(w);
 		if (w->hello_due) {
 			w->hello_due = false;

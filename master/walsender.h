@@ -32,6 +32,7 @@
 /* Nothing was sent for so long: a commit is worth a message of its own, for no record will carry it. */
 #define WALSENDER_NOTICE_MS      1u
 #define WALSENDER_HELLO_RETRY_MS 500u
+#define WALSENDER_HELLO_RETRY_MS_MAX 2500u /* below ACK_WATCH_GAP_MS */
 /* How long the replica may think about which pages of a snapshot it wants: it reads its disk for that. */
 #define WALSENDER_WANT_MS 10000u
 
@@ -71,6 +72,7 @@ struct walsender_identity {
 	char node_id[WIRE_NAME_MAX];
 	char ack_address[WIRE_NAME_MAX];
 	char http_address[WIRE_NAME_MAX];
+	uint64_t lease_ms; /* exceeds a round trip, so a HELLO is given as long, within the bounds above */
 };
 
 struct walsender;

@@ -19,6 +19,10 @@
 #include "node/roles.h"
 #include "node/tokens.h"
 
+/* A master speaks 20 times a second. Its replica is starved after so long without a byte, and later says so. */
+#define STARVED_MS      1000u
+#define STARVED_TOLD_MS 3000u
+
 struct control {
 	struct node_env *env;
 	struct rpc_server *link;
@@ -44,6 +48,8 @@ static enum db_err carry_out(struct control *c, const struct wire_msg *request, 
 	switch (request->head.type) {
 	case WIRE_HEARTBEAT:
 		note_ask(c, &request->body.ask);
+		if (request->body.ask.blocked_lsn != 0)
+			roles_note_blocked(roles, (struct wal_pos){request->head.term, request->body.ask.blocked_lsn});
 		return DB_OK;
 	case WIRE_SET_TERM:
 		note_ask(c, &request->body.ask);
@@ -61,6 +67,20 @@ static enum db_err carry_out(struct control *c, const struct wire_msg *request, 
 	}
 }
 
+/* Bytes count, not messages: on a slow link one message may take long. */
+static void put_starved(struct control *c, struct wire_node_status *status)
+{
+	uint64_t idle_ms = link_pull_idle_ms(c->env->replication);
+	bool follows = status->ready || status->catch_up.by == WIRE_CATCH_UP_SNAPSHOT;
+
+	if (status->role != WIRE_ROLE_REPLICA)
+		return;
+	status->starved = follows ? idle_ms >= STARVED_MS : idle_ms > 0;
+	if (status->ready && idle_ms >= STARVED_TOLD_MS && status->lease_left_ms > 0 && status->reason[0] == '\0')
+		snprintf(status->reason, sizeof(status->reason),
+			 "the master's records do not arrive, though its clocks do" MTU_HINT);
+}
+
 static void fill_reply(struct control *c, enum db_err err, const struct errmsg *em)
 {
 	struct wire_node_status *status = &c->reply.body.status;
@@ -68,6 +88,7 @@ static void fill_reply(struct control *c, enum db_err err, const struct errmsg *
 
 	memset(head, 0, sizeof(*head));
 	roles_get_status(c->env->roles, status);
+	put_starved(c, status);
 	head->type = WIRE_NODE_STATUS;
 	head->term = status->promised_term;
 	memcpy(head->cluster_id, c->env->config.cluster_id, sizeof(head->cluster_id));
@@ -147,6 +168,8 @@ static void on_request(void *arg, const void *bytes, size_t len, struct buf *rep
 		answer_command_line(c, reply); /* it knows no cluster id, but could enter run/ */
 	else
 		answer_supervisor(c, bytes, len, reply);
+	if (reply->len > 0 && c->request.head.type == WIRE_HEARTBEAT) /* measured from this host */
+		roles_set_round_trip(c->env->roles, c->request.body.ask.round_trip_ms);
 	pthread_mutex_unlock(&c->mutex);
 }
 

@@ -85,12 +85,15 @@ static void on_master(void *arg, struct http_request *req)
 	struct query_error error = {.statement = -1};
 	struct buf body = {0};
 	struct roles_view view;
+	char why[WIRE_REASON_MAX];
 
 	roles_get_view(env->roles, &view);
 	if (view.role != WIRE_ROLE_MASTER)
 		query_error_set(&error, QUERY_NO_MASTER, "this node is a replica");
 	else if (!view.ready || roles_is_cut_off(env->roles))
 		query_error_set(&error, QUERY_NO_QUORUM, "%s", NO_MAJORITY);
+	else if (roles_is_stuck(env->roles, why))
+		query_error_set(&error, QUERY_NO_QUORUM, "this master cannot commit: %s", why);
 	if (error.code != QUERY_OK) {
 		http_reply_error(req, &error);
 		return;

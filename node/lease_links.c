@@ -26,6 +26,8 @@
 /* A silent replica is dialled anew after the patience, kept within these bounds. */
 #define REDIAL_US_MIN 500000u
 #define REDIAL_US_MAX 2000000u
+/* It also gets so many round trips: TCP, TLS, the link's greeting, a clock and its echo, and one to spare. */
+#define REDIAL_TRIPS 5u
 /* Every fourth attempt gets four times as long, in case the handshakes are merely slow. */
 #define LONG_ATTEMPT 4u
 
@@ -59,6 +61,7 @@ struct lease_links {
 	struct members members;
 	unsigned master; /* self: this node leads; MEMBERS_NOBODY: none is known */
 	struct lease lease;
+	uint64_t round_trip_us;
 	uint64_t next_clock_us;
 	bool awaited;     /* by a request */
 	uint64_t echo_us; /* replica: the clock to echo */
@@ -82,7 +85,15 @@ static uint64_t redial_span_us(const struct lease_links *l)
 {
 	uint64_t us = l->promise.patience_us;
 
-	return us < REDIAL_US_MIN ? REDIAL_US_MIN : us > REDIAL_US_MAX ? REDIAL_US_MAX : us;
+	us = us < REDIAL_US_MIN ? REDIAL_US_MIN : us > REDIAL_US_MAX ? REDIAL_US_MAX : us;
+	return us + REDIAL_TRIPS * l->round_trip_us;
+}
+
+void lease_links_set_round_trip(struct lease_links *l, uint64_t ms)
+{
+	pthread_mutex_lock(&l->mutex);
+	l->round_trip_us = ms * 1000;
+	pthread_mutex_unlock(&l->mutex);
 }
 
 /* ---- sending */
@@ -320,6 +331,8 @@ enum db_err lease_links_check_term(struct lease_links *l, uint64_t term, const s
 
 	pthread_mutex_lock(&l->mutex);
 	err = promise_check_term(&l->promise, term, ask, clock_boot_us(), em);
+	if (err == DB_OK && ask->hosts && leads(l) && term > l->promise.term)
+		forget_master(l);
 	pthread_mutex_unlock(&l->mutex);
 	return err;
 }

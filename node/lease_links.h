@@ -5,8 +5,9 @@
  * acknowledgements, so a closed port ends the lease. But they have connections and threads of their own, and take no
  * lock of the roles or the store, so a large record, a snapshot or a slow disk does not delay them.
  *
- * They also show when a lost host is back. The master dials a silent replica anew twice a second. When that succeeds,
- * both ends renew their other connections, on which TCP may have put off its next attempt for minutes.
+ * They also show when a lost host is back. The master dials a silent replica anew twice a second, or less often
+ * between distant hosts. When that succeeds, both ends renew their other connections, on which TCP may have put off its
+ * next attempt for minutes.
  *
  * Any thread. Its mutex is taken last.
  */
@@ -26,7 +27,10 @@ void lease_links_free(struct lease_links *l); /* NULL is fine */
 /* A CLOCK or an ECHO. True: this node is master, and the sender is the master of a newer term. */
 bool lease_links_on_message(struct lease_links *l, const struct wire_msg *msg);
 
-/* As promise_check_term(). */
+/* The round trip to the farthest host, by which a connection gets time for its handshakes. */
+void lease_links_set_round_trip(struct lease_links *l, uint64_t ms);
+
+/* As promise_check_term(). A master that may promise sends no more clocks: its disk may keep it from stepping down. */
 enum db_err lease_links_check_term(struct lease_links *l, uint64_t term, const struct wire_ask *ask, struct errmsg *em);
 /* The same, and on DB_OK no clock of another term is echoed any more. */
 enum db_err lease_links_take_term(struct lease_links *l, uint64_t term, const struct wire_ask *ask, struct errmsg *em);

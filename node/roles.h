@@ -21,6 +21,8 @@
 #include "gateway/role.h"
 #include "master/master.h"
 
+#define MTU_HINT ": check whether large packets are lost (MTU)"
+
 struct node_env;
 
 /* Starts as a replica. DB_STALE_TERM: its files hold less than --floor. */
@@ -60,6 +62,7 @@ enum db_err roles_settle(struct roles *r, struct errmsg *em);
 /* Several hosts. A node learns of them from --floor, a supervisor, the members or a clock, and wakes the main thread. */
 void roles_note_hosts(struct roles *r);
 bool roles_has_hosts(struct roles *r);
+void roles_set_round_trip(struct roles *r, uint64_t ms); /* as lease_links_set_round_trip() */
 /* Whether this node accepts at its host's endpoint: the master does, and replicas where no master is on their host. */
 bool roles_serves_endpoint(struct roles *r, const struct roles_view *view);
 /* In each turn of the main thread: tells federation the members' addresses, renews links to replicas that are back, ends a drain whose supervisor is gone. */
@@ -79,6 +82,11 @@ void roles_set_rebuilt(struct roles *r);
 
 /* As replication_cut_slow(); nothing on a replica. Any thread. */
 void roles_cut_slow(struct roles *r, uint64_t keep_lsn);
+
+/* A supervisor has seen that this record of the master does not get through. Any thread. */
+void roles_note_blocked(struct roles *r, struct wal_pos record);
+/* Why this master cannot commit, or is giving way to a fit node; false: neither. Any thread. */
+bool roles_is_stuck(struct roles *r, char why[WIRE_REASON_MAX]);
 
 /* Everything but addresses and pid; any thread. */
 void roles_get_status(struct roles *r, struct wire_node_status *out);

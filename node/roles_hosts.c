@@ -17,6 +17,11 @@ bool roles_has_hosts(struct roles *r)
 	return atomic_load(&r->hosts);
 }
 
+void roles_set_round_trip(struct roles *r, uint64_t ms)
+{
+	lease_links_set_round_trip(r->lease, ms);
+}
+
 void roles_lead(void *arg, const struct members *members)
 {
 	struct roles *r = arg;

@@ -9,6 +9,7 @@
 #include <stdatomic.h>
 
 #include "common/base/slotfile.h"
+#include "master/blockage.h"
 #include "node/env.h"
 #include "node/lease_links.h"
 #include "node/roles.h"
@@ -38,6 +39,7 @@ struct roles {
 	pthread_mutex_t news_mutex; /* guards everything below; taken last */
 	char master_id[WIRE_NAME_MAX], master_http[WIRE_NAME_MAX];
 	struct members tip_members; /* with several hosts: the newest in a replica's log */
+	struct blockage blockage;
 	uint64_t deposed_by_term;
 	char failure[ERRMSG_TEXT_MAX];
 	struct snapshot_target *snapshot; /* received whole, not taken yet */

@@ -100,13 +100,39 @@ static void put_replica_status(struct roles *r, struct wire_node_status *out)
 		snprintf(out->reason, sizeof(out->reason), "it receives a snapshot of the database");
 }
 
-/* Gathers the reasons why another node should be the master (supervisor/cluster/handover.c). */
-static const char *why_unfit(struct roles *r, const struct disk_report *disk, const struct wire_node_status *s)
+void roles_note_blocked(struct roles *r, struct wal_pos record)
+{
+	pthread_mutex_lock(&r->news_mutex);
+	blockage_note(&r->blockage, record, clock_mono_ms());
+	pthread_mutex_unlock(&r->news_mutex);
+}
+
+static bool is_blocked(struct roles *r, const struct wire_node_status *s)
+{
+	bool blocked;
+
+	pthread_mutex_lock(&r->news_mutex);
+	blocked = blockage_check(&r->blockage, s, clock_mono_ms());
+	pthread_mutex_unlock(&r->news_mutex);
+	return blocked;
+}
+
+static bool disk_hangs(const struct roles *r, const struct wire_node_status *s)
 {
 	uint64_t stall_ms = r->env->config.heartbeat.stall_ms;
 
-	if (s->disk_busy_ms >= stall_ms && s->disk_age_ms >= stall_ms)
+	return s->disk_busy_ms >= stall_ms && s->disk_age_ms >= stall_ms;
+}
+
+/* Gathers the reasons why another node should be the master (supervisor/cluster/handover.c). */
+static const char *why_unfit(struct roles *r, const struct disk_report *disk, const struct wire_node_status *s)
+{
+	if (disk_hangs(r, s))
 		return "its disk hangs";
+	if (is_blocked(r, s))
+		return s->role == WIRE_ROLE_MASTER
+			   ? "its records do not arrive at the replicas, though clocks and heartbeats do" MTU_HINT
+			   : "as master its records did not arrive, though clocks and heartbeats did" MTU_HINT;
 	if (disk->low_space || disk->full)
 		return "its disk has no room for the log";
 	return "";
@@ -178,6 +204,15 @@ void roles_get_status(struct roles *r, struct wire_node_status *out)
 	put_hosts(r, out);
 	put_health(r, out);
 	pthread_rwlock_unlock(&r->lock);
+}
+
+bool roles_is_stuck(struct roles *r, char why[WIRE_REASON_MAX])
+{
+	struct wire_node_status s;
+
+	roles_get_status(r, &s);
+	memcpy(why, s.unfit, WIRE_REASON_MAX);
+	return s.role == WIRE_ROLE_MASTER && why[0] != '\0' && (s.draining || disk_hangs(r, &s) || is_blocked(r, &s));
 }
 
 size_t roles_get_peers(struct roles *r, struct replication_peer *out, size_t max)

@@ -195,6 +195,8 @@ void status_put_json(struct buf *out, const struct node_env *env)
 	if (node.disk_free_bytes != UINT64_MAX)
 		put_number(out, "disk_free_bytes", node.disk_free_bytes);
 	buf_printf(out, ",\"low_space\":%s", node.low_space ? "true" : "false");
+	if (node.unfit[0] != '\0')
+		put_text(out, "unfit", node.unfit);
 	put_text(out, "db_checksum", checksum);
 	put_number(out, "db_size_bytes", (uint64_t)store.db_size_pages * WAL_PAGE_SIZE);
 	put_number(out, "wal_size_bytes", store.wal_bytes);

@@ -112,6 +112,8 @@ enum db_err link_pull_also(struct link_pull *p, const char *url, struct errmsg *
  * connections. From then on it may bring only urgent messages. The thread is started for the first such connection. */
 typedef bool (*link_urgent_fn)(const void *bytes, size_t len);
 void link_pull_add_lane(struct link_pull *p, link_urgent_fn is_urgent);
+/* How long ago bytes last came or a message was handled, urgent ones aside; 0 only while one is handled. Any thread. */
+uint64_t link_pull_idle_ms(struct link_pull *p);
 uint16_t link_pull_port(const struct link_pull *p); /* the TCP port bound: of interest after asking for port 0 */
 void link_pull_free(struct link_pull *p);           /* NULL is fine */
 

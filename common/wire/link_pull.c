@@ -62,6 +62,7 @@ struct link_pull {
 	int epoll_fd, wake_fd;
 	pthread_t thread;
 	atomic_bool closing;
+	_Atomic uint64_t active_ms; /* when bytes last came; UINT64_MAX: they are being handled */
 	uint64_t rest_ms;         /* the thread's: until then the doors are not looked at; 0: they are */
 	bool logged;              /* the thread's: that nobody can be let in */
 	atomic_size_t door_count; /* the thread looks after so many */
@@ -144,10 +145,12 @@ static void hear(struct link_pull *p, struct pull_peer *peer)
 		errno = ENOMEM;
 	if (got > 0) {
 		pipeline_in_came(&peer->in, (size_t)got);
+		atomic_store_explicit(&p->active_ms, UINT64_MAX, memory_order_relaxed);
 		if (!take_messages(p, peer))
 			dismiss(peer);
 		else if (peer->urgent && p->door_count > 0)
 			move_to_lane(p, peer);
+		atomic_store_explicit(&p->active_ms, clock_mono_ms(), memory_order_relaxed);
 	} else if (got == 0 || (errno != EAGAIN && errno != EINTR)) {
 		dismiss(peer);
 	}
@@ -367,6 +370,7 @@ static enum db_err pull_create(struct link_pull **out, const char *url, link_mes
 	p->on_message = on_message;
 	p->arg = arg;
 	atomic_init(&p->closing, false);
+	atomic_init(&p->active_ms, clock_mono_ms());
 	err = pull_open(p, em);
 	if (err == DB_OK && url != NULL)
 		err = link_pull_also(p, url, em);
@@ -392,6 +396,13 @@ enum db_err link_pull_create(struct link_pull **out, const char *url, link_messa
 void link_pull_add_lane(struct link_pull *p, link_urgent_fn is_urgent)
 {
 	atomic_store(&p->is_urgent, is_urgent);
+}
+
+uint64_t link_pull_idle_ms(struct link_pull *p)
+{
+	uint64_t active_ms = atomic_load(&p->active_ms);
+
+	return active_ms == UINT64_MAX ? 0 : clock_mono_ms() - active_ms + 1;
 }
 
 uint16_t link_pull_port(const struct link_pull *p)

@@ -43,6 +43,8 @@ enum db_err tunnel_dial(struct tunnel_gate **out, struct tunnels *t, const char 
 void tunnel_close(struct tunnel_gate *g);
 /* Of a gate of tunnel_dial(): why its last connection failed, while none has worked since; "": none has failed. */
 void tunnel_get_failure(struct tunnel_gate *g, char *out, size_t size);
+/* Of a gate of tunnel_dial(): whether the peer has accepted the TCP connection of one of its tunnels. */
+bool tunnel_is_connected(struct tunnel_gate *g);
 /* The TCP port of tunnel_listen(): of interest after asking for port 0. */
 uint16_t tunnel_port(const struct tunnel_gate *g);
 

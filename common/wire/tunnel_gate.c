@@ -110,6 +110,18 @@ void tunnel_get_failure(struct tunnel_gate *g, char *out, size_t size)
 	tunnels_leave(g->hub);
 }
 
+bool tunnel_is_connected(struct tunnel_gate *g)
+{
+	const struct tunnel *t;
+	bool connected = false;
+
+	tunnels_enter(g->hub);
+	LIST_FOREACH(t, &g->hub->tunnels, entry)
+		connected = connected || (t->gate == g && (t->state == TUNNEL_HANDSHAKE || t->state == TUNNEL_OPEN));
+	tunnels_leave(g->hub);
+	return connected;
+}
+
 uint16_t tunnel_port(const struct tunnel_gate *g)
 {
 	return g->port;

@@ -306,6 +306,7 @@ static void settle(struct cluster *c, uint64_t now_ms)
 	} else {
 		gathering_progress(c, now_ms);
 	}
+	handover_progress(c, now_ms);
 	election_progress(c, now_ms);
 	switchover_progress(c, now_ms);
 	if (c->hands_over && c->switchover.stage == SWITCHOVER_NONE) {

@@ -232,6 +232,7 @@ struct cluster_node_view {
 	const char *state; /* "starting", "up", "catching-up", "hung", "down", "diverged", "away"; static */
 	const char *role;  /* "master", "replica"; static */
 	uint64_t heard_ms; /* time of the last answer, when answered */
+	uint64_t round_trip_ms; /* from this host; UINT64_MAX: it is local, or has not answered often enough */
 	uint64_t restarts;
 	struct wire_node_status status; /* its last answer */
 	char reason[CLUSTER_TEXT_MAX];  /* why state is what it is; may be empty */

@@ -4,12 +4,17 @@
  * cluster.c: a step. member.c: starts and ends of processes. request.c: what they are asked, and their answers.
  * quorum.c: counting votes. health.c: which are alive. election.c: terms, promises, promotion. switchover.c: the
  * planned handover. change.c: adding and removing members. stop.c: the end. cluster_view.c: what others may see.
+ * handover.c: replacing an unfit master. distance.c: round trips to other hosts.
  * With several hosts: hosts.c learns the members from the log; watch.c follows masters and decides when to elect.
  */
 #ifndef GRIZZLY_SUPERVISOR_CLUSTER_CLUSTER_INTERNAL_H
 #define GRIZZLY_SUPERVISOR_CLUSTER_CLUSTER_INTERNAL_H
 
 #include "supervisor/cluster/cluster.h"
+
+#define DISTANCE_SAMPLES 5u
+/* Round trips from a promotion to the first commit: TCP, TLS and the link's greeting each way, HELLO, a record. */
+#define DISTANCE_FIRST_COMMIT 8u
 
 enum member_phase {
 	MEMBER_DOWN,     /* no process; restart_ms says when there will be */
@@ -55,6 +60,9 @@ struct member {
 	uint64_t status_ms;    /* when the request was sent that status answers */
 	uint64_t master_term;  /* with hosts: it was the master of this term in its last answer; 0: it was none */
 	uint64_t next_send_ms; /* when none is under way */
+	uint64_t last_trip_ms; /* of another host: how long its last answer took, */
+	uint64_t trips_ms[DISTANCE_SAMPLES]; /* and the last few */
+	uint64_t trip_count;
 	struct wire_node_status status; /* last answer of this process; all zero before */
 	char reason[CLUSTER_TEXT_MAX];  /* of phase */
 	char ended[CLUSTER_TEXT_MAX];   /* how its last process ended */
@@ -78,12 +86,21 @@ enum switchover_cause {
 	SWITCHOVER_FOR_OPERATOR, /* answered by CLUSTER_SWITCHOVER_DONE */
 	SWITCHOVER_FOR_REMOVAL,  /* of the master */
 	SWITCHOVER_FOR_STOP,     /* of the master's host: the target must be on another one */
+	SWITCHOVER_FOR_UNFIT,    /* the master is unfit: the target must be fit */
 };
 
 enum watch_stage {
 	WATCH_CONTENT, /* no election is needed, or none could succeed */
 	WATCH_WAITS,   /* a majority has no master; the supervisors before us have their turn */
 	WATCH_ASKS,    /* our turn: the nodes are asked once more */
+};
+
+struct handover {
+	uint64_t term;        /* of the master that the rest is about */
+	uint64_t next_lsn;    /* the first record that it has not committed */
+	uint64_t progress_ms; /* when that record was last not held up */
+	bool blocked;         /* that was too long ago */
+	uint64_t content_ms;  /* when there was last no reason or no way to replace the master */
 };
 
 struct cluster {
@@ -134,6 +151,7 @@ struct cluster {
 		struct wal_pos goal; /* the master's last record, once drained */
 		uint64_t deadline_ms;
 	} switchover;
+	struct handover handover;
 	struct {
 		bool asked;                /* an operator waits for CLUSTER_CHANGE_DONE */
 		unsigned node;             /* the node that it is about, when asked */
@@ -245,6 +263,16 @@ void health_on_progress(struct cluster *c, const struct cluster_event *ev, uint6
 void health_progress(struct cluster *c, uint64_t now_ms); /* samples silent processes, kills hung ones */
 uint64_t health_wake_ms(const struct cluster *c, unsigned n, uint64_t now_ms);
 
+/* distance.c */
+void distance_on_reply(struct member *m, uint64_t now_ms);
+uint64_t distance_to(const struct member *m); /* its round trip in ms; UINT64_MAX: on this host, or not known yet */
+uint64_t distance_of(const struct cluster *c, unsigned round_trips); /* ms for so many to the farthest member */
+
+/* handover.c */
+bool member_fit(const struct cluster *c, const struct member *m); /* usable, and nothing speaks against it as master */
+void handover_progress(struct cluster *c, uint64_t now_ms);
+uint64_t handover_blocked_lsn(const struct cluster *c, unsigned n); /* wire_ask.blocked_lsn for n */
+
 /* election.c */
 void election_start(struct cluster *c, enum election_cause cause, uint64_t now_ms, const char *why);
 void election_hold(struct cluster *c, uint64_t delay_ms, uint64_t now_ms);
@@ -319,6 +347,8 @@ bool watch_is_free(const struct cluster *c, const struct member *m);       /* by
 void watch_look_for_master(struct cluster *c, uint64_t now_ms);            /* enters PHASE_GATHERING */
 void watch_on_status(struct cluster *c, unsigned n, uint64_t now_ms);
 uint64_t watch_poll_ms(const struct cluster *c, const struct member *m, uint64_t now_ms);
+unsigned watch_rank(const struct cluster *c, uint64_t now_ms);         /* how many supervisors may elect before us */
+void watch_elect(struct cluster *c, const char *why, uint64_t now_ms); /* why: c->master is given up, if there is one */
 void watch_progress(struct cluster *c, uint64_t now_ms);
 uint64_t watch_wake_ms(const struct cluster *c, uint64_t now_ms);
 

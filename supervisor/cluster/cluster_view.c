@@ -70,6 +70,7 @@ void cluster_node_view(const struct cluster *c, unsigned n, uint64_t now_ms, str
 	is_master = out->running && (out->answered ? m->status.role == WIRE_ROLE_MASTER : n == c->master);
 	out->role = is_master ? "master" : "replica";
 	out->heard_ms = m->silent_since_ms;
+	out->round_trip_ms = distance_to(m);
 	out->restarts = m->restarts;
 	out->status = m->status;
 	out->keeps_up = out->running && member_usable(m) && strcmp(out->state, "hung") != 0 && member_keeps_up(m);

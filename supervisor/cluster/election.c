@@ -16,7 +16,7 @@
 #include "common/base/planted.h"
 #include "supervisor/cluster/cluster_internal.h"
 
-#define PREFERRED_WINDOW_MS 1000u /* how long an election waits for the target of a switchover */
+#define PREFERRED_WINDOW_MS 1000u /* how long an election waits for the target of a switchover, or for a fit node */
 #define REFUSED_RETRY_MS    200u  /* after a promotion that was refused or never answered */
 #define PERSIST_RETRY_MS    200u
 #define BURST_MS            1000u
@@ -375,8 +375,8 @@ void gathering_progress(struct cluster *c, uint64_t now_ms)
 
 /* ---- the decision */
 
-/* Is a the better successor? At equal positions the target of a switchover is, then a node that did not just fail, then
- * the lower number. */
+/* Is a the better successor? At equal positions the target of a switchover is, then a fit node, then one that did not
+ * just fail, then the lower number. */
 static bool better(const struct cluster *c, unsigned a, unsigned b)
 {
 	int cmp = wal_pos_cmp(c->members[a].promised_pos, c->members[b].promised_pos);
@@ -385,6 +385,8 @@ static bool better(const struct cluster *c, unsigned a, unsigned b)
 		return cmp > 0;
 	if (a == c->preferred || b == c->preferred)
 		return a == c->preferred;
+	if (member_fit(c, &c->members[a]) != member_fit(c, &c->members[b]))
+		return member_fit(c, &c->members[a]);
 	if (a == c->last_failed || b == c->last_failed)
 		return b == c->last_failed;
 	return a < b;
@@ -452,10 +454,18 @@ static unsigned best_winner(const struct cluster *c, uint32_t among)
 	return best;
 }
 
+/* A fit node wins even against a longer log, if it has its promises without that one. With async the records that it
+ * lacks may have been acknowledged, so there only the position counts. */
 static unsigned find_winner(const struct cluster *c)
 {
-	unsigned best = best_winner(c, ~last_resorts(c));
+	uint32_t fit = 0;
+	unsigned best, n;
 
+	for (n = 0; n < c->count; n++)
+		fit |= (uint32_t)(c->opt.async || n == c->preferred || member_fit(c, &c->members[n])) << n;
+	best = best_winner(c, fit & ~last_resorts(c));
+	if (best == CLUSTER_NOBODY)
+		best = best_winner(c, ~last_resorts(c));
 	return best != CLUSTER_NOBODY ? best : best_winner(c, last_resorts(c));
 }
 
@@ -525,11 +535,17 @@ static void say_what_is_missing(struct cluster *c, uint32_t promises, uint64_t n
 	cluster_set_reason(c, "%s", text);
 }
 
-/* Could the election decide, but should wait for n? */
-static bool waits_for(const struct cluster *c, unsigned n, uint64_t now_ms)
+static uint64_t long_window_ms(const struct cluster *c)
+{
+	return PREFERRED_WINDOW_MS + distance_of(c, 2);
+}
+
+/* The election could decide for candidate: should it wait for n? */
+static bool waits_for(const struct cluster *c, unsigned candidate, unsigned n, uint64_t now_ms)
 {
 	const struct member *m = &c->members[n];
-	uint64_t window_ms = n == c->preferred ? PREFERRED_WINDOW_MS : c->window_ms;
+	bool needed = n == c->preferred || !member_fit(c, &c->members[candidate]);
+	uint64_t window_ms = needed ? long_window_ms(c) : c->window_ms;
 
 	return m->wait && member_runs(m) && !m->promised && !m->refused && !member_silent(c, m, now_ms) &&
 	       now_ms - c->phase_ms < window_ms;
@@ -556,6 +572,10 @@ static const char *why_it_wins(const struct cluster *c, unsigned winner)
 {
 	unsigned n;
 
+	for (n = 0; n < c->count; n++)
+		if (winner != c->preferred && c->members[n].promised && member_usable(&c->members[n]) &&
+		    !member_fit(c, &c->members[n]) && member_fit(c, &c->members[winner]))
+			return "its position, the highest of the fit nodes";
 	for (n = 0; n < c->count; n++)
 		if (n != winner && member_votes(c, n) && c->members[n].promised && member_usable(&c->members[n]) &&
 		    wal_pos_cmp(c->members[n].promised_pos, c->members[winner].promised_pos) == 0)
@@ -622,7 +642,7 @@ void election_progress(struct cluster *c, uint64_t now_ms)
 		}
 	}
 	for (n = 0; n < c->count; n++)
-		if (waits_for(c, n, now_ms))
+		if (waits_for(c, candidate, n, now_ms))
 			return;
 	promote(c, candidate, (unsigned)__builtin_popcount(promises_for(c, candidate)), now_ms);
 }
@@ -639,6 +659,6 @@ uint64_t election_wake_ms(const struct cluster *c, uint64_t now_ms)
 		return c->retry_ms;
 	if (now_ms < window_end_ms)
 		return window_end_ms;
-	window_end_ms = c->phase_ms + PREFERRED_WINDOW_MS;
-	return c->preferred != CLUSTER_NOBODY && now_ms < window_end_ms ? window_end_ms : UINT64_MAX;
+	window_end_ms = c->phase_ms + long_window_ms(c);
+	return now_ms < window_end_ms ? window_end_ms : UINT64_MAX;
 }

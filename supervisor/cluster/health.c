@@ -42,11 +42,18 @@ static uint64_t budget_ms(const struct cluster *c)
 	return c->opt.interval_ms * (c->opt.misses < 2 ? 2 : c->opt.misses);
 }
 
+/* An answer of another host is later by its round trip, and by a second one if the request was superseded. */
+static uint64_t answer_budget_ms(const struct cluster *c, const struct member *m)
+{
+	return budget_ms(c) + 2 * m->last_trip_ms;
+}
+
 uint64_t member_hung_after_ms(const struct cluster *c, const struct member *m)
 {
+	uint64_t ms = answer_budget_ms(c, m);
 	bool slow = (m->seq != 0 && m->asked != WIRE_HEARTBEAT) || (c->phase == PHASE_GATHERING && m->local);
 
-	return slow && budget_ms(c) < CLUSTER_COMMAND_GRACE_MS ? CLUSTER_COMMAND_GRACE_MS : budget_ms(c);
+	return slow && ms < CLUSTER_COMMAND_GRACE_MS ? CLUSTER_COMMAND_GRACE_MS : ms;
 }
 
 /* The silence after which it counts as hung, given what is known of its process now. */
@@ -56,7 +63,7 @@ static uint64_t silent_after_ms(const struct cluster *c, const struct member *m)
 	uint64_t patience_ms = budget_ms(c) * CLUSTER_PATIENCE;
 
 	if (!m->local)
-		return budget_ms(c);
+		return answer_budget_ms(c, m);
 	return m->stuck || hung_ms > patience_ms ? hung_ms : patience_ms;
 }
 

@@ -112,6 +112,7 @@ void request_on_reply(struct cluster *c, const struct cluster_event *ev, uint64_
 	m->vetted = true;
 	m->answered_ms = now_ms;
 	member_heard(m, now_ms);
+	distance_on_reply(m, now_ms);
 	health_on_status(c, m, now_ms);
 	m->next_send_ms = now_ms + poll_ms(c, n, now_ms);
 	if (m->phase == MEMBER_STARTING) {
@@ -222,8 +223,8 @@ static void send_request(struct cluster *c, unsigned n, uint64_t now_ms)
 	a->u.send.seq = m->seq;
 	a->u.send.timeout_ms = answer_timeout_ms(c, m, now_ms);
 	if (c->hosts)
-		a->u.send.ask =
-		    (struct wire_ask){.hosts = true, .released_term = c->released_term, .failovers = c->failovers};
+		a->u.send.ask = (struct wire_ask){true, c->released_term, c->failovers, 0, distance_of(c, 1)};
+	a->u.send.ask.blocked_lsn = handover_blocked_lsn(c, n);
 	if (m->asked == WIRE_DRAIN)
 		c->switchover.drained_term = c->term;
 	if (m->asked == WIRE_PROMOTE || m->asked == WIRE_MEMBERS)

@@ -25,6 +25,8 @@ static void tell(struct cluster *c, bool ok, const char *text)
 {
 	struct cluster_action *a;
 
+	if (c->switchover.cause == SWITCHOVER_FOR_UNFIT)
+		return; /* handover.c tries again */
 	if (c->switchover.cause != SWITCHOVER_FOR_OPERATOR) {
 		change_on_switchover(c, ok, text);
 		return;
@@ -65,7 +67,8 @@ static bool is_candidate(const struct cluster *c, unsigned n)
 {
 	return n != c->master && c->membership.entries[n].state == MEMBERS_VOTER &&
 	       (c->switchover.target == CLUSTER_NOBODY || n == c->switchover.target) &&
-	       !(c->switchover.cause == SWITCHOVER_FOR_STOP && c->members[n].local);
+	       !(c->switchover.cause == SWITCHOVER_FOR_STOP && c->members[n].local) &&
+	       !(c->switchover.cause == SWITCHOVER_FOR_UNFIT && !member_fit(c, &c->members[n]));
 }
 
 static bool can_take_over(const struct cluster *c, unsigned n, uint64_t now_ms)
@@ -75,6 +78,13 @@ static bool can_take_over(const struct cluster *c, unsigned n, uint64_t now_ms)
 	return is_candidate(c, n) && member_usable(m) && member_keeps_up(m) && !member_silent(c, m, now_ms);
 }
 
+static bool is_better_target(const struct cluster *c, const struct member *a, const struct member *b)
+{
+	if (member_fit(c, a) != member_fit(c, b))
+		return member_fit(c, a);
+	return wal_pos_cmp(a->status.last, b->status.last) > 0;
+}
+
 static unsigned best_target(const struct cluster *c, uint64_t now_ms)
 {
 	unsigned best = CLUSTER_NOBODY;
@@ -82,8 +92,7 @@ static unsigned best_target(const struct cluster *c, uint64_t now_ms)
 
 	for (n = 0; n < c->count; n++)
 		if (can_take_over(c, n, now_ms) &&
-		    (best == CLUSTER_NOBODY ||
-		     wal_pos_cmp(c->members[n].status.last, c->members[best].status.last) > 0))
+		    (best == CLUSTER_NOBODY || is_better_target(c, &c->members[n], &c->members[best])))
 			best = n;
 	return best;
 }
@@ -123,10 +132,12 @@ static void refuse(struct cluster *c)
 
 static void begin_drain(struct cluster *c, unsigned target, uint64_t now_ms)
 {
+	const char *unfit = c->members[c->master].status.unfit;
+
 	cluster_log(c, LOG_LEVEL_INFO, "switchover " NODE_NAME_FMT "->" NODE_NAME_FMT " begins", NODE_NAME(c->master),
 		    NODE_NAME(target));
-	cluster_note(c, TIMELINE_SWITCHOVER_BEGIN, target, "from " NODE_NAME_FMT " to " NODE_NAME_FMT,
-		     NODE_NAME(c->master), NODE_NAME(target));
+	cluster_note(c, TIMELINE_SWITCHOVER_BEGIN, target, "from " NODE_NAME_FMT " to " NODE_NAME_FMT "%s%.180s",
+		     NODE_NAME(c->master), NODE_NAME(target), unfit[0] == '\0' ? "" : ": ", unfit);
 	c->switchover.stage = SWITCHOVER_DRAIN;
 	c->switchover.begun_ms = now_ms;
 	c->switchover.target = target;
@@ -226,7 +237,7 @@ static void catch_up_progress(struct cluster *c, uint64_t now_ms)
 	if (wal_pos_cmp(target->status.last, c->switchover.goal) != 0)
 		return;
 	c->switchover.stage = SWITCHOVER_ELECT;
-	c->switchover.deadline_ms = now_ms + CLUSTER_SWITCHOVER_MS;
+	c->switchover.deadline_ms = now_ms + CLUSTER_SWITCHOVER_MS + distance_of(c, DISTANCE_FIRST_COMMIT);
 	c->preferred = c->switchover.target;
 	c->last_failed = CLUSTER_NOBODY;
 	c->lost_ms = now_ms;

@@ -23,6 +23,11 @@
 #define FRESH_LEASES  4u    /* how long a new master that answers may take to reach its replicas */
 #define FAST_POLLS_MS 1000u /* after the loss of a master */
 
+/* Round trips that are added to those times (distance.c). */
+#define RANK_TRIPS     2u /* the supervisor before us asks once more, then its SET_TERM arrives */
+#define ELECTION_TRIPS 6u /* the master's promise, the replicas', PROMOTE, and until the others have seen it */
+#define LEASE_TRIPS    3u /* from a master's first commit until the others see its lease */
+
 /* ---- terms */
 
 unsigned watch_own_node(const struct cluster *c)
@@ -53,7 +58,7 @@ void watch_on_election(struct cluster *c, uint64_t term, uint64_t now_ms)
 {
 	c->watch.unheard = 0;
 	c->watch.election_term = term;
-	c->watch.election_ms = now_ms + (c->opt.lease_ms << c->watch.doublings);
+	c->watch.election_ms = now_ms + (c->opt.lease_ms << c->watch.doublings) + distance_of(c, ELECTION_TRIPS);
 	c->watch.doublings += c->watch.doublings < DOUBLINGS_MAX;
 	c->watch.stage = WATCH_CONTENT;
 }
@@ -100,6 +105,8 @@ static bool should_follow(const struct cluster *c, uint64_t term)
 static void on_master(struct cluster *c, unsigned n, uint64_t now_ms)
 {
 	const struct wire_node_status *s = &c->members[n].status;
+	uint64_t fresh_ms = (FRESH_LEASES - 1) * c->opt.lease_ms + distance_of(c, DISTANCE_FIRST_COMMIT);
+	uint64_t hold_ms = now_ms + c->opt.lease_ms + distance_of(c, LEASE_TRIPS);
 
 	if (should_follow(c, s->promised_term)) {
 		if (s->promised_term == c->watch.master_term)
@@ -115,9 +122,9 @@ static void on_master(struct cluster *c, unsigned n, uint64_t now_ms)
 	if (n != c->master)
 		return;
 	/* It may still connect and shake hands with its replicas, and a successor would take as long. */
-	if (c->phase == PHASE_PROMOTING && !s->ready && now_ms - c->phase_ms < (FRESH_LEASES - 1) * c->opt.lease_ms &&
-	    c->watch.election_ms < now_ms + c->opt.lease_ms)
-		c->watch.election_ms = now_ms + c->opt.lease_ms;
+	if (c->phase == PHASE_PROMOTING && !s->ready && now_ms - c->phase_ms < fresh_ms &&
+	    c->watch.election_ms < hold_ms)
+		c->watch.election_ms = hold_ms;
 	if (!s->ready || s->lease_left_ms == 0)
 		return;
 	c->watch.doublings = 0;
@@ -211,9 +218,9 @@ static bool master_has_lease(const struct cluster *c, uint64_t now_ms)
 	return m != NULL && m->status.role == WIRE_ROLE_MASTER && now_ms - m->status_ms < m->status.lease_left_ms;
 }
 
-/* How many supervisors may elect before us. The first is the one that saw the master end. Then come those of the
- * voters that are left, by their numbers. */
-static unsigned rank(const struct cluster *c, uint64_t now_ms)
+/* The first supervisor is the one that saw the master end. Then come those of the voters that are left, by their
+ * numbers. */
+unsigned watch_rank(const struct cluster *c, uint64_t now_ms)
 {
 	unsigned lost = c->master != CLUSTER_NOBODY ? c->master : c->last_failed;
 	bool ended = c->released_term > 0 && c->released_term >= c->watch.promised_term;
@@ -240,13 +247,13 @@ static uint64_t held_until_ms(const struct cluster *c)
 	return decided || c->retry_ms > c->watch.election_ms ? c->retry_ms : c->watch.election_ms;
 }
 
-static void elect(struct cluster *c, uint64_t now_ms)
+void watch_elect(struct cluster *c, const char *why, uint64_t now_ms)
 {
 	uint32_t unheard = 0;
 
 	if (c->master != CLUSTER_NOBODY) {
 		unheard = members_on_host(&c->membership, cluster_entry(c, c->master)->host);
-		election_master_lost(c, now_ms, "a majority has not heard it for as long as its lease lasts");
+		election_master_lost(c, now_ms, why);
 	}
 	if (c->outage.open && !c->outage.counted) {
 		c->failovers++;
@@ -264,14 +271,14 @@ static void suspect(struct cluster *c, uint64_t now_ms)
 	}
 	if (c->watch.stage == WATCH_CONTENT) {
 		c->watch.stage = WATCH_WAITS;
-		c->watch.turn_ms = now_ms + RANK_MS * rank(c, now_ms);
+		c->watch.turn_ms = now_ms + (RANK_MS + distance_of(c, RANK_TRIPS)) * watch_rank(c, now_ms);
 	}
 	if (c->watch.stage == WATCH_WAITS && now_ms >= c->watch.turn_ms) {
 		c->watch.stage = WATCH_ASKS; /* another supervisor may have elected since the last answers */
 		request_heartbeats_now(c, now_ms);
 	}
 	if (c->watch.stage == WATCH_ASKS && majority_is_free(c, c->watch.turn_ms, now_ms))
-		elect(c, now_ms);
+		watch_elect(c, "a majority has not heard it for as long as its lease lasts", now_ms);
 }
 
 /* A node that promised a term which got no master cannot follow the master that serves. Returns such a node if enough
@@ -304,7 +311,7 @@ static void rescue_stranded(struct cluster *c, uint64_t now_ms)
 	/* The supervisor beside the master does this. The others step in if it is away. */
 	if (c->watch.stranded_ms == UINT64_MAX)
 		c->watch.stranded_ms =
-		    now_ms + c->opt.lease_ms * (c->members[c->master].local ? 1 : 3 + rank(c, now_ms));
+		    now_ms + c->opt.lease_ms * (c->members[c->master].local ? 1 : 3 + watch_rank(c, now_ms));
 	if (now_ms < c->watch.stranded_ms || now_ms < held_until_ms(c))
 		return;
 	snprintf(why, sizeof(why), NODE_NAME_FMT " promised term %" PRIu64 ", which got no master", NODE_NAME(n),

@@ -124,12 +124,26 @@ static void put_change(struct buf *b, const struct json *json)
 		buf_printf(b, "members: %s\n", change);
 }
 
+static void put_round_trips(struct buf *b, const struct json *json)
+{
+	const struct json *host;
+	size_t start = b->len;
+
+	for (host = json_first(json_get(json, "hosts")); host != NULL; host = json_next(host))
+		if (json_type_of(json_get(host, "round_trip_ms")) == JSON_INTEGER)
+			buf_printf(b, "%s%" PRId64 " ms to %s", b->len == start ? "round trips: " : ", ",
+				   json_get_int(host, "round_trip_ms"), string_of(host, "host", "-"));
+	if (b->len > start)
+		buf_puts(b, "\n");
+}
+
 static void put_warnings(struct buf *b, const struct json *json)
 {
 	const struct json *warning;
 
 	if (json_count(json_get(json, "hosts")) > 1)
 		buf_printf(b, "as seen from host %s\n", string_of(json, "host", "-"));
+	put_round_trips(b, json);
 	for (warning = json_first(json_get(json, "warnings")); warning != NULL; warning = json_next(warning))
 		buf_printf(b, "%s\n", json_as_string(warning));
 }
@@ -246,10 +260,12 @@ enum db_err status_text_put(struct buf *b, const char *text, size_t len, struct 
 	put_versions(b, json);
 	put_refused(b, json);
 	for (node = json_first(nodes); node != NULL; node = json_next(node)) {
-		const char *why = string_of(node, "reason", NULL);
+		const char *why = string_of(node, "reason", NULL), *unfit = string_of(node, "unfit", NULL);
 
 		if (why != NULL)
 			buf_printf(b, "%s: %s\n", string_of(node, "id", "-"), why);
+		if (unfit != NULL)
+			buf_printf(b, "%s: unfit to be master: %s\n", string_of(node, "id", "-"), unfit);
 		put_catch_up(b, node);
 		put_salvage(b, node);
 	}

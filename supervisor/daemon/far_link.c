@@ -3,6 +3,10 @@
 
 #include <stdio.h>
 
+#include "common/base/clock.h"
+
+#define HANDSHAKES_MS 5000u
+
 enum db_err far_net_tunnels(struct far_net *net, struct tunnels **out, struct errmsg *em)
 {
 	enum db_err err = DB_OK;
@@ -52,12 +56,27 @@ enum db_err far_link_open(struct far_link *l, struct far_net *net, const char *a
 
 	if (l->req != NULL)
 		return DB_OK;
+	l->new_until_ms = clock_mono_ms() + HANDSHAKES_MS;
 	err = find_url(url, l, net, address, em);
 	if (err == DB_OK)
 		err = rpc_client_create(&l->req, net->base, url, em);
 	if (err != DB_OK)
 		far_link_close(l);
 	return err;
+}
+
+static bool shakes_hands(const struct far_link *l)
+{
+	return clock_mono_ms() < l->new_until_ms &&
+	       (l->gate != NULL ? tunnel_is_connected(l->gate) : rpc_client_is_connected(l->req));
+}
+
+void far_link_on_result(struct far_link *l, enum db_err err)
+{
+	if (err == DB_OK)
+		l->new_until_ms = 0;
+	else if (!shakes_hands(l))
+		far_link_close(l);
 }
 
 void far_link_close(struct far_link *l)

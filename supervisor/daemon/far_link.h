@@ -2,7 +2,8 @@
  * far_link.h - requests to a control port of another host, inside TLS if the configuration has it.
  *
  * A host that is cut off or has lost its power closes no connection, and TCP then retries ever more seldom. So the
- * owner closes the link when a request has timed out, and the next request gets a new connection. Loop thread.
+ * link is closed when a request has timed out, and the next request gets a new connection. Only a new connection that
+ * the host has accepted stays for a while: between regions its handshakes may outlast a request. Loop thread.
  */
 #ifndef GRIZZLY_SUPERVISOR_DAEMON_FAR_LINK_H
 #define GRIZZLY_SUPERVISOR_DAEMON_FAR_LINK_H
@@ -30,11 +31,14 @@ struct far_link {
 	struct rpc_client *req;   /* NULL: closed */
 	struct tunnel_gate *gate; /* NULL: no TLS */
 	const char *name;         /* NULL, or a word that tells several links to one address apart; borrowed */
+	uint64_t new_until_ms;    /* a time-out before then may be due to the handshakes; 0: an answer has come */
 };
 
 /* Makes l->req lead to address ("host:port"), unless it is open. Does not wait for the connection. */
 enum db_err far_link_open(struct far_link *l, struct far_net *net, const char *address, struct errmsg *em);
-/* After a time-out, and at the end. Requests under way end with DB_CLOSED. */
+/* A request has ended with err. May close the link. */
+void far_link_on_result(struct far_link *l, enum db_err err);
+/* Requests under way end with DB_CLOSED. */
 void far_link_close(struct far_link *l);
 
 #endif

@@ -170,8 +170,7 @@ static void on_reply_kept(evutil_socket_t fd, short what, void *arg)
 
 	(void)what;
 	wake_clear(fd);
-	if (err != DB_OK)
-		far_link_close(&l->far);
+	far_link_on_result(&l->far, err);
 	if (err == DB_OK && wire_decode(&msg, l->reply.data, l->reply.len, NULL, NULL) == DB_OK &&
 	    msg.head.type == WIRE_CLI_REPLY)
 		answer = host_message_get(msg.body.text.text, msg.body.text.len, l->key, (const char *)l->request.data);

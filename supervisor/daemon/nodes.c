@@ -227,8 +227,8 @@ static bool check_far_mail(struct nodes *ns, const struct mail *mail)
 	struct far_node *far = &ns->far[mail->node];
 	char name[WIRE_NAME_MAX];
 
-	if (mail->err != DB_OK && mail->seq == far->seq)
-		far_link_close(&far->link);
+	if (mail->seq == far->seq)
+		far_link_on_result(&far->link, mail->err);
 	snprintf(name, sizeof(name), "node%u", mail->node + 1);
 	return mail->err == DB_OK && strcmp(name, mail->sender) == 0;
 }

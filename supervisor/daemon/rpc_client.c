@@ -130,6 +130,14 @@ enum db_err rpc_client_send(struct rpc_client *c, const struct buf *request, uin
 	return DB_OK;
 }
 
+bool rpc_client_is_connected(const struct rpc_client *c)
+{
+	struct sockaddr_storage peer;
+	socklen_t len = sizeof(peer);
+
+	return c->conn.fd >= 0 && getpeername(c->conn.fd, (struct sockaddr *)&peer, &len) == 0;
+}
+
 enum db_err rpc_client_create(struct rpc_client **out, struct event_base *base, const char *url, struct errmsg *em)
 {
 	struct rpc_client *c = calloc(1, sizeof(*c));

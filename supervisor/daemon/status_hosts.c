@@ -1,11 +1,15 @@
 /* status_hosts.c - see status_hosts.h. */
 #include "supervisor/daemon/status_hosts.h"
 
+#include <inttypes.h>
 #include <string.h>
 
 #include "config.h"
 
 #include "supervisor/daemon/status_clocks.h"
+
+/* A master uses 0.9 of its lease, and gets its renewal a round trip late. Longer ones than this leave no margin. */
+#define ROUND_TRIP_PERCENT_MAX 42
 
 static unsigned count_of(uint32_t nodes)
 {
@@ -89,6 +93,43 @@ static void put_peer_trouble(struct buf *out, const struct members *m, const cha
 	}
 }
 
+int64_t status_hosts_round_trip_ms(const struct status_source *s, uint32_t nodes)
+{
+	struct cluster_node_view v;
+	int64_t longest_ms = -1;
+	unsigned n;
+
+	for (n = 0; n < MEMBERS_MAX; n++) {
+		cluster_node_view(s->cluster, n, s->now_ms, &v);
+		if ((nodes >> n & 1) != 0 && v.running && v.round_trip_ms != UINT64_MAX &&
+		    (int64_t)v.round_trip_ms > longest_ms)
+			longest_ms = (int64_t)v.round_trip_ms;
+	}
+	return longest_ms;
+}
+
+/* The round trips between two other hosts count too, for either may become the master. */
+static void put_distance(struct buf *out, const struct status_source *s)
+{
+	const struct members *m = cluster_members(s->cluster);
+	int64_t longest_ms = status_hosts_round_trip_ms(s, UINT32_MAX);
+	unsigned n;
+
+	for (n = 0; n < MEMBERS_MAX; n++) {
+		int64_t ms = json_get_int(peers_view(s->peers, m->entries[n].host).nodes, STATUS_HOSTS_FARTHEST);
+
+		if (members_present(m->entries[n].state) && ms > longest_ms && ms <= INT32_MAX)
+			longest_ms = ms;
+	}
+	if (longest_ms * 100 <= (int64_t)config_patience_ms(s->config) * ROUND_TRIP_PERCENT_MAX)
+		return;
+	buf_printf(out,
+		   "round trips between the hosts take up to %" PRId64 " ms, too long for lease_ms %" PRIu64
+		   ": a failover may fail. Set lease_ms to %" PRId64
+		   " on every host (stop --all, edit cluster.json, start)",
+		   longest_ms, s->config->lease_ms, (3 * longest_ms + 499) / 500 * 500);
+}
+
 /* Adds text to the list unless it is empty, and empties it. */
 static void add_warning(struct json *list, struct buf *text)
 {
@@ -100,7 +141,7 @@ static void add_warning(struct json *list, struct buf *text)
 	buf_clear(text);
 }
 
-static struct json *host_to_json(const char *host, const struct peer_view *peer)
+static struct json *host_to_json(const char *host, const struct peer_view *peer, int64_t round_trip_ms)
 {
 	struct json *to = json_new_object();
 
@@ -108,6 +149,10 @@ static struct json *host_to_json(const char *host, const struct peer_view *peer)
 	json_add_string(to, "supervisor", peer->up ? "up" : "away");
 	if (peer->has_clock)
 		json_add_int(to, "clock_offset_ms", peer->clock_offset_ms);
+	if (round_trip_ms >= 0)
+		json_add_int(to, "round_trip_ms", round_trip_ms);
+	else
+		json_add_null(to, "round_trip_ms");
 	return to;
 }
 
@@ -131,7 +176,8 @@ void status_hosts_add(struct json *status, const struct status_source *s)
 
 		if ((members_first_on_hosts(m, UINT32_MAX) >> n & 1) == 0)
 			continue;
-		json_add(hosts, NULL, host_to_json(host, &peer));
+		json_add(hosts, NULL,
+			 host_to_json(host, &peer, status_hosts_round_trip_ms(s, members_on_host(m, host))));
 		put_peer_trouble(&text, m, host, &peer);
 		add_warning(warnings, &text);
 		if (peer.version != NULL && strcmp(peer.version, PACKAGE_VERSION) != 0)
@@ -139,6 +185,8 @@ void status_hosts_add(struct json *status, const struct status_source *s)
 		add_warning(warnings, &text);
 	}
 	status_clocks_warn(warnings, hosts, s->host);
+	put_distance(&text, s);
+	add_warning(warnings, &text);
 	status_hosts_put_risk(&text, m);
 	add_warning(warnings, &text);
 	buf_fini(&text);

@@ -6,6 +6,12 @@
 
 #include "supervisor/daemon/status_json.h"
 
+/* Among the nodes that a supervisor reports to the others: the key of its longest round trip. */
+#define STATUS_HOSTS_FARTHEST "round_trip_ms"
+
+/* The longest round trip from this host to those of these nodes that answer; -1: none is known. */
+int64_t status_hosts_round_trip_ms(const struct status_source *s, uint32_t nodes);
+
 /* Adds "host", "hosts" and "warnings". */
 void status_hosts_add(struct json *status, const struct status_source *s);
 

@@ -83,6 +83,7 @@ static void add_disk(struct json *to, const struct cluster_node_view *v)
 	add_known(to, "stuck_ms", v->answered, s->stuck_ms);
 	add_known(to, "disk_free_bytes", v->answered && s->disk_free_bytes != UINT64_MAX, s->disk_free_bytes);
 	json_add_bool(to, "low_space", s->low_space);
+	add_text(to, "unfit", v->running ? s->unfit : "");
 	add_text(to, "last_end", v->ended);
 	add_text(to, "version", v->answered ? s->version : "");
 }
@@ -208,6 +209,7 @@ struct json *status_json_own_nodes(const struct status_source *s)
 		if ((own >> i & 1) != 0)
 			json_add(nodes, id, node_to_json(s, i));
 	}
+	json_add_int(nodes, STATUS_HOSTS_FARTHEST, status_hosts_round_trip_ms(s, UINT32_MAX));
 	return nodes;
 }
 

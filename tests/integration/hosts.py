@@ -170,5 +170,13 @@ class Hosts:
     def wait_all_up(self, deadline_s=20):
         self.wait(lambda: all(host.are_all_up() for host in self.running()), deadline_s, "all nodes up, on every host")
 
+    def set_round_trip(self, ms):
+        """Between any two hosts; once. Clients are half as far from each."""
+        try:
+            for host in self.all:
+                self.net.delay(host.number, ms // 4, self.ctx.directory)
+        except network.Unavailable as e:
+            raise Skip(str(e))
+
     def isolate(self, host):
         self.net.cut([host.number], [other.number for other in self.all if other is not host])

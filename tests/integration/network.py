@@ -9,6 +9,7 @@ import ctypes
 import os
 import shutil
 import subprocess
+import time
 
 CLONE_NEWNET = 0x40000000
 CLIENTS = 100  # the number in the clients' address
@@ -58,12 +59,17 @@ class Network:
             os.close(self.outside)
             raise Unavailable("test hosts need root: %s" % e)
         self.namespaces = {}
+        self.bridges = {}  # host: where its cable ends, if not at the hub
+        self.delays = []  # processes
         ip("link set lo up", "link add hub address 02:00:00:00:01:00 type bridge",
            "address add %s/24 dev hub" % address(CLIENTS), "link set hub up")
         nft("add table bridge faults", "add chain bridge faults lost { type filter hook forward priority 0; }")
 
     def close(self):
         """The creating thread returns to the machine's own network."""
+        for process in self.delays:
+            process.kill()
+            process.wait()
         call(LIBC.setns, self.outside, CLONE_NEWNET)
         for fd in [self.outside, *self.namespaces.values()]:
             os.close(fd)
@@ -94,7 +100,35 @@ class Network:
                 host, host, os.getpid(), hub),
                "address add %s/24 dev eth0" % address(host), "link set eth0 up", "link set lo up")
         os.close(hub)
-        ip("link set port%d master hub up" % host)
+        ip("link set port%d master %s up" % (host, self.bridges.get(host, "hub")))
+
+    def delay(self, host, ms, directory):
+        """From now on the host's link takes ms each way. Needs no netem: the packets pass through wirefilter. Its
+        processes end when this one does, for they read a pipe from it."""
+        if not (shutil.which("vde_switch") and shutil.which("wirefilter") and os.path.exists("/dev/net/tun")):
+            raise Unavailable("a delay between test hosts needs vde-switch, vde-wirefilter and /dev/net/tun")
+        near, far, bridge, socket = ("%s%d" % (name, host) for name in ("near", "far", "bridge", "vde"))
+
+        def start(tap, *command):
+            self.delays.append(subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.DEVNULL,
+                                                stderr=subprocess.DEVNULL, cwd=directory))
+            while "LOWER_UP" not in subprocess.check_output(["ip", "link", "show", tap], text=True):
+                assert self.delays[-1].poll() is None, "%s has ended" % command[0]
+                time.sleep(0.01)
+        ip("link add %s up type bridge" % bridge, "tuntap add %s mode tap" % near, "tuntap add %s mode tap" % far,
+           "link set %s master %s up" % (near, bridge), "link set %s master hub up" % far)
+        start(near, "vde_switch", "--hub", "--tap", near, "--sock", os.path.join(directory, socket))
+        start(far, "wirefilter", "-v", "%s:tap://%s" % (os.path.join(directory, socket), far), "-d", str(ms))
+        self.bridges[host] = bridge
+        ip("link set port%d master %s" % (host, bridge))
+
+    def throttle(self, host, kbit):
+        """The host sends no more than so many kilobits a second."""
+        with self.inside(host):
+            done = subprocess.run(["tc", "qdisc", "add", "dev", "eth0", "root", "tbf", "rate", "%dkbit" % kbit,
+                                   "burst", "8kb", "latency", "50ms"], capture_output=True, text=True, check=False)
+        if done.returncode != 0:
+            raise Unavailable("this kernel cannot slow a link down: " + done.stderr.strip())
 
     @staticmethod
     def unplug(host):
@@ -107,6 +141,12 @@ class Network:
         only = "tcp dport %d" % port if port else ""
         nft(*("add rule bridge faults lost ip saddr %s ip daddr %s %s drop" % (address(a), address(b), only)
               for sources, targets in ways for a in sources for b in targets))
+
+    @staticmethod
+    def lose_large_packets(senders, receivers):
+        """As behind a tunnel with a smaller MTU."""
+        nft(*("add rule bridge faults lost ip saddr %s ip daddr %s meta length > 1400 drop" % (address(a), address(b))
+              for a in senders for b in receivers))
 
     @staticmethod
     def heal():

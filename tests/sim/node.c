@@ -204,6 +204,8 @@ static void put_replica_status(struct node *n, struct wire_node_status *out)
 		out->log_members = *members;
 	out->ready = status.state == WALRECEIVER_STREAMING;
 	out->lag_ms = walreceiver_lag_ms(&status, host_now_ms(n->host));
+	out->starved =
+	    status.state != WALRECEIVER_SNAPSHOT && (!out->ready || host_now_ms(n->host) >= status.heard_ms + 1000);
 	memcpy(out->reason, status.reason, sizeof(out->reason));
 	if (status.state == WALRECEIVER_FAILED)
 		out->state = WIRE_STATE_FAILED;
@@ -229,6 +231,8 @@ static void fill_status(struct node *n, struct wire_node_status *out)
 		put_master_status(n, out);
 	else if (n->replica.running)
 		put_replica_status(n, out);
+	if (blockage_check(&n->blockage, out, host_now_ms(n->host)))
+		strcpy(out->unfit, "its records do not arrive");
 }
 
 static enum db_err carry_out(struct node *n, const struct wire_msg *msg, struct errmsg *em)
@@ -242,6 +246,9 @@ static enum db_err carry_out(struct node *n, const struct wire_msg *msg, struct 
 	}
 	switch (head->type) {
 	case WIRE_HEARTBEAT:
+		if (msg->body.ask.blocked_lsn != 0)
+			blockage_note(&n->blockage, (struct wal_pos){head->term, msg->body.ask.blocked_lsn},
+				      host_now_ms(n->host));
 		return DB_OK;
 	case WIRE_SET_TERM:
 		if (promise_check_term(&n->promise, head->term, &msg->body.ask, host_now_us(n->host), em) != DB_OK)
@@ -397,6 +404,7 @@ static void on_up(struct node *n)
 		return;
 	}
 	n->seen_visible_lsn = n->seen_base_lsn = 0;
+	n->blockage = (struct blockage){0};
 	promise_init(&n->promise, n->disk.promised_term, CONFIG_LEASE_MS, host_now_us(n->host));
 	if (err == DB_OK)
 		err = replica_start(n, &em);

@@ -21,6 +21,7 @@
 #include "common/base/err.h"
 #include "common/base/members.h"
 #include "common/wire/wire.h"
+#include "master/blockage.h"
 #include "master/commit.h"
 #include "master/lease.h"
 #include "master/member_versions.h"
@@ -222,6 +223,7 @@ struct node {
 	bool dying;                  /* it was, in the handler under way */
 	enum death death;
 	/* node/roles.c and node/node.c */
+	struct blockage blockage;
 	struct promise promise;
 	uint64_t answered_term; /* of the last SET_TERM that this process accepted */
 	uint64_t failovers;

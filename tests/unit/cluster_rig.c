@@ -356,6 +356,7 @@ bool rig_answer(struct rig *r, unsigned index)
 	s.disk_age_ms = n->disk_age_ms;
 	s.disk_busy_ms = n->disk_busy_ms;
 	s.stuck_ms = n->stuck_ms;
+	s.low_space = n->low_space;
 	s.members = n->committed;
 	rig_step(r, &ev);
 	return true;

@@ -165,6 +165,37 @@ static void without_a_budget_nobody_is_stalled(void)
 	rig_fini(&r);
 }
 
+static void an_unfit_master_hands_over_only_to_a_fit_node(void)
+{
+	struct rig r;
+	unsigned promotes;
+
+	rig_serve(&r, 3);
+	promotes = r.promotes;
+	r.nodes[0].low_space = true;
+	rig_run(&r, 500); /* the others share its disk, and notice later */
+	r.nodes[1].low_space = r.nodes[2].low_space = true;
+	rig_run(&r, 20000);
+	CU_ASSERT(rig_master(&r) == 0 && r.promotes == promotes);
+	r.nodes[2].low_space = false;
+	rig_run(&r, 20000);
+	CU_ASSERT(rig_master(&r) == 2 && r.promotes == promotes + 1);
+	CU_ASSERT(r.failovers == 0 && r.nodes[0].killed == 0);
+	rig_fini(&r);
+}
+
+static void an_election_prefers_a_fit_node(void)
+{
+	struct rig r;
+
+	rig_serve(&r, 3);
+	r.nodes[1].low_space = true;
+	rig_exit(&r, 0, -1, SIGKILL);
+	rig_run(&r, 500);
+	CU_ASSERT_EQUAL(rig_master(&r), 2);
+	rig_fini(&r);
+}
+
 #define TEST(name)                                                                                                     \
 	{                                                                                                              \
 #name, name                                                                                            \
@@ -179,6 +210,8 @@ static const struct unit_test tests[] = {
     TEST(a_thread_that_stands_still_is_a_masters_end),
     TEST(a_replicas_thread_that_stands_still_is_killed_later),
     TEST(without_a_budget_nobody_is_stalled),
+    TEST(an_unfit_master_hands_over_only_to_a_fit_node),
+    TEST(an_election_prefers_a_fit_node),
     {NULL, NULL},
 };
 

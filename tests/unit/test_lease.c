@@ -1,4 +1,5 @@
 /* test_lease.c - a node's rules for several hosts: the lease on both sides, promotion, the floor, members. */
+#include "master/blockage.h"
 #include "master/lease.h"
 
 #include <string.h>
@@ -185,7 +186,27 @@ static void async_commits_members_by_a_majority(void)
 	CU_ASSERT_EQUAL(quorums[0].acks, 1);
 }
 
+static void blocked_master_is_unfit_until_it_commits_or_its_hold_ends(void)
+{
+	struct wire_node_status master = {.role = WIRE_ROLE_MASTER, .promised_term = 3, .committed_lsn = 9};
+	const struct wire_node_status replica = {.role = WIRE_ROLE_REPLICA};
+	const uint64_t hold_ms = BLOCKAGE_HOLD_MS_MIN;
+	struct blockage b = {0};
+
+	blockage_note(&b, (struct wal_pos){3, 10}, 1);
+	CU_ASSERT(blockage_check(&b, &master, 1));
+	CU_ASSERT(blockage_check(&b, &replica, hold_ms) && !blockage_check(&b, &replica, hold_ms + 1));
+	master.promised_term = 6;
+	CU_ASSERT(!blockage_check(&b, &master, hold_ms));
+	blockage_note(&b, (struct wal_pos){6, 10}, hold_ms + 1);
+	CU_ASSERT(blockage_check(&b, &replica, 3 * hold_ms) && !blockage_check(&b, &replica, 3 * hold_ms + 1));
+	master.committed_lsn = 10;
+	CU_ASSERT(!blockage_check(&b, &master, 2 * hold_ms) && !blockage_check(&b, &replica, 2 * hold_ms));
+}
+
 static const struct unit_test tests[] = {
+    {"blocked_master_is_unfit_until_it_commits_or_its_hold_ends",
+     blocked_master_is_unfit_until_it_commits_or_its_hold_ends},
     {"lease_counts_from_the_sending_time", lease_counts_from_the_sending_time},
     {"lease_needs_both_sets_of_a_change", lease_needs_both_sets_of_a_change},
     {"one_host_or_one_voter_needs_no_echo", one_host_or_one_voter_needs_no_echo},
