@@ -96,6 +96,9 @@ static enum db_err start_gateway(struct node_env *env, struct errmsg *em)
 	enum db_err err = remote_access_create(&env->access, &env->config, env->options.token_path, em);
 
 	pool.access = env->access;
+	if (env->config.lease_ms >
+	    1000) /* between regions: TCP and TLS take two round trips, and those fit into a lease */
+		pool.connect_timeout_ms = env->config.lease_ms;
 	if (err == DB_OK)
 		err = remote_pool_create(&env->pool, &pool, em);
 	options.access = env->access;

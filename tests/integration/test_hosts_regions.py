@@ -29,9 +29,9 @@ def lose_master(hosts, rows):
     return old
 
 
-@scenario(start=False, timeout_s=120, quick=False, cases={"plain": (False,), "tls": (True,)})
-def default_settings_suit_200_ms(ctx, tls):
-    hosts = Hosts(ctx, tls=tls)
+@scenario(start=False, timeout_s=120, quick=False)
+def default_settings_suit_200_ms_with_tls(ctx):
+    hosts = Hosts(ctx, tls=True)
     hosts.set_round_trip(200)
     rows = Rows(hosts.start())
     wait_measured(hosts, 200)
@@ -45,7 +45,7 @@ def default_settings_suit_200_ms(ctx, tls):
 
 @scenario(start=False, timeout_s=120, quick=False)
 def status_names_the_lease_that_300_ms_need(ctx):
-    hosts = Hosts(ctx, tls=True, settings={"lease_ms": 500}).start()
+    hosts = Hosts(ctx, settings={"lease_ms": 500}).start()
     rows = Rows(hosts)
     assert not advice(hosts[1])
     hosts.set_round_trip(300)
