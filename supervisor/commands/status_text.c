@@ -129,10 +129,9 @@ static void put_round_trips(struct buf *b, const struct json *json)
 	const struct json *host;
 	size_t start = b->len;
 
-	for (host = json_first(json_get(json, "hosts")); host != NULL; host = json_next(host))
-		if (json_type_of(json_get(host, "round_trip_ms")) == JSON_INTEGER)
-			buf_printf(b, "%s%" PRId64 " ms to %s", b->len == start ? "round trips: " : ", ",
-				   json_get_int(host, "round_trip_ms"), string_of(host, "host", "-"));
+	for (host = json_first(json_get(json, "round_trips")); host != NULL; host = json_next(host))
+		buf_printf(b, "%s%" PRId64 " ms to %s", b->len == start ? "round trips: " : ", ",
+			   json_get_int(host, "round_trip_ms"), string_of(host, "host", "-"));
 	if (b->len > start)
 		buf_puts(b, "\n");
 }

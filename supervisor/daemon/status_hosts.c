@@ -141,7 +141,7 @@ static void add_warning(struct json *list, struct buf *text)
 	buf_clear(text);
 }
 
-static struct json *host_to_json(const char *host, const struct peer_view *peer, int64_t round_trip_ms)
+static struct json *host_to_json(const char *host, const struct peer_view *peer)
 {
 	struct json *to = json_new_object();
 
@@ -149,18 +149,26 @@ static struct json *host_to_json(const char *host, const struct peer_view *peer,
 	json_add_string(to, "supervisor", peer->up ? "up" : "away");
 	if (peer->has_clock)
 		json_add_int(to, "clock_offset_ms", peer->clock_offset_ms);
-	if (round_trip_ms >= 0)
-		json_add_int(to, "round_trip_ms", round_trip_ms);
-	else
-		json_add_null(to, "round_trip_ms");
 	return to;
+}
+
+static void add_round_trip(struct json *list, const char *host, int64_t ms)
+{
+	struct json *to;
+
+	if (ms < 0)
+		return;
+	to = json_new_object();
+	json_add_string(to, "host", host);
+	json_add_int(to, "round_trip_ms", ms);
+	json_add(list, NULL, to);
 }
 
 void status_hosts_add(struct json *status, const struct status_source *s)
 {
 	const struct members *m = cluster_members(s->cluster);
 	const struct peer_view self = {.up = true, .has_clock = true};
-	struct json *hosts = json_new_array(), *warnings = json_new_array();
+	struct json *hosts = json_new_array(), *warnings = json_new_array(), *round_trips = json_new_array();
 	struct buf text = {0};
 	unsigned n;
 
@@ -176,8 +184,8 @@ void status_hosts_add(struct json *status, const struct status_source *s)
 
 		if ((members_first_on_hosts(m, UINT32_MAX) >> n & 1) == 0)
 			continue;
-		json_add(hosts, NULL,
-			 host_to_json(host, &peer, status_hosts_round_trip_ms(s, members_on_host(m, host))));
+		json_add(hosts, NULL, host_to_json(host, &peer));
+		add_round_trip(round_trips, host, status_hosts_round_trip_ms(s, members_on_host(m, host)));
 		put_peer_trouble(&text, m, host, &peer);
 		add_warning(warnings, &text);
 		if (peer.version != NULL && strcmp(peer.version, PACKAGE_VERSION) != 0)
@@ -192,5 +200,6 @@ void status_hosts_add(struct json *status, const struct status_source *s)
 	buf_fini(&text);
 	json_add_string(status, "host", s->host);
 	json_add(status, "hosts", hosts);
+	json_add(status, "round_trips", round_trips);
 	json_add(status, "warnings", warnings);
 }

@@ -8,7 +8,8 @@ from test_hosts_failover import Rows
 
 
 def round_trips(host):
-    return [h["round_trip_ms"] or 0 for h in host.status()["hosts"] if h["host"] != host.address]
+    known = {h["host"]: h["round_trip_ms"] for h in host.status()["round_trips"]}
+    return [known.get(other.address, 0) for other in host.hosts.others(host)]
 
 
 def advice(host):
