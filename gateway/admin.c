@@ -6,6 +6,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/base/bind.h"
 #include "common/base/clock.h"
 #include "common/base/json.h"
 #include "common/wire/link.h"
@@ -51,12 +52,14 @@ static char *first_request(const struct admin_job *job)
 {
 	const struct admin_statement *s = job->statement;
 	struct json *json = json_new_object();
+	char resolved[NI_MAXHOST];
 
 	if (s->kind == ADMIN_SHOW_REPLICAS) {
 		json_add_string(json, "command", "replicas");
 	} else {
 		json_add_string(json, "command", s->kind == ADMIN_ADD_REPLICA ? "add-replica" : "remove-replica");
-		json_add_string(json, "address", s->address);
+		bind_resolve_endpoint(resolved, sizeof(resolved), s->address);
+		json_add_string(json, "address", resolved);
 		json_add_bool(json, "readonly", s->readonly);
 		json_add_string(json, "by", job->by);
 		json_add_string(json, "request_id", job->request_id);

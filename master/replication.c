@@ -22,7 +22,7 @@ struct replication {
 	struct mesh *mesh;                   /* borrowed */
 	unsigned node;                       /* our own number, from 1 */
 	struct members_entry self;
-	atomic_bool hosts; /* the members name hosts */
+	atomic_uint_fast64_t hosts_version; /* of the members, if they name hosts; else 0 */
 	pthread_rwlock_t senders_lock;
 	struct sender *senders[MEMBERS_MAX]; /* NULL: no member, or ourselves */
 	pthread_mutex_t mutex;               /* guards commit and the fields below */
@@ -158,7 +158,7 @@ void replication_on_message(struct replication *r, const struct wire_msg *msg)
 	}
 	if (msg->head.term > r->term) {
 		pthread_rwlock_unlock(&r->senders_lock);
-		if (!atomic_load(&r->hosts))
+		if (atomic_load(&r->hosts_version) == 0)
 			r->on_deposed(r->arg, msg->head.term);
 		return;
 	}
@@ -248,6 +248,7 @@ static enum db_err add_sender(struct replication *r, size_t index, const struct 
 					       .node = r->node,
 					       .self = r->self,
 					       .term = r->term,
+					       .members_version = &r->hosts_version,
 					       .look = look,
 					       .arg = r};
 	struct sender *s;
@@ -310,7 +311,7 @@ enum db_err replication_set_members(struct replication *r, const struct members 
 			err = add_sender(r, i, &members->entries[i], em);
 	if (err != DB_OK)
 		return err;
-	atomic_store(&r->hosts, members_name_hosts(members));
+	atomic_store(&r->hosts_version, members_name_hosts(members) ? members->version : 0);
 	pthread_mutex_lock(&r->mutex);
 	r->members = *members;
 	pthread_mutex_unlock(&r->mutex);

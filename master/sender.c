@@ -259,6 +259,8 @@ static nng_msg *build_message(struct sender *s, uint64_t committed_lsn, uint64_t
 
 	if (!walsender_next(s->walsender, committed_lsn, s->flush_commit, now_us / 1000, &s->msg))
 		return NULL;
+	if (s->msg.head.type == WIRE_HELLO)
+		s->msg.body.hello.members_version = atomic_load(s->options.members_version);
 	message = link_msg_encode(&s->msg);
 	if (message == NULL) {
 		log_error("walsender %s: out of memory", s->id);

@@ -12,6 +12,8 @@
 #include <stdint.h>
 
 #include "common/base/config.h"
+#include <stdatomic.h>
+
 #include "common/base/members.h"
 #include "common/store/store.h"
 #include "common/wire/mesh.h"
@@ -29,6 +31,7 @@ struct sender_options {
 	unsigned node;                       /* our own number, from 1 */
 	struct members_entry self;
 	uint64_t term;
+	const atomic_uint_fast64_t *members_version; /* for HELLO; borrowed */
 	/* Returns the committed LSN; *load: how busy writes keep us. Any thread, holding no lock. */
 	uint64_t (*look)(void *arg, struct write_load *load);
 	void *arg;

@@ -47,12 +47,15 @@ static enum db_err carry_out(struct control *c, const struct wire_msg *request, 
 
 	switch (request->head.type) {
 	case WIRE_HEARTBEAT:
+		roles_note_members_version(roles, request->body.ask.members_version);
 		note_ask(c, &request->body.ask);
 		if (request->body.ask.blocked_lsn != 0)
 			roles_note_blocked(roles, (struct wal_pos){request->head.term, request->body.ask.blocked_lsn});
 		return DB_OK;
 	case WIRE_SET_TERM:
 		note_ask(c, &request->body.ask);
+		if (roles_knows_newer_members(roles, request->body.ask.members_version))
+			return errmsg_set(em, DB_STALE_TERM, "the elector's members are outdated");
 		return roles_set_term(roles, request->head.term, &request->body.ask, em);
 	case WIRE_PROMOTE:
 		return roles_promote(roles, request->head.term, &request->body.members, em);

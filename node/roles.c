@@ -431,11 +431,20 @@ static bool take_for_lease(struct roles *r, const struct wire_msg *msg)
 	return true;
 }
 
+static bool is_from_old_disk(struct roles *r, const struct wire_msg *msg)
+{
+	uint64_t version = msg->head.type == WIRE_HELLO   ? msg->body.hello.members_version
+			   : msg->head.type == WIRE_CLOCK ? msg->body.clock.members.version
+							  : 0;
+
+	return roles_knows_newer_members(r, version);
+}
+
 bool roles_on_replication_message(struct roles *r, const struct wire_msg *msg)
 {
 	bool welcome = true;
 
-	if (take_for_lease(r, msg))
+	if (is_from_old_disk(r, msg) || take_for_lease(r, msg))
 		return true;
 	pthread_rwlock_rdlock(&r->lock);
 	if (r->replica != NULL) {
@@ -488,7 +497,8 @@ static enum db_err open_promise(struct roles *r, struct errmsg *em)
 static enum db_err check_floor(struct roles *r, struct errmsg *em)
 {
 	const struct node_options *options = &r->env->options;
-	const struct floor held = {atomic_load(&r->promised_term), store_tip_lsn(r->env->own.store)};
+	const struct floor held = {.promised_term = atomic_load(&r->promised_term),
+				   .lsn = store_tip_lsn(r->env->own.store)};
 	struct errmsg why = {0};
 
 	if (!options->has_floor ||

@@ -61,6 +61,9 @@ enum db_err roles_settle(struct roles *r, struct errmsg *em);
 
 /* Several hosts. A node learns of them from --floor, a supervisor, the members or a clock, and wakes the main thread. */
 void roles_note_hosts(struct roles *r);
+/* Our supervisor's word that this version is committed; 0 is ignored. Masters with older members are not heard. */
+void roles_note_members_version(struct roles *r, uint64_t version);
+bool roles_knows_newer_members(struct roles *r, uint64_t version); /* promise_is_outdated_master() */
 bool roles_has_hosts(struct roles *r);
 void roles_set_round_trip(struct roles *r, uint64_t ms); /* as lease_links_set_round_trip() */
 /* Whether this node accepts at its host's endpoint: the master does, and replicas where no master is on their host. */

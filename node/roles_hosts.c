@@ -5,11 +5,23 @@
 #include "common/client/remote_access.h"
 #include "master/members_table.h"
 #include "node/roles_priv.h"
+#include "replica/promise.h"
 
 void roles_note_hosts(struct roles *r)
 {
 	if (!atomic_exchange(&r->hosts, true))
 		wake_up(r->env->wake_fd);
+}
+
+void roles_note_members_version(struct roles *r, uint64_t version)
+{
+	if (version != 0)
+		atomic_store(&r->members_version, version);
+}
+
+bool roles_knows_newer_members(struct roles *r, uint64_t version)
+{
+	return promise_is_outdated_master(version, atomic_load(&r->members_version));
 }
 
 bool roles_has_hosts(struct roles *r)

@@ -24,6 +24,7 @@ struct roles {
 
 	atomic_bool rebuilding;
 	atomic_bool hosts;                   /* the cluster is known to have several */
+	atomic_uint_fast64_t members_version; /* committed, as our supervisor says */
 	atomic_uint_fast64_t drain_until_ms; /* 0: no drain ends by itself */
 	struct lease_links *lease;
 	uint64_t tip_members_checksum; /* of the record at which tip_members were read; under the replica's mutex */

@@ -2,6 +2,7 @@
 #   export GRIZZLY_TOKEN=$(openssl rand -hex 32)
 #   docker compose -f packaging/compose.yaml up --build --detach
 # The hosts answer at 127.0.0.1:8081, :8082 and :8083. Members are known by their IP addresses, so these are fixed.
+# host1 makes the cluster only if all three volumes are empty. Needs Docker 23 and Compose 2.
 name: grizzly
 
 x-host: &host
@@ -17,7 +18,7 @@ x-host: &host
 services:
   host1:
     <<: *host
-    command: --insecure --bind 172.30.77.11 --replicas 0
+    command: --insecure --bind 172.30.77.11 --join 172.30.77.11:8080,172.30.77.12:8080,172.30.77.13:8080 --bootstrap
     networks: {cluster: {ipv4_address: 172.30.77.11}}
     ports: ["127.0.0.1:8081:8080"]
     volumes: ["host1:/var/lib/grizzly"]

@@ -57,6 +57,11 @@ enum db_err promise_check_promotion(uint64_t term, uint64_t answered_term, uint6
 	return DB_OK;
 }
 
+bool promise_is_outdated_master(uint64_t master_version, uint64_t committed_version)
+{
+	return master_version != 0 && master_version < committed_version && !PLANTED(BUG_FOLLOWS_OLD);
+}
+
 enum db_err promise_check_floor(const struct floor *floor, const struct floor *held, bool rebuilding, struct errmsg *em)
 {
 	if (PLANTED(BUG_NEW_DISK) && held->promised_term == 0)

@@ -41,6 +41,10 @@ void promise_on_promoted(struct promise *p);
  * DB_INVALID. */
 enum db_err promise_check_promotion(uint64_t term, uint64_t answered_term, uint64_t log_term, struct errmsg *em);
 
+/* A master whose members are older than committed ones was deposed, or has elected itself from an old disk. Its HELLO
+ * and its clocks are dropped, whatever their term; so is its supervisor's SET_TERM. master_version 0: not known. */
+bool promise_is_outdated_master(uint64_t master_version, uint64_t committed_version);
+
 /* Whether a node may start with what its files hold. A store that is being rebuilt may be short, if the promise has
  * survived. DB_STALE_TERM: the node has forgotten something. */
 enum db_err promise_check_floor(const struct floor *floor, const struct floor *held, bool rebuilding,

@@ -5,6 +5,7 @@
 #include <errno.h>
 #include <stdio.h>
 #include <string.h>
+#include <strings.h>
 #include <unistd.h>
 
 static bool is_address(const char *host)
@@ -59,8 +60,36 @@ enum db_err bind_find(struct addrinfo **out, const char *host, unsigned port, st
 	snprintf(text, sizeof(text), "%u", port);
 	rc = getaddrinfo(host, text, &hints, out);
 	return rc == 0 ? DB_OK
-		       : errmsg_set(em, DB_INVALID, "cannot find the address \"%s\" (setting \"bind\"): %s", host,
+		       : errmsg_set(em, DB_UNAVAILABLE, "cannot find the address \"%s\" (setting \"bind\"): %s", host,
 				    gai_strerror(rc));
+}
+
+enum db_err bind_resolve(char out[INET6_ADDRSTRLEN], const char *host, struct errmsg *em)
+{
+	const struct addrinfo *at;
+	struct addrinfo *found;
+	enum db_err err = bind_find(&found, host, 0, em);
+
+	if (err != DB_OK)
+		return err;
+	at = bind_choose(found);
+	if (getnameinfo(at->ai_addr, at->ai_addrlen, out, INET6_ADDRSTRLEN, NULL, 0, NI_NUMERICHOST) != 0)
+		err = errmsg_set(em, DB_INVALID, "bind: \"%s\" has no usable address", host);
+	freeaddrinfo(found);
+	return err;
+}
+
+void bind_resolve_endpoint(char *out, size_t size, const char *text)
+{
+	const char *port = strrchr(text, ':');
+	char name[NI_MAXHOST], own[NI_MAXHOST] = "", address[INET6_ADDRSTRLEN];
+
+	snprintf(out, size, "%s", text);
+	snprintf(name, sizeof(name), "%.*s", port == NULL ? 0 : (int)(port - text), text);
+	if (!is_name(name) || (gethostname(own, sizeof(own) - 1) == 0 && strcasecmp(name, own) == 0))
+		return;
+	if (bind_resolve(address, name, NULL) == DB_OK && !bind_is_loopback(address))
+		snprintf(out, size, strchr(address, ':') != NULL ? "[%s]%s" : "%s%s", address, port);
 }
 
 static enum db_err listen_at(int *fd, const char *host, unsigned port, int backlog, bool shared, struct errmsg *em)
@@ -79,7 +108,7 @@ static enum db_err listen_at(int *fd, const char *host, unsigned port, int backl
 	    (shared && setsockopt(*fd, SOL_SOCKET, SO_REUSEPORT, &on, sizeof(on)) != 0) ||
 	    bind(*fd, at->ai_addr, at->ai_addrlen) != 0 || listen(*fd, backlog) != 0) {
 		err = errno == EADDRNOTAVAIL
-			  ? errmsg_set(em, DB_INVALID, "%s is not an address of this host (setting \"bind\")", host)
+			  ? errmsg_set(em, DB_UNAVAILABLE, "%s is not an address of this host (setting \"bind\")", host)
 			  : errmsg_errno(em, errno, "cannot listen at %s port %u", host, port);
 		if (*fd >= 0)
 			close(*fd);
@@ -102,16 +131,10 @@ enum db_err bind_listen_shared(int *fd, const char *host, unsigned port, int bac
 void bind_explain(char out[BIND_TEXT_MAX], const char *host)
 {
 	char text[INET6_ADDRSTRLEN];
-	const struct addrinfo *at;
-	struct addrinfo *found;
 
 	out[0] = '\0';
-	if (is_address(host) || bind_find(&found, host, 0, NULL) != DB_OK)
-		return;
-	at = bind_choose(found);
-	if (getnameinfo(at->ai_addr, at->ai_addrlen, text, sizeof(text), NULL, 0, NI_NUMERICHOST) == 0)
+	if (!is_address(host) && bind_resolve(text, host, NULL) == DB_OK)
 		snprintf(out, BIND_TEXT_MAX, " (%s)", text);
-	freeaddrinfo(found);
 }
 
 bool bind_is_loopback(const char *host)

@@ -17,12 +17,18 @@
 
 #define BIND_TEXT_MAX (INET6_ADDRSTRLEN + 16)
 
-/* Every address of host, with port, for listening; the caller's for freeaddrinfo(). DB_INVALID: there is none. */
+/* Every address of host, with port, for listening; the caller's for freeaddrinfo(). DB_UNAVAILABLE: there is none;
+ * like a missing address, that may last only until the network is up. */
 enum db_err bind_find(struct addrinfo **out, const char *host, unsigned port, struct errmsg *em);
 /* Of what getaddrinfo() found the first IPv4 address, or else the first: every client of "localhost" gets to 127.0.0.1,
  * not every one to ::1. */
 const struct addrinfo *bind_choose(const struct addrinfo *found);
-/* A socket that listens there, non-blocking and closed by exec. port 0: any. DB_BUSY: it is in use. DB_INVALID: the
+/* That address as text. Errors as bind_find(). */
+enum db_err bind_resolve(char out[INET6_ADDRSTRLEN], const char *host, struct errmsg *em);
+/* Replaces the name in "name:port" by the address that a host of that name binds. Anything else is copied as it is:
+ * this machine's own name, and a name that has no address or a loopback address. */
+void bind_resolve_endpoint(char *out, size_t size, const char *text);
+/* A socket that listens there, non-blocking and closed by exec. port 0: any. DB_BUSY: it is in use. DB_UNAVAILABLE: the
  * name has no address, or it is none of this host's. DB_IO. The message names the setting. */
 enum db_err bind_listen(int *fd, const char *host, unsigned port, int backlog, struct errmsg *em);
 /* The same beside other processes of this user that do so: the kernel spreads the connections over them. */

@@ -13,8 +13,14 @@ bool config_has_tls(const struct cluster_config *c)
 
 enum db_err config_check_exposure(const struct cluster_config *c, const char *path, struct errmsg *em)
 {
-	if (bind_is_loopback(c->bind) || config_has_tls(c) || c->insecure)
+	char address[INET6_ADDRSTRLEN];
+	enum db_err err;
+
+	if (config_has_tls(c) || c->insecure || bind_is_loopback(c->bind))
 		return DB_OK;
+	err = bind_resolve(address, c->bind, em);
+	if (err != DB_OK)
+		return err; /* it may turn out to be a loopback address */
 	return errmsg_set(em, DB_INVALID,
 			  "%s: bind: \"%s\" can be reached from other machines, and without TLS whoever listens on the "
 			  "way reads tokens and data and may change them. Set up \"tls\" (scripts/make-certs.sh makes "

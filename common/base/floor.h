@@ -12,6 +12,8 @@
 struct floor {
 	uint64_t promised_term;
 	uint64_t lsn; /* durable on the node and committed, so no later master cuts it */
+	/* The same for the members in its log. An old copy that has served alone may have outgrown the other two. */
+	uint64_t members_version;
 };
 
 #endif

@@ -81,14 +81,16 @@ static void put_hello(struct buf *b, const struct wire_hello *m)
 	put_str(b, m->ack_address, sizeof(m->ack_address));
 	put_str(b, m->http_address, sizeof(m->http_address));
 	buf_put_u64le(b, m->last_lsn);
+	buf_put_u64le(b, m->members_version);
 }
 
-static void get_hello(struct rd *r, struct wire_hello *m)
+static void get_hello(struct rd *r, struct wire_hello *m, uint8_t minor)
 {
 	m->stream_id = rd_u64le(r);
 	get_str(r, m->ack_address, sizeof(m->ack_address));
 	get_str(r, m->http_address, sizeof(m->http_address));
 	m->last_lsn = rd_u64le(r);
+	m->members_version = minor >= WIRE_MINOR_UNFIT ? rd_u64le(r) : 0;
 }
 
 static void put_start(struct buf *b, const struct wire_start *m)
@@ -333,6 +335,7 @@ static void put_ask(struct buf *b, const struct wire_ask *m)
 	buf_put_u64le(b, m->failovers);
 	buf_put_u64le(b, m->blocked_lsn);
 	buf_put_u64le(b, m->round_trip_ms);
+	buf_put_u64le(b, m->members_version);
 }
 
 static void get_ask(struct rd *r, struct wire_ask *m, uint8_t minor)
@@ -347,6 +350,7 @@ static void get_ask(struct rd *r, struct wire_ask *m, uint8_t minor)
 		return;
 	m->blocked_lsn = rd_u64le(r);
 	m->round_trip_ms = rd_u64le(r);
+	m->members_version = rd_u64le(r);
 }
 
 static void put_status(struct buf *b, const struct wire_node_status *m)
@@ -570,7 +574,7 @@ static bool get_body(struct rd *r, struct wire_msg *msg)
 {
 	switch (msg->head.type) {
 	case WIRE_HELLO:
-		get_hello(r, &msg->body.hello);
+		get_hello(r, &msg->body.hello, msg->head.minor);
 		return true;
 	case WIRE_START:
 		get_start(r, &msg->body.start);

@@ -34,7 +34,7 @@
 #define WIRE_MINOR_MOVES  2u /* SNAPSHOT_BEGIN may come again inside a snapshot, which goes on at that newer LSN */
 #define WIRE_MINOR_DELTAS 2u /* a replica can read records of WAL_FORMAT_DELTAS */
 #define WIRE_MINOR_HOSTS  3u /* members may name hosts; struct wire_ask; the lease */
-#define WIRE_MINOR_UNFIT  4u /* a node says why it is unfit to be master */
+#define WIRE_MINOR_UNFIT  4u /* a node says why it is unfit to be master; versions of the members */
 #define WIRE_NAME_MAX     64 /* node ids and "host:port" addresses, NUL included */
 #define WIRE_REASON_MAX   256
 #define WIRE_TERMS_MAX    1024              /* newest entries of a term history that travel */
@@ -95,6 +95,7 @@ struct wire_hello {
 	char ack_address[WIRE_NAME_MAX];  /* host:port where the master listens for acks */
 	char http_address[WIRE_NAME_MAX]; /* host:port for forwarded requests */
 	uint64_t last_lsn;
+	uint64_t members_version; /* in force at the master; 0: they name no hosts */
 };
 
 struct wire_start {
@@ -206,6 +207,7 @@ struct wire_ask {
 	uint64_t failovers;     /* the sender's count; nodes pass the highest on to the other supervisors */
 	uint64_t blocked_lsn;   /* to the master of head.term: this record does not get through to a quorum; 0: none */
 	uint64_t round_trip_ms; /* from the sender's host to the farthest other one */
+	uint64_t members_version; /* HEARTBEAT of its own supervisor: is committed. SET_TERM: the elector's. Else 0 */
 };
 
 struct wire_node_status {

@@ -174,6 +174,15 @@ void change_learn(struct cluster *c, unsigned n, uint64_t now_ms)
 	if (told->version <= c->membership.version || c->members[n].distrusted || !members_valid(told) ||
 	    members_count(told) == 0)
 		return;
+	if (members_name_hosts(told)) { /* only we could have made the first such version */
+		hosts_on_outdated(
+		    c,
+		    "this host belongs to a cluster of several hosts, but its data directory is an older copy. "
+		    "Send REMOVE REPLICA for its nodes to another host, then stop it and start it with "
+		    "--join and an empty directory",
+		    now_ms);
+		return;
+	}
 	cluster_log(c, LOG_LEVEL_WARN,
 		    "the log of " NODE_NAME_FMT " knows members of version %" PRIu64 ", we had %" PRIu64
 		    ": the log is right",
@@ -188,8 +197,6 @@ void change_learn(struct cluster *c, unsigned n, uint64_t now_ms)
 	c->change.since_ms = now_ms;
 	cluster_recount(c);
 	cluster_persist(c);
-	if (c->hosts)
-		watch_look_for_master(c, now_ms); /* our term may be another host's */
 }
 
 /* The caller could not store a version, and sent it to no node. The file may have it nevertheless, so its number is not

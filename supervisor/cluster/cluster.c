@@ -239,6 +239,8 @@ static void begin_member(struct cluster *c, unsigned n, const struct cluster_eve
 	}
 	if (adopted)
 		member_adopt(c, n, ev->u.begin.answered >> n & 1, now_ms);
+	else if (ev->u.begin.outdated != NULL)
+		return;
 	else if (c->awaits_witnesses)
 		member_set_phase(c, n, MEMBER_DOWN, "it starts when the supervisor of another host confirms its files");
 	else
@@ -266,7 +268,7 @@ static void on_begin(struct cluster *c, const struct cluster_event *ev, uint64_t
 	unsigned master = first ? 0 : ev->u.begin.recover ? ev->u.begin.master : CLUSTER_NOBODY;
 	unsigned n;
 
-	if (master >= CLUSTER_NODES_MAX || !member_present(c, master) || c->hosts)
+	if (master >= CLUSTER_NODES_MAX || !member_present(c, master) || c->hosts || ev->u.begin.outdated != NULL)
 		master = CLUSTER_NOBODY;
 	assert(c->phase == PHASE_IDLE && !(first && ev->u.begin.recover));
 	assert(master == CLUSTER_NOBODY || ev->u.begin.adopted == 0);
@@ -281,7 +283,9 @@ static void on_begin(struct cluster *c, const struct cluster_event *ev, uint64_t
 	cluster_recount(c);
 	c->change.since_ms = now_ms;
 	c->lost_ms = now_ms;
-	if (master != CLUSTER_NOBODY) {
+	if (ev->u.begin.outdated != NULL) {
+		hosts_on_outdated(c, ev->u.begin.outdated, now_ms);
+	} else if (master != CLUSTER_NOBODY) {
 		begin_with_master(c, master, first, now_ms);
 	} else if (ev->u.begin.adopted != 0 || c->hosts) {
 		cluster_set_phase(c, PHASE_GATHERING, now_ms);
@@ -299,6 +303,8 @@ static void settle(struct cluster *c, uint64_t now_ms)
 		stop_progress(c, now_ms);
 		return;
 	}
+	if (c->outdated)
+		return;
 	health_progress(c, now_ms);
 	if (c->hosts) {
 		hosts_progress(c, now_ms);
@@ -350,6 +356,8 @@ static uint64_t next_wake_ms(const struct cluster *c, uint64_t now_ms)
 		return UINT64_MAX;
 	if (c->phase == PHASE_STOPPING)
 		return stop_wake_ms(c);
+	if (c->outdated)
+		return UINT64_MAX;
 	for (n = 0; n < c->count; n++)
 		earlier(&wake_ms, member_wake_ms(c, n, now_ms));
 	earlier(&wake_ms, election_wake_ms(c, now_ms));
@@ -405,6 +413,9 @@ static void handle(struct cluster *c, const struct cluster_event *ev, uint64_t n
 	case CLUSTER_CLAIMED:
 		election_on_claimed(c, ev, now_ms);
 		return;
+	case CLUSTER_OUTDATED:
+		hosts_on_outdated(c, ev->u.outdated, now_ms);
+		return;
 	case CLUSTER_TICK:
 		return;
 	}
@@ -414,7 +425,8 @@ void cluster_step(struct cluster *c, const struct cluster_event *ev, uint64_t no
 {
 	assert(ev->type != CLUSTER_NODE_EXITED || ev->node < CLUSTER_NODES_MAX);
 	assert((ev->type != CLUSTER_REPLY && ev->type != CLUSTER_NO_REPLY) || ev->node < CLUSTER_NODES_MAX);
-	assert((ev->type != CLUSTER_PROGRESS && ev->type != CLUSTER_WITNESS) || ev->node < CLUSTER_NODES_MAX);
+	assert(ev->type != CLUSTER_PROGRESS || ev->node < CLUSTER_NODES_MAX);
+	assert(ev->type != CLUSTER_WITNESS || ev->node < CLUSTER_NODES_MAX || ev->node == CLUSTER_NOBODY);
 	assert((ev->type != CLUSTER_ADD && ev->type != CLUSTER_REMOVE) || ev->node < CLUSTER_NODES_MAX);
 	out->count = 0;
 	if (c->phase == PHASE_ENDED)

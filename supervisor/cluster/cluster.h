@@ -102,8 +102,9 @@ enum cluster_event_type {
 	CLUSTER_ADD,     /* adds node; undoes its removal, if one is under way */
 	CLUSTER_REMOVE,  /* removes node; undoes its addition, if one is under way */
 	CLUSTER_STOP,    /* ends the nodes of this host */
-	CLUSTER_WITNESS, /* the supervisor of node's host has told its cluster_floors() */
+	CLUSTER_WITNESS, /* the supervisor of node's host has told its cluster_floors(); CLUSTER_NOBODY: a caller has */
 	CLUSTER_CLAIMED, /* the coordinator's answer to CLUSTER_CLAIM */
+	CLUSTER_OUTDATED, /* the members name no hosts, but a cluster over several hosts has this host as a member */
 };
 
 struct cluster_event {
@@ -120,6 +121,7 @@ struct cluster_event {
 			uint32_t adopted;  /* bit n: node n runs already, started by an earlier supervisor */
 			uint32_t answered; /* bit n: that process is known to have answered before */
 			uint64_t restarts[CLUSTER_NODES_MAX]; /* so far; looked at when any was adopted */
+			const char *outdated;                 /* NULL, or as of an earlier CLUSTER_OUTDATED */
 		} begin;
 		struct {
 			int code;         /* exit code; -1: unknown, or ended by a signal */
@@ -134,6 +136,7 @@ struct cluster_event {
 		bool advancing;           /* PROGRESS */
 		struct members_entry add; /* ADD: ports, host ("": ours); state MEMBERS_VOTER or MEMBERS_READONLY */
 		bool all_hosts; /* STOP: the other hosts stop too, so a master here does not hand over first */
+		const char *outdated;       /* OUTDATED: the reason, for the operator; borrowed during the call */
 		const struct floor *floors; /* WITNESS: CLUSTER_NODES_MAX of them; borrowed during the call */
 		struct {
 			uint64_t term;
@@ -224,6 +227,7 @@ struct cluster_node_view {
 	bool local;   /* on this host; else its answers are all that is known of its process */
 	bool present; /* a member, or one that is being removed; else nothing below means anything */
 	bool voting;
+	bool forgot; /* a local node whose files are an older copy: it is not started again */
 	enum members_state membership;
 	struct members_entry entry;
 	bool running;      /* there is a process, or one that was killed and is not gone yet */
@@ -249,6 +253,7 @@ struct cluster_view {
 	bool ending;                   /* the change is committed, only the process of a removed node still ends */
 	char change[CLUSTER_TEXT_MAX]; /* which change, and what it waits for; empty when there is none */
 	bool stopping;
+	bool outdated;                  /* see CLUSTER_OUTDATED: no node runs or will run */
 	char reason[CLUSTER_TEXT_MAX];  /* why there is no master; empty when there is one */
 	char outcome[CLUSTER_TEXT_MAX]; /* when ending successfully: the answer that will follow; else empty */
 	unsigned ending_node;           /* when ending: the node whose process ends */

@@ -41,6 +41,9 @@ struct member {
 	bool distrusted;     /* named an impossible term: a restart would not help */
 	uint64_t named_term; /* the highest term in its last answer, believed or not */
 	uint64_t probed_ms;
+	struct floor start_floor; /* hosts_floor_of() when its process was started */
+	struct floor asked_floor; /* the same when the last request was sent */
+	uint64_t asked_version;   /* of c->agreed then */
 	/* what was last noted in the timeline about it */
 	bool told;
 	enum wire_role told_role;
@@ -168,6 +171,8 @@ struct cluster {
 	/* several hosts */
 	bool hosts;            /* the members name hosts */
 	struct members agreed; /* see hosts.c; without hosts the same as membership */
+	struct wal_pos agreed_pos; /* a log with this record has agreed; term 0: not known */
+	bool outdated;             /* see hosts_on_outdated() */
 	bool proposed;         /* membership is our proposal, which the master has not taken yet */
 	uint64_t store_ms;     /* when agreed is to be persisted; UINT64_MAX: it is */
 	uint32_t unstored; /* bit n: our new node n starts when agreed is stored; a later supervisor must know of it */
@@ -333,6 +338,10 @@ const struct members *hosts_members_of(const struct cluster *c, unsigned n); /* 
 bool hosts_may_elect(const struct cluster *c, unsigned n);                   /* this supervisor may promote n */
 void hosts_persist_failed(struct cluster *c, uint64_t now_ms);
 void hosts_note_floor(struct cluster *c, unsigned n);
+void hosts_notice_old_master(struct cluster *c, unsigned n);
+bool hosts_is_below_floor(const struct cluster *c, unsigned n);           /* by its last answer */
+void hosts_end_forgetful(struct cluster *c, unsigned n, uint64_t now_ms); /* a local node that is below its floor */
+void hosts_on_outdated(struct cluster *c, const char *why, uint64_t now_ms);
 void hosts_on_witness(struct cluster *c, const struct cluster_event *ev, uint64_t now_ms);
 struct floor hosts_floor_of(const struct cluster *c, unsigned n); /* for its start */
 void hosts_progress(struct cluster *c, uint64_t now_ms);

@@ -26,6 +26,7 @@ void cluster_view(const struct cluster *c, struct cluster_view *out)
 	out->ending_node = c->change.node;
 	if (out->ending && c->change.ok)
 		memcpy(out->outcome, c->change.text, sizeof(out->outcome));
+	out->outdated = c->outdated;
 	out->changing = out->change[0] != '\0';
 	out->stopping = c->phase == PHASE_STOPPING || c->phase == PHASE_ENDED || c->hands_over;
 	if (out->master == CLUSTER_NOBODY && c->phase == PHASE_SERVING)
@@ -64,6 +65,7 @@ void cluster_node_view(const struct cluster *c, unsigned n, uint64_t now_ms, str
 	out->membership = out->entry.state;
 	out->present = member_present(c, n) || m->phase != MEMBER_ABSENT;
 	out->voting = member_votes(c, n);
+	out->forgot = m->forgot;
 	out->running = m->local ? member_has_process(m) : member_runs(m) && !member_silent(c, m, now_ms);
 	out->answered = m->status.role != 0;
 	out->state = state_of(c, m, now_ms);
@@ -247,6 +249,10 @@ void cluster_reason(const struct cluster *c, uint64_t now_ms, char *out, size_t 
 		break;
 	case PHASE_GATHERING:
 	case PHASE_PROMOTING:
+		if (c->outdated) {
+			put(&t, "%s", c->reason);
+			return;
+		}
 		if (!put_minority(&t, c, now_ms))
 			put(&t, "%s", c->reason);
 		break;

@@ -8,11 +8,13 @@
  *
  * A voter that has forgotten a promise or an acknowledged record could make an election lose writes. So every
  * supervisor notes what each node was seen to hold (common/base/floor.h), and hears the other supervisors before it
- * starts its own nodes.
+ * starts its own nodes. A host with a majority of the voters cannot wait for them, so every answer of a node is
+ * compared with its floor, too.
  */
 #include "supervisor/cluster/cluster.h"
 
 #include <inttypes.h>
+#include <stdio.h>
 
 #include "common/base/planted.h"
 #include "supervisor/cluster/cluster_internal.h"
@@ -65,10 +67,38 @@ static void learn_agreed(struct cluster *c, const struct members *committed, uin
 	cluster_log(c, LOG_LEVEL_INFO, "members version %" PRIu64 " is committed", committed->version);
 	c->unstored |= members_on_host(committed, c->opt.host) & ~members_on_host(&c->agreed, c->opt.host);
 	c->agreed = *committed;
+	c->agreed_pos.term = 0;
 	c->store_ms = now_ms;
 	if (committed->version >= c->membership.version)
 		hosts_set_members(c, committed, now_ms);
 	cluster_recount(c);
+}
+
+/* Our master has come from an old disk. What we know of terms and releases is wrong, too, so we must not elect. */
+static void give_up_old_disk(struct cluster *c, uint64_t now_ms)
+{
+	char why[CLUSTER_TEXT_MAX];
+
+	snprintf(why, sizeof(why),
+		 "this host's data directory is an older copy. Send REMOVE REPLICA " NODE_NAME_FMT
+		 " to another host, and likewise for its other nodes; then stop this host and start it with --join and "
+		 "an empty directory",
+		 NODE_NAME(watch_own_node(c)));
+	hosts_on_outdated(c, why, now_ms);
+}
+
+/* A master holds every version that the master of an earlier term has committed. */
+static bool exposes_our_master(const struct cluster *c, unsigned n)
+{
+	const struct wire_node_status *s = &c->members[n].status, *ours;
+
+	if (c->master == CLUSTER_NOBODY || !c->members[c->master].local || c->members[n].local)
+		return false;
+	ours = &c->members[c->master].status;
+	return s->role == WIRE_ROLE_MASTER && ours->role == WIRE_ROLE_MASTER && ours->ready &&
+	       s->promised_term < ours->promised_term && members_name_hosts(&ours->log_members) &&
+	       s->members.version > ours->log_members.version && !PLANTED(BUG_LATE_FLOOR) &&
+	       !PLANTED(BUG_NO_MEMBERS_FLOOR);
 }
 
 void hosts_learn_members(struct cluster *c, unsigned n, uint64_t now_ms)
@@ -78,6 +108,15 @@ void hosts_learn_members(struct cluster *c, unsigned n, uint64_t now_ms)
 
 	if (c->members[n].distrusted)
 		return;
+	if (exposes_our_master(c, n)) {
+		give_up_old_disk(c, now_ms);
+		return;
+	}
+	/* From a later answer than the version itself: a node reads the parts of its status one after the other. */
+	if (s->role == WIRE_ROLE_MASTER && s->ready && !s->draining && s->members.version == c->agreed.version &&
+	    s->promised_term > c->agreed_pos.term)
+		c->agreed_pos =
+		    (struct wal_pos){s->promised_term, s->committed_lsn > s->last.lsn ? s->committed_lsn : s->last.lsn};
 	if (s->role == WIRE_ROLE_MASTER)
 		learn_agreed(c, &s->members, now_ms);
 	if (log->version < c->agreed.version || !members_name_hosts(log))
@@ -135,6 +174,8 @@ static void raise_floor(struct floor *f, struct floor seen)
 		f->promised_term = seen.promised_term;
 	if (seen.lsn > f->lsn)
 		f->lsn = seen.lsn;
+	if (seen.members_version > f->members_version)
+		f->members_version = seen.members_version;
 }
 
 void hosts_note_floor(struct cluster *c, unsigned n)
@@ -145,16 +186,92 @@ void hosts_note_floor(struct cluster *c, unsigned n)
 	/* With async durability a failover may cut committed records. */
 	if (!c->opt.async && member_usable(&c->members[n]))
 		seen.lsn = s->committed_lsn < s->durable_lsn ? s->committed_lsn : s->durable_lsn;
+	if (member_usable(&c->members[n]) && c->agreed_pos.term != 0 && s->last.term == c->agreed_pos.term &&
+	    s->durable_lsn >= c->agreed_pos.lsn)
+		seen.members_version = c->agreed.version;
 	raise_floor(&c->floors[n], seen);
 }
 
-void hosts_on_witness(struct cluster *c, const struct cluster_event *ev, uint64_t now_ms)
+/* A master that has a lease from its own host's voters has no successor. If newer members were committed all the same,
+ * that host's disk went back, whether or not a heartbeat had shown them in its logs. */
+void hosts_notice_old_master(struct cluster *c, unsigned n)
 {
-	const struct members_entry *entry = cluster_entry(c, ev->node); /* its addition may not be committed */
+	struct member *m = &c->members[n];
+	const struct members *log = &m->status.log_members;
+	const struct floor seen = {.members_version = m->asked_version};
+	uint32_t there;
+	unsigned i;
+
+	if (m->status.role != WIRE_ROLE_MASTER || m->status.lease_left_ms == 0 || !members_name_hosts(log) ||
+	    log->version >= m->asked_version)
+		return;
+	there = members_on_host(log, log->entries[n].host);
+	if (!quorum_is_majority(log, there))
+		return;
+	raise_floor(&m->asked_floor, seen);
+	for (i = 0; i < CLUSTER_NODES_MAX; i++)
+		if ((there >> i & 1) != 0)
+			raise_floor(&c->floors[i], seen);
+}
+
+/* A replica that streams from our master may tell the members of a moment ago. One that has not read them tells none. */
+static bool has_older_members(const struct cluster *c, const struct member *m, const struct floor *floor)
+{
+	const struct wire_node_status *s = &m->status;
+	bool follows = s->role == WIRE_ROLE_REPLICA && s->ready && s->promised_term == c->watch.master_term;
+
+	return member_usable(m) && !follows && members_name_hosts(&s->log_members) &&
+	       s->log_members.version < floor->members_version && !PLANTED(BUG_NO_MEMBERS_FLOOR);
+}
+
+bool hosts_is_below_floor(const struct cluster *c, unsigned n)
+{
+	const struct member *m = &c->members[n];
+	const struct floor *floor = &m->asked_floor;
+
+	if (!m->local && m->status.role == WIRE_ROLE_MASTER && !members_name_hosts(&m->status.log_members))
+		return true; /* it does not know that our host exists */
+	return m->status.promised_term < floor->promised_term ||
+	       (member_usable(m) && m->status.last.lsn < floor->lsn) || has_older_members(c, m, floor);
+}
+
+/* The next start decides, for the floor may have risen beyond what a replica has read of its log. */
+void hosts_end_forgetful(struct cluster *c, unsigned n, uint64_t now_ms)
+{
+	static const char why[] = "its files hold less than another host has seen there";
+	struct member *m = &c->members[n];
+
+	if (m->status.role == WIRE_ROLE_MASTER && watch_own_node(c) != CLUSTER_NOBODY) {
+		give_up_old_disk(c, now_ms);
+		return;
+	}
+	m->forgot = has_older_members(c, m, &m->start_floor);
+	member_kill(c, n, why);
+	if (n == c->master)
+		election_master_lost(c, now_ms, why);
+}
+
+/* This host has run as a cluster of its own. All nodes end, and none is started again. */
+void hosts_on_outdated(struct cluster *c, const char *why, uint64_t now_ms)
+{
 	unsigned n;
 
-	if (members_is_on(entry, c->opt.host))
+	if (c->outdated || c->phase == PHASE_STOPPING || PLANTED(BUG_CALL_IGNORED))
 		return;
+	c->outdated = true;
+	switchover_cancel(c, now_ms, why);
+	change_stopping(c);
+	watch_look_for_master(c, now_ms);
+	cluster_set_reason(c, "%s", why);
+	for (n = 0; n < c->count; n++)
+		if (member_runs(&c->members[n]) && c->members[n].local)
+			member_kill(c, n, "this host's data directory is outdated");
+}
+
+static void count_witness(struct cluster *c, const struct members_entry *entry, uint64_t now_ms)
+{
+	unsigned n;
+
 	for (n = 0; n < c->count; n++) {
 		/* A host with only learners may be new, and never have seen our nodes. */
 		bool is_settled = member_votes(c, n) || c->membership.entries[n].state == MEMBERS_READONLY;
@@ -164,6 +281,19 @@ void hosts_on_witness(struct cluster *c, const struct cluster_event *ev, uint64_
 		c->witnesses |= 1u << n;
 		if (is_settled && c->first_witness_ms == UINT64_MAX)
 			c->first_witness_ms = now_ms;
+	}
+}
+
+void hosts_on_witness(struct cluster *c, const struct cluster_event *ev, uint64_t now_ms)
+{
+	unsigned n;
+
+	if (ev->node != CLUSTER_NOBODY) {
+		const struct members_entry *entry = cluster_entry(c, ev->node); /* its addition may not be committed */
+
+		if (members_is_on(entry, c->opt.host))
+			return;
+		count_witness(c, entry, now_ms);
 	}
 	for (n = 0; n < CLUSTER_NODES_MAX && !PLANTED(BUG_OLD_DISK); n++)
 		raise_floor(&c->floors[n], ev->u.floors[n]);

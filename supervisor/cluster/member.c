@@ -113,7 +113,7 @@ void member_start(struct cluster *c, unsigned n, bool as_master, uint64_t now_ms
 	member_set_phase(c, n, MEMBER_STARTING, "");
 	spawn = cluster_emit(c, CLUSTER_SPAWN, n);
 	spawn->u.spawn.as_master = as_master;
-	spawn->u.spawn.floor = hosts_floor_of(c, n);
+	spawn->u.spawn.floor = m->start_floor = hosts_floor_of(c, n);
 }
 
 void member_adopt(struct cluster *c, unsigned n, bool answered, uint64_t now_ms)
@@ -166,17 +166,17 @@ static void describe_exit(const struct cluster *c, unsigned n, const struct clus
 
 	if (ev->u.exited.why != NULL)
 		snprintf(out, size, "cannot be started: %.200s", ev->u.exited.why);
+	else if (m->forgot)
+		snprintf(out, size,
+			 "its files were emptied or are an older copy: REMOVE REPLICA " NODE_NAME_FMT
+			 ", then ADD REPLICA %s:%u",
+			 NODE_NAME(n), c->opt.host, c->opt.endpoint_port);
 	else if (m->phase == MEMBER_ENDING)
 		snprintf(out, size, "killed: %.200s", m->reason);
 	else if (ev->u.exited.signal != 0 && ev->u.exited.said != NULL)
 		snprintf(out, size, "ended by signal %d: %.200s", ev->u.exited.signal, ev->u.exited.said);
 	else if (ev->u.exited.signal != 0)
 		snprintf(out, size, "ended by signal %d", ev->u.exited.signal);
-	else if (ev->u.exited.code == EXIT_CODE_FORGOT)
-		snprintf(out, size,
-			 "its files were emptied or are an older copy: REMOVE REPLICA " NODE_NAME_FMT
-			 ", then ADD REPLICA %s:%u",
-			 NODE_NAME(n), c->opt.host, c->opt.endpoint_port);
 	else if (ev->u.exited.code == EXIT_CODE_CONFIG && ev->u.exited.said == NULL)
 		snprintf(out, size, "configuration error (exit code 2), see log/" NODE_NAME_FMT ".log", NODE_NAME(n));
 	else if (ev->u.exited.code > 0 && ev->u.exited.said != NULL)
@@ -191,15 +191,16 @@ static void note_exit(struct cluster *c, unsigned n, const struct cluster_event 
 {
 	const struct member *m = &c->members[n];
 	uint64_t restart_ms = m->restart_ms - now_ms;
+	bool restarts = c->phase != PHASE_STOPPING && !m->forgot && !c->outdated;
 	struct timeline_note *note;
 
-	if (c->phase == PHASE_STOPPING || m->forgot || restart_ms == 0)
+	if (!restarts || restart_ms == 0)
 		note = cluster_note(c, TIMELINE_NODE_EXIT, n, "%s", why);
 	else
 		note = cluster_note(c, TIMELINE_NODE_EXIT, n, "%.200s; restarts in %" PRIu64 " ms", why, restart_ms);
 	note->code = ev->u.exited.code;
 	note->signal = ev->u.exited.signal;
-	if (c->phase != PHASE_STOPPING && !m->forgot)
+	if (restarts)
 		note->restart_ms = restart_ms;
 	if (m->phase == MEMBER_ENDING && m->may_serve)
 		cluster_note(c, TIMELINE_FENCED, n, "it may have been master of an older term: its end is confirmed");
@@ -215,7 +216,7 @@ void member_on_exit(struct cluster *c, const struct cluster_event *ev, uint64_t 
 	if (m->phase == MEMBER_DOWN || m->phase == MEMBER_ABSENT || !m->local)
 		return;
 	watch_release(c, was_master && c->promote_asked ? c->term : m->master_term, now_ms);
-	m->forgot = ev->u.exited.code == EXIT_CODE_FORGOT;
+	m->forgot |= ev->u.exited.code == EXIT_CODE_FORGOT;
 	describe_exit(c, n, ev, why, sizeof(why));
 	memcpy(m->ended, why, sizeof(m->ended));
 	m->restart_ms = now_ms + restart_delay_ms(c, n, ev->u.exited.code, was_master || n == c->last_failed, now_ms);

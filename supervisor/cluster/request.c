@@ -11,6 +11,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "common/base/planted.h"
 #include "supervisor/cluster/cluster_internal.h"
 
 #define CONNECT_TIMEOUT_MS 1000u /* of a request to a process that has not answered yet */
@@ -30,25 +31,34 @@ static bool majority_names(const struct cluster *c, uint64_t term)
 	return c->hosts && term < WIRE_TERM_MAX - WIRE_TERM_STEP_MAX && quorum_is_majority(&c->membership, nodes);
 }
 
-/* Never adopts an implausible term: the node that names it is marked as failed. */
+/* Nothing in its answer counts. */
+static void mark_failed(struct cluster *c, unsigned n, const char *why)
+{
+	struct member *m = &c->members[n];
+
+	if (!m->distrusted)
+		cluster_log(c, LOG_LEVEL_ERROR, NODE_NAME_FMT " %s", NODE_NAME(n), why);
+	m->distrusted = true;
+	m->status.state = WIRE_STATE_FAILED;
+	m->status.accepted = false;
+	m->status.promised_term = 0;
+	m->status.last = (struct wal_pos){0, 0};
+	snprintf(m->status.reason, sizeof(m->status.reason), "%s", why);
+}
+
+/* Never adopts an implausible term, and never relies on a node that has forgotten: both are marked as failed. */
 static void distrust(struct cluster *c, unsigned n)
 {
 	struct member *m = &c->members[n];
 	uint64_t seen = m->status.promised_term > m->status.last.term ? m->status.promised_term : m->status.last.term;
 
 	m->named_term = seen;
-	if (seen <= CLUSTER_TERM_MAX || seen <= c->term || majority_names(c, seen)) {
-		m->distrusted = m->distrusted && !c->hosts;
-		return;
-	}
-	if (!m->distrusted)
-		cluster_log(c, LOG_LEVEL_ERROR, NODE_NAME_FMT " names an impossible term", NODE_NAME(n));
-	m->distrusted = true;
-	m->status.state = WIRE_STATE_FAILED;
-	m->status.accepted = false;
-	m->status.promised_term = 0;
-	m->status.last = (struct wal_pos){0, 0};
-	snprintf(m->status.reason, sizeof(m->status.reason), "names an impossible term");
+	if (hosts_is_below_floor(c, n))
+		mark_failed(c, n, "has an older copy of its files");
+	else if (seen > CLUSTER_TERM_MAX && seen > c->term && !majority_names(c, seen))
+		mark_failed(c, n, "names an impossible term");
+	else if (c->hosts)
+		m->distrusted = false;
 }
 
 /* Notes the highest term that any node knows. True: it is higher than ours, and a new election has begun. */
@@ -107,6 +117,8 @@ void request_on_reply(struct cluster *c, const struct cluster_event *ev, uint64_
 	if (m->seq == 0 || ev->u.reply.seq != m->seq || !member_runs(m))
 		return; /* late: the request was superseded, or the process is gone */
 	m->seq = 0;
+	if (c->outdated)
+		return;
 	m->status = *ev->u.reply.status;
 	m->status_ms = m->asked_ms;
 	m->vetted = true;
@@ -120,17 +132,24 @@ void request_on_reply(struct cluster *c, const struct cluster_event *ev, uint64_
 		member_set_phase(c, n, MEMBER_ALIVE, took);
 		cluster_note(c, TIMELINE_NODE_ANSWERS, n, "%s", took);
 	}
+	hosts_notice_old_master(c, n);
+	if (m->local && hosts_is_below_floor(c, n) && !PLANTED(BUG_LATE_FLOOR)) {
+		hosts_end_forgetful(c, n, now_ms);
+		return;
+	}
 	distrust(c, n);
 	note_state(c, n);
 	if (!c->hosts)
 		change_learn(c, n, now_ms);
-	if (learn_term(c, n, now_ms))
+	if (c->outdated || learn_term(c, n, now_ms))
 		return;
 	if (c->hosts) {
 		hosts_note_floor(c, n);
 		watch_on_status(c, n, now_ms);
 		hosts_learn_members(c, n, now_ms);
 	}
+	if (c->outdated)
+		return;
 	if (m->asked == WIRE_SET_TERM)
 		election_on_promise(c, n, now_ms);
 	else if (m->asked == WIRE_PROMOTE)
@@ -208,6 +227,11 @@ static uint64_t answer_timeout_ms(const struct cluster *c, const struct member *
 	return silent_ms > hung_ms ? silent_ms : hung_ms;
 }
 
+static uint64_t version_to_tell(const struct cluster *c, const struct member *m)
+{
+	return m->asked == WIRE_SET_TERM ? c->membership.version : m->local ? c->agreed.version : 0;
+}
+
 static void send_request(struct cluster *c, unsigned n, uint64_t now_ms)
 {
 	struct member *m = &c->members[n];
@@ -218,12 +242,18 @@ static void send_request(struct cluster *c, unsigned n, uint64_t now_ms)
 		c->last_seq = 1;
 	m->seq = c->last_seq;
 	m->asked_ms = now_ms;
+	m->asked_floor = hosts_floor_of(c, n);
+	m->asked_version = c->agreed.version;
 	a->u.send.type = m->asked;
 	a->u.send.term = c->term;
 	a->u.send.seq = m->seq;
 	a->u.send.timeout_ms = answer_timeout_ms(c, m, now_ms);
 	if (c->hosts)
-		a->u.send.ask = (struct wire_ask){true, c->released_term, c->failovers, 0, distance_of(c, 1)};
+		a->u.send.ask = (struct wire_ask){.hosts = true,
+						  .released_term = c->released_term,
+						  .failovers = c->failovers,
+						  .round_trip_ms = distance_of(c, 1),
+						  .members_version = version_to_tell(c, m)};
 	a->u.send.ask.blocked_lsn = handover_blocked_lsn(c, n);
 	if (m->asked == WIRE_DRAIN)
 		c->switchover.drained_term = c->term;

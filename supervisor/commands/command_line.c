@@ -36,6 +36,7 @@ static const char usage_text[] =
     "      --token-file F  the cluster's token (first start; a random one)\n"
     "      --join A:P      become a further host of the cluster with that endpoint\n"
     "      --join etcd     the same, with the hosts that coordinator.etcd lists\n"
+    "      --bootstrap     with --join A:P,B:P: make the cluster if all of them wait to join\n"
     "      --standby       wait until a cluster adds this host with ADD REPLICA\n"
     "      --daemon        go to the background once the supervisor is up\n"
     "  status      show master, nodes and their state\n"
@@ -93,11 +94,17 @@ static const char usage_text[] =
 
 static enum exit_code run_command(const struct arguments *a)
 {
-	struct run_options o = {.data_dir = a->data_dir, .daemon = a->daemon, .join = a->join, .config = a->config};
+	struct run_options o = {.data_dir = a->data_dir,
+				.daemon = a->daemon,
+				.join = a->join,
+				.bootstrap = a->bootstrap,
+				.config = a->config};
 
 	if (a->config.joins && a->config.replicas > 0)
 		return options_error("a host joins with one node: leave out --replicas, and add more with add-replica",
 				     NULL);
+	if (a->bootstrap && (a->join == NULL || strcmp(a->join, "etcd") == 0))
+		return options_error("--bootstrap needs --join with the endpoints of all hosts", NULL);
 	o.config.has_replicas &= !a->config.joins;
 	return command_run(&o);
 }
@@ -231,7 +238,7 @@ static const struct command {
      run_command,
      NULL,
      {OPTION_CONFIG, OPTION_REPLICAS, OPTION_HTTP_PORT, OPTION_BIND, OPTION_INSECURE, OPTION_CA_FILE, OPTION_TOKEN_FILE,
-      OPTION_JOIN, OPTION_STANDBY, OPTION_DAEMON}},
+      OPTION_JOIN, OPTION_BOOTSTRAP, OPTION_STANDBY, OPTION_DAEMON}},
     {"status", status_command, NULL, {OPTION_JSON, OPTION_WATCH}},
     {"switchover", switchover_command, NULL, {OPTION_TO}},
     {"add-replica", add_replica_command, NO_ADDRESS, {OPTION_READONLY}},

@@ -12,6 +12,7 @@
 
 #include "common/base/audit.h"
 #include "common/base/buf.h"
+#include "common/base/bind.h"
 #include "common/base/clock.h"
 #include "common/base/json.h"
 #include "common/wire/link.h"
@@ -244,9 +245,11 @@ enum exit_code command_switchover(const char *data_dir, const char *to)
 static char *members_request(const char *command, const char *address, bool readonly)
 {
 	struct json *json = json_new_object();
+	char resolved[NI_MAXHOST];
 
+	bind_resolve_endpoint(resolved, sizeof(resolved), address);
 	json_add_string(json, "command", command);
-	json_add_string(json, "address", address);
+	json_add_string(json, "address", resolved);
 	json_add_bool(json, "readonly", readonly);
 	return json_to_text(json);
 }

@@ -25,6 +25,7 @@ struct run_options {
 	const char *data_dir;
 	bool daemon;
 	const char *join; /* endpoints with commas; NULL with config.joins: --standby */
+	bool bootstrap;   /* with join: make the cluster if all the other hosts wait for one */
 	struct datadir_options config;
 };
 

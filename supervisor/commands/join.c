@@ -11,6 +11,7 @@
 #include "common/base/json.h"
 #include "common/base/owner.h"
 #include "common/client/http_client.h"
+#include "supervisor/commands/join_probe.h"
 #include "supervisor/commands/join_request.h"
 #include "supervisor/daemon/addresses.h"
 #include "supervisor/daemon/coordinator.h"
@@ -32,7 +33,7 @@ static bool has_node_directory(const struct members *m)
 	return false;
 }
 
-static enum db_err is_needed(bool *needed, const struct cluster_config *config, struct errmsg *em)
+static enum db_err is_needed(bool *needed, const struct cluster_config *config, bool bootstrap, struct errmsg *em)
 {
 	struct coordinator_state stored;
 	char host[MEMBERS_HOST_MAX];
@@ -47,7 +48,8 @@ static enum db_err is_needed(bool *needed, const struct cluster_config *config, 
 		return DB_OK;
 	}
 	*needed = stored.term == 0 && !datadir_has_nodes();
-	if (*needed || access(DATADIR_HOSTS_KEY, F_OK) == 0) /* with the key: it had joined, and was recovered since */
+	if (*needed || bootstrap ||
+	    access(DATADIR_HOSTS_KEY, F_OK) == 0) /* with the key: it had joined, and was recovered since */
 		return DB_OK;
 	return errmsg_set(em, DB_INVALID,
 			  "the data directory holds a cluster of its own, whose data cannot be merged into another: "
@@ -66,18 +68,22 @@ static enum db_err take_token(const struct datadir_options *o, struct errmsg *em
 			  "--token-file is missing: a copy of the file \"token\" in a member's data directory");
 }
 
-enum db_err join_prepare(bool *needed, struct cluster_config *config, const struct datadir_options *o, int original_dir,
+enum db_err join_prepare(bool *needed, struct cluster_config *config, const struct run_options *o, int original_dir,
 			 struct errmsg *em)
 {
-	enum db_err err = datadir_own_config(config, o, original_dir, em);
+	bool names_hosts = o->join != NULL && strcmp(o->join, "etcd") != 0;
+	enum db_err err = datadir_own_config(config, &o->config, original_dir, em);
 
 	if (err == DB_OK)
-		err = is_needed(needed, config, em);
+		err = is_needed(needed, config, o->bootstrap, em);
+	if (err == DB_OK && names_hosts)
+		err = *needed ? join_probe_address(o->join, config, em)
+			      : join_probe_cluster(o->join, config, &o->config, em);
 	if (err != DB_OK || !*needed)
 		return err;
 	err = config_check_exposure(config, DATADIR_CONFIG, em);
 	if (err == DB_OK)
-		err = take_token(o, em);
+		err = take_token(&o->config, em);
 	return err == DB_OK ? owner_become(DATADIR_ROSTER, em) : err;
 }
 

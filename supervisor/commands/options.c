@@ -34,6 +34,7 @@ static const struct {
     [OPTION_ALL] = {"all", NULL},
     [OPTION_ARCHIVE] = {"archive", A_TEXT},
     [OPTION_BIND] = {"bind", "an IPv4 or IPv6 address, or a name of this host"},
+    [OPTION_BOOTSTRAP] = {"bootstrap", NULL},
     [OPTION_CA_FILE] = {"ca-file", "a path"},
     [OPTION_CONFIG] = {"config", A_TEXT},
     [OPTION_DAEMON] = {"daemon", NULL},
@@ -189,6 +190,7 @@ static void take_flag(struct arguments *a, enum option_id id)
 {
 	a->accept_loss |= id == OPTION_ACCEPT_LOSS;
 	a->all |= id == OPTION_ALL;
+	a->bootstrap |= id == OPTION_BOOTSTRAP;
 	a->config.insecure |= id == OPTION_INSECURE;
 	a->config.joins |= id == OPTION_STANDBY;
 	a->daemon |= id == OPTION_DAEMON;

@@ -20,6 +20,7 @@ enum option_id {
 	OPTION_ALL,
 	OPTION_ARCHIVE,
 	OPTION_BIND,
+	OPTION_BOOTSTRAP,
 	OPTION_CA_FILE,
 	OPTION_CONFIG,
 	OPTION_DAEMON,
@@ -56,7 +57,7 @@ struct arguments {
 	const char *address; /* or name: what the command is about */
 	struct datadir_options config;
 	char bind[CONFIG_HOST_MAX];
-	bool accept_loss, all, daemon, follow, force, json, keep, offline, progress, readonly, watch;
+	bool accept_loss, all, bootstrap, daemon, follow, force, json, keep, offline, progress, readonly, watch;
 	const char *archive;
 	const char *from;
 	const char *join;

@@ -40,64 +40,28 @@ static enum db_err load(struct known *k, struct errmsg *em)
 
 /* ---- one request */
 
-struct call {
-	struct event_base *base;
-	struct command_result *result;
-	enum db_err err;
-};
-
-static void on_reply(void *arg, enum db_err err, const struct json *answer)
-{
-	struct call *call = arg;
-
-	call->err = err == DB_OK ? command_read_result(answer, call->result, NULL) : err;
-	event_base_loopbreak(call->base);
-}
-
-static enum db_err ask_over(struct host_links *links, const struct members_entry *to, const char *own_host,
-			    const char *text, struct call *call, struct errmsg *em)
-{
-	char key[HOST_KEY_MAX], name[32], user[AUDIT_BY_MAX], by[AUDIT_BY_MAX + MEMBERS_HOST_MAX + 8];
-	struct host_link *link;
-	struct json *request;
-	enum db_err err = host_key_load(key, DATADIR_HOSTS_KEY, em);
-
-	snprintf(name, sizeof(name), "command%d", (int)getpid());
-	if (err == DB_OK)
-		err = host_link_create(&link, links, to, name, em);
-	if (err != DB_OK)
-		return err;
-	audit_user(user, sizeof(user));
-	snprintf(by, sizeof(by), "%s on %s", user, own_host);
-	request = json_parse(text, strlen(text), NULL);
-	json_add_string(request, "by", by);
-	host_link_ask(link, key, request, CALL_TIMEOUT_MS, on_reply, call);
-	err = event_base_dispatch(call->base) < 0 ? DB_IO : call->err;
-	host_link_free(link);
-	if (err == DB_OK)
-		return DB_OK;
-	return errmsg_set(em, err, "the supervisor of host %s %s", to->host,
-			  err == DB_INVALID ? "refuses our " DATADIR_HOSTS_KEY : "does not answer");
-}
-
-static enum db_err ask(const struct known *k, const char *host, const char *request, struct command_result *out,
+static enum db_err ask(const struct known *k, const char *host, const char *text, struct command_result *out,
 		       struct errmsg *em)
 {
 	struct members_entry to = {.endpoint_port = addresses_endpoint_port(&k->stored.members, host)};
-	struct call call = {.base = event_base_new(), .result = out};
-	struct host_links *links;
+	char key[HOST_KEY_MAX], user[AUDIT_BY_MAX], by[AUDIT_BY_MAX + MEMBERS_HOST_MAX + 8];
+	struct json *request, *answer = NULL;
 	enum db_err err;
 
-	if (call.base == NULL)
-		return errmsg_set(em, DB_NOMEM, "cannot set up the event loop");
+	if (to.endpoint_port == 0)
+		return errmsg_set(em, DB_NOTFOUND, "host %s has no node of this cluster", host);
+	err = host_key_load(key, DATADIR_HOSTS_KEY, em);
+	if (err != DB_OK)
+		return err;
 	snprintf(to.host, sizeof(to.host), "%s", host);
-	err = host_links_create(&links, call.base, &k->config, em);
-	if (err == DB_OK && to.endpoint_port == 0)
-		err = errmsg_set(em, DB_NOTFOUND, "host %s has no node of this cluster", host);
+	audit_user(user, sizeof(user));
+	snprintf(by, sizeof(by), "%s on %s", user, k->host);
+	request = json_parse(text, strlen(text), NULL);
+	json_add_string(request, "by", by);
+	err = host_link_call(&answer, &k->config, &to, key, request, CALL_TIMEOUT_MS, em);
 	if (err == DB_OK)
-		err = ask_over(links, &to, k->host, request, &call, em);
-	host_links_free(links);
-	event_base_free(call.base);
+		err = command_read_result(answer, out, em);
+	json_free(answer);
 	return err;
 }
 

@@ -23,6 +23,7 @@
 #include "common/base/log.h"
 #include "common/base/owner.h"
 #include "supervisor/commands/join.h"
+#include "supervisor/commands/join_probe.h"
 #include "supervisor/commands/standby.h"
 #include "supervisor/daemon/claim.h"
 #include "supervisor/daemon/supervisor.h"
@@ -114,15 +115,22 @@ static void report_started(int report_fd, const struct cluster_config *config, c
 	report(report_fd, EXIT_OK, text);
 }
 
-/* Returns when the data directory is a member's. With --standby the start is reported before; then *report_fd is -1. */
-static enum db_err become_member(const struct run_options *o, int original_dir, int *report_fd, struct errmsg *em)
+/* Returns when the data directory is a member's. With --standby the start is reported before; then *report_fd is -1.
+ * With --bootstrap *o may become the options of a new cluster instead. */
+static enum db_err become_member(struct run_options *o, int original_dir, int *report_fd, struct errmsg *em)
 {
 	struct cluster_config config;
 	struct buf endpoints = {0};
 	struct standby *s = NULL;
-	bool needed = false;
-	enum db_err err = join_prepare(&needed, &config, &o->config, original_dir, em);
+	bool needed = false, is_new = false;
+	enum db_err err = join_prepare(&needed, &config, o, original_dir, em);
 
+	if (err == DB_OK && needed && o->bootstrap)
+		err = join_probe_bootstrap(&is_new, o->join, &config, em);
+	if (err == DB_OK && is_new) {
+		o->config.has_replicas = true; /* 0, as on the hosts that join */
+		return DB_OK;
+	}
 	if (err == DB_OK && needed && o->join != NULL)
 		err = join_find_endpoints(&endpoints, o->join, &config, em);
 	if (err == DB_OK && needed)
@@ -174,14 +182,15 @@ static enum exit_code run_member(const struct run_options *o, int original_dir, 
 static enum exit_code run_locked(const struct run_options *o, int original_dir, int report_fd, const char *data_dir)
 {
 	struct errmsg em = {0};
+	struct run_options options = *o;
 	enum db_err err = claim_check_lost(&em);
 
 	if (err == DB_OK)
 		claim_renew(&o->config);
 	if (err == DB_OK && o->config.joins)
-		err = become_member(o, original_dir, &report_fd, &em);
+		err = become_member(&options, original_dir, &report_fd, &em);
 	if (err == DB_OK)
-		return run_member(o, original_dir, report_fd, data_dir);
+		return run_member(&options, original_dir, report_fd, data_dir);
 	if (err == DB_CLOSED)
 		return report(report_fd, report_fd < 0 ? EXIT_OK : EXIT_FAILED, em.text);
 	note_refusal(em.text);

@@ -109,25 +109,19 @@ static bool is_own_name(const char *host)
 
 enum db_err addresses_own_host(char out[MEMBERS_HOST_MAX], const struct cluster_config *config, struct errmsg *em)
 {
-	const struct addrinfo *at;
-	struct addrinfo *found;
-	enum db_err err = bind_find(&found, config->bind, 0, em);
+	return bind_resolve(out, config->bind, em);
+}
 
-	if (err != DB_OK)
-		return err;
-	at = bind_choose(found);
-	if (getnameinfo(at->ai_addr, at->ai_addrlen, out, MEMBERS_HOST_MAX, NULL, 0, NI_NUMERICHOST) != 0)
-		err = errmsg_set(em, DB_INVALID, "bind: \"%s\" has no usable address", config->bind);
-	freeaddrinfo(found);
-	return err;
+bool addresses_is_reachable(const char *host)
+{
+	return strcmp(host, "127.0.0.1") != 0 && strcmp(host, "::1") != 0;
 }
 
 bool addresses_names_one_host(const char *host)
 {
 	struct address a;
 
-	return parse_numeric(host, &a) && !is_wildcard(&a) && strcmp(host, "127.0.0.1") != 0 &&
-	       strcmp(host, "::1") != 0;
+	return parse_numeric(host, &a) && !is_wildcard(&a) && addresses_is_reachable(host);
 }
 
 uint16_t addresses_endpoint_port(const struct members *m, const char *host)
@@ -153,6 +147,7 @@ struct place {
 	char host[MEMBERS_HOST_MAX]; /* as the members name it, or would */
 	unsigned port;
 	bool own;
+	bool loopback;          /* it was written as a loopback address */
 	unsigned endpoint_port; /* of that host; 0: it is another host, without members */
 };
 
@@ -193,10 +188,11 @@ static enum db_err read_address(struct place *at, const char *text, const struct
 	if (!at->own) {
 		if (!parse_numeric(host, &given) || is_wildcard(&given))
 			return errmsg_set(em, DB_INVALID,
-					  "\"%.100s\" is not an address of this host; another host is named by the IP "
-					  "address that it binds",
+					  "\"%.100s\" is not an address of this host, and does not lead to the IP "
+					  "address of another host",
 					  host);
 		inet_ntop(given.family, &given.u, at->host, sizeof(at->host));
+		at->loopback = is_loopback(&given) && strcmp(at->host, a->host) != 0;
 		at->own = strcmp(at->host, a->host) == 0 || means_this_host(&given, at, a);
 	}
 	if (at->own)
@@ -355,6 +351,12 @@ enum db_err addresses_new(unsigned *out, struct members_entry *entry, const char
 		err = check_reachable(&at, a, em);
 	if (err != DB_OK)
 		return err;
+	if (at.own && at.loopback && at.port == at.endpoint_port)
+		return errmsg_set(
+		    em, DB_INVALID,
+		    "\"%.100s\" is a loopback address, which leads to this host's own endpoint. A new host "
+		    "must bind its address on the hosts' network, and is added by that",
+		    text);
 	there = members_at(m, &at);
 	*out = member_at(m, there, at.port);
 	if (members_name_hosts(m) && at.port == at.endpoint_port && there != 0) {

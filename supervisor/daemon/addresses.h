@@ -8,7 +8,7 @@
  *
  * The same holds on each other host, with its own P. A host without members is named by P itself, and so is the only
  * node of a host. Loop thread; looks at the host's interfaces and tries ports. Only addresses_own_host() asks name
- * servers.
+ * servers: clients resolve the names of other hosts (bind_resolve_endpoint()).
  */
 #ifndef GRIZZLY_SUPERVISOR_DAEMON_ADDRESSES_H
 #define GRIZZLY_SUPERVISOR_DAEMON_ADDRESSES_H
@@ -28,6 +28,8 @@ struct addresses {
 enum db_err addresses_split(const char *text, char host[ADDRESSES_NAME_MAX], unsigned *port, struct errmsg *em);
 /* The IP address of "bind", by which the members name this host. */
 enum db_err addresses_own_host(char out[MEMBERS_HOST_MAX], const struct cluster_config *config, struct errmsg *em);
+/* False for 127.0.0.1 and ::1, at which no other host calls this one. */
+bool addresses_is_reachable(const char *host);
 /* False for the addresses that every host has: 0.0.0.0, 127.0.0.1, ::, ::1. */
 bool addresses_names_one_host(const char *host);
 /* 0: no member is on that host, or the members name no hosts. */

@@ -6,6 +6,7 @@
  *   tokens           further tokens, hashed (0600)      node<i>/  a node's own
  *   supervisor.term  term, members                      node<i>.removed  what a member that was removed had
  *   hosts.key        with several hosts: signs what their supervisors send each other (0600)
+ *   founded, outdated  see outdated.h
  *
  * The process works inside the directory from datadir_enter() on; all other paths of the supervisor are relative.
  */
@@ -24,6 +25,8 @@
 #define DATADIR_TOKENS    "tokens"
 #define DATADIR_TERM      "supervisor.term"
 #define DATADIR_HOSTS_KEY "hosts.key"
+#define DATADIR_FOUNDED   "founded"
+#define DATADIR_OUTDATED  "outdated"
 #define DATADIR_RUN       "run"
 #define DATADIR_ROSTER    "run/supervisor.json"
 #define DATADIR_LOCK      "run/supervisor.lock"

@@ -12,6 +12,9 @@
 #include "supervisor/daemon/addresses.h"
 #include "supervisor/daemon/admission.h"
 #include "supervisor/daemon/datadir.h"
+#include "supervisor/daemon/host_link.h"
+#include "supervisor/daemon/outdated.h"
+#include "supervisor/daemon/resident.h"
 
 #define LISTEN_MS 1200 /* a supervisor connects anew at least every second to a host that does not answer */
 #define REJOIN                                                                                                         \
@@ -37,6 +40,43 @@ static bool is_asked_for(const char *host, unsigned endpoint_port, char from[MEM
 	return getnameinfo((struct sockaddr *)&peer, len, from, MEMBERS_HOST_MAX, NULL, 0, NI_NUMERICHOST) == 0;
 }
 
+struct listener {
+	struct event_base *base;
+	const struct cluster_config *config;
+	const struct members *members;
+	char why[CLUSTER_TEXT_MAX];
+};
+
+static struct json *on_outsider(void *arg, const struct json *request)
+{
+	struct listener *l = arg;
+
+	return outdated_answer(request, l->config, l->members, l->why);
+}
+
+/* Without this an old disk would answer from the past until the first call, although the other hosts run. */
+static enum db_err await_claim(const struct members *m, const struct cluster_config *config, const char *host,
+			       struct errmsg *em)
+{
+	const struct timeval span = {LISTEN_MS / 1000, LISTEN_MS % 1000 * 1000};
+	struct listener l = {.base = event_base_new(), .config = config, .members = m};
+	struct host_links *links;
+	enum db_err err;
+
+	if (l.base == NULL)
+		return errmsg_set(em, DB_NOMEM, "cannot set up the event loop");
+	err = host_links_create(&links, l.base, config, em);
+	if (err == DB_OK)
+		host_links_hear_outsiders(links, on_outsider, &l);
+	/* A cluster on one host runs without this port, too. */
+	if (err == DB_OK && host_links_listen(links, host, config->http_port, "", NULL, NULL, NULL) == DB_OK &&
+	    (event_base_loopexit(l.base, &span) != 0 || event_base_dispatch(l.base) < 0))
+		err = errmsg_set(em, DB_IO, "the event loop failed");
+	host_links_free(links);
+	event_base_free(l.base);
+	return err;
+}
+
 static bool has_config_of_a_join(void)
 {
 	const size_t len = strlen(ADMISSION_CONFIG_MARK);
@@ -51,6 +91,8 @@ static bool has_config_of_a_join(void)
 static enum db_err check_address(const struct members *m, const struct cluster_config *config, const char *host,
 				 struct errmsg *em)
 {
+	/* Until the network is up, this host's name may resolve to a loopback address. */
+	enum db_err err = strcmp(config->bind, host) != 0 && bind_is_loopback(host) ? DB_UNAVAILABLE : DB_INVALID;
 	unsigned n;
 
 	for (n = 0; n < MEMBERS_MAX; n++) {
@@ -59,7 +101,7 @@ static enum db_err check_address(const struct members *m, const struct cluster_c
 		if (!members_present(e->state) ||
 		    (members_is_on(e, host) ? e->endpoint_port == config->http_port : !datadir_has_node(n + 1)))
 			continue;
-		return errmsg_set(em, DB_INVALID,
+		return errmsg_set(em, err,
 				  "the cluster knows node%u on host %s with \"http_port\" %u, but \"bind\" is %s and "
 				  "\"http_port\" %u. Change them back. Or, to move the host: " REJOIN,
 				  n + 1, e->host, e->endpoint_port, host, config->http_port);
@@ -79,7 +121,9 @@ enum db_err founding_check(const struct coordinator_state *stored, const struct 
 	if (members_name_hosts(&stored->members))
 		return check_address(&stored->members, config, host, em);
 	if (stored->term > 0)
-		return DB_OK;
+		return addresses_names_one_host(host) && !resident_any_node()
+			   ? await_claim(&stored->members, config, host, em)
+			   : DB_OK;
 	if (access(DATADIR_HOSTS_KEY, F_OK) == 0)
 		return errmsg_set(em, DB_INVALID,
 				  "this host belongs to a cluster of several hosts, but has lost \"%s\". " REJOIN

@@ -10,7 +10,8 @@
 #include "supervisor/daemon/coordinator.h"
 
 /* DB_INVALID: the message says what to do. Where nothing is stored and other machines can reach host, it listens for a
- * second whether their supervisors still ask for this one. */
+ * second whether their supervisors still ask for this one. A cluster on one host listens as long for a claim
+ * (outdated.h) before its nodes start. */
 enum db_err founding_check(const struct coordinator_state *stored, const struct cluster_config *config,
 			   const char *host, struct errmsg *em);
 

@@ -6,11 +6,13 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "common/base/hex.h"
 #include "common/base/token.h"
 #include "common/base/wake.h"
 #include "common/wire/link.h"
 #include "common/wire/tunnel.h"
 #include "supervisor/daemon/control.h"
+#include "supervisor/daemon/datadir.h"
 #include "supervisor/daemon/far_link.h"
 
 #define BEHIND_TUNNEL "run/supervisor.hosts"
@@ -23,8 +25,8 @@ struct host_links {
 	struct control *control;
 	struct event *request_event;
 	char key[HOST_KEY_MAX];
-	host_answer_fn answer;
-	void *arg;
+	host_answer_fn answer, answer_outsider;
+	void *arg, *outsider_arg;
 };
 
 struct host_link {
@@ -52,19 +54,52 @@ enum db_err host_key_load(char key[HOST_KEY_MAX], const char *path, struct errms
 	return err;
 }
 
+bool host_link_outsider_key(char key[HOST_KEY_MAX], const struct cluster_config *config, unsigned i)
+{
+	struct buf id = {0};
+	bool has;
+
+	if (i == 0)
+		return host_key_load(key, DATADIR_TOKEN, NULL) == DB_OK;
+	hex_put(&id, config->cluster_id, sizeof(config->cluster_id));
+	has = config_has_tls(config) && config->tls.ca_file[0] != '\0' && !id.failed;
+	if (has)
+		snprintf(key, HOST_KEY_MAX, "%.*s", (int)id.len, (const char *)id.data);
+	buf_fini(&id);
+	return has;
+}
+
 /* ---- answering */
+
+/* key gets the one that fits. */
+static struct json *get_from_outsider(const struct host_links *ls, const char *text, size_t len, char key[HOST_KEY_MAX])
+{
+	struct json *request = NULL;
+	unsigned i;
+
+	for (i = 0; i < HOST_OUTSIDER_KEYS && request == NULL; i++)
+		if (host_link_outsider_key(key, ls->net.config, i))
+			request = host_message_get(text, len, key, NULL);
+	return request;
+}
 
 static void answer_request(void *arg, const char *text, size_t len, struct buf *reply)
 {
 	const struct host_links *ls = arg;
-	struct json *request = host_message_get(text, len, ls->key, NULL), *answer;
+	struct json *request = ls->key[0] == '\0' ? NULL : host_message_get(text, len, ls->key, NULL), *answer = NULL;
+	char key[HOST_KEY_MAX];
 
-	if (request == NULL) {
-		buf_puts(reply, "refused");
-		return;
+	memcpy(key, ls->key, sizeof(key));
+	if (request != NULL) {
+		answer = ls->answer(ls->arg, request);
+	} else if (ls->answer_outsider != NULL) {
+		request = get_from_outsider(ls, text, len, key);
+		answer = ls->answer_outsider(ls->outsider_arg, request);
 	}
-	answer = ls->answer(ls->arg, request);
-	host_message_put(reply, ls->key, text, answer);
+	if (answer != NULL)
+		host_message_put(reply, key, text, answer);
+	else
+		buf_puts(reply, "refused");
 	json_free(answer);
 	json_free(request);
 }
@@ -100,6 +135,8 @@ enum db_err host_links_listen(struct host_links *ls, const char *host, unsigned 
 	snprintf(ls->key, sizeof(ls->key), "%s", key);
 	ls->answer = answer;
 	ls->arg = arg;
+	if (ls->control != NULL)
+		return DB_OK;
 	config_host_address(host, endpoint_port + MEMBERS_CONTROL_SPREAD, address);
 	err = tunnels != NULL ? link_ipc_url(url, BEHIND_TUNNEL, em) : link_tcp_url(url, address, em);
 	if (err == DB_OK)
@@ -116,6 +153,12 @@ enum db_err host_links_listen(struct host_links *ls, const char *host, unsigned 
 		return DB_OK;
 	stop_listening(ls);
 	return errmsg_context(em, "the port for other hosts (http_port + %u)", MEMBERS_CONTROL_SPREAD);
+}
+
+void host_links_hear_outsiders(struct host_links *ls, host_answer_fn answer, void *arg)
+{
+	ls->answer_outsider = answer;
+	ls->outsider_arg = arg;
 }
 
 /* ---- what the links share */
@@ -237,4 +280,52 @@ void host_link_free(struct host_link *l)
 	buf_fini(&l->request);
 	buf_fini(&l->reply);
 	free(l);
+}
+
+/* ---- one request */
+
+struct call {
+	struct event_base *base;
+	struct json **answer;
+	enum db_err err;
+};
+
+static void end_call(void *arg, enum db_err err, const struct json *answer)
+{
+	struct call *call = arg;
+
+	call->err = err;
+	if (err == DB_OK && call->answer != NULL)
+		*call->answer = json_copy(answer);
+	event_base_loopbreak(call->base);
+}
+
+enum db_err host_link_call(struct json **answer, const struct cluster_config *config, const struct members_entry *to,
+			   const char *key, struct json *request, uint64_t timeout_ms, struct errmsg *em)
+{
+	struct call call = {.base = event_base_new(), .answer = answer};
+	struct host_links ls = {.base = call.base, .net = {.base = call.base, .config = config}};
+	struct host_link *link = NULL;
+	char name[32];
+
+	snprintf(name, sizeof(name), "command%d", (int)getpid());
+	if (call.base == NULL)
+		call.err = errmsg_set(em, DB_NOMEM, "cannot set up the event loop");
+	else if (host_link_create(&link, &ls, to, name, em) != DB_OK)
+		call.err = DB_IO;
+	if (link != NULL) {
+		host_link_ask(link, key, request, timeout_ms, end_call, &call);
+		if (event_base_dispatch(call.base) < 0)
+			call.err = DB_IO;
+		if (call.err != DB_OK)
+			errmsg_set(em, call.err, "the supervisor of host %s %s", to->host,
+				   call.err == DB_INVALID ? "refuses our " DATADIR_HOSTS_KEY : "does not answer");
+	} else {
+		json_free(request);
+	}
+	host_link_free(link);
+	far_net_fini(&ls.net);
+	if (call.base != NULL)
+		event_base_free(call.base);
+	return call.err;
 }

@@ -17,6 +17,11 @@
 /* Reads a key from a file of the form of D/token. */
 enum db_err host_key_load(char key[HOST_KEY_MAX], const char *path, struct errmsg *em);
 
+/* The secrets that a host without hosts.key may share with its cluster: the token, and with TLS the cluster id, as a
+ * member's certificate vouches for it. False: there is no i-th one. */
+#define HOST_OUTSIDER_KEYS 2u
+bool host_link_outsider_key(char key[HOST_KEY_MAX], const struct cluster_config *config, unsigned i);
+
 /* ---- what the links of a process share */
 
 struct host_links;
@@ -28,12 +33,16 @@ void host_links_free(struct host_links *ls); /* after its links; NULL is fine */
 /* Reads the files of "tls" again. */
 enum db_err host_links_reload(struct host_links *ls, struct errmsg *em);
 
-/* Returns the answer, which the caller frees. */
+/* Returns the answer, which the caller frees; NULL refuses. */
 typedef struct json *(*host_answer_fn)(void *arg, const struct json *request);
 
-/* Answers the requests that are signed with key, until host_links_free(). DB_BUSY: the port is in use. */
+/* Answers the requests that are signed with key ("": none), until host_links_free(). A further call replaces key and
+ * answer. DB_BUSY: the port is in use. */
 enum db_err host_links_listen(struct host_links *ls, const char *host, unsigned endpoint_port, const char *key,
 			      host_answer_fn answer, void *arg, struct errmsg *em);
+
+/* Gets the other requests. request is NULL unless it is signed with a host_link_outsider_key(). */
+void host_links_hear_outsiders(struct host_links *ls, host_answer_fn answer, void *arg);
 
 /* ---- one link */
 
@@ -50,5 +59,10 @@ void host_link_free(struct host_link *l); /* a request under way gets no callbac
 /* Takes request. One at a time; on_reply is called once, in a later turn of the loop. */
 void host_link_ask(struct host_link *l, const char *key, struct json *request, uint64_t timeout_ms,
 		   host_reply_fn on_reply, void *arg);
+
+/* One request, outside of any event loop. Takes request. *answer, unless answer is NULL, is for json_free(). Errors as
+ * host_reply_fn has them. */
+enum db_err host_link_call(struct json **answer, const struct cluster_config *config, const struct members_entry *to,
+			   const char *key, struct json *request, uint64_t timeout_ms, struct errmsg *em);
 
 #endif

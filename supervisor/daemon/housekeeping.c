@@ -176,9 +176,11 @@ static void on_round(evutil_socket_t fd, short what, void *arg)
 	struct housekeeping *h = arg;
 	uint64_t now_ms = clock_mono_ms();
 	char reason[CLUSTER_REASON_MAX];
+	struct cluster_view view;
 
 	(void)fd;
 	(void)what;
+	cluster_view(h->options.cluster, &view);
 	cluster_reason(h->options.cluster, now_ms, reason, sizeof(reason));
 	tell_reason(h, reason);
 	if (reason[0] == '\0')
@@ -187,7 +189,9 @@ static void on_round(evutil_socket_t fd, short what, void *arg)
 		h->absent_ms = 0;
 	else if (h->absent_ms == 0)
 		h->absent_ms = now_ms;
-	refusal_set(h->refusal, h->absent_ms > 0 && now_ms - h->absent_ms >= ENDPOINT_PATIENCE_MS ? reason : NULL);
+	refusal_set(h->refusal, view.outdated || (h->absent_ms > 0 && now_ms - h->absent_ms >= ENDPOINT_PATIENCE_MS)
+				    ? reason
+				    : NULL);
 	watch_directory(h);
 	watch_salvage(h);
 	note_positions(h, now_ms);

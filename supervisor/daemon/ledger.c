@@ -15,7 +15,8 @@
 #define LEDGER_VERSION 1u
 #define ENTRY_SIZE     32u
 #define FLOOR_SIZE     16u
-#define BOOK_SIZE_MAX  (8u + CONFIG_NODES_MAX * (ENTRY_SIZE + FLOOR_SIZE))
+#define MEMBERS_SIZE   8u
+#define BOOK_SIZE_MAX  (8u + CONFIG_NODES_MAX * (ENTRY_SIZE + FLOOR_SIZE + MEMBERS_SIZE))
 
 struct ledger {
 	struct slotfile file;
@@ -46,12 +47,15 @@ static size_t encode(const struct ledger_book *book, uint8_t bytes[BOOK_SIZE_MAX
 		store_u64le(p, book->floors[n].promised_term);
 		store_u64le(p + 8, book->floors[n].lsn);
 	}
+	for (n = 0; book->has_floors && n < book->node_count; n++, p += MEMBERS_SIZE)
+		store_u64le(p, book->floors[n].members_version);
 	return (size_t)(p - bytes);
 }
 
 static enum db_err decode(struct ledger_book *book, const uint8_t *bytes, size_t len, struct errmsg *em)
 {
 	const uint8_t *p = bytes + 8;
+	bool has_members = len > 8 && len == 8 + load_u32le(bytes + 4) * (ENTRY_SIZE + FLOOR_SIZE + MEMBERS_SIZE);
 	unsigned n;
 
 	memset(book, 0, sizeof(*book));
@@ -59,7 +63,7 @@ static enum db_err decode(struct ledger_book *book, const uint8_t *bytes, size_t
 		return DB_OK;
 	if (len >= 4 && load_u32le(bytes) > LEDGER_VERSION)
 		return errmsg_newer(em, LEDGER_PATH, load_u32le(bytes), LEDGER_VERSION);
-	book->has_floors = len > 8 && len == 8 + load_u32le(bytes + 4) * (ENTRY_SIZE + FLOOR_SIZE);
+	book->has_floors = has_members || (len > 8 && len == 8 + load_u32le(bytes + 4) * (ENTRY_SIZE + FLOOR_SIZE));
 	if (len < 8 || load_u32le(bytes) != LEDGER_VERSION || load_u32le(bytes + 4) > CONFIG_NODES_MAX ||
 	    (!book->has_floors && len != 8 + load_u32le(bytes + 4) * ENTRY_SIZE))
 		return errmsg_set(em, DB_CORRUPT, "\"%s\" is not understood", LEDGER_PATH);
@@ -69,7 +73,9 @@ static enum db_err decode(struct ledger_book *book, const uint8_t *bytes, size_t
 						       .committed_lsn = load_u64le(p + 16),
 						       .seen_us = load_u64le(p + 24)};
 	for (n = 0; book->has_floors && n < book->node_count; n++, p += FLOOR_SIZE)
-		book->floors[n] = (struct floor){load_u64le(p), load_u64le(p + 8)};
+		book->floors[n] = (struct floor){.promised_term = load_u64le(p), .lsn = load_u64le(p + 8)};
+	for (n = 0; has_members && n < book->node_count; n++, p += MEMBERS_SIZE)
+		book->floors[n].members_version = load_u64le(p);
 	return DB_OK;
 }
 

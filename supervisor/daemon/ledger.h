@@ -5,7 +5,8 @@
  * of its highest durable record, committed_lsn u64 as the node knew it, wall time of that in microseconds u64. A node
  * that comes back with less (an empty directory) does not lower its entry: an operator who gives the node up wants to
  * know what it had acknowledged. A higher term does replace the entry, as the old tail was then cut in order.
- * With several hosts the floors follow (common/base/floor.h): promised term u64 and lsn u64 for each node.
+ * With several hosts the floors follow (common/base/floor.h): promised term u64 and lsn u64 for each node, then
+ * members_version u64 for each node, which older files lack.
  *
  * The loop thread notes positions, and a thread of the ledger writes them, at most every LEDGER_WRITE_MS, so that a
  * stalled disk does not stall the supervisor. After a crash the last second may be missing.

@@ -13,6 +13,7 @@
 #include "supervisor/daemon/addresses.h"
 #include "supervisor/daemon/admission.h"
 #include "supervisor/daemon/datadir.h"
+#include "supervisor/daemon/outdated.h"
 
 #define ROUND_MS          200
 #define REPORT_TIMEOUT_MS 800u
@@ -25,6 +26,7 @@ struct peer {
 	struct host_link *link;  /* NULL: the place is free */
 	bool asking;
 	bool refuses;
+	unsigned claims; /* sent so far; they take turns with the keys */
 	uint64_t heard_ms;
 	int64_t asked_wall_ms, clock_offset_ms;
 	struct json *report; /* NULL: it is away */
@@ -45,6 +47,7 @@ struct peers {
 	struct host_links *links;
 	char key[HOST_KEY_MAX]; /* "" until the port is open */
 	bool failing;           /* the port cannot be opened, which was logged */
+	uint64_t called_ms;     /* the last request without our key; 0: none */
 	struct invitation invitation;
 	struct peer items[MEMBERS_MAX];
 };
@@ -56,10 +59,10 @@ static int64_t wall_ms(void)
 	return (int64_t)(clock_wall_us() / 1000);
 }
 
-static struct json *own_report(const struct peers *ps)
+static struct json *own_floors(const struct peers *ps)
 {
 	const struct floor *floors = cluster_floors(ps->options.cluster);
-	struct json *report = json_new_object(), *list = json_new_array();
+	struct json *list = json_new_array();
 	unsigned n;
 
 	for (n = 0; n < CLUSTER_NODES_MAX; n++) {
@@ -67,12 +70,48 @@ static struct json *own_report(const struct peers *ps)
 
 		json_add_int(floor, "term", (int64_t)floors[n].promised_term);
 		json_add_int(floor, "lsn", (int64_t)floors[n].lsn);
+		json_add_int(floor, "members", (int64_t)floors[n].members_version);
 		json_add(list, NULL, floor);
 	}
+	return list;
+}
+
+/* node: as CLUSTER_WITNESS has it. */
+static void tell_floors(const struct peers *ps, const struct json *message, unsigned node)
+{
+	const struct json *told = json_first(json_get(message, "floors"));
+	struct floor floors[CLUSTER_NODES_MAX] = {0};
+	const struct cluster_event ev = {.type = CLUSTER_WITNESS, .node = node, .u.floors = floors};
+	unsigned n;
+
+	for (n = 0; n < CLUSTER_NODES_MAX && told != NULL; n++, told = json_next(told))
+		floors[n] = (struct floor){(uint64_t)json_get_int(told, "term"), (uint64_t)json_get_int(told, "lsn"),
+					   (uint64_t)json_get_int(told, "members")};
+	if (n == CLUSTER_NODES_MAX)
+		ps->options.tell(ps->options.arg, &ev);
+}
+
+static bool has_forgetful_node(const struct peers *ps)
+{
+	struct cluster_node_view view = {0};
+	struct cluster_view whole;
+	unsigned n;
+
+	cluster_view(ps->options.cluster, &whole);
+	for (n = 0; n < CLUSTER_NODES_MAX && !(view.present && view.forgot); n++)
+		cluster_node_view(ps->options.cluster, n, clock_mono_ms(), &view);
+	return whole.outdated || (view.present && view.forgot);
+}
+
+static struct json *own_report(const struct peers *ps)
+{
+	struct json *report = json_new_object();
+
 	json_add_string(report, "version", PACKAGE_VERSION);
 	json_add_int(report, "time_ms", wall_ms());
 	json_add(report, "settings", config_agreed(ps->options.config));
-	json_add(report, "floors", list);
+	json_add(report, "floors", own_floors(ps));
+	json_add_bool(report, "forgot", has_forgetful_node(ps));
 	json_add(report, "nodes", ps->options.own_nodes(ps->options.arg));
 	return report;
 }
@@ -82,8 +121,10 @@ static struct json *answer(void *arg, const struct json *request)
 	const struct peers *ps = arg;
 	struct json *refusal;
 
-	if (host_message_is(request, "report"))
+	if (host_message_is(request, "report")) {
+		tell_floors(ps, request, CLUSTER_NOBODY);
 		return own_report(ps);
+	}
 	if (host_message_is(request, "invite"))
 		return admission_answer_invite(request, ps->options.config, ps->options.host);
 	if (host_message_is(request, "restart") || host_message_is(request, "stop"))
@@ -91,6 +132,38 @@ static struct json *answer(void *arg, const struct json *request)
 	refusal = json_new_object();
 	json_add_string(refusal, "error", "this command is not taken from another host");
 	return refusal;
+}
+
+static struct json *answer_outsider(void *arg, const struct json *request)
+{
+	struct peers *ps = arg;
+	char why[CLUSTER_TEXT_MAX] = "";
+	const struct cluster_event ev = {.type = CLUSTER_OUTDATED, .u.outdated = why};
+	struct json *reply = outdated_answer(request, ps->options.config, cluster_members(ps->options.cluster), why);
+
+	ps->called_ms = clock_mono_ms();
+	if (why[0] != '\0')
+		ps->options.tell(ps->options.arg, &ev);
+	return reply;
+}
+
+bool peers_is_called(const struct peers *ps)
+{
+	struct cluster_view view;
+
+	cluster_view(ps->options.cluster, &view);
+	return !view.outdated && !members_name_hosts(cluster_members(ps->options.cluster)) && ps->called_ms != 0 &&
+	       clock_mono_ms() - ps->called_ms < AWAY_MS;
+}
+
+/* A cluster on one host runs without this port, too. */
+static void open_port_for_claims(struct peers *ps)
+{
+	struct errmsg em = {0};
+
+	if (addresses_is_reachable(ps->options.host) &&
+	    host_links_listen(ps->links, ps->options.host, ps->options.config->http_port, "", NULL, NULL, &em) != DB_OK)
+		log_info("other hosts cannot tell this one that it is their member: %s", em.text);
 }
 
 static enum db_err open_port(struct peers *ps, struct errmsg *em)
@@ -121,23 +194,6 @@ static void note(const struct peer *p, enum timeline_kind kind, const char *what
 	timeline_append(p->owner->options.timeline, &event, TIMELINE_NOBODY, text);
 }
 
-static void tell_floors(const struct peer *p)
-{
-	const struct peers_options *o = &p->owner->options;
-	const struct json *told = json_first(json_get(p->report, "floors"));
-	uint32_t there = members_on_host(cluster_members(o->cluster), p->at.host);
-	struct floor floors[CLUSTER_NODES_MAX] = {0};
-	struct cluster_event ev = {.type = CLUSTER_WITNESS, .u.floors = floors};
-	unsigned n;
-
-	for (n = 0; n < CLUSTER_NODES_MAX && told != NULL; n++, told = json_next(told))
-		floors[n] = (struct floor){(uint64_t)json_get_int(told, "term"), (uint64_t)json_get_int(told, "lsn")};
-	if (there == 0 || n < CLUSTER_NODES_MAX)
-		return;
-	ev.node = (unsigned)__builtin_ctz(there);
-	o->tell(o->arg, &ev);
-}
-
 /* The peer read its clock between our request and now, so a slow answer does not count as an offset. */
 static int64_t clock_offset_ms(int64_t asked_ms, int64_t told_ms, int64_t now_ms)
 {
@@ -146,6 +202,7 @@ static int64_t clock_offset_ms(int64_t asked_ms, int64_t told_ms, int64_t now_ms
 
 static void take_report(struct peer *p, const struct json *report)
 {
+	uint32_t there = members_on_host(cluster_members(p->owner->options.cluster), p->at.host);
 	bool agreed = p->differences[0] == '\0';
 
 	if (p->report == NULL)
@@ -156,14 +213,14 @@ static void take_report(struct peer *p, const struct json *report)
 	p->clock_offset_ms = clock_offset_ms(p->asked_wall_ms, json_get_int(report, "time_ms"), wall_ms());
 	config_compare_agreed(p->owner->options.config, json_get(report, "settings"), p->differences,
 			      sizeof(p->differences));
-	if (p->differences[0] == '\0')
-		tell_floors(p);
-	else if (agreed)
+	if (p->differences[0] == '\0' && there != 0)
+		tell_floors(p->owner, report, (unsigned)__builtin_ctz(there));
+	else if (p->differences[0] != '\0' && agreed)
 		note(p, TIMELINE_SETTINGS_DIFFER, p->differences);
 }
 
-/* The next report shows whether the welcome has worked; a host that cannot use it tells its own operator. */
-static void on_welcomed(void *arg, enum db_err err, const struct json *reply)
+/* The host tells its own operator what has become of a welcome or a claim. */
+static void on_told(void *arg, enum db_err err, const struct json *reply)
 {
 	struct peer *p = arg;
 
@@ -183,8 +240,7 @@ static void welcome(struct peer *p)
 	struct json *request;
 
 	cluster_view(o->cluster, &view);
-	if (view.master == CLUSTER_NOBODY || !admission_is_new(agreed, p->at.host) ||
-	    !admission_is_new(cluster_members(o->cluster), p->at.host))
+	if (view.master == CLUSTER_NOBODY || !admission_is_new(cluster_members(o->cluster), p->at.host))
 		return;
 	if (host_key_load(token, DATADIR_TOKEN, &em) != DB_OK ||
 	    admission_welcome(&request, o->config, agreed, p->owner->key, &em) != DB_OK) {
@@ -193,7 +249,21 @@ static void welcome(struct peer *p)
 	}
 	p->asking = true;
 	p->refuses = false;
-	host_link_ask(p->link, token, request, REPORT_TIMEOUT_MS, on_welcomed, p);
+	host_link_ask(p->link, token, request, REPORT_TIMEOUT_MS, on_told, p);
+}
+
+static void claim(struct peer *p)
+{
+	const struct peers_options *o = &p->owner->options;
+	char key[HOST_KEY_MAX];
+
+	if (!host_link_outsider_key(key, o->config, p->claims++ % HOST_OUTSIDER_KEYS) &&
+	    !host_link_outsider_key(key, o->config, 0))
+		return;
+	p->asking = true;
+	host_link_ask(p->link, key,
+		      outdated_claim(o->config, cluster_agreed_members(o->cluster), o->host, p->at.host, false),
+		      REPORT_TIMEOUT_MS, on_told, p);
 }
 
 static void on_report(void *arg, enum db_err err, const struct json *report)
@@ -210,8 +280,10 @@ static void on_report(void *arg, enum db_err err, const struct json *report)
 		p->report = NULL;
 		p->differences[0] = '\0';
 	}
-	if (p->refuses)
+	if (p->refuses && admission_is_new(cluster_agreed_members(p->owner->options.cluster), p->at.host))
 		welcome(p);
+	else if (p->refuses)
+		claim(p);
 }
 
 /* ---- the round */
@@ -274,11 +346,15 @@ static void on_round(evutil_socket_t fd, short what, void *arg)
 		log_error("the other hosts cannot be asked: %s", em.text);
 	ps->failing = !ok;
 	for (p = ps->items; p < ps->items + MEMBERS_MAX; p++) {
+		struct json *request;
+
 		if (p->link == NULL || p->asking)
 			continue;
+		request = host_message_new("report");
+		json_add(request, "floors", own_floors(ps));
 		p->asking = true;
 		p->asked_wall_ms = wall_ms();
-		host_link_ask(p->link, ps->key, host_message_new("report"), REPORT_TIMEOUT_MS, on_report, p);
+		host_link_ask(p->link, ps->key, request, REPORT_TIMEOUT_MS, on_report, p);
 	}
 	if (event_add(ps->round_event, &pause) != 0)
 		log_error("cannot arm the timer for the other hosts");
@@ -299,6 +375,7 @@ struct peer_view peers_view(const struct peers *ps, const char *host)
 		return (struct peer_view){0};
 	return (struct peer_view){.up = p->report != NULL,
 				  .refuses = p->refuses,
+				  .forgot = json_get_bool(p->report, "forgot"),
 				  .has_clock = json_get(p->report, "time_ms") != NULL,
 				  .clock_offset_ms = p->clock_offset_ms,
 				  .version = json_get_string(p->report, "version"),
@@ -387,8 +464,12 @@ enum db_err peers_create(struct peers **out, const struct peers_options *options
 		err = errmsg_set(em, DB_NOMEM, "cannot set up the event loop");
 	else
 		err = host_links_create(&ps->links, options->base, options->config, em);
+	if (err == DB_OK)
+		host_links_hear_outsiders(ps->links, answer_outsider, ps);
 	if (err == DB_OK && members_name_hosts(cluster_members(options->cluster)))
 		err = open_port(ps, em);
+	else if (err == DB_OK)
+		open_port_for_claims(ps);
 	if (err != DB_OK) {
 		peers_free(ps);
 		return err;

@@ -5,7 +5,10 @@
  * has noted (common/base/floor.h). The core gets the floors as CLUSTER_WITNESS, and starts its voters only then. It
  * does not get them from a host with other settings. Nothing else here takes part in an election.
  *
- * While the members name no hosts and no host was invited, no port is open and no timer runs. Loop thread.
+ * A request for a report carries the caller's floors, for a host whose old disk does not know the caller. A member that
+ * refuses our key is sent a claim (outdated.h).
+ *
+ * While the members name no hosts and no host was invited, no timer runs, and the port hears only claims. Loop thread.
  */
 #ifndef GRIZZLY_SUPERVISOR_DAEMON_PEERS_H
 #define GRIZZLY_SUPERVISOR_DAEMON_PEERS_H
@@ -44,6 +47,7 @@ enum db_err peers_invite(struct peers *ps, const struct members_entry *entry, pe
 struct peer_view {
 	bool up;
 	bool refuses;             /* a supervisor answers there, but has another key */
+	bool forgot;              /* it has left out a node whose files are empty or old */
 	const char *version;      /* NULL unless up, like nodes */
 	const struct json *nodes; /* its own_nodes() */
 	const char *differences;  /* of the settings that must agree, for people; NULL: none */
@@ -52,5 +56,7 @@ struct peer_view {
 };
 
 struct peer_view peers_view(const struct peers *ps, const char *host);
+/* This is a cluster on one host, and the supervisor of another cluster has just called it. */
+bool peers_is_called(const struct peers *ps);
 
 #endif

@@ -85,9 +85,16 @@ static void put_peer_trouble(struct buf *out, const struct members *m, const cha
 			   "until they do",
 			   host, peer->differences);
 	} else if (peer->refuses) {
-		buf_printf(out, "host %s lacks the cluster's hosts.key. If its data directory was emptied: ", host);
+		buf_printf(
+		    out,
+		    "host %s lacks the cluster's hosts.key. If its data directory was emptied or is an older copy: ",
+		    host);
 		put_removals(out, there, count_of(there));
 		buf_puts(out, ", then let it join again");
+	} else if (peer->forgot) {
+		buf_printf(out, "host %s has emptied or older files of its nodes, and leaves them out: ", host);
+		put_removals(out, there, count_of(there));
+		buf_puts(out, ", then add the host again");
 	} else if (!peer->up) {
 		buf_printf(out, "the supervisor of host %s is away", host);
 	}
@@ -174,6 +181,10 @@ void status_hosts_add(struct json *status, const struct status_source *s)
 
 	if (members_on_host(m, s->host) == 0)
 		buf_puts(&text, "this host has no node in the cluster any more: stop it, or add it with ADD REPLICA");
+	else if (peers_is_called(s->peers))
+		buf_puts(&text,
+			 "another cluster calls this host as its member. If this data directory was emptied or is an "
+			 "older copy, stop this host and see `status` on the others; else stop the old hosts");
 	else
 		put_minority(&text, s);
 	add_warning(warnings, &text);

@@ -32,6 +32,7 @@
 #include "supervisor/daemon/metrics.h"
 #include "supervisor/daemon/nodes.h"
 #include "supervisor/daemon/operators.h"
+#include "supervisor/daemon/outdated.h"
 #include "supervisor/daemon/recovery_mark.h"
 #include "supervisor/daemon/timeline.h"
 #include "supervisor/etcd/etcd.h"
@@ -47,6 +48,7 @@ struct supervisor {
 	bool coordinator_is_open;
 	struct coordinator_state stored;
 	struct recovery_mark recovery;
+	char outdated[CLUSTER_TEXT_MAX]; /* outdated_read() at the start */
 	int endpoint_fd;
 	struct cluster *cluster;
 	struct event_base *base;
@@ -457,6 +459,11 @@ static enum db_err prepare(struct supervisor *s, struct cluster_event *begin, st
 	if (err == DB_OK)
 		err = create_etcd(s, em);
 	begin->u.begin.first_start = !begin->u.begin.recover && begin->u.begin.adopted == 0 && is_first_start(s);
+	if (err == DB_OK && begin->u.begin.first_start && addresses_is_reachable(s->host))
+		err = outdated_note_founding(em);
+	if (err == DB_OK)
+		err = outdated_read(s->outdated, em);
+	begin->u.begin.outdated = s->outdated[0] != '\0' ? s->outdated : NULL;
 	return err;
 }
 

@@ -244,3 +244,28 @@ def a_loopback_address_is_another_host_only_where_a_supervisor_waits(ctx):
                       "--token-file", os.path.join(host.data_dir, "token")))
     assert [node["host"] for node in host.status()["nodes"]] == ["127.0.0.1", "127.0.0.1", "127.0.0.3"]
     succeeds(host.command("stop", "--all"))
+
+
+@scenario(start=False, timeout_s=120, quick=False)
+def addresses_may_be_names_come_late_or_be_loopback_by_mistake(ctx):
+    hosts = Hosts(ctx).start(2)
+    first, second, third = hosts
+    token = ["--token-file", os.path.join(first.data_dir, "token")]
+    os.unlink(os.path.join(third.data_dir, "cluster.json"))
+    join = ["--insecure", "--join", "%s:%d" % (first.address, PORT), *token]
+    fails(third.command("run", "--bind", "127.0.1.1", *join), 2, "loopback address")
+    fails(first.command("add-replica", "127.0.1.1:%d" % PORT), 2, "loopback address")
+    for late in "10.77.0.99", "not-yet.invalid":
+        fails(third.command("run", "--bind", late, *join), 1, late)
+    fails(third.command("run", "--bind", "not-yet.invalid"), 1, "cannot find the address")
+    empty(third)
+
+    name = "0x%08x" % int.from_bytes(socket.inet_aton(third.address), "big")  # a name that needs no name server
+    third.start_supervisor("--standby", "--insecure", "--bind", third.address, *token)
+    third.wait(lambda: third.status()["standby"], 20, "the standby")
+    succeeds(first.command("add-replica", "%s:%d" % (name, PORT)), "node3")
+    assert "node3 is removed" in settled(second, "REMOVE REPLICA '%s:%d'" % (name, PORT + 3)).text
+
+    second.stop()
+    succeeds(second.run("ip", "address", "flush", "dev", "eth0"))
+    fails(second.command("run"), 1, "not an address of this host")

@@ -3,6 +3,7 @@ import json
 import os
 import pathlib
 import re
+import shutil
 import signal
 import socket
 
@@ -84,6 +85,17 @@ def commands_of_the_containers_form_a_cluster_and_restart_it(ctx):
         for host in hosts:
             host.signal("supervisor", signal.SIGTERM)
         assert [host.supervisor.wait(timeout=60) for host in hosts] == [0, 0, 0]
+
+    shutil.rmtree(hosts[1].data_dir)
+    os.mkdir(hosts[1].data_dir)
+    hosts[1].start_supervisor(*commands[0].split())
+    hosts.wait(lambda: os.path.exists(os.path.join(hosts[1].data_dir, "token")), 20, "the emptied host to begin")
+    for host in hosts[2], hosts[3]:
+        host.start_supervisor(*commands[host.number - 1].split())
+    assert hosts[1].supervisor.wait(timeout=60) != 0 and not os.path.exists(os.path.join(hosts[1].data_dir, "node1"))
+    hosts.wait(lambda: hosts[2].ok("REMOVE REPLICA node1"), 20, "its removal")
+    hosts[1].start_supervisor(*commands[0].split())
+    hosts.wait(lambda: hosts[1].query("SELECT count(*) FROM t").value == 2, 30, "it to join")
 
 
 @scenario(start=False, timeout_s=120, quick=False)

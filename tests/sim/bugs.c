@@ -40,6 +40,10 @@ static const struct {
     [BUG_DEAF_MASTER] = {"deaf-master", "a master that gets no answers keeps its replicas bound"},
     [BUG_STRANDED] = {"stranded", "a voter that promised more than its master's term is left alone"},
     [BUG_OLD_ELECTOR] = {"old-elector", "a supervisor waits for a majority of outdated members"},
+    [BUG_CALL_IGNORED] = {"call-ignored", "a first host with an old disk goes on when a member calls it"},
+    [BUG_LATE_FLOOR] = {"late-floor", "a node that runs already is not compared with what other hosts have noted"},
+    [BUG_NO_MEMBERS_FLOOR] = {"no-members-floor", "an old disk passes once its terms and its log have grown"},
+    [BUG_FOLLOWS_OLD] = {"follows-old", "nodes follow a master whose members are older than the committed ones"},
 };
 
 bool bug_planted(enum bug bug)
@@ -65,10 +69,8 @@ const char *bug_text(enum bug bug)
 uint64_t bug_first_seed(enum bug bug)
 {
 	static const uint64_t seeds[BUG_COUNT] = {
-	    [BUG_NO_TERM_CHECK] = 3557,
-	    [BUG_ELECT_NEW_MEMBERS] = 4853,
-	    [BUG_CHANGE_NOT_AWAITED] = 2199,
-	    [BUG_COMMIT_OLD_TERM] = 1324,
+	    [BUG_NO_TERM_CHECK] = 3557,   [BUG_ELECT_NEW_MEMBERS] = 4853, [BUG_CHANGE_NOT_AWAITED] = 2199,
+	    [BUG_COMMIT_OLD_TERM] = 1324, [BUG_NO_MEMBERS_FLOOR] = 5737,
 	};
 
 	return seeds[bug];

@@ -15,7 +15,9 @@
  *      member comes to have all of the history, also of the members (recovery.c);
  *  (8) only voters become masters, and a version of the members says one thing, once and for ever; where
  *      they name hosts that holds of committed versions, and only those move directories;
- *  (9) a node whose disk was emptied or replaced by an older copy never serves again.
+ *  (9) a node whose disk was emptied or replaced by an older copy never serves again, unless the old disk gives
+ *      its host a majority (world.astray). What it commits until a member's call stops it (7) is not checked;
+ * (10) no other node follows such a node.
  *
  * With async durability a failover may lose what only the master had. All of this holds until one does (c->lossy), and
  * (2), (4), (7) and (8) afterwards; and (3a) on one host a majority of the voters has nothing that a new master lacks.
@@ -227,6 +229,8 @@ void check_promoted(struct node *n, uint64_t term)
 	struct checker *c = &n->world->checker;
 	uint64_t lsn = c->committed_lsn;
 
+	if (n->forgot)
+		return;
 	note_master(n, term);
 	if (!members_votes(n->master.versions.force.entries[n->index].state))
 		violated(n->world, "node%u becomes master of term %" PRIu64 ", which does not vote", n->index + 1,
@@ -303,7 +307,7 @@ static void check_lease(struct node *n)
 	const struct checker *c = &n->world->checker;
 	uint64_t term = c->committed[c->committed_lsn].term;
 
-	if (n->master.running && n->master.ready && n->master.term < term &&
+	if (n->master.running && n->master.ready && !n->forgot && n->master.term < term &&
 	    host_now_us(n->host) < lease_until_us(&n->master.lease))
 		violated(n->world,
 			 "node%u, master of term %" PRIu64 ", would answer reads from the past: term %" PRIu64
@@ -318,6 +322,8 @@ void check_committed(struct node *n, uint64_t lsn)
 	uint64_t known = lsn < c->committed_lsn ? lsn : c->committed_lsn, checksum;
 	uint32_t i;
 
+	if (n->forgot)
+		return;
 	note_master(n, n->master.term);
 	if (w->durability == DURABILITY_ASYNC && w->host_count > 1 && n->master.term < c->master_term)
 		c->lossy = true; /* a deposed master needs nobody to commit */
@@ -343,7 +349,7 @@ void check_committed(struct node *n, uint64_t lsn)
 
 void check_acked(struct world *w, uint32_t node, uint64_t lsn)
 {
-	if (lsn > w->checker.committed_lsn && !w->checker.lossy)
+	if (lsn > w->checker.committed_lsn && !w->checker.lossy && !w->nodes[node].forgot)
 		violated(w, "node%u acknowledges record %" PRIu64 ", committed is %" PRIu64, node + 1, lsn,
 			 w->checker.committed_lsn);
 }
@@ -373,7 +379,7 @@ void check_node(struct node *n)
 	const struct disk *d = &n->disk;
 	uint64_t checksum;
 
-	if (!n->alive || n->world->checker.lossy)
+	if (!n->alive || n->world->checker.lossy || (n->forgot && n->host == n->world->astray))
 		return;
 	if (n->up && n->forgot) /* (9) */
 		violated(n->world, "node%u serves again, though it has forgotten promises or records", n->index + 1);
@@ -392,8 +398,8 @@ void check_cut(struct node *n, uint64_t keep_lsn)
 	const struct checker *c = &n->world->checker;
 	uint64_t lsn = keep_lsn + 1, checksum;
 
-	if (!c->lossy && lsn <= c->committed_lsn && lsn <= n->disk.last.lsn && record_of(n, lsn, &checksum) &&
-	    checksum == c->committed[lsn].checksum)
+	if (!c->lossy && !n->forgot && lsn <= c->committed_lsn && lsn <= n->disk.last.lsn &&
+	    record_of(n, lsn, &checksum) && checksum == c->committed[lsn].checksum)
 		violated(n->world, "node%u cuts away record %" PRIu64 ", which is committed", n->index + 1, lsn);
 }
 
@@ -402,7 +408,7 @@ void check_linearizable_read(struct node *n, uint64_t floor_lsn, uint64_t visibl
 {
 	struct disk_state state;
 
-	if (n->world->checker.lossy)
+	if (n->world->checker.lossy || n->forgot)
 		return;
 	if (visible_lsn < floor_lsn)
 		violated(n->world,

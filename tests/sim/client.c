@@ -48,6 +48,7 @@ void client_begin(struct world *w, uint32_t c)
 	}
 	client->operation = ++w->last_operation;
 	client->is_write = rng_below(&w->rng, 10) < 6;
+	client->astray = w->nodes[target].forgot;
 	transfers_draw(w, client);
 	client->floor_lsn = w->checker.acked_lsn > w->checker.read_lsn ? w->checker.acked_lsn : w->checker.read_lsn;
 	client->arrived_us = 0;
@@ -61,6 +62,8 @@ static void forward(struct node *n, const struct event *ev, struct client *clien
 {
 	uint32_t master = n->replica.running ? n->replica.master : NOBODY;
 
+	if (master != NOBODY && n->world->nodes[master].forgot && !n->forgot) /* MASTER_LOST, long before it is back */
+		master = NOBODY;
 	if (master == NOBODY || !n->world->nodes[master].up || rng_once_in(&n->world->rng, 4)) {
 		node_later(n, EV_REQUEST, RETRY_US * n->world->host_count, ev->a, ev->b);
 		return;
@@ -114,7 +117,9 @@ void client_on_reply(struct world *w, const struct event *ev)
 
 	if (client->operation != ev->b)
 		return;
-	if (ev->node == OUTCOME_DONE && client->is_write) {
+	if (client->astray) {
+		client->favourite = NOBODY;
+	} else if (ev->node == OUTCOME_DONE && client->is_write) {
 		w->totals.acked++;
 		if (ev->process > w->checker.acked_lsn)
 			w->checker.acked_lsn = ev->process;

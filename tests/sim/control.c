@@ -81,7 +81,7 @@ void control_send(struct sim_supervisor *s, const struct cluster_action *a)
 	s->deadline_us[a->node] = w->now_us + MS(a->u.send.timeout_ms);
 	arm_timer(s, a->node);
 	s->seq[a->node] = a->u.send.seq;
-	if (a->u.send.type == WIRE_PROMOTE)
+	if (a->u.send.type == WIRE_PROMOTE && !n->forgot)
 		check_promote_sent(w, a->u.send.term);
 	else if (a->u.send.type == WIRE_SET_TERM)
 		host_faults_on_election(s->host);

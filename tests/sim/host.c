@@ -15,7 +15,7 @@ void host_reset(struct world *w, uint32_t index)
 	h->index = index;
 	snprintf(h->address, sizeof(h->address), "192.0.2.%u", index + 1);
 	h->off = false;
-	h->clock_us = h->clock_since_us = 0;
+	h->clock_us = h->clock_since_us = h->boots_us = 0;
 	h->clock_per_mille = 1000;
 	super_reset(h);
 }
@@ -98,6 +98,10 @@ void host_up(struct host *h)
 {
 	if (h->off && h == h->world->faults.lasting)
 		return;
+	if (h->off && h->world->now_us < h->boots_us) {
+		host_up_later(h, h->boots_us - h->world->now_us);
+		return;
+	}
 	if (h->off)
 		boot(h);
 	if (!h->supervisor.alive && members_count(&h->supervisor.files.members) > 0)

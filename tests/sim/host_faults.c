@@ -25,6 +25,7 @@ enum host_fault {
 	HOST_STRAGGLERS,
 	HOST_EMPTY_DISK,
 	HOST_OLD_DISK,
+	HOST_FIRST_DISK,  /* the first host's from the cluster's growth, or an empty one with which it founds again */
 	HOST_SWITCHOVERS, /* asked of several supervisors at once */
 	HOST_CHANGES,     /* the same */
 	HOST_FAULT_COUNT
@@ -115,6 +116,25 @@ static bool is_noticeable(const struct node *n, const struct disk *d)
 	return true;
 }
 
+/* The same for a disk that lets its host run alone, where terms and log grow: only the members tell it apart. */
+static bool has_newer_members(const struct node *n)
+{
+	const struct world *w = n->world;
+	uint64_t version = check_members_of(w, &w->image.disks[n->index].applied)->version;
+	uint32_t i;
+
+	if (version < w->image.files.members.version)
+		version = w->image.files.members.version;
+	for (i = 0; i < w->host_count; i++) {
+		const struct supervisor_files *files = &w->hosts[i].supervisor.files;
+
+		if (&w->hosts[i] != n->host && files->ever_started &&
+		    (files->floors[n->index].members_version <= version + 1 || files->members.version <= version + 1))
+			return false;
+	}
+	return true;
+}
+
 /* Those of the nodes that are members, if their disks may be replaced by the image's; else none. */
 static uint32_t replaceable(const struct world *w, uint32_t nodes)
 {
@@ -135,14 +155,12 @@ static uint32_t replaceable(const struct world *w, uint32_t nodes)
 	return nodes;
 }
 
-/* Puts the image in place: the directories of the host's nodes, or those and the supervisor's files. */
-static void restore_image(struct world *w, bool whole)
+/* Puts the image in place: the directories of these nodes, or those and the supervisor's files. */
+static void replace_files(struct world *w, uint32_t nodes, bool whole)
 {
 	struct host *h = w->image.host;
-	uint32_t nodes = replaceable(w, host_nodes(h)), i;
+	uint32_t i;
 
-	if (nodes == 0)
-		return;
 	host_power_off(h);
 	trace(w, "nodes %x%s get other files", nodes, whole ? " and their supervisor" : "");
 	for (i = 0; i < SIM_NODES_MAX; i++) {
@@ -157,7 +175,15 @@ static void restore_image(struct world *w, bool whole)
 	host_up_later(h, rng_between(&w->rng, MS(10), MS(300)));
 }
 
-static void empty_disk(struct host *h)
+static void restore_image(struct world *w, bool whole)
+{
+	uint32_t nodes = replaceable(w, host_nodes(w->image.host));
+
+	if (nodes != 0)
+		replace_files(w, nodes, whole);
+}
+
+static void clear_image(struct host *h)
 {
 	struct world *w = h->world;
 	uint32_t i;
@@ -166,35 +192,86 @@ static void empty_disk(struct host *h)
 	memset(&w->image.files, 0, sizeof(w->image.files));
 	for (i = 0; i < SIM_NODES_MAX; i++)
 		disk_clear(&w->image.disks[i]);
-	restore_image(w, rng_once_in(&w->rng, 2));
-	w->image.host = NULL;
 }
 
-static bool depends_on_others(const struct host *h)
+static void empty_disk(struct host *h)
 {
-	const struct members *members = &h->supervisor.files.members;
+	clear_image(h);
+	restore_image(h->world, rng_once_in(&h->world->rng, 2));
+	h->world->image.host = NULL;
+}
+
+static void take_image(struct host *h)
+{
+	struct world *w = h->world;
+	uint32_t i;
+
+	trace(w, "an image of host%u is taken", h->index + 1);
+	w->image.host = h;
+	w->image.files = h->supervisor.files;
+	for (i = 0; i < SIM_NODES_MAX; i++)
+		disk_copy(&w->image.disks[i], &w->nodes[i].disk);
+}
+
+static bool depends_on_others(const struct supervisor_files *files, const struct host *h)
+{
+	const struct members *members = &files->members;
 	uint32_t voters = members_new_set(members);
 
 	return voters != 0 &&
 	       2 * __builtin_popcount(voters & members_on_host(members, h->address)) <= __builtin_popcount(voters);
 }
 
-/* Takes an image the first time, and puts it back later. By its own members the host must depend on others: else
- * it starts without a witness, as a cluster of its own. */
+/* Puts back an image by which the host needs no witness. It is often cut off at first, and so serves for a while. */
+static void lead_astray(struct world *w)
+{
+	struct host *h = w->image.host;
+	uint32_t members = replaceable(w, host_nodes(h)), i;
+	uint32_t nodes = members | (host_nodes(h) & members_on_host(&w->image.files.members, h->address));
+
+	for (i = 0; i < SIM_NODES_MAX; i++)
+		if ((members >> i & 1) && !has_newer_members(&w->nodes[i]))
+			return;
+	if (members == 0 || members_pending(check_committed_members(w)) != MEMBERS_NOBODY)
+		return;
+	w->astray = h;
+	h->boots_us = w->now_us + MS(1200); /* as long as it listens for a claim (founding.c) */
+	replace_files(w, nodes, true);
+	if (!rng_once_in(&w->rng, 3))
+		cut_both_ways(w, 1u << h->index, ~(1u << h->index),
+			      w->now_us + rng_between(&w->rng, MS(1500), MS(4000)));
+}
+
+/* Takes an image the first time, and puts it back later. */
 static void old_disk(struct host *h)
 {
 	struct world *w = h->world;
-	uint32_t i;
 
-	if (w->image.host != NULL) {
+	if (w->image.host == NULL && members_count(&h->supervisor.files.members) > 0)
+		take_image(h);
+	else if (w->image.host != NULL && depends_on_others(&w->image.files, w->image.host))
 		restore_image(w, !rng_once_in(&w->rng, 4));
-	} else if (depends_on_others(h)) {
-		trace(w, "an image of host%u is taken", h->index + 1);
-		w->image.host = h;
-		w->image.files = h->supervisor.files;
-		for (i = 0; i < SIM_NODES_MAX; i++)
-			disk_copy(&w->image.disks[i], &w->nodes[i].disk);
+	else if (w->image.host != NULL)
+		lead_astray(w);
+}
+
+static void first_disk(struct world *w)
+{
+	if (w->image.host != NULL && !rng_once_in(&w->rng, 8)) {
+		old_disk(w->image.host);
+		return;
 	}
+	clear_image(&w->hosts[0]);
+	super_first_members(w, &w->image.files.members);
+	lead_astray(w);
+}
+
+void host_faults_on_growth(struct world *w)
+{
+	if ((w->faults.host_kinds >> HOST_FIRST_DISK & 1) != 0 &&
+	    !depends_on_others(&w->hosts[0].supervisor.files, &w->hosts[0]) &&
+	    (w->image.host == NULL || rng_once_in(&w->rng, 2)))
+		take_image(&w->hosts[0]);
 }
 
 /* ---- operators who do not know of each other */
@@ -277,6 +354,9 @@ static void strike(struct host *h, enum host_fault fault, uint64_t length_us)
 		return;
 	case HOST_OLD_DISK:
 		old_disk(h);
+		return;
+	case HOST_FIRST_DISK:
+		first_disk(w);
 		return;
 	case HOST_SWITCHOVERS:
 	case HOST_CHANGES:

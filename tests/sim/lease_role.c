@@ -13,6 +13,7 @@ static void post(struct node *n, enum event_kind kind, uint32_t to, uint64_t ter
 
 	if (!w->nodes[to].up)
 		return;
+	ev.members_version = n->master.versions.force.version;
 	ev.at_us = network_arrival_us(
 	    w, pipe_blocked_us(w, pipe_id(kind == EV_CLOCK ? PIPE_RECORDS : PIPE_ACKS, n->index, to)),
 	    n->host != w->nodes[to].host);
@@ -44,7 +45,7 @@ void lease_role_set_members(struct node *n, const struct members *members)
 
 static void on_clock(struct node *n, const struct event *ev)
 {
-	if (ev->a < n->promise.term)
+	if (ev->a < n->promise.term || node_ignores_master(n, ev->sender, ev->a, ev->members_version))
 		return;
 	n->knows_hosts = true;
 	if (n->master.running)

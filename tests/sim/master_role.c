@@ -157,8 +157,14 @@ static bool next_message(struct sender *s)
 	struct world *w = n->world;
 
 	move_snapshot(s);
-	return walsender_next(s->walsender, commit_lsn(n->master.commit), s->flush_commit, host_now_ms(n->host),
-			      w->outgoing);
+	if (!walsender_next(s->walsender, commit_lsn(n->master.commit), s->flush_commit, host_now_ms(n->host),
+			    w->outgoing))
+		return false;
+	if (w->outgoing->head.type == WIRE_HELLO && members_name_hosts(&n->master.versions.force))
+		w->outgoing->body.hello.members_version = n->master.versions.force.version;
+	else if (w->outgoing->head.type == WIRE_HELLO)
+		w->outgoing->body.hello.members_version = 0;
+	return true;
 }
 
 static void pump(struct sender *s)

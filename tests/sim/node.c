@@ -241,6 +241,8 @@ static enum db_err carry_out(struct node *n, const struct wire_msg *msg, struct 
 
 	if (head->type == WIRE_HEARTBEAT || head->type == WIRE_SET_TERM) {
 		n->knows_hosts |= msg->body.ask.hosts;
+		if (head->type == WIRE_HEARTBEAT && msg->body.ask.members_version != 0)
+			n->members_version = msg->body.ask.members_version;
 		if (msg->body.ask.failovers > n->failovers)
 			n->failovers = msg->body.ask.failovers;
 	}
@@ -251,6 +253,8 @@ static enum db_err carry_out(struct node *n, const struct wire_msg *msg, struct 
 				      host_now_ms(n->host));
 		return DB_OK;
 	case WIRE_SET_TERM:
+		if (promise_is_outdated_master(msg->body.ask.members_version, n->members_version))
+			return errmsg_set(em, DB_STALE_TERM, "the elector's members are outdated");
 		if (promise_check_term(&n->promise, head->term, &msg->body.ask, host_now_us(n->host), em) != DB_OK)
 			return em->err;
 		return set_term(n, head->term, em);
@@ -385,7 +389,7 @@ static enum db_err open_store(struct node *n, struct errmsg *em)
 
 static bool has_forgotten(const struct node *n, struct errmsg *em)
 {
-	const struct floor held = {n->disk.promised_term, n->disk.last.lsn};
+	const struct floor held = {.promised_term = n->disk.promised_term, .lsn = n->disk.last.lsn};
 
 	return n->knows_hosts && promise_check_floor(&n->floor, &held, n->rebuilding, em) != DB_OK;
 }
@@ -514,8 +518,23 @@ static void on_link_lost(struct node *n, const struct event *ev)
 	event_add(w, dial);
 }
 
-static void on_replication_message(struct node *n, const struct wire_msg *msg)
+bool node_ignores_master(struct node *n, uint32_t master, uint64_t term, uint64_t members_version)
 {
+	if (promise_is_outdated_master(members_version, n->members_version))
+		return true;
+	if (n->world->nodes[master].forgot && !n->forgot && n->world->nodes[master].master.running &&
+	    members_version != 0 && members_version == n->world->nodes[master].master.versions.force.version &&
+	    term == n->world->nodes[master].master.term && term >= n->promise.term) /* (10) */
+		violated(n->world, "node%u follows node%u, which has elected itself from an old disk", n->index + 1,
+			 master + 1);
+	return false;
+}
+
+static void on_replication_message(struct node *n, uint32_t from, const struct wire_msg *msg)
+{
+	if (msg->head.type == WIRE_HELLO &&
+	    node_ignores_master(n, from, msg->head.term, msg->body.hello.members_version))
+		return;
 	if (n->replica.running) {
 		replica_on_message(n, msg);
 		look_for_news(n);
@@ -534,7 +553,7 @@ static void on_packet(struct node *n, const struct event *ev)
 		return;
 	}
 	if (ev->a < SIM_NODES_MAX * SIM_NODES_MAX)
-		on_replication_message(n, w->incoming);
+		on_replication_message(n, (uint32_t)(ev->a / SIM_NODES_MAX), w->incoming);
 	else if (n->master.running)
 		master_on_message(n, w->incoming);
 }

@@ -1,6 +1,7 @@
 /*
  * operator.c - the work that a cluster over several hosts needs from outside: it is grown from one host to its layout,
- * hosts that stand by get the members that name them, and nodes that have forgotten are removed.
+ * hosts that stand by get the members that name them, and nodes that have forgotten are removed. A host that
+ * has run as a cluster of its own is emptied first, but only when it has stopped by itself.
  */
 #include "tests/sim/world.h"
 
@@ -42,6 +43,7 @@ static bool grow(struct sim_supervisor *s)
 	const char *layout = s->world->layout;
 	uint32_t n;
 
+	host_faults_on_growth(s->world);
 	if (members_pending(members) != MEMBERS_NOBODY || s->changes_asked > 0)
 		return true;
 	for (n = 0; layout[n] != '\0'; n++) {
@@ -63,6 +65,42 @@ static void remove_forgetful(struct sim_supervisor *s)
 			supervisor_later(s, EV_CHANGE, n, 0, CHANGE_REMOVE, 0);
 }
 
+/* By its status: every node that is still a member is left out, or has caught up before it was noticed. A host
+ * without members is never called. */
+static bool has_stopped(const struct host *h)
+{
+	const struct sim_supervisor *s = &h->supervisor;
+	uint32_t members = members_on_host(check_committed_members(h->world), h->address), n;
+	struct cluster_node_view node;
+	struct cluster_view view;
+
+	if (!s->alive)
+		return false;
+	cluster_view(s->cluster, &view);
+	for (n = 0; n < SIM_NODES_MAX && !view.outdated; n++) {
+		cluster_node_view(s->cluster, n, host_now_ms(h), &node);
+		if ((members >> n & 1) && h->world->nodes[n].forgot && node.present && (!node.forgot || node.running) &&
+		    node.status.log_members.version < check_committed_members(h->world)->version)
+			return false;
+	}
+	return true;
+}
+
+static void empty_astray_host(struct world *w)
+{
+	struct host *h = w->astray;
+	uint32_t n;
+
+	trace(w, "the operator empties host%u", h->index + 1);
+	host_power_off(h);
+	memset(&h->supervisor.files, 0, sizeof(h->supervisor.files));
+	for (n = 0; n < SIM_NODES_MAX; n++)
+		if (w->nodes[n].forgot)
+			disk_clear(&w->nodes[n].disk);
+	w->astray = NULL;
+	host_up_later(h, MS(10));
+}
+
 void operator_act(struct world *w)
 {
 	struct sim_supervisor *s = &faults_any_host(w)->supervisor;
@@ -71,13 +109,16 @@ void operator_act(struct world *w)
 	world_later(w, EV_OPERATOR, 0, LOOK_US, 0, 0);
 	if (w->faults.end_us == 0 && w->now_us > GROWTH_US)
 		violated(w, "the cluster does not grow to its layout, though there are no faults");
+	if (w->astray != NULL && has_stopped(w->astray))
+		empty_astray_host(w);
 	if (!s->alive)
 		s = &w->hosts[0].supervisor;
-	if (!s->alive || s->paused_us > w->now_us)
+	if (!s->alive || s->paused_us > w->now_us || s->host == w->astray)
 		return;
 	for (h = 0; h < w->host_count; h++)
 		invite(s, &w->hosts[h]);
-	remove_forgetful(s);
+	if (w->astray == NULL)
+		remove_forgetful(s);
 	if (w->healed_us == 0 && !grow(s) && w->faults.end_us == 0)
 		faults_begin(w);
 }

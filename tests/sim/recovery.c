@@ -34,7 +34,8 @@ static const struct node *newest_master(const struct world *w)
 	uint32_t i;
 
 	for (i = 0; i < w->node_count; i++)
-		if (w->nodes[i].master.running && (master == NULL || w->nodes[i].master.term > master->master.term))
+		if (w->nodes[i].master.running && !w->nodes[i].forgot &&
+		    (master == NULL || w->nodes[i].master.term > master->master.term))
 			master = &w->nodes[i];
 	return master;
 }
@@ -84,7 +85,7 @@ bool recovery_is_possible(const struct world *w, uint32_t without)
 	for (i = 0; i < w->node_count; i++) {
 		const struct node *n = &w->nodes[i];
 
-		if (n->master.running && !has_quorums(w, &n->master.versions.force, able))
+		if (n->master.running && !n->forgot && !has_quorums(w, &n->master.versions.force, able))
 			return false;
 		if ((able >> i & 1) && (best == NULL || wal_pos_cmp(n->disk.last, best->last) > 0))
 			best = &n->disk;
@@ -176,6 +177,8 @@ static const char *any_trouble(const struct world *w, const struct node *master)
 	const char *trouble = service_trouble(w, master);
 	uint32_t i;
 
+	if (w->astray != NULL)
+		return "a host with an old disk has not stopped";
 	for (i = 0; i < SIM_NODES_MAX && trouble == NULL; i++)
 		trouble = node_trouble(&w->nodes[i], master);
 	for (i = 0; i < w->host_count && trouble == NULL; i++)

@@ -83,6 +83,8 @@ static void do_spawn(struct sim_supervisor *s, const struct cluster_action *a)
 	node_spawn(n, a->u.spawn.as_master, members_count(cluster_members(s->cluster)));
 	n->knows_hosts = members_name_hosts(cluster_members(s->cluster));
 	n->floor = a->u.spawn.floor;
+	n->members_version =
+	    n->knows_hosts ? cluster_agreed_members(s->cluster)->version : 0; /* by its first heartbeat */
 	s->watched[a->node] = n->process;
 	s->answered[a->node] = false;
 	roster_changed(s);
@@ -140,7 +142,8 @@ static bool do_persist(struct sim_supervisor *s, const struct cluster_action *a)
 	s->files.term = a->u.persist.term;
 	s->files.failovers = a->u.persist.failovers;
 	s->files.members = *a->u.persist.members;
-	check_members_stored(w, &s->files.members);
+	if (s->host != w->astray)
+		check_members_stored(w, &s->files.members);
 	w->totals.elections++;
 	return true;
 }
@@ -320,6 +323,8 @@ static void on_change(struct sim_supervisor *s, const struct event *ev)
 	struct world *w = s->world;
 	struct cluster_event event = {.type = ev->a == CHANGE_REMOVE ? CLUSTER_REMOVE : CLUSTER_ADD, .node = ev->node};
 
+	if (s->host == w->astray || (event.type == CLUSTER_ADD && &w->hosts[ev->b] == w->astray))
+		return;
 	if (event.type == CLUSTER_ADD) {
 		event.u.add = (struct members_entry){MEMBERS_VOTER, 1, 1, 1, 0, ""};
 		if (ev->b != s->host->index) {
@@ -338,8 +343,23 @@ static void on_change(struct sim_supervisor *s, const struct event *ev)
 	feed(s, &event);
 }
 
-static void ask_witness(struct sim_supervisor *s, const struct host *h)
+/* supervisor/daemon/outdated.c, for a host with the caller's cluster id. */
+static void claim(const struct sim_supervisor *caller, struct sim_supervisor *s)
 {
+	const struct cluster_event event = {.type = CLUSTER_OUTDATED, .u.outdated = "a member has called"};
+
+	if (cluster_agreed_members(caller->cluster)->version <= cluster_members(s->cluster)->version)
+		return;
+	if (s->host != s->world->astray)
+		violated(s->world, "host%u yields to a claim, though it has forgotten nothing", s->host->index + 1);
+	s->files.outdated = !bug_planted(BUG_CALL_IGNORED);
+	feed(s, &event);
+}
+
+static void ask_witness(struct sim_supervisor *s, struct host *h)
+{
+	const struct cluster_event call = {
+	    .type = CLUSTER_WITNESS, .node = CLUSTER_NOBODY, .u.floors = cluster_floors(s->cluster)};
 	struct cluster_event event = {.type = CLUSTER_WITNESS};
 	enum members_state state;
 	uint32_t nodes;
@@ -348,6 +368,13 @@ static void ask_witness(struct sim_supervisor *s, const struct host *h)
 		return;
 	nodes = members_on_host(cluster_members(s->cluster), h->address);
 	if (nodes == 0 || !members_name_hosts(cluster_members(s->cluster)))
+		return;
+	if (!members_name_hosts(cluster_members(h->supervisor.cluster))) {
+		claim(s, &h->supervisor);
+		return;
+	}
+	feed(&h->supervisor, &call);
+	if (!h->supervisor.alive)
 		return;
 	event.node = (unsigned)__builtin_ctz(nodes);
 	state = cluster_members(s->cluster)->entries[event.node].state;
@@ -501,6 +528,7 @@ void super_start(struct sim_supervisor *s)
 	memset(s->seq, 0, sizeof(s->seq));
 	adopt(s, &begin);
 	begin.u.begin.first_start = s->files.term == 0 && begin.u.begin.adopted == 0 && !s->files.ever_started;
+	begin.u.begin.outdated = s->files.outdated ? "a member has called before" : NULL;
 	trace(w, "supervisor%u starts, adopts %x", s->host->index + 1, begin.u.begin.adopted);
 	feed(s, &begin);
 	write_roster(s);

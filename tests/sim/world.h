@@ -95,6 +95,7 @@ struct event {
 	uint32_t host, sender;
 	uint32_t process; /* the node's or supervisor's process that it is for */
 	uint64_t a, b;
+	uint64_t members_version; /* EV_CLOCK */
 	uint8_t *bytes; /* owned */
 	size_t len;
 };
@@ -227,6 +228,7 @@ struct node {
 	struct promise promise;
 	uint64_t answered_term; /* of the last SET_TERM that this process accepted */
 	uint64_t failovers;
+	uint64_t members_version; /* committed, as its supervisor says */
 	bool rebuilding;
 	bool main_woken;
 	uint64_t deposed_by_term;
@@ -245,6 +247,7 @@ struct node {
 struct supervisor_files {
 	uint64_t term, failovers;
 	bool ever_started;
+	bool outdated;          /* it has yielded to a claim */
 	struct members members; /* none: the host stands by */
 	struct floor floors[CLUSTER_NODES_MAX];
 	uint64_t roster_process[SIM_NODES_MAX]; /* written down as running; 0: none */
@@ -280,6 +283,7 @@ struct host {
 	uint32_t index;
 	char address[MEMBERS_HOST_MAX];
 	bool off; /* without power */
+	uint64_t boots_us; /* it stays off until then */
 	/* Its monotonic clock shows clock_us until clock_since_us, and then runs at its own rate. */
 	uint64_t clock_us, clock_since_us;
 	uint64_t clock_per_mille;
@@ -305,6 +309,7 @@ struct coordinator {
 struct client {
 	uint64_t operation; /* under way; 0: none */
 	bool is_write;
+	bool astray; /* it has asked a node of world.astray itself: the answer promises nothing */
 	struct transfer transfer;
 	uint64_t floor_lsn;     /* a linearizable read must see so much */
 	uint32_t node, process; /* that has it */
@@ -374,6 +379,7 @@ struct world {
 	const char *layout; /* the host that each node is meant for: "0012" */
 	uint64_t lease_ms;  /* the setting */
 	struct host_image image;
+	struct host *astray; /* its old or empty disk lets it run as a cluster of its own; NULL: none */
 	struct coordinator coordinator;
 	struct cluster_actions *actions; /* of the supervisor's step under way: large */
 	struct client clients[SIM_CLIENTS_MAX];
@@ -472,6 +478,8 @@ void node_spawn(struct node *n, bool as_master, unsigned members);
 void node_die(struct node *n, enum death death, int code, int signal);
 void node_wake_main(struct node *n);
 void node_depose(struct node *n, uint64_t newer_term);
+/* Whether the node drops a HELLO or a clock of that master, which says that it has these members. */
+bool node_ignores_master(struct node *n, uint32_t master, uint64_t term, uint64_t members_version);
 void node_kick(struct node *n, enum pipe_use use, uint32_t peer); /* the pipe takes messages again */
 void node_on_connected(struct node *n, enum pipe_use use, uint32_t peer, bool connected);
 void node_handle(struct node *n, struct event *ev);
@@ -547,6 +555,7 @@ struct node *faults_some_master(struct world *w); /* any node, if there is none 
 /* host_faults.c */
 void host_faults_plan(struct world *w);
 void host_faults_strike(struct world *w);
+void host_faults_on_growth(struct world *w);  /* may take an image of the first host */
 void host_faults_on_election(struct host *h); /* may cut it off while it asks for promises */
 void host_faults_leave_one(struct world *w);  /* may set w->faults.lasting */
 

@@ -456,7 +456,7 @@ static void only_a_committed_version_is_stored_and_ends_a_node(void)
 static void a_new_node_starts_when_its_host_has_stored_it(void)
 {
 	serve("abc", 'b');
-	witness(0, 1, (struct floor){0, 0});
+	witness(0, 1, (struct floor){0, 0, 0});
 	s.cannot_store = true;
 	s.nodes[0].status.log_members.entries[3] = voter_on('b');
 	log_version(0, 3, MEMBERS_LEARNING, true);
@@ -506,9 +506,9 @@ static void a_node_waits_for_a_witness_though_its_neighbour_runs(void)
 	begin(2);
 	run(5000);
 	CU_ASSERT(s.nodes[2].spawns == 0);
-	witness(0, 2, (struct floor){TERM, 8});
+	witness(0, 2, (struct floor){TERM, 8, 0});
 	run(100);
-	witness(3, 2, (struct floor){TERM, 9}); /* a further one is waited for, however late the first came */
+	witness(3, 2, (struct floor){TERM, 9, 0}); /* a further one is waited for, however late the first came */
 	CU_ASSERT(s.nodes[2].spawns == 1 && s.nodes[2].floor.promised_term == TERM && s.nodes[2].floor.lsn == 9);
 }
 
@@ -517,7 +517,7 @@ static void the_floor_holds_where_our_file_knows_the_others_only_as_learners(voi
 	prepare("ab", 'a');
 	s.members.entries[1].state = MEMBERS_LEARNING;
 	begin(0);
-	witness(1, 0, (struct floor){TERM + 1, 20});
+	witness(1, 0, (struct floor){TERM + 1, 20, 0});
 	CU_ASSERT(s.nodes[0].spawns == 1 && s.nodes[0].floor.promised_term == TERM + 1);
 }
 
@@ -536,10 +536,10 @@ static void a_new_host_is_not_enough_of_a_witness(void)
 	s.members.entries[3].state = MEMBERS_LEARNING;
 	begin(0);
 	s.nodes[0].silent = s.nodes[2].silent = true;
-	witness(3, 1, (struct floor){0, 0});
+	witness(3, 1, (struct floor){0, 0, 0});
 	run(5000);
 	CU_ASSERT(s.nodes[1].spawns == 0);
-	witness(0, 1, (struct floor){TERM, 9});
+	witness(0, 1, (struct floor){TERM, 9, 0});
 	run(500);
 	CU_ASSERT(s.nodes[1].spawns == 1 && s.nodes[1].floor.lsn == 9);
 }
