@@ -44,7 +44,7 @@ _grizzly_supervisor()
 		[ "$prev" = --role ] || options+=" --role --expires --json"
 	fi
 	case $command in
-	run) options+=" --config --replicas --http-port --bind --insecure --ca-file --token-file --join --standby --daemon" ;;
+	run) options+=" --config --replicas --http-port --bind --insecure --ca-file --token-file --join --bootstrap --standby --daemon" ;;
 	status) options+=" --json --watch" ;;
 	switchover) options+=" --to" ;;
 	add-replica) options+=" --readonly" ;;
