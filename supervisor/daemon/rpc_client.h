@@ -18,6 +18,6 @@ enum db_err rpc_client_create(struct rpc_client **out, struct event_base *base, 
 enum db_err rpc_client_send(struct rpc_client *c, const struct buf *request, uint64_t timeout_ms,
 			    link_reply_fn on_reply, void *arg);
 bool rpc_client_is_connected(const struct rpc_client *c); /* the peer has accepted the socket */
-void rpc_client_free(struct rpc_client *c); /* ends a request with DB_CLOSED; NULL is fine */
+void rpc_client_free(struct rpc_client *c);               /* ends a request with DB_CLOSED; NULL is fine */
 
 #endif

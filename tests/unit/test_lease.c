@@ -130,7 +130,7 @@ static void term_is_begun_once_by_the_process_that_voted(void)
 
 static void node_below_its_floor_does_not_start(void)
 {
-	const struct floor floor = {33, 100}, older = {1, 100}, shorter = {33, 99}, empty = {0, 0};
+	const struct floor floor = {33, 100, 0}, older = {1, 100, 0}, shorter = {33, 99, 0}, empty = {0};
 	struct errmsg em = {0};
 
 	CU_ASSERT_EQUAL(promise_check_floor(&floor, &floor, false, &em), DB_OK);
