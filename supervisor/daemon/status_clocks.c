@@ -5,11 +5,6 @@
 #include <stdlib.h>
 #include <string.h>
 
-static bool has_clock(const struct json *host)
-{
-	return json_get(host, "clock_offset_ms") != NULL;
-}
-
 static long long ahead_ms(const struct json *host, const struct json *other)
 {
 	return json_get_int(host, "clock_offset_ms") - json_get_int(other, "clock_offset_ms");
@@ -24,9 +19,9 @@ static const struct json *find_reference(const struct json *hosts, const char *o
 		unsigned score = strcmp(json_get_string(host, "host"), own_host) == 0;
 
 		for (const struct json *other = json_first(hosts); other != NULL; other = json_next(other))
-			if (has_clock(other) && llabs(ahead_ms(host, other)) <= STATUS_CLOCKS_TOLERANCE_MS)
+			if (llabs(ahead_ms(host, other)) <= STATUS_CLOCKS_TOLERANCE_MS)
 				score += 2;
-		if (has_clock(host) && score > best) {
+		if (score > best) {
 			reference = host;
 			best = score;
 		}
@@ -42,7 +37,7 @@ void status_clocks_warn(struct json *warnings, const struct json *hosts, const c
 		long long ms = ahead_ms(host, reference);
 		char text[320];
 
-		if (!has_clock(host) || llabs(ms) <= STATUS_CLOCKS_TOLERANCE_MS)
+		if (llabs(ms) <= STATUS_CLOCKS_TOLERANCE_MS)
 			continue;
 		snprintf(text, sizeof(text),
 			 "the clock of host %s is %lld s %s that of host %s: synchronize the clocks. The expiry of "

@@ -6,7 +6,7 @@
 
 #define STATUS_CLOCKS_TOLERANCE_MS 3000
 
-/* hosts: objects with "host" and, if it is known, "clock_offset_ms" against own_host. Adds a warning for each host that
+/* hosts: objects with "host" and "clock_offset_ms" against own_host. Adds a warning for each host that
  * differs from the clock on which most hosts agree; in a tie, from that of own_host. */
 void status_clocks_warn(struct json *warnings, const struct json *hosts, const char *own_host);
 

@@ -154,20 +154,15 @@ static struct json *host_to_json(const char *host, const struct peer_view *peer)
 
 	json_add_string(to, "host", host);
 	json_add_string(to, "supervisor", peer->up ? "up" : "away");
-	if (peer->has_clock)
-		json_add_int(to, "clock_offset_ms", peer->clock_offset_ms);
 	return to;
 }
 
-static void add_round_trip(struct json *list, const char *host, int64_t ms)
+static void add_measurement(struct json *list, const char *host, const char *key, int64_t ms)
 {
-	struct json *to;
+	struct json *to = json_new_object();
 
-	if (ms < 0)
-		return;
-	to = json_new_object();
 	json_add_string(to, "host", host);
-	json_add_int(to, "round_trip_ms", ms);
+	json_add_int(to, key, ms);
 	json_add(list, NULL, to);
 }
 
@@ -176,6 +171,7 @@ void status_hosts_add(struct json *status, const struct status_source *s)
 	const struct members *m = cluster_members(s->cluster);
 	const struct peer_view self = {.up = true, .has_clock = true};
 	struct json *hosts = json_new_array(), *warnings = json_new_array(), *round_trips = json_new_array();
+	struct json *clocks = json_new_array();
 	struct buf text = {0};
 	unsigned n;
 
@@ -192,18 +188,22 @@ void status_hosts_add(struct json *status, const struct status_source *s)
 		bool own = members_is_on(&m->entries[n], s->host);
 		const char *host = own ? s->host : m->entries[n].host;
 		const struct peer_view peer = own ? self : peers_view(s->peers, host);
+		int64_t round_trip_ms = status_hosts_round_trip_ms(s, members_on_host(m, host));
 
 		if ((members_first_on_hosts(m, UINT32_MAX) >> n & 1) == 0)
 			continue;
 		json_add(hosts, NULL, host_to_json(host, &peer));
-		add_round_trip(round_trips, host, status_hosts_round_trip_ms(s, members_on_host(m, host)));
+		if (round_trip_ms >= 0)
+			add_measurement(round_trips, host, "round_trip_ms", round_trip_ms);
+		if (peer.has_clock)
+			add_measurement(clocks, host, "clock_offset_ms", peer.clock_offset_ms);
 		put_peer_trouble(&text, m, host, &peer);
 		add_warning(warnings, &text);
 		if (peer.version != NULL && strcmp(peer.version, PACKAGE_VERSION) != 0)
 			buf_printf(&text, "the supervisor of host %s runs version %.60s", host, peer.version);
 		add_warning(warnings, &text);
 	}
-	status_clocks_warn(warnings, hosts, s->host);
+	status_clocks_warn(warnings, clocks, s->host);
 	put_distance(&text, s);
 	add_warning(warnings, &text);
 	status_hosts_put_risk(&text, m);
@@ -212,5 +212,6 @@ void status_hosts_add(struct json *status, const struct status_source *s)
 	json_add_string(status, "host", s->host);
 	json_add(status, "hosts", hosts);
 	json_add(status, "round_trips", round_trips);
+	json_add(status, "clock_offsets", clocks);
 	json_add(status, "warnings", warnings);
 }

@@ -26,7 +26,7 @@ def a_host_with_a_wrong_clock_doubles_no_write_and_is_named(ctx):
             host.wait(lambda: [words in line and "clock of host %s is" % wrong.address in line
                                for line in named(host)] == [True], 20, "status to name the clock")
         assert "the clock of host %s is" % wrong.address in hosts[3].command("status").stdout
-        offsets = {h["host"]: h["clock_offset_ms"] for h in hosts[1].status()["hosts"]}
+        offsets = {h["host"]: h["clock_offset_ms"] for h in hosts[1].status()["clock_offsets"]}
         assert abs(offsets[wrong.address] / 1000 - offset_s) < 60, offsets
         for master in (hosts[1], wrong, hosts[1]):
             hosts.move_master(master)

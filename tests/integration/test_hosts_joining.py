@@ -78,10 +78,9 @@ def the_same_commands_make_the_cluster_and_start_it_again(ctx, tls):
         succeeds(script(host, "start-cluster.sh", *commands[host]), "the cluster is ready")
         assert host.node(host.own_node())["voting"]
     hosts[3].ok("CREATE TABLE t(x); INSERT INTO t VALUES (1)")
-    everybody = [(host.address, "up") for host in hosts]
+    everybody = [{"host": host.address, "supervisor": "up"} for host in hosts]
     for host in hosts:
-        host.wait(lambda: [(h["host"], h["supervisor"]) for h in host.status()["hosts"]] == everybody and
-                  not host.status()["warnings"], 20, "all hosts up")
+        host.wait(lambda: host.status()["hosts"] == everybody and not host.status()["warnings"], 20, "all hosts up")
     assert [row[-1] for row in hosts[2].query("SHOW REPLICAS").rows] == [host.address for host in hosts]
     table = succeeds(hosts[2].command("status")).splitlines()[1:5]
     assert [line.split()[-1] for line in table] == ["HOST"] + [host.address for host in hosts], table

@@ -101,7 +101,7 @@ def the_last_host_recovers_and_the_lost_ones_cannot_harm_it(ctx):
     succeeds(last.command("recover", "--accept-loss"), "node1 is removed")
     last.wait_writable()
     last.ok("INSERT INTO t VALUES (2)")
-    assert [(h["host"], h["supervisor"]) for h in last.status()["hosts"]] == [(last.address, "up")]
+    assert last.status()["hosts"] == [{"host": last.address, "supervisor": "up"}]
     last.stop()
     last.start_supervisor(*last.join_options(first))
     last.wait_writable()
