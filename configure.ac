@@ -45,6 +45,9 @@ dnl CURLOPT_QUICK_EXIT
 GRIZZLY_PKG([CURL], [libcurl], [7.87], [libcurl4-openssl-dev])
 dnl XXH3
 GRIZZLY_PKG([XXHASH], [libxxhash], [0.8], [libxxhash-dev])
+dnl On x86 Debian's build can choose AVX2 at run time.
+AC_CHECK_LIB([xxhash], [XXH3_64bits_withSeed_dispatch],
+	     [AC_CHECK_HEADERS([xxh_x86dispatch.h])])
 dnl SSL_CTX_load_verify_file()
 GRIZZLY_PKG([CRYPTO], [libcrypto], [3.0], [libssl-dev])
 GRIZZLY_PKG([SSL], [libssl], [3.0], [libssl-dev])

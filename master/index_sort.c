@@ -1,6 +1,8 @@
 /* index_sort.c - see index_sort.h. */
 #include "master/index_sort.h"
 
+#include "common/store/integrity.h"
+
 #include "common/base/thread.h"
 
 #define CACHE "PRAGMA cache_size = -65536" /* KiB: how much is sorted at a time in memory */
@@ -34,6 +36,7 @@ enum db_err index_sort_start(struct index_sort *s, struct store *store, struct e
 
 	if (err != DB_OK)
 		return err;
+	store_check_always(s->reader);
 	sqlite3_progress_handler(s->reader, 1000, must_stop, s);
 	if (pthread_create(&s->thread, NULL, sort, s) != 0)
 		return errmsg_set(em, DB_NOMEM, "cannot start a thread to sort an index");

@@ -115,8 +115,11 @@ static enum db_err read_and_close(struct members *out, sqlite3 *db, const uint8_
 	char cluster[33];
 	enum db_err err = DB_OK;
 
-	if (!has_column(db, "cluster"))
-		goto close_db; /* the members never changed */
+	if (!has_column(db, "cluster")) { /* the members never changed, unless the schema cannot be read */
+		if ((sqlite3_errcode(db) & 0xFF) == SQLITE_IOERR)
+			err = errmsg_set(em, DB_IO, "cannot read " TABLE ": %s", sqlite3_errmsg(db));
+		goto close_db;
+	}
 	if (has_column(db, "host"))
 		sql = "SELECT " COLUMNS HOST_COLUMNS " FROM " TABLE " WHERE cluster = ?1";
 	put_cluster(cluster, cluster_id);

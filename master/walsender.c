@@ -474,11 +474,16 @@ static bool fill_pages(struct walsender *w, uint32_t first_pgno, uint32_t count,
 	pages->first_pgno = first_pgno;
 	pages->bytes = first;
 	pages->len = (size_t)count * WAL_PAGE_SIZE;
-	if (count_adjacent(w, first_pgno, count, first) == count)
+	if (first != NULL && count_adjacent(w, first_pgno, count, first) == count)
 		return true;
 	buf_clear(&w->coalesced);
-	for (i = 0; i < count; i++)
-		buf_put(&w->coalesced, w->io.snapshot_page(w->io.arg, first_pgno + i), WAL_PAGE_SIZE);
+	for (i = 0; i < count; i++) {
+		const uint8_t *page = w->io.snapshot_page(w->io.arg, first_pgno + i);
+
+		if (page == NULL)
+			return false;
+		buf_put(&w->coalesced, page, WAL_PAGE_SIZE);
+	}
 	pages->bytes = w->coalesced.data;
 	return !w->coalesced.failed;
 }
@@ -523,8 +528,9 @@ static bool next_of_snapshot(struct walsender *w, struct wire_msg *msg)
 	}
 	if (filled)
 		return true;
+	start_over(w, w->coalesced.failed ? "out of memory" : "a page of the snapshot is damaged");
+	w->hello_due = false; /* not at once: it would meet the same */
 	buf_fini(&w->coalesced);
-	start_over(w, "out of memory");
 	return false;
 }
 

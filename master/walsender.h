@@ -53,7 +53,7 @@ struct walsender_io {
 	 * page n up to `pages` that has changed between. On an error all is as it was. */
 	enum db_err (*snapshot_move)(void *arg, struct wire_snapshot_begin *out, uint32_t pages, uint8_t *changed,
 				     struct errmsg *em);
-	const uint8_t *(*snapshot_page)(void *arg, uint32_t pgno);
+	const uint8_t *(*snapshot_page)(void *arg, uint32_t pgno); /* NULL: it is damaged */
 	uint64_t (*snapshot_hash)(void *arg, uint32_t pgno); /* the page's part of the database checksum */
 	void (*snapshot_close)(void *arg);
 };

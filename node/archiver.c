@@ -127,8 +127,8 @@ static enum db_err find_end(struct archiver *a, uint64_t *archived_lsn, bool *ho
 		const struct archive_entry *last = &list.entries[list.count - 1];
 
 		err = archive_read_header(&h, a->path, last, em);
-		if (err == DB_OK)
-			err = compare(a, &h, &agreement, em);
+		if (err == DB_OK && (err = compare(a, &h, &agreement, em)) != DB_OK)
+			break; /* damage in our own log says nothing about the file */
 		if (err != DB_OK && err != DB_CORRUPT)
 			break;
 		if (err == DB_OK && agreement != DIFFERS) {

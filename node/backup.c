@@ -10,6 +10,7 @@
 
 #include "common/base/clock.h"
 #include "common/base/log.h"
+#include "common/store/checksum.h"
 #include "common/store/snapshot_copy.h"
 #include "node/env.h"
 
@@ -20,6 +21,7 @@ struct transfer {
 	LIST_ENTRY(transfer) listed; /* owner's list */
 	struct snapshot_source *source;
 	struct http_stream *stream;
+	uint64_t checksum; /* of the pages so far */
 	char request_id[LOG_REQUEST_ID_MAX + 1];
 };
 
@@ -35,13 +37,25 @@ struct backups {
 
 static enum db_err send_piece(struct transfer *t, uint32_t first_pgno, uint32_t count)
 {
+	const struct snapshot_header *header = snapshot_source_header(t->source);
 	struct buf piece = {0};
-	uint32_t i;
+	const uint8_t *page;
+	uint32_t pgno;
 
 	if (!buf_reserve(&piece, (size_t)count * WAL_PAGE_SIZE))
 		return DB_NOMEM;
-	for (i = 0; i < count; i++)
-		buf_put(&piece, snapshot_source_page(t->source, first_pgno + i), WAL_PAGE_SIZE);
+	for (pgno = first_pgno; pgno < first_pgno + count; pgno++) {
+		page = snapshot_source_page(t->source, pgno);
+		if (page == NULL)
+			break;
+		buf_put(&piece, page, WAL_PAGE_SIZE);
+		t->checksum ^= checksum_page(pgno, piece.data + piece.len - WAL_PAGE_SIZE);
+	}
+	/* The sum over all catches what no page's own checksum did: these may be missing. */
+	if (pgno < first_pgno + count || (pgno > header->db_size_pages && t->checksum != header->db_checksum)) {
+		buf_fini(&piece);
+		return DB_CORRUPT;
+	}
 	return http_stream_write(t->stream, &piece, BACKUP_STALL_MS);
 }
 
@@ -62,6 +76,8 @@ static const char *reason_of(enum db_err err)
 	switch (err) {
 	case DB_CLOSED:
 		return "the client has gone";
+	case DB_CORRUPT:
+		return "a page is damaged, and no other node has sent a copy";
 	case DB_TIMEOUT:
 		return "the client reads nothing";
 	default:

@@ -3,6 +3,7 @@
 
 #include <inttypes.h>
 #include <pthread.h>
+#include <stdatomic.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -16,7 +17,9 @@
 #include "common/wire/mesh.h"
 #include "common/wire/rpc_server.h"
 #include "node/env.h"
+#include "node/peer_copies.h"
 #include "node/roles.h"
+#include "node/scrubber.h"
 #include "node/tokens.h"
 
 /* A master speaks 20 times a second. Its replica is starved after so long without a byte, and later says so. */
@@ -26,6 +29,7 @@
 struct control {
 	struct node_env *env;
 	struct rpc_server *link;
+	atomic_bool started;
 	bool open_to_hosts, open_failed; /* the main thread's */
 	pthread_mutex_t mutex;           /* one request at a time; guards the rest */
 	uint64_t failovers;              /* the highest count that a supervisor has told */
@@ -106,14 +110,29 @@ static void fill_reply(struct control *c, enum db_err err, const struct errmsg *
 		snprintf(status->reason, sizeof(status->reason), "%.*s", (int)sizeof(status->reason) - 1, em->text);
 }
 
-static void put_tokens_answer(struct control *c, const char *text, size_t len, struct buf *out)
+static void put_scrub_answer(struct control *c, bool begins, struct buf *out)
+{
+	struct scrubber_status s;
+
+	scrubber_get_status(c->env->scrubber, &s);
+	if (begins)
+		scrubber_ask(c->env->scrubber);
+	buf_printf(out, "{\"pid\":%d,\"asked\":%" PRIu64 ",\"done\":%" PRIu64 ",\"repaired\":%" PRIu64 ",\"damage\":",
+		   (int)getpid(), s.asked + begins, s.done, s.repaired_total);
+	json_put_string(out, s.damage, strlen(s.damage));
+	buf_puts(out, "}");
+}
+
+static void put_command_answer(struct control *c, const char *text, size_t len, struct buf *out)
 {
 	struct json *json = json_parse(text, len, NULL);
 	const char *command = json_get_string(json, "command");
 	struct errmsg em = {0};
 	uint64_t checksum = 0;
 
-	if (command == NULL || strcmp(command, "reload-tokens") != 0)
+	if (command != NULL && (strcmp(command, "scrub") == 0 || strcmp(command, "scrub-status") == 0))
+		put_scrub_answer(c, strcmp(command, "scrub") == 0, out);
+	else if (command == NULL || strcmp(command, "reload-tokens") != 0)
 		errmsg_set(&em, DB_INVALID, "a node has no such command");
 	else if (tokens_reload(c->env->tokens, &checksum, &em) == DB_OK)
 		buf_printf(out, "{\"status\":\"ok\",\"checksum\":\"%016" PRIx64 "\"}", checksum);
@@ -130,7 +149,7 @@ static void answer_command_line(struct control *c, struct buf *reply)
 	struct wire_head *head = &c->reply.head;
 	struct buf text = {0};
 
-	put_tokens_answer(c, c->request.body.text.text, c->request.body.text.len, &text);
+	put_command_answer(c, c->request.body.text.text, c->request.body.text.len, &text);
 	memset(head, 0, sizeof(*head));
 	head->type = WIRE_CLI_REPLY;
 	memcpy(head->cluster_id, c->env->config.cluster_id, sizeof(head->cluster_id));
@@ -180,6 +199,8 @@ static void on_request_of_host(void *arg, const void *bytes, size_t len, struct 
 {
 	struct control *c = arg;
 
+	if (peer_copies_answer(c->env->copies, bytes, len, reply) || !atomic_load(&c->started))
+		return;
 	pthread_mutex_lock(&c->mutex);
 	answer_supervisor(c, bytes, len, reply);
 	pthread_mutex_unlock(&c->mutex);
@@ -190,7 +211,7 @@ void control_open_to_hosts(struct control *c)
 	char address[CONFIG_ADDRESS_MAX];
 	struct errmsg em = {0};
 
-	if (c->open_to_hosts || !roles_has_hosts(c->env->roles))
+	if (c->open_to_hosts || !(c->env->roles == NULL ? c->env->options.has_floor : roles_has_hosts(c->env->roles)))
 		return;
 	config_address(&c->env->config, c->env->entry.http_port + MEMBERS_CONTROL_SPREAD, address);
 	c->open_to_hosts = mesh_serve_control(c->env->mesh, address, on_request_of_host, c, &em) == DB_OK;
@@ -202,24 +223,25 @@ void control_open_to_hosts(struct control *c)
 enum db_err control_create(struct control **out, struct node_env *env, struct errmsg *em)
 {
 	struct control *c = calloc(1, sizeof(*c));
-	char path[64], url[LINK_URL_MAX];
-	enum db_err err;
 
-	*out = NULL;
+	*out = c;
 	if (c == NULL)
 		return errmsg_set(em, DB_NOMEM, "out of memory");
 	c->env = env;
 	pthread_mutex_init(&c->mutex, NULL);
-	snprintf(path, sizeof(path), "run/%.32s.ctl", env->options.id);
-	err = link_ipc_url(url, path, em);
-	if (err == DB_OK)
-		err = rpc_server_create(&c->link, url, on_request, c, em);
-	if (err != DB_OK) {
-		control_free(c);
-		return err;
-	}
-	*out = c;
+	control_open_to_hosts(c);
 	return DB_OK;
+}
+
+enum db_err control_start(struct control *c, struct errmsg *em)
+{
+	char path[64], url[LINK_URL_MAX];
+	enum db_err err;
+
+	atomic_store(&c->started, true);
+	snprintf(path, sizeof(path), "run/%.32s.ctl", c->env->options.id);
+	err = link_ipc_url(url, path, em);
+	return err == DB_OK ? rpc_server_create(&c->link, url, on_request, c, em) : err;
 }
 
 void control_free(struct control *c)

@@ -20,6 +20,8 @@ enum db_err control_create(struct control **out, struct node_env *env, struct er
 /* Once the cluster has several hosts: answers their supervisors at the HTTP port + MEMBERS_CONTROL_SPREAD. The command
  * line is not served there. On the main thread, again and again: a port that is in use is tried again. */
 void control_open_to_hosts(struct control *c);
+/* Until this call only other hosts' requests for copies are answered (peer_copies.h). */
+enum db_err control_start(struct control *c, struct errmsg *em);
 void control_free(struct control *c); /* NULL is fine */
 
 #endif

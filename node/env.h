@@ -39,8 +39,11 @@ struct node_env {
 	struct tokens *tokens;
 	struct tls_server *tls; /* stays NULL without TLS */
 	struct mesh *mesh;
+	struct peer_copies *copies;
+	struct control *control; /* answers supervisors only once all parts are there */
 	struct disk_watch *disk;
 	struct own_store own;
+	struct scrubber *scrubber;
 	struct lost_writes *lost_writes;
 	struct schema_watch *schema;
 	struct roles *roles;
@@ -54,7 +57,6 @@ struct node_env {
 	struct http_server *server;
 	struct checkpointer *checkpointer;
 	struct link_pull *acks, *replication;
-	struct control *control;
 };
 
 #endif

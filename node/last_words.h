@@ -5,7 +5,8 @@
  * it. Nothing of it is durable or needs to be.
  *
  * Also owns the process's handler of SIGBUS: pages of the base file and of the log are read through mappings, and a
- * disk that fails to deliver one shows as that signal on whichever thread reads. There is no way back from there into
+ * disk that fails to deliver one shows as that signal on whichever thread reads. While a page is being verified that
+ * is a damaged page (common/store/checksum.h). At any other time there is no way back into
  * SQLite: the handler says which file it was, leaves a mark beside the node's directory (D/<id>.unreadable, for
  * node/readable.h to look at when the node starts again), and ends the process with EXIT_CODE_READ. It calls
  * async-signal-safe functions only; what it needs is prepared by last_words_init() and never changed afterwards, hence

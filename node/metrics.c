@@ -20,6 +20,7 @@
 #include "node/archiver.h"
 #include "node/env.h"
 #include "node/roles.h"
+#include "node/scrubber.h"
 #include "node/tokens.h"
 
 #ifdef HAVE_CONFIG_H
@@ -333,6 +334,17 @@ static void put_supervisor(struct buf *out)
 		out->len += (size_t)n;
 }
 
+static void put_damage(struct metrics_text *m, const struct node_env *env)
+{
+	struct scrubber_status s;
+
+	scrubber_get_status(env->scrubber, &s);
+	metrics_one(m, "pages_damaged_total", "counter", "Pages and log records that were found damaged.", s.damaged_total);
+	metrics_one(m, "pages_repaired_total", "counter", "Pages and log records that were repaired.", s.repaired_total);
+	if (env->config.store.scrub_interval_ms > 0)
+		metrics_one_ms(m, "scrub_age_seconds", "Time since the last complete scrub.", s.age_ms);
+}
+
 void metrics_put(struct buf *out, const struct node_env *env)
 {
 	struct wire_node_status node;
@@ -369,4 +381,5 @@ void metrics_put(struct buf *out, const struct node_env *env)
 	put_remote(&m, env);
 	put_timings(&m, env);
 	put_supervisor(out);
+	put_damage(&m, env);
 }

@@ -84,7 +84,7 @@ static void follow_news(struct node_env *env, struct snapshot_target **snapshot)
 
 	roles_take_news(env->roles, &news);
 	*snapshot = news.snapshot;
-	if (news.diverged) {
+	if (news.diverged && !own_store_stands_in(&env->own)) {
 		err = own_store_set_standing(&env->own, STANDING_WRONG, &em);
 	} else if (news.snapshot == NULL && news.rebuilt) {
 		err = own_store_set_standing(&env->own, STANDING_WHOLE, &em);

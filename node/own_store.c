@@ -1,17 +1,22 @@
 /* own_store.c - see own_store.h. */
 #include "node/own_store.h"
 
+#include <stdio.h>
 #include <string.h>
 
 #include "common/base/log.h"
+#include "common/store/dirs.h"
 #include "node/disk_watch.h"
 #include "node/env.h"
+#include "node/peer_copies.h"
 #include "node/readable.h"
 
-static enum db_err try_open(struct own_store *o, struct errmsg *em)
+static enum db_err open_at(struct own_store *o, const char *dir, struct store **out, struct errmsg *em)
 {
 	const struct cluster_config *config = &o->env->config;
-	struct store_options options = {.dir = o->env->options.id,
+	struct store_options options = {.dir = dir,
+					.repair = peer_copies_io(o->env->copies),
+					.known_lsn = dir == o->env->options.id ? o->env->options.floor.lsn : 0,
 					.segment_size_bytes = config->store.segment_size_bytes,
 					.checkpoint_bytes = config->store.checkpoint_bytes,
 					.transaction_bytes_max = config->store.transaction_bytes_max,
@@ -21,10 +26,54 @@ static enum db_err try_open(struct own_store *o, struct errmsg *em)
 	enum db_err err;
 
 	memcpy(options.cluster_id, config->cluster_id, sizeof(options.cluster_id));
-	err = store_open(&o->store, &options, em);
+	err = store_open(out, &options, em);
 	if (err == DB_OK)
-		err = store_set_cluster_id(o->store, config->cluster_id, em);
-	return err == DB_OK ? DB_OK : errmsg_context(em, "cannot open %s", o->env->options.id);
+		err = store_set_cluster_id(*out, config->cluster_id, em);
+	return err == DB_OK ? DB_OK : errmsg_context(em, "cannot open %s", dir);
+}
+
+/* Opens the node's files as o->kept. DB_CORRUPT also if a page is damaged, and no other node shows which. */
+static enum db_err try_open(struct own_store *o, struct errmsg *em)
+{
+	enum db_err err = o->kept != NULL ? DB_OK : open_at(o, o->env->options.id, &o->kept, em);
+	struct store_damage damage;
+
+	peer_copies_serve(o->env->copies, o->kept);
+	if (err != DB_OK)
+		return err;
+	store_get_damage(o->kept, &damage);
+	if (damage.sums == STORE_SUMS_WRONG && store_tend_sums(o->kept) == STORE_SUMS_WRONG)
+		return errmsg_set(em, DB_CORRUPT, "%s", damage.text);
+	return DB_OK;
+}
+
+static enum db_err open_own(struct own_store *o, struct errmsg *em)
+{
+	enum db_err err = try_open(o, em);
+
+	if (err == DB_OK) {
+		o->store = o->kept;
+		o->kept = NULL;
+	}
+	return err;
+}
+
+bool own_store_retry(struct own_store *o)
+{
+	struct errmsg em = {0};
+
+	return o->may_recover && try_open(o, &em) == DB_OK;
+}
+
+bool own_store_stands_in(const struct own_store *o)
+{
+	return o->why_kept[0] != '\0';
+}
+
+void own_store_close(struct own_store *o)
+{
+	store_close(o->store);
+	store_close(o->kept);
 }
 
 enum db_err own_store_set_standing(struct own_store *o, enum standing standing, struct errmsg *em)
@@ -33,22 +82,6 @@ enum db_err own_store_set_standing(struct own_store *o, enum standing standing, 
 
 	if (err == DB_OK)
 		o->standing = standing;
-	return err;
-}
-
-/* A store that cannot be relied on makes way for an empty one, which the master will fill; until then this node does
- * not count. Each step is safe to be the last: what is WRONG is set aside at the next start. */
-static enum db_err start_rebuilding(struct own_store *o, bool set_aside, struct errmsg *em)
-{
-	bool keep = o->standing != STANDING_REBUILD;
-	enum db_err err = DB_OK;
-
-	if (keep && set_aside)
-		err = own_store_set_standing(o, STANDING_WRONG, em);
-	if (err == DB_OK && set_aside)
-		err = standing_set_aside(o->env->options.id, keep, em);
-	if (err == DB_OK)
-		err = own_store_set_standing(o, STANDING_REBUILD, em);
 	return err;
 }
 
@@ -81,104 +114,80 @@ static enum doubt look_at_mark(struct own_store *o)
 	return is_unreadable(o) ? DOUBT_UNREADABLE : DOUBT_READABLE;
 }
 
-/* Pages that come without an error may still be others than were written: a file that had lost its end and was made
- * longer again by a checkpoint has zeros there. DB_CORRUPT. */
-static enum db_err check_content(struct own_store *o, struct errmsg *em)
+/* DB_CORRUPT: the files cannot be used. */
+static enum db_err open_usable(struct own_store *o, enum doubt doubt, struct errmsg *em)
 {
-	struct store_status status;
-	uint64_t checksum;
-	enum db_err err = store_verify(o->store, &checksum, em);
+	const char *id = o->env->options.id;
+	enum standing_store there = standing_look(id);
+	enum db_err err = DB_OK;
 
-	if (err != DB_OK)
-		return err;
-	store_get_status(o->store, &status);
-	if (checksum != status.db_checksum)
-		return errmsg_set(em, DB_CORRUPT, "%s can be read, but has other pages than were written",
-				  o->env->options.id);
-	log_info("%s holds what was written", o->env->options.id);
-	return DB_OK;
-}
-
-/* An error of the disk when the store was opened: of one that cannot be read another can be made. */
-static bool calls_for_rebuilding(struct own_store *o, enum db_err err)
-{
-	return err == DB_CORRUPT || (err == DB_IO && is_unreadable(o));
-}
-
-static enum db_err open_replicated_store(struct own_store *o, struct errmsg *em)
-{
-	enum standing_store there;
-	enum doubt doubt;
-	enum db_err err = standing_finish_exchange(o->env->options.id, em);
-
-	if (err == DB_OK)
-		err = standing_read(o->env->options.id, &o->standing, em);
-	if (err != DB_OK)
-		return err;
-	doubt = look_at_mark(o);
-	there = standing_look(o->env->options.id);
-	if (doubt == DOUBT_UNREADABLE) {
-		log_error("%s cannot be read: it is rebuilt from the master's", o->env->options.id);
-		err = start_rebuilding(o, true, em);
-	} else if (there == STANDING_STORE_NONE && o->standing != STANDING_NEW) {
-		log_error("%s is empty, though this node had a database: it is rebuilt from the master's",
-			  o->env->options.id);
-		err = start_rebuilding(o, false, em);
-	} else if (there == STANDING_STORE_NO_META) {
-		log_error("%s/store.meta is gone: the store is rebuilt from the master's", o->env->options.id);
-		err = start_rebuilding(o, true, em);
-	} else if (o->standing == STANDING_WRONG) {
-		log_error("%s differed from the master's database: it is rebuilt", o->env->options.id);
-		err = start_rebuilding(o, true, em);
+	if (doubt == DOUBT_UNREADABLE)
+		return errmsg_set(em, DB_CORRUPT, "%s cannot be read", id);
+	if (there == STANDING_STORE_NO_META)
+		return errmsg_set(em, DB_CORRUPT, "%s/store.meta is gone", id);
+	if (there == STANDING_STORE_THERE && o->standing == STANDING_WRONG)
+		return errmsg_set(em, DB_CORRUPT, "%s differs from the master's database", id);
+	if (there == STANDING_STORE_NONE && o->standing != STANDING_NEW) {
+		log_error("%s is empty, though this node had a database: it is rebuilt from the master's", id);
+		err = own_store_set_standing(o, STANDING_REBUILD, em);
 	}
 	if (err == DB_OK)
-		err = try_open(o, em);
-	if (err == DB_OK && doubt == DOUBT_READABLE)
-		err = check_content(o, em);
-	if (calls_for_rebuilding(o, err)) {
-		log_error("%s: the store is rebuilt from the master's", em->text);
-		store_close(o->store);
-		o->store = NULL;
-		err = start_rebuilding(o, true, em);
-		if (err == DB_OK)
-			err = try_open(o, em);
-	}
-	if (err == DB_OK && doubt != DOUBT_NONE)
-		err = readable_settle(o->env->options.id, em);
+		err = open_own(o, em);
+	o->may_recover = err == DB_CORRUPT;
+	return err == DB_IO && is_unreadable(o) ? DB_CORRUPT : err;
+}
+
+static enum db_err open_replicated_store(struct own_store *o, enum doubt doubt, struct errmsg *em)
+{
+	enum db_err err = standing_read(o->env->options.id, &o->standing, em);
+	char blank[64];
+
+	snprintf(blank, sizeof(blank), "%.32s.blank", o->env->options.id);
+	if (err == DB_OK)
+		err = open_usable(o, doubt, em);
 	if (err == DB_OK && o->standing == STANDING_NEW)
 		err = own_store_set_standing(o, STANDING_WHOLE, em);
-	return err;
-}
-
-/* There is nobody to rebuild it from: what can be read is used, and who reads the rest ends the process again. */
-static enum db_err open_single_store(struct own_store *o, struct errmsg *em)
-{
-	enum db_err err = standing_finish_exchange(o->env->options.id, em);
-	enum doubt doubt = look_at_mark(o);
-
-	if (err == DB_OK)
-		err = try_open(o, em);
-	if (err != DB_OK || doubt != DOUBT_READABLE)
+	if (err != DB_OK && err != DB_CORRUPT)
 		return err;
-	if (check_content(o, em) != DB_OK)
-		log_error("%s", em->text);
-	return readable_settle(o->env->options.id, em);
+	if (err == DB_CORRUPT) {
+		log_error("%s: the files stay until they are repaired, or rebuilt from the master's", em->text);
+		snprintf(o->why_kept, sizeof(o->why_kept), "%s", em->text);
+		peer_copies_serve(o->env->copies, o->kept);
+	}
+	err = dirs_remove(blank, em);
+	return err == DB_OK && own_store_stands_in(o) ? open_at(o, blank, &o->store, em) : err;
 }
 
 enum db_err own_store_open(struct own_store *o, struct node_env *env, struct errmsg *em)
 {
+	enum db_err err = standing_finish_exchange(env->options.id, em);
+	enum doubt doubt;
+
 	o->env = env;
-	return env->members <= 1 ? open_single_store(o, em) : open_replicated_store(o, em);
+	if (err != DB_OK)
+		return err;
+	doubt = look_at_mark(o);
+	o->doubted = doubt != DOUBT_NONE;
+	err = env->members <= 1 ? open_own(o, em) : open_replicated_store(o, doubt, em);
+	if (err == DB_CORRUPT && env->members <= 1)
+		return errmsg_context(em, "no other node can repair it, so restore a backup");
+	return err == DB_OK && doubt == DOUBT_READABLE ? readable_settle(env->options.id, em) : err;
 }
 
 enum db_err own_store_replace(struct own_store *o, struct snapshot_target *snapshot, uint64_t last_lsn,
 			      struct errmsg *em)
 {
-	enum standing after = standing_after_snapshot(o->standing, last_lsn, snapshot_target_lsn(snapshot));
+	const bool set_aside = own_store_stands_in(o), keep = o->standing != STANDING_REBUILD;
+	enum standing after =
+	    standing_after_snapshot(o->standing, set_aside ? UINT64_MAX : last_lsn, snapshot_target_lsn(snapshot));
 	enum db_err err = DB_OK;
 
 	if (o->standing != STANDING_WRONG) /* a wrong store is called so until it is gone */
 		err = own_store_set_standing(o, after, em);
+	if (err == DB_OK && set_aside && keep) /* a store that was being rebuilt is not worth keeping */
+		err = standing_set_aside(o->env->options.id, em);
+	if (err == DB_OK)
+		err = readable_settle(o->env->options.id, em);
 	if (err == DB_OK)
 		err = snapshot_target_keep(snapshot, "term", em);
 	if (err == DB_OK)

@@ -2,9 +2,11 @@
  * own_store.h - this node's store, and whether its log may be counted on: opening it, making way for another one when
  * it cannot be relied on, and putting a snapshot in its place.
  *
- * A store that is damaged, unreadable, gone, or different from the master's or from what was written is set aside and
- * begun anew, empty, to be filled by the master; common/store/standing.h remembers what that means for elections.
- * Alone, a node has nobody to be filled by and uses what can be read. Called by the main thread alone.
+ * Damaged pages and records are repaired in place. A store that cannot be used even so keeps its files, while the node
+ * runs on an empty stand-in (nodeN.blank) and does not count. The stand-in takes no records. Either the files become
+ * usable with the help of other nodes, or a complete and verified snapshot replaces them; only then are they set aside.
+ * common/store/standing.h remembers what that means for elections. Alone, a node has nobody to be helped by and uses
+ * what can be read. Called by the main thread, unless a function says otherwise.
  */
 #ifndef GRIZZLY_NODE_OWN_STORE_H
 #define GRIZZLY_NODE_OWN_STORE_H
@@ -21,13 +23,21 @@ struct node_env;
 
 struct own_store {
 	struct node_env *env;
-	struct store *store;    /* the owner closes it */
-	enum standing standing; /* of several nodes' cluster only */
+	struct store *store;            /* the node's, or the stand-in */
+	enum standing standing;         /* of several nodes' cluster only */
+	bool doubted;                   /* the disk did not deliver a page to the process before */
+	char why_kept[ERRMSG_TEXT_MAX]; /* why the node runs on the stand-in; "": it does not. Constant after open */
+	bool may_recover;               /* other nodes may yet help to open the files */
+	struct store *kept;             /* the files beside the stand-in, open but with an unknown damaged page; or NULL */
 };
 
 /* env's disk watch exists. DB_OK: store is open. Errors of store_open(); DB_IO also when the standing cannot be read or
  * written. */
 enum db_err own_store_open(struct own_store *o, struct node_env *env, struct errmsg *em);
+void own_store_close(struct own_store *o);
+bool own_store_stands_in(const struct own_store *o); /* any thread */
+/* Beside the stand-in, on one other thread: tries the node's files again. True: a new process can use them. */
+bool own_store_retry(struct own_store *o);
 /* Durable when it returns DB_OK; else it stands as before. */
 enum db_err own_store_set_standing(struct own_store *o, enum standing standing, struct errmsg *em);
 

@@ -27,8 +27,10 @@
 #include "node/disk_watch.h"
 #include "node/endpoints.h"
 #include "node/env.h"
+#include "node/peer_copies.h"
 #include "node/roles.h"
 #include "node/schema_watch.h"
+#include "node/scrubber.h"
 #include "node/sockets.h"
 #include "node/token_sync.h"
 #include "node/tokens.h"
@@ -49,11 +51,17 @@ static enum db_err start_store(struct node_env *env, struct errmsg *em)
 	err = guard_watch_memory() == SQLITE_OK ? store_init_sqlite(em)
 						: errmsg_set(em, DB_INVALID, "SQLite is in use already");
 	if (err == DB_OK)
+		err = peer_copies_create(&env->copies, env, em);
+	if (err == DB_OK)
+		err = control_create(&env->control, env, em);
+	if (err == DB_OK)
 		err = disk_watch_create(&env->disk, &disk, em);
 	if (err == DB_OK)
 		err = own_store_open(&env->own, env, em);
 	if (err == DB_OK)
 		err = disk_watch_start(env->disk, em);
+	if (err == DB_OK)
+		err = scrubber_create(&env->scrubber, env, em);
 	if (err != DB_OK)
 		return err;
 	store_get_status(env->own.store, &status);
@@ -159,7 +167,7 @@ static enum db_err start_links(struct node_env *env, struct errmsg *em)
 	if (err == DB_OK)
 		err = sockets_offer_endpoint(env, em);
 	if (err == DB_OK)
-		err = control_create(&env->control, env, em);
+		err = control_start(env->control, em);
 	if (err == DB_OK)
 		tokens_look(env->tokens); /* the command that changed them before had nobody here to tell */
 	return err;
@@ -232,7 +240,9 @@ void parts_stop(struct node_env *env, bool failed, uint64_t grace_ms)
 	lost_writes_free(env->lost_writes);
 	schema_watch_free(env->schema);
 	archiver_free(env->archiver);
-	store_close(env->own.store);
+	scrubber_free(env->scrubber);
+	peer_copies_free(env->copies);
+	own_store_close(&env->own);
 	disk_watch_free(env->disk);
 	close_fd(env->fdpass_fd);
 	close_fd(env->http_fd);

@@ -10,7 +10,9 @@
 #include "common/base/clock.h"
 #include "common/base/log.h"
 #include "common/base/wake.h"
+#include "common/store/integrity.h"
 #include "node/disk_watch.h"
+#include "node/scrubber.h"
 #include "replica/lost_writes.h"
 #include "replica/promise.h"
 
@@ -120,9 +122,14 @@ static enum db_err start_replica(struct roles *r, struct errmsg *em)
 						.on_master = on_master,
 						.on_cut = on_cut,
 						.arg = r};
+	enum db_err err;
 
 	set_master(r, "", "");
-	return replica_create(&r->replica, &options, em);
+	store_forget_checks(r->env->own.store);
+	err = replica_create(&r->replica, &options, em);
+	if (err == DB_OK && own_store_stands_in(&r->env->own))
+		replica_diverge(r->replica, r->env->own.why_kept);
+	return err;
 }
 
 static enum db_err start_master(struct roles *r, uint64_t term, const struct members *members, struct errmsg *em)
@@ -151,6 +158,7 @@ static enum db_err start_master(struct roles *r, uint64_t term, const struct mem
 	pthread_mutex_unlock(&r->news_mutex);
 	r->draining = false;
 	r->master_term = term;
+	store_forget_checks(r->env->own.store);
 	err = master_create(&r->master, &options, em);
 	if (err != DB_OK)
 		return err;
@@ -450,6 +458,8 @@ bool roles_on_replication_message(struct roles *r, const struct wire_msg *msg)
 	if (r->replica != NULL) {
 		if (msg->head.type == WIRE_HELLO && lease_links_take_missed(r->lease))
 			replica_drop_ack_link(r->replica);
+		if (scrubber_needs_snapshot(r->env->scrubber))
+			replica_diverge(r->replica, "a page of its main.db is damaged, and no other node shows which");
 		welcome = replica_on_message(r->replica, msg);
 		look_for_news(r);
 	} else if (msg->head.type == WIRE_HELLO && msg->head.term > r->master_term &&
@@ -531,7 +541,7 @@ enum db_err roles_create(struct roles **out, struct node_env *env, struct errmsg
 		return errmsg_set(em, DB_NOMEM, "out of memory");
 	r->env = env;
 	r->promise_file.fd = -1;
-	atomic_init(&r->rebuilding, !standing_counts(env->own.standing));
+	atomic_init(&r->rebuilding, !standing_counts(env->own.standing) || own_store_stands_in(&env->own));
 	atomic_init(&r->hosts, env->options.has_floor);
 	init_locks(r);
 	err = open_promise(r, em);

@@ -5,9 +5,11 @@
 
 #include "common/auth/tls.h"
 #include "common/base/clock.h"
+#include "common/store/integrity.h"
 #include "node/disk_watch.h"
 #include "node/roles_priv.h"
 #include "node/schema_watch.h"
+#include "node/scrubber.h"
 
 /* A replica that lags less is about to have what it lacks: nobody needs to be told when. */
 #define LAG_TOLD_MS 1000u
@@ -31,7 +33,7 @@ void roles_get_view(struct roles *r, struct roles_view *out)
 		out->contact = lease_links_contact(r->lease);
 		out->lag_known = status.caught_up;
 		out->lag_ms = walreceiver_lag_ms(&status, clock_mono_ms());
-		if (atomic_load(&r->rebuilding))
+		if (atomic_load(&r->rebuilding) || !store_is_verifiable(r->env->own.store))
 			out->lag_ms = UINT64_MAX;
 		pthread_mutex_lock(&r->news_mutex);
 		memcpy(out->master_http, r->master_http, sizeof(out->master_http));
@@ -125,7 +127,8 @@ static bool disk_hangs(const struct roles *r, const struct wire_node_status *s)
 }
 
 /* Gathers the reasons why another node should be the master (supervisor/cluster/handover.c). */
-static const char *why_unfit(struct roles *r, const struct disk_report *disk, const struct wire_node_status *s)
+static const char *why_unfit(struct roles *r, const struct disk_report *disk, const struct scrubber_status *files,
+			     const struct wire_node_status *s)
 {
 	if (disk_hangs(r, s))
 		return "its disk hangs";
@@ -135,15 +138,17 @@ static const char *why_unfit(struct roles *r, const struct disk_report *disk, co
 			   : "as master its records did not arrive, though clocks and heartbeats did" MTU_HINT;
 	if (disk->low_space || disk->full)
 		return "its disk has no room for the log";
-	return "";
+	return files->unfit ? "it has a damaged page that no other node has replaced" : "";
 }
 
 /* What the disk and the log's thread say; what keeps the node from its promises goes before what its role said. */
 static void put_health(struct roles *r, struct wire_node_status *out)
 {
+	struct scrubber_status files;
 	struct disk_report disk;
 	char schema[ERRMSG_TEXT_MAX];
 
+	scrubber_get_status(r->env->scrubber, &files);
 	disk_watch_get_report(r->env->disk, &disk);
 	out->disk_age_ms = disk.age_ms;
 	out->disk_busy_ms = disk.busy_ms;
@@ -152,7 +157,7 @@ static void put_health(struct roles *r, struct wire_node_status *out)
 	out->stuck_ms = r->master != NULL    ? master_stuck_ms(r->master)
 			: r->replica != NULL ? replica_stuck_ms(r->replica)
 					     : 0;
-	snprintf(out->unfit, sizeof(out->unfit), "%s", why_unfit(r, &disk, out));
+	snprintf(out->unfit, sizeof(out->unfit), "%s", why_unfit(r, &disk, &files, out));
 	pthread_mutex_lock(&r->news_mutex);
 	if (r->failure[0] != '\0') {
 		out->state = WIRE_STATE_FAILED;
@@ -164,6 +169,8 @@ static void put_health(struct roles *r, struct wire_node_status *out)
 	if (disk.failure[0] != '\0') {
 		out->state = WIRE_STATE_FAILED;
 		snprintf(out->reason, sizeof(out->reason), "its disk fails: %.200s", disk.failure);
+	} else if (files.damage[0] != '\0') {
+		snprintf(out->reason, sizeof(out->reason), "%.250s", files.damage);
 	} else if (!schema_watch_is_readable(r->env->schema, schema, sizeof(schema))) {
 		snprintf(out->reason, sizeof(out->reason), "%.250s", schema);
 	} else if (disk.low_space && out->reason[0] == '\0') {
@@ -171,6 +178,8 @@ static void put_health(struct roles *r, struct wire_node_status *out)
 	} else if (r->env->tls != NULL && out->reason[0] == '\0') {
 		tls_server_say_expired(r->env->tls, out->reason, sizeof(out->reason));
 	}
+	if (out->reason[0] == '\0')
+		snprintf(out->reason, sizeof(out->reason), "%.250s", files.repaired);
 }
 
 static void put_hosts(struct roles *r, struct wire_node_status *out)

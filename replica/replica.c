@@ -536,6 +536,14 @@ enum db_err replica_set_term(struct replica *r, uint64_t term, struct errmsg *em
 	return err;
 }
 
+void replica_diverge(struct replica *r, const char *why)
+{
+	pthread_mutex_lock(&r->mutex);
+	walreceiver_diverge(r->walreceiver, why);
+	publish_status(r);
+	pthread_mutex_unlock(&r->mutex);
+}
+
 void replica_drop_ack_link(struct replica *r)
 {
 	pthread_mutex_lock(&r->mutex);

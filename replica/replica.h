@@ -42,6 +42,7 @@ void replica_free(struct replica *r); /* no message may be under way; NULL is fi
 
 bool replica_on_message(struct replica *r, const struct wire_msg *msg);
 enum db_err replica_set_term(struct replica *r, uint64_t term, struct errmsg *em);
+void replica_diverge(struct replica *r, const char *why); /* as walreceiver_diverge() */
 /* The next HELLO opens a new connection for acknowledgements: the present one may be stalled. */
 void replica_drop_ack_link(struct replica *r);
 /* Calls fn as the owner of the store's tip, unless a message is being handled. */

@@ -36,6 +36,7 @@ struct walreceiver {
 	uint64_t retry_ms;            /* the next time to say our position again, when nothing has come of it */
 	bool behind;                  /* the last message said that there is more */
 	bool diverged;                /* our database or log is wrong: only a snapshot helps */
+	bool refuses;                 /* the master's next record does not fit our pages */
 	uint64_t hello_lsn;           /* end of the master's log at its last HELLO */
 	uint64_t master_lsn;          /* the same when it last said it */
 	uint64_t quiet_ms;            /* no HELLO is answered before: the last snapshot came to nothing */
@@ -82,7 +83,7 @@ static void set_state(struct walreceiver *w, enum walreceiver_state state, const
 	if (state == WALRECEIVER_DIVERGED && !w->diverged)
 		snprintf(w->reason, sizeof(w->reason), "%s", why);
 	w->diverged = w->diverged || state == WALRECEIVER_DIVERGED;
-	if (state == WALRECEIVER_STREAMING && !w->diverged)
+	if (state == WALRECEIVER_STREAMING && !w->diverged && !w->refuses)
 		w->reason[0] = '\0';
 	if (state == WALRECEIVER_FAILED)
 		snprintf(w->reason, sizeof(w->reason), "%s", why);
@@ -138,8 +139,15 @@ static void diverge(struct walreceiver *w, const char *why)
 	send_position(w, why);
 }
 
-/* The log is whole, only space is missing: the master is asked again, and status says so until records come again. */
-static void wait_for_space(struct walreceiver *w, const char *why)
+void walreceiver_diverge(struct walreceiver *w, const char *why)
+{
+	if (!w->diverged && w->state != WALRECEIVER_REPLACED && w->state != WALRECEIVER_FAILED)
+		set_state(w, WALRECEIVER_DIVERGED, why);
+}
+
+/* Our files are intact, but space is missing or the master's record is wrong: the master is asked again after a while,
+ * and status says why until records come again. */
+static void wait_and_ask_again(struct walreceiver *w, const char *why)
 {
 	set_state(w, WALRECEIVER_WAITING, why);
 	if (!w->diverged)
@@ -149,10 +157,9 @@ static void wait_for_space(struct walreceiver *w, const char *why)
 /* What an error of our own disk or database means for the stream. */
 static void fail(struct walreceiver *w, enum db_err err, const struct errmsg *em)
 {
-	if (err == DB_DIVERGED)
-		diverge(w, em->text);
-	else if (err == DB_FULL)
-		wait_for_space(w, em->text);
+	w->refuses = err == DB_DIVERGED;
+	if (err == DB_DIVERGED || err == DB_FULL)
+		wait_and_ask_again(w, em->text);
 	else if (err == DB_GAP || err == DB_CORRUPT || err == DB_INVALID)
 		send_position(w, em->text); /* what arrived does not continue our log: say again what we have */
 	else
@@ -210,6 +217,7 @@ enum db_err walreceiver_set_term(struct walreceiver *w, uint64_t term, struct er
 		return DB_OK;
 	w->stream_id = 0;
 	w->quiet_ms = 0;
+	w->refuses = false;
 	if (w->state != WALRECEIVER_REPLACED && w->state != WALRECEIVER_FAILED)
 		set_waiting(w, "newer term");
 	return DB_OK;
@@ -245,6 +253,8 @@ static void give_up_snapshot(struct walreceiver *w, const struct errmsg *em, uin
 {
 	log_warn("walreceiver: the snapshot is given up: %s", em->text);
 	set_waiting(w, em->text);
+	if (em->err == DB_CORRUPT)
+		snprintf(w->reason, sizeof(w->reason), "it refuses the master's snapshot: %.200s", em->text);
 	w->io.snapshot_discard(w->io.arg); /* it may be wrong, or fill the disk */
 	w->quiet_ms = now_ms + WALRECEIVER_SNAPSHOT_RETRY_MS;
 }
@@ -457,12 +467,15 @@ static void on_records(struct walreceiver *w, const struct wire_records *records
 			return;
 		}
 		log_debug("walreceiver: durable first_lsn=%" PRIu64 " last_lsn=%" PRIu64, before + 1, tip);
-		send_ack(w); /* (2) */
 		sync_err = w->io.apply(w->io.arg, tip, &sync_em);
 		if (sync_err != DB_OK) {
 			fail(w, sync_err, &sync_em);
 			return;
 		}
+		send_ack(w); /* (2) */
+		if (w->refuses)
+			w->reason[0] = '\0';
+		w->refuses = false;
 		log_debug("walreceiver: applied first_lsn=%" PRIu64 " last_lsn=%" PRIu64, before + 1, tip);
 	}
 	if (err != DB_OK) {

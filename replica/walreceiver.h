@@ -6,7 +6,8 @@
  * calls.
  *
  *   WAITING --HELLO--> POSITIONED --START--> STREAMING --gap or damage--> POSITIONED
- *   any --newer term--> WAITING; any --our database or log is not the master's--> DIVERGED
+ *   any --newer term--> WAITING; any --our log is not the master's, or walreceiver_diverge()--> DIVERGED
+ *   STREAMING --no space, or a record that does not fit our pages--> WAITING
  *   POSITIONED or DIVERGED --SNAPSHOT_BEGIN--> SNAPSHOT --SNAPSHOT_END, all of it is there--> REPLACED
  *   SNAPSHOT --SNAPSHOT_BEGIN of the same stream: it moves to a newer LSN--> SNAPSHOT
  *   SNAPSHOT --cut short, or no space for it--> what it was before
@@ -15,7 +16,7 @@
  * and starts anew with it; nothing is listened to meanwhile.
  *
  * Invariants: (1) nothing of a term below the promised one is accepted; (2) a record is acknowledged only after it was
- * synced; (3) readers see only what the master called committed; (4) nothing visible is ever cut, or
+ * synced and applied, so one that a damaged master built on other pages than ours is never committed; (3) readers see only what the master called committed; (4) nothing visible is ever cut, or
  * replaced by an older snapshot, unless our own database is known to be wrong.
  */
 #ifndef GRIZZLY_REPLICA_WALRECEIVER_H
@@ -42,6 +43,7 @@ struct walreceiver_io {
 	enum db_err (*append_piece)(void *arg, uint64_t offset, const uint8_t *piece, size_t len, uint64_t record_len,
 				    struct errmsg *em);
 	enum db_err (*sync)(void *arg, struct errmsg *em);
+	/* After an error the records that were not applied are cut. DB_DIVERGED: one does not fit our pages. */
 	enum db_err (*apply)(void *arg, uint64_t lsn, struct errmsg *em);
 	enum db_err (*cut)(void *arg, uint64_t keep_lsn, struct errmsg *em);
 	void (*set_committed)(void *arg, uint64_t lsn);
@@ -90,6 +92,9 @@ bool walreceiver_on_message(struct walreceiver *w, const struct wire_msg *msg, u
 /* Promises term durably (smaller than before: DB_STALE_TERM, equal: DB_OK, beyond WIRE_TERM_MAX: DB_INVALID) and leaves
  * the stream of an older master. The log is synced, so that the position answered afterwards is durable. */
 enum db_err walreceiver_set_term(struct walreceiver *w, uint64_t term, struct errmsg *em);
+
+/* Our store is of no use: only a snapshot is accepted from now on. */
+void walreceiver_diverge(struct walreceiver *w, const char *why);
 
 struct walreceiver_status {
 	enum walreceiver_state state;

@@ -21,6 +21,11 @@ uint64_t clock_mono_ms(void)
 	return clock_us(CLOCK_MONOTONIC) / 1000u;
 }
 
+uint64_t clock_coarse_ms(void)
+{
+	return clock_us(CLOCK_MONOTONIC_COARSE) / 1000u;
+}
+
 uint64_t clock_boot_us(void)
 {
 	return clock_us(CLOCK_BOOTTIME);

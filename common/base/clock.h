@@ -15,6 +15,8 @@ uint64_t clock_mono_us(void); /* CLOCK_MONOTONIC in microseconds */
 uint64_t clock_mono_ms(void); /* CLOCK_MONOTONIC in milliseconds */
 uint64_t clock_boot_us(void); /* CLOCK_BOOTTIME, for leases: it also runs while the host is suspended */
 uint64_t clock_wall_us(void); /* microseconds since 1970-01-01 UTC */
+/* Like clock_mono_ms(), but up to some milliseconds behind, and cheap enough for every page that is read. */
+uint64_t clock_coarse_ms(void);
 
 /* Puts wall_us as strftime() would, in UTC. Microseconds since 1970 always have a date. */
 void clock_format(char *out, size_t size, uint64_t wall_us, const char *format);

@@ -131,6 +131,7 @@ struct cluster_config {
 		uint64_t checkpoint_bytes;
 		uint64_t transaction_bytes_max;
 		uint64_t low_space_bytes;
+		uint64_t scrub_interval_ms;
 	} store;
 	struct {
 		uint64_t count_max;

@@ -160,6 +160,8 @@ const struct config_key config_keys[] = {
      "than 4 GiB need a `log.max_bytes` that is at least twice as much."},
     {"store", "low_space_bytes", 0, NUMBER(store.low_space_bytes, 0, 1024 * GIB, 64 * MIB),
      "With fewer bytes free on its disk a node takes no writes, and its log does not grow. 0: no such limit."},
+    {"store", "scrub_interval_ms", 0, NUMBER(store.scrub_interval_ms, 0, 31536000000, 86400000),
+     "Within this time each node reads all its pages and its log from the disk, and repairs damage. 0: never."},
     {"log", "keep_bytes", 0, NUMBER(log.keep_bytes, 64 * KIB, 1024 * GIB, GIB),
      "Bytes of log that a node always keeps, for replicas that come back; its disk must have room for them. "
      "`store.keep_bytes` is the older name of this setting."},

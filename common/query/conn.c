@@ -4,6 +4,7 @@
  */
 #include "common/query/conn.h"
 
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -261,6 +262,21 @@ static bool is_about_foreign_keys(int rc, const char *text)
 				       strncmp(text, no_parent, sizeof(no_parent) - 1) == 0));
 }
 
+/* The store's VFS tells the page as its last errno. */
+static enum query_code damaged(struct query_conn *c, struct query_error *error)
+{
+	char page[32] = "a page";
+	int pgno = 0;
+
+	if (sqlite3_file_control(c->db, "main", SQLITE_FCNTL_LAST_ERRNO, &pgno) == SQLITE_OK && pgno > 0)
+		snprintf(page, sizeof(page), "page %d", pgno);
+	return query_error_set(error, QUERY_INTERNAL,
+			       "%s of the database is damaged on this node, and no other node has sent a copy; the "
+			       "request changed nothing. Start the nodes that are down; if grizzly-supervisor scrub "
+			       "still finds damage then, restore a backup",
+			       page);
+}
+
 enum query_code conn_error(struct query_conn *c, int rc, struct query_error *error)
 {
 	const char *text = sqlite3_errmsg(c->db);
@@ -292,6 +308,8 @@ enum query_code conn_error(struct query_conn *c, int rc, struct query_error *err
 	case SQLITE_FULL:
 		return query_error_set(error, QUERY_INTERNAL, "the disk is full: the request changed nothing");
 	case SQLITE_IOERR:
+		if (rc == SQLITE_IOERR_DATA)
+			return damaged(c, error);
 		return query_error_set(error, QUERY_INTERNAL,
 				       "input/output error (SQLite %d): the request changed nothing", rc);
 	case SQLITE_CORRUPT:

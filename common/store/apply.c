@@ -1,7 +1,7 @@
 /*
- * apply.c - records that another node wrote: appended, applied, or cut off again; and the checksum from scratch.
+ * apply.c - records that another node wrote: appended, applied, or cut off again.
  *
- * Everything here is the owner's, the walreceiver of a replica, except store_verify(). A record is input from outside:
+ * Everything here is the owner's, the walreceiver of a replica. A record is input from outside:
  * whatever is wrong with it is an error, never an assert.
  */
 #include "common/store/store_internal.h"
@@ -84,26 +84,42 @@ enum db_err store_append_record(struct store *s, const uint8_t *bytes, size_t le
 	return DB_OK;
 }
 
-/* Hashes the pages that c changes and returns what the database checksum is after it. */
-static uint64_t checksum_after(struct store *s, struct change *c)
+/* What the database checksum is after c, by our own checksums of the pages that it replaces. */
+static uint64_t checksum_after(struct store *s, const struct change *c)
 {
-	uint64_t checksum = s->applied.db_checksum, old_hash;
+	uint64_t checksum = s->applied.db_checksum;
 	uint32_t i, pgno;
 
-	for (i = 0; i < c->version_count; i++) {
-		pgno = c->versions[i].pgno;
-		c->versions[i].hash = checksum_page(pgno, c->versions[i].data);
-		checksum ^= c->versions[i].hash;
-		if (pgno <= s->applied.db_size_pages) {
-			store_tip_page(s, pgno, &old_hash);
-			checksum ^= old_hash;
-		}
-	}
-	for (pgno = c->db_size_pages + 1; pgno <= s->applied.db_size_pages; pgno++) {
-		store_tip_page(s, pgno, &old_hash);
-		checksum ^= old_hash;
-	}
+	for (i = 0; i < c->version_count; i++)
+		checksum ^= c->versions[i].hash ^ store_hash_before(s, c->versions[i].pgno);
+	for (pgno = c->db_size_pages + 1; pgno <= s->applied.db_size_pages; pgno++)
+		checksum ^= store_hash_before(s, pgno);
 	return checksum;
+}
+
+/* False: the record was built on other pages than ours. An image that is wrong because of our own page is repaired. */
+static bool fits(struct store *s, const struct change *c)
+{
+	const struct version *v;
+
+	if (checksum_after(s, c) != c->db_checksum)
+		return false;
+	for (v = c->versions; v < c->versions + c->version_count; v++) {
+		if (v->delta == NULL || checksum_page(v->pgno, v->data) == v->hash)
+			continue;
+		if (store_page_before(s, v->pgno) != NULL)
+			return false;
+		store_repair_image(s, v);
+	}
+	return true;
+}
+
+static enum db_err refuse(struct store *s, uint64_t lsn, struct errmsg *em)
+{
+	return errmsg_set(em, DB_DIVERGED, "it refuses record %" PRIu64 ", whose checksums do not fit its pages: %s", lsn,
+			  atomic_load(&s->sums_state) == STORE_SUMS_PROVED
+			      ? "these are intact, so the master's database is damaged"
+			      : "it checks these first");
 }
 
 /* Pinned. */
@@ -111,7 +127,6 @@ static enum db_err apply_record(struct store *s, uint64_t lsn, struct errmsg *em
 {
 	struct wal_record r;
 	struct change *c = NULL;
-	uint64_t checksum;
 	enum db_err err;
 
 	err = wal_read(s->wal, lsn, &r, em);
@@ -125,17 +140,10 @@ static enum db_err apply_record(struct store *s, uint64_t lsn, struct errmsg *em
 		goto out;
 	}
 	err = change_read(s, c, &r, em);
+	if (err == DB_OK && !fits(s, c))
+		err = refuse(s, lsn, em);
 	if (err != DB_OK)
 		goto out;
-	checksum = checksum_after(s, c);
-	if (checksum != r.db_checksum) {
-		s->diverged = true;
-		err = errmsg_set(em, DB_DIVERGED,
-				 "record %" PRIu64 ": database checksum %016" PRIx64 " here, %016" PRIx64
-				 " at its writer",
-				 lsn, checksum, r.db_checksum);
-		goto out;
-	}
 	change_index(s, c, &r);
 	s->writer_cache_stale = true;
 	c = NULL;
@@ -146,17 +154,18 @@ out:
 
 enum db_err store_apply(struct store *s, uint64_t lsn, struct errmsg *em)
 {
+	struct errmsg cut = {0};
 	enum db_err err = DB_OK;
 
 	if (lsn > store_tip_lsn(s))
 		return errmsg_set(em, DB_INVALID, "record %" PRIu64 " cannot be applied, the log ends at %" PRIu64, lsn,
 				  store_tip_lsn(s));
-	if (s->diverged)
-		return errmsg_set(em, DB_DIVERGED, "record %" PRIu64 " does not fit this database", s->applied.lsn + 1);
 	snapshots_pin_memory(&s->snapshots, s->owner_pin);
 	while (err == DB_OK && s->applied.lsn < lsn)
 		err = apply_record(s, s->applied.lsn + 1, em);
 	snapshots_unpin(s->owner_pin);
+	if (err != DB_OK && store_cut(s, s->applied.lsn, &cut) != DB_OK)
+		log_error("store: %s", cut.text);
 	return err;
 }
 
@@ -175,14 +184,7 @@ static void unindex_after(struct store *s, uint64_t keep_lsn)
 	else
 		keep->next = NULL;
 	s->last = keep;
-	s->applied = keep == NULL ? (struct applied){.lsn = s->meta.checkpoint.lsn,
-						     .db_checksum = s->meta.db_checksum,
-						     .time_us = s->meta.time_us,
-						     .db_size_pages = s->meta.db_size_pages}
-				  : (struct applied){.lsn = keep->pos.lsn,
-						     .db_checksum = keep->db_checksum,
-						     .time_us = keep->time_us,
-						     .db_size_pages = keep->db_size_pages};
+	s->applied = store_state_after(s, keep);
 	s->log_bytes = keep == NULL ? atomic_load(&s->checkpoint_log_bytes) : keep->log_bytes_end;
 	s->page_bytes = keep == NULL ? atomic_load(&s->checkpoint_page_bytes) : keep->page_bytes_end;
 	pthread_mutex_unlock(&s->lock);
@@ -205,13 +207,16 @@ enum db_err store_cut(struct store *s, uint64_t keep_lsn, struct errmsg *em)
 	if (keep_lsn >= store_tip_lsn(s))
 		return DB_OK;
 	pthread_mutex_lock(&s->checkpoint_lock);
+	pthread_mutex_lock(&s->copy_lock);
 	/* Readers only step over versions that they must not see, and never look at the images: the log may be cut
 	 * while these versions wait in limbo. */
 	if (keep_lsn < s->applied.lsn)
 		unindex_after(s, keep_lsn);
 	err = wal_cut(s->wal, keep_lsn, em);
 	atomic_store(&s->tip_lsn, wal_last(s->wal).lsn);
-	s->diverged = false;
+	pthread_mutex_unlock(&s->copy_lock);
+	if (keep_lsn < atomic_load(&s->proved_lsn))
+		store_prove_sums(s);
 	s->writer_cache_stale = true;
 	limbo_reclaim(s);
 	pthread_mutex_unlock(&s->checkpoint_lock);
@@ -265,24 +270,4 @@ out:
 	wal_hash_free(h);
 	change_free(s, c);
 	return err;
-}
-
-enum db_err store_verify(struct store *s, uint64_t *db_checksum, struct errmsg *em)
-{
-	struct pin_slot *slot = snapshots_slot_acquire(&s->snapshots);
-	struct applied applied;
-	uint64_t checksum = 0;
-	uint32_t pgno;
-
-	if (slot == NULL)
-		return errmsg_set(em, DB_NOMEM, "no memory to verify the database");
-	snapshots_pin_memory(&s->snapshots, slot);
-	pthread_mutex_lock(&s->lock);
-	applied = s->applied;
-	pthread_mutex_unlock(&s->lock);
-	for (pgno = 1; pgno <= applied.db_size_pages; pgno++)
-		checksum ^= checksum_page(pgno, store_page(s, pgno, applied.lsn));
-	snapshots_slot_release(slot);
-	*db_checksum = checksum;
-	return DB_OK;
 }

@@ -1,14 +1,15 @@
 /*
  * base_file.c - see base_file.h.
  *
- * A page read through the mapping that the disk fails to deliver kills the process with SIGBUS: a node with an
- * unreadable base file is of no use, and the supervisor takes it from there.
+ * A page of the mapping that the disk fails to deliver raises SIGBUS. That is a damaged page while it is being verified
+ * (checksum.h), and ends the process at any other time.
  */
 #include "common/store/base_file.h"
 
 #include <errno.h>
 #include <fcntl.h>
 #include <limits.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/file.h>
@@ -190,33 +191,58 @@ static void ask_for_missing(struct base_file *b, uint32_t pgno)
 	}
 }
 
-bool base_file_read_now(struct base_file *b, uint32_t pgno, size_t offset, size_t len, uint8_t *out)
+/* -1 with EAGAIN: the page is not in memory, and the disk begins to read it. */
+static ssize_t read_now(struct base_file *b, uint32_t pgno, uint8_t *out, size_t len)
 {
 	const struct iovec piece = {.iov_base = out, .iov_len = len};
-	off_t at = (off_t)(pgno - 1) * WAL_PAGE_SIZE + (off_t)offset;
-	ssize_t n = 0;
+	ssize_t n = preadv2(b->read_fd, &piece, 1, (off_t)(pgno - 1) * WAL_PAGE_SIZE, RWF_NOWAIT);
 
-	if (pgno <= atomic_load(&b->size_pages)) {
-		n = preadv2(b->read_fd, &piece, 1, at, RWF_NOWAIT);
-		if (n < 0 && errno == EAGAIN) {
-			ask_for_missing(b, pgno);
-			return false;
-		}
-		if (n != (ssize_t)len)
-			n = pread(b->read_fd, out, len, at);
+	if (n < 0 && errno == EAGAIN) {
+		ask_for_missing(b, pgno);
+		errno = EAGAIN;
 	}
-	/* After an error the page is read through the mapping, where an unreadable disk ends the process. */
-	if (n != (ssize_t)len)
-		memcpy(out, base_file_page(b, pgno) + offset, len);
-	return true;
+	return n;
 }
 
-void base_file_read(struct base_file *b, uint32_t pgno, size_t offset, size_t len, uint8_t *out)
+static bool read_pages(int fd, uint32_t first_pgno, uint32_t count, uint8_t *out)
 {
-	off_t at = (off_t)(pgno - 1) * WAL_PAGE_SIZE + (off_t)offset;
+	size_t len = (size_t)count * WAL_PAGE_SIZE;
 
-	if (!base_file_read_now(b, pgno, offset, len, out) && pread(b->read_fd, out, len, at) != (ssize_t)len)
-		memcpy(out, base_file_page(b, pgno) + offset, len);
+	return pread(fd, out, len, (off_t)(first_pgno - 1) * WAL_PAGE_SIZE) == (ssize_t)len;
+}
+
+enum db_err base_file_read(struct base_file *b, uint32_t pgno, bool wait, uint8_t *out)
+{
+	ssize_t n;
+
+	if (pgno > atomic_load(&b->size_pages)) {
+		memset(out, 0, WAL_PAGE_SIZE);
+		return DB_OK;
+	}
+	n = read_now(b, pgno, out, WAL_PAGE_SIZE);
+	if (n < 0 && errno == EAGAIN && !wait)
+		return DB_BUSY;
+	return n == WAL_PAGE_SIZE || read_pages(b->read_fd, pgno, 1, out) ? DB_OK : DB_IO;
+}
+
+uint8_t *base_file_read_disk(struct base_file *b, uint32_t first_pgno, uint32_t most, uint32_t *count)
+{
+	uint32_t size = atomic_load(&b->size_pages), left = first_pgno > size ? 0 : size - first_pgno + 1, i;
+	uint8_t *pages = aligned_alloc(WAL_PAGE_SIZE, (size_t)most * WAL_PAGE_SIZE), *page;
+	char path[32];
+	int fd;
+
+	*count = pages == NULL ? 0 : left < most ? left : most;
+	snprintf(path, sizeof(path), "/proc/self/fd/%d", b->fd); /* this very file, whatever has its name now */
+	fd = open(path, O_RDONLY | O_DIRECT | O_CLOEXEC);
+	if (!read_pages(fd, first_pgno, *count, pages))
+		for (i = 0, page = pages; i < *count; i++, page += WAL_PAGE_SIZE)
+			if (!read_pages(fd, first_pgno + i, 1, page) &&
+			    ((fd >= 0 && errno != EINVAL) || !read_pages(b->read_fd, first_pgno + i, 1, page)))
+				memset(page, 0, WAL_PAGE_SIZE);
+	if (fd >= 0)
+		close(fd);
+	return pages;
 }
 
 void base_file_prefetch(struct base_file *b, uint32_t pgno)
@@ -224,7 +250,7 @@ void base_file_prefetch(struct base_file *b, uint32_t pgno)
 	uint8_t byte;
 
 	if (pgno <= atomic_load(&b->size_pages))
-		(void)base_file_read_now(b, pgno, 0, sizeof(byte), &byte);
+		(void)read_now(b, pgno, &byte, sizeof(byte));
 }
 
 static enum db_err write_run(struct base_file *b, struct iovec *iov, int count, uint32_t pgno, struct errmsg *em)

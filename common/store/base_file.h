@@ -3,7 +3,7 @@
  *
  * The mapping reaches far beyond the end of the file, so that the file can grow under it; when it outgrows even that, a
  * larger one is made and the old one stays until close, for readers hold pointers into it. A page is only written while
- * nobody can reach it (store/checkpoint.c says why). The file is locked against a second process (flock).
+ * nobody can reach it (store/checkpoint.c says why), or to repair it. The file is locked against a second process (flock).
  *
  * A look through the mapping at a page that is not in memory has the kernel read half a megabyte around it. That warms
  * the cache for readers, who look at many pages. Writes change pages scattered over the file, one each: where the
@@ -11,7 +11,7 @@
  * its pages with base_file_read(), and asks for those that it will look at with base_file_prefetch(). These read
  * neighbours only as far as base_file_read_around() allows.
  *
- * Threads: page, read, read_now, prefetch: any; everything else: the checkpointer, or open and close.
+ * Threads: page, read, read_disk, prefetch, write: any; everything else: the checkpointer, or open and close.
  */
 #ifndef GRIZZLY_COMMON_STORE_BASE_FILE_H
 #define GRIZZLY_COMMON_STORE_BASE_FILE_H
@@ -58,11 +58,12 @@ const uint8_t *base_file_page(struct base_file *b, uint32_t pgno);
 
 /* Allows reading so many pages beside those that are needed: it warms the cache for a file that fits into memory. */
 void base_file_read_around(struct base_file *b, uint32_t pages);
-/* Copies len bytes from offset of the page on, as base_file_page() has them. */
-void base_file_read(struct base_file *b, uint32_t pgno, size_t offset, size_t len, uint8_t *out);
-/* The same, unless the page is not in memory: false, and the disk begins to read it. Waits where the file system cannot
- * tell. */
-bool base_file_read_now(struct base_file *b, uint32_t pgno, size_t offset, size_t len, uint8_t *out);
+/* Copies the page, as base_file_page() has it. DB_BUSY: wait is false and the page is not in memory; the disk begins to
+ * read it. Waits where the file system cannot tell. DB_IO: the disk did not deliver it. */
+enum db_err base_file_read(struct base_file *b, uint32_t pgno, bool wait, uint8_t *out);
+/* Reads up to `most` pages from the disk, not from the page cache, where the file system allows that. Pages that the disk
+ * does not deliver are zeros. The caller frees the result. *count is 0 beyond the end, and when memory is short. */
+uint8_t *base_file_read_disk(struct base_file *b, uint32_t first_pgno, uint32_t most, uint32_t *count);
 /* Has the disk begin to read the page if it is not in memory. Does not wait. */
 void base_file_prefetch(struct base_file *b, uint32_t pgno);
 

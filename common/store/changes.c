@@ -90,6 +90,8 @@ enum db_err change_reserve(struct store *s, const struct change *c)
 {
 	uint32_t pgno;
 
+	if (!sums_reserve(s->sums, c->db_size_pages))
+		return DB_NOMEM;
 	/* Pages ascend to db_size_pages at most; a leaf covers thousands of them. */
 	for (pgno = 1; pgno <= c->db_size_pages; pgno += PAGE_INDEX_LEAF_PAGES)
 		if (page_index_reserve(s->index, pgno) != DB_OK)
@@ -105,14 +107,39 @@ void change_point_into_log(struct change *c, const struct wal_record *r)
 
 	for (wal_pages_begin(&pages, r); wal_pages_next(&pages, &page); v++) {
 		v->pgno = page.pgno;
+		v->delta = page.delta;
+		v->delta_len = (uint32_t)page.delta_len;
 		if (page.image != NULL)
 			v->data = page.image;
 	}
 }
 
+uint64_t store_hash_before(struct store *s, uint32_t pgno)
+{
+	if (pgno > s->applied.db_size_pages)
+		return 0;
+	return store_page_hash(s, pgno, page_index_find(s->index, pgno, UINT64_MAX));
+}
+
 const uint8_t *store_page_before(struct store *s, uint32_t pgno)
 {
-	return pgno <= s->applied.db_size_pages ? store_page(s, pgno, UINT64_MAX) : checksum_zero_page();
+	const uint8_t *page;
+
+	if (pgno > s->applied.db_size_pages)
+		return checksum_zero_page();
+	page = store_checked_page(s, pgno, UINT64_MAX, CHECK_UNNOTED);
+	if (page == NULL)
+		store_mark_damaged(s, pgno, page_index_find(s->index, pgno, UINT64_MAX));
+	return page;
+}
+
+struct applied store_state_after(const struct store *s, const struct change *c)
+{
+	const struct meta *m = &s->meta;
+
+	if (c == NULL)
+		return (struct applied){m->checkpoint.lsn, m->db_checksum, m->time_us, m->db_size_pages};
+	return (struct applied){c->pos.lsn, c->db_checksum, c->time_us, c->db_size_pages};
 }
 
 /* Makes the image of a page that r holds as a delta. */
@@ -123,7 +150,8 @@ static enum db_err make_image(struct store *s, struct version *v, const struct w
 
 	if (err != DB_OK)
 		return err;
-	memcpy(image, store_page_before(s, page->pgno), WAL_PAGE_SIZE);
+	if (page->pgno > s->applied.db_size_pages || !checksum_copy(image, store_page(s, page->pgno, UINT64_MAX)))
+		memset(image, 0, WAL_PAGE_SIZE);
 	page_delta_apply(image, page->delta, page->delta_len);
 	v->data = image;
 	v->hash = page->hash;
@@ -142,6 +170,8 @@ enum db_err change_read(struct store *s, struct change *c, const struct wal_reco
 	for (wal_pages_begin(&pages, r); err == DB_OK && wal_pages_next(&pages, &page); v++)
 		if (page.image == NULL)
 			err = make_image(s, v, &page, em);
+		else
+			v->hash = checksum_page(page.pgno, page.image);
 	return err;
 }
 
@@ -170,22 +200,6 @@ void change_index(struct store *s, struct change *c, const struct wal_record *r)
 	s->applied.time_us = c->time_us;
 	s->applied.db_size_pages = c->db_size_pages;
 	pthread_mutex_unlock(&s->lock);
-}
-
-const uint8_t *store_tip_page(struct store *s, uint32_t pgno, uint64_t *hash)
-{
-	struct version *v = page_index_find(s->index, pgno, UINT64_MAX);
-	const uint8_t *page;
-
-	if (v == NULL) {
-		page = base_file_page(&s->base, pgno);
-		*hash = checksum_page(pgno, page);
-		return page;
-	}
-	if (v->hash == 0)
-		v->hash = checksum_page(pgno, v->data);
-	*hash = v->hash;
-	return v->data;
 }
 
 void limbo_add(struct store *s, struct change *first)

@@ -13,7 +13,9 @@
  *
  * Crash safety: meta says the intent before the first write and the new checkpoint after the sync; in between, the log
  * still holds every record after the old checkpoint, and recovery starts at the intent (meta.h). If anything fails here
- * the old checkpoint stands and the next attempt writes at least the same pages again.
+ * the old checkpoint stands and the next attempt writes at least the same pages again. main.sums is written between the
+ * base file and meta. A damaged version is repaired first; if that fails it is written as it is, under the checksum that
+ * it should have, and stays a damaged page.
  */
 #include "common/store/store_internal.h"
 
@@ -28,7 +30,7 @@
 struct page_version {
 	uint32_t pgno;
 	uint64_t lsn;
-	const uint8_t *data;
+	const struct version *v;
 };
 
 struct checkpoint {
@@ -38,6 +40,7 @@ struct checkpoint {
 	struct change *target;
 	struct base_write *writes; /* one per page, ascending */
 	size_t write_count;
+	bool *sum_blocks; /* of main.sums, for sums_save() */
 };
 
 static int by_pgno_newest_first(const void *a, const void *b)
@@ -62,6 +65,15 @@ static void find_changes(struct checkpoint *cp)
 	assert(cp->target->pos.lsn == cp->target_lsn);
 }
 
+static void add_write(struct checkpoint *cp, const struct version *v)
+{
+	uint8_t page[WAL_PAGE_SIZE];
+
+	if (!store_page_is_intact(cp->s, v->pgno, v, v->data) && !store_repair_page(cp->s, v->pgno, v, page))
+		log_debug("store: checkpoints the damaged page %u", v->pgno);
+	cp->writes[cp->write_count++] = (struct base_write){.pgno = v->pgno, .data = v->data};
+}
+
 /* The newest version up to the target of every page that has one and still exists then. */
 static enum db_err collect_writes(struct checkpoint *cp, struct errmsg *em)
 {
@@ -77,14 +89,15 @@ static enum db_err collect_writes(struct checkpoint *cp, struct errmsg *em)
 	}
 	versions = malloc((count + 1) * sizeof(*versions));
 	cp->writes = malloc((count + 1) * sizeof(*cp->writes));
-	if (versions == NULL || cp->writes == NULL) {
+	cp->sum_blocks = calloc(cp->target->db_size_pages / SUMS_BLOCK_PAGES + 1, sizeof(*cp->sum_blocks));
+	if (versions == NULL || cp->writes == NULL || cp->sum_blocks == NULL) {
 		free(versions);
 		return errmsg_set(em, DB_NOMEM, "no memory for a checkpoint of %zu pages", count);
 	}
 	for (c = cp->first;; c = c->next) {
 		for (k = 0; k < c->version_count; k++)
 			versions[n++] = (struct page_version){
-			    .pgno = c->versions[k].pgno, .lsn = c->pos.lsn, .data = c->versions[k].data};
+			    .pgno = c->versions[k].pgno, .lsn = c->pos.lsn, .v = &c->versions[k]};
 		if (c == cp->target)
 			break;
 	}
@@ -92,8 +105,7 @@ static enum db_err collect_writes(struct checkpoint *cp, struct errmsg *em)
 	for (i = 0; i < n; i++)
 		if ((i == 0 || versions[i].pgno != versions[i - 1].pgno) &&
 		    versions[i].pgno <= cp->target->db_size_pages)
-			cp->writes[cp->write_count++] =
-			    (struct base_write){.pgno = versions[i].pgno, .data = versions[i].data};
+			add_write(cp, versions[i].v);
 	free(versions);
 	return DB_OK;
 }
@@ -129,16 +141,36 @@ static enum db_err write_pages(struct base_file *base, const struct base_write *
 	return err == DB_OK ? base_file_write(base, pages, count, em) : err;
 }
 
+/* No reader can reach these pages of the base file before their versions leave the index. */
+static void set_sums(struct checkpoint *cp, uint32_t old_size_pages)
+{
+	struct store *s = cp->s;
+	uint32_t pgno;
+	size_t i;
+
+	for (i = 0; i < cp->write_count; i++) {
+		pgno = cp->writes[i].pgno;
+		sums_set(s->sums, pgno, store_sum_at(s, pgno, cp->target_lsn));
+		atomic_store_explicit(SUMS_AT(s->sums, checked, pgno), 0, memory_order_relaxed);
+		cp->sum_blocks[(pgno - 1) / SUMS_BLOCK_PAGES] = true;
+	}
+	for (pgno = cp->target->db_size_pages + 1; pgno <= old_size_pages; pgno++)
+		sums_set(s->sums, pgno, 0);
+}
+
 static enum db_err write_base(struct checkpoint *cp, struct errmsg *em)
 {
 	struct store *s = cp->s;
 	enum db_err err;
 
+	set_sums(cp, atomic_load(&s->base.size_pages));
 	err = write_pages(&s->base, cp->writes, cp->write_count, em);
 	if (err == DB_OK)
 		err = base_file_resize(&s->base, cp->target->db_size_pages, em);
 	if (err == DB_OK)
 		err = base_file_sync(&s->base, em);
+	if (err == DB_OK)
+		store_save_sums(s, cp->sum_blocks);
 	return err;
 }
 
@@ -155,7 +187,7 @@ static enum db_err write_meta(struct checkpoint *cp, struct errmsg *em)
 	m.db_size_pages = c->db_size_pages;
 	m.intent_lsn = c->pos.lsn;
 	m.intent_size_pages = c->db_size_pages;
-	m.page1_hash = c->db_size_pages == 0 ? 0 : checksum_page(1, base_file_page(&s->base, 1));
+	m.page1_hash = c->db_size_pages == 0 ? 0 : store_page_hash(s, 1, page_index_find(s->index, 1, c->pos.lsn));
 	return store_write_meta(s, &m, em);
 }
 
@@ -221,6 +253,7 @@ static enum db_err advance(struct checkpoint *cp, struct errmsg *em)
 		retire_versions(cp);
 	}
 	free(cp->writes);
+	free(cp->sum_blocks);
 	return err;
 }
 

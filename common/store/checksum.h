@@ -3,11 +3,12 @@
  *
  * XOR makes it incremental: a record that replaces a page takes the old page's hash out and puts the new one's in. A
  * page of zeros counts as 0, so the lock-byte page (which SQLite never writes) and a page not yet written count for
- * nothing. Pure; any thread.
+ * nothing. Any thread.
  */
 #ifndef GRIZZLY_COMMON_STORE_CHECKSUM_H
 #define GRIZZLY_COMMON_STORE_CHECKSUM_H
 
+#include <stdbool.h>
 #include <stdint.h>
 
 #include "common/wal/record.h"
@@ -17,6 +18,13 @@
 
 /* page: WAL_PAGE_SIZE bytes. XXH3_64 seeded with the page number; 0 for a page of zeros. */
 uint64_t checksum_page(uint32_t pgno, const uint8_t *page);
+
+/* Whether page has this checksum. page may lie in a mapping: if the disk does not deliver it, the result is false. */
+bool checksum_verify(uint32_t pgno, const uint8_t *page, uint64_t hash);
+/* Copies such a page. False: the disk did not deliver it. */
+bool checksum_copy(uint8_t *out, const uint8_t *page);
+/* For the handler of SIGBUS. Makes one of the two functions above return false, if the thread is inside one. */
+void checksum_on_bus_error(void);
 
 /* A page of zeros that lives as long as the process. */
 const uint8_t *checksum_zero_page(void);

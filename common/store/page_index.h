@@ -6,7 +6,7 @@
  * never frees them: whoever unlinks a version waits until no reader can still see it (common/store/snapshots.h).
  *
  * Invariants: (1) lsn falls strictly along a chain. (2) A version's fields do not change once it is pushed, but for
- * `older`, which only ever becomes NULL, and `hash`, which is the owner's alone. (3) Leaves are never freed before the
+ * `older`, which only ever becomes NULL, `checked`, and `image_chunk`, which is the owner's alone. (3) Leaves are never freed before the
  * index is. (4) One pusher at a time; drop_upto and drop_after exclude each other (store.checkpoint_lock).
  */
 #ifndef GRIZZLY_COMMON_STORE_PAGE_INDEX_H
@@ -25,10 +25,13 @@
 struct version {
 	struct version *_Atomic older; /* the next older version, NULL: the base file has what is older */
 	const uint8_t *data;           /* the image: in the mmapped log segment, or in a place of store.images */
+	const uint8_t *delta;          /* in the log; NULL: the record has the whole page */
 	uint64_t lsn;                  /* of the record */
-	uint64_t hash;                 /* checksum_page(); 0: not computed yet. Owner thread only */
+	uint64_t hash;                 /* checksum_page() of the page as it was written */
 	uint32_t pgno;
-	uint32_t image_chunk; /* images_take()'s; 0: the image is in the log */
+	uint32_t image_chunk;     /* images_take()'s; 0: the image is in the log */
+	uint32_t delta_len;
+	_Atomic uint32_t checked; /* when a query last verified it: see repair.c */
 };
 
 struct page_index;

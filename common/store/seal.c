@@ -9,7 +9,8 @@
  *
  * Invariants: (1) A record that grows the database holds every page it adds, save the lock-byte page: pages that SQLite
  * never wrote are added as zeros. So a page that was cut off and comes back never shows an older image, and the base
- * file never has to be read past its end. (2) Pages cut off leave the database checksum.
+ * file never has to be read past its end. (2) Pages cut off leave the database checksum. (3) A record builds on
+ * verified bytes only.
  */
 #include "common/store/store_internal.h"
 
@@ -34,7 +35,6 @@ struct sealed_page {
 	uint32_t pgno;
 	uint32_t delta_len;   /* WAL_PAGE_WHOLE: it is stored whole */
 	const uint8_t *image; /* in the overlay, or the zero page */
-	const uint8_t *old;   /* what it replaces */
 	uint64_t hash;
 };
 
@@ -85,43 +85,44 @@ static void prefetch_old_pages(const struct seal *seal)
 		store_prefetch(seal->s, seal->pages[i].pgno);
 }
 
+static bool is_unchanged(struct store *s, const struct sealed_page *p)
+{
+	const uint8_t *old = p->pgno <= s->applied.db_size_pages ? store_page_before(s, p->pgno) : NULL;
+
+	return old != NULL && memcmp(old, p->image, WAL_PAGE_SIZE) == 0;
+}
+
 /* Hashes every page, drops those whose content is what the database has anyway, and derives the new checksum: (2). */
 static void update_checksum(struct seal *seal)
 {
 	struct store *s = seal->s;
-	uint32_t i, n = 0, pgno, old_size = s->applied.db_size_pages;
+	uint32_t i, n = 0, pgno;
 	struct sealed_page *p;
-	const uint8_t *old;
 	uint64_t old_hash;
 
 	seal->db_checksum = s->applied.db_checksum;
 	for (i = 0; i < seal->page_count; i++) {
 		p = &seal->pages[i];
 		p->hash = checksum_page(p->pgno, p->image);
-		p->old = checksum_zero_page();
-		if (p->pgno <= old_size) {
-			old = store_tip_page(s, p->pgno, &old_hash);
-			if (old_hash == p->hash && memcmp(old, p->image, WAL_PAGE_SIZE) == 0)
-				continue;
-			seal->db_checksum ^= old_hash;
-			p->old = old;
-		}
-		seal->db_checksum ^= p->hash;
+		old_hash = store_hash_before(s, p->pgno);
+		if (old_hash == p->hash && is_unchanged(s, p))
+			continue;
+		seal->db_checksum ^= old_hash ^ p->hash;
 		seal->pages[n++] = *p;
 	}
 	seal->page_count = n;
-	for (pgno = s->overlay.size_pages + 1; pgno <= old_size; pgno++) {
-		store_tip_page(s, pgno, &old_hash);
-		seal->db_checksum ^= old_hash;
-	}
+	for (pgno = s->overlay.size_pages + 1; pgno <= s->applied.db_size_pages; pgno++)
+		seal->db_checksum ^= store_hash_before(s, pgno);
 }
 
-/* Adds the delta of p, and puts the image where readers will find it. False: p is stored whole. */
+/* Adds the delta of p, and puts the image where readers will find it. False: p is stored whole, as it is over a
+ * damaged page: (3). */
 static bool add_delta(struct seal *seal, const struct sealed_page *p, struct version *v, size_t *len)
 {
+	const uint8_t *old = store_page_before(seal->s, p->pgno);
 	uint8_t delta[PAGE_DELTA_MAX], *place;
 
-	if (!page_delta_make(p->old, p->image, delta, len) ||
+	if (old == NULL || !page_delta_make(old, p->image, delta, len) ||
 	    images_take(seal->s->images, &place, &v->image_chunk, NULL) != DB_OK)
 		return false;
 	memcpy(place, p->image, WAL_PAGE_SIZE);

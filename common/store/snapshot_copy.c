@@ -34,6 +34,7 @@ struct snapshot_target {
 	struct base_file base;
 	struct snapshot_source *old; /* of the store to be replaced; NULL: none, or no longer needed */
 	struct meta meta;
+	struct sums *sums; /* of the pages that it has */
 	uint8_t *have; /* bit (pgno - 1) % 8 of byte (pgno - 1) / 8: the page is in base */
 	uint32_t missing;
 	uint32_t replaced;   /* pages that came again since it last moved */
@@ -125,7 +126,9 @@ static enum db_err prepare(struct snapshot_target *t, const char *dir, struct st
 
 	t->dir = strdup(dir);
 	t->have = calloc(1, t->meta.db_size_pages / 8 + 1);
-	if (t->dir == NULL || t->have == NULL || asprintf(&t->incoming, "%s.incoming", dir) < 0) {
+	t->sums = sums_create();
+	if (t->dir == NULL || t->have == NULL || t->sums == NULL || !sums_reserve(t->sums, t->meta.db_size_pages) ||
+	    asprintf(&t->incoming, "%s.incoming", dir) < 0) {
 		t->incoming = NULL;
 		return errmsg_set(em, DB_NOMEM, "no memory for a snapshot");
 	}
@@ -194,6 +197,7 @@ static void note_page(struct snapshot_target *t, uint32_t pgno, uint64_t hash)
 	t->have[(pgno - 1) / 8] |= (uint8_t)(1u << ((pgno - 1) % 8));
 	t->missing--;
 	t->checksum ^= hash;
+	sums_set(t->sums, pgno, hash);
 	if (pgno == 1)
 		t->meta.page1_hash = hash;
 }
@@ -203,7 +207,7 @@ static void forget_page(struct snapshot_target *t, uint32_t pgno)
 {
 	t->have[(pgno - 1) / 8] &= (uint8_t) ~(1u << ((pgno - 1) % 8));
 	t->missing++;
-	t->checksum ^= checksum_page(pgno, base_file_page(&t->base, pgno));
+	t->checksum ^= sums_get(t->sums, pgno);
 }
 
 /* Makes room to note size_pages pages; those that are new are missing. */
@@ -217,6 +221,8 @@ static enum db_err extend_have(struct snapshot_target *t, uint32_t size_pages, s
 	if (new_bytes > old_bytes)
 		memset(have + old_bytes, 0, new_bytes - old_bytes);
 	t->have = have;
+	if (!sums_reserve(t->sums, size_pages))
+		return errmsg_set(em, DB_NOMEM, "no memory for a snapshot");
 	t->missing += size_pages - t->meta.db_size_pages;
 	return DB_OK;
 }
@@ -275,13 +281,13 @@ static enum db_err note_written(struct snapshot_target *t, uint32_t first_pgno, 
 /* Finds a page with this hash here. False in *found: we have none. */
 static enum db_err take_over(struct snapshot_target *t, uint32_t pgno, uint64_t hash, bool *found, struct errmsg *em)
 {
-	struct base_write page = {.pgno = pgno};
+	uint8_t copy[WAL_PAGE_SIZE];
+	const struct base_write page = {.pgno = pgno, .data = copy};
 	enum db_err err = DB_OK;
 
 	*found = !t->fresh && checksum_page(pgno, base_file_page(&t->base, pgno)) == hash;
-	if (!*found && t->old != NULL && pgno <= snapshot_source_header(t->old)->db_size_pages) {
-		page.data = snapshot_source_page(t->old, pgno);
-		*found = checksum_page(pgno, page.data) == hash;
+	if (!*found && t->old != NULL) {
+		*found = snapshot_source_copy(t->old, pgno, hash, copy);
 		if (*found)
 			err = base_file_write(&t->base, &page, 1, em);
 		if (err == DB_OK && *found)
@@ -378,10 +384,12 @@ enum db_err snapshot_target_complete(struct snapshot_target *t, struct errmsg *e
 		return errmsg_set(em, DB_CORRUPT, "the snapshot lacks %u of its %u pages", t->missing,
 				  t->meta.db_size_pages);
 	if (t->checksum != t->meta.db_checksum)
-		return errmsg_set(em, DB_CORRUPT, "the snapshot's pages do not have the checksum it announced");
+		return errmsg_set(em, DB_CORRUPT, "the snapshot's pages do not have the checksum it announced: its source is damaged");
 	snapshot_source_close(t->old);
 	t->old = NULL;
 	err = base_file_sync(&t->base, em);
+	if (err == DB_OK)
+		err = sums_save(t->sums, t->incoming, t->meta.db_size_pages, NULL, em);
 	if (err != DB_OK)
 		return err;
 	if (asprintf(&path, "%s/store.meta", t->incoming) < 0)
@@ -446,6 +454,7 @@ void snapshot_target_free(struct snapshot_target *t)
 		return;
 	snapshot_source_close(t->old);
 	base_file_close(&t->base);
+	sums_free(t->sums);
 	free(t->have);
 	free(t->incoming);
 	free(t->dir);

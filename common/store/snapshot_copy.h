@@ -39,8 +39,11 @@ struct snapshot_source;
 enum db_err snapshot_source_open(struct snapshot_source **out, struct store *s, struct errmsg *em);
 void snapshot_source_close(struct snapshot_source *src); /* NULL is fine; before store_close() */
 const struct snapshot_header *snapshot_source_header(const struct snapshot_source *src);
-/* The image of pgno (1..db_size_pages), borrowed until the source is closed, moved or renewed. */
+/* The verified image of pgno (1..db_size_pages), borrowed until the source is closed, moved or renewed. NULL: it is
+ * damaged, and no other node has sent a copy. */
 const uint8_t *snapshot_source_page(const struct snapshot_source *src, uint32_t pgno);
+/* Copies the page if it is there and has this hash. */
+bool snapshot_source_copy(const struct snapshot_source *src, uint32_t pgno, uint64_t hash, uint8_t *out);
 /* Gives back the images handed out so far. As long as they are held, the log is kept that they lie in, also where
  * checkpoints have passed it. */
 void snapshot_source_renew(struct snapshot_source *src);

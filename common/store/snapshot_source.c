@@ -81,8 +81,21 @@ const struct snapshot_header *snapshot_source_header(const struct snapshot_sourc
 
 const uint8_t *snapshot_source_page(const struct snapshot_source *src, uint32_t pgno)
 {
+	const uint64_t lsn = src->header.pos.lsn;
+	const uint8_t *page;
+	uint8_t copy[WAL_PAGE_SIZE];
+
 	assert(pgno >= 1 && pgno <= src->header.db_size_pages);
-	return store_page(src->s, pgno, src->header.pos.lsn);
+	page = store_checked_page(src->s, pgno, lsn, CHECK_UNNOTED);
+	if (page == NULL && store_repair_page(src->s, pgno, page_index_find(src->s->index, pgno, lsn), copy))
+		page = store_checked_page(src->s, pgno, lsn, CHECK_UNNOTED);
+	return page;
+}
+
+bool snapshot_source_copy(const struct snapshot_source *src, uint32_t pgno, uint64_t hash, uint8_t *out)
+{
+	return pgno <= src->header.db_size_pages && checksum_copy(out, store_page(src->s, pgno, src->header.pos.lsn)) &&
+	       checksum_page(pgno, out) == hash;
 }
 
 void snapshot_source_renew(struct snapshot_source *src)
@@ -92,7 +105,7 @@ void snapshot_source_renew(struct snapshot_source *src)
 
 uint64_t snapshot_source_hash(const struct snapshot_source *src, uint32_t pgno)
 {
-	return checksum_page(pgno, snapshot_source_page(src, pgno));
+	return store_page_hash(src->s, pgno, page_index_find(src->s->index, pgno, src->header.pos.lsn));
 }
 
 /* The first change after the pinned LSN, of which there is one. From it on the list can be followed without the lock.

@@ -107,14 +107,13 @@ enum standing_store standing_look(const char *dir)
 	return has_files(path) ? STANDING_STORE_NO_META : STANDING_STORE_NONE;
 }
 
-/* The fresh directory is made under the name that the old one will have: the exchange is the only step that counts. A
- * store that is not kept shall not push out the one kept before it either. */
-enum db_err standing_set_aside(const char *dir, bool keep, struct errmsg *em)
+/* The fresh directory is made under the name that the old one will have: the exchange is the only step that counts. */
+enum db_err standing_set_aside(const char *dir, struct errmsg *em)
 {
 	char aside[PATH_SIZE];
 	enum db_err err;
 
-	path_of(aside, dir, keep ? ".damaged" : ".incoming");
+	path_of(aside, dir, ".damaged");
 	err = dirs_remove(aside, em);
 	if (err == DB_OK && mkdir(aside, 0700) != 0)
 		err = errmsg_errno(em, errno, "cannot create \"%s\"", aside);
@@ -124,10 +123,8 @@ enum db_err standing_set_aside(const char *dir, bool keep, struct errmsg *em)
 		err = dirs_sync(aside, em);
 	if (err == DB_OK)
 		err = dirs_exchange(aside, dir, em);
-	if (err == DB_OK && !keep)
-		err = dirs_remove(aside, em);
-	if (err == DB_OK && keep)
-		log_warn("the damaged store \"%s\" is now \"%s\"; an empty one takes its place", dir, aside);
+	if (err == DB_OK)
+		log_warn("the damaged store \"%s\" is now \"%s\"", dir, aside);
 	return err;
 }
 

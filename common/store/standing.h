@@ -47,8 +47,8 @@ enum standing_store standing_look(const char *dir);
 /* Before dir is looked at: ends what an exchange of it has left undone (common/store/dirs.h). */
 enum db_err standing_finish_exchange(const char *dir, struct errmsg *em);
 
-/* Moves the store in dir to "<dir>.damaged", replacing what is there, or (keep false) removes it; dir then holds
- * nothing but the promise file. In one step: a crash leaves the one or the other. */
-enum db_err standing_set_aside(const char *dir, bool keep, struct errmsg *em);
+/* Moves the store in dir to "<dir>.damaged", replacing what is there; dir then holds nothing but the promise file. In
+ * one step: a crash leaves the one or the other. */
+enum db_err standing_set_aside(const char *dir, struct errmsg *em);
 
 #endif

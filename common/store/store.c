@@ -2,10 +2,8 @@
  * store.c - see store.h: opening and closing, connections, positions, and what is visible.
  *
  * Opening reads store.meta, lets the log recover, and indexes the records after the checkpoint: the time depends on the
- * length of that log and not on the size of the database. Pages that the records hold as deltas are made from main.db,
- * and their checksums compared. Those of whole pages are computed when a later record replaces them; the database
- * checksum is taken from the last record, which was compared when it was applied, or will be contradicted by the first
- * record that touches a differing page.
+ * length of that log, and on the size of the database only through main.sums (proof.c). Pages that the records hold as
+ * deltas are made from main.db; those that come out wrong are marked as damaged, and repaired when they are used.
  */
 #include "common/store/store.h"
 
@@ -126,14 +124,24 @@ static enum db_err check_base(struct store *s, struct errmsg *em)
 	/* An interrupted checkpoint may have cut the file already. */
 	if (interrupted && m->intent_size_pages < size)
 		size = m->intent_size_pages;
+	if (size > PAGE_INDEX_PGNO_MAX)
+		return errmsg_set(em, DB_CORRUPT, "\"%s/store.meta\" is damaged", s->dir);
 	err = base_file_check(&s->base, size, em);
+	s->needs_scrub = s->repair.ask != NULL && (err == DB_CORRUPT || err == DB_INVALID);
+	if (s->needs_scrub) { /* missing pages become zeros, and so damaged pages like any other */
+		log_error("store: %s", em == NULL ? s->base.path : em->text);
+		err = base_file_resize(&s->base, size, em);
+	}
 	if (err == DB_OK)
 		err = base_file_attach(&s->base, size, em);
+	if (err == DB_OK && !sums_reserve(s->sums, size))
+		err = errmsg_set(em, DB_NOMEM, "no memory for the checksums of %u pages", size);
 	if (err == DB_OK && (uint64_t)size * WAL_PAGE_SIZE <= s->memory_bytes / MEMORY_SHARE)
 		base_file_read_around(&s->base, size);
 	if (err != DB_OK || interrupted || size == 0)
 		return err;
-	if (checksum_page(1, base_file_page(&s->base, 1)) != m->page1_hash)
+	s->needs_scrub = s->needs_scrub || !checksum_verify(1, base_file_page(&s->base, 1), m->page1_hash);
+	if (s->needs_scrub && s->repair.ask == NULL)
 		return errmsg_set(em, DB_CORRUPT, "\"%s\" was changed by another program", s->base.path);
 	return DB_OK;
 }
@@ -185,6 +193,8 @@ static enum db_err open_files(struct store *s, const struct store_options *optio
 	wal_options.base_checksum = s->meta.record_checksum;
 	wal_options.faults = options->faults;
 	wal_options.pulse = options->pulse;
+	wal_options.repair = options->repair;
+	wal_options.known_lsn = options->known_lsn;
 	wal_options.low_space_bytes = options->low_space_bytes;
 	err = wal_open(&s->wal, &wal_options, em);
 out:
@@ -230,21 +240,15 @@ static bool can_be_read(struct store *s, const struct version *v)
 }
 
 /* Compares the images that were made from deltas with the hashes in their records. */
-static enum db_err check_images(struct store *s, struct errmsg *em)
+static void check_images(struct store *s)
 {
 	const struct version *v;
 	const struct change *c;
-	uint32_t i;
 
 	for (c = s->first; c != NULL; c = c->next)
-		for (i = 0; i < c->version_count; i++) {
-			v = &c->versions[i];
+		for (v = c->versions; v < c->versions + c->version_count; v++)
 			if (v->image_chunk != 0 && checksum_page(v->pgno, v->data) != v->hash && can_be_read(s, v))
-				return errmsg_set(em, DB_CORRUPT,
-						  "\"%s\": page %u is not the one that record %" PRIu64 " changed",
-						  s->base.path, v->pgno, v->lsn);
-		}
-	return DB_OK;
+				store_mark_damaged(s, v->pgno, v);
 }
 
 /* Has the disk begin to read the pages of main.db that deltas of a record start from. */
@@ -254,7 +258,7 @@ static void prefetch_record(struct store *s, uint64_t lsn)
 	struct wal_pages pages;
 	struct wal_page page;
 
-	if (wal_read(s->wal, lsn, &r, NULL) != DB_OK)
+	if (wal_peek(s->wal, lsn, &r, NULL) != DB_OK)
 		return; /* recover_record() will say why */
 	for (wal_pages_begin(&pages, &r); wal_pages_next(&pages, &page);)
 		if (page.image == NULL)
@@ -282,10 +286,7 @@ static enum db_err recover(struct store *s, struct errmsg *em)
 	uint64_t last = wal_last(s->wal).lsn;
 	enum db_err err;
 
-	s->applied = (struct applied){.lsn = m->checkpoint.lsn,
-				      .db_checksum = m->db_checksum,
-				      .time_us = m->time_us,
-				      .db_size_pages = m->db_size_pages};
+	s->applied = store_state_after(s, NULL);
 	atomic_store(&s->checkpoint_lsn, m->checkpoint.lsn);
 	snapshots_publish(&s->snapshots,
 			  (struct snapshot){.lsn = m->checkpoint.lsn, .db_size_pages = m->db_size_pages});
@@ -294,17 +295,16 @@ static enum db_err recover(struct store *s, struct errmsg *em)
 				  "the log of \"%s\" ends at %" PRIu64 ", but the base file may hold pages of %" PRIu64,
 				  s->dir, last, m->intent_lsn);
 	err = recover_records(s, last, em);
-	if (err == DB_OK)
-		err = check_images(s, em);
 	if (err != DB_OK)
 		return err;
+	check_images(s);
 	wal_release(s->wal, UINT64_MAX); /* reading the page numbers has mapped the images too */
 	s->term = wal_last(s->wal).term;
 	atomic_store(&s->tip_lsn, last);
 	store_set_committed(s, m->intent_lsn); /* what a checkpoint had begun to write was committed */
 	log_info("store \"%s\" open checkpoint_lsn=%" PRIu64 " tip_lsn=%" PRIu64 " pages=%u", s->dir, m->checkpoint.lsn,
 		 last, s->applied.db_size_pages);
-	return DB_OK;
+	return store_load_sums(s, em);
 }
 
 static struct store *store_alloc(const struct store_options *options)
@@ -323,6 +323,12 @@ static struct store *store_alloc(const struct store_options *options)
 	if (s->memory_bytes == 0)
 		s->memory_bytes = (uint64_t)sysconf(_SC_PHYS_PAGES) * (uint64_t)sysconf(_SC_PAGESIZE);
 	s->timings = options->timings;
+	s->repair = options->repair;
+	s->sums = sums_create();
+	atomic_init(&s->sums_state, STORE_SUMS_MISSING);
+	atomic_init(&s->last_damaged_pgno, 1);
+	pthread_mutex_init(&s->repair_lock, NULL);
+	pthread_mutex_init(&s->copy_lock, NULL);
 	pthread_mutex_init(&s->lock, NULL);
 	pthread_mutex_init(&s->checkpoint_lock, NULL);
 	snapshots_init(&s->snapshots);
@@ -333,7 +339,8 @@ static struct store *store_alloc(const struct store_options *options)
 	if (s->tmp_dir != NULL)
 		s->images = images_create(s->tmp_dir);
 	s->owner_pin = snapshots_slot_acquire(&s->snapshots);
-	if (s->dir == NULL || s->tmp_dir == NULL || s->index == NULL || s->images == NULL || s->owner_pin == NULL) {
+	if (s->dir == NULL || s->tmp_dir == NULL || s->index == NULL || s->images == NULL || s->owner_pin == NULL ||
+	    s->sums == NULL) {
 		store_close(s);
 		return NULL;
 	}
@@ -385,6 +392,9 @@ void store_close(struct store *s)
 	snapshots_fini(&s->snapshots);
 	pthread_mutex_destroy(&s->checkpoint_lock);
 	pthread_mutex_destroy(&s->lock);
+	pthread_mutex_destroy(&s->repair_lock);
+	pthread_mutex_destroy(&s->copy_lock);
+	sums_free(s->sums);
 	free(s->tmp_dir);
 	free(s->dir);
 	free(s);
@@ -558,13 +568,16 @@ enum db_err store_last_error(struct store *s, struct errmsg *em)
 
 enum db_err store_check_vacuum(struct store *s, struct errmsg *em)
 {
-	uint64_t used_bytes, hash;
-	uint32_t free_pages; /* big-endian in the file */
+	const uint8_t *first;
+	uint64_t used_bytes;
+	uint32_t free_pages = UINT32_MAX; /* big-endian in the file */
 
 	if (s->applied.db_size_pages == 0)
 		return DB_OK;
 	snapshots_pin_memory(&s->snapshots, s->owner_pin);
-	memcpy(&free_pages, store_tip_page(s, 1, &hash) + FREE_PAGES_OFFSET, sizeof(free_pages));
+	first = store_page_before(s, 1);
+	if (first != NULL)
+		memcpy(&free_pages, first + FREE_PAGES_OFFSET, sizeof(free_pages));
 	snapshots_unpin(s->owner_pin);
 	free_pages = be32toh(free_pages);
 	if (free_pages > s->applied.db_size_pages) /* damaged: SQLite will say so */

@@ -6,7 +6,8 @@
  *
  * Files below options.dir: main.db (base: every page as of checkpoint_lsn, an ordinary SQLite file), store.meta (two
  * alternating checksummed slots: cluster id, checkpoint position, record checksum, database checksum and size),
- * wal/ (common/wal), tmp/ (unlinked scratch files of large transactions and sorts; emptied at open).
+ * main.sums (a checksum for each page of main.db: integrity.h), wal/ (common/wal), tmp/ (unlinked scratch files of
+ * large transactions and sorts; emptied at open).
  *
  * LSNs: tip_lsn is the last record sealed or appended; applied_lsn the last whose pages are indexed (== tip on a
  * master); visible_lsn the snapshot new readers get; checkpoint_lsn what the base file holds.
@@ -45,6 +46,8 @@ struct store_options {
 	const struct wal_faults *faults; /* handed to wal_open(); NULL outside of tests */
 	struct disk_pulse *pulse;        /* told of what waits for the disk; outlives the store; NULL: nobody watches */
 	struct timings *timings;         /* counts how long syncs take; outlives the store; NULL: nobody does */
+	struct repair_io repair;         /* outlives the store */
+	uint64_t known_lsn;              /* as in wal_options */
 };
 
 /* Once per process before any store_open(): configures SQLite (multi-thread mode, no memory statistics). */
@@ -52,7 +55,8 @@ enum db_err store_init_sqlite(struct errmsg *em);
 
 /* Opens, recovers the log, and indexes the records after the checkpoint. visible_lsn starts at checkpoint_lsn (or at
  * the target of a checkpoint that a crash interrupted): the caller learns what is committed from its role. DB_BUSY:
- * another process has the directory open. DB_CORRUPT: base, meta or log damaged. DB_INVALID: another cluster's
+ * another process has the directory open. DB_CORRUPT: meta or log damaged; without options.repair also a base file that
+ * is short or was written by another program. DB_INVALID: another cluster's
  * directory, a base file of another page size, or a newer format. Never creates a database over existing files it does
  * not understand. On error *out is NULL. */
 enum db_err store_open(struct store **out, const struct store_options *options, struct errmsg *em);
@@ -147,9 +151,9 @@ void store_on_visible(struct store *s, void (*on_visible)(void *arg), void *arg)
  * to the log; no sync, no apply. DB_GAP: lsn is not tip + 1 or the chain does not join. DB_CORRUPT: the bytes are bad.
  */
 enum db_err store_append_record(struct store *s, const uint8_t *bytes, size_t len, struct errmsg *em);
-/* Indexes the pages of every record after applied_lsn up to lsn (<= tip) and checks each record's db_checksum against
- * our own. DB_DIVERGED: our database differs at that record; applied_lsn stays before it and the store refuses to apply
- * further. */
+/* Indexes the pages of every record after applied_lsn up to lsn (<= tip) and checks each record's checksums against our
+ * own. A damaged page of ours is no error. DB_DIVERGED: the record was built on other pages than ours. After any error
+ * the log is cut before that record, so it must not have been acknowledged. */
 enum db_err store_apply(struct store *s, uint64_t lsn, struct errmsg *em);
 /* Removes the records after keep_lsn (>= visible_lsn, else DB_INVALID) from index and log, durably. */
 enum db_err store_cut(struct store *s, uint64_t keep_lsn, struct errmsg *em);
@@ -164,9 +168,5 @@ bool store_checkpoint_due(struct store *s);
  * blocks readers or the writer for longer than a few instructions. DB_FULL, DB_IO: the old checkpoint stands and a
  * later call may succeed. */
 enum db_err store_checkpoint(struct store *s, uint64_t keep_lsn, struct errmsg *em);
-
-/* Computes the checksum of the whole database at the current applied_lsn from scratch, to be compared with
- * store_status.db_checksum. Slow; owner thread or while nothing is applied. */
-enum db_err store_verify(struct store *s, uint64_t *db_checksum, struct errmsg *em);
 
 #endif

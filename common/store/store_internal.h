@@ -2,12 +2,15 @@
  * store_internal.h - the body of struct store, for the files of common/store only.
  *
  * Who may touch what:
- *   owner    the thread of the writer connection or the walreceiver: overlay, seal_error, term, tip, diverged; it alone
+ *   owner    the thread of the writer connection or the walreceiver: overlay, seal_error, term, tip; it alone
  *            pushes to the page index.
  *   lock     the list of changes, `applied` (written by the owner under it, so the owner may read it without) and the
  *            byte counters. Held for a few instructions.
- *   checkpoint_lock  meta, base file writes, limbo; held through a checkpoint, and by store_cut().
- * Lock order: checkpoint_lock, lock.
+ *   checkpoint_lock  meta, base file writes, limbo, changes of the checksums; held through a checkpoint, and by
+ *            store_cut().
+ *   repair_lock  held while a request waits for a copy of a page, so that the next one finds it repaired.
+ *   copy_lock    keeps store_cut() from removing records that a copy of a page is being made from.
+ * Lock order: checkpoint_lock, repair_lock, copy_lock, lock.
  */
 #ifndef GRIZZLY_COMMON_STORE_STORE_INTERNAL_H
 #define GRIZZLY_COMMON_STORE_STORE_INTERNAL_H
@@ -20,12 +23,14 @@
 #include "common/store/base_file.h"
 #include "common/store/checksum.h"
 #include "common/store/images.h"
+#include "common/store/integrity.h"
 #include "common/store/meta.h"
 #include "common/store/overlay.h"
 #include "common/store/page_index.h"
 #include "common/store/record_clock.h"
 #include "common/store/snapshots.h"
 #include "common/store/store.h"
+#include "common/store/sums.h"
 
 struct vfs;
 
@@ -94,13 +99,27 @@ struct store {
 	_Atomic uint64_t checkpoint_page_bytes; /* page_bytes at checkpoint_lsn */
 	_Atomic bool writes_deltas;             /* store_set_deltas() */
 
+	struct sums *sums;
+	_Atomic enum store_sums sums_state;
+	_Atomic uint64_t proved_lsn; /* the checksums are proved for snapshots from this LSN on */
+	_Atomic uint32_t doubts;     /* times that they were found wrong: pages read before may have been damaged */
+	uint32_t computed_pages;     /* while they are missing; under checkpoint_lock, like the next two */
+	bool sums_unsaved;           /* all of main.sums has to be written */
+	bool sums_failed;            /* the last attempt at that failed */
+	bool needs_scrub;            /* constant after open */
+	struct repair_io repair;
+	pthread_mutex_t repair_lock, copy_lock;
+	_Atomic uint32_t damaged_pages;
+	_Atomic uint32_t last_damaged_pgno; /* where store_get_damage() looks first */
+	_Atomic uint32_t checks_forgotten;  /* calls of store_forget_checks() */
+	uint64_t image_retry_ms;            /* owner: see store_repair_image() */
+
 	void (*on_visible)(void *arg); /* NULL: nobody wants to know */
 	void *on_visible_arg;
 
 	_Atomic uint64_t tip_lsn;
 	uint64_t term;              /* owner */
-	bool diverged;              /* owner: record applied.lsn + 1 contradicts our database */
-	struct pin_slot *owner_pin; /* owner: for apply, cut and verify */
+	struct pin_slot *owner_pin; /* owner: for apply and cut */
 	struct overlay overlay;     /* owner */
 	struct errmsg seal_error;   /* owner */
 	uint64_t yields_until_us;   /* owner: store_yield_to_disk(); 0: the writer connection waits for the disk */
@@ -110,7 +129,7 @@ struct store {
 	_Atomic bool writer_open;
 };
 
-/* The image of pgno as of lsn; the caller holds a pin and knows that pgno is within the database at lsn. */
+/* The image of pgno as of lsn, not verified; the caller holds a pin and knows that pgno is within the database at lsn. */
 static inline const uint8_t *store_page(struct store *s, uint32_t pgno, uint64_t lsn)
 {
 	const struct version *v = page_index_find(s->index, pgno, lsn);
@@ -118,8 +137,16 @@ static inline const uint8_t *store_page(struct store *s, uint32_t pgno, uint64_t
 	return v != NULL ? v->data : base_file_page(&s->base, pgno);
 }
 
+/* The stored checksum of pgno as of lsn, proved or not. Pinned, or under checkpoint_lock. */
+static inline uint64_t store_sum_at(struct store *s, uint32_t pgno, uint64_t lsn)
+{
+	const struct version *v = page_index_find(s->index, pgno, lsn);
+
+	return v != NULL ? v->hash : sums_get(s->sums, pgno);
+}
+
 /* Has the disk begin to read what a change of pgno will replace, if that is neither in the log nor in memory. A
- * checksum needs it: the pages of a record are asked for together, early, and looked at later. Owner thread, pinned. */
+ * delta needs it: the pages of a record are asked for together, early, and looked at later. Owner thread, pinned. */
 static inline void store_prefetch(struct store *s, uint32_t pgno)
 {
 	if (pgno <= s->applied.db_size_pages && page_index_find(s->index, pgno, UINT64_MAX) == NULL)
@@ -128,11 +155,45 @@ static inline void store_prefetch(struct store *s, uint32_t pgno)
 /* So many pages of a record at the most: more would push each other out of memory, and lie side by side anyway. */
 #define STORE_PREFETCH_PAGES 4096u
 
-/* The image at the tip and its hash. Owner thread, pinned; pgno is within the database. */
-const uint8_t *store_tip_page(struct store *s, uint32_t pgno, uint64_t *hash);
-/* The page that a delta of the next record is applied to: the image at the tip, or zeros where the database has no such
- * page. Owner thread, pinned. */
-const uint8_t *store_page_before(struct store *s, uint32_t pgno);
+/* changes.c. Of the page that the next record replaces: the one at the tip, or zeros where the database has no such page.
+ * Owner thread, pinned. */
+uint64_t store_hash_before(struct store *s, uint32_t pgno);
+const uint8_t *store_page_before(struct store *s, uint32_t pgno); /* verified; NULL: it is damaged, and marked so */
+/* changes.c: the state after c; NULL: at the checkpoint. Under lock. */
+struct applied store_state_after(const struct store *s, const struct change *c);
+
+/* repair.c. v is the version of page pgno that the caller reads; NULL: the page in the base file. The caller is pinned. */
+#define PAGE_NAME_MAX     400
+#define DAMAGE_LOGGED_MAX 20u /* pages at a time that get a line in the log */
+enum page_check {
+	CHECK_IF_DUE,  /* by a query: unless a query has verified it within the last seconds */
+	CHECK_NOW,     /* by a query */
+	CHECK_UNNOTED, /* by anybody else: queries do not rely on it */
+};
+/* As store_page(); NULL: it is damaged. */
+const uint8_t *store_checked_page(struct store *s, uint32_t pgno, uint64_t lsn, enum page_check how);
+uint64_t store_page_hash(struct store *s, uint32_t pgno, const struct version *v);
+bool store_page_is_intact(struct store *s, uint32_t pgno, const struct version *v, const uint8_t *page);
+/* Copies the page, and verifies the copy. */
+bool store_read_page(struct store *s, uint32_t pgno, const struct version *v, uint8_t *out);
+/* For a request that has found the page damaged. Waits for nodes that are behind. True: out has the right bytes. */
+bool store_repair_page(struct store *s, uint32_t pgno, const struct version *v, uint8_t *out);
+/* Asks each node once, and writes the page in place. Leaves the mark. */
+bool store_replace_page(struct store *s, uint32_t pgno, const struct version *v);
+/* Owner: for an image that it has just made from a damaged page. If that fails, v is a damaged page like any other. */
+void store_repair_image(struct store *s, const struct version *v);
+void store_mark_damaged(struct store *s, uint32_t pgno, const struct version *v);
+void store_mark_repaired(struct store *s, uint32_t pgno);
+uint32_t store_next_damaged(struct store *s, uint32_t after); /* the next marked page; 0: none */
+
+/* copies.c: the version of the page that has this checksum. */
+bool store_copy_page(struct store *s, uint32_t pgno, uint64_t hash, uint8_t *out);
+
+/* proof.c. The last two under checkpoint_lock; blocks as for sums_save(). A failure to save is only logged: the next start
+ * computes the checksums, whereas a failed checkpoint would keep a full disk full. */
+enum db_err store_load_sums(struct store *s, struct errmsg *em);
+void store_prove_sums(struct store *s);
+void store_save_sums(struct store *s, const bool *blocks);
 
 /* store.c: makes *m the durable meta. Under checkpoint_lock. */
 enum db_err store_write_meta(struct store *s, const struct meta *m, struct errmsg *em);
@@ -146,10 +207,10 @@ struct change *change_create(
 void change_free(struct store *s, struct change *c); /* one that is not linked; NULL is fine */
 /* Room in the page index for every page of c. DB_NOMEM. */
 enum db_err change_reserve(struct store *s, const struct change *c);
-/* Sets the page numbers of c's versions, and their data where r, a record in the log, holds the whole page. */
+/* Sets the page numbers of c's versions, and their data or their delta to where r, a record in the log, holds it. */
 void change_point_into_log(struct change *c, const struct wal_record *r);
-/* Does so, and makes the images of the other pages from those at the tip; their hash is what r says. Owner, pinned.
- * DB_FULL, DB_IO, DB_NOMEM: change_free() undoes what was done. */
+/* Does so for a record that was just verified, sets the hashes, and makes the images of deltas from the pages at the tip.
+ * The images are not verified. Owner, pinned. DB_FULL, DB_IO, DB_NOMEM: change_free() undoes what was done. */
 enum db_err change_read(struct store *s, struct change *c, const struct wal_record *r, struct errmsg *em);
 /* Up to here every page of the database is settled: committed, durable, and no reader sees an older one. visible first,
  * pins second: snapshots.h says why. Only grows. */

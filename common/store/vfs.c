@@ -363,6 +363,8 @@ static enum db_err sqlite_failed(sqlite3 *db, int rc, const char *what, struct e
 
 	if (rc == SQLITE_BUSY)
 		return errmsg_set(em, DB_BUSY, "there is a writer connection already");
+	if (rc == SQLITE_IOERR_DATA)
+		return errmsg_set(em, DB_CORRUPT, "a page of the schema is damaged, and no other node has sent a copy");
 	if (rc == SQLITE_NOMEM)
 		err = DB_NOMEM;
 	else if (rc == SQLITE_CORRUPT || rc == SQLITE_NOTADB)

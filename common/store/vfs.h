@@ -44,6 +44,10 @@ struct db_file {
 	bool configured;             /* the connection is set up: pragmas that would undo that are refused */
 	bool (*may_read)(void *arg); /* see store_watch_reads(); NULL: nobody is asked */
 	void *may_read_arg;
+	bool checks_always;    /* see store_check_always() */
+	uint32_t fetches;      /* pages fetched in this transaction, up to a bound */
+	uint32_t doubts;       /* store.doubts when its page cache was last dropped */
+	uint32_t damaged_pgno; /* for which a read has last failed; SQLITE_FCNTL_LAST_ERRNO tells it */
 };
 
 /* Opens a connection through v; a reader that sees only *fixed, unless that is NULL. Called under no lock; any thread.

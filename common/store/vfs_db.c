@@ -14,6 +14,9 @@
  *
  * A trial (store_open_trial()) writes like the writer, into an overlay of its own over the visible snapshot.
  *
+ * A page that is copied for SQLite is always verified, and repaired if need be (integrity.h). xFetch declines a damaged
+ * page, so that SQLite asks for a copy.
+ *
  * Invariants: (1) SQLite writes whole pages of WAL_PAGE_SIZE only, and only under a reserved lock. (2) Whenever the
  * writer or a trial falls back to SHARED or below, its overlay is empty and its journal is.
  */
@@ -29,6 +32,7 @@
 #include "common/store/store_internal.h"
 
 #define CHANGE_COUNTER_OFFSET 24 /* in page 1; what SQLite compares to learn whether its cache is current */
+#define FETCHES_CHECKED       16u /* so many pages of a transaction are verified however recent their last check is */
 
 /* Whether what f commits becomes a record. */
 static bool writes_tip(const struct db_file *f)
@@ -47,53 +51,67 @@ static uint32_t size_seen(const struct db_file *f)
 	return f->overlay != NULL && f->overlay->active ? f->overlay->size_pages : size_below(f);
 }
 
-/* The image that f sees of a page within its database; NULL: the base file's. */
-static const uint8_t *newer_page(const struct db_file *f, uint32_t pgno)
+static uint64_t lsn_seen(const struct db_file *f)
 {
-	const struct version *v;
-	const uint8_t *page;
-
-	if (f->overlay != NULL && f->overlay->active) {
-		page = overlay_find(f->overlay, pgno);
-		if (page != NULL)
-			return page;
-		if (pgno > f->overlay->low_size_pages)
-			return checksum_zero_page();
-	}
-	v = page_index_find(f->store->index, pgno, writes_tip(f) ? UINT64_MAX : f->snapshot.lsn);
-	return v != NULL ? v->data : NULL;
+	return writes_tip(f) ? UINT64_MAX : f->snapshot.lsn;
 }
 
-/* Copies from the base file. SQLITE_BUSY: store_yield_to_disk() asked for it. */
-static int read_base(const struct db_file *f, uint32_t pgno, size_t offset, size_t len, uint8_t *out)
+/* The image of a page within its database that f has written itself; NULL: none. */
+static const uint8_t *own_page(const struct db_file *f, uint32_t pgno)
+{
+	const uint8_t *page;
+
+	if (f->overlay == NULL || !f->overlay->active)
+		return NULL;
+	page = overlay_find(f->overlay, pgno);
+	return page == NULL && pgno > f->overlay->low_size_pages ? checksum_zero_page() : page;
+}
+
+/* Copies a page of the store. SQLITE_BUSY: store_yield_to_disk() asked for it. */
+static int read_stored(struct db_file *f, uint32_t pgno, uint8_t *out)
 {
 	struct store *s = f->store;
+	const struct version *v = page_index_find(s->index, pgno, lsn_seen(f));
 
-	if (f->kind == DB_WRITER && s->yields_until_us != 0 && pgno != s->awaited_pgno) {
-		if (base_file_read_now(&s->base, pgno, offset, len, out))
+	if (v == NULL && f->kind == DB_WRITER && s->yields_until_us != 0 && pgno != s->awaited_pgno) {
+		enum db_err err = base_file_read(&s->base, pgno, false, out);
+
+		if (err == DB_OK && store_page_is_intact(s, pgno, NULL, out))
 			return SQLITE_OK;
-		if (clock_mono_us() < s->yields_until_us)
+		if (err == DB_BUSY && clock_mono_us() < s->yields_until_us)
 			s->yielded_pgno = pgno;
 		s->yields_until_us = 0;
 		if (s->yielded_pgno != 0)
 			return SQLITE_BUSY;
 	}
-	base_file_read(&s->base, pgno, offset, len, out);
-	return SQLITE_OK;
+	if (store_read_page(s, pgno, v, out) || store_repair_page(s, pgno, v, out))
+		return SQLITE_OK;
+	f->damaged_pgno = atomic_load(&s->sums_state) == STORE_SUMS_WRONG ? 0 : pgno;
+	return SQLITE_IOERR_DATA;
 }
 
-static int read_page(const struct db_file *f, uint32_t pgno, size_t offset, size_t len, uint8_t *out)
+static int read_page(struct db_file *f, uint32_t pgno, size_t offset, size_t len, uint8_t *out)
 {
-	const uint8_t *page = newer_page(f, pgno);
+	const uint8_t *page = own_page(f, pgno);
+	uint8_t whole[WAL_PAGE_SIZE];
+	int rc = SQLITE_OK;
 
-	if (page == NULL)
-		return read_base(f, pgno, offset, len, out);
-	memcpy(out, page + offset, len);
-	return SQLITE_OK;
+	if (page == NULL && len == WAL_PAGE_SIZE)
+		return read_stored(f, pgno, out);
+	if (page == NULL) /* a part of the header, which every transaction begins with */
+		page = store_checked_page(f->store, pgno, lsn_seen(f), CHECK_UNNOTED);
+	if (page == NULL) {
+		rc = read_stored(f, pgno, whole);
+		page = whole;
+	}
+	if (rc == SQLITE_OK)
+		memcpy(out, page + offset, len);
+	return rc;
 }
 
 static void pin(struct db_file *f)
 {
+	f->fetches = 0;
 	if (writes_tip(f))
 		snapshots_pin_memory(&f->store->snapshots, f->pin);
 	else
@@ -150,13 +168,17 @@ static int db_read(sqlite3_file *file, void *out, int len, sqlite3_int64 at)
 	if (f->may_read != NULL)
 		f->may_read(f->may_read_arg); /* it stops the statement between two operations if it must */
 	rc = read_pages(f, out, (size_t)len, (uint64_t)at);
+	if (rc != SQLITE_OK || at != CHANGE_COUNTER_OFFSET || len >= (int)WAL_PAGE_SIZE)
+		return rc;
 	/* Records that the writer did not write may repeat a change counter it has seen before (a log tail that was cut
-	 * and written anew): show it a different one, so that it gives up its cache. */
-	if (f->kind == DB_WRITER && f->store->writer_cache_stale && at == CHANGE_COUNTER_OFFSET &&
-	    len < (int)WAL_PAGE_SIZE) {
+	 * and written anew), and a cache may hold a damaged page from when checksums were missing. Show SQLite a
+	 * different counter, so that it gives up its cache. */
+	if ((f->kind == DB_WRITER && f->store->writer_cache_stale) || f->doubts != atomic_load(&f->store->doubts)) {
 		for (i = 0; i < len; i++)
 			bytes[i] = (uint8_t)~bytes[i];
-		f->store->writer_cache_stale = false;
+		f->doubts = atomic_load(&f->store->doubts);
+		if (f->kind == DB_WRITER)
+			f->store->writer_cache_stale = false;
 	}
 	return rc;
 }
@@ -304,9 +326,16 @@ static int db_file_control(sqlite3_file *file, int op, void *arg)
 
 	switch (op) {
 	case SQLITE_FCNTL_COMMIT_PHASETWO:
+		f->damaged_pgno = 0;
+		if (writes_tip(f) && (f->doubts != atomic_load(&f->store->doubts) ||
+				      atomic_load(&f->store->sums_state) == STORE_SUMS_WRONG))
+			return SQLITE_IOERR_DATA;
 		if (writes_tip(f) && store_seal(f->store) != DB_OK)
 			return write_failed(f);
 		return SQLITE_OK; /* what a trial commits is forgotten when it unlocks */
+	case SQLITE_FCNTL_LAST_ERRNO:
+		*(int *)arg = (int)f->damaged_pgno;
+		return SQLITE_OK;
 	case SQLITE_FCNTL_PRAGMA:
 		return refuse_pragma(f, arg);
 	default:
@@ -337,8 +366,13 @@ static int db_fetch(sqlite3_file *file, sqlite3_int64 at, int len, void **page)
 	if (f->may_read != NULL && !f->may_read(f->may_read_arg))
 		return SQLITE_INTERRUPT;
 	if (f->kind == DB_READER && len == (int)WAL_PAGE_SIZE && at % WAL_PAGE_SIZE == 0 &&
-	    pgno <= f->snapshot.db_size_pages && f->lock >= SQLITE_LOCK_SHARED)
-		*page = (void *)(uintptr_t)store_page(f->store, pgno, f->snapshot.lsn);
+	    pgno <= f->snapshot.db_size_pages && f->lock >= SQLITE_LOCK_SHARED) {
+		bool now = f->checks_always || f->fetches < FETCHES_CHECKED;
+
+		f->fetches += now;
+		*page = (void *)(uintptr_t)store_checked_page(f->store, pgno, f->snapshot.lsn,
+							      now ? CHECK_NOW : CHECK_IF_DUE);
+	}
 	return SQLITE_OK;
 }
 
@@ -381,6 +415,7 @@ int db_file_open(struct db_file *f, struct store *s, enum db_kind kind)
 	}
 	f->store = s;
 	f->kind = kind;
+	f->doubts = atomic_load(&s->doubts);
 	if (writes_tip(f)) {
 		f->overlay = &s->overlay;
 		f->error = &s->seal_error;

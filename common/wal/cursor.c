@@ -79,8 +79,11 @@ enum db_err wal_cursor_next(struct wal_cursor *c, struct wal_record *out, struct
 	struct segment *s;
 	uint64_t offset;
 	enum db_err err;
+	bool verify;
 
 	pthread_mutex_lock(&c->w->lock);
+	/* A record that is not durable yet was written a moment ago. A replica checks it too, and would ask again. */
+	verify = c->next_lsn <= c->w->durable_lsn;
 	err = log_locate(c->w, c->next_lsn, &s, &offset, em);
 	if (s == NULL && c->next_lsn < log_first_lsn(c->w)) {
 		err = errmsg_set(em, DB_GAP, "record %" PRIu64 " was trimmed, the log begins at %" PRIu64, c->next_lsn,
@@ -95,7 +98,7 @@ enum db_err wal_cursor_next(struct wal_cursor *c, struct wal_record *out, struct
 	if (s != NULL)
 		take_pin(c, s);
 	if (err == DB_OK)
-		err = segment_record(c->segment, c->next_lsn, offset, out, em);
+		err = log_record(c->w, c->segment, c->next_lsn, offset, verify, out, em);
 	if (err == DB_OK)
 		c->next_lsn++;
 	return err;

@@ -6,7 +6,8 @@
  * and nearly always in which terms (they ascend: where two segments begin with the same term, none begins between).
  * The first reader of such a segment walks it: every frame, every checksum, and that it joins its neighbours. Damage
  * found then concerns the records from there to the end of that segment and nothing else: whoever asks for one gets
- * DB_CORRUPT, and the log says so once.
+ * DB_CORRUPT, and the log says so once. Before that, other nodes are asked for the record. A scrub walks a segment in
+ * the same way.
  *
  * The history of terms is made of verified records alone. Where damage hides a part of it, it begins behind the damage,
  * like the history of a log that was trimmed so far.
@@ -14,8 +15,14 @@
  * log_locate(): any reader's thread; the rest: wal_open(), before another thread knows the log.
  */
 #include <assert.h>
+#include <errno.h>
+#include <fcntl.h>
 #include <inttypes.h>
+#include <stdio.h>
 #include <stdlib.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <unistd.h>
 
 #include "common/base/log.h"
 #include "common/wal/log.h"
@@ -23,30 +30,32 @@
 
 /* A walk through a segment that others can see: what it found, published when it is done. */
 struct found {
-	uint64_t *offsets; /* room for all records of the segment */
+	uint64_t *offsets; /* room for all records of the segment; NULL: not wanted */
 	size_t count;
 	size_t used;
 };
 
-/* Every record that the segment must hold, up to the first that is not intact: DB_CORRUPT. */
-static enum db_err walk_records(const struct segment *s, struct found *f, struct errmsg *em)
+/* The first `count` records of the segment, up to the first that is neither intact nor repaired: DB_CORRUPT. */
+static enum db_err walk_records(struct wal *w, const struct segment *s, size_t count, struct log_end end,
+				struct found *f, struct errmsg *em)
 {
-	uint64_t lsn = s->first_lsn, checksum = s->prev_checksum, term = 0;
+	struct log_end before = {s->first_lsn - 1, s->prev_checksum};
+	uint64_t term = 0;
 	struct wal_record r;
-	enum db_err err;
 
-	for (; f->count < s->count; lsn++) {
-		err = segment_check(s, f->used, &r, em);
-		if (err != DB_OK)
+	for (; f->count < count; f->count++) {
+		if ((segment_check(s, f->used, &r, NULL) != DB_OK || r.lsn != before.lsn + 1) &&
+		    (log_refetch(w, s, f->used, before, end, em) != DB_OK || segment_check(s, f->used, &r, em) != DB_OK))
 			return DB_CORRUPT;
-		if (r.lsn != lsn || r.prev_checksum != checksum || r.term < term)
+		if (r.prev_checksum != before.checksum || r.term < term)
 			return errmsg_set(em, DB_CORRUPT, "record %" PRIu64 " does not follow the one before", r.lsn);
-		f->offsets[f->count++] = f->used + FRAME_SIZE;
+		if (f->offsets != NULL)
+			f->offsets[f->count] = f->used + FRAME_SIZE;
 		f->used += FRAME_SIZE + WAL_RECORD_HEADER_SIZE + (size_t)r.payload_len;
-		checksum = r.checksum;
+		before = (struct log_end){r.lsn, r.checksum};
 		term = r.term;
 	}
-	if (s->next_known && checksum != s->next_checksum) {
+	if (before.lsn == end.lsn && before.checksum != end.checksum) {
 		f->count = 0; /* one of the two is of another history, and the next one leads to the base */
 		return errmsg_set(em, DB_CORRUPT, "the next segment does not continue it");
 	}
@@ -74,6 +83,7 @@ static void complain(const struct segment *s, size_t intact, size_t at, const ch
 /* With index_lock: nobody else walks, and while s is not walked nobody changes it. */
 static enum db_err walk_segment(struct wal *w, struct segment *s, struct errmsg *em)
 {
+	const struct log_end end = {s->next_known ? segment_last_lsn(s) : 0, s->next_checksum};
 	struct found f = {.used = SEGMENT_HEADER_SIZE};
 	struct errmsg own = {0};
 
@@ -86,7 +96,7 @@ static enum db_err walk_segment(struct wal *w, struct segment *s, struct errmsg 
 	if (f.offsets == NULL)
 		return errmsg_set(em, DB_NOMEM, "no memory to index the log");
 	segment_read_ahead(s);
-	if (walk_records(s, &f, &own) != DB_OK)
+	if (walk_records(w, s, s->count, end, &f, &own) != DB_OK)
 		complain(s, f.count, f.used, own.text);
 	publish(w, s, &f);
 	return DB_OK;
@@ -121,6 +131,74 @@ enum db_err log_locate(struct wal *w, uint64_t lsn, struct segment **out, uint64
 	}
 	/* Still s holds it: nobody trims what is pinned, or cuts what is below the base. */
 	return err == DB_OK ? segment_locate(s, lsn, offset, em) : err;
+}
+
+enum db_err log_record(struct wal *w, const struct segment *s, uint64_t lsn, uint64_t offset, bool verify,
+		       struct wal_record *out, struct errmsg *em)
+{
+	enum db_err err = segment_record(s, lsn, offset, out, em);
+
+	if (err == DB_OK && verify && wal_record_decode(out, s->map + offset, s->size - offset, NULL) != DB_OK)
+		err = errmsg_set(em, DB_CORRUPT, "record %" PRIu64 " of %s/%s is damaged", lsn, w->path, s->name);
+	if (err != DB_OK)
+		atomic_store(&w->saw_damage, true);
+	return err;
+}
+
+/* Restores the length and the header of a file from what was read when it was opened. */
+static enum db_err scrub_header(struct wal *w, const struct segment *s, struct errmsg *em)
+{
+	uint8_t header[SEGMENT_HEADER_SIZE];
+	char what[ERRMSG_TEXT_MAX];
+	struct stat st;
+	enum db_err err;
+
+	snprintf(what, sizeof(what), "the header of %s/%s", w->path, s->name);
+	if (s->header_bad)
+		return errmsg_set(em, DB_CORRUPT, "%s is damaged", what);
+	if (fstat(s->fd, &st) != 0 || ((size_t)st.st_size < s->size && ftruncate(s->fd, (off_t)s->size) != 0))
+		return errmsg_errno(em, errno, "cannot restore the length of %s/%s", w->path, s->name);
+	segment_put_header(s, header);
+	if (memcmp(header, s->map, sizeof(header)) == 0)
+		return DB_OK;
+	err = wal_file_write(&w->dir, s->fd, s->name, 0, header, sizeof(header), em);
+	return err == DB_OK ? log_sync_repair(w, s, what, em) : err;
+}
+
+enum db_err wal_scrub(struct wal *w, uint64_t *lsn, struct errmsg *em)
+{
+	struct found f = {.used = SEGMENT_HEADER_SIZE};
+	struct segment *s, *next;
+	struct log_end end;
+	size_t count, bytes;
+	enum db_err err;
+
+	pthread_mutex_lock(&w->lock);
+	s = log_find(w, *lsn > log_first_lsn(w) ? *lsn : log_first_lsn(w));
+	if (s == NULL || s->first_lsn > w->durable_lsn) {
+		pthread_mutex_unlock(&w->lock);
+		return DB_NOTFOUND;
+	}
+	s->pins++;
+	*lsn = segment_last_lsn(s) + 1;
+	next = log_find(w, *lsn);
+	end = next == NULL ? (struct log_end){w->last.lsn, w->last_checksum}
+			   : (struct log_end){next->header_bad ? 0 : *lsn - 1, next->prev_checksum};
+	count = *lsn > w->durable_lsn ? (size_t)(w->durable_lsn + 1 - s->first_lsn) : s->count;
+	bytes = next == NULL ? s->used : s->size; /* the appender needs the rest in memory */
+	pthread_mutex_unlock(&w->lock);
+	segment_release(s);
+	(void)posix_fadvise(s->fd, 0, (off_t)bytes, POSIX_FADV_DONTNEED); /* if refused, the page cache is checked */
+	segment_read_ahead(s);
+	err = scrub_header(w, s, em);
+	if (err == DB_OK)
+		err = walk_records(w, s, count, end, &f, em);
+	segment_release(s);
+	pthread_mutex_lock(&w->lock);
+	s = log_unpin(s);
+	pthread_mutex_unlock(&w->lock);
+	assert(s == NULL); /* only a cut detaches a pinned segment that has records */
+	return err;
 }
 
 void log_mark_old(struct wal *w, size_t old_count)

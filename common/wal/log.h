@@ -11,6 +11,7 @@
 #define GRIZZLY_COMMON_WAL_LOG_H
 
 #include <pthread.h>
+#include <stdatomic.h>
 #include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
@@ -24,6 +25,10 @@
 
 struct wal {
 	struct wal_dir dir;        /* constant after open */
+	char *path;                /* constant, owned: of dir, for messages */
+	struct repair_io repair;   /* constant */
+	uint64_t known_lsn;        /* constant: see wal_options */
+	atomic_bool saw_damage;    /* see wal_take_damage() */
 	size_t segment_size_bytes; /* constant */
 	uint64_t low_space_bytes;  /* constant */
 	struct wal_pos base;       /* constant: as of open */
@@ -63,6 +68,23 @@ struct segment *log_detach(struct segment *s); /* likewise; s has left w->segmen
  * segment, pinned whatever comes back, or NULL (DB_NOTFOUND, without a message: the log does not hold it). DB_CORRUPT,
  * DB_NOMEM: it cannot be read. */
 enum db_err log_locate(struct wal *w, uint64_t lsn, struct segment **out, uint64_t *offset, struct errmsg *em);
+
+/* index.c. Without lock. The record at offset of s, which is pinned. verify: its checksum is checked, too. DB_CORRUPT. */
+enum db_err log_record(struct wal *w, const struct segment *s, uint64_t lsn, uint64_t offset, bool verify,
+		       struct wal_record *out, struct errmsg *em);
+
+/* The last record of a part of the log. */
+struct log_end {
+	uint64_t lsn; /* 0: not known */
+	uint64_t checksum;
+};
+
+/* refetch.c. Without lock; s is pinned, and no cut runs. Replaces the damaged record whose frame is at `at`, and which
+ * follows `before`, by another node's copy. end: of s. DB_CORRUPT: no copy was to be had. */
+enum db_err log_refetch(struct wal *w, const struct segment *s, size_t at, struct log_end before, struct log_end end,
+			struct errmsg *em);
+/* refetch.c. Without lock. Makes a repair of s durable, and reports it. */
+enum db_err log_sync_repair(struct wal *w, const struct segment *s, const char *what, struct errmsg *em);
 
 /* index.c. Without lock. What is known of the first old_count segments of a log just opened, which are not walked:
  * marks them, and then, when the rest was walked, puts their terms before those in w->terms. Segments in which a term

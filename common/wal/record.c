@@ -11,9 +11,9 @@
 #include <inttypes.h>
 #include <stdbool.h>
 #include <string.h>
-#include <xxhash.h>
 
 #include "common/base/buf.h"
+#include "common/wal/fast_hash.h"
 #include "common/wal/page_delta.h"
 
 #define HASHED_HEADER_SIZE 64u /* the header up to its own checksum */

@@ -2,9 +2,10 @@
  * recover.c - what wal_open() finds on disk, and what it makes of it.
  *
  * In order: load the files; walk the records from the segment of the base on, each fully checked, to the first that is
- * not intact; judge whether that one is the torn end of the log or damage; check that the log joins the base; learn the
- * terms of the older segments (index.c); only then change anything: remove what lies behind the end, erase a torn tail,
- * finish a cut, write again what may not be durable, sync. Whatever refuses the log leaves its files as they were.
+ * not intact and of which no other node has a copy; judge whether that one is the torn end of the log or damage; check
+ * that the log joins the base; learn the terms of the older segments (index.c); only then change anything else: remove
+ * what lies behind the end, erase a torn tail, finish a cut, write again what may not be durable, sync. Whatever refuses
+ * the log leaves its files as they were, except for repairs.
  * Every step may be interrupted and done again: what is removed or erased lies behind the end that was judged, so the
  * same end is found again.
  *
@@ -179,11 +180,21 @@ static enum db_err find_old(struct wal *w, uint64_t limit, struct end *end, stru
 	return err;
 }
 
+/* Walks on from the end that was found so far. */
+static enum db_err walk_on(struct wal *w, uint64_t limit, struct end *end, struct errmsg *em)
+{
+	enum db_err err = walk_segment(w, w->segments[end->kept - 1], limit, end, em);
+
+	while (err == DB_OK && end->kept < w->segment_count && continues(w->segments[end->kept], end) &&
+	       end->at.lsn != limit)
+		err = walk_segment(w, w->segments[end->kept++], limit, end, em);
+	return err;
+}
+
 /* Walks all segments but the old ones; w holds at least one. Only records up to limit are taken. */
 static enum db_err walk(struct wal *w, uint64_t limit, struct end *end, struct errmsg *em)
 {
 	const struct segment *first = w->segments[end->old];
-	enum db_err err = DB_OK;
 
 	end->at.lsn = first->first_lsn - 1;
 	end->checksum = first->prev_checksum;
@@ -193,12 +204,8 @@ static enum db_err walk(struct wal *w, uint64_t limit, struct end *end, struct e
 		end->at.term = w->base.term;
 		log_note_term(w, w->base);
 	}
-	for (end->kept = end->old; end->kept < w->segment_count && err == DB_OK; end->kept++) {
-		if (!continues(w->segments[end->kept], end) || (end->kept > end->old && end->at.lsn == limit))
-			break;
-		err = walk_segment(w, w->segments[end->kept], limit, end, em);
-	}
-	return err;
+	end->kept = end->old + 1;
+	return walk_on(w, limit, end, em);
 }
 
 /* Decides whether the record after the end is a torn one or damage: DB_CORRUPT when anything behind says that it had
@@ -210,7 +217,9 @@ static enum db_err judge(const struct wal *w, struct end *end, struct errmsg *em
 	uint64_t synced_lsn = 0;
 	size_t i;
 
-	end->torn = segment_scan(last, last->used, &synced_lsn);
+	end->torn = segment_scan(last, last->used, &synced_lsn) || segment_has_remains(last, end->at.lsn + 1);
+	if ((end->torn || last->size < w->segment_size_bytes) && w->known_lsn > synced_lsn)
+		synced_lsn = w->known_lsn;
 	for (i = end->kept; i < w->segment_count; i++) {
 		if (w->segments[i]->synced_lsn > synced_lsn)
 			synced_lsn = w->segments[i]->synced_lsn;
@@ -223,6 +232,31 @@ static enum db_err judge(const struct wal *w, struct end *end, struct errmsg *em
 			  " is damaged or missing (\"%s\", byte %zu) though everything up to record %" PRIu64
 			  " had been durable",
 			  end->at.lsn + 1, last->name, last->used, synced_lsn);
+}
+
+/* Replaces the record after the end by another node's copy. */
+static bool refetch_next(struct wal *w, const struct end *end)
+{
+	const struct segment *s = w->segments[end->kept - 1];
+	struct log_end last = {w->base.lsn, w->base_checksum};
+
+	if (end->kept < w->segment_count)
+		last = (struct log_end){w->segments[end->kept]->first_lsn - 1, w->segments[end->kept]->prev_checksum};
+	return log_refetch(w, s, s->used, (struct log_end){end->at.lsn, end->checksum}, last, NULL) == DB_OK;
+}
+
+static enum db_err judge_and_repair(struct wal *w, struct end *end, struct errmsg *em)
+{
+	enum db_err err = judge(w, end, em);
+	uint64_t tried_lsn = UINT64_MAX;
+
+	while ((err == DB_CORRUPT || (err == DB_OK && end->torn)) && end->at.lsn != tried_lsn && refetch_next(w, end)) {
+		tried_lsn = end->at.lsn;
+		err = walk_on(w, UINT64_MAX, end, em);
+		if (err == DB_OK)
+			err = judge(w, end, em);
+	}
+	return err;
 }
 
 /* The end is where an interrupted cut wanted it. */
@@ -412,7 +446,7 @@ enum db_err log_recover(struct wal *w, struct errmsg *em)
 		if (err == DB_OK)
 			err = walk(w, limit_of(&intent), &end, em);
 		if (err == DB_OK)
-			err = intent.present ? check_cut(w, &intent, &end, em) : judge(w, &end, em);
+			err = intent.present ? check_cut(w, &intent, &end, em) : judge_and_repair(w, &end, em);
 		if (err == DB_OK)
 			err = join_base(w, &end, em);
 		if (err == DB_OK && !end.anew)

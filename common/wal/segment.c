@@ -19,7 +19,9 @@
 
 #define SEGMENT_MAGIC         0x31577a47u /* "GzW1" read little-endian */
 #define HEADER_CHECKSUM_AT    56u
-#define RECORD_CHECKSUM_AT    64u /* within a record */
+#define RECORD_LSN_AT         8u /* within a record, like the next two */
+#define RECORD_PREV_AT        56u
+#define RECORD_CHECKSUM_AT    64u
 #define MIN_FRAME_AND_HEADER  (FRAME_SIZE + WAL_RECORD_HEADER_SIZE)
 #define FILE_SIZE_GRANULARITY 4096u
 
@@ -180,24 +182,32 @@ enum db_err segment_read_header(struct segment *s, struct errmsg *em)
 	return DB_OK;
 }
 
+void segment_put_header(const struct segment *s, uint8_t h[SEGMENT_HEADER_SIZE])
+{
+	memset(h, 0, SEGMENT_HEADER_SIZE);
+	store_u32le(h, SEGMENT_MAGIC);
+	store_u16le(h + 4, s->version);
+	store_u64le(h + 8, s->first_lsn);
+	store_u64le(h + 16, s->prev_checksum);
+	store_u64le(h + 24, s->salt);
+	store_u64le(h + 32, s->synced_lsn);
+	store_u64le(h + HEADER_CHECKSUM_AT, XXH3_64bits(h, HEADER_CHECKSUM_AT));
+}
+
 enum db_err segment_begin(struct segment *s, const struct wal_dir *d, const struct segment_start *start,
 			  struct errmsg *em)
 {
-	const uint16_t version = start->has_deltas ? SEGMENT_VERSION : SEGMENT_VERSION_WHOLE;
-	uint8_t h[SEGMENT_HEADER_SIZE] = {0};
+	uint8_t h[SEGMENT_HEADER_SIZE];
 	char name[SEGMENT_NAME_MAX];
-	uint64_t salt;
 	enum db_err err;
 
-	if (getrandom(&salt, sizeof(salt), 0) != (ssize_t)sizeof(salt))
+	if (getrandom(&s->salt, sizeof(s->salt), 0) != (ssize_t)sizeof(s->salt))
 		return errmsg_errno(em, errno, "no random bytes for the salt of a log segment");
-	store_u32le(h, SEGMENT_MAGIC);
-	store_u16le(h + 4, version);
-	store_u64le(h + 8, start->first_lsn);
-	store_u64le(h + 16, start->prev_checksum);
-	store_u64le(h + 24, salt);
-	store_u64le(h + 32, start->synced_lsn);
-	store_u64le(h + HEADER_CHECKSUM_AT, XXH3_64bits(h, HEADER_CHECKSUM_AT));
+	s->version = start->has_deltas ? SEGMENT_VERSION : SEGMENT_VERSION_WHOLE;
+	s->first_lsn = start->first_lsn;
+	s->prev_checksum = start->prev_checksum;
+	s->synced_lsn = start->synced_lsn;
+	segment_put_header(s, h);
 	err = wal_file_write(d, s->fd, s->name, 0, h, sizeof(h), em);
 	if (err == DB_OK)
 		err = wal_file_sync(d, s->fd, s->name, em);
@@ -207,11 +217,6 @@ enum db_err segment_begin(struct segment *s, const struct wal_dir *d, const stru
 	if (err != DB_OK)
 		return err;
 	memcpy(s->name, name, sizeof(name));
-	s->version = version;
-	s->first_lsn = start->first_lsn;
-	s->prev_checksum = start->prev_checksum;
-	s->salt = salt;
-	s->synced_lsn = start->synced_lsn;
 	segment_reset(s);
 	(void)madvise((void *)(uintptr_t)s->map, s->size, MADV_NORMAL); /* a spare was opened with other advice */
 	return DB_OK;
@@ -258,6 +263,12 @@ bool segment_reserve(struct segment *s)
 	return true;
 }
 
+void segment_put_frame(const struct segment *s, uint8_t frame[FRAME_SIZE], uint64_t synced_lsn, uint64_t checksum)
+{
+	store_u64le(frame, synced_lsn);
+	store_u64le(frame + 8, frame_guard(s->salt, synced_lsn, checksum));
+}
+
 enum db_err segment_write(const struct segment *s, const struct wal_dir *d, uint64_t synced_lsn, uint64_t checksum,
 			  const struct iovec *pieces, size_t piece_count, struct errmsg *em)
 {
@@ -270,8 +281,7 @@ enum db_err segment_write(const struct segment *s, const struct wal_dir *d, uint
 		all = (struct iovec *)malloc((piece_count + 1) * sizeof(*all));
 	if (all == NULL)
 		return errmsg_set(em, DB_NOMEM, "no memory to append a record of %zu pieces", piece_count);
-	store_u64le(frame, synced_lsn);
-	store_u64le(frame + 8, frame_guard(s->salt, synced_lsn, checksum));
+	segment_put_frame(s, frame, synced_lsn, checksum);
 	all[0] = (struct iovec){.iov_base = frame, .iov_len = sizeof(frame)};
 	memcpy(all + 1, pieces, piece_count * sizeof(*pieces));
 	err = wal_file_writev(d, s->fd, s->name, s->used, all, piece_count + 1, em);
@@ -320,6 +330,8 @@ enum db_err segment_record(const struct segment *s, uint64_t lsn, uint64_t offse
 
 	if (err == DB_OK && out->lsn != lsn)
 		err = errmsg_set(em, DB_CORRUPT, "record %" PRIu64 " stands in the place of %" PRIu64, out->lsn, lsn);
+	if (err == DB_OK && out->payload_len > s->size - offset - WAL_RECORD_HEADER_SIZE)
+		err = errmsg_set(em, DB_CORRUPT, "record %" PRIu64 " is longer than its file", lsn);
 	if (err != DB_OK) {
 		errmsg_context(em, "\"%s\" changed after it was written", s->name);
 		return err;
@@ -357,6 +369,30 @@ uint64_t segment_end_of(const struct segment *s, uint64_t lsn)
 
 	assert(lsn >= s->first_lsn && next <= s->indexed);
 	return next < s->indexed ? s->offsets[next] - FRAME_SIZE : s->used;
+}
+
+/* A u64 in the header of the record whose frame is at offset; 0 beyond the end of the file. */
+static uint64_t field_of(const struct segment *s, size_t offset, size_t field_at)
+{
+	if (offset > s->size || s->size - offset < MIN_FRAME_AND_HEADER)
+		return 0;
+	return load_u64le(s->map + offset + FRAME_SIZE + field_at);
+}
+
+bool segment_frame_names(const struct segment *s, size_t offset, uint64_t checksum)
+{
+	return field_of(s, offset, RECORD_CHECKSUM_AT) == checksum ||
+	       load_u64le(s->map + offset + 8) == frame_guard(s->salt, load_u64le(s->map + offset), checksum);
+}
+
+bool segment_frame_follows(const struct segment *s, size_t offset, uint64_t checksum)
+{
+	return field_of(s, offset, RECORD_PREV_AT) == checksum;
+}
+
+bool segment_has_remains(const struct segment *s, uint64_t lsn)
+{
+	return field_of(s, s->used, RECORD_LSN_AT) == lsn;
 }
 
 bool segment_has_frame(const struct segment *s, size_t offset)

@@ -82,6 +82,7 @@ void segment_release(const struct segment *s);
 /* Reads the header. DB_CORRUPT: it is damaged or not what the file's name says. DB_INVALID: a newer version wrote it.
  */
 enum db_err segment_read_header(struct segment *s, struct errmsg *em);
+void segment_put_header(const struct segment *s, uint8_t h[SEGMENT_HEADER_SIZE]);
 /* The header of a new segment. */
 struct segment_start {
 	bool has_deltas; /* records with deltas may come */
@@ -99,6 +100,7 @@ void segment_reset(struct segment *s); /* holds no record from here on; the file
 /* The parts of an append. segment_write() changes the file behind used and nothing in s. */
 bool segment_fits(const struct segment *s, uint64_t record_size);
 bool segment_reserve(struct segment *s); /* room in offsets for one more; false: out of memory */
+void segment_put_frame(const struct segment *s, uint8_t frame[FRAME_SIZE], uint64_t synced_lsn, uint64_t checksum);
 enum db_err segment_write(const struct segment *s, const struct wal_dir *d, uint64_t synced_lsn, uint64_t checksum,
 			  const struct iovec *pieces, size_t piece_count, struct errmsg *em);
 void segment_publish(struct segment *s, uint64_t record_size);
@@ -117,6 +119,12 @@ enum db_err segment_peek_first(const struct segment *s, struct wal_record *out, 
 enum db_err segment_check(const struct segment *s, size_t offset, struct wal_record *out, struct errmsg *em);
 /* Whether the beginning of a frame of this segment stands at offset, its record intact or not. */
 bool segment_has_frame(const struct segment *s, size_t offset);
+/* Whether the guard or the header at offset, damaged as they may be, still name the record with this checksum. */
+bool segment_frame_names(const struct segment *s, size_t offset, uint64_t checksum);
+/* Likewise whether the header at offset names it as its predecessor. */
+bool segment_frame_follows(const struct segment *s, size_t offset, uint64_t checksum);
+/* Whether a header with this LSN follows the intact frames, whatever its guard says. */
+bool segment_has_remains(const struct segment *s, uint64_t lsn);
 /* Looks for frames whose guard is right from offset (8-aligned) on, whatever lies between them. Raises *synced_lsn to
  * the highest they claim and returns whether there was one. */
 bool segment_scan(const struct segment *s, size_t offset, uint64_t *synced_lsn);

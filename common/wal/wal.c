@@ -120,6 +120,8 @@ enum db_err wal_open(struct wal **out, const struct wal_options *options, struct
 		return errmsg_set(em, DB_NOMEM, "no memory for the log");
 	w->segment_size_bytes = options->segment_size_bytes & ~(size_t)7;
 	w->low_space_bytes = options->low_space_bytes;
+	w->repair = options->repair;
+	w->known_lsn = options->known_lsn;
 	w->base = options->base;
 	w->base_checksum = options->base_checksum;
 	pthread_mutex_init(&w->sync_lock, NULL); /* cannot fail with default attributes */
@@ -127,6 +129,8 @@ enum db_err wal_open(struct wal **out, const struct wal_options *options, struct
 	pthread_mutex_init(&w->lock, NULL);
 	err = wal_dir_open(&w->dir, options->dir, options->faults, em);
 	w->dir.pulse = options->pulse;
+	if (err == DB_OK && (w->path = strdup(options->dir)) == NULL)
+		err = errmsg_set(em, DB_NOMEM, "no memory for the log");
 	if (err == DB_OK)
 		err = log_recover(w, em);
 	if (err != DB_OK) {
@@ -152,6 +156,7 @@ void wal_close(struct wal *w)
 		segment_free(w->spares[i]);
 	free(w->segments);
 	free(w->terms);
+	free(w->path);
 	wal_dir_close(&w->dir);
 	pthread_mutex_destroy(&w->lock);
 	pthread_mutex_destroy(&w->index_lock);
@@ -470,7 +475,7 @@ enum db_err wal_sync(struct wal *w, uint64_t *durable_lsn, struct errmsg *em)
 	return err;
 }
 
-enum db_err wal_read(struct wal *w, uint64_t lsn, struct wal_record *out, struct errmsg *em)
+static enum db_err read_record(struct wal *w, uint64_t lsn, bool verify, struct wal_record *out, struct errmsg *em)
 {
 	struct segment *s, *gone = NULL;
 	uint64_t offset;
@@ -485,12 +490,39 @@ enum db_err wal_read(struct wal *w, uint64_t lsn, struct wal_record *out, struct
 	if (s == NULL)
 		return err;
 	if (err == DB_OK)
-		err = segment_record(s, lsn, offset, out, em);
+		err = log_record(w, s, lsn, offset, verify, out, em);
 	pthread_mutex_lock(&w->lock);
 	gone = log_unpin(s);
 	pthread_mutex_unlock(&w->lock);
 	segment_free(gone);
 	return err;
+}
+
+enum db_err wal_read(struct wal *w, uint64_t lsn, struct wal_record *out, struct errmsg *em)
+{
+	return read_record(w, lsn, true, out, em);
+}
+
+enum db_err wal_peek(struct wal *w, uint64_t lsn, struct wal_record *out, struct errmsg *em)
+{
+	return read_record(w, lsn, false, out, em);
+}
+
+bool wal_take_damage(struct wal *w)
+{
+	return atomic_exchange(&w->saw_damage, false);
+}
+
+enum db_err wal_patch_page(struct wal *w, uint64_t lsn, const uint8_t *place, const uint8_t *page, struct errmsg *em)
+{
+	const struct segment *s;
+
+	pthread_mutex_lock(&w->lock);
+	s = log_find(w, lsn);
+	pthread_mutex_unlock(&w->lock);
+	assert(s != NULL && place > s->map && place + WAL_PAGE_SIZE <= s->map + s->size);
+	atomic_store(&w->saw_damage, true); /* it may reach beyond this page */
+	return wal_file_write(&w->dir, s->fd, s->name, (uint64_t)(place - s->map), page, WAL_PAGE_SIZE, em);
 }
 
 /* Pins the first segment from *lsn on when it ends below below_lsn, and moves *lsn behind it; NULL: none is left. */

@@ -17,8 +17,12 @@
  * it, and a segment's header tells likewise what was durable when it was begun. The frame is local; only the record is
  * streamed.
  *
+ * A damaged record is replaced in place by another node's copy where there is one (refetch.c). So is a torn one, which
+ * cannot be told from a damaged last record. No reader gets a damaged record.
+ *
  * Invariants: (1) LSNs are dense. (2) A record's prev_checksum is the checksum of the record before. (3) durable_lsn
- * never exceeds last_lsn and only grows, except by wal_cut(). (4) Nothing is written below durable_lsn.
+ * never exceeds last_lsn and only grows, except by wal_cut(). (4) Nothing is written below durable_lsn, except
+ * by a repair.
  * Threads: one appender (append, cut), one syncer (sync), any number of readers, one trimmer; the log locks inside.
  */
 #ifndef GRIZZLY_COMMON_WAL_WAL_H
@@ -28,9 +32,11 @@
 #include <stdint.h>
 #include <sys/uio.h>
 
+#include "common/base/buf.h"
 #include "common/base/err.h"
 #include "common/base/pulse.h"
 #include "common/wal/record.h"
+#include "common/wal/repair.h"
 
 #define WAL_SEGMENT_SIZE_DEFAULT ((size_t)16 << 20)
 #define WAL_SEGMENT_SIZE_MIN     ((size_t)64 << 10)
@@ -55,6 +61,8 @@ struct wal_options {
 	uint64_t low_space_bytes;  /* no new file when less than that would be left free on the disk; 0: no mark */
 	const struct wal_faults *faults; /* NULL outside of tests; copied */
 	struct disk_pulse *pulse;        /* told of what waits for the disk; outlives the log; NULL: nobody watches */
+	struct repair_io repair;
+	uint64_t known_lsn; /* others know that the log was durable up to here, so a bad record up to it is not torn */
 };
 
 /* Opens and recovers: finds the last intact record, cuts a torn tail (erased on disk), and holds every record from the
@@ -97,11 +105,25 @@ enum db_err wal_sync(struct wal *w, uint64_t *durable_lsn, struct errmsg *em);
  * nothing was cut, or the log refuses all later writes and the next wal_open() finishes the cut. */
 enum db_err wal_cut(struct wal *w, uint64_t keep_lsn, struct errmsg *em);
 
-/* Term, checksum and place of one record. DB_NOTFOUND: outside first..last. DB_CORRUPT: the record, or one before it in
- * its segment, is damaged: only below the base that the log was opened with. DB_NOMEM: a segment read for the first
+/* Term, checksum and place of one record. DB_NOTFOUND: outside first..last. DB_CORRUPT: the record is damaged, or,
+ * below the base that the log was opened with, one before it in its segment. DB_NOMEM: a segment read for the first
  * time could not be indexed. The payload pointer stays valid until wal_trim() passes lsn and no cursor holds its
  * segment, or wal_cut() removes it. */
 enum db_err wal_read(struct wal *w, uint64_t lsn, struct wal_record *out, struct errmsg *em);
+/* The same without computing the record's checksum: for a record that was verified a moment ago. */
+enum db_err wal_peek(struct wal *w, uint64_t lsn, struct wal_record *out, struct errmsg *em);
+
+/* Whether a reader has met a damaged record since the last call. */
+bool wal_take_damage(struct wal *w);
+/* Reads the durable records of the first segment from *lsn on from the disk, repairs them, and moves *lsn behind that
+ * segment. No cut may run meanwhile. DB_NOTFOUND: no segment is left. DB_CORRUPT: damage remains. */
+enum db_err wal_scrub(struct wal *w, uint64_t *lsn, struct errmsg *em);
+/* Writes a page's right bytes over `place`, a damaged page in record lsn. The caller keeps the record from being cut or
+ * trimmed. Not synced: if the repair is lost, the damage is found again. */
+enum db_err wal_patch_page(struct wal *w, uint64_t lsn, const uint8_t *place, const uint8_t *page, struct errmsg *em);
+/* Answers COPY_RECORD from the files in path, whether or not that log is open. Appends nothing if they lack the record.
+ */
+void wal_copy_record(const char *path, uint64_t lsn, uint64_t offset, struct buf *out);
 
 /* The canonical bytes of a record that wal_read(), wal_cursor_next() or wal_append() gave: header and payload are
  * contiguous in the segment. Returns the start, *len the length. */

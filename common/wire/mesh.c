@@ -232,6 +232,13 @@ enum db_err mesh_lease_way_open(struct mesh_way **out, struct pump **pump, struc
 	return open_way(out, pump, m, "lease", node, which, address, owner, em);
 }
 
+enum db_err mesh_control_url(struct mesh_way **out, char url[LINK_URL_MAX], struct mesh *m, const char *address,
+			     struct errmsg *em)
+{
+	*out = calloc(1, sizeof(**out));
+	return *out == NULL ? errmsg_set(em, DB_NOMEM, "out of memory") : far_url(url, *out, m, "copy", address, em);
+}
+
 void mesh_way_get_failure(struct mesh_way *w, char out[MESH_REASON_MAX])
 {
 	out[0] = '\0';

@@ -463,6 +463,34 @@ static void get_text(struct rd *r, struct wire_text *m)
 	m->text = (const char *)rd_blob(r, WIRE_CHUNK_MAX, &m->len);
 }
 
+/* ---- repairs */
+
+static void put_copy_request(struct buf *b, const struct copy_request *m)
+{
+	buf_put_u8(b, (uint8_t)m->kind);
+	buf_put_u64le(b, m->number);
+	buf_put_u64le(b, m->detail);
+}
+
+static void get_copy_request(struct rd *r, struct copy_request *m)
+{
+	m->kind = (enum copy_kind)rd_u8(r); /* a kind that is not known gets an empty reply */
+	m->number = rd_u64le(r);
+	m->detail = rd_u64le(r);
+}
+
+static void put_copy(struct buf *b, const struct wire_copy *m)
+{
+	buf_put_u8(b, m->later);
+	buf_put_blob(b, m->bytes, m->len);
+}
+
+static void get_copy(struct rd *r, struct wire_copy *m)
+{
+	m->later = get_bool(r);
+	m->bytes = rd_blob(r, COPY_BYTES_MAX, &m->len);
+}
+
 /* ---- whole messages */
 
 static void put_body(struct buf *b, const struct wire_msg *msg, const void **tail, size_t *tail_len)
@@ -524,6 +552,12 @@ static void put_body(struct buf *b, const struct wire_msg *msg, const void **tai
 	case WIRE_DRAIN:
 	case WIRE_RESUME:
 		return; /* the head says it all */
+	case WIRE_COPY_REQUEST:
+		put_copy_request(b, &msg->body.copy_request);
+		return;
+	case WIRE_COPY_REPLY:
+		put_copy(b, &msg->body.copy);
+		return;
 	case WIRE_NODE_STATUS:
 		put_status(b, &msg->body.status);
 		return;
@@ -624,6 +658,12 @@ static bool get_body(struct rd *r, struct wire_msg *msg)
 		return true;
 	case WIRE_DRAIN:
 	case WIRE_RESUME:
+		return true;
+	case WIRE_COPY_REQUEST:
+		get_copy_request(r, &msg->body.copy_request);
+		return true;
+	case WIRE_COPY_REPLY:
+		get_copy(r, &msg->body.copy);
 		return true;
 	case WIRE_NODE_STATUS:
 		get_status(r, &msg->body.status, msg->head.minor);
@@ -729,6 +769,10 @@ const char *wire_type_name(enum wire_type type)
 		return "resume";
 	case WIRE_MEMBERS:
 		return "members";
+	case WIRE_COPY_REQUEST:
+		return "copy-request";
+	case WIRE_COPY_REPLY:
+		return "copy-reply";
 	case WIRE_NODE_STATUS:
 		return "node-status";
 	case WIRE_CLI_REQUEST:

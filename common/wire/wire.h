@@ -23,6 +23,7 @@
 #include "common/base/err.h"
 #include "common/base/members.h"
 #include "common/wal/record.h"
+#include "common/wal/repair.h"
 
 #define WIRE_MAGIC   0x314d7a47u /* "GzM1" read little-endian */
 #define WIRE_VERSION 3u          /* bump when a body changes; peers of another version are refused by name */
@@ -73,6 +74,9 @@ enum wire_type {
 	WIRE_RESUME = 36,      /* master: undo WIRE_DRAIN, the switchover was given up */
 	WIRE_MEMBERS = 37,     /* master: count by these members from now on, and write them into the log */
 	WIRE_NODE_STATUS = 48, /* the answer to each of the above */
+	/* node -> node, REQ/REP (node/peer_copies.h); since minor version 4, older nodes do not answer */
+	WIRE_COPY_REQUEST = 56, /* for a page, a record or checksums, to repair with */
+	WIRE_COPY_REPLY = 57,
 	/* command line, or a node on behalf of a client -> supervisor, REQ/REP at the supervisor's control address */
 	WIRE_CLI_REQUEST = 64, /* body: one JSON text {"command":
 				  "status"|"switchover"|"add-replica"|"remove-replica"|"replicas"|"stop", …} */
@@ -249,6 +253,12 @@ struct wire_node_status {
 	bool starved;                /* replica: it is idle, and gets neither records nor a snapshot */
 };
 
+struct wire_copy {
+	bool later;           /* the node is opening its files: ask again */
+	const uint8_t *bytes; /* borrowed */
+	size_t len;           /* 0..COPY_BYTES_MAX; 0: it has no such copy */
+};
+
 /* A message with a body of JSON text (WIRE_CLI_*). */
 struct wire_text {
 	const char *text; /* borrowed, not NUL-terminated */
@@ -273,6 +283,8 @@ struct wire_msg {
 		struct wire_clock clock;
 		struct wire_node_status status;
 		struct wire_text text;
+		struct copy_request copy_request;
+		struct wire_copy copy;
 		struct wire_ask ask;
 		struct members members; /* of PROMOTE and MEMBERS */
 	} body;                         /* DRAIN and RESUME have none: head.term says it all */

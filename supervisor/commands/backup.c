@@ -365,7 +365,13 @@ static enum db_err copy_pages(struct online *o, const struct snapshot_source *so
 	o->info.db_checksum = header->db_checksum;
 	o->info.size_bytes = total;
 	for (pgno = 1; pgno <= header->db_size_pages && err == DB_OK; pgno++) {
-		err = backup_writer_put(o->writer, snapshot_source_page(source, pgno), WAL_PAGE_SIZE, em);
+		const uint8_t *page = snapshot_source_page(source, pgno);
+
+		err = page != NULL ? backup_writer_put(o->writer, page, WAL_PAGE_SIZE, em)
+				   : errmsg_set(em, DB_CORRUPT,
+						"page %u of %s is damaged: start the cluster, which repairs it, or choose "
+						"another node with --node",
+						pgno, o->info.node);
 		progress_show(o->progress, (uint64_t)pgno * WAL_PAGE_SIZE, total, pgno == header->db_size_pages);
 	}
 	progress_end(o->progress);

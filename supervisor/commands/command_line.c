@@ -63,6 +63,7 @@ static const char usage_text[] =
     "      --to-time T     the last record not later than T (RFC 3339, or seconds since 1970), or\n"
     "      --to-end        the end of the archive\n"
     "      --config, --replicas, --http-port, --bind, --insecure, --ca-file as for run\n"
+    "  scrub       check every page and the kept log of this host's nodes, and repair them; exit code 1: damage remains\n"
     "  stop        end the nodes and the supervisor of this host\n"
     "      --all           of every host\n"
     "  restart nodeN|all|supervisor  restart it while the cluster serves, for example after an upgrade\n"
@@ -176,6 +177,11 @@ static enum exit_code salvage_command(const struct arguments *a)
 	return command_salvage(a->data_dir, a->json);
 }
 
+static enum exit_code scrub_command(const struct arguments *a)
+{
+	return command_scrub(a->data_dir);
+}
+
 static enum exit_code reload_command(const struct arguments *a)
 {
 	return command_reload(a->data_dir);
@@ -252,6 +258,7 @@ static const struct command {
       OPTION_HTTP_PORT, OPTION_BIND, OPTION_INSECURE, OPTION_CA_FILE}},
     {"stop", stop_command, NULL, {OPTION_ALL}},
     {"restart", restart_command, NO_PART, {OPTION_NONE}},
+    {"scrub", scrub_command, NULL, {OPTION_NONE}},
     {"reload", reload_command, NULL, {OPTION_NONE}},
     {"check-config", check_config_command, NULL, {OPTION_CONFIG}},
     {"selftest", selftest_command, NULL, {OPTION_SECONDS, OPTION_REPLICAS, OPTION_JSON, OPTION_KEEP}},

@@ -111,6 +111,7 @@ enum exit_code command_check_config(const char *data_dir, const char *config_pat
 
 /* salvage.c */
 enum exit_code command_salvage(const char *data_dir, bool json);
+enum exit_code command_scrub(const char *data_dir);
 
 /* selftest.c */
 enum exit_code command_selftest(const struct selftest_options *options);

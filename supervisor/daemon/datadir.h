@@ -19,11 +19,12 @@
 
 #include "common/base/config.h"
 #include "common/base/err.h"
+#include "common/base/term_file.h"
 
 #define DATADIR_CONFIG    "cluster.json"
 #define DATADIR_TOKEN     "token"
 #define DATADIR_TOKENS    "tokens"
-#define DATADIR_TERM      "supervisor.term"
+#define DATADIR_TERM      TERM_FILE_PATH
 #define DATADIR_HOSTS_KEY "hosts.key"
 #define DATADIR_FOUNDED   "founded"
 #define DATADIR_OUTDATED  "outdated"

@@ -1,0 +1,343 @@
+/* scrubber.c - see scrubber.h. */
+#include "node/scrubber.h"
+
+#include <pthread.h>
+#include <signal.h>
+#include <stdatomic.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "common/base/clock.h"
+#include "common/base/log.h"
+#include "common/base/slotfile.h"
+#include "common/base/thread.h"
+#include "node/env.h"
+#include "node/peer_copies.h"
+
+#define TICK_MS     100u
+#define RETRY_MS    500u
+#define UNFIT_MS    1000u
+#define SNAPSHOT_MS 5000u  /* so long other nodes may take to show which page is damaged */
+#define SAVE_MS     60000u /* of the progress */
+
+/* How far a scrub has come: through main.db, then through the log. */
+struct pass {
+	uint32_t pages;
+	uint64_t lsn; /* 0: still in main.db */
+};
+
+struct scrubber {
+	struct node_env *env;
+	struct store *store;
+	char path[64]; /* of the progress: completed_us u64, pass.pages u32 */
+	pthread_t thread;
+	struct pass pass; /* in the background; the thread's, like the next three */
+	uint64_t step_due_us, saved_ms;
+	uint64_t damaged_lsn; /* in the segment that log_damage names; 0: none */
+	atomic_bool stopping, needs_snapshot;
+	_Atomic uint64_t asked, done, completed_us, damaged_since_ms;
+	pthread_mutex_t mutex; /* guards the rest */
+	pthread_cond_t wake;
+	uint64_t damaged_total;
+	char log_damage[ERRMSG_TEXT_MAX];
+};
+
+/* False: it is time to end. */
+static bool pause_for(struct scrubber *s, uint64_t ms)
+{
+	pthread_mutex_lock(&s->mutex);
+	if (!s->stopping)
+		clock_wait(&s->wake, &s->mutex, clock_mono_us() + ms * 1000);
+	pthread_mutex_unlock(&s->mutex);
+	return !s->stopping;
+}
+
+/* ---- repairs */
+
+static void repair_pages(struct scrubber *s)
+{
+	struct store_damage damage;
+	uint32_t pgno = 0;
+
+	store_get_damage(s->store, &damage);
+	if (damage.text[0] != '\0' && s->damaged_since_ms == 0)
+		s->damaged_since_ms = clock_mono_ms();
+	while (!s->stopping && store_repair_next(s->store, &pgno))
+		;
+	store_get_damage(s->store, &damage);
+	if (damage.text[0] == '\0')
+		s->damaged_since_ms = 0;
+	s->needs_snapshot = damage.sums == STORE_SUMS_WRONG && s->damaged_since_ms != 0 &&
+			    clock_mono_ms() >= s->damaged_since_ms + SNAPSHOT_MS;
+}
+
+static void tend_sums(struct scrubber *s)
+{
+	while (store_tend_sums(s->store) == STORE_SUMS_MISSING && pause_for(s, 1))
+		; /* the pause lets checkpoints in */
+}
+
+static void set_log_damage(struct scrubber *s, uint64_t lsn, const char *text)
+{
+	s->damaged_lsn = lsn;
+	pthread_mutex_lock(&s->mutex);
+	snprintf(s->log_damage, sizeof(s->log_damage), "%s", text);
+	pthread_mutex_unlock(&s->mutex);
+}
+
+/* Scrubs one segment. False: none is left. */
+static bool scrub_segment(struct scrubber *s, uint64_t *lsn)
+{
+	struct errmsg em = {0};
+	uint64_t from = *lsn;
+	enum db_err err = store_scrub_log(s->store, lsn, &em);
+
+	if (err == DB_OK || err == DB_NOTFOUND || s->damaged_lsn != 0)
+		return err != DB_NOTFOUND;
+	log_error("%s", em.text);
+	set_log_damage(s, from, em.text);
+	if (store_checkpoint(s->store, 0, &em) != DB_OK) /* so that the database no longer depends on that record */
+		log_warn("%s", em.text);
+	return true;
+}
+
+static void scrub_log(struct scrubber *s)
+{
+	uint64_t lsn = 1;
+
+	while (!s->stopping && scrub_segment(s, &lsn))
+		;
+}
+
+/* Once the damaged segment is repaired or trimmed, the others are scrubbed: only one is remembered. */
+static void retry_log(struct scrubber *s)
+{
+	uint64_t lsn = s->damaged_lsn, repairs = peer_copies_get_repairs(s->env->copies, NULL);
+	struct errmsg em = {0};
+	enum db_err err = lsn == 0 ? DB_CORRUPT : store_scrub_log(s->store, &lsn, &em);
+
+	if (err != DB_OK && err != DB_NOTFOUND)
+		return;
+	set_log_damage(s, 0, "");
+	if (repairs == peer_copies_get_repairs(s->env->copies, NULL))
+		peer_copies_note_repair(s->env->copies, "the log by trimming a record");
+	scrub_log(s);
+}
+
+/* ---- scrubs */
+
+static void save_progress(struct scrubber *s)
+{
+	uint8_t bytes[12], old[SLOTFILE_DATA_MAX];
+	struct errmsg em = {0};
+	struct slotfile f;
+	size_t len;
+	enum db_err err = slotfile_open(&f, s->path, old, sizeof(old), &len, &em);
+
+	s->saved_ms = clock_mono_ms();
+	store_u64le(bytes, s->completed_us);
+	store_u32le(bytes + 8, s->pass.pages);
+	if (err == DB_OK) {
+		err = slotfile_write(&f, bytes, sizeof(bytes), &em);
+		slotfile_close(&f);
+	}
+	if (err != DB_OK)
+		log_warn("the progress of the scrub is not saved: %s", em.text);
+	if (err == DB_CORRUPT && unlink(s->path) != 0)
+		log_warn("\"%s\" cannot be removed", s->path);
+}
+
+/* False: the pass is complete. */
+static bool scrub_step(struct scrubber *s, struct pass *pass)
+{
+	if (pass->lsn == 0) {
+		uint32_t size = store_scrub_pages(s->store, &pass->pages);
+
+		pass->lsn = pass->pages >= size;
+		return true;
+	}
+	if (scrub_segment(s, &pass->lsn))
+		return true;
+	s->completed_us = clock_wall_us();
+	*pass = (struct pass){0};
+	return false;
+}
+
+static void scrub_at_once(struct scrubber *s)
+{
+	uint64_t asked = s->asked;
+	struct pass pass = {0};
+
+	tend_sums(s);
+	retry_log(s);
+	while (scrub_step(s, &pass) && pause_for(s, 0))
+		;
+	repair_pages(s);
+	if (!s->stopping)
+		s->done = asked;
+}
+
+/* The share of the interval that one step through main.db has. */
+static uint64_t step_us(struct scrubber *s)
+{
+	struct store_status status;
+
+	store_get_status(s->store, &status);
+	return s->env->config.store.scrub_interval_ms * 1000 / (status.db_size_pages / STORE_SCRUB_PAGES + 1);
+}
+
+/* The log, whose size is bounded, takes a tick for each segment. */
+static void scrub_in_background(struct scrubber *s)
+{
+	uint64_t now_us = clock_mono_us();
+
+	if (s->step_due_us + TICK_MS * 1000 < now_us)
+		s->step_due_us = now_us - TICK_MS * 1000; /* it does not make up for lost time in a burst */
+	while (s->step_due_us <= now_us && !s->stopping) {
+		scrub_step(s, &s->pass);
+		if (s->pass.lsn != 0)
+			break;
+		s->step_due_us += step_us(s) + 1;
+	}
+	if (clock_mono_ms() >= s->saved_ms + SAVE_MS)
+		save_progress(s);
+}
+
+static uint64_t age_us(struct scrubber *s)
+{
+	uint64_t completed_us = s->completed_us, now_us = clock_wall_us();
+
+	return now_us > completed_us ? now_us - completed_us : 0;
+}
+
+/* ---- the thread */
+
+static void retry_own_files(struct scrubber *s)
+{
+	uint64_t wait_ms = RETRY_MS;
+
+	while (pause_for(s, wait_ms)) {
+		uint64_t began_ms = clock_mono_ms();
+
+		if (own_store_retry(&s->env->own)) {
+			log_info("%s is repaired: the node ends, to be started again with it", s->env->options.id);
+			kill(getpid(), SIGTERM);
+			return;
+		}
+		s->done = s->asked;
+		wait_ms = RETRY_MS + (clock_mono_ms() - began_ms);
+	}
+}
+
+static void *run(void *arg)
+{
+	struct scrubber *s = arg;
+	uint64_t retry_ms = 0;
+
+	thread_begin("scrubber", 0);
+	if (own_store_stands_in(&s->env->own)) {
+		retry_own_files(s);
+		return NULL;
+	}
+	do {
+		if (clock_mono_ms() >= retry_ms) {
+			tend_sums(s);
+			repair_pages(s);
+			retry_log(s);
+			retry_ms = clock_mono_ms() + RETRY_MS;
+		}
+		if (s->asked > s->done)
+			scrub_at_once(s);
+		if (wal_take_damage(store_wal(s->store)) && s->damaged_lsn == 0)
+			scrub_log(s);
+		if (s->env->config.store.scrub_interval_ms > 0)
+			scrub_in_background(s);
+	} while (pause_for(s, TICK_MS));
+	return NULL;
+}
+
+void scrubber_ask(struct scrubber *s)
+{
+	s->asked++;
+	pthread_cond_signal(&s->wake);
+}
+
+bool scrubber_needs_snapshot(struct scrubber *s)
+{
+	return s->needs_snapshot;
+}
+
+void scrubber_get_status(struct scrubber *s, struct scrubber_status *out)
+{
+	uint64_t since_ms = s->damaged_since_ms, remaining;
+	struct store_damage damage;
+	const char *other;
+
+	out->done = s->done; /* first: the rest is not older */
+	out->asked = s->asked;
+	out->age_ms = age_us(s) / 1000;
+	out->repaired_total = peer_copies_get_repairs(s->env->copies, out->repaired);
+	store_get_damage(s->store, &damage);
+	out->unfit = damage.text[0] != '\0' && since_ms != 0 && clock_mono_ms() >= since_ms + UNFIT_MS;
+	pthread_mutex_lock(&s->mutex);
+	other = own_store_stands_in(&s->env->own) ? s->env->own.why_kept : s->log_damage;
+	snprintf(out->damage, sizeof(out->damage), "%s", damage.text[0] != '\0' ? damage.text : other);
+	remaining = damage.pages + (damage.sums == STORE_SUMS_WRONG) + (other[0] != '\0');
+	if (out->repaired_total + remaining > s->damaged_total)
+		s->damaged_total = out->repaired_total + remaining;
+	out->damaged_total = s->damaged_total;
+	pthread_mutex_unlock(&s->mutex);
+}
+
+static void load_progress(struct scrubber *s)
+{
+	uint64_t interval_us = s->env->config.store.scrub_interval_ms * 1000;
+	uint8_t bytes[12];
+	size_t len;
+
+	s->completed_us = clock_wall_us();
+	if (slotfile_peek(s->path, bytes, sizeof(bytes), &len, NULL) == DB_OK && len == sizeof(bytes)) {
+		s->completed_us = load_u64le(bytes);
+		s->pass.pages = load_u32le(bytes + 8);
+	}
+	s->saved_ms = clock_mono_ms();
+	s->step_due_us = clock_mono_us() + (age_us(s) < interval_us ? step_us(s) : 0);
+}
+
+enum db_err scrubber_create(struct scrubber **out, struct node_env *env, struct errmsg *em)
+{
+	struct scrubber *s = calloc(1, sizeof(*s));
+
+	*out = NULL;
+	if (s == NULL)
+		return errmsg_set(em, DB_NOMEM, "out of memory");
+	s->env = env;
+	s->store = env->own.store;
+	s->asked = env->own.doubted || store_needs_scrub(s->store);
+	snprintf(s->path, sizeof(s->path), "%.32s/scrubbed", env->options.id);
+	load_progress(s);
+	pthread_mutex_init(&s->mutex, NULL);
+	pthread_cond_init(&s->wake, NULL);
+	if (pthread_create(&s->thread, NULL, run, s) != 0) {
+		free(s);
+		return errmsg_set(em, DB_NOMEM, "cannot start the scrubber");
+	}
+	*out = s;
+	return DB_OK;
+}
+
+void scrubber_free(struct scrubber *s)
+{
+	if (s == NULL)
+		return;
+	pthread_mutex_lock(&s->mutex);
+	s->stopping = true;
+	pthread_cond_signal(&s->wake);
+	pthread_mutex_unlock(&s->mutex);
+	pthread_join(s->thread, NULL);
+	pthread_cond_destroy(&s->wake);
+	pthread_mutex_destroy(&s->mutex);
+	free(s);
+}
