@@ -9,8 +9,8 @@ A run: a cluster of three nodes, its data on a small file system of its own wher
 record every request and answer; the faults of schedule.py, printed before they are done. Then everything is healed, must
 come up and take writes again, and the history is judged: registers must be linearizable (linear.py), lists, bank and
 single rows must hold what was acknowledged once and in order (checks.py), LSNs must never go back, and all nodes must
-end with the same checksum and pass SQLite's integrity check. The seed decides faults and requests; the processes'
-own timing is not in its hand. SIGKILL of everything stands for a power cut as far as processes go: the kernel keeps what
+end with the same checksum and pass SQLite's integrity check and a scrub. The seed decides faults and requests, but not
+the processes' own timing. SIGKILL of everything stands for a power cut as far as processes go: the kernel keeps what
 was written and not synced, so what fdatasync is worth is tests/sim's and the log's own tests' to show.
 
 With --hosts each node is on a test host of its own, and hosts are cut off, paused and switched off (host_faults.py).
@@ -46,7 +46,7 @@ from host_faults import HostBreaker  # noqa: E402
 from hosts import Hosts  # noqa: E402
 
 SETTINGS = {"commit_timeout_ms": 2000, "query": {"turn_ms": 500},
-            "store": {"segment_size_bytes": 1 << 20, "checkpoint_bytes": 4 << 20, "keep_bytes": 8 << 20}}
+            "store": {"segment_size_bytes": 1 << 20, "checkpoint_bytes": 256 << 10, "keep_bytes": 8 << 20}}
 DISK_BYTES = 256 << 20
 LINKS = ("ipc", "tcp", "tls")  # what the nodes' records cross
 
@@ -181,6 +181,9 @@ class Run:
         try:
             c.wait_converged(60)
             c.check_integrity()
+            for host in self.ctx.clusters:
+                done = host.command("scrub")
+                assert done.returncode == 0, "scrub: exit %d: %s%s" % (done.returncode, done.stdout, done.stderr)
             self.ctx.check_logs()
         except (AssertionError, OSError) as e:
             bad.append("at the end: %s" % e)

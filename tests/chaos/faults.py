@@ -5,6 +5,7 @@ cannot be done at its moment (no master just then, no permission) is counted as 
 """
 import collections
 import ctypes
+import glob
 import heapq
 import os
 import random
@@ -15,6 +16,7 @@ import threading
 import time
 
 from cluster import NOT_YET, alive, process_state, tagged_pids
+from damage import PAGE, flip_bit, records, zero_page
 
 SYS_PIDFD_GETFD = 438  # no wrapper in python's library
 
@@ -321,6 +323,48 @@ class Breaker(threading.Thread):
         os.rename(place, place + ".gone")
         shutil.rmtree(place + ".gone")
         return name
+
+    def damage(self, fault):
+        names = [name for name, _ in self.find(fault.target)]
+        return self.damage_nodes(lambda name: name in names)
+
+    def rot(self, fault):
+        self.power(fault)
+        running = processes(self.c.ctx.directory)
+        return self.damage_nodes(lambda name: name not in running)
+
+    def damage_nodes(self, is_chosen):
+        done = []
+        for place in sorted(glob.glob(os.path.join(self.c.ctx.directory, "*", "node[1-3]"))):
+            name = os.path.basename(place)
+            for _ in range(self.dice.randint(1, 3) if is_chosen(name) else 0):
+                try:
+                    done.append("%s %s" % (name, self.damage_once(place, int(name[-1]) % 3)))
+                except (OSError, IndexError, ValueError) as e:  # the file is missing or empty, or the disk is full
+                    done.append("%s not damaged (%r)" % (name, e))
+        if all("not damaged" in text for text in done):
+            raise Skipped("nothing to damage: %s" % done)
+        return done
+
+    def damage_once(self, place, share):
+        """Each node has its own third of the page numbers and LSNs, so that an intact copy always exists."""
+        kind, bit = self.dice.choice(("bit", "bit", "zeros", "log", "log", "sums")), self.dice.randrange(8)
+        if kind == "log":
+            own = [r for r in records(place) if r[0] % 3 == share]
+            lsn, path, at, data = self.dice.choice(own[-self.dice.choice((1, 30, len(own))):])
+            offset = self.dice.randrange(len(data))
+            flip_bit(path, at + offset, bit)
+            return "byte %d of record %d" % (offset, lsn)
+        path = os.path.join(place, "main.sums" if kind == "sums" else "main.db")
+        if kind == "sums":
+            flip_bit(path, self.dice.randrange(os.path.getsize(path)), bit)
+            return "main.sums"
+        page = self.dice.choice(range(share + 1, os.path.getsize(path) // PAGE + 1, 3))
+        if kind == "zeros":
+            zero_page(path, page)
+        else:
+            flip_bit(path, (page - 1) * PAGE + self.dice.randrange(PAGE), bit)
+        return "%s in page %d" % (kind, page)
 
     def disk(self, fault):
         if not self.disk_is_ours:

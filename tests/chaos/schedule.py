@@ -26,6 +26,9 @@ KINDS = [
     ("power", "all", 1, (0.0, 0.5)),           # everything at once, then a start
     ("wipe", "replica", 1, None),              # killed, and its files are gone
     ("disk", "all", 1, (0.3, 1.5)),            # full
+    ("damage", "master", 2, None),             # bits and pages of its files, while it runs
+    ("damage", "nodes", 2, None),
+    ("rot", "all", 1, (0.0, 0.5)),             # as power, and the files are damaged before the start
 ]
 # Over test hosts (host_faults.py). Most faults outlast a lease.
 HOST_KINDS = [
@@ -46,6 +49,11 @@ HOST_KINDS = [
     ("kill", "replica", 2, None),
     ("stop", "master", 1, (0.1, 1.5)),
     ("switchover", "replica", 4, None),
+    ("damage", "master", 3, None),
+    ("damage", "nodes", 4, None),
+    ("rot", "master", 2, (0.1, 2.0)),
+    ("rot", "replica", 1, (0.1, 2.0)),
+    ("rot", "all", 1, (0.0, 0.5)),
 ]
 PAUSES = (0.0, 0.05, 0.2, 0.4, 0.8, 1.5)       # between two faults
 
