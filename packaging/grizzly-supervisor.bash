@@ -3,7 +3,7 @@ _grizzly_supervisor()
 {
 	local cur=${COMP_WORDS[COMP_CWORD]} prev=${COMP_WORDS[COMP_CWORD-1]} command=${COMP_WORDS[1]} i dir='' ids=''
 	local commands="run status switchover add-replica remove-replica replicas backup restore stop reload restart
-		check-config selftest events salvage recover token --help --version"
+		check-config selftest events salvage scrub recover token --help --version"
 	COMPREPLY=()
 	if [ "$COMP_CWORD" -eq 1 ]; then
 		mapfile -t COMPREPLY < <(compgen -W "$commands" -- "$cur")
