@@ -5,6 +5,7 @@ import shutil
 import threading
 import time
 
+from damage import records
 from harness import scenario
 from load import Load
 
@@ -87,31 +88,8 @@ def wait_whole(c, nodes=("node1", "node2", "node3")):
     c.wait(lambda: all(standing(c, n) == "whole" for n in nodes), 10, "every node to count again")
 
 
-def needles(c, node):
-    """Small records to be damaged; True when no checkpoint came between."""
-    # So large a record is followed by a checkpoint; the small ones after it are not.
-    lsn = c.ok("DELETE FROM churn; INSERT INTO churn VALUES (randomblob(1200000))")["lsn"]
-    c.wait(lambda: c.node_status(node)["checkpoint_lsn"] >= lsn, 20, "a checkpoint")
-    c.needle = c.ok("DELETE FROM needles")["lsn"]
-    for i in range(20):
-        c.ok("INSERT INTO needles VALUES (?)", ["needle %d %d " % (c.needle, i)])
-    return c.node_status(node)["checkpoint_lsn"] <= c.needle
-
-
-def damage_log(c, node):
-    """In the middle of what the base file does not hold yet: where the tenth needle was first written."""
-    directory = os.path.join(c.data_dir, node, "wal")
-    for name in sorted(n for n in os.listdir(directory) if n.endswith(".wal")):
-        path = os.path.join(directory, name)
-        with open(path, "rb") as f:
-            at = f.read().find(b"needle %d 10 " % c.needle)
-        if at >= 0:
-            return flip(path, at)
-    raise AssertionError("no record to damage")
-
-
-def damage_base(c, node):
-    flip(os.path.join(c.data_dir, node, "main.db"), 24, 4)
+def damage_segment_header(c, node):
+    flip(records(os.path.join(c.data_dir, node))[-1][1], 16, 32)
 
 
 def remove_meta(c, node):
@@ -122,16 +100,14 @@ def empty_directory(c, node):
     shutil.rmtree(os.path.join(c.data_dir, node))
 
 
-@scenario(timeout_s=90, start=False, cases={"log": (damage_log,), "base_file": (damage_base,), "meta": (remove_meta,),
+@scenario(timeout_s=90, start=False, cases={"segment_header": (damage_segment_header,), "meta": (remove_meta,),
                                             "directory": (empty_directory,)})
 def damaged_store_is_replaced_from_the_master(ctx, damage):
     c = ctx.cluster(replicas=2, settings=SMALL_LOG)
     c.start()
     fill(c, 4)
     trim(c)
-    c.ok("CREATE TABLE needles(t)")
     node = c.replicas()[-1]
-    c.wait(lambda: needles(c, node), 20, "records behind the checkpoint")
     c.wait_converged()
     c.stop()
     damage(c, node)
@@ -303,7 +279,7 @@ def replica_killed_during_a_snapshot(c):
 
 
 @scenario(timeout_s=120, start=False)
-def diverged_replica_is_replaced_from_the_master(ctx):
+def replica_repairs_a_page_that_a_record_builds_on(ctx):
     """A page that was changed on the replica's disk shows as soon as a record touches it."""
     c = ctx.cluster(replicas=2, settings=SMALL_LOG)
     c.start()
@@ -325,8 +301,9 @@ def diverged_replica_is_replaced_from_the_master(ctx):
     c.start()
     assert c.master() != node
     c.ok("UPDATE wide SET n = n + 1")
-    c.wait(lambda: "->diverged" in log_of(c, node), 20, "the difference to be noticed")
+    c.wait(lambda: "page %d of %s/main.db" % (page + 1, node) in log_of(c, node), 20, "the damage to be noticed")
     wait_whole(c)
+    assert "->diverged" not in log_of(c, node)
     assert c.query("SELECT sum(n) FROM wide", node=node, consistency="stale").value == 2000 * 2001 // 2 + 2000
     c.check_integrity()
 
@@ -346,7 +323,8 @@ def damaged_voter_does_not_count(ctx):
     c.kill_all()
     directory = os.path.join(c.data_dir, master)
     shutil.move(directory, os.path.join(ctx.directory, "away"))
-    damage_first_record(c, holder)
+    _, path, at, _ = records(os.path.join(c.data_dir, holder))[-25]  # a record that the absent node lacks
+    flip(path, at + 20, 32)
     c.start_supervisor()
     c.wait(lambda: c.node(holder)["state"] == "diverged" and c.node(absent)["state"] == "catching-up", 20,
            "the nodes to answer")
@@ -362,9 +340,3 @@ def damaged_voter_does_not_count(ctx):
     wait_whole(c)
     for node in (master, holder, absent):
         assert c.query("SELECT count(*) FROM v", node=node, consistency="stale").value == 50
-
-
-def damage_first_record(c, node):
-    directory = os.path.join(c.data_dir, node, "wal")
-    first = sorted(n for n in os.listdir(directory) if n.endswith(".wal"))[0]
-    flip(os.path.join(directory, first), 100, 32)  # behind the headers of segment and frame
