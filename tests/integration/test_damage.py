@@ -76,7 +76,7 @@ def check_repaired_in_place(c, pids):
     """Every node has the right rows and intact files, and none was restarted or rebuilt."""
     c.wait_converged()
     for node in NODES:
-        answer = c.ok("SELECT t FROM a ORDER BY id", node=node, consistency="stale")
+        answer = c.query("SELECT t FROM a ORDER BY id", node=node, consistency="stale")
         assert answer.rows == [[text_of(row + 1)] for row in range(ROWS)], node
     scrub(c)
     c.check_integrity()
@@ -119,7 +119,7 @@ def base_file_damaged_while_stopped(ctx, damage):
     damage(c, "node1")
     pids = restart(c)
     make_master(c, "node1")
-    assert c.ok("SELECT t FROM a WHERE id = 700").value == text_of(700)
+    assert c.query("SELECT t FROM a WHERE id = 700").value == text_of(700)
     c.ok("UPDATE a SET note = 'x' WHERE id = 701")
     c.ok("UPDATE a SET note = 'y' WHERE id = 1")
     check_repaired_in_place(c, pids)
@@ -132,10 +132,12 @@ def base_file_damaged_while_running(ctx, damage):
     c = start(ctx)
     pids = c.pids()
     damage(c, "node2")
-    assert read(c, "node2", 700).must().value == text_of(700)
+    assert read(c, "node2", 700).value == text_of(700)
     assert count(c, "node2", "repaired") >= 1
-    damage(c, "node1")
+    make_master(c, "node3")  # its writer has no page in its cache
+    damage(c, "node3")
     c.ok("UPDATE a SET note = 'x' WHERE id BETWEEN 699 AND 701")
+    assert count(c, "node3", "repaired") >= 1
     check_repaired_in_place(c, pids)
 
 
@@ -168,11 +170,12 @@ def all_nodes_damaged_in_different_pages(ctx, flip, write_more):
 @scenario(start=False)
 def a_page_that_no_node_has_fails_only_its_requests(ctx):
     c = start(ctx)
+    make_master(c, "node3")  # its writer has no page in its cache
     (page,) = {flip_in_base(c, node, 700) for node in NODES}
     for answer in (read(c, "node2", 700), c.query("SELECT t FROM a WHERE id = 700"),
                    c.query("UPDATE a SET note = 'x' WHERE id = 700")):
         assert answer.http == 500 and "page %d " % page in answer.text and "damaged" in answer.text, answer.text
-    assert c.ok("SELECT t FROM a WHERE id = 1500").value == text_of(1500)
+    assert c.query("SELECT t FROM a WHERE id = 1500").value == text_of(1500)
     c.ok("UPDATE a SET note = 'x' WHERE id = 1500")
     assert "page %d " % page in scrub(c, 1)
     c.wait(lambda: "page %d of node3/main.db is damaged" % page in c.node("node3")["reason"], 10, "status to say so")

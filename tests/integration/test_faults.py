@@ -296,35 +296,6 @@ def a_read_only_file_system_of_a_single_node_leaves_reads(ctx):
 # -- files that cannot be read
 
 @scenario(start=False)
-def a_page_that_cannot_be_read_ends_the_node_with_words(ctx):
-    """A file that is too short is what an unreadable page is to a mapping: SIGBUS."""
-    c, _ = start(ctx, settings=SHORT_LOG)
-    fill(c, 60)
-    c.wait_converged()
-    base = os.path.join(place(c, "node1"), "main.db")
-    c.wait(lambda: os.path.getsize(base) > 400000, 20, "a checkpoint")
-    pid = c.pid("node1")
-
-    def ends():
-        os.truncate(base, 8192)  # and again, when a checkpoint that was under way has made it longer
-        try:
-            c.client("node1", timeout_s=10).query("SELECT sum(length(v)) FROM f")
-        except (OSError, http.client.HTTPException):
-            return True
-        return False
-
-    c.wait(ends, 20, "node1 to read what is not there")
-    c.wait(lambda: c.pids().get("node1") != pid, 20, "another process of node1")
-    events = c.command("events").stdout  # its last_end may be the next one's by now, which set the damaged files aside
-    assert re.search(r'exit code 5: the disk did not deliver byte \d+ of "\S+main.db"', events), events
-    c.wait_all_up(30)
-    c.wait_converged(30)
-    assert os.path.isdir(place(c, "node1") + ".damaged") and not os.path.exists(place(c, "node1") + ".unreadable")
-    assert c.query("SELECT count(*) FROM f", node="node1", consistency="stale").value == 60
-    c.check_integrity()
-
-
-@scenario(start=False)
 def files_that_cannot_be_read_at_a_start_are_fetched_from_the_master(ctx):
     c, faults = start(ctx)
     fill(c, 10)
@@ -355,7 +326,7 @@ def files_that_can_be_read_again_are_kept(ctx):
 
 
 @scenario(start=False)
-def files_that_can_be_read_again_but_hold_something_else_are_fetched_from_the_master(ctx):
+def files_that_can_be_read_again_but_hold_something_else_are_repaired(ctx):
     """As a file that lost its end and was made longer again by a checkpoint: zeros where pages were."""
     c, _ = start(ctx, settings=SHORT_LOG)
     fill(c, 60)
@@ -372,8 +343,8 @@ def files_that_can_be_read_again_but_hold_something_else_are_fetched_from_the_ma
     c.start()
     c.wait_all_up(30)
     c.wait_converged(30)
-    assert "can be read, but has other pages than were written" in log_text(c, "node3.log")
-    assert os.path.isdir(place(c, "node3") + ".damaged") and not os.path.exists(place(c, "node3") + ".unreadable")
+    c.wait(lambda: "repaired page 41 of node3/main.db" in log_text(c, "node3.log"), 20, "the repair")
+    assert not os.path.exists(place(c, "node3") + ".damaged") and not os.path.exists(place(c, "node3") + ".unreadable")
     assert c.query("SELECT count(*) FROM f WHERE length(v) = 20000", node="node3", consistency="stale").value == 60
     c.check_integrity()
 
@@ -598,9 +569,10 @@ def a_snapshot_that_finds_no_room_is_fetched_later(ctx):
         f.write("the disk did not deliver byte 4096 of \"main.db\"")
     faults.fail("read", os.path.join(place(c, "node3"), "wal"))
     c.kill("node3")
-    c.wait(lambda: os.path.isdir(place(c, "node3") + ".damaged"), 20, "the unreadable store to be set aside")
-    faults.off("read")
     c.wait(lambda: "the snapshot is given up" in log_text(c, "node3.log"), 20, "a snapshot to find no room")
+    faults.off("read")
+    assert os.path.exists(os.path.join(place(c, "node3"), "main.db")), "the files are gone before their replacement"
+    assert not os.path.exists(place(c, "node3") + ".damaged")
     assert c.node("node3")["state"] != "up"
     faults.off("write")
     c.wait_all_up(40)
