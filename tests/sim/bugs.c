@@ -3,6 +3,9 @@
 
 #include <string.h>
 
+#include "tests/sim/pages.h"
+#include "tests/sim/transfers.h"
+
 static enum bug planted; /* the one piece of state that the product's code can see, hence not in the world */
 
 static const struct {
@@ -23,6 +26,8 @@ static const struct {
     [BUG_CHANGE_NOT_AWAITED] = {"change-not-awaited", "a change goes on before its versions are committed"},
     [BUG_UNGUARDED_TURN] = {"unguarded-turn", "single writes change what the holder of the write turn has read"},
     [BUG_STREAM_OUTLIVES_TERM] = {"stream-outlives-term", "an open transaction goes on with the next master"},
+    [BUG_UNCHECKED_PAGE] = {"unchecked-page", "pages of the base file are used without their checksums"},
+    [BUG_ANY_COPY] = {"any-copy", "a repair takes another node's newest version of the page"},
     [BUG_NO_LEASE] = {"no-lease", "a replica promises a new term while it hears its master"},
     [BUG_RESTART_FORGETS] = {"restart-forgets", "a replica promises right after its start"},
     [BUG_LOOKS_DEAD] = {"looks-dead", "replicas are released from a master that is only silent"},
@@ -76,9 +81,11 @@ uint64_t bug_first_seed(enum bug bug)
 	return seeds[bug];
 }
 
-bool bug_needs_transfers(enum bug bug)
+uint64_t bug_seed_range(enum bug bug)
 {
-	return bug == BUG_UNGUARDED_TURN || bug == BUG_STREAM_OUTLIVES_TERM;
+	if (bug == BUG_UNCHECKED_PAGE || bug == BUG_ANY_COPY)
+		return SIM_DAMAGE_SEEDS;
+	return bug == BUG_UNGUARDED_TURN || bug == BUG_STREAM_OUTLIVES_TERM ? SIM_TRANSFER_SEEDS : 0;
 }
 
 bool bug_needs_hosts(enum bug bug)

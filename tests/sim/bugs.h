@@ -26,6 +26,8 @@ enum bug {
 	BUG_CHANGE_NOT_AWAITED,
 	BUG_UNGUARDED_TURN,
 	BUG_STREAM_OUTLIVES_TERM,
+	BUG_UNCHECKED_PAGE,
+	BUG_ANY_COPY,
 	/* from here on: in clusters over several hosts */
 	BUG_NO_LEASE,
 	BUG_RESTART_FORGETS,
@@ -58,7 +60,7 @@ void bug_plant(enum bug bug); /* BUG_NONE: none */
 const char *bug_name(enum bug bug);
 const char *bug_text(enum bug bug);
 bool bug_needs_hosts(enum bug bug);
-bool bug_needs_transfers(enum bug bug);
+uint64_t bug_seed_range(enum bug bug); /* the first seed of the schedules that can show it */
 /* Where the test suite begins its search. For bugs that few schedules show, it is a seed that once did. */
 uint64_t bug_first_seed(enum bug bug);
 /* BUG_NONE: there is no such name. */

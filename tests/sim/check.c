@@ -404,9 +404,9 @@ void check_cut(struct node *n, uint64_t keep_lsn)
 }
 
 /* (6) */
-void check_linearizable_read(struct node *n, uint64_t floor_lsn, uint64_t visible_lsn)
+void check_linearizable_read(struct node *n, uint64_t floor_lsn, const struct disk_state *shown)
 {
-	struct disk_state state;
+	uint64_t visible_lsn = shown->lsn;
 
 	if (n->world->checker.lossy || n->forgot)
 		return;
@@ -415,8 +415,7 @@ void check_linearizable_read(struct node *n, uint64_t floor_lsn, uint64_t visibl
 			 "a stale read: node%u, master of term %" PRIu64 ", answers with lsn %" PRIu64
 			 ", a client had been told of %" PRIu64 " before",
 			 n->index + 1, n->master.term, visible_lsn, floor_lsn);
-	else if (disk_state_at(&n->disk, visible_lsn, &state) &&
-		 !same_registers(&state, &n->world->checker.committed[visible_lsn].state))
+	else if (!same_registers(shown, &n->world->checker.committed[visible_lsn].state))
 		violated(n->world, "a read on node%u shows another database at %" PRIu64 " than the committed one",
 			 n->index + 1, visible_lsn);
 }

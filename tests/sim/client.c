@@ -74,6 +74,18 @@ static void forward(struct node *n, const struct event *ev, struct client *clien
 	node_later(&n->world->nodes[master], EV_REQUEST, network_delay(n->world), ev->a, ev->b);
 }
 
+static void answer_read(struct node *n, struct job job)
+{
+	struct disk_state state;
+
+	if (!disk_state_at(&n->disk, n->disk.visible_lsn, &state) || !pages_read(n, &state, PAGES_ALL)) {
+		client_answer(n->world, job, OUTCOME_NOT_EXECUTED, 0, 0);
+		return;
+	}
+	check_linearizable_read(n, n->world->clients[job.client].floor_lsn, &state);
+	client_answer(n->world, job, OUTCOME_DONE, state.lsn, 0);
+}
+
 void client_on_request(struct node *n, const struct event *ev)
 {
 	struct world *w = n->world;
@@ -92,8 +104,7 @@ void client_on_request(struct node *n, const struct event *ev)
 	} else if (client->is_write) {
 		master_submit(n, (struct job){(uint32_t)ev->a, ev->b});
 	} else {
-		check_linearizable_read(n, client->floor_lsn, n->disk.visible_lsn);
-		client_answer(w, (struct job){(uint32_t)ev->a, ev->b}, OUTCOME_DONE, n->disk.visible_lsn, 0);
+		answer_read(n, (struct job){(uint32_t)ev->a, ev->b});
 	}
 }
 

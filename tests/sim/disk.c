@@ -31,6 +31,7 @@ static void clear_store(struct disk *d)
 	d->last = d->base = (struct wal_pos){0, 0};
 	d->last_checksum = d->base_checksum = 0;
 	memset(&d->base_state, 0, sizeof(d->base_state));
+	memset(d->flips, 0, sizeof(d->flips));
 	memset(&d->applied, 0, sizeof(d->applied));
 	d->durable_lsn = d->visible_lsn = 0;
 	d->diverged = d->failed = d->has_store = false;
@@ -243,6 +244,9 @@ void disk_checkpoint(struct disk *d, uint64_t keep_lsn)
 	if (bug_planted(BUG_CHECKPOINT_UNCOMMITTED))
 		target = d->applied.lsn;
 	if (target > d->base.lsn) {
+		for (uint64_t lsn = d->base.lsn + 1; lsn <= target; lsn++)
+			if (d->log[lsn].r.type == WAL_PAGES)
+				d->flips[disk_register_of(d->log[lsn].r.time_us)] = 0;
 		disk_state_at(d, target, &d->base_state);
 		d->base = (struct wal_pos){d->log[target].r.term, target};
 		d->base_checksum = d->log[target].r.checksum;

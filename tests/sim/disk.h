@@ -51,6 +51,7 @@ struct disk {
 	struct wal_pos base;
 	uint64_t base_checksum; /* of the record at base */
 	struct disk_state base_state;
+	uint64_t flips[SIM_REGISTERS]; /* the damaged bits of each page of the base file */
 	uint64_t promised_term;
 	enum standing standing;
 	bool has_store;

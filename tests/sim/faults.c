@@ -312,6 +312,8 @@ void faults_strike(struct world *w, bool aimed)
 	if ((f->kinds >> FAULT_MEMBERS & 1) && rng_once_in(&w->rng, 4))
 		kind = FAULT_MEMBERS;
 	w->totals.faults++;
+	if (w->has_damage && rng_once_in(&w->rng, 2))
+		pages_damage(w);
 	if (f->host_kinds != 0 && rng_once_in(&w->rng, 2))
 		host_faults_strike(w);
 	else

@@ -116,8 +116,11 @@ static enum db_err io_snapshot_move(void *arg, struct wire_snapshot_begin *out, 
 static const uint8_t *io_snapshot_page(void *arg, uint32_t pgno)
 {
 	struct sender *s = arg;
+	struct disk_state state = s->snapshot;
 
-	store_u64le(s->page, s->snapshot.registers[pgno - 1]);
+	if (!pages_read(s->node, &state, 1u << (pgno - 1)))
+		return NULL;
+	store_u64le(s->page, state.registers[pgno - 1]);
 	return s->page;
 }
 
@@ -323,11 +326,13 @@ static void seal(struct node *n)
 	struct batch *b = &m->batches[m->batch_count];
 	uint64_t value = m->members_queued ? SIM_MEMBERS_VALUE | check_members(n->world, &m->versions.written)
 					   : transfers_next_value(n);
+	struct disk_state tip = n->disk.applied;
 	struct errmsg em = {0};
 
 	if (!node_disk_op(n))
 		return;
-	if (disk_seal(&n->disk, WAL_PAGES, m->term, value, &em) != DB_OK) {
+	if (!pages_read(n, &tip, 1u << disk_register_of(value)) ||
+	    disk_seal(&n->disk, WAL_PAGES, m->term, value, &em) != DB_OK) {
 		fail_queue(n); /* rolled back */
 		return;
 	}

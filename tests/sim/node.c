@@ -233,6 +233,8 @@ static void fill_status(struct node *n, struct wire_node_status *out)
 		put_replica_status(n, out);
 	if (blockage_check(&n->blockage, out, host_now_ms(n->host)))
 		strcpy(out->unfit, "its records do not arrive");
+	else if (pages_make_unfit(n))
+		strcpy(out->unfit, "a page is damaged");
 }
 
 static enum db_err carry_out(struct node *n, const struct wire_msg *msg, struct errmsg *em)
@@ -407,7 +409,7 @@ static void on_up(struct node *n)
 		node_die(n, DEATH_EXIT, EXIT_CODE_FORGOT, 0);
 		return;
 	}
-	n->seen_visible_lsn = n->seen_base_lsn = 0;
+	n->seen_visible_lsn = n->seen_base_lsn = n->damaged_us = 0;
 	n->blockage = (struct blockage){0};
 	promise_init(&n->promise, n->disk.promised_term, CONFIG_LEASE_MS, host_now_us(n->host));
 	if (err == DB_OK)
@@ -564,6 +566,7 @@ static void on_checkpoint(struct node *n)
 	uint64_t keep_lsn = n->disk.last.lsn > 20 ? n->disk.last.lsn - 20 : 0;
 
 	node_later(n, EV_CHECKPOINT, rng_between(rng, MS(50), MS(1500)), 0, 0);
+	pages_scrub(n);
 	if (n->disk.failed || n->disk.full || !node_disk_op(n))
 		return;
 	if (rng_once_in(rng, 4))

@@ -58,6 +58,8 @@ static void print_totals(const struct sim_totals *t, double cpu_s)
 		printf("%" PRIu64 " recoveries while a fault lasted, %" PRIu64 " emptied or older disks, %" PRIu64
 		       " schedules left too few voters to recover\n",
 		       t->lasting, t->forgotten, t->hopeless);
+	if (t->repairs + t->unrepaired > 0)
+		printf("%" PRIu64 " pages repaired, %" PRIu64 " requests found no copy\n", t->repairs, t->unrepaired);
 }
 
 static bool run_one(struct world *w, uint64_t seed, bool hosts, bool tracing)
@@ -83,8 +85,8 @@ static bool find_bug(struct world *w, enum bug bug, uint64_t seed_base, uint64_t
 	double used = 0;
 	uint64_t count = 0;
 
-	if (bug_needs_transfers(bug) && seed_base < SIM_TRANSFER_SEEDS)
-		seed_base += SIM_TRANSFER_SEEDS;
+	if (seed_base < bug_seed_range(bug))
+		seed_base += bug_seed_range(bug);
 	bug_plant(bug);
 	while (used < (double)seconds && seconds_of(CLOCK_MONOTONIC) < late && !stopped) {
 		bool kept = run_one(w, seed_base + count++, bug_needs_hosts(bug), false);
@@ -187,21 +189,26 @@ static int run_many(struct world *w, const struct options *o)
 #endif
 
 #define CHECK_TRANSFERS 200
+#define CHECK_DAMAGE    (CHECK_HOSTS / 4)
 
 /* What the test suite runs: the seeds that once failed, fresh ones on one host, and from seeds that do not change
- * schedules over hosts, schedules with transfers, and the planted bugs. */
+ * schedules over hosts, with transfers and with damaged pages, and the planted bugs. */
 static int check(struct world *w, const struct options *o)
 {
 	const struct options fresh = {.seed_base = o->seed_base, .seconds = CHECK_SECONDS};
 	const struct options hosts = {.seed_base = 1, .schedules = CHECK_HOSTS, .hosts = true};
 	const struct options transfers = {.seed_base = SIM_TRANSFER_SEEDS, .schedules = CHECK_TRANSFERS};
+	const struct options damage = {.seed_base = SIM_DAMAGE_SEEDS, .schedules = CHECK_DAMAGE};
+	const struct options far_damage = {.seed_base = SIM_DAMAGE_SEEDS, .schedules = CHECK_DAMAGE, .hosts = true};
 	const struct options plants = {.check = o->check, .seconds = 60};
-	int total = CHECK_PLANTS ? 5 : 4, failed = run_regressions(w, o->check);
+	int total = CHECK_PLANTS ? 7 : 6, failed = run_regressions(w, o->check);
 
 	fflush(stdout);
 	failed += run_many(w, &fresh);
 	failed += run_many(w, &hosts);
 	failed += run_many(w, &transfers);
+	failed += run_many(w, &damage);
+	failed += run_many(w, &far_damage);
 	fflush(stdout);
 	if (CHECK_PLANTS)
 		failed += find_bugs(w, &plants);

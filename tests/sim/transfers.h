@@ -2,7 +2,7 @@
  * transfers.h - transactions that span requests: master/writer_turn.c and gateway/streams.c re-created, around the real
  * master/write_turn.c.
  *
- * In schedules from SIM_TRANSFER_SEEDS on, the value of each record holds the balances of a small bank. A transfer
+ * In schedules from SIM_TRANSFER_SEEDS to SIM_DAMAGE_SEEDS, each record holds the balances of a small bank. A transfer
  * takes the write turn, reads two balances at the tip in a request each, and commits what it has computed from them.
  * Single writes move money between the last two accounts. A lost update changes the sum.
  */

@@ -220,7 +220,8 @@ static void reset(struct world *w, uint64_t seed, bool tracing)
 	event_clear(w);
 	w->now_us = MS(1000);
 	w->rng.state = seed;
-	w->has_transfers = seed >= SIM_TRANSFER_SEEDS;
+	w->has_damage = seed >= SIM_DAMAGE_SEEDS;
+	w->has_transfers = seed >= SIM_TRANSFER_SEEDS && !w->has_damage;
 	w->trace = tracing;
 	w->failed = w->over = w->clients_stop = false;
 	w->why[0] = '\0';

@@ -30,6 +30,7 @@
 #include "replica/walreceiver.h"
 #include "supervisor/cluster/cluster.h"
 #include "tests/sim/disk.h"
+#include "tests/sim/pages.h"
 #include "tests/sim/rng.h"
 #include "tests/sim/transfers.h"
 
@@ -225,6 +226,7 @@ struct node {
 	enum death death;
 	/* node/roles.c and node/node.c */
 	struct blockage blockage;
+	uint64_t damaged_us; /* since then it knows of a page that it cannot repair; 0: of none */
 	struct promise promise;
 	uint64_t answered_term; /* of the last SET_TERM that this process accepted */
 	uint64_t failovers;
@@ -360,7 +362,7 @@ struct fault_plan {
 
 struct sim_totals {
 	uint64_t schedules, faults, elections, promotions, acked, reads, switchovers, snapshots, cuts, crashes, events,
-	    changes, losses, lasting, forgotten, hopeless;
+	    changes, losses, lasting, forgotten, hopeless, repairs, unrepaired;
 	uint64_t simulated_us;
 };
 
@@ -384,7 +386,7 @@ struct world {
 	struct cluster_actions *actions; /* of the supervisor's step under way: large */
 	struct client clients[SIM_CLIENTS_MAX];
 	unsigned client_count;
-	bool has_transfers;
+	bool has_transfers, has_damage;
 	uint64_t think_max_us;
 	uint64_t last_operation, last_value;
 	uint32_t last_pid;
@@ -574,7 +576,7 @@ const struct members *check_members_of(const struct world *w, const struct disk_
 const struct members *check_committed_members(const struct world *w);
 void check_retired(struct node *n);
 void check_acked(struct world *w, uint32_t node, uint64_t lsn);
-void check_linearizable_read(struct node *n, uint64_t floor_lsn, uint64_t visible_lsn);
+void check_linearizable_read(struct node *n, uint64_t floor_lsn, const struct disk_state *shown);
 void check_node(struct node *n); /* after every step of it */
 void check_cut(struct node *n, uint64_t keep_lsn);
 void check_whole(struct node *n, const struct node *master); /* in the end */
