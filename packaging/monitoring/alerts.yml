@@ -102,6 +102,28 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "{{ $labels.node }} accepts no writes: its disk is almost full"
+      - alert: GrizzlyPagesDamaged
+        # The second line covers damage that a node found before its first scrape.
+        expr: |
+          max without (role) (increase(grizzly_pages_damaged_total[1h]) > 0
+            or grizzly_pages_damaged_total > 0 unless ignoring (role) grizzly_pages_damaged_total offset 1h)
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.node }} found damaged pages: check its disk"
+      - alert: GrizzlyPagesNotRepaired
+        expr: max without (role) (grizzly_pages_damaged_total - grizzly_pages_repaired_total) > 0
+        for: 5m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.node }} has damaged pages that are not repaired"
+          description: "A repair needs another node with an intact copy. Check grizzly-supervisor status and this node's log."
+      - alert: GrizzlyScrubOverdue
+        # Three times the default interval; raise it together with the interval.
+        expr: max without (role) (grizzly_scrub_age_seconds) > 3 * 86400
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.node }} has not completed a scrub for three days: damage may go unnoticed"
       - alert: GrizzlyCertificateEnds
         expr: grizzly_certificate_expiry_timestamp_seconds > 0 and grizzly_certificate_expiry_timestamp_seconds - time() < 14 * 86400
         for: 10m

@@ -139,3 +139,36 @@ tests:
             exp_annotations:
               summary: "a master was lost and replaced"
               description: "grizzly-supervisor events says why, and how long there was no master."
+  - interval: 1m
+    input_series: # node1 repairs a page; node2 is damaged from its start, and stays so; node3 is well, and does not scrub
+      - {series: 'grizzly_pages_damaged_total{node="node1",role="master"}', values: "0x9 1x90"}
+      - {series: 'grizzly_pages_repaired_total{node="node1",role="master"}', values: "0x10 1x89"}
+      - {series: 'grizzly_scrub_age_seconds{node="node1",role="master"}', values: "86400+60x100"}
+      - {series: 'grizzly_pages_damaged_total{node="node2",role="replica"}', values: "2x100"}
+      - {series: 'grizzly_pages_repaired_total{node="node2",role="replica"}', values: "1x100"}
+      - {series: 'grizzly_scrub_age_seconds{node="node2",role="replica"}', values: "259000+60x100"}
+      - {series: 'grizzly_pages_damaged_total{node="node3",role="replica"}', values: "0x100"}
+      - {series: 'grizzly_pages_repaired_total{node="node3",role="replica"}', values: "0x100"}
+    alert_rule_test:
+      - {eval_time: 3m, alertname: GrizzlyPagesNotRepaired, exp_alerts: []}
+      - {eval_time: 3m, alertname: GrizzlyScrubOverdue, exp_alerts: []}
+      - eval_time: 20m
+        alertname: GrizzlyPagesDamaged
+        exp_alerts:
+          - exp_labels: {severity: warning, node: node1}
+            exp_annotations: {summary: "node1 found damaged pages: check its disk"}
+          - exp_labels: {severity: warning, node: node2}
+            exp_annotations: {summary: "node2 found damaged pages: check its disk"}
+      - {eval_time: 90m, alertname: GrizzlyPagesDamaged, exp_alerts: []}
+      - eval_time: 20m
+        alertname: GrizzlyPagesNotRepaired
+        exp_alerts:
+          - exp_labels: {severity: critical, node: node2}
+            exp_annotations:
+              summary: "node2 has damaged pages that are not repaired"
+              description: "A repair needs another node with an intact copy. Check grizzly-supervisor status and this node's log."
+      - eval_time: 20m
+        alertname: GrizzlyScrubOverdue
+        exp_alerts:
+          - exp_labels: {severity: warning, node: node2}
+            exp_annotations: {summary: "node2 has not completed a scrub for three days: damage may go unnoticed"}
