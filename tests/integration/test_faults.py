@@ -5,7 +5,6 @@ What each of them does, and what an operator sees, is the table "Faults from bel
 import errno
 import http.client
 import os
-import re
 import resource
 import signal
 import socket
