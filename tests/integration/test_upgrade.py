@@ -309,8 +309,8 @@ def upgrade_from_an_older_commit(ctx):
     run(["autoreconf", "-fi"], source)
     configure(source, build)
     make(build)
-    with open(os.path.join(source, "supervisor", "command_line.c"), encoding="utf-8") as f:
-        if "restart nodeN" not in f.read():
+    with open(os.path.join(build, "grizzly-supervisor"), "rb") as f:
+        if b"restart nodeN" not in f.read():
             ctx.skip("that one is from before clusters could be upgraded node by node")
     c = cluster(ctx, build, **SMALL_LOG)
     fill(c, 50)
