@@ -155,8 +155,8 @@ static void choose_peers(struct peer_copies *p, uint32_t nodes)
 	if (coordinator_read(TERM_FILE_PATH, &stored, NULL) == DB_OK && stored.members.version > 0)
 		p->members = stored.members;
 	for (n = 0; n < MEMBERS_MAX; n++) {
-		p->peers[n].waited_for =
-		    (nodes >> n & 1) != 0 && n + 1 != p->env->options.node && members_present(p->members.entries[n].state);
+		p->peers[n].waited_for = (nodes >> n & 1) != 0 && n + 1 != p->env->options.node &&
+					 members_present(p->members.entries[n].state);
 		p->peers[n].send_ms = 1;
 	}
 }

@@ -81,7 +81,8 @@ void store_get_damage(struct store *s, struct store_damage *out)
 		atomic_store(&s->last_damaged_pgno, pgno);
 	if (out->sums == STORE_SUMS_WRONG) {
 		snprintf(out->text, sizeof(out->text),
-			 "%s/main.db is damaged, and without valid checksums in main.sums the page is not known", s->dir);
+			 "%s/main.db is damaged, and without valid checksums in main.sums the page is not known",
+			 s->dir);
 	} else if (pgno != 0) {
 		name_page(s, pgno, atomic_load(SUMS_AT(s->sums, damage, pgno)), name);
 		snprintf(out->text, sizeof(out->text), "%s is damaged (damaged pages: %u)", name, out->pages);

@@ -68,8 +68,8 @@ static bool repair_both(struct store *s, uint32_t pgno, struct pin_slot *pin)
 	pthread_mutex_lock(&s->checkpoint_lock);
 	visible = snapshots_pin(&s->snapshots, pin);
 	v = page_index_find(s->index, pgno, visible.lsn);
-	base_ok = s->sums_state == STORE_SUMS_PROVED &&
-		  (check_disk(s, &before, 1) || store_replace_page(s, pgno, NULL));
+	base_ok =
+	    s->sums_state == STORE_SUMS_PROVED && (check_disk(s, &before, 1) || store_replace_page(s, pgno, NULL));
 	version_ok = v == NULL || store_page_is_intact(s, pgno, v, v->data) || store_replace_page(s, pgno, v);
 	if (base_ok && version_ok)
 		store_mark_repaired(s, pgno);
