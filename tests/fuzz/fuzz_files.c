@@ -29,6 +29,7 @@
 #include "common/store/store.h"
 #include "replica/salvage_diff.h"
 #include "tests/fuzz/fuzz.h"
+#include "tests/unit/store_verify.h"
 
 static const uint8_t cluster_id[16] = "fuzz-cluster-id!";
 
@@ -258,7 +259,6 @@ static void check_open_store(const char *dir)
 	struct store_status status;
 	struct errmsg em = {0};
 	struct store *s = NULL;
-	uint64_t checksum;
 	enum db_err err = open_store(&s, dir, &em);
 
 	if (err != DB_OK) {
@@ -274,7 +274,7 @@ static void check_open_store(const char *dir)
 	FUZZ_CHECK(status.checkpoint_lsn <= status.visible_lsn && status.visible_lsn <= status.applied_lsn &&
 		   status.applied_lsn <= status.tip.lsn);
 	query(s);
-	if (store_verify(s, &checksum, &em) == DB_OK && checksum == status.db_checksum)
+	if (store_verifies(s))
 		store_checkpoint(s, status.tip.lsn, &em);
 	store_close(s);
 }
@@ -348,11 +348,9 @@ static void fix_record(uint8_t *bytes)
 static void fuzz_record(struct fuzz_in *in)
 {
 	uint8_t *record = malloc(record_len);
-	struct store_status status;
 	struct errmsg em = {0};
 	char dir[FUZZ_PATH_MAX];
 	struct store *s;
-	uint64_t checksum;
 	enum db_err err;
 
 	FUZZ_CHECK(record != NULL);
@@ -369,8 +367,7 @@ static void fuzz_record(struct fuzz_in *in)
 	FUZZ_CHECK(err == DB_OK || em.text[0] != '\0');
 	if (err == DB_OK) {
 		store_set_committed(s, store_tip_lsn(s));
-		store_get_status(s, &status);
-		FUZZ_CHECK(store_verify(s, &checksum, &em) == DB_OK && checksum == status.db_checksum);
+		FUZZ_CHECK(store_verifies(s));
 		query(s);
 	}
 	store_close(s);

@@ -14,6 +14,7 @@
 
 #include "common/base/clock.h"
 #include "common/store/store.h"
+#include "tests/unit/store_verify.h"
 #include "tests/unit/unit.h"
 
 struct fixture {
@@ -97,14 +98,7 @@ static inline bool fixture_is_intact(sqlite3 *db)
 /* Whether the incremental checksum is that of the pages. */
 static inline bool fixture_verifies(struct store *s)
 {
-	struct store_status status;
-	struct errmsg em = {0};
-	uint64_t checksum;
-
-	if (store_verify(s, &checksum, &em) != DB_OK)
-		return false;
-	store_get_status(s, &status);
-	return checksum == status.db_checksum;
+	return store_verifies(s);
 }
 
 static inline enum db_err fixture_open_only(struct fixture *f, struct errmsg *em)

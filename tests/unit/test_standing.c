@@ -144,19 +144,12 @@ static void test_a_store_set_aside_is_kept_and_leaves_the_promise(void)
 	mkdir(p.dir, 0700);
 	put(&p, "/main.db", "first");
 	put(&p, "/term", "promise");
-	UNIT_OK(standing_set_aside(p.dir, true, &em), &em);
+	UNIT_OK(standing_set_aside(p.dir, &em), &em);
 	CU_ASSERT_STRING_EQUAL(look(&p, "/main.db"), "-");
 	CU_ASSERT_STRING_EQUAL(look(&p, "/term"), "promise");
 	CU_ASSERT_STRING_EQUAL(look(&p, ".damaged/main.db"), "first");
-	/* One that is not worth it does not push the other out. */
-	put(&p, "/main.db", "second");
-	UNIT_OK(standing_set_aside(p.dir, false, &em), &em);
-	CU_ASSERT_STRING_EQUAL(look(&p, "/main.db"), "-");
-	CU_ASSERT_STRING_EQUAL(look(&p, "/term"), "promise");
-	CU_ASSERT_STRING_EQUAL(look(&p, ".damaged/main.db"), "first");
-	CU_ASSERT_STRING_EQUAL(look(&p, ".incoming/main.db"), "-");
 	put(&p, "/main.db", "third");
-	UNIT_OK(standing_set_aside(p.dir, true, &em), &em);
+	UNIT_OK(standing_set_aside(p.dir, &em), &em);
 	CU_ASSERT_STRING_EQUAL(look(&p, ".damaged/main.db"), "third");
 	place_remove(&p);
 }
@@ -169,7 +162,7 @@ static void test_a_promise_that_is_not_there_is_no_obstacle(void)
 	place_make(&p);
 	mkdir(p.dir, 0700);
 	put(&p, "/main.db", "first");
-	UNIT_OK(standing_set_aside(p.dir, true, &em), &em);
+	UNIT_OK(standing_set_aside(p.dir, &em), &em);
 	CU_ASSERT_STRING_EQUAL(look(&p, "/term"), "-");
 	CU_ASSERT_STRING_EQUAL(look(&p, ".damaged/main.db"), "first");
 	place_remove(&p);
