@@ -1132,7 +1132,7 @@ static void test_a_record_that_does_not_fit_is_refused_and_costs_no_data(void)
 	step(f);
 	CU_ASSERT_EQUAL(state_of(&f->r), WALRECEIVER_WAITING);
 	CU_ASSERT_EQUAL(f->r.visible_lsn, 1);
-	walsender_get_status(f->walsender, &status);
+	walsender_get_status(f->s.walsender, &status);
 	CU_ASSERT_EQUAL(status.acked_lsn, 1);
 	f->r.apply_fails = DB_OK;
 	f->now_ms += 1000;
@@ -1508,7 +1508,7 @@ int main(void)
 	     test_a_master_lost_inside_a_snapshot_is_followed_by_the_next},
 	    {"a newer term ends a snapshot", test_a_newer_term_ends_a_snapshot},
 	    {"a snapshot without space is tried again later", test_a_snapshot_without_space_is_tried_again_later},
-	    {"divergence stops the replica until a snapshot heals it",
+	    {"a record that does not fit is refused and costs no data",
 	     test_a_record_that_does_not_fit_is_refused_and_costs_no_data},
 	    {"a diverged replica takes an older snapshot of a log that has all of its own",
 	     test_a_diverged_replica_takes_an_older_snapshot_of_a_log_that_has_all_of_its_own},
