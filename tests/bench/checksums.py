@@ -3,8 +3,8 @@
 
     tests/bench/checksums.py BUILD BASELINE-BUILD [--rounds N] [--rows N]
 
-Two clusters of three nodes run at the same time and are measured in turns. Figures are medians of the rounds. BUILD needs
-tests/bench/load.
+Two clusters of three nodes run at the same time and are measured in turns. Figures are medians of the rounds.
+BUILD needs tests/bench/load.
 """
 import argparse
 import json
@@ -25,10 +25,12 @@ INSERT = {"sql": "INSERT INTO w(name) VALUES (?)", "params": ["name"]}
 
 def fill(cluster, rows):
     client = cluster.client()
-    client.query("CREATE TABLE t(id INTEGER PRIMARY KEY, other, amount, name); CREATE TABLE w(id INTEGER PRIMARY KEY, name)")
+    client.query("CREATE TABLE t(id INTEGER PRIMARY KEY, other, amount, name)")
+    client.query("CREATE TABLE w(id INTEGER PRIMARY KEY, name)")
     for first in range(1, rows + 1, 50000):
-        client.query("INSERT INTO t WITH RECURSIVE n(i) AS (SELECT ?1 UNION ALL SELECT i + 1 FROM n WHERE i < ?1 + 49999) "
-                     "SELECT i, i * 7919 % ?2 + 1, i % 100, printf('name of row %d.%.70c', i, 'x') FROM n", [first, rows])
+        client.query("INSERT INTO t WITH RECURSIVE n(i) AS (SELECT ?1 UNION ALL SELECT i + 1 FROM n LIMIT 50000) "
+                     "SELECT i, i * 7919 % ?2 + 1, i % 100, printf('name of row %d.%.70c', i, 'x') FROM n",
+                     [first, rows])
 
 
 def rate(args, cluster, body, connections):
