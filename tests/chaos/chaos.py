@@ -21,6 +21,7 @@ import argparse
 import collections
 import os
 import random
+import re
 import shutil
 import signal
 import subprocess
@@ -182,8 +183,7 @@ class Run:
             c.wait_converged(60)
             c.check_integrity()
             for host in self.ctx.clusters:
-                done = host.command("scrub")
-                assert done.returncode == 0, "scrub: exit %d: %s%s" % (done.returncode, done.stdout, done.stderr)
+                self.scrub(host)
             self.ctx.check_logs()
         except (AssertionError, OSError) as e:
             bad.append("at the end: %s" % e)
@@ -199,6 +199,19 @@ class Run:
             bad += w.check(ops, query)
             self.tallies["check", w.name] = round(time.monotonic() - started, 2)
         return bad
+
+    def scrub(self, host):
+        """No damage may remain, except in an old record that the other nodes lack because they got snapshots."""
+        done = host.command("scrub")
+        if done.returncode == 0:
+            return
+        output = done.stdout + done.stderr
+        lost = re.findall(r"DAMAGE REMAINS: record (\d+) of (node\d+)/wal", output)
+        assert lost and len(lost) == output.count("DAMAGE REMAINS") and all(
+            int(lsn) < self.cluster.node_status(other)["first_lsn"]
+            for lsn, node in lost for other in self.nodes if other != node
+        ), "scrub: exit %d: %s" % (done.returncode, output)
+        print("\tno other node has kept: %s" % ", ".join("record %s of %s" % pair for pair in lost))
 
     def report(self, breaker, bad):
         if self.options.verbose or bad:
