@@ -19,7 +19,7 @@
 #define TICK_MS     100u
 #define RETRY_MS    500u
 #define UNFIT_MS    1000u
-#define SNAPSHOT_MS 5000u  /* so long other nodes may take to show which page is damaged */
+#define SNAPSHOT_MS 5000u  /* so long other nodes may take to help in another way */
 #define SAVE_MS     60000u /* of the progress */
 
 /* How far a scrub has come: through main.db, then through the log. */
@@ -36,7 +36,7 @@ struct scrubber {
 	struct pass pass; /* in the background; the thread's, like the next three */
 	uint64_t step_due_us, saved_ms;
 	uint64_t damaged_lsn; /* in the segment that log_damage names; 0: none */
-	atomic_bool stopping, needs_snapshot;
+	atomic_bool stopping;
 	_Atomic uint64_t asked, done, completed_us, damaged_since_ms;
 	pthread_mutex_t mutex; /* guards the rest */
 	pthread_cond_t wake;
@@ -69,8 +69,6 @@ static void repair_pages(struct scrubber *s)
 	store_get_damage(s->store, &damage);
 	if (damage.text[0] == '\0')
 		s->damaged_since_ms = 0;
-	s->needs_snapshot = damage.sums == STORE_SUMS_WRONG && s->damaged_since_ms != 0 &&
-			    clock_mono_ms() >= s->damaged_since_ms + SNAPSHOT_MS;
 }
 
 static void tend_sums(struct scrubber *s)
@@ -264,9 +262,16 @@ void scrubber_ask(struct scrubber *s)
 	pthread_cond_signal(&s->wake);
 }
 
-bool scrubber_needs_snapshot(struct scrubber *s)
+/* If a master that sends copies has not sent the page, it lacks the page too, and its snapshot would never end. */
+bool scrubber_needs_snapshot(struct scrubber *s, bool master_sends_copies)
 {
-	return s->needs_snapshot;
+	uint64_t since_ms = s->damaged_since_ms;
+	struct store_damage damage;
+
+	if (since_ms == 0 || clock_mono_ms() < since_ms + SNAPSHOT_MS)
+		return false;
+	store_get_damage(s->store, &damage);
+	return damage.sums == STORE_SUMS_WRONG || (damage.pages > 0 && !master_sends_copies);
 }
 
 void scrubber_get_status(struct scrubber *s, struct scrubber_status *out)

@@ -30,7 +30,8 @@ void scrubber_free(struct scrubber *s); /* NULL is fine */
 
 void scrubber_ask(struct scrubber *s); /* for a scrub at once */
 void scrubber_get_status(struct scrubber *s, struct scrubber_status *out);
-/* Whether only a snapshot can help: a page of main.db is damaged, and other nodes have not shown which. */
-bool scrubber_needs_snapshot(struct scrubber *s);
+/* Whether only a snapshot can help this replica: other nodes have not shown which page of main.db is damaged, or a page
+ * stays damaged under a master of an older release. */
+bool scrubber_needs_snapshot(struct scrubber *s, bool master_sends_copies);
 
 #endif

@@ -36,6 +36,7 @@
 #define WIRE_MINOR_DELTAS 2u /* a replica can read records of WAL_FORMAT_DELTAS */
 #define WIRE_MINOR_HOSTS  3u /* members may name hosts; struct wire_ask; the lease */
 #define WIRE_MINOR_UNFIT  4u /* a node says why it is unfit to be master; versions of the members */
+#define WIRE_MINOR_COPIES 4u /* a node answers COPY_REQUEST */
 #define WIRE_NAME_MAX     64 /* node ids and "host:port" addresses, NUL included */
 #define WIRE_REASON_MAX   256
 #define WIRE_TERMS_MAX    1024              /* newest entries of a term history that travel */
