@@ -15,6 +15,7 @@
 #include "node/disk_watch.h"
 #include "node/env.h"
 #include "node/roles.h"
+#include "node/scrubber.h"
 
 #define LOOK_MS        50   /* how often to look whether something is due */
 #define RETRY_AFTER_MS 2000 /* after a failure */
@@ -60,6 +61,21 @@ static void spare_disk(struct checkpointer *c)
 			    "it holds checkpoints back, and the disk is nearly full");
 }
 
+/* No replica can catch up across a record that is beyond repair, so the log up to it goes once it is archived. */
+static void trim_damage(struct checkpointer *c)
+{
+	uint64_t keep_lsn = scrubber_take_trim_lsn(c->env->scrubber);
+	struct archiver_status archive;
+	struct errmsg em = {0};
+
+	if (keep_lsn == 0)
+		return;
+	archiver_get_status(c->env->archiver, &archive);
+	if ((!archive.on || archive.archived_lsn + 1 >= keep_lsn) &&
+	    store_checkpoint(c->env->own.store, keep_lsn, &em) != DB_OK)
+		log_warn("checkpoint failed, the old one stands: %s", em.text);
+}
+
 static bool do_what_is_due(struct checkpointer *c)
 {
 	struct retention_plan plan;
@@ -74,6 +90,7 @@ static bool do_what_is_due(struct checkpointer *c)
 		ok = false;
 	}
 	spare_disk(c);
+	trim_damage(c);
 	over = decide(c, &plan);
 	frontend_sweep_streams(c->env->frontend, over ? plan.keep_lsn : 0);
 	if (!over && !store_checkpoint_due(c->env->own.store))

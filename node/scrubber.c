@@ -37,7 +37,7 @@ struct scrubber {
 	uint64_t step_due_us, saved_ms;
 	uint64_t damaged_lsn; /* in the segment that log_damage names; 0: none */
 	atomic_bool stopping;
-	_Atomic uint64_t asked, done, completed_us, damaged_since_ms;
+	_Atomic uint64_t asked, done, completed_us, damaged_since_ms, trim_lsn;
 	pthread_mutex_t mutex; /* guards the rest */
 	pthread_cond_t wake;
 	uint64_t damaged_total;
@@ -116,8 +116,10 @@ static void retry_log(struct scrubber *s)
 	struct errmsg em = {0};
 	enum db_err err = lsn == 0 ? DB_CORRUPT : store_scrub_log(s->store, &lsn, &em);
 
-	if (err != DB_OK && err != DB_NOTFOUND)
+	if (err != DB_OK && err != DB_NOTFOUND) {
+		s->trim_lsn = lsn;
 		return;
+	}
 	set_log_damage(s, 0, "");
 	if (repairs == peer_copies_get_repairs(s->env->copies, NULL))
 		peer_copies_note_repair(s->env->copies, "the log by trimming a record");
@@ -260,6 +262,11 @@ void scrubber_ask(struct scrubber *s)
 {
 	s->asked++;
 	pthread_cond_signal(&s->wake);
+}
+
+uint64_t scrubber_take_trim_lsn(struct scrubber *s)
+{
+	return atomic_exchange(&s->trim_lsn, 0);
 }
 
 /* If a master that sends copies has not sent the page, it lacks the page too, and its snapshot would never end. */

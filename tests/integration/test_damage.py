@@ -4,6 +4,7 @@ import os
 import sqlite3
 import urllib.request
 
+from cluster import ByHand
 from damage import PAGE, flip_bit, records, zero_page
 from harness import scenario
 from test_metrics import metrics
@@ -242,3 +243,31 @@ def background_scrub_repairs_a_page_that_is_never_read(ctx):
         return ages[-1] < max(ages)
     c.wait(age_fell, 20, "a scrub to end")
     check_repaired_in_place(c, pids)
+
+
+@scenario(start=False)
+def an_old_record_that_no_node_has_is_trimmed(ctx):
+    c = start(ctx, segment_size_bytes=1 << 20)
+    for _ in range(2):
+        c.ok("CREATE TABLE IF NOT EXISTS b(v); INSERT INTO b VALUES (randomblob(900000))")
+    c.wait_converged()
+    for node in NODES:
+        flip_in_log(c, node, 700)
+    c.wait(lambda: c.command("scrub").returncode == 0, 20, "the damaged segments to be trimmed")
+    for node in NODES:
+        assert c.node_status(node)["first_lsn"] > c.lsn
+        assert read(c, node, 700).value == text_of(700)
+
+
+@scenario(start=False)
+def files_that_cannot_be_opened_stay_until_another_node_helps(ctx):
+    c = start(ctx, in_log=True)
+    c.ok("CREATE TABLE later(v)")
+    c.wait_converged()
+    c.stop()
+    flip_in_log(c, "node3", 700)
+    with ByHand(c, "grizzly-replica", "node3"):
+        assert c.node_status("node3")["state"] == "diverged"
+    c.start()
+    assert read(c, "node3", 700).value == text_of(700)
+    assert not os.path.exists(place(c, "node3.damaged")) and not os.path.exists(place(c, "node3.blank"))
