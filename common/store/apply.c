@@ -84,7 +84,7 @@ enum db_err store_append_record(struct store *s, const uint8_t *bytes, size_t le
 	return DB_OK;
 }
 
-/* What the database checksum is after c, by our own checksums of the pages that it replaces. */
+/* The database checksum after c, by our own checksums of the pages that it replaces. */
 static uint64_t checksum_after(struct store *s, const struct change *c)
 {
 	uint64_t checksum = s->applied.db_checksum;

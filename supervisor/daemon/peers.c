@@ -151,8 +151,10 @@ bool peers_is_called(const struct peers *ps)
 {
 	struct cluster_view view;
 
+	if (ps == NULL || ps->called_ms == 0)
+		return false;
 	cluster_view(ps->options.cluster, &view);
-	return !view.outdated && !members_name_hosts(cluster_members(ps->options.cluster)) && ps->called_ms != 0 &&
+	return !view.outdated && !members_name_hosts(cluster_members(ps->options.cluster)) &&
 	       clock_mono_ms() - ps->called_ms < AWAY_MS;
 }
 
