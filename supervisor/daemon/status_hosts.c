@@ -122,7 +122,7 @@ static void put_distance(struct buf *out, const struct status_source *s)
 	int64_t longest_ms = status_hosts_round_trip_ms(s, UINT32_MAX);
 	unsigned n;
 
-	for (n = 0; n < MEMBERS_MAX; n++) {
+	for (n = 0; n < MEMBERS_MAX && members_name_hosts(m); n++) {
 		int64_t ms = json_get_int(peers_view(s->peers, m->entries[n].host).nodes, STATUS_HOSTS_FARTHEST);
 
 		if (members_present(m->entries[n].state) && ms > longest_ms && ms <= INT32_MAX)

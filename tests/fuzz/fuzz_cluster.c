@@ -363,7 +363,8 @@ static void begin(struct world *w, struct fuzz_in *in, bool hosts)
 		return;
 	}
 	w->answers =
-	    (struct answers){.cluster = w->c, .config = &w->config, .feed = feed, .get_pids = get_pids, .arg = w};
+	    (struct answers){.cluster = w->c, .config = &w->config, .host = "192.0.2.1", .feed = feed,
+			     .get_pids = get_pids, .arg = w};
 	ev.u.begin.first_start = options.term == 0 && (how & 32) != 0;
 	for (n = 0; n < w->node_count && !ev.u.begin.first_start; n++) {
 		if (in_u8(in) % 2 == 0 || is_far(w, n))
