@@ -78,6 +78,14 @@ static bool can_take_over(const struct cluster *c, unsigned n, uint64_t now_ms)
 	return is_candidate(c, n) && member_usable(m) && member_keeps_up(m) && !member_silent(c, m, now_ms);
 }
 
+/* Between regions one late answer is no reason to give a switchover up: the target gets time for a new connection. */
+static bool still_can_take_over(const struct cluster *c, uint64_t now_ms)
+{
+	uint64_t heard_ms = c->members[c->switchover.target].silent_since_ms, grace_ms = distance_of(c, 4);
+
+	return can_take_over(c, c->switchover.target, now_ms - heard_ms > grace_ms ? now_ms - grace_ms : heard_ms);
+}
+
 static bool is_better_target(const struct cluster *c, const struct member *a, const struct member *b)
 {
 	if (member_fit(c, a) != member_fit(c, b))
@@ -273,7 +281,7 @@ void switchover_progress(struct cluster *c, uint64_t now_ms)
 		elect_progress(c, now_ms);
 		return;
 	}
-	if (!can_take_over(c, c->switchover.target, now_ms)) {
+	if (!still_can_take_over(c, now_ms)) {
 		snprintf(why, sizeof(why), NODE_NAME_FMT " is not up any more", NODE_NAME(c->switchover.target));
 		switchover_cancel(c, now_ms, why);
 		return;
