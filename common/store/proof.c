@@ -5,7 +5,7 @@
  * LSN's record. This proves main.sums at each start. Checksums that fail the proof, as after a run of a program that
  * does not keep them, are computed from main.db. If these fail it too, a page is damaged. Then another node's checksums
  * are taken for the pages that differ: for all of them, or, as that node may be damaged too, for the subset that passes
- * the proof.
+ * the proof. If too many differ for that, only the pages count on which the other nodes agree against us.
  *
  * Everything here runs under checkpoint_lock, or before the store is open. So no version leaves the index meanwhile.
  */
@@ -17,7 +17,7 @@
 #include "common/store/store_internal.h"
 
 #define AT_ONCE_PAGES 65536u /* up to 256 MiB, checksums are computed before the store is open */
-#define SUBSET_MAX    24u    /* differing pages among which every subset is tried */
+#define SUBSET_MAX    40u    /* differing pages among which a subset is looked for; with more, one may fit by chance */
 
 /* The XOR of the checksums at a state, and of its database checksum: 0 proves them. */
 static uint64_t residue(struct store *s, const struct applied *at)
@@ -122,48 +122,88 @@ static enum copy_verdict take_sums(void *arg, unsigned node, const uint8_t *byte
 	return at > 0 ? COPY_ENOUGH : COPY_NEXT;
 }
 
-/* Sets `change` to 0 in all differences but those whose changes add up to wanted. False: there are no such. */
-static bool choose(struct difference *d, size_t count, uint64_t wanted)
-{
-	uint64_t sum = 0;
-	uint32_t step;
-	size_t i;
+/* Changes that were added up, and which. */
+struct combination {
+	uint64_t sum, members;
+};
 
-	for (i = 0; i < count; i++)
-		sum ^= d[i].change;
-	/* In Gray code: each step takes one difference out, or back in. */
-	for (step = 0; sum != wanted; sum ^= d[__builtin_ctz(step)].change)
-		if (count > SUBSET_MAX || ++step >> count != 0)
-			return false;
-	for (i = 0; i < count && i < SUBSET_MAX; i++)
-		if ((step ^ step >> 1) >> i & 1)
-			d[i].change = 0;
-	return true;
+/* Gaussian elimination over GF(2): basis[n] is empty, or has n as the lowest bit of its sum. */
+static struct combination reduce(const struct combination basis[64], struct combination c)
+{
+	while (c.sum != 0 && basis[__builtin_ctzll(c.sum)].sum != 0) {
+		const struct combination *b = &basis[__builtin_ctzll(c.sum)];
+
+		c = (struct combination){c.sum ^ b->sum, c.members ^ b->members};
+	}
+	return c;
 }
 
-static void compare_with(struct store *s, unsigned node)
+/* Takes the other node's checksums for all of these pages, or for the subset that passes the proof, if there is one. */
+static void adopt(struct store *s, const struct applied *tip, const struct buf *differences)
 {
-	struct comparison c = {.s = s, .request = {.kind = COPY_SUMS, .number = 1}};
-	struct difference *d;
+	const struct difference *d = (const struct difference *)(void *)differences->data;
+	struct combination basis[64] = {{0}}, c, wanted = {residue(s, tip), 0};
+	size_t count = differences->len / sizeof(*d), i;
+	uint64_t all = 0;
+
+	for (i = 0; i < count; i++) {
+		all ^= d[i].change;
+		c = count <= SUBSET_MAX ? reduce(basis, (struct combination){d[i].change, (uint64_t)1 << i}) : basis[0];
+		if (c.sum != 0)
+			basis[__builtin_ctzll(c.sum)] = c;
+	}
+	c = reduce(basis, wanted);
+	if (all != wanted.sum && c.sum != 0)
+		return;
+	for (i = 0; i < count; i++)
+		if (all == wanted.sum || (c.members >> i & 1) != 0) {
+			sums_set(s->sums, d[i].pgno, sums_get(s->sums, d[i].pgno) ^ d[i].change);
+			store_mark_damaged(s, d[i].pgno, NULL);
+		}
+	store_prove_sums(s);
+}
+
+/* Leaves in a the differences that b has too. Both ascend by page. */
+static void intersect(struct buf *a, const struct buf *b)
+{
+	struct difference *x = (struct difference *)(void *)a->data;
+	const struct difference *y = (const struct difference *)(void *)b->data;
+	size_t kept = 0, i, k = 0;
+
+	for (i = 0; i < a->len / sizeof(*x); i++) {
+		while (k < b->len / sizeof(*y) && y[k].pgno < x[i].pgno)
+			k++;
+		if (k < b->len / sizeof(*y) && y[k].pgno == x[i].pgno && y[k].change == x[i].change)
+			x[kept++] = x[i];
+	}
+	a->len = kept * sizeof(*x);
+}
+
+static void compare_with_others(struct store *s)
+{
+	struct comparison c = {.s = s};
 	struct applied visible;
-	size_t count, i;
+	struct buf agreed = {0};
+	unsigned node;
 
 	get_states(s, &visible, &c.tip);
-	c.request.detail = c.tip.lsn;
-	while (c.request.number <= c.tip.db_size_pages &&
-	       s->repair.ask(s->repair.arg, &c.request, 1u << node, take_sums, &c))
-		;
-	d = (struct difference *)(void *)c.differences.data;
-	count = c.differences.len / sizeof(*d);
-	if (count > 0 && choose(d, count, residue(s, &c.tip))) {
-		for (i = 0; i < count; i++)
-			if (d[i].change != 0) {
-				sums_set(s->sums, d[i].pgno, sums_get(s->sums, d[i].pgno) ^ d[i].change);
-				store_mark_damaged(s, d[i].pgno, NULL);
-			}
-		store_prove_sums(s);
+	for (node = 0; node < COPY_NODES && s->sums_state == STORE_SUMS_WRONG; node++) {
+		c.request = (struct copy_request){COPY_SUMS, 1, c.tip.lsn};
+		buf_clear(&c.differences);
+		while (c.request.number <= c.tip.db_size_pages &&
+		       s->repair.ask(s->repair.arg, &c.request, 1u << node, take_sums, &c))
+			;
+		if (c.differences.len == 0)
+			continue;
+		adopt(s, &c.tip, &c.differences);
+		if (agreed.len == 0)
+			buf_put(&agreed, c.differences.data, c.differences.len);
+		intersect(&agreed, &c.differences);
+		if (s->sums_state == STORE_SUMS_WRONG)
+			adopt(s, &c.tip, &agreed);
 	}
 	buf_fini(&c.differences);
+	buf_fini(&agreed);
 }
 
 /* ---- */
@@ -186,15 +226,14 @@ void store_save_sums(struct store *s, const bool *blocks)
 enum store_sums store_tend_sums(struct store *s)
 {
 	struct errmsg em = {0};
-	unsigned node;
 
 	pthread_mutex_lock(&s->checkpoint_lock);
 	if (s->sums_state == STORE_SUMS_MISSING)
 		compute_next(s);
 	else if (s->sums_state == STORE_SUMS_WRONG)
 		store_prove_sums(s); /* the log may have replaced the page since */
-	for (node = 0; node < COPY_NODES && s->sums_state == STORE_SUMS_WRONG && s->repair.ask != NULL; node++)
-		compare_with(s, node);
+	if (s->sums_state == STORE_SUMS_WRONG && s->repair.ask != NULL)
+		compare_with_others(s);
 	if (s->sums_unsaved && !s->sums_failed)
 		store_save_sums(s, NULL);
 	pthread_mutex_unlock(&s->checkpoint_lock);

@@ -265,19 +265,20 @@ static void test_a_file_that_is_cut_short_is_filled_again(void)
 }
 
 /* As after a run of a release that keeps no checksums. */
-static void test_damage_is_found_without_checksums_on_all_nodes(void)
+static void damage_without_checksums(unsigned pages, bool third_is_away)
 {
 	struct errmsg em = {0};
 	char path[PATH_LEN];
 	struct trio t;
-	unsigned i;
+	unsigned i, k;
 
 	trio_new(&t, true);
 	trio_close(&t);
+	t.n[2].away = third_is_away;
 	for (i = 0; i < NODES; i++) {
 		CU_ASSERT_EQUAL(unlink(path_of(&t.n[i], "main.sums", path)), 0);
-		flip(&t.n[i], "main.db", 700 + 100 * i);
-		flip(&t.n[i], "main.db", 1700 + 100 * i);
+		for (k = 0; k < pages; k++)
+			flip(&t.n[i], "main.db", 100 + 10 * (NODES * k + i));
 		UNIT_OK(fixture_open_only(&t.n[i].f, &em), &em);
 		CU_ASSERT(!store_is_verifiable(t.n[i].f.s));
 	}
@@ -286,9 +287,16 @@ static void test_damage_is_found_without_checksums_on_all_nodes(void)
 		CU_ASSERT_EQUAL(access(path_of(&t.n[i], "main.sums", path), F_OK), 0);
 		fixture_connect(&t.n[i].f);
 		check_all_right(&t.n[i]);
-		CU_ASSERT_EQUAL(t.n[i].repairs, 2);
+		CU_ASSERT_EQUAL(t.n[i].repairs, pages);
 	}
 	trio_close(&t);
+}
+
+static void test_damage_is_found_without_checksums_on_all_nodes(void)
+{
+	damage_without_checksums(2, false);
+	damage_without_checksums(20, true);  /* by a search for the subset */
+	damage_without_checksums(50, false); /* by the agreement of the other two */
 }
 
 /* The record is the last one and larger than a response, and no node's copy is intact. */
