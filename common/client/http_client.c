@@ -56,6 +56,7 @@ struct http_call {
 	bool paused;
 	bool resume_wanted;
 	bool repeatable;
+	bool member;
 	bool sent;   /* the request went out, or began to */
 	bool resent; /* libcurl wanted to send it once more, (2) */
 	/* Sockets that libcurl opened for it and has not closed. It closes those that never became a connection (its
@@ -274,7 +275,10 @@ static void on_deadline(evutil_socket_t fd, short what, void *arg)
 
 	(void)fd;
 	(void)what;
-	call_end_with(call, DB_TIMEOUT, "no whole answer in time");
+	if (call->member && !call->sent)
+		call_end_with(call, DB_UNAVAILABLE, "no connection in time");
+	else
+		call_end_with(call, DB_TIMEOUT, "no whole answer in time");
 }
 
 /* --- What libcurl tells a running call. --- */
@@ -494,6 +498,7 @@ static struct http_call *call_create(struct http_client *c, const struct http_ca
 	call->client = c;
 	call->handler = *handler;
 	call->repeatable = request->repeatable || request->body == NULL;
+	call->member = request->member;
 	call->easy = c->spare_count > 0 ? c->spare[--c->spare_count] : curl_easy_init();
 	call->deadline = evtimer_new(c->base, on_deadline, call);
 	if (call->easy == NULL || call->deadline == NULL)

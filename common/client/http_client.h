@@ -70,7 +70,7 @@ struct http_call_handler {
 	bool (*on_body)(void *arg, const void *bytes, size_t len);
 	/* Exactly once, last: DB_OK (whole answer came, whatever its status), DB_UNAVAILABLE (refused, unresolved or
 	 * broken before the request was sent: safe to try again), DB_IO (broken later: the outcome is unknown),
-	 * DB_TIMEOUT, DB_CLOSED. The call is gone afterwards. */
+	 * DB_TIMEOUT (DB_UNAVAILABLE if nothing was sent to a member), DB_CLOSED. The call is gone afterwards. */
 	void (*on_end)(void *arg, enum db_err err, const struct errmsg *em);
 	void *arg;
 };

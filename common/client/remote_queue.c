@@ -132,6 +132,7 @@ static void note_failed(struct remote_address *a, const char *why)
 static void fetch_end(struct remote_fetch *f, enum db_err err, const struct errmsg *em)
 {
 	struct remote_pool *p = f->pool;
+	bool unsent = f->withdrawn_unsent || (f->member && f->place == FETCH_NEW && err == DB_TIMEOUT);
 
 	assert(f->place != FETCH_ENDED);
 	f->place = FETCH_ENDED;
@@ -140,7 +141,7 @@ static void fetch_end(struct remote_fetch *f, enum db_err err, const struct errm
 		if (f->at != NULL)
 			f->at->failures++;
 	}
-	remote_fetch_on_end(f, f->withdrawn_unsent ? DB_UNAVAILABLE : err, em);
+	remote_fetch_on_end(f, unsent ? DB_UNAVAILABLE : err, em);
 	remote_pool_mark_dirty(f);
 	remote_fetch_unref(f); /* the dirty list has it still */
 }

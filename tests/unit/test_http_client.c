@@ -397,6 +397,30 @@ static void test_deadline_covers_waiting_for_an_answer(void)
 	rig_close(&rig);
 }
 
+/* A full backlog drops the handshake. */
+static void test_deadline_before_a_member_accepts_is_safe_to_try_again(void)
+{
+	char address[64];
+	int fd = listen_somewhere(address), filler = socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
+	struct http_call_request request = {.address = address, .path = "/", .member = true};
+	struct sockaddr_in sin;
+	socklen_t len = sizeof(sin);
+	struct result r;
+	struct rig rig;
+
+	CU_ASSERT_FATAL(listen(fd, 0) == 0 && getsockname(fd, (struct sockaddr *)&sin, &len) == 0);
+	CU_ASSERT_FATAL(connect(filler, (struct sockaddr *)&sin, len) == 0);
+	rig_open(&rig, (struct http_client_options){0});
+	result_init(&r, &rig);
+	request.deadline_ms = clock_mono_ms() + 500;
+	start_request(&r, &request);
+	run_until_end(&r);
+	CU_ASSERT_EQUAL(r.err, DB_UNAVAILABLE);
+	rig_close(&rig);
+	close(filler);
+	close(fd);
+}
+
 static void test_refused_and_unresolved_are_safe_to_try_again(void)
 {
 	char closed[64];
@@ -712,6 +736,8 @@ int main(void)
 	    {"calls reuse one connection", test_calls_reuse_one_connection},
 	    {"headers and token are sent", test_headers_and_token_are_sent},
 	    {"deadline covers waiting for an answer", test_deadline_covers_waiting_for_an_answer},
+	    {"deadline before a member accepts is safe to try again",
+	     test_deadline_before_a_member_accepts_is_safe_to_try_again},
 	    {"refused and unresolved are safe to try again", test_refused_and_unresolved_are_safe_to_try_again},
 	    {"bad requests are not started", test_bad_requests_are_not_started},
 	    {"answer that breaks off is an error", test_answer_that_breaks_off_is_an_error},
