@@ -42,12 +42,12 @@ class Greedy:
             self.answers.append((answer.http, answer.code))
         client.close()
 
-    def stop(self):
+    def stop(self, *also):
         self.stopping.set()
         for t in self.threads:
             t.join(20 * self.cluster.ctx.slow)
             assert not t.is_alive(), "a statement outlives its time-out"
-        assert set(self.answers) == {(504, "TIMEOUT")}, self.answers
+        assert set(self.answers) - set(also) == {(504, "TIMEOUT")}, self.answers
 
 
 def beside_unanswered(c, statements, asks):
@@ -119,18 +119,20 @@ def a_switchover_takes_writes_on_trial_along(c):
     greedy = Greedy(c, GREEDY["writes"][:1])
     load = Load(c, writers=2)
     answers = []
-    sql = "INSERT INTO long " + ENDLESS.replace("FROM c)", "FROM c LIMIT 1000000)") + "SELECT n FROM c"
+    rows = int(1000000 / c.ctx.slow)
+    sql = "INSERT INTO long " + ENDLESS.replace("FROM c)", "FROM c LIMIT %d)" % rows) + "SELECT n FROM c"
     client = c.client(timeout_s=70)
     writer = threading.Thread(target=lambda: answers.append(client.query(sql, timeout_ms=60000 * c.ctx.slow)))
     writer.start()
     time.sleep(0.3)  # it is somewhere between its first turn and its last
     c.command("switchover", "--to", c.replicas()[0])
     writer.join()
-    assert answers and answers[0].must()["rows_affected"] == 1000000
-    greedy.stop()
+    assert answers and answers[0].must()["rows_affected"] == rows
+    c.wait(lambda: (504, "TIMEOUT") in greedy.answers, 20, "a time-out")
+    greedy.stop((503, "NO_MASTER"))  # a request's time may end between the two masters
     load.stop()
     load.verify()
-    assert c.ok("SELECT count(*) FROM long")["rows"] == [[1000000]]
+    assert c.ok("SELECT count(*) FROM long")["rows"] == [[rows]]
     c.wait_converged()
 
 
