@@ -8,11 +8,13 @@ set -euo pipefail
 build_dir=${GRIZZLY_BUILD_DIR:-$top_dir/build}
 arguments=()
 yardstick_packages=()
+revision=
 
 print_help() {
 	cat <<-END
 	Usage: scripts/bench.sh [--quick] [--only NAME]… [--json FILE] [--build-dir DIR] [--work-dir DIR] [--http-port PORT]
 	                        [--workers N] [--postgres] [--size-gb N] [--part NAME]… [--keep]
+	                        [--beside REVISION [--rounds N]]
 
 	Prints a table: what was measured, the yardstick taken in the same run, the ratio of both, p50 and p99.
 
@@ -20,6 +22,9 @@ print_help() {
 	  --only NAME      one of disk, store, pipeline, catchup, snapshot, memory, reads, writes, bulk, import, lag, tools,
 	                   failover, restart, add-replica, federation, flood, greedy, guarded, hosts, clients, large;
 	                   may be repeated
+	  --beside REVISION
+	                   build that git revision, and compare it with this tree in alternating rounds (9, or --rounds):
+	                   memory, reads, writes, scans and failover, or those of them that --only names
 	  --size-gb N      large: size of the database (1); it takes four times that on the disk, some parts seven times
 	  --part NAME      large: measure only this: the rest of a name tests/bench/large_NAME.py; may be repeated
 	  --postgres       compare with scratch servers of PostgreSQL 15, which is installed for it: writes with two standbys
@@ -34,6 +39,21 @@ print_help() {
 	END
 }
 
+# build_revision: builds $revision below the build directory, once for each commit, and passes it to bench.py.
+build_revision() {
+	local commit source
+	commit=$(git -C "$top_dir" rev-parse --quiet --verify --short "$revision^{commit}") ||
+		usage_error "--beside: \"$revision\" is not a revision of this repository"
+	source=$build_dir/beside-$commit
+	if [ ! -d "$source" ]; then
+		mkdir -p "$source.new"
+		git -C "$top_dir" archive "$commit" | tar -C "$source.new" -xf -
+		mv "$source.new" "$source"
+	fi
+	top_dir=$source build "$source/build" ""
+	arguments+=(--beside "$source/build")
+}
+
 while [ $# -gt 0 ]; do
 	case $1 in
 	--build-dir)
@@ -41,7 +61,12 @@ while [ $# -gt 0 ]; do
 		build_dir=$2
 		shift 2
 		;;
-	--only | --json | --work-dir | --http-port | --workers | --size-gb | --part)
+	--beside)
+		take_value "$1" $#
+		revision=$2
+		shift 2
+		;;
+	--only | --rounds | --json | --work-dir | --http-port | --workers | --size-gb | --part)
 		take_value "$1" $#
 		arguments+=("$1" "$2")
 		shift 2
@@ -63,8 +88,9 @@ while [ $# -gt 0 ]; do
 	esac
 done
 
-install_packages "${build_packages[@]}" "${yardstick_packages[@]}" python3 sqlite3 chromium-driver iproute2 nftables
+install_packages "${build_packages[@]}" "${yardstick_packages[@]}" git python3 sqlite3 chromium-driver iproute2 nftables
 mkdir -p "$build_dir"
 build_dir=$(cd "$build_dir" && pwd)
+[ -z "$revision" ] || build_revision
 build "$build_dir" "all bench-programs"
 exec python3 "$top_dir/tests/bench/bench.py" --build-dir "$build_dir" "${arguments[@]}"

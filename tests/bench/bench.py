@@ -7,6 +7,7 @@ travels from machine to machine, the absolute figure does not.
 """
 
 import argparse
+import contextlib
 import json
 import keyword
 import os
@@ -29,6 +30,7 @@ import guarded  # noqa: E402
 import imports  # noqa: E402
 import large  # noqa: E402
 import tools  # noqa: E402
+from beside import Beside  # noqa: E402
 from cluster import BenchError, Client, Cluster, cpu_seconds, memory_kib  # noqa: E402
 from postgres import Postgres  # noqa: E402
 
@@ -123,23 +125,33 @@ class Bench:
         """HTTP workers of a node: the yardstick gets as many threads."""
         return self.args.workers
 
-    def reads(self):
-        client = self.cluster.client()
-        client.request("POST", "/query", b"{}")  # connects
+    @contextlib.contextmanager
+    def bare_server(self, cluster):
+        """Address and pid of a bare evhttp server whose responses are as long as the cluster's to POINT_READ."""
+        client = cluster.client()
         _, body = client.request("POST", "/query", POINT_READ.replace("%r", "77777").encode())
         client.close()
         bare = subprocess.Popen([self.program("bare_evhttp"), "--threads", str(self.worker_threads()), "--size",
                                  str(max(len(body), 24))], stdout=subprocess.PIPE)
-        out = []
         try:
-            bare_address = "127.0.0.1:%d" % int(bare.stdout.readline())
+            yield "127.0.0.1:%d" % int(bare.stdout.readline()), bare.pid
+        finally:
+            bare.kill()
+            bare.wait()
+
+    def bare_commit(self, duration_ms):
+        return self.run_json("bare_commit", "--dir", self.work_dir, "--bytes", SYNC_BYTES, "--duration-ms", duration_ms)
+
+    def reads(self):
+        out = []
+        with self.bare_server(self.cluster) as (bare_address, bare_pid):
             self.heading("point SELECT by key through POST /query", "bare evhttp")
             for connections in CONNECTIONS:
                 ours, theirs = [], []
                 for _ in range(self.rounds):
-                    cpu = cpu_seconds({"bare": bare.pid})["bare"]
+                    cpu = cpu_seconds({"bare": bare_pid})["bare"]
                     theirs.append(self.load(bare_address, POINT_READ, connections))
-                    cpu = cpu_seconds({"bare": bare.pid})["bare"] - cpu
+                    cpu = cpu_seconds({"bare": bare_pid})["bare"] - cpu
                     theirs[-1]["cpu_us_per_request"] = round(cpu * 1e6 / theirs[-1]["sent"], 1)
                     ours.append(self.loaded(self.cluster.endpoint, POINT_READ, connections))
                 mine, bare_run = middle(ours), middle(theirs)
@@ -149,9 +161,6 @@ class Bench:
                           "%.2f" % ratio, self.ms(mine["p50_us"]), self.ms(mine["p99_us"]),
                           "server CPU/request %.1f us, bare %.1f us" % (cpu, bare_run["cpu_us_per_request"]))
                 out.append({"connections": connections, "ours": mine, "bare": bare_run, "ratio": ratio})
-        finally:
-            bare.kill()
-            bare.wait()
         self.results["reads"] = out
 
     def writes(self):
@@ -179,8 +188,7 @@ class Bench:
         """One client, whose every write waits for the one before: how far that is from the bare parts of it."""
         ours, bare = [], []
         for _ in range(max(self.rounds, 3)):
-            bare.append(self.run_json("bare_commit", "--dir", self.work_dir, "--bytes", SYNC_BYTES, "--duration-ms",
-                                      self.duration_ms))
+            bare.append(self.bare_commit(self.duration_ms))
             ours.append(self.loaded(self.cluster.endpoint, INSERT, 1))
         mine, theirs = middle(ours), middle(bare)
         ratio = median_ratio(ours, bare)
@@ -195,12 +203,7 @@ class Bench:
         out, seconds = [], max(self.duration_ms // 1000, 1)
         with Postgres() as pg:
             port = self.args.http_port + 1620
-            pg.replicate(port)
-            pg.psql(port, "CREATE TABLE w(id serial PRIMARY KEY, name text, amount double precision);")
-            script = os.path.join(pg.directory, "insert.sql")
-            with open(script, "w", encoding="utf-8") as f:
-                f.write("INSERT INTO w(name, amount) VALUES ('a name', 1.5);\n")
-            os.chmod(script, 0o644)
+            script = pg.prepare_inserts(port)
             self.heading("durable INSERT, 3 nodes, quorum", "PostgreSQL")
             for connections in CONNECTIONS:
                 ours, theirs = [], []
@@ -378,7 +381,7 @@ class Bench:
         self.heading("failover: signal to next acknowledged write", "")
         times = 3 if self.args.quick else 10
         for name, number in (("kill -9", signal.SIGKILL), ("SIGSTOP", signal.SIGSTOP)):
-            out[name] = self.break_master(number, times if number == signal.SIGKILL else max(times // 2, 2))
+            out[name] = self.break_master(self.cluster, number, times if number == signal.SIGKILL else max(times // 2, 2))
             r = out[name]
             self.line("%s of the master, %d times" % (name, len(r["ms"])), "%.0f ms" % r["median_ms"], "", "", "", "",
                       "worst %.0f ms, refused %d, failed %d, lost %d" % (
@@ -389,14 +392,15 @@ class Bench:
                       r["worst_ms"], r["refused"], r["failed"], r["lost"]))
         self.results["failover"] = out
 
-    def break_master(self, number, times):
-        writer = Writer(self.cluster)
+    @staticmethod
+    def break_master(cluster, number, times):
+        writer = Writer(cluster)
         took = []
         try:
             for _ in range(times):
-                self.cluster.wait_whole()
+                cluster.wait_whole()
                 time.sleep(0.3)
-                old = self.cluster.master()
+                old = cluster.master()
                 at = time.monotonic()
                 os.kill(old["pid"], number)
                 took.append((writer.wait_other(old["id"], at, 60) - at) * 1000)
@@ -553,6 +557,9 @@ class Bench:
         if any(r["lost"] or r["doubled"] for r in self.results["hosts"].values()):
             raise BenchError("acknowledged writes were lost or doubled")
 
+    def beside(self):
+        Beside(self, {"read": POINT_READ, "write": INSERT}).run(self.args.only or Beside.PARTS)
+
     def large(self):
         large.large(self)
 
@@ -566,6 +573,9 @@ class Bench:
         wanted = self.args.only or list(self.STANDALONE + self.CLUSTERED)
         failed = []
         try:
+            if self.args.beside:
+                self.run_one("beside", failed)
+                wanted = [name for name in self.args.only or () if name not in Beside.PARTS]
             for name in wanted:
                 if name in self.STANDALONE:
                     self.run_one(name, failed)
@@ -694,7 +704,9 @@ def main():
     parser = argparse.ArgumentParser(description=__doc__.split("\n", maxsplit=1)[0])
     parser.add_argument("--build-dir", required=True)
     parser.add_argument("--quick", action="store_true", help="short runs: a smoke test, not a measurement")
-    parser.add_argument("--only", action="append", choices=Bench.STANDALONE + Bench.CLUSTERED)
+    parser.add_argument("--only", action="append", choices=Bench.STANDALONE + Bench.CLUSTERED + ("scans",))
+    parser.add_argument("--beside", metavar="BUILD", type=os.path.abspath, help="compare with this other build")
+    parser.add_argument("--rounds", type=int, help="of --beside")
     parser.add_argument("--postgres", action="store_true", help="writes, federation: compare with PostgreSQL")
     parser.add_argument("--json", metavar="FILE", help="write everything measured there")
     parser.add_argument("--http-port", type=int, default=18480)
@@ -703,7 +715,10 @@ def main():
     parser.add_argument("--size-gb", type=float, default=1.0, help="large: of the database, on each node")
     parser.add_argument("--part", action="append", choices=large.part_names(), help="large: measure only this")
     parser.add_argument("--keep", action="store_true", help="keep the databases and logs")
-    bench = Bench(parser.parse_args())
+    args = parser.parse_args()
+    if "scans" in (args.only or ()) and not args.beside:
+        parser.error("--only scans needs --beside")
+    bench = Bench(args)
     print("%s, %d CPUs, load average %.1f" % (os.uname().release, os.cpu_count(), os.getloadavg()[0]))
     failed = bench.run()
     if bench.args.json:

@@ -115,6 +115,16 @@ class Postgres:
         self.psql(first_port, "ALTER SYSTEM SET synchronous_standby_names = 'ANY 1 (s1, s2)';")
         self.psql(first_port, "SELECT pg_reload_conf();")
 
+    def prepare_inserts(self, port):
+        """replicate(), and a table. Returns the script with which pgbench() inserts a row into it."""
+        self.replicate(port)
+        self.psql(port, "CREATE TABLE w(id serial PRIMARY KEY, name text, amount double precision);")
+        script = os.path.join(self.directory, "insert.sql")
+        with open(script, "w", encoding="utf-8") as f:
+            f.write("INSERT INTO w(name, amount) VALUES ('a name', 1.5);\n")
+        os.chmod(script, 0o644)
+        return script
+
     def pgbench(self, port, script, clients, seconds):
         """{"rate": transactions a second, "p50_us", "p99_us"}; each client sends what the file script has, prepared."""
         prefix = os.path.join(self.directory, "pgbench")

@@ -1,0 +1,153 @@
+"""This build beside another one: bench.py --beside BUILD.
+
+Two clusters of three nodes run at the same time, with the same rows. They and the yardsticks are measured in short
+rounds, in an order that rotates. A figure is the median of the rounds; a ratio is the median of the rounds' ratios.
+"""
+import contextlib
+import json
+import os
+import signal
+import statistics
+import time
+
+from cluster import BenchError, Cluster, cpu_seconds, memory_kib
+from postgres import Postgres
+
+LARGE_ROWS = 1000000
+SCANS = {"a scan with sum()": "SELECT sum(amount) FROM large",
+         "a join of 200,000 rows by key":
+             "SELECT sum(b.amount) FROM large a JOIN large b ON b.id = a.other WHERE a.id <= 200000",
+         "count(*)": "SELECT count(*) FROM large"}
+OURS, OTHER = "this build", "other build"
+
+
+class Beside:
+    PARTS = ("memory", "reads", "writes", "scans", "failover")
+
+    def __init__(self, bench, bodies):
+        self.bench, self.bodies = bench, bodies
+        args = bench.args
+        self.rounds = args.rounds or (1 if args.quick else 9)
+        self.clusters = {name: Cluster(build, os.path.join(bench.work_dir, "beside%d" % i), args.http_port + 400 * i)
+                         for i, (name, build) in enumerate(((OURS, args.build_dir), (OTHER, args.beside)))}
+        self.results = bench.results["beside"] = {}
+
+    def run(self, parts):
+        try:
+            for cluster in self.clusters.values():
+                cluster.start()
+            self.bench.heading("beside " + self.bench.args.beside[-37:])
+            if "memory" in parts:
+                self.memory()
+            for cluster in self.clusters.values():
+                self.bench.fill_tables(cluster)
+            for part in self.PARTS[1:]:
+                if part in parts:
+                    getattr(self, part)()
+        finally:
+            for cluster in self.clusters.values():
+                cluster.stop()
+
+    def alternate(self, measure, yardsticks=None):
+        """The results of all rounds by side. measure takes a cluster; the yardsticks take nothing."""
+        sides = [(name, lambda c=c: measure(c)) for name, c in self.clusters.items()] + list((yardsticks or {}).items())
+        runs = {name: [] for name, _ in sides}
+        for i in range(self.rounds):
+            for name, side in sides[i % len(sides):] + sides[:i % len(sides)]:
+                runs[name].append(side())
+        return runs
+
+    def show(self, title, runs, key, form):
+        """A line for each other side that has this figure."""
+        figures = {name: [r[key] for r in results] for name, results in runs.items() if key in results[0]}
+        ours = figures.pop(OURS)
+        for name, theirs in figures.items():
+            ratio = statistics.median(a / b for a, b in zip(ours, theirs))
+            self.bench.line(title, form % statistics.median(ours), form % statistics.median(theirs), "%.2f" % ratio,
+                            "", "", name)
+            self.results["%s, %s" % (title, name)] = {"ours": ours, "theirs": theirs, "ratio": ratio}
+
+    def load(self, cluster, body, connections):
+        master = {"master": cluster.master()["pid"]}
+        before = cpu_seconds(master)["master"]
+        result = self.bench.load(cluster.endpoint, body, connections, duration_ms=1000, token_file=cluster.token_file)
+        result["cpu_us"] = (cpu_seconds(master)["master"] - before) * 1e6 / result["sent"]
+        return result
+
+    def memory(self):
+        def node_mb(cluster):
+            nodes = [memory_kib(n["pid"]) for n in cluster.status()["nodes"]]
+            return dict(zip(("rss", "pss"), (statistics.mean(kib) / 1024 for kib in zip(*nodes))))
+
+        runs = self.alternate(node_mb)
+        self.show("an idle node, RSS", runs, "rss", "%.1f MB")
+        self.show("an idle node, PSS", runs, "pss", "%.1f MB")
+
+    def reads(self):
+        ours, body = self.clusters[OURS], self.bodies["read"]
+        with self.bench.bare_server(ours) as (address, _):
+            def bare():
+                return self.bench.load(address, body, 64, duration_ms=1000, token_file=ours.token_file)
+
+            runs = self.alternate(lambda c: self.load(c, body, 64), {"bare evhttp": bare})
+        self.show("SELECT by key, 64 connections", runs, "rate", "%.0f/s")
+        self.show("  the master's CPU for each", runs, "cpu_us", "%.1f us")
+
+    def writes(self):
+        with Postgres() if self.bench.args.postgres else contextlib.nullcontext() as pg:
+            port = self.bench.args.http_port + 1620
+            script = pg and pg.prepare_inserts(port)
+            for connections in (64, 1):
+                yardsticks = {"PostgreSQL": lambda n=connections: pg.pgbench(port, script, n, 1)} if pg else {}
+                if connections == 1:
+                    yardsticks["bare messages and syncs"] = lambda: self.bench.bare_commit(1000)
+                runs = self.alternate(lambda c, n=connections: self.load(c, self.bodies["write"], n), yardsticks)
+                self.show("durable INSERT, %d connections" % connections, runs, "rate", "%.0f/s")
+                self.show("  the master's CPU for each", runs, "cpu_us", "%.1f us")
+                self.show("  99th percentile at %d" % connections, runs, "p99_us", "%.0f us")
+
+    def scans(self):
+        for cluster in self.clusters.values():
+            fill_large(cluster)
+        for title, sql in SCANS.items():
+            self.show(title, self.alternate(lambda c, sql=sql: timed(c, sql)), "ms", "%.1f ms")
+        took = [repair(self.clusters[OURS], 1000 * (i + 1)) for i in range(self.rounds)]
+        self.bench.line("a read that repairs its page", "%.1f ms" % statistics.median(took), "", "", "", "",
+                        "longest %.1f ms" % max(took))
+        self.results["repair_ms"] = took
+
+    def failover(self):
+        def kill(cluster):
+            result = self.bench.break_master(cluster, signal.SIGKILL, 1)
+            if result["lost"] or result["failed"]:
+                raise BenchError("a failover went wrong: " + json.dumps(result))
+            return result
+
+        self.show("kill -9 to the next write", self.alternate(kill), "median_ms", "%.1f ms")
+
+
+def fill_large(cluster):
+    client = cluster.client()
+    client.query("CREATE TABLE large(id INTEGER PRIMARY KEY, other, amount, name)")
+    for first in range(1, LARGE_ROWS + 1, 50000):
+        client.query("INSERT INTO large WITH RECURSIVE n(i) AS (SELECT ?1 UNION ALL SELECT i + 1 FROM n LIMIT 50000) "
+                     "SELECT i, i * 7919 % ?2 + 1, i % 100, printf('large row %d.%.72c', i, 'x') FROM n",
+                     [first, LARGE_ROWS])
+
+
+def timed(cluster, sql, params=None):
+    client = cluster.client()
+    began = time.monotonic()
+    rows = client.query(sql, params)["rows"]
+    return {"ms": (time.monotonic() - began) * 1000, "rows": rows}
+
+
+def repair(cluster, row):
+    """Flips a bit of a row in the master's main.db, and reads that row. Returns the milliseconds."""
+    with open(os.path.join(cluster.data_dir, cluster.master()["id"], "main.db"), "r+b") as f:
+        f.seek(f.read().index(b"large row %d." % row))
+        f.write(b"L")
+    result = timed(cluster, "SELECT name FROM large WHERE id = ?", [row])
+    if not result["rows"][0][0].startswith("large"):
+        raise BenchError("the page was not repaired")
+    return result["ms"]
