@@ -23,6 +23,11 @@
 /* On a connection this young, TCP cannot have backed off far. */
 #define YOUNG_MS 700u
 
+/* A connection of libnng whose HELLO has no answer for so long is replaced (common/wire/libnng.h, rule 5). The time
+ * doubles for a replica that stays silent. */
+#define ANSWER_MS     1000u
+#define ANSWER_MS_MAX 8000u
+
 #define MINOR_UNKNOWN (-1)
 
 struct sender {
@@ -47,6 +52,8 @@ struct sender {
 	uint64_t held_ms;                 /* when the cursor was last of use */
 	uint64_t cut_offs;
 	uint64_t young_until_ms; /* of its connection; 0: there is none */
+	uint64_t answer_ms;      /* ANSWER_MS to ANSWER_MS_MAX */
+	uint64_t answer_due_ms;  /* of its connection; 0: no answer is awaited */
 	bool flush_commit;       /* tell the committed LSN even when there is nothing else to say */
 	struct wire_msg msg;     /* the message being built: large, hence not on the stack */
 };
@@ -205,6 +212,10 @@ static void note_state(struct sender *s)
 
 	walsender_get_status(s->walsender, &status);
 	atomic_store(&s->in_snapshot, status.state == WALSENDER_SNAPSHOT);
+	if (status.state != WALSENDER_HELLO && status.state != WALSENDER_DISCONNECTED) {
+		s->answer_due_ms = 0;
+		s->answer_ms = ANSWER_MS;
+	}
 	if (status.state == WALSENDER_STREAMING || status.state == WALSENDER_SNAPSHOT)
 		s->held_ms = clock_mono_ms();
 }
@@ -295,8 +306,11 @@ static nng_msg *next_message(void *arg)
 static void on_connected(void *arg, bool connected)
 {
 	struct sender *s = arg;
+	bool by_libnng = connected && pump_kind(s->pump) == LINK_LIBNNG;
 
 	pthread_mutex_lock(&s->mutex);
+	s->answer_due_ms = by_libnng ? clock_mono_ms() + s->answer_ms : 0;
+	walsender_set_chunk_max(s->walsender, by_libnng ? LINK_NNG_CHUNK_MAX : WIRE_CHUNK_MAX);
 	s->young_until_ms = connected ? clock_mono_ms() + YOUNG_MS : 0;
 	walsender_on_connected(s->walsender, connected, clock_mono_ms());
 	note_state(s);
@@ -365,9 +379,20 @@ static void release_log(struct sender *s)
 	s->cursor = NULL;
 }
 
+/* True once for a connection that is to be replaced. Mutex held. */
+static bool take_overdue_answer(struct sender *s)
+{
+	if (s->answer_due_ms == 0 || clock_mono_ms() < s->answer_due_ms)
+		return false;
+	s->answer_due_ms = 0;
+	if (s->answer_ms < ANSWER_MS_MAX)
+		s->answer_ms *= 2;
+	return true;
+}
+
 bool sender_on_tick(struct sender *s)
 {
-	bool resting, in_snapshot;
+	bool resting, in_snapshot, unanswered;
 
 	pthread_mutex_lock(&s->mutex);
 	s->flush_commit = true;
@@ -376,9 +401,12 @@ bool sender_on_tick(struct sender *s)
 	release_log(s);
 	if (s->snapshot != NULL)
 		snapshot_source_renew(s->snapshot); /* messages hold copies */
+	unanswered = take_overdue_answer(s);
 	resting = s->resting;
 	in_snapshot = atomic_load(&s->in_snapshot);
 	pthread_mutex_unlock(&s->mutex);
+	if (unanswered)
+		pump_reconnect(s->pump);
 	if (resting || !in_snapshot)
 		pump_kick(s->pump);
 	return in_snapshot;
@@ -467,6 +495,7 @@ enum db_err sender_create(struct sender **out, const struct sender_options *opti
 	if (s == NULL)
 		return errmsg_set(em, DB_NOMEM, "out of memory");
 	s->options = *options;
+	s->answer_ms = ANSWER_MS;
 	s->created_ms = clock_mono_ms();
 	atomic_init(&s->minor, MINOR_UNKNOWN);
 	pthread_mutex_init(&s->mutex, NULL);

@@ -1,6 +1,7 @@
 /* walsender.c - see walsender.h. */
 #include "master/walsender.h"
 
+#include <assert.h>
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -12,14 +13,13 @@
 
 /* Records that wait are coalesced into one message up to this size; the largest single ones travel in pieces. */
 #define WALSENDER_COALESCE_MAX ((size_t)256 << 10)
-/* Nothing else is sent while a snapshot is, so its messages may be large: each costs two threads a wake-up. */
-#define WALSENDER_PAGES_MAX ((uint32_t)(WIRE_CHUNK_MAX / WAL_PAGE_SIZE))
 
 struct walsender {
 	struct walsender_identity identity;
 	struct walsender_io io;
 	char peer[WIRE_NAME_MAX];
 	enum walsender_state state;
+	size_t chunk_max;
 	uint64_t stream_id;
 	uint64_t spoken_ms;      /* when the last message was sent */
 	uint64_t committed_sent; /* the committed LSN that the replica was told last */
@@ -57,6 +57,7 @@ enum db_err walsender_create(struct walsender **out, const struct walsender_iden
 		return errmsg_set(em, DB_NOMEM, "out of memory");
 	w->identity = *identity;
 	w->io = *io;
+	w->chunk_max = WIRE_CHUNK_MAX;
 	w->stream_id = first_stream_id;
 	snprintf(w->peer, sizeof(w->peer), "%s", peer);
 	return DB_OK;
@@ -112,6 +113,12 @@ void walsender_on_connected(struct walsender *w, bool connected, uint64_t now_ms
 	} else {
 		set_state(w, WALSENDER_DISCONNECTED, "connection lost");
 	}
+}
+
+void walsender_set_chunk_max(struct walsender *w, size_t chunk_max)
+{
+	assert(chunk_max >= WAL_PAGE_SIZE && chunk_max <= WIRE_CHUNK_MAX);
+	w->chunk_max = chunk_max;
 }
 
 enum verdict { VERDICT_JOIN, VERDICT_SNAPSHOT, VERDICT_REFUSE };
@@ -335,8 +342,8 @@ static void fill_piece(struct walsender *w, const uint8_t *bytes, size_t size, s
 	records->offset = w->record_offset;
 	records->bytes = bytes + w->record_offset;
 	records->len = size - w->record_offset;
-	if (records->len > WIRE_CHUNK_MAX)
-		records->len = WIRE_CHUNK_MAX;
+	if (records->len > w->chunk_max)
+		records->len = w->chunk_max;
 	w->record_offset += records->len;
 	if (w->record_offset == size)
 		forget_record(w);
@@ -352,7 +359,7 @@ static void fill_whole(struct walsender *w, const uint8_t *bytes, size_t size, s
 	forget_record(w);
 	while (take_record(w)) {
 		size = WAL_RECORD_HEADER_SIZE + (size_t)w->record.payload_len;
-		if (w->coalesced.len + size > WALSENDER_COALESCE_MAX)
+		if (w->coalesced.len + size > WALSENDER_COALESCE_MAX || w->coalesced.len + size > w->chunk_max)
 			break; /* stays in w->record for the next message */
 		buf_put(&w->coalesced, w->record.payload - WAL_RECORD_HEADER_SIZE, size);
 		forget_record(w);
@@ -393,7 +400,7 @@ static bool fill_records(struct walsender *w, uint64_t committed_lsn, struct wir
 	records->first_lsn = w->record.lsn;
 	bytes = w->record.payload - WAL_RECORD_HEADER_SIZE;
 	size = WAL_RECORD_HEADER_SIZE + (size_t)w->record.payload_len;
-	if (size > WIRE_CHUNK_MAX)
+	if (size > w->chunk_max)
 		fill_piece(w, bytes, size, records);
 	else
 		fill_whole(w, bytes, size, records);
@@ -502,7 +509,7 @@ static void fill_end(struct walsender *w, struct wire_msg *msg)
 /* False: the replica has to say first what it wants. */
 static bool next_of_snapshot(struct walsender *w, struct wire_msg *msg)
 {
-	uint32_t first_pgno, count;
+	uint32_t first_pgno, count, pages_max = (uint32_t)(w->chunk_max / WAL_PAGE_SIZE);
 	bool filled;
 
 	if (w->begin_due) {
@@ -514,12 +521,11 @@ static bool next_of_snapshot(struct walsender *w, struct wire_msg *msg)
 	}
 	if (snapshot_windows_offer(&w->windows, &first_pgno, &count)) {
 		filled = fill_hashes(w, first_pgno, count, msg);
-	} else if (snapshot_windows_take(&w->windows, WALSENDER_PAGES_MAX, &first_pgno, &count)) {
+	} else if (snapshot_windows_take(&w->windows, pages_max, &first_pgno, &count)) {
 		filled = fill_pages(w, first_pgno, count, msg);
 	} else if (snapshot_windows_offer(&w->windows, &first_pgno, &count)) { /* taking may have closed a window */
 		filled = fill_hashes(w, first_pgno, count, msg);
-	} else if (w->windows.open == 0 &&
-		   snapshot_windows_take_stale(&w->windows, WALSENDER_PAGES_MAX, &first_pgno, &count)) {
+	} else if (w->windows.open == 0 && snapshot_windows_take_stale(&w->windows, pages_max, &first_pgno, &count)) {
 		filled = fill_pages(w, first_pgno, count, msg);
 	} else {
 		if (snapshot_windows_done(&w->windows))

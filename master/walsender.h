@@ -84,6 +84,9 @@ enum db_err walsender_create(struct walsender **out, const struct walsender_iden
 void walsender_free(struct walsender *w); /* closes an open snapshot; NULL is fine */
 
 void walsender_on_connected(struct walsender *w, bool connected, uint64_t now_ms);
+/* Most bytes of records or pages in one message: WAL_PAGE_SIZE to WIRE_CHUNK_MAX, which is the default. Only between two
+ * streams. Hashes of a snapshot take up to 32 KiB regardless. */
+void walsender_set_chunk_max(struct walsender *w, size_t chunk_max);
 /* A POSITION of the current stream decides from where to send; of another stream: ignored. minor: of its head.
  * A replica before WIRE_MINOR_DELTAS is never sent a record with deltas: it gets a snapshot instead. */
 void walsender_on_position(struct walsender *w, const struct wire_position *position, uint8_t minor);

@@ -15,7 +15,6 @@
 #include "common/base/log.h"
 #include "common/query/answer.h"
 #include "common/wire/mesh.h"
-#include "common/wire/rpc_server.h"
 #include "node/env.h"
 #include "node/peer_copies.h"
 #include "node/roles.h"
@@ -28,7 +27,7 @@
 
 struct control {
 	struct node_env *env;
-	struct rpc_server *link;
+	struct link_rep *link;
 	atomic_bool started;
 	bool open_to_hosts, open_failed; /* the main thread's */
 	pthread_mutex_t mutex;           /* one request at a time; guards the rest */
@@ -101,6 +100,8 @@ static void fill_reply(struct control *c, enum db_err err, const struct errmsg *
 	memcpy(head->cluster_id, c->env->config.cluster_id, sizeof(head->cluster_id));
 	snprintf(head->sender, sizeof(head->sender), "%s", c->env->options.id);
 	status->accepted = err == DB_OK;
+	status->records_by_libnng = link_pull_kind(c->env->replication) == LINK_LIBNNG;
+	status->control_by_libnng = mesh_local_kind(c->env->mesh) == LINK_LIBNNG;
 	status->failovers = c->failovers;
 	status->pid = (uint32_t)getpid();
 	snprintf(status->version, sizeof(status->version), "%s", PACKAGE_VERSION);
@@ -240,8 +241,8 @@ enum db_err control_start(struct control *c, struct errmsg *em)
 
 	atomic_store(&c->started, true);
 	snprintf(path, sizeof(path), "run/%.32s.ctl", c->env->options.id);
-	err = link_ipc_url(url, path, em);
-	return err == DB_OK ? rpc_server_create(&c->link, url, on_request, c, em) : err;
+	err = link_file_url(url, mesh_local_kind(c->env->mesh), path, em);
+	return err == DB_OK ? link_rep_create(&c->link, url, on_request, c, em) : err;
 }
 
 void control_free(struct control *c)
@@ -249,7 +250,7 @@ void control_free(struct control *c)
 	if (c == NULL)
 		return;
 	mesh_stop_control(c->env->mesh);
-	rpc_server_free(c->link);
+	link_rep_free(c->link);
 	pthread_mutex_destroy(&c->mutex);
 	free(c);
 }

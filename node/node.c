@@ -18,6 +18,7 @@
 #include <unistd.h>
 
 #include "common/base/clock.h"
+#include "common/base/end_watch.h"
 #include "common/base/exit_code.h"
 #include "common/base/fdpass.h"
 #include "common/base/log.h"
@@ -25,7 +26,6 @@
 #include "common/http/server.h"
 #include "gateway/frontend.h"
 #include "node/control.h"
-#include "node/end_watch.h"
 #include "node/env.h"
 #include "node/last_words.h"
 #include "node/parts.h"
@@ -171,7 +171,7 @@ static void stop_in_time(struct node_env *env, bool served, bool failed, bool re
 
 	if (exit_code == EXIT_CODE_DONE)
 		exit_code = EXIT_CODE_FAILED; /* of an end that hangs */
-	if (end_watch_create(&watch, limit_ms, exit_code, &em) != DB_OK)
+	if (end_watch_create(&watch, "the end", limit_ms, exit_code, &em) != DB_OK)
 		log_warn("%s", em.text);
 	parts_stop(env, failed, grace_ms);
 	end_watch_free(watch);

@@ -1,5 +1,5 @@
 /*
- * link.c - addresses, messages and dialers of all links; link_rpc.c, link_push.c and link_pull.c hold the patterns.
+ * link.c - addresses, messages and dialers of all links; the link_*.c files hold the patterns.
  *
  * Any thread; nothing here blocks except a dial that is asked to wait.
  *
@@ -13,6 +13,9 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#ifdef __SANITIZE_ADDRESS__
+#include <sanitizer/lsan_interface.h>
+#endif
 
 #include "common/base/log.h"
 #include "common/wire/link_priv.h"
@@ -98,15 +101,25 @@ enum db_err link_tcp_url(char out[LINK_URL_MAX], const char *address, struct err
 	return DB_OK;
 }
 
-enum db_err link_ipc_url(char out[LINK_URL_MAX], const char *path, struct errmsg *em)
+enum db_err link_file_url(char out[LINK_URL_MAX], enum link_kind kind, const char *path, struct errmsg *em)
 {
 	size_t len = strlen(path);
 
 	if (len == 0 || len > LINK_IPC_PATH_MAX)
 		return errmsg_set(em, DB_INVALID, "\"%s\" cannot name a Unix socket: 1 to %d bytes expected", path,
 				  LINK_IPC_PATH_MAX);
-	snprintf(out, LINK_URL_MAX, "ipc://%s", path);
+	snprintf(out, LINK_URL_MAX, "%s://%s", kind == LINK_LIBNNG ? "nng" : "ipc", path);
 	return DB_OK;
+}
+
+enum db_err link_ipc_url(char out[LINK_URL_MAX], const char *path, struct errmsg *em)
+{
+	return link_file_url(out, LINK_OWN, path, em);
+}
+
+const char *link_kind_name(enum link_kind kind)
+{
+	return kind == LINK_LIBNNG ? "libnng" : "own";
 }
 
 bool link_url_is_tcp(const char *url)
@@ -117,6 +130,16 @@ bool link_url_is_tcp(const char *url)
 bool link_url_is_ipc(const char *url)
 {
 	return strncmp(url, "ipc://", 6) == 0;
+}
+
+bool link_url_is_nng(const char *url)
+{
+	return strncmp(url, "nng://", 6) == 0;
+}
+
+const char *link_url_path(const char *url)
+{
+	return url + strlen("ipc://");
 }
 
 /* ---- messages */
@@ -145,6 +168,14 @@ nng_msg *link_msg_encode(const struct wire_msg *msg)
 	}
 	buf_fini(&head);
 	return out;
+}
+
+int link_msg_send(nng_socket sock, nng_msg *msg, int flags)
+{
+#ifdef __SANITIZE_ADDRESS__
+	__lsan_ignore_object(msg); /* NNG loses a message that it hands to a pipe which is just being closed */
+#endif
+	return nng_sendmsg(sock, msg, flags);
 }
 
 /* ---- sockets */
@@ -200,14 +231,15 @@ static void add_up(struct link_tally *out, nng_stat *scope)
 	memset(out, 0, sizeof(*out));
 	out->pipes = stat_value(scope, "pipes");
 	out->failures = stat_value(scope, "other");
+	out->accepts = stat_value(scope, "accept");
+	out->disconnects = stat_value(scope, "disconnect");
 	for (stat = nng_stat_child(scope); stat != NULL; stat = nng_stat_next(stat))
 		if (nng_stat_type(stat) == NNG_STAT_COUNTER)
 			out->events += nng_stat_value(stat);
 }
 
-/* False: no memory, no such dialer, or an NNG built without statistics. It searches the statistics itself: NNG 1.5's
- * nng_stat_find_listener() ignores the id, and its sibling for dialers is not relied on either. */
-static bool read_tally(struct link_tally *out, int id)
+/* Searches the statistics itself: NNG 1.5's nng_stat_find_listener() ignores the id. */
+bool link_read_tally(struct link_tally *out, const char *scope_name, int id)
 {
 	nng_stat *scope;
 	nng_stat *all;
@@ -216,7 +248,7 @@ static bool read_tally(struct link_tally *out, int id)
 	if (nng_stats_get(&all) != 0)
 		return false;
 	for (scope = nng_stat_child(all); scope != NULL && !found; scope = nng_stat_next(scope)) {
-		found = strcmp(nng_stat_name(scope), "dialer") == 0 && stat_value(scope, "id") == (uint64_t)id;
+		found = strcmp(nng_stat_name(scope), scope_name) == 0 && stat_value(scope, "id") == (uint64_t)id;
 		if (found)
 			add_up(out, scope);
 	}
@@ -229,7 +261,7 @@ bool link_dialer_stalled(nng_dialer dialer, struct link_tally *before)
 	struct link_tally now;
 	bool same;
 
-	if (!read_tally(&now, nng_dialer_id(dialer)))
+	if (!link_read_tally(&now, "dialer", nng_dialer_id(dialer)))
 		return false;
 	same = now.events == before->events;
 	*before = now;

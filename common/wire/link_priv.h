@@ -8,12 +8,15 @@
 
 #define LINK_RECONNECT_MIN_MS 5
 #define LINK_RECONNECT_MAX_MS 250
+#define LINK_NEVER_MS         86400000 /* as a time of NNG, which counts in int32 */
 #define LINK_STALL_MS         1000 /* a dialer that counts nothing for so long, unconnected, after a failure is dead */
 
-/* NNG's counters of one dialer. */
+/* NNG's counters of one dialer or listener. */
 struct link_tally {
 	uint64_t pipes;    /* connections it has now */
 	uint64_t failures; /* NNG's "other": those that may have been its end among them, see link.c */
+	uint64_t accepts;
+	uint64_t disconnects;
 	uint64_t events;   /* all that it ever counted; a dialer that is alive and unconnected keeps counting */
 };
 
@@ -24,12 +27,18 @@ enum db_err link_error(struct errmsg *em, int rv, const char *doing, const char 
 
 bool link_url_is_tcp(const char *url);
 bool link_url_is_ipc(const char *url);
+bool link_url_is_nng(const char *url);
+const char *link_url_path(const char *url); /* of an ipc:// or nng:// address */
+
+int link_msg_send(nng_socket sock, nng_msg *msg, int flags); /* nng_sendmsg() */
 
 /* Options that every socket of ours has: message limit, reconnect times. */
 enum db_err link_socket_options(nng_socket sock, const char *url, struct errmsg *em);
 
 /* Connects sock to url; wait: DB_UNAVAILABLE when the first attempt fails, else it goes on in the background. */
 enum db_err link_dial(nng_dialer *dialer, nng_socket sock, const char *url, bool wait, struct errmsg *em);
+/* scope_name: "dialer" or "listener". False: no memory, no such id, or an NNG built without statistics. */
+bool link_read_tally(struct link_tally *out, const char *scope_name, int id);
 /* For a dialer that was to connect in the background. True: it has given up, as far as one can tell, and has to be
  * replaced. To be asked every LINK_STALL_MS, or less often; before is zeroed at first and changes with each call. */
 bool link_dialer_stalled(nng_dialer dialer, struct link_tally *before);

@@ -4,11 +4,8 @@
  * One thread per link reads the peers' sockets and calls on_message. The protocol is that of NNG's pipelines
  * (pipeline_in.h): a peer may be a PUSH socket of NNG's.
  *
- * Why not a PULL socket: in NNG 1.5 a message passes four threads from the kernel to its receiver, one for the length,
- * one for the body, one for the socket, one for us, and a commit waits for two messages. On loopback with two cores, 8
- * KiB synced by three processes at a time and the first one's answer: 0.58 ms with NNG at both ends, 0.38 ms with plain
- * sockets (tests/bench/bare_commit.c is the former). Nor does a connection that ends between length and body leave an
- * operation behind that NNG waits for for ever, nor a hang-up in the hello a listener that accepts no more.
+ * At an nng:// address a PULL socket of libnng listens instead. Its messages are handled in NNG's callback, which saves
+ * a wake-up for each.
  *
  * The event's number is that of a seat, so that an event of a connection that has just been closed finds its seat free,
  * or a socket that has nothing to read.
@@ -20,6 +17,7 @@
 #include <errno.h>
 #include <netinet/in.h>
 #include <netinet/tcp.h>
+#include <nng/protocol/pipeline0/pull.h>
 #include <pthread.h>
 #include <stdatomic.h>
 #include <stdio.h>
@@ -33,6 +31,7 @@
 #include "common/base/log.h"
 #include "common/base/wake.h"
 #include "common/wire/endpoint.h"
+#include "common/wire/libnng.h"
 #include "common/wire/link_priv.h"
 #include "common/wire/pipeline_in.h"
 
@@ -73,6 +72,11 @@ struct link_pull {
 	pthread_mutex_t mutex;                  /* guards the arrivals */
 	size_t arrival_count;
 	struct pull_peer arrivals[LINK_PIPES_MAX]; /* of a lane: connections that have no seat yet */
+	struct libnng_listener *nng;               /* NULL: no nng:// address */
+	nng_aio *nng_message;
+	_Atomic uint64_t nng_active_ms; /* as active_ms */
+	pthread_mutex_t delivering;     /* held during on_message, for one message at a time from both kinds */
+	_Atomic enum link_kind kind;
 };
 
 static enum db_err pull_create(struct link_pull **out, const char *url, link_message_fn on_message, void *arg,
@@ -94,6 +98,40 @@ static void dismiss(struct pull_peer *peer)
 	*peer = (struct pull_peer){.fd = -1};
 }
 
+static bool deliver(struct link_pull *p, enum link_kind kind, bool urgent, const void *body, size_t len)
+{
+	bool valid;
+
+	if (urgent)
+		return p->on_message(p->arg, body, len);
+	pthread_mutex_lock(&p->delivering);
+	valid = p->on_message(p->arg, body, len);
+	if (valid)
+		atomic_store_explicit(&p->kind, kind, memory_order_relaxed);
+	pthread_mutex_unlock(&p->delivering);
+	return valid;
+}
+
+static void on_nng_message(void *arg)
+{
+	struct link_pull *p = arg;
+	link_urgent_fn is_urgent = atomic_load(&p->is_urgent);
+	nng_msg *msg = nng_aio_get_msg(p->nng_message);
+	bool urgent;
+
+	if (nng_aio_result(p->nng_message) != 0)
+		return; /* link_pull_free() */
+	urgent = is_urgent != NULL && is_urgent(nng_msg_body(msg), nng_msg_len(msg));
+	if (!urgent)
+		atomic_store_explicit(&p->nng_active_ms, UINT64_MAX, memory_order_relaxed);
+	if (!deliver(p, LINK_LIBNNG, urgent, nng_msg_body(msg), nng_msg_len(msg)))
+		libnng_listener_dismiss_peers(p->nng);
+	if (!urgent)
+		atomic_store_explicit(&p->nng_active_ms, clock_mono_ms(), memory_order_relaxed);
+	nng_msg_free(msg);
+	nng_recv_aio(libnng_listener_socket(p->nng), p->nng_message);
+}
+
 /* Hands over the messages that are whole. False: the peer is none of ours. */
 static bool take_messages(struct link_pull *p, struct pull_peer *peer)
 {
@@ -105,7 +143,7 @@ static bool take_messages(struct link_pull *p, struct pull_peer *peer)
 	while (!atomic_load(&p->closing) && (next = pipeline_in_next(&peer->in, &body, &len)) == PIPELINE_MESSAGE) {
 		if (!peer->urgent)
 			peer->urgent = is_urgent != NULL && is_urgent(body, len);
-		if ((peer->urgent && !is_urgent(body, len)) || !p->on_message(p->arg, body, len))
+		if ((peer->urgent && !is_urgent(body, len)) || !deliver(p, LINK_OWN, peer->urgent, body, len))
 			return false;
 		peer->spoke = true;
 		peer->since_ms = clock_mono_ms();
@@ -300,11 +338,27 @@ static void door_close(struct pull_door *door)
 	close(door->fd);
 }
 
+static enum db_err listen_with_libnng(struct link_pull *p, const char *url, struct errmsg *em)
+{
+	enum db_err err;
+
+	if (p->nng != NULL)
+		return errmsg_set(em, DB_INVALID, "cannot listen at %s: too many addresses", url);
+	if (p->nng_message == NULL && nng_aio_alloc(&p->nng_message, on_nng_message, p) != 0)
+		return errmsg_set(em, DB_NOMEM, "out of memory");
+	err = libnng_listener_create(&p->nng, nng_pull0_open, url, em);
+	if (err == DB_OK)
+		nng_recv_aio(libnng_listener_socket(p->nng), p->nng_message);
+	return err;
+}
+
 enum db_err link_pull_also(struct link_pull *p, const char *url, struct errmsg *em)
 {
 	struct pull_door *door = &p->doors[p->door_count];
 	enum db_err err;
 
+	if (link_url_is_nng(url))
+		return listen_with_libnng(p, url, em);
 	if (p->door_count == DOORS_MAX)
 		return errmsg_set(em, DB_INVALID, "cannot listen at %s: too many addresses", url);
 	err = door_open(door, url, em);
@@ -327,6 +381,7 @@ static enum db_err pull_open(struct link_pull *p, struct errmsg *em)
 	for (i = 0; i < LINK_PIPES_MAX; i++)
 		p->peers[i].fd = -1;
 	pthread_mutex_init(&p->mutex, NULL);
+	pthread_mutex_init(&p->delivering, NULL);
 	p->wake_fd = -1;
 	p->epoll_fd = epoll_create1(EPOLL_CLOEXEC);
 	if (p->epoll_fd >= 0)
@@ -341,6 +396,9 @@ static void pull_close(struct link_pull *p)
 {
 	size_t i;
 
+	nng_aio_stop(p->nng_message);
+	nng_aio_free(p->nng_message);
+	libnng_listener_free(p->nng);
 	for (i = 0; i < p->door_count; i++)
 		door_close(&p->doors[i]);
 	for (i = 0; i < LINK_PIPES_MAX; i++)
@@ -348,6 +406,7 @@ static void pull_close(struct link_pull *p)
 			dismiss(&p->peers[i]);
 	for (i = 0; i < p->arrival_count; i++)
 		dismiss(&p->arrivals[i]);
+	pthread_mutex_destroy(&p->delivering);
 	pthread_mutex_destroy(&p->mutex);
 	if (p->wake_fd >= 0)
 		close(p->wake_fd);
@@ -400,9 +459,16 @@ void link_pull_add_lane(struct link_pull *p, link_urgent_fn is_urgent)
 
 uint64_t link_pull_idle_ms(struct link_pull *p)
 {
-	uint64_t active_ms = atomic_load(&p->active_ms);
+	uint64_t active_ms = atomic_load(&p->active_ms), nng_active_ms = atomic_load(&p->nng_active_ms);
 
+	if (nng_active_ms > active_ms)
+		active_ms = nng_active_ms;
 	return active_ms == UINT64_MAX ? 0 : clock_mono_ms() - active_ms + 1;
+}
+
+enum link_kind link_pull_kind(struct link_pull *p)
+{
+	return atomic_load(&p->kind);
 }
 
 uint16_t link_pull_port(const struct link_pull *p)

@@ -5,14 +5,11 @@
  * and, when the kernel did not take all of a message, for room. link_push_send() writes on its caller's thread, which
  * costs no wake-up. The protocol is that of NNG's pipelines (pipeline_in.h): the peer may be a PULL socket of NNG's.
  *
- * Why not a PUSH socket of NNG 1.5: its completions wake a thread for each message, on two cores a sixth of the
- * processor time of a commit. One whose connection ends while a message is handed to the kernel uses freed memory
- * (nanomsg/nng issue 1653). And when a connection ends between two writes of one message, an operation is begun on it
- * that is never completed; then the next nng_close() of the process waits for ever, and with it a change of the node's
- * role.
+ * A connection to an nng:// address is a socket of libnng instead (libnng_push.c), which the same thread opens, watches
+ * and closes.
  *
- * Invariants: (1) the thread opens and closes fd; others use it under lock, and only while connected. (2) nothing is
- * queued but msg, the one under way, which ends with its connection. (3) on_connected is called by the thread only, and
+ * Invariants: (1) the thread opens and closes fd or nng; others use them under lock, and only while connected. (2) we
+ * queue nothing but msg, the one under way, which ends with its connection. (3) on_connected is called by the thread only, and
  * false after every on_sent of the connection has returned.
  */
 #include "common/wire/link.h"
@@ -32,11 +29,14 @@
 #include "common/base/log.h"
 #include "common/base/wake.h"
 #include "common/wire/endpoint.h"
+#include "common/wire/libnng.h"
 #include "common/wire/link_priv.h"
 #include "common/wire/pipeline_in.h"
 
 #define LINK_NEAR_MS    10   /* between two looks for a peer's file, and two attempts at it */
 #define LINK_ATTEMPT_MS 5000 /* a peer that has not said hello by then is tried anew */
+#define LINK_NNG_ATTEMPT_MS 1000 /* the same for libnng, whose dialer may have died (link.c) */
+#define LINK_NNG_FILE_MS    200  /* between two checks of the peer's file while libnng is connected */
 
 struct link_push {
 	char url[LINK_URL_MAX];
@@ -47,9 +47,11 @@ struct link_push {
 	pthread_t thread;
 	int wake_fd; /* an eventfd: the thread is to look at what is under lock */
 	int fd;      /* -1: none; (1) */
+	struct libnng_push *nng; /* NULL: none; (1) */
 	bool near;   /* fd goes to near_url; the thread's, as the next two are */
 	bool soon;   /* the next attempt need not wait: the peer has not refused this one */
 	bool logged; /* that there is no such address */
+	uint64_t file_check_ms; /* when watch_libnng() next checks the file */
 	pthread_mutex_t lock;
 	pthread_cond_t told; /* telling has fallen to 0 */
 	/* everything below: under lock */
@@ -58,6 +60,7 @@ struct link_push {
 	bool orphaned;    /* link_push_free() has not waited for that: the thread frees the link */
 	bool reset;       /* link_push_reconnect(): end this connection, or this attempt at one */
 	bool connected;   /* link_push_send() may send */
+	enum link_kind kind;
 	unsigned telling; /* callers of link_push_send() on their way into on_sent, or in it */
 	nng_msg *msg;     /* NULL: none */
 	uint8_t header[PIPELINE_HEADER_MAX];
@@ -67,9 +70,7 @@ struct link_push {
 
 /* ---- messages */
 
-/* Hands the kernel what it takes. Its answer: DB_OK: all of msg is gone, DB_BUSY: not yet, DB_UNAVAILABLE: the
- * connection has ended. Lock held. */
-static enum db_err push_on(struct link_push *p)
+static enum db_err write_own(struct link_push *p)
 {
 	uint8_t *body = nng_msg_body(p->msg);
 	size_t len = nng_msg_len(p->msg), of_body;
@@ -91,7 +92,20 @@ static enum db_err push_on(struct link_push *p)
 		else if (errno != EINTR)
 			return DB_UNAVAILABLE;
 	}
+	nng_msg_free(p->msg);
 	return DB_OK;
+}
+
+/* Hands the connection what it takes. DB_OK: all of msg is gone, and msg is NULL. DB_BUSY: not yet. DB_UNAVAILABLE: the
+ * connection has ended. Lock held. */
+static enum db_err push_on(struct link_push *p)
+{
+	enum db_err err = p->kind == LINK_LIBNNG ? libnng_push_send(p->nng, p->msg) : write_own(p);
+
+	if (err == DB_OK)
+		p->msg = NULL;
+	p->connected &= err != DB_UNAVAILABLE;
+	return err;
 }
 
 enum db_err link_push_send(struct link_push *p, nng_msg *msg)
@@ -105,6 +119,8 @@ enum db_err link_push_send(struct link_push *p, nng_msg *msg)
 		err = DB_UNAVAILABLE;
 	else if (p->msg != NULL)
 		err = DB_BUSY;
+	else if (p->kind == LINK_LIBNNG && nng_msg_len(msg) > LINK_NNG_MESSAGE_MAX)
+		err = DB_TOO_LARGE;
 	if (err != DB_OK) {
 		pthread_mutex_unlock(&p->lock);
 		return err;
@@ -116,13 +132,11 @@ enum db_err link_push_send(struct link_push *p, nng_msg *msg)
 	if (err != DB_BUSY)
 		p->msg = NULL;
 	p->telling += err == DB_OK;
-	p->connected = err != DB_UNAVAILABLE;
 	pthread_mutex_unlock(&p->lock);
 	if (err != DB_OK) {
 		wake_up(p->wake_fd); /* to wait for room, or to find the connection ended */
 		return err == DB_BUSY ? DB_OK : err;
 	}
-	nng_msg_free(msg);
 	p->on_sent(p->arg, DB_OK);
 	pthread_mutex_lock(&p->lock);
 	if (--p->telling == 0)
@@ -136,7 +150,7 @@ enum db_err link_push_send(struct link_push *p, nng_msg *msg)
 /* Whether the peer, as far as its file tells, listens at near_url. */
 static bool is_near(const struct link_push *p)
 {
-	return p->near_url[0] != '\0' && access(p->near_url + strlen("ipc://"), F_OK) == 0;
+	return p->near_url[0] != '\0' && access(link_url_path(p->near_url), F_OK) == 0;
 }
 
 /* Whether this connection, or attempt at one, is to end. */
@@ -274,28 +288,35 @@ static bool attempt(struct link_push *p, const struct endpoint *to)
 	return is_near(p) == p->near; /* else its file was not there when we began to connect */
 }
 
+static bool attempt_libnng(struct link_push *p, const char *url)
+{
+	uint64_t deadline_ms = clock_mono_ms() + LINK_NNG_ATTEMPT_MS;
+	struct errmsg em = {0};
+
+	if (libnng_push_create(&p->nng, url, p->wake_fd, &em) != DB_OK && !p->logged)
+		log_warn("link: %s; trying again", em.text);
+	p->logged = p->nng == NULL;
+	if (p->nng == NULL)
+		return false;
+	p->soon = true;
+	while (libnng_push_state(p->nng) == LIBNNG_CONNECTING && !has_to_stop(p) && clock_mono_ms() < deadline_ms &&
+	       is_near(p) == p->near)
+		await(p, 0, LINK_NEAR_MS);
+	return libnng_push_state(p->nng) == LIBNNG_CONNECTED;
+}
+
 /* ---- a connection's life, on the thread */
 
 /* There may be room for the rest of a message. */
 static void go_on(struct link_push *p)
 {
-	enum db_err err = DB_BUSY;
-	nng_msg *msg = NULL;
+	bool sent;
 
 	pthread_mutex_lock(&p->lock);
-	if (p->msg != NULL) {
-		err = push_on(p);
-		if (err == DB_OK) {
-			msg = p->msg;
-			p->msg = NULL;
-		}
-		p->connected &= err != DB_UNAVAILABLE;
-	}
+	sent = p->msg != NULL && push_on(p) == DB_OK;
 	pthread_mutex_unlock(&p->lock);
-	if (msg == NULL)
-		return;
-	nng_msg_free(msg);
-	p->on_sent(p->arg, DB_OK);
+	if (sent)
+		p->on_sent(p->arg, DB_OK);
 }
 
 /* Whether the peer is still there. It has nothing to say. */
@@ -306,6 +327,27 @@ static bool is_silent(const struct link_push *p)
 	return recv(p->fd, &byte, 1, 0) < 0 && (errno == EAGAIN || errno == EINTR);
 }
 
+/* Waits for a wake-up, or for room if a message waits. False: the connection has ended. */
+static bool watch_own(struct link_push *p, bool waits)
+{
+	return !await(p, (short)(POLLIN | (waits ? POLLOUT : 0)), -1) || is_silent(p);
+}
+
+/* The same for libnng, and false when the peer wants a new connection. */
+static bool watch_libnng(struct link_push *p, bool waits)
+{
+	struct pollfd fds[2] = {{p->wake_fd, POLLIN, 0}, {waits ? libnng_push_room_fd(p->nng) : -1, POLLIN, 0}};
+
+	if (libnng_push_state(p->nng) != LIBNNG_CONNECTED)
+		return false;
+	if (poll(fds, 2, LINK_NNG_FILE_MS) > 0 && fds[0].revents != 0)
+		wake_clear(p->wake_fd);
+	if (clock_mono_ms() < p->file_check_ms)
+		return true;
+	p->file_check_ms = clock_mono_ms() + LINK_NNG_FILE_MS;
+	return !libnng_push_is_outdated(p->nng);
+}
+
 /* Until the connection ends, or is to end. */
 static void serve(struct link_push *p)
 {
@@ -313,6 +355,7 @@ static void serve(struct link_push *p)
 
 	pthread_mutex_lock(&p->lock);
 	p->connected = true;
+	p->kind = p->nng != NULL ? LINK_LIBNNG : LINK_OWN;
 	pthread_mutex_unlock(&p->lock);
 	p->on_connected(p->arg, true);
 	while (up && !has_to_stop(p)) {
@@ -320,12 +363,19 @@ static void serve(struct link_push *p)
 		up = p->connected;
 		waits = p->msg != NULL;
 		pthread_mutex_unlock(&p->lock);
-		if (!up || !await(p, (short)(POLLIN | (waits ? POLLOUT : 0)), -1))
-			continue;
-		up = is_silent(p);
+		up = up && (p->nng != NULL ? watch_libnng(p, waits) : watch_own(p, waits));
 		if (up)
 			go_on(p);
 	}
+}
+
+static void close_socket(struct link_push *p)
+{
+	libnng_push_free(p->nng);
+	p->nng = NULL;
+	if (p->fd >= 0)
+		close(p->fd);
+	p->fd = -1;
 }
 
 /* (2), (3) */
@@ -342,8 +392,7 @@ static void end_connection(struct link_push *p)
 	while (p->telling > 0)
 		pthread_cond_wait(&p->told, &p->lock);
 	pthread_mutex_unlock(&p->lock);
-	close(p->fd);
-	p->fd = -1;
+	close_socket(p);
 	if (msg != NULL) {
 		nng_msg_free(msg);
 		p->on_sent(p->arg, closing ? DB_CLOSED : DB_UNAVAILABLE);
@@ -355,20 +404,21 @@ static void end_connection(struct link_push *p)
 static bool tend_once(struct link_push *p)
 {
 	struct endpoint to;
+	const char *url;
 
 	pthread_mutex_lock(&p->lock);
 	p->reset = false;
 	pthread_mutex_unlock(&p->lock);
 	p->soon = false;
 	p->near = is_near(p);
-	if (!find_peer(p, &to))
+	url = p->near ? p->near_url : p->url;
+	if (!link_url_is_nng(url) && !find_peer(p, &to))
 		return false;
-	if (attempt(p, &to)) {
+	if (link_url_is_nng(url) ? attempt_libnng(p, url) : attempt(p, &to)) {
 		serve(p);
 		end_connection(p);
-	} else if (p->fd >= 0) {
-		close(p->fd);
-		p->fd = -1;
+	} else {
+		close_socket(p);
 	}
 	return true;
 }
@@ -377,8 +427,11 @@ static bool tend_once(struct link_push *p)
 static bool rest(struct link_push *p, unsigned ms)
 {
 	uint64_t now_ms, until_ms = clock_mono_ms() + ms;
-	bool closing = false;
+	bool closing;
 
+	pthread_mutex_lock(&p->lock);
+	closing = p->closing;
+	pthread_mutex_unlock(&p->lock);
 	while (!closing && (now_ms = clock_mono_ms()) < until_ms && is_near(p) == p->near) {
 		await(p, 0,
 		      p->near_url[0] != '\0' && until_ms - now_ms > LINK_NEAR_MS ? LINK_NEAR_MS
@@ -434,7 +487,7 @@ enum db_err link_push_create(struct link_push **out, const char *url, const char
 	*out = NULL;
 	if (strlen(url) >= LINK_URL_MAX || (near_url != NULL && strlen(near_url) >= LINK_URL_MAX))
 		return errmsg_set(em, DB_INVALID, "\"%s\" is too long for an address", url);
-	if (!link_url_is_tcp(url) && !link_url_is_ipc(url))
+	if (!link_url_is_tcp(url) && !link_url_is_ipc(url) && !link_url_is_nng(url))
 		return errmsg_set(em, DB_INVALID, "cannot connect to %s: tcp:// or ipc:// expected", url);
 	p = calloc(1, sizeof(*p));
 	if (p == NULL)
@@ -462,6 +515,16 @@ enum db_err link_push_create(struct link_push **out, const char *url, const char
 fail:
 	destroy(p);
 	return err;
+}
+
+enum link_kind link_push_kind(struct link_push *p)
+{
+	enum link_kind kind;
+
+	pthread_mutex_lock(&p->lock);
+	kind = p->kind;
+	pthread_mutex_unlock(&p->lock);
+	return kind;
 }
 
 void link_push_reconnect(struct link_push *p)

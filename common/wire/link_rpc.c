@@ -7,6 +7,10 @@
  * callback. Resending is off, and the context is closed with the request: what was given up never gets sent.
  * lock guards the list of calls and is held while an operation of NNG is started, so that link_req_free() either
  * prevents it or cancels it; it is never held during a user's callback.
+ *
+ * Closing a socket while a reply arrives may hang NNG (libnng.h). So a thread of its own closes it, and no caller, exit
+ * or exec waits for that. If a request was given up, its reply may still come: the thread then waits until the peer has
+ * hung up. LINGER_MS limits the wait, or a peer that lives on would collect such connections without end.
  */
 #include "common/wire/link.h"
 
@@ -19,13 +23,24 @@
 
 #include "common/base/clock.h"
 #include "common/base/log.h"
+#include "common/base/thread.h"
 #include "common/wire/link_priv.h"
 
-#define LINK_TIMEOUT_MAX_MS 86400000u /* NNG counts in int32 */
+#define LINGER_MS 60000u
+
+/* Outlives its link_req. */
+struct req_socket {
+	nng_socket sock;
+	bool lingers;         /* set before it is handed to the closing thread */
+	pthread_mutex_t lock; /* guards pipes */
+	pthread_cond_t changed;
+	int pipes;
+};
 
 struct link_call {
 	LIST_ENTRY(link_call) entry;
 	struct link_req *owner;
+	nng_socket sock; /* that it was begun on */
 	nng_ctx ctx;
 	nng_aio *aio;
 	bool sent; /* handed to a connection; now the reply is awaited */
@@ -35,11 +50,13 @@ struct link_call {
 };
 
 struct link_req {
-	nng_socket sock;
+	struct req_socket *socket;
 	char url[LINK_URL_MAX];
 	pthread_mutex_t lock;
 	pthread_cond_t idle; /* calls became empty */
 	bool closing;
+	bool answered; /* the present connection has brought a reply */
+	bool gave_up;  /* on a request that socket has sent */
 	LIST_HEAD(, link_call) calls;
 	nng_dialer dialer;
 	bool dialing; /* dialer is one */
@@ -47,13 +64,111 @@ struct link_req {
 	uint64_t looked_ms; /* when tally was taken */
 };
 
+/* ---- sockets */
+
+static void on_pipe_event(nng_pipe pipe, nng_pipe_ev event, void *arg)
+{
+	struct req_socket *s = arg;
+
+	(void)pipe;
+	pthread_mutex_lock(&s->lock);
+	s->pipes += event == NNG_PIPE_EV_ADD_PRE ? 1 : -1;
+	pthread_cond_signal(&s->changed);
+	pthread_mutex_unlock(&s->lock);
+}
+
+static void *close_when_safe(void *arg)
+{
+	struct req_socket *s = arg;
+	uint64_t until_us = clock_mono_us() + LINGER_MS * (uint64_t)1000;
+
+	thread_begin("link-close", 0);
+	pthread_mutex_lock(&s->lock);
+	while (s->lingers && s->pipes > 0 && clock_wait(&s->changed, &s->lock, until_us))
+		;
+	pthread_mutex_unlock(&s->lock);
+	nng_close(s->sock);
+	pthread_cond_destroy(&s->changed);
+	pthread_mutex_destroy(&s->lock);
+	free(s);
+	return NULL;
+}
+
+static void socket_retire(struct req_socket *s, bool lingers)
+{
+	pthread_t thread;
+
+	s->lingers = lingers;
+	if (pthread_create(&thread, NULL, close_when_safe, s) == 0)
+		pthread_detach(thread);
+	else
+		log_warn("link: no thread to close a socket; it stays open");
+}
+
+/* For a caller that gives up when its connection ends: a dialer that reconnects just as it is freed would leave the
+ * listener a connection that is over before it has shaken hands, the very thing that NNG takes badly (link.c). */
+static enum db_err dial_once_only(nng_socket sock, const char *url, struct errmsg *em)
+{
+	int rv = nng_socket_set_ms(sock, NNG_OPT_RECONNMAXT, LINK_NEVER_MS);
+
+	if (rv == 0)
+		rv = nng_socket_set_ms(sock, NNG_OPT_RECONNMINT, LINK_NEVER_MS); /* waits a random part of it */
+	return rv == 0 ? DB_OK : link_error(em, rv, "cannot set up a socket for", url);
+}
+
+/* Gives r a new socket, and retires the old one, if any. On an error r stays as it was. Lock held, or r is new. */
+static enum db_err socket_open(struct link_req *r, bool wait, struct errmsg *em)
+{
+	struct req_socket *s = calloc(1, sizeof(*s));
+	nng_dialer dialer;
+	enum db_err err;
+	int rv;
+
+	if (s == NULL)
+		return errmsg_set(em, DB_NOMEM, "out of memory");
+	pthread_mutex_init(&s->lock, NULL);
+	pthread_cond_init(&s->changed, NULL);
+	rv = nng_req0_open(&s->sock);
+	if (rv == 0)
+		rv = nng_pipe_notify(s->sock, NNG_PIPE_EV_ADD_PRE, on_pipe_event, s);
+	if (rv == 0)
+		rv = nng_pipe_notify(s->sock, NNG_PIPE_EV_REM_POST, on_pipe_event, s);
+	err =
+	    rv == 0 ? link_socket_options(s->sock, r->url, em) : link_error(em, rv, "cannot open a socket for", r->url);
+	if (err == DB_OK && wait)
+		err = dial_once_only(s->sock, r->url, em);
+	if (err == DB_OK)
+		err = link_dial(&dialer, s->sock, r->url, wait, em);
+	if (err != DB_OK) {
+		socket_retire(s, false);
+		return err;
+	}
+	if (r->socket != NULL)
+		socket_retire(r->socket, true);
+	r->socket = s;
+	r->dialer = dialer;
+	r->dialing = true;
+	r->answered = r->gave_up = false;
+	r->tally = (struct link_tally){0};
+	r->looked_ms = clock_mono_ms();
+	return DB_OK;
+}
+
+/* ---- requests */
+
 /* The end of a call: tells the user, then forgets it. */
 static void call_finish(struct link_call *call, enum db_err err, nng_msg *reply)
 {
 	struct link_req *r = call->owner;
 
-	if (err == DB_TIMEOUT && !call->sent)
+	pthread_mutex_lock(&r->lock);
+	if (call->sent && call->sock.id == r->socket->sock.id) {
+		r->answered = err == DB_OK || (r->answered && err != DB_UNAVAILABLE);
+		r->gave_up |= err == DB_TIMEOUT || err == DB_CLOSED;
+	}
+	if ((err == DB_TIMEOUT && !call->sent) || (err == DB_CLOSED && !r->closing))
 		err = DB_UNAVAILABLE;
+	pthread_mutex_unlock(&r->lock);
 	nng_ctx_close(call->ctx); /* before the callback: from here on nothing can be sent */
 	call->on_reply(call->arg, err, reply == NULL ? NULL : nng_msg_body(reply),
 		       reply == NULL ? 0 : nng_msg_len(reply));
@@ -117,10 +232,11 @@ static enum db_err call_create(struct link_call **out, struct link_req *r, const
 		goto free_both;
 	memcpy(nng_msg_body(msg), bytes, len);
 	call->owner = r;
+	call->sock = r->socket->sock;
 	rv = nng_aio_alloc(&call->aio, call_step, call);
 	if (rv != 0)
 		goto free_both;
-	rv = nng_ctx_open(&call->ctx, r->sock);
+	rv = nng_ctx_open(&call->ctx, call->sock);
 	if (rv != 0)
 		goto free_aio;
 	rv = nng_ctx_set_ms(call->ctx, NNG_OPT_REQ_RESENDTIME, NNG_DURATION_INFINITE);
@@ -156,7 +272,7 @@ static void tend_dialer(struct link_req *r)
 		nng_dialer_close(r->dialer);
 	}
 	r->tally = (struct link_tally){0};
-	r->dialing = link_dial(&r->dialer, r->sock, r->url, false, &em) == DB_OK;
+	r->dialing = link_dial(&r->dialer, r->socket->sock, r->url, false, &em) == DB_OK;
 	if (!r->dialing && was_dialing)
 		log_warn("link: %s; trying again", em.text);
 }
@@ -165,11 +281,14 @@ enum db_err link_req_send(struct link_req *r, const void *bytes, size_t len, uin
 			  link_reply_fn on_reply, void *arg)
 {
 	struct link_call *call = NULL;
+	struct errmsg em = {0};
 	enum db_err err;
 
-	if (timeout_ms > LINK_TIMEOUT_MAX_MS)
-		timeout_ms = LINK_TIMEOUT_MAX_MS;
+	if (timeout_ms > LINK_NEVER_MS)
+		timeout_ms = LINK_NEVER_MS;
 	pthread_mutex_lock(&r->lock);
+	if (!r->closing && r->gave_up && !r->answered && socket_open(r, false, &em) != DB_OK) /* libnng.h, (5) */
+		log_warn("link: %s", em.text);
 	err = r->closing ? DB_CLOSED : call_create(&call, r, bytes, len);
 	if (err == DB_OK) {
 		tend_dialer(r);
@@ -184,54 +303,27 @@ enum db_err link_req_send(struct link_req *r, const void *bytes, size_t len, uin
 	return err;
 }
 
-/* For a caller that gives up when its connection ends: a dialer that reconnects just as it is freed would leave the
- * listener a connection that is over before it has shaken hands, the very thing that NNG takes badly (link.c). */
-static enum db_err dial_once_only(nng_socket sock, const char *url, struct errmsg *em)
-{
-	int rv = nng_socket_set_ms(sock, NNG_OPT_RECONNMAXT, LINK_TIMEOUT_MAX_MS);
-
-	if (rv == 0)
-		rv = nng_socket_set_ms(sock, NNG_OPT_RECONNMINT, LINK_TIMEOUT_MAX_MS); /* waits a random part of it */
-	return rv == 0 ? DB_OK : link_error(em, rv, "cannot set up a socket for", url);
-}
-
 static enum db_err req_open(struct link_req **out, const char *url, bool wait, struct errmsg *em)
 {
-	struct link_req *r = calloc(1, sizeof(*r));
+	struct link_req *r;
 	enum db_err err;
-	int rv;
 
 	*out = NULL;
+	if (strlen(url) >= LINK_URL_MAX)
+		return errmsg_set(em, DB_INVALID, "\"%s\" is too long for an address", url);
+	r = calloc(1, sizeof(*r));
 	if (r == NULL)
 		return errmsg_set(em, DB_NOMEM, "out of memory");
-	if (strlen(url) >= LINK_URL_MAX) {
-		err = errmsg_set(em, DB_INVALID, "\"%s\" is too long for an address", url);
-		goto free_link;
-	}
 	memcpy(r->url, url, strlen(url) + 1);
-	rv = nng_req0_open(&r->sock);
-	if (rv != 0) {
-		err = link_error(em, rv, "cannot open a socket for", url);
-		goto free_link;
+	err = socket_open(r, wait, em);
+	if (err != DB_OK) {
+		free(r);
+		return err;
 	}
-	err = link_socket_options(r->sock, url, em);
-	if (err == DB_OK && wait)
-		err = dial_once_only(r->sock, url, em);
-	if (err == DB_OK)
-		err = link_dial(&r->dialer, r->sock, url, wait, em);
-	if (err != DB_OK)
-		goto close_socket;
-	r->dialing = true;
-	r->looked_ms = clock_mono_ms();
 	pthread_mutex_init(&r->lock, NULL);
 	pthread_cond_init(&r->idle, NULL);
 	*out = r;
 	return DB_OK;
-close_socket:
-	nng_close(r->sock);
-free_link:
-	free(r);
-	return err;
 }
 
 enum db_err link_req_create(struct link_req **out, const char *url, struct errmsg *em)
@@ -252,7 +344,7 @@ void link_req_free(struct link_req *r)
 	while (!LIST_EMPTY(&r->calls))
 		pthread_cond_wait(&r->idle, &r->lock);
 	pthread_mutex_unlock(&r->lock);
-	nng_close(r->sock);
+	socket_retire(r->socket, r->gave_up);
 	pthread_cond_destroy(&r->idle);
 	pthread_mutex_destroy(&r->lock);
 	free(r);

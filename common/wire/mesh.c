@@ -24,10 +24,24 @@ struct mesh_way {
 	struct tunnel_gate *gate; /* NULL: no TLS */
 };
 
-static void file_of(char out[TUNNEL_PATH_MAX], unsigned node, enum config_port which)
+enum link_kind mesh_local_kind(const struct mesh *m)
+{
+	return m->config->replication.local == REPLICATION_IPC ? LINK_LIBNNG : LINK_OWN;
+}
+
+static enum link_kind kind_of(const struct mesh *m, enum config_port which)
+{
+	return which == CONFIG_ACKS ? LINK_OWN : mesh_local_kind(m);
+}
+
+/* The socket file where a node's end of that kind listens. */
+static enum db_err file_of(char url[LINK_URL_MAX], char path[TUNNEL_PATH_MAX], const struct mesh *m, unsigned node,
+			   enum config_port which, enum link_kind kind, struct errmsg *em)
 {
 	assert(which != CONFIG_HTTP);
-	snprintf(out, TUNNEL_PATH_MAX, "run/node%u.%s", node, which == CONFIG_ACKS ? "acks" : "replication");
+	snprintf(path, TUNNEL_PATH_MAX, "run/node%u.%s%s", node, kind == kind_of(m, which) ? "" : "own.",
+		 which == CONFIG_ACKS ? "acks" : "replication");
+	return link_file_url(url, kind, path, em);
 }
 
 enum db_err mesh_create(struct mesh **out, const struct cluster_config *config, unsigned node, struct errmsg *em)
@@ -82,6 +96,14 @@ static enum db_err open_port(struct mesh *m, struct link_pull *link, enum config
 	return err == DB_OK ? link_pull_also(link, url, em) : err;
 }
 
+static enum db_err open_libnng(struct mesh *m, struct link_pull *link, enum config_port which, struct errmsg *em)
+{
+	char path[TUNNEL_PATH_MAX], url[LINK_URL_MAX];
+	enum db_err err = file_of(url, path, m, m->node, which, LINK_LIBNNG, em);
+
+	return err == DB_OK ? link_pull_also(link, url, em) : err;
+}
+
 enum db_err mesh_listen(struct link_pull **out, struct mesh *m, enum config_port which, const char *address,
 			link_message_fn on_message, void *arg, struct errmsg *em)
 {
@@ -89,14 +111,16 @@ enum db_err mesh_listen(struct link_pull **out, struct mesh *m, enum config_port
 	enum db_err err;
 
 	*out = NULL;
-	file_of(path, m->node, which);
-	err = link_ipc_url(url, path, em);
+	err = file_of(url, path, m, m->node, which, LINK_OWN, em);
 	if (err == DB_OK)
 		err = link_pull_create(out, url, on_message, arg, em);
 	if (err != DB_OK)
 		return err;
 	link_pull_add_lane(*out, wire_is_for_lease);
-	err = open_port(m, *out, which, address, path, em);
+	if (kind_of(m, which) == LINK_LIBNNG)
+		err = open_libnng(m, *out, which, em);
+	if (err == DB_OK)
+		err = open_port(m, *out, which, address, path, em);
 	if (err != DB_OK) { /* no gate leads there */
 		link_pull_free(*out);
 		*out = NULL;
@@ -181,8 +205,8 @@ static enum db_err far_url(char out[LINK_URL_MAX], struct mesh_way *w, struct me
 }
 
 static enum db_err open_way(struct mesh_way **out, struct pump **pump, struct mesh *m, const char *gate_name,
-			    unsigned node, enum config_port which, const char *address, const struct pump_owner *owner,
-			    struct errmsg *em)
+			    unsigned node, enum config_port which, enum link_kind near_kind, const char *address,
+			    const struct pump_owner *owner, struct errmsg *em)
 {
 	char path[TUNNEL_PATH_MAX], url[LINK_URL_MAX], near_url[LINK_URL_MAX] = "";
 	struct mesh_way *w = NULL;
@@ -194,10 +218,8 @@ static enum db_err open_way(struct mesh_way **out, struct pump **pump, struct me
 	w = calloc(1, sizeof(*w));
 	if (w == NULL)
 		return errmsg_set(em, DB_NOMEM, "out of memory");
-	if (near) {
-		file_of(path, node, which);
-		err = link_ipc_url(near_url, path, em);
-	}
+	if (near)
+		err = file_of(near_url, path, m, node, which, near_kind, em);
 	if (err == DB_OK)
 		err = far_url(url, w, m, gate_name, address, em);
 	if (err == DB_OK)
@@ -219,7 +241,7 @@ enum db_err mesh_way_open(struct mesh_way **out, struct pump **pump, struct mesh
 	unsigned node = number_of(peer);
 
 	if (node != 0)
-		return open_way(out, pump, m, "tls", node, which, address, owner, em);
+		return open_way(out, pump, m, "tls", node, which, kind_of(m, which), address, owner, em);
 	*out = NULL;
 	*pump = NULL;
 	return errmsg_set(em, DB_INVALID, "\"%s\" is not the name of a node", peer);
@@ -229,7 +251,7 @@ enum db_err mesh_lease_way_open(struct mesh_way **out, struct pump **pump, struc
 				enum config_port which, const char *address, const struct pump_owner *owner,
 				struct errmsg *em)
 {
-	return open_way(out, pump, m, "lease", node, which, address, owner, em);
+	return open_way(out, pump, m, "lease", node, which, LINK_OWN, address, owner, em);
 }
 
 enum db_err mesh_control_url(struct mesh_way **out, char url[LINK_URL_MAX], struct mesh *m, const char *address,

@@ -4,7 +4,10 @@
  * A member listens at its TCP port, which speaks TLS when the configuration has it (tunnel.h), and at a socket file in
  * the data directory, run/nodeN.replication or run/nodeN.acks. Members of one host, those with one bind address, use
  * the file for as long as it is there, unless replication.local is "tcp"; a version that does not know the file does
- * not make it. Paths are relative to the working directory, which is the data directory.
+ * not make it. Records then pass libnng, which listens at run/nodeN.replication. Our own end of that link has the port
+ * and run/nodeN.own.replication, for the tunnel and the lease.
+ *
+ * Paths are relative to the working directory, which is the data directory.
  *
  * Any thread.
  */
@@ -24,6 +27,9 @@ enum db_err mesh_create(struct mesh **out, const struct cluster_config *config, 
 void mesh_free(struct mesh *m);
 /* Reads certificate and key again, for connections to come. On an error those get what they got before. */
 enum db_err mesh_reload(struct mesh *m, struct errmsg *em);
+
+/* The kind of the links for records and heartbeats within a host. */
+enum link_kind mesh_local_kind(const struct mesh *m);
 
 /* Listens for which, at address ("host:port") and at our socket file. Once for each of the two; the links end first.
  * DB_BUSY: one of them is in use. DB_INVALID, DB_NOMEM, DB_IO. */

@@ -97,6 +97,11 @@ enum db_err pump_create(struct pump **out, const char *url, const char *near_url
 	return err;
 }
 
+enum link_kind pump_kind(struct pump *p)
+{
+	return link_push_kind(p->link);
+}
+
 void pump_reconnect(struct pump *p)
 {
 	link_push_reconnect(p->link);

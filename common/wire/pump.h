@@ -25,6 +25,7 @@ enum db_err pump_create(struct pump **out, const char *url, const char *near_url
 /* Asks next() unless a message is under way or another thread is at it (which will ask once more). Any thread, not from
  * within next(), holding no lock that the owner's callbacks take. */
 void pump_kick(struct pump *p);
+enum link_kind pump_kind(struct pump *p); /* as link_push_kind() */
 void pump_reconnect(struct pump *p); /* as link_push_reconnect() */
 /* Waits for callbacks under way. NULL is fine. */
 void pump_free(struct pump *p);

@@ -11,9 +11,6 @@
 
 struct rpc_server;
 
-/* Fills reply; left empty (or failed), the request is dropped and the peer runs into its deadline. */
-typedef void (*link_request_fn)(void *arg, const void *bytes, size_t len, struct buf *reply);
-
 /* Listens at url. An ipc:// file that a killed process left behind is taken over. DB_BUSY: the address is in use;
  * DB_INVALID, DB_NOMEM, DB_IO. */
 enum db_err rpc_server_create(struct rpc_server **out, const char *url, link_request_fn on_request, void *arg,

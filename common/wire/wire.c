@@ -387,6 +387,8 @@ static void put_status(struct buf *b, const struct wire_node_status *m)
 	members_put(b, &m->log_members);
 	put_str(b, m->unfit, sizeof(m->unfit));
 	buf_put_u8(b, m->starved);
+	buf_put_u8(b, m->records_by_libnng);
+	buf_put_u8(b, m->control_by_libnng);
 }
 
 static void get_catch_up(struct rd *r, struct wire_catch_up *m)
@@ -444,11 +446,13 @@ static void get_status(struct rd *r, struct wire_node_status *m, uint8_t minor)
 	else
 		memset(&m->log_members, 0, sizeof(m->log_members));
 	m->unfit[0] = '\0';
-	m->starved = false;
+	m->starved = m->records_by_libnng = m->control_by_libnng = false;
 	if (minor < WIRE_MINOR_UNFIT)
 		return;
 	get_str(r, m->unfit, sizeof(m->unfit));
 	m->starved = get_bool(r);
+	m->records_by_libnng = get_bool(r);
+	m->control_by_libnng = get_bool(r);
 }
 
 static void put_text(struct buf *b, const struct wire_text *m)

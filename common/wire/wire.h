@@ -110,7 +110,7 @@ struct wire_start {
 };
 
 /* The record stream is the concatenation of canonical records. A message carries either whole records (offset 0: one or
- * more, the first being first_lsn) or one piece of a single record larger than WIRE_CHUNK_MAX: its bytes
+ * more, the first being first_lsn) or one piece of a single record too large for one message: its bytes
  * [offset, offset + len). The record's own header says how long it is, so the receiver knows when it is complete. */
 struct wire_records {
 	uint64_t stream_id;
@@ -252,6 +252,8 @@ struct wire_node_status {
 	struct members log_members;
 	char unfit[WIRE_REASON_MAX]; /* why another node should be the master; "": it is fit */
 	bool starved;                /* replica: it is idle, and gets neither records nor a snapshot */
+	bool records_by_libnng;      /* replica: a PULL socket of libnng brought its master's last message */
+	bool control_by_libnng;      /* a REP socket of libnng answers its own supervisor */
 };
 
 struct wire_copy {

@@ -72,7 +72,7 @@ static void remove_link_files(unsigned node)
 	glob_t found = {0};
 	size_t i;
 
-	snprintf(pattern, sizeof(pattern), "run/node%u.{replication,acks,tls.*}", node);
+	snprintf(pattern, sizeof(pattern), "run/node%u.{replication,own.replication,acks,tls.*}", node);
 	if (glob(pattern, GLOB_BRACE, NULL, &found) == 0)
 		for (i = 0; i < found.gl_pathc; i++)
 			unlink(found.gl_pathv[i]);

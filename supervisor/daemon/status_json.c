@@ -12,6 +12,7 @@
 #include "common/base/json.h"
 #include "common/query/crash_list.h"
 #include "common/query/explain.h"
+#include "common/wire/link.h"
 #include "supervisor/daemon/salvage_list.h"
 #include "supervisor/daemon/status_hosts.h"
 
@@ -86,6 +87,25 @@ static void add_disk(struct json *to, const struct cluster_node_view *v)
 	add_text(to, "unfit", v->running ? s->unfit : "");
 	add_text(to, "last_end", v->ended);
 	add_text(to, "version", v->answered ? s->version : "");
+}
+
+static void add_link(struct json *to, const char *key, bool exists, bool by_libnng)
+{
+	json_add_string(to, key, exists ? link_kind_name(by_libnng ? LINK_LIBNNG : LINK_OWN) : NULL);
+}
+
+/* The kind of the node's end of each link; heartbeats are this supervisor's. */
+static void add_links(struct json *to, const struct cluster_node_view *v)
+{
+	const struct wire_node_status *s = &v->status;
+	bool answers = v->answered && v->running;
+	bool follows = answers && s->role == WIRE_ROLE_REPLICA && (s->ready || s->catch_up.by != WIRE_CATCH_UP_NONE);
+	struct json *links = json_new_object();
+
+	add_link(links, "records", follows, s->records_by_libnng);
+	add_link(links, "acks", follows, false);
+	add_link(links, "heartbeats", answers, v->local && s->control_by_libnng);
+	json_add(to, "links", links);
 }
 
 /* The two addresses of a member. */
@@ -169,6 +189,7 @@ static struct json *node_to_json(const struct status_source *s, unsigned n)
 	else
 		add_salvage(to, n);
 	add_disk(to, &v);
+	add_links(to, &v);
 	json_add_string(to, "host", v.local ? s->host : v.entry.host);
 	return to;
 }

@@ -3,7 +3,7 @@
  *
  * What hangs is a process of its own: this program with the argument "hang" or "end".
  */
-#include "node/end_watch.h"
+#include "common/base/end_watch.h"
 
 #include <signal.h>
 #include <stdlib.h>
@@ -24,12 +24,12 @@ static int child(const char *what)
 
 	prctl(PR_SET_PDEATHSIG, SIGKILL);
 	if (strcmp(what, "hang") == 0) {
-		if (end_watch_create(&e, 50, HUNG_CODE, &em) != DB_OK)
+		if (end_watch_create(&e, "the end", 50, HUNG_CODE, &em) != DB_OK)
 			return 1;
 		for (;;)
 			pause();
 	}
-	if (end_watch_create(&e, 600000, HUNG_CODE, &em) != DB_OK)
+	if (end_watch_create(&e, "the end", 600000, HUNG_CODE, &em) != DB_OK)
 		return 1;
 	end_watch_free(e);
 	return DONE_CODE;

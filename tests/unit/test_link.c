@@ -1087,7 +1087,7 @@ static void useless_connections_leave_the_others_alone(void)
 /* After all of the above. NNG's own tables hold what is not closed, so that no leak checker says it. */
 static void nothing_is_left_open(void)
 {
-	CU_ASSERT_EQUAL(nng_things("socket"), 0);
+	AWAIT(nng_things("socket") == 0);
 	CU_ASSERT_EQUAL(nng_things("dialer"), 0);
 	CU_ASSERT_EQUAL(nng_things("listener"), 0);
 }

@@ -58,7 +58,7 @@ static void fill_status(struct wire_node_status *s)
 	strcpy(s->version, "1.2.3");
 	s->catch_up = (struct wire_catch_up){WIRE_CATCH_UP_SNAPSHOT, 10, 20, 3000};
 	strcpy(s->unfit, "full");
-	s->starved = true;
+	s->starved = s->records_by_libnng = s->control_by_libnng = true;
 }
 
 /* A legal message of each type with every field set. msg is static: it is large. */
@@ -421,11 +421,13 @@ static void other_minor_versions_are_understood(void)
 	CU_ASSERT_STRING_EQUAL(got.body.status.version, "1.2.3");
 	CU_ASSERT_EQUAL(got.body.status.catch_up.left_ms, 3000);
 	CU_ASSERT(strcmp(got.body.status.unfit, "full") == 0 && got.body.status.starved);
+	CU_ASSERT(got.body.status.records_by_libnng && got.body.status.control_by_libnng);
 	free(copy);
 	b.data[5] = 3;
-	b.len -= 4 + strlen("full") + 1;
+	b.len -= 4 + strlen("full") + 3;
 	CU_ASSERT_EQUAL(decode_exact(&got, b.data, b.len, &copy), DB_OK);
 	CU_ASSERT(got.body.status.unfit[0] == '\0' && !got.body.status.starved);
+	CU_ASSERT(!got.body.status.records_by_libnng && !got.body.status.control_by_libnng);
 	free(copy);
 	b.data[5] = 2;
 	b.len -= 8 + 8 + 9; /* lease, failovers, no members of the log */

@@ -1,5 +1,5 @@
 /* end_watch.c - see end_watch.h. One thread, which waits for the other end or for the time to be up. */
-#include "node/end_watch.h"
+#include "common/base/end_watch.h"
 
 #include <pthread.h>
 #include <stdlib.h>
@@ -13,6 +13,7 @@ struct end_watch {
 	pthread_mutex_t mutex;
 	pthread_cond_t changed;
 	bool over; /* under mutex */
+	const char *step;
 	uint64_t until_us;
 	unsigned limit_ms;
 	int exit_code;
@@ -30,19 +31,21 @@ static void *watch(void *arg)
 	over = e->over;
 	pthread_mutex_unlock(&e->mutex);
 	if (!over) {
-		log_error("the end hangs for %u ms: the process exits at once", e->limit_ms);
+		log_error("%s hangs for %u ms: the process exits at once", e->step, e->limit_ms);
 		_exit(e->exit_code);
 	}
 	return NULL;
 }
 
-enum db_err end_watch_create(struct end_watch **out, unsigned limit_ms, int exit_code, struct errmsg *em)
+enum db_err end_watch_create(struct end_watch **out, const char *step, unsigned limit_ms, int exit_code,
+			     struct errmsg *em)
 {
 	struct end_watch *e = calloc(1, sizeof(*e));
 
 	*out = NULL;
 	if (e == NULL)
 		return errmsg_set(em, DB_NOMEM, "no memory to watch the end");
+	e->step = step;
 	e->limit_ms = limit_ms;
 	e->until_us = clock_mono_us() + limit_ms * (uint64_t)1000;
 	e->exit_code = exit_code;

@@ -1,0 +1,157 @@
+/*
+ * libnng_listener.c - a socket of libnng that listens at a file: see libnng.h.
+ *
+ * Only NNG's counters show a deaf listener. An accepted connection is either still open or has counted an error, so an
+ * error beyond these comes from a handshake. That may have made the listener deaf; replacing a sound one does no harm.
+ */
+#include "common/wire/libnng.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "common/base/log.h"
+#include "common/wire/link_priv.h"
+
+#define CHECK_MS      50
+#define CHECKS_IN_ROW 3 /* the counters are not read at one instant */
+
+struct libnng_listener {
+	char url[LINK_URL_MAX]; /* ipc:// */
+	nng_socket sock;
+	nng_aio *timer; /* NULL: this NNG does not go deaf. Its callback owns the rest */
+	nng_listener listener;
+	int64_t uncounted; /* connections that have ended without an error: REP closes on a malformed request */
+	unsigned doubts;   /* checks in a row that found an error too many */
+	bool logged;       /* that it cannot be replaced */
+};
+
+static int listen_at(nng_socket sock, const char *url, nng_listener *out)
+{
+	nng_listener listener;
+	int rv = nng_listener_create(&listener, sock, url);
+
+	if (rv != 0)
+		return rv;
+	rv = nng_listener_set_int(listener, NNG_OPT_IPC_PERMISSIONS, 0600);
+	if (rv == 0)
+		rv = nng_listener_start(listener, 0);
+	if (rv == 0)
+		*out = listener;
+	else
+		nng_listener_close(listener);
+	return rv;
+}
+
+static bool may_be_deaf(struct libnng_listener *l)
+{
+	struct link_tally tally;
+	int64_t uncounted;
+
+	if (!link_read_tally(&tally, "listener", nng_listener_id(l->listener)))
+		return false;
+	uncounted = (int64_t)(tally.accepts - tally.pipes - tally.failures - tally.disconnects);
+	if (uncounted < l->uncounted)
+		return ++l->doubts >= CHECKS_IN_ROW;
+	l->uncounted = uncounted;
+	l->doubts = 0;
+	return false;
+}
+
+/* The old listener stays open, and keeps its connections (3). The file is there all the time. */
+static void replace(struct libnng_listener *l)
+{
+	char url[LINK_URL_MAX + 1];
+	const char *failure = NULL;
+	nng_listener listener;
+	int rv;
+
+	snprintf(url, sizeof(url), "%s~", l->url);
+	rv = listen_at(l->sock, url, &listener);
+	if (rv != 0) {
+		failure = nng_strerror(rv);
+	} else if (rename(link_url_path(url), link_url_path(l->url)) != 0) {
+		failure = strerror(errno);
+		nng_listener_close(listener);
+	} else {
+		log_info("link: listening anew at %s after a failed handshake", l->url);
+		l->listener = listener;
+		l->uncounted = 0;
+	}
+	if (failure != NULL && !l->logged)
+		log_warn("link: cannot listen anew at %s: %s; trying again", l->url, failure);
+	l->logged = failure != NULL;
+	l->doubts = 0;
+}
+
+static void on_timer(void *arg)
+{
+	struct libnng_listener *l = arg;
+
+	if (nng_aio_result(l->timer) != 0)
+		return;
+	if (may_be_deaf(l))
+		replace(l);
+	nng_sleep_aio(CHECK_MS, l->timer);
+}
+
+enum db_err libnng_listener_create(struct libnng_listener **out, int (*open_socket)(nng_socket *), const char *url,
+				   struct errmsg *em)
+{
+	struct libnng_listener *l = calloc(1, sizeof(*l));
+	enum db_err err;
+	int rv;
+
+	*out = NULL;
+	if (l == NULL)
+		return errmsg_set(em, DB_NOMEM, "out of memory");
+	err = link_ipc_url(l->url, link_url_path(url), em);
+	if (err != DB_OK)
+		goto free_listener;
+	rv = open_socket(&l->sock);
+	if (rv == 0)
+		rv = nng_socket_set_size(l->sock, NNG_OPT_RECVMAXSZ, LINK_MESSAGE_MAX);
+	if (rv == 0 && strverscmp(nng_version(), "1.6") < 0)
+		rv = nng_aio_alloc(&l->timer, on_timer, l);
+	if (rv == 0)
+		rv = listen_at(l->sock, l->url, &l->listener);
+	if (rv != 0) {
+		err = link_error(em, rv, "cannot listen at", l->url);
+		goto close_socket;
+	}
+	if (l->timer != NULL)
+		nng_sleep_aio(CHECK_MS, l->timer);
+	*out = l;
+	return DB_OK;
+close_socket:
+	nng_aio_free(l->timer);
+	nng_close(l->sock); /* it never had a connection */
+free_listener:
+	free(l);
+	return err;
+}
+
+nng_socket libnng_listener_socket(const struct libnng_listener *l)
+{
+	return l->sock;
+}
+
+void libnng_listener_dismiss_peers(struct libnng_listener *l)
+{
+	if (utimensat(AT_FDCWD, link_url_path(l->url), NULL, 0) != 0 && errno != ENOENT)
+		log_warn("link: cannot touch %s: %s", l->url, strerror(errno));
+}
+
+void libnng_listener_free(struct libnng_listener *l)
+{
+	if (l == NULL)
+		return;
+	nng_aio_stop(l->timer);
+	nng_aio_free(l->timer);
+	unlink(link_url_path(l->url)); /* else the next listener removes it */
+	free(l);
+}
