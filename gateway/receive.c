@@ -2,8 +2,8 @@
  * receive.c - POST /query arrives: its body is parsed, its token checked, and what it asks for is told by its text.
  * Then it is dispatched.
  */
-#include <stdio.h>
 #include <stdlib.h>
+#include <string.h>
 
 #include "common/base/clock.h"
 #include "common/query/admin_sql.h"
@@ -116,7 +116,7 @@ void frontend_on_query(struct http_request *http)
 	}
 	if (query->request_id != NULL)
 		http_request_set_id(http, query->request_id);
-	snprintf(query->trace_id, sizeof(query->trace_id), "%s", http_request_id(http));
+	memcpy(query->trace_id, http_request_id(http), strlen(http_request_id(http)) + 1);
 	if (!is_authorized(http, query)) {
 		query_request_free(query);
 		http_reply_unauthorized(http);

@@ -112,6 +112,8 @@ static void conn_free(struct http_conn *c)
 	http_frame_fini(&c->frame);
 	if (c->held != NULL)
 		evbuffer_free(c->held);
+	if (c->readable != NULL)
+		event_free(c->readable);
 	free(c);
 }
 
@@ -130,6 +132,8 @@ static void on_close(struct evhttp_connection *evcon, void *arg)
 	TAILQ_REMOVE(&c->worker->conns, c, entry);
 	if (w->parsing == c)
 		w->parsing = NULL;
+	if (w->flushing == c)
+		w->flushing = NULL;
 	if (c->req != NULL)
 		http_request_client_gone(c->req);
 	conn_free(c);
@@ -391,24 +395,6 @@ void http_conn_set_writing(struct http_conn *c)
 {
 	c->req = NULL;
 	http_conn_set_state(c, CONN_WRITING);
-}
-
-/* Most replies fit the socket's buffer: written here they cost neither a turn of the loop nor the two epoll_ctl calls
- * that waiting for writability takes. What does not fit waits for EV_WRITE, which evhttp has turned on. */
-void http_conn_flush(struct http_conn *c)
-{
-	struct evbuffer *output = bufferevent_get_output(c->bev);
-
-	if (c->ssl != NULL) {
-		http_tls_flush(c);
-		return;
-	}
-	evbuffer_unfreeze(output, 1);
-	if (evbuffer_get_length(output) > 0)
-		evbuffer_write(output, bufferevent_getfd(c->bev)); /* an error comes again through the bufferevent */
-	evbuffer_freeze(output, 1);
-	if (evbuffer_get_length(output) == 0)
-		bufferevent_trigger(c->bev, EV_WRITE, 0);
 }
 
 /* A reply wakes its client, and where clients share our processors each wake-up pushes somebody aside. So the requests

@@ -21,6 +21,7 @@
 #include "common/http/frame.h"
 #include "common/http/inbox.h"
 #include "common/http/server.h"
+#include "common/query/number.h"
 #include "common/query/request.h"
 
 #define HTTP_LISTENERS_MAX      4
@@ -49,6 +50,7 @@ struct http_conn {
 	struct bufferevent *bev;         /* evhttp's; ours is a reference while fresh */
 	SSL *ssl;                        /* the bufferevent's; NULL: without TLS */
 	struct evhttp_connection *evcon; /* NULL while fresh */
+	struct event *readable;          /* socket_io.c; NULL before the first response */
 	struct evbuffer_cb_entry *input_cb;
 	struct evbuffer_cb_entry *output_cb; /* while a stream is being written */
 	TAILQ_ENTRY(http_conn) entry;        /* of the worker's conns */
@@ -123,6 +125,7 @@ struct http_worker {
 	TAILQ_HEAD(, http_conn) ready;    /* whose requests run after the events of this turn */
 	TAILQ_HEAD(, http_conn) flush;    /* replies written at the end of this turn */
 	struct http_conn *parsing;        /* whose request evhttp is parsing right now */
+	struct http_conn *flushing;       /* whose response evhttp is ending right now */
 	bufferevent_data_cb evhttp_write; /* evhttp's own callbacks */
 	bufferevent_event_cb evhttp_event;
 	bool draining;
@@ -199,8 +202,9 @@ struct http_request {
 
 /* Headers that are in every reply, put among evhttp's own for as long as it writes them: evhttp would copy each. */
 struct http_lent {
-	struct evkeyval headers[3];
+	struct evkeyval headers[4];
 	char id[QUERY_REQUEST_ID_MAX + 1];
+	char length[NUMBER_TEXT_MAX];
 	unsigned count;
 };
 

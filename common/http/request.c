@@ -122,26 +122,13 @@ static bool put_body(struct evbuffer *out, struct buf *body)
 	return rc == 0;
 }
 
-static void put_content_length(struct http_request *req, size_t len)
-{
-	char text[24];
-
-	snprintf(text, sizeof(text), "%zu", len);
-	evhttp_add_header(evhttp_request_get_output_headers(req->ereq), "Content-Length", text);
-}
-
-static bool is_head(const struct http_request *req)
-{
-	return req->method == FRAME_HEAD_ONLY;
-}
-
 void http_reply(struct http_request *req, int status, const char *content_type, struct buf *body)
 {
 	static const char no_memory[] =
 	    "{\"status\":\"error\",\"code\":\"INTERNAL\",\"message\":\"out of memory for the answer\"}\n";
 	struct evhttp_request *ereq = req->ereq;
 	struct http_conn *c = req->conn;
-	struct evbuffer *out = evhttp_request_get_output_buffer(ereq);
+	bool has_body = req->method != FRAME_HEAD_ONLY;
 	struct http_lent lent;
 
 	if (req->parent != NULL) {
@@ -153,16 +140,17 @@ void http_reply(struct http_request *req, int status, const char *content_type, 
 		http_request_drop(req);
 		goto done;
 	}
-	if (body->failed || (!is_head(req) && !put_body(out, body))) {
+	if (body->failed) {
 		buf_fini(body);
+		buf_puts(body, no_memory);
 		status = 500;
 		content_type = json_type;
-		evbuffer_drain(out, evbuffer_get_length(out));
-		evbuffer_add(out, no_memory, is_head(req) ? 0 : sizeof(no_memory) - 1);
 	}
 	http_request_put_headers(req, status, content_type, &lent);
-	if (is_head(req)) /* the length that a GET would have had */
-		put_content_length(req, body->len);
+	if (body->len > 0 || !has_body) { /* HEAD: the length that a GET would have had */
+		lent.length[number_put_uint(lent.length, body->len)] = '\0';
+		lend(&lent, evhttp_request_get_output_headers(ereq), "Content-Length", lent.length);
+	}
 	/* A client that is slow to read its answer keeps no body in memory. */
 	evbuffer_drain(evhttp_request_get_input_buffer(ereq), SIZE_MAX);
 	http_request_forget(req);
@@ -171,7 +159,11 @@ void http_reply(struct http_request *req, int status, const char *content_type, 
 	http_conn_watch(c);
 	http_conn_head_written(c);
 	http_request_take_headers_back(ereq, &lent);
-	http_conn_flush_soon(c);
+	/* Right behind the head, so that a small response is one block of memory. */
+	if (has_body && !put_body(bufferevent_get_output(c->bev), body))
+		http_conn_end_output(c, true);
+	else
+		http_conn_flush_soon(c);
 done:
 	buf_fini(body);
 }
@@ -236,9 +228,15 @@ const void *http_request_body(struct http_request *req, size_t *len)
 
 const char *http_request_header(const struct http_request *req, const char *name)
 {
+	const struct evkeyval *header;
+
 	if (req->parent != NULL && (strcasecmp(name, "Content-Type") == 0 || strcasecmp(name, "Accept") == 0))
 		return NULL;
-	return evhttp_find_header(evhttp_request_get_input_headers(req->ereq), name);
+	/* evhttp_find_header() calls a function for each letter. */
+	TAILQ_FOREACH(header, evhttp_request_get_input_headers(req->ereq), next)
+		if ((header->key[0] | 0x20) == (name[0] | 0x20) && strcasecmp(header->key, name) == 0)
+			return header->value;
+	return NULL;
 }
 
 const char *http_request_path(const struct http_request *req)

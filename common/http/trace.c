@@ -21,19 +21,6 @@
 
 #define LINES_MAX 10u /* a second, of a code */
 
-static char *put_decimal(char *at, uint64_t n)
-{
-	char digits[20];
-	size_t count = 0;
-
-	do
-		digits[count++] = (char)('0' + n % 10);
-	while ((n /= 10) > 0);
-	while (count > 0)
-		*at++ = digits[--count];
-	return at;
-}
-
 enum db_err http_trace_init(struct http_server *s, struct errmsg *em)
 {
 	static const char letters[] = "abcdefghijkmnpqrstuvwxyz23456789";
@@ -56,7 +43,8 @@ static void make_id(struct http_worker *w, char out[QUERY_REQUEST_ID_MAX + 1])
 	const struct http_server *s = w->server;
 
 	memcpy(out, s->trace_prefix, s->trace_prefix_len);
-	*put_decimal(out + s->trace_prefix_len, w->trace_count++ * s->options.worker_count + w->index) = '\0';
+	out += s->trace_prefix_len;
+	out[number_put_uint(out, w->trace_count++ * s->options.worker_count + w->index)] = '\0';
 }
 
 void http_trace_begin(struct http_request *req)
