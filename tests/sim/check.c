@@ -16,7 +16,8 @@
  *  (8) only voters become masters, and a version of the members says one thing, once and for ever; where
  *      they name hosts that holds of committed versions, and only those move directories;
  *  (9) a node whose disk was emptied or replaced by an older copy never serves again, unless the old disk gives
- *      its host a majority (world.astray). What it commits until a member's call stops it (7) is not checked;
+ *      its host a majority (world.astray). What it commits until a member's call stops it (7) is not checked.
+ *      A snapshot that it gets from the real master meanwhile makes it an ordinary node again;
  * (10) no other node follows such a node.
  *
  * With async durability a failover may lose what only the master had. All of this holds until one does (c->lossy), and

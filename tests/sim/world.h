@@ -560,6 +560,7 @@ void host_faults_strike(struct world *w);
 void host_faults_on_growth(struct world *w);  /* may take an image of the first host */
 void host_faults_on_election(struct host *h); /* may cut it off while it asks for promises */
 void host_faults_leave_one(struct world *w);  /* may set w->faults.lasting */
+void host_faults_on_snapshot(struct node *n, uint64_t checksum);
 
 /* ---- invariants (check.c) */
 
