@@ -9,6 +9,7 @@
 #include "common/base/container.h"
 #include "common/base/log.h"
 #include "common/federation/federation.h"
+#include "common/store/integrity.h"
 #include "gateway/admin.h"
 #include "gateway/destinations.h"
 #include "gateway/front_fetch.h"
@@ -144,6 +145,8 @@ static enum db_err open_conn(struct front_worker *w, bool is_private, struct err
 
 	if (err != DB_OK)
 		return err;
+	if (!is_private)
+		store_check_once_a_round(db, http_worker_round(w->worker));
 	err = query_conn_create(is_private ? &w->private_conn : &w->conn, db, &conn_options, em);
 	if (err != DB_OK)
 		sqlite3_close(db);

@@ -263,6 +263,7 @@ void http_conn_run_ready(struct http_worker *w)
 {
 	struct http_conn *c;
 
+	w->round++;
 	TAILQ_FOREACH(c, &w->held, in_held)
 		if (c->ssl == NULL)                           /* under TLS such an end closes it anyway */
 			bufferevent_disable(c->bev, EV_READ); /* (2) */

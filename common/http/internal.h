@@ -125,6 +125,7 @@ struct http_worker {
 	TAILQ_HEAD(, http_conn) ready;    /* whose requests run after the events of this turn */
 	TAILQ_HEAD(, http_conn) flush;    /* replies written at the end of this turn */
 	struct http_conn *parsing;        /* whose request evhttp is parsing right now */
+	uint64_t round;                   /* see http_worker_round() */
 	struct http_conn *flushing;       /* whose response evhttp is ending right now */
 	bufferevent_data_cb evhttp_write; /* evhttp's own callbacks */
 	bufferevent_event_cb evhttp_event;

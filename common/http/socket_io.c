@@ -41,7 +41,8 @@ static void await_request(struct http_conn *c)
 	if (c->state != CONN_READING || c->is_held)
 		return;
 	if (c->readable == NULL)
-		c->readable = event_new(c->worker->base, bufferevent_getfd(c->bev), EV_READ | EV_PERSIST, on_readable, c);
+		c->readable =
+		    event_new(c->worker->base, bufferevent_getfd(c->bev), EV_READ | EV_PERSIST, on_readable, c);
 	if (c->readable != NULL && event_add(c->readable, NULL) == 0)
 		bufferevent_disable(c->bev, EV_READ);
 }

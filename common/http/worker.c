@@ -326,3 +326,8 @@ struct event_base *http_worker_base(const struct http_worker *w)
 {
 	return w->base;
 }
+
+const uint64_t *http_worker_round(const struct http_worker *w)
+{
+	return &w->round;
+}

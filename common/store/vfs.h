@@ -27,6 +27,8 @@ enum db_kind {
 };
 
 /* One connection's main database file; SQLite allocates it. */
+#define FETCHES_CHECKED 16u /* so many pages of a transaction are verified however recent their last check is */
+
 struct db_file {
 	sqlite3_file base; /* first, as SQLite demands */
 	struct store *store;
@@ -45,7 +47,10 @@ struct db_file {
 	bool (*may_read)(void *arg); /* see store_watch_reads(); NULL: nobody is asked */
 	void *may_read_arg;
 	bool checks_always;    /* see store_check_always() */
-	uint32_t fetches;      /* pages fetched in this transaction, up to a bound */
+	const uint64_t *round; /* see store_check_once_a_round(); NULL: each transaction is a round */
+	uint64_t fetched_round;
+	uint32_t fetched[FETCHES_CHECKED]; /* the pages that transactions of that round fetched first, second, ... */
+	uint32_t fetches;      /* how many of them this transaction has fetched */
 	uint32_t doubts;       /* store.doubts when its page cache was last dropped */
 	uint32_t damaged_pgno; /* for which a read has last failed; SQLITE_FCNTL_LAST_ERRNO tells it */
 };

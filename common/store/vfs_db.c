@@ -32,7 +32,6 @@
 #include "common/store/store_internal.h"
 
 #define CHANGE_COUNTER_OFFSET 24 /* in page 1; what SQLite compares to learn whether its cache is current */
-#define FETCHES_CHECKED       16u /* so many pages of a transaction are verified however recent their last check is */
 
 /* Whether what f commits becomes a record. */
 static bool writes_tip(const struct db_file *f)
@@ -90,6 +89,18 @@ static int read_stored(struct db_file *f, uint32_t pgno, uint8_t *out)
 	return SQLITE_IOERR_DATA;
 }
 
+/* A page for a reader, in place. NULL: it is damaged. */
+static const uint8_t *fetch_checked(struct db_file *f, uint32_t pgno)
+{
+	bool now = f->checks_always;
+
+	if (f->fetches < FETCHES_CHECKED) {
+		now = now || f->fetched[f->fetches] != pgno;
+		f->fetched[f->fetches++] = pgno;
+	}
+	return store_checked_page(f->store, pgno, f->snapshot.lsn, now ? CHECK_NOW : CHECK_IF_DUE);
+}
+
 static int read_page(struct db_file *f, uint32_t pgno, size_t offset, size_t len, uint8_t *out)
 {
 	const uint8_t *page = own_page(f, pgno);
@@ -99,7 +110,8 @@ static int read_page(struct db_file *f, uint32_t pgno, size_t offset, size_t len
 	if (page == NULL && len == WAL_PAGE_SIZE)
 		return read_stored(f, pgno, out);
 	if (page == NULL) /* a part of the header, which every transaction begins with */
-		page = store_checked_page(f->store, pgno, lsn_seen(f), CHECK_UNNOTED);
+		page = f->round != NULL ? fetch_checked(f, pgno)
+					: store_checked_page(f->store, pgno, lsn_seen(f), CHECK_UNNOTED);
 	if (page == NULL) {
 		rc = read_stored(f, pgno, whole);
 		page = whole;
@@ -111,6 +123,9 @@ static int read_page(struct db_file *f, uint32_t pgno, size_t offset, size_t len
 
 static void pin(struct db_file *f)
 {
+	if (f->round == NULL || *f->round != f->fetched_round)
+		memset(f->fetched, 0, sizeof(f->fetched));
+	f->fetched_round = f->round != NULL ? *f->round : 0;
 	f->fetches = 0;
 	if (writes_tip(f))
 		snapshots_pin_memory(&f->store->snapshots, f->pin);
@@ -366,13 +381,8 @@ static int db_fetch(sqlite3_file *file, sqlite3_int64 at, int len, void **page)
 	if (f->may_read != NULL && !f->may_read(f->may_read_arg))
 		return SQLITE_INTERRUPT;
 	if (f->kind == DB_READER && len == (int)WAL_PAGE_SIZE && at % WAL_PAGE_SIZE == 0 &&
-	    pgno <= f->snapshot.db_size_pages && f->lock >= SQLITE_LOCK_SHARED) {
-		bool now = f->checks_always || f->fetches < FETCHES_CHECKED;
-
-		f->fetches += now;
-		*page = (void *)(uintptr_t)store_checked_page(f->store, pgno, f->snapshot.lsn,
-							      now ? CHECK_NOW : CHECK_IF_DUE);
-	}
+	    pgno <= f->snapshot.db_size_pages && f->lock >= SQLITE_LOCK_SHARED)
+		*page = (void *)(uintptr_t)fetch_checked(f, pgno);
 	return SQLITE_OK;
 }
 

@@ -199,6 +199,25 @@ static void test_readers_repair_different_pages_of_all_nodes(void)
 	}
 }
 
+static void test_a_check_holds_for_one_round_only(void)
+{
+	uint64_t round = 1;
+	struct trio t;
+
+	trio_new(&t, true);
+	store_check_once_a_round(t.n[0].f.r, &round);
+	CU_ASSERT_EQUAL(owes(t.n[0].f.r, 700), 100);
+	flip(&t.n[0], "main.db", 700);
+	round++;
+	CU_ASSERT_EQUAL(owes(t.n[0].f.r, 700), 100);
+	CU_ASSERT_EQUAL(t.n[0].repairs, 1);
+	check_all_right(&t.n[0]);
+	flip(&t.n[0], "main.db", 1500); /* checked a moment ago, but not among a query's first pages */
+	CU_ASSERT_EQUAL(owes(t.n[0].f.r, 1500), 100);
+	CU_ASSERT_EQUAL(t.n[0].repairs, 2);
+	trio_close(&t);
+}
+
 static void test_no_record_builds_on_a_damaged_page(void)
 {
 	struct trio t;
@@ -383,6 +402,7 @@ int main(void)
 {
 	static const struct unit_test tests[] = {
 	    {"readers repair different pages of all nodes", test_readers_repair_different_pages_of_all_nodes},
+	    {"a check holds for one round only", test_a_check_holds_for_one_round_only},
 	    {"no record builds on a damaged page", test_no_record_builds_on_a_damaged_page},
 	    {"a page that no node has fails only its requests", test_a_page_that_no_node_has_fails_only_its_requests},
 	    {"a file that is cut short is filled again", test_a_file_that_is_cut_short_is_filled_again},
