@@ -81,7 +81,7 @@ static enum query_code look_at_text(struct front_request *req, struct query_erro
 static void start(struct http_request *http, struct query_request *query)
 {
 	struct query_error error = {.statement = -1};
-	struct front_request *req = calloc(1, sizeof(*req));
+	struct front_request *req = malloc(sizeof(*req));
 
 	if (req == NULL) {
 		query_request_free(query);
@@ -89,8 +89,8 @@ static void start(struct http_request *http, struct query_request *query)
 		http_reply_error(http, &error);
 		return;
 	}
+	*req = (struct front_request){.query = query};
 	front_request_init(req, http, query->timeout_ms);
-	req->query = query;
 	req->parsed_us = clock_mono_us();
 	if (look_at_text(req, &error) != QUERY_OK) {
 		front_request_fail_with(req, &error);

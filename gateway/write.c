@@ -84,14 +84,13 @@ static void on_job_done(struct write_job *job)
 
 static struct write *write_create(struct front_request *req)
 {
-	struct write *w = calloc(1, sizeof(*w));
+	struct write *w = malloc(sizeof(*w));
 
 	if (w == NULL) {
 		front_request_fail(req, QUERY_INTERNAL, "out of memory");
 		return NULL;
 	}
-	w->req = req;
-	w->task.run = on_written;
+	*w = (struct write){.req = req, .task.run = on_written};
 	w->job.request = req->query;
 	w->job.trace_id = req->query->trace_id;
 	w->job.deadline_ms = req->deadline_ms;

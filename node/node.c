@@ -10,8 +10,10 @@
 #include "node/node.h"
 
 #include <errno.h>
+#include <event2/event.h>
 #include <poll.h>
 #include <signal.h>
+#include <stdlib.h>
 #include <sys/prctl.h>
 #include <sys/signalfd.h>
 #include <sys/stat.h>
@@ -223,6 +225,8 @@ int node_run(const struct node_options *options)
 	int exit_code = EXIT_CODE_DONE;
 	bool served = false, failed = false;
 
+	/* libevent then avoids calloc(), which bypasses the thread's cache of free blocks in glibc before 2.41. */
+	event_set_mem_functions(malloc, realloc, free);
 	log_init(options->id, LOG_LEVEL_INFO);
 	err = settings_load(&env, &em);
 	if (err != DB_OK) {

@@ -393,14 +393,12 @@ void http_request_arrived(struct evhttp_request *ereq, void *worker)
 		evhttp_connection_free(evcon); /* conn.c had no memory to watch over it */
 		return;
 	}
-	req = calloc(1, sizeof(*req));
+	req = malloc(sizeof(*req)); /* calloc() bypasses the thread's cache of free blocks */
 	if (req == NULL) {
 		evhttp_connection_free(evcon);
 		return;
 	}
-	req->worker = w;
-	req->conn = c;
-	req->ereq = ereq;
+	*req = (struct http_request){.worker = w, .conn = c, .ereq = ereq};
 	req->path = evhttp_uri_get_path(evhttp_request_get_evhttp_uri(ereq));
 	req->method = c->frame.method;
 	memcpy(req->method_name, c->frame.method_name, sizeof(req->method_name));

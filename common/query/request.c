@@ -389,12 +389,10 @@ static void place_params(struct parsed *parsed)
 
 static struct parsed *new_request(void)
 {
-	struct parsed *parsed = calloc(1, sizeof(*parsed));
+	struct parsed *parsed = malloc(sizeof(*parsed));
 
-	if (parsed != NULL) {
-		parsed->request.max_lag_ms = UINT64_MAX;
-		parsed->request.document = parsed;
-	}
+	if (parsed != NULL)
+		*parsed = (struct parsed){.request = {.max_lag_ms = UINT64_MAX, .document = parsed}};
 	return parsed;
 }
 

@@ -90,6 +90,8 @@ static bool is_replaced_variable(const char *entry)
 static enum db_err plan_environment(struct child_plan *plan, struct errmsg *em)
 {
 	static char listen_fds[] = "LISTEN_FDS=1";
+	/* A node frees the blocks of many requests at once. By default a thread keeps only 7 of each size for reuse. */
+	static char tunables[] = "GLIBC_TUNABLES=glibc.malloc.tcache_count=256";
 	size_t count = 0;
 	size_t used = 0;
 	char *listen_pid;
@@ -97,15 +99,17 @@ static enum db_err plan_environment(struct child_plan *plan, struct errmsg *em)
 
 	while (environ[count] != NULL)
 		count++;
-	plan->envp = calloc(1, (count + 3) * sizeof(char *) + sizeof("LISTEN_PID=") + LISTEN_PID_DIGITS);
+	plan->envp = calloc(1, (count + 4) * sizeof(char *) + sizeof("LISTEN_PID=") + LISTEN_PID_DIGITS);
 	if (plan->envp == NULL)
 		return errmsg_set(em, DB_NOMEM, "no memory for an environment");
 	for (i = 0; i < count; i++)
 		if (!is_replaced_variable(environ[i]))
 			plan->envp[used++] = environ[i];
+	if (getenv("GLIBC_TUNABLES") == NULL)
+		plan->envp[used++] = tunables;
 	if (plan->listen_fd < 0)
 		return DB_OK;
-	listen_pid = (char *)(plan->envp + count + 3);
+	listen_pid = (char *)(plan->envp + count + 4);
 	memcpy(listen_pid, "LISTEN_PID=", 11);
 	plan->listen_pid = listen_pid + 11;
 	plan->envp[used++] = listen_pid;
