@@ -24,6 +24,9 @@
 #define MAP_BYTES_MIN ((size_t)1 << 30)
 #define WRITE_BATCH   256 /* pages of one pwritev() */
 #define AROUND_PAGES  128 /* what the kernel reads around a page that is looked at through a mapping */
+/* Reading around costs as much as ten misses or more. The first misses do it, which warms a small file; then few do. */
+#define AROUND_FIRST 64
+#define AROUND_EVERY 32
 
 struct base_map {
 	const uint8_t *addr;
@@ -184,8 +187,10 @@ static void ask_for(struct base_file *b, uint32_t first_pgno, uint32_t count)
 /* pgno is not in memory. The page itself comes first: somebody waits for it. */
 static void ask_for_missing(struct base_file *b, uint32_t pgno)
 {
+	uint32_t misses = atomic_fetch_add(&b->misses, 1);
+
 	ask_for(b, pgno, 1);
-	if (atomic_load(&b->around_pages) > 0) {
+	if (atomic_load(&b->around_pages) > 0 && (misses < AROUND_FIRST || misses % AROUND_EVERY == 0)) {
 		atomic_fetch_sub(&b->around_pages, AROUND_PAGES);
 		ask_for(b, pgno - (pgno - 1) % AROUND_PAGES, AROUND_PAGES);
 	}

@@ -9,7 +9,7 @@
  * the cache for readers, who look at many pages. Writes change pages scattered over the file, one each: where the
  * database is larger than the memory they would spend the disk's time on neighbours. So the thread that writes copies
  * its pages with base_file_read(), and asks for those that it will look at with base_file_prefetch(). These read
- * neighbours only as far as base_file_read_around() allows.
+ * neighbours only now and then, and only as far as base_file_read_around() allows.
  *
  * Threads: page, read, read_disk, prefetch, write: any; everything else: the checkpointer, or open and close.
  */
@@ -32,6 +32,7 @@ struct base_file {
 	struct base_map *_Atomic map; /* the newest mapping */
 	_Atomic uint32_t size_pages;  /* pages that may be read */
 	_Atomic int64_t around_pages; /* so many more may be read because their neighbours are needed */
+	_Atomic uint32_t misses;      /* reads of a page that was not in memory */
 };
 
 struct base_write {

@@ -38,6 +38,6 @@ def sqlite(large: Large, connections: int) -> dict[str, Any]:
 
 
 def cluster(large: Large, connections: int, rows: int) -> dict[str, Any]:
-    return large.bench.run_json("load", "--address", large.cluster.endpoint, "--token-file", large.cluster.token_file,
-                                "--body", UPDATE, "--connections", connections, "--duration-ms",
-                                large.bench.duration_ms, "--ids", rows, "--expect", '"status":"ok"')
+    """Every update writes a new value: one that changes nothing would need no sync."""
+    return large.bench.load(large.cluster.endpoint, UPDATE, connections, "--ids", rows,
+                            token_file=large.cluster.token_file)

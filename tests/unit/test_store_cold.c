@@ -12,6 +12,7 @@
 #include <sys/uio.h>
 #include <unistd.h>
 
+#include "common/store/base_file.h"
 #include "tests/unit/store_fixture.h"
 
 #define ROWS   3000 /* each fills a page */
@@ -151,6 +152,26 @@ static void test_a_database_that_fits_into_memory_is_read_in_large_parts(void)
 	}
 }
 
+static void test_few_misses_in_a_large_file_read_their_neighbours(void)
+{
+	const uint32_t misses = 512, stride = 128;
+	char dir[UNIT_PATH_MAX], path[UNIT_PATH_MAX + 16];
+	uint8_t page[WAL_PAGE_SIZE];
+	struct errmsg em = {0};
+	struct base_file b;
+	uint32_t i;
+
+	unit_tmpdir(dir);
+	snprintf(path, sizeof(path), "%s/main.db", dir);
+	UNIT_OK(base_file_open(&b, path, &em), &em);
+	UNIT_OK(base_file_resize(&b, misses * stride, &em), &em);
+	base_file_read_around(&b, misses * stride);
+	for (i = 0; i < misses; i++) /* backwards, so that the kernel does not read ahead by itself */
+		CU_ASSERT_EQUAL(base_file_read(&b, (misses - i) * stride, true, page), DB_OK);
+	CU_ASSERT(pages_in_memory(dir) < misses * stride / 4);
+	base_file_close(&b);
+}
+
 static void test_a_statement_fails_rather_than_wait_for_the_disk(void)
 {
 	const uint64_t never_us = clock_mono_us() + 3600ull * 1000000;
@@ -222,6 +243,7 @@ int main(void)
 	     test_a_scattered_write_reads_the_pages_that_it_changes},
 	    {"a database that fits into memory is read in large parts",
 	     test_a_database_that_fits_into_memory_is_read_in_large_parts},
+	    {"few misses in a large file read their neighbours", test_few_misses_in_a_large_file_read_their_neighbours},
 	    {"a statement fails rather than wait for the disk", test_a_statement_fails_rather_than_wait_for_the_disk},
 	    {"a replica reads the pages that records change", test_a_replica_reads_the_pages_that_records_change},
 	    {NULL, NULL},
