@@ -450,6 +450,11 @@ bool index_build_is_due(const struct index_build *b, uint64_t committed_lsn)
 	return b->phase != PHASE_SORTING || atomic_load(&b->sort.done);
 }
 
+bool index_build_is_catching_up(const struct index_build *b)
+{
+	return b->phase == PHASE_CATCHING_UP;
+}
+
 const struct built_index *index_build_result(const struct index_build *b)
 {
 	return b->phase == PHASE_COMPLETE && !b->following.failed ? &b->texts.result : NULL;

@@ -43,6 +43,7 @@ void index_build_free(struct index_build *b); /* NULL is fine; what is unfinishe
 
 /* Whether index_build_step() has something to do; committed_lsn: readers see so much. */
 bool index_build_is_due(const struct index_build *b, uint64_t committed_lsn);
+bool index_build_is_catching_up(const struct index_build *b); /* step 4 */
 /* One slice of about slice_us. After an error the build can only be given up. */
 enum db_err index_build_step(struct index_build *b, uint64_t slice_us, struct errmsg *em);
 

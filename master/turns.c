@@ -7,6 +7,7 @@
 #define WAITS_PER_RUN 3  /* a turn that waits for disk or processor may take so many times its length by the clock */
 #define PATIENT_US    250000
 #define DOUBLINGS_MAX 12
+#define SLICE_PAUSES  2
 
 static struct turn_text *place_of(struct turns *t, uint64_t text)
 {
@@ -66,6 +67,19 @@ void turns_note_long(struct turns *t, uint64_t took_us, uint64_t now_us)
 bool turns_long_is_due(const struct turns *t, uint64_t now_us)
 {
 	return now_us >= t->next_long_us;
+}
+
+void turns_note_slice(struct turns *t, uint64_t took_us, uint64_t now_us)
+{
+	turns_note_long(t, took_us, now_us);
+	t->next_slice_us = now_us + SLICE_PAUSES * took_us;
+}
+
+uint64_t turns_slice_due_us(const struct turns *t, bool others_write)
+{
+	uint64_t idle_us = t->answered_us + TURN_IDLE_US;
+
+	return others_write || t->next_slice_us < idle_us ? t->next_slice_us : idle_us;
 }
 
 uint64_t turns_patient_us(unsigned broken_off)

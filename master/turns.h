@@ -20,6 +20,7 @@
 #define TURN_LEAST_US 2000       /* the same, when much time was lost with such ones lately */
 #define TURN_ENDLESS  UINT64_MAX /* in place of a time: it ran into its time-out */
 #define TURN_TEXTS    256
+#define TURN_IDLE_US  2000 /* a client that writes without pause sends its next write within this time */
 
 /* How long an SQL text took when it ran last. */
 struct turn_text {
@@ -34,6 +35,8 @@ struct turns {
 	uint64_t lost_us;                   /* spent on turns that were broken off; forgotten as time goes by */
 	uint64_t lost_at_us;                /* when lost_us was true */
 	uint64_t next_long_us;              /* no long turn before, while others wait */
+	uint64_t next_slice_us;             /* no slice of an index before, while others write */
+	uint64_t answered_us;               /* when a write was last answered */
 };
 
 /* How long the turn of a write may be that was not on trial yet; 0: it is to go on trial at once. */
@@ -51,6 +54,11 @@ void turns_note_lost(struct turns *t, uint64_t lost_us, uint64_t now_us);
 /* After a long turn the others write for as long as it took, before the next long one. */
 void turns_note_long(struct turns *t, uint64_t took_us, uint64_t now_us);
 bool turns_long_is_due(const struct turns *t, uint64_t now_us);
+
+/* A slice of an index has ended. Clients that keep writing have the writer for twice as long. */
+void turns_note_slice(struct turns *t, uint64_t took_us, uint64_t now_us);
+/* When the next slice may begin. others_write: some write is queued, or waits for its commit. */
+uint64_t turns_slice_due_us(const struct turns *t, bool others_write);
 
 /* How long one turn of a long read, or of a write on trial, may be while others wait for its thread. It grows with the
  * turns that were broken off: short ones let quick work pass work without end, longer ones let everything finish that

@@ -72,6 +72,13 @@ void write_turn_end(struct write_turn *t, enum turn_end why, uint64_t now_us)
 	t->is_exclusive = t->is_abandoned = false;
 }
 
+bool write_turn_delays_sync(struct write_turn *t, unsigned waiting_count, uint64_t now_us)
+{
+	if (t->delayed_count++ == 0)
+		t->sync_due_us = now_us + WRITE_TURN_GROUP_US;
+	return t->delayed_count < waiting_count && now_us + (now_us - t->began_us) < t->sync_due_us;
+}
+
 const char *turn_end_name(enum turn_end end)
 {
 	static const char *const names[TURN_END_COUNT] = {"none",     "finished",  "failed",   "expired",

@@ -16,6 +16,7 @@
 #define WRITE_TURN_HURRY_US     1000000 /* left to the holder when the cluster itself needs the writer */
 #define WRITE_TURN_PAUSE_MIN_US 3000    /* single writes that waited longer then have as long to themselves, */
 #define WRITE_TURN_PAUSE_MAX_US 100000  /* but no longer than this */
+#define WRITE_TURN_GROUP_US     3000    /* the longest delay of a sync for the commits of the next holders */
 
 enum turn_end {
 	TURN_GOES_ON,
@@ -38,6 +39,9 @@ struct write_turn {
 	uint64_t silent_since_us;                                    /* 0: a request of the holder runs */
 	uint64_t wanted_since_us, blocks_since_us, hurried_since_us; /* by anybody; single writes; 0: it is not so */
 	uint64_t next_us;                                            /* no turn begins before */
+
+	unsigned delayed_count; /* finished transactions whose sync is delayed */
+	uint64_t sync_due_us;   /* when that delay ends */
 
 	uint64_t last_holder;
 	enum turn_end last_end;
@@ -62,6 +66,10 @@ void write_turn_on_answer(struct write_turn *t, bool is_exclusive, uint64_t now_
 /* Whether the turn is to be taken away now, and why. Notes since when others wait: ask whenever that may change. */
 enum turn_end write_turn_judge(struct write_turn *t, const struct turn_facts *f, uint64_t now_us);
 void write_turn_end(struct write_turn *t, enum turn_end why, uint64_t now_us);
+
+/* Group commit: whether the sync of the transaction that has just ended can wait for the next holders. True if turns are
+ * short, and if enough transactions wait for the turn to keep the writer busy during the sync. */
+bool write_turn_delays_sync(struct write_turn *t, unsigned waiting_count, uint64_t now_us);
 
 const char *turn_end_name(enum turn_end end); /* "finished", … */
 

@@ -57,7 +57,7 @@ static bool may_run(const struct writer *w, uint64_t now_us)
 /* A batch goes out beside another one only when it is worth a batch's costs. */
 static bool may_seal(const struct writer *w)
 {
-	if (!w->open || w->txn.turn.is_exclusive)
+	if (!w->open)
 		return false;
 	if (w->in_flight > 0 && w->in_flight >= w->options.pipeline_depth)
 		return false;
@@ -74,10 +74,16 @@ static void abandon_open(struct writer *w)
 /* Sleeps until something may be due; the mutex is released meanwhile. */
 static void wait_for_work(struct writer *w, uint64_t now_us)
 {
-	if (w->queue.head != NULL && may_execute(w))
+	uint64_t index_us = writer_index_due_us(w, now_us);
+
+	if (w->txn.turn.delayed_count > 0)
+		clock_wait(&w->work, &w->mutex, w->txn.turn.sync_due_us);
+	else if (w->queue.head != NULL && may_execute(w))
 		clock_wait(&w->work, &w->mutex, due_us(w));
 	else if (w->txn.waiting.head != NULL && w->txn.turn.next_us > now_us)
 		clock_wait(&w->work, &w->mutex, w->txn.turn.next_us);
+	else if (index_us < now_us + SWEEP_MS * 1000u)
+		clock_wait(&w->work, &w->mutex, index_us);
 	else if (w->open || w->queue.head != NULL || w->proven.head != NULL || w->build != NULL ||
 		 w->indexes.head != NULL || w->txn.turn.holder != 0 || w->txn.waiting.head != NULL)
 		clock_wait(&w->work, &w->mutex, now_us + SWEEP_MS * 1000u);
@@ -125,9 +131,11 @@ static void *run_writer(void *arg)
 	pthread_mutex_lock(&w->mutex);
 	while (!w->stopping) {
 		now_us = clock_mono_us();
-		if (w->open && !w->txn.turn.is_exclusive && writer_is_stalled(w, now_us / 1000)) {
+		if (writer_sync_is_due(w, now_us)) {
+			work_unlocked(w, writer_start_sync);
+		} else if (w->open && writer_is_stalled(w, now_us / 1000)) {
 			work_unlocked(w, abandon_open);
-		} else if (writer_index_is_due(w, now_us)) {
+		} else if (writer_index_due_us(w, now_us) <= now_us) {
 			work_unlocked(w, writer_run_index);
 		} else if (writer_turn_is_due(w, now_us)) {
 			if (w->txn.turn.holder == 0)

@@ -90,8 +90,10 @@ void writer_on_committed(struct writer *w, uint64_t lsn)
 		w->in_flight--;
 		answered += batch->job_count;
 	}
-	if (answered > 0) /* not a slice of an index */
+	if (answered > 0) { /* not a slice of an index */
 		w->expected_jobs = answered + w->queue.count + w->running.count;
+		w->turns.answered_us = clock_mono_us();
+	}
 	pthread_mutex_unlock(&w->mutex);
 	if (!STAILQ_EMPTY(&done))
 		pthread_cond_signal(
@@ -102,9 +104,26 @@ void writer_on_committed(struct writer *w, uint64_t lsn)
 	}
 }
 
-void writer_enqueue_batch(struct writer *w, struct batch *batch, uint64_t lsn)
+void writer_start_sync(struct writer *w)
 {
-	bool committed, more = false;
+	uint64_t lsn = store_tip_lsn(w->options.store);
+	bool more;
+
+	pthread_mutex_lock(&w->mutex);
+	w->txn.turn.delayed_count = 0;
+	more = lsn > w->sealed_lsn;
+	if (more)
+		w->sealed_lsn = lsn;
+	pthread_mutex_unlock(&w->mutex);
+	if (more)
+		pthread_cond_signal(&w->sealed);
+	w->options.on_sealed(w->options.arg);
+}
+
+void writer_enqueue_batch(struct writer *w, struct batch *batch)
+{
+	uint64_t lsn = store_tip_lsn(w->options.store);
+	bool committed;
 
 	batch->lsn = lsn;
 	batch->sealed_us = clock_mono_us();
@@ -122,13 +141,9 @@ void writer_enqueue_batch(struct writer *w, struct batch *batch, uint64_t lsn)
 		STAILQ_INSERT_TAIL(&w->batches, batch, entry);
 		w->in_flight++;
 	}
-	if (lsn > w->sealed_lsn) {
-		w->sealed_lsn = lsn;
-		more = true;
-	}
 	pthread_mutex_unlock(&w->mutex);
-	if (more)
-		pthread_cond_signal(&w->sealed);
 	if (committed)
 		finish_batch(w, batch);
+	if (!w->txn.delays_sync)
+		writer_start_sync(w);
 }

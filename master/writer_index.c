@@ -1,7 +1,7 @@
 /*
  * writer_index.c - the writer's part in building indexes beside other writes (index_build.h, writer_priv.h).
  *
- * There is one build at a time. Each slice is a batch without jobs, and takes turns with other jobs like a long write.
+ * There is one build at a time. Each slice is a batch without jobs; turns.h decides how long the build pauses after it.
  * The client's job waits in `building` and runs right after the last slice.
  */
 #include "master/writer_priv.h"
@@ -15,7 +15,7 @@
 #include "common/query/sql_text.h"
 #include "master/index_texts.h"
 
-#define SLICE_US       20000  /* while others wait */
+#define SLICE_US       10000  /* while others wait */
 #define SLICE_ALONE_US 100000 /* while nobody has written for QUIET_US */
 #define QUIET_US       500000
 /* A database of 16 MiB: an index may take long to be dropped, which SQLite does not interrupt. */
@@ -119,14 +119,10 @@ static struct index_build_options options_of(struct writer *w)
 /* Has the records that a build has written since `lsn` synced and sent, as a batch without jobs. Takes batch. */
 static void enqueue_records(struct writer *w, struct batch *batch, uint64_t lsn)
 {
-	uint64_t tip_lsn = store_tip_lsn(w->options.store);
-
-	if (tip_lsn == lsn) {
+	if (store_tip_lsn(w->options.store) == lsn)
 		free(batch);
-		return;
-	}
-	writer_enqueue_batch(w, batch, tip_lsn);
-	w->options.on_sealed(w->options.arg);
+	else
+		writer_enqueue_batch(w, batch);
 }
 
 static enum db_err begin(struct writer *w, struct index_build **build, const struct write_job *job, struct errmsg *em)
@@ -180,6 +176,9 @@ static bool drop_index(struct writer *w, struct write_job *job)
 	if (ok) {
 		run_request(w, job, &texts.result);
 		writer_find_left_index(w);
+		pthread_mutex_lock(&w->mutex);
+		turns_note_slice(&w->turns, SLICE_US, clock_mono_us()); /* the answer goes before the first slice */
+		pthread_mutex_unlock(&w->mutex);
 	}
 	index_texts_fini(&texts);
 	return ok;
@@ -245,8 +244,7 @@ static void refuse_job(struct writer *w, const char *violation)
 	job_list_append(&w->running, job);
 	w->current = NULL;
 	pthread_mutex_unlock(&w->mutex);
-	writer_enqueue_batch(w, batch, store_tip_lsn(w->options.store));
-	w->options.on_sealed(w->options.arg);
+	writer_enqueue_batch(w, batch);
 }
 
 static void fail_build(struct writer *w, const struct errmsg *why)
@@ -284,7 +282,7 @@ static void run_slice(struct writer *w)
 		err = index_build_step(w->build, alone ? SLICE_ALONE_US : SLICE_US, &em);
 	enqueue_records(w, batch, lsn);
 	pthread_mutex_lock(&w->mutex);
-	turns_note_long(&w->turns, clock_mono_us() - began_us, clock_mono_us());
+	turns_note_slice(&w->turns, clock_mono_us() - began_us, clock_mono_us());
 	pthread_mutex_unlock(&w->mutex);
 	if (err != DB_OK)
 		fail_build(w, &em);
@@ -296,14 +294,31 @@ static void run_slice(struct writer *w)
 		end_build(w);
 }
 
-bool writer_index_is_due(const struct writer *w, uint64_t now_us)
+/* The build pauses less when it must outrun the writes, another index waits, or half of its request's time is over. */
+static bool is_urgent(const struct writer *w, uint64_t now_us)
 {
+	const struct write_job *job = w->building.head;
+
+	return index_build_is_catching_up(w->build) || w->indexes.head != NULL ||
+	       (job != NULL && now_us / 1000 >= job->submitted_ms / 2 + job->deadline_ms / 2);
+}
+
+uint64_t writer_index_due_us(const struct writer *w, uint64_t now_us)
+{
+	bool others_write = w->queue.head != NULL || w->txn.waiting.head != NULL;
+	const struct batch *batch;
+
 	if (w->draining || w->txn.turn.holder != 0 || (w->in_flight > 0 && w->in_flight >= w->options.pipeline_depth))
-		return false;
+		return UINT64_MAX;
 	if (w->build == NULL)
-		return w->indexes.head != NULL;
-	return ((w->queue.head == NULL && w->txn.waiting.head == NULL) || turns_long_is_due(&w->turns, now_us)) &&
-	       index_build_is_due(w->build, w->committed_lsn);
+		return w->indexes.head != NULL ? 0 : UINT64_MAX;
+	if (!index_build_is_due(w->build, w->committed_lsn))
+		return UINT64_MAX;
+	if (is_urgent(w, now_us))
+		return others_write ? w->turns.next_long_us : 0;
+	STAILQ_FOREACH(batch, &w->batches, entry)
+		others_write = others_write || batch->job_count > 0;
+	return turns_slice_due_us(&w->turns, others_write || w->running.head != NULL);
 }
 
 void writer_run_index(struct writer *w)

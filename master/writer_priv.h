@@ -55,6 +55,8 @@ struct writer_txn {
 	struct txn_log log; /* of the holder's transaction */
 	bool checks_each;   /* job of others against the log, instead of each batch */
 	bool is_running;    /* a job of the holder */
+	bool is_resumable;  /* the holder's transaction is still open on the connection */
+	bool delays_sync;   /* of the batch that is being sealed */
 	enum turn_end stopped_by;
 };
 
@@ -109,9 +111,10 @@ struct writer {
 bool writer_is_stalled(const struct writer *w, uint64_t now_ms);
 /* Answers every waiting job whose time is up. */
 void writer_sweep(struct writer *w);
-/* Moves the jobs of the open transaction, sealed as lsn, to batch, which waits for its commit. Takes batch, all zero.
- */
-void writer_enqueue_batch(struct writer *w, struct batch *batch, uint64_t lsn);
+/* Moves the jobs of the open transaction, just sealed, to batch, which waits for its commit. Takes batch, all zero. */
+void writer_enqueue_batch(struct writer *w, struct batch *batch);
+/* Has all sealed records synced and sent to the replicas. Writer thread. */
+void writer_start_sync(struct writer *w);
 
 /* writer_run.c; on the writer thread, but for writer_on_tried() */
 
@@ -141,8 +144,8 @@ bool writer_is_index(const struct write_job *job);
 bool writer_drops_large_index(const struct writer *w, const struct write_job *job);
 /* Puts such a job into the queue for indexes. False: it is none. */
 bool writer_take_index(struct writer *w, struct write_job *job);
-/* Whether writer_run_index() has something to do. Mutex held. */
-bool writer_index_is_due(const struct writer *w, uint64_t now_us);
+/* When writer_run_index() has something to do; UINT64_MAX: not until something else happens. Mutex held. */
+uint64_t writer_index_due_us(const struct writer *w, uint64_t now_us);
 void writer_run_index(struct writer *w);
 /* Starts to remove an unfinished index that an earlier master has left. */
 void writer_find_left_index(struct writer *w);
@@ -157,6 +160,10 @@ void writer_drop_index(struct writer *w);
 bool writer_turn_is_due(struct writer *w, uint64_t now_us);
 /* Ends the turn, or runs one job that needs it. */
 void writer_run_turn(struct writer *w);
+/* Rolls back the holder's transaction if it is on the connection. Its next request replays the log. */
+void writer_suspend_turn(struct writer *w);
+/* Whether a delayed sync must start now. Mutex held. */
+bool writer_sync_is_due(const struct writer *w, uint64_t now_us);
 /* Whether the holder's running statement is to be stopped. */
 bool writer_turn_must_stop(struct writer *w);
 /* Whether the open batch leaves the holder, if there is one, with what it was shown. */

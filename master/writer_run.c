@@ -105,8 +105,7 @@ static void commit_batch(struct writer *w)
 	err = query_batch_commit(w->conn, &em);
 	if (err == DB_OK) {
 		assert(store_tip_lsn(w->options.store) <= w->open_lsn); /* or receipts would lie */
-		writer_enqueue_batch(w, batch, store_tip_lsn(w->options.store));
-		w->options.on_sealed(w->options.arg);
+		writer_enqueue_batch(w, batch);
 		return;
 	}
 	free(batch);
@@ -348,8 +347,7 @@ static void run_alone(struct writer *w, struct write_job *job)
 		return;
 	}
 	writer_add_running(w, job);
-	writer_enqueue_batch(w, batch, store_tip_lsn(w->options.store));
-	w->options.on_sealed(w->options.arg);
+	writer_enqueue_batch(w, batch);
 	writer_restart_index(w);
 }
 
@@ -457,6 +455,7 @@ static bool must_seal_before(const struct writer *w, const struct write_job *job
 void writer_run_job(struct writer *w, struct write_job *job)
 {
 	timings_add(w->options.timings, TIMING_WRITE_WAIT, clock_mono_us() - job->submitted_us);
+	writer_suspend_turn(w);
 	if (!begin_turn(w, job))
 		return;
 	if (must_seal_before(w, job))

@@ -1,10 +1,10 @@
 /*
  * writer_turn.c - the writer's part in transactions that span requests (write_turn.h, writer_priv.h).
  *
- * The holder's requests are jobs, each run in a batch that has nothing else. In a guarded turn that batch is rolled
- * back afterwards, and the next request replays the transaction's log; in an exclusive turn it stays open. Requests
- * within the turn are answered at once. The one that ends it is sealed, and answered when everything it saw is
- * committed.
+ * The holder's requests are jobs, run in a batch that has nothing else and stays open between them. In a guarded turn
+ * that batch is rolled back when another write needs the connection, and the next request replays the transaction's
+ * log. Requests within the turn are answered at once. The one that ends it is sealed, and answered when everything it
+ * saw is committed. Short turns that follow each other share one sync.
  *
  * Invariant: behind all that is sealed, the log shows what it has shown. So each batch of others is checked before it
  * is sealed. If that fails the batch is undone, and for the rest of the turn its jobs and later ones are checked one by
@@ -17,7 +17,7 @@
 #include "common/base/clock.h"
 #include "common/base/log.h"
 
-/* Mutex held, as for the next four. */
+/* Mutex held, as for the next five. */
 static struct turn_facts facts_of(const struct writer *w, uint64_t now_us)
 {
 	const struct writer_txn *t = &w->txn;
@@ -50,6 +50,14 @@ bool writer_turn_is_due(struct writer *w, uint64_t now_us)
 	return judge(w, now_us) != TURN_GOES_ON || w->txn.resumed.head != NULL || may_begin(w, now_us);
 }
 
+bool writer_sync_is_due(const struct writer *w, uint64_t now_us)
+{
+	bool has_other_work =
+	    w->queue.head != NULL || w->proven.head != NULL || w->indexes.head != NULL || w->build != NULL;
+
+	return w->txn.turn.delayed_count > 0 && (now_us >= w->txn.turn.sync_due_us || has_other_work);
+}
+
 /* The job to run next, for which the turn begins if it is new; NULL: there is none. */
 static struct write_job *take_job(struct writer *w, uint64_t now_us)
 {
@@ -71,9 +79,16 @@ static void roll_back(struct writer *w)
 {
 	query_batch_rollback(w->conn);
 	conn_state_reset(w->conn);
+	w->txn.is_resumable = false;
 	pthread_mutex_lock(&w->mutex);
 	w->open = false;
 	pthread_mutex_unlock(&w->mutex);
+}
+
+void writer_suspend_turn(struct writer *w)
+{
+	if (w->txn.is_resumable)
+		roll_back(w);
 }
 
 static void end_turn(struct writer *w, enum turn_end why)
@@ -83,7 +98,7 @@ static void end_turn(struct writer *w, enum turn_end why)
 	if (why > TURN_FAILED)
 		log_info("writer: an open transaction is undone why=%s", turn_end_name(why));
 	txn_log_clear(&t->log);
-	t->checks_each = false;
+	t->checks_each = t->is_resumable = false;
 	pthread_mutex_lock(&w->mutex);
 	write_turn_end(&t->turn, why, clock_mono_us());
 	job_list_prepend(&w->queue, &t->held);
@@ -142,16 +157,20 @@ static void finish(struct writer *w, struct write_job *job, bool keeps)
 	conn_state_reset(w->conn);
 	writer_add_running(w, job);
 	end_turn(w, keeps ? TURN_FINISHED : TURN_FAILED);
+	pthread_mutex_lock(&w->mutex);
+	w->txn.delays_sync = write_turn_delays_sync(&w->txn.turn, w->txn.waiting.count, clock_mono_us());
+	pthread_mutex_unlock(&w->mutex);
 	writer_seal(w);
+	w->txn.delays_sync = false;
 }
 
 /* ---- the holder's jobs */
 
 static void answer_at_once(struct writer *w, struct write_job *job, bool is_exclusive)
 {
-	if (!is_exclusive)
-		roll_back(w);
+	w->txn.is_resumable = true;
 	pthread_mutex_lock(&w->mutex);
+	w->open = false; /* there is nothing to seal */
 	write_turn_on_answer(&w->txn.turn, is_exclusive, clock_mono_us());
 	w->current = NULL;
 	pthread_mutex_unlock(&w->mutex);
@@ -164,12 +183,12 @@ static void run_job(struct writer *w, struct write_job *job)
 	enum turn_need need;
 
 	t->stopped_by = TURN_GOES_ON;
-	if (!t->turn.is_exclusive && w->open)
+	if (w->open)
 		writer_seal(w);
-	if (!t->turn.is_exclusive && !begin_batch(w, job))
+	if (!t->is_resumable && !begin_batch(w, job))
 		return;
 	t->is_running = true;
-	need = stream_run_in_turn(job->stream, w->conn, &t->log, t->turn.is_exclusive);
+	need = stream_run_in_turn(job->stream, w->conn, &t->log, t->is_resumable);
 	t->is_running = false;
 	if (job->stream->next == PLACE_FAILED)
 		fail(w, job);
@@ -189,8 +208,7 @@ void writer_run_turn(struct writer *w)
 	job = end == TURN_GOES_ON ? take_job(w, clock_mono_us()) : NULL;
 	pthread_mutex_unlock(&w->mutex);
 	if (end != TURN_GOES_ON) {
-		if (w->txn.turn.is_exclusive)
-			roll_back(w);
+		writer_suspend_turn(w);
 		end_turn(w, end);
 	} else if (job != NULL && job->turn_holder != w->txn.turn.holder) {
 		refuse(w, job);
@@ -203,9 +221,15 @@ void writer_run_turn(struct writer *w)
 
 bool writer_turn_must_stop(struct writer *w)
 {
+	uint64_t now_us = clock_mono_us();
+	bool syncs;
+
 	pthread_mutex_lock(&w->mutex);
-	w->txn.stopped_by = w->stopping ? TURN_GAVE_WAY : judge(w, clock_mono_us());
+	w->txn.stopped_by = w->stopping ? TURN_GAVE_WAY : judge(w, now_us);
+	syncs = writer_sync_is_due(w, now_us);
 	pthread_mutex_unlock(&w->mutex);
+	if (syncs) /* earlier holders must not wait for a long statement */
+		writer_start_sync(w);
 	return w->txn.stopped_by != TURN_GOES_ON;
 }
 
@@ -249,8 +273,7 @@ void writer_abandon_turn(struct writer *w, uint64_t holder)
 
 void writer_drop_turn(struct writer *w)
 {
-	if (w->txn.turn.is_exclusive)
-		conn_state_reset(w->conn);
+	writer_suspend_turn(w);
 	txn_log_clear(&w->txn.log);
 	job_list_prepend(&w->queue, &w->txn.waiting);
 	job_list_prepend(&w->queue, &w->txn.resumed);

@@ -16,6 +16,7 @@ ALONE_S = 3.0
 TIMEOUT_MS = 300000
 CREATE = "CREATE INDEX big_name ON big(name)"
 DROP = "DROP INDEX big_name"
+UNFINISHED = "SELECT 1 FROM sqlite_schema WHERE name = '_grizzly_building'"
 
 
 class Writers:
@@ -52,17 +53,22 @@ class Writers:
 
 
 def beside_writers(large: Large, sql: str) -> dict[str, Any]:
-    """Runs one statement while others write; the seconds that it took, and what their inserts took meanwhile."""
+    """Runs one statement while others write; the seconds that it took, and what their inserts took meanwhile.
+
+    The inserts go on until the entries of a dropped index are removed, which happens after the answer.
+    """
     client = large.cluster.client(TIMEOUT_MS / 1000 + 10)
     writers = Writers(large)
     began = time.monotonic()
     try:
         client.query(sql, timeout_ms=TIMEOUT_MS)
         took_s = time.monotonic() - began
+        while client.query(UNFINISHED)["rows"] and time.monotonic() - began < TIMEOUT_MS / 1000:
+            time.sleep(0.05)
     finally:
         inserts = writers.stop()
         client.close()
-    return {"took_s": took_s, **inserts}
+    return {"took_s": took_s, "work_s": time.monotonic() - began, **inserts}
 
 
 def measure(large: Large) -> dict[str, Any]:
@@ -76,7 +82,7 @@ def measure(large: Large) -> dict[str, Any]:
     large.bench.heading("on %d rows, beside %d clients" % (large.rows, WRITERS), "SQLite alone")
     for name, ddl in ours.items():
         large.bench.line(name, "%.2f s" % ddl["took_s"], "%.2f s" % theirs[name],
-                         "%.2f" % (ddl["took_s"] / theirs[name]))
+                         "%.2f" % (ddl["took_s"] / theirs[name]), "", "", "all done after %.2f s" % ddl["work_s"])
     large.bench.heading("the clients' inserts meanwhile", "before")
     for name, ddl in ours.items():
         large.bench.line("beside " + name, "%.0f/s" % ddl["rate"], "%.0f/s" % alone["rate"],

@@ -2,6 +2,7 @@
 import os
 import random
 import re
+import socket
 import time
 from concurrent.futures import ThreadPoolExecutor
 
@@ -57,6 +58,28 @@ def immediate_transactions_take_turns_on_any_node_and_connection(c):
         s.rows("UPDATE a SET n = ? WHERE id = 1", n + 1)
         assert (s.value(READ), c.query(READ).value) == (n + 1, n)
         s.run("COMMIT")
+    assert c.query(READ).value == 2
+
+
+@scenario(shared=True, cases={"silent": (READ,), "busy": (ENDLESS,)})
+def a_commit_does_not_wait_for_the_next_holder(c, sql):
+    """The sync of a short turn is delayed while two more transactions wait."""
+    fresh(c)
+    first, slow, last = open_stream(c).run("BEGIN IMMEDIATE"), open_stream(c), open_stream(c)
+    slow.headers = {"Grizzly-Cancel-On-Close": "1"}
+    short = waiting(c, open_stream(c).pipeline, execute("SAVEPOINT s"), execute(RAISE), execute("RELEASE s"))
+    holding = waiting(c, slow.pipeline, execute("BEGIN IMMEDIATE"), execute(sql))
+    behind = waiting(c, last.run, "BEGIN IMMEDIATE", RAISE, "COMMIT")
+    first.run("ROLLBACK")
+    short.result()
+    assert c.query(READ).value == 1 and not behind.done()
+    if sql == ENDLESS:
+        assert not holding.done()
+        slow.client.connection.sock.shutdown(socket.SHUT_RDWR)
+    else:
+        holding.result()
+        slow.run("ROLLBACK")
+    behind.result()
     assert c.query(READ).value == 2
 
 

@@ -80,6 +80,18 @@ static void test_after_a_long_turn_the_others_have_as_much(void)
 	CU_ASSERT(turns_long_is_due(&t, now_us + SECOND_US));
 }
 
+static void test_an_index_pauses_only_while_clients_write(void)
+{
+	start();
+	turns_note_slice(&t, 10000, now_us);
+	CU_ASSERT(turns_slice_due_us(&t, false) <= now_us);
+	CU_ASSERT_EQUAL(turns_slice_due_us(&t, true), now_us + 20000);
+	t.answered_us = now_us + 500;
+	CU_ASSERT_EQUAL(turns_slice_due_us(&t, false), now_us + 500 + TURN_IDLE_US);
+	t.answered_us = now_us + 19999;
+	CU_ASSERT_EQUAL(turns_slice_due_us(&t, false), now_us + 20000);
+}
+
 int main(void)
 {
 	static const struct unit_test tests[] = {
@@ -88,6 +100,7 @@ int main(void)
 	    {"turns that are broken off shorten the next", test_turns_broken_off_shorten_the_next},
 	    {"a proven write has the time it needs", test_a_proven_write_has_the_time_it_needs},
 	    {"after a long turn the others have as much", test_after_a_long_turn_the_others_have_as_much},
+	    {"an index pauses only while clients write", test_an_index_pauses_only_while_clients_write},
 	    {NULL, NULL},
 	};
 

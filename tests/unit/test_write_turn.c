@@ -69,6 +69,29 @@ static void test_writes_that_waited_long_get_as_much_time(void)
 	}
 }
 
+/* How many turns of turn_us each share one sync. */
+static unsigned group_size(uint64_t turn_us, unsigned waiting_count)
+{
+	struct write_turn t = {.limit_us = LIMIT_US};
+	uint64_t now_us = 1;
+
+	do {
+		write_turn_begin(&t, 7, now_us);
+		now_us += turn_us;
+		write_turn_end(&t, TURN_FINISHED, now_us);
+	} while (write_turn_delays_sync(&t, waiting_count, now_us));
+	CU_ASSERT(now_us < t.sync_due_us);
+	return t.delayed_count;
+}
+
+static void test_short_turns_share_a_sync_while_others_wait(void)
+{
+	CU_ASSERT_EQUAL(group_size(10, 0), 1);
+	CU_ASSERT_EQUAL(group_size(10, 8), 8);
+	CU_ASSERT_EQUAL(group_size(WRITE_TURN_GROUP_US / 4, 8), 4);
+	CU_ASSERT_EQUAL(group_size(WRITE_TURN_GROUP_US, 8), 1);
+}
+
 int main(void)
 {
 	static const struct unit_test tests[] = {
@@ -77,6 +100,7 @@ int main(void)
 	     test_a_busy_holder_has_the_limit_from_the_first_wait_on},
 	    {"the cluster comes first", test_the_cluster_comes_first},
 	    {"writes that waited long get as much time", test_writes_that_waited_long_get_as_much_time},
+	    {"short turns share a sync while others wait", test_short_turns_share_a_sync_while_others_wait},
 	    {NULL, NULL},
 	};
 
