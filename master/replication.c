@@ -23,6 +23,7 @@ struct replication {
 	unsigned node;                       /* our own number, from 1 */
 	struct members_entry self;
 	atomic_uint_fast64_t hosts_version; /* of the members, if they name hosts; else 0 */
+	atomic_uint_fast64_t sendable_lsn;  /* the tip at the last replication_on_sealed() */
 	pthread_rwlock_t senders_lock;
 	struct sender *senders[MEMBERS_MAX]; /* NULL: no member, or ourselves */
 	pthread_mutex_t mutex;               /* guards commit and the fields below */
@@ -91,6 +92,7 @@ void replication_on_sealed(struct replication *r)
 {
 	size_t i;
 
+	atomic_store(&r->sendable_lsn, store_tip_lsn(r->store));
 	pthread_mutex_lock(&r->mutex);
 	note_load(r);
 	pthread_mutex_unlock(&r->mutex);
@@ -249,6 +251,7 @@ static enum db_err add_sender(struct replication *r, size_t index, const struct 
 					       .self = r->self,
 					       .term = r->term,
 					       .members_version = &r->hosts_version,
+					       .sendable_lsn = &r->sendable_lsn,
 					       .look = look,
 					       .arg = r};
 	struct sender *s;
@@ -364,6 +367,7 @@ enum db_err replication_create(struct replication **out, const struct replicatio
 	r->config = options->config;
 	r->mesh = options->mesh;
 	r->node = options->node;
+	atomic_init(&r->sendable_lsn, store_tip_lsn(r->store));
 	init_locks(r);
 	/* The quorums of the members replace what it begins with before anything is durable. */
 	err = commit_create(&r->commit, COMMIT_NODES_MAX, COMMIT_NODES_MAX, options->term_start_lsn, em);

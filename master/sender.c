@@ -44,6 +44,7 @@ struct sender {
 	pthread_mutex_t mutex; /* guards everything below */
 	struct walsender *walsender;
 	struct wal_cursor *cursor;
+	uint64_t next_lsn;                /* of the cursor */
 	struct snapshot_source *snapshot; /* NULL: none is being sent */
 	uint64_t snapshot_log_bytes;      /* store_visible_log_bytes() when it was opened */
 	uint64_t last_pass_bytes;         /* snapshot_hold.before_bytes */
@@ -68,19 +69,24 @@ const char *sender_id(const struct sender *s)
 static enum db_err log_seek(void *arg, uint64_t next_lsn, struct errmsg *em)
 {
 	struct sender *s = arg;
+	enum db_err err = s->cursor == NULL ? wal_cursor_create(&s->cursor, store_wal(s->options.store), next_lsn, em)
+					    : wal_cursor_seek(s->cursor, next_lsn, em);
 
-	if (s->cursor == NULL)
-		return wal_cursor_create(&s->cursor, store_wal(s->options.store), next_lsn, em);
-	return wal_cursor_seek(s->cursor, next_lsn, em);
+	if (err == DB_OK)
+		s->next_lsn = next_lsn;
+	return err;
 }
 
 static enum db_err log_next(void *arg, struct wal_record *out, struct errmsg *em)
 {
 	struct sender *s = arg;
+	enum db_err err;
 
 	if (s->cursor == NULL)
 		return errmsg_set(em, DB_GAP, "the log is no longer kept for it");
-	return wal_cursor_next(s->cursor, out, em);
+	err = s->next_lsn > atomic_load(s->options.sendable_lsn) ? DB_NOTFOUND : wal_cursor_next(s->cursor, out, em);
+	s->next_lsn += err == DB_OK;
+	return err;
 }
 
 static size_t log_terms(void *arg, struct wal_pos *out, size_t max)

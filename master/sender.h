@@ -32,6 +32,7 @@ struct sender_options {
 	struct members_entry self;
 	uint64_t term;
 	const atomic_uint_fast64_t *members_version; /* for HELLO; borrowed */
+	const atomic_uint_fast64_t *sendable_lsn;    /* later records wait for their group commit; borrowed */
 	/* Returns the committed LSN; *load: how busy writes keep us. Any thread, holding no lock. */
 	uint64_t (*look)(void *arg, struct write_load *load);
 	void *arg;

@@ -55,7 +55,9 @@ bool writer_sync_is_due(const struct writer *w, uint64_t now_us)
 	bool has_other_work =
 	    w->queue.head != NULL || w->proven.head != NULL || w->indexes.head != NULL || w->build != NULL;
 
-	return w->txn.turn.delayed_count > 0 && (now_us >= w->txn.turn.sync_due_us || has_other_work);
+	if (w->txn.turn.delayed_count == 0)
+		return store_tip_lsn(w->options.store) > w->sealed_lsn;
+	return now_us >= w->txn.turn.sync_due_us || has_other_work;
 }
 
 /* The job to run next, for which the turn begins if it is new; NULL: there is none. */
