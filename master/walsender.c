@@ -185,7 +185,9 @@ static void begin_streaming(struct walsender *w, const struct wire_position *pos
 	set_state(w, WALSENDER_STREAMING, position->last.lsn > join_lsn ? "its tail is cut" : "position known");
 }
 
-static void begin_snapshot(struct walsender *w, const char *why)
+/* A snapshot that does not get the replica past a record that cannot be sent would only take its newest records, and
+ * its vote, from it. That happens when the record is not committed; unless it is repaired, this master is replaced. */
+static void begin_snapshot(struct walsender *w, const char *why, uint64_t join_lsn)
 {
 	struct errmsg em = {0};
 
@@ -195,6 +197,11 @@ static void begin_snapshot(struct walsender *w, const char *why)
 		return;
 	}
 	w->snapshot_open = true;
+	if (why == w->log_useless && w->snapshot.pos.lsn <= join_lsn) {
+		close_snapshot(w);
+		w->log_useless = NULL;
+		return;
+	}
 	w->log_useless = NULL;
 	w->begin_due = true;
 	snapshot_windows_init(&w->windows, w->snapshot.db_size_pages);
@@ -260,7 +267,7 @@ void walsender_on_position(struct walsender *w, const struct wire_position *posi
 		begin_streaming(w, position, join_lsn);
 		break;
 	case VERDICT_SNAPSHOT:
-		begin_snapshot(w, why);
+		begin_snapshot(w, why, join_lsn);
 		break;
 	case VERDICT_REFUSE:
 		set_state(w, WALSENDER_REFUSED, why);

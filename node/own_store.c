@@ -32,6 +32,22 @@ static enum db_err open_at(struct own_store *o, const char *dir, struct store **
 	return err == DB_OK ? DB_OK : errmsg_context(em, "cannot open %s", dir);
 }
 
+/* A node cannot start without connections, and these need the pages of the schema. Errors that do not come from damage
+ * are left to the start, which meets them again. */
+static enum db_err check_schema_pages(struct store *store, struct errmsg *em)
+{
+	struct store_damage damage;
+	struct errmsg why = {0};
+	sqlite3 *db = NULL;
+	enum db_err err = store_open_reader(store, &db, &why);
+
+	sqlite3_close(db);
+	store_get_damage(store, &damage);
+	if (err != DB_CORRUPT || (damage.pages == 0 && store_is_verifiable(store)))
+		return DB_OK;
+	return errmsg_set(em, DB_CORRUPT, "%s: %s", damage.pages > 0 ? damage.text : "main.db is damaged", why.text);
+}
+
 /* Opens the node's files as o->kept. DB_CORRUPT also if a page is damaged, and no other node shows which. */
 static enum db_err try_open(struct own_store *o, struct errmsg *em)
 {
@@ -44,7 +60,7 @@ static enum db_err try_open(struct own_store *o, struct errmsg *em)
 	store_get_damage(o->kept, &damage);
 	if (damage.sums == STORE_SUMS_WRONG && store_tend_sums(o->kept) == STORE_SUMS_WRONG)
 		return errmsg_set(em, DB_CORRUPT, "%s", damage.text);
-	return DB_OK;
+	return check_schema_pages(o->kept, em);
 }
 
 static enum db_err open_own(struct own_store *o, struct errmsg *em)
@@ -61,7 +77,10 @@ static enum db_err open_own(struct own_store *o, struct errmsg *em)
 bool own_store_retry(struct own_store *o)
 {
 	struct errmsg em = {0};
+	uint32_t pgno = 0;
 
+	while (o->kept != NULL && store_repair_next(o->kept, &pgno))
+		;
 	return o->may_recover && try_open(o, &em) == DB_OK;
 }
 

@@ -138,7 +138,7 @@ static const char *why_unfit(struct roles *r, const struct disk_report *disk, co
 			   : "as master its records did not arrive, though clocks and heartbeats did" MTU_HINT;
 	if (disk->low_space || disk->full)
 		return "its disk has no room for the log";
-	return files->unfit ? "it has a damaged page that no other node has replaced" : "";
+	return files->unfit ? "it has a damaged page or record that no other node has replaced" : "";
 }
 
 /* What the disk and the log's thread say; what keeps the node from its promises goes before what its role said. */

@@ -38,6 +38,7 @@ struct scrubber {
 	uint64_t damaged_lsn; /* in the segment that log_damage names; 0: none */
 	atomic_bool stopping;
 	_Atomic uint64_t asked, done, completed_us, damaged_since_ms, trim_lsn;
+	_Atomic uint64_t doubtful_lsn; /* the log's end when that damage was found */
 	pthread_mutex_t mutex; /* guards the rest */
 	pthread_cond_t wake;
 	uint64_t damaged_total;
@@ -80,6 +81,7 @@ static void tend_sums(struct scrubber *s)
 static void set_log_damage(struct scrubber *s, uint64_t lsn, const char *text)
 {
 	s->damaged_lsn = lsn;
+	s->doubtful_lsn = lsn == 0 ? 0 : store_tip_lsn(s->store);
 	pthread_mutex_lock(&s->mutex);
 	snprintf(s->log_damage, sizeof(s->log_damage), "%s", text);
 	pthread_mutex_unlock(&s->mutex);
@@ -292,7 +294,8 @@ void scrubber_get_status(struct scrubber *s, struct scrubber_status *out)
 	out->age_ms = age_us(s) / 1000;
 	out->repaired_total = peer_copies_get_repairs(s->env->copies, out->repaired);
 	store_get_damage(s->store, &damage);
-	out->unfit = damage.text[0] != '\0' && since_ms != 0 && clock_mono_ms() >= since_ms + UNFIT_MS;
+	out->unfit = (damage.text[0] != '\0' && since_ms != 0 && clock_mono_ms() >= since_ms + UNFIT_MS) ||
+		     store_visible_lsn(s->store) < s->doubtful_lsn; /* the record may never be committed */
 	pthread_mutex_lock(&s->mutex);
 	other = own_store_stands_in(&s->env->own) ? s->env->own.why_kept : s->log_damage;
 	snprintf(out->damage, sizeof(out->damage), "%s", damage.text[0] != '\0' ? damage.text : other);

@@ -20,7 +20,7 @@ struct scrubber_status {
 	uint64_t damaged_total, repaired_total; /* pages and records */
 	uint64_t age_ms;                        /* of the last complete scrub; before the first, of the node's files */
 	uint64_t asked, done;                   /* scrubs at once, counted from the start of the process */
-	bool unfit;                             /* pages have been damaged for more than a second */
+	bool unfit;                             /* pages stay damaged for a second, or an uncommitted record may be */
 	char damage[ERRMSG_TEXT_MAX];           /* that remains; "": none */
 	char repaired[ERRMSG_TEXT_MAX];         /* a recent repair; "": none */
 };

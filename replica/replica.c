@@ -17,6 +17,7 @@
 
 /* A disk without space for what is to be salvaged shall not keep the node out for ever. */
 #define SALVAGE_PATIENCE_MS 30000u
+#define SALVAGE_REPAIR_MS   2000u /* the same if they are damaged: a repair takes less, or does not come */
 
 /* More windows of a snapshot than this are never offered at a time; the master asks again when an answer is lost. */
 #define WANTS_MAX 4
@@ -315,7 +316,7 @@ static enum db_err salvage_tail(struct replica *r, uint64_t keep_lsn, bool certa
 	now_ms = clock_mono_ms();
 	if (r->salvage_failed_ms == 0)
 		r->salvage_failed_ms = now_ms;
-	if (now_ms - r->salvage_failed_ms < SALVAGE_PATIENCE_MS) {
+	if (now_ms - r->salvage_failed_ms < (why.err == DB_CORRUPT ? SALVAGE_REPAIR_MS : SALVAGE_PATIENCE_MS)) {
 		log_error("records %llu..%llu, which only this node has, cannot be kept yet: %s",
 			  (unsigned long long)keep_lsn + 1, (unsigned long long)tip_lsn, why.text);
 		snprintf(r->salvage_note, sizeof(r->salvage_note),

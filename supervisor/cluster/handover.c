@@ -45,7 +45,8 @@ static bool can_acknowledge(const struct cluster *c, unsigned n, uint64_t now_ms
 
 /* ---- blocked records */
 
-/* Enough nodes are able to acknowledge lsn, but either it does not reach them or their acknowledgements are lost. */
+/* Enough nodes are able to acknowledge lsn, but it does not reach them, their acknowledgements are lost, or the master
+ * is unfit and may be unable to send it. */
 static bool is_held_up(const struct cluster *c, uint64_t lsn, uint64_t now_ms)
 {
 	uint32_t able = 0, holding = 0, receiving = 0;
@@ -61,7 +62,8 @@ static bool is_held_up(const struct cluster *c, uint64_t lsn, uint64_t now_ms)
 		receiving |= (uint32_t)!s->starved << n;
 	}
 	return (holding >> c->master & 1) && quorum_acknowledges(c, able) &&
-	       (quorum_acknowledges(c, holding) || !quorum_acknowledges(c, holding | receiving));
+	       (quorum_acknowledges(c, holding) || !quorum_acknowledges(c, holding | receiving) ||
+		c->members[c->master].status.unfit[0] != '\0');
 }
 
 static void watch_commits(struct cluster *c, uint64_t now_ms)

@@ -1,6 +1,8 @@
 """Damaged files: no wrong row is returned, and a page is repaired in place from any node that has it."""
 import glob
 import os
+import shutil
+import signal
 import sqlite3
 import urllib.request
 
@@ -271,3 +273,44 @@ def files_that_cannot_be_opened_stay_until_another_node_helps(ctx):
     c.start()
     assert read(c, "node3", 700).value == text_of(700)
     assert not os.path.exists(place(c, "node3.damaged")) and not os.path.exists(place(c, "node3.blank"))
+
+
+@scenario(start=False, cases={"with_sums": (False,), "without_sums": (True,)})
+def a_first_page_that_no_node_has_any_more(ctx, lose_sums):
+    """SQLite opens no connection without that page."""
+    c = start(ctx)
+    c.stop()
+    saved = os.path.join(ctx.directory, "node3")
+    shutil.copytree(place(c, "node3"), saved)
+    restart(c)
+    lsn = c.ok("CREATE TABLE b AS SELECT randomblob(200000)")["lsn"]
+    c.wait(lambda: all(c.node_status(n)["checkpoint_lsn"] >= lsn for n in NODES), 20, "checkpoints")
+    c.stop()
+    shutil.rmtree(place(c, "node3"))
+    shutil.move(saved, place(c, "node3"))
+    zero_page(place(c, "node3", "main.db"), 1)
+    if lose_sums:
+        os.unlink(place(c, "node3", "main.sums"))
+    restart(c)
+    assert read(c, "node3", 700).value == text_of(700)
+    scrub(c)
+
+
+@scenario(start=False)
+def a_damaged_record_that_only_the_master_has_costs_the_replicas_nothing(ctx):
+    c = start(ctx)
+    pids = c.pids()
+    c.kill("supervisor")
+    for node in NODES[1:]:
+        os.kill(pids[node], signal.SIGKILL)
+    c.query("INSERT INTO a VALUES (9999, 'account 9999 has 100', '')", timeout_ms=500).must_fail(503, "NO_QUORUM")
+    flip_in_log(c, "node1", 9999)
+    c.start_supervisor()
+    c.wait(lambda: c.query("UPDATE a SET note = 'x' WHERE id = 1", timeout_ms=500).ok, 10, "a write")
+    c.wait_all_up()
+    c.wait_converged()
+    for node in NODES:
+        assert c.query("SELECT t FROM a WHERE id = 9999 AND t LIKE '%900'", node=node, consistency="stale").rows == []
+    for node in NODES[1:]:
+        with open(place(c, "log", node + ".log")) as f:
+            assert "snapshot" not in f.read()
