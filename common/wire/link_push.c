@@ -313,7 +313,7 @@ static void go_on(struct link_push *p)
 	bool sent;
 
 	pthread_mutex_lock(&p->lock);
-	sent = p->msg != NULL && push_on(p) == DB_OK;
+	sent = p->connected && p->msg != NULL && push_on(p) == DB_OK;
 	pthread_mutex_unlock(&p->lock);
 	if (sent)
 		p->on_sent(p->arg, DB_OK);

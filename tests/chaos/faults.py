@@ -79,7 +79,7 @@ def file_inodes(endings):
     found = set()
     with open("/proc/net/unix") as f:
         for line in f.readlines()[1:]:
-            words = line.split()
+            words = line.rstrip("~\n").split()  # a listener that replaced a deaf one was bound at FILE~
             if len(words) == 8 and "run/" in words[7] and words[7].endswith(endings) and words[5] == "03":
                 found.add(int(words[6]))
     return found

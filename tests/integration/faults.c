@@ -16,6 +16,7 @@
  *   connection to it
  *                                                                sends is lost, as if a network ate it; later ones
  *                                                                work)
+ *   close   nng_close()                      hang                     (instead of a path: the pid)
  *   stick   clock_gettime(CLOCK_REALTIME)    thread NAME                (that thread hangs there; instead of a path:
  *   the pid)
  *
@@ -247,6 +248,16 @@ ssize_t sendmsg(int fd, const struct msghdr *msg, int flags)
 	if (swallowed(fd, len))
 		return (ssize_t)len;
 	return REAL(ssize_t, "sendmsg", int, const struct msghdr *, int)(fd, msg, flags);
+}
+
+/* nng_socket is a struct of one uint32_t, and is passed like one. */
+int nng_close(unsigned sock)
+{
+	struct fault f;
+
+	if (load(&f, "close") && atol(f.place) == (long)getpid())
+		hang("close");
+	return REAL(int, "nng_close", unsigned)(sock);
 }
 
 /* ---- opening for writing: a read-only file system */

@@ -192,6 +192,21 @@ def a_replica_whose_acknowledgements_get_lost_makes_another_connection(ctx):
     c.wait_converged(30)
 
 
+@scenario(start=False, quick=False)
+def a_master_that_cannot_close_a_socket_of_libnng_ends_and_is_replaced(ctx):
+    c, faults = start(ctx)
+    c.ok("CREATE TABLE t(v)")
+    pid = c.pid("node1")
+    faults.hang("close", "%d" % pid)
+    c.kill("node3")
+    faults.wait_hit("close")
+    c.wait(lambda: c.node("node1")["pid"] not in (None, pid), 30, "node1 to end and be started again")
+    assert "closing a socket of libnng hangs" in log_text(c, "node1.log")
+    c.wait_all_up(30)
+    c.wait_writable()
+    c.wait_converged(30)
+
+
 # -- syncs and writes that fail
 
 @scenario(start=False)

@@ -48,7 +48,7 @@ def established(c):
                 continue # closed meanwhile
     with open("/proc/net/unix") as f:
         for line in f.readlines()[1:]:
-            words = line.split()
+            words = line.rstrip("~\n").split()  # a listener that replaced a deaf one was bound at FILE~
             if len(words) == 8 and words[5] == "03" and "socket:[%s]" % words[6] in inodes and words[7].startswith(
                     "run/node") and words[7].endswith((".replication", ".acks")):
                 local += 1
@@ -58,6 +58,25 @@ def established(c):
 def wait_established(c, wanted):
     """What connected masters and replicas of the past is closed in a moment."""
     c.wait(lambda: established(c) == wanted, 20, "%s connections, there are %s" % (wanted, established(c)))
+
+
+def wait_kinds(c, kind):
+    """Until status shows that kind for all records and heartbeats."""
+    def shown_by_all():
+        return all(node["links"] == ({"records": kind, "acks": "own", "heartbeats": kind} if node["role"] == "replica"
+                                     else {"records": None, "acks": None, "heartbeats": kind})
+                   for node in c.status()["nodes"])
+
+    c.wait(shown_by_all, 20, "links of the kind %s" % kind)
+
+
+def at_file(c, name, protocol):
+    """A connection to a socket file, whose whole path may be too long for connect(2)."""
+    directory = os.open(os.path.join(c.data_dir, "run"), os.O_RDONLY)
+    try:
+        return sp.Peer("/proc/self/fd/%d/%s" % (directory, name), protocol)
+    finally:
+        os.close(directory)
 
 
 def streams(c):
@@ -133,8 +152,42 @@ def members_of_one_host_use_sockets_in_a_closed_directory(c):
     assert all(stat.S_ISSOCK(os.stat(path).st_mode) for path in files(c))
     exercise(c)
     wait_established(c, (0, 4))
+    wait_kinds(c, "libnng")
     for port in ports(c):   # the ports answer all the same, to members of other hosts
         sp.Peer(port).close()
+
+
+@scenario()
+def listeners_of_libnng_outlive_hang_ups_before_the_handshake(c):
+    """NNG 1.5 goes deaf over them. A new supervisor and a new master must be heard all the same."""
+    c.ok("CREATE TABLE t(v)")
+    pids = c.pids()
+    for node in c.replicas():
+        for name in (".replication", ".ctl") * 5:
+            at_file(c, node + name, None).close()
+    c.kill("supervisor")
+    c.start_supervisor()
+    c.wait_all_up(30)
+    assert c.command("switchover").returncode == 0
+    c.ok("INSERT INTO t VALUES (1)")
+    c.wait_converged(30)
+    assert c.pids() == pids
+    wait_kinds(c, "libnng")
+
+
+@scenario(quick=False)
+def replica_that_was_taken_off_its_stream_gets_a_new_one(c):
+    """libnng keeps the master's connection, so the replica has to ask for another."""
+    c.ok("CREATE TABLE t(v)")
+    c.wait_converged()
+    node = c.replicas()[0]
+    before = streams(c)[node]
+    peer = at_file(c, node + ".replication", sp.PUSH)
+    peer.send(sp.hello(bytes.fromhex(c.config["cluster"]), c.status()["term"], (1 << 64) - 1, "127.0.0.1:1"))
+    c.wait(lambda: streams(c)[node] > before, 30, "%s to stream again" % node)
+    peer.close()
+    c.ok("INSERT INTO t VALUES (1)")
+    c.wait_converged(30)
 
 
 @scenario(timeout_s=90, quick=False)
@@ -155,6 +208,7 @@ def member_without_a_socket_file_is_reached_over_tcp(c):
 def over_tcp_if_that_is_asked_for(c):
     exercise(c, snapshot=False)
     wait_established(c, (4, 0))
+    wait_kinds(c, "own")
 
 
 def over_tls(ctx, ca_file="certs/ca.pem", snapshot=True, rsa=False):

@@ -835,6 +835,31 @@ static void test_a_replica_too_far_behind_gets_a_snapshot_and_streams_on(void)
 	fixture_free(f);
 }
 
+static void test_messages_keep_to_a_smaller_limit(void)
+{
+	const size_t limit = 3 * WAL_PAGE_SIZE;
+	struct fixture *f = far_behind(5);
+	size_t records = 0, pages = 0;
+	int i;
+
+	walsender_set_chunk_max(f->s.walsender, limit);
+	step_into_snapshot(f);
+	for (i = 0; i < 8; i++)
+		log_seal(&f->s.log, 1, i < 6 ? 1 : 10, i); /* several in one message, then one in several */
+	for (i = 0; i < 10000; i++) {
+		if (!step(f))
+			f->now_ms += WALSENDER_HELLO_RETRY_MS;
+		else if (f->msg.head.type == WIRE_RECORDS && f->msg.body.records.len > records)
+			records = f->msg.body.records.len;
+		else if (f->msg.head.type == WIRE_SNAPSHOT_PAGES && f->msg.body.snapshot_pages.len > pages)
+			pages = f->msg.body.snapshot_pages.len;
+	}
+	CU_ASSERT_EQUAL(records, limit);
+	CU_ASSERT_EQUAL(pages, limit);
+	check_equal(f);
+	fixture_free(f);
+}
+
 /* Seals a record as a program with deltas writes it; it changes nothing. */
 static void log_seal_with_deltas(struct memory_log *log)
 {
@@ -1488,6 +1513,7 @@ int main(void)
 	    {"committed records are never cut", test_committed_records_are_never_cut},
 	    {"a replica too far behind gets a snapshot and streams on",
 	     test_a_replica_too_far_behind_gets_a_snapshot_and_streams_on},
+	    {"messages keep to a smaller limit", test_messages_keep_to_a_smaller_limit},
 	    {"an older program gets a snapshot in place of records with deltas",
 	     test_an_older_program_gets_a_snapshot_in_place_of_records_with_deltas},
 	    {"a sender that is cut off finds out that a snapshot is needed",
