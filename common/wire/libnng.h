@@ -30,7 +30,7 @@ enum libnng_push_state { LIBNNG_CONNECTING, LIBNNG_CONNECTED, LIBNNG_ENDED };
 /* Connects in the background, and wakes wake_fd when the state changes. DB_NOMEM, DB_INVALID, DB_IO. */
 enum db_err libnng_push_create(struct libnng_push **out, const char *url, int wake_fd, struct errmsg *em);
 enum libnng_push_state libnng_push_state(struct libnng_push *p);
-/* Whether the socket file was removed, replaced or touched since the attempt began: the peer wants a new connection. */
+/* Whether the socket file was removed, replaced or touched since it connected: the peer wants a new connection. */
 bool libnng_push_is_outdated(const struct libnng_push *p);
 /* Takes msg on DB_OK. DB_BUSY: no room until libnng_push_room_fd() is readable. DB_UNAVAILABLE: not connected. */
 enum db_err libnng_push_send(struct libnng_push *p, nng_msg *msg);

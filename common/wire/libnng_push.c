@@ -9,7 +9,6 @@
 #include <nng/protocol/pipeline0/push.h>
 #include <pthread.h>
 #include <stdlib.h>
-#include <string.h>
 #include <sys/stat.h>
 
 #include "common/base/end_watch.h"
@@ -24,15 +23,23 @@
 
 struct libnng_push {
 	char url[LINK_URL_MAX]; /* ipc:// */
-	struct stat file;       /* before the first attempt; zero: there was none */
 	nng_socket sock;
 	int room_fd; /* NNG's */
 	int wake_fd; /* borrowed */
 	/* Guards the rest, and is held while sending: NNG frees the pipe as soon as it has reported its removal. */
 	pthread_mutex_t lock;
-	int pipe_id; /* of the one connection; 0: none yet */
+	struct stat file; /* when the connection was made; constant afterwards */
+	int pipe_id;      /* of the one connection; 0: none yet */
 	enum libnng_push_state state;
 };
+
+/* Zero: there is none. */
+static struct stat stat_file(const struct libnng_push *p)
+{
+	struct stat file;
+
+	return stat(link_url_path(p->url), &file) == 0 ? file : (struct stat){0};
+}
 
 static void on_pipe_event(nng_pipe pipe, nng_pipe_ev event, void *arg)
 {
@@ -40,8 +47,10 @@ static void on_pipe_event(nng_pipe pipe, nng_pipe_ev event, void *arg)
 	bool ours;
 
 	pthread_mutex_lock(&p->lock);
-	if (p->pipe_id == 0)
+	if (p->pipe_id == 0) {
 		p->pipe_id = nng_pipe_id(pipe);
+		p->file = stat_file(p);
+	}
 	ours = p->pipe_id == nng_pipe_id(pipe);
 	if (ours && event != NNG_PIPE_EV_ADD_PRE && p->state != LIBNNG_ENDED) {
 		p->state = event == NNG_PIPE_EV_ADD_POST ? LIBNNG_CONNECTED : LIBNNG_ENDED;
@@ -85,8 +94,6 @@ enum db_err libnng_push_create(struct libnng_push **out, const char *url, int wa
 	p->wake_fd = wake_fd;
 	pthread_mutex_init(&p->lock, NULL);
 	err = link_ipc_url(p->url, link_url_path(url), em);
-	if (stat(link_url_path(url), &p->file) != 0)
-		memset(&p->file, 0, sizeof(p->file));
 	rv = nng_push0_open(&p->sock);
 	if (rv == 0)
 		rv = set_up(p);
@@ -113,10 +120,8 @@ enum libnng_push_state libnng_push_state(struct libnng_push *p)
 
 bool libnng_push_is_outdated(const struct libnng_push *p)
 {
-	struct stat now;
+	struct stat now = stat_file(p);
 
-	if (stat(link_url_path(p->url), &now) != 0)
-		memset(&now, 0, sizeof(now));
 	return now.st_ino != p->file.st_ino || now.st_mtim.tv_sec != p->file.st_mtim.tv_sec ||
 	       now.st_mtim.tv_nsec != p->file.st_mtim.tv_nsec;
 }
