@@ -1,6 +1,8 @@
 /* write_turn.c - see write_turn.h. Cannot fail. */
 #include "master/write_turn.h"
 
+#define DELAYED_PER_WAITING 3
+
 bool write_turn_may_begin(const struct write_turn *t, const struct turn_facts *f, uint64_t now_us)
 {
 	return t->holder == 0 && f->transactions_wait && !f->cluster_waits && !f->lacks_quorum && now_us >= t->next_us;
@@ -76,7 +78,8 @@ bool write_turn_delays_sync(struct write_turn *t, unsigned waiting_count, uint64
 {
 	if (t->delayed_count++ == 0)
 		t->sync_due_us = now_us + WRITE_TURN_GROUP_US;
-	return t->delayed_count < waiting_count && now_us + (now_us - t->began_us) < t->sync_due_us;
+	return waiting_count > 1 && t->delayed_count < DELAYED_PER_WAITING * waiting_count &&
+	       now_us + (now_us - t->began_us) < t->sync_due_us;
 }
 
 const char *turn_end_name(enum turn_end end)

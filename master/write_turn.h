@@ -16,7 +16,7 @@
 #define WRITE_TURN_HURRY_US     1000000 /* left to the holder when the cluster itself needs the writer */
 #define WRITE_TURN_PAUSE_MIN_US 3000    /* single writes that waited longer then have as long to themselves, */
 #define WRITE_TURN_PAUSE_MAX_US 100000  /* but no longer than this */
-#define WRITE_TURN_GROUP_US     3000    /* the longest delay of a sync for the commits of the next holders */
+#define WRITE_TURN_GROUP_US     6000    /* the longest delay of a sync for the commits of the next holders */
 
 enum turn_end {
 	TURN_GOES_ON,

@@ -86,8 +86,8 @@ static unsigned group_size(uint64_t turn_us, unsigned waiting_count)
 
 static void test_short_turns_share_a_sync_while_others_wait(void)
 {
-	CU_ASSERT_EQUAL(group_size(10, 0), 1);
-	CU_ASSERT_EQUAL(group_size(10, 8), 8);
+	CU_ASSERT_EQUAL(group_size(10, 1), 1);
+	CU_ASSERT_EQUAL(group_size(10, 4), 12);
 	CU_ASSERT_EQUAL(group_size(WRITE_TURN_GROUP_US / 4, 8), 4);
 	CU_ASSERT_EQUAL(group_size(WRITE_TURN_GROUP_US, 8), 1);
 }
