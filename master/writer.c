@@ -15,6 +15,7 @@
  */
 #define GAP_US      1000
 #define PATIENCE_US 3000
+#define EARLY_JOBS  16 /* so many are executed while the batch still waits for more */
 #define SWEEP_MS    20 /* how often waiting jobs are checked against their deadlines */
 
 /* ---- the threads */
@@ -25,6 +26,11 @@ static uint64_t due_us(const struct writer *w)
 	uint64_t gap_us = w->last_queued_us + GAP_US, patience_us = w->first_queued_us + PATIENCE_US;
 
 	return gap_us < patience_us ? gap_us : patience_us;
+}
+
+static bool expects_more(const struct writer *w, uint64_t now_us)
+{
+	return w->queue.count + w->running.count < w->expected_jobs && now_us < due_us(w);
 }
 
 /* Without a pipeline nothing is executed while a batch is under way. */
@@ -45,19 +51,19 @@ static bool may_execute(const struct writer *w)
 	return !w->draining && !w->txn.turn.is_exclusive && w->running.count < BATCH_JOBS_MAX && !must_wait(w);
 }
 
-/* Whether to execute jobs now: some wait, and all that are expected have come, or it is time (due_us()). */
+/* Whether to execute jobs now: some wait, and no more are expected, or they are enough to be worth a wake-up. */
 static bool may_run(const struct writer *w, uint64_t now_us)
 {
 	if (!may_execute(w) || (w->queue.head == NULL && w->proven.head == NULL))
 		return false;
-	return is_long_next(w, now_us) || w->queue.count + w->running.count >= w->expected_jobs ||
-	       now_us >= due_us(w) || w->queue.head->again != WRITE_FIRST || w->queue.head->alone;
+	return is_long_next(w, now_us) || !expects_more(w, now_us) || w->queue.count >= EARLY_JOBS ||
+	       w->queue.head->again != WRITE_FIRST || w->queue.head->alone;
 }
 
 /* A batch goes out beside another one only when it is worth a batch's costs. */
 static bool may_seal(const struct writer *w)
 {
-	if (!w->open)
+	if (!w->open || (w->runs_early && !w->draining))
 		return false;
 	if (w->in_flight > 0 && w->in_flight >= w->options.pipeline_depth)
 		return false;
@@ -78,7 +84,7 @@ static void wait_for_work(struct writer *w, uint64_t now_us)
 
 	if (w->txn.turn.delayed_count > 0)
 		clock_wait(&w->work, &w->mutex, w->txn.turn.sync_due_us);
-	else if (w->queue.head != NULL && may_execute(w))
+	else if (w->runs_early || (w->queue.head != NULL && may_execute(w)))
 		clock_wait(&w->work, &w->mutex, due_us(w));
 	else if (w->txn.waiting.head != NULL && w->txn.turn.next_us > now_us)
 		clock_wait(&w->work, &w->mutex, w->txn.turn.next_us);
@@ -131,6 +137,7 @@ static void *run_writer(void *arg)
 	pthread_mutex_lock(&w->mutex);
 	while (!w->stopping) {
 		now_us = clock_mono_us();
+		w->runs_early = w->runs_early && w->open && expects_more(w, now_us);
 		if (writer_sync_is_due(w, now_us)) {
 			work_unlocked(w, writer_start_sync);
 		} else if (w->open && writer_is_stalled(w, now_us / 1000)) {
@@ -142,6 +149,7 @@ static void *run_writer(void *arg)
 				run_queue(w); /* between two turns the others write */
 			work_unlocked(w, writer_run_turn);
 		} else if (may_run(w, now_us)) {
+			w->runs_early = w->queue.count >= EARLY_JOBS;
 			run_queue(w);
 		} else if (may_seal(w)) {
 			work_unlocked(w, writer_seal);
@@ -215,10 +223,11 @@ static bool enqueue(struct writer *w, struct write_job *job)
 	if (job->trusted_sql != NULL && w->txn.turn.holder != 0)
 		w->txn.own_write_waits = true;
 	w->last_queued_us = job->submitted_us;
-	if (w->queue.count == 1)
-		w->first_queued_us = job->submitted_us;
-	/* The first one sets the clock for the rest, the last one expected ends the wait. */
-	return w->queue.count == 1 || w->queue.count + w->running.count == w->expected_jobs;
+	if (w->queue.count == 1 && !w->runs_early) {
+		w->first_queued_us = job->submitted_us; /* the first one sets the clock for the rest */
+		return true;
+	}
+	return w->queue.count == EARLY_JOBS || w->queue.count + w->running.count == w->expected_jobs;
 }
 
 enum db_err writer_submit(struct writer *w, struct write_job *job)

@@ -92,6 +92,7 @@ struct writer {
 	 * those that wait already. Waiting a little for them is worth it, for a batch costs far more than a job in it:
 	 * a sync and a dozen wake-ups on three nodes. With one client it is 1 and nothing ever waits. */
 	unsigned expected_jobs;
+	bool runs_early;          /* the open batch has begun with some of them, and waits for the others */
 	uint64_t first_queued_us; /* when the queue last became non-empty */
 	uint64_t last_queued_us;
 
