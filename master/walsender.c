@@ -29,6 +29,7 @@ struct walsender {
 	struct wal_record record; /* taken from the cursor, not sent yet; payload NULL: none */
 	size_t record_offset;     /* bytes of it sent already: it travels in pieces */
 	const char *log_useless;  /* why a record that it needs cannot be sent: it gets a snapshot. NULL: none */
+	bool met_damage;          /* at the last try to read the log */
 	uint8_t peer_minor;       /* minor version of the replica's messages */
 	bool snapshot_open;
 	bool begin_due;                      /* SNAPSHOT: nothing of it was sent yet */
@@ -159,9 +160,11 @@ static enum verdict judge(struct walsender *w, const struct join_log *ours, cons
 	return w->log_useless != NULL ? VERDICT_SNAPSHOT : VERDICT_JOIN;
 }
 
+/* A damaged record gets a second try, after the next HELLO: the scrubber has usually repaired it by then. */
 static void note_log_error(struct walsender *w, enum db_err err)
 {
-	w->log_useless = err == DB_CORRUPT ? "our log is damaged where it would go on" : NULL;
+	w->log_useless = err == DB_CORRUPT && w->met_damage ? "our log is damaged where it would go on" : NULL;
+	w->met_damage = err == DB_CORRUPT && !w->met_damage;
 }
 
 static void begin_streaming(struct walsender *w, const struct wire_position *position, uint64_t join_lsn)
@@ -329,6 +332,7 @@ static bool take_record(struct walsender *w)
 	if (w->record.payload != NULL)
 		return true;
 	err = w->io.next(w->io.arg, &w->record, &em);
+	w->met_damage = w->met_damage && err != DB_OK;
 	if (err == DB_OK && (w->peer_minor >= WIRE_MINOR_DELTAS || !w->record.has_deltas))
 		return true;
 	forget_record(w);

@@ -5,8 +5,8 @@
  * Damaged pages and records are repaired in place. A store that cannot be used even so keeps its files, while the node
  * runs on an empty stand-in (nodeN.blank) and does not count. The stand-in takes no records. Either the files become
  * usable with the help of other nodes, or a complete and verified snapshot replaces them; only then are they set aside.
- * common/store/standing.h remembers what that means for elections. Alone, a node has nobody to be helped by and uses
- * what can be read. Called by the main thread, unless a function says otherwise.
+ * common/store/standing.h remembers what that means for elections. A single node with such a store does not start.
+ * Called by the main thread, unless a function says otherwise.
  */
 #ifndef GRIZZLY_NODE_OWN_STORE_H
 #define GRIZZLY_NODE_OWN_STORE_H

@@ -11,6 +11,16 @@
 #include "common/base/buf.h"
 
 #define ENTRY_SIZE 8u
+#define FACTOR     0x9E3779B97F4A7C15ULL
+#define INVERSE    0xF1DE83E19937733DULL /* of FACTOR, modulo 2^64 */
+
+/* mix(mix(x, FACTOR), INVERSE) == x */
+static uint64_t mix(uint64_t x, uint64_t factor)
+{
+	x = (x ^ x >> 32) * factor;
+	x = (x ^ x >> 32) * factor;
+	return x ^ x >> 32;
+}
 
 struct sums *sums_create(void)
 {
@@ -74,7 +84,7 @@ bool sums_load(struct sums *s, const char *dir, uint32_t size_pages)
 
 		complete = read(fd, block, count * ENTRY_SIZE) == (ssize_t)(count * ENTRY_SIZE);
 		for (i = 0; complete && i < count; i++)
-			sums_set(s, done + i + 1, load_u64le(block + i * ENTRY_SIZE));
+			sums_set(s, done + i + 1, mix(load_u64le(block + i * ENTRY_SIZE) - (done + i + 1), INVERSE));
 	}
 	close(fd);
 	return complete;
@@ -86,7 +96,7 @@ static bool write_block(struct sums *s, int fd, uint32_t done, uint32_t count)
 	uint32_t i;
 
 	for (i = 0; i < count; i++)
-		store_u64le(block + i * ENTRY_SIZE, sums_get(s, done + i + 1));
+		store_u64le(block + i * ENTRY_SIZE, mix(sums_get(s, done + i + 1), FACTOR) + (done + i + 1));
 	errno = ENOSPC; /* of a short write */
 	return pwrite(fd, block, count * ENTRY_SIZE, (off_t)done * ENTRY_SIZE) == (ssize_t)(count * ENTRY_SIZE);
 }

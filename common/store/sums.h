@@ -1,9 +1,11 @@
 /*
  * sums.h - the checksum of each page of main.db, in memory and in the file main.sums.
  *
- * The file has checksum_page() of page n at byte 8 * (n - 1), little-endian, and no header: its entries are proved by
- * the database checksum (proof.c). Only the copy in memory is used while the store is open, so damage to the file
- * costs nothing but making it again.
+ * The file has mix(checksum_page()) + n for page n at byte 8 * (n - 1), little-endian, and no header: its entries are
+ * proved by the database checksum (proof.c). That is an XOR, so without the mixing (sums.c) it would miss swapped
+ * entries, and the same bit flipped in two.
+ *
+ * Only the copy in memory is used while the store is open, so a damaged file is simply made again.
  *
  * Entries are atomic; any thread may read them. reserve: the store's owner. load, save: under checkpoint_lock.
  */

@@ -157,6 +157,19 @@ enum db_err wal_file_zero(const struct wal_dir *d, int fd, const char *name, uin
 	return err;
 }
 
+enum db_err wal_file_load(const struct wal_dir *d, int fd, const char *name, size_t len, struct errmsg *em)
+{
+	uint8_t bytes[32 << 10];
+	int failed = fault(d, WAL_OP_READ, name, NULL);
+	ssize_t n = 1;
+	size_t at;
+
+	for (at = 0; at < len && n > 0 && failed == 0; at += (size_t)n)
+		if ((n = pread(fd, bytes, sizeof(bytes), (off_t)at)) < 0)
+			failed = errno;
+	return failed == 0 ? DB_OK : errmsg_errno(em, failed, "cannot read the log segment \"%s\"", name);
+}
+
 enum db_err wal_file_sync(const struct wal_dir *d, int fd, const char *name, struct errmsg *em)
 {
 	int failed = fault(d, WAL_OP_SYNC, name, NULL);

@@ -36,6 +36,8 @@ enum db_err wal_file_write(const struct wal_dir *d, int fd, const char *name, ui
 #define WAL_PORTION_BYTES ((size_t)512 << 10)
 enum db_err wal_file_zero(const struct wal_dir *d, int fd, const char *name, uint64_t offset, uint64_t len,
 			  struct errmsg *em);
+/* Reads the first len bytes into the page cache. Unlike a read of the mapping, this survives a bad sector. */
+enum db_err wal_file_load(const struct wal_dir *d, int fd, const char *name, size_t len, struct errmsg *em);
 /* fdatasync(): the content, and the size when it changed. */
 enum db_err wal_file_sync(const struct wal_dir *d, int fd, const char *name, struct errmsg *em);
 enum db_err wal_file_rename(const struct wal_dir *d, const char *from, const char *to, struct errmsg *em);

@@ -65,6 +65,7 @@ static enum db_err walk_records(struct wal *w, const struct segment *s, size_t c
 static void publish(struct wal *w, struct segment *s, const struct found *f)
 {
 	pthread_mutex_lock(&w->lock);
+	free(s->offsets);
 	s->offsets = f->offsets;
 	s->offsets_cap = f->offsets == NULL ? 0 : s->count;
 	s->indexed = f->count;
@@ -103,12 +104,12 @@ static enum db_err walk_segment(struct wal *w, struct segment *s, struct errmsg 
 }
 
 /* Without lock; s is pinned, or no other thread knows the log. DB_OK: s is walked, but may be damaged. */
-static enum db_err index_segment(struct wal *w, struct segment *s, struct errmsg *em)
+static enum db_err index_segment(struct wal *w, struct segment *s, bool again, struct errmsg *em)
 {
 	enum db_err err = DB_OK;
 
 	pthread_mutex_lock(&w->index_lock);
-	if (!s->walked) /* set under both locks */
+	if (again || !s->walked) /* set under both locks */
 		err = walk_segment(w, s, em);
 	pthread_mutex_unlock(&w->index_lock);
 	return err;
@@ -125,7 +126,7 @@ enum db_err log_locate(struct wal *w, uint64_t lsn, struct segment **out, uint64
 	s->pins++;
 	if (!s->walked) {
 		pthread_mutex_unlock(&w->lock);
-		err = index_segment(w, s, em);
+		err = index_segment(w, s, false, em);
 		segment_release(s); /* who reads on finds the pages in the page cache */
 		pthread_mutex_lock(&w->lock);
 	}
@@ -171,6 +172,7 @@ enum db_err wal_scrub(struct wal *w, uint64_t *lsn, struct errmsg *em)
 	struct segment *s, *next;
 	struct log_end end;
 	size_t count, bytes;
+	bool is_short; /* its index ends at a record that was damaged then */
 	enum db_err err;
 
 	pthread_mutex_lock(&w->lock);
@@ -185,14 +187,19 @@ enum db_err wal_scrub(struct wal *w, uint64_t *lsn, struct errmsg *em)
 	end = next == NULL ? (struct log_end){w->last.lsn, w->last_checksum}
 			   : (struct log_end){next->header_bad ? 0 : *lsn - 1, next->prev_checksum};
 	count = *lsn > w->durable_lsn ? (size_t)(w->durable_lsn + 1 - s->first_lsn) : s->count;
+	is_short = s->walked && s->indexed < s->count;
 	bytes = next == NULL ? s->used : s->size; /* the appender needs the rest in memory */
 	pthread_mutex_unlock(&w->lock);
 	segment_release(s);
 	(void)posix_fadvise(s->fd, 0, (off_t)bytes, POSIX_FADV_DONTNEED); /* if refused, the page cache is checked */
 	segment_read_ahead(s);
-	err = scrub_header(w, s, em);
+	err = wal_file_load(&w->dir, s->fd, s->name, bytes, em);
+	if (err == DB_OK)
+		err = scrub_header(w, s, em);
 	if (err == DB_OK)
 		err = walk_records(w, s, count, end, &f, em);
+	if (err == DB_OK && is_short)
+		err = index_segment(w, s, true, em);
 	segment_release(s);
 	pthread_mutex_lock(&w->lock);
 	s = log_unpin(s);
@@ -242,7 +249,7 @@ static enum db_err note_old_term(struct wal *w, const struct segment *s, struct 
 static enum db_err note_terms_within(struct wal *w, struct segment *s, struct errmsg *em)
 {
 	struct wal_record r;
-	enum db_err err = index_segment(w, s, em);
+	enum db_err err = index_segment(w, s, false, em);
 	size_t i;
 
 	for (i = 0; i < s->indexed && err == DB_OK; i++) {

@@ -6,7 +6,7 @@
  *
  * A segment is walked: each of its frames was checked and its index says where the records lie. One that lies below the
  * base is not walked when the log is opened, but when somebody first reads from it (common/wal/index.c): until then its
- * count is what the next segment's first LSN makes it. If damage is found then, indexed stays below count for good.
+ * count is what the next segment's first LSN makes it. If damage is found then, indexed stays below count until a scrub.
  *
  * Names: <first lsn, 20 digits>.wal holds records; <number>.spare waits, filled, to become one; <number>.tmp is being
  * filled and means nothing after a crash. A name .wal appears only when the header inside is durable, so a .wal file

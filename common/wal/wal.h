@@ -47,7 +47,7 @@ struct wal;
  * operation fails with it instead. For WAL_OP_WRITE *len is the number of bytes to write and may be lowered, together
  * with an error: so many bytes reach the file first (a torn write). len is NULL for the others. name is the file's,
  * within the directory ("." for WAL_OP_SYNC_DIR). Called on whichever thread does the operation. */
-enum wal_op { WAL_OP_CREATE, WAL_OP_WRITE, WAL_OP_SYNC, WAL_OP_RENAME, WAL_OP_UNLINK, WAL_OP_SYNC_DIR };
+enum wal_op { WAL_OP_CREATE, WAL_OP_WRITE, WAL_OP_SYNC, WAL_OP_RENAME, WAL_OP_UNLINK, WAL_OP_SYNC_DIR, WAL_OP_READ };
 struct wal_faults {
 	int (*before)(void *ctx, enum wal_op op, const char *name, size_t *len);
 	void *ctx;

@@ -1,4 +1,5 @@
 /* test_store_damage.c - page checksums, repair and scrubbing, with three stores that ask each other directly. */
+#include <errno.h>
 #include <fcntl.h>
 #include <unistd.h>
 
@@ -319,6 +320,75 @@ static void test_damage_is_found_without_checksums_on_all_nodes(void)
 }
 
 /* The record is the last one and larger than a response, and no node's copy is intact. */
+static void test_errors_in_main_sums_do_not_cancel_out(void)
+{
+	char path[PATH_LEN];
+	uint64_t was[2], is[2];
+	struct trio t;
+	unsigned i;
+
+	trio_new(&t, true);
+	trio_close(&t);
+	for (i = 0; i < NODES; i++) {
+		int fd = open(path_of(&t.n[i], "main.sums", path), O_RDWR);
+
+		CU_ASSERT_EQUAL(pread(fd, was, sizeof(was), 80), sizeof(was));
+		is[0] = i == 0 ? was[1] : was[0] ^ (uint64_t)1 << (i == 1 ? 0 : 63);
+		is[1] = is[0] ^ was[0] ^ was[1];
+		CU_ASSERT_EQUAL(pwrite(fd, is, sizeof(is), 80), sizeof(is));
+		close(fd);
+	}
+	for (i = 0; i < NODES; i++) {
+		fixture_open(&t.n[i].f);
+		check_all_right(&t.n[i]);
+	}
+	trio_close(&t);
+}
+
+static int fail_reads(void *ctx, enum wal_op op, const char *name, size_t *len)
+{
+	(void)ctx;
+	(void)name;
+	(void)len;
+	return op == WAL_OP_READ ? EIO : 0;
+}
+
+static void test_a_scrub_reports_a_segment_that_cannot_be_read(void)
+{
+	static const struct wal_faults faults = {.before = fail_reads};
+	struct errmsg em = {0};
+	uint64_t lsn = 1;
+	struct trio t;
+
+	trio_new(&t, true);
+	t.n[1].f.options.faults = &faults;
+	reopen(&t);
+	CU_ASSERT_EQUAL(store_scrub_log(t.n[1].f.s, &lsn, &em), DB_IO);
+	CU_ASSERT(strstr(em.text, "01.wal") != NULL && lsn == 2);
+	check_all_right(&t.n[1]);
+	trio_close(&t);
+}
+
+static void test_an_old_segment_is_readable_after_its_repair(void)
+{
+	struct wal_record r;
+	struct trio t;
+	unsigned i;
+
+	trio_new(&t, false);
+	for (i = 0; i < 3; i++)
+		write_all(&t, "insert into a values (null, '', randomblob(3000000))");
+	CU_ASSERT_EQUAL(store_checkpoint(t.n[1].f.s, 0, NULL), DB_OK);
+	flip(&t.n[1], LOG, 700);
+	t.n[0].away = t.n[2].away = true;
+	reopen(&t);
+	CU_ASSERT_EQUAL(wal_read(store_wal(t.n[1].f.s), 1, &r, NULL), DB_CORRUPT);
+	t.n[0].away = false;
+	CU_ASSERT_EQUAL(scrub(&t.n[1]), 0);
+	CU_ASSERT_EQUAL(wal_read(store_wal(t.n[1].f.s), 1, &r, NULL), DB_OK);
+	trio_close(&t);
+}
+
 static void test_logs_of_stopped_nodes_repair_each_other(void)
 {
 	struct trio t;
@@ -407,6 +477,9 @@ int main(void)
 	    {"a page that no node has fails only its requests", test_a_page_that_no_node_has_fails_only_its_requests},
 	    {"a file that is cut short is filled again", test_a_file_that_is_cut_short_is_filled_again},
 	    {"damage is found without checksums on all nodes", test_damage_is_found_without_checksums_on_all_nodes},
+	    {"errors in main.sums do not cancel out", test_errors_in_main_sums_do_not_cancel_out},
+	    {"a scrub reports a segment that cannot be read", test_a_scrub_reports_a_segment_that_cannot_be_read},
+	    {"an old segment is readable after its repair", test_an_old_segment_is_readable_after_its_repair},
 	    {"logs of stopped nodes repair each other", test_logs_of_stopped_nodes_repair_each_other},
 	    {"a run of records is fetched and never sent damaged",
 	     test_a_run_of_records_is_fetched_and_never_sent_damaged},
