@@ -24,9 +24,9 @@
 #define MAP_BYTES_MIN ((size_t)1 << 30)
 #define WRITE_BATCH   256 /* pages of one pwritev() */
 #define AROUND_PAGES  128 /* what the kernel reads around a page that is looked at through a mapping */
-/* Reading around costs as much as ten misses or more. The first misses do it, which warms a small file; then few do. */
+/* Reading around costs as much as dozens of misses. The first misses do it, which warms a small file; then few do. */
 #define AROUND_FIRST 64
-#define AROUND_EVERY 32
+#define AROUND_EVERY 128
 
 struct base_map {
 	const uint8_t *addr;
