@@ -116,30 +116,6 @@ static bool is_noticeable(const struct node *n, const struct disk *d)
 	return true;
 }
 
-/* A master may rebuild a node of world.astray before its supervisor has heard another one. The node then holds all that
- * was noted of it, so the product takes it for a member again, and all promises must hold for it. */
-void host_faults_on_snapshot(struct node *n, uint64_t checksum)
-{
-	struct world *w = n->world;
-	uint64_t lsn = n->disk.last.lsn;
-	uint32_t i;
-
-	if (n->host != w->astray || lsn > w->checker.committed_lsn || w->checker.committed[lsn].checksum != checksum)
-		return;
-	for (i = 0; i < w->host_count; i++) {
-		const struct floor *floor = &w->hosts[i].supervisor.files.floors[n->index];
-
-		if (floor->promised_term > n->disk.promised_term || floor->lsn > lsn)
-			return;
-	}
-	for (i = 0; i < SIM_NODES_MAX; i++)
-		if (w->nodes[i].forgot && i != n->index)
-			return;
-	trace(w, "node%u has forgotten nothing any more", n->index + 1);
-	n->forgot = false;
-	w->astray = NULL;
-}
-
 /* The same for a disk that lets its host run alone, where terms and log grow: only the members tell it apart. */
 static bool has_newer_members(const struct node *n)
 {
@@ -191,6 +167,7 @@ static void replace_files(struct world *w, uint32_t nodes, bool whole)
 		if (nodes >> i & 1) {
 			disk_copy(&w->nodes[i].disk, &w->image.disks[i]);
 			w->nodes[i].forgot = true;
+			w->nodes[i].rebuilt = false;
 		}
 	}
 	if (whole)

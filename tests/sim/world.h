@@ -209,6 +209,7 @@ struct node {
 	struct disk disk;
 	bool retired; /* its store was put aside */
 	bool forgot;  /* its disk was emptied or replaced by an older copy */
+	bool rebuilt; /* since then, by a snapshot of the committed history */
 	/* the process */
 	bool alive;       /* there is one */
 	bool up;          /* it has opened its files and listens */
@@ -560,7 +561,6 @@ void host_faults_strike(struct world *w);
 void host_faults_on_growth(struct world *w);  /* may take an image of the first host */
 void host_faults_on_election(struct host *h); /* may cut it off while it asks for promises */
 void host_faults_leave_one(struct world *w);  /* may set w->faults.lasting */
-void host_faults_on_snapshot(struct node *n, uint64_t checksum);
 
 /* ---- invariants (check.c) */
 
