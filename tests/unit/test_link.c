@@ -1026,16 +1026,18 @@ static unsigned nng_things(const char *name)
 	return count;
 }
 
-/* Hangs up on whoever connects, so often, or until nobody has for a while: then NNG's dialer has given up. */
+/* Hangs up on whoever connects, so often and for 2 s at most, or until nobody has for a while: then NNG's dialer has
+ * given up. */
 static void hang_up_on_all(const char *url, int times)
 {
 	struct sockaddr_un at = socket_file(url);
 	struct pollfd door = {.fd = socket(AF_UNIX, SOCK_STREAM, 0), .events = POLLIN};
+	uint64_t until_ms = clock_mono_ms() + 2000;
 	int refused = 0;
 
 	CU_ASSERT_EQUAL_FATAL(bind(door.fd, (struct sockaddr *)&at, sizeof(at)), 0);
 	CU_ASSERT_EQUAL_FATAL(listen(door.fd, 8), 0);
-	while (refused < times && poll(&door, 1, RETRY_MS) > 0) {
+	while (refused < times && (refused == 0 || clock_mono_ms() < until_ms) && poll(&door, 1, RETRY_MS) > 0) {
 		close(accept(door.fd, NULL, NULL));
 		refused++;
 	}
