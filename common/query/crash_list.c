@@ -9,10 +9,12 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <pthread.h>
 #include <signal.h>
 #include <stdatomic.h>
 #include <stdbool.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 #include <sys/mman.h>
 #include <sys/stat.h>
@@ -45,10 +47,13 @@ static char own_name[16];
 static atomic_uint_fast64_t refused_total;
 static _Thread_local const struct crash_mark *current;
 
-/* The stack of the signal handler, for a thread that has used up its own. Pages that are never touched cost nothing. */
+/* The stack of the signal handler, for a thread that has used up its own. Only threads that run SQL get one.
+ * A thread-local array would be zeroed, and so take memory, in every thread of the process. */
 #define SIGNAL_STACK_BYTES ((size_t)64 << 10)
 static _Thread_local bool has_signal_stack;
-static _Thread_local char signal_stack[SIGNAL_STACK_BYTES];
+static pthread_once_t signal_stack_once = PTHREAD_ONCE_INIT;
+static pthread_key_t signal_stack_key; /* frees it when the thread ends */
+static bool has_signal_stack_key;
 
 enum db_err crash_list_open(const char *path, const char *name, struct errmsg *em)
 {
@@ -122,14 +127,31 @@ const char *crash_list_note(void)
 	return s->sql;
 }
 
+static void free_signal_stack(void *stack)
+{
+	if (sigaltstack(&(stack_t){.ss_flags = SS_DISABLE}, NULL) == 0)
+		free(stack);
+}
+
+static void create_signal_stack_key(void)
+{
+	has_signal_stack_key = pthread_key_create(&signal_stack_key, free_signal_stack) == 0;
+}
+
+/* If this fails, a stack overflow is not noted. A sanitizer has a signal stack of its own. */
 static void prepare_signal_stack(void)
 {
-	const stack_t ours = {.ss_sp = signal_stack, .ss_size = sizeof(signal_stack)};
-	stack_t present;
+	stack_t ours = {.ss_size = SIGNAL_STACK_BYTES}, present;
 
-	if (sigaltstack(NULL, &present) == 0 && (present.ss_flags & SS_DISABLE) != 0)
-		sigaltstack(&ours, NULL); /* without it a stack overflow is not noted; a sanitizer has one of its own */
 	has_signal_stack = true;
+	pthread_once(&signal_stack_once, create_signal_stack_key);
+	if (!has_signal_stack_key || sigaltstack(NULL, &present) != 0 || (present.ss_flags & SS_DISABLE) == 0)
+		return;
+	ours.ss_sp = malloc(SIGNAL_STACK_BYTES);
+	if (ours.ss_sp != NULL && pthread_setspecific(signal_stack_key, ours.ss_sp) == 0)
+		sigaltstack(&ours, NULL);
+	else
+		free(ours.ss_sp);
 }
 
 /* ---- who is refused */
