@@ -157,7 +157,7 @@ def members_of_one_host_use_sockets_in_a_closed_directory(c):
         sp.Peer(port).close()
 
 
-@scenario()
+@scenario(settings={"heartbeat": {"misses": 100}})  # a restart would hide a deaf listener
 def listeners_of_libnng_outlive_hang_ups_before_the_handshake(c):
     """NNG 1.5 goes deaf over them. A new supervisor and a new master must be heard all the same."""
     c.ok("CREATE TABLE t(v)")

@@ -142,7 +142,6 @@ static void flood_start(struct flood *f, const struct place *p, size_t len)
 	struct errmsg em = {0};
 
 	f->len = len;
-	atomic_init(&f->connections, 0);
 	UNIT_OK(pump_create(&f->pump, p->nng, NULL, &owner, &em), &em);
 	CU_ASSERT_PTR_NOT_NULL_FATAL(f->pump);
 }
@@ -152,7 +151,7 @@ static void cut_connections(size_t len, bool by_sender)
 {
 	struct errmsg em = {0};
 	struct place place;
-	struct flood flood;
+	struct flood flood = {0};
 	unsigned i;
 	int listener;
 
@@ -194,7 +193,7 @@ static void close_a_socket(void)
 {
 	struct errmsg em = {0};
 	struct place place;
-	struct flood flood;
+	struct flood flood = {0};
 	int listener, fd;
 
 	new_place(&place);
