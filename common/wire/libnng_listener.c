@@ -8,6 +8,8 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <poll.h>
+#include <pthread.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -15,6 +17,8 @@
 #include <unistd.h>
 
 #include "common/base/log.h"
+#include "common/base/thread.h"
+#include "common/base/wake.h"
 #include "common/wire/link_priv.h"
 
 #define CHECK_MS      50
@@ -23,7 +27,8 @@
 struct libnng_listener {
 	char url[LINK_URL_MAX]; /* ipc:// */
 	nng_socket sock;
-	nng_aio *timer; /* NULL: this NNG does not go deaf. Its callback owns the rest */
+	int stop_fd;       /* -1: this NNG does not go deaf, and there is no watcher */
+	pthread_t watcher; /* owns the rest */
 	nng_listener listener;
 	int64_t uncounted; /* connections that have ended without an error: REP closes on a malformed request */
 	unsigned doubts;   /* checks in a row that found an error too many */
@@ -88,15 +93,30 @@ static void replace(struct libnng_listener *l)
 	l->doubts = 0;
 }
 
-static void on_timer(void *arg)
+/* Not a timer of NNG: in 1.5 each of these spins for up to a millisecond before it fires. */
+static void *watch(void *arg)
 {
 	struct libnng_listener *l = arg;
 
-	if (nng_aio_result(l->timer) != 0)
-		return;
-	if (may_be_deaf(l))
-		replace(l);
-	nng_sleep_aio(CHECK_MS, l->timer);
+	thread_begin("link-watch", 0);
+	while (poll(&(struct pollfd){l->stop_fd, POLLIN, 0}, 1, CHECK_MS) <= 0)
+		if (may_be_deaf(l))
+			replace(l);
+	return NULL;
+}
+
+static enum db_err start_watcher(struct libnng_listener *l, struct errmsg *em)
+{
+	int rv;
+
+	l->stop_fd = wake_create();
+	rv = l->stop_fd < 0 ? errno : pthread_create(&l->watcher, NULL, watch, l);
+	if (rv == 0)
+		return DB_OK;
+	if (l->stop_fd >= 0)
+		close(l->stop_fd);
+	l->stop_fd = -1;
+	return errmsg_errno(em, rv, "cannot start a thread for %s", l->url);
 }
 
 enum db_err libnng_listener_create(struct libnng_listener **out, int (*open_socket)(nng_socket *), const char *url,
@@ -115,20 +135,20 @@ enum db_err libnng_listener_create(struct libnng_listener **out, int (*open_sock
 	rv = open_socket(&l->sock);
 	if (rv == 0)
 		rv = nng_socket_set_size(l->sock, NNG_OPT_RECVMAXSZ, LINK_MESSAGE_MAX);
-	if (rv == 0 && strverscmp(nng_version(), "1.6") < 0)
-		rv = nng_aio_alloc(&l->timer, on_timer, l);
 	if (rv == 0)
 		rv = listen_at(l->sock, l->url, &l->listener);
 	if (rv != 0) {
 		err = link_error(em, rv, "cannot listen at", l->url);
 		goto close_socket;
 	}
-	if (l->timer != NULL)
-		nng_sleep_aio(CHECK_MS, l->timer);
-	*out = l;
-	return DB_OK;
+	l->stop_fd = -1;
+	err = strverscmp(nng_version(), "1.6") < 0 ? start_watcher(l, em) : DB_OK;
+	if (err == DB_OK)
+		*out = l;
+	else
+		libnng_listener_free(l);
+	return err;
 close_socket:
-	nng_aio_free(l->timer);
 	nng_close(l->sock); /* it never had a connection */
 free_listener:
 	free(l);
@@ -150,8 +170,11 @@ void libnng_listener_free(struct libnng_listener *l)
 {
 	if (l == NULL)
 		return;
-	nng_aio_stop(l->timer);
-	nng_aio_free(l->timer);
+	if (l->stop_fd >= 0) {
+		wake_up(l->stop_fd);
+		pthread_join(l->watcher, NULL);
+		close(l->stop_fd);
+	}
 	unlink(link_url_path(l->url)); /* else the next listener removes it */
 	free(l);
 }
