@@ -386,10 +386,10 @@ void http_conn_set_pending(struct http_conn *c, struct http_request *req)
 	http_conn_hold(c, true);
 	http_conn_watch(c);
 	evhttp_request_set_on_complete_cb(req->ereq, on_reply_sent, c);
-	if (evbuffer_get_length(bufferevent_get_input(c->bev)) == 0)
-		http_conn_enable(c, EV_READ); /* (2) */
-	else
+	if (evbuffer_get_length(bufferevent_get_input(c->bev)) > 0)
 		bufferevent_disable(c->bev, EV_READ);
+	else if (c->readable == NULL || !event_pending(c->readable, EV_READ, NULL))
+		http_conn_enable(c, EV_READ); /* (2); else socket_io.c does it when something comes */
 }
 
 void http_conn_set_writing(struct http_conn *c)

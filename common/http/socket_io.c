@@ -24,6 +24,8 @@ static void on_readable(evutil_socket_t fd, short what, void *arg)
 	(void)what;
 	if (c->state != CONN_READING || c->is_held || (bufferevent_get_enabled(c->bev) & EV_READ) != 0) {
 		event_del(c->readable);
+		if (c->state == CONN_PENDING && evbuffer_get_length(input) == 0)
+			http_conn_enable(c, EV_READ);
 		return;
 	}
 	n = recv(fd, bytes, sizeof(bytes), 0);

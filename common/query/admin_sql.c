@@ -29,7 +29,7 @@ static bool next_word(struct words *w, const char **word, size_t *len)
 		return p < w->end;
 	}
 	*word = p;
-	while (p < w->end && *p != ';' && strchr(" \t\r\n\f", *p) == NULL)
+	while (p < w->end && *p != ';' && (*p > ' ' || strchr(" \t\r\n\f", *p) == NULL))
 		p++;
 	*len = (size_t)(p - *word);
 	w->p = p;
