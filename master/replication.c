@@ -92,8 +92,8 @@ void replication_on_sealed(struct replication *r)
 {
 	size_t i;
 
-	atomic_store(&r->sendable_lsn, store_tip_lsn(r->store));
 	pthread_mutex_lock(&r->mutex);
+	atomic_store(&r->sendable_lsn, store_tip_lsn(r->store)); /* under the mutex, so that it never goes back */
 	note_load(r);
 	pthread_mutex_unlock(&r->mutex);
 	pthread_rwlock_rdlock(&r->senders_lock);

@@ -67,8 +67,8 @@ void write_turn_on_answer(struct write_turn *t, bool is_exclusive, uint64_t now_
 enum turn_end write_turn_judge(struct write_turn *t, const struct turn_facts *f, uint64_t now_us);
 void write_turn_end(struct write_turn *t, enum turn_end why, uint64_t now_us);
 
-/* Group commit: whether the sync of the transaction that has just ended can wait for the next holders. True if turns are
- * short, and if enough transactions wait for the turn to keep the writer busy during the sync. */
+/* Group commit: whether the sync of the transaction that has just ended can wait for the next holders. True if turns
+ * are short, and if enough transactions wait for the turn to keep the writer busy during the sync. */
 bool write_turn_delays_sync(struct write_turn *t, unsigned waiting_count, uint64_t now_us);
 
 const char *turn_end_name(enum turn_end end); /* "finished", … */

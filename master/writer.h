@@ -82,7 +82,7 @@ struct writer_options {
 	struct receipts_bounds receipts; /* how long answers are kept for repeats */
 	unsigned pipeline_depth;         /* batches under way at a time; 0: one, and nothing is executed meanwhile */
 	uint64_t first_lsn;              /* sealed before the writer existed (the term's first record), to be synced */
-	void (*on_sealed)(void *arg);    /* writer thread: new records lie in the log */
+	void (*on_sealed)(void *arg);    /* new records lie in the log; calls may overlap */
 	void (*on_durable)(void *arg, uint64_t lsn);      /* sync thread */
 	void (*on_failed)(void *arg, const char *reason); /* the log cannot be written any more; sync thread */
 	void *arg;

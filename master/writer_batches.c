@@ -24,7 +24,7 @@ void writer_sweep(struct writer *w)
 	uint64_t timeout_ms = w->options.commit_timeout_ms;
 	struct job_list expired = {0};
 	struct batch *batch;
-	bool stalled;
+	bool stalled, sync_is_late;
 
 	pthread_mutex_lock(&w->mutex);
 	stalled = writer_is_stalled(w, now_ms);
@@ -39,8 +39,11 @@ void writer_sweep(struct writer *w)
 	job_list_expire(&w->indexes, now_ms, timeout_ms, 0, stalled, &expired);
 	job_list_expire(&w->building, now_ms, timeout_ms, 0, stalled, &expired);
 	job_list_expire(trials_waiting(w->trials), now_ms, timeout_ms, 0, stalled, &expired);
+	sync_is_late = w->txn.turn.delayed_count > 0 && now_ms * 1000 > w->txn.turn.sync_due_us;
 	pthread_mutex_unlock(&w->mutex);
 	job_list_finish_expired(&expired);
+	if (sync_is_late) /* the writer thread is in a long statement of the next holder */
+		writer_start_sync(w);
 }
 
 /* ---- committing */

@@ -110,11 +110,11 @@ struct writer {
 
 /* The quorum is gone when the oldest batch has waited for it too long. Mutex held. */
 bool writer_is_stalled(const struct writer *w, uint64_t now_ms);
-/* Answers every waiting job whose time is up. */
+/* Answers every waiting job whose time is up, and starts a delayed sync that is late. */
 void writer_sweep(struct writer *w);
 /* Moves the jobs of the open transaction, just sealed, to batch, which waits for its commit. Takes batch, all zero. */
 void writer_enqueue_batch(struct writer *w, struct batch *batch);
-/* Has all sealed records synced and sent to the replicas. Writer thread. */
+/* Has all sealed records synced and sent to the replicas. Writer thread or sweeper. */
 void writer_start_sync(struct writer *w);
 
 /* writer_run.c; on the writer thread, but for writer_on_tried() */

@@ -223,15 +223,9 @@ void writer_run_turn(struct writer *w)
 
 bool writer_turn_must_stop(struct writer *w)
 {
-	uint64_t now_us = clock_mono_us();
-	bool syncs;
-
 	pthread_mutex_lock(&w->mutex);
-	w->txn.stopped_by = w->stopping ? TURN_GAVE_WAY : judge(w, now_us);
-	syncs = writer_sync_is_due(w, now_us);
+	w->txn.stopped_by = w->stopping ? TURN_GAVE_WAY : judge(w, clock_mono_us());
 	pthread_mutex_unlock(&w->mutex);
-	if (syncs) /* earlier holders must not wait for a long statement */
-		writer_start_sync(w);
 	return w->txn.stopped_by != TURN_GOES_ON;
 }
 
