@@ -31,10 +31,10 @@
 /* Outlives its link_req. */
 struct req_socket {
 	nng_socket sock;
-	bool lingers;         /* set before it is handed to the closing thread */
-	pthread_mutex_t lock; /* guards pipes */
+	pthread_mutex_t lock; /* guards the rest */
 	pthread_cond_t changed;
 	int pipes;
+	bool lingers; /* the closing thread waits for the end of the present connection */
 };
 
 struct link_call {
@@ -73,6 +73,7 @@ static void on_pipe_event(nng_pipe pipe, nng_pipe_ev event, void *arg)
 	(void)pipe;
 	pthread_mutex_lock(&s->lock);
 	s->pipes += event == NNG_PIPE_EV_ADD_PRE ? 1 : -1;
+	s->lingers &= event != NNG_PIPE_EV_REM_POST;
 	pthread_cond_signal(&s->changed);
 	pthread_mutex_unlock(&s->lock);
 }
@@ -84,7 +85,7 @@ static void *close_when_safe(void *arg)
 
 	thread_begin("link-close", 0);
 	pthread_mutex_lock(&s->lock);
-	while (s->lingers && s->pipes > 0 && clock_wait(&s->changed, &s->lock, until_us))
+	while (s->lingers && clock_wait(&s->changed, &s->lock, until_us))
 		;
 	pthread_mutex_unlock(&s->lock);
 	nng_close(s->sock);
@@ -98,11 +99,20 @@ static void socket_retire(struct req_socket *s, bool lingers)
 {
 	pthread_t thread;
 
-	s->lingers = lingers;
+	pthread_mutex_lock(&s->lock);
+	s->lingers = lingers && s->pipes > 0;
+	pthread_mutex_unlock(&s->lock);
 	if (pthread_create(&thread, NULL, close_when_safe, s) == 0)
 		pthread_detach(thread);
 	else
 		log_warn("link: no thread to close a socket; it stays open");
+}
+
+static void leave_socket(struct link_req *r)
+{
+	if (r->dialing) /* a redial would take a place at the peer, and the close may cut its handshake short */
+		nng_dialer_set_ms(r->dialer, NNG_OPT_RECONNMINT, LINK_NEVER_MS);
+	socket_retire(r->socket, r->gave_up);
 }
 
 /* For a caller that gives up when its connection ends: a dialer that reconnects just as it is freed would leave the
@@ -144,7 +154,7 @@ static enum db_err socket_open(struct link_req *r, bool wait, struct errmsg *em)
 		return err;
 	}
 	if (r->socket != NULL)
-		socket_retire(r->socket, true);
+		leave_socket(r);
 	r->socket = s;
 	r->dialer = dialer;
 	r->dialing = true;
@@ -344,7 +354,7 @@ void link_req_free(struct link_req *r)
 	while (!LIST_EMPTY(&r->calls))
 		pthread_cond_wait(&r->idle, &r->lock);
 	pthread_mutex_unlock(&r->lock);
-	socket_retire(r->socket, r->gave_up);
+	leave_socket(r);
 	pthread_cond_destroy(&r->idle);
 	pthread_mutex_destroy(&r->lock);
 	free(r);

@@ -341,11 +341,14 @@ static void a_requester_may_be_freed_while_its_reply_arrives(void)
 	unsigned i;
 
 	new_place(&place);
-	UNIT_OK(link_rep_create(&r.rep, place.ipc, on_request, &r, &em), &em);
 	for (i = 0; i < rounds; i++) {
 		struct link_req *req;
 		atomic_uint ended = 0;
 
+		if (i % (LINK_PIPES_MAX / 4) == 0) { /* freed requesters linger, and would take all its places */
+			receiver_stop(&r);
+			UNIT_OK(link_rep_create(&r.rep, place.ipc, on_request, &r, &em), &em);
+		}
 		UNIT_OK(link_req_create(&req, place.ipc, &em), &em);
 		UNIT_OK(link_req_send(req, "?", 1, WAIT_MS, on_reply, &ended), NULL);
 		AWAIT(atomic_load(&ended) == 1); /* it is connected */
