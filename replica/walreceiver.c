@@ -17,6 +17,9 @@
 #define WALRECEIVER_RETRY_MS 1000u
 /* After a snapshot that came to nothing: how long its successor is not asked for. It moves the whole database. */
 #define WALRECEIVER_SNAPSHOT_RETRY_MS 5000u
+/* libnng's messages are small. While a replica is behind, several that are well filled share one sync. */
+#define UNSYNCED_BYTES_MIN ((size_t)16 << 10)
+#define UNSYNCED_BYTES_MAX ((size_t)256 << 10)
 
 struct walreceiver {
 	struct walreceiver_io io;
@@ -28,6 +31,8 @@ struct walreceiver {
 	uint64_t piece_offset;        /* bytes received of a record that comes in pieces; 0: none under way */
 	uint64_t piece_lsn;           /* its LSN */
 	uint64_t piece_len;           /* its whole length */
+	uint64_t unsynced_lsn;        /* the first record that is appended, but neither synced nor applied; 0: none */
+	size_t unsynced_bytes;        /* received since the last sync */
 	bool caught_up;               /* we have had all that the master had */
 	uint64_t caught_up_ms;        /* when we last had */
 	uint64_t heard_ms;            /* when the master last spoke */
@@ -166,6 +171,35 @@ static void fail(struct walreceiver *w, enum db_err err, const struct errmsg *em
 		set_state(w, WALRECEIVER_FAILED, em->text);
 }
 
+/* Syncs, applies and acknowledges what was appended. False: that failed, and the state says so. */
+static bool sync_records(struct walreceiver *w)
+{
+	uint64_t first = w->unsynced_lsn, tip;
+	struct errmsg em = {0};
+	enum db_err err;
+
+	if (first == 0)
+		return true;
+	w->unsynced_lsn = w->unsynced_bytes = 0;
+	tip = w->io.tip(w->io.arg, NULL).lsn;
+	if (!PLANTED(BUG_ACK_BEFORE_SYNC) && w->io.sync(w->io.arg, &em) != DB_OK) {
+		set_state(w, WALRECEIVER_FAILED, em.text);
+		return false;
+	}
+	log_debug("walreceiver: durable first_lsn=%" PRIu64 " last_lsn=%" PRIu64, first, tip);
+	err = w->io.apply(w->io.arg, tip, &em);
+	if (err != DB_OK) {
+		fail(w, err, &em);
+		return false;
+	}
+	send_ack(w); /* (2) */
+	if (w->refuses)
+		w->reason[0] = '\0';
+	w->refuses = false;
+	log_debug("walreceiver: applied first_lsn=%" PRIu64 " last_lsn=%" PRIu64, first, tip);
+	return true;
+}
+
 /* Raises the promise when a master of a newer term speaks first. False: the sender is superseded, drop its message. */
 static bool accept_term(struct walreceiver *w, const struct wire_head *head)
 {
@@ -201,6 +235,8 @@ enum db_err walreceiver_set_term(struct walreceiver *w, uint64_t term, struct er
 		return errmsg_set(em, DB_STALE_TERM, "promised term %" PRIu64 " already", w->promised_term);
 	if (term > WIRE_TERM_MAX)
 		return errmsg_set(em, DB_INVALID, "term %" PRIu64 " is impossible", term);
+	if (!sync_records(w) && w->state == WALRECEIVER_FAILED)
+		return errmsg_set(em, DB_IO, "%s", w->reason);
 	err = w->io.sync(w->io.arg, em);
 	if (err != DB_OK) {
 		if (w->state != WALRECEIVER_REPLACED) /* which is final */
@@ -448,6 +484,7 @@ static void on_records(struct walreceiver *w, const struct wire_records *records
 	struct errmsg em = {0};
 	uint64_t tip = w->io.tip(w->io.arg, NULL).lsn;
 	uint64_t before = tip;
+	bool waits;
 	enum db_err err;
 
 	if (records->first_lsn > tip + 1)
@@ -458,26 +495,13 @@ static void on_records(struct walreceiver *w, const struct wire_records *records
 	else
 		err = append_whole(w, records, &em);
 	tip = w->io.tip(w->io.arg, NULL).lsn;
-	if (tip > before) {
-		struct errmsg sync_em = {0};
-		enum db_err sync_err = PLANTED(BUG_ACK_BEFORE_SYNC) ? DB_OK : w->io.sync(w->io.arg, &sync_em);
-
-		if (sync_err != DB_OK) {
-			set_state(w, WALRECEIVER_FAILED, sync_em.text);
-			return;
-		}
-		log_debug("walreceiver: durable first_lsn=%" PRIu64 " last_lsn=%" PRIu64, before + 1, tip);
-		sync_err = w->io.apply(w->io.arg, tip, &sync_em);
-		if (sync_err != DB_OK) {
-			fail(w, sync_err, &sync_em);
-			return;
-		}
-		send_ack(w); /* (2) */
-		if (w->refuses)
-			w->reason[0] = '\0';
-		w->refuses = false;
-		log_debug("walreceiver: applied first_lsn=%" PRIu64 " last_lsn=%" PRIu64, before + 1, tip);
-	}
+	if (tip > before && w->unsynced_lsn == 0)
+		w->unsynced_lsn = before + 1;
+	w->unsynced_bytes += records->len;
+	waits = err == DB_OK && tip < records->last_lsn && w->unsynced_bytes >= UNSYNCED_BYTES_MIN &&
+		w->unsynced_bytes < UNSYNCED_BYTES_MAX;
+	if (!waits && !sync_records(w))
+		return;
 	if (err != DB_OK) {
 		fail(w, err, &em);
 		return;
@@ -519,6 +543,8 @@ static uint64_t stream_of(const struct wire_msg *msg)
 bool walreceiver_on_message(struct walreceiver *w, const struct wire_msg *msg, uint64_t now_ms)
 {
 	w->now_ms = now_ms;
+	if (msg->head.type != WIRE_RECORDS || w->state != WALRECEIVER_STREAMING)
+		sync_records(w);
 	if (w->state == WALRECEIVER_REPLACED || !accept_term(w, &msg->head))
 		return true;
 	if (msg->head.type == WIRE_HELLO) {

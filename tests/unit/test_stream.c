@@ -835,6 +835,28 @@ static void test_a_replica_too_far_behind_gets_a_snapshot_and_streams_on(void)
 	fixture_free(f);
 }
 
+static void test_small_messages_share_a_sync_while_the_replica_is_behind(void)
+{
+	struct fixture *f = fixture_create(1);
+	struct errmsg em = {0};
+	int i;
+
+	walsender_set_chunk_max(f->s.walsender, 8 * WAL_PAGE_SIZE);
+	for (i = 0; i < 20; i++)
+		log_seal(&f->s.log, 1, 5, i); /* one in each message */
+	connect_line(f);
+	while (f->r.log.last_lsn < 12)
+		step(f);
+	CU_ASSERT_EQUAL(f->r.log.durable_lsn, 0);
+	while (f->r.log.last_lsn < 15)
+		step(f);
+	CU_ASSERT_EQUAL(f->r.log.durable_lsn, 13); /* 256 KiB */
+	UNIT_OK(walreceiver_set_term(f->r.walreceiver, 2, &em), &em);
+	CU_ASSERT_EQUAL(f->r.log.durable_lsn, 15);
+	CU_ASSERT_EQUAL(receiving_applied(&f->r, NULL), 15);
+	fixture_free(f);
+}
+
 static void test_messages_keep_to_a_smaller_limit(void)
 {
 	const size_t limit = 3 * WAL_PAGE_SIZE;
@@ -1513,6 +1535,8 @@ int main(void)
 	    {"committed records are never cut", test_committed_records_are_never_cut},
 	    {"a replica too far behind gets a snapshot and streams on",
 	     test_a_replica_too_far_behind_gets_a_snapshot_and_streams_on},
+	    {"small messages share a sync while the replica is behind",
+	     test_small_messages_share_a_sync_while_the_replica_is_behind},
 	    {"messages keep to a smaller limit", test_messages_keep_to_a_smaller_limit},
 	    {"an older program gets a snapshot in place of records with deltas",
 	     test_an_older_program_gets_a_snapshot_in_place_of_records_with_deltas},
