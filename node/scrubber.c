@@ -39,7 +39,7 @@ struct scrubber {
 	atomic_bool stopping;
 	_Atomic uint64_t asked, done, completed_us, damaged_since_ms, trim_lsn;
 	_Atomic uint64_t doubtful_lsn; /* the log's end when that damage was found */
-	pthread_mutex_t mutex; /* guards the rest */
+	pthread_mutex_t mutex;         /* guards the rest */
 	pthread_cond_t wake;
 	uint64_t damaged_total;
 	char log_damage[ERRMSG_TEXT_MAX];
