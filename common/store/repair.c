@@ -118,6 +118,10 @@ const uint8_t *store_checked_page(struct store *s, uint32_t pgno, uint64_t lsn, 
 
 	if (how == CHECK_UNNOTED || (v == NULL && atomic_load(&s->sums_state) != STORE_SUMS_PROVED))
 		return store_page_is_intact(s, pgno, v, page) ? page : NULL;
+	/* A join by key waits for memory most of the time. These misses, the page's header and its cell pointers, and the
+	 * one below overlap. */
+	__builtin_prefetch(page);
+	__builtin_prefetch(page + 64);
 	checked = v != NULL ? &v->checked : SUMS_AT(s->sums, checked, pgno);
 	now = (uint32_t)(clock_coarse_ms() / TICK_MS) + CHECK_TICKS * (1 + atomic_load(&s->checks_forgotten));
 	last = atomic_load_explicit(checked, memory_order_relaxed);
