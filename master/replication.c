@@ -33,6 +33,7 @@ struct replication {
 	uint64_t announced_lsn; /* what on_committed was told */
 	bool announcing;        /* a thread is telling it */
 	pthread_cond_t tick;    /* wakes the ticker: commits begin again, or stopping */
+	uint32_t spare;         /* replicas whose last acknowledgement came after the commit */
 	bool ticker_idle;
 	bool stopping;
 	bool ticker_started;
@@ -76,6 +77,9 @@ static void note_durable(struct replication *r, size_t index, uint64_t lsn)
 	bool moved;
 
 	pthread_mutex_lock(&r->mutex);
+	r->spare &= ~(1u << index);
+	if (lsn <= commit_lsn(r->commit) && r->config->durability == DURABILITY_QUORUM)
+		r->spare |= 1u << index;
 	moved = commit_on_durable(r->commit, index, lsn) > r->announced_lsn;
 	note_load(r);
 	pthread_mutex_unlock(&r->mutex);
@@ -88,18 +92,22 @@ void replication_on_local_durable(struct replication *r, uint64_t lsn)
 	note_durable(r, r->node - 1, lsn);
 }
 
+/* A replica on this host that commits do not wait for gets its records from the ticker, several at a time, for it shares
+ * the processors and usually the disk. If a commit needs it after all, that commit waits for one tick. */
 void replication_on_sealed(struct replication *r)
 {
+	uint32_t spare;
 	size_t i;
 
 	pthread_mutex_lock(&r->mutex);
 	atomic_store(&r->sendable_lsn, store_tip_lsn(r->store)); /* under the mutex, so that it never goes back */
 	note_load(r);
+	spare = r->ticker_idle ? 0 : r->spare;
 	pthread_mutex_unlock(&r->mutex);
 	pthread_rwlock_rdlock(&r->senders_lock);
 	for (i = 0; i < MEMBERS_MAX; i++)
 		if (r->senders[i] != NULL)
-			sender_on_sealed(r->senders[i]);
+			sender_on_sealed(r->senders[i], (spare >> i & 1) != 0);
 	pthread_rwlock_unlock(&r->senders_lock);
 }
 

@@ -323,9 +323,10 @@ static void on_connected(void *arg, bool connected)
 	pthread_mutex_unlock(&s->mutex);
 }
 
-void sender_on_sealed(struct sender *s)
+void sender_on_sealed(struct sender *s, bool is_spare)
 {
-	if (!atomic_load_explicit(&s->in_snapshot, memory_order_relaxed))
+	if (!atomic_load_explicit(&s->in_snapshot, memory_order_relaxed) &&
+	    !(is_spare && pump_kind(s->pump) == LINK_LIBNNG))
 		pump_kick(s->pump);
 }
 

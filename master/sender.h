@@ -45,9 +45,10 @@ void sender_free(struct sender *s); /* waits for callbacks under way; NULL is fi
 
 const char *sender_id(const struct sender *s); /* "node2" */
 
-void sender_on_sealed(struct sender *s); /* new records lie in the log */
-void sender_kick(struct sender *s);      /* there may be something to send */
-void sender_redial(struct sender *s);    /* a new connection and stream, unless it has just connected */
+/* New records lie in the log. is_spare: on this host they may wait for the next tick. */
+void sender_on_sealed(struct sender *s, bool is_spare);
+void sender_kick(struct sender *s);   /* there may be something to send */
+void sender_redial(struct sender *s); /* a new connection and stream, unless it has just connected */
 /* The minor version of a message of the replica, before sender_on_message(). True: it is another than before. */
 bool sender_note_minor(struct sender *s, uint8_t minor);
 /* Whether records with deltas may be written as far as this replica is concerned: its program reads them, or it has not

@@ -106,7 +106,7 @@ void walsender_cut(struct walsender *w, const char *why);
 bool walsender_move_snapshot(struct walsender *w);
 
 /* What to send now. False: nothing. True: *msg is filled; bytes it points to are valid until the next call.
- * flush_commit: send the committed LSN even before the keep-alive is due, once nothing was sent for
+ * flush_commit: send the committed LSN even before the keep-alive is due, once nothing was sent for more than
  * WALSENDER_NOTICE_MS. */
 bool walsender_next(struct walsender *w, uint64_t committed_lsn, bool flush_commit, uint64_t now_ms,
 		    struct wire_msg *msg);
