@@ -108,6 +108,7 @@ class Breaker(threading.Thread):
         self.troubles = []                    # what must not happen: a supervisor that ends by itself, an exception
         self.log = []
         self.disk_full = 0
+        self.wiped_pid = None
         self.disk_was_full = 0.0
         self.supervisor_held = 0              # undo actions that will start it
         self.number = 0
@@ -317,7 +318,10 @@ class Breaker(threading.Thread):
             raise Skipped("no status")
         if any(n["state"] != "up" for n in status["nodes"]):
             raise Skipped("not all nodes are up")
+        if self.wiped_pid in [n["pid"] for n in status["nodes"]]:
+            raise Skipped("the supervisor has not noticed the last wipe yet")
         (name, pid), = self.find("replica")
+        self.wiped_pid = pid
         place = os.path.join(self.c.data_dir, name)
         self.send(pid, signal.SIGKILL)
         os.rename(place, place + ".gone")
