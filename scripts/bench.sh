@@ -92,5 +92,6 @@ install_packages "${build_packages[@]}" "${yardstick_packages[@]}" git python3 s
 mkdir -p "$build_dir"
 build_dir=$(cd "$build_dir" && pwd)
 [ -z "$revision" ] || build_revision
-build "$build_dir" "all bench-programs"
+build "$build_dir" "" # "all" starts a second make, which would compile the same files as the next target
+build "$build_dir" bench-programs
 exec python3 "$top_dir/tests/bench/bench.py" --build-dir "$build_dir" "${arguments[@]}"
