@@ -36,7 +36,7 @@ class Beside:
         try:
             for cluster in self.clusters.values():
                 cluster.start()
-            self.bench.heading("beside " + self.bench.args.beside[-37:])
+            self.bench.heading("beside another build")
             if "memory" in parts:
                 self.memory()
             for cluster in self.clusters.values():
