@@ -49,7 +49,7 @@ static void await_request(struct http_conn *c)
 		bufferevent_disable(c->bev, EV_READ);
 }
 
-/* What does not fit the socket's buffer waits for EV_WRITE, which evhttp has turned on. An error comes again there. */
+/* Bytes that do not fit the socket's buffer wait for EV_WRITE, where the bufferevent also reports a write error. */
 static void write_output(evutil_socket_t fd, struct evbuffer *output)
 {
 	size_t len = evbuffer_get_length(output);
