@@ -223,6 +223,8 @@ bool switchover_polls(const struct cluster *c, unsigned n)
 {
 	if (c->switchover.stage == SWITCHOVER_CHOOSE)
 		return is_candidate(c, n);
+	if (c->switchover.stage == SWITCHOVER_ELECT)
+		return c->phase == PHASE_SERVING && n == c->master;
 	return (c->switchover.stage == SWITCHOVER_DRAIN || c->switchover.stage == SWITCHOVER_CATCH_UP) &&
 	       (n == c->master || n == c->switchover.target);
 }
@@ -254,17 +256,19 @@ static void catch_up_progress(struct cluster *c, uint64_t now_ms)
 	election_start(c, ELECTION_SWITCHOVER, now_ms, why);
 }
 
+/* With hosts, the new master may commit before it has its lease. Until then it answers 503 to GET /master. */
 static void elect_progress(struct cluster *c, uint64_t now_ms)
 {
 	unsigned target = c->switchover.target;
 
-	if (c->phase == PHASE_SERVING && c->master == target)
+	if (cluster_serves(c) && c->master == target)
 		finish(c, true, NODE_NAME_FMT " is the master of term %" PRIu64, NODE_NAME(target), c->term);
-	else if (c->phase == PHASE_SERVING)
+	else if (c->phase == PHASE_SERVING && c->master != target)
 		finish(c, false, NODE_NAME_FMT " took over instead of " NODE_NAME_FMT, NODE_NAME(c->master),
 		       NODE_NAME(target));
 	else if (now_ms >= c->switchover.deadline_ms)
-		finish(c, false, "no new master within %u ms: %.180s", CLUSTER_SWITCHOVER_MS, c->reason);
+		finish(c, false, "no new master within %u ms: %.180s", CLUSTER_SWITCHOVER_MS,
+		       c->phase == PHASE_SERVING ? "the target has no lease" : c->reason);
 }
 
 void switchover_progress(struct cluster *c, uint64_t now_ms)

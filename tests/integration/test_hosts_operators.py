@@ -54,7 +54,8 @@ def commands_follow_each_other_at_once_on_changing_hosts(ctx):
         for _ in range(3):
             host, target = hosts[rng.randint(1, 3)], hosts[rng.randint(1, 3)]
             succeeds(host.command("switchover", "--to", "node%d" % target.number))
-            assert target.client().request("GET", "/master").http == 200
+            answer = target.client().request("GET", "/master")
+            assert answer.http == 200, answer.text
         if target is not hosts[1]:
             succeeds(hosts[rng.randint(1, 3)].command("restart", "node%d" % target.number))
     load.stop()

@@ -34,10 +34,12 @@ struct scene {
 	struct node nodes[NODES];
 	bool commits; /* the master commits the members that it takes */
 	bool cannot_store;
+	bool lease_is_late; /* a promoted node has none */
 	unsigned set_terms;
 	uint64_t released_term, claimed_term;
 	unsigned answers; /* to changes of the members */
 	bool change_ok;
+	unsigned switchovers; /* that succeeded */
 	struct cluster_actions out;
 };
 
@@ -69,6 +71,8 @@ static void carry_out(const struct cluster_action *a)
 	} else if (a->type == CLUSTER_CHANGE_DONE) {
 		s.answers++;
 		s.change_ok = a->u.ok;
+	} else if (a->type == CLUSTER_SWITCHOVER_DONE) {
+		s.switchovers += a->u.ok;
 	}
 }
 
@@ -125,6 +129,7 @@ static bool obey(struct node *n)
 	case WIRE_PROMOTE:
 		CU_ASSERT(members_equal(&n->told, &n->status.log_members));
 		make_master(n->request.node, n->request.u.send.term);
+		n->status.lease_left_ms = s.lease_is_late ? 0 : LEASE_MS;
 		return true;
 	case WIRE_MEMBERS:
 		if (n->told.version == n->status.log_members.version + 1)
@@ -397,6 +402,18 @@ static void a_switchover_works_from_a_third_host(void)
 	CU_ASSERT(master() == 2 && s.released_term == TERM);
 }
 
+static void a_switchover_ends_when_the_new_master_has_its_lease(void)
+{
+	serve("abc", 'b');
+	s.lease_is_late = true;
+	step((struct cluster_event){.type = CLUSTER_SWITCHOVER, .node = 2});
+	run(30);
+	CU_ASSERT(s.nodes[2].status.role == WIRE_ROLE_MASTER && s.switchovers == 0);
+	s.nodes[2].status.lease_left_ms = LEASE_MS;
+	run(5);
+	CU_ASSERT(master() == 2 && s.switchovers == 1);
+}
+
 static void a_switchover_starts_from_a_master_that_another_host_has_just_elected(void)
 {
 	serve("abc", 'b');
@@ -569,6 +586,7 @@ static const struct unit_test tests[] = {
     TEST(a_master_that_knows_no_hosts_is_not_replaced_from_another_host),
     TEST(no_promise_is_asked_before_the_coordinator_grants_the_term),
     TEST(a_switchover_works_from_a_third_host),
+    TEST(a_switchover_ends_when_the_new_master_has_its_lease),
     TEST(a_switchover_starts_from_a_master_that_another_host_has_just_elected),
     TEST(stop_waits_for_a_replica_to_hand_over_to),
     TEST(the_drain_of_another_supervisor_is_left_alone),
