@@ -17,7 +17,7 @@
  *      they name hosts that holds of committed versions, and only those move directories;
  *  (9) a node whose disk was emptied or replaced by an older copy never serves again, unless the old disk gives
  *      its host a majority (world.astray). What it commits until a member's call stops it (7) is not checked.
- *      If the real master rebuilds it meanwhile it may be elected, and then all promises hold for it;
+ *      If the real master updates it meanwhile it may be elected, and then all promises hold for it;
  * (10) no other node follows such a node.
  *
  * With async durability a failover may lose what only the master had. All of this holds until one does (c->lossy), and
@@ -224,14 +224,17 @@ static bool lacks(const struct node *n, uint64_t lsn)
 	       (record_of(n, lsn, &checksum) && checksum != n->world->checker.committed[lsn].checksum);
 }
 
-static bool has_forgotten_alone(const struct node *n)
+/* (9) Once the real master has brought all nodes of an old disk up to date, they count like any other. */
+static void forgive_old_disk(struct world *w)
 {
 	uint32_t i;
 
 	for (i = 0; i < SIM_NODES_MAX; i++)
-		if (n->world->nodes[i].forgot != (i == n->index))
-			return false;
-	return true;
+		if (w->nodes[i].forgot && lacks(&w->nodes[i], w->checker.committed_lsn))
+			return;
+	for (i = 0; i < SIM_NODES_MAX; i++)
+		w->nodes[i].forgot = false;
+	w->astray = NULL;
 }
 
 /* (3) A master of an older term than what is committed may begin, for all it knows; it will commit nothing. */
@@ -240,10 +243,8 @@ void check_promoted(struct node *n, uint64_t term)
 	struct checker *c = &n->world->checker;
 	uint64_t lsn = c->committed_lsn;
 
-	if (n->rebuilt && has_forgotten_alone(n)) { /* (9) */
-		n->forgot = false;
-		n->world->astray = NULL;
-	}
+	if (n->forgot)
+		forgive_old_disk(n->world);
 	if (n->forgot)
 		return;
 	note_master(n, term);

@@ -167,7 +167,6 @@ static void replace_files(struct world *w, uint32_t nodes, bool whole)
 		if (nodes >> i & 1) {
 			disk_copy(&w->nodes[i].disk, &w->image.disks[i]);
 			w->nodes[i].forgot = true;
-			w->nodes[i].rebuilt = false;
 		}
 	}
 	if (whole)

@@ -318,8 +318,6 @@ static void replace_store(struct node *n)
 	if (!node_disk_op(n))
 		return;
 	disk_install(&n->disk, begin->pos, begin->record_checksum, &state);
-	n->rebuilt = begin->pos.lsn <= n->world->checker.committed_lsn &&
-		     n->world->checker.committed[begin->pos.lsn].checksum == begin->record_checksum;
 	if (node_disk_op(n))
 		n->disk.standing = after;
 }

@@ -208,8 +208,7 @@ struct node {
 	struct host *host;
 	struct disk disk;
 	bool retired; /* its store was put aside */
-	bool forgot;  /* its disk was emptied or replaced by an older copy */
-	bool rebuilt; /* since then, by a snapshot of the committed history */
+	bool forgot; /* its disk was emptied or replaced by an older copy */
 	/* the process */
 	bool alive;       /* there is one */
 	bool up;          /* it has opened its files and listens */
