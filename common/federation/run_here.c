@@ -37,6 +37,7 @@ static enum query_outcome run_in_snapshot(struct remote_query *q, struct run *r,
 		conn_error(c, rc, r->error);
 		return QUERY_FAILED;
 	}
+	conn_snapshot_lsn(c);
 	c->cache = remote_cache_create(c);
 	guard_arm(&c->guard, 0, job->limits->deadline_ms, job->limits->cancelled);
 	pace_begin(&c->pace, QUERY_PATIENT, r->request);
@@ -45,7 +46,7 @@ static enum query_outcome run_in_snapshot(struct remote_query *q, struct run *r,
 	else
 		query_error_set(r->error, QUERY_INTERNAL, "out of memory");
 	pace_end(&c->pace);
-	*lsn = c->options.snapshot_lsn != NULL ? c->options.snapshot_lsn(c->db) : 0;
+	*lsn = conn_snapshot_lsn(c);
 	guard_disarm(&c->guard);
 	statement_cache_free(c->cache);
 	c->cache = shared;

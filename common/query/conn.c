@@ -226,6 +226,11 @@ bool conn_in_transaction(const struct query_conn *c)
 	return sqlite3_get_autocommit(c->db) == 0;
 }
 
+uint64_t conn_snapshot_lsn(struct query_conn *c)
+{
+	return c->options.snapshot_lsn != NULL ? c->options.snapshot_lsn(c->db) : 0;
+}
+
 void conn_rollback(struct query_conn *c)
 {
 	int rc = SQLITE_OK;

@@ -67,6 +67,8 @@ int conn_open_schema(struct query_conn *c, bool open);
 bool conn_in_transaction(const struct query_conn *c);
 /* Rolls back whatever transaction is open. Failure is logged: SQLite ends the transaction all the same. */
 void conn_rollback(struct query_conn *c);
+/* The LSN that was read since the previous call: call it before and after the statements of a request. */
+uint64_t conn_snapshot_lsn(struct query_conn *c);
 
 /* What a client is told of SQLite's rc, which the last call on c->db returned. */
 enum query_code conn_error(struct query_conn *c, int rc, struct query_error *error);

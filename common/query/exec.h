@@ -24,7 +24,7 @@ struct query_conn_options {
 	const char *node_id;                   /* for the trailer; borrowed, outlives the connection */
 	size_t statement_cache_max;            /* prepared statements kept; 0: 256 */
 	size_t result_bytes_max;               /* bytes of a write's RETURNING rows; 0: 64 MiB */
-	uint64_t (*snapshot_lsn)(sqlite3 *db); /* LSN of the current read snapshot; NULL: always 0 */
+	uint64_t (*snapshot_lsn)(sqlite3 *db); /* store_snapshot_lsn(); NULL: always 0 */
 	/* store_watch_reads(), for operations that read a whole table, as count(*) does; NULL: they run to their end.
 	 */
 	void (*watch_reads)(sqlite3 *db, bool (*may_read)(void *arg), void *arg);

@@ -1,8 +1,8 @@
 /*
  * exec_read.c - query_read() of exec.h: one request in one snapshot.
  *
- * Called on HTTP workers (with a budget) and slow-query threads (with a sink). An explicit transaction holds the
- * snapshot until its LSN has been asked for, so that the LSN in the answer is exactly the one that was read.
+ * Called on HTTP workers (with a budget) and slow-query threads (with a sink). A single statement holds its
+ * snapshot itself. For anything else run_request() begins a transaction, which ends here.
  */
 #include "common/query/run.h"
 
@@ -35,20 +35,18 @@ static void put_end(struct run *r, uint64_t lsn, uint64_t started_us)
 	buf_puts(r->out, ",\"status\":\"ok\"}\n");
 }
 
-/* Runs the request and learns its LSN while the snapshot is held. */
 static enum query_outcome run_in_snapshot(struct run *r, const struct query_read_limits *limits, uint64_t *lsn)
 {
 	struct query_conn *c = r->c;
 	enum query_outcome outcome;
-	int rc = conn_control(c, CONN_BEGIN);
+	int rc;
 
-	if (rc != SQLITE_OK)
-		goto fail;
+	conn_snapshot_lsn(c);
 	guard_arm(&c->guard, limits->ops_max, limits->deadline_ms, limits->cancelled);
 	pace_begin(&c->pace, limits->ops_max != 0 ? QUERY_BRISK : QUERY_PATIENT, r->request);
 	outcome = run_request(r);
 	pace_end(&c->pace);
-	*lsn = c->options.snapshot_lsn != NULL ? c->options.snapshot_lsn(c->db) : 0;
+	*lsn = conn_snapshot_lsn(c);
 	guard_disarm(&c->guard);
 	if (outcome != QUERY_ANSWERED) {
 		conn_rollback(c);
@@ -59,10 +57,9 @@ static enum query_outcome run_in_snapshot(struct run *r, const struct query_read
 			statement_cache_forget_old_schema(c->cache);
 		return outcome;
 	}
-	rc = conn_control(c, CONN_COMMIT);
+	rc = conn_in_transaction(c) ? conn_control(c, CONN_COMMIT) : SQLITE_OK;
 	if (rc == SQLITE_OK)
 		return QUERY_ANSWERED;
-fail:
 	conn_error(c, rc, r->error);
 	conn_rollback(c);
 	return QUERY_FAILED;

@@ -290,12 +290,16 @@ static enum query_outcome run_statement(struct run *r, struct statement *s)
 static enum query_outcome begin_answer(struct run *r, const struct statement *first)
 {
 	enum query_code code;
+	int rc;
 
 	r->results = r->request->from_statements || !first->last;
 	r->several = run_holds_several(r->request, first);
 	code = run_check_format(r->request, first, r->error);
 	if (code != QUERY_OK)
 		return fail(r, code);
+	if (r->reading && (r->results || first->control != CONTROL_NONE) && !conn_in_transaction(r->c) &&
+	    (rc = conn_control(r->c, CONN_BEGIN)) != SQLITE_OK)
+		return step_failed(r, rc);
 	if (r->request->format == QUERY_NDJSON)
 		return QUERY_ANSWERED;
 	if (r->typed)

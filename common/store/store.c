@@ -542,12 +542,15 @@ void store_watch_reads(sqlite3 *db, bool (*may_read)(void *arg), void *arg)
 
 uint64_t store_snapshot_lsn(sqlite3 *db)
 {
-	const struct db_file *f = db_file_of(db);
+	struct db_file *f = db_file_of(db);
+	bool has_read;
 
 	assert(f != NULL); /* not a connection of a store */
 	if (f->kind == DB_WRITER || f->kind == DB_HELPER)
 		return store_tip_lsn(f->store);
-	return f->lock >= SQLITE_LOCK_SHARED ? f->snapshot.lsn : store_visible_lsn(f->store);
+	has_read = f->lock >= SQLITE_LOCK_SHARED || f->has_new_snapshot;
+	f->has_new_snapshot = false;
+	return has_read ? f->snapshot.lsn : store_visible_lsn(f->store);
 }
 
 enum db_err store_trial_error(sqlite3 *db, struct errmsg *em)

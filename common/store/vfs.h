@@ -41,6 +41,7 @@ struct db_file {
 	struct scratch *journal; /* its rollback journal while that is open; borrowed */
 	struct overlay own;
 	struct errmsg own_error;
+	bool has_new_snapshot;       /* since the last store_snapshot_lsn() */
 	bool is_fixed;               /* sees `fixed` always, whatever is visible: see store_open_reader_at() */
 	struct snapshot fixed;       /* valid when is_fixed */
 	bool configured;             /* the connection is set up: pragmas that would undo that are refused */

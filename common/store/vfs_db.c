@@ -127,6 +127,7 @@ static void pin(struct db_file *f)
 		memset(f->fetched, 0, sizeof(f->fetched));
 	f->fetched_round = f->round != NULL ? *f->round : 0;
 	f->fetches = 0;
+	f->has_new_snapshot = true;
 	if (writes_tip(f))
 		snapshots_pin_memory(&f->store->snapshots, f->pin);
 	else
