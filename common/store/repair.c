@@ -114,7 +114,7 @@ const uint8_t *store_checked_page(struct store *s, uint32_t pgno, uint64_t lsn, 
 	struct version *v = page_index_find(s->index, pgno, lsn);
 	const uint8_t *page = v != NULL ? v->data : base_file_page(&s->base, pgno);
 	_Atomic uint32_t *checked;
-	uint32_t now, last;
+	uint32_t now, last, at;
 
 	if (how == CHECK_UNNOTED || (v == NULL && atomic_load(&s->sums_state) != STORE_SUMS_PROVED))
 		return store_page_is_intact(s, pgno, v, page) ? page : NULL;
@@ -127,6 +127,8 @@ const uint8_t *store_checked_page(struct store *s, uint32_t pgno, uint64_t lsn, 
 	last = atomic_load_explicit(checked, memory_order_relaxed);
 	if (how == CHECK_IF_DUE && now - last < CHECK_TICKS)
 		return page;
+	for (at = 128; at < WAL_PAGE_SIZE; at += 64) /* the hash would wait for one cache line after the other */
+		__builtin_prefetch(page + at);
 	if (!store_page_is_intact(s, pgno, v, page)) {
 		atomic_store_explicit(checked, 0, memory_order_relaxed);
 		return NULL;
