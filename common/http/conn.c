@@ -110,6 +110,7 @@ static void conn_free(struct http_conn *c)
 	atomic_fetch_sub(&s->body_bytes, c->body_bytes);
 	http_addresses_leave(s->addresses, c->address);
 	http_frame_fini(&c->frame);
+	free(c->headers);
 	if (c->held != NULL)
 		evbuffer_free(c->held);
 	if (c->readable != NULL)
@@ -250,10 +251,12 @@ static void run_soon(struct http_conn *c)
 /* False: it was refused. */
 static bool make_readable(struct http_conn *c)
 {
-	if (!http_rewrite(c))
+	if (c->frame.rewrite && !http_rewrite(c))
 		http_conn_refuse(c, &c->frame.error);
-	else if (!count_body(c, evbuffer_get_length(bufferevent_get_input(c->bev))))
+	else if (c->frame.rewrite && !count_body(c, evbuffer_get_length(bufferevent_get_input(c->bev))))
 		refuse_overload(c, no_room);
+	else if (!http_headers_take(c))
+		refuse_overload(c, "out of memory");
 	else
 		return true;
 	return false;
@@ -269,7 +272,7 @@ void http_conn_run_ready(struct http_worker *w)
 			bufferevent_disable(c->bev, EV_READ); /* (2) */
 	while ((c = TAILQ_FIRST(&w->ready)) != NULL) {
 		remove_ready(c);
-		if (c->frame.rewrite && !make_readable(c))
+		if (!make_readable(c))
 			continue;
 		w->parsing = c;
 		http_conn_hold(c, false);

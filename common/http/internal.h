@@ -45,6 +45,10 @@ enum http_conn_state {
 };
 
 /* One connection; freed from evhttp's close callback and nowhere else. */
+struct http_header {
+	const char *name, *value; /* name NULL: the end of the list */
+};
+
 struct http_conn {
 	struct http_worker *worker;
 	struct bufferevent *bev;         /* evhttp's; ours is a reference while fresh */
@@ -60,6 +64,7 @@ struct http_conn {
 	bool is_held, is_ready, is_flush; /* whether it is on that list of the worker's */
 	struct http_request *req;         /* CONN_PENDING: the handler's; else NULL */
 	uint16_t local_port;              /* 0: not looked up yet */
+	struct http_header *headers;      /* owned until the request has arrived */
 	struct http_frame frame;
 	struct auth_memo memo; /* of the token it sent last */
 	struct evbuffer *held; /* bytes of the next request, put back when evhttp is ready for it */
@@ -176,8 +181,9 @@ struct http_request {
 	struct http_worker *worker;
 	struct http_conn *conn; /* NULL when the client has gone */
 	struct evhttp_request *ereq;
+	struct http_header *headers;      /* owned, unless this is a subrequest */
 	const char *path;                 /* borrowed from ereq, without the query part */
-	const char *bearer;               /* borrowed from ereq's headers, or from password */
+	const char *bearer;               /* borrowed from headers, or from password */
 	char password[TOKEN_LEN_MAX + 1]; /* of Basic authentication */
 	bool has_authorization;
 	enum auth_role role;                 /* AUTH_NONE: no valid token so far */
@@ -259,6 +265,9 @@ bool http_conn_can_evict(struct http_worker *w); /* there is a connection of no 
 void http_conn_make_room(struct http_worker *w); /* a connection has come, perhaps one too many */
 bool http_conn_evict_of(struct http_worker *w, const struct http_address *address); /* false: there was none to close */
 bool http_conn_is_idle(const struct http_conn *c);
+
+/* headers.c. For a whole request in the input. False: out of memory. */
+bool http_headers_take(struct http_conn *c);
 
 /* rewrite.c */
 bool http_rewrite(struct http_conn *c); /* false: frame.error says why it is refused */

@@ -11,7 +11,6 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <strings.h>
 #include <sys/queue.h>
 
 #include "common/base/clock.h"
@@ -37,6 +36,7 @@ void http_request_forget(struct http_request *req)
 	http_uncount(&req->worker->counts.requests_in_flight);
 	if (req->body_bytes > 0)
 		atomic_fetch_sub(&req->worker->server->body_bytes, req->body_bytes);
+	free(req->headers);
 	free(req);
 }
 
@@ -226,19 +226,6 @@ const void *http_request_body(struct http_request *req, size_t *len)
 	return bytes == NULL ? "" : bytes;
 }
 
-const char *http_request_header(const struct http_request *req, const char *name)
-{
-	const struct evkeyval *header;
-
-	if (req->parent != NULL && (strcasecmp(name, "Content-Type") == 0 || strcasecmp(name, "Accept") == 0))
-		return NULL;
-	/* evhttp_find_header() calls a function for each letter. */
-	TAILQ_FOREACH(header, evhttp_request_get_input_headers(req->ereq), next)
-		if ((header->key[0] | 0x20) == (name[0] | 0x20) && strcasecmp(header->key, name) == 0)
-			return header->value;
-	return NULL;
-}
-
 const char *http_request_path(const struct http_request *req)
 {
 	return req->path;
@@ -398,7 +385,8 @@ void http_request_arrived(struct evhttp_request *ereq, void *worker)
 		evhttp_connection_free(evcon);
 		return;
 	}
-	*req = (struct http_request){.worker = w, .conn = c, .ereq = ereq};
+	*req = (struct http_request){.worker = w, .conn = c, .ereq = ereq, .headers = c->headers};
+	c->headers = NULL;
 	req->path = evhttp_uri_get_path(evhttp_request_get_evhttp_uri(ereq));
 	req->method = c->frame.method;
 	memcpy(req->method_name, c->frame.method_name, sizeof(req->method_name));

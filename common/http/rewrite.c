@@ -116,6 +116,7 @@ static bool make_request(struct evbuffer *request, struct http_frame *f, uint8_t
 	if (f->method != FRAME_GET && f->method != FRAME_HEAD_ONLY)
 		buf_printf(&head, "Content-Length: %zu\r\n", len);
 	buf_puts(&head, "\r\n");
+	f->head_bytes = head.len;
 	ok = !head.failed && evbuffer_add(request, head.data, head.len) == 0;
 	if (ok && unpacked.len > 0) {
 		body = buf_take(&unpacked, &unpacked_len);

@@ -106,7 +106,8 @@ void http_worker_post(struct http_worker *w, struct http_task *task);
 /* Requests; on the worker's thread. */
 struct http_worker *http_request_worker(const struct http_request *req);
 const void *http_request_body(struct http_request *req, size_t *len); /* contiguous, borrowed until the reply */
-const char *http_request_header(const struct http_request *req, const char *name); /* NULL: absent */
+/* Borrowed until the reply. NULL: it is absent; always for Connection and Content-Length. */
+const char *http_request_header(const struct http_request *req, const char *name);
 const char *http_request_path(const struct http_request *req);
 const char *http_request_options(const struct http_request *req); /* behind the path's "?", encoded; NULL: none */
 const char *http_request_method_name(const struct http_request *req);

@@ -95,6 +95,24 @@ static void test_a_reader_keeps_its_snapshot_over_commits_and_checkpoints(void)
 	fixture_close(&f);
 }
 
+static void test_the_lsn_of_a_single_statement_is_known_after_its_end(void)
+{
+	struct fixture f;
+	uint64_t read_lsn;
+
+	fixture_new(&f);
+	SQL(f.w, "create table t(a)");
+	fixture_commit(&f);
+	read_lsn = store_visible_lsn(f.s);
+	CU_ASSERT_EQUAL(VALUE(f.r, "select count(*) from t"), 0);
+	SQL(f.w, "insert into t values (1)");
+	fixture_commit(&f);
+	CU_ASSERT_EQUAL(store_snapshot_lsn(f.r), read_lsn);
+	CU_ASSERT_EQUAL(VALUE(f.r, "select 1"), 1); /* reads no page */
+	CU_ASSERT_EQUAL(store_snapshot_lsn(f.r), read_lsn + 1);
+	fixture_close(&f);
+}
+
 static void test_rollbacks_and_savepoints_leave_the_right_rows(void)
 {
 	struct fixture f;
@@ -637,6 +655,7 @@ static const struct unit_test tests[] = {
     {"a transaction that changes nothing seals nothing", test_a_transaction_that_changes_nothing_seals_nothing},
     {"a reader keeps its snapshot over commits and checkpoints",
      test_a_reader_keeps_its_snapshot_over_commits_and_checkpoints},
+    {"the LSN of a single statement is known after its end", test_the_lsn_of_a_single_statement_is_known_after_its_end},
     {"rollbacks and savepoints leave the right rows", test_rollbacks_and_savepoints_leave_the_right_rows},
     {"a transaction larger than the cache spills and commits",
      test_a_transaction_larger_than_the_cache_spills_and_commits},
