@@ -210,7 +210,6 @@ struct http_request {
 /* Headers that are in every reply, put among evhttp's own for as long as it writes them: evhttp would copy each. */
 struct http_lent {
 	struct evkeyval headers[4];
-	char id[QUERY_REQUEST_ID_MAX + 1];
 	char length[NUMBER_TEXT_MAX];
 	unsigned count;
 };
@@ -298,7 +297,7 @@ const char *http_worker_date(struct http_worker *w);                  /* now, as
 void http_request_arrived(struct evhttp_request *ereq, void *worker); /* evhttp_set_gencb() */
 void http_request_client_gone(struct http_request *req);
 void http_request_drop(struct http_request *req); /* frees it and evhttp's; the client has gone */
-/* content_type must last until the headers are taken back, which must happen right after evhttp was told to send. */
+/* req and content_type must last until the headers are taken back, right after evhttp was told to send. */
 void http_request_put_headers(struct http_request *req, int status, const char *content_type, struct http_lent *lent);
 void http_request_take_headers_back(struct evhttp_request *ereq, struct http_lent *lent);
 void http_request_forget(struct http_request *req); /* frees it, evhttp's stays the connection's */

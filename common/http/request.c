@@ -84,10 +84,9 @@ void http_request_put_headers(struct http_request *req, int status, const char *
 	if (log_is_wanted(LOG_LEVEL_DEBUG))
 		http_trace_answered(req, status);
 	lent->count = 0;
-	memcpy(lent->id, req->id, sizeof(lent->id)); /* req may go before they are taken back */
 	if (content_type != NULL)
 		lend(lent, headers, "Content-Type", content_type);
-	lend(lent, headers, HTTP_REQUEST_ID_HEADER, lent->id);
+	lend(lent, headers, HTTP_REQUEST_ID_HEADER, req->id);
 	lend(lent, headers, "Date", http_worker_date(w));
 	if (status == 429 && evhttp_find_header(headers, "Retry-After") == NULL)
 		evhttp_add_header(headers, "Retry-After", HTTP_RETRY_AFTER_S);
@@ -153,12 +152,12 @@ void http_reply(struct http_request *req, int status, const char *content_type, 
 	}
 	/* A client that is slow to read its answer keeps no body in memory. */
 	evbuffer_drain(evhttp_request_get_input_buffer(ereq), SIZE_MAX);
-	http_request_forget(req);
 	http_conn_set_writing(c);
 	evhttp_send_reply(ereq, status, NULL, NULL);
 	http_conn_watch(c);
 	http_conn_head_written(c);
 	http_request_take_headers_back(ereq, &lent);
+	http_request_forget(req);
 	/* Right behind the head, so that a small response is one block of memory. */
 	if (has_body && !put_body(bufferevent_get_output(c->bev), body))
 		http_conn_end_output(c, true);

@@ -407,6 +407,10 @@ static void test_tokens_open_only_what_they_should(void)
 	expect(&c, 401, "UNAUTHORIZED");
 	client_say(&c, "GET /secret HTTP/1.1\r\nHost: x\r\nAuthorization: bearer " TOKEN "\r\n\r\n");
 	expect(&c, 200, "GET /secret");
+	client_say(&c, "GET /secret?a:b HTTP/1.1\nA:\nHost:x\r\nB: \r\nAUTHORIZATION:Bearer " TOKEN " \t\nC:d:\n\n");
+	expect(&c, 200, "GET /secret");
+	client_say(&c, "GET /secret HTTP/1.1\r\nConnection: a, b\r\nHost: x\r\nAuthorization:\tBearer " TOKEN "\r\n\r\n");
+	expect(&c, 200, "GET /secret");
 	client_say(&c, "POST /mixed HTTP/1.1\r\nHost: x\r\nContent-Length: 0\r\n\r\n");
 	expect(&c, 200, "by body");
 	client_say(&c, "POST /mixed HTTP/1.1\r\nHost: x\r\nAuthorization: Bearer wrong\r\nContent-Length: 0\r\n\r\n");
