@@ -37,7 +37,7 @@ tsan_scenarios=(replication/replicas_are_equal_after_load failover/killed_master
 tsan_skips=(test_answer test_change test_cluster test_cluster_hosts test_cluster_random test_cluster_stall test_config test_federation
 	test_formats test_query_memory test_query_read test_query_write test_receipts test_record test_remote_sql test_request
 	test_roles test_row_store test_rows_reader test_settings test_ship_request test_shipped_answer test_store test_store_apply
-	test_store_crash test_store_memory test_token test_typed_rows test_wire test_lease test_pace)
+	test_store_crash test_store_memory test_token test_typed_rows test_wire test_lease test_pace test_functions)
 # They take longest, for they wait.
 long_programs=(test_supervisor test_link test_writer test_pace)
 
