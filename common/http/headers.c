@@ -23,7 +23,7 @@ static struct http_header split(char *line, char *colon, char *end)
 	return (struct http_header){line, value};
 }
 
-static bool is_for_evhttp(const char *name, size_t len)
+bool http_header_is_for_evhttp(const void *name, size_t len)
 {
 	return (len == 10 && strncasecmp(name, "Connection", len) == 0) ||
 	       (len == 14 && strncasecmp(name, "Content-Length", len) == 0);
@@ -47,7 +47,7 @@ bool http_headers_take(struct http_conn *c)
 
 		lf = memchr(line, '\n', (size_t)(text + len - line));
 		colon = line == text ? NULL : memchr(line, ':', (size_t)(lf - line));
-		if (colon != NULL && !is_for_evhttp(line, (size_t)(colon - line))) {
+		if (colon != NULL && !http_header_is_for_evhttp(line, (size_t)(colon - line))) {
 			*header++ = split(line, colon, lf);
 		} else { /* also the request line, and the empty line at the end */
 			memcpy(head + kept, line, (size_t)(lf + 1 - line));

@@ -44,11 +44,11 @@ enum http_conn_state {
 	CONN_LINGER,  /* they are sent, we wait for the client to close */
 };
 
-/* One connection; freed from evhttp's close callback and nowhere else. */
 struct http_header {
 	const char *name, *value; /* name NULL: the end of the list */
 };
 
+/* One connection; freed from evhttp's close callback and nowhere else. */
 struct http_conn {
 	struct http_worker *worker;
 	struct bufferevent *bev;         /* evhttp's; ours is a reference while fresh */
@@ -265,8 +265,9 @@ void http_conn_make_room(struct http_worker *w); /* a connection has come, perha
 bool http_conn_evict_of(struct http_worker *w, const struct http_address *address); /* false: there was none to close */
 bool http_conn_is_idle(const struct http_conn *c);
 
-/* headers.c. For a whole request in the input. False: out of memory. */
-bool http_headers_take(struct http_conn *c);
+/* headers.c */
+bool http_header_is_for_evhttp(const void *name, size_t len);
+bool http_headers_take(struct http_conn *c); /* of a whole request in the input; false: out of memory */
 
 /* rewrite.c */
 bool http_rewrite(struct http_conn *c); /* false: frame.error says why it is refused */

@@ -3,28 +3,14 @@
  *
  * RFC 9112 allows many forms of one request; evhttp understands some of them, and not the same ones in each version.
  * frame.c marks the others (`rewrite`). They are replaced in the input, after a request's last byte has come and before
- * evhttp sees it: by a method that evhttp knows (http_request.method has the real one), a path, plain headers, and an
- * unpacked body of one piece.
+ * evhttp sees it: by a method that evhttp knows (http_request.method has the real one), a path, a plain Connection
+ * header, and an unpacked body of one piece.
  */
 #include "common/http/internal.h"
 
 #include <string.h>
 
 #include "common/http/unpack.h"
-
-/* Headers that frame.c has acted on, or that put_head() writes anew. */
-static bool is_left_out(const uint8_t *name, size_t len)
-{
-	static const char *const names[] = {
-	    "Connection", "Content-Length", "Transfer-Encoding", "Content-Encoding", "Expect", "Trailer",
-	    "TE",         "Upgrade"};
-	size_t i;
-
-	for (i = 0; i < sizeof(names) / sizeof(names[0]); i++)
-		if (http_word_is(name, len, names[i]))
-			return true;
-	return false;
-}
 
 static void put_request_line(struct buf *out, const struct http_frame *f, const uint8_t *line, size_t len)
 {
@@ -39,24 +25,10 @@ static void put_request_line(struct buf *out, const struct http_frame *f, const 
 	buf_puts(out, f->version_1_0 ? " HTTP/1.0\r\n" : " HTTP/1.1\r\n");
 }
 
-static void put_header(struct buf *out, const uint8_t *line, size_t len)
-{
-	const uint8_t *colon = memchr(line, ':', len), *value = colon + 1, *end = line + len;
-
-	if (is_left_out(line, (size_t)(colon - line)))
-		return;
-	while (value < end && (*value == ' ' || *value == '\t'))
-		value++;
-	buf_put(out, line, (size_t)(colon - line));
-	buf_puts(out, ": ");
-	buf_put(out, value, (size_t)(end - value));
-	buf_puts(out, "\r\n");
-}
-
-/* All but the empty line that ends it. */
+/* All but Content-Length and the empty line. */
 static void put_head(struct buf *out, const struct http_frame *f, const uint8_t *head)
 {
-	const uint8_t *line = head, *end = head + f->head_bytes, *lf;
+	const uint8_t *line = head, *end = head + f->head_bytes, *lf, *colon;
 	size_t len;
 
 	for (; line < end; line = lf + 1) {
@@ -64,10 +36,11 @@ static void put_head(struct buf *out, const struct http_frame *f, const uint8_t 
 		len = (size_t)(lf - line);
 		if (len > 0 && line[len - 1] == '\r')
 			len--;
+		colon = memchr(line, ':', len);
 		if (line == head)
 			put_request_line(out, f, line, len);
-		else if (len > 0)
-			put_header(out, line, len);
+		else if (colon != NULL && !http_header_is_for_evhttp(line, (size_t)(colon - line)))
+			buf_put(out, line, (size_t)(lf + 1 - line));
 	}
 	if (f->close)
 		buf_puts(out, "Connection: close\r\n");
