@@ -234,6 +234,7 @@ static void forgive_old_disk(struct world *w)
 			return;
 	for (i = 0; i < SIM_NODES_MAX; i++)
 		w->nodes[i].forgot = false;
+	w->updated = w->astray;
 	w->astray = NULL;
 }
 

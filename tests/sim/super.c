@@ -347,9 +347,15 @@ static void on_change(struct sim_supervisor *s, const struct event *ev)
 static void claim(const struct sim_supervisor *caller, struct sim_supervisor *s)
 {
 	const struct cluster_event event = {.type = CLUSTER_OUTDATED, .u.outdated = "a member has called"};
+	uint32_t i;
 
 	if (cluster_agreed_members(caller->cluster)->version <= cluster_members(s->cluster)->version)
 		return;
+	if (s->host == s->world->updated && s->world->astray == NULL) {
+		s->world->astray = s->host;
+		for (i = 0; i < SIM_NODES_MAX; i++)
+			s->world->nodes[i].forgot |= s->world->nodes[i].host == s->host;
+	}
 	if (s->host != s->world->astray)
 		violated(s->world, "host%u yields to a claim, though it has forgotten nothing", s->host->index + 1);
 	s->files.outdated = !bug_planted(BUG_CALL_IGNORED);

@@ -230,7 +230,7 @@ static void reset(struct world *w, uint64_t seed, bool tracing)
 	w->healed_us = 0;
 	w->host_count = 1;
 	w->lease_ms = CONFIG_LEASE_MS;
-	w->image.host = w->astray = NULL;
+	w->image.host = w->astray = w->updated = NULL;
 	memset(&w->coordinator, 0, sizeof(w->coordinator));
 	memset(w->clients, 0, sizeof(w->clients));
 	memset(w->wall_us, 0, sizeof(w->wall_us));

@@ -97,7 +97,7 @@ struct event {
 	uint32_t process; /* the node's or supervisor's process that it is for */
 	uint64_t a, b;
 	uint64_t members_version; /* EV_CLOCK */
-	uint8_t *bytes; /* owned */
+	uint8_t *bytes;           /* owned */
 	size_t len;
 };
 
@@ -208,7 +208,7 @@ struct node {
 	struct host *host;
 	struct disk disk;
 	bool retired; /* its store was put aside */
-	bool forgot; /* its disk was emptied or replaced by an older copy */
+	bool forgot;  /* its disk was emptied or replaced by an older copy */
 	/* the process */
 	bool alive;       /* there is one */
 	bool up;          /* it has opened its files and listens */
@@ -284,7 +284,7 @@ struct host {
 	struct world *world;
 	uint32_t index;
 	char address[MEMBERS_HOST_MAX];
-	bool off; /* without power */
+	bool off;          /* without power */
 	uint64_t boots_us; /* it stays off until then */
 	/* Its monotonic clock shows clock_us until clock_since_us, and then runs at its own rate. */
 	uint64_t clock_us, clock_since_us;
@@ -381,7 +381,8 @@ struct world {
 	const char *layout; /* the host that each node is meant for: "0012" */
 	uint64_t lease_ms;  /* the setting */
 	struct host_image image;
-	struct host *astray; /* its old or empty disk lets it run as a cluster of its own; NULL: none */
+	struct host *astray;  /* its old or empty disk lets it run as a cluster of its own; NULL: none */
+	struct host *updated; /* was astray until the real master updated its nodes; a claim may still stop it */
 	struct coordinator coordinator;
 	struct cluster_actions *actions; /* of the supervisor's step under way: large */
 	struct client clients[SIM_CLIENTS_MAX];
