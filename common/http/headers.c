@@ -25,8 +25,7 @@ static struct http_header split(char *line, char *colon, char *end)
 
 bool http_header_is_for_evhttp(const void *name, size_t len)
 {
-	return (len == 10 && strncasecmp(name, "Connection", len) == 0) ||
-	       (len == 14 && strncasecmp(name, "Content-Length", len) == 0);
+	return http_word_is(name, len, "Connection") || http_word_is(name, len, "Content-Length");
 }
 
 bool http_headers_take(struct http_conn *c)
