@@ -97,7 +97,7 @@ struct event {
 	uint32_t process; /* the node's or supervisor's process that it is for */
 	uint64_t a, b;
 	uint64_t members_version; /* EV_CLOCK */
-	uint8_t *bytes;           /* owned */
+	uint8_t *bytes; /* owned */
 	size_t len;
 };
 
@@ -284,7 +284,7 @@ struct host {
 	struct world *world;
 	uint32_t index;
 	char address[MEMBERS_HOST_MAX];
-	bool off;          /* without power */
+	bool off; /* without power */
 	uint64_t boots_us; /* it stays off until then */
 	/* Its monotonic clock shows clock_us until clock_since_us, and then runs at its own rate. */
 	uint64_t clock_us, clock_since_us;
