@@ -30,6 +30,12 @@ bool screen_is_text(const char *text, size_t len)
 	return true;
 }
 
+/* Unicode's property Bidi_Control. */
+static bool changes_direction(uint32_t c)
+{
+	return c == 0x61c || c == 0x200e || c == 0x200f || (c >= 0x202a && c <= 0x202e) || (c >= 0x2066 && c <= 0x2069);
+}
+
 void screen_put_escaped(struct buf *out, const char *text, size_t len)
 {
 	for (size_t at = 0, size; at < len; at += size) {
@@ -39,6 +45,8 @@ void screen_put_escaped(struct buf *out, const char *text, size_t len)
 			buf_printf(out, "\\x%02x", (uint8_t)text[at]);
 		else if ((c < ' ' && c != '\n' && c != '\t') || (c >= 0x7f && c < 0xa0))
 			buf_printf(out, "\\x%02x", c);
+		else if (changes_direction(c))
+			buf_printf(out, "\\u%04x", c);
 		else
 			buf_put(out, text + at, size);
 	}

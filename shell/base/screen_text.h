@@ -10,7 +10,8 @@
 
 /* Whether the bytes are UTF-8 without a NUL. */
 bool screen_is_text(const char *text, size_t len);
-/* Appends text with control characters (except line feed and tab) and bytes that are not UTF-8 as \x1b. */
+/* Appends text with control characters (except line feed and tab) and bytes that are not UTF-8 as \x1b, and
+ * with characters that change the direction of text as \u202e. */
 void screen_put_escaped(struct buf *out, const char *text, size_t len);
 
 struct screen_line {
