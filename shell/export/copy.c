@@ -4,9 +4,9 @@
 #include <errno.h>
 #include <math.h>
 
+#include "common/query/copy_steps.h"
 #include "common/query/sql_tokens.h"
 #include "shell/output/value_text.h"
-#include "shell/transfer/copy_steps.h"
 
 /* ---- writing */
 
@@ -220,7 +220,7 @@ static void read_rows(struct copy *c)
 
 enum db_err copy_tables(struct copy *c, char *const *tables, size_t count)
 {
-	char *query = copy_steps_query(tables, count, c->db != NULL);
+	char *query = copy_steps_query(tables, count, c->db != NULL ? COPY_ROWIDS : 0);
 
 	if (query == NULL)
 		return errmsg_set(c->em, DB_NOMEM, "out of memory");

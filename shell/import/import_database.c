@@ -159,7 +159,7 @@ static enum db_err walk(struct database_job *d, struct errmsg *em)
 enum db_err import_database(struct job *job, struct errmsg *em)
 {
 	struct database_job d = {.job = job, .file = job->input.db, .is_checking = true};
-	char *table = job->options.table, *query = copy_steps_query(&table, table != NULL, true);
+	char *table = job->options.table, *query = copy_steps_query(&table, table != NULL, COPY_ROWIDS);
 
 	job->loader.sender.line_word = "row";
 	if (query == NULL || sqlite3_open(":memory:", &d.trial) != SQLITE_OK)

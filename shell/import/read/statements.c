@@ -1,10 +1,10 @@
 /* statements.c - see statements.h. */
 #include "shell/import/read/statements.h"
 
+#include "common/query/copy_steps.h"
 #include "common/query/sql_text.h"
 #include "common/query/sql_tokens.h"
 #include "shell/base/splitter.h"
-#include "shell/transfer/copy_steps.h"
 
 static struct sql_token next_token(struct sql_lexer *l)
 {

@@ -1,10 +1,11 @@
 /* copy_steps.c - see copy_steps.h. */
-#include "shell/transfer/copy_steps.h"
+#include "common/query/copy_steps.h"
 
 #include <sqlite3.h>
+#include <stdbool.h>
 #include <string.h>
 
-/* Needs the tables wanted(name) and settings(keep_rowids, is_whole). */
+/* Needs the tables wanted(name) and settings(keep_rowids, at_once, is_whole). */
 static const char steps[] =
     "kinds AS MATERIALIZED (SELECT name, type, wr FROM pragma_table_list WHERE schema = 'main'),"
     "objects AS MATERIALIZED ("
@@ -25,9 +26,10 @@ static const char steps[] =
     "counters AS ("
     "  SELECT position, 'FROM sqlite_sequence WHERE name = ' || quote(name) AS counter FROM objects"
     "  WHERE type = 'table' AND sql LIKE '%autoincrement%' AND 'sqlite_sequence' IN (SELECT name FROM kinds)),"
+    "statistics AS (SELECT 1 FROM kinds, settings WHERE name = 'sqlite_stat1' AND at_once AND is_whole),"
     "steps(stage, position, name, sql, list) AS ("
     "  SELECT 1, position, name, sql, '' FROM objects WHERE type = 'table'"
-    "  UNION ALL SELECT 2, position, name, sql, '' FROM objects WHERE type = 'index'"
+    "  UNION ALL SELECT iif(at_once, 6, 2), position, name, sql, '' FROM objects, settings WHERE type = 'index'"
     "  UNION ALL SELECT 3, position, name, printf('SELECT %s FROM \"%w\" NOT INDEXED', list, name), list FROM tables"
     "  UNION ALL SELECT 4, position, '', 'DELETE ' || counter, '' FROM counters"
     "  UNION ALL SELECT 5, position, 'sqlite_sequence', 'SELECT name, seq ' || counter, 'name,seq' FROM counters"
@@ -38,18 +40,26 @@ static const char steps[] =
     " VALUES(''table'',%Q,%Q,0,%Q)', name, name, sql), '' FROM objects WHERE type = 'virtual'"
     "  UNION ALL SELECT DISTINCT 10, 0, '', 'PRAGMA writable_schema=OFF', '' FROM objects WHERE type = 'virtual'"
     "  UNION ALL SELECT 11, 0, '', 'PRAGMA user_version=' || user_version, '' FROM pragma_user_version, settings"
-    "    WHERE user_version AND is_whole)"
+    "    WHERE user_version AND is_whole"
+    "  UNION ALL SELECT 12, 0, '', 'PRAGMA application_id=' || application_id, '' FROM pragma_application_id, settings"
+    "    WHERE application_id AND at_once AND is_whole"
+    /* The first ANALYZE creates the table, the second one reads it. */
+    "  UNION ALL SELECT column1, 0, '', 'ANALYZE sqlite_schema', '' FROM statistics, (VALUES (13), (15))"
+    "  UNION ALL SELECT 14, 0, 'sqlite_stat1', 'SELECT tbl, idx, stat FROM sqlite_stat1"
+    " WHERE printf('' %s %s'', tbl, idx) NOT GLOB ''* _grizzly_*'' AND ''" BOOKMARK_TABLE "'' <> tbl',"
+    "    'tbl,idx,stat' FROM statistics)"
     "SELECT name, sql, list FROM steps ORDER BY stage, position";
 
-char *copy_steps_query(char *const *tables, size_t count, bool keep_rowids)
+char *copy_steps_query(char *const *tables, size_t count, unsigned options)
 {
 	sqlite3_str *sql = sqlite3_str_new(NULL);
+	bool at_once = (options & COPY_AT_ONCE) != 0;
 
 	sqlite3_str_appendf(sql, "WITH wanted AS (SELECT name FROM sqlite_schema WHERE %d", count == 0);
 	for (size_t i = 0; i < count; i++)
-		sqlite3_str_appendf(sql, " OR name %s %Q COLLATE NOCASE", strchr(tables[i], '%') != NULL ? "LIKE" : "=",
-				    tables[i]);
-	sqlite3_str_appendf(sql, "), settings(keep_rowids, is_whole) AS (VALUES (%d, %d)), %s", keep_rowids, count == 0,
-			    steps);
+		sqlite3_str_appendf(sql, " OR name %s %Q COLLATE NOCASE",
+				    !at_once && strchr(tables[i], '%') != NULL ? "LIKE" : "=", tables[i]);
+	sqlite3_str_appendf(sql, "), settings(keep_rowids, at_once, is_whole) AS (VALUES (%d, %d, %d)), %s",
+			    (options & COPY_ROWIDS) != 0, at_once, count == 0, steps);
 	return sqlite3_str_finish(sql);
 }
