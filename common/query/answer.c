@@ -40,6 +40,7 @@ enum query_code query_error_set(struct query_error *error, enum query_code code,
 
 	error->code = code;
 	error->statement = -1;
+	error->position = 0;
 	va_start(ap, fmt);
 	vsnprintf(error->message, sizeof(error->message), fmt, ap);
 	va_end(ap);
@@ -63,6 +64,13 @@ void answer_put_error_fields(struct buf *out, const struct query_error *error)
 		buf_puts(out, ",\"statement\":");
 		json_put_int(out, error->statement);
 	}
+	answer_put_error_offset(out, error->position);
+}
+
+void answer_put_error_offset(struct buf *out, unsigned position)
+{
+	if (position > 0)
+		buf_printf(out, ",\"offset\":%u", position - 1);
 }
 
 /* Microseconds as milliseconds with three decimals. */

@@ -44,6 +44,7 @@ int query_code_http_status(enum query_code code);  /* 200 for QUERY_OK */
 struct query_error {
 	enum query_code code;
 	int statement; /* index from 0 of the failing one of several statements; -1: none */
+	unsigned position; /* of the fault in the SQL text, in bytes from 1; 0: not known */
 	char message[ERRMSG_TEXT_MAX];
 };
 
@@ -52,10 +53,12 @@ struct query_error {
 enum query_code query_error_set(struct query_error *error, enum query_code code, const char *fmt, ...)
     PRINTF_LIKE(3, 4);
 
-/* Appends {"status":"error","code":…,"message":…[,"statement":n]} and a newline. */
+/* Appends {"status":"error","code":…,"message":…[,"statement":n][,"offset":n]} and a newline. */
 void answer_put_error(struct buf *out, const struct query_error *error);
 /* The same without braces and newline, for an answer that breaks off after its first piece. */
 void answer_put_error_fields(struct buf *out, const struct query_error *error);
+/* Appends ,"offset":n for a query_error.position, if that is known. */
+void answer_put_error_offset(struct buf *out, unsigned position);
 
 /* Appends ,"lsn":n,"node":"…","time_ms":x} and a newline: the end of an answer that is ok. */
 void answer_put_trailer(struct buf *out, uint64_t lsn, const char *node, uint64_t elapsed_us);

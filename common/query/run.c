@@ -366,11 +366,16 @@ static enum query_outcome run_next(struct run *r, const struct query_statement *
 	return outcome;
 }
 
-static enum query_outcome prepare_failed(struct run *r, int rc)
+static enum query_outcome prepare_failed(struct run *r, const struct script_walk *walk, int rc)
 {
+	enum query_outcome outcome;
+
 	if (r->index == 0)
 		r->several = run_holds_several(r->request, NULL);
-	return step_failed(r, rc);
+	outcome = step_failed(r, rc);
+	if (r->request->document != NULL) /* a copy's SQL is rewritten: a position in it would mislead the client */
+		r->error->position = walk->error_position;
+	return outcome;
 }
 
 static enum query_outcome run_script(struct run *r, const struct query_statement *script)
@@ -384,12 +389,12 @@ static enum query_outcome run_script(struct run *r, const struct query_statement
 	authorizer_enter(&r->c->authorizer, AUTHORIZER_STEP);
 	rc = script_walk_begin(&walk, r->c->cache, script->sql, script->sql_len);
 	if (rc != SQLITE_OK)
-		return prepare_failed(r, rc);
+		return prepare_failed(r, &walk, rc);
 	binder_init(&binder, script);
 	while (outcome == QUERY_ANSWERED) {
 		rc = script_walk_next(&walk, &s);
 		if (rc != SQLITE_OK)
-			outcome = prepare_failed(r, rc);
+			outcome = prepare_failed(r, &walk, rc);
 		else if (s == NULL)
 			break;
 		else

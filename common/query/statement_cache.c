@@ -9,6 +9,7 @@
 #include "common/query/statement_cache.h"
 
 #include <assert.h>
+#include <ctype.h>
 #include <limits.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -366,6 +367,24 @@ static int compile_text(struct statement_cache *c, struct statement *s, const ch
 	return rc;
 }
 
+/* Where SQLite found the fault of the statement at sql, counted as query_error.position. Its offset may also be one in
+ * the definition of a view or trigger, so it counts only if the message quotes the word that stands there. */
+static unsigned locate_error(const struct script_walk *w, const char *sql, const char *end)
+{
+	const char *message = sqlite3_errmsg(w->cache->db), *word;
+	int offset = sqlite3_error_offset(w->cache->db);
+	size_t len = 0;
+
+	if (offset < 0 || offset >= end - sql)
+		return 0;
+	word = sql + offset + (strchr("\"'`[", sql[offset]) != NULL);
+	while (isalnum((unsigned char)word[len]) || word[len] == '_')
+		len++;
+	if (memmem(message, strlen(message), word, len > 0 ? len : 1) == NULL)
+		return 0;
+	return (unsigned)(sql - w->script->sql) + (unsigned)offset + 1;
+}
+
 /* Prepares the statement at *next and moves *next behind it. */
 static int compile(struct script_walk *w, struct statement *s, const char **next, bool keep)
 {
@@ -382,6 +401,7 @@ static int compile(struct script_walk *w, struct statement *s, const char **next
 			  : compile_text(c, s, *next, end, keep ? SQLITE_PREPARE_PERSISTENT : 0, &tail);
 	c->authorizer->phase = AUTHORIZER_STEP;
 	if (rc != SQLITE_OK) {
+		w->error_position = rc == SQLITE_ERROR ? locate_error(w, *next, end) : 0;
 		statement_fini(s);
 		return rc;
 	}

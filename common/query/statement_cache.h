@@ -50,6 +50,7 @@ struct script_walk {
 	size_t index;             /* of the next statement */
 	const char *next;         /* where it begins, when it is not among those kept */
 	struct statement passing; /* the current one, when it is not kept */
+	unsigned error_position;  /* as in struct query_error, once script_walk_next() has failed */
 };
 
 /* NULL when memory is short. */

@@ -276,7 +276,7 @@ static void fail(struct as_query *q, const struct query_error *error)
 	const char *code = error->code == QUERY_REMOTE_ERROR ? "REMOTE_ERROR" : execution_code_of(error->code);
 
 	run->error = *error;
-	if (code == NULL || q->results_left == 0 || !run_fail_statement(run, code, error->message))
+	if (code == NULL || q->results_left == 0 || !run_fail_statement(run, code, error))
 		run->next = PLACE_FAILED;
 	else if (q->is_transaction)
 		run->at.state.txn = TXN_FAILED;

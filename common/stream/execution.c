@@ -328,6 +328,8 @@ static enum execution_end with_statement(const struct executor *on, struct execu
 		end = refuse(x, "SQL_MANY_STATEMENTS", "the SQL text holds more than one statement");
 	else
 		end = use(on, x, s);
+	if (end == EXECUTION_FAILED)
+		x->error->position = walk.error_position;
 	script_walk_end(&walk);
 	return end;
 }

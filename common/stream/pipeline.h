@@ -41,8 +41,9 @@ struct step {
 
 	/* Set anew each time that the step runs. */
 	enum step_outcome outcome;
-	const char *error_code; /* static */
-	char *error_message;    /* owned */
+	const char *error_code;  /* static */
+	char *error_message;     /* owned */
+	unsigned error_position; /* as in struct query_error */
 };
 
 struct pipeline {

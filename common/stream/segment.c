@@ -36,14 +36,21 @@ static void pass_step(struct stream_run *run, enum step_outcome outcome)
 	go_to_next_step(run);
 }
 
-static void fail_step(struct stream_run *run, const char *code, const char *message)
+/* position counts from the step's present statement. */
+static void fail_step_at(struct stream_run *run, const char *code, const char *message, unsigned position)
 {
 	struct step *step = run_current(run);
 
 	free(step->error_message);
 	step->error_message = strdup(message);
 	step->error_code = code;
+	step->error_position = position > 0 ? position + (unsigned)run->at.offset : 0;
 	pass_step(run, STEP_FAILED);
+}
+
+static void fail_step(struct stream_run *run, const char *code, const char *message)
+{
+	fail_step_at(run, code, message, 0);
 }
 
 struct query_statement run_statement(struct stream_run *run)
@@ -82,11 +89,11 @@ void run_pass_without_rows(struct stream_run *run)
 	run_pass_statement(run);
 }
 
-bool run_fail_statement(struct stream_run *run, const char *code, const char *message)
+bool run_fail_statement(struct stream_run *run, const char *code, const struct query_error *error)
 {
 	if (!step_answer_take_back(&run->answer, run->at.answer) && !run->pipeline->is_cursor)
 		return false;
-	fail_step(run, code, message);
+	fail_step_at(run, code, error->message, error->position);
 	return true;
 }
 
@@ -290,7 +297,7 @@ static void conclude(struct segment *g, const struct execution *x, enum executio
 		run_pass_statement(run);
 	else if (end != EXECUTION_FAILED)
 		break_off(g, end);
-	else if (!run_fail_statement(run, x->code, x->error->message))
+	else if (!run_fail_statement(run, x->code, x->error))
 		end_segment(g, PLACE_FAILED);
 }
 

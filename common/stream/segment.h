@@ -40,6 +40,6 @@ void run_pass_statement(struct stream_run *run);
 void run_pass_without_rows(struct stream_run *run); /* writes an empty result first */
 
 /* The same for one that has failed. False: its first rows were sent, in a result that says "ok". */
-bool run_fail_statement(struct stream_run *run, const char *code, const char *message);
+bool run_fail_statement(struct stream_run *run, const char *code, const struct query_error *error);
 
 #endif

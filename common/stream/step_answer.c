@@ -37,12 +37,13 @@ static void put_text(struct buf *out, const char *text)
 		json_put_string(out, text, strlen(text));
 }
 
-static void put_error(struct buf *out, const char *code, const char *message)
+static void put_error(struct buf *out, const char *code, const char *message, unsigned position)
 {
 	buf_puts(out, "{\"message\":");
 	put_text(out, message != NULL ? message : "out of memory");
 	buf_puts(out, ",\"code\":");
 	put_text(out, code);
+	answer_put_error_offset(out, position);
 	buf_puts(out, "}");
 }
 
@@ -186,7 +187,7 @@ static void end_batch(struct step_answer *a, size_t end)
 	for (i = steps[end].batch + 1; i < end; i++) {
 		separate(a, i);
 		if (steps[i].outcome == STEP_FAILED)
-			put_error(&a->out, steps[i].error_code, steps[i].error_message);
+			put_error(&a->out, steps[i].error_code, steps[i].error_message, steps[i].error_position);
 		else
 			buf_puts(&a->out, "null");
 	}
@@ -201,7 +202,7 @@ void step_answer_put_outcome(struct step_answer *a, size_t step, bool is_autocom
 		if (s->outcome != STEP_FAILED)
 			return;
 		buf_printf(&a->out, "{\"type\":\"step_error\",\"step\":%zu,\"error\":", step - 1);
-		put_error(&a->out, s->error_code, s->error_message);
+		put_error(&a->out, s->error_code, s->error_message, s->error_position);
 		buf_puts(&a->out, "}\n");
 	} else if (s->kind == STEP_BATCH_END) {
 		end_batch(a, step);
@@ -211,7 +212,7 @@ void step_answer_put_outcome(struct step_answer *a, size_t step, bool is_autocom
 	} else if (s->outcome == STEP_FAILED) {
 		separate(a, step);
 		buf_puts(&a->out, "{\"type\":\"error\",\"error\":");
-		put_error(&a->out, s->error_code, s->error_message);
+		put_error(&a->out, s->error_code, s->error_message, s->error_position);
 		buf_puts(&a->out, "}");
 	} else {
 		begin_response(a, step);
@@ -241,6 +242,6 @@ void step_answer_put_baton(struct step_answer *a, const char *baton)
 void step_answer_put_cursor_error(struct buf *out, const struct query_error *error)
 {
 	buf_puts(out, "{\"type\":\"error\",\"error\":");
-	put_error(out, query_code_name(error->code), error->message);
+	put_error(out, query_code_name(error->code), error->message, 0);
 	buf_puts(out, "}\n");
 }

@@ -78,6 +78,9 @@ def joins_ask_by_keys_or_fetch_once(ctx):
     assert remote_of(whole, b)["requests"] <= 3 and remote_of(whole, b)["rows"] == 50000, whole["remote"]
     unindexed = a.ok("SELECT count(*) FROM few f JOIN %s r ON r.grp = f.x" % at(b))
     assert unindexed["rows"] == [[20 * 500]] and remote_of(unindexed, b)["requests"] <= 2, unindexed["remote"]
+    for verb in ("", "INSERT INTO few "):  # an offset would be one in the rewritten text
+        refused = a.query(verb + "SELECT r.id, missing FROM few, %s r" % at(b))
+        assert "no such column" in refused.message and "offset" not in refused.json, refused.text
 
 
 @scenario(start=False)
