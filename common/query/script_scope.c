@@ -10,8 +10,8 @@
 #include "common/query/dumped_tables.h"
 
 #define ONE_REQUEST                                                                                                    \
-	"a transaction cannot span requests: send BEGIN, its statements and COMMIT together, as \"sql\" or "           \
-	"\"statements\""
+	"a transaction cannot span requests to /query: send BEGIN, its statements and COMMIT together, or use a "      \
+	"stream (libSQL's drivers, /v3/pipeline) or the shell grizzly"
 
 struct scope_level {
 	struct scope_level *below;

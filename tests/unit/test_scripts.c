@@ -162,7 +162,7 @@ static void test_unfinished_transactions_undo_the_request(void)
 		enum query_code code;
 		const char *words;
 	} cases[] = {
-	    {"BEGIN", QUERY_FORBIDDEN, "cannot span requests"},
+	    {"BEGIN", QUERY_FORBIDDEN, "or use a stream"},
 	    {"BEGIN; INSERT INTO t VALUES(1)", QUERY_FORBIDDEN, "without a COMMIT"},
 	    {"SAVEPOINT s; INSERT INTO t VALUES(1)", QUERY_FORBIDDEN, "without a COMMIT"},
 	    {"INSERT INTO t VALUES(1); COMMIT", QUERY_FORBIDDEN, "no transaction is active"},
