@@ -203,7 +203,7 @@ const struct config_key config_keys[] = {
      "The file whose first line is the password of `coordinator.user`. It is read at each login."},
     {"logging", "format", CONFIG_RELOAD, WORD(logging.format, format_words, LOG_FORMAT_TEXT),
      "How a line of the log is written; with `json` it is an object with `time`, `process`, `level` and `text`."},
-    {"logging", "slow_query_ms", CONFIG_RELOAD, NUMBER(logging.slow_query_ms, 0, DAY_MS, 0),
+    {"logging", "slow_query_ms", CONFIG_RELOAD, NUMBER(logging.slow_query_ms, 0, DAY_MS, 1000),
      "Requests that take more milliseconds than this are logged, with `?` for literals and with SQLite's plan. 0: "
      "none are."},
     {NULL, NULL, 0, NULL, 0, 0, 0, 0, 0, NULL, NULL},

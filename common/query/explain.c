@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "common/query/conn.h"
+#include "common/query/crash_list.h"
 #include "common/query/sql_tokens.h"
 
 #define EXPLAINED_MAX 8 /* statements of one request: enough to see which is the slow one */
@@ -74,20 +75,29 @@ static bool put_plan_of(struct buf *out, struct query_conn *c, const char *sql, 
 	struct buf text = {0};
 	sqlite3_stmt *stmt = NULL;
 	const char *behind = NULL;
+	struct query_error refused;
+	struct crash_mark mark;
 	int rc = SQLITE_NOMEM;
 
 	buf_puts(&text, PREFIX);
 	buf_put(&text, sql, strlen(sql) + 1);
 	authorizer_enter(&c->authorizer, AUTHORIZER_PREPARE);
-	if (!text.failed)
+	if (!text.failed && crash_list_enter(&mark, CRASH_PREPARING, sql, NULL, &refused) == QUERY_OK) {
+		guard_arm(&c->guard, 0, 0, NULL); /* preparing may be what took long, and others wait for this thread */
+		c->guard.allocations_max = GUARD_BRIEF_ALLOCATIONS;
+		guard_set_preparing(true);
 		rc = sqlite3_prepare_v2(c->db, (const char *)text.data, -1, &stmt, &behind);
+		guard_disarm(&c->guard);
+		crash_list_leave(&mark);
+	}
 	authorizer_enter(&c->authorizer, AUTHORIZER_STEP);
 	while (rc == SQLITE_OK && stmt != NULL && (rc = sqlite3_step(stmt)) == SQLITE_ROW) {
 		put_step(out, stmt, first);
 		rc = SQLITE_OK;
 	}
 	if (rc != SQLITE_OK && rc != SQLITE_DONE)
-		buf_printf(out, "%sno plan: %s", *first ? "" : "; ", sqlite3_errstr(rc));
+		buf_printf(out, "%sno plan: %s", *first ? "" : "; ",
+			   rc == SQLITE_NOMEM ? "the statement is too complex" : sqlite3_errstr(rc));
 	*tail = behind == NULL ? "" : sql + (behind - (const char *)text.data) - strlen(PREFIX);
 	sqlite3_finalize(stmt);
 	buf_fini(&text);
