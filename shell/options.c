@@ -1,7 +1,11 @@
 /* options.c - see options.h. */
 #include "shell/options.h"
 
+#include <ctype.h>
 #include <stdlib.h>
+#include <sys/stat.h>
+
+#include "shell/session/hints.h"
 
 #define SECONDS_MAX 86400
 
@@ -23,6 +27,7 @@ void options_print_help(void)
 	     "  --retry-for SECONDS  how long to try again after a failure (30)\n"
 	     "  --consistency LEVEL  linearizable (default), session or stale\n"
 	     "Input:\n"
+	     "  -c SQL               the same as SQL without -c\n"
 	     "  -f FILE              run this script; - is standard input\n"
 	     "  --keep-going         go on after an error; the exit code is still 1\n"
 	     "Output (default: box on a terminal, else list):\n"
@@ -51,6 +56,7 @@ static const char **value_place(struct options *o, const char *word)
 	    {"--retry-for", &o->retry},
 	    {"--consistency", &o->consistency},
 	    {"--null", o->subcommand == NULL ? &o->style.null_text : NULL},
+	    {"-nullvalue", o->subcommand == NULL ? &o->style.null_text : NULL},
 	};
 	size_t len = strcspn(word, "=");
 
@@ -63,6 +69,7 @@ static const char **value_place(struct options *o, const char *word)
 static enum shell_status take_flag(struct options *o, const char *word)
 {
 	const char *name = word + (word[1] == '-' ? 2 : 1); /* -csv, as sqlite3 has it, is taken too */
+	const char *advice = hint_for(word, strlen(word));
 
 	if (strncmp(name, "insert=", strlen("insert=")) == 0) {
 		o->style.table = strchr(name, '=') + 1;
@@ -72,7 +79,7 @@ static enum shell_status take_flag(struct options *o, const char *word)
 		o->mode_given = true;
 	else if (strcmp(name, "header") == 0)
 		o->style.header = HEADER_ON;
-	else if (strcmp(name, "no-header") == 0)
+	else if (strcmp(name, "no-header") == 0 || strcmp(name, "noheader") == 0)
 		o->style.header = HEADER_OFF;
 	else if (strcmp(name, "keep-going") == 0)
 		o->keep_going = true;
@@ -83,7 +90,7 @@ static enum shell_status take_flag(struct options *o, const char *word)
 		    SHELL_USAGE,
 		    "other users could see a token among the arguments: give --token-file FILE or set GRIZZLY_TOKEN");
 	else if (!o->help)
-		return shell_report(SHELL_USAGE, "unknown option %s; try --help", word);
+		return shell_report(SHELL_USAGE, "unknown option %s; %s", word, advice != NULL ? advice : "try --help");
 	return SHELL_OK;
 }
 
@@ -91,6 +98,36 @@ static enum shell_status take_flag(struct options *o, const char *word)
 static bool is_option(const char *word)
 {
 	return word[0] == '-' && strchr(word, '\n') == NULL;
+}
+
+/* The options with which psql and mysql announce SQL. */
+static bool announces_sql(const char *word)
+{
+	return strcmp(word, "-c") == 0 || strcmp(word, "-e") == 0 || strcmp(word, "--command") == 0 ||
+	       strcmp(word, "--execute") == 0;
+}
+
+/* Refuses an argument that is meant as a file, a server or a subcommand. None of these is valid SQL or a command. */
+static enum shell_status check_is_sql(const char *word)
+{
+	const char *dot = strrchr(word, '.'), *advice = hint_for(word, strlen(word));
+	bool is_one_word = word[strcspn(word, " \t\r\n;*('\"`[")] == '\0';
+	bool has_extension = dot != NULL && dot > word && isalpha((unsigned char)dot[1]);
+	struct stat file;
+	bool exists = (has_extension || strchr(word, '/') != NULL) && stat(word, &file) == 0;
+
+	if (is_one_word && strstr(word, "://") != NULL)
+		return shell_report(SHELL_USAGE, "a server is named with --url URL");
+	if (exists && S_ISDIR(file.st_mode))
+		return shell_report(SHELL_USAGE, "%s is a directory; use grizzly --data-dir %s", word, word);
+	if (has_extension && strcasecmp(dot, ".sql") == 0 && (exists || is_one_word))
+		return shell_report(SHELL_USAGE, "%s is not SQL; grizzly -f %s runs the file", word, word);
+	if (exists || (has_extension && is_one_word))
+		return shell_report(SHELL_USAGE, "%s is not SQL; grizzly import %s loads the file into the cluster",
+				    word, word);
+	if (is_one_word && isalpha((unsigned char)word[0]) && advice != NULL)
+		return shell_report(SHELL_USAGE, "%s is not SQL; %s", word, advice);
+	return SHELL_OK;
 }
 
 /* The subcommand that the first argument which is no option names. It is moved to argv[1]. */
@@ -120,11 +157,12 @@ enum shell_status options_parse(struct options *o, const struct subcommand *subc
 		char *word = argv[i];
 		const char **place = value_place(o, word);
 		bool is_script = o->subcommand == NULL && strcmp(word, "-f") == 0;
+		bool is_announcement = o->subcommand == NULL && announces_sql(word);
 
 		o->help |= strcmp(word, "--help") == 0 || strcmp(word, "-h") == 0;
 		if (place != NULL && strchr(word, '=') != NULL) {
 			*place = strchr(word, '=') + 1;
-		} else if ((place != NULL || is_script) && i + 1 == argc) {
+		} else if ((place != NULL || is_script || is_announcement) && i + 1 == argc) {
 			return shell_report(SHELL_USAGE, "%s needs a value", word);
 		} else if (place != NULL) {
 			*place = argv[++i];
@@ -132,7 +170,9 @@ enum shell_status options_parse(struct options *o, const struct subcommand *subc
 			o->words[o->word_count++] = word;
 			if (is_script)
 				o->words[o->word_count++] = argv[++i];
-		} else if (strcmp(word, "--") != 0 && take_flag(o, word) != SHELL_OK) {
+			else if (o->subcommand == NULL && check_is_sql(word) != SHELL_OK)
+				return SHELL_USAGE;
+		} else if (strcmp(word, "--") != 0 && !is_announcement && take_flag(o, word) != SHELL_OK) {
 			return SHELL_USAGE;
 		}
 	}

@@ -20,10 +20,14 @@ struct screen_line {
 	size_t next;  /* where the next line begins */
 };
 
-/* The first line of text when it is wrapped to width_max columns, after a blank if possible. It takes at least one
- * character. */
+/* The first line of text when it is wrapped to width_max columns, between words if possible. It takes at least one
+ * character. A word ends at a blank, and before a wide character: Chinese and Japanese have no blanks. */
 struct screen_line screen_wrap(const char *text, size_t len, size_t width_max);
 /* The columns of the widest line. */
 size_t screen_width(const char *text, size_t len);
+/* The columns of the widest word that has at most width_max. */
+size_t screen_word_width(const char *text, size_t len, size_t width_max);
+/* Appends the line of text that has the byte `at`, escaped and shortened, and a line that points to this byte. */
+void screen_put_marked(struct buf *out, const char *text, size_t len, size_t at);
 
 #endif

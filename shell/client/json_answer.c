@@ -156,6 +156,8 @@ static void take_number(struct json_answer *a, int64_t number)
 		a->lsn = (uint64_t)number;
 	} else if (same(a->key, "statement")) {
 		a->error.statement = (int)number;
+	} else if (same(a->key, "offset")) {
+		a->error.position = (unsigned)number + 1;
 	} else if (same(a->key, "is_autocommit")) {
 		a->autocommit = number != 0;
 	}

@@ -22,9 +22,9 @@ struct cell {
 };
 
 struct column {
-	size_t widest, widest_number; /* of all cells so far; numbers never wrap */
-	size_t width;                 /* as drawn */
-	size_t at;                    /* in grid.texts: the rest of the cell that is being drawn */
+	size_t widest, widest_word; /* of all cells so far */
+	size_t width;               /* as drawn */
+	size_t at;                  /* in grid.texts: the rest of the cell that is being drawn */
 };
 
 struct grid {
@@ -73,6 +73,14 @@ static void put_cell_text(struct grid *g, const struct buf *text)
 	}
 }
 
+/* The columns for a value behind "name = "; SIZE_MAX: it is not wrapped. */
+static size_t room_in_record(const struct grid *g)
+{
+	size_t indent = g->name_width + strlen(" = ");
+
+	return g->style->screen_width >= indent + 2 * WRAPPED_WIDTH_MIN ? g->style->screen_width - indent : SIZE_MAX;
+}
+
 static bool add_cell(struct grid *g, struct column *column, const struct query_value *v)
 {
 	struct cell cell = {.from = g->texts.len, .type = v->type};
@@ -90,14 +98,16 @@ static bool add_cell(struct grid *g, struct column *column, const struct query_v
 		return false;
 	width = screen_width(text_at(g, cell.from), cell.to - cell.from);
 	column->widest = MAX(column->widest, width);
-	if (is_number(v->type))
-		column->widest_number = MAX(column->widest_number, width);
+	if (g->style->screen_width > 0 && !is_number(v->type)) /* a word that a record would break may break here */
+		width = screen_word_width(text_at(g, cell.from), cell.to - cell.from, room_in_record(g));
+	if (g->style->screen_width > 0)
+		column->widest_word = MAX(column->widest_word, width);
 	return true;
 }
 
 static size_t capped_width(const struct column *column, size_t cap)
 {
-	return MAX(MIN(column->widest, cap), column->widest_number);
+	return MAX(MIN(column->widest, cap), column->widest_word);
 }
 
 /* The largest width of text columns at which the box fits the screen; 0: it does not fit. */
@@ -180,9 +190,7 @@ static void draw_row(struct grid *g, const struct cell *row)
 /* "name = value" for each column. */
 static void draw_record(struct grid *g, const struct cell *row)
 {
-	size_t indent = g->name_width + strlen(" = ");
-	size_t room =
-	    g->style->screen_width >= indent + 2 * WRAPPED_WIDTH_MIN ? g->style->screen_width - indent : SIZE_MAX;
+	size_t indent = g->name_width + strlen(" = "), room = room_in_record(g);
 
 	if (g->begun)
 		fputc('\n', g->file);

@@ -2,7 +2,7 @@
  * grid.h - the output modes that align their values: box, line and markdown.
  *
  * Rows are measured and written in batches, so memory does not grow with the result. A batch that needs wider columns
- * begins a new box. Cells wrap to the screen; when even that does not fit, each value gets a line of its own.
+ * begins a new box. Cells wrap between words; when even that does not fit the screen, each value gets a line of its own.
  */
 #ifndef GRIZZLY_SHELL_OUTPUT_GRID_H
 #define GRIZZLY_SHELL_OUTPUT_GRID_H

@@ -17,6 +17,12 @@ static const char *const mode_names[] = {
 
 bool output_mode_parse(const char *name, enum output_mode *mode)
 {
+	static const char *const of_sqlite3[][2] = {{"column", "box"}, {"columns", "box"}, {"table", "box"},
+						    {"qbox", "box"},   {"lines", "line"},  {"tabs", "tsv"}};
+
+	for (size_t i = 0; i < sizeof(of_sqlite3) / sizeof(of_sqlite3[0]); i++)
+		if (strcmp(name, of_sqlite3[i][0]) == 0)
+			name = of_sqlite3[i][1];
 	for (enum output_mode m = OUTPUT_LIST; m <= OUTPUT_INSERT; m++) {
 		if (strcmp(name, mode_names[m]) == 0) {
 			*mode = m;
@@ -164,6 +170,10 @@ static bool on_columns(void *arg, const char *const *names, size_t count)
 	enum output_mode mode = o->style.mode;
 
 	o->rows = 0;
+	o->is_tree = o->style.plans && (mode == OUTPUT_BOX || mode == OUTPUT_LINE || mode == OUTPUT_LIST) &&
+		     plan_tree_fits(names, count);
+	if (o->is_tree)
+		return true;
 	if (mode == OUTPUT_BOX || mode == OUTPUT_LINE || mode == OUTPUT_MARKDOWN) {
 		o->grid = grid_create(o->file, &o->style, names, count);
 		return check(o, o->grid != NULL);
@@ -181,7 +191,9 @@ static bool on_row(void *arg, const struct query_value *values, size_t count)
 {
 	struct output *o = arg;
 
-	if (o->grid != NULL)
+	if (o->is_tree)
+		plan_tree_add(&o->tree, values);
+	else if (o->grid != NULL)
 		check(o, grid_add_row(o->grid, values));
 	else if (o->style.mode == OUTPUT_JSON || o->style.mode == OUTPUT_JSONL)
 		put_object(o, values);
@@ -200,6 +212,7 @@ static bool close_result(struct output *o)
 		check(o, grid_finish(o->grid));
 	grid_free(o->grid);
 	o->grid = NULL;
+	plan_tree_finish(&o->tree, &o->text);
 	while (o->column_count > 0)
 		free(o->names[--o->column_count]);
 	free(o->names);

@@ -7,6 +7,7 @@
 #include <stdio.h>
 
 #include "shell/base/result_sink.h"
+#include "shell/output/plan_tree.h"
 
 enum output_mode {
 	OUTPUT_LIST,
@@ -28,6 +29,7 @@ struct output_style {
 	const char *table;     /* of OUTPUT_INSERT; NULL: "table" */
 	size_t screen_width;   /* not 0: the file is a terminal, so cells wrap and control characters are escaped */
 	bool colours;
+	bool plans; /* box, line and list draw a result with the columns of EXPLAIN QUERY PLAN as a tree */
 	bool (*also_quote)(const char *text, size_t len); /* CSV and TSV: further texts that get quotes */
 };
 
@@ -35,6 +37,7 @@ struct output {
 	struct output_style style;
 	FILE *file;
 	uint64_t rows;         /* of the current or last result */
+	bool is_tree;          /* that result is drawn as one */
 	int64_t rows_affected; /* by the last statement */
 	int failure;           /* errno of the first write or allocation that failed */
 	/* The rest is private to shell/output. */
@@ -42,6 +45,7 @@ struct output {
 	char **names;             /* NULL: no result is open */
 	size_t column_count;
 	struct grid *grid;
+	struct plan_tree tree;
 };
 
 bool output_mode_parse(const char *name, enum output_mode *mode);

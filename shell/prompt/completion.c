@@ -12,8 +12,9 @@
 
 #define WAIT_MS 5000
 
-#define TABLES_SQL  "SELECT name FROM sqlite_schema WHERE type IN ('table', 'view') AND " INSPECT_USER_OBJECTS
-#define COLUMNS_SQL "SELECT DISTINCT c.name FROM (" TABLES_SQL ") t, pragma_table_xinfo(t.name) c"
+#define TABLES_SQL    "SELECT name FROM sqlite_schema WHERE type IN ('table', 'view') AND " INSPECT_USER_OBJECTS
+#define COLUMNS_SQL   "SELECT DISTINCT c.name FROM (" TABLES_SQL ") t, pragma_table_xinfo(t.name) c"
+#define FUNCTIONS_SQL "SELECT DISTINCT name FROM pragma_function_list ORDER BY name"
 
 static bool is_name_byte(char c)
 {
@@ -75,12 +76,29 @@ static bool on_name(void *arg, const struct query_value *values, size_t count)
 	return true;
 }
 
-static void offer_names(struct completion *c, struct client *client, const char *sql)
+/* Functions such as like() are left to the keywords. */
+static bool on_function(void *arg, const struct query_value *values, size_t count)
 {
-	const struct result_sink sink = {.row = on_name, .arg = c};
+	char call[128];
+
+	if (count == 1 && values[0].type == QUERY_TEXT && values[0].data.len < sizeof(call) - 1 &&
+	    !sqlite3_keyword_check(values[0].data.bytes, (int)values[0].data.len)) {
+		snprintf(call, sizeof(call), "%.*s(", (int)values[0].data.len, values[0].data.bytes);
+		offer(arg, call);
+	}
+	return true;
+}
+
+static void ask(struct client *client, const char *sql, const struct result_sink *sink)
+{
 	struct query_error error;
 
-	client_sql(client, sql, strlen(sql), &sink, &error); /* the next statement will report what is wrong */
+	client_sql(client, sql, strlen(sql), sink, &error); /* the next statement will report what is wrong */
+}
+
+static void offer_names(struct completion *c, struct client *client, const char *sql)
+{
+	ask(client, sql, &(struct result_sink){.row = on_name, .arg = c});
 }
 
 /* The columns of the tables whose names stand in text. */
@@ -145,11 +163,9 @@ static void complete_sql(struct completion *c, struct client *client, const char
 
 	for (struct sql_token t; (t = statement_next_token(&lexer)).kind != SQL_TOKEN_END; last = t)
 		before_last = last;
-	if (last.kind == SQL_TOKEN_END || sql_token_is_mark(&last, ';')) {
+	if (last.kind == SQL_TOKEN_END || sql_token_is_mark(&last, ';'))
 		offer_keywords(c);
-		return;
-	}
-	if (precedes_table(&last))
+	else if (precedes_table(&last))
 		offer_names(c, client, TABLES_SQL " ORDER BY name");
 	else if (sql_token_is_mark(&last, '.') && sql_token_is_name(&before_last))
 		offer_columns(c, client, before_last.start, before_last.end);
@@ -159,6 +175,7 @@ static void complete_sql(struct completion *c, struct client *client, const char
 		return;
 	offer_names(c, client, TABLES_SQL " UNION " COLUMNS_SQL);
 	offer_keywords(c);
+	ask(client, FUNCTIONS_SQL, &(struct result_sink){.row = on_function, .arg = c});
 }
 
 /* ---- commands */

@@ -1,5 +1,5 @@
 /*
- * completion.h - what Tab offers: commands, files, tables, columns and keywords.
+ * completion.h - what Tab offers: commands, files, tables, columns, functions and keywords.
  *
  * Names are asked of the server when Tab is pressed, for five seconds at most; without an answer only keywords are offered.
  */

@@ -22,13 +22,18 @@
 #define PASTE_BEGIN     "\033[200~"
 #define PASTE_END       "\033[201~"
 
+#define REPLACEMENT      L'\ufffd' /* shown for typed bytes that are not UTF-8 */
+#define REPLACEMENT_TEXT "\ufffd"
+
 struct prompt {
 	struct input input;
 	EditLine *editor;
 	FILE *terminal; /* not stdout, which .output redirects */
 	bool marks_pastes;
 	struct typed_history history;
-	struct buf entry; /* the lines of the statement that is being typed */
+	struct buf entry;     /* the lines of the statement that is being typed */
+	bool has_replacement; /* read_key() has put one into this line */
+	char unread;          /* the byte behind an incomplete character; 0: none */
 };
 
 static struct prompt *prompt_of(EditLine *editor)
@@ -53,39 +58,66 @@ static const char *prompt_text(EditLine *editor)
 /* Unlike libedit's own reader it does not miss a Ctrl-C that comes between two reads. */
 static int read_key(EditLine *editor, wchar_t *key)
 {
+	struct prompt *p = prompt_of(editor);
 	mbstate_t state = {0};
-	char c;
+	char c = p->unread;
 
-	(void)editor;
-	while (interrupt_read_byte(&c)) {
+	p->unread = '\0';
+	for (bool is_first = true; (is_first && c != '\0') || interrupt_read_byte(&c); is_first = false) {
 		size_t size = mbrtowc(key, &c, 1, &state);
 
-		if (size <= 1)
+		if (size == (size_t)-1) {
+			*key = REPLACEMENT;
+			p->has_replacement = true;
+			p->unread = is_first ? '\0' : c;
+		}
+		if (size != (size_t)-2)
 			return 1;
-		if (size == (size_t)-1)
-			state = (mbstate_t){0};
 	}
 	*key = L'\0';
 	return -1;
 }
 
-static unsigned char on_paste(EditLine *editor, int key)
+/* Reads up to the end mark, and makes one line feed of each line end. libedit has the terminal swap CR and LF. */
+static bool read_paste(struct buf *text)
 {
 	const size_t mark_len = strlen(PASTE_END);
-	struct buf text = {0};
-	char c;
 
-	(void)key;
-	while (interrupt_read_byte(&c)) {
-		buf_put_u8(&text, c == '\r' ? '\n' : (uint8_t)c);
-		if (text.len >= mark_len && memcmp(text.data + text.len - mark_len, PASTE_END, mark_len) == 0) {
-			text.data[text.len - mark_len] = '\0';
-			el_insertstr(editor, (const char *)text.data);
-			break;
+	for (char c, second_half = '\0'; interrupt_read_byte(&c);) {
+		bool ends_line = c == '\r' || c == '\n';
+
+		if (ends_line && c == second_half) {
+			second_half = '\0';
+			continue;
+		}
+		second_half = !ends_line ? '\0' : c == '\r' ? '\n' : '\r';
+		buf_put_u8(text, ends_line ? '\n' : (uint8_t)c);
+		if (text->len >= mark_len && memcmp(text->data + text->len - mark_len, PASTE_END, mark_len) == 0) {
+			text->len -= mark_len;
+			text->data[text->len] = '\0';
+			return true;
 		}
 	}
+	return false;
+}
+
+static unsigned char on_paste(EditLine *editor, int key)
+{
+	const char *refusal = NULL;
+	struct buf text = {0};
+
+	(void)key;
+	if (read_paste(&text) && text.len > 0) {
+		if (!screen_is_text((const char *)text.data, text.len))
+			refusal = "is not UTF-8";
+		else if (el_insertstr(editor, (const char *)text.data) != 0)
+			refusal = "does not fit into memory";
+	}
 	buf_fini(&text);
-	return CC_REFRESH;
+	if (refusal == NULL)
+		return CC_REFRESH;
+	fprintf(prompt_of(editor)->terminal, "\ngrizzly: the pasted text %s; nothing was inserted\n", refusal);
+	return CC_REDISPLAY;
 }
 
 static void list_candidates(FILE *terminal, const struct completion *c)
@@ -123,7 +155,7 @@ static unsigned char apply_completion(struct prompt *p, struct completion *c)
 	el_deletestr(p->editor, characters);
 	c->candidates.data[c->common_len] = '\0';
 	el_insertstr(p->editor, (const char *)c->candidates.data);
-	if (c->count == 1 && c->candidates.data[c->common_len - 1] != '/')
+	if (c->count == 1 && strchr("/(", c->candidates.data[c->common_len - 1]) == NULL)
 		el_insertstr(p->editor, " ");
 	return CC_REFRESH;
 }
@@ -186,6 +218,7 @@ static const char *read_line(struct prompt *p)
 	int count;
 
 	interrupt_clear();
+	p->has_replacement = false;
 	el_resize(p->editor);
 	el_set(p->editor, EL_PREP_TERM, 1); /* before the prompt shows, so that no key is typed in the wrong mode */
 	if (p->marks_pastes)
@@ -220,6 +253,10 @@ static void take_line(struct prompt *p, const char *line)
 {
 	if (p->entry.len == 0)
 		line = with_dot(line);
+	if (p->has_replacement && strstr(line, REPLACEMENT_TEXT) != NULL) {
+		shell_report(SHELL_FAILED, "the line is not UTF-8 and is not executed; set your terminal to UTF-8");
+		p->input.skips = true;
+	}
 	buf_puts(&p->entry, line);
 	input_feed(&p->input, line, strlen(line));
 	if (p->input.statement.len > 0)
@@ -227,7 +264,7 @@ static void take_line(struct prompt *p, const char *line)
 	while (p->entry.len > 0 && p->entry.data[p->entry.len - 1] == '\n')
 		p->entry.len--;
 	buf_put_u8(&p->entry, 0);
-	if (!p->entry.failed)
+	if (!p->entry.failed && !p->input.skips)
 		typed_history_add(&p->history, (const char *)p->entry.data);
 	drop_entry(p);
 }

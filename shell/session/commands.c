@@ -8,6 +8,7 @@
 
 #include "common/base/clock.h"
 #include "common/base/textfile.h"
+#include "shell/session/hints.h"
 #include "shell/session/input.h"
 #include "shell/session/inspect.h"
 #include "shell/session/statements.h"
@@ -71,7 +72,10 @@ static enum shell_status set_null(struct session *s, const struct command_line *
 
 static enum shell_status set_timer(struct session *s, const struct command_line *line)
 {
-	return parse_switch(line->words[1], &s->timer);
+	if (line->count == 2)
+		return parse_switch(line->words[1], &s->timer);
+	s->timer = !s->timer;
+	return SHELL_OK;
 }
 
 static enum shell_status set_consistency(struct session *s, const struct command_line *line)
@@ -184,6 +188,13 @@ static enum shell_status edit(struct session *s, const struct command_line *line
 	return status;
 }
 
+static enum shell_status run_program(struct session *s, const struct command_line *line)
+{
+	if (line->rest[0] == '\0')
+		return SHELL_USAGE;
+	return system(line->rest) == 0 ? SHELL_OK : session_report(s, SHELL_FAILED, "the command failed");
+}
+
 static enum shell_status quit(struct session *s, const struct command_line *line)
 {
 	(void)line;
@@ -203,15 +214,16 @@ static enum shell_status help(struct session *s, const struct command_line *line
 const struct command commands[] = {
     {".tables", "[PATTERN]", "list tables and views; PATTERN as for LIKE (\\dt)", 0, 1, inspect_tables},
     {".schema", "[PATTERN]", "show CREATE statements (\\d TABLE)", 0, 1, inspect_schema},
-    {".indexes", "[PATTERN]", "list the indexes of tables", 0, 1, inspect_indexes},
+    {".indexes", "[PATTERN]", "list the indexes of tables (\\di)", 0, 1, inspect_indexes},
     {".mode", "[MODE] [TABLE]", "box line list csv tsv json jsonl markdown insert", 0, 2, set_mode},
     {"\\x", "[on|off]", "one line for each value, or back", 0, 1, toggle_line_mode},
     {".header", "on|off", "show the columns' names", 1, 1, set_header},
     {".null", "TEXT", "show NULL as TEXT", 1, 1, set_null},
-    {".timer", "on|off", "show how long each statement takes", 1, 1, set_timer},
+    {".timer", "[on|off]", "show how long each statement takes (\\timing)", 0, 1, set_timer},
     {".once", "FILE", "write the next result to FILE, or to |COMMAND", 1, COMMAND_WORDS_MAX, set_output},
     {".output", "[FILE]", "write all results there; without FILE: stop that", 0, COMMAND_WORDS_MAX, set_output},
-    {".read", "FILE", "run a script", 1, 1, read_script},
+    {".read", "FILE", "run a script (\\i)", 1, 1, read_script},
+    {".shell", "COMMAND", "run a program (\\!)", 0, -1, run_program},
     {".import", "FILE [TABLE]", "load CSV, JSON, SQL or SQLite; see .import --help", 1, COMMAND_WORDS_MAX, NULL},
     {".export", "TABLE [-o FILE]", "save a table or a query; see .export --help", 1, COMMAND_WORDS_MAX, NULL},
     {".dump", "[TABLE]...", "write the database as SQL", 0, COMMAND_WORDS_MAX, NULL},
@@ -227,6 +239,18 @@ const struct command commands[] = {
     {".headers", "on|off", NULL, 1, 1, set_header},
     {".nullvalue", "TEXT", NULL, 1, 1, set_null},
     {".exit", "", NULL, 0, 0, quit},
+    {".indices", "[PATTERN]", NULL, 0, 1, inspect_indexes},
+    {".fullschema", "", NULL, 0, 0, inspect_schema},
+    {".system", "COMMAND", NULL, 0, -1, run_program},
+    {"\\!", "COMMAND", NULL, 0, -1, run_program},
+    {"\\timing", "[on|off]", NULL, 0, 1, set_timer},
+    {"\\i", "FILE", NULL, 1, 1, read_script},
+    {"\\o", "[FILE]", NULL, 0, COMMAND_WORDS_MAX, set_output},
+    {"\\e", "", NULL, 0, 0, edit},
+    {"\\watch", "[SECONDS]", NULL, 0, -1, watch},
+    {"\\di", "[PATTERN]", NULL, 0, 1, inspect_indexes},
+    {"\\dv", "[PATTERN]", NULL, 0, 1, inspect_tables},
+    {"\\h", "", NULL, 0, 0, help},
     {"\\d", "[PATTERN]", NULL, 0, 1, inspect_describe},
     {"\\dt", "[PATTERN]", NULL, 0, 1, inspect_tables},
     {"\\q", "", NULL, 0, 0, quit},
@@ -267,18 +291,34 @@ static enum shell_status run_subcommand(struct session *s, struct command_line *
 	return status == SHELL_USAGE ? SHELL_FAILED : status;
 }
 
+/* The command of this name, also with psql's "+" behind it; else the only one in .help whose name begins so. */
+static const struct command *find_command(const char *name)
+{
+	size_t len = strlen(name) - (name[0] == '\\' && name[strlen(name) - 1] == '+'), longer = 0;
+	const struct command *found = NULL;
+
+	for (const struct command *c = commands; c->name != NULL; c++) {
+		if (strncmp(c->name, name, len) == 0 && c->name[len] == '\0')
+			return c;
+		if (strncmp(c->name, name, len) == 0 && c->help != NULL && name[0] == '.' && longer++ == 0)
+			found = c;
+	}
+	return longer == 1 ? found : NULL;
+}
+
 static enum shell_status dispatch(struct session *s, const char *typed, char *copy)
 {
 	const char *behind_name = typed + strcspn(typed, BLANKS);
 	struct command_line line = {.rest = behind_name + strspn(behind_name, BLANKS)};
 	bool well_formed = split_words(&line, copy);
-	const struct command *c = commands;
+	const struct command *c = find_command(line.words[0]);
+	const char *advice = hint_for(typed, strlen(typed));
 	enum shell_status status = SHELL_USAGE;
 
-	while (c->name != NULL && strcmp(c->name, line.words[0]) != 0)
-		c++;
-	if (c->name == NULL)
-		return session_report(s, SHELL_FAILED, "unknown command %s; .help lists the commands", line.words[0]);
+	if (c == NULL)
+		return session_report(s, SHELL_FAILED, "unknown command %s; %s", line.words[0],
+				      advice != NULL ? advice : ".help lists the commands");
+	line.words[0] = (char *)c->name;
 	if (c->arguments_max < 0 ||
 	    (well_formed && line.count > c->arguments_min && line.count - 1 <= c->arguments_max))
 		status = c->run != NULL ? c->run(s, &line) : run_subcommand(s, &line);

@@ -28,7 +28,7 @@ static void run_statement(struct input *in)
 {
 	struct session *s = in->session;
 	const char *text = (const char *)in->statement.data, *end = text + in->statement.len;
-	const char *sql = sql_skip_blank(text, end);
+	const char *sql = in->skips ? end : sql_skip_blank(text, end);
 
 	s->place = (struct place){in->file, in->statement_line};
 	for (; text < sql; text++)
@@ -83,7 +83,7 @@ static void take_line(struct input *in, const char *line, size_t len)
 	if (in->statement.len == 0 && (line[indent] == '.' || line[indent] == '\\')) {
 		note(in, statements_flush(in->session));
 		in->session->place = (struct place){in->file, in->line};
-		if (input_goes_on(in->session, in->status))
+		if (input_goes_on(in->session, in->status) && !in->skips)
 			note(in, commands_run(in->session, line + indent, len - indent));
 	} else {
 		take_sql(in, line, len);

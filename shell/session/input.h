@@ -14,6 +14,7 @@
 struct input {
 	struct session *session;
 	const char *file;
+	bool skips;               /* statements and commands are split, but not run */
 	enum shell_status status; /* of the last failure */
 	struct buf statement;     /* the part of it that has come */
 	struct splitter splitter;

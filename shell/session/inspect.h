@@ -7,7 +7,8 @@
 #include "shell/session/commands.h"
 
 /* A condition on sqlite_schema that leaves out what SQLite and the cluster keep for themselves. */
-#define INSPECT_USER_OBJECTS "tbl_name NOT GLOB 'sqlite_*' AND tbl_name NOT GLOB '_grizzly_*'"
+#define INSPECT_USER_OBJECTS                                                                                           \
+	"tbl_name NOT GLOB 'sqlite_*' AND tbl_name NOT GLOB '_grizzly_*' AND tbl_name <> 'grizzly_import'"
 
 enum shell_status inspect_tables(struct session *s, const struct command_line *line);
 enum shell_status inspect_schema(struct session *s, const struct command_line *line);

@@ -4,6 +4,9 @@
 #include <stdlib.h>
 
 #include "common/base/clock.h"
+#include "common/query/sql_text.h"
+#include "shell/base/screen_text.h"
+#include "shell/session/hints.h"
 
 #define OUTCOME_WAIT_MS 850
 #define OUTCOME_POLL_MS 50
@@ -23,10 +26,14 @@ enum shell_status session_report(const struct session *s, enum shell_status stat
 
 enum shell_status session_submit(struct session *s, struct submission *what)
 {
-	struct result_sink sink = display_begin(&s->display, what->style);
-	uint64_t begun_us = clock_mono_us(), elapsed_us;
+	struct output_style style = what->style != NULL ? *what->style : s->display.style;
+	uint64_t begun_us, elapsed_us;
 	enum shell_status status, shown;
+	struct result_sink sink;
 
+	style.plans = sql_has_word(what->sql, what->sql + what->len, "EXPLAIN");
+	sink = display_begin(&s->display, &style);
+	begun_us = clock_mono_us();
 	if (what->in_transaction)
 		status = transaction_run(&s->transaction, what->step, what->sql, what->len, &sink, &what->error);
 	else
@@ -83,11 +90,35 @@ static void tell_outcome(struct client *client, enum shell_status status)
 		shell_report(status, "the write may still be committed; GET /writes/%s will tell", client->request_id);
 }
 
+/* Reports the server's message with the line of the fault, a mark under its place, and advice. */
+static void report_error(struct session *s, const struct submission *what)
+{
+	const char *sql = what->sql + what->start;
+	size_t len = what->len - what->start, at = (size_t)what->error.position - 1 - what->start;
+	bool is_refused = what->error.code == QUERY_SQL_ERROR || what->error.code == QUERY_BAD_REQUEST;
+	const char *advice = is_refused ? hint_for(sql, len) : NULL;
+	struct buf marked = {0};
+
+	for (size_t i = 0; at < len && i < at; i++)
+		s->place.line += sql[i] == '\n';
+	session_report(s, SHELL_FAILED, "%s", what->error.message);
+	if (advice != NULL)
+		shell_report(SHELL_FAILED, "hint: %s", advice);
+	else if (at < len)
+		screen_put_marked(&marked, sql, len, at);
+	if (marked.len > 0)
+		fwrite(marked.data, 1, marked.len, stderr);
+	buf_fini(&marked);
+}
+
 enum shell_status session_explain(struct session *s, const struct submission *what, enum shell_status status)
 {
 	if (status == SHELL_OK || what->error.code == QUERY_OK)
 		return status;
-	session_report(s, status, "%s", status == SHELL_INTERRUPTED ? "interrupted" : what->error.message);
+	if (status == SHELL_INTERRUPTED)
+		session_report(s, status, "interrupted");
+	else
+		report_error(s, what);
 	if (what->writes && s->client->outcome_unknown)
 		tell_outcome(s->client, status);
 	else if (what->in_transaction && !transaction_is_open(&s->transaction))

@@ -55,6 +55,7 @@ struct session {
 struct submission {
 	const char *sql;
 	size_t len;
+	size_t start;        /* in sql, of the statement that stands at session.place */
 	bool in_transaction; /* as a step of the session's transaction; else as a request of its own */
 	enum step_kind step;
 	bool writes;

@@ -70,6 +70,24 @@ void statements_abort(struct session *s)
 	s->batch.failed = true;
 }
 
+/* what->sql begins with the batch's entry `first`. Points s->place and what->start to the statement that has failed.
+ * False: the error does not tell which one it is. */
+static bool find_failed_entry(struct session *s, struct submission *what, size_t first)
+{
+	const struct batch_entry *entries = (const struct batch_entry *)s->batch.entries.data;
+	size_t count = s->batch.entries.len / sizeof(*entries), from = first > 0 ? entries[first - 1].end : 0;
+	size_t i = what->error.statement >= 0 ? first + (size_t)what->error.statement : count;
+
+	if (what->error.position > 0)
+		for (i = first; i < count && entries[i].end < from + what->error.position;)
+			i++;
+	if (i >= count || entries[i].end > from + what->len)
+		return false;
+	s->place.line = entries[i].line;
+	what->start = i > first ? entries[i - 1].end - from : 0;
+	return true;
+}
+
 enum shell_status statements_flush(struct session *s)
 {
 	const struct batch_entry *entries = (const struct batch_entry *)s->batch.entries.data;
@@ -81,6 +99,7 @@ enum shell_status statements_flush(struct session *s)
 					  .in_transaction = true,
 					  .step = entries[first].step,
 					  .writes = true};
+		bool is_vague;
 
 		for (last = first;
 		     what.step == STEP_SCRIPT && last + 1 < count && entries[last + 1].step == STEP_SCRIPT;)
@@ -88,8 +107,10 @@ enum shell_status statements_flush(struct session *s)
 		what.len = entries[last].end - from;
 		from = entries[last].end;
 		s->place.line = entries[first].line;
-		status = submit(s, &what);
-		if (status == SHELL_FAILED && entries[last].line > entries[first].line)
+		status = session_submit(s, &what);
+		is_vague = status == SHELL_FAILED && !find_failed_entry(s, &what, first);
+		session_explain(s, &what, status);
+		if (is_vague && entries[last].line > entries[first].line)
 			session_report(s, status, "the statement that failed is between here and line %lu",
 				       entries[last].line);
 	}
@@ -107,8 +128,8 @@ static enum shell_status send_whole_batch(struct session *s)
 	    .sql = (const char *)s->batch.sql.data + from, .len = s->batch.sql.len - from, .writes = true};
 	enum shell_status status = session_submit(s, &what);
 
-	if (status != SHELL_OK && (size_t)what.error.statement < s->batch.entries.len / sizeof(*entries) - skipped)
-		s->place.line = entries[skipped + what.error.statement].line;
+	if (status != SHELL_OK)
+		find_failed_entry(s, &what, skipped);
 	clear_batch(&s->batch);
 	return session_explain(s, &what, status);
 }
@@ -181,6 +202,7 @@ static enum shell_status run_alone(struct session *s, const struct statement_fac
 		return SHELL_OK;
 	if (what.in_transaction || facts->kind == STATEMENT_CHANGE || facts->kind == STATEMENT_SCHEMA)
 		kept_pragmas_put(&s->pragmas, &text);
+	what.start = text.len;
 	if (!kept_pragmas_put_query(&s->pragmas, facts, &text))
 		buf_put(&text, sql, len);
 	what.sql = (const char *)text.data;
@@ -238,7 +260,7 @@ static void tell_rows(const struct output *o, enum statement_kind kind)
 {
 	if (kind == STATEMENT_CHANGE)
 		fprintf(stderr, "%" PRId64 " row%s changed\n", o->rows_affected, o->rows_affected == 1 ? "" : "s");
-	else if (kind == STATEMENT_READ && o->rows != 1 && o->failure == 0)
+	else if (kind == STATEMENT_READ && o->rows != 1 && !o->is_tree && o->failure == 0)
 		fprintf(stderr, "%" PRIu64 " rows\n", o->rows);
 }
 

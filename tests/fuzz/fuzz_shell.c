@@ -6,9 +6,11 @@
  */
 #include <stdlib.h>
 
+#include "shell/base/screen_text.h"
 #include "shell/base/splitter.h"
 #include "shell/client/json_answer.h"
 #include "shell/output/output.h"
+#include "shell/session/hints.h"
 #include "shell/session/statement_kind.h"
 #include "tests/fuzz/fuzz.h"
 
@@ -40,11 +42,23 @@ static void split(const char *text, size_t len)
 	statement_examine(text, len);
 }
 
+static void explain_error(const char *text, size_t len, size_t at)
+{
+	struct buf marked = {0};
+
+	hint_for(text, len);
+	if (at < len)
+		screen_put_marked(&marked, text, len, at);
+	FUZZ_CHECK(marked.len == 0 || memchr(marked.data, '\033', marked.len) == NULL);
+	buf_fini(&marked);
+}
+
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
 	struct fuzz_in in = {data, size};
 	uint8_t choice = in_u8(&in);
-	const struct output_style style = {.mode = choice % (OUTPUT_INSERT + 1), .screen_width = choice / 16 * 10};
+	const struct output_style style = {
+	    .mode = choice % (OUTPUT_INSERT + 1), .screen_width = choice / 16 * 10, .plans = true};
 	char *whole = show((const char *)in.p, in.left, in.left, &style);
 	char *bytewise = show((const char *)in.p, in.left, 1, &style);
 
@@ -53,5 +67,6 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 	free(whole);
 	free(bytewise);
 	split((const char *)in.p, in.left);
+	explain_error((const char *)in.p, in.left, choice);
 	return 0;
 }

@@ -93,7 +93,7 @@ def every_mode_writes_exact_values(c):
 @scenario(shared=True)
 def errors_have_their_exit_code_and_line(c):
     script = "SELECT 1;\n-- a comment;\n\nSELECT\nnowhere;\nSELECT 3"
-    message = "grizzly: standard input, line 4: no such column: nowhere\n"
+    message = "grizzly: standard input, line 5: no such column: nowhere\n  nowhere;\n  ^--- error here\n"
     assert finish(start(c), script, 1) == ("1\n", message)
     assert finish(start(c, "--keep-going"), script, 1) == ("1\n3\n", message)
     for words in (["--nothing"], ["-f"], ["--token", "secret"], ["--timeout=x"], ["--url", "ftp://127.0.0.1"]):
@@ -105,6 +105,54 @@ def errors_have_their_exit_code_and_line(c):
     loop = scratch(c) / "loop.sql"
     loop.write_text(".read %s\n" % loop * 2)
     assert "nested" in fail(c, 1, "--keep-going", "-f", loop)
+
+
+@scenario(shared=True)
+def errors_are_marked_where_they_are(c):
+    c.ok("CREATE TABLE marked(a); CREATE VIEW broken AS SELECT a, gone FROM marked")
+    bad = "INSERT INTO marked\n\tSELECT '熊é', nowhere, 1;\n"
+    mark = "no such column: nowhere\n   SELECT '熊é', nowhere, 1;\n" + " " * 17 + "^--- error here\n"
+    for before in ("SELECT 'é';\n\n", "PRAGMA foreign_keys=off;\n\n", "BEGIN;\nINSERT INTO marked VALUES ('é');\n",
+                   "PRAGMA foreign_keys=off; BEGIN;\nSELECT 1;\n",
+                   "BEGIN;\n.mode csv\nDELETE FROM marked WHERE 'é'; "):  # the command moves it to a stream
+        assert "standard input, line 4: " + mark in (said := fail(c, 1, script=before + bad + "COMMIT;")), said
+        assert "between here" not in said
+    _, line, pointer = fail(c, 1, "SELECT %s nowhere %s" % ("'é\x1b'," * 40, ", 2" * 90)).splitlines()
+    assert line.index("nowhere") == pointer.index("^") and line[2] == line[-1] == "…" and "\x1b" not in line, line
+    assert "^" not in fail(c, 1, "SELECT %s FROM broken" % ",".join("1" * 40))
+    with prompt(c) as t:
+        assert "\n  SELECT * form t;\n           ^--- error here\ngrizzly*> " in t.enter("BEGIN; SELECT * form t;")
+        t.enter("ROLLBACK;")
+    c.ok("DROP VIEW broken")
+
+
+@scenario(shared=True)
+def habits_of_other_shells_work_or_get_a_hint(c):
+    files = scratch(c)
+    (files / "my script.sql").write_text("SELECT 1")
+    c.ok("CREATE TABLE habit(a); CREATE INDEX habit_a ON habit(a); CREATE TABLE IF NOT EXISTS grizzly_import(a)")
+    assert run(c, "-c", ".tab %habit", "\\di+ habit", ".tables grizzly%", "\\i '%s/my script.sql'" % files,
+               "\\! echo 2", ".mode tabs", "-e", "SELECT 3 a, 4 b", ".mode column", ".mode", ".q", "SELECT 5") == \
+        "habit\nhabit_a\n1\n2\na\tb\n3\t4\nbox\n"
+    assert finish(start(c, "\\timing", "SELECT 1", "\\timing", "SELECT 2"))[1].count("Time:") == 1
+    for word, code, hint in (("show  Tables;", 1, ".tables"), ("DESCRIBE habit", 1, ".schema"), (".e", 1, ".help"),
+                             (".separator ,", 1, ".mode csv"), (".param set a 1", 1, "params"), ("-U", 2, "--url"),
+                             ("shop.db", 2, "grizzly import shop.db"), ("status", 2, ".status"),
+                             (files / "my script.sql", 2, "grizzly -f"), (files, 2, "--data-dir")):
+        assert hint in fail(c, code, word), word
+    c.ok("DROP TABLE grizzly_import")
+    plan = "EXPLAIN QUERY PLAN SELECT 1 UNION SELECT (SELECT max(a) FROM habit) UNION SELECT 2"
+    rows = c.ok(plan)["rows"]
+    assert run(c, plan) == "QUERY PLAN\n" + "".join(draw_tree(rows, 0, "")) and "|  " in run(c, "--box", plan)
+    assert len(json.loads(run(c, "--json", plan))) == len(rows)
+    assert run(c, "SELECT 1 id, 0 parent, 0 notused, 'x' detail") == "1|0|0|x\n"
+
+
+def draw_tree(rows, parent, prefix):
+    children = [row for row in rows if row[1] == parent]
+    for row in children:
+        yield prefix + ("`--" if row is children[-1] else "|--") + row[3] + "\n"
+        yield from draw_tree(rows, row[0], prefix + ("   " if row is children[-1] else "|  "))
 
 
 @scenario(shared=True)
@@ -232,8 +280,11 @@ def terminal_gets_wrapped_escaped_and_paged_results(c):
         box = re.findall("^│.*", t.enter("SELECT 1 AS n, hex(zeroblob(60)) AS t;"), re.M)
         assert len(box) == 4 and {len(line) for line in box} == {50} and "".join(box).count("0") == 120, box
         assert "c9 = NULL\n" in t.enter("SELECT %s;" % ",".join("NULL c%d" % i for i in range(10)))
-        shown = t.enter("SELECT char(27, 155) || '[2J';")
-        assert "\\x1b\\x9b[2J" in shown and "\x1b" not in shown, shown
+        names = "SELECT 'Al Worthington Smith' a, 'Al Worthington Smith' b, 'Al Worthington Smith' c"
+        assert "│ Worthington   │ Worthington   │" in t.enter(names + ";")
+        assert "d = Al Worthington\n" in t.enter(names + ", 'Al Worthington' d;")
+        shown = t.enter("SELECT char(27, 155, 8238) || '[2J';")
+        assert "\\x1b\\x9b\\u202e[2J" in shown and "\x1b" not in shown, shown
         shown = t.enter(ENDLESS + "SELECT i FROM n;")
         assert shown.count("paged") == 4 and "grizzly:" not in shown, shown
     with prompt(c, NO_COLOR="") as t:
@@ -283,9 +334,24 @@ def tab_completes_names_keywords_commands_and_files(c):
         assert t.enter("sel\twhere_\tfro\thon\tWHERE wei\t= 5;") == "x\ngrizzly> "
         assert t.enter(".rea\tscr\t") == "8\ngrizzly> "
         assert t.enter("\x1b[200~SELECT 9\tsel\t;\x1b[201~") == "9\ngrizzly> "
+        assert t.enter("SELECT strf\t'%Y', '2020-01-01');") == "2020\ngrizzly> "
         t.send(".e\t")
         t.expect(r"\.export  \.edit  \.events\n.*> \.e")
         t.enter("\x15")
+
+
+@scenario(shared=True)
+def typed_and_pasted_text_is_taken_whole_or_refused(c):
+    with prompt(c, "--list") as t:
+        assert t.enter("\x1b[200~SELECT hex('a\r\n\r\nb\rc\né');\x1b[201~").endswith("\n610A0A620A630AC3A9\ngrizzly> ")
+        os.write(t.fd, b"SELECT 6 * 7, 'caf\xe9'\n")
+        assert "not UTF-8" in t.expect(r"UTF-8\n.*\.\.\.> ")
+        assert t.enter(", 1;") == "grizzly> "
+        os.write(t.fd, b"SELECT '\xe9s\x7f\x7f")  # the user deletes the byte
+        assert t.enter("ok';") == "ok\ngrizzly> "
+        os.write(t.fd, b"\x1b[200~SELECT 'caf\xe9s';\x1b[201~")
+        t.expect("not UTF-8; nothing was inserted\n.*> ")
+        assert t.enter("SELECT hex('\ufffd');") == "EFBFBD\ngrizzly> "
 
 
 @scenario(shared=True)
@@ -338,6 +404,9 @@ def fail_over(c):
 @scenario(timeout_s=120, settings=SHARED["settings"])
 def scripts_results_and_transactions_survive_failovers(c):
     c.ok("CREATE TABLE t(a)")
+    replica = ("--url", "127.0.0.1:%d" % c.node_port(c.replicas()[0]), "--token-file", "token")
+    for script in ("", "BEGIN; INSERT INTO t VALUES ('é');", "BEGIN; DELETE FROM t;\n.mode csv\n"):
+        assert "\n  SELECT 'é', x;\n              ^" in fail(c, 1, *replica, script + "SELECT 'é', x; COMMIT")
     writer = start(c, "".join("INSERT INTO t VALUES (%d) RETURNING a, zeroblob(2000);" % i for i in range(60)),
                    bufsize=0)
     reader = start(c, ENDLESS + "SELECT i, hex(zeroblob(5000)) FROM n LIMIT 2000", bufsize=0)
@@ -349,7 +418,7 @@ def scripts_results_and_transactions_survive_failovers(c):
 
     with prompt(c, "--jsonl") as t:
         assert t.enter("BEGIN; DELETE FROM t WHERE a > 0;") == "59 rows changed\ngrizzly*> "
-        assert t.enter("SELECT nowhere;").endswith("nowhere\ngrizzly*> ")
+        assert t.enter("SELECT nowhere;").endswith("^--- error here\ngrizzly*> ")
         assert VALUES_JSON in t.enter("SELECT %s;" % VALUES)
         assert c.query("SELECT count(*) FROM t").value == 60
         fail_over(c)
