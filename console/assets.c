@@ -1,8 +1,6 @@
 /* assets.c - see assets.h. */
 #include "console/assets.h"
 
-#define PREFIX "/console"
-
 static const char *const headers[][2] = {
     {"Content-Security-Policy", "default-src 'none'; script-src 'self'; style-src 'self'; connect-src 'self'; "
 				"base-uri 'none'; form-action 'none'; frame-ancestors 'none'"},
@@ -13,12 +11,12 @@ static const char *const headers[][2] = {
 
 static const struct console_asset *find(const char *path)
 {
-	if (strcmp(path, PREFIX) == 0 || strcmp(path, PREFIX "/") == 0)
-		path = PREFIX "/index.html";
-	if (strncmp(path, PREFIX "/", strlen(PREFIX "/")) != 0)
+	if (strcmp(path, CONSOLE_PATH) == 0 || strcmp(path, CONSOLE_PATH "/") == 0)
+		path = CONSOLE_PATH "/index.html";
+	if (strncmp(path, CONSOLE_PATH "/", strlen(CONSOLE_PATH "/")) != 0)
 		return NULL;
 	for (const struct console_asset *asset = console_assets; asset->name != NULL; asset++)
-		if (strcmp(path + strlen(PREFIX "/"), asset->name) == 0)
+		if (strcmp(path + strlen(CONSOLE_PATH "/"), asset->name) == 0)
 			return asset;
 	return NULL;
 }
@@ -40,7 +38,7 @@ void console_on_asset(void *arg, struct http_request *req)
 
 	(void)arg;
 	if (asset == NULL) {
-		query_error_set(&error, QUERY_NOT_FOUND, "no such path; the console is at " PREFIX);
+		query_error_set(&error, QUERY_NOT_FOUND, "no such path; the console is at " CONSOLE_PATH);
 		http_reply_error(req, &error);
 		return;
 	}
@@ -57,6 +55,11 @@ bool console_put_asset_response(struct buf *out, const char *head, size_t head_l
 
 	memcpy(line, head, head_len < sizeof(line) ? head_len : sizeof(line) - 1);
 	path[strcspn(path, " ?")] = '\0';
+	if (strcmp(line, "GET /") == 0 && memmem(head, head_len, "text/html", strlen("text/html")) != NULL) {
+		buf_puts(out, "HTTP/1.1 302 Found\r\nConnection: close\r\nLocation: " CONSOLE_PATH
+			      "\r\nContent-Length: 0\r\n\r\n");
+		return true;
+	}
 	if (strncmp(line, "GET ", strlen("GET ")) != 0 || (asset = find(path)) == NULL)
 		return false;
 	buf_printf(out, "HTTP/1.1 200 OK\r\nConnection: close\r\nContent-Type: %s\r\nContent-Length: %zu\r\n",

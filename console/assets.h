@@ -6,6 +6,8 @@
 
 #include "common/http/server.h"
 
+#define CONSOLE_PATH "/console"
+
 struct console_asset {
 	const char *name;
 	const unsigned char *bytes;
@@ -17,7 +19,7 @@ extern const struct console_asset console_assets[]; /* written by embed.sh; ends
 /* The route of /console and of the paths below it. */
 void console_on_asset(void *arg, struct http_request *req);
 /* For the supervisor, which answers at the endpoint while there is no master: if head is that of a GET of such a file,
- * appends the whole HTTP response and returns true. */
+ * or a browser's GET of "/", appends the whole HTTP response and returns true. */
 bool console_put_asset_response(struct buf *out, const char *head, size_t head_len);
 
 #endif

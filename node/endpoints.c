@@ -228,6 +228,7 @@ enum db_err endpoints_create_server(struct http_server **out, struct node_env *e
 					     .name = env->options.id,
 					     .auth = tokens_auth(env->tokens),
 					     .routes = routes,
+					     .home_path = CONSOLE_PATH,
 					     .arg = env,
 					     .worker_start = worker_start,
 					     .worker_stop = worker_stop};

@@ -297,6 +297,21 @@ static void reply_wrong_method(struct http_request *req, const char *allow)
 	http_reply_error(req, &error);
 }
 
+/* Browsers and probes ask for a page at "/". */
+static void reply_at_root(struct http_request *req)
+{
+	const char *home = req->worker->server->options.home_path, *accept = http_request_header(req, "Accept");
+	struct buf nothing = {0};
+
+	if (home == NULL || (method_of(req) & (HTTP_GET | HTTP_HEAD)) == 0 || accept == NULL ||
+	    strcasestr(accept, "text/html") == NULL) {
+		reply_not_found(req);
+		return;
+	}
+	http_reply_add_header(req, "Location", home);
+	http_reply(req, 302, "text/plain", &nothing);
+}
+
 /* A browser asks with OPTIONS before it lets a page of another origin send its request. */
 static void reply_other_method(struct http_request *req, const struct http_route *route)
 {
@@ -306,8 +321,8 @@ static void reply_other_method(struct http_request *req, const struct http_route
 	put_methods(allow, req->worker->server, route);
 	if (req->method == FRAME_OPTIONS && cors != NULL && config_cors_is_set(cors))
 		http_cors_preflight(req, allow);
-	else if (strcmp(req->path, "/") == 0) /* browsers and probes ask for a page there */
-		reply_not_found(req);
+	else if (strcmp(req->path, "/") == 0)
+		reply_at_root(req);
 	else
 		reply_wrong_method(req, allow);
 }

@@ -57,6 +57,7 @@ struct http_options {
 	const char *name;  /* begins the ids of requests that have none, 20 bytes of it; borrowed; NULL: "http" */
 	struct auth *auth; /* borrowed, outlives the server; NULL: no token is valid */
 	const struct http_route *routes; /* borrowed; ends with path NULL */
+	const char *home_path;           /* where a browser that asks for "/" is sent; borrowed; NULL: nowhere */
 	void *arg;                       /* handed to handlers and hooks */
 	/* Called on the worker's thread when it starts and ends; *data is then http_worker_data(). NULL: none. */
 	enum db_err (*worker_start)(void *arg, struct http_worker *worker, void **data, struct errmsg *em);

@@ -1,9 +1,9 @@
 // answer.js - sends SQL, reads the answer with exact numbers and up to a bound, and shows its rows as a table or CSV.
 import {ApiError, request} from './api.js';
-import {counted, html, numberCell, table} from './dom.js';
+import {counted, html, note, numberCell, table} from './dom.js';
 
 const ANSWER_LENGTH_MAX = 4 << 20;
-const CELL_LENGTH_MAX = 1000;
+const CELL_TEXT = /^.{0,48}/u;  // what a cell shows of its value
 const TIMEOUT_MS = 300e3;
 
 // The beginning of an answer up to its last whole row, closed so that it is JSON.
@@ -46,11 +46,11 @@ async function readAnswer(response) {
 }
 
 // body is that of POST /query. The answer always has results; cut is set if it was not read to its end.
-export async function runSql(body, {allowWrites, signal} = {}) {
+export async function runSql(body, {allowWrites, signal, timeoutMs = TIMEOUT_MS} = {}) {
   const answer = await readAnswer(await request('/query', {
     method: 'POST',
     headers: allowWrites ? {'Grizzly-Cancel-On-Close': '1'} : {'Grizzly-Role-Max': 'read'},
-    body: JSON.stringify({...body, integers: 'text', timeout_ms: TIMEOUT_MS}),
+    body: JSON.stringify({...body, integers: 'text', timeout_ms: timeoutMs}),
     signal,
   }));
   if (answer.status === 'error') throw new ApiError(answer);
@@ -64,25 +64,39 @@ export function valueText(value) {
   return `x'${Array.from(atob(value.$blob), byte => byte.charCodeAt(0).toString(16).padStart(2, '0')).join('')}'`;
 }
 
-function valueCell(value) {
-  if (value === null) return html('td', {class: 'null'}, 'NULL');
-  const text = valueText(value);
-  if (typeof value !== 'string' && value.$blob === undefined) return numberCell(text);
-  return html('div', {class: 'value'}, text.slice(0, CELL_LENGTH_MAX), text.length > CELL_LENGTH_MAX &&
-    html('span', {class: 'null'}, ` … ${counted(text.length, 'character')} in all`));
+function showWhole(text, isBlob) {
+  const dialog = html('dialog', {class: 'card', 'aria-label': 'The whole value', onclose: () => dialog.remove()},
+    html('div', {class: 'title'}, note(isBlob ? counted((text.length - 3) / 2, 'byte') : counted([...text].length, 'character')),
+      html('button', {onclick: () => dialog.close()}, 'Close')),
+    html('pre', {tabindex: 0}, text));
+  document.getElementById('page').append(dialog);
+  dialog.showModal();
 }
 
-export const resultTable = (label, {columns, rows}) => table(label, columns, rows.map(row => row.map(valueCell)));
+function valueCell(value, href) {
+  if (value === null) return html('td', {class: 'null'}, 'NULL');
+  const text = valueText(value);
+  const isBlob = value.$blob !== undefined;
+  const [shown] = text.match(CELL_TEXT);
+  if (shown !== text) return html('button', {class: 'value', title: 'Show the whole value', onclick: () => showWhole(text, isBlob)}, shown, '…');
+  const content = html(href ? 'a' : 'span', {class: 'value', href}, text);
+  return typeof value === 'string' || isBlob ? content : numberCell(content);
+}
 
+// link(value, column) may give an address for a cell.
+export const resultTable = (label, {columns, rows}, link) =>
+  table(label, columns, rows.map(row => row.map((value, i) => valueCell(value, value !== null && link?.(value, i)))));
+
+// The file is for a spreadsheet, which would compute a text that begins like a formula.
 function csvField(value) {
   if (value === null) return '';
-  const text = valueText(value);
-  return /^$|^\s|\s$|[",\r\n]/.test(text) ? `"${text.replaceAll('"', '""')}"` : text;
+  const text = typeof value === 'string' ? value.replace(/^[=+\-@\t\r]/, "'$&") : valueText(value);
+  return /^$|^\s|\s$|[",;\t\r\n]/.test(text) ? `"${text.replaceAll('"', '""')}"` : text;
 }
 
 export function saveCsv({columns, rows}) {
   const lines = [columns, ...rows].map(row => `${row.map(csvField).join(',')}\n`);
-  const url = URL.createObjectURL(new Blob(lines, {type: 'text/csv'}));
+  const url = URL.createObjectURL(new Blob(['\ufeff', ...lines], {type: 'text/csv'}));
   html('a', {href: url, download: 'result.csv'}).click();
   URL.revokeObjectURL(url);
 }

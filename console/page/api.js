@@ -5,11 +5,11 @@ const REPORT_TIMEOUT_MS = 8000;  // the endpoint holds a request for 5 s before 
 export const hasToken = () => Boolean(sessionStorage.getItem('token'));
 export const setToken = token => sessionStorage.setItem('token', token);
 
-// code is one of docs/errors.md, or UNREACHABLE.
+// The keys are those of docs/errors.md; code may also be UNREACHABLE.
 export class ApiError extends Error {
-  constructor({code, message}) {
+  constructor({code, message, statement, offset}) {
     super(message);
-    this.code = code;
+    Object.assign(this, {code, statement, offset});
   }
 }
 

@@ -1,11 +1,18 @@
 // dom.js - builds elements and formats figures. Data enters the page as text nodes only, never as markup.
 
+// Control characters and those that change the direction of text become escapes, as in the shell.
+export const visible = text => text.replace(/(?![\t\n\r])[\p{Cc}\p{Bidi_Control}]/gu, c => {
+  const digits = c.charCodeAt(0).toString(16);
+  return digits.length > 2 ? `\\u${digits.padStart(4, '0')}` : `\\x${digits.padStart(2, '0')}`;
+});
+
 function fill(element, attributes, children) {
   for (const [name, value] of Object.entries(attributes)) {
     if (name.startsWith('on')) element.addEventListener(name.slice(2), value);
     else if (value !== false && value !== undefined) element.setAttribute(name, value);
   }
-  element.append(...children.flat(Infinity).filter(child => child || child === 0));
+  element.append(...children.flat(Infinity).filter(child => child || child === 0)
+    .map(child => typeof child === 'string' ? visible(child) : child));
   return element;
 }
 
@@ -15,7 +22,7 @@ export const svg = (tag, attributes = {}, ...children) =>
 
 // Screen readers announce a live region whenever its text is set.
 export function setText(element, text) {
-  if (element.textContent !== text) element.textContent = text;
+  if (element.textContent !== visible(text)) element.textContent = visible(text);
 }
 
 // Gives parent these children, but keeps the nodes that are there, and with them focus, selection and scroll position.

@@ -1,6 +1,7 @@
 // main.js - signs in, shows the page that the address names, and refreshes it.
 //
-// A page is a module with create(argument), which returns {element, refresh, intervalMs}; the last two are optional.
+// A page is a module with create(...the parts of the address behind its name), which returns
+// {element, refresh, intervalMs}; the last two are optional.
 import {hasToken, setToken} from './api.js';
 import * as cluster from './cluster.js';
 import {setText} from './dom.js';
@@ -23,17 +24,17 @@ async function keepFresh(page, ownVisit) {
   }
 }
 
-async function openPage(link, argument, ownVisit) {
+async function openPage(link, parts, ownVisit) {
   const module = link === links[0] ? cluster : await import(`./${link.hash.slice(1)}.js`);
   if (visit !== ownVisit) return;
-  const page = module.create(argument && decodeURIComponent(argument));
+  const page = module.create(...parts.map(decodeURIComponent));
   byId('page').replaceChildren(page.element);
   page.element.querySelector('[data-focus]')?.focus();
   if (page.refresh) keepFresh(page, ownVisit);
 }
 
 function show() {
-  const [hash, argument] = location.hash.split('/');
+  const [hash, ...parts] = location.hash.split('/');
   const current = links.find(link => link.hash === hash) ?? links[0];
   visit++;
   for (const link of links) link.setAttribute('aria-current', link === current ? 'page' : 'false');
@@ -46,7 +47,7 @@ function show() {
     byId('token').focus();
     return;
   }
-  openPage(current, argument, visit).catch(error => {
+  openPage(current, parts, visit).catch(error => {
     byId('problem').textContent = `This page could not be opened; reload to try again. ${error.message}`;
   });
 }

@@ -1,13 +1,15 @@
 // query.js - the page with the SQL editor. Its text and history are kept in sessionStorage; "allow writes" is not.
 import {resultTable, runSql, saveCsv, valueText} from './answer.js';
 import {get} from './api.js';
-import {counted, duration, html, note} from './dom.js';
+import {counted, duration, html, note, visible} from './dom.js';
+import {TABLES_SQL, dangerOf, statementsOf} from './sql.js';
 
 const ROWS_MAX = 1000;
 const CELLS_MAX = 20000;
 const HISTORY_MAX = 30;
 const HISTORY_LENGTH_MAX = 50000;
 const OUTCOME_TRIES = 20;
+const PLAN_PREFIX = 'EXPLAIN QUERY PLAN ';
 const UNCERTAIN_CODES = ['UNREACHABLE', 'REMOTE_ERROR', 'NO_QUORUM', 'TIMEOUT'];
 
 const button = (label, onclick, attributes) => html('button', {onclick, ...attributes}, label);
@@ -39,8 +41,8 @@ function planSection({rows}) {
 }
 
 // A browser repeats a request by itself when a kept connection breaks. The server takes no id for these statements.
-function newRequestId(sql) {
-  if (/^(?:\s|--.*\n|\/\*(?:[^*]|\*(?!\/))*\*\/)*(VACUUM|ADD|REMOVE)\b/i.test(sql)) return undefined;
+function newRequestId([first]) {
+  if (['VACUUM', 'ADD', 'REMOVE'].includes(first?.tokens[0])) return undefined;
   return [Date.now(), ...crypto.getRandomValues(new Uint32Array(2))].join('-');
 }
 
@@ -54,31 +56,72 @@ async function outcomeOf(requestId) {
   return `The write may still be committed; GET /writes/${requestId} will tell.`;
 }
 
+const lineAt = (text, index) => text.slice(index, index + 80).split('\n')[0];
+
+// The index in sql of the error's place, or of its statement; undefined if the error names neither.
+function placeOf({offset, statement}, sql) {
+  if (offset === undefined) return statementsOf(sql)[statement]?.start;
+  return new TextDecoder().decode(new TextEncoder().encode(sql).subarray(0, offset)).length;
+}
+
+function placeSection(text, index, {statement, offset}) {
+  const lines = text.slice(0, index).split('\n');
+  const [, word, behind] = lineAt(text, index).match(offset === undefined ? /^([^;]*)([^]*)/ : /^([\p{L}\w.]+|.?)([^]*)/u);
+  return html('div', {id: 'place'},
+    note(`Line ${lines.length}, column ${[...lines.at(-1)].length + 1}`, statement !== undefined && `, in statement ${statement + 1}`, ':'),
+    html('pre', {class: 'card'}, lines.at(-1).length > 60 && '…', lines.at(-1).slice(-60), html('mark', {}, word), behind));
+}
+
+function userConfirms(sql, statements) {
+  const questions = statements.filter(dangerOf).map(statement => `${lineAt(sql, statement.start)}\n${dangerOf(statement)}`);
+  return questions.length === 0 || confirm(visible([...questions.slice(0, 5),
+    ...questions.length > 5 ? [`… and ${questions.length - 5} more.`] : [], 'Are you sure?'].join('\n\n')));
+}
+
+// The columns are asked for when the table is opened.
+function schemaEntry([name]) {
+  const list = html('ul');
+  const load = () => runSql({sql: 'SELECT name, type FROM pragma_table_xinfo(?) WHERE hidden <> 1', params: [name]}).then(
+    ({rows}) => list.replaceChildren(...rows.map(([column, type]) => html('li', {}, column, ' ', html('span', {class: 'count'}, type)))),
+    error => list.replaceChildren(html('li', {}, error.message)));
+  return html('details', {ontoggle: event => event.target.open && load()}, html('summary', {}, name), list);
+}
+
 class QueryPage {
   running = null;  // the AbortController of the request under way
   editor = html('textarea', {
-    id: 'sql', rows: 7, spellcheck: 'false', autocapitalize: 'off', 'aria-label': 'SQL', 'data-focus': '',
+    id: 'sql', rows: 9, spellcheck: 'false', autocapitalize: 'off', 'aria-label': 'SQL', 'data-focus': '',
     placeholder: 'SELECT name FROM sqlite_schema', oninput: () => this.saveText(),
-  }, sessionStorage.getItem('sql'));
+  });
+  schema = html('section', {id: 'schema', class: 'card', 'aria-label': 'Tables and columns'});
   allowWrites = html('input', {id: 'allow-writes', type: 'checkbox'});
   cancel = button('Cancel', () => this.running?.abort(), {disabled: ''});
   state = html('p', {id: 'state', role: 'status'});
   results = html('div', {id: 'results'});
   history = html('ol', {class: 'history'});
   element = html('div', {tabindex: -1, onkeydown: event => this.onKey(event)},
-    html('h1', {}, 'Query'), this.editor,
+    html('h1', {}, 'Query'), html('div', {class: 'editor'}, this.editor, this.schema),
     html('div', {class: 'toolbar'},
       button('Run', () => this.run(), {class: 'primary'}), button('Plan', () => this.explain()), this.cancel,
       html('label', {}, this.allowWrites, ' Allow writes'), note('Ctrl+Enter runs the text or the selection. Esc cancels.')),
     this.state, this.results, html('details', {}, html('summary', {}, 'History'), this.history));
 
   constructor() {
+    this.editor.value = sessionStorage.getItem('sql') ?? '';
     this.showHistory();
+    this.showSchema();
   }
 
-  get sql() {
-    const {value, selectionStart, selectionEnd} = this.editor;
-    return (value.slice(selectionStart, selectionEnd) || value).trim();
+  // What is to run, and where that begins in the editor's text.
+  get chosen() {
+    const {value: text, selectionStart, selectionEnd} = this.editor;
+    const [from, to] = selectionStart < selectionEnd ? [selectionStart, selectionEnd] : [0, text.length];
+    return {text, sql: text.slice(from, to).trim(), start: to - text.slice(from, to).trimStart().length};
+  }
+
+  async showSchema() {
+    this.schema.replaceChildren(...await runSql({sql: TABLES_SQL}).then(
+      ({rows}) => rows.length > 0 ? rows.map(schemaEntry) : [note('There are no tables yet.')], error => [note(error.message)]));
   }
 
   saveText() {
@@ -101,31 +144,50 @@ class QueryPage {
     }
   }
 
-  run() {
-    const {sql} = this;
+  async run() {
+    const {sql} = this.chosen;
+    const statements = statementsOf(sql);
     const allowWrites = this.allowWrites.checked;
-    this.send({sql, request_id: allowWrites ? newRequestId(sql) : undefined}, allowWrites, resultSection);
+    if (this.running) return;
+    if (allowWrites && !userConfirms(sql, statements)) {
+      this.say('Not executed.');
+      return;
+    }
+    await this.send({sql, request_id: allowWrites ? newRequestId(statements) : undefined}, allowWrites, resultSection);
+    if (allowWrites && statements.some(({tokens}) => ['CREATE', 'ALTER', 'DROP'].includes(tokens[0]))) this.showSchema();
   }
 
   // As an entry of statements the text must be one statement, so nothing behind it runs.
   explain() {
-    this.send({statements: [{sql: `EXPLAIN QUERY PLAN ${this.sql}`}]}, this.allowWrites.checked, planSection);
+    this.send({statements: [{sql: PLAN_PREFIX + this.chosen.sql}]}, this.allowWrites.checked, planSection);
   }
 
   say(text, className = '') {
-    Object.assign(this.state, {textContent: text, className});
+    Object.assign(this.state, {textContent: visible(text), className});
   }
 
-  async sayFailure(error, requestId) {
+  // A selection stays as it is: it decides what runs next.
+  showPlace(error, {text, sql, start}, prefix) {
+    const place = placeOf(error, prefix + sql);
+    if (place === undefined) return;
+    const index = start + Math.max(0, place - prefix.length);
+    this.results.replaceChildren(placeSection(text, index, error));
+    if (this.editor.value === text && this.editor.selectionStart === this.editor.selectionEnd) this.editor.setSelectionRange(index, index);
+  }
+
+  // Without allowWrites the request has lowered its own role, which is the role that the server's message names.
+  async sayFailure(error, allowWrites, requestId) {
+    const isLocked = !allowWrites && error.code === 'FORBIDDEN' && error.message.includes('needs a token with the role');
     if (this.running.signal.aborted) this.say('Cancelled.');
+    else if (isLocked) this.say('Not executed: “Allow writes” is off.', 'banner bad');
     else this.say(`${error.code ?? 'Error'}: ${error.message}.`, 'banner bad');
-    if (error.code === 'FORBIDDEN' && !this.allowWrites.checked) this.state.append(' “Allow writes” is off.');
     if (requestId && UNCERTAIN_CODES.includes(error.code)) this.state.append(` ${await outcomeOf(requestId)}`);
   }
 
   async send(body, allowWrites, section) {
-    if (this.running || !this.sql) return;
-    remember(this.sql);
+    const {chosen} = this;
+    if (this.running || !chosen.sql) return;
+    remember(chosen.sql);
     this.showHistory();
     this.running = new AbortController();
     this.cancel.disabled = false;
@@ -137,7 +199,8 @@ class QueryPage {
       this.say(answer.cut ? 'The answer is long; only its beginning was read.' :
         `Done in ${duration(answer.time_ms)} on ${answer.node}.`);
     } catch (error) {
-      await this.sayFailure(error, body.request_id);
+      this.showPlace(error, chosen, body.statements ? PLAN_PREFIX : '');
+      await this.sayFailure(error, allowWrites, body.request_id);
     }
     this.running = null;
     this.cancel.disabled = true;

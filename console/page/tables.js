@@ -1,72 +1,72 @@
 // tables.js - the page that lists tables and views, and shows the rows, columns and indexes of one.
-import {resultTable, runSql} from './answer.js';
-import {grouped, html, note, update, withCode} from './dom.js';
+import {resultTable, runSql, valueText} from './answer.js';
+import {grouped, html, note, setText, size, update, withCode} from './dom.js';
+import {RowBrowser, tableLink} from './rows.js';
+import {TABLES_SQL, quoted} from './sql.js';
 
-const PAGE_ROWS = 50;
-const TABLES_SQL = `SELECT name FROM sqlite_schema WHERE type IN ('table', 'view')
-  AND name NOT GLOB 'sqlite_*' AND name NOT GLOB '_grizzly_*' ORDER BY name`;
+// Counts and sizes read whole tables, so they are bounded.
+const TABLES_COUNTED_MAX = 200;
+const ROWS_COUNTED_MAX = 100000;
+const FIGURE_TIMEOUT_MS = 5000;
+
 const STRUCTURE_SQL = `
   SELECT name AS Name, type AS Type, trim(iif(pk, 'PRIMARY KEY ', '') || iif("notnull", 'NOT NULL', '')) AS Constraints,
     coalesce(dflt_value, '') AS "Default" FROM pragma_table_xinfo(:name) WHERE hidden <> 1;
   SELECT name AS Name,
     (SELECT group_concat(coalesce(name, 'an expression'), ', ') FROM pragma_index_info(list.name)) AS Columns,
     iif("unique", 'yes', 'no') AS "Unique" FROM pragma_index_list(:name) list ORDER BY 1;
-  SELECT sql FROM sqlite_schema WHERE name = :name`;
+  SELECT sql FROM sqlite_schema WHERE name = :name;
+  SELECT k."from", parent.name, c.name
+    FROM (SELECT * FROM pragma_foreign_key_list(:name) GROUP BY id HAVING count(*) = 1) k
+    JOIN sqlite_schema parent ON parent.type = 'table' AND parent.name = k."table" COLLATE NOCASE
+    JOIN pragma_table_info(parent.name) c ON coalesce(c.name = k."to" COLLATE NOCASE, c.pk = 1)`;
+const SIZE_SQL = `SELECT sum((SELECT pgsize FROM dbstat WHERE name = s.name AND aggregate = 1))
+  FROM sqlite_schema s WHERE tbl_name = :name AND rootpage > 0`;
 
-function rowBrowser(name) {
-  const starts = [0];  // the offsets of the pages up to the one shown; a page of large values has fewer rows
-  const content = html('div', {id: 'rows'});
-  const range = html('span', {role: 'status'});
-  const previous = html('button', {onclick: () => turn(previous, () => starts.pop())}, 'Previous');
-  const next = html('button', {onclick: () => turn(next, () => starts.push(end))}, 'Next');
-  let end = 0;
-
-  // aria-disabled, unlike disabled, leaves the focus on the button.
-  function turn(button, move) {
-    if (button.ariaDisabled === 'true') return;
-    move();
-    show();
-  }
-
-  async function show() {
-    const offset = starts.at(-1);
-    previous.ariaDisabled = next.ariaDisabled = true;
-    try {
-      const {columns, rows, cut} =
-        await runSql({sql: `SELECT * FROM "${name.replaceAll('"', '""')}" LIMIT ${PAGE_ROWS + 1} OFFSET ${offset}`});
-      end = offset + Math.min(rows.length, PAGE_ROWS);
-      range.textContent = end > offset ? `Rows ${grouped(offset + 1)} to ${grouped(end)}` : 'No rows';
-      content.replaceChildren(resultTable('Rows', {columns, rows: rows.slice(0, PAGE_ROWS)}));
-      next.ariaDisabled = rows.length <= PAGE_ROWS && !cut;
-    } catch (error) {
-      content.replaceChildren(html('p', {class: 'banner bad', role: 'alert'}, error.message));
-    }
-    previous.ariaDisabled = offset === 0;
-  }
-
-  show();
-  return [html('div', {class: 'title'}, html('h2', {}, name), html('div', {class: 'toolbar'}, range, previous, next)), content];
+async function showSize(element, name) {
+  setText(element, await runSql({sql: SIZE_SQL, params: {name}}, {timeoutMs: FIGURE_TIMEOUT_MS}).then(
+    ({rows: [[bytes]]}) => bytes ? `${size(Number(valueText(bytes)))} with its indexes` : '', error => `Size not known: ${error.message}`));
 }
 
-async function describe(name) {
-  const {results: [columns, indexes, definition]} = await runSql({sql: STRUCTURE_SQL, params: {name}});
-  return html('div', {}, rowBrowser(name),
+async function describe(name, wanted) {
+  const {results: [columns, indexes, definition, keys]} = await runSql({sql: STRUCTURE_SQL, params: {name}});
+  const parents = new Map(keys.rows.map(([column, ...parent]) => [column, parent]));
+  const bytes = note();
+  showSize(bytes, name);
+  return html('div', {}, html('div', {class: 'toolbar'}, html('h2', {}, name), bytes),
+    new RowBrowser(name, columns.rows.map(([column]) => column), parents, wanted).element,
     html('h3', {}, 'Columns'), resultTable('Columns', columns),
     html('h3', {}, 'Indexes'), indexes.rows.length > 0 ? resultTable('Indexes', indexes) : note('None.'),
     html('h3', {}, 'Definition'), html('pre', {class: 'card'}, definition.rows));
 }
 
-export function create(wanted) {
+// A Map from each name to its count as text; empty when time runs out or a table cannot be read, which its own page reports.
+async function countRows(names) {
+  if (names.length === 0) return new Map();
+  const counts = names.map(name => `(SELECT count(*) FROM (SELECT 1 FROM ${quoted(name)} LIMIT ${ROWS_COUNTED_MAX + 1}))`);
+  const {rows: [row]} = await runSql({sql: `SELECT ${counts}`}, {timeoutMs: FIGURE_TIMEOUT_MS})
+    .catch(error => ['TIMEOUT', 'SQL_ERROR'].includes(error.code) ? {rows: [[]]} : Promise.reject(error));
+  return new Map(row.map(valueText).map((count, i) => [names[i], count > ROWS_COUNTED_MAX ? `${grouped(ROWS_COUNTED_MAX)}+` : grouped(count)]));
+}
+
+// filter is the column and the value that a foreign key leads to.
+export function create(wanted, ...filter) {
   const list = html('nav', {'aria-label': 'Tables'});
   const detail = html('div');
 
   async function refresh() {
-    const names = (await runSql({sql: TABLES_SQL})).rows.flat();
+    const {rows} = await runSql({sql: TABLES_SQL});
+    const names = rows.map(([name]) => name);
+    const stored = rows.filter(([, isStored]) => valueText(isStored) === '1').map(([name]) => name);
     const chosen = names.includes(wanted) ? wanted : names[0];
-    update(list, names.map(name => html('a', {href: `#tables/${encodeURIComponent(name)}`, 'aria-current': name === chosen && 'page'}, name)));
+    const showList = counts => update(list, names.map(name => html('a', {href: tableLink(name), 'aria-current': name === chosen && 'page'},
+      html('span', {}, name), html('span', {class: 'count'}, counts.get(name)))));
+    showList(new Map());
     if (wanted && document.activeElement === document.body) list.querySelector('[aria-current]')?.focus();
-    detail.replaceChildren(names.length > 0 ? await describe(chosen) :
-      html('p', {}, withCode('There are no tables yet. Create one on the Query page, or with `grizzly import FILE`.')));
+    detail.replaceChildren(names.length === 0 ?
+      html('p', {}, withCode('There are no tables yet. Create one on the Query page, or with `grizzly import FILE`.')) :
+      await describe(chosen, chosen === wanted ? filter : []));
+    showList(await countRows(stored.slice(0, TABLES_COUNTED_MAX)));
   }
 
   return {element: html('div', {}, html('h1', {}, 'Tables'), html('div', {class: 'browser'}, list, detail)), refresh};

@@ -13,6 +13,7 @@ from test_clients import provide_clients
 
 SETTINGS = {"logging": {"slow_query_ms": 1}, "heartbeat": {"misses": 100, "stall_ms": 30000}}
 MARKUP = "<img src=x onerror=alert(1)>"
+HOSTILE = MARKUP + "\"'/%\u202e"
 ENDLESS = "WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n) "
 SLOW = ENDLESS + "SELECT max(i), 'private' FROM (SELECT i FROM n LIMIT 100000)"
 AXE = "node_modules/axe-core/axe.min.js"
@@ -60,6 +61,10 @@ def page_is_small_and_needs_no_token(c):
         assert answer.headers["content-security-policy"].startswith("default-src 'none'; script-src 'self';")
     for path in ("/console/../token", "/consoles", "/console/none.js"):
         get(c, path).must_fail(404, "NOT_FOUND")
+    answer = c.client().request("GET", "/", token=None, headers={"Accept": "text/html,*/*;q=0.8"})
+    assert (answer.http, answer.headers["location"]) == (302, "/console")
+    c.client().request("GET", "/", headers={"Accept": "*/*"}).must_fail(404, "NOT_FOUND")
+    assert get(c, "/slow").json["slow_query_ms"] == 1000
 
 
 # ---- in the browser: the steps share one, because its start costs more than they do
@@ -84,7 +89,7 @@ def run_sql(b, sql, awaited):
 
 
 def sign_in(c, b):
-    b.open("http://127.0.0.1:%d/console" % c.port)
+    b.open("http://127.0.0.1:%d/" % c.port)
     check_page(c, b)
     b.type("#token", c.token + ENTER)
     b.wait_for("is the master. All 3 nodes are up.")
@@ -93,34 +98,81 @@ def sign_in(c, b):
 
 
 def browse_tables(c, b):
-    c.ok('CREATE TABLE a(a); CREATE TABLE "{0}"("{0}" UNIQUE); {1} INSERT INTO "{0}" SELECT ? || i FROM n LIMIT 52'
-         .format(MARKUP, ENDLESS), [MARKUP])
-    b.open("http://127.0.0.1:%d/console#tables/%s" % (c.port, urllib.parse.quote(MARKUP)))
-    b.wait_for("Rows 1 to 50")
+    c.ok('CREATE TABLE a(a); CREATE TABLE grizzly_import(a); CREATE TABLE parent(id PRIMARY KEY, note);'
+         'CREATE TABLE "{0}"("{0}" UNIQUE, p REFERENCES PARENT);'
+         "INSERT INTO parent VALUES (1, 'one'), (2, 'two' || char(10) || 'lines' || char(8238, 27));"
+         '{1} INSERT INTO "{0}" SELECT ? || i, i % 2 + 1 FROM n LIMIT 52'
+         .format(HOSTILE.replace('"', '""'), ENDLESS), [HOSTILE])
+    escaped = HOSTILE.replace("\u202e", "\\u202e")
+    b.open("http://127.0.0.1:%d/console#tables/%s" % (c.port, urllib.parse.quote(HOSTILE, safe="")))
+    b.wait_for("Rows 1 to 50 of 52")
+    b.wait_for("KiB with its indexes")
+    assert b.wait_for("52", ".browser nav").split()[-5:] == ["52", "a", "0", "parent", "2"]
     b.press("Next")
     shown = b.wait_for("Rows 51 to 52")
-    assert MARKUP + "52" in shown and "sqlite_autoindex" in shown, shown
+    assert escaped + "52" in shown and "sqlite_autoindex" in shown and "\u202e" not in shown, shown
     check_page(c, b)
+    for mark, first in (("▲", "1"), ("▼", "9")):
+        b.type("#rows th button", ENTER)
+        b.wait_for(mark, "#rows th")
+        assert b.wait_for(MARKUP, "#rows td") == escaped + first
+    b.type("#filter", "\"'/%\u202e5" + ENTER)
+    b.wait_for("Rows 1 to 4 of 4")
+    b.type('//*[@id="rows"]//a[.="2"]', ENTER)
+    assert "one" not in b.wait_for("two…", "#rows")
+    b.type("#rows td button", ENTER)
+    b.wait_for("two\nlines\\u202e\\x1b", "dialog")
+    check_page(c, b)
+    b.press("Close")
+
+
+def answer_question(b, sql, reply):
+    b.run("document.querySelector('#sql').value = arguments[0]", sql)
+    b.type("#sql", " " + CONTROL + ENTER)
+    question = b.call("/alert/text", "GET")
+    b.call("/alert/" + reply)
+    return question
+
+
+def confirm_what_destroys(c, b):
+    assert "DROP TABLE doomed" in answer_question(b, "CREATE TABLE doomed(a); DROP TABLE doomed", "dismiss")
+    b.wait_for("Not executed.")
+    run_sql(b, "CREATE TABLE doomed(a)", "Done")
+    b.wait_for("doomed", "#schema")
+    answer_question(b, "DROP TABLE doomed", "accept")
+    c.wait(lambda: c.query("SELECT * FROM doomed").code == "SQL_ERROR", 10, "the DROP")
+    b.wait_for("Done")
+    cases = {"delete from t -- where": True, "DELETE FROM t WHERE a": False, "SELECT ';drop', [;drop] /*;drop": False,
+             "WITH a(b) AS (SELECT 1 WHERE 1) UPDATE t SET a = (SELECT 1 WHERE 1)": True, "ALTER TABLE t DROP a": True,
+             "CREATE TRIGGER g AFTER DELETE ON t BEGIN SELECT 1; DELETE FROM u; END": False,
+             "CREATE TRIGGER g AFTER DELETE ON t BEGIN SELECT 1; END; DROP VIEW v": True}
+    assert b.run("return import('/console/sql.js').then(m => arguments[0].map(s => m.statementsOf(s).some(m.dangerOf)))",
+                 list(cases)) == list(cases.values())
 
 
 def query_and_save(c, b):
     b.press("Query")
     b.element("#sql")
-    assert "“Allow writes” is off" in run_sql(b, "INSERT INTO a VALUES (1)", "FORBIDDEN")
+    b.press("parent")
+    b.wait_for("note", "#schema")
+    assert "role" not in run_sql(b, "INSERT INTO a VALUES (1)", "“Allow writes” is off")
+    run_sql(b, "\n SELECT 'é熊';\nSELECT '熊' form t", "Line 3, column 17, in statement 2")
+    assert b.wait_for("t", "mark") == "t"
+    run_sql(b, "SELECT ';'; SELECT * FROM nowhere", "Line 1, column 13, in statement 2")
     run_sql(b, "SELECT [%s]" % MARKUP, "no such column: " + MARKUP)
     run_sql(b, ENDLESS + "SELECT max(i) FROM n", "Running")
     b.type("#sql", ESCAPE)
     b.wait_for("Cancelled")
     run_sql(b, ENDLESS + "SELECT '\"]]' || hex(zeroblob(100000)) FROM n", "rows only")
     b.type("#allow-writes", " ")
-    run_sql(b, "INSERT INTO a VALUES (9223372036854775807) RETURNING a, 1.0 b, NULL c, '' d, 'x\"' e",
-            "9223372036854775807")
+    run_sql(b, "INSERT INTO a VALUES (9223372036854775807) RETURNING a, 1.0 b, NULL c, '' d, 'x\"' e, "
+            "'=1+1' [@f], -1 g", "9223372036854775807")
     check_page(c, b)
     b.devtools("Browser.setDownloadBehavior", behavior="allow", downloadPath=c.ctx.directory)
     b.press("Save as CSV")
     saved = pathlib.Path(c.ctx.directory, "result.csv")
-    assert c.wait(lambda: saved.exists() and saved.read_text(), 20, "the download") == \
-        'a,b,c,d,e\n9223372036854775807,1.0,,"","x"""\n'
+    assert c.wait(lambda: saved.exists() and saved.read_text("utf-8"), 20, "the download") == \
+        '\ufeffa,b,c,d,e,\'@f,g\n9223372036854775807,1.0,,"","x""",\'=1+1,-1\n'
     run_sql(b, "SELECT 'rows: ' || count(*) FROM a", "rows: 1")
     b.press("Plan")
     b.wait_for("SCAN a")
@@ -153,7 +205,7 @@ def lose_the_login(c, b):
     b.type("#token", token_command(c, "add", "viewer", "--role", "read") + ENTER)
     b.press("Query")
     b.type("#allow-writes", " ")
-    run_sql(b, "DELETE FROM a", "FORBIDDEN")
+    run_sql(b, "DELETE FROM a WHERE 1", "FORBIDDEN")
     token_command(c, "revoke", "viewer")
     run_sql(b, "SELECT 'kept'", "wrong, expired or revoked")
     b.call("/refresh")
@@ -207,6 +259,6 @@ def every_page_works_in_chromium(c):
     except Skip as reason:
         c.ctx.note("without axe-core: %s" % reason)
     with Browser(c.environment(), 30 * c.ctx.patience) as b:
-        for step in (sign_in, browse_tables, query_and_save, watch_a_failover, lose_the_login, diagnose_faults,
-                     try_another_origin, open_without_a_master):
+        for step in (sign_in, browse_tables, query_and_save, confirm_what_destroys, watch_a_failover, lose_the_login,
+                     diagnose_faults, try_another_origin, open_without_a_master):
             step(c, b)

@@ -1,0 +1,40 @@
+// sql.js - the little that the pages must know of SQL text: names, where statements begin, and which ones destroy data.
+
+// Comments, quoted texts and names, words, marks. What is left open reaches to the end of the text.
+const TOKEN = /--.*|\/\*[^]*?(?:\*\/|$)|'[^']*'?|"[^"]*"?|`[^`]*`?|\[[^\]]*\]?|[\w$\u0080-\ufefe\uff00-\uffff]+|\S/g;
+const DML = ['SELECT', 'VALUES', 'INSERT', 'REPLACE', 'UPDATE', 'DELETE'];
+
+export const TABLES_SQL = `SELECT name, type = 'table' AND rootpage > 0 FROM sqlite_schema WHERE type IN ('table', 'view')
+  AND name NOT GLOB 'sqlite_*' AND name NOT GLOB '_grizzly_*' AND name <> 'grizzly_import' ORDER BY name`;
+
+export const quoted = name => `"${name.replaceAll('"', '""')}"`;
+
+const isInTrigger = tokens => /^(EXPLAIN (QUERY PLAN )?)?CREATE (TEMP\w* )?TRIGGER /.test(tokens.slice(0, 7).join(' ')) &&
+  tokens.slice(-2).join(' ') !== '; END';
+
+// [{start, tokens}]. The tokens are in capitals; of a part in parentheses they have only the closing one.
+export function statementsOf(sql) {
+  const statements = [];
+  let open = null;
+  let depth = 0;
+  for (const {0: token, index} of sql.matchAll(TOKEN)) {
+    if (token.startsWith('--') || token.startsWith('/*')) continue;
+    if (token === ';' && !(open && isInTrigger(open.tokens))) {
+      [open, depth] = [null, 0];
+      continue;
+    }
+    if (!open) statements.push(open = {start: index, tokens: []});
+    depth += (token === '(') - (token === ')');
+    if (depth <= 0) open.tokens.push(token.toUpperCase());
+  }
+  return statements;
+}
+
+// A sentence for the user who must confirm the statement; undefined if it needs no confirmation.
+export function dangerOf({tokens}) {
+  const verb = tokens[0] === 'WITH' ? tokens.find((token, i) => tokens[i - 1] === ')' && DML.includes(token)) : tokens[0];
+  if (verb === 'DROP') return 'DROP removes it with all its content.';
+  if (verb === 'ALTER' && tokens.includes('DROP')) return 'DROP removes the column with all its values.';
+  if (tokens.includes('WHERE')) return undefined;
+  return {UPDATE: 'UPDATE without WHERE changes every row.', DELETE: 'DELETE without WHERE deletes every row.'}[verb];
+}
