@@ -146,7 +146,8 @@ def confirm_what_destroys(c, b):
              "WITH a(b) AS (SELECT 1 WHERE 1) UPDATE t SET a = (SELECT 1 WHERE 1)": True, "ALTER TABLE t DROP a": True,
              "CREATE TRIGGER g AFTER DELETE ON t BEGIN SELECT 1; DELETE FROM u; END": False,
              "CREATE TRIGGER g AFTER DELETE ON t BEGIN SELECT 1; END; DROP VIEW v": True}
-    assert b.run("return import('/console/sql.js').then(m => arguments[0].map(s => m.statementsOf(s).some(m.dangerOf)))",
+    assert b.run("return import('/console/sql.js')"
+                 ".then(m => arguments[0].map(s => m.statementsOf(s).some(m.dangerOf)))",
                  list(cases)) == list(cases.values())
 
 

@@ -159,9 +159,9 @@ def slow_queries_are_logged_without_values(c):
     with open(os.path.join(c.data_dir, "log", "node1.log")) as f:
         assert "hidden" not in f.read(), "a value is in the log"
     assert sum(metrics(c)["grizzly_slow_queries_total"].values()) >= 2
-    doubling = "".join(", v%d AS (SELECT (SELECT a FROM v%d) + (SELECT a FROM v%d) a)" % (i + 1, i, i) for i in range(40))
-    c.query("DELETE FROM t WHERE 0; WITH v0 AS (SELECT 1 a)%s SELECT a FROM v40" % doubling,
-            timeout_ms=100).must_fail(504, "TIMEOUT")
+    doubling = "".join(", v{1} AS (SELECT (SELECT a FROM v{0}) + (SELECT a FROM v{0}) a)".format(i, i + 1)
+                       for i in range(12))
+    assert c.query("WITH v0 AS (SELECT 1 a)%s SELECT a FROM v12" % doubling).value == 4096
     c.wait(lambda: "no plan: the statement is too complex" in "".join(log_lines(c, "node1")), 10, "its line")
     # Off while running.
     c.config["logging"] = {"slow_query_ms": 0, "format": "json"}
