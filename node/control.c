@@ -136,7 +136,8 @@ static void put_command_answer(struct control *c, const char *text, size_t len, 
 	else if (command == NULL || strcmp(command, "reload-tokens") != 0)
 		errmsg_set(&em, DB_INVALID, "a node has no such command");
 	else if (tokens_reload(c->env->tokens, &checksum, &em) == DB_OK)
-		buf_printf(out, "{\"status\":\"ok\",\"checksum\":\"%016" PRIx64 "\"}", checksum);
+		buf_printf(out, "{\"status\":\"ok\",\"" TOKEN_SHORT_KEY "\":true,\"checksum\":\"%016" PRIx64 "\"}",
+			   checksum);
 	json_free(json);
 	if (out->len > 0)
 		return;

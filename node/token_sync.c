@@ -311,7 +311,7 @@ static void reply_state(struct http_request *req, const char *state)
 {
 	struct buf body = {0};
 
-	buf_printf(&body, "{\"status\":\"ok\",\"state\":\"%s\"}\n", state);
+	buf_printf(&body, "{\"status\":\"ok\",\"state\":\"%s\",\"" TOKEN_SHORT_KEY "\":true}\n", state);
 	http_reply(req, 200, "application/json", &body);
 }
 

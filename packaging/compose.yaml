@@ -1,5 +1,5 @@
 # A cluster of three hosts as containers, for a trial. Their network is private and without TLS.
-#   export GRIZZLY_TOKEN=$(openssl rand -hex 32)
+#   export GRIZZLY_TOKEN=$(openssl rand -hex 24)
 #   docker compose -f packaging/compose.yaml up --build --detach
 # The hosts answer at 127.0.0.1:8081, :8082 and :8083. Members are known by their IP addresses, so these are fixed.
 # host1 makes the cluster only if all three volumes are empty. Needs Docker 23 and Compose 2.

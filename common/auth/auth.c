@@ -142,12 +142,10 @@ enum auth_role auth_remembered(struct auth *a, const struct auth_memo *memo, con
 
 static const struct token_entry *find(const struct auth *a, const char *token, size_t len)
 {
-	const char *id = token_text_id(token, len);
 	struct token_entry key;
 
-	if (id == NULL || a->file.count == 0)
+	if (a->file.count == 0 || !token_id(key.id, a->cluster_id, token, len))
 		return NULL;
-	memcpy(key.id, id, TOKEN_ID_LEN);
 	return bsearch(&key, a->file.entries, a->file.count, sizeof(key), by_id);
 }
 

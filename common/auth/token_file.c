@@ -18,9 +18,9 @@
 #include "common/base/hex.h"
 #include "common/base/owner.h"
 #include "common/base/text.h"
+#include "common/base/token.h"
 
 #define MAGIC          "grizzly-tokens"
-#define PREFIX         "gz_"
 #define HASHED_PREFIX  "grizzly token 1"
 #define FILE_BYTES_MAX ((size_t)512 << 10) /* TOKEN_FILE_MAX lines are shorter */
 #define CLUSTER_SIZE   16
@@ -46,14 +46,28 @@ static bool name_ok(const char *name)
 
 /* ---- tokens */
 
-const char *token_text_id(const char *token, size_t len)
+static char *put_hex(char *out, const uint8_t *bytes, size_t len)
 {
-	const char *id = token + sizeof(PREFIX) - 1;
+	size_t i;
 
-	if (len != TOKEN_TEXT_LEN || memcmp(token, PREFIX, sizeof(PREFIX) - 1) != 0 ||
-	    !hex_is_digits(id, TOKEN_ID_LEN) || id[TOKEN_ID_LEN] != '_')
-		return NULL;
-	return id;
+	for (i = 0; i < len; i++)
+		out += sprintf(out, "%02x", bytes[i]);
+	return out;
+}
+
+bool token_id(char id[TOKEN_ID_LEN + 1], const uint8_t cluster_id[16], const char *token, size_t len)
+{
+	static const uint8_t zeros[TOKEN_SALT_SIZE];
+	uint8_t hash[TOKEN_HASH_SIZE];
+
+	if (len == TOKEN_TEXT_LEN) {
+		snprintf(id, TOKEN_ID_LEN + 1, "%.*s", TOKEN_ID_LEN, token + strlen(TOKEN_PREFIX));
+		return true;
+	}
+	if (!token_has_random_form(token, len) || token_hash(hash, zeros, cluster_id, token, len) != DB_OK)
+		return false;
+	put_hex(id, hash, TOKEN_ID_LEN / 2);
+	return true;
 }
 
 enum db_err token_hash(uint8_t out[TOKEN_HASH_SIZE], const uint8_t salt[TOKEN_SALT_SIZE], const uint8_t cluster_id[16],
@@ -116,26 +130,36 @@ static bool append(struct token_file *f, const struct token_entry *e)
 	return true;
 }
 
-/* Random id and secret, as text. */
-static enum db_err make_token(char token[TOKEN_TEXT_LEN + 1], struct errmsg *em)
+static enum db_err make_long_token(char token[TOKEN_TEXT_LEN + 1], struct errmsg *em)
 {
 	uint8_t id[TOKEN_ID_LEN / 2], secret[TOKEN_SECRET_LEN / 2];
-	size_t at, i;
 
 	if (getentropy(id, sizeof(id)) != 0 || getentropy(secret, sizeof(secret)) != 0)
 		return errmsg_errno(em, errno, "cannot get random bytes");
-	at = (size_t)sprintf(token, PREFIX);
-	for (i = 0; i < sizeof(id); i++)
-		at += (size_t)sprintf(token + at, "%02x", id[i]);
-	token[at++] = '_';
-	for (i = 0; i < sizeof(secret); i++)
-		at += (size_t)sprintf(token + at, "%02x", secret[i]);
+	token = put_hex(stpcpy(token, TOKEN_PREFIX), id, sizeof(id));
+	put_hex(stpcpy(token, "_"), secret, sizeof(secret));
 	explicit_bzero(secret, sizeof(secret));
 	return DB_OK;
 }
 
-enum db_err token_file_add(struct token_file *f, const struct token_entry *like, const uint8_t cluster_id[16],
-			   char token[TOKEN_TEXT_LEN + 1], struct errmsg *em)
+/* Makes a token, and fills id, salt and hash of its line. */
+static enum db_err make_token(struct token_entry *e, enum token_form form, const uint8_t cluster_id[16],
+			      char token[TOKEN_TEXT_LEN + 1], struct errmsg *em)
+{
+	enum db_err err = form == TOKEN_SHORT ? token_random(token, em) : make_long_token(token, em);
+
+	if (err != DB_OK)
+		return err;
+	if (getentropy(e->salt, sizeof(e->salt)) != 0)
+		return errmsg_errno(em, errno, "cannot get random bytes");
+	if (!token_id(e->id, cluster_id, token, strlen(token)) ||
+	    token_hash(e->hash, e->salt, cluster_id, token, strlen(token)) != DB_OK)
+		return errmsg_set(em, DB_NOMEM, "the token cannot be hashed");
+	return DB_OK;
+}
+
+enum db_err token_file_add(struct token_file *f, const struct token_entry *like, enum token_form form,
+			   const uint8_t cluster_id[16], char token[TOKEN_TEXT_LEN + 1], struct errmsg *em)
 {
 	struct token_entry e = *like;
 	enum db_err err = DB_OK;
@@ -151,18 +175,10 @@ enum db_err token_file_add(struct token_file *f, const struct token_entry *like,
 		return errmsg_set(em, DB_FULL, "there are %d tokens already, which is the limit: revoke some",
 				  TOKEN_FILE_MAX);
 	do
-		err = make_token(token, em);
-	while (err == DB_OK && token_file_has_id(f, token + sizeof(PREFIX) - 1));
-	if (err == DB_OK && getentropy(e.salt, sizeof(e.salt)) != 0)
-		err = errmsg_errno(em, errno, "cannot get random bytes");
-	if (err == DB_OK && token_hash(e.hash, e.salt, cluster_id, token, TOKEN_TEXT_LEN) != DB_OK)
-		err = errmsg_set(em, DB_NOMEM, "the token cannot be hashed");
-	if (err == DB_OK) {
-		memcpy(e.id, token + sizeof(PREFIX) - 1, TOKEN_ID_LEN);
-		e.id[TOKEN_ID_LEN] = '\0';
-		if (!append(f, &e))
-			err = errmsg_set(em, DB_NOMEM, "out of memory");
-	}
+		err = make_token(&e, form, cluster_id, token, em);
+	while (err == DB_OK && token_file_has_id(f, e.id));
+	if (err == DB_OK && !append(f, &e))
+		err = errmsg_set(em, DB_NOMEM, "out of memory");
 	if (err != DB_OK)
 		explicit_bzero(token, TOKEN_TEXT_LEN + 1);
 	return err;

@@ -13,8 +13,11 @@
  * anything. The file is of one cluster: its id is hashed along with every token, so lines copied into another
  * cluster's file fit no token.
  *
- * A token is gz_ID_SECRET: ID 12 hex digits that find the line, SECRET 64 hex digits, 256 random bits. HASH is
- * HMAC-SHA256 of cluster id and token with the line's salt as key. A fast hash is right here: slow ones (scrypt,
+ * A token has 256 secret random bits, in one of two forms. The short form is that of common/base/token.h; its ID is the
+ * beginning of its hash with a salt of zeros. The long form, which alone nodes up to release 0.2.0 accept, is
+ * gz_ID_SECRET with 12 and 64 hex digits.
+ *
+ * HASH is HMAC-SHA256 of cluster id and token with the line's salt as key. A fast hash is right here: slow ones (scrypt,
  * bcrypt) make guessing the secrets of people dear, which are short; 256 random bits cannot be guessed at any speed,
  * and a slow hash would only let anybody who sends wrong tokens use up the processor.
  *
@@ -37,9 +40,14 @@
 #define TOKEN_ID_LEN       12
 #define TOKEN_SECRET_LEN   64
 #define TOKEN_LEN_MAX      256 /* of one that somebody chose, or sends */
-#define TOKEN_TEXT_LEN     (3 + TOKEN_ID_LEN + 1 + TOKEN_SECRET_LEN)
+#define TOKEN_TEXT_LEN     (3 + TOKEN_ID_LEN + 1 + TOKEN_SECRET_LEN) /* of the long form */
 #define TOKEN_SALT_SIZE    16
 #define TOKEN_HASH_SIZE    32
+
+/* A node that accepts the short form says so with this member in its answers to `grizzly-supervisor token`. */
+#define TOKEN_SHORT_KEY "short_tokens"
+
+enum token_form { TOKEN_SHORT, TOKEN_LONG };
 
 struct token_entry {
 	char id[TOKEN_ID_LEN + 1];
@@ -83,12 +91,12 @@ enum db_err token_file_lock(int *fd, bool wait, struct errmsg *em);
 
 /* Adds a line and fills token, NUL-terminated: nobody can learn it later; wipe it after use. DB_EXISTS: the name is
  * taken; DB_INVALID: a bad name; DB_FULL: TOKEN_FILE_MAX. */
-enum db_err token_file_add(struct token_file *f, const struct token_entry *like, const uint8_t cluster_id[16],
-			   char token[TOKEN_TEXT_LEN + 1], struct errmsg *em);
+enum db_err token_file_add(struct token_file *f, const struct token_entry *like, enum token_form form,
+			   const uint8_t cluster_id[16], char token[TOKEN_TEXT_LEN + 1], struct errmsg *em);
 enum db_err token_file_remove(struct token_file *f, const char *name, struct errmsg *em); /* DB_NOTFOUND */
 
-/* The ID in a token of our form; NULL: it has another form. */
-const char *token_text_id(const char *token, size_t len);
+/* The ID of the token's line. False: the token has neither form, or libcrypto failed. */
+bool token_id(char id[TOKEN_ID_LEN + 1], const uint8_t cluster_id[16], const char *token, size_t len);
 /* HMAC-SHA256 as above, of any token of up to TOKEN_LEN_MAX bytes. DB_INVALID: it is longer; DB_NOMEM: libcrypto
  * failed. */
 enum db_err token_hash(uint8_t out[TOKEN_HASH_SIZE], const uint8_t salt[TOKEN_SALT_SIZE], const uint8_t cluster_id[16],

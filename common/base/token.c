@@ -14,7 +14,6 @@
 
 #define TOKEN_LEN_MIN        16
 #define TOKEN_LEN_MAX        256
-#define TOKEN_RANDOM_BYTES   32
 #define TOKEN_FILE_BYTES_MAX (2 * (TOKEN_LEN_MAX + 3)) /* in UTF-16, with a mark and a line end */
 
 static enum db_err check_token(const char *token, size_t len, const char *path, struct errmsg *em)
@@ -54,32 +53,37 @@ enum db_err token_load(char **token, const char *path, struct errmsg *em)
 	return err;
 }
 
-static enum db_err put_random_token(struct buf *out, struct errmsg *em)
+enum db_err token_random(char token[TOKEN_RANDOM_LEN + 1], struct errmsg *em)
 {
-	uint8_t bytes[TOKEN_RANDOM_BYTES];
-	size_t i;
+	static const char digits[] = "0123456789ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz";
+	size_t len = strlen(strcpy(token, TOKEN_PREFIX));
+	uint8_t byte;
 
-	if (getentropy(bytes, sizeof(bytes)) != 0)
-		return errmsg_errno(em, errno, "cannot get random bytes");
-	for (i = 0; i < sizeof(bytes); i++)
-		buf_printf(out, "%02x", bytes[i]);
+	while (len < TOKEN_RANDOM_LEN) {
+		if (getentropy(&byte, 1) != 0)
+			return errmsg_errno(em, errno, "cannot get random bytes");
+		if (byte % 64u < strlen(digits))
+			token[len++] = digits[byte % 64u];
+	}
+	token[len] = '\0';
 	return DB_OK;
+}
+
+bool token_has_random_form(const char *token, size_t len)
+{
+	return len == TOKEN_RANDOM_LEN && memcmp(token, TOKEN_PREFIX, strlen(TOKEN_PREFIX)) == 0;
 }
 
 enum db_err token_create(const char *path, const char *preset, struct errmsg *em)
 {
+	char drawn[TOKEN_RANDOM_LEN + 1] = "";
 	struct buf out = {0};
 	enum db_err err;
 
 	if (access(path, F_OK) == 0)
 		return DB_OK;
-	if (preset == NULL) {
-		err = put_random_token(&out, em);
-	} else {
-		err = check_token(preset, strlen(preset), "GRIZZLY_TOKEN", em);
-		buf_puts(&out, preset);
-	}
-	buf_puts(&out, "\n");
+	err = preset == NULL ? token_random(drawn, em) : check_token(preset, strlen(preset), "GRIZZLY_TOKEN", em);
+	buf_printf(&out, "%s\n", preset == NULL ? drawn : preset);
 	if (err == DB_OK)
 		err = textfile_create(path, &out, em);
 	buf_fini(&out);

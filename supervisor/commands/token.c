@@ -18,6 +18,7 @@
 #include "common/base/buf.h"
 #include "common/base/clock.h"
 #include "common/base/json.h"
+#include "common/base/token.h"
 #include "common/wire/link.h"
 #include "supervisor/daemon/adopt.h"
 #include "supervisor/commands/commands.h"
@@ -66,6 +67,7 @@ struct told {
 	struct buf reply;
 	enum db_err err;
 	struct errmsg em;
+	bool accepts_short; /* after judge() */
 };
 
 /* All nodes are told at once, so that a hanging one does not delay the others. */
@@ -147,6 +149,8 @@ static enum db_err judge(struct told *n, uint64_t checksum)
 	if (err == DB_OK && msg->head.type != WIRE_CLI_REPLY)
 		err = errmsg_set(&n->em, DB_INVALID, "its answer is not understood");
 	if (err == DB_OK)
+		n->accepts_short = token_answer_accepts_short(msg->body.text.text, msg->body.text.len);
+	if (err == DB_OK)
 		err = read_answer(msg->body.text.text, msg->body.text.len, checksum, &n->em);
 	free(msg);
 	return err != DB_OK && process_gone(&n->process) ? DB_OK : err;
@@ -189,10 +193,38 @@ static void find_nodes(struct telling *t)
 		t->nodes[i].process = processes[i];
 }
 
+/* Has every running node load the tokens file, and waits for the answers. NULL: out of memory. */
+static struct telling *telling_create(void)
+{
+	struct telling *t = calloc(1, sizeof(*t));
+
+	if (t == NULL)
+		return NULL;
+	pthread_mutex_init(&t->lock, NULL);
+	pthread_cond_init(&t->answered, NULL);
+	find_nodes(t);
+	tell_all(t);
+	return t;
+}
+
+static void telling_free(struct telling *t)
+{
+	struct told *n;
+
+	for (n = t->nodes; n < t->nodes + CONFIG_NODES_MAX; n++) {
+		link_req_free(n->link);
+		buf_fini(&n->reply);
+		process_close(&n->process);
+	}
+	pthread_cond_destroy(&t->answered);
+	pthread_mutex_destroy(&t->lock);
+	free(t);
+}
+
 /* False: a running node does not have it; which one, and why, is printed. */
 static bool tell_nodes(uint64_t checksum)
 {
-	struct telling *t = calloc(1, sizeof(*t));
+	struct telling *t = telling_create();
 	unsigned i, running = 0;
 	bool all = true;
 
@@ -200,10 +232,6 @@ static bool tell_nodes(uint64_t checksum)
 		fprintf(stderr, "grizzly-supervisor: out of memory: the nodes do not know of the change\n");
 		return false;
 	}
-	pthread_mutex_init(&t->lock, NULL);
-	pthread_cond_init(&t->answered, NULL);
-	find_nodes(t);
-	tell_all(t);
 	for (i = 0; i < CONFIG_NODES_MAX; i++) {
 		struct told *n = &t->nodes[i];
 
@@ -215,9 +243,6 @@ static bool tell_nodes(uint64_t checksum)
 				n->em.text);
 			all = false;
 		}
-		link_req_free(n->link);
-		buf_fini(&n->reply);
-		process_close(&n->process);
 	}
 	if (!all)
 		fprintf(stderr, "the node reads the file within a second after it goes on\n");
@@ -225,13 +250,48 @@ static bool tell_nodes(uint64_t checksum)
 		fprintf(stderr, "it is in force on all %u nodes that run\n", running);
 	else
 		fprintf(stderr, "no node runs: it is in force when they start\n");
-	pthread_cond_destroy(&t->answered);
-	pthread_mutex_destroy(&t->lock);
-	free(t);
+	telling_free(t);
 	return all;
 }
 
 /* ---- add, revoke */
+
+/* As token_hosts_find_unconfirmed(), on a single host. A node that does not run will start with this program. */
+static unsigned find_unconfirmed(uint64_t checksum)
+{
+	struct telling *t = telling_create();
+	unsigned i, number = 0;
+
+	if (t == NULL)
+		return 1;
+	for (i = 0; i < CONFIG_NODES_MAX && number == 0; i++) {
+		struct told *n = &t->nodes[i];
+
+		if (n->process.pidfd < 0)
+			continue;
+		judge(n, checksum); /* a node with another version of the file may accept short tokens all the same */
+		if (!n->accepts_short && !process_gone(&n->process))
+			number = i + 1;
+	}
+	telling_free(t);
+	return number;
+}
+
+/* Every node must accept the token, also in the middle of an upgrade. */
+static enum token_form choose_form(const struct token_file *f, const struct cluster_config *config)
+{
+	struct members members;
+	unsigned number =
+	    token_hosts_load(&members) ? token_hosts_find_unconfirmed(&members, config) : find_unconfirmed(f->checksum);
+
+	if (number == 0)
+		return TOKEN_SHORT;
+	fprintf(stderr,
+		"node%u runs an older release or does not answer, so the token has the long form, which pyrqlite "
+		"cannot send\n",
+		number);
+	return TOKEN_LONG;
+}
 
 static enum db_err store(struct token_file *f, const struct cluster_config *config, struct errmsg *em)
 {
@@ -267,14 +327,15 @@ static enum exit_code print_token(const char *token, bool all)
 }
 
 /* Logs the change, with the user and the name of the token. em NULL: it succeeded. Nothing is logged outside of a data
- * directory. A text too long for a name may be a token, and is not logged. */
+ * directory. A text that may be a token is not logged. */
 static void audit(const char *action, const char *name, const char *detail, const struct errmsg *em)
 {
-	const struct errmsg no_name = {DB_INVALID, "error: that is too long for a name"};
+	const struct errmsg no_name = {DB_INVALID, "error: that may be a token, not a name"};
+	bool is_secret = strlen(name) > TOKEN_NAME_MAX || token_has_random_form(name, strlen(name));
 	char by[AUDIT_BY_MAX], what[256];
 
-	snprintf(what, sizeof(what), "%s%s", strlen(name) > TOKEN_NAME_MAX ? "(no name)" : name, detail);
-	if (strlen(name) > TOKEN_NAME_MAX)
+	snprintf(what, sizeof(what), "%s%s", is_secret ? "(no name)" : name, detail);
+	if (is_secret && em != NULL)
 		em = &no_name;
 
 	audit_user(by, sizeof(by));
@@ -303,7 +364,7 @@ enum exit_code command_token_add(const char *data_dir, const char *name, enum au
 		err = errmsg_set(&em, DB_INVALID, "a token's name has at most %d characters", TOKEN_NAME_MAX);
 	if (err == DB_OK) {
 		snprintf(entry.name, sizeof(entry.name), "%s", name);
-		err = token_file_add(&f, &entry, config.cluster_id, token, &em);
+		err = token_file_add(&f, &entry, choose_form(&f, &config), config.cluster_id, token, &em);
 	}
 	if (err == DB_OK)
 		err = store(&f, &config, &em);

@@ -50,10 +50,9 @@ static enum db_err check_state(const struct buf *answer, const char *wanted, str
 }
 
 /* Reads the first token each time: it may be replaced meanwhile. */
-static enum db_err ask_node(const struct waiting *w, unsigned n, struct errmsg *em)
+static enum db_err fetch_state(const struct waiting *w, unsigned n, struct buf *answer, struct errmsg *em)
 {
 	char address[CONFIG_ADDRESS_MAX], *token = NULL;
-	struct buf answer = {0};
 	struct client_tls tls;
 	enum db_err err = token_load(&token, DATADIR_TOKEN, em);
 	const struct fetch f = {.address = address, .path = w->path, .token = token, .tls = &tls, .timeout_ms = ASK_MS};
@@ -61,12 +60,46 @@ static enum db_err ask_node(const struct waiting *w, unsigned n, struct errmsg *
 	client_tls_own(&tls, w->config);
 	members_address(&w->members->entries[n], w->config, CONFIG_HTTP, address);
 	if (err == DB_OK)
-		err = fetch_text(&f, ANSWER_MAX, &answer, em);
+		err = fetch_text(&f, ANSWER_MAX, answer, em);
+	free(token);
+	return err;
+}
+
+static enum db_err ask_node(const struct waiting *w, unsigned n, struct errmsg *em)
+{
+	struct buf answer = {0};
+	enum db_err err = fetch_state(w, n, &answer, em);
+
 	if (err == DB_OK)
 		err = check_state(&answer, w->state, em);
 	buf_fini(&answer);
-	free(token);
 	return err;
+}
+
+bool token_answer_accepts_short(const void *text, size_t len)
+{
+	struct json *json = json_parse(text, len, NULL);
+	bool accepts = json_get(json, TOKEN_SHORT_KEY) != NULL;
+
+	json_free(json);
+	return accepts;
+}
+
+unsigned token_hosts_find_unconfirmed(const struct members *members, const struct cluster_config *config)
+{
+	struct waiting w = {.members = members, .config = config, .path = "/tokens/0"};
+	bool confirms = true;
+	unsigned n;
+
+	for (n = 0; n < MEMBERS_MAX && confirms; n++) {
+		struct buf answer = {0};
+
+		if (members_present(members->entries[n].state))
+			confirms = fetch_state(&w, n, &answer, &w.why[n]) == DB_OK &&
+				   token_answer_accepts_short(answer.data, answer.len);
+		buf_fini(&answer);
+	}
+	return confirms ? 0 : n;
 }
 
 static void ask_missing(struct waiting *w)

@@ -2,7 +2,7 @@
  * token_hosts.h - `token add` and `token revoke` on several hosts: waits until the change is in the log and in force.
  *
  * The nodes spread the change by themselves (node/token_sync.h); the command only asks each of them. Main thread, in
- * the data directory, without its lock.
+ * the data directory.
  */
 #ifndef GRIZZLY_SUPERVISOR_COMMANDS_TOKEN_HOSTS_H
 #define GRIZZLY_SUPERVISOR_COMMANDS_TOKEN_HOSTS_H
@@ -11,8 +11,12 @@
 
 /* False: the cluster is on this host alone. */
 bool token_hosts_load(struct members *out);
+/* The number of a member that does not say that it accepts short tokens; 0: all say so. */
+unsigned token_hosts_find_unconfirmed(const struct members *members, const struct cluster_config *config);
+/* False: a node's answer does not say that it accepts short tokens. */
+bool token_answer_accepts_short(const void *text, size_t len);
 /* Waits for the token with this id to be valid, or to be gone, and prints the outcome. False: no majority of the voters
- * has confirmed it. */
+ * has confirmed it. The caller must not hold the directory's lock. */
 bool token_hosts_await(const struct members *members, const struct cluster_config *config, const char *id, bool valid);
 
 #endif

@@ -34,7 +34,7 @@ static enum db_err fill(struct auth *a, char token[TOKEN_TEXT_LEN + 1], struct e
 
 	for (i = 0; i < TOKENS && err == DB_OK; i++) {
 		snprintf(entry.name, sizeof(entry.name), "client%d", i);
-		err = token_file_add(&f, &entry, cluster_id, token, em);
+		err = token_file_add(&f, &entry, TOKEN_SHORT, cluster_id, token, em);
 	}
 	token_file_put(&text, &f, cluster_id); /* names the version of the file */
 	if (err == DB_OK)
@@ -59,12 +59,12 @@ static int measure(struct auth *a, const char *token)
 
 	for (i = 0; i < AFRESH; i++) {
 		memset(&memo, 0, sizeof(memo));
-		refused += auth_check(a, &memo, token, TOKEN_TEXT_LEN, true, name) != AUTH_OK;
+		refused += auth_check(a, &memo, token, strlen(token), true, name) != AUTH_OK;
 	}
 	afresh_ns = each_ns(began_us, AFRESH);
 	began_us = clock_mono_us();
 	for (i = 0; i < REMEMBERED; i++)
-		refused += auth_remembered(a, &memo, token, TOKEN_TEXT_LEN) != AUTH_READ;
+		refused += auth_remembered(a, &memo, token, strlen(token)) != AUTH_READ;
 	remembered_ns = each_ns(began_us, REMEMBERED);
 	printf("{\"tokens\":%d,\"remembered_ns\":%.1f,\"afresh_ns\":%.1f,\"refused\":%u}\n", TOKENS, remembered_ns,
 	       afresh_ns, refused);

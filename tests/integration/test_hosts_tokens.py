@@ -63,6 +63,7 @@ def changes_on_any_host_reach_all(ctx):
     hosts.wait_all_up()
 
     shop = add(hosts[2], "shop")
+    assert len(shop) <= 48
     done = token_command(hosts[3], "revoke", "early")
     for host in hosts:
         assert not accepts(host, early) or host.address in done.stderr, done

@@ -27,7 +27,8 @@ def add(c, name, role, *words):
     done = token_command(c, "add", name, "--role", role, *words)
     assert done.returncode == 0, (done.returncode, done.stderr)
     lines = done.stdout.splitlines()
-    assert len(lines) == 1 and re.fullmatch(r"gz_[0-9a-f]{12}_[0-9a-f]{64}", lines[0]), done.stdout
+    form = r"gz_[0-9a-f]{12}_[0-9a-f]{64}" if "the long form" in done.stderr else r"gz_[0-9A-Za-z]{43}"
+    assert len(lines) == 1 and re.fullmatch(form, lines[0]), done.stdout
     return lines[0]
 
 
@@ -267,6 +268,24 @@ def expired_at_their_very_second(c):
     for when in ("2001-01-01T00:00:00Z", "1", "yesterday", "0d", "", "-1d", "99999999999999999999d"):
         done = token_command(c, "add", "no", "--role", "read", "--expires", when)
         assert done.returncode == 2 and done.stdout == "", (when, done.returncode, done.stdout, done.stderr)
+
+
+@scenario(timeout_s=60, replicas=2)
+def tokens_are_short_once_every_node_accepts_them(c):
+    short = add(c, "short", "read")
+    assert len(c.token) <= 48 and len(short) <= 48
+    assert token_command(c, "revoke", short).returncode == 1
+    with open(os.path.join(c.data_dir, "log", "audit.jsonl")) as f:
+        assert short not in f.read()
+    silent = c.replicas()[0]
+    pid = c.pid(silent)
+    c.kill("supervisor")  # it would replace the frozen node
+    c.freeze_pid(pid)
+    done = token_command(c, "add", "long", "--role", "read")
+    c.thaw(pid)
+    long = done.stdout.strip()
+    assert re.fullmatch(r"gz_[0-9a-f]{12}_[0-9a-f]{64}", long) and silent + " runs an older" in done.stderr, done
+    c.wait(lambda: all(get(c, token, "/status", silent).http == 200 for token in (short, long)), 10, "both to be valid")
 
 
 @scenario(timeout_s=60)

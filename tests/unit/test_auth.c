@@ -19,6 +19,7 @@ static const uint8_t here[16] = {1, 2, 3}, elsewhere[16] = {3, 2, 1};
 
 /* ---- the file */
 
+/* The token "w" has the long form. */
 static void add(struct token_file *f, const char *name, enum auth_role role, uint64_t expires_us,
 		char token[TOKEN_TEXT_LEN + 1])
 {
@@ -26,7 +27,7 @@ static void add(struct token_file *f, const char *name, enum auth_role role, uin
 	struct errmsg em = {0};
 
 	snprintf(like.name, sizeof(like.name), "%s", name);
-	UNIT_OK(token_file_add(f, &like, here, token, &em), &em);
+	UNIT_OK(token_file_add(f, &like, strcmp(name, "w") == 0 ? TOKEN_LONG : TOKEN_SHORT, here, token, &em), &em);
 }
 
 static void test_golden_bytes(void)
@@ -174,21 +175,21 @@ static void test_names(void)
 
 	for (i = 0; i < sizeof(bad) / sizeof(bad[0]); i++) {
 		snprintf(like.name, sizeof(like.name), "%s", bad[i]);
-		CU_ASSERT_EQUAL(token_file_add(&f, &like, here, token, &em), DB_INVALID);
+		CU_ASSERT_EQUAL(token_file_add(&f, &like, TOKEN_SHORT, here, token, &em), DB_INVALID);
 	}
 	add(&f, "a", AUTH_READ, 0, token);
 	strcpy(like.name, "a");
-	CU_ASSERT_EQUAL(token_file_add(&f, &like, here, token, &em), DB_EXISTS);
+	CU_ASSERT_EQUAL(token_file_add(&f, &like, TOKEN_SHORT, here, token, &em), DB_EXISTS);
 	CU_ASSERT_EQUAL(token[0], '\0');
 	CU_ASSERT_EQUAL(token_file_remove(&f, "b", &em), DB_NOTFOUND);
 	UNIT_OK(token_file_remove(&f, "a", &em), &em);
 	CU_ASSERT_EQUAL(f.count, 0);
 	for (i = 0; i < TOKEN_FILE_MAX; i++) {
 		snprintf(like.name, sizeof(like.name), "n%zu", i);
-		UNIT_OK(token_file_add(&f, &like, here, token, &em), &em);
+		UNIT_OK(token_file_add(&f, &like, TOKEN_SHORT, here, token, &em), &em);
 	}
 	strcpy(like.name, "one-more");
-	CU_ASSERT_EQUAL(token_file_add(&f, &like, here, token, &em), DB_FULL);
+	CU_ASSERT_EQUAL(token_file_add(&f, &like, TOKEN_SHORT, here, token, &em), DB_FULL);
 	token_file_fini(&f);
 }
 
@@ -210,6 +211,7 @@ static enum auth_role check(struct auth *a, struct auth_memo *memo, const char *
 static void test_roles_of_tokens(void)
 {
 	char read[TOKEN_TEXT_LEN + 1], write[TOKEN_TEXT_LEN + 1], admin[TOKEN_TEXT_LEN + 1], wrong[TOKEN_TEXT_LEN + 1];
+	char admin_id[TOKEN_ID_LEN];
 	struct auth_memo memo = {0};
 	struct token_file f = {0};
 	struct errmsg em = {0};
@@ -223,6 +225,7 @@ static void test_roles_of_tokens(void)
 	add(&f, "r", AUTH_READ, 0, read);
 	add(&f, "w", AUTH_WRITE, 0, write);
 	add(&f, "a", AUTH_ADMIN, 0, admin);
+	memcpy(admin_id, f.entries[2].id, TOKEN_ID_LEN);
 	auth_set_file(a, &f);
 	CU_ASSERT_EQUAL(auth_token_count(a), 3);
 	CU_ASSERT_EQUAL(check(a, &memo, FIRST, false, AUTH_OK), AUTH_ADMIN);
@@ -230,14 +233,17 @@ static void test_roles_of_tokens(void)
 	CU_ASSERT_EQUAL(check(a, &memo, write, false, AUTH_OK), AUTH_WRITE);
 	CU_ASSERT_EQUAL(check(a, &memo, admin, false, AUTH_OK), AUTH_ADMIN);
 	/* The id of one with the secret of another, each character of a right one wrong, cut and prolonged ones. */
-	memcpy(wrong, admin, sizeof(wrong));
-	memcpy(wrong + 16, read + 16, TOKEN_SECRET_LEN);
+	CU_ASSERT(strlen(admin) <= 48 && strlen(write) == TOKEN_TEXT_LEN);
+	memcpy(wrong, write, sizeof(wrong));
+	memcpy(wrong + 3, admin_id, TOKEN_ID_LEN);
 	CU_ASSERT_EQUAL(check(a, &memo, wrong, true, AUTH_UNKNOWN), AUTH_NONE);
-	for (i = 0; i < TOKEN_TEXT_LEN; i++) {
-		memcpy(wrong, admin, sizeof(wrong));
-		wrong[i] = wrong[i] == '0' ? '1' : '0';
+	for (i = 0; i < TOKEN_TEXT_LEN + strlen(admin); i++) {
+		size_t at = i % TOKEN_TEXT_LEN;
+
+		memcpy(wrong, i < TOKEN_TEXT_LEN ? write : admin, sizeof(wrong));
+		wrong[at] = wrong[at] == '0' ? '1' : '0';
 		CU_ASSERT_EQUAL(check(a, &memo, wrong, true, AUTH_UNKNOWN), AUTH_NONE);
-		wrong[i] = '\0';
+		wrong[at] = '\0';
 		CU_ASSERT_EQUAL(check(a, &memo, wrong, true, AUTH_UNKNOWN), AUTH_NONE);
 	}
 	CU_ASSERT_EQUAL(check(a, &memo, FIRST "x", true, AUTH_UNKNOWN), AUTH_NONE);
@@ -258,12 +264,12 @@ static void test_revoked_tokens_void_memos(void)
 	add(&f, "kept", AUTH_READ, 0, kept);
 	auth_set_file(a, &f);
 	CU_ASSERT_EQUAL(check(a, &memo, token, true, AUTH_OK), AUTH_WRITE);
-	CU_ASSERT_EQUAL(auth_remembered(a, &memo, token, TOKEN_TEXT_LEN), AUTH_WRITE);
-	CU_ASSERT_EQUAL(auth_remembered(a, &memo, kept, TOKEN_TEXT_LEN), AUTH_NONE);
-	CU_ASSERT_EQUAL(auth_remembered(a, &memo, token, TOKEN_TEXT_LEN - 1), AUTH_NONE);
-	CU_ASSERT_EQUAL(auth_remembered(a, &other, token, TOKEN_TEXT_LEN), AUTH_NONE);
+	CU_ASSERT_EQUAL(auth_remembered(a, &memo, token, strlen(token)), AUTH_WRITE);
+	CU_ASSERT_EQUAL(auth_remembered(a, &memo, kept, strlen(kept)), AUTH_NONE);
+	CU_ASSERT_EQUAL(auth_remembered(a, &memo, token, strlen(token) - 1), AUTH_NONE);
+	CU_ASSERT_EQUAL(auth_remembered(a, &other, token, strlen(token)), AUTH_NONE);
 	auth_set_file(a, &f); /* f is empty now */
-	CU_ASSERT_EQUAL(auth_remembered(a, &memo, token, TOKEN_TEXT_LEN), AUTH_NONE);
+	CU_ASSERT_EQUAL(auth_remembered(a, &memo, token, strlen(token)), AUTH_NONE);
 	CU_ASSERT_EQUAL(check(a, &memo, token, true, AUTH_UNKNOWN), AUTH_NONE);
 	CU_ASSERT_EQUAL(check(a, &memo, FIRST, true, AUTH_OK), AUTH_ADMIN);
 	UNIT_OK(auth_set_first(a, "another-first-token", &em), &em);
@@ -286,7 +292,7 @@ static void test_expired_tokens(void)
 	CU_ASSERT_EQUAL(check(a, &memo, past, true, AUTH_EXPIRED), AUTH_NONE);
 	CU_ASSERT_EQUAL(check(a, &memo, future, true, AUTH_OK), AUTH_READ);
 	memo.expires_us = clock_wall_us(); /* the hour has passed on a connection that is kept alive */
-	CU_ASSERT_EQUAL(auth_remembered(a, &memo, future, TOKEN_TEXT_LEN), AUTH_NONE);
+	CU_ASSERT_EQUAL(auth_remembered(a, &memo, future, strlen(future)), AUTH_NONE);
 	auth_free(a);
 }
 

@@ -23,7 +23,7 @@ static void a_token_is_created_once_and_kept_private(void)
 	UNIT_OK(token_create(path, NULL, &em), &em);
 	CU_ASSERT_TRUE(stat(path, &st) == 0 && (st.st_mode & 0777) == 0600);
 	UNIT_OK(token_load(&first, path, &em), &em);
-	CU_ASSERT_TRUE(strlen(first) == 64 && strspn(first, "0123456789abcdef") == 64);
+	CU_ASSERT_TRUE(strlen(first) <= 48 && token_has_random_form(first, strlen(first)));
 	UNIT_OK(token_create(path, "another-token-altogether", &em), &em); /* there is one: it stays */
 	UNIT_OK(token_load(&again, path, &em), &em);
 	CU_ASSERT_STRING_EQUAL(first, again);
