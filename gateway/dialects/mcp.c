@@ -3,6 +3,7 @@
 
 #include <stdlib.h>
 
+#include "common/query/base64.h"
 #include "config.h"
 #include "gateway/dialects/mcp_tools.h"
 
@@ -21,8 +22,8 @@ enum rpc_code {
 	RPC_UNSUPPORTED_VERSION = -32022,
 };
 
-/* Newest first. All but the first begin with "initialize". */
-static const char *const versions[] = {"2026-07-28", "2025-11-25", "2025-06-18", "2025-03-26", NULL};
+/* Newest first. All but the first begin with "initialize". 2025-03-26 is missing because it requires batches. */
+static const char *const versions[] = {"2026-07-28", "2025-11-25", "2025-06-18", NULL};
 
 struct mcp {
 	struct translation t;
@@ -60,11 +61,11 @@ static void put_versions(struct buf *out)
 /* Up to the opening brace of the member "result" or "error". */
 static void begin_answer(struct mcp *m, const char *member)
 {
-	buf_puts(&m->t.out, "{\"jsonrpc\":\"2.0\",\"id\":");
-	if (m->id != NULL)
+	buf_puts(&m->t.out, "{\"jsonrpc\":\"2.0\"");
+	if (m->id != NULL) {
+		buf_puts(&m->t.out, ",\"id\":");
 		json_write(&m->t.out, m->id);
-	else
-		buf_puts(&m->t.out, "null");
+	}
 	buf_printf(&m->t.out, ",\"%s\":{", member);
 }
 
@@ -208,24 +209,48 @@ static void run_method(struct mcp *m)
 
 /* ---- the message */
 
+/* The header has the name itself, or =?base64?…?= */
+static bool header_has_name(const char *header, const char *name)
+{
+	static const char prefix[] = "=?base64?", suffix[] = "?=";
+	size_t len = header != NULL ? strlen(header) : 0, frame = strlen(prefix) + strlen(suffix);
+	uint8_t *decoded;
+	bool agrees;
+
+	if (len < frame || strncmp(header, prefix, strlen(prefix)) != 0 ||
+	    !is_same(header + len - strlen(suffix), suffix))
+		return is_same(header, name);
+	decoded = malloc(len);
+	agrees = decoded != NULL && name != NULL &&
+		 base64_decode(decoded, &len, header + strlen(prefix), len - frame) && len == strlen(name) &&
+		 memcmp(decoded, name, len) == 0;
+	free(decoded);
+	return agrees;
+}
+
 /* A proxy may route or permit a request by these headers, so they must say what the body says. */
 static bool headers_agree(const struct mcp *m, const struct mcp_input *input, const char *version)
 {
 	return is_same(input->version, version) && is_same(input->method, m->method) &&
-	       (!is_same(m->method, "tools/call") || is_same(input->name, json_get_string(m->params, "name")));
+	       (!is_same(m->method, "tools/call") || header_has_name(input->name, json_get_string(m->params, "name")));
 }
 
 static void take_request(struct mcp *m, const struct mcp_input *input)
 {
-	const char *in_body = json_get_string(json_get(m->params, "_meta"), META_PREFIX "protocolVersion");
+	const struct json *meta = json_get(m->params, "_meta");
+	const char *in_body = json_get_string(meta, META_PREFIX "protocolVersion");
 	const char *version = in_body != NULL ? in_body : input->version;
 
 	m->is_current = is_same(in_body, versions[0]) || is_same(input->version, versions[0]);
 	if (version != NULL && !is_among(version, versions))
 		refuse_version(m, version);
+	else if (m->is_current && in_body == NULL)
+		fail(m, 400, RPC_INVALID_PARAMS, "_meta needs " META_PREFIX "protocolVersion");
 	else if (m->is_current && !headers_agree(m, input, in_body))
 		fail(m, 400, RPC_HEADER_MISMATCH,
 		     "the headers MCP-Protocol-Version, Mcp-Method and Mcp-Name must repeat the values of the body");
+	else if (m->is_current && json_type_of(json_get(meta, META_PREFIX "clientCapabilities")) != JSON_OBJECT)
+		fail(m, 400, RPC_INVALID_PARAMS, "_meta needs the object " META_PREFIX "clientCapabilities");
 	else
 		run_method(m);
 }
