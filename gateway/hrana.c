@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "common/base/clock.h"
+#include "common/stream/counter_baton.h"
 
 #define CONCURRENT_PREFIX "/concurrent/"
 
@@ -20,7 +21,7 @@ static struct streams *streams_of(const struct hrana *h)
 
 static const char *content_type_of(const struct hrana *h)
 {
-	return h->pipeline.is_cursor ? "application/x-ndjson" : "application/json";
+	return pipeline_is_cursor(&h->pipeline) ? "application/x-ndjson" : "application/json";
 }
 
 /* ---- arrival */
@@ -51,6 +52,15 @@ static struct hrana *hrana_create(struct http_request *http)
 	return h;
 }
 
+static enum pipeline_form form_of(const char *path)
+{
+	if (strstr(path, "/v2/") != NULL)
+		return FORM_V2_PIPELINE;
+	if (strstr(path, "/v1/") != NULL)
+		return strstr(path, "/batch") != NULL ? FORM_V1_BATCH : FORM_V1_EXECUTE;
+	return strstr(path, "/cursor") != NULL ? FORM_CURSOR : FORM_V3_PIPELINE;
+}
+
 void frontend_on_hrana(struct http_request *http)
 {
 	const struct front_worker *w = http_worker_data(http_request_worker(http));
@@ -68,11 +78,14 @@ void frontend_on_hrana(struct http_request *http)
 		return;
 	}
 	h->all_concurrent = strncmp(path, CONCURRENT_PREFIX, strlen(CONCURRENT_PREFIX)) == 0;
-	h->keeps_empty_stream = strstr(path, "/v2/") != NULL;
-	if (pipeline_parse(&h->pipeline, body, len, strstr(path, "/cursor") != NULL, &limits, &error) == QUERY_OK)
-		front_request_dispatch(h->req);
-	else
+	if (pipeline_parse(&h->pipeline, body, len, form_of(path), &limits, &error) != QUERY_OK) {
 		front_request_fail_with(h->req, &error);
+		return;
+	}
+	h->keeps_empty_stream = h->pipeline.form == FORM_V2_PIPELINE;
+	if (h->pipeline.baton != NULL && counter_baton_read(&h->initial, h->pipeline.baton))
+		h->pipeline.baton = NULL;
+	front_request_dispatch(h->req);
 }
 
 bool hrana_is_repeatable(const struct hrana *h)
@@ -146,9 +159,7 @@ static void end_expired(struct hrana *h)
 {
 	end_run(h);
 	h->keeps_empty_stream = false;
-	h->stream = streams_open(streams_of(h), "", 0);
-	if (h->stream != NULL)
-		h->stream->stream.state.txn = TXN_FAILED;
+	h->stream = streams_open(streams_of(h), "", 0, &(struct stream_state){.txn = TXN_FAILED});
 	begin_run(h);
 }
 
@@ -160,7 +171,7 @@ void hrana_start(struct front_request *req, uint64_t term)
 
 	h->has_started = true;
 	if (h->pipeline.baton == NULL)
-		h->stream = streams_open(streams_of(h), token, term);
+		h->stream = streams_open(streams_of(h), token, term, &h->initial);
 	else
 		err = streams_take(streams_of(h), h->pipeline.baton, token, term, &h->stream);
 	if (err == DB_OK)
@@ -183,17 +194,25 @@ bool hrana_open_reply(struct hrana *h)
 /* False: the stream would need one, and gets none. */
 static bool put_baton(struct hrana *h)
 {
+	const struct stream_state *state = &h->run.at.state;
 	bool is_needed = stream_run_needs_stream(&h->run);
-	bool has_baton = (is_needed || (h->keeps_empty_stream && !h->stream->stream.state.is_closed)) &&
-			 streams_give_baton(streams_of(h), h->stream);
+	bool has_baton =
+	    (is_needed || (h->keeps_empty_stream && !state->is_closed)) && streams_give_baton(streams_of(h), h->stream);
+	struct buf counters = {0};
 
-	step_answer_put_baton(&h->run.answer, has_baton ? h->stream->baton : NULL);
+	if (!has_baton && !state->is_closed)
+		counter_baton_put(&counters, state);
+	h->run.answer.out.failed = h->run.answer.out.failed || counters.failed;
+	step_answer_put_baton(&h->run.answer, has_baton         ? h->stream->baton
+					      : counters.failed ? NULL
+								: (const char *)counters.data);
+	buf_fini(&counters);
 	return has_baton || !is_needed;
 }
 
 bool hrana_prepare_piece(struct hrana *h)
 {
-	h->has_sent = h->has_sent || !h->pipeline.is_cursor || put_baton(h);
+	h->has_sent = h->has_sent || !pipeline_is_cursor(&h->pipeline) || put_baton(h);
 	return h->has_sent;
 }
 
@@ -208,8 +227,9 @@ void hrana_finish(struct hrana *h)
 {
 	struct front_request *req = h->req;
 	struct front_counts *counts = &req->worker->counts;
+	int status = h->pipeline.form == FORM_V1_EXECUTE && h->pipeline.steps[0].outcome == STEP_FAILED ? 400 : 200;
 
-	if (!(h->pipeline.is_cursor && h->has_sent) && !put_baton(h)) {
+	if (!(pipeline_is_cursor(&h->pipeline) && h->has_sent) && !put_baton(h)) {
 		hrana_fail(h, QUERY_OVERLOADED, "too many streams are open (query.streams_max), or they are too large");
 		return;
 	}
@@ -223,10 +243,12 @@ void hrana_finish(struct hrana *h)
 		streams_keep(streams_of(h), h->stream);
 		h->stream = NULL;
 	}
+	if (h->reply != NULL && status != 200)
+		http_stream_set_status(h->reply, status);
 	if (h->reply != NULL)
 		http_stream_end(h->reply, send_last(h, &h->run.answer.out));
 	else
-		http_reply(req->http, 200, content_type_of(h), &h->run.answer.out);
+		http_reply(req->http, status, content_type_of(h), &h->run.answer.out);
 	front_request_free(req);
 }
 
@@ -236,7 +258,7 @@ static void break_off(struct hrana *h, const struct query_error *error)
 	struct buf line = {0};
 
 	step_answer_put_cursor_error(&line, error);
-	http_stream_end(h->reply, h->pipeline.is_cursor && send_last(h, &line));
+	http_stream_end(h->reply, pipeline_is_cursor(&h->pipeline) && send_last(h, &line));
 	buf_fini(&line);
 }
 

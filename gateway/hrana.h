@@ -1,5 +1,5 @@
 /*
- * hrana.h - a request in Hrana, the protocol of libSQL's clients: POST /v2/pipeline, /v3/pipeline, /v3/cursor.
+ * hrana.h - a request in Hrana, the protocol of libSQL's clients: a pipeline, a cursor, or a request to /v1.
  *
  * Private to gateway/. It is dispatched like any request, and runs on the master: hrana.c receives and answers it,
  * hrana_places.c takes its run (common/stream/stream.h) from place to place, hrana_query.c to /query. Between two
@@ -18,6 +18,7 @@ struct hrana {
 	struct pipeline pipeline;
 	bool keeps_empty_stream; /* /v2, whose clients take a missing baton for a broken connection */
 	bool all_concurrent;
+	struct stream_state initial;                       /* of a new stream: what a counter baton has brought */
 	struct query_statement samples[HRANA_SAMPLES_MAX]; /* req->query's: for the slow log and the writer's turns */
 
 	bool has_started;             /* hrana_start() was called */

@@ -122,7 +122,7 @@ static void on_read(struct http_task *task)
 
 	log_set_request_id(h->req->query->trace_id);
 	/* Programs drop a cursor when they have seen enough of it, and go on with its baton. */
-	if (h->pipeline.is_cursor && h->has_sent && atomic_load(http_stream_gone(h->reply)))
+	if (pipeline_is_cursor(&h->pipeline) && h->has_sent && atomic_load(http_stream_gone(h->reply)))
 		stream_run_cut_short(&h->run);
 	if (t->fill.error.code == QUERY_OK)
 		hrana_go_on(h);

@@ -70,6 +70,9 @@ static enum query_code look_at_text(struct front_request *req, struct query_erro
 		code = federated_request_scan(&req->federated, req->query, error);
 	if (code != QUERY_OK || req->federated == NULL)
 		return code;
+	if (req->query->qualifies_columns)
+		return query_error_set(error, QUERY_BAD_REQUEST,
+				       "\"column_names\": \"qualified\" does not go with tables of other clusters");
 	req->federated->hops = hops_of(req->http);
 	code = federated_request_plan(req->federated, &plan, error);
 	if (code == QUERY_OK)
@@ -97,7 +100,7 @@ static void start(struct http_request *http, struct query_request *query)
 		return;
 	}
 	query->cancelled = http_request_header(http, CANCEL_HEADER) != NULL ? http_request_gone(http) : NULL;
-	query->typed = req->kind == REQUEST_SQL && query->format == QUERY_ROWS &&
+	query->typed = req->kind == REQUEST_SQL && query->format == QUERY_ROWS && !query->qualifies_columns &&
 		       typed_rows_accepted(http_request_header(http, "Accept"));
 	front_request_dispatch(req);
 }

@@ -65,14 +65,16 @@ static void take_out(struct streams *t, struct client_stream *s)
 
 /* ---- a stream */
 
-struct client_stream *streams_open(struct streams *t, const char *token, uint64_t term)
+struct client_stream *streams_open(struct streams *t, const char *token, uint64_t term,
+				   const struct stream_state *state)
 {
 	size_t token_size = strlen(token) + 1;
 	struct client_stream *s = malloc(sizeof(*s) + token_size);
 
 	if (s == NULL)
 		return NULL;
-	*s = (struct client_stream){.stream.holds = t->holds, .number = ++t->last_number, .term = term};
+	*s = (struct client_stream){
+	    .stream = {.holds = t->holds, .state = *state}, .number = ++t->last_number, .term = term};
 	memcpy(s->token, token, token_size);
 	return s;
 }

@@ -33,7 +33,9 @@ struct client_stream {
 struct streams *streams_create(const struct frontend_options *options); /* borrows them; NULL: out of memory */
 void streams_free(struct streams *t);                                   /* no request has a stream; NULL is fine */
 
-struct client_stream *streams_open(struct streams *t, const char *token, uint64_t term); /* NULL: out of memory */
+/* NULL: out of memory. */
+struct client_stream *streams_open(struct streams *t, const char *token, uint64_t term,
+				   const struct stream_state *state);
 
 /* DB_NOTFOUND: the baton is not good. DB_BUSY: the cursor that gave it out has not ended yet. */
 enum db_err streams_take(struct streams *t, const char *baton, const char *token, uint64_t term,

@@ -8,6 +8,7 @@
 #include "common/base/no_master.h"
 #include "gateway/dialects/handlers.h"
 #include "gateway/dialects/rqlite_request.h"
+#include "config.h"
 #include "console/assets.h"
 #include "console/reports.h"
 #include "gateway/frontend.h"
@@ -74,6 +75,8 @@ static void on_ready(void *arg, struct http_request *req)
 		buf_printf(&body, ",\"code\":\"%s\",\"message\":", query_code_name(QUERY_NO_MASTER));
 		json_put_string(&body, reason, strlen(reason));
 	}
+	if (http_request_authorized(req) && rqlite_has_option(http_request_options(req), "version"))
+		buf_puts(&body, ",\"version\":\"" PACKAGE_VERSION "\"");
 	buf_printf(&body, ",\"role\":\"%s\",\"term\":%" PRIu64 "}\n", is_master ? "master" : "replica", view.term);
 	http_reply(req, view.ready && readable ? 200 : 503, "application/json", &body);
 }
@@ -183,12 +186,15 @@ enum db_err endpoints_create_server(struct http_server **out, struct node_env *e
 {
 	static const struct http_route routes[] = {
 	    {"/query", HTTP_POST, HTTP_TOKEN_OR_BODY, AUTH_NONE, on_query}, /* by statement */
+	    {"/v1/execute", HTTP_POST, HTTP_TOKEN, AUTH_READ, on_hrana},
+	    {"/v1/batch", HTTP_POST, HTTP_TOKEN, AUTH_READ, on_hrana},
 	    {"/v2/pipeline", HTTP_POST, HTTP_TOKEN, AUTH_READ, on_hrana},
 	    {"/v3/pipeline", HTTP_POST, HTTP_TOKEN, AUTH_READ, on_hrana},
 	    {"/v3/cursor", HTTP_POST, HTTP_TOKEN, AUTH_READ, on_hrana},
 	    {"/concurrent/v2/pipeline", HTTP_POST, HTTP_TOKEN, AUTH_READ, on_hrana},
 	    {"/concurrent/v3/pipeline", HTTP_POST, HTTP_TOKEN, AUTH_READ, on_hrana},
 	    {"/concurrent/v3/cursor", HTTP_POST, HTTP_TOKEN, AUTH_READ, on_hrana},
+	    {"/v1", HTTP_GET | HTTP_HEAD, HTTP_OPEN, AUTH_NONE, on_health},
 	    {"/v2", HTTP_GET | HTTP_HEAD, HTTP_OPEN, AUTH_NONE, on_health},
 	    {"/v3", HTTP_GET | HTTP_HEAD, HTTP_OPEN, AUTH_NONE, on_health},
 	    {"/concurrent/v2", HTTP_GET | HTTP_HEAD, HTTP_OPEN, AUTH_NONE, on_health},
@@ -197,13 +203,19 @@ enum db_err endpoints_create_server(struct http_server **out, struct node_env *e
 	    {"/health", HTTP_GET | HTTP_HEAD, HTTP_OPEN, AUTH_NONE, on_health},
 	    {"/ready", HTTP_GET | HTTP_HEAD, HTTP_OPEN, AUTH_NONE, on_ready},
 	    {"/master", HTTP_GET | HTTP_HEAD, HTTP_OPEN, AUTH_NONE, on_master},
-	    {"/status", HTTP_GET | HTTP_HEAD, HTTP_TOKEN, AUTH_READ, on_status},
-	    {"/db/execute", HTTP_POST, HTTP_TOKEN, AUTH_WRITE, rqlite_on_execute},
-	    {"/db/query", HTTP_GET | HTTP_POST, HTTP_TOKEN, AUTH_READ, rqlite_on_query},
-	    {"/db/request", HTTP_POST, HTTP_TOKEN, AUTH_READ, rqlite_on_request},
-	    {"/nodes", HTTP_GET, HTTP_TOKEN, AUTH_READ, rqlite_on_nodes},
-	    {"/readyz", HTTP_GET | HTTP_HEAD, HTTP_OPEN, AUTH_NONE, on_readyz},
+	    {"/status*", HTTP_GET | HTTP_HEAD, HTTP_TOKEN, AUTH_READ, on_status},
+	    {"/db/execute*", HTTP_POST, HTTP_TOKEN, AUTH_WRITE, rqlite_on_execute},
+	    {"/db/query*", HTTP_GET | HTTP_POST, HTTP_TOKEN, AUTH_READ, rqlite_on_query},
+	    {"/db/request*", HTTP_POST, HTTP_TOKEN, AUTH_READ, rqlite_on_request},
+	    {"/nodes*", HTTP_GET, HTTP_TOKEN, AUTH_READ, rqlite_on_nodes},
+	    {"/readyz*", HTTP_GET | HTTP_HEAD, HTTP_OPEN, AUTH_NONE, on_readyz},
 	    {"/", HTTP_POST, HTTP_TOKEN, AUTH_READ, libsql_on_batch},
+	    {"/v3-protobuf*", HTTP_GET | HTTP_POST, HTTP_OPEN, AUTH_NONE, libsql_on_protobuf},
+	    {"/wal_log.*", HTTP_POST, HTTP_OPEN, AUTH_NONE, libsql_on_sync},
+	    {"/proxy.*", HTTP_POST, HTTP_OPEN, AUTH_NONE, libsql_on_sync},
+	    {"/export/*", HTTP_GET, HTTP_OPEN, AUTH_NONE, libsql_on_sync},
+	    {"/sync/*", HTTP_GET | HTTP_POST, HTTP_OPEN, AUTH_NONE, libsql_on_sync},
+	    {"/info", HTTP_GET, HTTP_OPEN, AUTH_NONE, libsql_on_sync},
 	    {"/mcp", HTTP_POST, HTTP_TOKEN, AUTH_READ, mcp_on_message},
 	    {"/console*", HTTP_GET | HTTP_HEAD, HTTP_OPEN, AUTH_NONE, console_on_asset},
 	    {"/cluster", HTTP_GET | HTTP_HEAD, HTTP_TOKEN, AUTH_READ, on_report},
@@ -218,6 +230,8 @@ enum db_err endpoints_create_server(struct http_server **out, struct node_env *e
 	};
 	const struct http_options options = {.worker_count = env->config.http.workers,
 					     .body_bytes_max = env->config.http.body_bytes_max,
+					     .long_paths = "/db/",
+					     .websocket_refusal = LIBSQL_NO_WEBSOCKET,
 					     .connections_max = env->config.http.connections_max,
 					     .address_connections_max = env->config.http.address_connections_max,
 					     .requests_bytes_max = env->config.http.requests_bytes_max,

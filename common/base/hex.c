@@ -1,6 +1,8 @@
 /* hex.c - see hex.h. */
 #include "common/base/hex.h"
 
+#include <ctype.h>
+
 void hex_put(struct buf *out, const uint8_t *bytes, size_t len)
 {
 	size_t i;
@@ -35,4 +37,11 @@ bool hex_parse(uint8_t *out, size_t size, const char *text)
 	for (i = 0; i < size; i++)
 		out[i] = (uint8_t)(hex_value(text[2 * i]) << 4 | hex_value(text[2 * i + 1]));
 	return true;
+}
+
+int hex_byte(const char *p)
+{
+	if (!isxdigit((unsigned char)p[0]) || !isxdigit((unsigned char)p[1]))
+		return -1;
+	return (int)(hex_value((char)(p[0] | 0x20)) << 4 | hex_value((char)(p[1] | 0x20)));
 }

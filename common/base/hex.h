@@ -8,5 +8,7 @@ void hex_put(struct buf *out, const uint8_t *bytes, size_t len);
 bool hex_is_digits(const char *text, size_t len);
 /* False: text is not exactly 2 * size digits. */
 bool hex_parse(uint8_t *out, size_t size, const char *text);
+/* The byte that two digits of either case stand for; -1: they are none. */
+int hex_byte(const char *p);
 
 #endif

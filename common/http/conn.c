@@ -257,6 +257,8 @@ static bool make_readable(struct http_conn *c)
 		refuse_overload(c, no_room);
 	else if (!http_headers_take(c))
 		refuse_overload(c, "out of memory");
+	else if (c->frame.wants_websocket && c->worker->server->options.websocket_refusal != NULL)
+		http_conn_refuse_websocket(c);
 	else
 		return true;
 	return false;
@@ -454,6 +456,7 @@ struct bufferevent *http_conn_create(struct event_base *base, void *worker)
 	}
 	c->worker = w;
 	http_frame_init(&c->frame, options->header_bytes_max, options->body_bytes_max);
+	c->frame.long_paths = options->long_paths;
 	http_conn_set_state(c, CONN_READING);
 	c->since_ms = clock_mono_ms();
 	http_conn_hold(c, true);

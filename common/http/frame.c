@@ -31,13 +31,17 @@ void http_frame_reset(struct http_frame *f)
 	struct buf line = f->line;
 	size_t head_bytes_max = f->head_bytes_max;
 	size_t body_bytes_max = f->body_bytes_max;
+	const char *long_paths = f->long_paths;
 
+	if (f->long_line_bytes > 0)
+		buf_fini(&line);
 	/* The error's text, the bulk of the struct, is only ever read in FRAME_BAD, which nothing follows. */
 	memset(f, 0, offsetof(struct http_frame, error));
 	buf_clear(&line);
 	f->line = line;
 	f->head_bytes_max = head_bytes_max;
 	f->body_bytes_max = body_bytes_max;
+	f->long_paths = long_paths;
 }
 
 static bool refuse(struct http_frame *f, enum query_code code, const char *why)
@@ -355,6 +359,9 @@ static bool take_known_header(struct http_frame *f, const uint8_t *name, size_t 
 		return !http_word_is(name, name_len, "Host") || take_host(f, value, len);
 	case 6:
 		return !http_word_is(name, name_len, "Expect") || take_expect(f, value, len);
+	case 7:
+		f->wants_websocket |= http_word_is(name, name_len, "Upgrade") && http_word_is(value, len, "websocket");
+		return true;
 	case 10:
 		return !http_word_is(name, name_len, "Connection") || take_connection(f, value, len);
 	case 13:
@@ -504,9 +511,24 @@ static void take_line(struct http_frame *f, const uint8_t *line, size_t len)
 
 static size_t line_bytes_max(const struct http_frame *f)
 {
-	size_t used = f->state == FRAME_START || f->state == FRAME_HEAD ? f->head_bytes : f->extra_bytes;
+	size_t used = f->state == FRAME_START || f->state == FRAME_HEAD ? f->head_bytes - f->long_line_bytes : f->extra_bytes;
 
 	return used < f->head_bytes_max ? f->head_bytes_max - used : 0;
+}
+
+/* Whether the line in f->line, which goes on with these bytes, is a request line that may be that long. */
+static bool is_long_line(const struct http_frame *f, const uint8_t *bytes, size_t len)
+{
+	char start[FRAME_METHOD_MAX] = "";
+	const char *space;
+	size_t i;
+
+	if (f->state != FRAME_START || f->long_paths == NULL || f->line.len + len > FRAME_LONG_LINE_MAX + strlen("\r\n"))
+		return false;
+	for (i = 0; i < sizeof(start) - 1 && i < f->line.len + len; i++)
+		start[i] = (char)(i < f->line.len ? f->line.data[i] : bytes[i - f->line.len]);
+	space = strchr(start, ' ');
+	return space != NULL && strncmp(space + 1, f->long_paths, strlen(f->long_paths)) == 0;
 }
 
 /* len bytes with the LF that ends them. A lone LF ends a line of the head, as many take it; of a chunked body it does
@@ -540,11 +562,14 @@ static size_t feed_line(struct http_frame *f, const uint8_t *bytes, size_t len)
 {
 	const uint8_t *lf = memchr(bytes, '\n', len);
 	size_t used = lf == NULL ? len : (size_t)(lf - bytes) + 1;
+	bool is_long = used + f->line.len > line_bytes_max(f) / 2 && is_long_line(f, bytes, used);
 
-	if (used + f->line.len > line_bytes_max(f)) {
+	if (used + f->line.len > line_bytes_max(f) && !is_long) {
 		refuse_as(f, 431, QUERY_TOO_LARGE, "the request's headers, chunk extensions or trailers are too large");
 		return 0;
 	}
+	if (is_long && lf != NULL)
+		f->long_line_bytes = used + f->line.len;
 	f->wire_bytes += used;
 	if (lf != NULL && f->line.len == 0) {
 		end_line(f, bytes, used);

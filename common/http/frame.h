@@ -19,6 +19,7 @@
 #include "common/query/answer.h"
 
 #define FRAME_METHOD_MAX 24 /* longer names of methods are cut: they are only shown */
+#define FRAME_LONG_LINE_MAX ((size_t)1 << 20)
 
 enum http_frame_state {
 	FRAME_START,      /* nothing yet but empty lines, which are skipped */
@@ -46,10 +47,12 @@ enum http_frame_coding { FRAME_PLAIN, FRAME_GZIP, FRAME_DEFLATE, FRAME_UNKNOWN_C
 struct http_frame {
 	size_t head_bytes_max;
 	size_t body_bytes_max;
+	const char *long_paths; /* as in http_options; may be set after http_frame_init() */
 	enum http_frame_state state;
 	struct buf line; /* a line of which only a part has come */
 	size_t skipped;  /* bytes of empty lines before the request line */
 	size_t head_bytes;
+	size_t long_line_bytes; /* of a request line to long_paths, which do not count towards head_bytes_max */
 	size_t extra_bytes;  /* of chunk extensions, trailers, and zeros before a chunk's size */
 	uint64_t wire_bytes; /* of all that belongs to the request, without `skipped` */
 	uint64_t left;       /* of the body or chunk */
@@ -68,6 +71,7 @@ struct http_frame {
 	bool close, keep_alive; /* what Connection says */
 	bool has_authorization;
 	bool has_host;
+	bool wants_websocket;
 	int status; /* why it is bad: 0, or an HTTP status that says more than that of error's code */
 	uint64_t content_length;
 	struct query_error error;

@@ -280,6 +280,7 @@ void http_conn_head_written(struct http_conn *c); /* removes from the output wha
 
 /* last_words.c */
 void http_conn_refuse(struct http_conn *c, const struct query_error *error);
+void http_conn_refuse_websocket(struct http_conn *c); /* after http_headers_take() */
 void http_conn_end_output(struct http_conn *c, bool reset); /* sends what waits, then closes */
 
 /* tls.c */

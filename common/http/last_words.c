@@ -6,9 +6,20 @@
  */
 #include "common/http/internal.h"
 
+#include <assert.h>
+#include <openssl/evp.h>
+#include <openssl/sha.h>
+#include <stdio.h>
 #include <sys/socket.h>
 
 #include "common/http/cors.h"
+
+/* RFC 6455. */
+#define WEBSOCKET_GUID        "258EAFA5-E914-47DA-95CA-C5AB0DC85B11"
+#define WEBSOCKET_KEY_LEN     24
+#define WEBSOCKET_CLOSE_FRAME 0x88
+#define WEBSOCKET_UNSUPPORTED 1003
+#define WEBSOCKET_REASON_MAX  123
 
 /* Throws the input away; a client that sends too much of it is closed. */
 static void on_last_read(struct bufferevent *bev, void *arg)
@@ -111,5 +122,35 @@ void http_conn_refuse(struct http_conn *c, const struct query_error *error)
 		evbuffer_add(output, body.data, body.len);
 	buf_fini(&head);
 	buf_fini(&body);
+	http_conn_end_output(c, false);
+}
+
+/* WebSocket libraries show only the status of a refused handshake, but they do show the reason for a close. So the
+ * handshake of a program that names its subprotocols succeeds, and a close frame follows it. */
+void http_conn_refuse_websocket(struct http_conn *c)
+{
+	const struct http_request request = {.headers = c->headers};
+	const char *key = http_request_header(&request, "Sec-WebSocket-Key");
+	const char *protocols = http_request_header(&request, "Sec-WebSocket-Protocol");
+	const char *reason = c->worker->server->options.websocket_refusal;
+	char keyed[WEBSOCKET_KEY_LEN + sizeof(WEBSOCKET_GUID)];
+	uint8_t digest[SHA_DIGEST_LENGTH] = {0}, accept[2 * SHA_DIGEST_LENGTH];
+	struct query_error error;
+
+	assert(strlen(reason) <= WEBSOCKET_REASON_MAX);
+	if (key == NULL || strlen(key) != WEBSOCKET_KEY_LEN || protocols == NULL) {
+		query_error_set(&error, QUERY_BAD_REQUEST, "%s", reason);
+		http_conn_refuse(c, &error);
+		return;
+	}
+	snprintf(keyed, sizeof(keyed), "%s" WEBSOCKET_GUID, key);
+	SHA1((const uint8_t *)keyed, strlen(keyed), digest);
+	EVP_EncodeBlock(accept, digest, sizeof(digest));
+	evbuffer_drain(bufferevent_get_input(c->bev), SIZE_MAX);
+	evbuffer_add_printf(bufferevent_get_output(c->bev),
+			    "HTTP/1.1 101 Switching Protocols\r\nUpgrade: websocket\r\nConnection: Upgrade\r\n"
+			    "Sec-WebSocket-Accept: %s\r\nSec-WebSocket-Protocol: %.*s\r\n\r\n%c%c%c%c%s",
+			    (const char *)accept, (int)strcspn(protocols, ", "), protocols, WEBSOCKET_CLOSE_FRAME,
+			    (int)strlen(reason) + 2, WEBSOCKET_UNSUPPORTED >> 8, WEBSOCKET_UNSUPPORTED & 0xFF, reason);
 	http_conn_end_output(c, false);
 }

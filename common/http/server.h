@@ -47,6 +47,10 @@ struct http_options {
 	unsigned worker_count;            /* 0: 2 */
 	size_t body_bytes_max;            /* 0: 16 MiB; more: TOO_LARGE 413 */
 	size_t header_bytes_max;          /* 0: 16 KiB */
+	const char *long_paths; /* a request line whose path begins so may have 1 MiB more; borrowed; NULL: none */
+	/* A WebSocket that asks for a subprotocol is closed with this reason, any other is refused with it; at most 123
+	 * bytes, borrowed. NULL: the header Upgrade is ignored. */
+	const char *websocket_refusal;
 	unsigned connections_max;         /* all workers together; 0: 4096; beyond it see accept.c */
 	unsigned address_connections_max; /* of one client address; 0: no limit but the one above */
 	size_t requests_bytes_max;   /* of bodies larger than 64 KiB that are here; 0: 256 MiB; more: OVERLOADED 429 */
@@ -146,6 +150,8 @@ struct http_stream;
  * and replaces the chunks: so many bytes come, or the stream is broken. */
 enum db_err http_stream_create(struct http_stream **out, struct http_request *req, int status,
 			       const char *content_type);
+/* On the worker's thread, before the first write: replaces the status. */
+void http_stream_set_status(struct http_stream *st, int status);
 /* Producer's thread: hands over a piece (b is left cleared), blocks while more than 256 KiB wait to be sent.
  * DB_CLOSED: the client has gone. DB_TIMEOUT: the client has taken nothing for stall_ms. */
 enum db_err http_stream_write(struct http_stream *st, struct buf *b, uint64_t stall_ms);

@@ -564,6 +564,11 @@ void http_stream_end(struct http_stream *st, bool whole)
 	end_with(st, whole ? STREAM_WHOLE : STREAM_BROKEN);
 }
 
+void http_stream_set_status(struct http_stream *st, int status)
+{
+	st->status = status;
+}
+
 void http_stream_error(struct http_stream *st, const struct query_error *error)
 {
 	st->error = *error;

@@ -106,7 +106,7 @@ void query_request_fingerprint(const struct query_request *r, uint8_t out[QUERY_
 	if (r->asked != NULL)
 		r = r->asked;
 	add_u64(&c, QUERY_FINGERPRINT_VERSION);
-	add_u64(&c, (uint64_t)r->format | (r->integer_texts ? 1u << 8 : 0));
+	add_u64(&c, (uint64_t)r->format | (r->integer_texts ? 1u << 8 : 0) | (r->qualifies_columns ? 1u << 9 : 0));
 	add_u64(&c, r->from_statements);
 	add_u64(&c, r->statement_count);
 	for (i = 0; i < r->statement_count; i++) {

@@ -67,6 +67,7 @@ struct query_request {
 	uint64_t timeout_ms;    /* 0: not given */
 	enum query_format format;
 	bool integer_texts; /* in the answer, integers beyond +-2^53 are {"$int":"…"} */
+	bool qualifies_columns; /* a read names a column of a table "table.name" */
 	bool typed; /* a read is answered as typed rows: the frontend sets it, for QUERY_ROWS only; the body does not */
 	const char *request_id; /* NUL-terminated, as query_request_id_ok() has it; NULL: not given */
 	/* Its name in logs: its request_id, or the name that the frontend found or made; "": none. */
@@ -101,7 +102,7 @@ void query_request_free(struct query_request *r); /* NULL is fine */
 bool query_request_id_ok(const char *id, size_t len);
 
 /* What the request asks, in a few bytes: equal for equal statements, parameters and form of the answer (format,
- * integers), whatever the order of named parameters; anything else does not count. Stored with receipts
+ * integers, column_names), whatever the order of named parameters; anything else does not count. Stored with receipts
  * (receipts.h): never change what it yields without changing QUERY_FINGERPRINT_VERSION, which is part of it. */
 #define QUERY_FINGERPRINT_VERSION 1
 void query_request_fingerprint(const struct query_request *r, uint8_t out[QUERY_FINGERPRINT_SIZE]);

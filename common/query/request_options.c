@@ -3,10 +3,12 @@
 
 #include <string.h>
 
-enum option_index { CONSISTENCY, MIN_LSN, MAX_LAG_MS, TIMEOUT_MS, FORMAT, INTEGERS, REQUEST_ID, OPTION_COUNT };
+#include "common/query/result_shape.h"
+
+enum option_index { CONSISTENCY, MIN_LSN, MAX_LAG_MS, TIMEOUT_MS, FORMAT, INTEGERS, COLUMN_NAMES, REQUEST_ID, OPTION_COUNT };
 
 static const char *const names[OPTION_COUNT] = {"consistency", "min_lsn",  "max_lag_ms", "timeout_ms",
-						"format",      "integers", "request_id"};
+						"format",      "integers", "column_names", "request_id"};
 
 static enum option_index find_option(const char *name)
 {
@@ -71,6 +73,7 @@ enum query_code options_take(struct query_request *r, struct options_given *give
 	static const char *const consistencies[] = {"linearizable", "session", "stale", NULL};
 	static const char *const formats[] = {"rows", "objects", "ndjson", NULL};
 	static const char *const integers[] = {"number", "text", NULL};
+	static const char *const column_names[] = {"plain", "qualified", NULL};
 	enum option_index i = find_option(name);
 	unsigned word = 0;
 	enum query_code code;
@@ -91,6 +94,13 @@ enum query_code options_take(struct query_request *r, struct options_given *give
 	case INTEGERS:
 		code = read_word(&word, name, integers, "\"number\" or \"text\"", v, error);
 		r->integer_texts = word == 1;
+		return code;
+	case COLUMN_NAMES:
+		code = read_word(&word, name, column_names, "\"plain\" or \"qualified\"", v, error);
+		r->qualifies_columns = word == 1;
+		if (r->qualifies_columns && !result_shape_can_qualify())
+			return query_error_set(error, QUERY_BAD_REQUEST,
+					       "qualified names need a SQLite with SQLITE_ENABLE_COLUMN_METADATA");
 		return code;
 	case MIN_LSN:
 		return read_uint(&r->min_lsn, name, 0, v, error);

@@ -9,7 +9,7 @@
 #include "common/base/json_reader.h"
 #include "common/query/request.h"
 
-#define OPTIONS_NAMES "consistency min_lsn max_lag_ms timeout_ms format integers request_id"
+#define OPTIONS_NAMES "consistency min_lsn max_lag_ms timeout_ms format integers column_names request_id"
 
 /* Which options a request has: a bit for each. All zero before the first. */
 struct options_given {

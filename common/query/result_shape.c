@@ -6,6 +6,8 @@
 
 #include "common/query/number.h"
 
+#pragma weak sqlite3_column_table_name /* an option of SQLite's build */
+
 /* Declared types are folded to lower case, ASCII only, as SQLite compares them. */
 static void put_type(struct buf *out, const char *type)
 {
@@ -181,26 +183,52 @@ bool result_shape_make(struct result_shape *shape, enum query_format format, con
 	return format == QUERY_ROWS || shape->key_ends != NULL || make_keys(shape, columns);
 }
 
-static const char *statement_column(const void *stmt, size_t i)
+struct statement_columns {
+	sqlite3_stmt *stmt;
+	struct buf *qualified; /* holds the last name; NULL: names are not qualified */
+};
+
+static const char *statement_column(const void *from, size_t i)
 {
-	return sqlite3_column_name((sqlite3_stmt *)stmt, (int)i);
+	const struct statement_columns *s = from;
+	const char *name = sqlite3_column_name(s->stmt, (int)i);
+	const char *table = s->qualified != NULL ? sqlite3_column_table_name(s->stmt, (int)i) : NULL;
+
+	if (table == NULL || name == NULL)
+		return name;
+	buf_clear(s->qualified);
+	buf_printf(s->qualified, "%s.%s", table, name);
+	buf_put_u8(s->qualified, '\0');
+	return s->qualified->failed ? NULL : (const char *)s->qualified->data;
 }
 
-static const char *statement_type(const void *stmt, size_t i)
+static const char *statement_type(const void *from, size_t i)
 {
-	return sqlite3_column_decltype((sqlite3_stmt *)stmt, (int)i);
+	return sqlite3_column_decltype(((const struct statement_columns *)from)->stmt, (int)i);
 }
 
-bool result_shape_update(struct result_shape *shape, enum query_format format, sqlite3_stmt *stmt)
+bool result_shape_can_qualify(void)
 {
+	return sqlite3_column_table_name != NULL;
+}
+
+bool result_shape_update(struct result_shape *shape, enum query_format format, bool qualifies, sqlite3_stmt *stmt)
+{
+	struct buf name = {0};
+	const struct statement_columns from = {stmt, qualifies ? &name : NULL};
 	const struct result_columns columns = {(size_t)sqlite3_column_count(stmt), statement_column, statement_type,
-					       stmt};
+					       &from};
 	int reprepares = sqlite3_stmt_status(stmt, SQLITE_STMTSTATUS_REPREPARE, 0);
+	bool ok;
 
-	if (!shape->made || shape->reprepares != reprepares) /* not made: memory was short */
+	/* Not made: memory was short. */
+	if (!shape->made || shape->reprepares != reprepares || shape->is_qualified != qualifies)
 		result_shape_fini(shape);
 	shape->reprepares = reprepares;
-	return result_shape_make(shape, format, &columns);
+	shape->is_qualified = qualifies;
+	ok = result_shape_make(shape, format, &columns);
+	buf_fini(&name);
+	return ok;
 }
 
 /* ---- rows */

@@ -18,6 +18,7 @@
 struct result_shape {
 	bool made;
 	int reprepares; /* of a statement: SQLite's count when it was made */
+	bool is_qualified;
 	size_t columns;
 	bool integer_texts; /* as the request has it; set before rows are put */
 	struct buf head;    /* "columns":[…],"types":[…],"rows":[ */
@@ -35,8 +36,10 @@ struct result_columns {
 /* Makes what rows of that format need, unless it is there. In objects a repeated name becomes "name:1", "name:2", …
  * skipping what another column is called. False: no memory. */
 bool result_shape_make(struct result_shape *shape, enum query_format format, const struct result_columns *columns);
-/* The same for a statement; after its first step, which may have prepared it anew. */
-bool result_shape_update(struct result_shape *shape, enum query_format format, sqlite3_stmt *stmt);
+/* The same for a statement; after its first step, which may have prepared it anew. qualifies: a column that comes
+ * from a table is called "table.name"; only if result_shape_can_qualify(). */
+bool result_shape_update(struct result_shape *shape, enum query_format format, bool qualifies, sqlite3_stmt *stmt);
+bool result_shape_can_qualify(void);
 void result_shape_fini(struct result_shape *shape);
 
 /* Appends the current row of stmt, which is the row-th of the result, from 0: behind a comma, or as a line. False:

@@ -150,7 +150,7 @@ static void open_result(struct run *r)
 
 static enum query_outcome begin_rows(struct run *r, struct statement *s)
 {
-	if (!result_shape_update(&s->shape, r->request->format, s->stmt))
+	if (!result_shape_update(&s->shape, r->request->format, r->request->qualifies_columns && !s->writes, s->stmt))
 		return run_out_of_memory(r);
 	s->shape.integer_texts = r->request->integer_texts;
 	if (r->request->format == QUERY_NDJSON)

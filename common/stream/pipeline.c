@@ -361,12 +361,30 @@ static void read_request(struct parser *p)
 	}
 }
 
+static void read_v1_body(struct parser *p)
+{
+	bool is_batch = p->pipeline->form == FORM_V1_BATCH;
+	struct step step = {.kind = STEP_EXECUTE};
+
+	while (next_member(p)) {
+		if (!is_key(p, is_batch ? "batch" : "stmt")) {
+			json_reader_skip(&p->json);
+		} else if (is_batch) {
+			read_batch(p);
+		} else {
+			read_statement(p, &step);
+			add_step(p, &step);
+		}
+	}
+	if (p->pipeline->step_count == 0)
+		refuse(p, is_batch ? "\"batch\" is missing" : "\"stmt\" is missing");
+	add_step(p, &(struct step){.kind = STEP_CLOSE});
+}
+
 static void read_body(struct parser *p)
 {
-	bool is_cursor = p->pipeline->is_cursor;
+	bool is_cursor = pipeline_is_cursor(p->pipeline);
 
-	json_reader_next(&p->json);
-	expect(p, JSON_OBJECT);
 	while (next_member(p)) {
 		if (is_key(p, "baton"))
 			p->pipeline->baton =
@@ -379,7 +397,6 @@ static void read_body(struct parser *p)
 		else
 			json_reader_skip(&p->json);
 	}
-	json_reader_next(&p->json); /* fails if anything follows */
 }
 
 /* The arguments lie in the order of their steps. */
@@ -394,20 +411,26 @@ static void place_params(struct pipeline *p)
 	}
 }
 
-enum query_code pipeline_parse(struct pipeline *p, const void *body, size_t len, bool is_cursor,
+enum query_code pipeline_parse(struct pipeline *p, const void *body, size_t len, enum pipeline_form form,
 			       const struct query_request_limits *limits, struct query_error *error)
 {
 	struct parser parser; /* not zeroed: the reader is large */
 	const struct json_error *why = &parser.json.error;
 
-	*p = (struct pipeline){.is_cursor = is_cursor};
+	*p = (struct pipeline){.form = form};
 	parser.pipeline = p;
 	parser.limits = limits;
 	parser.code = QUERY_BAD_REQUEST;
 	parser.statement_count = 0;
 	json_reader_init(&parser.json, body, len);
 	parser.json.takes_any_number = true;
-	read_body(&parser);
+	json_reader_next(&parser.json);
+	expect(&parser, JSON_OBJECT);
+	if (pipeline_is_v1(p))
+		read_v1_body(&parser);
+	else
+		read_body(&parser);
+	json_reader_next(&parser.json); /* fails if anything follows */
 	p->body = json_reader_take(&parser.json);
 	p->steps = (void *)p->step_array.data;
 	json_reader_fini(&parser.json);

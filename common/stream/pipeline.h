@@ -2,8 +2,9 @@
  * pipeline.h - the body of a request in Hrana, libSQL's protocol, as one flat list of steps.
  *
  * Each request of a pipeline is a step. A batch is a STEP_BATCH, a STEP_OF_BATCH for each of its statements, and a
- * STEP_BATCH_END; a cursor is one batch. Any field may be null or missing, and unknown ones are passed over. Texts and
- * blobs stay in the pipeline's copy of the body. Pure; the bytes are hostile, and memory may fail.
+ * STEP_BATCH_END; a cursor is one batch, and a request to /v1 is one statement or batch and a STEP_CLOSE. Any field may
+ * be null or missing, and unknown ones are passed over. Texts and blobs stay in the pipeline's copy of the body. Pure;
+ * the bytes are hostile, and memory may fail.
  */
 #ifndef GRIZZLY_COMMON_STREAM_PIPELINE_H
 #define GRIZZLY_COMMON_STREAM_PIPELINE_H
@@ -12,6 +13,9 @@
 #include "common/stream/statement_text.h"
 
 #define PIPELINE_CONDITION_DEPTH_MAX 64
+
+/* The form of a body and of its answer, which the path decides. */
+enum pipeline_form { FORM_V2_PIPELINE, FORM_V3_PIPELINE, FORM_CURSOR, FORM_V1_EXECUTE, FORM_V1_BATCH };
 
 enum step_kind {
 	STEP_EXECUTE,
@@ -47,7 +51,7 @@ struct step {
 };
 
 struct pipeline {
-	bool is_cursor;
+	enum pipeline_form form;
 	const char *baton; /* NULL: it opens a stream */
 	struct step *steps;
 	size_t step_count;
@@ -58,11 +62,21 @@ struct pipeline {
 };
 
 /* *p needs pipeline_fini() in any case. BAD_REQUEST, TOO_LARGE, INTERNAL. */
-enum query_code pipeline_parse(struct pipeline *p, const void *body, size_t len, bool is_cursor,
+enum query_code pipeline_parse(struct pipeline *p, const void *body, size_t len, enum pipeline_form form,
 			       const struct query_request_limits *limits, struct query_error *error);
 void pipeline_fini(struct pipeline *p);
 
 const char *step_kind_name(enum step_kind kind); /* the "type" of a request */
+
+static inline bool pipeline_is_cursor(const struct pipeline *p)
+{
+	return p->form == FORM_CURSOR;
+}
+
+static inline bool pipeline_is_v1(const struct pipeline *p)
+{
+	return p->form >= FORM_V1_EXECUTE;
+}
 
 /* Whether the step executes SQL. */
 static inline bool step_executes(const struct step *step)

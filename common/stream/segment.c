@@ -91,7 +91,7 @@ void run_pass_without_rows(struct stream_run *run)
 
 bool run_fail_statement(struct stream_run *run, const char *code, const struct query_error *error)
 {
-	if (!step_answer_take_back(&run->answer, run->at.answer) && !run->pipeline->is_cursor)
+	if (!step_answer_take_back(&run->answer, run->at.answer) && !pipeline_is_cursor(run->pipeline))
 		return false;
 	fail_step_at(run, code, error->message, error->position);
 	return true;
@@ -389,6 +389,7 @@ static void run_sql(struct segment *g)
 	struct query_statement statement = run_statement(run);
 	struct statement_text text = run_current(run)->text;
 	enum txn_state txn = run->at.state.txn;
+	bool takes_rollback = run->at.state.takes_rollback;
 
 	if (statement.sql == NULL) {
 		fail_request(g, QUERY_INTERNAL, "out of memory");
@@ -396,7 +397,11 @@ static void run_sql(struct segment *g)
 	}
 	if (run_current(run)->kind == STEP_SEQUENCE)
 		text = statement_text_read(statement.sql, statement.sql_len);
-	if (txn == TXN_FAILED)
+	if (run_current(run)->kind != STEP_DESCRIBE)
+		run->at.state.takes_rollback = false;
+	if (run->pipeline->form == FORM_V3_PIPELINE)
+		run->answer.started_us = clock_mono_us();
+	if (txn == TXN_FAILED || (takes_rollback && text.kind == TEXT_ROLLBACK))
 		run_in_failed_transaction(run, &text);
 	else if (txn != TXN_NONE && text.is_federated)
 		fail_step(run, "SQLITE_ERROR",
@@ -434,6 +439,14 @@ static bool must_pause(const struct segment *g)
 	       run->at.step == run->pause.step && run->at.offset == run->pause.offset;
 }
 
+/* Whether the step tells the client if it is in autocommit mode: by its answer, or by running or not. */
+static bool shows_autocommit(const struct stream_run *run)
+{
+	return run_current(run)->kind == STEP_GET_AUTOCOMMIT ||
+	       pipeline_step_is_due(run->pipeline, run->at.step, true) !=
+		   pipeline_step_is_due(run->pipeline, run->at.step, false);
+}
+
 static void run_step(struct segment *g)
 {
 	struct stream_run *run = g->run;
@@ -441,6 +454,10 @@ static void run_step(struct segment *g)
 	bool has_sql =
 	    step->kind == STEP_SEQUENCE ? find_in_sequence(run) : step_executes(step) || step->kind == STEP_DESCRIBE;
 
+	if (run->at.state.txn == TXN_FAILED && shows_autocommit(run)) { /* (3) */
+		run->at.state.txn = TXN_NONE;
+		run->at.state.takes_rollback = true;
+	}
 	if (!pipeline_step_is_due(run->pipeline, run->at.step, run->at.state.txn == TXN_NONE))
 		pass_step(run, STEP_SKIPPED);
 	else if (step->refusal != NULL)

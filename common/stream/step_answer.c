@@ -1,15 +1,18 @@
 /* step_answer.c - see step_answer.h. */
 #include "common/stream/step_answer.h"
 
+#include <inttypes.h>
 #include <math.h>
 #include <string.h>
+
+#include "common/base/clock.h"
 
 #define USUAL_BYTES 1000
 
 void step_answer_init(struct step_answer *a, const struct pipeline *pipeline)
 {
 	*a = (struct step_answer){.pipeline = pipeline};
-	if (buf_reserve(&a->out, USUAL_BYTES) && !pipeline->is_cursor)
+	if (buf_reserve(&a->out, USUAL_BYTES) && pipeline->form < FORM_CURSOR)
 		buf_puts(&a->out, "{\"results\":[");
 }
 
@@ -73,7 +76,6 @@ static void separate(struct step_answer *a, size_t step)
 		buf_puts(&a->out, ",");
 }
 
-/* Leaves two objects open. */
 static void begin_response(struct step_answer *a, size_t step)
 {
 	separate(a, step);
@@ -82,27 +84,41 @@ static void begin_response(struct step_answer *a, size_t step)
 	buf_puts(&a->out, "\"");
 }
 
+/* Begins a response, up to the value of its "result". */
+static void begin_response_result(struct step_answer *a, size_t step)
+{
+	if (!pipeline_is_v1(a->pipeline))
+		begin_response(a, step);
+	buf_puts(&a->out, pipeline_is_v1(a->pipeline) ? "{\"result\":" : ",\"result\":");
+}
+
+static void end_response(struct step_answer *a)
+{
+	buf_puts(&a->out, pipeline_is_v1(a->pipeline) ? "}\n" : "}}");
+}
+
 /* ---- results */
 
 void step_answer_begin_result(struct step_answer *a, size_t step, const struct result_columns *columns)
 {
-	if (a->pipeline->is_cursor) {
+	a->rows_before = a->rows;
+	if (pipeline_is_cursor(a->pipeline)) {
 		buf_printf(&a->out, "{\"type\":\"step_begin\",\"step\":%zu,\"cols\":", step - 1);
 	} else if (a->pipeline->steps[step].kind == STEP_EXECUTE) {
-		begin_response(a, step);
-		buf_puts(&a->out, ",\"result\":{\"cols\":");
+		begin_response_result(a, step);
+		buf_puts(&a->out, "{\"cols\":");
 	} else {
 		separate(a, step);
 		buf_puts(&a->out, "{\"cols\":");
 	}
 	put_columns(&a->out, columns);
-	buf_puts(&a->out, a->pipeline->is_cursor ? "}\n" : ",\"rows\":[");
+	buf_puts(&a->out, pipeline_is_cursor(a->pipeline) ? "}\n" : ",\"rows\":[");
 }
 
 void step_answer_begin_row(struct step_answer *a, bool is_first)
 {
 	a->rows++;
-	if (a->pipeline->is_cursor)
+	if (pipeline_is_cursor(a->pipeline))
 		buf_puts(&a->out, "{\"type\":\"row\",\"row\":[");
 	else
 		buf_puts(&a->out, is_first ? "[" : ",[");
@@ -144,14 +160,26 @@ void step_answer_put_value(struct step_answer *a, const struct query_value *v, b
 
 void step_answer_end_row(struct step_answer *a)
 {
-	buf_puts(&a->out, a->pipeline->is_cursor ? "]}\n" : "]");
+	buf_puts(&a->out, pipeline_is_cursor(a->pipeline) ? "]}\n" : "]");
+}
+
+/* Hrana 3 requires these members. */
+static void put_statistics(struct step_answer *a, int64_t changes)
+{
+	uint64_t elapsed_us = clock_mono_us() - a->started_us;
+
+	buf_printf(&a->out,
+		   ",\"rows_read\":%" PRIu64 ",\"rows_written\":%" PRId64 ",\"query_duration_ms\":%" PRIu64 ".%03u",
+		   a->rows - a->rows_before, changes, elapsed_us / 1000, (unsigned)(elapsed_us % 1000));
 }
 
 void step_answer_end_result(struct step_answer *a, size_t step, int64_t changes, const int64_t *last_rowid)
 {
-	buf_puts(&a->out, a->pipeline->is_cursor ? "{\"type\":\"step_end\"" : "]");
+	buf_puts(&a->out, pipeline_is_cursor(a->pipeline) ? "{\"type\":\"step_end\"" : "]");
 	buf_puts(&a->out, ",\"affected_row_count\":");
 	json_put_int(&a->out, changes);
+	if (a->pipeline->form == FORM_V3_PIPELINE)
+		put_statistics(a, changes);
 	if (last_rowid == NULL) {
 		buf_puts(&a->out, ",\"last_insert_rowid\":null}");
 	} else {
@@ -159,10 +187,10 @@ void step_answer_end_result(struct step_answer *a, size_t step, int64_t changes,
 		json_put_int(&a->out, *last_rowid);
 		buf_puts(&a->out, "\"}");
 	}
-	if (a->pipeline->is_cursor)
+	if (pipeline_is_cursor(a->pipeline))
 		buf_puts(&a->out, "\n");
 	else if (a->pipeline->steps[step].kind == STEP_EXECUTE)
-		buf_puts(&a->out, "}}");
+		end_response(a);
 }
 
 void step_answer_put_description(struct step_answer *a, size_t step, const struct description *d)
@@ -191,14 +219,15 @@ static void end_batch(struct step_answer *a, size_t end)
 		else
 			buf_puts(&a->out, "null");
 	}
-	buf_puts(&a->out, "]}}}");
+	buf_puts(&a->out, "]}");
+	end_response(a);
 }
 
 void step_answer_put_outcome(struct step_answer *a, size_t step, bool is_autocommit)
 {
 	const struct step *s = &a->pipeline->steps[step];
 
-	if (a->pipeline->is_cursor) {
+	if (pipeline_is_cursor(a->pipeline)) {
 		if (s->outcome != STEP_FAILED)
 			return;
 		buf_printf(&a->out, "{\"type\":\"step_error\",\"step\":%zu,\"error\":", step - 1);
@@ -209,6 +238,12 @@ void step_answer_put_outcome(struct step_answer *a, size_t step, bool is_autocom
 	} else if (s->kind == STEP_OF_BATCH) {
 		separate(a, step);
 		buf_puts(&a->out, "null");
+	} else if (s->kind == STEP_BATCH) {
+		begin_response_result(a, step);
+		buf_puts(&a->out, "{\"step_results\":[");
+	} else if (pipeline_is_v1(a->pipeline)) {
+		if (s->outcome == STEP_FAILED)
+			put_error(&a->out, s->error_code, s->error_message);
 	} else if (s->outcome == STEP_FAILED) {
 		separate(a, step);
 		buf_puts(&a->out, "{\"type\":\"error\",\"error\":");
@@ -218,7 +253,7 @@ void step_answer_put_outcome(struct step_answer *a, size_t step, bool is_autocom
 		begin_response(a, step);
 		if (s->kind == STEP_GET_AUTOCOMMIT)
 			buf_puts(&a->out, is_autocommit ? ",\"is_autocommit\":true" : ",\"is_autocommit\":false");
-		buf_puts(&a->out, s->kind == STEP_BATCH ? ",\"result\":{\"step_results\":[" : "}}");
+		end_response(a);
 	}
 }
 
@@ -228,11 +263,13 @@ void step_answer_put_baton(struct step_answer *a, const char *baton)
 {
 	struct buf lines = {0};
 
-	if (a->pipeline->is_cursor) {
+	if (pipeline_is_v1(a->pipeline))
+		return;
+	if (pipeline_is_cursor(a->pipeline)) {
 		lines = a->out;
 		a->out = (struct buf){.failed = lines.failed};
 	}
-	buf_puts(&a->out, a->pipeline->is_cursor ? "{\"baton\":" : "],\"baton\":");
+	buf_puts(&a->out, pipeline_is_cursor(a->pipeline) ? "{\"baton\":" : "],\"baton\":");
 	put_text(&a->out, baton);
 	buf_puts(&a->out, ",\"base_url\":null}\n");
 	buf_put(&a->out, lines.data, lines.len);

@@ -1,5 +1,5 @@
 /*
- * step_answer.h - the answer to a pipeline (one JSON object) or to a cursor (JSON lines), written step by step.
+ * step_answer.h - the answer to a pipeline or to /v1 (one JSON object) or to a cursor (JSON lines), written step by step.
  *
  * Unsent output can be taken back to a mark, for steps may run more than once. Memory: out.failed.
  */
@@ -11,9 +11,11 @@
 
 struct step_answer {
 	const struct pipeline *pipeline;
-	struct buf out;      /* not sent yet */
-	uint64_t sent_bytes; /* before out */
-	uint64_t rows;       /* of all steps */
+	struct buf out;       /* not sent yet */
+	uint64_t sent_bytes;  /* before out */
+	uint64_t rows;        /* of all steps */
+	uint64_t rows_before; /* the open result */
+	uint64_t started_us;  /* of the running statement; the run sets it for FORM_V3_PIPELINE */
 };
 
 struct answer_mark {
@@ -44,7 +46,7 @@ void step_answer_put_description(struct step_answer *a, size_t step, const struc
 void step_answer_put_outcome(struct step_answer *a, size_t step, bool is_autocommit);
 
 /* Puts the baton (NULL: the stream is closed) where it belongs: behind the last step of a pipeline, or before the first
- * line of a cursor, of which nothing must have been sent. */
+ * line of a cursor, of which nothing must have been sent. An answer of /v1 has none. */
 void step_answer_put_baton(struct step_answer *a, const char *baton);
 
 /* The last line of a cursor that fails after its beginning was sent. */

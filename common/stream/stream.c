@@ -95,7 +95,8 @@ bool stream_run_needs_stream(const struct stream_run *run)
 	for (i = run->at.step; i < run->pipeline->step_count; i++) {
 		enum text_kind kind = run->pipeline->steps[i].text.kind;
 
-		if (text_is_control(kind) || kind == TEXT_PRAGMA || kind == TEXT_SCHEMA)
+		if (text_is_control(kind) || kind == TEXT_PRAGMA || kind == TEXT_SCHEMA || kind == TEXT_CHANGE ||
+		    (kind == TEXT_WITH && i > run->at.step))
 			return true;
 	}
 	return !run->at.state.is_closed && !is_empty_in(run->stream, &run->at.state);

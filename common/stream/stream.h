@@ -8,7 +8,8 @@
  * One thread at a time. Invariants:
  * (1) A segment in PLACE_BATCH may be repeated, as the writer does with any request, until stream_run_go_on().
  * (2) A transaction that begins and ends in one request runs in one segment if it writes, so it meets no conflict.
- * (3) After a transaction was undone against the client's will, nothing runs until ROLLBACK.
+ * (3) After a transaction was undone against the client's will, nothing runs until the client has sent ROLLBACK, or was
+ *     told that it is in autocommit mode.
  */
 #ifndef GRIZZLY_COMMON_STREAM_STREAM_H
 #define GRIZZLY_COMMON_STREAM_STREAM_H
@@ -24,6 +25,7 @@ struct stream_state {
 	enum txn_state txn;
 	enum begin_kind begin;
 	bool is_closed;
+	bool takes_rollback; /* the client was told of a failed transaction: ROLLBACK as the next statement succeeds */
 };
 
 /* All zero at first, but for holds. */

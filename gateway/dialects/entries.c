@@ -1,18 +1,21 @@
 /*
  * entries.c - see entries.h.
  *
- * Each element of /query's "statements" holds one statement, so an entry with several is split. One that also has
- * parameters is not, for only SQLite knows which statement takes which; it works when it is alone, as "sql".
+ * Each element of /query's "statements" holds one statement, so an entry with several is split. One that has
+ * parameters for the whole text is not; it works when it is alone, as "sql".
  */
 #include "gateway/dialects/entries.h"
 
 #include "common/query/sql_text.h"
 #include "common/query/sql_tokens.h"
 
+#define BLANK_STAND_IN "SELECT 1 WHERE 0"
+
 struct entry {
 	size_t text_from, text_to; /* without the comma behind it */
 	size_t first_statement, last_statement;
 	bool is_split;
+	enum entry_kind kind;
 };
 
 static struct entry entry_at(const struct entries *e, size_t i)
@@ -74,53 +77,84 @@ static bool names_other_cluster(const char *sql, const char *end)
 	return false;
 }
 
-static bool shares_state(const char *sql, const char *end)
+static bool shares_state(enum sql_verb verb, const char *sql, const char *end)
 {
-	enum sql_verb verb = sql_verb(sql, end);
-
 	if (verb == SQL_VERB_PRAGMA)
 		return memchr(sql, '=', (size_t)(end - sql)) != NULL || sql_has_word(sql, end, "foreign_keys");
 	return verb == SQL_VERB_TRANSACTION || sql_has_word(sql, end, "last_insert_rowid") ||
 	       sql_has_word(sql, end, "changes(");
 }
 
+static bool may_write(enum sql_verb verb, const char *sql, const char *end)
+{
+	if (verb == SQL_VERB_PRAGMA)
+		return memchr(sql, '=', (size_t)(end - sql)) != NULL;
+	if (verb == SQL_VERB_WITH)
+		return sql_has_word(sql, end, "INTO") || sql_has_word(sql, end, "UPDATE") ||
+		       sql_has_word(sql, end, "DELETE");
+	return verb != SQL_VERB_READING;
+}
+
 /* ---- the list */
 
-static void put_element(struct buf *out, const char *sql, const char *end, const struct buf *params)
+/* At most one of whole and dealt is not NULL. */
+static void put_element(struct buf *out, const char *sql, const char *end, const struct buf *whole,
+			struct rqlite_params *dealt)
 {
 	buf_puts(out, "{\"sql\":");
 	json_put_string(out, sql, (size_t)(end - sql));
-	if (params->len > 0) {
+	if (whole != NULL) {
 		buf_puts(out, ",\"params\":");
-		buf_put(out, params->data, params->len);
+		buf_put(out, whole->data, whole->len);
 	}
+	if (dealt != NULL)
+		rqlite_params_put(dealt, out, sql, end);
 	buf_puts(out, "},");
-	out->failed = out->failed || params->failed;
 }
 
-void entries_add(struct entries *e, const char *sql, size_t len, const struct buf *params)
+static void add(struct entries *e, const char *sql, size_t len, const struct buf *whole, struct rqlite_params *dealt)
 {
-	struct entry entry = {.text_from = e->text.len, .first_statement = e->statement_count};
+	struct entry entry = {.text_from = e->text.len, .first_statement = e->statement_count, .kind = ENTRY_READS};
 	const char *end = sql + len, *p = sql_skip_blank(sql, end);
 
+	if (p == end && len > 0 && e->keeps_blank) {
+		p = sql = BLANK_STAND_IN;
+		end = sql + strlen(sql);
+		entry.kind = ENTRY_BLANK;
+	}
 	while (p < end && e->statement_count <= e->statements_max) {
 		const char *behind = skip_statement(p, end);
+		enum sql_verb verb = sql_verb(p, behind);
 
-		if (params->len == 0)
-			put_element(&e->text, p, behind, params);
-		e->share_state = e->share_state || shares_state(p, behind);
+		if (whole == NULL)
+			put_element(&e->text, p, behind, NULL, dealt);
+		e->share_state = e->share_state || shares_state(verb, p, behind);
+		if (may_write(verb, p, behind))
+			entry.kind = ENTRY_MAY_WRITE;
 		entry.last_statement = e->statement_count++;
 		p = sql_skip_blank(behind, end);
 	}
 	if (e->statement_count == entry.first_statement)
 		return;
-	if (params->len > 0)
-		put_element(&e->text, sql, end, params);
+	if (whole != NULL)
+		put_element(&e->text, sql, end, whole, NULL);
 	e->name_other_clusters = e->name_other_clusters || names_other_cluster(sql, end);
+	e->may_write = e->may_write || entry.kind == ENTRY_MAY_WRITE;
 	entry.text_to = e->text.len - 1;
-	entry.is_split = params->len == 0 && entry.last_statement > entry.first_statement;
+	entry.is_split = whole == NULL && entry.last_statement > entry.first_statement;
 	buf_put(&e->index, &entry, sizeof(entry));
 	e->count++;
+}
+
+void entries_add(struct entries *e, const char *sql, size_t len, const struct buf *params)
+{
+	add(e, sql, len, params->len > 0 ? params : NULL, NULL);
+	e->text.failed = e->text.failed || params->failed;
+}
+
+void entries_add_dealt(struct entries *e, const char *sql, size_t len, struct rqlite_params *params)
+{
+	add(e, sql, len, NULL, params);
 }
 
 enum query_code entries_check(const struct entries *e, const struct json_error *json, struct query_error *error)
@@ -131,9 +165,10 @@ enum query_code entries_check(const struct entries *e, const struct json_error *
 		return query_error_set(error, QUERY_BAD_REQUEST, "invalid body at line %u, column %u: %s", json->line,
 				       json->column, json->text);
 	if (e->statement_count > e->statements_max)
-		return query_error_set(error, QUERY_TOO_LARGE, "the request has more than %zu statements",
+		return query_error_set(error, QUERY_TOO_LARGE,
+				       "the request has more than %zu statements (query.statements_max)",
 				       e->statements_max);
-	if (e->count == 0)
+	if (e->count == 0 && !e->may_be_empty)
 		return query_error_set(error, QUERY_BAD_REQUEST, "the request has no statement");
 	return QUERY_OK;
 }
@@ -156,10 +191,7 @@ size_t entries_last_statement(const struct entries *e, size_t first, size_t entr
 	return entry_at(e, entry).last_statement - entry_at(e, first).first_statement;
 }
 
-void entries_put_scalar(struct buf *out, struct json_reader *json)
+enum entry_kind entries_kind(const struct entries *e, size_t entry)
 {
-	if (json->value.type == JSON_ARRAY || json->value.type == JSON_OBJECT)
-		json_reader_refuse(json, "a parameter must be a number, a string, a boolean, null or a blob");
-	else
-		buf_put(out, json->text + json->from, json->to - json->from);
+	return entry_at(e, entry).kind;
 }

@@ -8,11 +8,16 @@
 
 #include "common/base/json_reader.h"
 #include "common/query/answer.h"
+#include "gateway/dialects/rqlite_params.h"
 
-/* Begins all zero but for statements_max. */
+/* Begins all zero but for the first three members. */
 struct entries {
 	size_t statements_max;
+	bool
+	    keeps_blank; /* a text of only comments and white space is an entry; else it is left out, as "" always is */
+	bool may_be_empty;
 	size_t count;
+	bool may_write;
 	/* Some entry may depend on the connection's state or set it: BEGIN, a PRAGMA with a value, last_insert_rowid(). */
 	bool share_state;
 	bool name_other_clusters; /* some entry has a host:port@table */
@@ -23,8 +28,10 @@ struct entries {
 };
 
 void entries_fini(struct entries *e);
-/* params: their JSON as /query takes it; empty: none. A text without a statement is left out. */
+/* params: their JSON as /query takes it; empty: none. */
 void entries_add(struct entries *e, const char *sql, size_t len, const struct buf *params);
+/* The same with values that are dealt out to the text's statements; NULL: none. */
+void entries_add_dealt(struct entries *e, const char *sql, size_t len, struct rqlite_params *params);
 /* Whether the list is complete and within its limit. json: of the body that it was read from; NULL: that was none. */
 enum query_code entries_check(const struct entries *e, const struct json_error *json, struct query_error *error);
 
@@ -33,7 +40,12 @@ void entries_put_query(const struct entries *e, struct buf *body, size_t first, 
 /* The index of the last statement of `entry`, in a request that begins with the entry `first`. */
 size_t entries_last_statement(const struct entries *e, size_t first, size_t entry);
 
-/* Appends the parameter that json has come to as it is; refuses arrays and objects. */
-void entries_put_scalar(struct buf *out, struct json_reader *json);
+enum entry_kind {
+	ENTRY_BLANK, /* /query gets a stand-in, whose result is not to be shown */
+	ENTRY_READS,
+	ENTRY_MAY_WRITE,
+};
+
+enum entry_kind entries_kind(const struct entries *e, size_t entry);
 
 #endif

@@ -9,7 +9,10 @@
 #include "gateway/dialects/rqlite.h"
 #include "gateway/front_request.h"
 
-#define PLAIN_TYPE "text/plain"
+#define PLAIN_TYPE         "text/plain"
+#define GRPC_TYPE          "application/grpc"
+#define GRPC_UNIMPLEMENTED "12"
+#define NO_SYNC            "Grizzly has no embedded replicas: remove syncUrl, and give its http:// or https:// address as the url"
 
 static const struct cluster_config *config_of(const struct http_request *http)
 {
@@ -18,18 +21,28 @@ static const struct cluster_config *config_of(const struct http_request *http)
 	return frontend_get_options(w->frontend)->config;
 }
 
-static void start_rqlite(struct http_request *http, enum rqlite_endpoint endpoint)
+static bool has_type(const struct http_request *http, const char *prefix)
 {
 	const char *type = http_request_header(http, "Content-Type");
+
+	return type != NULL && strncasecmp(type, prefix, strlen(prefix)) == 0;
+}
+
+static void start_rqlite(struct http_request *http, enum rqlite_endpoint endpoint)
+{
+	struct translation *t;
 	struct rqlite_input input = {.endpoint = endpoint,
 				     .options = http_request_options(http),
-				     .is_plain_text =
-					 type != NULL && strncasecmp(type, PLAIN_TYPE, strlen(PLAIN_TYPE)) == 0,
+				     .is_plain_text = has_type(http, PLAIN_TYPE),
 				     .statements_max = config_of(http)->query.statements_max};
 
 	if (strcmp(http_request_method_name(http), "POST") == 0)
 		input.body = http_request_body(http, &input.body_len);
-	exchange_start(http, rqlite_translate(&input));
+	t = rqlite_translate(&input);
+	if (t != NULL && t->wants_redirect && rqlite_redirect(http))
+		t->dialect->destroy(t);
+	else
+		exchange_start(http, t);
 }
 
 void rqlite_on_execute(void *arg, struct http_request *http)
@@ -57,6 +70,36 @@ void libsql_on_batch(void *arg, struct http_request *http)
 
 	(void)arg;
 	exchange_start(http, libsql_batch_translate(body, len, config_of(http)->query.statements_max));
+}
+
+static void reply_not_found(struct http_request *http, const char *message)
+{
+	struct query_error error;
+
+	query_error_set(&error, QUERY_NOT_FOUND, "%s", message);
+	http_reply_error(http, &error);
+}
+
+/* Clients probe for it, and fall back to JSON after an error status. */
+void libsql_on_protobuf(void *arg, struct http_request *http)
+{
+	(void)arg;
+	reply_not_found(http, "Grizzly has no Protobuf: send JSON to /v3/pipeline or /v3/cursor");
+}
+
+/* libSQL has one protocol for this in gRPC-Web, and another one in plain HTTP. */
+void libsql_on_sync(void *arg, struct http_request *http)
+{
+	struct buf no_body = {0};
+
+	(void)arg;
+	if (!has_type(http, GRPC_TYPE)) {
+		reply_not_found(http, NO_SYNC);
+		return;
+	}
+	http_reply_add_header(http, "grpc-status", GRPC_UNIMPLEMENTED);
+	http_reply_add_header(http, "grpc-message", NO_SYNC);
+	http_reply(http, 200, GRPC_TYPE "-web+proto", &no_body);
 }
 
 static enum query_code check_mcp_access(const struct http_request *http, struct query_error *error)

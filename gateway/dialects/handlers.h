@@ -8,11 +8,21 @@
 
 #include "common/http/server.h"
 
+#define LIBSQL_NO_WEBSOCKET "Grizzly has no WebSocket: use a URL that begins with http:// or https://"
+
 void rqlite_on_execute(void *arg, struct http_request *http);
 void rqlite_on_query(void *arg, struct http_request *http);
 void rqlite_on_request(void *arg, struct http_request *http);
-void rqlite_on_nodes(void *arg, struct http_request *http); /* rqlite_nodes.c */
 void libsql_on_batch(void *arg, struct http_request *http);
 void mcp_on_message(void *arg, struct http_request *http);
+
+/* These two refuse what Grizzly lacks, in a form that the client shows to its user. */
+void libsql_on_protobuf(void *arg, struct http_request *http);
+void libsql_on_sync(void *arg, struct http_request *http);
+
+/* rqlite_nodes.c */
+void rqlite_on_nodes(void *arg, struct http_request *http);
+/* Answers with 301 and the same target on the master. False: this node is the master or knows none; nothing is done. */
+bool rqlite_redirect(struct http_request *http);
 
 #endif

@@ -32,16 +32,17 @@ static void put_blob_param(struct buf *out, const struct json_value *base64)
 
 static void put_param(struct buf *out, struct json_reader *json)
 {
-	if (json->value.type != JSON_OBJECT) {
-		entries_put_scalar(out, json);
+	if (json->value.type != JSON_OBJECT && json->value.type != JSON_ARRAY) {
+		buf_put(out, json->text + json->from, json->to - json->from);
 		return;
 	}
-	if (json_reader_next(json) && strcmp(json->key, "base64") == 0 && json->value.type == JSON_STRING) {
+	if (json->value.type == JSON_OBJECT && json_reader_next(json) && strcmp(json->key, "base64") == 0 &&
+	    json->value.type == JSON_STRING) {
 		put_blob_param(out, &json->value);
 		if (!json_reader_next(json))
 			return;
 	}
-	json_reader_refuse(json, "a parameter that is an object must be {\"base64\": \"...\"}");
+	json_reader_refuse(json, "a parameter must be a number, a string, a boolean, null or {\"base64\": \"...\"}");
 }
 
 static void put_params(struct buf *out, struct json_reader *json)

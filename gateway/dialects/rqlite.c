@@ -5,11 +5,15 @@
  * tried together, as a group. A group that is rejected has changed nothing, and is cut before the entry at fault, until
  * that entry fails alone. Groups then grow from one entry by doubling: the work stays linear however many fail.
  *
+ * A group that outlasts db_timeout is undone, too, whereas rqlite keeps the statements that were in time. So these run
+ * once more, in overtime.
+ *
  * rqlite's clients send a request again after an error status. So only a request that has certainly changed nothing
  * gets one; every other failure stands in the results, with status 200.
  */
 #include "gateway/dialects/rqlite.h"
 
+#include <inttypes.h>
 #include <stdlib.h>
 
 #include "gateway/dialects/rqlite_answer.h"
@@ -18,9 +22,12 @@ struct rqlite {
 	struct translation t;
 	struct rqlite_request request;
 	struct rqlite_answer answer;
-	size_t first, end; /* the group under way: entries from first up to before end */
-	size_t next;       /* the first entry without a result */
-	uint64_t lsn;      /* of the last group that succeeded */
+	size_t first, end;    /* the group under way: entries from first up to before end */
+	size_t next;          /* the first entry without a result */
+	size_t limit;         /* the entries from here on have outlasted db_timeout */
+	uint64_t overtime_ms; /* added to the time-out, which counts from the client's request */
+	uint64_t lsn;         /* of the last group that succeeded */
+	bool asks_lsn;        /* no group has succeeded: the group under way is empty, and only fetches the LSN */
 };
 
 static bool is_all_or_nothing(const struct rqlite *r)
@@ -28,17 +35,50 @@ static bool is_all_or_nothing(const struct rqlite *r)
 	return r->request.endpoint != RQLITE_QUERY && (r->request.transaction || r->request.entries.share_state);
 }
 
+static bool is_query(const struct rqlite *r, size_t entry)
+{
+	if (r->request.endpoint == RQLITE_REQUEST)
+		return entries_kind(&r->request.entries, entry) != ENTRY_MAY_WRITE;
+	return r->request.endpoint == RQLITE_QUERY;
+}
+
+/* A time-out after which a change may take effect keeps its message, which says so. */
+static bool is_db_timeout(const struct rqlite *r, const struct query_error *error)
+{
+	return r->request.is_db_timeout && error->code == QUERY_TIMEOUT && strstr(error->message, " may ") == NULL &&
+	       strstr(error->message, "it goes on") == NULL;
+}
+
+/* Gives the error to the entries up to before `end`. */
+static void fail_until(struct rqlite *r, size_t end, const struct query_error *error)
+{
+	struct query_error shown = *error;
+
+	if (r->request.endpoint == RQLITE_QUERY && translation_lacks_role(error))
+		query_error_set(&shown, error->code, "attempt to change database via query operation");
+	for (; r->next < end; r->next++) {
+		if (is_db_timeout(r, error))
+			query_error_set(&shown, error->code, "%s timeout", is_query(r, r->next) ? "query" : "execute");
+		rqlite_answer_put_error(&r->answer, &shown);
+	}
+}
+
 /* Makes the next `size` entries the group, or ends the answer if none is left. */
 static void go_on(struct rqlite *r, size_t size)
 {
-	size_t left = r->request.entries.count - r->next;
+	size_t left = r->next < r->limit ? r->limit - r->next : 0;
 
+	if (left == 0 && r->next < r->request.entries.count)
+		fail_until(r, r->request.entries.count, &(struct query_error){.code = QUERY_TIMEOUT});
+	r->asks_lsn = left == 0 && r->lsn == 0 && !r->asks_lsn && (r->request.queue || r->request.raft_index);
+	if (r->asks_lsn)
+		r->overtime_ms = r->t.elapsed_us / 1000;
 	/* When another cluster fails, /query does not tell which statement needed it. */
 	if (r->request.entries.name_other_clusters && !r->request.transaction && !is_all_or_nothing(r))
 		size = 1;
 	r->first = r->next;
 	r->end = r->next + (size < left ? size : left);
-	r->t.is_done = left == 0;
+	r->t.is_done = left == 0 && !r->asks_lsn;
 	if (r->t.is_done)
 		rqlite_answer_end(&r->answer, r->lsn, r->t.elapsed_us);
 }
@@ -47,8 +87,14 @@ static void put_query(void *arg, struct buf *body)
 {
 	const struct rqlite *r = arg;
 
-	entries_put_query(&r->request.entries, body, r->first, r->end);
-	span_put(body, span_of(&r->request.query_options));
+	if (r->asks_lsn) {
+		buf_puts(body, "{\"sql\":\"SELECT 1\"");
+	} else {
+		entries_put_query(&r->request.entries, body, r->first, r->end);
+		span_put(body, span_of(&r->request.query_options));
+	}
+	if (r->request.timeout_ms > 0)
+		buf_printf(body, ",\"timeout_ms\":%" PRIu64, r->request.timeout_ms + r->overtime_ms);
 	if (r->first == 0 || r->request.endpoint == RQLITE_QUERY)
 		span_put(body, span_of(&r->request.consistency));
 	else /* it must see what the groups before it wrote */
@@ -57,6 +103,8 @@ static void put_query(void *arg, struct buf *body)
 }
 
 /* ---- results */
+
+static const struct answer_result no_result;
 
 static bool ends_entry(const struct rqlite *r, const struct answer_result *result)
 {
@@ -77,6 +125,8 @@ static void on_result(void *arg, const struct answer_result *result)
 
 	if (!ends_entry(r, result))
 		return;
+	if (entries_kind(&r->request.entries, r->next) == ENTRY_BLANK)
+		result = &no_result;
 	rqlite_answer_put_result(&r->answer, result, r->t.elapsed_us / r->end);
 	r->next++;
 }
@@ -106,26 +156,14 @@ static size_t entry_at_fault(const struct rqlite *r, const struct query_error *e
 	return otherwise;
 }
 
-/* Gives the error to the entries up to before `end`. */
-static void fail_until(struct rqlite *r, size_t end, const struct query_error *error)
-{
-	struct query_error shown = *error;
-
-	if (r->request.endpoint == RQLITE_QUERY && translation_lacks_role(error))
-		query_error_set(&shown, error->code, "attempt to change database via query operation");
-	for (; r->next < end; r->next++)
-		rqlite_answer_put_error(&r->answer, &shown);
-}
-
 /* The results end with the error. The entries before it were undone, and have empty results. */
 static void fail_transaction(struct rqlite *r, const struct query_error *error)
 {
-	const struct answer_result undone = {0};
 	size_t at_fault = r->answer.in_rows ? r->next : entry_at_fault(r, error, r->next);
 
 	for (; r->next < at_fault; r->next++)
-		rqlite_answer_put_result(&r->answer, &undone, 0);
-	rqlite_answer_put_error(&r->answer, error);
+		rqlite_answer_put_result(&r->answer, &no_result, 0);
+	fail_until(r, r->next + 1, error);
 	r->next = r->request.entries.count;
 	go_on(r, 0);
 }
@@ -137,6 +175,15 @@ static void on_rejected(struct rqlite *r, const struct query_error *error)
 	if (size == 1 || r->answer.in_rows)
 		fail_until(r, r->next + 1, error);
 	go_on(r, at_fault > r->next ? at_fault - r->next : 1);
+}
+
+static void on_db_timeout(struct rqlite *r, const struct query_error *error)
+{
+	bool is_overtime = r->limit < r->request.entries.count;
+
+	r->limit = is_overtime || r->answer.in_rows ? r->next : entry_at_fault(r, error, r->next);
+	r->overtime_ms = r->t.elapsed_us / 1000;
+	go_on(r, r->limit - r->next);
 }
 
 /* The group's outcome may be unknown, so it is never sent again. */
@@ -157,7 +204,9 @@ static void on_end(void *arg, const struct query_error *error, uint64_t lsn)
 	struct rqlite *r = arg;
 	struct query_error incomplete;
 
-	if (r->next == r->end) {
+	if (r->request.entries.count == 0 && error->code != QUERY_OK) {
+		translation_refuse(&r->t, error);
+	} else if (r->next == r->end) {
 		r->lsn = lsn;
 		go_on(r, 2 * (r->end - r->first));
 	} else if (error->code == QUERY_OK) {
@@ -167,6 +216,8 @@ static void on_end(void *arg, const struct query_error *error, uint64_t lsn)
 		translation_refuse(&r->t, error);
 	} else if (is_all_or_nothing(r)) {
 		fail_transaction(r, error);
+	} else if (is_db_timeout(r, error)) {
+		on_db_timeout(r, error);
 	} else if (is_rejected(error)) {
 		on_rejected(r, error);
 	} else {
@@ -200,6 +251,8 @@ struct translation *rqlite_translate(const struct rqlite_input *input)
 		return &r->t;
 	}
 	r->t.indent = r->request.pretty;
+	r->t.wants_redirect = r->request.redirect;
+	r->limit = r->request.entries.count;
 	rqlite_answer_begin(&r->answer, &r->request, &r->t.out);
 	go_on(r, r->request.entries.count);
 	return &r->t;

@@ -1,11 +1,11 @@
 /* rqlite_answer.c - see rqlite_answer.h. Like rqlite, it leaves out zeros and an empty "values". */
 #include "gateway/dialects/rqlite_answer.h"
 
-#include <ctype.h>
 #include <inttypes.h>
 #include <sqlite3.h>
 
 #include "common/query/base64.h"
+#include "gateway/dialects/rqlite_time.h"
 
 #define BOOLEAN_TYPE "\"boolean\""
 
@@ -39,53 +39,12 @@ static void put_time(struct rqlite_answer *a, uint64_t elapsed_us)
 	buf_printf(a->out, "%" PRIu64 ".%06u", elapsed_us / 1000000, (unsigned)(elapsed_us % 1000000));
 }
 
-/* ---- times. rqlite gives those of columns that are declared so in the form of RFC 3339, and its clients parse that. */
+/* ---- rows */
 
 static bool is_time_type(struct span type)
 {
 	return span_is(type, "\"date\"") || span_is(type, "\"datetime\"") || span_is(type, "\"timestamp\"");
 }
-
-/* Takes the beginning off the text if it matches the pattern, in which 0 stands for any digit. */
-static bool take_pattern(struct span *text, const char *pattern)
-{
-	const char *p;
-
-	for (p = text->p; *pattern != '\0'; p++, pattern++)
-		if (p == text->end || (*pattern == '0' ? !isdigit((unsigned char)*p) : *p != *pattern))
-			return false;
-	text->p = p;
-	return true;
-}
-
-/* False: the value is not a text in one of SQLite's forms for dates, and nothing was appended. */
-static bool put_date(struct buf *out, struct span value)
-{
-	struct span rest = value;
-	const char *date_end;
-	bool has_clock, has_seconds, has_zone;
-
-	if (!take_pattern(&rest, "\"0000-00-00"))
-		return false;
-	date_end = rest.p;
-	has_clock = take_pattern(&rest, " 00:00") || take_pattern(&rest, "T00:00");
-	has_seconds = has_clock && take_pattern(&rest, ":00");
-	if (has_seconds && take_pattern(&rest, ".0")) {
-		while (take_pattern(&rest, "0"))
-			;
-	}
-	has_zone =
-	    has_seconds && (take_pattern(&rest, "Z") || take_pattern(&rest, "+00:00") || take_pattern(&rest, "-00:00"));
-	if (!span_is(rest, "\""))
-		return false;
-	span_put(out, (struct span){value.p, date_end});
-	buf_puts(out, has_clock ? "T" : "T00:00");
-	span_put(out, (struct span){date_end + has_clock, rest.p});
-	buf_printf(out, "%s%s\"", has_seconds ? "" : ":00", has_zone ? "" : "Z");
-	return true;
-}
-
-/* ---- rows */
 
 /* The storage class of a value; "" for NULL. */
 static const char *type_of(struct span value)
@@ -166,11 +125,11 @@ static void put_byte_array(struct buf *out, struct span base64)
 /* False: the column's declared type does not change the value, and nothing was appended. */
 static bool put_by_type(struct buf *out, struct span value, struct span type)
 {
-	if (span_is(type, BOOLEAN_TYPE) && (span_is(value, "0") || span_is(value, "1"))) {
-		buf_puts(out, *value.p == '1' ? "true" : "false");
+	if (span_is(type, BOOLEAN_TYPE) && strcmp(type_of(value), "integer") == 0) {
+		buf_puts(out, *value.p == '-' || *value.p == '0' ? "false" : "true");
 		return true;
 	}
-	return is_time_type(type) && put_date(out, value);
+	return is_time_type(type) && rqlite_time_put(out, value);
 }
 
 static void put_value(struct rqlite_answer *a, struct span value)
@@ -232,7 +191,7 @@ static void put_no_rows(struct rqlite_answer *a, const struct answer_result *res
 		put_head(a, result, span_of(&no_row));
 	if (a->request->associative) {
 		put_key(a, "rows");
-		buf_puts(a->out, has_columns ? "[]" : "null");
+		buf_puts(a->out, has_columns || a->request->endpoint == RQLITE_QUERY ? "[]" : "null");
 	}
 }
 
@@ -303,7 +262,9 @@ void rqlite_answer_end(struct rqlite_answer *a, uint64_t lsn, uint64_t elapsed_u
 	buf_put_u8(a->out, ']');
 	a->has_member = true;
 	if (a->request->queue)
-		buf_printf(a->out, ",\"sequence_number\":%" PRIu64, lsn);
+		put_unless_zero(a, "sequence_number", (int64_t)lsn);
+	if (a->request->raft_index)
+		put_unless_zero(a, "raft_index", (int64_t)lsn);
 	put_time(a, elapsed_us);
 	buf_puts(a->out, "}\n");
 }

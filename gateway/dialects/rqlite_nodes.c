@@ -1,5 +1,5 @@
 /*
- * rqlite_nodes.c - rqlite's GET /nodes, from which its clients learn the addresses of all nodes.
+ * rqlite_nodes.c - how rqlite's clients learn the addresses of nodes: from GET /nodes, and from redirections.
  *
  * The members are those of this node's database, and each is asked for its /ready. So the answer needs neither a master
  * nor a supervisor. On an HTTP worker's thread.
@@ -25,12 +25,15 @@ struct probe {
 	struct buf body;
 	struct errmsg error;
 	bool is_reachable, is_ready;
+	uint64_t elapsed_us;
+	char version[32];
 	int64_t master_term; /* 0: it is not a master that serves */
 };
 
 struct survey {
 	struct http_request *http;
 	const struct cluster_config *config;
+	uint64_t started_us;
 	struct members members;
 	struct probe probes[MEMBERS_MAX];
 	unsigned pending;    /* probes under way, and one more while they are being started */
@@ -39,18 +42,41 @@ struct survey {
 
 /* ---- the answer */
 
-/* A node that listens at all addresses of its machine is reached under the name that the client has used. */
+/* A node that listens at all addresses of its machine is reached under the name that the client has used. False: the
+ * cluster's nodes do not, and out is unchanged. */
+static bool get_address_by_host(const struct http_request *http, const struct cluster_config *config, unsigned port,
+				char out[CONFIG_ADDRESS_MAX])
+{
+	const char *host = http_request_header(http, "Host");
+	bool is_wildcard = strcmp(config->bind, "0.0.0.0") == 0 || strcmp(config->bind, "::") == 0;
+
+	if (!is_wildcard || host == NULL || strlen(host) >= CONFIG_HOST_MAX)
+		return false;
+	snprintf(out, CONFIG_ADDRESS_MAX, "%.*s:%u",
+		 (int)(host[0] == '[' ? strcspn(host, "]") + 1 : strcspn(host, ":")), host, port);
+	return true;
+}
+
 static void get_address(const struct survey *s, const struct members_entry *e, unsigned port,
 			char out[CONFIG_ADDRESS_MAX])
 {
-	const char *host = http_request_header(s->http, "Host");
-	bool is_wildcard = strcmp(s->config->bind, "0.0.0.0") == 0 || strcmp(s->config->bind, "::") == 0;
-
-	if (e->host[0] == '\0' && is_wildcard && host != NULL && strlen(host) < CONFIG_HOST_MAX)
-		snprintf(out, CONFIG_ADDRESS_MAX, "%.*s:%u",
-			 (int)(host[0] == '[' ? strcspn(host, "]") + 1 : strcspn(host, ":")), host, port);
-	else
+	if (e->host[0] != '\0' || !get_address_by_host(s->http, s->config, port, out))
 		members_host_address(e, s->config, port, out);
+}
+
+/* As seconds, and as Go prints a duration. */
+static void add_time(struct json *node, uint64_t elapsed_us)
+{
+	double unit_us = elapsed_us < 1000 ? 1 : elapsed_us < 1000000 ? 1e3 : 1e6;
+	char text[48];
+
+	snprintf(text, sizeof(text), "%.9g%s", (double)elapsed_us / unit_us,
+		 elapsed_us < 1000      ? "\xC2\xB5s"
+		 : elapsed_us < 1000000 ? "ms"
+					: "s");
+	json_add_string(node, "time_s", text);
+	snprintf(text, sizeof(text), "%.6f", (double)elapsed_us / 1e6);
+	json_add(node, "time", json_parse(text, strlen(text), NULL));
 }
 
 static struct json *describe(const struct survey *s, unsigned index, const char *id)
@@ -66,10 +92,13 @@ static struct json *describe(const struct survey *s, unsigned index, const char 
 	json_add_string(node, "api_addr", url);
 	get_address(s, e, e->replication_port, address);
 	json_add_string(node, "addr", address);
+	json_add_string(node, "version", p->is_reachable ? p->version : "");
 	json_add_bool(node, "voter", members_votes(e->state));
 	json_add_bool(node, "reachable", p->is_reachable);
 	json_add_bool(node, "leader", p->master_term > 0 && p->master_term == s->master_term);
-	if (!p->is_reachable)
+	if (p->is_reachable)
+		add_time(node, p->elapsed_us);
+	else
 		json_add_string(node, "error", p->error.text);
 	return node;
 }
@@ -132,12 +161,14 @@ static bool on_body(void *arg, const void *bytes, size_t len)
 static void on_end(void *arg, enum db_err err, const struct errmsg *em)
 {
 	struct probe *p = arg;
-	struct json *ready = p->is_ready && p->body.len > 0 ? json_parse(p->body.data, p->body.len, NULL) : NULL;
-	const char *role = json_get_string(ready, "role");
+	struct json *ready = p->body.len > 0 ? json_parse(p->body.data, p->body.len, NULL) : NULL;
+	const char *role = json_get_string(ready, "role"), *version = json_get_string(ready, "version");
 
+	p->elapsed_us = clock_mono_us() - p->survey->started_us;
+	snprintf(p->version, sizeof(p->version), "%s", version != NULL ? version : "unknown");
 	if (err != DB_OK)
 		p->error = *em;
-	if (role != NULL && strcmp(role, "master") == 0)
+	if (p->is_ready && role != NULL && strcmp(role, "master") == 0)
 		p->master_term = json_get_int(ready, "term");
 	if (p->master_term > p->survey->master_term)
 		p->survey->master_term = p->master_term;
@@ -152,7 +183,8 @@ static void start_probe(struct survey *s, struct front_worker *w, unsigned index
 	char address[CONFIG_ADDRESS_MAX];
 	const struct http_call_handler handler = {.on_head = on_head, .on_body = on_body, .on_end = on_end, .arg = p};
 	const struct remote_request request = {.address = address,
-					       .path = "/ready",
+					       .path = "/ready?version",
+					       .token = http_request_bearer(s->http),
 					       .deadline_ms = clock_mono_ms() + PROBE_MS,
 					       .is_read = true,
 					       .member = true,
@@ -193,6 +225,7 @@ void rqlite_on_nodes(void *arg, struct http_request *http)
 		return;
 	}
 	s->http = http;
+	s->started_us = clock_mono_us();
 	s->pending = 1;
 	for (i = 0; i < MEMBERS_MAX; i++) {
 		enum members_state state = s->members.entries[i].state;
@@ -201,4 +234,34 @@ void rqlite_on_nodes(void *arg, struct http_request *http)
 			start_probe(s, w, i);
 	}
 	count_down(s);
+}
+
+/* ---- redirections */
+
+bool rqlite_redirect(struct http_request *http)
+{
+	const struct front_worker *w = http_worker_data(http_request_worker(http));
+	const struct frontend_options *options = frontend_get_options(w->frontend);
+	char address[CONFIG_ADDRESS_MAX];
+	struct buf location = {0}, no_body = {0};
+	struct roles_view view;
+	const char *port;
+
+	options->role.get_view(options->role.roles, &view);
+	port = strrchr(view.master_http, ':');
+	if (view.role == WIRE_ROLE_MASTER || port == NULL || view.contact != MASTER_HEARD)
+		return false;
+	if (view.has_hosts ||
+	    !get_address_by_host(http, options->config, (unsigned)strtoul(port + 1, NULL, 10), address))
+		snprintf(address, sizeof(address), "%s", view.master_http);
+	buf_printf(&location, "%s://%s%s?%s", config_has_tls(options->config) ? "https" : "http", address,
+		   http_request_path(http), http_request_options(http));
+	buf_put_u8(&location, '\0');
+	no_body.failed = location.failed;
+	if (!location.failed)
+		http_reply_add_header(http, "Location", (const char *)location.data);
+	http_reply_add_header(http, "Cache-Control", "no-store"); /* the master changes */
+	http_reply(http, 301, NULL, &no_body);
+	buf_fini(&location);
+	return true;
 }

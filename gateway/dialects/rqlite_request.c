@@ -1,25 +1,13 @@
 /* rqlite_request.c - see rqlite_request.h. Unknown options are ignored, as rqlite ignores them. */
 #include "gateway/dialects/rqlite_request.h"
 
-#include <ctype.h>
 #include <inttypes.h>
-#include <stdlib.h>
 #include <strings.h>
 
+#include "common/base/hex.h"
 #include "common/base/text.h"
 #include "common/query/request.h"
-#include "common/query/sql_tokens.h"
-
-#define DURATION_MS_MAX 1e15
-#define NAMES_MAX       100000 /* places of parameters that are looked at in one text */
-
-/* The byte that two hexadecimal digits stand for; -1: they are none. */
-static int hex_byte(const char *p)
-{
-	if (!isxdigit((unsigned char)p[0]) || !isxdigit((unsigned char)p[1]))
-		return -1;
-	return (int)strtol((const char[]){p[0], p[1], '\0'}, NULL, 16);
-}
+#include "gateway/dialects/rqlite_time.h"
 
 /* ---- options. libevent's parser refuses those without a value, which rqlite's clients send. */
 
@@ -59,42 +47,6 @@ bool rqlite_get_option(const char *options, const char *name, struct buf *value)
 	return true;
 }
 
-/* Moves *text behind a unit of time, and returns its milliseconds; 0: there is none. */
-static double take_unit(const char **text)
-{
-	static const struct {
-		const char *name;
-		double ms;
-	} units[] = {{"ns", 1e-6}, {"us", 1e-3}, {"\xC2\xB5s", 1e-3}, {"ms", 1}, {"s", 1e3}, {"m", 6e4}, {"h", 36e5}};
-	size_t i;
-
-	for (i = 0; i < sizeof(units) / sizeof(units[0]); i++) {
-		if (strncmp(*text, units[i].name, strlen(units[i].name)) == 0) {
-			*text += strlen(units[i].name);
-			return units[i].ms;
-		}
-	}
-	return 0;
-}
-
-/* A duration as Go writes it: "500ms", "1m2.5s", "0". */
-static bool parse_duration(const char *text, double *ms)
-{
-	for (*ms = 0; *text != '\0' && strcmp(text, "0") != 0;) {
-		char *end;
-		double count = strtod(text, &end), unit;
-
-		if (!isdigit((unsigned char)*text))
-			return false;
-		text = end;
-		unit = take_unit(&text);
-		if (unit <= 0)
-			return false;
-		*ms += count * unit;
-	}
-	return *ms <= DURATION_MS_MAX;
-}
-
 /* The options of one request, while they are read. */
 struct option_reader {
 	const char *options;
@@ -107,28 +59,45 @@ static const char *read_option(struct option_reader *o, const char *name)
 	return rqlite_get_option(o->options, name, &o->value) ? (const char *)o->value.data : "";
 }
 
-/* Appends the duration in an option as the member `key`, unless it is absent or zero. */
-static enum query_code put_duration(struct buf *out, const char *key, struct option_reader *o, const char *name)
+/* *ms is 0 if the option is absent, zero or negative. */
+static enum query_code read_duration(uint64_t *ms, struct option_reader *o, const char *name)
 {
-	double ms;
+	double exact_ms;
 
-	if (!parse_duration(read_option(o, name), &ms))
+	if (!rqlite_duration_parse(read_option(o, name), &exact_ms))
 		return query_error_set(o->error, QUERY_BAD_REQUEST, "%s must be a duration such as 500ms or 5s", name);
-	if (ms > 0)
-		buf_printf(out, ",\"%s\":%" PRIu64, key, ms < 1 ? 1 : (uint64_t)ms);
+	*ms = exact_ms <= 0 ? 0 : exact_ms < 1 ? 1 : (uint64_t)exact_ms;
 	return QUERY_OK;
 }
 
-static enum query_code put_level(struct buf *out, struct option_reader *o)
+static enum query_code read_timeout(struct rqlite_request *r, struct option_reader *o)
 {
-	const char *level = read_option(o, "level");
+	if (read_duration(&r->timeout_ms, o, "db_timeout") != QUERY_OK)
+		return o->error->code;
+	r->is_db_timeout = r->timeout_ms > 0;
+	return r->is_db_timeout ? QUERY_OK : read_duration(&r->timeout_ms, o, "timeout");
+}
 
-	if (strcasecmp(level, "none") == 0) {
-		buf_puts(out, ",\"consistency\":\"stale\"");
-		return put_duration(out, "max_lag_ms", o, "freshness");
+/* The LSN of a stale read may be lower than one that the client has seen, so `queue` ignores the level. */
+static enum query_code read_level(struct rqlite_request *r, struct option_reader *o)
+{
+	const char *level = r->queue ? "weak" : read_option(o, "level");
+	bool is_stale = strcasecmp(level, "none") == 0;
+	uint64_t freshness_ms = 0;
+
+	r->redirect =
+	    rqlite_has_option(o->options, "redirect") && !r->queue &&
+	    (!is_stale || r->endpoint == RQLITE_EXECUTE || (r->endpoint == RQLITE_REQUEST && r->entries.may_write));
+	if (!is_stale) {
+		if (level[0] != '\0' && strcasecmp(level, "auto") != 0)
+			buf_puts(&r->consistency, ",\"consistency\":\"linearizable\"");
+		return QUERY_OK;
 	}
-	if (level[0] != '\0' && strcasecmp(level, "auto") != 0)
-		buf_puts(out, ",\"consistency\":\"linearizable\"");
+	buf_puts(&r->consistency, ",\"consistency\":\"stale\"");
+	if (read_duration(&freshness_ms, o, "freshness") != QUERY_OK)
+		return o->error->code;
+	if (freshness_ms > 0)
+		buf_printf(&r->consistency, ",\"max_lag_ms\":%" PRIu64, freshness_ms);
 	return QUERY_OK;
 }
 
@@ -152,18 +121,18 @@ static enum query_code put_request_id(struct rqlite_request *r, struct option_re
 
 static enum query_code read_options(struct rqlite_request *r, struct option_reader *o)
 {
-	const char *timeout = rqlite_has_option(o->options, "db_timeout") ? "db_timeout" : "timeout";
-
 	r->transaction = rqlite_has_option(o->options, "transaction") || rqlite_has_option(o->options, "atomic");
 	r->timings = rqlite_has_option(o->options, "timings");
 	r->associative = rqlite_has_option(o->options, "associative");
 	r->blob_array = rqlite_has_option(o->options, "blob_array");
 	r->pretty = rqlite_has_option(o->options, "pretty");
-	r->queue = r->endpoint == RQLITE_EXECUTE && rqlite_has_option(o->options, "queue");
+	r->raft_index = rqlite_has_option(o->options, "raft_index");
 	if (r->associative)
 		buf_puts(&r->query_options, ",\"format\":\"objects\"");
-	if (put_duration(&r->query_options, "timeout_ms", o, timeout) != QUERY_OK ||
-	    put_level(&r->consistency, o) != QUERY_OK || put_request_id(r, o) != QUERY_OK)
+	if (r->endpoint != RQLITE_EXECUTE && !r->entries.name_other_clusters &&
+	    rqlite_has_option(o->options, "qualify_columns"))
+		buf_puts(&r->query_options, ",\"column_names\":\"qualified\"");
+	if (read_timeout(r, o) != QUERY_OK || read_level(r, o) != QUERY_OK || put_request_id(r, o) != QUERY_OK)
 		return o->error->code;
 	if (o->value.failed || r->query_options.failed || r->consistency.failed)
 		return query_error_set(o->error, QUERY_INTERNAL, "out of memory");
@@ -172,129 +141,10 @@ static enum query_code read_options(struct rqlite_request *r, struct option_read
 
 /* ---- the body */
 
-/* Whether a string is a blob as SQL writes it: x'00ff'. */
-static bool read_hex_blob(struct buf *bytes, const struct json_value *v)
-{
-	size_t i;
-
-	if (v->type != JSON_STRING || v->len < 3 || strncasecmp(v->text, "x'", 2) != 0)
-		return false;
-	for (i = 2; hex_byte(v->text + i) >= 0; i += 2)
-		buf_put_u8(bytes, (uint8_t)hex_byte(v->text + i));
-	return i == v->len - 1 && v->text[i] == '\'';
-}
-
-static bool read_array_blob(struct buf *bytes, struct json_reader *json)
-{
-	if (json->value.type != JSON_ARRAY)
-		return false;
-	while (json_reader_next(json)) {
-		if (json->value.type != JSON_INTEGER || json->value.integer < 0 || json->value.integer > UINT8_MAX)
-			json_reader_refuse(json, "a blob is an array of integers from 0 to 255");
-		else
-			buf_put_u8(bytes, (uint8_t)json->value.integer);
-	}
-	return true;
-}
-
-static void put_value(struct buf *out, struct json_reader *json)
-{
-	struct buf bytes = {0};
-
-	if (read_hex_blob(&bytes, &json->value) || read_array_blob(&bytes, json))
-		json_put_blob(out, bytes.data, bytes.len);
-	else
-		entries_put_scalar(out, json);
-	out->failed = out->failed || bytes.failed;
-	buf_fini(&bytes);
-}
-
-/* Of a parameter, without its sign. */
-struct name {
-	const char *text;
-	size_t len;
-};
-
-static struct name name_of(const char *text, size_t len)
-{
-	size_t sign = len > 0 && strchr(":@$", text[0]) != NULL;
-
-	return (struct name){text + sign, len - sign};
-}
-
-static int compare_names(const void *left, const void *right)
-{
-	const struct name *a = left, *b = right;
-
-	if (a->len != b->len)
-		return a->len < b->len ? -1 : 1;
-	return memcmp(a->text, b->text, a->len);
-}
-
-/* Fills names with the parameters of the SQL, sorted, and returns their number. */
-static size_t find_names(struct buf *names, const struct json_value *sql)
-{
-	struct sql_lexer lexer = {sql->text, sql->text + sql->len};
-	struct query_error error;
-	struct sql_token token;
-
-	while (names->len < NAMES_MAX * sizeof(struct name) && sql_token_next(&lexer, &token, &error) == QUERY_OK &&
-	       token.kind != SQL_TOKEN_END) {
-		const struct name name = name_of(token.start, (size_t)(token.end - token.start));
-
-		if (token.kind == SQL_TOKEN_VARIABLE)
-			buf_put(names, &name, sizeof(name));
-	}
-	if (names->len > 0)
-		qsort(names->data, names->len / sizeof(struct name), sizeof(struct name), compare_names);
-	return names->len / sizeof(struct name);
-}
-
-/* Leaves out the values that the SQL does not use: rqlite ignores them, /query would refuse them. */
-static void put_named_params(struct buf *out, struct json_reader *json, const struct json_value *sql)
-{
-	struct buf names = {0};
-	size_t count = find_names(&names, sql);
-
-	while (json_reader_next(json)) {
-		const struct name name = name_of(json->key, json->key_len);
-
-		if (count == 0 || bsearch(&name, names.data, count, sizeof(name), compare_names) == NULL) {
-			json_reader_skip(json);
-			continue;
-		}
-		buf_put_u8(out, out->len == 0 ? '{' : ',');
-		json_put_string(out, json->key, json->key_len);
-		buf_put_u8(out, ':');
-		put_value(out, json);
-	}
-	buf_puts(out, out->len > 0 ? "}" : "");
-	out->failed = out->failed || names.failed;
-	buf_fini(&names);
-}
-
-/* The items behind the SQL text: one object, or any number of values. */
-static void put_params(struct buf *out, struct json_reader *json, const struct json_value *sql)
-{
-	if (!json_reader_next(json))
-		return;
-	if (json->value.type == JSON_OBJECT) {
-		put_named_params(out, json, sql);
-		if (json_reader_next(json))
-			json_reader_refuse(json, "nothing may follow the named parameters");
-		return;
-	}
-	do {
-		buf_put_u8(out, out->len == 0 ? '[' : ',');
-		put_value(out, json);
-	} while (json_reader_next(json));
-	buf_put_u8(out, ']');
-}
-
 static void read_entry(struct entries *entries, struct json_reader *json)
 {
 	bool is_array = json->value.type == JSON_ARRAY;
-	struct buf params = {0};
+	struct rqlite_params params;
 	struct json_value sql;
 
 	if (is_array)
@@ -304,10 +154,12 @@ static void read_entry(struct entries *entries, struct json_reader *json)
 		json_reader_refuse(json, "a statement is a string, or an array that begins with a string");
 		return;
 	}
+	entries->may_be_empty = true; /* "" has no result */
 	if (is_array)
-		put_params(&params, json, &sql);
-	entries_add(entries, sql.text, sql.len, &params);
-	buf_fini(&params);
+		rqlite_params_read(&params, json, &sql);
+	entries_add_dealt(entries, sql.text, sql.len, is_array ? &params : NULL);
+	if (is_array)
+		rqlite_params_fini(&params);
 }
 
 static enum query_code read_json(struct entries *entries, const char *body, size_t len, struct query_error *error)
@@ -316,6 +168,7 @@ static enum query_code read_json(struct entries *entries, const char *body, size
 	enum query_code code;
 
 	json_reader_init(&json, body, len);
+	json.takes_any_number = true;
 	if (json_reader_next(&json) && json.value.type != JSON_ARRAY)
 		json_reader_refuse(&json, "expected an array of statements");
 	while (json_reader_next(&json))
@@ -327,7 +180,6 @@ static enum query_code read_json(struct entries *entries, const char *body, size
 
 static enum query_code read_sql(struct entries *entries, const char *sql, size_t len, struct query_error *error)
 {
-	const struct buf no_params = {0};
 	size_t i, size;
 
 	for (i = 0; i < len; i += size) {
@@ -335,7 +187,7 @@ static enum query_code read_sql(struct entries *entries, const char *sql, size_t
 		if (size == 0)
 			return query_error_set(error, QUERY_BAD_REQUEST, "the SQL is not UTF-8 at byte %zu", i + 1);
 	}
-	entries_add(entries, sql, len, &no_params);
+	entries_add_dealt(entries, sql, len, NULL);
 	return entries_check(entries, NULL, error);
 }
 
@@ -351,7 +203,11 @@ enum query_code rqlite_request_parse(struct rqlite_request *r, const struct rqli
 	struct option_reader o = {.options = input->options, .error = error};
 	enum query_code code;
 
-	*r = (struct rqlite_request){.endpoint = input->endpoint, .entries = {.statements_max = input->statements_max}};
+	*r = (struct rqlite_request){.endpoint = input->endpoint,
+				     .entries = {.statements_max = input->statements_max, .keeps_blank = true}};
+	r->queue = r->endpoint == RQLITE_EXECUTE && rqlite_has_option(o.options, "queue");
+	r->entries.may_be_empty =
+	    (r->queue && rqlite_has_option(o.options, "wait")) || (input->body != NULL && is_sql_body(input));
 	if (input->body == NULL) {
 		const char *sql = read_option(&o, "q");
 

@@ -22,7 +22,10 @@ struct rqlite_input {
 struct rqlite_request {
 	enum rqlite_endpoint endpoint;
 	struct entries entries;
-	bool transaction, timings, associative, blob_array, pretty, queue;
+	bool transaction, timings, associative, blob_array, pretty, queue, raft_index;
+	bool redirect;            /* the client asks for it, and only the master can answer */
+	uint64_t timeout_ms;      /* 0: not given */
+	bool is_db_timeout;       /* it is the option db_timeout */
 	struct buf query_options; /* members of each request to /query, each with a comma before it */
 	struct buf consistency;   /* likewise, for the options level and freshness */
 };

@@ -27,11 +27,12 @@ struct translation {
 	const struct dialect *dialect;
 	/* Set by the dialect. */
 	enum auth_role role_max;
-	struct buf out;  /* the part of the client's answer that has not been sent */
-	int status;      /* of that answer; ignored once has_sent is true */
-	bool indent;     /* the answer is for people to read */
-	bool has_enough; /* the rest of the present answer of /query is not needed */
-	bool is_done;    /* `out` is complete: nothing more is to be asked */
+	struct buf out;      /* the part of the client's answer that has not been sent */
+	int status;          /* of that answer; ignored once has_sent is true */
+	bool indent;         /* the answer is for people to read */
+	bool wants_redirect; /* a replica is to send the client to the master instead */
+	bool has_enough;     /* the rest of the present answer of /query is not needed */
+	bool is_done;        /* `out` is complete: nothing more is to be asked */
 	/* Set by the exchange. */
 	bool has_sent;       /* the beginning of the answer has left `out` */
 	uint64_t elapsed_us; /* since the client's request came */

@@ -29,7 +29,8 @@ static struct span take_line(struct span *text)
 
 static struct translation *translate(char endpoint, const char *options, struct span body)
 {
-	const struct mcp_input mcp = {body.p, span_len(body), options[0] != '\0' ? options : NULL, "tools/list", NULL};
+	const struct mcp_input mcp = {body.p, span_len(body), options[0] != '\0' ? options : NULL,
+				      endpoint == '4' ? "tools/list" : "tools/call", strchr(options, '=')};
 	const struct rqlite_input rqlite = {.endpoint = (enum rqlite_endpoint)((uint8_t)endpoint % 3),
 					    .options = options,
 					    .body = span_len(body) > 0 ? body.p : NULL,
@@ -39,7 +40,7 @@ static struct translation *translate(char endpoint, const char *options, struct 
 
 	if (endpoint == '3')
 		return libsql_batch_translate(body.p, span_len(body), STATEMENTS_MAX);
-	return endpoint == '4' ? mcp_translate(&mcp) : rqlite_translate(&rqlite);
+	return endpoint == '4' || endpoint == '5' ? mcp_translate(&mcp) : rqlite_translate(&rqlite);
 }
 
 static void check_query(struct translation *t)

@@ -1,9 +1,10 @@
 /*
  * fuzz_hrana.c - pipelines and cursors of libSQL's protocol, parsed and run on one stream over a real store.
  *
- * Each line of the input is a request: a JSON body, after a '!' that of a cursor; or else SQL, which becomes one
- * `execute` for each part between two '|'. Nothing is committed. Every run ends; a pipeline's answer is JSON with one
- * result for each request; connections are left without a transaction or a setting of the stream.
+ * Each line of the input is a request: a JSON body, after a '!' that of a cursor, after a '1' or '2' that of /v1/execute
+ * or /v1/batch; or else SQL, which becomes one `execute` for each part between two '|'. Nothing is committed. Every run
+ * ends; an answer is JSON, a pipeline's with one result for each request; connections are left without a transaction or
+ * a setting of the stream.
  */
 #include <stdlib.h>
 #include <string.h>
@@ -11,6 +12,7 @@
 #include "common/base/clock.h"
 #include "common/base/json.h"
 #include "common/stream/as_query.h"
+#include "common/stream/counter_baton.h"
 #include "tests/fuzz/fuzz.h"
 
 #define DEADLINE_MS  100
@@ -139,19 +141,33 @@ static void check_answer(struct stream_run *run)
 	step_answer_put_baton(&run->answer, NULL);
 	json_reader_init(&r, run->answer.out.data, run->answer.out.len);
 	r.takes_any_number = true;
-	FUZZ_CHECK(json_reader_next(&r) && json_reader_next(&r) && r.value.type == JSON_ARRAY);
+	FUZZ_CHECK(json_reader_next(&r));
+	if (pipeline_is_v1(run->pipeline)) {
+		json_reader_skip(&r);
+		missing = json_reader_next(&r);
+	} else {
+		FUZZ_CHECK(json_reader_next(&r) && r.value.type == JSON_ARRAY);
+	}
 	for (; json_reader_next(&r); missing--)
 		json_reader_skip(&r);
 	FUZZ_CHECK(missing == 0 && r.error.err == DB_OK);
 	json_reader_fini(&r);
 }
 
+static enum pipeline_form form_of(char mark)
+{
+	return mark == '!'   ? FORM_CURSOR
+	       : mark == '1' ? FORM_V1_EXECUTE
+	       : mark == '2' ? FORM_V1_BATCH
+			     : FORM_V3_PIPELINE;
+}
+
 static void put_body(struct buf *body, const char *p, const char *end)
 {
 	const char *bar;
 
-	if (*p == '{' || *p == '!') {
-		p += *p == '!';
+	if (*p == '{' || form_of(*p) != FORM_V3_PIPELINE) {
+		p += *p != '{';
 		buf_put(body, p, (size_t)(end - p));
 		return;
 	}
@@ -178,11 +194,13 @@ static bool run_line(struct stream *stream, const char *p, const char *end)
 	bool goes_on = true;
 
 	put_body(&body, p, end);
-	if (pipeline_parse(&pipeline, body.data, body.len, *p == '!', &limits, &error) == QUERY_OK) {
+	if (pipeline_parse(&pipeline, body.data, body.len, form_of(*p), &limits, &error) == QUERY_OK) {
+		if (pipeline.baton != NULL && stream_is_empty(stream))
+			counter_baton_read(&stream->state, pipeline.baton);
 		stream_run_init(&run, stream, &pipeline, &options);
 		run_to_end(&run);
 		goes_on = run.next == PLACE_DONE;
-		if (goes_on && !pipeline.is_cursor)
+		if (goes_on && !pipeline_is_cursor(&pipeline))
 			check_answer(&run);
 		stream_run_fini(&run);
 	}

@@ -59,6 +59,7 @@ static void fuzz_frame(struct fuzz_in *in)
 
 	http_frame_init(&whole, HEAD_MAX, BODY_MAX);
 	http_frame_init(&pieces, HEAD_MAX, BODY_MAX);
+	whole.long_paths = pieces.long_paths = "/db/";
 	fed_whole = feed(&whole, in->p, in->left, 0);
 	fed_pieces = feed(&pieces, in->p, in->left, step);
 	check_frame(&whole, fed_whole, in->left);

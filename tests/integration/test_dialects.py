@@ -6,6 +6,7 @@ import os
 import random
 import re
 import signal
+import socket
 import sqlite3
 import time
 import urllib.parse
@@ -89,14 +90,75 @@ def rqlite_values_are_exact(c):
     same(found["values"], [[2 ** 63 - 1, 1.0, "a\0\"]", None, 1, "AP8BAg==", "AP8=", "", "x'0'", float("-inf")]])
     same(found["types"], ["integer", "real", "text", "", "integer", "blob", "blob", "blob", "text", "real"])
     same(results(c, "/db/query?blob_array", [statement])[0]["values"][0][5:8], [[0, 255, 1, 2], [0, 255], []])
-    c.ok("CREATE TABLE flags(n INT, yes BOOLEAN); INSERT INTO flags VALUES (1, 1), (0, 0), (1, NULL)")
-    same(results(c, "/db/query", ["SELECT * FROM flags"])[0]["values"], [[1, True], [0, False], [1, None]])
+    c.ok("CREATE TABLE flags(n INT, yes BOOLEAN); INSERT INTO flags VALUES (1, 1), (0, 0), (1, NULL), (2, 2), "
+         "(-1, -1), (0.5, 0.5)")
+    same(results(c, "/db/query", ["SELECT * FROM flags"])[0]["values"],
+         [[1, True], [0, False], [1, None], [2, True], [-1, False], [0.5, 0.5]])
     dates = {"2026-01-02": "2026-01-02T00:00:00Z", "2026-01-02 03:04": "2026-01-02T03:04:00Z", "2026-01-02 or so": None,
-             "2026-01-02 03:04:05.678": "2026-01-02T03:04:05.678Z", "2026-01-02T03:04:05-08:00": None, 7: None}
+             "2026-01-02 03:04:05.678": "2026-01-02T03:04:05.678Z", "2026-01-02T03:04:05-08:00": None,
+             "2024-02-29 3:04:05.500+00:00": "2024-02-29T03:04:05.5Z", "2026-01-02 03:04Z": "2026-01-02T03:04:00Z",
+             "2026-01-02 03:04:05.000": "2026-01-02T03:04:05Z", "2024-13-45": None, "2023-02-29": None,
+             "2024-00-10": None, "2026-01-02 24:00:00": None, "2026-01-02 03:04:05.": None, 1.5: None,
+             0: "1970-01-01T00:00:00Z", -1: "1969-12-31T23:59:59Z", 1700000000: "2023-11-14T22:13:20Z",
+             1700000000120: "2023-11-14T22:13:20.12Z", -1000000000001: "1938-04-24T22:13:19.999Z", 10 ** 12: None,
+             2 ** 63 - 1: None, -2 ** 63: None}
     c.ok("CREATE TABLE dates(at DATETIME, plain)")
     found = results(c, "/db/request", [["INSERT INTO dates VALUES (:d, @d)", {"at": [], "d": d}] for d in dates]
                     + ["SELECT * FROM dates"])
     same(found[-1]["values"], [[changed or d, d] for d, changed in dates.items()])
+
+
+@scenario(shared=True, cases=PLACES)
+def rqlite_takes_what_its_clients_send(c, on_replica):
+    node = node_of(c, on_replica)
+    fresh_table(c)
+    for duration in ("-1s", "-0", "%2B.5h", "1.m3%CE%BCs", "0s"):
+        assert results(c, "/db/query?timeout=%s&db_timeout=%s" % (duration, duration), ["SELECT 1"], node)[0]["values"]
+    for options in ("", "?transaction"):
+        same(results(c, "/db/execute" + options, ["DELETE FROM t WHERE 0", "-- note", "", " ", [";", 1], "/**/"], node),
+             [{}] * 5)
+        found = results(c, "/db/request" + options, [["SELECT ?; SELECT :a, ?", 1, 2, {"a": 3}], "-- x", "SELECT 4"])
+        same([r.get("values") for r in found], [[[3, 2]], None, [[4]]])
+    assert results(c, "/db/execute", [""], node) == [] and results(c, "/db/query", [["", 1]], node) == []
+    for statement, row in ((["SELECT ?, :b", 1, {"b": 2}], [1, 2]), (["SELECT ?, :b", {"b": 2}, 1], [1, 2]),
+                           (["SELECT :a, @b, $a, :a", {"a": 0, "x": {}}, {"b": 2, "a": 1}], [1, 2, 1, 1]),
+                           (["SELECT $1, ?3, $1, ':x?', ?", 1, 2, 3, 4, 5], [1, 3, 1, ":x?", 4]),
+                           (["SELECT :a, @a", {":a": 1, "@a": 2}], [1, 2]), (["SELECT 1", 2], [1]),
+                           (["SELECT ?, ?", 2 ** 64 - 1, -2 ** 63 - 1], [2.0 ** 64, -2.0 ** 63])):
+        same(results(c, "/db/query", [statement], node)[0]["values"], [row])
+    same(errors(results(c, "/db/query", [["SELECT :a, :b", {"b": 1}], ["SELECT ?999", 1]], node)),
+         ["2 parameters expected, 1 given", "999 parameters expected, 1 given"])
+    long = "?q=SELECT+count(*)+WHERE+7+IN+(%s)" % ",".join(map(str, range(160000)))
+    assert c.client(node).request("GET", "/db/query/" + long).json["results"][0]["values"] == [[1]]
+    for target in ("/status" + long[:20000], "/db/query" + long + "+" * 50000):
+        c.client(node).request("GET", target).must_fail(431, "TOO_LARGE")
+    assert results(c, "/db/execute/", [insert("a")], node) == [{"last_insert_id": 1, "rows_affected": 1}]
+    assert [c.client(node).request("GET", path).http for path in ("/status/", "/nodes/", "/readyz/")] == [200] * 3
+
+
+@scenario(shared=True, cases=PLACES)
+def rqlite_options_change_its_answers(c, on_replica):
+    node = node_of(c, on_replica)
+    fresh_table(c)
+    index = post(c, "/db/execute?raft_index", [insert("a")], node).json["raft_index"]
+    assert index == c.ok("SELECT 1")["lsn"]
+    for body in (["INSERT INTO nowhere VALUES (1)"], [], [""], ["-- nothing"]):
+        assert post(c, "/db/execute?queue&wait&level=none", body, node).json["sequence_number"] >= index
+    select = "SELECT x.id, y.id, y.name AS m, 1 FROM t x, (SELECT * FROM t) y"
+    for options, columns in (("?qualify_columns", ["t.id", "t.id", "t.m", "1"]), ("", ["id", "id", "m", "1"])):
+        same(results(c, "/db/query" + options, [select], node)[0]["columns"], columns)
+    same(results(c, "/db/request?qualify_columns&associative", ["SELECT id FROM t"], node)[0]["rows"], [{"t.id": 1}])
+    slow = "SELECT count(*) FROM (%s)" % ENDLESS
+    limit = "?db_timeout=%dms" % (300 * c.ctx.slow)
+    same(errors(results(c, "/db/query" + limit, ["SELECT 1", slow, "SELECT 2"], node)), [None] + ["query timeout"] * 2)
+    same(errors(results(c, "/db/request" + limit, [insert("b"), "INSERT INTO t(name) " + slow, "SELECT 2"], node)),
+         [None, "execute timeout", "query timeout"])
+    assert names(c) == ["a", "b"]
+    for target, moves in (("/db/execute?redirect&level=none&x=%20", True), ("/db/query?redirect", True),
+                          ("/db/query?redirect&level=none", False), ("/db/execute?redirect&queue", False)):
+        answer = post(c, target, ["SELECT 1"], node)
+        location = "http://127.0.0.1:%d%s" % (c.node_port(c.master()), target)
+        assert (answer.http, answer.headers.get("Location")) == ((301, location) if moves and node else (200, None))
 
 
 @scenario(shared=True, cases=PLACES)
@@ -158,16 +220,16 @@ def rqlite_entry_may_hold_several_statements(c):
 def malformed_requests_change_nothing(c):
     fresh_table(c)
     good = "INSERT INTO t(name) VALUES ('a')"
-    for bad in (7, [], [7], ["SELECT ?", [256]], ["SELECT ?", 1, {}], ["SELECT :a", {"a": 1}, 2],
-                ["SELECT ?", 2 ** 63]):
+    for bad in (7, [], [7], ["SELECT ?", [256]], ["SELECT :a", {"a": {}}], ["SELECT ?", 10 ** 400],
+                ["SELECT :a;" * 100, {"a": "x" * 10000}]):
         post(c, "/db/execute", [good, bad]).must_fail(400, "BAD_REQUEST")
     for bad in (7, {"q": 1}, {"q": "SELECT ?", "params": 1}, {"q": "SELECT ?", "params": [{"base64": "*"}]}):
         post(c, "/", {"statements": [good, bad]}).must_fail(400, "BAD_REQUEST")
     for body in ("", "[]", "{}", "[" * 5000, json.dumps([good]) + "x", json.dumps({"statements": [good]}) + "x"):
         for path in ("/db/execute", "/"):
             c.client().request("POST", path, body).must_fail(400, "BAD_REQUEST")
-    for options in ("timeout=5", "timeout=-1s", "level=none&freshness=1e99h", "request_id=two",
-                    "transaction&request_id"):
+    for options in ("timeout=5", "timeout=-", "timeout=1.2.3s", "timeout=.s", "level=none&freshness=1e99h",
+                    "request_id=two", "transaction&request_id"):
         post(c, "/db/execute?" + options, [good, good]).must_fail(400, "BAD_REQUEST")
     for options in ("", "?q", "?q=SELECT+'%ff'"):
         c.client().request("GET", "/db/query" + options).must_fail(400, "BAD_REQUEST")
@@ -257,7 +319,12 @@ def rqlite_clients_see_the_members_and_their_failures(c):
     expected = {n: {"id": n, "api_addr": "http://127.0.0.1:%d" % c.node_port(n), "voter": True, "reachable": True,
                     "addr": "127.0.0.1:%d" % (c.node_port(n) + 100), "leader": n == master}
                 for n in (master, replica, other)}
-    c.wait(lambda: nodes(c, replica) == expected, 10, "all voters to answer")
+    c.wait(lambda: all(seen["reachable"] for seen in nodes(c, replica).values()), 10, "all voters to answer")
+    found = nodes(c, replica)
+    for seen in found.values():
+        assert seen.pop("time") > 0 and re.fullmatch(r"[\d.]+[µm]?s", seen.pop("time_s"))
+        assert seen.pop("version") == c.status()["nodes"][0]["version"]
+    assert found == expected and "version" not in c.client().request("GET", "/ready?version", token=None).json
     assert {c.node_status(n)["store"]["leader"]["node_id"] for n in expected} == {master}
     assert c.client(replica).request("GET", "/readyz", token=None).http == 200
 
@@ -292,6 +359,22 @@ def libsql_batch_is_one_transaction(c, on_replica):
                        "rows_read": 1, "rows_written": 0}}])
 
 
+@scenario(shared=True)
+def missing_protocols_are_refused_in_words(c):
+    upgrade = {"Connection": "Upgrade", "Upgrade": "websocket", "Sec-WebSocket-Key": "dGhlIHNhbXBsZSBub25jZQ=="}
+    assert "http://" in c.client().request("GET", "/", headers=upgrade).must_fail(400, "BAD_REQUEST")["message"]
+    upgrade.update({"Host": "a", "Sec-WebSocket-Protocol": "hrana2, hrana1"})
+    with socket.create_connection(("127.0.0.1", c.port), timeout=30) as s:
+        s.sendall(("GET / HTTP/1.1\r\n%s\r\n" % "".join("%s: %s\r\n" % h for h in upgrade.items())).encode())
+        head, frame = s.makefile("rb").read().split(b"\r\n\r\n")
+    assert b" 101 " in head and b"s3pPLMBiTxaQ9kYGzzhZRbK+xOo=" in head and head.endswith(b": hrana2"), head
+    assert frame[:4] == bytes([0x88, len(frame) - 2, 3, 235]) and b"http://" in frame, frame
+    hello = c.client().request("POST", "/wal_log.ReplicationLog/Hello", b"\0" * 5,
+                               {"Content-Type": "application/grpc-web"}, token=None)
+    assert hello.headers["grpc-status"] == "12" and "syncUrl" in hello.headers["grpc-message"]
+    assert "JSON" in c.client().request("GET", "/v3-protobuf").must_fail(404, "NOT_FOUND")["message"]
+
+
 # ---- MCP
 
 def rpc(c, method, params=None, node=None, **more):
@@ -322,10 +405,16 @@ def mcp_refuses_what_its_protocol_forbids(c):
     def refusal(answer):
         return answer.http, answer.json["error"]["code"]
 
-    def current(method, in_header):
-        return rpc(c, method, {"_meta": {"io.modelcontextprotocol/protocolVersion": "2026-07-28"}},
-                   headers={"MCP-Protocol-Version": "2026-07-28", "Mcp-Method": in_header})
+    def current(method, in_header, name="", capabilities="clientCapabilities"):
+        meta = {"io.modelcontextprotocol/protocolVersion": "2026-07-28", "io.modelcontextprotocol/" + capabilities: {}}
+        return rpc(c, method, {"_meta": meta, "name": "list_tables"},
+                   headers={"MCP-Protocol-Version": "2026-07-28", "Mcp-Method": in_header, "Mcp-Name": name})
 
+    assert "result" in current("tools/call", "tools/call", "=?base64?bGlzdF90YWJsZXM=?=").json
+    for name in ("=?base64?cXVlcnk=?=", "=?base64?*?=", "=?base64?="):
+        assert refusal(current("tools/call", "tools/call", name)) == (400, -32020)
+    assert refusal(current("tools/list", "tools/list", capabilities="other")) == (400, -32602)
+    assert "id" not in post(c, "/mcp", []).json
     assert refusal(c.client().request("POST", "/mcp", "{")) == (400, -32700)
     assert refusal(post(c, "/mcp", [])) == (400, -32600)
     assert refusal(post(c, "/mcp", "x" * (1 << 20))) == (413, -32600)
@@ -333,7 +422,7 @@ def mcp_refuses_what_its_protocol_forbids(c):
     assert refusal(rpc(c, "ping", headers={"MCP-Protocol-Version": "2099-01-01"})) == (400, -32022)
     assert refusal(current("tools/list", "tools/call")) == (400, -32020)
     assert refusal(current("prompts/list", "prompts/list")) == (404, -32601)
-    assert rpc(c, "initialize", {"protocolVersion": "1999-01-01"}).json["result"]["protocolVersion"] == "2025-11-25"
+    assert rpc(c, "initialize", {"protocolVersion": "2025-03-26"}).json["result"]["protocolVersion"] == "2025-11-25"
     assert post(c, "/mcp", {"jsonrpc": "2.0", "method": "notifications/initialized"}).http == 202
     rpc(c, "ping", headers={"Origin": "http://elsewhere.example"}).must_fail(403, "FORBIDDEN")
     rpc(c, "ping", token=None).must_fail(401, "UNAUTHORIZED")

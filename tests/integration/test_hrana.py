@@ -93,6 +93,57 @@ def batons_are_given_when_needed_and_good_once(c):
 
 
 @scenario(shared=True)
+def v3_keeps_counters_and_tells_of_failed_transactions(c):
+    counters, ask = "SELECT last_insert_rowid(), changes(), total_changes()", {"type": "get_autocommit"}
+    s = open_stream(c, c.replicas()[0], "/v3").run("CREATE TABLE cnt(id INTEGER PRIMARY KEY)")
+    result = s.ask(execute("INSERT INTO cnt VALUES (5), (-7) RETURNING 1"))["result"]
+    assert (result["rows_read"], result["rows_written"]) == (2, 2) and 0 < result["query_duration_ms"] < 60000
+    assert s.rows(counters) == [(-7, 2, 2)]
+    s.cursor("BEGIN", "INSERT INTO cnt VALUES (8)", "COMMIT")
+    assert c.command("switchover").returncode == 0
+    assert s.rows(counters) == [(8, 1, 3)], "the baton needs no stream on the master"
+    s.cursor(COUNT % 20000 + "SELECT i FROM n", "INSERT INTO cnt VALUES (9)")
+    assert s.rows(counters) == [(9, 1, 4)]
+    failing = execute("BEGIN"), execute("INSERT OR ROLLBACK INTO cnt VALUES (5)")
+    probe = {"type": "batch", "batch": {"steps": [{"stmt": {"sql": "SELECT 1"}, "condition": {"type": "is_autocommit"}}]}}
+    s.pipeline(*failing)
+    with fails("SQLITE_ABORT"):
+        s.run("SELECT 1")
+    assert s.ask(ask)["is_autocommit"] and s.value("SELECT 1") == 1
+    assert s.pipeline(*failing, ask)[2]["response"]["is_autocommit"]
+    s.run("ROLLBACK")  # as a program's error handler sends it
+    with fails("SQLITE_ERROR", "no transaction"):
+        s.run("ROLLBACK")
+    assert codes(s.pipeline(*failing, probe)[2]["response"]) == ["ok"] and s.value("SELECT count(*) FROM cnt") == 4
+    s.ask(CLOSE)
+    assert s.baton is None
+
+
+@scenario(shared=True)
+def v1_runs_each_request_on_a_new_stream(c):
+    c.ok("CREATE TABLE one(v UNIQUE)")
+    for node in (None, c.replicas()[0]):
+        def post(path, **body):
+            return c.client(node).request("POST", "/v1/" + path, json.dumps(body))
+
+        c.ok("DELETE FROM one")
+        assert post("execute", stmt=statement("INSERT INTO one VALUES (?)", 1)).json == {
+            "result": {"cols": [], "rows": [], "affected_row_count": 1, "last_insert_rowid": "1"}}
+        for sql, code in (("INSERT INTO one VALUES (1)", "SQLITE_CONSTRAINT"), ("CREATE INDEX i ON x(a)", "SQLITE_ERROR"),
+                          (COUNT % 99999 + "SELECT json('{' || max(i)) FROM n", "SQLITE_ERROR")):
+            failed = post("execute", stmt={"sql": sql})
+            assert (failed.http, sorted(failed.json), failed.json["code"]) == (400, ["code", "message"], code)
+        assert len(post("execute", stmt={"sql": COUNT % 20000 + "SELECT i FROM n"}).json["result"]["rows"]) == 20000
+        batch = post("batch", batch=transaction("INSERT INTO one VALUES (2)", "SELECT x")["batch"])
+        assert batch.http == 200 and codes(batch.json) == ["ok", "ok", "SQLITE_ERROR", None, "ok"]
+        left_open = [{"stmt": {"sql": sql}} for sql in ("BEGIN IMMEDIATE", "DELETE FROM one")]
+        assert codes(post("batch", batch={"steps": left_open}).json) == ["ok"] * 2
+        assert c.query("SELECT v FROM one").rows == [[1]]
+        post("execute", batch={}).must_fail(400, "BAD_REQUEST")
+        post("batch", stmt={}).must_fail(400, "BAD_REQUEST")
+
+
+@scenario(shared=True)
 def a_statement_that_closes_its_transaction_by_accident_fails(c):
     s = open_stream(c, prefix="/v3").run("CREATE TABLE acc(v)", "BEGIN", "INSERT INTO acc VALUES (1)")
     batch = {"type": "batch", "batch": {"steps": [{"stmt": statement("INSERT INTO acc VALUES (2)")}]}}
@@ -140,7 +191,7 @@ def cursors_stream_their_rows(c):
     s = open_stream(c, c.replicas()[0], "/v3")
     lines = s.cursor("CREATE TABLE cur(v)", "INSERT INTO cur VALUES (4) RETURNING v", "SELECT x")
     assert [line["type"] for line in lines] == ["step_begin", "step_end", "step_begin", "row", "step_end", "step_error"]
-    assert (lines[2]["step"], lines[4]["last_insert_rowid"], lines[5]["step"], s.baton) == (1, "1", 2, None)
+    assert (lines[2]["step"], lines[4]["last_insert_rowid"], lines[5]["step"]) == (1, "1", 2)
     lines = s.cursor("BEGIN", COUNT % 9000 + "SELECT iif(i < 9000, i, json('{')) FROM n")
     assert decode(lines[-2]["row"][0]) == 8999 and lines[-1]["error"]["code"] == "SQLITE_ERROR"
     assert s.rows(COUNT % 9000 + "SELECT i FROM n") == [(i + 1,) for i in range(9000)]
