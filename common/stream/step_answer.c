@@ -243,7 +243,7 @@ void step_answer_put_outcome(struct step_answer *a, size_t step, bool is_autocom
 		buf_puts(&a->out, "{\"step_results\":[");
 	} else if (pipeline_is_v1(a->pipeline)) {
 		if (s->outcome == STEP_FAILED)
-			put_error(&a->out, s->error_code, s->error_message);
+			put_error(&a->out, s->error_code, s->error_message, s->error_position);
 	} else if (s->outcome == STEP_FAILED) {
 		separate(a, step);
 		buf_puts(&a->out, "{\"type\":\"error\",\"error\":");
