@@ -261,7 +261,7 @@ static enum db_err start_fetch(struct forward *f, struct errmsg *em)
 				       NULL};
 	struct remote_request request = {
 	    .address = f->master_http,
-	    .path = req->query != NULL && req->hrana == NULL ? path : http_request_path(req->http),
+	    .path = req->query != NULL && req->hrana == NULL && req->load == NULL ? path : http_request_path(req->http),
 	    .token = http_request_bearer(req->http),
 	    .headers = headers,
 	    .deadline_ms = req->deadline_ms + (left_ms / 2 < GRACE_MS_MAX ? left_ms / 2 : GRACE_MS_MAX),
@@ -277,7 +277,10 @@ static enum db_err start_fetch(struct forward *f, struct errmsg *em)
 	snprintf(role_max, sizeof(role_max), ROLE_MAX_HEADER ": %s",
 		 auth_role_name(req->query != NULL ? req->query->role : http_request_role(req->http)));
 	query_body_path(req->http, path);
-	if (req->query != NULL)
+	request.body_is_mapped = req->load != NULL;
+	if (req->load != NULL)
+		request.body = http_request_upload(req->http, &request.body_len);
+	else if (req->query != NULL)
 		request.body = http_request_body(req->http, &request.body_len);
 	return front_fetch_start(&f->fetch, req->worker, &request, &handler, em);
 }

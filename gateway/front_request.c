@@ -60,7 +60,10 @@ bool front_status_settles(int status)
 
 static void reply_error(struct front_request *req, const struct query_error *error)
 {
-	http_reply_error(req->http, error);
+	if (req->load != NULL)
+		load_reply(req, error);
+	else
+		http_reply_error(req->http, error);
 	front_request_free(req);
 }
 

@@ -16,6 +16,7 @@
 #include "common/client/between_nodes.h"
 #include "common/federation/federated_request.h"
 #include "common/query/exec.h"
+#include "common/query/load.h"
 #include "gateway/frontend.h"
 #include "gateway/route.h"
 
@@ -98,6 +99,7 @@ struct front_request {
 	struct query_request *query;         /* NULL: REQUEST_WRITE_STATE */
 	struct federated_request *federated; /* NULL: names no tables of other clusters */
 	struct hrana *hrana;                 /* of REQUEST_STREAM, whose query has only role, name and samples */
+	struct query_load *load;             /* of REQUEST_LOAD, whose query has only role and name */
 	uint64_t started_us;
 	uint64_t parsed_us; /* since when it is understood */
 	uint64_t deadline_ms;
@@ -145,6 +147,11 @@ void front_request_fail_with(struct front_request *req, const struct query_error
 /* What the request may do: what its token allows and, when another node sends it for a client of its own, no more than
  * that node says. A client that sends the header itself can only take from what it may do. */
 enum auth_role front_role_of(const struct http_request *http);
+
+/* ---- load.c */
+
+/* Answers in rqlite's form, also when error->code is QUERY_OK. Does not free the request. */
+void load_reply(struct front_request *req, const struct query_error *error);
 
 /* ---- dispatch.c */
 

@@ -5,7 +5,7 @@
 
 enum auth_role route_role_needed(enum request_kind kind)
 {
-	if (kind == REQUEST_CHANGE_REPLICAS)
+	if (kind == REQUEST_CHANGE_REPLICAS || kind == REQUEST_LOAD)
 		return AUTH_ADMIN;
 	return kind == REQUEST_SHIP_WRITE || kind == REQUEST_FILL ? AUTH_WRITE : AUTH_READ;
 }
@@ -95,6 +95,8 @@ enum route route_of(const struct route_facts *f)
 		return ROUTE_WAIT_FOR_LEASE;
 	if (f->kind == REQUEST_STREAM)
 		return f->is_master ? ROUTE_STREAM : to_master(f);
+	if (f->kind == REQUEST_LOAD)
+		return f->is_master ? ROUTE_WRITE : to_master(f);
 	if (f->kind == REQUEST_WRITE_STATE)
 		return f->is_master ? ROUTE_WRITE_STATE : to_master(f);
 	return f->is_master || may_read_on_replica(f) ? route_here(f) : to_master(f);

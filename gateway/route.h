@@ -27,6 +27,7 @@ enum request_kind {
 	REQUEST_CHANGE_REPLICAS, /* ADD REPLICA, REMOVE REPLICA */
 	REQUEST_WRITE_STATE,     /* GET /writes/ID: what became of a write */
 	REQUEST_STREAM,          /* a pipeline or cursor of libSQL's protocol */
+	REQUEST_LOAD,            /* an uploaded script or SQLite file */
 };
 
 struct route_facts {

@@ -32,6 +32,11 @@ static void answer(struct front_request *req, struct write *w)
 {
 	struct buf *body = &w->job.answer;
 
+	if (req->load != NULL) {
+		load_reply(req, &w->job.error);
+		front_request_free(req);
+		return;
+	}
 	answer_put_trailer_fields(body, w->job.lsn, frontend_get_options(req->worker->frontend)->node_id,
 				  clock_mono_us() - req->started_us);
 	buf_put(body, w->remote.data, w->remote.len);
@@ -124,7 +129,8 @@ void write_here(struct front_request *req, bool alone)
 
 	if (w == NULL)
 		return;
-	w->job.alone = alone;
+	w->job.load = req->load;
+	w->job.alone = alone || req->load != NULL;
 	submit(w);
 }
 

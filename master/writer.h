@@ -29,6 +29,7 @@
 struct writer;
 struct timings;
 struct stream_run;
+struct query_load;
 
 enum write_outcome {
 	WRITE_DONE,  /* answer holds everything but the trailer, lsn is committed */
@@ -48,10 +49,11 @@ enum write_again {
 /* One write request; owned by whoever submits it, and by the writer until done() is called. */
 struct write_job {
 	struct write_job *next;              /* private */
-	const struct query_request *request; /* borrowed; an empty one beside trusted_sql */
+	const struct query_request *request; /* borrowed; an empty one beside trusted_sql and load */
 	const char *trace_id;      /* what it is called in logs; borrowed; NULL: nothing, it is the node's own */
 	const char *trusted_sql;   /* the node's own statements in its place; borrowed; NULL: a client's request */
 	struct stream_run *stream; /* its next segment runs in the request's place; borrowed; NULL: none does */
+	struct query_load *load;   /* runs in the request's place, alone; borrowed; NULL: none does */
 	uint64_t turn_holder;      /* not 0: that needs the write turn, for the stream of this number */
 	bool has_turn;             /* since an earlier job */
 	bool alone;                /* outside any transaction: QUERY_KIND_WRITE_ALONE */

@@ -342,6 +342,7 @@ void writer_run_index(struct writer *w)
 
 void writer_restart_index(struct writer *w)
 {
+	const struct write_job *current = w->current;
 	struct job_list first = {0};
 	struct write_job *job;
 
@@ -353,7 +354,7 @@ void writer_restart_index(struct writer *w)
 		return;
 	job_list_append(&first, job);
 	pthread_mutex_lock(&w->mutex);
-	w->current = NULL;
+	w->current = current;
 	job_list_prepend(&w->indexes, &first);
 	pthread_mutex_unlock(&w->mutex);
 }

@@ -40,6 +40,7 @@ struct turn {
 	bool broken_off;
 	bool may_yield;        /* rather than wait for the disk */
 	uint32_t yielded_pgno; /* it did, for this page; 0: it did not */
+	bool is_load;          /* broken off only when the writer stops: it has no trial */
 	bool is_index;         /* broken off even if nobody waits: it goes on in slices (writer_index.c) */
 };
 
@@ -150,7 +151,7 @@ uint64_t writer_index_due_us(const struct writer *w, uint64_t now_us);
 void writer_run_index(struct writer *w);
 /* Starts to remove an unfinished index that an earlier master has left. */
 void writer_find_left_index(struct writer *w);
-/* Starts the build again after a VACUUM, which has changed rowids and pages. */
+/* Starts the build again for a VACUUM or a load, which change rowids and pages. */
 void writer_restart_index(struct writer *w);
 /* Ends the build and gives the jobs back to the queue; after the threads have ended. */
 void writer_drop_index(struct writer *w);

@@ -13,6 +13,7 @@
 #include "common/base/log.h"
 #include "common/base/thread.h"
 #include "common/base/timings.h"
+#include "common/query/load.h"
 
 /* When a job needs a page from the disk it is started again later, if it has run for no longer than this, and so often.
  */
@@ -153,11 +154,11 @@ bool writer_must_break_off(void *arg)
 
 	if (w->txn.is_running)
 		return writer_turn_must_stop(w);
-	if (turn->broken_off || elapsed_us < turn->allowed_us ||
-	    !turns_is_over(turn->allowed_us, thread_cpu_us() - turn->began_cpu_us, elapsed_us))
+	if (!turn->is_load && (turn->broken_off || elapsed_us < turn->allowed_us ||
+			       !turns_is_over(turn->allowed_us, thread_cpu_us() - turn->began_cpu_us, elapsed_us)))
 		return turn->broken_off;
 	pthread_mutex_lock(&w->mutex);
-	turn->broken_off = turn->is_index || others_wait(w);
+	turn->broken_off = turn->is_load ? w->stopping : turn->is_index || others_wait(w);
 	pthread_mutex_unlock(&w->mutex);
 	return turn->broken_off;
 }
@@ -222,6 +223,8 @@ static bool begin_turn(struct writer *w, struct write_job *job)
 		writer_hold_for_turn(w, job);
 		return false;
 	}
+	if (job->load != NULL)
+		return true;
 	if (job->alone && !check_vacuum(w, job))
 		return false;
 	if (writer_drops_large_index(w, job) && writer_take_index(w, job))
@@ -247,7 +250,7 @@ static void end_turn(struct writer *w, const struct write_job *job)
 	uint64_t now_us = clock_mono_us(), took_us;
 	enum query_code code = job->error.code;
 
-	if (now_us - w->turn.began_us < TURN_LEAST_US || job->trusted_sql != NULL)
+	if (now_us - w->turn.began_us < TURN_LEAST_US || job->trusted_sql != NULL || job->load != NULL)
 		return;
 	took_us = thread_cpu_us() - w->turn.began_cpu_us;
 	pthread_mutex_lock(&w->mutex);
@@ -304,6 +307,11 @@ static void execute(struct writer *w, struct write_job *job, bool *batch_lost)
 	w->turn.began_cpu_us = thread_cpu_us();
 	if (job->trusted_sql != NULL) {
 		code = query_write_trusted(w->conn, job->trusted_sql, &job->error, batch_lost);
+	} else if (job->load != NULL) {
+		writer_restart_index(w); /* or the build would note every row that changes */
+		w->turn.is_load = true;
+		code = query_load(w->conn, job->load, job->deadline_ms, &job->error);
+		w->turn.is_load = false;
 	} else {
 		query_set_write_pace(w->conn, job->trials > 0 ? QUERY_PROVEN : QUERY_BRISK);
 		if (w->turn.may_yield)
@@ -318,14 +326,16 @@ static void execute(struct writer *w, struct write_job *job, bool *batch_lost)
 	}
 	if (code == QUERY_OK) {
 		job->error.code = QUERY_OK;
-		job->repeated_lsn = job->trusted_sql == NULL && job->stream == NULL ? query_repeated_lsn(w->conn) : 0;
+		job->repeated_lsn = job->trusted_sql == NULL && job->stream == NULL && job->load == NULL
+					? query_repeated_lsn(w->conn)
+					: 0;
 	}
 	if (w->turn.yielded_pgno == 0)
 		end_turn(w, job);
 	timings_add(w->options.timings, TIMING_WRITE_EXECUTE, clock_mono_us() - w->turn.began_us);
 }
 
-/* VACUUM and the like: SQLite commits by itself. */
+/* VACUUM and loads, which commit by themselves. */
 static void run_alone(struct writer *w, struct write_job *job)
 {
 	struct batch *batch = calloc(1, sizeof(*batch));

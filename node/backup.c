@@ -10,18 +10,15 @@
 
 #include "common/base/clock.h"
 #include "common/base/log.h"
-#include "common/store/checksum.h"
-#include "common/store/snapshot_copy.h"
+#include "node/backup_body.h"
 #include "node/env.h"
-
-#define PIECE_PAGES 64u /* pages handed to the stream at a time */
 
 struct transfer {
 	struct backups *owner;
 	LIST_ENTRY(transfer) listed; /* owner's list */
 	struct snapshot_source *source;
 	struct http_stream *stream;
-	uint64_t checksum; /* of the pages so far */
+	struct backup_form form;
 	char request_id[LOG_REQUEST_ID_MAX + 1];
 };
 
@@ -34,56 +31,6 @@ struct backups {
 };
 
 /* ---- the transfer's thread */
-
-static enum db_err send_piece(struct transfer *t, uint32_t first_pgno, uint32_t count)
-{
-	const struct snapshot_header *header = snapshot_source_header(t->source);
-	struct buf piece = {0};
-	const uint8_t *page;
-	uint32_t pgno;
-
-	if (!buf_reserve(&piece, (size_t)count * WAL_PAGE_SIZE))
-		return DB_NOMEM;
-	for (pgno = first_pgno; pgno < first_pgno + count; pgno++) {
-		page = snapshot_source_page(t->source, pgno);
-		if (page == NULL)
-			break;
-		buf_put(&piece, page, WAL_PAGE_SIZE);
-		t->checksum ^= checksum_page(pgno, piece.data + piece.len - WAL_PAGE_SIZE);
-	}
-	/* The sum over all catches what no page's own checksum did: these may be missing. */
-	if (pgno < first_pgno + count || (pgno > header->db_size_pages && t->checksum != header->db_checksum)) {
-		buf_fini(&piece);
-		return DB_CORRUPT;
-	}
-	return http_stream_write(t->stream, &piece, BACKUP_STALL_MS);
-}
-
-static enum db_err send_pages(struct transfer *t)
-{
-	uint32_t size_pages = snapshot_source_header(t->source)->db_size_pages, pgno, count;
-	enum db_err err = DB_OK;
-
-	for (pgno = 1; pgno <= size_pages && err == DB_OK; pgno += count) {
-		count = size_pages - pgno + 1 < PIECE_PAGES ? size_pages - pgno + 1 : PIECE_PAGES;
-		err = send_piece(t, pgno, count);
-	}
-	return err;
-}
-
-static const char *reason_of(enum db_err err)
-{
-	switch (err) {
-	case DB_CLOSED:
-		return "the client has gone";
-	case DB_CORRUPT:
-		return "a page is damaged, and no other node has sent a copy";
-	case DB_TIMEOUT:
-		return "the client reads nothing";
-	default:
-		return db_err_text(err);
-	}
-}
 
 static void enlist(struct transfer *t)
 {
@@ -99,28 +46,42 @@ static void delist(struct transfer *t)
 	pthread_mutex_unlock(&t->owner->mutex);
 }
 
+static void transfer_free(struct transfer *t)
+{
+	snapshot_source_close(t->source);
+	backup_form_fini(&t->form);
+	free(t);
+}
+
+static void give_place_back(struct backups *b)
+{
+	pthread_mutex_lock(&b->mutex);
+	b->running--;
+	pthread_cond_broadcast(&b->ended);
+	pthread_mutex_unlock(&b->mutex);
+}
+
 static void *run_transfer(void *arg)
 {
 	struct transfer *t = arg;
 	struct backups *b = t->owner;
 	uint64_t lsn = snapshot_source_header(t->source)->pos.lsn, started_ms = clock_mono_ms();
-	enum db_err err;
+	struct http_stream *stream = t->stream;
+	struct query_error error;
 
 	pthread_setname_np(pthread_self(), "backup");
 	log_set_request_id(t->request_id);
-	err = send_pages(t);
-	delist(t);
-	snapshot_source_close(t->source);
-	http_stream_end(t->stream, err == DB_OK);
-	if (err == DB_OK)
+	if (backup_body_send(b->env, &t->form, t->source, stream, &error) == QUERY_OK)
 		log_info("backup at lsn=%" PRIu64 " sent in %" PRIu64 " ms", lsn, clock_mono_ms() - started_ms);
 	else
-		log_warn("backup at lsn=%" PRIu64 " broken off: %s", lsn, reason_of(err));
-	free(t);
-	pthread_mutex_lock(&b->mutex);
-	b->running--;
-	pthread_cond_broadcast(&b->ended);
-	pthread_mutex_unlock(&b->mutex);
+		log_warn("backup at lsn=%" PRIu64 " broken off: %s", lsn, error.message);
+	delist(t);
+	transfer_free(t);
+	if (error.code == QUERY_OK)
+		http_stream_end(stream, true);
+	else
+		http_stream_error(stream, &error);
+	give_place_back(b);
 	return NULL;
 }
 
@@ -142,14 +103,16 @@ static void add_hex(struct http_request *req, const char *name, uint64_t value)
 	http_reply_add_header(req, name, text);
 }
 
-static void add_headers(struct backups *b, struct http_request *req, const struct snapshot_header *header)
+static void add_headers(struct backups *b, struct http_request *req, const struct transfer *t)
 {
+	const struct snapshot_header *header = snapshot_source_header(t->source);
 	char cluster[33];
 	unsigned i;
 
 	for (i = 0; i < 16; i++)
 		snprintf(cluster + 2 * i, 3, "%02x", b->env->config.cluster_id[i]);
-	add_number(req, "Content-Length", (uint64_t)header->db_size_pages * WAL_PAGE_SIZE);
+	if (!t->form.is_packed)
+		add_number(req, "Content-Length", (uint64_t)header->db_size_pages * WAL_PAGE_SIZE);
 	http_reply_add_header(req, "Grizzly-Cluster", cluster);
 	http_reply_add_header(req, "Grizzly-Node", b->env->options.id);
 	add_number(req, "Grizzly-Lsn", header->pos.lsn);
@@ -178,14 +141,6 @@ static bool take_place(struct backups *b)
 	return taken;
 }
 
-static void give_place_back(struct backups *b)
-{
-	pthread_mutex_lock(&b->mutex);
-	b->running--;
-	pthread_cond_broadcast(&b->ended);
-	pthread_mutex_unlock(&b->mutex);
-}
-
 /* Takes t on success. */
 static enum db_err start_thread(struct transfer *t)
 {
@@ -200,11 +155,27 @@ static enum db_err start_thread(struct transfer *t)
 	return rc == 0 ? DB_OK : DB_NOMEM;
 }
 
+/* All but the thread. */
+static enum query_code prepare(struct transfer *t, struct http_request *req, struct query_error *error)
+{
+	struct errmsg em = {0};
+
+	snprintf(t->request_id, sizeof(t->request_id), "%s", http_request_id(req));
+	if (snapshot_source_open(&t->source, t->owner->env->own.store, &em) != DB_OK)
+		return query_error_set(error, QUERY_INTERNAL, "%s", em.text);
+	if (backup_form_parse(&t->form, http_request_path(req), http_request_options(req),
+			      snapshot_source_header(t->source)->db_size_pages == 0, error) != QUERY_OK)
+		return error->code;
+	if (t->form.kind == BACKUP_PAGES)
+		add_headers(t->owner, req, t);
+	if (http_stream_create(&t->stream, req, 200, t->form.content_type) != DB_OK)
+		return query_error_set(error, QUERY_INTERNAL, "out of memory for a backup");
+	return QUERY_OK;
+}
+
 void backups_on_request(struct backups *b, struct http_request *req)
 {
-	const struct query_error no_thread = {
-	    .code = QUERY_INTERNAL, .statement = -1, .message = "out of memory for another thread"};
-	struct errmsg em = {0};
+	struct query_error error;
 	struct transfer *t;
 
 	if (!take_place(b)) {
@@ -212,28 +183,24 @@ void backups_on_request(struct backups *b, struct http_request *req)
 		return;
 	}
 	t = calloc(1, sizeof(*t));
-	if (t == NULL || snapshot_source_open(&t->source, b->env->own.store, &em) != DB_OK)
-		goto no_memory;
-	t->owner = b;
-	snprintf(t->request_id, sizeof(t->request_id), "%s", http_request_id(req));
-	add_headers(b, req, snapshot_source_header(t->source));
-	if (http_stream_create(&t->stream, req, 200, "application/vnd.sqlite3") != DB_OK)
-		goto close_source;
-	enlist(t);
-	if (start_thread(t) == DB_OK)
+	if (t == NULL) {
+		give_place_back(b);
+		refuse(req, QUERY_INTERNAL, "out of memory for a backup");
 		return;
-	delist(t);
-	http_stream_error(t->stream, &no_thread);
-	snapshot_source_close(t->source);
-	free(t);
+	}
+	t->owner = b;
+	if (prepare(t, req, &error) != QUERY_OK) {
+		http_reply_error(req, &error);
+	} else {
+		enlist(t);
+		if (start_thread(t) == DB_OK)
+			return;
+		delist(t);
+		query_error_set(&error, QUERY_INTERNAL, "out of memory for another thread");
+		http_stream_error(t->stream, &error);
+	}
+	transfer_free(t);
 	give_place_back(b);
-	return;
-close_source:
-	snapshot_source_close(t->source);
-no_memory:
-	free(t);
-	give_place_back(b);
-	refuse(req, QUERY_INTERNAL, "out of memory for a backup");
 }
 
 void backups_cut(struct backups *b, uint64_t keep_lsn, const char *why)

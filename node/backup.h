@@ -1,11 +1,11 @@
 /*
- * backup.h - GET /backup: the whole database as of one LSN, streamed as an ordinary SQLite file while everything goes
- * on.
+ * backup.h - the whole database as of one LSN, streamed as a SQLite file or a script (backup_form.h) while everything
+ * goes on.
  *
- * The visible snapshot is pinned when the request comes, so the answer's head can say beforehand what the body will be:
- * its length, the LSN, and the checksum over all pages. A client that got fewer bytes, or others, knows it. Each
- * transfer has a thread of its own, which waits for the client and for nothing else; there are at most BACKUPS_MAX at a
- * time.
+ * The visible snapshot is pinned when the request comes, so the head of an answer with its pages can say beforehand what
+ * the body will be: its length, the LSN, and the checksum over all pages. A client that got fewer bytes, or others,
+ * knows it. Each transfer has a thread of its own, which waits for the client and for nothing else; there are at most
+ * BACKUPS_MAX at a time.
  *
  * While one runs, no checkpoint passes its LSN and the log grows. A client that takes nothing for BACKUP_STALL_MS is
  * cut off, and so is a transfer that holds the log when that has reached its cap, or that holds back checkpoints when
@@ -19,8 +19,7 @@
 #include "common/base/err.h"
 #include "common/http/server.h"
 
-#define BACKUPS_MAX     2u
-#define BACKUP_STALL_MS 30000u
+#define BACKUPS_MAX 2u
 
 struct backups;
 struct node_env;

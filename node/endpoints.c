@@ -11,6 +11,7 @@
 #include "config.h"
 #include "console/assets.h"
 #include "console/reports.h"
+#include "gateway/barrier.h"
 #include "gateway/frontend.h"
 #include "node/backup.h"
 #include "node/env.h"
@@ -123,30 +124,67 @@ static void on_status(void *arg, struct http_request *req)
 	http_reply(req, 200, "application/json", &body);
 }
 
+static void audit(const struct node_env *env, const struct http_request *req, const char *action, const char *outcome)
+{
+	char by[AUDIT_BY_MAX];
+
+	http_request_put_client(req, by, sizeof(by));
+	audit_write(env->options.id, action, "", by, outcome);
+}
+
 /* A database that differs from the master's, or lacks what was committed, is nobody's backup. Nor is that of a replica
  * which has just started: it shows its last checkpoint, perhaps nothing, until it has heard of a master. */
-static void on_backup(void *arg, struct http_request *req)
+static void start_backup(struct node_env *env, struct http_request *req, bool is_current)
 {
-	struct node_env *env = arg;
 	struct query_error error = {.statement = -1};
 	struct wire_node_status status;
 	struct roles_view view;
-	char by[AUDIT_BY_MAX];
 
 	roles_get_status(env->roles, &status);
 	roles_get_view(env->roles, &view);
 	if (status.state == WIRE_STATE_DIVERGED || status.state == WIRE_STATE_FAILED)
 		query_error_set(&error, QUERY_NO_MASTER, "this node's database cannot be relied on: %.300s",
 				status.reason);
-	else if (view.role == WIRE_ROLE_REPLICA && !view.lag_known)
+	else if (view.role == WIRE_ROLE_REPLICA && !view.lag_known && !is_current)
 		query_error_set(&error, QUERY_NO_MASTER,
 				"this replica has not caught up with its master since it started");
-	http_request_put_client(req, by, sizeof(by));
-	audit_write(env->options.id, "backup", "", by, error.code == QUERY_OK ? "begun" : error.message);
+	audit(env, req, "backup", error.code == QUERY_OK ? "begun" : error.message);
 	if (error.code == QUERY_OK)
 		backups_on_request(env->backups, req);
 	else
 		http_reply_error(req, &error);
+}
+
+static void on_backup(void *arg, struct http_request *req)
+{
+	start_backup(arg, req, false);
+}
+
+static void on_current(void *arg, struct http_request *req)
+{
+	start_backup(arg, req, true);
+}
+
+static bool redirects(struct http_request *req)
+{
+	return rqlite_has_option(http_request_options(req), "redirect") && rqlite_redirect(req);
+}
+
+/* rqlite's and libSQL's backups have every acknowledged write, unless noleader asks for this node's copy. */
+static void on_current_backup(void *arg, struct http_request *req)
+{
+	if (rqlite_has_option(http_request_options(req), "noleader"))
+		on_backup(arg, req);
+	else if (!redirects(req))
+		barrier_start(req, on_current, arg);
+}
+
+static void on_load(void *arg, struct http_request *req)
+{
+	if (redirects(req))
+		return;
+	audit(arg, req, "load", "begun");
+	frontend_on_load(req, strncmp(http_request_path(req), "/boot", strlen("/boot")) == 0);
 }
 
 static void on_metrics(void *arg, struct http_request *req)
@@ -223,11 +261,20 @@ enum db_err endpoints_create_server(struct http_server **out, struct node_env *e
 	    {"/history", HTTP_GET | HTTP_HEAD, HTTP_TOKEN, AUTH_READ, on_report},
 	    {"/slow", HTTP_GET | HTTP_HEAD, HTTP_TOKEN, AUTH_READ, on_report},
 	    {"/backup", HTTP_GET, HTTP_TOKEN, AUTH_ADMIN, on_backup},
+	    {"/db/backup*", HTTP_GET, HTTP_TOKEN, AUTH_ADMIN, on_current_backup},
+	    {"/dump", HTTP_GET, HTTP_TOKEN, AUTH_ADMIN, on_current_backup},
+	    {"/db/load*", HTTP_POST, HTTP_TOKEN, AUTH_ADMIN, on_load},
+	    {"/boot", HTTP_POST, HTTP_TOKEN, AUTH_ADMIN, on_load},
 	    {"/tokens", HTTP_POST, HTTP_TOKEN, AUTH_ADMIN, token_sync_on_offer},
 	    {"/tokens/*", HTTP_GET, HTTP_TOKEN, AUTH_ADMIN, token_sync_on_state},
 	    {"/metrics", HTTP_GET | HTTP_HEAD, HTTP_TOKEN, AUTH_READ, on_metrics},
 	    {NULL, 0, HTTP_OPEN, AUTH_NONE, NULL},
 	};
+	static const char *const upload_paths[] = {"/db/load", "/boot", NULL};
+	const struct http_uploads uploads = {.paths = upload_paths,
+					     .dir = env->options.id,
+					     .bytes_max = env->config.store.transaction_bytes_max,
+					     .low_space_bytes = env->config.store.low_space_bytes};
 	const struct http_options options = {.worker_count = env->config.http.workers,
 					     .body_bytes_max = env->config.http.body_bytes_max,
 					     .long_paths = "/db/",
@@ -237,6 +284,7 @@ enum db_err endpoints_create_server(struct http_server **out, struct node_env *e
 					     .requests_bytes_max = env->config.http.requests_bytes_max,
 					     .request_timeout_ms = env->config.http.request_timeout_ms,
 					     .idle_timeout_ms = env->config.http.idle_timeout_ms,
+					     .uploads = uploads,
 					     .cors = &env->config.http.cors,
 					     .tls = env->tls,
 					     .name = env->options.id,

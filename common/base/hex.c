@@ -5,10 +5,13 @@
 
 void hex_put(struct buf *out, const uint8_t *bytes, size_t len)
 {
+	static const char digits[] = "0123456789abcdef";
 	size_t i;
 
-	for (i = 0; i < len; i++)
-		buf_printf(out, "%02x", bytes[i]);
+	for (i = 0; i < len; i++) {
+		buf_put_u8(out, (uint8_t)digits[bytes[i] >> 4]);
+		buf_put_u8(out, (uint8_t)digits[bytes[i] & 15]);
+	}
 }
 
 static int hex_value(char c)

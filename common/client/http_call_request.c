@@ -64,7 +64,8 @@ static bool set_body(const struct http_call_request *request, CURL *easy)
 {
 	return curl_easy_setopt(easy, CURLOPT_POST, 1L) == CURLE_OK &&
 	       curl_easy_setopt(easy, CURLOPT_POSTFIELDSIZE_LARGE, (curl_off_t)request->body_len) == CURLE_OK &&
-	       curl_easy_setopt(easy, CURLOPT_COPYPOSTFIELDS, request->body) == CURLE_OK;
+	       curl_easy_setopt(easy, request->borrows_body ? CURLOPT_POSTFIELDS : CURLOPT_COPYPOSTFIELDS,
+				request->body) == CURLE_OK;
 }
 
 bool http_call_request_apply(const struct http_call_request *request, const struct client_tls *tls, CURL *easy,

@@ -54,6 +54,7 @@ struct http_call_request {
 	const char *const *headers; /* "Name: value", NULL-terminated; NULL: none; copied */
 	const void *body;           /* NULL: a GET; otherwise a POST; copied */
 	size_t body_len;
+	bool borrows_body;    /* it is not copied, and lasts until the call has ended */
 	uint64_t deadline_ms; /* clock_mono_ms() */
 	/* To do it twice does no harm: it is sent again when a kept connection turns out to have been closed before a
 	 * byte of an answer came. A GET always is. */

@@ -8,6 +8,7 @@
 #include <assert.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/mman.h>
 
 #include "common/base/clock.h"
 #include "common/client/remote_pool_priv.h"
@@ -55,6 +56,7 @@ static void fetch_destroy(struct remote_fetch *f)
 	free(f->token);
 	free_headers(f->headers);
 	free(f->body);
+	spill_close(&f->mapped_body);
 	free(f->content_type);
 	buf_fini(&f->in);
 	buf_fini(&f->out);
@@ -92,12 +94,18 @@ static bool copy_request(struct remote_fetch *f, const struct remote_request *r)
 			return false;
 	}
 	f->is_get = r->body == NULL;
-	if (!f->is_get) {
+	f->body_len = r->body_len;
+	if (r->body_is_mapped) {
+		void *again = mremap((void *)(uintptr_t)r->body, 0, r->body_len + 1, MREMAP_MAYMOVE);
+
+		if (again == MAP_FAILED)
+			return false;
+		f->mapped_body = (struct spill){again, r->body_len + 1};
+	} else if (!f->is_get) {
 		f->body = malloc(r->body_len + 1); /* of no bytes is still a POST */
 		if (f->body == NULL)
 			return false;
 		memcpy(f->body, r->body, r->body_len);
-		f->body_len = r->body_len;
 	}
 	f->is_read = r->is_read;
 	f->member = r->member;

@@ -85,6 +85,8 @@ struct remote_request {
 	const char *const *headers; /* "Name: value", NULL-terminated (Accept, Grizzly-Hops); NULL: none */
 	const void *body;           /* NULL: a GET; otherwise a POST */
 	size_t body_len;
+	/* body begins a shared mapping of more than body_len bytes, which is mapped again instead of being copied. */
+	bool body_is_mapped;
 	uint64_t deadline_ms; /* clock_mono_ms(); covers waiting, too */
 	bool member;          /* address is one of this cluster's own, whatever remote.nodes says */
 	bool is_read;         /* may be sent again when a kept connection turns out to have been closed */

@@ -13,6 +13,7 @@
 #include <sys/queue.h>
 
 #include "common/base/buf.h"
+#include "common/base/spill.h"
 #include "common/client/backoff.h"
 #include "common/client/http_client.h"
 #include "common/client/remote_pool.h"
@@ -33,6 +34,7 @@ struct remote_fetch {
 	char **headers;               /* NULL-terminated */
 	void *body;                   /* the pool's thread frees it when it has been handed on */
 	size_t body_len;
+	struct spill mapped_body; /* in the place of body, for as long as the fetch lives */
 	bool is_get, is_read, at_once, member;
 	unsigned level;
 	uint64_t deadline_ms;

@@ -232,8 +232,9 @@ static enum db_err start_call(struct remote_fetch *f, struct errmsg *em)
 						  .path = f->path,
 						  .bearer_token = f->token,
 						  .headers = (const char *const *)f->headers,
-						  .body = f->is_get ? NULL : f->body,
+						  .body = f->body != NULL ? f->body : f->mapped_body.data,
 						  .body_len = f->body_len,
+						  .borrows_body = f->body == NULL,
 						  .deadline_ms = f->deadline_ms,
 						  .repeatable = f->is_read,
 						  .member = f->member};

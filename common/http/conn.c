@@ -111,6 +111,7 @@ static void conn_free(struct http_conn *c)
 	http_addresses_leave(s->addresses, c->address);
 	http_frame_fini(&c->frame);
 	free(c->headers);
+	http_upload_free(c->upload);
 	if (c->held != NULL)
 		evbuffer_free(c->held);
 	if (c->readable != NULL)
@@ -174,9 +175,14 @@ static void send_continue(struct http_conn *c)
 	c->frame.state = FRAME_BAD;
 }
 
+static bool is_uploading(const struct http_conn *c)
+{
+	return c->frame.is_upload && c->frame.state > FRAME_HEAD && c->frame.state != FRAME_BAD;
+}
+
 static bool wants_more(const struct http_conn *c)
 {
-	return c->frame.state != FRAME_COMPLETE && c->frame.state != FRAME_BAD;
+	return c->frame.state != FRAME_COMPLETE && c->frame.state != FRAME_BAD && !is_uploading(c);
 }
 
 /* Feeds one piece of input; true when it was all taken and more is wanted. */
@@ -292,7 +298,10 @@ static void take_input(struct http_conn *c, struct evbuffer *input, size_t added
 	}
 	if (f->state == FRAME_START && f->skipped == 0 && f->line.len == 0)
 		c->since_ms = clock_mono_ms();
-	feed_added(c, input, added);
+	if (!is_uploading(c))
+		feed_added(c, input, added);
+	if (is_uploading(c))
+		http_upload_take(c, input);
 	if (f->expect_continue && f->state != FRAME_COMPLETE && f->state != FRAME_BAD && f->state > FRAME_HEAD)
 		send_continue(c);
 	if (c->state != CONN_READING)
@@ -457,6 +466,7 @@ struct bufferevent *http_conn_create(struct event_base *base, void *worker)
 	c->worker = w;
 	http_frame_init(&c->frame, options->header_bytes_max, options->body_bytes_max);
 	c->frame.long_paths = options->long_paths;
+	c->frame.uploads = &options->uploads;
 	http_conn_set_state(c, CONN_READING);
 	c->since_ms = clock_mono_ms();
 	http_conn_hold(c, true);

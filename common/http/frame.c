@@ -32,6 +32,7 @@ void http_frame_reset(struct http_frame *f)
 	size_t head_bytes_max = f->head_bytes_max;
 	size_t body_bytes_max = f->body_bytes_max;
 	const char *long_paths = f->long_paths;
+	const struct http_uploads *uploads = f->uploads;
 
 	if (f->long_line_bytes > 0)
 		buf_fini(&line);
@@ -39,6 +40,7 @@ void http_frame_reset(struct http_frame *f)
 	memset(f, 0, offsetof(struct http_frame, error));
 	buf_clear(&line);
 	f->line = line;
+	f->uploads = uploads;
 	f->head_bytes_max = head_bytes_max;
 	f->body_bytes_max = body_bytes_max;
 	f->long_paths = long_paths;
@@ -56,6 +58,14 @@ static bool refuse_as(struct http_frame *f, int status, enum query_code code, co
 {
 	f->status = status;
 	return refuse(f, code, why);
+}
+
+/* Whether the body may have so many bytes more. */
+static bool check_size(struct http_frame *f, uint64_t more)
+{
+	if (more <= (f->is_upload ? f->uploads->bytes_max : f->body_bytes_max) - f->body_bytes)
+		return true;
+	return refuse(f, QUERY_TOO_LARGE, f->is_upload ? HTTP_UPLOAD_TOO_LARGE : "the request's body is too large");
 }
 
 /* ---- words and lists */
@@ -197,6 +207,16 @@ const uint8_t *http_target_path(const uint8_t *target, size_t *len)
 	return target + cut;
 }
 
+static bool is_upload(const struct http_frame *f, const uint8_t *path, size_t len)
+{
+	const char *const *begin = f->method == FRAME_POST && f->uploads != NULL ? f->uploads->paths : NULL;
+
+	for (; begin != NULL && *begin != NULL; begin++)
+		if (len > 1 && path[1] == (*begin)[1] && len >= strlen(*begin) && equals(path, strlen(*begin), *begin))
+			return true;
+	return false;
+}
+
 /* The four forms of RFC 9112 3.2. */
 static bool check_target(struct http_frame *f, const uint8_t *target, size_t len)
 {
@@ -214,6 +234,7 @@ static bool check_target(struct http_frame *f, const uint8_t *target, size_t len
 			return refuse(f, QUERY_BAD_REQUEST, "the request target must be a path or an http URL");
 		len -= (size_t)(path - target);
 	}
+	f->is_upload = is_upload(f, path, len);
 	if (len > 1 && path[0] == '/' && path[1] == '/') /* evhttp would take it for a host */
 		return refuse(f, QUERY_NOT_FOUND, "no such path: it begins with two slashes");
 	return len > 0 || path > target || refuse(f, QUERY_BAD_REQUEST, "the request line has no target");
@@ -417,7 +438,7 @@ static bool check_head(struct http_frame *f)
 	if (body && f->coding == FRAME_UNKNOWN_CODING)
 		return refuse_as(f, 415, QUERY_BAD_REQUEST,
 				 "the body's Content-Encoding is not supported; use gzip, deflate or none");
-	return f->content_length <= f->body_bytes_max || refuse(f, QUERY_TOO_LARGE, "the request's body is too large");
+	return check_size(f, f->content_length);
 }
 
 static void end_head(struct http_frame *f)
@@ -459,10 +480,8 @@ static void chunk_size_line(struct http_frame *f, const uint8_t *line, size_t le
 		return;
 	}
 	f->extra_bytes += len - digits;
-	if (size > f->body_bytes_max - f->body_bytes) {
-		refuse(f, QUERY_TOO_LARGE, "the request's body is too large");
+	if (!check_size(f, size))
 		return;
-	}
 	f->body_bytes += size;
 	f->left = size;
 	f->state = size == 0 ? FRAME_TRAILER : FRAME_CHUNK_DATA;

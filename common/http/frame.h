@@ -16,6 +16,7 @@
 #include <stdint.h>
 
 #include "common/base/buf.h"
+#include "common/http/upload.h"
 #include "common/query/answer.h"
 
 #define FRAME_METHOD_MAX 24 /* longer names of methods are cut: they are only shown */
@@ -48,6 +49,7 @@ struct http_frame {
 	size_t head_bytes_max;
 	size_t body_bytes_max;
 	const char *long_paths; /* as in http_options; may be set after http_frame_init() */
+	const struct http_uploads *uploads; /* borrowed; NULL, as at first: there are none */
 	enum http_frame_state state;
 	struct buf line; /* a line of which only a part has come */
 	size_t skipped;  /* bytes of empty lines before the request line */
@@ -61,6 +63,7 @@ struct http_frame {
 	enum http_frame_method method;
 	enum http_frame_coding coding; /* Content-Encoding */
 	bool version_1_0;
+	bool is_upload;
 	bool rewrite; /* evhttp would refuse it or read it differently */
 	bool has_length;
 	bool has_transfer; /* Transfer-Encoding */

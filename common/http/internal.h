@@ -65,6 +65,7 @@ struct http_conn {
 	struct http_request *req;         /* CONN_PENDING: the handler's; else NULL */
 	uint16_t local_port;              /* 0: not looked up yet */
 	struct http_header *headers;      /* owned until the request has arrived */
+	struct http_upload *upload;       /* likewise; NULL: the request is none */
 	struct http_frame frame;
 	struct auth_memo memo; /* of the token it sent last */
 	struct evbuffer *held; /* bytes of the next request, put back when evhttp is ready for it */
@@ -182,6 +183,7 @@ struct http_request {
 	struct http_conn *conn; /* NULL when the client has gone */
 	struct evhttp_request *ereq;
 	struct http_header *headers;      /* owned, unless this is a subrequest */
+	struct http_upload *upload;       /* likewise; NULL: it is none */
 	const char *path;                 /* borrowed from ereq, without the query part */
 	const char *bearer;               /* borrowed from headers, or from password */
 	char password[TOKEN_LEN_MAX + 1]; /* of Basic authentication */
@@ -271,6 +273,11 @@ bool http_headers_take(struct http_conn *c); /* of a whole request in the input;
 
 /* rewrite.c */
 bool http_rewrite(struct http_conn *c); /* false: frame.error says why it is refused */
+
+/* upload.c */
+/* Takes what the input has of an upload whose head is complete. The frame's state says how it went. */
+void http_upload_take(struct http_conn *c, struct evbuffer *input);
+void http_upload_free(struct http_upload *u); /* NULL is fine */
 
 /* departure.c */
 /* Replaces evhttp's callbacks until the answer is written. Call it after each function of evhttp's that sets them. */

@@ -37,6 +37,7 @@ void http_request_forget(struct http_request *req)
 	if (req->body_bytes > 0)
 		atomic_fetch_sub(&req->worker->server->body_bytes, req->body_bytes);
 	free(req->headers);
+	http_upload_free(req->upload);
 	free(req);
 }
 
@@ -399,8 +400,9 @@ void http_request_arrived(struct evhttp_request *ereq, void *worker)
 		evhttp_connection_free(evcon);
 		return;
 	}
-	*req = (struct http_request){.worker = w, .conn = c, .ereq = ereq, .headers = c->headers};
+	*req = (struct http_request){.worker = w, .conn = c, .ereq = ereq, .headers = c->headers, .upload = c->upload};
 	c->headers = NULL;
+	c->upload = NULL;
 	req->path = evhttp_uri_get_path(evhttp_request_get_evhttp_uri(ereq));
 	req->method = c->frame.method;
 	memcpy(req->method_name, c->frame.method_name, sizeof(req->method_name));

@@ -20,6 +20,7 @@
 #include "common/auth/tls.h"
 #include "common/base/buf.h"
 #include "common/base/err.h"
+#include "common/http/upload.h"
 #include "common/query/answer.h"
 
 struct http_server;
@@ -56,6 +57,7 @@ struct http_options {
 	size_t requests_bytes_max;   /* of bodies larger than 64 KiB that are here; 0: 256 MiB; more: OVERLOADED 429 */
 	uint64_t request_timeout_ms; /* from the first byte of a request to its last; 0: 10 s */
 	uint64_t idle_timeout_ms;    /* kept-alive connection without a request; 0: 60 s */
+	struct http_uploads uploads;
 	const struct config_cors *cors; /* whose web pages may read the answers; copied; NULL: nobody's */
 	struct tls_server *tls;         /* borrowed, outlives the server; every listener speaks TLS. NULL: none does */
 	const char *name;  /* begins the ids of requests that have none, 20 bytes of it; borrowed; NULL: "http" */

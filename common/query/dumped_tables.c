@@ -55,7 +55,8 @@ const char *dumped_table_values(const char *sql, const char *end)
 
 const char *dumped_own_table(const char *sql, const char *end)
 {
-	static const char *const names[] = {RECEIPTS_PREFIX "receipts", RECEIPTS_PREFIX "members"};
+	static const char *const names[] = {RECEIPTS_PREFIX "receipts", RECEIPTS_PREFIX "members",
+					    RECEIPTS_PREFIX "tokens"};
 	const char *create = take(take(sql, end, "CREATE"), end, "TABLE");
 	const char *insert = take(take(sql, end, "INSERT"), end, "INTO");
 	size_t i;

@@ -259,10 +259,36 @@ static enum query_code write_once(struct run *r, uint64_t deadline_ms, bool *bat
 	return code;
 }
 
+enum query_code run_as_write(const struct run *fresh, uint64_t deadline_ms, bool *batch_lost)
+{
+	struct query_conn *c = fresh->c;
+	struct query_error *error = fresh->error;
+	const struct query_error none = *error;
+	struct run r = *fresh;
+	struct query_error first;
+	enum query_code code = write_once(&r, deadline_ms, batch_lost);
+
+	while (code != QUERY_OK && !*batch_lost && pace_runs_again(&c->pace, &c->guard)) {
+		*error = none;
+		r = *fresh;
+		code = write_once(&r, deadline_ms, batch_lost);
+	}
+	if (code == QUERY_OK || *batch_lost || !may_be_dump(&r))
+		return code;
+	first = *error;
+	*error = none;
+	r = *fresh;
+	r.unenforced = true;
+	code = write_once(&r, deadline_ms, batch_lost);
+	if (code == QUERY_CONSTRAINT || code == QUERY_SQL_ERROR)
+		*error = first;
+	return error->code;
+}
+
 enum query_code query_write(struct query_conn *c, const struct query_request *request, uint64_t deadline_ms,
 			    struct buf *out, struct query_error *error, bool *batch_lost)
 {
-	struct run r = {
+	const struct run r = {
 	    .c = c,
 	    .request = request,
 	    .error = error,
@@ -271,26 +297,8 @@ enum query_code query_write(struct query_conn *c, const struct query_request *re
 	    .start = out->len,
 	    .whole = out->len,
 	};
-	const struct query_error none = *error;
-	const struct run fresh = r;
-	struct query_error first;
-	enum query_code code = write_once(&r, deadline_ms, batch_lost);
 
-	while (code != QUERY_OK && !*batch_lost && pace_runs_again(&c->pace, &c->guard)) {
-		*error = none;
-		r = fresh;
-		code = write_once(&r, deadline_ms, batch_lost);
-	}
-	if (code == QUERY_OK || *batch_lost || !may_be_dump(&r))
-		return code;
-	first = *error;
-	*error = none;
-	r = fresh;
-	r.unenforced = true;
-	code = write_once(&r, deadline_ms, batch_lost);
-	if (code == QUERY_CONSTRAINT || code == QUERY_SQL_ERROR)
-		*error = first;
-	return error->code;
+	return run_as_write(&r, deadline_ms, batch_lost);
 }
 
 void query_set_write_pace(struct query_conn *c, enum query_pace pace)

@@ -45,6 +45,9 @@ struct run {
  * error is set, except for QUERY_GONE and QUERY_OVER_BUDGET, and run_break_off() makes out presentable. */
 enum query_outcome run_request(struct run *r);
 
+/* query_write() for a run that has not begun. */
+enum query_code run_as_write(const struct run *fresh, uint64_t deadline_ms, bool *batch_lost);
+
 /* Sets the error for a buffer that could not grow. */
 enum query_outcome run_out_of_memory(struct run *r);
 

@@ -14,6 +14,7 @@
 #include "gateway/dialects/libsql_batch.h"
 #include "gateway/dialects/mcp.h"
 #include "gateway/dialects/rqlite.h"
+#include "node/backup_form.h"
 #include "tests/fuzz/fuzz.h"
 
 #define STATEMENTS_MAX 20
@@ -70,6 +71,17 @@ static void answer(struct translation *t, struct span text, bool bytewise)
 	answer_reader_fini(&reader);
 }
 
+static void check_backup_options(const char *options)
+{
+	struct backup_form form;
+	struct query_error error;
+
+	if (backup_form_parse(&form, "/dump", options, false, &error) == QUERY_OK)
+		for (size_t i = 0; i < form.table_count; i++)
+			FUZZ_CHECK(form.tables[i][0] != '\0' && strchr(form.tables[i], ',') == NULL);
+	backup_form_fini(&form);
+}
+
 static struct translation *run(char endpoint, struct span text, bool bytewise)
 {
 	struct span first = take_line(&text);
@@ -79,6 +91,7 @@ static struct translation *run(char endpoint, struct span text, bool bytewise)
 	unsigned count;
 
 	FUZZ_CHECK(options != NULL);
+	check_backup_options(options);
 	t = translate(endpoint, options, take_line(&text));
 	free(options);
 	FUZZ_CHECK(t != NULL);

@@ -32,6 +32,9 @@
 #define WAIT_MS      15000
 #define TOKEN        "0123456789abcdef0123456789abcdef"
 
+static const char *const upload_paths[] = {"/upload", NULL};
+static const struct http_uploads uploads = {.paths = upload_paths, .dir = ".", .bytes_max = 2 * BODY_MAX};
+
 enum leaving { STAYS, SAYS_END, LEAVES };
 
 /* What the framing check makes of the input. */
@@ -67,6 +70,15 @@ static void handle_echo(void *arg, struct http_request *req)
 	FUZZ_CHECK(len <= BODY_MAX);
 	buf_put(&body, bytes, len);
 	http_reply(req, 200, "application/octet-stream", &body);
+}
+
+static void handle_upload(void *arg, struct http_request *req)
+{
+	size_t len;
+	const uint8_t *bytes = http_request_upload(req, &len);
+
+	FUZZ_CHECK(bytes != NULL && len <= uploads.bytes_max && bytes[len] == '\0');
+	handle_echo(arg, req);
 }
 
 static void handle_get(void *arg, struct http_request *req)
@@ -145,6 +157,7 @@ static void open_server(void)
 	    {"/later*", HTTP_GET | HTTP_POST | HTTP_HEAD, HTTP_OPEN, AUTH_NONE, handle_later},
 	    {"/stream", HTTP_GET | HTTP_HEAD, HTTP_OPEN, AUTH_NONE, handle_stream},
 	    {"/secret", HTTP_GET | HTTP_POST, HTTP_TOKEN, AUTH_ADMIN, handle_get},
+	    {"/upload", HTTP_POST, HTTP_TOKEN, AUTH_ADMIN, handle_upload},
 	    {"/mixed", HTTP_POST, HTTP_TOKEN_OR_BODY, AUTH_NONE, handle_body_token},
 	    {NULL, 0, HTTP_OPEN, AUTH_NONE, NULL},
 	};
@@ -159,6 +172,7 @@ static void open_server(void)
 	FUZZ_CHECK(auth_create(&server_auth, no_cluster, &em) == DB_OK);
 	FUZZ_CHECK(auth_set_first(server_auth, TOKEN, &em) == DB_OK);
 	options.auth = server_auth;
+	options.uploads = uploads;
 	server_fd = socket(AF_INET, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
 	FUZZ_CHECK(server_fd >= 0 && bind(server_fd, (struct sockaddr *)&address, len) == 0);
 	FUZZ_CHECK(listen(server_fd, 64) == 0);
@@ -189,7 +203,7 @@ static bool names_close(const uint8_t *data, size_t size)
 	for (i = 0; i + 8 <= size; i++)
 		if (strncasecmp((const char *)data + i, "encoding", 8) == 0)
 			return true; /* a body that is not packed as it says */
-	return memmem(data, size, "HTTP/1.0", 8) != NULL;
+	return memmem(data, size, "HTTP/1.0", 8) != NULL || memchr(data, 0x1f, size) != NULL; /* or as a gzip file */
 }
 
 static void expect(struct expected *e, const uint8_t *data, size_t size)
@@ -200,6 +214,7 @@ static void expect(struct expected *e, const uint8_t *data, size_t size)
 	memset(e, 0, sizeof(*e));
 	e->may_close = names_close(data, size);
 	http_frame_init(&f, HEAD_MAX, BODY_MAX);
+	f.uploads = &uploads;
 	while (at < size && !e->bad) {
 		at += http_frame_feed(&f, data + at, size - at);
 		e->bad = f.state == FRAME_BAD;

@@ -103,6 +103,9 @@ def http():
     bearer = b"Authorization: Bearer 0123456789abcdef0123456789abcdef\r\n"
     gzip = zlib.compress(b"hello" * 20, wbits=31)
     packed = b"POST /echo HTTP/1.1\r\nHost: x\r\nContent-Encoding: gzip\r\nContent-Length: %d\r\n\r\n%s"
+
+    def upload(request):
+        return request.replace(b"/echo HTTP/1.1\r\n", b"/upload HTTP/1.1\r\n" + bearer)
     requests = {
         "get": get, "post": post, "chunked": chunked, "pipelined": get + post + chunked + get,
         "head": b"HEAD /get HTTP/1.1\r\nHost: a\r\n\r\n" + post, "old": b"GET /stream HTTP/1.0\r\n\r\n",
@@ -121,6 +124,8 @@ def http():
         "extensions": b"POST /echo HTTP/1.1\r\nHost: x\r\nTransfer-Encoding: chunked\r\n\r\n"
                       b"005;a=\"b\"\r\nhello\r\n0\r\nT: t\r\n\r\n" + get,
         "server": b"OPTIONS * HTTP/1.1\r\nHost: x\r\n\r\nCONNECT x:1 HTTP/1.1\r\nHost: x\r\n\r\n",
+        "upload": post.replace(b"/echo", b"/upload") + upload(post) + upload(chunked) + get,
+        "packed_upload": upload(packed % (len(gzip), gzip)) + get,
         "packed": packed % (len(gzip), gzip) + post, "unpacked": packed % (5, b"hello"),
     }
     for name, content in requests.items():

@@ -129,7 +129,7 @@ static inline void *produce(void *arg)
 		taken += err == DB_OK;
 	}
 	if (site->stream_error) {
-		struct query_error error = {QUERY_CONSTRAINT, -1, "no such luck"};
+		struct query_error error = {.code = QUERY_CONSTRAINT, .statement = -1, .message = "no such luck"};
 
 		http_stream_error(p->stream, &error);
 	} else {

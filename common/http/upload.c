@@ -1,0 +1,227 @@
+/*
+ * upload.c - see upload.h. On the worker's thread.
+ *
+ * The head and then the body are taken out of the connection's input. When the body is complete the head is put back,
+ * and evhttp sees a request without a body.
+ */
+#include "common/http/internal.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/mman.h>
+#include <sys/statvfs.h>
+#include <unistd.h>
+#include <zlib.h>
+
+#include "common/base/clock.h"
+#include "common/base/spill.h"
+
+#define GZIP_FIRST_BYTE 0x1f
+#define SPACE_STEP      ((uint64_t)1 << 20) /* the free space is looked at once for so many bytes */
+
+struct http_upload {
+	struct evbuffer *head;
+	int fd;            /* -1: the body is discarded, or mapped */
+	uint64_t received; /* bytes of the body as it came */
+	uint64_t size;     /* of the file */
+	bool is_packed;
+	z_stream z;
+	int z_rc;
+	struct spill mapped;
+};
+
+void http_upload_free(struct http_upload *u)
+{
+	if (u == NULL)
+		return;
+	if (u->head != NULL)
+		evbuffer_free(u->head);
+	if (u->fd >= 0)
+		close(u->fd);
+	if (u->is_packed)
+		inflateEnd(&u->z);
+	spill_close(&u->mapped);
+	free(u);
+}
+
+uint8_t *http_request_upload(const struct http_request *req, size_t *len)
+{
+	if (req->upload == NULL || req->upload->mapped.data == NULL)
+		return NULL;
+	*len = req->upload->mapped.size - 1;
+	return req->upload->mapped.data;
+}
+
+static void refuse(struct http_conn *c, enum query_code code, const char *what, const char *why)
+{
+	c->frame.state = FRAME_BAD;
+	query_error_set(&c->frame.error, code, "%s%s", what, why);
+}
+
+static void refuse_to_keep(struct http_conn *c, int number)
+{
+	refuse(c, QUERY_INTERNAL, "the body cannot be kept on this node's disk: ", strerror(number));
+}
+
+/* ---- the file */
+
+static bool has_space(const struct http_conn *c, size_t len)
+{
+	const struct http_upload *u = c->upload;
+	struct statvfs fs;
+
+	return u->size / SPACE_STEP == (u->size + len) / SPACE_STEP || fstatvfs(u->fd, &fs) != 0 ||
+	       (uint64_t)fs.f_bavail * fs.f_frsize >= c->frame.uploads->low_space_bytes + SPACE_STEP;
+}
+
+static void append(struct http_conn *c, const void *bytes, size_t len)
+{
+	ssize_t written = has_space(c, len) ? write(c->upload->fd, bytes, len) : 0;
+
+	if (written != (ssize_t)len)
+		refuse_to_keep(c, written < 0 ? errno : ENOSPC);
+	c->upload->size += len;
+}
+
+/* A gzip file may consist of several, one after the other. */
+static void unpack(struct http_conn *c, const uint8_t *bytes, size_t len)
+{
+	struct http_upload *u = c->upload;
+	uint8_t out[32 << 10];
+
+	u->z.next_in = (Bytef *)(uintptr_t)bytes;
+	u->z.avail_in = (uInt)len;
+	do {
+		if (u->z_rc == Z_STREAM_END)
+			inflateReset(&u->z); /* cannot fail */
+		u->z.next_out = out;
+		u->z.avail_out = sizeof(out);
+		u->z_rc = inflate(&u->z, Z_NO_FLUSH);
+		len = sizeof(out) - u->z.avail_out;
+		if (u->z_rc != Z_OK && u->z_rc != Z_STREAM_END && u->z_rc != Z_BUF_ERROR)
+			refuse(c, QUERY_BAD_REQUEST, "the body cannot be decompressed: ", zError(u->z_rc));
+		else if (u->size + len > c->frame.uploads->bytes_max)
+			refuse(c, QUERY_TOO_LARGE, "when decompressed, ", HTTP_UPLOAD_TOO_LARGE);
+		else
+			append(c, out, len);
+	} while (c->frame.state != FRAME_BAD && (u->z.avail_in > 0 || (u->z.avail_out == 0 && u->z_rc == Z_OK)));
+}
+
+static void keep(struct http_conn *c, const uint8_t *bytes, size_t len)
+{
+	struct http_upload *u = c->upload;
+
+	if (u->received == 0 && (c->frame.coding != FRAME_PLAIN || bytes[0] == GZIP_FIRST_BYTE)) {
+		/* As in unpack.c, "deflate" may be zlib's format or the bare one. */
+		bool is_bare = c->frame.coding == FRAME_DEFLATE && (bytes[0] & 15) != Z_DEFLATED;
+
+		u->is_packed = inflateInit2(&u->z, is_bare ? -MAX_WBITS : MAX_WBITS + 32) == Z_OK;
+		if (!u->is_packed) {
+			refuse_to_keep(c, ENOMEM);
+			return;
+		}
+	}
+	if (u->received / HTTP_TAKE_MIN != (u->received + len) / HTTP_TAKE_MIN)
+		c->since_ms = clock_mono_ms();
+	u->received += len;
+	if (u->is_packed)
+		unpack(c, bytes, len);
+	else
+		append(c, bytes, len);
+}
+
+static void map(struct http_conn *c)
+{
+	struct http_upload *u = c->upload;
+	void *at;
+
+	if (u->is_packed && u->z_rc != Z_STREAM_END) {
+		refuse(c, QUERY_BAD_REQUEST, "the body cannot be decompressed: ", "it ends too early");
+		return;
+	}
+	append(c, "", 1);
+	at = mmap(NULL, u->size, PROT_READ | PROT_WRITE, MAP_SHARED, u->fd, 0);
+	if (at == MAP_FAILED)
+		refuse_to_keep(c, errno);
+	else
+		u->mapped = (struct spill){at, u->size};
+	close(u->fd);
+	u->fd = -1;
+}
+
+/* ---- the request */
+
+/* Moves the head out of the input, and opens the file if the token allows it. False: memory is short. */
+static bool begin(struct http_conn *c, struct evbuffer *input)
+{
+	struct http_request probe = {.worker = c->worker, .conn = c};
+	struct http_frame *f = &c->frame;
+	struct http_upload *u = c->upload = calloc(1, sizeof(*u));
+	const uint8_t *head;
+	size_t behind;
+
+	if (u == NULL)
+		return false;
+	u->fd = -1;
+	u->head = evbuffer_new();
+	evbuffer_drain(input, f->skipped);
+	f->skipped = 0;
+	behind = evbuffer_get_length(input) - f->head_bytes;
+	head = evbuffer_pullup(input, (ev_ssize_t)f->head_bytes);
+	if (u->head == NULL || head == NULL || evbuffer_add(u->head, head, f->head_bytes) != 0 || !http_headers_take(c))
+		return false;
+	evbuffer_drain(input, evbuffer_get_length(input) - behind);
+	probe.headers = c->headers;
+	http_request_read_header(&probe);
+	if (probe.role == AUTH_ADMIN && (u->fd = open(f->uploads->dir, O_RDWR | O_TMPFILE | O_CLOEXEC, 0600)) < 0)
+		refuse_to_keep(c, errno);
+	return true;
+}
+
+/* Takes data of the body, or one of the lines around its chunks, from the beginning of the input. */
+static void take_piece(struct http_conn *c, struct evbuffer *input)
+{
+	struct evbuffer_iovec piece;
+	const uint8_t *bytes, *lf;
+	size_t len;
+
+	evbuffer_peek(input, 1, NULL, &piece, 1);
+	bytes = piece.iov_base;
+	len = http_frame_skip(&c->frame, piece.iov_len);
+	if (len == 0) {
+		lf = memchr(bytes, '\n', piece.iov_len);
+		len = http_frame_feed(&c->frame, bytes, lf != NULL ? (size_t)(lf + 1 - bytes) : piece.iov_len);
+	} else if (c->upload->fd >= 0) {
+		keep(c, bytes, len);
+	}
+	evbuffer_drain(input, len);
+}
+
+static void end(struct http_conn *c, struct evbuffer *input)
+{
+	struct http_frame *f = &c->frame;
+
+	if (c->upload->fd >= 0)
+		map(c);
+	/* on_input() must not count these bytes as new ones of the client. */
+	evbuffer_cb_clear_flags(input, c->input_cb, EVBUFFER_CB_ENABLED);
+	if (evbuffer_prepend_buffer(input, c->upload->head) != 0)
+		refuse_to_keep(c, ENOMEM);
+	evbuffer_cb_set_flags(input, c->input_cb, EVBUFFER_CB_ENABLED);
+	f->wire_bytes = f->head_bytes;
+	f->content_length = 0;
+	f->chunked = false;
+	f->rewrite = true;
+}
+
+void http_upload_take(struct http_conn *c, struct evbuffer *input)
+{
+	if (c->upload == NULL && !begin(c, input))
+		refuse_to_keep(c, ENOMEM);
+	while (c->frame.state < FRAME_COMPLETE && evbuffer_get_length(input) > 0)
+		take_piece(c, input);
+	if (c->frame.state == FRAME_COMPLETE)
+		end(c, input);
+}

@@ -1,0 +1,105 @@
+/*
+ * load.c - rqlite's POST /db/load and /boot: an uploaded script or SQLite file (common/query/load.h), and its answer.
+ *
+ * It goes the way of any write, to the master and its writer, but may take query.timeout_max_ms.
+ */
+#include <inttypes.h>
+#include <stdlib.h>
+
+#include "common/base/log.h"
+#include "common/http/upload.h"
+#include "gateway/front_request.h"
+
+/* As in rqlite, an error of a script's statement stands in its result, with status 200. Other errors stand there, too,
+ * and beside it in the usual shape. */
+static int put_error(struct buf *body, const struct query_error *error, bool is_script)
+{
+	bool is_statements = is_script && (error->code == QUERY_SQL_ERROR || error->code == QUERY_CONSTRAINT ||
+					   error->code == QUERY_FORBIDDEN);
+
+	buf_puts(body, "{\"error\":");
+	json_put_string(body, error->message, strlen(error->message));
+	buf_puts(body, "}]");
+	if (is_statements)
+		return 200;
+	buf_puts(body, ",\"error\":");
+	json_put_string(body, error->message, strlen(error->message));
+	buf_put_u8(body, ',');
+	answer_put_error_fields(body, error);
+	return query_code_http_status(error->code);
+}
+
+/* rqlite leaves out what is 0. */
+static void put_result(struct buf *body, const struct query_load *load)
+{
+	buf_put_u8(body, '{');
+	if (load->last_insert_id != 0)
+		buf_printf(body, "\"last_insert_id\":%" PRId64 "%s", load->last_insert_id,
+			   load->rows_affected != 0 ? "," : "");
+	if (load->rows_affected != 0)
+		buf_printf(body, "\"rows_affected\":%" PRId64, load->rows_affected);
+	buf_puts(body, "}]");
+}
+
+static void reply(struct http_request *http, const struct query_load *load, const struct query_error *error)
+{
+	bool is_script = load->bytes != NULL && !query_load_is_file(load);
+	struct buf body = {0};
+	int status = 200;
+
+	log_info("a load of %zu bytes has ended: %s", load->len, query_code_name(error->code));
+	buf_puts(&body, "{\"results\":[");
+	if (error->code != QUERY_OK)
+		status = put_error(&body, error, is_script);
+	else if (is_script)
+		put_result(&body, load);
+	else
+		buf_put_u8(&body, ']');
+	buf_puts(&body, "}\n");
+	http_reply(http, status, "application/json", &body);
+}
+
+void load_reply(struct front_request *req, const struct query_error *error)
+{
+	reply(req->http, req->load, error);
+}
+
+/* A request and its load are one block of memory. */
+struct load_request {
+	struct front_request req;
+	struct query_load load;
+};
+
+static enum query_code start(struct http_request *http, const struct query_load *load, struct query_error *error)
+{
+	struct load_request *l = calloc(1, sizeof(*l));
+	struct query_request *query = calloc(1, sizeof(*query));
+
+	if (l == NULL || query == NULL) {
+		free(l);
+		free(query);
+		return query_error_set(error, QUERY_INTERNAL, "out of memory");
+	}
+	query->role = front_role_of(http);
+	strcpy(query->trace_id, http_request_id(http));
+	l->load = *load;
+	l->req = (struct front_request){.kind = REQUEST_LOAD, .query = query, .load = &l->load};
+	front_request_init(&l->req, http, UINT64_MAX);
+	front_request_dispatch(&l->req);
+	return QUERY_OK;
+}
+
+void frontend_on_load(struct http_request *http, bool must_be_file)
+{
+	struct query_load load = {0};
+	struct query_error error;
+
+	load.bytes = http_request_upload(http, &load.len);
+	if (load.bytes == NULL)
+		query_error_set(&error, QUERY_UNAUTHORIZED, "the token was not valid yet when the request began");
+	else if (must_be_file && !query_load_is_file(&load))
+		query_error_set(&error, QUERY_BAD_REQUEST, "invalid SQLite data");
+	else if (start(http, &load, &error) == QUERY_OK)
+		return;
+	reply(http, &load, &error);
+}
