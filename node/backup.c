@@ -77,11 +77,11 @@ static void *run_transfer(void *arg)
 		log_warn("backup at lsn=%" PRIu64 " broken off: %s", lsn, error.message);
 	delist(t);
 	transfer_free(t);
+	give_place_back(b); /* before the client can ask again; http_server_free() waits for the stream */
 	if (error.code == QUERY_OK)
 		http_stream_end(stream, true);
 	else
 		http_stream_error(stream, &error);
-	give_place_back(b);
 	return NULL;
 }
 
@@ -149,7 +149,7 @@ static enum db_err start_thread(struct transfer *t)
 	int rc;
 
 	pthread_attr_init(&attr);
-	pthread_attr_setdetachstate(&attr, PTHREAD_CREATE_DETACHED); /* backups_free() waits for its last words */
+	pthread_attr_setdetachstate(&attr, PTHREAD_CREATE_DETACHED); /* backups_free() waits for its place */
 	rc = pthread_create(&thread, &attr, run_transfer, t);
 	pthread_attr_destroy(&attr);
 	return rc == 0 ? DB_OK : DB_NOMEM;
