@@ -253,7 +253,7 @@ enum db_err endpoints_create_server(struct http_server **out, struct node_env *e
 	    {"/proxy.*", HTTP_POST, HTTP_OPEN, AUTH_NONE, libsql_on_sync},
 	    {"/export/*", HTTP_GET, HTTP_OPEN, AUTH_NONE, libsql_on_sync},
 	    {"/sync/*", HTTP_GET | HTTP_POST, HTTP_OPEN, AUTH_NONE, libsql_on_sync},
-	    {"/info", HTTP_GET, HTTP_OPEN, AUTH_NONE, libsql_on_sync},
+	    {"/info", HTTP_GET, HTTP_OPEN, AUTH_NONE, libsql_on_sync_probe},
 	    {"/mcp", HTTP_POST, HTTP_TOKEN, AUTH_READ, mcp_on_message},
 	    {"/console*", HTTP_GET | HTTP_HEAD, HTTP_OPEN, AUTH_NONE, console_on_asset},
 	    {"/cluster", HTTP_GET | HTTP_HEAD, HTTP_TOKEN, AUTH_READ, on_report},

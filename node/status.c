@@ -4,6 +4,7 @@
 #include <inttypes.h>
 #include <stdlib.h>
 #include <string.h>
+#include <unistd.h>
 
 #include "common/base/clock.h"
 #include "common/base/config.h"
@@ -11,6 +12,7 @@
 #include "common/client/remote_pool.h"
 #include "common/query/answer.h"
 #include "node/archiver.h"
+#include "config.h"
 #include "node/env.h"
 #include "node/roles.h"
 
@@ -155,15 +157,21 @@ static void put_remote(struct buf *out, struct remote_pool *pool)
 }
 
 /* The part of rqlite's /status that its clients read. */
-static void put_rqlite_store(struct buf *out, const struct node_env *env, bool is_master)
+static void put_rqlite_status(struct buf *out, const struct node_env *env, const struct wire_node_status *node)
 {
+	bool is_master = node->role == WIRE_ROLE_MASTER;
 	char heard_of[WIRE_NAME_MAX];
 	const char *master = is_master ? env->options.id : heard_of;
 
 	roles_get_master_id(env->roles, heard_of);
 	buf_printf(out, ",\"store\":{\"node_id\":\"%s\",\"leader\":{\"node_id\":", env->options.id);
 	json_put_string(out, master, strlen(master));
-	buf_printf(out, "},\"raft\":{\"state\":\"%s\"}}", is_master ? "Leader" : "Follower");
+	buf_printf(out, "},\"raft\":{\"state\":\"%s\"},\"ready\":%s}", is_master ? "Leader" : "Follower",
+		   node->ready ? "true" : "false");
+	buf_printf(out,
+		   ",\"build\":{\"version\":\"" PACKAGE_VERSION "\"},\"http\":{\"auth\":\"enabled\"},"
+		   "\"node\":{\"uptime\":\"%" PRIu64 "s\"},\"runtime\":{\"num_cpu\":%ld}",
+		   (clock_mono_ms() - env->started_ms) / 1000, sysconf(_SC_NPROCESSORS_ONLN));
 }
 
 void status_put_json(struct buf *out, const struct node_env *env)
@@ -206,7 +214,7 @@ void status_put_json(struct buf *out, const struct node_env *env)
 	put_log(out, env, &store);
 	put_archive(out, env);
 	put_remote(out, env->pool);
-	put_rqlite_store(out, env, node.role == WIRE_ROLE_MASTER);
+	put_rqlite_status(out, env, &node);
 	put_number(out, "uptime_ms", clock_mono_ms() - env->started_ms);
 	if (node.role == WIRE_ROLE_MASTER)
 		put_peers(out, env->roles);

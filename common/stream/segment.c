@@ -397,7 +397,7 @@ static void run_sql(struct segment *g)
 	}
 	if (run_current(run)->kind == STEP_SEQUENCE)
 		text = statement_text_read(statement.sql, statement.sql_len);
-	if (run_current(run)->kind != STEP_DESCRIBE)
+	if (run_current(run)->kind != STEP_DESCRIBE && text.kind != TEXT_READ)
 		run->at.state.takes_rollback = false;
 	if (run->pipeline->form == FORM_V3_PIPELINE)
 		run->answer.started_us = clock_mono_us();

@@ -25,7 +25,7 @@ struct stream_state {
 	enum txn_state txn;
 	enum begin_kind begin;
 	bool is_closed;
-	bool takes_rollback; /* the client was told of a failed transaction: ROLLBACK as the next statement succeeds */
+	bool takes_rollback; /* the client was told of a failed transaction, and has only read since */
 };
 
 /* All zero at first, but for holds. */

@@ -87,7 +87,17 @@ void libsql_on_protobuf(void *arg, struct http_request *http)
 	reply_not_found(http, "Grizzly has no Protobuf: send JSON to /v3/pipeline or /v3/cursor");
 }
 
-/* libSQL has one protocol for this in gRPC-Web, and another one in plain HTTP. */
+/* libSQL syncs embedded replicas in gRPC-Web, or in plain HTTP if this probe succeeds. Only with the second protocol
+ * does the message of the refusal reach the program; with the first it is only logged. */
+void libsql_on_sync_probe(void *arg, struct http_request *http)
+{
+	struct buf body = {0};
+
+	(void)arg;
+	buf_puts(&body, "{\"current_generation\":1}\n");
+	http_reply(http, 200, "application/json", &body);
+}
+
 void libsql_on_sync(void *arg, struct http_request *http)
 {
 	struct buf no_body = {0};

@@ -16,8 +16,9 @@ void rqlite_on_request(void *arg, struct http_request *http);
 void libsql_on_batch(void *arg, struct http_request *http);
 void mcp_on_message(void *arg, struct http_request *http);
 
-/* These two refuse what Grizzly lacks, in a form that the client shows to its user. */
+/* These refuse what Grizzly lacks, in a form that the client shows to its user. */
 void libsql_on_protobuf(void *arg, struct http_request *http);
+void libsql_on_sync_probe(void *arg, struct http_request *http);
 void libsql_on_sync(void *arg, struct http_request *http);
 
 /* rqlite_nodes.c */

@@ -102,3 +102,8 @@ everywhere("tables of another cluster work outside transactions", async (db) => 
 test("a wrong token has its own code", async () => {
   await assert.rejects(createClient({ url, authToken: "wrong" }).execute("SELECT 1"), { code: "UNAUTHORIZED" });
 });
+
+test("a WebSocket and an embedded replica are refused in words", async () => {
+  await assert.rejects(createClient({ url: url.replace("http:", "ws:"), authToken }).execute("SELECT 1"), /http:\/\//);
+  await assert.rejects(async () => createClient({ url: "file:replica.db", syncUrl: url, authToken }).sync(), /syncUrl/);
+});

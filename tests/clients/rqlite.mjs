@@ -27,6 +27,7 @@ for (const [place, address] of Object.entries({ endpoint: url, replica: replicaU
 test("the status names the master", async () => {
   const { body } = await new rqlite.StatusApiClient(replicaUrl(), options).status();
   assert.equal(body.store.leader.node_id, status().master);
+  assert.equal(body.store.ready, true);
 });
 
 test("a wrong password is refused", async () => {

@@ -1,8 +1,8 @@
 /*
  * fuzz_dialects.c - requests of rqlite, of libSQL's POST / and of MCP, and the answers of /query that they translate.
  *
- * The input is lines. The first is a digit for the endpoint, followed by the options of the address (MCP: the version).
- * The second is the body. Each further one answers a subrequest.
+ * The input is lines. The first is a digit for the endpoint, followed by the options of the address (MCP: the version,
+ * or after a 5 the header Mcp-Name). The second is the body. Each further one answers a subrequest.
  *
  * Every subrequest must be JSON, their number must be linear in the statements, and the client's answer must be the same
  * whether the answers come whole or byte by byte.
@@ -30,8 +30,8 @@ static struct span take_line(struct span *text)
 
 static struct translation *translate(char endpoint, const char *options, struct span body)
 {
-	const struct mcp_input mcp = {body.p, span_len(body), options[0] != '\0' ? options : NULL,
-				      endpoint == '4' ? "tools/list" : "tools/call", strchr(options, '=')};
+	const struct mcp_input mcp = {body.p, span_len(body), options[0] != '\0' ? options : NULL, "tools/list", NULL};
+	const struct mcp_input call = {body.p, span_len(body), "2026-07-28", "tools/call", options};
 	const struct rqlite_input rqlite = {.endpoint = (enum rqlite_endpoint)((uint8_t)endpoint % 3),
 					    .options = options,
 					    .body = span_len(body) > 0 ? body.p : NULL,
@@ -41,7 +41,9 @@ static struct translation *translate(char endpoint, const char *options, struct 
 
 	if (endpoint == '3')
 		return libsql_batch_translate(body.p, span_len(body), STATEMENTS_MAX);
-	return endpoint == '4' || endpoint == '5' ? mcp_translate(&mcp) : rqlite_translate(&rqlite);
+	if (endpoint == '5')
+		return mcp_translate(&call);
+	return endpoint == '4' ? mcp_translate(&mcp) : rqlite_translate(&rqlite);
 }
 
 static void check_query(struct translation *t)

@@ -18,7 +18,7 @@ from test_docs import blocks, chapter, read_document
 SHARED = {"settings": {"mcp": True, "query": {"turn_ms": 60000}}}
 INSTALL_S = 150
 NO_NETWORK = r"\b(ENOTFOUND|EAI_AGAIN|ECONN\w+|ETIMEDOUT|E\w+UNREACH|ERR_SOCKET_TIMEOUT|FETCH_ERROR|E40[13]|E5\d\d)\b"
-PROGRAMS = ("libsql_client", "libsql_driver", "drizzle", "kysely", "rqlite", "mcp")
+PROGRAMS = ("libsql_client", "libsql_driver", "serverless", "drizzle", "kysely", "rqlite", "mcp")
 # By the heading of docs/clients.md: the example's file and the program that runs it.
 EXAMPLES = {"JavaScript": ("example.mjs", "node"), "Python": ("example.py", sys.executable),
             "PHP": ("example.php", "php"), "Java": ("Example.java", "java"), "curl": ("example.sh", "sh")}

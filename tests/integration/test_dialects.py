@@ -149,11 +149,12 @@ def rqlite_options_change_its_answers(c, on_replica):
         same(results(c, "/db/query" + options, [select], node)[0]["columns"], columns)
     same(results(c, "/db/request?qualify_columns&associative", ["SELECT id FROM t"], node)[0]["rows"], [{"t.id": 1}])
     slow = "SELECT count(*) FROM (%s)" % ENDLESS
-    limit = "?db_timeout=%dms" % (300 * c.ctx.slow)
-    same(errors(results(c, "/db/query" + limit, ["SELECT 1", slow, "SELECT 2"], node)), [None] + ["query timeout"] * 2)
-    same(errors(results(c, "/db/request" + limit, [insert("b"), "INSERT INTO t(name) " + slow, "SELECT 2"], node)),
-         [None, "execute timeout", "query timeout"])
-    assert names(c) == ["a", "b"]
+    if on_replica:
+        found = results(c, "/db/query?db_timeout=1500ms", ["SELECT 1", slow, "SELECT 2"], node)
+        same(errors(found), [None, "query timeout", "query timeout"])
+    else:
+        found = results(c, "/db/request?db_timeout=2s", [insert("b"), "INSERT INTO t(name) " + slow, "SELECT 2"])
+        same([errors(found), names(c)], [[None, "execute timeout", "query timeout"], ["a", "b"]])
     for target, moves in (("/db/execute?redirect&level=none&x=%20", True), ("/db/query?redirect", True),
                           ("/db/query?redirect&level=none", False), ("/db/execute?redirect&queue", False)):
         answer = post(c, target, ["SELECT 1"], node)

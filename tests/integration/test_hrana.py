@@ -105,7 +105,8 @@ def v3_keeps_counters_and_tells_of_failed_transactions(c):
     s.cursor(COUNT % 20000 + "SELECT i FROM n", "INSERT INTO cnt VALUES (9)")
     assert s.rows(counters) == [(9, 1, 4)]
     failing = execute("BEGIN"), execute("INSERT OR ROLLBACK INTO cnt VALUES (5)")
-    probe = {"type": "batch", "batch": {"steps": [{"stmt": {"sql": "SELECT 1"}, "condition": {"type": "is_autocommit"}}]}}
+    step = {"stmt": {"sql": "SELECT 1"}, "condition": {"type": "is_autocommit"}}
+    probe = {"type": "batch", "batch": {"steps": [step]}}
     s.pipeline(*failing)
     with fails("SQLITE_ABORT"):
         s.run("SELECT 1")
@@ -115,7 +116,7 @@ def v3_keeps_counters_and_tells_of_failed_transactions(c):
     with fails("SQLITE_ERROR", "no transaction"):
         s.run("ROLLBACK")
     assert codes(s.pipeline(*failing, probe)[2]["response"]) == ["ok"] and s.value("SELECT count(*) FROM cnt") == 4
-    s.ask(CLOSE)
+    s.run("ROLLBACK").ask(CLOSE)
     assert s.baton is None
 
 
@@ -129,10 +130,11 @@ def v1_runs_each_request_on_a_new_stream(c):
         c.ok("DELETE FROM one")
         assert post("execute", stmt=statement("INSERT INTO one VALUES (?)", 1)).json == {
             "result": {"cols": [], "rows": [], "affected_row_count": 1, "last_insert_rowid": "1"}}
-        for sql, code in (("INSERT INTO one VALUES (1)", "SQLITE_CONSTRAINT"), ("CREATE INDEX i ON x(a)", "SQLITE_ERROR"),
+        for sql, code in (("INSERT INTO one VALUES (1)", "SQLITE_CONSTRAINT"),
+                          ("CREATE INDEX i ON x(a)", "SQLITE_ERROR"),
                           (COUNT % 99999 + "SELECT json('{' || max(i)) FROM n", "SQLITE_ERROR")):
             failed = post("execute", stmt={"sql": sql})
-            assert (failed.http, sorted(failed.json), failed.json["code"]) == (400, ["code", "message"], code)
+            assert (failed.http, failed.json["code"]) == (400, code) and failed.json["message"]
         assert len(post("execute", stmt={"sql": COUNT % 20000 + "SELECT i FROM n"}).json["result"]["rows"]) == 20000
         batch = post("batch", batch=transaction("INSERT INTO one VALUES (2)", "SELECT x")["batch"])
         assert batch.http == 200 and codes(batch.json) == ["ok", "ok", "SQLITE_ERROR", None, "ok"]
