@@ -10,6 +10,7 @@ _grizzly() {
 	done
 	case $previous,$word in
 	--consistency,*) choices='linearizable session stale' ;;
+	--format,*) choices='csv tsv json jsonl sql sqlite' ;;
 	-f,* | -o,* | --*-file,* | --data-dir,*) return ;;
 	*,-*) choices=$("$1" "${subcommand[@]}" --help 2>/dev/null | grep -oE -- '--[a-z][a-z-]+' | sort -u) ;;
 	*) [ ${#subcommand[@]} -gt 0 ] || choices='import export dump' ;;

@@ -1,35 +1,64 @@
 /* copy.c - see copy.h. */
 #include "shell/export/copy.h"
 
-#include <errno.h>
+#include <inttypes.h>
 #include <math.h>
+#include <sys/param.h>
 
 #include "common/query/copy_steps.h"
 #include "common/query/sql_tokens.h"
+#include "shell/import/read/notes.h"
 #include "shell/output/value_text.h"
+#include "shell/transfer/file_format.h"
+#include "shell/transfer/local_schema.h"
+
+#define INLINE_BYTES_MAX 256 /* of a value in a row that goes in pieces */
+#define PIECES_IN_GROUP  8   /* each || copies its left side, so pieces are joined in groups */
 
 /* ---- writing */
 
 static bool check_written(struct copy *c, bool ok)
 {
-	if (!ok && c->db != NULL)
+	if (!ok)
 		errmsg_set(c->em, DB_IO, "cannot write: %s", sqlite3_errmsg(c->db));
-	else if (!ok)
-		errmsg_errno(c->em, errno, "cannot write");
 	return ok;
+}
+
+/* Writes and frees the text. */
+static bool put_text(struct copy *c, struct buf *text)
+{
+	whole_file_write(c->text, text, c->em);
+	buf_fini(text);
+	return c->em->err == DB_OK;
+}
+
+/* The entries of an index cannot be computed without its function, but a CHECK need not be. */
+static bool run_statement(struct copy *c, const char *sql)
+{
+	while (!local_schema_run(c->db, sql)) {
+		const char *function = local_schema_missing_function(c->db);
+
+		if (function != NULL && strncmp(sql, "CREATE TABLE", strlen("CREATE TABLE")) != 0) {
+			notes_add(&(struct notes){.to = stderr}, NULL, NULL,
+				  "left out, because only the server has %.60s(); a dump as SQL has it: %.200s",
+				  function, sql);
+			return true;
+		}
+		if (function == NULL || !local_schema_add_stub(c->db, function))
+			return check_written(c, false);
+	}
+	return true;
 }
 
 static bool put_statement(struct copy *c, const char *sql)
 {
-	sqlite3_stmt *stmt = NULL;
-	bool ok;
+	struct buf text = {0};
 
-	if (c->db == NULL) /* the text of a view or an index may end within a comment */
-		return check_written(c, fprintf(c->text, "%s%s;\n", sql, strstr(sql, "--") != NULL ? "\n" : "") >= 0);
-	ok = check_written(c, sqlite3_prepare_v2(c->db, sql, -1, &stmt, NULL) == SQLITE_OK &&
-				  sqlite3_step(stmt) == SQLITE_DONE);
-	sqlite3_finalize(stmt);
-	return ok;
+	if (c->db != NULL)
+		return run_statement(c, sql);
+	/* The text of a view or an index may end within a comment. */
+	buf_printf(&text, "%s%s;\n", sql, strstr(sql, "--") != NULL ? "\n" : "");
+	return put_text(c, &text);
 }
 
 static bool end_sql(struct copy *c, const char *ending)
@@ -94,24 +123,67 @@ static void put_literal(struct copy *c, const struct query_value *v)
 	sqlite3_reset(c->read_real);
 }
 
-static bool put_row(void *arg, const struct query_value *values, size_t count)
+/* Writes a long value into the table of pieces, behind *number pieces, and puts the expression that joins them again. */
+static void put_pieces(struct copy *c, const struct query_value *v, const char *table, size_t *number)
 {
-	struct copy *c = arg;
+	buf_puts(&c->sql, "CAST((");
+	for (size_t at = 0; at < v->data.len && c->em->err == DB_OK; at += PLAIN_ROW_BYTES_MAX) {
+		struct query_value piece = {.type = QUERY_BLOB,
+					    .data = {v->data.bytes + at, MIN(v->data.len - at, PLAIN_ROW_BYTES_MAX)}};
+		struct buf text = {0};
 
-	c->rows += strcmp(c->table, "sqlite_sequence") != 0;
-	if (c->db != NULL) {
-		int rc = sqlite3_reset(c->insert);
+		buf_printf(&text, "INSERT INTO %s VALUES(%zu,", table, ++*number);
+		value_put_sql(&text, &piece);
+		buf_puts(&text, ");\n");
+		put_text(c, &text);
+		buf_printf(&c->sql, "%s(SELECT bytes FROM %s WHERE n=%zu)",
+			   at == 0                          ? ""
+			   : *number % PIECES_IN_GROUP != 0 ? "||"
+							    : ")||(",
+			   table, *number);
+	}
+	buf_puts(&c->sql, v->type == QUERY_TEXT ? ") AS TEXT)" : ") AS BLOB)");
+}
 
-		for (size_t i = 0; i < count && rc == SQLITE_OK; i++)
-			rc = bind_value(c->insert, (int)i + 1, &values[i]);
-		return check_written(c, rc == SQLITE_OK && sqlite3_step(c->insert) == SQLITE_DONE);
+/* No statement may be longer than a request, so the values of a large row come through a table of their own. */
+static bool put_insert(struct copy *c, const struct query_value *values, size_t count, bool is_large)
+{
+	char pieces[sizeof(PIECES_TABLE_PREFIX) + 20];
+	struct buf create = {0};
+	size_t number = 0;
+
+	if (is_large) {
+		snprintf(pieces, sizeof(pieces), PIECES_TABLE_PREFIX "%" PRId64, c->schema_version);
+		buf_printf(&create, "CREATE TABLE %s(n INTEGER PRIMARY KEY, bytes);\n", pieces);
+		put_text(c, &create);
 	}
 	c->sql.len = c->insert_len;
 	for (size_t i = 0; i < count; i++) {
-		put_literal(c, &values[i]);
-		buf_put_u8(&c->sql, i + 1 < count ? ',' : ')');
+		if (is_large && remote_bytes(&values[i], 1) > INLINE_BYTES_MAX)
+			put_pieces(c, &values[i], pieces, &number);
+		else
+			put_literal(c, &values[i]);
+		buf_puts(&c->sql, i + 1 < count ? "," : ");\n");
 	}
-	return end_sql(c, ";\n") && check_written(c, fputs((const char *)c->sql.data, c->text) >= 0);
+	if (is_large)
+		buf_printf(&c->sql, "DROP TABLE %s;\n", pieces);
+	return c->em->err == DB_OK && whole_file_write(c->text, &c->sql, c->em) == DB_OK;
+}
+
+static bool put_row(void *arg, const struct query_value *values, size_t count)
+{
+	struct copy *c = arg;
+	size_t bytes = remote_bytes(values, count);
+	int rc;
+
+	c->rows += strcmp(c->table, "sqlite_sequence") != 0;
+	if (c->db == NULL)
+		return put_insert(c, values, count, bytes > PLAIN_ROW_BYTES_MAX);
+	c->large_rows += bytes > ROW_BYTES_MAX;
+	rc = sqlite3_reset(c->insert);
+	for (size_t i = 0; i < count && rc == SQLITE_OK; i++)
+		rc = bind_value(c->insert, (int)i + 1, &values[i]);
+	return check_written(c, rc == SQLITE_OK && sqlite3_step(c->insert) == SQLITE_DONE);
 }
 
 static bool begin(struct copy *c)

@@ -8,15 +8,16 @@
 
 #include <sqlite3.h>
 
+#include "shell/export/whole_file.h"
 #include "shell/transfer/remote.h"
 
 /* Set client, em, and one of text and db; all else is zero. */
 struct copy {
 	struct client *client;
-	FILE *text;
+	struct whole_file *text;
 	sqlite3 *db;
 	struct errmsg *em;
-	uint64_t rows;
+	uint64_t rows, large_rows; /* the latter: beyond ROW_BYTES_MAX, in db */
 	/* The rest is private. */
 	struct buf steps;       /* their texts, each with a NUL */
 	size_t next_step;       /* in steps */

@@ -1,6 +1,7 @@
 /* export.c - the command lines of export and dump, and the choice of the writer; see export.h. */
 #include "shell/export/export.h"
 
+#include <ctype.h>
 #include <getopt.h>
 #include <inttypes.h>
 #include <unistd.h>
@@ -20,10 +21,10 @@ struct export_job {
 	size_t subject_count;
 	const char *path;  /* NULL: stdout */
 	const char *table; /* the name for a query's result in SQL; NULL: not given */
-	enum file_format format;
-	bool is_dump, bom, no_header, help;
+	struct rows_style style;
+	bool is_dump, is_format_named, help;
 	char *query; /* NULL: tables are copied with their schema */
-	uint64_t rows;
+	struct rows_written rows;
 };
 
 static void print_help(void)
@@ -36,11 +37,27 @@ static void print_help(void)
 	     "  -o, --output FILE  appears only when it is whole; FILE.gz is compressed\n"
 	     "  --format FORMAT    default: by FILE's extension, else csv; for dump sql\n"
 	     "  --csv --tsv --json --jsonl --sql --sqlite   the formats, in short\n"
-	     "  --bom              begin CSV with a byte-order mark, for Excel\n"
+	     "  --bom              CSV for a spreadsheet: with a byte-order mark, and with '\n"
+	     "                     before each text that begins with = + - @, tab or CR\n"
+	     "  --separator CHAR   of CSV: one character, or tab\n"
+	     "  --decimal .|,      the decimal mark in CSV; the comma makes the separator ;\n"
 	     "  --no-header        leave out the names in CSV\n"
 	     "  --table NAME       the table for a query's rows in sql and sqlite (result)\n"
 	     "\n"
 	     "grizzly --help lists the options of the connection.");
+}
+
+/* Numbers and blobs are written without quotes, so none of their characters can separate. */
+static bool take_separator(struct rows_style *style, const char *value)
+{
+	style->separator = file_format_separator(value);
+	return !isalnum(style->separator) && strchr("+-.'", style->separator) == NULL;
+}
+
+static bool take_decimal(struct rows_style *style, const char *value)
+{
+	style->decimal = value[0];
+	return strcmp(value, ".") == 0 || strcmp(value, ",") == 0;
 }
 
 static enum shell_status parse_options(struct export_job *e, int argc, char **argv)
@@ -49,6 +66,8 @@ static enum shell_status parse_options(struct export_job *e, int argc, char **ar
 					      {"format", required_argument, NULL, 'f'},
 					      {"table", required_argument, NULL, 't'},
 					      {"bom", no_argument, NULL, 'b'},
+					      {"separator", required_argument, NULL, 's'},
+					      {"decimal", required_argument, NULL, 'd'},
 					      {"no-header", no_argument, NULL, 'N'},
 					      {"help", no_argument, NULL, 'h'},
 					      {"csv", no_argument, NULL, 'f'},
@@ -67,36 +86,49 @@ static enum shell_status parse_options(struct export_job *e, int argc, char **ar
 		if (letter == '?' || letter == ':')
 			return shell_report(SHELL_USAGE, "%s %s; try export --help",
 					    letter == '?' ? "unknown option" : "a value must follow", argv[optind - 1]);
-		if (letter == 'f' && (e->format = file_format_named(value)) == FILE_UNKNOWN)
+		if (letter == 'f' && (e->style.format = file_format_named(value)) == FILE_UNKNOWN)
 			return shell_report(SHELL_USAGE, "unknown format \"%s\"; try export --help", value);
+		if ((letter == 's' && !take_separator(&e->style, value)) ||
+		    (letter == 'd' && !take_decimal(&e->style, value)))
+			return shell_report(SHELL_USAGE, "--%s cannot be \"%s\"; try export --help", known[index].name,
+					    value);
 		if (letter == 'o')
 			e->path = strcmp(value, "-") != 0 ? value : NULL;
 		if (letter == 't')
 			e->table = value;
-		e->bom |= letter == 'b';
-		e->no_header |= letter == 'N';
+		e->style.for_spreadsheet |= letter == 'b';
+		e->style.no_header |= letter == 'N';
 		e->help |= letter == 'h';
 	}
 	e->subjects = argv + optind;
 	e->subject_count = argc - optind;
-	if (e->format == FILE_UNKNOWN && e->path != NULL)
-		e->format = file_format_of_path(e->path);
-	if (e->format == FILE_UNKNOWN)
-		e->format = e->is_dump ? FILE_SQL : FILE_CSV;
+	e->is_format_named = e->style.format != FILE_UNKNOWN;
+	if (e->style.format == FILE_UNKNOWN && e->path != NULL)
+		e->style.format = file_format_of_path(e->path);
+	if (e->style.format == FILE_UNKNOWN)
+		e->style.format = e->is_dump ? FILE_SQL : FILE_CSV;
 	return SHELL_OK;
 }
 
 static const char *usage_error(const struct export_job *e)
 {
+	const struct rows_style *style = &e->style;
+
 	if (!e->is_dump && e->subject_count != 1)
 		return "usage: export [OPTION]... TABLE|SQL [-o FILE]; put a query in quotes";
-	if (e->is_dump && !file_format_has_schema(e->format))
+	if (e->is_dump && !file_format_has_schema(e->style.format))
 		return "dump writes sql or sqlite; export writes a table in other formats";
-	if ((e->bom || e->no_header) && e->format != FILE_CSV && e->format != FILE_TSV)
-		return "--bom and --no-header are for CSV and TSV";
-	if (e->table != NULL && (e->is_dump || !file_format_has_schema(e->format)))
+	if (e->path != NULL && file_format_is_foreign(e->path, !e->is_format_named))
+		return "the file's extension names a format that export cannot write; the formats are csv, tsv, "
+		       "json, jsonl, sql and sqlite (.db), and .gz compresses. For a spreadsheet: --bom -o FILE.csv";
+	if ((style->for_spreadsheet || style->no_header || style->separator != 0 || style->decimal != 0) &&
+	    style->format != FILE_CSV && style->format != FILE_TSV)
+		return "--bom, --separator, --decimal and --no-header are for CSV and TSV";
+	if (style->decimal == ',' && style->separator == ',')
+		return "--decimal , needs another --separator";
+	if (e->table != NULL && (e->is_dump || !file_format_has_schema(e->style.format)))
 		return "--table is for export as sql or sqlite";
-	if (e->format == FILE_SQLITE && (e->path == NULL || whole_file_is_gzip(e->path)))
+	if (e->style.format == FILE_SQLITE && (e->path == NULL || whole_file_is_gzip(e->path)))
 		return "a SQLite file needs -o FILE, without .gz";
 	return NULL;
 }
@@ -127,7 +159,7 @@ static enum db_err find_query(struct export_job *e, struct errmsg *em)
 {
 	const char *subject = e->subjects[0], *end = subject + strlen(subject);
 
-	if (file_format_has_schema(e->format) && e->table == NULL &&
+	if (file_format_has_schema(e->style.format) && e->table == NULL &&
 	    remote_integer(e->client, em, "SELECT 1 FROM pragma_table_list(%Q) WHERE type <> 'view'", subject) != 0)
 		return DB_OK;
 	if (remote_exists(e->client, subject, em)) {
@@ -159,36 +191,36 @@ static enum db_err open_database(sqlite3 **db, const char *path, const struct wh
 	if (has_journal(path, "-wal") || has_journal(path, "-journal"))
 		return errmsg_set(em, DB_EXISTS, "%s has a journal and may be in use; choose another name", path);
 	if (sqlite3_open(file->temporary, db) != SQLITE_OK ||
-	    sqlite3_exec(*db, "PRAGMA journal_mode=OFF; PRAGMA synchronous=OFF", NULL, NULL, NULL) != SQLITE_OK)
+	    sqlite3_exec(*db, "PRAGMA journal_mode=OFF; PRAGMA synchronous=OFF; PRAGMA ignore_check_constraints=ON",
+			 NULL, NULL, NULL) != SQLITE_OK)
 		return errmsg_set(em, DB_IO, "cannot write: %s", sqlite3_errmsg(*db));
 	return DB_OK;
 }
 
-static void write_copy(struct export_job *e, const struct whole_file *file, struct errmsg *em)
+static void write_copy(struct export_job *e, struct whole_file *file, struct errmsg *em)
 {
-	struct copy copy = {.client = e->client, .text = file->stream, .em = em};
+	struct copy copy = {.client = e->client, .text = file, .em = em};
 
-	if (e->format == FILE_SQL || open_database(&copy.db, e->path, file, em) == DB_OK) {
+	if (e->style.format == FILE_SQL || open_database(&copy.db, e->path, file, em) == DB_OK) {
 		if (e->query != NULL)
 			copy_query(&copy, e->query, e->table != NULL ? e->table : "result");
 		else
 			copy_tables(&copy, e->subjects, e->subject_count);
 	}
-	e->rows = copy.rows;
+	e->rows = (struct rows_written){copy.rows, copy.large_rows};
 	sqlite3_close(copy.db);
 }
 
-static void write_rows(struct export_job *e, FILE *file, struct errmsg *em)
+static void write_rows(struct export_job *e, struct whole_file *file, struct errmsg *em)
 {
-	static const enum output_mode modes[] = {
-	    [FILE_CSV] = OUTPUT_CSV, [FILE_TSV] = OUTPUT_TSV, [FILE_JSON] = OUTPUT_JSON, [FILE_JSONL] = OUTPUT_JSONL};
-	struct output_style style = {.mode = modes[e->format], .header = e->no_header ? HEADER_OFF : HEADER_ON};
+	struct rows_style style = e->style;
 
-	if (file == stdout && isatty(STDOUT_FILENO))
-		style.screen_width = SIZE_MAX; /* escapes control characters */
-	if (e->bom)
-		fputs("\xef\xbb\xbf", file);
-	export_rows(e->client, e->query, file, style, &e->rows, em);
+	if (style.separator == 0)
+		style.separator = style.format == FILE_TSV ? '\t' : style.decimal == ',' ? ';' : ',';
+	if (style.decimal == 0)
+		style.decimal = '.';
+	e->rows = (struct rows_written){0};
+	export_rows(e->client, e->query, file, &style, &e->rows, em);
 }
 
 static void write_file(struct export_job *e, struct errmsg *em)
@@ -198,10 +230,10 @@ static void write_file(struct export_job *e, struct errmsg *em)
 
 	do {
 		*em = (struct errmsg){0};
-		if (whole_file_open(&file, e->path, em) == DB_OK && file_format_has_schema(e->format))
+		if (whole_file_open(&file, e->path, em) == DB_OK && file_format_has_schema(e->style.format))
 			write_copy(e, &file, em);
 		else if (em->err == DB_OK)
-			write_rows(e, file.stream, em);
+			write_rows(e, &file, em);
 	} while (whole_file_close(&file, em) == DB_BUSY && file.temporary[0] != '\0' && ++tried < ATTEMPTS_MAX);
 }
 
@@ -222,8 +254,16 @@ static enum shell_status run(struct export_job *e, int argc, char **argv)
 	if (e->is_dump || find_query(e, &em) == DB_OK)
 		write_file(e, &em);
 	sqlite3_free(e->query);
+	if (em.err == DB_CLOSED && !interrupt_pending()) /* the reader has left, as `head` does */
+		return SHELL_OK;
+	if (em.err == DB_OK && e->rows.large > 0)
+		fprintf(stderr,
+			"note: rows beyond %d MiB, which import may refuse: %" PRIu64
+			"; a dump as SQL and `grizzly-supervisor backup` carry any row\n",
+			ROW_MIB_MAX, e->rows.large);
 	if (em.err == DB_OK && e->path != NULL)
-		fprintf(stderr, "exported %" PRIu64 " row%s to %s\n", e->rows, e->rows == 1 ? "" : "s", e->path);
+		fprintf(stderr, "exported %" PRIu64 " row%s to %s\n", e->rows.all, e->rows.all == 1 ? "" : "s",
+			e->path);
 	return remote_report(argv[0], &em);
 }
 

@@ -6,38 +6,87 @@
 #include "shell/base/screen_text.h"
 #include "shell/import/read/numeral.h"
 #include "shell/import/read/records.h"
+#include "shell/output/output.h"
+#include "shell/output/value_text.h"
 
-/* Passes rows on to the output, and counts those that the format cannot hold. */
-struct watch {
-	struct result_sink output;
+/* Writes the rows, and counts those that the format cannot hold. */
+struct writer {
+	const struct rows_style *style;
+	struct whole_file *file;
+	struct errmsg *em;
+	struct result_sink json; /* all zero for CSV */
+	struct buf line, field;
+	struct rows_written *rows;
 	uint8_t types[COLUMNS_MAX]; /* of each column: a bit for each type seen */
-	uint64_t null_rows, odd_texts;
+	uint64_t null_rows, odd_texts, formulas;
 	bool has_bare_name, has_empty_text;
 };
 
-/* Whether an import could take the bare text for a number, a blob, a comment, a rule, or several fields. */
+/* Whether an import could take the bare text for a number, a blob, \N, a comment, a rule, or several fields. */
 static bool is_ambiguous(const char *text, size_t len)
 {
 	for (size_t i = 0; i < len; i++)
 		if (text[i] == ',' || text[i] == ';' || text[i] == '|')
 			return true;
-	return len == 0 || text[0] == '#' || text[0] == '-' ||
+	return len == 0 || text[0] == '#' || text[0] == '-' || (len == 2 && text[0] == '\\') ||
 	       (len > 2 && (text[0] | 0x20) == 'x' && text[1] == '\'') || numeral_is_number(text, len) ||
 	       numeral_is_inf(text, len);
 }
 
+static void put_field(struct writer *w, const struct query_value *v, bool is_last)
+{
+	const struct rows_style *style = w->style;
+	struct query_value text = *v;
+	size_t from = w->line.len;
+	uint8_t *point;
+
+	if (style->for_spreadsheet && v->type == QUERY_TEXT && v->data.len > 0 && v->data.bytes[0] != '\0' &&
+	    strchr("=+-@\t\r", v->data.bytes[0]) != NULL) {
+		buf_clear(&w->field);
+		buf_put_u8(&w->field, '\'');
+		buf_put(&w->field, v->data.bytes, v->data.len);
+		w->line.failed |= w->field.failed;
+		w->formulas++;
+		text.data.bytes = (const char *)w->field.data;
+		text.data.len = w->field.len;
+	}
+	if (v->type == QUERY_TEXT && is_ambiguous(text.data.bytes, text.data.len))
+		value_put_quoted(&w->line, &text, '"');
+	else
+		value_put_field(&w->line, &text, style->separator, "");
+	if (v->type == QUERY_REAL && !w->line.failed &&
+	    (point = memchr(w->line.data + from, '.', w->line.len - from)) != NULL)
+		*point = style->decimal;
+	buf_put_u8(&w->line, is_last ? '\n' : style->separator);
+}
+
+static bool write_line(struct writer *w)
+{
+	whole_file_write(w->file, &w->line, w->em);
+	buf_clear(&w->line);
+	return w->em->err == DB_OK;
+}
+
 static bool on_columns(void *arg, const char *const *names, size_t count)
 {
-	struct watch *w = arg;
+	struct writer *w = arg;
 
-	for (size_t i = 0; i < count; i++)
-		w->has_bare_name |= !is_ambiguous(names[i], strlen(names[i]));
-	return w->output.columns(w->output.arg, names, count);
+	if (w->json.arg != NULL)
+		return w->json.columns(w->json.arg, names, count);
+	buf_puts(&w->line, w->style->for_spreadsheet ? "\xef\xbb\xbf" : "");
+	for (size_t i = 0; i < count; i++) {
+		struct query_value name = value_of_string(names[i]);
+
+		w->has_bare_name |= !is_ambiguous(name.data.bytes, name.data.len);
+		if (!w->style->no_header)
+			put_field(w, &name, i + 1 == count);
+	}
+	return write_line(w);
 }
 
 static bool on_row(void *arg, const struct query_value *values, size_t count)
 {
-	struct watch *w = arg;
+	struct writer *w = arg;
 	size_t nulls = 0;
 
 	for (size_t i = 0; i < count && i < COLUMNS_MAX; i++) {
@@ -48,17 +97,23 @@ static bool on_row(void *arg, const struct query_value *values, size_t count)
 		    values[i].type == QUERY_TEXT && !screen_is_text(values[i].data.bytes, values[i].data.len);
 	}
 	w->null_rows += nulls == count;
-	return w->output.row(w->output.arg, values, count);
+	w->rows->all++;
+	w->rows->large += remote_bytes(values, count) > ROW_BYTES_MAX;
+	if (w->json.arg != NULL)
+		return w->json.row(w->json.arg, values, count);
+	for (size_t i = 0; i < count; i++)
+		put_field(w, &values[i], i + 1 == count);
+	return write_line(w);
 }
 
 static bool on_end(void *arg, int64_t rows_affected)
 {
-	struct watch *w = arg;
+	struct writer *w = arg;
 
-	return w->output.end(w->output.arg, rows_affected);
+	return w->json.arg == NULL || w->json.end(w->json.arg, rows_affected);
 }
 
-static void note_losses(const struct watch *w, bool is_csv)
+static void note_losses(const struct writer *w, bool is_csv)
 {
 	const int text = 1 << QUERY_TEXT, null = 1 << QUERY_NULL;
 	struct notes notes = {.to = stderr};
@@ -68,6 +123,9 @@ static void note_losses(const struct watch *w, bool is_csv)
 			  "texts with a NUL, which needs import --exact, or with bytes that are not UTF-8, "
 			  "which need --format sql: %" PRIu64,
 			  w->odd_texts);
+	if (w->formulas > 0)
+		notes_add(&notes, NULL, NULL, "texts that begin like a formula, and got a ' before them: %" PRIu64,
+			  w->formulas);
 	if (is_csv && w->null_rows > 0)
 		notes_add(&notes, NULL, NULL, "rows of only NULLs: %" PRIu64 "; import --exact keeps them",
 			  w->null_rows);
@@ -81,19 +139,23 @@ static void note_losses(const struct watch *w, bool is_csv)
 				  i + 1);
 }
 
-enum db_err export_rows(struct client *client, const char *query, FILE *file, struct output_style style, uint64_t *rows,
-			struct errmsg *em)
+enum db_err export_rows(struct client *client, const char *query, struct whole_file *file,
+			const struct rows_style *style, struct rows_written *rows, struct errmsg *em)
 {
-	struct watch w = {0};
+	struct writer w = {.style = style, .file = file, .em = em, .rows = rows};
+	bool is_csv = style->format == FILE_CSV || style->format == FILE_TSV;
+	struct output_style json_style = {.mode = style->format == FILE_JSON ? OUTPUT_JSON : OUTPUT_JSONL,
+					  .screen_width = file->is_terminal ? SIZE_MAX : 0};
 	struct output output;
 
-	style.also_quote = is_ambiguous;
-	w.output = output_init(&output, file, &style);
+	if (!is_csv)
+		w.json = output_init(&output, file->stream, &json_style);
 	remote_query(client, &(struct result_sink){on_columns, on_row, on_end, &w}, em, "%s", query);
-	*rows = output.rows;
-	if (output_fini(&output) != 0)
-		return errmsg_errno(em, output.failure, "cannot write");
+	if (!is_csv && output_fini(&output) != 0)
+		whole_file_fail(file, output.failure, em);
 	if (em->err == DB_OK)
-		note_losses(&w, style.mode == OUTPUT_CSV || style.mode == OUTPUT_TSV);
+		note_losses(&w, is_csv);
+	buf_fini(&w.line);
+	buf_fini(&w.field);
 	return em->err;
 }

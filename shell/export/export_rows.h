@@ -2,10 +2,22 @@
 #ifndef GRIZZLY_SHELL_EXPORT_EXPORT_ROWS_H
 #define GRIZZLY_SHELL_EXPORT_EXPORT_ROWS_H
 
-#include "shell/output/output.h"
+#include "shell/export/whole_file.h"
+#include "shell/transfer/file_format.h"
 #include "shell/transfer/remote.h"
 
-enum db_err export_rows(struct client *client, const char *query, FILE *file, struct output_style style, uint64_t *rows,
-			struct errmsg *em);
+struct rows_style {
+	enum file_format format;
+	char separator, decimal; /* of CSV and TSV */
+	bool no_header;
+	bool for_spreadsheet; /* with a byte-order mark, and with ' before each text that could be a formula */
+};
+
+struct rows_written {
+	uint64_t all, large; /* the latter: beyond ROW_BYTES_MAX */
+};
+
+enum db_err export_rows(struct client *client, const char *query, struct whole_file *file,
+			const struct rows_style *style, struct rows_written *rows, struct errmsg *em);
 
 #endif

@@ -3,11 +3,36 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <signal.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
 #include <unistd.h>
 #include <zlib.h>
+
+#include "shell/base/screen_text.h"
+
+static const char *_Atomic unfinished; /* the temporary name, for the signal handler */
+
+static void remove_and_die(int number)
+{
+	if (unfinished != NULL)
+		unlink(unfinished);
+	signal(number, SIG_DFL);
+	raise(number);
+}
+
+/* SIGINT needs no handler: it makes the export fail. A signal that is ignored, as under nohup, stays so. */
+static void remove_at_signals(const char *path)
+{
+	static const int signals[] = {SIGTERM, SIGHUP, SIGQUIT, SIGXCPU, SIGXFSZ};
+	struct sigaction before;
+
+	unfinished = path;
+	for (size_t i = 0; i < sizeof(signals) / sizeof(signals[0]); i++)
+		if (sigaction(signals[i], NULL, &before) == 0 && before.sa_handler == SIG_DFL)
+			signal(signals[i], remove_and_die);
+}
 
 bool whole_file_is_gzip(const char *path)
 {
@@ -46,19 +71,45 @@ enum db_err whole_file_open(struct whole_file *f, const char *path, struct errms
 {
 	struct stat old = {.st_mode = S_IFREG | 0666};
 
-	*f = (struct whole_file){.stream = stdout, .fd = -1};
+	*f = (struct whole_file){.stream = stdout, .is_terminal = isatty(STDOUT_FILENO), .fd = -1};
 	if (path == NULL || strcmp(path, "/dev/stdout") == 0)
 		return DB_OK;
 	if (stat(path, &old) != 0 || realpath(path, f->path) == NULL)
 		snprintf(f->path, sizeof(f->path), "%s", path);
 	if (S_ISREG(old.st_mode)) {
 		snprintf(f->temporary, sizeof(f->temporary), "%s.part-%08x", f->path, arc4random());
+		remove_at_signals(f->temporary);
 		f->fd = open(f->temporary, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, old.st_mode & 0666);
 	} else {
 		f->fd = open(path, O_WRONLY | O_CLOEXEC);
 	}
+	f->is_terminal = f->fd >= 0 && isatty(f->fd);
 	f->stream = f->fd >= 0 ? open_stream(f->fd, whole_file_is_gzip(path)) : NULL;
 	return f->stream != NULL ? DB_OK : errmsg_errno(em, errno, "cannot create %s", path);
+}
+
+enum db_err whole_file_fail(const struct whole_file *f, int saved_errno, struct errmsg *em)
+{
+	errmsg_errno(em, saved_errno, "cannot write");
+	if (saved_errno == EPIPE && f->fd < 0)
+		em->err = DB_CLOSED;
+	return em->err;
+}
+
+enum db_err whole_file_write(struct whole_file *f, const struct buf *text, struct errmsg *em)
+{
+	struct buf escaped = {.failed = text->failed};
+
+	if (f->is_terminal) {
+		screen_put_escaped(&escaped, (const char *)text->data, text->len);
+		text = &escaped;
+	}
+	if (text->failed)
+		errmsg_set(em, DB_NOMEM, "out of memory");
+	else if (text->len > 0 && fwrite(text->data, 1, text->len, f->stream) != text->len)
+		whole_file_fail(f, errno, em);
+	buf_fini(&escaped);
+	return em->err;
 }
 
 enum db_err whole_file_close(struct whole_file *f, struct errmsg *em)
@@ -69,9 +120,10 @@ enum db_err whole_file_close(struct whole_file *f, struct errmsg *em)
 		failed |= (f->stream == stdout ? fflush(stdout) : fclose(f->stream)) != 0;
 	if (em->err == DB_OK &&
 	    (failed || (f->temporary[0] != '\0' && (fsync(f->fd) != 0 || rename(f->temporary, f->path) != 0))))
-		errmsg_errno(em, errno, "cannot write");
+		whole_file_fail(f, errno, em);
 	if (f->fd >= 0 && em->err != DB_OK && f->temporary[0] != '\0')
 		unlink(f->temporary);
+	unfinished = NULL;
 	if (f->fd >= 0)
 		close(f->fd);
 	return em->err;

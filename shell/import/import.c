@@ -22,8 +22,28 @@ static void name_after_file(char name[NAME_MAX + 1], const char *path)
 	}
 }
 
-static enum shell_status check_usage(const struct import_options *o, const struct input *in)
+/* `import *.csv` with two files gives the second one as TABLE. */
+static bool is_table_a_file(const struct job *job)
 {
+	const struct import_options *o = &job->options;
+	struct stat table;
+
+	return o->table != NULL && !o->has_table_option && strcmp(o->path, "-") != 0 &&
+	       strcmp(o->table, o->path) != 0 && stat(o->table, &table) == 0 && S_ISREG(table.st_mode) &&
+	       (strchr(o->table, '.') != NULL || !remote_exists(job->client, o->table, &(struct errmsg){0}));
+}
+
+static enum shell_status check_usage(const struct job *job)
+{
+	const struct import_options *o = &job->options;
+	const struct input *in = &job->input;
+
+	if (is_table_a_file(job))
+		return shell_report(SHELL_USAGE,
+				    "%s is a file, too; import one file at a time, or name the table with --table",
+				    o->table);
+	if (o->json_path != NULL && in->format != FILE_JSON && in->format != FILE_JSONL)
+		return shell_report(SHELL_USAGE, "--rows is for JSON; if %s is that, add --format json", o->path);
 	if (o->csv_option != NULL && in->format != FILE_CSV && in->format != FILE_TSV)
 		return shell_report(SHELL_USAGE, "--%s is for CSV; if %s is that, add --format csv", o->csv_option,
 				    o->path);
@@ -66,15 +86,19 @@ static enum shell_status run(struct job *job)
 	enum shell_status status;
 	struct errmsg em = {0};
 
-	if (input_open(&job->input, o->path, o->format, o->encoding, &em) != DB_OK)
+	if (input_open(&job->input, o->path, o->format, o->encoding, o->csv_option != NULL, &em) != DB_OK) {
+		input_explain(&job->input, &em);
 		return remote_report(shown, &em);
-	if (check_usage(o, &job->input) != SHELL_OK)
+	}
+	if (check_usage(job) != SHELL_OK)
 		return SHELL_USAGE;
 	if (o->table == NULL && !file_format_has_schema(job->input.format))
 		name_after_file(o->table = job->default_table, o->path);
 	for (int tried = 1; attempt(job, &em) == DB_BUSY; tried++)
 		if (tried == ATTEMPTS_MAX || o->restart)
 			break;
+	if (em.err != DB_OK)
+		input_explain(&job->input, &em);
 	status = remote_report(shown, &em);
 	loader_print_summary(&job->loader, status == SHELL_OK && !o->dry_run);
 	return status;

@@ -7,6 +7,9 @@
 #include <inttypes.h>
 
 #include "shell/import/job.h"
+#include "shell/transfer/local_schema.h"
+
+#define TOO_LARGE "makes the row too large for an import"
 
 struct database_job {
 	struct job *job;
@@ -39,8 +42,8 @@ static const char *put_value(struct buf *out, sqlite3_stmt *row, int column)
 		return NULL;
 	bytes = type == SQLITE_TEXT ? sqlite3_column_text(row, column) : sqlite3_column_blob(row, column);
 	len = sqlite3_column_bytes(row, column);
-	if (out->len + len > RECORD_BYTES_MAX)
-		return "makes the row too large for an import";
+	if (len > 2 * ROW_BYTES_MAX)
+		return TOO_LARGE;
 	if (type == SQLITE_BLOB)
 		json_put_blob(out, len > 0 ? bytes : "", len);
 	else if (bytes != NULL && text_stream_valid_len(bytes, len) == len)
@@ -59,6 +62,8 @@ static enum db_err encode_row(struct database_job *d, sqlite3_stmt *row, const c
 
 		buf_puts(&d->row, i > 0 ? "," : "");
 		refusal = put_value(&d->row, row, i);
+		if (refusal == NULL && d->is_checking && !batch_has_room_for_row(&d->row))
+			refusal = TOO_LARGE;
 		if (refusal != NULL)
 			return errmsg_set(em, DB_INVALID,
 					  "table \"%s\", row %" PRIu64 ": column \"%s\" %s; "
@@ -110,12 +115,18 @@ static void copy_rows(struct database_job *d, const char *table, const char *sel
 /* Executes the first statement alone: SQLite ignores what follows it in a schema, and the server will refuse it. */
 static void try_statement(struct database_job *d, const char *sql, struct errmsg *em)
 {
-	sqlite3_stmt *stmt = NULL;
+	while (em->err == DB_OK && !local_schema_run(d->trial, sql)) {
+		const char *function = local_schema_missing_function(d->trial);
 
-	if (sqlite3_prepare_v2(d->trial, sql, -1, &stmt, NULL) != SQLITE_OK || sqlite3_step(stmt) != SQLITE_DONE)
-		errmsg_set(em, DB_INVALID, "%s, in: %.100s; `grizzly-supervisor restore` takes the file as it is",
-			   sqlite3_errmsg(d->trial), sql);
-	sqlite3_finalize(stmt);
+		if ((function == NULL ||
+		     remote_integer(d->job->client, em, "SELECT 1 FROM pragma_function_list WHERE name = lower(%Q)",
+				    function) == 0 ||
+		     !local_schema_add_stub(d->trial, function)) &&
+		    em->err == DB_OK)
+			errmsg_set(em, DB_INVALID,
+				   "%s, in: %.100s; `grizzly-supervisor restore` takes the file as it is",
+				   sqlite3_errmsg(d->trial), sql);
+	}
 }
 
 static void check_statement(struct database_job *d, const char *name, const char *sql, struct errmsg *em)
@@ -156,6 +167,23 @@ static enum db_err walk(struct database_job *d, struct errmsg *em)
 	return em->err;
 }
 
+/* Begins anew if all that an earlier import of the file created has been dropped. */
+static enum db_err restart_if_dropped(struct database_job *d, struct errmsg *em)
+{
+	struct loader *loader = &d->job->loader;
+	bool is_dropped = loader_is_replaying(loader);
+
+	while (is_dropped && sqlite3_step(d->steps) == SQLITE_ROW) {
+		const char *name = (const char *)sqlite3_column_text(d->steps, STEP_NAME);
+
+		is_dropped = name != NULL && loader_finds_nothing(loader, name, false, em);
+	}
+	sqlite3_reset(d->steps); /* the walk meets an error again */
+	if (is_dropped)
+		loader_restart(loader);
+	return em->err;
+}
+
 enum db_err import_database(struct job *job, struct errmsg *em)
 {
 	struct database_job d = {.job = job, .file = job->input.db, .is_checking = true};
@@ -166,7 +194,7 @@ enum db_err import_database(struct job *job, struct errmsg *em)
 		errmsg_set(em, DB_NOMEM, "out of memory");
 	else if (sqlite3_prepare_v2(d.file, query, -1, &d.steps, NULL) != SQLITE_OK)
 		fail_reading(&d, em);
-	else if (walk(&d, em) == DB_OK && d.step_count == 0)
+	else if (restart_if_dropped(&d, em) == DB_OK && walk(&d, em) == DB_OK && d.step_count == 0)
 		errmsg_set(em, DB_NOTFOUND, "the file has no table %s", table != NULL ? table : "at all");
 	d.is_checking = false;
 	if (job_may_write(job, em) && loader_ignore_foreign_keys(&job->loader, em) == DB_OK)

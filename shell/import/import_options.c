@@ -6,8 +6,8 @@
 #include "common/base/json_reader.h"
 
 /* The letters only tell the options apart. */
-#define CSV_OPTIONS  "sKRHNbq"
-#define ROWS_OPTIONS CSV_OPTIONS "tDdacFx"
+#define CSV_OPTIONS  "sKRbqB0"
+#define ROWS_OPTIONS CSV_OPTIONS "tDdacFxHNp"
 
 static const struct option known[] = {
     {"format", required_argument, NULL, 'f'},
@@ -35,6 +35,10 @@ static const struct option known[] = {
     {"no-header", no_argument, NULL, 'N'},
     {"keep-blanks", no_argument, NULL, 'b'},
     {"no-quotes", no_argument, NULL, 'q'},
+    {"backslash", no_argument, NULL, 'B'},
+    {"null", required_argument, NULL, '0'},
+    {"rows", required_argument, NULL, 'p'},
+    {"table", required_argument, NULL, 'T'},
     {NULL, 0, NULL, 0},
 };
 
@@ -45,6 +49,7 @@ void import_options_print_help(void)
 	     "TABLE defaults to the file's name; of a SQLite file it selects one table.\n"
 	     "The same command continues an import that was interrupted.\n"
 	     "\n"
+	     "  --table TABLE       instead of the argument, if a file has the same name\n"
 	     "  --dry-run           show the table, the notes and five rows; write nothing\n"
 	     "  --strict            stop if there is any note\n"
 	     "  --restart           begin at the first row again; deletes nothing\n"
@@ -58,13 +63,17 @@ void import_options_print_help(void)
 	     "  --alter             add the columns that the table lacks\n"
 	     "  --on-conflict skip|replace   for rows whose key is in the table\n"
 	     "  --no-foreign-keys   do not check them, for rows that refer to later rows\n"
+	     "  --header, --no-header   the first line or array has the names, or is data\n"
+	     "JSON:\n"
+	     "  --rows PATH         where the rows are: data.items, results.0.rows; . is the top\n"
 	     "CSV:\n"
 	     "  --separator CHAR    one character, or tab (default: , ; tab or | by content)\n"
-	     "  --header, --no-header   the first line has the names, or is data\n"
 	     "  --skip N            ignore the first N lines\n"
 	     "  --skip-row N        leave out the row in line N; up to 64 times\n"
 	     "  --keep-blanks       keep blanks around unquoted values and names\n"
 	     "  --no-quotes         \" is an ordinary character\n"
+	     "  --backslash         \\\", \\n, \\t and \\\\ are escapes, and \\N is NULL\n"
+	     "  --null TEXT         NULL's spelling; an empty field is then an empty text\n"
 	     "\n"
 	     "grizzly --help lists the options of the connection.");
 }
@@ -100,15 +109,7 @@ static bool take_count(uint64_t *count, const char *value)
 	return is_number && number >= 0;
 }
 
-static bool take_separator(struct csv_options *o, const char *value)
-{
-	if (strcmp(value, "tab") == 0 || strcmp(value, "\\t") == 0)
-		value = "\t";
-	o->separator = value[0];
-	return strlen(value) == 1 && (uint8_t)value[0] < 0x80 && strchr("\"\r\n", value[0]) == NULL;
-}
-
-static bool take_value(struct import_options *o, int letter, const char *value)
+static bool take_value(struct import_options *o, int letter, char *value)
 {
 	switch (letter) {
 	case 'f':
@@ -124,7 +125,18 @@ static bool take_value(struct import_options *o, int letter, const char *value)
 		o->on_conflict = strcmp(value, "skip") == 0 ? CONFLICT_SKIP : CONFLICT_REPLACE;
 		return o->on_conflict == CONFLICT_SKIP || strcmp(value, "replace") == 0;
 	case 's':
-		return take_separator(&o->csv, value);
+		o->csv.separator = file_format_separator(value);
+		return o->csv.separator != 0;
+	case '0':
+		o->csv.null_text = value;
+		return true;
+	case 'p':
+		o->json_path = value;
+		return true;
+	case 'T':
+		o->table = value;
+		o->has_table_option = true;
+		return true;
 	case 'K':
 		return take_count(&o->csv.skip_lines, value);
 	case 'R':
@@ -147,6 +159,7 @@ static void take_flag(struct import_options *o, int letter, const char *name)
 	o->csv.no_header |= letter == 'N';
 	o->csv.keep_blanks |= letter == 'b';
 	o->csv.no_quotes |= letter == 'q';
+	o->csv.backslash |= letter == 'B';
 	o->plan.exact = o->csv.exact |= letter == 'x';
 	if (letter == 'f')
 		o->format = file_format_named(name);
@@ -171,12 +184,13 @@ enum shell_status import_options_parse(struct import_options *o, int argc, char 
 		if (strchr(ROWS_OPTIONS, letter) != NULL)
 			o->rows_option = known[index].name;
 	}
-	if (!o->help && (argc - optind < 1 || argc - optind > 2))
-		return shell_report(SHELL_USAGE, "usage: import [OPTION]... FILE|- [TABLE]");
+	if (!o->help && (argc - optind < 1 || argc - optind > 2 - o->has_table_option))
+		return shell_report(SHELL_USAGE,
+				    "usage: import [OPTION]... FILE|- [TABLE]; it takes one file at a time");
 	if (o->csv.header && o->csv.no_header)
 		return shell_report(SHELL_USAGE, "--header and --no-header exclude each other");
 	o->path = optind < argc ? argv[optind] : NULL;
-	o->table = optind + 1 < argc ? argv[optind + 1] : NULL;
+	o->table = optind + 1 < argc ? argv[optind + 1] : o->table;
 	if (o->format == FILE_TSV && o->csv.separator == 0)
 		o->csv.separator = '\t';
 	return SHELL_OK;

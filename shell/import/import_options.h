@@ -10,10 +10,12 @@
 /* Texts are borrowed from the arguments. */
 struct import_options {
 	const char *path;
-	char *table; /* NULL: not given */
+	char *table;           /* NULL: not given */
+	bool has_table_option; /* so the table may be named like a file */
 	enum file_format format;
 	const char *encoding;
 	struct csv_options csv;
+	const char *json_path;
 	struct plan_options plan;
 	enum on_conflict on_conflict;
 	bool strict, dry_run, restart, no_foreign_keys, help;

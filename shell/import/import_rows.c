@@ -40,15 +40,21 @@ static enum db_err read_table(struct rows_job *r, struct errmsg *em)
 static enum db_err survey_file(struct rows_job *r, struct errmsg *em)
 {
 	struct job *job = r->job;
+	const struct import_options *o = &job->options;
 	struct input *in = &job->input;
+	struct json_options json = {.path = o->json_path,
+				    .is_lines = in->format == FILE_JSONL,
+				    .is_row_sure = o->json_path != NULL || o->format == FILE_JSONL,
+				    .header = o->csv.header,
+				    .no_header = o->csv.no_header,
+				    .keep_nuls = o->plan.exact};
 
 	if (text_stream_rewind(&in->text, em) != DB_OK)
 		return em->err;
 	if (in->format == FILE_JSON || in->format == FILE_JSONL)
-		r->records =
-		    json_records_open(&in->text, in->format == FILE_JSONL, job->options.plan.exact, &job->notes, em);
+		r->records = json_records_open(&in->text, &json, &job->notes, em);
 	else
-		r->records = csv_records_open(&in->text, &job->options.csv, &job->notes, em);
+		r->records = csv_records_open(&in->text, &o->csv, &job->notes, em);
 	if (r->records == NULL || r->records->rewind(r->records, em) != DB_OK)
 		return em->err;
 	while (r->records->next(r->records, em) && job_checked(job, r->survey.rows, em) == DB_OK)
@@ -134,15 +140,18 @@ static bool next_row(struct rows_job *r, struct errmsg *em)
 	return em->err == DB_OK && r->records->next(r->records, em) && plan_put_row(&r->plan, &r->row, em) == DB_OK;
 }
 
-/* Types that were chosen from the values fit them all; other types are tried on every row. */
+/* Types that were chosen from the values fit them all; other types are tried on every row, and so are large rows. */
 static void check_rows(struct rows_job *r, struct errmsg *em)
 {
-	bool all_fit = r->table.column_count == 0 && r->job->options.plan.choice_count == 0;
+	bool all_fit = r->table.column_count == 0 && r->job->options.plan.choice_count == 0 &&
+		       r->survey.row_bytes_max <= PLAIN_ROW_BYTES_MAX;
 
 	r->records->rewind(r->records, em);
 	for (uint64_t count = 0; (!all_fit || count < DRY_RUN_ROWS) && next_row(r, em); count++) {
 		if (count < DRY_RUN_ROWS)
 			job_preview(r->job, "-- ", r->row.data, r->row.len, "");
+		if (!batch_has_room_for_row(&r->row))
+			stop_at_line(em, r->records->line, "the row is larger than %d MiB", ROW_MIB_MAX);
 		job_checked(r->job, count, em);
 	}
 }
@@ -151,12 +160,16 @@ static void run(struct rows_job *r, struct errmsg *em)
 {
 	if (read_table(r, em) != DB_OK || survey_file(r, em) != DB_OK)
 		return;
+	if (loader_is_replaying(&r->job->loader) &&
+	    loader_finds_nothing(&r->job->loader, r->job->options.table, true, em))
+		loader_restart(&r->job->loader);
 	r->plan.records = r->records;
 	r->plan.survey = &r->survey;
 	r->plan.table = &r->table;
 	r->plan.options = &r->job->options.plan;
 	r->plan.notes = &r->job->notes;
-	if (plan_make(&r->plan, em) != DB_OK)
+	if (em->err != DB_OK || plan_make(&r->plan, em) != DB_OK ||
+	    plan_note_spellings(&r->plan, r->records, em) != DB_OK)
 		return;
 	prepare_table(r);
 	if (begin_rows(r, em) == DB_OK)

@@ -7,20 +7,21 @@
  */
 #include "common/query/sql_text.h"
 #include "shell/import/job.h"
+#include "shell/import/read/foreign.h"
 #include "shell/import/read/statements.h"
 
 #define ONE_REQUEST_STATEMENTS_MAX 5000
 #define ONE_REQUEST_BYTES_MAX      ((size_t)4 << 20)
-#define PARSED_BYTES_MAX           ((size_t)128 << 10) /* the parse tree of a longer statement would need too much memory */
 
 struct script {
 	struct job *job;
 	sqlite3 *parser;
-	uint64_t count, bytes, transaction_marks;
+	uint64_t count, bytes, request_bytes, transaction_marks;
 	uint64_t open_begin_line;
-	bool creates_tables, inserts_rows, has_removals, removes_own_rows;
+	bool creates_tables, inserts_rows, has_removals, removes_own_rows, has_state;
+	bool is_for_sqlite;            /* beyond doubt */
 	struct errmsg against_batches; /* the first reason why the file cannot go in batches */
-	struct tally vacuums, unended;
+	struct tally vacuums, unended, mysql_values, auto_increments;
 	struct batch virtual_tables; /* not yet registered */
 	char last_table[STATEMENT_TABLE_SIZE];
 };
@@ -30,21 +31,24 @@ static bool is_left_out(const struct file_statement *st)
 	return st->kind == STATEMENT_VACUUM || st->kind == STATEMENT_BOOKKEEPING;
 }
 
-/* The parser's database is empty, so only errors of syntax count. */
 static void check_syntax(sqlite3 *parser, const struct file_statement *st, struct errmsg *em)
 {
-	sqlite3_stmt *stmt = NULL;
-	const char *message;
+	const char *message = statements_syntax_error(parser, st->sql, st->len);
 
-	if (st->kind == STATEMENT_PRAGMA || st->len > PARSED_BYTES_MAX) /* preparing a PRAGMA executes it */
-		return;
-	sqlite3_prepare_v2(parser, st->sql, (int)st->len, &stmt, NULL);
-	message = sqlite3_errmsg(parser);
-	if (strstr(message, "incomplete input") != NULL || strstr(message, "unrecognized token") != NULL)
-		stop_at_line(em, st->line, "%.80s; is the file cut off, or a quote left open?", message);
-	else if (strstr(message, "syntax error") != NULL)
+	if (message != NULL && strstr(message, "syntax error") != NULL)
 		stop_at_line(em, st->line, "%s", message);
-	sqlite3_finalize(stmt);
+	else if (message != NULL)
+		stop_at_line(em, st->line, "%.80s; is the file cut off, or a quote left open?", message);
+}
+
+/* Counts what SQLite accepts from MySQL and PostgreSQL, but with another meaning. */
+static void check_dialect(struct script *s, const struct file_statement *st)
+{
+	s->is_for_sqlite = s->is_for_sqlite || !statements_count_mysql_values(st, &s->mysql_values);
+	if (st->kind == STATEMENT_CREATE_TABLE && !s->is_for_sqlite &&
+	    foreign_matches("\\bAUTO_INCREMENT\\b|[a-z\"] +(big|small)?serial +(PRIMARY|NOT)", st->sql,
+			    st->sql + st->len))
+		tally_add(&s->auto_increments, st->line, "", 0);
 }
 
 static void check_for_batches(struct script *s, const struct file_statement *st)
@@ -64,9 +68,19 @@ static void check_for_batches(struct script *s, const struct file_statement *st)
 
 static void check_statement(struct script *s, const struct file_statement *st, struct errmsg *em)
 {
+	/* The sum matters only while the file may still be one request. */
+	size_t request_bytes = s->count < ONE_REQUEST_STATEMENTS_MAX || st->len > PLAIN_ROW_BYTES_MAX
+				   ? batch_statement_bytes(st->sql, st->len)
+				   : 0;
+
+	if (request_bytes > BATCH_ITEM_BYTES_MAX)
+		stop_at_line(em, st->line, "the statement is too long for a request; import the SQLite file instead");
+	check_dialect(s, st);
 	if (s->count++ < DRY_RUN_ROWS || st->kind == STATEMENT_CREATE_TABLE)
 		job_preview(s->job, "", st->sql, st->len, "");
 	s->bytes += st->len;
+	s->request_bytes += request_bytes;
+	s->has_state |= st->kind == STATEMENT_STATEFUL;
 	s->creates_tables |= st->kind == STATEMENT_CREATE_TABLE;
 	s->inserts_rows |= st->kind == STATEMENT_INSERT;
 	s->has_removals |= st->kind == STATEMENT_REMOVAL;
@@ -81,6 +95,34 @@ static void check_statement(struct script *s, const struct file_statement *st, s
 	}
 	if (s->against_batches.err == DB_OK)
 		check_for_batches(s, st);
+}
+
+/* Begins anew if all that an earlier import of the file created has been dropped, and all that it changed is empty. */
+static enum db_err restart_if_dropped(struct job *job, struct errmsg *em)
+{
+	bool is_dropped = loader_is_replaying(&job->loader) && text_stream_rewind(&job->input.text, em) == DB_OK;
+	struct buf asked = {0}; /* the names, each between NULs */
+	struct file_statement st;
+
+	buf_put_u8(&asked, '\0');
+	while (is_dropped && !asked.failed && statements_next(&job->input.text, &st, em)) {
+		bool changes_rows = st.kind == STATEMENT_INSERT || st.kind == STATEMENT_CHANGE;
+		size_t before = asked.len;
+
+		if (st.table[0] == '\0')
+			is_dropped = !changes_rows && st.kind != STATEMENT_REMOVAL && st.kind != STATEMENT_STATEFUL;
+		if (st.table[0] == '\0' || is_left_out(&st) || st.kind == STATEMENT_OTHER)
+			continue;
+		buf_put(&asked, st.table, strlen(st.table) + 1);
+		if (memmem(asked.data, before, asked.data + before - 1, asked.len - before + 1) != NULL)
+			asked.len = before;
+		else
+			is_dropped = loader_finds_nothing(&job->loader, st.table, changes_rows, em);
+	}
+	if (is_dropped && asked.len > 1 && !asked.failed)
+		loader_restart(&job->loader);
+	buf_fini(&asked);
+	return em->err;
 }
 
 static enum db_err check_script(struct script *s, struct errmsg *em)
@@ -107,7 +149,14 @@ static enum db_err check_script(struct script *s, struct errmsg *em)
 				    "the file ends with ROLLBACK, as a dump that failed does; make it again");
 	notes_add(&job->notes, NULL, &s->vacuums, "VACUUM is left out; run it by itself");
 	notes_add(&job->notes, NULL, &s->unended, "the last statement has no semicolon");
-	job->loader.is_one_request = s->count <= ONE_REQUEST_STATEMENTS_MAX && s->bytes <= ONE_REQUEST_BYTES_MAX;
+	if (!s->is_for_sqlite)
+		notes_add(&job->notes, NULL, &s->mysql_values,
+			  "backslashes stay as they are, and 0x is an integer; if the file is for MySQL, "
+			  "see " FOREIGN_SQL_PAGE);
+	notes_add(&job->notes, NULL, &s->auto_increments,
+		  "MySQL's AUTO_INCREMENT and PostgreSQL's serial number no rows here; write INTEGER PRIMARY KEY");
+	job->loader.is_one_request = s->count <= ONE_REQUEST_STATEMENTS_MAX && s->bytes <= ONE_REQUEST_BYTES_MAX &&
+				     s->request_bytes <= BATCH_ITEM_BYTES_MAX;
 	job->loader.total = s->count - (job->loader.is_one_request ? 0 : s->transaction_marks);
 	if (!job->loader.is_one_request)
 		*em = s->against_batches;
@@ -154,13 +203,20 @@ static void load_script(struct script *s, struct errmsg *em)
 {
 	struct job *job = s->job;
 	struct file_statement st;
+	/* Only between BEGIN and COMMIT does the server let a script fill a table before its parent. */
+	bool needs_begin =
+	    job->loader.is_one_request && s->creates_tables && s->transaction_marks == 0 && !s->has_state;
 
 	text_stream_rewind(&job->input.text, em);
+	if (needs_begin)
+		loader_prepare(&job->loader, "BEGIN", strlen("BEGIN"));
 	/* Python's dumps count on SQLite's default, and may fill a table many batches before its parent. */
 	if (!job->loader.is_one_request && s->creates_tables && !s->removes_own_rows)
 		loader_ignore_foreign_keys(&job->loader, em);
 	while (statements_next(&job->input.text, &st, em))
 		load_statement(s, &st, em);
+	if (needs_begin)
+		loader_prepare(&job->loader, "COMMIT", strlen("COMMIT"));
 	register_virtual_tables(s, em);
 }
 
@@ -171,7 +227,7 @@ enum db_err import_script(struct job *job, struct errmsg *em)
 	job->loader.counts_statements = true;
 	if (sqlite3_open(":memory:", &s.parser) != SQLITE_OK)
 		errmsg_set(em, DB_NOMEM, "out of memory");
-	else if (check_script(&s, em) == DB_OK && job_may_write(job, em))
+	else if (restart_if_dropped(job, em) == DB_OK && check_script(&s, em) == DB_OK && job_may_write(job, em))
 		load_script(&s, em);
 	sqlite3_close(s.parser);
 	batch_fini(&s.virtual_tables);

@@ -10,9 +10,9 @@ enum file_format file_format_named(const char *name)
 	static const struct {
 		const char *name;
 		enum file_format format;
-	} names[] = {{"csv", FILE_CSV},       {"tsv", FILE_TSV},        {"json", FILE_JSON},
-		     {"jsonl", FILE_JSONL},   {"ndjson", FILE_JSONL},   {"sql", FILE_SQL},
-		     {"sqlite", FILE_SQLITE}, {"sqlite3", FILE_SQLITE}, {"db", FILE_SQLITE}};
+	} names[] = {{"csv", FILE_CSV},      {"tsv", FILE_TSV},    {"json", FILE_JSON},     {"jsonl", FILE_JSONL},
+		     {"ndjson", FILE_JSONL}, {"sql", FILE_SQL},    {"sqlite", FILE_SQLITE}, {"sqlite3", FILE_SQLITE},
+		     {"db", FILE_SQLITE},    {"db3", FILE_SQLITE}, {"tab", FILE_TSV}};
 
 	for (size_t i = 0; i < sizeof(names) / sizeof(names[0]); i++)
 		if (strcasecmp(name, names[i].name) == 0)
@@ -20,17 +20,42 @@ enum file_format file_format_named(const char *name)
 	return FILE_UNKNOWN;
 }
 
-enum file_format file_format_of_path(const char *path)
+/* "" if it has none. */
+static const char *extension_of(char name[NAME_MAX + 1], const char *path)
 {
-	char name[NAME_MAX + 1], *dot;
+	char *dot;
 
-	snprintf(name, sizeof(name), "%s", basename(path));
+	snprintf(name, NAME_MAX + 1, "%s", basename(path));
 	dot = strrchr(name, '.');
 	if (dot != NULL && strcasecmp(dot, ".gz") == 0) {
 		*dot = '\0';
 		dot = strrchr(name, '.');
 	}
-	return dot != NULL ? file_format_named(dot + 1) : FILE_UNKNOWN;
+	return dot != NULL ? dot + 1 : "";
+}
+
+enum file_format file_format_of_path(const char *path)
+{
+	return file_format_named(extension_of((char[NAME_MAX + 1]){0}, path));
+}
+
+bool file_format_is_foreign(const char *path, bool or_format)
+{
+	static const char compressions[] = " 7z br bz2 lz lz4 lzma rar tar tgz xz z zip zst zstd ";
+	static const char formats[] = " accdb adoc arrow avro bson cbor dbf doc docx dta duckdb feather geojson h5 "
+				      "hdf5 htm html ini ipc markdown md mdb msgpack numbers ods odt orc parquet pdf "
+				      "pickle pkl pq rds rst rtf sav tex toml xls xlsb xlsm xlsx xml yaml yml ";
+	char word[NAME_MAX + 3];
+
+	snprintf(word, sizeof(word), " %s ", extension_of((char[NAME_MAX + 1]){0}, path));
+	return strcasestr(compressions, word) != NULL || (or_format && strcasestr(formats, word) != NULL);
+}
+
+char file_format_separator(const char *name)
+{
+	if (strcmp(name, "tab") == 0 || strcmp(name, "\\t") == 0)
+		return '\t';
+	return strlen(name) == 1 && (unsigned char)name[0] < 0x80 && strchr("\"\r\n", name[0]) == NULL ? name[0] : 0;
 }
 
 bool file_format_has_schema(enum file_format format)

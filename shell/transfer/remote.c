@@ -69,6 +69,15 @@ bool remote_exists(struct client *c, const char *name, struct errmsg *em)
 			      name) != 0;
 }
 
+size_t remote_bytes(const struct query_value *values, size_t count)
+{
+	size_t bytes = 0;
+
+	for (size_t i = 0; i < count; i++)
+		bytes += values[i].type == QUERY_TEXT || values[i].type == QUERY_BLOB ? values[i].data.len : 0;
+	return bytes;
+}
+
 char *remote_copy_text(const struct query_value *v)
 {
 	return v->type == QUERY_TEXT && v->data.len > 0 ? strndup(v->data.bytes, v->data.len) : strdup("");

@@ -9,6 +9,7 @@
 #include <unistd.h>
 
 #include "common/base/json_reader.h"
+#include "shell/import/read/foreign.h"
 #include "shell/import/read/statements.h"
 #include "shell/import/types/plan.h"
 #include "tests/fuzz/fuzz.h"
@@ -57,7 +58,9 @@ static void check_rows(struct records *r, const struct plan *plan)
 		FUZZ_CHECK(plan_put_row(plan, &row, &em) == DB_OK);
 		check_values(&row, plan->column_count);
 		for (enum column_kind kind = KIND_TEXT; kind <= KIND_ANY; kind++)
-			check_conversion(r->cells, (struct conversion){.kind = kind, .mark = ',', .is_forced = true});
+			check_conversion(
+			    r->cells,
+			    (struct conversion){.kind = kind, .mark = ',', .is_forced = true, .cuts_unit = true});
 		for (enum date_form form = DATE_DMY; form <= DATE_EPOCH_MS; form++)
 			check_conversion(r->cells, (struct conversion){.date = form});
 	}
@@ -75,29 +78,45 @@ static void check_records(struct records *r, struct notes *notes)
 		survey_add_row(&p->survey, r);
 	p->plan = (struct plan){
 	    .records = r, .survey = &p->survey, .table = &p->table, .options = &p->options, .notes = notes};
-	if (em.err == DB_OK && plan_make(&p->plan, &em) == DB_OK)
+	if (em.err == DB_OK && plan_make(&p->plan, &em) == DB_OK && plan_note_spellings(&p->plan, r, &em) == DB_OK)
 		check_rows(r, &p->plan);
 	plan_fini(&p->plan);
 	records_free(r);
 	free(p);
 }
 
+static void check_text(struct text_stream *s, struct notes *notes)
+{
+	static const struct csv_options csv[] = {{0}, {.backslash = true, .null_text = "NULL"}};
+	static const struct json_options json[] = {{0}, {.path = "."}, {.path = "a[0].rows"}};
+	struct file_statement statement;
+	struct errmsg em = {0};
+
+	foreign_refuse_text(s->p, s->end, &(struct errmsg){0});
+	foreign_refuse_dump(s->p, s->end, &(struct errmsg){0});
+	foreign_explain_sql(s->p, s->end, &(struct errmsg){DB_INVALID, "syntax error"});
+	statements_begin_here(s->p, s->end);
+	for (size_t i = 0; i < sizeof(csv) / sizeof(csv[0]) && text_stream_rewind(s, &em) == DB_OK; i++)
+		check_records(csv_records_open(s, &csv[i], notes, &(struct errmsg){0}), notes);
+	for (size_t i = 0; i < sizeof(json) / sizeof(json[0]) && text_stream_rewind(s, &em) == DB_OK; i++)
+		check_records(json_records_open(s, &json[i], notes, &(struct errmsg){0}), notes);
+	for (text_stream_rewind(s, &em); statements_next(s, &statement, &em);) {
+		FUZZ_CHECK(statement.len > 0);
+		statements_count_mysql_values(&statement, &(struct tally){0});
+	}
+}
+
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
 	struct notes notes = {.to = fopen("/dev/null", "w")};
 	int fd = memfd_create("input", 0);
-	struct file_statement statement;
 	struct text_stream s;
-	struct errmsg em = {0};
 
 	FUZZ_CHECK(notes.to != NULL && write(fd, data, size) == (ssize_t)size);
-	if (text_stream_open(&s, fd, NULL, &em) == DB_OK) {
-		check_records(csv_records_open(&s, &(struct csv_options){0}, &notes, &(struct errmsg){0}), &notes);
-		if (text_stream_rewind(&s, &em) == DB_OK)
-			check_records(json_records_open(&s, false, false, &notes, &(struct errmsg){0}), &notes);
-		for (text_stream_rewind(&s, &em); statements_next(&s, &statement, &em);)
-			FUZZ_CHECK(statement.len > 0);
-	}
+	if (size > 0)
+		foreign_refuse_binary((const char *)data, (const char *)data + size, &(struct errmsg){0});
+	if (text_stream_open(&s, fd, NULL, &(struct errmsg){0}) == DB_OK)
+		check_text(&s, &notes);
 	text_stream_close(&s);
 	close(fd);
 	fclose(notes.to);

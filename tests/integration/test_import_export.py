@@ -83,20 +83,51 @@ def a_repeated_command_doubles_nothing(c):
         assert counts(c, table) == [count, count]
     for other in (numbered(4), numbered(6, 1)):
         grizzly(c, "import", save(c, "n,v\n" + other, table), code=1, says=["changed", "--restart"])
-    for sql, says in (("DELETE FROM ", "emptied"), ("DROP TABLE ", "dropped")):
+    for sql in ("DELETE FROM ", "DROP TABLE "):
         c.ok(sql + table)
-        grizzly(c, "import", path, code=1, says=[says, "--restart"])
-        grizzly(c, "import", path, "--restart")
+        grizzly(c, "import", path)
         assert counts(c, table) == [6, 6]
+    c.ok("DELETE FROM {0}; CREATE TRIGGER {0} AFTER INSERT ON {0} BEGIN SELECT 1; END".format(table))
+    grizzly(c, "import", path, code=1, says=["emptied", "--restart"])
+    grizzly(c, "import", path, "--restart")
+    assert counts(c, table) == [6, 6]
 
 
 @scenario(shared=True)
-def pipes_are_known_by_their_content(c):
+def a_script_is_imported_again_only_when_all_its_tables_are_gone(c):
+    a, b = fresh_name(), fresh_name()
+    path = save(c, "".join("CREATE TABLE {0}(n); INSERT INTO {0} VALUES (1);".format(name) for name in (a, b)))
+    grizzly(c, "import", path)
+    c.ok("DROP TABLE " + a)
+    grizzly(c, "import", path, code=1, says=["dropped", "--restart"])
+    c.ok("DROP TABLE " + b)
+    grizzly(c, "import", path)
+    migration = save(c, "CREATE TABLE {0}(n); INSERT INTO {0} SELECT n + 1 FROM {1}; DROP TABLE {1}; "
+                        "ALTER TABLE {0} RENAME TO {1};".format(fresh_name(), a))
+    for _ in range(2):
+        grizzly(c, "import", migration)
+        assert rows_of(c, a) == [[2]]
+
+
+@scenario(shared=True)
+def arguments_and_names_that_mislead_are_refused(c):
+    first, second = save(c, "n\n1\n", "first.csv"), save(c, "n\n2\n", "second.csv")
+    grizzly(c, "import", first, second, code=2, says=["is a file, too", "--table"])
+    grizzly(c, "import", first, "--table", second)
+    assert rows_of(c, second) == [[1]]
+    grizzly(c, "import", save(c, "Not Found\n", "rows.json"), code=1, says=["a JSON row", "--format csv"])
+    for name in ("t.xlsx", "t.parquet", "t.MD", "t.csv.xz", "t.tar.gz"):
+        grizzly(c, "export", "SELECT 1", "-o", os.path.join(c.ctx.directory, name), code=2, says=["csv, tsv, json"])
+    grizzly(c, "export", "SELECT 1", "-o", save(c, "", "t.txt"))
+
+
+@scenario(shared=True)
+def only_an_unfinished_pipe_is_continued(c):
     table = table_with_small_batches(c, "n INTEGER, v TEXT CHECK (v <> 'bad')")
     good = numbered(300)
-    for rows, code in ((good + "300,bad\n", 1), (good + "300,x\n", 0), (good + "300,x\n", 0), ("301,x\n", 0)):
+    for rows, code in ((good + "300,bad\n", 1), (good + "300,x\n", 0), ("301,x\n", 0), ("301,x\n", 0)):
         grizzly(c, "import", "-", table, stdin=("n,v\n" + rows).encode(), code=code)
-    assert counts(c, table) == [302, 302]
+    assert counts(c, table) == [303, 302]
     grizzly(c, "import", "-", stdin=b"a\n1\n", code=2, says=["name the table"])
 
 
@@ -176,6 +207,48 @@ def a_bad_sql_file_writes_nothing(c):
     assert counts(c, "script") == [5002, 1]
 
 
+@scenario(shared=True)
+def sql_of_other_systems_is_named(c):
+    rows = "INSERT INTO `other` VALUES (1,'O\\'Hara');\n"
+    for system, texts in (
+            ("MySQL", ["-- MySQL dump 10.13  Distrib 8.0.36\n" + rows,
+                       "/*M!999999\\- enable the sandbox mode */\n" + rows,
+                       b"/*!40101 SET NAMES utf8mb4 */;\nINSERT INTO `other` VALUES ('\xff');",
+                       ("-- phpMyAdmin SQL Dump\r\n" + rows).encode("utf-16"), rows,
+                       b"INSERT INTO `other` VALUES (_binary '\xff');", "SET NAMES utf8;\nLOCK TABLES other WRITE;",
+                       "CREATE TABLE other(id int) ENGINE=InnoDB;"]),
+            ("PostgreSQL", [gzip.compress(b"--\n-- PostgreSQL database dump\n--\n\n\\restrict x\n"),
+                            "SET statement_timeout = 0;\n", "INSERT INTO public.other VALUES (1);",
+                            "COPY other (id) FROM stdin;\n1\n\\.\n"])):
+        for text in texts:
+            grizzly(c, "import", "-", stdin=text.encode() if isinstance(text, str) else text, code=1,
+                    says=[system, "grizzly import - t"])
+    script = "CREATE TABLE `{0}`(v);\nINSERT INTO `{0}` VALUES ({1});\n"
+    for literal, value, is_noted in ((r"'a\nb'", r"a\nb", True), ("0x10", 16, True), (r"'C:\new'", r"C:\new", False),
+                                     (r"'\n\d'", r"\n\d", False), (r"""'{"a":"\n"}'""", r'{"a":"\n"}', False),
+                                     (r"replace('a\n','\n',char(10))", "a\n", False)):
+        table = fresh_name()
+        stderr = grizzly(c, "import", save(c, script.format(table, literal))).stderr
+        assert ("MySQL" in stderr) == is_noted and rows_of(c, table) == [[value]], (literal, stderr)
+    grizzly(c, "import", save(c, "CREATE TABLE %s(id int AUTO_INCREMENT);" % fresh_name()), says=["MySQL"])
+    grizzly(c, "import", save(c, "-- MySQL dump 10.13\n" + script.format(fresh_name(), 1)), "--format", "sql")
+
+
+@scenario(shared=True)
+def sql_is_run_whatever_comes_first(c):
+    for first in ("ANALYZE;", "VACUUM;\n", "SELECT 1, 2;\n", ";", "SAVEPOINT a; RELEASE a;", "/* a, b */ REINDEX;\n"):
+        table = fresh_name()
+        script = first + "CREATE TABLE {0}(a);\nINSERT INTO {0} VALUES (1);".format(table)
+        grizzly(c, "import", "-", stdin=script.encode())
+        assert rows_of(c, table) == [[1]]
+    script = ("PRAGMA defer_foreign_keys=TRUE;\nCREATE TABLE kid(mother REFERENCES mother);\n"
+              "INSERT INTO kid VALUES(1);\nCREATE TABLE mother(id INTEGER PRIMARY KEY);\n"
+              "INSERT INTO mother VALUES(%d);")
+    grizzly(c, "import", save(c, script % 2), code=1, says=["nothing was written"])
+    grizzly(c, "import", save(c, script % 1))
+    assert rows_of(c, "kid") == [[1]]
+
+
 def answers_of_file(path, script=""):
     with contextlib.closing(sqlite3.connect(path)) as db:
         db.executescript(script)
@@ -196,13 +269,14 @@ def a_whole_database_goes_in_and_out(c):
         for name in ("words", "boxes", "book", "author", '"odd ""name"'):
             c.ok("DROP VIEW IF EXISTS names; DROP TABLE IF EXISTS " + name)
         grizzly(c, "import", path, **more)
-        grizzly(c, "import", path, says=["imported 0"], **more)
+        grizzly(c, "import", path, says=["exists" if more else "imported 0"], code=len(more), **more)
         assert_same([c.ok(question)["rows"] for question in LIBRARY_QUESTIONS], expected)
 
     for (name,) in c.ok("SELECT name FROM sqlite_schema WHERE type = 'table' AND name NOT LIKE '%grizzly%'")["rows"]:
         c.ok("DROP TABLE " + name)
     original, copy = save(c, b""), save(c, b"", "copy.db")
     expected = answers_of_file(original, "PRAGMA journal_mode = WAL;" + LIBRARY)
+    import_library(original)
     import_library(original)
     grizzly(c, "dump", "-o", copy)
     assert_same(answers_of_file(copy), expected)
@@ -222,7 +296,7 @@ def a_whole_database_goes_in_and_out(c):
 def an_export_comes_back_equal_from(c, extension):
     table, rng = fresh_name(), random.Random(2)
     texts = ["", " x ", "007", "5", "1.50", "1,5", "NULL", "n/a", "true", "Inf", "x'00'", 'a"b\r\nc;\t|',
-             "#", "熊", None]
+             "#", "熊", "\\N", None]
     reals = [1.0, 1.234, 1e+20, 0.707056753354459, -2.5e-10, {"$real": "-inf"}, None]
     integers, blobs = [0, 2 ** 63 - 1, -2 ** 63], [{"$blob": ""}, {"$blob": "AP8="}]
     c.ok('CREATE TABLE %s("# t" TEXT, r REAL, "2024" INTEGER, b BLOB, "any; thing")' % table)
@@ -231,7 +305,7 @@ def an_export_comes_back_equal_from(c, extension):
                                  rng.choice(blobs), v]}
                      for i, v in enumerate(texts + reals + integers + blobs)])
     expected, path = rows_of(c, table), save(c, "old", table + "." + extension)
-    grizzly(c, "export", table, "-o", path, says=["exported 27 rows"])
+    grizzly(c, "export", table, "-o", path, says=["exported 28 rows"])
     c.ok(("DROP TABLE " if extension in ("sql", "db") else "DELETE FROM ") + table)
     grizzly(c, "import", path, "--strict")
     assert_same(rows_of(c, table), expected)
@@ -252,6 +326,33 @@ def an_exact_import_keeps_any_value_in_any_column_from(c, extension):
         for target in (table, fresh_name()):
             grizzly(c, "import", path, target, "--exact", "--strict")
             assert_same(rows_of(c, target), expected)
+
+
+@scenario(shared=True, quick=False, timeout_s=120, cases={
+    "csv": ("csv", "randomblob(8388000)"), "json": ("json", "replace(hex(zeroblob(1500000)), '0', char(1))"),
+    "db": ("db", "replace(hex(zeroblob(4194000)), '0', '\"')"), "sql": ("sql", "randomblob(13000000)")})
+def a_large_row_comes_back_from(c, extension, value):
+    table, original = fresh_name(), fresh_name()
+    c.ok("CREATE TABLE {0}(v, w); INSERT INTO {0} VALUES (1, 2), ({2}, printf('%.300c', 'é')), (3, 4); "
+         "CREATE TABLE {1} AS SELECT * FROM {0}".format(table, original, value))
+    path = save(c, "", table + "." + extension)
+    assert "beyond" not in grizzly(c, "export", table, "-o", path).stderr
+    c.ok("DROP TABLE " + table)
+    grizzly(c, "import", path, *["--exact"] * (extension in ("csv", "json")))
+    assert c.ok("SELECT count(*) FROM %s a, %s b ON a.v = b.v AND a.w = b.w" % (table, original))["rows"] == [[3]]
+    assert not c.ok("SELECT name FROM sqlite_schema WHERE name LIKE '%pieces%'")["rows"]
+    if extension == "sql":
+        grizzly(c, "export", table, "-o", path + ".db", says=["beyond 8 MiB", "backup"])
+    c.ok("DROP TABLE %s; DROP TABLE %s" % (table, original))
+
+
+@scenario(shared=True)
+def long_blobs_in_a_script_are_stored(c):
+    table = fresh_name()
+    grizzly(c, "import", save(c, "CREATE TABLE {0}(a, b, c); INSERT INTO {0} VALUES (X'{1}','x''{1}',x'{1}01');".format(
+        table, "aB" * 1100000)))
+    assert c.ok("SELECT length(a), length(b), length(c), hex(substr(c, -2)) FROM " + table)["rows"] == [
+        [1100000, 2200002, 1100001, "AB01"]]
 
 
 @scenario(timeout_s=120, quick=False)
@@ -289,3 +390,42 @@ def a_failed_export_leaves_the_old_file(c):
             "SELECT printf('%99d', i), json(iif(i < 9000, 1, 'x')) FROM n", "-o", path, code=1, says=["malformed JSON"])
     assert glob.glob(path + "*") == [path] and os.path.getsize(path) == 3
     grizzly(c, "export", "SELECT 1", "-o", "/dev/full", code=1, says=["No space"])
+
+
+@scenario(shared=True)
+def exported_text_stays_text(c):
+    query = "SELECT column1 AS [=a], -1.5 AS b FROM (VALUES ('=1+1'), ('+1'), ('-x'), ('@a'), (char(9)), ('a=b'), (-2))"
+    assert grizzly(c, "export", query, "--bom", "--decimal", ",").stdout.decode() == (
+        "\ufeff'=a;b\n'=1+1;-1,5\n'+1;-1,5\n'-x;-1,5\n'@a;-1,5\n\"'\t\";-1,5\na=b;-1,5\n-2;-1,5\n")
+    assert grizzly(c, "export", query, "--separator", "=").stdout.startswith(b'"=a"=b\n"=1+1"=-1.5\n')
+    table = fresh_name()
+    c.ok("CREATE TABLE %s AS SELECT char(27, 8238) AS [\x1b]" % table)
+    assert grizzly(c, "dump", table).stdout.count(b"\x1b") == 2
+    for words in (["dump"], ["export"], ["export", "--sql"], ["export", "--json"]):
+        ours, theirs = pty.openpty()
+        subprocess.run(command(c, *words, table), env=c.environment(), stdout=theirs, check=True)
+        os.write(theirs, b"$")
+        shown = b""
+        while not shown.endswith(b"$"):
+            shown += os.read(ours, 4096)
+        os.close(ours)
+        os.close(theirs)
+        assert b"\x1b" not in shown and "\u202e".encode() not in shown and shown.count(b"1b") == 2, shown
+
+
+@scenario(shared=True)
+def an_export_that_is_cut_short_leaves_nothing_behind(c):
+    endless = "WITH n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n) SELECT i FROM n"
+    path = os.path.join(c.ctx.directory, "ended.csv")
+    for number in (signal.SIGTERM, signal.SIGINT):
+        with subprocess.Popen(command(c, "export", endless, "-o", path), env=c.environment(),
+                              stderr=subprocess.DEVNULL) as process:
+            c.wait(lambda: glob.glob(path + "*"), 20, "the file", 0.005)
+            process.send_signal(number)
+        assert process.returncode in (-number, 130) and not glob.glob(path + "*")
+    for form in ("--csv", "--json", "--sql"):
+        with subprocess.Popen(command(c, "export", endless, form), env=c.environment(), stdout=subprocess.PIPE,
+                              stderr=subprocess.PIPE) as process:
+            process.stdout.read(1)
+            process.stdout.close()
+            assert (process.stderr.read(), process.wait()) == (b"", 0)

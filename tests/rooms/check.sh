@@ -40,9 +40,9 @@ shell/client           common/client common/query common/rows shell/base
 shell/output           common/query shell/base
 shell/transfer         shell/client
 shell/import/read      common/query shell/base shell/transfer
-shell/import/types     common/query shell/import/read
-shell/import/load      common/query shell/import/read shell/transfer
-shell/import           common/query shell/base shell/client shell/import/load shell/import/read shell/import/types
+shell/import/types     common/query shell/base shell/import/read
+shell/import/load      common/query shell/import/read shell/import/types shell/transfer
+shell/import           common/query shell/base shell/client shell/import/load shell/import/read shell/import/types shell/transfer
 shell/export           common/query shell/base shell/client shell/import/read shell/output shell/transfer
 shell/main.c           shell/export shell/import
 shell/session          common/query shell/base shell/client shell/export shell/output

@@ -8,6 +8,8 @@
 
 #include "common/base/buf.h"
 
+#define BATCH_ITEM_BYTES_MAX ((size_t)((16 << 20) - (256 << 10))) /* by default a request may have 16 MiB */
+
 enum on_conflict { CONFLICT_STOP, CONFLICT_SKIP, CONFLICT_REPLACE };
 
 struct row_target {
@@ -28,6 +30,7 @@ struct batch {
 	struct buf text, items;
 	size_t count, row_count; /* of items; of the rows among them */
 	struct buf insert;       /* the INSERT for its rows, up to VALUES */
+	struct buf marks;        /* the parameters of one row: ?,? */
 	size_t column_count;
 	enum on_conflict on_conflict;
 };
@@ -35,9 +38,15 @@ struct batch {
 void batch_clear(struct batch *b);
 void batch_fini(struct batch *b);
 void batch_add_statement(struct batch *b, const char *sql, size_t len, uint64_t line);
-/* values: JSON, with commas between them. All rows of a batch have the same target. */
+/* values: JSON, with commas between them. All rows of a batch have the same target. A row beyond
+ * BATCH_ITEM_BYTES_MAX must be the only one. */
 void batch_add_row(struct batch *b, const struct row_target *target, const struct buf *values, uint64_t line);
 const struct batch_item *batch_item(const struct batch *b, size_t index);
+
+/* The bytes that a statement takes in a request. */
+size_t batch_statement_bytes(const char *sql, size_t len);
+/* Whether a request can carry the row. */
+bool batch_has_room_for_row(const struct buf *values);
 
 /* Appends entries of "statements", each followed by a comma; with one_by_one one for each item. A lack of memory, also
  * an earlier one, shows as out->failed. */

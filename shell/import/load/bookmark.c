@@ -18,7 +18,9 @@ static bool take_row(void *arg, const struct query_value *values, size_t count)
 enum db_err bookmark_read(struct bookmark *b, struct client *c, const char *source, const char *target,
 			  struct errmsg *em)
 {
-	*b = (struct bookmark){.source = source, .target = target, .has_table = remote_exists(c, BOOKMARK_TABLE, em)};
+	*b = (struct bookmark){.source = source, .target = target};
+	/* Servers hide the table from all but a lookup of exactly this form. */
+	b->has_table = remote_integer(c, em, "SELECT 1 FROM sqlite_schema WHERE name = '" BOOKMARK_TABLE "'") != 0;
 	snprintf(b->stored_source, sizeof(b->stored_source), "%s", source);
 	if (!b->has_table)
 		return em->err;

@@ -19,7 +19,8 @@ enum db_err loader_open(struct loader *l, struct client *c, const char *source, 
 			struct errmsg *em)
 {
 	*l = (struct loader){.sender = {.client = c, .line_word = "line"}, .began_us = clock_mono_us()};
-	if (bookmark_read(&l->bookmark, c, source, target, em) == DB_OK && !restart)
+	if (bookmark_read(&l->bookmark, c, source, target, em) == DB_OK && !restart &&
+	    !(l->bookmark.finished && source[0] != '/'))
 		l->start = l->bookmark.place;
 	return em->err;
 }
@@ -42,6 +43,24 @@ static const char *unit_of(const struct loader *l)
 bool loader_is_replaying(const struct loader *l)
 {
 	return l->place.count < l->start.count;
+}
+
+bool loader_finds_nothing(struct loader *l, const char *table, bool or_empty, struct errmsg *em)
+{
+	struct client *c = l->sender.client;
+
+	if (strncasecmp(table, "sqlite_", strlen("sqlite_")) == 0 || !remote_exists(c, table, em))
+		return em->err == DB_OK;
+	return or_empty &&
+	       remote_integer(c, em,
+			      "SELECT NOT EXISTS (SELECT 1 FROM \"%w\") AND NOT EXISTS (SELECT 1 FROM sqlite_schema "
+			      "WHERE type = 'trigger' AND tbl_name = %Q COLLATE NOCASE)",
+			      table, table) != 0;
+}
+
+void loader_restart(struct loader *l)
+{
+	l->start = (struct place){0};
 }
 
 enum db_err loader_expect(struct loader *l, const char *table, bool has_rows, struct errmsg *em)

@@ -30,19 +30,24 @@ struct loader {
 	struct progress progress;
 };
 
-/* Reads the bookmark; with restart it is ignored. Borrows the arguments. loader_close() must follow in any case. */
+/* Reads the bookmark; it is ignored with restart, and for a pipe that was imported to its end. Borrows the arguments. loader_close() must follow in any case. */
 enum db_err loader_open(struct loader *l, struct client *c, const char *source, const char *target, bool restart,
 			struct errmsg *em);
 void loader_close(struct loader *l);
 
 /* Whether the next item was written by an earlier run. */
 bool loader_is_replaying(const struct loader *l);
+/* Whether the table is missing, or, with or_empty, has neither rows nor triggers: then no row of it can be doubled.
+ * SQLite's own tables do not count. */
+bool loader_finds_nothing(struct loader *l, const char *table, bool or_empty, struct errmsg *em);
+/* Before the first item: ignores what an earlier run has written. */
+void loader_restart(struct loader *l);
 /* While replaying, fails if the table has been dropped, or, with has_rows, emptied. */
 enum db_err loader_expect(struct loader *l, const char *table, bool has_rows, struct errmsg *em);
 
 /* Before the first item: rows may come before the rows that they refer to. */
 enum db_err loader_ignore_foreign_keys(struct loader *l, struct errmsg *em);
-/* A statement that is not part of the file, for the first batch. */
+/* A statement that is not part of the file, for the current batch. */
 void loader_prepare(struct loader *l, const char *sql, size_t len);
 enum db_err loader_statement(struct loader *l, const char *sql, size_t len, uint64_t line, struct errmsg *em);
 /* Borrows the target's texts for the rows that follow. index_count: the table's indexes and triggers. */

@@ -3,6 +3,7 @@
 
 #include <strings.h>
 
+#include "shell/import/read/foreign.h"
 #include "shell/import/read/numeral.h"
 
 #define SAMPLE_ROWS 200
@@ -168,10 +169,29 @@ static bool is_title(const struct sampled_row *r, size_t width)
 	       (next->filled == 1 && next->before_blank_row && width > 2);
 }
 
-enum db_err csv_layout_find(struct csv_options *o, struct text_stream *s, struct csv_row *row, struct notes *notes,
+/* The line of the last row that has more values than all before it, no number, and as many fields as the next one. */
+static uint64_t find_later_header(const struct sample *sample, const struct text_stream *s)
+{
+	const char *found = NULL;
+	size_t filled_max = 0;
+
+	for (const struct sampled_row *r = sample->rows; r + 1 < sample->rows + sample->count; r++) {
+		if (r->start > s->p && filled_max > 0 && r->filled > filled_max && !r->has_number &&
+		    r->count == r[1].count)
+			found = r->start;
+		if (r->start >= s->p && r->filled > filled_max)
+			filled_max = r->filled;
+	}
+	return found != NULL ? s->line + text_stream_count_lines(s->p, found) : 0;
+}
+
+enum db_err csv_layout_find(struct csv_options *o, struct records *r, struct csv_row *row, struct notes *notes,
 			    struct errmsg *em)
 {
+	struct text_stream *s = r->stream;
+	bool is_guess = o->separator == 0 && !o->header && !o->no_header;
 	struct tally titles = {0};
+	const char *lookalike;
 	struct sample sample;
 
 	if (!o->exact)
@@ -192,5 +212,9 @@ enum db_err csv_layout_find(struct csv_options *o, struct text_stream *s, struct
 	}
 	notes_add(notes, NULL, &titles,
 		  "a title or comment above the table is skipped; if it has the names, use --header");
+	r->later_header_line = find_later_header(&sample, s);
+	if (is_guess && sample.width == 1 && (lookalike = foreign_columns(s->p, s->end)) != NULL)
+		notes_add(notes, NULL, NULL,
+			  "the file is read as one column (--header confirms that), but looks like %s", lookalike);
 	return DB_OK;
 }

@@ -29,9 +29,17 @@ static enum db_err skip_to_line(struct text_stream *s, uint64_t line, struct err
 	return DB_OK;
 }
 
-static void report(enum csv_outcome outcome, uint64_t line, struct errmsg *em)
+static void report(const struct csv_records *c, enum csv_outcome outcome, struct errmsg *em)
 {
-	if (outcome == CSV_OPEN_QUOTE)
+	const struct text_stream *s = c->records.stream;
+	uint64_t line = s->line;
+
+	if ((outcome == CSV_OPEN_QUOTE || outcome == CSV_TEXT_AFTER_QUOTE) && !c->options.backslash &&
+	    memmem(s->p, s->end - s->p, "\\\"", 2) != NULL)
+		stop_at_line(em, line,
+			     "a quote in this row is left open; if \\\" stands for a quote, use --backslash, else mend "
+			     "it or use --no-quotes");
+	else if (outcome == CSV_OPEN_QUOTE)
 		stop_at_line(em, line, "a quote in this row is never closed; close it, or use --no-quotes");
 	else if (outcome == CSV_TEXT_AFTER_QUOTE)
 		stop_at_line(em, line,
@@ -52,7 +60,8 @@ static bool split_next(struct csv_records *c, struct errmsg *em)
 		if (text_stream_more(s, em) != DB_OK)
 			return false;
 	c->records.line = s->line;
-	report(outcome, s->line, em);
+	if (outcome != CSV_ROW)
+		report(c, outcome, em);
 	return outcome == CSV_ROW;
 }
 
@@ -88,12 +97,31 @@ static bool read_row(struct csv_records *c, struct errmsg *em)
 			continue;
 		if (c->options.exact && c->row.count >= c->records.column_count)
 			return true;
-		if (has_nul && !cut_nuls(c, em))
+		if ((has_nul || c->options.backslash) && !cut_nuls(c, em))
 			return false;
+		if (c->options.null_text != NULL && c->row.count == c->records.column_count)
+			return true;
 		if (c->row.filled > 0 || (c->row.quoted > 0 && !c->header_quoted))
 			return true;
 	}
 	return false;
+}
+
+static enum db_err fail_too_long(const struct csv_records *c, struct errmsg *em)
+{
+	const struct records *r = &c->records;
+	char remedy[128];
+
+	if (r->later_header_line >= r->line)
+		snprintf(remedy, sizeof(remedy), "if the table begins in line %" PRIu64 ", use --skip %" PRIu64,
+			 r->later_header_line, r->later_header_line - 1);
+	else
+		snprintf(remedy, sizeof(remedy),
+			 "quote values that contain the separator, or use --skip-row %" PRIu64
+			 ", --skip or --separator",
+			 r->line);
+	return stop_at_line(em, r->line, "the row has %zu fields, but line %" PRIu64 " has %zu; %s", c->row.count,
+			    c->table_line, r->column_count, remedy);
 }
 
 static enum db_err fit_to_header(struct csv_records *c, struct errmsg *em)
@@ -103,11 +131,7 @@ static enum db_err fit_to_header(struct csv_records *c, struct errmsg *em)
 
 	for (size_t i = r->column_count; i < count; i++)
 		if (r->cells[i].len > 0)
-			return stop_at_line(em, r->line,
-					    "the row has %zu fields, but line %" PRIu64
-					    " has %zu; quote values that contain "
-					    "the separator, or use --skip-row %" PRIu64 ", --skip or --separator",
-					    count, c->table_line, r->column_count, r->line);
+			return fail_too_long(c, em);
 	if (count >= r->column_count)
 		return DB_OK;
 	if (count == 1 && r->cells[0].len == 3 && memcmp(r->cells[0].text, "```", 3) == 0)
@@ -131,6 +155,46 @@ static bool is_all_quoted(const struct csv_records *c)
 	return c->row.quoted + (!has_name && c->row.cells[last].kind == CELL_NULL) == c->row.count;
 }
 
+/* The separators of a line within a value; SIZE_MAX if it is prose, with a blank behind a comma. */
+static size_t count_separators(const char *p, const char *end, char separator)
+{
+	size_t count = 0;
+
+	for (; (p = memchr(p, separator, end - p)) != NULL; p++, count++)
+		if (p + 1 < end && p[1] == ' ' && (separator == ',' || separator == ';'))
+			return SIZE_MAX;
+	return count;
+}
+
+/* Whether the cell has several lines, and these would be whole rows if its quotes were ordinary characters. */
+static bool holds_rows(const struct csv_records *c, size_t index)
+{
+	const struct records *r = &c->records;
+	const char *p = r->cells[index].text, *end = p + r->cells[index].len, *line_end = csv_line_end(p, end);
+	size_t last = r->column_count - 1, whole = 0, other = 0;
+
+	if (line_end == end || count_separators(p, line_end, r->separator) != last - index)
+		return false;
+	if (c->row.has_line_end && (*line_end == '\r') != (c->row.next[-1] == '\r' || c->row.next[-2] == '\r'))
+		return false; /* rows end otherwise */
+	while ((line_end = csv_line_end(p = line_end + 1, end)) < end)
+		if (line_end > p)
+			++*(count_separators(p, line_end, r->separator) == last ? &whole : &other);
+	return count_separators(p, end, r->separator) == index && whole >= other;
+}
+
+static void find_nulls(struct csv_records *c)
+{
+	const char *null_text = c->options.null_text != NULL ? c->options.null_text : "\\N";
+
+	for (struct cell *cell = c->row.cells; cell < c->row.cells + c->row.count; cell++)
+		if (cell->kind != CELL_QUOTED && cell->len == strlen(null_text) &&
+		    memcmp(cell->text, null_text, cell->len) == 0)
+			*cell = (struct cell){.text = ""};
+		else if (cell->kind == CELL_NULL && c->options.null_text != NULL)
+			cell->kind = CELL_QUOTED;
+}
+
 static bool csv_next(struct records *r, struct errmsg *em)
 {
 	struct csv_records *c = (struct csv_records *)r;
@@ -138,14 +202,21 @@ static bool csv_next(struct records *r, struct errmsg *em)
 	if (!read_row(c, em))
 		return false;
 	r->all_quoted = r->all_quoted && is_all_quoted(c);
-	return fit_to_header(c, em) == DB_OK;
+	if (c->options.null_text != NULL || c->options.backslash)
+		find_nulls(c);
+	if (fit_to_header(c, em) != DB_OK)
+		return false;
+	for (size_t i = 0; r->stream->line > r->line + c->row.has_line_end && i < r->column_count; i++)
+		if (r->column_count > 1 && !c->options.no_quotes && holds_rows(c, i))
+			tally_add(&r->merged_rows, r->line, r->cells[i].text, r->cells[i].len);
+	return true;
 }
 
 static enum db_err csv_rewind(struct records *r, struct errmsg *em)
 {
 	struct csv_records *c = (struct csv_records *)r;
 
-	r->short_rows.count = 0;
+	r->short_rows.count = r->merged_rows.count = 0;
 	if (text_stream_rewind(r->stream, em) == DB_OK && skip_to_line(r->stream, c->table_line, em) == DB_OK &&
 	    r->header_line != 0)
 		read_row(c, em);
@@ -169,6 +240,7 @@ static enum db_err read_header(struct csv_records *c, struct notes *notes, struc
 		return em->err != DB_OK ? em->err : errmsg_set(em, DB_INVALID, "the file is empty: no header, no rows");
 	c->table_line = r->line;
 	r->header_line = c->options.no_header ? 0 : r->line;
+	r->by_position = c->options.no_header;
 	r->separator = c->options.separator;
 	for (size_t i = 0; i < c->row.count; i++) {
 		const struct cell *name = &r->cells[i];
@@ -199,7 +271,8 @@ struct records *csv_records_open(struct text_stream *s, const struct csv_options
 	c->options = *options;
 	c->row.cells = c->records.cells;
 	if (skip_to_line(s, options->skip_lines + 1, em) == DB_OK && text_stream_more(s, em) == DB_OK &&
-	    csv_layout_find(&c->options, s, &c->row, notes, em) == DB_OK && read_header(c, notes, em) == DB_OK)
+	    csv_layout_find(&c->options, &c->records, &c->row, notes, em) == DB_OK &&
+	    read_header(c, notes, em) == DB_OK)
 		return &c->records;
 	records_free(&c->records);
 	return NULL;

@@ -1,6 +1,8 @@
 /* csv_split.c - see csv_split.h. */
 #include "shell/import/read/csv_split.h"
 
+#include <ctype.h>
+
 #define DOS_END_OF_FILE '\x1a'
 
 static bool is_blank(char c, char separator)
@@ -46,11 +48,55 @@ static const char *read_quoted(struct cell *cell, struct buf *unescaped, const c
 	return quote + 1;
 }
 
+/* The end of a field in which a backslash escapes any byte. In quotes that is the closing quote, or end. */
+static const char *find_escaped_end(const char *p, const char *end, char separator, bool is_quoted)
+{
+	for (; p < end; p++)
+		if (p + 1 < end && (*p == '\\' || (is_quoted && *p == '"' && p[1] == '"')))
+			p++;
+		else if (is_quoted ? *p == '"' : ends_field(*p, separator))
+			break;
+	return p;
+}
+
+/* Undoes the escapes of MySQL and of PostgreSQL's COPY. Before any other letter or digit the backslash stays. */
+static void undo_backslashes(struct cell *cell, struct buf *out)
+{
+	static const char letters[] = "nrtbfv0Z", bytes[] = "\n\r\t\b\f\v\0\x1a";
+	size_t from = out->len;
+
+	for (const char *p = cell->text, *end = p + cell->len; p < end; p++) {
+		const char *letter = *p == '\\' && p + 1 < end ? memchr(letters, p[1], sizeof(letters) - 1) : NULL;
+
+		if (*p == '\\' ? p + 1 < end && (letter != NULL || ((uint8_t)p[1] < 0x80 && !isalnum(p[1])))
+			       : *p == '"' && cell->kind == CELL_QUOTED)
+			p++;
+		out->data[out->len++] = letter != NULL ? bytes[letter - letters] : *p;
+	}
+	if (out->len - from == cell->len)
+		return;
+	cell->text = (const char *)out->data + from;
+	cell->len = out->len - from;
+	cell->kind = CELL_QUOTED; /* \\N is a text */
+}
+
+/* As read_quoted(), with backslashes. */
+static const char *read_escaped(struct cell *cell, struct buf *unescaped, const char *p, const char *end)
+{
+	const char *quote = find_escaped_end(p, end, 0, true);
+
+	if (quote == end)
+		return NULL;
+	*cell = (struct cell){.text = p, .len = quote - p, .kind = CELL_QUOTED};
+	undo_backslashes(cell, unescaped);
+	return quote + 1;
+}
+
 /* The field begins at p, and its first byte that is not blank is at text. Returns its end. */
 static const char *read_bare(struct cell *cell, const struct csv_options *o, const char *p, const char *text,
 			     const char *end)
 {
-	const char *field_end = text, *text_end;
+	const char *field_end = o->backslash ? find_escaped_end(text, end, o->separator, false) : text, *text_end;
 
 	while (field_end < end && !ends_field(*field_end, o->separator))
 		field_end++;
@@ -95,13 +141,15 @@ enum csv_outcome csv_split(struct csv_row *row, const struct csv_options *o, con
 		const char *text = skip_blanks(p, end, o->separator);
 
 		if (text < end && *text == '"' && !o->no_quotes) {
-			p = read_quoted(cell, &row->unescaped, text + 1, end);
+			p = (o->backslash ? read_escaped : read_quoted)(cell, &row->unescaped, text + 1, end);
 			if (p == NULL)
 				return is_last ? CSV_OPEN_QUOTE : CSV_MORE;
 			p = skip_blanks(p, end, o->separator);
 			row->quoted++;
 		} else {
 			p = read_bare(cell, o, p, text, end);
+			if (o->backslash)
+				undo_backslashes(cell, &row->unescaped);
 		}
 		row->filled += cell->len > 0;
 		if (p == end || *p != o->separator)

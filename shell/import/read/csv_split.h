@@ -1,7 +1,8 @@
 /*
  * csv_split.h - splits one row of CSV into its fields (RFC 4180, with any separator and any line ends).
  *
- * A quote is special only at the beginning of a field; blanks may stand around a quoted field. Pure.
+ * A quote is special only at the beginning of a field; blanks may stand around a quoted field. Backslashes are
+ * special only if the options say so. Pure.
  */
 #ifndef GRIZZLY_SHELL_IMPORT_READ_CSV_SPLIT_H
 #define GRIZZLY_SHELL_IMPORT_READ_CSV_SPLIT_H

@@ -3,42 +3,42 @@
 
 #include <errno.h>
 #include <fcntl.h>
-#include <regex.h>
 #include <stdlib.h>
 #include <unistd.h>
 
 #include "common/query/sql_text.h"
 #include "shell/base/status.h"
 #include "shell/import/read/csv_split.h"
+#include "shell/import/read/foreign.h"
 #include "shell/import/read/json_frames.h"
+#include "shell/import/read/statements.h"
 
 #define SQLITE_MAGIC "SQLite format 3"
 #define COPY_BYTES   (64 << 10)
 #define LOCK_WAIT_MS 5000
 
 /* How files begin; is_like() has turned each run of white space into one blank. */
-#define JSON_START "^(\\{ ?([\"'}/]|\\w+ ?:|$)|\\[ ?([][{\"/]|-?[0-9.]+ ?,|null|$))"
+#define JSON_START "^(\\{ ?([\"'}/]|\\w+ ?:|$)|\\[ ?([][{\"/]|(-?[0-9.]+|true|false) ?(,|] ?(\\[|$))|null|$))"
+/* These are SQL even if SQLite cannot parse them. */
 #define SQL_START                                                                                                      \
-	"^(PRAGMA [a-z_.]+ ?[=(;]|BEGIN( (TRANSACTION|DEFERRED|IMMEDIATE|EXCLUSIVE))* ?;( |CREATE |INSERT )|"          \
-	"(CREATE|DROP|ALTER)( \\w+)? (TABLE|INDEX|VIEW|TRIGGER)[ \"`[]|(INSERT( OR \\w+)?|REPLACE) INTO[ \"`[]|"       \
-	"DELETE FROM |UPDATE [^ ,;]+ SET )"
+	"^(PRAGMA [a-z_.]+ ?[=(;]|(BEGIN|START)( (TRANSACTION|DEFERRED|IMMEDIATE|EXCLUSIVE))* ?;( |CREATE |INSERT )|"  \
+	"(CREATE|DROP|ALTER)( \\w+| OR REPLACE)? (TABLE|INDEX|VIEW|TRIGGER|DATABASE|SCHEMA|EXTENSION)[ \"`[]|"         \
+	"(INSERT( OR \\w+| IGNORE)?|REPLACE) INTO[ \"`[]|DELETE FROM |UPDATE [^ ,;]+ SET |SET (NAMES "                 \
+	"[^,;]+;|[@a-z_.]+ ?=)|"                                                                                       \
+	"(mysql|mariadb-|pg_)dump: |"                                                                                  \
+	"LOCK TABLES |USE `|COPY [^;]* FROM stdin|\\\\(connect|restrict) |\\.(bail|echo|headers?|mode|open|read) )"
 
 /* ---- the format of a text */
 
 static bool is_like(const char *pattern, const char *p, const char *end)
 {
-	char head[256] = {0};
-	regex_t compiled;
-	bool matches;
+	char head[256] = "";
+	size_t len = 0;
 
-	for (size_t len = 0; p < end && len < sizeof(head) - 1; p++)
+	for (; p < end && len < sizeof(head); p++)
 		if (!json_is_space(*p) || (len > 0 && head[len - 1] != ' '))
 			head[len++] = json_is_space(*p) ? ' ' : *p;
-	if (regcomp(&compiled, pattern, REG_EXTENDED | REG_ICASE | REG_NOSUB) != 0)
-		return false;
-	matches = regexec(&compiled, head, 0, NULL, 0) == 0;
-	regfree(&compiled);
-	return matches;
+	return foreign_matches(pattern, head, head + len);
 }
 
 static const char *skip_comments(const char *p, const char *end)
@@ -49,46 +49,32 @@ static const char *skip_comments(const char *p, const char *end)
 	return p;
 }
 
-static enum db_err find_text_format(struct input *in, enum file_format by_name, struct errmsg *em)
+/* A file that is named .sql is CSV only if its first line looks like names between separators. */
+static bool is_sql(enum file_format by_name, const char *p, const char *end)
+{
+	return is_like(SQL_START, sql_skip_blank(p, end), end) || statements_begin_here(p, end) ||
+	       (by_name == FILE_SQL && !is_like("^([^ ]*[,|]|[^ ;]*;[^ ])", p, end));
+}
+
+/* Replaces an error of encoding in *em if the text's beginning shows a better reason. */
+static enum db_err find_text_format(struct input *in, enum file_format by_name, bool is_csv_likely, struct errmsg *em)
 {
 	const char *end = in->text.end, *p = skip_comments(in->text.p, end);
 	uint64_t line = 1 + text_stream_count_lines(in->text.p, p);
 
 	if (is_like("^(```|~~~)", p, end))
 		return stop_at_line(em, line, "a code fence (```) is not data; remove it here and at the end");
-	if (in->format != FILE_UNKNOWN)
-		return DB_OK;
-	if (is_like("^<(\\?xml|!DOCTYPE|html|table)", p, end))
-		return stop_at_line(em, line, "this is HTML or XML; save the data as CSV or JSON");
-	if (is_like(JSON_START, p, end))
+	if (in->format != FILE_UNKNOWN || foreign_refuse_dump(in->text.p, sql_skip_blank(p, end), em) != DB_OK ||
+	    (!is_csv_likely && foreign_refuse_text(p, end, em) != DB_OK))
+		return em->err;
+	if (is_like(JSON_START, p, end) || (!is_csv_likely && (by_name == FILE_JSON || by_name == FILE_JSONL)))
 		in->format = by_name == FILE_JSONL ? FILE_JSONL : FILE_JSON;
-	else if (is_like(SQL_START, p, end) || (by_name == FILE_SQL && !is_like("^[^ ]*[,;|]", p, end)))
-		in->format = FILE_SQL;
 	else
-		in->format = FILE_CSV;
-	return DB_OK;
+		in->format = is_sql(by_name, p, end) ? FILE_SQL : FILE_CSV;
+	return em->err;
 }
 
 /* ---- the bytes */
-
-static enum db_err refuse_other_formats(const char *head, struct errmsg *em)
-{
-	static const struct {
-		const char *magic, *what;
-	} others[] = {
-	    {"PK\3\4", "a ZIP archive or a workbook; unpack it, or save the sheet as CSV"},
-	    {"\xd0\xcf\x11\xe0", "an Excel workbook; save the sheet as CSV"},
-	    {"PAR1\x15", "a Parquet file; convert it to CSV"},
-	    {"\3757zXZ", "compressed with xz; pipe it through xzcat"},
-	    {"\x28\xb5\x2f\xfd", "compressed with zstd; pipe it through zstdcat"},
-	    {"BZh91AY", "compressed with bzip2; pipe it through bzcat"},
-	};
-
-	for (size_t i = 0; i < sizeof(others) / sizeof(others[0]); i++)
-		if (strncmp(head, others[i].magic, strlen(others[i].magic)) == 0)
-			return errmsg_set(em, DB_INVALID, "this is %s", others[i].what);
-	return DB_OK;
-}
 
 static enum db_err open_database(struct input *in, const char *path, bool is_copy, struct errmsg *em)
 {
@@ -166,7 +152,7 @@ static enum db_err examine(struct input *in, struct errmsg *em)
 	len = gzread(from, chunk, sizeof(chunk));
 	if (memcmp(chunk, SQLITE_MAGIC, sizeof(SQLITE_MAGIC)) == 0)
 		in->format = FILE_SQLITE;
-	if (refuse_other_formats(chunk, em) == DB_OK &&
+	if (foreign_refuse_binary(chunk, chunk + (len > 0 ? len : 0), em) == DB_OK &&
 	    (in->identity[0] == '\0' || (in->format == FILE_SQLITE && !gzdirect(from))))
 		make_copy(in, from, chunk, len, em);
 	gzclose(from);
@@ -174,7 +160,7 @@ static enum db_err examine(struct input *in, struct errmsg *em)
 }
 
 enum db_err input_open(struct input *in, const char *path, enum file_format format, const char *encoding,
-		       struct errmsg *em)
+		       bool is_csv_likely, struct errmsg *em)
 {
 	bool is_stdin = strcmp(path, "-") == 0;
 
@@ -190,9 +176,16 @@ enum db_err input_open(struct input *in, const char *path, enum file_format form
 	if (in->format == FILE_SQLITE)
 		return in->db != NULL || open_database(in, in->identity, false, em) == DB_OK ? begin_reading(in->db, em)
 											     : em->err;
-	if (text_stream_open(&in->text, in->fd, encoding, em) != DB_OK)
-		return em->err;
-	return find_text_format(in, file_format_of_path(path), em);
+	text_stream_open(&in->text, in->fd, encoding, em);
+	return in->text.p != NULL ? find_text_format(in, file_format_of_path(path), is_csv_likely, em) : em->err;
+}
+
+void input_explain(struct input *in, struct errmsg *em)
+{
+	if (in->format != FILE_SQL || in->text.p == NULL)
+		return;
+	text_stream_rewind(&in->text, &(struct errmsg){0}); /* the text before a bad byte is enough */
+	foreign_explain_sql(in->text.p, in->text.end, em);
 }
 
 void input_close(struct input *in)

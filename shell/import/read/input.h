@@ -26,10 +26,12 @@ struct input {
 	struct stat opened;
 };
 
-/* path "-" is standard input. format and encoding: what the user said, if anything. input_close() must follow, also
- * after an error. */
+/* path "-" is standard input. format and encoding: what the user said, if anything; is_csv_likely: the user
+ * has given an option for CSV. input_close() must follow, also after an error. */
 enum db_err input_open(struct input *in, const char *path, enum file_format format, const char *encoding,
-		       struct errmsg *em);
+		       bool is_csv_likely, struct errmsg *em);
+/* After a failed import: adds to the message if the file is SQL for another system. */
+void input_explain(struct input *in, struct errmsg *em);
 void input_close(struct input *in);
 /* Fails if a text file has been written to since it was opened. */
 enum db_err input_check_unchanged(const struct input *in, struct errmsg *em);

@@ -1,6 +1,21 @@
 /* json_frames.c - see json_frames.h. Once em has an error, peek() sees the end of the file and every loop ends. */
 #include "shell/import/read/json_frames.h"
 
+#include <sys/param.h>
+
+#include "common/base/json_reader.h"
+
+#define NAMES_KEY "columns"
+
+/* The arrays of rows that a walk has met, at the least depth that has any. */
+struct search {
+	char path[JSON_PATH_SIZE]; /* of the current value */
+	char found[JSON_PATH_SIZE];
+	char list[200]; /* all of them, for a message */
+	size_t count, depth;
+	bool has_empty, has_paging; /* among the outermost members: an empty array; a key like "next" */
+};
+
 static const char *string_end(const char *p, const char *end)
 {
 	for (p++; p < end; p++) {
@@ -81,14 +96,6 @@ static const char *frame_value(struct text_stream *s, struct errmsg *em)
 	return end;
 }
 
-static void skip_value(struct text_stream *s, struct errmsg *em)
-{
-	const char *end = frame_value(s, em);
-
-	if (end != NULL)
-		text_stream_advance(s, end);
-}
-
 /* Moves to the next item of an array or object; false behind its closing bracket. */
 static bool next_item(struct text_stream *s, char closing, bool is_first, uint64_t began, struct errmsg *em)
 {
@@ -109,114 +116,332 @@ static bool next_item(struct text_stream *s, char closing, bool is_first, uint64
 	return peek(s, em) != EOF || fail_expected(s, "a value", began, em);
 }
 
-/* Moves to the value of an object's next member. */
-static bool next_member(struct text_stream *s, bool is_first, uint64_t began, char key[EXAMPLE_SIZE], struct errmsg *em)
+static bool read_key(struct json_frames *f, const char *end, struct errmsg *em)
 {
-	const char *end;
+	struct text_stream *s = f->stream;
+	struct json_reader reader;
 
-	if (!next_item(s, '}', is_first, began, em))
-		return false;
-	if (*s->p != '"' || (end = frame_value(s, em)) == NULL)
-		return fail_expected(s, "a key in double quotes", began, em);
-	notes_example(key, s->p + 1, end - s->p - 2);
+	buf_clear(&f->key);
+	json_reader_init(&reader, s->p, end - s->p);
+	if (json_reader_next(&reader))
+		buf_put(&f->key, reader.value.text, reader.value.len + 1);
+	else
+		stop_at_line(em, s->line, "%s", reader.error.text);
+	json_reader_fini(&reader);
+	if (f->key.failed)
+		errmsg_set(em, DB_NOMEM, "out of memory");
 	text_stream_advance(s, end);
-	if (peek(s, em) != ':')
-		return fail_expected(s, "a colon", began, em);
-	s->p++;
-	return peek(s, em) != EOF || fail_expected(s, "a value", began, em);
+	return em->err == DB_OK;
 }
 
-/* Moves over a value, over an array element by element. Returns the first byte inside an array, else 0. */
-static int skip_member(struct text_stream *s, struct errmsg *em)
+/* Moves to the next value of an array or object, and reads its key. */
+static bool next_entry(struct json_frames *f, char closing, bool is_first, struct errmsg *em)
 {
-	uint64_t began = s->line;
+	struct text_stream *s = f->stream;
+	const char *end;
+
+	if (!next_item(s, closing, is_first, f->began, em))
+		return false;
+	if (closing == ']')
+		return true;
+	if (*s->p != '"' || (end = frame_value(s, em)) == NULL || !read_key(f, end, em))
+		return fail_expected(s, "a key in double quotes", f->began, em);
+	if (peek(s, em) != ':')
+		return fail_expected(s, "a colon", f->began, em);
+	s->p++;
+	return peek(s, em) != EOF || fail_expected(s, "a value", f->began, em);
+}
+
+/* words: each between blanks. */
+static bool is_among(const char *key, const char *words)
+{
+	char word[EXAMPLE_SIZE];
+
+	snprintf(word, sizeof(word), " %s ", key);
+	return strcasestr(words, word) != NULL;
+}
+
+/* ---- the search for the rows */
+
+static void add_finding(struct search *search, size_t depth)
+{
+	size_t len;
+
+	if (search->count > 0 && depth > search->depth)
+		return;
+	if (depth < search->depth)
+		search->count = 0;
+	len = search->count++ > 0 ? strlen(search->list) : 0;
+	snprintf(search->list + len, sizeof(search->list) - len, "%s%.60s", len > 0 ? ", " : "", search->path + 1);
+	strcpy(search->found, search->path);
+	search->depth = depth;
+}
+
+static int walk(struct json_frames *f, struct search *search, size_t depth, struct errmsg *em);
+
+/* Rows are an array of objects, or an array of arrays beside their names. */
+static void walk_members(struct json_frames *f, struct search *search, size_t depth, struct errmsg *em)
+{
+	char *tail = strchr(search->path, '\0'), arrays_key[sizeof(".values")] = "";
+	size_t room = search->path + sizeof(search->path) - tail;
+	bool has_names = false;
+
+	for (bool is_first = true; next_entry(f, '}', is_first, em); is_first = false) {
+		const char *key = (const char *)f->key.data;
+		bool is_names = strcmp(key, NAMES_KEY) == 0, is_rows = is_among(key, " rows values data ");
+		int first;
+
+		search->has_paging |=
+		    depth == 0 && (strcasestr(key, "next") != NULL || strcasestr(key, "cursor") != NULL ||
+				   is_among(key, " page has_more offset data results rows records "));
+		snprintf(tail, room, ".%s", key);
+		first = walk(f, search, depth + 1, em);
+		if (first == '{')
+			add_finding(search, depth);
+		if (is_rows && (first == '[' || first == ']'))
+			snprintf(arrays_key, sizeof(arrays_key), "%s", tail);
+		has_names |= is_names && first == '"';
+		search->has_empty |= depth == 0 && first == ']';
+	}
+	snprintf(tail, room, "%s", arrays_key);
+	if (has_names && *tail != '\0')
+		add_finding(search, depth);
+	*tail = '\0';
+}
+
+/* Moves over an array's elements. An answer to several statements has its rows within those of "results". False: no
+ * rows were found there. */
+static bool walk_elements(struct json_frames *f, struct search *search, struct errmsg *em)
+{
+	struct text_stream *s = f->stream;
+	bool is_results = strcmp(search->path, ".results") == 0, has_rows = false;
+	const char *end;
+
+	for (size_t i = 0; next_entry(f, ']', i == 0, em) && (end = frame_value(s, em)) != NULL; i++) {
+		if (is_results && *s->p == '{' && memmem(s->p, MIN(end - s->p, 32), "\"" NAMES_KEY "\"", 9) != NULL) {
+			size_t before = search->count;
+
+			snprintf(search->path, sizeof(search->path), ".results.%zu", i);
+			s->p++;
+			walk_members(f, search, 0, em);
+			strcpy(search->path, ".results");
+			has_rows |= search->count != before;
+		} else {
+			text_stream_advance(s, end);
+		}
+	}
+	return has_rows;
+}
+
+/* Moves over a value, holding only one element of an array at a time. Returns the first byte inside an array that may
+ * be rows, else 0. */
+static int walk(struct json_frames *f, struct search *search, size_t depth, struct errmsg *em)
+{
+	struct text_stream *s = f->stream;
+	const char *end;
 	int first;
 
-	if (*s->p != '[') {
-		skip_value(s, em);
-		return 0;
+	if (*s->p == '[') {
+		s->p++;
+		first = peek(s, em);
+		return walk_elements(f, search, em) ? 0 : first;
 	}
-	s->p++;
-	first = peek(s, em);
-	for (bool is_first = true; next_item(s, ']', is_first, began, em); is_first = false)
-		skip_value(s, em);
-	return first;
+	if (*s->p == '{' && depth + 1 < JSON_LEVELS_MAX) {
+		s->p++;
+		walk_members(f, search, depth, em);
+	} else if ((end = frame_value(s, em)) != NULL) {
+		text_stream_advance(s, end);
+	}
+	return 0;
 }
 
 /* The file begins with an object: the first of many rows, the only row, or a wrapper around the rows. */
-static enum db_err examine_object(struct json_frames *f, struct notes *notes, struct errmsg *em)
+static void examine_object(struct json_frames *f, struct errmsg *em)
 {
-	struct text_stream *s = f->stream;
-	struct tally arrays = {0}, others = {0};
-	uint64_t began = s->line;
-	char key[EXAMPLE_SIZE];
-	bool has_empty = false;
+	struct search search = {0};
 
-	s->p++;
-	for (size_t i = 0; next_member(s, i == 0, began, key, em); i++) {
-		uint64_t line = s->line;
-		int first = skip_member(s, em);
-
-		tally_add(first == '{' ? &arrays : &others, line, key, strlen(key));
-		has_empty = has_empty || first == ']';
-		if (first == '{')
-			f->member = i;
+	walk(f, &search, 0, em);
+	if (peek(f->stream, em) != EOF) {
+		if (search.count == 1 && search.has_paging)
+			notes_add(f->notes, NULL, NULL,
+				  "each object is a row; if they are pages of rows, use --rows %s", search.list);
+	} else if (em->err != DB_OK) {
+		return;
+	} else if (search.count == 1) {
+		strcpy(f->path, search.found);
+		f->is_lines = false;
+	} else if (search.count > 1 && search.depth == 0) {
+		stop_at_line(
+		    em, f->began,
+		    "the object has several arrays of rows (%s); choose one with --rows PATH, or take the object "
+		    "itself as a row with --format jsonl",
+		    search.list);
+	} else if (search.has_empty) {
+		stop_at_line(
+		    em, f->began,
+		    "the object has an empty array, so no rows; --format jsonl takes the object itself as a row");
 	}
-	if (peek(s, em) != EOF || em->err != DB_OK || (arrays.count == 0 && !has_empty))
-		return em->err;
-	if (arrays.count != 1)
-		return stop_at_line(em, began, "the object has %s; --format jsonl takes the object itself as a row",
-				    arrays.count == 0 ? "an empty array, so no rows"
-						      : "several arrays of rows: import them one by one");
-	f->layout = LAYOUT_WRAPPED;
-	notes_add(notes, NULL, &others,
-		  "a key beside the rows in \"%s\" is left out; --format jsonl takes the object itself as a row",
-		  arrays.example);
-	return DB_OK;
 }
 
-enum db_err json_frames_open(struct json_frames *f, struct text_stream *s, bool is_lines, struct notes *notes,
-			     struct errmsg *em)
+/* Takes a.b, .a.b, $.a.b, and a[0].b for a.0.b. */
+static void take_path(struct json_frames *f, const char *given)
+{
+	size_t len = 0;
+
+	given += given[0] == '$' && strchr(".[", given[1]) != NULL;
+	if (*given != '.' && *given != '[')
+		f->path[len++] = '.';
+	for (; *given != '\0' && len + 1 < sizeof(f->path); given++)
+		if (*given != ']' && (*given != '[' || len == 0 || f->path[len - 1] != '.'))
+			f->path[len++] = *given == '[' ? '.' : *given;
+	f->path[len - (len > 0 && f->path[len - 1] == '.')] = '\0';
+}
+
+enum db_err json_frames_open(struct json_frames *f, struct text_stream *s, const struct json_options *options,
+			     struct notes *notes, struct errmsg *em)
 {
 	int first = peek(s, em);
 
-	*f = (struct json_frames){.stream = s, .layout = first == '[' ? LAYOUT_ARRAY : LAYOUT_LINES};
-	return first == '{' && !is_lines ? examine_object(f, notes, em) : em->err;
+	*f = (struct json_frames){.stream = s, .began = s->line, .is_path_given = options->path != NULL};
+	if (f->is_path_given) {
+		take_path(f, options->path);
+		return em->err;
+	}
+	f->notes = notes;
+	f->is_lines = first != '[';
+	if (first == '{' && !options->is_lines)
+		examine_object(f, em);
+	if (first == '[') { /* an array of plain values is a row if others follow it */
+		s->p++;
+		if (strchr("{[]", peek(s, em)) == NULL && !walk_elements(f, &(struct search){0}, em))
+			f->is_lines = peek(s, em) != EOF;
+	}
+	return em->err;
+}
+
+void json_frames_close(struct json_frames *f)
+{
+	buf_fini(&f->key);
+}
+
+/* ---- the way to the rows and back */
+
+static void check_names(struct json_frames *f, struct errmsg *em)
+{
+	struct text_stream *s = f->stream;
+	const char *end = frame_value(s, em);
+	unsigned long crc = end != NULL ? crc32_z(0, (const Bytef *)s->p, end - s->p) : f->names_crc;
+
+	if (f->names_crc != 0 && crc != f->names_crc)
+		stop_at_line(em, s->line, "these \"" NAMES_KEY "\" differ from the earlier ones; split the file here");
+	f->names_crc = crc;
+}
+
+/* Moves over a value beside the path. What an answer of /query has beside its rows needs no note. */
+static void leave_out(struct json_frames *f, struct errmsg *em)
+{
+	struct text_stream *s = f->stream;
+	const char *key = json_frames_is_keyed(f) ? (const char *)f->key.data : "";
+	bool is_ok = strcmp(key, "status") == 0 && s->end - s->p >= 4 && memcmp(s->p, "\"ok\"", 4) == 0;
+
+	if (strcmp(key, NAMES_KEY) == 0)
+		check_names(f, em);
+	else if (strstr(f->path, ".rows") == NULL || !(is_ok || is_among(key, " types row_count lsn node time_ms ")))
+		tally_add(&f->left_out, s->line, key, strlen(key));
+	if (em->err == DB_OK)
+		walk(f, &(struct search){0}, 0, em);
+}
+
+static void enter(struct json_frames *f)
+{
+	f->closing[f->depth++] = *f->stream->p++ == '[' ? ']' : '}';
+	f->is_first = true;
+}
+
+/* Moves from the beginning of an outermost value to the array or object at the path. A key may have dots. */
+static bool descend(struct json_frames *f, const char *path, struct errmsg *em)
+{
+	struct text_stream *s = f->stream;
+
+	f->began = s->line;
+	while (*path != '\0' && (*s->p == '[' || *s->p == '{') && f->depth + 1 < JSON_LEVELS_MAX) {
+		enter(f);
+		for (size_t i = 0;; i++) {
+			char index[24];
+			const char *key = index;
+			size_t len;
+
+			if (!next_entry(f, f->closing[f->depth - 1], i == 0, em))
+				return false;
+			snprintf(index, sizeof(index), "%zu", i);
+			key = json_frames_is_keyed(f) ? (const char *)f->key.data : key;
+			len = strlen(key);
+			if (strncmp(path + 1, key, len) == 0 && strchr(".", path[1 + len]) != NULL &&
+			    (*s->p == '[' || *s->p == '{')) {
+				path += 1 + len;
+				break;
+			}
+			leave_out(f, em);
+		}
+	}
+	return *path == '\0' && (*s->p == '[' || (*s->p == '{' && f->is_path_given));
+}
+
+/* Moves to the next row within the values of the file. */
+static bool next_inside(struct json_frames *f, struct errmsg *em)
+{
+	while (f->depth == 0 || !next_entry(f, f->closing[f->depth - 1], f->is_first, em)) {
+		while (f->depth > 0 && --f->depth > 0)
+			while (next_entry(f, f->closing[f->depth - 1], false, em))
+				leave_out(f, em);
+		if (peek(f->stream, em) == EOF)
+			return false;
+		if (descend(f, f->path, em))
+			enter(f);
+		else if (f->path[0] == '\0' || em->err != DB_OK)
+			return fail_expected(f->stream, "an array of rows, or the end of the file", f->began, em);
+		else
+			return stop_at_line(em, f->began,
+					    "the JSON that begins here has no array or object at \"%.100s\"",
+					    f->path + 1) == DB_OK;
+	}
+	f->is_first = false;
+	return true;
 }
 
 enum db_err json_frames_rewind(struct json_frames *f, struct errmsg *em)
 {
-	struct text_stream *s = f->stream;
+	f->depth = f->left_out.count = f->names_crc = 0;
+	return text_stream_rewind(f->stream, em);
+}
 
-	if (text_stream_rewind(s, em) != DB_OK)
-		return em->err;
-	if (f->layout == LAYOUT_WRAPPED && peek(s, em) == '{') {
-		char key[EXAMPLE_SIZE];
+const char *json_frames_names(struct json_frames *f, struct errmsg *em)
+{
+	const char *dot = strrchr(f->path, '.');
+	char path[JSON_PATH_SIZE + sizeof(NAMES_KEY)];
 
-		s->p++;
-		for (size_t i = 0; next_member(s, i == 0, 1, key, em) && i < f->member; i++)
-			skip_member(s, em);
-	}
-	if (f->layout != LAYOUT_LINES && peek(s, em) == '[')
-		s->p++;
-	f->array_line = s->line;
-	f->is_first = true;
-	return em->err;
+	if (dot == NULL || json_frames_rewind(f, em) != DB_OK || peek(f->stream, em) == EOF)
+		return NULL;
+	snprintf(path, sizeof(path), "%.*s." NAMES_KEY, (int)(dot - f->path), f->path);
+	return descend(f, path, em) && *f->stream->p == '[' ? frame_value(f->stream, em) : NULL;
 }
 
 const char *json_frames_next(struct json_frames *f, struct errmsg *em)
 {
 	struct text_stream *s = f->stream;
 
-	if (f->layout == LAYOUT_LINES ? peek(s, em) == EOF : !next_item(s, ']', f->is_first, f->array_line, em)) {
-		if (f->layout == LAYOUT_ARRAY && peek(s, em) != EOF)
-			fail_expected(s, "the end of the file behind the array", s->line, em);
+	if (f->is_lines ? peek(s, em) == EOF : !next_inside(f, em)) {
+		if (f->notes != NULL && em->err == DB_OK)
+			notes_add(f->notes, NULL, &f->left_out,
+				  "a key beside the rows in \"%.100s\" is left out; --rows PATH names the rows, "
+				  "--format jsonl takes the object itself as a row",
+				  f->path + 1);
+		f->notes = NULL;
 		return NULL;
 	}
-	f->is_first = false;
 	if (*s->p == ',')
 		stop_at_line(em, s->line, "a comma too many; remove it");
-	else if (*s->p != '{')
-		fail_expected(s, "a row as an object, {\"name\": value}", s->line, em);
+	else if (*s->p != '{' && *s->p != '[')
+		fail_expected(s, "a JSON row, an object or an array (--format csv reads CSV)", s->line, em);
 	return frame_value(s, em);
 }

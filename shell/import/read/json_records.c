@@ -1,5 +1,6 @@
 /*
- * json_records.c - the rows of a JSON or JSON Lines file; each key is a column. See records.h.
+ * json_records.c - the rows of a JSON or JSON Lines file; each key of an object, or each place in an
+ * array, is a column. See records.h.
  *
  * Programs write NaN, Infinity and integers beyond 64 bits, which json_reader refuses. So it parses a copy of the row
  * with a 0 in their places, and cells take the text of their numbers from the original.
@@ -19,7 +20,10 @@ struct json_records {
 	struct hsearch_data columns; /* from a key to its cell */
 	struct json_reader reader;   /* of the current row; it holds the strings */
 	struct buf nested;           /* the row's arrays and objects without white space */
-	bool keep_nuls;
+	struct json_options options;
+	char row_opening; /* of the first row: '{' or '[' */
+	size_t keys;      /* 1: the first column has the key under which the row stands; else 0 */
+	size_t width;     /* of the current row */
 };
 
 static bool is_wide_number(const char *text, size_t len)
@@ -95,6 +99,9 @@ static struct cell *find_cell(struct json_records *j, size_t expected, struct er
 	struct records *r = &j->records;
 	ENTRY *found, entry = {.key = (char *)j->reader.key};
 
+	if (entry.key == NULL) /* the row is an array */
+		return expected < r->column_count || records_add_column(r, "", 0, em) == DB_OK ? &r->cells[expected]
+											       : NULL;
 	if (expected < r->column_count && strcmp(r->names[expected], entry.key) == 0)
 		return &r->cells[expected];
 	if (hsearch_r(entry, FIND, &found, &j->columns))
@@ -115,8 +122,13 @@ static struct cell read_cell(struct json_records *j, const char *row, const char
 		return (struct cell){.text = value->text, .len = value->len, .kind = CELL_STRING};
 	if (value->type == JSON_ARRAY || value->type == JSON_OBJECT) {
 		json_reader_skip(&j->reader);
-		if (j->reader.error.err == DB_OK)
-			return nested_cell(&j->nested, p, json_value_end(p, end));
+		if (j->reader.error.err == DB_OK) {
+			struct cell cell = nested_cell(&j->nested, p, json_value_end(p, end));
+
+			if (cell.kind == CELL_STRING && !j->options.is_row_sure)
+				tally_add(&j->records.nested, j->records.line, cell.text, cell.len);
+			return cell;
+		}
 	} else if (value->type != JSON_NULL) {
 		return (struct cell){.text = p, .len = json_value_end(p, end) - p, .kind = CELL_LITERAL};
 	}
@@ -135,14 +147,14 @@ static enum db_err parse_row(struct json_records *j, const char *row, const void
 		return errmsg_set(em, DB_NOMEM, "out of memory");
 	json_reader_fini(&j->reader);
 	json_reader_init(&j->reader, parsed, len);
-	json_reader_next(&j->reader); /* the object itself */
-	for (size_t i = 0; json_reader_next(&j->reader); i++) {
-		struct cell *cell = find_cell(j, i, em);
+	json_reader_next(&j->reader); /* the row itself */
+	for (j->width = j->keys; json_reader_next(&j->reader); j->width++) {
+		struct cell *cell = find_cell(j, j->width, em);
 
 		if (cell == NULL)
 			return em->err;
 		*cell = read_cell(j, row, row + len);
-		if (cell->kind == CELL_STRING && !j->keep_nuls && records_cut_nul(r, cell, em) != DB_OK)
+		if (cell->kind == CELL_STRING && !j->options.keep_nuls && records_cut_nul(r, cell, em) != DB_OK)
 			return em->err;
 	}
 	return DB_OK;
@@ -169,10 +181,11 @@ static enum db_err parse_masked_row(struct json_records *j, const char *row, siz
 	return stop_at_line(em, j->records.line + error->line - (error->line > 0), "%s%s", error->text, hint);
 }
 
-static bool json_next(struct records *r, struct errmsg *em)
+/* The row is at the stream's place, up to end; end NULL: there is none. */
+static bool read_row(struct json_records *j, const char *end, struct errmsg *em)
 {
-	struct json_records *j = (struct json_records *)r;
-	const char *end = json_frames_next(&j->frames, em), *row = r->stream->p;
+	struct records *r = &j->records;
+	const char *row = r->stream->p;
 
 	if (end == NULL)
 		return false;
@@ -183,9 +196,32 @@ static bool json_next(struct records *r, struct errmsg *em)
 	return j->reader.error.err == DB_OK || parse_masked_row(j, row, end - row, em) == DB_OK;
 }
 
+static bool json_next(struct records *r, struct errmsg *em)
+{
+	struct json_records *j = (struct json_records *)r;
+	const char *end = json_frames_next(&j->frames, em);
+
+	if (end != NULL && (*r->stream->p != j->row_opening || json_frames_is_keyed(&j->frames) != j->keys))
+		return stop_at_line(em, r->stream->line, "some rows are objects and some are arrays; split the file") ==
+		       DB_OK;
+	if (!read_row(j, end, em))
+		return false;
+	if (j->keys > 0)
+		r->cells[0] =
+		    (struct cell){(const char *)j->frames.key.data, j->frames.key.len - 1, CELL_STRING, false, false};
+	if (j->row_opening == '[' && j->width < r->column_count)
+		tally_add(&r->short_rows, r->line, r->cells[0].text, r->cells[0].len);
+	return true;
+}
+
 static enum db_err json_rewind(struct records *r, struct errmsg *em)
 {
-	return json_frames_rewind(&((struct json_records *)r)->frames, em);
+	struct json_records *j = (struct json_records *)r;
+
+	r->short_rows.count = r->nested.count = 0;
+	if (json_frames_rewind(&j->frames, em) == DB_OK && r->header_line != 0)
+		read_row(j, json_frames_next(&j->frames, em), em);
+	return em->err;
 }
 
 static void json_records_free(struct records *r)
@@ -193,12 +229,57 @@ static void json_records_free(struct records *r)
 	struct json_records *j = (struct json_records *)r;
 
 	hdestroy_r(&j->columns);
+	json_frames_close(&j->frames);
 	json_reader_fini(&j->reader);
 	buf_fini(&j->nested);
 	free(j);
 }
 
-struct records *json_records_open(struct text_stream *s, bool is_lines, bool keep_nuls, struct notes *notes,
+/* Makes the current row's values the names of the columns. */
+static void take_names(struct json_records *j, struct errmsg *em)
+{
+	struct records *r = &j->records;
+
+	for (size_t i = j->keys; i < j->width; i++)
+		free(r->names[i]);
+	r->column_count = j->keys;
+	for (size_t i = j->keys; i < j->width && em->err == DB_OK; i++)
+		if (!j->options.header && (r->cells[i].kind != CELL_STRING || r->nested.count > 0))
+			stop_at_line(
+			    em, r->line,
+			    "the rows are arrays, and the first one is no list of names; say --no-header if it "
+			    "is data, else --header");
+		else
+			records_add_column(r, r->cells[i].text, r->cells[i].len, em);
+}
+
+/* Looks at the first row. Arrays get their names from a list beside them, or from the first of them. */
+static enum db_err find_columns(struct json_records *j, struct notes *notes, struct errmsg *em)
+{
+	struct records *r = &j->records;
+	bool has_rows = json_frames_rewind(&j->frames, em) == DB_OK && json_frames_next(&j->frames, em) != NULL;
+
+	j->row_opening = has_rows ? *r->stream->p : '[';
+	j->keys = has_rows && json_frames_is_keyed(&j->frames);
+	if (em->err != DB_OK || (j->keys > 0 && records_add_column(r, "key", strlen("key"), em) != DB_OK) ||
+	    j->row_opening == '{')
+		return em->err;
+	r->by_position = j->options.no_header;
+	if (r->by_position)
+		return DB_OK;
+	if (!read_row(j, json_frames_names(&j->frames, em), em)) {
+		if (em->err != DB_OK || json_frames_rewind(&j->frames, em) != DB_OK ||
+		    !read_row(j, json_frames_next(&j->frames, em), em))
+			return em->err;
+		r->header_line = r->line;
+	}
+	take_names(j, em);
+	if (em->err == DB_OK && r->header_line != 0 && j->frames.path[0] + j->keys != 0 && !j->options.header)
+		notes_add(notes, NULL, NULL, "the first array is taken for the names; use --no-header if it is data");
+	return em->err;
+}
+
+struct records *json_records_open(struct text_stream *s, const struct json_options *options, struct notes *notes,
 				  struct errmsg *em)
 {
 	struct json_records *j = calloc(1, sizeof(*j));
@@ -212,8 +293,9 @@ struct records *json_records_open(struct text_stream *s, bool is_lines, bool kee
 	j->records.next = json_next;
 	j->records.free = json_records_free;
 	j->records.stream = s;
-	j->keep_nuls = keep_nuls;
-	if (json_frames_open(&j->frames, s, is_lines, notes, em) == DB_OK)
+	j->options = *options;
+	s->record_mib_max = 6 * ROW_MIB_MAX + 1; /* \u0001 has six bytes */
+	if (json_frames_open(&j->frames, s, options, notes, em) == DB_OK && find_columns(j, notes, em) == DB_OK)
 		return &j->records;
 	records_free(&j->records);
 	return NULL;

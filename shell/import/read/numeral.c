@@ -1,13 +1,17 @@
 /* numeral.c - see numeral.h. */
 #include "shell/import/read/numeral.h"
 
+#include <ctype.h>
 #include <float.h>
 #include <locale.h>
 #include <math.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "common/base/json_reader.h"
+
+#define AMOUNT_DIGITS 11 /* with more digits before the mark, a fraction of 16 or 17 digits is tried in a double */
 
 struct cursor {
 	const char *p, *end;
@@ -54,7 +58,7 @@ static bool read_integer_part(struct numeral *n, struct cursor *c, char mark)
 	char group;
 
 	for (; c->end - c->p > 1 && c->p[0] == '0' && c->p[1] >= '0' && c->p[1] <= '9'; c->p++)
-		n->is_padded = true;
+		n->is_padded = n->has_leading_zero = true;
 	digits = copy_digits(c);
 	if (digits == 0) {
 		*c->out++ = '0';
@@ -76,8 +80,8 @@ static void read_fraction(struct numeral *n, struct cursor *c)
 	c->p++;
 	*c->out++ = '.';
 	copy_digits(c);
-	while (c->out[-1] == '0')
-		c->out--;
+	for (; c->out[-1] == '0'; c->out--)
+		n->zeros++;
 	n->is_whole = c->out[-1] == '.';
 	if (n->is_whole)
 		*c->out++ = '0';
@@ -122,6 +126,13 @@ static void check_range(struct numeral *n, char *end)
 		n->is_rounded = (double)value >= 0x1p63 || (int64_t)(double)value != value;
 	else
 		n->is_rounded = end - significant - (strchr(significant, '.') != NULL) > DBL_DECIMAL_DIG;
+	if (!n->is_rounded && !n->is_whole && n->integer_len > AMOUNT_DIGITS) { /* 1234567890123456.7 */
+		char stored[NUMERAL_LEN_MAX];
+
+		snprintf(stored, sizeof(stored), "%.*f", (int)(end - n->json - n->integer_len - 1),
+			 strtod(n->json, NULL));
+		n->is_rounded = strcmp(stored, n->json) != 0;
+	}
 }
 
 bool numeral_parse(struct numeral *n, const char *text, size_t len, char mark)
@@ -161,6 +172,68 @@ bool numeral_is_number(const char *text, size_t len)
 bool numeral_is_inf(const char *text, size_t len)
 {
 	return (len == 3 && memcmp(text, "Inf", 3) == 0) || (len == 4 && memcmp(text, "-Inf", 4) == 0);
+}
+
+/* Copies the text without blanks at its ends, and with one blank at each end instead. False: it is too long for a unit. */
+static bool pad_word(char word[NUMERAL_UNIT_SIZE / 2], const char *p, const char *end)
+{
+	struct cursor c = {p, end, NULL};
+
+	while (take(&c, " ") || take(&c, "\u00a0") || take(&c, "\u202f"))
+		continue;
+	end -= end > c.p && end[-1] == ' ' ? 1 : end - c.p >= 2 && memcmp(end - 2, "\u00a0", 2) == 0 ? 2 : 0;
+	return memchr(c.p, ' ', end - c.p) == NULL &&
+	       snprintf(word, NUMERAL_UNIT_SIZE / 2, " %.*s ", (int)(end - c.p), c.p) < NUMERAL_UNIT_SIZE / 2;
+}
+
+static bool is_currency(const char *word)
+{
+	static const char names[] =
+	    " £ ¥ ¢ 円 元 원 ฿ kr kr. zł Kč Ft Fr. Rs Rs. Rp USD EUR GBP CHF JPY CNY INR CAD AUD NZD SEK NOK "
+	    "DKK PLN CZK HUF BRL MXN RUB TRY KRW ZAR SGD HKD ";
+
+	/* U+20A0 to U+20BF are currency signs, the euro among them. */
+	return strchr(word, '$') != NULL || (strncmp(word, " \xe2\x82", 3) == 0 && (uint8_t)word[3] >= 0xa0) ||
+	       strstr(names, word) != NULL;
+}
+
+/* Beside the listed units, any word counts but a single letter (3a), a name (12 Main), a code (2XL), 1st and 5 pm. */
+static bool is_unit(const char *word, bool is_apart)
+{
+	static const char names[] =
+	    " % g t m l L h s k K M V W KB MB GB TB KiB MiB GiB TiB MW MWh Wh Hz MHz GHz Pa Mbps Gbps ";
+	bool is_name = word[2 + strspn(word + 2, "abcdefghijklmnopqrstuvwxyz.")] == ' ';
+
+	if (is_currency(word) || strstr(names, word) != NULL)
+		return true;
+	if (strlen(word) < strlen(" kg ") || strcasestr(" st nd rd th am pm ", word) != NULL)
+		return false;
+	return islower((uint8_t)word[1]) || (uint8_t)word[1] >= 0x80 ||
+	       (isupper((uint8_t)word[1]) && is_apart && !is_name);
+}
+
+bool numeral_split_unit(struct quantity *q, const char *text, size_t len)
+{
+	const char *end = text + len, *prefix = text + (len > 0 && (*text == '-' || *text == '+')), *first = prefix,
+		   *last = end;
+	char before[NUMERAL_UNIT_SIZE / 2], after[NUMERAL_UNIT_SIZE / 2];
+
+	if (len >= sizeof(q->number))
+		return false;
+	while (first < end && !isdigit((uint8_t)*first) && *first != '-')
+		first++;
+	first -= first > prefix && first[-1] == '.' &&
+		 (first - 1 == prefix || !isalpha((uint8_t)first[-2])); /* $.50, Rs.50 */
+	while (last > first && !isdigit((uint8_t)last[-1]))
+		last--;
+	snprintf(q->number, sizeof(q->number), "%.*s%.*s", (int)(prefix - text), text, (int)(last - first), first);
+	if (!pad_word(before, prefix, first) || !pad_word(after, last, end) ||
+	    !numeral_is_number(q->number, strlen(q->number)))
+		return false;
+	snprintf(q->unit, sizeof(q->unit), "%s%s", before, after);
+	if (last == end)
+		return is_currency(before);
+	return (first == prefix || is_currency(before)) && is_unit(after, *last == ' ' || *last == '\xc2');
 }
 
 /* words: in lower case, up to a NULL. */

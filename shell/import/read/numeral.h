@@ -1,13 +1,14 @@
 /*
  * numeral.h - numbers as people write them: 12, -1.5e+3, 1,234.5, 1 234,5.
  *
- * A numeral is turned into JSON's spelling digit by digit, so nothing is rounded on the way. Pure; ignores the locale.
+ * A numeral is turned into JSON's spelling digit by digit, so nothing is rounded on the way. Pure; numbers need the C locale.
  */
 #ifndef GRIZZLY_SHELL_IMPORT_READ_NUMERAL_H
 #define GRIZZLY_SHELL_IMPORT_READ_NUMERAL_H
 
 #include <stdbool.h>
 #include <stddef.h>
+#include <stdint.h>
 
 #define NUMERAL_LEN_MAX 400 /* the largest double, written out, is shorter */
 
@@ -15,7 +16,8 @@ struct numeral {
 	bool is_real;  /* it has a decimal mark or an exponent */
 	bool is_whole; /* no exponent, and only zeros behind the mark */
 	bool has_mark;
-	bool is_padded;     /* a leading zero or plus, as in postal codes and telephone numbers */
+	bool is_padded; /* a leading zero or plus, as in postal codes and telephone numbers */
+	bool has_leading_zero;
 	bool bare_exponent; /* 1e5, without mark and sign, as in article numbers */
 	bool is_huge;       /* the digits before the mark exceed 64 bits */
 	bool is_rounded;    /* a double cannot hold it */
@@ -23,6 +25,7 @@ struct numeral {
 	bool odd_minus;     /* U+2212 */
 	char group;         /* between thousands: ',', '.', '\'', ' ' for any blank; 0: none */
 	double value;       /* set only if it has an exponent */
+	uint8_t zeros;      /* at the end of its fraction; json lacks them */
 	size_t len;         /* of json */
 	size_t integer_len; /* of its part before the point */
 	char json[NUMERAL_LEN_MAX + 4];
@@ -34,6 +37,16 @@ bool numeral_parse(struct numeral *n, const char *text, size_t len, char mark);
 bool numeral_is_number(const char *text, size_t len);
 /* Whether it is Inf or -Inf, exactly as an export writes infinity. */
 bool numeral_is_inf(const char *text, size_t len);
+
+#define NUMERAL_UNIT_SIZE 24
+
+/* "-$1,200.50" as "-1,200.50" and "$". */
+struct quantity {
+	char number[48], unit[NUMERAL_UNIT_SIZE];
+};
+
+/* Whether the text is a number with a currency, a percent sign or a unit. */
+bool numeral_split_unit(struct quantity *q, const char *text, size_t len);
 
 /* Whether the spelling matters, so that it is better kept as text. In JSON 1e5 is a number beyond doubt. */
 static inline bool numeral_is_code(const struct numeral *n, bool is_json)

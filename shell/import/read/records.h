@@ -40,19 +40,25 @@ struct records {
 	struct text_stream *stream; /* borrowed */
 	char separator;             /* 0: JSON */
 	uint64_t header_line;       /* 0: there is no header */
+	uint64_t later_header_line; /* CSV: of a row further down that looks like the true header; 0: none */
+	bool by_position;           /* the columns have no names */
 	size_t column_count;        /* in JSON it grows during the first pass */
 	char *names[COLUMNS_MAX];   /* as in the file; "": none */
 
 	struct cell cells[COLUMNS_MAX]; /* of the current row */
 	uint64_t line;                  /* where it begins */
 
-	struct tally short_rows; /* of the current pass */
-	bool all_quoted;         /* every field so far was in quotes */
+	struct tally short_rows;  /* this and the next two: of the current pass */
+	struct tally merged_rows; /* CSV: values in quotes whose lines look like rows */
+	struct tally nested;      /* JSON: values that are arrays or objects, unless is_row_sure */
+	bool all_quoted;          /* every field so far was in quotes */
 };
 
 struct csv_options {
 	char separator; /* 0: find it */
 	bool keep_blanks, no_quotes;
+	bool backslash;         /* \n, \t, \" and the like are escapes, and \N is NULL */
+	const char *null_text;  /* a bare field that stands for NULL, instead of the empty one; NULL: none */
 	bool header, no_header; /* the user says what the first line is */
 	bool exact;             /* NULs and rows without values are kept; there are no titles */
 	uint64_t skip_lines;
@@ -60,10 +66,18 @@ struct csv_options {
 	size_t skipped_row_count;
 };
 
-/* Both borrow their arguments, and return NULL after an error. is_lines: a single object is a row, whatever it has. */
+struct json_options {
+	const char *path;       /* to the rows; NULL: find it */
+	bool is_lines;          /* a single object is a row, whatever it has */
+	bool is_row_sure;       /* the user has said what the rows are */
+	bool header, no_header; /* for rows that are arrays */
+	bool keep_nuls;
+};
+
+/* Both borrow their arguments, and return NULL after an error. */
 struct records *csv_records_open(struct text_stream *s, const struct csv_options *options, struct notes *notes,
 				 struct errmsg *em);
-struct records *json_records_open(struct text_stream *s, bool is_lines, bool keep_nuls, struct notes *notes,
+struct records *json_records_open(struct text_stream *s, const struct json_options *options, struct notes *notes,
 				  struct errmsg *em);
 void records_free(struct records *r); /* NULL is fine */
 

@@ -1,10 +1,14 @@
 /* statements.c - see statements.h. */
 #include "shell/import/read/statements.h"
 
+#include <sys/param.h>
+
 #include "common/query/copy_steps.h"
 #include "common/query/sql_text.h"
 #include "common/query/sql_tokens.h"
 #include "shell/base/splitter.h"
+
+#define PARSED_BYTES_MAX ((size_t)128 << 10) /* the parse tree of a longer statement would need too much memory */
 
 static struct sql_token next_token(struct sql_lexer *l)
 {
@@ -60,17 +64,26 @@ static bool uses_state(struct sql_lexer l, bool *selects)
 
 static enum statement_kind classify_change(struct sql_lexer l, char table[STATEMENT_TABLE_SIZE])
 {
-	bool selects = false;
+	bool selects = false, deletes, inserts;
 
 	if (uses_state(l, &selects))
 		return STATEMENT_STATEFUL;
-	if (take(&l, "DELETE"))
-		return take(&l, "FROM") && take(&l, "sqlite_sequence") ? STATEMENT_OTHER : STATEMENT_REMOVAL;
-	if (selects || !take(&l, "INSERT") || !take(&l, "INTO"))
-		return STATEMENT_OTHER;
-	if (take(&l, "sqlite_schema") || take(&l, "sqlite_master"))
+	deletes = take(&l, "DELETE") && take(&l, "FROM");
+	inserts = take(&l, "INSERT");
+	if (!deletes && !inserts && !take(&l, "REPLACE") && !take(&l, "UPDATE"))
+		return STATEMENT_CHANGE;
+	if (take(&l, "OR")) {
+		next_token(&l); /* REPLACE, IGNORE or the like */
+		inserts = false;
+	}
+	take(&l, "INTO");
+	if (inserts && !selects && (take(&l, "sqlite_schema") || take(&l, "sqlite_master")))
 		return STATEMENT_VIRTUAL_TABLE;
 	take_name(&l, table);
+	if (deletes)
+		return strcasecmp(table, "sqlite_sequence") == 0 ? STATEMENT_OTHER : STATEMENT_REMOVAL;
+	if (!inserts || selects)
+		return STATEMENT_CHANGE;
 	return is_bookkeeping(table) ? STATEMENT_BOOKKEEPING : STATEMENT_INSERT;
 }
 
@@ -107,7 +120,12 @@ static enum statement_kind classify(struct sql_lexer l, char table[STATEMENT_TAB
 	default:
 		if (take(&l, "CREATE"))
 			return classify_create(l, table);
-		return take(&l, "DROP") || take(&l, "ALTER") ? STATEMENT_REMOVAL : STATEMENT_OTHER;
+		if (!take(&l, "DROP"))
+			return take(&l, "ALTER") ? STATEMENT_REMOVAL : STATEMENT_OTHER;
+		next_token(&l); /* TABLE, INDEX, VIEW or TRIGGER */
+		if (!take(&l, "IF") || take(&l, "EXISTS"))
+			take_name(&l, table);
+		return STATEMENT_REMOVAL;
 	}
 }
 
@@ -144,5 +162,86 @@ bool statements_next(struct text_stream *s, struct file_statement *out, struct e
 		stop_at_line(em, out->line, "the statement has a NUL; remove it");
 	else
 		out->kind = classify((struct sql_lexer){out->sql, end}, out->table);
+	if (em->err == DB_OK && strncmp(out->table, PIECES_TABLE_PREFIX, strlen(PIECES_TABLE_PREFIX)) == 0)
+		out->kind = STATEMENT_OTHER;
 	return em->err == DB_OK;
+}
+
+const char *statements_syntax_error(sqlite3 *empty, const char *sql, size_t len)
+{
+	sqlite3_stmt *stmt = NULL;
+	const char *message;
+
+	if (len > PARSED_BYTES_MAX || sql_verb(sql, sql + len) == SQL_VERB_PRAGMA) /* preparing a PRAGMA executes it */
+		return NULL;
+	if (sqlite3_prepare_v2(empty, sql, (int)len, &stmt, NULL) == SQLITE_OK) {
+		sqlite3_finalize(stmt);
+		return NULL;
+	}
+	message = sqlite3_errmsg(empty);
+	return strstr(message, "syntax error") != NULL || strstr(message, "incomplete input") != NULL ||
+		       strstr(message, "unrecognized token") != NULL
+		   ? message
+		   : NULL;
+}
+
+bool statements_begin_here(const char *p, const char *end)
+{
+	sqlite3 *empty = NULL;
+	bool is_valid, ends_line = false;
+	size_t count = 0;
+
+	end = p + MIN((size_t)(end - p), PARSED_BYTES_MAX);
+	is_valid = memchr(p, ';', end - p) != NULL && sqlite3_open(":memory:", &empty) == SQLITE_OK;
+	for (; is_valid && !ends_line && count < 3 && (p = sql_skip_blank(p, end)) < end; count++) {
+		size_t len = splitter_scan(&(struct splitter){0}, p, end - p);
+
+		is_valid = (len > 0 || count > 0) &&
+			   statements_syntax_error(empty, p, len > 0 ? len : (size_t)(end - p)) == NULL;
+		p = len > 0 ? p + len : end;
+		ends_line = count == 0 && p < end && (*p == '\n' || *p == '\r');
+	}
+	sqlite3_close(empty);
+	return is_valid && count > 0;
+}
+
+/* MySQL's tools escape each backslash and each double quote. False: the string is not theirs. */
+static bool find_escape(const struct sql_token *t, bool has_backticks, bool *found)
+{
+	bool has_bare_quote = false;
+
+	for (const char *p = t->start; p + 1 < t->end; p++) {
+		has_bare_quote |= *p == '"';
+		if (*p != '\\')
+			continue;
+		p++;
+		if (strchr("0nrtbZ\"\\", *p) == NULL ||
+		    (*p != '\\' && p - t->start == 4 && p[-2] == ':')) /* 'C:\new' */
+			return false;
+		*found |= has_backticks || *p == '"';
+	}
+	*found &= !has_bare_quote;
+	return true;
+}
+
+bool statements_count_mysql_values(const struct file_statement *st, struct tally *values)
+{
+	struct sql_lexer l = {st->sql, st->sql + st->len};
+	bool has_backticks = false;
+
+	if (st->kind != STATEMENT_INSERT && st->kind != STATEMENT_CHANGE)
+		return st->kind != STATEMENT_PRAGMA && !sql_has_word(l.p, l.end, "AUTOINCREMENT");
+	if (memchr(st->sql, '\\', st->len) == NULL && memmem(st->sql, st->len, "0x", 2) == NULL)
+		return true;
+	for (struct sql_token t = next_token(&l); t.kind != SQL_TOKEN_END; t = next_token(&l)) {
+		bool differs = has_backticks && t.end - t.start > 2 && memcmp(t.start, "0x", 2) == 0;
+
+		has_backticks |= *t.start == '`';
+		if (sql_token_is_word(&t, "char") || sql_token_is_word(&t, "unistr") ||
+		    (*t.start == '\'' && !find_escape(&t, has_backticks, &differs)))
+			return false;
+		if (differs)
+			tally_add(values, st->line, t.start, t.end - t.start);
+	}
+	return true;
 }

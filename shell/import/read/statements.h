@@ -2,6 +2,9 @@
 #ifndef GRIZZLY_SHELL_IMPORT_READ_STATEMENTS_H
 #define GRIZZLY_SHELL_IMPORT_READ_STATEMENTS_H
 
+#include <sqlite3.h>
+
+#include "shell/import/read/notes.h"
 #include "shell/import/read/text_stream.h"
 
 #define STATEMENT_TABLE_SIZE 256
@@ -10,6 +13,7 @@ enum statement_kind {
 	STATEMENT_OTHER,
 	STATEMENT_CREATE_TABLE,
 	STATEMENT_INSERT,
+	STATEMENT_CHANGE,  /* UPDATE, REPLACE, INSERT OR …, INSERT … SELECT */
 	STATEMENT_REMOVAL, /* DROP, ALTER, DELETE: rows that the file has inserted may be gone afterwards */
 	STATEMENT_PRAGMA,
 	STATEMENT_BEGIN,
@@ -27,11 +31,18 @@ struct file_statement {
 	uint64_t line;
 	bool has_semicolon;
 	enum statement_kind kind;
-	char table
-	    [STATEMENT_TABLE_SIZE]; /* of INSERT … VALUES, and of CREATE TABLE without IF NOT EXISTS; "": not known */
+	char table[STATEMENT_TABLE_SIZE]; /* that it creates (without IF NOT EXISTS), changes or drops; "": not known */
 };
 
 /* False at the end, and after an error: em->err tells which. */
 bool statements_next(struct text_stream *s, struct file_statement *out, struct errmsg *em);
+/* Prepares the statement in an empty database, and returns SQLite's message if its syntax is wrong; else NULL. */
+const char *statements_syntax_error(sqlite3 *empty, const char *sql, size_t len);
+/* Whether the text begins with valid statements. Unless the first ends its line, three are tried, for
+ * "commit;author" begins a CSV file. */
+bool statements_begin_here(const char *p, const char *end);
+/* Counts the values that MySQL would read differently, if the statement is written as MySQL's tools write. False: it
+ * shows that the file is meant for SQLite. */
+bool statements_count_mysql_values(const struct file_statement *st, struct tally *values);
 
 #endif

@@ -4,12 +4,11 @@
 #include <errno.h>
 #include <inttypes.h>
 #include <stdio.h>
+#include <sys/param.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
 #include "common/base/text.h"
-
-#define LONG_READ_BYTES ((size_t)1 << 20) /* within a long record, which is scanned again after each read */
 
 enum db_err stop_at_line(struct errmsg *em, uint64_t line, const char *fmt, ...)
 {
@@ -91,22 +90,25 @@ static enum db_err read_raw(struct text_stream *s, size_t wanted, struct errmsg 
 
 enum db_err text_stream_more(struct text_stream *s, struct errmsg *em)
 {
-	size_t kept = s->end - s->p;
+	size_t kept = s->end - s->p, max = (size_t)s->record_mib_max << 20;
 
-	if (kept >= RECORD_BYTES_MAX)
+	if (kept >= max)
 		return stop_at_line(
 		    em, s->line, "the row or statement that begins here is longer than %d MiB; is a quote left open?",
-		    RECORD_MIB_MAX);
+		    ROW_MIB_MAX);
 	drop_front(&s->window, s->window.len - kept);
-	if (read_raw(s, kept < TEXT_STREAM_READ_BYTES ? TEXT_STREAM_READ_BYTES : LONG_READ_BYTES, em) != DB_OK)
+	/* A long record is scanned again after each read, so the reads grow with it. */
+	if (read_raw(s, MAX(TEXT_STREAM_READ_BYTES, MIN(kept / 4, max - kept)), em) != DB_OK)
 		return em->err;
 	convert(s);
 	s->is_last = gzeof(s->file);
-	if (s->raw.len >= (s->is_last ? 1 : TEXT_UTF8_MAX))
-		return stop_at_line(em, s->line + text_stream_count_lines(s->p, s->end),
-				    "the byte 0x%02X is not %s; name the file's encoding, such as --encoding cp1252",
-				    s->raw.data[0], s->encoding != NULL ? s->encoding : "UTF-8");
-	return DB_OK;
+	if (s->raw.len < (s->is_last ? 1 : TEXT_UTF8_MAX))
+		return DB_OK;
+	return stop_at_line(em, s->line + text_stream_count_lines(s->p, s->end), "the byte 0x%02X is not %s; %s",
+			    s->raw.data[0], s->encoding != NULL ? s->encoding : "UTF-8",
+			    s->encoding == NULL && memmem(s->raw.data, s->raw.len, "\0\0", 2) != NULL
+				? "this seems to be a binary file, not text"
+				: "name the file's encoding, such as --encoding cp1252");
 }
 
 enum db_err text_stream_rewind(struct text_stream *s, struct errmsg *em)
@@ -149,7 +151,7 @@ enum db_err text_stream_open(struct text_stream *s, int fd, const char *encoding
 	struct stat st;
 	int own;
 
-	*s = (struct text_stream){0};
+	*s = (struct text_stream){.record_mib_max = 2 * ROW_MIB_MAX + 1}; /* a blob has two digits for each byte */
 	if (fstat(fd, &st) != 0 || lseek(fd, 0, SEEK_SET) != 0 || (own = dup(fd)) < 0)
 		return errmsg_errno(em, errno, "cannot be read");
 	s->file_bytes = st.st_size;

@@ -14,9 +14,7 @@
 
 #include "common/base/buf.h"
 #include "common/base/err.h"
-
-#define RECORD_MIB_MAX   8 /* of a row or statement: half of what a request may have by default */
-#define RECORD_BYTES_MAX ((size_t)RECORD_MIB_MAX << 20)
+#include "shell/transfer/file_format.h"
 
 #define TEXT_STREAM_READ_BYTES ((size_t)256 << 10)
 
@@ -24,6 +22,7 @@ struct text_stream {
 	const char *p, *end; /* text_stream_more() moves these bytes */
 	bool is_last;        /* the text ends at end */
 	uint64_t line;       /* of p, from 1 */
+	int record_mib_max;  /* of the text of one row or statement; a reader may raise it */
 	/* The rest is private. */
 	gzFile file;
 	uint64_t file_bytes;
@@ -39,7 +38,7 @@ enum db_err text_stream_open(struct text_stream *s, int fd, const char *encoding
 void text_stream_close(struct text_stream *s);
 enum db_err text_stream_rewind(struct text_stream *s, struct errmsg *em);
 
-/* Extends the window, or sets is_last. Fails when the window has RECORD_BYTES_MAX already. */
+/* Extends the window, or sets is_last. Fails when the window has record_mib_max already. */
 enum db_err text_stream_more(struct text_stream *s, struct errmsg *em);
 /* Moves p forward and counts the lines. `to` must not be between CR and LF. */
 void text_stream_advance(struct text_stream *s, const char *to);

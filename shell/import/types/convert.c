@@ -96,18 +96,31 @@ static const char *put_number(struct buf *out, const struct cell *cell, const st
 	return put_numeral(out, &n);
 }
 
+/* The survey has not looked for the decimal mark of such values, so each must show its own. */
+static const char *put_quantity(struct buf *out, const struct quantity *q, struct conversion how)
+{
+	struct cell cell = {.text = q->number, .len = strlen(q->number), .kind = CELL_BARE};
+	struct numeral n;
+
+	if (!how.is_mark_named) {
+		how.mark = numeral_parse(&n, cell.text, cell.len, '.') ? '.' : ',';
+		how.mark_in_doubt =
+		    how.mark == '.' && (n.has_mark || n.group == ',') && numeral_parse(&n, cell.text, cell.len, ',');
+	}
+	return put_number(out, &cell, &how);
+}
+
 static int hex_value(char digit)
 {
 	return digit <= '9' ? digit - '0' : (digit | 0x20) - 'a' + 10;
 }
 
-/* X'00FF', as an export writes a blob into CSV. False: the cell is something else. */
-static bool put_hex_blob(struct buf *out, const struct cell *cell)
+bool convert_hex_blob(struct buf *out, const char *p, size_t len)
 {
-	const char *p = cell->text, *last = p + cell->len - 1;
+	const char *last = p + len - 1;
 	struct buf bytes = {0};
 
-	if (cell->len < 3 || (p[0] | 0x20) != 'x' || p[1] != '\'' || *last != '\'')
+	if (len < 3 || (p[0] | 0x20) != 'x' || p[1] != '\'' || *last != '\'')
 		return false;
 	for (p += 2; isxdigit((uint8_t)p[0]) && isxdigit((uint8_t)p[1]); p += 2)
 		buf_put_u8(&bytes, (uint8_t)(hex_value(p[0]) << 4 | hex_value(p[1])));
@@ -146,7 +159,7 @@ static const char *put_as_it_is(struct buf *out, const struct cell *cell, const 
 	}
 	if (how->kind == KIND_MIXED && !how->is_forced && has_affinity(cell->text, cell->len))
 		return ALTERED;
-	return !is_text && put_hex_blob(out, cell) ? NULL : put_text(out, cell);
+	return !is_text && convert_hex_blob(out, cell->text, cell->len) ? NULL : put_text(out, cell);
 }
 
 static const char *put_date(struct buf *out, const struct cell *cell, const struct conversion *how)
@@ -164,6 +177,7 @@ static const char *put_date(struct buf *out, const struct cell *cell, const stru
 const char *convert_cell(struct buf *out, const struct cell *cell, const struct conversion *how)
 {
 	bool is_number = column_kind_is_number(how->kind);
+	struct quantity q;
 
 	if (cell->kind == CELL_NULL || (cell->kind == CELL_QUOTED && cell->len == 0 && (is_number || how->all_quoted)))
 		return put_null(out, how);
@@ -173,11 +187,15 @@ const char *convert_cell(struct buf *out, const struct cell *cell, const struct 
 	}
 	if (how->date != DATE_NONE)
 		return put_date(out, cell, how);
+	if (is_number && how->cuts_unit && numeral_split_unit(&q, cell->text, cell->len))
+		return put_quantity(out, &q, *how);
 	if (is_number)
 		return put_number(out, cell, how);
 	if (how->kind != KIND_TEXT)
 		return put_as_it_is(out, cell, how);
 	if (cell->kind == CELL_LITERAL && numeral_word(cell->text, cell->len) == WORD_MISSING)
 		return put_null(out, how);
-	return how->exact && cell->kind == CELL_BARE && put_hex_blob(out, cell) ? NULL : put_text(out, cell);
+	return how->exact && cell->kind == CELL_BARE && convert_hex_blob(out, cell->text, cell->len)
+		   ? NULL
+		   : put_text(out, cell);
 }

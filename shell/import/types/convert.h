@@ -24,6 +24,8 @@ struct conversion {
 	char mark;          /* the decimal one */
 	bool mark_in_doubt; /* so 1,234 is not a number */
 	bool is_forced;     /* by --type: 007 may become 7 */
+	bool cuts_unit;     /* $9.00 becomes 9.0 */
+	bool is_mark_named; /* by --decimal */
 	bool all_quoted;    /* quotes mean nothing in this file */
 	bool exact;         /* a bare x'00' is a blob in a TEXT column, too */
 	bool not_null;
@@ -36,6 +38,8 @@ static inline bool column_kind_is_number(enum column_kind kind)
 	return kind == KIND_INTEGER || kind == KIND_REAL || kind == KIND_NUMERIC;
 }
 
+/* Appends X'00FF', as SQL and an exported CSV file have a blob, as JSON. False: the text is something else. */
+bool convert_hex_blob(struct buf *out, const char *text, size_t len);
 /* Appends the value as JSON and returns NULL; or returns the reason and remedy, to follow the value in a sentence. */
 const char *convert_cell(struct buf *out, const struct cell *cell, const struct conversion *how);
 

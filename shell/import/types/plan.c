@@ -4,6 +4,7 @@
 #include <inttypes.h>
 #include <locale.h>
 #include <stdlib.h>
+#include <sys/param.h>
 #include <wctype.h>
 
 #include "common/base/text.h"
@@ -56,7 +57,7 @@ static enum db_err name_column(struct plan *p, size_t index, struct errmsg *em)
 		snprintf(name + len, sizeof(name) - len, "_%zu", number);
 	if (given[0] != '\0' && strcmp(given, name) != 0)
 		notes_add(p->notes, name, &header, "renamed, because the name \"%s\" is there twice", given);
-	else if (given[0] == '\0' && (r->header_line != 0 || r->separator == 0))
+	else if (given[0] == '\0' && !r->by_position)
 		notes_add(p->notes, name, &header, "the file has no name for it");
 	c->name = strdup(name);
 	c->key = key_of(name, strlen(name));
@@ -82,7 +83,7 @@ static bool is_date(const char *text)
 
 static enum db_err check_header(const struct plan *p, struct errmsg *em)
 {
-	uint64_t line = p->records->header_line;
+	uint64_t line = p->records->header_line, names_line = MAX(line + 1, p->records->later_header_line);
 	struct tally dates = {0};
 	size_t unnamed = 0;
 
@@ -103,9 +104,9 @@ static enum db_err check_header(const struct plan *p, struct errmsg *em)
 	}
 	if (unnamed > 1)
 		return stop_at_line(em, line,
-				    "%zu columns have no name; use --skip %" PRIu64
-				    " if the names are in the next line, --header if these are the names",
-				    unnamed, line);
+				    "%zu columns have no name; use --skip %" PRIu64 " if the names are in line %" PRIu64
+				    ", --header if these are the names",
+				    unnamed, names_line - 1, names_line);
 	if (p->survey->begins_with_dashes)
 		return stop_at_line(em, p->survey->first_line,
 				    "the row below the names has only dashes; use --skip-row %" PRIu64
@@ -118,7 +119,7 @@ static enum db_err check_header(const struct plan *p, struct errmsg *em)
 /* Gives the table's column to the first free column of the file with its name, or, if given, with its key. */
 static bool match(struct plan *p, const struct table_column *target, const char *key)
 {
-	bool by_position = p->records->separator != 0 && p->records->header_line == 0;
+	bool by_position = p->records->by_position;
 
 	for (struct planned_column *c = p->columns; c < p->columns + p->column_count; c++) {
 		if (c->target != NULL || (by_position && target->is_generated))
@@ -219,6 +220,16 @@ enum db_err plan_make(struct plan *p, struct errmsg *em)
 	notes_add(p->notes, NULL, &r->short_rows, "a row is too short; its missing values are NULL");
 	if (p->options->exact)
 		return DB_OK;
+	notes_add(p->notes, NULL, &r->merged_rows,
+		  "the lines of a value in quotes look like rows; if they are, use --no-quotes");
+	if (p->table->column_count == 0 && p->survey->rows == 0 && count == 1)
+		notes_add(p->notes, p->columns[0].name, NULL,
+			  "the file has only this name; is it a message, not a table?");
+	if (p->table->column_count == 0 && p->survey->rows == 1)
+		notes_add(
+		    p->notes, NULL, &r->nested,
+		    "the only row has arrays or objects, which are stored as JSON; if these hold the rows, name them "
+		    "with --rows PATH (--rows . for all members), else say --format jsonl");
 	notes_add(p->notes, NULL, &p->survey->repeated_headers,
 		  "a row repeats the names; --skip-row LINE leaves it out");
 	notes_add(p->notes, NULL, &p->survey->total_row,

@@ -2,6 +2,7 @@
  * plan.h - decides from a file's survey which of its columns goes into which column of the table, and as what type.
  *
  * plan.c names and matches the columns, plan_types.c chooses the types. Pure, but for the notes that they print.
+ * plan_spellings.c may read the rows again.
  */
 #ifndef GRIZZLY_SHELL_IMPORT_TYPES_PLAN_H
 #define GRIZZLY_SHELL_IMPORT_TYPES_PLAN_H
@@ -44,6 +45,7 @@ struct planned_column {
 	char *key;                         /* name without case, blanks and _; owned */
 	const struct table_column *target; /* NULL: a new column */
 	const char *type;                  /* as declared */
+	const struct reading *reading;     /* by its decimal mark */
 	bool is_left_out;
 	struct conversion conversion;
 };
@@ -64,6 +66,12 @@ enum db_err plan_make(struct plan *p, struct errmsg *em);
 void plan_fini(struct plan *p);
 /* Appends the values of the records' current row as JSON, with commas between them. */
 enum db_err plan_put_row(const struct plan *p, struct buf *out, struct errmsg *em);
+
+/* After plan_make(): notes the columns in which different values become one number, as 1.1 and 1.10 do. */
+enum db_err plan_note_spellings(const struct plan *p, struct records *r, struct errmsg *em);
+/* Prints a note that ends with the option --type for this column and type. */
+void plan_note_type(const struct plan *p, const struct planned_column *c, const struct tally *seen, const char *text,
+		    const char *type);
 
 /* The second half of plan_make(). */
 enum db_err plan_types(struct plan *p, struct errmsg *em);

@@ -23,6 +23,38 @@ static void note(const struct evidence *e, const struct tally *seen, const char 
 	notes_add(e->plan->notes, e->column->name, seen, "%s", text);
 }
 
+void plan_note_type(const struct plan *p, const struct planned_column *c, const struct tally *seen, const char *text,
+		    const char *type)
+{
+	const char *quote = strpbrk(c->name, " \t!\"#$&()*;<>?[\\]`{|}~") != NULL ? "'"
+			    : strchr(c->name, '\'') != NULL                       ? "\""
+										  : "";
+
+	notes_add(p->notes, c->name, seen, "%s --type %s%.100s=%s%s", text, quote, c->name, type, quote);
+}
+
+static void note_type(const struct evidence *e, const struct tally *seen, const char *text, const char *type)
+{
+	plan_note_type(e->plan, e->column, seen, text, type);
+}
+
+static bool has_one_unit(const struct column_survey *seen)
+{
+	return seen->unit[0] != '\0' && seen->plain_words == 0;
+}
+
+/* Whether most of the column's words are numbers with a unit. */
+static bool note_units(const struct evidence *e)
+{
+	if (e->seen->units.count <= e->seen->plain_words)
+		return false;
+	if (has_one_unit(e->seen))
+		note_type(e, &e->seen->units, "numbers with a unit stay TEXT; to store the numbers alone, use", "REAL");
+	else
+		note(e, &e->seen->units, "numbers with units stay TEXT, which SQL cannot sum or compare as numbers");
+	return true;
+}
+
 static bool proves(const struct reading *r)
 {
 	return r->proofs.count > 0 && r->words.count == 0;
@@ -36,7 +68,7 @@ static void choose_mark(struct evidence *e, struct marks file)
 	char named = e->plan->options->decimal;
 
 	how->mark = named != 0 ? named : seen->comma.proofs.count > seen->point.proofs.count ? ',' : '.';
-	e->reading = how->mark == ',' && !is_json ? &seen->comma : &seen->point;
+	e->reading = e->column->reading = how->mark == ',' && !is_json ? &seen->comma : &seen->point;
 	if (named == 0 && is_json)
 		how->mark_in_doubt = true; /* for numbers in strings */
 	else if (named == 0 && e->reading->proofs.count == 0)
@@ -71,8 +103,7 @@ static const char *number_type(const struct evidence *e, const char *fallback)
 	if (r->wide.count > 0)
 		return fallback;
 	if (r->fractions.count == 0 && e->plan->records->separator != 0)
-		note(e, &r->reals,
-		     "whole numbers with a decimal mark make the column REAL; --type COLUMN=INTEGER changes that");
+		note_type(e, &r->reals, "whole numbers with a decimal mark make the column REAL; else use", "INTEGER");
 	return "REAL";
 }
 
@@ -82,15 +113,24 @@ static const char *csv_type(const struct evidence *e)
 	const struct reading *r = e->reading;
 	const struct tally *words = r->words.count > 0 ? &r->words : &seen->booleans;
 
-	if (seen->booleans.count > 0 && seen->booleans.count == seen->values)
+	if (seen->missing.count == seen->values)
+		return "";
+	if (seen->booleans.count == seen->values)
 		return "INTEGER";
-	if (r->numbers.count == 0 || r->codes.count > 0)
+	if (seen->blobs.count == seen->values)
+		return "BLOB";
+	if (r->zero_codes > 0 || note_units(e))
 		return "TEXT";
 	if (words->count > 0) {
 		if (words->count <= r->numbers.count * WORDS_PER_NUMBER_MAX)
 			note(e, words, "a word among numbers; the column is TEXT, as typed");
 		return "TEXT";
 	}
+	if (r->numbers.count + r->real_codes > 0)
+		note_type(e, &r->codes, "a number would lose this spelling, so the column is TEXT; for numbers, use",
+			  "NUMERIC");
+	if (r->numbers.count == 0 || r->codes.count > 0)
+		return "TEXT";
 	if (e->column->conversion.mark_in_doubt) {
 		note(e, r->grouped.count > 0 ? &r->grouped : &seen->two_readings,
 		     "the column does not show its decimal mark and stays TEXT; name it with --decimal . or --decimal "
@@ -116,8 +156,11 @@ static const char *json_type(const struct evidence *e)
 	}
 	if (has_numbers)
 		return codes->count > 0 ? "TEXT" : number_type(e, "");
+	if (other->count == 0)
+		return "";
+	note_units(e);
 	if (seen->strings.count <= seen->quoted_numbers.count * WORDS_PER_NUMBER_MAX)
-		note(e, &seen->quoted_numbers, "numbers in quotes stay TEXT; --type COLUMN=NUMERIC converts them");
+		note_type(e, &seen->quoted_numbers, "numbers in quotes stay TEXT; to convert them, use", "NUMERIC");
 	return seen->blobs.count > 0 ? "BLOB" : seen->booleans.count > 0 ? "INTEGER" : "TEXT";
 }
 
@@ -132,16 +175,21 @@ static void note_changes(const struct evidence *e, struct marks file)
 	note(e, &seen->nul_cut, "a NUL at the end of a value is cut");
 	if (is_number || separator == 0 || how->date != DATE_NONE)
 		note(e, &seen->missing, "stored as NULL");
+	else if (!how->exact)
+		note(e, &seen->backslash_nulls,
+		     "stored as text; --null '\\N' makes it NULL, and --backslash also undoes escapes such as \\n");
 	if (how->kind != KIND_TEXT && how->kind != KIND_INTEGER && !how->is_forced)
 		note(e, &e->reading->rounded, "REAL rounds this number; a TEXT column would keep its digits");
 	if (!is_number || how->date != DATE_NONE)
 		return;
-	if (!how->is_forced || seen->quoted_numbers.count < seen->strings.count)
+	if (!how->is_forced || seen->quoted_numbers.count + seen->units.count < seen->strings.count)
 		note(e, &seen->strings, "a string is read as a number, or as NULL if it is a word like n/a");
 	if (e->plan->options->decimal != 0 || how->mark_in_doubt)
 		return;
-	note(e, &e->reading->restyled,
-	     how->mark == ',' ? "read as a number with a decimal comma" : "read as a number with a decimal point");
+	note_type(e, &e->reading->restyled,
+		  how->mark == ',' ? "read as a number with a decimal comma; to keep it as it is, use"
+				   : "read as a number with a decimal point; to keep it as it is, use",
+		  "TEXT");
 	if (separator == ';' && !file.point && e->reading->proofs.count == 0)
 		note(e, &seen->two_readings, "read with a decimal point; use --decimal , if points separate thousands");
 }
@@ -154,6 +202,8 @@ static enum db_err plan_type(struct evidence *e, struct marks file, struct errms
 	choose_mark(e, file);
 	how->exact = e->plan->options->exact;
 	how->is_forced = c->type != NULL;
+	how->cuts_unit = how->is_forced && has_one_unit(e->seen);
+	how->is_mark_named = e->plan->options->decimal != 0;
 	how->all_quoted = e->plan->records->all_quoted;
 	how->not_null = c->target != NULL && c->target->not_null && !c->target->is_rowid;
 	if (c->type == NULL && c->target != NULL)

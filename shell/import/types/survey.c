@@ -2,8 +2,9 @@
 #include "shell/import/types/survey.h"
 
 #include <strings.h>
+#include <sys/param.h>
 
-#include "shell/import/read/numeral.h"
+#define PLAIN_WORDS_LEAD 8 /* with so many more plain words than units, a column is no longer searched for units */
 
 static inline void count_if(bool applies, struct tally *t, const struct cell *cell, uint64_t line)
 {
@@ -15,18 +16,46 @@ static inline void count_if(bool applies, struct tally *t, const struct cell *ce
 static void count_reading(struct reading *r, const struct numeral *n, char mark, bool other_can,
 			  const struct cell *cell, uint64_t line)
 {
-	if (n == NULL || numeral_is_code(n, cell->kind == CELL_LITERAL)) {
-		tally_add(n == NULL ? &r->words : &r->codes, line, cell->text, cell->len);
+	uint8_t *first_zeros;
+
+	if (n == NULL) {
+		tally_add(&r->words, line, cell->text, cell->len);
+		return;
+	}
+	/* Points alone prove nothing: 192.168.100.200 is no number. */
+	count_if(!other_can && (n->has_mark || n->group == ',') && !n->has_leading_zero, &r->proofs, cell, line);
+	if (numeral_is_code(n, cell->kind == CELL_LITERAL)) {
+		tally_add(&r->codes, line, cell->text, cell->len);
+		r->zero_codes += n->has_leading_zero;
+		r->real_codes += n->is_real;
 		return;
 	}
 	tally_add(&r->numbers, line, cell->text, cell->len);
-	/* Points alone prove nothing: 192.168.100.200 is no number. */
-	count_if(!other_can && (n->has_mark || n->group == ','), &r->proofs, cell, line);
+	first_zeros = &r->first_zeros[survey_fraction_length(n)];
+	if (*first_zeros != (uint8_t)(n->zeros + 1)) {
+		r->has_other_zeros |= *first_zeros != 0;
+		*first_zeros = *first_zeros != 0 ? *first_zeros : (uint8_t)(n->zeros + 1);
+	}
 	count_if(n->is_real, &r->reals, cell, line);
 	count_if(!n->is_whole, &r->fractions, cell, line);
 	count_if(n->group != 0, &r->grouped, cell, line);
 	count_if(n->group != 0 || n->odd_minus || (n->has_mark && mark == ','), &r->restyled, cell, line);
 	count_if(n->is_rounded, n->is_real ? &r->rounded : &r->wide, cell, line);
+}
+
+static void count_unit(struct column_survey *c, const struct cell *cell, uint64_t line)
+{
+	struct quantity q;
+
+	if (cell->len == 0 || numeral_word(cell->text, cell->len) != WORD_OTHER)
+		return;
+	if (!numeral_split_unit(&q, cell->text, cell->len)) {
+		c->plain_words++;
+		return;
+	}
+	if (strcmp(c->unit, q.unit) != 0)
+		strcpy(c->unit, c->units.count == 0 ? q.unit : "");
+	tally_add(&c->units, line, cell->text, cell->len);
 }
 
 static void count_word(struct column_survey *c, const struct cell *cell, uint64_t line)
@@ -38,6 +67,12 @@ static void count_word(struct column_survey *c, const struct cell *cell, uint64_
 	count_if(word == WORD_TRUE || word == WORD_FALSE, &c->booleans, cell, line);
 	count_if(word == WORD_OTHER, &c->point.words, cell, line);
 	count_if(word == WORD_OTHER, &c->comma.words, cell, line);
+	count_if(word == WORD_MISSING && cell->kind == CELL_BARE && memcmp(cell->text, "\\N", MIN(cell->len, 2)) == 0,
+		 &c->backslash_nulls, cell, line);
+	count_if(cell->text[cell->len - 1] == '\'' && cell->kind == CELL_BARE && strncasecmp(cell->text, "x'", 2) == 0,
+		 &c->blobs, cell, line);
+	if (c->plain_words < c->units.count + PLAIN_WORDS_LEAD)
+		count_unit(c, cell, line);
 }
 
 static void count_untyped(struct column_survey *c, const struct cell *cell, uint64_t line)
@@ -71,6 +106,8 @@ static void count_cell(struct column_survey *c, const struct cell *cell, uint64_
 		tally_add(&c->strings, line, cell->text, cell->len);
 		count_if(numeral_parse(&n, cell->text, cell->len, '.') && n.group == 0 && !numeral_is_code(&n, false),
 			 &c->quoted_numbers, cell, line);
+		if (c->plain_words < c->units.count + PLAIN_WORDS_LEAD)
+			count_unit(c, cell, line);
 	} else if (cell->kind == CELL_BLOB) {
 		tally_add(&c->blobs, line, cell->text, cell->len);
 	} else if (cell->len > 0) {
@@ -116,6 +153,7 @@ static bool repeats_header(const struct records *r)
 void survey_add_row(struct survey *s, const struct records *r)
 {
 	const struct cell *first = NULL;
+	size_t bytes = 0;
 
 	if (s->rows++ == 0)
 		s->first_line = r->line;
@@ -124,7 +162,9 @@ void survey_add_row(struct survey *s, const struct records *r)
 		count_cell(&s->columns[i], &r->cells[i], r->line);
 		if (first == NULL && r->cells[i].len > 0)
 			first = &r->cells[i];
+		bytes += r->cells[i].len;
 	}
+	s->row_bytes_max = MAX(s->row_bytes_max, bytes);
 	if (s->rows == 1)
 		s->begins_with_dashes = r->column_count > 1 && first != NULL && has_only_dashes(r);
 	count_if(repeats_header(r), &s->repeated_headers, &r->cells[0], r->line);
