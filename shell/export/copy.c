@@ -20,7 +20,10 @@
 static bool check_written(struct copy *c, bool ok)
 {
 	if (!ok)
-		errmsg_set(c->em, DB_IO, "cannot write: %s", sqlite3_errmsg(c->db));
+		errmsg_set(c->em, DB_IO, "cannot write: %s%s", sqlite3_errmsg(c->db),
+			   strstr(sqlite3_errmsg(c->db), "function") != NULL
+			       ? "; only the server has it, so write SQL or take a backup"
+			       : "");
 	return ok;
 }
 
@@ -32,22 +35,23 @@ static bool put_text(struct copy *c, struct buf *text)
 	return c->em->err == DB_OK;
 }
 
-/* The entries of an index cannot be computed without its function, but a CHECK need not be. */
+/* Without a function of the server an index cannot be built. A CHECK needs it only while its table is created. */
 static bool run_statement(struct copy *c, const char *sql)
 {
-	while (!local_schema_run(c->db, sql)) {
-		const char *function = local_schema_missing_function(c->db);
+	char function[LOCAL_SCHEMA_NAME_SIZE];
+	bool ok;
 
-		if (function != NULL && strncmp(sql, "CREATE TABLE", strlen("CREATE TABLE")) != 0) {
-			notes_add(&(struct notes){.to = stderr}, NULL, NULL,
-				  "left out, because only the server has %.60s(); a dump as SQL has it: %.200s",
-				  function, sql);
-			return true;
-		}
-		if (function == NULL || !local_schema_add_stub(c->db, function))
-			return check_written(c, false);
+	if (local_schema_run(c->db, sql))
+		return true;
+	if (!local_schema_lacks_function(c->db, function))
+		return check_written(c, false);
+	if (strncmp(sql, "CREATE TABLE", strlen("CREATE TABLE")) != 0) {
+		notes_add(&(struct notes){.to = stderr}, NULL, NULL,
+			  "left out, because only the server has %s(); a dump as SQL has it: %.200s", function, sql);
+		return true;
 	}
-	return true;
+	ok = check_written(c, local_schema_set_stub(c->db, function, true)) && run_statement(c, sql);
+	return ok && check_written(c, local_schema_set_stub(c->db, function, false));
 }
 
 static bool put_statement(struct copy *c, const char *sql)

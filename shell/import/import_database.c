@@ -116,12 +116,12 @@ static void copy_rows(struct database_job *d, const char *table, const char *sel
 static void try_statement(struct database_job *d, const char *sql, struct errmsg *em)
 {
 	while (em->err == DB_OK && !local_schema_run(d->trial, sql)) {
-		const char *function = local_schema_missing_function(d->trial);
+		char function[LOCAL_SCHEMA_NAME_SIZE];
 
-		if ((function == NULL ||
+		if ((!local_schema_lacks_function(d->trial, function) ||
 		     remote_integer(d->job->client, em, "SELECT 1 FROM pragma_function_list WHERE name = lower(%Q)",
 				    function) == 0 ||
-		     !local_schema_add_stub(d->trial, function)) &&
+		     !local_schema_set_stub(d->trial, function, true)) &&
 		    em->err == DB_OK)
 			errmsg_set(em, DB_INVALID,
 				   "%s, in: %.100s; `grizzly-supervisor restore` takes the file as it is",

@@ -1,9 +1,7 @@
 /* local_schema.c - see local_schema.h. */
 #include "shell/transfer/local_schema.h"
 
-#include <string.h>
-
-#define MISSING "no such function: "
+#include <stdio.h>
 
 bool local_schema_run(sqlite3 *db, const char *sql)
 {
@@ -14,22 +12,23 @@ bool local_schema_run(sqlite3 *db, const char *sql)
 	return ok;
 }
 
-const char *local_schema_missing_function(sqlite3 *db)
+bool local_schema_lacks_function(sqlite3 *db, char name[LOCAL_SCHEMA_NAME_SIZE])
 {
-	const char *message = sqlite3_errmsg(db);
+	int len = 0;
 
-	return strncmp(message, MISSING, strlen(MISSING)) == 0 ? message + strlen(MISSING) : NULL;
+	return sscanf(sqlite3_errmsg(db), "no such function: %63s%n", name, &len) == 1 &&
+	       sqlite3_errmsg(db)[len] == '\0';
 }
 
 static void refuse(sqlite3_context *context, int argc, sqlite3_value **argv)
 {
 	(void)argc;
 	(void)argv;
-	sqlite3_result_error(context, "a column needs a function of the server; write SQL, or take a backup", -1);
+	sqlite3_result_error(context, "the function is missing", -1);
 }
 
-bool local_schema_add_stub(sqlite3 *db, const char *name)
+bool local_schema_set_stub(sqlite3 *db, const char *name, bool is_defined)
 {
 	return sqlite3_create_function(db, name, -1, SQLITE_UTF8 | SQLITE_DETERMINISTIC | SQLITE_INNOCUOUS, NULL,
-				       refuse, NULL, NULL) == SQLITE_OK;
+				       is_defined ? refuse : NULL, NULL, NULL) == SQLITE_OK;
 }
