@@ -17,6 +17,7 @@ AC_ARG_ENABLE([tsan], [AS_HELP_STRING([--enable-tsan], [build with ThreadSanitiz
 AC_ARG_ENABLE([fuzzer], [AS_HELP_STRING([--enable-fuzzer], [build tests/fuzz with libFuzzer (CC=clang)])], [],
 	      [enable_fuzzer=no])
 AC_ARG_ENABLE([werror], [AS_HELP_STRING([--enable-werror], [treat warnings as errors])], [], [enable_werror=no])
+AC_ARG_WITH([sqlite], [AS_HELP_STRING([--with-sqlite=PREFIX], [use the SQLite in PREFIX/include and PREFIX/lib])])
 AS_IF([test "$enable_asan" = yes && test "$enable_tsan" = yes],
       [AC_MSG_ERROR([--enable-asan and --enable-tsan exclude each other])])
 
@@ -40,7 +41,21 @@ GRIZZLY_PKG([EVENT_PTHREADS], [libevent_pthreads], [2.1.12], [libevent-dev])
 GRIZZLY_PKG([EVENT_OPENSSL], [libevent_openssl], [2.1.12], [libevent-dev])
 dnl cJSON_ParseWithLength()
 GRIZZLY_PKG([CJSON], [libcjson], [1.7.13], [libcjson-dev])
-GRIZZLY_PKG([SQLITE], [sqlite3], [3.40], [libsqlite3-dev])
+AS_IF([test -z "$with_sqlite"], [GRIZZLY_PKG([SQLITE], [sqlite3], [3.40], [libsqlite3-dev])], [
+	sqlite_dir=$(cd "$with_sqlite" && pwd) || AC_MSG_ERROR([--with-sqlite: no directory $with_sqlite])
+	for sqlite_lib in "$sqlite_dir"/lib*/libsqlite3.so "$sqlite_dir"/lib/*/libsqlite3.so "$sqlite_dir"/lib*/libsqlite3.a; do
+		test -f "$sqlite_lib" && break
+	done
+	sqlite_version=$(sed -n 's/^#define SQLITE_VERSION_NUMBER  *//p' "$sqlite_dir/include/sqlite3.h")
+	AS_IF([test -f "$sqlite_lib" && test "${sqlite_version:-0}" -ge 3040000], [],
+	      [AC_MSG_ERROR([--with-sqlite: $sqlite_dir lacks include/sqlite3.h and lib/libsqlite3.so of SQLite 3.40 or later])])
+	AC_MSG_NOTICE([using SQLite $sqlite_version from $sqlite_dir])
+	SQLITE_CFLAGS="-I$sqlite_dir/include"
+	SQLITE_LIBS="$sqlite_lib -Wl,-rpath,${sqlite_lib%/*}"
+])
+dnl For the SQL functions that Grizzly adds.
+GRIZZLY_PKG([PCRE], [libpcre2-8], [10.30], [libpcre2-dev])
+SQLITE_LIBS="$SQLITE_LIBS $PCRE_LIBS -lm"
 dnl CURLOPT_QUICK_EXIT
 GRIZZLY_PKG([CURL], [libcurl], [7.87], [libcurl4-openssl-dev])
 dnl XXH3
@@ -61,7 +76,7 @@ AC_CHECK_HEADER([nng/nng.h], [], [missing_libraries="$missing_libraries nng/nng.
 AC_SUBST([NNG_LIBS])
 AS_IF([test -n "$missing_libraries"], [AC_MSG_ERROR([missing:$missing_libraries install them with apt-get install])])
 
-GRIZZLY_CFLAGS="-std=gnu11 -pthread -fno-strict-aliasing -Wall -Wextra -Wshadow -Wconversion -Wno-sign-conversion dnl
+GRIZZLY_CFLAGS="-std=gnu11 -pthread -fno-strict-aliasing -ffp-contract=off -Wall -Wextra -Wshadow -Wconversion -Wno-sign-conversion dnl
 -Wmissing-prototypes -Wstrict-prototypes -Wpointer-arith -Wundef -Wvla"
 AS_IF([test "$enable_werror" = yes], [GRIZZLY_CFLAGS="$GRIZZLY_CFLAGS -Werror"])
 GRIZZLY_LDFLAGS="-pthread"

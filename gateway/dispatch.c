@@ -209,6 +209,13 @@ void front_request_dispatch(struct front_request *req)
 	dispatch(req, &p);
 }
 
+void front_request_dispatch_write(struct front_request *req)
+{
+	struct prepared p = {.is_known = true, .kind = QUERY_KIND_WRITE, .error = {.statement = -1}};
+
+	dispatch(req, &p);
+}
+
 void front_dispatch_list(struct request_list *list)
 {
 	struct request_list taken = TAILQ_HEAD_INITIALIZER(taken);

@@ -157,6 +157,8 @@ void load_reply(struct front_request *req, const struct query_error *error);
 
 /* Decides where it goes now, and hands it over. */
 void front_request_dispatch(struct front_request *req);
+/* The same for a request that was taken for a read, and has turned out to write. */
+void front_request_dispatch_write(struct front_request *req);
 
 /* The same for a whole list. Requests that still cannot go enlist themselves anew. */
 void front_dispatch_list(struct request_list *list);

@@ -137,8 +137,10 @@ void frontend_get_counters(struct frontend *f, struct frontend_counters *out)
 static enum db_err open_conn(struct front_worker *w, bool is_private, struct errmsg *em)
 {
 	const struct frontend_options *options = &w->frontend->options;
-	const struct query_conn_options conn_options = {
-	    .node_id = options->node_id, .snapshot_lsn = store_snapshot_lsn, .watch_reads = store_watch_reads};
+	const struct query_conn_options conn_options = {.node_id = options->node_id,
+							.extensions = options->extensions,
+							.snapshot_lsn = store_snapshot_lsn,
+							.watch_reads = store_watch_reads};
 	sqlite3 *db = NULL;
 	enum db_err err =
 	    is_private ? store_open_trial(options->store, &db, em) : store_open_reader(options->store, &db, em);
@@ -229,6 +231,7 @@ static enum db_err start_threads(struct frontend *f, struct errmsg *em)
 	const struct cluster_config *config = o->config;
 	struct slow_pool_options slow = {.store = o->store,
 					 .node_id = o->node_id,
+					 .extensions = o->extensions,
 					 .thread_count = config->query.slow_threads,
 					 .queue_max = config->query.slow_queue_max,
 					 .result_rows_max = config->query.result_rows_max,

@@ -34,6 +34,7 @@ struct frontend_options {
 	struct remote_pool *pool;
 	const struct cluster_config *config;
 	const char *node_id;
+	const struct extensions *extensions; /* borrowed */
 	unsigned node;           /* from 1 */
 	struct timings *timings; /* of the gateway's threads but the HTTP workers, who have their own */
 	struct slow_log *slow_log;

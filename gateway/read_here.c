@@ -41,6 +41,9 @@ void read_here(struct front_request *req)
 	case QUERY_OVER_BUDGET:
 		read_slowly(req);
 		break;
+	case QUERY_WRITES:
+		front_request_dispatch_write(req);
+		break;
 	default:
 		front_request_fail_with(req, &error);
 	}

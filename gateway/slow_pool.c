@@ -193,6 +193,7 @@ static bool run_read(struct slow_thread *t, struct slow_job *job)
 	case QUERY_OVER_BUDGET:
 		buf_fini(&out);
 		return false;
+	case QUERY_WRITES: /* not without ops_max */
 	case QUERY_FAILED:
 		http_stream_error(job->stream, &error);
 		break;
@@ -327,6 +328,7 @@ static struct slow_job *take_job(struct slow_thread *t)
 static enum db_err open_conn(struct slow_thread *t, struct errmsg *em)
 {
 	const struct query_conn_options options = {.node_id = t->pool->options.node_id,
+						   .extensions = t->pool->options.extensions,
 						   .statement_cache_max = 32,
 						   .snapshot_lsn = store_snapshot_lsn,
 						   .watch_reads = store_watch_reads,

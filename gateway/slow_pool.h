@@ -24,6 +24,7 @@ struct slow_pool;
 struct slow_pool_options {
 	struct store *store;
 	const char *node_id;
+	const struct extensions *extensions; /* borrowed */
 	unsigned thread_count; /* for long reads; there are a few more for short ones */
 	unsigned queue_max;
 	uint64_t result_rows_max;      /* of an answer; 0: no limit */

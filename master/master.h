@@ -25,6 +25,7 @@ struct master_options {
 	const struct cluster_config *config; /* borrowed, outlives it */
 	struct mesh *mesh;                   /* likewise */
 	const char *node_id;                 /* borrowed */
+	const struct extensions *extensions; /* borrowed */
 	unsigned node;                       /* our number, from 1 */
 	const struct members
 	    *members; /* as the supervisor told with the promotion; copied. NULL: nobody did, see master_create() */

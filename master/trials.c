@@ -48,6 +48,7 @@ static enum db_err connect(struct trial_thread *t, sqlite3 **db, struct query_co
 {
 	const struct trials_options *options = &t->trials->options;
 	const struct query_conn_options conn_options = {.node_id = options->node_id,
+							.extensions = options->extensions,
 							.receipts = options->receipts,
 							.statement_cache_max = 32,
 							.yields = must_break_off,

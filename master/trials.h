@@ -21,6 +21,7 @@ struct trials;
 struct trials_options {
 	struct store *store;
 	const char *node_id; /* borrowed */
+	const struct extensions *extensions; /* borrowed */
 	struct receipts_bounds receipts;
 	unsigned waiting_max;
 	pthread_mutex_t *mutex; /* the writer's */

@@ -344,6 +344,7 @@ enum db_err writer_create(struct writer **out, const struct writer_options *opti
 {
 	struct writer *w = calloc(1, sizeof(*w));
 	const struct query_conn_options conn_options = {.node_id = options->node_id,
+							.extensions = options->extensions,
 							.yields = writer_must_break_off,
 							.yields_arg = w,
 							.receipts = options->receipts,
@@ -351,6 +352,7 @@ enum db_err writer_create(struct writer **out, const struct writer_options *opti
 							.next_lsn_arg = w};
 	const struct trials_options trials = {.store = options->store,
 					      .node_id = options->node_id,
+					      .extensions = options->extensions,
 					      .receipts = options->receipts,
 					      .waiting_max = options->queue_max / 4 + 1,
 					      .mutex = &w->mutex,

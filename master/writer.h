@@ -78,6 +78,7 @@ struct write_job {
 struct writer_options {
 	struct store *store;
 	const char *node_id;             /* borrowed */
+	const struct extensions *extensions; /* borrowed */
 	uint64_t commit_timeout_ms;      /* how long a write may wait for its quorum */
 	uint64_t turn_ms;                /* how long the write turn may keep others waiting */
 	unsigned queue_max;              /* jobs waiting */

@@ -105,9 +105,10 @@ static bool send_pages(struct body *b)
 /* Takes db, which may be NULL after the error in em. */
 static struct query_conn *take_connection(struct body *b, sqlite3 *db, struct errmsg *em)
 {
+	const struct query_conn_options options = {.extensions = b->env->extensions};
 	struct query_conn *c = NULL;
 
-	if (em->err != DB_OK || query_conn_create(&c, db, &(struct query_conn_options){0}, em) != DB_OK) {
+	if (em->err != DB_OK || query_conn_create(&c, db, &options, em) != DB_OK) {
 		sqlite3_close(db);
 		fail(b, em->text);
 	}

@@ -39,6 +39,7 @@ struct node_env {
 	struct tokens *tokens;
 	struct tls_server *tls; /* stays NULL without TLS */
 	struct mesh *mesh;
+	struct extensions *extensions; /* stays NULL without any */
 	struct peer_copies *copies;
 	struct control *control; /* answers supervisors only once all parts are there */
 	struct disk_watch *disk;

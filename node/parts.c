@@ -51,6 +51,8 @@ static enum db_err start_store(struct node_env *env, struct errmsg *em)
 	err = guard_watch_memory() == SQLITE_OK ? store_init_sqlite(em)
 						: errmsg_set(em, DB_INVALID, "SQLite is in use already");
 	if (err == DB_OK)
+		err = extensions_open(&env->extensions, &env->config.sql.extensions, em);
+	if (err == DB_OK)
 		err = peer_copies_create(&env->copies, env, em);
 	if (err == DB_OK)
 		err = control_create(&env->control, env, em);
@@ -95,6 +97,7 @@ static enum db_err start_gateway(struct node_env *env, struct errmsg *em)
 						    roles_is_cut_off},
 					   .auth = tokens_auth(env->tokens),
 					   .lost_writes = env->lost_writes,
+					   .extensions = env->extensions,
 					   .config = &env->config,
 					   .node_id = env->options.id,
 					   .node = env->options.node,
@@ -243,6 +246,7 @@ void parts_stop(struct node_env *env, bool failed, uint64_t grace_ms)
 	scrubber_free(env->scrubber);
 	peer_copies_free(env->copies);
 	own_store_close(&env->own);
+	extensions_free(env->extensions);
 	disk_watch_free(env->disk);
 	close_fd(env->fdpass_fd);
 	close_fd(env->http_fd);

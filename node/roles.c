@@ -136,6 +136,7 @@ static enum db_err start_master(struct roles *r, uint64_t term, const struct mem
 {
 	const struct master_options options = {.store = r->env->own.store,
 					       .config = &r->env->config,
+					       .extensions = r->env->extensions,
 					       .mesh = r->env->mesh,
 					       .node_id = r->env->options.id,
 					       .node = r->env->options.node,

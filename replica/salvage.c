@@ -14,6 +14,7 @@
 #include "common/base/clock.h"
 #include "common/base/json.h"
 #include "common/base/log.h"
+#include "common/query/functions.h"
 #include "common/store/dirs.h"
 #include "common/wal/wal.h"
 #include "replica/salvage_diff.h"
@@ -239,6 +240,10 @@ static enum db_err compare(const struct salvage *s, struct tail *t, struct salva
 		err = store_open_reader_at(s->store, s->keep_lsn, &d->before, em);
 	if (err == DB_OK)
 		err = store_open_reader_at(s->store, t->last.lsn, &d->after, em);
+	/* for generated columns */
+	if (err == DB_OK &&
+	    (functions_install(d->before, NULL) != SQLITE_OK || functions_install(d->after, NULL) != SQLITE_OK))
+		err = errmsg_set(em, DB_NOMEM, "out of memory");
 	if (err == DB_OK)
 		err = salvage_diff(d, em);
 	sqlite3_close(d->after);

@@ -6,8 +6,9 @@
 # GRIZZLY_BUILD_DIR names a build to use as it is, instead of building in <top>/build.
 
 top_dir=$(cd "$(dirname "${BASH_SOURCE[0]}")/.." && pwd)
+sqlite_option=
 build_packages=(build-essential autoconf automake pkg-config libevent-dev libnng-dev libcjson-dev libsqlite3-dev
-	libcurl4-openssl-dev libedit-dev libxxhash-dev libssl-dev zlib1g-dev libcunit1-dev curl openssl)
+	libcurl4-openssl-dev libedit-dev libpcre2-dev libxxhash-dev libssl-dev zlib1g-dev libcunit1-dev curl openssl)
 
 say() {
 	printf '%s\n' "$*"
@@ -164,6 +165,12 @@ run_logged() {
 	fi
 }
 
+# take_sqlite PREFIX: the builds of this script use that SQLite. A build keeps it until another one is named.
+take_sqlite() {
+	[ -f "$1/include/sqlite3.h" ] || usage_error "--with-sqlite: there is no $1/include/sqlite3.h"
+	sqlite_option=--with-sqlite=$(cd "$1" && pwd)
+}
+
 # build DIRECTORY TARGETS [CONFIGURE-OPTIONS…]: TARGETS is one string of make targets ("" for the default one).
 build() {
 	local dir=$1 targets=$2 words=()
@@ -178,6 +185,11 @@ build() {
 	if [ ! -x "$top_dir/configure" ] || [ ! -f "$top_dir/Makefile.in" ]; then
 		say "autoreconf"
 		(cd "$top_dir" && run_logged "$dir/autoreconf.log" autoreconf autoreconf -fi)
+	fi
+	set -- "$@" ${sqlite_option:+"$sqlite_option"}
+	if [[ -n $sqlite_option && -f $dir/Makefile && "$("$dir/config.status" --config | tr -d "'") " != *"$sqlite_option "* ]]; then
+		run_logged "$dir/make.log" "make clean" make -C "$dir" clean
+		rm "$dir/Makefile"
 	fi
 	if [ ! -f "$dir/Makefile" ] || [ ! -x "$dir/config.status" ]; then
 		say "configure $* ($dir)"

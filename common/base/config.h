@@ -81,6 +81,13 @@ struct config_coordinator {
 	char password_file[CONFIG_PATH_MAX];
 };
 
+#define CONFIG_EXTENSIONS_MAX 32
+
+struct config_extensions {
+	size_t count;
+	char paths[CONFIG_EXTENSIONS_MAX][CONFIG_PATH_MAX];
+};
+
 /* Fields are called as the keys are; config_keys.c says what they mean, and their defaults. Paths are relative to the
  * data directory; "" is none. */
 struct cluster_config {
@@ -126,6 +133,9 @@ struct cluster_config {
 		uint64_t stream_idle_ms;
 		unsigned streams_max;
 	} query;
+	struct {
+		struct config_extensions extensions;
+	} sql;
 	struct {
 		size_t segment_size_bytes;
 		uint64_t checkpoint_bytes;
@@ -195,6 +205,8 @@ enum db_err config_load(struct cluster_config *c, const char *path, struct errms
 enum db_err config_parse(struct cluster_config *c, const char *text, size_t len, const char *path, struct errmsg *em);
 /* As the file says it: "optional". */
 const char *config_client_certificates_name(enum client_certificates which);
+/* Appends the files of sql.extensions for a comparison between hosts: without directory and ending, ", " in between. */
+void config_put_extensions(struct buf *out, const struct cluster_config *c);
 bool config_has_tls(const struct cluster_config *c);
 bool config_cors_is_set(const struct config_cors *cors); /* some origin is allowed */
 /* The value of Access-Control-Allow-Origin for a page of origin: "*", or origin itself. NULL: it is not allowed. */

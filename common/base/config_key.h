@@ -47,6 +47,7 @@ extern const struct config_type config_number, config_flag, config_word, config_
 extern const struct config_type config_origins;                     /* config_cors.c */
 extern const struct config_type config_nodes, config_allowed_nodes; /* config_remote.c */
 extern const struct config_type config_etcd_urls;                   /* config_etcd.c */
+extern const struct config_type config_extension_files;              /* config_extensions.c */
 
 /* For numbers, words and flags; does nothing to other fields. */
 void config_set_number(struct cluster_config *c, const struct config_key *k, uint64_t value);

@@ -140,6 +140,10 @@ const struct config_key config_keys[] = {
      "Milliseconds without a request after which a client's stream is closed, and its transaction undone."},
     {"query", "streams_max", 0, NUMBER(query.streams_max, 1, 100000, 16384),
      "Streams that may be open between requests. A request that would leave one more open is answered OVERLOADED."},
+    {"sql", "extensions", 0, OTHER(config_extension_files, sql.extensions),
+     "Loadable extensions of SQLite that every node loads, such as `[\"mod_spatialite\", \"lib/vec0.so\"]`. A relative "
+     "path begins in the data directory; a bare name is also looked for among the system's libraries. A file that "
+     "cannot be loaded stops the start. All hosts should have the same."},
     {"heartbeat", "interval_ms", 0, NUMBER(heartbeat.interval_ms, 10, 60000, 100),
      "Milliseconds between the heartbeats that the supervisor sends to each node."},
     {"heartbeat", "misses", 0, NUMBER(heartbeat.misses, 1, 100, 3),

@@ -12,6 +12,7 @@
 #include <strings.h>
 
 #include "common/query/built_index.h"
+#include "common/query/listings.h"
 #include "common/query/receipts.h"
 #include "common/query/sql_functions.h"
 
@@ -59,6 +60,10 @@ static int take_pragma(struct authorizer *a, const struct pragma *pragma, const 
 {
 	if (argument == NULL && pragma->answer == NULL)
 		return SQLITE_OK; /* SQLite's own answer is right */
+	/* An extension may read a setting. SQLite ignores foreign_keys in a transaction, too. */
+	if (a->phase != AUTHORIZER_PREPARE && a->extensions != NULL &&
+	    (argument == NULL || pragma->rule != PRAGMA_SWITCH || pragma->which == SWITCH_FOREIGN_KEYS))
+		return argument == NULL ? SQLITE_OK : SQLITE_IGNORE;
 	if (a->phase != AUTHORIZER_PREPARE)
 		return deny_pragma(a, pragma->name, "is allowed only as a statement of its own");
 	if (pragma->rule == PRAGMA_OFF && argument != NULL && pragma_is_on(argument)) {
@@ -75,6 +80,7 @@ static int check_pragma(struct authorizer *a, const char *name, const char *argu
 
 	switch (pragma == NULL ? PRAGMA_DENIED : pragma->rule) {
 	case PRAGMA_READS:
+		a->lists |= listings_named(name, true);
 		return SQLITE_OK;
 	case PRAGMA_GET_ONLY:
 		return argument == NULL ? SQLITE_OK : deny_pragma(a, name, "may be read, not set");
@@ -103,6 +109,10 @@ static int check_function(struct authorizer *a, const char *name)
 		a->snippets = true;
 	if (sql_function_allowed(name))
 		return SQLITE_OK;
+	if (extensions_have_function(a->extensions, name)) {
+		a->calls_extension = true;
+		return SQLITE_OK;
+	}
 	snprintf(a->reason, sizeof(a->reason), "%.60s() is not allowed", name);
 	return SQLITE_DENY;
 }
@@ -117,13 +127,22 @@ static int check_module(struct authorizer *a, const char *module)
 	for (i = 0; module != NULL && i < sizeof(allowed) / sizeof(allowed[0]); i++)
 		if (strcasecmp(module, allowed[i]) == 0)
 			return SQLITE_OK;
-	snprintf(a->reason, sizeof(a->reason), "virtual tables of \"%.60s\" are not allowed",
+	if (module != NULL && extensions_have_module(a->extensions, module))
+		return SQLITE_OK;
+	snprintf(a->reason, sizeof(a->reason),
+		 "virtual tables of \"%.60s\" are not allowed, unless a file of sql.extensions brings them",
 		 module != NULL ? module : "");
 	return SQLITE_DENY;
 }
 
 static int take_transaction(struct authorizer *a, const char *verb)
 {
+	if (a->phase != AUTHORIZER_PREPARE && a->extensions != NULL) { /* the client's statement is atomic already */
+		bool undoes = strcmp(verb, "ROLLBACK") == 0 && a->nested_role > AUTH_READ;
+
+		return undoes ? deny(a, "a function of an extension has failed; the statement is undone")
+			      : SQLITE_IGNORE;
+	}
 	if (a->phase != AUTHORIZER_PREPARE)
 		return deny(a, "BEGIN, COMMIT and ROLLBACK are allowed only as statements");
 	if (strcmp(verb, "BEGIN") == 0)
@@ -209,13 +228,16 @@ static int authorize(void *arg, int action, const char *name, const char *detail
 	case SQLITE_READ:
 		if (name != NULL && strcasecmp(name, "sqlite_stmt") == 0)
 			return deny(a, "sqlite_stmt cannot be read: it shows other clients' statements");
+		a->reads = true;
+		a->lists |= name != NULL ? listings_named(name, false) : 0;
 		return SQLITE_OK;
+	case SQLITE_ANALYZE: /* sqlite_stat1 would list the table */
+		return listings_hide(name) ? SQLITE_IGNORE : SQLITE_OK;
 	case SQLITE_REINDEX: /* of the unfinished index it would make an empty one: passed over */
 		return strcasecmp(name, BUILT_INDEX_UNFINISHED) == 0 ? SQLITE_IGNORE : SQLITE_OK;
 	case SQLITE_SELECT:
 	case SQLITE_RECURSIVE:
 	case SQLITE_ALTER_TABLE:
-	case SQLITE_ANALYZE:
 	case SQLITE_DROP_INDEX:
 	case SQLITE_DROP_TEMP_INDEX:
 	case SQLITE_DROP_TEMP_TABLE:
@@ -247,6 +269,10 @@ void authorizer_enter(struct authorizer *a, enum authorizer_phase phase)
 	a->function_writes = false;
 	a->patterns = false;
 	a->snippets = false;
+	a->reads = a->calls_extension = false;
+	a->lists = 0;
+	a->nested_role = AUTH_NONE;
+	a->needed_version = 0;
 	a->pragma_writes_allowed = false;
 	a->inserts_into[0] = '\0';
 	a->reason[0] = '\0';

@@ -11,6 +11,8 @@
 #include <sqlite3.h>
 #include <stdbool.h>
 
+#include "common/auth/role.h"
+#include "common/query/extensions.h"
 #include "common/query/pragmas.h"
 
 enum authorizer_phase {
@@ -45,6 +47,11 @@ enum script_control {
 struct authorizer {
 	/* Seen while preparing: the statement has LIKE or GLOB in it; snippet(). */
 	bool patterns, snippets;
+	bool reads, calls_extension;         /* likewise: it reads a table; it calls a function of an extension */
+	unsigned lists;                      /* likewise: the listings that it reads, see listings_named() */
+	const struct extensions *extensions; /* whose functions and modules are allowed */
+	enum auth_role nested_role;          /* what the SQL needs that ran while the statement did: step.h */
+	int needed_version;                  /* after preparing has failed: newer_sql_needed() */
 	enum authorizer_phase phase;
 	enum script_control control; /* seen while preparing, with its argument; "": none */
 	const struct pragma *pragma; /* of CONTROL_PRAGMA */

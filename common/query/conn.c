@@ -11,7 +11,10 @@
 #include "common/base/clock.h"
 #include "common/base/log.h"
 #include "common/query/functions.h"
+#include "common/query/listings.h"
+#include "common/query/newer_sql.h"
 #include "common/query/sql_functions.h"
+#include "common/query/step.h"
 
 #define STATEMENT_CACHE_MAX_DEFAULT 256
 #define STEPS_OF_A_PAGE             512 /* of guard_work(): one from the disk takes longer, one in memory less */
@@ -34,8 +37,9 @@ static const char *const control_sql[CONN_CONTROL_COUNT] = {
 
 /* What stays of the virtual tables that SQLite has built in: some are tables without being created, and would read
  * files. The pragma_... ones come by themselves, and the authorizer is asked about them. */
-static const char *modules[] = {"json_each", "json_tree", "dbstat",       "sqlite_stmt", "fts3",      "fts4",    "fts5",
-				"fts4aux",   "fts5vocab", "fts3tokenize", "rtree",       "rtree_i32", "geopoly", NULL};
+static const char *modules[] = {"json_each", "json_tree", "jsonb_each", "jsonb_tree", "dbstat",    "sqlite_stmt",
+				"fts3",      "fts4",      "fts5",       "fts4aux",    "fts5vocab", "fts3tokenize",
+				"rtree",     "rtree_i32", "geopoly",    NULL};
 
 /* The schema is trusted, for SQLite lets an untrusted one use neither full text nor R-trees nor, in 3.40, JSON.
  * Instead, modules and functions that are not on our lists are removed from the connection. */
@@ -73,11 +77,14 @@ static void release(struct query_conn *c)
 
 	for (i = 0; i < CONN_CONTROL_COUNT; i++)
 		sqlite3_finalize(c->control[i]); /* returns an old step's error, already dealt with */
+	sqlite3_finalize(c->vectors.stmt);
 	receipts_fini(&c->receipts);
 	counters_fini(&c->counters);
 	statement_cache_free(c->cache);
 	sqlite3_set_authorizer(c->db, NULL, NULL);
 	sqlite3_progress_handler(c->db, 0, NULL, NULL);
+	sqlite3_trace_v2(c->db, 0, NULL, NULL);
+	sqlite3_commit_hook(c->db, NULL, NULL);
 	if (c->options.watch_reads != NULL)
 		c->options.watch_reads(c->db, NULL, NULL);
 	free(c);
@@ -90,7 +97,8 @@ static bool may_read(void *arg)
 
 	if (guard_work(&c->guard, STEPS_OF_A_PAGE))
 		return true;
-	sqlite3_interrupt(c->db);
+	if (c->guard.extended == NULL) /* the flag would stay set */
+		sqlite3_interrupt(c->db);
 	return false;
 }
 
@@ -121,11 +129,11 @@ enum db_err query_conn_create(struct query_conn **out, sqlite3 *db, const struct
 	receipt_ages_init(&c->receipts.ages, c->options.receipts.age_max_ms, clock_mono_ms());
 	rc = configure(db);
 	if (rc == SQLITE_OK)
-		rc = functions_install_text(db, &c->guard);
+		rc = functions_install(db, &c->guard);
 	if (rc == SQLITE_OK)
-		rc = functions_install_json(db, &c->guard);
+		rc = vector_index_install(db, &c->vectors);
 	if (rc == SQLITE_OK)
-		rc = functions_install_unistr(db);
+		rc = listings_install(db);
 	if (rc == SQLITE_OK)
 		rc = counters_init(&c->counters, db);
 	if (rc == SQLITE_OK)
@@ -134,11 +142,15 @@ enum db_err query_conn_create(struct query_conn **out, sqlite3 *db, const struct
 		rc = sqlite3_prepare_v3(db, control_sql[i], -1, SQLITE_PREPARE_PERSISTENT, &c->control[i], NULL);
 	if (rc == SQLITE_OK)
 		c->cache = statement_cache_create(db, &c->authorizer, c->options.statement_cache_max);
-	if (c->cache == NULL) {
-		err = conn_db_error(c, rc == SQLITE_OK ? SQLITE_NOMEM : rc, em, "cannot set up a connection");
+	err = c->cache != NULL
+		  ? extensions_load(options->extensions, db, em)
+		  : conn_db_error(c, rc == SQLITE_OK ? SQLITE_NOMEM : rc, em, "cannot set up a connection");
+	if (err != DB_OK) {
 		release(c);
 		return err;
 	}
+	if (options->extensions != NULL)
+		step_watch_extensions(c);
 	authorizer_install(&c->authorizer, db);
 	guard_install(&c->guard, db);
 	c->guard.yields = options->yields;
@@ -287,11 +299,18 @@ enum query_code conn_error(struct query_conn *c, int rc, struct query_error *err
 	const char *text = sqlite3_errmsg(c->db);
 
 	c->foreign_keys_failed = is_about_foreign_keys(rc, text);
+	if (rc == STEP_REFUSED) {
+		*error = c->refusal;
+		return error->code;
+	}
 	/* A denial comes as SQLITE_AUTH, as SQLITE_ERROR when a function is denied. */
 	if (c->authorizer.reason[0] != '\0' && rc != SQLITE_NOMEM)
 		return query_error_set(error, QUERY_FORBIDDEN, "%s", c->authorizer.reason);
 	switch (rc & 0xFF) {
 	case SQLITE_ERROR:
+		return newer_sql_explain(error, text,
+					 c->authorizer.needed_version != 0 ? c->authorizer.needed_version
+									   : newer_sql_needed(text, NULL, NULL));
 	case SQLITE_MISMATCH:
 	case SQLITE_SCHEMA:
 	case SQLITE_RANGE:
@@ -301,7 +320,8 @@ enum query_code conn_error(struct query_conn *c, int rc, struct query_error *err
 	case SQLITE_AUTH:
 		return query_error_set(error, QUERY_FORBIDDEN, "%s", text);
 	case SQLITE_TOOBIG:
-		return query_error_set(error, QUERY_TOO_LARGE, "%s", text);
+		return query_error_set(error, QUERY_TOO_LARGE, "%s",
+				       sqlite3_errcode(c->db) == rc ? text : sqlite3_errstr(rc));
 	case SQLITE_INTERRUPT:
 		return interrupted(c, error);
 	case SQLITE_BUSY:

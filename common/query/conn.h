@@ -16,6 +16,7 @@
 #include "common/query/receipts.h"
 #include "common/query/script_scope.h"
 #include "common/query/statement_cache.h"
+#include "common/query/vector_index.h"
 
 #define CONN_ALONE_WITH_ID "VACUUM takes no request_id: it runs outside any transaction, and is harmless to repeat"
 
@@ -48,6 +49,8 @@ struct query_conn {
 	sqlite3_stmt *control[CONN_CONTROL_COUNT];
 	struct receipts receipts;
 	struct script_scope scope;
+	struct vector_check vectors;
+	struct query_error refusal;      /* of STEP_REFUSED: step.h */
 	uint64_t repeated_lsn;           /* see query_repeated_lsn() */
 	const struct built_index *built; /* see query_use_built_index() */
 	bool foreign_keys_failed;        /* the running write failed because of a foreign key */

@@ -13,6 +13,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
+#include "common/query/extensions.h"
 #include "common/query/receipts.h"
 #include "common/query/request.h"
 
@@ -22,6 +23,7 @@ struct query_conn;
 
 struct query_conn_options {
 	const char *node_id;                   /* for the trailer; borrowed, outlives the connection */
+	const struct extensions *extensions;   /* likewise */
 	size_t statement_cache_max;            /* prepared statements kept; 0: 256 */
 	size_t result_bytes_max;               /* bytes of a write's RETURNING rows; 0: 64 MiB */
 	uint64_t (*snapshot_lsn)(sqlite3 *db); /* store_snapshot_lsn(); NULL: always 0 */
@@ -97,6 +99,7 @@ enum query_outcome {
 	QUERY_ANSWERED,    /* out holds the answer, or its last piece when a sink was used */
 	QUERY_FAILED,      /* nothing of the answer was flushed; *error is the answer */
 	QUERY_OVER_BUDGET, /* ops_max or bytes_max was exceeded, nothing was flushed: run it again elsewhere */
+	QUERY_WRITES,      /* only with ops_max: an extension's function writes, so it is a request for the writer */
 	QUERY_BROKEN, /* failed after a piece was flushed: out holds the end that says so, then close the connection */
 	QUERY_GONE,   /* the client has gone; nothing more to say */
 };

@@ -1,9 +1,10 @@
 /*
- * functions.h - SQL functions in place of SQLite's own, where one call of those may run for seconds.
+ * functions.h - the SQL functions that Grizzly adds to SQLite, and those that it replaces.
  *
- * SQLite asks the guard between its operations only, and one call of a function is one operation. These functions give
- * the same answers as the library's own. They either take time that grows with the size of their arguments, or ask the
- * guard themselves and end with SQLITE_INTERRUPT. The connection's thread.
+ * Added are what programs take for granted: functions of newer SQLites, of the sqlite3 program, and libSQL's vectors.
+ * Replaced are those of which one call may run for seconds, for SQLite asks the guard between its operations only; ours
+ * give the same answers. Every function either takes time that grows with the size of its arguments, or asks the guard
+ * itself and ends with SQLITE_INTERRUPT. The connection's thread.
  */
 #ifndef GRIZZLY_COMMON_QUERY_FUNCTIONS_H
 #define GRIZZLY_COMMON_QUERY_FUNCTIONS_H
@@ -12,10 +13,21 @@
 
 #define FUNCTIONS_FLAGS (SQLITE_UTF8 | SQLITE_DETERMINISTIC | SQLITE_INNOCUOUS)
 
-/* Each returns an SQLite result code; guard outlives db's use of it. */
+/* For every connection that reads a cluster's tables, whose schema may call them. An SQLite result code. guard outlives
+ * db's use of it; NULL: nothing is interrupted. */
+int functions_install(sqlite3 *db, struct guard *guard);
+
+/* Its parts, one for each file. */
 int functions_install_text(sqlite3 *db, struct guard *guard);
 int functions_install_json(sqlite3 *db, struct guard *guard);
-int functions_install_unistr(sqlite3 *db); /* before SQLite 3.50, which has its own */
+int functions_install_unistr(sqlite3 *db);
+int functions_install_newer(sqlite3 *db);
+int functions_install_dates(sqlite3 *db);
+int functions_install_regexp(sqlite3 *db, struct guard *guard);
+int functions_install_vectors(sqlite3 *db, struct guard *guard);
+
+/* Makes text the result, or its error, and frees it. */
+void functions_result_str(sqlite3_context *context, sqlite3_str *text);
 
 #define FUNCTIONS_PATTERN_BYTES_MAX 50000                              /* SQLite's own default */
 #define FUNCTIONS_PATTERN_ERROR     "LIKE or GLOB pattern too complex" /* SQLite's own words for a longer one */

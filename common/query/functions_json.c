@@ -1,12 +1,14 @@
 /*
- * functions_json.c - json_patch(), refused where SQLite's own would run for seconds: see functions.h.
+ * functions_json.c - json_patch(), refused where SQLite's own would run for seconds, and json_error_position() for an
+ * SQLite before 3.42: see functions.h.
  *
  * SQLite's json_patch() compares each key of one object with each key of the other; its other JSON functions take time
- * that grows with their arguments. Objects of sensible size are given to SQLite's own function, on a private
- * connection, for ours has taken its place on the client's.
+ * that grows with their arguments. Objects of sensible size are given to SQLite's own function.
  */
 #include <string.h>
 
+#include "common/base/json_reader.h"
+#include "common/query/builtins.h"
 #include "common/query/functions.h"
 
 #define KEY_PAIRS_MAX   ((uint64_t)1 << 24) /* 0.1 s, about */
@@ -16,33 +18,10 @@
 #define SQLITE_RESULT_SUBTYPE 0x001000000
 #endif
 
-/* Opened at the first call. */
-struct patcher {
+struct json_function {
+	struct builtins builtins;
 	struct guard *guard;
-	sqlite3 *db;
-	sqlite3_stmt *stmt;
 };
-
-static void patcher_free(void *arg)
-{
-	struct patcher *p = arg;
-
-	sqlite3_finalize(p->stmt); /* returns an old step's error, already dealt with */
-	sqlite3_close(p->db);
-	sqlite3_free(p);
-}
-
-static int patcher_open(struct patcher *p)
-{
-	int rc = SQLITE_OK;
-
-	if (p->db == NULL)
-		rc = sqlite3_open_v2(":memory:", &p->db, SQLITE_OPEN_READWRITE | SQLITE_OPEN_NOMUTEX, NULL);
-	if (rc == SQLITE_OK && p->stmt == NULL)
-		rc =
-		    sqlite3_prepare_v3(p->db, "SELECT json_patch(?, ?)", -1, SQLITE_PREPARE_PERSISTENT, &p->stmt, NULL);
-	return rc;
-}
 
 /* At least as many as the text has keys. */
 static uint64_t count_keys(sqlite3_value *value)
@@ -68,9 +47,9 @@ static uint64_t keys_of(sqlite3_value *value)
 
 static void json_patch(sqlite3_context *context, int argc, sqlite3_value **argv)
 {
-	struct patcher *p = sqlite3_user_data(context);
+	struct json_function *p = sqlite3_user_data(context);
 	uint64_t pairs = keys_of(argv[0]) * keys_of(argv[1]);
-	int i, rc;
+	sqlite3_stmt *stmt;
 
 	if (pairs > KEY_PAIRS_MAX) {
 		sqlite3_result_error(context, "json_patch(): both objects are too large to be merged", -1);
@@ -81,32 +60,60 @@ static void json_patch(sqlite3_context *context, int argc, sqlite3_value **argv)
 		sqlite3_result_error_code(context, SQLITE_INTERRUPT);
 		return;
 	}
-	rc = patcher_open(p);
-	for (i = 0; i < argc && rc == SQLITE_OK; i++)
-		rc = sqlite3_bind_value(p->stmt, i + 1, argv[i]);
-	if (rc == SQLITE_OK)
-		rc = sqlite3_step(p->stmt);
-	if (rc == SQLITE_ROW) {
-		sqlite3_result_value(context, sqlite3_column_value(p->stmt, 0));
-		if (sqlite3_column_type(p->stmt, 0) == SQLITE_TEXT)
-			sqlite3_result_subtype(context, JSON_SUBTYPE);
-	} else if (rc == SQLITE_NOMEM || p->stmt == NULL) {
-		sqlite3_result_error_nomem(context);
-	} else {
-		sqlite3_result_error(context, sqlite3_errmsg(p->db), -1);
-		sqlite3_result_error_code(context, rc);
-	}
-	sqlite3_reset(p->stmt); /* returns rc again */
-	sqlite3_clear_bindings(p->stmt);
+	if ((stmt = builtins_call(context, "json_patch", argc, argv)) == NULL)
+		return;
+	sqlite3_result_value(context, sqlite3_column_value(stmt, 0));
+	if (sqlite3_column_type(stmt, 0) == SQLITE_TEXT)
+		sqlite3_result_subtype(context, JSON_SUBTYPE);
+	builtins_end(stmt);
+}
+
+/* The number of the character at which our own reader finds a fault, from 1. */
+static int64_t fault_of(const unsigned char *text, size_t len)
+{
+	struct json_reader r;
+	int64_t characters = 0;
+
+	json_reader_init(&r, text, len);
+	r.takes_any_number = true;
+	while (json_reader_next(&r))
+		json_reader_skip(&r);
+	for (unsigned line = 1; line < r.error.line && *text != '\0'; characters++)
+		line += functions_next_char(&text) == '\n';
+	characters += r.error.column > 0 ? r.error.column : 1;
+	json_reader_fini(&r);
+	return characters;
+}
+
+static void json_error_position(sqlite3_context *context, int argc, sqlite3_value **argv)
+{
+	const unsigned char *text = sqlite3_value_text(argv[0]);
+	sqlite3_stmt *valid = text != NULL ? builtins_call(context, "json_valid", argc, argv) : NULL;
+
+	if (valid == NULL)
+		return;
+	sqlite3_result_int64(
+	    context, sqlite3_column_int(valid, 0) != 0 ? 0 : fault_of(text, (size_t)sqlite3_value_bytes(argv[0])));
+	builtins_end(valid);
+}
+
+static int install(sqlite3 *db, struct guard *guard, const char *name, int argc,
+		   void (*call)(sqlite3_context *, int, sqlite3_value **))
+{
+	struct json_function *f = sqlite3_malloc(sizeof(*f));
+
+	if (f == NULL)
+		return SQLITE_NOMEM;
+	*f = (struct json_function){.guard = guard};
+	return sqlite3_create_function_v2(db, name, argc, FUNCTIONS_FLAGS | SQLITE_RESULT_SUBTYPE, f, call, NULL, NULL,
+					  builtins_free);
 }
 
 int functions_install_json(sqlite3 *db, struct guard *guard)
 {
-	struct patcher *p = sqlite3_malloc(sizeof(*p));
+	int rc = install(db, guard, "json_patch", 2, json_patch);
 
-	if (p == NULL)
-		return SQLITE_NOMEM;
-	*p = (struct patcher){.guard = guard};
-	return sqlite3_create_function_v2(db, "json_patch", 2, FUNCTIONS_FLAGS | SQLITE_RESULT_SUBTYPE, p, json_patch,
-					  NULL, NULL, patcher_free);
+	if (rc == SQLITE_OK && sqlite3_libversion_number() < 3042000)
+		rc = install(db, guard, "json_error_position", 1, json_error_position);
+	return rc;
 }

@@ -1,5 +1,5 @@
 /*
- * functions_text.c - instr(), replace(), trim() and its halves, unhex() with a second argument: see functions.h.
+ * functions_text.c - instr(), replace(), trim() and its halves, unhex(): see functions.h.
  *
  * SQLite's own compare the whole needle, or each character of a set, at every place of the text.
  */
@@ -386,12 +386,11 @@ static int put_bytes(struct guard *guard, const unsigned char *hex, struct bytes
 
 static void unhex(sqlite3_context *context, int argc, sqlite3_value **argv)
 {
-	struct bytes hex = text_of(argv[0]), skipped = text_of(argv[1]);
+	struct bytes hex = text_of(argv[0]), skipped = argc > 1 ? text_of(argv[1]) : (struct bytes){hex.at, 0};
 	unsigned char *out;
 	size_t len;
 	int rc;
 
-	(void)argc;
 	if (hex.at == NULL || skipped.at == NULL)
 		return;
 	out = sqlite3_malloc64(hex.len / 2 + 1);
@@ -433,15 +432,13 @@ int functions_install_text(sqlite3 *db, struct guard *guard)
 		void (*call)(sqlite3_context *, int, sqlite3_value **);
 	} functions[] = {{"replace", 3, replace}, {"instr", 2, instr}, {"trim", 1, trim},
 			 {"trim", 2, trim},       {"ltrim", 1, ltrim}, {"ltrim", 2, ltrim},
-			 {"rtrim", 1, rtrim},     {"rtrim", 2, rtrim}, {"unhex", 2, unhex}};
+			 {"rtrim", 1, rtrim},     {"rtrim", 2, rtrim}, {"unhex", 1, unhex}, {"unhex", 2, unhex}};
 	size_t i, count = sizeof(functions) / sizeof(functions[0]);
 	bool keeps = false;
 	int rc = replace_keeps_type(db, &keeps);
 
 	if (keeps)
 		functions[0].call = replace_keeping_type;
-	if (sqlite3_libversion_number() < 3041000)
-		count--; /* SQLite has no unhex() yet */
 	for (i = 0; i < count && rc == SQLITE_OK; i++)
 		rc = sqlite3_create_function_v2(db, functions[i].name, functions[i].argc, FUNCTIONS_FLAGS, guard,
 						functions[i].call, NULL, NULL, NULL);

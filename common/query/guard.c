@@ -27,6 +27,16 @@ enum guard_stop guard_check(struct guard *g)
 	return g->stop;
 }
 
+/* The statement is to stop. Whether it is told now: see guard.extended. */
+static bool interrupts(struct guard *g)
+{
+	unsigned busy = 0;
+
+	for (sqlite3_stmt *s = NULL; g->extended != NULL && (s = sqlite3_next_stmt(g->extended, s)) != NULL;)
+		busy += sqlite3_stmt_busy(s) != 0;
+	return busy < 2 || __builtin_popcountll(++g->nested_stops) == 1;
+}
+
 /* Counts ops more operations. True: the statement is to stop. */
 static bool count(struct guard *g, uint64_t ops)
 {
@@ -35,7 +45,7 @@ static bool count(struct guard *g, uint64_t ops)
 	g->ops += ops;
 	if (g->ops_max != 0 && g->ops > g->ops_max)
 		g->stop = GUARD_OVER_BUDGET;
-	return guard_check(g) != GUARD_GO;
+	return guard_check(g) != GUARD_GO && interrupts(g);
 }
 
 static int on_progress(void *arg)
@@ -50,6 +60,8 @@ bool guard_spend(struct guard *g, uint64_t ops)
 
 bool guard_work(struct guard *g, size_t steps)
 {
+	if (g == NULL)
+		return true;
 	g->steps += steps;
 	if (g->steps < GUARD_PERIOD_STEPS)
 		return true;
@@ -75,7 +87,8 @@ static bool refuses(int bytes)
 		return false;
 	if (running->preparing && count_allocation(running))
 		return true;
-	return bytes >= GUARD_ALLOCATION_BYTES && count(running, (uint64_t)bytes / BYTES_OF_AN_OP);
+	return bytes >= GUARD_ALLOCATION_BYTES && count(running, (uint64_t)bytes / BYTES_OF_AN_OP) &&
+	       (running->preparing || running->extended == NULL);
 }
 
 static void *watched_malloc(int bytes)
@@ -120,13 +133,14 @@ void guard_arm(struct guard *g, uint64_t ops_max, uint64_t deadline_ms, const at
 			    .deadline_ms = deadline_ms,
 			    .cancelled = cancelled,
 			    .yields = g->yields,
-			    .yields_arg = g->yields_arg};
+			    .yields_arg = g->yields_arg,
+			    .extended = g->extended};
 	running = g;
 }
 
 void guard_disarm(struct guard *g)
 {
-	*g = (struct guard){.yields = g->yields, .yields_arg = g->yields_arg};
+	*g = (struct guard){.yields = g->yields, .yields_arg = g->yields_arg, .extended = g->extended};
 	if (running == g)
 		running = NULL;
 }

@@ -43,6 +43,11 @@ struct guard {
 	 * never. Arming the guard anew does not change it. */
 	bool (*yields)(void *arg);
 	void *yields_arg;
+	/* Likewise: the connection if it has extensions, else NULL. Their error handling is poor. sqlite-vec crashes on
+	 * a failed allocation, so a running statement is never refused memory. SpatiaLite repeats an interrupted
+	 * statement of its own for ever, so such statements are interrupted ever more rarely. */
+	sqlite3 *extended;
+	uint64_t nested_stops; /* how often one was to be interrupted */
 	enum guard_stop stop;
 };
 
@@ -60,7 +65,7 @@ enum guard_stop guard_check(struct guard *g);
 bool guard_spend(struct guard *g, uint64_t ops);
 
 /* Counts steps, of about a nanosecond each, that an SQL function has done. False: it is to end with SQLITE_INTERRUPT.
- */
+ * g may be NULL. */
 bool guard_work(struct guard *g, size_t steps);
 
 /* Has SQLite ask the armed guard of a thread before it allocates much there. Once per process, before SQLite is

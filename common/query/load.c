@@ -238,7 +238,8 @@ static bool has_whole_pages(const struct query_load *load)
 static enum query_code open_file(struct query_conn **out, const struct query_conn *c, struct query_load *load,
 				 struct query_error *error)
 {
-	const struct query_conn_options options = {.yields = c->options.yields, .yields_arg = c->options.yields_arg};
+	const struct query_conn_options options = {
+	    .extensions = c->options.extensions, .yields = c->options.yields, .yields_arg = c->options.yields_arg};
 	struct errmsg em = {0};
 	sqlite3 *db = NULL;
 

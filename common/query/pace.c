@@ -16,6 +16,8 @@ static void set_limits(const struct pace *p, bool short_values, bool short_patte
 {
 	size_t value_bytes = limits[p->long_patterns].value_bytes + p->given_bytes;
 
+	if (value_bytes < p->literal_bytes) /* SQLite makes NULL of a blob literal that is too long, without an error */
+		value_bytes = p->literal_bytes;
 	if (!short_values || value_bytes > QUERY_VALUE_BYTES_MAX)
 		value_bytes = QUERY_VALUE_BYTES_MAX;
 	sqlite3_limit(p->db, SQLITE_LIMIT_LENGTH, (int)value_bytes);
@@ -53,16 +55,17 @@ void pace_end(struct pace *p)
 	pace_relax(p);
 }
 
-bool pace_enter(struct pace *p, bool patterns, bool snippets)
+bool pace_enter(struct pace *p, const struct statement *s)
 {
-	bool brisk = p->kind == QUERY_BRISK;
+	bool brisk = p->kind == QUERY_BRISK, patterns = s->patterns;
 
-	if (brisk && snippets) {
+	if (brisk && s->snippets) {
 		p->outgrown = p->tried_both = true;
 		return false;
 	}
+	p->literal_bytes = s->bytes;
 	if (p->kind != QUERY_PROVEN && !p->own_patterns)
-		set_limits(p, brisk || patterns || p->long_patterns, true);
+		set_limits(p, patterns || (!p->has_extensions && (brisk || p->long_patterns)), true);
 	return true;
 }
 
@@ -72,7 +75,7 @@ bool pace_is_outgrown(struct pace *p, int rc)
 	bool is_short_pattern =
 	    sqlite3_limit(p->db, SQLITE_LIMIT_LIKE_PATTERN_LENGTH, -1) < FUNCTIONS_PATTERN_BYTES_MAX;
 
-	if ((rc & 0xFF) == SQLITE_TOOBIG)
+	if ((rc & 0xFF) == SQLITE_TOOBIG || (rc == SQLITE_ERROR && is_short && p->has_extensions)) /* it may hide one */
 		p->outgrown = is_short;
 	else if (rc == SQLITE_ERROR && is_short_pattern)
 		p->outgrown = strcmp(sqlite3_errmsg(p->db), FUNCTIONS_PATTERN_ERROR) == 0;

@@ -14,11 +14,14 @@
 
 #include "common/query/exec.h"
 #include "common/query/guard.h"
+#include "common/query/statement_cache.h"
 
 struct pace {
 	enum query_pace kind;
 	sqlite3 *db;
 	size_t given_bytes; /* the size of the request's parameters, by which the limit for values is raised */
+	size_t literal_bytes; /* no literal of the running statement is longer */
+	bool has_extensions; /* their own values are large, as sqlite-vec's chunks: the limit is for patterns only */
 	bool own_patterns;  /* LIKE and GLOB are ours */
 	bool outgrown;      /* the request has exceeded one of these limits */
 	bool long_patterns; /* which pair of limits holds */
@@ -29,9 +32,9 @@ struct pace {
 /* Around the statements of a request. */
 void pace_begin(struct pace *p, enum query_pace kind, const struct query_request *request);
 void pace_end(struct pace *p);
-/* Sets the limits for a statement. patterns: it has LIKE or GLOB in it. snippets: it has snippet(), for which FTS5
- * needs the square of a document's matches in one operation. False: it must not run on this thread at all. */
-bool pace_enter(struct pace *p, bool patterns, bool snippets);
+/* Sets the limits for a statement. False: it must not run on this thread at all, for it has snippet(), for which FTS5
+ * needs the square of a document's matches in one operation. */
+bool pace_enter(struct pace *p, const struct statement *s);
 /* Ends all limits: a part of the answer was sent, so the request cannot run again. */
 void pace_relax(struct pace *p);
 /* Whether the error rc, which db has just had, is due to one of these limits; noted in p->outgrown. */

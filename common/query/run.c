@@ -12,6 +12,7 @@
 #include "common/query/bind.h"
 #include "common/query/crash_list.h"
 #include "common/query/sql_text.h"
+#include "common/query/step.h"
 #include "common/query/typed_rows.h"
 
 enum query_code run_check_format(const struct query_request *request, const struct statement *first,
@@ -57,6 +58,12 @@ static enum query_outcome step_failed(struct run *r, int rc)
 	    (rc & 0xFF) == SQLITE_INTERRUPT || (rc & 0xFF) == SQLITE_NOMEM; /* the guard refuses memory, too */
 	enum guard_stop stop = r->c->guard.stop;
 
+	if (rc == STEP_WRITES && r->c->pace.kind == QUERY_BRISK)
+		return QUERY_WRITES;
+	if (rc == STEP_WRITES)
+		return fail(r, query_error_set(r->error, QUERY_SQL_ERROR,
+					       "a function of an extension writes in a long read: call it in a SELECT "
+					       "without FROM, or in a request that has a write"));
 	if (pace_is_outgrown(&r->c->pace, rc) && r->reading && r->c->pace.kind == QUERY_BRISK)
 		return QUERY_OVER_BUDGET;
 	if (stopped && stop == GUARD_CANCELLED)
@@ -186,14 +193,25 @@ static bool has_rows(const struct statement *s)
 	return !s->writes || sqlite3_column_count(s->stmt) > 0;
 }
 
+/* A long read cannot move on to the writer. So the writer gets a long call that may be made for what it writes. */
+static int step(struct run *r, const struct statement *s)
+{
+	int rc = step_statement(r->c, s, r->request->role, !r->reading);
+
+	if (rc == SQLITE_INTERRUPT && s->calls_extension && !s->reads && r->reading && r->request->role >= AUTH_WRITE &&
+	    r->c->pace.kind == QUERY_BRISK && r->c->guard.stop == GUARD_OVER_BUDGET)
+		return STEP_WRITES;
+	return rc;
+}
+
 static enum query_outcome run_rows(struct run *r, struct statement *s)
 {
 	enum query_outcome outcome;
 	uint64_t rows = 0;
-	int rc = sqlite3_step(s->stmt);
+	int rc = step(r, s);
 
 	while (rc == SQLITE_ROW && !has_rows(s)) /* PRAGMA incremental_vacuum: a row without columns for each page */
-		rc = sqlite3_step(s->stmt);
+		rc = step(r, s);
 	if (rc != SQLITE_ROW && rc != SQLITE_DONE)
 		return step_failed(r, rc);
 	if (!has_rows(s))
@@ -203,7 +221,7 @@ static enum query_outcome run_rows(struct run *r, struct statement *s)
 		outcome = put_row(r, s, rows++);
 		if (outcome != QUERY_ANSWERED)
 			return outcome;
-		rc = sqlite3_step(s->stmt);
+		rc = step(r, s);
 	}
 	if (outcome != QUERY_ANSWERED)
 		return outcome;
@@ -250,12 +268,12 @@ static enum query_outcome run_control(struct run *r, struct statement *s)
 	return piece_done(r, RUN_OPEN_RESULTS);
 }
 
-/* As dumps write it: sqlite_schema has it so. */
+/* As dumps write it. */
 static bool makes_table(const struct statement *s)
 {
 	static const char begin[] = "CREATE TABLE ";
 
-	return strncmp(sqlite3_sql(s->stmt), begin, sizeof(begin) - 1) == 0;
+	return sqlite3_strnicmp(sqlite3_sql(s->stmt), begin, sizeof(begin) - 1) == 0;
 }
 
 static enum query_outcome run_statement(struct run *r, struct statement *s)
@@ -265,7 +283,7 @@ static enum query_outcome run_statement(struct run *r, struct statement *s)
 
 	authorizer_enter(&c->authorizer, s->alone ? AUTHORIZER_TRUSTED : AUTHORIZER_STEP);
 	c->authorizer.pragma_writes_allowed = s->pragma_writes;
-	if (!r->flushed && !s->alone && !pace_enter(&c->pace, s->patterns, s->snippets))
+	if (!r->flushed && !s->alone && !pace_enter(&c->pace, s))
 		return r->reading ? QUERY_OVER_BUDGET
 				  : fail(r, query_error_set(r->error, QUERY_TIMEOUT, "%s", CONN_NOT_HERE));
 	if (s->dml)
@@ -276,6 +294,7 @@ static enum query_outcome run_statement(struct run *r, struct statement *s)
 		r->wrote = true;
 		r->made_tables = r->made_tables || (c->scope.depth > 0 && makes_table(s));
 	}
+	r->wrote = r->wrote || c->authorizer.nested_role > AUTH_READ;
 	sqlite3_reset(s->stmt); /* returns the step's error again */
 	c->authorizer.phase = AUTHORIZER_STEP;
 	if (outcome != QUERY_ANSWERED)
@@ -297,8 +316,8 @@ static enum query_outcome begin_answer(struct run *r, const struct statement *fi
 	code = run_check_format(r->request, first, r->error);
 	if (code != QUERY_OK)
 		return fail(r, code);
-	if (r->reading && (r->results || first->control != CONTROL_NONE) && !conn_in_transaction(r->c) &&
-	    (rc = conn_control(r->c, CONN_BEGIN)) != SQLITE_OK)
+	if (r->reading && (r->results || first->control != CONTROL_NONE || first->calls_extension) &&
+	    !conn_in_transaction(r->c) && (rc = conn_control(r->c, CONN_BEGIN)) != SQLITE_OK)
 		return step_failed(r, rc);
 	if (r->request->format == QUERY_NDJSON)
 		return QUERY_ANSWERED;

@@ -1,6 +1,7 @@
 /* sql_tokens.c - see sql_tokens.h. Time is linear in the text: a host is looked for over a bounded stretch. */
 #include "common/query/sql_tokens.h"
 
+#include <sqlite3.h>
 #include <string.h>
 #include <strings.h>
 
@@ -257,16 +258,36 @@ bool sql_token_same_name(const struct sql_token *a, const struct sql_token *b)
 	return ca == cb;
 }
 
+char *sql_token_name(const struct sql_token *t)
+{
+	const char *p, *end;
+	char quote = quote_of(t, &p, &end), *name = sqlite3_malloc64((size_t)(end - p) + 1), *out = name;
+
+	if (name == NULL)
+		return NULL;
+	for (; p < end; p += *p == quote && quote != ']' ? 2 : 1)
+		*out++ = *p;
+	*out = '\0';
+	return name;
+}
+
 /* ---- looking ahead */
+
+struct sql_token sql_token_take(struct sql_lexer *l)
+{
+	struct query_error ignored;
+	struct sql_token t;
+
+	if (sql_token_next(l, &t, &ignored) != QUERY_OK)
+		t.kind = SQL_TOKEN_REF;
+	return t;
+}
 
 void sql_token_peek(struct sql_lexer ahead, struct sql_token *next, struct sql_token *after)
 {
-	struct query_error ignored;
-
-	if (sql_token_next(&ahead, next, &ignored) != QUERY_OK)
-		next->kind = SQL_TOKEN_REF;
-	if (after != NULL && sql_token_next(&ahead, after, &ignored) != QUERY_OK)
-		after->kind = SQL_TOKEN_REF;
+	*next = sql_token_take(&ahead);
+	if (after != NULL)
+		*after = sql_token_take(&ahead);
 }
 
 /* ---- writing */

@@ -43,6 +43,11 @@ enum query_code sql_token_next(struct sql_lexer *l, struct sql_token *t, struct 
 /* The next token, and the one after that (NULL: not wanted). A malformed host:port@table counts as a good one. */
 void sql_token_peek(struct sql_lexer ahead, struct sql_token *next, struct sql_token *after);
 
+/* The next token of a text in which a malformed host:port@table is no concern. */
+struct sql_token sql_token_take(struct sql_lexer *l);
+/* A name or string without its quotes, for sqlite3_free(); NULL: no memory. */
+char *sql_token_name(const struct sql_token *t);
+
 bool sql_token_is_word(const struct sql_token *t, const char *keyword); /* in any case of letters */
 bool sql_token_is_mark(const struct sql_token *t, char mark);
 bool sql_token_is_name(const struct sql_token *t); /* SQL_TOKEN_WORD or SQL_TOKEN_QUOTED */

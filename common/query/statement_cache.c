@@ -16,11 +16,16 @@
 #include <string.h>
 #include <xxhash.h>
 
+#include "common/query/alter_column.h"
 #include "common/query/crash_list.h"
 #include "common/query/dumped_tables.h"
+#include "common/query/exec.h"
 #include "common/query/guard.h"
+#include "common/query/listings.h"
+#include "common/query/newer_sql.h"
 #include "common/query/receipts.h"
 #include "common/query/sql_text.h"
+#include "common/query/sql_tokens.h"
 
 struct script {
 	struct script *newer, *older; /* by last use */
@@ -70,6 +75,7 @@ static void statement_fini(struct statement *s)
 	result_shape_fini(&s->shape);
 	free(s->argument);
 	free(s->inserts_into);
+	free(s->alters);
 	memset(s, 0, sizeof(*s));
 }
 
@@ -291,6 +297,9 @@ static int examine(struct statement_cache *c, struct statement *s, const char *s
 	s->patterns = c->authorizer->patterns;
 	s->snippets = c->authorizer->snippets;
 	s->pragma_writes = c->authorizer->pragma_writes;
+	s->calls_extension = c->authorizer->calls_extension;
+	s->reads = c->authorizer->reads;
+	s->lists = c->authorizer->lists;
 	/* DDL counts as writing even when SQLite finds nothing to do (DROP TABLE IF EXISTS): its answer has one shape.
 	 */
 	s->writes = !readonly || s->pragma_writes || c->authorizer->function_writes || verb == SQL_VERB_DML ||
@@ -324,7 +333,7 @@ int statement_cache_forget_old_schema(struct statement_cache *c)
 /* Whether the prepared statement at sql answers from the schema as it was known when it was prepared. */
 static bool shows_schema(const struct statement *s, const char *sql, const char *end)
 {
-	return sqlite3_stmt_isexplain(s->stmt) != 0 || sql_verb(sql, end) == SQL_VERB_PRAGMA;
+	return s->lists != 0 || sqlite3_stmt_isexplain(s->stmt) != 0 || sql_verb(sql, end) == SQL_VERB_PRAGMA;
 }
 
 /* Prepares a statement that does nothing, in the place of one in a dump that is passed over. */
@@ -336,6 +345,29 @@ static int compile_nothing(struct statement_cache *c, struct statement *s)
 	return replace(c, s, sqlite3_mprintf("SELECT 1"));
 }
 
+/* SQLite prepares a PRAGMA that it does not know as a statement without columns that does nothing. */
+static int compile_alter(struct statement_cache *c, struct statement *s, const char *sql, const char *end)
+{
+	int rc = replace(c, s, sqlite3_mprintf("PRAGMA alter_column(%.*Q)", (int)(end - sql), sql));
+
+	s->alters = strndup(sql, (size_t)(end - sql));
+	if (rc != SQLITE_OK || s->alters == NULL)
+		return rc != SQLITE_OK ? rc : SQLITE_NOMEM;
+	return examine(c, s, sql, end);
+}
+
+/* SQLite would make NULL of it, without an error. */
+static bool has_oversized_blob(const char *sql, const char *end)
+{
+	struct sql_lexer l = {sql, end};
+	struct sql_token t;
+
+	do
+		t = sql_token_take(&l);
+	while (t.kind != SQL_TOKEN_END && (t.end - t.start - 2) / 2 <= QUERY_VALUE_BYTES_MAX);
+	return t.kind != SQL_TOKEN_END;
+}
+
 /* *tail is behind the statement at sql. */
 static int compile_text(struct statement_cache *c, struct statement *s, const char *sql, const char *end,
 			unsigned flags, const char **tail)
@@ -343,13 +375,16 @@ static int compile_text(struct statement_cache *c, struct statement *s, const ch
 	const char *values = dumped_table_values(sql, end);
 	int rc;
 
+	if ((*tail = alter_column_end(sql, end)) != NULL)
+		return compile_alter(c, s, sql, *tail);
 	if (values != NULL)
 		sql = values;
 	/* The length includes the NUL, which spares SQLite a copy. */
 	rc = sqlite3_prepare_v3(c->db, sql, (int)(end - sql) + 1, flags, &s->stmt, tail);
 	/* The schema that the connection knows may be out of date, and the error may come from that. SQLite itself
 	 * checks only when a name was not found, not for "table t has 2 columns but 1 values were supplied". */
-	if (rc != SQLITE_OK || shows_schema(s, sql, end)) {
+	if (rc != SQLITE_OK || shows_schema(s, sql, end) ||
+	    (c->authorizer->lists != 0 && sqlite3_stmt_readonly(s->stmt))) {
 		sqlite3_finalize(s->stmt);
 		statement_cache_forget_old_schema(c); /* if it fails, so does preparing */
 		authorizer_enter(c->authorizer, AUTHORIZER_PREPARE);
@@ -359,6 +394,12 @@ static int compile_text(struct statement_cache *c, struct statement *s, const ch
 		rc = SQLITE_MISUSE; /* sql_skip_blank() says there is a statement and SQLite says there is none */
 	if (rc == SQLITE_OK)
 		rc = examine(c, s, sql, *tail);
+	if (rc == SQLITE_OK && s->lists != 0)
+		rc = listings_filter(c->db, s->lists, &s->stmt);
+	if (rc == SQLITE_OK)
+		s->bytes = (size_t)sqlite3_stmt_status(s->stmt, SQLITE_STMTSTATUS_MEMUSED, 0);
+	if (rc == SQLITE_OK && s->bytes > QUERY_VALUE_BYTES_MAX && has_oversized_blob(sql, *tail))
+		rc = SQLITE_TOOBIG;
 	if (rc == SQLITE_OK && values != NULL) {
 		s->control = CONTROL_DUMPED_TABLE;
 		s->needs = AUTH_ADMIN;
@@ -402,6 +443,9 @@ static int compile(struct script_walk *w, struct statement *s, const char **next
 	c->authorizer->phase = AUTHORIZER_STEP;
 	if (rc != SQLITE_OK) {
 		w->error_position = rc == SQLITE_ERROR ? locate_error(w, *next, end) : 0;
+		if (w->error_position != 0)
+			c->authorizer->needed_version =
+			    newer_sql_needed(sqlite3_errmsg(c->db), *next, w->script->sql + w->error_position - 1);
 		statement_fini(s);
 		return rc;
 	}

@@ -30,17 +30,22 @@ struct script;
 struct statement {
 	sqlite3_stmt *stmt;
 	enum auth_role needs; /* the least that who runs it must be allowed */
+	size_t bytes;         /* of its program, with the literals of its triggers, views and defaults */
 	bool writes;
 	bool dml;                    /* INSERT, UPDATE, DELETE: counts rows */
 	bool alone;                  /* VACUUM: outside any transaction */
 	bool patterns, snippets;     /* for the pace: it has LIKE or GLOB in it; snippet() */
 	bool pragma_writes;          /* for the authorizer, while it runs */
 	bool makes_temporary;        /* a table, view or trigger */
+	bool calls_extension;        /* which may write, though SQLite sees none of that: step.h */
+	bool reads;                  /* a table */
+	unsigned lists;              /* see listings_named() */
 	bool last;                   /* nothing follows in the text */
 	enum script_control control; /* not CONTROL_NONE: scope_run() does it, SQLite does not */
 	const struct pragma *pragma; /* of CONTROL_PRAGMA */
 	char *argument;              /* a PRAGMA's value, a savepoint's name */
 	char *inserts_into;          /* the table of an INSERT; else NULL */
+	char *alters;                /* the text of an ALTER COLUMN, which stmt does not execute; else NULL */
 	struct result_shape shape;
 };
 

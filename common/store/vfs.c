@@ -225,33 +225,6 @@ static int vfs_full_pathname(sqlite3_vfs *methods, const char *name, int size, c
 	return snprintf(out, (size_t)size, "%s", name) < size ? SQLITE_OK : SQLITE_CANTOPEN;
 }
 
-static void *vfs_dl_open(sqlite3_vfs *methods, const char *name)
-{
-	(void)methods;
-	(void)name;
-	return NULL; /* no extensions */
-}
-
-static void vfs_dl_error(sqlite3_vfs *methods, int size, char *message)
-{
-	(void)methods;
-	snprintf(message, (size_t)size, "extensions cannot be loaded");
-}
-
-static void (*vfs_dl_sym(sqlite3_vfs *methods, void *handle, const char *symbol))(void)
-{
-	(void)methods;
-	(void)handle;
-	(void)symbol;
-	return NULL;
-}
-
-static void vfs_dl_close(sqlite3_vfs *methods, void *handle)
-{
-	(void)methods;
-	(void)handle;
-}
-
 static int vfs_randomness(sqlite3_vfs *methods, int size, char *out)
 {
 	struct vfs *v = methods->pAppData;
@@ -328,10 +301,10 @@ enum db_err vfs_create(struct vfs **out, struct store *s, struct errmsg *em)
 	    .xDelete = vfs_delete,
 	    .xAccess = vfs_access,
 	    .xFullPathname = vfs_full_pathname,
-	    .xDlOpen = vfs_dl_open,
-	    .xDlError = vfs_dl_error,
-	    .xDlSym = vfs_dl_sym,
-	    .xDlClose = vfs_dl_close,
+	    .xDlOpen = v->os->xDlOpen, /* for sql.extensions; these ignore their first argument */
+	    .xDlError = v->os->xDlError,
+	    .xDlSym = v->os->xDlSym,
+	    .xDlClose = v->os->xDlClose,
 	    .xRandomness = vfs_randomness,
 	    .xSleep = vfs_sleep,
 	    .xCurrentTime = vfs_current_time,

@@ -47,6 +47,7 @@ struct db_file {
 	bool configured;             /* the connection is set up: pragmas that would undo that are refused */
 	bool (*may_read)(void *arg); /* see store_watch_reads(); NULL: nobody is asked */
 	void *may_read_arg;
+	uint32_t fetched_pgno; /* the last one */
 	bool checks_always;    /* see store_check_always() */
 	const uint64_t *round; /* see store_check_once_a_round(); NULL: each transaction is a round */
 	uint64_t fetched_round;

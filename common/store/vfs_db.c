@@ -181,8 +181,8 @@ static int db_read(sqlite3_file *file, void *out, int len, sqlite3_int64 at)
 		snapshots_unpin(f->pin);
 		return rc;
 	}
-	if (f->may_read != NULL)
-		f->may_read(f->may_read_arg); /* it stops the statement between two operations if it must */
+	if (f->may_read != NULL && !f->may_read(f->may_read_arg) && f->kind == DB_READER)
+		return SQLITE_INTERRUPT;
 	rc = read_pages(f, out, (size_t)len, (uint64_t)at);
 	if (rc != SQLITE_OK || at != CHANGE_COUNTER_OFFSET || len >= (int)WAL_PAGE_SIZE)
 		return rc;
@@ -372,6 +372,18 @@ static int db_characteristics(sqlite3_file *file)
 	       SQLITE_IOCAP_POWERSAFE_OVERWRITE | SQLITE_IOCAP_UNDELETABLE_WHEN_OPEN;
 }
 
+/* A scan of large rows, such as vectors, waits mostly for memory, and the processor does not look ahead across pages.
+ * So it is asked for the bytes behind an overflow page or a page with few cells; they need not be mapped. */
+static void prefetch_next(struct db_file *f, uint32_t pgno, const uint8_t *page)
+{
+	enum { TYPE = 0, CELLS = 3, FEW_CELLS = 8, CACHE_LINE = 64 };
+
+	if (pgno == f->fetched_pgno + 1 && (page[TYPE] == 0 || (page[CELLS] == 0 && page[CELLS + 1] <= FEW_CELLS)))
+		for (size_t at = 0; at < WAL_PAGE_SIZE; at += CACHE_LINE)
+			__builtin_prefetch((const void *)((uintptr_t)page + WAL_PAGE_SIZE + at), 0, 2);
+	f->fetched_pgno = pgno;
+}
+
 /* The image stays where it is as long as f holds its lock, which outlives every use SQLite makes of the pointer. */
 static int db_fetch(sqlite3_file *file, sqlite3_int64 at, int len, void **page)
 {
@@ -384,6 +396,8 @@ static int db_fetch(sqlite3_file *file, sqlite3_int64 at, int len, void **page)
 	if (f->kind == DB_READER && len == (int)WAL_PAGE_SIZE && at % WAL_PAGE_SIZE == 0 &&
 	    pgno <= f->snapshot.db_size_pages && f->lock >= SQLITE_LOCK_SHARED)
 		*page = (void *)(uintptr_t)fetch_checked(f, pgno);
+	if (*page != NULL)
+		prefetch_next(f, pgno, *page);
 	return SQLITE_OK;
 }
 

@@ -7,6 +7,7 @@
 #include "common/query/bind.h"
 #include "common/query/crash_list.h"
 #include "common/query/run.h"
+#include "common/query/step.h"
 #include "common/store/store.h"
 #include "common/stream/hidden_rowid.h"
 
@@ -166,16 +167,17 @@ static enum execution_end put_row(const struct executor *on, struct execution *x
 
 /* ---- running */
 
-static enum execution_end step_through(const struct executor *on, struct execution *x, sqlite3_stmt *stmt)
+static enum execution_end step_through(const struct executor *on, struct execution *x, const struct statement *s)
 {
-	int rc = sqlite3_step(stmt); /* may prepare it anew, with other columns */
+	sqlite3_stmt *stmt = s->stmt;
+	int rc = step_statement(on->conn, s, on->role, on->may_write); /* may prepare it anew, with other columns */
 	const struct result_columns columns = columns_of(stmt);
 	enum execution_end end;
 	bool is_first = true;
 
 	if (x->answer != NULL)
 		step_answer_begin_result(x->answer, x->step, &columns);
-	for (; rc == SQLITE_ROW; rc = sqlite3_step(stmt)) {
+	for (; rc == SQLITE_ROW; rc = step_statement(on->conn, s, on->role, on->may_write)) {
 		if (!x->wants_rows || columns.count == 0)
 			continue;
 		end = put_row(on, x, stmt, is_first);
@@ -183,6 +185,9 @@ static enum execution_end step_through(const struct executor *on, struct executi
 			return end;
 		is_first = false;
 	}
+	x->has_effect = x->has_effect || on->conn->authorizer.nested_role > AUTH_READ;
+	if (rc == STEP_WRITES)
+		return EXECUTION_WRITES;
 	return rc == SQLITE_DONE ? EXECUTION_DONE : sqlite_failed(on->conn, x, rc);
 }
 
@@ -193,9 +198,9 @@ static enum execution_end run_plain(const struct executor *on, struct execution 
 
 	authorizer_enter(&c->authorizer, AUTHORIZER_STEP);
 	c->authorizer.pragma_writes_allowed = s->pragma_writes;
-	if (!pace_enter(&c->pace, s->patterns, s->snippets))
+	if (!pace_enter(&c->pace, s))
 		return refuse(x, "SQLITE_ERROR", CONN_NOT_HERE);
-	end = step_through(on, x, s->stmt);
+	end = step_through(on, x, s);
 	sqlite3_reset(s->stmt); /* returns the step's error again */
 	if (s->dml)
 		counters_end_statement(&c->counters);
@@ -294,7 +299,7 @@ static enum execution_end run_prepared(const struct executor *on, struct executi
 	else if (s->control != CONTROL_NONE)
 		end = run_control(c, x, &request, s);
 	else
-		end = s->writes ? run_write(on, x, s) : run_plain(on, x, s);
+		end = s->writes || s->calls_extension ? run_write(on, x, s) : run_plain(on, x, s);
 	pace_end(&c->pace);
 	crash_list_leave(&mark);
 	sqlite3_clear_bindings(s->stmt);
@@ -362,6 +367,8 @@ enum execution_end execution_run(const struct executor *on, struct execution *x)
 	} while (end == EXECUTION_FAILED && runs_again(on));
 	store_stop_clock(0);
 	c->random = NULL;
+	if (end == EXECUTION_WRITES && x->answer != NULL && !step_answer_take_back(x->answer, mark))
+		return fatal(x, QUERY_SQL_ERROR, "a function of an extension writes after rows were sent");
 	if (end != EXECUTION_FAILED)
 		return end;
 	show(x, x->error->message, strlen(x->error->message));

@@ -69,9 +69,6 @@ static void put_separated(struct output *o, const struct query_value *v, size_t 
 
 	if (o->style.mode == OUTPUT_LIST)
 		value_put_plain(&o->text, v, null_text);
-	else if (v->type == QUERY_TEXT && o->style.also_quote != NULL &&
-		 o->style.also_quote(v->data.bytes, v->data.len))
-		value_put_quoted(&o->text, v, '"');
 	else
 		value_put_field(&o->text, v, separator, null_text);
 	buf_put_u8(&o->text, column + 1 < o->column_count ? separator : '\n');

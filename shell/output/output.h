@@ -30,7 +30,6 @@ struct output_style {
 	size_t screen_width;   /* not 0: the file is a terminal, so cells wrap and control characters are escaped */
 	bool colours;
 	bool plans; /* box, line and list draw a result with the columns of EXPLAIN QUERY PLAN as a tree */
-	bool (*also_quote)(const char *text, size_t len); /* CSV and TSV: further texts that get quotes */
 };
 
 struct output {

@@ -162,6 +162,7 @@ static enum exit_code print_effective(const struct cluster_config *c)
 static enum exit_code check(const struct cluster_config *c, bool in_data_dir)
 {
 	struct findings f = {0};
+	struct errmsg em = {0};
 
 	if (in_data_dir && !has_identity(c))
 		error_of(&f, DATADIR_CONFIG " has no \"cluster\": 32 hex digits");
@@ -174,6 +175,8 @@ static enum exit_code check(const struct cluster_config *c, bool in_data_dir)
 	check_descriptors(c);
 	check_tls(&f, c, in_data_dir);
 	check_safety(c);
+	if (in_data_dir && command_check_extensions(c, &em) != DB_OK)
+		error_of(&f, em.text);
 	return f.errors > 0 ? EXIT_USAGE : print_effective(c);
 }
 

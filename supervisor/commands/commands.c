@@ -15,6 +15,8 @@
 #include "common/base/bind.h"
 #include "common/base/clock.h"
 #include "common/base/json.h"
+#include "common/base/owner.h"
+#include "common/query/extensions.h"
 #include "common/wire/link.h"
 #include "supervisor/commands/status_text.h"
 #include "supervisor/daemon/resident.h"
@@ -66,6 +68,17 @@ enum db_err command_ask(const char *request, struct buf *reply, struct wire_text
 	if (err == DB_OK)
 		err = link_cli_call(url, "command", text != NULL ? text : request, CALL_TIMEOUT_MS, reply, answer, em);
 	free(text);
+	return err;
+}
+
+enum db_err command_check_extensions(const struct cluster_config *config, struct errmsg *em)
+{
+	struct extensions *extensions = NULL;
+	enum db_err err = config->sql.extensions.count > 0 ? owner_become(DATADIR_ROSTER, em) : DB_OK;
+
+	if (err == DB_OK)
+		err = extensions_open(&extensions, &config->sql.extensions, em);
+	extensions_free(extensions);
 	return err;
 }
 

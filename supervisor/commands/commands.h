@@ -79,6 +79,9 @@ enum exit_code command_events(const char *data_dir, const struct timeline_view *
 
 /* Requests to the supervisor, also in commands.c. Enters the data directory; an error has been printed. */
 enum exit_code command_enter(const char *data_dir);
+/* In the data directory: whether the files of sql.extensions can be loaded. If there are any, the process first becomes
+ * the directory's owner for good: root must not run code that another user names. */
+enum db_err command_check_extensions(const struct cluster_config *config, struct errmsg *em);
 /* Sends a JSON text with "command"; *answer is the text of the reply, in memory owned by reply. */
 enum db_err command_ask(const char *request, struct buf *reply, struct wire_text *answer, struct errmsg *em);
 /* Prints why nobody could be asked. */

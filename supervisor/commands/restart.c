@@ -318,6 +318,16 @@ static enum exit_code replace_supervisor(const char *data_dir, const char *self,
 
 /* ---- the command */
 
+/* A node would not come back without its extensions. Other faults of the file are met where they matter. */
+static bool lacks_extension(struct errmsg *em)
+{
+	struct cluster_config config;
+
+	config_init(&config);
+	return config_load(&config, DATADIR_CONFIG, em) == DB_OK &&
+	       command_check_extensions(&config, em) != DB_OK;
+}
+
 /* Replicas first: a program that does not work does no harm there. */
 static enum exit_code restart_all(const char *data_dir, const char *self, struct cluster_state *c)
 {
@@ -352,6 +362,8 @@ enum exit_code command_restart(const char *data_dir, const char *what)
 	err = look(c, &em);
 	if (err != DB_OK)
 		code = command_unreachable(data_dir, err, &em);
+	else if (lacks_extension(&em))
+		code = fail("nothing is restarted", em.text);
 	else if (strcmp(what, "all") == 0)
 		code = restart_all(data_dir, self, c);
 	else if (strcmp(what, "supervisor") == 0)

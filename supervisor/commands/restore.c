@@ -278,6 +278,7 @@ static enum db_err make_datadir(struct restore *r, struct errmsg *em)
 	if (err == DB_OK)
 		err = datadir_config(&r->config, &options, r->original_dir, em);
 	owner_return(); /* what it is made from may be root's */
+	r->source.extensions = &r->config.sql.extensions;
 	if (err == DB_OK)
 		err = restore_source_open(&r->source, em);
 	if (err == DB_OK && r->options->archive != NULL)

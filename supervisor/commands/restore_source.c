@@ -11,6 +11,8 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "common/query/extensions.h"
+#include "common/query/functions.h"
 #include "common/store/checksum.h"
 #include "common/store/dirs.h"
 #include "supervisor/commands/sqlite_check.h"
@@ -113,10 +115,13 @@ static enum db_err find_readable(const struct restore_source *s, char path[PATH_
 	return err;
 }
 
-static enum db_err open_foreign(const char *path, bool copied, sqlite3 **db, struct errmsg *em)
+/* Its constraints and indexes may call what a node has. */
+static enum db_err open_foreign(const char *path, bool copied, const struct extensions *extensions, sqlite3 **db,
+				struct errmsg *em)
 {
-	if (sqlite3_open_v2(path, db, copied ? SQLITE_OPEN_READWRITE : SQLITE_OPEN_READONLY, NULL) == SQLITE_OK)
-		return DB_OK;
+	if (sqlite3_open_v2(path, db, copied ? SQLITE_OPEN_READWRITE : SQLITE_OPEN_READONLY, NULL) == SQLITE_OK &&
+	    functions_install(*db, NULL) == SQLITE_OK)
+		return extensions_load(extensions, *db, em);
 	return errmsg_set(em, DB_INVALID, "SQLite: %s", *db == NULL ? "out of memory" : sqlite3_errmsg(*db));
 }
 
@@ -125,20 +130,24 @@ static enum db_err take_foreign(struct restore_source *s, bool fits, struct errm
 {
 	char path[PATH_MAX];
 	sqlite3 *db = NULL;
-	bool copied;
-	enum db_err err = find_readable(s, path, &copied, em);
+	struct extensions *extensions;
+	bool copied = false;
+	enum db_err err = extensions_open(&extensions, s->extensions, em);
 
 	if (err == DB_OK)
-		err = open_foreign(path, copied, &db, em);
+		err = find_readable(s, path, &copied, em);
+	if (err == DB_OK)
+		err = open_foreign(path, copied, extensions, &db, em);
 	if (err == DB_OK)
 		err = sqlite_check(db, em);
 	if (err == DB_OK && !fits) { /* without the collations that stood in for the check */
 		sqlite3_close(db);
-		err = open_foreign(path, copied, &db, em);
+		err = open_foreign(path, copied, extensions, &db, em);
 	}
 	if (err == DB_OK && !fits)
 		err = run_sql(db, "PRAGMA page_size=4096; VACUUM INTO '" WORK_FILE "'", em);
 	sqlite3_close(db);
+	extensions_free(extensions);
 	if (err == DB_OK && copied)
 		err = dirs_remove(WORK_DIR, em);
 	if (err != DB_OK)

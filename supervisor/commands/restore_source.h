@@ -13,12 +13,13 @@
 #include <stdint.h>
 
 #include "common/archive/replay.h"
-#include "common/base/err.h"
+#include "common/base/config.h"
 #include "supervisor/commands/backup_file.h"
 
 struct restore_source {
 	char path[PATH_MAX]; /* absolute */
 	int fd;              /* of the pages: the file, or a copy; -1: not open */
+	const struct config_extensions *extensions; /* of the new cluster */
 	bool is_backup;
 	struct backup_info info; /* zero where it is no backup */
 	uint32_t db_size_pages;

@@ -95,6 +95,8 @@ static enum db_err prepare(struct cluster_config *config, const struct run_optio
 		err = owner_become(DATADIR_ROSTER, em);
 	if (err == DB_OK && config_has_tls(config)) /* otherwise nodes would be started and end one after the other */
 		err = tls_check(config, em);
+	if (err == DB_OK)
+		err = command_check_extensions(config, em);
 	if (err != DB_OK)
 		return err;
 	log_set(config->logging.level, config->logging.format);

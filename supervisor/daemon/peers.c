@@ -106,7 +106,12 @@ static bool has_forgetful_node(const struct peers *ps)
 static struct json *own_report(const struct peers *ps)
 {
 	struct json *report = json_new_object();
+	struct buf extensions = {0};
 
+	config_put_extensions(&extensions, ps->options.config);
+	buf_put_u8(&extensions, '\0');
+	json_add_string(report, "extensions", extensions.failed ? "?" : (const char *)extensions.data);
+	buf_fini(&extensions);
 	json_add_string(report, "version", PACKAGE_VERSION);
 	json_add_int(report, "time_ms", wall_ms());
 	json_add(report, "settings", config_agreed(ps->options.config));
@@ -381,6 +386,7 @@ struct peer_view peers_view(const struct peers *ps, const char *host)
 				  .has_clock = json_get(p->report, "time_ms") != NULL,
 				  .clock_offset_ms = p->clock_offset_ms,
 				  .version = json_get_string(p->report, "version"),
+				  .extensions = json_get_string(p->report, "extensions"),
 				  .nodes = json_get(p->report, "nodes"),
 				  .differences = p->differences[0] == '\0' ? NULL : p->differences};
 }

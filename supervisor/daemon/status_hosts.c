@@ -157,6 +157,21 @@ static struct json *host_to_json(const char *host, const struct peer_view *peer)
 	return to;
 }
 
+static void put_other_extensions(struct buf *out, const struct cluster_config *config, const char *host,
+				 const char *theirs)
+{
+	struct buf own = {0};
+
+	config_put_extensions(&own, config);
+	buf_put_u8(&own, '\0');
+	if (!own.failed && strcmp((const char *)own.data, theirs) != 0)
+		buf_printf(out,
+			   "host %s has other sql.extensions: [%.500s] there and [%s] here. SQL that needs one fails "
+			   "on a host that lacks it",
+			   host, theirs, (const char *)own.data);
+	buf_fini(&own);
+}
+
 static void add_measurement(struct json *list, const char *host, const char *key, int64_t ms)
 {
 	struct json *to = json_new_object();
@@ -201,6 +216,9 @@ void status_hosts_add(struct json *status, const struct status_source *s)
 		add_warning(warnings, &text);
 		if (peer.version != NULL && strcmp(peer.version, PACKAGE_VERSION) != 0)
 			buf_printf(&text, "the supervisor of host %s runs version %.60s", host, peer.version);
+		add_warning(warnings, &text);
+		if (!own && peer.up)
+			put_other_extensions(&text, s->config, host, peer.extensions != NULL ? peer.extensions : "");
 		add_warning(warnings, &text);
 	}
 	status_clocks_warn(warnings, clocks, s->host);

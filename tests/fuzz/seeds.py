@@ -266,6 +266,12 @@ select zeroblob(100000000), replace(hex(zeroblob(100000)), '0', 'xxxxxxxx')
 select a from t where b match 'x' union select 1 except select 2 /* c */ -- d
 select ((((((((((1))))))))))
 select 1e400, -1e400, 1e400 - 1e400, cast('9223372036854775808' as integer), 0x7fffffffffffffff
+select datetime('2024-01-31', '+0001-01-01 10:00', 'floor', 'subsec'), strftime('%F %G-%V %l%P', 0), timediff('now', 1)
+select concat_ws(',', b, c), string_agg(b, a) over (rows 1 preceding), json_error_position('[1,'), b regexp '(w|1)+ ' from t
+select vector_extract(vector64('[1, 2e3]')), vector_distance_cos('[1,2,3,4,5,6,7,8,9]', zeroblob(36)) from generate_series(9, 1, -4)
+create table e (v f32_blob(1)); create index i on e (libsql_vector_idx(v, 'metric=l2')) where 1; insert into e values ('[1]'); select * from vector_top_k('i', '[2]', 1)
+alter table main.t alter column "b" to [b] real not null default (1) collate nocase check (b <> ',') references v
+select (select count(*) from "sqlite_master"), * from main.sqlite_schema, dbstat, pragma_table_list; pragma main.index_list = t
 select date('now'), strftime('%s', 'now', '+1 day', 'utc'), unixepoch()
 update sqlite_schema set name = 'a'; delete from sqlite_sequence
 create trigger h before update of b on t when new.b is null begin select raise(ignore); end; update t set b = null""".split("\n")

@@ -86,6 +86,15 @@ def master_is_killed_under_the_clients(c):
     c.wait_converged()
 
 
+@scenario(timeout_s=180, quick=False, replicas=0, settings=SHARED["settings"])
+def drizzle_kit_pushes_and_migrates(c):
+    c.ok("CREATE TABLE gone(a); DROP TABLE gone", request_id="once")
+    c.ok("ADD REPLICA 127.0.0.1:%d" % c.node_port("node2"))
+    assert c.query("SELECT count(*) FROM _grizzly_members, _grizzly_receipts").value == 2
+    run_program(c, "drizzle_kit")
+    c.check_integrity()
+
+
 @scenario(shared=True, timeout_s=120, quick=False, cases={language.lower(): (language,) for language in EXAMPLES})
 def documented_example_in(c, language):
     name, program = EXAMPLES[language]

@@ -34,7 +34,7 @@ supervisor/daemon      supervisor/etcd
 supervisor/daemon      common/auth common/http common/query common/store common/wal common/wire supervisor/cluster
 supervisor/daemon      console
 supervisor/commands    common/archive common/auth common/client common/store common/wal common/wire
-supervisor/commands    supervisor/cluster supervisor/daemon supervisor/etcd
+supervisor/commands    common/query supervisor/cluster supervisor/daemon supervisor/etcd
 shell/base             common/query
 shell/client           common/client common/query common/rows shell/base
 shell/output           common/query shell/base

@@ -3,6 +3,7 @@
 
 #include <sys/param.h>
 
+#include "common/query/alter_column.h"
 #include "common/query/copy_steps.h"
 #include "common/query/sql_text.h"
 #include "common/query/sql_tokens.h"
@@ -174,7 +175,8 @@ const char *statements_syntax_error(sqlite3 *empty, const char *sql, size_t len)
 
 	if (len > PARSED_BYTES_MAX || sql_verb(sql, sql + len) == SQL_VERB_PRAGMA) /* preparing a PRAGMA executes it */
 		return NULL;
-	if (sqlite3_prepare_v2(empty, sql, (int)len, &stmt, NULL) == SQLITE_OK) {
+	if (alter_column_end(sql_skip_blank(sql, sql + len), sql + len) != NULL ||
+	    sqlite3_prepare_v2(empty, sql, (int)len, &stmt, NULL) == SQLITE_OK) {
 		sqlite3_finalize(stmt);
 		return NULL;
 	}

@@ -1,0 +1,315 @@
+/*
+ * alter_column.c - see alter_column.h.
+ *
+ * A text with other keys than the table has would make the schema unreadable. So the new text first makes a temporary
+ * table, which is compared with the real one and then rolled back.
+ */
+#include "common/query/alter_column.h"
+
+#include <assert.h>
+#include <stdarg.h>
+#include <string.h>
+
+#include "common/query/conn.h"
+#include "common/query/schema_edit.h"
+#include "common/query/sql_text.h"
+#include "common/query/sql_tokens.h"
+
+#define CREATE "CREATE TABLE " /* as every table's text begins in sqlite_schema */
+
+/* ---- the texts */
+
+struct parsed {
+	struct sql_token schema, table, column, new_name;
+	const char *end;
+};
+
+static bool parse(struct parsed *p, const char *sql, const char *end)
+{
+	struct sql_lexer l = {sql, end};
+	struct sql_token t;
+
+	*p = (struct parsed){0};
+	if (sql_take_name(sql, end, "ALTER", false) == NULL)
+		return false;
+	sql_token_take(&l);
+	if (t = sql_token_take(&l), !sql_token_is_word(&t, "TABLE"))
+		return false;
+	p->table = sql_token_take(&l);
+	if (t = sql_token_take(&l), sql_token_is_mark(&t, '.')) {
+		p->schema = p->table;
+		p->table = sql_token_take(&l);
+		t = sql_token_take(&l);
+	}
+	if (!sql_token_is_word(&t, "ALTER"))
+		return false;
+	p->column = sql_token_take(&l);
+	if (sql_token_is_word(&p->column, "COLUMN"))
+		p->column = sql_token_take(&l);
+	t = sql_token_take(&l);
+	p->new_name = sql_token_take(&l);
+	p->end = sql_skip_statement(p->new_name.start, end);
+	return sql_token_is_name(&p->table) && sql_token_is_name(&p->column) && sql_token_is_word(&t, "TO") &&
+	       sql_token_is_name(&p->new_name);
+}
+
+const char *alter_column_end(const char *sql, const char *end)
+{
+	struct parsed p;
+
+	return parse(&p, sql, end) ? p.end : NULL;
+}
+
+/* Moves l over one definition in a list. Returns the end of its last token; *behind is the token after that. */
+static const char *skip_definition(struct sql_lexer *l, struct sql_token *behind)
+{
+	const char *end = l->p;
+	int depth = 0;
+
+	for (; *behind = sql_token_take(l), behind->kind != SQL_TOKEN_END; end = behind->end) {
+		depth += sql_token_is_mark(behind, '(') - sql_token_is_mark(behind, ')');
+		if (depth < 0 || (depth == 0 && sql_token_is_mark(behind, ',')))
+			break;
+	}
+	return end;
+}
+
+/* The table's text with the new definition; NULL: that is more than one, or there is no memory. */
+static char *edit_text(const char *old, const struct parsed *p)
+{
+	struct sql_lexer l = {old, old + strlen(old)}, given = {p->new_name.start, p->end};
+	struct sql_token t, name = {0};
+	const char *end = skip_definition(&given, &t), *old_end;
+
+	if (t.kind != SQL_TOKEN_END)
+		return NULL;
+	do
+		t = sql_token_take(&l);
+	while (t.kind != SQL_TOKEN_END && !sql_token_is_mark(&t, '('));
+	do { /* columns stand before the table's constraints */
+		name = sql_token_take(&l);
+		old_end = skip_definition(&l, &t);
+	} while (!sql_token_same_name(&name, &p->column) && t.kind != SQL_TOKEN_END);
+	return sqlite3_mprintf("%.*s%.*s%s", (int)(name.end - old), old, (int)(end - p->new_name.end), p->new_name.end,
+			       old_end);
+}
+
+/* ---- the database */
+
+/* What is known of the column, before or after: each is a text that is compared, or NULL. */
+enum fact { KEYS, TYPE, COLLATION, DEFAULT_VALUE, REFERENCES, FACT_COUNT };
+
+struct change {
+	struct query_conn *c;
+	struct query_error *error; /* after the first, ask() does nothing */
+	char *table, *column, *old_text, *new_text;
+	char *old[FACT_COUNT], *new[FACT_COUNT];
+};
+
+/* Runs a statement whose text is made by sqlite3_mprintf(). Returns the first value of its first row, for
+ * sqlite3_free(); NULL: there is none, or an error. */
+static char *ask(struct change *x, const char *format, ...)
+{
+	sqlite3_stmt *stmt = NULL;
+	char *sql, *value = NULL;
+	va_list ap;
+	int rc;
+
+	if (x->error->code != QUERY_OK)
+		return NULL;
+	va_start(ap, format);
+	sql = sqlite3_vmprintf(format, ap);
+	va_end(ap);
+	authorizer_enter(&x->c->authorizer, AUTHORIZER_TRUSTED);
+	rc = sql != NULL ? sqlite3_prepare_v2(x->c->db, sql, -1, &stmt, NULL) : SQLITE_NOMEM;
+	if (rc == SQLITE_OK)
+		rc = sqlite3_step(stmt);
+	if (rc == SQLITE_ROW && sqlite3_column_type(stmt, 0) != SQLITE_NULL &&
+	    (value = sqlite3_mprintf("%s", sqlite3_column_text(stmt, 0))) == NULL)
+		rc = SQLITE_NOMEM;
+	if (rc != SQLITE_ROW && rc != SQLITE_DONE)
+		conn_error(x->c, rc, x->error);
+	sqlite3_finalize(stmt); /* returns rc again */
+	x->c->authorizer.phase = AUTHORIZER_STEP;
+	sqlite3_free(sql);
+	return value;
+}
+
+static void refuse_if(struct change *x, bool condition, const char *why)
+{
+	if (condition && x->error->code == QUERY_OK)
+		query_error_set(x->error, QUERY_SQL_ERROR, "cannot alter column %s.%s: %s", x->table, x->column, why);
+}
+
+/* why: from ask(). */
+static void refuse_with(struct change *x, char *why)
+{
+	refuse_if(x, why != NULL, why);
+	sqlite3_free(why);
+}
+
+static bool differs(const struct change *x, enum fact fact)
+{
+	return x->old[fact] == NULL || x->new[fact] == NULL ? x->old[fact] != x->new[fact]
+							    : strcmp(x->old[fact], x->new[fact]) != 0;
+}
+
+/* REINDEX follows a new collation, except in the primary key of a table WITHOUT ROWID. */
+static void get_facts(struct change *x, const char *schema, char **facts)
+{
+	const char *collation = NULL;
+	int counts = 0;
+
+	facts[TYPE] =
+	    ask(x, "SELECT upper(type) FROM pragma_table_xinfo(%Q, %Q) WHERE name = %Q COLLATE NOCASE AND NOT hidden",
+		x->table, schema, x->column);
+	refuse_if(x, facts[TYPE] == NULL, "it is or would become GENERATED");
+	sqlite3_table_column_metadata(x->c->db, schema, x->table, x->column, NULL, &collation, NULL, NULL, &counts);
+	facts[COLLATION] = ask(x, "SELECT upper(%Q)", collation);
+	facts[KEYS] = ask(x,
+			  "SELECT json_array(%d, (SELECT group_concat(pk) FROM pragma_table_xinfo(%Q, %Q)), "
+			  "(SELECT group_concat(l.name || origin || cid || "
+			  "iif(wr AND origin = 'pk', \"desc\" || upper(coll), '')) "
+			  "FROM pragma_index_list(%Q, %Q) l CROSS JOIN pragma_index_xinfo(l.name, %Q) "
+			  "WHERE origin <> 'c' AND key)) FROM pragma_table_list(%Q) t WHERE t.schema = %Q",
+			  counts, x->table, schema, x->table, schema, schema, x->table, schema);
+	facts[DEFAULT_VALUE] =
+	    ask(x, "SELECT dflt_value FROM pragma_table_xinfo(%Q, %Q) WHERE name = %Q COLLATE NOCASE", x->table, schema,
+		x->column);
+	facts[REFERENCES] =
+	    ask(x,
+		"SELECT group_concat(quote(\"table\") || quote(\"to\")) FROM pragma_foreign_key_list(%Q, %Q) "
+		"WHERE \"from\" = %Q COLLATE NOCASE",
+		x->table, schema, x->column);
+}
+
+static void find_column(struct change *x, const struct parsed *p)
+{
+	char *found;
+
+	refuse_if(x, !sql_token_same_name(&p->column, &p->new_name),
+		  "TO must repeat its name; RENAME COLUMN gives it another");
+	refuse_if(
+	    x, p->schema.kind != SQL_TOKEN_END && sql_take_name(p->schema.start, p->schema.end, "main", false) == NULL,
+	    "only tables of the schema main can be altered");
+	refuse_with(
+	    x,
+	    ask(x,
+		"SELECT iif(schema = 'main', 'views, virtual tables and the tables of SQLite', 'temporary tables') || "
+		"' cannot be altered' FROM pragma_table_list(%Q) "
+		"WHERE type <> 'table' OR schema <> 'main' OR lower(substr(name, 1, 7)) = 'sqlite_'",
+		x->table));
+	x->old_text =
+	    ask(x, "SELECT sql FROM main.sqlite_schema WHERE type = 'table' AND name = %Q COLLATE NOCASE", x->table);
+	found = ask(x, "SELECT 1 FROM pragma_table_xinfo(%Q) WHERE name = %Q COLLATE NOCASE", x->table, x->column);
+	if (x->error->code == QUERY_OK && found == NULL)
+		query_error_set(x->error, QUERY_SQL_ERROR,
+				x->old_text == NULL ? "no such table: %s" : "no such column: %s",
+				x->old_text == NULL ? x->table : x->column);
+	sqlite3_free(found);
+	get_facts(x, "main", x->old);
+}
+
+static void try_new_text(struct change *x)
+{
+	struct query_error ignored; /* the connection is out of its transaction then, which the caller sees */
+
+	if (x->error->code != QUERY_OK || query_savepoint_open(x->c, x->error) != QUERY_OK)
+		return;
+	ask(x, CREATE "temp.%s", x->new_text + strlen(CREATE));
+	get_facts(x, "temp", x->new);
+	if (conn_in_transaction(x->c))
+		query_savepoint_close(x->c, false, x->error->code == QUERY_OK ? x->error : &ignored);
+	refuse_if(x, differs(x, KEYS), "its PRIMARY KEY or UNIQUE constraint would change");
+}
+
+/* Stores the column's value in every row anew, by the definition that holds now. No trigger or foreign key acts. */
+static void store_again(struct change *x)
+{
+	sqlite3 *db = x->c->db;
+	int enforces;
+
+	sqlite3_db_config(db, SQLITE_DBCONFIG_ENABLE_FKEY, -1, &enforces);
+	sqlite3_db_config(db, SQLITE_DBCONFIG_ENABLE_FKEY, 0, (int *)NULL);
+	sqlite3_db_config(db, SQLITE_DBCONFIG_ENABLE_TRIGGER, 0, (int *)NULL);
+	ask(x, "UPDATE OR ABORT main.\"%w\" SET \"%w\" = \"%w\"", x->table, x->column, x->column);
+	sqlite3_db_config(db, SQLITE_DBCONFIG_ENABLE_TRIGGER, 1, (int *)NULL);
+	sqlite3_db_config(db, SQLITE_DBCONFIG_ENABLE_FKEY, enforces, (int *)NULL);
+}
+
+/* A value may change its type, but not what it says: '007' does not become 7. The CAST tells the new type's
+ * affinity. */
+static void check_conversion(struct change *x)
+{
+	if (x->new[TYPE] == NULL || x->new[TYPE][0] == '\0')
+		return;
+	refuse_with(
+	    x,
+	    ask(x,
+		"SELECT 'the new type would change the value ' || quote(v) || '; UPDATE such values first' "
+		"FROM (SELECT +\"%w\" AS v, typeof(CAST('1' AS \"%w\")) AS goal FROM main.\"%w\") WHERE CASE typeof(v) "
+		"WHEN 'text' THEN goal IN ('integer', 'real') AND CAST(v AS NUMERIC) = v AND "
+		"(v NOT IN (CAST(v AS NUMERIC) || '', CAST(v AS REAL) || '') OR goal = 'real' AND CAST(v AS REAL) <> "
+		"CAST(v AS NUMERIC)) "
+		"WHEN 'integer' THEN goal = 'real' AND CAST(v AS REAL) <> v "
+		"WHEN 'real' THEN goal = 'text' AND CAST(v || '' AS REAL) <> v END",
+		x->column, x->new[TYPE], x->table));
+}
+
+static void replace_text(struct change *x)
+{
+	static const char update[] =
+	    "UPDATE main.sqlite_schema SET sql = ?2 WHERE type = 'table' AND name = ?1 COLLATE NOCASE";
+	bool checks_parents = differs(x, REFERENCES) && !x->c->scope.switched[SWITCH_FOREIGN_KEYS];
+
+	if (differs(x, TYPE))
+		check_conversion(x);
+	/* A row from before ADD COLUMN does not hold the column, and shows whatever default the text has. */
+	if (differs(x, DEFAULT_VALUE))
+		store_again(x);
+	if (x->error->code != QUERY_OK || schema_edit(x->c, update, x->table, x->new_text, x->error) != QUERY_OK ||
+	    schema_renew(x->c, x->error) != QUERY_OK)
+		return;
+	if (differs(x, TYPE) || differs(x, COLLATION))
+		ask(x, "REINDEX main.\"%w\"", x->table);
+	if (differs(x, TYPE))
+		store_again(x);
+	refuse_with(x, ask(x, "SELECT * FROM pragma_quick_check(%Q, 'main') WHERE quick_check <> 'ok'", x->table));
+	if (checks_parents)
+		refuse_with(
+		    x, ask(x,
+			   "SELECT 'FOREIGN KEY constraint failed' FROM pragma_foreign_key_check(%Q, 'main') WHERE "
+			   "fkid IN "
+			   "(SELECT id FROM pragma_foreign_key_list(%Q, 'main') WHERE \"from\" = %Q COLLATE NOCASE)",
+			   x->table, x->table, x->column));
+}
+
+enum query_code alter_column(struct query_conn *c, const char *sql, struct query_error *error)
+{
+	struct change x = {.c = c, .error = error};
+	struct parsed p;
+	bool is_parsed = parse(&p, sql, sql + strlen(sql));
+
+	assert(is_parsed);
+	(void)is_parsed;
+	error->code = QUERY_OK;
+	x.table = sql_token_name(&p.table);
+	x.column = sql_token_name(&p.column);
+	if (x.table == NULL || x.column == NULL)
+		query_error_set(error, QUERY_INTERNAL, "out of memory");
+	find_column(&x, &p);
+	x.new_text = error->code == QUERY_OK ? edit_text(x.old_text, &p) : NULL;
+	refuse_if(&x, x.new_text == NULL, "TO takes the definition of one column");
+	try_new_text(&x);
+	if (error->code == QUERY_OK)
+		replace_text(&x);
+	for (int i = 0; i < FACT_COUNT; i++) {
+		sqlite3_free(x.old[i]);
+		sqlite3_free(x.new[i]);
+	}
+	sqlite3_free(x.table);
+	sqlite3_free(x.column);
+	sqlite3_free(x.old_text);
+	sqlite3_free(x.new_text);
+	return error->code;
+}

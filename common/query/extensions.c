@@ -1,0 +1,111 @@
+/* extensions.c - see extensions.h. */
+#include "common/query/extensions.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+/* SpatiaLite 5.0 brings these whatever SPATIALITE_SECURITY says. They read any file of the host, such as its keys, or
+ * run SQL on a connection of their own. */
+#define HARMFUL_MODULES   "('virtualtext', 'virtualshape', 'virtualdbf', 'virtualxl', 'virtualgeojson')"
+#define HARMFUL_FUNCTIONS "proc_execute"
+
+/* A list has each name between two newlines. */
+#define LIST(select) "SELECT char(10) || ifnull(group_concat(name, char(10)), '') || char(10) FROM (" select ")"
+
+struct extensions {
+	struct config_extensions files;
+	sqlite3 *db;
+	char *builtins; /* SQLite's own functions: an extension may add some of its own at any time */
+	char *modules;  /* those of the extensions */
+};
+
+/* A name without a slash that is no file here is looked for where the system has its libraries. */
+static enum db_err load_file(sqlite3 *db, const char *file, struct errmsg *em)
+{
+	bool is_here = strchr(file, '/') == NULL && access(file, F_OK) == 0;
+	char path[CONFIG_PATH_MAX + 2], *why = NULL;
+	enum db_err err = DB_OK;
+
+	snprintf(path, sizeof(path), "%s%s", is_here ? "./" : "", file);
+	if (sqlite3_load_extension(db, path, NULL, &why) != SQLITE_OK)
+		err = errmsg_set(em, DB_INVALID, "sql.extensions: cannot load \"%s\": %s", file,
+				 why != NULL ? why : sqlite3_errmsg(db));
+	sqlite3_free(why);
+	return err;
+}
+
+enum db_err extensions_load(const struct extensions *x, sqlite3 *db, struct errmsg *em)
+{
+	enum db_err err = DB_OK;
+
+	if (x == NULL)
+		return DB_OK;
+	sqlite3_db_config(db, SQLITE_DBCONFIG_ENABLE_LOAD_EXTENSION, 1, (int *)NULL); /* for C, not for SQL */
+	for (size_t i = 0; i < x->files.count && err == DB_OK; i++)
+		err = load_file(db, x->files.paths[i], em);
+	sqlite3_db_config(db, SQLITE_DBCONFIG_ENABLE_LOAD_EXTENSION, 0, (int *)NULL);
+	return err;
+}
+
+static int take_list(void *arg, int count, char **values, char **columns)
+{
+	(void)count;
+	(void)columns;
+	*(char **)arg = sqlite3_mprintf("%s", values[0]);
+	return *(char **)arg == NULL;
+}
+
+enum db_err extensions_open(struct extensions **out, const struct config_extensions *files, struct errmsg *em)
+{
+	static const char before[] =
+	    "CREATE TABLE before AS SELECT name FROM pragma_module_list;" LIST("pragma_function_list");
+	static const char after[] = LIST(
+	    "SELECT name FROM pragma_module_list WHERE name NOT IN before AND lower(name) NOT IN " HARMFUL_MODULES);
+	struct extensions *x = files->count > 0 ? calloc(1, sizeof(*x)) : NULL;
+	enum db_err err = DB_NOMEM;
+
+	*out = NULL;
+	if (files->count == 0)
+		return DB_OK;
+	if (x != NULL && sqlite3_open(":memory:", &x->db) == SQLITE_OK &&
+	    sqlite3_exec(x->db, before, take_list, &x->builtins, NULL) == SQLITE_OK) {
+		x->files = *files;
+		err = extensions_load(x, x->db, em);
+	}
+	if (err == DB_OK && sqlite3_exec(x->db, after, take_list, &x->modules, NULL) != SQLITE_OK)
+		err = DB_NOMEM;
+	if (err == DB_OK)
+		*out = x;
+	else
+		extensions_free(x);
+	return err == DB_NOMEM ? errmsg_set(em, err, "sql.extensions: out of memory") : err;
+}
+
+void extensions_free(struct extensions *x)
+{
+	if (x == NULL)
+		return;
+	sqlite3_close(x->db);
+	sqlite3_free(x->builtins);
+	sqlite3_free(x->modules);
+	free(x);
+}
+
+static bool is_listed(const char *list, const char *name)
+{
+	char line[260]; /* SQLite allows a function 255 bytes */
+
+	return (size_t)snprintf(line, sizeof(line), "\n%s\n", name) < sizeof(line) && strcasestr(list, line) != NULL;
+}
+
+bool extensions_have_function(const struct extensions *x, const char *name)
+{
+	return x != NULL && !is_listed(x->builtins, name) && strcasestr(name, HARMFUL_FUNCTIONS) == NULL;
+}
+
+bool extensions_have_module(const struct extensions *x, const char *name)
+{
+	return x != NULL && is_listed(x->modules, name);
+}

@@ -1,0 +1,93 @@
+/* step.c - see step.h. */
+#include "common/query/step.h"
+
+#include <string.h>
+
+#include "common/query/alter_column.h"
+#include "common/query/sql_text.h"
+
+/* Called when any statement begins to run. */
+static int on_statement(unsigned event, void *arg, void *stmt, void *text)
+{
+	struct query_conn *c = arg;
+	const char *sql = sqlite3_sql(stmt);
+	enum sql_verb verb;
+
+	(void)event;
+	(void)text;
+	if (c->authorizer.phase != AUTHORIZER_STEP || sqlite3_stmt_readonly(stmt) || sql == NULL)
+		return 0;
+	verb = sql_verb(sql, sql + strlen(sql));
+	if (c->authorizer.nested_role != AUTH_ADMIN)
+		c->authorizer.nested_role = verb == SQL_VERB_DML || verb == SQL_VERB_WITH ? AUTH_WRITE : AUTH_ADMIN;
+	return 0;
+}
+
+/* Only the node commits. After a failure has rolled the transaction back, an extension's next write would. */
+static int on_commit(void *arg)
+{
+	return ((const struct query_conn *)arg)->authorizer.phase != AUTHORIZER_TRUSTED;
+}
+
+void step_watch_extensions(struct query_conn *c)
+{
+	c->authorizer.extensions = c->options.extensions;
+	c->pace.has_extensions = true;
+	c->guard.extended = c->db;
+	sqlite3_commit_hook(c->db, on_commit, c);
+	sqlite3_trace_v2(c->db, SQLITE_TRACE_STMT, on_statement, c);
+}
+
+static int check_extensions(struct query_conn *c, int rc, enum auth_role role, bool may_write)
+{
+	const struct authorizer *a = &c->authorizer;
+
+	c->scope.temporary = c->scope.temporary || (may_write && a->makes_temporary);
+	if (a->nested_role > role) {
+		query_error_set(&c->refusal, QUERY_FORBIDDEN,
+				"this statement needs a token with the role %s; this one's is %s",
+				auth_role_name(a->nested_role), auth_role_name(role));
+		return STEP_REFUSED;
+	}
+	if (a->nested_role > AUTH_READ && !may_write)
+		return STEP_WRITES;
+	if (c->guard.stop != GUARD_GO)
+		return SQLITE_INTERRUPT;
+	return a->reason[0] != '\0' ? SQLITE_AUTH : rc;
+}
+
+static int check_vectors(struct query_conn *c)
+{
+	int rc;
+
+	c->authorizer.phase = AUTHORIZER_TRUSTED;
+	rc = vector_index_check(c->db, &c->vectors, &c->refusal);
+	c->authorizer.phase = AUTHORIZER_STEP;
+	return rc == SQLITE_OK ? SQLITE_DONE : rc == SQLITE_MISMATCH ? STEP_REFUSED : rc;
+}
+
+static int alter(struct query_conn *c, const char *sql)
+{
+	pace_relax(&c->pace);
+	if (alter_column(c, sql, &c->refusal) == QUERY_OK)
+		return check_vectors(c);
+	if (c->refusal.code == QUERY_CONSTRAINT) /* after such an error a stream would keep what was done */
+		c->refusal.code = QUERY_SQL_ERROR;
+	return c->guard.stop != GUARD_GO ? SQLITE_INTERRUPT : STEP_REFUSED;
+}
+
+int step_statement(struct query_conn *c, const struct statement *s, enum auth_role role, bool may_write)
+{
+	int rc;
+
+	if (s->alters != NULL)
+		return alter(c, s->alters);
+	rc = sqlite3_step(s->stmt);
+	if (c->options.extensions != NULL)
+		rc = check_extensions(c, rc, role, may_write);
+	if (rc != SQLITE_DONE || !s->writes)
+		return rc;
+	return c->vectors.is_due || (!s->dml && strcasestr(sqlite3_sql(s->stmt), VECTOR_INDEX_FUNCTION) != NULL)
+		   ? check_vectors(c)
+		   : rc;
+}

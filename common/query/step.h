@@ -1,0 +1,25 @@
+/*
+ * step.h - sqlite3_step() for a client's statement, with what SQLite does not do itself: ALTER COLUMN, the lengths in
+ * vector indexes, and the watch over extensions.
+ *
+ * An extension may run SQL of its own, even inside a SELECT, as SpatiaLite's AddGeometryColumn() does. Such SQL needs
+ * the same role as the client's would, and a write must reach the writer. An extension may also swallow the errors of
+ * its SQL, so an interruption or a denial fails the statement here. On the connection's thread.
+ */
+#ifndef GRIZZLY_COMMON_QUERY_STEP_H
+#define GRIZZLY_COMMON_QUERY_STEP_H
+
+#include "common/query/conn.h"
+
+/* Result codes beside SQLite's. After either, the caller must roll back to a savepoint from before the statement. */
+#define STEP_REFUSED (SQLITE_ABORT | 0x7E00) /* c->refusal is the error; conn_error() knows that */
+#define STEP_WRITES  (SQLITE_ABORT | 0x7F00) /* an extension wanted to write, which the statement may not here */
+
+/* For a connection that has extensions. */
+void step_watch_extensions(struct query_conn *c);
+
+/* The authorizer has entered its phase for the statement. may_write: whether the caller keeps what it writes.
+ * c->authorizer.nested_role tells afterwards whether an extension has written. */
+int step_statement(struct query_conn *c, const struct statement *s, enum auth_role role, bool may_write);
+
+#endif
