@@ -1,7 +1,7 @@
 # One host of a cluster. From the top of the sources:
 #   docker build -f packaging/Dockerfile -t grizzly .
 # The container's arguments are options of `grizzly-supervisor run`; compose.yaml has those of three hosts.
-ARG RELEASE=bookworm
+ARG RELEASE=trixie
 
 FROM debian:${RELEASE} AS build
 COPY . /source

@@ -25,6 +25,7 @@ quick_scenarios=(
 	retries/retries_while_the_master_is_killed transactions/all_kinds_together
 	backup/copies_under_concurrent_transfers restore/backup_becomes_a_cluster_of_its_own
 	tls/every_port_and_every_hop tokens/every_role_and_every_path
+	sql_additions/ vectors/
 	hrana/values_and_results dialects/rqlite_values_are_exact federation_join/joins_ask_by_keys
 	shell/every_mode_writes_exact_values import_export/a_whole_database_goes_in_and_out
 )
@@ -43,7 +44,7 @@ long_programs=(test_supervisor test_link test_writer test_pace)
 
 print_help() {
 	cat <<-END
-	Usage: scripts/run-tests.sh [--quick | --rest | --plain] [--filter PATTERN] [--release NAME]
+	Usage: scripts/run-tests.sh [--quick | --rest | --plain] [--filter PATTERN] [--release NAME] [--with-sqlite PREFIX]
 
 	Installs missing packages, then builds and tests three times; the next build runs while one is tested:
 	  build-plain  warnings are errors; unit tests, every integration scenario, 20 s of chaos
@@ -56,6 +57,7 @@ print_help() {
 	  --filter PATTERN  only test programs and scenarios whose name contains PATTERN; with --quick, any scenario
 	  --release NAME    the first build only, in a chroot of that Debian release: bookworm, trixie. The chroot stays
 	                    in build-release/NAME. Needs root, the network and 2 GB
+	  --with-sqlite PREFIX  build with the SQLite in PREFIX/include and PREFIX/lib; later runs keep it
 	  --help            this text
 
 	Scenarios alone: tests/integration/run.py --build-dir build-plain --filter PATTERN
@@ -77,6 +79,12 @@ while [ $# -gt 0 ]; do
 		shift
 		;;
 	--release=*) release=${1#*=} ;;
+	--with-sqlite)
+		take_value "$1" $#
+		take_sqlite "$2"
+		shift
+		;;
+	--with-sqlite=*) take_sqlite "${1#*=}" ;;
 	--help | -h)
 		print_help
 		exit 0
@@ -262,7 +270,7 @@ build_test_programs() {
 if [ "${GRIZZLY_TESTS_PART:-packages}" = packages ]; then
 	install_packages "${build_packages[@]}" python3
 	if [ "$suite" != quick ]; then
-		install_packages chromium-driver iproute2 nftables vde-switch vde-wirefilter
+		install_packages chromium-driver iproute2 libsqlite3-mod-spatialite nftables vde-switch vde-wirefilter
 		command -v npm >/dev/null 2>&1 || install_packages nodejs npm ca-certificates
 		fetch_program usr/bin/promtool "$top_dir/build-tools" promtool prometheus
 		fetch_program usr/bin/etcd "$top_dir/build-tools" etcd-server

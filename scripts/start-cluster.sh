@@ -17,6 +17,7 @@ print_help() {
 	cat <<-END
 	Usage: scripts/start-cluster.sh [--replicas N] [--data-dir DIR] [--http-port PORT] [--bind ADDRESS] [--foreground]
 	           [--config FILE] [--insecure | --ca-file FILE] [--join HOST:PORT | --standby] [--token-file FILE]
+	           [--with-sqlite PREFIX]
 
 	Installs missing Debian packages, builds Grizzly in build/ when needed, starts a supervisor with one master and
 	its replicas, and waits until the cluster answers.
@@ -27,6 +28,7 @@ print_help() {
 	  --bind ADDRESS    the address that all sockets bind to (127.0.0.1)
 	  --foreground      the supervisor stays in this terminal; Ctrl-C stops the cluster
 	  --config FILE     the settings to begin with
+	  --with-sqlite PREFIX  build with the SQLite in PREFIX/include and PREFIX/lib, not the system's; later starts keep it
 	  --help            this text
 
 	Several hosts (docs/hosts.md): the first begins with --bind A --replicas 0, each further one joins it.
@@ -48,7 +50,7 @@ while [ $# -gt 0 ]; do
 	--*=*) # --option=value: the same as two words
 		set -- "${1%%=*}" "${1#*=}" "${@:2}"
 		case $1 in
-		--replicas | --data-dir | --http-port | --bind | --config | --ca-file | --token-file | --join) ;;
+		--replicas | --data-dir | --http-port | --bind | --config | --ca-file | --token-file | --join | --with-sqlite) ;;
 		*) usage_error "unknown option: $1=$2" ;;
 		esac
 		;;
@@ -84,6 +86,11 @@ while [ $# -gt 0 ]; do
 		take_value "$1" $#
 		[ "$1" != --join ] || joins=yes
 		run_options+=("$1" "$2")
+		shift 2
+		;;
+	--with-sqlite)
+		take_value "$1" $#
+		take_sqlite "$2"
 		shift 2
 		;;
 	--insecure | --standby)
