@@ -28,6 +28,7 @@ import flood  # noqa: E402
 import greedy  # noqa: E402
 import guarded  # noqa: E402
 import imports  # noqa: E402
+import vectors  # noqa: E402
 import large  # noqa: E402
 import tools  # noqa: E402
 from beside import Beside  # noqa: E402
@@ -345,6 +346,9 @@ class Bench:
     def import_(self):
         imports.measure(self)
 
+    def vectors(self):
+        vectors.measure(self)
+
     def lag(self):
         replica = self.cluster.replica_nodes()[0]
         out = {}
@@ -567,7 +571,7 @@ class Bench:
 
     STANDALONE = ("disk", "store", "pipeline", "catchup", "snapshot", "add-replica", "federation", "flood",
                   "tools", "clients", "greedy", "guarded", "hosts", "large")
-    CLUSTERED = ("memory", "reads", "writes", "bulk", "lag", "failover", "restart", "import")
+    CLUSTERED = ("memory", "reads", "writes", "bulk", "lag", "failover", "restart", "import", "vectors")
 
     def run(self):
         wanted = self.args.only or list(self.STANDALONE + self.CLUSTERED)
