@@ -262,6 +262,8 @@ static enum query_code open_file(struct query_conn **out, const struct query_con
 			       "SQLite cannot read the file: %s", em.text);
 }
 
+/* The pages are checked first, so they are sound when the verdict is a NULL. SQLite 3.40 reports NULLs that a table
+ * WITHOUT ROWID does not have; a real one fails the copy. */
 static enum query_code check_file(struct copy_walk *w)
 {
 	enum query_code code = QUERY_OK;
@@ -276,7 +278,7 @@ static enum query_code check_file(struct copy_walk *w)
 	verdict = rc == SQLITE_ROW ? (const char *)sqlite3_column_text(check, 0) : NULL;
 	if (verdict == NULL)
 		code = copy_walk_fail(w, rc);
-	else if (strcmp(verdict, "ok") != 0)
+	else if (strcmp(verdict, "ok") != 0 && sqlite3_strglob("NULL value in *", verdict) != 0)
 		code = query_error_set(w->error, QUERY_BAD_REQUEST, "the file is damaged: %s", verdict);
 	sqlite3_finalize(check); /* returns rc again */
 	return code;

@@ -146,6 +146,9 @@ def everything_comes_back_exactly(c):
                                     "INSERT INTO \"t\" VALUES('x');\nCREATE VIEW v AS SELECT 1 /* open*/;\nCOMMIT;\n")
     assert "INSERT INTO \"t\"(_rowid_,\"a\") VALUES(5,'x');\n" in get(c, "/dump?preserve_row_ids=true").text
 
+    replace(c, make_file(c, "CREATE TABLE t(a NOT NULL, b PRIMARY KEY) WITHOUT ROWID; INSERT INTO t VALUES (1, 2)"))
+    assert c.query("SELECT * FROM t").rows == [[1, 2]]
+
     for pragmas in ("page_size = 512", "page_size = 65536", "journal_mode = WAL", "auto_vacuum = FULL",
                     "encoding = 'UTF-16le'", "encoding = 'UTF-16be'"):
         other = make_file(c, "PRAGMA %s; %s" % (pragmas, SCHEMA), VALUES)
@@ -167,6 +170,8 @@ def what_is_refused_changes_nothing(c):
             (good[:18] + bytes(4078), 400, "not a database"), (good[:8192] + b"\xff" * 4096 + good[12288:], 400, ""),
             (make_file(c, "CREATE TABLE t(a CHECK (a)); PRAGMA ignore_check_constraints = 1; INSERT INTO t VALUES (0)"),
              400, "CHECK"),
+            (make_file(c, "CREATE TABLE t(a); INSERT INTO t VALUES (NULL); PRAGMA writable_schema=ON;"
+                          "UPDATE sqlite_schema SET sql = 'CREATE TABLE t(a NOT NULL)'"), 409, "NOT NULL"),
             (make_file(c, "CREATE TABLE _GRIZZLY_members(a)"), 403, "the cluster's own"),
             (make_file(c, "CREATE TABLE t(a); CREATE TRIGGER x DELETE ON t BEGIN DELETE FROM _grizzly_members; END"),
              403, "the cluster's own"),
@@ -174,7 +179,7 @@ def what_is_refused_changes_nothing(c):
             (edited("'view', 'v', 'v', 0, 'CREATE VIEW v AS SELECT 1; DROP TABLE t'"), 400, ""),
             (b"DROP TABLE seen;\0", 400, "NUL")):
         answer = load(c, body, replica)
-        answer.must_fail(status, "FORBIDDEN" if status == 403 else "BAD_REQUEST")
+        answer.must_fail(status, {400: "BAD_REQUEST", 403: "FORBIDDEN", 409: "CONSTRAINT"}[status])
         assert words in answer.message and answer.json["results"] == [{"error": answer.json["error"]}], answer.text
     load(c, "DROP TABLE seen", path="/boot").must_fail(400, "BAD_REQUEST")
     assert load(c, "DROP TABLE seen; DELETE FROM nowhere").json == {"results": [{"error": "no such table: nowhere"}]}

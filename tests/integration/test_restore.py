@@ -117,6 +117,9 @@ def ordinary_sqlite_files_are_taken(ctx):
         fresh.check_integrity()
         fresh.stop()
     assert open(small, "rb").read() == before
+    keyed = file_in(c, "keyed.db", "CREATE TABLE t(a NOT NULL, b PRIMARY KEY) WITHOUT ROWID",
+                    "INSERT INTO t VALUES (1, 2)")  # SQLite 3.40's quick_check finds a NULL in it
+    assert restored(c, keyed, replicas=0)[0].query("SELECT * FROM t").rows == [[1, 2]]
 
 
 DIES = """
