@@ -216,7 +216,7 @@ def sql_of_other_systems_is_named(c):
                        b"/*!40101 SET NAMES utf8mb4 */;\nINSERT INTO `other` VALUES ('\xff');",
                        ("-- phpMyAdmin SQL Dump\r\n" + rows).encode("utf-16"), rows,
                        b"INSERT INTO `other` VALUES (_binary '\xff');", "SET NAMES utf8;\nLOCK TABLES other WRITE;",
-                       "CREATE TABLE other(id int) ENGINE=InnoDB;"]),
+                       "CREATE TABLE other(id int) ENGINE=InnoDB;", "START TRANSACTION;\nCOMMIT;"]),
             ("PostgreSQL", [gzip.compress(b"--\n-- PostgreSQL database dump\n--\n\n\\restrict x\n"),
                             "SET statement_timeout = 0;\n", "INSERT INTO public.other VALUES (1);",
                             "COPY other (id) FROM stdin;\n1\n\\.\n"])):

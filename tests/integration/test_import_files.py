@@ -110,7 +110,8 @@ FILES = {
         reads('a,b\n"say \\"hi\\"",x\\,y\n', [['say "hi"', "x,y"]], options="--backslash")],
     "numbers_with_units": [
         *(column(texts, note="--type v=REAL") for texts in (
-            ["$9.00", "-$1,200.50"], ["5 %", "7.5%"], ["3,50 €"], ["9mAh"])),
+            ["$9.00", "-$1,200.50"], ["5 %", "7.5%"], ["3,50 €"], ["9mAh"], ["5 A"], ['12"'])),
+        column(["$1.00", "($5.00)"], note="units"), stops("v\n$1\n($5)\n", "not a number", options="--type v=REAL"),
         column(["5 kg", "300g"], note="units"), key(['"USD 5"'], ["USD 5"], note="unit"),
         column(["$9.00", "-$1,200.50", "$.5", "3"], [9.0, -1200.5, 0.5, 3.0], options="--type v=REAL"),
         stops("a;v\nx;1.200 €\n", "--decimal", options="--type v=REAL"),

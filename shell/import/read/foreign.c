@@ -165,7 +165,7 @@ void foreign_explain_sql(const char *p, const char *end, struct errmsg *em)
 	     "CREATE (SEQUENCE|EXTENSION|TYPE) |(CREATE TABLE|INSERT INTO|ALTER TABLE( ONLY)?) \"?public\"?\\.)|"
 	     "pg_catalog\\.|'::[a-z]|[(,] ?E'",
 	     POSTGRESQL},
-	    {"^(LOCK TABLES |USE `|DELIMITER |SET (NAMES|SQL_MODE|FOREIGN_KEY_CHECKS|AUTOCOMMIT|@)|"
+	    {"^(LOCK TABLES |USE `|DELIMITER |START TRANSACTION|SET (NAMES|SQL_MODE|FOREIGN_KEY_CHECKS|AUTOCOMMIT|@)|"
 	     "INSERT IGNORE |/\\*M?![0-9])|"
 	     "\\) *ENGINE *=|\\bAUTO_INCREMENT\\b|^ *(UNIQUE )?KEY `|_binary '|\\w\\\\'\\w|\\\\0",
 	     MYSQL},

@@ -201,10 +201,10 @@ static bool is_currency(const char *word)
 static bool is_unit(const char *word, bool is_apart)
 {
 	static const char names[] =
-	    " % g t m l L h s k K M V W KB MB GB TB KiB MiB GiB TiB MW MWh Wh Hz MHz GHz Pa Mbps Gbps ";
+	    " % \" g t m l L h s k K M V W KB MB GB TB KiB MiB GiB TiB MW MWh Wh Hz MHz GHz Pa Mbps Gbps ";
 	bool is_name = word[2 + strspn(word + 2, "abcdefghijklmnopqrstuvwxyz.")] == ' ';
 
-	if (is_currency(word) || strstr(names, word) != NULL)
+	if (is_currency(word) || strstr(names, word) != NULL || (is_apart && strstr(" A C F J N ", word) != NULL))
 		return true;
 	if (strlen(word) < strlen(" kg ") || strcasestr(" st nd rd th am pm ", word) != NULL)
 		return false;

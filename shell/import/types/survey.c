@@ -45,14 +45,18 @@ static void count_reading(struct reading *r, const struct numeral *n, char mark,
 
 static void count_unit(struct column_survey *c, const struct cell *cell, uint64_t line)
 {
+	/* Accountants write a negative amount as ($5.00). */
+	bool in_brackets = cell->len > 2 && cell->text[0] == '(' && cell->text[cell->len - 1] == ')';
 	struct quantity q;
 
 	if (cell->len == 0 || numeral_word(cell->text, cell->len) != WORD_OTHER)
 		return;
-	if (!numeral_split_unit(&q, cell->text, cell->len)) {
+	if (!numeral_split_unit(&q, cell->text + in_brackets, cell->len - 2 * in_brackets)) {
 		c->plain_words++;
 		return;
 	}
+	if (in_brackets) /* --type cannot convert it */
+		q.unit[0] = '\0';
 	if (strcmp(c->unit, q.unit) != 0)
 		strcpy(c->unit, c->units.count == 0 ? q.unit : "");
 	tally_add(&c->units, line, cell->text, cell->len);
