@@ -101,7 +101,8 @@ enum fact { KEYS, TYPE, COLLATION, DEFAULT_VALUE, REFERENCES, FACT_COUNT };
 
 struct change {
 	struct query_conn *c;
-	struct query_error *error; /* after the first, ask() does nothing */
+	struct query_error *error;   /* after the first, ask() does nothing */
+	enum authorizer_phase phase; /* of ask() */
 	char *table, *column, *old_text, *new_text;
 	char *old[FACT_COUNT], *new[FACT_COUNT];
 };
@@ -120,7 +121,7 @@ static char *ask(struct change *x, const char *format, ...)
 	va_start(ap, format);
 	sql = sqlite3_vmprintf(format, ap);
 	va_end(ap);
-	authorizer_enter(&x->c->authorizer, AUTHORIZER_TRUSTED);
+	authorizer_enter(&x->c->authorizer, x->phase);
 	rc = sql != NULL ? sqlite3_prepare_v2(x->c->db, sql, -1, &stmt, NULL) : SQLITE_NOMEM;
 	if (rc == SQLITE_OK)
 		rc = sqlite3_step(stmt);
@@ -168,8 +169,8 @@ static void get_facts(struct change *x, const char *schema, char **facts)
 	facts[COLLATION] = ask(x, "SELECT upper(%Q)", collation);
 	facts[KEYS] = ask(x,
 			  "SELECT json_array(%d, (SELECT group_concat(pk) FROM pragma_table_xinfo(%Q, %Q)), "
-			  "(SELECT group_concat(l.name || origin || cid || "
-			  "iif(wr AND origin = 'pk', \"desc\" || upper(coll), '')) "
+			  "(SELECT group_concat(l.name || origin || cid || \"desc\" || "
+			  "iif(wr AND origin = 'pk', upper(coll), '')) "
 			  "FROM pragma_index_list(%Q, %Q) l CROSS JOIN pragma_index_xinfo(l.name, %Q) "
 			  "WHERE origin <> 'c' AND key)) FROM pragma_table_list(%Q) t WHERE t.schema = %Q",
 			  counts, x->table, schema, x->table, schema, schema, x->table, schema);
@@ -216,14 +217,17 @@ static void try_new_text(struct change *x)
 
 	if (x->error->code != QUERY_OK || query_savepoint_open(x->c, x->error) != QUERY_OK)
 		return;
+	x->phase = AUTHORIZER_PREPARE; /* the text is the client's */
 	ask(x, CREATE "temp.%s", x->new_text + strlen(CREATE));
+	x->phase = AUTHORIZER_TRUSTED;
 	get_facts(x, "temp", x->new);
 	if (conn_in_transaction(x->c))
 		query_savepoint_close(x->c, false, x->error->code == QUERY_OK ? x->error : &ignored);
 	refuse_if(x, differs(x, KEYS), "its PRIMARY KEY or UNIQUE constraint would change");
 }
 
-/* Stores the column's value in every row anew, by the definition that holds now. No trigger or foreign key acts. */
+/* Stores the column's value in every row anew, by the definition that holds now. No trigger or foreign key acts. A
+ * REAL column has stored its whole numbers as integers. */
 static void store_again(struct change *x)
 {
 	sqlite3 *db = x->c->db;
@@ -232,7 +236,10 @@ static void store_again(struct change *x)
 	sqlite3_db_config(db, SQLITE_DBCONFIG_ENABLE_FKEY, -1, &enforces);
 	sqlite3_db_config(db, SQLITE_DBCONFIG_ENABLE_FKEY, 0, (int *)NULL);
 	sqlite3_db_config(db, SQLITE_DBCONFIG_ENABLE_TRIGGER, 0, (int *)NULL);
-	ask(x, "UPDATE OR ABORT main.\"%w\" SET \"%w\" = \"%w\"", x->table, x->column, x->column);
+	ask(x,
+	    "UPDATE OR ABORT main.\"%w\" SET \"%w\" = iif(typeof(\"%w\") = 'integer' AND "
+	    "typeof(CAST('1' AS \"%w\")) = 'real', \"%w\" + 0.0, \"%w\")",
+	    x->table, x->column, x->column, x->old[TYPE], x->column, x->column);
 	sqlite3_db_config(db, SQLITE_DBCONFIG_ENABLE_TRIGGER, 1, (int *)NULL);
 	sqlite3_db_config(db, SQLITE_DBCONFIG_ENABLE_FKEY, enforces, (int *)NULL);
 }
@@ -241,52 +248,57 @@ static void store_again(struct change *x)
  * affinity. */
 static void check_conversion(struct change *x)
 {
-	if (x->new[TYPE] == NULL || x->new[TYPE][0] == '\0')
-		return;
-	refuse_with(
-	    x,
-	    ask(x,
-		"SELECT 'the new type would change the value ' || quote(v) || '; UPDATE such values first' "
-		"FROM (SELECT +\"%w\" AS v, typeof(CAST('1' AS \"%w\")) AS goal FROM main.\"%w\") WHERE CASE typeof(v) "
-		"WHEN 'text' THEN goal IN ('integer', 'real') AND CAST(v AS NUMERIC) = v AND "
-		"(v NOT IN (CAST(v AS NUMERIC) || '', CAST(v AS REAL) || '') OR goal = 'real' AND CAST(v AS REAL) <> "
-		"CAST(v AS NUMERIC)) "
-		"WHEN 'integer' THEN goal = 'real' AND CAST(v AS REAL) <> v "
-		"WHEN 'real' THEN goal = 'text' AND CAST(v || '' AS REAL) <> v END",
-		x->column, x->new[TYPE], x->table));
+	static const char changed[] =
+	    "SELECT 'the new type would change the value ' || quote(v) || '; UPDATE such values first' "
+	    "FROM (SELECT +\"%w\" AS v, typeof(CAST('1' AS \"%w\")) AS goal FROM main.\"%w\") "
+	    "WHERE %Q NOT IN ('', (SELECT 'ANY' FROM pragma_table_list(%Q) WHERE strict UNION ALL SELECT '')) "
+	    "AND CASE typeof(v) WHEN 'text' THEN goal IN ('integer', 'real') AND CAST(v AS NUMERIC) = v AND "
+	    "(v NOT IN (CAST(v AS NUMERIC) || '', CAST(v AS REAL) || '') "
+	    "OR goal = 'real' AND CAST(v AS REAL) <> CAST(v AS NUMERIC)) "
+	    "WHEN 'integer' THEN goal = 'real' AND CAST(v AS REAL) <> v "
+	    "WHEN 'real' THEN goal = 'text' AND CAST(v || '' AS REAL) <> v END";
+
+	refuse_with(x, ask(x, changed, x->column, x->new[TYPE], x->table, x->new[TYPE], x->table));
+}
+
+/* The column's own parents, and with a new collation its children. */
+static void check_foreign_keys(struct change *x)
+{
+	static const char orphans[] =
+	    "SELECT 'FOREIGN KEY constraint failed' FROM main.sqlite_schema s "
+	    "CROSS JOIN pragma_foreign_key_list(s.name) k CROSS JOIN pragma_foreign_key_check(s.name) "
+	    "WHERE s.type = 'table' AND fkid = k.id AND (%d AND s.name = %Q COLLATE NOCASE AND "
+	    "k.\"from\" = %Q COLLATE NOCASE OR %d AND k.\"table\" = %Q COLLATE NOCASE)";
+
+	if (!x->c->scope.switched[SWITCH_FOREIGN_KEYS])
+		refuse_with(
+		    x, ask(x, orphans, differs(x, REFERENCES), x->table, x->column, differs(x, COLLATION), x->table));
 }
 
 static void replace_text(struct change *x)
 {
 	static const char update[] =
 	    "UPDATE main.sqlite_schema SET sql = ?2 WHERE type = 'table' AND name = ?1 COLLATE NOCASE";
-	bool checks_parents = differs(x, REFERENCES) && !x->c->scope.switched[SWITCH_FOREIGN_KEYS];
 
 	if (differs(x, TYPE))
 		check_conversion(x);
 	/* A row from before ADD COLUMN does not hold the column, and shows whatever default the text has. */
-	if (differs(x, DEFAULT_VALUE))
+	if (differs(x, DEFAULT_VALUE) || (differs(x, TYPE) && x->old[DEFAULT_VALUE] != NULL))
 		store_again(x);
 	if (x->error->code != QUERY_OK || schema_edit(x->c, update, x->table, x->new_text, x->error) != QUERY_OK ||
 	    schema_renew(x->c, x->error) != QUERY_OK)
 		return;
-	if (differs(x, TYPE) || differs(x, COLLATION))
+	if (differs(x, TYPE) || differs(x, COLLATION)) {
 		ask(x, "REINDEX main.\"%w\"", x->table);
-	if (differs(x, TYPE))
 		store_again(x);
+	}
 	refuse_with(x, ask(x, "SELECT * FROM pragma_quick_check(%Q, 'main') WHERE quick_check <> 'ok'", x->table));
-	if (checks_parents)
-		refuse_with(
-		    x, ask(x,
-			   "SELECT 'FOREIGN KEY constraint failed' FROM pragma_foreign_key_check(%Q, 'main') WHERE "
-			   "fkid IN "
-			   "(SELECT id FROM pragma_foreign_key_list(%Q, 'main') WHERE \"from\" = %Q COLLATE NOCASE)",
-			   x->table, x->table, x->column));
+	check_foreign_keys(x);
 }
 
 enum query_code alter_column(struct query_conn *c, const char *sql, struct query_error *error)
 {
-	struct change x = {.c = c, .error = error};
+	struct change x = {.c = c, .error = error, .phase = AUTHORIZER_TRUSTED};
 	struct parsed p;
 	bool is_parsed = parse(&p, sql, sql + strlen(sql));
 

@@ -211,8 +211,10 @@ static int authorize(void *arg, int action, const char *name, const char *detail
 	case SQLITE_CREATE_INDEX:
 	case SQLITE_CREATE_TABLE:
 	case SQLITE_CREATE_TRIGGER:
-	case SQLITE_CREATE_VIEW:
-		return check_schema(a, schema);
+	case SQLITE_CREATE_VIEW: /* the text of an extension's own DDL is not looked at */
+		return check_table(a, name) || check_table(a, detail) ? SQLITE_DENY : check_schema(a, schema);
+	case SQLITE_ALTER_TABLE:
+		return check_table(a, detail);
 	case SQLITE_CREATE_VTABLE:
 		return check_virtual(a, detail, schema);
 	case SQLITE_INSERT:
@@ -237,7 +239,6 @@ static int authorize(void *arg, int action, const char *name, const char *detail
 		return strcasecmp(name, BUILT_INDEX_UNFINISHED) == 0 ? SQLITE_IGNORE : SQLITE_OK;
 	case SQLITE_SELECT:
 	case SQLITE_RECURSIVE:
-	case SQLITE_ALTER_TABLE:
 	case SQLITE_DROP_INDEX:
 	case SQLITE_DROP_TEMP_INDEX:
 	case SQLITE_DROP_TEMP_TABLE:

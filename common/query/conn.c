@@ -298,11 +298,11 @@ enum query_code conn_error(struct query_conn *c, int rc, struct query_error *err
 {
 	const char *text = sqlite3_errmsg(c->db);
 
-	c->foreign_keys_failed = is_about_foreign_keys(rc, text);
 	if (rc == STEP_REFUSED) {
 		*error = c->refusal;
 		return error->code;
 	}
+	c->foreign_keys_failed = is_about_foreign_keys(rc, text);
 	/* A denial comes as SQLITE_AUTH, as SQLITE_ERROR when a function is denied. */
 	if (c->authorizer.reason[0] != '\0' && rc != SQLITE_NOMEM)
 		return query_error_set(error, QUERY_FORBIDDEN, "%s", c->authorizer.reason);

@@ -58,7 +58,7 @@ static int install_format(sqlite3 *db, const char *name)
 int functions_install(sqlite3 *db, struct guard *guard)
 {
 	static const struct table_function series = {
-	    "generate_series", "value, start HIDDEN, stop HIDDEN, step HIDDEN", 0xE, 0, "", complete_series};
+	    "generate_series", "(value, start HIDDEN, stop HIDDEN, step HIDDEN)", 0xE, 0, "", complete_series};
 	int rc = functions_install_text(db, guard);
 
 	if (rc == SQLITE_OK)

@@ -68,13 +68,17 @@ static void vector_extract(sqlite3_context *context, int argc, sqlite3_value **a
 	(void)argc;
 	if (!take(&v, context, argv[0], false))
 		return;
+	if (!guard_work(sqlite3_user_data(context), v.length * STEPS_OF_A_TEXT_ELEMENT)) {
+		sqlite3_result_error_code(context, SQLITE_INTERRUPT);
+		sqlite3_free(v.owned);
+		return;
+	}
 	text = sqlite3_str_new(sqlite3_context_db_handle(context));
 	sqlite3_str_appendall(text, "[");
 	for (size_t i = 0; i < v.length; i++)
 		sqlite3_str_appendf(text, "%s%g", i > 0 ? "," : "", vector_element(&v, i));
 	sqlite3_str_appendall(text, "]");
 	sqlite3_free(v.owned);
-	guard_work(sqlite3_user_data(context), v.length * STEPS_OF_A_TEXT_ELEMENT); /* a stop ends the next call */
 	functions_result_str(context, text);
 }
 

@@ -4,6 +4,7 @@
 #include <stddef.h>
 
 #include "common/base/clock.h"
+#include "common/query/table_function.h"
 
 /* Work that takes about as long as one operation. */
 #define STEPS_OF_AN_OP 16
@@ -27,14 +28,23 @@ enum guard_stop guard_check(struct guard *g)
 	return g->stop;
 }
 
-/* The statement is to stop. Whether it is told now: see guard.extended. */
-static bool interrupts(struct guard *g)
+void guard_note_statement(struct guard *g)
+{
+	if (g->has_interrupted) {
+		g->spared_max = 2 * g->spared_max + 1;
+		g->spared = 0;
+	}
+	g->has_interrupted = false;
+}
+
+/* Whether an extension may be running a statement inside the client's. */
+static bool is_nested(sqlite3 *db)
 {
 	unsigned busy = 0;
 
-	for (sqlite3_stmt *s = NULL; g->extended != NULL && (s = sqlite3_next_stmt(g->extended, s)) != NULL;)
-		busy += sqlite3_stmt_busy(s) != 0;
-	return busy < 2 || __builtin_popcountll(++g->nested_stops) == 1;
+	for (sqlite3_stmt *s = sqlite3_next_stmt(db, NULL); s != NULL; s = sqlite3_next_stmt(db, s))
+		busy += sqlite3_stmt_busy(s) && !table_function_runs(s);
+	return busy > 1;
 }
 
 /* Counts ops more operations. True: the statement is to stop. */
@@ -45,7 +55,9 @@ static bool count(struct guard *g, uint64_t ops)
 	g->ops += ops;
 	if (g->ops_max != 0 && g->ops > g->ops_max)
 		g->stop = GUARD_OVER_BUDGET;
-	return guard_check(g) != GUARD_GO && interrupts(g);
+	if (guard_check(g) == GUARD_GO || (g->spared < g->spared_max && is_nested(g->extended) && ++g->spared > 0))
+		return false;
+	return g->has_interrupted = true;
 }
 
 static int on_progress(void *arg)

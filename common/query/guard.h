@@ -45,9 +45,10 @@ struct guard {
 	void *yields_arg;
 	/* Likewise: the connection if it has extensions, else NULL. Their error handling is poor. sqlite-vec crashes on
 	 * a failed allocation, so a running statement is never refused memory. SpatiaLite repeats an interrupted
-	 * statement of its own for ever, so such statements are interrupted ever more rarely. */
+	 * statement of its own for ever, so each repetition is spared twice as long. */
 	sqlite3 *extended;
-	uint64_t nested_stops; /* how often one was to be interrupted */
+	uint64_t spared, spared_max; /* times that such a statement was not interrupted */
+	bool has_interrupted;        /* since a statement last began */
 	enum guard_stop stop;
 };
 
@@ -57,6 +58,9 @@ void guard_disarm(struct guard *g);
 
 /* Around each sqlite3_prepare() of a client's statement. It fails with SQLITE_NOMEM when it is to stop. */
 void guard_set_preparing(bool preparing);
+
+/* On a connection with extensions, whenever any statement begins. */
+void guard_note_statement(struct guard *g);
 
 /* Asks the clock and the flag at once, the budget aside. */
 enum guard_stop guard_check(struct guard *g);

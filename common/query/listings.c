@@ -18,31 +18,33 @@
 	"(substr(replace(lower(" column "), 'sqlite_autoindex_', ''), 1, 9) = '" RECEIPTS_PREFIX "' OR lower(" column  \
 	") IN ('" IMPORTS "', 'sqlite_autoindex_" IMPORTS "_1'))"
 
-#define SCHEMA(name)                                                                                                   \
-	{                                                                                                              \
-		PREFIX name, "type text, name text, tbl_name text, rootpage int, sql text", 0, 0x6,                    \
-		    "SELECT rowid, * FROM main.sqlite_schema WHERE CASE WHEN ?2 NOT NULL THEN name = ?2 COLLATE "      \
-		    "NOCASE "                                                                                          \
-		    "WHEN ?3 NOT NULL THEN tbl_name = ?3 COLLATE NOCASE AND name <> '" BUILT_INDEX_UNFINISHED "' "     \
-		    "ELSE NOT " OURS("name") " AND NOT " OURS("tbl_name") " END",                                      \
-		    NULL                                                                                               \
-	}
-
 #define PAGES "SELECT rowid, *, schema, aggregate FROM dbstat(ifnull(?11, 'main'), ifnull(?12, 0))"
+
+/* A join looks a name up for each row, so each case has its own short condition. */
+static char *complete_schema(sqlite3 *db, sqlite3_value *const *values, sqlite3_str *select)
+{
+	(void)db;
+	if (values[1] != NULL)
+		sqlite3_str_appendall(select, "name = ?2 COLLATE NOCASE");
+	else if (values[2] != NULL)
+		sqlite3_str_appendall(select, "tbl_name = ?3 COLLATE NOCASE AND name <> '" BUILT_INDEX_UNFINISHED "'");
+	else
+		sqlite3_str_appendall(select, "NOT " OURS("name") " AND NOT " OURS("tbl_name"));
+	return NULL;
+}
 
 /* Each has the name of the listing that it replaces, behind PREFIX. */
 static const struct table_function listings[] = {
-    SCHEMA("sqlite_master"),
-    SCHEMA("sqlite_schema"),
-    {PREFIX "pragma_table_list", "schema, name, type, ncol, wr, strict, arg HIDDEN", 0x40, 0x2,
-     "SELECT *, ?7 FROM (SELECT row_number() OVER (), * FROM pragma_table_list) "
-     "WHERE coalesce(name = ifnull(?7, ?2) COLLATE NOCASE, NOT " OURS("name") ")",
-     NULL},
-    {PREFIX "pragma_index_list", "seq, name, \"unique\", origin, partial, arg HIDDEN, schema HIDDEN", 0x60, 0,
+    {PREFIX "sqlite_master", "(type text, name text, tbl_name text, rootpage int, sql text)", 0, 0x6,
+     "SELECT rowid, * FROM main.sqlite_schema WHERE ", complete_schema},
+    {PREFIX "pragma_table_list",
+     "(schema, name, type, ncol, wr, strict, arg HIDDEN, PRIMARY KEY (schema, name)) WITHOUT ROWID", 0x40, 0x2,
+     "SELECT 0, *, ?7 FROM pragma_table_list(ifnull(?7, ?2)) WHERE ifnull(?7, ?2) NOT NULL OR NOT " OURS("name"), NULL},
+    {PREFIX "pragma_index_list", "(seq, name, \"unique\", origin, partial, arg HIDDEN, schema HIDDEN)", 0x60, 0,
      "SELECT seq, *, ?6, ?7 FROM pragma_index_list(?6, ?7) WHERE name <> '" BUILT_INDEX_UNFINISHED "'", NULL},
     {PREFIX "dbstat",
-     "name TEXT, path TEXT, pageno INTEGER, pagetype TEXT, ncell INTEGER, payload INTEGER, unused INTEGER, "
-     "mx_payload INTEGER, pgoffset INTEGER, pgsize INTEGER, schema TEXT HIDDEN, aggregate BOOLEAN HIDDEN",
+     "(name TEXT, path TEXT, pageno INTEGER, pagetype TEXT, ncell INTEGER, payload INTEGER, unused INTEGER, "
+     "mx_payload INTEGER, pgoffset INTEGER, pgsize INTEGER, schema TEXT HIDDEN, aggregate BOOLEAN HIDDEN)",
      0xC00, 0x1, PAGES " WHERE ?1 NOT NULL AND name = ?1 UNION ALL " PAGES " WHERE ?1 IS NULL AND NOT " OURS("name"),
      NULL},
 };
@@ -60,9 +62,9 @@ unsigned listings_named(const char *name, bool is_pragma)
 
 		if (is_pragma ? own[0] == 'p' && strcasecmp(name, own + strlen("pragma_")) == 0
 			      : strcasecmp(name, own) == 0)
-			return own[0] == 's' ? 3 : 1u << (f - listings); /* the schema has two names */
+			return 1u << (f - listings);
 	}
-	return 0;
+	return strcasecmp(name, "sqlite_schema") == 0;
 }
 
 int listings_install(sqlite3 *db)
@@ -79,25 +81,23 @@ int listings_install(sqlite3 *db)
 /* The function for the listing that t names; NULL: it names none. A user's own table may be called dbstat. */
 static const char *function_for(sqlite3 *db, unsigned read, const struct sql_token *t)
 {
-	for (const struct table_function *f = listings; sql_token_is_name(t) && f < LISTINGS_END; f++) {
-		const char *name = f->name + PREFIX_LEN;
+	char *name = sql_token_is_name(t) ? sql_token_name(t) : NULL;
+	unsigned bit = name != NULL ? listings_named(name, false) & read : 0;
 
-		if ((read >> (f - listings) & 1) != 0 && sql_take_name(t->start, t->end, name, false) != NULL &&
-		    (name[0] == 's' ||
-		     sqlite3_table_column_metadata(db, NULL, name, NULL, NULL, NULL, NULL, NULL, NULL) != SQLITE_OK))
-			return f->name;
-	}
-	return NULL;
+	if (bit > 1 && sqlite3_table_column_metadata(db, NULL, name, NULL, NULL, NULL, NULL, NULL, NULL) == SQLITE_OK)
+		bit = 0;
+	sqlite3_free(name);
+	return bit != 0 ? listings[__builtin_ctz(bit)].name : NULL;
 }
 
-/* A name in quotes may be a string; temp.sqlite_schema has nothing of ours. */
+/* In single quotes it is mostly a string. temp.sqlite_schema has nothing of ours. */
 static bool may_be_table(const struct sql_token *t, const struct sql_token before[2], const struct sql_token *next)
 {
 	if (sql_token_is_mark(&before[0], '.'))
-		return sql_take_name(before[1].start, before[1].end, "temp", false) == NULL;
-	return t->kind == SQL_TOKEN_WORD || sql_token_is_word(&before[0], "FROM") ||
-	       sql_token_is_word(&before[0], "JOIN") || sql_token_is_mark(next, '.') ||
-	       (sql_token_is_mark(&before[0], ',') && *t->start != '\'');
+		return sql_take_name(before[1].start, before[1].end, "temp", false) == NULL ||
+		       !sql_has_word(t->start, t->end, "sqlite_");
+	return *t->start != '\'' || sql_token_is_word(&before[0], "FROM") || sql_token_is_word(&before[0], "JOIN") ||
+	       sql_token_is_word(&before[0], "AS") || sql_token_is_mark(next, '.');
 }
 
 /* False: the statement names no listing itself. */

@@ -15,6 +15,7 @@ static int on_statement(unsigned event, void *arg, void *stmt, void *text)
 
 	(void)event;
 	(void)text;
+	guard_note_statement(&c->guard);
 	if (c->authorizer.phase != AUTHORIZER_STEP || sqlite3_stmt_readonly(stmt) || sql == NULL)
 		return 0;
 	verb = sql_verb(sql, sql + strlen(sql));
@@ -85,6 +86,11 @@ int step_statement(struct query_conn *c, const struct statement *s, enum auth_ro
 	rc = sqlite3_step(s->stmt);
 	if (c->options.extensions != NULL)
 		rc = check_extensions(c, rc, role, may_write);
+	if ((rc & 0xFF) == SQLITE_CONSTRAINT && c->vectors.is_due) { /* OR FAIL keeps the rows before */
+		conn_error(c, rc, &c->refusal);
+		rc = check_vectors(c);
+		return rc == SQLITE_DONE ? STEP_REFUSED : rc;
+	}
 	if (rc != SQLITE_DONE || !s->writes)
 		return rc;
 	return c->vectors.is_due || (!s->dml && strcasestr(sqlite3_sql(s->stmt), VECTOR_INDEX_FUNCTION) != NULL)

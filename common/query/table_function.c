@@ -1,9 +1,10 @@
 /* table_function.c - see table_function.h. A plan's number has a bit for each column whose value xFilter gets. */
 #include "common/query/table_function.h"
 
-#include <stdbool.h>
 #include <stdlib.h>
 #include <string.h>
+
+#define MARK "/* table function */ "
 
 struct table {
 	sqlite3_vtab base;
@@ -23,7 +24,7 @@ static int table_connect(sqlite3 *db, void *aux, int argc, const char *const *ar
 	struct table *t = malloc(sizeof(*t));
 	char sql[512];
 	int rc = t != NULL
-		     ? sqlite3_declare_vtab(db, sqlite3_snprintf(sizeof(sql), sql, "CREATE TABLE x(%s)", f->columns))
+		     ? sqlite3_declare_vtab(db, sqlite3_snprintf(sizeof(sql), sql, "CREATE TABLE x%s", f->columns))
 		     : SQLITE_NOMEM;
 
 	(void)argc;
@@ -112,7 +113,7 @@ static int prepare(struct cursor *c, sqlite3_value *const *values)
 	int rc = SQLITE_OK;
 
 	sqlite3_reset(c->rows);
-	sqlite3_str_appendall(select, t->f->select);
+	sqlite3_str_appendf(select, MARK "%s", t->f->select);
 	message = t->f->complete != NULL ? t->f->complete(t->db, values, select) : NULL;
 	sql = sqlite3_str_finish(select);
 	if (message != NULL || sql == NULL) {
@@ -157,6 +158,13 @@ static int cursor_rowid(sqlite3_vtab_cursor *cursor, sqlite3_int64 *rowid)
 {
 	*rowid = sqlite3_column_int64(((struct cursor *)cursor)->rows, 0);
 	return SQLITE_OK;
+}
+
+bool table_function_runs(sqlite3_stmt *stmt)
+{
+	const char *sql = sqlite3_sql(stmt); /* NULL for an open blob */
+
+	return sql != NULL && strncmp(sql, MARK, strlen(MARK)) == 0;
 }
 
 int table_function_install(sqlite3 *db, const struct table_function *f)

@@ -8,12 +8,13 @@
 #define GRIZZLY_COMMON_QUERY_TABLE_FUNCTION_H
 
 #include <sqlite3.h>
+#include <stdbool.h>
 
 #define TABLE_FUNCTION_COLUMNS_MAX 12
 
 struct table_function {
 	const char *name;
-	const char *columns; /* as in CREATE TABLE; the arguments are HIDDEN */
+	const char *columns; /* as in CREATE TABLE, from the parenthesis on; the arguments are HIDDEN */
 	unsigned arguments;  /* a bit for each of them, 1 for the first column */
 	unsigned keys;       /* likewise other columns whose value the SELECT wants; SQLite compares those again */
 	const char *select;
@@ -23,5 +24,7 @@ struct table_function {
 };
 
 int table_function_install(sqlite3 *db, const struct table_function *f); /* an SQLite result code; f is static */
+
+bool table_function_runs(sqlite3_stmt *stmt); /* whether it is the SELECT of one */
 
 #endif

@@ -2,6 +2,7 @@
 #include "common/query/vector_index.h"
 
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 #include <strings.h>
 
@@ -51,9 +52,10 @@ static bool parse(struct vector_index *x, sqlite3_stmt *row)
 
 	*x = (struct vector_index){(const char *)sqlite3_column_text(row, 0), (const char *)sqlite3_column_text(row, 1),
 				   .condition = "1", .by_cosine = true};
-	for (;
-	     next = sql_token_take(&l), !sql_token_is_word(&t, VECTOR_INDEX_FUNCTION) || !sql_token_is_mark(&next, '(');
-	     before = t, t = next) {
+	for (;; before = t, t = next) {
+		next = sql_token_take(&l);
+		if (sql_token_is_word(&t, VECTOR_INDEX_FUNCTION) && sql_token_is_mark(&next, '('))
+			break;
 		if (t.kind == SQL_TOKEN_END)
 			return false;
 		parentheses += sql_token_is_mark(&t, '(');
@@ -116,23 +118,25 @@ static int wanted_value(sqlite3 *db, const struct vector_index *x)
 
 static void put_case(sqlite3_str *sql, sqlite3 *db, const struct vector_index *x)
 {
+	static const char no_type[] =
+	    "its column must have the type F32_BLOB(n) or F64_BLOB(n), with n from 1 to 65536";
 	int wanted = x->fault == NULL ? wanted_value(db, x) : 0;
 
-	sqlite3_str_appendall(sql, " WHEN ");
-	for (const char *sign = "<>"; wanted != 0 && *sign != '\0'; sign++)
-		sqlite3_str_appendf(
-		    sql, "EXISTS (SELECT 1 FROM main.\"%w\" INDEXED BY \"%w\" WHERE (%s\n) AND %.*s %c %d) OR ",
-		    x->table, x->name, x->condition, x->call_len, x->call, *sign, wanted);
-	sqlite3_str_appendf(sql, "%d THEN 'vector index %q: ", wanted == 0, x->name);
-	if (wanted != 0)
-		sqlite3_str_appendf(sql, "dimensions are different: its column takes vectors of %d floats of %d bits'",
-				    wanted < 0 ? -wanted : wanted, wanted < 0 ? 64 : 32);
-	else
-		sqlite3_str_appendf(
-		    sql, "%q'",
-		    x->fault != NULL
-			? x->fault
-			: "its column must have the type F32_BLOB(n) or F64_BLOB(n), with n from 1 to 65536");
+	if (wanted == 0)
+		sqlite3_str_appendf(sql, " WHEN 1 THEN 'vector index %q: %q'", x->name,
+				    x->fault != NULL ? x->fault : no_type);
+	for (const char *sign = "<>"; wanted != 0 && *sign != '\0'; sign++) {
+		char *wrong = sqlite3_mprintf(
+		    "(SELECT %.*s FROM main.\"%w\" INDEXED BY \"%w\" WHERE (%s\n) AND %.*s %c %d)", x->call_len,
+		    x->call, x->table, x->name, x->condition, x->call_len, x->call, *sign, wanted);
+
+		/* Programs look for libSQL's words. */
+		sqlite3_str_appendf(sql,
+				    " WHEN %s NOT NULL THEN 'vector index %q: dimensions are different: ' || "
+				    "abs(%s) || ' != %d (its column has floats of %d bits)'",
+				    wrong, x->name, wrong, abs(wanted), wanted < 0 ? 64 : 32);
+		sqlite3_free(wrong);
+	}
 }
 
 /* One SELECT whose value is the first fault, or NULL. It names the schema so that SQLite notices when that changes. */
@@ -228,7 +232,7 @@ static char *complete_search(sqlite3 *db, sqlite3_value *const *values, sqlite3_
 int vector_index_install(sqlite3 *db, struct vector_check *check)
 {
 	static const struct table_function top_k = {
-	    "vector_top_k", "idx HIDDEN, vector HIDDEN, k HIDDEN, id", 0x7, 0, "", complete_search};
+	    "vector_top_k", "(idx HIDDEN, vector HIDDEN, k HIDDEN, id)", 0x7, 0, "", complete_search};
 	int rc =
 	    sqlite3_create_function(db, VECTOR_INDEX_FUNCTION, -1, FUNCTIONS_FLAGS, check, index_value, NULL, NULL);
 

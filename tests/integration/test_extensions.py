@@ -91,6 +91,10 @@ def spatialite_writes_from_a_select(ctx):
     c.ok("INSERT INTO place VALUES ('river', MakePoint(2, 2, 4326))")
     refused(c, "INSERT INTO place VALUES ('wrong', MakePoint(2, 2, 3857))", "violates Geometry constraint")
     refused(c, "CREATE VIRTUAL TABLE f USING VirtualText('token', 'UTF-8')", "not allowed")
+    c.ok("DELETE FROM place WHERE 0", request_id="once")
+    refused(c, "SELECT AddGeometryColumn('_grizzly_receipts', 'g', -1, 'POINT', 'XY')", "the cluster's own")
+    for endless in ("CheckSpatialIndex('place', 'at' || substr('', value))", "randomblob(300000 + value % 2)"):
+        c.query("SELECT count(%s) FROM generate_series(1)" % endless, timeout_ms=100).must_fail(504, "TIMEOUT")
     survives(c, settings, INSIDE, [["den"], ["river"]])
 
 

@@ -104,6 +104,11 @@ def alter_column_replaces_a_definition(c):
     assert c.query("SELECT count(*) FROM fired").value == 0
     refused(c, 'INSERT INTO "a,b"(id, late) VALUES (3, 1)', "NOT NULL")
     refused(c, 'INSERT INTO "a,b"("n""x") VALUES (3)', "FOREIGN KEY")
+    c.ok("CREATE TABLE kept(a REAL, b REAL, k TEXT, g AS (k = 'x') STORED); INSERT INTO kept VALUES (1, 1, 'X');"
+         "ALTER TABLE kept ADD late TEXT DEFAULT 7; CREATE TABLE any(a TEXT) STRICT; INSERT INTO any VALUES ('007');"
+         "ALTER TABLE any ALTER a TO a ANY; ALTER TABLE kept ALTER a TO a TEXT; ALTER TABLE kept ALTER b TO b;"
+         "ALTER TABLE kept ALTER late TO late DEFAULT 7; ALTER TABLE kept ALTER k TO k TEXT COLLATE NOCASE")
+    assert repr(c.query("SELECT * FROM kept, any").rows) == repr([["1.0", 1.0, "X", 1, "7", "007"]])
     c.ok('UPDATE "a,b" SET late = 1 WHERE id = 1')
     assert c.query("SELECT count(*) FROM fired").value == 1
     c.check_integrity()
@@ -117,9 +122,12 @@ def alter_column_refuses_and_changes_nothing(c):
          "USING fts5(a);"
          "CREATE TABLE s(a TEXT) STRICT; INSERT INTO s VALUES ('word'); CREATE TABLE w(k TEXT PRIMARY KEY) "
          "WITHOUT ROWID")
+    c.ok("CREATE TABLE p(k TEXT COLLATE NOCASE PRIMARY KEY); CREATE TABLE child(k REFERENCES p);"
+         "INSERT INTO p VALUES ('A'); INSERT INTO child VALUES ('a')")
     schema = c.query("SELECT * FROM sqlite_schema").rows
     stream = open_stream(c).run("BEGIN IMMEDIATE")
-    cases = (("r a a TEXT NOT NULL DEFAULT 'x'", "NULL value in r.a"), ("r a a TEXT CHECK (a <> '007')", "CHECK"),
+    cases = (("p k k TEXT COLLATE NOCASE PRIMARY KEY DESC", "PRIMARY KEY"), ("p k k TEXT PRIMARY KEY", "FOREIGN KEY"),
+             ("r a a TEXT NOT NULL DEFAULT 'x'", "NULL value in r.a"), ("r a a TEXT CHECK (a <> '007')", "CHECK"),
              ("r a a TEXT REFERENCES r(u)", "FOREIGN KEY"), ("r a a INTEGER", "'007'"),
              ("r big big REAL", "9007199254740993"),
              ("r a b TEXT", "RENAME COLUMN"), ("r a a TEXT UNIQUE", "UNIQUE"), ("r u u TEXT", "UNIQUE"),
@@ -141,6 +149,7 @@ def alter_column_refuses_and_changes_nothing(c):
     stream.run("ROLLBACK")
     for sql, why in statements:
         refused(c, sql, why)
+    refused(c, "ALTER TABLE p ALTER k TO k TEXT PRIMARY KEY CHECK (load_extension(k))", "not allowed")
     refused(c, "ALTER TABLE _grizzly_receipts ALTER COLUMN lsn TO lsn TEXT", "the cluster's own")
     assert c.query("SELECT * FROM sqlite_schema").rows == schema
     c.ok("INSERT INTO r(id) VALUES (3)")
@@ -161,6 +170,8 @@ def no_listing_shows_own_tables(c):
                 "SELECT m.name FROM sqlite_master m JOIN pragma_table_info(m.name) UNION SELECT name FROM "
                 "sqlite_temp_master",
                 "SELECT a.name FROM sqlite_master a, `sqlite_schema` b WHERE a.name = b.tbl_name",
+                'SELECT "sqlite_master"."name" FROM ("sqlite_master" AS "sqlite_master")',
+                "SELECT name FROM temp.pragma_table_list WHERE name = 'mine' OR name = 'copied' OR ncol > 0",
                 "PRAGMA table_list", "PRAGMA main.table_list;", "SELECT * FROM pragma_table_list()",
                 "SELECT name FROM dbstat",
                 "SELECT name FROM dbstat('main', 1)", "SELECT * FROM sqlite_stat1", "SELECT * FROM copied",

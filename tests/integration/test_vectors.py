@@ -53,7 +53,8 @@ def an_index_refuses_other_lengths(c):
     c.ok("DELETE FROM t; CREATE INDEX by_three ON t(libsql_vector_idx(three)); INSERT INTO t VALUES "
          "(vector('[1,2]'), NULL, 1)")
     stream = open_stream(c).run("BEGIN IMMEDIATE")
-    wrong = ("INSERT INTO t(two) VALUES (vector('[1,2]')), (vector('[1,2,3]')) RETURNING 1", "UPDATE t SET three = two",
+    wrong = ("INSERT OR FAIL INTO t(rowid, two) VALUES (9, '[1]'), (9, NULL)",
+             "INSERT INTO t(two) VALUES (vector('[1,2]')), (vector('[1,2,3]')) RETURNING 1", "UPDATE t SET three = two",
              "UPDATE t SET two = vector64(two)", "ALTER TABLE t ALTER COLUMN two TO two F32_BLOB(4)")
     for sql in wrong:
         with fails("SQLITE_ERROR", "dimensions are different"):
@@ -62,6 +63,8 @@ def an_index_refuses_other_lengths(c):
     for sql in wrong:
         refused(c, sql, "dimensions are different")
     assert c.query("SELECT vector_extract(two), three FROM t").rows == [["[1,2]", None]]
+    refused(c, "UPDATE t SET two = '[1]'", "dimensions are different: 1 != 2")
+    c.query("INSERT INTO t(rowid, two) VALUES (9, '[1,2]'), (9, NULL)").must_fail(409, "CONSTRAINT")
     c.ok("DROP INDEX by_three; UPDATE t SET three = two, two = '[3,4]'")
 
 
