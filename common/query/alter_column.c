@@ -155,7 +155,7 @@ static bool differs(const struct change *x, enum fact fact)
 							    : strcmp(x->old[fact], x->new[fact]) != 0;
 }
 
-/* REINDEX follows a new collation, except in the primary key of a table WITHOUT ROWID. */
+/* Keys can follow a new type or collation, except the primary key of a table WITHOUT ROWID. */
 static void get_facts(struct change *x, const char *schema, char **facts)
 {
 	const char *collation = NULL;
@@ -168,7 +168,8 @@ static void get_facts(struct change *x, const char *schema, char **facts)
 	sqlite3_table_column_metadata(x->c->db, schema, x->table, x->column, NULL, &collation, NULL, NULL, &counts);
 	facts[COLLATION] = ask(x, "SELECT upper(%Q)", collation);
 	facts[KEYS] = ask(x,
-			  "SELECT json_array(%d, (SELECT group_concat(pk) FROM pragma_table_xinfo(%Q, %Q)), "
+			  "SELECT json_array(%d, (SELECT group_concat(pk || iif(wr AND pk, upper(c.type), '')) "
+			  "FROM pragma_table_xinfo(%Q, %Q) c), "
 			  "(SELECT group_concat(l.name || origin || cid || \"desc\" || "
 			  "iif(wr AND origin = 'pk', upper(coll), '')) "
 			  "FROM pragma_index_list(%Q, %Q) l CROSS JOIN pragma_index_xinfo(l.name, %Q) "
@@ -279,6 +280,9 @@ static void replace_text(struct change *x)
 {
 	static const char update[] =
 	    "UPDATE main.sqlite_schema SET sql = ?2 WHERE type = 'table' AND name = ?1 COLLATE NOCASE";
+	bool has_rowids = sqlite3_table_column_metadata(x->c->db, "main", x->table, "_rowid_", NULL, NULL, NULL, NULL,
+							NULL) == SQLITE_OK;
+	bool is_reordered = differs(x, TYPE) || differs(x, COLLATION);
 
 	if (differs(x, TYPE))
 		check_conversion(x);
@@ -288,11 +292,15 @@ static void replace_text(struct change *x)
 	if (x->error->code != QUERY_OK || schema_edit(x->c, update, x->table, x->new_text, x->error) != QUERY_OK ||
 	    schema_renew(x->c, x->error) != QUERY_OK)
 		return;
-	if (differs(x, TYPE) || differs(x, COLLATION)) {
+	if (is_reordered)
 		ask(x, "REINDEX main.\"%w\"", x->table);
+	/* Without rowids SQLite 3.40's quick_check looks for NULLs and types in the wrong columns: the UPDATE checks them. */
+	if (is_reordered || !has_rowids)
 		store_again(x);
-	}
-	refuse_with(x, ask(x, "SELECT * FROM pragma_quick_check(%Q, 'main') WHERE quick_check <> 'ok'", x->table));
+	refuse_with(x, ask(x,
+			   "SELECT * FROM pragma_quick_check(%Q, 'main') WHERE quick_check <> 'ok' AND (%d OR "
+			   "quick_check GLOB 'CHECK*')",
+			   x->table, has_rowids));
 	check_foreign_keys(x);
 }
 

@@ -26,8 +26,6 @@ static const struct {
     {"wrong number of arguments to function iif()", ANYWHERE, 49},
     {"% function: unistr_quote%", ANYWHERE, 50},
     {"no such table: jsonb%", ANYWHERE, 51},
-    {"% function: median%", ANYWHERE, 51},
-    {"% function: percentile%", ANYWHERE, 51},
     {"near \"ALTER\": syntax error", IN_ALTER, 53},
     {"near \"CONSTRAINT\": syntax error", IN_ALTER, 53},
     {"near \"CHECK\": syntax error", IN_ALTER, 53},

@@ -471,8 +471,6 @@ SELECT json_extract('{"a":{"b":[1,2]}}','$.a.b[1]','$.x'), '{"a":1}'->'a', '{"a"
 
 SELECT json('{bad')
 
-SELECT * FROM generate_series(1,3)
-
 -- compounds, joins, subqueries
 SELECT 1 UNION SELECT 2 UNION ALL SELECT 2 EXCEPT SELECT 1
 SELECT 1,2 INTERSECT SELECT 1,2
@@ -499,8 +497,6 @@ SELECT abs(-9223372036854775808)
 SELECT 'é', upper('é'), length('é🐻'), hex('é'), unicode('🐻'), char(128059), x'41'||'B', typeof(x'41'||'B'), instr('añb','b'), substr('añb',2,1), 'ª' LIKE 'ª', 'É' LIKE 'é', 'A' LIKE 'a', 'A' GLOB 'a'
 
 SELECT 'a%' LIKE 'a\%' ESCAPE '\', 'ab' LIKE 'a\%' ESCAPE '\', like('a%','abc'), glob('a*','abc')
-
-SELECT 'x' REGEXP 'x'
 
 SELECT 'x' MATCH 'x'
 

@@ -109,7 +109,12 @@ def alter_column_replaces_a_definition(c):
          "ALTER TABLE any ALTER a TO a ANY; ALTER TABLE kept ALTER a TO a TEXT; ALTER TABLE kept ALTER b TO b;"
          "ALTER TABLE kept ALTER late TO late DEFAULT 7; ALTER TABLE kept ALTER k TO k TEXT COLLATE NOCASE")
     assert repr(c.query("SELECT * FROM kept, any").rows) == repr([["1.0", 1.0, "X", 1, "7", "007"]])
-    c.ok('UPDATE "a,b" SET late = 1 WHERE id = 1')
+    c.ok("CREATE TABLE keyed(a NOT NULL, n, k TEXT PRIMARY KEY) WITHOUT ROWID; INSERT INTO keyed VALUES (1, NULL, '2');"
+         "ALTER TABLE keyed ALTER a TO a TEXT NOT NULL")
+    refused(c, "ALTER TABLE keyed ALTER k TO k INTEGER PRIMARY KEY", "PRIMARY KEY")
+    refused(c, "ALTER TABLE keyed ALTER n TO n NOT NULL", "NOT NULL")
+    assert c.query("SELECT * FROM keyed WHERE k = 2").rows == [["1", None, "2"]]
+    c.ok('DROP TABLE keyed; UPDATE "a,b" SET late = 1 WHERE id = 1')
     assert c.query("SELECT count(*) FROM fired").value == 1
     c.check_integrity()
 
