@@ -66,7 +66,7 @@ struct images *images_create(const char *dir)
 
 static size_t chunk_bytes(const struct chunk *c)
 {
-	return (size_t)c->pages * WAL_PAGE_SIZE;
+	return (size_t)c->pages * WAL_PAGE_SIZE + WAL_PAGE_OVERREAD;
 }
 
 static void unmap(struct images *im, struct chunk *c)

@@ -384,6 +384,14 @@ static void prefetch_next(struct db_file *f, uint32_t pgno, const uint8_t *page)
 	f->fetched_pgno = pgno;
 }
 
+/* Whether main.db ends with this page, now or after a checkpoint. A new SQLite reads beyond a page even in a sound
+ * database (WAL_PAGE_OVERREAD), which there would be a SIGBUS; it gets a copy instead. */
+static bool may_end_file(const struct db_file *f, uint32_t pgno)
+{
+	return (pgno == f->snapshot.db_size_pages || pgno == atomic_load(&f->store->base.size_pages)) &&
+	       sqlite3_libversion_number() >= 3047000;
+}
+
 /* The image stays where it is as long as f holds its lock, which outlives every use SQLite makes of the pointer. */
 static int db_fetch(sqlite3_file *file, sqlite3_int64 at, int len, void **page)
 {
@@ -394,7 +402,7 @@ static int db_fetch(sqlite3_file *file, sqlite3_int64 at, int len, void **page)
 	if (f->may_read != NULL && !f->may_read(f->may_read_arg))
 		return SQLITE_INTERRUPT;
 	if (f->kind == DB_READER && len == (int)WAL_PAGE_SIZE && at % WAL_PAGE_SIZE == 0 &&
-	    pgno <= f->snapshot.db_size_pages && f->lock >= SQLITE_LOCK_SHARED)
+	    pgno <= f->snapshot.db_size_pages && f->lock >= SQLITE_LOCK_SHARED && !may_end_file(f, pgno))
 		*page = (void *)(uintptr_t)fetch_checked(f, pgno);
 	if (*page != NULL)
 		prefetch_next(f, pgno, *page);

@@ -41,6 +41,7 @@
 #include "common/base/err.h"
 
 #define WAL_PAGE_SIZE          4096u
+#define WAL_PAGE_OVERREAD      256u /* bytes behind a mapped page that SQLite may read */
 #define WAL_RECORD_HEADER_SIZE 80u
 #define WAL_RECORD_MAGIC       0x31527a47u /* "GzR1" read little-endian */
 /* Format versions; a new one also needs a new SEGMENT_VERSION, by which older programs refuse it. */

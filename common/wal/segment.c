@@ -46,11 +46,13 @@ static enum db_err map_file(struct segment *s, struct errmsg *em)
 	if (st.st_size < (off_t)SEGMENT_HEADER_SIZE)
 		return errmsg_set(em, DB_CORRUPT, "\"%s\": a file of %lld bytes is not a log segment", s->name,
 				  (long long)st.st_size);
-	map = mmap(NULL, (size_t)st.st_size, PROT_READ, MAP_SHARED, s->fd, 0);
+	map = mmap(NULL, (size_t)st.st_size + WAL_PAGE_OVERREAD, PROT_READ, MAP_PRIVATE | MAP_ANONYMOUS, -1, 0);
 	if (map == MAP_FAILED)
 		return errmsg_errno(em, errno, "cannot map \"%s\"", s->name);
 	s->map = (const uint8_t *)map;
 	s->size = (size_t)st.st_size;
+	if (mmap(map, s->size, PROT_READ, MAP_SHARED | MAP_FIXED, s->fd, 0) == MAP_FAILED)
+		return errmsg_errno(em, errno, "cannot map \"%s\"", s->name);
 	return DB_OK;
 }
 
@@ -72,7 +74,7 @@ void segment_free(struct segment *s)
 	if (s == NULL)
 		return;
 	if (s->map != NULL)
-		munmap((void *)(uintptr_t)s->map, s->size);
+		munmap((void *)(uintptr_t)s->map, s->size + WAL_PAGE_OVERREAD);
 	if (s->fd >= 0)
 		close(s->fd);
 	free(s->offsets);

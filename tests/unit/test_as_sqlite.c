@@ -172,7 +172,7 @@ static void test_schemas_from_elsewhere_reach_no_function_that_is_not_allowed(vo
 	fixture_init(&b);
 	run_elsewhere(
 	    &b,
-	    "CREATE TABLE l(a CHECK(sqlite_log(1,'x') IS NULL)); CREATE TABLE x(a, b); CREATE TABLE d(a, b); CREATE "
+	    "CREATE TABLE l(a); CREATE TABLE x(a, b); CREATE TABLE d(a, b); CREATE "
 	    "TABLE t(a);"
 	    "CREATE TABLE good(a); CREATE VIEW s AS SELECT sql FROM sqlite_stmt; CREATE VIEW dl AS SELECT file FROM "
 	    "pragma_database_list; CREATE VIEW st AS SELECT * FROM "
@@ -181,7 +181,8 @@ static void test_schemas_from_elsewhere_reach_no_function_that_is_not_allowed(vo
 	    "PRAGMA writable_schema=1; UPDATE sqlite_schema SET sql='CREATE TABLE x(a, b AS (load_extension(''no'')) "
 	    "STORED)' WHERE name='x'; UPDATE sqlite_schema SET sql='CREATE TABLE d(a, b DEFAULT "
 	    "(load_extension(''no'')))' "
-	    "WHERE name='d'");
+	    "WHERE name='d';"
+	    "UPDATE sqlite_schema SET sql='CREATE TABLE l(a CHECK(sqlite_log(1,''x'') IS NULL))' WHERE name='l'");
 	write_gives(&b, "INSERT INTO good VALUES(1); CREATE TABLE more(a); SELECT * FROM good", "[[1]]");
 	for (i = 0; i < sizeof(refused) / sizeof(refused[0]); i++) {
 		char *body = fixture_body(refused[i], "rows");

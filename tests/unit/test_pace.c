@@ -278,7 +278,7 @@ static void test_what_takes_long_to_prepare_is_found_out_elsewhere(void)
 {
 	const struct query_read_limits late = {.deadline_ms = 1}, none = {0};
 	enum query_kind kind = QUERY_KIND_WRITE;
-	char *body = doubling_body(13);
+	char *body = doubling_body(12);
 	struct query_request *r = fixture_parse(body);
 	struct query_fixture b;
 

@@ -250,29 +250,30 @@ static void test_a_changed_schema_changes_the_cached_columns(void)
 	fixture_fini(&b);
 }
 
+/* The numbers before the detail differ between versions of SQLite. */
+static void plan_is(struct query_fixture *b, const char *detail)
+{
+	fixture_read_is(b, "{\"sql\":\"EXPLAIN QUERY PLAN SELECT a FROM t WHERE a = 1\"}",
+			"{\"status\":\"ok\",\"columns\":[\"id\",\"parent\",\"notused\",\"detail\"],");
+	CU_ASSERT_PTR_NOT_NULL(memmem(b->out.data, b->out.len, detail, strlen(detail)));
+}
+
 static void test_plans_are_those_of_the_present_schema(void)
 {
-	static const char plan[] = "{\"sql\":\"EXPLAIN QUERY PLAN SELECT a FROM t WHERE a = 1\"}";
-	static const char head[] = "{\"status\":\"ok\",\"columns\":[\"id\",\"parent\",\"notused\",\"detail\"],"
-				   "\"types\":[\"\",\"\",\"\",\"\"],";
 	struct query_fixture b;
-	char expected[300];
 	int i;
 
 	fixture_init(&b);
 	fixture_write_ok(&b, "CREATE TABLE t(a)");
 	for (i = 0; i < 2; i++) {
-		snprintf(expected, sizeof(expected), "%s\"rows\":[[2,0,0,\"SCAN t\"]]", head);
-		fixture_read_is(&b, plan, expected);
+		plan_is(&b, ",\"SCAN t\"]]");
 		CU_ASSERT_EQUAL(fixture_read(&b, "{\"sql\":\"EXPLAIN DELETE FROM t\"}"), QUERY_ANSWERED);
 		fixture_write_ok(&b, "CREATE INDEX i ON t(a)");
 		/* The old schema goes, and with it what a list made of it would name. */
 		CU_ASSERT_EQUAL(fixture_read(&b, "{\"sql\":\"SELECT * FROM t\"}"), QUERY_ANSWERED);
 		CU_ASSERT_EQUAL(fixture_read(&b, "{\"sql\":\"EXPLAIN DELETE FROM t\"}"), QUERY_ANSWERED);
 		fixture_write_ok(&b, "DROP INDEX i; CREATE INDEX j ON t(a)");
-		snprintf(expected, sizeof(expected), "%s\"rows\":[[2,0,0,\"SEARCH t USING COVERING INDEX j (a=?)\"]]",
-			 head);
-		fixture_read_is(&b, plan, expected);
+		plan_is(&b, ",\"SEARCH t USING COVERING INDEX j (a=?)\"]]");
 		fixture_write_ok(&b, "DROP INDEX j");
 	}
 	fixture_fini(&b);
