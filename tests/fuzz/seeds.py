@@ -360,11 +360,11 @@ TARGETS = {"cluster": cluster, "federation": federation, "files": files, "hrana"
 
 
 def main():
-    if len(sys.argv) != 3 or sys.argv[1] not in TARGETS:
-        sys.exit("usage: seeds.py %s DIRECTORY" % "|".join(sorted(TARGETS)))
+    if len(sys.argv) != 3:
+        sys.exit("usage: seeds.py TARGET DIRECTORY")
     random.seed(1)
     os.makedirs(sys.argv[2], exist_ok=True)
-    for name, content in TARGETS[sys.argv[1]]():
+    for name, content in TARGETS.get(sys.argv[1], tuple)():  # the other targets have only their corpus
         with open(os.path.join(sys.argv[2], name), "wb") as f:
             f.write(content)
 
