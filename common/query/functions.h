@@ -13,8 +13,8 @@
 
 #define FUNCTIONS_FLAGS (SQLITE_UTF8 | SQLITE_DETERMINISTIC | SQLITE_INNOCUOUS)
 
-/* For every connection that reads a cluster's tables, whose schema may call them. An SQLite result code. guard outlives
- * db's use of it; NULL: nothing is interrupted. */
+/* Once for every connection that reads a cluster's tables, whose schema may call them. An SQLite result code. guard
+ * outlives db's use of it; NULL: nothing is interrupted. */
 int functions_install(sqlite3 *db, struct guard *guard);
 
 /* Its parts, one for each file. */

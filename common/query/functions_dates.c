@@ -2,12 +2,14 @@
  * functions_dates.c - the date functions of SQLite 3.46 on an older one, which answers NULL for what it does not know:
  * subsec, floor, ceiling, +YYYY-MM-DD, the newer letters of strftime(), and timediff().
  *
- * SQLite's own functions still do all that they know (builtins.h), so stored values and indexes stay right.
+ * A call that uses none of these goes straight to SQLite's own function, so its result and speed stay. The others use
+ * SQLite's julianday() and strftime() for all that these know (builtins.h).
  *
- * Two rules need calls that sqlite3.h does not declare: 'now' stands still during a statement, and is refused in an
- * index, a CHECK or a generated column. Debian's and Ubuntu's libraries export them. Where a library does not, its date
- * functions stay as they are: without the second rule an index could go wrong.
+ * This needs three calls that sqlite3.h does not declare, the same in 3.40 to 3.45: to find SQLite's own function, to
+ * keep 'now' still during a statement, and to refuse it in an index, a CHECK or a generated column. Debian's libraries
+ * export them. Where a library does not, its date functions stay as they are.
  */
+#include <assert.h>
 #include <dlfcn.h>
 #include <math.h>
 #include <stdio.h>
@@ -23,12 +25,23 @@
 #define NEWER_LETTERS "eFGgIklpPRTuUV"
 #define DIGITS        "0123456789"
 
+/* SQLite's FuncDef, up to its name. */
+struct builtin {
+	int8_t argc;
+	uint32_t flags;
+	void *user_data, *next;
+	void (*call)(sqlite3_context *context, int argc, sqlite3_value **argv);
+	void *finalize, *value, *inverse;
+	const char *name;
+};
+
 struct date_function {
 	struct builtins builtins;
 	const char *name;
 	const char *format, *subsec_format;        /* of a result that is text */
 	int (*may_vary)(sqlite3_context *context); /* 0: it has set the error */
 	sqlite3_int64 (*now)(sqlite3_context *context);
+	const struct builtin *own;
 };
 
 /* ---- the calendar; times are milliseconds since 1970 */
@@ -105,8 +118,7 @@ static bool has_newer_letter(const char *format)
 struct moment {
 	sqlite3_context *context;
 	struct date_function *f;
-	sqlite3_value *value; /* NULL: the time is in text, or else in ms */
-	char text[40];
+	sqlite3_value *value; /* NULL: the time is in ms */
 	int64_t ms;
 	int overflow; /* the days that `floor` goes back */
 	bool subsec;
@@ -116,7 +128,6 @@ struct moment {
 static bool begin(struct moment *m, sqlite3_context *context, sqlite3_value *value)
 {
 	const char *word = value != NULL ? word_of(value) : "now";
-	struct tm t;
 
 	*m = (struct moment){context, sqlite3_user_data(context), value, .subsec = is_subsec(word)};
 	if (!m->subsec && strcasecmp(word, "now") != 0)
@@ -125,8 +136,6 @@ static bool begin(struct moment *m, sqlite3_context *context, sqlite3_value *val
 		return false;
 	m->value = NULL;
 	m->ms = m->f->now(context) - UNIX_EPOCH;
-	t = civil(m->ms);
-	snprintf(m->text + strftime(m->text, 30, "%F %T", &t), 8, ".%03d", (int)fraction_of(m->ms));
 	return true;
 }
 
@@ -134,8 +143,6 @@ static int bind_time(const struct moment *m, sqlite3_stmt *stmt, int at)
 {
 	if (m->value != NULL)
 		return sqlite3_bind_value(stmt, at, m->value);
-	if (m->text[0] != '\0')
-		return sqlite3_bind_text(stmt, at, m->text, -1, SQLITE_TRANSIENT);
 	return sqlite3_bind_double(stmt, at, julian_day(m->ms));
 }
 
@@ -155,7 +162,6 @@ static bool apply_old(struct moment *m, const char *modifier)
 		return false;
 	m->ms = llround(sqlite3_column_double(stmt, 0) * DAY_MS) - UNIX_EPOCH;
 	m->value = NULL;
-	m->text[0] = '\0';
 	return true;
 }
 
@@ -284,39 +290,25 @@ static bool call_newer(struct moment *m, const char *format, int count, sqlite3_
 	return true;
 }
 
-/* time: which argument is the time value; it may be missing. */
-static bool call_old(const struct moment *m, int time, int argc, sqlite3_value **argv)
-{
-	int count = argc > time ? argc : time + 1, rc = SQLITE_OK;
-	sqlite3_stmt *stmt = builtins_prepare(&m->f->builtins, m->context, m->f->name, count);
-
-	for (int i = 0; stmt != NULL && i < count && rc == SQLITE_OK; i++)
-		rc = i == time ? bind_time(m, stmt, i + 1) : sqlite3_bind_value(stmt, i + 1, argv[i]);
-	if (stmt == NULL || !builtins_run(stmt, m->context, rc))
-		return false;
-	sqlite3_result_value(m->context, sqlite3_column_value(stmt, 0));
-	return sqlite3_column_type(stmt, 0) != SQLITE_NULL;
-}
-
 static void call(sqlite3_context *context, int argc, sqlite3_value **argv)
 {
 	const struct date_function *f = sqlite3_user_data(context);
-	int time = strcmp(f->name, "strftime") == 0;
+	int time = f->name[0] == 's'; /* the place of the time value: strftime() has its format first */
 	const char *format = time == 1 && argc > 0 ? (const char *)sqlite3_value_text(argv[0]) : NULL;
-	bool is_newer, uses_zone = false;
+	bool is_newer = (format != NULL && has_newer_letter(format)) || (argc > time && is_subsec(word_of(argv[time])));
+	bool uses_zone = false;
 	struct moment m;
 
-	if ((time == 1 && format == NULL) || !begin(&m, context, argc > time ? argv[time] : NULL))
-		return;
-	is_newer = m.subsec || (format != NULL && has_newer_letter(format));
 	for (int i = time + 1; i < argc; i++) {
 		const char *word = word_of(argv[i]);
 
 		is_newer = is_newer || is_newer_modifier(word);
 		uses_zone = uses_zone || strcasecmp(word, "localtime") == 0 || strcasecmp(word, "utc") == 0;
 	}
-	if ((is_newer ? call_newer(&m, format, argc - time - 1, argv + time + 1) : call_old(&m, time, argc, argv)) &&
-	    uses_zone)
+	if (!is_newer || (time == 1 && format == NULL))
+		f->own->call(context, argc, argv);
+	else if (begin(&m, context, argc > time ? argv[time] : NULL) &&
+		 call_newer(&m, format, argc - time - 1, argv + time + 1) && uses_zone)
 		f->may_vary(context);
 }
 
@@ -353,21 +345,25 @@ int functions_install_dates(sqlite3 *db)
 						   {"unixepoch"},
 						   {"strftime"},
 						   {"timediff"}};
+	const struct builtin *(*find)(sqlite3 *, const char *, int, uint8_t, uint8_t);
 	void *may_vary, *now;
 	int rc = SQLITE_OK;
 
-	if (sqlite3_libversion_number() >= 3046000 || (may_vary = dlsym(RTLD_DEFAULT, "sqlite3NotPureFunc")) == NULL ||
+	if (sqlite3_libversion_number() >= 3046000 || (find = dlsym(RTLD_DEFAULT, "sqlite3FindFunction")) == NULL ||
+	    (may_vary = dlsym(RTLD_DEFAULT, "sqlite3NotPureFunc")) == NULL ||
 	    (now = dlsym(RTLD_DEFAULT, "sqlite3StmtCurrentTime")) == NULL)
 		return SQLITE_OK;
 	for (size_t i = 0; i < sizeof(functions) / sizeof(functions[0]) && rc == SQLITE_OK; i++) {
+		const char *name = functions[i][0];
+		const struct builtin *own = find(db, name, 1, SQLITE_UTF8, 0); /* NULL: timediff() */
 		struct date_function *f = sqlite3_malloc(sizeof(*f));
-		bool is_difference = strcmp(functions[i][0], "timediff") == 0;
 
+		assert(own == NULL ? strcmp(name, "timediff") == 0 : strcmp(own->name, name) == 0 && own->call != call);
 		if (f == NULL)
 			return SQLITE_NOMEM;
-		*f = (struct date_function){.name = functions[i][0], functions[i][1], functions[i][2], may_vary, now};
-		rc = sqlite3_create_function_v2(db, f->name, is_difference ? 2 : -1, FUNCTIONS_FLAGS, f,
-						is_difference ? timediff : call, NULL, NULL, builtins_free);
+		*f = (struct date_function){.name = name, functions[i][1], functions[i][2], may_vary, now, own};
+		rc = sqlite3_create_function_v2(db, name, own != NULL ? -1 : 2, FUNCTIONS_FLAGS, f,
+						own != NULL ? call : timediff, NULL, NULL, builtins_free);
 	}
 	return rc;
 }
