@@ -55,8 +55,12 @@ static bool count(struct guard *g, uint64_t ops)
 	g->ops += ops;
 	if (g->ops_max != 0 && g->ops > g->ops_max)
 		g->stop = GUARD_OVER_BUDGET;
-	if (guard_check(g) == GUARD_GO || (g->spared < g->spared_max && is_nested(g->extended) && ++g->spared > 0))
+	if (guard_check(g) == GUARD_GO)
 		return false;
+	if (g->spared < g->spared_max && is_nested(g->extended)) {
+		g->spared++;
+		return false;
+	}
 	return g->has_interrupted = true;
 }
 
