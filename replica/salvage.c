@@ -241,8 +241,8 @@ static enum db_err compare(const struct salvage *s, struct tail *t, struct salva
 	if (err == DB_OK)
 		err = store_open_reader_at(s->store, t->last.lsn, &d->after, em);
 	/* for generated columns */
-	if (err == DB_OK &&
-	    (functions_install(d->before, NULL) != SQLITE_OK || functions_install(d->after, NULL) != SQLITE_OK))
+	if (err == DB_OK && (functions_install(d->before, NULL, NULL) != SQLITE_OK ||
+			     functions_install(d->after, NULL, NULL) != SQLITE_OK))
 		err = errmsg_set(em, DB_NOMEM, "out of memory");
 	if (err == DB_OK)
 		err = salvage_diff(d, em);

@@ -60,7 +60,7 @@ struct remote_shadow *remote_shadow_create(void)
 		return NULL;
 	if (sqlite3_open_v2(":memory:", &s->db, SQLITE_OPEN_READWRITE | SQLITE_OPEN_CREATE | SQLITE_OPEN_NOMUTEX,
 			    NULL) != SQLITE_OK ||
-	    sqlite3_drop_modules(s->db, modules) != SQLITE_OK || functions_install(s->db, NULL) != SQLITE_OK) {
+	    sqlite3_drop_modules(s->db, modules) != SQLITE_OK || functions_install(s->db, NULL, NULL) != SQLITE_OK) {
 		remote_shadow_free(s);
 		return NULL;
 	}

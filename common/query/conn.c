@@ -129,9 +129,7 @@ enum db_err query_conn_create(struct query_conn **out, sqlite3 *db, const struct
 	receipt_ages_init(&c->receipts.ages, c->options.receipts.age_max_ms, clock_mono_ms());
 	rc = configure(db);
 	if (rc == SQLITE_OK)
-		rc = functions_install(db, &c->guard);
-	if (rc == SQLITE_OK)
-		rc = vector_index_install(db, &c->vectors);
+		rc = functions_install(db, &c->guard, &c->vectors);
 	if (rc == SQLITE_OK)
 		rc = listings_install(db);
 	if (rc == SQLITE_OK)

@@ -55,7 +55,7 @@ static int install_format(sqlite3 *db, const char *name)
 	return sqlite3_create_function_v2(db, name, -1, FUNCTIONS_FLAGS, b, format, NULL, NULL, builtins_free);
 }
 
-int functions_install(sqlite3 *db, struct guard *guard)
+int functions_install(sqlite3 *db, struct guard *guard, struct vector_check *vectors)
 {
 	static const struct table_function series = {
 	    "generate_series", "(value, start HIDDEN, stop HIDDEN, step HIDDEN)", 0xE, 0, "", complete_series};
@@ -78,6 +78,6 @@ int functions_install(sqlite3 *db, struct guard *guard)
 	if (rc == SQLITE_OK)
 		rc = functions_install_vectors(db, guard);
 	if (rc == SQLITE_OK)
-		rc = vector_index_install(db, NULL);
+		rc = vector_index_install(db, vectors);
 	return rc == SQLITE_OK ? table_function_install(db, &series) : rc;
 }

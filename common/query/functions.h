@@ -11,11 +11,13 @@
 
 #include "common/query/guard.h"
 
+struct vector_check;
+
 #define FUNCTIONS_FLAGS (SQLITE_UTF8 | SQLITE_DETERMINISTIC | SQLITE_INNOCUOUS)
 
 /* Once for every connection that reads a cluster's tables, whose schema may call them. An SQLite result code. guard
- * outlives db's use of it; NULL: nothing is interrupted. */
-int functions_install(sqlite3 *db, struct guard *guard);
+ * outlives db's use of it; NULL: nothing is interrupted. vectors: as for vector_index_install(). */
+int functions_install(sqlite3 *db, struct guard *guard, struct vector_check *vectors);
 
 /* Its parts, one for each file. */
 int functions_install_text(sqlite3 *db, struct guard *guard);

@@ -5,18 +5,18 @@
 #include <strings.h>
 
 #include "common/query/built_index.h"
+#include "common/query/copy_steps.h"
 #include "common/query/sql_text.h"
 #include "common/query/sql_tokens.h"
 #include "common/query/table_function.h"
 
 #define PREFIX     "grizzly_listed_"
 #define PREFIX_LEN (sizeof(PREFIX) - 1)
-#define IMPORTS    "grizzly_import" /* the shell's bookmarks */
 
 /* Whether the name in a column is that of a table or index of ours. */
 #define OURS(column)                                                                                                   \
 	"(substr(replace(lower(" column "), 'sqlite_autoindex_', ''), 1, 9) = '" RECEIPTS_PREFIX "' OR lower(" column  \
-	") IN ('" IMPORTS "', 'sqlite_autoindex_" IMPORTS "_1'))"
+	") IN ('" BOOKMARK_TABLE "', 'sqlite_autoindex_" BOOKMARK_TABLE "_1'))"
 
 #define PAGES "SELECT rowid, *, schema, aggregate FROM dbstat(ifnull(?11, 'main'), ifnull(?12, 0))"
 
@@ -52,7 +52,8 @@ static const struct table_function listings[] = {
 
 bool listings_hide(const char *table)
 {
-	return strncasecmp(table, RECEIPTS_PREFIX, strlen(RECEIPTS_PREFIX)) == 0 || strcasecmp(table, IMPORTS) == 0;
+	return strncasecmp(table, RECEIPTS_PREFIX, strlen(RECEIPTS_PREFIX)) == 0 ||
+	       strcasecmp(table, BOOKMARK_TABLE) == 0;
 }
 
 unsigned listings_named(const char *name, bool is_pragma)

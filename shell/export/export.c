@@ -191,7 +191,7 @@ static enum db_err open_database(sqlite3 **db, const char *path, const struct wh
 		return errmsg_set(em, DB_INVALID, "a SQLite file cannot be written to a pipe or a device");
 	if (has_journal(path, "-wal") || has_journal(path, "-journal"))
 		return errmsg_set(em, DB_EXISTS, "%s has a journal and may be in use; choose another name", path);
-	if (sqlite3_open(file->temporary, db) != SQLITE_OK || functions_install(*db, NULL) != SQLITE_OK ||
+	if (sqlite3_open(file->temporary, db) != SQLITE_OK || functions_install(*db, NULL, NULL) != SQLITE_OK ||
 	    sqlite3_exec(*db, "PRAGMA journal_mode=OFF; PRAGMA synchronous=OFF; PRAGMA ignore_check_constraints=ON",
 			 NULL, NULL, NULL) != SQLITE_OK)
 		return errmsg_set(em, DB_IO, "cannot write: %s", sqlite3_errmsg(*db));

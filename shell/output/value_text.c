@@ -3,18 +3,14 @@
 
 #include <math.h>
 
+#include "common/base/hex.h"
 #include "common/query/number.h"
 #include "shell/base/screen_text.h"
 
 static void put_hex(struct buf *out, const struct query_value *v)
 {
-	static const char digits[] = "0123456789abcdef";
-
 	buf_puts(out, "x'");
-	for (size_t i = 0; i < v->data.len; i++) {
-		buf_put_u8(out, digits[(uint8_t)v->data.bytes[i] >> 4]);
-		buf_put_u8(out, digits[v->data.bytes[i] & 15]);
-	}
+	hex_put(out, (const uint8_t *)v->data.bytes, v->data.len);
 	buf_put_u8(out, '\'');
 }
 

@@ -120,7 +120,7 @@ static enum db_err open_foreign(const char *path, bool copied, const struct exte
 				struct errmsg *em)
 {
 	if (sqlite3_open_v2(path, db, copied ? SQLITE_OPEN_READWRITE : SQLITE_OPEN_READONLY, NULL) == SQLITE_OK &&
-	    functions_install(*db, NULL) == SQLITE_OK)
+	    functions_install(*db, NULL, NULL) == SQLITE_OK)
 		return extensions_load(extensions, *db, em);
 	return errmsg_set(em, DB_INVALID, "SQLite: %s", *db == NULL ? "out of memory" : sqlite3_errmsg(*db));
 }

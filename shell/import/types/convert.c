@@ -4,6 +4,7 @@
 #include <ctype.h>
 #include <math.h>
 
+#include "common/base/hex.h"
 #include "common/query/answer.h"
 #include "shell/import/read/numeral.h"
 
@@ -110,11 +111,6 @@ static const char *put_quantity(struct buf *out, const struct quantity *q, struc
 	return put_number(out, &cell, &how);
 }
 
-static int hex_value(char digit)
-{
-	return digit <= '9' ? digit - '0' : (digit | 0x20) - 'a' + 10;
-}
-
 bool convert_hex_blob(struct buf *out, const char *p, size_t len)
 {
 	const char *last = p + len - 1;
@@ -122,8 +118,9 @@ bool convert_hex_blob(struct buf *out, const char *p, size_t len)
 
 	if (len < 3 || (p[0] | 0x20) != 'x' || p[1] != '\'' || *last != '\'')
 		return false;
-	for (p += 2; isxdigit((uint8_t)p[0]) && isxdigit((uint8_t)p[1]); p += 2)
-		buf_put_u8(&bytes, (uint8_t)(hex_value(p[0]) << 4 | hex_value(p[1])));
+	p += 2;
+	for (int byte; (byte = hex_byte(p)) >= 0; p += 2)
+		buf_put_u8(&bytes, (uint8_t)byte);
 	if (p == last)
 		json_put_blob(out, bytes.len > 0 ? bytes.data : (const void *)"", bytes.len);
 	out->failed = out->failed || bytes.failed;
