@@ -96,7 +96,7 @@ static char *edit_text(const char *old, const struct parsed *p)
 
 /* ---- the database */
 
-/* What is known of the column, before or after: each is a text that is compared, or NULL. */
+/* The column's properties that are compared before and after the change. Each is a text, or NULL. */
 enum fact { KEYS, TYPE, COLLATION, DEFAULT_VALUE, REFERENCES, FACT_COUNT };
 
 struct change {

@@ -15,7 +15,7 @@
 	"SELECT name, tbl_name, sql FROM main.sqlite_schema WHERE type = 'index' AND instr(lower(sql), "               \
 	"'" VECTOR_INDEX_FUNCTION "')"
 
-/* What the text of an index says. */
+/* A parsed CREATE INDEX statement. */
 struct vector_index {
 	const char *name, *table;
 	struct sql_token column;
@@ -98,7 +98,7 @@ static void index_value(sqlite3_context *context, int argc, sqlite3_value **argv
 		check->is_due = true;
 }
 
-/* What index_value() must give for the column, by its type; 0: that is no vector. */
+/* The result of index_value() that the column's declared type requires; 0: the type is not a vector type. */
 static int wanted_value(sqlite3 *db, const struct vector_index *x)
 {
 	char *column = sql_token_name(&x->column), name[10] = "";

@@ -13,8 +13,7 @@
 /* Begins all zero but for the first three members. */
 struct entries {
 	size_t statements_max;
-	bool
-	    keeps_blank; /* a text of only comments and white space is an entry; else it is left out, as "" always is */
+	bool keeps_blank; /* a text of only comments and white space counts as an entry; "" never does */
 	bool may_be_empty;
 	size_t count;
 	bool may_write;

@@ -74,7 +74,7 @@ static bool take_date(struct span *text, struct tm *tm)
 	return timegm(&normal) != -1 && normal.tm_mon == tm->tm_mon;
 }
 
-/* What follows the minutes: ":05", ":05.123", ":05.123+02:00". */
+/* Parses the seconds, with an optional fraction and zone: "05", "05.123", "05.123+02:00". */
 static bool take_seconds(struct span *text, struct tm *tm, struct span *fraction, char zone[7])
 {
 	int hours, minutes;

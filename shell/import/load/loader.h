@@ -30,7 +30,8 @@ struct loader {
 	struct progress progress;
 };
 
-/* Reads the bookmark; it is ignored with restart, and for a pipe that was imported to its end. Borrows the arguments. loader_close() must follow in any case. */
+/* Reads the bookmark; it is ignored with restart, and for a pipe that was imported to its end. Borrows the
+ * arguments. loader_close() must follow in any case. */
 enum db_err loader_open(struct loader *l, struct client *c, const char *source, const char *target, bool restart,
 			struct errmsg *em);
 void loader_close(struct loader *l);

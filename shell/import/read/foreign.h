@@ -20,7 +20,7 @@ bool foreign_matches(const char *pattern, const char *p, const char *end);
 enum db_err foreign_refuse_binary(const char *p, const char *end, struct errmsg *em);
 /* Fails for XML, YAML and other text that is no CSV. p is behind the comments. */
 enum db_err foreign_refuse_text(const char *p, const char *end, struct errmsg *em);
-/* What a text that CSV takes for one column seems to be, with a remedy; NULL: it seems to be one column. */
+/* For a file that parses as one CSV column: its likely format, with a remedy. NULL: it looks like a single column. */
 const char *foreign_columns(const char *p, const char *end);
 
 /* Fails if the comments before the first statement are those of a dump of MySQL or PostgreSQL. */
