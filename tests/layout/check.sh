@@ -18,8 +18,9 @@ common/sql
 common/api                     common/auth common/sql
 common/wal
 common/store                   common/wal
-common/archive                 common/wal common/store
 common/client                  common/auth
+common/bucket                  common/client
+common/archive                 common/wal common/store common/bucket
 common/http                    common/auth common/api
 common/query/functions         common/sql common/api
 common/query                   common/auth common/sql common/api common/query/functions
