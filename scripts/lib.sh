@@ -123,6 +123,28 @@ fetch_server() {
 	fi
 }
 
+# fetch_conda PROGRAM DIRECTORY PACKAGE: links DIRECTORY/PROGRAM to the program of a conda-forge package, which is
+# installed below DIRECTORY, unless the program is there already. This is for test tools that Debian does not have.
+fetch_conda() {
+	local program=$1 dir=$2 package=$3
+	if [ -x "$dir/$program" ] || command -v "$program" >/dev/null 2>&1; then
+		return 0
+	fi
+	if ! command -v micromamba >/dev/null 2>&1; then
+		say "there is no micromamba: going on without $program"
+		return 0
+	fi
+	say "fetching $program"
+	rm -rf "$dir/conda/$package"
+	mkdir -p "$dir/conda"
+	if micromamba create -y -q -p "$dir/conda/$package" -c conda-forge "$package" >"$dir/fetch.log" 2>&1; then
+		ln -sf "conda/$package/bin/$program" "$dir/$program"
+	else
+		tail -n 3 "$dir/fetch.log" >&2
+		say "could not fetch $program ($dir/fetch.log): going on without it"
+	fi
+}
+
 # download_any PACKAGE…: the first of them that there is, into the current directory.
 download_any() {
 	local package

@@ -283,6 +283,8 @@ if [ "${GRIZZLY_TESTS_PART:-packages}" = packages ]; then
 		fetch_program usr/bin/etcd "$top_dir/build-tools" etcd-server
 		fetch_server haproxy "$top_dir/build-tools"
 		fetch_server keepalived "$top_dir/build-tools"
+		fetch_conda helm "$top_dir/build-tools" kubernetes-helm
+		fetch_conda minio "$top_dir/build-tools" minio-server
 	fi
 	[ -z "${GRIZZLY_TESTS_PART:-}" ] || exit 0
 fi
