@@ -9,60 +9,61 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-static bool before(const struct event *a, const struct event *b)
+#define SLOT_BITS 16
+
+void event_init(struct event_queue *q)
 {
-	return a->at_us != b->at_us ? a->at_us < b->at_us : a->order < b->order;
+	for (uint16_t i = 0; i < SIM_EVENTS_MAX; i++)
+		q->free_slots[i] = i;
+}
+
+static void sift_up(struct event_queue *q, size_t i, event_key key)
+{
+	for (; i > 0 && key < q->heap[(i - 1) / 2]; i = (i - 1) / 2)
+		q->heap[i] = q->heap[(i - 1) / 2];
+	q->heap[i] = key;
 }
 
 void event_add(struct world *w, struct event ev)
 {
 	struct event_queue *q = &w->events;
-	size_t i = q->count;
+	uint16_t slot;
 
 	if (q->count == SIM_EVENTS_MAX) {
 		free(ev.bytes);
 		violated(w, "the simulator has more than %u events to come", SIM_EVENTS_MAX);
 		return;
 	}
-	ev.order = ++q->order;
-	q->count++;
-	while (i > 0 && before(&ev, &q->heap[(i - 1) / 2])) {
-		q->heap[i] = q->heap[(i - 1) / 2];
-		i = (i - 1) / 2;
-	}
-	q->heap[i] = ev;
+	slot = q->free_slots[q->count];
+	q->slots[slot] = ev;
+	sift_up(q, q->count++, (event_key)ev.at_us << 64 | ++q->order << SLOT_BITS | slot);
 }
 
+/* The gap at the top sinks to a leaf without a branch that depends on the keys; the last key then fills it. */
 bool event_take(struct world *w, struct event *out)
 {
 	struct event_queue *q = &w->events;
 	size_t i = 0, child;
-	struct event last;
 
 	if (q->count == 0)
 		return false;
-	*out = q->heap[0];
-	last = q->heap[--q->count];
+	q->free_slots[--q->count] = (uint16_t)q->heap[0];
+	*out = q->slots[(uint16_t)q->heap[0]];
 	while ((child = 2 * i + 1) < q->count) {
-		if (child + 1 < q->count && before(&q->heap[child + 1], &q->heap[child]))
-			child++;
-		if (!before(&q->heap[child], &last))
-			break;
+		child += (q->heap[child + 1] < q->heap[child]) & (child + 1 < q->count);
 		q->heap[i] = q->heap[child];
 		i = child;
 	}
-	if (q->count > 0)
-		q->heap[i] = last;
+	sift_up(q, i, q->heap[q->count]);
 	return true;
 }
 
 void event_clear(struct world *w)
 {
-	size_t i;
+	struct event ev;
 
-	for (i = 0; i < w->events.count; i++)
-		free(w->events.heap[i].bytes);
-	w->events.count = 0;
+	while (event_take(w, &ev))
+		free(ev.bytes);
 	w->events.order = 0;
 }
 

@@ -20,12 +20,11 @@ struct world *world_create(void)
 
 	if (!ok)
 		return NULL;
-	w->events.heap = calloc(SIM_EVENTS_MAX, sizeof(*w->events.heap));
+	event_init(&w->events);
 	w->incoming = calloc(1, sizeof(*w->incoming));
 	w->outgoing = calloc(1, sizeof(*w->outgoing));
 	w->actions = calloc(1, sizeof(*w->actions));
-	ok = w->events.heap != NULL && w->incoming != NULL && w->outgoing != NULL && w->actions != NULL &&
-	     check_init(&w->checker);
+	ok = w->incoming != NULL && w->outgoing != NULL && w->actions != NULL && check_init(&w->checker);
 	for (i = 0; i < SIM_NODES_MAX; i++)
 		ok = alloc_node(&w->nodes[i]) && disk_init(&w->image.disks[i]) && ok;
 	if (!ok) {
@@ -55,7 +54,6 @@ void world_free(struct world *w)
 	free(w->actions);
 	free(w->incoming);
 	free(w->outgoing);
-	free(w->events.heap);
 	free(w);
 }
 

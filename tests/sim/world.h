@@ -90,7 +90,6 @@ enum event_kind {
 
 struct event {
 	uint64_t at_us;
-	uint64_t order; /* among those of one time */
 	enum event_kind kind;
 	uint32_t node;
 	uint32_t host, sender;
@@ -101,8 +100,13 @@ struct event {
 	size_t len;
 };
 
+/* The heap moves only keys: an event's time, its order among those of one time, and its slot, from the top bit down. */
+__extension__ typedef unsigned __int128 event_key;
+
 struct event_queue {
-	struct event *heap; /* SIM_EVENTS_MAX */
+	event_key heap[SIM_EVENTS_MAX];
+	struct event slots[SIM_EVENTS_MAX];
+	uint16_t free_slots[SIM_EVENTS_MAX]; /* those from count on */
 	size_t count;
 	uint64_t order;
 };
@@ -411,6 +415,7 @@ bool world_run(struct world *w, uint64_t seed, bool hosts, bool trace);
 
 /* ---- time and events (event.c) */
 
+void event_init(struct event_queue *q);
 /* Takes bytes. */
 void event_add(struct world *w, struct event ev);
 bool event_take(struct world *w, struct event *out);
