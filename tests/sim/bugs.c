@@ -49,6 +49,11 @@ static const struct {
     [BUG_LATE_FLOOR] = {"late-floor", "a node that runs already is not compared with what other hosts have noted"},
     [BUG_NO_MEMBERS_FLOOR] = {"no-members-floor", "an old disk passes once its terms and its log have grown"},
     [BUG_FOLLOWS_OLD] = {"follows-old", "nodes follow a master whose members are older than the committed ones"},
+    [BUG_FOUNDS_EARLY] = {"founds-early", "a host founds a cluster before all its peers have answered"},
+    [BUG_WRITES_AWAITED] = {"writes-awaited", "a new cluster accepts writes before all its hosts vote"},
+    [BUG_SEAT_FORMER_ELECTS] = {"former-elects", "a supervisor promotes a log in which its own node is removed"},
+    [BUG_SEAT_SAME_TERM] = {"seat-same-term", "a supervisor promotes a log that ends in the election's term"},
+    [BUG_SEAT_HEIR_VOTES] = {"heir-votes", "the promise of a seat's new node counts for its former node"},
 };
 
 bool bug_planted(enum bug bug)
