@@ -24,6 +24,8 @@
 #define CONFIG_HOST_MAX    48
 #define CONFIG_ADDRESS_MAX 64
 #define CONFIG_PATH_MAX    256
+#define CONFIG_URL_MAX     512
+#define CONFIG_NAME_MAX    254 /* a DNS name and its NUL */
 
 #define CONFIG_PORT_SPREAD                                                                                             \
 	200 /* how far the acknowledgement ports are above the endpoint's, but for the node's number */
@@ -88,6 +90,12 @@ struct config_extensions {
 	char paths[CONFIG_EXTENSIONS_MAX][CONFIG_PATH_MAX];
 };
 
+/* The parts of "s3://BUCKET/PREFIX". */
+struct config_bucket_url {
+	char bucket[64];
+	char prefix[CONFIG_URL_MAX]; /* without a slash at either end; may be "" */
+};
+
 /* Fields are called as the keys are; config_keys.c says what they mean, and their defaults. Paths are relative to the
  * data directory; "" is none. */
 struct cluster_config {
@@ -101,6 +109,7 @@ struct cluster_config {
 	enum durability durability;
 	uint64_t commit_timeout_ms;
 	uint64_t lease_ms;
+	uint64_t drain_ms;
 	unsigned commit_pipeline_depth;
 	struct {
 		uint64_t interval_ms;
@@ -154,7 +163,16 @@ struct cluster_config {
 	} log;
 	struct {
 		char dir[CONFIG_PATH_MAX];
+		char url[CONFIG_URL_MAX];                 /* see config_parse_bucket_url() */
+		char endpoint[CONFIG_REMOTE_ADDRESS_MAX]; /* may end with a slash; "": AWS */
+		char region[64];                          /* "": AWS_REGION, or else us-east-1 */
+		char ca_file[CONFIG_PATH_MAX];
+		char credentials_file[CONFIG_PATH_MAX];
+		char key_file[CONFIG_PATH_MAX];
 		uint64_t interval_ms;
+		uint64_t backup_interval_ms;
+		uint64_t keep_ms; /* 0: for ever */
+		bool verify;
 	} archive;
 	struct {
 		char cert_file[CONFIG_PATH_MAX];
@@ -162,6 +180,7 @@ struct cluster_config {
 		char ca_file[CONFIG_PATH_MAX];
 		char client_ca_file[CONFIG_PATH_MAX];
 		enum client_certificates client_certificates;
+		char member_name[CONFIG_NAME_MAX];
 	} tls;
 	struct {
 		enum replication_local local;
@@ -178,6 +197,7 @@ struct cluster_config {
 		enum log_level level;
 		enum log_format format;
 		uint64_t slow_query_ms;
+		bool to_stderr; /* "stderr" */
 	} logging;
 };
 
@@ -200,9 +220,12 @@ unsigned config_ack_nodes(const struct cluster_config *c);
 unsigned config_acks_of(enum durability durability, unsigned nodes);
 
 void config_init(struct cluster_config *c); /* the defaults */
-/* DB_NOTFOUND: no such file. DB_INVALID: the message names path, line or key, and what was expected. */
+/* Reads path, and then the overrides in run/settings.json beside it, if there are any (config_overrides.h).
+ * DB_NOTFOUND: path does not exist. DB_INVALID: the message names path, line or key, and what was expected. */
 enum db_err config_load(struct cluster_config *c, const char *path, struct errmsg *em);
 enum db_err config_parse(struct cluster_config *c, const char *text, size_t len, const char *path, struct errmsg *em);
+/* False: url is not a valid value for archive.url. */
+bool config_parse_bucket_url(struct config_bucket_url *out, const char *url);
 /* As the file says it: "optional". */
 const char *config_client_certificates_name(enum client_certificates which);
 /* Appends the files of sql.extensions for a comparison between hosts: without directory and ending, ", " in between. */

@@ -36,7 +36,8 @@ static enum db_err check_tls(const struct cluster_config *c, struct errmsg *em)
 
 	if ((c->tls.cert_file[0] == '\0') != (c->tls.key_file[0] == '\0'))
 		return errmsg_set(em, DB_INVALID, "tls: cert_file and key_file go together: give both or none");
-	if (!config_has_tls(c) && (c->tls.ca_file[0] != '\0' || c->tls.client_ca_file[0] != '\0' || asks))
+	if (!config_has_tls(c) &&
+	    (c->tls.ca_file[0] != '\0' || c->tls.client_ca_file[0] != '\0' || c->tls.member_name[0] != '\0' || asks))
 		return errmsg_set(em, DB_INVALID, "tls: without cert_file and key_file there is no TLS to set up");
 	if (asks && c->tls.client_ca_file[0] == '\0')
 		return errmsg_set(em, DB_INVALID,
@@ -82,5 +83,9 @@ enum db_err config_check(const struct cluster_config *c, struct errmsg *em)
 		return errmsg_set(em, DB_INVALID, "coordinator: cert_file and key_file go together: give both or none");
 	if ((c->coordinator.user[0] == '\0') != (c->coordinator.password_file[0] == '\0'))
 		return errmsg_set(em, DB_INVALID, "coordinator: user and password_file go together: give both or none");
+	if (c->archive.url[0] != '\0' && c->archive.dir[0] != '\0')
+		return errmsg_set(em, DB_INVALID, "archive.url and archive.dir exclude each other: set only one");
+	if (c->archive.keep_ms != 0 && c->archive.keep_ms < 1000)
+		return errmsg_set(em, DB_INVALID, "archive.keep_ms: expected 0 or at least 1000");
 	return check_tls(c, em);
 }

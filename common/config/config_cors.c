@@ -96,7 +96,7 @@ static void add_origins(struct json *object, const struct cluster_config *c, con
 	json_add(object, k->name, list);
 }
 
-const struct config_type config_origins = {read_origins, add_origins, "a list of origins, or \"*\""};
+const struct config_type config_origins = {read_origins, add_origins, "a list of origins, or \"*\"", NULL};
 
 bool config_cors_is_set(const struct config_cors *cors)
 {

@@ -54,4 +54,4 @@ static void add_urls(struct json *object, const struct cluster_config *c, const 
 	json_add(object, k->name, list);
 }
 
-const struct config_type config_etcd_urls = {read_urls, add_urls, "a list of URLs"};
+const struct config_type config_etcd_urls = {read_urls, add_urls, "a list of URLs", NULL};

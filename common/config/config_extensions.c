@@ -31,7 +31,7 @@ static void add_paths(struct json *object, const struct cluster_config *c, const
 	json_add(object, k->name, list);
 }
 
-const struct config_type config_extension_files = {read_paths, add_paths, "a list of files"};
+const struct config_type config_extension_files = {read_paths, add_paths, "a list of files", NULL};
 
 void config_put_extensions(struct buf *out, const struct cluster_config *c)
 {

@@ -26,6 +26,7 @@ struct config_type {
 	/* Adds the value to an object, under the key's name. */
 	void (*add)(struct json *object, const struct cluster_config *c, const struct config_key *k);
 	const char *allowed; /* for people: "a path"; NULL: see min, max and words */
+	bool (*is_valid)(const char *text); /* for config_read_text(), which always accepts ""; NULL: any text */
 };
 
 struct config_key {
@@ -43,12 +44,16 @@ struct config_key {
 extern const struct config_key config_keys[]; /* ends with a row without a name */
 
 extern const struct config_type config_number, config_flag, config_word, config_path, config_name, config_id,
-    config_bind;
+    config_bind, config_dns_name;
 extern const struct config_type config_origins;                     /* config_cors.c */
 extern const struct config_type config_nodes, config_allowed_nodes; /* config_remote.c */
 extern const struct config_type config_etcd_urls;                   /* config_etcd.c */
 extern const struct config_type config_extension_files;              /* config_extensions.c */
+extern const struct config_type config_bucket, config_endpoint, config_region; /* config_archive.c */
 
+/* `read` and `add` of the types whose field is a string. */
+void config_read_text(struct cluster_config *c, const struct config_key *k, struct json_reader *r);
+void config_add_text(struct json *object, const struct cluster_config *c, const struct config_key *k);
 /* For numbers, words and flags; does nothing to other fields. */
 void config_set_number(struct cluster_config *c, const struct config_key *k, uint64_t value);
 /* Refuses the value that r has come to, with k's name before the message: "http.workers: expected …". NULL: without

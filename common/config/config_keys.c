@@ -5,7 +5,7 @@
 #define FIELD(field) offsetof(struct cluster_config, field), sizeof(((struct cluster_config *)0)->field)
 
 #define NUMBER(field, min, max, initial) &config_number, FIELD(field), min, max, initial, NULL
-#define FLAG(field)                      &config_flag, FIELD(field), 0, 1, false, NULL
+#define FLAG(field, initial)             &config_flag, FIELD(field), 0, 1, initial, NULL
 #define WORD(field, words, initial)      &config_word, FIELD(field), 0, 0, initial, words
 #define OTHER(type, field)               &(type), FIELD(field), 0, 0, 0, NULL /* begins empty */
 
@@ -62,7 +62,11 @@ const struct config_key config_keys[] = {
      "`\"*\"` for all."},
     {"archive", "dir", CONFIG_COMMON, OTHER(config_path, archive.dir),
      "The directory in which the master archives the write-ahead log for point-in-time recovery. All nodes should "
-     "share it. The path is relative to the data directory. If it is not set, nothing is archived."},
+     "share it. The path is relative to the data directory. Without this setting or `archive.url`, nothing is "
+     "archived."},
+    {"archive", "url", CONFIG_COMMON, OTHER(config_bucket, archive.url),
+     "The S3 bucket and prefix that receive the write-ahead log and regular backups, such as "
+     "`s3://backups/shop`. It cannot be combined with `archive.dir`."},
     {"remote", "nodes", CONFIG_COMMON | CONFIG_MAY_DIFFER | CONFIG_OWN, OTHER(config_nodes, remote.nodes),
      "The nodes of other clusters that federated queries may access, each with its token file: `{\"host:port\": "
      "{\"token_file\": \"path\", \"tls\": {\"ca_file\": \"path\"}}}`. Host and port may contain `*`. `tls` enables "
@@ -71,7 +75,7 @@ const struct config_key config_keys[] = {
     {"logging", "level", CONFIG_COMMON | CONFIG_RELOAD, WORD(logging.level, level_words, LOG_LEVEL_INFO),
      "The lowest level of messages that are logged."},
 
-    {"", "insecure", CONFIG_MAY_DIFFER | CONFIG_OWN, FLAG(insecure),
+    {"", "insecure", CONFIG_MAY_DIFFER | CONFIG_OWN, FLAG(insecure, false),
      "Allows a `bind` address that other machines can reach without `tls`. Tokens and data then cross the network "
      "unencrypted, so use it only if you trust every machine on the network."},
     {"", "lease_ms", CONFIG_AGREED, NUMBER(lease_ms, 0, 60000, CONFIG_LEASE_MS),
@@ -79,7 +83,11 @@ const struct config_key config_keys[] = {
      "determines the failover time after a host failure. With 0, the master contacts a majority before each "
      "linearizable read, and the replicas wait 500 ms. Use 0 if clocks can stop, as in virtual machines that are "
      "paused or migrated."},
-    {"", "mcp", CONFIG_MAY_DIFFER, FLAG(mcp),
+    {"", "drain_ms", CONFIG_RELOAD, NUMBER(drain_ms, 0, 600000, 0),
+     "How long a host keeps serving after SIGTERM or `stop`, so that a load balancer can take it out of service. "
+     "During this time, `/ready` returns 503, responses close their connections, and the master moves to another "
+     "host."},
+    {"", "mcp", CONFIG_MAY_DIFFER, FLAG(mcp, false),
      "Enables `POST /mcp`, through which Model Context Protocol clients can read the database."},
     {"", "commit_pipeline_depth", CONFIG_MAY_DIFFER, NUMBER(commit_pipeline_depth, 0, 64, 2),
      "How many commits can be syncing and replicating while the master executes the next one. 0 disables pipelining."},
@@ -89,6 +97,9 @@ const struct config_key config_keys[] = {
      "the client presents one."},
     {"tls", "client_ca_file", CONFIG_MAY_DIFFER, OTHER(config_path, tls.client_ca_file),
      "The CA that signs client certificates."},
+    {"tls", "member_name", CONFIG_RELOAD, OTHER(config_dns_name, tls.member_name),
+     "A name for which the certificate of every cluster member must be valid. Set it if the CA in `tls.ca_file` also "
+     "signs certificates for other programs."},
     {"http", "workers", 0, NUMBER(http.workers, 1, 64, 2),
      "The number of threads per node that serve HTTP connections."},
     {"http", "body_bytes_max", 0, NUMBER(http.body_bytes_max, KIB, GIB, 16 * MIB),
@@ -174,6 +185,27 @@ const struct config_key config_keys[] = {
     {"archive", "interval_ms", 0, NUMBER(archive.interval_ms, 10, DAY_MS, 10000),
      "The maximum delay before a commit is archived. This is the recovery point objective (RPO) if the whole cluster "
      "is lost."},
+    {"archive", "endpoint", 0, OTHER(config_endpoint, archive.endpoint),
+     "The address of an S3-compatible store other than AWS. The bucket name is then sent in the request path."},
+    {"archive", "region", 0, OTHER(config_region, archive.region),
+     "The region of the bucket. If it is not set, the variable `AWS_REGION` is used, or else us-east-1."},
+    {"archive", "ca_file", 0, OTHER(config_path, archive.ca_file),
+     "The CA that signs the certificate of `archive.endpoint`. If it is not set, the system's CAs are used. All "
+     "`archive` paths are relative to the data directory."},
+    {"archive", "credentials_file", 0, OTHER(config_path, archive.credentials_file),
+     "A file in AWS's format whose `[default]` profile holds the credentials for the bucket. If it is not set, the "
+     "variables `AWS_ACCESS_KEY_ID`, `AWS_SECRET_ACCESS_KEY` and `AWS_SESSION_TOKEN` are used."},
+    {"archive", "key_file", 0, OTHER(config_path, archive.key_file),
+     "A file of keys that encrypt the objects in the bucket, each a line of 64 hexadecimal digits. The first key "
+     "encrypts, and all keys decrypt. If it is not set, the objects are not encrypted."},
+    {"archive", "backup_interval_ms", CONFIG_RELOAD, NUMBER(archive.backup_interval_ms, 1000, 366 * DAY_MS, DAY_MS),
+     "The interval between backups to the bucket. No backup is made while nothing is written."},
+    {"archive", "keep_ms", CONFIG_RELOAD, NUMBER(archive.keep_ms, 0, 36600 * DAY_MS, 7 * DAY_MS),
+     "How far back a restore from the bucket can go, at least 1000. Older backups and log are deleted. With 0, "
+     "nothing is ever deleted."},
+    {"archive", "verify", CONFIG_RELOAD, FLAG(archive.verify, true),
+     "Whether each backup to the bucket is followed by a trial restore into a temporary file. The trial downloads one "
+     "backup and the log since that backup."},
     {"retries", "count_max", CONFIG_MAY_DIFFER, NUMBER(retries.count_max, 1, 10000000, 100000),
      "The maximum number of idempotency records, which make it safe to retry a write with a `request_id`. The oldest "
      "are discarded first. 100000 records take about 15 MB, or more with large responses."},
@@ -209,5 +241,8 @@ const struct config_key config_keys[] = {
     {"logging", "slow_query_ms", CONFIG_RELOAD, NUMBER(logging.slow_query_ms, 0, DAY_MS, 1000),
      "Requests that take longer than this are logged with their query plan, and with literals replaced by `?`. 0 "
      "disables the slow query log."},
+    {"logging", "stderr", 0, FLAG(logging.to_stderr, false),
+     "Sends the nodes' log messages to the supervisor's standard error instead of `nodeN.log`, as container platforms "
+     "expect."},
     {NULL, NULL, 0, NULL, 0, 0, 0, 0, 0, NULL, NULL},
 };

@@ -144,5 +144,5 @@ static void add_allowed(struct json *object, const struct cluster_config *c, con
 	json_add(object, k->name, list);
 }
 
-const struct config_type config_nodes = {read_nodes, add_nodes, "an object with an entry for each address"};
-const struct config_type config_allowed_nodes = {read_allowed, add_allowed, "a list of addresses"};
+const struct config_type config_nodes = {read_nodes, add_nodes, "an object with an entry for each address", NULL};
+const struct config_type config_allowed_nodes = {read_allowed, add_allowed, "a list of addresses", NULL};

@@ -112,19 +112,28 @@ static void add_word(struct json *object, const struct cluster_config *c, const 
 
 /* ---- texts */
 
-static void read_text(struct cluster_config *c, const struct config_key *k, struct json_reader *r)
+void config_read_text(struct cluster_config *c, const struct config_key *k, struct json_reader *r)
 {
 	const char *text = config_string(r);
 
 	if (text == NULL || r->value.len >= k->size)
 		config_refuse(r, k, "expected %s of at most %zu bytes", k->type->allowed, k->size - 1);
+	else if (text[0] != '\0' && k->type->is_valid != NULL && !k->type->is_valid(text))
+		refuse_type(r, k);
 	else
 		memcpy((char *)c + k->offset, text, r->value.len + 1);
 }
 
-static void add_text(struct json *object, const struct cluster_config *c, const struct config_key *k)
+void config_add_text(struct json *object, const struct cluster_config *c, const struct config_key *k)
 {
 	json_add_string(object, k->name, (const char *)c + k->offset);
+}
+
+/* OpenSSL would take a leading dot to mean any name below that domain. */
+static bool is_dns_name(const char *text)
+{
+	return text[0] != '.' &&
+	       text[strspn(text, "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789-_.")] == '\0';
 }
 
 static void read_bind(struct cluster_config *c, const struct config_key *k, struct json_reader *r)
@@ -156,13 +165,15 @@ static void add_id(struct json *object, const struct cluster_config *c, const st
 	json_add_string(object, k->name, hex);
 }
 
-const struct config_type config_number = {read_number, add_number, NULL};
-const struct config_type config_flag = {read_flag, add_flag, "true or false"};
-const struct config_type config_word = {read_word, add_word, NULL};
-const struct config_type config_path = {read_text, add_text, "a path"};
-const struct config_type config_name = {read_text, add_text, "a name"};
-const struct config_type config_bind = {read_bind, add_text, "an IPv4 or IPv6 address or a name of this host"};
-const struct config_type config_id = {read_id, add_id, "a string of 32 hexadecimal digits"};
+const struct config_type config_number = {read_number, add_number, NULL, NULL};
+const struct config_type config_flag = {read_flag, add_flag, "true or false", NULL};
+const struct config_type config_word = {read_word, add_word, NULL, NULL};
+const struct config_type config_path = {config_read_text, config_add_text, "a path", NULL};
+const struct config_type config_name = {config_read_text, config_add_text, "a name", NULL};
+const struct config_type config_dns_name = {config_read_text, config_add_text, "a DNS name", is_dns_name};
+const struct config_type config_bind = {read_bind, config_add_text, "an IPv4 or IPv6 address or a name of this host",
+					NULL};
+const struct config_type config_id = {read_id, add_id, "a string of 32 hexadecimal digits", NULL};
 
 /* ---- for people */
 
