@@ -52,7 +52,7 @@ static enum db_err find_place(struct node_env *env, struct errmsg *em)
 	members_standard_ports(&env->entry, &env->config, options->node);
 	if (ports[0] != 0)
 		env->entry = (struct members_entry){
-		    MEMBERS_VOTER, (uint16_t)ports[0], (uint16_t)ports[1], (uint16_t)ports[2], 0, ""};
+		    MEMBERS_VOTER, 0, (uint16_t)ports[0], (uint16_t)ports[1], (uint16_t)ports[2], 0, ""};
 	return DB_OK;
 }
 

@@ -1,6 +1,8 @@
 /* members.c - see members.h. */
 #include "common/config/members.h"
 
+#include <assert.h>
+#include <ctype.h>
 #include <stdio.h>
 #include <string.h>
 
@@ -9,6 +11,7 @@ static const char *const state_names[] = {"none",    "voter",   "readonly", "lea
 
 #define STATE_COUNT (sizeof(state_names) / sizeof(state_names[0]))
 #define WITH_HOSTS  128u /* added to the count of entries, see members_put() */
+#define FORM2       64u  /* likewise */
 
 void members_standard_ports(struct members_entry *e, const struct cluster_config *config, unsigned node)
 {
@@ -118,17 +121,30 @@ bool members_state_parse(const char *name, enum members_state *out)
 	return false;
 }
 
+unsigned members_number(const struct members *m, unsigned seat)
+{
+	assert(seat < MEMBERS_MAX);
+	return m->entries[seat].generation * MEMBERS_MAX + seat + 1;
+}
+
+unsigned members_seat(unsigned number)
+{
+	assert(number > 0);
+	return (number - 1) % MEMBERS_MAX;
+}
+
 static bool entry_equal(const struct members_entry *a, const struct members_entry *b)
 {
-	return a->state == b->state && a->http_port == b->http_port && a->replication_port == b->replication_port &&
-	       a->ack_port == b->ack_port && a->endpoint_port == b->endpoint_port && strcmp(a->host, b->host) == 0;
+	return a->state == b->state && a->generation == b->generation && a->http_port == b->http_port &&
+	       a->replication_port == b->replication_port && a->ack_port == b->ack_port &&
+	       a->endpoint_port == b->endpoint_port && strcmp(a->host, b->host) == 0;
 }
 
 bool members_equal(const struct members *a, const struct members *b)
 {
 	unsigned n;
 
-	if (a->version != b->version)
+	if (a->version != b->version || a->awaited != b->awaited)
 		return false;
 	for (n = 0; n < MEMBERS_MAX; n++)
 		if (!entry_equal(&a->entries[n], &b->entries[n]))
@@ -146,6 +162,29 @@ bool members_name_hosts(const struct members *m)
 		if (m->entries[n].state != MEMBERS_NONE)
 			return m->entries[n].host[0] != '\0';
 	return false;
+}
+
+bool members_host_is_name(const char *host)
+{
+	const char *p;
+	bool numeric = true;
+
+	for (p = host; *p != '\0'; p++) {
+		if (!isalnum((unsigned char)*p) && *p != '-' && *p != '_' && *p != '.')
+			return false;
+		numeric = numeric && (isdigit((unsigned char)*p) || *p == '.');
+	}
+	return !numeric && host[0] != '.' && host[0] != '-';
+}
+
+bool members_need_form2(const struct members *m)
+{
+	unsigned n;
+
+	for (n = 0; n < MEMBERS_MAX; n++)
+		if (m->entries[n].generation > 0 || members_host_is_name(m->entries[n].host))
+			return true;
+	return m->awaited > 0;
 }
 
 bool members_is_on(const struct members_entry *e, const char *host)
@@ -210,15 +249,19 @@ void members_address(const struct members_entry *e, const struct cluster_config 
 
 void members_put(struct buf *b, const struct members *m)
 {
-	bool hosts = members_name_hosts(m);
+	bool hosts = members_name_hosts(m), form2 = members_need_form2(m);
 	unsigned count = MEMBERS_MAX;
 	unsigned n;
 
 	while (count > 0 && m->entries[count - 1].state == MEMBERS_NONE)
 		count--;
 	buf_put_u64le(b, m->version);
-	buf_put_u8(b, (uint8_t)(hosts ? count + WITH_HOSTS : count));
+	buf_put_u8(b, (uint8_t)(count + (hosts ? WITH_HOSTS : 0) + (form2 ? FORM2 : 0)));
+	if (form2)
+		buf_put_u8(b, m->awaited);
 	for (n = 0; n < count; n++) {
+		if (form2)
+			buf_put_u32le(b, m->entries[n].generation);
 		buf_put_u8(b, (uint8_t)m->entries[n].state);
 		buf_put_u16le(b, m->entries[n].http_port);
 		buf_put_u16le(b, m->entries[n].replication_port);
@@ -235,16 +278,17 @@ static bool host_valid(const struct members_entry *e, bool named)
 {
 	if (!named || e->state == MEMBERS_NONE)
 		return e->host[0] == '\0' && e->endpoint_port == 0;
-	return e->host[0] != '\0' && e->host[strspn(e->host, "0123456789abcdefABCDEF.:")] == '\0' &&
-	       e->endpoint_port != 0;
+	return e->host[0] != '\0' && e->endpoint_port != 0 &&
+	       (e->host[strspn(e->host, "0123456789abcdefABCDEF.:")] == '\0' || members_host_is_name(e->host));
 }
 
 static bool entry_valid(const struct members_entry *e)
 {
-	bool any = e->http_port != 0 || e->replication_port != 0 || e->ack_port != 0;
+	bool any = e->http_port != 0 || e->replication_port != 0 || e->ack_port != 0 || e->generation != 0;
 	bool all = e->http_port != 0 && e->replication_port != 0 && e->ack_port != 0;
 
-	return (size_t)e->state < STATE_COUNT && (e->state == MEMBERS_NONE ? !any : all);
+	return (size_t)e->state < STATE_COUNT && e->generation <= MEMBERS_GENERATION_MAX &&
+	       (e->state == MEMBERS_NONE ? !any : all);
 }
 
 bool members_valid(const struct members *m)
@@ -261,24 +305,27 @@ bool members_valid(const struct members *m)
 		passing += members_passing(m->entries[n].state);
 	}
 	if (!any)
-		return m->version == 0;
-	return passing <= 1 && members_old_set(m) != 0 && members_new_set(m) != 0;
+		return m->version == 0 && m->awaited == 0;
+	return passing <= 1 && m->awaited <= MEMBERS_MAX && members_old_set(m) != 0 && members_new_set(m) != 0;
 }
 
 void members_get(struct rd *r, struct members *m)
 {
 	unsigned count;
-	bool hosts;
+	bool hosts, form2;
 	unsigned n;
 
 	memset(m, 0, sizeof(*m));
 	m->version = rd_u64le(r);
 	count = rd_u8(r);
-	hosts = count >= WITH_HOSTS;
-	count %= WITH_HOSTS;
+	hosts = (count & WITH_HOSTS) != 0;
+	form2 = (count & FORM2) != 0;
+	count %= FORM2;
+	m->awaited = form2 ? rd_u8(r) : 0;
 	if (count > MEMBERS_MAX)
 		r->bad = true;
 	for (n = 0; n < count && !r->bad; n++) {
+		m->entries[n].generation = form2 ? rd_u32le(r) : 0;
 		m->entries[n].state = (enum members_state)rd_u8(r);
 		m->entries[n].http_port = rd_u16le(r);
 		m->entries[n].replication_port = rd_u16le(r);
@@ -288,7 +335,7 @@ void members_get(struct rd *r, struct members *m)
 			rd_str(r, m->entries[n].host, sizeof(m->entries[n].host));
 		}
 	}
-	if (r->bad || !members_valid(m) || hosts != members_name_hosts(m)) {
+	if (r->bad || !members_valid(m) || hosts != members_name_hosts(m) || form2 != members_need_form2(m)) {
 		r->bad = true;
 		memset(m, 0, sizeof(*m));
 	}

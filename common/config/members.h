@@ -14,7 +14,8 @@
  * every entry, and so does each later version. From then on the log alone decides which version is in force, and an
  * addition that is undone ends in REMOVED (docs/replication.md).
  *
- * Pure values, any thread. Numbers count from 1 outside and index entries from 0 here.
+ * An entry is a seat. Node n has seat (n - 1) % MEMBERS_MAX, counted from 0, so a later node can inherit the seat of a
+ * removed one. Pure values, any thread.
  */
 #ifndef GRIZZLY_COMMON_CONFIG_MEMBERS_H
 #define GRIZZLY_COMMON_CONFIG_MEMBERS_H
@@ -28,10 +29,13 @@
 
 #define MEMBERS_MAX       CONFIG_NODES_MAX
 #define MEMBERS_NOBODY    UINT32_MAX
-#define MEMBERS_HOST_MAX  46u /* an IP address as text, with its NUL */
-#define MEMBERS_BYTES_MAX (8u + 1u + MEMBERS_MAX * (7u + 2u + 4u + MEMBERS_HOST_MAX))
+#ifndef MEMBERS_HOST_MAX /* the simulator uses short names */
+#define MEMBERS_HOST_MAX  254u /* a host name or an IP address, with its NUL */
+#endif
+#define MEMBERS_BYTES_MAX (8u + 2u + MEMBERS_MAX * (7u + 4u + 2u + 4u + MEMBERS_HOST_MAX))
 /* Other hosts reach a node's control socket this far above its HTTP port, and a supervisor above its endpoint's. */
 #define MEMBERS_CONTROL_SPREAD 300u
+#define MEMBERS_GENERATION_MAX 32000000u /* keeps node numbers at nine digits */
 
 /* Stored and sent as they are: add, never renumber. */
 enum members_state {
@@ -47,15 +51,17 @@ enum members_state {
 
 struct members_entry {
 	enum members_state state;
+	uint32_t generation; /* see members_number(); 0 for the first MEMBERS_MAX numbers, and for MEMBERS_NONE */
 	uint16_t http_port; /* the three are 0 where state is MEMBERS_NONE */
 	uint16_t replication_port;
 	uint16_t ack_port;
 	uint16_t endpoint_port;      /* http_port in the settings of its host; 0 where host is "" */
-	char host[MEMBERS_HOST_MAX]; /* the IP address that its host binds; "": the members name no hosts */
+	char host[MEMBERS_HOST_MAX]; /* its host's name or bound IP address; "": the members name no hosts */
 };
 
 struct members {
 	uint64_t version; /* 0: as cluster.json had it in the beginning; never written to the log */
+	uint8_t awaited;  /* a new cluster accepts no client writes until this many hosts vote; otherwise 0 */
 	struct members_entry entries[MEMBERS_MAX];
 };
 
@@ -84,8 +90,16 @@ const char *members_state_name(enum members_state state); /* "voter", "learning"
 /* False: there is no such name. */
 bool members_state_parse(const char *name, enum members_state *out);
 
+unsigned members_number(const struct members *m, unsigned seat); /* of the node in that seat: N in "nodeN" */
+unsigned members_seat(unsigned number);
+
 bool members_equal(const struct members *a, const struct members *b);
 bool members_name_hosts(const struct members *m);
+/* True for a host name: letters, digits and "-_." that are not an IPv4 address. */
+bool members_host_is_name(const char *host);
+/* True if m has a host name, a number above MEMBERS_MAX, or awaited. Programs before WIRE_MINOR_NAMES cannot read
+ * it. */
+bool members_need_form2(const struct members *m);
 bool members_is_on(const struct members_entry *e, const char *host); /* true also if the entry names no host */
 uint32_t members_on_host(const struct members *m, const char *host); /* bit n: entry n is present, and there */
 /* Of these nodes, the first present one on each host. */
@@ -102,7 +116,8 @@ void members_address(const struct members_entry *e, const struct cluster_config 
 
 /* version u64, count u8, then for each entry up to the last used one: state u8, three ports u16. If the members name
  * hosts, 128 is added to count, and each entry ends with endpoint_port u16 and host as a string. Programs that know no
- * hosts refuse that form. */
+ * hosts refuse that form. Form 2 is written only if members_need_form2(): 64 is added to count, which is followed by
+ * awaited u8, and each entry begins with its generation u32. */
 void members_put(struct buf *b, const struct members *m);
 /* Sets r->bad for what no members_put() writes: a state or port out of range, two changes at once, nobody who votes
  * (but none at all is what version 0 may be: unknown). */

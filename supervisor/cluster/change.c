@@ -460,7 +460,7 @@ static void pass_on(struct cluster *c, unsigned n, uint64_t now_ms)
 			snprintf(why, sizeof(why), "%s", c->members[n].reason);
 			undo(c, n, why, now_ms);
 		} else if (stays_away(c, n, now_ms)) {
-			snprintf(why, sizeof(why), "it does not answer at port %u of %s",
+			snprintf(why, sizeof(why), "it does not answer at port %u of %.200s",
 				 cluster_entry(c, n)->http_port + MEMBERS_CONTROL_SPREAD, cluster_entry(c, n)->host);
 			undo(c, n, why, now_ms);
 		} else if (caught_up(c, n, now_ms) && c->membership.entries[n].state == MEMBERS_LEARNING) {

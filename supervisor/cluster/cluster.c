@@ -63,7 +63,7 @@ static enum db_err take_members(struct cluster *c, const struct cluster_options 
 		c->membership = *o->members;
 	} else {
 		for (n = 0; n < o->node_count; n++)
-			c->membership.entries[n] = (struct members_entry){MEMBERS_VOTER, 1, 1, 1, 0, ""};
+			c->membership.entries[n] = (struct members_entry){MEMBERS_VOTER, 0, 1, 1, 1, 0, ""};
 	}
 	c->durable_membership = c->membership;
 	c->last_version = c->membership.version;

@@ -78,7 +78,7 @@ void cluster_node_view(const struct cluster *c, unsigned n, uint64_t now_ms, str
 	out->keeps_up = out->running && member_usable(m) && strcmp(out->state, "hung") != 0 && member_keeps_up(m);
 	memcpy(out->ended, m->ended, sizeof(out->ended));
 	if (!out->local && !out->running) {
-		snprintf(out->reason, sizeof(out->reason), "no answer from %s", out->entry.host);
+		snprintf(out->reason, sizeof(out->reason), "no answer from %.200s", out->entry.host);
 		return;
 	}
 	if (member_stalled(c, m, out->reason))

@@ -169,7 +169,7 @@ static void describe_exit(const struct cluster *c, unsigned n, const struct clus
 	else if (m->forgot)
 		snprintf(out, size,
 			 "its files were emptied or are an older copy: REMOVE REPLICA " NODE_NAME_FMT
-			 ", then ADD REPLICA %s:%u",
+			 ", then ADD REPLICA %.120s:%u",
 			 NODE_NAME(n), c->opt.host, c->opt.endpoint_port);
 	else if (m->phase == MEMBER_ENDING)
 		snprintf(out, size, "killed: %.200s", m->reason);

@@ -346,7 +346,7 @@ static void lose_silent_master(struct cluster *c, uint64_t now_ms)
 	if (m->local || (member_present(c, c->master) &&
 			 (!member_silent(c, m, now_ms) || now_ms - m->silent_since_ms < c->opt.lease_ms)))
 		return;
-	snprintf(why, sizeof(why), "no answer from %s for %" PRIu64 " ms", cluster_entry(c, c->master)->host,
+	snprintf(why, sizeof(why), "no answer from %.190s for %" PRIu64 " ms", cluster_entry(c, c->master)->host,
 		 now_ms - m->answered_ms);
 	if (PLANTED(BUG_LOOKS_DEAD))
 		watch_release(c, c->term, now_ms);

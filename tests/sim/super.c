@@ -326,7 +326,7 @@ static void on_change(struct sim_supervisor *s, const struct event *ev)
 	if (s->host == w->astray || (event.type == CLUSTER_ADD && &w->hosts[ev->b] == w->astray))
 		return;
 	if (event.type == CLUSTER_ADD) {
-		event.u.add = (struct members_entry){MEMBERS_VOTER, 1, 1, 1, 0, ""};
+		event.u.add = (struct members_entry){MEMBERS_VOTER, 0, 1, 1, 1, 0, ""};
 		if (ev->b != s->host->index) {
 			memcpy(event.u.add.host, w->hosts[ev->b].address, sizeof(event.u.add.host));
 			event.u.add.endpoint_port = ENDPOINT_PORT;
@@ -490,7 +490,7 @@ void super_first_members(struct world *w, struct members *out)
 
 	memset(out, 0, sizeof(*out));
 	for (n = 0; n < w->first_count; n++)
-		out->entries[n] = (struct members_entry){MEMBERS_VOTER, 1, 1, 1, 0, ""};
+		out->entries[n] = (struct members_entry){MEMBERS_VOTER, 0, 1, 1, 1, 0, ""};
 }
 
 static enum db_err create_core(struct sim_supervisor *s, struct errmsg *em)

@@ -35,7 +35,7 @@ static struct members members_of(unsigned replicas)
 static void set(struct members *m, unsigned n, enum members_state state)
 {
 	m->entries[n] =
-	    (struct members_entry){state, (uint16_t)(8081 + n), (uint16_t)(8181 + n), (uint16_t)(8281 + n), 0, ""};
+	    (struct members_entry){state, 0, (uint16_t)(8081 + n), (uint16_t)(8181 + n), (uint16_t)(8281 + n), 0, ""};
 	m->version++;
 }
 
@@ -52,6 +52,44 @@ static void the_configuration_is_where_members_begin(void)
 	CU_ASSERT(m.entries[2].http_port == 8083 && m.entries[2].replication_port == 8183 &&
 		  m.entries[2].ack_port == 8283);
 	CU_ASSERT(members_valid(&m));
+}
+
+/* Encodes and decodes m, and returns the byte with the count. */
+static unsigned round_trip(const struct members *m)
+{
+	struct members back;
+	struct buf b = {0};
+	struct rd r;
+	unsigned count;
+
+	members_put(&b, m);
+	rd_init(&r, b.data, b.len);
+	members_get(&r, &back);
+	CU_ASSERT(!r.bad && members_equal(m, &back));
+	count = b.data[8];
+	buf_fini(&b);
+	return count;
+}
+
+UNIT_TEST(form_2_is_written_only_when_needed)
+{
+	struct members m = members_of(2), named;
+
+	m.version = 1;
+	named = m;
+	m.entries[1].generation = 2;
+	CU_ASSERT_EQUAL(members_number(&m, 1), 64);
+	CU_ASSERT_EQUAL(members_seat(64), 1);
+	CU_ASSERT_EQUAL(round_trip(&m), 3 + 64);
+	members_set_host(&named, "fe80::abc", 8080);
+	CU_ASSERT_EQUAL(round_trip(&named), 3 + 128);
+	named.awaited = 3;
+	CU_ASSERT_EQUAL(round_trip(&named), 3 + 192);
+	named.awaited = 0;
+	strcpy(named.entries[2].host, "cafe");
+	CU_ASSERT_EQUAL(round_trip(&named), 3 + 192);
+	strcpy(named.entries[2].host, "../db");
+	CU_ASSERT_FALSE(members_valid(&named));
 }
 
 static void between_two_sets_both_count(void)
@@ -348,7 +386,7 @@ static void a_port_that_is_taken_is_noticed(void)
 
 	CU_ASSERT_FATAL(fd >= 0 && bind(fd, (struct sockaddr *)&a, sizeof(a)) == 0 && listen(fd, 1) == 0 &&
 			getsockname(fd, (struct sockaddr *)&a, &len) == 0);
-	e = (struct members_entry){MEMBERS_VOTER, ntohs(a.sin_port), ntohs(a.sin_port), ntohs(a.sin_port), 0, ""};
+	e = (struct members_entry){MEMBERS_VOTER, 0, ntohs(a.sin_port), ntohs(a.sin_port), ntohs(a.sin_port), 0, ""};
 	CU_ASSERT_EQUAL(addresses_check_free(&e, &c, &em), DB_BUSY);
 	CU_ASSERT(strstr(em.text, "in use") != NULL);
 	close(fd);

@@ -25,10 +25,10 @@ static void fill_members(struct members *m)
 {
 	memset(m, 0, sizeof(*m));
 	m->version = 77;
-	m->entries[0] = (struct members_entry){MEMBERS_VOTER, 8081, 8181, 8281, 0, ""};
-	m->entries[1] = (struct members_entry){MEMBERS_REMOVED, 8082, 8182, 8282, 0, ""};
-	m->entries[3] = (struct members_entry){MEMBERS_JOINING, 8084, 8184, 8284, 0, ""};
-	m->entries[4] = (struct members_entry){MEMBERS_READONLY, 9000, 9100, 9200, 0, ""};
+	m->entries[0] = (struct members_entry){MEMBERS_VOTER, 0, 8081, 8181, 8281, 0, ""};
+	m->entries[1] = (struct members_entry){MEMBERS_REMOVED, 0, 8082, 8182, 8282, 0, ""};
+	m->entries[3] = (struct members_entry){MEMBERS_JOINING, 0, 8084, 8184, 8284, 0, ""};
+	m->entries[4] = (struct members_entry){MEMBERS_READONLY, 0, 9000, 9100, 9200, 0, ""};
 }
 
 static void fill_status(struct wire_node_status *s)
@@ -103,7 +103,7 @@ static struct wire_msg *sample(enum wire_type type)
 		msg.body.clock.redials = 3;
 		msg.body.clock.members.version = 4;
 		msg.body.clock.members.entries[1] =
-		    (struct members_entry){MEMBERS_VOTER, 8082, 8182, 8282, 8080, "10.0.0.2"};
+		    (struct members_entry){MEMBERS_VOTER, 0, 8082, 8182, 8282, 8080, "10.0.0.2"};
 		/* fall through */
 	case WIRE_ECHO:
 		msg.body.clock.node = 1;

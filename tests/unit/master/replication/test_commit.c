@@ -181,7 +181,7 @@ static struct members version_of(uint64_t version)
 {
 	struct members m = {.version = version};
 
-	m.entries[0] = (struct members_entry){MEMBERS_VOTER, 1, 2, 3, 0, ""};
+	m.entries[0] = (struct members_entry){MEMBERS_VOTER, 0, 1, 2, 3, 0, ""};
 	m.entries[1].state = version % 2 == 0 ? MEMBERS_NONE : MEMBERS_READONLY;
 	return m;
 }

@@ -20,7 +20,8 @@ static struct members members_of(uint64_t version, const char *states, bool host
 	size_t n;
 
 	for (n = 0; states[n] != '\0'; n++)
-		m.entries[n] = (struct members_entry){meanings[strchr(letters, states[n]) - letters], 1, 2, 3, 0, ""};
+		m.entries[n] =
+		    (struct members_entry){meanings[strchr(letters, states[n]) - letters], 0, 1, 2, 3, 0, ""};
 	if (hosts)
 		members_set_host(&m, "10.0.0.1", 8080);
 	return m;

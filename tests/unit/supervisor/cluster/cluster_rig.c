@@ -445,7 +445,7 @@ void rig_add(struct rig *r, unsigned n, bool readonly)
 {
 	struct cluster_event ev = {.type = CLUSTER_ADD, .node = n};
 
-	ev.u.add = (struct members_entry){readonly ? MEMBERS_READONLY : MEMBERS_VOTER, 1, 1, 1, 0, ""};
+	ev.u.add = (struct members_entry){readonly ? MEMBERS_READONLY : MEMBERS_VOTER, 0, 1, 1, 1, 0, ""};
 	r->change_done = false;
 	rig_step(r, &ev);
 }

@@ -173,7 +173,7 @@ static void run(uint64_t ms)
 
 static struct members_entry voter_on(char host)
 {
-	struct members_entry entry = {MEMBERS_VOTER, 1, 2, 3, 4, ""};
+	struct members_entry entry = {MEMBERS_VOTER, 0, 1, 2, 3, 4, ""};
 
 	snprintf(entry.host, sizeof(entry.host), "2001:db8::%c", host);
 	return entry;
