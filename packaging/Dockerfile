@@ -8,9 +8,15 @@ COPY . /source
 RUN /source/scripts/build-deb.sh --out /package
 
 FROM debian:${RELEASE}
+# Kubernetes can verify that a user is not root only by its number. The two standalone packages keep systemd out of the
+# image, and the CA certificates are for object storage.
 RUN --mount=from=build,target=/build \
-    /build/source/packaging/install-package.sh /build/package/grizzly_*.deb && rm -r /var/lib/apt/lists/*
-USER grizzly
+    groupadd --system --gid 999 grizzly && \
+    useradd --system --uid 999 --gid 999 --home-dir /var/lib/grizzly --shell /usr/sbin/nologin grizzly && \
+    /build/source/packaging/install-package.sh /build/package/grizzly_*.deb \
+        systemd-standalone-sysusers systemd-standalone-tmpfiles ca-certificates && \
+    rm -r /var/lib/apt/lists/*
+USER 999:999
 VOLUME /var/lib/grizzly /var/log/grizzly
 EXPOSE 8080
 HEALTHCHECK CMD ["grizzly-supervisor", "status", "--data-dir", "/var/lib/grizzly"]

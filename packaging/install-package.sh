@@ -1,10 +1,12 @@
 #!/bin/sh
-# install-package.sh PACKAGE.deb - installs Grizzly into a minimal Debian system without a service manager.
+# install-package.sh PACKAGE.deb [NAME…] - installs Grizzly, and the Debian packages NAME, into a minimal Debian system
+# without a service manager.
 # The Dockerfile makes its image with this script, and tests/package/run.sh its chroot.
 set -eu
 
-package=$(realpath "${1:?usage: install-package.sh PACKAGE.deb}")
+package=$(realpath "${1:?usage: install-package.sh PACKAGE.deb [NAME...]}")
+shift
 export DEBIAN_FRONTEND=noninteractive
 apt-get update -qq
-apt-get install -y -qq --no-install-recommends "$package"
+apt-get install -y -qq --no-install-recommends "$@" "$package"
 apt-get clean
