@@ -1,0 +1,21 @@
+{{- if .Values.tls.issuer }}
+{{- $name := include "grizzly.name" . }}
+{{- $service := printf "%s.%s" $name .Release.Namespace }}
+{{- $domain := include "grizzly.domain" . }}
+{{- $names := list $name $service (print $service ".svc") (print $service ".svc." .Values.clusterDomain) $domain (print "*." $domain) }}
+# One certificate serves all pods. The members require the name of the headless service in it (tls.member_name).
+apiVersion: cert-manager.io/v1
+kind: Certificate
+metadata:
+  {{- include "grizzly.metadata" (list . "") | nindent 2 }}
+spec:
+  secretName: {{ include "grizzly.tlsSecret" . | quote }}
+  issuerRef:
+    name: {{ .Values.tls.issuer | quote }}
+    kind: {{ .Values.tls.issuerKind | quote }}
+    group: {{ .Values.tls.issuerGroup | quote }}
+  commonName: {{ quote $name }}
+  dnsNames: {{ concat $names (.Values.tls.dnsNames | default list) | toJson }}
+  usages: [digital signature, server auth, client auth]
+  privateKey: {algorithm: ECDSA, rotationPolicy: Always}
+{{- end }}

@@ -1,0 +1,13 @@
+apiVersion: v1
+kind: ConfigMap
+metadata:
+  {{- include "grizzly.metadata" (list . "-hosts") | nindent 2 }}
+data:
+  peers: {{ include "grizzly.peers" . | quote }}
+---
+apiVersion: v1
+kind: ConfigMap
+metadata:
+  {{- include "grizzly.metadata" (list . "-settings") | nindent 2 }}
+data:
+  settings.json: {{ include "grizzly.settings" . | toJson }}

@@ -1,0 +1,31 @@
+{{- if .Values.podMonitor.enabled }}
+{{- $name := include "grizzly.name" . }}
+apiVersion: monitoring.coreos.com/v1
+kind: PodMonitor
+metadata:
+  {{- include "grizzly.metadata" (list . "") | nindent 2 }}
+    {{- range $key, $value := omit (.Values.podMonitor.labels | default dict) "app.kubernetes.io/name" "app.kubernetes.io/instance" }}
+    {{ quote $key }}: {{ toJson $value }}
+    {{- end }}
+spec:
+  selector:
+    matchLabels:
+      {{- include "grizzly.selector" . | nindent 6 }}
+  podMetricsEndpoints:
+    # A pod has one node, so its endpoint always shows the same node.
+    - port: endpoint
+      scheme: {{ include "grizzly.scheme" . }}
+      authorization:
+        credentials: {name: {{ .Values.podMonitor.tokenSecret | default .Values.token.secret | quote }}, key: token}
+      {{- with include "grizzly.tlsSecret" . }}
+      tlsConfig:
+        serverName: {{ $name }}.{{ $.Release.Namespace }}.svc
+        ca:
+          secret: {name: {{ quote . }}, key: ca.crt}
+      {{- end }}
+      # The alerting rules expect these labels.
+      relabelings:
+        - {targetLabel: job, replacement: grizzly}
+        - {targetLabel: cluster, replacement: {{ .Release.Namespace }}/{{ $name }}}
+        - {targetLabel: instance, sourceLabels: [__meta_kubernetes_pod_name]}
+{{- end }}

@@ -1,0 +1,124 @@
+"""The Helm chart is linted and rendered. tests/package/kubernetes.sh installs it in a Kubernetes cluster."""
+import json
+import os
+import pathlib
+import re
+import subprocess
+
+from support.documents import read_document
+from support.harness import scenario
+from support.npm import need
+
+REQUIRED = {"token": {"secret": "db-token"}, "tls": {"secret": "db-tls"}}
+OPTIONAL = {"tls": {"issuer": "ca"}, "networkPolicy": {"enabled": True}, "podMonitor": {"enabled": True},
+            "archive": {"secret": "s3"}, "restoreFrom": "s3://bucket/db"}
+
+
+def chart(ctx):
+    return os.path.join(ctx.source_dir, "packaging", "helm", "grizzly")
+
+
+def helm(ctx, *words, values=None):
+    need(ctx, "helm")
+    return subprocess.run(["helm", *words, "--values", "-"], input=json.dumps(values or {}), capture_output=True,
+                          text=True, check=False, timeout=60, env=dict(os.environ, KUBECONFIG=os.devnull))
+
+
+def parse_yaml(ctx, text):
+    """Returns the documents in text. Python has no YAML parser, so a small chart converts them to JSON."""
+    converter = pathlib.Path(ctx.directory, "converter")
+    (converter / "templates").mkdir(parents=True, exist_ok=True)
+    (converter / "Chart.yaml").write_text("apiVersion: v2\nname: converter\nversion: 1.0.0\n")
+    (converter / "templates" / "json.yaml").write_text(
+        "documents:\n{{- range .Values.documents }}\n- {{ fromYaml . | toJson }}\n{{- end }}\n")
+    done = helm(ctx, "template", str(converter), values={"documents": re.split(r"^---\n", text, flags=re.M)})
+    assert done.returncode == 0, done.stderr
+    return [json.loads(line[2:]) for line in done.stdout.splitlines() if line.startswith('- {"')]
+
+
+def render(ctx, release="db", **values):
+    """Returns the objects of a release, by kind and name."""
+    done = helm(ctx, "template", release, chart(ctx), "--namespace", "shop", values={**REQUIRED, **values})
+    assert done.returncode == 0, done.stderr
+    return {(o["kind"], o["metadata"]["name"]): o for o in parse_yaml(ctx, done.stdout)}
+
+
+def pod_of(objects, kind="StatefulSet", name="db"):
+    return objects[kind, name]["spec"]["template"]
+
+
+def container_of(objects):
+    return pod_of(objects)["spec"]["containers"][0]
+
+
+def settings_of(objects):
+    return json.loads(objects["ConfigMap", "db-settings"]["data"]["settings.json"])
+
+
+@scenario(start=False, quick=False)
+def lints_and_refuses_wrong_values(ctx):
+    for values in REQUIRED, {**REQUIRED, **OPTIONAL}:
+        done = helm(ctx, "lint", "--strict", chart(ctx), values=values)
+        assert done.returncode == 0, done.stdout
+    for wrong, message in (({"tls": {}}, "insecure=true"), ({"token": {}}, "token.secret"), ({"hosts": 0}, "hosts"),
+                           ({"replicas": 5}, "replicas"), ({"insecure": "false"}, "insecure"),
+                           ({"restoreFrom": "s3://a/$(PEERS)"}, "restoreFrom"),
+                           ({"fullnameOverride": "1db"}, "letter")):
+        done = helm(ctx, "template", "db", chart(ctx), values={**REQUIRED, **wrong})
+        assert done.returncode != 0 and message in done.stderr, (wrong, done.stderr)
+    page = read_document(ctx.cluster(), "docs/kubernetes.md")
+    (defaults,) = parse_yaml(ctx, pathlib.Path(chart(ctx), "values.yaml").read_text())
+    assert [name for name in defaults if not re.search("`%s[`.]" % name, page)] == []
+
+
+@scenario(start=False, quick=False)
+def pods_are_restricted_and_only_settings_restart_them(ctx):
+    three, five = render(ctx), render(ctx, hosts=5)
+    hosts, job = pod_of(three), pod_of(three, "Job", "db-shrink")
+    for pod in hosts["spec"], job["spec"]:
+        assert pod["securityContext"]["runAsNonRoot"] and pod["automountServiceAccountToken"] is False
+        assert pod["securityContext"]["seccompProfile"] == {"type": "RuntimeDefault"}
+        assert pod["containers"][0]["securityContext"] == {
+            "allowPrivilegeEscalation": False, "readOnlyRootFilesystem": True, "capabilities": {"drop": ["ALL"]}}
+        mounted = {m["name"] for m in pod["containers"][0]["volumeMounts"]}
+        assert mounted - {"data"} == {v["name"] for v in pod["volumes"]}
+    user = "USER %(runAsUser)d:%(runAsGroup)d\n" % hosts["spec"]["securityContext"]
+    assert user in pathlib.Path(ctx.source_dir, "packaging", "Dockerfile").read_text()
+    for selector in (three["Service", "db"]["spec"]["selector"], three["Service", "db-hosts"]["spec"]["selector"],
+                     three["PodDisruptionBudget", "db"]["spec"]["selector"]["matchLabels"]):
+        assert selector.items() <= hosts["metadata"]["labels"].items()
+        assert not selector.items() <= job["metadata"]["labels"].items()
+
+    assert five["ConfigMap", "db-hosts"]["data"]["peers"].split(",") == [
+        "db-%d.db-hosts.shop.svc:8080" % i for i in range(5)]
+    assert five["StatefulSet", "db"]["spec"]["replicas"] == 5 and pod_of(five) == hosts
+    assert pod_of(render(ctx, settings={"lease_ms": 800}))["metadata"] != hosts["metadata"]
+
+
+@scenario(start=False, quick=False)
+def values_reach_the_objects_unchanged(ctx):
+    text = 'a: "b"\n{{ c }} # $(d) \\'
+    objects = render(ctx, tls={}, insecure=True, token={"secret": "null"}, podAnnotations={"note": text},
+                     storage={"class": "1e3"}, service={"annotations": {"note": text}},
+                     settings={"http_port": 9000, "log": {"max_bytes": 1 << 40}, "logging": {"stderr": False},
+                               "archive": {"dir": text}})
+    assert settings_of(objects) == {"insecure": True, "drain_ms": 5000, "http_port": 9000, "archive": {"dir": text},
+                                    "log": {"max_bytes": 1 << 40}, "logging": {"stderr": False}}
+    assert pod_of(objects)["metadata"]["annotations"]["note"] == text
+    assert objects["Service", "db"]["metadata"]["annotations"] == {"note": text}
+    assert objects["StatefulSet", "db"]["spec"]["volumeClaimTemplates"][0]["spec"]["storageClassName"] == "1e3"
+    assert [v["secret"]["secretName"] for v in pod_of(objects)["spec"]["volumes"] if "secret" in v] == ["null"]
+    probe = container_of(objects)["readinessProbe"]["httpGet"]
+    assert probe == {"path": "/ready?settled", "port": 9000, "scheme": "HTTP"}
+
+    objects = render(ctx, clusterDomain="example.net", **OPTIONAL)
+    certificate = objects["Certificate", "db"]["spec"]
+    assert {settings_of(objects)["tls"]["member_name"], "db.shop.svc.example.net"} <= set(certificate["dnsNames"])
+    assert objects["NetworkPolicy", "db"]["spec"]["ingress"][0]["ports"][0]["endPort"] == 8080 + 331
+    assert objects["PodMonitor", "db"]["spec"]["podMetricsEndpoints"][0]["scheme"] == "https"
+    assert container_of(objects)["args"][-2:] == ["--restore-from", "s3://bucket/db"]
+    assert container_of(objects)["readinessProbe"]["httpGet"]["scheme"] == "HTTPS"
+
+    first, second = (render(ctx, "x" * 52 + last) for last in "ab")
+    assert not first.keys() & second.keys()
+    assert all(len(name) <= (52 if kind == "StatefulSet" else 63) for kind, name in first)
