@@ -22,7 +22,7 @@ base_libs = libauth.a libconfig.a libfile.a libjson.a libbase.a
 sql_libs = libquery.a libapi.a libsql.a
 query_libs = librows.a libclient.a $(sql_libs) $(sql_libs)
 node_libs = libnode.a libconsole.a libgateway.a libmaster.a libreplica.a libhttp.a libtransaction.a libfederation.a \
-	$(query_libs) libgzarchive.a libstore.a libwal.a libwire.a $(base_libs) \
+	libgzarchive.a libbucket.a $(query_libs) libstore.a libwal.a libwire.a $(base_libs) \
 	$(EVENT_OPENSSL_LIBS) $(EVENT_LIBS) $(EVENT_PTHREADS_LIBS) $(CJSON_LIBS) $(SQLITE_LIBS) $(CURL_LIBS) $(XXHASH_LIBS) \
 	$(SSL_LIBS) $(CRYPTO_LIBS) $(ZLIB_LIBS) $(NNG_LIBS)
 
@@ -40,6 +40,7 @@ include common/api/sources.am
 include common/query/sources.am
 include common/transaction/sources.am
 include common/client/sources.am
+include common/bucket/sources.am
 include common/rows/sources.am
 include federation/sources.am
 include common/http/sources.am

@@ -2,8 +2,8 @@
  * bucket.h - a blocking client for the objects below one prefix of an S3 bucket.
  *
  * Several threads may use one struct bucket at the same time; each request then has its own connection. All names are
- * relative to the prefix, such as "CLUSTER/log/1.gz". A request is retried after a 5xx, a 429 or a broken connection,
- * and after a 403 if the credentials have changed.
+ * relative to the prefix, such as "CLUSTER/log/1.gz". A request is retried after a 5xx, a 429, a broken connection or a
+ * stall of 20 s. After a 403, the client reads the credentials again and retries once.
  *
  * The requests have these results. The message names the object, the HTTP status and S3's error code. It is printable
  * and contains no secret.
@@ -22,7 +22,7 @@
 
 #include "common/base/buf.h"
 
-#define BUCKET_ATTEMPTS 8 /* the pauses between them double from 0.1 s to 5 s, and add up to 11 s at most */
+#define BUCKET_ATTEMPTS 8 /* the pauses between them double from 0.1 s to 5 s, and add up to 15 s at most */
 #define BUCKET_LIST_MAX ((size_t)10 * 1000 * 1000)
 
 struct bucket;

@@ -75,6 +75,10 @@ static bool set_options(struct run *r, const struct http_call_request *request)
 	curl_easy_setopt(easy, CURLOPT_PREREQDATA, t);
 	curl_easy_setopt(easy, CURLOPT_WRITEFUNCTION, on_bytes);
 	curl_easy_setopt(easy, CURLOPT_WRITEDATA, r);
+	if (t->sigv4.scope != NULL && (curl_easy_setopt(easy, CURLOPT_AWS_SIGV4, t->sigv4.scope) != CURLE_OK ||
+				       curl_easy_setopt(easy, CURLOPT_USERNAME, t->sigv4.key_id) != CURLE_OK ||
+				       curl_easy_setopt(easy, CURLOPT_PASSWORD, t->sigv4.secret) != CURLE_OK))
+		return false;
 	return curl_easy_setopt(easy, CURLOPT_CUSTOMREQUEST, t->method) == CURLE_OK &&
 	       curl_setup_apply(&r->setup, easy, request, &t->tls, t->connect_timeout_ms);
 }
@@ -105,6 +109,8 @@ static enum db_err explain(const struct run *r, CURLcode code, struct errmsg *em
 
 	t->cause = curl_easy_strerror(code);
 	t->unreachable = code == CURLE_COULDNT_CONNECT || code == CURLE_COULDNT_RESOLVE_HOST;
+	t->timed_out = err == DB_IO && code == CURLE_OPERATION_TIMEDOUT;
+	t->untrusted = code == CURLE_PEER_FAILED_VERIFICATION || code == CURLE_SSL_CACERT_BADFILE;
 	if (err == DB_TOO_LARGE)
 		return errmsg_set(em, err, "the answer is longer than %zu bytes", t->response_max);
 	/* The details of a refused connection would only repeat the address. */
@@ -119,7 +125,8 @@ enum db_err http_blocking_run(struct http_blocking *c, struct http_transfer *t, 
 						  .headers = t->headers,
 						  .body = t->body,
 						  .body_len = t->body_len,
-						  .borrows_body = true};
+						  .borrows_body = true,
+						  .is_signed = t->sigv4.scope != NULL};
 	CURLcode code = CURLE_OUT_OF_MEMORY;
 	struct run r = {.t = t};
 	enum db_err err;
@@ -130,7 +137,7 @@ enum db_err http_blocking_run(struct http_blocking *c, struct http_transfer *t, 
 	if (err == DB_OK && t->address != NULL)
 		err = curl_setup_check_address(t->address, em);
 	t->status = 0;
-	t->sent = t->unreachable = false;
+	t->sent = t->unreachable = t->timed_out = t->untrusted = false;
 	t->cause = db_err_text(err);
 	if (err != DB_OK)
 		return err;

@@ -18,6 +18,12 @@ struct http_blocking {
 	void *multi; /* libcurl's handle, created by the first request */
 };
 
+/* The arguments of AWS's Signature Version 4. libcurl 7.88 signs the URL and the headers exactly as they are given. */
+struct http_sigv4 {
+	const char *scope; /* "aws:amz:REGION:SERVICE"; NULL: the request is not signed */
+	const char *key_id, *secret;
+};
+
 /* One request and its response. All pointers are borrowed. A time limit of 0 means none. */
 struct http_transfer {
 	const char *method;         /* NULL: POST if there is a body, otherwise GET */
@@ -28,6 +34,7 @@ struct http_transfer {
 	const char *const *headers; /* "Name: value", NULL-terminated; NULL: none */
 	const void *body;           /* JSON, unless headers has a Content-Type; NULL: none */
 	size_t body_len;
+	struct http_sigv4 sigv4;
 	struct client_tls tls; /* tls.on selects the scheme for an address, and must be set for an https URL */
 	uint64_t connect_timeout_ms, timeout_ms;
 	unsigned stall_timeout_s; /* how long the server may send nothing */
@@ -47,6 +54,8 @@ struct http_transfer {
 	long status;       /* 0: no status line arrived */
 	bool sent;         /* the server may have received the request */
 	bool unreachable;  /* the name was not resolved, or the connection was refused */
+	bool timed_out;    /* one of the time limits was reached */
+	bool untrusted;    /* the server's certificate was rejected, or the CA file is unusable */
 	const char *cause; /* a short text for an error that does not vary between attempts; static */
 	void *easy;        /* private */
 };

@@ -71,7 +71,7 @@ class Context:
             self.skip("needs %d open files; ulimit -n allows %d" % (count, limit))
 
     def environment(self):
-        e = dict(os.environ)
+        e = {name: value for name, value in os.environ.items() if not name.startswith("AWS_")}  # no real account
         e.pop("GRIZZLY_TOKEN", None)
         e[TAG] = self.directory
         e["GRIZZLY_BUILD_DIR"] = self.build_dir
