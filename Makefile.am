@@ -24,7 +24,7 @@ query_libs = librows.a libclient.a $(sql_libs) $(sql_libs)
 node_libs = libnode.a libconsole.a libgateway.a libmaster.a libreplica.a libhttp.a libtransaction.a libfederation.a \
 	libgzarchive.a libbucket.a $(query_libs) libstore.a libwal.a libwire.a $(base_libs) \
 	$(EVENT_OPENSSL_LIBS) $(EVENT_LIBS) $(EVENT_PTHREADS_LIBS) $(CJSON_LIBS) $(SQLITE_LIBS) $(CURL_LIBS) $(XXHASH_LIBS) \
-	$(SSL_LIBS) $(CRYPTO_LIBS) $(ZLIB_LIBS) $(NNG_LIBS)
+	$(SSL_LIBS) $(CRYPTO_LIBS) $(ZLIB_LIBS) $(ISAL_LIBS) $(NNG_LIBS)
 
 include common/base/sources.am
 include common/json/sources.am

@@ -135,13 +135,15 @@ static void put_commit(struct buf *b, const struct wire_commit *m)
 	buf_put_u64le(b, m->stream_id);
 	buf_put_u64le(b, m->committed_lsn);
 	buf_put_u64le(b, m->last_lsn);
+	buf_put_u64le(b, m->archived_lsn);
 }
 
-static void get_commit(struct rd *r, struct wire_commit *m)
+static void get_commit(struct rd *r, struct wire_commit *m, uint8_t minor)
 {
 	m->stream_id = rd_u64le(r);
 	m->committed_lsn = rd_u64le(r);
 	m->last_lsn = rd_u64le(r);
+	m->archived_lsn = minor >= WIRE_MINOR_BUCKET ? rd_u64le(r) : 0;
 }
 
 static void put_snapshot_begin(struct buf *b, const struct wire_snapshot_begin *m)
@@ -389,6 +391,10 @@ static void put_status(struct buf *b, const struct wire_node_status *m)
 	buf_put_u8(b, m->starved);
 	buf_put_u8(b, m->records_by_libnng);
 	buf_put_u8(b, m->control_by_libnng);
+	buf_put_u64le(b, m->archive.archived_lsn);
+	buf_put_u64le(b, m->archive.hole_lsn);
+	buf_put_u64le(b, m->archive.bytes);
+	put_str(b, m->archive.error, sizeof(m->archive.error));
 }
 
 static void get_catch_up(struct rd *r, struct wire_catch_up *m)
@@ -447,12 +453,19 @@ static void get_status(struct rd *r, struct wire_node_status *m, uint8_t minor)
 		memset(&m->log_members, 0, sizeof(m->log_members));
 	m->unfit[0] = '\0';
 	m->starved = m->records_by_libnng = m->control_by_libnng = false;
+	memset(&m->archive, 0, sizeof(m->archive));
 	if (minor < WIRE_MINOR_UNFIT)
 		return;
 	get_str(r, m->unfit, sizeof(m->unfit));
 	m->starved = get_bool(r);
 	m->records_by_libnng = get_bool(r);
 	m->control_by_libnng = get_bool(r);
+	if (minor < WIRE_MINOR_BUCKET)
+		return;
+	m->archive.archived_lsn = rd_u64le(r);
+	m->archive.hole_lsn = rd_u64le(r);
+	m->archive.bytes = rd_u64le(r);
+	get_str(r, m->archive.error, sizeof(m->archive.error));
 }
 
 static void put_text(struct buf *b, const struct wire_text *m)
@@ -621,7 +634,7 @@ static bool get_body(struct rd *r, struct wire_msg *msg)
 		get_records(r, &msg->body.records);
 		return true;
 	case WIRE_COMMIT:
-		get_commit(r, &msg->body.commit);
+		get_commit(r, &msg->body.commit, msg->head.minor);
 		return true;
 	case WIRE_SNAPSHOT_BEGIN:
 		get_snapshot_begin(r, &msg->body.snapshot_begin, msg->head.minor);

@@ -38,6 +38,7 @@
 #define WIRE_MINOR_UNFIT  4u /* a node says why it is unfit to be master; versions of the members */
 #define WIRE_MINOR_COPIES 4u /* a node answers COPY_REQUEST */
 #define WIRE_MINOR_NAMES  5u /* form 2 of the members: host names, and node numbers above 31 */
+#define WIRE_MINOR_BUCKET 5u /* wire_commit.archived_lsn, wire_node_status.archive */
 #define WIRE_NAME_MAX     64 /* node ids and "host:port" addresses, NUL included */
 #define WIRE_REASON_MAX   256
 #define WIRE_TERMS_MAX    1024              /* newest entries of a term history that travel */
@@ -127,6 +128,7 @@ struct wire_commit {
 	uint64_t stream_id;
 	uint64_t committed_lsn;
 	uint64_t last_lsn;
+	uint64_t archived_lsn; /* the last record in the archive; 0: unknown */
 };
 
 struct wire_snapshot_begin {
@@ -216,6 +218,14 @@ struct wire_ask {
 	uint64_t members_version; /* HEARTBEAT of its own supervisor: is committed. SET_TERM: the elector's. Else 0 */
 };
 
+/* The state of a node's archiver: see struct archiver_status. All zero if nothing is archived. */
+struct wire_archive {
+	uint64_t archived_lsn;
+	uint64_t hole_lsn;
+	uint64_t bytes;
+	char error[2 * WIRE_REASON_MAX];
+};
+
 struct wire_node_status {
 	enum wire_role role;
 	enum wire_node_state state;
@@ -255,6 +265,7 @@ struct wire_node_status {
 	bool starved;                /* replica: it is idle, and gets neither records nor a snapshot */
 	bool records_by_libnng;      /* replica: a PULL socket of libnng brought its master's last message */
 	bool control_by_libnng;      /* a REP socket of libnng answers its own supervisor */
+	struct wire_archive archive;
 };
 
 struct wire_copy {

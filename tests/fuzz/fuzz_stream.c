@@ -476,7 +476,7 @@ static void send_message(struct receiving *r, enum wire_type type, struct fuzz_i
 		fill_records(r, in, &b);
 	else if (type == WIRE_COMMIT)
 		sent.body.commit = (struct wire_commit){in_number(in, r->stream_id), in_number(in, r->log.last_lsn),
-							in_number(in, r->log.last_lsn)};
+							in_number(in, r->log.last_lsn), 0};
 	else
 		fill_snapshot(r, in, &b);
 	if (travel())

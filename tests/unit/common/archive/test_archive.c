@@ -205,7 +205,7 @@ static void history_free(struct history *h)
 
 static struct archive_entry must_write(struct history *h, uint64_t first, uint64_t last, uint64_t bytes_max)
 {
-	struct archive_entry entry = {0, 0};
+	struct archive_entry entry = {0};
 	struct wal_cursor *cursor = NULL;
 	struct errmsg em = {0};
 

@@ -87,7 +87,7 @@ static struct wire_msg *sample(enum wire_type type)
 		msg.body.records = (struct wire_records){11, 20, 22, 21, 4096, pages, 100};
 		break;
 	case WIRE_COMMIT:
-		msg.body.commit = (struct wire_commit){11, 20, 22};
+		msg.body.commit = (struct wire_commit){11, 20, 22, 17};
 		break;
 	case WIRE_SNAPSHOT_BEGIN:
 		msg.body.snapshot_begin = (struct wire_snapshot_begin){11, {3, 4}, 5, 6, 7, 8};
@@ -415,9 +415,19 @@ static void other_minor_versions_are_understood(void)
 	uint8_t *copy;
 	size_t i, version_bytes, catch_up_bytes = 1 + 3 * 8;
 
+	encode(&b, WIRE_COMMIT);
+	CU_ASSERT(decode_exact(&got, b.data, b.len, &copy) == DB_OK && got.body.commit.archived_lsn == 17);
+	free(copy);
+	b.data[5] = 4;
+	CU_ASSERT(decode_exact(&got, b.data, b.len - 8, &copy) == DB_OK && got.body.commit.archived_lsn == 0);
+	free(copy);
 	encode(&b, WIRE_NODE_STATUS);
 	CU_ASSERT_EQUAL(decode_exact(&got, b.data, b.len, &copy), DB_OK);
 	CU_ASSERT_EQUAL(got.head.minor, WIRE_MINOR);
+	free(copy);
+	b.data[5] = 4;
+	b.len -= 3 * 8 + 4; /* the archive's state, without an error */
+	CU_ASSERT_EQUAL(decode_exact(&got, b.data, b.len, &copy), DB_OK);
 	CU_ASSERT_STRING_EQUAL(got.body.status.version, "1.2.3");
 	CU_ASSERT_EQUAL(got.body.status.catch_up.left_ms, 3000);
 	CU_ASSERT(strcmp(got.body.status.unfit, "full") == 0 && got.body.status.starved);
