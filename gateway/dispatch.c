@@ -42,6 +42,7 @@ static void get_facts(struct route_facts *f, const struct front_request *req, co
 	f->is_forwarded = req->is_forwarded;
 	f->is_master = view->role == WIRE_ROLE_MASTER;
 	f->is_ready = view->ready;
+	f->awaits_hosts = f->is_master && view->awaits_hosts;
 	f->knows_master = view->master_http[0] != '\0' && view->contact == MASTER_HEARD;
 	f->lag_known = view->lag_known;
 	f->lag_ms = view->lag_ms;
@@ -150,6 +151,9 @@ static void hand_over(struct front_request *req, enum route route, const struct 
 		break;
 	case ROUTE_REFUSE_NOT_MASTER:
 		front_request_fail(req, QUERY_NO_MASTER, "this node is not the master; the request was not executed");
+		break;
+	case ROUTE_REFUSE_AWAITED:
+		front_request_fail(req, QUERY_NO_QUORUM, ROLES_AWAITS_HOSTS "; the request was not executed");
 		break;
 	case ROUTE_REFUSE_FAULTY:
 		front_request_fail_with(req, &p->error);

@@ -13,6 +13,8 @@
 #include "common/wire/wire.h"
 #include "master/writer/writer.h"
 
+#define ROLES_AWAITS_HOSTS "this cluster is new, and waits until every host of --peers has joined"
+
 struct roles;
 
 /* With several hosts, how a replica hears its master. A host that has died closes no connection. */
@@ -30,6 +32,7 @@ struct roles_view {
 	uint64_t lag_ms;                 /* replica; UINT64_MAX: it is being rebuilt, nothing shall be read here */
 	bool lag_known;                  /* replica: it has had all that its master had; else it may lag any time */
 	char master_http[WIRE_NAME_MAX]; /* replica: where to forward to; "" unknown */
+	bool awaits_hosts;               /* the members have `awaited` */
 	bool has_hosts;                  /* the cluster has several hosts */
 	enum master_contact contact;     /* replica */
 	bool former_master_lost;         /* the master before the present term was MASTER_LOST in the end */

@@ -91,6 +91,8 @@ enum route route_of(const struct route_facts *f)
 		return f->is_master ? ROUTE_SUPERVISOR : to_master(f);
 	if (f->is_master && !f->is_ready)
 		return ROUTE_PARK;
+	if (f->awaits_hosts && needs_lease(f)) /* another founder's cluster may be the one that serves */
+		return ROUTE_REFUSE_AWAITED;
 	if (f->lacks_lease && needs_lease(f))
 		return ROUTE_WAIT_FOR_LEASE;
 	if (f->kind == REQUEST_STREAM)

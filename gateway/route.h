@@ -47,6 +47,7 @@ struct route_facts {
 	bool is_ready;     /* a master that serves */
 	bool knows_master; /* a replica that knows the master's address */
 	bool lacks_lease;  /* a master that may have had a successor when the request came */
+	bool awaits_hosts; /* the master of a new cluster in which not all hosts vote yet */
 	bool lag_known;
 	uint64_t
 	    lag_ms; /* UINT64_MAX: a replica is being rebuilt, nothing may be read here. Master: since its lease ended */
@@ -71,6 +72,7 @@ enum route {
 	ROUTE_REFUSE_ROLE,       /* its token does not allow it */
 	ROUTE_REFUSE_HOPS,       /* passed on too often: clusters may refer to each other in a circle */
 	ROUTE_REFUSE_NOT_MASTER, /* the node that forwarded it looks for the master again */
+	ROUTE_REFUSE_AWAITED,    /* the cluster is still being founded */
 	ROUTE_REFUSE_FAULTY,     /* the error that preparing it gave */
 };
 

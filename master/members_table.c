@@ -15,20 +15,21 @@
 
 void members_table_put_sql(struct buf *out, const struct members *members, const uint8_t cluster_id[16])
 {
-	bool hosts = members_name_hosts(members);
+	bool hosts = members_name_hosts(members), awaited = members->awaited > 0;
 	const char *separator = "";
 	char cluster[33];
 	unsigned n;
 
 	hex_format(cluster, cluster_id, 16);
-	if (hosts) /* the table may lack their columns */
+	if (hosts || awaited) /* the table may lack their columns */
 		buf_puts(out, "DROP TABLE IF EXISTS " TABLE "; ");
 	buf_printf(out,
 		   "CREATE TABLE IF NOT EXISTS " TABLE "(node INTEGER PRIMARY KEY, state TEXT NOT NULL, "
 		   "http_port INTEGER NOT NULL, replication_port INTEGER NOT NULL, ack_port INTEGER NOT NULL, "
-		   "version INTEGER NOT NULL, cluster TEXT NOT NULL%s); DELETE FROM " TABLE "; INSERT INTO " TABLE
+		   "version INTEGER NOT NULL, cluster TEXT NOT NULL%s%s); DELETE FROM " TABLE "; INSERT INTO " TABLE
 		   "(" COLUMNS ", cluster%s) VALUES ",
-		   hosts ? ", host TEXT, endpoint_port INTEGER" : "", hosts ? HOST_COLUMNS : "");
+		   hosts ? ", host TEXT, endpoint_port INTEGER" : "", awaited ? ", awaited INTEGER" : "",
+		   hosts ? HOST_COLUMNS : "");
 	for (n = 0; n < MEMBERS_MAX; n++) {
 		const struct members_entry *e = &members->entries[n];
 
@@ -42,6 +43,8 @@ void members_table_put_sql(struct buf *out, const struct members *members, const
 		buf_puts(out, ")");
 		separator = ", ";
 	}
+	if (awaited)
+		buf_printf(out, "; UPDATE " TABLE " SET awaited = %u", members->awaited);
 	buf_put(out, "", 1);
 }
 
@@ -55,7 +58,7 @@ static bool take_port(sqlite3_stmt *stmt, int column, uint16_t *out)
 
 static bool take_host(struct members_entry *e, sqlite3_stmt *stmt)
 {
-	const char *host = sqlite3_column_count(stmt) > 6 ? (const char *)sqlite3_column_text(stmt, 6) : NULL;
+	const char *host = (const char *)sqlite3_column_text(stmt, 6);
 
 	if (host == NULL)
 		return true;
@@ -75,6 +78,7 @@ static bool take_row(struct members *m, sqlite3_stmt *stmt)
 	    (m->version != 0 && m->version != (uint64_t)version))
 		return false;
 	m->version = (uint64_t)version;
+	m->awaited = (uint8_t)sqlite3_column_int(stmt, 8);
 	e = &m->entries[node - 1];
 	return members_state_parse(state, &e->state) && take_port(stmt, 2, &e->http_port) &&
 	       take_port(stmt, 3, &e->replication_port) && take_port(stmt, 4, &e->ack_port) && take_host(e, stmt);
@@ -103,9 +107,8 @@ static bool has_column(sqlite3 *db, const char *name)
 
 static enum db_err read_and_close(struct members *out, sqlite3 *db, const uint8_t cluster_id[16], struct errmsg *em)
 {
-	const char *sql = "SELECT " COLUMNS " FROM " TABLE " WHERE cluster = ?1";
 	sqlite3_stmt *stmt = NULL;
-	char cluster[33];
+	char cluster[33], sql[256];
 	enum db_err err = DB_OK;
 
 	if (!has_column(db, "cluster")) { /* the members never changed, unless the schema cannot be read */
@@ -113,8 +116,8 @@ static enum db_err read_and_close(struct members *out, sqlite3 *db, const uint8_
 			err = errmsg_set(em, DB_IO, "cannot read " TABLE ": %s", sqlite3_errmsg(db));
 		goto close_db;
 	}
-	if (has_column(db, "host"))
-		sql = "SELECT " COLUMNS HOST_COLUMNS " FROM " TABLE " WHERE cluster = ?1";
+	snprintf(sql, sizeof(sql), "SELECT " COLUMNS "%s, %s FROM " TABLE " WHERE cluster = ?1",
+		 has_column(db, "host") ? HOST_COLUMNS : ", NULL, NULL", has_column(db, "awaited") ? "awaited" : "0");
 	hex_format(cluster, cluster_id, 16);
 	if (sqlite3_prepare_v2(db, sql, -1, &stmt, NULL) != SQLITE_OK ||
 	    sqlite3_bind_text(stmt, 1, cluster, -1, SQLITE_STATIC) != SQLITE_OK)

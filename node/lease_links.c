@@ -53,7 +53,7 @@ struct lease_links {
 	atomic_uint_fast64_t until_us;
 	atomic_uint_fast64_t heard_us; /* the last clock of the promised term; 0: none */
 	atomic_uint returned;
-	atomic_bool missed, master_is_near, former_master_lost;
+	atomic_bool missed, master_is_near, former_master_lost, awaits_hosts;
 
 	pthread_mutex_t mutex; /* guards the rest */
 	struct promise promise;
@@ -245,6 +245,7 @@ static void on_clock(struct lease_links *l, uint64_t term, const struct wire_clo
 		wake_up(l->env->wake_fd);
 	l->master = clock->node;
 	l->members = clock->members;
+	atomic_store(&l->awaits_hosts, l->members.awaited > 0);
 	p->redials = clock->redials;
 	p->due = true;
 	thread_wake(&l->thread);
@@ -371,6 +372,7 @@ void lease_links_lead(struct lease_links *l, const struct members *members)
 	if (!leads(l) || !members_name_hosts(&l->members))
 		begin_term(l);
 	l->members = *members;
+	atomic_store(&l->awaits_hosts, members->awaited > 0);
 	lease_set_members(&l->lease, members, clock_boot_us());
 	atomic_store(&l->until_us, lease_until_us(&l->lease));
 	send_clocks_now(l);
@@ -421,6 +423,11 @@ enum master_contact lease_links_contact(struct lease_links *l)
 bool lease_links_former_master_lost(struct lease_links *l)
 {
 	return atomic_load(&l->former_master_lost);
+}
+
+bool lease_links_awaits_hosts(struct lease_links *l)
+{
+	return atomic_load(&l->awaits_hosts);
 }
 
 bool lease_links_master_is_near(struct lease_links *l)

@@ -52,6 +52,7 @@ bool lease_links_former_master_lost(struct lease_links *l); /* as in roles_view 
 bool lease_links_master_is_near(struct lease_links *l);
 /* The members that the last master counted by; version 0: no clock has come. */
 void lease_links_get_members(struct lease_links *l, struct members *out);
+bool lease_links_awaits_hosts(struct lease_links *l); /* those members have `awaited`; takes no lock */
 
 /* The peers (bit n: entry n) that are back after a silence, each told once. The main thread is woken for them. */
 uint32_t lease_links_take_returned(struct lease_links *l);

@@ -40,6 +40,7 @@ void roles_get_view(struct roles *r, struct roles_view *out)
 		pthread_mutex_unlock(&r->news_mutex);
 	}
 	out->former_master_lost = lease_links_former_master_lost(r->lease);
+	out->awaits_hosts = lease_links_awaits_hosts(r->lease);
 	out->has_hosts = roles_has_hosts(r);
 	pthread_rwlock_unlock(&r->lock);
 }

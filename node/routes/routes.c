@@ -51,6 +51,17 @@ static void on_health(void *arg, struct http_request *req)
 	http_reply(req, 200, "application/json", &body);
 }
 
+/* A replica that has just joined may receive records before it hears the members, and so whether they are complete. */
+static bool knows_members(struct node_env *env, const struct roles_view *view)
+{
+	struct members members;
+
+	if (!view->has_hosts || view->role == WIRE_ROLE_MASTER)
+		return true;
+	roles_get_members(env->roles, &members);
+	return members.version > 0 && members.awaited == 0;
+}
+
 static void on_ready(void *arg, struct http_request *req)
 {
 	struct node_env *env = arg;
@@ -67,6 +78,9 @@ static void on_ready(void *arg, struct http_request *req)
 		why = view.ready ? NO_MAJORITY : "this master does not have a quorum for its term yet";
 	if (is_master ? roles_is_cut_off(env->roles) : view.contact == MASTER_LOST)
 		view.ready = false;
+	if (view.awaits_hosts)
+		why = ROLES_AWAITS_HOSTS;
+	view.ready = view.ready && !view.awaits_hosts && knows_members(env, &view);
 	buf_printf(&body, "{\"status\":\"%s\"", view.ready && readable ? "ok" : "error");
 	if (!readable) {
 		buf_printf(&body, ",\"code\":\"%s\",\"message\":", query_code_name(QUERY_INTERNAL));
@@ -96,6 +110,8 @@ static void on_master(void *arg, struct http_request *req)
 		query_error_set(&error, QUERY_NO_MASTER, "this node is a replica");
 	else if (!view.ready || roles_is_cut_off(env->roles))
 		query_error_set(&error, QUERY_NO_QUORUM, "%s", NO_MAJORITY);
+	else if (view.awaits_hosts)
+		query_error_set(&error, QUERY_NO_QUORUM, ROLES_AWAITS_HOSTS);
 	else if (roles_is_stuck(env->roles, why))
 		query_error_set(&error, QUERY_NO_QUORUM, "this master cannot commit: %s", why);
 	if (error.code != QUERY_OK) {

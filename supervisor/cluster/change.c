@@ -101,6 +101,11 @@ static void finish(struct cluster *c)
 
 /* ---- versions */
 
+static unsigned hosts_with_voters(const struct members *m)
+{
+	return (unsigned)__builtin_popcount(members_first_on_hosts(m, members_old_set(m) & members_new_set(m)));
+}
+
 static void set_version(struct cluster *c, unsigned n, struct members_entry entry, uint64_t now_ms)
 {
 	c->proposed = c->hosts;
@@ -113,6 +118,8 @@ static void set_version(struct cluster *c, unsigned n, struct members_entry entr
 	c->membership.version = ++c->last_version;
 	if (entry.host[0] != '\0')
 		members_set_host(&c->membership, c->opt.host, c->opt.endpoint_port);
+	if (hosts_with_voters(&c->membership) >= c->membership.awaited)
+		c->membership.awaited = 0;
 	c->change.since_ms = now_ms;
 	cluster_recount(c);
 	if (!c->proposed) {
@@ -312,6 +319,8 @@ void change_begin_add(struct cluster *c, const struct cluster_event *ev, uint64_
 	}
 	if (!settle_host(c, &entry))
 		return;
+	if (members_is_on(&entry, c->opt.host))
+		c->invited_until_ms = now_ms + CLUSTER_CHANGE_MS;
 	begin(c, n, entry, now_ms);
 	entry.state = entry.state == MEMBERS_READONLY ? MEMBERS_LEARNING_READONLY : MEMBERS_LEARNING;
 	set_version(c, n, entry, now_ms);

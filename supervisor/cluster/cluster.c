@@ -270,6 +270,9 @@ static void on_begin(struct cluster *c, const struct cluster_event *ev, uint64_t
 
 	if (master >= CLUSTER_NODES_MAX || !member_present(c, master) || c->hosts || ev->u.begin.outdated != NULL)
 		master = CLUSTER_NOBODY;
+	if (first && c->membership.awaited > 0)
+		master =
+		    CLUSTER_NOBODY; /* it is elected, because only PROMOTE tells it of `awaited` before it serves */
 	assert(c->phase == PHASE_IDLE && !(first && ev->u.begin.recover));
 	assert(master == CLUSTER_NOBODY || ev->u.begin.adopted == 0);
 	if (master != CLUSTER_NOBODY) {
@@ -299,6 +302,8 @@ static void on_begin(struct cluster *c, const struct cluster_event *ev, uint64_t
 
 static void settle(struct cluster *c, uint64_t now_ms)
 {
+	if (c->rejoins)
+		stop_begin(c, now_ms);
 	if (c->phase == PHASE_STOPPING) {
 		stop_progress(c, now_ms);
 		return;
@@ -307,6 +312,7 @@ static void settle(struct cluster *c, uint64_t now_ms)
 		return;
 	health_progress(c, now_ms);
 	if (c->hosts) {
+		removed_note_presence(c);
 		hosts_progress(c, now_ms);
 		watch_progress(c, now_ms);
 	} else {
@@ -415,6 +421,12 @@ static void handle(struct cluster *c, const struct cluster_event *ev, uint64_t n
 		return;
 	case CLUSTER_OUTDATED:
 		hosts_on_outdated(c, ev->u.outdated, now_ms);
+		return;
+	case CLUSTER_INVITED:
+		c->invited_until_ms = now_ms + CLUSTER_CHANGE_MS;
+		return;
+	case CLUSTER_AGREED:
+		removed_check(c, ev->u.agreed, true, now_ms);
 		return;
 	case CLUSTER_TICK:
 		return;

@@ -86,6 +86,7 @@ struct cluster_options {
 	char host[MEMBERS_HOST_MAX];            /* ours */
 	uint16_t endpoint_port;                 /* ours */
 	uint64_t lease_ms;                      /* config_patience_ms() */
+	bool has_peers;                         /* it was started with --peers, and so can join anew */
 	bool claims;                            /* each term must be claimed from a coordinator: CLUSTER_CLAIM */
 	struct floor floors[CLUSTER_NODES_MAX]; /* cluster_floors() of an earlier run */
 };
@@ -105,6 +106,8 @@ enum cluster_event_type {
 	CLUSTER_WITNESS, /* the supervisor of node's host has told its cluster_floors(); CLUSTER_NOBODY: a caller has */
 	CLUSTER_CLAIMED, /* the coordinator's answer to CLUSTER_CLAIM */
 	CLUSTER_OUTDATED, /* the members name no hosts, but a cluster over several hosts has this host as a member */
+	CLUSTER_INVITED,  /* this host has agreed to run a new node */
+	CLUSTER_AGREED,   /* another supervisor has told its cluster_agreed_members() */
 };
 
 struct cluster_event {
@@ -138,6 +141,7 @@ struct cluster_event {
 		bool all_hosts; /* STOP: the other hosts stop too, so a master here does not hand over first */
 		const char *outdated;       /* OUTDATED: the reason, for the operator; borrowed during the call */
 		const struct floor *floors; /* WITNESS: CLUSTER_NODES_MAX of them; borrowed during the call */
+		const struct members *agreed; /* AGREED; borrowed during the call */
 		struct {
 			uint64_t term;
 			uint64_t taken_term; /* 0: term is ours; else the coordinator's term, which is not lower */
@@ -253,6 +257,7 @@ struct cluster_view {
 	bool ending;                   /* the change is committed, only the process of a removed node still ends */
 	char change[CLUSTER_TEXT_MAX]; /* which change, and what it waits for; empty when there is none */
 	bool stopping;
+	bool rejoins; /* it stops by itself; the caller then sets this host's nodes aside and joins anew (gather.h) */
 	bool outdated;                  /* see CLUSTER_OUTDATED: no node runs or will run */
 	char reason[CLUSTER_TEXT_MAX];  /* why there is no master; empty when there is one */
 	char outcome[CLUSTER_TEXT_MAX]; /* when ending successfully: the answer that will follow; else empty */

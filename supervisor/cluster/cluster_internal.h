@@ -5,7 +5,8 @@
  * quorum.c: counting votes. health.c: which are alive. election.c: terms, promises, promotion. switchover.c: the
  * planned handover. change.c: adding and removing members. stop.c: the end. cluster_view.c: what others may see.
  * handover.c: replacing an unfit master. distance.c: round trips to other hosts.
- * With several hosts: hosts.c learns the members from the log; watch.c follows masters and decides when to elect.
+ * With several hosts: hosts.c learns the members from the log; watch.c follows masters and decides when to elect;
+ * removed.c notices that this host was removed.
  */
 #ifndef GRIZZLY_SUPERVISOR_CLUSTER_CLUSTER_INTERNAL_H
 #define GRIZZLY_SUPERVISOR_CLUSTER_CLUSTER_INTERNAL_H
@@ -183,6 +184,10 @@ struct cluster {
 	uint64_t begun_ms;
 	uint64_t released_term; /* see watch.c */
 	bool claiming;          /* ELECTING: the coordinator has not granted the term yet */
+	bool was_present;       /* a master that serves has our node as a member, or had it as a full member */
+	bool was_settled;       /* the latter */
+	bool rejoins;
+	uint64_t invited_until_ms; /* a new node under our host's name is ours until then */
 	bool hands_over;        /* we stop as soon as the switchover is over */
 	struct {
 		enum watch_stage stage;
@@ -345,6 +350,11 @@ void hosts_on_witness(struct cluster *c, const struct cluster_event *ev, uint64_
 struct floor hosts_floor_of(const struct cluster *c, unsigned n); /* for its start */
 void hosts_progress(struct cluster *c, uint64_t now_ms);
 uint64_t hosts_wake_ms(const struct cluster *c);
+
+/* removed.c */
+void removed_note_presence(struct cluster *c);
+/* m: the members of a log, or committed ones. True: this supervisor has given up, and must not adopt them. */
+bool removed_check(struct cluster *c, const struct members *m, bool committed, uint64_t now_ms);
 
 /* watch.c */
 unsigned watch_own_node(const struct cluster *c); /* our lowest voter, else our lowest member, else CLUSTER_NOBODY */

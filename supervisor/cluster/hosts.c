@@ -112,6 +112,8 @@ void hosts_learn_members(struct cluster *c, unsigned n, uint64_t now_ms)
 		give_up_old_disk(c, now_ms);
 		return;
 	}
+	if (removed_check(c, &s->members, s->role == WIRE_ROLE_MASTER, now_ms) || removed_check(c, log, false, now_ms))
+		return;
 	/* From a later answer than the version itself: a node reads the parts of its status one after the other. */
 	if (s->role == WIRE_ROLE_MASTER && s->ready && !s->draining && s->members.version == c->agreed.version &&
 	    s->promised_term > c->agreed_pos.term)

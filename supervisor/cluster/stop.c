@@ -16,6 +16,7 @@ void stop_on_request(struct cluster *c, bool all_hosts, uint64_t now_ms)
 {
 	bool others_go_on = c->hosts && !all_hosts;
 
+	c->rejoins = false;
 	if (others_go_on && c->switchover.stage == SWITCHOVER_NONE && cluster_serves(c) && c->members[c->master].local)
 		switchover_begin(c, CLUSTER_NOBODY, SWITCHOVER_FOR_STOP, now_ms);
 	if (others_go_on && c->switchover.stage != SWITCHOVER_NONE)

@@ -151,6 +151,7 @@ static enum db_err remove_other_hosts(const struct survey *s, struct errmsg *em)
 	if (err != DB_OK)
 		return err;
 	state.members.version += HOSTS_VERSION_LEAP;
+	state.members.awaited = 0;
 	for (n = 0; n < MEMBERS_MAX; n++) {
 		struct members_entry *e = &state.members.entries[n];
 

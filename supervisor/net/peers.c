@@ -130,8 +130,10 @@ static struct json *answer(void *arg, const struct json *request)
 		tell_floors(ps, request, CLUSTER_NOBODY);
 		return own_report(ps);
 	}
-	if (host_message_is(request, "invite"))
+	if (host_message_is(request, "invite")) {
+		ps->options.tell(ps->options.arg, &(struct cluster_event){.type = CLUSTER_INVITED});
 		return admission_answer_invite(request, ps->options.config, ps->options.host);
+	}
 	if (host_message_is(request, "restart") || host_message_is(request, "stop"))
 		return ps->options.command(ps->options.arg, request);
 	refusal = json_new_object();

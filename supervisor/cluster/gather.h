@@ -1,0 +1,71 @@
+/*
+ * gather.h - decides what a host without a node does, given what the other hosts of `--peers` say about themselves.
+ *
+ * The host joins a cluster as soon as it hears a member that has a master. If the cluster still has nodes under the
+ * host's name, they are removed first, because a node never returns without its files. A new cluster is founded only by
+ * the first host of the sorted list, and only if all other hosts are empty and have the same list.
+ *
+ * An answer can be outdated, and two hosts can have one name, so a second cluster may be founded all the same. It never
+ * serves beside the first: the founder's members have `awaited`, which lasts until every listed host has a voter.
+ *
+ * Pure: supervisor/commands/roll_call.c or the simulator asks the hosts and carries out the decision.
+ */
+#ifndef GRIZZLY_SUPERVISOR_CLUSTER_GATHER_H
+#define GRIZZLY_SUPERVISOR_CLUSTER_GATHER_H
+
+#include "supervisor/cluster/cluster.h"
+
+#define GATHER_FRESH_MS  3000u /* the answer to an older request is ignored */
+#define GATHER_SILENT_MS 1000u /* a node that has not answered for so long may be replaced by a host of its name */
+
+enum gather_kind {
+	GATHER_NO_ANSWER,
+	GATHER_NO_ADDRESS,
+	GATHER_OTHER_TOKEN,
+	GATHER_OTHER_LIST, /* it is empty, but has another list or none */
+	GATHER_FORMER,     /* it was removed from a cluster: it can join, but is not empty */
+	GATHER_EMPTY,
+	GATHER_MEMBER,
+};
+
+/* What a host has said about itself. All zero: it has not answered. */
+struct gather_state {
+	enum gather_kind kind;
+	uint64_t asked_ms; /* when the request was sent, by the asker's clock */
+	/* Of this host itself. It accepts a welcome only after an invitation, which no other host of its name got. */
+	bool invited;
+	/* GATHER_MEMBER: */
+	bool serves;       /* it sees a master that has its lease */
+	bool awaited;      /* its cluster is still being founded */
+	uint64_t version;  /* of its committed members */
+	unsigned old_node; /* the number of a node under the asker's name; 0: none */
+	bool is_learner;   /* that node is the only one, and has just been added */
+	bool name_answers; /* a node under the asker's name answers */
+};
+
+enum gather_action {
+	GATHER_WAIT,      /* for the hosts that are not GATHER_EMPTY, or else for the first host to found the cluster */
+	GATHER_NO_MASTER, /* wait: the cluster of host `via` has no master */
+	GATHER_NAME_USED, /* wait: host `via` hears a node of another host with our name */
+	GATHER_FOUND,     /* start a cluster with gather_found() */
+	GATHER_REMOVE,    /* send REMOVE REPLICA for the old_node of host `via` to that host */
+	GATHER_JOIN,      /* send ADD REPLICA to host `via` */
+};
+
+struct gather_decision {
+	enum gather_action action;
+	unsigned via;
+};
+
+/* states has an element for each of the count hosts, in the sorted order of their names. The element `self` is this
+ * host's, and is GATHER_EMPTY or GATHER_FORMER. The caller asks and decides again until it founds or is welcomed. */
+struct gather_decision gather_decide(const struct gather_state *states, unsigned count, unsigned self, uint64_t now_ms);
+
+/* Turns the initial members of one host into those of a founder whose list has count hosts. The caller stores them
+ * before the first start. */
+void gather_found(struct members *m, unsigned count);
+
+/* What the supervisor with this core answers to the host named asker. */
+struct gather_state gather_answer(const struct cluster *c, const char *asker, uint64_t now_ms);
+
+#endif
