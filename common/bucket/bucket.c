@@ -1,19 +1,17 @@
-/* bucket.c - see bucket.h. It signs and retries the requests, and keeps the credentials and the idle connections. */
+/* bucket.c - see bucket.h. It sends and retries the requests, and keeps the credentials and the idle connections. */
 #include "common/bucket/bucket.h"
 
-#include <openssl/evp.h>
 #include <poll.h>
-#include <stdio.h>
 #include <stdlib.h>
 
 #include "common/base/array.h"
 #include "common/base/clock.h"
-#include "common/base/hex.h"
 #include "common/base/log.h"
 #include "common/bucket/credentials_source.h"
 #include "common/bucket/listing.h"
 #include "common/bucket/location.h"
 #include "common/bucket/response.h"
+#include "common/bucket/signature.h"
 
 #define CONNECT_TIMEOUT_MS 10000
 #define STALL_TIMEOUT_S    20
@@ -30,7 +28,6 @@ struct bucket {
 	struct location location;
 	struct bucket_options options; /* only region, ca_file and credentials_file are set among the strings */
 	char *ca_file, *credentials_file;
-	char scope[96];
 
 	pthread_mutex_t credentials_lock; /* is held while new ones are obtained, so that only one thread asks */
 	struct credentials credentials;
@@ -47,7 +44,7 @@ struct request {
 	struct buf path;
 	const void *body;
 	size_t body_len;
-	char sha256_header[96], md5_header[48];
+	struct signature signature;
 	struct response response;
 	unsigned timeouts;
 	uint64_t version, denied_version; /* of the credentials in the last attempt, and of those that got a 403 */
@@ -85,7 +82,6 @@ enum db_err bucket_open(struct bucket **out, const struct bucket_options *option
 					     .attempts = options->attempts > 0 ? options->attempts : BUCKET_ATTEMPTS,
 					     .cancelled = options->cancelled,
 					     .arg = options->arg};
-	snprintf(b->scope, sizeof(b->scope), "aws:amz:%s:s3", b->location.region);
 	*out = b;
 	return DB_OK;
 }
@@ -169,19 +165,17 @@ static void return_client(struct bucket *b, struct http_blocking *client)
 
 static enum db_err attempt(struct bucket *b, struct request *rq, struct errmsg *em)
 {
-	char token_header[CREDENTIALS_TOKEN_MAX + 32];
-	const char *headers[5] = {rq->sha256_header};
-	size_t count = 1, bytes_max = rq->body != NULL ? rq->body_len : rq->response.body_max;
+	size_t bytes_max = rq->body != NULL ? rq->body_len : rq->response.body_max;
 	struct credentials c;
 	struct http_blocking client;
 	struct http_transfer t = {
 	    .method = rq->method,
 	    .base_url = b->location.base_url,
 	    .path = (const char *)rq->path.data,
-	    .headers = headers,
+	    .headers = rq->signature.headers,
 	    .body = rq->body,
 	    .body_len = rq->body_len,
-	    .sigv4 = {b->scope, c.key_id, c.secret},
+	    .expects_continue = true, /* otherwise a 403 could look like a broken connection */
 	    .tls.ca_file = b->ca_file,
 	    .connect_timeout_ms = CONNECT_TIMEOUT_MS,
 	    .stall_timeout_s = STALL_TIMEOUT_S,
@@ -192,14 +186,8 @@ static enum db_err attempt(struct bucket *b, struct request *rq, struct errmsg *
 	rq->response.denied = false;
 	if (err != DB_OK)
 		return err;
-	if (rq->body != NULL) {
-		headers[count++] = rq->md5_header;
-		headers[count++] = "Content-Type: application/octet-stream";
-	}
-	if (c.token[0] != '\0') {
-		snprintf(token_header, sizeof(token_header), "x-amz-security-token: %s", c.token);
-		headers[count] = token_header;
-	}
+	if (!signature_sign(&rq->signature, t.method, &b->location, t.path, &c, clock_wall_us()))
+		return errmsg_set(em, DB_NOMEM, "the request cannot be signed");
 	rq->response.secrets[0] = c.secret;
 	rq->response.secrets[1] = c.token;
 	client = take_client(b);
@@ -221,24 +209,6 @@ static void pause_before_retry(const struct bucket_options *options, uint64_t pa
 		poll(NULL, 0, 10);
 }
 
-/* Without x-amz-content-sha256, libcurl would hash the body in each attempt and not send the hash. Content-MD5 is
- * needed too: SeaweedFS does not verify the SHA-256, and a bucket with Object Lock requires it. */
-static bool hash_body(struct request *rq)
-{
-	uint8_t hash[EVP_MAX_MD_SIZE];
-	unsigned len;
-
-	if (!EVP_Digest(rq->body, rq->body_len, hash, &len, EVP_sha256(), NULL))
-		return false;
-	hex_format(stpcpy(rq->sha256_header, "x-amz-content-sha256: "), hash, len);
-	if (rq->body == NULL)
-		return true;
-	if (!EVP_Digest(rq->body, rq->body_len, hash, &len, EVP_md5(), NULL))
-		return false;
-	EVP_EncodeBlock((uint8_t *)stpcpy(rq->md5_header, "Content-MD5: "), hash, (int)len);
-	return true;
-}
-
 static enum db_err send_with_retries(struct bucket *b, struct request *rq, struct errmsg *em)
 {
 	uint64_t pause_ms = PAUSE_FIRST_MS;
@@ -246,7 +216,7 @@ static enum db_err send_with_retries(struct bucket *b, struct request *rq, struc
 
 	if (rq->path.failed)
 		return errmsg_set(em, DB_NOMEM, "out of memory");
-	if (!hash_body(rq))
+	if (!signature_hash_body(&rq->signature, rq->body, rq->body_len))
 		return errmsg_set(em, DB_INVALID, "OpenSSL cannot compute SHA-256 and MD5");
 	rq->response.options = &b->options;
 	for (;;) {

@@ -52,6 +52,7 @@ enum db_err bucket_get(struct bucket *b, const char *name, size_t bytes_max, str
 /* Succeeds also if the object does not exist. */
 enum db_err bucket_delete(struct bucket *b, const char *name, struct errmsg *em) MUST_CHECK;
 
+/* Use start_after and limit only where no folder is beside an object, because SeaweedFS lists "a/1" before "a.json". */
 struct bucket_query {
 	const char *prefix;      /* only names that begin with this; NULL: all */
 	const char *start_after; /* only names that sort after this one; NULL: all */

@@ -30,11 +30,16 @@ const char *location_aws_domain(const char *region)
 static bool set_endpoint(struct location *l, const char *endpoint)
 {
 	const char *host = strstr(endpoint, "://"), *path;
+	char *port;
 
 	if (host == NULL || strlen(endpoint) >= sizeof(l->base_url) || !http_url_is_valid(endpoint))
 		return false;
 	path = strchrnul(host + 3, '/');
 	memcpy(l->base_url, endpoint, (size_t)(path - endpoint));
+	/* A proxy may remove the default port from the Host header, which is signed. */
+	port = strrchr(l->base_url, ':');
+	if (strcmp(port, endpoint[4] == 's' ? ":443" : ":80") == 0)
+		*port = '\0';
 	return strlen(path) <= 1;
 }
 

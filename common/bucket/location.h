@@ -1,8 +1,8 @@
 /*
  * location.h - the URLs of a bucket's requests. Pure.
  *
- * libcurl 7.88 signs a URL as it is given, so these functions write the canonical form of Signature Version 4: the
- * query is sorted, each parameter has a value, and percent-encoding uses capitals.
+ * A path is signed as it is, so these functions write the canonical form of Signature Version 4: the query is sorted,
+ * each parameter has a value, and percent-encoding uses capitals.
  */
 #ifndef GRIZZLY_COMMON_BUCKET_LOCATION_H
 #define GRIZZLY_COMMON_BUCKET_LOCATION_H

@@ -11,7 +11,7 @@
 
 struct response {
 	const struct bucket_options *options; /* for cancelled() */
-	const char *secrets[4];               /* up to the first NULL */
+	const char *secrets[3];               /* up to the first NULL */
 	struct buf *body;                     /* its content is replaced */
 	size_t body_max;
 

@@ -41,8 +41,7 @@ static bool add_headers(struct curl_slist **headers, const struct http_call_requ
 	}
 	if (request->body != NULL && !has_type && !add_header(headers, "Content-Type: application/json"))
 		return false;
-	/* libcurl would wait for 100 Continue before large bodies. But 7.88 signs a removed header as if it were sent. */
-	if (!request->is_signed && !add_header(headers, "Expect:"))
+	if (!request->expects_continue && !add_header(headers, "Expect:")) /* removes libcurl's header */
 		return false;
 	if (request->bearer_token == NULL)
 		return true;

@@ -75,10 +75,6 @@ static bool set_options(struct run *r, const struct http_call_request *request)
 	curl_easy_setopt(easy, CURLOPT_PREREQDATA, t);
 	curl_easy_setopt(easy, CURLOPT_WRITEFUNCTION, on_bytes);
 	curl_easy_setopt(easy, CURLOPT_WRITEDATA, r);
-	if (t->sigv4.scope != NULL && (curl_easy_setopt(easy, CURLOPT_AWS_SIGV4, t->sigv4.scope) != CURLE_OK ||
-				       curl_easy_setopt(easy, CURLOPT_USERNAME, t->sigv4.key_id) != CURLE_OK ||
-				       curl_easy_setopt(easy, CURLOPT_PASSWORD, t->sigv4.secret) != CURLE_OK))
-		return false;
 	return curl_easy_setopt(easy, CURLOPT_CUSTOMREQUEST, t->method) == CURLE_OK &&
 	       curl_setup_apply(&r->setup, easy, request, &t->tls, t->connect_timeout_ms);
 }
@@ -126,7 +122,7 @@ enum db_err http_blocking_run(struct http_blocking *c, struct http_transfer *t, 
 						  .body = t->body,
 						  .body_len = t->body_len,
 						  .borrows_body = true,
-						  .is_signed = t->sigv4.scope != NULL};
+						  .expects_continue = t->expects_continue};
 	CURLcode code = CURLE_OUT_OF_MEMORY;
 	struct run r = {.t = t};
 	enum db_err err;

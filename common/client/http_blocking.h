@@ -18,12 +18,6 @@ struct http_blocking {
 	void *multi; /* libcurl's handle, created by the first request */
 };
 
-/* The arguments of AWS's Signature Version 4. libcurl 7.88 signs the URL and the headers exactly as they are given. */
-struct http_sigv4 {
-	const char *scope; /* "aws:amz:REGION:SERVICE"; NULL: the request is not signed */
-	const char *key_id, *secret;
-};
-
 /* One request and its response. All pointers are borrowed. A time limit of 0 means none. */
 struct http_transfer {
 	const char *method;         /* NULL: POST if there is a body, otherwise GET */
@@ -34,11 +28,11 @@ struct http_transfer {
 	const char *const *headers; /* "Name: value", NULL-terminated; NULL: none */
 	const void *body;           /* JSON, unless headers has a Content-Type; NULL: none */
 	size_t body_len;
-	struct http_sigv4 sigv4;
 	struct client_tls tls; /* tls.on selects the scheme for an address, and must be set for an https URL */
 	uint64_t connect_timeout_ms, timeout_ms;
 	unsigned stall_timeout_s; /* how long the server may send nothing */
 	bool once;                /* use a new connection, because libcurl repeats a request if a reused one breaks */
+	bool expects_continue;    /* let the server refuse a large body before it is sent */
 	bool reset_on_close;      /* close with a TCP reset, which the server notices at once */
 
 	/* Receives the body of the response piece by piece, whatever the status, and returns false to stop. An empty

@@ -56,8 +56,8 @@ struct http_call_request {
 	/* To do it twice does no harm: it is sent again when a kept connection turns out to have been closed before a
 	 * byte of an answer came. A GET always is. */
 	bool repeatable;
-	bool member;    /* address is one of this cluster's own */
-	bool is_signed; /* by libcurl's SigV4, which only http_blocking.h offers */
+	bool member;           /* address is one of this cluster's own */
+	bool expects_continue; /* a large body waits for 100 Continue */
 };
 
 struct http_call_handler {

@@ -6,7 +6,7 @@
     s3.fail(503, kind="PUT", times=3)
 
 For test hosts, create it after the Hosts, with address=network.address(network.CLIENTS). It also plays STS (POST /)
-and a container's credentials endpoint (GET /credentials). It needs only the standard library, and runs as a program too.
+and a container's credentials endpoint (GET /credentials). It also runs as a program, without other files.
 """
 import argparse
 import base64
@@ -53,7 +53,7 @@ def timestamp(seconds):
 
 
 def signature(secret, scope, date, method, target, headers, payload_hash):
-    """Signature Version 4. headers: the signed ones, as (name, value). The target is made canonical first, as AWS does."""
+    """Signature Version 4. headers: the signed ones, as (name, value). Like AWS, it makes the target canonical."""
     path, _, query = target.partition("?")
     pairs = sorted((urllib.parse.quote(name, safe=""), urllib.parse.quote(value, safe=""))
                    for name, value in urllib.parse.parse_qsl(query, keep_blank_values=True))

@@ -1,0 +1,75 @@
+/*
+ * fuzz_bucket.c - the responses of an object store and of the credentials services, and the credentials file.
+ *
+ * Every parser reads the whole input; for a listing, form feeds separate the pages. A complete listing is sorted and
+ * has only requested names. An error message never contains the secret. Accepted credentials can be used in a header.
+ */
+#include "common/bucket/listing.h"
+#include "common/bucket/response.h"
+#include "common/bucket/signature.h"
+#include "tests/fuzz/fuzz.h"
+
+#define SECRET "the-secret-key"
+
+static void fuzz_listing(struct xml rest)
+{
+	const struct bucket_query query = {.prefix = "c/", .start_after = "c/1", .limit = rest.len % 2 * 3};
+	struct bucket_listing out = {0};
+	struct listing l = {.prefix = "p/", .query = &query, .out = &out};
+	struct errmsg em = {0};
+	enum db_err err;
+
+	do {
+		const char *end = memchr(rest.text, '\f', rest.len);
+		size_t len = end != NULL ? (size_t)(end - rest.text) + 1 : rest.len;
+
+		err = listing_add_page(&l, (struct xml){rest.text, len}, &em);
+		rest = (struct xml){rest.text + len, rest.len - len};
+	} while (err == DB_OK && l.token[0] != '\0');
+	FUZZ_CHECK(err == DB_OK ? query.limit == 0 || out.count <= query.limit : em.text[0] != '\0');
+	for (size_t i = 0; err == DB_OK && i < out.count; i++) {
+		FUZZ_CHECK(strncmp(out.entries[i].name, "c/", 2) == 0);
+		FUZZ_CHECK(strcmp(i > 0 ? out.entries[i - 1].name : "c/1", out.entries[i].name) < 0);
+	}
+	bucket_listing_fini(&out);
+}
+
+static void fuzz_error(const uint8_t *data, size_t size, long status)
+{
+	struct buf body = {0};
+	struct response r = {.secrets = {SECRET}, .body = &body};
+	struct errmsg em = {0};
+
+	buf_put(&body, data, size);
+	FUZZ_CHECK(response_explain(&r, status, &em) != DB_OK);
+	FUZZ_CHECK(strstr(em.text, "(HTTP ") != NULL && strstr(em.text, SECRET) == NULL);
+	buf_fini(&body);
+}
+
+static void check_credentials(const struct credentials *c, enum db_err err)
+{
+	static const struct location l = {.base_url = "http://store", .region = "r"};
+	struct signature s;
+
+	if (err != DB_OK)
+		return;
+	FUZZ_CHECK(c->key_id[0] != '\0' && c->secret[0] != '\0');
+	FUZZ_CHECK(c->expires_us == 0 || credentials_renewal_us(c, 1) <= c->expires_us);
+	FUZZ_CHECK(signature_hash_body(&s, "", 0) && signature_sign(&s, "PUT", &l, "/b/k", c, 1));
+	for (const char *const *header = s.headers; *header != NULL; header++)
+		FUZZ_CHECK(strpbrk(*header, "\r\n") == NULL);
+}
+
+int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
+{
+	const char *text = (const char *)data;
+	struct credentials c;
+
+	fuzz_listing((struct xml){text, size});
+	fuzz_error(data, size, 301);
+	fuzz_error(data, size, 400 + (long)(size % 5));
+	check_credentials(&c, credentials_parse_file(&c, text, size, NULL));
+	check_credentials(&c, credentials_parse_sts(&c, text, size, NULL));
+	check_credentials(&c, credentials_parse_container(&c, text, size, NULL));
+	return 0;
+}
