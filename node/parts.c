@@ -109,8 +109,10 @@ static enum db_err start_gateway(struct node_env *env, struct errmsg *em)
 	if (env->config.lease_ms >
 	    1000) /* between regions: TCP and TLS take two round trips, and those fit into a lease */
 		pool.connect_timeout_ms = env->config.lease_ms;
-	if (err == DB_OK)
+	if (err == DB_OK) {
+		remote_access_set_tls(env->access, mesh_tls(env->mesh));
 		err = remote_pool_create(&env->pool, &pool, em);
+	}
 	options.access = env->access;
 	options.pool = env->pool;
 	if (err == DB_OK)

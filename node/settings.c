@@ -136,11 +136,14 @@ static void reload_tls(struct node_env *env)
 /* Settings that cannot be taken up are the supervisor's to tell: it has read the same file. */
 void settings_reload(struct node_env *env)
 {
-	struct cluster_config running = env->config;
-	struct buf waiting = {0};
+	struct cluster_config running = env->config, fresh;
 	struct errmsg em = {0};
 
-	if (config_reload(&running, env->options.config_path, &waiting, &em) == DB_OK) {
+	config_init(&fresh);
+	if (config_load(&fresh, env->options.config_path, &em) == DB_OK) {
+		config_apply(&running, &fresh);
+		memcpy(env->config.tls.member_name, fresh.tls.member_name,
+		       CONFIG_NAME_MAX); /* no other thread reads it */
 		log_info("reloaded \"logging\" (level %s) and \"cors_origins\"", log_level_name(running.logging.level));
 		slow_log_set(&env->slow_log, running.logging.slow_query_ms);
 		if (http_server_set_cors(env->server, &running.http.cors) != DB_OK)
@@ -150,5 +153,4 @@ void settings_reload(struct node_env *env)
 	}
 	if (env->tls != NULL)
 		reload_tls(env);
-	buf_fini(&waiting);
 }

@@ -12,6 +12,7 @@
 #include "common/base/log.h"
 #include "common/base/thread.h"
 #include "common/client/http_blocking.h"
+#include "common/client/remote_access.h"
 #include "node/env.h"
 #include "node/roles.h"
 #include "node/token_table.h"
@@ -169,7 +170,7 @@ static enum db_err send_offer(struct token_sync *t, const char *master, const st
 				      .arg = t};
 	enum db_err err;
 
-	client_tls_own(&offer.tls, &t->env->config);
+	remote_access_tls(t->env->access, master, true, &offer.tls);
 	err = http_blocking_run(&client, &offer, NULL);
 	http_blocking_fini(&client);
 	buf_fini(&response);

@@ -17,7 +17,7 @@ print_help() {
 	cat <<-END
 	Usage: scripts/start-cluster.sh [--replicas N] [--data-dir DIR] [--http-port PORT] [--bind ADDRESS] [--foreground]
 	           [--config FILE] [--insecure | --ca-file FILE] [--join HOST:PORT | --standby] [--token-file FILE]
-	           [--with-sqlite PREFIX]
+	           [--settings FILE] [--with-sqlite PREFIX]
 
 	Installs missing Debian packages, builds Grizzly in build/ when needed, starts a supervisor with one master and
 	its replicas, and waits until the cluster answers.
@@ -28,6 +28,7 @@ print_help() {
 	  --bind ADDRESS    the address that all sockets bind to (127.0.0.1)
 	  --foreground      the supervisor stays in this terminal; Ctrl-C stops the cluster
 	  --config FILE     the settings to begin with
+	  --settings FILE   settings that override DIR/cluster.json; give it at every start
 	  --with-sqlite PREFIX  build with the SQLite in PREFIX/include and PREFIX/lib, not the system's; later starts keep it
 	  --help            this text
 
@@ -38,7 +39,7 @@ print_help() {
 	  --join HOST:PORT  join the cluster with that endpoint; returns when this host's node votes
 	  --standby         wait in the background until the cluster gets ADD REPLICA ADDRESS:PORT
 
-	The options about settings are for the first start; later starts read DIR/cluster.json, and may repeat them.
+	The other options about settings are for the first start; later starts read DIR/cluster.json, and may repeat them.
 	If the cluster runs already, the script says so. If only the supervisor has died, a new one takes over the nodes.
 	GRIZZLY_TOKEN sets the access token at the first start; by default a random one is written to DIR/token.
 	Exit codes: 0 running, 1 failed, 2 bad options.
@@ -50,7 +51,7 @@ while [ $# -gt 0 ]; do
 	--*=*) # --option=value: the same as two words
 		set -- "${1%%=*}" "${1#*=}" "${@:2}"
 		case $1 in
-		--replicas | --data-dir | --http-port | --bind | --config | --ca-file | --token-file | --join | --with-sqlite) ;;
+		--replicas | --data-dir | --http-port | --bind | --config | --settings | --ca-file | --token-file | --join | --with-sqlite) ;;
 		*) usage_error "unknown option: $1=$2" ;;
 		esac
 		;;
@@ -82,7 +83,7 @@ while [ $# -gt 0 ]; do
 		run_options+=("$1" "$2")
 		shift 2
 		;;
-	--config | --ca-file | --token-file | --join)
+	--config | --settings | --ca-file | --token-file | --join)
 		take_value "$1" $#
 		[ "$1" != --join ] || joins=yes
 		run_options+=("$1" "$2")

@@ -71,6 +71,17 @@ static enum db_err check_own(SSL_CTX *ctx, const struct cluster_config *config, 
 	return err;
 }
 
+static enum db_err check_own_name(const SSL_CTX *ctx, const struct cluster_config *config, struct errmsg *em)
+{
+	const char *name = config->tls.member_name;
+
+	if (name[0] == '\0' || X509_check_host(SSL_CTX_get0_certificate(ctx), name, 0, 0, NULL) == 1)
+		return DB_OK;
+	return errmsg_set(em, DB_INVALID,
+			  "tls.cert_file: \"%s\" cannot be used: it is not valid for tls.member_name \"%s\"",
+			  config->tls.cert_file, name);
+}
+
 static enum db_err make_context(SSL_CTX **out, const SSL_METHOD *method, const struct cluster_config *config,
 				struct errmsg *em)
 {
@@ -79,7 +90,8 @@ static enum db_err make_context(SSL_CTX **out, const SSL_METHOD *method, const s
 
 	*out = ctx;
 	if (ctx == NULL || !tls_set_rules(ctx) || SSL_CTX_set_num_tickets(ctx, 0) != 1 ||
-	    SSL_CTX_set_purpose(ctx, X509_PURPOSE_SSL_SERVER) != 1)
+	    SSL_CTX_set_purpose(ctx, X509_PURPOSE_SSL_SERVER) != 1 ||
+	    X509_VERIFY_PARAM_set1_host(SSL_CTX_get0_param(ctx), config->tls.member_name, 0) != 1)
 		return errmsg_set(em, DB_NOMEM, "TLS: OpenSSL cannot be set up");
 	SSL_CTX_set_options(ctx, SSL_OP_NO_TICKET);
 	SSL_CTX_set_mode(ctx, SSL_MODE_ENABLE_PARTIAL_WRITE);
@@ -89,6 +101,8 @@ static enum db_err make_context(SSL_CTX **out, const SSL_METHOD *method, const s
 	err = tls_load_own(ctx, config, em);
 	if (err == DB_OK)
 		err = tls_check_dates(ctx, config, em);
+	if (err == DB_OK)
+		err = check_own_name(ctx, config, em);
 	if (err == DB_OK)
 		err = config->tls.ca_file[0] == '\0' ? trust_own(ctx, config, em) : trust_ca(ctx, config, em);
 	return err == DB_OK ? check_own(ctx, config, em) : err;
@@ -176,6 +190,23 @@ SSL *tls_members_accept(struct tls_members *t)
 SSL *tls_members_connect(struct tls_members *t)
 {
 	return new_connection(t, false);
+}
+
+bool tls_members_lend(struct tls_members *t, SSL_CTX *to, bool trust, bool certificate)
+{
+	STACK_OF(X509) *chain = NULL;
+	SSL_CTX *from;
+	bool ok;
+
+	pthread_mutex_lock(&t->mutex);
+	from = t->pair.connect;
+	SSL_CTX_get0_chain_certs(from, &chain);
+	ok = SSL_CTX_set1_param(to, SSL_CTX_get0_param(from)) == 1 &&
+	     (!trust || SSL_CTX_set1_verify_cert_store(to, SSL_CTX_get_cert_store(from)) == 1) &&
+	     (!certificate || SSL_CTX_use_cert_and_key(to, SSL_CTX_get0_certificate(from),
+						       SSL_CTX_get0_privatekey(from), chain, 1) == 1);
+	pthread_mutex_unlock(&t->mutex);
+	return ok;
 }
 
 enum db_err tls_check(const struct cluster_config *config, struct errmsg *em)

@@ -4,8 +4,8 @@
  * One per process, from the same files as common/auth/tls.h and under the same rules of TLS. A member is who has a
  * certificate that tls.ca_file's CA has signed and that is good for a server, as the nodes' are: what the same CA has
  * signed for clients only (extendedKeyUsage=clientAuth) does not open these ports; a certificate without that extension
- * is good for anything, and a member's. Names are not compared. Without ca_file it is who has the very certificate in
- * cert_file. There is no resumption: each connection shows its certificate.
+ * is good for anything, and a member's. Without ca_file it is who has the very certificate in cert_file. The only name
+ * that is checked is tls.member_name, if it is set. There is no resumption: each connection shows its certificate.
  *
  * Any thread. A change of the files counts for connections to come; what cannot be used is refused and nothing changes.
  */
@@ -29,6 +29,9 @@ enum db_err tls_members_reload(struct tls_members *t, const struct cluster_confi
  * are told, and need not be repeated from the same place. */
 SSL *tls_members_accept(struct tls_members *t);
 SSL *tls_members_connect(struct tls_members *t);
+/* Gives an HTTPS client's context the rules for a member's certificate, and optionally the trusted CAs and our own
+ * certificate, as they were last loaded. False: out of memory. */
+bool tls_members_lend(struct tls_members *t, SSL_CTX *to, bool trust, bool certificate);
 
 /* Whether a node could work with the "tls" of config: as tls_server_create() and tls_members_create() together. */
 enum db_err tls_check(const struct cluster_config *config, struct errmsg *em);

@@ -4,7 +4,8 @@
  * Members of the cluster are addressed by the address that they are bound to, which a certificate need not name: they
  * are known by tls.ca_file, which must therefore be a private CA, or, without it, by tls.cert_file
  * (common/auth/tls_holder.h). Any other node must show a certificate for its name, of the CA in its entry of
- * remote.nodes or else of one that the system trusts. Files are read with every new connection.
+ * remote.nodes or else of one that the system trusts. Files are read with every new connection, unless
+ * they are `loaded`.
  */
 #ifndef GRIZZLY_COMMON_CLIENT_CLIENT_TLS_H
 #define GRIZZLY_COMMON_CLIENT_CLIENT_TLS_H
@@ -13,12 +14,17 @@
 
 #include "common/config/config.h"
 
+struct tls_members;
+
 struct client_tls {
 	bool on;                          /* https; else the rest means nothing */
 	bool any_name;                    /* whom the CA vouches for is right, whatever its name */
 	const char *ca_file;              /* all borrowed from the configuration; NULL: what the system trusts */
 	const char *cert_file, *key_file; /* to show; NULL: none */
 	const char *holder_file;          /* the peer must be the holder of its first certificate; NULL: not checked */
+	const char *member_name;          /* the peer's certificate must be valid for it; NULL or "": not checked */
+	/* Replaces member_name and the files, except holder_file, which may be unusable during a renewal. May be NULL. */
+	struct tls_members *loaded;
 };
 
 /* Towards members of the cluster. */

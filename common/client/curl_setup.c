@@ -8,6 +8,7 @@
 #include <strings.h>
 
 #include "common/auth/tls_holder.h"
+#include "common/auth/tls_members.h"
 #include "common/client/resolver.h"
 
 #define SET(easy, option, value) (curl_easy_setopt(easy, option, value) == CURLE_OK)
@@ -72,25 +73,31 @@ static bool set_body(CURL *easy, const struct http_call_request *request)
 		SET(easy, request->borrows_body ? CURLOPT_POSTFIELDS : CURLOPT_COPYPOSTFIELDS, request->body));
 }
 
-static CURLcode expect_holder(CURL *easy, void *ctx, void *file)
+static CURLcode prepare_context(CURL *easy, void *ctx, void *arg)
 {
+	const struct client_tls *tls = arg;
+	bool ok = tls->loaded != NULL
+		      ? tls_members_lend(tls->loaded, ctx, tls->holder_file == NULL, tls->cert_file != NULL)
+		      : X509_VERIFY_PARAM_set1_host(SSL_CTX_get0_param(ctx), tls->member_name, 0) == 1;
+
 	(void)easy;
-	tls_expect_holder(ctx, file);
-	return CURLE_OK;
+	if (tls->holder_file != NULL)
+		tls_expect_holder(ctx, tls->holder_file);
+	return ok ? CURLE_OK : CURLE_OUT_OF_MEMORY;
 }
 
-static bool set_tls(CURL *easy, const struct client_tls *tls)
+static bool set_tls(CURL *easy, struct client_tls *tls)
 {
+	const char *ca_file = tls->loaded != NULL ? tls->holder_file : tls->ca_file;
 	bool ok = SET(easy, CURLOPT_SSLVERSION, (long)CURL_SSLVERSION_TLSv1_2) &&
 		  SET(easy, CURLOPT_SSL_VERIFYPEER, 1L) && SET(easy, CURLOPT_SSL_VERIFYHOST, tls->any_name ? 0L : 2L) &&
 		  SET(easy, CURLOPT_CA_CACHE_TIMEOUT, 0L); /* the CA file may have been replaced */
 
 	if (tls->ca_file != NULL)
-		ok = ok && SET(easy, CURLOPT_CAINFO, tls->ca_file) && SET(easy, CURLOPT_CAPATH, NULL);
-	if (tls->holder_file != NULL)
-		ok = ok && SET(easy, CURLOPT_SSL_CTX_FUNCTION, expect_holder) &&
-		     SET(easy, CURLOPT_SSL_CTX_DATA, (void *)(uintptr_t)tls->holder_file);
-	if (tls->cert_file != NULL)
+		ok = ok && SET(easy, CURLOPT_CAINFO, ca_file) && SET(easy, CURLOPT_CAPATH, NULL);
+	if (tls->any_name)
+		ok = ok && SET(easy, CURLOPT_SSL_CTX_FUNCTION, prepare_context) && SET(easy, CURLOPT_SSL_CTX_DATA, tls);
+	if (tls->cert_file != NULL && tls->loaded == NULL)
 		ok = ok && SET(easy, CURLOPT_SSLCERT, tls->cert_file) && SET(easy, CURLOPT_SSLKEY, tls->key_file);
 	return ok;
 }
@@ -99,11 +106,12 @@ bool curl_setup_apply(struct curl_setup *s, CURL *easy, const struct http_call_r
 		      const struct client_tls *tls, uint64_t connect_timeout_ms)
 {
 	assert(s->headers == NULL);
+	s->tls = *tls;
 	return SET(easy, CURLOPT_ERRORBUFFER, s->error) && SET(easy, CURLOPT_NOSIGNAL, 1L) &&
 	       SET(easy, CURLOPT_PROTOCOLS_STR, "http,https") &&
 	       SET(easy, CURLOPT_HTTP_VERSION, (long)CURL_HTTP_VERSION_1_1) && SET(easy, CURLOPT_PROXY, "") &&
 	       SET(easy, CURLOPT_TCP_KEEPALIVE, 1L) && SET(easy, CURLOPT_CONNECTTIMEOUT_MS, (long)connect_timeout_ms) &&
-	       resolver_apply(easy) && set_url(easy, request, tls) && (!tls->on || set_tls(easy, tls)) &&
+	       resolver_apply(easy) && set_url(easy, request, tls) && (!tls->on || set_tls(easy, &s->tls)) &&
 	       set_body(easy, request) && add_headers(&s->headers, request) &&
 	       SET(easy, CURLOPT_HTTPHEADER, s->headers);
 }

@@ -15,6 +15,7 @@
 /* libcurl borrows these fields during a request. The caller zero-initialises them. */
 struct curl_setup {
 	struct curl_slist *headers; /* the caller frees it after the easy handle */
+	struct client_tls tls;
 	char error[CURL_ERROR_SIZE];
 };
 

@@ -31,6 +31,7 @@ struct known_members {
 struct remote_access {
 	const struct cluster_config *config;
 	const char *own_token_path;
+	struct tls_members *tls;
 	char (*own)[CONFIG_ADDRESS_MAX]; /* the endpoint and the members */
 	size_t own_count;
 	struct known_members *known;
@@ -277,6 +278,11 @@ enum db_err remote_access_token(struct remote_access *a, const char *address, ch
 			  address);
 }
 
+void remote_access_set_tls(struct remote_access *a, struct tls_members *tls)
+{
+	a->tls = tls;
+}
+
 void remote_access_tls(const void *access, const char *address, bool member, struct client_tls *tls)
 {
 	const struct remote_access *a = access;
@@ -286,6 +292,7 @@ void remote_access_tls(const void *access, const char *address, bool member, str
 	memset(tls, 0, sizeof(*tls));
 	if (member || (i == a->config->remote.node_count && is_own(a, address))) {
 		client_tls_own(tls, a->config);
+		tls->loaded = a->tls;
 	} else if (i < a->config->remote.node_count) {
 		node = &a->config->remote.nodes[i];
 		tls->on = node->tls;

@@ -31,6 +31,9 @@ enum db_err remote_access_create(struct remote_access **out, const struct cluste
 				 const char *own_token_path, struct errmsg *em);
 void remote_access_free(struct remote_access *a); /* NULL is fine */
 
+/* Before the first request: connections to members use these certificates, which are borrowed, instead of the files. */
+void remote_access_set_tls(struct remote_access *a, struct tls_members *tls);
+
 /* Members that name hosts: their nodes and their hosts' endpoints are this cluster's own, too. Any thread. */
 void remote_access_set_members(struct remote_access *a, const struct members *members);
 

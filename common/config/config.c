@@ -134,27 +134,43 @@ static void refuse_unknown(struct json_reader *r, const char *section)
 
 /* ---- reading */
 
+bool config_is_overridden(const struct cluster_config *c, const struct config_key *k)
+{
+	return c->sources[k - config_keys] > CONFIG_FROM_FILE;
+}
+
+void config_read_key(struct cluster_config *c, const struct config_key *k, enum config_source source,
+		     struct json_reader *r)
+{
+	c->sources[k - config_keys] = (uint8_t)source;
+	if (k->type == &config_id && config_is_overridden(c, k))
+		config_refuse(r, k, "the cluster's id can be set only in cluster.json");
+	else
+		k->type->read(c, k, r);
+}
+
 /* The keys of the object that r has come to. */
-static void read_object(struct cluster_config *c, const char *section, struct json_reader *r)
+static void read_object(struct cluster_config *c, const char *section, enum config_source source, struct json_reader *r)
 {
 	const struct config_key *k;
 
 	while (json_reader_next(r)) {
 		k = find_key(section, r->key);
 		if (k != NULL)
-			k->type->read(c, k, r);
+			config_read_key(c, k, source, r);
 		else if (section[0] != '\0' || !is_section(r->key))
 			refuse_unknown(r, section);
 		else if (r->value.type != JSON_OBJECT)
 			config_refuse(r, NULL, "%s: expected an object, found %s", r->key,
 				      json_type_name(r->value.type));
 		else
-			read_object(c, r->key, r);
+			read_object(c, r->key, source, r);
 	}
 }
 
 /* Of text without comments. */
-static enum db_err read_plain(struct cluster_config *c, const struct buf *text, const char *path, struct errmsg *em)
+static enum db_err read_plain(struct cluster_config *c, const struct buf *text, const char *path,
+			      enum config_source source, struct errmsg *em)
 {
 	struct json_reader r;
 	enum db_err err;
@@ -162,7 +178,7 @@ static enum db_err read_plain(struct cluster_config *c, const struct buf *text, 
 	json_reader_init(&r, text->data, text->len);
 	if (json_reader_next(&r) && r.value.type != JSON_OBJECT)
 		config_refuse(&r, NULL, "expected an object, found %s", json_type_name(r.value.type));
-	read_object(c, "", &r);
+	read_object(c, "", source, &r);
 	err = r.error.err;
 	if (err != DB_OK)
 		errmsg_set(em, err, "%s:%u:%u: %s", path, r.error.line, r.error.column, r.error.text);
@@ -170,10 +186,10 @@ static enum db_err read_plain(struct cluster_config *c, const struct buf *text, 
 	return err;
 }
 
-enum db_err config_parse(struct cluster_config *c, const char *text, size_t len, const char *path, struct errmsg *em)
+enum db_err config_read_document(struct cluster_config *c, const void *bytes, size_t len, const char *path,
+			     enum config_source source, struct errmsg *em)
 {
 	struct buf converted = {0}, plain = {0};
-	const void *bytes = text;
 	enum db_err err = text_to_utf8(&bytes, &len, &converted, em);
 
 	if (err != DB_OK) {
@@ -188,25 +204,29 @@ enum db_err config_parse(struct cluster_config *c, const char *text, size_t len,
 	}
 	plain.len = len;
 	blank_extras((char *)plain.data, len);
-	err = read_plain(c, &plain, path, em);
-	if (err == DB_OK) {
-		err = config_check(c, em);
-		if (err != DB_OK)
-			errmsg_context(em, "%s", path);
-	}
+	err = read_plain(c, &plain, path, source, em);
 fini:
 	buf_fini(&converted);
 	buf_fini(&plain);
 	return err;
 }
 
-enum db_err config_load(struct cluster_config *c, const char *path, struct errmsg *em)
+enum db_err config_parse(struct cluster_config *c, const char *text, size_t len, const char *path, struct errmsg *em)
+{
+	enum db_err err = config_read_document(c, text, len, path, CONFIG_FROM_FILE, em);
+
+	if (err == DB_OK && (err = config_check(c, em)) != DB_OK)
+		errmsg_context(em, "%s", path);
+	return err;
+}
+
+enum db_err config_read_file(struct cluster_config *c, const char *path, enum config_source source, struct errmsg *em)
 {
 	struct buf text = {0};
 	enum db_err err = textfile_read(&text, AT_FDCWD, path, CONFIG_FILE_BYTES_MAX, em);
 
 	if (err == DB_OK)
-		err = config_parse(c, (const char *)text.data, text.len, path, em);
+		err = config_read_document(c, text.data, text.len, path, source, em);
 	buf_fini(&text);
 	return err;
 }

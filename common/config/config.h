@@ -8,6 +8,7 @@
 #ifndef GRIZZLY_COMMON_CONFIG_CONFIG_H
 #define GRIZZLY_COMMON_CONFIG_CONFIG_H
 
+#include <limits.h>
 #include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
@@ -89,6 +90,11 @@ struct config_extensions {
 	size_t count;
 	char paths[CONFIG_EXTENSIONS_MAX][CONFIG_PATH_MAX];
 };
+
+#define CONFIG_KEYS_MAX 128
+
+/* Where a setting's value comes from. Each source overrides the earlier ones: see config_overrides.h. */
+enum config_source { CONFIG_FROM_DEFAULT, CONFIG_FROM_FILE, CONFIG_FROM_SETTINGS, CONFIG_FROM_VARIABLE };
 
 /* The parts of "s3://BUCKET/PREFIX". */
 struct config_bucket_url {
@@ -199,6 +205,9 @@ struct cluster_config {
 		uint64_t slow_query_ms;
 		bool to_stderr; /* "stderr" */
 	} logging;
+	/* These two are not settings. */
+	uint8_t sources[CONFIG_KEYS_MAX]; /* an enum config_source for each row of config_keys */
+	char settings_path[PATH_MAX];     /* the file that config_override() has read; "": none */
 };
 
 /* How long a replica keeps to a master that it does not hear: lease_ms, or CONFIG_LEASE_MS where that is 0. */

@@ -26,15 +26,40 @@ static bool is_default(const struct cluster_config *c, const struct config_key *
 	return same;
 }
 
-struct json *config_changed(const struct cluster_config *c, unsigned without)
+struct json *config_changed(const struct cluster_config *c)
 {
 	struct json *root = json_new_object();
 	const struct config_key *k;
 
 	for (k = config_keys; k->name != NULL; k++)
-		if ((k->use & without) == 0 && !is_default(c, k))
+		if (!config_is_overridden(c, k) && !is_default(c, k))
 			config_add_key(root, c, k);
 	return root;
+}
+
+struct json *config_for_joining(const struct cluster_config *c)
+{
+	struct json *root = json_new_object();
+	const struct config_key *k;
+
+	for (k = config_keys; k->name != NULL; k++)
+		if ((k->use & CONFIG_OWN) == 0 && ((k->use & CONFIG_AGREED) != 0 || !config_is_overridden(c, k)) &&
+		    !is_default(c, k))
+			config_add_key(root, c, k);
+	return root;
+}
+
+static enum db_err check_agreed(const struct cluster_config *own, const struct cluster_config *theirs,
+				struct errmsg *em)
+{
+	struct json *agreed = config_agreed(theirs);
+	char difference[200];
+
+	config_compare_agreed(own, agreed, difference, sizeof(difference));
+	json_free(agreed);
+	if (difference[0] == '\0')
+		return DB_OK;
+	return errmsg_set(em, DB_INVALID, "--settings or a variable contradicts the cluster: %s", difference);
 }
 
 enum db_err config_take_over(struct cluster_config *own, const struct json *settings, struct errmsg *em)
@@ -45,17 +70,19 @@ enum db_err config_take_over(struct cluster_config *own, const struct json *sett
 	enum db_err err;
 
 	config_init(&theirs);
-	config_copy_used(&theirs, own, CONFIG_OWN);
 	json_write(&text, settings);
-	err = text.failed ? errmsg_set(em, DB_NOMEM, "no memory for the cluster's settings")
-			  : config_parse(&theirs, (const char *)text.data, text.len, "the cluster's settings", em);
+	err = text.failed
+		  ? errmsg_set(em, DB_NOMEM, "no memory for the cluster's settings")
+		  : config_read_document(&theirs, text.data, text.len, "the cluster's settings", CONFIG_FROM_FILE, em);
 	buf_fini(&text);
 	if (err != DB_OK)
 		return err;
 	for (k = config_keys; k->name != NULL; k++)
-		if ((k->use & CONFIG_AGREED) != 0 || is_default(own, k))
-			memcpy((char *)own + k->offset, (const char *)&theirs + k->offset, k->size);
-	return config_check(own, em);
+		if ((k->use & CONFIG_OWN) == 0 && !config_is_overridden(own, k) &&
+		    ((k->use & CONFIG_AGREED) != 0 || is_default(own, k)))
+			config_copy_key(own, &theirs, k);
+	err = check_agreed(own, &theirs, em);
+	return err == DB_OK ? config_check(own, em) : err;
 }
 
 struct json *config_agreed(const struct cluster_config *c)

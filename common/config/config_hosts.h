@@ -10,10 +10,13 @@
 #include "common/config/config_show.h"
 #include "common/json/json.h"
 
-/* The settings that differ from their defaults, in the form of cluster.json; except those with a use in `without`. */
-struct json *config_changed(const struct cluster_config *c, unsigned without);
-/* Takes the settings of a cluster (its config_changed()) that must agree, and those that own has left at their
- * defaults. DB_INVALID: this program does not know a setting, or the result does not go together. */
+/* The settings that differ from their defaults and are not overridden, in the form of cluster.json. */
+struct json *config_changed(const struct cluster_config *c);
+/* The same for a host that joins: without those about one host, and with overridden ones that must agree. */
+struct json *config_for_joining(const struct cluster_config *c);
+/* Takes the settings of a cluster (its config_for_joining()) that must agree, and those that own has left at their
+ * defaults. DB_INVALID: this program does not know a setting, own overrides one that must agree with another value, or
+ * the result does not go together. */
 enum db_err config_take_over(struct cluster_config *own, const struct json *settings, struct errmsg *em);
 
 /* The settings that must agree, in the form of cluster.json. */

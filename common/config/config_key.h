@@ -64,6 +64,15 @@ const char *config_string(const struct json_reader *r);
 /* host:port, either of them with stars; an IPv6 address stands in []. */
 bool config_is_address(const char *text);
 
+/* These read settings over those in c, and record their source. They do not call config_check(). */
+void config_read_key(struct cluster_config *c, const struct config_key *k, enum config_source source,
+		     struct json_reader *r);
+enum db_err config_read_document(struct cluster_config *c, const void *bytes, size_t len, const char *path,
+				 enum config_source source, struct errmsg *em);
+enum db_err config_read_file(struct cluster_config *c, const char *path, enum config_source source, struct errmsg *em);
+bool config_is_overridden(const struct cluster_config *c, const struct config_key *k);
+void config_copy_key(struct cluster_config *to, const struct cluster_config *from, const struct config_key *k);
+
 /* Whether the settings go together. DB_INVALID: the message names them. */
 enum db_err config_check(const struct cluster_config *c, struct errmsg *em);
 

@@ -9,6 +9,11 @@
 #define WORD(field, words, initial)      &config_word, FIELD(field), 0, 0, initial, words
 #define OTHER(type, field)               &(type), FIELD(field), 0, 0, 0, NULL /* begins empty */
 
+/* A list whose count is the next field. The row covers both, so that config_copy_key() copies both. */
+#define LIST(type, field)                                                                                              \
+	&(type), offsetof(struct cluster_config, field), sizeof(((struct cluster_config *)0)->field) + sizeof(size_t), \
+	    0, 0, 0, NULL
+
 #define KIB    ((uint64_t)1 << 10)
 #define MIB    ((uint64_t)1 << 20)
 #define GIB    ((uint64_t)1 << 30)
@@ -67,7 +72,7 @@ const struct config_key config_keys[] = {
     {"archive", "url", CONFIG_COMMON, OTHER(config_bucket, archive.url),
      "The S3 bucket and prefix that receive the write-ahead log and regular backups, such as "
      "`s3://backups/shop`. It cannot be combined with `archive.dir`."},
-    {"remote", "nodes", CONFIG_COMMON | CONFIG_MAY_DIFFER | CONFIG_OWN, OTHER(config_nodes, remote.nodes),
+    {"remote", "nodes", CONFIG_COMMON | CONFIG_MAY_DIFFER | CONFIG_OWN, LIST(config_nodes, remote.nodes),
      "The nodes of other clusters that federated queries may access, each with its token file: `{\"host:port\": "
      "{\"token_file\": \"path\", \"tls\": {\"ca_file\": \"path\"}}}`. Host and port may contain `*`. `tls` enables "
      "HTTPS and verifies the name in the certificate, and `\"tls\": {}` uses the system's CAs. Paths are relative to "
@@ -218,7 +223,7 @@ const struct config_key config_keys[] = {
     {"replication", "local", CONFIG_MAY_DIFFER, WORD(replication.local, local_words, REPLICATION_IPC),
      "How nodes with the same `bind` address replicate: over Unix sockets in the data directory (`ipc`), or over "
      "their ports (`tcp`), with TLS if it is configured."},
-    {"remote", "allow", CONFIG_MAY_DIFFER, OTHER(config_allowed_nodes, remote.allow),
+    {"remote", "allow", CONFIG_MAY_DIFFER, LIST(config_allowed_nodes, remote.allow),
      "The nodes of other clusters that federated queries may access without a token, as `[\"host:port\"]`. Host and "
      "port may contain `*`. Loopback addresses are always allowed."},
     {"remote", "max_connections", 0, NUMBER(remote.max_connections, 1, 1000, 10),
@@ -246,3 +251,5 @@ const struct config_key config_keys[] = {
      "expect."},
     {NULL, NULL, 0, NULL, 0, 0, 0, 0, 0, NULL, NULL},
 };
+
+_Static_assert(sizeof(config_keys) / sizeof(config_keys[0]) <= CONFIG_KEYS_MAX, "a source for each key");

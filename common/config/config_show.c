@@ -1,7 +1,6 @@
 /* config_show.c - see config_show.h. */
 #include "common/config/config_show.h"
 
-#include <stdlib.h>
 #include <string.h>
 
 #include "common/config/config_key.h"
@@ -45,30 +44,23 @@ void config_put_differences(struct buf *out, const struct cluster_config *a, con
 	buf_fini(&right);
 }
 
+void config_copy_key(struct cluster_config *to, const struct cluster_config *from, const struct config_key *k)
+{
+	memcpy((char *)to + k->offset, (const char *)from + k->offset, k->size);
+	to->sources[k - config_keys] = from->sources[k - config_keys];
+}
+
 void config_copy_used(struct cluster_config *to, const struct cluster_config *from, unsigned use)
 {
 	const struct config_key *k;
 
 	for (k = config_keys; k->name != NULL; k++)
 		if ((k->use & use) != 0)
-			memcpy((char *)to + k->offset, (const char *)from + k->offset, k->size);
+			config_copy_key(to, from, k);
 }
 
-enum db_err config_reload(struct cluster_config *running, const char *path, struct buf *waiting, struct errmsg *em)
+void config_apply(struct cluster_config *running, const struct cluster_config *fresh)
 {
-	struct cluster_config *fresh = malloc(sizeof(*fresh));
-	enum db_err err;
-
-	if (fresh == NULL)
-		return errmsg_set(em, DB_NOMEM, "out of memory");
-	config_init(fresh);
-	err = config_load(fresh, path, em);
-	if (err != DB_OK)
-		goto free_fresh;
 	config_copy_used(running, fresh, CONFIG_RELOAD);
-	config_put_differences(waiting, running, fresh);
 	log_set(running->logging.level, running->logging.format);
-free_fresh:
-	free(fresh);
-	return err;
 }

@@ -28,9 +28,7 @@ void config_put_differences(struct buf *out, const struct cluster_config *a, con
 /* Copies the settings with any of these uses (enum config_use). */
 void config_copy_used(struct cluster_config *to, const struct cluster_config *from, unsigned use);
 
-/* Reads path and takes up in *running what a reload can change, of which log_set() is told. Names of other keys that
- * differ go to *waiting: they take effect when the cluster is started next. On an error (DB_NOTFOUND, DB_INVALID,
- * DB_NOMEM, DB_IO) nothing is changed. */
-enum db_err config_reload(struct cluster_config *running, const char *path, struct buf *waiting, struct errmsg *em);
+/* Copies the settings that a reload can change, and tells log_set(). The others take effect at the next start. */
+void config_apply(struct cluster_config *running, const struct cluster_config *fresh);
 
 #endif

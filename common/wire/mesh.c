@@ -81,6 +81,11 @@ enum db_err mesh_reload(struct mesh *m, struct errmsg *em)
 	return m->tls == NULL ? DB_OK : tls_members_reload(m->tls, m->config, em);
 }
 
+struct tls_members *mesh_tls(const struct mesh *m)
+{
+	return m->tls;
+}
+
 /* ---- listening */
 
 /* Behind the file, which is there first: whoever looks for it finds it once the port answers. */

@@ -27,6 +27,7 @@ enum db_err mesh_create(struct mesh **out, const struct cluster_config *config, 
 void mesh_free(struct mesh *m);
 /* Reads certificate and key again, for connections to come. On an error those get what they got before. */
 enum db_err mesh_reload(struct mesh *m, struct errmsg *em);
+struct tls_members *mesh_tls(const struct mesh *m); /* NULL without TLS */
 
 /* The kind of the links for records and heartbeats within a host. */
 enum link_kind mesh_local_kind(const struct mesh *m);

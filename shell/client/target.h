@@ -27,6 +27,7 @@ struct target {
 	char *token;
 	struct client_tls tls;       /* points into tls_paths, or at the options' strings */
 	char tls_paths[4][PATH_MAX]; /* the local cluster's files */
+	char member_name[CONFIG_NAME_MAX];
 };
 
 /* Opens no connection. Reports its errors. Call target_fini() in any case. */

@@ -2,8 +2,9 @@
  * check_config.c - `grizzly-supervisor check-config`: is a configuration right, and what does it come to?
  *
  * Reads the file as `run` would, then looks at what the file only names: token files, the archive, the ports, the disk,
- * the limit of open files. What stops a start is an error (exit code 2), what an operator should know a warning. Errors
- * and warnings go to stderr, the effective values to stdout as JSON that is a configuration itself. Changes nothing.
+ * the limit of open files. What stops a start is an error (exit code 2), what an operator should know a warning.
+ * Errors, warnings and the sources of the settings go to stderr, the effective values to stdout as JSON that is a
+ * configuration itself. Changes nothing.
  */
 #include "supervisor/commands/commands.h"
 
@@ -19,6 +20,7 @@
 
 #include "common/auth/tls_members.h"
 #include "common/config/bind.h"
+#include "common/config/config_overrides.h"
 #include "common/config/config_show.h"
 #include "common/auth/token.h"
 
@@ -180,26 +182,37 @@ static enum exit_code check(const struct cluster_config *c, bool in_data_dir)
 	return f.errors > 0 ? EXIT_USAGE : print_effective(c);
 }
 
-enum exit_code command_check_config(const char *data_dir, const char *config_path)
+static void print_sources(const struct cluster_config *c, const char *path)
 {
-	char path[PATH_MAX] = DATADIR_CONFIG;
-	struct cluster_config *c = malloc(sizeof(*c));
-	struct errmsg em = {0};
-	enum exit_code code = EXIT_USAGE;
-	enum db_err err = c == NULL ? errmsg_set(&em, DB_NOMEM, "out of memory") : DB_OK;
+	struct buf text = {0};
 
-	if (err == DB_OK && config_path != NULL)
-		err = datadir_absolute(path, config_path, &em);
+	config_put_sources(&text, c, path);
+	if (text.len > 0)
+		fwrite(text.data, 1, text.len, stderr);
+	buf_fini(&text);
+}
+
+enum exit_code command_check_config(const char *data_dir, const struct datadir_options *o)
+{
+	bool in_data_dir = data_dir != NULL && o->config_path == NULL;
+	const char *settings = o->settings;
+	char path[PATH_MAX] = DATADIR_CONFIG;
+	struct cluster_config c;
+	struct errmsg em = {0};
+	enum db_err err = o->config_path != NULL ? datadir_absolute(path, o->config_path, &em) : DB_OK;
+
 	if (err == DB_OK && data_dir != NULL)
 		err = datadir_enter(data_dir, false, &em);
-	if (err == DB_OK) {
-		config_init(c);
-		err = config_load(c, path, &em);
-	}
+	if (in_data_dir && settings[0] == '\0' && access(CONFIG_OVERRIDES_PATH, F_OK) == 0)
+		settings = CONFIG_OVERRIDES_PATH;
+	config_init(&c);
 	if (err == DB_OK)
-		code = check(c, data_dir != NULL && config_path == NULL);
-	else
+		err = config_load_overridden(&c, in_data_dir || o->config_path != NULL ? path : NULL, settings, &em);
+	if (err != DB_OK) {
 		fprintf(stderr, "error: %s\n", em.text);
-	free(c);
-	return code;
+		return EXIT_USAGE;
+	}
+	if (config_has_overrides(&c))
+		print_sources(&c, path);
+	return check(&c, in_data_dir);
 }

@@ -28,6 +28,8 @@ static const char usage_text[] =
     "commands\n"
     "  run         start the cluster in D, or take over one that runs there\n"
     "      --config F      configuration to begin with; becomes D/cluster.json at the first start\n"
+    "      --settings F    JSON that overrides D/cluster.json, reloaded when it changes; variables such as\n"
+    "                      GRIZZLY_SET_ARCHIVE_URL (archive.url) override both\n"
     "      --replicas N    replicas beside the master, 0 to 30 (first start; 2)\n"
     "      --http-port P   port of the endpoint; node i uses P+i, P+100+i, P+200+i (first start; 8080)\n"
     "      --bind A        address to bind (first start; 127.0.0.1)\n"
@@ -62,7 +64,7 @@ static const char usage_text[] =
     "      --to-lsn N      exactly this LSN, or\n"
     "      --to-time T     the last record not later than T (RFC 3339, or seconds since 1970), or\n"
     "      --to-end        the end of the archive\n"
-    "      --config, --replicas, --http-port, --bind, --insecure, --ca-file as for run\n"
+    "      --config, --replicas, --http-port, --bind, --insecure, --ca-file, --settings as for run\n"
     "  scrub       check every page and the kept log of this host's nodes, and repair them; exit code 1: damage remains\n"
     "  stop        end the nodes and the supervisor of this host\n"
     "      --all           of every host\n"
@@ -70,6 +72,7 @@ static const char usage_text[] =
     "  reload      apply the changes of D/cluster.json that need no restart, and name the others\n"
     "  check-config  check D/cluster.json, or a file, and print the effective values\n"
     "      --config F      this file; --data-dir may be left out\n"
+    "      --settings F    with these overrides; prints the source of each setting\n"
     "  selftest    test this machine: kills processes of a scratch cluster below D, and checks that no write is lost\n"
     "      --seconds N     how long (30)\n"
     "      --replicas N    replicas beside the master (2)\n"
@@ -194,7 +197,7 @@ static enum exit_code restart_command(const struct arguments *a)
 
 static enum exit_code check_config_command(const struct arguments *a)
 {
-	return command_check_config(a->data_dir, a->config.config_path);
+	return command_check_config(a->data_dir, &a->config);
 }
 
 static enum exit_code selftest_command(const struct arguments *a)
@@ -238,13 +241,13 @@ static const struct command {
 	const char *name;
 	enum exit_code (*run)(const struct arguments *a);
 	const char *missing;        /* says that its argument is missing; NULL: it takes none */
-	enum option_id options[12]; /* beside --data-dir; OPTION_NONE ends them */
+	enum option_id options[20]; /* beside --data-dir; OPTION_NONE ends them */
 } commands[] = {
     {"run",
      run_command,
      NULL,
      {OPTION_CONFIG, OPTION_REPLICAS, OPTION_HTTP_PORT, OPTION_BIND, OPTION_INSECURE, OPTION_CA_FILE, OPTION_TOKEN_FILE,
-      OPTION_JOIN, OPTION_BOOTSTRAP, OPTION_STANDBY, OPTION_DAEMON}},
+      OPTION_JOIN, OPTION_BOOTSTRAP, OPTION_STANDBY, OPTION_SETTINGS, OPTION_DAEMON}},
     {"status", status_command, NULL, {OPTION_JSON, OPTION_WATCH}},
     {"switchover", switchover_command, NULL, {OPTION_TO}},
     {"add-replica", add_replica_command, NO_ADDRESS, {OPTION_READONLY}},
@@ -255,12 +258,12 @@ static const struct command {
      restore_command,
      NULL,
      {OPTION_FROM, OPTION_ARCHIVE, OPTION_TO_LSN, OPTION_TO_TIME, OPTION_TO_END, OPTION_CONFIG, OPTION_REPLICAS,
-      OPTION_HTTP_PORT, OPTION_BIND, OPTION_INSECURE, OPTION_CA_FILE}},
+      OPTION_HTTP_PORT, OPTION_BIND, OPTION_INSECURE, OPTION_CA_FILE, OPTION_SETTINGS}},
     {"stop", stop_command, NULL, {OPTION_ALL}},
     {"restart", restart_command, NO_PART, {OPTION_NONE}},
     {"scrub", scrub_command, NULL, {OPTION_NONE}},
     {"reload", reload_command, NULL, {OPTION_NONE}},
-    {"check-config", check_config_command, NULL, {OPTION_CONFIG}},
+    {"check-config", check_config_command, NULL, {OPTION_CONFIG, OPTION_SETTINGS}},
     {"selftest", selftest_command, NULL, {OPTION_SECONDS, OPTION_REPLICAS, OPTION_JSON, OPTION_KEEP}},
     {"events", events_command, NULL, {OPTION_JSON, OPTION_LAST, OPTION_FOLLOW}},
     {"salvage", salvage_command, NULL, {OPTION_JSON}},
@@ -304,7 +307,8 @@ static enum exit_code run_one(const struct command *c, int argc, char **argv)
 	/* Only commands that change nothing may guess the cluster. */
 	if (a.data_dir == NULL && (c->run == status_command || c->run == replicas_command || c->run == events_command))
 		a.data_dir = local_cluster_find();
-	if (a.data_dir == NULL && (c->run != check_config_command || a.config.config_path == NULL))
+	if (a.data_dir == NULL &&
+	    (c->run != check_config_command || (a.config.config_path == NULL && a.config.settings[0] == '\0')))
 		return options_error("--data-dir is missing", NULL);
 	if (c->missing != NULL && a.address == NULL)
 		return options_error(c->missing, NULL);

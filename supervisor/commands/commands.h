@@ -109,8 +109,8 @@ enum exit_code command_token_add(const char *data_dir, const char *name, enum au
 enum exit_code command_token_list(const char *data_dir, bool json);
 enum exit_code command_token_revoke(const char *data_dir, const char *name);
 
-/* check_config.c: checks the data directory's file, or the given one; either may be NULL, not both */
-enum exit_code command_check_config(const char *data_dir, const char *config_path);
+/* check_config.c: checks the data directory's file or o->config_path, with the overrides; data_dir may be NULL */
+enum exit_code command_check_config(const char *data_dir, const struct datadir_options *o);
 
 /* salvage.c */
 enum exit_code command_salvage(const char *data_dir, bool json);

@@ -55,6 +55,7 @@ static const struct {
     [OPTION_REPLICAS] = {"replicas", "a number from 0 to " RANGE_TO(REPLICAS_MAX)},
     [OPTION_ROLE] = {"role", "read, write or admin"},
     [OPTION_SECONDS] = {"seconds", "a number from 1 to " RANGE_TO(SECONDS_MAX)},
+    [OPTION_SETTINGS] = {"settings", "a path"},
     [OPTION_STANDBY] = {"standby", NULL},
     [OPTION_TO] = {"to", A_TEXT},
     [OPTION_TO_END] = {"to-end", NULL},
@@ -173,6 +174,8 @@ static bool take_value(struct arguments *a, enum option_id id, const char *value
 		return auth_role_parse(value, &a->role);
 	case OPTION_SECONDS:
 		return parse_number(value, 1, SECONDS_MAX, &a->seconds);
+	case OPTION_SETTINGS:
+		return parse_path(value, a->config.settings);
 	case OPTION_TO:
 		return parse_text(value, &a->to);
 	case OPTION_TO_LSN:

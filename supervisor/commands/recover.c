@@ -17,6 +17,7 @@
 #include <unistd.h>
 
 #include "common/file/audit.h"
+#include "common/config/config_overrides.h"
 #include "common/base/clock.h"
 #include "common/file/owner.h"
 #include "common/file/dirs.h"
@@ -287,5 +288,7 @@ enum exit_code command_recover(const char *data_dir, bool accept)
 	if (err != DB_OK)
 		return fail(&em);
 	fflush(stdout);
+	if (access(CONFIG_OVERRIDES_PATH, F_OK) == 0) /* keep the overrides of the last start */
+		snprintf(run.config.settings, sizeof(run.config.settings), CONFIG_OVERRIDES_PATH);
 	return accepted ? command_run(&run) : EXIT_OK;
 }

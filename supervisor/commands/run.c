@@ -20,6 +20,7 @@
 #include "common/auth/tls_members.h"
 #include "common/file/audit.h"
 #include "common/config/bind.h"
+#include "common/config/config_overrides.h"
 #include "common/base/log.h"
 #include "common/file/owner.h"
 #include "supervisor/commands/join.h"
@@ -92,6 +93,8 @@ static enum db_err prepare(struct cluster_config *config, const struct run_optio
 		err = tls_check(config, em);
 	if (err == DB_OK)
 		err = command_check_extensions(config, em);
+	if (err == DB_OK)
+		err = config_save_overrides(config, em);
 	if (err != DB_OK)
 		return err;
 	log_set(config->logging.level, config->logging.format);

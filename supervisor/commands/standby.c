@@ -7,11 +7,14 @@
 #include <unistd.h>
 
 #include "common/config/bind.h"
+#include "common/config/config_overrides.h"
+#include "common/config/config_show.h"
 #include "supervisor/commands/join_request.h"
 #include "supervisor/net/addresses.h"
 #include "supervisor/net/admission.h"
 #include "supervisor/daemon/answers.h"
 #include "supervisor/net/control.h"
+#include "supervisor/datadir/config_watch.h"
 #include "supervisor/datadir/datadir.h"
 #include "supervisor/net/host_link.h"
 #include "supervisor/process/procfs.h"
@@ -20,7 +23,8 @@
 enum { EVENT_TERM, EVENT_INT, EVENT_COMMAND, EVENT_COUNT };
 
 struct standby {
-	const struct cluster_config *config;
+	struct cluster_config *config;
+	struct config_watch *watch;
 	char host[MEMBERS_HOST_MAX];
 	char address[CONFIG_ADDRESS_MAX]; /* of our endpoint */
 	char token[HOST_KEY_MAX];
@@ -68,6 +72,23 @@ static void on_signal(evutil_socket_t sig, short what, void *arg)
 	(void)sig;
 	(void)what;
 	stop(arg);
+}
+
+/* The start that follows the join loads everything again, so a setting that was removed keeps its value until then. */
+static void on_files_changed(void *arg, bool new_tls)
+{
+	struct standby *s = arg;
+	struct cluster_config fresh = *s->config;
+	struct errmsg em = {0};
+
+	(void)new_tls;
+	if (config_load_overridden(&fresh, NULL, s->config->settings_path, &em) == DB_OK &&
+	    config_save_overrides(&fresh, &em) == DB_OK)
+		config_apply(s->config, &fresh);
+	else
+		log_error("the settings are not reloaded: %s", em.text);
+	if (host_links_reload(s->links, &em) != DB_OK)
+		log_error("the old certificate stays in use: %s", em.text);
 }
 
 static void put_status(struct buf *reply, const struct standby *s)
@@ -176,6 +197,10 @@ static enum db_err begin(struct standby *s, const char *join, struct errmsg *em)
 	if (err == DB_OK)
 		err = host_key_load(s->token, DATADIR_TOKEN, em);
 	if (err == DB_OK)
+		err = config_save_overrides(s->config, em);
+	if (err == DB_OK)
+		err = config_watch_create(&s->watch, s->base, s->config, on_files_changed, s, em);
+	if (err == DB_OK)
 		err = host_links_create(&s->links, s->base, s->config, em);
 	if (err == DB_OK)
 		err = host_links_listen(s->links, s->host, s->config->http_port, s->token, answer_cluster, s, em);
@@ -192,8 +217,7 @@ static enum db_err begin(struct standby *s, const char *join, struct errmsg *em)
 	return DB_OK;
 }
 
-enum db_err standby_create(struct standby **out, const struct cluster_config *config, const char *join,
-			   struct errmsg *em)
+enum db_err standby_create(struct standby **out, struct cluster_config *config, const char *join, struct errmsg *em)
 {
 	struct standby *s = calloc(1, sizeof(*s));
 	enum db_err err;
@@ -202,6 +226,7 @@ enum db_err standby_create(struct standby **out, const struct cluster_config *co
 	if (s == NULL)
 		return errmsg_set(em, DB_NOMEM, "out of memory");
 	s->config = config;
+	log_set(config->logging.level, config->logging.format);
 	s->base = event_base_new();
 	err = s->base == NULL ? errmsg_set(em, DB_NOMEM, "cannot set up the event loop") : begin(s, join, em);
 	if (err == DB_OK)
@@ -236,6 +261,7 @@ void standby_free(struct standby *s)
 		if (s->events[i] != NULL)
 			event_free(s->events[i]);
 	control_free(s->control);
+	config_watch_free(s->watch);
 	host_links_free(s->links);
 	if (s->base != NULL)
 		event_base_free(s->base);

@@ -14,8 +14,7 @@ struct standby;
 
 /* Listens for the cluster whose token is in D/token. join: NULL, or the value of --join. Both are borrowed. DB_INVALID:
  * "bind" is no address for a host. DB_BUSY: a port is in use. */
-enum db_err standby_create(struct standby **out, const struct cluster_config *config, const char *join,
-			   struct errmsg *em);
+enum db_err standby_create(struct standby **out, struct cluster_config *config, const char *join, struct errmsg *em);
 /* What it waits for, for people. */
 const char *standby_text(const struct standby *s);
 /* DB_OK: the data directory is a member's now. DB_CLOSED: it was stopped. */

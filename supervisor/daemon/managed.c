@@ -91,7 +91,7 @@ enum db_err managed_start(struct managed *m, const struct managed_start *start, 
 				.args = {start->as_master ? "grizzly-master" : "grizzly-replica", "--data-dir",
 					 start->data_dir, "--id", id, "--ports", ports, "--members", members, option,
 					 option != NULL ? value : NULL},
-				.log_path = log_path,
+				.log_path = start->logs_to_stderr ? NULL : log_path,
 				.listen_fd = start->listen_fd};
 	enum db_err err;
 

@@ -42,6 +42,7 @@ struct managed_start {
 	unsigned members;                  /* of the cluster */
 	const struct floor *floor;         /* NULL: the members name no hosts */
 	int listen_fd;
+	bool logs_to_stderr; /* instead of log/nodeN.log */
 };
 
 /* Begins to watch m->process and to talk to it. */

@@ -9,11 +9,13 @@
 #include "common/auth/tls_members.h"
 #include "common/file/audit.h"
 #include "common/base/clock.h"
+#include "common/config/config_overrides.h"
 #include "common/config/config_show.h"
 #include "common/base/log.h"
 #include "common/base/wake.h"
 #include "supervisor/daemon/answers.h"
 #include "supervisor/net/control.h"
+#include "supervisor/datadir/config_watch.h"
 #include "supervisor/datadir/datadir.h"
 #include "supervisor/process/reexec.h"
 #include "supervisor/process/service_manager.h"
@@ -30,6 +32,7 @@ struct operators {
 	struct control *control;
 	struct answers answers;
 	struct service_manager *service_manager; /* NULL: there is none */
+	struct config_watch *watch;
 	struct event *term_event;
 	struct event *int_event;
 	struct event *hup_event;
@@ -60,12 +63,37 @@ static void on_stop_signal(evutil_socket_t sig, short what, void *arg)
 	tell(o, &ev);
 }
 
+/* Reads the settings as a new start would. */
+static enum db_err load_anew(struct cluster_config *fresh, const struct cluster_config *running, struct errmsg *em)
+{
+	config_init(fresh);
+	return config_load_overridden(fresh, DATADIR_CONFIG, running->settings_path, em);
+}
+
+/* A node that restarts would not come up with a new tls.member_name for which its own certificate is not valid. */
+static enum db_err check_member_name(const struct cluster_config *fresh, const struct cluster_config *running,
+				     struct errmsg *em)
+{
+	return config_has_tls(fresh) && strcmp(fresh->tls.member_name, running->tls.member_name) != 0
+		   ? tls_check(fresh, em)
+		   : DB_OK;
+}
+
 /* Says what was reloaded. False: nothing was, and why. */
 static bool reload_config(struct cluster_config *config, struct buf *said, struct errmsg *em)
 {
 	struct buf waiting = {0};
-	enum db_err err = config_reload(config, DATADIR_CONFIG, &waiting, em);
+	struct cluster_config fresh;
+	enum db_err err = load_anew(&fresh, config, em);
 
+	if (err == DB_OK)
+		err = check_member_name(&fresh, config, em);
+	if (err == DB_OK)
+		err = config_save_overrides(&fresh, em);
+	if (err == DB_OK) {
+		config_apply(config, &fresh);
+		config_put_differences(&waiting, config, &fresh);
+	}
 	if (err == DB_OK && waiting.failed)
 		err = errmsg_set(em, DB_NOMEM, "out of memory");
 	if (err != DB_OK)
@@ -95,22 +123,29 @@ static bool try_tls(const struct cluster_config *config, struct buf *said)
 	return true;
 }
 
-/* Applies the settings of cluster.json that can change while running, here and in the nodes; said: what was done. */
+static void reload_links_and_nodes(struct operators *o, bool tls_ok)
+{
+	struct errmsg em = {0};
+
+	if (tls_ok && (nodes_reload(o->nodes, &em) != DB_OK || peers_reload(o->answers.peers, &em) != DB_OK))
+		log_error("the links to other hosts keep the old certificate: %s", em.text);
+	for (unsigned n = 0; n < CLUSTER_NODES_MAX; n++)
+		if (nodes_signal(o->nodes, n, SIGHUP, &em) != DB_OK)
+			log_error("node%u is not told to reload: %s", n + 1, em.text);
+}
+
+/* Applies the settings that can change while running, here and in the nodes; said: what was done. */
 static bool reload(void *arg, struct buf *said)
 {
 	struct operators *o = arg;
 	struct errmsg em = {0};
 	bool ok, tls_ok;
-	unsigned n;
 
 	service_manager_reloading(o->service_manager);
 	ok = reload_config(o->options.config, said, &em);
 	tls_ok = !ok || try_tls(o->options.config, said);
-	if (ok && tls_ok && (nodes_reload(o->nodes, &em) != DB_OK || peers_reload(o->answers.peers, &em) != DB_OK))
-		log_error("the links to other hosts keep the old certificate: %s", em.text);
-	for (n = 0; ok && n < CLUSTER_NODES_MAX; n++)
-		if (nodes_signal(o->nodes, n, SIGHUP, &em) != DB_OK)
-			log_error("node%u is not told to reload: %s", n + 1, em.text);
+	if (ok)
+		reload_links_and_nodes(o, tls_ok);
 	if (ok)
 		log_info("%.*s", (int)said->len, (const char *)said->data);
 	else
@@ -126,6 +161,17 @@ static void on_reload_signal(evutil_socket_t sig, short what, void *arg)
 	(void)sig;
 	(void)what;
 	audit_write("supervisor", "reload", "", "SIGHUP", reload(arg, &said) ? "ok" : "error");
+	buf_fini(&said);
+}
+
+static void on_files_changed(void *arg, bool new_tls)
+{
+	struct buf said = {0};
+	bool ok = reload(arg, &said);
+
+	if (!ok && new_tls) /* an error in the settings must not let the certificate expire */
+		reload_links_and_nodes(arg, true);
+	audit_write("supervisor", "reload", "", "a changed file", ok ? "ok" : "error");
 	buf_fini(&said);
 }
 
@@ -191,7 +237,7 @@ static void on_replace_due(evutil_socket_t fd, short what, void *arg)
 	nodes_record(o->nodes);
 	log_info("is replaced by \"%s\"", o->successor);
 	if (datadir_follow(o->options.data_dir, &em) == DB_OK)
-		replace_run(o->successor, o->options.data_dir, &em);
+		replace_run(o->successor, o->options.data_dir, o->options.config->settings_path, &em);
 	log_error("the supervisor is not replaced: %s", em.text);
 }
 
@@ -199,8 +245,11 @@ static enum db_err replace(void *arg, const char *program, struct errmsg *em)
 {
 	const struct timeval delay = {0, REPLACE_DELAY_MS * 1000};
 	struct operators *o = arg;
+	struct cluster_config fresh;
 	enum db_err err = replace_check(program, em);
 
+	if (err == DB_OK)
+		err = load_anew(&fresh, o->options.config, em);
 	if (err != DB_OK)
 		return err;
 	snprintf(o->successor, sizeof(o->successor), "%s", program);
@@ -308,7 +357,8 @@ enum db_err operators_create(struct operators **out, const struct operators_opti
 	o->replace_event = event_new(options->base, -1, 0, on_replace_due, o);
 	o->answer_event = event_new(options->base, -1, 0, on_answer_due, o);
 	if (o->term_event == NULL || o->int_event == NULL || o->hup_event == NULL || o->replace_event == NULL ||
-	    o->answer_event == NULL || event_priority_set(o->answer_event, PRIORITY_ANSWER) != 0) {
+	    o->answer_event == NULL || event_priority_set(o->answer_event, PRIORITY_ANSWER) != 0 ||
+	    config_watch_create(&o->watch, options->base, options->config, on_files_changed, o, em) != DB_OK) {
 		operators_free(o);
 		return errmsg_set(em, DB_NOMEM, "cannot set up the event loop");
 	}
@@ -357,6 +407,7 @@ void operators_free(struct operators *o)
 		return;
 	free_event(o->control_event); /* before its descriptor is closed */
 	control_free(o->control);
+	config_watch_free(o->watch);
 	peers_free(o->answers.peers);
 	service_manager_free(o->service_manager);
 	free_event(o->answer_event);

@@ -50,6 +50,7 @@ struct datadir_options {
 	bool insecure;
 	bool joins; /* --join or --standby: cluster.json has the cluster's settings, whatever config_path says */
 	char ca_file[PATH_MAX];    /* absolute, with node.pem and node.key beside it; "": not given */
+	char settings[PATH_MAX];   /* --settings; "": not given */
 	char token_file[PATH_MAX]; /* absolute; "": not given */
 };
 
@@ -96,11 +97,12 @@ void datadir_remove_new_files(const struct datadir_files *before);
  * edited since, or if a node has ever run. */
 void datadir_remove_refused_config(const struct datadir_options *options);
 
-/* Loads cluster.json, or writes it from the options at the first start. original_dir: where relative paths of the
- * options begin. DB_INVALID: wrong, or an option contradicts it; the message names the key. */
+/* Loads cluster.json with its overrides, after writing it from the options at the first start. original_dir: where
+ * relative paths of the options begin. DB_INVALID: wrong, or an option contradicts it; the message names the key. */
 enum db_err datadir_config(struct cluster_config *config, const struct datadir_options *o, int original_dir,
 			   struct errmsg *em);
-/* The settings of a host that is about to join: cluster.json or else config_path, and the options. Writes nothing. */
+/* The settings of a host that is about to join: cluster.json or else config_path, the options and the overrides. Writes
+ * nothing. */
 enum db_err datadir_own_config(struct cluster_config *config, const struct datadir_options *o, int original_dir,
 			       struct errmsg *em);
 /* Makes the first token's file from token_file, from GRIZZLY_TOKEN or at random, if there is none, and checks the file of further

@@ -23,6 +23,7 @@
 #include "common/config/bind.h"
 #include "common/base/buf.h"
 #include "common/config/config_hosts.h"
+#include "common/config/config_overrides.h"
 #include "common/config/config_show.h"
 #include "common/base/log.h"
 #include "common/file/owner.h"
@@ -212,7 +213,7 @@ static enum db_err put_security(struct buf *members, const struct cluster_config
 {
 	struct cluster_config with = *c;
 	enum db_err err = take_options(&with, o, em);
-	struct json *changed = config_changed(&with, 0);
+	struct json *changed = config_changed(&with);
 
 	if (with.insecure != c->insecure)
 		buf_printf(members, "%s\n\t\"insecure\": true", members->len > 0 ? "," : "");
@@ -304,6 +305,8 @@ static enum db_err compare_given(const struct cluster_config *c, const struct da
 	enum db_err err = read_given(&given, &text, o, dir, em);
 
 	buf_fini(&text);
+	if (err == DB_OK)
+		err = config_override(&given, o->settings, em);
 	if (err != DB_OK)
 		return err;
 	if (!is_zero(given.cluster_id) && memcmp(given.cluster_id, c->cluster_id, sizeof(c->cluster_id)) != 0)
@@ -348,17 +351,23 @@ enum db_err datadir_config(struct cluster_config *config, const struct datadir_o
 			    em, DB_INVALID,
 			    "a restore into the data directory has not finished: give it again, or empty the "
 			    "directory for a new cluster");
-		err = o->config_path != NULL ? copy_given(config, o, original_dir, em) : create_config(config, o, em);
+		config_init(config);
+		err = config_override(config, o->settings, em); /* a wrong override must not leave a cluster.json */
+		if (err == DB_OK)
+			err = o->config_path != NULL ? copy_given(config, o, original_dir, em)
+						     : create_config(config, o, em);
 		if (err != DB_OK)
 			return err;
 	}
 	config_init(config);
-	err = config_load(config, DATADIR_CONFIG, em);
+	err = config_load_overridden(config, DATADIR_CONFIG, o->settings, em);
 	if (err != DB_OK)
 		return err;
 	if (is_zero(config->cluster_id))
 		return errmsg_set(em, DB_INVALID, "\"%s\" has no \"cluster\": 32 hex digits", DATADIR_CONFIG);
 	err = check_options(config, o, em);
+	if (err != DB_OK && config_has_overrides(config))
+		errmsg_context(em, CONFIG_WITH_OVERRIDES);
 	if (err == DB_OK)
 		err = config_check_exposure(config, DATADIR_CONFIG, em);
 	if (err == DB_OK && o->config_path != NULL && !o->new_cluster && !o->joins)
@@ -374,11 +383,13 @@ enum db_err datadir_own_config(struct cluster_config *config, const struct datad
 
 	config_init(config);
 	if (access(DATADIR_CONFIG, F_OK) == 0)
-		err = config_load(config, DATADIR_CONFIG, em);
+		err = config_load_overridden(config, DATADIR_CONFIG, o->settings, em);
 	else if (o->config_path != NULL)
 		err = read_given(config, &text, o, original_dir, em);
 	buf_fini(&text);
-	return err == DB_OK ? take_options(config, o, em) : err;
+	if (err == DB_OK)
+		err = take_options(config, o, em);
+	return err == DB_OK ? config_load_overridden(config, NULL, o->settings, em) : err;
 }
 
 /* Can clients on this host use a loopback address? */

@@ -107,7 +107,7 @@ enum db_err admission_welcome(struct json **out, const struct cluster_config *co
 		err = errmsg_set(em, DB_NOMEM, "no memory for the members");
 	if (err == DB_OK) {
 		*out = host_message_new("welcome");
-		json_add(*out, "settings", config_changed(config, CONFIG_OWN));
+		json_add(*out, "settings", config_for_joining(config));
 		json_add_string(*out, "members", members_hex);
 		json_add_string(*out, "key", key);
 		json_add_string(*out, "tokens", (const char *)tokens.data);
@@ -133,7 +133,7 @@ static enum db_err read_members(struct members *m, const char *hex, const char *
 
 static enum db_err write_config(const struct cluster_config *config, struct errmsg *em)
 {
-	struct json *changed = config_changed(config, 0);
+	struct json *changed = config_changed(config);
 	struct buf text = {0};
 	enum db_err err;
 

@@ -80,10 +80,12 @@ struct child_plan {
 
 static bool is_replaced_variable(const char *entry)
 {
-	/* LISTEN_* would lie, the nodes read the token from its file, and the service manager is the supervisor's. */
+	/* LISTEN_* would lie, the nodes read the token and the overrides from files, and the service manager is the
+	 * supervisor's. The scratch cluster of selftest must not get overrides either: they may name the real archive. */
 	return strncmp(entry, "LISTEN_PID=", 11) == 0 || strncmp(entry, "LISTEN_FDS=", 11) == 0 ||
 	       strncmp(entry, "LISTEN_FDNAMES=", 15) == 0 || strncmp(entry, "GRIZZLY_TOKEN=", 14) == 0 ||
-	       strncmp(entry, "NOTIFY_SOCKET=", 14) == 0 || strncmp(entry, "WATCHDOG_", 9) == 0;
+	       strncmp(entry, "NOTIFY_SOCKET=", 14) == 0 || strncmp(entry, "WATCHDOG_", 9) == 0 ||
+	       strncmp(entry, "GRIZZLY_SET_", 12) == 0;
 }
 
 /* One allocation holds the pointers and, behind them, the text of LISTEN_PID. */
@@ -151,9 +153,10 @@ static enum db_err plan_init(struct child_plan *plan, const struct launch *l, st
 	plan->null_fd = open_safely("/dev/null", O_RDONLY);
 	if (plan->null_fd < 0)
 		return errmsg_errno(em, errno, "cannot open /dev/null");
-	plan->log_fd = open_safely(l->log_path, O_WRONLY | O_APPEND | O_CREAT);
+	plan->log_fd = l->log_path != NULL ? open_safely(l->log_path, O_WRONLY | O_APPEND | O_CREAT)
+					   : fcntl(STDERR_FILENO, F_DUPFD_CLOEXEC, FIRST_SAFE_FD);
 	if (plan->log_fd < 0) {
-		err = errmsg_errno(em, errno, "cannot open \"%s\"", l->log_path);
+		err = errmsg_errno(em, errno, "cannot open \"%s\"", l->log_path != NULL ? l->log_path : "stderr");
 		goto fini;
 	}
 	if (l->listen_fd >= 0) {

@@ -28,7 +28,7 @@ struct process {
 struct launch {
 	const char *program;                 /* path */
 	const char *args[LAUNCHER_ARGS_MAX]; /* args[0] is its name; NULL ends the list */
-	const char *log_path;                /* stdout and stderr are appended to it */
+	const char *log_path;                /* stdout and stderr are appended to it; NULL: to our stderr */
 	int listen_fd;                       /* becomes descriptor 3 (LISTEN_FDS=1); -1: none */
 };
 

@@ -27,9 +27,15 @@ enum db_err replace_check(const char *program, struct errmsg *em)
 	return DB_OK;
 }
 
-enum db_err replace_run(const char *program, const char *data_dir, struct errmsg *em)
+enum db_err replace_run(const char *program, const char *data_dir, const char *settings, struct errmsg *em)
 {
-	const char *const args[] = {"grizzly-supervisor", "run", "--data-dir", data_dir, NULL};
+	const char *const args[] = {"grizzly-supervisor",
+				    "run",
+				    "--data-dir",
+				    data_dir,
+				    settings[0] != '\0' ? "--settings" : NULL,
+				    settings,
+				    NULL};
 	sigset_t none, before;
 
 	if (close_range(STDERR_FILENO + 1, ~0u, CLOSE_RANGE_CLOEXEC) != 0)

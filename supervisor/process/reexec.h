@@ -11,7 +11,8 @@
 
 /* Could the program be run? DB_INVALID: no absolute path; DB_NOTFOUND: no executable file. */
 enum db_err replace_check(const char *program, struct errmsg *em);
-/* Runs `program run --data-dir data_dir` in this process. Returns only if that failed; then nothing has changed. */
-enum db_err replace_run(const char *program, const char *data_dir, struct errmsg *em);
+/* Runs `program run --data-dir data_dir` in this process, with --settings unless settings is "". Returns only if that
+ * failed; then nothing has changed. */
+enum db_err replace_run(const char *program, const char *data_dir, const char *settings, struct errmsg *em);
 
 #endif

@@ -133,7 +133,7 @@ static void settings_are_taken_over_and_compared(void)
 	theirs.http.workers = 5;
 	own.http.workers = 9;
 	own.lease_ms = 900;
-	settings = config_changed(&theirs, CONFIG_OWN);
+	settings = config_for_joining(&theirs);
 	agreed = config_agreed(&theirs);
 	config_compare_agreed(&own, agreed, text, sizeof(text));
 	CU_ASSERT_STRING_EQUAL(text, "lease_ms is 500 there and 900 here");

@@ -226,35 +226,20 @@ static void test_effective_values_are_a_configuration(void)
 	free(c);
 }
 
-static void test_reloading_takes_up_logging_or_nothing(void)
+static void test_reloading_applies_logging_but_not_the_port(void)
 {
-	struct cluster_config *c = calloc(1, sizeof(*c));
-	char dir[UNIT_PATH_MAX], path[UNIT_PATH_MAX + 16];
+	static const char text[] = "{\"http_port\": 9000, \"logging\": {\"level\": \"error\", \"slow_query_ms\": 3}}";
+	static struct cluster_config running, fresh;
 	struct errmsg em = {0};
-	struct buf waiting = {0};
-	FILE *f;
 
-	CU_ASSERT_PTR_NOT_NULL_FATAL(c);
-	unit_tmpdir(dir);
-	snprintf(path, sizeof(path), "%s/c.json", dir);
-	config_init(c);
-	CU_ASSERT_EQUAL(config_reload(c, path, &waiting, &em), DB_NOTFOUND);
-	f = fopen(path, "w");
-	fputs("{\"http_port\": 9000, \"logging\": {\"level\": \"error\", \"slow_query_ms\": 3}}", f);
-	fclose(f);
-	UNIT_OK(config_reload(c, path, &waiting, &em), &em);
-	CU_ASSERT_EQUAL(c->logging.level, LOG_LEVEL_ERROR);
-	CU_ASSERT_EQUAL(c->logging.slow_query_ms, 3);
-	CU_ASSERT_EQUAL(c->http_port, 8080);
-	CU_ASSERT(waiting.len == strlen("http_port") && memcmp(waiting.data, "http_port", waiting.len) == 0);
-	f = fopen(path, "w");
-	fputs("{\"logging\": {\"level\": \"info\", \"slow_query_ms\": -3}}", f);
-	fclose(f);
-	CU_ASSERT_EQUAL(config_reload(c, path, &waiting, &em), DB_INVALID);
-	CU_ASSERT_EQUAL(c->logging.level, LOG_LEVEL_ERROR);
+	config_init(&running);
+	config_init(&fresh);
+	UNIT_OK(config_parse(&fresh, text, strlen(text), "c.json", &em), &em);
+	config_apply(&running, &fresh);
+	CU_ASSERT_EQUAL(running.logging.level, LOG_LEVEL_ERROR);
+	CU_ASSERT_EQUAL(running.logging.slow_query_ms, 3);
+	CU_ASSERT_EQUAL(running.http_port, 8080);
 	log_set(LOG_LEVEL_INFO, LOG_FORMAT_TEXT);
-	buf_fini(&waiting);
-	free(c);
 }
 
 int main(void)
@@ -266,7 +251,7 @@ int main(void)
 	    {"a level holds back what is less", test_a_level_holds_back_what_is_less},
 	    {"whatever is logged, a JSON line is whole", test_whatever_is_logged_a_json_line_is_whole},
 	    {"effective values are a configuration", test_effective_values_are_a_configuration},
-	    {"reloading takes up logging, or nothing", test_reloading_takes_up_logging_or_nothing},
+	    {"reloading applies logging, but not the port", test_reloading_applies_logging_but_not_the_port},
 	    {NULL, NULL},
 	};
 

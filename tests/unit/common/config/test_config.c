@@ -498,7 +498,7 @@ static void a_written_file_says_everything_and_reads_back(void)
 	UNIT_OK(write_new(&c, path, &em), &em);
 	config_init(&back);
 	UNIT_OK(config_load(&back, path, &em), &em);
-	CU_ASSERT_EQUAL(memcmp(&c, &back, sizeof(c)), 0);
+	CU_ASSERT_EQUAL(memcmp(&c, &back, offsetof(struct cluster_config, sources)), 0);
 	CU_ASSERT_TRUE(stat(path, &st) == 0 && (st.st_mode & 0777) == 0600);
 	f = fopen(path, "r");
 	CU_ASSERT_PTR_NOT_NULL_FATAL(f);
@@ -524,7 +524,7 @@ static void what_a_new_file_has_in_comments_is_legal(void)
 	for (at = (char *)out.data; (at = strstr(at, "\n\t//")) != NULL && at < rare; at++)
 		memcpy(at, "\n\t  ", 4);
 	UNIT_OK(parse(&back, (char *)out.data, &em), &em);
-	CU_ASSERT_EQUAL(memcmp(&c, &back, sizeof(c)), 0);
+	CU_ASSERT_EQUAL(memcmp(&c, &back, offsetof(struct cluster_config, sources)), 0);
 	end = strstr(rare, "\t*/");
 	at = strstr(rare, "\n\n");
 	CU_ASSERT_FATAL(at != NULL && end != NULL);
@@ -532,7 +532,7 @@ static void what_a_new_file_has_in_comments_is_legal(void)
 	*end = '}';
 	end[1] = '\0';
 	UNIT_OK(parse(&back, at, &em), &em);
-	CU_ASSERT_EQUAL(memcmp(&c, &back, sizeof(c)), 0);
+	CU_ASSERT_EQUAL(memcmp(&c, &back, offsetof(struct cluster_config, sources)), 0);
 	buf_fini(&out);
 }
 
