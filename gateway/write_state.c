@@ -26,7 +26,7 @@ struct ask {
 	struct front_request *req;
 	char id[QUERY_REQUEST_ID_MAX + 1];
 	struct members members;
-	unsigned node; /* being asked, from 1 */
+	unsigned node; /* the seat being asked, from 1 */
 	int status;
 	struct buf body;
 };
@@ -174,7 +174,7 @@ static void ask_next(struct ask *a)
 	struct errmsg em = {0};
 
 	while (++a->node <= MEMBERS_MAX) {
-		if (a->node == options->node || a->req->worker->stopping ||
+		if (members_number(&a->members, a->node - 1) == options->node || a->req->worker->stopping ||
 		    !members_present(a->members.entries[a->node - 1].state))
 			continue;
 		if (start_fetch(a, &em) == DB_OK)

@@ -11,6 +11,7 @@
 #include "common/base/clock.h"
 #include "common/base/container.h"
 #include "common/base/log.h"
+#include "common/config/seats.h"
 #include "master/replication/member_versions.h"
 #include "master/members_table.h"
 
@@ -104,7 +105,8 @@ static enum db_err find_members(struct master *m, const struct members *told, st
 		members_init(&members, m->options.config);
 	member_versions_init(&m->versions, &members);
 	m->versions.recovering = told == NULL && members_name_hosts(&members);
-	if (!members_votes(members.entries[m->options.node - 1].state))
+	if (seats_find(&members, m->options.node) == NULL ||
+	    !members_votes(members.entries[members_seat(m->options.node)].state))
 		return errmsg_set(em, DB_INVALID, "cannot be promoted: it is not a voting member");
 	return member_versions_found(&m->versions, in_log, em);
 }

@@ -8,6 +8,7 @@
 
 #include "common/base/hex.h"
 #include "common/base/log.h"
+#include "common/config/seats.h"
 
 #define TABLE        "_grizzly_members"
 #define COLUMNS      "node, state, http_port, replication_port, ack_port, version"
@@ -35,7 +36,7 @@ void members_table_put_sql(struct buf *out, const struct members *members, const
 
 		if (e->state == MEMBERS_NONE)
 			continue;
-		buf_printf(out, "%s(%u, '%s', %u, %u, %u, %" PRIu64 ", '%s'", separator, n + 1,
+		buf_printf(out, "%s(%u, '%s', %u, %u, %u, %" PRIu64 ", '%s'", separator, members_number(members, n),
 			   members_state_name(e->state), e->http_port, e->replication_port, e->ack_port,
 			   members->version, cluster);
 		if (hosts)
@@ -74,12 +75,15 @@ static bool take_row(struct members *m, sqlite3_stmt *stmt)
 	sqlite3_int64 version = sqlite3_column_int64(stmt, 5);
 	struct members_entry *e;
 
-	if (node < 1 || node > MEMBERS_MAX || version < 1 || state == NULL ||
+	if (node < 1 || node > SEATS_NUMBER_MAX || version < 1 || state == NULL ||
 	    (m->version != 0 && m->version != (uint64_t)version))
 		return false;
 	m->version = (uint64_t)version;
 	m->awaited = (uint8_t)sqlite3_column_int(stmt, 8);
-	e = &m->entries[node - 1];
+	e = &m->entries[members_seat((unsigned)node)];
+	if (e->state != MEMBERS_NONE)
+		return false;
+	e->generation = seats_generation((unsigned)node);
 	return members_state_parse(state, &e->state) && take_port(stmt, 2, &e->http_port) &&
 	       take_port(stmt, 3, &e->replication_port) && take_port(stmt, 4, &e->ack_port) && take_host(e, stmt);
 }

@@ -15,6 +15,7 @@
 #include "common/base/log.h"
 #include "common/base/thread.h"
 #include "common/base/wake.h"
+#include "common/config/seats.h"
 #include "common/wire/mesh.h"
 #include "gateway/frontend.h"
 #include "master/replication/lease.h"
@@ -36,6 +37,7 @@ struct peer {
 	struct lease_links *links;
 	/* The thread's. */
 	char address[CONFIG_ADDRESS_MAX]; /* "": no link is wanted */
+	unsigned number;
 	struct mesh_way *way;
 	struct pump *pump;
 	/* Under the mutex. */
@@ -129,22 +131,23 @@ static void on_connected(void *arg, bool connected)
 }
 
 /* Without the mutex. A link that could not be opened is tried again in the next turn, and logged once. */
-static void set_link(struct peer *p, unsigned n, enum config_port port, const char *address)
+static void set_link(struct peer *p, unsigned number, enum config_port port, const char *address)
 {
 	const struct pump_owner owner = {next_message, on_connected, p};
-	bool changed = strcmp(p->address, address) != 0;
+	bool changed = strcmp(p->address, address) != 0 || p->number != number;
 	struct errmsg em = {0};
 
 	if (changed) {
 		mesh_way_close(p->way);
 		p->way = NULL;
+		p->number = number;
 		snprintf(p->address, sizeof(p->address), "%s", address);
 	}
 	if (p->way != NULL || address[0] == '\0')
 		return;
-	if (mesh_lease_way_open(&p->way, &p->pump, p->links->env->mesh, n + 1, port, address, &owner, &em) != DB_OK &&
+	if (mesh_lease_way_open(&p->way, &p->pump, p->links->env->mesh, number, port, address, &owner, &em) != DB_OK &&
 	    changed)
-		log_error("lease: no link to node%u: %s", n + 1, em.text);
+		log_error("lease: no link to node%u: %s", number, em.text);
 }
 
 static bool wants_link(const struct lease_links *l, unsigned n)
@@ -160,6 +163,7 @@ static void tend_peer(struct lease_links *l, unsigned n)
 	struct peer *p = &l->peers[n];
 	enum config_port port = leads(l) ? CONFIG_REPLICATION : CONFIG_ACKS;
 	char address[CONFIG_ADDRESS_MAX] = "";
+	unsigned number = members_number(&l->members, n);
 	bool redial = p->redial;
 
 	if (wants_link(l, n))
@@ -168,7 +172,7 @@ static void tend_peer(struct lease_links *l, unsigned n)
 	pthread_mutex_unlock(&l->mutex);
 	if (p->way != NULL && redial)
 		pump_reconnect(p->pump);
-	set_link(p, n, port, address);
+	set_link(p, number, port, address);
 	if (p->way != NULL)
 		pump_kick(p->pump);
 	pthread_mutex_lock(&l->mutex);
@@ -284,7 +288,7 @@ bool lease_links_on_message(struct lease_links *l, const struct wire_msg *msg)
 	deposed = leads(l) && msg->head.type == WIRE_CLOCK && msg->head.term > l->promise.term;
 	if (msg->head.type == WIRE_CLOCK)
 		on_clock(l, msg->head.term, &msg->body.clock);
-	else
+	else if (seats_parse_id(msg->head.sender, "") == members_number(&l->members, msg->body.clock.node))
 		grown = on_echo(l, msg->head.term, &msg->body.clock);
 	pthread_mutex_unlock(&l->mutex);
 	if (grown)
@@ -474,7 +478,7 @@ enum db_err lease_links_create(struct lease_links **out, struct node_env *env, u
 	if (l == NULL)
 		return errmsg_set(em, DB_NOMEM, "out of memory");
 	l->env = env;
-	l->self = env->options.node - 1;
+	l->self = members_seat(env->options.node);
 	l->master = MEMBERS_NOBODY;
 	for (n = 0; n < MEMBERS_MAX; n++)
 		l->peers[n].links = l;

@@ -11,7 +11,7 @@
 
 #include "config.h"
 
-#include "common/config/config.h"
+#include "common/config/seats.h"
 
 #define EXIT_USAGE 2
 
@@ -46,18 +46,6 @@ static void print_usage(FILE *out, enum node_program program)
 		"Exit codes: 0 stopped by a signal, 1 failed, 2 usage or configuration error, or a port in use,\n"
 		"4 the log cannot be written or synced, 5 the disk did not deliver a page of the node's files,\n"
 		"6 the files hold less than --floor.\n");
-}
-
-static bool parse_node(const char *id, unsigned *node)
-{
-	char *end;
-	unsigned long n;
-
-	if (strncmp(id, "node", 4) != 0 || id[4] < '1' || id[4] > '9')
-		return false;
-	n = strtoul(id + 4, &end, 10);
-	*node = (unsigned)n;
-	return *end == '\0' && n <= 1000;
 }
 
 static bool parse_ports(const char *text, unsigned ports[3])
@@ -150,7 +138,8 @@ int node_options_parse(struct node_options *out, enum node_program program, int 
 			out->data_dir = optarg;
 		} else if (c == 'i') {
 			out->id = optarg;
-			if (!parse_node(optarg, &out->node))
+			out->node = seats_parse_id(optarg, "");
+			if (out->node == 0)
 				return usage_error(program, "--id expects node1, node2, …", optarg);
 		} else if (c == 'c') {
 			out->config_path = optarg;

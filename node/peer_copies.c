@@ -78,11 +78,11 @@ static bool dial(struct peer_copies *p, unsigned n)
 	int fd;
 
 	members_host_address(e, &p->env->config, e->http_port + MEMBERS_CONTROL_SPREAD, address);
-	if ((members_is_on(e, p->members.entries[p->env->options.node - 1].host)
-		 ? local_url(url, n + 1, &em)
+	if ((members_is_on(e, p->members.entries[members_seat(p->env->options.node)].host)
+		 ? local_url(url, members_number(&p->members, n), &em)
 		 : mesh_control_url(&peer->way, url, p->env->mesh, address, &em)) != DB_OK ||
 	    endpoint_of_url(&to, url, false, &em) != DB_OK) {
-		log_warn("cannot ask node%u for a copy: %s", n + 1, em.text);
+		log_warn("cannot ask node%u for a copy: %s", members_number(&p->members, n), em.text);
 		peer->waited_for = false;
 		return false;
 	}
@@ -154,7 +154,7 @@ static void choose_peers(struct peer_copies *p, uint32_t nodes)
 	if (coordinator_read(TERM_FILE_PATH, &stored, NULL) == DB_OK && stored.members.version > 0)
 		p->members = stored.members;
 	for (n = 0; n < MEMBERS_MAX; n++) {
-		p->peers[n].waited_for = (nodes >> n & 1) != 0 && n + 1 != p->env->options.node &&
+		p->peers[n].waited_for = (nodes >> n & 1) != 0 && n != members_seat(p->env->options.node) &&
 					 members_present(p->members.entries[n].state);
 		p->peers[n].send_ms = 1;
 	}

@@ -10,6 +10,7 @@
 #include "common/base/clock.h"
 #include "common/base/log.h"
 #include "common/base/wake.h"
+#include "common/config/seats.h"
 #include "common/store/integrity.h"
 #include "node/health/disk_watch.h"
 #include "node/scrubber.h"
@@ -286,6 +287,7 @@ enum db_err roles_promote(struct roles *r, uint64_t term, const struct members *
 
 enum db_err roles_set_members(struct roles *r, uint64_t term, const struct members *members, struct errmsg *em)
 {
+	const struct members_entry *own = seats_find(members, r->env->options.node);
 	enum db_err err;
 
 	pthread_rwlock_rdlock(&r->lock);
@@ -293,7 +295,7 @@ enum db_err roles_set_members(struct roles *r, uint64_t term, const struct membe
 		err = errmsg_set(em, DB_INVALID, "not the master");
 	else if (r->master_term != term)
 		err = errmsg_set(em, DB_STALE_TERM, "master of term %" PRIu64 ", not %" PRIu64, r->master_term, term);
-	else if (!members_present(members->entries[r->env->options.node - 1].state))
+	else if (own == NULL || !members_present(own->state))
 		err = errmsg_set(em, DB_INVALID, "the master cannot be left out of the members");
 	else
 		err = master_set_members(r->master, members, em);

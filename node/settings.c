@@ -45,11 +45,8 @@ static enum db_err find_place(struct node_env *env, struct errmsg *em)
 				  "%s: the cluster has %u nodes (replicas + 1), and %s is not one of them; a node that "
 				  "was added needs --ports",
 				  options->config_path, count, options->id);
-	if (options->node > MEMBERS_MAX)
-		return errmsg_set(em, DB_INVALID, "there can be no %s: nodes are numbered up to %u", options->id,
-				  MEMBERS_MAX);
 	env->members = options->members > 0 ? options->members : count;
-	members_standard_ports(&env->entry, &env->config, options->node);
+	members_standard_ports(&env->entry, &env->config, members_seat(options->node) + 1);
 	if (ports[0] != 0)
 		env->entry = (struct members_entry){
 		    MEMBERS_VOTER, 0, (uint16_t)ports[0], (uint16_t)ports[1], (uint16_t)ports[2], 0, ""};

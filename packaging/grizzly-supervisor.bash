@@ -26,7 +26,7 @@ _grizzly_supervisor()
 		return
 		;;
 	switchover:--to | backup:--node)
-		[ -z "$dir" ] || ids=$(cd -- "$dir" 2>/dev/null && printf '%s\n' node[0-9] node[0-9][0-9] | grep -v '\[')
+		[ -z "$dir" ] || ids=$(cd -- "$dir" 2>/dev/null && printf '%s\n' node[0-9]* | grep -x 'node[0-9]*')
 		mapfile -t COMPREPLY < <(compgen -W "$ids" -- "$cur")
 		return
 		;;

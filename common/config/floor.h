@@ -14,6 +14,7 @@ struct floor {
 	uint64_t lsn; /* durable on the node and committed, so no later master cuts it */
 	/* The same for the members in its log. An old copy that has served alone may have outgrown the other two. */
 	uint64_t members_version;
+	uint32_t generation; /* floors are kept by seat; this one is about the node of that generation */
 };
 
 #endif

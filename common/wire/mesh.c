@@ -6,7 +6,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "common/config/members.h"
+#include "common/config/seats.h"
 #include "common/wire/tunnel.h"
 
 struct mesh {
@@ -170,18 +170,6 @@ void mesh_unlisten(struct mesh *m)
 
 /* ---- the way to a peer */
 
-/* "node1" and the like, off the wire. 0: it is none. */
-static unsigned number_of(const char *peer)
-{
-	unsigned number = 0;
-	char again[16];
-
-	if (sscanf(peer, "node%2u", &number) != 1 || number < 1 || number > MEMBERS_MAX)
-		return 0;
-	snprintf(again, sizeof(again), "node%u", number);
-	return strcmp(again, peer) == 0 ? number : 0;
-}
-
 /* Whether address is on our host, as far as the configuration tells. */
 static bool is_local(const struct mesh *m, const char *address)
 {
@@ -243,7 +231,7 @@ enum db_err mesh_way_open(struct mesh_way **out, struct pump **pump, struct mesh
 			  enum config_port which, const char *address, const struct pump_owner *owner,
 			  struct errmsg *em)
 {
-	unsigned node = number_of(peer);
+	unsigned node = seats_parse_id(peer, "");
 
 	if (node != 0)
 		return open_way(out, pump, m, "tls", node, which, kind_of(m, which), address, owner, em);

@@ -113,7 +113,7 @@ static void put_nodes(const struct survey *s, struct buf *out)
 	unsigned i;
 
 	for (i = 0; i < MEMBERS_MAX; i++) {
-		snprintf(id, sizeof(id), "node%u", i + 1);
+		snprintf(id, sizeof(id), "node%u", members_number(&s->members, i));
 		if (s->probes[i].survey != NULL)
 			json_add(nodes, as_array ? NULL : id, describe(s, i, id));
 	}

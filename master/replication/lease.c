@@ -22,9 +22,13 @@ void lease_set_members(struct lease *l, const struct members *members, uint64_t 
 
 	l->sets[0] = hosts ? members_old_set(members) : self;
 	l->sets[1] = hosts ? members_new_set(members) : self;
-	for (n = 0; n < MEMBERS_MAX; n++)
+	for (n = 0; n < MEMBERS_MAX; n++) {
 		if ((known >> n & 1) == 0)
 			l->answered_us[n] = now_us;
+		if (n != l->self && l->generations[n] != members->entries[n].generation)
+			l->echoed_us[n] = 0;
+		l->generations[n] = members->entries[n].generation;
+	}
 }
 
 uint64_t lease_interval_us(uint64_t patience_ms)

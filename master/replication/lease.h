@@ -9,7 +9,7 @@
  *
  * While the members name no hosts the lease never ends: the one supervisor ends a master before it elects another.
  *
- * A pure core. Times are the master's clock_boot_us(), nodes are indexes of the members.
+ * A pure core. Times are the master's clock_boot_us(), nodes are seats of the members.
  */
 #ifndef GRIZZLY_MASTER_REPLICATION_LEASE_H
 #define GRIZZLY_MASTER_REPLICATION_LEASE_H
@@ -26,6 +26,7 @@ struct lease {
 	uint64_t patience_us;
 	bool trusts_clocks;                /* lease_ms is not 0 */
 	uint32_t sets[2];                  /* the old and the new voters */
+	uint32_t generations[MEMBERS_MAX]; /* of the nodes that the times are about */
 	uint64_t echoed_us[MEMBERS_MAX];   /* the newest sending time that each has echoed; 0: none */
 	uint64_t answered_us[MEMBERS_MAX]; /* when each last answered, or became a voter */
 };
@@ -39,7 +40,8 @@ uint64_t lease_interval_us(uint64_t patience_ms);
 /* The clock to send now. It is 0, which binds no replica, while no majority has answered for the patience: a master
  * that hears nothing must not keep the others from electing. */
 uint64_t lease_clock(const struct lease *l, uint64_t now_us);
-/* A node whose promised term is the master's has echoed clock_us, which may be 0. */
+/* A node whose promised term is the master's has echoed clock_us, which may be 0. The caller has checked that the
+ * members have this node's number in its seat. */
 void lease_on_echo(struct lease *l, unsigned node, uint64_t clock_us, uint64_t now_us);
 
 /* No later master exists before this time. A ready master may answer a request that arrived strictly before it. */

@@ -8,6 +8,7 @@
 
 #include "common/base/clock.h"
 #include "common/base/thread.h"
+#include "common/config/seats.h"
 #include "master/replication/commit.h"
 #include "master/replication/member_versions.h"
 
@@ -87,7 +88,7 @@ static void note_durable(struct replication *r, size_t index, uint64_t lsn)
 
 void replication_on_local_durable(struct replication *r, uint64_t lsn)
 {
-	note_durable(r, r->node - 1, lsn);
+	note_durable(r, members_seat(r->node), lsn);
 }
 
 /* A replica on this host that commits do not wait for gets its records from the ticker, several at a time, for it shares
@@ -129,7 +130,7 @@ uint64_t replication_committed_lsn(struct replication *r)
 	return look(r, &load);
 }
 
-/* The number of a sender's replica among the members; MEMBERS_MAX: there is none of that name. senders_lock held. */
+/* The seat of a sender's replica; MEMBERS_MAX: there is none of that name. senders_lock held. */
 static size_t find_sender(struct replication *r, const char *id)
 {
 	size_t i;
@@ -245,7 +246,7 @@ static void run_ticker(void *arg)
 
 /* ---- life */
 
-static enum db_err add_sender(struct replication *r, size_t index, const struct members_entry *entry, struct errmsg *em)
+static enum db_err add_sender(struct replication *r, unsigned index, const struct members *members, struct errmsg *em)
 {
 	const struct sender_options options = {.store = r->store,
 					       .config = r->config,
@@ -258,12 +259,12 @@ static enum db_err add_sender(struct replication *r, size_t index, const struct 
 					       .look = look,
 					       .arg = r};
 	struct sender *s;
-	enum db_err err = sender_create(&s, &options, index, entry, em);
+	enum db_err err = sender_create(&s, &options, members_number(members, index), &members->entries[index], em);
 
 	if (err != DB_OK)
 		return err;
 	pthread_mutex_lock(&r->mutex);
-	commit_forget(r->commit, index); /* an earlier node of that number may have acknowledged what this one lacks */
+	commit_forget(r->commit, index); /* an earlier node in that seat may have acknowledged what this one lacks */
 	pthread_mutex_unlock(&r->mutex);
 	pthread_rwlock_wrlock(&r->senders_lock);
 	r->senders[index] = s;
@@ -309,12 +310,15 @@ void replication_on_members_committed(struct replication *r, uint64_t version)
 enum db_err replication_set_members(struct replication *r, const struct members *members, struct errmsg *em)
 {
 	enum db_err err = DB_OK;
-	size_t i;
+	unsigned self = members_seat(r->node), i;
 
-	r->self = members->entries[r->node - 1];
-	for (i = 0; i < MEMBERS_MAX && err == DB_OK; i++)
-		if (members_present(members->entries[i].state) && i + 1 != r->node && r->senders[i] == NULL)
-			err = add_sender(r, i, &members->entries[i], em);
+	r->self = members->entries[self];
+	for (i = 0; i < MEMBERS_MAX && err == DB_OK; i++) {
+		if (r->senders[i] != NULL && seats_parse_id(sender_id(r->senders[i]), "") != members_number(members, i))
+			remove_sender(r, i);
+		if (members_present(members->entries[i].state) && i != self && r->senders[i] == NULL)
+			err = add_sender(r, i, members, em);
+	}
 	if (err != DB_OK)
 		return err;
 	atomic_store(&r->hosts_version, members_name_hosts(members) ? members->version : 0);

@@ -492,7 +492,7 @@ static enum db_err start(struct sender *s, struct errmsg *em)
 	return mesh_way_open(&s->way, &s->pump, s->options.mesh, s->id, CONFIG_REPLICATION, s->address, &owner, em);
 }
 
-enum db_err sender_create(struct sender **out, const struct sender_options *options, size_t index,
+enum db_err sender_create(struct sender **out, const struct sender_options *options, unsigned number,
 			  const struct members_entry *entry, struct errmsg *em)
 {
 	struct sender *s = calloc(1, sizeof(*s));
@@ -506,7 +506,7 @@ enum db_err sender_create(struct sender **out, const struct sender_options *opti
 	s->created_ms = clock_mono_ms();
 	atomic_init(&s->minor, MINOR_UNKNOWN);
 	pthread_mutex_init(&s->mutex, NULL);
-	snprintf(s->id, sizeof(s->id), "node%zu", index + 1);
+	snprintf(s->id, sizeof(s->id), "node%u", number);
 	members_address(entry, options->config, CONFIG_REPLICATION, s->address);
 	err = start(s, em);
 	if (err != DB_OK) {

@@ -38,8 +38,8 @@ struct sender_options {
 	void *arg;
 };
 
-/* index: of the replica among the members. Messages may be sent before this returns. */
-enum db_err sender_create(struct sender **out, const struct sender_options *options, size_t index,
+/* number: the replica's. Messages may be sent before this returns. */
+enum db_err sender_create(struct sender **out, const struct sender_options *options, unsigned number,
 			  const struct members_entry *entry, struct errmsg *em);
 void sender_free(struct sender *s); /* waits for callbacks under way; NULL is fine */
 

@@ -71,7 +71,7 @@ static void put_hosts(struct buf *out, const struct node_env *env, uint64_t leas
 		if (!members_present(members.entries[n].state))
 			continue;
 		members_address(&members.entries[n], &env->config, CONFIG_HTTP, address);
-		buf_printf(out, "%s{\"id\":\"node%u\"", separator, n + 1);
+		buf_printf(out, "%s{\"id\":\"node%u\"", separator, members_number(&members, n));
 		put_text(out, "state", members_state_name(members.entries[n].state));
 		put_text(out, "host", members.entries[n].host);
 		put_text(out, "http", address);

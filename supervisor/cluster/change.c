@@ -27,6 +27,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "common/config/seats.h"
 #include "common/wire/exit_code.h"
 #include "common/base/planted.h"
 #include "supervisor/cluster/cluster_internal.h"
@@ -76,14 +77,18 @@ static void judge_outcome(struct cluster *c)
 {
 	const struct members_entry *goal = &c->change.goal;
 	const struct members_entry *is = &c->membership.entries[c->change.node];
+	unsigned number = seats_number(c->change.node, goal->generation);
 
-	if (is->state == goal->state && is->http_port == goal->http_port && members_is_on(goal, is->host))
+	if (is->generation > goal->generation && goal->state == MEMBERS_REMOVED)
+		set_outcome(c, true, NODE_NAME_FMT " is removed", number);
+	else if (is->generation == goal->generation && is->state == goal->state && is->http_port == goal->http_port &&
+		 members_is_on(goal, is->host))
 		set_success(c, c->change.node, is->state);
 	else if (c->change.ok || c->change.text[0] == '\0')
 		set_outcome(c, false,
 			    NODE_NAME_FMT
 			    " was not %s: another change or a failover came between, or its host gave it up; try again",
-			    NODE_NAME(c->change.node), goal->state == MEMBERS_REMOVED ? "removed" : "added");
+			    number, goal->state == MEMBERS_REMOVED ? "removed" : "added");
 }
 
 /* The change is over: logs and answers how it went. */
@@ -108,11 +113,15 @@ static unsigned hosts_with_voters(const struct members *m)
 
 static void set_version(struct cluster *c, unsigned n, struct members_entry entry, uint64_t now_ms)
 {
+	const struct members_entry *before = &c->membership.entries[n];
+
 	c->proposed = c->hosts;
 	if (c->proposed)
 		c->last_version = c->membership.version;
 	cluster_log(c, LOG_LEVEL_INFO, "members version %" PRIu64 ": " NODE_NAME_FMT " %s->%s", c->last_version + 1,
-		    NODE_NAME(n), members_state_name(c->membership.entries[n].state), members_state_name(entry.state));
+		    seats_number(n, entry.generation),
+		    members_state_name(before->generation == entry.generation ? before->state : MEMBERS_NONE),
+		    members_state_name(entry.state));
 	c->durable_membership = c->membership;
 	c->membership.entries[n] = entry;
 	c->membership.version = ++c->last_version;
@@ -256,9 +265,10 @@ static void begin(struct cluster *c, unsigned n, struct members_entry goal, uint
 static void undo(struct cluster *c, unsigned n, const char *why, uint64_t now_ms)
 {
 	bool leaving = c->membership.entries[n].state == MEMBERS_LEAVING;
+	bool uses_number = c->hosts || c->membership.entries[n].generation > 0;
 
 	set_outcome(c, false, NODE_NAME_FMT " was not %s: %.200s", NODE_NAME(n), leaving ? "removed" : "added", why);
-	advance(c, n, leaving ? MEMBERS_VOTER : c->hosts ? MEMBERS_REMOVED : MEMBERS_NONE, now_ms);
+	advance(c, n, leaving ? MEMBERS_VOTER : uses_number ? MEMBERS_REMOVED : MEMBERS_NONE, now_ms);
 }
 
 /* An operator takes back the change that is under way. With hosts that is only a proposal, so the answer waits for
@@ -302,8 +312,9 @@ void change_begin_add(struct cluster *c, const struct cluster_event *ev, uint64_
 {
 	unsigned n = ev->node;
 	struct members_entry entry = ev->u.add;
+	const struct members_entry *before = &c->membership.entries[n];
 
-	if (c->membership.entries[n].state == MEMBERS_LEAVING && can_undo(c, n)) {
+	if (before->state == MEMBERS_LEAVING && before->generation == entry.generation && can_undo(c, n)) {
 		take_back(c, n, now_ms);
 		return;
 	}
@@ -313,8 +324,13 @@ void change_begin_add(struct cluster *c, const struct cluster_event *ev, uint64_
 		emit_done(c, false, NODE_NAME_FMT " is a member already", NODE_NAME(n));
 		return;
 	}
-	if (c->membership.entries[n].state == MEMBERS_REMOVED || c->members[n].phase != MEMBER_ABSENT) {
-		emit_done(c, false, NODE_NAME_FMT " was a member before; numbers are not used again", NODE_NAME(n));
+	if (before->state == MEMBERS_REMOVED && entry.generation <= before->generation) {
+		emit_done(c, false, NODE_NAME_FMT " was a member before; numbers are not used again",
+			  seats_number(n, entry.generation));
+		return;
+	}
+	if (c->members[n].phase != MEMBER_ABSENT) {
+		emit_done(c, false, "the process of " NODE_NAME_FMT " has not ended yet; try again", NODE_NAME(n));
 		return;
 	}
 	if (!settle_host(c, &entry))

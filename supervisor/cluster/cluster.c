@@ -21,9 +21,21 @@ const struct members *cluster_members(const struct cluster *c)
 	return &c->membership;
 }
 
+unsigned cluster_number(const struct cluster *c, unsigned n)
+{
+	return c->members[n].number;
+}
+
 bool cluster_serves(const struct cluster *c)
 {
 	return c->phase == PHASE_SERVING && (!c->hosts || c->members[c->master].status.lease_left_ms > 0);
+}
+
+static void clear_seat(struct member *m, unsigned number)
+{
+	memset(m, 0, sizeof(*m));
+	m->number = number;
+	m->phase = MEMBER_ABSENT;
 }
 
 void cluster_recount(struct cluster *c)
@@ -39,14 +51,19 @@ void cluster_recount(struct cluster *c)
 	for (n = 0; n < CLUSTER_NODES_MAX; n++) {
 		struct member *m = &c->members[n];
 
+		if (m->phase != MEMBER_ABSENT && !m->local && !member_present(c, n))
+			clear_seat(m, m->number); /* its own supervisor ends it */
+		if (m->phase == MEMBER_ABSENT && m->number != hosts_occupant(c, n) && n != c->master) {
+			clear_seat(m, hosts_occupant(c, n));
+			c->witnesses &= ~(1u << n);
+			if (c->last_failed == n)
+				c->last_failed = CLUSTER_NOBODY;
+		}
 		if (m->phase == MEMBER_ABSENT && member_present(c, n)) {
-			memset(m, 0, sizeof(*m));
+			clear_seat(m, m->number);
 			m->fresh = true;
 			m->local = members_is_on(cluster_entry(c, n), c->opt.host);
 			m->phase = m->local ? MEMBER_DOWN : MEMBER_ALIVE;
-		} else if (m->phase != MEMBER_ABSENT && !m->local && !member_present(c, n)) {
-			memset(m, 0, sizeof(*m)); /* its own supervisor ends it */
-			m->phase = MEMBER_ABSENT;
 		}
 		if (m->phase != MEMBER_ABSENT)
 			c->count = n + 1;
@@ -133,6 +150,7 @@ struct cluster_action *cluster_emit(struct cluster *c, enum cluster_action_type 
 	a = &c->out->items[c->out->count++];
 	a->type = type;
 	a->node = node;
+	a->number = node == CLUSTER_NOBODY ? CLUSTER_NOBODY : cluster_number(c, node);
 	memset(&a->u, 0, sizeof(a->u));
 	a->text[0] = '\0';
 	return a;
@@ -310,6 +328,7 @@ static void settle(struct cluster *c, uint64_t now_ms)
 	}
 	if (c->outdated)
 		return;
+	member_vacate_seats(c, now_ms);
 	health_progress(c, now_ms);
 	if (c->hosts) {
 		removed_note_presence(c);

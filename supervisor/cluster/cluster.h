@@ -4,7 +4,8 @@
  *
  * A pure core: no I/O, no clock, no thread, no global, no allocation after cluster_create(). cluster_step() takes one
  * event and the monotonic time, and returns the actions that follow. The caller (supervisor/daemon/supervisor.c, or a
- * simulator) carries them out in order. Nodes are counted from 0 here; node n is called "node<n+1>" outside.
+ * simulator) carries them out in order. A node is identified by its seat here, counted from 0 (common/config/seats.h);
+ * cluster_number() gives the N of its name "nodeN".
  *
  * The caller's duties: (a) PERSIST is durable before any later action of the same list is begun. When it fails, the
  * SENDs after it are dropped and CLUSTER_PERSIST_FAILED follows. (b) A SEND supersedes the node's earlier request. Each
@@ -23,8 +24,8 @@
  *
  * Once the members name hosts, each host has a supervisor with a core of its own. A core asks every node, but starts
  * and ends only those of its host. Any core may elect, switch over and change the members; the nodes decide between
- * them. (1) holds because no two hosts take the same terms, (3) by the lease, and (4) because an election counts by its
- * candidate's log. hosts.c and watch.c have these rules.
+ * them. (1) holds because each term belongs to one seat (see hosts_may_elect()), (3) by the lease, and (4) because an
+ * election counts by its candidate's log. hosts.c and watch.c have these rules.
  */
 #ifndef GRIZZLY_SUPERVISOR_CLUSTER_CLUSTER_H
 #define GRIZZLY_SUPERVISOR_CLUSTER_CLUSTER_H
@@ -137,7 +138,7 @@ struct cluster_event {
 			const struct wire_node_status *status; /* of a REPLY; borrowed during the call */
 		} reply;
 		bool advancing;           /* PROGRESS */
-		struct members_entry add; /* ADD: ports, host ("": ours); state MEMBERS_VOTER or MEMBERS_READONLY */
+		struct members_entry add; /* ADD: generation, ports, host ("": ours); state VOTER or READONLY */
 		bool all_hosts; /* STOP: the other hosts stop too, so a master here does not hand over first */
 		const char *outdated;       /* OUTDATED: the reason, for the operator; borrowed during the call */
 		const struct floor *floors; /* WITNESS: CLUSTER_NODES_MAX of them; borrowed during the call */
@@ -169,6 +170,7 @@ enum cluster_action_type {
 struct cluster_action {
 	enum cluster_action_type type;
 	unsigned node; /* SPAWN, KILL, SEND, PROBE, RETIRE; NOTE: the node that it is about, or CLUSTER_NOBODY */
+	unsigned number; /* of that node, or CLUSTER_NOBODY; its seat may have another one by the end of the step */
 	union {
 		struct {
 			bool as_master;     /* of the term that was persisted just before */
@@ -222,6 +224,8 @@ const struct members *cluster_members(const struct cluster *c);
 
 /* The members as they are persisted. If they name hosts, no election can take this version back. */
 const struct members *cluster_agreed_members(const struct cluster *c);
+/* The number of the node that the core has in this seat. A removed local node keeps the seat until its process ends. */
+unsigned cluster_number(const struct cluster *c, unsigned node);
 /* Host and ports of a node that an action names. */
 const struct members_entry *cluster_entry(const struct cluster *c, unsigned node);
 /* What each of the CLUSTER_NODES_MAX nodes was seen to hold. The caller keeps it, and tells the other supervisors. */
@@ -250,7 +254,7 @@ struct cluster_node_view {
 struct cluster_view {
 	uint64_t term;
 	uint64_t failovers;
-	unsigned node_count;           /* node numbers in use are below; not each is present */
+	unsigned node_count;           /* the seats in use are below; not each is present */
 	unsigned master;               /* the node that serves, or CLUSTER_NOBODY */
 	bool switching;                /* a switchover is under way */
 	bool changing;                 /* a change of the members is under way */

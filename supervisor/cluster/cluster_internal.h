@@ -26,6 +26,7 @@ enum member_phase {
 };
 
 struct member {
+	unsigned number; /* of the node that the rest is about */
 	enum member_phase phase;
 	bool local;     /* on our host. The others are ALIVE for as long as they are members */
 	bool forgot;    /* its files hold less than its floor: it is not started again */
@@ -115,7 +116,7 @@ struct cluster {
 	uint64_t last_version;             /* the highest version of the members that was ever tried */
 	bool membership_unsure;            /* that PERSIST may still fail */
 	bool membership_learnt;            /* it comes from a node's log: newer ones may have been in force */
-	unsigned count;                    /* numbers from here on have no member and no process */
+	unsigned count;                    /* seats from here on have no member and no process */
 	enum cluster_phase phase;
 	uint64_t term;
 	uint64_t failovers;
@@ -182,6 +183,7 @@ struct cluster {
 	uint32_t witnesses;    /* bit n: the supervisor of n has told its floors */
 	uint64_t first_witness_ms; /* when a host with a voter or readonly node first told them; UINT64_MAX: never */
 	uint64_t begun_ms;
+	unsigned elector;       /* the number of our node whose seat gave the term of our last election */
 	uint64_t released_term; /* see watch.c */
 	bool claiming;          /* ELECTING: the coordinator has not granted the term yet */
 	bool was_present;       /* a master that serves has our node as a member, or had it as a full member */
@@ -208,7 +210,7 @@ struct cluster {
 };
 
 #define NODE_NAME_FMT "node%u"
-#define NODE_NAME(n)  ((n) + 1)
+#define NODE_NAME(n)  cluster_number(c, n)
 
 /* cluster.c */
 struct cluster_action *cluster_emit(struct cluster *c, enum cluster_action_type type, unsigned node);
@@ -236,6 +238,7 @@ bool quorum_elects_by(const struct cluster *c, const struct members *members, ui
 bool quorum_is_majority(const struct members *members, uint32_t nodes);
 
 /* member.c */
+uint32_t member_seats_in(const struct cluster *c, const struct members *members); /* with the same numbers as here */
 bool member_present(const struct cluster *c, unsigned n);
 bool member_votes(const struct cluster *c, unsigned n);
 bool member_runs(const struct member *m);        /* STARTING or ALIVE */
@@ -252,6 +255,7 @@ void member_kill(struct cluster *c, unsigned n, const char *why);
 void member_on_exit(struct cluster *c, const struct cluster_event *ev, uint64_t now_ms);
 uint64_t member_restart_ms(const struct cluster *c, unsigned n); /* of a member that is DOWN; UINT64_MAX: never */
 void member_restart_due(struct cluster *c, uint64_t now_ms);
+void member_vacate_seats(struct cluster *c, uint64_t now_ms); /* those that the members have given to other nodes */
 
 /* request.c */
 void request_on_reply(struct cluster *c, const struct cluster_event *ev, uint64_t now_ms);
@@ -339,7 +343,10 @@ void hosts_drop_proposal(struct cluster *c, uint64_t now_ms); /* it was meant fo
 void hosts_learn_members(struct cluster *c, unsigned n, uint64_t now_ms);
 bool hosts_master_agrees(const struct cluster *c);                           /* it counts by c->membership */
 const struct members *hosts_members_of(const struct cluster *c, unsigned n); /* an election of n counts by these */
-bool hosts_may_elect(const struct cluster *c, unsigned n);                   /* this supervisor may promote n */
+/* This supervisor may promote n in a term of its node with the number elector. */
+bool hosts_may_elect(const struct cluster *c, unsigned n, unsigned elector);
+unsigned hosts_occupant(const struct cluster *c, unsigned n); /* the number of cluster_entry() */
+bool hosts_was_succeeded(const struct cluster *c, unsigned n); /* a supervisor has seen a later node in its seat */
 void hosts_persist_failed(struct cluster *c, uint64_t now_ms);
 void hosts_note_floor(struct cluster *c, unsigned n);
 void hosts_notice_old_master(struct cluster *c, unsigned n);

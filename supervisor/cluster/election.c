@@ -60,6 +60,7 @@ static uint64_t take_term(struct cluster *c, uint64_t now_ms)
 
 	if (c->hosts) {
 		c->seen_term = term = watch_own_term(c, term); /* c->term goes back if an older master serves on */
+		c->elector = cluster_number(c, watch_own_node(c));
 		c->claiming = c->opt.claims;
 		hosts_drop_proposal(c, now_ms);
 		watch_on_election(c, term, now_ms);
@@ -408,7 +409,8 @@ static unsigned best_candidate(const struct cluster *c)
 }
 
 /* The promises that count for a candidate. Not that of a node that is ahead of it but unusable (diverged): the records
- * that the candidate lacks may have been acknowledged (2). */
+ * that the candidate lacks may have been acknowledged (2). Nor that of a node whose seat has another number in the
+ * candidate's log: a new node would vote for a log from before its time. */
 static uint32_t promises_for(const struct cluster *c, unsigned candidate)
 {
 	uint32_t promises = 0;
@@ -420,15 +422,17 @@ static uint32_t promises_for(const struct cluster *c, unsigned candidate)
 		if (c->members[n].promised && members_votes(hosts_members_of(c, candidate)->entries[n].state) &&
 		    wal_pos_cmp(c->members[n].promised_pos, c->members[candidate].promised_pos) <= 0)
 			promises |= 1u << n;
-	return promises;
+	return promises & member_seats_in(c, hosts_members_of(c, candidate));
 }
 
 static bool can_win(const struct cluster *c, unsigned n)
 {
 	uint32_t promises;
 
-	if (!c->members[n].promised || !member_usable(&c->members[n]) || !hosts_may_elect(c, n))
+	if (!c->members[n].promised || !member_usable(&c->members[n]) || !hosts_may_elect(c, n, c->elector))
 		return false;
+	if (c->members[n].promised_pos.term >= c->term && c->hosts && !PLANTED(BUG_SEAT_SAME_TERM))
+		return false; /* the term has had a master, see hosts_may_elect() */
 	promises = promises_for(c, n);
 	return (promises >> n & 1) && quorum_elects_by(c, hosts_members_of(c, n), promises);
 }

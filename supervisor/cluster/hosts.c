@@ -17,6 +17,7 @@
 #include <stdio.h>
 
 #include "common/base/planted.h"
+#include "common/config/seats.h"
 #include "supervisor/cluster/cluster_internal.h"
 
 #define STORE_RETRY_MS 1000u
@@ -29,7 +30,14 @@ const struct members *cluster_agreed_members(const struct cluster *c)
 
 const struct members_entry *cluster_entry(const struct cluster *c, unsigned n)
 {
-	return c->agreed.entries[n].state != MEMBERS_NONE ? &c->agreed.entries[n] : &c->membership.entries[n];
+	const struct members_entry *agreed = &c->agreed.entries[n], *newest = &c->membership.entries[n];
+
+	return agreed->state == MEMBERS_NONE || newest->generation > agreed->generation ? newest : agreed;
+}
+
+unsigned hosts_occupant(const struct cluster *c, unsigned n)
+{
+	return seats_number(n, cluster_entry(c, n)->generation);
 }
 
 const struct floor *cluster_floors(const struct cluster *c)
@@ -65,7 +73,8 @@ static void learn_agreed(struct cluster *c, const struct members *committed, uin
 	if (committed->version <= c->agreed.version || !members_name_hosts(committed))
 		return;
 	cluster_log(c, LOG_LEVEL_INFO, "members version %" PRIu64 " is committed", committed->version);
-	c->unstored |= members_on_host(committed, c->opt.host) & ~members_on_host(&c->agreed, c->opt.host);
+	c->unstored |= members_on_host(committed, c->opt.host) &
+		       ~(members_on_host(&c->agreed, c->opt.host) & seats_unchanged(&c->agreed, committed));
 	c->agreed = *committed;
 	c->agreed_pos.term = 0;
 	c->store_ms = now_ms;
@@ -150,11 +159,21 @@ const struct members *hosts_members_of(const struct cluster *c, unsigned n)
 }
 
 /* While n's log names no hosts, its master may know of none and hold no lease. Only the supervisor of the voters' one
- * host may replace that master, for it can end the process. */
-bool hosts_may_elect(const struct cluster *c, unsigned n)
+ * host may replace that master, for it can end the process.
+ *
+ * The supervisors of a removed node and of its seat's heir may take the same term. Each promotes only a log that has
+ * its own node, not removed, and that ends in an older term (can_win()). The heir's log then shows that the removal was
+ * committed in an older term, so no log without the removal can win. */
+bool hosts_may_elect(const struct cluster *c, unsigned n, unsigned elector)
 {
-	return !c->hosts || members_name_hosts(&c->members[n].status.log_members) ||
-	       !hosts_votes_elsewhere(c, &c->membership);
+	const struct members_entry *own;
+
+	if (!c->hosts)
+		return true;
+	own = seats_find(hosts_members_of(c, n), elector);
+	if ((own == NULL || own->state == MEMBERS_REMOVED) && !PLANTED(BUG_SEAT_FORMER_ELECTS))
+		return false;
+	return members_name_hosts(&c->members[n].status.log_members) || !hosts_votes_elsewhere(c, &c->membership);
 }
 
 void hosts_persist_failed(struct cluster *c, uint64_t now_ms)
@@ -172,6 +191,10 @@ void hosts_persist_failed(struct cluster *c, uint64_t now_ms)
 
 static void raise_floor(struct floor *f, struct floor seen)
 {
+	if (seen.generation > f->generation)
+		*f = seen;
+	if (seen.generation != f->generation)
+		return;
 	if (seen.promised_term > f->promised_term)
 		f->promised_term = seen.promised_term;
 	if (seen.lsn > f->lsn)
@@ -183,7 +206,7 @@ static void raise_floor(struct floor *f, struct floor seen)
 void hosts_note_floor(struct cluster *c, unsigned n)
 {
 	const struct wire_node_status *s = &c->members[n].status;
-	struct floor seen = {.promised_term = s->promised_term};
+	struct floor seen = {.promised_term = s->promised_term, .generation = seats_generation(c->members[n].number)};
 
 	/* With async durability a failover may cut committed records. */
 	if (!c->opt.async && member_usable(&c->members[n]))
@@ -200,7 +223,7 @@ void hosts_notice_old_master(struct cluster *c, unsigned n)
 {
 	struct member *m = &c->members[n];
 	const struct members *log = &m->status.log_members;
-	const struct floor seen = {.members_version = m->asked_version};
+	struct floor seen = {.members_version = m->asked_version, .generation = m->asked_floor.generation};
 	uint32_t there;
 	unsigned i;
 
@@ -211,9 +234,11 @@ void hosts_notice_old_master(struct cluster *c, unsigned n)
 	if (!quorum_is_majority(log, there))
 		return;
 	raise_floor(&m->asked_floor, seen);
-	for (i = 0; i < CLUSTER_NODES_MAX; i++)
+	for (i = 0; i < CLUSTER_NODES_MAX; i++) {
+		seen.generation = log->entries[i].generation;
 		if ((there >> i & 1) != 0)
 			raise_floor(&c->floors[i], seen);
+	}
 }
 
 /* A replica that streams from our master may tell the members of a moment ago. One that has not read them tells none. */
@@ -316,10 +341,18 @@ static bool has_member_elsewhere(const struct cluster *c)
 struct floor hosts_floor_of(const struct cluster *c, unsigned n)
 {
 	enum members_state state = cluster_entry(c, n)->state;
+	uint32_t generation = seats_generation(c->members[n].number);
 
-	if (state == MEMBERS_READONLY || state == MEMBERS_LEARNING_READONLY || !has_member_elsewhere(c))
-		return (struct floor){0};
+	if (state == MEMBERS_READONLY || state == MEMBERS_LEARNING_READONLY || !has_member_elsewhere(c) ||
+	    c->floors[n].generation != generation)
+		return (struct floor){.generation = generation};
 	return c->floors[n];
+}
+
+/* Such a node was removed, and its own floor is no longer known. */
+bool hosts_was_succeeded(const struct cluster *c, unsigned n)
+{
+	return c->floors[n].generation > seats_generation(c->members[n].number);
 }
 
 /* When our nodes may be started. A host with a majority of the voters cannot depend on the others. */

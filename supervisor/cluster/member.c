@@ -11,23 +11,39 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "common/base/planted.h"
+#include "common/config/seats.h"
 #include "common/wire/exit_code.h"
 #include "supervisor/cluster/cluster_internal.h"
 
 #define SPARE_RESTART_DELAY_MS 30u   /* see restart_delay_ms() */
 #define KEEPS_UP_LAG_MS        1000u /* a replica that is less behind catches up in a moment */
 
+uint32_t member_seats_in(const struct cluster *c, const struct members *members)
+{
+	uint32_t seats = 0;
+	unsigned n;
+
+	for (n = 0; n < c->count; n++)
+		if (members_number(members, n) == c->members[n].number || PLANTED(BUG_SEAT_HEIR_VOTES))
+			seats |= 1u << n;
+	return seats;
+}
+
 /* A node votes only after a committed version has added it, but we may have missed that version. */
 bool member_present(const struct cluster *c, unsigned n)
 {
-	enum members_state state = c->agreed.entries[n].state;
+	const struct members_entry *entry = cluster_entry(c, n);
 
-	return members_present(state) || (state == MEMBERS_NONE && member_votes(c, n));
+	if (c->members[n].number != seats_number(n, entry->generation))
+		return false;
+	return entry == &c->agreed.entries[n] ? members_present(entry->state) : members_votes(entry->state);
 }
 
 bool member_votes(const struct cluster *c, unsigned n)
 {
-	return members_votes(c->membership.entries[n].state);
+	return members_votes(c->membership.entries[n].state) &&
+	       members_number(&c->membership, n) == c->members[n].number;
 }
 
 void member_set_phase(struct cluster *c, unsigned n, enum member_phase phase, const char *why)
@@ -232,7 +248,7 @@ uint64_t member_restart_ms(const struct cluster *c, unsigned n)
 {
 	const struct member *m = &c->members[n];
 
-	if (!member_present(c, n) || m->forgot || (c->unstored >> n & 1))
+	if (!member_present(c, n) || m->forgot || (c->unstored >> n & 1) || hosts_was_succeeded(c, n))
 		return UINT64_MAX;
 	return m->vetted || !c->awaits_witnesses ? m->restart_ms : UINT64_MAX;
 }
@@ -244,4 +260,29 @@ void member_restart_due(struct cluster *c, uint64_t now_ms)
 	for (n = 0; n < c->count; n++)
 		if (c->members[n].phase == MEMBER_DOWN && now_ms >= member_restart_ms(c, n))
 			member_start(c, n, false, now_ms);
+}
+
+/* A version that gives a seat to a new node follows the committed removal of the former one, so that node ends at once,
+ * even if we have missed its removal. The new node may be the master that we must ask. The former node's directory
+ * stays until a stored version lacks it, because an older version would start the node again without its files. */
+void member_vacate_seats(struct cluster *c, uint64_t now_ms)
+{
+	static const char why[] = "it is no member any more";
+	unsigned n;
+
+	for (n = 0; n < CLUSTER_NODES_MAX; n++) {
+		struct member *m = &c->members[n];
+
+		if (m->number == hosts_occupant(c, n))
+			continue;
+		if (member_has_process(m) && m->restart_ms != UINT64_MAX) {
+			member_kill(c, n, why);
+			m->restart_ms = UINT64_MAX;
+		} else if (m->phase == MEMBER_DOWN) {
+			member_set_phase(c, n, MEMBER_ABSENT, why);
+		}
+		if (n == c->master)
+			election_master_lost(c, now_ms, why);
+		cluster_recount(c);
+	}
 }

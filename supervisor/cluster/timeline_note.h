@@ -65,7 +65,7 @@ struct timeline_note {
 	uint64_t outage_heard_ms; /* the same from the lost master's last good heartbeat */
 };
 
-#define TIMELINE_NOBODY UINT32_MAX /* the node of an event that is about no node; nodes count from 0 */
+#define TIMELINE_NOBODY UINT32_MAX /* the node of an event that is about no node */
 
 /* A note of this kind with nothing else set. */
 struct timeline_note timeline_note_of(enum timeline_kind kind);

@@ -1,8 +1,8 @@
 /*
  * watch.c - with several hosts: which master this supervisor follows, and when it holds an election itself.
  *
- * Safety does not depend on when a supervisor elects: the nodes keep to their master's lease, and no two hosts take the
- * same term. But a needless election deposes a good master. So a supervisor first hears a majority say that no lease
+ * Safety does not depend on when a supervisor elects: the nodes keep to their master's lease, and each term has at most
+ * one master. But a needless election deposes a good master. So a supervisor first hears a majority say that no lease
  * binds them (pre-vote: Ongaro's dissertation, 9.6). It waits RANK_MS for each host before it, and it gives another
  * supervisor's election time to succeed.
  *
@@ -46,12 +46,12 @@ unsigned watch_own_node(const struct cluster *c)
 	return found;
 }
 
-/* A number belongs to one host for ever, and so do the terms that leave it as their remainder. */
+/* A seat has the terms that leave it, counted from 1, as their remainder. */
 uint64_t watch_own_term(const struct cluster *c, uint64_t lowest)
 {
 	if (PLANTED(BUG_SAME_TERM))
 		return lowest;
-	return lowest + (NODE_NAME(watch_own_node(c)) + TERM_CYCLE - lowest % TERM_CYCLE) % TERM_CYCLE;
+	return lowest + (watch_own_node(c) + 1 + TERM_CYCLE - lowest % TERM_CYCLE) % TERM_CYCLE;
 }
 
 void watch_on_election(struct cluster *c, uint64_t term, uint64_t now_ms)
@@ -207,8 +207,9 @@ static bool majority_is_free(const struct cluster *c, uint64_t since_ms, uint64_
 	}
 	if (PLANTED(BUG_OLD_ELECTOR))
 		return quorum_is_majority(&c->agreed, free_nodes);
-	return newest != CLUSTER_NOBODY && hosts_may_elect(c, newest) &&
-	       quorum_is_majority(hosts_members_of(c, newest), free_nodes);
+	return newest != CLUSTER_NOBODY && hosts_may_elect(c, newest, cluster_number(c, watch_own_node(c))) &&
+	       quorum_is_majority(hosts_members_of(c, newest),
+				  free_nodes & member_seats_in(c, hosts_members_of(c, newest)));
 }
 
 static bool master_has_lease(const struct cluster *c, uint64_t now_ms)

@@ -27,7 +27,7 @@ static bool has_node_directory(const struct members *m)
 	unsigned n;
 
 	for (n = 0; n < MEMBERS_MAX; n++)
-		if (members_present(m->entries[n].state) && datadir_has_node(n + 1))
+		if (members_present(m->entries[n].state) && datadir_has_node(members_number(m, n)))
 			return true;
 	return false;
 }

@@ -174,7 +174,7 @@ enum db_err other_hosts_check_gone(struct errmsg *em)
 			    em, DB_BUSY,
 			    "node%u on host %s runs. A recovery removes all other hosts, and they must be off "
 			    "for good: stop that host first, or start this one with grizzly-supervisor run",
-			    n + 1, e->host);
+			    members_number(&k.stored.members, n), e->host);
 	}
 	return err;
 }

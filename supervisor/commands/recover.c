@@ -83,13 +83,13 @@ static enum db_err lock(int *lock_fd, const char *data_dir, struct errmsg *em)
 
 /* ---- carrying it out */
 
-static enum db_err rename_aside(unsigned n, const char *stamp, struct errmsg *em)
+static enum db_err rename_aside(unsigned number, const char *stamp, struct errmsg *em)
 {
 	char dir[16];
 	char aside[64];
 
-	snprintf(dir, sizeof(dir), "node%u", n + 1);
-	snprintf(aside, sizeof(aside), "node%u.lost-%s", n + 1, stamp);
+	snprintf(dir, sizeof(dir), "node%u", number);
+	snprintf(aside, sizeof(aside), "node%u.lost-%s", number, stamp);
 	if (rename(dir, aside) == 0) {
 		printf("\"%s\" is now \"%s\"\n", dir, aside);
 		return dirs_sync(".", em);
@@ -109,10 +109,10 @@ static enum db_err set_others_aside(const struct survey *s, struct errmsg *em)
 	for (n = 0; n < s->node_count && err == DB_OK; n++) {
 		if (n == s->best || s->nodes[n].state >= SURVEY_ELSEWHERE)
 			continue;
-		snprintf(dir, sizeof(dir), "node%u", n + 1);
+		snprintf(dir, sizeof(dir), "node%u", members_number(&s->members, n));
 		err = standing_write(dir, STANDING_REBUILD, em);
 		if (err == DB_OK)
-			err = rename_aside(n, stamp, em);
+			err = rename_aside(members_number(&s->members, n), stamp, em);
 	}
 	return err;
 }
@@ -157,8 +157,8 @@ static enum db_err remove_other_hosts(const struct survey *s, struct errmsg *em)
 		struct members_entry *e = &state.members.entries[n];
 
 		if (s->nodes[n].state == SURVEY_ELSEWHERE)
-			printf("node%u is removed: never start host %s with its data directory again\n", n + 1,
-			       e->host);
+			printf("node%u is removed: never start host %s with its data directory again\n",
+			       members_number(&s->members, n), e->host);
 		if (n == s->best)
 			e->state = MEMBERS_VOTER;
 		else if (s->nodes[n].state == SURVEY_ELSEWHERE || members_passing(e->state))
@@ -184,7 +184,7 @@ static void note(const struct survey *s, uint64_t term)
 	    "an operator accepted a loss: this node goes on alone, the others are made anew; the highest LSN known "
 	    "was %" PRIu64,
 	    seen_lsn);
-	timeline_append(NULL, &note, s->best, text);
+	timeline_append(NULL, &note, members_number(&s->members, s->best), text);
 }
 
 static enum db_err accept_loss(const struct survey *s, struct errmsg *em)
@@ -194,14 +194,14 @@ static enum db_err accept_loss(const struct survey *s, struct errmsg *em)
 	enum db_err err;
 	char dir[16];
 
-	snprintf(dir, sizeof(dir), "node%u", s->best + 1);
+	snprintf(dir, sizeof(dir), "node%u", members_number(&s->members, s->best));
 	err = raise_term(s, &term, em);
 	if (err == DB_OK)
 		err = set_others_aside(s, em);
 	if (err == DB_OK)
 		err = standing_write(dir, STANDING_WHOLE, em);
 	if (err == DB_OK)
-		err = recovery_mark_write(s->best, em);
+		err = recovery_mark_write(members_number(&s->members, s->best), em);
 	if (err == DB_OK && members_name_hosts(&s->members))
 		err = remove_other_hosts(s, em);
 	if (err != DB_OK)
@@ -217,16 +217,18 @@ static enum db_err accept_loss(const struct survey *s, struct errmsg *em)
 
 static bool has_quorum(const struct survey *s, const struct cluster_config *config)
 {
-	const struct cluster_options o = {.node_count = s->node_count,
-					  .ack_nodes = config_ack_nodes(config),
+	bool changed = s->members.version > 0;
+	unsigned n, voters = changed ? members_voters(&s->members) : s->node_count, whole = 0;
+	const struct cluster_options o = {.node_count = voters,
+					  .ack_nodes = config_acks_of(config->durability, voters),
 					  .async = config->durability == DURABILITY_ASYNC};
-	unsigned n, voters = members_voters(&s->members), whole = 0;
 
-	if (!members_name_hosts(&s->members))
-		return s->whole >= cluster_promises_needed(&o);
 	for (n = 0; n < s->node_count; n++)
-		whole += s->nodes[n].state == SURVEY_WHOLE && s->members.entries[n].state == MEMBERS_VOTER;
-	return whole > voters / 2 && whole >= config_acks_of(config->durability, voters);
+		whole +=
+		    s->nodes[n].state == SURVEY_WHOLE && (!changed || s->members.entries[n].state == MEMBERS_VOTER);
+	if (!members_name_hosts(&s->members))
+		return whole >= cluster_promises_needed(&o);
+	return whole > voters / 2 && whole >= o.ack_nodes;
 }
 
 static enum db_err decide(const struct survey *s, const struct cluster_config *config, bool accept, bool *accepted,

@@ -14,7 +14,7 @@ static struct json *to_json(const struct salvage_file *f, unsigned node)
 	struct json *to = json_new_object();
 	char id[16];
 
-	snprintf(id, sizeof(id), "node%u", node + 1);
+	snprintf(id, sizeof(id), "node%u", node);
 	json_add_string(to, "node", id);
 	json_add_string(to, "changes", f->path);
 	json_add_string(to, "records", f->raw);
@@ -36,7 +36,7 @@ static void print(const struct salvage_file *f, unsigned node)
 	char what[200];
 
 	salvage_describe(f, what, sizeof(what));
-	printf("node%u  %s  %s\n       %s\n", node + 1, f->time, f->path, what);
+	printf("node%u  %s  %s\n       %s\n", node, f->time, f->path, what);
 	if (f->reason[0] != '\0')
 		printf("       %s\n", f->reason);
 }
@@ -67,10 +67,10 @@ enum exit_code command_salvage(const char *data_dir, bool json)
 	struct errmsg em = {0};
 	enum db_err err = datadir_enter(data_dir, false, &em);
 	size_t count = 0;
-	unsigned n;
+	unsigned number = 0;
 
-	for (n = 0; err == DB_OK && n < CONFIG_NODES_MAX; n++)
-		err = list_node(list, n, &count, &em);
+	while (err == DB_OK && (number = datadir_next_node(number, ".salvage")) != 0)
+		err = list_node(list, number, &count, &em);
 	if (err == DB_OK && json)
 		err = json_print(list) ? DB_OK : errmsg_set(&em, DB_NOMEM, "out of memory");
 	else if (err == DB_OK && count == 0)

@@ -66,18 +66,15 @@ static bool scrub_node(unsigned node)
 enum exit_code command_scrub(const char *data_dir)
 {
 	struct errmsg em = {0};
-	unsigned node, count = 0;
+	unsigned node = 0, count = 0;
 	bool intact = true;
 
 	if (datadir_enter(data_dir, false, &em) != DB_OK) {
 		fprintf(stderr, "grizzly-supervisor: %s\n", em.text);
 		return EXIT_USAGE;
 	}
-	for (node = 1; node <= CONFIG_NODES_MAX; node++)
-		if (datadir_has_node(node)) {
-			intact = scrub_node(node) && intact;
-			count++;
-		}
+	for (; (node = datadir_next_node(node, "")) != 0; count++)
+		intact = scrub_node(node) && intact;
 	if (count == 0)
 		fprintf(stderr, "grizzly-supervisor: \"%s\" has no node\n", data_dir);
 	return intact && count > 0 ? EXIT_OK : EXIT_FAILED;

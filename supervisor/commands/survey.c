@@ -8,6 +8,7 @@
 
 #include "common/base/buf.h"
 #include "common/base/clock.h"
+#include "common/config/seats.h"
 #include "common/file/slotfile.h"
 #include "common/store/store.h"
 #include "common/store/standing.h"
@@ -111,23 +112,27 @@ static void note_term(struct survey *s, uint64_t term)
 static enum db_err take_members(struct survey *s, const struct cluster_config *config, struct errmsg *em)
 {
 	struct coordinator_state stored;
-	char host[MEMBERS_HOST_MAX];
+	char host[MEMBERS_HOST_MAX] = "";
+	bool hosts;
 	enum db_err err = coordinator_read(DATADIR_TERM, &stored, em);
 	unsigned n;
 
 	s->members = stored.members;
-	if (err != DB_OK || !members_name_hosts(&s->members))
-		return err;
-	err = addresses_own_host(host, config, em);
+	hosts = members_name_hosts(&s->members);
+	if (err == DB_OK && hosts)
+		err = addresses_own_host(host, config, em);
 	for (n = 0; n < MEMBERS_MAX && err == DB_OK; n++) {
 		const struct members_entry *e = &s->members.entries[n];
+		bool has_directory = datadir_has_node(members_number(&s->members, n));
 
-		if (!members_present(e->state)) {
+		/* On one host the directories count too, as the stored members may be older than they are. */
+		if (members_present(e->state) || has_directory)
+			s->node_count = n < s->node_count ? s->node_count : n + 1;
+		if (!members_present(e->state) && s->members.version > 0 && (hosts || !has_directory)) {
 			s->nodes[n].state = SURVEY_REMOVED;
 			continue;
 		}
-		s->node_count = n + 1;
-		if (members_is_on(e, host) || datadir_has_node(n + 1)) /* the disk may be in a new machine */
+		if (members_is_on(e, host) || has_directory) /* the disk may be in a new machine */
 			continue;
 		s->nodes[n].state = SURVEY_ELSEWHERE;
 		snprintf(s->nodes[n].why, sizeof(s->nodes[n].why), "on host %s", e->host);
@@ -142,9 +147,7 @@ enum db_err survey_take(struct survey *s, const struct cluster_config *config, s
 	unsigned n;
 
 	memset(s, 0, sizeof(*s));
-	/* Members may have been added since the configuration was written. */
-	s->node_count =
-	    datadir_last_node() > config_node_count(config) ? datadir_last_node() : config_node_count(config);
+	s->node_count = config_node_count(config);
 	err = take_members(s, config, em);
 	s->best = s->seen_best = s->node_count;
 	if (err == DB_OK)
@@ -157,12 +160,11 @@ enum db_err survey_take(struct survey *s, const struct cluster_config *config, s
 		err = DB_OK;
 	}
 	for (n = 0; n < s->node_count && err == DB_OK; n++) {
-		snprintf(dir, sizeof(dir), "node%u", n + 1);
+		snprintf(dir, sizeof(dir), "node%u", members_number(&s->members, n));
 		if (s->nodes[n].state < SURVEY_ELSEWHERE)
 			err = look_at(&s->nodes[n], dir, config, em);
 		if (better(s, n))
 			s->best = n;
-		s->whole += s->nodes[n].state == SURVEY_WHOLE;
 		note_term(s, s->nodes[n].promised_term);
 		note_term(s, s->nodes[n].last.term);
 		note_term(s, s->seen.nodes[n].last.term);
@@ -182,10 +184,10 @@ static void print_node(const struct survey *s, unsigned n)
 	const struct ledger_entry *seen = &s->seen.nodes[n];
 	char time[40];
 
-	printf("node%-3u  %-10s", n + 1, state_names[node->state]);
+	printf("node%-3u  %-10s", members_number(&s->members, n), state_names[node->state]);
 	if (node->state <= SURVEY_WRONG)
 		printf("  at LSN %" PRIu64 " of term %" PRIu64, node->last.lsn, node->last.term);
-	if (seen->last.lsn > 0) {
+	if (seen->last.lsn > 0 && seen->generation == s->members.entries[n].generation) {
 		clock_format(time, sizeof(time), seen->seen_us, "%Y-%m-%d %H:%M:%S UTC");
 		printf("  had acknowledged up to LSN %" PRIu64 " of term %" PRIu64 " when last seen at %s",
 		       seen->last.lsn, seen->last.term, time);
@@ -199,8 +201,8 @@ static void print_missing(const struct survey *s)
 	const struct ledger_entry *seen = s->seen_best < s->node_count ? &s->seen.nodes[s->seen_best] : NULL;
 	char time[40];
 
-	printf("\nThe best that survives is node%u, at LSN %" PRIu64 " of term %" PRIu64 ".\n", s->best + 1, best.lsn,
-	       best.term);
+	printf("\nThe best that survives is node%u, at LSN %" PRIu64 " of term %" PRIu64 ".\n",
+	       members_number(&s->members, s->best), best.lsn, best.term);
 	if (s->nodes[s->best].state == SURVEY_REBUILDING)
 		printf("It was being rebuilt and may lack any number of acknowledged records.\n");
 	if (seen == NULL) {
@@ -215,10 +217,11 @@ static void print_missing(const struct survey *s)
 	else if (seen->last.lsn > best.lsn)
 		printf("node%u was at LSN %" PRIu64 " of term %" PRIu64 " at %s: up to %" PRIu64
 		       " records may be missing, and what was acknowledged after that.\n",
-		       s->seen_best + 1, seen->last.lsn, seen->last.term, time, seen->last.lsn - best.lsn);
+		       seats_number(s->seen_best, seen->generation), seen->last.lsn, seen->last.term, time,
+		       seen->last.lsn - best.lsn);
 	else
 		printf("node%u was in term %" PRIu64 " at %s: an unknown number of records may be missing.\n",
-		       s->seen_best + 1, seen->last.term, time);
+		       seats_number(s->seen_best, seen->generation), seen->last.term, time);
 }
 
 void survey_print(const struct survey *s)

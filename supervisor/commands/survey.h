@@ -22,7 +22,7 @@ enum survey_state {
 	SURVEY_LOST,       /* there is nothing */
 	SURVEY_DAMAGED,    /* it cannot be opened */
 	SURVEY_ELSEWHERE,  /* on another host */
-	SURVEY_REMOVED,    /* no member of a cluster over several hosts */
+	SURVEY_REMOVED,    /* no member */
 };
 
 struct survey_node {
@@ -34,8 +34,7 @@ struct survey_node {
 
 struct survey {
 	struct members members; /* as the supervisor has stored them */
-	unsigned node_count;
-	unsigned whole; /* how many are SURVEY_WHOLE */
+	unsigned node_count; /* nodes are counted by their seats */
 	unsigned best;  /* the node that would be the master; node_count: none can be */
 	uint64_t term;  /* the highest term found anywhere */
 	struct survey_node nodes[CONFIG_NODES_MAX];

@@ -62,6 +62,7 @@ static enum db_err open_tokens(const char *data_dir, struct cluster_config *conf
 struct told {
 	struct telling *telling;
 	struct process process; /* pidfd -1: none runs */
+	unsigned number;
 	struct link_req *link;
 	struct buf reply;
 	enum db_err err;
@@ -92,7 +93,7 @@ static void on_reply(void *arg, enum db_err err, const void *bytes, size_t len)
 	pthread_mutex_unlock(&t->lock);
 }
 
-static enum db_err begin(struct told *n, unsigned number)
+static enum db_err begin(struct told *n)
 {
 	struct wire_msg *msg = calloc(1, sizeof(*msg));
 	char path[64], url[LINK_URL_MAX];
@@ -106,7 +107,7 @@ static enum db_err begin(struct told *n, unsigned number)
 	msg->body.text.text = reload_request;
 	msg->body.text.len = sizeof(reload_request) - 1;
 	wire_encode(&bytes, msg);
-	snprintf(path, sizeof(path), DATADIR_RUN "/node%u.ctl", number);
+	snprintf(path, sizeof(path), DATADIR_RUN "/node%u.ctl", n->number);
 	if (!bytes.failed)
 		err = link_ipc_url(url, path, &n->em);
 	if (err == DB_OK)
@@ -169,7 +170,7 @@ static void tell_all(struct telling *t)
 		pthread_mutex_lock(&t->lock);
 		t->open++;
 		pthread_mutex_unlock(&t->lock);
-		err = begin(n, i + 1);
+		err = begin(n);
 		if (err != DB_OK)
 			on_reply(n, err, NULL, 0);
 	}
@@ -188,8 +189,10 @@ static void find_nodes(struct telling *t)
 	for (i = 0; i < CONFIG_NODES_MAX; i++)
 		processes[i] = PROCESS_NONE;
 	adopt_running(processes, &roster);
-	for (i = 0; i < CONFIG_NODES_MAX; i++)
+	for (i = 0; i < CONFIG_NODES_MAX; i++) {
 		t->nodes[i].process = processes[i];
+		t->nodes[i].number = roster.nodes[i].number;
+	}
 }
 
 /* Has every running node load the tokens file, and waits for the answers. NULL: out of memory. */
@@ -238,7 +241,7 @@ static bool tell_nodes(uint64_t checksum)
 			continue;
 		running++;
 		if (judge(n, checksum) != DB_OK) {
-			fprintf(stderr, "grizzly-supervisor: node%u does not have the change yet: %s\n", i + 1,
+			fprintf(stderr, "grizzly-supervisor: node%u does not have the change yet: %s\n", n->number,
 				n->em.text);
 			all = false;
 		}
@@ -270,7 +273,7 @@ static unsigned find_unconfirmed(uint64_t checksum)
 			continue;
 		judge(n, checksum); /* a node with another version of the file may accept short tokens all the same */
 		if (!n->accepts_short && !process_gone(&n->process))
-			number = i + 1;
+			number = n->number;
 	}
 	telling_free(t);
 	return number;

@@ -98,7 +98,7 @@ unsigned token_hosts_find_unconfirmed(const struct members *members, const struc
 				   token_answer_accepts_short(answer.data, answer.len);
 		buf_fini(&answer);
 	}
-	return confirms ? 0 : n;
+	return confirms ? 0 : members_number(members, n - 1);
 }
 
 static void ask_missing(struct waiting *w)
@@ -133,8 +133,8 @@ static void print_outcome(const struct waiting *w)
 
 	for (n = 0; n < MEMBERS_MAX; n++)
 		if ((w->missing & 1u << n) != 0)
-			fprintf(stderr, "node%u on %s has not confirmed the change: %s\n", n + 1,
-				w->members->entries[n].host, w->why[n].text);
+			fprintf(stderr, "node%u on %s has not confirmed the change: %s\n",
+				members_number(w->members, n), w->members->entries[n].host, w->why[n].text);
 	if (w->missing == 0)
 		fprintf(stderr, "it is in force on all %u nodes of all hosts\n", members_count(w->members));
 	else if (has_majority(w))

@@ -32,7 +32,7 @@ static bool put_ending(const struct answers *a, uint64_t id, struct buf *reply)
 	char code[32];
 
 	cluster_view(a->cluster, &v);
-	snprintf(code, sizeof(code), "ENDING node%u", v.ending_node + 1);
+	snprintf(code, sizeof(code), "ENDING node%u", cluster_number(a->cluster, v.ending_node));
 	if (id != a->change.id || a->change.done || v.outcome[0] == '\0')
 		return false;
 	answers_put_result(reply, "running", code, v.outcome, id);
@@ -269,7 +269,8 @@ static void answer_restart(struct answers *a, const char *address, struct buf *r
 		return;
 	}
 	why = objection(a, node);
-	snprintf(text, sizeof(text), "node%u is not restarted: %s", node + 1, why != NULL ? why : "");
+	snprintf(text, sizeof(text), "node%u is not restarted: %s", cluster_number(a->cluster, node),
+		 why != NULL ? why : "");
 	if (why != NULL)
 		answers_put_result(reply, "error", "NOT_NOW", text, 0);
 	else if (a->restart(a->arg, node, &em) != DB_OK)

@@ -84,12 +84,12 @@ static enum db_err check_socket(int fd, const struct cluster_config *config, str
 				       address);
 }
 
-static enum db_err fetch_from(int *fd, const struct process *node, unsigned index, struct errmsg *em)
+static enum db_err fetch_from(int *fd, const struct process *node, unsigned number, struct errmsg *em)
 {
 	char path[64];
 	enum db_err err;
 
-	snprintf(path, sizeof(path), "run/node%u.fd", index + 1);
+	snprintf(path, sizeof(path), "run/node%u.fd", number);
 	err = fdpass_fetch(path, fd, FETCH_TIMEOUT_MS, em);
 	if (err == DB_OK)
 		return DB_OK;
@@ -101,7 +101,8 @@ static enum db_err fetch_from(int *fd, const struct process *node, unsigned inde
 
 /* Asks each node that runs at run/node<i>.fd, and takes the socket through the pidfd of one that hangs. DB_UNAVAILABLE:
  * no node gave it. DB_INVALID: they listen at another address than config says. */
-static enum db_err fetch(int *fd, const struct cluster_config *config, const struct process *nodes, struct errmsg *em)
+static enum db_err fetch(int *fd, const struct cluster_config *config, const struct members *members,
+			 const struct process *nodes, struct errmsg *em)
 {
 	enum db_err err = errmsg_set(em, DB_UNAVAILABLE, "no node runs that could hand over the endpoint's socket");
 	unsigned i;
@@ -109,7 +110,7 @@ static enum db_err fetch(int *fd, const struct cluster_config *config, const str
 	for (i = 0; i < CONFIG_NODES_MAX; i++) {
 		if (nodes[i].pidfd < 0)
 			continue;
-		err = fetch_from(fd, &nodes[i], i, em);
+		err = fetch_from(fd, &nodes[i], members_number(members, i), em);
 		if (err == DB_OK)
 			err = check_socket(*fd, config, em);
 		if (err == DB_OK)
@@ -149,22 +150,23 @@ static enum db_err bind_patiently(int *fd, const struct cluster_config *config, 
 }
 
 /* Nodes that have just been started, or are slow, get some time. */
-static enum db_err fetch_patiently(int *fd, const struct cluster_config *config, const struct process *nodes,
+static enum db_err fetch_patiently(int *fd, const struct cluster_config *config, const struct members *members,
+			 const struct process *nodes,
 				   struct errmsg *em)
 {
 	const struct timespec rest = {.tv_nsec = REST_MS * 1000000L};
 	uint64_t give_up_ms = clock_mono_ms() + HANG_MS;
-	enum db_err err = fetch(fd, config, nodes, em);
+	enum db_err err = fetch(fd, config, members, nodes, em);
 
 	while (err != DB_OK && err != DB_INVALID && clock_mono_ms() < give_up_ms) {
 		nanosleep(&rest, NULL);
-		err = fetch(fd, config, nodes, em);
+		err = fetch(fd, config, members, nodes, em);
 	}
 	return err;
 }
 
 /* The socket stays bound for as long as one of them lives. */
-static void end_nodes(struct process nodes[CONFIG_NODES_MAX])
+static void end_nodes(const struct members *members, struct process nodes[CONFIG_NODES_MAX])
 {
 	struct errmsg em = {0};
 	struct pollfd end = {.events = POLLIN};
@@ -178,13 +180,15 @@ static void end_nodes(struct process nodes[CONFIG_NODES_MAX])
 		if (end.fd < 0)
 			continue;
 		if (poll(&end, 1, HANG_MS) != 1)
-			log_error("node%u (pid %d) was killed and has not ended", n + 1, (int)nodes[n].pid);
+			log_error("node%u (pid %d) was killed and has not ended", members_number(members, n),
+				  (int)nodes[n].pid);
 		process_close(&nodes[n]);
 		nodes[n] = PROCESS_NONE;
 	}
 }
 
-enum db_err endpoint_open(int *fd, const struct cluster_config *config, struct process nodes[CONFIG_NODES_MAX],
+enum db_err endpoint_open(int *fd, const struct cluster_config *config, const struct members *members,
+			  struct process nodes[CONFIG_NODES_MAX],
 			  struct errmsg *em)
 {
 	struct errmsg fetch_em = {0};
@@ -196,14 +200,14 @@ enum db_err endpoint_open(int *fd, const struct cluster_config *config, struct p
 		any = any || nodes[n].pidfd >= 0;
 	if (!any)
 		return bind_patiently(fd, config, em);
-	err = fetch(fd, config, nodes, &fetch_em);
+	err = fetch(fd, config, members, nodes, &fetch_em);
 	if (err == DB_OK)
 		return DB_OK;
 	if (err != DB_INVALID) {
 		err = bind_endpoint(fd, config, em);
 		if (err != DB_BUSY)
 			return err; /* DB_OK: no node held it; other errors do not come from the nodes */
-		err = fetch_patiently(fd, config, nodes, &fetch_em);
+		err = fetch_patiently(fd, config, members, nodes, &fetch_em);
 	}
 	if (err == DB_OK)
 		return DB_OK;
@@ -211,6 +215,6 @@ enum db_err endpoint_open(int *fd, const struct cluster_config *config, struct p
 		return errmsg_set(em, err, "cannot take over the endpoint from the running nodes: %s", fetch_em.text);
 	log_warn("the running nodes hang with the endpoint's socket (%s): they are ended and started anew",
 		 fetch_em.text);
-	end_nodes(nodes);
+	end_nodes(members, nodes);
 	return bind_patiently(fd, config, em);
 }

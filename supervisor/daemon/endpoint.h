@@ -8,7 +8,7 @@
 
 #include <stdbool.h>
 
-#include "common/config/config.h"
+#include "common/config/members.h"
 #include "common/base/err.h"
 #include "supervisor/process/launcher.h"
 
@@ -17,7 +17,8 @@
  * killed, their entries become PROCESS_NONE, and the address is bound anew. DB_BUSY: another program has the port.
  * DB_INVALID: no address of this host, or the running nodes listen at another one. DB_IO. The message names the
  * settings to change. */
-enum db_err endpoint_open(int *fd, const struct cluster_config *config, struct process nodes[CONFIG_NODES_MAX],
+enum db_err endpoint_open(int *fd, const struct cluster_config *config, const struct members *members,
+			  struct process nodes[CONFIG_NODES_MAX],
 			  struct errmsg *em);
 
 #endif

@@ -11,6 +11,7 @@
 
 #include "common/base/clock.h"
 #include "common/base/log.h"
+#include "common/config/seats.h"
 #include "common/file/textfile.h"
 #include "supervisor/datadir/datadir.h"
 #include "supervisor/datadir/positions_file.h"
@@ -29,6 +30,7 @@ struct housekeeping {
 	bool removed;                       /* the data directory was removed, which was logged */
 	bool failing;                       /* run/no-master could not be written, which was logged */
 	char told[CLUSTER_REASON_MAX];      /* the text in run/no-master; empty: there is no such file */
+	unsigned numbers[CLUSTER_NODES_MAX]; /* of the nodes that the next two are about */
 	uint64_t stamps[CLUSTER_NODES_MAX]; /* of the salvage directories */
 	char noted[CLUSTER_NODES_MAX][160]; /* the newest salvage file that the timeline knows */
 };
@@ -75,8 +77,8 @@ static void note_file(struct housekeeping *h, unsigned n, const struct salvage_f
 	salvage_describe(f, what, sizeof(what));
 	snprintf(text, sizeof(text), "%s: %s", f->path, what);
 	note.last.lsn = f->last_lsn;
-	timeline_append(h->options.timeline, &note, n, text);
-	log_warn("node%u had records that the cluster lacks: %s", n + 1, text);
+	timeline_append(h->options.timeline, &note, h->numbers[n], text);
+	log_warn("node%u had records that the cluster lacks: %s", h->numbers[n], text);
 }
 
 /* File names begin with the time, so a new file sorts behind the last one noted. */
@@ -86,8 +88,8 @@ static void look_at_salvage(struct housekeeping *h, unsigned n, bool tell)
 	struct errmsg em = {0};
 	size_t i;
 
-	if (files == NULL || salvage_list(files, n, &em) != DB_OK) {
-		log_error("salvaged tails of node%u: %s", n + 1, files == NULL ? "no memory" : em.text);
+	if (files == NULL || salvage_list(files, h->numbers[n], &em) != DB_OK) {
+		log_error("salvaged tails of node%u: %s", h->numbers[n], files == NULL ? "no memory" : em.text);
 		free(files);
 		return;
 	}
@@ -107,7 +109,10 @@ static void watch_salvage(struct housekeeping *h)
 	unsigned n;
 
 	for (n = 0; n < h->options.node_count; n++) {
-		stamp = salvage_stamp(n);
+		if (h->numbers[n] != cluster_number(h->options.cluster, n))
+			h->noted[n][0] = '\0';
+		h->numbers[n] = cluster_number(h->options.cluster, n);
+		stamp = salvage_stamp(h->numbers[n]);
 		if (stamp == h->stamps[n])
 			continue;
 		h->stamps[n] = stamp;
@@ -142,11 +147,12 @@ static void note_positions(struct housekeeping *h, uint64_t now_ms)
 	for (n = 0; n < h->options.node_count && h->ledger != NULL; n++) {
 		cluster_node_view(h->options.cluster, n, now_ms, &view);
 		if (view.answered)
-			ledger_note(
-			    h->ledger, n,
-			    &(struct ledger_entry){.last = view.status.last,
-						   .committed_lsn = view.status.committed_lsn,
-						   .seen_us = clock_wall_us() - (now_ms - view.heard_ms) * 1000});
+			ledger_note(h->ledger, n,
+				    &(struct ledger_entry){
+					.last = view.status.last,
+					.committed_lsn = view.status.committed_lsn,
+					.generation = seats_generation(cluster_number(h->options.cluster, n)),
+					.seen_us = clock_wall_us() - (now_ms - view.heard_ms) * 1000});
 	}
 	if (h->ledger != NULL && members_name_hosts(cluster_members(h->options.cluster)))
 		ledger_note_floors(h->ledger, cluster_floors(h->options.cluster));
@@ -221,8 +227,10 @@ enum db_err housekeeping_create(struct housekeeping **out, const struct housekee
 		log_error("\"%s\" of an earlier supervisor cannot be removed: %s", DATADIR_NO_MASTER, strerror(errno));
 	if (ledger_create(&h->ledger, options->node_count, &ledger_em) != DB_OK)
 		log_error("%s", ledger_em.text); /* only an estimate is lost */
-	for (n = 0; n < options->node_count; n++)
+	for (n = 0; n < options->node_count; n++) {
+		h->numbers[n] = cluster_number(options->cluster, n);
 		look_at_salvage(h, n, false);
+	}
 	if (options->endpoint_fd >= 0)
 		err = refusal_create(&h->refusal, &refusal, em);
 	h->timer = event_new(options->base, -1, EV_PERSIST, on_round, h);

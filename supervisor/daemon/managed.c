@@ -38,11 +38,11 @@ enum db_err managed_attach(struct managed *m, struct errmsg *em)
 
 	m->exit_event = event_new(m->base, m->process.pidfd, EV_READ | EV_PERSIST, m->on_exit, m);
 	if (m->exit_event == NULL || event_add(m->exit_event, NULL) != 0)
-		return errmsg_set(em, DB_NOMEM, "cannot watch the process of node%u", m->index + 1);
+		return errmsg_set(em, DB_NOMEM, "cannot watch the process of node%u", m->number);
 	/* The old link is freed only now, as that may take a moment. */
 	link_req_free(m->link);
 	m->link = NULL;
-	snprintf(path, sizeof(path), "run/node%u.ctl", m->index + 1);
+	snprintf(path, sizeof(path), "run/node%u.ctl", m->number);
 	err = link_ipc_url(url, path, em);
 	return err == DB_OK ? link_req_create(&m->link, url, em) : err;
 }
@@ -53,7 +53,7 @@ static enum db_err expel_stranger(struct managed *m, struct errmsg *em)
 	struct process stranger;
 	enum db_err err;
 
-	if (!adopt_stranger(m->index, &stranger))
+	if (!adopt_stranger(m->number, &stranger))
 		return DB_OK;
 	err = errmsg_set(em, DB_BUSY, "process %d had its socket, was not started by this supervisor, and was killed",
 			 (int)stranger.pid);
@@ -95,7 +95,7 @@ enum db_err managed_start(struct managed *m, const struct managed_start *start, 
 				.listen_fd = start->listen_fd};
 	enum db_err err;
 
-	snprintf(id, sizeof(id), "node%u", m->index + 1);
+	snprintf(id, sizeof(id), "node%u", m->number);
 	if (start->as_master)
 		snprintf(value, sizeof(value), "%" PRIu64, start->term);
 	else if (start->floor != NULL)
@@ -106,7 +106,7 @@ enum db_err managed_start(struct managed *m, const struct managed_start *start, 
 	snprintf(members, sizeof(members), "%u", start->members);
 	err = expel_stranger(m, em);
 	if (err == DB_OK) {
-		remove_link_files(m->index + 1);
+		remove_link_files(m->number);
 		err = launcher_spawn(&launch, &m->process, em);
 	}
 	if (err != DB_OK)
@@ -131,7 +131,7 @@ const char *managed_last_words(struct managed *m)
 	ssize_t n, i;
 	int fd;
 
-	snprintf(path, sizeof(path), "run/node%u.why", m->index + 1);
+	snprintf(path, sizeof(path), "run/node%u.why", m->number);
 	fd = open(path, O_RDONLY | O_CLOEXEC);
 	if (fd < 0)
 		return NULL;

@@ -18,7 +18,8 @@
 #include "supervisor/process/hang_probe.h"
 
 struct managed {
-	unsigned index;            /* from 0 */
+	unsigned index;            /* its seat */
+	unsigned number;           /* of the node whose process was started or adopted last */
 	struct event_base *base;   /* borrowed */
 	event_callback_fn on_exit; /* of the pidfd; its argument is this */
 	void *owner;               /* for on_exit */

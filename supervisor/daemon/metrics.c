@@ -69,7 +69,7 @@ static void put_nodes(struct metrics_text *t, const struct cluster *c, unsigned 
 			if (!members_present(cluster_members(c)->entries[n].state))
 				continue;
 			cluster_node_view(c, n, now_ms, &view);
-			snprintf(label, sizeof(label), "member=\"node%u\"", n + 1);
+			snprintf(label, sizeof(label), "member=\"node%u\"", cluster_number(c, n));
 			metrics_sample(t, label,
 				       pass == 0   ? strcmp(view.state, "up") == 0
 				       : pass == 1 ? view.restarts

@@ -9,6 +9,7 @@
 
 #include "common/base/clock.h"
 #include "common/base/log.h"
+#include "common/config/seats.h"
 #include "supervisor/datadir/datadir.h"
 #include "supervisor/net/far_link.h"
 #include "supervisor/net/mailbox.h"
@@ -52,6 +53,7 @@ static void fill_roster(const struct nodes *ns, struct roster *r)
 	for (n = 0; n < CLUSTER_NODES_MAX; n++) {
 		const struct managed *m = &ns->items[n];
 
+		r->nodes[n].number = m->process.pidfd >= 0 ? m->number : cluster_number(ns->options.cluster, n);
 		if (m->process.pidfd < 0 && !members_present(members->entries[n].state))
 			continue;
 		r->node_count = n + 1;
@@ -122,9 +124,10 @@ enum db_err nodes_adopt(struct nodes *ns, unsigned n, const struct process *proc
 	struct managed *m = &ns->items[n];
 
 	m->process = *process;
+	m->number = record->number;
 	m->answered = record->answered;
 	m->started_us = record->started_us;
-	log_info("node%u adopted pid=%d", n + 1, (int)process->pid);
+	log_info("node%u adopted pid=%d", m->number, (int)process->pid);
 	return managed_attach(m, em);
 }
 
@@ -146,15 +149,16 @@ const char *nodes_start(struct nodes *ns, const struct cluster_action *a)
 	struct errmsg em = {0};
 
 	assert(m->process.pidfd < 0);
+	m->number = a->number;
 	cluster_view(ns->options.cluster, &view);
 	start.term = view.term;
 	if (datadir_follow(ns->options.data_dir, &em) != DB_OK || managed_start(m, &start, &em) != DB_OK) {
-		log_error("node%u cannot be started: %s", n + 1, em.text);
+		log_error("node%u cannot be started: %s", m->number, em.text);
 		memcpy(m->why, em.text, sizeof(m->why));
 		return m->why;
 	}
-	log_info("node%u started pid=%d as=%s", n + 1, (int)m->process.pid, as_master ? "master" : "replica");
-	timeline_append_process(ns->options.timeline, TIMELINE_NODE_START, n, 0, (uint64_t)m->process.pid,
+	log_info("node%u started pid=%d as=%s", m->number, (int)m->process.pid, as_master ? "master" : "replica");
+	timeline_append_process(ns->options.timeline, TIMELINE_NODE_START, m->number, 0, (uint64_t)m->process.pid,
 				as_master ? "started as the master" : "started");
 	nodes_record_soon(ns);
 	return NULL;
@@ -201,7 +205,7 @@ static bool ask_far(struct nodes *ns, const struct cluster_action *a)
 
 	config_host_address(entry->host, entry->http_port + MEMBERS_CONTROL_SPREAD, address);
 	if (far_link_open(&far->link, &ns->net, address, &em) != DB_OK && !far->failed)
-		log_error("node%u cannot be asked: %s", a->node + 1, em.text);
+		log_error("node%u cannot be asked: %s", a->number, em.text);
 	far->failed = far->link.req == NULL;
 	far->seq = a->u.send.seq;
 	return !far->failed && mailbox_ask(ns->mailbox, NULL, far->link.req, a) == DB_OK;
@@ -226,12 +230,11 @@ bool nodes_ask(struct nodes *ns, const struct cluster_action *a)
 static bool check_far_mail(struct nodes *ns, const struct mail *mail)
 {
 	struct far_node *far = &ns->far[mail->node];
-	char name[WIRE_NAME_MAX];
 
 	if (mail->seq == far->seq)
 		far_link_on_result(&far->link, mail->err);
-	snprintf(name, sizeof(name), "node%u", mail->node + 1);
-	return mail->err == DB_OK && strcmp(name, mail->sender) == 0;
+	return mail->err == DB_OK &&
+	       seats_parse_id(mail->sender, "") == cluster_number(ns->options.cluster, mail->node);
 }
 
 /* Tells the core the outcome of a request. */
@@ -245,9 +248,9 @@ static void take_mail(struct nodes *ns, const struct mail *mail)
 	if (is_far(ns, mail->node)) {
 		ev.type = check_far_mail(ns, mail) ? CLUSTER_REPLY : CLUSTER_NO_REPLY;
 	} else if (mail->err == DB_INVALID) {
-		log_debug("node%u sent an answer that is not understood", mail->node + 1);
+		log_debug("node%u sent an answer that is not understood", m->number);
 	} else if (mail->err == DB_OK && mail->status.pid != (uint32_t)m->process.pid) {
-		log_warn("node%u is answered for by process %u instead of %d", mail->node + 1, mail->status.pid,
+		log_warn("node%u is answered for by process %u instead of %d", m->number, mail->status.pid,
 			 (int)m->process.pid);
 	} else if (mail->err == DB_OK) {
 		ev.type = CLUSTER_REPLY;

@@ -131,7 +131,7 @@ static void reload_links_and_nodes(struct operators *o, bool tls_ok)
 		log_error("the links to other hosts keep the old certificate: %s", em.text);
 	for (unsigned n = 0; n < CLUSTER_NODES_MAX; n++)
 		if (nodes_signal(o->nodes, n, SIGHUP, &em) != DB_OK)
-			log_error("node%u is not told to reload: %s", n + 1, em.text);
+			log_error("node%u is not told to reload: %s", cluster_number(o->options.cluster, n), em.text);
 }
 
 /* Applies the settings that can change while running, here and in the nodes; said: what was done. */
@@ -199,8 +199,8 @@ static void describe(void *arg, char *out, size_t size)
 	else if (view.master == CLUSTER_NOBODY)
 		snprintf(out, size, "no master: %s", view.reason);
 	else
-		snprintf(out, size, "node%u is master of term %" PRIu64 ", %u nodes run", view.master + 1, view.term,
-			 running);
+		snprintf(out, size, "node%u is master of term %" PRIu64 ", %u nodes run",
+			 cluster_number(o->options.cluster, view.master), view.term, running);
 }
 
 void operators_ready(struct operators *o)
@@ -223,7 +223,7 @@ static enum db_err restart_node(void *arg, unsigned node, struct errmsg *em)
 {
 	struct operators *o = arg;
 
-	log_info("node%u is restarted on demand", node + 1);
+	log_info("node%u is restarted on demand", cluster_number(o->options.cluster, node));
 	return nodes_signal(o->nodes, node, SIGTERM, em);
 }
 

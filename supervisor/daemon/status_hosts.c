@@ -16,13 +16,13 @@ static unsigned count_of(uint32_t nodes)
 	return (unsigned)__builtin_popcount(nodes);
 }
 
-static void put_removals(struct buf *out, uint32_t nodes, unsigned count)
+static void put_removals(struct buf *out, const struct members *m, uint32_t nodes, unsigned count)
 {
 	unsigned n;
 
 	for (n = MEMBERS_MAX; n > 0 && count > 0; n--)
 		if ((nodes >> (n - 1) & 1) != 0)
-			buf_printf(out, "REMOVE REPLICA node%u%s", n, --count > 0 ? ", " : "");
+			buf_printf(out, "REMOVE REPLICA node%u%s", members_number(m, n - 1), --count > 0 ? ", " : "");
 }
 
 void status_hosts_put_risk(struct buf *out, const struct members *m)
@@ -50,7 +50,7 @@ void status_hosts_put_risk(struct buf *out, const struct members *m)
 	if (hosts < 3)
 		buf_printf(out, "add %s%s", hosts == 1 ? "two more hosts" : "a third host",
 			   count_of(most) > kept ? ", then " : "");
-	put_removals(out, most, count_of(most) - kept);
+	put_removals(out, m, most, count_of(most) - kept);
 }
 
 static void put_minority(struct buf *out, const struct status_source *s)
@@ -71,7 +71,8 @@ static void put_minority(struct buf *out, const struct status_source *s)
 		   count_of(voters & ~away), count_of(voters), need);
 	for (n = 0; n < MEMBERS_MAX; n++)
 		if ((away >> n & 1) != 0)
-			buf_printf(out, " node%u on %s%s", n + 1, m->entries[n].host, away >> n > 1 ? "," : ".");
+			buf_printf(out, " node%u on %s%s", members_number(m, n), m->entries[n].host,
+				   away >> n > 1 ? "," : ".");
 	buf_puts(out, " Only if their hosts are gone for good: stop, then grizzly-supervisor recover");
 }
 
@@ -89,11 +90,11 @@ static void put_peer_trouble(struct buf *out, const struct members *m, const cha
 		    out,
 		    "host %s lacks the cluster's hosts.key. If its data directory was emptied or is an older copy: ",
 		    host);
-		put_removals(out, there, count_of(there));
+		put_removals(out, m, there, count_of(there));
 		buf_puts(out, ", then let it join again");
 	} else if (peer->forgot) {
 		buf_printf(out, "host %s has emptied or older files of its nodes, and leaves them out: ", host);
-		put_removals(out, there, count_of(there));
+		put_removals(out, m, there, count_of(there));
 		buf_puts(out, ", then add the host again");
 	} else if (!peer->up) {
 		buf_printf(out, "the supervisor of host %s is away", host);

@@ -36,14 +36,14 @@ static void add_text(struct json *to, const char *key, const char *text)
 }
 
 /* The change files that a node left; null when they cannot be listed. */
-static void add_salvage(struct json *to, unsigned n)
+static void add_salvage(struct json *to, unsigned number)
 {
 	struct salvage_files *files = malloc(sizeof(*files));
 	struct errmsg em = {0};
 	struct json *list;
 	size_t i;
 
-	if (files == NULL || salvage_list(files, n, &em) != DB_OK) {
+	if (files == NULL || salvage_list(files, number, &em) != DB_OK) {
 		json_add_null(to, "salvage");
 	} else {
 		list = json_new_array();
@@ -122,11 +122,11 @@ static void add_addresses(struct json *to, const struct cluster_node_view *v, co
 	json_add_string(to, "replication", replication);
 }
 
-static void add_id(struct json *to, const char *key, unsigned n)
+static void add_id(struct json *to, const char *key, unsigned number)
 {
 	char id[16];
 
-	snprintf(id, sizeof(id), "node%u", n + 1);
+	snprintf(id, sizeof(id), "node%u", number);
 	json_add_string(to, key, id);
 }
 
@@ -140,7 +140,7 @@ static const struct json *look_at(struct cluster_node_view *v, const struct stat
 	cluster_node_view(s->cluster, n, s->now_ms, v);
 	if (v->local)
 		return NULL;
-	snprintf(id, sizeof(id), "node%u", n + 1);
+	snprintf(id, sizeof(id), "node%u", cluster_number(s->cluster, n));
 	told = json_get(peers_view(s->peers, v->entry.host).nodes, id);
 	state = json_get_string(told, "state");
 	reason = json_get_string(told, "reason");
@@ -167,7 +167,7 @@ static struct json *node_to_json(const struct status_source *s, unsigned n)
 	if (!v.local && v.keeps_up)
 		pid = (pid_t)v.status.pid;
 	snprintf(checksum, sizeof(checksum), "%016" PRIx64, v.status.db_checksum);
-	add_id(to, "id", n);
+	add_id(to, "id", cluster_number(s->cluster, n));
 	json_add_string(to, "role", v.role);
 	json_add_string(to, "state", v.state);
 	add_known(to, "pid", pid > 0, (uint64_t)pid);
@@ -188,7 +188,7 @@ static struct json *node_to_json(const struct status_source *s, unsigned n)
 	if (json_get(told, "salvage") != NULL)
 		json_add(to, "salvage", json_copy(json_get(told, "salvage")));
 	else
-		add_salvage(to, n);
+		add_salvage(to, cluster_number(s->cluster, n));
 	add_disk(to, &v);
 	add_links(to, &v);
 	json_add_string(to, "host", v.local ? s->host : v.entry.host);
@@ -227,7 +227,7 @@ struct json *status_json_own_nodes(const struct status_source *s)
 	unsigned i;
 
 	for (i = 0; i < CLUSTER_NODES_MAX; i++) {
-		snprintf(id, sizeof(id), "node%u", i + 1);
+		snprintf(id, sizeof(id), "node%u", cluster_number(s->cluster, i));
 		if ((own >> i & 1) != 0)
 			json_add(nodes, id, node_to_json(s, i));
 	}
@@ -251,7 +251,7 @@ static void add_cluster(struct json *to, const struct cluster *c, const struct c
 	if (v.master == CLUSTER_NOBODY)
 		json_add_null(to, "master");
 	else
-		add_id(to, "master", v.master);
+		add_id(to, "master", cluster_number(c, v.master));
 	json_add_string(to, "endpoint", endpoint);
 	add_number(to, "failovers", v.failovers);
 	json_add_int(to, "supervisor_pid", getpid());
@@ -307,7 +307,7 @@ static struct json *replica_to_json(const struct cluster_node_view *v, const str
 {
 	struct json *to = json_new_object();
 
-	add_id(to, "id", n);
+	add_id(to, "id", cluster_number(s->cluster, n));
 	add_addresses(to, v, s->config, "address");
 	json_add_string(to, "role", v->role);
 	json_add_bool(to, "voting", v->voting);

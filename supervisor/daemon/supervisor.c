@@ -113,6 +113,15 @@ static void name_host(struct supervisor *s)
 		s->timeline.host = s->host;
 }
 
+/* Only after the members are stored, and the former nodes' processes were killed. */
+static void retire_former_nodes(const struct supervisor *s)
+{
+	struct errmsg em = {0};
+
+	if (datadir_retire_former(&s->stored.members, &em) != DB_OK)
+		log_error("%s", em.text);
+}
+
 static bool persist(struct supervisor *s, const struct cluster_action *a)
 {
 	const struct coordinator_state state = {.term = a->u.persist.term,
@@ -123,9 +132,13 @@ static bool persist(struct supervisor *s, const struct cluster_action *a)
 	struct errmsg em = {0};
 
 	if (coordinator_store(&s->coordinator, &state, &em) == DB_OK) {
-		if (state.members.version != s->stored.members.version)
-			operators_members_changed(s->operators);
+		bool changed = state.members.version != s->stored.members.version;
+
 		s->stored = state;
+		if (changed) {
+			operators_members_changed(s->operators);
+			retire_former_nodes(s);
+		}
 		name_host(s);
 		return true;
 	}
@@ -149,7 +162,7 @@ static void log_line(const struct cluster_action *a)
 
 static void note(struct supervisor *s, const struct cluster_action *a)
 {
-	timeline_append(&s->timeline, &a->u.note, a->node, a->text);
+	timeline_append(&s->timeline, &a->u.note, a->number, a->text);
 	metrics_note(s->metrics, &a->u.note);
 	if (a->u.note.kind == TIMELINE_MASTER_READY)
 		recovery_mark_end(&s->recovery);
@@ -159,7 +172,7 @@ static void retire_node(const struct cluster_action *a)
 {
 	struct errmsg em = {0};
 
-	if (datadir_retire(a->node + 1, &em) != DB_OK)
+	if (datadir_retire(a->number, &em) != DB_OK)
 		log_error("%s", em.text); /* a later node of that number would find the directory and use it */
 }
 
@@ -378,7 +391,7 @@ static enum db_err check_place(struct supervisor *s, struct process *processes, 
 	if (err == DB_OK)
 		err = adopt_check_surplus(processes, &s->config, &s->stored.members, em);
 	if (err == DB_OK)
-		err = endpoint_open(&s->endpoint_fd, &s->config, processes, em);
+		err = endpoint_open(&s->endpoint_fd, &s->config, &s->stored.members, processes, em);
 	if (err == DB_OK)
 		err = addresses_check_members(&s->stored.members, running_of(processes) | elsewhere, is_first_start(s),
 					      &s->config, em);
@@ -398,7 +411,9 @@ static enum db_err adopt_nodes(struct supervisor *s, struct cluster_event *begin
 	for (n = 0; n < CONFIG_NODES_MAX; n++)
 		processes[n] = PROCESS_NONE;
 	adopt_running(processes, roster);
-	err = check_place(s, processes, em);
+	err = adopt_end_former(processes, roster, &s->stored.members, em);
+	if (err == DB_OK)
+		err = check_place(s, processes, em);
 	if (err == DB_OK)
 		err = create_nodes(s, em);
 	for (n = 0; n < CONFIG_NODES_MAX; n++) {
@@ -450,7 +465,7 @@ static enum db_err prepare(struct supervisor *s, struct cluster_event *begin, st
 	if (err == DB_OK)
 		err = adopt_nodes(s, begin, em);
 	if (err == DB_OK)
-		err = recovery_mark_begin(&s->recovery, CLUSTER_NODES_MAX, begin->u.begin.adopted != 0,
+		err = recovery_mark_begin(&s->recovery, &s->stored.members, begin->u.begin.adopted != 0,
 					  &begin->u.begin.recover, &begin->u.begin.master, em);
 	if (err == DB_OK)
 		err = operators_listen(s->operators, s->nodes, em);
@@ -496,6 +511,7 @@ enum db_err supervisor_create(struct supervisor **out, const struct cluster_conf
 	}
 	note_supervisor(s, TIMELINE_SUPERVISOR_START,
 			begin.u.begin.adopted != 0 ? "took over running nodes" : "started");
+	retire_former_nodes(s);
 	feed(s, &begin);
 	nodes_record(s->nodes);
 	operators_ready(s->operators);

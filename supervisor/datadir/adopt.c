@@ -1,10 +1,12 @@
 /* adopt.c - see adopt.h. */
 #include "supervisor/datadir/adopt.h"
 
+#include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/config/term_file.h"
 #include "common/wire/fdpass.h"
 #include "common/base/log.h"
 #include "supervisor/datadir/datadir.h"
@@ -36,36 +38,69 @@ static enum db_err adopt_own(struct process *out, pid_t pid, uint64_t start_tick
 	return DB_NOTFOUND;
 }
 
-bool adopt_stranger(unsigned n, struct process *out)
+bool adopt_stranger(unsigned number, struct process *out)
 {
 	char path[64];
 	pid_t pid;
 
 	*out = PROCESS_NONE;
-	snprintf(path, sizeof(path), "run/node%u.fd", n + 1);
+	snprintf(path, sizeof(path), "run/node%u.fd", number);
 	return fdpass_owner(path, &pid, NULL) == DB_OK && adopt_own(out, pid, 0) == DB_OK;
+}
+
+/* Looks for a process that the roster does not lead to. */
+static bool adopt_unrecorded(struct process *out, struct roster_node *record, unsigned member,
+			     const struct resident_node *resident)
+{
+	record->answered = false;
+	if (adopt_stranger(member, out))
+		record->number = member;
+	else if (adopt_own(out, resident->pid, 0) == DB_OK)
+		record->number = resident->number;
+	else
+		return false;
+	return true;
 }
 
 unsigned adopt_running(struct process *processes, struct roster *roster)
 {
-	pid_t residents[CONFIG_NODES_MAX];
+	struct resident_node residents[CONFIG_NODES_MAX];
+	struct coordinator_state stored;
 	unsigned count = 0;
 	unsigned n;
 
 	load_roster(roster);
-	resident_nodes(residents, CONFIG_NODES_MAX);
+	resident_nodes(residents);
+	if (coordinator_read(DATADIR_TERM, &stored, NULL) != DB_OK)
+		memset(&stored, 0, sizeof(stored)); /* the residents are found without it */
 	for (n = 0; n < CONFIG_NODES_MAX; n++) {
-		const struct roster_node *recorded = &roster->nodes[n];
-		bool known = n < roster->node_count && recorded->pid > 0;
+		struct roster_node *record = &roster->nodes[n];
+		bool known = n < roster->node_count && record->pid > 0 && record->number > 0;
 
-		if (!known || adopt_own(&processes[n], recorded->pid, recorded->start_ticks) != DB_OK) {
-			roster->nodes[n].answered = false;
-			if (!adopt_stranger(n, &processes[n]) && adopt_own(&processes[n], residents[n], 0) != DB_OK)
-				continue;
-		}
-		count++;
+		count += (known && adopt_own(&processes[n], record->pid, record->start_ticks) == DB_OK) ||
+			 adopt_unrecorded(&processes[n], record, members_number(&stored.members, n), &residents[n]);
 	}
 	return count;
+}
+
+enum db_err adopt_end_former(struct process *processes, struct roster *roster, const struct members *members,
+			     struct errmsg *em)
+{
+	enum db_err err = DB_OK;
+	unsigned n;
+
+	for (n = 0; n < CONFIG_NODES_MAX && err == DB_OK; n++) {
+		if (roster->nodes[n].number == members_number(members, n))
+			continue;
+		if (processes[n].pidfd >= 0) {
+			log_warn("node%u is no member any more, and is killed", roster->nodes[n].number);
+			err = process_signal(&processes[n], SIGKILL, em);
+			process_close(&processes[n]);
+			processes[n] = PROCESS_NONE;
+		}
+		memset(&roster->nodes[n], 0, sizeof(roster->nodes[n]));
+	}
+	return err;
 }
 
 /* Processes that run/supervisor.json names, and that work in another directory. */

@@ -12,6 +12,7 @@
 
 #include "common/base/buf.h"
 #include "common/base/log.h"
+#include "common/config/seats.h"
 
 #define RETIRED_MAX 1000u
 
@@ -83,30 +84,20 @@ enum db_err datadir_prepare(struct errmsg *em)
 
 /* ---- the directories of the nodes */
 
-/* The number in "node<i>"; 0: the name is another one. */
-static unsigned node_number(const char *name)
+unsigned datadir_next_node(unsigned after, const char *suffix)
 {
-	unsigned long v;
-	char *end;
-
-	if (strncmp(name, "node", 4) != 0 || name[4] < '1' || name[4] > '9')
-		return 0;
-	v = strtoul(name + 4, &end, 10);
-	return *end == '\0' && v <= CONFIG_NODES_MAX ? (unsigned)v : 0;
-}
-
-unsigned datadir_last_node(void)
-{
-	unsigned last = 0;
+	unsigned next = 0, number;
 	struct dirent *entry;
 	DIR *dir = opendir(".");
 
-	while (dir != NULL && (entry = readdir(dir)) != NULL)
-		if (node_number(entry->d_name) > last)
-			last = node_number(entry->d_name);
+	while (dir != NULL && (entry = readdir(dir)) != NULL) {
+		number = seats_parse_id(entry->d_name, suffix);
+		if (number > after && (next == 0 || number < next))
+			next = number;
+	}
 	if (dir != NULL)
 		closedir(dir);
-	return last;
+	return next;
 }
 
 /* Finds a name that no file has yet. */
@@ -149,6 +140,17 @@ enum db_err datadir_retire(unsigned node, struct errmsg *em)
 	snprintf(from, sizeof(from), "node%u.state", node);
 	snprintf(base, sizeof(base), "node%u.removed.state", node);
 	return err == DB_OK ? set_aside(from, base, em) : err;
+}
+
+enum db_err datadir_retire_former(const struct members *members, struct errmsg *em)
+{
+	enum db_err err = DB_OK;
+	unsigned number = 0;
+
+	while (err == DB_OK && (number = datadir_next_node(number, "")) != 0)
+		if (number < members_number(members, members_seat(number)))
+			err = datadir_retire(number, em);
+	return err;
 }
 
 bool datadir_has_node(unsigned node)

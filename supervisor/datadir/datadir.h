@@ -19,6 +19,7 @@
 
 #include "common/config/config.h"
 #include "common/base/err.h"
+#include "common/config/members.h"
 #include "common/config/term_file.h"
 
 #define DATADIR_CONFIG    "cluster.json"
@@ -113,10 +114,12 @@ enum db_err datadir_token(const struct cluster_config *config, const struct data
 enum db_err datadir_renew_token(const struct datadir_options *o, struct errmsg *em);
 /* Replaces hosts.key; key NULL: by a random one. */
 enum db_err datadir_renew_hosts_key(const char *key, struct errmsg *em);
-/* The highest i of the node<i> directories; 0: there is none. */
-unsigned datadir_last_node(void);
+/* The lowest number above after for which "node<number><suffix>" exists; 0: there is none. */
+unsigned datadir_next_node(unsigned after, const char *suffix);
 /* Moves node<node>, if it exists, to node<node>.removed (or .removed.2, …): it is kept and not used again. */
 enum db_err datadir_retire(unsigned node, struct errmsg *em);
+/* Does that for every node whose seat the members have given to a later one. */
+enum db_err datadir_retire_former(const struct members *members, struct errmsg *em);
 bool datadir_has_node(unsigned node); /* the directory node<node> */
 /* Is there any node<i> directory? */
 bool datadir_has_nodes(void);

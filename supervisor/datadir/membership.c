@@ -45,7 +45,8 @@ enum db_err membership_check(const struct cluster_config *config, struct coordin
 	seen = roster_nodes();
 	if (seen != 0 && seen != count)
 		return refuse(config, seen, DATADIR_ROSTER, em);
-	seen = datadir_last_node();
+	for (seen = count; datadir_next_node(seen, "") != 0;)
+		seen = datadir_next_node(seen, "");
 	if (seen > count)
 		return refuse(config, seen, "node<i>", em);
 	if (stored->term == 0)

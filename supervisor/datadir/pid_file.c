@@ -4,15 +4,16 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "common/config/seats.h"
 #include "common/json/json.h"
 #include "common/file/textfile.h"
 
-static struct json *node_to_json(const struct roster_node *n, unsigned index)
+static struct json *node_to_json(const struct roster_node *n)
 {
 	struct json *to = json_new_object();
 	char id[16];
 
-	snprintf(id, sizeof(id), "node%u", index + 1);
+	snprintf(id, sizeof(id), "node%u", n->number);
 	json_add_string(to, "id", id);
 	json_add_int(to, "pid", n->pid);
 	json_add_int(to, "start_ticks", (int64_t)n->start_ticks);
@@ -29,7 +30,7 @@ static struct json *roster_to_json(const struct roster *r)
 	unsigned i;
 
 	for (i = 0; i < r->node_count; i++)
-		json_add(nodes, NULL, node_to_json(&r->nodes[i], i));
+		json_add(nodes, NULL, node_to_json(&r->nodes[i]));
 	json_add_string(to, "boot_id", r->boot_id);
 	json_add_int(to, "supervisor_pid", r->supervisor_pid);
 	json_add_int(to, "term", (int64_t)r->term);
@@ -65,11 +66,13 @@ static bool get_bool(const struct json *object, const char *key, bool *out)
 
 static bool node_from_json(struct roster_node *n, const struct json *json)
 {
+	const char *id = json_get_string(json, "id");
 	uint64_t pid;
 
 	if (!get_number(json, "pid", &pid) || pid > INT32_MAX || !get_number(json, "start_ticks", &n->start_ticks) ||
 	    !get_number(json, "started_us", &n->started_us) || !get_number(json, "restarts", &n->restarts))
 		return false;
+	n->number = id == NULL ? 0 : seats_parse_id(id, "");
 	n->pid = (pid_t)pid;
 	return get_bool(json, "answered", &n->answered) && get_bool(json, "master", &n->master);
 }

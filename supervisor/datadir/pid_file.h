@@ -15,7 +15,8 @@
 #include "common/base/err.h"
 
 struct roster_node {
-	pid_t pid; /* 0: not running */
+	unsigned number; /* 0: not known */
+	pid_t pid;       /* 0: not running */
 	uint64_t start_ticks;
 	uint64_t started_us; /* wall clock, for people */
 	uint64_t restarts;
@@ -28,7 +29,7 @@ struct roster {
 	pid_t supervisor_pid;
 	uint64_t term; /* for people */
 	unsigned node_count;
-	struct roster_node nodes[CONFIG_NODES_MAX];
+	struct roster_node nodes[CONFIG_NODES_MAX]; /* by seat */
 };
 
 enum db_err roster_store(const struct roster *r, const char *path, struct errmsg *em);

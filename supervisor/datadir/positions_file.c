@@ -16,7 +16,9 @@
 #define ENTRY_SIZE     32u
 #define FLOOR_SIZE     16u
 #define MEMBERS_SIZE   8u
-#define BOOK_SIZE_MAX  (8u + CONFIG_NODES_MAX * (ENTRY_SIZE + FLOOR_SIZE + MEMBERS_SIZE))
+#define NUMBERS_SIZE   8u
+#define SEAT_SIZE_MAX  (ENTRY_SIZE + FLOOR_SIZE + MEMBERS_SIZE + NUMBERS_SIZE)
+#define BOOK_SIZE_MAX  (8u + CONFIG_NODES_MAX * SEAT_SIZE_MAX)
 
 struct ledger {
 	struct slotfile file;
@@ -31,9 +33,13 @@ struct ledger {
 
 static size_t encode(const struct ledger_book *book, uint8_t bytes[BOOK_SIZE_MAX])
 {
+	bool has_numbers = false, has_floors;
 	uint8_t *p = bytes + 8;
 	unsigned n;
 
+	for (n = 0; n < book->node_count; n++)
+		has_numbers = has_numbers || book->nodes[n].generation > 0 || book->floors[n].generation > 0;
+	has_floors = book->has_floors || has_numbers;
 	store_u32le(bytes, LEDGER_VERSION);
 	store_u32le(bytes + 4, book->node_count);
 	for (n = 0; n < book->node_count; n++, p += ENTRY_SIZE) {
@@ -42,19 +48,25 @@ static size_t encode(const struct ledger_book *book, uint8_t bytes[BOOK_SIZE_MAX
 		store_u64le(p + 16, book->nodes[n].committed_lsn);
 		store_u64le(p + 24, book->nodes[n].seen_us);
 	}
-	for (n = 0; book->has_floors && n < book->node_count; n++, p += FLOOR_SIZE) {
+	for (n = 0; has_floors && n < book->node_count; n++, p += FLOOR_SIZE) {
 		store_u64le(p, book->floors[n].promised_term);
 		store_u64le(p + 8, book->floors[n].lsn);
 	}
-	for (n = 0; book->has_floors && n < book->node_count; n++, p += MEMBERS_SIZE)
+	for (n = 0; has_floors && n < book->node_count; n++, p += MEMBERS_SIZE)
 		store_u64le(p, book->floors[n].members_version);
+	for (n = 0; has_numbers && n < book->node_count; n++, p += NUMBERS_SIZE) {
+		store_u32le(p, book->nodes[n].generation);
+		store_u32le(p + 4, book->floors[n].generation);
+	}
 	return (size_t)(p - bytes);
 }
 
 static enum db_err decode(struct ledger_book *book, const uint8_t *bytes, size_t len, struct errmsg *em)
 {
 	const uint8_t *p = bytes + 8;
-	bool has_members = len > 8 && len == 8 + load_u32le(bytes + 4) * (ENTRY_SIZE + FLOOR_SIZE + MEMBERS_SIZE);
+	bool has_numbers = len > 8 && len == 8 + load_u32le(bytes + 4) * SEAT_SIZE_MAX;
+	bool has_members =
+	    has_numbers || (len > 8 && len == 8 + load_u32le(bytes + 4) * (SEAT_SIZE_MAX - NUMBERS_SIZE));
 	unsigned n;
 
 	memset(book, 0, sizeof(*book));
@@ -75,6 +87,10 @@ static enum db_err decode(struct ledger_book *book, const uint8_t *bytes, size_t
 		book->floors[n] = (struct floor){.promised_term = load_u64le(p), .lsn = load_u64le(p + 8)};
 	for (n = 0; has_members && n < book->node_count; n++, p += MEMBERS_SIZE)
 		book->floors[n].members_version = load_u64le(p);
+	for (n = 0; has_numbers && n < book->node_count; n++, p += NUMBERS_SIZE) {
+		book->nodes[n].generation = load_u32le(p);
+		book->floors[n].generation = load_u32le(p + 4);
+	}
 	return DB_OK;
 }
 
@@ -205,8 +221,9 @@ void ledger_note(struct ledger *l, unsigned node, const struct ledger_entry *now
 	struct ledger_entry *known = &l->book.nodes[node];
 
 	pthread_mutex_lock(&l->mutex);
-	if (now->last.lsn > 0 && wal_pos_cmp(now->last, known->last) >= 0 &&
-	    (wal_pos_cmp(now->last, known->last) > 0 || now->committed_lsn > known->committed_lsn)) {
+	if (now->generation != known->generation ||
+	    (now->last.lsn > 0 && wal_pos_cmp(now->last, known->last) >= 0 &&
+	     (wal_pos_cmp(now->last, known->last) > 0 || now->committed_lsn > known->committed_lsn))) {
 		*known = *now;
 		mark_changed(l);
 	}

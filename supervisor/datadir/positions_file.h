@@ -6,7 +6,8 @@
  * that comes back with less (an empty directory) does not lower its entry: an operator who gives the node up wants to
  * know what it had acknowledged. A higher term does replace the entry, as the old tail was then cut in order.
  * With several hosts the floors follow (common/config/floor.h): promised term u64 and lsn u64 for each node, then
- * members_version u64 for each node, which older files lack.
+ * members_version u64 for each node, which older files lack. Nodes are listed by seat. Once a node has a number above
+ * MEMBERS_MAX, all of these are written, and then for each seat the generations u32 of its position and of its floor.
  *
  * The loop thread notes positions, and a thread of the ledger writes them, at most every LEDGER_WRITE_MS, so that a
  * stalled disk does not stall the supervisor. After a crash the last second may be missing.
@@ -29,6 +30,7 @@ struct ledger_entry {
 	struct wal_pos last;    /* {0, 0}: it has never answered */
 	uint64_t committed_lsn; /* as the node knew it then */
 	uint64_t seen_us;       /* wall clock */
+	uint32_t generation;    /* of the node in this seat */
 };
 
 struct ledger_book {

@@ -3,48 +3,43 @@
 
 #include <errno.h>
 #include <stdio.h>
-#include <string.h>
 #include <unistd.h>
 
+#include "common/config/seats.h"
 #include "common/file/textfile.h"
 #include "common/json/json.h"
 #include "common/base/log.h"
 #include "common/file/dirs.h"
 
-enum db_err recovery_mark_write(unsigned node, struct errmsg *em)
+enum db_err recovery_mark_write(unsigned number, struct errmsg *em)
 {
 	struct buf text = {0};
 	enum db_err err;
 
-	buf_printf(&text, "{\"node\": \"node%u\"}\n", node + 1);
+	buf_printf(&text, "{\"node\": \"node%u\"}\n", number);
 	err = textfile_write(RECOVERY_MARK_PATH, &text, NULL, em);
 	buf_fini(&text);
 	return err;
 }
 
-enum db_err recovery_mark_read(unsigned *node, unsigned node_count, struct errmsg *em)
+enum db_err recovery_mark_read(unsigned *seat, const struct members *members, struct errmsg *em)
 {
 	struct json *json;
 	const char *id;
-	char name[16];
-	enum db_err err;
+	unsigned number;
 
 	if (access(RECOVERY_MARK_PATH, F_OK) != 0)
 		return errno == ENOENT ? errmsg_set(em, DB_NOTFOUND, "no recovery was ordered")
 				       : errmsg_errno(em, errno, "cannot read \"%s\"", RECOVERY_MARK_PATH);
 	json_load(&json, RECOVERY_MARK_PATH, em);
 	id = json_get_string(json, "node");
-	err = errmsg_set(em, DB_CORRUPT, "\"%s\" is not understood: remove it, or order the recovery again",
-			 RECOVERY_MARK_PATH);
-	for (*node = 0; id != NULL && err != DB_OK && *node < node_count; (*node)++) {
-		snprintf(name, sizeof(name), "node%u", *node + 1);
-		if (strcmp(id, name) == 0) {
-			err = DB_OK;
-			break;
-		}
-	}
+	number = id == NULL ? 0 : seats_parse_id(id, "");
 	json_free(json);
-	return err;
+	if (seats_find(members, number) == NULL)
+		return errmsg_set(em, DB_CORRUPT, "\"%s\" is not understood: remove it, or order the recovery again",
+				  RECOVERY_MARK_PATH);
+	*seat = members_seat(number);
+	return DB_OK;
 }
 
 enum db_err recovery_mark_remove(struct errmsg *em)
@@ -54,10 +49,10 @@ enum db_err recovery_mark_remove(struct errmsg *em)
 	return dirs_sync(".", em);
 }
 
-enum db_err recovery_mark_begin(struct recovery_mark *m, unsigned node_count, bool adopted, bool *obey,
+enum db_err recovery_mark_begin(struct recovery_mark *m, const struct members *members, bool adopted, bool *obey,
 				unsigned *master, struct errmsg *em)
 {
-	enum db_err err = recovery_mark_read(master, node_count, em);
+	enum db_err err = recovery_mark_read(master, members, em);
 
 	*obey = false;
 	m->stands = err == DB_OK;

@@ -12,13 +12,14 @@
 #include <stdbool.h>
 
 #include "common/base/err.h"
+#include "common/config/members.h"
 
 #define RECOVERY_MARK_PATH "supervisor.recover"
 
-/* Durable when DB_OK. node: from 0. */
-enum db_err recovery_mark_write(unsigned node, struct errmsg *em);
+/* Durable when DB_OK. */
+enum db_err recovery_mark_write(unsigned number, struct errmsg *em);
 /* DB_NOTFOUND: there is no such order. DB_CORRUPT: one that is not understood. DB_IO. */
-enum db_err recovery_mark_read(unsigned *node, unsigned node_count, struct errmsg *em);
+enum db_err recovery_mark_read(unsigned *seat, const struct members *members, struct errmsg *em);
 /* DB_OK also when there is none. */
 enum db_err recovery_mark_remove(struct errmsg *em);
 
@@ -29,7 +30,7 @@ struct recovery_mark {
 
 /* At a start: *obey says whether *master is to begin as the master. If nodes run (adopted), the order has been carried
  * out, and is removed. Errors as above. */
-enum db_err recovery_mark_begin(struct recovery_mark *m, unsigned node_count, bool adopted, bool *obey,
+enum db_err recovery_mark_begin(struct recovery_mark *m, const struct members *members, bool adopted, bool *obey,
 				unsigned *master, struct errmsg *em);
 /* Removes the order: it was carried out, or a node is about to be promoted. False: that failed, and was logged. */
 bool recovery_mark_end(struct recovery_mark *m);

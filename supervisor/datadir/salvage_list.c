@@ -16,17 +16,17 @@
 #define HEADER_BYTES 4096u /* replica/salvage.h */
 #define SUFFIX       ".jsonl"
 
-static void directory_of(char out[32], unsigned node)
+static void directory_of(char out[32], unsigned number)
 {
-	snprintf(out, 32, "node%u.salvage", node + 1);
+	snprintf(out, 32, "node%u.salvage", number);
 }
 
-uint64_t salvage_stamp(unsigned node)
+uint64_t salvage_stamp(unsigned number)
 {
 	char dir[32];
 	struct stat st;
 
-	directory_of(dir, node);
+	directory_of(dir, number);
 	return stat(dir, &st) == 0 ? (uint64_t)st.st_mtim.tv_sec * 1000000000 + (uint64_t)st.st_mtim.tv_nsec : 0;
 }
 
@@ -86,14 +86,14 @@ static int by_path(const void *a, const void *b)
 	return strcmp(((const struct salvage_file *)a)->path, ((const struct salvage_file *)b)->path);
 }
 
-enum db_err salvage_list(struct salvage_files *out, unsigned node, struct errmsg *em)
+enum db_err salvage_list(struct salvage_files *out, unsigned number, struct errmsg *em)
 {
 	struct dirent *entry;
 	char dir[32];
 	DIR *d;
 
 	out->count = 0;
-	directory_of(dir, node);
+	directory_of(dir, number);
 	d = opendir(dir);
 	if (d == NULL)
 		return errno == ENOENT ? DB_OK : errmsg_errno(em, errno, "cannot read \"%s\"", dir);

@@ -31,10 +31,10 @@ struct salvage_files {
 	struct salvage_file items[SALVAGE_LIST_MAX]; /* oldest first */
 };
 
-/* The files of node n, from 0; without any DB_OK and count 0. DB_IO: the directory cannot be read. */
-enum db_err salvage_list(struct salvage_files *out, unsigned node, struct errmsg *em);
+/* The files of that node; without any DB_OK and count 0. DB_IO: the directory cannot be read. */
+enum db_err salvage_list(struct salvage_files *out, unsigned number, struct errmsg *em);
 /* Changes whenever a file comes or goes; 0: there is no directory. */
-uint64_t salvage_stamp(unsigned node);
+uint64_t salvage_stamp(unsigned number);
 /* Text for people, like "2 inserted, 1 updated, 0 deleted rows". */
 void salvage_describe(const struct salvage_file *f, char *out, size_t size);
 

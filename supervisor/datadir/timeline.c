@@ -19,15 +19,15 @@ static void add_number(struct json *to, const char *key, uint64_t v, uint64_t no
 		json_add_int(to, key, (int64_t)(v & INT64_MAX));
 }
 
-static struct json *to_json(const struct timeline_note *note, uint32_t node, const char *text)
+static struct json *to_json(const struct timeline_note *note, uint32_t number, const char *text)
 {
 	struct json *to = json_log_entry(clock_wall_us(), NULL);
 	char id[16];
 
-	snprintf(id, sizeof(id), "node%u", node + 1);
+	snprintf(id, sizeof(id), "node%u", number);
 	add_number(to, "mono_ms", clock_mono_ms(), TIMELINE_NONE);
 	json_add_string(to, "event", kind_names[note->kind]);
-	if (node != TIMELINE_NOBODY)
+	if (number != TIMELINE_NOBODY)
 		json_add_string(to, "node", id);
 	add_number(to, "term", note->term, 0);
 	add_number(to, "last_term", note->last.term, 0);
@@ -44,9 +44,9 @@ static struct json *to_json(const struct timeline_note *note, uint32_t node, con
 	return to;
 }
 
-void timeline_append(struct timeline *t, const struct timeline_note *note, uint32_t node, const char *text)
+void timeline_append(struct timeline *t, const struct timeline_note *note, uint32_t number, const char *text)
 {
-	struct json *json = to_json(note, node, text);
+	struct json *json = to_json(note, number, text);
 	struct errmsg em = {0};
 	enum db_err err;
 
@@ -59,12 +59,12 @@ void timeline_append(struct timeline *t, const struct timeline_note *note, uint3
 		t->failing = err != DB_OK;
 }
 
-void timeline_append_process(struct timeline *t, enum timeline_kind kind, uint32_t node, uint64_t term, uint64_t pid,
+void timeline_append_process(struct timeline *t, enum timeline_kind kind, uint32_t number, uint64_t term, uint64_t pid,
 			     const char *text)
 {
 	struct timeline_note note = timeline_note_of(kind);
 
 	note.term = term;
 	note.pid = pid;
-	timeline_append(t, &note, node, text);
+	timeline_append(t, &note, number, text);
 }

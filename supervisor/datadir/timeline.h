@@ -26,9 +26,9 @@ struct timeline {
 };
 
 /* If the file cannot be written, that is logged once until it works again. t is NULL for a command's single event. */
-void timeline_append(struct timeline *t, const struct timeline_note *note, uint32_t node, const char *text);
+void timeline_append(struct timeline *t, const struct timeline_note *note, uint32_t number, const char *text);
 /* Appends a note with a process and a term. */
-void timeline_append_process(struct timeline *t, enum timeline_kind kind, uint32_t node, uint64_t term, uint64_t pid,
+void timeline_append_process(struct timeline *t, enum timeline_kind kind, uint32_t number, uint64_t term, uint64_t pid,
 			     const char *text);
 
 #endif

@@ -8,6 +8,7 @@
 #include "common/base/hex.h"
 #include "config.h"
 
+#include "common/config/seats.h"
 #include "supervisor/etcd/etcd_kv.h"
 
 #define ROOT           "/grizzly/"
@@ -79,7 +80,7 @@ static struct json *node_json(const struct members *members, unsigned n, const s
 	struct json *node = json_new_object();
 	char text[CONFIG_ADDRESS_MAX];
 
-	snprintf(text, sizeof(text), "node%u", n + 1);
+	snprintf(text, sizeof(text), "node%u", members_number(members, n));
 	json_add_string(node, "node", text);
 	json_add_string(node, "host", e->host[0] != '\0' ? e->host : config->bind);
 	members_host_address(e, config, e->host[0] != '\0' ? e->endpoint_port : config->http_port, text);
@@ -123,7 +124,7 @@ static enum db_err write_host(struct etcd_client *c, const struct cluster_config
 			continue;
 		node = node_json(&p->report.members, n, config);
 		json_add_string(node, "version", PACKAGE_VERSION);
-		snprintf(name, sizeof(name), "hosts/node%u", n + 1);
+		snprintf(name, sizeof(name), "hosts/node%u", members_number(&p->report.members, n));
 		etcd_add_json_put(puts, key_of(key, config, name), node, p->lease);
 	}
 	return etcd_commit(c, puts, NULL, 0, em);
@@ -156,6 +157,7 @@ static enum db_err write_master(struct etcd_client *c, const struct cluster_conf
 }
 
 struct listing {
+	const struct members *members;
 	size_t prefix_len;
 	uint32_t nodes;       /* with a key below hosts/ */
 	unsigned master_keys; /* of the MASTER_KEYS that write_master() writes */
@@ -166,11 +168,11 @@ static void note_key(void *arg, const char *key, const struct json *value)
 	static const char *const names[MASTER_KEYS] = {"term", "master", "master_host", "members"};
 	struct listing *l = arg;
 	const char *name = key + strnlen(key, l->prefix_len);
-	unsigned n;
+	unsigned n, number = strncmp(name, "hosts/", 6) == 0 ? seats_parse_id(name + 6, "") : 0;
 
 	(void)value;
-	if (sscanf(name, "hosts/node%2u", &n) == 1 && n >= 1 && n <= MEMBERS_MAX)
-		l->nodes |= 1u << (n - 1);
+	if (seats_find(l->members, number) != NULL)
+		l->nodes |= 1u << members_seat(number);
 	for (n = 0; n < MASTER_KEYS; n++)
 		l->master_keys += strcmp(name, names[n]) == 0;
 }
@@ -180,7 +182,7 @@ static enum db_err check_keys(struct etcd_client *c, const struct cluster_config
 			      const struct etcd_report *report, struct errmsg *em)
 {
 	char prefix[ETCD_KEY_MAX];
-	struct listing l = {.prefix_len = strlen(key_of(prefix, config, ""))};
+	struct listing l = {.members = &report->members, .prefix_len = strlen(key_of(prefix, config, ""))};
 	enum db_err err = etcd_list(c, prefix, note_key, &l, em);
 
 	if (err == DB_OK && ((members_on_host(&report->members, config->bind) & ~l.nodes) != 0 ||

@@ -14,6 +14,7 @@
 
 #include "common/config/bind.h"
 #include "common/base/log.h"
+#include "common/config/seats.h"
 #include "supervisor/process/procfs.h"
 
 #define REPLICATION_OFF 100u
@@ -229,17 +230,15 @@ static unsigned member_at(const struct members *m, uint32_t among, unsigned port
 	return MEMBERS_NOBODY;
 }
 
-static bool parse_node_id(const char *text, unsigned *out)
+/* *number is 0 for one that is out of range. */
+static bool parse_node_id(const char *text, unsigned *number)
 {
-	char *end;
-	unsigned long v;
+	char id[16];
 
-	if (strncasecmp(text, "node", 4) != 0 || text[4] < '1' || text[4] > '9')
+	if (strncasecmp(text, "node", 4) != 0 || text[4] == '\0' || text[4 + strspn(text + 4, "0123456789")] != '\0')
 		return false;
-	v = strtoul(text + 4, &end, 10);
-	if (*end != '\0')
-		return false;
-	*out = v <= MEMBERS_MAX ? (unsigned)v - 1 : MEMBERS_NOBODY;
+	snprintf(id, sizeof(id), "node%.11s", text + 4);
+	*number = seats_parse_id(id, "");
 	return true;
 }
 
@@ -247,10 +246,12 @@ enum db_err addresses_find(unsigned *out, const char *text, const struct address
 {
 	const struct members *m = a->members;
 	struct place at;
+	unsigned number;
 	uint32_t there;
 	enum db_err err;
 
-	if (parse_node_id(text, out)) {
+	if (parse_node_id(text, &number)) {
+		*out = seats_find(m, number) != NULL ? members_seat(number) : MEMBERS_NOBODY;
 		if (*out != MEMBERS_NOBODY && members_present(m->entries[*out].state))
 			return DB_OK;
 		return errmsg_set(em, DB_NOTFOUND, "there is no node \"%.60s\" in this cluster", text);
@@ -268,15 +269,6 @@ enum db_err addresses_find(unsigned *out, const char *text, const struct address
 	return DB_OK;
 }
 
-static unsigned next_number(const struct members *m)
-{
-	unsigned n = MEMBERS_MAX;
-
-	while (n > 0 && m->entries[n - 1].state == MEMBERS_NONE)
-		n--;
-	return n;
-}
-
 static enum db_err check_ports(const struct members_entry *e, const struct members *m, const struct place *at,
 			       struct errmsg *em)
 {
@@ -291,7 +283,7 @@ static enum db_err check_ports(const struct members_entry *e, const struct membe
 			return errmsg_set(
 			    em, DB_INVALID,
 			    "the new node would listen at port %u (ports port, +100 and +200), which node%u has",
-			    ports[i], n + 1);
+			    ports[i], members_number(m, n));
 	}
 	return DB_OK;
 }
@@ -319,15 +311,20 @@ static enum db_err place_node(unsigned *out, struct members_entry *entry, const 
 	bool standard = k > 0 && m->entries[k - 1].state == MEMBERS_NONE;
 	bool hosts = !at->own || members_name_hosts(m);
 	unsigned spread = hosts ? MEMBERS_CONTROL_SPREAD : ACKS_OFF;
+	unsigned number = standard ? k : seats_next_number(m);
 
-	*out = standard ? k - 1 : next_number(m);
-	if (*out >= MEMBERS_MAX)
-		return errmsg_set(em, DB_FULL, "every number from node1 to node%u was used already", MEMBERS_MAX);
+	if (members_count(m) == MEMBERS_MAX)
+		return errmsg_set(em, DB_FULL, "a cluster can have at most %u nodes at a time: remove one first",
+				  MEMBERS_MAX);
+	if (number == 0)
+		return errmsg_set(em, DB_FULL, "every number up to node%u was used already", SEATS_NUMBER_MAX);
+	*out = members_seat(number);
 	if (standard || (hosts && port == endpoint_port))
 		port = endpoint_port + *out + 1;
 	if (port + spread > 65535)
 		return errmsg_set(em, DB_INVALID, "port %u leaves no room for the ports up to port + %u", port, spread);
 	*entry = (struct members_entry){.state = MEMBERS_VOTER,
+					.generation = seats_generation(number),
 					.http_port = (uint16_t)port,
 					.replication_port = (uint16_t)(port + REPLICATION_OFF),
 					.ack_port = (uint16_t)(port + ACKS_OFF)};
@@ -366,7 +363,7 @@ enum db_err addresses_new(unsigned *out, struct members_entry *entry, const char
 			    "host %s is a member already, with node%u. If its data directory was emptied, "
 			    "send REMOVE REPLICA node%u first: a node never comes back without its files. "
 			    "For a further node there, give that node's port",
-			    at.host, *out + 1, *out + 1);
+			    at.host, members_number(m, *out), members_number(m, *out));
 	}
 	if (*out == MEMBERS_NOBODY)
 		return place_node(out, entry, &at, m, em);
@@ -425,9 +422,10 @@ enum db_err addresses_check_control_ports(const struct members *m, const struct 
 		if (!members_present(m->entries[n].state))
 			continue;
 		if (port > 65535)
-			return errmsg_set(em, DB_INVALID, "node%u would need port %u for other hosts", n + 1, port);
+			return errmsg_set(em, DB_INVALID, "node%u would need port %u for other hosts",
+					  members_number(m, n), port);
 		if (bind_listen(&fd, config->bind, port, 1, em) != DB_OK)
-			return errmsg_context(em, "node%u needs port %u for other hosts", n + 1, port);
+			return errmsg_context(em, "node%u needs port %u for other hosts", members_number(m, n), port);
 		close(fd);
 	}
 	return DB_OK;
@@ -466,7 +464,7 @@ enum db_err addresses_check_members(const struct members *m, uint32_t running, b
 			return err;
 		if (err == DB_OK)
 			continue;
-		errmsg_context(em, "node%u cannot run", n + 1);
+		errmsg_context(em, "node%u cannot run", members_number(m, n));
 		if (first)
 			return DB_BUSY;
 		log_error("%s", em->text);

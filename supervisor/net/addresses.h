@@ -3,12 +3,13 @@
  *
  * Node k of a cluster at http_port P has HTTP port P + k, replication port P + 100 + k and ack port P + 200 + k, all on
  * the "bind" address. An address with one of the first two names node k, as long as that number was never used. At any
- * other free port a new node takes the next number never used, and listens at port, port + 100 and port + 200. Members
- * keep their ports for life (common/config/members.h). 
+ * other free port a new node takes seats_next_number(), and listens at port, port + 100 and port + 200. Members keep
+ * their ports for life (common/config/members.h).
  *
  * The same holds on each other host, with its own P. A host without members is named by P itself, and so is the only
- * node of a host. Loop thread; looks at the host's interfaces and tries ports. Only addresses_own_host() asks name
- * servers: clients resolve the names of other hosts (bind_resolve_endpoint()).
+ * node of a host. A node that is added by P gets the ports of its seat. Loop thread; looks at the host's interfaces and
+ * tries ports. Only addresses_own_host() asks name servers: clients resolve the names of other hosts
+ * (bind_resolve_endpoint()).
  */
 #ifndef GRIZZLY_SUPERVISOR_NET_ADDRESSES_H
 #define GRIZZLY_SUPERVISOR_NET_ADDRESSES_H
@@ -35,13 +36,13 @@ bool addresses_names_one_host(const char *host);
 /* 0: no member is on that host, or the members name no hosts. */
 uint16_t addresses_endpoint_port(const struct members *m, const char *host);
 
-/* The member that "nodeN" or "host:port" (any of its three ports) names; *out counts from 0. DB_NOTFOUND: there is
+/* The member that "nodeN" or "host:port" (any of its three ports) names; *out is its seat. DB_NOTFOUND: there is
  * none; DB_INVALID: no address. */
 enum db_err addresses_find(unsigned *out, const char *text, const struct addresses *a, struct errmsg *em);
 
-/* The number (from 0) and ports of a new member at "host:port", state MEMBERS_VOTER. If a member has the address
+/* The seat, generation and ports of a new member at "host:port", state MEMBERS_VOTER. If a member has the address
  * already: that member, unchanged. DB_INVALID: no address, a host that could not reach us, a port in use by another member or out of
- * range; DB_FULL: every number was used. */
+ * range; DB_FULL: every seat is taken. */
 enum db_err addresses_new(unsigned *out, struct members_entry *entry, const char *text, const struct addresses *a,
 			  struct errmsg *em);
 

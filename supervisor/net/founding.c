@@ -98,13 +98,13 @@ static enum db_err check_address(const struct members *m, const struct cluster_c
 	for (n = 0; n < MEMBERS_MAX; n++) {
 		const struct members_entry *e = &m->entries[n];
 
-		if (!members_present(e->state) ||
-		    (members_is_on(e, host) ? e->endpoint_port == config->http_port : !datadir_has_node(n + 1)))
+		if (!members_present(e->state) || (members_is_on(e, host) ? e->endpoint_port == config->http_port
+									  : !datadir_has_node(members_number(m, n))))
 			continue;
 		return errmsg_set(em, err,
 				  "the cluster knows node%u on host %s with \"http_port\" %u, but \"bind\" is %s and "
 				  "\"http_port\" %u. Change them back. Or, to move the host: " REJOIN,
-				  n + 1, e->host, e->endpoint_port, host, config->http_port);
+				  members_number(m, n), e->host, e->endpoint_port, host, config->http_port);
 	}
 	return DB_OK;
 }

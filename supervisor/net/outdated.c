@@ -26,6 +26,7 @@ struct json *outdated_claim(const struct cluster_config *config, const struct me
 			    const char *called_host, bool is_probe)
 {
 	struct json *claim = host_message_new("claim");
+	uint32_t there = members_on_host(m, called_host);
 	char endpoint[CONFIG_ADDRESS_MAX];
 	struct buf id = {0};
 
@@ -34,7 +35,7 @@ struct json *outdated_claim(const struct cluster_config *config, const struct me
 	config_host_address(own_host, config->http_port, endpoint);
 	json_add_string(claim, "cluster", id.failed ? NULL : (const char *)id.data);
 	json_add_int(claim, "version", (int64_t)m->version);
-	json_add_int(claim, "node", __builtin_ffs((int)members_on_host(m, called_host)));
+	json_add_int(claim, "node", there == 0 ? 0 : members_number(m, (unsigned)__builtin_ctz(there)));
 	json_add_string(claim, "endpoint", endpoint);
 	json_add_bool(claim, "probe", is_probe);
 	buf_fini(&id);

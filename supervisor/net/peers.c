@@ -71,6 +71,8 @@ static struct json *own_floors(const struct peers *ps)
 		json_add_int(floor, "term", (int64_t)floors[n].promised_term);
 		json_add_int(floor, "lsn", (int64_t)floors[n].lsn);
 		json_add_int(floor, "members", (int64_t)floors[n].members_version);
+		if (floors[n].generation > 0)
+			json_add_int(floor, "generation", floors[n].generation);
 		json_add(list, NULL, floor);
 	}
 	return list;
@@ -85,8 +87,9 @@ static void tell_floors(const struct peers *ps, const struct json *message, unsi
 	unsigned n;
 
 	for (n = 0; n < CLUSTER_NODES_MAX && told != NULL; n++, told = json_next(told))
-		floors[n] = (struct floor){(uint64_t)json_get_int(told, "term"), (uint64_t)json_get_int(told, "lsn"),
-					   (uint64_t)json_get_int(told, "members")};
+		floors[n] =
+		    (struct floor){(uint64_t)json_get_int(told, "term"), (uint64_t)json_get_int(told, "lsn"),
+				   (uint64_t)json_get_int(told, "members"), (uint32_t)json_get_int(told, "generation")};
 	if (n == CLUSTER_NODES_MAX)
 		ps->options.tell(ps->options.arg, &ev);
 }

@@ -10,7 +10,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "common/config/config.h"
+#include "common/config/seats.h"
 
 #define COMMAND_LINE_MAX 4096
 #define INODES_MAX       8 /* sockets that listen at one port, at several addresses */
@@ -128,45 +128,38 @@ static bool has_open(pid_t pid, bool (*is)(const void *arg, const char *target),
 	return found;
 }
 
-struct node_search {
-	pid_t *pids;
-	unsigned count;
-};
-
 static bool note_node(void *arg, pid_t pid)
 {
-	const struct node_search *s = arg;
+	struct resident_node *found = arg;
 	char words[COMMAND_LINE_MAX];
 	struct resident r;
 	const char *w;
-	unsigned long n;
+	unsigned number;
 
 	if (!resident_look(pid, &r) || !r.grizzly || r.supervisor || !r.here || !read_command_line(pid, words))
 		return true;
 	for (w = words; *w != '\0' && strcmp(w, "--id") != 0; w += strlen(w) + 1)
 		;
 	w += *w == '\0' ? 0 : strlen(w) + 1;
-	n = strncmp(w, "node", 4) == 0 ? strtoul(w + 4, NULL, 10) : 0;
-	if (n >= 1 && n <= s->count)
-		s->pids[n - 1] = pid;
+	number = seats_parse_id(w, "");
+	if (number > 0 && number > found[members_seat(number)].number)
+		found[members_seat(number)] = (struct resident_node){pid, number};
 	return true;
 }
 
-void resident_nodes(pid_t *pids, unsigned count)
+void resident_nodes(struct resident_node *out)
 {
-	struct node_search s = {.pids = pids, .count = count};
-
-	memset(pids, 0, count * sizeof(*pids));
-	for_processes(note_node, &s);
+	memset(out, 0, CONFIG_NODES_MAX * sizeof(*out));
+	for_processes(note_node, out);
 }
 
 bool resident_any_node(void)
 {
-	pid_t pids[CONFIG_NODES_MAX];
+	struct resident_node found[CONFIG_NODES_MAX];
 	unsigned n = 0;
 
-	resident_nodes(pids, CONFIG_NODES_MAX);
-	while (n < CONFIG_NODES_MAX && pids[n] == 0)
+	resident_nodes(found);
+	while (n < CONFIG_NODES_MAX && found[n].pid == 0)
 		n++;
 	return n < CONFIG_NODES_MAX;
 }

@@ -35,8 +35,13 @@ bool resident_look(pid_t pid, struct resident *out);
 void resident_add(struct resident *sum, const struct resident *r);
 /* Whether the process is known to work in another directory than the current one. */
 bool resident_is_elsewhere(pid_t pid);
-/* Finds the nodes 1 to count that work in the current directory: pids[n] is that of node n + 1, 0: none. */
-void resident_nodes(pid_t *pids, unsigned count);
+struct resident_node {
+	pid_t pid; /* 0: none */
+	unsigned number;
+};
+
+/* Finds the nodes that work in the current directory, and fills the CONFIG_NODES_MAX elements of out by seat. */
+void resident_nodes(struct resident_node *out);
 bool resident_any_node(void);
 /* Finds processes that the files of a data directory no longer lead to: supervisors of the current directory whose lock
  * file was removed and, unless dir is NULL, supervisors and nodes of a removed directory that had the path dir. False:

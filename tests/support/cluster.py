@@ -378,7 +378,7 @@ class Cluster:
         return self.wait(lambda: self.node(node_id)["pid"], 10, "%s to have a process" % node_id)
 
     def node_port(self, node_id):
-        return self.port + int(node_id[len("node"):])
+        return self.port + (int(node_id[len("node"):]) - 1) % 31 + 1
 
     @property
     def token(self):

@@ -210,10 +210,10 @@ static enum db_err find_sources(struct source *out, unsigned *count, const struc
 		const struct members_entry *e = &stored.members.entries[n - 1];
 
 		memset(&s, 0, sizeof(s));
-		snprintf(s.id, sizeof(s.id), "node%u", n);
+		snprintf(s.id, sizeof(s.id), "node%u", members_number(&stored.members, n - 1));
 		members_address(e, config, CONFIG_HTTP, s.address);
 		memcpy(s.host, e->host, sizeof(s.host));
-		s.near = datadir_has_node(n);
+		s.near = datadir_has_node(members_number(&stored.members, n - 1));
 		if (!members_present(e->state) || (only != NULL && strcmp(only, s.id) != 0))
 			continue;
 		known = true;
@@ -310,11 +310,11 @@ static enum db_err choose_store(char dir[BACKUP_NODE_MAX], struct errmsg *em)
 	enum standing standing;
 	struct store *s;
 	char name[BACKUP_NODE_MAX];
-	unsigned n, last = datadir_last_node();
+	unsigned n = 0;
 	enum db_err err = DB_OK;
 
 	dir[0] = '\0';
-	for (n = 1; n <= last && err == DB_OK; n++) {
+	while (err == DB_OK && (n = datadir_next_node(n, "")) != 0) {
 		snprintf(name, sizeof(name), "node%u", n);
 		if (standing_look(name) != STANDING_STORE_THERE)
 			continue;

@@ -182,7 +182,7 @@ static void test_nodes_are_not_ended_for_an_address_that_cannot_be_bound(void)
 	UNIT_OK(process_adopt(&nodes[0], pid, 0, &em), &em);
 	config_init(&config);
 	snprintf(config.bind, sizeof(config.bind), "192.0.2.1"); /* no host has it: RFC 5737 */
-	CU_ASSERT_EQUAL(endpoint_open(&fd, &config, nodes, &em), DB_UNAVAILABLE);
+	CU_ASSERT_EQUAL(endpoint_open(&fd, &config, &(struct members){0}, nodes, &em), DB_UNAVAILABLE);
 	CU_ASSERT_PTR_NOT_NULL(strstr(em.text, "not an address of this host"));
 	CU_ASSERT(!process_gone(&nodes[0]));
 	process_close(&nodes[0]);

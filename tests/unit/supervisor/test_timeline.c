@@ -51,7 +51,7 @@ static void an_event_says_what_it_was_given_and_nothing_else(void)
 	note.last = (struct wal_pos){2, 17};
 	note.signal = 9;
 	note.restart_ms = 0;
-	timeline_append(NULL, &note, 1, "ended by \"signal\" 9\n");
+	timeline_append(NULL, &note, 2, "ended by \"signal\" 9\n");
 	text = content(TIMELINE_PATH);
 	CU_ASSERT_EQUAL(strchr(text, '\n'), text + strlen(text) - 1);
 	json = json_parse(text, strlen(text), NULL);
@@ -139,7 +139,7 @@ static void the_ledger_keeps_the_highest_position(void)
 	UNIT_OK(ledger_create(&l, 3, &em), &em);
 	ledger_note(l, 1, &entries[3]); /* a newer term: its tail was cut in order */
 	ledger_note(l, 1, &entries[4]);
-	ledger_note_floors(l, (struct floor[CONFIG_NODES_MAX]){[2] = {33, 6}});
+	ledger_note_floors(l, (struct floor[CONFIG_NODES_MAX]){[2] = {33, 6, 0, 0}});
 	ledger_free(l);
 	UNIT_OK(ledger_read(&book, &em), &em);
 	CU_ASSERT(book.floors[2].promised_term == 33 && book.floors[2].lsn == 6);
@@ -149,6 +149,25 @@ static void the_ledger_keeps_the_highest_position(void)
 	UNIT_OK(ledger_write(&book, &em), &em);
 	UNIT_OK(ledger_read(&book, &em), &em);
 	CU_ASSERT(book.node_count == 2 && book.nodes[1].last.lsn == 0);
+}
+
+UNIT_TEST(the_position_of_an_heir_replaces_that_of_the_former_node)
+{
+	struct ledger_entry former = at(2, 10, 9), heir = at(1, 4, 4);
+	struct ledger_book book;
+	struct ledger *l = NULL;
+	struct errmsg em = {0};
+
+	enter();
+	heir.generation = 7;
+	UNIT_OK(ledger_create(&l, CONFIG_NODES_MAX, &em), &em);
+	ledger_note(l, 1, &former);
+	ledger_note(l, 1, &heir);
+	ledger_note_floors(l, (struct floor[CONFIG_NODES_MAX]){[30] = {33, 6, 5, 4}});
+	ledger_free(l);
+	UNIT_OK(ledger_read(&book, &em), &em);
+	CU_ASSERT(book.nodes[1].generation == 7 && book.nodes[1].last.lsn == 4);
+	CU_ASSERT(book.floors[30].generation == 4 && book.floors[30].members_version == 5);
 }
 
 static void a_ledger_of_nonsense_is_refused(void)
@@ -177,23 +196,24 @@ static void a_ledger_of_nonsense_is_refused(void)
 static void an_order_to_recover_is_read_back_and_removed(void)
 {
 	struct errmsg em = {0};
+	const struct members first = {0}, later = {.entries[2].generation = 1};
 	unsigned node = 99;
 	FILE *f;
 
 	enter();
-	CU_ASSERT_EQUAL(recovery_mark_read(&node, 3, &em), DB_NOTFOUND);
-	UNIT_OK(recovery_mark_write(2, &em), &em);
-	UNIT_OK(recovery_mark_read(&node, 3, &em), &em);
+	CU_ASSERT_EQUAL(recovery_mark_read(&node, &later, &em), DB_NOTFOUND);
+	UNIT_OK(recovery_mark_write(34, &em), &em);
+	UNIT_OK(recovery_mark_read(&node, &later, &em), &em);
 	CU_ASSERT_EQUAL(node, 2);
-	CU_ASSERT_EQUAL(recovery_mark_read(&node, 2, &em), DB_CORRUPT); /* there is no such node */
+	CU_ASSERT_EQUAL(recovery_mark_read(&node, &first, &em), DB_CORRUPT); /* there is no such node */
 	UNIT_OK(recovery_mark_remove(&em), &em);
 	UNIT_OK(recovery_mark_remove(&em), &em);
-	CU_ASSERT_EQUAL(recovery_mark_read(&node, 3, &em), DB_NOTFOUND);
+	CU_ASSERT_EQUAL(recovery_mark_read(&node, &later, &em), DB_NOTFOUND);
 	f = fopen(RECOVERY_MARK_PATH, "w");
 	CU_ASSERT_PTR_NOT_NULL_FATAL(f);
 	fputs("{\"node\":", f);
 	fclose(f);
-	CU_ASSERT_EQUAL(recovery_mark_read(&node, 3, &em), DB_CORRUPT);
+	CU_ASSERT_EQUAL(recovery_mark_read(&node, &later, &em), DB_CORRUPT);
 }
 
 int main(void)

@@ -10,6 +10,7 @@
 #include <unistd.h>
 
 #include "common/api/admin_sql.h"
+#include "common/config/seats.h"
 #include "supervisor/net/addresses.h"
 #include "tests/unit/unit.h"
 
@@ -285,7 +286,7 @@ static void check_new(const char *text, const struct members *m, unsigned number
 	unsigned n = 99;
 
 	UNIT_OK(addresses_new(&n, &e, text, AGAINST(m, &c), &em), &em);
-	CU_ASSERT_EQUAL(n, number - 1);
+	CU_ASSERT_EQUAL(seats_number(n, e.generation), number);
 	CU_ASSERT(e.http_port == port && e.replication_port == port + 100 && e.ack_port == port + 200);
 }
 
@@ -343,10 +344,46 @@ static void wrong_addresses_are_refused(void)
 	check_refused("127.0.0.1:7982", &m, "node2 has"); /* its replication port would be node2's HTTP port */
 	check_refused("127.0.0.1:65400", &m, "no room");
 	set(&m, 30, MEMBERS_REMOVED);
+	m.entries[30].generation = MEMBERS_GENERATION_MAX;
 	check_refused("127.0.0.1:9000", &m, "was used already");
 	for (n = 0; n < MEMBERS_MAX; n++)
 		set(&m, n, MEMBERS_VOTER);
-	check_refused("127.0.0.1:9000", &m, "was used already");
+	check_refused("127.0.0.1:9000", &m, "at most 31 nodes at a time");
+}
+
+UNIT_TEST(numbers_go_on_in_the_seats_that_are_free)
+{
+	struct cluster_config c = config_of(2);
+	struct members m = members_of(2);
+	struct errmsg em = {0};
+	unsigned n;
+
+	set(&m, 30, MEMBERS_REMOVED);
+	check_new("127.0.0.1:9000", &m, 35, 9000);
+	check_new("127.0.0.1:8085", &m, 5, 8085); /* node5 was never used */
+	set(&m, 1, MEMBERS_REMOVED);
+	check_new("127.0.0.1:8082", &m, 33, 8082);
+	set(&m, 1, MEMBERS_VOTER);
+	m.entries[1].generation = 1;
+	set(&m, 0, MEMBERS_REMOVED);
+	check_new("127.0.0.1:8081", &m, 35, 8081); /* node32 would be below node33 */
+	UNIT_OK(addresses_find(&n, "node33", AGAINST(&m, &c), &em), &em);
+	UNIT_EQ(n, 1);
+	UNIT_EQ(addresses_find(&n, "node2", AGAINST(&m, &c), &em), DB_NOTFOUND);
+	UNIT_EQ(addresses_find(&n, "node64", AGAINST(&m, &c), &em), DB_NOTFOUND);
+	UNIT_EQ(addresses_find(&n, "node4294967329", AGAINST(&m, &c), &em), DB_NOTFOUND); /* 2^32 + 33 */
+}
+
+UNIT_TEST(only_the_exact_id_of_a_node_has_a_number)
+{
+	static const char *const bad[] = {"", "node", "node0", "node01", "node+1", "node1 ", "Node1", "node1.removed",
+					  "node992000032", "node18446744073709551617"};
+	size_t i;
+
+	UNIT_EQ(seats_parse_id("node992000031", ""), SEATS_NUMBER_MAX);
+	UNIT_EQ(seats_parse_id("node32.salvage", ".salvage"), 32);
+	for (i = 0; i < sizeof(bad) / sizeof(bad[0]); i++)
+		UNIT_EQ(seats_parse_id(bad[i], ""), 0);
 }
 
 static void members_are_found_by_id_and_by_any_address(void)

@@ -52,6 +52,19 @@ static void lease_counts_from_the_sending_time(void)
 	CU_ASSERT_EQUAL(lease_left_ms(&l, MS(1500)), 0);
 }
 
+UNIT_TEST(the_echo_of_a_removed_node_does_not_count_for_its_heir)
+{
+	struct members m = members_of(2, "vv", true);
+	struct lease l = lease_of("vv", true, 500);
+
+	lease_on_echo(&l, 1, MS(1050), MS(1051));
+	lease_set_members(&l, &m, MS(1060));
+	UNIT_EQ(lease_until_us(&l), MS(1500));
+	m.entries[1].generation = 1;
+	lease_set_members(&l, &m, MS(1070));
+	UNIT_EQ(lease_until_us(&l), 0);
+}
+
 static void lease_needs_both_sets_of_a_change(void)
 {
 	struct lease joining = lease_of("vvvj", true, 500), leaving = lease_of("vvl", true, 500);
@@ -131,7 +144,7 @@ static void term_is_begun_once_by_the_process_that_voted(void)
 
 static void node_below_its_floor_does_not_start(void)
 {
-	const struct floor floor = {33, 100, 0}, older = {1, 100, 0}, shorter = {33, 99, 0}, empty = {0};
+	const struct floor floor = {33, 100, 0, 0}, older = {1, 100, 0, 0}, shorter = {33, 99, 0, 0}, empty = {0};
 	struct errmsg em = {0};
 
 	CU_ASSERT_EQUAL(promise_check_floor(&floor, &floor, false, &em), DB_OK);

@@ -473,7 +473,7 @@ static void only_a_committed_version_is_stored_and_ends_a_node(void)
 static void a_new_node_starts_when_its_host_has_stored_it(void)
 {
 	serve("abc", 'b');
-	witness(0, 1, (struct floor){0, 0, 0});
+	witness(0, 1, (struct floor){0, 0, 0, 0});
 	s.cannot_store = true;
 	s.nodes[0].status.log_members.entries[3] = voter_on('b');
 	log_version(0, 3, MEMBERS_LEARNING, true);
@@ -523,9 +523,9 @@ static void a_node_waits_for_a_witness_though_its_neighbour_runs(void)
 	begin(2);
 	run(5000);
 	CU_ASSERT(s.nodes[2].spawns == 0);
-	witness(0, 2, (struct floor){TERM, 8, 0});
+	witness(0, 2, (struct floor){TERM, 8, 0, 0});
 	run(100);
-	witness(3, 2, (struct floor){TERM, 9, 0}); /* a further one is waited for, however late the first came */
+	witness(3, 2, (struct floor){TERM, 9, 0, 0}); /* a further one is waited for, however late the first came */
 	CU_ASSERT(s.nodes[2].spawns == 1 && s.nodes[2].floor.promised_term == TERM && s.nodes[2].floor.lsn == 9);
 }
 
@@ -534,7 +534,7 @@ static void the_floor_holds_where_our_file_knows_the_others_only_as_learners(voi
 	prepare("ab", 'a');
 	s.members.entries[1].state = MEMBERS_LEARNING;
 	begin(0);
-	witness(1, 0, (struct floor){TERM + 1, 20, 0});
+	witness(1, 0, (struct floor){TERM + 1, 20, 0, 0});
 	CU_ASSERT(s.nodes[0].spawns == 1 && s.nodes[0].floor.promised_term == TERM + 1);
 }
 
@@ -553,10 +553,10 @@ static void a_new_host_is_not_enough_of_a_witness(void)
 	s.members.entries[3].state = MEMBERS_LEARNING;
 	begin(0);
 	s.nodes[0].silent = s.nodes[2].silent = true;
-	witness(3, 1, (struct floor){0, 0, 0});
+	witness(3, 1, (struct floor){0, 0, 0, 0});
 	run(5000);
 	CU_ASSERT(s.nodes[1].spawns == 0);
-	witness(0, 1, (struct floor){TERM, 9, 0});
+	witness(0, 1, (struct floor){TERM, 9, 0, 0});
 	run(500);
 	CU_ASSERT(s.nodes[1].spawns == 1 && s.nodes[1].floor.lsn == 9);
 }
@@ -567,6 +567,93 @@ static void a_node_that_has_forgotten_is_not_started_again(void)
 	end_process(1, EXIT_CODE_FORGOT);
 	run(2 * CLUSTER_BACKOFF_MAX_MS);
 	CU_ASSERT(s.nodes[1].spawns == 0 && master() == 0);
+}
+
+/* ---- seats */
+
+/* The log of node n shows that a node on host d has inherited the seat. */
+static void log_heir(unsigned n, unsigned seat, bool committed)
+{
+	s.nodes[n].status.log_members.entries[seat] = voter_on('d');
+	s.nodes[n].status.log_members.entries[seat].generation = 1;
+	log_version(n, seat, MEMBERS_VOTER, committed);
+}
+
+UNIT_TEST(a_supervisor_does_not_promote_a_log_that_has_removed_its_node)
+{
+	serve("abc", 'c');
+	end_leases();
+	while (s.set_terms == 0)
+		run(1);
+	log_version(0, 2, MEMBERS_REMOVED, false);
+	log_version(1, 2, MEMBERS_REMOVED, false);
+	run(5000);
+	CU_ASSERT(master() == CLUSTER_NOBODY && s.nodes[0].status.role == WIRE_ROLE_REPLICA);
+	UNIT_EQ(s.nodes[1].status.promised_term, TERM + 2); /* it has not tried again */
+}
+
+UNIT_TEST(a_supervisor_does_not_promote_a_log_that_ends_in_the_term_of_its_election)
+{
+	serve("abc", 'b');
+	s.nodes[0].silent = true;
+	end_leases();
+	while (s.set_terms == 0)
+		run(1);
+	s.nodes[1].status.last.term = s.nodes[2].status.last.term = TERM + 1;
+	run(400);
+	UNIT_EQ(master(), CLUSTER_NOBODY);
+	run(5000);
+	CU_ASSERT(master() != CLUSTER_NOBODY && s.nodes[1].status.promised_term == TERM + 1 + 32);
+}
+
+UNIT_TEST(the_promise_of_an_heir_does_not_count_for_the_former_node)
+{
+	serve("abc", 'b');
+	log_heir(0, 2, true);
+	s.nodes[2].status.last.lsn = 1;
+	run(200);
+	UNIT_EQ(cluster_number(s.c, 2), 34);
+	end_leases();
+	while (s.set_terms == 0)
+		run(1);
+	s.nodes[0].silent = true; /* the log of node2 still has node3 in that seat */
+	run(5000);
+	CU_ASSERT(master() == CLUSTER_NOBODY && s.nodes[1].status.role == WIRE_ROLE_REPLICA);
+}
+
+UNIT_TEST(a_node_that_missed_its_removal_makes_way_for_the_master_in_its_seat)
+{
+	serve("abc", 'a');
+	log_heir(1, 0, false);
+	end_leases();
+	s.nodes[0].status.role = WIRE_ROLE_REPLICA;
+	s.nodes[1].status.lease_left_ms = s.nodes[2].status.lease_left_ms = LEASE_MS;
+	s.nodes[1].status.promised_term = s.nodes[2].status.promised_term = TERM + 32;
+	run(500);
+	CU_ASSERT(s.nodes[0].signal == SIGKILL && cluster_number(s.c, 0) == 1 && s.stored.version == VERSION);
+	end_process(0, -1);
+	s.nodes[0].silent = false;
+	s.nodes[0].status.members = s.nodes[0].status.log_members = s.nodes[1].status.log_members;
+	make_master(0, TERM + 32);
+	run(2000);
+	CU_ASSERT(master() == 0 && cluster_number(s.c, 0) == 32 && s.stored.entries[0].generation == 1);
+	CU_ASSERT(s.nodes[0].spawns == 0 && s.set_terms == 0);
+}
+
+UNIT_TEST(a_floor_holds_only_for_its_own_number)
+{
+	prepare("abc", 'b');
+	s.members.entries[1].generation = 1;
+	begin(0);
+	witness(0, 1, (struct floor){TERM, 9, 0, 0});
+	run(500);
+	CU_ASSERT(s.nodes[1].spawns == 1 && s.nodes[1].floor.lsn == 0 && s.nodes[1].floor.promised_term == 0);
+
+	prepare("abc", 'b');
+	begin(0);
+	witness(0, 1, (struct floor){TERM, 9, 0, 1}); /* node2 was removed, and nobody knows its floor any more */
+	run(5000);
+	UNIT_EQ(s.nodes[1].spawns, 0);
 }
 
 #define TEST(name)                                                                                                     \
