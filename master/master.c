@@ -144,6 +144,7 @@ static enum db_err start_parts(struct master *m, struct errmsg *em)
 							.members = &m->versions.force,
 							.term = m->options.term,
 							.term_start_lsn = m->term_start_lsn,
+							.archived_lsn = m->options.archived_lsn,
 							.on_committed = on_committed,
 							.on_deposed = on_deposed,
 							.arg = m};

@@ -8,6 +8,7 @@
 #ifndef GRIZZLY_MASTER_MASTER_H
 #define GRIZZLY_MASTER_MASTER_H
 
+#include <stdatomic.h>
 #include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
@@ -38,6 +39,7 @@ struct master_options {
 	void (*on_members)(void *arg, const struct members *members);
 	void *arg;
 	struct timings *timings; /* as writer_options.timings */
+	const atomic_uint_fast64_t *archived_lsn; /* for COMMIT; borrowed */
 };
 
 /* Members that nobody told, as for the first master of all and for one that is recovered, are those that the log knows,

@@ -15,6 +15,7 @@
 #include "common/base/log.h"
 #include "common/api/answer.h"
 #include "common/wire/mesh.h"
+#include "node/backup/archiver.h"
 #include "node/env.h"
 #include "node/peer_copies.h"
 #include "node/roles.h"
@@ -87,6 +88,17 @@ static void put_starved(struct control *c, struct wire_node_status *status)
 			 "the master's records do not arrive, though its clocks do" MTU_HINT);
 }
 
+static void put_archive(struct control *c, struct wire_archive *out)
+{
+	struct archiver_status archive;
+
+	archiver_get_status(c->env->archiver, &archive);
+	out->archived_lsn = archive.archived_lsn;
+	out->hole_lsn = archive.hole_lsn;
+	out->bytes = archive.bytes_total;
+	snprintf(out->error, sizeof(out->error), "%s", archive.error);
+}
+
 static void fill_reply(struct control *c, enum db_err err, const struct errmsg *em)
 {
 	struct wire_node_status *status = &c->reply.body.status;
@@ -95,6 +107,7 @@ static void fill_reply(struct control *c, enum db_err err, const struct errmsg *
 	memset(head, 0, sizeof(*head));
 	roles_get_status(c->env->roles, status);
 	put_starved(c, status);
+	put_archive(c, &status->archive);
 	head->type = WIRE_NODE_STATUS;
 	head->term = status->promised_term;
 	memcpy(head->cluster_id, c->env->config.cluster_id, sizeof(head->cluster_id));

@@ -7,6 +7,8 @@
 #ifndef GRIZZLY_NODE_ENV_H
 #define GRIZZLY_NODE_ENV_H
 
+#include <stdatomic.h>
+
 #include "common/config/config.h"
 #include "common/config/members.h"
 #include "common/base/timings.h"
@@ -34,6 +36,7 @@ struct node_env {
 	/* Figures. */
 	struct timings timings; /* of all threads but the HTTP workers, who have their own */
 	struct slow_log slow_log;
+	atomic_uint_fast64_t archived_lsn; /* the end of the archive, from the archiver or from COMMIT; 0: unknown */
 
 	/* Parts, in the order in which they are started; NULL: not yet. */
 	struct tokens *tokens;

@@ -149,6 +149,7 @@ static enum db_err start_master(struct roles *r, uint64_t term, const struct mem
 					       .on_failed = on_failed,
 					       .on_members = roles_lead,
 					       .timings = &r->env->timings,
+					       .archived_lsn = &r->env->archived_lsn,
 					       .arg = r};
 	struct members in_force;
 	enum db_err err;
@@ -451,6 +452,14 @@ static bool is_from_old_disk(struct roles *r, const struct wire_msg *msg)
 	return roles_knows_newer_members(r, version);
 }
 
+/* A replica learns from its master how far the bucket is. */
+static void note_archived(struct roles *r, const struct wire_msg *msg)
+{
+	if (msg->head.type == WIRE_COMMIT && msg->body.commit.archived_lsn != 0 &&
+	    msg->head.term == atomic_load(&r->promised_term) && r->env->config.archive.url[0] != '\0')
+		atomic_store(&r->env->archived_lsn, msg->body.commit.archived_lsn);
+}
+
 bool roles_on_replication_message(struct roles *r, const struct wire_msg *msg)
 {
 	bool welcome = true;
@@ -464,6 +473,7 @@ bool roles_on_replication_message(struct roles *r, const struct wire_msg *msg)
 		if (scrubber_needs_snapshot(r->env->scrubber, msg->head.minor >= WIRE_MINOR_COPIES))
 			replica_diverge(r->replica, "a page is damaged, and no other node has helped to repair it");
 		welcome = replica_on_message(r->replica, msg);
+		note_archived(r, msg);
 		look_for_news(r);
 	} else if (msg->head.type == WIRE_HELLO && msg->head.term > r->master_term &&
 		   wire_term_is_credible(msg->head.term, r->master_term)) {

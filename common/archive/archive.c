@@ -103,7 +103,7 @@ static int by_lsn(const void *a, const void *b)
 
 static enum db_err add_entry(struct archive_list *list, size_t *cap, const char *name, struct errmsg *em)
 {
-	struct archive_entry entry;
+	struct archive_entry entry = {0};
 
 	if (!archive_name_parse(name, &entry.first_lsn, &entry.last_lsn))
 		return DB_OK; /* not ours */
@@ -130,9 +130,14 @@ enum db_err archive_list_read(struct archive_list *list, const char *path, struc
 	closedir(dir);
 	if (err != DB_OK)
 		archive_list_fini(list);
-	else if (list->count > 0)
-		qsort(list->entries, list->count, sizeof(*list->entries), by_lsn);
+	archive_list_sort(list);
 	return err;
+}
+
+void archive_list_sort(struct archive_list *list)
+{
+	if (list->count > 0)
+		qsort(list->entries, list->count, sizeof(*list->entries), by_lsn);
 }
 
 void archive_list_fini(struct archive_list *list)
@@ -231,27 +236,38 @@ static enum db_err map_file(struct archive_file *f, int fd, struct errmsg *em)
 	return DB_OK;
 }
 
-enum db_err archive_file_open(struct archive_file *f, const char *path, const struct archive_entry *entry,
-			      const uint8_t cluster_id[16], struct errmsg *em)
+enum db_err archive_file_map(struct archive_file *f, int fd, const char *name, const struct archive_entry *entry,
+			     const uint8_t cluster_id[16], struct errmsg *em)
 {
 	enum db_err err;
-	int fd;
 
 	memset(f, 0, sizeof(*f));
-	err = open_entry(&fd, f->name, path, entry, em);
-	if (err != DB_OK)
-		return err;
+	snprintf(f->name, sizeof(f->name), "%s", name);
 	err = read_header(&f->header, fd, entry, em);
 	if (err == DB_OK && memcmp(f->header.cluster_id, cluster_id, 16) != 0)
 		err = errmsg_set(em, DB_INVALID, "it belongs to another cluster");
 	if (err == DB_OK)
 		err = map_file(f, fd, em);
-	close(fd);
 	f->next_lsn = f->header.first_lsn;
 	f->next_prev = f->header.prev_checksum;
 	return err == DB_OK ? DB_OK
 			    : errmsg_context(em, "archive file \"%s\" (LSN %" PRIu64 " to %" PRIu64 ")", f->name,
 					     entry->first_lsn, entry->last_lsn);
+}
+
+enum db_err archive_file_open(struct archive_file *f, const char *path, const struct archive_entry *entry,
+			      const uint8_t cluster_id[16], struct errmsg *em)
+{
+	char name[ARCHIVE_NAME_MAX];
+	int fd;
+	enum db_err err = open_entry(&fd, name, path, entry, em);
+
+	f->bytes = NULL;
+	if (err != DB_OK)
+		return err;
+	err = archive_file_map(f, fd, name, entry, cluster_id, em);
+	close(fd);
+	return err;
 }
 
 void archive_file_close(struct archive_file *f)

@@ -16,7 +16,7 @@
  *   72 u64 XXH3_64 over bytes 0..71
  * The chain of record checksums goes on from file to file: none can be left out or exchanged unnoticed.
  *
- * Written by node/backup/archiver.c, read by it and by the restore command. No state of its own; any thread.
+ * Written through target.h, and read by the restore command. No state of its own; any thread.
  */
 #ifndef GRIZZLY_COMMON_ARCHIVE_ARCHIVE_H
 #define GRIZZLY_COMMON_ARCHIVE_ARCHIVE_H
@@ -31,7 +31,7 @@
 #define ARCHIVE_VERSION_WHOLE 1u /* none of its records has deltas: older programs can read it */
 #define ARCHIVE_VERSION       2u /* bump when a field changes meaning, or records do; keep the old reader */
 #define ARCHIVE_HEADER_SIZE   80u
-#define ARCHIVE_NAME_MAX      64
+#define ARCHIVE_NAME_MAX      160 /* also holds the name of an object */
 #define ARCHIVE_COPY_MAX      ((size_t)16 << 20)
 
 struct archive_header {
@@ -50,6 +50,10 @@ void archive_header_encode(const struct archive_header *h, uint8_t out[ARCHIVE_H
 enum db_err archive_header_decode(struct archive_header *h, const uint8_t bytes[ARCHIVE_HEADER_SIZE],
 				  struct errmsg *em);
 
+/* Verifies the record in bytes, and adds it to the header of a file that is being written. DB_CORRUPT: it is damaged,
+ * or does not continue the record before. */
+enum db_err archive_header_add(struct archive_header *h, const uint8_t *bytes, size_t len, struct errmsg *em);
+
 /* A file's name, and back; false: it is no archive file's. */
 void archive_name(uint64_t first_lsn, uint64_t last_lsn, char out[ARCHIVE_NAME_MAX]);
 bool archive_name_parse(const char *name, uint64_t *first_lsn, uint64_t *last_lsn);
@@ -60,6 +64,10 @@ char *archive_path(const char *dir, const uint8_t cluster_id[16]);
 struct archive_entry {
 	uint64_t first_lsn;
 	uint64_t last_lsn;
+	/* The listing of a bucket has these too; that of a directory leaves them 0. */
+	uint64_t term;     /* an object's writer's; a file's last record's */
+	uint64_t checksum; /* of the last record */
+	uint64_t size;
 };
 
 struct archive_list {
@@ -69,6 +77,7 @@ struct archive_list {
 
 /* What the names in path say. DB_NOTFOUND: there is no such directory. */
 enum db_err archive_list_read(struct archive_list *list, const char *path, struct errmsg *em);
+void archive_list_sort(struct archive_list *list);
 void archive_list_fini(struct archive_list *list);
 /* The entry that holds lsn and reaches furthest; NULL: none does. */
 const struct archive_entry *archive_list_find(const struct archive_list *list, uint64_t lsn);
@@ -93,6 +102,9 @@ struct archive_file {
 /* DB_CORRUPT: the header is bad, or the file is not as long as it says. cluster_id: whose it must be. */
 enum db_err archive_file_open(struct archive_file *f, const char *path, const struct archive_entry *entry,
 			      const uint8_t cluster_id[16], struct errmsg *em);
+/* The same for the content of fd, which stays the caller's. name is used in messages. */
+enum db_err archive_file_map(struct archive_file *f, int fd, const char *name, const struct archive_entry *entry,
+			     const uint8_t cluster_id[16], struct errmsg *em);
 void archive_file_close(struct archive_file *f);
 /* The next record, verified: its checksum, and that it continues the one before. DB_NOTFOUND: that was the last.
  * DB_CORRUPT: the message names file and LSN. Borrowed until the file is closed. */

@@ -205,34 +205,44 @@ static enum db_err replay_file(struct replay *p, struct archive_file *f, struct 
 	return err;
 }
 
+enum db_err archive_replay_file(struct replay_state *s, struct archive_file *f, uint64_t last_lsn, struct errmsg *em)
+{
+	const struct replay_goal goal = {.until = REPLAY_TO_LSN, .lsn = last_lsn};
+
+	return replay_file(&(struct replay){.s = s, .goal = &goal}, f, em);
+}
+
+enum db_err archive_replay_end(const struct replay_state *s, const char *path, const struct replay_goal *goal,
+			       struct errmsg *em)
+{
+	if (goal->until == REPLAY_TO_END)
+		return DB_OK;
+	if (goal->until == REPLAY_TO_LSN)
+		return errmsg_set(em, DB_GAP, "the archive \"%s\" ends at LSN %" PRIu64 ", before LSN %" PRIu64, path,
+				  s->pos.lsn, goal->lsn);
+	return errmsg_set(
+	    em, DB_GAP,
+	    "the archive \"%s\" ends at LSN %" PRIu64
+	    ", before that time, so that later changes may be missing: restore to that LSN, or to the end",
+	    path, s->pos.lsn);
+}
+
 /* No file holds the next record. */
 static enum db_err missing(struct replay *p, const struct archive_list *list, const char *path, struct errmsg *em)
 {
 	const struct archive_entry *after = archive_list_after(list, p->s->pos.lsn + 1);
 	char name[ARCHIVE_NAME_MAX];
 
-	if (after != NULL) {
-		archive_name(after->first_lsn, after->last_lsn, name);
-		return errmsg_set(em, DB_GAP,
-				  "the archive \"%s\" lacks the records %" PRIu64 " to %" PRIu64
-				  ": \"%s\" is the next file",
-				  path, p->s->pos.lsn + 1, after->first_lsn - 1, name);
-	}
-	if (p->goal->until == REPLAY_TO_END) {
-		p->done = true;
-		return DB_OK;
-	}
-	if (p->goal->until == REPLAY_TO_LSN)
-		return errmsg_set(em, DB_GAP, "the archive \"%s\" ends at LSN %" PRIu64 ", before LSN %" PRIu64, path,
-				  p->s->pos.lsn, p->goal->lsn);
-	return errmsg_set(
-	    em, DB_GAP,
-	    "the archive \"%s\" ends at LSN %" PRIu64
-	    ", before that time, so that later changes may be missing: restore to that LSN, or to the end",
-	    path, p->s->pos.lsn);
+	p->done = true;
+	if (after == NULL)
+		return archive_replay_end(p->s, path, p->goal, em);
+	archive_name(after->first_lsn, after->last_lsn, name);
+	return errmsg_set(em, DB_GAP,
+			  "the archive \"%s\" lacks the records %" PRIu64 " to %" PRIu64 ": \"%s\" is the next file",
+			  path, p->s->pos.lsn + 1, after->first_lsn - 1, name);
 }
 
-static enum db_err check_goal(const struct replay_state *s, const struct replay_goal *goal, struct errmsg *em)
+enum db_err archive_replay_check_goal(const struct replay_state *s, const struct replay_goal *goal, struct errmsg *em)
 {
 	if (goal->until == REPLAY_TO_LSN && goal->lsn < s->pos.lsn)
 		return errmsg_set(em, DB_INVALID, "the backup is of LSN %" PRIu64 ", later than LSN %" PRIu64,
@@ -253,7 +263,7 @@ enum db_err archive_replay(struct replay_state *s, const char *path, const uint8
 	struct archive_file f;
 	enum db_err err;
 
-	err = check_goal(s, goal, em);
+	err = archive_replay_check_goal(s, goal, em);
 	if (err == DB_OK)
 		err = archive_list_read(&list, path, em);
 	if (err != DB_OK)

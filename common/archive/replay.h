@@ -45,4 +45,12 @@ enum db_err archive_replay(struct replay_state *s, const char *path, const uint8
 			   const struct replay_goal *goal, void (*on_record)(void *arg, const struct wal_record *r),
 			   void *arg, struct errmsg *em);
 
+/* The steps of archive_replay(), for files that come from elsewhere (bucket_replay.h). */
+enum db_err archive_replay_check_goal(const struct replay_state *s, const struct replay_goal *goal, struct errmsg *em);
+/* Applies the records of a newly opened file that follow s->pos, up to last_lsn. */
+enum db_err archive_replay_file(struct replay_state *s, struct archive_file *f, uint64_t last_lsn, struct errmsg *em);
+/* The result if the archive at path ends at s->pos: DB_GAP, unless the end is the goal. */
+enum db_err archive_replay_end(const struct replay_state *s, const char *path, const struct replay_goal *goal,
+			       struct errmsg *em);
+
 #endif

@@ -17,8 +17,7 @@ static enum db_err append(int fd, const uint8_t *bytes, size_t len, const char *
 	return write_all(fd, bytes, len) ? DB_OK : errmsg_errno(em, errno, "cannot write \"%s\"", name);
 }
 
-/* One record of the log, verified first: what is archived is what will be relied on. */
-static enum db_err check_record(struct archive_header *h, const uint8_t *bytes, size_t len, struct errmsg *em)
+enum db_err archive_header_add(struct archive_header *h, const uint8_t *bytes, size_t len, struct errmsg *em)
 {
 	struct wal_record r;
 	enum db_err err = wal_record_decode(&r, bytes, len, em);
@@ -54,7 +53,7 @@ static enum db_err write_next(int fd, struct archive_header *h, struct wal_curso
 		return err;
 	bytes = wal_record_bytes(&r, &len);
 	if (len > ARCHIVE_COPY_MAX) {
-		err = check_record(h, bytes, len, em);
+		err = archive_header_add(h, bytes, len, em);
 		return err == DB_OK ? append(fd, bytes, len, name, em) : err;
 	}
 	buf_clear(copy);
@@ -63,7 +62,7 @@ static enum db_err write_next(int fd, struct archive_header *h, struct wal_curso
 		return errmsg_set(em, DB_NOMEM, "no memory to archive a record of %zu bytes", len);
 	err = wal_cursor_seek(cursor, UINT64_MAX, em);
 	if (err == DB_OK)
-		err = check_record(h, copy->data, len, em);
+		err = archive_header_add(h, copy->data, len, em);
 	if (err == DB_OK)
 		err = append(fd, copy->data, len, name, em);
 	return err == DB_OK ? wal_cursor_seek(cursor, h->last_lsn + 1, em) : err;
@@ -116,7 +115,7 @@ enum db_err archive_write(const char *path, const char *writer, const uint8_t cl
 		err = dirs_sync(path, em);
 	else
 		unlink(partial);
-	*entry = (struct archive_entry){.first_lsn = h.first_lsn, .last_lsn = h.last_lsn};
+	*entry = (struct archive_entry){.first_lsn = h.first_lsn, .last_lsn = h.last_lsn, .size = h.bytes};
 	free(whole);
 free_partial:
 	free(partial);

@@ -26,6 +26,7 @@ struct replication {
 	struct members_entry self;
 	atomic_uint_fast64_t hosts_version; /* of the members, if they name hosts; else 0 */
 	atomic_uint_fast64_t sendable_lsn;  /* the tip at the last replication_on_sealed() */
+	const atomic_uint_fast64_t *archived_lsn; /* for COMMIT; borrowed */
 	pthread_rwlock_t senders_lock;
 	struct sender *senders[MEMBERS_MAX]; /* NULL: no member, or ourselves */
 	pthread_mutex_t mutex;               /* guards commit and the fields below */
@@ -256,6 +257,7 @@ static enum db_err add_sender(struct replication *r, unsigned index, const struc
 					       .term = r->term,
 					       .members_version = &r->hosts_version,
 					       .sendable_lsn = &r->sendable_lsn,
+					       .archived_lsn = r->archived_lsn,
 					       .look = look,
 					       .arg = r};
 	struct sender *s;
@@ -360,6 +362,7 @@ enum db_err replication_create(struct replication **out, const struct replicatio
 	r->term = options->term;
 	r->config = options->config;
 	r->mesh = options->mesh;
+	r->archived_lsn = options->archived_lsn;
 	r->node = options->node;
 	atomic_init(&r->sendable_lsn, store_tip_lsn(r->store));
 	init_locks(r);

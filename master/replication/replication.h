@@ -14,6 +14,7 @@
 #ifndef GRIZZLY_MASTER_REPLICATION_REPLICATION_H
 #define GRIZZLY_MASTER_REPLICATION_REPLICATION_H
 
+#include <stdatomic.h>
 #include <stddef.h>
 #include <stdint.h>
 
@@ -33,6 +34,7 @@ struct replication_options {
 	unsigned node;                       /* our own number, from 1 */
 	uint64_t term;
 	uint64_t term_start_lsn;
+	const atomic_uint_fast64_t *archived_lsn; /* for COMMIT; borrowed */
 	/* The committed LSN moved. Called in order of LSN, never by two threads at once. */
 	void (*on_committed)(void *arg, uint64_t committed_lsn);
 	/* A replica has promised a newer term: we are deposed. Called from the acks' receiver. Not once the members

@@ -274,6 +274,7 @@ static nng_msg *build_message(struct sender *s, uint64_t committed_lsn, uint64_t
 {
 	nng_msg *message;
 
+	walsender_set_archived(s->walsender, atomic_load(s->options.archived_lsn));
 	if (!walsender_next(s->walsender, committed_lsn, s->flush_commit, now_us / 1000, &s->msg))
 		return NULL;
 	if (s->msg.head.type == WIRE_HELLO)

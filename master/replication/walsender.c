@@ -23,6 +23,8 @@ struct walsender {
 	uint64_t stream_id;
 	uint64_t spoken_ms;      /* when the last message was sent */
 	uint64_t committed_sent; /* the committed LSN that the replica was told last */
+	uint64_t archived_sent;  /* likewise */
+	uint64_t archived_lsn;
 	bool hello_due;
 	bool start_due;
 	struct wire_start start;  /* the START to send */
@@ -430,7 +432,13 @@ static void fill_commit(struct walsender *w, uint64_t committed_lsn, struct wire
 	msg->body.commit.stream_id = w->stream_id;
 	msg->body.commit.committed_lsn = committed_lsn;
 	msg->body.commit.last_lsn = w->io.last_lsn(w->io.arg);
+	msg->body.commit.archived_lsn = w->archived_sent = w->archived_lsn;
 	w->committed_sent = committed_lsn;
+}
+
+void walsender_set_archived(struct walsender *w, uint64_t archived_lsn)
+{
+	w->archived_lsn = archived_lsn;
 }
 
 static bool next_while_streaming(struct walsender *w, uint64_t committed_lsn, bool flush_commit, uint64_t now_ms,
@@ -440,7 +448,11 @@ static bool next_while_streaming(struct walsender *w, uint64_t committed_lsn, bo
 		init_message(w, msg, WIRE_START);
 		msg->body.start = w->start;
 		w->start_due = false;
-		w->committed_sent = 0;
+		w->committed_sent = w->archived_sent = 0;
+		return true;
+	}
+	if (w->archived_lsn != w->archived_sent && w->record_offset == 0) {
+		fill_commit(w, committed_lsn, msg);
 		return true;
 	}
 	if (fill_records(w, committed_lsn, msg))

@@ -87,6 +87,8 @@ void walsender_on_connected(struct walsender *w, bool connected, uint64_t now_ms
 /* Most bytes of records or pages in one message: WAL_PAGE_SIZE to WIRE_CHUNK_MAX, which is the default. Only between two
  * streams. Hashes of a snapshot take up to 32 KiB regardless. */
 void walsender_set_chunk_max(struct walsender *w, size_t chunk_max);
+/* Every COMMIT carries this LSN. A new value gets a COMMIT even if records never leave the link silent. */
+void walsender_set_archived(struct walsender *w, uint64_t archived_lsn);
 /* A POSITION of the current stream decides from where to send; of another stream: ignored. minor: of its head.
  * A replica before WIRE_MINOR_DELTAS is never sent a record with deltas: it gets a snapshot instead. */
 void walsender_on_position(struct walsender *w, const struct wire_position *position, uint8_t minor);

@@ -1,302 +1,269 @@
 /* archiver.c - see archiver.h. */
 #include "node/backup/archiver.h"
 
-#include <errno.h>
 #include <inttypes.h>
 #include <pthread.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/stat.h>
 
-#include "common/archive/archive.h"
+#include "common/archive/target.h"
 #include "common/base/clock.h"
 #include "common/base/log.h"
 #include "common/base/thread.h"
-#include "common/file/dirs.h"
+#include "node/backup/archive_end.h"
 #include "node/env.h"
 #include "node/roles.h"
 
-#define LOOK_MS_MIN    5u
-#define LOOK_MS_MAX    200u
-#define LIST_EVERY_MS  1000u /* a replica looks how far the archive is */
-#define RETRY_AFTER_MS 1000u
+#define LOOK_MS_MIN   5u
+#define LOOK_MS_MAX   200u
+#define LIST_EVERY_MS 1000u /* a replica looks how far a directory is */
+#define RETRY_MS_MIN  1000u
+#define RETRY_MS_MAX  10000u
+#define STOP_MS       2000u /* a stop waits so long for a bucket */
+#define BUCKET_NICE   10    /* compression gives way to writes */
 
 struct archiver {
 	struct node_env *env;
-	char *path; /* <dir>/<cluster id>; NULL: nothing is archived */
+	struct archive_target target;
 	struct thread thread;
 	/* The thread's own. */
-	struct wal_cursor *cursor; /* at archived_lsn + 1; NULL: not the master, or it is to be found anew */
-	uint64_t term;             /* in which the cursor was set */
-	uint64_t waiting_since_ms; /* 0: everything is archived */
-	uint64_t bytes_archived;   /* as store_status.visible_log_bytes counts */
-	uint64_t not_before_ms;    /* after a failure; of the next look at the directory */
+	uint64_t term;           /* in which this node is the master; 0: it is not */
+	bool began;              /* the end of the archive was found in this term */
+	bool knows_end;          /* and no attempt has failed since */
+	uint64_t bytes_archived; /* as store_status.visible_log_bytes counts */
+	uint64_t not_before_ms;  /* of the next attempt after a failure, or of a replica's next listing */
+	uint64_t retry_ms;       /* the last pause after a failure; 0 after a success */
 	/* Everybody's. */
+	atomic_uint_fast64_t waiting_since_ms; /* 0: everything is archived */
+	atomic_uint_fast64_t urgent_lsn;       /* records up to here do not wait for the interval */
+	atomic_uint_fast64_t stop_at_ms;       /* 0: no stop was requested */
 	pthread_mutex_t mutex;
-	struct archiver_status status; /* lag_ms is made when asked for */
-	uint64_t status_since_ms;
+	struct archiver_status status; /* archived_lsn and lag_ms are filled in when asked for */
 };
 
-/* ---- what is told */
-
-static void note_archived(struct archiver *a, uint64_t lsn)
+static bool has_bucket(const struct archiver *a)
 {
-	pthread_mutex_lock(&a->mutex);
-	a->status.archived_lsn = lsn;
-	a->status.error[0] = '\0';
-	a->status_since_ms = a->waiting_since_ms;
-	pthread_mutex_unlock(&a->mutex);
+	return a->env->config.archive.url[0] != '\0';
 }
 
-/* Said once, not at every attempt. */
-static void note_error(struct archiver *a, const struct errmsg *em)
+/* ---- status */
+
+/* An error is logged once, not at every attempt. "" clears it. */
+static void note_error(struct archiver *a, const char *text)
 {
-	bool fresh;
+	bool changed;
 
 	pthread_mutex_lock(&a->mutex);
-	fresh = strcmp(a->status.error, em->text) != 0;
-	memcpy(a->status.error, em->text, sizeof(a->status.error));
-	a->status_since_ms = a->waiting_since_ms;
+	changed = strcmp(a->status.error, text) != 0;
+	memcpy(a->status.error, text, strlen(text) + 1);
 	pthread_mutex_unlock(&a->mutex);
-	if (fresh)
-		log_error("archive: %s", em->text);
+	if (changed && text[0] != '\0')
+		log_error("archive: %s", text);
 }
 
 static void note_hole(struct archiver *a, uint64_t archived_lsn, uint64_t first_lsn)
 {
+	if (a->status.hole_lsn == first_lsn)
+		return;
 	log_error("archive: the records %" PRIu64 " to %" PRIu64
-		  " are missing for good, because the log no longer has them: take a new backup",
-		  archived_lsn + 1, first_lsn - 1);
+		  " are missing for good, because the log no longer has them: %s",
+		  archived_lsn + 1, first_lsn - 1, has_bucket(a) ? "a new backup follows" : "take a new backup");
 	pthread_mutex_lock(&a->mutex);
 	a->status.hole_lsn = first_lsn;
 	pthread_mutex_unlock(&a->mutex);
 }
 
-/* ---- where to go on */
-
-static enum db_err make_directory(const char *path, struct errmsg *em)
+static void note_file(struct archiver *a, const struct archive_entry *entry)
 {
-	if (mkdir(path, 0700) == 0)
-		return dirs_sync_parent(path, em);
-	return errno == EEXIST ? DB_OK : errmsg_errno(em, errno, "cannot create \"%s\"", path);
+	atomic_store(&a->env->archived_lsn, entry->last_lsn);
+	pthread_mutex_lock(&a->mutex);
+	a->status.error[0] = '\0';
+	a->status.files_total++;
+	a->status.bytes_total += entry->size;
+	pthread_mutex_unlock(&a->mutex);
+	log_debug("archive: lsn=%" PRIu64 " to %" PRIu64, entry->first_lsn, entry->last_lsn);
 }
 
-enum agreement { AGREES, DIFFERS, BEFORE_OUR_LOG };
+/* ---- the master */
 
-/* Whether our log has the record that a file ends with. */
-static enum db_err compare(struct archiver *a, const struct archive_header *h, enum agreement *out, struct errmsg *em)
-{
-	struct wal *wal = store_wal(a->env->own.store);
-	struct wal_record r;
-	enum db_err err;
-
-	*out = DIFFERS;
-	if (h->last_lsn > store_visible_lsn(a->env->own.store))
-		return DB_OK;
-	if (h->last_lsn == wal_last(wal).lsn) {
-		*out = h->last_checksum == wal_last_checksum(wal) ? AGREES : DIFFERS;
-		return DB_OK;
-	}
-	/* What comes next says what it follows; so the record itself need not be there any more. */
-	err = wal_read(wal, h->last_lsn + 1, &r, em);
-	if (err == DB_NOTFOUND && h->last_lsn + 1 < wal_first_lsn(wal)) {
-		*out = BEFORE_OUR_LOG;
-		return DB_OK;
-	}
-	if (err == DB_OK && r.prev_checksum == h->last_checksum)
-		*out = AGREES;
-	return err;
-}
-
-/* Looks at the files from the last one on. A file that contradicts our log and is of an older term, or is damaged,
- * leaves the archive; one of a newer term means that we are deposed, and not the ones to decide. */
-static enum db_err find_end(struct archiver *a, uint64_t *archived_lsn, bool *hole, struct errmsg *em)
-{
-	struct archive_list list;
-	struct archive_header h;
-	enum agreement agreement = DIFFERS;
-	enum db_err err;
-
-	*archived_lsn = 0;
-	*hole = false;
-	err = archive_list_read(&list, a->path, em);
-	while (err == DB_OK && list.count > 0 && agreement == DIFFERS) {
-		const struct archive_entry *last = &list.entries[list.count - 1];
-
-		err = archive_read_header(&h, a->path, last, em);
-		if (err == DB_OK && (err = compare(a, &h, &agreement, em)) != DB_OK)
-			break; /* damage in our own log says nothing about the file */
-		if (err != DB_OK && err != DB_CORRUPT)
-			break;
-		if (err == DB_OK && agreement != DIFFERS) {
-			*archived_lsn = h.last_lsn;
-			*hole = agreement == BEFORE_OUR_LOG;
-			break;
-		}
-		if (err == DB_OK && h.last_term >= a->term) {
-			err = errmsg_set(em, DB_STALE_TERM,
-					 "records of term %" PRIu64 " are there that this master lacks", h.last_term);
-			break;
-		}
-		log_error("archive: the file of LSN %" PRIu64 " to %" PRIu64 " is set aside: %s", last->first_lsn,
-			  last->last_lsn, err == DB_OK ? "a failover has dropped its records" : em->text);
-		err = archive_supersede(a->path, last, em);
-		list.count--;
-	}
-	archive_list_fini(&list);
-	return err;
-}
-
-/* Sets the cursor behind what is archived. */
-static enum db_err begin(struct archiver *a, uint64_t term, struct errmsg *em)
-{
-	struct wal *wal = store_wal(a->env->own.store);
-	uint64_t archived_lsn, first_lsn;
-	struct store_status status;
-	enum db_err err;
-	bool hole;
-
-	a->term = term;
-	err = make_directory(a->env->config.archive.dir, em);
-	if (err == DB_OK)
-		err = make_directory(a->path, em);
-	if (err == DB_OK)
-		err = find_end(a, &archived_lsn, &hole, em);
-	if (err != DB_OK)
-		return err;
-	first_lsn = wal_first_lsn(wal);
-	if (hole)
-		note_hole(a, archived_lsn, first_lsn);
-	if (archived_lsn + 1 < first_lsn)
-		archived_lsn = first_lsn - 1;
-	store_get_status(a->env->own.store, &status);
-	a->bytes_archived = archived_lsn >= status.visible_lsn ? status.visible_log_bytes : 0;
-	log_info("archive: goes on behind lsn=%" PRIu64 " in term %" PRIu64, archived_lsn, term);
-	note_archived(a, archived_lsn);
-	return wal_cursor_create(&a->cursor, wal, archived_lsn + 1, em);
-}
-
-static void forget_place(struct archiver *a)
-{
-	wal_cursor_free(a->cursor);
-	a->cursor = NULL;
-}
-
-/* ---- archiving */
-
-static uint64_t archived_lsn_of(struct archiver *a)
-{
-	struct archiver_status status;
-
-	archiver_get_status(a, &status);
-	return status.archived_lsn;
-}
-
-static enum db_err write_files(struct archiver *a, uint64_t last_lsn, struct errmsg *em)
-{
-	const struct cluster_config *config = &a->env->config;
-	struct archive_entry entry;
-	enum db_err err = DB_OK;
-
-	while (err == DB_OK && archived_lsn_of(a) < last_lsn) {
-		err = archive_write(a->path, a->env->options.id, config->cluster_id, a->cursor, last_lsn,
-				    config->store.segment_size_bytes, &entry, em);
-		if (err != DB_OK)
-			break;
-		if (entry.last_lsn == last_lsn)
-			a->waiting_since_ms = 0;
-		note_archived(a, entry.last_lsn);
-		pthread_mutex_lock(&a->mutex);
-		a->status.files_total++;
-		pthread_mutex_unlock(&a->mutex);
-		log_debug("archive: lsn=%" PRIu64 " to %" PRIu64, entry.first_lsn, entry.last_lsn);
-	}
-	return err;
-}
-
-/* Archives when it is time to. at_once: whatever is committed. */
-static enum db_err look(struct archiver *a, bool at_once, struct errmsg *em)
-{
-	const struct cluster_config *config = &a->env->config;
-	uint64_t now_ms = clock_mono_ms();
-	struct store_status store;
-	enum db_err err;
-
-	store_get_status(a->env->own.store, &store);
-	if (store.visible_lsn <= archived_lsn_of(a))
-		return DB_OK;
-	if (a->waiting_since_ms == 0) {
-		a->waiting_since_ms = now_ms;
-		note_archived(a, archived_lsn_of(a));
-	}
-	if (!at_once && now_ms - a->waiting_since_ms < config->archive.interval_ms &&
-	    store.visible_log_bytes - a->bytes_archived < config->store.segment_size_bytes)
-		return DB_OK;
-	err = write_files(a, store.visible_lsn, em);
-	if (err == DB_OK)
-		a->bytes_archived = store.visible_log_bytes;
-	return err;
-}
-
-static void work_as_master(struct archiver *a, uint64_t term, bool at_once)
-{
-	struct errmsg em = {0};
-	enum db_err err = DB_OK;
-
-	if (a->cursor != NULL && a->term != term)
-		forget_place(a);
-	if (!at_once && clock_mono_ms() < a->not_before_ms)
-		return;
-	if (a->cursor == NULL)
-		err = begin(a, term, &em);
-	if (err == DB_OK)
-		err = look(a, at_once, &em);
-	if (err == DB_OK)
-		return;
-	forget_place(a);
-	note_error(a, &em);
-	a->not_before_ms = clock_mono_ms() + RETRY_AFTER_MS;
-}
-
-/* How far the archive is, for our log to be kept from there on. */
-static void work_as_replica(struct archiver *a)
-{
-	struct archive_list list;
-	struct errmsg em = {0};
-	uint64_t lsn = 0;
-	enum db_err err;
-	size_t i;
-
-	forget_place(a);
-	a->waiting_since_ms = 0;
-	if (clock_mono_ms() < a->not_before_ms)
-		return;
-	a->not_before_ms = clock_mono_ms() + LIST_EVERY_MS;
-	err = archive_list_read(&list, a->path, &em);
-	if (err == DB_NOTFOUND) /* nothing was archived yet */
-		return;
-	if (err != DB_OK) {
-		note_error(a, &em);
-		return;
-	}
-	for (i = 0; i < list.count; i++)
-		lsn = list.entries[i].last_lsn > lsn ? list.entries[i].last_lsn : lsn;
-	archive_list_fini(&list);
-	note_archived(a, lsn);
-}
-
-static void work(struct archiver *a, bool at_once)
+/* The term in which this node is a ready master; 0: it is none. */
+static uint64_t master_term(const struct archiver *a)
 {
 	struct roles_view view;
 
 	roles_get_view(a->env->roles, &view);
-	if (view.role == WIRE_ROLE_MASTER && view.ready)
-		work_as_master(a, view.term, at_once);
-	else
-		work_as_replica(a);
+	return view.role == WIRE_ROLE_MASTER && view.ready ? view.term : 0;
+}
+
+static bool is_cancelled(void *arg)
+{
+	struct archiver *a = arg;
+	const uint64_t stop_at_ms = atomic_load(&a->stop_at_ms);
+
+	return (stop_at_ms != 0 && clock_mono_ms() >= stop_at_ms) || master_term(a) != a->term;
+}
+
+/* After an "async" failover, any part of the log may differ from the archive. */
+static uint64_t expected_end(const struct archiver *a)
+{
+	const uint64_t known_lsn = atomic_load(&a->env->archived_lsn);
+
+	if (known_lsn != 0)
+		return known_lsn;
+	return a->env->config.durability == DURABILITY_ASYNC ? wal_first_lsn(store_wal(a->env->own.store))
+							     : store_visible_lsn(a->env->own.store);
+}
+
+/* Finds the end of the archive, and moves past a hole. */
+static enum db_err begin(struct archiver *a, struct errmsg *em)
+{
+	struct store *store = a->env->own.store;
+	const uint64_t known_lsn = atomic_load(&a->env->archived_lsn);
+	uint64_t end_lsn, first_lsn;
+	enum db_err err = archive_target_open(&a->target, true, em);
+
+	if (err == DB_OK)
+		err = archive_end_find(&a->target, store, a->term, expected_end(a), &end_lsn, em);
+	if (err != DB_OK)
+		return err;
+	first_lsn = wal_first_lsn(store_wal(store));
+	if (end_lsn + 1 < first_lsn) {
+		/* An empty archive begins with the log, unless the log was trimmed while the first file failed. */
+		if (end_lsn != 0 || (a->began && known_lsn + 1 < first_lsn))
+			note_hole(a, end_lsn != 0 ? end_lsn : known_lsn, first_lsn);
+		end_lsn = first_lsn - 1;
+	}
+	if (!a->began || end_lsn != known_lsn)
+		log_info("archive: goes on behind lsn=%" PRIu64 " in term %" PRIu64, end_lsn, a->term);
+	a->bytes_archived = end_lsn >= store_visible_lsn(store) ? store_visible_log_bytes(store) : 0;
+	a->began = a->knows_end = true;
+	atomic_store(&a->env->archived_lsn, end_lsn);
+	return DB_OK;
+}
+
+static bool is_due(struct archiver *a, const struct store_status *store)
+{
+	return atomic_load(&a->urgent_lsn) > atomic_load(&a->env->archived_lsn) || a->retry_ms != 0 ||
+	       clock_mono_ms() - atomic_load(&a->waiting_since_ms) >= a->env->config.archive.interval_ms ||
+	       store->visible_log_bytes - a->bytes_archived >= archive_target_batch_bytes(&a->target);
+}
+
+static enum db_err write_files(struct archiver *a, const struct store_status *store, struct errmsg *em)
+{
+	struct archive_entry entry = {.last_lsn = atomic_load(&a->env->archived_lsn)};
+
+	while (entry.last_lsn < store->visible_lsn) {
+		enum db_err err;
+
+		entry = (struct archive_entry){
+		    .first_lsn = entry.last_lsn + 1, .last_lsn = store->visible_lsn, .term = a->term};
+		err = archive_target_put(&a->target, store_wal(a->env->own.store), &entry, em);
+		if (err != DB_OK)
+			return err;
+		note_file(a, &entry);
+	}
+	a->bytes_archived = store->visible_log_bytes;
+	a->retry_ms = 0;
+	atomic_store(&a->waiting_since_ms, 0);
+	note_error(a, "");
+	return DB_OK;
+}
+
+/* The pause doubles, so that a store that keeps failing gets about as many requests as one that works. */
+static void pause_after_failure(struct archiver *a)
+{
+	const uint64_t interval_ms = a->env->config.archive.interval_ms;
+	const uint64_t most_ms = has_bucket(a) && interval_ms < RETRY_MS_MAX ? interval_ms : RETRY_MS_MAX;
+
+	a->retry_ms = 2 * a->retry_ms < most_ms ? 2 * a->retry_ms : most_ms;
+	if (a->retry_ms < RETRY_MS_MIN || !has_bucket(a))
+		a->retry_ms = RETRY_MS_MIN;
+	a->not_before_ms = clock_mono_ms() + a->retry_ms;
+	a->knows_end = false;
+}
+
+/* last_time: the node stops, so all that is committed is due. */
+static void work_as_master(struct archiver *a, bool last_time)
+{
+	struct store_status store;
+	struct errmsg em = {0};
+	enum db_err err = DB_OK;
+
+	if (store_visible_lsn(a->env->own.store) > atomic_load(&a->env->archived_lsn) &&
+	    atomic_load(&a->waiting_since_ms) == 0)
+		atomic_store(&a->waiting_since_ms, clock_mono_ms());
+	if (!last_time && clock_mono_ms() < a->not_before_ms)
+		return;
+	if (!a->knows_end)
+		err = begin(a, &em);
+	store_get_status(a->env->own.store, &store);
+	if (err == DB_OK && (last_time || store.visible_lsn <= atomic_load(&a->env->archived_lsn) ||
+			     (atomic_load(&a->waiting_since_ms) != 0 && is_due(a, &store))))
+		err = write_files(a, &store, &em);
+	if (err == DB_OK)
+		return;
+	pause_after_failure(a);
+	if (err != DB_CLOSED)
+		note_error(a, em.text);
+	else if (last_time)
+		log_warn(
+		    "archive: the store did not respond before the stop; the next master archives the records after "
+		    "lsn=%" PRIu64,
+		    (uint64_t)atomic_load(&a->env->archived_lsn));
+}
+
+/* ---- a replica */
+
+/* A replica keeps its log from the end of the archive on. It lists a directory itself, because the master may be of an
+ * older release, or may write to another host's directory. The end of a bucket arrives in COMMIT (roles.c). */
+static void work_as_replica(struct archiver *a)
+{
+	struct archive_list list = {0};
+	struct errmsg em = {0};
+	uint64_t lsn = 0;
+	enum db_err err;
+
+	if (has_bucket(a) || clock_mono_ms() < a->not_before_ms)
+		return;
+	a->not_before_ms = clock_mono_ms() + LIST_EVERY_MS;
+	err = archive_target_open(&a->target, false, &em);
+	if (err == DB_OK)
+		err = archive_target_list(&a->target, 0, &list, &em);
+	if (err == DB_NOTFOUND) /* nothing was archived yet */
+		return;
+	for (size_t i = 0; i < list.count; i++)
+		lsn = list.entries[i].last_lsn > lsn ? list.entries[i].last_lsn : lsn;
+	archive_list_fini(&list);
+	if (err == DB_OK)
+		atomic_store(&a->env->archived_lsn, lsn);
+	note_error(a, err == DB_OK ? "" : em.text);
 }
 
 /* ---- the thread */
+
+static void change_term(struct archiver *a, uint64_t term)
+{
+	a->term = term;
+	a->began = a->knows_end = false;
+	a->not_before_ms = a->retry_ms = 0;
+	atomic_store(&a->waiting_since_ms, 0);
+	note_error(a, "");
+	if (term != 0 && a->env->config.durability == DURABILITY_ASYNC)
+		atomic_store(&a->env->archived_lsn,
+			     0); /* the old master may have archived records that this one lacks */
+}
+
+static void work(struct archiver *a, bool last_time)
+{
+	const uint64_t term = master_term(a);
+
+	if (term != a->term)
+		change_term(a, term);
+	if (term != 0)
+		work_as_master(a, last_time);
+	else
+		work_as_replica(a);
+}
 
 static uint64_t look_ms(const struct archiver *a)
 {
@@ -313,42 +280,53 @@ static void run(void *arg)
 		work(a, false);
 	while (thread_wait(&a->thread, look_ms(a)));
 	work(a, true);
-	forget_place(a);
+	archive_target_close(&a->target);
 }
 
 /* ---- life */
 
 void archiver_get_status(struct archiver *a, struct archiver_status *out)
 {
+	const uint64_t since_ms = atomic_load(&a->waiting_since_ms);
+
 	pthread_mutex_lock(&a->mutex);
 	*out = a->status;
-	out->lag_ms = a->status_since_ms == 0 ? 0 : clock_mono_ms() - a->status_since_ms;
 	pthread_mutex_unlock(&a->mutex);
+	out->archived_lsn = atomic_load(&a->env->archived_lsn);
+	out->lag_ms = since_ms == 0 ? 0 : clock_mono_ms() - since_ms;
+}
+
+void archiver_on_backup(struct archiver *a, uint64_t lsn)
+{
+	if (!has_bucket(a))
+		return;
+	atomic_store(&a->urgent_lsn, lsn);
+	thread_wake(&a->thread);
 }
 
 enum db_err archiver_create(struct archiver **out, struct node_env *env, struct errmsg *em)
 {
-	const char *dir = env->config.archive.dir;
 	struct archiver *a = calloc(1, sizeof(*a));
 
 	*out = a;
 	if (a == NULL)
 		return errmsg_set(em, DB_NOMEM, "out of memory");
 	a->env = env;
+	a->target = (struct archive_target){
+	    .config = &env->config, .node_id = env->options.id, .cancelled = is_cancelled, .arg = a};
 	pthread_mutex_init(&a->mutex, NULL);
-	if (dir[0] == '\0')
-		return DB_OK;
-	a->status.on = true;
-	a->path = archive_path(dir, env->config.cluster_id);
-	if (a->path == NULL)
-		return errmsg_set(em, DB_NOMEM, "out of memory");
-	return thread_start(&a->thread, "archiver", 0, run, a, em);
+	a->status.on = has_bucket(a) || env->config.archive.dir[0] != '\0';
+	if (env->config.archive.dir[0] != '\0' && env->config.archive.key_file[0] != '\0')
+		log_warn("archive: archive.key_file encrypts only a bucket, not archive.dir");
+	return a->status.on ? thread_start(&a->thread, "archiver", has_bucket(a) ? BUCKET_NICE : 0, run, a, em) : DB_OK;
 }
 
 void archiver_stop(struct archiver *a)
 {
-	if (a != NULL)
-		thread_stop(&a->thread);
+	if (a == NULL)
+		return;
+	atomic_store(&a->stop_at_ms, clock_mono_ms() + STOP_MS);
+	thread_stop(&a->thread);
 }
 
 void archiver_free(struct archiver *a)
@@ -357,6 +335,5 @@ void archiver_free(struct archiver *a)
 		return;
 	archiver_stop(a);
 	pthread_mutex_destroy(&a->mutex);
-	free(a->path);
 	free(a);
 }

@@ -1,17 +1,15 @@
 /*
- * archiver.h - copies committed log to the archive directory, with bounded delay.
+ * archiver.h - copies committed log to a directory or a bucket (common/archive/target.h), with bounded delay.
  *
- * The master archives; every node knows how far the archive is and keeps its log from there on (within log.max_bytes),
- * so that whoever becomes master next can go on. What is archived is decided by the directory itself: a new master
- * looks for the last file that agrees with its own log and goes on behind it. Only committed records are archived, so a
- * deposed master that has not noticed yet may write a file that overlaps, never one that differs. Files of an older
- * term that do differ (possible with durability "async" alone, where a failover drops committed records) are set aside.
+ * The master archives. Every node knows how far the archive is, and keeps its log from there on (within log.max_bytes),
+ * so that the next master can continue. A master lists the archive only at the start of its term and after a failure
+ * (archive_end.h). Replicas never send a request to a bucket.
  *
- * If the log does not reach back to the archive's end any more there is a hole: it is said loudly, and archiving goes
- * on behind it. A backup taken after the hole makes it harmless.
+ * If the log no longer reaches back to the end of the archive, there is a hole. The archiver reports it and continues
+ * behind it. A backup taken after the hole makes it harmless.
  *
- * A thread of its own, for the directory may be slow. The oldest commit waits archive.interval_ms at most, less when
- * enough for a file has come.
+ * The archiver has its own thread, because the target may be slow. The oldest commit waits archive.interval_ms at most,
+ * and less if there are enough records for a file.
  */
 #ifndef GRIZZLY_NODE_BACKUP_ARCHIVER_H
 #define GRIZZLY_NODE_BACKUP_ARCHIVER_H
@@ -26,9 +24,12 @@ struct node_env;
 
 /* Also where nothing is to be archived: then it has no thread and says so. */
 enum db_err archiver_create(struct archiver **out, struct node_env *env, struct errmsg *em);
-/* Archives what is committed, if this is the master, and ends its thread. Before the role ends. NULL is fine. */
+/* Archives what is committed, if this is the master, and ends its thread. A bucket gets 2 s for that. Call it before
+ * the role ends. NULL is fine. */
 void archiver_stop(struct archiver *a);
 void archiver_free(struct archiver *a); /* stops first; NULL is fine */
+/* A backup at this LSN has begun. Its proof needs the log up to there, so a bucket gets it at once. Any thread. */
+void archiver_on_backup(struct archiver *a, uint64_t lsn);
 
 struct archiver_status {
 	bool on; /* the log is archived */
@@ -36,6 +37,7 @@ struct archiver_status {
 	uint64_t lag_ms;      /* how long the oldest commit has waited that is not archived; 0 on a replica */
 	uint64_t hole_lsn;    /* the last record before which records are missing; 0: none since the process began */
 	uint64_t files_total; /* written by this process */
+	uint64_t bytes_total; /* of the records in these files, uncompressed */
 	char error[ERRMSG_TEXT_MAX]; /* why it does not get on; "": it does */
 };
 void archiver_get_status(struct archiver *a, struct archiver_status *out); /* any thread */

@@ -12,6 +12,7 @@
 #include "common/base/hex.h"
 #include "common/base/log.h"
 #include "common/base/thread.h"
+#include "node/backup/archiver.h"
 #include "node/backup/backup_body.h"
 #include "node/env.h"
 
@@ -72,6 +73,7 @@ static void run_transfer(void *arg)
 	struct query_error error;
 
 	log_set_request_id(t->request_id);
+	archiver_on_backup(b->env->archiver, lsn);
 	if (backup_body_send(b->env, &t->form, t->source, stream, &error) == QUERY_OK)
 		log_info("backup at lsn=%" PRIu64 " sent in %" PRIu64 " ms", lsn, clock_mono_ms() - started_ms);
 	else

@@ -110,13 +110,15 @@ static void put_log(struct buf *out, const struct node_env *env, const struct st
 
 static void put_archive(struct buf *out, const struct node_env *env)
 {
+	const bool in_bucket = env->config.archive.url[0] != '\0';
+	const char *target = in_bucket ? env->config.archive.url : env->config.archive.dir;
 	struct archiver_status archive;
 
 	archiver_get_status(env->archiver, &archive);
 	if (!archive.on)
 		return;
-	buf_puts(out, ",\"archive\":{\"dir\":");
-	json_put_string(out, env->config.archive.dir, strlen(env->config.archive.dir));
+	buf_printf(out, ",\"archive\":{\"%s\":", in_bucket ? "url" : "dir");
+	json_put_string(out, target, strlen(target));
 	put_number(out, "archived_lsn", archive.archived_lsn);
 	put_number(out, "lag_ms", archive.lag_ms);
 	put_number(out, "files_written", archive.files_total);

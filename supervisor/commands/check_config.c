@@ -18,6 +18,7 @@
 #include <sys/statvfs.h>
 #include <unistd.h>
 
+#include "common/archive/target.h"
 #include "common/auth/tls_members.h"
 #include "common/config/bind.h"
 #include "common/config/config_overrides.h"
@@ -74,10 +75,13 @@ static void check_tokens(struct findings *f, const struct cluster_config *c, boo
 	}
 }
 
-static void check_archive(const struct cluster_config *c, bool in_data_dir)
+static void check_archive(struct findings *f, const struct cluster_config *c, bool in_data_dir)
 {
-	const char *dir = c->archive.dir;
+	const char *dir = c->archive.dir, *key_file = c->archive.key_file;
+	struct errmsg em = {0};
 
+	if ((in_data_dir || key_file[0] == '/') && archive_target_check(c, &em) != DB_OK)
+		error_of(f, em.text);
 	if (dir[0] != '\0' && (in_data_dir || dir[0] == '/') && access(dir, W_OK | X_OK) != 0 && errno != ENOENT)
 		warn_of("archive.dir \"%s\" cannot be written by this user: %s", dir, strerror(errno));
 }
@@ -169,7 +173,7 @@ static enum exit_code check(const struct cluster_config *c, bool in_data_dir)
 	if (in_data_dir && !has_identity(c))
 		error_of(&f, DATADIR_CONFIG " has no \"cluster\": 32 hex digits");
 	check_tokens(&f, c, in_data_dir);
-	check_archive(c, in_data_dir);
+	check_archive(&f, c, in_data_dir);
 	if (!in_data_dir || datadir_lock_holder() == 0)
 		check_address(&f, c);
 	if (in_data_dir)

@@ -17,6 +17,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include "common/archive/target.h"
 #include "common/auth/tls_members.h"
 #include "common/file/audit.h"
 #include "common/config/bind.h"
@@ -93,6 +94,8 @@ static enum db_err prepare(struct cluster_config *config, const struct run_optio
 		err = tls_check(config, em);
 	if (err == DB_OK)
 		err = command_check_extensions(config, em);
+	if (err == DB_OK)
+		err = archive_target_check(config, em);
 	if (err == DB_OK)
 		err = config_save_overrides(config, em);
 	if (err != DB_OK)

@@ -260,11 +260,14 @@ enum db_err status_text_put(struct buf *b, const char *text, size_t len, struct 
 	put_refused(b, json);
 	for (node = json_first(nodes); node != NULL; node = json_next(node)) {
 		const char *why = string_of(node, "reason", NULL), *unfit = string_of(node, "unfit", NULL);
+		const char *archive_error = string_of(node, "archive_error", NULL);
 
 		if (why != NULL)
 			buf_printf(b, "%s: %s\n", string_of(node, "id", "-"), why);
 		if (unfit != NULL)
 			buf_printf(b, "%s: unfit to be master: %s\n", string_of(node, "id", "-"), unfit);
+		if (archive_error != NULL)
+			buf_printf(b, "%s: cannot archive: %s\n", string_of(node, "id", "-"), archive_error);
 		put_catch_up(b, node);
 		put_salvage(b, node);
 	}

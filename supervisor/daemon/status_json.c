@@ -86,6 +86,7 @@ static void add_disk(struct json *to, const struct cluster_node_view *v)
 	add_known(to, "disk_free_bytes", v->answered && s->disk_free_bytes != UINT64_MAX, s->disk_free_bytes);
 	json_add_bool(to, "low_space", s->low_space);
 	add_text(to, "unfit", v->running ? s->unfit : "");
+	add_text(to, "archive_error", v->running ? s->archive.error : "");
 	add_text(to, "last_end", v->ended);
 	add_text(to, "version", v->answered ? s->version : "");
 }
@@ -202,7 +203,7 @@ static void add_log(struct json *to, const struct cluster_config *config)
 	add_number(log, "keep_bytes", config->log.keep_bytes);
 	add_number(log, "max_bytes", config->log.max_bytes);
 	json_add(to, "log", log);
-	add_text(to, "archive", config->archive.dir);
+	add_text(to, "archive", config->archive.url[0] != '\0' ? config->archive.url : config->archive.dir);
 }
 
 static void add_nodes(struct json *to, const struct status_source *s)

@@ -89,6 +89,7 @@ supervisor/commands/backup     supervisor/process supervisor/datadir supervisor/
 common/base/planted.h          tests/sim
 master/main.c                  node
 node/checkpointer.c            node/backup
+node/control.c                 node/backup
 node/parts.c                   node/backup node/monitoring node/routes
 replica/main.c                 node
 shell/main.c                   shell/export shell/import shell/prompt shell/session

@@ -1,0 +1,106 @@
+/* prefetch.c - see prefetch.h. Each download has a short-lived thread, and a semaphore limits the requests. */
+#include "common/archive/prefetch.h"
+
+#include <assert.h>
+#include <stdlib.h>
+
+#include "common/base/thread.h"
+
+#define REQUESTS_MAX 16
+#define AHEAD_MAX    64 /* more than the requests, so that one slow response does not hold up the others */
+#define BYTES_MAX    ((size_t)96 << 20)
+
+struct download {
+	struct prefetch *owner;
+	struct thread thread;
+	size_t bytes_max;
+	struct prefetched object;
+	enum db_err err;
+	struct errmsg em;
+};
+
+struct prefetch {
+	struct bucket *bucket;
+	prefetch_name_fn *name_of;
+	void *arg;
+	size_t count, started, taken;
+	size_t bytes; /* of the downloads that are started and not yet released */
+	sem_t requests;
+	struct download downloads[AHEAD_MAX]; /* a ring */
+};
+
+static void run_download(void *arg)
+{
+	struct download *d = arg;
+
+	while (sem_wait(&d->owner->requests) != 0)
+		; /* interrupted */
+	if (!atomic_load(&d->thread.stopping))
+		d->err = bucket_get(d->owner->bucket, d->object.name, d->bytes_max, &d->object.bytes, &d->em);
+	sem_post(&d->owner->requests);
+}
+
+/* The consumer allocates the buffers, because malloc would keep freed memory in each thread's arena. */
+static void start_downloads(struct prefetch *p)
+{
+	for (; p->started < p->count && p->started - p->taken < AHEAD_MAX; p->started++) {
+		struct download *d = &p->downloads[p->started % AHEAD_MAX];
+
+		d->owner = p;
+		d->bytes_max = p->name_of(p->arg, p->started, d->object.name);
+		if (p->started > p->taken && (d->bytes_max > BYTES_MAX || p->bytes + d->bytes_max > BYTES_MAX))
+			return;
+		p->bytes += d->bytes_max;
+		if (buf_reserve(&d->object.bytes, d->bytes_max))
+			d->err = DB_OK;
+		else
+			d->err = errmsg_set(&d->em, DB_NOMEM, "no memory for the object \"%s\"", d->object.name);
+		if (d->err == DB_OK && thread_start(&d->thread, "download", 0, run_download, d, &d->em) != DB_OK)
+			d->err = d->em.err;
+	}
+}
+
+enum db_err prefetch_next(struct prefetch *p, struct prefetched **out, struct errmsg *em)
+{
+	struct download *d;
+
+	assert(p->taken < p->count);
+	if (p->taken > 0) {
+		d = &p->downloads[(p->taken - 1) % AHEAD_MAX];
+		p->bytes -= d->bytes_max;
+		buf_fini(&d->object.bytes);
+	}
+	start_downloads(p);
+	d = &p->downloads[p->taken++ % AHEAD_MAX];
+	thread_join(&d->thread);
+	*out = &d->object;
+	return d->err == DB_OK ? DB_OK : errmsg_set(em, d->err, "%s", d->em.text);
+}
+
+struct prefetch *prefetch_create(struct bucket *bucket, size_t count, prefetch_name_fn *name_of, void *arg)
+{
+	struct prefetch *p = calloc(1, sizeof(*p));
+
+	if (p == NULL)
+		return NULL;
+	p->bucket = bucket;
+	p->count = count;
+	p->name_of = name_of;
+	p->arg = arg;
+	sem_init(&p->requests, 0, REQUESTS_MAX);
+	return p;
+}
+
+void prefetch_free(struct prefetch *p)
+{
+	if (p == NULL)
+		return;
+	for (size_t i = 0; i < AHEAD_MAX; i++)
+		thread_request_stop(&p->downloads[i].thread);
+	for (size_t i = 0; i < AHEAD_MAX; i++) {
+		thread_join(&p->downloads[i].thread);
+		buf_fini(&p->downloads[i].object.bytes);
+	}
+	sem_destroy(&p->requests);
+	free(p);
+}
