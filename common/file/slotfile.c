@@ -20,6 +20,7 @@
 #define SLOT_MAGIC       0x31537a47u /* "GzS1"; another format has another digit, and the same header */
 #define SLOT_VERSION     1u
 #define SLOT_HEADER_SIZE 24u
+#define SLOT_BYTES_MAX   (SLOTFILE_SLOT_SIZE + SLOTFILE_OVERFLOW_SIZE) /* in memory, with its overflow */
 
 static uint64_t slot_checksum(const uint8_t *slot, size_t len)
 {
@@ -58,12 +59,41 @@ static bool slot_is_blank(const uint8_t *slot)
 	return true;
 }
 
-static enum db_err write_slot(const struct slotfile *f, const uint8_t *slot, off_t at, struct errmsg *em)
+static bool overflows(const uint8_t *slot)
 {
-	ssize_t n = pwrite(f->fd, slot, SLOTFILE_SLOT_SIZE, at);
+	return load_u32le(slot + 4) > SLOTFILE_SLOT_SIZE - SLOT_HEADER_SIZE;
+}
 
-	if (n != (ssize_t)SLOTFILE_SLOT_SIZE)
-		return errmsg_errno(em, n < 0 ? errno : ENOSPC, "cannot write \"%s\"", f->path);
+static off_t overflow_offset(int index)
+{
+	return 2 * SLOTFILE_SLOT_SIZE + (off_t)index * SLOTFILE_OVERFLOW_SIZE;
+}
+
+/* Whatever lies beyond the end of the file stays as it is in slot. */
+static bool read_slot(const struct slotfile *f, uint8_t *slot, int index)
+{
+	return pread(f->fd, slot, SLOTFILE_SLOT_SIZE, (off_t)index * SLOTFILE_SLOT_SIZE) >= 0 &&
+	       (!overflows(slot) ||
+		pread(f->fd, slot + SLOTFILE_SLOT_SIZE, SLOTFILE_OVERFLOW_SIZE, overflow_offset(index)) >= 0);
+}
+
+static enum db_err write_at(const struct slotfile *f, const uint8_t *bytes, size_t len, off_t at, struct errmsg *em)
+{
+	ssize_t n = pwrite(f->fd, bytes, len, at);
+
+	return n == (ssize_t)len ? DB_OK : errmsg_errno(em, n < 0 ? errno : ENOSPC, "cannot write \"%s\"", f->path);
+}
+
+static enum db_err write_slot(const struct slotfile *f, const uint8_t *slot, int index, struct errmsg *em)
+{
+	enum db_err err = DB_OK;
+
+	if (overflows(slot))
+		err = write_at(f, slot + SLOTFILE_SLOT_SIZE, SLOTFILE_OVERFLOW_SIZE, overflow_offset(index), em);
+	if (err == DB_OK)
+		err = write_at(f, slot, SLOTFILE_SLOT_SIZE, (off_t)index * SLOTFILE_SLOT_SIZE, em);
+	if (err != DB_OK)
+		return err;
 	if (fdatasync(f->fd) != 0)
 		return errmsg_errno(em, errno, "cannot sync \"%s\"", f->path);
 	return DB_OK;
@@ -71,15 +101,12 @@ static enum db_err write_slot(const struct slotfile *f, const uint8_t *slot, off
 
 static enum db_err read_newest(struct slotfile *f, bool settle, void *data, size_t size, size_t *len, struct errmsg *em)
 {
-	uint8_t slots[2][SLOTFILE_SLOT_SIZE];
+	uint8_t slots[2][SLOT_BYTES_MAX];
 	const uint8_t *best = NULL;
-	ssize_t n;
-	off_t at;
 	int i;
 
 	memset(slots, 0, sizeof(slots));
-	n = pread(f->fd, slots, sizeof(slots), 0);
-	if (n < 0)
+	if (!read_slot(f, slots[0], 0) || !read_slot(f, slots[1], 1))
 		return errmsg_errno(em, errno, "cannot read \"%s\"", f->path);
 	for (i = 0; i < 2; i++)
 		if (newer_version(slots[i]) > 0)
@@ -104,8 +131,7 @@ static enum db_err read_newest(struct slotfile *f, bool settle, void *data, size
 	memcpy(data, best + SLOT_HEADER_SIZE, *len);
 	/* The slot may be in the page cache only: when a sync fails, the writing process ends. So the same bytes are
 	 * written again, in the same place: that needs no room, and a torn write of them changes nothing. */
-	at = best == slots[0] ? 0 : (off_t)SLOTFILE_SLOT_SIZE;
-	return settle ? write_slot(f, best, at, em) : DB_OK;
+	return settle ? write_slot(f, best, best == slots[1], em) : DB_OK;
 }
 
 /* Both slots get their place at once: on a disk that has filled up meanwhile a term must still be promised. On one that
@@ -159,9 +185,8 @@ enum db_err slotfile_peek(const char *path, void *data, size_t size, size_t *len
 
 enum db_err slotfile_write(struct slotfile *f, const void *data, size_t len, struct errmsg *em)
 {
-	uint8_t slot[SLOTFILE_SLOT_SIZE];
+	uint8_t slot[SLOT_BYTES_MAX];
 	uint64_t sequence = f->sequence + 1;
-	off_t at = sequence % 2 == 1 ? 0 : (off_t)SLOTFILE_SLOT_SIZE;
 	enum db_err err;
 
 	if (len > SLOTFILE_DATA_MAX)
@@ -172,7 +197,7 @@ enum db_err slotfile_write(struct slotfile *f, const void *data, size_t len, str
 	store_u64le(slot + 8, sequence);
 	memcpy(slot + SLOT_HEADER_SIZE, data, len);
 	store_u64le(slot + 16, slot_checksum(slot, len));
-	err = write_slot(f, slot, at, em);
+	err = write_slot(f, slot, sequence % 2 == 0, em);
 	if (err != DB_OK)
 		return err;
 	f->sequence = sequence;

@@ -4,6 +4,9 @@
  * The file holds two slots of SLOTFILE_SLOT_SIZE bytes; writes alternate, each with a growing sequence number and an
  * XXH3 checksum, so a torn write leaves the other slot. Much cheaper than write-rename-fsync, which is why terms and
  * checkpoint positions live in one. Not thread-safe. The idea is the pair of meta pages of LMDB.
+ *
+ * A blob that does not fit its slot continues in that slot's overflow area. The two areas follow the slots, and exist
+ * only once they were needed.
  */
 #ifndef GRIZZLY_COMMON_FILE_SLOTFILE_H
 #define GRIZZLY_COMMON_FILE_SLOTFILE_H
@@ -13,8 +16,9 @@
 
 #include "common/base/err.h"
 
-#define SLOTFILE_SLOT_SIZE 4096u
-#define SLOTFILE_DATA_MAX  (SLOTFILE_SLOT_SIZE - 24u)
+#define SLOTFILE_SLOT_SIZE     4096u
+#define SLOTFILE_OVERFLOW_SIZE 8192u
+#define SLOTFILE_DATA_MAX      (SLOTFILE_SLOT_SIZE - 24u + SLOTFILE_OVERFLOW_SIZE)
 
 struct slotfile {
 	int fd; /* -1: closed */

@@ -5,6 +5,8 @@
 
 #include "common/base/buf.h"
 
+_Static_assert(TERM_FILE_BYTES_MAX <= SLOTFILE_DATA_MAX, "every seat may have a host name of the full length");
+
 enum db_err coordinator_open(struct coordinator *k, const char *path, struct coordinator_state *state,
 			     struct errmsg *em)
 {

@@ -89,7 +89,7 @@ static void fix_slot(uint8_t *slot)
 	uint32_t len = load_u32le(slot + 4);
 
 	memcpy(slot, "GzS1", 4);
-	if (len <= SLOTFILE_DATA_MAX)
+	if (len <= SLOTFILE_SLOT_SIZE - 24)
 		store_u64le(slot + 16, XXH3_64bits_withSeed(slot + 24, len, XXH3_64bits(slot, 16)));
 }
 

@@ -391,6 +391,25 @@ static void a_truncated_file_keeps_what_is_whole(void)
 	slot_expect(&x, "one");
 }
 
+UNIT_TEST(a_torn_overflow_leaves_the_blob_before)
+{
+	static char blobs[2][9000];
+	struct slot_fixture x;
+
+	slot_begin(&x);
+	memset(blobs[0], 'a', sizeof(blobs[0]));
+	memset(blobs[1], 'b', sizeof(blobs[1]));
+	UNIT_OK(slot_reopen(&x), &x.em);
+	UNIT_OK(slotfile_write(&x.f, blobs[0], sizeof(blobs[0]), &x.em), &x.em);
+	UNIT_OK(slotfile_write(&x.f, blobs[1], sizeof(blobs[1]), &x.em), &x.em);
+	UNIT_OK(slotfile_peek(x.path, x.data, sizeof(x.data), &x.len, &x.em), &x.em);
+	CU_ASSERT(x.len == sizeof(blobs[1]) && memcmp(x.data, blobs[1], x.len) == 0);
+	UNIT_EQ(ftruncate(x.f.fd, 2 * SLOTFILE_SLOT_SIZE + SLOTFILE_OVERFLOW_SIZE + 100), 0);
+	slotfile_close(&x.f);
+	UNIT_OK(slotfile_peek(x.path, x.data, sizeof(x.data), &x.len, &x.em), &x.em);
+	CU_ASSERT(x.len == sizeof(blobs[0]) && memcmp(x.data, blobs[0], x.len) == 0);
+}
+
 static void sizes_are_checked_both_ways(void)
 {
 	struct slot_fixture x;
