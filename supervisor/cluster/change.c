@@ -379,7 +379,7 @@ void change_begin_remove(struct cluster *c, unsigned n, uint64_t now_ms)
 	}
 	if (blocked(c))
 		return;
-	if (!member_present(c, n)) {
+	if (!member_present(c, n) || !members_present(state)) {
 		emit_done(c, false, NODE_NAME_FMT " is not a member", NODE_NAME(n));
 		return;
 	}

@@ -55,7 +55,7 @@ static bool is_far(const struct world *w, unsigned n)
 
 static struct members_entry entry_of(unsigned n, enum members_state state)
 {
-	struct members_entry entry = {state, 1, 2, 3, 4, ""};
+	struct members_entry entry = {state, 0, 1, 2, 3, 4, ""};
 
 	snprintf(entry.host, sizeof(entry.host), "192.0.2.%u", n % 3 + 1);
 	return state == MEMBERS_NONE ? (struct members_entry){0} : entry;
@@ -156,6 +156,7 @@ static void fill_members(const struct world *w, struct fuzz_in *in, struct membe
 	if (how & 2) {
 		out->version = in_number(in, out->version + 1);
 		out->entries[n] = entry_of(n, (enum members_state)(how >> 2 & 7));
+		out->entries[n].generation = (uint32_t)(out->version / 4 % 3);
 	}
 	if (!members_valid(out))
 		memset(out, 0, sizeof(*out));
@@ -232,8 +233,10 @@ static void hosts_event(struct world *w, unsigned n, struct fuzz_in *in)
 
 	if (ev.type == CLUSTER_ADD) {
 		ev.u.add = entry_of(n, how & 4 ? MEMBERS_READONLY : MEMBERS_VOTER);
+		ev.u.add.generation = how >> 6;
 	} else if (ev.type == CLUSTER_WITNESS) {
 		floors[0].promised_term = in_number(in, w->persisted_term);
+		floors[0].generation = how >> 6;
 		ev.u.floors = floors;
 	} else if (ev.type == CLUSTER_CLAIMED) {
 		ev.u.claimed.term = in_number(in, w->claimed_term);

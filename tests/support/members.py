@@ -1,4 +1,4 @@
-"""Finds the address of a member, and takes the quorum away from a master."""
+"""Finds the address of a member, uses up node numbers, and takes the quorum away from a master."""
 
 
 def lose_quorum(c):
@@ -9,3 +9,9 @@ def lose_quorum(c):
 
 def address(c, number, offset=0):
     return "127.0.0.1:%d" % (c.port + offset + number)
+
+
+def use_up_first_numbers(c):
+    """The next number is above all used ones, so one node at the last standard port is enough."""
+    c.ok("ADD REPLICA %s:%d READONLY" % (c.address, c.port + 31))
+    c.wait(lambda: c.ok("REMOVE REPLICA node31"), 20, "the removal of node31")

@@ -6,14 +6,8 @@ from support.backups import back_up, info_of, look_into
 from support.harness import scenario
 from support.host_checks import Rows, await_warning, get, succeeds
 from support.hosts import PORT, Hosts
-from support.members import address
+from support.members import address, use_up_first_numbers
 from support.tokens import token_command
-
-
-def use_up_first_numbers(c):
-    """The next number is above all used ones, so one node at the last standard port is enough."""
-    c.ok("ADD REPLICA %s:%d READONLY" % (c.address, c.port + 31))
-    c.wait(lambda: c.ok("REMOVE REPLICA node31"), 20, "the removal of node31")
 
 
 def ids(c):

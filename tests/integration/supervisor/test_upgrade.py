@@ -15,6 +15,7 @@ import time
 
 from support.harness import scenario
 from support.load import Load
+from support.members import address, use_up_first_numbers
 from support.snapshots import SMALL_LOG, fill, lose_directory, pages_sent, standing, trim
 
 PROGRAMS = ("grizzly-master", "grizzly-replica", "grizzly-supervisor")
@@ -310,8 +311,9 @@ def upgrade_from_an_older_commit(ctx):
     configure(source, build)
     make(build)
     with open(os.path.join(build, "grizzly-supervisor"), "rb") as f:
-        if b"restart nodeN" not in f.read():
-            ctx.skip("that one is from before clusters could be upgraded node by node")
+        program = f.read()
+    if b"restart nodeN" not in program:
+        ctx.skip("that one is from before clusters could be upgraded node by node")
     c = cluster(ctx, build, **SMALL_LOG)
     fill(c, 50)
     trim(c)
@@ -324,6 +326,10 @@ def upgrade_from_an_older_commit(ctx):
     install(c, build)
     lose_files(c, load, c.replicas()[0])  # and the other way round
     install(c, ctx.build_dir)
+    if b"node numbers above 31" not in program:
+        use_up_first_numbers(c)
+        refused = c.command("add-replica", address(c, 31))
+        assert refused.returncode == 1 and "does not support" in refused.stderr, refused
     must_restart(c, "all")
     check_load(c, load)
     c.stop()

@@ -1117,7 +1117,7 @@ static void a_mesh_works_in_each_form(void)
 static void a_mesh_knows_nodes_only(void)
 {
 	static const char *const bad[] = {"",       "node",   "node0", "node9999999999", "node01",
-					  "node1x", "node 1", "../x",  "node99999"};
+					  "node1x", "node 1", "../x",  "node992000032"};
 	const struct pump_owner owner = {talk, talker_connected, NULL};
 	struct cluster_config *config = calloc(1, sizeof(*config));
 	struct mesh_way *way;
