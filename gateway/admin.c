@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "common/base/thread.h"
+#include "common/config/address_book.h"
 #include "common/config/bind.h"
 #include "common/base/clock.h"
 #include "common/json/json.h"
@@ -17,6 +18,7 @@
 #define AGAIN_MS        300u /* each attempt is a line of the audit log */
 
 struct admin {
+	const struct cluster_config *config;
 	char url[LINK_URL_MAX];
 	char ending[48]; /* the code that says that only our own end is left */
 	struct thread thread;
@@ -46,7 +48,7 @@ static enum db_err exchange(struct admin *a, const char *request, struct json **
 	return err;
 }
 
-static char *first_request(const struct admin_job *job)
+static char *first_request(const struct admin *a, const struct admin_job *job)
 {
 	const struct admin_statement *s = job->statement;
 	struct json *json = json_new_object();
@@ -56,8 +58,9 @@ static char *first_request(const struct admin_job *job)
 		json_add_string(json, "command", "replicas");
 	} else {
 		json_add_string(json, "command", s->kind == ADMIN_ADD_REPLICA ? "add-replica" : "remove-replica");
-		bind_resolve_endpoint(resolved, sizeof(resolved), s->address);
+		address_book_resolve_alias(resolved, sizeof(resolved), s->address, a->config);
 		json_add_string(json, "address", resolved);
+		json_add_string(json, "given", s->address);
 		json_add_bool(json, "readonly", s->readonly);
 		json_add_string(json, "by", job->by);
 		json_add_string(json, "request_id", job->request_id);
@@ -125,7 +128,7 @@ static bool ask(struct admin *a, struct admin_job *job)
 {
 	bool show = job->statement->kind == ADMIN_SHOW_REPLICAS;
 	char result[96];
-	char *first = job->asked ? NULL : first_request(job);
+	char *first = job->asked ? NULL : first_request(a, job);
 	struct errmsg em = {0};
 	struct json *json = NULL;
 	enum db_err err;
@@ -221,7 +224,8 @@ void admin_submit(struct admin *a, struct admin_job *job)
 	thread_wake(&a->thread);
 }
 
-enum db_err admin_create(struct admin **out, const char *path, const char *node_id, struct errmsg *em)
+enum db_err admin_create(struct admin **out, const char *path, const char *node_id,
+			 const struct cluster_config *config, struct errmsg *em)
 {
 	struct admin *a = calloc(1, sizeof(*a));
 	enum db_err err;
@@ -230,6 +234,7 @@ enum db_err admin_create(struct admin **out, const char *path, const char *node_
 	if (a == NULL)
 		return errmsg_set(em, DB_NOMEM, "out of memory");
 	snprintf(a->ending, sizeof(a->ending), "ENDING %.32s", node_id);
+	a->config = config;
 	pthread_mutex_init(&a->mutex, NULL);
 	err = link_ipc_url(a->url, path, em);
 	if (err == DB_OK)

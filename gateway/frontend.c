@@ -245,7 +245,7 @@ static enum db_err start_threads(struct frontend *f, struct errmsg *em)
 		err = slow_pool_create(&f->slow_pool, &slow, em);
 	if (err == DB_OK)
 		err = slow_pool_create(&f->federated_pool, &slow, em);
-	return err == DB_OK ? admin_create(&f->admin, "run/supervisor.ctl", o->node_id, em) : err;
+	return err == DB_OK ? admin_create(&f->admin, "run/supervisor.ctl", o->node_id, o->config, em) : err;
 }
 
 enum db_err frontend_create(struct frontend **out, const struct frontend_options *options, struct errmsg *em)

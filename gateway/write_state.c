@@ -14,6 +14,7 @@
 #include <string.h>
 
 #include "common/base/clock.h"
+#include "common/config/address_book.h"
 #include "common/json/json.h"
 #include "gateway/destinations.h"
 #include "gateway/front_fetch.h"
@@ -145,6 +146,7 @@ static void on_end(void *arg, enum db_err err, const struct errmsg *em)
 static enum db_err start_fetch(struct ask *a, struct errmsg *em)
 {
 	const struct frontend_options *options = frontend_get_options(a->req->worker->frontend);
+	const struct members_entry *e = &a->members.entries[a->node - 1];
 	char trace[128];
 	const char *const headers[] = {LOCAL_HEADER ": 1", trace, NULL};
 	const struct http_call_handler handler = {.on_head = on_head, .on_body = on_body, .on_end = on_end, .arg = a};
@@ -161,7 +163,7 @@ static enum db_err start_fetch(struct ask *a, struct errmsg *em)
 
 	if (request.deadline_ms > a->req->deadline_ms)
 		request.deadline_ms = a->req->deadline_ms;
-	members_address(&a->members.entries[a->node - 1], options->config, CONFIG_HTTP, address);
+	address_book_dial(e, options->config, e->http_port, address);
 	snprintf(trace, sizeof(trace), REQUEST_ID_HEADER ": %s", http_request_id(a->req->http));
 	buf_clear(&a->body);
 	a->status = 0;

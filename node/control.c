@@ -11,6 +11,7 @@
 
 #include "config.h"
 
+#include "common/config/address_book.h"
 #include "common/json/json.h"
 #include "common/base/log.h"
 #include "common/api/answer.h"
@@ -118,8 +119,8 @@ static void fill_reply(struct control *c, enum db_err err, const struct errmsg *
 	status->failovers = c->failovers;
 	status->pid = (uint32_t)getpid();
 	snprintf(status->version, sizeof(status->version), "%s", PACKAGE_VERSION);
-	members_address(&c->env->entry, &c->env->config, CONFIG_HTTP, status->http_address);
-	members_address(&c->env->entry, &c->env->config, CONFIG_REPLICATION, status->replication_address);
+	address_book_dial(&c->env->entry, &c->env->config, c->env->entry.http_port, status->http_address);
+	address_book_dial(&c->env->entry, &c->env->config, c->env->entry.replication_port, status->replication_address);
 	if (err != DB_OK)
 		snprintf(status->reason, sizeof(status->reason), "%.*s", (int)sizeof(status->reason) - 1, em->text);
 }

@@ -15,6 +15,7 @@
 #include "common/base/log.h"
 #include "common/base/thread.h"
 #include "common/base/wake.h"
+#include "common/config/address_book.h"
 #include "common/config/seats.h"
 #include "common/wire/mesh.h"
 #include "gateway/frontend.h"
@@ -36,8 +37,10 @@
 struct peer {
 	struct lease_links *links;
 	/* The thread's. */
-	char address[CONFIG_ADDRESS_MAX]; /* "": no link is wanted */
+	char address[ADDRESS_BOOK_DIAL_MAX]; /* "": no link is wanted */
 	unsigned number;
+	unsigned port;      /* of address; 0: no link is wanted */
+	uint64_t reread_ms; /* when to look into the address book again */
 	struct mesh_way *way;
 	struct pump *pump;
 	/* Under the mutex. */
@@ -130,7 +133,7 @@ static void on_connected(void *arg, bool connected)
 	pthread_mutex_unlock(&p->links->mutex);
 }
 
-/* Without the mutex. A link that could not be opened is tried again in the next turn, and logged once. */
+/* Without the mutex. A link that could not be opened is tried again soon, and logged once. */
 static void set_link(struct peer *p, unsigned number, enum config_port port, const char *address)
 {
 	const struct pump_owner owner = {next_message, on_connected, p};
@@ -162,17 +165,23 @@ static void tend_peer(struct lease_links *l, unsigned n)
 {
 	struct peer *p = &l->peers[n];
 	enum config_port port = leads(l) ? CONFIG_REPLICATION : CONFIG_ACKS;
-	char address[CONFIG_ADDRESS_MAX] = "";
+	const struct members_entry e = l->members.entries[n];
+	unsigned wanted = !wants_link(l, n) ? 0 : leads(l) ? e.replication_port : e.ack_port;
+	char address[ADDRESS_BOOK_DIAL_MAX] = "";
 	unsigned number = members_number(&l->members, n);
 	bool redial = p->redial;
 
-	if (wants_link(l, n))
-		members_address(&l->members.entries[n], &l->env->config, port, address);
 	p->redial = false;
 	pthread_mutex_unlock(&l->mutex);
 	if (p->way != NULL && redial)
 		pump_reconnect(p->pump);
-	set_link(p, number, port, address);
+	if (wanted != p->port || (wanted != 0 && clock_mono_ms() >= p->reread_ms)) {
+		if (wanted != 0)
+			address_book_dial(&e, &l->env->config, wanted, address);
+		set_link(p, number, port, address);
+		p->port = wanted;
+		p->reread_ms = clock_mono_ms() + ADDRESS_BOOK_REREAD_MS;
+	}
 	if (p->way != NULL)
 		pump_kick(p->pump);
 	pthread_mutex_lock(&l->mutex);

@@ -10,6 +10,7 @@
 
 #include "common/base/clock.h"
 #include "common/base/log.h"
+#include "common/config/address_book.h"
 #include "common/config/term_file.h"
 #include "common/wire/endpoint.h"
 #include "common/wire/mesh.h"
@@ -77,7 +78,7 @@ static bool dial(struct peer_copies *p, unsigned n)
 	struct endpoint to;
 	int fd;
 
-	members_host_address(e, &p->env->config, e->http_port + MEMBERS_CONTROL_SPREAD, address);
+	address_book_dial(e, &p->env->config, e->http_port + MEMBERS_CONTROL_SPREAD, address);
 	if ((members_is_on(e, p->members.entries[members_seat(p->env->options.node)].host)
 		 ? local_url(url, members_number(&p->members, n), &em)
 		 : mesh_control_url(&peer->way, url, p->env->mesh, address, &em)) != DB_OK ||

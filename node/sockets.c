@@ -108,7 +108,7 @@ static enum db_err listen_on(struct link_pull **out, struct node_env *env, enum 
 	struct errmsg why = {0};
 	enum db_err err;
 
-	members_address(&env->entry, &env->config, which, address);
+	config_address(&env->config, which == CONFIG_ACKS ? env->entry.ack_port : env->entry.replication_port, address);
 	err = mesh_listen(out, env->mesh, which, address, on_bytes, env, &why);
 	if (err == DB_BUSY)
 		errmsg_set(em, DB_BUSY, "%s port %s is in use; it follows from http_port in %s (%.200s)",

@@ -13,7 +13,7 @@
 
 #include "common/api/request.h"
 
-#define ADMIN_ADDRESS_MAX 128 /* NUL included */
+#define ADMIN_ADDRESS_MAX 272 /* a name of 253 characters, a port and the NUL */
 
 enum admin_kind { ADMIN_NONE, ADMIN_ADD_REPLICA, ADMIN_REMOVE_REPLICA, ADMIN_SHOW_REPLICAS };
 

@@ -6,6 +6,7 @@
 void client_tls_own(struct client_tls *out, const struct cluster_config *config)
 {
 	memset(out, 0, sizeof(*out));
+	out->cluster_id = config->cluster_id;
 	if (!config_has_tls(config))
 		return;
 	out->on = true;

@@ -17,6 +17,7 @@
 struct tls_members;
 
 struct client_tls {
+	const uint8_t *cluster_id; /* is sent in CLUSTER_HEADER, with or without TLS; NULL: any cluster will do */
 	bool on;                          /* https; else the rest means nothing */
 	bool any_name;                    /* whom the CA vouches for is right, whatever its name */
 	const char *ca_file;              /* all borrowed from the configuration; NULL: what the system trusts */

@@ -9,6 +9,7 @@
 
 #include "common/auth/tls_holder.h"
 #include "common/auth/tls_members.h"
+#include "common/base/hex.h"
 #include "common/client/resolver.h"
 
 #define SET(easy, option, value) (curl_easy_setopt(easy, option, value) == CURLE_OK)
@@ -51,6 +52,14 @@ static bool add_headers(struct curl_slist **headers, const struct http_call_requ
 	ok = add_header(headers, line);
 	free(line);
 	return ok;
+}
+
+static bool add_cluster_header(struct curl_slist **headers, const uint8_t id[16])
+{
+	char line[sizeof(CLUSTER_HEADER ": ") + 32] = CLUSTER_HEADER ": ";
+
+	hex_format(line + strlen(line), id, 16);
+	return add_header(headers, line);
 }
 
 static bool set_url(CURL *easy, const struct http_call_request *request, const struct client_tls *tls)
@@ -113,6 +122,7 @@ bool curl_setup_apply(struct curl_setup *s, CURL *easy, const struct http_call_r
 	       SET(easy, CURLOPT_TCP_KEEPALIVE, 1L) && SET(easy, CURLOPT_CONNECTTIMEOUT_MS, (long)connect_timeout_ms) &&
 	       resolver_apply(easy) && set_url(easy, request, tls) && (!tls->on || set_tls(easy, &s->tls)) &&
 	       set_body(easy, request) && add_headers(&s->headers, request) &&
+	       (tls->cluster_id == NULL || add_cluster_header(&s->headers, tls->cluster_id)) &&
 	       SET(easy, CURLOPT_HTTPHEADER, s->headers);
 }
 

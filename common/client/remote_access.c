@@ -315,6 +315,10 @@ static void add_own(struct remote_access *a, const char *address)
 	snprintf(a->own[a->own_count++], CONFIG_ADDRESS_MAX, "%s", address);
 	if (!split(address, host, &port))
 		return;
+	if (a->config->name[0] != '\0')
+		config_host_address(a->config->name, (unsigned)strtoul(port, NULL, 10), a->own[a->own_count++]);
+	if (strcmp(config_local_host(a->config), a->config->bind) != 0)
+		snprintf(a->own[a->own_count++], CONFIG_ADDRESS_MAX, "%s:%.5s", config_local_host(a->config), port);
 	for (i = 0; i < sizeof(wildcards) / sizeof(wildcards[0]); i++)
 		if (strcmp(host, wildcards[i].any) == 0)
 			snprintf(a->own[a->own_count++], CONFIG_ADDRESS_MAX, "%s:%.5s", wildcards[i].loopback, port);
@@ -330,7 +334,7 @@ enum db_err remote_access_create(struct remote_access **out, const struct cluste
 	*out = NULL;
 	if (a == NULL)
 		return errmsg_set(em, DB_NOMEM, "out of memory");
-	a->own = calloc(2 * ((size_t)config_node_count(config) + 2), sizeof(*a->own));
+	a->own = calloc(4 * ((size_t)config_node_count(config) + 2), sizeof(*a->own));
 	a->known = calloc(1, sizeof(*a->known));
 	if (a->own == NULL || a->known == NULL) {
 		free(a->own);
@@ -342,7 +346,7 @@ enum db_err remote_access_create(struct remote_access **out, const struct cluste
 	a->own_token_path = own_token_path;
 	pthread_mutex_init(&a->mutex, NULL);
 	pthread_mutex_init(&a->known->mutex, NULL);
-	config_endpoint_address(config, address);
+	config_address(config, config->http_port, address);
 	add_own(a, address);
 	if (config->http_read_port != 0) {
 		config_address(config, config->http_read_port, address);

@@ -2,13 +2,14 @@
 #include "common/config/bind.h"
 
 #include <arpa/inet.h>
+#include <ctype.h>
 #include <errno.h>
 #include <stdio.h>
 #include <string.h>
 #include <strings.h>
 #include <unistd.h>
 
-static bool is_address(const char *host)
+bool bind_is_address(const char *host)
 {
 	struct in6_addr address;
 
@@ -25,6 +26,64 @@ static bool is_name(const char *text)
 	       strspn(text, "0123456789.") != len;
 }
 
+bool bind_is_wildcard(const char *host)
+{
+	return strcmp(host, "0.0.0.0") == 0 || strcmp(host, "::") == 0;
+}
+
+const char *bind_supported(const char *host)
+{
+	int fd;
+
+	if (strcmp(host, "::") != 0)
+		return host;
+	fd = socket(AF_INET6, SOCK_STREAM | SOCK_CLOEXEC, 0);
+	if (fd < 0)
+		return errno == EAFNOSUPPORT ? "0.0.0.0" : host;
+	close(fd);
+	return host;
+}
+
+int bind_set_options(int fd, int family)
+{
+	const int on = 1, off = 0;
+
+	if (family == AF_INET6 && setsockopt(fd, IPPROTO_IPV6, IPV6_V6ONLY, &off, sizeof(off)) != 0)
+		return -1;
+	return setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &on, sizeof(on));
+}
+
+bool bind_source_address(char out[INET6_ADDRSTRLEN], const char *bound, const char *peer)
+{
+	struct sockaddr_storage own;
+	socklen_t len = sizeof(own);
+	struct addrinfo *to;
+	bool found;
+	int fd;
+
+	if (bind_is_address(bound) && !bind_is_wildcard(bound))
+		return snprintf(out, INET6_ADDRSTRLEN, "%s", bound) < INET6_ADDRSTRLEN;
+	if (!bind_is_address(peer) || bind_find(&to, peer, 1, NULL) != DB_OK)
+		return false;
+	fd = socket(to->ai_family, SOCK_DGRAM | SOCK_CLOEXEC, 0); /* connect() only chooses the route */
+	found = fd >= 0 && connect(fd, to->ai_addr, to->ai_addrlen) == 0 &&
+		getsockname(fd, (struct sockaddr *)&own, &len) == 0 &&
+		getnameinfo((struct sockaddr *)&own, len, out, INET6_ADDRSTRLEN, NULL, 0, NI_NUMERICHOST) == 0;
+	if (fd >= 0)
+		close(fd);
+	freeaddrinfo(to);
+	return found;
+}
+
+bool bind_take_name(char *out, size_t size, const char *text)
+{
+	if (!bind_take(out, size, text))
+		return false;
+	for (char *p = out; *p != '\0'; p++)
+		*p = (char)tolower((unsigned char)*p);
+	return !bind_is_wildcard(out);
+}
+
 bool bind_take(char *out, size_t size, const char *text)
 {
 	size_t len = strlen(text);
@@ -38,7 +97,7 @@ bool bind_take(char *out, size_t size, const char *text)
 		out[len - 2] = '\0';
 		return inet_pton(AF_INET6, out, &six) == 1;
 	}
-	return is_address(out) || is_name(out);
+	return bind_is_address(out) || is_name(out);
 }
 
 const struct addrinfo *bind_choose(const struct addrinfo *found)
@@ -58,7 +117,7 @@ enum db_err bind_find(struct addrinfo **out, const char *host, unsigned port, st
 
 	*out = NULL;
 	snprintf(text, sizeof(text), "%u", port);
-	rc = getaddrinfo(host, text, &hints, out);
+	rc = getaddrinfo(bind_supported(host), text, &hints, out);
 	return rc == 0 ? DB_OK
 		       : errmsg_set(em, DB_UNAVAILABLE, "cannot find the address \"%s\" (setting \"bind\"): %s", host,
 				    gai_strerror(rc));
@@ -104,7 +163,7 @@ static enum db_err listen_at(int *fd, const char *host, unsigned port, int backl
 		return err;
 	at = bind_choose(found);
 	*fd = socket(at->ai_family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
-	if (*fd < 0 || setsockopt(*fd, SOL_SOCKET, SO_REUSEADDR, &on, sizeof(on)) != 0 ||
+	if (*fd < 0 || bind_set_options(*fd, at->ai_family) != 0 ||
 	    (shared && setsockopt(*fd, SOL_SOCKET, SO_REUSEPORT, &on, sizeof(on)) != 0) ||
 	    bind(*fd, at->ai_addr, at->ai_addrlen) != 0 || listen(*fd, backlog) != 0) {
 		err = errno == EADDRNOTAVAIL
@@ -133,7 +192,7 @@ void bind_explain(char out[BIND_TEXT_MAX], const char *host)
 	char text[INET6_ADDRSTRLEN];
 
 	out[0] = '\0';
-	if (!is_address(host) && bind_resolve(text, host, NULL) == DB_OK)
+	if (!bind_is_address(host) && bind_resolve(text, host, NULL) == DB_OK)
 		snprintf(out, BIND_TEXT_MAX, " (%s)", text);
 }
 

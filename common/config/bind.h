@@ -38,6 +38,17 @@ void bind_explain(char out[BIND_TEXT_MAX], const char *host);
 /* Copies text if it is an address or can be a name, an IPv6 address without its brackets. False: it is neither, or too
  * long. */
 bool bind_take(char *out, size_t size, const char *text);
+/* The same for the setting "name", in lower case. */
+bool bind_take_name(char *out, size_t size, const char *text);
+bool bind_is_address(const char *host); /* an IPv4 or IPv6 address, without brackets */
+bool bind_is_wildcard(const char *host);
+/* Returns host, or "0.0.0.0" for "::" on a kernel without IPv6. */
+const char *bind_supported(const char *host);
+/* Prepares a TCP socket for bind(): "::" then includes IPv4, whatever the system's default is. Returns 0 or -1. */
+int bind_set_options(int fd, int family);
+/* Finds the address at which the host with the IP address peer reaches this one: bound, if that is one IP address, or
+ * else the source address of the route to peer. Never asks DNS. False: there is no route. */
+bool bind_source_address(char out[INET6_ADDRSTRLEN], const char *bound, const char *peer);
 /* Whether only this machine reaches what listens there. */
 bool bind_is_loopback(const char *host);
 

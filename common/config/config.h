@@ -23,13 +23,16 @@
 #define CONFIG_NODES_MAX 31
 #endif
 #define CONFIG_HOST_MAX    48
-#define CONFIG_ADDRESS_MAX 64
+#define CONFIG_ADDRESS_MAX 272 /* a name of 253 characters, a port and the NUL */
 #define CONFIG_PATH_MAX    256
 #define CONFIG_URL_MAX     512
 #define CONFIG_NAME_MAX    254 /* a DNS name and its NUL */
 
 #define CONFIG_PORT_SPREAD                                                                                             \
 	200 /* how far the acknowledgement ports are above the endpoint's, but for the node's number */
+
+/* A member's request to another member has the cluster's id in this header, and any other cluster refuses it. */
+#define CLUSTER_HEADER "Grizzly-Cluster"
 
 #define CONFIG_ORIGINS_MAX 32
 #define CONFIG_ORIGIN_MAX  272 /* scheme, 253 of a name, port */
@@ -107,7 +110,9 @@ struct config_bucket_url {
 struct cluster_config {
 	uint8_t cluster_id[16]; /* "cluster"; all zero when absent */
 	unsigned replicas;      /* in the beginning: see common/config/members.h */
+	char name[CONFIG_NAME_MAX];
 	char bind[CONFIG_HOST_MAX];
+	bool has_bind; /* not a key: bind was given, so a name does not change it */
 	bool insecure;
 	bool mcp;
 	unsigned http_port;
@@ -221,7 +226,12 @@ void config_node_address(const struct cluster_config *c, unsigned node, enum con
 			 char out[CONFIG_ADDRESS_MAX]);
 unsigned config_node_port(const struct cluster_config *c, unsigned node, enum config_port which);
 void config_address(const struct cluster_config *c, unsigned port, char out[CONFIG_ADDRESS_MAX]); /* bind:port */
-void config_endpoint_address(const struct cluster_config *c, char out[CONFIG_ADDRESS_MAX]);
+/* The address to which a process on this host connects to reach this host's ports. */
+const char *config_local_host(const struct cluster_config *c);
+void config_endpoint_address(const struct cluster_config *c, char out[CONFIG_ADDRESS_MAX]); /* with that address */
+const char *config_shown_host(const struct cluster_config *c);                              /* name, or else bind */
+/* Sets name, which must be valid, and the default of bind that goes with it. */
+void config_set_name(struct cluster_config *c, const char *name);
 unsigned config_node_count(const struct cluster_config *c); /* replicas + 1 */
 /* Number of nodes, the master included, that must hold a record durably before it is acknowledged. */
 unsigned config_ack_nodes(const struct cluster_config *c);

@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "common/config/bind.h"
 #include "common/config/config.h"
 
 void config_host_address(const char *host, unsigned port, char out[CONFIG_ADDRESS_MAX])
@@ -31,9 +32,27 @@ void config_node_address(const struct cluster_config *c, unsigned node, enum con
 	config_address(c, config_node_port(c, node, which), out);
 }
 
+/* Containers often have no IPv6 loopback address, whereas even an IPv6-only host has 127.0.0.1. */
+const char *config_local_host(const struct cluster_config *c)
+{
+	return c->name[0] != '\0' && bind_is_wildcard(c->bind) ? "127.0.0.1" : c->bind;
+}
+
 void config_endpoint_address(const struct cluster_config *c, char out[CONFIG_ADDRESS_MAX])
 {
-	config_address(c, c->http_port, out);
+	config_host_address(config_local_host(c), c->http_port, out);
+}
+
+const char *config_shown_host(const struct cluster_config *c)
+{
+	return c->name[0] != '\0' ? c->name : c->bind;
+}
+
+void config_set_name(struct cluster_config *c, const char *name)
+{
+	snprintf(c->name, sizeof(c->name), "%s", name);
+	if (!c->has_bind)
+		snprintf(c->bind, sizeof(c->bind), "%s", name[0] != '\0' ? "::" : "127.0.0.1");
 }
 
 unsigned config_node_count(const struct cluster_config *c)

@@ -62,6 +62,8 @@ enum db_err config_check(const struct cluster_config *c, struct errmsg *em)
 	if (c->http_port + highest > 65535)
 		return errmsg_set(em, DB_INVALID, "http_port: %u leaves no room for the nodes' ports (up to +%u)",
 				  c->http_port, highest);
+	if (c->name[0] != '\0' && !bind_is_address(c->bind))
+		return errmsg_set(em, DB_INVALID, "bind: a host with a name needs an IP address here, or no value");
 	if (is_kept_for_nodes(c, c->http_read_port))
 		return errmsg_set(em, DB_INVALID,
 				  "http_read_port: %u is a port of the endpoint or a node, which follow from http_port",

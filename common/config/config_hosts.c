@@ -18,6 +18,8 @@ static bool is_default(const struct cluster_config *c, const struct config_key *
 	bool same;
 
 	config_init(&defaults);
+	if (k->type == &config_bind)
+		config_set_name(&defaults, c->name);
 	config_put_value(&value, c, k);
 	config_put_value(&initial, &defaults, k);
 	same = is_same(&value, &initial);

@@ -44,7 +44,7 @@ struct config_key {
 extern const struct config_key config_keys[]; /* ends with a row without a name */
 
 extern const struct config_type config_number, config_flag, config_word, config_path, config_name, config_id,
-    config_bind, config_dns_name;
+    config_bind, config_dns_name, config_host_name;
 extern const struct config_type config_origins;                     /* config_cors.c */
 extern const struct config_type config_nodes, config_allowed_nodes; /* config_remote.c */
 extern const struct config_type config_etcd_urls;                   /* config_etcd.c */

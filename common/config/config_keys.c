@@ -38,6 +38,9 @@ const struct config_key config_keys[] = {
     {"", "replicas", CONFIG_COMMON | CONFIG_AGREED, NUMBER(replicas, 0, CONFIG_NODES_MAX - 1, 2),
      "The number of replicas that a new cluster starts with. Do not change it later; use `grizzly-supervisor "
      "add-replica` and `remove-replica` instead."},
+    {"", "name", CONFIG_OWN, OTHER(config_host_name, name),
+     "The name by which the other hosts identify this one, so that its IP address may change. With a name, `bind` "
+     "defaults to all addresses. It cannot be changed once the cluster has several hosts."},
     {"", "bind", CONFIG_COMMON | CONFIG_OWN, OTHER(config_bind, bind),
      "The address that all ports listen on. A host name resolves to its first IPv4 address. An address that other "
      "machines can reach requires `tls` or `insecure`."},

@@ -142,6 +142,18 @@ static void read_bind(struct cluster_config *c, const struct config_key *k, stru
 
 	if (host == NULL || !bind_take(c->bind, sizeof(c->bind), host))
 		refuse_type(r, k);
+	c->has_bind = true;
+}
+
+static void read_host_name(struct cluster_config *c, const struct config_key *k, struct json_reader *r)
+{
+	const char *text = config_string(r);
+	char name[sizeof(c->name)] = "";
+
+	if (text == NULL || (text[0] != '\0' && !bind_take_name(name, sizeof(name), text)))
+		refuse_type(r, k);
+	else if (strcmp(name, c->name) != 0)
+		config_set_name(c, name);
 }
 
 static void read_id(struct cluster_config *c, const struct config_key *k, struct json_reader *r)
@@ -173,6 +185,8 @@ const struct config_type config_name = {config_read_text, config_add_text, "a na
 const struct config_type config_dns_name = {config_read_text, config_add_text, "a DNS name", is_dns_name};
 const struct config_type config_bind = {read_bind, config_add_text, "an IPv4 or IPv6 address or a name of this host",
 					NULL};
+const struct config_type config_host_name = {read_host_name, config_add_text, "a host name of up to 253 characters",
+					     NULL};
 const struct config_type config_id = {read_id, add_id, "a string of 32 hexadecimal digits", NULL};
 
 /* ---- for people */

@@ -232,7 +232,7 @@ void members_set_host(struct members *m, const char *host, uint16_t endpoint_por
 void members_host_address(const struct members_entry *e, const struct cluster_config *config, unsigned port,
 			  char out[CONFIG_ADDRESS_MAX])
 {
-	config_host_address(e->host[0] == '\0' ? config->bind : e->host, port, out);
+	config_host_address(e->host[0] == '\0' ? config_shown_host(config) : e->host, port, out);
 }
 
 void members_address(const struct members_entry *e, const struct cluster_config *config, enum config_port which,

@@ -107,7 +107,8 @@ uint32_t members_first_on_hosts(const struct members *m, uint32_t nodes);
 /* Gives this host to every entry that names none. */
 void members_set_host(struct members *m, const char *host, uint16_t endpoint_port);
 
-/* "host:port" for a port of the entry's host. Without a host in the entry that is the configuration's bind address. */
+/* "host:port" for a port of the entry's host, for display; to connect, use address_book_dial(). Without a host in the
+ * entry that is the configuration's name or bind address. */
 void members_host_address(const struct members_entry *e, const struct cluster_config *config, unsigned port,
 			  char out[CONFIG_ADDRESS_MAX]);
 /* The same for one of the entry's own ports. */

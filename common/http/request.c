@@ -14,6 +14,7 @@
 #include <sys/queue.h>
 
 #include "common/base/clock.h"
+#include "common/base/hex.h"
 #include "common/base/log.h"
 #include "common/base/text.h"
 
@@ -358,11 +359,26 @@ static bool read_text(struct http_request *req)
 	return false;
 }
 
+static bool is_for_other_cluster(const struct http_request *req)
+{
+	const uint8_t *own = req->worker->server->options.cluster_id;
+	const char *text = own == NULL ? NULL : http_request_header(req, CLUSTER_HEADER);
+	uint8_t id[16];
+
+	return text != NULL && (!hex_parse(id, sizeof(id), text) || memcmp(id, own, sizeof(id)) != 0);
+}
+
 static void dispatch(struct http_request *req)
 {
 	const struct http_server *s = req->worker->server;
 	const struct http_route *route = find_route(s, req->path);
 
+	/* This comes before the token is checked, because only NO_MASTER makes the forwarding node try again. */
+	if (is_for_other_cluster(req)) {
+		http_reply_add_header(req, "Connection", "close");
+		http_reply_errorf(req, QUERY_NO_MASTER, "the request is for another cluster, and was not executed");
+		return;
+	}
 	if (route == NULL && strcmp(req->path, "*") != 0) {
 		reply_not_found(req);
 		return;

@@ -61,6 +61,8 @@ struct http_options {
 	const struct config_cors *cors; /* whose web pages may read the answers; copied; NULL: nobody's */
 	struct tls_server *tls;         /* borrowed, outlives the server; every listener speaks TLS. NULL: none does */
 	const char *name;  /* begins the ids of requests that have none, 20 bytes of it; borrowed; NULL: "http" */
+	const uint8_t
+	    *cluster_id;   /* a request with another one in CLUSTER_HEADER is refused; borrowed; NULL: none is */
 	struct auth *auth; /* borrowed, outlives the server; NULL: no token is valid */
 	const struct http_route *routes; /* borrowed; ends with path NULL */
 	const char *home_path;           /* where a browser that asks for "/" is sent; borrowed; NULL: nowhere */

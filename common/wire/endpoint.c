@@ -35,7 +35,7 @@ enum db_err endpoint_resolve(struct endpoint *out, const char *address, bool nam
 	}
 	if (!names && strcmp(host, "localhost") != 0)
 		hints.ai_flags |= AI_NUMERICHOST;
-	rc = getaddrinfo(host, colon + 1, &hints, &found);
+	rc = getaddrinfo(bind_supported(host), colon + 1, &hints, &found);
 	if (rc != 0)
 		return errmsg_set(em, DB_INVALID, "\"%s\" cannot be a member's address: %s", address, gai_strerror(rc));
 	chosen = bind_choose(found);
@@ -85,7 +85,6 @@ static void remove_stale(const struct endpoint *e)
 
 enum db_err endpoint_listen(int *fd, const struct endpoint *e, const char *name, struct errmsg *em)
 {
-	const int one = 1;
 	int rc;
 
 	if (e->at.ss_family == AF_UNIX)
@@ -96,7 +95,7 @@ enum db_err endpoint_listen(int *fd, const struct endpoint *e, const char *name,
 	if (e->at.ss_family == AF_UNIX)
 		rc = fchmod(*fd, 0600); /* the file gets the mode of the socket */
 	else
-		rc = setsockopt(*fd, SOL_SOCKET, SO_REUSEADDR, &one, sizeof(one));
+		rc = bind_set_options(*fd, e->at.ss_family);
 	if (rc == 0)
 		rc = bind(*fd, (const struct sockaddr *)&e->at, e->len);
 	if (rc == 0)

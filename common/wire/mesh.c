@@ -177,7 +177,7 @@ static bool is_local(const struct mesh *m, const char *address)
 	char own[CONFIG_ADDRESS_MAX];
 	size_t len;
 
-	config_address(m->config, 1, own);
+	config_endpoint_address(m->config, own);
 	len = (size_t)(strrchr(own, ':') - own);
 	return colon != NULL && (size_t)(colon - address) == len && memcmp(address, own, len) == 0;
 }

@@ -8,6 +8,8 @@
 #include <stdlib.h>
 
 #include "common/base/clock.h"
+#include "common/config/address_book.h"
+#include "common/config/bind.h"
 #include "common/json/json.h"
 #include "gateway/dialects/handlers.h"
 #include "common/json/indenter.h"
@@ -48,9 +50,8 @@ static bool get_address_by_host(const struct http_request *http, const struct cl
 				char out[CONFIG_ADDRESS_MAX])
 {
 	const char *host = http_request_header(http, "Host");
-	bool is_wildcard = strcmp(config->bind, "0.0.0.0") == 0 || strcmp(config->bind, "::") == 0;
 
-	if (!is_wildcard || host == NULL || strlen(host) >= CONFIG_HOST_MAX)
+	if (!bind_is_wildcard(config->bind) || host == NULL || strlen(host) >= CONFIG_HOST_MAX)
 		return false;
 	snprintf(out, CONFIG_ADDRESS_MAX, "%.*s:%u",
 		 (int)(host[0] == '[' ? strcspn(host, "]") + 1 : strcspn(host, ":")), host, port);
@@ -192,7 +193,7 @@ static void start_probe(struct survey *s, struct front_worker *w, unsigned index
 	struct front_fetch *started;
 
 	p->survey = s;
-	members_address(&s->members.entries[index], s->config, CONFIG_HTTP, address);
+	address_book_dial(&s->members.entries[index], s->config, s->members.entries[index].http_port, address);
 	if (front_fetch_start(&started, w, &request, &handler, &p->error) == DB_OK)
 		s->pending++;
 }
@@ -236,6 +237,28 @@ void rqlite_on_nodes(void *arg, struct http_request *http)
 
 /* ---- redirections */
 
+/* The master's name suits a client better than the IP address that this host uses, because certificates have names. */
+static void get_master_address(const struct frontend_options *options, const struct roles_view *view,
+			       char out[CONFIG_ADDRESS_MAX])
+{
+	struct members members;
+	unsigned n;
+
+	options->role.get_members(options->role.roles, &members);
+	for (n = 0; n < MEMBERS_MAX; n++) {
+		const struct members_entry *e = &members.entries[n];
+
+		if (!members_present(e->state) || !members_host_is_name(e->host))
+			continue;
+		address_book_dial(e, options->config, e->http_port, out);
+		if (strcmp(out, view->master_http) == 0) {
+			members_address(e, options->config, CONFIG_HTTP, out);
+			return;
+		}
+	}
+	snprintf(out, CONFIG_ADDRESS_MAX, "%s", view->master_http);
+}
+
 bool rqlite_redirect(struct http_request *http)
 {
 	const struct front_worker *w = http_worker_data(http_request_worker(http));
@@ -251,7 +274,7 @@ bool rqlite_redirect(struct http_request *http)
 		return false;
 	if (view.has_hosts ||
 	    !get_address_by_host(http, options->config, (unsigned)strtoul(port + 1, NULL, 10), address))
-		snprintf(address, sizeof(address), "%s", view.master_http);
+		get_master_address(options, &view, address);
 	buf_printf(&location, "%s://%s%s?%s", config_has_tls(options->config) ? "https" : "http", address,
 		   http_request_path(http), http_request_options(http));
 	buf_put_u8(&location, '\0');

@@ -7,7 +7,9 @@
 #include <string.h>
 
 #include "common/base/clock.h"
+#include "common/base/log.h"
 #include "common/base/thread.h"
+#include "common/config/address_book.h"
 #include "common/config/seats.h"
 #include "master/replication/commit.h"
 #include "master/replication/member_versions.h"
@@ -27,6 +29,7 @@ struct replication {
 	atomic_uint_fast64_t hosts_version; /* of the members, if they name hosts; else 0 */
 	atomic_uint_fast64_t sendable_lsn;  /* the tip at the last replication_on_sealed() */
 	const atomic_uint_fast64_t *archived_lsn; /* for COMMIT; borrowed */
+	pthread_mutex_t change_mutex;       /* is held to add, replace or remove a sender; before senders_lock */
 	pthread_rwlock_t senders_lock;
 	struct sender *senders[MEMBERS_MAX]; /* NULL: no member, or ourselves */
 	pthread_mutex_t mutex;               /* guards commit and the fields below */
@@ -204,6 +207,39 @@ void replication_redial(struct replication *r, uint32_t nodes)
 	pthread_rwlock_unlock(&r->senders_lock);
 }
 
+/* Frees the previous sender. s may be NULL. */
+static void set_sender(struct replication *r, size_t index, struct sender *s)
+{
+	struct sender *previous;
+
+	pthread_rwlock_wrlock(&r->senders_lock);
+	previous = r->senders[index];
+	r->senders[index] = s;
+	pthread_rwlock_unlock(&r->senders_lock);
+	if (s != NULL)
+		sender_kick(s); /* an answer may have come before it could be found */
+	sender_free(previous);
+}
+
+/* Replaces the senders whose replicas have moved to another address. */
+static void follow_address_book(struct replication *r)
+{
+	struct errmsg em = {0};
+	struct sender *s;
+	size_t i;
+
+	pthread_mutex_lock(&r->change_mutex);
+	for (i = 0; i < MEMBERS_MAX; i++) {
+		if (r->senders[i] == NULL)
+			continue;
+		if (sender_follow(&s, r->senders[i], &em) != DB_OK)
+			log_error("no link to the new address of %s: %s", sender_id(r->senders[i]), em.text);
+		else if (s != NULL)
+			set_sender(r, i, s);
+	}
+	pthread_mutex_unlock(&r->change_mutex);
+}
+
 /* ---- the ticker: commit notices soon after a commit, keep-alives always */
 
 /* True: some sender is to be called again in WALSENDER_NOTICE_MS. */
@@ -226,7 +262,7 @@ static bool tick_senders(struct replication *r)
 static void run_ticker(void *arg)
 {
 	struct replication *r = arg;
-	uint64_t seen_lsn = 0;
+	uint64_t seen_lsn = 0, reread_ms = 0;
 	unsigned quiet = 0;
 	bool soon = false;
 
@@ -242,6 +278,10 @@ static void run_ticker(void *arg)
 		write_load_look(&r->load, store_visible_log_bytes(r->store), clock_mono_us());
 		pthread_mutex_unlock(&r->mutex);
 		soon = tick_senders(r);
+		if (atomic_load(&r->hosts_version) != 0 && clock_mono_ms() >= reread_ms) {
+			follow_address_book(r);
+			reread_ms = clock_mono_ms() + ADDRESS_BOOK_REREAD_MS;
+		}
 	}
 }
 
@@ -268,22 +308,8 @@ static enum db_err add_sender(struct replication *r, unsigned index, const struc
 	pthread_mutex_lock(&r->mutex);
 	commit_forget(r->commit, index); /* an earlier node in that seat may have acknowledged what this one lacks */
 	pthread_mutex_unlock(&r->mutex);
-	pthread_rwlock_wrlock(&r->senders_lock);
-	r->senders[index] = s;
-	pthread_rwlock_unlock(&r->senders_lock);
-	sender_kick(s); /* an answer may have come before it could be found */
+	set_sender(r, index, s);
 	return DB_OK;
-}
-
-static void remove_sender(struct replication *r, size_t index)
-{
-	struct sender *s;
-
-	pthread_rwlock_wrlock(&r->senders_lock);
-	s = r->senders[index];
-	r->senders[index] = NULL;
-	pthread_rwlock_unlock(&r->senders_lock);
-	sender_free(s);
 }
 
 /* Unless other members have come into force since. */
@@ -309,7 +335,7 @@ void replication_on_members_committed(struct replication *r, uint64_t version)
 	set_quorums(r, version, true);
 }
 
-enum db_err replication_set_members(struct replication *r, const struct members *members, struct errmsg *em)
+static enum db_err apply_members(struct replication *r, const struct members *members, struct errmsg *em)
 {
 	enum db_err err = DB_OK;
 	unsigned self = members_seat(r->node), i;
@@ -317,7 +343,7 @@ enum db_err replication_set_members(struct replication *r, const struct members 
 	r->self = members->entries[self];
 	for (i = 0; i < MEMBERS_MAX && err == DB_OK; i++) {
 		if (r->senders[i] != NULL && seats_parse_id(sender_id(r->senders[i]), "") != members_number(members, i))
-			remove_sender(r, i);
+			set_sender(r, i, NULL);
 		if (members_present(members->entries[i].state) && i != self && r->senders[i] == NULL)
 			err = add_sender(r, i, members, em);
 	}
@@ -330,8 +356,18 @@ enum db_err replication_set_members(struct replication *r, const struct members 
 	set_quorums(r, members->version, false);
 	for (i = 0; i < MEMBERS_MAX; i++)
 		if (!members_present(members->entries[i].state) && r->senders[i] != NULL)
-			remove_sender(r, i);
+			set_sender(r, i, NULL);
 	return DB_OK;
+}
+
+enum db_err replication_set_members(struct replication *r, const struct members *members, struct errmsg *em)
+{
+	enum db_err err;
+
+	pthread_mutex_lock(&r->change_mutex);
+	err = apply_members(r, members, em);
+	pthread_mutex_unlock(&r->change_mutex);
+	return err;
 }
 
 static void init_locks(struct replication *r)
@@ -345,6 +381,7 @@ static void init_locks(struct replication *r)
 	pthread_rwlock_init(&r->senders_lock, &rwattr);
 	pthread_rwlockattr_destroy(&rwattr);
 	pthread_mutex_init(&r->mutex, NULL);
+	pthread_mutex_init(&r->change_mutex, NULL);
 }
 
 enum db_err replication_create(struct replication **out, const struct replication_options *options, struct errmsg *em)
@@ -388,9 +425,10 @@ void replication_free(struct replication *r)
 		return;
 	thread_stop(&r->ticker);
 	for (i = 0; i < MEMBERS_MAX; i++)
-		remove_sender(r, i);
+		set_sender(r, i, NULL);
 	commit_free(r->commit);
 	pthread_mutex_destroy(&r->mutex);
+	pthread_mutex_destroy(&r->change_mutex);
 	pthread_rwlock_destroy(&r->senders_lock);
 	free(r);
 }

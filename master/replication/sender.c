@@ -12,6 +12,9 @@
 
 #include "common/base/clock.h"
 #include "common/base/log.h"
+#include "common/config/address_book.h"
+#include "common/config/bind.h"
+#include "common/config/seats.h"
 #include "common/store/snapshot_copy.h"
 #include "common/wal/retention.h"
 #include "common/wire/pump.h"
@@ -34,6 +37,7 @@ struct sender {
 	struct sender_options options;
 	char id[WIRE_NAME_MAX];
 	char address[WIRE_NAME_MAX];
+	struct members_entry entry;
 	struct pump *pump;    /* set before its first callback, constant afterwards */
 	struct mesh_way *way; /* the pump's */
 	/* It is being sent a snapshot, message after message: other threads must not kick the pump, or they would send
@@ -310,12 +314,34 @@ static nng_msg *next_message(void *arg)
 	return message;
 }
 
+/* Formats the address at which the replica reaches a port of the master. A host with a name may have moved since the
+ * last connection. */
+static void get_own_address(const struct sender *s, unsigned port, char out[WIRE_NAME_MAX])
+{
+	const struct cluster_config *config = s->options.config;
+	struct members_entry self = s->options.self;
+	char peer[INET6_ADDRSTRLEN], address[CONFIG_ADDRESS_MAX];
+	const char *ip = s->address + (s->address[0] == '[');
+
+	if (config->name[0] != '\0') {
+		snprintf(peer, sizeof(peer), "%.*s", (int)(strrchr(ip, ':') - ip) - (ip != s->address), ip);
+		if (!bind_source_address(self.host, config->bind, peer))
+			snprintf(self.host, sizeof(self.host), "%s", config_local_host(config));
+	}
+	members_host_address(&self, config, port, address);
+	snprintf(out, WIRE_NAME_MAX, "%.*s", WIRE_NAME_MAX - 1, address);
+}
+
 static void on_connected(void *arg, bool connected)
 {
 	struct sender *s = arg;
 	bool by_libnng = connected && pump_kind(s->pump) == LINK_LIBNNG;
+	char ack_address[WIRE_NAME_MAX], http_address[WIRE_NAME_MAX];
 
+	get_own_address(s, s->options.self.ack_port, ack_address);
+	get_own_address(s, s->options.self.http_port, http_address);
 	pthread_mutex_lock(&s->mutex);
+	walsender_set_addresses(s->walsender, ack_address, http_address);
 	s->answer_due_ms = by_libnng ? clock_mono_ms() + s->answer_ms : 0;
 	walsender_set_chunk_max(s->walsender, by_libnng ? LINK_NNG_CHUNK_MAX : WIRE_CHUNK_MAX);
 	s->young_until_ms = connected ? clock_mono_ms() + YOUNG_MS : 0;
@@ -459,8 +485,6 @@ static void fill_identity(const struct sender_options *o, struct walsender_ident
 	identity->lease_ms = o->config->lease_ms;
 	memcpy(identity->cluster_id, o->config->cluster_id, sizeof(identity->cluster_id));
 	snprintf(identity->node_id, sizeof(identity->node_id), "node%u", o->node);
-	members_address(&o->self, o->config, CONFIG_ACKS, identity->ack_address);
-	members_address(&o->self, o->config, CONFIG_HTTP, identity->http_address);
 }
 
 static enum db_err start(struct sender *s, struct errmsg *em)
@@ -508,7 +532,8 @@ enum db_err sender_create(struct sender **out, const struct sender_options *opti
 	atomic_init(&s->minor, MINOR_UNKNOWN);
 	pthread_mutex_init(&s->mutex, NULL);
 	snprintf(s->id, sizeof(s->id), "node%u", number);
-	members_address(entry, options->config, CONFIG_REPLICATION, s->address);
+	s->entry = *entry;
+	address_book_dial(entry, options->config, entry->replication_port, s->address);
 	err = start(s, em);
 	if (err != DB_OK) {
 		sender_free(s);
@@ -516,6 +541,17 @@ enum db_err sender_create(struct sender **out, const struct sender_options *opti
 	}
 	*out = s;
 	return DB_OK;
+}
+
+enum db_err sender_follow(struct sender **out, const struct sender *s, struct errmsg *em)
+{
+	char address[ADDRESS_BOOK_DIAL_MAX];
+
+	*out = NULL;
+	address_book_dial(&s->entry, s->options.config, s->entry.replication_port, address);
+	return strcmp(address, s->address) == 0
+		   ? DB_OK
+		   : sender_create(out, &s->options, seats_parse_id(s->id, ""), &s->entry, em);
 }
 
 void sender_free(struct sender *s)

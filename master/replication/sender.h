@@ -42,6 +42,8 @@ struct sender_options {
 /* number: the replica's. Messages may be sent before this returns. */
 enum db_err sender_create(struct sender **out, const struct sender_options *options, unsigned number,
 			  const struct members_entry *entry, struct errmsg *em);
+/* Creates the successor of s if the address book has another address for its replica. Otherwise *out is NULL. */
+enum db_err sender_follow(struct sender **out, const struct sender *s, struct errmsg *em);
 void sender_free(struct sender *s); /* waits for callbacks under way; NULL is fine */
 
 const char *sender_id(const struct sender *s); /* "node2" */

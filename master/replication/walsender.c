@@ -106,6 +106,12 @@ static void say_hello(struct walsender *w)
 	forget_record(w);
 }
 
+void walsender_set_addresses(struct walsender *w, const char ack[WIRE_NAME_MAX], const char http[WIRE_NAME_MAX])
+{
+	memcpy(w->identity.ack_address, ack, WIRE_NAME_MAX);
+	memcpy(w->identity.http_address, http, WIRE_NAME_MAX);
+}
+
 void walsender_on_connected(struct walsender *w, bool connected, uint64_t now_ms)
 {
 	w->spoken_ms = now_ms;

@@ -83,6 +83,8 @@ enum db_err walsender_create(struct walsender **out, const struct walsender_iden
 			     uint64_t first_stream_id, const struct walsender_io *io, struct errmsg *em);
 void walsender_free(struct walsender *w); /* closes an open snapshot; NULL is fine */
 
+/* Replaces the addresses of the identity, for the next HELLO. */
+void walsender_set_addresses(struct walsender *w, const char ack[WIRE_NAME_MAX], const char http[WIRE_NAME_MAX]);
 void walsender_on_connected(struct walsender *w, bool connected, uint64_t now_ms);
 /* Most bytes of records or pages in one message: WAL_PAGE_SIZE to WIRE_CHUNK_MAX, which is the default. Only between two
  * streams. Hashes of a snapshot take up to 32 KiB regardless. */

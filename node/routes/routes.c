@@ -304,6 +304,7 @@ enum db_err endpoints_create_server(struct http_server **out, struct node_env *e
 					     .cors = &env->config.http.cors,
 					     .tls = env->tls,
 					     .name = env->options.id,
+					     .cluster_id = env->config.cluster_id,
 					     .auth = tokens_auth(env->tokens),
 					     .routes = routes,
 					     .home_path = CONSOLE_PATH,

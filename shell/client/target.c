@@ -51,6 +51,7 @@ static void use_cluster_tls(struct target *t, const struct cluster_config *confi
 	const char **files[] = {&t->tls.ca_file, &t->tls.cert_file, &t->tls.key_file, &t->tls.holder_file};
 
 	client_tls_own(&t->tls, config);
+	t->tls.cluster_id = NULL;
 	t->tls.member_name = memcpy(t->member_name, config->tls.member_name, CONFIG_NAME_MAX);
 	for (size_t i = 0; i < sizeof(files) / sizeof(files[0]); i++) {
 		if (*files[i] == NULL)

@@ -45,7 +45,7 @@
 
 #define CLUSTER_NODES_MAX   CONFIG_NODES_MAX
 #define CLUSTER_NOBODY      UINT_MAX
-#define CLUSTER_TEXT_MAX    256
+#define CLUSTER_TEXT_MAX    (256 + MEMBERS_HOST_MAX) /* a sentence with a host name */
 #define CLUSTER_REASON_MAX  1024
 #define CLUSTER_ACTIONS_MAX 512
 /* A higher term that a node names is not believed, unless we gave it out. Nodes promise terms up to WIRE_TERM_MAX, so

@@ -32,7 +32,8 @@ static const char usage_text[] =
     "                      GRIZZLY_SET_ARCHIVE_URL (archive.url) override both\n"
     "      --replicas N    replicas beside the master, 0 to 30 (first start; 2)\n"
     "      --http-port P   port of the endpoint; node i uses P+i, P+100+i, P+200+i (first start; 8080)\n"
-    "      --bind A        address to bind (first start; 127.0.0.1)\n"
+    "      --name NAME     this host's name, so that its address may change (first start; none)\n"
+    "      --bind A        address to bind (first start; 127.0.0.1, or all addresses with a name)\n"
     "      --insecure      allow other machines without TLS, on a trusted network (first start)\n"
     "      --ca-file C     TLS with this CA, and node.pem and node.key beside it (first start)\n"
     "      --token-file F  the cluster's token (first start; a random one)\n"
@@ -64,7 +65,7 @@ static const char usage_text[] =
     "      --to-lsn N      exactly this LSN, or\n"
     "      --to-time T     the last record not later than T (RFC 3339, or seconds since 1970), or\n"
     "      --to-end        the end of the archive\n"
-    "      --config, --replicas, --http-port, --bind, --insecure, --ca-file, --settings as for run\n"
+    "      --config, --replicas, --http-port, --name, --bind, --insecure, --ca-file, --settings as for run\n"
     "  scrub       check every page and the kept log of this host's nodes, and repair them; exit code 1: damage remains\n"
     "  stop        end the nodes and the supervisor of this host\n"
     "      --all           of every host\n"
@@ -246,8 +247,8 @@ static const struct command {
     {"run",
      run_command,
      NULL,
-     {OPTION_CONFIG, OPTION_REPLICAS, OPTION_HTTP_PORT, OPTION_BIND, OPTION_INSECURE, OPTION_CA_FILE, OPTION_TOKEN_FILE,
-      OPTION_JOIN, OPTION_BOOTSTRAP, OPTION_STANDBY, OPTION_SETTINGS, OPTION_DAEMON}},
+     {OPTION_CONFIG, OPTION_REPLICAS, OPTION_HTTP_PORT, OPTION_NAME, OPTION_BIND, OPTION_INSECURE, OPTION_CA_FILE,
+      OPTION_TOKEN_FILE, OPTION_JOIN, OPTION_BOOTSTRAP, OPTION_STANDBY, OPTION_SETTINGS, OPTION_DAEMON}},
     {"status", status_command, NULL, {OPTION_JSON, OPTION_WATCH}},
     {"switchover", switchover_command, NULL, {OPTION_TO}},
     {"add-replica", add_replica_command, NO_ADDRESS, {OPTION_READONLY}},
@@ -258,7 +259,7 @@ static const struct command {
      restore_command,
      NULL,
      {OPTION_FROM, OPTION_ARCHIVE, OPTION_TO_LSN, OPTION_TO_TIME, OPTION_TO_END, OPTION_CONFIG, OPTION_REPLICAS,
-      OPTION_HTTP_PORT, OPTION_BIND, OPTION_INSECURE, OPTION_CA_FILE, OPTION_SETTINGS}},
+      OPTION_HTTP_PORT, OPTION_NAME, OPTION_BIND, OPTION_INSECURE, OPTION_CA_FILE, OPTION_SETTINGS}},
     {"stop", stop_command, NULL, {OPTION_ALL}},
     {"restart", restart_command, NO_PART, {OPTION_NONE}},
     {"scrub", scrub_command, NULL, {OPTION_NONE}},

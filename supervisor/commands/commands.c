@@ -12,6 +12,7 @@
 
 #include "common/file/audit.h"
 #include "common/base/buf.h"
+#include "common/config/address_book.h"
 #include "common/config/bind.h"
 #include "common/base/clock.h"
 #include "common/json/json.h"
@@ -258,11 +259,16 @@ enum exit_code command_switchover(const char *data_dir, const char *to)
 static char *members_request(const char *command, const char *address, bool readonly)
 {
 	struct json *json = json_new_object();
+	struct cluster_config config;
 	char resolved[NI_MAXHOST];
 
-	bind_resolve_endpoint(resolved, sizeof(resolved), address);
+	config_init(&config);
+	if (config_load(&config, DATADIR_CONFIG, NULL) != DB_OK)
+		config_init(&config); /* the file is being edited; the supervisor has the settings */
+	address_book_resolve_alias(resolved, sizeof(resolved), address, &config);
 	json_add_string(json, "command", command);
 	json_add_string(json, "address", resolved);
+	json_add_string(json, "given", address);
 	json_add_bool(json, "readonly", readonly);
 	return json_to_text(json);
 }

@@ -40,7 +40,9 @@ static enum db_err read_hosts(struct named_hosts *h, const char *endpoints, cons
 		if (addresses_split(endpoint, name, &port, em) != DB_OK)
 			return errmsg_context(em, "--join");
 		e->endpoint_port = (uint16_t)port;
-		if (bind_resolve(e->host, name, NULL) != DB_OK)
+		if (config->name[0] != '\0' && bind_take_name(e->host, sizeof(e->host), name))
+			h->count += !addresses_is_own_endpoint(config, e->host, port); /* its link looks a name up */
+		else if (bind_resolve(e->host, name, NULL) != DB_OK)
 			h->unresolved++;
 		else
 			h->count += strcmp(e->host, h->own) != 0;
@@ -54,7 +56,7 @@ enum db_err join_probe_address(const char *endpoints, const struct cluster_confi
 	enum db_err err = read_hosts(&h, endpoints, config, em);
 	unsigned i;
 
-	for (i = 0; err == DB_OK && i < h.count; i++)
+	for (i = 0; err == DB_OK && i < h.count && config->name[0] == '\0'; i++)
 		if (bind_is_loopback(h.own) && !bind_is_loopback(h.at[i].host))
 			err =
 			    errmsg_set(em, DB_INVALID,
@@ -67,7 +69,7 @@ enum db_err join_probe_address(const char *endpoints, const struct cluster_confi
 /* DB_OK: the host has this key. DB_INVALID: it has another one. Any other error: it has not answered. */
 static enum db_err try_key(const struct members_entry *to, const struct cluster_config *config, const char *key)
 {
-	return host_link_call(NULL, config, to, key, host_message_new("report"), CALL_TIMEOUT_MS, NULL);
+	return host_link_call(NULL, config, to, true, key, host_message_new("report"), CALL_TIMEOUT_MS, NULL);
 }
 
 /* ---- a member's directory */
@@ -84,7 +86,7 @@ static enum db_err probe(bool *denied, const struct member *m, const struct memb
 {
 	struct json *claim = outdated_claim(m->config, &m->stored.members, m->named.own, to->host, true),
 		    *answer = NULL;
-	enum db_err err = host_link_call(&answer, m->config, to, key, claim, CALL_TIMEOUT_MS, NULL);
+	enum db_err err = host_link_call(&answer, m->config, to, true, key, claim, CALL_TIMEOUT_MS, NULL);
 
 	*denied = outdated_is_denied(answer);
 	json_free(answer);

@@ -115,6 +115,7 @@ static void tls_of(const void *arg, const char *address, bool member, struct cli
 	(void)address;
 	(void)member;
 	client_tls_own(tls, config);
+	tls->cluster_id = NULL; /* this host does not know it yet */
 	tls->cert_file = config->tls.cert_file;
 	tls->key_file = config->tls.key_file;
 }

@@ -48,6 +48,7 @@ static const struct {
     [OPTION_JSON] = {"json", NULL},
     [OPTION_KEEP] = {"keep", NULL},
     [OPTION_LAST] = {"last", "a number from 1"},
+    [OPTION_NAME] = {"name", "a host name of up to 253 letters, digits, dots, hyphens and underscores"},
     [OPTION_NODE] = {"node", A_TEXT},
     [OPTION_OFFLINE] = {"offline", NULL},
     [OPTION_PROGRESS] = {"progress", NULL},
@@ -165,6 +166,9 @@ static bool take_value(struct arguments *a, enum option_id id, const char *value
 		return parse_text(value, &a->join);
 	case OPTION_LAST:
 		return parse_number(value, 1, UINT_MAX, &a->last);
+	case OPTION_NAME:
+		a->config.name = a->name;
+		return bind_take_name(a->name, sizeof(a->name), value);
 	case OPTION_NODE:
 		return parse_text(value, &a->node);
 	case OPTION_REPLICAS:

@@ -34,6 +34,7 @@ enum option_id {
 	OPTION_JSON,
 	OPTION_KEEP,
 	OPTION_LAST,
+	OPTION_NAME,
 	OPTION_NODE,
 	OPTION_OFFLINE,
 	OPTION_PROGRESS,
@@ -58,6 +59,7 @@ struct arguments {
 	const char *address; /* or name: what the command is about */
 	struct datadir_options config;
 	char bind[CONFIG_HOST_MAX];
+	char name[CONFIG_NAME_MAX];
 	bool accept_loss, all, bootstrap, daemon, follow, force, json, keep, offline, progress, readonly, watch;
 	const char *archive;
 	const char *from;

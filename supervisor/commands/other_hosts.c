@@ -8,6 +8,7 @@
 #include <unistd.h>
 
 #include "common/file/audit.h"
+#include "common/config/address_book.h"
 #include "common/config/bind.h"
 #include "common/base/clock.h"
 #include "supervisor/net/addresses.h"
@@ -57,7 +58,7 @@ static enum db_err ask(const struct known *k, const char *host, const char *text
 	snprintf(by, sizeof(by), "%s on %s", user, k->host);
 	request = json_parse(text, strlen(text), NULL);
 	json_add_string(request, "by", by);
-	err = host_link_call(&answer, &k->config, &to, key, request, CALL_TIMEOUT_MS, em);
+	err = host_link_call(&answer, &k->config, &to, false, key, request, CALL_TIMEOUT_MS, em);
 	if (err == DB_OK)
 		err = command_read_result(answer, out, em);
 	json_free(answer);
@@ -80,10 +81,11 @@ static enum port_state try_port(const char *host, unsigned port)
 {
 	const struct timeval patience = {CONNECT_TIMEOUT_MS / 1000, 0};
 	enum port_state state = PORT_SILENT;
+	char ip[INET6_ADDRSTRLEN];
 	struct addrinfo *at;
 	int fd;
 
-	if (bind_find(&at, host, port, NULL) != DB_OK)
+	if (bind_find(&at, address_book_get(ip, host) ? ip : host, port, NULL) != DB_OK)
 		return PORT_SILENT;
 	fd = socket(at->ai_family, SOCK_STREAM | SOCK_CLOEXEC, 0);
 	if (fd >= 0 && setsockopt(fd, SOL_SOCKET, SO_SNDTIMEO, &patience, sizeof(patience)) == 0) {

@@ -109,7 +109,7 @@ static void report_started(int report_fd, const struct cluster_config *config, c
 	char text[CONFIG_ADDRESS_MAX + BIND_TEXT_MAX + PATH_MAX + 64];
 	char endpoint[CONFIG_ADDRESS_MAX], address[BIND_TEXT_MAX];
 
-	config_endpoint_address(config, endpoint);
+	config_host_address(config_shown_host(config), config->http_port, endpoint);
 	bind_explain(address, config->bind);
 	snprintf(text, sizeof(text), "supervisor started, pid %d, endpoint %s%s, data directory %s", (int)getpid(),
 		 endpoint, address, data_dir);

@@ -174,10 +174,10 @@ static enum db_err check_place(struct standby *s, struct errmsg *em)
 	if (!addresses_names_one_host(s->host))
 		return errmsg_set(em, DB_INVALID,
 				  "a host joins with the address at which the other hosts reach it: give that with "
-				  "--bind, instead of %s",
+				  "--bind, instead of %s, or give it a --name",
 				  s->config->bind);
 	config_host_address(s->host, s->config->http_port, s->address);
-	if (bind_listen(&fd, s->host, s->config->http_port, 1, em) != DB_OK)
+	if (bind_listen(&fd, s->config->bind, s->config->http_port, 1, em) != DB_OK)
 		return resident_blame(em, s->config->http_port);
 	close(fd);
 	return DB_OK;

@@ -10,7 +10,7 @@
 #include "common/json/json.h"
 
 #define COLUMNS  13
-#define CELL_MAX 80
+#define CELL_MAX CONFIG_ADDRESS_MAX
 
 struct table {
 	size_t columns;

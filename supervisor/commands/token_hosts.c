@@ -9,6 +9,7 @@
 
 #include "common/auth/token_share.h"
 #include "common/base/clock.h"
+#include "common/config/address_book.h"
 #include "common/json/json.h"
 #include "common/auth/token.h"
 #include "supervisor/commands/fetch.h"
@@ -57,7 +58,7 @@ static enum db_err fetch_state(const struct waiting *w, unsigned n, struct buf *
 	const struct fetch f = {.address = address, .path = w->path, .token = token, .tls = &tls, .timeout_ms = ASK_MS};
 
 	client_tls_own(&tls, w->config);
-	members_address(&w->members->entries[n], w->config, CONFIG_HTTP, address);
+	address_book_dial(&w->members->entries[n], w->config, w->members->entries[n].http_port, address);
 	if (err == DB_OK)
 		err = fetch_text(&f, ANSWER_MAX, answer, em);
 	free(token);

@@ -61,7 +61,8 @@ static void set_done(struct pending_answer *p, const char *code, const char *tex
 
 static enum db_err find_node(const struct answers *a, unsigned *out, const char *text, struct errmsg *em)
 {
-	return addresses_find(out, text, &(struct addresses){cluster_members(a->cluster), a->config, a->host}, em);
+	return addresses_find(out, text, &(struct addresses){cluster_members(a->cluster), a->config, a->host, NULL},
+			      em);
 }
 
 static void answer_switchover(struct answers *a, const char *to, struct buf *reply)
@@ -148,27 +149,41 @@ static void invite(struct answers *a, const struct cluster_event *ev, struct buf
 
 	if (a->change.id != 0 && !a->change.done) {
 		put_busy(reply);
-	} else if (peers_invite(a->peers, &ev->u.add, on_invited, a, &em) != DB_OK) {
+		return;
+	}
+	a->invited = *ev;
+	if (peers_invite(a->peers, &a->invited.u.add, on_invited, a, &em) != DB_OK) {
 		answers_put_result(reply, "error", "FAILED", em.text, 0);
 	} else {
 		a->inviting = true;
-		a->invited = *ev;
 		begin_change(a, reply);
 	}
 }
 
-static void answer_add(struct answers *a, const char *address, bool readonly, struct buf *reply)
+/* "given" is the operator's text, and "address" is the same after address_book_resolve_alias(). */
+static const char *given_address(struct addresses *out, const struct answers *a, const struct json *request)
+{
+	const char *given = json_get_string(request, "given");
+
+	*out = (struct addresses){cluster_members(a->cluster), a->config, a->host, json_get_string(request, "address")};
+	return given != NULL ? given : out->resolved;
+}
+
+static void answer_add(struct answers *a, const struct json *request, struct buf *reply)
 {
 	const struct members *members = cluster_members(a->cluster);
 	struct cluster_event ev = {.type = CLUSTER_ADD};
+	struct addresses addresses;
+	const char *address = given_address(&addresses, a, request);
 	struct errmsg em = {0};
-	enum db_err err =
-	    addresses_new(&ev.node, &ev.u.add, address, &(struct addresses){members, a->config, a->host}, &em);
+	enum db_err err = addresses_new(&ev.node, &ev.u.add, address, &addresses, &em);
 	bool is_new = err == DB_OK && !members_present(members->entries[ev.node].state);
 
 	if (is_new && members_is_on(&ev.u.add, a->host))
 		err = addresses_check_free(&ev.u.add, a->config, &em);
-	ev.u.add.state = readonly ? MEMBERS_READONLY : MEMBERS_VOTER;
+	if (is_new && err == DB_OK && members_is_on(&ev.u.add, a->host))
+		err = peers_check_versions(a->peers, &ev.u.add, WIRE_MINOR, &em);
+	ev.u.add.state = json_get_bool(request, "readonly") ? MEMBERS_READONLY : MEMBERS_VOTER;
 	if (err != DB_OK)
 		answers_put_result(reply, "error", err == DB_BUSY || err == DB_FULL ? "FAILED" : "BAD_REQUEST", em.text,
 				   0);
@@ -180,11 +195,13 @@ static void answer_add(struct answers *a, const char *address, bool readonly, st
 		ask_for_change(a, &ev, reply);
 }
 
-static void answer_remove(struct answers *a, const char *address, struct buf *reply)
+static void answer_remove(struct answers *a, const struct json *request, struct buf *reply)
 {
 	struct cluster_event ev = {.type = CLUSTER_REMOVE};
+	struct addresses addresses;
+	const char *address = given_address(&addresses, a, request);
 	struct errmsg em = {0};
-	enum db_err err = find_node(a, &ev.node, address, &em);
+	enum db_err err = addresses_find(&ev.node, address, &addresses, &em);
 
 	if (err == DB_OK && a->inviting)
 		put_busy(reply);
@@ -354,10 +371,10 @@ void answers_command(void *arg, const char *text, size_t len, struct buf *reply)
 		answer_replicas(a, reply);
 	} else if (strcmp(command, "add-replica") == 0 && address != NULL) {
 		if (!put_again(a, reply))
-			answer_add(a, address, json_get_bool(json, "readonly"), reply);
+			answer_add(a, json, reply);
 	} else if (strcmp(command, "remove-replica") == 0 && address != NULL) {
 		if (!put_again(a, reply))
-			answer_remove(a, address, reply);
+			answer_remove(a, json, reply);
 	} else if (strcmp(command, "change-result") == 0) {
 		if (!put_ending(a, id, reply))
 			put_pending(id == a->change_before.id ? &a->change_before : &a->change, "change of the members",

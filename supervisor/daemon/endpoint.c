@@ -76,7 +76,7 @@ static enum db_err check_socket(int fd, const struct cluster_config *config, str
 		if (same_address(&have, ai->ai_addr))
 			break;
 	freeaddrinfo(list);
-	config_endpoint_address(config, address);
+	config_address(config, config->http_port, address);
 	return ai != NULL ? DB_OK
 			  : errmsg_set(em, DB_INVALID,
 				       "the running nodes listen at another address than %s (settings \"bind\" and "

@@ -9,6 +9,7 @@
 
 #include "common/base/clock.h"
 #include "common/base/log.h"
+#include "common/config/address_book.h"
 #include "common/config/seats.h"
 #include "supervisor/datadir/datadir.h"
 #include "supervisor/net/far_link.h"
@@ -200,10 +201,11 @@ static bool ask_far(struct nodes *ns, const struct cluster_action *a)
 {
 	const struct members_entry *entry = cluster_entry(ns->options.cluster, a->node);
 	struct far_node *far = &ns->far[a->node];
-	char address[CONFIG_ADDRESS_MAX];
+	char address[ADDRESS_BOOK_DIAL_MAX] = "";
 	struct errmsg em = {0};
 
-	config_host_address(entry->host, entry->http_port + MEMBERS_CONTROL_SPREAD, address);
+	if (far->link.req == NULL)
+		address_book_dial(entry, ns->options.config, entry->http_port + MEMBERS_CONTROL_SPREAD, address);
 	if (far_link_open(&far->link, &ns->net, address, &em) != DB_OK && !far->failed)
 		log_error("node%u cannot be asked: %s", a->number, em.text);
 	far->failed = far->link.req == NULL;

@@ -5,6 +5,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/config/members.h"
+
 static long long ahead_ms(const struct json *host, const struct json *other)
 {
 	return json_get_int(host, "clock_offset_ms") - json_get_int(other, "clock_offset_ms");
@@ -35,7 +37,7 @@ void status_clocks_warn(struct json *warnings, const struct json *hosts, const c
 
 	for (const struct json *host = json_first(hosts); host != NULL; host = json_next(host)) {
 		long long ms = ahead_ms(host, reference);
-		char text[320];
+		char text[256 + 2 * MEMBERS_HOST_MAX];
 
 		if (llabs(ms) <= STATUS_CLOCKS_TOLERANCE_MS)
 			continue;

@@ -245,7 +245,7 @@ static void add_cluster(struct json *to, const struct cluster *c, const struct c
 
 	cluster_view(c, &v);
 	cluster_reason(c, now_ms, reason, sizeof(reason));
-	config_endpoint_address(config, endpoint);
+	config_host_address(config_shown_host(config), config->http_port, endpoint);
 	hex_format(cluster_id, config->cluster_id, 16);
 	json_add_string(to, "cluster", cluster_id);
 	add_number(to, "term", v.term);

@@ -6,6 +6,7 @@
  *   tokens           further tokens, hashed (0600)      node<i>/  a node's own
  *   supervisor.term  term, members                      node<i>.removed  what a member that was removed had
  *   hosts.key        with several hosts: signs what their supervisors send each other (0600)
+ *   addresses/       see common/config/address_book.h
  *   founded, outdated  see outdated.h
  *
  * The process works inside the directory from datadir_enter() on; all other paths of the supervisor are relative.
@@ -45,6 +46,7 @@ struct datadir_options {
 	bool has_replicas;
 	bool has_http_port;
 	const char *bind; /* NULL: not given */
+	const char *name; /* likewise; from bind_take_name() */
 	unsigned replicas;
 	unsigned http_port;
 	bool new_cluster; /* a "cluster" in config_path is replaced by a new one */

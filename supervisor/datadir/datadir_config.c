@@ -23,6 +23,7 @@
 #include "common/config/bind.h"
 #include "common/base/buf.h"
 #include "common/config/config_hosts.h"
+#include "common/config/config_key.h"
 #include "common/config/config_overrides.h"
 #include "common/config/config_show.h"
 #include "common/base/log.h"
@@ -69,6 +70,8 @@ static enum db_err check_options(const struct cluster_config *c, const struct da
 		return contradiction("http_port", DATADIR_CONFIG, em);
 	if (o->bind != NULL && strcmp(o->bind, c->bind) != 0)
 		return contradiction("bind", DATADIR_CONFIG, em);
+	if (o->name != NULL && c->name[0] != '\0' && strcmp(o->name, c->name) != 0)
+		return contradiction("name", DATADIR_CONFIG, em);
 	if (o->insecure && !c->insecure)
 		return contradiction("insecure", DATADIR_CONFIG, em);
 	if (o->ca_file[0] != '\0' && !config_has_tls(c))
@@ -102,6 +105,11 @@ static enum db_err take_options(struct cluster_config *c, const struct datadir_o
 		c->http_port = o->http_port;
 	if (o->bind != NULL && snprintf(c->bind, sizeof(c->bind), "%s", o->bind) >= (int)sizeof(c->bind))
 		return errmsg_set(em, DB_INVALID, "address \"%s\" is too long", o->bind);
+	c->has_bind |= o->bind != NULL;
+	if (o->name != NULL && c->name[0] == '\0')
+		config_set_name(c, o->name);
+	if (o->name != NULL && config_check(c, em) != DB_OK)
+		return DB_INVALID;
 	c->insecure |= o->insecure;
 	return o->ca_file[0] != '\0' && c->tls.ca_file[0] == '\0' ? take_ca_file(c, o->ca_file, em) : DB_OK;
 }
@@ -249,7 +257,7 @@ static enum db_err copy_given(struct cluster_config *c, const struct datadir_opt
 		buf_printf(&members, "%s\n\t\"replicas\": %u", members.len > 0 ? "," : "", o->replicas);
 	if (o->has_http_port && o->http_port != c->http_port)
 		buf_printf(&members, "%s\n\t\"http_port\": %u", members.len > 0 ? "," : "", o->http_port);
-	if (o->bind != NULL && strcmp(o->bind, c->bind) != 0)
+	if (o->bind != NULL && (strcmp(o->bind, c->bind) != 0 || (o->name != NULL && !c->has_bind)))
 		buf_printf(&members, "%s\n\t\"bind\": \"%s\"", members.len > 0 ? "," : "", o->bind);
 	insert_members(&whole, &text, &members);
 	if (whole.failed) {
@@ -282,6 +290,7 @@ static enum db_err create_config(struct cluster_config *c, const struct datadir_
 		err = take_options(c, o, em);
 	if (err == DB_OK)
 		err = random_cluster_id(c->cluster_id, em);
+	c->name[0] = '\0'; /* store_name() adds it, once the start has not been refused */
 	config_put_new(&text, c);
 	if (text.failed)
 		err = errmsg_set(em, DB_NOMEM, "no memory for the configuration");
@@ -314,6 +323,8 @@ static enum db_err compare_given(const struct cluster_config *c, const struct da
 				  o->config_path);
 	memcpy(given.cluster_id, c->cluster_id, sizeof(c->cluster_id));
 	/* These options win over the given file, and check_options() has compared them. */
+	if (given.name[0] == '\0' && c->name[0] != '\0')
+		config_set_name(&given, c->name);
 	if (o->has_replicas)
 		given.replicas = c->replicas;
 	if (o->has_http_port)
@@ -340,10 +351,37 @@ static enum db_err compare_given(const struct cluster_config *c, const struct da
 	return err;
 }
 
+/* Adds the value of --name to a cluster.json without a name. A member can only take the one that the members have. */
+static enum db_err store_name(const char *name, struct errmsg *em)
+{
+	struct buf text = {0}, member = {0}, whole = {0};
+	struct coordinator_state stored;
+	enum db_err err = coordinator_read(DATADIR_TERM, &stored, em);
+
+	if (err == DB_OK && members_name_hosts(&stored.members) && members_on_host(&stored.members, name) == 0)
+		return errmsg_set(em, DB_INVALID,
+				  "this host has joined without a name, and cannot be renamed: leave out --name, or "
+				  "remove its nodes and join with --name and an empty directory");
+	if (err == DB_OK)
+		err = textfile_read(&text, AT_FDCWD, DATADIR_CONFIG, CONFIG_FILE_BYTES_MAX, em);
+	if (err == DB_OK)
+		err = convert(&text, DATADIR_CONFIG, em);
+	if (err == DB_OK) {
+		buf_printf(&member, "\n\t\"name\": \"%s\"", name);
+		insert_members(&whole, &text, &member);
+		err = textfile_write(DATADIR_CONFIG, &whole, &(struct textfile_options){0}, em);
+	}
+	buf_fini(&text);
+	buf_fini(&member);
+	buf_fini(&whole);
+	return err;
+}
+
 enum db_err datadir_config(struct cluster_config *config, const struct datadir_options *o, int original_dir,
 			   struct errmsg *em)
 {
 	enum db_err err;
+	bool is_new_name;
 
 	if (access(DATADIR_CONFIG, F_OK) != 0) {
 		if (access(DATADIR_RESTORING, F_OK) == 0)
@@ -365,14 +403,19 @@ enum db_err datadir_config(struct cluster_config *config, const struct datadir_o
 		return err;
 	if (is_zero(config->cluster_id))
 		return errmsg_set(em, DB_INVALID, "\"%s\" has no \"cluster\": 32 hex digits", DATADIR_CONFIG);
-	err = check_options(config, o, em);
+	is_new_name = o->name != NULL && config->name[0] == '\0';
+	if (is_new_name)
+		config_set_name(config, o->name);
+	err = is_new_name ? config_check(config, em) : DB_OK;
+	if (err == DB_OK)
+		err = check_options(config, o, em);
 	if (err != DB_OK && config_has_overrides(config))
 		errmsg_context(em, CONFIG_WITH_OVERRIDES);
 	if (err == DB_OK)
 		err = config_check_exposure(config, DATADIR_CONFIG, em);
 	if (err == DB_OK && o->config_path != NULL && !o->new_cluster && !o->joins)
 		err = compare_given(config, o, original_dir, em);
-	return err;
+	return err == DB_OK && is_new_name ? store_name(o->name, em) : err;
 }
 
 enum db_err datadir_own_config(struct cluster_config *config, const struct datadir_options *o, int original_dir,
@@ -395,7 +438,7 @@ enum db_err datadir_own_config(struct cluster_config *config, const struct datad
 /* Can clients on this host use a loopback address? */
 static bool has_loopback(const char *host)
 {
-	return strcmp(host, "0.0.0.0") == 0 || strcmp(host, "::") == 0 || bind_is_loopback(host);
+	return bind_is_wildcard(host) || bind_is_loopback(host);
 }
 
 static enum db_err replace_secret(const char *path, const char *secret, struct errmsg *em)
@@ -480,7 +523,8 @@ static bool is_as_written(void)
 
 void datadir_remove_refused_config(const struct datadir_options *options)
 {
-	bool has_options = options->has_replicas || options->has_http_port || options->bind != NULL;
+	bool has_options =
+	    options->has_replicas || options->has_http_port || options->bind != NULL || options->name != NULL;
 
 	if (has_options && access(DATADIR_CONFIG, F_OK) == 0 && access(DATADIR_TOKENS, F_OK) != 0 &&
 	    !datadir_has_nodes() && is_as_written() && unlink(DATADIR_CONFIG) != 0)

@@ -140,7 +140,7 @@ void etcd_follow(struct etcd *e)
 	cluster_view(e->options.cluster, &view);
 	report.members = *cluster_agreed_members(e->options.cluster);
 	is_here =
-	    view.master != CLUSTER_NOBODY && (members_on_host(&report.members, e->config.bind) >> view.master & 1);
+	    view.master != CLUSTER_NOBODY && (members_on_host(&report.members, e->options.host) >> view.master & 1);
 	report.master = is_here ? view.master : MEMBERS_NOBODY;
 	report.term = is_here ? view.term : 0;
 	pthread_mutex_lock(&e->mutex);
@@ -185,7 +185,8 @@ enum db_err etcd_create(struct etcd **out, const struct etcd_options *options, s
 		return errmsg_set(em, DB_NOMEM, "no memory for etcd");
 	e->options = *options;
 	e->config = *options->config;
-	snprintf(e->config.bind, sizeof(e->config.bind), "%s", options->host);
+	if (e->config.name[0] == '\0')
+		snprintf(e->config.bind, sizeof(e->config.bind), "%s", options->host);
 	e->report.master = MEMBERS_NOBODY;
 	pthread_mutex_init(&e->mutex, NULL);
 	err = start(e, em);

@@ -40,7 +40,7 @@ static size_t nearest_member(const struct cluster_config *config)
 	char own[CONFIG_ADDRESS_MAX];
 	size_t i;
 
-	config_address(config, 0, own);
+	config_host_address(config_shown_host(config), 0, own);
 	for (i = 0; i < config->coordinator.etcd.count; i++)
 		if (strncmp(config->coordinator.etcd.urls[i].address, own, strlen(own) - 1) == 0) /* but for the port */
 			return i;

@@ -44,7 +44,7 @@ static enum db_err read_term(struct stored_term *out, struct etcd_client *c, con
 	int64_t term = json_get_int(value, "term");
 
 	out->term = term > 0 ? (uint64_t)term : 0;
-	out->ours = elector != NULL && strcmp(elector, config->bind) == 0;
+	out->ours = elector != NULL && strcmp(elector, config_shown_host(config)) == 0;
 	json_free(value);
 	return err;
 }
@@ -61,7 +61,7 @@ enum db_err etcd_claim_term(struct etcd_client *c, const struct cluster_config *
 		return err;
 	value = json_new_object();
 	json_add_int(value, "term", (int64_t)term);
-	json_add_string(value, "elector", config->bind);
+	json_add_string(value, "elector", config_shown_host(config));
 	puts = json_new_array();
 	etcd_add_json_put(puts, stored.key, value, 0);
 	return etcd_commit(c, puts, stored.key, stored.revision, em);
@@ -82,7 +82,7 @@ static struct json *node_json(const struct members *members, unsigned n, const s
 
 	snprintf(text, sizeof(text), "node%u", members_number(members, n));
 	json_add_string(node, "node", text);
-	json_add_string(node, "host", e->host[0] != '\0' ? e->host : config->bind);
+	json_add_string(node, "host", e->host[0] != '\0' ? e->host : config_shown_host(config));
 	members_host_address(e, config, e->host[0] != '\0' ? e->endpoint_port : config->http_port, text);
 	json_add_string(node, "address", text);
 	members_address(e, config, CONFIG_HTTP, text);
@@ -112,7 +112,7 @@ static struct json *members_json(const struct members *members, const struct clu
 static enum db_err write_host(struct etcd_client *c, const struct cluster_config *config,
 			      const struct etcd_publication *p, struct errmsg *em)
 {
-	uint32_t local = members_on_host(&p->report.members, config->bind);
+	uint32_t local = members_on_host(&p->report.members, config_shown_host(config));
 	struct json *puts = json_new_array();
 	char name[32], key[ETCD_KEY_MAX];
 	unsigned n;
@@ -151,7 +151,7 @@ static enum db_err write_master(struct etcd_client *c, const struct cluster_conf
 	json_add_int(master, "term", (int64_t)p->report.term);
 	puts = json_new_array();
 	etcd_add_json_put(puts, stored.key, master, p->lease);
-	etcd_add_put(puts, key_of(key, config, "master_host"), config->bind, p->lease);
+	etcd_add_put(puts, key_of(key, config, "master_host"), config_shown_host(config), p->lease);
 	etcd_add_json_put(puts, key_of(key, config, "members"), members_json(&p->report.members, config), 0);
 	return etcd_commit(c, puts, stored.key, stored.revision, em);
 }
@@ -185,7 +185,7 @@ static enum db_err check_keys(struct etcd_client *c, const struct cluster_config
 	struct listing l = {.members = &report->members, .prefix_len = strlen(key_of(prefix, config, ""))};
 	enum db_err err = etcd_list(c, prefix, note_key, &l, em);
 
-	if (err == DB_OK && ((members_on_host(&report->members, config->bind) & ~l.nodes) != 0 ||
+	if (err == DB_OK && ((members_on_host(&report->members, config_shown_host(config)) & ~l.nodes) != 0 ||
 			     (report->master != MEMBERS_NOBODY && l.master_keys < MASTER_KEYS)))
 		return errmsg_set(em, DB_NOTFOUND, "a key below %s is missing", prefix);
 	return err;
@@ -259,7 +259,7 @@ enum db_err etcd_find_hosts(struct etcd_client *c, const struct cluster_config *
 
 	if (memcmp(config->cluster_id, no_id, sizeof(no_id)) != 0)
 		key_of(prefix, config, "hosts/");
-	config_endpoint_address(config, s.own);
+	config_host_address(config_shown_host(config), config->http_port, s.own);
 	err = etcd_list(c, prefix, note_host, &s, em);
 	if (err != DB_OK)
 		return err;

@@ -109,7 +109,20 @@ static bool is_own_name(const char *host)
 
 enum db_err addresses_own_host(char out[MEMBERS_HOST_MAX], const struct cluster_config *config, struct errmsg *em)
 {
-	return bind_resolve(out, config->bind, em);
+	if (config->name[0] == '\0')
+		return bind_resolve(out, config->bind, em);
+	snprintf(out, MEMBERS_HOST_MAX, "%s", config->name);
+	return DB_OK;
+}
+
+bool addresses_is_own_endpoint(const struct cluster_config *config, const char *host, unsigned port)
+{
+	struct address a;
+
+	if (strcmp(host, config->name) == 0)
+		return true;
+	return port == config->http_port && parse_numeric(host, &a) &&
+	       (bind_is_wildcard(config->bind) ? is_of_interface(&a) : strcmp(host, config->bind) == 0);
 }
 
 bool addresses_is_reachable(const char *host)
@@ -121,7 +134,7 @@ bool addresses_names_one_host(const char *host)
 {
 	struct address a;
 
-	return parse_numeric(host, &a) && !is_wildcard(&a) && addresses_is_reachable(host);
+	return parse_numeric(host, &a) ? !is_wildcard(&a) && addresses_is_reachable(host) : members_host_is_name(host);
 }
 
 uint16_t addresses_endpoint_port(const struct members *m, const char *host)
@@ -163,6 +176,11 @@ static bool has_supervisor(const struct place *at)
 	return err == DB_BUSY;
 }
 
+static const char *bound_address(const struct addresses *a)
+{
+	return a->config->name[0] != '\0' ? a->config->bind : a->host;
+}
+
 /* Whether an address other than "bind" leads to the nodes of this host, or is commonly written for it. */
 static bool means_this_host(const struct address *given, const struct place *at, const struct addresses *a)
 {
@@ -170,13 +188,20 @@ static bool means_this_host(const struct address *given, const struct place *at,
 
 	if (addresses_endpoint_port(a->members, at->host) != 0)
 		return false;
-	if (parse_numeric(a->host, &bound) && is_wildcard(&bound))
+	if (parse_numeric(bound_address(a), &bound) && is_wildcard(&bound))
 		return is_loopback(given) || is_of_interface(given);
 	return is_loopback(given) && (!addresses_names_one_host(at->host) ||
 				      standard_node(a->config->http_port, at->port) != 0 || !has_supervisor(at));
 }
 
-static enum db_err read_address(struct place *at, const char *text, const struct addresses *a, struct errmsg *em)
+static enum db_err refuse_host(const char *host, struct errmsg *em)
+{
+	return errmsg_set(
+	    em, DB_INVALID,
+	    "\"%.100s\" is not an address of this host, and does not lead to the IP address of another host", host);
+}
+
+static enum db_err read_literally(struct place *at, const char *text, const struct addresses *a, struct errmsg *em)
 {
 	char host[ADDRESSES_NAME_MAX];
 	struct address given;
@@ -184,20 +209,42 @@ static enum db_err read_address(struct place *at, const char *text, const struct
 
 	if (err != DB_OK)
 		return err;
-	at->own = strcasecmp(host, a->config->bind) == 0 || is_own_name(host);
-	if (!at->own) {
-		if (!parse_numeric(host, &given) || is_wildcard(&given))
-			return errmsg_set(em, DB_INVALID,
-					  "\"%.100s\" is not an address of this host, and does not lead to the IP "
-					  "address of another host",
-					  host);
+	at->loopback = false;
+	if (!bind_take_name(at->host, sizeof(at->host), host))
+		at->host[0] = '\0';
+	if (at->host[0] != '\0' && addresses_endpoint_port(a->members, at->host) != 0) {
+		at->own = strcmp(at->host, a->host) == 0;
+	} else if (strcasecmp(host, a->config->bind) == 0 || strcmp(at->host, a->host) == 0 || is_own_name(host)) {
+		at->own = true;
+	} else if (parse_numeric(host, &given) && !is_wildcard(&given)) {
 		inet_ntop(given.family, &given.u, at->host, sizeof(at->host));
 		at->loopback = is_loopback(&given) && strcmp(at->host, a->host) != 0;
 		at->own = strcmp(at->host, a->host) == 0 || means_this_host(&given, at, a);
+	} else if (members_host_is_name(at->host)) {
+		at->own = false;
+	} else {
+		return refuse_host(host, em);
 	}
 	if (at->own)
 		snprintf(at->host, sizeof(at->host), "%s", a->host);
 	at->endpoint_port = at->own ? a->config->http_port : addresses_endpoint_port(a->members, at->host);
+	return DB_OK;
+}
+
+/* A name that no member has may be a DNS name of a host that the members identify by its IP address. Outdated DNS must
+ * never turn it into a host with a name, or a command would reach the wrong node. */
+static enum db_err read_address(struct place *at, const char *text, const struct addresses *a, struct errmsg *em)
+{
+	struct place alias;
+	enum db_err err = read_literally(at, text, a, em);
+
+	if (err != DB_OK || at->endpoint_port != 0 || !members_host_is_name(at->host))
+		return err;
+	if (a->resolved == NULL || read_literally(&alias, a->resolved, a, NULL) != DB_OK ||
+	    members_host_is_name(alias.host))
+		return a->config->name[0] != '\0' ? DB_OK : refuse_host(at->host, em);
+	if (alias.endpoint_port != 0 || !addresses_names_one_host(a->host))
+		*at = alias;
 	return DB_OK;
 }
 
@@ -293,6 +340,8 @@ static enum db_err check_reachable(const struct place *at, const struct addresse
 {
 	struct address own, other;
 
+	if (a->config->name[0] != '\0' || members_host_is_name(at->host))
+		return DB_OK; /* the invitation checks the address at which it finds the host */
 	if (parse_numeric(a->host, &own) && parse_numeric(at->host, &other) && !is_wildcard(&own) &&
 	    is_loopback(&own) == is_loopback(&other))
 		return DB_OK;

@@ -8,8 +8,8 @@
  *
  * The same holds on each other host, with its own P. A host without members is named by P itself, and so is the only
  * node of a host. A node that is added by P gets the ports of its seat. Loop thread; looks at the host's interfaces and
- * tries ports. Only addresses_own_host() asks name servers: clients resolve the names of other hosts
- * (bind_resolve_endpoint()).
+ * tries ports. Only addresses_own_host() asks name servers: clients resolve the names of hosts that have joined without
+ * one (address_book_resolve_alias()).
  */
 #ifndef GRIZZLY_SUPERVISOR_NET_ADDRESSES_H
 #define GRIZZLY_SUPERVISOR_NET_ADDRESSES_H
@@ -22,13 +22,16 @@
 struct addresses {
 	const struct members *members;
 	const struct cluster_config *config;
-	const char *host; /* addresses_own_host() */
+	const char *host;     /* addresses_own_host() */
+	const char *resolved; /* the address as its client has resolved it; may be NULL */
 };
 
 /* "host:port", an IPv6 host in brackets. DB_INVALID. */
 enum db_err addresses_split(const char *text, char host[ADDRESSES_NAME_MAX], unsigned *port, struct errmsg *em);
-/* The IP address of "bind", by which the members name this host. */
+/* The "name", or else the IP address of "bind": by that the members identify this host. */
 enum db_err addresses_own_host(char out[MEMBERS_HOST_MAX], const struct cluster_config *config, struct errmsg *em);
+/* Whether host and port lead to the endpoint of this host, which has a name. Asks no name server. */
+bool addresses_is_own_endpoint(const struct cluster_config *config, const char *host, unsigned port);
 /* False for 127.0.0.1 and ::1, at which no other host calls this one. */
 bool addresses_is_reachable(const char *host);
 /* False for the addresses that every host has: 0.0.0.0, 127.0.0.1, ::, ::1. */

@@ -49,7 +49,10 @@ struct json *admission_answer_invite(const struct json *invite, const struct clu
 
 	snprintf(entry.host, sizeof(entry.host), "%s", host);
 	if (strcmp(text_of(invite, "host"), host) != 0)
-		err = errmsg_set(&em, DB_INVALID, "it binds %s, and must be added by that address", host);
+		err = errmsg_set(&em, DB_INVALID,
+				 config->name[0] != '\0' ? "it has the name %s, and must be added by that name"
+							 : "it binds %s, and must be added by that address",
+				 host);
 	else
 		err = addresses_check_free(&entry, config, &em);
 	if (err != DB_OK)

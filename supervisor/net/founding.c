@@ -54,9 +54,10 @@ static struct json *on_outsider(void *arg, const struct json *request)
 	return outdated_answer(request, l->config, l->members, l->why);
 }
 
-/* Without this an old disk would answer from the past until the first call, although the other hosts run. */
-static enum db_err await_claim(const struct members *m, const struct cluster_config *config, const char *host,
-			       struct errmsg *em)
+/* Without this an old disk would answer from the past until the first call, although the other hosts run. *is_asked:
+ * see host_links_is_asked_for(). */
+static enum db_err await_claim(bool *is_asked, const struct members *m, const struct cluster_config *config,
+			       const char *host, struct errmsg *em)
 {
 	const struct timeval span = {LISTEN_MS / 1000, LISTEN_MS % 1000 * 1000};
 	struct listener l = {.base = event_base_new(), .config = config, .members = m};
@@ -72,6 +73,7 @@ static enum db_err await_claim(const struct members *m, const struct cluster_con
 	if (err == DB_OK && host_links_listen(links, host, config->http_port, "", NULL, NULL, NULL) == DB_OK &&
 	    (event_base_loopexit(l.base, &span) != 0 || event_base_dispatch(l.base) < 0))
 		err = errmsg_set(em, DB_IO, "the event loop failed");
+	*is_asked = err == DB_OK && host_links_is_asked_for(links);
 	host_links_free(links);
 	event_base_free(l.base);
 	return err;
@@ -92,7 +94,9 @@ static enum db_err check_address(const struct members *m, const struct cluster_c
 				 struct errmsg *em)
 {
 	/* Until the network is up, this host's name may resolve to a loopback address. */
-	enum db_err err = strcmp(config->bind, host) != 0 && bind_is_loopback(host) ? DB_UNAVAILABLE : DB_INVALID;
+	bool has_name = config->name[0] != '\0';
+	enum db_err err =
+	    !has_name && strcmp(config->bind, host) != 0 && bind_is_loopback(host) ? DB_UNAVAILABLE : DB_INVALID;
 	unsigned n;
 
 	for (n = 0; n < MEMBERS_MAX; n++) {
@@ -101,10 +105,20 @@ static enum db_err check_address(const struct members *m, const struct cluster_c
 		if (!members_present(e->state) || (members_is_on(e, host) ? e->endpoint_port == config->http_port
 									  : !datadir_has_node(members_number(m, n))))
 			continue;
+		if (!has_name && err == DB_INVALID && e->endpoint_port == config->http_port)
+			return errmsg_set(
+			    em, err,
+			    "the cluster knows node%u on host %s with \"http_port\" %u, but \"bind\" is %s. Change "
+			    "them back, or, "
+			    "if this host has moved, start it once with --name %s. If several hosts have "
+			    "moved, they also need each other's new addresses: see \"Changing addresses\" "
+			    "in hosts.md",
+			    members_number(m, n), e->host, e->endpoint_port, host, e->host);
 		return errmsg_set(em, err,
-				  "the cluster knows node%u on host %s with \"http_port\" %u, but \"bind\" is %s and "
-				  "\"http_port\" %u. Change them back. Or, to move the host: " REJOIN,
-				  members_number(m, n), e->host, e->endpoint_port, host, config->http_port);
+				  "the cluster knows node%u on host %.100s with \"http_port\" %u, but \"%s\" is %.100s "
+				  "and \"http_port\" %u. Change them back. Or, to replace the host: " REJOIN,
+				  members_number(m, n), e->host, e->endpoint_port, has_name ? "name" : "bind", host,
+				  config->http_port);
 	}
 	return DB_OK;
 }
@@ -113,6 +127,7 @@ enum db_err founding_check(const struct coordinator_state *stored, const struct 
 			   const char *host, struct errmsg *em)
 {
 	char from[MEMBERS_HOST_MAX];
+	bool is_asked = false;
 
 	if (members_name_hosts(&stored->members) && access(TOKEN_SHARE_PATH, F_OK) != 0)
 		return errmsg_set(em, DB_INVALID,
@@ -122,7 +137,7 @@ enum db_err founding_check(const struct coordinator_state *stored, const struct 
 		return check_address(&stored->members, config, host, em);
 	if (stored->term > 0)
 		return addresses_names_one_host(host) && !resident_any_node()
-			   ? await_claim(&stored->members, config, host, em)
+			   ? await_claim(&is_asked, &stored->members, config, host, em)
 			   : DB_OK;
 	if (access(DATADIR_HOSTS_KEY, F_OK) == 0)
 		return errmsg_set(em, DB_INVALID,
@@ -134,11 +149,15 @@ enum db_err founding_check(const struct coordinator_state *stored, const struct 
 		    em, DB_INVALID,
 		    "no new cluster is made: by its first line, \"%s\" is that of a host that had joined one. " REJOIN,
 		    DATADIR_CONFIG);
-	if (addresses_names_one_host(host) && is_asked_for(host, config->http_port, from))
+	/* A host with a name may have inherited its address, so only a request for that name counts. */
+	if (config->name[0] != '\0' && await_claim(&is_asked, &stored->members, config, host, em) != DB_OK)
+		return em->err;
+	if (is_asked ||
+	    (config->name[0] == '\0' && addresses_names_one_host(host) && is_asked_for(host, config->http_port, from)))
 		return errmsg_set(em, DB_INVALID,
-				  "no new cluster is made: host %s asks for this host as a member of its cluster, so "
+				  "no new cluster is made: %s%s asks for this host as a member of its cluster, so "
 				  "the data directory was emptied. " REJOIN ". For a new cluster, stop the other hosts "
 				  "first",
-				  from);
+				  is_asked ? "another host" : "host ", is_asked ? "" : from);
 	return DB_OK;
 }

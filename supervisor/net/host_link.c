@@ -1,164 +1,346 @@
-/* host_link.c - see host_link.h. Messages travel as WIRE_CLI_REQUEST and WIRE_CLI_REPLY, without a cluster id. */
-#include "supervisor/net/host_link.h"
-
+/*
+ * host_link.c - sends requests to other supervisors; see host_link.h.
+ *
+ * Messages travel as WIRE_CLI_REQUEST and WIRE_CLI_REPLY, without a cluster id. A request goes to the address at which
+ * the host answered last. Without one, it goes to all the finder's candidates at once, so that an old address that
+ * drops packets does not delay the right one. Each copy of the request is an attempt.
+ */
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
 
-#include "common/base/hex.h"
-#include "common/auth/token.h"
-#include "common/base/wake.h"
-#include "common/wire/link.h"
-#include "common/wire/tunnel.h"
-#include "supervisor/net/control.h"
+#include "common/base/clock.h"
+#include "common/config/bind.h"
 #include "supervisor/datadir/datadir.h"
-#include "supervisor/net/far_link.h"
+#include "supervisor/net/host_links_priv.h"
 
-#define BEHIND_TUNNEL "run/supervisor.hosts"
+#define AFTER_REFUSAL_MS 100u /* how long the other attempts may take, once a host of that name has refused */
 
-struct host_links {
-	struct event_base *base;
-	struct far_net net;
-	/* While it listens: */
-	struct tunnel_gate *gate;
-	struct control *control;
-	struct event *request_event;
-	char key[HOST_KEY_MAX];
-	host_answer_fn answer, answer_outsider;
-	void *arg, *outsider_arg;
+struct attempt {
+	struct host_link *link;
+	char ip[INET6_ADDRSTRLEN]; /* "": unused */
+	struct far_link far;
+	struct buf request; /* signed; empty: the current request was not sent here */
+	enum db_err err;    /* of the connection; DB_BUSY: it is in progress */
 };
 
 struct host_link {
-	struct far_net *net;
-	struct far_link far;
-	char address[CONFIG_ADDRESS_MAX];
-	int wake_fd;
-	struct event *reply_event;
+	LIST_ENTRY(host_link) listed;
+	struct host_links *owner;
+	struct members_entry to;
+	const char *name;
+	bool allows_alias;
+	bool is_lost;              /* the last request has failed */
+	bool is_found;             /* the host has answered at ip, and has announced no other address since */
+	char ip[INET6_ADDRSTRLEN]; /* of the last answer or refusal */
+	struct attempt attempts[FINDER_CANDIDATES_MAX];
+	struct event *end_event;
+	/* The current request: */
+	struct json *request; /* NULL: there is none */
+	bool is_follow_up;
+	bool awaits_dns;
 	char key[HOST_KEY_MAX];
-	struct buf request;
+	uint64_t deadline_ms;
 	host_reply_fn on_reply;
 	void *arg;
-	struct buf reply;
-	enum db_err err;
+	enum db_err err; /* the best result so far */
+	struct json *answer;
+	char responder[MEMBERS_HOST_MAX];
 };
 
-enum db_err host_key_load(char key[HOST_KEY_MAX], const char *path, struct errmsg *em)
-{
-	char *text = NULL;
-	enum db_err err = token_load(&text, path, em);
+/* ---- the end of a request */
 
-	if (err == DB_OK)
-		snprintf(key, HOST_KEY_MAX, "%s", text);
-	free(text);
-	return err;
+/* The owner is told in a later turn of the loop, because it may send another request or free the link. */
+static void end_within(struct host_link *l, uint64_t ms)
+{
+	uint64_t now_ms = clock_mono_ms();
+
+	if (now_ms + ms < l->deadline_ms)
+		l->deadline_ms = now_ms + ms;
+	ms = l->deadline_ms > now_ms ? l->deadline_ms - now_ms : 0;
+	event_base_update_cache_time(l->owner->net.base); /* the caller may have waited for a disk */
+	if (event_add(l->end_event, &(struct timeval){(time_t)(ms / 1000), (suseconds_t)(ms % 1000 * 1000)}) != 0)
+		event_active(l->end_event, EV_TIMEOUT, 0);
 }
 
-bool host_link_outsider_key(char key[HOST_KEY_MAX], const struct cluster_config *config, unsigned i)
+static void end_if_decided(struct host_link *l)
 {
-	struct buf id = {0};
-	bool has;
-
-	if (i == 0)
-		return host_key_load(key, DATADIR_TOKEN, NULL) == DB_OK;
-	hex_put(&id, config->cluster_id, sizeof(config->cluster_id));
-	has = config_has_tls(config) && config->tls.ca_file[0] != '\0' && !id.failed;
-	if (has)
-		snprintf(key, HOST_KEY_MAX, "%.*s", (int)id.len, (const char *)id.data);
-	buf_fini(&id);
-	return has;
-}
-
-/* ---- answering */
-
-/* key gets the one that fits. */
-static struct json *get_from_outsider(const struct host_links *ls, const char *text, size_t len, char key[HOST_KEY_MAX])
-{
-	struct json *request = NULL;
+	bool waits = l->awaits_dns;
 	unsigned i;
 
-	for (i = 0; i < HOST_OUTSIDER_KEYS && request == NULL; i++)
-		if (host_link_outsider_key(key, ls->net.config, i))
-			request = host_message_get(text, len, key, NULL);
-	return request;
+	for (i = 0; i < FINDER_CANDIDATES_MAX; i++)
+		waits |= l->attempts[i].request.len > 0 && l->attempts[i].err == DB_BUSY;
+	if (!waits || l->err == DB_OK)
+		end_within(l, 0);
 }
 
-static void answer_request(void *arg, const char *text, size_t len, struct buf *reply)
+static void close_attempt(struct attempt *a)
 {
-	const struct host_links *ls = arg;
-	struct json *request = ls->key[0] == '\0' ? NULL : host_message_get(text, len, ls->key, NULL), *answer = NULL;
-	char key[HOST_KEY_MAX];
+	far_link_close(&a->far);
+	buf_fini(&a->request);
+	*a = (struct attempt){0};
+}
 
-	memcpy(key, ls->key, sizeof(key));
-	if (request != NULL) {
-		answer = ls->answer(ls->arg, request);
-	} else if (ls->answer_outsider != NULL) {
-		request = get_from_outsider(ls, text, len, key);
-		answer = ls->answer_outsider(ls->outsider_arg, request);
+static void on_end(evutil_socket_t fd, short what, void *arg)
+{
+	struct host_link *l = arg;
+	struct json *answer = l->answer;
+	struct attempt *a;
+
+	(void)fd;
+	(void)what;
+	for (a = l->attempts; a < l->attempts + FINDER_CANDIDATES_MAX; a++) {
+		if (!l->is_follow_up && (a->request.len == 0 || (l->err == DB_OK && strcmp(a->ip, l->ip) != 0)))
+			close_attempt(a);
+		else if (a->request.len > 0)
+			far_link_on_result(&a->far, a->err);
+		buf_clear(&a->request);
 	}
-	if (answer != NULL)
-		host_message_put(reply, key, text, answer);
-	else
-		buf_puts(reply, "refused");
+	if (!l->is_follow_up) {
+		l->is_found = l->err == DB_OK;
+		l->is_lost = !l->is_found;
+	}
+	json_free(l->request);
+	l->request = l->answer = NULL;
+	l->on_reply(l->arg, l->err, answer);
 	json_free(answer);
+}
+
+/* ---- replies */
+
+/* Returns the signed answer, or NULL for a refusal. A host that gives no name is identified by its address. */
+static struct json *read_reply(char responder[MEMBERS_HOST_MAX], const struct attempt *a, const void *bytes, size_t len)
+{
+	const size_t skip = strlen(HOST_REFUSAL_BY);
+	struct json *answer;
+	struct wire_text text = {0};
+	struct wire_msg msg;
+	const char *from;
+
+	if (wire_decode(&msg, bytes, len, NULL, NULL) == DB_OK && msg.head.type == WIRE_CLI_REPLY)
+		text = msg.body.text;
+	answer = host_message_get(text.text, text.len, a->link->key, (const char *)a->request.data);
+	from = json_get_string(answer, "from");
+	if (answer == NULL && text.len > skip && memcmp(text.text, HOST_REFUSAL_BY, skip) == 0)
+		snprintf(responder, MEMBERS_HOST_MAX, "%.*s", (int)(text.len - skip), text.text + skip);
+	else
+		snprintf(responder, MEMBERS_HOST_MAX, "%s", from != NULL ? from : a->ip);
+	if (!members_host_is_name(responder) && !bind_is_address(responder))
+		snprintf(responder, MEMBERS_HOST_MAX, "%s", a->ip);
+	return answer;
+}
+
+static bool is_right_host(const struct host_link *l, const char *responder)
+{
+	return strcmp(responder, l->to.host) == 0 ||
+	       (l->allows_alias && members_host_is_name(responder) != members_host_is_name(l->to.host));
+}
+
+static void take_reply(struct host_link *l, const struct attempt *a, const void *bytes, size_t len)
+{
+	char responder[MEMBERS_HOST_MAX];
+	struct json *answer = read_reply(responder, a, bytes, len);
+	enum db_err err = !is_right_host(l, responder) ? DB_EXISTS : answer == NULL ? DB_INVALID : DB_OK;
+
+	if (err == DB_OK)
+		l->answer = answer;
+	else
+		json_free(answer);
+	if (err == DB_EXISTS && l->err == DB_INVALID)
+		return;
+	l->err = err;
+	memcpy(l->ip, a->ip, sizeof(l->ip));
+	memcpy(l->responder, responder, sizeof(l->responder));
+	if (err == DB_INVALID && (l->is_lost || l->allows_alias))
+		end_within(l, AFTER_REFUSAL_MS);
+}
+
+static void on_attempt_end(void *arg, enum db_err err, const void *bytes, size_t len)
+{
+	struct attempt *a = arg;
+	struct host_link *l = a->link;
+
+	if (err == DB_CLOSED || a->request.len == 0)
+		return; /* it belongs to a request that has ended */
+	a->err = err;
+	if (err == DB_OK && l->err != DB_OK)
+		take_reply(l, a, bytes, len);
+	end_if_decided(l);
+}
+
+/* ---- sending */
+
+static void sign_request(struct attempt *a)
+{
+	const struct host_link *l = a->link;
+	struct json *request = json_copy(l->request);
+	char own[INET6_ADDRSTRLEN];
+
+	if (!l->allows_alias)
+		json_add_string(request, "to", l->to.host);
+	if (l->owner->host[0] != '\0')
+		json_add_string(request, "from", l->owner->host);
+	if (bind_source_address(own, l->owner->net.config->bind, a->ip))
+		json_add_string(request, "from_address", own);
+	host_message_put(&a->request, l->key, NULL, request);
 	json_free(request);
 }
 
-static void on_request(evutil_socket_t fd, short what, void *arg)
+/* The attempt for ip, or else one that the current request does not use. NULL: all are in use. */
+static struct attempt *get_attempt(struct host_link *l, const char *ip)
 {
-	(void)fd;
-	(void)what;
-	control_serve(arg);
+	struct attempt *a, *spare = NULL;
+
+	for (a = l->attempts; a < l->attempts + FINDER_CANDIDATES_MAX; a++) {
+		if (strcmp(a->ip, ip) == 0)
+			return a;
+		if (a->request.len == 0 && (spare == NULL || a->ip[0] == '\0'))
+			spare = a;
+	}
+	if (spare != NULL) {
+		close_attempt(spare);
+		*spare = (struct attempt){.link = l, .far.name = l->name};
+		memcpy(spare->ip, ip, sizeof(spare->ip));
+	}
+	return spare;
 }
 
-static void stop_listening(struct host_links *ls)
+static void send_to(struct host_link *l, const char ip[INET6_ADDRSTRLEN])
 {
-	if (ls->request_event != NULL)
-		event_free(ls->request_event);
-	tunnel_close(ls->gate);
-	control_free(ls->control);
-	ls->request_event = NULL;
-	ls->gate = NULL;
-	ls->control = NULL;
+	struct wire_msg msg = {.head = {.type = WIRE_CLI_REQUEST, .sender = "supervisor"}};
+	struct attempt *a = get_attempt(l, ip);
+	uint64_t now_ms = clock_mono_ms();
+	char address[CONFIG_ADDRESS_MAX];
+	struct buf bytes = {0};
+
+	if (a == NULL || a->request.len > 0 || now_ms >= l->deadline_ms)
+		return;
+	if (l->err == DB_NOTFOUND)
+		l->err = DB_UNAVAILABLE;
+	a->err = DB_BUSY;
+	sign_request(a);
+	msg.body.text = (struct wire_text){(const char *)a->request.data, a->request.len};
+	wire_encode(&bytes, &msg);
+	config_host_address(ip, l->to.endpoint_port + MEMBERS_CONTROL_SPREAD, address);
+	if (a->request.failed || bytes.failed || far_link_open(&a->far, &l->owner->net, address, NULL) != DB_OK ||
+	    rpc_client_send(a->far.req, &bytes, l->deadline_ms - now_ms, on_attempt_end, a) != DB_OK)
+		a->err = DB_UNAVAILABLE;
+	buf_fini(&bytes);
 }
 
-enum db_err host_links_listen(struct host_links *ls, const char *host, unsigned endpoint_port, const char *key,
-			      host_answer_fn answer, void *arg, struct errmsg *em)
+static void send_to_candidates(struct host_link *l)
 {
-	static const uint8_t no_cluster[16];
-	char address[CONFIG_ADDRESS_MAX], url[LINK_URL_MAX];
+	struct finder_candidates c;
+	unsigned i;
+
+	finder_get(l->owner->finder, l->to.host, l->is_lost, &c);
+	l->awaits_dns = c.awaits_dns;
+	for (i = 0; i < c.count; i++)
+		send_to(l, c.ips[i]);
+}
+
+static void begin_request(struct host_link *l, const char *key, struct json *request, uint64_t timeout_ms,
+			  host_reply_fn on_reply, void *arg)
+{
+	snprintf(l->key, sizeof(l->key), "%s", key);
+	l->request = request;
+	l->on_reply = on_reply;
+	l->arg = arg;
+	l->err = DB_NOTFOUND;
+	l->awaits_dns = false;
+	l->deadline_ms = UINT64_MAX;
+	end_within(l, timeout_ms);
+	if (l->is_found || l->is_follow_up)
+		send_to(l, l->ip);
+	else
+		send_to_candidates(l);
+	end_if_decided(l);
+}
+
+void host_link_ask(struct host_link *l, const char *key, struct json *request, uint64_t timeout_ms,
+		   host_reply_fn on_reply, void *arg)
+{
+	l->is_follow_up = false;
+	begin_request(l, key, request, timeout_ms, on_reply, arg);
+}
+
+void host_link_follow_up(struct host_link *l, const char *key, struct json *request, uint64_t timeout_ms,
+			 host_reply_fn on_reply, void *arg)
+{
+	l->is_follow_up = true;
+	begin_request(l, key, request, timeout_ms, on_reply, arg);
+}
+
+static void on_candidates_changed(void *arg, const char *host)
+{
+	struct host_links *ls = arg;
+	struct host_link *l;
+
+	LIST_FOREACH(l, &ls->links, listed) {
+		if (strcmp(l->to.host, host) != 0)
+			continue;
+		l->is_found = false;
+		if (l->request == NULL || l->is_follow_up || l->err == DB_OK)
+			continue;
+		send_to_candidates(l);
+		end_if_decided(l);
+	}
+}
+
+/* ---- one link */
+
+enum db_err host_link_create(struct host_link **out, struct host_links *ls, const struct members_entry *entry,
+			     const char *name, struct errmsg *em)
+{
 	struct tunnels *tunnels;
-	enum db_err err = far_net_tunnels(&ls->net, &tunnels, em);
+	struct host_link *l;
+	enum db_err err = far_net_tunnels(&ls->net, &tunnels, em); /* reports unusable certificates */
 
+	*out = NULL;
 	if (err != DB_OK)
 		return err;
-	snprintf(ls->key, sizeof(ls->key), "%s", key);
-	ls->answer = answer;
-	ls->arg = arg;
-	if (ls->control != NULL)
-		return DB_OK;
-	config_host_address(host, endpoint_port + MEMBERS_CONTROL_SPREAD, address);
-	err = tunnels != NULL ? link_ipc_url(url, BEHIND_TUNNEL, em) : link_tcp_url(url, address, em);
-	if (err == DB_OK)
-		err = control_create(&ls->control, url, no_cluster, answer_request, ls, em);
-	if (err == DB_OK && tunnels != NULL)
-		err = tunnel_listen(&ls->gate, tunnels, address, BEHIND_TUNNEL, em);
-	if (err == DB_OK) {
-		ls->request_event =
-		    event_new(ls->base, control_fd(ls->control), EV_READ | EV_PERSIST, on_request, ls->control);
-		if (ls->request_event == NULL || event_add(ls->request_event, NULL) != 0)
-			err = errmsg_set(em, DB_NOMEM, "cannot set up the event loop");
+	l = calloc(1, sizeof(*l));
+	if (l == NULL || (l->end_event = evtimer_new(ls->net.base, on_end, l)) == NULL) {
+		free(l);
+		return errmsg_set(em, DB_NOMEM, "no memory for a link to host %s", entry->host);
 	}
-	if (err == DB_OK)
-		return DB_OK;
-	stop_listening(ls);
-	return errmsg_context(em, "the port for other hosts (http_port + %u)", MEMBERS_CONTROL_SPREAD);
+	l->owner = ls;
+	l->to = *entry;
+	l->name = name;
+	LIST_INSERT_HEAD(&ls->links, l, listed);
+	*out = l;
+	return DB_OK;
 }
 
-void host_links_hear_outsiders(struct host_links *ls, host_answer_fn answer, void *arg)
+void host_link_free(struct host_link *l)
 {
-	ls->answer_outsider = answer;
-	ls->outsider_arg = arg;
+	unsigned i;
+
+	if (l == NULL)
+		return;
+	for (i = 0; i < FINDER_CANDIDATES_MAX; i++)
+		close_attempt(&l->attempts[i]);
+	LIST_REMOVE(l, listed);
+	event_free(l->end_event);
+	json_free(l->request);
+	json_free(l->answer);
+	free(l);
+}
+
+void host_link_allow_alias(struct host_link *l)
+{
+	l->allows_alias = true;
+}
+
+const char *host_link_address(const struct host_link *l)
+{
+	return l->ip;
+}
+
+const char *host_link_responder(const struct host_link *l)
+{
+	return l->responder;
 }
 
 /* ---- what the links share */
@@ -168,12 +350,15 @@ enum db_err host_links_create(struct host_links **out, struct event_base *base, 
 {
 	struct host_links *ls = calloc(1, sizeof(*ls));
 
-	*out = ls;
-	if (ls == NULL)
+	*out = NULL;
+	if (ls == NULL || (ls->finder = finder_create(base, on_candidates_changed, ls)) == NULL) {
+		free(ls);
 		return errmsg_set(em, DB_NOMEM, "no memory for links to other hosts");
-	ls->base = base;
+	}
 	ls->net.base = base;
 	ls->net.config = config;
+	snprintf(ls->host, sizeof(ls->host), "%s", config->name);
+	*out = ls;
 	return DB_OK;
 }
 
@@ -186,100 +371,10 @@ void host_links_free(struct host_links *ls)
 {
 	if (ls == NULL)
 		return;
-	stop_listening(ls);
+	host_port_close(ls);
+	finder_free(ls->finder);
 	far_net_fini(&ls->net);
 	free(ls);
-}
-
-/* ---- asking */
-
-/* The owner is told in a later turn of the loop, for it may ask again or free the link. */
-static void keep_reply(void *arg, enum db_err err, const void *bytes, size_t len)
-{
-	struct host_link *l = arg;
-
-	if (err == DB_OK)
-		buf_put(&l->reply, bytes, len);
-	l->err = l->reply.failed ? DB_NOMEM : err;
-	wake_up(l->wake_fd);
-}
-
-static void on_reply_kept(evutil_socket_t fd, short what, void *arg)
-{
-	struct host_link *l = arg;
-	enum db_err err = l->err;
-	struct json *answer = NULL;
-	struct wire_msg msg;
-
-	(void)what;
-	wake_clear(fd);
-	far_link_on_result(&l->far, err);
-	if (err == DB_OK && wire_decode(&msg, l->reply.data, l->reply.len, NULL, NULL) == DB_OK &&
-	    msg.head.type == WIRE_CLI_REPLY)
-		answer = host_message_get(msg.body.text.text, msg.body.text.len, l->key, (const char *)l->request.data);
-	l->on_reply(l->arg, err == DB_OK && answer == NULL ? DB_INVALID : err, answer);
-	json_free(answer);
-}
-
-void host_link_ask(struct host_link *l, const char *key, struct json *request, uint64_t timeout_ms,
-		   host_reply_fn on_reply, void *arg)
-{
-	struct wire_msg msg = {.head = {.type = WIRE_CLI_REQUEST, .sender = "supervisor"}};
-	struct buf bytes = {0};
-
-	snprintf(l->key, sizeof(l->key), "%s", key);
-	l->on_reply = on_reply;
-	l->arg = arg;
-	buf_clear(&l->request);
-	buf_clear(&l->reply);
-	host_message_put(&l->request, key, NULL, request);
-	json_free(request);
-	msg.body.text = (struct wire_text){(const char *)l->request.data, l->request.len};
-	wire_encode(&bytes, &msg);
-	if (l->request.failed || bytes.failed || far_link_open(&l->far, l->net, l->address, NULL) != DB_OK ||
-	    rpc_client_send(l->far.req, &bytes, timeout_ms, keep_reply, l) != DB_OK)
-		keep_reply(l, DB_UNAVAILABLE, NULL, 0);
-	buf_fini(&bytes);
-}
-
-enum db_err host_link_create(struct host_link **out, struct host_links *ls, const struct members_entry *entry,
-			     const char *name, struct errmsg *em)
-{
-	struct host_link *l = calloc(1, sizeof(*l));
-	enum db_err err;
-
-	*out = NULL;
-	if (l == NULL)
-		return errmsg_set(em, DB_NOMEM, "no memory for a link to host %s", entry->host);
-	config_host_address(entry->host, entry->endpoint_port + MEMBERS_CONTROL_SPREAD, l->address);
-	l->net = &ls->net;
-	l->far.name = name;
-	l->wake_fd = wake_create();
-	if (l->wake_fd >= 0)
-		l->reply_event = event_new(ls->base, l->wake_fd, EV_READ | EV_PERSIST, on_reply_kept, l);
-	if (l->reply_event == NULL || event_add(l->reply_event, NULL) != 0)
-		err = errmsg_set(em, DB_NOMEM, "cannot set up the event loop");
-	else
-		err = far_link_open(&l->far, l->net, l->address, em);
-	if (err == DB_OK)
-		*out = l;
-	else
-		host_link_free(l);
-	return err;
-}
-
-void host_link_free(struct host_link *l)
-{
-	if (l == NULL)
-		return;
-	far_link_close(&l->far);
-	if (l->reply_event != NULL)
-		event_free(l->reply_event);
-	if (l->wake_fd >= 0)
-		close(l->wake_fd);
-	buf_fini(&l->request);
-	buf_fini(&l->reply);
-	free(l);
 }
 
 /* ---- one request */
@@ -301,30 +396,31 @@ static void end_call(void *arg, enum db_err err, const struct json *answer)
 }
 
 enum db_err host_link_call(struct json **answer, const struct cluster_config *config, const struct members_entry *to,
-			   const char *key, struct json *request, uint64_t timeout_ms, struct errmsg *em)
+			   bool allows_alias, const char *key, struct json *request, uint64_t timeout_ms,
+			   struct errmsg *em)
 {
-	struct call call = {.base = event_base_new(), .answer = answer};
-	struct host_links ls = {.base = call.base, .net = {.base = call.base, .config = config}};
+	struct call call = {.base = event_base_new(), .answer = answer, .err = DB_IO};
+	struct host_links *ls = NULL;
 	struct host_link *link = NULL;
 	char name[32];
 
 	snprintf(name, sizeof(name), "command%d", (int)getpid());
 	if (call.base == NULL)
 		call.err = errmsg_set(em, DB_NOMEM, "cannot set up the event loop");
-	else if (host_link_create(&link, &ls, to, name, em) != DB_OK)
-		call.err = DB_IO;
-	if (link != NULL) {
+	else if (host_links_create(&ls, call.base, config, em) == DB_OK &&
+		 host_link_create(&link, ls, to, name, em) == DB_OK) {
+		link->allows_alias = allows_alias;
 		host_link_ask(link, key, request, timeout_ms, end_call, &call);
 		if (event_base_dispatch(call.base) < 0)
 			call.err = DB_IO;
 		if (call.err != DB_OK)
 			errmsg_set(em, call.err, "the supervisor of host %s %s", to->host,
 				   call.err == DB_INVALID ? "refuses our " DATADIR_HOSTS_KEY : "does not answer");
-	} else {
-		json_free(request);
 	}
+	if (link == NULL)
+		json_free(request);
 	host_link_free(link);
-	far_net_fini(&ls.net);
+	host_links_free(ls);
 	if (call.base != NULL)
 		event_base_free(call.base);
 	return call.err;

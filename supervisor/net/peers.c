@@ -8,6 +8,8 @@
 #include "config.h"
 
 #include "common/base/clock.h"
+#include "common/config/address_book.h"
+#include "common/config/bind.h"
 #include "common/config/config_hosts.h"
 #include "common/base/log.h"
 #include "supervisor/net/addresses.h"
@@ -26,7 +28,9 @@ struct peer {
 	struct host_link *link;  /* NULL: the place is free */
 	bool asking;
 	bool refuses;
-	unsigned claims; /* sent so far; they take turns with the keys */
+	char ip[INET6_ADDRSTRLEN]; /* as it is in the address book; "": no report has come yet */
+	enum db_err failure;       /* of the last request for a report */
+	unsigned claims;           /* sent so far; they take turns with the keys */
 	uint64_t heard_ms;
 	int64_t asked_wall_ms, clock_offset_ms;
 	struct json *report; /* NULL: it is away */
@@ -35,7 +39,7 @@ struct peer {
 
 struct invitation {
 	struct host_link *link; /* NULL: none is under way */
-	struct members_entry entry;
+	struct members_entry *entry;
 	bool with_token;
 	peers_invited_fn done;
 	void *arg;
@@ -134,8 +138,11 @@ static struct json *answer(void *arg, const struct json *request)
 		return own_report(ps);
 	}
 	if (host_message_is(request, "invite")) {
-		ps->options.tell(ps->options.arg, &(struct cluster_event){.type = CLUSTER_INVITED});
-		return admission_answer_invite(request, ps->options.config, ps->options.host);
+		struct json *reply = admission_answer_invite(request, ps->options.config, ps->options.host);
+
+		if (json_get(reply, "error") == NULL)
+			ps->options.tell(ps->options.arg, &(struct cluster_event){.type = CLUSTER_INVITED});
+		return reply;
 	}
 	if (host_message_is(request, "restart") || host_message_is(request, "stop"))
 		return ps->options.command(ps->options.arg, request);
@@ -212,11 +219,30 @@ static int64_t clock_offset_ms(int64_t asked_ms, int64_t told_ms, int64_t now_ms
 	return told_ms > now_ms ? told_ms - now_ms : told_ms < asked_ms ? told_ms - asked_ms : 0;
 }
 
+static void note_address(struct peer *p)
+{
+	const char *ip = host_link_address(p->link);
+	struct errmsg em = {0};
+
+	if (strcmp(ip, p->ip) == 0)
+		return;
+	if (address_book_set(p->at.host, ip, &em) != DB_OK) {
+		if (p->report == NULL || p->ip[0] != '\0')
+			log_error("the nodes cannot reach host %s at %s: %s", p->at.host, ip, em.text);
+		p->ip[0] = '\0';
+		return;
+	}
+	if (strcmp(ip, p->at.host) != 0)
+		log_info("host %s is at %s", p->at.host, ip);
+	snprintf(p->ip, sizeof(p->ip), "%s", ip);
+}
+
 static void take_report(struct peer *p, const struct json *report)
 {
 	uint32_t there = members_on_host(cluster_members(p->owner->options.cluster), p->at.host);
 	bool agreed = p->differences[0] == '\0';
 
+	note_address(p);
 	if (p->report == NULL)
 		note(p, TIMELINE_HOST_UP, "its supervisor answers");
 	json_free(p->report);
@@ -261,7 +287,7 @@ static void welcome(struct peer *p)
 	}
 	p->asking = true;
 	p->refuses = false;
-	host_link_ask(p->link, token, request, REPORT_TIMEOUT_MS, on_told, p);
+	host_link_follow_up(p->link, token, request, REPORT_TIMEOUT_MS, on_told, p);
 }
 
 static void claim(struct peer *p)
@@ -273,9 +299,9 @@ static void claim(struct peer *p)
 	    !host_link_outsider_key(key, o->config, 0))
 		return;
 	p->asking = true;
-	host_link_ask(p->link, key,
-		      outdated_claim(o->config, cluster_agreed_members(o->cluster), o->host, p->at.host, false),
-		      REPORT_TIMEOUT_MS, on_told, p);
+	host_link_follow_up(p->link, key,
+			    outdated_claim(o->config, cluster_agreed_members(o->cluster), o->host, p->at.host, false),
+			    REPORT_TIMEOUT_MS, on_told, p);
 }
 
 static void on_report(void *arg, enum db_err err, const struct json *report)
@@ -284,6 +310,12 @@ static void on_report(void *arg, enum db_err err, const struct json *report)
 
 	p->asking = false;
 	p->refuses = err == DB_INVALID;
+	if (err == DB_NOTFOUND && p->failure != err)
+		log_warn("host %s: its name has no address", p->at.host);
+	else if (err == DB_EXISTS && p->failure != err)
+		log_warn("host %s: another host answers at %s, which calls itself %s", p->at.host,
+			 host_link_address(p->link), host_link_responder(p->link));
+	p->failure = err;
 	if (err == DB_OK) {
 		take_report(p, report);
 	} else if (p->report != NULL && clock_mono_ms() - p->heard_ms >= AWAY_MS) {
@@ -327,8 +359,11 @@ static enum db_err follow_members(struct peers *ps, struct errmsg *em)
 	for (i = 0; i < MEMBERS_MAX; i++) {
 		struct peer *p = &ps->items[i];
 
-		if (p->link != NULL && addresses_endpoint_port(m, p->at.host) != p->at.endpoint_port)
-			forget(p);
+		if (p->link == NULL || addresses_endpoint_port(m, p->at.host) == p->at.endpoint_port)
+			continue;
+		if (address_book_set(p->at.host, NULL, em) != DB_OK)
+			log_warn("%s", em->text);
+		forget(p);
 	}
 	for (i = 0; i < MEMBERS_MAX && err == DB_OK; i++) {
 		const struct members_entry *e = &m->entries[i];
@@ -400,7 +435,43 @@ struct peer_view peers_view(const struct peers *ps, const char *host)
 
 static void on_invited(void *arg, enum db_err err, const struct json *reply);
 
-static enum db_err send_invite(struct peers *ps, bool with_token, struct errmsg *em)
+enum db_err peers_check_versions(const struct peers *ps, const struct members_entry *entry, int64_t minor,
+				 struct errmsg *em)
+{
+	const char *const what = "host names and node numbers above 31";
+	const struct members *m = cluster_members(ps->options.cluster);
+	struct cluster_node_view v;
+	unsigned n;
+
+	if (!members_need_form2(m) && entry->generation == 0 && !members_host_is_name(entry->host) &&
+	    (entry->host[0] == '\0' || !members_host_is_name(ps->options.host)))
+		return DB_OK;
+	if (minor < WIRE_MINOR_NAMES)
+		return errmsg_set(em, DB_BUSY, "host %s runs a version that does not support %s: upgrade it first",
+				  entry->host, what);
+	for (n = 0; n < MEMBERS_MAX && !members_need_form2(m); n++) {
+		unsigned i = place_of(ps, m->entries[n].host);
+
+		cluster_node_view(ps->options.cluster, n, clock_mono_ms(), &v);
+		if (!v.present)
+			continue;
+		if (!v.local && (i == MEMBERS_MAX || json_get_int(ps->items[i].report, "minor") < WIRE_MINOR_NAMES))
+			return errmsg_set(
+			    em, DB_BUSY,
+			    "the supervisor of host %s is not up, or runs a version that does not support "
+			    "%s: upgrade every host first",
+			    v.entry.host, what);
+		if (v.status.minor < WIRE_MINOR_NAMES)
+			return errmsg_set(em, DB_BUSY,
+					  "node%u is not up, or runs a version that does not support %s: upgrade every "
+					  "node first (grizzly-supervisor restart all)",
+					  members_number(m, n), what);
+	}
+	return DB_OK;
+}
+
+/* is_first: the host has yet to be found. */
+static enum db_err send_invite(struct peers *ps, bool is_first, bool with_token, struct errmsg *em)
 {
 	struct invitation *inv = &ps->invitation;
 	char token[HOST_KEY_MAX];
@@ -408,8 +479,9 @@ static enum db_err send_invite(struct peers *ps, bool with_token, struct errmsg 
 
 	inv->with_token = with_token;
 	if (err == DB_OK)
-		host_link_ask(inv->link, with_token ? token : ps->key, admission_invite(&inv->entry), INVITE_TIMEOUT_MS,
-			      on_invited, ps);
+		(is_first ? host_link_ask : host_link_follow_up)(inv->link, with_token ? token : ps->key,
+								 admission_invite(inv->entry), INVITE_TIMEOUT_MS,
+								 on_invited, ps);
 	return err;
 }
 
@@ -419,20 +491,54 @@ static void end_invitation(struct peers *ps)
 	ps->invitation.link = NULL;
 }
 
+/* The operator has given a DNS name of a host that has no name, and that no member is on. */
+static bool is_invited_by_alias(const struct peers *ps)
+{
+	const char *responder = host_link_responder(ps->invitation.link);
+
+	return members_host_is_name(ps->invitation.entry->host) && !members_host_is_name(responder) &&
+	       strcmp(responder, ps->options.host) != 0 &&
+	       addresses_endpoint_port(cluster_members(ps->options.cluster), responder) == 0;
+}
+
+static enum db_err judge_invitation(const struct peers *ps, enum db_err err, const struct json *reply,
+				    struct errmsg *em)
+{
+	const struct invitation *inv = &ps->invitation;
+	const char *ip = host_link_address(inv->link);
+
+	if (err == DB_NOTFOUND)
+		return errmsg_set(em, err, "the name %s has no address", inv->entry->host);
+	if (err == DB_EXISTS)
+		return errmsg_set(em, err, "another host answers at %s, which calls itself %s", ip,
+				  host_link_responder(inv->link));
+	if (admission_judge_answer(inv->entry, err, reply, em) != DB_OK)
+		return em->err;
+	if (!bind_is_loopback(ip) &&
+	    bind_is_loopback(ps->options.config->name[0] != '\0' ? ps->options.config->bind : ps->options.host))
+		return errmsg_set(em, DB_INVALID, "host %s cannot reach this one, whose \"bind\" is a loopback address",
+				  inv->entry->host);
+	return peers_check_versions(ps, inv->entry, json_get_int(reply, "minor"), em);
+}
+
 /* A host without members either still has our key, or waits with the token. */
 static void on_invited(void *arg, enum db_err err, const struct json *reply)
 {
 	struct peers *ps = arg;
 	const struct members *m = cluster_members(ps->options.cluster);
 	const struct invitation *inv = &ps->invitation;
+	bool by_alias = (err == DB_OK || err == DB_INVALID) && is_invited_by_alias(ps);
+	bool needs_token = err == DB_INVALID && !inv->with_token && addresses_endpoint_port(m, inv->entry->host) == 0;
 	struct errmsg em = {0};
 
-	if (err == DB_INVALID && !inv->with_token && addresses_endpoint_port(m, inv->entry.host) == 0) {
-		err = send_invite(ps, true, &em);
+	if (by_alias)
+		snprintf(inv->entry->host, sizeof(inv->entry->host), "%s", host_link_responder(inv->link));
+	if (by_alias || needs_token) {
+		err = send_invite(ps, false, inv->with_token || needs_token, &em);
 		if (err == DB_OK)
 			return;
 	} else {
-		err = admission_judge_answer(&inv->entry, err, reply, &em);
+		err = judge_invitation(ps, err, reply, &em);
 	}
 	if (err == DB_OK && !members_name_hosts(m))
 		err = admission_prepare(ps->options.config, m, &em);
@@ -442,15 +548,17 @@ static void on_invited(void *arg, enum db_err err, const struct json *reply)
 	inv->done(inv->arg, err == DB_OK ? NULL : em.text);
 }
 
-enum db_err peers_invite(struct peers *ps, const struct members_entry *entry, peers_invited_fn done, void *arg,
+enum db_err peers_invite(struct peers *ps, struct members_entry *entry, peers_invited_fn done, void *arg,
 			 struct errmsg *em)
 {
 	enum db_err err;
 
-	ps->invitation = (struct invitation){.entry = *entry, .done = done, .arg = arg};
+	ps->invitation = (struct invitation){.entry = entry, .done = done, .arg = arg};
 	err = host_link_create(&ps->invitation.link, ps->links, entry, "invite", em);
-	if (err == DB_OK)
-		err = send_invite(ps, ps->key[0] == '\0', em);
+	if (err != DB_OK)
+		return err;
+	host_link_allow_alias(ps->invitation.link);
+	err = send_invite(ps, true, ps->key[0] == '\0', em);
 	if (err != DB_OK)
 		end_invitation(ps);
 	return err;

@@ -5,6 +5,8 @@
  * has noted (common/config/floor.h). The core gets the floors as CLUSTER_WITNESS, and starts its voters only then. It
  * does not get them from a host with other settings. Nothing else here takes part in an election.
  *
+ * The address from which a report comes goes into the address book (common/config/address_book.h).
+ *
  * A request for a report carries the caller's floors, for a host whose old disk does not know the caller. A member that
  * refuses our key is sent a claim (outdated.h).
  *
@@ -39,9 +41,15 @@ enum db_err peers_reload(struct peers *ps, struct errmsg *em); /* the files of "
 
 /* refusal: NULL if the host can run the node. */
 typedef void (*peers_invited_fn)(void *arg, const char *refusal);
-/* Asks the entry's host whether it can run a new node there (admission.h). One at a time. On DB_OK done follows. */
-enum db_err peers_invite(struct peers *ps, const struct members_entry *entry, peers_invited_fn done, void *arg,
+/* Asks the entry's host whether it can run a new node there (admission.h). One at a time. On DB_OK done follows, and
+ * entry is borrowed until then. If a host without a name answers for a DNS name, entry gets its IP address instead. */
+enum db_err peers_invite(struct peers *ps, struct members_entry *entry, peers_invited_fn done, void *arg,
 			 struct errmsg *em);
+
+/* Checks that every node and supervisor can read the members once they have this entry (members_need_form2()). minor:
+ * the WIRE_MINOR of the entry's host. DB_BUSY: the message says what to upgrade. */
+enum db_err peers_check_versions(const struct peers *ps, const struct members_entry *entry, int64_t minor,
+				 struct errmsg *em);
 
 /* Everything is borrowed until the loop's next turn. */
 struct peer_view {

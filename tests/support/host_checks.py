@@ -37,6 +37,14 @@ def empty(*hosts):
         shutil.rmtree(host.data_dir)
 
 
+def settled(host, sql):
+    """A change of the members, once the one before it is over."""
+    def answer():
+        got = host.query(sql)
+        return [got] if "under way" not in got.text and "no master" not in got.text else None
+    return host.wait(answer, 20, sql)[0]
+
+
 def await_warning(host, text):
     host.wait(lambda: any(text in warning for warning in host.status()["warnings"]), 20, "the warning: " + text)
 

@@ -3,14 +3,17 @@
     hosts = Hosts(ctx).start()      three hosts with a node each
     hosts[2].ok("SELECT 1")         a Host is a Cluster as seen from one host
     hosts.master().power_off()
+    Hosts(ctx, names=True)          hosts that start with --name, and may move()
 
 The cluster's processes end with the scenario.
 """
+import contextlib
 import os
 import shutil
 import subprocess
 
 from support import certs
+from support import dns
 from support import network
 from support.cluster import TAG, Cluster, ClusterError, Skip, kill_tagged, wait_until
 
@@ -20,28 +23,44 @@ PORT = 8080
 class Host(Cluster):
     """One host's data directory and supervisor. Its commands run on that host."""
 
-    def __init__(self, hosts, number, settings):
-        self.hosts, self.number = hosts, number
+    def __init__(self, hosts, number, settings, name=None):
+        self.hosts, self.number, self.name = hosts, number, name
+        self.place = number  # the number in its address
         self.variables = {}  # for the environment of its processes
         super().__init__(hosts.ctx, 0, settings, os.path.join(hosts.ctx.directory, "host%d" % number),
-                         network.address(number), PORT)
+                         network.address(number, hosts.net.ipv6), PORT)
+        if name:
+            del self.config["bind"]
+            self.write_config()
         hosts.ctx.clusters.append(self)
         hosts.net.plug(number)
+
+    @property
+    def identity(self):
+        """The host as the members name it."""
+        return self.name or self.address
+
+    @contextlib.contextmanager
+    def inside(self):
+        with self.hosts.net.inside(self.number), network.host_name((self.name or "host").split(".")[0]):
+            yield
 
     def environment(self):
         return dict(super().environment(), **{TAG: self.data_dir}, **self.variables)
 
     def start_supervisor(self, *words):
-        with self.hosts.net.inside(self.number):
-            return super().start_supervisor(*words)
+        """A host with a name gets --name, unless --peers is to find that out."""
+        with self.inside():
+            return super().start_supervisor(*(["--name", self.name] if self.name and "--peers" not in words else []),
+                                            *words)
 
     def command(self, *words, **more):
-        with self.hosts.net.inside(self.number):
+        with self.inside():
             return super().command(*words, **more)
 
     def run(self, *words, timeout_s=60):
         """Any program on this host; the finished process with its output."""
-        with self.hosts.net.inside(self.number):
+        with self.inside():
             return subprocess.run(words, stdin=subprocess.DEVNULL, capture_output=True, text=True, check=False,
                                   env=self.environment(), timeout=timeout_s * self.ctx.patience)
 
@@ -55,12 +74,13 @@ class Host(Cluster):
                                     env=dict(self.environment(), LD_PRELOAD=""), start_new_session=True)
 
     def is_own(self, node):
-        return node.get("host", self.address) == self.address
+        return node.get("host", self.identity) == self.identity
 
     def node_address(self, node_id):
         if node_id not in self.hosts.places:
             self.hosts.places[node_id] = self.node(node_id)["host"]
-        return self.hosts.places[node_id]
+        place = self.hosts.places[node_id]
+        return next((host.address for host in self.hosts if host.name == place), place)
 
     def node_count(self):
         return len(self.status()["nodes"])
@@ -70,8 +90,9 @@ class Host(Cluster):
         return next(n["id"] for n in self.status()["nodes"] if self.is_own(n))
 
     def join_options(self, member, through=None):
-        options = ["--bind", self.address, "--join", through or "%s:%d" % (member.address, PORT),
-                   "--token-file", os.path.join(member.data_dir, "token")]
+        options = [] if self.name else ["--bind", self.address]
+        options += ["--join", through or "%s:%d" % (member.identity, PORT),
+                    "--token-file", os.path.join(member.data_dir, "token")]
         return options + (["--ca-file", os.path.join(certs.certs_of(self), "ca.pem")] if self.tls else ["--insecure"])
 
     def join(self, member, through=None):
@@ -95,35 +116,51 @@ class Host(Cluster):
         self.kill_all()
 
     def power_on(self):
-        self.hosts.net.plug(self.number)
+        self.hosts.net.plug(self.number, self.place)
         self.start_supervisor()
+
+    def move(self, place):
+        """Powers the host off, and gives it the address with that number from power_on() on. DNS stays as it is."""
+        self.power_off()
+        self.place, self.address = place, network.address(place, self.hosts.net.ipv6)
 
 
 class Hosts:
-    """settings: of the first host, which the others take over. Nothing runs before start()."""
+    """settings: of the first host, which the others take over. names: True, or a name or None for each host. Nothing
+    runs before start()."""
 
-    def __init__(self, ctx, count=3, settings=None, tls=False):
+    def __init__(self, ctx, count=3, settings=None, tls=False, names=None, ipv6=False):
+        if names is True:
+            names = ["db-%d.example.org" % n for n in range(1, count + 1)]
         try:
-            self.net = network.Network()
+            self.net = network.Network(ipv6)
+            self.dns = dns.Dns(self.net, ctx.directory) if names else None
         except network.Unavailable as e:
             raise Skip(str(e))
         self.ctx = ctx
-        self.places = {}  # node id: address
+        self.places = {}  # node id: its host, as the members name it
         own = {"tls": certs.FILES} if tls else {"insecure": True}
         settings = {"lease_ms": 500 * ctx.slow, **own, **(settings or {})}
-        self.all = [Host(self, number, settings) for number in range(1, count + 1)]
+        self.all = [Host(self, n + 1, settings, names[n] if names else None) for n in range(count)]
         for host in self.all[1:]:
             del host.config["cluster"], host.config["replicas"]
             host.write_config()
         if tls:
             self.make_certs()
+        if names:
+            self.set_dns()
+
+    def set_dns(self, addresses=None):
+        """Only these names have addresses from now on. By default every host's name leads to its present address."""
+        self.dns.set({host.name: host.address for host in self if host.name} if addresses is None else addresses)
 
     def make_certs(self):
-        names = [word for host in self.all for word in ("--host", host.address)]
+        names = [word for host in self.all for word in ("--host", host.identity)]
         directory = certs.make_certs(self.ctx, os.path.join(self.ctx.directory, "certs"), *names)
         for host in self.all:
             shutil.copytree(directory, certs.certs_of(host))
             host.tls = certs.trusting(directory)
+            host.tls.check_hostname = not host.name  # clients connect to its address, which the certificate lacks
 
     def __getitem__(self, number):
         return self.all[number - 1]
@@ -142,6 +179,8 @@ class Hosts:
     def close(self):
         for host in self.all:
             host.close()
+        if self.dns:
+            self.dns.close()
         self.net.close()
 
     def running(self):

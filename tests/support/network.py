@@ -8,10 +8,12 @@ import contextlib
 import ctypes
 import os
 import shutil
+import socket
 import subprocess
 import time
 
 CLONE_NEWNET = 0x40000000
+CLONE_NEWUTS = 0x04000000
 CLIENTS = 100  # the number in the clients' address
 LIBC = ctypes.CDLL(None, use_errno=True)
 
@@ -20,8 +22,12 @@ class Unavailable(Exception):
     """This machine cannot make test hosts."""
 
 
-def address(host):
-    return "10.77.0.%d" % host
+def address(host, ipv6=False):
+    return ("fd77::%d" if ipv6 else "10.77.0.%d") % host
+
+
+def interface_address(host, ipv6):
+    return address(host, ipv6) + ("/64 nodad" if ipv6 else "/24")
 
 
 def call(function, *arguments):
@@ -29,8 +35,8 @@ def call(function, *arguments):
         raise OSError(ctypes.get_errno(), function.__name__)
 
 
-def own_namespace():
-    return os.open("/proc/thread-self/ns/net", os.O_RDONLY)
+def own_namespace(kind="net"):
+    return os.open("/proc/thread-self/ns/" + kind, os.O_RDONLY)
 
 
 def feed(command, lines):
@@ -46,8 +52,23 @@ def nft(*lines):
     feed(["nft", "-f", "-"], lines)
 
 
+@contextlib.contextmanager
+def host_name(name):
+    """Processes that this thread starts meanwhile see this host name."""
+    before = own_namespace("uts")
+    try:
+        call(LIBC.unshare, CLONE_NEWUTS)
+        socket.sethostname(name)
+        yield
+    finally:
+        call(LIBC.setns, before, CLONE_NEWUTS)
+        os.close(before)
+
+
 class Network:
-    def __init__(self):
+    """With ipv6, the hosts have no IPv4 address except 127.0.0.1."""
+
+    def __init__(self, ipv6=False):
         if os.geteuid() != 0:
             raise Unavailable("test hosts need root")
         if not (shutil.which("ip") and shutil.which("nft")):
@@ -58,11 +79,12 @@ class Network:
         except OSError as e:
             os.close(self.outside)
             raise Unavailable("test hosts need root: %s" % e)
+        self.ipv6 = ipv6
         self.namespaces = {}
         self.bridges = {}  # host: where its cable ends, if not at the hub
         self.delays = []  # processes
         ip("link set lo up", "link add hub address 02:00:00:00:01:00 type bridge",
-           "address add %s/24 dev hub" % address(CLIENTS), "link set hub up")
+           "address add %s dev hub" % interface_address(CLIENTS, ipv6), "link set hub up")
         nft("add table bridge faults", "add chain bridge faults lost { type filter hook forward priority 0; }")
 
     def close(self):
@@ -89,16 +111,18 @@ class Network:
             call(LIBC.setns, before, CLONE_NEWNET)
             os.close(before)
 
-    def plug(self, host):
-        """Boots the host's network: it knows no earlier connection."""
+    def plug(self, host, place=None):
+        """Boots the host's network: it knows no earlier connection. place: the number in its address, if not its own.
+        The hardware address follows that number, so that no neighbour has an outdated one in its cache."""
+        place = place or host
         if host in self.namespaces:
             ip("link delete port%d" % host)
             os.close(self.namespaces.pop(host))
         hub = own_namespace()
         with self.inside(host):
             ip("link add eth0 address 02:00:00:00:00:%02x type veth peer name port%d netns /proc/%d/fd/%d" % (
-                host, host, os.getpid(), hub),
-               "address add %s/24 dev eth0" % address(host), "link set eth0 up", "link set lo up")
+                place, host, os.getpid(), hub),
+               "address add %s dev eth0" % interface_address(place, self.ipv6), "link set eth0 up", "link set lo up")
         os.close(hub)
         ip("link set port%d master %s up" % (host, self.bridges.get(host, "hub")))
 
@@ -107,7 +131,7 @@ class Network:
         processes end when this one does, for they read a pipe from it."""
         if not (shutil.which("vde_switch") and shutil.which("wirefilter") and os.path.exists("/dev/net/tun")):
             raise Unavailable("a delay between test hosts needs vde-switch, vde-wirefilter and /dev/net/tun")
-        near, far, bridge, socket = ("%s%d" % (name, host) for name in ("near", "far", "bridge", "vde"))
+        near, far, bridge, switch = ("%s%d" % (name, host) for name in ("near", "far", "bridge", "vde"))
 
         def start(tap, *command):
             self.delays.append(subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.DEVNULL,
@@ -117,8 +141,8 @@ class Network:
                 time.sleep(0.01)
         ip("link add %s up type bridge" % bridge, "tuntap add %s mode tap" % near, "tuntap add %s mode tap" % far,
            "link set %s master %s up" % (near, bridge), "link set %s master hub up" % far)
-        start(near, "vde_switch", "--hub", "--tap", near, "--sock", os.path.join(directory, socket))
-        start(far, "wirefilter", "-v", "%s:tap://%s" % (os.path.join(directory, socket), far), "-d", str(ms))
+        start(near, "vde_switch", "--hub", "--tap", near, "--sock", os.path.join(directory, switch))
+        start(far, "wirefilter", "-v", "%s:tap://%s" % (os.path.join(directory, switch), far), "-d", str(ms))
         self.bridges[host] = bridge
         ip("link set port%d master %s" % (host, bridge))
 

@@ -19,6 +19,7 @@
 
 #include "common/base/clock.h"
 #include "common/base/hex.h"
+#include "common/config/address_book.h"
 #include "common/json/json.h"
 #include "common/base/log.h"
 #include "common/file/owner.h"
@@ -211,7 +212,7 @@ static enum db_err find_sources(struct source *out, unsigned *count, const struc
 
 		memset(&s, 0, sizeof(s));
 		snprintf(s.id, sizeof(s.id), "node%u", members_number(&stored.members, n - 1));
-		members_address(e, config, CONFIG_HTTP, s.address);
+		address_book_dial(e, config, e->http_port, s.address);
 		memcpy(s.host, e->host, sizeof(s.host));
 		s.near = datadir_has_node(members_number(&stored.members, n - 1));
 		if (!members_present(e->state) || (only != NULL && strcmp(only, s.id) != 0))

@@ -7,7 +7,7 @@ import socket
 
 from support import certs, sp
 from support.harness import scenario
-from support.host_checks import await_warning, empty, fails, succeeds
+from support.host_checks import await_warning, empty, fails, settled, succeeds
 from support.hosts import PORT, Hosts
 
 
@@ -27,14 +27,6 @@ def certificate_settings(host, ca):
     with open(path, "w") as f:
         json.dump({"tls": {"cert_file": own + ".pem", "key_file": own + ".key"}}, f)
     return path
-
-
-def settled(host, sql):
-    """A change of the members, once the one before it is over."""
-    def answer():
-        got = host.query(sql)
-        return [got] if "under way" not in got.text and "no master" not in got.text else None
-    return host.wait(answer, 20, sql)[0]
 
 
 @scenario(start=False, timeout_s=120, cases={"insecure": (False,), "tls": (True,)}, quick=("tls",))

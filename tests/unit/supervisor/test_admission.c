@@ -62,7 +62,7 @@ static void addresses_are_read_for_their_host(void)
 {
 	struct members m = members_on("122");
 	struct cluster_config c;
-	const struct addresses a = {&m, &c, "10.0.0.1"};
+	const struct addresses a = {&m, &c, "10.0.0.1", NULL};
 	struct members_entry e;
 	struct errmsg em = {0};
 	unsigned n;

@@ -276,7 +276,7 @@ static void wrong_statements_are_refused(void)
 
 /* ---- addresses */
 
-#define AGAINST(members, config) (&(struct addresses){members, config, (config)->bind})
+#define AGAINST(members, config) (&(struct addresses){members, config, (config)->bind, NULL})
 
 static void check_new(const char *text, const struct members *m, unsigned number, unsigned port)
 {

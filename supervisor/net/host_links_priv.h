@@ -1,0 +1,32 @@
+/* host_links_priv.h - what host_link.c, which sends requests, shares with host_port.c, which answers them. */
+#ifndef GRIZZLY_SUPERVISOR_NET_HOST_LINKS_PRIV_H
+#define GRIZZLY_SUPERVISOR_NET_HOST_LINKS_PRIV_H
+
+#include <sys/queue.h>
+
+#include "supervisor/net/far_link.h"
+#include "supervisor/net/finder.h"
+#include "supervisor/net/host_link.h"
+
+/* A refusal is not signed. A host with a name appends " by NAME", so that the caller knows whom it has reached. */
+#define HOST_REFUSAL    "refused"
+#define HOST_REFUSAL_BY HOST_REFUSAL " by "
+
+struct host_links {
+	struct far_net net;
+	struct finder *finder;
+	LIST_HEAD(, host_link) links;
+	char host[MEMBERS_HOST_MAX]; /* ours; "": it has no name, and does not listen */
+	/* While it listens: */
+	struct tunnel_gate *gate;
+	struct control *control;
+	struct event *request_event;
+	char key[HOST_KEY_MAX];
+	host_answer_fn answer, answer_outsider;
+	void *arg, *outsider_arg;
+	bool is_asked_for;
+};
+
+void host_port_close(struct host_links *ls);
+
+#endif

@@ -1,0 +1,164 @@
+/* host_port.c - the port at which a supervisor answers other supervisors, and its keys; see host_link.h. */
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "common/auth/token.h"
+#include "common/base/hex.h"
+#include "common/wire/link.h"
+#include "supervisor/datadir/datadir.h"
+#include "supervisor/net/control.h"
+#include "supervisor/net/host_links_priv.h"
+
+#define BEHIND_TUNNEL "run/supervisor.hosts"
+
+enum db_err host_key_load(char key[HOST_KEY_MAX], const char *path, struct errmsg *em)
+{
+	char *text = NULL;
+	enum db_err err = token_load(&text, path, em);
+
+	if (err == DB_OK)
+		snprintf(key, HOST_KEY_MAX, "%s", text);
+	free(text);
+	return err;
+}
+
+bool host_link_outsider_key(char key[HOST_KEY_MAX], const struct cluster_config *config, unsigned i)
+{
+	struct buf id = {0};
+	bool has;
+
+	if (i == 0)
+		return host_key_load(key, DATADIR_TOKEN, NULL) == DB_OK;
+	hex_put(&id, config->cluster_id, sizeof(config->cluster_id));
+	has = config_has_tls(config) && config->tls.ca_file[0] != '\0' && !id.failed;
+	if (has)
+		snprintf(key, HOST_KEY_MAX, "%.*s", (int)id.len, (const char *)id.data);
+	buf_fini(&id);
+	return has;
+}
+
+/* key gets the one that fits. */
+static struct json *get_from_outsider(const struct host_links *ls, const char *text, size_t len, char key[HOST_KEY_MAX])
+{
+	struct json *request = NULL;
+	unsigned i;
+
+	for (i = 0; i < HOST_OUTSIDER_KEYS && request == NULL; i++)
+		if (host_link_outsider_key(key, ls->net.config, i))
+			request = host_message_get(text, len, key, NULL);
+	return request;
+}
+
+/* Searches a request that cannot be verified, and is therefore not parsed. value "" matches any string. */
+static bool mentions(const char *text, size_t len, const char *key, const char *value)
+{
+	char member[MEMBERS_HOST_MAX + 32];
+
+	snprintf(member, sizeof(member), "\"%s\":\"%s%s", key, value, value[0] != '\0' ? "\"" : "");
+	return memmem(text, len, member, strlen(member)) != NULL;
+}
+
+/* The caller may have an old address of another host, which this host has inherited. */
+static bool is_for_other_host(const struct host_links *ls, const struct json *request, const char *text, size_t len)
+{
+	const char *to = json_get_string(request, "to");
+
+	if (request == NULL)
+		return mentions(text, len, "to", "") && !mentions(text, len, "to", ls->host);
+	return to != NULL && strcmp(to, ls->host) != 0;
+}
+
+static void answer_request(void *arg, const char *text, size_t len, struct buf *reply)
+{
+	struct host_links *ls = arg;
+	struct json *request = ls->key[0] == '\0' ? NULL : host_message_get(text, len, ls->key, NULL), *answer = NULL;
+	const char *name = ls->net.config->name;
+	bool has_our_key = request != NULL;
+	char key[HOST_KEY_MAX];
+
+	memcpy(key, ls->key, sizeof(key));
+	if (!has_our_key && ls->answer_outsider != NULL)
+		request = get_from_outsider(ls, text, len, key);
+	if (!is_for_other_host(ls, request, text, len)) {
+		ls->is_asked_for |= mentions(text, len, "command", "report") && mentions(text, len, "to", "");
+		finder_announce(ls->finder, json_get_string(request, "from"), json_get_string(request, "from_address"));
+		if (has_our_key)
+			answer = ls->answer(ls->arg, request);
+		else if (ls->answer_outsider != NULL)
+			answer = ls->answer_outsider(ls->outsider_arg, request);
+	}
+	if (answer != NULL) {
+		json_add_string(answer, "from", ls->host);
+		json_add_int(answer, "minor", WIRE_MINOR);
+		host_message_put(reply, key, text, answer);
+	} else {
+		buf_printf(reply, "%s%s", name[0] != '\0' ? HOST_REFUSAL_BY : HOST_REFUSAL, name);
+	}
+	json_free(answer);
+	json_free(request);
+}
+
+static void on_request(evutil_socket_t fd, short what, void *arg)
+{
+	(void)fd;
+	(void)what;
+	control_serve(arg);
+}
+
+void host_port_close(struct host_links *ls)
+{
+	if (ls->request_event != NULL)
+		event_free(ls->request_event);
+	tunnel_close(ls->gate);
+	control_free(ls->control);
+	ls->request_event = NULL;
+	ls->gate = NULL;
+	ls->control = NULL;
+}
+
+enum db_err host_links_listen(struct host_links *ls, const char *host, unsigned endpoint_port, const char *key,
+			      host_answer_fn answer, void *arg, struct errmsg *em)
+{
+	static const uint8_t no_cluster[16];
+	char address[CONFIG_ADDRESS_MAX], url[LINK_URL_MAX];
+	struct tunnels *tunnels;
+	enum db_err err = far_net_tunnels(&ls->net, &tunnels, em);
+
+	if (err != DB_OK)
+		return err;
+	snprintf(ls->key, sizeof(ls->key), "%s", key);
+	ls->answer = answer;
+	ls->arg = arg;
+	if (ls->control != NULL)
+		return DB_OK;
+	snprintf(ls->host, sizeof(ls->host), "%s", host);
+	config_host_address(ls->net.config->name[0] != '\0' ? ls->net.config->bind : host,
+			    endpoint_port + MEMBERS_CONTROL_SPREAD, address);
+	err = tunnels != NULL ? link_ipc_url(url, BEHIND_TUNNEL, em) : link_tcp_url(url, address, em);
+	if (err == DB_OK)
+		err = control_create(&ls->control, url, no_cluster, answer_request, ls, em);
+	if (err == DB_OK && tunnels != NULL)
+		err = tunnel_listen(&ls->gate, tunnels, address, BEHIND_TUNNEL, em);
+	if (err == DB_OK) {
+		ls->request_event =
+		    event_new(ls->net.base, control_fd(ls->control), EV_READ | EV_PERSIST, on_request, ls->control);
+		if (ls->request_event == NULL || event_add(ls->request_event, NULL) != 0)
+			err = errmsg_set(em, DB_NOMEM, "cannot set up the event loop");
+	}
+	if (err == DB_OK)
+		return DB_OK;
+	host_port_close(ls);
+	return errmsg_context(em, "the port for other hosts (http_port + %u)", MEMBERS_CONTROL_SPREAD);
+}
+
+void host_links_hear_outsiders(struct host_links *ls, host_answer_fn answer, void *arg)
+{
+	ls->answer_outsider = answer;
+	ls->outsider_arg = arg;
+}
+
+bool host_links_is_asked_for(const struct host_links *ls)
+{
+	return ls->is_asked_for;
+}
