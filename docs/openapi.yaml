@@ -936,9 +936,10 @@ components:
         archive:
           description: Present if the node archives the log.
           type: object
-          required: [dir, archived_lsn, lag_ms, files_written]
+          required: [archived_lsn, lag_ms, files_written]
           properties:
-            dir: {type: string}
+            dir: {type: string, description: Present if the archive is a directory.}
+            url: {type: string, description: Present if the archive is a bucket.}
             archived_lsn: {$ref: "#/components/schemas/Lsn"}
             lag_ms: {type: integer, format: int64, description: The age of the oldest commit that is not archived.}
             files_written: {type: integer, format: int64}
@@ -999,7 +1000,7 @@ components:
           properties:
             keep_bytes: {type: integer, format: int64}
             max_bytes: {type: integer, format: int64}
-        archive: {type: [string, "null"], description: The directory of the log archive.}
+        archive: {type: [string, "null"], description: The directory or the URL of the log archive.}
         nodes: {type: array, items: {$ref: "#/components/schemas/ClusterNode"}}
         host: {type: string, description: The host that responds.}
         hosts:
@@ -1067,6 +1068,7 @@ components:
         disk_free_bytes: *number
         low_space: {type: boolean}
         unfit: *text
+        archive_error: *text
         salvage:
           description: The files with changes that this node had and the cluster lacks.
           type: [array, "null"]

@@ -136,7 +136,7 @@ static enum db_err report_fork(const struct walk *w, const char *name, const str
 static enum db_err follow_step(struct walk *w, struct prefetch *prefetch, const struct log_step *step,
 			       struct errmsg *em)
 {
-	const bool only_reads = has_passed_goal(w);
+	const bool applies = w->s->pos.lsn == w->pos.lsn, is_optional = has_passed_goal(w);
 	const struct archive_entry *rival = NULL;
 	struct archive_file f = {0};
 	enum db_err err = step->entry->term < w->pos.term ? DB_STALE_TERM : open_next(w, prefetch, step->entry, &f, em);
@@ -151,12 +151,12 @@ static enum db_err follow_step(struct walk *w, struct prefetch *prefetch, const 
 	}
 	w->writer_term = step->entry->term;
 	w->done = has_read_enough(w) || (rival != NULL && has_passed_goal(w));
-	if (err == DB_OK && !only_reads && w->wanted_lsn > w->s->pos.lsn)
+	if (err == DB_OK && applies && w->wanted_lsn > w->s->pos.lsn)
 		err = archive_replay_file(w->s, &f, w->wanted_lsn, em);
 	if (err == DB_OK && rival != NULL && !w->done)
 		err = report_fork(w, f.name, rival, em);
 	archive_file_close(&f);
-	if (!only_reads || (err != DB_CORRUPT && err != DB_DIVERGED && err != DB_NOTFOUND))
+	if (!is_optional || (err != DB_CORRUPT && err != DB_DIVERGED && err != DB_NOTFOUND))
 		return err;
 	w->done = true; /* damage behind the goal only ends the search */
 	return DB_OK;

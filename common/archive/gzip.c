@@ -196,7 +196,7 @@ enum db_err gzip_decompress(const uint8_t *bytes, size_t len, const char *label,
 
 	if (len < HEADER_SIZE)
 		return inflate_failed(true, em);
-	if (label != NULL && len > HEADER_SIZE + strlen(label) && bytes[HEADER_FLAGS] == FLAG_COMMENT &&
+	if (label != NULL && len > HEADER_SIZE + strlen(label) && (bytes[HEADER_FLAGS] & FLAG_COMMENT) != 0 &&
 	    (memcmp(bytes, labelled_header, HEADER_SIZE) != 0 ||
 	     memcmp(bytes + HEADER_SIZE, label, strlen(label) + 1) != 0))
 		return errmsg_set(em, DB_CORRUPT, "it is damaged, or was written under another name");

@@ -3,7 +3,9 @@
  *
  * Every parser reads the whole input; for a listing, form feeds separate the pages. A complete listing is sorted and
  * has only requested names. An error message never contains the secret. Accepted credentials can be used in a header.
+ * The input is also a key file, a name and an object: unpacking keeps its size limit, and reverses packing.
  */
+#include "common/archive/log_objects.h"
 #include "common/bucket/listing.h"
 #include "common/bucket/response.h"
 #include "common/bucket/signature.h"
@@ -60,12 +62,40 @@ static void check_credentials(const struct credentials *c, enum db_err err)
 		FUZZ_CHECK(strpbrk(*header, "\r\n") == NULL);
 }
 
+static void fuzz_object(const uint8_t *data, size_t size)
+{
+	static const char name[] = "c/backups/1/000001.gz";
+	static struct object_keys keys;
+	struct buf object = {0}, content = {0};
+	struct archive_entry entry;
+	struct errmsg em = {0};
+
+	if (object_keys_parse(&keys, (const char *)data, size, &em) != DB_OK)
+		keys.count = size % 2;
+	buf_put(&object, data, size);
+	buf_put_u8(&object, '\0');
+	if (log_object_parse((const char *)object.data, &entry))
+		FUZZ_CHECK(entry.first_lsn >= 1 && entry.first_lsn <= entry.last_lsn);
+	if (object_unpack(&keys, name, object.data, size, 1 << 19, byte_sink_to_buf(&content), &em) != DB_OK)
+		FUZZ_CHECK(em.err == DB_CORRUPT && strstr(em.text, name) != NULL);
+	FUZZ_CHECK(content.len <= 1 << 19);
+	buf_clear(&object);
+	buf_clear(&content);
+	FUZZ_CHECK(object_pack(&keys, name, data, size, byte_sink_to_buf(&object), &em) == DB_OK);
+	FUZZ_CHECK(object.len <= OBJECT_SIZE_MAX(size));
+	FUZZ_CHECK(object_unpack(&keys, name, object.data, object.len, size, byte_sink_to_buf(&content), &em) == DB_OK);
+	FUZZ_CHECK(content.len == size && (size == 0 || memcmp(content.data, data, size) == 0));
+	buf_fini(&object);
+	buf_fini(&content);
+}
+
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
 	const char *text = (const char *)data;
 	struct credentials c;
 
 	fuzz_listing((struct xml){text, size});
+	fuzz_object(data, size);
 	fuzz_error(data, size, 301);
 	fuzz_error(data, size, 400 + (long)(size % 5));
 	check_credentials(&c, credentials_parse_file(&c, text, size, NULL));

@@ -9,10 +9,13 @@
 #include <time.h>
 #include <unistd.h>
 
-#include "common/archive/replay.h"
+#include "common/archive/bucket_replay.h"
+#include "common/archive/target.h"
 #include "common/store/checksum.h"
 #include "common/store/record_clock.h"
 #include "common/store/snapshot_copy.h"
+#include "node/backup/archive_end.h"
+#include "tests/unit/common/archive/memory_bucket.h"
 #include "tests/unit/common/store/store_fixture.h"
 
 static const uint8_t cluster_id[16] = {1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 14, 15, 16};
@@ -130,6 +133,8 @@ struct history {
 	char copy[UNIT_PATH_MAX + 16];
 	struct snapshot_header at[STEPS + 2]; /* by LSN: the database then */
 	uint64_t last_lsn;
+	struct archive_target target; /* only after target_open() */
+	struct cluster_config config;
 };
 
 static struct snapshot_header look(struct history *h)
@@ -200,7 +205,36 @@ static void history_make(struct history *h)
 
 static void history_free(struct history *h)
 {
+	archive_target_close(&h->target);
 	fixture_close(&h->f);
+}
+
+static void target_open(struct history *h, bool in_bucket)
+{
+	struct errmsg em = {0};
+
+	config_init(&h->config);
+	memcpy(h->config.cluster_id, cluster_id, sizeof(cluster_id));
+	if (in_bucket)
+		strcpy(h->config.archive.url, "s3://memory");
+	else
+		snprintf(h->config.archive.dir, sizeof(h->config.archive.dir), "%.200s", h->archive);
+	h->target = (struct archive_target){.config = &h->config, .node_id = "node1"};
+	UNIT_OK(archive_target_open(&h->target, true, &em), &em);
+}
+
+/* Archives the records of `from` in the target of h, in files of at most `each` records. */
+static void target_put(struct history *h, struct history *from, uint64_t term, uint64_t first, uint64_t last,
+		       uint64_t each)
+{
+	struct errmsg em = {0};
+
+	for (; first <= last; first += each) {
+		struct archive_entry entry = {
+		    .first_lsn = first, .last_lsn = last - first < each ? last : first + each - 1, .term = term};
+
+		UNIT_OK(archive_target_put(&h->target, store_wal(from->f.s), &entry, &em), &em);
+	}
 }
 
 static struct archive_entry must_write(struct history *h, uint64_t first, uint64_t last, uint64_t bytes_max)
@@ -246,13 +280,19 @@ static enum db_err replay_to(struct history *h, enum replay_until until, uint64_
 			     struct replay_state *out, struct errmsg *em)
 {
 	const struct replay_goal goal = {.until = until, .lsn = lsn, .time_us = time_us};
+	static const struct object_keys no_keys;
+	const struct bucket_log log = {h->target.bucket, &no_keys, cluster_id, h->archive};
 	char saved[UNIT_PATH_MAX + 32];
 	enum db_err err;
 
 	snprintf(saved, sizeof(saved), "%s.saved", h->copy);
 	copy_file(h->copy, saved);
 	*out = begin(h);
-	err = archive_replay(out, h->archive, cluster_id, &goal, NULL, NULL, em);
+	if (h->target.bucket != NULL)
+		err = bucket_replay(out, &log, &goal, em);
+	else
+		err = archive_replay(out, h->target.path != NULL ? h->target.path : h->archive, cluster_id, &goal, NULL,
+				     NULL, em);
 	close(out->fd);
 	return err;
 }
@@ -343,18 +383,18 @@ static void test_time_stops_before_the_first_later_record(void)
 
 /* A record before, and one behind the time in which the clock was wrong are found by their times, in one file or in
  * many. */
-static void check_times(time_t offset_s, uint64_t bytes_max)
+static void check_times(time_t offset_s, uint64_t each, bool in_bucket)
 {
 	static const uint64_t wanted[] = {6, STEPS - 3};
 	struct history h;
 	struct replay_state s;
 	struct errmsg em = {0};
-	uint64_t next = 4, lsn;
+	uint64_t lsn;
 	size_t i;
 
 	history_make_off(&h, offset_s);
-	while (next <= h.last_lsn)
-		next = must_write(&h, next, h.last_lsn, bytes_max).last_lsn + 1;
+	target_open(&h, in_bucket);
+	target_put(&h, &h, 1, 4, h.last_lsn, each);
 	for (i = 0; i < sizeof(wanted) / sizeof(wanted[0]); i++) {
 		for (lsn = wanted[i]; h.at[lsn].pos.lsn == 0 || h.at[lsn + 1].pos.lsn == 0; lsn++)
 			;
@@ -369,10 +409,12 @@ static void check_times(time_t offset_s, uint64_t bytes_max)
 
 static void test_a_time_is_found_though_the_clock_was_wrong_for_a_while(void)
 {
-	check_times(YEAR_S, UINT64_MAX);
-	check_times(YEAR_S, 40000);
-	check_times(-YEAR_S, UINT64_MAX);
-	check_times(-YEAR_S, 40000);
+	for (int in_bucket = 0; in_bucket < 2; in_bucket++) {
+		check_times(YEAR_S, STEPS, in_bucket);
+		check_times(YEAR_S, 2, in_bucket);
+		check_times(-YEAR_S, STEPS, in_bucket);
+		check_times(-YEAR_S, 2, in_bucket);
+	}
 }
 
 static void test_record_times_go_back_only_when_the_clock_had_run_ahead(void)
@@ -500,6 +542,213 @@ static void test_writing_leaves_the_log_free_and_no_half_file(void)
 	UNIT_OK(archive_list_read(&list, h.archive, &em), &em);
 	CU_ASSERT_EQUAL(list.count, 0);
 	archive_list_fini(&list);
+	history_free(&h);
+}
+
+/* ---- targets */
+
+/* Replays onto a fresh copy. If the result is an error, its message must contain part. */
+static void expect_replay(struct history *h, struct replay_goal goal, enum db_err result, uint64_t lsn,
+			  const char *part)
+{
+	struct replay_state s;
+	struct errmsg em = {0};
+
+	UNIT_EQ(replay_to(h, goal.until, goal.lsn, goal.time_us, &s, &em), result);
+	UNIT_CONTAINS(em.text, part);
+	UNIT_EQ(s.pos.lsn, lsn);
+	if (result == DB_OK)
+		check_file(h, lsn);
+	restore_copy(h);
+}
+
+#define TO_END     ((struct replay_goal){.until = REPLAY_TO_END})
+#define TO_LSN(n)  ((struct replay_goal){.until = REPLAY_TO_LSN, .lsn = (n)})
+#define TO_TIME(t) ((struct replay_goal){.until = REPLAY_TO_TIME, .time_us = (t)})
+
+static uint64_t find_end(struct history *h, struct history *master, uint64_t term, uint64_t expected_lsn)
+{
+	struct errmsg em = {0};
+	uint64_t end_lsn = UINT64_MAX;
+
+	UNIT_OK(archive_end_find(&h->target, master->f.s, term, expected_lsn, &end_lsn, &em), &em);
+	return end_lsn;
+}
+
+static void insert(struct history *h, unsigned count)
+{
+	while (count-- > 0) {
+		step(h, 0);
+		h->at[h->last_lsn] = look(h);
+	}
+}
+
+/* Two histories that share the records up to LSN 8. h goes on to LSN 14 in new_term, and other to LSN 20 in term 1. */
+static void histories_make(struct history *h, struct history *other, uint64_t new_term, bool in_bucket)
+{
+	char command[3 * UNIT_PATH_MAX];
+
+	memset(h, 0, sizeof(*h));
+	fixture_new(&h->f);
+	store_set_term(h->f.s, 1);
+	unit_tmpdir(h->archive);
+	snprintf(h->copy, sizeof(h->copy), "%s/copy.db", h->archive);
+	SQL(h->f.w, "create table t(id integer primary key, v)");
+	insert(h, 2);
+	take_copy(h);
+	insert(h, 5);
+	fixture_close(&h->f);
+	*other = *h;
+	unit_tmpdir(other->f.dir);
+	snprintf(command, sizeof(command), "cp -R '%s/.' '%s'", h->f.dir, other->f.dir);
+	CU_ASSERT_FATAL(system(command) == 0);
+	fixture_open(&h->f);
+	fixture_open(&other->f);
+	store_set_term(h->f.s, new_term);
+	insert(h, 6);
+	insert(other, 12);
+	target_open(h, in_bucket);
+}
+
+UNIT_TEST(both_targets_list_find_their_end_and_replay_alike)
+{
+	for (int in_bucket = 0; in_bucket < 2; in_bucket++) {
+		struct history h, old;
+		struct archive_list list;
+		struct errmsg em = {0};
+
+		histories_make(&h, &old, 2, in_bucket);
+		UNIT_EQ(find_end(&h, &old, 1, 20), 0);
+		target_put(&h, &old, 1, 1, 18, 3);
+		UNIT_OK(archive_target_list(&h.target, 12, &list, &em), &em);
+		CU_ASSERT_FATAL(list.count == 2 && list.entries[0].first_lsn == 13);
+		UNIT_OK(archive_target_get(&h.target, &list.entries[0], &em), &em);
+		CU_ASSERT(list.entries[0].term == 1 && list.entries[0].checksum == old.at[15].record_checksum);
+		archive_list_fini(&list);
+		UNIT_EQ(find_end(&h, &old, 1, 100000), 18);
+
+		UNIT_EQ(find_end(&h, &h, 2, 14), 6); /* a failover has discarded the records after LSN 8 */
+		target_put(&h, &h, 2, 7, 14, 5);
+		UNIT_EQ(find_end(&h, &h, 3, 14), 14);
+		for (uint64_t lsn = 3; lsn <= 14; lsn++)
+			expect_replay(&h, TO_LSN(lsn), DB_OK, lsn, "");
+		expect_replay(&h, TO_END, DB_OK, 14, "");
+		expect_replay(&h, TO_LSN(15), DB_GAP, 14, "ends at LSN 14");
+		expect_replay(&h, TO_LSN(2), DB_INVALID, 3, "later than LSN 2");
+		expect_replay(&h, TO_TIME(h.at[3].time_us), DB_OK, 3, "");
+		expect_replay(&h, TO_TIME(h.at[3].time_us - 1), DB_INVALID, 3, "later time");
+		expect_replay(&h, TO_TIME(h.at[14].time_us), DB_GAP, 14, "may be missing");
+		history_free(&h);
+		history_free(&old);
+	}
+}
+
+UNIT_TEST(a_higher_term_overrides_the_late_objects_of_a_deposed_master)
+{
+	struct history h, old;
+	struct errmsg em = {0};
+	uint64_t end_lsn;
+
+	histories_make(&h, &old, 2, true);
+	target_put(&h, &old, 1, 1, 6, 6);
+	target_put(&h, &h, 2, 7, 14, 4);
+	target_put(&h, &old, 1, 2, 17, 16);
+	target_put(&h, &old, 1, 19, 20, 2);
+	expect_replay(&h, TO_END, DB_OK, 14, "");
+	UNIT_EQ(archive_end_find(&h.target, old.f.s, 1, 20, &end_lsn, &em), DB_STALE_TERM);
+	/* If the old history wins a later election, it must override the objects of term 2. */
+	UNIT_EQ(find_end(&h, &old, 3, 1), 6);
+	target_put(&h, &old, 3, 7, 8, 2);
+	target_put(&h, &old, 3, 9, 20, 12);
+	memcpy(h.at, old.at, sizeof(h.at));
+	expect_replay(&h, TO_END, DB_OK, 20, "");
+	history_free(&h);
+	history_free(&old);
+}
+
+UNIT_TEST(an_object_of_a_lower_term_counts_only_if_it_continues_the_checksums)
+{
+	struct history h, old;
+
+	histories_make(&h, &old, 1, true);
+	target_put(&h, &h, 5, 1, 10, 10);
+	target_put(&h, &h, 4, 9, 12, 4);
+	target_put(&h, &old, 3, 11, 20, 5);
+	expect_replay(&h, TO_END, DB_OK, 12, "");
+	target_put(&h, &old, 6, 13, 14, 2);
+	expect_replay(&h, TO_END, DB_DIVERGED, 12, "does not continue LSN 12");
+	history_free(&h);
+	history_free(&old);
+}
+
+UNIT_TEST(two_histories_in_one_term_stop_the_archiver_and_the_replay)
+{
+	struct history h, copy;
+	struct errmsg em = {0};
+	uint64_t end_lsn;
+
+	histories_make(&h, &copy, 1, true);
+	target_put(&h, &h, 1, 1, 8, 4);
+	target_put(&h, &copy, 1, 9, 11, 3);
+	target_put(&h, &h, 1, 9, 14, 6);
+	UNIT_EQ(archive_end_find(&h.target, h.f.s, 1, 14, &end_lsn, &em), DB_STALE_TERM);
+	UNIT_CONTAINS(em.text, "two histories");
+	expect_replay(&h, TO_LSN(8), DB_OK, 8, "");
+	expect_replay(&h, TO_TIME(h.at[7].time_us), DB_OK, 7, "");
+	expect_replay(&h, TO_LSN(9), DB_DIVERGED, 8, memory_bucket.objects[2].name);
+	expect_replay(&h, TO_END, DB_DIVERGED, 8, "forks after LSN 8");
+	history_free(&h);
+	history_free(&copy);
+}
+
+UNIT_TEST(a_bad_or_missing_object_is_named_if_the_goal_needs_it)
+{
+	struct memory_object *second = &memory_bucket.objects[1], *third = &memory_bucket.objects[2];
+	struct history h, other;
+	struct buf kept;
+
+	histories_make(&h, &other, 1, true);
+	target_put(&h, &h, 1, 1, 14, 5);
+	second->bytes.data[second->bytes.len / 2] ^= 4;
+	expect_replay(&h, TO_END, DB_CORRUPT, 5, second->name);
+	expect_replay(&h, TO_LSN(5), DB_OK, 5, "");
+	expect_replay(&h, TO_TIME(h.at[4].time_us), DB_OK, 4, "");
+	second->bytes.data[second->bytes.len / 2] ^= 4;
+	second->bytes.len--;
+	expect_replay(&h, TO_END, DB_CORRUPT, 5, "truncated");
+	kept = second->bytes;
+	second->bytes = third->bytes;
+	third->bytes = kept;
+	third->bytes.len++;
+	expect_replay(&h, TO_END, DB_CORRUPT, 5, second->name);
+	strcpy(second->name, "something else");
+	expect_replay(&h, TO_END, DB_GAP, 5, "log/00000000000000000010-00000000000000000006-*");
+	expect_replay(&h, TO_LSN(7), DB_GAP, 5, "lacks the records 6 to 10");
+	expect_replay(&h, TO_TIME(h.at[7].time_us), DB_GAP, 5, "hole");
+	history_free(&h);
+	history_free(&other);
+}
+
+UNIT_TEST(many_objects_replay_from_the_empty_database_and_few_are_listed_to_find_the_end)
+{
+	static const struct object_keys no_keys;
+	struct history h;
+	struct errmsg em = {0};
+	struct replay_state s = {0};
+
+	history_make(&h);
+	while (h.last_lsn < 200)
+		step(&h, 0);
+	target_open(&h, true);
+	target_put(&h, &h, 1, 1, 200, 1);
+	memory_bucket.listed = 0;
+	UNIT_EQ(find_end(&h, &h, 2, 199), 200);
+	UNIT_LT(memory_bucket.listed, 20);
+	s.fd = open(h.copy, O_RDWR | O_TRUNC);
+	UNIT_OK(bucket_replay(&s, &(struct bucket_log){&memory_bucket, &no_keys, cluster_id, h.archive}, &TO_END, &em),
+		&em);
+	CU_ASSERT(s.pos.lsn == 200 && s.db_checksum == look(&h).db_checksum);
+	close(s.fd);
 	history_free(&h);
 }
 

@@ -13,7 +13,7 @@
 #include "tests/unit/unit.h"
 
 #define LOG_MAX  4096
-#define LINE_MAX 8
+#define REPLIES_MAX 8
 
 static const uint8_t cluster_id[16] = "stream-test-id.";
 
@@ -256,7 +256,7 @@ struct receiving {
 	uint64_t promised_term, visible_lsn;
 	struct buf piece;
 	struct walreceiver *walreceiver;
-	struct wire_msg replies[LINE_MAX];
+	struct wire_msg replies[REPLIES_MAX];
 	size_t reply_count;
 	enum db_err append_fails, sync_fails, apply_fails, snapshot_fails;
 	struct wire_snapshot_begin snapshot; /* being received */
@@ -497,7 +497,7 @@ static void receiving_send(void *arg, const struct wire_msg *msg)
 
 	if (msg->head.type == WIRE_ACK)
 		CU_ASSERT(msg->body.ack.durable_lsn <= r->log.durable_lsn); /* synced before acknowledged */
-	if (r->reply_count < LINE_MAX)
+	if (r->reply_count < REPLIES_MAX)
 		r->replies[r->reply_count++] = *msg;
 }
 
@@ -706,6 +706,21 @@ static void test_a_lost_message_is_asked_for_again(void)
 	log_seal(&f->s.log, 1, 1, 2);
 	run(f);
 	check_equal(f);
+	fixture_free(f);
+}
+
+UNIT_TEST(a_new_archived_lsn_is_sent_between_records)
+{
+	struct fixture *f = fixture_create(1);
+
+	connect_line(f);
+	log_seal(&f->s.log, 1, 0, 0);
+	run(f);
+	log_seal(&f->s.log, 1, 1, 1);
+	walsender_set_archived(f->s.walsender, 1);
+	CU_ASSERT(step(f) && f->msg.head.type == WIRE_COMMIT && f->msg.body.commit.archived_lsn == 1);
+	CU_ASSERT(step(f) && f->msg.head.type == WIRE_RECORDS);
+	UNIT_EQ(f->r.log.last_lsn, 2);
 	fixture_free(f);
 }
 
