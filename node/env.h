@@ -23,10 +23,11 @@ struct node_env {
 	struct members_entry entry; /* our ports */
 	unsigned members;           /* of the cluster, when we were started */
 	uint64_t started_ms;
+	atomic_bool host_drains; /* the main thread keeps it equal to drain_mark_exists() */
 
 	/* Descriptors; -1: none. */
 	int wake_fd;     /* an eventfd: the main thread has news to look at */
-	int signal_fd;   /* SIGTERM, SIGINT, SIGHUP */
+	int signal_fd;   /* SIGTERM, SIGINT, SIGHUP, DRAIN_MARK_SIGNAL */
 	int endpoint_fd; /* the cluster's, inherited */
 	int fdpass_fd;   /* hands endpoint_fd to a new supervisor */
 	int http_fd;     /* our own port */

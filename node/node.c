@@ -21,6 +21,7 @@
 
 #include "common/base/clock.h"
 #include "common/base/end_watch.h"
+#include "common/wire/drain_mark.h"
 #include "common/wire/exit_code.h"
 #include "common/wire/fdpass.h"
 #include "common/base/log.h"
@@ -53,6 +54,7 @@ static enum db_err open_events(struct node_env *env, struct errmsg *em)
 	sigaddset(&set, SIGTERM);
 	sigaddset(&set, SIGINT);
 	sigaddset(&set, SIGHUP);
+	sigaddset(&set, DRAIN_MARK_SIGNAL);
 	pthread_sigmask(SIG_BLOCK, &set, NULL); /* before any thread: they all inherit it */
 	env->signal_fd = signalfd(-1, &set, SFD_CLOEXEC | SFD_NONBLOCK);
 	env->wake_fd = wake_create();
@@ -126,9 +128,10 @@ static bool take_signals(struct node_env *env)
 	struct signalfd_siginfo info;
 
 	while (read(env->signal_fd, &info, sizeof(info)) == (ssize_t)sizeof(info)) {
-		if (info.ssi_signo != SIGHUP)
+		if (info.ssi_signo == SIGHUP)
+			settings_reload(env);
+		else if (info.ssi_signo != DRAIN_MARK_SIGNAL)
 			return false;
-		settings_reload(env);
 	}
 	return true;
 }
@@ -141,6 +144,7 @@ static enum db_err run_loop(struct node_env *env, struct snapshot_target **snaps
 	enum db_err err = follow_role(env, snapshot, em);
 
 	while (err == DB_OK && *snapshot == NULL) {
+		atomic_store(&env->host_drains, drain_mark_exists());
 		control_open_to_hosts(env->control);
 		roles_look_after_hosts(env->roles);
 		if (poll(fds, 3, TOKENS_LOOK_MS) < 0) {

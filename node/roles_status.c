@@ -6,6 +6,7 @@
 #include "common/auth/tls.h"
 #include "common/base/clock.h"
 #include "common/store/integrity.h"
+#include "master/members_table.h"
 #include "node/health/disk_watch.h"
 #include "node/roles_priv.h"
 #include "node/health/schema_watch.h"
@@ -79,6 +80,15 @@ void roles_get_members(struct roles *r, struct members *out)
 		members_init(out, &r->env->config);
 }
 
+enum db_err roles_read_committed_members(struct roles *r, struct members *out)
+{
+	enum db_err err = members_table_read_committed(out, r->env->own.store, r->env->config.cluster_id, NULL);
+
+	if (out->version == 0)
+		members_init(out, &r->env->config);
+	return err;
+}
+
 static void put_replica_status(struct roles *r, struct wire_node_status *out)
 {
 	struct walreceiver_status status;
@@ -139,6 +149,8 @@ static const char *why_unfit(struct roles *r, const struct disk_report *disk, co
 			   : "as master its records did not arrive, though clocks and heartbeats did" MTU_HINT;
 	if (disk->low_space || disk->full)
 		return "its disk has no room for the log";
+	if (atomic_load(&r->env->host_drains) && roles_has_hosts(r))
+		return "its host is draining";
 	return files->unfit ? "it has a damaged page or record that no other node has replaced" : "";
 }
 

@@ -80,6 +80,7 @@ void http_request_put_headers(struct http_request *req, int status, const char *
 {
 	struct evkeyvalq *headers = evhttp_request_get_output_headers(req->ereq);
 	struct http_worker *w = req->worker;
+	const atomic_bool *closes = w->server->options.closes;
 
 	assert(status >= 200 && status <= 599);
 	http_count(&w->counts.replies_by_class[status / 100]);
@@ -92,7 +93,7 @@ void http_request_put_headers(struct http_request *req, int status, const char *
 	lend(lent, headers, "Date", http_worker_date(w));
 	if (status == 429 && evhttp_find_header(headers, "Retry-After") == NULL)
 		evhttp_add_header(headers, "Retry-After", HTTP_RETRY_AFTER_S);
-	if (w->draining)
+	if (w->draining || (closes != NULL && atomic_load_explicit(closes, memory_order_relaxed)))
 		evhttp_add_header(headers, "Connection", "close");
 	if (http_cors_of(w->server) != NULL)
 		http_cors_answer(req);

@@ -60,6 +60,7 @@ struct http_options {
 	struct http_uploads uploads;
 	const struct config_cors *cors; /* whose web pages may read the answers; copied; NULL: nobody's */
 	struct tls_server *tls;         /* borrowed, outlives the server; every listener speaks TLS. NULL: none does */
+	const atomic_bool *closes; /* while it is true, each response closes its connection; borrowed; may be NULL */
 	const char *name;  /* begins the ids of requests that have none, 20 bytes of it; borrowed; NULL: "http" */
 	const uint8_t
 	    *cluster_id;   /* a request with another one in CLUSTER_HEADER is refused; borrowed; NULL: none is */

@@ -1,14 +1,11 @@
 /* routes.c - see routes.h. */
 #include "node/routes/routes.h"
 
-#include <inttypes.h>
 #include <string.h>
 
 #include "common/file/audit.h"
-#include "common/wire/no_master.h"
 #include "gateway/dialects/handlers.h"
 #include "gateway/dialects/rqlite_request.h"
-#include "config.h"
 #include "console/assets.h"
 #include "node/monitoring/reports.h"
 #include "gateway/barrier.h"
@@ -17,12 +14,10 @@
 #include "node/env.h"
 #include "node/monitoring/metrics.h"
 #include "node/roles.h"
-#include "node/health/schema_watch.h"
+#include "node/routes/readiness.h"
 #include "node/monitoring/status.h"
 #include "node/token_sync.h"
 #include "node/tokens.h"
-
-#define NO_MAJORITY "this master does not reach a majority of the voters"
 
 static void on_query(void *arg, struct http_request *req)
 {
@@ -51,84 +46,13 @@ static void on_health(void *arg, struct http_request *req)
 	http_reply(req, 200, "application/json", &body);
 }
 
-/* A replica that has just joined may receive records before it hears the members, and so whether they are complete. */
-static bool knows_members(struct node_env *env, const struct roles_view *view)
-{
-	struct members members;
-
-	if (!view->has_hosts || view->role == WIRE_ROLE_MASTER)
-		return true;
-	roles_get_members(env->roles, &members);
-	return members.version > 0 && members.awaited == 0;
-}
-
-static void on_ready(void *arg, struct http_request *req)
-{
-	struct node_env *env = arg;
-	struct buf body = {0};
-	struct roles_view view;
-	const char *why = "this replica is not being streamed to by a master";
-	char reason[1024];
-	bool is_master, readable;
-
-	roles_get_view(env->roles, &view);
-	readable = schema_watch_is_readable(env->schema, reason, sizeof(reason));
-	is_master = view.role == WIRE_ROLE_MASTER;
-	if (is_master)
-		why = view.ready ? NO_MAJORITY : "this master does not have a quorum for its term yet";
-	if (is_master ? roles_is_cut_off(env->roles) : view.contact == MASTER_LOST)
-		view.ready = false;
-	if (view.awaits_hosts)
-		why = ROLES_AWAITS_HOSTS;
-	view.ready = view.ready && !view.awaits_hosts && knows_members(env, &view);
-	buf_printf(&body, "{\"status\":\"%s\"", view.ready && readable ? "ok" : "error");
-	if (!readable) {
-		buf_printf(&body, ",\"code\":\"%s\",\"message\":", query_code_name(QUERY_INTERNAL));
-		json_put_string(&body, reason, strlen(reason));
-	} else if (!view.ready) {
-		no_master_reason(reason, sizeof(reason), why);
-		buf_printf(&body, ",\"code\":\"%s\",\"message\":", query_code_name(QUERY_NO_MASTER));
-		json_put_string(&body, reason, strlen(reason));
-	}
-	if (http_request_authorized(req) && rqlite_has_option(http_request_options(req), "version"))
-		buf_puts(&body, ",\"version\":\"" PACKAGE_VERSION "\"");
-	buf_printf(&body, ",\"role\":\"%s\",\"term\":%" PRIu64 "}\n", is_master ? "master" : "replica", view.term);
-	http_reply(req, view.ready && readable ? 200 : 503, "application/json", &body);
-}
-
-/* For load balancers. */
-static void on_master(void *arg, struct http_request *req)
-{
-	struct node_env *env = arg;
-	struct query_error error = {.statement = -1};
-	struct buf body = {0};
-	struct roles_view view;
-	char why[WIRE_REASON_MAX];
-
-	roles_get_view(env->roles, &view);
-	if (view.role != WIRE_ROLE_MASTER)
-		query_error_set(&error, QUERY_NO_MASTER, "this node is a replica");
-	else if (!view.ready || roles_is_cut_off(env->roles))
-		query_error_set(&error, QUERY_NO_QUORUM, "%s", NO_MAJORITY);
-	else if (view.awaits_hosts)
-		query_error_set(&error, QUERY_NO_QUORUM, ROLES_AWAITS_HOSTS);
-	else if (roles_is_stuck(env->roles, why))
-		query_error_set(&error, QUERY_NO_QUORUM, "this master cannot commit: %s", why);
-	if (error.code != QUERY_OK) {
-		http_reply_error(req, &error);
-		return;
-	}
-	buf_printf(&body, "{\"status\":\"ok\",\"role\":\"master\",\"term\":%" PRIu64 "}\n", view.term);
-	http_reply(req, 200, "application/json", &body);
-}
-
 /* rqlite's name for /ready. With the option noleader it asks only whether the node runs. */
 static void on_readyz(void *arg, struct http_request *req)
 {
 	if (rqlite_has_option(http_request_options(req), "noleader"))
 		on_health(arg, req);
 	else
-		on_ready(arg, req);
+		readiness_on_ready(arg, req);
 }
 
 static void on_status(void *arg, struct http_request *req)
@@ -255,8 +179,8 @@ enum db_err endpoints_create_server(struct http_server **out, struct node_env *e
 	    {"/concurrent/v3", HTTP_GET | HTTP_HEAD, HTTP_OPEN, AUTH_NONE, on_health},
 	    {"/writes/*", HTTP_GET | HTTP_HEAD, HTTP_TOKEN, AUTH_READ, on_writes},
 	    {"/health", HTTP_GET | HTTP_HEAD, HTTP_OPEN, AUTH_NONE, on_health},
-	    {"/ready", HTTP_GET | HTTP_HEAD, HTTP_OPEN, AUTH_NONE, on_ready},
-	    {"/master", HTTP_GET | HTTP_HEAD, HTTP_OPEN, AUTH_NONE, on_master},
+	    {"/ready", HTTP_GET | HTTP_HEAD, HTTP_OPEN, AUTH_NONE, readiness_on_ready},
+	    {"/master", HTTP_GET | HTTP_HEAD, HTTP_OPEN, AUTH_NONE, readiness_on_master},
 	    {"/status*", HTTP_GET | HTTP_HEAD, HTTP_TOKEN, AUTH_READ, on_status},
 	    {"/db/execute*", HTTP_POST, HTTP_TOKEN, AUTH_WRITE, rqlite_on_execute},
 	    {"/db/query*", HTTP_GET | HTTP_POST, HTTP_TOKEN, AUTH_READ, rqlite_on_query},
@@ -303,6 +227,7 @@ enum db_err endpoints_create_server(struct http_server **out, struct node_env *e
 					     .uploads = uploads,
 					     .cors = &env->config.http.cors,
 					     .tls = env->tls,
+					     .closes = &env->host_drains,
 					     .name = env->options.id,
 					     .cluster_id = env->config.cluster_id,
 					     .auth = tokens_auth(env->tokens),

@@ -429,6 +429,9 @@ static void handle(struct cluster *c, const struct cluster_event *ev, uint64_t n
 	case CLUSTER_REMOVE:
 		change_begin_remove(c, ev->node, now_ms);
 		return;
+	case CLUSTER_HAND_OVER:
+		stop_hand_over(c, now_ms);
+		return;
 	case CLUSTER_STOP:
 		stop_on_request(c, ev->u.all_hosts, now_ms);
 		return;

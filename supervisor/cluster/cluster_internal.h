@@ -323,6 +323,7 @@ bool change_is_ending(const struct cluster *c);                        /* an ope
 void change_describe(const struct cluster *c, char *out, size_t size); /* "": none is under way */
 
 /* stop.c */
+void stop_hand_over(struct cluster *c, uint64_t now_ms);
 void stop_on_request(struct cluster *c, bool all_hosts, uint64_t now_ms);
 void stop_begin(struct cluster *c, uint64_t now_ms);
 void stop_progress(struct cluster *c, uint64_t now_ms);

@@ -4,7 +4,9 @@
  * The master is told first: while its replicas live it can still acknowledge the writes under way. The replicas are
  * told when it is gone, or after a quarter of the time. Nodes that still run when the time is over are killed.
  *
- * Only the nodes of this host end. While other hosts go on, a master here first hands over to one of them.
+ * Only the nodes of this host end. While other hosts go on, a master here first hands over to one of them. A host
+ * that drains does so at the beginning of the drain. Its nodes then report themselves unfit, so handover.c repeats a
+ * handover that failed, and elections prefer other hosts.
  */
 #include "supervisor/cluster/cluster.h"
 
@@ -12,13 +14,19 @@
 
 #include "supervisor/cluster/cluster_internal.h"
 
+void stop_hand_over(struct cluster *c, uint64_t now_ms)
+{
+	if (c->hosts && c->switchover.stage == SWITCHOVER_NONE && cluster_serves(c) && c->members[c->master].local)
+		switchover_begin(c, CLUSTER_NOBODY, SWITCHOVER_FOR_STOP, now_ms);
+}
+
 void stop_on_request(struct cluster *c, bool all_hosts, uint64_t now_ms)
 {
 	bool others_go_on = c->hosts && !all_hosts;
 
 	c->rejoins = false;
-	if (others_go_on && c->switchover.stage == SWITCHOVER_NONE && cluster_serves(c) && c->members[c->master].local)
-		switchover_begin(c, CLUSTER_NOBODY, SWITCHOVER_FOR_STOP, now_ms);
+	if (others_go_on)
+		stop_hand_over(c, now_ms);
 	if (others_go_on && c->switchover.stage != SWITCHOVER_NONE)
 		c->hands_over = true;
 	else

@@ -85,6 +85,8 @@ static void put_headline(struct buf *b, const struct json *json)
 		   term, master == NULL ? "none" : master, string_of(json, "endpoint", "-"), failovers);
 	if (master == NULL)
 		buf_printf(b, "no master: %s\n", string_of(json, "reason", "no reason given"));
+	else if (json_get_bool(json, "stopping"))
+		buf_puts(b, "this host is stopping\n");
 }
 
 static void put_salvage(struct buf *b, const struct json *node)

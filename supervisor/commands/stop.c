@@ -13,6 +13,7 @@
 
 #include "common/base/clock.h"
 #include "common/file/owner.h"
+#include "common/wire/drain_mark.h"
 #include "supervisor/commands/commands.h"
 #include "supervisor/commands/other_hosts.h"
 #include "supervisor/datadir/adopt.h"
@@ -66,7 +67,7 @@ static enum exit_code stop_supervisor(pid_t pid, bool all_hosts)
 	if (process_adopt(&supervisor, pid, 0, &em) != DB_OK)
 		return EXIT_OK; /* it has just ended */
 	heard = ask_to_stop(&supervisor, all_hosts, &em) == DB_OK;
-	if (heard && await_end(&supervisor, clock_mono_ms() + STOP_TIMEOUT_MS))
+	if (heard && await_end(&supervisor, clock_mono_ms() + drain_mark_left_ms() + STOP_TIMEOUT_MS))
 		goto close_process;
 	fprintf(stderr,
 		"grizzly-supervisor: the supervisor (pid %d) does not %s: it is killed, its nodes are stopped\n",

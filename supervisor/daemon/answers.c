@@ -357,7 +357,6 @@ void answers_command(void *arg, const char *text, size_t len, struct buf *reply)
 	const char *command = json_get_string(json, "command");
 	const char *address = json_get_string(json, "address");
 	uint64_t id = (uint64_t)json_get_int(json, "id");
-	const struct cluster_event stop = {.type = CLUSTER_STOP, .u.all_hosts = json_get_bool(json, "all")};
 
 	if (command == NULL) {
 		answers_put_result(reply, "error", "BAD_REQUEST", "the request is not understood", 0);
@@ -387,7 +386,7 @@ void answers_command(void *arg, const char *text, size_t len, struct buf *reply)
 		answer_replace(a, json_get_string(json, "program"), reply);
 	} else if (strcmp(command, "stop") == 0) {
 		answers_put_result(reply, "ok", "", "stopping", 0);
-		a->feed(a->arg, &stop);
+		a->stop(a->arg, json_get_bool(json, "all"));
 	} else {
 		answers_put_result(reply, "error", "BAD_REQUEST", "there is no such command", 0);
 	}

@@ -37,6 +37,7 @@ struct answers {
 	void (*feed)(void *arg,
 		     const struct cluster_event *ev); /* gives the core an event, and carries out what follows */
 	void (*get_pids)(void *arg, pid_t *pids);     /* each node's, 0: none runs */
+	void (*stop)(void *arg, bool all_hosts);      /* after drain_ms, unless all hosts stop */
 	bool (*reload)(void *arg, struct buf *said);  /* takes up the configuration; said: what came of it */
 	enum db_err (*restart)(void *arg, unsigned node,
 			       struct errmsg *em); /* ends its process, which is started again */

@@ -13,6 +13,7 @@
 #include "common/config/config_show.h"
 #include "common/base/log.h"
 #include "common/base/wake.h"
+#include "common/wire/drain_mark.h"
 #include "supervisor/daemon/answers.h"
 #include "supervisor/net/control.h"
 #include "supervisor/datadir/config_watch.h"
@@ -39,6 +40,8 @@ struct operators {
 	struct event *control_event;
 	struct event *answer_event; /* made active by control_event */
 	struct event *replace_event;
+	struct event *drain_event; /* pending during the drain */
+	bool stops;                /* a stop was requested */
 	char successor[PATH_MAX]; /* the program that this process is about to become */
 };
 
@@ -51,16 +54,64 @@ static void tell(void *arg, const struct cluster_event *ev)
 
 /* ---- stopping and reloading */
 
+static void signal_nodes(struct operators *o, int sig, const char *purpose)
+{
+	struct errmsg em = {0};
+
+	for (unsigned n = 0; n < CLUSTER_NODES_MAX; n++)
+		if (nodes_signal(o->nodes, n, sig, &em) != DB_OK)
+			log_error("node%u is not told to %s: %s", cluster_number(o->options.cluster, n), purpose, em.text);
+}
+
+static bool is_draining(const struct operators *o)
+{
+	return evtimer_pending(o->drain_event, NULL) != 0;
+}
+
+static void stop_now(struct operators *o, bool all_hosts)
+{
+	event_del(o->drain_event);
+	tell(o, &(struct cluster_event){.type = CLUSTER_STOP, .u.all_hosts = all_hosts});
+}
+
+static void on_drain_end(evutil_socket_t fd, short what, void *arg)
+{
+	(void)fd;
+	(void)what;
+	stop_now(arg, false);
+}
+
+static void stop(void *arg, bool all_hosts)
+{
+	struct operators *o = arg;
+	uint64_t ms = all_hosts || o->stops ? 0 : o->options.config->drain_ms;
+	const struct timeval span = {(time_t)(ms / 1000), (suseconds_t)(ms % 1000 * 1000)};
+	struct errmsg em = {0};
+
+	if (is_draining(o) && !all_hosts)
+		return;
+	o->stops = true;
+	service_manager_stopping(o->service_manager, ms);
+	if (ms == 0 || event_add(o->drain_event, &span) != 0) {
+		stop_now(o, all_hosts);
+		return;
+	}
+	log_info("draining: this host stops in %" PRIu64 " ms, or at the next SIGTERM", ms);
+	if (drain_mark_set(ms, &em) != DB_OK)
+		log_error("the nodes are not told to drain: %s", em.text);
+	signal_nodes(o, DRAIN_MARK_SIGNAL, "drain");
+	tell(o, &(struct cluster_event){.type = CLUSTER_HAND_OVER});
+}
+
 static void on_stop_signal(evutil_socket_t sig, short what, void *arg)
 {
-	const struct cluster_event ev = {.type = CLUSTER_STOP};
 	struct operators *o = arg;
 
 	(void)what;
 	log_info("signal %d: stopping", (int)sig);
 	audit_write("supervisor", "stop", "", sig == SIGTERM ? "SIGTERM" : "SIGINT", "ok: stopping");
-	service_manager_stopping(o->service_manager);
-	tell(o, &ev);
+	event_del(o->drain_event); /* a signal during the drain ends it */
+	stop(o, false);
 }
 
 /* Reads the settings as a new start would. */
@@ -129,9 +180,7 @@ static void reload_links_and_nodes(struct operators *o, bool tls_ok)
 
 	if (tls_ok && (nodes_reload(o->nodes, &em) != DB_OK || peers_reload(o->answers.peers, &em) != DB_OK))
 		log_error("the links to other hosts keep the old certificate: %s", em.text);
-	for (unsigned n = 0; n < CLUSTER_NODES_MAX; n++)
-		if (nodes_signal(o->nodes, n, SIGHUP, &em) != DB_OK)
-			log_error("node%u is not told to reload: %s", cluster_number(o->options.cluster, n), em.text);
+	signal_nodes(o, SIGHUP, "reload");
 }
 
 /* Applies the settings that can change while running, here and in the nodes; said: what was done. */
@@ -194,7 +243,7 @@ static void describe(void *arg, char *out, size_t size)
 	cluster_view(o->options.cluster, &view);
 	for (n = 0; n < CLUSTER_NODES_MAX; n++)
 		running += nodes_pid(o->nodes, n) != 0;
-	if (view.stopping)
+	if (o->stops || view.stopping)
 		snprintf(out, size, "stopping");
 	else if (view.master == CLUSTER_NOBODY)
 		snprintf(out, size, "no master: %s", view.reason);
@@ -246,7 +295,7 @@ static enum db_err replace(void *arg, const char *program, struct errmsg *em)
 	const struct timeval delay = {0, REPLACE_DELAY_MS * 1000};
 	struct operators *o = arg;
 	struct cluster_config fresh;
-	enum db_err err = replace_check(program, em);
+	enum db_err err = o->stops ? errmsg_set(em, DB_BUSY, "this host is stopping") : replace_check(program, em);
 
 	if (err == DB_OK)
 		err = load_anew(&fresh, o->options.config, em);
@@ -355,9 +404,11 @@ enum db_err operators_create(struct operators **out, const struct operators_opti
 	o->int_event = take_signal(o, SIGINT, on_stop_signal);
 	o->hup_event = take_signal(o, SIGHUP, on_reload_signal);
 	o->replace_event = event_new(options->base, -1, 0, on_replace_due, o);
+	o->drain_event = event_new(options->base, -1, 0, on_drain_end, o);
 	o->answer_event = event_new(options->base, -1, 0, on_answer_due, o);
 	if (o->term_event == NULL || o->int_event == NULL || o->hup_event == NULL || o->replace_event == NULL ||
-	    o->answer_event == NULL || event_priority_set(o->answer_event, PRIORITY_ANSWER) != 0 ||
+	    o->drain_event == NULL || o->answer_event == NULL ||
+	    event_priority_set(o->answer_event, PRIORITY_ANSWER) != 0 ||
 	    config_watch_create(&o->watch, options->base, options->config, on_files_changed, o, em) != DB_OK) {
 		operators_free(o);
 		return errmsg_set(em, DB_NOMEM, "cannot set up the event loop");
@@ -378,12 +429,15 @@ enum db_err operators_listen(struct operators *o, struct nodes *nodes, struct er
 				      .host = o->options.host,
 				      .feed = tell,
 				      .get_pids = get_pids,
+				      .stop = stop,
 				      .reload = reload,
 				      .restart = restart_node,
 				      .replace = replace,
 				      .started_ms = o->options.started_ms,
 				      .arg = o};
-	err = create_peers(o, em);
+	err = drain_mark_remove(em); /* of the previous supervisor */
+	if (err == DB_OK)
+		err = create_peers(o, em);
 	if (err == DB_OK)
 		err = control_create(&o->control, DATADIR_CONTROL_URL, o->options.config->cluster_id, answers_command,
 				     &o->answers, em);
@@ -412,6 +466,7 @@ void operators_free(struct operators *o)
 	service_manager_free(o->service_manager);
 	free_event(o->answer_event);
 	free_event(o->replace_event);
+	free_event(o->drain_event);
 	free_event(o->term_event);
 	free_event(o->int_event);
 	free_event(o->hup_event);

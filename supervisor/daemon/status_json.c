@@ -14,6 +14,7 @@
 #include "common/query/crash_list.h"
 #include "common/query/diagnostics/explain.h"
 #include "common/wire/link.h"
+#include "common/wire/drain_mark.h"
 #include "supervisor/datadir/salvage_list.h"
 #include "supervisor/daemon/status_hosts.h"
 
@@ -257,7 +258,7 @@ static void add_cluster(struct json *to, const struct cluster *c, const struct c
 	add_number(to, "failovers", v.failovers);
 	json_add_int(to, "supervisor_pid", getpid());
 	json_add_bool(to, "switchover", v.switching);
-	json_add_bool(to, "stopping", v.stopping);
+	json_add_bool(to, "stopping", v.stopping || drain_mark_exists());
 	add_text(to, "reason", reason);
 	add_text(to, "change", v.change);
 	add_log(to, config);

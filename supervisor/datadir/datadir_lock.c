@@ -13,6 +13,7 @@
 
 #include "common/base/clock.h"
 #include "common/json/json.h"
+#include "common/wire/drain_mark.h"
 #include "common/wire/link.h"
 #include "supervisor/cluster/cluster.h"
 #include "supervisor/process/launcher.h"
@@ -163,6 +164,8 @@ enum db_err datadir_claim(int *fd, pid_t *holder, struct errmsg *em)
 			return errmsg_set(em, DB_EXISTS, "already running, pid %d", (int)*holder);
 		if (verdict == DATADIR_HOLDER_PASSES)
 			heard_ms = clock_mono_ms();
+		if (drain_mark_left_ms() > 0)
+			begun_ms = clock_mono_ms();
 		poll(NULL, 0, LOOK_MS);
 	}
 	return err;

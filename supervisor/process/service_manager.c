@@ -16,6 +16,7 @@
 
 #define STATUS_EVERY_US  2000000u /* how often the status line is checked */
 #define PINGS_PER_PERIOD 4u       /* a ping may be late without harm */
+#define STOP_US          60000000u /* for the stop after a drain, as TimeoutStopSec in our unit */
 #define STATUS_MAX       512
 
 struct service_manager {
@@ -170,10 +171,16 @@ void service_manager_reloading(struct service_manager *m)
 	tell(m, text);
 }
 
-void service_manager_stopping(struct service_manager *m)
+void service_manager_stopping(struct service_manager *m, uint64_t drain_ms)
 {
-	if (m != NULL)
-		tell(m, "STOPPING=1\nSTATUS=stopping");
+	char text[96] = "STOPPING=1\nSTATUS=stopping";
+
+	if (m == NULL)
+		return;
+	if (drain_ms > 0)
+		snprintf(text + strlen(text), sizeof(text) - strlen(text), "\nEXTEND_TIMEOUT_USEC=%" PRIu64,
+			 drain_ms * 1000 + STOP_US);
+	tell(m, text);
 }
 
 void service_manager_free(struct service_manager *m)

@@ -11,6 +11,7 @@
 #include <event2/event.h>
 #include <stdbool.h>
 #include <stddef.h>
+#include <stdint.h>
 
 #include "common/base/err.h"
 
@@ -30,7 +31,7 @@ enum db_err service_manager_create(struct service_manager **out, const struct se
 /* m may be NULL in all of these. What cannot be sent is logged. */
 void service_manager_ready(struct service_manager *m);
 void service_manager_reloading(struct service_manager *m); /* then service_manager_ready() */
-void service_manager_stopping(struct service_manager *m);
+void service_manager_stopping(struct service_manager *m, uint64_t drain_ms); /* extends its time limit by the drain */
 void service_manager_free(struct service_manager *m);
 
 #endif
