@@ -60,7 +60,8 @@ static void signal_nodes(struct operators *o, int sig, const char *purpose)
 
 	for (unsigned n = 0; n < CLUSTER_NODES_MAX; n++)
 		if (nodes_signal(o->nodes, n, sig, &em) != DB_OK)
-			log_error("node%u is not told to %s: %s", cluster_number(o->options.cluster, n), purpose, em.text);
+			log_error("node%u is not told to %s: %s", cluster_number(o->options.cluster, n), purpose,
+				  em.text);
 }
 
 static bool is_draining(const struct operators *o)
