@@ -205,9 +205,16 @@ paths:
       operationId: getReady
       tags: [Health]
       summary: Check that the node can serve requests
-      description: A master is ready when it has a quorum. A replica is ready when it receives the master's log.
+      description: >-
+        A master is ready when it has a quorum. A replica is ready when it receives the master's log. No node is ready
+        while its host drains.
       security: []
       parameters:
+        - name: settled
+          in: query
+          description: Also requires that the node is a full member and has caught up since it started.
+          allowEmptyValue: true
+          schema: {type: string, enum: ["", "true"]}
         - name: version
           in: query
           description: Adds the key `version` to the response, if the request has a valid token.

@@ -17,7 +17,7 @@ _grizzly_supervisor()
 		mapfile -t COMPREPLY < <(compgen -d -- "$cur")
 		return
 		;;
-	*:--config | *:--ca-file | *:--token-file | backup:--to | restore:--from)
+	*:--config | *:--settings | *:--ca-file | *:--token-file | backup:--to | restore:--from)
 		mapfile -t COMPREPLY < <(compgen -f -- "$cur")
 		return
 		;;
@@ -44,15 +44,15 @@ _grizzly_supervisor()
 		[ "$prev" = --role ] || options+=" --role --expires --json"
 	fi
 	case $command in
-	run) options+=" --config --replicas --http-port --bind --insecure --ca-file --token-file --join --bootstrap --standby --daemon" ;;
+	run) options+=" --config --settings --replicas --http-port --bind --insecure --ca-file --token-file --join --bootstrap --standby --daemon" ;;
 	status) options+=" --json --watch" ;;
 	switchover) options+=" --to" ;;
 	add-replica) options+=" --readonly" ;;
 	replicas | salvage) options+=" --json" ;;
 	backup) options+=" --to --node --offline --force --progress" ;;
-	restore) options+=" --from --archive --to-lsn --to-time --to-end --config --replicas --http-port --bind --insecure --ca-file" ;;
+	restore) options+=" --from --archive --to-lsn --to-time --to-end --config --settings --replicas --http-port --bind --insecure --ca-file" ;;
 	stop) options+=" --all" ;;
-	check-config) options+=" --config" ;;
+	check-config) options+=" --config --settings" ;;
 	selftest) options+=" --seconds --replicas --json --keep" ;;
 	events) options+=" --json --last --follow" ;;
 	recover) options+=" --accept-loss" ;;

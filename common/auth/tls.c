@@ -283,8 +283,7 @@ void tls_server_say_expired(struct tls_server *t, char *out, size_t size)
 	out[0] = '\0';
 	if (expires_s != 0 && time(NULL) > expires_s)
 		snprintf(out, size,
-			 "its certificate (tls.cert_file) has expired, so others refuse to connect: renew it, then run "
-			 "grizzly-supervisor reload");
+			 "its certificate (tls.cert_file) has expired, so others refuse to connect: renew it");
 }
 
 void tls_server_describe(struct tls_server *t, char out[TLS_TEXT_MAX])

@@ -130,7 +130,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "the certificate of {{ $labels.node }} ends within two weeks"
-          description: "Renew tls.cert_file, then run grizzly-supervisor reload. After its end nodes and clients refuse to connect."
+          description: "Renew tls.cert_file. After it expires, nodes and clients refuse to connect."
       - alert: GrizzlyDiskFills
         expr: predict_linear(grizzly_disk_free_bytes[6h], 86400) < 0
         for: 30m

@@ -57,11 +57,11 @@ tests:
           - exp_labels: {severity: warning, node: node2}
             exp_annotations:
               summary: "the certificate of node2 ends within two weeks"
-              description: "Renew tls.cert_file, then run grizzly-supervisor reload. After its end nodes and clients refuse to connect."
+              description: "Renew tls.cert_file. After it expires, nodes and clients refuse to connect."
           - exp_labels: {severity: warning, node: node3}
             exp_annotations:
               summary: "the certificate of node3 ends within two weeks"
-              description: "Renew tls.cert_file, then run grizzly-supervisor reload. After its end nodes and clients refuse to connect."
+              description: "Renew tls.cert_file. After it expires, nodes and clients refuse to connect."
   - interval: 1m
     input_series:
       - {series: 'grizzly_catch_up_seconds{node="node2",role="replica"}', values: "30x15"}

@@ -20,10 +20,13 @@ TESTS = os.path.dirname(os.path.dirname(os.path.abspath(__file__)))
 sys.dont_write_bytecode = True
 sys.path[0] = TESTS
 
+from support.balancer import Balancer, restart  # noqa: E402
 from support.cluster import remove_directory  # noqa: E402
 from support.harness import Context  # noqa: E402
 from support.hosts import Hosts  # noqa: E402
+from support.load import Load  # noqa: E402
 
+ROLLING = "a rolling restart"
 WATCH_S = 0.8  # where the master stays: longer than a lease
 
 
@@ -107,12 +110,32 @@ class Rounds:
                 "failed": sum(failed), "lost": self.last_row - rows[1], "doubled": rows[0] - rows[1]}
 
 
+def rolling_restart(hosts, rounds):
+    """Eight clients behind a balancer write, without retries, while each round restarts one host."""
+    for host in hosts:
+        host.variables["GRIZZLY_SET_DRAIN_MS"] = "1000"
+        restart(host)
+    gaps = []
+    with Balancer(hosts) as balancer:
+        load = Load(balancer, writers=8)
+        for number in range(rounds):
+            with load.lock:
+                del load.ack_times[:-1]
+            restart(hosts[number % 3 + 1])
+            gaps.append(load.longest_gap_ms())
+        load.stop()
+    rows = dict(map(tuple, hosts[1].query("SELECT k, count(*) FROM load GROUP BY k").rows))
+    return {"ms": [round(gap, 1) for gap in gaps], "median_ms": statistics.median(gaps), "worst_ms": max(gaps),
+            "failed": sum(load.errors.values()), "lost": len(load.acked.keys() - rows.keys()),
+            "doubled": sum(rows.values()) - len(rows), "writes": len(load.acked)}
+
+
 def main():
     parser = argparse.ArgumentParser(description=__doc__.split("\n")[0])
     parser.add_argument("--build-dir", required=True)
     parser.add_argument("--work-dir")
     parser.add_argument("--rounds", type=int, default=20)
-    parser.add_argument("--fault", action="append", choices=FAULTS)
+    parser.add_argument("--fault", action="append", choices=[*FAULTS, ROLLING])
     options = parser.parse_args()
     signal.signal(signal.SIGTERM, lambda *_: sys.exit(143))
     directory = tempfile.mkdtemp(prefix="hosts-", dir=options.work_dir)
@@ -121,7 +144,8 @@ def main():
         hosts = Hosts(ctx).start()
         hosts[1].ok("CREATE TABLE w(n INTEGER)")
         rounds = Rounds(hosts)
-        print(json.dumps({name: rounds.measure(name, options.rounds) for name in options.fault or FAULTS}))
+        print(json.dumps({name: rolling_restart(hosts, options.rounds) if name == ROLLING else
+                          rounds.measure(name, options.rounds) for name in options.fault or [*FAULTS, ROLLING]}))
     except AssertionError:
         print(ctx.log_tails(), file=sys.stderr)
         raise

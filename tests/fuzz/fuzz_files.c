@@ -20,7 +20,8 @@
 
 #include "common/base/buf.h"
 #include "common/base/clock.h"
-#include "common/config/config.h"
+#include "common/config/config_key.h"
+#include "common/config/config_overrides.h"
 #include "common/file/slotfile.h"
 #include "common/file/textfile.h"
 #include "common/auth/token.h"
@@ -34,6 +35,27 @@
 static const uint8_t cluster_id[16] = "fuzz-cluster-id!";
 
 /* ---- configuration and token */
+
+/* The input as a GRIZZLY_SET_ variable without that prefix. An accepted value must be readable from JSON again. */
+static void fuzz_variable(const struct fuzz_in *in)
+{
+	static struct cluster_config c;
+	struct buf text = {0};
+	struct errmsg em = {0};
+
+	buf_puts(&text, CONFIG_VARIABLE_PREFIX);
+	buf_put(&text, in->p, in->left);
+	buf_put_u8(&text, '\0');
+	config_init(&c);
+	if (config_read_variable(&c, (const char *)text.data, &em) == DB_OK) {
+		buf_clear(&text);
+		config_put_json(&text, &c);
+		FUZZ_CHECK(config_read_document(&c, text.data, text.len, "saved", CONFIG_FROM_FILE, &em) == DB_OK);
+	} else {
+		FUZZ_CHECK(em.err == DB_INVALID && em.text[0] != '\0');
+	}
+	buf_fini(&text);
+}
 
 static void fuzz_config(struct fuzz_in *in)
 {
@@ -431,6 +453,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 	switch (in_u8(&in) % 8u) {
 	case 0:
 	case 1:
+		fuzz_variable(&in);
 		fuzz_config(&in);
 		break;
 	case 2:

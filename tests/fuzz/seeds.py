@@ -311,6 +311,8 @@ def cluster():
 def files():
     configs = (
         b"{}",
+        b"ARCHIVE_URL=s3://bucket/a/b", b"ARCHIVE_ENDPOINT=https://[::1]:9000/", b"SQL_EXTENSIONS=a, b", b"DRAIN_MS=1",
+        b'REMOTE_NODES={"a:1": {"token_file": "t"}}',
         b'// a comment\n{"cluster": "000102030405060708090a0b0c0d0e0f", "replicas": 2, "bind": "127.0.0.1", "http_port": 8080}',
         b'{"durability": "all", "heartbeat": {"interval_ms": 100, "misses": 3}, "commit_timeout_ms": 5000, /* x */}',
         b'{"http": {"workers": 2, "body_bytes_max": 1048576, "connections_max": 10}, "query": {"timeout_ms": 1, "slow_threads": 4}}',

@@ -8,7 +8,9 @@
 #include <string.h>
 #include <sys/stat.h>
 
+#include "common/config/config_hosts.h"
 #include "common/config/config_key.h"
+#include "common/config/config_overrides.h"
 #include "common/config/config_show.h"
 #include "common/file/textfile.h"
 #include "tests/unit/unit.h"
@@ -570,6 +572,72 @@ static void files_that_cannot_be_read_say_why(void)
 	free(big);
 }
 
+/* ---- buckets and overrides */
+
+static void bucket_settings_are_checked(void)
+{
+	static const char *const wrong[] = {"s3://",      "s3:///a",     "s3://B",        "s3://b:1",
+					    "s3://b//a",  "s3://b/a//",  "s3://b/a/../c", "s3://b/.",
+					    "s3://b/a b", "s3://b/a%20", "s3://b/a?x",    "http://b/a"};
+	struct config_bucket_url url;
+	struct cluster_config c;
+	struct errmsg em;
+
+	for (size_t i = 0; i < sizeof(wrong) / sizeof(wrong[0]); i++)
+		CU_ASSERT_FALSE(config_parse_bucket_url(&url, wrong[i]));
+	CU_ASSERT(config_parse_bucket_url(&url, "s3://b.c-1/A_1/.x/") && strcmp(url.bucket, "b.c-1") == 0 &&
+		  strcmp(url.prefix, "A_1/.x") == 0);
+	CU_ASSERT(config_parse_bucket_url(&url, "s3://b") && url.prefix[0] == '\0');
+	UNIT_OK(parse(&c, "{\"archive\": {\"endpoint\": \"https://[::1]\", \"keep_ms\": 0}}", &em), &em);
+	expect_refusal("{\"archive\": {\"endpoint\": \"http://a:9000/bucket\"}}", "archive.endpoint");
+	expect_refusal("{\"archive\": {\"endpoint\": \"http://user@a\"}}", "archive.endpoint");
+	expect_refusal("{\"archive\": {\"endpoint\": \"http://a:0\"}}", "archive.endpoint");
+	expect_refusal("{\"archive\": {\"region\": \"a.example/\"}}", "archive.region");
+	expect_refusal("{\"archive\": {\"keep_ms\": 999}}", "archive.keep_ms");
+	expect_refusal("{\"archive\": {\"url\": \"s3://b\", \"dir\": \"d\"}}", "exclude each other");
+}
+
+static void variables_set_every_type_of_setting(void)
+{
+	static const char *const good[] = {
+	    "GRIZZLY_SET_HTTP_PORT=9000",         "GRIZZLY_SET_ARCHIVE_VERIFY=false",
+	    "GRIZZLY_SET_DURABILITY=all",         "GRIZZLY_SET_ARCHIVE_DIR=[\"a\\\t",
+	    "GRIZZLY_SET_COORDINATOR_USER=12",    "GRIZZLY_SET_HTTP_CORS_ORIGINS=*",
+	    "GRIZZLY_SET_SQL_EXTENSIONS=a b , c", "GRIZZLY_SET_REMOTE_ALLOW=[\"[::1]:1\"]",
+	    "GRIZZLY_SET_COORDINATOR_ETCD=",      "GRIZZLY_SET_REMOTE_NODES={\"a:1\": {\"token_file\": \"t\"}}"};
+	static const char *const wrong[] = {"GRIZZLY_SET_=1", "GRIZZLY_SET_http_port=1", "GRIZZLY_SET_HTTP_PORT=",
+					    "GRIZZLY_SET_HTTP_PORT=1, \"mcp\": true", "GRIZZLY_SET_MCP=1",
+					    "GRIZZLY_SET_REMOTE_ALLOW=[] x", "GRIZZLY_SET_ARCHIVE_DIR=\xff",
+					    "GRIZZLY_SET_CLUSTER=000102030405060708090a0b0c0d0e0f"};
+	struct cluster_config c;
+	struct errmsg em = {0};
+
+	config_init(&c);
+	for (size_t i = 0; i < sizeof(good) / sizeof(good[0]); i++)
+		UNIT_OK(config_read_variable(&c, good[i], &em), &em);
+	CU_ASSERT(c.http_port == 9000 && !c.archive.verify && c.durability == DURABILITY_ALL && c.http.cors.any);
+	CU_ASSERT(strcmp(c.archive.dir, "[\"a\\\t") == 0 && strcmp(c.coordinator.user, "12") == 0);
+	CU_ASSERT(c.sql.extensions.count == 2 && strcmp(c.sql.extensions.paths[0], "a b") == 0);
+	CU_ASSERT(c.remote.allow_count == 1 && c.remote.node_count == 1 && c.coordinator.etcd.count == 0);
+	for (size_t i = 0; i < sizeof(wrong) / sizeof(wrong[0]); i++) {
+		CU_ASSERT_EQUAL(config_read_variable(&c, wrong[i], &em), DB_INVALID);
+		CU_ASSERT_PTR_NOT_NULL(memmem(em.text, strlen(em.text), wrong[i], strcspn(wrong[i], "=")));
+	}
+}
+
+static void a_host_cannot_join_with_an_override_that_must_agree_and_differs(void)
+{
+	struct json *defaults = json_new_object();
+	struct cluster_config c;
+	struct errmsg em = {0};
+
+	config_init(&c);
+	UNIT_OK(config_read_variable(&c, "GRIZZLY_SET_LEASE_MS=900", &em), &em);
+	CU_ASSERT_EQUAL(config_take_over(&c, defaults, &em), DB_INVALID);
+	CU_ASSERT_PTR_NOT_NULL(strstr(em.text, "lease_ms is 500 there and 900 here"));
+	json_free(defaults);
+}
+
 int main(void)
 {
 	static const struct unit_test tests[] = {
@@ -597,6 +665,10 @@ int main(void)
 	    {"what a new file has in comments is legal", what_a_new_file_has_in_comments_is_legal},
 	    {"an existing file is never replaced", an_existing_file_is_never_replaced},
 	    {"files that cannot be read say why", files_that_cannot_be_read_say_why},
+	    {"bucket settings are checked", bucket_settings_are_checked},
+	    {"variables set every type of setting", variables_set_every_type_of_setting},
+	    {"a host cannot join with an override that must agree and differs",
+	     a_host_cannot_join_with_an_override_that_must_agree_and_differs},
 	    {NULL, NULL},
 	};
 

@@ -455,6 +455,14 @@ static void stop_hands_over_to_another_host_and_ends_only_our_nodes(void)
 	CU_ASSERT(s.nodes[0].signal == SIGTERM && s.nodes[1].signal == SIGTERM);
 }
 
+static void a_draining_host_hands_over_and_keeps_its_nodes(void)
+{
+	serve("aabbc", 'a');
+	step((struct cluster_event){.type = CLUSTER_HAND_OVER});
+	run(100);
+	CU_ASSERT(s.nodes[2].status.role == WIRE_ROLE_MASTER && s.nodes[0].signal == 0 && s.nodes[1].signal == 0);
+}
+
 /* ---- members */
 
 static void only_a_committed_version_is_stored_and_ends_a_node(void)
@@ -678,6 +686,7 @@ static const struct unit_test tests[] = {
     TEST(stop_waits_for_a_replica_to_hand_over_to),
     TEST(the_drain_of_another_supervisor_is_left_alone),
     TEST(stop_hands_over_to_another_host_and_ends_only_our_nodes),
+    TEST(a_draining_host_hands_over_and_keeps_its_nodes),
     TEST(only_a_committed_version_is_stored_and_ends_a_node),
     TEST(a_new_node_starts_when_its_host_has_stored_it),
     TEST(of_two_additions_with_one_number_the_second_fails),
