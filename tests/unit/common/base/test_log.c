@@ -209,7 +209,7 @@ static void test_effective_values_are_a_configuration(void)
 	config_put_json(&out, &c[0]);
 	config_init(&c[1]);
 	UNIT_OK(config_parse(&c[1], (const char *)out.data, out.len, "y", &em), &em);
-	CU_ASSERT_EQUAL(memcmp(&c[0], &c[1], sizeof(*c)), 0);
+	CU_ASSERT_EQUAL(memcmp(&c[0], &c[1], offsetof(struct cluster_config, sources)), 0);
 	config_put_differences(&differences, &c[0], &c[1]);
 	CU_ASSERT_EQUAL(differences.len, 0);
 	c[1].query.timeout_ms = 5;
