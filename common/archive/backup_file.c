@@ -61,7 +61,7 @@ static bool parse_number(const struct json *object, const char *key, uint64_t *o
 	return true;
 }
 
-static enum db_err decode_info(struct backup_info *info, const struct json *json, const char *path, struct errmsg *em)
+enum db_err backup_info_decode(struct backup_info *info, const struct json *json, const char *path, struct errmsg *em)
 {
 	uint64_t format;
 	const char *node = json_get_string(json, "node");
@@ -95,12 +95,12 @@ enum db_err backup_info_load(struct backup_info *info, const char *path, struct 
 		return em->err = DB_CORRUPT;
 	}
 	if (err == DB_OK)
-		err = decode_info(info, json, name, em);
+		err = backup_info_decode(info, json, name, em);
 	json_free(json);
 	return err;
 }
 
-static struct json *info_to_json(const struct backup_info *info)
+struct json *backup_info_to_json(const struct backup_info *info)
 {
 	char cluster[33], time[TIME_TEXT_MAX], record_checksum[17], db_checksum[17];
 	struct json *to = json_new_object();
@@ -137,7 +137,7 @@ static enum db_err put_in_place(const char *from, const char *to, bool force, st
 /* A FILE.json without its FILE was left by an interrupted attempt, and may always be replaced. */
 static enum db_err write_info(const char *path, const char *dir, const struct backup_info *info, struct errmsg *em)
 {
-	struct json *json = info_to_json(info);
+	struct json *json = backup_info_to_json(info);
 	char name[PATH_MAX + 32];
 	struct buf text = {0};
 	enum db_err err;

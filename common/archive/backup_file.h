@@ -17,6 +17,7 @@
 #include <stdint.h>
 
 #include "common/base/err.h"
+#include "common/json/json.h"
 #include "common/wal/record.h"
 
 #define BACKUP_FORMAT   1 /* of FILE.json; bump when a field changes meaning */
@@ -34,6 +35,9 @@ struct backup_info {
 
 /* Reads path.json. DB_NOTFOUND: there is none. DB_INVALID, DB_CORRUPT: it is not one, or of a later format. */
 enum db_err backup_info_load(struct backup_info *info, const char *path, struct errmsg *em);
+/* The same for a parsed document. path is for the message. */
+enum db_err backup_info_decode(struct backup_info *info, const struct json *json, const char *path, struct errmsg *em);
+struct json *backup_info_to_json(const struct backup_info *info); /* for json_free() */
 
 struct backup_writer;
 

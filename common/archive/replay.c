@@ -11,6 +11,16 @@
 #include "common/store/checksum.h"
 #include "common/wal/page_delta.h"
 
+struct replay_state replay_state_of(const struct backup_info *info, int fd)
+{
+	return (struct replay_state){.fd = fd,
+				     .pos = info->pos,
+				     .record_checksum = info->record_checksum,
+				     .db_checksum = info->db_checksum,
+				     .time_us = info->time_us,
+				     .db_size_pages = (uint32_t)(info->size_bytes / WAL_PAGE_SIZE)};
+}
+
 /* ---- one record onto the file */
 
 /* The page as the file has it, zeros beyond the database's end; takes it out of the checksum. */

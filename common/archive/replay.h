@@ -14,6 +14,7 @@
 #include <stdint.h>
 
 #include "common/archive/archive.h"
+#include "common/archive/backup_file.h"
 
 /* The database in fd (read and write), and where it stands. */
 struct replay_state {
@@ -24,6 +25,9 @@ struct replay_state {
 	uint64_t time_us; /* in that record; 0: not known */
 	uint32_t db_size_pages;
 };
+
+/* The state of a file that holds this backup. */
+struct replay_state replay_state_of(const struct backup_info *info, int fd);
 
 enum replay_until {
 	REPLAY_TO_LSN,  /* exactly this LSN */

@@ -24,6 +24,15 @@ uint64_t checksum_page(uint32_t pgno, const uint8_t *page)
 	return XXH3_64bits_withSeed(page, WAL_PAGE_SIZE, pgno);
 }
 
+uint64_t checksum_pages(uint32_t first_pgno, const uint8_t *pages, size_t count)
+{
+	uint64_t checksum = 0;
+
+	for (size_t i = 0; i < count; i++)
+		checksum ^= checksum_page(first_pgno + (uint32_t)i, pages + i * WAL_PAGE_SIZE);
+	return checksum;
+}
+
 /* Copies the page if out is not NULL, else verifies it. */
 static bool read_guarded(uint32_t pgno, const uint8_t *page, uint64_t hash, uint8_t *out)
 {

@@ -9,6 +9,7 @@
 #define GRIZZLY_COMMON_STORE_CHECKSUM_H
 
 #include <stdbool.h>
+#include <stddef.h>
 #include <stdint.h>
 
 #include "common/wal/record.h"
@@ -19,6 +20,8 @@
 /* page: WAL_PAGE_SIZE bytes. XXH3_64 seeded with the page number; 0 for a page of zeros. */
 uint64_t checksum_page(uint32_t pgno, const uint8_t *page);
 
+/* The share of count consecutive pages in the database checksum. */
+uint64_t checksum_pages(uint32_t first_pgno, const uint8_t *pages, size_t count);
 /* Whether page has this checksum. page may lie in a mapping: if the disk does not deliver it, the result is false. */
 bool checksum_verify(uint32_t pgno, const uint8_t *page, uint64_t hash);
 /* Copies such a page. False: the disk did not deliver it. */

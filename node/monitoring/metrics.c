@@ -17,6 +17,7 @@
 #include "common/http/server.h"
 #include "common/query/crash_list.h"
 #include "gateway/frontend.h"
+#include "common/archive/round_state.h"
 #include "node/backup/archiver.h"
 #include "node/env.h"
 #include "node/roles.h"
@@ -237,6 +238,22 @@ static void put_archive(struct metrics_text *m, const struct node_env *env)
 	metrics_one(m, "archive_failing", "gauge", "1 when the archive cannot be written.", archive.error[0] != '\0');
 }
 
+static void put_backups(struct metrics_text *m, const struct node_env *env)
+{
+	struct round_state last;
+
+	if (env->config.archive.url[0] == '\0' || !round_state_read(&last))
+		return;
+	if (last.backup_us > 0)
+		metrics_one(m, "backup_age_seconds", "gauge", "Age of the newest backup in the bucket.",
+			    round_state_age_s(last.backup_us));
+	if (last.proved_us > 0)
+		metrics_one(m, "proved_age_seconds", "gauge", "Age of the newest backup that passed its verification.",
+			    round_state_age_s(last.proved_us));
+	metrics_one(m, "backup_failing", "gauge", "1 when the last backup to the bucket failed.",
+		    last.error[0] != '\0');
+}
+
 /* The replicas as their master sees them. */
 static void put_replicas(struct metrics_text *m, const struct node_env *env, uint64_t tip_lsn)
 {
@@ -365,6 +382,7 @@ void metrics_put(struct buf *out, const struct node_env *env)
 	put_catch_up(&m, &node.catch_up);
 	put_replicas(&m, env, node.durable_lsn);
 	put_archive(&m, env);
+	put_backups(&m, env);
 	if (node.disk_free_bytes != UINT64_MAX)
 		metrics_one(&m, "disk_free_bytes", "gauge", "Bytes free on the disk.", node.disk_free_bytes);
 	metrics_one(&m, "certificate_expiry_timestamp_seconds", "gauge",

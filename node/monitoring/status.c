@@ -11,6 +11,7 @@
 #include "common/auth/tls.h"
 #include "common/client/remote_pool.h"
 #include "common/api/answer.h"
+#include "common/archive/round_state.h"
 #include "node/backup/archiver.h"
 #include "config.h"
 #include "node/env.h"
@@ -129,6 +130,20 @@ static void put_archive(struct buf *out, const struct node_env *env)
 	buf_puts(out, "}");
 }
 
+static void put_backups(struct buf *out, const struct node_env *env)
+{
+	struct round_state last;
+
+	if (env->config.archive.url[0] == '\0' || !round_state_read(&last))
+		return;
+	if (last.backup_us > 0)
+		put_number(out, "backup_age_s", round_state_age_s(last.backup_us));
+	if (last.proved_us > 0)
+		put_number(out, "proved_age_s", round_state_age_s(last.proved_us));
+	if (last.error[0] != '\0')
+		put_text(out, "backup_error", last.error);
+}
+
 /* The nodes asked lately, by address. */
 static void put_remote(struct buf *out, struct remote_pool *pool)
 {
@@ -215,6 +230,7 @@ void status_put_json(struct buf *out, const struct node_env *env)
 	put_hosts(out, env, node.lease_left_ms);
 	put_log(out, env, &store);
 	put_archive(out, env);
+	put_backups(out, env);
 	put_remote(out, env->pool);
 	put_rqlite_status(out, env, &node);
 	put_number(out, "uptime_ms", clock_mono_ms() - env->started_ms);

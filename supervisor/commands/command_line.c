@@ -41,6 +41,7 @@ static const char usage_text[] =
     "      --join etcd     the same, with the hosts that coordinator.etcd lists\n"
     "      --bootstrap     with --join A:P,B:P: make the cluster if all of them wait to join\n"
     "      --standby       wait until a cluster adds this host with ADD REPLICA\n"
+    "      --restore-from URL  restore from s3://BUCKET/PREFIX instead of starting an empty cluster\n"
     "      --daemon        go to the background once the supervisor is up\n"
     "  status      show master, nodes and their state\n"
     "      --json          as JSON\n"
@@ -59,13 +60,21 @@ static const char usage_text[] =
     "      --offline       from the files of nodes that do not run\n"
     "      --force         replace FILE\n"
     "      --progress      print the progress every second\n"
-    "  restore     make a new cluster's data directory from a backup or any SQLite file\n"
+    "  restore     make a new cluster's data directory from a backup, any SQLite file or a bucket\n"
     "      --from FILE     what to restore\n"
+    "      --from URL      s3://BUCKET/PREFIX[/CLUSTER]; to the end, unless --to-lsn or --to-time is given\n"
     "      --archive DIR   go on from FILE with the log archived in DIR, to\n"
     "      --to-lsn N      exactly this LSN, or\n"
     "      --to-time T     the last record not later than T (RFC 3339, or seconds since 1970), or\n"
     "      --to-end        the end of the archive\n"
     "      --config, --replicas, --http-port, --name, --bind, --insecure, --ca-file, --settings as for run\n"
+    "  archive list    show the clusters and backups in a bucket; --data-dir may be left out\n"
+    "      --from URL      s3://BUCKET/PREFIX[/CLUSTER] (archive.url)\n"
+    "      --settings F    read archive.* from this file\n"
+    "      --json          as JSON\n"
+    "  archive verify  restore the bucket into a scratch file and check it; takes --from and --settings\n"
+    "  archive backup  upload a backup to archive.url now, verify it, and delete what has expired\n"
+    "      --if-needed     only if the bucket has no proved backup that its log continues\n"
     "  scrub       check every page and the kept log of this host's nodes, and repair them; exit code 1: damage remains\n"
     "  stop        end the nodes and the supervisor of this host\n"
     "      --all           of every host\n"
@@ -103,6 +112,7 @@ static enum exit_code run_command(const struct arguments *a)
 				.daemon = a->daemon,
 				.join = a->join,
 				.bootstrap = a->bootstrap,
+				.restore_from = a->restore_from,
 				.config = a->config};
 
 	if (a->config.joins && a->config.replicas > 0)
@@ -138,15 +148,51 @@ static enum exit_code backup_command(const struct arguments *a)
 
 static enum exit_code restore_command(const struct arguments *a)
 {
-	const struct restore_options o = {
+	struct restore_options o = {
 	    .data_dir = a->data_dir, .from = a->from, .archive = a->archive, .goal = a->goal, .config = a->config};
 
 	if (a->from == NULL)
 		return options_error("--from is missing", NULL);
-	if ((a->archive != NULL) != (a->goals > 0) || a->goals > 1)
+	o.from_bucket = strncmp(a->from, "s3://", 5) == 0;
+	if (a->goals == 0)
+		o.goal.until = REPLAY_TO_END;
+	if (o.from_bucket && (a->archive != NULL || a->goals > 1))
+		return options_error("a URL takes no --archive, and at most one of --to-lsn, --to-time and --to-end",
+				     NULL);
+	if (!o.from_bucket && ((a->archive != NULL) != (a->goals > 0) || a->goals > 1))
 		return options_error(
 		    "--archive needs one of --to-lsn, --to-time and --to-end, and these need --archive", NULL);
 	return command_restore(&o);
+}
+
+static struct archive_options archive_options_of(const struct arguments *a)
+{
+	return (struct archive_options){.data_dir = a->data_dir,
+					.from = a->from,
+					.settings = a->config.settings,
+					.json = a->json,
+					.if_needed = a->if_needed};
+}
+
+static enum exit_code archive_list_command(const struct arguments *a)
+{
+	const struct archive_options o = archive_options_of(a);
+
+	return command_archive_list(&o);
+}
+
+static enum exit_code archive_verify_command(const struct arguments *a)
+{
+	const struct archive_options o = archive_options_of(a);
+
+	return command_archive_verify(&o);
+}
+
+static enum exit_code archive_backup_command(const struct arguments *a)
+{
+	const struct archive_options o = archive_options_of(a);
+
+	return command_archive_backup(&o);
 }
 
 static enum exit_code add_replica_command(const struct arguments *a)
@@ -248,7 +294,8 @@ static const struct command {
      run_command,
      NULL,
      {OPTION_CONFIG, OPTION_REPLICAS, OPTION_HTTP_PORT, OPTION_NAME, OPTION_BIND, OPTION_INSECURE, OPTION_CA_FILE,
-      OPTION_TOKEN_FILE, OPTION_JOIN, OPTION_BOOTSTRAP, OPTION_STANDBY, OPTION_SETTINGS, OPTION_DAEMON}},
+      OPTION_TOKEN_FILE, OPTION_JOIN, OPTION_BOOTSTRAP, OPTION_STANDBY, OPTION_SETTINGS, OPTION_RESTORE_FROM,
+      OPTION_DAEMON}},
     {"status", status_command, NULL, {OPTION_JSON, OPTION_WATCH}},
     {"switchover", switchover_command, NULL, {OPTION_TO}},
     {"add-replica", add_replica_command, NO_ADDRESS, {OPTION_READONLY}},
@@ -260,6 +307,9 @@ static const struct command {
      NULL,
      {OPTION_FROM, OPTION_ARCHIVE, OPTION_TO_LSN, OPTION_TO_TIME, OPTION_TO_END, OPTION_CONFIG, OPTION_REPLICAS,
       OPTION_HTTP_PORT, OPTION_NAME, OPTION_BIND, OPTION_INSECURE, OPTION_CA_FILE, OPTION_SETTINGS}},
+    {"archive list", archive_list_command, NULL, {OPTION_FROM, OPTION_SETTINGS, OPTION_JSON}},
+    {"archive verify", archive_verify_command, NULL, {OPTION_FROM, OPTION_SETTINGS}},
+    {"archive backup", archive_backup_command, NULL, {OPTION_SETTINGS, OPTION_IF_NEEDED}},
     {"stop", stop_command, NULL, {OPTION_ALL}},
     {"restart", restart_command, NO_PART, {OPTION_NONE}},
     {"scrub", scrub_command, NULL, {OPTION_NONE}},
@@ -308,7 +358,7 @@ static enum exit_code run_one(const struct command *c, int argc, char **argv)
 	/* Only commands that change nothing may guess the cluster. */
 	if (a.data_dir == NULL && (c->run == status_command || c->run == replicas_command || c->run == events_command))
 		a.data_dir = local_cluster_find();
-	if (a.data_dir == NULL &&
+	if (a.data_dir == NULL && c->run != archive_list_command && c->run != archive_verify_command &&
 	    (c->run != check_config_command || (a.config.config_path == NULL && a.config.settings[0] == '\0')))
 		return options_error("--data-dir is missing", NULL);
 	if (c->missing != NULL && a.address == NULL)

@@ -83,6 +83,14 @@ enum db_err command_check_extensions(const struct cluster_config *config, struct
 	return err;
 }
 
+enum exit_code command_report(enum db_err err, const struct errmsg *em)
+{
+	if (err == DB_OK)
+		return EXIT_OK;
+	fprintf(stderr, "grizzly-supervisor: %s\n", em->text);
+	return err == DB_INVALID ? EXIT_USAGE : EXIT_FAILED;
+}
+
 enum exit_code command_enter(const char *data_dir)
 {
 	struct errmsg em = {0};

@@ -25,6 +25,7 @@ struct run_options {
 	const char *data_dir;
 	bool daemon;
 	const char *join; /* endpoints with commas; NULL with config.joins: --standby */
+	const char *restore_from; /* an s3:// URL; NULL: not given */
 	bool bootstrap;   /* with join: make the cluster if all the other hosts wait for one */
 	struct datadir_options config;
 };
@@ -41,9 +42,17 @@ struct backup_options {
 struct restore_options {
 	const char *data_dir;
 	const char *from;
+	bool from_bucket;    /* from is an s3:// URL */
 	const char *archive; /* NULL: the backup as it is */
 	struct replay_goal goal;
 	struct datadir_options config; /* of the new cluster */
+};
+
+struct archive_options {
+	const char *data_dir; /* may be NULL, except for `archive backup` */
+	const char *from;     /* NULL: archive.url */
+	const char *settings; /* "": not given */
+	bool json, if_needed;
 };
 
 struct selftest_options {
@@ -66,7 +75,19 @@ enum exit_code command_backup(const struct backup_options *o);
 /* restore.c */
 enum exit_code command_restore(const struct restore_options *o);
 
+/* first_start.c. Call it in the data directory, with the supervisor's lock held. It does nothing if the directory
+ * belongs to a cluster already. restore_from may be NULL. DB_INVALID: the start is refused. DB_CLOSED: the host was
+ * stopped. */
+enum db_err first_start_prepare(struct cluster_config *config, const char *restore_from, struct errmsg *em) MUST_CHECK;
+
+/* archive.c and round.c */
+enum exit_code command_archive_list(const struct archive_options *o);
+enum exit_code command_archive_verify(const struct archive_options *o);
+enum exit_code command_archive_backup(const struct archive_options *o);
+
 /* commands.c */
+enum exit_code command_report(enum db_err err,
+			      const struct errmsg *em); /* prints an error; DB_INVALID is exit code 2 */
 enum exit_code command_status(const char *data_dir, bool json, bool watch);
 enum exit_code command_switchover(const char *data_dir, const char *to); /* to NULL: the best replica */
 /* The same inside the data directory; data_dir is for messages only. */

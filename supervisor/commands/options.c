@@ -43,6 +43,7 @@ static const struct {
     [OPTION_FORCE] = {"force", NULL},
     [OPTION_FROM] = {"from", A_TEXT},
     [OPTION_HTTP_PORT] = {"http-port", "a port from 1 to " RANGE_TO(PORT_MAX)},
+    [OPTION_IF_NEEDED] = {"if-needed", NULL},
     [OPTION_INSECURE] = {"insecure", NULL},
     [OPTION_JOIN] = {"join", "the endpoint of a member, like 10.0.0.1:8080"},
     [OPTION_JSON] = {"json", NULL},
@@ -54,6 +55,7 @@ static const struct {
     [OPTION_PROGRESS] = {"progress", NULL},
     [OPTION_READONLY] = {"readonly", NULL},
     [OPTION_REPLICAS] = {"replicas", "a number from 0 to " RANGE_TO(REPLICAS_MAX)},
+    [OPTION_RESTORE_FROM] = {"restore-from", "a URL like s3://BUCKET/PREFIX"},
     [OPTION_ROLE] = {"role", "read, write or admin"},
     [OPTION_SECONDS] = {"seconds", "a number from 1 to " RANGE_TO(SECONDS_MAX)},
     [OPTION_SETTINGS] = {"settings", "a path"},
@@ -174,6 +176,9 @@ static bool take_value(struct arguments *a, enum option_id id, const char *value
 	case OPTION_REPLICAS:
 		a->config.has_replicas = true;
 		return parse_number(value, 0, REPLICAS_MAX, &a->config.replicas);
+	case OPTION_RESTORE_FROM:
+		return parse_text(value, &a->restore_from) &&
+		       config_parse_bucket_url(&(struct config_bucket_url){0}, value);
 	case OPTION_ROLE:
 		return auth_role_parse(value, &a->role);
 	case OPTION_SECONDS:
@@ -203,6 +208,7 @@ static void take_flag(struct arguments *a, enum option_id id)
 	a->daemon |= id == OPTION_DAEMON;
 	a->follow |= id == OPTION_FOLLOW;
 	a->force |= id == OPTION_FORCE;
+	a->if_needed |= id == OPTION_IF_NEEDED;
 	a->json |= id == OPTION_JSON;
 	a->keep |= id == OPTION_KEEP;
 	a->offline |= id == OPTION_OFFLINE;

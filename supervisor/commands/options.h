@@ -29,6 +29,7 @@ enum option_id {
 	OPTION_FORCE,
 	OPTION_FROM,
 	OPTION_HTTP_PORT,
+	OPTION_IF_NEEDED,
 	OPTION_INSECURE,
 	OPTION_JOIN,
 	OPTION_JSON,
@@ -40,6 +41,7 @@ enum option_id {
 	OPTION_PROGRESS,
 	OPTION_READONLY,
 	OPTION_REPLICAS,
+	OPTION_RESTORE_FROM,
 	OPTION_ROLE,
 	OPTION_SECONDS,
 	OPTION_SETTINGS,
@@ -60,11 +62,13 @@ struct arguments {
 	struct datadir_options config;
 	char bind[CONFIG_HOST_MAX];
 	char name[CONFIG_NAME_MAX];
-	bool accept_loss, all, bootstrap, daemon, follow, force, json, keep, offline, progress, readonly, watch;
+	bool accept_loss, all, bootstrap, daemon, follow, force, if_needed, json, keep, offline, progress, readonly,
+	    watch;
 	const char *archive;
 	const char *from;
 	const char *join;
 	const char *node;
+	const char *restore_from;
 	const char *to;
 	unsigned last;
 	unsigned seconds;

@@ -29,12 +29,6 @@
 
 static const char reload_request[] = "{\"command\":\"reload-tokens\"}";
 
-static enum exit_code fail(enum db_err err, const struct errmsg *em)
-{
-	fprintf(stderr, "grizzly-supervisor: %s\n", em->text);
-	return err == DB_INVALID ? EXIT_USAGE : EXIT_FAILED;
-}
-
 /* Enters the data directory and loads its tokens. lock NULL: only to read. */
 static enum db_err open_tokens(const char *data_dir, struct cluster_config *config, struct token_file *f, int *lock,
 			       struct errmsg *em)
@@ -378,7 +372,7 @@ enum exit_code command_token_add(const char *data_dir, const char *name, enum au
 			auth_role_name(role), until);
 		code = print_token(token, put_in_force(&f, &config, f.entries[f.count - 1].id, &lock));
 	} else {
-		code = fail(err, &em);
+		code = command_report(err, &em);
 	}
 	explicit_bzero(token, sizeof(token));
 	close_tokens(&f, lock);
@@ -411,7 +405,7 @@ enum exit_code command_token_revoke(const char *data_dir, const char *name)
 		fprintf(stderr, "token \"%s\" is revoked\n", name);
 		code = put_in_force(&f, &config, id, &lock) ? EXIT_OK : EXIT_FAILED;
 	} else {
-		code = fail(err, &em);
+		code = command_report(err, &em);
 	}
 	close_tokens(&f, lock);
 	return code;
@@ -479,5 +473,5 @@ enum exit_code command_token_list(const char *data_dir, bool json)
 	token_file_fini(&f);
 	if (err == DB_OK && fflush(stdout) != 0)
 		err = errmsg_set(&em, DB_IO, "cannot write the list");
-	return err == DB_OK ? EXIT_OK : fail(err, &em);
+	return err == DB_OK ? EXIT_OK : command_report(err, &em);
 }

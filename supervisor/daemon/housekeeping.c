@@ -16,6 +16,7 @@
 #include "supervisor/datadir/datadir.h"
 #include "supervisor/datadir/positions_file.h"
 #include "supervisor/daemon/refusal.h"
+#include "supervisor/daemon/rounds.h"
 #include "supervisor/datadir/salvage_list.h"
 
 #define ROUND_MS             250
@@ -24,6 +25,7 @@
 struct housekeeping {
 	struct housekeeping_options options;
 	struct event *timer;
+	struct rounds rounds;
 	struct ledger *ledger;              /* NULL: it cannot be written */
 	struct refusal *refusal;            /* NULL: there is no endpoint */
 	uint64_t absent_ms;                 /* since when no node accepts at the endpoint; 0: one does */
@@ -200,6 +202,7 @@ static void on_round(evutil_socket_t fd, short what, void *arg)
 				    : NULL);
 	watch_directory(h);
 	watch_salvage(h);
+	rounds_tick(&h->rounds, h->options.cluster, h->options.config, now_ms);
 	note_positions(h, now_ms);
 }
 
@@ -223,6 +226,7 @@ enum db_err housekeeping_create(struct housekeeping **out, const struct housekee
 	if (h == NULL)
 		return errmsg_set(em, DB_NOMEM, "no memory for housekeeping");
 	h->options = *options;
+	h->rounds = ROUNDS_NONE;
 	if (unlink(DATADIR_NO_MASTER) != 0 && errno != ENOENT)
 		log_error("\"%s\" of an earlier supervisor cannot be removed: %s", DATADIR_NO_MASTER, strerror(errno));
 	if (ledger_create(&h->ledger, options->node_count, &ledger_em) != DB_OK)
@@ -252,6 +256,7 @@ void housekeeping_free(struct housekeeping *h)
 		event_free(h->timer);
 	if (h->ledger != NULL)
 		note_positions(h, clock_mono_ms());
+	rounds_fini(&h->rounds);
 	refusal_free(h->refusal);
 	ledger_free(h->ledger);
 	free(h);

@@ -54,7 +54,7 @@ node                           gateway master node/health
 node/backup                    common/api common/store common/archive common/http common/query/dump gateway/dialects
 node/backup                    node
 node/monitoring                common/auth common/api common/client common/http common/query common/query/diagnostics
-node/monitoring                common/wire gateway node node/backup
+node/monitoring                common/wire common/archive gateway node node/backup
 node/routes                    common/http common/wire console gateway gateway/dialects node/health node node/backup
 node/routes                    node/monitoring
 shell/base                     common/api
@@ -80,12 +80,12 @@ supervisor/etcd                common/client supervisor/cluster
 supervisor/net                 common/auth common/wire supervisor/cluster supervisor/process supervisor/datadir
 supervisor/daemon              common/auth common/api common/http common/query common/query/diagnostics common/wire
 supervisor/daemon              console supervisor/cluster supervisor/process supervisor/datadir supervisor/etcd
-supervisor/daemon              supervisor/net
+supervisor/daemon              common/archive supervisor/net
 supervisor/commands            common/auth common/wal common/store common/archive common/client common/query common/wire
 supervisor/commands            supervisor/cluster supervisor/process supervisor/datadir supervisor/etcd supervisor/net
 supervisor/commands            common/api supervisor/daemon
 supervisor/commands/backup     common/auth common/store common/archive common/query/functions common/query
-supervisor/commands/backup     supervisor/process supervisor/datadir supervisor/commands
+supervisor/commands/backup     common/client supervisor/process supervisor/datadir supervisor/commands
 common/base/planted.h          tests/sim
 master/main.c                  node
 node/checkpointer.c            node/backup

@@ -18,34 +18,19 @@
 #include <unistd.h>
 
 #include "common/base/clock.h"
-#include "common/base/hex.h"
-#include "common/config/address_book.h"
-#include "common/json/json.h"
 #include "common/base/log.h"
 #include "common/file/owner.h"
-#include "common/auth/token.h"
 #include "common/store/snapshot_copy.h"
 #include "common/store/store.h"
 #include "common/store/standing.h"
 #include "common/archive/backup_file.h"
 #include "supervisor/commands/commands.h"
 #include "supervisor/datadir/datadir.h"
-#include "supervisor/commands/fetch.h"
+#include "supervisor/commands/backup/online.h"
 #include "common/base/time_text.h"
 
-#define STATUS_TIMEOUT_MS 2000L
-#define STATUS_BYTES_MAX  ((size_t)1 << 20)
 #define TERMINAL_EVERY_MS 100u
 #define LINES_EVERY_MS    1000u
-
-/* The exit code for an error. */
-static enum exit_code report(enum db_err err, const struct errmsg *em)
-{
-	fprintf(stderr, "grizzly-supervisor: %s\n", em->text);
-	if (err == DB_INVALID)
-		return EXIT_USAGE;
-	return err == DB_UNAVAILABLE ? EXIT_UNREACHABLE : EXIT_FAILED;
-}
 
 /* ---- progress */
 
@@ -80,174 +65,32 @@ static void progress_end(struct progress *p)
 
 /* ---- online */
 
-struct source {
-	char id[BACKUP_NODE_MAX];
-	char address[CONFIG_ADDRESS_MAX];
-	char host[MEMBERS_HOST_MAX]; /* "": the members name no hosts */
-	bool near;                   /* on this host */
-	uint64_t term;
-	bool replica;
-	bool whole;             /* a replica with every record of its master */
-	uint64_t committed_lsn; /* as far as it knows */
-};
-
-struct online {
+struct copy {
 	struct backup_writer *writer;
 	struct backup_info info; /* as the answer's head says */
-	bool has_info;
 	struct progress *progress;
 	char host[MEMBERS_HOST_MAX]; /* of the source */
 };
 
-static bool read_number(uint64_t *out, const struct http_transfer *t, const char *header, int base)
+static enum db_err take_piece(void *arg, const void *bytes, size_t len, struct errmsg *em)
 {
-	const char *value = http_transfer_header(t, header);
+	struct copy *o = arg;
+	enum db_err err = backup_writer_put(o->writer, bytes, len, em);
 
-	if (value != NULL)
-		*out = strtoull(value, NULL, base);
-	return value != NULL;
-}
-
-/* Returns false if a header is missing. */
-static bool read_info(struct backup_info *info, const struct http_transfer *t)
-{
-	const char *id = http_transfer_header(t, "Grizzly-Cluster");
-
-	return id != NULL && hex_parse(info->cluster_id, sizeof(info->cluster_id), id) &&
-	       read_number(&info->pos.lsn, t, "Grizzly-Lsn", 10) &&
-	       read_number(&info->pos.term, t, "Grizzly-Term", 10) &&
-	       read_number(&info->time_us, t, "Grizzly-Time-Us", 10) &&
-	       read_number(&info->record_checksum, t, "Grizzly-Record-Checksum", 16) &&
-	       read_number(&info->db_checksum, t, "Grizzly-Db-Checksum", 16) &&
-	       read_number(&info->size_bytes, t, "Content-Length", 10);
-}
-
-static enum db_err take_piece(void *arg, const struct http_transfer *t, const void *bytes, size_t len,
-			      struct errmsg *em)
-{
-	struct online *o = arg;
-	enum db_err err;
-
-	o->has_info = o->has_info || read_info(&o->info, t);
-	if (!o->has_info)
-		return errmsg_set(em, DB_CLOSED, "its answer is not one of a node of this version");
-	err = backup_writer_put(o->writer, bytes, len, em);
 	if (err == DB_OK)
 		progress_show(o->progress, backup_writer_size(o->writer), o->info.size_bytes, false);
 	return err;
 }
 
-/* Asks a node for its status. False: it cannot be asked, em says why. */
-static bool look_at(struct source *s, const struct client_tls *tls, const char *token, struct errmsg *em)
-{
-	const struct fetch f = {
-	    .address = s->address, .path = "/status", .token = token, .tls = tls, .timeout_ms = STATUS_TIMEOUT_MS};
-	struct buf text = {0};
-	struct json *json = NULL;
-	const char *role, *state;
-
-	if (fetch_text(&f, STATUS_BYTES_MAX, &text, em) == DB_OK)
-		json = json_parse(text.data, text.len, NULL);
-	else
-		goto fini;
-	role = json_get_string(json, "role");
-	state = json_get_string(json, "state");
-	if (role == NULL || state == NULL || json_type_of(json_get(json, "committed_lsn")) != JSON_INTEGER) {
-		errmsg_set(em, DB_INVALID, "the status of %s is not understood", s->id);
-		json_free(json);
-		json = NULL;
-		goto fini;
-	}
-	s->term = (uint64_t)json_get_int(json, "term");
-	s->replica = strcmp(role, "replica") == 0;
-	s->whole = strcmp(state, "up") == 0 && json_get_int(json, "lag_ms") == 0;
-	s->committed_lsn = (uint64_t)json_get_int(json, "committed_lsn");
-fini:
-	buf_fini(&text);
-	if (json == NULL)
-		return false;
-	json_free(json);
-	return true;
-}
-
-/* Replicas with every record come first, then the master, then lagging replicas; among equals one on this host, if it has every record, else the more advanced one. */
-static int by_merit(const void *a, const void *b)
-{
-	const struct source *x = a, *y = b;
-	int rank_x = !x->whole ? 2 : !x->replica, rank_y = !y->whole ? 2 : !y->replica;
-
-	if (rank_x != rank_y)
-		return rank_x - rank_y;
-	if (x->whole && x->near != y->near)
-		return y->near - x->near;
-	return x->committed_lsn > y->committed_lsn ? -1 : x->committed_lsn < y->committed_lsn;
-}
-
-/* A node that is cut off from the others may not know that it is behind. */
-static void doubt_cut_off(struct source *sources, unsigned count)
-{
-	unsigned i, k;
-
-	for (i = 0; i < count; i++)
-		for (k = 0; k < count; k++)
-			sources[i].whole &= sources[i].term >= sources[k].term;
-}
-
-static enum db_err find_sources(struct source *out, unsigned *count, const struct cluster_config *config,
-				const char *only, const char *token, struct errmsg *em)
-{
-	struct coordinator_state stored;
-	struct client_tls tls;
-	struct source s;
-	bool known = false;
-	unsigned n;
-
-	client_tls_own(&tls, config);
-	/* A backup matters most when files are damaged: then the nodes of the configuration are asked. */
-	if (coordinator_read(DATADIR_TERM, &stored, NULL) != DB_OK || stored.members.version == 0)
-		members_init(&stored.members, config);
-	*count = 0;
-	for (n = 1; n <= CONFIG_NODES_MAX; n++) {
-		const struct members_entry *e = &stored.members.entries[n - 1];
-
-		memset(&s, 0, sizeof(s));
-		snprintf(s.id, sizeof(s.id), "node%u", members_number(&stored.members, n - 1));
-		address_book_dial(e, config, e->http_port, s.address);
-		memcpy(s.host, e->host, sizeof(s.host));
-		s.near = datadir_has_node(members_number(&stored.members, n - 1));
-		if (!members_present(e->state) || (only != NULL && strcmp(only, s.id) != 0))
-			continue;
-		known = true;
-		if (look_at(&s, &tls, token, em))
-			out[(*count)++] = s;
-	}
-	if (!known)
-		return errmsg_set(em, DB_INVALID, "there is no %s; grizzly-supervisor replicas lists the nodes", only);
-	doubt_cut_off(out, *count);
-	qsort(out, *count, sizeof(*out), by_merit);
-	if (*count > 0)
-		return DB_OK;
-	errmsg_context(em, "no node can be asked");
-	em->err = DB_UNAVAILABLE;
-	return DB_UNAVAILABLE;
-}
-
 /* One attempt. DB_FULL and DB_IO are of our own disk: no other node helps. */
-static enum db_err fetch_from(struct online *o, const struct source *s, const struct client_tls *tls, const char *token,
+static enum db_err fetch_from(struct copy *o, const struct online *nodes, const struct online_source *s,
 			      struct errmsg *em)
 {
-	const struct fetch f = {
-	    .address = s->address, .path = "/backup", .token = token, .tls = tls, .on_body = take_piece, .arg = o};
 	enum db_err err = backup_writer_restart(o->writer, em);
 
-	memset(&o->info, 0, sizeof(o->info));
-	o->has_info = false;
 	memcpy(o->host, s->host, sizeof(o->host));
-	memcpy(o->info.node, s->id, sizeof(o->info.node));
 	if (err == DB_OK)
-		err = fetch_get(&f, em);
-	if (err == DB_OK && !o->has_info)
-		err = errmsg_set(em, DB_CLOSED, "its answer is not one of a node of this version");
+		err = online_fetch(nodes, s, &o->info, take_piece, o, em);
 	if (err == DB_OK)
 		progress_show(o->progress, o->info.size_bytes, o->info.size_bytes, true);
 	progress_end(o->progress);
@@ -257,34 +100,28 @@ static enum db_err fetch_from(struct online *o, const struct source *s, const st
 	return err;
 }
 
-static enum db_err back_up_online(struct online *o, const struct backup_options *options, struct errmsg *em)
+static enum db_err back_up_online(struct copy *o, const struct backup_options *options, struct errmsg *em)
 {
-	struct source sources[CONFIG_NODES_MAX];
 	struct cluster_config config;
-	struct client_tls tls;
-	char *token = NULL;
-	unsigned count = 0, i;
+	struct online nodes = {0};
 	enum db_err err;
 
 	config_init(&config);
 	err = config_load(&config, DATADIR_CONFIG, em);
 	if (err == DB_OK)
-		err = token_load(&token, DATADIR_TOKEN, em);
-	if (err == DB_OK)
-		err = find_sources(sources, &count, &config, options->node, token, em);
-	client_tls_own(&tls, &config);
-	for (i = 0; i < count; i++) {
+		err = online_find(&nodes, &config, options->node, em);
+	for (unsigned i = 0; i < nodes.count; i++) {
+		const struct online_source *s = &nodes.sources[i];
+
 		if (i > 0)
-			fprintf(stderr, "grizzly-supervisor: %s; begins again with %s\n", em->text, sources[i].id);
-		err = fetch_from(o, &sources[i], &tls, token, em);
+			fprintf(stderr, "grizzly-supervisor: %s; begins again with %s\n", em->text, s->id);
+		err = fetch_from(o, &nodes, s, em);
 		if (err == DB_OK || err == DB_FULL || err == DB_IO || err == DB_NOMEM)
 			break;
-		errmsg_context(em, "the backup from %s failed", sources[i].id);
+		errmsg_context(em, "the backup from %s failed", s->id);
 	}
-	if (token != NULL)
-		explicit_bzero(token, strlen(token));
-	free(token);
-	return err == DB_INVALID && count > 0 ? DB_CLOSED : err;
+	online_fini(&nodes);
+	return err == DB_INVALID && nodes.count > 0 ? DB_CLOSED : err;
 }
 
 /* ---- offline */
@@ -342,7 +179,7 @@ static enum db_err choose_store(char dir[BACKUP_NODE_MAX], struct errmsg *em)
 	return err;
 }
 
-static enum db_err copy_pages(struct online *o, const struct snapshot_source *source, struct errmsg *em)
+static enum db_err copy_pages(struct copy *o, const struct snapshot_source *source, struct errmsg *em)
 {
 	const struct snapshot_header *header = snapshot_source_header(source);
 	uint64_t total = (uint64_t)header->db_size_pages * WAL_PAGE_SIZE;
@@ -368,7 +205,7 @@ static enum db_err copy_pages(struct online *o, const struct snapshot_source *so
 	return err;
 }
 
-static enum db_err copy_store(struct online *o, const char *dir, struct errmsg *em)
+static enum db_err copy_store(struct copy *o, const char *dir, struct errmsg *em)
 {
 	struct snapshot_source *source;
 	struct store_status status;
@@ -389,7 +226,7 @@ static enum db_err copy_store(struct online *o, const char *dir, struct errmsg *
 	return err;
 }
 
-static enum db_err copy_offline(struct online *o, const struct backup_options *options, struct errmsg *em)
+static enum db_err copy_offline(struct copy *o, const struct backup_options *options, struct errmsg *em)
 {
 	char dir[BACKUP_NODE_MAX] = "";
 	pid_t holder;
@@ -416,7 +253,7 @@ static enum db_err copy_offline(struct online *o, const struct backup_options *o
 }
 
 /* Opens the store as the user of the nodes, for that may write files. */
-static enum db_err back_up_offline(struct online *o, const struct backup_options *options, struct errmsg *em)
+static enum db_err back_up_offline(struct copy *o, const struct backup_options *options, struct errmsg *em)
 {
 	enum db_err err = owner_act(DATADIR_ROSTER, em);
 
@@ -439,7 +276,7 @@ static void print_result(const struct backup_info *info, const char *host, const
 }
 
 /* The clock may have run ahead when the last record was written; a backup must not be of the future. */
-static enum db_err finish(struct online *o, struct errmsg *em)
+static enum db_err finish(struct copy *o, struct errmsg *em)
 {
 	uint64_t now_us = clock_wall_us();
 
@@ -452,9 +289,10 @@ enum exit_code command_backup(const struct backup_options *options)
 {
 	struct progress progress = {.terminal = isatty(STDERR_FILENO) && !options->progress,
 				    .lines = options->progress};
-	struct online o = {.progress = &progress};
+	struct copy o = {.progress = &progress};
 	struct errmsg em = {0};
 	char path[PATH_MAX];
+	enum exit_code code;
 	enum db_err err;
 
 	signal(SIGPIPE, SIG_IGN);
@@ -470,8 +308,8 @@ enum exit_code command_backup(const struct backup_options *options)
 	if (err == DB_OK)
 		err = finish(&o, &em);
 	backup_writer_free(o.writer);
-	if (err != DB_OK)
-		return report(err, &em);
-	print_result(&o.info, o.host, path);
-	return EXIT_OK;
+	if (err == DB_OK)
+		print_result(&o.info, o.host, path);
+	code = command_report(err, &em);
+	return err == DB_UNAVAILABLE ? EXIT_UNREACHABLE : code;
 }

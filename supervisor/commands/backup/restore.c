@@ -1,17 +1,16 @@
 /*
- * restore.c - `grizzly-supervisor restore`: a data directory for a new cluster, from a backup or any SQLite file, moved
- * forward to a chosen point by archived log if that is wanted.
+ * restore.c - `grizzly-supervisor restore`: a data directory for a new cluster, from a backup, any SQLite file or a
+ * bucket, moved forward to a chosen point by archived log if that is wanted.
  *
  * Everything is made in "<D>.restoring" and renamed to D as the last step: D is a whole data directory or not there.
  * Where D cannot be replaced (a mount point, the service's own directory) everything is made in "D/restoring" and moved
- * up: until that has ended no cluster starts in D. The cluster gets an identity of its own, so no node of the old one
- * can join it or be joined; its database begins as the record of term 1 at the LSN that the backup had reached. Every
- * node gets the whole database: whichever of them an election chooses, nothing can be missing.
+ * up: until that has ended no cluster starts in D.
  */
 #include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <inttypes.h>
+#include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -19,20 +18,13 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "common/base/buf.h"
-#include "common/base/clock.h"
 #include "common/base/log.h"
 #include "common/file/owner.h"
 #include "common/file/dirs.h"
-#include "common/store/snapshot_copy.h"
-#include "common/store/standing.h"
 #include "supervisor/commands/commands.h"
-#include "supervisor/commands/backup/restore_source.h"
+#include "supervisor/commands/backup/restore_nodes.h"
 #include "common/base/time_text.h"
-#include "supervisor/datadir/term_file.h"
 #include "supervisor/process/procfs.h"
-
-#define FIRST_TERM 1u
 
 struct restore {
 	const struct restore_options *options;
@@ -43,8 +35,8 @@ struct restore {
 	bool inside;
 	int dir_fd; /* of working, locked */
 	int original_dir;
+	char original_path[PATH_MAX];
 	struct cluster_config config;
-	struct snapshot_header header; /* of what the nodes get */
 };
 
 /* ---- the directory */
@@ -61,7 +53,8 @@ static bool is_furniture(const char *name)
 static bool is_left_over(const char *name, bool interrupted)
 {
 	return strcmp(name, DATADIR_RUN) == 0 ||
-	       (interrupted && (strncmp(name, "node", 4) == 0 || strcmp(name, DATADIR_TERM) == 0));
+	       (interrupted && (strncmp(name, "node", 4) == 0 || strcmp(name, DATADIR_TERM) == 0 ||
+				strcmp(name, DATADIR_ORIGIN) == 0));
 }
 
 /* Whether a directory beside D can be renamed to D: not if D is a mount point or a link, nor if we may not write to the
@@ -160,6 +153,8 @@ static enum db_err resolve(struct restore *r, struct errmsg *em)
 	if (err == DB_OK && r->options->archive != NULL)
 		err = datadir_absolute(r->archive, r->options->archive, em);
 	if (err == DB_OK)
+		err = datadir_absolute(r->original_path, ".", em);
+	if (err == DB_OK)
 		err = datadir_absolute(r->dir, r->options->data_dir, em);
 	if (err != DB_OK)
 		return err;
@@ -168,63 +163,6 @@ static enum db_err resolve(struct restore *r, struct errmsg *em)
 	if (snprintf(r->working, sizeof(r->working), "%.*s.restoring", PATH_MAX - 16, r->dir) >= PATH_MAX - 1)
 		return errmsg_set(em, DB_INVALID, "\"%s\" is too long", r->dir);
 	return DB_OK;
-}
-
-/* ---- the nodes */
-
-static enum db_err put_piece(void *arg, uint32_t first_pgno, const uint8_t *pages, uint32_t count, struct errmsg *em)
-{
-	return snapshot_target_write(arg, first_pgno, pages, (size_t)count * WAL_PAGE_SIZE, em);
-}
-
-static enum db_err make_node(struct restore *r, unsigned node, struct errmsg *em)
-{
-	struct snapshot_target *target;
-	char name[16];
-	enum db_err err;
-
-	snprintf(name, sizeof(name), "node%u", node);
-	err = snapshot_target_create(&target, name, &r->header, r->config.cluster_id, NULL, em);
-	if (err != DB_OK)
-		return err;
-	err = restore_source_pages(&r->source, put_piece, target, em);
-	if (err == DB_OK)
-		err = snapshot_target_finish(target, em);
-	snapshot_target_free(target);
-	return err == DB_OK ? standing_write(name, STANDING_WHOLE, em) : err;
-}
-
-/* The term is used up, so that the first election takes the next one. */
-static enum db_err write_term(const struct restore *r, struct errmsg *em)
-{
-	const struct coordinator_state state = {.term = FIRST_TERM, .nodes = config_node_count(&r->config)};
-	struct coordinator_state found;
-	struct coordinator k;
-	enum db_err err = coordinator_open(&k, DATADIR_TERM, &found, em);
-
-	if (err != DB_OK)
-		return err;
-	err = coordinator_store(&k, &state, em);
-	coordinator_close(&k);
-	return err;
-}
-
-static enum db_err make_nodes(struct restore *r, struct errmsg *em)
-{
-	unsigned node;
-	enum db_err err = DB_OK;
-
-	r->header.pos =
-	    (struct wal_pos){.term = FIRST_TERM, .lsn = r->source.info.pos.lsn > 0 ? r->source.info.pos.lsn : 1};
-	r->header.time_us =
-	    r->source.info.time_us < clock_wall_us() ? r->source.info.time_us : clock_wall_us(); /* a clock ran ahead */
-	r->header.db_size_pages = r->source.db_size_pages;
-	r->header.db_checksum = r->source.db_checksum;
-	/* The chain of the new cluster's log begins with a number that no other one has. */
-	r->header.record_checksum = load_u64le(r->config.cluster_id);
-	for (node = 1; node <= config_node_count(&r->config) && err == DB_OK; node++)
-		err = make_node(r, node, em);
-	return err == DB_OK ? write_term(r, em) : err;
 }
 
 /* ---- the command */
@@ -266,6 +204,45 @@ static enum db_err put_in_place(struct restore *r, struct errmsg *em)
 	return dirs_sync_parent(r->dir, em);
 }
 
+static enum db_err read_file(struct restore *r, struct errmsg *em)
+{
+	enum db_err err = restore_source_open(&r->source, em);
+
+	if (err == DB_OK && r->options->archive != NULL)
+		err = restore_source_replay(&r->source, r->archive, &r->options->goal, em);
+	return err;
+}
+
+/* The current directory is a new one, so a relative path in the settings begins where the command was given. */
+static enum db_err resolve_setting(const struct restore *r, char path[CONFIG_PATH_MAX], struct errmsg *em)
+{
+	char relative[CONFIG_PATH_MAX];
+
+	memcpy(relative, path, sizeof(relative));
+	if (path[0] == '\0' || path[0] == '/' ||
+	    snprintf(path, CONFIG_PATH_MAX, "%s/%s", r->original_path, relative) < CONFIG_PATH_MAX)
+		return DB_OK;
+	return errmsg_set(em, DB_INVALID, "the absolute path of \"%s\" is too long", relative);
+}
+
+static enum db_err read_bucket(struct restore *r, struct errmsg *em)
+{
+	struct cluster_config config = r->config;
+	struct bucket_source from = {.config = &config, .url = r->options->from};
+	enum db_err err = resolve_setting(r, config.archive.key_file, em);
+
+	if (err == DB_OK)
+		err = resolve_setting(r, config.archive.credentials_file, em);
+	if (err == DB_OK)
+		err = resolve_setting(r, config.archive.ca_file, em);
+	if (err == DB_OK)
+		err = bucket_source_open(&from, em);
+	if (err == DB_OK)
+		err = restore_source_download(&r->source, &from, &r->options->goal, em);
+	bucket_source_close(&from);
+	return err;
+}
+
 static enum db_err make_datadir(struct restore *r, struct errmsg *em)
 {
 	struct datadir_options options = r->options->config;
@@ -280,13 +257,11 @@ static enum db_err make_datadir(struct restore *r, struct errmsg *em)
 	owner_return(); /* what it is made from may be root's */
 	r->source.extensions = &r->config.sql.extensions;
 	if (err == DB_OK)
-		err = restore_source_open(&r->source, em);
-	if (err == DB_OK && r->options->archive != NULL)
-		err = restore_source_replay(&r->source, r->archive, &r->options->goal, em);
+		err = r->options->from_bucket ? read_bucket(r, em) : read_file(r, em);
 	if (err == DB_OK)
 		err = owner_act(DATADIR_ROSTER, em);
 	if (err == DB_OK)
-		err = make_nodes(r, em);
+		err = restore_nodes(&r->source, &r->config, em);
 	return err == DB_OK ? put_in_place(r, em) : err;
 }
 
@@ -308,9 +283,9 @@ static void print_result(const struct restore *r)
 {
 	char time[TIME_TEXT_MAX];
 
-	time_text_put(r->header.time_us, time);
-	printf("restored lsn=%" PRIu64 " time=%s (%" PRIu64 " bytes) for %u node%s in %s\n", r->header.pos.lsn, time,
-	       (uint64_t)r->header.db_size_pages * WAL_PAGE_SIZE, config_node_count(&r->config),
+	time_text_put(r->source.info.time_us, time);
+	printf("restored lsn=%" PRIu64 " time=%s (%" PRIu64 " bytes) for %u node%s in %s\n", r->source.info.pos.lsn,
+	       time, (uint64_t)r->source.db_size_pages * WAL_PAGE_SIZE, config_node_count(&r->config),
 	       config_node_count(&r->config) == 1 ? "" : "s", r->dir);
 }
 
@@ -318,9 +293,9 @@ enum exit_code command_restore(const struct restore_options *options)
 {
 	struct restore *r = calloc(1, sizeof(*r));
 	struct errmsg em = {0};
-	enum exit_code code = EXIT_OK;
 	enum db_err err;
 
+	signal(SIGPIPE, SIG_IGN);
 	log_init("restore", LOG_LEVEL_WARN);
 	if (r == NULL) {
 		fprintf(stderr, "grizzly-supervisor: out of memory\n");
@@ -333,12 +308,8 @@ enum exit_code command_restore(const struct restore_options *options)
 	if (err == DB_OK)
 		err = make_datadir(r, &em);
 	clean_up(r, err == DB_OK);
-	if (err == DB_OK) {
+	if (err == DB_OK)
 		print_result(r);
-	} else {
-		fprintf(stderr, "grizzly-supervisor: %s\n", em.text);
-		code = err == DB_INVALID ? EXIT_USAGE : EXIT_FAILED;
-	}
 	free(r);
-	return code;
+	return command_report(err, &em);
 }

@@ -12,9 +12,8 @@
 #include <unistd.h>
 
 #include "common/file/write_all.h"
-#include "common/query/extensions.h"
-#include "common/query/functions/functions.h"
 #include "common/store/checksum.h"
+#include "common/store/scratch.h"
 #include "common/file/dirs.h"
 #include "supervisor/commands/backup/sqlite_check.h"
 #include "supervisor/commands/backup/sqlite_copy.h"
@@ -60,11 +59,9 @@ enum db_err restore_source_pages(const struct restore_source *s, restore_pages_f
 static enum db_err add_checksum(void *arg, uint32_t first_pgno, const uint8_t *pages, uint32_t count, struct errmsg *em)
 {
 	uint64_t *checksum = arg;
-	uint32_t i;
 
 	(void)em;
-	for (i = 0; i < count; i++)
-		*checksum ^= checksum_page(first_pgno + i, pages + (size_t)i * WAL_PAGE_SIZE);
+	*checksum ^= checksum_pages(first_pgno, pages, count);
 	return DB_OK;
 }
 
@@ -116,39 +113,25 @@ static enum db_err find_readable(const struct restore_source *s, char path[PATH_
 	return err;
 }
 
-/* Its constraints and indexes may call what a node has. */
-static enum db_err open_foreign(const char *path, bool copied, const struct extensions *extensions, sqlite3 **db,
-				struct errmsg *em)
-{
-	if (sqlite3_open_v2(path, db, copied ? SQLITE_OPEN_READWRITE : SQLITE_OPEN_READONLY, NULL) == SQLITE_OK &&
-	    functions_install(*db, NULL, NULL) == SQLITE_OK)
-		return extensions_load(extensions, *db, em);
-	return errmsg_set(em, DB_INVALID, "SQLite: %s", *db == NULL ? "out of memory" : sqlite3_errmsg(*db));
-}
-
 /* Has SQLite check the file, and rewrite it if its form does not fit: s->fd is then that of the new file. */
 static enum db_err take_foreign(struct restore_source *s, bool fits, struct errmsg *em)
 {
 	char path[PATH_MAX];
-	sqlite3 *db = NULL;
-	struct extensions *extensions;
+	struct sqlite_file file = {0};
 	bool copied = false;
-	enum db_err err = extensions_open(&extensions, s->extensions, em);
+	enum db_err err = find_readable(s, path, &copied, em);
 
 	if (err == DB_OK)
-		err = find_readable(s, path, &copied, em);
+		err = sqlite_file_open(&file, path, copied, s->extensions, em);
 	if (err == DB_OK)
-		err = open_foreign(path, copied, extensions, &db, em);
-	if (err == DB_OK)
-		err = sqlite_check(db, em);
+		err = sqlite_check(file.db, false, em);
 	if (err == DB_OK && !fits) { /* without the collations that stood in for the check */
-		sqlite3_close(db);
-		err = open_foreign(path, copied, extensions, &db, em);
+		sqlite_file_close(&file);
+		err = sqlite_file_open(&file, path, copied, s->extensions, em);
 	}
 	if (err == DB_OK && !fits)
-		err = run_sql(db, "PRAGMA page_size=4096; VACUUM INTO '" WORK_FILE "'", em);
-	sqlite3_close(db);
-	extensions_free(extensions);
+		err = run_sql(file.db, "PRAGMA page_size=4096; VACUUM INTO '" WORK_FILE "'", em);
+	sqlite_file_close(&file);
 	if (err == DB_OK && copied)
 		err = dirs_remove(WORK_DIR, em);
 	if (err != DB_OK)
@@ -232,14 +215,18 @@ static enum db_err copy_to_work(struct restore_source *s, struct errmsg *em)
 	return err;
 }
 
+static void take_state(struct restore_source *s, const struct replay_state *state)
+{
+	s->db_checksum = state->db_checksum;
+	s->db_size_pages = state->db_size_pages;
+	s->info.pos = state->pos;
+	s->info.time_us = state->time_us;
+}
+
 enum db_err restore_source_replay(struct restore_source *s, const char *archive, const struct replay_goal *goal,
 				  struct errmsg *em)
 {
-	struct replay_state state = {.pos = s->info.pos,
-				     .record_checksum = s->info.record_checksum,
-				     .db_checksum = s->info.db_checksum,
-				     .time_us = s->info.time_us,
-				     .db_size_pages = s->db_size_pages};
+	struct replay_state state;
 	char *path;
 	enum db_err err;
 
@@ -249,16 +236,26 @@ enum db_err restore_source_replay(struct restore_source *s, const char *archive,
 	err = copy_to_work(s, em);
 	if (err != DB_OK)
 		return err;
-	state.fd = s->fd;
+	state = replay_state_of(&s->info, s->fd);
 	path = archive_path(archive, s->info.cluster_id);
 	if (path == NULL)
 		return errmsg_set(em, DB_NOMEM, "out of memory");
 	err = archive_replay(&state, path, s->info.cluster_id, goal, NULL, NULL, em);
 	free(path);
-	s->db_checksum = state.db_checksum;
-	s->db_size_pages = state.db_size_pages;
-	s->info.pos = state.pos;
-	s->info.time_us = state.time_us;
+	take_state(s, &state);
+	return err;
+}
+
+enum db_err restore_source_download(struct restore_source *s, struct bucket_source *from,
+				    const struct replay_goal *goal, struct errmsg *em)
+{
+	struct replay_state state = {0};
+	enum db_err err = scratch_open_unlinked(".", &s->fd, em);
+
+	state.fd = s->fd;
+	if (err == DB_OK)
+		err = bucket_source_restore(from, goal, ".", &state, &s->origin, em);
+	take_state(s, &state);
 	return err;
 }
 

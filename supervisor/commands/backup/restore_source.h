@@ -1,5 +1,5 @@
 /*
- * restore_source.h - the database that a restore begins with: a backup, or any SQLite file.
+ * restore_source.h - the database that a restore begins with: a backup, any SQLite file, or the content of a bucket.
  *
  * A backup has FILE.json beside it (common/archive/backup_file.h), which it must match. Any other file is checked
  * by SQLite, and rewritten by it when its form is not the one that the store wants: another page size, WAL mode, a
@@ -12,9 +12,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#include "common/archive/replay.h"
-#include "common/config/config.h"
-#include "common/archive/backup_file.h"
+#include "supervisor/commands/backup/bucket_source.h"
 
 struct restore_source {
 	char path[PATH_MAX]; /* absolute */
@@ -24,6 +22,7 @@ struct restore_source {
 	struct backup_info info; /* zero where it is no backup */
 	uint32_t db_size_pages;
 	uint64_t db_checksum;
+	struct catalog_origin origin; /* if it comes from a bucket */
 };
 
 /* Opens s->path. DB_INVALID, DB_CORRUPT: it is no database, or another one than its .json describes. DB_IO,
@@ -33,6 +32,9 @@ enum db_err restore_source_open(struct restore_source *s, struct errmsg *em);
  * archive_replay(). */
 enum db_err restore_source_replay(struct restore_source *s, const char *archive, const struct replay_goal *goal,
 				  struct errmsg *em);
+/* Instead of both: downloads the database at the goal. The errors are those of bucket_source_restore(). */
+enum db_err restore_source_download(struct restore_source *s, struct bucket_source *from,
+				    const struct replay_goal *goal, struct errmsg *em);
 
 /* Pages first_pgno to first_pgno + count - 1. */
 typedef enum db_err (*restore_pages_fn)(void *arg, uint32_t first_pgno, const uint8_t *pages, uint32_t count,

@@ -4,6 +4,28 @@
 #include <stdbool.h>
 #include <string.h>
 
+#include "common/query/functions/functions.h"
+
+enum db_err sqlite_file_open(struct sqlite_file *f, const char *path, bool writes,
+			     const struct config_extensions *names, struct errmsg *em)
+{
+	enum db_err err = extensions_open(&f->extensions, names, em);
+
+	if (err != DB_OK)
+		return err;
+	if (sqlite3_open_v2(path, &f->db, writes ? SQLITE_OPEN_READWRITE : SQLITE_OPEN_READONLY, NULL) == SQLITE_OK &&
+	    functions_install(f->db, NULL, NULL) == SQLITE_OK)
+		return extensions_load(f->extensions, f->db, em);
+	return errmsg_set(em, DB_INVALID, "SQLite: %s", f->db == NULL ? "out of memory" : sqlite3_errmsg(f->db));
+}
+
+void sqlite_file_close(struct sqlite_file *f)
+{
+	sqlite3_close(f->db);
+	extensions_free(f->extensions);
+	*f = (struct sqlite_file){0};
+}
+
 static int compare_bytes(void *arg, int a_len, const void *a, int b_len, const void *b)
 {
 	int order = memcmp(a, b, (size_t)(a_len < b_len ? a_len : b_len));
@@ -34,14 +56,15 @@ static bool is_false_alarm(sqlite3 *db, const char *verdict)
 	return found;
 }
 
-enum db_err sqlite_check(sqlite3 *db, struct errmsg *em)
+enum db_err sqlite_check(sqlite3 *db, bool full, struct errmsg *em)
 {
 	sqlite3_stmt *statement = NULL;
 	enum db_err err = DB_OK;
 	const char *text;
 
 	if (sqlite3_collation_needed(db, NULL, stand_in) != SQLITE_OK ||
-	    sqlite3_prepare_v2(db, "PRAGMA quick_check(1)", -1, &statement, NULL) != SQLITE_OK ||
+	    sqlite3_prepare_v2(db, full ? "PRAGMA integrity_check(1)" : "PRAGMA quick_check(1)", -1, &statement,
+			       NULL) != SQLITE_OK ||
 	    sqlite3_step(statement) != SQLITE_ROW) {
 		err = errmsg_set(em, DB_CORRUPT, "SQLite: %s", sqlite3_errmsg(db));
 	} else {

@@ -1,0 +1,249 @@
+/* catalog.c - see catalog.h. */
+#include "common/archive/catalog.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/param.h>
+#include <xxhash.h>
+
+#include "common/archive/log_objects.h"
+#include "common/base/array.h"
+#include "common/base/hex.h"
+#include "common/json/json.h"
+
+#define FOLDER_LEN      (32 + sizeof("/backups/") - 1)
+#define STEM_LEN        (20 + 1 + 16)
+#define DESCRIPTION_MAX ((size_t)64 << 10)
+#define TRAILER         ",\n  \"checksum\": \"%016" PRIx64 "\"\n}\n"
+#define TRAILER_LEN     37u
+
+/* ---- names */
+
+void catalog_name(const struct backup_info *info, const char *ending, char out[OBJECT_NAME_MAX])
+{
+	snprintf(hex_format(out, info->cluster_id, 16), OBJECT_NAME_MAX - 32,
+		 "/backups/%020" PRIu64 "-%016" PRIx64 "%s", info->pos.lsn, info->record_checksum, ending);
+}
+
+size_t catalog_pieces(const struct backup_info *info)
+{
+	return (size_t)((info->size_bytes + CATALOG_PIECE_BYTES - 1) / CATALOG_PIECE_BYTES);
+}
+
+/* Reads the LSN and the checksum. Returns the rest of the name, or NULL if catalog_name() cannot have written it. */
+static const char *parse_name(struct backup_info *info, const char *name)
+{
+	char again[OBJECT_NAME_MAX];
+
+	if (strlen(name) <= FOLDER_LEN + STEM_LEN)
+		return NULL;
+	info->pos.lsn = strtoull(name + FOLDER_LEN, NULL, 10);
+	info->record_checksum = strtoull(name + FOLDER_LEN + 21, NULL, 16);
+	catalog_name(info, "", again);
+	return strncmp(name, again, FOLDER_LEN + STEM_LEN) == 0 ? name + FOLDER_LEN + STEM_LEN : NULL;
+}
+
+struct catalog_backup *catalog_newest(const struct catalog *c)
+{
+	return c->backups.count > 0 ? &c->backups.items[c->backups.count - 1] : NULL;
+}
+
+static bool append(struct catalog_backups *to, const struct catalog_backup *b)
+{
+	if (!ARRAY_RESERVE(to->items, to->capacity, to->count + 1))
+		return false;
+	to->items[to->count++] = *b;
+	return true;
+}
+
+bool catalog_take_listing(struct catalog *c, const struct bucket_listing *listing)
+{
+	struct catalog_backups *list = NULL; /* its last item is the backup of the previous name */
+	const char *previous = "";
+
+	c->backups.count = c->leftovers.count = 0;
+	for (size_t i = 0; i < listing->count; i++) {
+		const char *name = listing->entries[i].name, *ending;
+		struct catalog_backup b = {0};
+
+		memcpy(b.info.cluster_id, c->cluster_id, sizeof(c->cluster_id));
+		ending = parse_name(&b.info, name);
+		if (ending == NULL)
+			continue;
+		if (list == NULL || strncmp(name, previous, FOLDER_LEN + STEM_LEN) != 0) { /* ".json" sorts first */
+			list = strcmp(ending, ".json") == 0 ? &c->backups : &c->leftovers;
+			if (!append(list, &b))
+				return false;
+		}
+		list->items[list->count - 1].proved |= strcmp(ending, ".proved") == 0;
+		previous = name;
+	}
+	/* Retention never deletes the newest proved backup. So its description was lost, which catalog_load() reports. */
+	if (list == &c->leftovers && list->items[list->count - 1].proved)
+		return append(&c->backups, &list->items[--list->count]);
+	return true;
+}
+
+void catalog_fini(struct catalog *c)
+{
+	free(c->backups.items);
+	free(c->leftovers.items);
+}
+
+/* ---- descriptions */
+
+struct json *catalog_origin_to_json(const struct catalog_origin *origin)
+{
+	struct json *to;
+	char cluster[33];
+
+	if (origin->lsn == 0)
+		return json_parse("null", 4, NULL);
+	to = json_new_object();
+	hex_format(cluster, origin->cluster_id, 16);
+	json_add_string(to, "cluster", cluster);
+	json_add_int(to, "lsn", (int64_t)origin->lsn);
+	return to;
+}
+
+bool catalog_origin_parse(struct catalog_origin *origin, const struct json *json)
+{
+	const char *cluster = json_get_string(json, "cluster");
+	bool valid = cluster != NULL && hex_parse(origin->cluster_id, 16, cluster) && json_get_int(json, "lsn") > 0;
+
+	origin->lsn = valid ? (uint64_t)json_get_int(json, "lsn") : 0;
+	return valid;
+}
+
+void catalog_encode(struct buf *out, const struct catalog_backup *b)
+{
+	struct json *json = backup_info_to_json(&b->info);
+
+	json_add_int(json, "pieces", (int64_t)catalog_pieces(&b->info));
+	json_add_int(json, "created_us", (int64_t)b->created_us);
+	json_add(json, "origin", catalog_origin_to_json(&b->origin));
+	json_write_indented(out, json);
+	json_free(json);
+	if (out->failed)
+		return;
+	out->len -= strlen("\n}");
+	buf_printf(out, TRAILER, (uint64_t)XXH3_64bits(out->data, out->len));
+}
+
+static bool is_intact(const struct buf *text)
+{
+	char trailer[TRAILER_LEN + 1];
+
+	if (text->len < TRAILER_LEN)
+		return false;
+	snprintf(trailer, sizeof(trailer), TRAILER, (uint64_t)XXH3_64bits(text->data, text->len - TRAILER_LEN));
+	return memcmp(text->data + text->len - TRAILER_LEN, trailer, TRAILER_LEN) == 0;
+}
+
+enum db_err catalog_decode(struct catalog_backup *b, const struct buf *text, struct errmsg *em)
+{
+	char name[OBJECT_NAME_MAX], described[OBJECT_NAME_MAX];
+	struct json *json = is_intact(text) ? json_parse(text->data, text->len, NULL) : NULL;
+	struct backup_info info = {0};
+	enum db_err err;
+
+	catalog_name(&b->info, ".json", name);
+	if (json == NULL)
+		return errmsg_set(em, DB_CORRUPT, "the object \"%s\" is damaged or truncated", name);
+	err = backup_info_decode(&info, json, name, em);
+	catalog_name(&info, ".json", described);
+	if (err == DB_OK && strcmp(name, described) != 0)
+		err = errmsg_set(em, DB_CORRUPT, "the object \"%s\" holds the content of \"%s\"", name, described);
+	if (err == DB_OK && (info.size_bytes % WAL_PAGE_SIZE != 0 || info.size_bytes / WAL_PAGE_SIZE > UINT32_MAX))
+		err = errmsg_set(em, DB_CORRUPT, "the object \"%s\" has an impossible \"size_bytes\"", name);
+	if (err == DB_OK) {
+		b->info = info;
+		b->created_us = (uint64_t)json_get_int(json, "created_us");
+		catalog_origin_parse(&b->origin, json_get(json, "origin"));
+		b->loaded = true;
+	}
+	json_free(json);
+	return err;
+}
+
+/* ---- requests */
+
+static enum db_err list_folder(const struct catalog *c, const char *folder, size_t limit, struct bucket_listing *out,
+			       struct errmsg *em)
+{
+	char prefix[OBJECT_NAME_MAX];
+
+	snprintf(hex_format(prefix, c->cluster_id, 16), sizeof(prefix) - 32, "/%s/", folder);
+	return bucket_list(c->bucket, &(struct bucket_query){.prefix = prefix, .folders = true, .limit = limit}, out,
+			   em);
+}
+
+enum db_err catalog_list(struct catalog *c, struct errmsg *em)
+{
+	struct bucket_listing listing = {0};
+	enum db_err err = list_folder(c, "backups", 0, &listing, em);
+
+	if (err == DB_OK && !catalog_take_listing(c, &listing))
+		err = errmsg_set(em, DB_NOMEM, "out of memory");
+	bucket_listing_fini(&listing);
+	return err;
+}
+
+enum db_err catalog_load(const struct catalog *c, struct catalog_backup *b, struct errmsg *em)
+{
+	char name[OBJECT_NAME_MAX];
+	struct buf text = {0};
+	enum db_err err;
+
+	if (b->loaded)
+		return DB_OK;
+	catalog_name(&b->info, ".json", name);
+	err = bucket_get(c->bucket, name, DESCRIPTION_MAX, &text, em);
+	if (err == DB_OK)
+		err = catalog_decode(b, &text, em);
+	buf_fini(&text);
+	return err;
+}
+
+/* A log that begins at LSN 1 can be replayed on an empty database, so it needs no backup. */
+static enum db_err find_start(struct catalog *c, struct errmsg *em)
+{
+	struct bucket_listing listing = {0};
+	struct archive_entry first;
+	enum db_err err = list_folder(c, "log", 1, &listing, em);
+
+	c->from_lsn = c->backups.count > 0 ? c->backups.items[0].info.pos.lsn : 0;
+	if (listing.count > 0 && log_object_parse(listing.entries[0].name, &first) && first.first_lsn == 1)
+		c->from_lsn = 1;
+	bucket_listing_fini(&listing);
+	return err;
+}
+
+enum db_err catalog_measure(struct catalog *c, bool all, struct errmsg *em)
+{
+	struct catalog_backup *backups = c->backups.items;
+	size_t count = c->backups.count, first = all || count == 0 ? 0 : count - 1;
+	struct archive_list log = {0};
+	struct wal_pos pos = {0};
+	enum db_err err = find_start(c, em);
+
+	if (err == DB_OK)
+		err = log_objects_list(&log, c->bucket, c->cluster_id, count > 0 ? backups[first].info.pos.lsn : 0, em);
+	if (count == 0)
+		pos = log_objects_reach(&log, pos);
+	for (size_t i = first; i < count && err == DB_OK; i++) {
+		err = catalog_load(c, &backups[i], em);
+		pos = log_objects_reach(&log, backups[i].info.pos);
+		backups[i].to_lsn = pos.lsn;
+	}
+	c->last_lsn = c->to_lsn = pos.lsn;
+	for (size_t i = 0; i < log.count; i++) {
+		c->last_lsn = MAX(c->last_lsn, log.entries[i].last_lsn);
+		c->last_term = MAX(c->last_term, log.entries[i].term);
+	}
+	c->has_gap = log_objects_after_hole(&log, pos) != NULL;
+	archive_list_fini(&log);
+	return err;
+}

@@ -1,0 +1,76 @@
+/*
+ * catalog.h - the backups of one cluster in a bucket, and how far its log reaches.
+ *
+ * A backup consists of these objects below CLUSTER/backups/, where STEM is the LSN and the checksum of its last record:
+ *   STEM/000001.gz …  the SQLite file in pieces (pieces.h)
+ *   STEM.json         its description, written last: backup_file.h's keys, "pieces", "created_us" and "origin"
+ *   STEM.proved       written after the backup was downloaded and matched its description
+ * The description is neither compressed nor encrypted. Its last key, "checksum", is XXH3_64 of the text before it.
+ *
+ * One thread uses a catalog. The errors of bucket.h can occur in every function that sends a request.
+ */
+#ifndef GRIZZLY_COMMON_ARCHIVE_CATALOG_H
+#define GRIZZLY_COMMON_ARCHIVE_CATALOG_H
+
+#include "common/archive/backup_file.h"
+#include "common/archive/object.h"
+#include "common/bucket/bucket.h"
+
+#define CATALOG_PIECE_BYTES ((size_t)8 << 20)
+
+/* The cluster from which another one was restored. */
+struct catalog_origin {
+	uint8_t cluster_id[16];
+	uint64_t lsn; /* its last LSN in the bucket at the time of the restore; 0: there is no origin */
+};
+
+struct catalog_backup {
+	struct backup_info info; /* until it is loaded: only cluster_id, pos.lsn and record_checksum */
+	bool proved, loaded;
+	uint64_t created_us;
+	struct catalog_origin origin;
+	uint64_t to_lsn; /* set by catalog_measure(): the log continues it without a gap up to this LSN */
+};
+
+struct catalog_backups {
+	struct catalog_backup *items; /* sorted by LSN */
+	size_t count, capacity;
+};
+
+struct catalog {
+	struct bucket *bucket; /* borrowed */
+	uint8_t cluster_id[16];
+	struct catalog_backups backups;
+	struct catalog_backups leftovers; /* without a description: being written, or partly deleted */
+	/* Set by catalog_measure(): */
+	uint64_t from_lsn; /* the earliest LSN that can be restored; 0: none can */
+	uint64_t to_lsn;   /* where a restore to the end arrives, unless the log has a gap */
+	uint64_t last_lsn; /* the highest LSN in any object; above to_lsn if the log has a gap */
+	uint64_t last_term;
+	bool has_gap; /* after the newest backup */
+};
+
+/* ---- pure */
+
+/* Writes the name of a backup's object, relative to PREFIX. ending: ".json", ".proved", "/" and so on. */
+void catalog_name(const struct backup_info *info, const char *ending, char out[OBJECT_NAME_MAX]);
+size_t catalog_pieces(const struct backup_info *info);
+/* Replaces the backups and leftovers with those of a listing of CLUSTER/backups/. Returns false if memory is short. */
+bool catalog_take_listing(struct catalog *c, const struct bucket_listing *listing) MUST_CHECK;
+void catalog_encode(struct buf *out, const struct catalog_backup *b);
+/* Loads b from the text of its description. DB_CORRUPT. DB_INVALID: it has a later format. */
+enum db_err catalog_decode(struct catalog_backup *b, const struct buf *text, struct errmsg *em) MUST_CHECK;
+struct json *catalog_origin_to_json(const struct catalog_origin *origin); /* an object or null, for json_free() */
+bool catalog_origin_parse(struct catalog_origin *origin, const struct json *json);
+struct catalog_backup *catalog_newest(const struct catalog *c); /* NULL: there is no backup */
+void catalog_fini(struct catalog *c);
+
+/* ---- requests */
+
+enum db_err catalog_list(struct catalog *c, struct errmsg *em) MUST_CHECK;
+/* Reads the description, unless b is loaded already. */
+enum db_err catalog_load(const struct catalog *c, struct catalog_backup *b, struct errmsg *em) MUST_CHECK;
+/* Loads the newest backup, or all of them, and lists the log that follows. */
+enum db_err catalog_measure(struct catalog *c, bool all, struct errmsg *em) MUST_CHECK;
+
+#endif

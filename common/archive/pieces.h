@@ -1,0 +1,28 @@
+/*
+ * pieces.h - uploads and downloads the database of a backup, in pieces of CATALOG_PIECE_BYTES.
+ *
+ * Each piece is an object of its own (object.h), so it is retried alone, and memory does not grow with the database.
+ * Both directions compare the pages with the backup's database checksum. One thread calls these functions.
+ */
+#ifndef GRIZZLY_COMMON_ARCHIVE_PIECES_H
+#define GRIZZLY_COMMON_ARCHIVE_PIECES_H
+
+#include "common/archive/catalog.h"
+
+struct pieces_upload;
+
+/* Borrows bucket and keys. Returns NULL if memory is short. */
+struct pieces_upload *pieces_upload_create(struct bucket *bucket, const struct object_keys *keys,
+					   const struct backup_info *info);
+/* Takes the next bytes of the database. Other threads pack and send a few pieces meanwhile. */
+enum db_err pieces_upload_put(struct pieces_upload *u, const uint8_t *bytes, size_t len, struct errmsg *em) MUST_CHECK;
+/* Waits until all pieces are stored. DB_CORRUPT: the bytes were not those that info describes. */
+enum db_err pieces_upload_finish(struct pieces_upload *u, struct errmsg *em) MUST_CHECK;
+void pieces_upload_free(struct pieces_upload *u); /* waits for the running requests; NULL is allowed */
+
+/* Writes the database to the empty file fd, or only verifies it if fd is -1. DB_NOTFOUND, DB_CORRUPT: the message names
+ * the object. */
+enum db_err pieces_download(struct bucket *bucket, const struct object_keys *keys, const struct backup_info *info,
+			    int fd, struct errmsg *em) MUST_CHECK;
+
+#endif

@@ -1,0 +1,205 @@
+/* bucket_source.c - see bucket_source.h. */
+#include "supervisor/commands/backup/bucket_source.h"
+
+#include <errno.h>
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "common/archive/pieces.h"
+#include "common/archive/plan.h"
+#include "common/archive/target.h"
+#include "common/base/array.h"
+#include "common/base/hex.h"
+#include "common/base/log.h"
+
+static bool is_stopping(void *arg)
+{
+	const struct bucket_source *s = arg;
+
+	return s->stopping != NULL && atomic_load(s->stopping);
+}
+
+static enum db_err open_bucket(struct bucket_source *s, const char *url, struct errmsg *em)
+{
+	struct bucket_options options = archive_bucket_options(s->config);
+
+	options.url = url;
+	options.cancelled = is_stopping;
+	options.arg = s;
+	bucket_close(s->bucket);
+	s->bucket = NULL;
+	return bucket_open(&s->bucket, &options, em);
+}
+
+/* Adds a cluster if the name of the folder is a cluster id. */
+static enum db_err add_cluster(struct bucket_source *s, const char *folder, size_t len, struct errmsg *em)
+{
+	struct catalog c = {.bucket = s->bucket};
+	char id[33];
+
+	snprintf(id, sizeof(id), "%s", folder);
+	if (len != 32 || !hex_parse(c.cluster_id, sizeof(c.cluster_id), id))
+		return DB_OK;
+	if (!ARRAY_RESERVE(s->clusters, s->capacity, s->count + 1))
+		return errmsg_set(em, DB_NOMEM, "out of memory");
+	s->clusters[s->count++] = c;
+	return DB_OK;
+}
+
+/* The URL ends with a cluster id, so the bucket is opened again one level higher. */
+static enum db_err open_one_cluster(struct bucket_source *s, struct errmsg *em)
+{
+	char *url = strdup(bucket_url(s->bucket));
+	char *slash = url != NULL ? strrchr(url, '/') : NULL;
+	enum db_err err = slash != NULL ? DB_OK : errmsg_set(em, DB_NOMEM, "out of memory");
+
+	if (slash != NULL && slash[-1] != '/') {
+		*slash = '\0';
+		err = open_bucket(s, url, em);
+		if (err == DB_OK)
+			err = add_cluster(s, slash + 1, strlen(slash + 1), em);
+	}
+	free(url);
+	return err;
+}
+
+enum db_err bucket_source_open(struct bucket_source *s, struct errmsg *em)
+{
+	struct bucket_listing listing = {0};
+	bool is_cluster = false;
+	enum db_err err = open_bucket(s, s->url, em);
+
+	if (err == DB_OK)
+		err = bucket_list(s->bucket, &(struct bucket_query){.folders = true}, &listing, em);
+	for (size_t i = 0; i < listing.count && err == DB_OK; i++) {
+		const char *name = listing.entries[i].name, *slash = strchr(name, '/');
+
+		is_cluster |= strcmp(name, "backups/") == 0 || strcmp(name, "log/") == 0;
+		if (slash != NULL)
+			err = add_cluster(s, name, (size_t)(slash - name), em);
+	}
+	bucket_listing_fini(&listing);
+	return err == DB_OK && is_cluster && s->count == 0 ? open_one_cluster(s, em) : err;
+}
+
+void bucket_source_close(struct bucket_source *s)
+{
+	for (size_t i = 0; i < s->count; i++)
+		catalog_fini(&s->clusters[i]);
+	free(s->clusters);
+	bucket_close(s->bucket);
+}
+
+enum db_err bucket_source_read(struct bucket_source *s, bool all, struct errmsg *em)
+{
+	enum db_err err = DB_OK;
+
+	for (size_t i = 0; i < s->count && err == DB_OK; i++) {
+		err = catalog_list(&s->clusters[i], em);
+		if (err == DB_OK)
+			err = catalog_measure(&s->clusters[i], all, em);
+	}
+	return err;
+}
+
+/* ---- restoring */
+
+static enum db_err choose_cluster(struct bucket_source *s, struct catalog **out, struct errmsg *em)
+{
+	char id[33], list[ERRMSG_TEXT_MAX] = "";
+	size_t current = 0;
+
+	for (size_t i = 0; i < s->count; i++) {
+		struct catalog *c = &s->clusters[i];
+		size_t len = strlen(list);
+
+		hex_format(id, c->cluster_id, sizeof(c->cluster_id));
+		if (c->from_lsn == 0)
+			log_warn("cluster %s cannot be restored, because it has no complete backup", id);
+		if (!plan_is_current(s->clusters, s->count, i))
+			continue;
+		snprintf(list + len, sizeof(list) - len, "%s%s (to LSN %" PRIu64 ")", current++ > 0 ? ", " : "", id,
+			 c->to_lsn);
+		*out = c;
+	}
+	if (current == 0)
+		return errmsg_set(em, DB_NOTFOUND, "there is no backup in \"%s\"", s->url);
+	if (current > 1)
+		return errmsg_set(em, DB_INVALID, "\"%s\" holds several clusters; append one to the URL: %s", s->url,
+				  list);
+	return DB_OK;
+}
+
+/* Lowers *count until the first *count backups are not later than the goal, and loads the last of them. */
+static enum db_err choose_backup(const struct catalog *c, const struct replay_goal *goal, size_t *count,
+				 struct errmsg *em)
+{
+	for (; *count > 0; --*count) {
+		struct catalog_backup *b = &c->backups.items[*count - 1];
+		enum db_err err;
+
+		if (goal->until == REPLAY_TO_LSN && b->info.pos.lsn > goal->lsn)
+			continue;
+		err = catalog_load(c, b, em);
+		if (err != DB_OK || goal->until != REPLAY_TO_TIME || b->info.time_us <= goal->time_us)
+			return err;
+	}
+	return DB_OK;
+}
+
+enum db_err bucket_source_fetch(const struct bucket_log *log, const struct catalog_backup *b,
+				const struct replay_goal *goal, struct replay_state *state, struct errmsg *em)
+{
+	enum db_err err = pieces_download(log->bucket, log->keys, &b->info, state->fd, em);
+
+	*state = replay_state_of(&b->info, state->fd);
+	return err == DB_OK ? bucket_replay(state, log, goal, em) : err;
+}
+
+/* Restores from the newest of the first *count backups that fits, or else from the empty database. */
+static enum db_err restore_from(const struct catalog *c, const struct bucket_log *log, struct replay_goal goal,
+				size_t *count, struct replay_state *state, struct errmsg *em)
+{
+	const struct catalog_backup empty = {.info.time_us = 1}, *backups = c->backups.items;
+	enum db_err err = choose_backup(c, &goal, count, em);
+
+	state->pos.lsn = 0;
+	if (goal.until == REPLAY_TO_TIME && *count < c->backups.count)
+		goal.lsn = backups[*count].info.pos.lsn;
+	if (err == DB_OK && (ftruncate(state->fd, 0) != 0 || lseek(state->fd, 0, SEEK_SET) != 0))
+		err = errmsg_errno(em, errno, "cannot truncate the scratch copy");
+	if (err == DB_OK && (*count > 0 || c->from_lsn == 1))
+		err = bucket_source_fetch(log, *count > 0 ? &backups[*count - 1] : &empty, &goal, state, em);
+	if (err == DB_OK && state->pos.lsn == 0)
+		err = errmsg_set(em, DB_INVALID, "the archive begins after that point, at LSN %" PRIu64, c->from_lsn);
+	return err;
+}
+
+enum db_err bucket_source_restore(struct bucket_source *s, const struct replay_goal *goal, const char *scratch_dir,
+				  struct replay_state *state, struct catalog_origin *origin, struct errmsg *em)
+{
+	struct object_keys keys;
+	struct bucket_log log = {.bucket = s->bucket, .keys = &keys, .scratch_dir = scratch_dir};
+	struct catalog *c = NULL;
+	size_t count;
+	enum db_err err = object_keys_load(&keys, s->config->archive.key_file, em);
+
+	if (err == DB_OK)
+		err = bucket_source_read(s, false, em);
+	if (err == DB_OK)
+		err = choose_cluster(s, &c, em);
+	if (err != DB_OK)
+		return err;
+	log.cluster_id = memcpy(origin->cluster_id, c->cluster_id, sizeof(c->cluster_id));
+	origin->lsn = c->last_lsn;
+	count = c->backups.count;
+	err = restore_from(c, &log, *goal, &count, state, em);
+	/* With durability "async", a failover may have discarded the last records of the backup. */
+	if (err == DB_DIVERGED && count > 0 && c->backups.items[count - 1].info.pos.term < c->last_term &&
+	    state->pos.lsn == c->backups.items[count - 1].info.pos.lsn && (--count > 0 || c->from_lsn == 1))
+		err = restore_from(c, &log, *goal, &count, state, em);
+	return err;
+}

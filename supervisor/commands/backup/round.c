@@ -1,0 +1,342 @@
+/*
+ * round.c - `grizzly-supervisor archive backup`: one round of uploading a backup, verifying it, and deleting old ones.
+ *
+ * The supervisor runs it when a backup is due (supervisor/daemon/rounds.h). It may be killed at any point: a backup
+ * exists only once its description is stored, and nothing is deleted unless the verification has succeeded.
+ */
+#include <errno.h>
+#include <fcntl.h>
+#include <inttypes.h>
+#include <poll.h>
+#include <signal.h>
+#include <stdio.h>
+#include <string.h>
+#include <sys/file.h>
+#include <sys/param.h>
+#include <sys/resource.h>
+#include <sys/statvfs.h>
+#include <unistd.h>
+
+#include "common/archive/pieces.h"
+#include "common/archive/retention.h"
+#include "common/archive/round_state.h"
+#include "common/archive/target.h"
+#include "common/base/clock.h"
+#include "common/base/log.h"
+#include "common/base/time_text.h"
+#include "common/config/config_overrides.h"
+#include "common/file/owner.h"
+#include "common/store/scratch.h"
+#include "supervisor/commands/backup/bucket_source.h"
+#include "supervisor/commands/backup/online.h"
+#include "supervisor/commands/commands.h"
+
+#define LOCK_PATH       "run/backups.lock"
+#define NICENESS        10
+#define POLL_MS         20
+#define ARCHIVE_WAIT_MS 60000u
+#define REPLAY_BYTES    ((uint64_t)64 << 20) /* the scratch space of bucket_replay() */
+
+struct round {
+	struct cluster_config config;
+	struct object_keys keys;
+	struct catalog catalog;
+	struct online online;
+	struct online_source *master; /* in online; NULL: it was not needed yet */
+	struct catalog_backup made;   /* the new backup, as the master's response describes it */
+	struct pieces_upload *upload;
+	struct round_state state;
+};
+
+static enum db_err find_master(struct round *r, struct errmsg *em)
+{
+	enum db_err err = r->master != NULL ? DB_OK : online_find(&r->online, &r->config, NULL, em);
+
+	for (unsigned i = 0; i < r->online.count && r->master == NULL; i++)
+		if (r->online.sources[i].whole && !r->online.sources[i].replica)
+			r->master = &r->online.sources[i];
+	return err == DB_OK && r->master == NULL ? errmsg_set(em, DB_UNAVAILABLE, "the cluster has no master") : err;
+}
+
+/* ---- uploading */
+
+static enum db_err take_bytes(void *arg, const void *bytes, size_t len, struct errmsg *em)
+{
+	struct round *r = arg;
+
+	if (memcmp(r->made.info.cluster_id, r->config.cluster_id, sizeof(r->config.cluster_id)) != 0)
+		return errmsg_set(em, DB_INVALID, "the node at %s belongs to another cluster", r->master->address);
+	if (r->upload == NULL)
+		r->upload = pieces_upload_create(r->catalog.bucket, &r->keys, &r->made.info);
+	if (r->upload == NULL)
+		return errmsg_set(em, DB_NOMEM, "out of memory");
+	return pieces_upload_put(r->upload, bytes, len, em);
+}
+
+/* Only the restored host has the file. The other hosts take the origin from an earlier backup. */
+static enum db_err find_origin(struct round *r, struct errmsg *em)
+{
+	struct json *json = NULL;
+	bool known = json_load(&json, DATADIR_ORIGIN, NULL) == DB_OK && catalog_origin_parse(&r->made.origin, json);
+
+	json_free(json);
+	for (size_t i = r->catalog.backups.count; i > 0 && !known; i--) {
+		struct catalog_backup *b = &r->catalog.backups.items[i - 1];
+		enum db_err err = catalog_load(&r->catalog, b, em);
+
+		if (err == DB_UNAVAILABLE) /* a damaged description must not prevent new backups */
+			return err;
+		r->made.origin = b->origin;
+		known = err == DB_OK;
+	}
+	return DB_OK;
+}
+
+static enum db_err put_object(const struct round *r, const struct catalog_backup *b, const char *ending,
+			      const struct buf *text, struct errmsg *em)
+{
+	char name[OBJECT_NAME_MAX];
+
+	catalog_name(&b->info, ending, name);
+	if (text->failed)
+		return errmsg_set(em, DB_NOMEM, "out of memory");
+	return bucket_put(r->catalog.bucket, name, text->data, text->len, em);
+}
+
+static enum db_err upload(struct round *r, struct errmsg *em)
+{
+	struct buf text = {0};
+	enum db_err err = find_origin(r, em);
+
+	if (err == DB_OK)
+		err = find_master(r, em);
+	if (err == DB_OK)
+		err = online_fetch(&r->online, r->master, &r->made.info, take_bytes, r, em);
+	if (err == DB_OK)
+		err = pieces_upload_finish(r->upload, em);
+	pieces_upload_free(r->upload);
+	if (err != DB_OK)
+		return err;
+	r->made.created_us = clock_wall_us();
+	r->made.info.time_us = MIN(r->made.info.time_us, r->made.created_us); /* the clock may have been ahead */
+	catalog_encode(&text, &r->made);
+	err = put_object(r, &r->made, ".json", &text, em);
+	buf_fini(&text);
+	return err == DB_OK ? catalog_list(&r->catalog, em) : err;
+}
+
+/* Returns the new backup as the store lists it. NULL: the listing lacks it. */
+static struct catalog_backup *find_made(const struct round *r)
+{
+	for (size_t i = 0; i < r->catalog.backups.count; i++) {
+		struct catalog_backup *b = &r->catalog.backups.items[i];
+
+		if (b->info.pos.lsn == r->made.info.pos.lsn && b->info.record_checksum == r->made.info.record_checksum)
+			return b;
+	}
+	return NULL;
+}
+
+/* ---- verifying */
+
+static enum db_err await_archive(struct round *r, uint64_t lsn, struct errmsg *em)
+{
+	uint64_t deadline_ms = clock_mono_ms() + r->config.archive.interval_ms + ARCHIVE_WAIT_MS;
+	enum db_err err = find_master(r, em);
+
+	while (err == DB_OK && (err = online_look(&r->online, r->master, em)) == DB_OK &&
+	       r->master->archived_lsn < lsn) {
+		if (clock_mono_ms() > deadline_ms)
+			return errmsg_set(em, DB_TIMEOUT, "%s has archived it only up to LSN %" PRIu64, r->master->id,
+					  r->master->archived_lsn);
+		poll(NULL, 0, POLL_MS);
+	}
+	return err;
+}
+
+/* The nodes stop accepting writes when less than store.low_space_bytes is free. */
+static enum db_err open_scratch(const struct round *r, uint64_t bytes, int *fd, struct errmsg *em)
+{
+	uint64_t needed = bytes + REPLAY_BYTES + 2 * r->config.store.low_space_bytes;
+	struct statvfs fs;
+
+	if (statvfs(".", &fs) == 0 && (uint64_t)fs.f_bavail * fs.f_frsize < needed)
+		return errmsg_set(em, DB_FULL,
+				  "a test restore needs %" PRIu64
+				  " bytes of free space on the disk of the data directory; "
+				  "make room, or set archive.verify to false",
+				  needed);
+	return scratch_open_unlinked(".", fd, em);
+}
+
+/* Restores the backup `before`, replays the log on it, and compares the result with b. */
+static enum db_err verify_log(struct round *r, struct catalog_backup *before, const struct catalog_backup *b,
+			      struct errmsg *em)
+{
+	const struct bucket_log log = {r->catalog.bucket, &r->keys, r->catalog.cluster_id, "."};
+	const struct replay_goal goal = {.until = REPLAY_TO_LSN, .lsn = b->info.pos.lsn};
+	struct replay_state state = {.fd = -1};
+	enum db_err err = await_archive(r, goal.lsn, em);
+
+	if (err == DB_OK && r->master->hole_lsn > before->info.pos.lsn + 1)
+		return DB_OK; /* the archiver has reported this gap, and b is the remedy */
+	if (err == DB_OK)
+		err = catalog_load(&r->catalog, before, em);
+	if (err == DB_OK)
+		err = open_scratch(r, MAX(before->info.size_bytes, b->info.size_bytes), &state.fd, em);
+	if (err == DB_OK)
+		err = bucket_source_fetch(&log, before, &goal, &state, em);
+	if (err == DB_OK &&
+	    (state.db_checksum != b->info.db_checksum || state.record_checksum != b->info.record_checksum))
+		err = errmsg_set(em, DB_DIVERGED, "it leads to another database than the new backup");
+	if (state.fd >= 0)
+		close(state.fd);
+	if (err != DB_OK)
+		errmsg_context(
+		    em, "nothing was deleted, because the log from LSN %" PRIu64 " to %" PRIu64 " failed verification",
+		    before->info.pos.lsn, goal.lsn);
+	return err;
+}
+
+/* Marks b as proved even if the log before it is damaged, because a restore of b does not need that log. */
+static enum db_err verify(struct round *r, struct catalog_backup *b, struct errmsg *em)
+{
+	char time[TIME_TEXT_MAX];
+	struct buf text = {0};
+	struct errmsg log_em = {0};
+	enum db_err log_err = b == r->catalog.backups.items ? DB_OK : verify_log(r, b - 1, b, &log_em), err;
+
+	if (log_err == DB_UNAVAILABLE)
+		return errmsg_set(em, log_err, "%s", log_em.text);
+	err = pieces_download(r->catalog.bucket, &r->keys, &b->info, -1, em);
+	time_text_put(clock_wall_us(), time);
+	buf_printf(&text, "%s\n", time);
+	if (err == DB_OK)
+		err = put_object(r, b, ".proved", &text, em);
+	buf_fini(&text);
+	if (err != DB_OK)
+		return err;
+	b->proved = r->state.done = true;
+	return log_err == DB_OK ? DB_OK : errmsg_set(em, log_err, "%s", log_em.text);
+}
+
+/* ---- the round */
+
+/* Sets *b to the newest backup if a restore can use it and reach the end of the log. */
+static enum db_err find_usable(struct round *r, struct catalog_backup **b, struct errmsg *em)
+{
+	enum db_err err = r->catalog.backups.count > 0 ? catalog_measure(&r->catalog, false, em) : DB_NOTFOUND;
+
+	*b = err == DB_OK && !r->catalog.has_gap ? catalog_newest(&r->catalog) : NULL;
+	return err == DB_NOTFOUND || err == DB_CORRUPT ? DB_OK : err;
+}
+
+static void note_backup(struct round *r, const struct catalog_backup *b)
+{
+	r->state.lsn = b->info.pos.lsn;
+	r->state.size_bytes = b->info.size_bytes;
+	r->state.backup_us = b->created_us;
+	for (size_t i = 0; i < r->catalog.backups.count; i++)
+		if (r->catalog.backups.items[i].proved)
+			r->state.proved_us = MAX(r->state.proved_us, r->catalog.backups.items[i].created_us);
+}
+
+static enum db_err work(struct round *r, bool if_needed, struct errmsg *em)
+{
+	const bool was_done = r->state.done, verifies = r->config.archive.verify;
+	struct catalog_backup *b = NULL;
+	char time[TIME_TEXT_MAX];
+	size_t deleted = 0;
+	enum db_err err = catalog_list(&r->catalog, em);
+
+	r->state.done = false;
+	if (err == DB_OK && if_needed)
+		err = find_usable(r, &b, em);
+	if (b != NULL && (b->proved || !verifies)) {
+		if (!was_done || r->state.lsn != b->info.pos.lsn)
+			r->state.error[0] = '\0';
+		note_backup(r, b);
+		r->state.done = true;
+		printf("the backup at lsn=%" PRIu64 " is sufficient\n", b->info.pos.lsn);
+		return DB_OK;
+	}
+	if (err == DB_OK && b == NULL && (err = upload(r, em)) == DB_OK)
+		b = find_made(r);
+	if (err != DB_OK || b == NULL)
+		return err != DB_OK ? err : errmsg_set(em, DB_UNAVAILABLE, "the store does not list the new backup");
+	err = catalog_load(&r->catalog, b, em);
+	if (err != DB_OK)
+		return err;
+	r->state.done = !verifies;
+	err = verifies ? verify(r, b, em) : DB_OK;
+	note_backup(r, b);
+	if (err == DB_OK)
+		err = retention_apply(&r->catalog, r->config.archive.keep_ms, clock_wall_us(), &deleted, em);
+	if (err != DB_OK)
+		return err;
+	r->state.error[0] = '\0';
+	time_text_put(b->info.time_us, time);
+	printf("backup at lsn=%" PRIu64 " time=%s: %" PRIu64 " bytes in %s, %s; %zu old objects deleted\n",
+	       b->info.pos.lsn, time, b->info.size_bytes, r->config.archive.url, b->proved ? "proved" : "not proved",
+	       deleted);
+	return DB_OK;
+}
+
+/* Waits for a round that is running. *lock_fd holds the lock. */
+static enum db_err prepare(struct round *r, const struct archive_options *o, int *lock_fd, struct errmsg *em)
+{
+	enum db_err err = datadir_enter(o->data_dir, false, em);
+
+	if (err == DB_OK)
+		err = config_load_for_command(&r->config, ".", o->settings, em);
+	if (err == DB_OK && r->config.archive.url[0] == '\0')
+		err = errmsg_set(em, DB_INVALID, "archive.url is not set; `backup --to FILE` writes a local backup");
+	if (err == DB_OK)
+		err = owner_become(DATADIR_ROSTER, em);
+	if (err == DB_OK &&
+	    ((*lock_fd = open(LOCK_PATH, O_RDWR | O_CREAT | O_CLOEXEC, 0600)) < 0 || flock(*lock_fd, LOCK_EX) != 0))
+		err = errmsg_errno(em, errno, "cannot lock \"" LOCK_PATH "\"");
+	return err;
+}
+
+static enum db_err run(struct round *r, bool if_needed, struct errmsg *em)
+{
+	const struct bucket_options options = archive_bucket_options(&r->config);
+	struct errmsg write_em = {0};
+	enum db_err err = object_keys_load(&r->keys, r->config.archive.key_file, em);
+
+	round_state_read(&r->state);
+	memcpy(r->catalog.cluster_id, r->config.cluster_id, sizeof(r->config.cluster_id));
+	if (err == DB_OK)
+		err = bucket_open(&r->catalog.bucket, &options, em);
+	if (err == DB_OK)
+		err = work(r, if_needed, em);
+	if (err != DB_OK)
+		snprintf(r->state.error, sizeof(r->state.error), "%s", em->text);
+	if (round_state_write(&r->state, &write_em) != DB_OK && err == DB_OK)
+		err = errmsg_set(em, write_em.err, "%s", write_em.text);
+	online_fini(&r->online);
+	catalog_fini(&r->catalog);
+	bucket_close(r->catalog.bucket);
+	return err;
+}
+
+enum exit_code command_archive_backup(const struct archive_options *o)
+{
+	struct round r = {0};
+	struct errmsg em = {0};
+	int lock_fd = -1;
+	enum db_err err;
+
+	signal(SIGPIPE, SIG_IGN);
+	signal(SIGXFSZ, SIG_IGN);
+	log_init("archive", LOG_LEVEL_WARN);
+	if (getpriority(PRIO_PROCESS, 0) < NICENESS && setpriority(PRIO_PROCESS, 0, NICENESS) != 0)
+		log_warn("cannot lower the priority: %s", strerror(errno));
+	err = prepare(&r, o, &lock_fd, &em);
+	if (err == DB_OK)
+		err = run(&r, o->if_needed, &em);
+	if (lock_fd >= 0)
+		close(lock_fd);
+	return command_report(err, &em);
+}

@@ -1,0 +1,111 @@
+/* rounds.c - see rounds.h. */
+#include "supervisor/daemon/rounds.h"
+
+#include <inttypes.h>
+#include <poll.h>
+#include <signal.h>
+#include <sys/param.h>
+#include <unistd.h>
+
+#include "common/archive/plan.h"
+#include "common/base/clock.h"
+#include "common/base/log.h"
+
+#define LOG_PATH     "log/archive.log"
+#define RETRY_MIN_MS ((uint64_t)1000)
+#define RETRY_MAX_MS ((uint64_t)3600000)
+#define KILL_WAIT_MS 1000
+
+/* The pause doubles with each failure, because every attempt may transfer the whole database. */
+static void fail(struct rounds *r, const struct cluster_config *config, const char *why, uint64_t now_ms)
+{
+	uint64_t pause_ms = MIN(RETRY_MIN_MS << MIN(r->failures, 20u), RETRY_MAX_MS);
+
+	log_error("the backup to %s failed: %s", config->archive.url, why);
+	r->failures++;
+	r->retry_ms = now_ms + MIN(pause_ms, config->archive.backup_interval_ms);
+}
+
+static void collect(struct rounds *r, const struct cluster_config *config, uint64_t now_ms)
+{
+	struct round_state state;
+	int code, signal;
+
+	process_collect(&r->child, &code, &signal);
+	process_close(&r->child);
+	round_state_read(&state);
+	r->checked_term = code >= 0 && state.done ? r->child_term : 0;
+	if (code != 0) {
+		fail(r, config, code > 0 && state.error[0] != '\0' ? state.error : "see " LOG_PATH, now_ms);
+		return;
+	}
+	r->failures = 0;
+	log_info("the newest backup in %s is at LSN %" PRIu64, config->archive.url, state.lsn);
+}
+
+static void start(struct rounds *r, const struct cluster_config *config, bool if_needed, uint64_t now_ms)
+{
+	char program[PATH_MAX];
+	const struct launch launch = {
+	    .program = program,
+	    .args = {"grizzly-supervisor", "archive", "backup", "--data-dir", ".", if_needed ? "--if-needed" : NULL},
+	    .log_path = LOG_PATH,
+	    .listen_fd = -1};
+	struct errmsg em = {0};
+
+	if (launcher_find(program, "grizzly-supervisor", &em) != DB_OK ||
+	    launcher_spawn(&launch, &r->child, &em) != DB_OK)
+		fail(r, config, em.text, now_ms);
+}
+
+static void start_if_due(struct rounds *r, const struct cluster_config *config, const struct wire_node_status *master,
+			 uint64_t term, uint64_t now_ms)
+{
+	struct plan_master facts = {.committed_lsn = master->committed_lsn, .hole_lsn = master->archive.hole_lsn};
+	struct round_state last;
+	bool known = round_state_read(&last) && last.backup_us > 0, due;
+
+	if (last.lsn != r->base_lsn || master->archive.bytes < r->base_bytes) {
+		r->base_lsn = last.lsn;
+		r->base_bytes = master->archive.bytes;
+	}
+	facts.log_bytes = master->archive.bytes - r->base_bytes;
+	due = known && plan_backup_is_due(&last, &facts, config->archive.backup_interval_ms, clock_wall_us());
+	if (now_ms < r->retry_ms || (known && !due && last.done && r->checked_term == term))
+		return;
+	r->child_term = term;
+	start(r, config, !due, now_ms);
+}
+
+void rounds_tick(struct rounds *r, const struct cluster *cluster, const struct cluster_config *config, uint64_t now_ms)
+{
+	struct cluster_node_view master;
+	struct cluster_view view;
+
+	if (r->child.pidfd >= 0 && process_gone(&r->child))
+		collect(r, config, now_ms);
+	cluster_view(cluster, &view);
+	if (config->archive.url[0] == '\0' || r->child.pidfd >= 0 || view.master == CLUSTER_NOBODY || view.stopping)
+		return;
+	cluster_node_view(cluster, view.master, now_ms, &master);
+	if (!master.local && unlink(ROUND_STATE_PATH) == 0) /* another host makes the backups now */
+		*r = ROUNDS_NONE;
+	if (!master.local || !master.answered || !master.status.ready)
+		return;
+	if (r->archiver_failed && master.status.archive.error[0] == '\0') /* the store is back */
+		r->retry_ms = r->failures = 0;
+	r->archiver_failed = master.status.archive.error[0] != '\0';
+	start_if_due(r, config, &master.status, view.term, now_ms);
+}
+
+void rounds_fini(struct rounds *r)
+{
+	int code, signal;
+
+	if (r->child.pidfd < 0)
+		return;
+	if (process_signal(&r->child, SIGKILL, NULL) == DB_OK &&
+	    poll(&(struct pollfd){.fd = r->child.pidfd, .events = POLLIN}, 1, KILL_WAIT_MS) == 1)
+		process_collect(&r->child, &code, &signal);
+	process_close(&r->child);
+}

@@ -1,0 +1,31 @@
+/*
+ * rounds.h - runs `archive backup` as a child process when a backup to the bucket is due (common/archive/plan.h).
+ *
+ * Only the supervisor of the master's host does so. It sends no request to the store itself. After a start or a
+ * failover, a child with --if-needed finds out what the bucket holds. Loop thread.
+ */
+#ifndef GRIZZLY_SUPERVISOR_DAEMON_ROUNDS_H
+#define GRIZZLY_SUPERVISOR_DAEMON_ROUNDS_H
+
+#include "common/archive/round_state.h"
+#include "supervisor/cluster/cluster.h"
+#include "supervisor/process/launcher.h"
+
+/* Initialise it with ROUNDS_NONE. */
+struct rounds {
+	struct process child;
+	uint64_t child_term;   /* the master's term when the child began */
+	uint64_t checked_term; /* in this term, a child has left nothing to retry */
+	unsigned failures;     /* in a row */
+	uint64_t retry_ms;     /* no child starts before this time */
+	bool archiver_failed;
+	uint64_t base_lsn, base_bytes; /* the archiver's byte count when the backup at base_lsn became known */
+};
+
+#define ROUNDS_NONE ((struct rounds){.child = PROCESS_NONE})
+
+/* Call it a few times a second. */
+void rounds_tick(struct rounds *r, const struct cluster *cluster, const struct cluster_config *config, uint64_t now_ms);
+void rounds_fini(struct rounds *r); /* kills a running child */
+
+#endif

@@ -1,0 +1,242 @@
+"""Backups in a bucket: they are made, verified and deleted without a command, and restore to any moment."""
+import gzip
+import json
+import os
+import secrets
+import shutil
+import signal
+import subprocess
+import time
+
+from support.backups import look_into
+from support.harness import scenario
+from support.metrics import metrics
+from support.minio import Minio
+from support.s3_mock import S3Mock, write_credentials
+
+DAY_S = 86400
+
+
+class Archive:
+    """One prefix of a store, with clusters that write to it and commands that read it."""
+
+    def __init__(self, ctx, store, prefix="shop", **settings):
+        self.ctx, self.url = ctx, store.url(prefix)
+        self.settings = store.settings(prefix, interval_ms=20, **settings)
+        self.directory = os.path.join(ctx.directory, "restored")
+
+    def cluster(self, **settings):
+        return self.ctx.cluster(replicas=0, settings={"archive": dict(self.settings), **settings})
+
+    def started(self, **settings):
+        c = self.cluster(**settings).start()
+        await_backup(c, 1)
+        c.ok("CREATE TABLE t(n INTEGER PRIMARY KEY, v)")
+        return c
+
+    def popen(self, *words, **settings):
+        variables = {"GRIZZLY_SET_ARCHIVE_" + key.upper(): str(value)
+                     for key, value in {**self.settings, **settings}.items()}
+        return subprocess.Popen([os.path.join(self.ctx.build_dir, "grizzly-supervisor"), *words], text=True,
+                                env={**self.ctx.environment(), **variables}, stdin=subprocess.DEVNULL,
+                                stdout=subprocess.PIPE, stderr=subprocess.STDOUT)
+
+    def run(self, *words, code=0, **settings):
+        process = self.popen(*words, **settings)
+        output = process.communicate()[0]
+        assert process.returncode == code and "Sanitizer" not in output, (words, process.returncode, output)
+        return output
+
+    def back_up(self, c, **more):
+        return self.run("archive", "backup", "--data-dir", c.data_dir, **more)
+
+    def clusters(self):
+        return json.loads(self.run("archive", "list", "--from", self.url, "--json"))["clusters"]
+
+    def restore(self, *options, url=None, **more):
+        shutil.rmtree(self.directory, ignore_errors=True)
+        return self.run("restore", "--from", url or self.url, "--data-dir", self.directory, "--replicas", "0",
+                        *map(str, options), **more)
+
+    def rows(self, *options, **more):
+        self.restore(*options, **more)
+        return [n for n, in look_into(os.path.join(self.directory, "node1", "main.db"), "SELECT n FROM t ORDER BY n")]
+
+    def refusal(self, *options, code=1, **more):
+        output = self.restore(*options, code=code, **more)
+        assert not os.path.exists(self.directory) and not os.path.exists(self.directory + ".restoring")
+        return output
+
+
+def last_round(c):
+    try:
+        with open(os.path.join(c.data_dir, "run", "backups.json")) as f:
+            return json.load(f)
+    except FileNotFoundError:
+        return {}
+
+
+def await_backup(c, lsn):
+    c.wait(lambda: last_round(c).get("lsn", 0) >= lsn and last_round(c)["done"], 30, "a backup at LSN %d" % lsn)
+
+
+def insert(c, n, size=10):
+    """Returns the LSN of the row, once it is archived."""
+    lsn = c.ok("INSERT INTO t VALUES (?, randomblob(?))", [n, size])["lsn"]
+    c.wait(lambda: c.node_status("node1")["archive"]["archived_lsn"] >= lsn, 30, "LSN %d to be archived" % lsn)
+    return lsn
+
+
+@scenario(start=False, cases={"mock": (S3Mock,), "minio": (Minio,)}, quick=("mock",))
+def any_moment_is_restored_from(ctx, store):
+    store = store(ctx)
+    store.page_size = 2
+    a = Archive(ctx, store)
+    assert a.clusters() == [] and "there is no backup" in a.refusal()
+    c, other = a.started(), Archive(ctx, store, "shop2").started()
+    lsns, times = [], []
+    for n in range(4):
+        lsns.append(insert(c, n, 9 << 20 if n == 1 else 10))
+        times.append(time.time())
+        if n == 1:
+            assert ", proved" in a.back_up(c)
+    insert(other, 77)
+    listed, = a.clusters()
+    assert (listed["cluster"], listed["from_lsn"], listed["to_lsn"], listed["origin"]) == (
+        c.config["cluster"], 1, lsns[-1], None), listed
+    assert [(b["lsn"], b["proved"]) for b in listed["backups"]] == [(1, True), (lsns[1], True)], listed
+    assert "backup lsn=%d " % lsns[1] in a.run("archive", "list")
+    for n in range(3):
+        assert a.rows("--to-lsn", lsns[n]) == a.rows("--to-time", times[n]) == list(range(n + 1))
+    assert a.rows() == a.rows(url=a.url + "/" + c.config["cluster"]) == [0, 1, 2, 3]
+    assert "before LSN" in a.refusal("--to-lsn", lsns[-1] + 1)
+    assert "begins after that point" in a.refusal("--to-time", 1000, code=2)
+    assert "to lsn=%d " % lsns[-1] in a.run("archive", "verify", "--from", a.url)
+    status = c.node_status("node1")
+    assert 0 <= status["backup_age_s"] == status["proved_age_s"] and "backup_error" not in status, status
+    assert {"grizzly_backup_age_seconds", "grizzly_proved_age_seconds"} <= set(metrics(c))
+    if isinstance(store, S3Mock):
+        pieces = [store.objects[key] for key in store.names("/backups/%020d" % lsns[1]) if key.endswith(".gz")]
+        assert len(pieces) == 2 and gzip.decompress(b"".join(pieces)).startswith(b"SQLite format 3")
+
+
+@scenario(start=False, cases={"plain": (False,), "encrypted": (True,)}, quick=("encrypted",))
+def bad_objects_are_named_and_nothing_is_deleted(ctx, encrypted):
+    s3, keys = S3Mock(ctx), [os.path.join(ctx.directory, name) for name in ("right.key", "wrong.key")]
+    for path in keys:
+        with open(path, "w") as f:
+            print(secrets.token_hex(32), file=f)
+    a = Archive(ctx, s3, **({"key_file": keys[0]} if encrypted else {}))
+    c = a.started()
+    base = insert(c, 0, 9 << 20)
+    a.back_up(c)
+    for n in (1, 2, 3):
+        insert(c, n)
+    description, _, first, second = s3.names("/backups/%020d" % base)
+    log, next_log = s3.names("/log/")[-3:-1]
+    good = dict(s3.objects)
+
+    def flipped(key):
+        at = len(good[key]) // 2
+        return {key: good[key][:at] + bytes([good[key][at] ^ 4]) + good[key][at + 1:]}
+
+    damages = [flipped(key) for key in (description, second, log)]
+    damages += [{key: good[key][:-9]} for key in (description, second, log)]
+    damages += [{x: good[y], y: good[x]} for x, y in ((first, second), (log, next_log))]
+    for damage in damages + [{description: None}, {second: None}]:
+        s3.objects.update(damage)
+        key = next(iter(damage))
+        if damage[key] is None:
+            del s3.objects[key]
+        for output in (a.refusal(), a.run("archive", "verify", code=1)):
+            assert key[len("shop/"):] in output, (key, output)
+        s3.objects.update(good)
+    if encrypted:
+        assert "key" in a.refusal(key_file=keys[1])
+    stranger = write_credentials(os.path.join(ctx.directory, "stranger"), secret="another")
+    assert "SignatureDoesNotMatch" in a.refusal(credentials_file=stranger, code=2)
+
+    del s3.objects[log]
+    assert next_log.split("/")[-1] in a.refusal() and "gap_after_lsn" in a.clusters()[0]["backups"][-1]
+    assert "nothing was deleted" in a.back_up(c, code=1, keep_ms=1000) and s3.counts["DELETE"] == 0
+    assert "failed verification" in c.node_status("node1")["backup_error"]
+    assert a.rows() == [0, 1, 2, 3]
+
+
+@scenario(start=False, quick=False)
+def rounds_follow_the_writes_and_old_objects_expire(ctx):
+    s3 = S3Mock(ctx)
+    a = Archive(ctx, s3, backup_interval_ms=1000, keep_ms=1000)
+    c = a.started()
+    lsns = []
+    for n in range(3):
+        lsns.append(insert(c, n))
+        await_backup(c, lsns[-1])
+    listed, = a.clusters()
+    assert listed["from_lsn"] == listed["backups"][0]["lsn"] >= lsns[0] and listed["backups"][-1]["proved"], listed
+    assert int(s3.names("/log/")[0].split("/")[-1][:20]) == listed["from_lsn"], s3.names()
+    assert "begins after that point" in a.refusal("--to-lsn", listed["from_lsn"] - 1, code=2)
+    assert a.rows() == [0, 1, 2]
+    before, last = len(s3.requests), last_round(c)
+    c.wait(lambda: c.node_status("node1")["backup_age_s"] >= 2, 10, "two intervals without a write")
+    assert s3.requests[before:] == [] and last_round(c) == last
+
+
+@scenario(start=False, quick=False, timeout_s=120)
+def a_round_may_be_killed_at_each_request(ctx):
+    s3 = S3Mock(ctx)
+    a = Archive(ctx, s3)
+    c = a.started()
+    insert(c, 0)
+    a.back_up(c)
+    insert(c, 1)
+    c.wait(lambda: c.node_status("node1")["backup_age_s"] >= 1, 10, "the backup to expire")
+    insert(c, 2)
+    objects, killed = dict(s3.objects), 0
+    while True:
+        s3.objects, start = dict(objects), len(s3.requests)
+        process = None
+
+        def kill(*_):
+            if len(s3.requests) - start > killed:
+                c.wait(lambda: process, 10, "the pid").kill()
+
+        s3.hook = kill
+        process = a.popen("archive", "backup", "--data-dir", c.data_dir, keep_ms=1000)
+        output = process.communicate()[0]
+        s3.hook = None
+        assert process.returncode in (0, -signal.SIGKILL), output
+        assert a.rows() == [0, 1, 2], killed
+        a.back_up(c, keep_ms=1000)
+        assert not s3.names("/backups/%020d" % 1), (killed, s3.names())
+        if process.returncode == 0:
+            break
+        killed += 1
+    assert killed > 12, killed
+
+    young, old = ("shop/%s/backups/%020d-%016x/000001.gz" % (c.config["cluster"], 99, n) for n in (1, 2))
+    s3.objects.update({young: b"", old: b""})
+    s3.modified.update({young: time.time() - DAY_S + 600, old: time.time() - DAY_S - 600})
+    a.back_up(c, keep_ms=0)
+    assert old in s3.objects
+    a.back_up(c)
+    assert young in s3.objects and old not in s3.objects
+
+
+@scenario(start=False, quick=False)
+def a_gap_is_followed_by_a_backup(ctx):
+    s3 = S3Mock(ctx)
+    a = Archive(ctx, s3)
+    c = a.started(store={"segment_size_bytes": 1 << 20, "checkpoint_bytes": 1 << 20},
+                  log={"keep_bytes": 2 << 20, "max_bytes": 8 << 20})
+    before = insert(c, 0)
+    s3.fail(403)
+    c.wait(lambda: c.ok("UPDATE t SET v = randomblob(500000)") and c.node_status("node1")["first_lsn"] > before + 5,
+           30, "the log to be truncated")
+    s3.heal()
+    last = insert(c, 1)
+    await_backup(c, before + 5)
+    assert a.rows() == [0, 1] and a.rows("--to-lsn", before) == [0] and last_round(c)["error"] == ""
+    assert str(before + 1) in a.refusal("--to-lsn", before + 2)
+    listed, = a.clusters()
+    assert listed["backups"][0]["gap_after_lsn"] == before and listed["to_lsn"] == last, listed
