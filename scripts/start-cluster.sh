@@ -17,7 +17,7 @@ print_help() {
 	cat <<-END
 	Usage: scripts/start-cluster.sh [--replicas N] [--data-dir DIR] [--http-port PORT] [--bind ADDRESS] [--foreground]
 	           [--config FILE] [--insecure | --ca-file FILE] [--join HOST:PORT | --standby] [--token-file FILE]
-	           [--settings FILE] [--with-sqlite PREFIX]
+	           [--peers LIST] [--settings FILE] [--with-sqlite PREFIX]
 
 	Installs missing Debian packages, builds Grizzly in build/ when needed, starts a supervisor with one master and
 	its replicas, and waits until the cluster answers.
@@ -32,10 +32,11 @@ print_help() {
 	  --with-sqlite PREFIX  build with the SQLite in PREFIX/include and PREFIX/lib, not the system's; later starts keep it
 	  --help            this text
 
-	Several hosts (docs/hosts.md): the first begins with --bind A --replicas 0, each further one joins it.
+	Several hosts (docs/hosts.md): give all of them the same --peers and token, and start them in any order.
+	  --peers LIST      all hosts, as NAME or NAME:PORT with commas; returns while other hosts are still missing
 	  --insecure        allow other machines without TLS, on a trusted network
 	  --ca-file FILE    TLS with this CA, and node.pem and node.key beside it (scripts/make-certs.sh)
-	  --token-file FILE the cluster's token: a copy of DIR/token of the first host
+	  --token-file FILE the cluster's token: the same secret on every host
 	  --join HOST:PORT  join the cluster with that endpoint; returns when this host's node votes
 	  --standby         wait in the background until the cluster gets ADD REPLICA ADDRESS:PORT
 
@@ -51,7 +52,7 @@ while [ $# -gt 0 ]; do
 	--*=*) # --option=value: the same as two words
 		set -- "${1%%=*}" "${1#*=}" "${@:2}"
 		case $1 in
-		--replicas | --data-dir | --http-port | --bind | --config | --settings | --ca-file | --token-file | --join | --with-sqlite) ;;
+		--replicas | --data-dir | --http-port | --bind | --config | --settings | --ca-file | --token-file | --join | --peers | --with-sqlite) ;;
 		*) usage_error "unknown option: $1=$2" ;;
 		esac
 		;;
@@ -83,7 +84,7 @@ while [ $# -gt 0 ]; do
 		run_options+=("$1" "$2")
 		shift 2
 		;;
-	--config | --settings | --ca-file | --token-file | --join)
+	--config | --settings | --ca-file | --token-file | --join | --peers)
 		take_value "$1" $#
 		[ "$1" != --join ] || joins=yes
 		run_options+=("$1" "$2")
@@ -200,6 +201,7 @@ leave_if_status() {
 # Ends the script if this host's node will not start until the operator acts.
 leave_if_node_is_refused() {
 	find_endpoint
+	leave_if_status 1 'node[0-9]*: its files are an older copy'
 	leave_if_status 1 "node[0-9]*: its files were emptied.* ${endpoint//[][]/}\$"
 	if [[ $("$programs_dir/grizzly-supervisor" status --data-dir "$data_dir" 2>&1) == *'confirms its files'* ]]; then
 		leave_if_status 1 'host .* has other settings'
@@ -223,6 +225,7 @@ wait_until_ready() {
 				[ "$((SECONDS - begun))" -lt 3 ] || leave_if_status 0 'this host is in a minority'
 			fi
 			[ "$((SECONDS - begun))" -lt 3 ] || leave_if_node_is_refused
+			[ "$((SECONDS - begun))" -lt 3 ] || leave_if_status 0 'this host waits\|this host asks.*failed\|this cluster is new'
 		elif [ "$((SECONDS - seen))" -gt 10 ]; then
 			printf 'the supervisor does not answer\n' >&2
 			return 1

@@ -195,7 +195,7 @@ void change_learn(struct cluster *c, unsigned n, uint64_t now_ms)
 		    c,
 		    "this host belongs to a cluster of several hosts, but its data directory is an older copy. "
 		    "Send REMOVE REPLICA for its nodes to another host, then stop it and start it with "
-		    "--join and an empty directory",
+		    "--join or --peers and an empty directory",
 		    now_ms);
 		return;
 	}

@@ -262,6 +262,7 @@ struct cluster_view {
 	bool ending;                   /* the change is committed, only the process of a removed node still ends */
 	char change[CLUSTER_TEXT_MAX]; /* which change, and what it waits for; empty when there is none */
 	bool stopping;
+	bool has_peers; /* as in the options */
 	bool rejoins; /* it stops by itself; the caller then sets this host's nodes aside and joins anew (gather.h) */
 	bool outdated;                  /* see CLUSTER_OUTDATED: no node runs or will run */
 	char reason[CLUSTER_TEXT_MAX];  /* why there is no master; empty when there is one */

@@ -26,6 +26,7 @@ void cluster_view(const struct cluster *c, struct cluster_view *out)
 	out->ending_node = c->change.node;
 	if (out->ending && c->change.ok)
 		memcpy(out->outcome, c->change.text, sizeof(out->outcome));
+	out->has_peers = c->opt.has_peers;
 	out->rejoins = c->rejoins;
 	out->outdated = c->outdated;
 	out->changing = out->change[0] != '\0';

@@ -68,11 +68,13 @@ struct gather_state gather_answer(const struct cluster *c, const char *asker, ui
 {
 	const struct members *m = &c->agreed;
 	uint32_t there = members_name_hosts(m) ? members_on_host(m, asker) : 0;
+	unsigned n, own = watch_own_node(c);
 	struct gather_state s = {.kind = members_on_host(m, c->opt.host) != 0 ? GATHER_MEMBER : GATHER_FORMER,
-				 .serves = cluster_serves(c) && !c->outdated,
+				 .serves =
+				     cluster_serves(c) && own != CLUSTER_NOBODY && member_usable(&c->members[own]),
+				 .changing = members_pending(&c->membership) != MEMBERS_NOBODY,
 				 .awaited = m->awaited > 0,
 				 .version = m->version};
-	unsigned n;
 
 	for (n = 0; n < MEMBERS_MAX; n++) {
 		if ((there >> n & 1) == 0)

@@ -35,8 +35,9 @@ struct gather_state {
 	/* Of this host itself. It accepts a welcome only after an invitation, which no other host of its name got. */
 	bool invited;
 	/* GATHER_MEMBER: */
-	bool serves;       /* it sees a master that has its lease */
+	bool serves;       /* it sees a master that has its lease, and has a node that can forward to it */
 	bool awaited;      /* its cluster is still being founded */
+	bool changing;     /* a node is being added or removed, so ADD REPLICA would be refused */
 	uint64_t version;  /* of its committed members */
 	unsigned old_node; /* the number of a node under the asker's name; 0: none */
 	bool is_learner;   /* that node is the only one, and has just been added */

@@ -93,6 +93,9 @@ static void give_up_old_disk(struct cluster *c, uint64_t now_ms)
 		 " to another host, and likewise for its other nodes; then stop this host and start it with --join and "
 		 "an empty directory",
 		 NODE_NAME(watch_own_node(c)));
+	if (c->opt.has_peers)
+		snprintf(why, sizeof(why),
+			 "this host has an older copy of its files: stop it, empty its data directory and start it");
 	hosts_on_outdated(c, why, now_ms);
 }
 

@@ -182,6 +182,9 @@ static void describe_exit(const struct cluster *c, unsigned n, const struct clus
 
 	if (ev->u.exited.why != NULL)
 		snprintf(out, size, "cannot be started: %.200s", ev->u.exited.why);
+	else if (m->forgot && c->opt.has_peers)
+		snprintf(out, size,
+			 "its files are an older copy: stop this host, empty its data directory and start it");
 	else if (m->forgot)
 		snprintf(out, size,
 			 "its files were emptied or are an older copy: REMOVE REPLICA " NODE_NAME_FMT

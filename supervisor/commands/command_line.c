@@ -14,6 +14,7 @@
 #include "common/config/local_cluster.h"
 #include "supervisor/commands/commands.h"
 #include "supervisor/commands/options.h"
+#include "supervisor/net/peer_list.h"
 
 #ifndef PACKAGE_VERSION
 #define PACKAGE_VERSION "unknown"
@@ -37,6 +38,7 @@ static const char usage_text[] =
     "      --insecure      allow other machines without TLS, on a trusted network (first start)\n"
     "      --ca-file C     TLS with this CA, and node.pem and node.key beside it (first start)\n"
     "      --token-file F  the cluster's token (first start; a random one)\n"
+    "      --peers A,B,C   found a cluster with these hosts (NAME or NAME:PORT), or join theirs\n"
     "      --join A:P      become a further host of the cluster with that endpoint\n"
     "      --join etcd     the same, with the hosts that coordinator.etcd lists\n"
     "      --bootstrap     with --join A:P,B:P: make the cluster if all of them wait to join\n"
@@ -114,13 +116,21 @@ static enum exit_code run_command(const struct arguments *a)
 				.bootstrap = a->bootstrap,
 				.restore_from = a->restore_from,
 				.config = a->config};
+	struct peer_list peers;
+	struct errmsg em = {0};
 
-	if (a->config.joins && a->config.replicas > 0)
+	if (a->peers != NULL && a->config.joins)
+		return options_error("--peers cannot be combined with --join or --standby", NULL);
+	if (a->peers != NULL && peer_list_parse(&peers, a->peers, &em) != DB_OK)
+		return options_error(em.text, NULL);
+	o.peers = a->peers != NULL ? &peers : NULL;
+	o.config.joins |= a->peers != NULL;
+	if (o.config.joins && a->config.replicas > 0)
 		return options_error("a host joins with one node: leave out --replicas, and add more with add-replica",
 				     NULL);
 	if (a->bootstrap && (a->join == NULL || strcmp(a->join, "etcd") == 0))
 		return options_error("--bootstrap needs --join with the endpoints of all hosts", NULL);
-	o.config.has_replicas &= !a->config.joins;
+	o.config.has_replicas &= !o.config.joins;
 	return command_run(&o);
 }
 
@@ -295,7 +305,7 @@ static const struct command {
      NULL,
      {OPTION_CONFIG, OPTION_REPLICAS, OPTION_HTTP_PORT, OPTION_NAME, OPTION_BIND, OPTION_INSECURE, OPTION_CA_FILE,
       OPTION_TOKEN_FILE, OPTION_JOIN, OPTION_BOOTSTRAP, OPTION_STANDBY, OPTION_SETTINGS, OPTION_RESTORE_FROM,
-      OPTION_DAEMON}},
+      OPTION_PEERS, OPTION_DAEMON}},
     {"status", status_command, NULL, {OPTION_JSON, OPTION_WATCH}},
     {"switchover", switchover_command, NULL, {OPTION_TO}},
     {"add-replica", add_replica_command, NO_ADDRESS, {OPTION_READONLY}},

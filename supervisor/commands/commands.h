@@ -21,12 +21,17 @@
 
 enum exit_code { EXIT_OK = 0, EXIT_FAILED = 1, EXIT_USAGE = 2, EXIT_UNREACHABLE = 3 };
 
+struct peer_list;
+
 struct run_options {
 	const char *data_dir;
 	bool daemon;
 	const char *join; /* endpoints with commas; NULL with config.joins: --standby */
 	const char *restore_from; /* an s3:// URL; NULL: not given */
 	bool bootstrap;   /* with join: make the cluster if all the other hosts wait for one */
+	struct peer_list *peers; /* NULL, or as parsed from --peers; config.joins is set then */
+	bool was_removed; /* with peers, set by `run` itself: the cluster has removed this host's nodes */
+	bool founds; /* likewise: this host makes the cluster */
 	struct datadir_options config;
 };
 

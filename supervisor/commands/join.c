@@ -8,11 +8,13 @@
 #include <unistd.h>
 
 #include "common/base/clock.h"
+#include "common/config/bind.h"
 #include "common/json/json.h"
 #include "common/file/owner.h"
 #include "supervisor/commands/join_probe.h"
 #include "supervisor/commands/join_request.h"
 #include "supervisor/net/addresses.h"
+#include "supervisor/net/peer_list.h"
 #include "supervisor/datadir/term_file.h"
 #include "supervisor/etcd/etcd_keys.h"
 
@@ -32,7 +34,8 @@ static bool has_node_directory(const struct members *m)
 	return false;
 }
 
-static enum db_err is_needed(bool *needed, const struct cluster_config *config, bool bootstrap, struct errmsg *em)
+static enum db_err is_needed(bool *needed, const struct cluster_config *config, struct run_options *o,
+			     struct errmsg *em)
 {
 	struct coordinator_state stored;
 	char host[MEMBERS_HOST_MAX];
@@ -43,11 +46,12 @@ static enum db_err is_needed(bool *needed, const struct cluster_config *config, 
 	if (err != DB_OK)
 		return err;
 	if (members_name_hosts(&stored.members)) {
-		*needed = members_on_host(&stored.members, host) == 0 && !has_node_directory(&stored.members);
+		o->was_removed |= members_on_host(&stored.members, host) == 0 && !has_node_directory(&stored.members);
+		*needed = o->was_removed;
 		return DB_OK;
 	}
 	*needed = stored.term == 0 && !datadir_has_nodes();
-	if (*needed || bootstrap ||
+	if (*needed || o->bootstrap || o->peers != NULL ||
 	    access(DATADIR_HOSTS_KEY, F_OK) == 0) /* with the key: it had joined, and was recovered since */
 		return DB_OK;
 	return errmsg_set(em, DB_INVALID,
@@ -55,7 +59,7 @@ static enum db_err is_needed(bool *needed, const struct cluster_config *config, 
 			  "join with an empty directory, or leave out --join and --standby");
 }
 
-static enum db_err take_token(const struct datadir_options *o, struct errmsg *em)
+static enum db_err take_token(const struct datadir_options *o, bool has_peers, struct errmsg *em)
 {
 	const char *preset = getenv("GRIZZLY_TOKEN");
 
@@ -63,26 +67,71 @@ static enum db_err take_token(const struct datadir_options *o, struct errmsg *em
 		return datadir_renew_token(o, em);
 	if (access(DATADIR_TOKEN, F_OK) == 0)
 		return DB_OK;
-	return errmsg_set(em, DB_INVALID,
-			  "--token-file is missing: a copy of the file \"token\" in a member's data directory");
+	return errmsg_set(em, DB_INVALID, "--token-file is missing: %s",
+			  has_peers ? "all hosts of --peers need the same token, from that file or from GRIZZLY_TOKEN"
+				    : "a copy of the file \"token\" in a member's data directory");
 }
 
-enum db_err join_prepare(bool *needed, struct cluster_config *config, const struct run_options *o, int original_dir,
+/* Gives *o what this host's entry of --peers implies. */
+static enum db_err take_own_entry(struct run_options *o, const struct cluster_config *config, struct errmsg *em)
+{
+	const char *bind = config->has_bind ? config->bind : "";
+	enum db_err err = peer_list_place(o->peers, config->name, bind, config->http_port, em);
+	const struct members_entry *own = &o->peers->hosts[o->peers->self];
+
+	if (err != DB_OK)
+		return err;
+	if (o->config.has_http_port && o->config.http_port != own->endpoint_port)
+		return errmsg_set(em, DB_INVALID, "--peers gives this host port %u, but --http-port is %u",
+				  own->endpoint_port, o->config.http_port);
+	o->config.http_port = own->endpoint_port;
+	o->config.has_http_port = true;
+	if (config->name[0] == '\0' && bind_is_address(own->host) && (bind[0] == '\0' || strcmp(bind, own->host) == 0))
+		o->config.bind = own->host;
+	else
+		o->config.name = own->host;
+	return DB_OK;
+}
+
+static enum db_err prepare_peers(struct cluster_config *config, struct run_options *o, int original_dir,
+				 struct errmsg *em)
+{
+	enum db_err err = take_own_entry(o, config, em);
+	unsigned port = o->config.http_port, node;
+
+	if (err == DB_OK)
+		err = datadir_own_config(config, &o->config, original_dir, em);
+	if (err == DB_OK && config->http_port != port)
+		return errmsg_set(em, DB_INVALID, "--peers gives this host port %u, but the setting http_port is %u",
+				  port, config->http_port);
+	if (err == DB_OK && o->was_removed && o->peers->count == 1)
+		return errmsg_set(em, DB_INVALID,
+				  "this host was removed from its cluster, and --peers lists no other host: list the "
+				  "members, or empty the data directory for a new cluster");
+	while (err == DB_OK && o->was_removed && (node = datadir_next_node(0, "")) != 0)
+		err = datadir_retire(node, em);
+	o->founds = o->peers->count == 1;
+	return err;
+}
+
+enum db_err join_prepare(bool *needed, struct cluster_config *config, struct run_options *o, int original_dir,
 			 struct errmsg *em)
 {
 	bool names_hosts = o->join != NULL && strcmp(o->join, "etcd") != 0;
 	enum db_err err = datadir_own_config(config, &o->config, original_dir, em);
 
 	if (err == DB_OK)
-		err = is_needed(needed, config, o->bootstrap, em);
+		err = is_needed(needed, config, o, em);
 	if (err == DB_OK && names_hosts)
 		err = *needed ? join_probe_address(o->join, config, em)
 			      : join_probe_cluster(o->join, config, &o->config, em);
-	if (err != DB_OK || !*needed)
+	if (err == DB_OK && *needed && o->peers != NULL)
+		err = prepare_peers(config, o, original_dir, em);
+	if (err != DB_OK || !*needed || o->founds)
 		return err;
 	err = config_check_exposure(config, DATADIR_CONFIG, em);
 	if (err == DB_OK)
-		err = take_token(&o->config, em);
+		err = take_token(&o->config, o->peers != NULL, em);
 	return err == DB_OK ? owner_become(DATADIR_ROSTER, em) : err;
 }
 

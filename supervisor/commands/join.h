@@ -1,7 +1,8 @@
 /*
- * join.h - `run --join` and `run --standby`: what comes before and after the time on standby (standby.h).
+ * join.h - `run --join`, `--standby` and `--peers`: what comes before and after the time on standby (standby.h).
  *
- * Both options change nothing once the data directory is a member's, so a host is always started with the same command.
+ * These options change nothing once the data directory is a member's, so a host is always started with the same
+ * command.
  */
 #ifndef GRIZZLY_SUPERVISOR_COMMANDS_JOIN_H
 #define GRIZZLY_SUPERVISOR_COMMANDS_JOIN_H
@@ -10,8 +11,9 @@
 
 /* With the supervisor's lock held. *needed: this host has no node in a cluster; then *config has its own settings, and
  * D/token the cluster's token. DB_INVALID: the directory holds a cluster of its own or is of another one
- * than --join names, or an option is missing. */
-enum db_err join_prepare(bool *needed, struct cluster_config *config, const struct run_options *o, int original_dir,
+ * than --join names, or an option is missing.
+ * With --peers, *o then also gets the name, address and port of this host's entry, and removed nodes are set aside. */
+enum db_err join_prepare(bool *needed, struct cluster_config *config, struct run_options *o, int original_dir,
 			 struct errmsg *em);
 
 /* Puts the endpoints that the value of --join names, NUL-terminated. "etcd" names those that coordinator.etcd lists. */

@@ -22,6 +22,9 @@ struct join_request {
 	struct http_client *client;
 	struct event *timer;
 	uint64_t give_up_ms;
+	unsigned old_node; /* to be removed; 0: this host is to be added */
+	bool under_way;
+	uint64_t ended_ms;
 	int status;
 	struct buf answer;
 	struct errmsg logged; /* the last reason to ask again */
@@ -69,13 +72,19 @@ static void on_end(void *arg, enum db_err err, const struct errmsg *failure)
 	struct join_request *j = arg;
 	struct errmsg em = {0};
 
-	if (err == DB_CLOSED)
-		return; /* join_request_free() */
+	j->under_way = false;
+	j->ended_ms = clock_mono_ms();
+	if (err == DB_CLOSED || (err == DB_OK && j->old_node != 0 && j->status == 200))
+		return; /* join_request_free(), or the node is removed */
 	if (err != DB_OK)
 		errmsg_set(&em, DB_UNAVAILABLE, "%s (asked %s TLS)", failure->text,
 			   config_has_tls(j->options.config) ? "with" : "without");
 	else if (judge_answer(j, &em) == DB_BUSY)
 		j->give_up_ms = clock_mono_ms() + JOIN_PATIENCE_MS;
+	if (j->options.endpoints == NULL) {
+		j->options.failed(j->options.arg, &em);
+		return;
+	}
 	errmsg_context(&em, "cannot join the cluster at %s", j->endpoints[j->turn]);
 	j->turn = (j->turn + 1) % j->count;
 	if (em.err == DB_INVALID || clock_mono_ms() >= j->give_up_ms || event_add(j->timer, &pause) != 0)
@@ -100,11 +109,24 @@ static void on_due(evutil_socket_t fd, short what, void *arg)
 
 	(void)fd;
 	(void)what;
-	request.body_len =
-	    (size_t)snprintf(body, sizeof(body), "{\"sql\":\"ADD REPLICA '%s'\"}", j->options.own_address);
+	if (j->old_node != 0)
+		snprintf(body, sizeof(body), "{\"sql\":\"REMOVE REPLICA node%u\"}", j->old_node);
+	else
+		snprintf(body, sizeof(body), "{\"sql\":\"ADD REPLICA '%s'\"}", j->options.own_address);
+	request.body_len = strlen(body);
 	buf_clear(&j->answer);
-	if (http_call_start(&call, j->client, &request, &handler, &em) != DB_OK)
+	j->under_way = http_call_start(&call, j->client, &request, &handler, &em) == DB_OK;
+	if (!j->under_way)
 		j->options.failed(j->options.arg, &em);
+}
+
+void join_request_send(struct join_request *j, const char *endpoint, unsigned old_node)
+{
+	if (j->under_way || (old_node == j->old_node && clock_mono_ms() - j->ended_ms < RETRY_MS))
+		return;
+	snprintf(j->endpoints[0], sizeof(j->endpoints[0]), "%s", endpoint);
+	j->old_node = old_node;
+	on_due(-1, 0, j);
 }
 
 /* Always offers our certificate: whether the cluster asks clients for one is not known yet. */
@@ -154,14 +176,17 @@ enum db_err join_request_create(struct join_request **out, const struct join_req
 	j->options = *options;
 	j->give_up_ms = clock_mono_ms() + JOIN_PATIENCE_MS;
 	j->timer = event_new(options->base, -1, 0, on_due, j);
-	err = j->timer == NULL ? errmsg_set(em, DB_NOMEM, "cannot set up the event loop") : read_endpoints(j, em);
+	err = j->timer == NULL ? errmsg_set(em, DB_NOMEM, "cannot set up the event loop") : DB_OK;
+	if (err == DB_OK && options->endpoints != NULL)
+		err = read_endpoints(j, em);
 	if (err == DB_OK)
 		err = http_client_create(&j->client, options->base, &client, em);
 	if (err != DB_OK) {
 		join_request_free(j);
 		return err;
 	}
-	event_active(j->timer, EV_TIMEOUT, 0);
+	if (options->endpoints != NULL)
+		event_active(j->timer, EV_TIMEOUT, 0);
 	*out = j;
 	return DB_OK;
 }

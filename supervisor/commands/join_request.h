@@ -3,7 +3,7 @@
  *
  * It asks again while the cluster cannot be reached or has no master, for JOIN_PATIENCE_MS, and for as long as another
  * change of the members is under way. Success does not show here: the cluster's welcome arrives before the answer.
- * Loop thread.
+ * Without endpoints it sends only what join_request_send() asks for, and reports each failure. Loop thread.
  */
 #ifndef GRIZZLY_SUPERVISOR_COMMANDS_JOIN_REQUEST_H
 #define GRIZZLY_SUPERVISOR_COMMANDS_JOIN_REQUEST_H
@@ -20,7 +20,7 @@ struct join_request;
 struct join_request_options {
 	struct event_base *base; /* borrowed, like the rest */
 	const struct cluster_config *config;
-	const char *endpoints; /* "host:port", or several with commas, which are asked in turn */
+	const char *endpoints; /* "host:port", or several with commas, which are asked in turn; or NULL */
 	const char *own_address;
 	const char *token;
 	void (*failed)(void *arg, const struct errmsg *em); /* it has given up */
@@ -31,5 +31,8 @@ struct join_request_options {
 enum db_err join_request_create(struct join_request **out, const struct join_request_options *options,
 				struct errmsg *em);
 void join_request_free(struct join_request *j); /* NULL is fine */
+/* Sends REMOVE REPLICA for old_node, or ADD REPLICA if that is 0. Does nothing while a request is under way, or if the
+ * same statement has just been sent. */
+void join_request_send(struct join_request *j, const char *endpoint, unsigned old_node);
 
 #endif

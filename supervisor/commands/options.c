@@ -52,6 +52,7 @@ static const struct {
     [OPTION_NAME] = {"name", "a host name of up to 253 letters, digits, dots, hyphens and underscores"},
     [OPTION_NODE] = {"node", A_TEXT},
     [OPTION_OFFLINE] = {"offline", NULL},
+    [OPTION_PEERS] = {"peers", "hosts as NAME or NAME:PORT, separated by commas"},
     [OPTION_PROGRESS] = {"progress", NULL},
     [OPTION_READONLY] = {"readonly", NULL},
     [OPTION_REPLICAS] = {"replicas", "a number from 0 to " RANGE_TO(REPLICAS_MAX)},
@@ -173,6 +174,8 @@ static bool take_value(struct arguments *a, enum option_id id, const char *value
 		return bind_take_name(a->name, sizeof(a->name), value);
 	case OPTION_NODE:
 		return parse_text(value, &a->node);
+	case OPTION_PEERS:
+		return parse_text(value, &a->peers);
 	case OPTION_REPLICAS:
 		a->config.has_replicas = true;
 		return parse_number(value, 0, REPLICAS_MAX, &a->config.replicas);

@@ -38,6 +38,7 @@ enum option_id {
 	OPTION_NAME,
 	OPTION_NODE,
 	OPTION_OFFLINE,
+	OPTION_PEERS,
 	OPTION_PROGRESS,
 	OPTION_READONLY,
 	OPTION_REPLICAS,
@@ -68,6 +69,7 @@ struct arguments {
 	const char *from;
 	const char *join;
 	const char *node;
+	const char *peers;
 	const char *restore_from;
 	const char *to;
 	unsigned last;

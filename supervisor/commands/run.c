@@ -4,7 +4,8 @@
  *
  * With --daemon all work is done in a child that is forked first, as NNG and libevent start threads and cannot be
  * forked later. The child reports the start through a pipe: one byte, the exit code as a digit, then the text to print.
- * So the waiting parent returns 0 only when the supervisor is up; with --join, when this host's node votes.
+ * So the waiting parent returns 0 only when the supervisor is up; with --join, when this host's node votes. A host
+ * that waits on standby or for its peers reports the start at once, because the other hosts may be started after it.
  */
 #include "supervisor/commands/commands.h"
 
@@ -29,6 +30,7 @@
 #include "supervisor/commands/standby.h"
 #include "supervisor/daemon/supervisor.h"
 #include "supervisor/datadir/datadir.h"
+#include "supervisor/datadir/membership.h"
 #include "supervisor/datadir/timeline.h"
 
 #define REPORT_MAX 2048
@@ -64,11 +66,13 @@ static enum exit_code report_error(int report_fd, enum db_err err, const struct 
 	return report(report_fd, err == DB_INVALID || err == DB_CORRUPT ? EXIT_USAGE : EXIT_FAILED, em->text);
 }
 
-static enum exit_code serve(struct supervisor *s)
+static enum exit_code serve(struct supervisor *s, bool *rejoins)
 {
 	struct errmsg em = {0};
+	enum db_err err = supervisor_run(s, &em);
 
-	if (supervisor_run(s, &em) == DB_OK)
+	*rejoins = err == DB_NOTFOUND;
+	if (err == DB_OK || *rejoins)
 		return EXIT_OK;
 	log_error("%s", em.text);
 	return EXIT_FAILED;
@@ -98,6 +102,8 @@ static enum db_err prepare(struct cluster_config *config, const struct run_optio
 		err = archive_target_check(config, em);
 	if (err == DB_OK)
 		err = config_save_overrides(config, em);
+	if (err == DB_OK && o->founds && o->peers != NULL)
+		err = membership_found(config, o->peers->count, em);
 	if (err != DB_OK)
 		return err;
 	log_set(config->logging.level, config->logging.format);
@@ -118,40 +124,46 @@ static void report_started(int report_fd, const struct cluster_config *config, c
 	report(report_fd, EXIT_OK, text);
 }
 
-/* Returns when the data directory is a member's. With --standby the start is reported before; then *report_fd is -1.
- * With --bootstrap *o may become the options of a new cluster instead. */
-static enum db_err become_member(struct run_options *o, int original_dir, int *report_fd, struct errmsg *em)
+static enum db_err wait_on_standby(struct run_options *o, struct cluster_config *config, int *report_fd,
+				   struct errmsg *em)
 {
-	struct cluster_config config;
+	struct standby_options options = {.config = config, .peers = o->peers, .was_removed = o->was_removed};
 	struct buf endpoints = {0};
 	struct standby *s = NULL;
-	bool needed = false, is_new = false;
-	enum db_err err = join_prepare(&needed, &config, o, original_dir, em);
+	enum db_err err = o->join != NULL ? join_find_endpoints(&endpoints, o->join, config, em) : DB_OK;
 
-	if (err == DB_OK && needed && o->bootstrap)
-		err = join_probe_bootstrap(&is_new, o->join, &config, em);
-	if (err == DB_OK && is_new) {
-		o->config.has_replicas = true; /* 0, as on the hosts that join */
-		return DB_OK;
-	}
-	if (err == DB_OK && needed && o->join != NULL)
-		err = join_find_endpoints(&endpoints, o->join, &config, em);
-	if (err == DB_OK && needed)
-		err = standby_create(&s, &config, (const char *)endpoints.data, em);
-	buf_fini(&endpoints);
-	if (s == NULL)
-		return err;
-	log_info("%s", standby_text(s));
-	if (o->join == NULL) {
+	options.join = (const char *)endpoints.data;
+	if (err == DB_OK)
+		err = standby_create(&s, &options, em);
+	if (err == DB_OK && o->join == NULL) {
 		report(*report_fd, EXIT_OK, standby_text(s));
 		*report_fd = -1;
 	}
-	err = standby_wait(s, em);
+	if (err == DB_OK)
+		err = standby_wait(s, &o->founds, em);
 	standby_free(s);
+	buf_fini(&endpoints);
 	return err;
 }
 
-static enum exit_code run_member(const struct run_options *o, int original_dir, int report_fd, const char *data_dir)
+/* Returns when the data directory is a member's, or *o has become the options of a new cluster. If the start has been
+ * reported meanwhile, *report_fd is -1. */
+static enum db_err become_member(struct run_options *o, int original_dir, int *report_fd, struct errmsg *em)
+{
+	struct cluster_config config;
+	bool needed = false;
+	enum db_err err = join_prepare(&needed, &config, o, original_dir, em);
+
+	if (err == DB_OK && needed && o->bootstrap)
+		err = join_probe_bootstrap(&o->founds, o->join, &config, em);
+	if (err == DB_OK && needed && !o->founds)
+		err = wait_on_standby(o, &config, report_fd, em);
+	o->config.has_replicas = o->founds; /* 0, as on the hosts that join */
+	return err;
+}
+
+static enum exit_code run_member(const struct run_options *o, int original_dir, int report_fd, const char *data_dir,
+ bool *rejoins)
 {
 	char by[AUDIT_BY_MAX];
 	struct cluster_config config;
@@ -167,7 +179,7 @@ static enum exit_code run_member(const struct run_options *o, int original_dir, 
 	err = prepare(&config, o, original_dir, &em);
 	prepared = err == DB_OK;
 	if (prepared)
-		err = supervisor_create(&s, &config, data_dir, &em);
+		err = supervisor_create(&s, &config, data_dir, o->peers != NULL, &em);
 	else
 		note_refusal(em.text);
 	if (err != DB_OK) {
@@ -177,23 +189,28 @@ static enum exit_code run_member(const struct run_options *o, int original_dir, 
 		return report_error(report_fd, err, &em);
 	}
 	report_started(report_fd, &config, data_dir, by);
-	code = serve(s);
+	code = serve(s, rejoins);
 	supervisor_free(s);
 	return code;
 }
 
-static enum exit_code run_locked(const struct run_options *o, int original_dir, int report_fd, const char *data_dir)
+/* *rejoins: on entry, the last call has set it. On return, the supervisor has learned at its start that this host was
+ * removed. */
+static enum exit_code run_locked(const struct run_options *o, int original_dir, int report_fd, const char *data_dir,
+				 bool *rejoins)
 {
 	struct errmsg em = {0};
 	struct run_options options = *o;
 	enum db_err err = datadir_check_lost_lock(&em);
 
+	options.was_removed = *rejoins;
+	*rejoins = false;
 	if (err == DB_OK)
 		datadir_remove_refused_config(&o->config);
 	if (err == DB_OK && o->config.joins)
 		err = become_member(&options, original_dir, &report_fd, &em);
 	if (err == DB_OK)
-		return run_member(&options, original_dir, report_fd, data_dir);
+		return run_member(&options, original_dir, report_fd, data_dir, rejoins);
 	if (err == DB_CLOSED)
 		return report(report_fd, report_fd < 0 ? EXIT_OK : EXIT_FAILED, em.text);
 	note_refusal(em.text);
@@ -207,6 +224,7 @@ static enum exit_code run_here(const struct run_options *o, int original_dir, in
 	struct errmsg em = {0};
 	enum exit_code code;
 	enum db_err err;
+	bool rejoins = false;
 	pid_t holder;
 	int lock_fd;
 
@@ -219,7 +237,9 @@ static enum exit_code run_here(const struct run_options *o, int original_dir, in
 		return report(report_fd, EXIT_OK, em.text);
 	if (err != DB_OK)
 		return report_error(report_fd, err, &em);
-	code = run_locked(o, original_dir, report_fd, data_dir);
+	code = run_locked(o, original_dir, report_fd, data_dir, &rejoins);
+	while (rejoins)
+		code = run_locked(o, original_dir, -1, data_dir, &rejoins);
 	close(lock_fd);
 	return code;
 }

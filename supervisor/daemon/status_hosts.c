@@ -91,11 +91,12 @@ static void put_peer_trouble(struct buf *out, const struct members *m, const cha
 		    "host %s lacks the cluster's hosts.key. If its data directory was emptied or is an older copy: ",
 		    host);
 		put_removals(out, m, there, count_of(there));
-		buf_puts(out, ", then let it join again");
+		buf_puts(out, ", then let it join again. With --peers, an empty host does this by itself");
 	} else if (peer->forgot) {
 		buf_printf(out, "host %s has emptied or older files of its nodes, and leaves them out: ", host);
 		put_removals(out, m, there, count_of(there));
-		buf_puts(out, ", then add the host again");
+		buf_puts(out,
+			 ", then add the host again. With --peers, empty its data directory and restart it instead");
 	} else if (!peer->up) {
 		buf_printf(out, "the supervisor of host %s is away", host);
 	}
@@ -223,6 +224,10 @@ void status_hosts_add(struct json *status, const struct status_source *s)
 		add_warning(warnings, &text);
 	}
 	status_clocks_warn(warnings, clocks, s->host);
+	if (m->awaited > 0)
+		buf_printf(&text, "this cluster is new, and serves once all %u hosts of --peers have joined",
+			   m->awaited);
+	add_warning(warnings, &text);
 	put_distance(&text, s);
 	add_warning(warnings, &text);
 	status_hosts_put_risk(&text, m);

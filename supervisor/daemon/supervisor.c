@@ -43,6 +43,7 @@ struct supervisor {
 	struct cluster_config config;
 	char host[MEMBERS_HOST_MAX];
 	char data_dir[PATH_MAX];
+	bool has_peers;
 	uint64_t started_ms;
 	struct coordinator coordinator;
 	bool coordinator_is_open;
@@ -299,6 +300,7 @@ static enum db_err create_cluster(struct supervisor *s, struct errmsg *em)
 				    .misses = s->config.heartbeat.misses,
 				    .endpoint_port = (uint16_t)s->config.http_port,
 				    .lease_ms = config_patience_ms(&s->config),
+				    .has_peers = s->has_peers,
 				    .claims = s->config.coordinator.etcd.count > 0,
 				    .stall_ms = s->config.heartbeat.stall_ms};
 	enum db_err err;
@@ -488,7 +490,7 @@ static void note_supervisor(struct supervisor *s, enum timeline_kind kind, const
 }
 
 enum db_err supervisor_create(struct supervisor **out, const struct cluster_config *config, const char *data_dir,
-			      struct errmsg *em)
+			      bool has_peers, struct errmsg *em)
 {
 	struct cluster_event begin = {.type = CLUSTER_BEGIN, .node = CLUSTER_NOBODY};
 	struct supervisor *s = calloc(1, sizeof(*s));
@@ -498,6 +500,7 @@ enum db_err supervisor_create(struct supervisor **out, const struct cluster_conf
 	if (s == NULL)
 		return errmsg_set(em, DB_NOMEM, "no memory for the supervisor");
 	s->config = *config;
+	s->has_peers = has_peers;
 	s->endpoint_fd = s->timeline.fd = -1;
 	s->started_ms = clock_mono_ms();
 	snprintf(s->data_dir, sizeof(s->data_dir), "%s", data_dir);
@@ -521,11 +524,14 @@ enum db_err supervisor_create(struct supervisor **out, const struct cluster_conf
 
 enum db_err supervisor_run(struct supervisor *s, struct errmsg *em)
 {
+	struct cluster_view view;
+
 	if (event_base_dispatch(s->base) < 0)
 		return errmsg_set(em, DB_IO, "the event loop failed");
 	note_supervisor(s, TIMELINE_SUPERVISOR_STOP, "every node has ended");
 	nodes_record(s->nodes);
-	return DB_OK;
+	cluster_view(s->cluster, &view);
+	return view.rejoins ? errmsg_set(em, DB_NOTFOUND, "this host was removed") : DB_OK;
 }
 
 void supervisor_free(struct supervisor *s)

@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "supervisor/cluster/gather.h"
 #include "supervisor/datadir/datadir.h"
 #include "supervisor/datadir/pid_file.h"
 
@@ -55,5 +56,20 @@ enum db_err membership_check(const struct cluster_config *config, struct coordin
 	err = coordinator_store(k, stored, em);
 	if (err != DB_OK)
 		stored->nodes = 0;
+	return err;
+}
+
+enum db_err membership_found(const struct cluster_config *config, unsigned hosts, struct errmsg *em)
+{
+	struct coordinator_state state;
+	struct coordinator k;
+	enum db_err err = coordinator_open(&k, DATADIR_TERM, &state, em);
+
+	if (err != DB_OK)
+		return err;
+	members_init(&state.members, config);
+	gather_found(&state.members, hosts);
+	err = coordinator_store(&k, &state, em);
+	coordinator_close(&k);
 	return err;
 }

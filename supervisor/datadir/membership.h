@@ -18,4 +18,7 @@
 enum db_err membership_check(const struct cluster_config *config, struct coordinator *k,
 			     struct coordinator_state *stored, struct errmsg *em);
 
+/* Stores the first members of a cluster that is founded with a list of so many hosts (gather.h). */
+enum db_err membership_found(const struct cluster_config *config, unsigned hosts, struct errmsg *em);
+
 #endif

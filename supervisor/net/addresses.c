@@ -190,6 +190,8 @@ static bool means_this_host(const struct address *given, const struct place *at,
 		return false;
 	if (parse_numeric(bound_address(a), &bound) && is_wildcard(&bound))
 		return is_loopback(given) || is_of_interface(given);
+	if (bind_is_loopback(bound_address(a)))
+		return is_loopback(given) && !has_supervisor(at);
 	return is_loopback(given) && (!addresses_names_one_host(at->host) ||
 				      standard_node(a->config->http_port, at->port) != 0 || !has_supervisor(at));
 }

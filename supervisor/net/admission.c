@@ -8,6 +8,7 @@
 #include <unistd.h>
 
 #include "common/auth/token_share.h"
+#include "common/base/hex.h"
 #include "common/config/config_hosts.h"
 #include "common/file/textfile.h"
 #include "common/auth/token.h"
@@ -23,6 +24,33 @@ static const char *text_of(const struct json *message, const char *key)
 	const char *text = json_get_string(message, key);
 
 	return text == NULL ? "" : text;
+}
+
+void admission_add_members(struct json *message, const struct members *m)
+{
+	struct buf bytes = {0}, hex = {0};
+
+	members_put(&bytes, m);
+	hex_put(&hex, bytes.data, bytes.len);
+	if (bytes.failed || hex.failed)
+		json_add(message, "members", NULL);
+	else
+		json_add_string(message, "members", (const char *)hex.data);
+	buf_fini(&bytes);
+	buf_fini(&hex);
+}
+
+bool admission_get_members(struct members *m, const struct json *message)
+{
+	uint8_t bytes[MEMBERS_BYTES_MAX];
+	struct rd r;
+	size_t len;
+
+	if (OPENSSL_hexstr2buf_ex(bytes, sizeof(bytes), &len, text_of(message, "members"), '\0') != 1)
+		len = 0;
+	rd_init(&r, bytes, len);
+	members_get(&r, m);
+	return !r.bad;
 }
 
 /* ---- invite */
@@ -100,38 +128,18 @@ bool admission_is_new(const struct members *m, const char *host)
 enum db_err admission_welcome(struct json **out, const struct cluster_config *config, const struct members *m,
 			      const char *key, struct errmsg *em)
 {
-	char members_hex[2 * MEMBERS_BYTES_MAX + 1];
-	struct buf members = {0}, tokens = {0};
+	struct buf tokens = {0};
 	enum db_err err = token_share_export(&tokens, config->cluster_id, false, em);
 
-	members_put(&members, m);
-	if (members.failed ||
-	    OPENSSL_buf2hexstr_ex(members_hex, sizeof(members_hex), NULL, members.data, members.len, '\0') != 1)
-		err = errmsg_set(em, DB_NOMEM, "no memory for the members");
 	if (err == DB_OK) {
 		*out = host_message_new("welcome");
 		json_add(*out, "settings", config_for_joining(config));
-		json_add_string(*out, "members", members_hex);
+		admission_add_members(*out, m);
 		json_add_string(*out, "key", key);
 		json_add_string(*out, "tokens", (const char *)tokens.data);
 	}
-	buf_fini(&members);
 	buf_fini(&tokens);
 	return err;
-}
-
-static enum db_err read_members(struct members *m, const char *hex, const char *host, struct errmsg *em)
-{
-	uint8_t bytes[MEMBERS_BYTES_MAX];
-	struct rd r;
-	size_t len;
-
-	if (OPENSSL_hexstr2buf_ex(bytes, sizeof(bytes), &len, hex, '\0') != 1)
-		len = 0;
-	rd_init(&r, bytes, len);
-	members_get(&r, m);
-	return admission_is_new(m, host) ? DB_OK
-					 : errmsg_set(em, DB_INVALID, "the members have no new node on this host");
 }
 
 static enum db_err write_config(const struct cluster_config *config, struct errmsg *em)
@@ -174,10 +182,11 @@ enum db_err admission_take_welcome(const struct json *welcome, const struct clus
 {
 	struct cluster_config config = *own;
 	struct members members;
-	enum db_err err = read_members(&members, text_of(welcome, "members"), host, em);
+	enum db_err err;
 
-	if (err == DB_OK)
-		err = config_take_over(&config, json_get(welcome, "settings"), em);
+	if (!admission_get_members(&members, welcome) || !admission_is_new(&members, host))
+		return errmsg_set(em, DB_INVALID, "the members have no new node on this host");
+	err = config_take_over(&config, json_get(welcome, "settings"), em);
 	if (err == DB_OK && datadir_has_nodes() && memcmp(config.cluster_id, own->cluster_id, 16) != 0)
 		err = errmsg_set(em, DB_INVALID, "the data directory has files of another cluster: use an empty one");
 	if (err == DB_OK)

@@ -13,6 +13,10 @@
 #include "common/json/json.h"
 #include "common/config/members.h"
 
+/* The key "members" of a welcome or a report. False: the message has no valid members. */
+void admission_add_members(struct json *message, const struct members *m);
+bool admission_get_members(struct members *m, const struct json *message);
+
 /* ---- the cluster's side; messages are for json_free() */
 
 struct json *admission_invite(const struct members_entry *entry);

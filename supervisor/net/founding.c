@@ -136,7 +136,7 @@ enum db_err founding_check(const struct coordinator_state *stored, const struct 
 	if (members_name_hosts(&stored->members))
 		return check_address(&stored->members, config, host, em);
 	if (stored->term > 0)
-		return addresses_names_one_host(host) && !resident_any_node()
+		return addresses_names_one_host(host) && stored->members.awaited == 0 && !resident_any_node()
 			   ? await_claim(&is_asked, &stored->members, config, host, em)
 			   : DB_OK;
 	if (access(DATADIR_HOSTS_KEY, F_OK) == 0)
@@ -149,6 +149,8 @@ enum db_err founding_check(const struct coordinator_state *stored, const struct 
 		    em, DB_INVALID,
 		    "no new cluster is made: by its first line, \"%s\" is that of a host that had joined one. " REJOIN,
 		    DATADIR_CONFIG);
+	if (stored->members.awaited > 0)
+		return DB_OK; /* it does not serve alone */
 	/* A host with a name may have inherited its address, so only a request for that name counts. */
 	if (config->name[0] != '\0' && await_claim(&is_asked, &stored->members, config, host, em) != DB_OK)
 		return em->err;

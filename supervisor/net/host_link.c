@@ -149,11 +149,11 @@ static void take_reply(struct host_link *l, const struct attempt *a, const void 
 		json_free(answer);
 	if (err == DB_EXISTS && l->err == DB_INVALID)
 		return;
+	if (err == DB_INVALID && (l->is_lost || l->allows_alias || l->ip[0] == '\0'))
+		end_within(l, AFTER_REFUSAL_MS);
 	l->err = err;
 	memcpy(l->ip, a->ip, sizeof(l->ip));
 	memcpy(l->responder, responder, sizeof(l->responder));
-	if (err == DB_INVALID && (l->is_lost || l->allows_alias))
-		end_within(l, AFTER_REFUSAL_MS);
 }
 
 static void on_attempt_end(void *arg, enum db_err err, const void *bytes, size_t len)

@@ -72,7 +72,7 @@ struct json *outdated_answer(const struct json *request, const struct cluster_co
 	snprintf(
 	    why, CLUSTER_TEXT_MAX,
 	    "this host is a member of the cluster at %.260s, but its data directory %s. Send REMOVE REPLICA node%d "
-	    "there, then stop this host and start it with --join and an empty directory",
+	    "there, then stop this host and start it with --join or --peers and an empty directory",
 	    json_get_string(request, "endpoint"), verdict, (int)json_get_int(request, "node"));
 	if (create_file(DATADIR_OUTDATED, why, &em) != DB_OK)
 		log_error("the next start will serve again until it is called: %s", em.text);

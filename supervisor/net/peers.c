@@ -16,6 +16,7 @@
 #include "supervisor/net/admission.h"
 #include "supervisor/datadir/datadir.h"
 #include "supervisor/net/outdated.h"
+#include "supervisor/net/state_message.h"
 
 #define ROUND_MS          200
 #define REPORT_TIMEOUT_MS 800u
@@ -98,6 +99,24 @@ static void tell_floors(const struct peers *ps, const struct json *message, unsi
 		ps->options.tell(ps->options.arg, &ev);
 }
 
+/* A host that was off may know none of the nodes that could tell it the members. theirs: its last message, or NULL. */
+static void add_members(struct json *message, const struct peers *ps, const struct json *theirs)
+{
+	const struct members *agreed = cluster_agreed_members(ps->options.cluster);
+
+	json_add_int(message, "members_version", (int64_t)agreed->version);
+	if ((uint64_t)json_get_int(theirs, "members_version") < agreed->version)
+		admission_add_members(message, agreed);
+}
+
+static void tell_members(const struct peers *ps, const struct json *message)
+{
+	struct members agreed;
+
+	if (admission_get_members(&agreed, message))
+		ps->options.tell(ps->options.arg, &(struct cluster_event){.type = CLUSTER_AGREED, .u.agreed = &agreed});
+}
+
 static bool has_forgetful_node(const struct peers *ps)
 {
 	struct cluster_node_view view = {0};
@@ -110,7 +129,7 @@ static bool has_forgetful_node(const struct peers *ps)
 	return whole.outdated || (view.present && view.forgot);
 }
 
-static struct json *own_report(const struct peers *ps)
+static struct json *own_report(const struct peers *ps, const struct json *request)
 {
 	struct json *report = json_new_object();
 	struct buf extensions = {0};
@@ -123,6 +142,7 @@ static struct json *own_report(const struct peers *ps)
 	json_add_int(report, "time_ms", wall_ms());
 	json_add(report, "settings", config_agreed(ps->options.config));
 	json_add(report, "floors", own_floors(ps));
+	add_members(report, ps, request);
 	json_add_bool(report, "forgot", has_forgetful_node(ps));
 	json_add(report, "nodes", ps->options.own_nodes(ps->options.arg));
 	return report;
@@ -134,8 +154,9 @@ static struct json *answer(void *arg, const struct json *request)
 	struct json *refusal;
 
 	if (host_message_is(request, "report")) {
+		tell_members(ps, request);
 		tell_floors(ps, request, CLUSTER_NOBODY);
-		return own_report(ps);
+		return own_report(ps, request);
 	}
 	if (host_message_is(request, "invite")) {
 		struct json *reply = admission_answer_invite(request, ps->options.config, ps->options.host);
@@ -151,9 +172,8 @@ static struct json *answer(void *arg, const struct json *request)
 	return refusal;
 }
 
-static struct json *answer_outsider(void *arg, const struct json *request)
+static struct json *answer_claim(struct peers *ps, const struct json *request)
 {
-	struct peers *ps = arg;
 	char why[CLUSTER_TEXT_MAX] = "";
 	const struct cluster_event ev = {.type = CLUSTER_OUTDATED, .u.outdated = why};
 	struct json *reply = outdated_answer(request, ps->options.config, cluster_members(ps->options.cluster), why);
@@ -162,6 +182,17 @@ static struct json *answer_outsider(void *arg, const struct json *request)
 	if (why[0] != '\0')
 		ps->options.tell(ps->options.arg, &ev);
 	return reply;
+}
+
+static struct json *answer_outsider(void *arg, const struct json *request)
+{
+	struct peers *ps = arg;
+	struct gather_state state;
+
+	if (state_asker(request) == NULL)
+		return answer_claim(ps, request);
+	state = gather_answer(ps->options.cluster, state_asker(request), clock_mono_ms());
+	return state_answer(&state, NULL);
 }
 
 bool peers_is_called(const struct peers *ps)
@@ -178,9 +209,11 @@ bool peers_is_called(const struct peers *ps)
 /* A cluster on one host runs without this port, too. */
 static void open_port_for_claims(struct peers *ps)
 {
+	struct cluster_view view;
 	struct errmsg em = {0};
 
-	if (addresses_is_reachable(ps->options.host) &&
+	cluster_view(ps->options.cluster, &view);
+	if ((addresses_is_reachable(ps->options.host) || view.has_peers) &&
 	    host_links_listen(ps->links, ps->options.host, ps->options.config->http_port, "", NULL, NULL, &em) != DB_OK)
 		log_info("other hosts cannot tell this one that it is their member: %s", em.text);
 }
@@ -251,6 +284,7 @@ static void take_report(struct peer *p, const struct json *report)
 	p->clock_offset_ms = clock_offset_ms(p->asked_wall_ms, json_get_int(report, "time_ms"), wall_ms());
 	config_compare_agreed(p->owner->options.config, json_get(report, "settings"), p->differences,
 			      sizeof(p->differences));
+	tell_members(p->owner, report);
 	if (p->differences[0] == '\0' && there != 0)
 		tell_floors(p->owner, report, (unsigned)__builtin_ctz(there));
 	else if (p->differences[0] != '\0' && agreed)
@@ -399,6 +433,7 @@ static void on_round(evutil_socket_t fd, short what, void *arg)
 			continue;
 		request = host_message_new("report");
 		json_add(request, "floors", own_floors(ps));
+		add_members(request, ps, p->report);
 		p->asking = true;
 		p->asked_wall_ms = wall_ms();
 		host_link_ask(p->link, ps->key, request, REPORT_TIMEOUT_MS, on_report, p);

@@ -8,9 +8,10 @@
  * The address from which a report comes goes into the address book (common/config/address_book.h).
  *
  * A request for a report carries the caller's floors, for a host whose old disk does not know the caller. A member that
- * refuses our key is sent a claim (outdated.h).
+ * refuses our key is sent a claim (outdated.h). Both messages carry the members if the other host has older ones.
  *
- * While the members name no hosts and no host was invited, no timer runs, and the port hears only claims. Loop thread.
+ * While the members name no hosts and no host was invited, no timer runs, and the port hears only claims and "state"
+ * (state_message.h). Loop thread.
  */
 #ifndef GRIZZLY_SUPERVISOR_NET_PEERS_H
 #define GRIZZLY_SUPERVISOR_NET_PEERS_H

@@ -561,6 +561,18 @@ class Bench:
         if any(r["lost"] or r["doubled"] for r in self.results["hosts"].values()):
             raise BenchError("acknowledged writes were lost or doubled")
 
+    def peers(self):
+        program = os.path.join(os.path.dirname(os.path.abspath(__file__)), "peers.py")
+        self.results["peers"] = self.run_json(program, "--build-dir", self.args.build_dir, "--work-dir", self.work_dir,
+                                              "--rounds", 1 if self.args.quick else 9)
+        print()
+        self.line("hosts with --peers: from the start until", "median s", "worst s")
+        for name, r in self.results["peers"]["times"].items():
+            self.line(name, "%.2f" % r["median_s"], "%.2f" % r["worst_s"])
+        self.line("rolling restart under load", "writes", "failed")
+        for name, r in self.results["peers"]["restarts"].items():
+            self.line(name, r["acknowledged"], r["failed"])
+
     def beside(self):
         Beside(self, {"read": POINT_READ, "write": INSERT}).run(self.args.only or Beside.PARTS)
 
@@ -570,7 +582,7 @@ class Bench:
     # -- all of it
 
     STANDALONE = ("disk", "store", "pipeline", "catchup", "snapshot", "add-replica", "federation", "flood",
-                  "tools", "clients", "greedy", "guarded", "hosts", "large")
+                  "tools", "clients", "greedy", "guarded", "hosts", "peers", "large")
     CLUSTERED = ("memory", "reads", "writes", "bulk", "lag", "failover", "restart", "import", "vectors")
 
     def run(self):

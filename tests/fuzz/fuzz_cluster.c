@@ -8,7 +8,7 @@
  * and the view can always be shown as JSON and as text. Over hosts the nodes also tell any members, and operators,
  * witnesses and the coordinator speak: only this host's nodes are started, only its terms are promoted in, and the
  * members stay valid. Answers: any text as a client's request, whose answer is JSON; any text as the supervisor's
- * answer, which a command line shows or refuses.
+ * answer, which a command line shows or refuses; any text as the value of --peers, and as another host's message.
  */
 #include <stdio.h>
 #include <stdlib.h>
@@ -19,6 +19,9 @@
 #include "supervisor/daemon/answers.h"
 #include "supervisor/cluster/cluster.h"
 #include "supervisor/commands/status_text.h"
+#include "supervisor/net/admission.h"
+#include "supervisor/net/peer_list.h"
+#include "supervisor/net/state_message.h"
 #include "tests/fuzz/fuzz.h"
 
 #define OUR_HOST    "192.0.2.1"
@@ -428,6 +431,25 @@ static void fuzz_core(struct fuzz_in *in, bool hosts)
 	cluster_free(w.c);
 }
 
+static void fuzz_peers(const struct fuzz_in *in)
+{
+	static struct peer_list list;
+	static struct members members;
+	struct json *message = json_parse(in->p, in->left, NULL);
+	const struct gather_state states[2] = {{.kind = GATHER_EMPTY}, state_read(message, "a:1,b:1")};
+	char *text = strndup((const char *)in->p, in->left);
+	struct errmsg em = {0};
+	unsigned i;
+
+	FUZZ_CHECK(text != NULL && (peer_list_parse(&list, text, &em) == DB_OK || em.err == DB_INVALID));
+	for (i = 1; i < list.count && em.err == DB_OK; i++)
+		FUZZ_CHECK(strcmp(list.hosts[i - 1].host, list.hosts[i].host) < 0);
+	FUZZ_CHECK((gather_decide(states, 2, 0, 0).action == GATHER_FOUND) == (states[1].kind == GATHER_EMPTY));
+	FUZZ_CHECK(!admission_get_members(&members, message) || members_valid(&members));
+	json_free(message);
+	free(text);
+}
+
 static void fuzz_texts(struct fuzz_in *in)
 {
 	static const uint8_t three[] = {0x22, 0xe, 0};
@@ -436,6 +458,7 @@ static void fuzz_texts(struct fuzz_in *in)
 	struct buf lines = {0};
 	struct world w;
 
+	fuzz_peers(in);
 	begin(&w, &how, false);
 	if (status_text_put(&lines, (const char *)in->p, in->left, &em) != DB_OK)
 		FUZZ_CHECK(em.text[0] != '\0');

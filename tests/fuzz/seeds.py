@@ -303,6 +303,7 @@ def cluster():
         yield "hosts_" + name, b"\x99\x52\0\1\0\0\0\0" + led * 2 + rest + led * 5
     for i, text in enumerate(("status", "switchover", "switchover-result", "stop", "nonsense")):
         yield "ask%d" % i, b"\0" + ('{"command": "%s", "to": "node2", "id": 1}' % text).encode()
+    yield "peers", b"\0db-0.example.org,DB-1:9000,10.0.0.3,[2001:db8::1]:8080,2001:db8::2"
     yield "show", b"\0" + b'{"cluster":"00","term":3,"master":"node1","endpoint":"a:1","failovers":1,"reason":"","nodes":[{"id":"node1","role":"master","state":"up","pid":4,"lag_ms":0}]}'
     for i in range(30):
         yield "noise%d" % i, bytes([1, i * 8 & 0xFF]) + bytes(random.randrange(256) for _ in range(20 + 10 * i))

@@ -66,9 +66,9 @@ class Balancer:
         return self.client().query(sql, params).must()
 
 
-def restart(host):
+def restart(host, *options):
     """Restarts a host as Kubernetes restarts a pod in a rollout."""
     host.signal("supervisor", signal.SIGTERM)
     assert host.supervisor.wait(30 * host.ctx.patience) == 0
-    host.start_supervisor()
+    host.start_supervisor(*options)
     host.wait(lambda: is_ready(host, "/ready?settled"), 30, "host %d to be settled" % host.number)

@@ -72,6 +72,11 @@ static void test_on_a_master_without_lease(void)
 {
 #define CUT_OFF MASTER, .lacks_lease = true, .lag_known = true, .lag_ms = 300
 	static const struct route_case cases[] = {
+	    {"a write in a cluster that awaits hosts",
+	     ROUTE_REFUSE_AWAITED,
+	     {MASTER, .awaits_hosts = true, .kind = REQUEST_WRITE}},
+	    {"a pipeline there", ROUTE_REFUSE_AWAITED, {MASTER, .awaits_hosts = true, .kind = REQUEST_STREAM}},
+	    {"ADD REPLICA there", ROUTE_SUPERVISOR, {MASTER, .awaits_hosts = true, .kind = REQUEST_CHANGE_REPLICAS}},
 	    {"a query", ROUTE_WAIT_FOR_LEASE, {CUT_OFF, .kind = REQUEST_SQL}},
 	    {"a join with other clusters", ROUTE_WAIT_FOR_LEASE, {CUT_OFF, .kind = REQUEST_JOIN}},
 	    {"what became of a write", ROUTE_WAIT_FOR_LEASE, {CUT_OFF, .kind = REQUEST_WRITE_STATE}},

@@ -6,6 +6,8 @@
 #include "supervisor/net/addresses.h"
 #include "supervisor/net/admission.h"
 #include "supervisor/net/host_message.h"
+#include "supervisor/net/peer_list.h"
+#include "supervisor/net/state_message.h"
 #include "supervisor/daemon/status_hosts.h"
 #include "tests/unit/unit.h"
 
@@ -147,6 +149,78 @@ static void settings_are_taken_over_and_compared(void)
 	json_free(agreed);
 }
 
+static void a_list_of_peers_has_one_spelling(void)
+{
+	static const char *const bad[] = {"a,",      ",a",      "a b", "a:0",       "a:x",          "a:65500",
+					  "0.0.0.0", "[::]:80", "[a]", "1.2.3.4.5", "a:8080,A:9080"};
+	struct peer_list list;
+	struct errmsg em = {0};
+	struct buf text = {0};
+	size_t i;
+
+	UNIT_OK(peer_list_parse(&list, "B.example.org,[2001:DB8:0::1]:9000,a,2001:db8::2,localhost", &em), &em);
+	UNIT_OK(peer_list_place(&list, "b.example.org", "", 7000, &em), &em);
+	UNIT_EQ(list.self, 4);
+	peer_list_put(&text, &list);
+	CU_ASSERT_STRING_EQUAL(text.data,
+			       "127.0.0.1:7000,[2001:db8::1]:9000,[2001:db8::2]:7000,a:7000,b.example.org:7000");
+	buf_fini(&text);
+	UNIT_OK(peer_list_parse(&list, "192.0.2.1,192.0.2.2:9000", &em), &em);
+	UNIT_OK(peer_list_place(&list, "", "192.0.2.2", 9000, &em), &em);
+	CU_ASSERT(list.self == 1 && list.hosts[0].endpoint_port == 8080);
+	for (i = 0; i < sizeof(bad) / sizeof(bad[0]); i++)
+		UNIT_EQ(peer_list_parse(&list, bad[i], &em), DB_INVALID);
+}
+
+/* The decision of the first of three hosts, after the answers have gone through their messages. */
+static struct gather_decision decision(struct gather_state own, struct gather_state second, struct gather_state third)
+{
+	struct gather_state states[3] = {own, second, third};
+	unsigned i;
+
+	for (i = 1; i < 3; i++) {
+		struct json *answer = state_answer(&states[i], states[i].kind == GATHER_OTHER_LIST ? "other" : "list");
+
+		if (states[i].kind != GATHER_NO_ANSWER)
+			states[i] = state_read(answer, "list");
+		json_free(answer);
+	}
+	return gather_decide(states, 3, 0, 0);
+}
+
+static void only_the_first_of_empty_hosts_founds(void)
+{
+	const struct gather_state empty = {.kind = GATHER_EMPTY}, former = {.kind = GATHER_FORMER};
+	const struct gather_state all[3] = {empty, empty, empty};
+
+	UNIT_EQ(decision(empty, empty, empty).action, GATHER_FOUND);
+	UNIT_EQ(gather_decide(all, 3, 1, 0).action, GATHER_WAIT);
+	UNIT_EQ(gather_decide(all, 3, 0, GATHER_FRESH_MS).action, GATHER_WAIT);
+	UNIT_EQ(decision(empty, empty, (struct gather_state){0}).action, GATHER_WAIT);
+	UNIT_EQ(decision(empty, empty, (struct gather_state){.kind = GATHER_OTHER_LIST}).action, GATHER_WAIT);
+	UNIT_EQ(decision(empty, former, empty).action, GATHER_WAIT);
+	UNIT_EQ(decision(former, empty, empty).action, GATHER_WAIT);
+}
+
+static void an_empty_host_follows_the_best_member(void)
+{
+	const struct gather_state empty = {.kind = GATHER_EMPTY}, invited = {.kind = GATHER_EMPTY, .invited = true};
+	const struct gather_state lost = {.kind = GATHER_MEMBER, .version = 9};
+	struct gather_state member = {.kind = GATHER_MEMBER, .serves = true, .version = 8}, young = member;
+
+	young.awaited = true;
+	CU_ASSERT(decision(empty, lost, member).action == GATHER_JOIN && decision(empty, lost, member).via == 2);
+	UNIT_EQ(decision(empty, young, empty).action, GATHER_JOIN);
+	UNIT_EQ(decision(empty, young, lost).action, GATHER_NO_MASTER);
+	member.old_node = 4;
+	UNIT_EQ(decision(invited, member, empty).action, GATHER_REMOVE);
+	member.is_learner = true;
+	UNIT_EQ(decision(empty, member, empty).action, GATHER_REMOVE);
+	member.name_answers = true;
+	UNIT_EQ(decision(empty, member, empty).action, GATHER_NAME_USED);
+	UNIT_EQ(decision(invited, member, empty).action, GATHER_JOIN);
+}
+
 int main(void)
 {
 	static const struct unit_test tests[] = {
@@ -155,6 +229,9 @@ int main(void)
 	    {"only a host without a voter is welcomed", only_a_host_without_a_voter_is_welcomed},
 	    {"the advice leaves no host with half of the voters", the_advice_leaves_no_host_with_half_of_the_voters},
 	    {"settings are taken over and compared", settings_are_taken_over_and_compared},
+	    {"a list of peers has one spelling", a_list_of_peers_has_one_spelling},
+	    {"only the first of empty hosts founds", only_the_first_of_empty_hosts_founds},
+	    {"an empty host follows the best member", an_empty_host_follows_the_best_member},
 	    {NULL, NULL},
 	};
 

@@ -7,7 +7,7 @@
 #include <string.h>
 
 #include "common/wire/exit_code.h"
-#include "supervisor/cluster/cluster.h"
+#include "supervisor/cluster/gather.h"
 #include "tests/unit/unit.h"
 
 #define NODES    6
@@ -664,6 +664,81 @@ UNIT_TEST(a_floor_holds_only_for_its_own_number)
 	UNIT_EQ(s.nodes[1].spawns, 0);
 }
 
+/* ---- founding, and removed hosts */
+
+static void the_vote_of_the_last_awaited_host_ends_the_founding(void)
+{
+	unsigned awaited;
+
+	for (awaited = 3; awaited <= 4; awaited++) {
+		prepare("abc", 'a');
+		s.members.entries[2].state = MEMBERS_JOINING;
+		s.members.awaited = (uint8_t)awaited;
+		begin(1);
+		run(1000);
+		UNIT_EQ(s.stored.entries[2].state, MEMBERS_VOTER);
+		UNIT_EQ(s.stored.awaited, awaited == 3 ? 0 : awaited);
+	}
+}
+
+static void a_name_is_free_when_its_node_has_been_silent_for_a_while(void)
+{
+	struct gather_state state;
+
+	serve("abc", 'a');
+	s.nodes[2].silent = true;
+	run(GATHER_SILENT_MS / 2);
+	state = gather_answer(s.c, voter_on('c').host, s.now_ms);
+	CU_ASSERT(state.kind == GATHER_MEMBER && state.serves && state.old_node == 3 && state.name_answers);
+	run(GATHER_SILENT_MS);
+	CU_ASSERT(!gather_answer(s.c, voter_on('c').host, s.now_ms).name_answers);
+	UNIT_EQ(gather_answer(s.c, voter_on('d').host, s.now_ms).old_node, 0);
+}
+
+/* Returns whether host c stops to join anew, if it hears of its removal so long after its start. */
+static bool rejoins_after(uint64_t ms, bool has_peers)
+{
+	struct cluster_view view;
+
+	prepare("abc", 'c');
+	s.options.has_peers = has_peers;
+	begin(0);
+	run(ms);
+	log_version(0, 2, MEMBERS_REMOVED, true);
+	run(1000);
+	cluster_view(s.c, &view);
+	return view.rejoins && view.stopping;
+}
+
+static void only_a_host_that_was_removed_before_its_start_joins_anew(void)
+{
+	CU_ASSERT(rejoins_after(0, true));
+	CU_ASSERT(!rejoins_after(1000, true));
+	CU_ASSERT(!rejoins_after(0, false));
+}
+
+static void a_new_node_under_our_name_is_ours_only_after_an_invitation(void)
+{
+	struct members_entry *added = &s.nodes[0].status.log_members.entries[3];
+	unsigned invited;
+
+	for (invited = 0; invited <= 1; invited++) {
+		prepare("abc", 'c');
+		strcpy(s.options.host, "c.example.org");
+		strcpy(s.members.entries[2].host, s.options.host);
+		begin(4);
+		run(1000);
+		if (invited)
+			step((struct cluster_event){.type = CLUSTER_INVITED});
+		log_version(0, 2, MEMBERS_REMOVED, true);
+		*added = s.members.entries[2];
+		log_version(0, 3, MEMBERS_LEARNING, true);
+		run(1000);
+		UNIT_EQ(s.nodes[3].spawns, invited);
+		UNIT_EQ(s.stored.version > VERSION, invited);
+	}
+}
+
 #define TEST(name)                                                                                                     \
 	{                                                                                                              \
 #name, name                                                                                            \
@@ -696,6 +771,10 @@ static const struct unit_test tests[] = {
     TEST(a_floor_has_only_what_is_durable_and_committed),
     TEST(a_new_host_is_not_enough_of_a_witness),
     TEST(a_node_that_has_forgotten_is_not_started_again),
+    TEST(the_vote_of_the_last_awaited_host_ends_the_founding),
+    TEST(a_name_is_free_when_its_node_has_been_silent_for_a_while),
+    TEST(only_a_host_that_was_removed_before_its_start_joins_anew),
+    TEST(a_new_node_under_our_name_is_ours_only_after_an_invitation),
     {NULL, NULL},
 };
 

@@ -1,0 +1,207 @@
+"""`run --peers`: hosts with the same command found one cluster, and replace lost disks without an operator."""
+import os
+import shutil
+
+from support.harness import scenario
+from support.host_checks import Rows, await_warning, fails, get, succeeds
+from support.hosts import PORT
+from support.peers import Peers
+
+
+def await_status(host, *words):
+    """`status` exits with 0, because it is the liveness probe of a host that waits."""
+    def says():
+        host.check_supervisor()
+        done = host.command("status")
+        return done.returncode == 0 and all(word in done.stdout for word in words)
+    host.wait(says, 20, "host %d to say %s" % (host.number, words))
+
+
+def has_no_node(host):
+    return host.status().get("standby") and not [name for name in os.listdir(host.data_dir) if name.startswith("node")]
+
+
+def remove(hosts, host):
+    through = hosts[1]
+    through.wait(lambda: through.ok("REMOVE REPLICA '%s:%d'" % (host.identity, PORT)), 20, "the removal")
+
+
+@scenario(start=False, timeout_s=120)
+def a_cluster_needs_every_host_and_refills_empty_disks(ctx):
+    hosts = Peers(ctx, tls=True)
+    first, second, third = hosts
+    hosts.set_dns({first.name: first.address, second.name: second.address})
+    hosts.launch(second, first)
+    for host in (first, second):
+        await_status(host, "waits for %s (no address)" % third.name)
+        assert has_no_node(host)
+
+    hosts.net.cut([3], [1, 2], one_way=True, port=PORT)  # it answers, but cannot ask to be added
+    hosts.set_dns()
+    hosts.launch(third)
+    second.wait(lambda: [n["member"] for n in second.status()["nodes"]] == ["voter"] * 2, 20, "two hosts to vote")
+    for host in (first, second):
+        host.query("CREATE TABLE early(x)").must_fail(503, "NO_QUORUM")
+        assert get(host, "/ready").http == 503
+    await_warning(first, "once all 3 hosts")
+    third.kill_all()
+    hosts.net.heal()
+    hosts.launch(third)
+    hosts.wait_voters(*hosts)
+    rows = Rows(hosts)
+
+    hosts.wipe(first)
+    hosts.isolate(first)
+    hosts.launch(first)
+    await_status(first, second.name + " (no answer)", third.name + " (no answer)")
+    rows.add(second)
+    assert has_no_node(first)
+    hosts.net.heal()
+    hosts.wait_voters(*hosts)
+    assert first.own_node() == "node4"
+    rows.check()
+
+
+@scenario(start=False, timeout_s=120, quick=False)
+def two_empty_hosts_of_three_wait_for_a_recovery(ctx):
+    hosts = Peers(ctx).start()
+    first, second, third = hosts
+    rows = Rows(hosts)
+    rows.check()
+    hosts.wipe(first, second)
+    hosts.launch(first, second)
+    for host in (first, second):
+        await_status(host, "grizzly-supervisor recover", third.name)
+        assert has_no_node(host)
+    third.stop()
+    succeeds(third.command("recover", "--accept-loss"))
+    third.stop()
+    hosts.launch(third)
+    hosts.wait_voters(*hosts)
+    rows.add(first)
+    rows.check()
+
+
+@scenario(start=False, timeout_s=120, quick=False)
+def a_second_host_of_one_name_waits_until_the_first_is_gone(ctx):
+    hosts = Peers(ctx, 4, names=["a.example.org", "b.example.org", "c.example.org", "c.example.org"])
+    original, twin = hosts[3], hosts[4]
+    hosts.set_dns({host.name: host.address for host in hosts.all[:3]})
+    hosts.start(3)
+    rows = Rows(hosts)
+    hosts.launch(twin)
+    await_status(twin, "two hosts have one name")
+    assert has_no_node(twin)
+
+    hosts.isolate(original)
+    hosts.wait_voters(hosts[1], hosts[2], twin)
+    hosts.net.heal()
+    await_status(original, "another host has joined under its name")
+    original.stop()
+    hosts.launch(original)
+    await_status(original, "two hosts have one name")
+    assert not os.path.exists(os.path.join(original.data_dir, twin.own_node()))
+    original.stop()
+    hosts.all.remove(original)
+    rows.add(twin)
+    rows.check()
+
+
+@scenario(start=False, timeout_s=120)
+def the_list_shrinks_and_grows_with_kept_disks(ctx):
+    hosts = Peers(ctx, 4).start(3)
+    first, second, third, fourth = hosts
+    rows = Rows(hosts)
+    hosts.listed = list(hosts)
+    hosts.launch(fourth)
+    hosts.wait_voters(*hosts)
+    old_nodes = {host: host.own_node() for host in (second, third)}
+
+    fourth.stop()
+    remove(hosts, fourth)
+    third.stop()  # it does not learn of its removal
+    remove(hosts, third)
+    remove(hosts, second)
+    await_warning(second, "no node in the cluster any more")
+    rows.add(first)
+    hosts.listed = [first]
+    first.stop()
+    hosts.launch(first)
+    hosts.wait_voters(first)
+    assert not second.status().get("standby")
+    second.stop()
+    rows.add(first)
+
+    hosts.listed = [first, second, third]
+    hosts.launch(second, third)
+    hosts.wait_voters(first, second, third)
+    for host, node in old_nodes.items():
+        assert os.path.exists(os.path.join(host.data_dir, node + ".removed", "main.db"))
+    rows.check()
+
+
+@scenario(start=False, timeout_s=120, quick=False)
+def an_older_disk_is_refused_until_it_is_emptied(ctx):
+    hosts = Peers(ctx, names=None).start()
+    last, copy = hosts[3], os.path.join(ctx.directory, "copy")
+    rows = Rows(hosts)
+    last.stop()
+    shutil.copytree(last.data_dir, copy, ignore=shutil.ignore_patterns("run"), symlinks=True)
+    hosts.launch(last)
+    rows.add(hosts[1])
+    rows.check()
+    node = last.own_node()
+    lsn = last.node_status(node)["committed_lsn"]
+    hosts.wait(lambda: hosts[1].node(node)["committed_lsn"] >= lsn, 20, "the first host to see the new position")
+    hosts.wipe(last)
+    os.rename(copy, last.data_dir)
+    hosts.launch(last)
+    await_status(last, "empty its data directory")
+    hosts.wipe(last)
+    hosts.launch(last)
+    hosts.wait_voters(*hosts)
+    rows.check()
+
+
+@scenario(start=False, quick=False)
+def a_host_says_which_peer_has_another_list_or_token(ctx):
+    hosts = Peers(ctx)
+    first, second, third = hosts
+    for options, words in ((["--peers", "a,b,A:9000"], "lists a twice"),
+                           (["--peers", "localhost:8080,localhost:9080"], "127.0.0.2"),
+                           (["--peers", "a,,b"], "NAME:PORT"),
+                           (["--peers", "a,b"], "--name"),
+                           (["--peers", "a,b", "--name", "c", "--insecure"], "does not list"),
+                           (["--peers", "a:9000,b", "--name", "a", "--http-port", "9001", "--insecure"], "port 9000"),
+                           (["--peers", "a,b", "--standby"], "cannot be combined")):
+        fails(first.command("run", *options), 2, words)
+    third.variables["GRIZZLY_TOKEN"] = "another-token-" * 3
+    hosts.launch(first, third)
+    hosts.listed = [second, first]
+    hosts.launch(second)
+    await_status(first, "%s (another list: %s:%d,%s:%d)" % (second.name, first.name, PORT, second.name, PORT),
+                 third.name + " (another token)")
+    assert all(map(has_no_node, hosts))
+    first.supervisor.terminate()
+    assert first.supervisor.wait(20 * ctx.patience) == 0
+    first.supervisor = None
+
+
+@scenario(start=False, timeout_s=120, quick=False)
+def one_machine_grows_from_one_loopback_address_to_three(ctx):
+    machine = Peers(ctx, 1, names=None)[1]
+    entries = ["127.0.0.1:8081", "127.0.0.2:8082", "127.0.0.3:8083"]
+
+    def start(number, listed):
+        return machine.run(os.path.join(ctx.source_dir, "scripts", "start-cluster.sh"), "--peers", ",".join(listed),
+                           "--data-dir", os.path.join(machine.data_dir, str(number)),
+                           "--http-port", str(8080 + number))
+
+    def voters():
+        done = machine.run(machine.supervisor_bin, "replicas", "--data-dir", os.path.join(machine.data_dir, "3"))
+        return [line.split()[4] for line in done.stdout.splitlines()[1:] if line.startswith("node")]
+
+    succeeds(start(3, entries), "waits for 127.0.0.1 (no answer), 127.0.0.2 (no answer)")
+    succeeds(start(1, entries[:1]), "the cluster is ready")
+    succeeds(start(2, entries))
+    machine.wait(lambda: voters() == ["yes"] * 3, 20, "three voters")
