@@ -13,7 +13,7 @@
 struct download {
 	struct prefetch *owner;
 	struct thread thread;
-	size_t bytes_max;
+	size_t index, bytes_max;
 	struct prefetched object;
 	enum db_err err;
 	struct errmsg em;
@@ -26,6 +26,7 @@ struct prefetch {
 	size_t count, started, taken;
 	size_t bytes; /* of the downloads that are started and not yet released */
 	sem_t requests;
+	atomic_size_t needed;                 /* downloads from this index on are skipped */
 	struct download downloads[AHEAD_MAX]; /* a ring */
 };
 
@@ -35,8 +36,11 @@ static void run_download(void *arg)
 
 	while (sem_wait(&d->owner->requests) != 0)
 		; /* interrupted */
-	if (!atomic_load(&d->thread.stopping))
+	if (d->index < atomic_load(&d->owner->needed)) {
 		d->err = bucket_get(d->owner->bucket, d->object.name, d->bytes_max, &d->object.bytes, &d->em);
+		if (d->err != DB_OK && d->index < atomic_load(&d->owner->needed))
+			atomic_store(&d->owner->needed, d->index); /* the consumer stops at the first error */
+	}
 	sem_post(&d->owner->requests);
 }
 
@@ -47,6 +51,7 @@ static void start_downloads(struct prefetch *p)
 		struct download *d = &p->downloads[p->started % AHEAD_MAX];
 
 		d->owner = p;
+		d->index = p->started;
 		d->bytes_max = p->name_of(p->arg, p->started, d->object.name);
 		if (p->started > p->taken && (d->bytes_max > BYTES_MAX || p->bytes + d->bytes_max > BYTES_MAX))
 			return;
@@ -85,6 +90,7 @@ struct prefetch *prefetch_create(struct bucket *bucket, size_t count, prefetch_n
 		return NULL;
 	p->bucket = bucket;
 	p->count = count;
+	atomic_init(&p->needed, count);
 	p->name_of = name_of;
 	p->arg = arg;
 	sem_init(&p->requests, 0, REQUESTS_MAX);
@@ -95,8 +101,7 @@ void prefetch_free(struct prefetch *p)
 {
 	if (p == NULL)
 		return;
-	for (size_t i = 0; i < AHEAD_MAX; i++)
-		thread_request_stop(&p->downloads[i].thread);
+	atomic_store(&p->needed, 0);
 	for (size_t i = 0; i < AHEAD_MAX; i++) {
 		thread_join(&p->downloads[i].thread);
 		buf_fini(&p->downloads[i].object.bytes);

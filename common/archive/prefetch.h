@@ -25,7 +25,8 @@ struct prefetched {
 struct prefetch *prefetch_create(struct bucket *bucket, size_t count, prefetch_name_fn *name_of, void *arg);
 void prefetch_free(struct prefetch *p); /* waits for the requests that have begun; NULL is allowed */
 
-/* Waits for the next object. *out is valid, and may be modified, until the next call. The errors are bucket_get()'s. */
+/* Waits for the next object. *out is valid, and may be modified, until the next call. The errors are bucket_get()'s,
+ * and no call may follow one. */
 enum db_err prefetch_next(struct prefetch *p, struct prefetched **out, struct errmsg *em) MUST_CHECK;
 
 #endif
