@@ -1,6 +1,7 @@
 """The master sends the log to a bucket, whatever happens to the store, the master, the keys and the credentials."""
 import collections
 import gzip
+import http.client
 import json
 import os
 import re
@@ -73,10 +74,10 @@ class Writer(threading.Thread):
             n += 1
             try:
                 answer = client.query("INSERT INTO t VALUES (?, randomblob(500))", [n])
-            except OSError:
+            except (OSError, http.client.HTTPException):
                 continue
             if answer.ok:
-                self.lsn = answer["lsn"]
+                self.lsn = answer.json["lsn"]
                 self.rows.append(n)
 
     def wait_for_more(self, count=50):
