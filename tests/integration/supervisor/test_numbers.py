@@ -7,6 +7,7 @@ from support.harness import scenario
 from support.host_checks import Rows, await_warning, get, succeeds
 from support.hosts import PORT, Hosts
 from support.members import address, use_up_first_numbers
+from support.peers import Peers
 from support.tokens import token_command
 
 
@@ -94,4 +95,26 @@ def node32_is_master_of_hosts_while_node1_returns(ctx):
     heir.power_off()
     rows.add(hosts.master())
     heir.power_on()
+    rows.check()
+
+
+@scenario(start=False, timeout_s=120, quick=False)
+def a_listed_host_whose_seat_was_inherited_joins_again(ctx):
+    hosts = Peers(ctx).start()
+    first, second, third = hosts
+    rows = Rows(hosts)
+    use_up_first_numbers(first, first.identity)
+    first.kill_all()
+    hosts.wait(lambda: second.ok("REMOVE REPLICA node1"), 20, "the removal of node1")
+    hosts.wait(lambda: second.ok("ADD REPLICA '%s:%d'" % (second.identity, PORT + 31)), 20, "node32")
+    assert "node32" in ids(second)
+    hosts.launch(first)
+    hosts.wait(lambda: "node35" in ids(second) and first.are_all_up(), 30, "the first host to join again")
+    assert first.own_node() == "node35" and has(first, "node1.removed") and not has(first, "node1")
+    hosts.wait(lambda: second.ok("REMOVE REPLICA node32"), 20, "the removal of node32")
+
+    hosts.wipe(third)
+    hosts.launch(third)
+    hosts.wait_voters(*hosts)
+    assert third.own_node() == "node36"
     rows.check()
