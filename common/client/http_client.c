@@ -1,14 +1,14 @@
 /*
  * http_client.c - calls to other nodes.
  *
- * libcurl does HTTP and keeps the connections (curl_loop.c); this file starts calls (curl_setup.c builds the
- * request), ends those that have had their time, and tells what the end means to the caller.
+ * libcurl does HTTP and keeps the connections (curl_loop.c); this file starts calls (curl_setup.c builds the request),
+ * ends those that have had their time, and tells what the end means to the caller.
  *
  * Invariants: (1) on_end is called exactly once for each started call, and nothing after it. (2) A request that may
  * have reached the other side is never sent twice: libcurl by itself repeats a request when a kept connection turns out
  * to be closed, and a write repeated is a write done twice. The pre-request hook, which libcurl calls each time it is
- * about to send, stops the second time of what is not repeatable; and only a call whose hook was never called ends with
- * DB_UNAVAILABLE.
+ * about to send, stops the second time of what is not repeatable; and only a call that the hook never let send ends
+ * with DB_UNAVAILABLE.
  *
  * A call that ends while libcurl is calling us (a handler cancels) is told so at once and buried when libcurl was left.
  */
@@ -16,7 +16,9 @@
 
 #include <assert.h>
 #include <curl/curl.h>
+#include <errno.h>
 #include <netdb.h>
+#include <poll.h>
 #include <stdio.h>
 #include <stdatomic.h>
 #include <stdlib.h>
@@ -34,12 +36,20 @@
 #define SPARE_HANDLES_MAX    32u
 #define OPENED_MAX           8u /* attempts to connect of one call; with more the figures may be wrong */
 
+/* The socket of a TLS connection, for is_closed_by_peer(). */
+struct kept_socket {
+	LIST_ENTRY(kept_socket) next;
+	int fd;
+	int local_port;
+};
+
 /* One remote address with calls or connections; gone when it has none. */
 struct remote {
 	LIST_ENTRY(remote) next;
 	struct http_client *client;
 	unsigned running; /* calls with libcurl */
 	unsigned connections;
+	LIST_HEAD(, kept_socket) sockets;
 	char address[];
 };
 
@@ -154,6 +164,37 @@ static void count_closed(struct remote *r)
 		o->on_connection(o->arg, r->address, false);
 }
 
+static void keep_socket(struct remote *r, int fd, int local_port)
+{
+	struct kept_socket *s = malloc(sizeof(*s));
+
+	if (s == NULL)
+		return; /* then only libcurl checks this connection */
+	s->fd = fd;
+	s->local_port = local_port;
+	LIST_INSERT_HEAD(&r->sockets, s, next);
+}
+
+/* libcurl 7.88 takes a TLS connection for alive while the peer's closing alert is unread, so it would send a write to a
+ * node's former process, with an unknown outcome. Such a socket is shut down here. Sending then fails before any byte
+ * has left, and libcurl takes another connection. */
+static bool is_closed_by_peer(const struct remote *r, int local_port)
+{
+	const struct kept_socket *s, *found = NULL;
+	struct pollfd p = {.events = POLLRDHUP};
+
+	LIST_FOREACH(s, &r->sockets, next) {
+		if (s->local_port == local_port && found != NULL)
+			return false; /* the remote's name has several addresses */
+		if (s->local_port == local_port)
+			found = s;
+	}
+	if (found == NULL)
+		return false;
+	p.fd = found->fd;
+	return poll(&p, 1, 0) == 1 && (shutdown(p.fd, SHUT_WR) == 0 || errno == ENOTCONN);
+}
+
 /* local_port: of the connection that was made; -1: none was. */
 static void forget_unmade(struct http_call *call, int local_port)
 {
@@ -168,6 +209,8 @@ static void forget_unmade(struct http_call *call, int local_port)
 		    getnameinfo((struct sockaddr *)&local, len, NULL, 0, port, sizeof(port), NI_NUMERICSERV) != 0 ||
 		    atoi(port) != local_port)
 			count_closed(call->remote);
+		else if (call->setup.tls.on)
+			keep_socket(call->remote, call->opened[i], local_port);
 	}
 	call->opened_count = 0;
 }
@@ -291,6 +334,8 @@ static int on_about_to_send(void *arg, char *remote_ip, char *local_ip, int remo
 	(void)remote_ip;
 	(void)local_ip;
 	(void)remote_port;
+	if (call->opened_count == 0 && is_closed_by_peer(call->remote, local_port))
+		return CURL_PREREQFUNC_OK;
 	forget_unmade(call, local_port);
 	call->resent = call->sent;
 	if (call->resent && !call->repeatable)
@@ -394,7 +439,14 @@ static curl_socket_t on_socket_open(void *arg, curlsocktype purpose, struct curl
 static int on_socket_close(void *arg, curl_socket_t fd)
 {
 	struct remote *r = arg;
+	struct kept_socket *s;
 
+	LIST_FOREACH(s, &r->sockets, next)
+		if (s->fd == fd)
+			break;
+	if (s != NULL)
+		LIST_REMOVE(s, next);
+	free(s);
 	drop_opened(r->client, fd);
 	count_closed(r);
 	remote_put(r);

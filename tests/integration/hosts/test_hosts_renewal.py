@@ -24,7 +24,7 @@ def finish(load):
 
 @scenario(start=False, timeout_s=120)
 def rolling_restart_fails_no_request(ctx):
-    hosts = Hosts(ctx, settings={"drain_ms": 1500 * ctx.slow}).start()
+    hosts = Hosts(ctx, settings={"drain_ms": 2000 + 500 * ctx.slow}).start()
     with Balancer(hosts) as balancer:
         load = Load(balancer, writers=6, pause_s=0.002)
         remaining = list(hosts)
@@ -35,6 +35,18 @@ def rolling_restart_fails_no_request(ctx):
             restart(host)
         finish(load)
     assert [host.status()["failovers"] for host in hosts] == [0, 0, 0]
+
+
+@scenario(start=False, quick=False)
+def write_is_not_forwarded_on_a_tls_connection_to_a_former_process(ctx):
+    hosts = Hosts(ctx, tls=True).start()
+    hosts.move_master(hosts[1])
+    hosts[3].ok("CREATE TABLE t(n)")
+    hosts.move_master(hosts[2])
+    restart(hosts[1])
+    hosts.move_master(hosts[1])
+    hosts[3].ok("INSERT INTO t VALUES (1)")
+    assert hosts[1].query("SELECT n FROM t").rows == [[1]]
 
 
 def mount(host, version, files):

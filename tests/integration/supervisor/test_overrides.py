@@ -96,7 +96,7 @@ def joining_host_writes_no_override_to_cluster_json(ctx):
 
 @scenario(start=False, quick=False)
 def draining_host_serves_until_the_second_signal(ctx):
-    c = ctx.cluster(replicas=1, settings={"drain_ms": 600000})
+    c = ctx.cluster(replicas=0, settings={"drain_ms": 600000})
 
     def begin_drain():
         c.wait(lambda: all(c.client(node).request("GET", "/ready?settled").ok
@@ -105,6 +105,7 @@ def draining_host_serves_until_the_second_signal(ctx):
         c.wait(lambda: not is_ready(c), 10, "the drain")
 
     c.start()
+    c.ok("ADD REPLICA 127.0.0.1:%d READONLY" % c.node_port("node2"))
     begin_drain()
     assert "draining" in get(c, "/ready?settled").must_fail(503, "NO_MASTER")["message"]
     answer = c.client(keep_alive=True).query("CREATE TABLE t(n)")
@@ -115,7 +116,7 @@ def draining_host_serves_until_the_second_signal(ctx):
     c.kill("supervisor")  # its successor ends the drain
     with Manager(ctx.directory) as manager:
         set_variables(c, NOTIFY_SOCKET=manager.path)
-        c.start()
+        c.start(all_up=False)
         assert "Connection" not in c.client(keep_alive=True).query("SELECT 1").headers
         begin_drain()
         assert manager.read("EXTEND_TIMEOUT_USEC", 20) == "EXTEND_TIMEOUT_USEC=660000000"
