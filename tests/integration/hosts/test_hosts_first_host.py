@@ -172,3 +172,34 @@ def hosts_of_a_former_cluster_stop_neither_a_restored_cluster_nor_one_with_anoth
     third.start_supervisor()
     await_status(first, "another cluster calls this host")
     assert first.status()["master"] == "node1"
+
+
+@scenario(start=False, timeout_s=120, quick=False)
+def bootstrap_makes_a_cluster_only_if_all_hosts_are_empty(ctx):
+    hosts = with_one_token(ctx)
+    first, *others = hosts
+    endpoints = ",".join("%s:%d" % (host.address, PORT) for host in hosts)
+
+    def start(*these):
+        for host in these:
+            host.start_supervisor("--insecure", "--bind", host.address, "--join", endpoints,
+                                  *(["--bootstrap"] if host is first else []))
+
+    for host in hosts:
+        os.unlink(os.path.join(host.data_dir, "cluster.json"))
+    start(*others, first)
+    hosts.wait(lambda: all([n["member"] for n in host.status()["nodes"]] == ["voter"] * 3 for host in hosts), 30,
+               "three voters")
+    hosts.wait_all_up()
+    first.ok("CREATE TABLE t(x); INSERT INTO t VALUES (1)", request_id="table")
+
+    for host in hosts:
+        host.kill_all()
+    shutil.rmtree(first.data_dir)
+    start(first)
+    hosts.wait(lambda: os.path.exists(os.path.join(first.data_dir, "token")), 20, "the emptied host to begin")
+    start(*others)
+    assert first.supervisor.wait(timeout=60) != 0 and not os.path.exists(os.path.join(first.data_dir, "node1"))
+    hosts.wait(lambda: hosts[2].ok("REMOVE REPLICA node1"), 20, "its removal")
+    start(first)
+    hosts.wait(lambda: first.query("SELECT count(*) FROM t").value == 1, 30, "it to join")

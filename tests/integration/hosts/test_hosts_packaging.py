@@ -3,15 +3,16 @@ import json
 import os
 import pathlib
 import re
-import shutil
 import signal
 import socket
 
 from support import network
 from support.client import Client, read_to_end
 from support.harness import scenario
+from support.host_checks import Rows, succeeds
 from support.hosts import PORT, Hosts
 from support.metrics import metrics
+from support.peers import Peers
 from support.service_manager import Manager
 from support.statements import ENDLESS
 
@@ -64,38 +65,41 @@ def haproxy_and_keepalived_follow_the_master(ctx):
         assert b"HTTP/1.1" not in read_to_end(connection)
 
 
+def shrink(hosts, count):
+    """Runs the script of the chart's Job, for an upgrade from all hosts to count."""
+    peers = ["%s:%d" % (host.name, PORT) for host in hosts]
+    return hosts[1].run("env", "--chdir", hosts.ctx.directory, "PEERS=" + ",".join(peers), "HOSTS=%d" % count,
+                        "URLS=" + ",".join(peers[:count]), "SETTINGS={}",
+                        "TOKEN_FILE=" + os.path.join(hosts[1].data_dir, "token"),
+                        "sh", "-c", packaged(hosts.ctx, "helm/grizzly/files/shrink.sh"))
+
+
 @scenario(start=False, timeout_s=120, quick=False)
-def commands_of_the_containers_form_a_cluster_and_restart_it(ctx):
+def containers_form_a_cluster_that_shrinks_and_restarts(ctx):
     entrypoint = json.loads(re.search(r"^ENTRYPOINT (.*)", packaged(ctx, "Dockerfile"), re.M).group(1))
     assert entrypoint == ["grizzly-supervisor", "run", "--data-dir", "/var/lib/grizzly"]
-    commands = re.findall(r"command: (.*)", packaged(ctx, "compose.yaml").replace("172.30.77.1", "10.77.0."))
-    hosts = Hosts(ctx)
-    for host in hosts:
-        os.unlink(os.path.join(host.data_dir, "cluster.json"))
-        host.variables["GRIZZLY_TOKEN"] = "the-token-of-the-containers"
+    compose = packaged(ctx, "compose.yaml")
+    (command,) = re.findall(r"command: (.*)", compose)
+    hosts = Peers(ctx, names=re.findall(r"hostname: (.*)", compose))
 
-    for starts in (1, 2):
+    def start_all():
         for host in reversed(hosts.all):
-            host.start_supervisor(*commands[host.number - 1].split())
-        hosts.wait(lambda: all([n["member"] for n in host.status()["nodes"]] == ["voter"] * 3 for host in hosts), 30,
-                   "three voters")
-        hosts.wait_all_up()
-        hosts[3].ok("CREATE TABLE IF NOT EXISTS t(x); INSERT INTO t VALUES (1)", request_id="start-%d" % starts)
-        assert hosts[2].query("SELECT count(*) FROM t").value == starts
-        for host in hosts:
-            host.signal("supervisor", signal.SIGTERM)
-        assert [host.supervisor.wait(timeout=60) for host in hosts] == [0, 0, 0]
+            host.variables.update(re.findall(r'(GRIZZLY_SET_\w+): "(.*)"', compose))
+            host.start_supervisor(*command.split())
+        hosts.wait_voters(*hosts)
 
-    shutil.rmtree(hosts[1].data_dir)
-    os.mkdir(hosts[1].data_dir)
-    hosts[1].start_supervisor(*commands[0].split())
-    hosts.wait(lambda: os.path.exists(os.path.join(hosts[1].data_dir, "token")), 20, "the emptied host to begin")
-    for host in hosts[2], hosts[3]:
-        host.start_supervisor(*commands[host.number - 1].split())
-    assert hosts[1].supervisor.wait(timeout=60) != 0 and not os.path.exists(os.path.join(hosts[1].data_dir, "node1"))
-    hosts.wait(lambda: hosts[2].ok("REMOVE REPLICA node1"), 20, "its removal")
-    hosts[1].start_supervisor(*commands[0].split())
-    hosts.wait(lambda: hosts[1].query("SELECT count(*) FROM t").value == 2, 30, "it to join")
+    start_all()
+    rows = Rows(hosts)
+    succeeds(shrink(hosts, 1), "of host3\nremoved", "of host2")
+    hosts.wait_voters(hosts[1])
+    assert succeeds(shrink(hosts, 1)) == ""
+    rows.add(hosts[1])
+    for host in hosts:
+        host.signal("supervisor", signal.SIGTERM)
+    assert [host.supervisor.wait(timeout=60) for host in hosts] == [0, 0, 0]
+    succeeds(shrink(hosts, 3), "no host has to be removed")
+    start_all()
+    rows.check()
 
 
 @scenario(start=False, timeout_s=120, quick=False)
