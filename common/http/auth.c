@@ -54,11 +54,16 @@ uint16_t http_request_local_port(const struct http_request *req)
 
 static void peer_text(char out[INET6_ADDRSTRLEN], const struct peer *p)
 {
-	const void *bytes = p->address.ss_family == AF_INET
-				? (const void *)&((const struct sockaddr_in *)&p->address)->sin_addr
-				: (const void *)&((const struct sockaddr_in6 *)&p->address)->sin6_addr;
+	const struct in6_addr *six = &((const struct sockaddr_in6 *)&p->address)->sin6_addr;
+	int family = p->address.ss_family;
+	const void *bytes =
+	    family == AF_INET ? (const void *)&((const struct sockaddr_in *)&p->address)->sin_addr : (const void *)six;
 
-	if (!p->known || inet_ntop(p->address.ss_family, bytes, out, INET6_ADDRSTRLEN) == NULL)
+	if (p->known && family == AF_INET6 && IN6_IS_ADDR_V4MAPPED(six)) { /* "bind" is "::" */
+		family = AF_INET;
+		bytes = six->s6_addr + 12;
+	}
+	if (!p->known || inet_ntop(family, bytes, out, INET6_ADDRSTRLEN) == NULL)
 		snprintf(out, INET6_ADDRSTRLEN, "an unknown address");
 }
 

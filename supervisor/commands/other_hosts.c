@@ -144,7 +144,8 @@ enum exit_code other_hosts_stop(void)
 	}
 	for (n = 0; n < MEMBERS_MAX; n++)
 		if ((others_of(&k) >> n & 1) != 0 &&
-		    try_port(entries[n].host, entries[n].endpoint_port) != PORT_CLOSED &&
+		    (members_host_is_name(entries[n].host) || /* it may have left the address in the book */
+		     try_port(entries[n].host, entries[n].endpoint_port) != PORT_CLOSED) &&
 		    ask(&k, entries[n].host, STOP_ALL_REQUEST, &result, &em) == DB_OK)
 			told |= 1u << n;
 	for (n = 0; n < MEMBERS_MAX; n++) {
@@ -161,6 +162,18 @@ enum exit_code other_hosts_stop(void)
 	return code;
 }
 
+/* A host with a name may have moved, and another host may have its last address. */
+static bool may_run(const struct known *k, const struct members_entry *e)
+{
+	char key[HOST_KEY_MAX];
+	enum db_err err = DB_UNAVAILABLE;
+
+	if (members_host_is_name(e->host) && host_key_load(key, DATADIR_HOSTS_KEY, NULL) == DB_OK)
+		err = host_link_call(NULL, &k->config, e, false, key, host_message_new("report"), CONNECT_TIMEOUT_MS,
+				     NULL);
+	return err == DB_OK || (err != DB_EXISTS && try_port(e->host, e->http_port) == PORT_OPEN);
+}
+
 enum db_err other_hosts_check_gone(struct errmsg *em)
 {
 	struct known k;
@@ -170,8 +183,7 @@ enum db_err other_hosts_check_gone(struct errmsg *em)
 	for (n = 0; n < MEMBERS_MAX && err == DB_OK; n++) {
 		const struct members_entry *e = &k.stored.members.entries[n];
 
-		if (members_present(e->state) && !members_is_on(e, k.host) &&
-		    try_port(e->host, e->http_port) == PORT_OPEN)
+		if (members_present(e->state) && !members_is_on(e, k.host) && may_run(&k, e))
 			err = errmsg_set(
 			    em, DB_BUSY,
 			    "node%u on host %s runs. A recovery removes all other hosts, and they must be off "

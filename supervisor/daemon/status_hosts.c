@@ -99,6 +99,8 @@ static void put_peer_trouble(struct buf *out, const struct members *m, const cha
 			 ", then add the host again. With --peers, empty its data directory and restart it instead");
 	} else if (!peer->up) {
 		buf_printf(out, "the supervisor of host %s is away", host);
+		if (peer->search != NULL)
+			buf_printf(out, ": %s", peer->search);
 	}
 }
 

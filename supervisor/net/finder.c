@@ -155,7 +155,7 @@ void finder_get(struct finder *f, const char *host, bool is_lost, struct finder_
 	char last[INET6_ADDRSTRLEN];
 	unsigned i;
 
-	*out = (struct finder_candidates){.is_announced = h->announced[0] != '\0'};
+	*out = (struct finder_candidates){0};
 	if (address_book_get(last, host))
 		add_candidate(out, last);
 	add_candidate(out, h->announced);

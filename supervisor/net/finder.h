@@ -20,8 +20,7 @@ struct finder;
 struct finder_candidates {
 	unsigned count;
 	char ips[FINDER_CANDIDATES_MAX][INET6_ADDRSTRLEN];
-	bool is_announced; /* the host has announced itself under this name */
-	bool awaits_dns;   /* a lookup is in progress */
+	bool awaits_dns; /* a lookup is in progress */
 };
 
 /* Is called when a lookup for the host has ended, or the host has announced another address. */

@@ -16,6 +16,15 @@
 #include "supervisor/net/host_links_priv.h"
 
 #define AFTER_REFUSAL_MS 100u /* how long the other attempts may take, once a host of that name has refused */
+#define BEFORE_DNS_MS    250u /* how long a new link tries the known addresses alone */
+
+/* Where the next request goes. */
+enum search {
+	SEARCH_NEW,       /* to the known addresses, and after BEFORE_DNS_MS also to those in DNS */
+	SEARCH_FOUND,     /* to the address that has answered */
+	SEARCH_ANNOUNCED, /* the host answers, but there are new candidates: to all of them */
+	SEARCH_LOST,      /* to all candidates, with a fresh lookup in DNS */
+};
 
 struct attempt {
 	struct host_link *link;
@@ -31,11 +40,10 @@ struct host_link {
 	struct members_entry to;
 	const char *name;
 	bool allows_alias;
-	bool is_lost;              /* the last request has failed */
-	bool is_found;             /* the host has answered at ip, and has announced no other address since */
+	enum search search;
 	char ip[INET6_ADDRSTRLEN]; /* of the last answer or refusal */
 	struct attempt attempts[FINDER_CANDIDATES_MAX];
-	struct event *end_event;
+	struct event *end_event, *dns_event;
 	/* The current request: */
 	struct json *request; /* NULL: there is none */
 	bool is_follow_up;
@@ -66,7 +74,7 @@ static void end_within(struct host_link *l, uint64_t ms)
 
 static void end_if_decided(struct host_link *l)
 {
-	bool waits = l->awaits_dns;
+	bool waits = l->awaits_dns || l->search == SEARCH_NEW;
 	unsigned i;
 
 	for (i = 0; i < FINDER_CANDIDATES_MAX; i++)
@@ -97,10 +105,8 @@ static void on_end(evutil_socket_t fd, short what, void *arg)
 			far_link_on_result(&a->far, a->err);
 		buf_clear(&a->request);
 	}
-	if (!l->is_follow_up) {
-		l->is_found = l->err == DB_OK;
-		l->is_lost = !l->is_found;
-	}
+	if (!l->is_follow_up)
+		l->search = l->err == DB_OK ? SEARCH_FOUND : SEARCH_LOST;
 	json_free(l->request);
 	l->request = l->answer = NULL;
 	l->on_reply(l->arg, l->err, answer);
@@ -112,22 +118,17 @@ static void on_end(evutil_socket_t fd, short what, void *arg)
 /* Returns the signed answer, or NULL for a refusal. A host that gives no name is identified by its address. */
 static struct json *read_reply(char responder[MEMBERS_HOST_MAX], const struct attempt *a, const void *bytes, size_t len)
 {
-	const size_t skip = strlen(HOST_REFUSAL_BY);
-	struct json *answer;
 	struct wire_text text = {0};
 	struct wire_msg msg;
+	struct json *answer;
 	const char *from;
 
 	if (wire_decode(&msg, bytes, len, NULL, NULL) == DB_OK && msg.head.type == WIRE_CLI_REPLY)
 		text = msg.body.text;
 	answer = host_message_get(text.text, text.len, a->link->key, (const char *)a->request.data);
 	from = json_get_string(answer, "from");
-	if (answer == NULL && text.len > skip && memcmp(text.text, HOST_REFUSAL_BY, skip) == 0)
-		snprintf(responder, MEMBERS_HOST_MAX, "%.*s", (int)(text.len - skip), text.text + skip);
-	else
+	if (!host_message_get_refuser(responder, text.text, text.len))
 		snprintf(responder, MEMBERS_HOST_MAX, "%s", from != NULL ? from : a->ip);
-	if (!members_host_is_name(responder) && !bind_is_address(responder))
-		snprintf(responder, MEMBERS_HOST_MAX, "%s", a->ip);
 	return answer;
 }
 
@@ -149,7 +150,7 @@ static void take_reply(struct host_link *l, const struct attempt *a, const void 
 		json_free(answer);
 	if (err == DB_EXISTS && l->err == DB_INVALID)
 		return;
-	if (err == DB_INVALID && (l->is_lost || l->allows_alias || l->ip[0] == '\0'))
+	if (err == DB_INVALID && l->search != SEARCH_ANNOUNCED)
 		end_within(l, AFTER_REFUSAL_MS);
 	l->err = err;
 	memcpy(l->ip, a->ip, sizeof(l->ip));
@@ -234,7 +235,7 @@ static void send_to_candidates(struct host_link *l)
 	struct finder_candidates c;
 	unsigned i;
 
-	finder_get(l->owner->finder, l->to.host, l->is_lost, &c);
+	finder_get(l->owner->finder, l->to.host, l->search == SEARCH_LOST, &c);
 	l->awaits_dns = c.awaits_dns;
 	for (i = 0; i < c.count; i++)
 		send_to(l, c.ips[i]);
@@ -251,7 +252,11 @@ static void begin_request(struct host_link *l, const char *key, struct json *req
 	l->awaits_dns = false;
 	l->deadline_ms = UINT64_MAX;
 	end_within(l, timeout_ms);
-	if (l->is_found || l->is_follow_up)
+	if (l->search == SEARCH_NEW &&
+	    (!members_host_is_name(l->to.host) ||
+	     event_add(l->dns_event, &(struct timeval){0, BEFORE_DNS_MS * 1000}) != 0))
+		l->search = SEARCH_LOST;
+	if (l->search == SEARCH_FOUND || l->is_follow_up)
 		send_to(l, l->ip);
 	else
 		send_to_candidates(l);
@@ -272,6 +277,27 @@ void host_link_follow_up(struct host_link *l, const char *key, struct json *requ
 	begin_request(l, key, request, timeout_ms, on_reply, arg);
 }
 
+/* Sends the current request to the candidates that it has not gone to. */
+static void widen_search(struct host_link *l)
+{
+	if (l->request == NULL || l->is_follow_up || l->err == DB_OK)
+		return;
+	send_to_candidates(l);
+	end_if_decided(l);
+}
+
+static void on_dns_due(evutil_socket_t fd, short what, void *arg)
+{
+	struct host_link *l = arg;
+
+	(void)fd;
+	(void)what;
+	if (l->search != SEARCH_NEW)
+		return;
+	l->search = SEARCH_LOST;
+	widen_search(l);
+}
+
 static void on_candidates_changed(void *arg, const char *host)
 {
 	struct host_links *ls = arg;
@@ -280,11 +306,9 @@ static void on_candidates_changed(void *arg, const char *host)
 	LIST_FOREACH(l, &ls->links, listed) {
 		if (strcmp(l->to.host, host) != 0)
 			continue;
-		l->is_found = false;
-		if (l->request == NULL || l->is_follow_up || l->err == DB_OK)
-			continue;
-		send_to_candidates(l);
-		end_if_decided(l);
+		if (l->search == SEARCH_FOUND)
+			l->search = SEARCH_ANNOUNCED;
+		widen_search(l);
 	}
 }
 
@@ -301,14 +325,18 @@ enum db_err host_link_create(struct host_link **out, struct host_links *ls, cons
 	if (err != DB_OK)
 		return err;
 	l = calloc(1, sizeof(*l));
-	if (l == NULL || (l->end_event = evtimer_new(ls->net.base, on_end, l)) == NULL) {
-		free(l);
+	if (l == NULL)
 		return errmsg_set(em, DB_NOMEM, "no memory for a link to host %s", entry->host);
-	}
 	l->owner = ls;
 	l->to = *entry;
 	l->name = name;
 	LIST_INSERT_HEAD(&ls->links, l, listed);
+	l->end_event = evtimer_new(ls->net.base, on_end, l);
+	l->dns_event = evtimer_new(ls->net.base, on_dns_due, l);
+	if (l->end_event == NULL || l->dns_event == NULL) {
+		host_link_free(l);
+		return errmsg_set(em, DB_NOMEM, "cannot set up the event loop");
+	}
 	*out = l;
 	return DB_OK;
 }
@@ -322,7 +350,10 @@ void host_link_free(struct host_link *l)
 	for (i = 0; i < FINDER_CANDIDATES_MAX; i++)
 		close_attempt(&l->attempts[i]);
 	LIST_REMOVE(l, listed);
-	event_free(l->end_event);
+	if (l->end_event != NULL)
+		event_free(l->end_event);
+	if (l->dns_event != NULL)
+		event_free(l->dns_event);
 	json_free(l->request);
 	json_free(l->answer);
 	free(l);

@@ -8,10 +8,6 @@
 #include "supervisor/net/finder.h"
 #include "supervisor/net/host_link.h"
 
-/* A refusal is not signed. A host with a name appends " by NAME", so that the caller knows whom it has reached. */
-#define HOST_REFUSAL    "refused"
-#define HOST_REFUSAL_BY HOST_REFUSAL " by "
-
 struct host_links {
 	struct far_net net;
 	struct finder *finder;

@@ -3,9 +3,14 @@
 
 #include <openssl/crypto.h>
 #include <openssl/hmac.h>
+#include <stdio.h>
 #include <string.h>
 
 #include "common/base/hex.h"
+#include "common/config/bind.h"
+
+#define REFUSAL    "refused"
+#define REFUSAL_BY REFUSAL " by "
 
 /* False: memory is short. */
 static bool sign(char out[HOST_SIGNATURE_LEN + 1], const char *key, const char *request, const void *body, size_t len)
@@ -49,6 +54,30 @@ struct json *host_message_get(const char *text, size_t len, const char *key, con
 	    CRYPTO_memcmp(signature, text, HOST_SIGNATURE_LEN) != 0)
 		return NULL;
 	return json_parse(text + HOST_SIGNATURE_LEN, len - HOST_SIGNATURE_LEN, NULL);
+}
+
+bool host_message_mentions(const char *text, size_t len, const char *key, const char *value)
+{
+	char member[MEMBERS_HOST_MAX + 32];
+
+	snprintf(member, sizeof(member), "\"%s\":\"%s%s", key, value, value[0] != '\0' ? "\"" : "");
+	return len > 0 && memmem(text, len, member, strlen(member)) != NULL;
+}
+
+void host_message_put_refusal(struct buf *out, const char *name)
+{
+	buf_printf(out, "%s%s", name[0] != '\0' ? REFUSAL_BY : REFUSAL, name);
+}
+
+bool host_message_get_refuser(char name[MEMBERS_HOST_MAX], const char *text, size_t len)
+{
+	const size_t skip = strlen(REFUSAL_BY);
+
+	if (len <= skip || len - skip >= MEMBERS_HOST_MAX || memcmp(text, REFUSAL_BY, skip) != 0)
+		return false;
+	memcpy(name, text + skip, len - skip);
+	name[len - skip] = '\0';
+	return strlen(name) == len - skip && (members_host_is_name(name) || bind_is_address(name));
 }
 
 struct json *host_message_new(const char *command)

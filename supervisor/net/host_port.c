@@ -50,22 +50,13 @@ static struct json *get_from_outsider(const struct host_links *ls, const char *t
 	return request;
 }
 
-/* Searches a request that cannot be verified, and is therefore not parsed. value "" matches any string. */
-static bool mentions(const char *text, size_t len, const char *key, const char *value)
-{
-	char member[MEMBERS_HOST_MAX + 32];
-
-	snprintf(member, sizeof(member), "\"%s\":\"%s%s", key, value, value[0] != '\0' ? "\"" : "");
-	return memmem(text, len, member, strlen(member)) != NULL;
-}
-
 /* The caller may have an old address of another host, which this host has inherited. */
 static bool is_for_other_host(const struct host_links *ls, const struct json *request, const char *text, size_t len)
 {
 	const char *to = json_get_string(request, "to");
 
 	if (request == NULL)
-		return mentions(text, len, "to", "") && !mentions(text, len, "to", ls->host);
+		return host_message_mentions(text, len, "to", "") && !host_message_mentions(text, len, "to", ls->host);
 	return to != NULL && strcmp(to, ls->host) != 0;
 }
 
@@ -73,7 +64,6 @@ static void answer_request(void *arg, const char *text, size_t len, struct buf *
 {
 	struct host_links *ls = arg;
 	struct json *request = ls->key[0] == '\0' ? NULL : host_message_get(text, len, ls->key, NULL), *answer = NULL;
-	const char *name = ls->net.config->name;
 	bool has_our_key = request != NULL;
 	char key[HOST_KEY_MAX];
 
@@ -81,7 +71,7 @@ static void answer_request(void *arg, const char *text, size_t len, struct buf *
 	if (!has_our_key && ls->answer_outsider != NULL)
 		request = get_from_outsider(ls, text, len, key);
 	if (!is_for_other_host(ls, request, text, len)) {
-		ls->is_asked_for |= mentions(text, len, "command", "report") && mentions(text, len, "to", "");
+		ls->is_asked_for |= host_message_mentions(text, len, "command", "report") && host_message_mentions(text, len, "to", "");
 		finder_announce(ls->finder, json_get_string(request, "from"), json_get_string(request, "from_address"));
 		if (has_our_key)
 			answer = ls->answer(ls->arg, request);
@@ -93,7 +83,7 @@ static void answer_request(void *arg, const char *text, size_t len, struct buf *
 		json_add_int(answer, "minor", WIRE_MINOR);
 		host_message_put(reply, key, text, answer);
 	} else {
-		buf_printf(reply, "%s%s", name[0] != '\0' ? HOST_REFUSAL_BY : HOST_REFUSAL, name);
+		host_message_put_refusal(reply, ls->net.config->name);
 	}
 	json_free(answer);
 	json_free(request);

@@ -30,7 +30,7 @@ struct peer {
 	bool asking;
 	bool refuses;
 	char ip[INET6_ADDRSTRLEN]; /* as it is in the address book; "": no report has come yet */
-	enum db_err failure;       /* of the last request for a report */
+	struct errmsg search;      /* why the last request for a report has not found the host */
 	unsigned claims;           /* sent so far; they take turns with the keys */
 	uint64_t heard_ms;
 	int64_t asked_wall_ms, clock_offset_ms;
@@ -338,18 +338,33 @@ static void claim(struct peer *p)
 			    REPORT_TIMEOUT_MS, on_told, p);
 }
 
+/* DB_OK: err is not about the host's address. */
+static enum db_err explain_search(const struct host_link *link, enum db_err err, struct errmsg *em)
+{
+	if (err == DB_NOTFOUND)
+		return errmsg_set(em, err, "its name has no address");
+	if (err == DB_EXISTS)
+		return errmsg_set(em, err, "its address %s now belongs to host %s", host_link_address(link),
+				  host_link_responder(link));
+	return DB_OK;
+}
+
+static void note_search(struct peer *p, enum db_err err)
+{
+	struct errmsg em = {0};
+
+	if (explain_search(p->link, err, &em) != p->search.err && em.err != DB_OK)
+		log_warn("host %s: %s", p->at.host, em.text);
+	p->search = em;
+}
+
 static void on_report(void *arg, enum db_err err, const struct json *report)
 {
 	struct peer *p = arg;
 
 	p->asking = false;
 	p->refuses = err == DB_INVALID;
-	if (err == DB_NOTFOUND && p->failure != err)
-		log_warn("host %s: its name has no address", p->at.host);
-	else if (err == DB_EXISTS && p->failure != err)
-		log_warn("host %s: another host answers at %s, which calls itself %s", p->at.host,
-			 host_link_address(p->link), host_link_responder(p->link));
-	p->failure = err;
+	note_search(p, err);
 	if (err == DB_OK) {
 		take_report(p, report);
 	} else if (p->report != NULL && clock_mono_ms() - p->heard_ms >= AWAY_MS) {
@@ -457,6 +472,7 @@ struct peer_view peers_view(const struct peers *ps, const char *host)
 		return (struct peer_view){0};
 	return (struct peer_view){.up = p->report != NULL,
 				  .refuses = p->refuses,
+				  .search = p->search.err == DB_OK ? NULL : p->search.text,
 				  .forgot = json_get_bool(p->report, "forgot"),
 				  .has_clock = json_get(p->report, "time_ms") != NULL,
 				  .clock_offset_ms = p->clock_offset_ms,
@@ -542,11 +558,8 @@ static enum db_err judge_invitation(const struct peers *ps, enum db_err err, con
 	const struct invitation *inv = &ps->invitation;
 	const char *ip = host_link_address(inv->link);
 
-	if (err == DB_NOTFOUND)
-		return errmsg_set(em, err, "the name %s has no address", inv->entry->host);
-	if (err == DB_EXISTS)
-		return errmsg_set(em, err, "another host answers at %s, which calls itself %s", ip,
-				  host_link_responder(inv->link));
+	if (explain_search(inv->link, err, em) != DB_OK)
+		return errmsg_context(em, "host %s", inv->entry->host);
 	if (admission_judge_answer(inv->entry, err, reply, em) != DB_OK)
 		return em->err;
 	if (!bind_is_loopback(ip) &&

@@ -56,6 +56,7 @@ enum db_err peers_check_versions(const struct peers *ps, const struct members_en
 struct peer_view {
 	bool up;
 	bool refuses;             /* a supervisor answers there, but has another key */
+	const char *search;       /* why its address is not known, for people; may be NULL */
 	bool forgot;              /* it has left out a node whose files are empty or old */
 	const char *version;      /* NULL unless up, like nodes */
 	const struct json *nodes; /* its own_nodes() */

@@ -3,12 +3,13 @@
  *
  * The input is a message as it comes off a socket. What is refused says why. What is accepted is refused by every other
  * cluster and, if it is of our minor version, canonical: encoded again it is the same bytes, and no shorter piece of it
- * is a message too.
+ * is a message too. The input is also read as the text of a message between supervisors.
  */
 #include <stdlib.h>
 #include <string.h>
 
 #include "common/wire/wire.h"
+#include "supervisor/net/host_message.h"
 #include "tests/fuzz/fuzz.h"
 
 static struct wire_msg msg, other; /* large */
@@ -32,11 +33,25 @@ static void check_accepted(const uint8_t *data, size_t size)
 	FUZZ_CHECK(strcmp(wire_type_name(msg.head.type), "unknown") != 0);
 }
 
+static void check_host_message(const char *text, size_t len)
+{
+	char name[MEMBERS_HOST_MAX];
+	struct buf again = {0};
+
+	FUZZ_CHECK(!host_message_mentions(text, len, "to", "db") || host_message_mentions(text, len, "to", ""));
+	if (!host_message_get_refuser(name, text, len))
+		return;
+	host_message_put_refusal(&again, name);
+	FUZZ_CHECK(strchr(name, '/') == NULL && again.len == len && memcmp(again.data, text, len) == 0);
+	buf_fini(&again);
+}
+
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
 	struct errmsg em = {0};
 	enum db_err err = wire_decode(&msg, data, size, NULL, &em);
 
+	check_host_message((const char *)data, size);
 	if (err == DB_OK)
 		check_accepted(data, size);
 	else

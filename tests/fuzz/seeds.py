@@ -45,6 +45,8 @@ def wire():
     yield "status", head(48) + status
     yield "cli_request", head(64) + text(b'{"command": "status"}')
     yield "cli_reply", head(65) + text(b"{}")
+    yield "refusal", b"refused by db-1.example.org"
+    yield "addressed", b'{"to":"db"}'
 
 
 def pipeline():

@@ -5,7 +5,7 @@ import uuid
 
 from support import network
 from support.harness import scenario
-from support.host_checks import Rows, empty, fails, get, settled, succeeds
+from support.host_checks import Rows, await_warning, empty, fails, get, settled, succeeds
 from support.hosts import PORT, Hosts
 
 LONGEST_NAME = ".".join(["a" * 63, "b" * 63, "c" * 63, "d" * 61])
@@ -55,6 +55,7 @@ def hosts_keep_their_nodes_at_other_addresses(ctx):
     hosts.net.plug(staging.number, staging.place)
     start_with_token_of(staging, first)
     hosts.all.remove(staging)
+    await_warning(first, "its address 10.77.0.3 now belongs to host staging")
     rows.add(second)
     third.power_on()
     rows.check()
@@ -71,6 +72,7 @@ def hosts_keep_their_nodes_at_other_addresses(ctx):
     rows.check()
     assert nodes_of(first) == names
 
+    # The commands find the other hosts without DNS.
     hosts.set_dns({})
     hosts.move_master(first)
     succeeds(second.command("restart", "node3"))

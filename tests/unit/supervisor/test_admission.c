@@ -85,6 +85,52 @@ static void addresses_are_read_for_their_host(void)
 	CU_ASSERT_EQUAL(addresses_find(&n, "10.0.0.3:8081", &a, &em), DB_NOTFOUND);
 }
 
+UNIT_TEST(outdated_dns_never_turns_a_name_into_another_named_host)
+{
+	struct members m = members_on("123");
+	struct cluster_config c;
+	struct addresses a = {&m, &c, "db-1", "10.0.0.1:8080"};
+	struct members_entry e;
+	struct errmsg em = {0};
+	unsigned n;
+
+	config_init(&c);
+	strcpy(c.bind, "10.0.0.1");
+	c.has_bind = true;
+	config_set_name(&c, "db-1");
+	strcpy(m.entries[0].host, "db-1");
+	strcpy(m.entries[1].host, "db-2");
+	CU_ASSERT(addresses_find(&n, "DB-2:8080", &a, &em) == DB_OK && n == 1);
+	UNIT_EQ(addresses_find(&n, "db-4:8080", &a, &em), DB_NOTFOUND);
+	UNIT_OK(addresses_new(&n, &e, "DB-4:9000", &a, &em), &em);
+	CU_ASSERT(strcmp(e.host, "db-4") == 0 && e.http_port == 9004);
+	UNIT_EQ(addresses_new(&n, &e, "../db:8080", &a, &em), DB_INVALID);
+	a.resolved = "10.0.0.3:8083"; /* this host has joined without a name */
+	CU_ASSERT(addresses_find(&n, "alias:8083", &a, &em) == DB_OK && n == 2);
+}
+
+UNIT_TEST(a_name_changes_only_the_default_of_bind)
+{
+	static const char *const cases[][2] = {
+	    {"{\"name\": \"DB\"}", "::"},
+	    {"{\"name\": \"db\", \"bind\": \"127.0.0.1\"}", "127.0.0.1"},
+	    {"{\"bind\": \"127.0.0.1\", \"name\": \"db\"}", "127.0.0.1"},
+	};
+
+	for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
+		struct cluster_config c;
+		struct errmsg em = {0};
+		struct json *written;
+
+		config_init(&c);
+		UNIT_OK(config_parse(&c, cases[i][0], strlen(cases[i][0]), "test", &em), &em);
+		CU_ASSERT(strcmp(c.name, "db") == 0 && strcmp(c.bind, cases[i][1]) == 0);
+		written = config_changed(&c);
+		UNIT_EQ(json_get(written, "bind") != NULL, i > 0);
+		json_free(written);
+	}
+}
+
 static void only_a_host_without_a_voter_is_welcomed(void)
 {
 	struct members m = members_on("12"), further = members_on("122");
