@@ -229,7 +229,7 @@ void config_address(const struct cluster_config *c, unsigned port, char out[CONF
 /* The address to which a process on this host connects to reach this host's ports. */
 const char *config_local_host(const struct cluster_config *c);
 void config_endpoint_address(const struct cluster_config *c, char out[CONFIG_ADDRESS_MAX]); /* with that address */
-const char *config_shown_host(const struct cluster_config *c);                              /* name, or else bind */
+const char *config_shown_host(const struct cluster_config *c);                              /* a DNS name, or bind */
 /* Sets name, which must be valid, and the default of bind that goes with it. */
 void config_set_name(struct cluster_config *c, const char *name);
 unsigned config_node_count(const struct cluster_config *c); /* replicas + 1 */

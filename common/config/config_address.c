@@ -45,7 +45,7 @@ void config_endpoint_address(const struct cluster_config *c, char out[CONFIG_ADD
 
 const char *config_shown_host(const struct cluster_config *c)
 {
-	return c->name[0] != '\0' ? c->name : c->bind;
+	return c->name[0] != '\0' && !bind_is_address(c->name) ? c->name : c->bind;
 }
 
 void config_set_name(struct cluster_config *c, const char *name)

@@ -185,7 +185,7 @@ enum db_err etcd_create(struct etcd **out, const struct etcd_options *options, s
 		return errmsg_set(em, DB_NOMEM, "no memory for etcd");
 	e->options = *options;
 	e->config = *options->config;
-	if (e->config.name[0] == '\0')
+	if (!members_host_is_name(options->host))
 		snprintf(e->config.bind, sizeof(e->config.bind), "%s", options->host);
 	e->report.master = MEMBERS_NOBODY;
 	pthread_mutex_init(&e->mutex, NULL);
