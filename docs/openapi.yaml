@@ -58,6 +58,10 @@ paths:
           in: header
           description: Rolls back a write that is still executing when the client closes the connection.
           schema: {type: string, const: "1"}
+        - name: Grizzly-Cluster
+          in: header
+          description: The id of the intended cluster. Any other cluster executes nothing and responds with NO_MASTER.
+          schema: {type: string, pattern: "^[0-9a-fA-F]{32}$"}
         - name: Grizzly-Role-Max
           in: header
           description: Lowers the role of the token for this request.

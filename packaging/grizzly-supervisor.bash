@@ -30,7 +30,7 @@ _grizzly_supervisor()
 		mapfile -t COMPREPLY < <(compgen -W "$ids" -- "$cur")
 		return
 		;;
-	*:--replicas | *:--http-port | *:--bind | *:--join | *:--peers | *:--last | *:--to-lsn | *:--to-time | *:--seconds)
+	*:--replicas | *:--http-port | *:--name | *:--bind | *:--join | *:--peers | *:--last | *:--to-lsn | *:--to-time | *:--seconds)
 		return
 		;;
 	esac
@@ -44,13 +44,13 @@ _grizzly_supervisor()
 		[ "$prev" = --role ] || options+=" --role --expires --json"
 	fi
 	case $command in
-	run) options+=" --config --settings --replicas --http-port --bind --insecure --ca-file --token-file --peers --join --bootstrap --standby --daemon" ;;
+	run) options+=" --config --settings --replicas --http-port --name --bind --insecure --ca-file --token-file --peers --join --bootstrap --standby --daemon" ;;
 	status) options+=" --json --watch" ;;
 	switchover) options+=" --to" ;;
 	add-replica) options+=" --readonly" ;;
 	replicas | salvage) options+=" --json" ;;
 	backup) options+=" --to --node --offline --force --progress" ;;
-	restore) options+=" --from --archive --to-lsn --to-time --to-end --config --settings --replicas --http-port --bind --insecure --ca-file" ;;
+	restore) options+=" --from --archive --to-lsn --to-time --to-end --config --settings --replicas --http-port --name --bind --insecure --ca-file" ;;
 	stop) options+=" --all" ;;
 	check-config) options+=" --config --settings" ;;
 	selftest) options+=" --seconds --replicas --json --keep" ;;

@@ -17,7 +17,7 @@ print_help() {
 	cat <<-END
 	Usage: scripts/start-cluster.sh [--replicas N] [--data-dir DIR] [--http-port PORT] [--bind ADDRESS] [--foreground]
 	           [--config FILE] [--insecure | --ca-file FILE] [--join HOST:PORT | --standby] [--token-file FILE]
-	           [--peers LIST] [--settings FILE] [--with-sqlite PREFIX]
+	           [--peers LIST] [--settings FILE] [--name NAME] [--with-sqlite PREFIX]
 
 	Installs missing Debian packages, builds Grizzly in build/ when needed, starts a supervisor with one master and
 	its replicas, and waits until the cluster answers.
@@ -34,6 +34,7 @@ print_help() {
 
 	Several hosts (docs/hosts.md): give all of them the same --peers and token, and start them in any order.
 	  --peers LIST      all hosts, as NAME or NAME:PORT with commas; returns while other hosts are still missing
+	  --name NAME       this host's name, so that its address may change; it then binds all addresses
 	  --insecure        allow other machines without TLS, on a trusted network
 	  --ca-file FILE    TLS with this CA, and node.pem and node.key beside it (scripts/make-certs.sh)
 	  --token-file FILE the cluster's token: the same secret on every host
@@ -52,7 +53,7 @@ while [ $# -gt 0 ]; do
 	--*=*) # --option=value: the same as two words
 		set -- "${1%%=*}" "${1#*=}" "${@:2}"
 		case $1 in
-		--replicas | --data-dir | --http-port | --bind | --config | --settings | --ca-file | --token-file | --join | --peers | --with-sqlite) ;;
+		--replicas | --data-dir | --http-port | --name | --bind | --config | --settings | --ca-file | --token-file | --join | --peers | --with-sqlite) ;;
 		*) usage_error "unknown option: $1=$2" ;;
 		esac
 		;;
@@ -84,7 +85,7 @@ while [ $# -gt 0 ]; do
 		run_options+=("$1" "$2")
 		shift 2
 		;;
-	--config | --settings | --ca-file | --token-file | --join | --peers)
+	--name | --config | --settings | --ca-file | --token-file | --join | --peers)
 		take_value "$1" $#
 		[ "$1" != --join ] || joins=yes
 		run_options+=("$1" "$2")

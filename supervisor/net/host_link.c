@@ -252,9 +252,8 @@ static void begin_request(struct host_link *l, const char *key, struct json *req
 	l->awaits_dns = false;
 	l->deadline_ms = UINT64_MAX;
 	end_within(l, timeout_ms);
-	if (l->search == SEARCH_NEW &&
-	    (!members_host_is_name(l->to.host) ||
-	     event_add(l->dns_event, &(struct timeval){0, BEFORE_DNS_MS * 1000}) != 0))
+	if (l->search == SEARCH_NEW && (!members_host_is_name(l->to.host) ||
+					event_add(l->dns_event, &(struct timeval){0, BEFORE_DNS_MS * 1000}) != 0))
 		l->search = SEARCH_LOST;
 	if (l->search == SEARCH_FOUND || l->is_follow_up)
 		send_to(l, l->ip);

@@ -71,7 +71,8 @@ static void answer_request(void *arg, const char *text, size_t len, struct buf *
 	if (!has_our_key && ls->answer_outsider != NULL)
 		request = get_from_outsider(ls, text, len, key);
 	if (!is_for_other_host(ls, request, text, len)) {
-		ls->is_asked_for |= host_message_mentions(text, len, "command", "report") && host_message_mentions(text, len, "to", "");
+		ls->is_asked_for |=
+		    host_message_mentions(text, len, "command", "report") && host_message_mentions(text, len, "to", "");
 		finder_announce(ls->finder, json_get_string(request, "from"), json_get_string(request, "from_address"));
 		if (has_our_key)
 			answer = ls->answer(ls->arg, request);
