@@ -27,11 +27,11 @@ def wait_published(hosts, etcd):
         master, keys = hosts.master(), etcd.below(prefix(hosts))
         status = master.status()
         listed = {value["host"] for key, value in keys.items() if key.startswith("hosts/")}
-        return (keys["master"]["node"] == status["master"] and keys["master_host"] == master.address
-                and keys["master"]["address"] == "%s:%d" % (master.address, PORT)
+        return (keys["master"]["node"] == status["master"] and keys["master_host"] == master.identity
+                and keys["master"]["address"] == "%s:%d" % (master.identity, PORT)
                 and keys["term"]["term"] >= keys["master"]["term"] == status["term"]
                 and [n["state"] for n in keys["members"]["nodes"]] == ["voter"] * len(status["nodes"])
-                and listed == {host.address for host in hosts.running()} and keys)
+                and listed == {host.identity for host in hosts.running()} and keys)
     return hosts.wait(published, 20, "etcd to show the cluster")
 
 
@@ -41,9 +41,9 @@ def wait_logged(host, text):
     host.wait(logged, 20, "the line %r" % text)
 
 
-def start_three(ctx):
+def start_three(ctx, names=None):
     """Host 2 finds the cluster in etcd; host 3 learns of etcd from the cluster."""
-    hosts = Hosts(ctx)
+    hosts = Hosts(ctx, names=names)
     etcd = Etcd(hosts)
     configure(hosts.all[:2], etcd)
     hosts[1].start().ok("CREATE TABLE t(x); INSERT INTO t VALUES (1)")
@@ -52,6 +52,13 @@ def start_three(ctx):
     hosts.wait_all_up()
     wait_published(hosts, etcd)
     return hosts, etcd
+
+
+@scenario(start=False, quick=False)
+def etcd_lists_hosts_by_their_names(ctx):
+    hosts, etcd = start_three(ctx, names=["db-1", ".".join(["a" * 63] * 4)[:253], None])
+    hosts.move_master(hosts[2])
+    assert wait_published(hosts, etcd)["term"]["elector"] in [host.identity for host in hosts]
 
 
 @scenario(start=False, timeout_s=120)
