@@ -261,7 +261,7 @@ class S3Mock:
                     rule["skip"] -= 1
                     if rule["skip"] < 0:
                         fault, rule["times"] = rule["fault"], rule["times"] and rule["times"] - 1
-        return fault
+        return fault or None  # a hook may return False
 
     def verify(self, method, target, headers, body):
         match = AUTHORIZATION.fullmatch(headers.get("Authorization", ""))
