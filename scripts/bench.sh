@@ -21,11 +21,11 @@ print_help() {
 	  --quick          short runs: a smoke test, not a measurement
 	  --only NAME      one of disk, store, pipeline, catchup, snapshot, memory, reads, writes, bulk, import, lag, tools,
 	                   failover, restart, add-replica, federation, flood, greedy, guarded, hosts, clients, large,
-	                   peers, vectors (needs npm); may be repeated
+	                   peers, bucket, vectors (needs npm); may be repeated
 	  --beside REVISION
 	                   build that git revision, and compare it with this tree in alternating rounds (9, or --rounds):
 	                   memory, reads, writes, scans and failover, or those of them that --only names
-	  --size-gb N      large: size of the database (1); it takes four times that on the disk, some parts seven times
+	  --size-gb N      large, bucket: size of the database (1); needs four to seven times that on the disk
 	  --part NAME      large: measure only this: the rest of a name tests/bench/large_NAME.py; may be repeated
 	  --postgres       compare with scratch servers of PostgreSQL 15, which is installed for it: writes with two standbys
 	                   of which one must confirm, federation with postgres_fdw between two servers; clients uses it

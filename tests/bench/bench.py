@@ -22,6 +22,7 @@ import time
 
 sys.path.insert(0, os.path.dirname(os.path.abspath(__file__)))
 import behind  # noqa: E402
+import bucket  # noqa: E402
 import clients  # noqa: E402
 import federation  # noqa: E402
 import flood  # noqa: E402
@@ -579,10 +580,13 @@ class Bench:
     def large(self):
         large.large(self)
 
+    def bucket(self):
+        bucket.measure(self)
+
     # -- all of it
 
     STANDALONE = ("disk", "store", "pipeline", "catchup", "snapshot", "add-replica", "federation", "flood",
-                  "tools", "clients", "greedy", "guarded", "hosts", "peers", "large")
+                  "tools", "clients", "greedy", "guarded", "hosts", "peers", "large", "bucket")
     CLUSTERED = ("memory", "reads", "writes", "bulk", "lag", "failover", "restart", "import", "vectors")
 
     def run(self):
@@ -728,7 +732,7 @@ def main():
     parser.add_argument("--http-port", type=int, default=18480)
     parser.add_argument("--workers", type=int, default=2, help="threads of the bare evhttp server")
     parser.add_argument("--work-dir", help="where databases are written; must be on the disk to be measured")
-    parser.add_argument("--size-gb", type=float, default=1.0, help="large: of the database, on each node")
+    parser.add_argument("--size-gb", type=float, default=1.0, help="large, bucket: of the database, on each node")
     parser.add_argument("--part", action="append", choices=large.part_names(), help="large: measure only this")
     parser.add_argument("--keep", action="store_true", help="keep the databases and logs")
     args = parser.parse_args()

@@ -48,7 +48,7 @@ class Large:
 
     # -- the data
 
-    def make_sqlite_file(self) -> None:
+    def make_sqlite_file(self, pad: str = "randomblob(%d)") -> None:
         db = sqlite3.connect(self.sqlite_path, isolation_level=None)
         db.execute("PRAGMA page_size=4096")
         db.execute("PRAGMA journal_mode=OFF")
@@ -57,7 +57,7 @@ class Large:
         for first in range(1, self.rows + 1, ROWS_AT_A_TIME):
             last = min(first + ROWS_AT_A_TIME - 1, self.rows)
             db.execute("WITH RECURSIVE c(n) AS (SELECT ? UNION ALL SELECT n + 1 FROM c WHERE n < ?) "
-                       "INSERT INTO big SELECT n, 'name of row ' || n, n * 0.25, randomblob(%d) FROM c" % PAD_BYTES,
+                       "INSERT INTO big SELECT n, 'name of row ' || n, n * 0.25, %s FROM c" % (pad % PAD_BYTES),
                        (first, last))
         db.close()
         os.sync()
