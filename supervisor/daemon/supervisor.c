@@ -19,6 +19,7 @@
 #include "common/base/clock.h"
 #include "common/base/log.h"
 #include "common/query/crash_list.h"
+#include "common/wire/drain_mark.h"
 #include "supervisor/cluster/cluster.h"
 #include "supervisor/net/addresses.h"
 #include "supervisor/datadir/adopt.h"
@@ -531,6 +532,8 @@ enum db_err supervisor_run(struct supervisor *s, struct errmsg *em)
 	note_supervisor(s, TIMELINE_SUPERVISOR_STOP, "every node has ended");
 	nodes_record(s->nodes);
 	cluster_view(s->cluster, &view);
+	if (drain_mark_exists()) /* then the operator has asked for this stop */
+		return drain_mark_remove(em);
 	return view.rejoins ? errmsg_set(em, DB_NOTFOUND, "this host was removed") : DB_OK;
 }
 

@@ -1,4 +1,4 @@
-"""Settings from --settings and from GRIZZLY_SET_ variables, and the settings for containers: drain_ms, logging.stderr."""
+"""Settings from --settings and GRIZZLY_SET_ variables, and those for containers: drain_ms and logging.stderr."""
 import json
 import os
 import signal
@@ -76,7 +76,8 @@ def wrong_overrides_are_named_and_leave_no_cluster(ctx):
         fails(c.command("run", *port), 2, name)
     set_variables(c)
     fails(c.command("run", *port, "--settings", os.path.join(ctx.directory, "missing.json")), 2, "missing.json")
-    fails(c.command("run", *port, "--settings", write_settings(ctx, {"drain_ms": -1})), 2, "settings.json:1", "drain_ms")
+    path = write_settings(ctx, {"drain_ms": -1})
+    fails(c.command("run", *port, "--settings", path), 2, "settings.json:1", "drain_ms")
     assert not os.path.exists(os.path.join(c.data_dir, "cluster.json"))
 
 
