@@ -66,8 +66,8 @@ static bool is_region(const char *text)
 }
 
 const struct config_type config_bucket = {
-    config_read_text, config_add_text,
-    "s3://BUCKET/PREFIX, with a lower-case bucket name and a prefix of letters, digits and -_./", is_bucket_url};
+    config_read_text, config_add_text, "s3://BUCKET/PREFIX; BUCKET in lower case, PREFIX of letters, digits and -_./",
+    is_bucket_url};
 const struct config_type config_endpoint = {config_read_text, config_add_text,
 					    "http://HOST[:PORT] or https://HOST[:PORT]", is_endpoint};
 const struct config_type config_region = {config_read_text, config_add_text, "a region name", is_region};

@@ -36,26 +36,28 @@ class Balancer:
 
     def __init__(self, hosts):
         self.hosts, self.ctx, self.wait = hosts, hosts.ctx, hosts.wait
-        self.ready = list(hosts)
+        self.ready = {host: False for host in hosts}
         self.turns = itertools.count()
         self.stopping = threading.Event()
-        self.thread = threading.Thread(target=self.probe, daemon=True)
+        self.threads = [threading.Thread(target=self.probe, args=(host,), daemon=True) for host in hosts]
 
     def __enter__(self):
-        self.thread.start()
+        for thread in self.threads:
+            thread.start()
         return self
 
     def __exit__(self, *_):
         self.stopping.set()
-        self.thread.join()
+        for thread in self.threads:
+            thread.join()
 
-    def probe(self):
+    def probe(self, host):
         while not self.stopping.wait(PROBE_INTERVAL_S):
-            # During a switchover, no host is ready for some milliseconds.
-            self.ready = [host for host in self.hosts if is_ready(host)] or self.ready
+            self.ready[host] = is_ready(host)
 
     def choose(self):
-        ready = self.ready
+        """Waits if no host is ready, as for some milliseconds of a switchover."""
+        ready = self.wait(lambda: [host for host in self.hosts if self.ready[host]], 20, "a host that is ready")
         return ready[next(self.turns) % len(ready)]
 
     def client(self, timeout_s=30.0, keep_alive=False):
