@@ -956,6 +956,9 @@ components:
             files_written: {type: integer, format: int64}
             hole_before_lsn: {$ref: "#/components/schemas/Lsn", description: The archive has a gap before this LSN.}
             error: {type: string}
+        backup_age_s: {type: integer, format: int64, description: The age of the newest backup in the bucket.}
+        proved_age_s: {type: integer, format: int64, description: The age of the newest verified backup in the bucket.}
+        backup_error: {type: string, description: Why the last backup to the bucket failed.}
         remote:
           description: The addresses to which this node has sent requests in the last ten minutes.
           type: array

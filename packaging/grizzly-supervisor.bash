@@ -3,7 +3,7 @@ _grizzly_supervisor()
 {
 	local cur=${COMP_WORDS[COMP_CWORD]} prev=${COMP_WORDS[COMP_CWORD-1]} command=${COMP_WORDS[1]} i dir='' ids=''
 	local commands="run status switchover add-replica remove-replica replicas backup restore stop reload restart
-		check-config selftest events salvage scrub recover token --help --version"
+		check-config selftest events salvage scrub recover token archive --help --version"
 	COMPREPLY=()
 	if [ "$COMP_CWORD" -eq 1 ]; then
 		mapfile -t COMPREPLY < <(compgen -W "$commands" -- "$cur")
@@ -44,13 +44,14 @@ _grizzly_supervisor()
 		[ "$prev" = --role ] || options+=" --role --expires --json"
 	fi
 	case $command in
-	run) options+=" --config --settings --replicas --http-port --name --bind --insecure --ca-file --token-file --peers --join --bootstrap --standby --daemon" ;;
+	run) options+=" --config --settings --replicas --http-port --name --bind --insecure --ca-file --token-file --peers --join --bootstrap --standby --restore-from --daemon" ;;
 	status) options+=" --json --watch" ;;
 	switchover) options+=" --to" ;;
 	add-replica) options+=" --readonly" ;;
 	replicas | salvage) options+=" --json" ;;
 	backup) options+=" --to --node --offline --force --progress" ;;
 	restore) options+=" --from --archive --to-lsn --to-time --to-end --config --settings --replicas --http-port --name --bind --insecure --ca-file" ;;
+	archive) options+=" list verify backup --from --settings --json --if-needed" ;;
 	stop) options+=" --all" ;;
 	check-config) options+=" --config --settings" ;;
 	selftest) options+=" --seconds --replicas --json --keep" ;;

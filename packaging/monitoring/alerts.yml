@@ -149,6 +149,27 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "the archive cannot be written: changes from now on cannot be restored from it"
+      - alert: GrizzlyBackupFails
+        expr: grizzly_backup_failing{role="master"} == 1
+        for: 30m
+        labels: {severity: warning}
+        annotations:
+          summary: "the last backup to the bucket failed, or failed its verification: see backup_error in /status"
+      # An idle cluster makes no backups, so this alert also requires writes on the day before the last one.
+      - alert: GrizzlyBackupOld
+        expr: >-
+          grizzly_backup_age_seconds{role="master"} > 2 * 86400
+          and on (instance, node) changes(grizzly_archived_lsn[1d] offset 1d) > 0
+        for: 30m
+        labels: {severity: critical}
+        annotations:
+          summary: "the newest backup in the bucket is more than two days old, although there were writes"
+      - alert: GrizzlyBackupUnproved
+        expr: grizzly_proved_age_seconds{role="master"} - grizzly_backup_age_seconds > 0
+        for: 1d
+        labels: {severity: warning}
+        annotations:
+          summary: "the newest backups in the bucket have not been verified for a day"
       - alert: GrizzlyTokensRefused
         expr: rate(grizzly_http_auth_failures_total[5m]) > 1
         for: 5m

@@ -5,6 +5,10 @@
  * has only requested names. An error message never contains the secret. Accepted credentials can be used in a header.
  * The input is also a key file, a name and an object: unpacking keeps its size limit, and reverses packing.
  */
+#include <inttypes.h>
+#include <xxhash.h>
+
+#include "common/archive/catalog.h"
 #include "common/archive/log_objects.h"
 #include "common/bucket/listing.h"
 #include "common/bucket/response.h"
@@ -89,6 +93,30 @@ static void fuzz_object(const uint8_t *data, size_t size)
 	buf_fini(&content);
 }
 
+/* The input is the lines of a listing, and then a description with and without a correct checksum. */
+static void fuzz_catalog(const uint8_t *data, size_t size)
+{
+	struct bucket_entry entries[16];
+	struct bucket_listing listing = {.entries = entries};
+	struct catalog_backup b = {0};
+	struct catalog c = {0};
+	struct buf text = {0};
+
+	buf_put(&text, data, size);
+	buf_put_u8(&text, '\0');
+	for (char *rest = (char *)text.data; rest != NULL && listing.count < 16;)
+		entries[listing.count++].name = strsep(&rest, "\n");
+	FUZZ_CHECK(catalog_take_listing(&c, &listing) && c.backups.count + c.leftovers.count <= listing.count);
+	catalog_fini(&c);
+	buf_clear(&text);
+	buf_put(&text, data, size);
+	FUZZ_CHECK((catalog_decode(&b, &text, NULL) == DB_OK) == b.loaded);
+	buf_printf(&text, ",\n  \"checksum\": \"%016" PRIx64 "\"\n}\n", (uint64_t)XXH3_64bits(data, size));
+	if (catalog_decode(&b, &text, NULL) == DB_OK)
+		FUZZ_CHECK(b.info.pos.lsn == 0 && catalog_pieces(&b.info) <= UINT32_MAX);
+	buf_fini(&text);
+}
+
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
 	const char *text = (const char *)data;
@@ -96,6 +124,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 
 	fuzz_listing((struct xml){text, size});
 	fuzz_object(data, size);
+	fuzz_catalog(data, size);
 	fuzz_error(data, size, 301);
 	fuzz_error(data, size, 400 + (long)(size % 5));
 	check_credentials(&c, credentials_parse_file(&c, text, size, NULL));
