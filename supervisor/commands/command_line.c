@@ -125,6 +125,7 @@ static enum exit_code run_command(const struct arguments *a)
 		return options_error(em.text, NULL);
 	o.peers = a->peers != NULL ? &peers : NULL;
 	o.config.joins |= a->peers != NULL;
+	o.config.new_cluster = a->restore_from != NULL;
 	if (o.config.joins && a->config.replicas > 0)
 		return options_error("a host joins with one node: leave out --replicas, and add more with add-replica",
 				     NULL);

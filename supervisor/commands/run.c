@@ -63,6 +63,8 @@ static enum exit_code report(int report_fd, enum exit_code code, const char *tex
 
 static enum exit_code report_error(int report_fd, enum db_err err, const struct errmsg *em)
 {
+	if (err == DB_CLOSED) /* it was stopped while it waited */
+		return report(report_fd, report_fd < 0 ? EXIT_OK : EXIT_FAILED, em->text);
 	return report(report_fd, err == DB_INVALID || err == DB_CORRUPT ? EXIT_USAGE : EXIT_FAILED, em->text);
 }
 
@@ -179,8 +181,10 @@ static enum exit_code run_member(const struct run_options *o, int original_dir, 
 	err = prepare(&config, o, original_dir, &em);
 	prepared = err == DB_OK;
 	if (prepared)
+		err = first_start_prepare(&config, o->restore_from, &em);
+	if (err == DB_OK)
 		err = supervisor_create(&s, &config, data_dir, o->peers != NULL, &em);
-	else
+	else if (err != DB_CLOSED)
 		note_refusal(em.text);
 	if (err != DB_OK) {
 		/* If we wrote cluster.json and the message asks to edit it, it stays. */
@@ -211,9 +215,8 @@ static enum exit_code run_locked(const struct run_options *o, int original_dir, 
 		err = become_member(&options, original_dir, &report_fd, &em);
 	if (err == DB_OK)
 		return run_member(&options, original_dir, report_fd, data_dir, rejoins);
-	if (err == DB_CLOSED)
-		return report(report_fd, report_fd < 0 ? EXIT_OK : EXIT_FAILED, em.text);
-	note_refusal(em.text);
+	if (err != DB_CLOSED)
+		note_refusal(em.text);
 	return report_error(report_fd, err, &em);
 }
 

@@ -94,6 +94,7 @@ enum db_err datadir_check_restore(const char *path, struct errmsg *em);
 struct datadir_files {
 	bool had_config;
 	bool had_token;
+	bool had_nodes;
 };
 void datadir_note_files(struct datadir_files *before);
 /* Removes the files that a failed start has written, because the next start may have other options. Lock held. */

@@ -500,6 +500,7 @@ enum db_err datadir_token(const struct cluster_config *config, const struct data
 void datadir_note_files(struct datadir_files *before)
 {
 	before->had_config = access(DATADIR_CONFIG, F_OK) == 0;
+	before->had_nodes = datadir_has_nodes();
 	before->had_token = access(DATADIR_TOKEN, F_OK) == 0;
 }
 
@@ -539,6 +540,8 @@ static void remove_new(bool had, const char *path)
 
 void datadir_remove_new_files(const struct datadir_files *before)
 {
+	if (!before->had_nodes && datadir_has_nodes())
+		return; /* they were restored, and need the cluster id */
 	remove_new(before->had_config, DATADIR_CONFIG);
 	remove_new(before->had_token, DATADIR_TOKEN);
 }

@@ -24,12 +24,14 @@ class Archive:
         c.ok("CREATE TABLE t(n INTEGER PRIMARY KEY, v)")
         return c
 
+    def variables(self, **settings):
+        return {"GRIZZLY_SET_ARCHIVE_" + key.upper(): str(value)
+                for key, value in {**self.settings, **settings}.items()}
+
     def popen(self, *words, **settings):
-        variables = {"GRIZZLY_SET_ARCHIVE_" + key.upper(): str(value)
-                     for key, value in {**self.settings, **settings}.items()}
         return subprocess.Popen([os.path.join(self.ctx.build_dir, "grizzly-supervisor"), *words], text=True,
-                                env={**self.ctx.environment(), **variables}, stdin=subprocess.DEVNULL,
-                                stdout=subprocess.PIPE, stderr=subprocess.STDOUT)
+                                env={**self.ctx.environment(), **self.variables(**settings)},
+                                stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.STDOUT)
 
     def run(self, *words, code=0, **settings):
         process = self.popen(*words, **settings)

@@ -4,7 +4,7 @@ import os
 from support import network
 from support.buckets import Archive, await_backup, insert
 from support.harness import scenario
-from support.hosts import Hosts
+from support.peers import Peers
 from support.s3_mock import S3Mock
 
 
@@ -72,7 +72,7 @@ def a_first_start_waits_for_the_store_and_survives_interruptions(ctx):
         c.wait(lambda: text in c.command("status").stdout, 20, "the status to name the wait")
         assert c.command("status").returncode != 3
         c.supervisor.terminate()
-        assert c.supervisor.wait() in (0, 1)
+        assert c.supervisor.wait() == 0
         s3.heal()
         c.write_config()
     os.mkdir(os.path.join(c.data_dir, "node1"))
@@ -81,3 +81,26 @@ def a_first_start_waits_for_the_store_and_survives_interruptions(ctx):
     c.start_supervisor("--restore-from", a.url)
     c.wait_ready()
     assert rows(c) == [1] and not os.path.exists(os.path.join(c.data_dir, "restore.unfinished"))
+
+
+@scenario(start=False, timeout_s=120, quick=False)
+def hosts_that_all_lost_their_disks_return_from_the_bucket(ctx):
+    hosts = Peers(ctx)
+    s3 = S3Mock(ctx, address=network.address(network.CLIENTS))
+    a = Archive(ctx, s3)
+    for host in hosts:
+        host.variables.update(a.variables())
+
+    def start():
+        for host in hosts:
+            host.start_supervisor(*hosts.options(), "--restore-from", a.url)
+        hosts.wait_voters(*hosts)
+
+    start()
+    hosts[2].ok("CREATE TABLE t(n)")
+    for n in (1, 2):
+        lsn = hosts[2].ok("INSERT INTO t VALUES (?)", [n])["lsn"]
+        hosts.wait(lambda: any(c["to_lsn"] >= lsn and c["backups"] for c in a.clusters()), 20, "the archive")
+        hosts.wipe(*hosts)
+        start()
+        assert rows(hosts[3]) == list(range(1, n + 1))

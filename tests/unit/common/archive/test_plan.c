@@ -12,8 +12,8 @@
 
 UNIT_TEST(a_listing_gives_backups_and_leftovers)
 {
-	static char names[][OBJECT_NAME_MAX] = {STEM(1) ".proved", STEM(1) "/",      STEM(2) ".json",
-						STEM(2) ".proved", STEM(2) "/",      STEM(3) ".json",
+	static char names[][OBJECT_NAME_MAX] = {STEM(1) ".proved", STEM(1) "/",       STEM(2) ".json",
+						STEM(2) ".proved", STEM(2) "/",       STEM(3) ".json",
 						STEM(4) "/",       STEM(5) ".proved", FOLDER "notes.json"};
 	struct bucket_entry entries[9];
 	struct catalog c = {0};
@@ -59,8 +59,8 @@ UNIT_TEST(a_backup_is_due_only_after_writes)
 		struct plan_master master;
 		uint64_t now_s;
 		bool due;
-	} cases[] = {{{10, 0, 0}, 999, false}, {{11, 0, 0}, 109, false},        {{11, 0, 0}, 110, true},
-		     {{11, 0, 0}, 50, true},   {{20, 11, 0}, 100, false},       {{20, 12, 0}, 100, true},
+	} cases[] = {{{10, 0, 0}, 999, false},   {{11, 0, 0}, 109, false},       {{11, 0, 0}, 110, true},
+		     {{11, 0, 0}, 50, true},     {{20, 11, 0}, 100, false},      {{20, 12, 0}, 100, true},
 		     {{11, 0, much}, 100, true}, {{11, 0, much - 1}, 100, false}};
 
 	for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++)
