@@ -325,6 +325,12 @@ static enum exit_code run_in_background(const struct run_options *o, int origina
 	return code == EXIT_OK && o->join != NULL ? join_await_vote(o->data_dir) : code;
 }
 
+static void end_at_once(int sig)
+{
+	(void)sig;
+	_exit(EXIT_OK);
+}
+
 enum exit_code command_run(const struct run_options *o)
 {
 	struct errmsg em = {0};
@@ -336,6 +342,8 @@ enum exit_code command_run(const struct run_options *o)
 	/* A peer that goes away is an error of write(), and a terminal that does must not take the cluster along. */
 	signal(SIGPIPE, SIG_IGN);
 	signal(SIGHUP, SIG_IGN); /* until the loop handles it as a request to reload */
+	if (getpid() == 1) /* which would ignore the signal while no event loop handles it */
+		signal(SIGTERM, end_at_once);
 	original_dir = open(".", O_RDONLY | O_DIRECTORY | O_CLOEXEC);
 	if (original_dir < 0) {
 		fprintf(stderr, "grizzly-supervisor: cannot open the current directory: %s\n", strerror(errno));

@@ -233,7 +233,8 @@ static enum db_err put_security(struct buf *members, const struct cluster_config
 	return err;
 }
 
-/* The first start with --config: copies the file with its comments, and adds the options and a cluster id. */
+/* The first start with --config: copies the file with its comments, and adds the options and a cluster id. With
+ * dir AT_FDCWD, the file is cluster.json itself. */
 static enum db_err copy_given(struct cluster_config *c, const struct datadir_options *o, int dir, struct errmsg *em)
 {
 	struct buf text = {0};
@@ -271,12 +272,22 @@ static enum db_err copy_given(struct cluster_config *c, const struct datadir_opt
 	if (err == DB_OK)
 		err = check_options(c, o, em);
 	if (err == DB_OK)
-		err = textfile_write(DATADIR_CONFIG, &whole, &(struct textfile_options){.exclusive = true}, em);
+		err = textfile_write(DATADIR_CONFIG, &whole, &(struct textfile_options){.exclusive = dir != AT_FDCWD},
+				     em);
 fini:
 	buf_fini(&text);
 	buf_fini(&members);
 	buf_fini(&whole);
 	return err;
+}
+
+/* A founder may have been given the same cluster.json as the hosts that join, which need no cluster id. */
+static enum db_err complete_own(struct cluster_config *c, const struct datadir_options *o, struct errmsg *em)
+{
+	struct datadir_options own = *o;
+
+	own.config_path = DATADIR_CONFIG;
+	return copy_given(c, &own, AT_FDCWD, em);
 }
 
 static enum db_err create_config(struct cluster_config *c, const struct datadir_options *o, struct errmsg *em)
@@ -396,6 +407,8 @@ enum db_err datadir_config(struct cluster_config *config, const struct datadir_o
 						     : create_config(config, o, em);
 		if (err != DB_OK)
 			return err;
+	} else if (o->joins && o->has_replicas && complete_own(config, o, em) != DB_OK) {
+		return em->err;
 	}
 	config_init(config);
 	err = config_load_overridden(config, DATADIR_CONFIG, o->settings, em);

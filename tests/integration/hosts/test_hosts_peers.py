@@ -142,7 +142,12 @@ def the_list_shrinks_and_grows_with_kept_disks(ctx):
 
 @scenario(start=False, timeout_s=120, quick=False)
 def an_older_disk_is_refused_until_it_is_emptied(ctx):
-    hosts = Peers(ctx, names=None).start()
+    hosts = Peers(ctx, names=None)
+    for host in hosts:  # the founder completes this file
+        os.mkdir(host.data_dir)
+        with open(os.path.join(host.data_dir, "cluster.json"), "w") as file:
+            file.write('{"logging": {"level": "info"}}')
+    hosts.start()
     last, copy = hosts[3], os.path.join(ctx.directory, "copy")
     rows = Rows(hosts)
     last.stop()
