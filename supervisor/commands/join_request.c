@@ -82,6 +82,8 @@ static void on_end(void *arg, enum db_err err, const struct errmsg *failure)
 	else if (judge_answer(j, &em) == DB_BUSY)
 		j->give_up_ms = clock_mono_ms() + JOIN_PATIENCE_MS;
 	if (j->options.endpoints == NULL) {
+		if (em.err == DB_BUSY && j->old_node == 0)
+			j->ended_ms = 0; /* the caller knows when the other change is over */
 		j->options.failed(j->options.arg, &em);
 		return;
 	}

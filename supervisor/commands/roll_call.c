@@ -10,6 +10,7 @@
 
 #define ROUND_MS       100
 #define ASK_TIMEOUT_MS 800u
+#define ELECTION_MS    2000u /* a cluster that lacks a master for less needs no operator */
 
 struct listed {
 	struct roll_call *owner;
@@ -25,6 +26,7 @@ struct roll_call {
 	struct event *round_event;
 	struct join_request *request;
 	enum gather_action action; /* as last decided */
+	uint64_t action_ms;        /* since when */
 	struct errmsg refusal;     /* why the cluster has refused that action */
 	struct gather_state states[MEMBERS_MAX];
 	struct listed hosts[MEMBERS_MAX];
@@ -71,8 +73,11 @@ static void describe(struct buf *text, const struct roll_call *r, struct gather_
 	case GATHER_NO_MASTER:
 		buf_printf(text, "this host waits for a master in the cluster of %s", via);
 		put_missing(text, r, ", and for ");
-		buf_puts(text, ". If a majority of the hosts has lost its data for good, stop a host that still has it "
-			       "and run `grizzly-supervisor recover` there");
+		if (clock_mono_ms() - r->action_ms >= ELECTION_MS)
+			buf_puts(
+			    text,
+			    ". If a majority of the hosts has lost its data for good, stop a host that still has it "
+			    "and run `grizzly-supervisor recover` there");
 		return;
 	case GATHER_NAME_USED:
 		buf_printf(text, "this host waits because node%u still answers under its name: two hosts have one name",
@@ -89,7 +94,7 @@ static void describe(struct buf *text, const struct roll_call *r, struct gather_
 			   via);
 		break;
 	}
-	if (r->refusal.err != DB_OK)
+	if (r->refusal.err != DB_OK && (r->refusal.err != DB_BUSY || d.action == GATHER_REMOVE))
 		buf_printf(text, "; the last attempt failed: %s", r->refusal.text);
 }
 
@@ -122,9 +127,11 @@ static void decide(struct roll_call *r)
 		r->options.found(r->options.arg);
 		return;
 	}
-	if (d.action != r->action)
+	if (d.action != r->action) {
+		r->action = d.action;
+		r->action_ms = clock_mono_ms();
 		r->refusal.err = DB_OK;
-	r->action = d.action;
+	}
 	say(r, d);
 	if (d.action == GATHER_REMOVE || (d.action == GATHER_JOIN && !via->changing))
 		join_request_send(r->request, r->hosts[d.via].endpoint, d.action == GATHER_REMOVE ? via->old_node : 0);

@@ -201,9 +201,11 @@ static bool ask_far(struct nodes *ns, const struct cluster_action *a)
 {
 	const struct members_entry *entry = cluster_entry(ns->options.cluster, a->node);
 	struct far_node *far = &ns->far[a->node];
-	char address[ADDRESS_BOOK_DIAL_MAX] = "";
+	char address[ADDRESS_BOOK_DIAL_MAX] = "", ip[INET6_ADDRSTRLEN];
 	struct errmsg em = {0};
 
+	if (far->link.req == NULL && members_host_is_name(entry->host) && !address_book_get(ip, entry->host))
+		return false; /* the core asks again sooner than a request would time out */
 	if (far->link.req == NULL)
 		address_book_dial(entry, ns->options.config, entry->http_port + MEMBERS_CONTROL_SPREAD, address);
 	if (far_link_open(&far->link, &ns->net, address, &em) != DB_OK && !far->failed)

@@ -19,6 +19,7 @@
 #include "supervisor/net/state_message.h"
 
 #define ROUND_MS          200
+#define NEW_HOST_ROUND_MS 40 /* until a host that is being added has sent its first report */
 #define REPORT_TIMEOUT_MS 800u
 #define INVITE_TIMEOUT_MS 3000u
 #define AWAY_MS           1500u /* without a report */
@@ -430,7 +431,7 @@ static enum db_err follow_members(struct peers *ps, struct errmsg *em)
 
 static void on_round(evutil_socket_t fd, short what, void *arg)
 {
-	const struct timeval pause = {0, ROUND_MS * 1000};
+	struct timeval pause = {0, ROUND_MS * 1000};
 	struct peers *ps = arg;
 	struct errmsg em = {0};
 	bool ok = open_port(ps, &em) == DB_OK && follow_members(ps, &em) == DB_OK;
@@ -444,6 +445,9 @@ static void on_round(evutil_socket_t fd, short what, void *arg)
 	for (p = ps->items; p < ps->items + MEMBERS_MAX; p++) {
 		struct json *request;
 
+		if (p->link != NULL && p->report == NULL &&
+		    admission_is_new(cluster_members(ps->options.cluster), p->at.host))
+			pause.tv_usec = NEW_HOST_ROUND_MS * 1000;
 		if (p->link == NULL || p->asking)
 			continue;
 		request = host_message_new("report");

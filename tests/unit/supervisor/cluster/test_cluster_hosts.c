@@ -727,6 +727,7 @@ static void a_new_node_under_our_name_is_ours_only_after_an_invitation(void)
 		strcpy(s.options.host, "c.example.org");
 		strcpy(s.members.entries[2].host, s.options.host);
 		begin(4);
+		witness(0, 2, (struct floor){0});
 		run(1000);
 		if (invited)
 			step((struct cluster_event){.type = CLUSTER_INVITED});
