@@ -448,7 +448,7 @@ static void handle(struct cluster *c, const struct cluster_event *ev, uint64_t n
 		c->invited_until_ms = now_ms + CLUSTER_CHANGE_MS;
 		return;
 	case CLUSTER_AGREED:
-		removed_check(c, ev->u.agreed, true, now_ms);
+		hosts_on_agreed(c, ev->u.agreed, now_ms);
 		return;
 	case CLUSTER_TICK:
 		return;

@@ -354,6 +354,7 @@ void hosts_notice_old_master(struct cluster *c, unsigned n);
 bool hosts_is_below_floor(const struct cluster *c, unsigned n);           /* by its last answer */
 void hosts_end_forgetful(struct cluster *c, unsigned n, uint64_t now_ms); /* a local node that is below its floor */
 void hosts_on_outdated(struct cluster *c, const char *why, uint64_t now_ms);
+void hosts_on_agreed(struct cluster *c, const struct members *committed, uint64_t now_ms);
 void hosts_on_witness(struct cluster *c, const struct cluster_event *ev, uint64_t now_ms);
 struct floor hosts_floor_of(const struct cluster *c, unsigned n); /* for its start */
 void hosts_progress(struct cluster *c, uint64_t now_ms);

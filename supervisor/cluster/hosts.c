@@ -329,6 +329,14 @@ void hosts_on_witness(struct cluster *c, const struct cluster_event *ev, uint64_
 		raise_floor(&c->floors[n], ev->u.floors[n]);
 }
 
+/* The only hosts that our stored members know may be gone for good. A newer host can then be our witness, but only its
+ * own call tells us of it. */
+void hosts_on_agreed(struct cluster *c, const struct members *committed, uint64_t now_ms)
+{
+	if (!removed_check(c, committed, true, now_ms) && c->awaits_witnesses && c->first_witness_ms == UINT64_MAX)
+		learn_agreed(c, committed, now_ms);
+}
+
 static bool has_member_elsewhere(const struct cluster *c)
 {
 	unsigned n;
