@@ -81,7 +81,24 @@ struct gather_state gather_answer(const struct cluster *c, const char *asker, ui
 			continue;
 		s.name_answers = s.name_answers || has_answered_lately(c, n, now_ms);
 		s.old_node = members_number(m, n);
-		s.is_learner = there == 1u << n && m->entries[n].state == MEMBERS_LEARNING;
+		s.is_learner = there == 1u << n && m->entries[n].state == MEMBERS_LEARNING &&
+			       now_ms - c->change.since_ms < GATHER_WELCOME_MS;
 	}
 	return s;
+}
+
+static bool has_local_master(const struct cluster *c)
+{
+	return c->phase == PHASE_SERVING && c->members[c->master].local;
+}
+
+void gather_keep_ticket(struct gather_ticket *kept, const struct cluster *c, uint64_t value)
+{
+	if (has_local_master(c) && members_pending(&c->membership) == MEMBERS_NOBODY)
+		*kept = (struct gather_ticket){value, c->term};
+}
+
+uint64_t gather_get_ticket(const struct gather_ticket *kept, const struct cluster *c)
+{
+	return has_local_master(c) && c->term == kept->term ? kept->value : 0;
 }

@@ -15,8 +15,9 @@
 
 #include "supervisor/cluster/cluster.h"
 
-#define GATHER_FRESH_MS  3000u /* the answer to an older request is ignored */
-#define GATHER_SILENT_MS 1000u /* a node that has not answered for so long may be replaced by a host of its name */
+#define GATHER_WELCOME_MS 3000u /* a host that was added but not welcomed for so long removes that node again */
+#define GATHER_FRESH_MS   3000u /* the answer to an older request is ignored */
+#define GATHER_SILENT_MS  1000u /* a node that has not answered for so long may be replaced by a host of its name */
 
 enum gather_kind {
 	GATHER_NO_ANSWER,
@@ -32,7 +33,7 @@ enum gather_kind {
 struct gather_state {
 	enum gather_kind kind;
 	uint64_t asked_ms; /* when the request was sent, by the asker's clock */
-	/* Of this host itself. It accepts a welcome only after an invitation, which no other host of its name got. */
+	/* Of this host itself: it has answered an invitation. */
 	bool invited;
 	/* GATHER_MEMBER: */
 	bool serves;       /* it sees a master that has its lease, and has a node that can forward to it */
@@ -68,5 +69,16 @@ void gather_found(struct members *m, unsigned count);
 
 /* What the supervisor with this core answers to the host named asker. */
 struct gather_state gather_answer(const struct cluster *c, const char *asker, uint64_t now_ms);
+
+/* Two hosts of one name may both be invited, but only one may get the new node. So a waiting process answers with a
+ * ticket of its own, and accepts only a welcome that has it. Only the supervisor of the master's host keeps a ticket,
+ * for one addition and one term. */
+struct gather_ticket {
+	uint64_t value, term;
+};
+
+/* Call it with the invited host's ticket, just before the CLUSTER_ADD. */
+void gather_keep_ticket(struct gather_ticket *kept, const struct cluster *c, uint64_t value);
+uint64_t gather_get_ticket(const struct gather_ticket *kept, const struct cluster *c); /* for a welcome; 0: none */
 
 #endif

@@ -28,6 +28,7 @@ struct roll_call {
 	enum gather_action action; /* as last decided */
 	uint64_t action_ms;        /* since when */
 	struct errmsg refusal;     /* why the cluster has refused that action */
+	int64_t ticket;            /* the microsecond of its start tells this process from others with its name */
 	struct gather_state states[MEMBERS_MAX];
 	struct listed hosts[MEMBERS_MAX];
 };
@@ -184,14 +185,15 @@ struct json *roll_call_answer(const struct roll_call *r)
 	return state_answer(&r->states[r->options.list->self], (const char *)r->peers.data);
 }
 
-void roll_call_note_invitation(struct roll_call *r)
+void roll_call_add_ticket(struct roll_call *r, struct json *answer)
 {
+	json_add_int(answer, "ticket", r->ticket);
 	r->states[r->options.list->self].invited = true;
 }
 
-bool roll_call_is_invited(const struct roll_call *r)
+bool roll_call_accepts(const struct roll_call *r, const struct json *welcome)
 {
-	return r->states[r->options.list->self].invited;
+	return json_get_int(welcome, "ticket") == r->ticket;
 }
 
 /* ---- life */
@@ -231,6 +233,7 @@ enum db_err roll_call_create(struct roll_call **out, const struct roll_call_opti
 	if (r == NULL)
 		return errmsg_set(em, DB_NOMEM, "out of memory");
 	r->options = *options;
+	r->ticket = (int64_t)clock_wall_us();
 	err = begin(r, em);
 	if (err == DB_OK)
 		*out = r;

@@ -93,11 +93,14 @@ static struct json *answer_cluster(void *arg, const struct json *request)
 
 	if (s->roll_call != NULL && state_asker(request) != NULL)
 		return roll_call_answer(s->roll_call);
-	if (s->roll_call != NULL && host_message_is(request, "invite"))
-		roll_call_note_invitation(s->roll_call);
-	if (host_message_is(request, "invite"))
-		return admission_answer_invite(request, s->config, s->host);
-	if (host_message_is(request, "welcome") && (s->roll_call == NULL || roll_call_is_invited(s->roll_call))) {
+	if (host_message_is(request, "invite")) {
+		struct json *answer = admission_answer_invite(request, s->config, s->host);
+
+		if (s->roll_call != NULL)
+			roll_call_add_ticket(s->roll_call, answer);
+		return answer;
+	}
+	if (host_message_is(request, "welcome") && (s->roll_call == NULL || roll_call_accepts(s->roll_call, request))) {
 		em.err = admission_take_welcome(request, s->config, s->host, &em);
 		finish(s, &em);
 	}

@@ -55,6 +55,7 @@ struct peers {
 	bool failing;           /* the port cannot be opened, which was logged */
 	uint64_t called_ms;     /* the last request without our key; 0: none */
 	struct invitation invitation;
+	struct gather_ticket ticket;
 	struct peer items[MEMBERS_MAX];
 };
 
@@ -320,6 +321,7 @@ static void welcome(struct peer *p)
 		log_error("host %s cannot be taken in: %s", p->at.host, em.text);
 		return;
 	}
+	json_add_int(request, "ticket", (int64_t)gather_get_ticket(&p->owner->ticket, o->cluster));
 	p->asking = true;
 	p->refuses = false;
 	host_link_follow_up(p->link, token, request, REPORT_TIMEOUT_MS, on_told, p);
@@ -596,6 +598,8 @@ static void on_invited(void *arg, enum db_err err, const struct json *reply)
 		err = admission_prepare(ps->options.config, m, &em);
 	if (err == DB_OK)
 		err = open_port(ps, &em);
+	if (err == DB_OK)
+		gather_keep_ticket(&ps->ticket, ps->options.cluster, (uint64_t)json_get_int(reply, "ticket"));
 	end_invitation(ps);
 	inv->done(inv->arg, err == DB_OK ? NULL : em.text);
 }

@@ -569,6 +569,45 @@ static void a_new_host_is_not_enough_of_a_witness(void)
 	CU_ASSERT(s.nodes[1].spawns == 1 && s.nodes[1].floor.lsn == 9);
 }
 
+UNIT_TEST(a_host_that_was_added_meanwhile_can_be_the_witness)
+{
+	struct members newer;
+
+	prepare("ab", 'b');
+	begin(0);
+	s.nodes[0].silent = s.nodes[2].silent = true;
+	newer = s.members;
+	newer.version += 3;
+	newer.entries[2] = voter_on('c');
+	step((struct cluster_event){.type = CLUSTER_AGREED, .u.agreed = &newer});
+	run(5000);
+	CU_ASSERT(s.nodes[1].spawns == 0 && members_equal(&s.stored, &newer));
+	witness(2, 1, (struct floor){TERM, 9, 0, 0});
+	run(500);
+	CU_ASSERT(s.nodes[1].spawns == 1 && s.nodes[1].floor.lsn == 9);
+}
+
+UNIT_TEST(only_the_masters_supervisor_keeps_a_ticket_for_one_addition_and_one_term)
+{
+	struct gather_ticket kept = {0};
+
+	serve("abc", 'b');
+	gather_keep_ticket(&kept, s.c, 1);
+	UNIT_EQ(gather_get_ticket(&kept, s.c), 0);
+	serve("abc", 'a');
+	gather_keep_ticket(&kept, s.c, 2);
+	s.nodes[3].silent = true;
+	step((struct cluster_event){.type = CLUSTER_ADD, .node = 3, .u.add = voter_on('d')});
+	run(200);
+	gather_keep_ticket(&kept, s.c, 3);
+	UNIT_EQ(gather_get_ticket(&kept, s.c), 2);
+	CU_ASSERT(gather_answer(s.c, voter_on('d').host, s.now_ms).is_learner);
+	make_master(0, TERM + 1);
+	run(GATHER_WELCOME_MS);
+	CU_ASSERT(master() == 0 && gather_get_ticket(&kept, s.c) == 0);
+	CU_ASSERT(!gather_answer(s.c, voter_on('d').host, s.now_ms).is_learner);
+}
+
 static void a_node_that_has_forgotten_is_not_started_again(void)
 {
 	serve("abc", 'b');
