@@ -58,6 +58,9 @@ static uint64_t take_term(struct cluster *c, uint64_t now_ms)
 {
 	uint64_t term = (c->term > c->seen_term ? c->term : c->seen_term) + 1;
 
+	if (PLANTED(BUG_SEAT_SAME_TERM) && c->hosts && c->elector == 0 && c->opt.term == 0 &&
+	    cluster_number(c, watch_own_node(c)) > MEMBERS_MAX)
+		term--; /* otherwise an heir never takes a term that it has seen, and the bug has no effect */
 	if (c->hosts) {
 		c->seen_term = term = watch_own_term(c, term); /* c->term goes back if an older master serves on */
 		c->elector = cluster_number(c, watch_own_node(c));

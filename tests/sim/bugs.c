@@ -3,8 +3,7 @@
 
 #include <string.h>
 
-#include "tests/sim/pages.h"
-#include "tests/sim/transfers.h"
+#include "tests/sim/world.h"
 
 static enum bug planted; /* the one piece of state that the product's code can see, hence not in the world */
 
@@ -79,8 +78,10 @@ const char *bug_text(enum bug bug)
 uint64_t bug_first_seed(enum bug bug)
 {
 	static const uint64_t seeds[BUG_COUNT] = {
-	    [BUG_NO_TERM_CHECK] = 3557,   [BUG_ELECT_NEW_MEMBERS] = 4853, [BUG_CHANGE_NOT_AWAITED] = 2199,
-	    [BUG_COMMIT_OLD_TERM] = 1324, [BUG_NO_MEMBERS_FLOOR] = 5737,
+	    [BUG_NO_TERM_CHECK] = 16096,   [BUG_ELECT_NEW_MEMBERS] = 15539, [BUG_CHANGE_NOT_AWAITED] = 3422,
+	    [BUG_COMMIT_OLD_TERM] = 1483,  [BUG_REBUILT_COUNTS] = 3515,     [BUG_LATE_FLOOR] = 1292,
+	    [BUG_NO_MEMBERS_FLOOR] = 5740, [BUG_OLD_ELECTOR] = 514,         [BUG_SEAT_FORMER_ELECTS] = 989,
+	    [BUG_SEAT_SAME_TERM] = 1461,
 	};
 
 	return seeds[bug];
@@ -90,6 +91,8 @@ uint64_t bug_seed_range(enum bug bug)
 {
 	if (bug == BUG_UNCHECKED_PAGE || bug == BUG_ANY_COPY)
 		return SIM_DAMAGE_SEEDS;
+	if (bug >= BUG_FOUNDS_EARLY)
+		return SIM_PEERS_SEEDS;
 	return bug == BUG_UNGUARDED_TURN || bug == BUG_STREAM_OUTLIVES_TERM ? SIM_TRANSFER_SEEDS : 0;
 }
 

@@ -18,13 +18,16 @@
  *  (9) a node whose disk was emptied or replaced by an older copy never serves again, unless the old disk gives
  *      its host a majority (world.astray). What it commits until a member's call stops it (7) is not checked.
  *      If the real master updates it meanwhile it may be elected, and then all promises hold for it;
- * (10) no other node follows such a node.
+ * (10) no other node follows such a node;
+ * (11) with --peers, a cluster is founded only when every listed host has been empty since the founder's start. Only
+ *      one cluster ever acknowledges a write, and not before it has a voter for every listed host.
  *
  * With async durability a failover may lose what only the master had. All of this holds until one does (c->lossy), and
  * (2), (4), (7) and (8) afterwards; and (3a) on one host a majority of the voters has nothing that a new master lacks.
  */
 #include "tests/sim/world.h"
 
+#include <assert.h>
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -32,30 +35,36 @@
 
 #define TERMS_MAX 4096u
 
-bool check_init(struct checker *c)
+bool check_init(struct world *w)
 {
-	c->committed = calloc(SIM_LSN_MAX, sizeof(*c->committed));
-	c->terms = calloc(TERMS_MAX, sizeof(*c->terms));
-	c->versions = calloc(SIM_VERSIONS_MAX, sizeof(*c->versions));
-	return c->committed != NULL && c->terms != NULL && c->versions != NULL;
+	bool ok = (w->versions = calloc(SIM_VERSIONS_MAX, sizeof(*w->versions))) != NULL;
+
+	for (struct checker *c = w->checkers; c < w->checkers + SIM_CLUSTERS_MAX; c++) {
+		c->committed = calloc(SIM_LSN_MAX, sizeof(*c->committed));
+		c->terms = calloc(TERMS_MAX, sizeof(*c->terms));
+		ok = ok && c->committed != NULL && c->terms != NULL;
+	}
+	return ok;
 }
 
-void check_fini(struct checker *c)
+void check_fini(struct world *w)
 {
-	free(c->committed);
-	free(c->terms);
-	free(c->versions);
+	for (struct checker *c = w->checkers; c < w->checkers + SIM_CLUSTERS_MAX; c++) {
+		free(c->committed);
+		free(c->terms);
+	}
+	free(w->versions);
 }
 
-void check_reset(struct world *w)
+struct checker *check_new_cluster(struct world *w)
 {
-	struct checker *c = &w->checker;
+	struct checker *c = &w->checkers[w->cluster_count++];
 
-	c->committed_lsn = c->acked_lsn = c->read_lsn = c->master_term = 0;
-	c->term_count = 0;
-	memset(&c->committed[0], 0, sizeof(c->committed[0]));
-	c->versions_seen = 0;
-	c->lossy = false;
+	assert(w->cluster_count <= SIM_CLUSTERS_MAX);
+	*c = (struct checker){.committed = c->committed, .terms = c->terms};
+	if (w->checker == NULL || !w->checker->serves)
+		w->checker = c;
+	return c;
 }
 
 /* The checksum of what a node holds at lsn; false: it has trimmed it away, or does not hold it. */
@@ -78,9 +87,8 @@ static bool same_registers(const struct disk_state *a, const struct disk_state *
 	return memcmp(a->registers, b->registers, sizeof(a->registers)) == 0;
 }
 
-static struct term_use *use_of(struct world *w, uint64_t term)
+static struct term_use *use_of(struct world *w, struct checker *c, uint64_t term)
 {
-	struct checker *c = &w->checker;
 	size_t i = c->term_count;
 
 	while (i-- > 0)
@@ -94,67 +102,73 @@ static struct term_use *use_of(struct world *w, uint64_t term)
 }
 
 /* (4) */
-void check_promote_sent(struct world *w, uint64_t term)
+void check_promote_sent(const struct sim_supervisor *s, uint64_t term)
 {
-	struct term_use *use = use_of(w, term);
+	struct term_use *use = use_of(s->world, s->files.checker, term);
 
 	if (use->promoted)
-		violated(w, "two promotions in term %" PRIu64, term);
+		violated(s->world, "two promotions in term %" PRIu64, term);
 	use->promoted = true;
 }
 
 static void note_master(struct node *n, uint64_t term)
 {
-	uint64_t who = (uint64_t)n->process << 8 | (n->index + 1);
-	uint64_t *seat = &use_of(n->world, term)->master;
+	uint64_t who = (uint64_t)n->process << 32 | n->index << 16 | n->number;
+	uint64_t *master = &use_of(n->world, n->checker, term)->master;
 
-	if (*seat != 0 && *seat != who)
-		violated(n->world, "two masters in term %" PRIu64 ": node%u and node%u", term, (unsigned)(*seat & 0xff),
-			 n->index + 1);
-	*seat = who;
-	if (term > n->world->checker.master_term)
-		n->world->checker.master_term = term;
+	if (*master != 0 && *master != who)
+		violated(n->world, "two masters in term %" PRIu64 ": node%u and node%u", term, (uint16_t)*master,
+			 n->number);
+	*master = who;
+	if (term > n->checker->master_term)
+		n->checker->master_term = term;
 }
 
 /* (8) */
 uint64_t check_members(struct world *w, const struct members *members)
 {
-	struct checker *c = &w->checker;
 	uint64_t i;
 
 	if (members->version == 0)
 		return 0;
-	for (i = c->versions_seen; i > 0; i--) {
-		if (members_equal(&c->versions[i], members))
+	for (i = w->versions_seen; i > 0; i--) {
+		if (members_equal(&w->versions[i], members))
 			return i;
-		if (c->versions[i].version == members->version && !members_name_hosts(members) &&
-		    !members_name_hosts(&c->versions[i]))
+		if (w->versions[i].version == members->version && !members_name_hosts(members) &&
+		    !members_name_hosts(&w->versions[i]))
 			violated(w, "version %" PRIu64 " of the members says two things", members->version);
 	}
-	if (c->versions_seen + 1 == SIM_VERSIONS_MAX)
+	if (w->versions_seen + 1 == SIM_VERSIONS_MAX)
 		violated(w, "the simulator has no room for version %" PRIu64 " of the members", members->version);
 	else
-		c->versions[++c->versions_seen] = *members;
-	return c->versions_seen;
+		w->versions[++w->versions_seen] = *members;
+	return w->versions_seen;
 }
 
 const struct members *check_members_of(const struct world *w, const struct disk_state *state)
 {
-	return &w->checker.versions[disk_members(state)];
+	return &w->versions[disk_members(state)];
+}
+
+static const struct members *committed_members(const struct world *w, const struct checker *c)
+{
+	return check_members_of(w, &c->committed[c->committed_lsn].state);
 }
 
 const struct members *check_committed_members(const struct world *w)
 {
-	return check_members_of(w, &w->checker.committed[w->checker.committed_lsn].state);
+	return committed_members(w, w->checker);
 }
 
 /* The first version that names hosts is stored before it is committed, as on one host. */
-void check_members_stored(struct world *w, const struct members *members)
+void check_members_stored(const struct sim_supervisor *s)
 {
-	const struct checker *c = &w->checker;
+	struct world *w = s->world;
+	const struct checker *c = s->files.checker;
+	const struct members *members = &s->files.members;
 	uint64_t index = check_members(w, members), lsn;
 
-	if (c->lossy || !members_name_hosts(members) || !members_name_hosts(check_committed_members(w)))
+	if (c->lossy || !members_name_hosts(members) || !members_name_hosts(committed_members(w, c)))
 		return;
 	for (lsn = c->committed_lsn; lsn > 0; lsn--)
 		if (disk_members(&c->committed[lsn].state) == index)
@@ -164,10 +178,10 @@ void check_members_stored(struct world *w, const struct members *members)
 
 void check_retired(struct node *n)
 {
-	const struct members *members = check_committed_members(n->world);
+	const struct members *members = committed_members(n->world, n->checker);
 
-	if (!n->world->checker.lossy && members_name_hosts(members) && members_votes(members->entries[n->index].state))
-		violated(n->world, "the directory of node%u is put aside, though it votes", n->index + 1);
+	if (!n->checker->lossy && members_name_hosts(members) && members_votes(node_state_in(n, members)))
+		violated(n->world, "the directory of node%u is put aside, though it votes", n->number);
 }
 
 /* (3a) */
@@ -175,8 +189,11 @@ static unsigned not_ahead(const struct node *master, uint32_t set)
 {
 	unsigned count = 0, i;
 
-	for (i = 0; i < SIM_NODES_MAX; i++)
-		count += (set >> i & 1) && wal_pos_cmp(master->world->nodes[i].disk.last, master->disk.last) <= 0;
+	for (i = 0; i < SIM_NODES_MAX; i++) {
+		const struct node *n = node_in_seat(master->world, master->checker, &master->master.versions.force, i);
+
+		count += (set >> i & 1) && wal_pos_cmp(n->disk.last, master->disk.last) <= 0;
+	}
 	return count;
 }
 
@@ -190,7 +207,7 @@ static void check_most_advanced(struct node *n, uint64_t term)
 			violated(n->world,
 				 "node%u becomes master of term %" PRIu64
 				 " though it is behind more voters than it may",
-				 n->index + 1, term);
+				 n->number, term);
 }
 
 /* (3b) */
@@ -203,16 +220,16 @@ static void check_elected(struct node *n, uint64_t term)
 	uint32_t unpromised = 0, i;
 
 	if (count > 0 && !members_equal(members, &n->master.versions.force))
-		violated(w, "node%u becomes master with other members than those in its log", n->index + 1);
+		violated(w, "node%u becomes master with other members than those in its log", n->number);
 	for (i = 0; i < SIM_NODES_MAX; i++)
-		if (w->nodes[i].voted_term < term)
+		if (n->checker->deeds[members_number(members, i)].voted_term < term)
 			unpromised |= 1u << i;
 	while (count-- > 0)
 		if ((unsigned)__builtin_popcount(unpromised & quorums[count].nodes) >= quorums[count].acks)
 			violated(w,
 				 "node%u becomes master of term %" PRIu64
 				 ", which a majority of voters %x has not promised",
-				 n->index + 1, term, quorums[count].nodes);
+				 n->number, term, quorums[count].nodes);
 }
 
 /* Does it lack anything that is committed? */
@@ -221,7 +238,7 @@ static bool lacks(const struct node *n, uint64_t lsn)
 	uint64_t checksum;
 
 	return lsn > n->disk.last.lsn ||
-	       (record_of(n, lsn, &checksum) && checksum != n->world->checker.committed[lsn].checksum);
+	       (record_of(n, lsn, &checksum) && checksum != n->checker->committed[lsn].checksum);
 }
 
 /* (9) Once the real master has brought all nodes of an old disk up to date, they count like any other. */
@@ -230,7 +247,7 @@ static void forgive_old_disk(struct world *w)
 	uint32_t i;
 
 	for (i = 0; i < SIM_NODES_MAX; i++)
-		if (w->nodes[i].forgot && lacks(&w->nodes[i], w->checker.committed_lsn))
+		if (w->nodes[i].forgot && lacks(&w->nodes[i], w->checker->committed_lsn))
 			return;
 	for (i = 0; i < SIM_NODES_MAX; i++)
 		w->nodes[i].forgot = false;
@@ -241,7 +258,7 @@ static void forgive_old_disk(struct world *w)
 /* (3) A master of an older term than what is committed may begin, for all it knows; it will commit nothing. */
 void check_promoted(struct node *n, uint64_t term)
 {
-	struct checker *c = &n->world->checker;
+	struct checker *c = n->checker;
 	uint64_t lsn = c->committed_lsn;
 
 	if (n->forgot)
@@ -249,8 +266,8 @@ void check_promoted(struct node *n, uint64_t term)
 	if (n->forgot)
 		return;
 	note_master(n, term);
-	if (!members_votes(n->master.versions.force.entries[n->index].state))
-		violated(n->world, "node%u becomes master of term %" PRIu64 ", which does not vote", n->index + 1,
+	if (!members_votes(node_state_in(n, &n->master.versions.force)))
+		violated(n->world, "node%u becomes master of term %" PRIu64 ", which does not vote", n->number,
 			 term);
 	check_elected(n, term);
 	if (n->world->durability == DURABILITY_ASYNC && !members_name_hosts(&n->master.versions.force))
@@ -263,22 +280,27 @@ void check_promoted(struct node *n, uint64_t term)
 		violated(n->world,
 			 "lost writes: node%u becomes master of term %" PRIu64 " with a log that ends at %" PRIu64
 			 " and lacks record %" PRIu64 ", which is committed",
-			 n->index + 1, term, n->disk.last.lsn, lsn);
+			 n->number, term, n->disk.last.lsn, lsn);
 }
 
 /* (2) A node whose disk was damaged had it, and does not count in elections until it has it again. */
-static unsigned holders(const struct world *w, uint32_t set, uint64_t lsn, uint64_t checksum)
+static unsigned holders(const struct node *master, uint32_t set, uint64_t lsn, uint64_t checksum)
 {
+	const struct members *members = &master->master.versions.force;
 	unsigned count = 0, i;
 	uint64_t theirs;
 
 	for (i = 0; i < SIM_NODES_MAX; i++) {
-		const struct node *n = &w->nodes[i];
+		const struct node *n;
 
-		if ((set >> i & 1) &&
-		    (n->disk.rotten || n->forgot || n->disk.base.lsn >= lsn ||
-		     (n->disk.durable_lsn >= lsn && record_of(n, lsn, &theirs) && theirs == checksum)))
-			count++;
+		if ((set >> i & 1) == 0)
+			continue;
+		n = node_in_seat(master->world, master->checker, members, i);
+		if (n == NULL)
+			count += master->checker->deeds[members_number(members, i)].held_lsn >= lsn;
+		else
+			count += n->disk.rotten || n->forgot || n->disk.base.lsn >= lsn ||
+				 (n->disk.durable_lsn >= lsn && record_of(n, lsn, &theirs) && theirs == checksum);
 	}
 	return count;
 }
@@ -290,18 +312,18 @@ static void check_held(struct node *n, uint64_t lsn, uint64_t checksum)
 	unsigned count = members_quorums(&n->master.versions.force, n->world->durability, quorums), held;
 
 	while (count-- > 0) {
-		held = holders(n->world, quorums[count].nodes, lsn, checksum);
+		held = holders(n, quorums[count].nodes, lsn, checksum);
 		if (held < quorums[count].acks)
 			violated(n->world,
 				 "node%u, master of term %" PRIu64 ", calls record %" PRIu64
 				 " committed, but only %u of voters %x hold it durably, not %u",
-				 n->index + 1, n->master.term, lsn, held, quorums[count].nodes, quorums[count].acks);
+				 n->number, n->master.term, lsn, held, quorums[count].nodes, quorums[count].acks);
 	}
 }
 
 static void extend(struct node *n, uint64_t lsn)
 {
-	struct checker *c = &n->world->checker;
+	struct checker *c = n->checker;
 	uint64_t i;
 
 	for (i = c->committed_lsn + 1; i <= lsn; i++) {
@@ -321,7 +343,7 @@ static void extend(struct node *n, uint64_t lsn)
 /* (6), whether or not a client asks at this moment. */
 static void check_lease(struct node *n)
 {
-	const struct checker *c = &n->world->checker;
+	const struct checker *c = n->checker;
 	uint64_t term = c->committed[c->committed_lsn].term;
 
 	if (n->master.running && n->master.ready && !n->forgot && n->master.term < term &&
@@ -329,13 +351,13 @@ static void check_lease(struct node *n)
 		violated(n->world,
 			 "node%u, master of term %" PRIu64 ", would answer reads from the past: term %" PRIu64
 			 " has committed",
-			 n->index + 1, n->master.term, term);
+			 n->number, n->master.term, term);
 }
 
 void check_committed(struct node *n, uint64_t lsn)
 {
 	struct world *w = n->world;
-	struct checker *c = &w->checker;
+	struct checker *c = n->checker;
 	uint64_t known = lsn < c->committed_lsn ? lsn : c->committed_lsn, checksum;
 	uint32_t i;
 
@@ -353,7 +375,7 @@ void check_committed(struct node *n, uint64_t lsn)
 		violated(w,
 			 "the committed history forks: node%u, master of term %" PRIu64
 			 ", has another record at %" PRIu64 " than was committed there",
-			 n->index + 1, n->master.term, known);
+			 n->number, n->master.term, known);
 		return;
 	}
 	if (lsn <= c->committed_lsn)
@@ -361,31 +383,67 @@ void check_committed(struct node *n, uint64_t lsn)
 	extend(n, lsn);
 	check_held(n, lsn, c->committed[lsn].checksum);
 	for (i = 0; i < w->node_count; i++)
-		check_lease(&w->nodes[i]);
+		if (w->nodes[i].checker == c)
+			check_lease(&w->nodes[i]);
 }
 
-void check_acked(struct world *w, uint32_t node, uint64_t lsn)
+/* (11) */
+void check_founding(const struct sim_supervisor *s)
 {
-	if (lsn > w->checker.committed_lsn && !w->checker.lossy && !w->nodes[node].forgot)
-		violated(w, "node%u acknowledges record %" PRIu64 ", committed is %" PRIu64, node + 1, lsn,
-			 w->checker.committed_lsn);
+	struct world *w = s->world;
+	uint32_t empty = 0;
+
+	for (const struct host *h = w->hosts; h < w->hosts + w->host_count; h++)
+		if (h->supervisor.files.checker == NULL || h->empty_us >= s->started_us)
+			empty |= 1u << h->name;
+	if ((unsigned)__builtin_ctz(~empty) < w->peers.count)
+		violated(w, "host%u founds a cluster, though host%d is not empty", s->host->index + 1,
+			 __builtin_ctz(~empty) + 1);
+}
+
+void check_counts_by(const struct node *master, const struct members *members)
+{
+	master->checker->is_complete |= members_voters(members) >= master->world->peers.count;
+}
+
+static void check_serves(struct node *n)
+{
+	struct world *w = n->world;
+
+	if (!n->checker->is_complete)
+		violated(w, "node%u acknowledges a write before all hosts of the list vote", n->number);
+	else if (w->checker->serves && w->checker != n->checker)
+		violated(w, "a second cluster acknowledges a write, on host%u", n->host->index + 1);
+	w->checker = n->checker;
+	w->checker->serves = true;
+}
+
+void check_acked(struct node *n, const struct batch *b)
+{
+	const struct checker *c = n->checker;
+
+	if (b->job_count > 0)
+		check_serves(n);
+	if (b->lsn > c->committed_lsn && !c->lossy && !n->forgot)
+		violated(n->world, "node%u acknowledges record %" PRIu64 ", committed is %" PRIu64, n->number, b->lsn,
+			 c->committed_lsn);
 }
 
 /* (5) */
 static bool shows(struct node *n, const char *what, uint64_t lsn, uint64_t checksum, const struct disk_state *state)
 {
-	const struct checker *c = &n->world->checker;
+	const struct checker *c = n->checker;
 
 	if (lsn > c->committed_lsn)
 		violated(n->world,
 			 "%s of node%u holds uncommitted records: it is at %" PRIu64 ", committed is %" PRIu64, what,
-			 n->index + 1, lsn, c->committed_lsn);
+			 n->number, lsn, c->committed_lsn);
 	else if (lsn > 0 && checksum != c->committed[lsn].checksum)
 		violated(n->world, "%s of node%u shows another record at %" PRIu64 " than the committed one", what,
-			 n->index + 1, lsn);
+			 n->number, lsn);
 	else if (state != NULL && !same_registers(state, &c->committed[lsn].state))
 		violated(n->world, "%s of node%u shows another database at %" PRIu64 " than the committed one", what,
-			 n->index + 1, lsn);
+			 n->number, lsn);
 	else
 		return true;
 	return false;
@@ -396,10 +454,10 @@ void check_node(struct node *n)
 	const struct disk *d = &n->disk;
 	uint64_t checksum;
 
-	if (!n->alive || n->world->checker.lossy || (n->forgot && n->host == n->world->astray))
+	if (!n->alive || n->checker->lossy || (n->forgot && n->host == n->world->astray))
 		return;
 	if (n->up && n->forgot) /* (9) */
-		violated(n->world, "node%u serves again, though it has forgotten promises or records", n->index + 1);
+		violated(n->world, "node%u serves again, though it has forgotten promises or records", n->number);
 	check_lease(n);
 	if (d->visible_lsn != n->seen_visible_lsn && record_of(n, d->visible_lsn, &checksum))
 		shows(n, "the snapshot for readers", d->visible_lsn, checksum,
@@ -412,12 +470,12 @@ void check_node(struct node *n)
 
 void check_cut(struct node *n, uint64_t keep_lsn)
 {
-	const struct checker *c = &n->world->checker;
+	const struct checker *c = n->checker;
 	uint64_t lsn = keep_lsn + 1, checksum;
 
 	if (!c->lossy && !n->forgot && lsn <= c->committed_lsn && lsn <= n->disk.last.lsn &&
 	    record_of(n, lsn, &checksum) && checksum == c->committed[lsn].checksum)
-		violated(n->world, "node%u cuts away record %" PRIu64 ", which is committed", n->index + 1, lsn);
+		violated(n->world, "node%u cuts away record %" PRIu64 ", which is committed", n->number, lsn);
 }
 
 /* (6) */
@@ -425,32 +483,32 @@ void check_linearizable_read(struct node *n, uint64_t floor_lsn, const struct di
 {
 	uint64_t visible_lsn = shown->lsn;
 
-	if (n->world->checker.lossy || n->forgot)
+	if (n->checker->lossy || n->forgot)
 		return;
 	if (visible_lsn < floor_lsn)
 		violated(n->world,
 			 "a stale read: node%u, master of term %" PRIu64 ", answers with lsn %" PRIu64
 			 ", a client had been told of %" PRIu64 " before",
-			 n->index + 1, n->master.term, visible_lsn, floor_lsn);
-	else if (!same_registers(shown, &n->world->checker.committed[visible_lsn].state))
+			 n->number, n->master.term, visible_lsn, floor_lsn);
+	else if (!same_registers(shown, &n->checker->committed[visible_lsn].state))
 		violated(n->world, "a read on node%u shows another database at %" PRIu64 " than the committed one",
-			 n->index + 1, visible_lsn);
+			 n->number, visible_lsn);
 }
 
 /* What it holds is the history, and its database what that makes. */
 void check_whole(struct node *n, const struct node *master)
 {
-	const struct checker *c = &n->world->checker;
+	const struct checker *c = n->checker;
 	struct disk_state state;
 	uint64_t lsn = n->disk.last.lsn, checksum;
 
 	if (!c->lossy &&
 	    (lsn != c->committed_lsn || !record_of(n, lsn, &checksum) || checksum != c->committed[lsn].checksum)) {
-		violated(n->world, "in the end node%u does not hold the committed history", n->index + 1);
+		violated(n->world, "in the end node%u does not hold the committed history", n->number);
 		return;
 	}
 	if (!disk_state_at(&n->disk, lsn, &state) || !same_registers(&n->disk.applied, &state) ||
 	    n->disk.applied.db_checksum != state.db_checksum ||
 	    !same_registers(&state, c->lossy ? &master->disk.applied : &c->committed[lsn].state))
-		violated(n->world, "in the end node%u's database is not what was committed", n->index + 1);
+		violated(n->world, "in the end node%u's database is not what was committed", n->number);
 }

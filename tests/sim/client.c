@@ -10,6 +10,8 @@
 #include <inttypes.h>
 #include <string.h>
 
+#include "tests/sim/bugs.h"
+
 #define RETRY_US   MS(10)
 #define TIMEOUT_US MS(3000)
 #define HOPS_MAX   3
@@ -34,6 +36,7 @@ void client_begin(struct world *w, uint32_t c)
 {
 	struct client *client = &w->clients[c];
 	uint32_t target = client->favourite;
+	struct checker *checker;
 
 	if (client->operation != 0)
 		return;
@@ -50,7 +53,8 @@ void client_begin(struct world *w, uint32_t c)
 	client->is_write = rng_below(&w->rng, 10) < 6;
 	client->astray = w->nodes[target].forgot;
 	transfers_draw(w, client);
-	client->floor_lsn = w->checker.acked_lsn > w->checker.read_lsn ? w->checker.acked_lsn : w->checker.read_lsn;
+	client->checker = checker = w->nodes[target].checker;
+	client->floor_lsn = checker->acked_lsn > checker->read_lsn ? checker->acked_lsn : checker->read_lsn;
 	client->arrived_us = 0;
 	client->node = target;
 	client->process = w->nodes[target].process;
@@ -64,7 +68,8 @@ static void forward(struct node *n, const struct event *ev, struct client *clien
 
 	if (master != NOBODY && n->world->nodes[master].forgot && !n->forgot) /* MASTER_LOST, long before it is back */
 		master = NOBODY;
-	if (master == NOBODY || !n->world->nodes[master].up || rng_once_in(&n->world->rng, 4)) {
+	if (master == NOBODY || !n->world->nodes[master].up || n->world->nodes[master].checker != n->checker ||
+	    rng_once_in(&n->world->rng, 4)) {
 		node_later(n, EV_REQUEST, RETRY_US * n->world->host_count, ev->a, ev->b);
 		return;
 	}
@@ -97,6 +102,8 @@ void client_on_request(struct node *n, const struct event *ev)
 		client->arrived_us = host_now_us(n->host);
 	if (!n->master.running) {
 		forward(n, ev, client);
+	} else if (n->master.ready && n->master.versions.force.awaited > 0 && !bug_planted(BUG_WRITES_AWAITED)) {
+		client_answer(w, (struct job){(uint32_t)ev->a, ev->b}, OUTCOME_NOT_EXECUTED, 0, 0);
 	} else if (!n->master.ready || client->arrived_us >= lease_until_us(&n->master.lease)) {
 		node_later(n, EV_REQUEST, RETRY_US * n->world->host_count, ev->a, ev->b);
 	} else if (client->transfer.is_wanted) {
@@ -132,12 +139,12 @@ void client_on_reply(struct world *w, const struct event *ev)
 		client->favourite = NOBODY;
 	} else if (ev->node == OUTCOME_DONE && client->is_write) {
 		w->totals.acked++;
-		if (ev->process > w->checker.acked_lsn)
-			w->checker.acked_lsn = ev->process;
+		if (ev->process > client->checker->acked_lsn)
+			client->checker->acked_lsn = ev->process;
 	} else if (ev->node == OUTCOME_DONE) {
 		w->totals.reads++;
-		if (ev->process > w->checker.read_lsn)
-			w->checker.read_lsn = ev->process;
+		if (ev->process > client->checker->read_lsn)
+			client->checker->read_lsn = ev->process;
 	}
 	next_operation(w, (uint32_t)ev->a);
 }

@@ -70,30 +70,32 @@ bool control_is_overdue(struct sim_supervisor *s, const struct event *deadline)
 void control_send(struct sim_supervisor *s, const struct cluster_action *a)
 {
 	struct world *w = s->world;
-	const struct node *n = &w->nodes[a->node];
-	struct event ev = {.kind = EV_CONTROL,
+	const struct members_entry *entry = cluster_entry(s->cluster, a->node);
+	const struct node *n = book_node(s->host, entry, a->node);
+	struct event ev = {.kind = EV_FAR_CONTROL,
+			   .at_us = w->now_us,
 			   .node = a->node,
 			   .host = s->host->index,
-			   .process = n->process,
 			   .a = a->u.send.seq,
 			   .b = s->process};
 
 	s->deadline_us[a->node] = w->now_us + MS(a->u.send.timeout_ms);
 	arm_timer(s, a->node);
 	s->seq[a->node] = a->u.send.seq;
-	if (a->u.send.type == WIRE_PROMOTE && !n->forgot)
-		check_promote_sent(w, a->u.send.term);
+	if (a->u.send.type == WIRE_PROMOTE && (n == NULL || !n->forgot))
+		check_promote_sent(s, a->u.send.term);
 	else if (a->u.send.type == WIRE_SET_TERM)
 		host_faults_on_election(s->host);
-	if (network_blocked(w, SIM_SUPERVISOR, a->node))
+	succession_on_request(s->host, a->u.send.type);
+	if (n != NULL && network_blocked(w, SIM_SUPERVISOR, n->index))
 		return;
-	if (!members_is_on(cluster_entry(s->cluster, a->node), s->host->address)) {
-		ev.kind = EV_FAR_CONTROL;
-		ev.at_us = w->now_us;
-	} else if (s->watched[a->node] == n->process) {
-		ev.at_us = w->now_us + network_delay(w);
-	} else {
-		return;
+	if (members_is_on(entry, s->host->address)) {
+		if (n == NULL || s->watched[a->node] != n->process)
+			return;
+		ev.kind = EV_CONTROL;
+		ev.node = n->index;
+		ev.process = n->process;
+		ev.at_us += network_delay(w);
 	}
 	post(w, ev, request_of(w, a));
 }
@@ -101,12 +103,16 @@ void control_send(struct sim_supervisor *s, const struct cluster_action *a)
 void control_on_far(struct world *w, struct event *ev)
 {
 	const struct sim_supervisor *s = &w->hosts[ev->host].supervisor;
-	const struct node *n = &w->nodes[ev->node];
+	const struct members_entry *entry;
+	const struct node *n;
 
 	if (s->process != ev->b || s->seq[ev->node] != ev->a)
 		return;
-	if (n->up && n->knows_hosts && members_is_on(cluster_entry(s->cluster, ev->node), n->host->address)) {
+	entry = cluster_entry(s->cluster, ev->node);
+	n = book_node(s->host, entry, ev->node);
+	if (n != NULL && n->up && n->knows_hosts && (w->peers.count > 0 || members_is_on(entry, n->host->address))) {
 		ev->kind = EV_CONTROL;
+		ev->node = n->index;
 		ev->process = n->process;
 		ev->at_us = arrival_us(w, ev->host, n->host->index);
 	} else {
@@ -122,7 +128,9 @@ void control_answer(struct node *n, const struct event *request, const struct wi
 {
 	struct world *w = n->world;
 	struct event ev = {.kind = EV_ANSWER,
-			   .node = n->index,
+			   .node = n->seat,
+			   .sender = n->index,
+			   .number = n->number,
 			   .host = request->host,
 			   .process = (uint32_t)request->b,
 			   .a = request->a,

@@ -22,7 +22,7 @@
 #include "common/store/standing.h"
 #include "tests/sim/rng.h"
 
-#define SIM_LSN_MAX   4000u /* a schedule ends well before */
+#define SIM_LSN_MAX   16000u /* a schedule ends well before */
 #define SIM_REGISTERS 5u    /* the last one names the members, in place of their table */
 
 /* The value of a record that writes a version of the members. */

@@ -68,6 +68,11 @@ static struct node *any_node(struct world *w)
 	return &w->nodes[rng_below(&w->rng, w->node_count)];
 }
 
+uint32_t faults_any_seat(struct world *w)
+{
+	return any_node(w)->seat;
+}
+
 struct node *faults_some_master(struct world *w)
 {
 	uint32_t i;
@@ -98,7 +103,7 @@ static void pause_node(struct world *w, struct node *n)
 {
 	uint64_t us = rng_between(&w->rng, MS(5), rng_once_in(&w->rng, 2) ? MS(300) : MS(2500));
 
-	trace(w, "node%u is paused for %" PRIu64 " ms", n->index + 1, us / 1000);
+	trace(w, "node%u is paused for %" PRIu64 " ms", n->number, us / 1000);
 	n->paused_us = w->now_us + us;
 }
 
@@ -172,7 +177,7 @@ static bool survives_rot(const struct world *w, const struct members *members)
 		if (quorums[--count].acks < 2)
 			return false;
 	for (i = 0; i < w->node_count; i++)
-		if (members_present(members->entries[i].state) &&
+		if (members_present(node_state_in(&w->nodes[i], members)) &&
 		    (w->nodes[i].disk.standing != STANDING_WHOLE || w->nodes[i].disk.rotten))
 			return false;
 	return true;
@@ -190,7 +195,7 @@ void faults_rot(struct world *w)
 		return;
 	kill_node(w, n, DEATH_KILLED);
 	if (disk_rot(&n->disk, &w->rng))
-		trace(w, "node%u: a record rots", n->index + 1);
+		trace(w, "node%u: a record rots", n->number);
 }
 
 /* Whatever an operator may ask, also what makes no sense: adding members, and removing present ones, more often. */
@@ -241,7 +246,7 @@ static void strike(struct world *w, enum fault fault)
 		host_pause(s->host, rng_between(&w->rng, MS(50), MS(2000)), false);
 		return;
 	case FAULT_KILL_SUPERVISOR:
-		if (s->alive)
+		if (s->alive || s->gathers)
 			host_up_later(s->host, rng_between(&w->rng, MS(1), MS(500)));
 		super_die(s);
 		return;
@@ -268,11 +273,11 @@ static void strike(struct world *w, enum fault fault)
 		slow_network(w);
 		return;
 	case FAULT_DISK_FULL:
-		trace(w, "node%u: disk %s", n->index + 1, n->disk.full ? "has space again" : "is full");
+		trace(w, "node%u: disk %s", n->number, n->disk.full ? "has space again" : "is full");
 		n->disk.full = !n->disk.full;
 		return;
 	case FAULT_SYNC_FAILS:
-		trace(w, "node%u: syncs %s", n->index + 1, n->disk.sync_fails ? "work again" : "fail");
+		trace(w, "node%u: syncs %s", n->number, n->disk.sync_fails ? "work again" : "fail");
 		n->disk.sync_fails = !n->disk.sync_fails;
 		return;
 	case FAULT_ROT:
@@ -284,7 +289,7 @@ static void strike(struct world *w, enum fault fault)
 	case FAULT_SWITCHOVER:
 		if (s->alive)
 			supervisor_later(s, EV_SWITCHOVER, 0, 0,
-					 rng_once_in(&w->rng, 2) ? NOBODY : rng_below(&w->rng, w->node_count), 0);
+					 rng_once_in(&w->rng, 2) ? NOBODY : faults_any_seat(w), 0);
 		return;
 	case FAULT_MEMBERS:
 		change_members(w, s);
@@ -314,7 +319,9 @@ void faults_strike(struct world *w, bool aimed)
 	w->totals.faults++;
 	if (w->has_damage && rng_once_in(&w->rng, 2))
 		pages_damage(w);
-	if (f->host_kinds != 0 && rng_once_in(&w->rng, 2))
+	if (w->peers.count > 0 && rng_once_in(&w->rng, 4))
+		peers_strike(w);
+	else if (f->host_kinds != 0 && rng_once_in(&w->rng, 2))
 		host_faults_strike(w);
 	else
 		strike(w, (enum fault)kind);

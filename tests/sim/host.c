@@ -14,8 +14,8 @@ void host_reset(struct world *w, uint32_t index)
 	h->world = w;
 	h->index = index;
 	snprintf(h->address, sizeof(h->address), "192.0.2.%u", index + 1);
-	h->off = false;
-	h->clock_us = h->clock_since_us = h->boots_us = 0;
+	h->off = h->is_absent = false;
+	h->clock_us = h->clock_since_us = h->boots_us = h->cached_us = h->empty_us = 0;
 	h->clock_per_mille = 1000;
 	super_reset(h);
 }
@@ -96,7 +96,9 @@ static void boot(struct host *h)
 
 void host_up(struct host *h)
 {
-	if (h->off && h == h->world->faults.lasting)
+	struct sim_supervisor *s = &h->supervisor;
+
+	if (h->is_absent || (h->off && h == h->world->faults.lasting))
 		return;
 	if (h->off && h->world->now_us < h->boots_us) {
 		host_up_later(h, h->boots_us - h->world->now_us);
@@ -104,8 +106,19 @@ void host_up(struct host *h)
 	}
 	if (h->off)
 		boot(h);
-	if (!h->supervisor.alive && members_count(&h->supervisor.files.members) > 0)
-		super_start(&h->supervisor);
+	if (s->alive || s->gathers)
+		return;
+	memset(s->announced, 0, sizeof(s->announced));
+	if (h->world->peers.count > 0 && members_on_host(&s->files.members, h->address) == 0)
+		newcomer_start(s);
+	else if (members_count(&s->files.members) > 0)
+		super_start(s);
+}
+
+void host_arrive(struct host *h)
+{
+	h->is_absent = false;
+	host_up(h);
 }
 
 void host_up_later(struct host *h, uint64_t delay_us)

@@ -31,6 +31,8 @@ enum host_fault {
 	HOST_FAULT_COUNT
 };
 
+#define DISK_FAULTS (1u << HOST_EMPTY_DISK | 1u << HOST_OLD_DISK | 1u << HOST_FIRST_DISK)
+
 void host_faults_plan(struct world *w)
 {
 	unsigned kinds = (unsigned)rng_between(&w->rng, 2, 5);
@@ -38,6 +40,8 @@ void host_faults_plan(struct world *w)
 	w->faults.aimed = rng_once_in(&w->rng, 2);
 	while (kinds-- > 0)
 		w->faults.host_kinds |= 1u << rng_below(&w->rng, HOST_FAULT_COUNT);
+	if (w->peers.count > 0 && (w->faults.host_kinds & DISK_FAULTS) != 0) /* peers.c replaces their disks */
+		w->faults.host_kinds = (w->faults.host_kinds & ~DISK_FAULTS) | 1u << HOST_STRAGGLERS;
 }
 
 static struct host *victim(struct world *w)
@@ -59,7 +63,7 @@ static void cut(struct world *w, uint32_t from, uint32_t to, uint64_t until_us)
 				w->network.cut_us[i][j] = until_us;
 }
 
-static void cut_both_ways(struct world *w, uint32_t a, uint32_t b, uint64_t until_us)
+void host_faults_cut(struct world *w, uint32_t a, uint32_t b, uint64_t until_us)
 {
 	cut(w, a, b, until_us);
 	cut(w, b, a, until_us);
@@ -82,7 +86,7 @@ static void fade(struct host *h, uint64_t until_us)
 		struct node *n = &w->nodes[i];
 		bool joined = n->host != h && network_joins(h, n->host);
 
-		cut_both_ways(w, 1u << h->index, 1u << n->host->index, until_us);
+		host_faults_cut(w, 1u << h->index, 1u << n->host->index, until_us);
 		if (joined) {
 			node_die(n, DEATH_KILLED, -1, SIGKILL);
 			return;
@@ -141,7 +145,7 @@ static uint32_t replaceable(const struct world *w, uint32_t nodes)
 	const struct members *members = check_committed_members(w);
 	uint32_t i;
 
-	if (w->checker.lossy || !members_name_hosts(members) || !recovery_is_possible(w, nodes))
+	if (w->checker->lossy || !members_name_hosts(members) || !recovery_is_possible(w, nodes))
 		return 0;
 	for (i = 0; i < SIM_NODES_MAX; i++) {
 		if (w->nodes[i].forgot)
@@ -189,7 +193,7 @@ static void clear_image(struct host *h)
 	uint32_t i;
 
 	w->image.host = h;
-	memset(&w->image.files, 0, sizeof(w->image.files));
+	w->image.files = (struct supervisor_files){.checker = w->checker};
 	for (i = 0; i < SIM_NODES_MAX; i++)
 		disk_clear(&w->image.disks[i]);
 }
@@ -238,8 +242,8 @@ static void lead_astray(struct world *w)
 	h->boots_us = w->now_us + MS(1200); /* as long as it listens for a claim (founding.c) */
 	replace_files(w, nodes, true);
 	if (!rng_once_in(&w->rng, 3))
-		cut_both_ways(w, 1u << h->index, ~(1u << h->index),
-			      w->now_us + rng_between(&w->rng, MS(1500), MS(4000)));
+		host_faults_cut(w, 1u << h->index, ~(1u << h->index),
+				w->now_us + rng_between(&w->rng, MS(1500), MS(4000)));
 }
 
 /* Takes an image the first time, and puts it back later. */
@@ -278,7 +282,7 @@ void host_faults_on_growth(struct world *w)
 
 static void ask_switchover(struct sim_supervisor *s, uint64_t delay_us)
 {
-	supervisor_later(s, EV_SWITCHOVER, 0, delay_us, rng_below(&s->world->rng, s->world->node_count), 0);
+	supervisor_later(s, EV_SWITCHOVER, 0, delay_us, faults_any_seat(s->world), 0);
 }
 
 /* Additions choose the lowest free number, so two at once want the same number for different hosts. */
@@ -292,7 +296,7 @@ static void ask_change(struct sim_supervisor *s, uint64_t delay_us)
 	if (n < SIM_NODES_MAX && rng_once_in(&w->rng, 2))
 		supervisor_later(s, EV_CHANGE, n, delay_us, CHANGE_ADD, faults_any_host(w)->index);
 	else
-		supervisor_later(s, EV_CHANGE, (uint32_t)rng_below(&w->rng, w->node_count), delay_us, CHANGE_REMOVE, 0);
+		supervisor_later(s, EV_CHANGE, faults_any_seat(w), delay_us, CHANGE_REMOVE, 0);
 }
 
 static void ask_several(struct world *w, void (*ask)(struct sim_supervisor *, uint64_t))
@@ -331,7 +335,7 @@ static void strike(struct host *h, enum host_fault fault, uint64_t length_us)
 		side |= 1u << faults_any_host(w)->index;
 		/* fall through */
 	case HOST_CUT_OFF:
-		cut_both_ways(w, side, ~side, until_us);
+		host_faults_cut(w, side, ~side, until_us);
 		return;
 	case HOST_FADES:
 		fade(faults_some_master(w)->host, until_us);
@@ -340,7 +344,7 @@ static void strike(struct host *h, enum host_fault fault, uint64_t length_us)
 		cut_one_way(h, until_us);
 		return;
 	case HOST_CUT_PAIR:
-		cut_both_ways(w, side, 1u << faults_any_host(w)->index, until_us);
+		host_faults_cut(w, side, 1u << faults_any_host(w)->index, until_us);
 		return;
 	case HOST_DEAF:
 		close_ack_ports(h, until_us);
@@ -391,7 +395,7 @@ void host_faults_on_election(struct host *h)
 	trace(w, "the partitions end");
 	memset(w->network.cut_us, 0, sizeof(w->network.cut_us));
 	memset(w->network.deaf_us, 0, sizeof(w->network.deaf_us));
-	cut_both_ways(w, 1u << h->index, ~(1u << h->index), w->now_us + rng_between(&w->rng, MS(50), MS(2000)));
+	host_faults_cut(w, 1u << h->index, ~(1u << h->index), w->now_us + rng_between(&w->rng, MS(50), MS(2000)));
 }
 
 void host_faults_leave_one(struct world *w)
@@ -399,7 +403,7 @@ void host_faults_leave_one(struct world *w)
 	struct host *h = victim(w);
 	uint64_t how = rng_below(&w->rng, 8);
 
-	if (how > 4 || !recovery_is_possible(w, host_nodes(h)))
+	if (how > 4 || (w->peers.count > 0 && !w->checker->serves) || !recovery_is_possible(w, host_nodes(h)))
 		return;
 	trace(w, "a fault of host%u lasts", h->index + 1);
 	if (how != 0)
@@ -409,11 +413,11 @@ void host_faults_leave_one(struct world *w)
 	if (how == 0)
 		host_power_off(h);
 	else if (how == 1)
-		cut_both_ways(w, 1u << h->index, ~(1u << h->index), NEVER);
+		host_faults_cut(w, 1u << h->index, ~(1u << h->index), NEVER);
 	else if (how == 2)
 		cut_one_way(h, NEVER);
 	else if (how == 3)
 		close_ack_ports(h, NEVER);
 	else
-		cut_both_ways(w, 1u << h->index, 1u << faults_any_host(w)->index, NEVER);
+		host_faults_cut(w, 1u << h->index, 1u << faults_any_host(w)->index, NEVER);
 }

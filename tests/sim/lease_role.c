@@ -11,12 +11,13 @@ static void post(struct node *n, enum event_kind kind, uint32_t to, uint64_t ter
 	struct event ev = {
 	    .kind = kind, .node = to, .sender = n->index, .process = w->nodes[to].process, .a = term, .b = clock_us};
 
-	if (!w->nodes[to].up)
+	if (!w->nodes[to].up || w->nodes[to].checker != n->checker)
 		return;
+	ev.number = n->number;
 	ev.members_version = n->master.versions.force.version;
-	ev.at_us = network_arrival_us(
-	    w, pipe_blocked_us(w, pipe_id(kind == EV_CLOCK ? PIPE_RECORDS : PIPE_ACKS, n->index, to)),
-	    n->host != w->nodes[to].host);
+	ev.at_us =
+	    network_arrival_us(w, network_blocked_us(w, kind == EV_CLOCK ? PIPE_RECORDS : PIPE_ACKS, n->index, to),
+			       n->host != w->nodes[to].host);
 	if (ev.at_us != NEVER)
 		event_add(w, ev);
 }
@@ -27,9 +28,13 @@ static void send_clocks(struct node *n)
 	uint64_t clock_us = lease_clock(&m->lease, host_now_us(n->host));
 	uint32_t peer;
 
-	for (peer = 0; peer < SIM_NODES_MAX; peer++)
-		if (m->senders[peer].walsender != NULL)
-			post(n, EV_CLOCK, peer, m->term, clock_us);
+	for (peer = 0; peer < SIM_NODES_MAX; peer++) {
+		const struct sender *s = &m->senders[peer];
+		const struct node *to = s->walsender != NULL ? book_node(n->host, &s->entry, peer) : NULL;
+
+		if (to != NULL)
+			post(n, EV_CLOCK, to->index, m->term, clock_us);
+	}
 }
 
 void lease_role_set_members(struct node *n, const struct members *members)
@@ -63,8 +68,8 @@ void lease_role_handle(struct node *n, const struct event *ev)
 		on_clock(n, ev);
 	if (!m->running || ev->a != m->term)
 		return;
-	if (ev->kind == EV_ECHO) {
-		lease_on_echo(&m->lease, ev->sender, ev->b, host_now_us(n->host));
+	if (ev->kind == EV_ECHO && seats_find(&m->versions.force, ev->number) != NULL) {
+		lease_on_echo(&m->lease, members_seat(ev->number), ev->b, host_now_us(n->host));
 	} else if (ev->kind == EV_LEASE_TICK) {
 		send_clocks(n);
 		node_later(n, EV_LEASE_TICK, lease_interval_us(CONFIG_LEASE_MS), m->term, 0);

@@ -245,13 +245,13 @@ static void announce(struct node *n)
 	disk_set_committed(&n->disk, lsn);
 	member_versions_on_ready(&m->versions); /* each time: a planted bug is ready without it */
 	if (!m->ready) {
-		trace(n->world, "node%u is ready as master of term %" PRIu64 ", lsn %" PRIu64, n->index + 1, m->term,
+		trace(n->world, "node%u is ready as master of term %" PRIu64 ", lsn %" PRIu64, n->number, m->term,
 		      lsn);
 		m->ready = true;
 		node_wake_main(n);
 	}
 	while (m->batch_count > 0 && m->batches[0].lsn <= lsn) {
-		check_acked(n->world, n->index, m->batches[0].lsn);
+		check_acked(n, &m->batches[0]);
 		answer_batch(n, &m->batches[0], OUTCOME_DONE);
 		m->batch_count--;
 		memmove(&m->batches[0], &m->batches[1], m->batch_count * sizeof(m->batches[0]));
@@ -273,9 +273,10 @@ static void note_durable(struct node *n, size_t index, uint64_t lsn)
 void master_on_message(struct node *n, const struct wire_msg *msg)
 {
 	struct master_role *m = &n->master;
-	struct sender *s = sender_to(n, (uint32_t)(msg->head.sender[4] - '1'));
+	unsigned number = seats_parse_id(msg->head.sender, "");
+	struct sender *s = sender_to(n, members_seat(number));
 
-	if (s == NULL || (msg->head.term > m->term && members_name_hosts(&m->versions.force)))
+	if (s == NULL || s->number != number || (msg->head.term > m->term && members_name_hosts(&m->versions.force)))
 		return;
 	if (msg->head.term > m->term && !bug_planted(BUG_NO_TERM_CHECK)) {
 		node_depose(n, msg->head.term);
@@ -430,7 +431,7 @@ void master_on_synced(struct node *n, const struct event *ev)
 		node_wake_main(n);
 		return;
 	}
-	note_durable(n, n->index, n->disk.durable_lsn);
+	note_durable(n, n->seat, n->disk.durable_lsn);
 	start_sync(n);
 }
 
@@ -479,7 +480,7 @@ void master_on_tick(struct node *n, const struct event *ev)
 
 /* ---- life */
 
-static enum db_err add_sender(struct node *n, uint32_t peer, struct errmsg *em)
+static enum db_err add_sender(struct node *n, const struct members *members, uint32_t peer, struct errmsg *em)
 {
 	struct sender *s = &n->master.senders[peer];
 	struct walsender_identity identity = {.term = n->master.term};
@@ -499,10 +500,12 @@ static enum db_err add_sender(struct node *n, uint32_t peer, struct errmsg *em)
 	enum db_err err;
 
 	memcpy(identity.cluster_id, sim_cluster_id, sizeof(identity.cluster_id));
-	snprintf(identity.node_id, sizeof(identity.node_id), "node%u", n->index + 1);
+	snprintf(identity.node_id, sizeof(identity.node_id), "node%u", n->number);
 	snprintf(identity.ack_address, sizeof(identity.ack_address), "n%u", n->index + 1);
 	snprintf(identity.http_address, sizeof(identity.http_address), "n%u", n->index + 1);
-	snprintf(name, sizeof(name), "node%u", peer + 1);
+	s->entry = members->entries[peer];
+	s->number = members_number(members, peer);
+	snprintf(name, sizeof(name), "node%u", s->number);
 	s->node = n;
 	s->peer = peer;
 	s->flush_commit = false;
@@ -531,11 +534,15 @@ static enum db_err count_by(struct node *n, const struct members *members, struc
 	enum db_err err = DB_OK;
 	uint32_t peer;
 
-	for (peer = 0; peer < SIM_NODES_MAX && err == DB_OK; peer++)
-		if (members_present(members->entries[peer].state) && peer != n->index && sender_to(n, peer) == NULL)
-			err = add_sender(n, peer, em);
+	for (peer = 0; peer < SIM_NODES_MAX && err == DB_OK; peer++) {
+		if (n->master.senders[peer].number != members_number(members, peer))
+			remove_sender(n, peer);
+		if (members_present(members->entries[peer].state) && peer != n->seat && sender_to(n, peer) == NULL)
+			err = add_sender(n, members, peer, em);
+	}
 	if (err != DB_OK)
 		return err;
+	check_counts_by(n, members);
 	set_quorums(n, members, false);
 	lease_role_set_members(n, members);
 	for (peer = 0; peer < SIM_NODES_MAX; peer++)
@@ -557,7 +564,7 @@ enum db_err master_set_members(struct node *n, const struct members *members, st
 	if (err != DB_OK)
 		return err;
 	if (newer)
-		trace(n->world, "node%u, master, counts by version %" PRIu64 " of the members", n->index + 1,
+		trace(n->world, "node%u, master, counts by version %" PRIu64 " of the members", n->number,
 		      members->version);
 	member_versions_set(&m->versions, members);
 	announce(n); /* after the members are in force, by which the invariants are looked at */
@@ -578,7 +585,7 @@ enum db_err master_start(struct node *n, uint64_t term, const struct members *me
 	m->queue_count = m->batch_count = 0;
 	m->syncing = m->tick_soon = m->members_queued = false;
 	m->term = term;
-	lease_init(&m->lease, n->index, w->lease_ms);
+	lease_init(&m->lease, n->seat, w->lease_ms);
 	check_members(w, members);
 	member_versions_init(&m->versions, members);
 	err = disk_apply(&n->disk, n->disk.last.lsn, em);

@@ -78,16 +78,16 @@ static enum pipe_use use_of(uint64_t id)
 	return id < (uint64_t)SIM_NODES_MAX * SIM_NODES_MAX ? PIPE_RECORDS : PIPE_ACKS;
 }
 
-uint64_t pipe_blocked_us(const struct world *w, uint64_t id)
+uint64_t network_blocked_us(const struct world *w, enum pipe_use use, uint32_t from, uint32_t to)
 {
 	const struct network *net = &w->network;
-	uint32_t from = w->nodes[from_of(id)].host->index, to = w->nodes[to_of(id)].host->index;
-	uint64_t until_us = net->blocked_us[from_of(id)][to_of(id)];
+	uint32_t here = w->nodes[from].host->index, there = w->nodes[to].host->index;
+	uint64_t until_us = net->blocked_us[from][to];
 
-	if (net->cut_us[from][to] > until_us)
-		until_us = net->cut_us[from][to];
-	if (use_of(id) == PIPE_ACKS && from != to && net->deaf_us[to] > until_us)
-		until_us = net->deaf_us[to];
+	if (net->cut_us[here][there] > until_us)
+		until_us = net->cut_us[here][there];
+	if (use == PIPE_ACKS && here != there && net->deaf_us[there] > until_us)
+		until_us = net->deaf_us[there];
 	return until_us;
 }
 
@@ -109,15 +109,16 @@ void pipe_open(struct world *w, enum pipe_use use, uint32_t from, uint32_t to)
 
 	assert(!p->open);
 	p->open = true;
+	p->to = to;
 	p->connected = false;
 	p->connection++;
 	dial(w, pipe_id(use, from, to), rng_between(&w->rng, 100, 2000));
 }
 
 /* What was under way may still arrive for a while. */
-static void let_linger(struct world *w, struct pipe *p, uint32_t to)
+static void let_linger(struct world *w, struct pipe *p)
 {
-	const struct node *n = &w->nodes[to];
+	const struct node *n = &w->nodes[p->to];
 
 	p->lingering = p->connection;
 	p->lingering_arrived = p->arrived;
@@ -135,7 +136,7 @@ void pipe_close(struct world *w, enum pipe_use use, uint32_t from, uint32_t to)
 
 	if (!p->open)
 		return;
-	let_linger(w, p, to);
+	let_linger(w, p);
 	p->open = false;
 }
 
@@ -145,28 +146,33 @@ void pipe_break(struct world *w, uint64_t id)
 
 	if (!p->open || !p->connected)
 		return;
-	let_linger(w, p, to_of(id));
+	let_linger(w, p);
 	node_later(&w->nodes[from_of(id)], EV_LINK_LOST, rng_between(&w->rng, 50, 2000), id, p->connection);
 }
 
 void network_on_dial(struct world *w, const struct event *ev)
 {
 	struct pipe *p = pipe_of(w, ev->a);
-	uint32_t from = from_of(ev->a), to = to_of(ev->a);
+	const struct node *from = &w->nodes[from_of(ev->a)], *n = &w->nodes[to_of(ev->a)];
+	uint32_t to = to_of(ev->a);
 
-	if (!p->open || p->connected || ev->b != p->connection || ev->process != w->nodes[from].process)
+	if (!p->open || p->connected || ev->b != p->connection || ev->process != from->process)
 		return;
-	if (!w->nodes[to].up || pipe_blocked_us(w, ev->a) > w->now_us || network_blocked(w, to, from) ||
-	    !network_joins(w->nodes[from].host, w->nodes[to].host)) {
+	if (use_of(ev->a) == PIPE_RECORDS)
+		n = book_node(from->host, &from->master.senders[to].entry, to);
+	if (n == NULL || !n->up || n->checker != from->checker ||
+	    network_blocked_us(w, use_of(ev->a), from->index, n->index) > w->now_us ||
+	    network_blocked(w, n->index, from->index) || !network_joins(from->host, n->host)) {
 		dial(w, ev->a, rng_between(&w->rng, MS(5), MS(60)));
 		return;
 	}
 	p->connected = true;
-	p->peer = w->nodes[to].process;
+	p->to = n->index;
+	p->peer = n->process;
 	p->last_us = w->now_us;
 	p->under_way = 0;
 	p->sent = p->arrived = 0;
-	node_on_connected(&w->nodes[from], use_of(ev->a), to, true);
+	node_on_connected(&w->nodes[from->index], use_of(ev->a), to, true);
 }
 
 bool pipe_may_send(struct world *w, enum pipe_use use, uint32_t from, uint32_t to)
@@ -180,7 +186,7 @@ void pipe_send(struct world *w, enum pipe_use use, uint32_t from, uint32_t to, c
 	       uint64_t extra_us)
 {
 	struct pipe *p = pipe_of(w, pipe_id(use, from, to));
-	struct event ev = {.kind = EV_PACKET, .node = to, .process = p->peer, .a = pipe_id(use, from, to)};
+	struct event ev = {.kind = EV_PACKET, .node = p->to, .process = p->peer, .a = pipe_id(use, from, to)};
 	struct buf bytes = {0};
 
 	assert(p->connected);
@@ -215,7 +221,7 @@ bool network_arrives(struct world *w, struct event *ev)
 {
 	struct pipe *p = pipe_of(w, ev->a);
 	uint32_t connection = (uint32_t)ev->b, number = (uint32_t)(ev->b >> 32), *arrived = &p->arrived;
-	uint64_t until_us = pipe_blocked_us(w, ev->a);
+	uint64_t until_us = network_blocked_us(w, use_of(ev->a), from_of(ev->a), ev->node);
 
 	if (connection != p->connection) {
 		if (connection != p->lingering || w->now_us > p->linger_us)
@@ -236,6 +242,13 @@ bool network_arrives(struct world *w, struct event *ev)
 	return true;
 }
 
+static void break_pipes(struct world *w, enum pipe_use use, uint32_t from, uint32_t to)
+{
+	for (uint32_t i = 0; i < SIM_NODES_MAX; i++)
+		if (w->network.pipes[use][from][i].to == to)
+			pipe_break(w, pipe_id(use, from, i));
+}
+
 void network_on_death(struct world *w, uint32_t node)
 {
 	uint32_t other, use;
@@ -244,7 +257,7 @@ void network_on_death(struct world *w, uint32_t node)
 		for (other = 0; other < SIM_NODES_MAX; other++) {
 			pipe_close(w, use, node, other);
 			if (!w->nodes[node].host->off) /* else no kernel tells the other end */
-				pipe_break(w, pipe_id(use, other, node));
+				break_pipes(w, use, other, node);
 		}
 	}
 }
@@ -254,7 +267,7 @@ void network_reset_links_to(struct world *w, uint32_t node)
 	uint32_t other;
 
 	for (other = 0; other < SIM_NODES_MAX; other++) {
-		pipe_break(w, pipe_id(PIPE_RECORDS, other, node));
-		pipe_break(w, pipe_id(PIPE_ACKS, other, node));
+		break_pipes(w, PIPE_RECORDS, other, node);
+		break_pipes(w, PIPE_ACKS, other, node);
 	}
 }

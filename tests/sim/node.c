@@ -18,6 +18,21 @@
 
 const uint8_t sim_cluster_id[16] = "simulated-------";
 
+enum members_state node_state_in(const struct node *n, const struct members *m)
+{
+	return seats_find(m, n->number) != NULL ? m->entries[n->seat].state : MEMBERS_NONE;
+}
+
+const struct node *node_in_seat(const struct world *w, const struct checker *c, const struct members *m, unsigned seat)
+{
+	unsigned number = members_number(m, seat);
+
+	for (const struct node *n = w->nodes; n < w->nodes + SIM_NODES_MAX; n++)
+		if (n->checker == c && n->number == number)
+			return n;
+	return NULL;
+}
+
 uint64_t node_wall_us(const struct node *n)
 {
 	return (uint64_t)((int64_t)(n->world->now_us + 1000000000u) + n->world->wall_us[n->index]);
@@ -76,7 +91,7 @@ static enum db_err start_replica(struct node *n, struct errmsg *em)
 
 static enum db_err step_down(struct node *n, uint64_t newer_term, struct errmsg *em)
 {
-	trace(n->world, "node%u steps down: term %" PRIu64 " is superseded by %" PRIu64, n->index + 1, n->master.term,
+	trace(n->world, "node%u steps down: term %" PRIu64 " is superseded by %" PRIu64, n->number, n->master.term,
 	      newer_term);
 	master_stop(n);
 	return start_replica(n, em);
@@ -101,7 +116,7 @@ static enum db_err set_term(struct node *n, uint64_t term, struct errmsg *em)
 	if (err == DB_OK)
 		n->answered_term = term;
 	if (err == DB_OK && !n->disk.rotten)
-		n->voted_term = term;
+		n->checker->deeds[n->number].voted_term = term;
 	return err;
 }
 
@@ -121,7 +136,7 @@ static enum db_err promote(struct node *n, uint64_t term, const struct members *
 		return errmsg_set(em, DB_INVALID, "already master of term %" PRIu64, n->master.term);
 	if (!counts(n))
 		return errmsg_set(em, DB_INVALID, "cannot be promoted: its log is being rebuilt");
-	if (!members_votes(members->entries[n->index].state))
+	if (!members_votes(node_state_in(n, members)))
 		return errmsg_set(em, DB_INVALID, "cannot be promoted: it is not a voting member");
 	walreceiver_get_status(n->replica.walreceiver, &status);
 	if (status.diverged || status.state == WALRECEIVER_FAILED)
@@ -135,7 +150,7 @@ static enum db_err promote(struct node *n, uint64_t term, const struct members *
 	replica_stop(n);
 	err = master_start(n, term, members, em);
 	if (err == DB_OK) {
-		trace(n->world, "node%u is promoted in term %" PRIu64 ", its log ends at %" PRIu64, n->index + 1, term,
+		trace(n->world, "node%u is promoted in term %" PRIu64 ", its log ends at %" PRIu64, n->number, term,
 		      n->disk.last.lsn);
 		return DB_OK;
 	}
@@ -149,7 +164,7 @@ static enum db_err set_members(struct node *n, uint64_t term, const struct membe
 		return errmsg_set(em, DB_INVALID, "not the master");
 	if (n->master.term != term)
 		return errmsg_set(em, DB_STALE_TERM, "master of another term");
-	if (!members_present(members->entries[n->index].state))
+	if (!members_present(node_state_in(n, members)))
 		return errmsg_set(em, DB_INVALID, "the master cannot be left out of the members");
 	return master_set_members(n, members, em);
 }
@@ -286,7 +301,7 @@ static void on_control(struct node *n, const struct event *ev)
 	}
 	err = carry_out(n, w->incoming, &em);
 	if (w->incoming->head.type != WIRE_HEARTBEAT)
-		trace(w, "node%u: %s of supervisor%u, term %" PRIu64 ": %s", n->index + 1,
+		trace(w, "node%u: %s of supervisor%u, term %" PRIu64 ": %s", n->number,
 		      wire_type_name(w->incoming->head.type), ev->host + 1u, w->incoming->head.term,
 		      err == DB_OK ? "done" : em.text);
 	if (n->dying)
@@ -312,7 +327,7 @@ static void replace_store(struct node *n)
 	const struct disk_state state = n->replica.incoming_state;
 	enum standing after = standing_after_snapshot(n->disk.standing, n->disk.last.lsn, begin->pos.lsn);
 
-	trace(n->world, "node%u puts the snapshot of lsn %" PRIu64 " in place", n->index + 1, begin->pos.lsn);
+	trace(n->world, "node%u puts the snapshot of lsn %" PRIu64 " in place", n->number, begin->pos.lsn);
 	if (n->disk.standing != STANDING_WRONG)
 		n->disk.standing = after;
 	if (!node_disk_op(n))
@@ -328,7 +343,7 @@ static void on_main(struct node *n)
 
 	n->main_woken = false;
 	if (n->failure) {
-		trace(n->world, "node%u ends: its log cannot be written", n->index + 1);
+		trace(n->world, "node%u ends: its log cannot be written", n->number);
 		node_die(n, DEATH_EXIT, 1, 0);
 		return;
 	}
@@ -339,7 +354,7 @@ static void on_main(struct node *n)
 			n->disk.standing = STANDING_WRONG;
 	} else if (!n->news_snapshot && n->news_rebuilt && n->rebuilding) {
 		if (node_disk_op(n)) {
-			trace(n->world, "node%u is rebuilt and counts again", n->index + 1);
+			trace(n->world, "node%u is rebuilt and counts again", n->number);
 			n->disk.standing = STANDING_WHOLE;
 			n->rebuilding = n->disk.rotten = false;
 		}
@@ -379,7 +394,7 @@ static enum db_err open_store(struct node *n, struct errmsg *em)
 		rebuild(n, true);
 	err = disk_open(d, em);
 	if (err == DB_CORRUPT && several) {
-		trace(n->world, "node%u: %s: rebuilt from the master's", n->index + 1, em->text);
+		trace(n->world, "node%u: %s: rebuilt from the master's", n->number, em->text);
 		rebuild(n, true);
 		err = disk_open(d, em);
 	}
@@ -404,7 +419,7 @@ static void on_up(struct node *n)
 
 	if (err == DB_OK && has_forgotten(n, &em)) {
 		if (!n->forgot && !n->retired)
-			violated(n->world, "node%u is shut out, though it has forgotten nothing: %s", n->index + 1,
+			violated(n->world, "node%u is shut out, though it has forgotten nothing: %s", n->number,
 				 em.text);
 		node_die(n, DEATH_EXIT, EXIT_CODE_FORGOT, 0);
 		return;
@@ -421,16 +436,32 @@ static void on_up(struct node *n)
 			err = promote(n, 1, &first, &em);
 	}
 	if (err != DB_OK) {
-		trace(n->world, "node%u cannot start: %s", n->index + 1, em.text);
+		trace(n->world, "node%u cannot start: %s", n->number, em.text);
 		node_die(n, DEATH_EXIT, 1, 0);
 		return;
 	}
 	n->up = true;
 	node_later(n, EV_CHECKPOINT, rng_between(&n->world->rng, MS(50), MS(1500)), 0, 0);
 	trace(n->world, "node%u is up: last (%" PRIu64 ", %" PRIu64 ") base %" PRIu64 " promised %" PRIu64 "%s",
-	      n->index + 1, n->disk.last.term, n->disk.last.lsn, n->disk.base.lsn, n->disk.promised_term,
+	      n->number, n->disk.last.term, n->disk.last.lsn, n->disk.base.lsn, n->disk.promised_term,
 	      n->rebuilding ? " rebuilding" : "");
 	node_wake_main(n);
+}
+
+void node_assign(struct node *n, struct checker *c, unsigned number)
+{
+	assert(!n->alive);
+	if (n->checker != NULL)
+		n->checker->deeds[n->number].held_lsn = n->disk.last.lsn;
+	disk_clear(&n->disk);
+	memset(&n->replica.incoming_state, 0, sizeof(n->replica.incoming_state));
+	n->checker = c;
+	n->number = number;
+	if (c == NULL)
+		return;
+	n->seat = members_seat(number);
+	n->world->totals.heirs += c->used_seats >> n->seat & 1;
+	c->used_seats |= 1u << n->seat;
 }
 
 void node_spawn(struct node *n, bool as_master, unsigned members)
@@ -464,7 +495,7 @@ void node_die(struct node *n, enum death death, int code, int signal)
 
 	if (!n->alive)
 		return;
-	trace(w, "node%u %s", n->index + 1,
+	trace(w, "node%u %s", n->number,
 	      death == DEATH_POWER  ? "loses power"
 	      : death == DEATH_EXIT ? "ends"
 	      : death == DEATH_TORN ? "is killed while it writes"
@@ -479,7 +510,7 @@ void node_die(struct node *n, enum death death, int code, int signal)
 		disk_power_cut(&n->disk, &w->rng);
 	else if (death == DEATH_TORN)
 		disk_torn_write(&n->disk);
-	super_exit_seen(&n->host->supervisor, n->index, process, code, signal);
+	super_exit_seen(&n->host->supervisor, n->seat, process, code, signal);
 }
 
 /* ---- messages */
@@ -527,7 +558,7 @@ bool node_ignores_master(struct node *n, uint32_t master, uint64_t term, uint64_
 	if (n->world->nodes[master].forgot && !n->forgot && n->world->nodes[master].master.running &&
 	    members_version != 0 && members_version == n->world->nodes[master].master.versions.force.version &&
 	    term == n->world->nodes[master].master.term && term >= n->promise.term) /* (10) */
-		violated(n->world, "node%u follows node%u, which has elected itself from an old disk", n->index + 1,
+		violated(n->world, "node%u follows node%u, which has elected itself from an old disk", n->number,
 			 master + 1);
 	return false;
 }
@@ -642,7 +673,9 @@ void node_reset(struct world *w, uint32_t index)
 	replica_stop(n);
 	memset(n, 0, sizeof(*n));
 	n->world = w;
-	n->index = index;
+	n->index = n->seat = index;
+	n->number = index + 1;
+	n->checker = w->checker;
 	n->host = &w->hosts[0];
 	n->disk = disk;
 	n->replica.position = position;

@@ -7,6 +7,7 @@
 
 #include <string.h>
 
+#define HOSTS_MAX 5
 #define LOOK_US   MS(50)
 #define GROWTH_US MS(20000) /* without faults */
 
@@ -15,12 +16,15 @@ void operator_plan(struct world *w)
 	static const char *const layouts[] = {"012", "012", "012",  "012",  "012",  "012",   "012",   "01",
 					      "001", "011", "0012", "0112", "0123", "00012", "00112", "01234"};
 
+	world_later(w, EV_OPERATOR, 0, LOOK_US, 0, 0);
+	w->layout = "by --peers";
+	if (w->peers.count > 0)
+		return;
 	w->layout = layouts[rng_below(&w->rng, sizeof(layouts) / sizeof(layouts[0]))];
 	w->first_count = w->node_count = (unsigned)strspn(w->layout, "0");
 	w->host_count = (unsigned)(w->layout[strlen(w->layout) - 1] - '0') + 1;
-	if (w->host_count < SIM_HOSTS_MAX && rng_once_in(&w->rng, 4))
+	if (w->host_count < HOSTS_MAX && rng_once_in(&w->rng, 4))
 		w->host_count++; /* for nodes that are added later */
-	world_later(w, EV_OPERATOR, 0, LOOK_US, 0, 0);
 }
 
 static void invite(const struct sim_supervisor *from, struct host *h)
@@ -93,7 +97,7 @@ static void empty_astray_host(struct world *w)
 
 	trace(w, "the operator empties host%u", h->index + 1);
 	host_power_off(h);
-	memset(&h->supervisor.files, 0, sizeof(h->supervisor.files));
+	h->supervisor.files = (struct supervisor_files){.checker = w->checker};
 	for (n = 0; n < SIM_NODES_MAX; n++)
 		if (w->nodes[n].forgot)
 			disk_clear(&w->nodes[n].disk);
@@ -109,6 +113,10 @@ void operator_act(struct world *w)
 	world_later(w, EV_OPERATOR, 0, LOOK_US, 0, 0);
 	if (w->faults.end_us == 0 && w->now_us > GROWTH_US)
 		violated(w, "the cluster does not grow to its layout, though there are no faults");
+	if (w->peers.count > 0) {
+		peers_operate(w);
+		return;
+	}
 	if (w->astray != NULL && has_stopped(w->astray))
 		empty_astray_host(w);
 	if (!s->alive)

@@ -59,7 +59,7 @@ static bool repair(struct node *n, unsigned page)
 			n->disk.base_state.registers[page] = peer->disk.applied.registers[page];
 		else if (!has_copy(&peer->disk, page, n->disk.base_state.registers[page]))
 			continue;
-		trace(w, "node%u repairs page %u from node%u", n->index + 1, page + 1, i + 1);
+		trace(w, "node%u repairs page %u from node%u", n->number, page + 1, i + 1);
 		n->disk.flips[page] = 0;
 		n->work_us += 2 * network_delay(w);
 		w->totals.repairs++;
@@ -94,7 +94,7 @@ void pages_scrub(struct node *n)
 	if (!pages_read(n, &state, PAGES_ALL)) {
 		if (w->healed_us == 0 || w->now_us < w->healed_us + RESTORE_US)
 			return;
-		trace(w, "node%u: the operator restores the damaged pages", n->index + 1);
+		trace(w, "node%u: the operator restores the damaged pages", n->number);
 		for (unsigned page = 0; page < SIM_REGISTERS; page++)
 			n->disk.flips[page] = 0;
 	}

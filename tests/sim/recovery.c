@@ -15,12 +15,12 @@
 /* With async durability a replica may hold committed records that a failover has passed over: people have to look. */
 static bool is_refused(const struct node *n, const struct node *master)
 {
-	const struct sender *s = &master->master.senders[n->index];
+	const struct sender *s = &master->master.senders[n->seat];
 	const struct member_versions *versions = &master->master.versions;
 	bool needs_majority = !master->master.ready || versions->committed.version < versions->force.version;
 	struct walsender_status status;
 
-	if (!n->world->checker.lossy || s->walsender == NULL)
+	if (!master->checker->lossy || s->walsender == NULL)
 		return false;
 	if (needs_majority && n->disk.visible_lsn > master->disk.visible_lsn && n->disk.last.term < master->master.term)
 		return true; /* it takes no snapshot that is older than what its readers see */
@@ -34,7 +34,7 @@ static const struct node *newest_master(const struct world *w)
 	uint32_t i;
 
 	for (i = 0; i < w->node_count; i++)
-		if (w->nodes[i].master.running && !w->nodes[i].forgot &&
+		if (w->nodes[i].master.running && !w->nodes[i].forgot && w->nodes[i].checker == w->checker &&
 		    (master == NULL || w->nodes[i].master.term > master->master.term))
 			master = &w->nodes[i];
 	return master;
@@ -45,9 +45,13 @@ static bool has_quorums(const struct world *w, const struct members *members, ui
 	struct members_quorum quorums[2];
 	unsigned count =
 	    members_quorums(members, w->durability == DURABILITY_ALL ? DURABILITY_ALL : DURABILITY_QUORUM, quorums);
+	uint32_t seats = 0, i;
 
+	for (i = 0; i < SIM_NODES_MAX; i++)
+		if ((nodes >> i & 1) && node_state_in(&w->nodes[i], members) != MEMBERS_NONE)
+			seats |= 1u << w->nodes[i].seat;
 	while (count-- > 0)
-		if ((unsigned)__builtin_popcount(quorums[count].nodes & nodes) < quorums[count].acks)
+		if ((unsigned)__builtin_popcount(quorums[count].nodes & seats) < quorums[count].acks)
 			return false;
 	return members_name_hosts(members);
 }
@@ -58,8 +62,8 @@ static uint32_t damaged_nodes(const struct world *w)
 	uint32_t nodes = 0, i;
 
 	for (i = 0; i < w->node_count; i++)
-		if (w->nodes[i].forgot || w->nodes[i].disk.rotten || !standing_counts(w->nodes[i].disk.standing) ||
-		    (master != NULL && is_refused(&w->nodes[i], master)))
+		if (w->nodes[i].checker != w->checker || w->nodes[i].forgot || w->nodes[i].disk.rotten ||
+		    !standing_counts(w->nodes[i].disk.standing) || (master != NULL && is_refused(&w->nodes[i], master)))
 			nodes |= 1u << i;
 	return nodes;
 }
@@ -70,7 +74,7 @@ static uint32_t removed_nodes(const struct world *w)
 	uint32_t nodes = 0, i;
 
 	for (i = 0; i < w->node_count; i++)
-		if (w->nodes[i].host->supervisor.files.members.entries[i].state == MEMBERS_REMOVED)
+		if (node_state_in(&w->nodes[i], &w->nodes[i].host->supervisor.files.members) == MEMBERS_REMOVED)
 			nodes |= 1u << i;
 	return nodes;
 }
@@ -85,33 +89,41 @@ bool recovery_is_possible(const struct world *w, uint32_t without)
 	for (i = 0; i < w->node_count; i++) {
 		const struct node *n = &w->nodes[i];
 
-		if (n->master.running && !n->forgot && !has_quorums(w, &n->master.versions.force, able))
+		if (n->master.running && !n->forgot && n->checker == w->checker &&
+		    !has_quorums(w, &n->master.versions.force, able))
 			return false;
 		if ((able >> i & 1) && (best == NULL || wal_pos_cmp(n->disk.last, best->last) > 0))
 			best = &n->disk;
 	}
 	return best != NULL && disk_state_at(best, best->last.lsn, &state) &&
 	       has_quorums(w, check_members_of(w, &state), able) &&
-	       (w->checker.lossy || has_quorums(w, check_committed_members(w), able));
+	       (w->checker->lossy || has_quorums(w, check_committed_members(w), able));
 }
 
 /* A supervisor learns the members from nodes. It cannot, if all that it knows were removed while it was away. */
 static bool is_left_behind(const struct sim_supervisor *s, const struct node *master)
 {
+	const struct members *members = &master->master.versions.force;
 	uint32_t i;
 
 	for (i = 0; i < SIM_NODES_MAX && s->alive; i++)
 		if (members_present(cluster_agreed_members(s->cluster)->entries[i].state) &&
-		    members_present(master->master.versions.force.entries[i].state))
+		    members_present(members->entries[i].state) &&
+		    members_number(cluster_agreed_members(s->cluster), i) == members_number(members, i))
 			return false;
 	return s->alive;
+}
+
+static bool is_member(const struct node *n, const struct node *master)
+{
+	return n->checker == master->checker && members_present(node_state_in(n, &master->master.versions.force));
 }
 
 /* Each *_trouble() says what is not well yet; NULL: nothing. */
 
 static const char *node_trouble(const struct node *n, const struct node *master)
 {
-	if (!members_present(master->master.versions.force.entries[n->index].state))
+	if (!is_member(n, master))
 		return n->alive && !is_left_behind(&n->host->supervisor, master)
 			   ? "the process of a former member lives"
 			   : NULL;
@@ -129,18 +141,21 @@ static const char *supervisor_trouble(const struct sim_supervisor *s, const stru
 {
 	const struct members *members = &master->master.versions.force;
 	uint32_t pending = members_pending(members);
+	const struct node *learner =
+	    pending != MEMBERS_NOBODY ? node_in_seat(s->world, master->checker, members, pending) : NULL;
 	struct cluster_view view;
 
-	if (members_on_host(members, s->host->address) == 0 || (s->host->index > 0 && !members_name_hosts(members)))
+	if (s->host->is_absent || members_on_host(members, s->host->address) == 0 ||
+	    (s->host->index > 0 && !members_name_hosts(members)))
 		return NULL;
 	if (!s->alive)
 		return "a host has no supervisor";
 	cluster_view(s->cluster, &view);
-	if (view.master != master->index)
+	if (view.master != master->seat)
 		return "a supervisor does not know the master";
 	if (!members_equal(cluster_members(s->cluster), members))
 		return "a supervisor has other members than the master";
-	if (pending != MEMBERS_NOBODY && is_refused(&s->world->nodes[pending], master))
+	if (learner != NULL && is_refused(learner, master))
 		return NULL; /* the learner waits to be removed */
 	if (view.changing || view.ending)
 		return "a change of the members is not completed";
@@ -166,8 +181,8 @@ static const char *trouble_beside_fault(const struct world *w, const struct node
 	if (trouble == NULL && master->host == w->faults.lasting)
 		return w->faults.lasting_pair ? NULL : "no other host takes over";
 	for (i = 0; i < w->node_count && trouble == NULL; i++)
-		if (w->nodes[i].host != w->faults.lasting && !w->nodes[i].forgot &&
-		    members_votes(master->master.versions.force.entries[i].state))
+		if (w->nodes[i].host != w->faults.lasting && !w->nodes[i].forgot && is_member(&w->nodes[i], master) &&
+		    members_votes(node_state_in(&w->nodes[i], &master->master.versions.force)))
 			trouble = node_trouble(&w->nodes[i], master);
 	return trouble;
 }
@@ -179,6 +194,8 @@ static const char *any_trouble(const struct world *w, const struct node *master)
 
 	if (w->astray != NULL)
 		return "a host with an old disk has not stopped";
+	if (trouble == NULL)
+		trouble = peers_trouble(w, &master->master.versions.force);
 	for (i = 0; i < SIM_NODES_MAX && trouble == NULL; i++)
 		trouble = node_trouble(&w->nodes[i], master);
 	for (i = 0; i < w->host_count && trouble == NULL; i++)
@@ -194,11 +211,10 @@ static void finish(struct world *w, const struct node *master)
 {
 	uint32_t i;
 
-	w->over = true;
 	for (i = 0; i < SIM_NODES_MAX; i++)
-		if (members_present(master->master.versions.force.entries[i].state) &&
-		    !is_refused(&w->nodes[i], master))
+		if (is_member(&w->nodes[i], master) && !is_refused(&w->nodes[i], master))
 			check_whole(&w->nodes[i], master);
+	w->over = !peers_go_on(w);
 }
 
 void recovery_begin(struct world *w)
@@ -219,11 +235,25 @@ void recovery_begin(struct world *w)
 	world_later(w, EV_LOOK, 0, LOOK_US, 0, 0);
 }
 
+/* With --peers: by a supervisor's outdated members, every host that could be its witness has lost its disk since. */
+static bool lacks_witness(const struct world *w)
+{
+	uint32_t waiting = 0, members = 0;
+
+	for (uint32_t i = 0; i < w->host_count && w->peers.count > 0; i++) {
+		const struct sim_supervisor *s = &w->hosts[i].supervisor;
+
+		members += s->alive && members_on_host(cluster_members(s->cluster), s->host->address) != 0;
+		waiting += s->alive && !w->nodes[i].alive && members_count(&s->files.members) > 1;
+	}
+	return members == 1 && waiting == 1;
+}
+
 /* A removal after a disk was lost may leave too few voters. Only `recover` helps then. */
 static bool is_hopeless(const struct world *w)
 {
 	return w->host_count > 1 && w->now_us > w->healed_us + PROGRESS_US / 4 && damaged_nodes(w) != 0 &&
-	       !recovery_is_possible(w, 0);
+	       (w->peers.count == 0 || w->checker->serves) && (!recovery_is_possible(w, 0) || lacks_witness(w));
 }
 
 /* For a quorum, or as the only witness that a supervisor knows: its stored members may be older than the log's. */

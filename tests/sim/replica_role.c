@@ -99,7 +99,7 @@ static enum db_err io_cut(void *arg, uint64_t keep_lsn, struct errmsg *em)
 
 	if (!node_disk_op(n))
 		return dead(em);
-	trace(n->world, "node%u cuts its log after %" PRIu64 " (last %" PRIu64 ")", n->index + 1, keep_lsn,
+	trace(n->world, "node%u cuts its log after %" PRIu64 " (last %" PRIu64 ")", n->number, keep_lsn,
 	      n->disk.last.lsn);
 	check_cut(n, keep_lsn);
 	n->world->totals.cuts++;
@@ -280,7 +280,7 @@ static const struct wire_msg *want_message(struct node *n)
 	msg->head.type = WIRE_SNAPSHOT_WANT;
 	msg->head.term = n->disk.promised_term;
 	memcpy(msg->head.cluster_id, sim_cluster_id, sizeof(sim_cluster_id));
-	snprintf(msg->head.sender, sizeof(msg->head.sender), "node%u", n->index + 1);
+	snprintf(msg->head.sender, sizeof(msg->head.sender), "node%u", n->number);
 	msg->body.snapshot_want = n->replica.want;
 	return msg;
 }
@@ -343,7 +343,7 @@ enum db_err replica_start(struct node *n, struct errmsg *em)
 
 	if (err != DB_OK)
 		return err;
-	snprintf(id, sizeof(id), "node%u", n->index + 1);
+	snprintf(id, sizeof(id), "node%u", n->number);
 	r->master = NOBODY;
 	r->position_due = r->want_due = r->ack_due = r->ack_known = r->receiving = false;
 	err = walreceiver_create(&r->walreceiver, &io, sim_cluster_id, id, n->disk.promised_term, host_now_ms(n->host),

@@ -58,6 +58,10 @@ static void print_totals(const struct sim_totals *t, double cpu_s)
 		printf("%" PRIu64 " recoveries while a fault lasted, %" PRIu64 " emptied or older disks, %" PRIu64
 		       " schedules left too few voters to recover\n",
 		       t->lasting, t->forgotten, t->hopeless);
+	if (t->foundings > 0)
+		printf("%" PRIu64 " foundings (%" PRIu64 " given up), %" PRIu64 " moves, %" PRIu64
+		       " replaced disks, %" PRIu64 " inherited seats, %" PRIu64 " schedules with %u replacements\n",
+		       t->foundings, t->given_up, t->moves, t->replaced, t->heirs, t->marathons, SIM_MARATHON_DISKS);
 	if (t->repairs + t->unrepaired > 0)
 		printf("%" PRIu64 " pages repaired, %" PRIu64 " requests found no copy\n", t->repairs, t->unrepaired);
 }
@@ -192,7 +196,7 @@ static int run_many(struct world *w, const struct options *o)
 #define CHECK_DAMAGE    (CHECK_HOSTS / 4)
 
 /* What the test suite runs: the seeds that once failed, fresh ones on one host, and from seeds that do not change
- * schedules over hosts, with transfers and with damaged pages, and the planted bugs. */
+ * schedules over hosts, with --peers, with transfers and with damaged pages, and the planted bugs. */
 static int check(struct world *w, const struct options *o)
 {
 	const struct options fresh = {.seed_base = o->seed_base, .seconds = CHECK_SECONDS};
@@ -200,12 +204,14 @@ static int check(struct world *w, const struct options *o)
 	const struct options transfers = {.seed_base = SIM_TRANSFER_SEEDS, .schedules = CHECK_TRANSFERS};
 	const struct options damage = {.seed_base = SIM_DAMAGE_SEEDS, .schedules = CHECK_DAMAGE};
 	const struct options far_damage = {.seed_base = SIM_DAMAGE_SEEDS, .schedules = CHECK_DAMAGE, .hosts = true};
+	const struct options peers = {.seed_base = SIM_PEERS_SEEDS, .schedules = CHECK_HOSTS / 2, .hosts = true};
 	const struct options plants = {.check = o->check, .seconds = 60};
-	int total = CHECK_PLANTS ? 7 : 6, failed = run_regressions(w, o->check);
+	int total = CHECK_PLANTS ? 8 : 7, failed = run_regressions(w, o->check);
 
 	fflush(stdout);
 	failed += run_many(w, &fresh);
 	failed += run_many(w, &hosts);
+	failed += run_many(w, &peers);
 	failed += run_many(w, &transfers);
 	failed += run_many(w, &damage);
 	failed += run_many(w, &far_damage);

@@ -17,7 +17,6 @@
 
 #define ROSTER_DELAY_US MS(20)
 #define ROUND_US        MS(200)
-#define ENDPOINT_PORT   1
 
 static void enqueue(struct sim_supervisor *s, const struct cluster_event *ev)
 {
@@ -58,13 +57,38 @@ static void write_roster(struct sim_supervisor *s)
 
 /* ---- actions */
 
+static struct node *own_node(const struct sim_supervisor *s, unsigned seat)
+{
+	return &s->world->nodes[s->world->peers.count > 0 ? s->host->index : seat];
+}
+
+/* With --peers a host has one node, and a node has one host. False: this one would break that rule. */
+static bool place_node(struct sim_supervisor *s, struct node *n, unsigned number)
+{
+	struct world *w = s->world;
+
+	if (n->number == number)
+		return true;
+	if (n->alive || n->disk.has_store)
+		violated(w, "host%u starts node%u beside node%u", s->host->index + 1, number, n->number);
+	for (const struct node *other = w->nodes; other < w->nodes + w->node_count; other++)
+		if (other->checker == s->files.checker && other->number == number)
+			violated(w, "node%u is started on two hosts", number);
+	if (w->failed)
+		return false;
+	node_assign(n, s->files.checker, number);
+	return true;
+}
+
 /* A process that the supervisor does not know may have the node's directory: one with a socket is found and killed, one
  * without keeps the new one from opening its files. */
 static void do_spawn(struct sim_supervisor *s, const struct cluster_action *a)
 {
-	struct node *n = &s->world->nodes[a->node];
+	struct node *n = own_node(s, a->node);
 
 	assert(s->watched[a->node] == 0);
+	if (s->world->peers.count > 0 && !place_node(s, n, a->number))
+		return;
 	if (n->host != s->host && (n->alive || n->disk.has_store)) {
 		violated(s->world, "node%u is started on two hosts", a->node + 1);
 		return;
@@ -93,11 +117,11 @@ static void do_spawn(struct sim_supervisor *s, const struct cluster_action *a)
 static void do_kill(struct sim_supervisor *s, const struct cluster_action *a)
 {
 	struct world *w = s->world;
-	struct node *n = &w->nodes[a->node];
+	struct node *n = own_node(s, a->node);
 	uint64_t delay_us = rng_between(&w->rng, 100, rng_once_in(&w->rng, 10) ? MS(120) : MS(3));
 	struct event ev = {.at_us = w->now_us + delay_us,
 			   .kind = EV_DIES,
-			   .node = a->node,
+			   .node = n->index,
 			   .process = n->process,
 			   .a = rng_once_in(&w->rng, 4) ? DEATH_TORN : DEATH_KILLED,
 			   .b = (uint64_t)a->u.signal};
@@ -111,13 +135,47 @@ static void do_kill(struct sim_supervisor *s, const struct cluster_action *a)
 static void do_probe(struct sim_supervisor *s, const struct cluster_action *a)
 {
 	struct world *w = s->world;
-	const struct node *n = &w->nodes[a->node];
+	const struct node *n = own_node(s, a->node);
 	bool advancing = n->alive && n->paused_us <= w->now_us && (n->busy_us <= w->now_us || rng_once_in(&w->rng, 2));
 	struct cluster_event ev = {.type = CLUSTER_PROGRESS, .node = a->node};
 
 	ev.u.advancing = advancing && !(a->u.probe.starting && n->up);
 	if (a->u.probe.compare)
 		enqueue(s, &ev);
+}
+
+/* What lies in its directory makes way. A process that is there all the same was left by a supervisor that died: it has
+ * lost its files, and is killed as a stranger at the next start. */
+void super_retire(struct node *n)
+{
+	if (n->checker == NULL)
+		return;
+	check_retired(n);
+	trace(n->world, "node%u: its directory is put aside", n->number);
+	node_die(n, DEATH_KILLED, -1, SIGKILL);
+	if (n->world->peers.count > 0)
+		node_assign(n, NULL, 0);
+	n->retired |= n->disk.has_store;
+	disk_clear(&n->disk);
+	memset(&n->replica.incoming_state, 0, sizeof(n->replica.incoming_state));
+}
+
+static void do_retire(struct sim_supervisor *s, const struct cluster_action *a)
+{
+	struct node *n = own_node(s, a->node);
+
+	assert(s->watched[a->node] == 0);
+	if (n->host == s->host && n->number == a->number)
+		super_retire(n);
+}
+
+/* A node whose seat has a later number in the stored members. */
+static void retire_former(struct sim_supervisor *s)
+{
+	struct node *n = own_node(s, 0);
+
+	if (members_number(&s->files.members, n->seat) > n->number)
+		super_retire(n);
 }
 
 static bool do_persist(struct sim_supervisor *s, const struct cluster_action *a)
@@ -143,26 +201,10 @@ static bool do_persist(struct sim_supervisor *s, const struct cluster_action *a)
 	s->files.failovers = a->u.persist.failovers;
 	s->files.members = *a->u.persist.members;
 	if (s->host != w->astray)
-		check_members_stored(w, &s->files.members);
+		check_members_stored(s);
+	retire_former(s);
 	w->totals.elections++;
 	return true;
-}
-
-/* What lies in its directory makes way. A process that is there all the same was left by a supervisor that died: it has
- * lost its files, and is killed as a stranger at the next start. */
-static void do_retire(struct sim_supervisor *s, const struct cluster_action *a)
-{
-	struct node *n = &s->world->nodes[a->node];
-
-	assert(s->watched[a->node] == 0);
-	if (n->host != s->host)
-		return;
-	check_retired(n);
-	trace(s->world, "node%u: its directory is put aside", a->node + 1);
-	node_die(n, DEATH_KILLED, -1, SIGKILL);
-	n->retired |= n->disk.has_store;
-	disk_clear(&n->disk);
-	memset(&n->replica.incoming_state, 0, sizeof(n->replica.incoming_state));
 }
 
 static void do_claim(struct sim_supervisor *s, uint64_t term)
@@ -189,6 +231,18 @@ static void change_done(struct sim_supervisor *s, const struct cluster_action *a
 	else
 		s->changes_asked--;
 	w->totals.changes += a->u.ok;
+}
+
+static void stopped(struct sim_supervisor *s)
+{
+	struct cluster_view view;
+
+	cluster_view(s->cluster, &view);
+	super_die(s);
+	if (view.rejoins)
+		newcomer_start(s);
+	else
+		host_up_later(s->host, rng_between(&s->world->rng, MS(1), MS(1000)));
 }
 
 static void carry_out(struct sim_supervisor *s)
@@ -241,8 +295,7 @@ static void carry_out(struct sim_supervisor *s)
 		case CLUSTER_NOTE: /* for people; the log lines say the same */
 			break;
 		case CLUSTER_STOPPED:
-			super_die(s);
-			host_up_later(s->host, rng_between(&w->rng, MS(1), MS(1000)));
+			stopped(s);
 			break;
 		}
 	}
@@ -303,13 +356,13 @@ static void on_answer(struct sim_supervisor *s, const struct event *ev)
 {
 	struct cluster_event reply = {.type = CLUSTER_REPLY, .node = ev->node};
 
-	if (s->world->nodes[ev->node].host == s->host && ev->b != s->watched[ev->node])
+	if (s->world->nodes[ev->sender].host == s->host && ev->b != s->watched[ev->node])
 		return; /* its process is gone */
 	if (ev->a == s->seq[ev->node])
 		s->seq[ev->node] = 0;
 	reply.u.reply.seq = (uint32_t)ev->a;
 	reply.u.reply.status = control_status_of(s->world, ev);
-	if (reply.u.reply.status == NULL)
+	if (reply.u.reply.status == NULL || ev->number != cluster_number(s->cluster, ev->node))
 		reply.type = CLUSTER_NO_REPLY;
 	feed(s, &reply);
 	if (s->alive && reply.type == CLUSTER_REPLY && !s->answered[ev->node] && s->watched[ev->node] != 0) {
@@ -318,26 +371,46 @@ static void on_answer(struct sim_supervisor *s, const struct event *ev)
 	}
 }
 
-static void on_change(struct sim_supervisor *s, const struct event *ev)
+/* False: the shell refuses the request. */
+static bool read_change(struct sim_supervisor *s, const struct event *ev, struct cluster_event *event)
 {
 	struct world *w = s->world;
-	struct cluster_event event = {.type = ev->a == CHANGE_REMOVE ? CLUSTER_REMOVE : CLUSTER_ADD, .node = ev->node};
 
-	if (s->host == w->astray || (event.type == CLUSTER_ADD && &w->hosts[ev->b] == w->astray))
-		return;
-	if (event.type == CLUSTER_ADD) {
-		event.u.add = (struct members_entry){MEMBERS_VOTER, 0, 1, 1, 1, 0, ""};
-		if (ev->b != s->host->index) {
-			memcpy(event.u.add.host, w->hosts[ev->b].address, sizeof(event.u.add.host));
-			event.u.add.endpoint_port = ENDPOINT_PORT;
-		}
-		if (ev->a == CHANGE_ADD_READONLY)
-			event.u.add.state = MEMBERS_READONLY;
-		if (w->node_count <= ev->node)
-			w->node_count = ev->node + 1;
+	switch ((enum change)ev->a) {
+	case CHANGE_REMOVE_NUMBER:
+		*event = (struct cluster_event){.type = CLUSTER_REMOVE, .node = members_seat((unsigned)ev->b)};
+		return members_number(cluster_members(s->cluster), event->node) == ev->b;
+	case CHANGE_REMOVE:
+		event->type = CLUSTER_REMOVE;
+		w->peers.has_removals = true;
+		return true;
+	case CHANGE_JOIN:
+		return newcomer_invite(s, (uint32_t)ev->b, event);
+	case CHANGE_ADD:
+	case CHANGE_ADD_READONLY:
+		break;
 	}
-	trace(w, "supervisor%u is asked to %s node%u%s", s->host->index + 1,
-	      event.type == CLUSTER_ADD ? "add" : "remove", ev->node + 1,
+	if (w->peers.count > 0 || &w->hosts[ev->b] == w->astray)
+		return false;
+	event->u.add =
+	    (struct members_entry){ev->a == CHANGE_ADD ? MEMBERS_VOTER : MEMBERS_READONLY, 0, 1, 1, 1, 0, ""};
+	if (ev->b != s->host->index) {
+		memcpy(event->u.add.host, w->hosts[ev->b].address, sizeof(event->u.add.host));
+		event->u.add.endpoint_port = SIM_ENDPOINT_PORT;
+	}
+	if (w->node_count <= ev->node)
+		w->node_count = ev->node + 1;
+	return true;
+}
+
+static void on_change(struct sim_supervisor *s, const struct event *ev)
+{
+	struct cluster_event event = {.type = CLUSTER_ADD, .node = ev->node};
+
+	if (s->host == s->world->astray || !read_change(s, ev, &event))
+		return;
+	trace(s->world, "supervisor%u is asked to %s a node in seat %u%s", s->host->index + 1,
+	      event.type == CLUSTER_ADD ? "add" : "remove", event.node + 1,
 	      ev->a == CHANGE_ADD_READONLY ? ", not to vote" : "");
 	s->changes_asked++;
 	feed(s, &event);
@@ -362,6 +435,13 @@ static void claim(const struct sim_supervisor *caller, struct sim_supervisor *s)
 	feed(s, &event);
 }
 
+static void tell_agreed(const struct sim_supervisor *from, struct sim_supervisor *s)
+{
+	if (s->world->tells_agreed && from->alive && s->alive)
+		feed(s, &(struct cluster_event){.type = CLUSTER_AGREED,
+						.u.agreed = cluster_agreed_members(from->cluster)});
+}
+
 static void ask_witness(struct sim_supervisor *s, struct host *h)
 {
 	const struct cluster_event call = {
@@ -380,6 +460,7 @@ static void ask_witness(struct sim_supervisor *s, struct host *h)
 		return;
 	}
 	feed(&h->supervisor, &call);
+	tell_agreed(s, &h->supervisor);
 	if (!h->supervisor.alive)
 		return;
 	event.node = (unsigned)__builtin_ctz(nodes);
@@ -388,6 +469,24 @@ static void ask_witness(struct sim_supervisor *s, struct host *h)
 		s->witnesses |= 1u << h->index;
 	event.u.floors = cluster_floors(h->supervisor.cluster);
 	feed(s, &event);
+	tell_agreed(&h->supervisor, s);
+}
+
+static void call_by_name(struct sim_supervisor *s, uint32_t name)
+{
+	const struct members *members = cluster_members(s->cluster);
+	struct host *h;
+
+	if (name == s->host->name || !members_name_hosts(members) ||
+	    members_on_host(members, s->world->hosts[name].address) == 0)
+		return;
+	h = book_call(s->host, name);
+	if (h != NULL && h->supervisor.gathers) {
+		newcomer_welcome(s, h);
+	} else if (h != NULL && h->supervisor.files.checker == s->files.checker) {
+		book_learn(s->host, h);
+		ask_witness(s, h);
+	}
 }
 
 static void on_round(struct sim_supervisor *s)
@@ -397,7 +496,9 @@ static void on_round(struct sim_supervisor *s)
 	memcpy(s->files.floors, cluster_floors(s->cluster), sizeof(s->files.floors));
 	supervisor_later(s, EV_ROUND, 0, ROUND_US, 0, 0);
 	for (h = 0; h < s->world->host_count && s->alive; h++)
-		if (h != s->host->index)
+		if (h < s->world->peers.name_count)
+			call_by_name(s, h);
+		else if (s->world->peers.count == 0 && h != s->host->index)
 			ask_witness(s, &s->world->hosts[h]);
 }
 
@@ -456,10 +557,10 @@ void super_handle(struct sim_supervisor *s, struct event *ev)
 	}
 }
 
-void super_exit_seen(struct sim_supervisor *s, uint32_t node, uint32_t process, int code, int signal)
+void super_exit_seen(struct sim_supervisor *s, uint32_t seat, uint32_t process, int code, int signal)
 {
-	if (s->alive && s->watched[node] == process)
-		supervisor_later(s, EV_EXIT, node, rng_between(&s->world->rng, 20, 500), (uint64_t)(int64_t)code,
+	if (s->alive && s->watched[seat] == process)
+		supervisor_later(s, EV_EXIT, seat, rng_between(&s->world->rng, 20, 500), (uint64_t)(int64_t)code,
 				 (uint64_t)signal);
 }
 
@@ -471,11 +572,11 @@ static void adopt(struct sim_supervisor *s, struct cluster_event *begin)
 	uint32_t n;
 
 	for (n = 0; n < SIM_NODES_MAX; n++) {
-		const struct node *node = &s->world->nodes[n];
+		const struct node *node = own_node(s, n);
 		bool written = s->files.roster_process[n] == node->process;
 
 		begin->u.begin.restarts[n] = s->files.roster_restarts[n];
-		if (node->host != s->host || !node->alive || (!written && !node->up))
+		if (node->host != s->host || node->seat != n || !node->alive || (!written && !node->up))
 			continue;
 		s->watched[n] = node->process;
 		s->answered[n] = written && s->files.roster_answered[n];
@@ -505,8 +606,9 @@ static enum db_err create_core(struct sim_supervisor *s, struct errmsg *em)
 				    .misses = 3,
 				    .term = s->files.term,
 				    .failovers = s->files.failovers,
-				    .endpoint_port = ENDPOINT_PORT,
+				    .endpoint_port = SIM_ENDPOINT_PORT,
 				    .lease_ms = CONFIG_LEASE_MS,
+				    .has_peers = w->peers.count > 0,
 				    .claims = w->coordinator.used};
 
 	memcpy(o.host, s->host->address, sizeof(o.host));
@@ -526,12 +628,13 @@ void super_start(struct sim_supervisor *s)
 	}
 	s->alive = true;
 	s->process++;
-	s->paused_us = s->tick_us = 0;
+	s->paused_us = s->tick_us = s->ticket.value = 0;
 	s->stepping = s->roster_due = false;
 	s->queue_count = s->changes_asked = s->witnesses = 0;
 	memset(s->watched, 0, sizeof(s->watched));
 	memset(s->timer_us, 0, sizeof(s->timer_us));
 	memset(s->seq, 0, sizeof(s->seq));
+	retire_former(s);
 	adopt(s, &begin);
 	begin.u.begin.first_start = s->files.term == 0 && begin.u.begin.adopted == 0 && !s->files.ever_started;
 	begin.u.begin.outdated = s->files.outdated ? "a member has called before" : NULL;
@@ -544,10 +647,10 @@ void super_start(struct sim_supervisor *s)
 
 void super_die(struct sim_supervisor *s)
 {
-	if (!s->alive)
+	if (!s->alive && !s->gathers)
 		return;
 	trace(s->world, "supervisor%u is gone", s->host->index + 1);
-	s->alive = false;
+	s->alive = s->gathers = false;
 	s->process++;
 	cluster_free(s->cluster);
 	s->cluster = NULL;
@@ -561,4 +664,5 @@ void super_reset(struct host *h)
 	memset(s, 0, sizeof(*s));
 	s->world = h->world;
 	s->host = h;
+	s->files.checker = h->world->checker;
 }

@@ -38,7 +38,7 @@ uint64_t transfers_next_value(struct node *n)
 		balances[ACCOUNTS - 1]++;
 	}
 	if ((uint8_t)(balances[0] + balances[1] + balances[2] + balances[3]) != 0)
-		violated(w, "node%u seals a transfer that changes the sum of the accounts", n->index + 1);
+		violated(w, "node%u seals a transfer that changes the sum of the accounts", n->number);
 	return ++w->last_value << 32 | load_u32le(balances);
 }
 
@@ -76,7 +76,7 @@ bool transfers_judge(struct node *n)
 	facts = facts_of(n);
 	end = write_lock_check(&bank->lock, &facts, n->world->now_us);
 	if (end != LOCK_KEPT) {
-		trace(n->world, "node%u ends the write lock: %s", n->index + 1, lock_end_name(end));
+		trace(n->world, "node%u ends the write lock: %s", n->number, lock_end_name(end));
 		write_lock_release(&bank->lock, end, n->world->now_us);
 	}
 	return writes_must_wait(bank);

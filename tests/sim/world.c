@@ -24,7 +24,7 @@ struct world *world_create(void)
 	w->incoming = calloc(1, sizeof(*w->incoming));
 	w->outgoing = calloc(1, sizeof(*w->outgoing));
 	w->actions = calloc(1, sizeof(*w->actions));
-	ok = w->incoming != NULL && w->outgoing != NULL && w->actions != NULL && check_init(&w->checker);
+	ok = w->incoming != NULL && w->outgoing != NULL && w->actions != NULL && check_init(w);
 	for (i = 0; i < SIM_NODES_MAX; i++)
 		ok = alloc_node(&w->nodes[i]) && disk_init(&w->image.disks[i]) && ok;
 	if (!ok) {
@@ -50,7 +50,7 @@ void world_free(struct world *w)
 		free(w->nodes[i].replica.position);
 		free(w->nodes[i].replica.ack);
 	}
-	check_fini(&w->checker);
+	check_fini(w);
 	free(w->actions);
 	free(w->incoming);
 	free(w->outgoing);
@@ -71,7 +71,6 @@ static void to_node(struct world *w, struct event *ev)
 {
 	struct node *n = &w->nodes[ev->node];
 	uint64_t free_us = n->paused_us > n->busy_us ? n->paused_us : n->busy_us;
-	bool was_full;
 
 	if (!n->alive || ev->process != n->process)
 		return;
@@ -87,17 +86,16 @@ static void to_node(struct world *w, struct event *ev)
 		return;
 	}
 	if (ev->kind == EV_PACKET) {
-		struct pipe *p = pipe_of(w, ev->a);
+		enum pipe_use use = ev->a < SIM_NODES_MAX * SIM_NODES_MAX ? PIPE_RECORDS : PIPE_ACKS;
+		uint32_t from = (uint32_t)(ev->a / SIM_NODES_MAX % SIM_NODES_MAX),
+			 to = (uint32_t)(ev->a % SIM_NODES_MAX);
+		bool was_full = pipe_of(w, ev->a)->connected && !pipe_may_send(w, use, from, to);
 
-		was_full =
-		    p->connected && !pipe_may_send(w, ev->a < SIM_NODES_MAX * SIM_NODES_MAX ? PIPE_RECORDS : PIPE_ACKS,
-						   (uint32_t)(ev->a / SIM_NODES_MAX % SIM_NODES_MAX), ev->node);
 		if (!network_arrives(w, ev))
 			return;
 		node_handle(n, ev);
 		if (was_full)
-			node_kick(&w->nodes[ev->a / SIM_NODES_MAX % SIM_NODES_MAX],
-				  ev->a < SIM_NODES_MAX * SIM_NODES_MAX ? PIPE_RECORDS : PIPE_ACKS, ev->node);
+			node_kick(&w->nodes[from], use, to);
 		return;
 	}
 	node_handle(n, ev);
@@ -107,10 +105,12 @@ static void to_supervisor(struct world *w, struct event *ev)
 {
 	struct sim_supervisor *s = &w->hosts[ev->host].supervisor;
 
-	if (!s->alive || ev->process != s->process)
+	if ((!s->alive && !s->gathers) || ev->process != s->process)
 		return;
 	if (s->paused_us > w->now_us)
 		put_off(w, ev, s->paused_us);
+	else if (s->gathers)
+		newcomer_handle(s, ev);
 	else
 		super_handle(s, ev);
 }
@@ -190,14 +190,17 @@ static void draw(struct world *w)
 }
 
 /* Schedules over hosts last longer, as each lease must run out; so their clients take more time, too. */
-static void draw_hosts(struct world *w)
+static void draw_hosts(struct world *w, uint64_t seed)
 {
 	uint32_t i;
 
+	if (seed >= SIM_PEERS_SEEDS && seed < SIM_TRANSFER_SEEDS && seed % 2 == 1)
+		peers_plan(w, seed);
 	operator_plan(w);
 	host_faults_plan(w);
 	w->think_max_us *= 3 * w->client_count;
-	w->lease_ms = rng_once_in(&w->rng, 5) ? 0 : CONFIG_LEASE_MS;
+	w->lease_ms =
+	    rng_once_in(&w->rng, w->peers.succession.stage == SUCCESSION_PLANNED ? 2 : 5) ? 0 : CONFIG_LEASE_MS;
 	w->coordinator.used = rng_once_in(&w->rng, 6);
 	for (i = 0; i < w->host_count; i++) {
 		w->hosts[i].clock_us = rng_below(&w->rng, MS(100000));
@@ -211,6 +214,10 @@ static void reset(struct world *w, uint64_t seed, bool tracing)
 {
 	uint32_t i;
 
+	w->cluster_count = 0;
+	w->versions_seen = 0;
+	w->checker = NULL;
+	check_new_cluster(w);
 	for (i = 0; i < SIM_HOSTS_MAX; i++)
 		host_reset(w, i);
 	for (i = 0; i < SIM_NODES_MAX; i++)
@@ -220,6 +227,7 @@ static void reset(struct world *w, uint64_t seed, bool tracing)
 	w->rng.state = seed;
 	w->has_damage = seed >= SIM_DAMAGE_SEEDS;
 	w->has_transfers = seed >= SIM_TRANSFER_SEEDS && !w->has_damage;
+	w->tells_agreed = seed >= SIM_PEERS_SEEDS;
 	w->trace = tracing;
 	w->failed = w->over = w->clients_stop = false;
 	w->why[0] = '\0';
@@ -229,11 +237,11 @@ static void reset(struct world *w, uint64_t seed, bool tracing)
 	w->host_count = 1;
 	w->lease_ms = CONFIG_LEASE_MS;
 	w->image.host = w->astray = w->updated = NULL;
+	memset(&w->peers, 0, sizeof(w->peers));
 	memset(&w->coordinator, 0, sizeof(w->coordinator));
 	memset(w->clients, 0, sizeof(w->clients));
 	memset(w->wall_us, 0, sizeof(w->wall_us));
 	network_reset(w);
-	check_reset(w);
 }
 
 bool world_run(struct world *w, uint64_t seed, bool hosts, bool tracing)
@@ -244,19 +252,21 @@ bool world_run(struct world *w, uint64_t seed, bool hosts, bool tracing)
 	reset(w, seed, tracing);
 	draw(w);
 	if (hosts)
-		draw_hosts(w);
+		draw_hosts(w, seed);
 	trace(w, "seed %" PRIu64 ": %u nodes, durability %s, %u clients, faults %x", seed, w->node_count,
 	      w->durability == DURABILITY_ASYNC ? "async"
 	      : w->durability == DURABILITY_ALL ? "all"
 						: "quorum",
 	      w->client_count, w->faults.kinds);
-	super_first_members(w, &w->hosts[0].supervisor.files.members);
-	host_up(&w->hosts[0]);
+	if (w->peers.count == 0) {
+		super_first_members(w, &w->hosts[0].supervisor.files.members);
+		host_up(&w->hosts[0]);
+	}
 	for (c = 0; c < w->client_count; c++) {
 		w->clients[c].favourite = NOBODY;
 		world_later(w, EV_CLIENT, 0, MS(10), c, 0);
 	}
-	if (!hosts || rng_once_in(&w->rng, 4)) /* else when the cluster has grown */
+	if (!hosts || w->peers.twin != NULL || rng_once_in(&w->rng, 4)) /* else when the cluster has grown */
 		faults_begin(w);
 	while (!w->over && !w->failed && event_take(w, &ev)) {
 		w->now_us = ev.at_us;

@@ -20,6 +20,7 @@
 #include "common/config/config.h"
 #include "common/base/err.h"
 #include "common/config/members.h"
+#include "common/config/seats.h"
 #include "common/wire/wire.h"
 #include "master/blockage.h"
 #include "master/replication/commit.h"
@@ -29,21 +30,30 @@
 #include "replica/promise.h"
 #include "replica/walreceiver.h"
 #include "supervisor/cluster/cluster.h"
+#include "supervisor/cluster/gather.h"
 #include "tests/sim/disk.h"
 #include "tests/sim/pages.h"
 #include "tests/sim/rng.h"
 #include "tests/sim/transfers.h"
 
-#define SIM_NODES_MAX    7
-#define SIM_HOSTS_MAX    5
+#define SIM_NODES_MAX    7 /* as many as there are seats */
+#define SIM_HOSTS_MAX    6
+#define SIM_CLUSTERS_MAX 16 /* that are founded in one schedule */
+#define SIM_NUMBERS_MAX  4096
 #define SIM_CLIENTS_MAX  4
 #define SIM_EVENTS_MAX   8192
 #define SIM_QUEUE_MAX    16 /* write requests that wait for a master's writer */
 #define SIM_BATCHES_MAX  4
-#define SIM_VERSIONS_MAX 512           /* of the members, in one schedule */
+#define SIM_VERSIONS_MAX 4096          /* of the members, in one schedule */
 #define SIM_SUPERVISOR   SIM_NODES_MAX /* the place of all supervisors in network.blocked_us */
 #define NEVER            UINT64_MAX
 #define NOBODY           UINT32_MAX
+
+/* With --hosts, the odd seeds from here to SIM_TRANSFER_SEEDS have --peers (peers.c). */
+#define SIM_PEERS_SEEDS   1000000000u
+#define SIM_MARATHON_DISKS 200u /* are replaced in the longest of these */
+#define SIM_NAME_PREFIX   "db-"
+#define SIM_ENDPOINT_PORT 1
 
 #define MS(n) ((uint64_t)(n)*1000u) /* simulated time is counted in microseconds */
 
@@ -76,6 +86,9 @@ enum event_kind {
 	EV_STOP,
 	EV_ROSTER,
 	EV_SWITCHOVER,
+	EV_ROLL_CALL, /* it has no node, and asks the hosts of its list */
+	EV_STATE,     /* bytes: an answer to that; a: the host's name */
+	EV_WELCOME,   /* bytes: the members; a: the cluster, b: the ticket */
 	EV_CHANGE, /* of the members: node; a: enum change, b: the host of a new node */
 	/* of the world */
 	EV_HOST_UP, /* host gets its power back, and a supervisor */
@@ -93,6 +106,7 @@ struct event {
 	enum event_kind kind;
 	uint32_t node;
 	uint32_t host, sender;
+	unsigned number; /* of sender */
 	uint32_t process; /* the node's or supervisor's process that it is for */
 	uint64_t a, b;
 	uint64_t members_version; /* EV_CLOCK */
@@ -120,7 +134,7 @@ struct pipe {
 	bool open;
 	bool connected;
 	uint32_t connection; /* counts them */
-	uint32_t peer;       /* the process at the other end */
+	uint32_t to, peer;   /* the node at the other end, and its process */
 	uint64_t last_us;    /* when the last message sent arrives */
 	unsigned under_way;
 	uint32_t sent, arrived; /* messages of this connection: they arrive in order */
@@ -131,7 +145,7 @@ struct pipe {
 };
 
 struct network {
-	struct pipe pipes[2][SIM_NODES_MAX][SIM_NODES_MAX];        /* use, from, to */
+	struct pipe pipes[2][SIM_NODES_MAX][SIM_NODES_MAX];        /* use, from, to; records go to a seat */
 	uint64_t blocked_us[SIM_NODES_MAX + 1][SIM_NODES_MAX + 1]; /* nothing passes from, to until then */
 	uint64_t cut_us[SIM_HOSTS_MAX][SIM_HOSTS_MAX];             /* the same between hosts */
 	uint64_t deaf_us[SIM_HOSTS_MAX]; /* its ack ports are closed to other hosts until then */
@@ -145,7 +159,13 @@ enum death { DEATH_KILLED, DEATH_TORN, DEATH_POWER, DEATH_EXIT };
 
 enum outcome { OUTCOME_DONE, OUTCOME_UNKNOWN, OUTCOME_NOT_EXECUTED };
 
-enum change { CHANGE_ADD, CHANGE_ADD_READONLY, CHANGE_REMOVE };
+enum change {
+	CHANGE_ADD,
+	CHANGE_ADD_READONLY,
+	CHANGE_REMOVE,
+	CHANGE_REMOVE_NUMBER, /* b: the node's number */
+	CHANGE_JOIN,          /* b: the name of a host with --peers */
+};
 
 struct job {
 	uint32_t client;
@@ -163,7 +183,9 @@ struct batch {
 
 struct sender {
 	struct node *node;
-	uint32_t peer;
+	uint32_t peer;              /* a seat */
+	struct members_entry entry; /* of that seat */
+	unsigned number;
 	struct walsender *walsender; /* NULL: none */
 	uint64_t cursor_lsn;
 	bool flush_commit;
@@ -185,7 +207,7 @@ struct master_role {
 	uint64_t announced_lsn;
 	struct member_versions versions;
 	bool members_queued;                  /* versions.written waits for the writer */
-	struct sender senders[SIM_NODES_MAX]; /* by node */
+	struct sender senders[SIM_NODES_MAX]; /* by seat */
 	struct job queue[SIM_QUEUE_MAX];
 	unsigned queue_count;
 	struct batch batches[SIM_BATCHES_MAX]; /* sealed, oldest first */
@@ -208,7 +230,9 @@ struct replica_role {
 
 struct node {
 	struct world *world;
-	uint32_t index;
+	uint32_t index; /* in world.nodes: its seat, but with --peers its host */
+	unsigned seat, number;
+	struct checker *checker; /* of its cluster; NULL: there is no node */
 	struct host *host;
 	struct disk disk;
 	bool retired; /* its store was put aside */
@@ -245,12 +269,13 @@ struct node {
 	struct replica_role replica;
 	/* what check.c has seen of it */
 	uint64_t seen_visible_lsn, seen_base_lsn;
-	uint64_t voted_term; /* of the last SET_TERM that it accepted with an undamaged log */
 };
 
 /* ---- a host and its supervisor */
 
 struct supervisor_files {
+	struct checker *checker; /* stands for the cluster's id and key; NULL: the disk is empty */
+	uint32_t book[SIM_HOSTS_MAX]; /* the address of each name; 0: none */
 	uint64_t term, failovers;
 	bool ever_started;
 	bool outdated;          /* it has yielded to a claim */
@@ -281,6 +306,12 @@ struct sim_supervisor {
 	unsigned changes_asked; /* and not answered yet */
 	uint32_t witnesses;     /* bit h: host h has told its floors */
 	struct supervisor_files files;
+	bool gathers; /* the process has no node, and no core: newcomer.c */
+	struct gather_ticket ticket;
+	uint64_t started_us;
+	unsigned list_length; /* the spare hosts are listed once the cluster serves */
+	struct gather_state states[SIM_HOSTS_MAX]; /* by name */
+	uint32_t announced[SIM_HOSTS_MAX];         /* the address from which each name has called */
 	unsigned store_fails; /* so many of the next attempts to store the term fail */
 };
 
@@ -288,6 +319,11 @@ struct host {
 	struct world *world;
 	uint32_t index;
 	char address[MEMBERS_HOST_MAX];
+	uint32_t name, ip;    /* with --peers: its place in the list, and its present address */
+	uint32_t cached_ip;   /* DNS has this address until cached_us */
+	uint64_t cached_us;
+	uint64_t empty_us; /* when its disk was last empty, if it is not now */
+	bool is_absent;    /* it does not get power */
 	bool off; /* without power */
 	uint64_t boots_us; /* it stays off until then */
 	/* Its monotonic clock shows clock_us until clock_since_us, and then runs at its own rate. */
@@ -303,6 +339,34 @@ struct host_image {
 	struct disk disks[SIM_NODES_MAX];
 };
 
+enum succession_stage {
+	SUCCESSION_NONE,
+	SUCCESSION_PLANNED,
+	SUCCESSION_FORMER_ELECTS,
+	SUCCESSION_GROWS, /* by one voter, so that the removal does not need the laggard */
+	SUCCESSION_REMOVES,
+	SUCCESSION_INHERITS,
+};
+
+struct succession {
+	enum succession_stage stage;
+	struct host *former, *heir;
+	struct host *laggard; /* NULL: the former node's host sleeps instead */
+	bool finishes;        /* its election, before it sleeps */
+	uint64_t end_us;
+};
+
+struct peers {
+	struct succession succession;
+	unsigned count;      /* of the hosts in the founders' list; 0: the schedule has no --peers */
+	unsigned name_count; /* with the spare hosts */
+	struct host *twin;   /* has the name of another host; NULL: none does */
+	uint32_t last_ip;
+	bool has_removals; /* the operator has asked for one */
+	bool is_muddled;           /* the founding may be unable to finish */
+	unsigned disks_to_replace; /* one after the other, before the schedule ends */
+};
+
 /* The store of terms that supervisors may have to ask. */
 struct coordinator {
 	bool used;
@@ -315,6 +379,7 @@ struct coordinator {
 struct client {
 	uint64_t operation; /* under way; 0: none */
 	bool is_write;
+	struct checker *checker; /* of the cluster that it asks */
 	bool astray; /* it has asked a node of world.astray itself: the answer promises nothing */
 	struct transfer transfer;
 	uint64_t floor_lsn;     /* a linearizable read must see so much */
@@ -333,10 +398,17 @@ struct truth {
 
 struct term_use {
 	uint64_t term;
-	uint64_t master; /* process << 8 | node + 1; 0: none yet */
+	uint64_t master; /* process << 32 | index << 16 | number; 0: none yet */
 	bool promoted;   /* a supervisor has sent its PROMOTE */
 };
 
+/* What a node has done. It counts also when the node's disk is gone. */
+struct deeds {
+	uint64_t voted_term; /* of the last SET_TERM that it accepted with an undamaged log */
+	uint64_t held_lsn;   /* when its disk was emptied */
+};
+
+/* There is one for each cluster. */
 struct checker {
 	struct truth *committed; /* by LSN */
 	uint64_t committed_lsn;
@@ -348,8 +420,10 @@ struct checker {
 	/* With async durability a failover has passed over committed records, as it may: from then on there is no one
 	 * history any more, and what is promised of it is not checked. */
 	bool lossy;
-	struct members *versions; /* all that were seen; a database holds an index into these, 0 for none */
-	uint64_t versions_seen;   /* the highest index */
+	bool is_complete; /* with --peers: a master has had as many voters as the list has hosts */
+	bool serves;      /* it has acknowledged a write */
+	uint32_t used_seats;
+	struct deeds deeds[SIM_NUMBERS_MAX]; /* by number */
 };
 
 /* Which accidents a schedule has, and how often; drawn from its seed. */
@@ -366,7 +440,8 @@ struct fault_plan {
 
 struct sim_totals {
 	uint64_t schedules, faults, elections, promotions, acked, reads, switchovers, snapshots, cuts, crashes, events,
-	    changes, losses, lasting, forgotten, hopeless, repairs, unrepaired;
+	    changes, losses, lasting, forgotten, hopeless, repairs, unrepaired, foundings, given_up, moves, replaced,
+	    heirs, marathons;
 	uint64_t simulated_us;
 };
 
@@ -387,15 +462,21 @@ struct world {
 	struct host_image image;
 	struct host *astray;  /* its old or empty disk lets it run as a cluster of its own; NULL: none */
 	struct host *updated; /* was astray until the real master updated its nodes; a claim may still stop it */
+	struct peers peers;
 	struct coordinator coordinator;
 	struct cluster_actions *actions; /* of the supervisor's step under way: large */
 	struct client clients[SIM_CLIENTS_MAX];
 	unsigned client_count;
 	bool has_transfers, has_damage;
+	bool tells_agreed; /* supervisors tell each other their members; not in old seeds, which keep their meaning */
 	uint64_t think_max_us;
 	uint64_t last_operation, last_value;
 	uint32_t last_pid;
-	struct checker checker;
+	struct checker checkers[SIM_CLUSTERS_MAX];
+	unsigned cluster_count;
+	struct checker *checker;  /* of the cluster that serves; until one does, of the newest */
+	struct members *versions; /* all that were seen; a database holds an index into these, 0 for none */
+	uint64_t versions_seen;   /* the highest index */
 	struct fault_plan faults;
 	uint64_t healed_us, acked_at_heal, reads_at_heal; /* EV_HEAL */
 	bool clients_stop;
@@ -439,7 +520,8 @@ bool network_joins(const struct host *a, const struct host *b); /* in both direc
 uint64_t network_arrival_us(struct world *w, uint64_t blocked_us, bool between_hosts);
 struct pipe *pipe_of(struct world *w, uint64_t id);
 uint64_t pipe_id(enum pipe_use use, uint32_t from, uint32_t to);
-uint64_t pipe_blocked_us(const struct world *w, uint64_t id); /* nothing passes before */
+/* Nothing passes between these nodes before. */
+uint64_t network_blocked_us(const struct world *w, enum pipe_use use, uint32_t from, uint32_t to);
 void pipe_open(struct world *w, enum pipe_use use, uint32_t from, uint32_t to);
 void pipe_close(struct world *w, enum pipe_use use, uint32_t from, uint32_t to);
 bool pipe_may_send(struct world *w, enum pipe_use use, uint32_t from, uint32_t to);
@@ -474,14 +556,31 @@ uint64_t host_time_of(const struct host *h, uint64_t clock_ms); /* when its cloc
 uint32_t host_nodes(const struct host *h);                      /* bit n: node n is there */
 void host_up_later(struct host *h, uint64_t delay_us);
 void host_up(struct host *h);
+void host_arrive(struct host *h); /* it was absent */
 void host_power_off(struct host *h);
 void host_pause(struct host *h, uint64_t us, bool clock_stops);
+
+/* ---- names and addresses (book.c) */
+
+/* The node that listens where `from` dials for this seat and entry. NULL: none of from's cluster does. */
+struct node *book_node(const struct host *from, const struct members_entry *entry, unsigned seat);
+uint32_t book_name(const struct members_entry *entry);
+/* One attempt of from's supervisor to reach the supervisor of that name. NULL: none answers. */
+struct host *book_call(const struct host *from, uint32_t name);
+void book_learn(struct host *from, const struct host *h);
+void book_move(struct host *h, uint32_t ip); /* it is restarted there */
 
 /* ---- nodes (node.c) */
 
 extern const uint8_t sim_cluster_id[16];
 
 void node_reset(struct world *w, uint32_t index);
+/* Its state in m. A node whose seat has another number is MEMBERS_NONE. */
+enum members_state node_state_in(const struct node *n, const struct members *m);
+/* The node that has this seat in m, in c's cluster. NULL: its disk is gone, or it has not been started. */
+const struct node *node_in_seat(const struct world *w, const struct checker *c, const struct members *m, unsigned seat);
+/* With --peers: the host's node is gone with its disk. It gets this one, unless c is NULL. */
+void node_assign(struct node *n, struct checker *c, unsigned number);
 void node_spawn(struct node *n, bool as_master, unsigned members);
 void node_die(struct node *n, enum death death, int code, int signal);
 void node_wake_main(struct node *n);
@@ -532,7 +631,28 @@ void super_die(struct sim_supervisor *s);
 void super_handle(struct sim_supervisor *s, struct event *ev);
 /* What each schedule begins with: voters, version 0. */
 void super_first_members(struct world *w, struct members *out);
-void super_exit_seen(struct sim_supervisor *s, uint32_t node, uint32_t process, int code, int signal);
+void super_retire(struct node *n);
+void super_exit_seen(struct sim_supervisor *s, uint32_t seat, uint32_t process, int code, int signal);
+
+/* ---- a supervisor with --peers that has no node (newcomer.c) */
+
+void newcomer_start(struct sim_supervisor *s); /* puts a former node aside */
+void newcomer_handle(struct sim_supervisor *s, const struct event *ev);
+/* Fills in the CLUSTER_ADD for the host of that name. False: it cannot be added. */
+bool newcomer_invite(struct sim_supervisor *s, uint32_t name, struct cluster_event *add);
+void newcomer_welcome(const struct sim_supervisor *s, struct host *h); /* if it has been added */
+
+/* ---- schedules with --peers (peers.c) */
+
+void peers_plan(struct world *w, uint64_t seed);
+void peers_strike(struct world *w);
+void peers_operate(struct world *w);
+const char *peers_trouble(const struct world *w, const struct members *members); /* NULL: every host votes */
+bool peers_go_on(struct world *w); /* All is well. True: the schedule continues with another empty disk. */
+
+/* succession.c */
+bool succession_look(struct world *w); /* true: it is under way */
+void succession_on_request(struct host *h, enum wire_type type); /* of its supervisor to a node */
 
 /* ---- the operator of several hosts (operator.c) */
 
@@ -558,30 +678,34 @@ void faults_aim(struct world *w);
 void faults_rot(struct world *w);
 void faults_end(struct world *w);
 struct host *faults_any_host(struct world *w);
+uint32_t faults_any_seat(struct world *w);
 struct node *faults_some_master(struct world *w); /* any node, if there is none */
 
 /* host_faults.c */
 void host_faults_plan(struct world *w);
 void host_faults_strike(struct world *w);
+void host_faults_cut(struct world *w, uint32_t a, uint32_t b, uint64_t until_us); /* two sets of hosts, both ways */
 void host_faults_on_growth(struct world *w);  /* may take an image of the first host */
 void host_faults_on_election(struct host *h); /* may cut it off while it asks for promises */
 void host_faults_leave_one(struct world *w);  /* may set w->faults.lasting */
 
 /* ---- invariants (check.c) */
 
-bool check_init(struct checker *c);
-void check_fini(struct checker *c);
-void check_reset(struct world *w);
+bool check_init(struct world *w);
+void check_fini(struct world *w);
+struct checker *check_new_cluster(struct world *w);
 void check_promoted(struct node *n, uint64_t term);
 void check_committed(struct node *n, uint64_t lsn);
-void check_promote_sent(struct world *w, uint64_t term);
-/* A version of the members is told somewhere. Returns its index in checker.versions. */
+void check_promote_sent(const struct sim_supervisor *s, uint64_t term);
+/* A version of the members is told somewhere. Returns its index in world.versions. */
 uint64_t check_members(struct world *w, const struct members *members);
-void check_members_stored(struct world *w, const struct members *members); /* by a supervisor */
+void check_members_stored(const struct sim_supervisor *s);
 const struct members *check_members_of(const struct world *w, const struct disk_state *state);
 const struct members *check_committed_members(const struct world *w);
+void check_founding(const struct sim_supervisor *s);
+void check_counts_by(const struct node *master, const struct members *members);
 void check_retired(struct node *n);
-void check_acked(struct world *w, uint32_t node, uint64_t lsn);
+void check_acked(struct node *n, const struct batch *b);
 void check_linearizable_read(struct node *n, uint64_t floor_lsn, const struct disk_state *shown);
 void check_node(struct node *n); /* after every step of it */
 void check_cut(struct node *n, uint64_t keep_lsn);
