@@ -17,7 +17,7 @@ print_help() {
 	cat <<-END
 	Usage: scripts/start-cluster.sh [--replicas N] [--data-dir DIR] [--http-port PORT] [--bind ADDRESS] [--foreground]
 	           [--config FILE] [--insecure | --ca-file FILE] [--join HOST:PORT | --standby] [--token-file FILE]
-	           [--peers LIST] [--settings FILE] [--name NAME] [--with-sqlite PREFIX]
+	           [--peers LIST] [--settings FILE] [--name NAME] [--restore-from URL] [--with-sqlite PREFIX]
 
 	Installs missing Debian packages, builds Grizzly in build/ when needed, starts a supervisor with one master and
 	its replicas, and waits until the cluster answers.
@@ -29,6 +29,7 @@ print_help() {
 	  --foreground      the supervisor stays in this terminal; Ctrl-C stops the cluster
 	  --config FILE     the settings to begin with
 	  --settings FILE   settings that override DIR/cluster.json; give it at every start
+	  --restore-from URL    restore s3://BUCKET/PREFIX instead of starting an empty cluster
 	  --with-sqlite PREFIX  build with the SQLite in PREFIX/include and PREFIX/lib, not the system's; later starts keep it
 	  --help            this text
 
@@ -53,7 +54,7 @@ while [ $# -gt 0 ]; do
 	--*=*) # --option=value: the same as two words
 		set -- "${1%%=*}" "${1#*=}" "${@:2}"
 		case $1 in
-		--replicas | --data-dir | --http-port | --name | --bind | --config | --settings | --ca-file | --token-file | --join | --peers | --with-sqlite) ;;
+		--replicas | --data-dir | --http-port | --name | --bind | --config | --settings | --ca-file | --token-file | --join | --peers | --restore-from | --with-sqlite) ;;
 		*) usage_error "unknown option: $1=$2" ;;
 		esac
 		;;
@@ -85,7 +86,7 @@ while [ $# -gt 0 ]; do
 		run_options+=("$1" "$2")
 		shift 2
 		;;
-	--name | --config | --settings | --ca-file | --token-file | --join | --peers)
+	--name | --config | --settings | --ca-file | --token-file | --join | --peers | --restore-from)
 		take_value "$1" $#
 		[ "$1" != --join ] || joins=yes
 		run_options+=("$1" "$2")
