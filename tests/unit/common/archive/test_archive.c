@@ -709,11 +709,11 @@ UNIT_TEST(a_bad_or_missing_object_is_named_if_the_goal_needs_it)
 
 	histories_make(&h, &other, 1, true);
 	target_put(&h, &h, 1, 1, 14, 5);
-	second->bytes.data[second->bytes.len / 2] ^= 4;
+	second->bytes.data[second->bytes.len - 6] ^= 4;
 	expect_replay(&h, TO_END, DB_CORRUPT, 5, second->name);
 	expect_replay(&h, TO_LSN(5), DB_OK, 5, "");
 	expect_replay(&h, TO_TIME(h.at[4].time_us), DB_OK, 4, "");
-	second->bytes.data[second->bytes.len / 2] ^= 4;
+	second->bytes.data[second->bytes.len - 6] ^= 4;
 	second->bytes.len--;
 	expect_replay(&h, TO_END, DB_CORRUPT, 5, "truncated");
 	kept = second->bytes;
