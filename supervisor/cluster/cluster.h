@@ -263,7 +263,7 @@ struct cluster_view {
 	char change[CLUSTER_TEXT_MAX]; /* which change, and what it waits for; empty when there is none */
 	bool stopping;
 	bool has_peers; /* as in the options */
-	bool rejoins; /* it stops by itself; the caller then sets this host's nodes aside and joins anew (gather.h) */
+	bool rejoins;   /* it stops by itself; the caller then sets this host's nodes aside and joins anew (gather.h) */
 	bool outdated;                  /* see CLUSTER_OUTDATED: no node runs or will run */
 	char reason[CLUSTER_TEXT_MAX];  /* why there is no master; empty when there is one */
 	char outcome[CLUSTER_TEXT_MAX]; /* when ending successfully: the answer that will follow; else empty */

@@ -10,7 +10,7 @@
 
 #define ROUND_MS       100
 #define ASK_TIMEOUT_MS 800u
-#define ELECTION_MS    2000u /* a cluster that lacks a master for less needs no operator */
+#define ADVICE_MS      2000u /* a shorter wait is normal, as in an election */
 
 struct listed {
 	struct roll_call *owner;
@@ -63,6 +63,7 @@ static void put_missing(struct buf *text, const struct roll_call *r, const char 
 static void describe(struct buf *text, const struct roll_call *r, struct gather_decision d)
 {
 	const char *via = r->options.list->hosts[d.via].host;
+	bool needs_advice = clock_mono_ms() - r->action_ms >= ADVICE_MS;
 
 	switch (d.action) {
 	case GATHER_FOUND:
@@ -74,15 +75,15 @@ static void describe(struct buf *text, const struct roll_call *r, struct gather_
 	case GATHER_NO_MASTER:
 		buf_printf(text, "this host waits for a master in the cluster of %s", via);
 		put_missing(text, r, ", and for ");
-		if (clock_mono_ms() - r->action_ms >= ELECTION_MS)
+		if (needs_advice)
 			buf_puts(
 			    text,
 			    ". If a majority of the hosts has lost its data for good, stop a host that still has it "
 			    "and run `grizzly-supervisor recover` there");
 		return;
 	case GATHER_NAME_USED:
-		buf_printf(text, "this host waits because node%u still answers under its name: two hosts have one name",
-			   r->states[d.via].old_node);
+		buf_printf(text, "this host waits because node%u still answers under its name%s",
+			   r->states[d.via].old_node, needs_advice ? ": two hosts have one name" : "");
 		return;
 	case GATHER_REMOVE:
 		buf_printf(text, "this host asks %s to remove its former node%u", via, r->states[d.via].old_node);

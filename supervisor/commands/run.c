@@ -165,7 +165,7 @@ static enum db_err become_member(struct run_options *o, int original_dir, int *r
 }
 
 static enum exit_code run_member(const struct run_options *o, int original_dir, int report_fd, const char *data_dir,
- bool *rejoins)
+				 bool *rejoins)
 {
 	char by[AUDIT_BY_MAX];
 	struct cluster_config config;

@@ -268,6 +268,11 @@ static void feed(void *arg, const struct cluster_event *ev)
 	step(arg, ev);
 }
 
+static void stop(void *arg, bool all_hosts)
+{
+	step(arg, &(struct cluster_event){.type = CLUSTER_STOP, .u.all_hosts = all_hosts});
+}
+
 static void get_pids(void *arg, pid_t *pids)
 {
 	struct world *w = arg;
@@ -369,7 +374,7 @@ static void begin(struct world *w, struct fuzz_in *in, bool hosts)
 		return;
 	}
 	w->answers =
-	    (struct answers){.cluster = w->c, .config = &w->config, .host = "192.0.2.1", .feed = feed,
+	    (struct answers){.cluster = w->c, .config = &w->config, .host = "192.0.2.1", .feed = feed, .stop = stop,
 			     .get_pids = get_pids, .arg = w};
 	ev.u.begin.first_start = options.term == 0 && (how & 32) != 0;
 	for (n = 0; n < w->node_count && !ev.u.begin.first_start; n++) {

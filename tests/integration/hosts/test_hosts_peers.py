@@ -99,7 +99,7 @@ def a_second_host_of_one_name_waits_until_the_first_is_gone(ctx):
     await_status(original, "another host has joined under its name")
     original.stop()
     hosts.launch(original)
-    await_status(original, "two hosts have one name")
+    await_status(original, twin.own_node() + " still answers under its name")
     assert not os.path.exists(os.path.join(original.data_dir, twin.own_node()))
     original.stop()
     hosts.all.remove(original)
