@@ -267,8 +267,7 @@ void check_promoted(struct node *n, uint64_t term)
 		return;
 	note_master(n, term);
 	if (!members_votes(node_state_in(n, &n->master.versions.force)))
-		violated(n->world, "node%u becomes master of term %" PRIu64 ", which does not vote", n->number,
-			 term);
+		violated(n->world, "node%u becomes master of term %" PRIu64 ", which does not vote", n->number, term);
 	check_elected(n, term);
 	if (n->world->durability == DURABILITY_ASYNC && !members_name_hosts(&n->master.versions.force))
 		check_most_advanced(n, term);

@@ -23,7 +23,7 @@
 #include "tests/sim/rng.h"
 
 #define SIM_LSN_MAX   16000u /* a schedule ends well before */
-#define SIM_REGISTERS 5u    /* the last one names the members, in place of their table */
+#define SIM_REGISTERS 5u     /* the last one names the members, in place of their table */
 
 /* The value of a record that writes a version of the members. */
 #define SIM_MEMBERS_VALUE ((uint64_t)1 << 63)

@@ -288,8 +288,8 @@ static void strike(struct world *w, enum fault fault)
 		return;
 	case FAULT_SWITCHOVER:
 		if (s->alive)
-			supervisor_later(s, EV_SWITCHOVER, 0, 0,
-					 rng_once_in(&w->rng, 2) ? NOBODY : faults_any_seat(w), 0);
+			supervisor_later(s, EV_SWITCHOVER, 0, 0, rng_once_in(&w->rng, 2) ? NOBODY : faults_any_seat(w),
+					 0);
 		return;
 	case FAULT_MEMBERS:
 		change_members(w, s);

@@ -245,8 +245,7 @@ static void announce(struct node *n)
 	disk_set_committed(&n->disk, lsn);
 	member_versions_on_ready(&m->versions); /* each time: a planted bug is ready without it */
 	if (!m->ready) {
-		trace(n->world, "node%u is ready as master of term %" PRIu64 ", lsn %" PRIu64, n->number, m->term,
-		      lsn);
+		trace(n->world, "node%u is ready as master of term %" PRIu64 ", lsn %" PRIu64, n->number, m->term, lsn);
 		m->ready = true;
 		node_wake_main(n);
 	}

@@ -11,6 +11,7 @@
 #include <string.h>
 
 #define MARATHON_ONCE_IN 2000
+#define LEARNER_EXITS    5        /* a supervisor gives its learner up after so many */
 #define MUDDLED_US       MS(2000) /* after the faults, until the operator gives a founding up */
 
 /* It gets power within so much time, unless it is a spare host. */
@@ -129,6 +130,14 @@ void peers_strike(struct world *w)
 
 /* ---- the operator */
 
+/* If only the twins' name is left in the cluster, the other hosts may join the second twin. They cannot tell that from
+ * a first founding. */
+bool peers_may_remove(const struct sim_supervisor *s)
+{
+	s->world->peers.has_removals = true;
+	return s->world->peers.twin == NULL || members_voters(cluster_members(s->cluster)) > 2;
+}
+
 static bool has_member(const struct host *h)
 {
 	const struct node *n = &h->world->nodes[h->index];
@@ -180,7 +189,7 @@ static void bring_back(struct host *h)
 	cluster_view(s->cluster, &view);
 	if (s->files.checker != w->checker && w->checker->serves) {
 		empty_disk(h);
-	} else if ((w->peers.has_removals || w->peers.twin != NULL) && !view.rejoins &&
+	} else if ((w->peers.has_removals || w->peers.twin != NULL || s->exits >= LEARNER_EXITS) && !view.rejoins &&
 		   (view.outdated || members_on_host(&s->files.members, h->address) == 0)) {
 		super_die(s);
 		host_up_later(h, MS(10));

@@ -346,6 +346,7 @@ static void on_node_exit(struct sim_supervisor *s, const struct event *ev)
 		return;
 	s->watched[ev->node] = 0;
 	s->answered[ev->node] = false;
+	s->exits++;
 	exited.u.exited.code = ev->b == 0 || ev->b == UINT32_MAX ? (int)(int64_t)ev->a : -1;
 	exited.u.exited.signal = ev->b == UINT32_MAX ? 0 : (int)ev->b;
 	feed(s, &exited);
@@ -382,8 +383,7 @@ static bool read_change(struct sim_supervisor *s, const struct event *ev, struct
 		return members_number(cluster_members(s->cluster), event->node) == ev->b;
 	case CHANGE_REMOVE:
 		event->type = CLUSTER_REMOVE;
-		w->peers.has_removals = true;
-		return true;
+		return peers_may_remove(s);
 	case CHANGE_JOIN:
 		return newcomer_invite(s, (uint32_t)ev->b, event);
 	case CHANGE_ADD:
@@ -630,7 +630,7 @@ void super_start(struct sim_supervisor *s)
 	s->process++;
 	s->paused_us = s->tick_us = s->ticket.value = 0;
 	s->stepping = s->roster_due = false;
-	s->queue_count = s->changes_asked = s->witnesses = 0;
+	s->queue_count = s->changes_asked = s->witnesses = s->exits = 0;
 	memset(s->watched, 0, sizeof(s->watched));
 	memset(s->timer_us, 0, sizeof(s->timer_us));
 	memset(s->seq, 0, sizeof(s->seq));

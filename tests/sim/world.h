@@ -50,10 +50,10 @@
 #define NOBODY           UINT32_MAX
 
 /* With --hosts, the odd seeds from here to SIM_TRANSFER_SEEDS have --peers (peers.c). */
-#define SIM_PEERS_SEEDS   1000000000u
+#define SIM_PEERS_SEEDS    1000000000u
 #define SIM_MARATHON_DISKS 200u /* are replaced in the longest of these */
-#define SIM_NAME_PREFIX   "db-"
-#define SIM_ENDPOINT_PORT 1
+#define SIM_NAME_PREFIX    "db-"
+#define SIM_ENDPOINT_PORT  1
 
 #define MS(n) ((uint64_t)(n)*1000u) /* simulated time is counted in microseconds */
 
@@ -89,7 +89,7 @@ enum event_kind {
 	EV_ROLL_CALL, /* it has no node, and asks the hosts of its list */
 	EV_STATE,     /* bytes: an answer to that; a: the host's name */
 	EV_WELCOME,   /* bytes: the members; a: the cluster, b: the ticket */
-	EV_CHANGE, /* of the members: node; a: enum change, b: the host of a new node */
+	EV_CHANGE,    /* of the members: node; a: enum change, b: the host of a new node */
 	/* of the world */
 	EV_HOST_UP, /* host gets its power back, and a supervisor */
 	EV_OPERATOR,
@@ -106,11 +106,11 @@ struct event {
 	enum event_kind kind;
 	uint32_t node;
 	uint32_t host, sender;
-	unsigned number; /* of sender */
+	unsigned number;  /* of sender */
 	uint32_t process; /* the node's or supervisor's process that it is for */
 	uint64_t a, b;
 	uint64_t members_version; /* EV_CLOCK */
-	uint8_t *bytes; /* owned */
+	uint8_t *bytes;           /* owned */
 	size_t len;
 };
 
@@ -274,7 +274,7 @@ struct node {
 /* ---- a host and its supervisor */
 
 struct supervisor_files {
-	struct checker *checker; /* stands for the cluster's id and key; NULL: the disk is empty */
+	struct checker *checker;      /* stands for the cluster's id and key; NULL: the disk is empty */
 	uint32_t book[SIM_HOSTS_MAX]; /* the address of each name; 0: none */
 	uint64_t term, failovers;
 	bool ever_started;
@@ -303,28 +303,29 @@ struct sim_supervisor {
 	uint32_t watched[SIM_NODES_MAX];     /* the process that is its node's; 0: none */
 	bool answered[SIM_NODES_MAX];
 	bool roster_due;
+	unsigned exits;         /* of its nodes' processes */
 	unsigned changes_asked; /* and not answered yet */
 	uint32_t witnesses;     /* bit h: host h has told its floors */
 	struct supervisor_files files;
 	bool gathers; /* the process has no node, and no core: newcomer.c */
 	struct gather_ticket ticket;
 	uint64_t started_us;
-	unsigned list_length; /* the spare hosts are listed once the cluster serves */
+	unsigned list_length;                      /* the spare hosts are listed once the cluster serves */
 	struct gather_state states[SIM_HOSTS_MAX]; /* by name */
 	uint32_t announced[SIM_HOSTS_MAX];         /* the address from which each name has called */
-	unsigned store_fails; /* so many of the next attempts to store the term fail */
+	unsigned store_fails;                      /* so many of the next attempts to store the term fail */
 };
 
 struct host {
 	struct world *world;
 	uint32_t index;
 	char address[MEMBERS_HOST_MAX];
-	uint32_t name, ip;    /* with --peers: its place in the list, and its present address */
-	uint32_t cached_ip;   /* DNS has this address until cached_us */
+	uint32_t name, ip;  /* with --peers: its place in the list, and its present address */
+	uint32_t cached_ip; /* DNS has this address until cached_us */
 	uint64_t cached_us;
 	uint64_t empty_us; /* when its disk was last empty, if it is not now */
 	bool is_absent;    /* it does not get power */
-	bool off; /* without power */
+	bool off;          /* without power */
 	uint64_t boots_us; /* it stays off until then */
 	/* Its monotonic clock shows clock_us until clock_since_us, and then runs at its own rate. */
 	uint64_t clock_us, clock_since_us;
@@ -362,7 +363,7 @@ struct peers {
 	unsigned name_count; /* with the spare hosts */
 	struct host *twin;   /* has the name of another host; NULL: none does */
 	uint32_t last_ip;
-	bool has_removals; /* the operator has asked for one */
+	bool has_removals;         /* the operator has asked for one */
 	bool is_muddled;           /* the founding may be unable to finish */
 	unsigned disks_to_replace; /* one after the other, before the schedule ends */
 };
@@ -380,7 +381,7 @@ struct client {
 	uint64_t operation; /* under way; 0: none */
 	bool is_write;
 	struct checker *checker; /* of the cluster that it asks */
-	bool astray; /* it has asked a node of world.astray itself: the answer promises nothing */
+	bool astray;             /* it has asked a node of world.astray itself: the answer promises nothing */
 	struct transfer transfer;
 	uint64_t floor_lsn;     /* a linearizable read must see so much */
 	uint32_t node, process; /* that has it */
@@ -646,12 +647,13 @@ void newcomer_welcome(const struct sim_supervisor *s, struct host *h); /* if it 
 
 void peers_plan(struct world *w, uint64_t seed);
 void peers_strike(struct world *w);
+bool peers_may_remove(const struct sim_supervisor *s); /* the operator asks it to remove some node */
 void peers_operate(struct world *w);
 const char *peers_trouble(const struct world *w, const struct members *members); /* NULL: every host votes */
 bool peers_go_on(struct world *w); /* All is well. True: the schedule continues with another empty disk. */
 
 /* succession.c */
-bool succession_look(struct world *w); /* true: it is under way */
+bool succession_look(struct world *w);                           /* true: it is under way */
 void succession_on_request(struct host *h, enum wire_type type); /* of its supervisor to a node */
 
 /* ---- the operator of several hosts (operator.c) */
