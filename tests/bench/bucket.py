@@ -37,6 +37,12 @@ def wait_for(condition: Callable[[], Any], what: str, timeout_s: float = 120) ->
         time.sleep(0.002)
 
 
+def peak_memory_mb(pid: int) -> float:
+    """ru_maxrss cannot be used, because a child inherits the peak of this process."""
+    with open("/proc/%d/status" % pid, encoding="ascii") as f:
+        return sum(int(line.split()[1]) for line in f if line.startswith("VmHWM:")) * 1024 / 1e6
+
+
 class Run:
     """A store and a cluster in a directory of their own. archive has further settings; None means no archive."""
 
@@ -78,15 +84,18 @@ class Run:
     def command(self, *words: str) -> dict[str, float]:
         """Runs grizzly-supervisor. Returns its duration, its CPU time and its peak of resident memory."""
         os.sync()
-        began = time.monotonic()
+        began, peak_mb = time.monotonic(), 0.0
         with open(self.path("output"), "w+b") as output:
             child = subprocess.Popen([self.cluster.supervisor_path, *words], stdout=output, stderr=output)
+            while not os.waitid(os.P_PID, child.pid, os.WEXITED | os.WNOWAIT | os.WNOHANG):
+                peak_mb = max(peak_mb, peak_memory_mb(child.pid))
+                time.sleep(0.01)
             _, status, usage = os.wait4(child.pid, 0)
             child.returncode = os.waitstatus_to_exitcode(status)
             output.seek(0)
             if child.returncode != 0:
                 raise BenchError("%s: exit %d: %s" % (words[0], child.returncode, output.read().decode()))
-        return {"s": time.monotonic() - began, "cpu_s": usage.ru_utime + usage.ru_stime, "mb": usage.ru_maxrss / 1000}
+        return {"s": time.monotonic() - began, "cpu_s": usage.ru_utime + usage.ru_stime, "mb": peak_mb}
 
     def restore(self, source: str) -> dict[str, float]:
         with open(self.path("settings.json"), "w", encoding="ascii") as f:
