@@ -93,8 +93,8 @@ static bool has_config_of_a_join(void)
 static enum db_err check_address(const struct members *m, const struct cluster_config *config, const char *host,
 				 struct errmsg *em)
 {
-	/* Until the network is up, this host's name may resolve to a loopback address. */
 	bool has_name = config->name[0] != '\0';
+	/* Until the network is up, a name in "bind" may resolve to a loopback address. */
 	enum db_err err =
 	    !has_name && strcmp(config->bind, host) != 0 && bind_is_loopback(host) ? DB_UNAVAILABLE : DB_INVALID;
 	unsigned n;
@@ -109,10 +109,9 @@ static enum db_err check_address(const struct members *m, const struct cluster_c
 			return errmsg_set(
 			    em, err,
 			    "the cluster knows node%u on host %s with \"http_port\" %u, but \"bind\" is %s. Change "
-			    "them back, or, "
-			    "if this host has moved, start it once with --name %s. If several hosts have "
-			    "moved, they also need each other's new addresses: see \"Changing addresses\" "
-			    "in hosts.md",
+			    "them back, or, if this host has moved, start it once with --name %s. If several hosts "
+			    "have moved, they also need each other's new addresses: see \"Changing addresses\" in "
+			    "hosts.md",
 			    members_number(m, n), e->host, e->endpoint_port, host, e->host);
 		return errmsg_set(em, err,
 				  "the cluster knows node%u on host %.100s with \"http_port\" %u, but \"%s\" is %.100s "

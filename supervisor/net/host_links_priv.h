@@ -12,7 +12,7 @@ struct host_links {
 	struct far_net net;
 	struct finder *finder;
 	LIST_HEAD(, host_link) links;
-	char host[MEMBERS_HOST_MAX]; /* ours; "": it has no name, and does not listen */
+	char host[MEMBERS_HOST_MAX]; /* ours; "": it has no name, and listens at no address or at all of them */
 	/* While it listens: */
 	struct tunnel_gate *gate;
 	struct control *control;

@@ -5,6 +5,7 @@
 
 #include "common/auth/token.h"
 #include "common/base/hex.h"
+#include "common/config/bind.h"
 #include "common/wire/link.h"
 #include "supervisor/datadir/datadir.h"
 #include "supervisor/net/control.h"
@@ -55,6 +56,8 @@ static bool is_for_other_host(const struct host_links *ls, const struct json *re
 {
 	const char *to = json_get_string(request, "to");
 
+	if (ls->host[0] == '\0')
+		return false;
 	if (request == NULL)
 		return host_message_mentions(text, len, "to", "") && !host_message_mentions(text, len, "to", ls->host);
 	return to != NULL && strcmp(to, ls->host) != 0;
@@ -80,7 +83,8 @@ static void answer_request(void *arg, const char *text, size_t len, struct buf *
 			answer = ls->answer_outsider(ls->outsider_arg, request);
 	}
 	if (answer != NULL) {
-		json_add_string(answer, "from", ls->host);
+		if (ls->host[0] != '\0')
+			json_add_string(answer, "from", ls->host);
 		json_add_int(answer, "minor", WIRE_MINOR);
 		host_message_put(reply, key, text, answer);
 	} else {
@@ -123,7 +127,7 @@ enum db_err host_links_listen(struct host_links *ls, const char *host, unsigned 
 	ls->arg = arg;
 	if (ls->control != NULL)
 		return DB_OK;
-	snprintf(ls->host, sizeof(ls->host), "%s", host);
+	snprintf(ls->host, sizeof(ls->host), "%s", bind_is_wildcard(host) ? "" : host);
 	config_host_address(ls->net.config->name[0] != '\0' ? ls->net.config->bind : host,
 			    endpoint_port + MEMBERS_CONTROL_SPREAD, address);
 	err = tunnels != NULL ? link_ipc_url(url, BEHIND_TUNNEL, em) : link_tcp_url(url, address, em);

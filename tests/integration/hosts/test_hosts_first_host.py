@@ -105,6 +105,7 @@ def an_emptied_host_stops_when_it_is_called(ctx):
     write(first, "CREATE TABLE t(v); INSERT INTO t VALUES ('new')")
     hosts.isolate(first)
     first.kill_all()
+    first.config["bind"] = "0.0.0.0"  # it cannot tell that the calls are for its address
     empty(first)
     first.start_supervisor()
     write(first, "CREATE TABLE t(v); INSERT INTO t VALUES ('other')")

@@ -170,7 +170,7 @@ def a_cluster_of_ip_addresses_moves_and_gets_names(ctx):
     hosts.move_master(first)
     named.start_supervisor("--standby", *named.join_options(first)[2:])
     third.stop()
-    hosts.wait(lambda: not all(host["supervisor"] == "up" for host in first.status()["hosts"]), 20, "the host to be away")
+    await_warning(first, "the supervisor of host %s is away" % third.name)
     fails(first.command("add-replica", named.address + ":%d" % PORT), 1, "has the name db-4")
     fails(first.command("add-replica", "db-4:%d" % PORT), 1, third.name, "does not support host names")
     settled(first, "REMOVE REPLICA node3").must()

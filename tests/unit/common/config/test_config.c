@@ -500,6 +500,7 @@ static void a_written_file_says_everything_and_reads_back(void)
 	UNIT_OK(write_new(&c, path, &em), &em);
 	config_init(&back);
 	UNIT_OK(config_load(&back, path, &em), &em);
+	c.has_bind = true;
 	CU_ASSERT_EQUAL(memcmp(&c, &back, offsetof(struct cluster_config, sources)), 0);
 	CU_ASSERT_TRUE(stat(path, &st) == 0 && (st.st_mode & 0777) == 0600);
 	f = fopen(path, "r");
@@ -526,6 +527,7 @@ static void what_a_new_file_has_in_comments_is_legal(void)
 	for (at = (char *)out.data; (at = strstr(at, "\n\t//")) != NULL && at < rare; at++)
 		memcpy(at, "\n\t  ", 4);
 	UNIT_OK(parse(&back, (char *)out.data, &em), &em);
+	c.has_bind = true;
 	CU_ASSERT_EQUAL(memcmp(&c, &back, offsetof(struct cluster_config, sources)), 0);
 	end = strstr(rare, "\t*/");
 	at = strstr(rare, "\n\n");
@@ -534,6 +536,7 @@ static void what_a_new_file_has_in_comments_is_legal(void)
 	*end = '}';
 	end[1] = '\0';
 	UNIT_OK(parse(&back, at, &em), &em);
+	c.has_bind = false;
 	CU_ASSERT_EQUAL(memcmp(&c, &back, offsetof(struct cluster_config, sources)), 0);
 	buf_fini(&out);
 }

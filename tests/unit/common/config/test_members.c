@@ -270,7 +270,7 @@ static void wrong_statements_are_refused(void)
 		CU_ASSERT_EQUAL(parse(bodies[i], &s, &error), QUERY_BAD_REQUEST);
 		CU_ASSERT(strstr(error.message, "alone in") != NULL);
 	}
-	snprintf(body, sizeof(body), "{\"sql\":\"ADD REPLICA %0200d\"}", 1); /* longer than any address */
+	snprintf(body, sizeof(body), "{\"sql\":\"ADD REPLICA %0272d\"}", 1); /* longer than any address */
 	CU_ASSERT_EQUAL(parse(body, &s, &error), QUERY_BAD_REQUEST);
 }
 
