@@ -1,74 +1,59 @@
-/* pieces.c - see pieces.h. */
+/* pieces.c - see pieces.h. Each piece is transferred, packed or unpacked, and hashed by a short-lived thread. */
 #include "common/archive/pieces.h"
 
 #include <assert.h>
 #include <errno.h>
+#include <fcntl.h>
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/param.h>
 
-#include "common/archive/prefetch.h"
 #include "common/base/thread.h"
 #include "common/file/write_all.h"
 #include "common/store/checksum.h"
 
-#define UPLOADS     4u /* pieces in memory at a time */
+#define RING        8u /* pieces in memory at a time, each packed and unpacked */
 #define PIECE_PAGES (CATALOG_PIECE_BYTES / WAL_PAGE_SIZE)
-
-static size_t name_piece(void *info, size_t index, char name[OBJECT_NAME_MAX])
-{
-	char ending[32];
-
-	snprintf(ending, sizeof(ending), "/%06zu.gz", index + 1);
-	catalog_name(info, ending, name);
-	return OBJECT_SIZE_MAX(CATALOG_PIECE_BYTES);
-}
-
-static uint64_t checksum_piece(size_t index, const struct buf *pages)
-{
-	return checksum_pages((uint32_t)(index * PIECE_PAGES + 1), pages->data, pages->len / WAL_PAGE_SIZE);
-}
-
-/* ---- upload */
 
 /* A piece belongs to its thread until that is joined. */
 struct piece {
-	const struct pieces_upload *upload;
+	const struct pieces *all;
 	struct thread thread;
+	size_t index;
 	char name[OBJECT_NAME_MAX];
 	struct buf pages, object;
+	uint64_t checksum; /* of all pages that have passed through this place in the ring */
 	struct errmsg em;
 };
 
-struct pieces_upload {
+struct pieces {
 	struct bucket *bucket;
 	const struct object_keys *keys;
 	struct backup_info info;
-	uint64_t size, checksum; /* of the pieces that were started */
+	int fd;        /* of a download */
+	uint64_t size; /* of an upload so far */
 	size_t started;
-	struct piece pieces[UPLOADS]; /* the one at started % UPLOADS is being filled */
+	struct piece ring[RING]; /* the piece at started % RING has no thread */
 };
 
-struct pieces_upload *pieces_upload_create(struct bucket *bucket, const struct object_keys *keys,
-					   const struct backup_info *info)
+struct pieces *pieces_create(struct bucket *bucket, const struct object_keys *keys, const struct backup_info *info)
 {
-	struct pieces_upload *u = calloc(1, sizeof(*u));
+	struct pieces *all = calloc(1, sizeof(*all));
 
-	if (u != NULL)
-		*u = (struct pieces_upload){.bucket = bucket, .keys = keys, .info = *info};
-	return u;
+	if (all != NULL)
+		*all = (struct pieces){.bucket = bucket, .keys = keys, .info = *info};
+	return all;
 }
 
-static void send_piece(void *arg)
+void pieces_free(struct pieces *all)
 {
-	struct piece *p = arg;
-	enum db_err err;
-
-	buf_clear(&p->object);
-	err = object_pack(p->upload->keys, p->name, p->pages.data, p->pages.len, byte_sink_to_buf(&p->object), &p->em);
-	p->em.err = err == DB_OK ? bucket_put(p->upload->bucket, p->name, p->object.data, p->object.len, &p->em) : err;
-	buf_clear(&p->pages);
+	for (unsigned i = 0; all != NULL && i < RING; i++) {
+		thread_join(&all->ring[i].thread);
+		buf_fini(&all->ring[i].pages);
+		buf_fini(&all->ring[i].object);
+	}
+	free(all);
 }
 
 static enum db_err await_piece(struct piece *p, struct errmsg *em)
@@ -77,26 +62,66 @@ static enum db_err await_piece(struct piece *p, struct errmsg *em)
 	return p->em.err == DB_OK ? DB_OK : errmsg_set(em, p->em.err, "%s", p->em.text);
 }
 
-/* Starts to send the current piece, and waits until the next one is free. */
-static enum db_err start_piece(struct pieces_upload *u, struct errmsg *em)
+/* Starts the thread of the next piece, and waits until there is room for the one after it. The caller allocates the
+ * buffers, because malloc would keep freed memory in each thread's arena. */
+static enum db_err start_piece(struct pieces *all, const char *thread_name, void (*run)(void *), struct errmsg *em)
 {
-	struct piece *p = &u->pieces[u->started % UPLOADS];
+	struct piece *p = &all->ring[all->started % RING];
+	char ending[32];
 	enum db_err err;
 
-	p->upload = u;
-	name_piece(&u->info, u->started, p->name);
-	u->size += p->pages.len;
-	u->checksum ^= checksum_piece(u->started++, &p->pages);
-	err = thread_start(&p->thread, "upload", 0, send_piece, p, em);
-	return err == DB_OK ? await_piece(&u->pieces[u->started % UPLOADS], em) : err;
+	p->all = all;
+	p->index = all->started++;
+	snprintf(ending, sizeof(ending), "/%06zu.gz", p->index + 1);
+	catalog_name(&all->info, ending, p->name);
+	buf_clear(&p->object);
+	if (!buf_reserve(&p->object, OBJECT_SIZE_MAX(CATALOG_PIECE_BYTES)) ||
+	    !buf_reserve(&p->pages, CATALOG_PIECE_BYTES - p->pages.len))
+		return errmsg_set(em, DB_NOMEM, "out of memory");
+	err = thread_start(&p->thread, thread_name, 0, run, p, em);
+	return err == DB_OK ? await_piece(&all->ring[all->started % RING], em) : err;
 }
 
-enum db_err pieces_upload_put(struct pieces_upload *u, const uint8_t *bytes, size_t len, struct errmsg *em)
+/* Waits for the remaining pieces in their order. *matches: all pages together have the backup's checksum. */
+static enum db_err await_all(struct pieces *all, bool *matches, struct errmsg *em)
+{
+	uint64_t checksum = 0;
+	enum db_err err = DB_OK;
+
+	for (size_t i = all->started; i < all->started + RING && err == DB_OK; i++) {
+		err = await_piece(&all->ring[i % RING], em);
+		checksum ^= all->ring[i % RING].checksum;
+	}
+	*matches = checksum == all->info.db_checksum;
+	return err;
+}
+
+static void end_piece(struct piece *p, enum db_err err)
+{
+	p->checksum ^=
+	    checksum_pages((uint32_t)(p->index * PIECE_PAGES + 1), p->pages.data, p->pages.len / WAL_PAGE_SIZE);
+	buf_clear(&p->pages);
+	p->em.err = err;
+}
+
+/* ---- upload */
+
+static void upload_piece(void *arg)
+{
+	struct piece *p = arg;
+	enum db_err err =
+	    object_pack(p->all->keys, p->name, p->pages.data, p->pages.len, byte_sink_to_buf(&p->object), &p->em);
+
+	end_piece(p, err == DB_OK ? bucket_put(p->all->bucket, p->name, p->object.data, p->object.len, &p->em) : err);
+}
+
+enum db_err pieces_upload(struct pieces *all, const uint8_t *bytes, size_t len, struct errmsg *em)
 {
 	enum db_err err = DB_OK;
 
+	all->size += len;
 	for (size_t n; len > 0 && err == DB_OK; bytes += n, len -= n) {
-		struct buf *pages = &u->pieces[u->started % UPLOADS].pages;
+		struct buf *pages = &all->ring[all->started % RING].pages;
 
 		assert(pages->len < CATALOG_PIECE_BYTES);
 		n = MIN(len, CATALOG_PIECE_BYTES - pages->len);
@@ -104,73 +129,67 @@ enum db_err pieces_upload_put(struct pieces_upload *u, const uint8_t *bytes, siz
 		if (pages->failed)
 			err = errmsg_set(em, DB_NOMEM, "out of memory");
 		else if (pages->len == CATALOG_PIECE_BYTES)
-			err = start_piece(u, em);
+			err = start_piece(all, "upload", upload_piece, em);
 	}
 	return err;
 }
 
-enum db_err pieces_upload_finish(struct pieces_upload *u, struct errmsg *em)
+enum db_err pieces_finish_upload(struct pieces *all, struct errmsg *em)
 {
-	enum db_err err = u->pieces[u->started % UPLOADS].pages.len > 0 ? start_piece(u, em) : DB_OK;
+	enum db_err err = DB_OK;
+	bool matches = false;
 
-	for (unsigned i = 0; i < UPLOADS && err == DB_OK; i++)
-		err = await_piece(&u->pieces[i], em);
-	if (err == DB_OK && (u->size != u->info.size_bytes || u->checksum != u->info.db_checksum))
-		err = errmsg_set(em, DB_CORRUPT, "the pages from %s do not match its database checksum", u->info.node);
+	if (all->ring[all->started % RING].pages.len > 0)
+		err = start_piece(all, "upload", upload_piece, em);
+	if (err == DB_OK)
+		err = await_all(all, &matches, em);
+	if (err == DB_OK && (!matches || all->size != all->info.size_bytes))
+		err = errmsg_set(em, DB_CORRUPT, "the pages from %s do not match its checksum", all->info.node);
 	return err;
-}
-
-void pieces_upload_free(struct pieces_upload *u)
-{
-	for (unsigned i = 0; u != NULL && i < UPLOADS; i++) {
-		thread_join(&u->pieces[i].thread);
-		buf_fini(&u->pieces[i].pages);
-		buf_fini(&u->pieces[i].object);
-	}
-	free(u);
 }
 
 /* ---- download */
 
-static enum db_err next_piece(struct prefetch *from, const struct object_keys *keys, size_t size, struct buf *pages,
-			      struct errmsg *em)
+static void download_piece(void *arg)
 {
-	struct prefetched *object;
-	enum db_err err = prefetch_next(from, &object, em);
+	struct piece *p = arg;
+	const struct pieces *all = p->all;
+	const uint64_t at = p->index * CATALOG_PIECE_BYTES;
+	const size_t size = (size_t)MIN(CATALOG_PIECE_BYTES, all->info.size_bytes - at);
+	enum db_err err = bucket_get(all->bucket, p->name, OBJECT_SIZE_MAX(CATALOG_PIECE_BYTES), &p->object, &p->em);
 
-	buf_clear(pages);
 	if (err == DB_OK)
-		err = object_unpack(keys, object->name, object->bytes.data, object->bytes.len, size,
-				    byte_sink_to_buf(pages), em);
-	if (err == DB_OK && pages->len != size)
-		err = errmsg_set(em, DB_CORRUPT, "the object \"%s\" holds %zu bytes instead of %zu", object->name,
-				 pages->len, size);
-	return err;
+		err = object_unpack(all->keys, p->name, p->object.data, p->object.len, size,
+				    byte_sink_to_buf(&p->pages), &p->em);
+	if (err == DB_OK && p->pages.len != size)
+		err = errmsg_set(&p->em, DB_CORRUPT, "the object \"%s\" holds %zu bytes instead of %zu", p->name,
+				 p->pages.len, size);
+	/* The disk starts to write at once, so that a later sync has little left to do. */
+	if (err == DB_OK && all->fd >= 0 &&
+	    (!write_all_at(all->fd, p->pages.data, size, (off_t)at) ||
+	     (sync_file_range(all->fd, (off_t)at, (off_t)size, SYNC_FILE_RANGE_WRITE) != 0 && errno != ENOSYS)))
+		err = errmsg_errno(&p->em, errno, "cannot write a copy of %" PRIu64 " bytes", all->info.size_bytes);
+	end_piece(p, err);
 }
 
 enum db_err pieces_download(struct bucket *bucket, const struct object_keys *keys, const struct backup_info *info,
 			    int fd, struct errmsg *em)
 {
-	struct backup_info copy = *info;
-	struct prefetch *from = prefetch_create(bucket, catalog_pieces(info), name_piece, &copy);
-	enum db_err err = from != NULL ? DB_OK : errmsg_set(em, DB_NOMEM, "out of memory");
+	struct pieces *all = pieces_create(bucket, keys, info);
 	char folder[OBJECT_NAME_MAX];
-	struct buf pages = {0};
-	uint64_t checksum = 0;
+	enum db_err err = DB_OK;
+	bool matches = false;
 
-	for (size_t i = 0; i < catalog_pieces(info) && err == DB_OK; i++) {
-		size_t size = (size_t)MIN(CATALOG_PIECE_BYTES, info->size_bytes - i * CATALOG_PIECE_BYTES);
-
-		err = next_piece(from, keys, size, &pages, em);
-		if (err == DB_OK && fd >= 0 && !write_all(fd, pages.data, pages.len))
-			err = errmsg_errno(em, errno, "cannot write the scratch copy of %" PRIu64 " bytes",
-					   info->size_bytes);
-		checksum ^= checksum_piece(i, &pages);
-	}
-	prefetch_free(from);
-	buf_fini(&pages);
+	if (all == NULL)
+		return errmsg_set(em, DB_NOMEM, "out of memory");
+	all->fd = fd;
+	while (err == DB_OK && all->started < catalog_pieces(info))
+		err = start_piece(all, "download", download_piece, em);
+	if (err == DB_OK)
+		err = await_all(all, &matches, em);
+	pieces_free(all);
 	catalog_name(info, "/", folder);
-	if (err == DB_OK && checksum != info->db_checksum)
+	if (err == DB_OK && !matches)
 		err = errmsg_set(em, DB_CORRUPT, "the objects in \"%s\" do not match the backup's checksum", folder);
 	return err;
 }

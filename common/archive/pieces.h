@@ -9,16 +9,15 @@
 
 #include "common/archive/catalog.h"
 
-struct pieces_upload;
+struct pieces;
 
 /* Borrows bucket and keys. Returns NULL if memory is short. */
-struct pieces_upload *pieces_upload_create(struct bucket *bucket, const struct object_keys *keys,
-					   const struct backup_info *info);
+struct pieces *pieces_create(struct bucket *bucket, const struct object_keys *keys, const struct backup_info *info);
 /* Takes the next bytes of the database. Other threads pack and send a few pieces meanwhile. */
-enum db_err pieces_upload_put(struct pieces_upload *u, const uint8_t *bytes, size_t len, struct errmsg *em) MUST_CHECK;
+enum db_err pieces_upload(struct pieces *all, const uint8_t *bytes, size_t len, struct errmsg *em) MUST_CHECK;
 /* Waits until all pieces are stored. DB_CORRUPT: the bytes were not those that info describes. */
-enum db_err pieces_upload_finish(struct pieces_upload *u, struct errmsg *em) MUST_CHECK;
-void pieces_upload_free(struct pieces_upload *u); /* waits for the running requests; NULL is allowed */
+enum db_err pieces_finish_upload(struct pieces *all, struct errmsg *em) MUST_CHECK;
+void pieces_free(struct pieces *all); /* waits for the running requests; NULL is allowed */
 
 /* Writes the database to the empty file fd, or only verifies it if fd is -1. DB_NOTFOUND, DB_CORRUPT: the message names
  * the object. */

@@ -314,6 +314,12 @@ enum db_err snapshot_target_compare(struct snapshot_target *t, uint32_t first_pg
 	return err;
 }
 
+void snapshot_target_accept(struct snapshot_target *t, uint32_t first_pgno, const uint8_t *bytes, uint32_t count)
+{
+	for (uint32_t i = 0; i < count; i++)
+		note_page(t, first_pgno + i, checksum_page(first_pgno + i, bytes + (size_t)i * WAL_PAGE_SIZE));
+}
+
 /* At most WRITE_PAGES neighbouring pages. */
 static enum db_err write_pages(struct snapshot_target *t, uint32_t first_pgno, const uint8_t *bytes, uint32_t count,
 			       struct errmsg *em)
@@ -334,8 +340,7 @@ static enum db_err write_pages(struct snapshot_target *t, uint32_t first_pgno, c
 	err = base_file_write(&t->base, pages, count, em);
 	if (err != DB_OK)
 		return err;
-	for (i = 0; i < count; i++)
-		note_page(t, first_pgno + i, checksum_page(first_pgno + i, bytes + (size_t)i * WAL_PAGE_SIZE));
+	snapshot_target_accept(t, first_pgno, bytes, count);
 	return note_written(t, first_pgno, count, em);
 }
 

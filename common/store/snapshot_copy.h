@@ -73,6 +73,9 @@ enum db_err snapshot_target_move(struct snapshot_target *t, const struct snapsho
  * DB_CORRUPT: beyond the end. DB_FULL, DB_IO. */
 enum db_err snapshot_target_write(struct snapshot_target *t, uint32_t first_pgno, const uint8_t *bytes, size_t len,
 				  struct errmsg *em);
+/* Instead of snapshot_target_write(), if the caller has put the database at "<dir>.incoming/main.db" before it created
+ * the target: accepts count pages, which it has read from there. */
+void snapshot_target_accept(struct snapshot_target *t, uint32_t first_pgno, const uint8_t *bytes, uint32_t count);
 /* How many pages are neither taken over nor written yet. */
 uint32_t snapshot_target_missing(const struct snapshot_target *t);
 /* How many have been replaced since it last moved. */

@@ -169,7 +169,7 @@ static enum db_err restore_from(const struct catalog *c, const struct bucket_log
 	state->pos.lsn = 0;
 	if (goal.until == REPLAY_TO_TIME && *count < c->backups.count)
 		goal.lsn = backups[*count].info.pos.lsn;
-	if (err == DB_OK && (ftruncate(state->fd, 0) != 0 || lseek(state->fd, 0, SEEK_SET) != 0))
+	if (err == DB_OK && ftruncate(state->fd, 0) != 0)
 		err = errmsg_errno(em, errno, "cannot truncate the scratch copy");
 	if (err == DB_OK && (*count > 0 || c->from_lsn == 1))
 		err = bucket_source_fetch(log, *count > 0 ? &backups[*count - 1] : &empty, &goal, state, em);

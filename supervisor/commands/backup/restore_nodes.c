@@ -1,8 +1,11 @@
 /* restore_nodes.c - see restore_nodes.h. */
 #include "supervisor/commands/backup/restore_nodes.h"
 
+#include <fcntl.h>
 #include <stdio.h>
 #include <sys/param.h>
+#include <sys/stat.h>
+#include <unistd.h>
 
 #include "common/base/clock.h"
 #include "common/file/textfile.h"
@@ -18,6 +21,24 @@ static enum db_err put_piece(void *arg, uint32_t first_pgno, const uint8_t *page
 	return snapshot_target_write(arg, first_pgno, pages, (size_t)count * WAL_PAGE_SIZE, em);
 }
 
+static enum db_err accept_piece(void *arg, uint32_t first_pgno, const uint8_t *pages, uint32_t count, struct errmsg *em)
+{
+	(void)em;
+	snapshot_target_accept(arg, first_pgno, pages, count);
+	return DB_OK;
+}
+
+/* The file that was downloaded becomes the first node's database, which saves time and disk space. Returns false if the
+ * file system cannot give it a name; then it is copied like any other. */
+static bool adopt_download(const struct restore_source *source)
+{
+	char path[32];
+
+	snprintf(path, sizeof(path), "/proc/self/fd/%d", source->fd);
+	return source->origin.lsn > 0 && mkdir("node1.incoming", 0700) == 0 &&
+	       linkat(AT_FDCWD, path, AT_FDCWD, "node1.incoming/main.db", AT_SYMLINK_FOLLOW) == 0;
+}
+
 static enum db_err make_node(const struct restore_source *source, const uint8_t cluster_id[16], unsigned node,
 			     struct errmsg *em)
 {
@@ -27,6 +48,7 @@ static enum db_err make_node(const struct restore_source *source, const uint8_t 
 					       .db_size_pages = source->db_size_pages,
 					       .db_checksum = source->db_checksum,
 					       .record_checksum = load_u64le(cluster_id)};
+	const bool adopted = node == 1 && adopt_download(source);
 	struct snapshot_target *target;
 	char name[16];
 	enum db_err err;
@@ -35,7 +57,7 @@ static enum db_err make_node(const struct restore_source *source, const uint8_t 
 	err = snapshot_target_create(&target, name, &header, cluster_id, NULL, em);
 	if (err != DB_OK)
 		return err;
-	err = restore_source_pages(source, put_piece, target, em);
+	err = restore_source_pages(source, adopted ? accept_piece : put_piece, target, em);
 	if (err == DB_OK)
 		err = snapshot_target_finish(target, em);
 	snapshot_target_free(target);

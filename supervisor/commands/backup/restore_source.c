@@ -15,6 +15,7 @@
 #include "common/store/checksum.h"
 #include "common/store/scratch.h"
 #include "common/file/dirs.h"
+#include "common/file/owner.h"
 #include "supervisor/commands/backup/sqlite_check.h"
 #include "supervisor/commands/backup/sqlite_copy.h"
 
@@ -253,6 +254,8 @@ enum db_err restore_source_download(struct restore_source *s, struct bucket_sour
 	enum db_err err = scratch_open_unlinked(".", &s->fd, em);
 
 	state.fd = s->fd;
+	if (err == DB_OK && !owner_give(s->fd, "."))
+		err = errmsg_errno(em, errno, "cannot give the download to the owner of the data directory");
 	if (err == DB_OK)
 		err = bucket_source_restore(from, goal, ".", &state, &s->origin, em);
 	take_state(s, &state);

@@ -44,7 +44,7 @@ struct round {
 	struct online online;
 	struct online_source *master; /* in online; NULL: it was not needed yet */
 	struct catalog_backup made;   /* the new backup, as the master's response describes it */
-	struct pieces_upload *upload;
+	struct pieces *upload;
 	struct round_state state;
 };
 
@@ -67,10 +67,10 @@ static enum db_err take_bytes(void *arg, const void *bytes, size_t len, struct e
 	if (memcmp(r->made.info.cluster_id, r->config.cluster_id, sizeof(r->config.cluster_id)) != 0)
 		return errmsg_set(em, DB_INVALID, "the node at %s belongs to another cluster", r->master->address);
 	if (r->upload == NULL)
-		r->upload = pieces_upload_create(r->catalog.bucket, &r->keys, &r->made.info);
+		r->upload = pieces_create(r->catalog.bucket, &r->keys, &r->made.info);
 	if (r->upload == NULL)
 		return errmsg_set(em, DB_NOMEM, "out of memory");
-	return pieces_upload_put(r->upload, bytes, len, em);
+	return pieces_upload(r->upload, bytes, len, em);
 }
 
 /* Only the restored host has the file. The other hosts take the origin from an earlier backup. */
@@ -113,8 +113,8 @@ static enum db_err upload(struct round *r, struct errmsg *em)
 	if (err == DB_OK)
 		err = online_fetch(&r->online, r->master, &r->made.info, take_bytes, r, em);
 	if (err == DB_OK)
-		err = pieces_upload_finish(r->upload, em);
-	pieces_upload_free(r->upload);
+		err = pieces_finish_upload(r->upload, em);
+	pieces_free(r->upload);
 	if (err != DB_OK)
 		return err;
 	r->made.created_us = clock_wall_us();
