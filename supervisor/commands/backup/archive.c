@@ -138,7 +138,7 @@ static enum db_err verify(struct bucket_source *s, const struct archive_options 
 static enum exit_code run(enum db_err (*work)(struct bucket_source *, const struct archive_options *, struct errmsg *),
 			  const struct archive_options *o)
 {
-	struct cluster_config config;
+	struct cluster_config config = {0};
 	struct bucket_source source = {.config = &config, .url = o->from != NULL ? o->from : config.archive.url};
 	struct errmsg em = {0};
 	enum db_err err;
