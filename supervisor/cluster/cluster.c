@@ -430,6 +430,7 @@ static void handle(struct cluster *c, const struct cluster_event *ev, uint64_t n
 		change_begin_remove(c, ev->node, now_ms);
 		return;
 	case CLUSTER_HAND_OVER:
+		c->drains = true;
 		stop_hand_over(c, now_ms);
 		return;
 	case CLUSTER_STOP:

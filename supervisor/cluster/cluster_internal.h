@@ -189,6 +189,7 @@ struct cluster {
 	bool was_present;       /* a master that serves has our node as a member, or had it as a full member */
 	bool was_settled;       /* the latter */
 	bool rejoins;
+	bool drains; /* our host is draining */
 	uint64_t invited_until_ms; /* a new node under our host's name is ours until then */
 	bool hands_over;        /* we stop as soon as the switchover is over */
 	struct {

@@ -6,7 +6,8 @@
  *
  * Only the nodes of this host end. While other hosts go on, a master here first hands over to one of them. A host
  * that drains does so at the beginning of the drain. Its nodes then report themselves unfit, so handover.c repeats a
- * handover that failed, and elections prefer other hosts.
+ * handover that failed, and elections prefer other hosts. It hands over only to a fit node, because the other hosts
+ * may be draining too.
  */
 #include "supervisor/cluster/cluster.h"
 

@@ -65,10 +65,13 @@ void switchover_cancel(struct cluster *c, uint64_t now_ms, const char *why)
 
 static bool is_candidate(const struct cluster *c, unsigned n)
 {
+	bool must_be_fit =
+	    c->switchover.cause == SWITCHOVER_FOR_UNFIT || (c->switchover.cause == SWITCHOVER_FOR_STOP && c->drains);
+
 	return n != c->master && c->membership.entries[n].state == MEMBERS_VOTER &&
 	       (c->switchover.target == CLUSTER_NOBODY || n == c->switchover.target) &&
 	       !(c->switchover.cause == SWITCHOVER_FOR_STOP && c->members[n].local) &&
-	       !(c->switchover.cause == SWITCHOVER_FOR_UNFIT && !member_fit(c, &c->members[n]));
+	       (!must_be_fit || member_fit(c, &c->members[n]));
 }
 
 static bool can_take_over(const struct cluster *c, unsigned n, uint64_t now_ms)

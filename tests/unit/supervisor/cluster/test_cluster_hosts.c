@@ -463,6 +463,20 @@ static void a_draining_host_hands_over_and_keeps_its_nodes(void)
 	CU_ASSERT(s.nodes[2].status.role == WIRE_ROLE_MASTER && s.nodes[0].signal == 0 && s.nodes[1].signal == 0);
 }
 
+static void hosts_that_all_drain_stop_without_a_handover(void)
+{
+	serve("abc", 'a');
+	for (unsigned n = 0; n < 3; n++)
+		strcpy(s.nodes[n].status.unfit, "its host is draining");
+	run(200);
+	step((struct cluster_event){.type = CLUSTER_HAND_OVER});
+	run(2000);
+	step((struct cluster_event){.type = CLUSTER_STOP});
+	run(100);
+	CU_ASSERT(s.nodes[0].signal == SIGTERM);
+	CU_ASSERT(s.nodes[1].status.role != WIRE_ROLE_MASTER && s.nodes[2].status.role != WIRE_ROLE_MASTER);
+}
+
 /* ---- members */
 
 static void only_a_committed_version_is_stored_and_ends_a_node(void)
@@ -802,6 +816,7 @@ static const struct unit_test tests[] = {
     TEST(the_drain_of_another_supervisor_is_left_alone),
     TEST(stop_hands_over_to_another_host_and_ends_only_our_nodes),
     TEST(a_draining_host_hands_over_and_keeps_its_nodes),
+    TEST(hosts_that_all_drain_stop_without_a_handover),
     TEST(only_a_committed_version_is_stored_and_ends_a_node),
     TEST(a_new_node_starts_when_its_host_has_stored_it),
     TEST(of_two_additions_with_one_number_the_second_fails),
