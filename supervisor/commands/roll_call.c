@@ -218,7 +218,7 @@ static enum db_err begin(struct roll_call *r, struct errmsg *em)
 	for (i = 0; i < l->count && err == DB_OK; i++) {
 		r->hosts[i].owner = r;
 		if (i != l->self)
-			err = host_link_create(&r->hosts[i].link, r->options.links, &l->hosts[i], NULL, em);
+			err = host_link_create(&r->hosts[i].link, r->options.links, &l->hosts[i], em);
 	}
 	if (err == DB_OK)
 		r->options.say(r->options.arg, "this host waits for the other hosts of --peers");

@@ -38,7 +38,8 @@ struct host_link {
 	LIST_ENTRY(host_link) listed;
 	struct host_links *owner;
 	struct members_entry to;
-	const char *name;
+	unsigned number; /* unique among the owner's links */
+	char name[32];   /* for its far_links, as two links may try the same address */
 	bool allows_alias;
 	enum search search;
 	char ip[INET6_ADDRSTRLEN]; /* of the last answer or refusal */
@@ -313,8 +314,18 @@ static void on_candidates_changed(void *arg, const char *host)
 
 /* ---- one link */
 
+static bool has_link(const struct host_links *ls, unsigned number)
+{
+	const struct host_link *l;
+
+	LIST_FOREACH(l, &ls->links, listed)
+		if (l->number == number)
+			return true;
+	return false;
+}
+
 enum db_err host_link_create(struct host_link **out, struct host_links *ls, const struct members_entry *entry,
-			     const char *name, struct errmsg *em)
+			     struct errmsg *em)
 {
 	struct tunnels *tunnels;
 	struct host_link *l;
@@ -328,7 +339,9 @@ enum db_err host_link_create(struct host_link **out, struct host_links *ls, cons
 		return errmsg_set(em, DB_NOMEM, "no memory for a link to host %s", entry->host);
 	l->owner = ls;
 	l->to = *entry;
-	l->name = name;
+	while (has_link(ls, l->number))
+		l->number++;
+	snprintf(l->name, sizeof(l->name), "%s-%u", ls->process, l->number);
 	LIST_INSERT_HEAD(&ls->links, l, listed);
 	l->end_event = evtimer_new(ls->net.base, on_end, l);
 	l->dns_event = evtimer_new(ls->net.base, on_dns_due, l);
@@ -387,6 +400,7 @@ enum db_err host_links_create(struct host_links **out, struct event_base *base, 
 	}
 	ls->net.base = base;
 	ls->net.config = config;
+	strcpy(ls->process, "supervisor");
 	snprintf(ls->host, sizeof(ls->host), "%s", config->name);
 	*out = ls;
 	return DB_OK;
@@ -432,13 +446,12 @@ enum db_err host_link_call(struct json **answer, const struct cluster_config *co
 	struct call call = {.base = event_base_new(), .answer = answer, .err = DB_IO};
 	struct host_links *ls = NULL;
 	struct host_link *link = NULL;
-	char name[32];
 
-	snprintf(name, sizeof(name), "command%d", (int)getpid());
 	if (call.base == NULL)
 		call.err = errmsg_set(em, DB_NOMEM, "cannot set up the event loop");
-	else if (host_links_create(&ls, call.base, config, em) == DB_OK &&
-		 host_link_create(&link, ls, to, name, em) == DB_OK) {
+	else if (host_links_create(&ls, call.base, config, em) == DB_OK)
+		snprintf(ls->process, sizeof(ls->process), "command%d", (int)getpid());
+	if (ls != NULL && host_link_create(&link, ls, to, em) == DB_OK) {
 		link->allows_alias = allows_alias;
 		host_link_ask(link, key, request, timeout_ms, end_call, &call);
 		if (event_base_dispatch(call.base) < 0)

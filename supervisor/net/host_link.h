@@ -59,9 +59,9 @@ struct host_link;
  * The callback may send the next request, or free the link. */
 typedef void (*host_reply_fn)(void *arg, enum db_err err, const struct json *answer);
 
-/* To the supervisor of the entry's host. name: as in struct far_link. */
+/* To the supervisor of the entry's host. */
 enum db_err host_link_create(struct host_link **out, struct host_links *ls, const struct members_entry *entry,
-			     const char *name, struct errmsg *em);
+			     struct errmsg *em);
 void host_link_free(struct host_link *l); /* a request under way gets no callback; NULL is fine */
 /* Takes request. One at a time; on_reply is called once, in a later turn of the loop. */
 void host_link_ask(struct host_link *l, const char *key, struct json *request, uint64_t timeout_ms,

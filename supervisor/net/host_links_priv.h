@@ -12,6 +12,7 @@ struct host_links {
 	struct far_net net;
 	struct finder *finder;
 	LIST_HEAD(, host_link) links;
+	char process[20];            /* begins the names of the links' files in run/ */
 	char host[MEMBERS_HOST_MAX]; /* ours; "": it has no name, and listens at no address or at all of them */
 	/* While it listens: */
 	struct tunnel_gate *gate;

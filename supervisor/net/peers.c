@@ -424,7 +424,7 @@ static enum db_err follow_members(struct peers *ps, struct errmsg *em)
 		if (!members_present(e->state) || members_is_on(e, ps->options.host) ||
 		    place_of(ps, e->host) < MEMBERS_MAX)
 			continue;
-		err = host_link_create(&link, ps->links, e, NULL, em);
+		err = host_link_create(&link, ps->links, e, em);
 		if (err == DB_OK)
 			ps->items[place_of(ps, "")] = (struct peer){.owner = ps, .at = *e, .link = link};
 	}
@@ -610,7 +610,7 @@ enum db_err peers_invite(struct peers *ps, struct members_entry *entry, peers_in
 	enum db_err err;
 
 	ps->invitation = (struct invitation){.entry = entry, .done = done, .arg = arg};
-	err = host_link_create(&ps->invitation.link, ps->links, entry, "invite", em);
+	err = host_link_create(&ps->invitation.link, ps->links, entry, em);
 	if (err != DB_OK)
 		return err;
 	host_link_allow_alias(ps->invitation.link);

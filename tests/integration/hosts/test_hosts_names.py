@@ -72,6 +72,15 @@ def hosts_keep_their_nodes_at_other_addresses(ctx):
     rows.check()
     assert nodes_of(first) == names
 
+    # Two hosts exchange their addresses, so the third needs two links to each of those addresses.
+    first.move(13)
+    second.move(2)
+    hosts.set_dns()
+    first.power_on()
+    second.power_on()
+    hosts.wait(lambda: book_of(third) == {host.name: host.address for host in (first, second)}, 20, "both addresses")
+    rows.check()
+
     # The commands find the other hosts without DNS.
     hosts.set_dns({})
     hosts.move_master(first)
