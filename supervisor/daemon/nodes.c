@@ -234,11 +234,14 @@ bool nodes_ask(struct nodes *ns, const struct cluster_action *a)
 static bool check_far_mail(struct nodes *ns, const struct mail *mail)
 {
 	struct far_node *far = &ns->far[mail->node];
+	bool is_other_node =
+	    mail->err == DB_OK && seats_parse_id(mail->sender, "") != cluster_number(ns->options.cluster, mail->node);
 
-	if (mail->seq == far->seq)
+	if (mail->seq == far->seq && is_other_node)
+		far_link_close(&far->link); /* the next request looks the address up again */
+	else if (mail->seq == far->seq)
 		far_link_on_result(&far->link, mail->err);
-	return mail->err == DB_OK &&
-	       seats_parse_id(mail->sender, "") == cluster_number(ns->options.cluster, mail->node);
+	return mail->err == DB_OK && !is_other_node;
 }
 
 /* Tells the core the outcome of a request. */
