@@ -15,6 +15,7 @@
 #include "supervisor/net/addresses.h"
 #include "supervisor/datadir/term_file.h"
 #include "supervisor/datadir/datadir.h"
+#include "supervisor/datadir/positions_file.h"
 #include "supervisor/net/host_message.h"
 
 #define CONFIG_BEFORE DATADIR_CONFIG ".before-join"
@@ -177,6 +178,16 @@ static enum db_err write_members(const struct members *m, const struct cluster_c
 	return err;
 }
 
+/* The positions of another cluster's nodes would make this cluster's nodes look like older copies. */
+static enum db_err leave_other_cluster(struct errmsg *em)
+{
+	if (datadir_has_nodes())
+		return errmsg_set(em, DB_INVALID, "the data directory has files of another cluster: use an empty one");
+	if (unlink(LEDGER_PATH) != 0 && errno != ENOENT)
+		return errmsg_errno(em, errno, "cannot remove \"%s\"", LEDGER_PATH);
+	return DB_OK;
+}
+
 enum db_err admission_take_welcome(const struct json *welcome, const struct cluster_config *own, const char *host,
 				   struct errmsg *em)
 {
@@ -187,8 +198,8 @@ enum db_err admission_take_welcome(const struct json *welcome, const struct clus
 	if (!admission_get_members(&members, welcome) || !admission_is_new(&members, host))
 		return errmsg_set(em, DB_INVALID, "the members have no new node on this host");
 	err = config_take_over(&config, json_get(welcome, "settings"), em);
-	if (err == DB_OK && datadir_has_nodes() && memcmp(config.cluster_id, own->cluster_id, 16) != 0)
-		err = errmsg_set(em, DB_INVALID, "the data directory has files of another cluster: use an empty one");
+	if (err == DB_OK && memcmp(config.cluster_id, own->cluster_id, 16) != 0)
+		err = leave_other_cluster(em);
 	if (err == DB_OK)
 		err = datadir_renew_hosts_key(text_of(welcome, "key"), em);
 	if (err == DB_OK)

@@ -1,4 +1,5 @@
 """`run --peers`: hosts with the same command found one cluster, and replace lost disks without an operator."""
+import glob
 import os
 import shutil
 
@@ -117,8 +118,10 @@ def the_list_shrinks_and_grows_with_kept_disks(ctx):
     hosts.wait_voters(*hosts)
     old_nodes = {host: host.own_node() for host in (second, third)}
 
-    fourth.stop()
     remove(hosts, fourth)
+    await_warning(fourth, "no node in the cluster any more")
+    fourth.wait(lambda: not fourth.pids(), 20, "the removed node to end")
+    fourth.stop()
     third.stop()  # it does not learn of its removal
     remove(hosts, third)
     remove(hosts, second)
@@ -138,6 +141,19 @@ def the_list_shrinks_and_grows_with_kept_disks(ctx):
     for host, node in old_nodes.items():
         assert os.path.exists(os.path.join(host.data_dir, node + ".removed", "main.db"))
     rows.check()
+
+    # A removed host without its old node joins a new cluster, and brings along nothing of the former one.
+    for host in (first, second, third):
+        host.kill_all()
+    hosts.wipe(first)
+    hosts.listed = [first]
+    hosts.launch(first)
+    hosts.wait_voters(first)
+    for path in glob.glob(os.path.join(fourth.data_dir, "node*")):
+        (shutil.rmtree if os.path.isdir(path) else os.unlink)(path)
+    hosts.listed = [first, fourth]
+    hosts.launch(fourth)
+    hosts.wait_voters(first, fourth)
 
 
 @scenario(start=False, timeout_s=120, quick=False)
