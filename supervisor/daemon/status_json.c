@@ -207,16 +207,29 @@ static void add_log(struct json *to, const struct cluster_config *config)
 	add_text(to, "archive", config->archive.url[0] != '\0' ? config->archive.url : config->archive.dir);
 }
 
+/* Lists the seats in the order of their nodes' numbers. */
+static void sort_seats(unsigned seats[CLUSTER_NODES_MAX], const struct cluster *c)
+{
+	unsigned n, i;
+
+	for (n = 0; n < CLUSTER_NODES_MAX; n++) {
+		for (i = n; i > 0 && cluster_number(c, seats[i - 1]) > cluster_number(c, n); i--)
+			seats[i] = seats[i - 1];
+		seats[i] = n;
+	}
+}
+
 static void add_nodes(struct json *to, const struct status_source *s)
 {
 	struct json *nodes = json_new_array();
 	struct cluster_node_view node;
-	unsigned i;
+	unsigned seats[CLUSTER_NODES_MAX], i;
 
+	sort_seats(seats, s->cluster);
 	for (i = 0; i < CLUSTER_NODES_MAX; i++) {
-		cluster_node_view(s->cluster, i, s->now_ms, &node);
+		cluster_node_view(s->cluster, seats[i], s->now_ms, &node);
 		if (node.present)
-			json_add(nodes, NULL, node_to_json(s, i));
+			json_add(nodes, NULL, node_to_json(s, seats[i]));
 	}
 	json_add(to, "nodes", nodes);
 }
@@ -327,13 +340,14 @@ void replicas_json_put(struct buf *b, const struct status_source *s)
 	struct json *v = json_new_object(), *list = json_new_array();
 	struct cluster_node_view node;
 	struct cluster_view view;
-	unsigned i;
+	unsigned seats[CLUSTER_NODES_MAX], i;
 
 	cluster_view(s->cluster, &view);
-	for (i = 0; i < view.node_count; i++) {
-		look_at(&node, s, i);
-		if (members_present(node.membership))
-			json_add(list, NULL, replica_to_json(&node, s, i));
+	sort_seats(seats, s->cluster);
+	for (i = 0; i < CLUSTER_NODES_MAX; i++) {
+		look_at(&node, s, seats[i]);
+		if (seats[i] < view.node_count && members_present(node.membership))
+			json_add(list, NULL, replica_to_json(&node, s, seats[i]));
 	}
 	json_add_string(v, "status", "ok");
 	add_text(v, "change", view.change);

@@ -12,7 +12,7 @@ from support.tokens import token_command
 
 
 def ids(c):
-    return {row[0] for row in c.query("SHOW REPLICAS").rows}
+    return [row[0] for row in c.query("SHOW REPLICAS").rows]
 
 
 def has(c, name):
@@ -25,11 +25,11 @@ def one_host_goes_past_node31(c):
     use_up_first_numbers(c)
     c.ok("REMOVE REPLICA node1")
     c.ok("ADD REPLICA " + address(c, 1))
-    assert ids(c) == {"node2", "node3", "node32"} and has(c, "node1.removed") and has(c, "log/node32.log")
+    assert ids(c) == ["node2", "node3", "node32"] and has(c, "node1.removed") and has(c, "log/node32.log")
     c.query("REMOVE REPLICA node1").must_fail(404, "NOT_FOUND")
 
     c.ok("ADD REPLICA " + address(c, 31))  # the seats of node33 and node34 are taken
-    assert ids(c) == {"node2", "node3", "node32", "node35"}
+    assert ids(c) == ["node2", "node3", "node32", "node35"]
     c.ok("REMOVE REPLICA node35")
     assert has(c, "node35.removed")
 
@@ -41,14 +41,14 @@ def one_host_goes_past_node31(c):
     succeeds(token_command(c, "add", "reader", "--role", "read"), "all 3 nodes")
     succeeds(c.command("events"), "node32", "node35")
 
-    pids = [c.pid(node) for node in sorted(ids(c))]
+    pids = [c.pid(node) for node in ids(c)]
     c.kill("supervisor")
     os.unlink(os.path.join(c.data_dir, "run/supervisor.json"))  # it would name the numbers of the processes
     c.start()
-    assert [c.pid(node) for node in sorted(ids(c))] == pids
+    assert [c.pid(node) for node in ids(c)] == pids
     c.stop()
     c.start()
-    assert ids(c) == {"node2", "node3", "node32"}
+    assert ids(c) == ["node2", "node3", "node32"]
     c.wait_converged()
 
     copy = os.path.join(c.ctx.directory, "copy.db")
@@ -88,7 +88,7 @@ def node32_is_master_of_hosts_while_node1_returns(ctx):
     former.power_on()
     await_warning(former, "this host has no node in the cluster any more")
     former.wait(lambda: has(former, "node1.removed") and former.status()["master"] == "node32", 20, "node1 to retire")
-    assert {n["id"] for n in former.status()["nodes"]} == {"node2", "node3", "node32"}
+    assert [n["id"] for n in former.status()["nodes"]] == ["node2", "node3", "node32"]
     assert heir.status()["term"] == term
     former.power_off()
 
