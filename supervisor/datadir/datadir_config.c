@@ -290,12 +290,16 @@ static enum db_err complete_own(struct cluster_config *c, const struct datadir_o
 	return copy_given(c, &own, AT_FDCWD, em);
 }
 
+/* On entry, *c has the defaults and the overrides. A name among them changes the default of "bind", as --name does. */
 static enum db_err create_config(struct cluster_config *c, const struct datadir_options *o, struct errmsg *em)
 {
 	struct buf text = {0}, members = {0}, whole = {0};
+	char name[sizeof(c->name)];
 	enum db_err err;
 
+	memcpy(name, c->name, sizeof(name));
 	config_init(c);
+	config_set_name(c, name);
 	err = put_security(&members, c, o, em); /* config_put_new() has these settings in comments only */
 	if (err == DB_OK)
 		err = take_options(c, o, em);
@@ -537,8 +541,8 @@ static bool is_as_written(void)
 
 void datadir_remove_refused_config(const struct datadir_options *options)
 {
-	bool has_options =
-	    options->has_replicas || options->has_http_port || options->bind != NULL || options->name != NULL;
+	bool has_options = options->has_replicas || options->has_http_port || options->bind != NULL ||
+			   options->name != NULL || options->insecure || options->ca_file[0] != '\0';
 
 	if (has_options && access(DATADIR_CONFIG, F_OK) == 0 && access(DATADIR_TOKENS, F_OK) != 0 &&
 	    !datadir_has_nodes() && is_as_written() && unlink(DATADIR_CONFIG) != 0)

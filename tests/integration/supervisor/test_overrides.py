@@ -6,7 +6,7 @@ from pathlib import Path
 
 from support.balancer import is_ready
 from support.harness import scenario
-from support.host_checks import fails, get, succeeds
+from support.host_checks import empty, fails, get, succeeds
 from support.hosts import Hosts
 from support.service_manager import Manager
 
@@ -79,6 +79,17 @@ def wrong_overrides_are_named_and_leave_no_cluster(ctx):
     path = write_settings(ctx, {"drain_ms": -1})
     fails(c.command("run", *port, "--settings", path), 2, "settings.json:1", "drain_ms")
     assert not os.path.exists(os.path.join(c.data_dir, "cluster.json"))
+
+
+@scenario(start=False, quick=False)
+def name_from_a_variable_binds_all_addresses_at_the_first_start(ctx):
+    host = Hosts(ctx, count=1)[1]
+    empty(host)
+    host.variables["GRIZZLY_SET_NAME"] = "db-0"
+    fails(host.command("run"), 2, "--insecure")
+    succeeds(host.command("run", "--daemon", "--insecure"), "endpoint db-0:")
+    host.wait(lambda: get(host, "/health").http == 200, 20, "a response at the host's network address")
+    succeeds(host.command("stop"))
 
 
 @scenario(start=False, quick=False)
