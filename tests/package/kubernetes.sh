@@ -12,6 +12,7 @@ set -euo pipefail
 
 all_steps=(upgrade rollback certificate eviction pods volume scale recover bucket mutual_tls)
 steps=()
+failed=()
 image=
 context=
 minio=
@@ -177,27 +178,31 @@ await_hosts() {
 # Starts two writers: one keeps its connection, and one connects for each write. Both append the keys of the acknowledged
 # rows to the file `written`, and their errors to `errors`.
 start_writes() {
+	rows_before=$(kube exec client -- sh -c 'touch written && wc -l <written')
 	kube exec client -- sh -c '
 		insert="INSERT INTO t VALUES (hex(randomblob(12))) RETURNING id;"
 		touch writing
 		{
-			while [ -e writing ]; do echo "$insert"; sleep 0.05; done | "$@" --keep-going &
-			while [ -e writing ]; do "$@" "$insert"; sleep 0.05; done
-			wait
+			{
+				while [ -e writing ]; do echo "$insert"; sleep 0.02; done | "$@" --keep-going &
+				while [ -e writing ]; do "$@" "$insert"; sleep 0.1; done
+				wait
+			} 2>&1 >>written | while read -r line; do echo "$(date -u +%T) $line"; done
 			touch stopped
-		} >>written 2>errors </dev/null &' writers "${sql_shell[@]}"
-	rows_before=$(kube exec client -- sh -c 'wc -l <written')
+		} >errors 2>&1 </dev/null &' writers "${sql_shell[@]}"
 	await "the first writes" kube exec client -- sh -c '[ "$(wc -l <written)" -gt "$0" ]' "$rows_before"
 }
 
-# stop_writes [may-fail]: fails if a write has failed, unless that is allowed.
+# stop_writes [may-fail]: the step fails if a write has failed, unless that is allowed. The next steps still run.
 stop_writes() {
 	local errors
 	kube exec client -- rm writing
 	await "the writers to end" kube exec client -- rm stopped
 	errors=$(kube exec client -- cat errors)
 	say "     $(($(kube exec client -- sh -c 'wc -l <written') - rows_before)) writes, $(grep -c . <<<"$errors") lines of errors"
-	[[ -z $errors || ${1:-} == may-fail ]] || die "writes failed: $(head -n 20 <<<"$errors")"
+	[[ -n $errors && ${1:-} != may-fail ]] || return 0
+	head -n 20 <<<"$errors"
+	result=FAIL
 }
 
 check_rows() {
@@ -319,10 +324,14 @@ step_scale() {
 		start_writes
 		upgrade --set "hosts=$hosts"
 		await_hosts "$hosts"
-		stop_writes
+		if [ "$hosts" -eq 1 ]; then
+			stop_writes may-fail # the service still uses a removed host until its probe has failed
+		else
+			stop_writes
+		fi
 		check_rows
 	done
-	incarnations | grep -Fxq "$before" || die "db-0 was restarted"
+	[ "$(incarnations | grep '^db-0 ')" = "$before" ] || die "db-0 was restarted"
 }
 
 # This step follows docs/kubernetes.md.
@@ -335,7 +344,7 @@ step_recover() {
 	upgrade # the Job does not need the cluster
 	kube debug db-0 --copy-to db-recover --same-node --container grizzly --profile restricted -- sleep infinity >/dev/null
 	await "the copy of db-0" kube exec db-recover -- true
-	kube delete statefulset db --cascade foreground >/dev/null
+	kube delete statefulset db --cascade=foreground >/dev/null
 	kube exec db-recover -- grizzly-supervisor recover --data-dir data --accept-loss >/dev/null
 	kube exec db-recover -- grizzly-supervisor stop --data-dir data >/dev/null
 	kube delete pod db-recover --now >/dev/null
@@ -396,9 +405,11 @@ work=$(mktemp -d -t grizzly-kubernetes-XXXXXX)
 trap clean_up EXIT
 for step in install "${steps[@]}"; do
 	[[ $scheme == https || ($step != certificate && $step != mutual_tls) ]] || continue
-	started=$SECONDS
+	started=$SECONDS result='ok  '
 	"step_$step"
 	check_rows
-	say "ok   $step ($((SECONDS - started)) s)"
+	say "$result $step ($((SECONDS - started)) s)"
+	[ "$result" != FAIL ] || failed+=("$step")
 done
+[ "${#failed[@]}" -eq 0 ] || die "writes failed in: ${failed[*]}"
 say "the chart is fine"
