@@ -9,55 +9,19 @@
 
 #include "common/base/clock.h"
 #include "common/config/address_book.h"
-#include "common/config/bind.h"
 #include "common/config/config_hosts.h"
 #include "common/base/log.h"
 #include "supervisor/net/addresses.h"
 #include "supervisor/net/admission.h"
 #include "supervisor/datadir/datadir.h"
 #include "supervisor/net/outdated.h"
+#include "supervisor/net/peers_priv.h"
 #include "supervisor/net/state_message.h"
 
 #define ROUND_MS          200
 #define NEW_HOST_ROUND_MS 40 /* until a host that is being added has sent its first report */
 #define REPORT_TIMEOUT_MS 800u
-#define INVITE_TIMEOUT_MS 3000u
 #define AWAY_MS           1500u /* without a report */
-
-struct peer {
-	struct peers *owner;
-	struct members_entry at; /* host and endpoint_port */
-	struct host_link *link;  /* NULL: the place is free */
-	bool asking;
-	bool refuses;
-	char ip[INET6_ADDRSTRLEN]; /* as it is in the address book; "": no report has come yet */
-	struct errmsg search;      /* why the last request for a report has not found the host */
-	unsigned claims;           /* sent so far; they take turns with the keys */
-	uint64_t heard_ms;
-	int64_t asked_wall_ms, clock_offset_ms;
-	struct json *report; /* NULL: it is away */
-	char differences[CLUSTER_TEXT_MAX];
-};
-
-struct invitation {
-	struct host_link *link; /* NULL: none is under way */
-	struct members_entry *entry;
-	bool with_token;
-	peers_invited_fn done;
-	void *arg;
-};
-
-struct peers {
-	struct peers_options options;
-	struct event *round_event;
-	struct host_links *links;
-	char key[HOST_KEY_MAX]; /* "" until the port is open */
-	bool failing;           /* the port cannot be opened, which was logged */
-	uint64_t called_ms;     /* the last request without our key; 0: none */
-	struct invitation invitation;
-	struct gather_ticket ticket;
-	struct peer items[MEMBERS_MAX];
-};
 
 /* ---- our answers */
 
@@ -220,7 +184,7 @@ static void open_port_for_claims(struct peers *ps)
 		log_info("other hosts cannot tell this one that it is their member: %s", em.text);
 }
 
-static enum db_err open_port(struct peers *ps, struct errmsg *em)
+enum db_err peers_open_port(struct peers *ps, struct errmsg *em)
 {
 	enum db_err err;
 
@@ -341,8 +305,7 @@ static void claim(struct peer *p)
 			    REPORT_TIMEOUT_MS, on_told, p);
 }
 
-/* DB_OK: err is not about the host's address. */
-static enum db_err explain_search(const struct host_link *link, enum db_err err, struct errmsg *em)
+enum db_err peers_explain_search(const struct host_link *link, enum db_err err, struct errmsg *em)
 {
 	if (err == DB_NOTFOUND)
 		return errmsg_set(em, err, "its name has no address");
@@ -356,7 +319,7 @@ static void note_search(struct peer *p, enum db_err err)
 {
 	struct errmsg em = {0};
 
-	if (explain_search(p->link, err, &em) != p->search.err && em.err != DB_OK)
+	if (peers_explain_search(p->link, err, &em) != p->search.err && em.err != DB_OK)
 		log_warn("host %s: %s", p->at.host, em.text);
 	p->search = em;
 }
@@ -436,7 +399,7 @@ static void on_round(evutil_socket_t fd, short what, void *arg)
 	struct timeval pause = {0, ROUND_MS * 1000};
 	struct peers *ps = arg;
 	struct errmsg em = {0};
-	bool ok = open_port(ps, &em) == DB_OK && follow_members(ps, &em) == DB_OK;
+	bool ok = peers_open_port(ps, &em) == DB_OK && follow_members(ps, &em) == DB_OK;
 	struct peer *p;
 
 	(void)fd;
@@ -482,142 +445,11 @@ struct peer_view peers_view(const struct peers *ps, const char *host)
 				  .forgot = json_get_bool(p->report, "forgot"),
 				  .has_clock = json_get(p->report, "time_ms") != NULL,
 				  .clock_offset_ms = p->clock_offset_ms,
+				  .minor = json_get_int(p->report, "minor"),
 				  .version = json_get_string(p->report, "version"),
 				  .extensions = json_get_string(p->report, "extensions"),
 				  .nodes = json_get(p->report, "nodes"),
 				  .differences = p->differences[0] == '\0' ? NULL : p->differences};
-}
-
-/* ---- invitations */
-
-static void on_invited(void *arg, enum db_err err, const struct json *reply);
-
-enum db_err peers_check_versions(const struct peers *ps, const struct members_entry *entry, int64_t minor,
-				 struct errmsg *em)
-{
-	const char *const what = "host names and node numbers above 31";
-	const struct members *m = cluster_members(ps->options.cluster);
-	struct cluster_node_view v;
-	unsigned n;
-
-	if (!members_need_form2(m) && entry->generation == 0 && !members_host_is_name(entry->host) &&
-	    (entry->host[0] == '\0' || !members_host_is_name(ps->options.host)))
-		return DB_OK;
-	if (minor < WIRE_MINOR_NAMES)
-		return errmsg_set(em, DB_BUSY, "host %s runs a version that does not support %s: upgrade it first",
-				  entry->host, what);
-	for (n = 0; n < MEMBERS_MAX && !members_need_form2(m); n++) {
-		unsigned i = place_of(ps, m->entries[n].host);
-
-		cluster_node_view(ps->options.cluster, n, clock_mono_ms(), &v);
-		if (!v.present)
-			continue;
-		if (!v.local && (i == MEMBERS_MAX || json_get_int(ps->items[i].report, "minor") < WIRE_MINOR_NAMES))
-			return errmsg_set(
-			    em, DB_BUSY,
-			    "the supervisor of host %s is not up, or runs a version that does not support "
-			    "%s: upgrade every host first",
-			    v.entry.host, what);
-		if (v.status.minor < WIRE_MINOR_NAMES)
-			return errmsg_set(em, DB_BUSY,
-					  "node%u is not up, or runs a version that does not support %s: upgrade every "
-					  "node first (grizzly-supervisor restart all)",
-					  members_number(m, n), what);
-	}
-	return DB_OK;
-}
-
-/* is_first: the host has yet to be found. */
-static enum db_err send_invite(struct peers *ps, bool is_first, bool with_token, struct errmsg *em)
-{
-	struct invitation *inv = &ps->invitation;
-	char token[HOST_KEY_MAX];
-	enum db_err err = with_token ? host_key_load(token, DATADIR_TOKEN, em) : DB_OK;
-
-	inv->with_token = with_token;
-	if (err == DB_OK)
-		(is_first ? host_link_ask : host_link_follow_up)(inv->link, with_token ? token : ps->key,
-								 admission_invite(inv->entry), INVITE_TIMEOUT_MS,
-								 on_invited, ps);
-	return err;
-}
-
-static void end_invitation(struct peers *ps)
-{
-	host_link_free(ps->invitation.link);
-	ps->invitation.link = NULL;
-}
-
-/* The operator has given a DNS name of a host that has no name, and that no member is on. */
-static bool is_invited_by_alias(const struct peers *ps)
-{
-	const char *responder = host_link_responder(ps->invitation.link);
-
-	return members_host_is_name(ps->invitation.entry->host) && !members_host_is_name(responder) &&
-	       strcmp(responder, ps->options.host) != 0 &&
-	       addresses_endpoint_port(cluster_members(ps->options.cluster), responder) == 0;
-}
-
-static enum db_err judge_invitation(const struct peers *ps, enum db_err err, const struct json *reply,
-				    struct errmsg *em)
-{
-	const struct invitation *inv = &ps->invitation;
-	const char *ip = host_link_address(inv->link);
-
-	if (explain_search(inv->link, err, em) != DB_OK)
-		return errmsg_context(em, "host %s", inv->entry->host);
-	if (admission_judge_answer(inv->entry, err, reply, em) != DB_OK)
-		return em->err;
-	if (!bind_is_loopback(ip) &&
-	    bind_is_loopback(ps->options.config->name[0] != '\0' ? ps->options.config->bind : ps->options.host))
-		return errmsg_set(em, DB_INVALID, "host %s cannot reach this one, whose \"bind\" is a loopback address",
-				  inv->entry->host);
-	return peers_check_versions(ps, inv->entry, json_get_int(reply, "minor"), em);
-}
-
-/* A host without members either still has our key, or waits with the token. */
-static void on_invited(void *arg, enum db_err err, const struct json *reply)
-{
-	struct peers *ps = arg;
-	const struct members *m = cluster_members(ps->options.cluster);
-	const struct invitation *inv = &ps->invitation;
-	bool by_alias = (err == DB_OK || err == DB_INVALID) && is_invited_by_alias(ps);
-	bool needs_token = err == DB_INVALID && !inv->with_token && addresses_endpoint_port(m, inv->entry->host) == 0;
-	struct errmsg em = {0};
-
-	if (by_alias)
-		snprintf(inv->entry->host, sizeof(inv->entry->host), "%s", host_link_responder(inv->link));
-	if (by_alias || needs_token) {
-		err = send_invite(ps, false, inv->with_token || needs_token, &em);
-		if (err == DB_OK)
-			return;
-	} else {
-		err = judge_invitation(ps, err, reply, &em);
-	}
-	if (err == DB_OK && !members_name_hosts(m))
-		err = admission_prepare(ps->options.config, m, &em);
-	if (err == DB_OK)
-		err = open_port(ps, &em);
-	if (err == DB_OK)
-		gather_keep_ticket(&ps->ticket, ps->options.cluster, (uint64_t)json_get_int(reply, "ticket"));
-	end_invitation(ps);
-	inv->done(inv->arg, err == DB_OK ? NULL : em.text);
-}
-
-enum db_err peers_invite(struct peers *ps, struct members_entry *entry, peers_invited_fn done, void *arg,
-			 struct errmsg *em)
-{
-	enum db_err err;
-
-	ps->invitation = (struct invitation){.entry = entry, .done = done, .arg = arg};
-	err = host_link_create(&ps->invitation.link, ps->links, entry, em);
-	if (err != DB_OK)
-		return err;
-	host_link_allow_alias(ps->invitation.link);
-	err = send_invite(ps, true, ps->key[0] == '\0', em);
-	if (err != DB_OK)
-		end_invitation(ps);
-	return err;
 }
 
 /* ---- life */
@@ -644,7 +476,7 @@ enum db_err peers_create(struct peers **out, const struct peers_options *options
 	if (err == DB_OK)
 		host_links_hear_outsiders(ps->links, answer_outsider, ps);
 	if (err == DB_OK && members_name_hosts(cluster_members(options->cluster)))
-		err = open_port(ps, em);
+		err = peers_open_port(ps, em);
 	else if (err == DB_OK)
 		open_port_for_claims(ps);
 	if (err != DB_OK) {
@@ -664,7 +496,7 @@ void peers_free(struct peers *ps)
 		return;
 	for (i = 0; i < MEMBERS_MAX; i++)
 		forget(&ps->items[i]);
-	end_invitation(ps);
+	peers_end_invitation(ps);
 	host_links_free(ps->links);
 	if (ps->round_event != NULL)
 		event_free(ps->round_event);

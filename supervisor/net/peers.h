@@ -58,6 +58,7 @@ struct peer_view {
 	bool refuses;             /* a supervisor answers there, but has another key */
 	const char *search;       /* why its address is not known, for people; may be NULL */
 	bool forgot;              /* it has left out a node whose files are empty or old */
+	int64_t minor;            /* its WIRE_MINOR; 0: it is down, or too old to report it */
 	const char *version;      /* NULL unless up, like nodes */
 	const struct json *nodes; /* its own_nodes() */
 	const char *extensions;   /* config_put_extensions(); NULL: it is down, or too old to have any */

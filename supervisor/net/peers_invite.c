@@ -1,0 +1,140 @@
+/* peers_invite.c - asks another host whether it can run a new node, and checks the versions for that; see peers.h. */
+#include <stdio.h>
+#include <string.h>
+
+#include "common/base/clock.h"
+#include "common/config/bind.h"
+#include "supervisor/datadir/datadir.h"
+#include "supervisor/net/addresses.h"
+#include "supervisor/net/admission.h"
+#include "supervisor/net/peers_priv.h"
+
+#define INVITE_TIMEOUT_MS 3000u
+
+enum db_err peers_check_versions(const struct peers *ps, const struct members_entry *entry, int64_t minor,
+				 struct errmsg *em)
+{
+	const char *const what = "host names and node numbers above 31";
+	const struct members *m = cluster_members(ps->options.cluster);
+	struct cluster_node_view v;
+	unsigned n;
+
+	if (!members_need_form2(m) && entry->generation == 0 && !members_host_is_name(entry->host) &&
+	    (entry->host[0] == '\0' || !members_host_is_name(ps->options.host)))
+		return DB_OK;
+	if (minor < WIRE_MINOR_NAMES)
+		return errmsg_set(em, DB_BUSY, "host %s runs a version that does not support %s: upgrade it first",
+				  entry->host, what);
+	for (n = 0; n < MEMBERS_MAX && !members_need_form2(m); n++) {
+		cluster_node_view(ps->options.cluster, n, clock_mono_ms(), &v);
+		if (!v.present)
+			continue;
+		if (!v.local && peers_view(ps, m->entries[n].host).minor < WIRE_MINOR_NAMES)
+			return errmsg_set(
+			    em, DB_BUSY,
+			    "the supervisor of host %s is not up, or runs a version that does not support "
+			    "%s: upgrade every host first",
+			    v.entry.host, what);
+		if (v.status.minor < WIRE_MINOR_NAMES)
+			return errmsg_set(em, DB_BUSY,
+					  "node%u is not up, or runs a version that does not support %s: upgrade every "
+					  "node first (grizzly-supervisor restart all)",
+					  members_number(m, n), what);
+	}
+	return DB_OK;
+}
+
+static void on_invited(void *arg, enum db_err err, const struct json *reply);
+
+/* is_first: the host has yet to be found. */
+static enum db_err send_invite(struct peers *ps, bool is_first, bool with_token, struct errmsg *em)
+{
+	struct invitation *inv = &ps->invitation;
+	char token[HOST_KEY_MAX];
+	enum db_err err = with_token ? host_key_load(token, DATADIR_TOKEN, em) : DB_OK;
+
+	inv->with_token = with_token;
+	if (err == DB_OK)
+		(is_first ? host_link_ask : host_link_follow_up)(inv->link, with_token ? token : ps->key,
+								 admission_invite(inv->entry), INVITE_TIMEOUT_MS,
+								 on_invited, ps);
+	return err;
+}
+
+void peers_end_invitation(struct peers *ps)
+{
+	host_link_free(ps->invitation.link);
+	ps->invitation.link = NULL;
+}
+
+/* The operator has given a DNS name of a host that has no name, and that no member is on. */
+static bool is_invited_by_alias(const struct peers *ps)
+{
+	const char *responder = host_link_responder(ps->invitation.link);
+
+	return members_host_is_name(ps->invitation.entry->host) && !members_host_is_name(responder) &&
+	       strcmp(responder, ps->options.host) != 0 &&
+	       addresses_endpoint_port(cluster_members(ps->options.cluster), responder) == 0;
+}
+
+static enum db_err judge_invitation(const struct peers *ps, enum db_err err, const struct json *reply,
+				    struct errmsg *em)
+{
+	const struct invitation *inv = &ps->invitation;
+	const char *ip = host_link_address(inv->link);
+
+	if (peers_explain_search(inv->link, err, em) != DB_OK)
+		return errmsg_context(em, "host %s", inv->entry->host);
+	if (admission_judge_answer(inv->entry, err, reply, em) != DB_OK)
+		return em->err;
+	if (!bind_is_loopback(ip) &&
+	    bind_is_loopback(ps->options.config->name[0] != '\0' ? ps->options.config->bind : ps->options.host))
+		return errmsg_set(em, DB_INVALID, "host %s cannot reach this one, whose \"bind\" is a loopback address",
+				  inv->entry->host);
+	return peers_check_versions(ps, inv->entry, json_get_int(reply, "minor"), em);
+}
+
+/* A host without members either still has our key, or waits with the token. */
+static void on_invited(void *arg, enum db_err err, const struct json *reply)
+{
+	struct peers *ps = arg;
+	const struct members *m = cluster_members(ps->options.cluster);
+	const struct invitation *inv = &ps->invitation;
+	bool by_alias = (err == DB_OK || err == DB_INVALID) && is_invited_by_alias(ps);
+	bool needs_token = err == DB_INVALID && !inv->with_token && addresses_endpoint_port(m, inv->entry->host) == 0;
+	struct errmsg em = {0};
+
+	if (by_alias)
+		snprintf(inv->entry->host, sizeof(inv->entry->host), "%s", host_link_responder(inv->link));
+	if (by_alias || needs_token) {
+		err = send_invite(ps, false, inv->with_token || needs_token, &em);
+		if (err == DB_OK)
+			return;
+	} else {
+		err = judge_invitation(ps, err, reply, &em);
+	}
+	if (err == DB_OK && !members_name_hosts(m))
+		err = admission_prepare(ps->options.config, m, &em);
+	if (err == DB_OK)
+		err = peers_open_port(ps, &em);
+	if (err == DB_OK)
+		gather_keep_ticket(&ps->ticket, ps->options.cluster, (uint64_t)json_get_int(reply, "ticket"));
+	peers_end_invitation(ps);
+	inv->done(inv->arg, err == DB_OK ? NULL : em.text);
+}
+
+enum db_err peers_invite(struct peers *ps, struct members_entry *entry, peers_invited_fn done, void *arg,
+			 struct errmsg *em)
+{
+	enum db_err err;
+
+	ps->invitation = (struct invitation){.entry = entry, .done = done, .arg = arg};
+	err = host_link_create(&ps->invitation.link, ps->links, entry, em);
+	if (err != DB_OK)
+		return err;
+	host_link_allow_alias(ps->invitation.link);
+	err = send_invite(ps, true, ps->key[0] == '\0', em);
+	if (err != DB_OK)
+		peers_end_invitation(ps);
+	return err;
+}
