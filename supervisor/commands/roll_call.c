@@ -17,7 +17,7 @@ struct listed {
 	struct host_link *link;            /* NULL: it is this host */
 	uint64_t asked_ms;                 /* of the request under way; 0: none */
 	char endpoint[CONFIG_ADDRESS_MAX]; /* with the IP address that has last answered */
-	struct buf peers;                  /* its list, if that is another one */
+	struct buf detail;                 /* follows the reason for which this host waits for it */
 };
 
 struct roll_call {
@@ -41,20 +41,19 @@ static void put_missing(struct buf *text, const struct roll_call *r, const char 
 	    [GATHER_NO_ANSWER] = "no answer",
 	    [GATHER_NO_ADDRESS] = "no address",
 	    [GATHER_OTHER_TOKEN] = "another token",
-	    [GATHER_OTHER_LIST] = "another list: ",
+	    [GATHER_OTHER_LIST] = "another list",
 	    [GATHER_FORMER] = "removed from an earlier cluster; a new one needs its data directory emptied"};
 	const struct peer_list *l = r->options.list;
 	unsigned i;
 
 	for (i = 0; i < l->count; i++) {
 		enum gather_kind kind = r->states[i].kind;
-		const struct buf *peers = &r->hosts[i].peers;
+		const struct buf *detail = &r->hosts[i].detail;
 
 		if (reasons[kind] == NULL)
 			continue;
 		buf_printf(text, "%s%s (%s", intro, l->hosts[i].host, reasons[kind]);
-		if (kind == GATHER_OTHER_LIST)
-			buf_put(text, peers->data, peers->len);
+		buf_put(text, detail->data, detail->len);
 		buf_puts(text, ")");
 		intro = ", ";
 	}
@@ -157,8 +156,11 @@ static void on_state(void *arg, enum db_err err, const struct json *answer)
 	}
 	s->asked_ms = h->asked_ms;
 	h->asked_ms = 0;
-	buf_clear(&h->peers);
-	buf_puts(&h->peers, peers != NULL ? peers : "it was started without --peers");
+	buf_clear(&h->detail);
+	if (s->kind == GATHER_OTHER_LIST)
+		buf_printf(&h->detail, ": %s", peers != NULL ? peers : "it was started without --peers");
+	else if (err == DB_EXISTS)
+		buf_printf(&h->detail, ": the host at its address is known as %s", host_link_responder(h->link));
 	decide(r);
 }
 
@@ -251,7 +253,7 @@ void roll_call_free(struct roll_call *r)
 		return;
 	for (i = 0; i < MEMBERS_MAX; i++) {
 		host_link_free(r->hosts[i].link);
-		buf_fini(&r->hosts[i].peers);
+		buf_fini(&r->hosts[i].detail);
 	}
 	join_request_free(r->request);
 	if (r->round_event != NULL)

@@ -202,7 +202,10 @@ def a_host_says_which_peer_has_another_list_or_token(ctx):
     hosts.launch(second)
     await_status(first, "%s (another list: %s:%d,%s:%d)" % (second.name, first.name, PORT, second.name, PORT),
                  third.name + " (another token)")
-    assert all(map(has_no_node, hosts))
+    third.kill_all()
+    hosts.set_dns({third.name: second.address})
+    await_status(first, "%s (no answer: the host at its address is known as %s)" % (third.name, second.name))
+    assert has_no_node(first) and has_no_node(second)
     first.supervisor.terminate()
     assert first.supervisor.wait(20 * ctx.patience) == 0
     first.supervisor = None
