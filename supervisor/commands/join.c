@@ -114,6 +114,21 @@ static enum db_err prepare_peers(struct cluster_config *config, struct run_optio
 	return err;
 }
 
+/* A cloned disk has its original's name and keys, so the cluster would take it for that host at a new address. */
+static enum db_err check_not_cloned(const struct peer_list *peers, const struct cluster_config *config,
+				    struct errmsg *em)
+{
+	struct peer_list l = *peers;
+
+	if (!members_host_is_name(config->name) || peer_list_place(&l, "", "", config->http_port, NULL) != DB_OK ||
+	    !members_host_is_name(l.hosts[l.self].host) || strcmp(l.hosts[l.self].host, config->name) == 0)
+		return DB_OK;
+	return errmsg_set(em, DB_INVALID,
+			  "the data directory belongs to host %.150s, but --peers lists this machine as %.150s. If the "
+			  "directory is a copy, empty it. If that host has moved here, give its name with --name",
+			  config->name, l.hosts[l.self].host);
+}
+
 enum db_err join_prepare(bool *needed, struct cluster_config *config, struct run_options *o, int original_dir,
 			 struct errmsg *em)
 {
@@ -125,6 +140,8 @@ enum db_err join_prepare(bool *needed, struct cluster_config *config, struct run
 	if (err == DB_OK && names_hosts)
 		err = *needed ? join_probe_address(o->join, config, em)
 			      : join_probe_cluster(o->join, config, &o->config, em);
+	if (err == DB_OK && !*needed && o->peers != NULL && o->config.name == NULL)
+		err = check_not_cloned(o->peers, config, em);
 	if (err == DB_OK && *needed && o->peers != NULL)
 		err = prepare_peers(config, o, original_dir, em);
 	if (err != DB_OK || !*needed || o->founds)

@@ -123,6 +123,8 @@ def the_list_shrinks_and_grows_with_kept_disks(ctx):
     fourth.wait(lambda: not fourth.pids(), 20, "the removed node to end")
     fourth.stop()
     third.stop()  # it does not learn of its removal
+    fails(fourth.run(third.supervisor_bin, "run", "--data-dir", third.data_dir, *hosts.options()), 2,
+          "belongs to host " + third.name)
     remove(hosts, third)
     remove(hosts, second)
     await_warning(second, "no node in the cluster any more")
