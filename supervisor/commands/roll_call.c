@@ -133,6 +133,8 @@ static void decide(struct roll_call *r)
 		r->action_ms = clock_mono_ms();
 		r->refusal.err = DB_OK;
 	}
+	if (d.action == GATHER_REMOVE)
+		r->ticket++; /* a late welcome must not give us the node that is about to be removed */
 	say(r, d);
 	if (d.action == GATHER_REMOVE || (d.action == GATHER_JOIN && !via->changing))
 		join_request_send(r->request, r->hosts[d.via].endpoint, d.action == GATHER_REMOVE ? via->old_node : 0);
