@@ -241,16 +241,32 @@ static bool lacks(const struct node *n, uint64_t lsn)
 	       (record_of(n, lsn, &checksum) && checksum != n->checker->committed[lsn].checksum);
 }
 
-/* (9) Once the real master has brought all nodes of an old disk up to date, they count like any other. */
+/* A base file beyond the committed history holds a history of its own. */
+static bool is_outdated(const struct node *n)
+{
+	return n->forgot && (lacks(n, n->checker->committed_lsn) || n->disk.base.lsn > n->checker->committed_lsn);
+}
+
+static bool is_shut_out(const struct node *n)
+{
+	struct cluster_node_view view = {0};
+
+	if (n->host->supervisor.alive)
+		cluster_node_view(n->host->supervisor.cluster, n->seat, host_now_ms(n->host), &view);
+	return view.forgot && !n->alive;
+}
+
+/* (9) Once the real master has brought the nodes of an old disk up to date, they count like any other. That needs all
+ * of them, except those that are shut out. */
 static void forgive_old_disk(struct world *w)
 {
 	uint32_t i;
 
 	for (i = 0; i < SIM_NODES_MAX; i++)
-		if (w->nodes[i].forgot && lacks(&w->nodes[i], w->checker->committed_lsn))
+		if (is_outdated(&w->nodes[i]) && !is_shut_out(&w->nodes[i]))
 			return;
 	for (i = 0; i < SIM_NODES_MAX; i++)
-		w->nodes[i].forgot = false;
+		w->nodes[i].forgot = is_outdated(&w->nodes[i]);
 	w->updated = w->astray;
 	w->astray = NULL;
 }

@@ -18,7 +18,7 @@ static enum gather_kind own_kind(const struct sim_supervisor *s)
 
 static uint64_t ticket_of(const struct sim_supervisor *s)
 {
-	return (uint64_t)s->process * SIM_HOSTS_MAX + s->host->index;
+	return (uint64_t)s->process << 32 | s->removals << 8 | s->host->index;
 }
 
 void newcomer_start(struct sim_supervisor *s)
@@ -120,6 +120,7 @@ static void call_roll(struct sim_supervisor *s)
 		found(s);
 		return;
 	}
+	s->removals += d.action == GATHER_REMOVE;
 	if (d.action == GATHER_REMOVE)
 		request_change(s, d.via, CHANGE_REMOVE_NUMBER, s->states[d.via].old_node);
 	else if (d.action == GATHER_JOIN && !s->states[d.via].changing)

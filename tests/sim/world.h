@@ -309,6 +309,7 @@ struct sim_supervisor {
 	struct supervisor_files files;
 	bool gathers; /* the process has no node, and no core: newcomer.c */
 	struct gather_ticket ticket;
+	uint32_t removals; /* that it has asked for; each voids its ticket */
 	uint64_t started_us;
 	unsigned list_length;                      /* the spare hosts are listed once the cluster serves */
 	struct gather_state states[SIM_HOSTS_MAX]; /* by name */
