@@ -171,6 +171,7 @@ void finder_get(struct finder *f, const char *host, bool is_lost, struct finder_
 	for (i = 0; i < FINDER_DNS_MAX; i++)
 		add_candidate(out, h->dns.ips[i]);
 	out->awaits_dns = h->lookup != NULL;
+	out->lacks_dns = h->next_lookup_ms != 0 && h->dns.ips[0][0] == '\0';
 }
 
 struct finder *finder_create(struct event_base *base, finder_changed_fn changed, void *arg)

@@ -48,7 +48,7 @@ struct host_link {
 	/* The current request: */
 	struct json *request; /* NULL: there is none */
 	bool is_follow_up;
-	bool awaits_dns;
+	bool awaits_dns, lacks_dns;
 	char key[HOST_KEY_MAX];
 	uint64_t deadline_ms;
 	host_reply_fn on_reply;
@@ -108,6 +108,8 @@ static void on_end(evutil_socket_t fd, short what, void *arg)
 	}
 	if (!l->is_follow_up)
 		l->search = l->err == DB_OK ? SEARCH_FOUND : SEARCH_LOST;
+	if (l->err == DB_UNAVAILABLE && l->lacks_dns)
+		l->err = DB_NOTFOUND;
 	json_free(l->request);
 	l->request = l->answer = NULL;
 	l->on_reply(l->arg, l->err, answer);
@@ -149,6 +151,8 @@ static void take_reply(struct host_link *l, const struct attempt *a, const void 
 		l->answer = answer;
 	else
 		json_free(answer);
+	if (err == DB_EXISTS && strcmp(responder, a->ip) != 0)
+		finder_announce(l->owner->finder, responder, a->ip); /* hosts that swap addresses then need no DNS */
 	if (err == DB_EXISTS && l->err == DB_INVALID)
 		return;
 	if (err == DB_INVALID && l->search != SEARCH_ANNOUNCED)
@@ -238,6 +242,7 @@ static void send_to_candidates(struct host_link *l)
 
 	finder_get(l->owner->finder, l->to.host, l->search == SEARCH_LOST, &c);
 	l->awaits_dns = c.awaits_dns;
+	l->lacks_dns = c.lacks_dns;
 	for (i = 0; i < c.count; i++)
 		send_to(l, c.ips[i]);
 }
@@ -250,7 +255,7 @@ static void begin_request(struct host_link *l, const char *key, struct json *req
 	l->on_reply = on_reply;
 	l->arg = arg;
 	l->err = DB_NOTFOUND;
-	l->awaits_dns = false;
+	l->awaits_dns = l->lacks_dns = false;
 	l->deadline_ms = UINT64_MAX;
 	end_within(l, timeout_ms);
 	if (l->search == SEARCH_NEW && (!members_host_is_name(l->to.host) ||

@@ -55,8 +55,8 @@ bool host_links_is_asked_for(const struct host_links *ls);
 struct host_link;
 
 /* answer is borrowed, and NULL unless err is DB_OK. DB_INVALID: the other supervisor has another key. DB_NOTFOUND:
- * its name has no address. DB_EXISTS: only another host answers at its address. Any other error: it has not answered.
- * The callback may send the next request, or free the link. */
+ * it has not answered, and DNS has no address for it. DB_EXISTS: only another host answers at its address. Any other
+ * error: it has not answered. The callback may send the next request, or free the link. */
 typedef void (*host_reply_fn)(void *arg, enum db_err err, const struct json *answer);
 
 /* To the supervisor of the entry's host. */

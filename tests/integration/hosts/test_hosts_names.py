@@ -81,8 +81,16 @@ def hosts_keep_their_nodes_at_other_addresses(ctx):
     hosts.wait(lambda: book_of(third) == {host.name: host.address for host in (first, second)}, 20, "both addresses")
     rows.check()
 
-    # The commands find the other hosts without DNS.
+    # All three exchange their addresses, and neither they nor the commands need DNS to find each other.
     hosts.set_dns({})
+    third.move(13)
+    await_warning(first, "is away: its name has no address")
+    first.move(2)
+    second.move(1)
+    for host in members:
+        host.power_on()
+    rows.add(second)
+    rows.check()
     hosts.move_master(first)
     succeeds(second.command("restart", "node3"))
     succeeds(second.command("backup", "--node", "node1", "--to", os.path.join(ctx.directory, "backup.db")))
