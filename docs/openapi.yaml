@@ -955,6 +955,7 @@ components:
             lag_ms: {type: integer, format: int64, description: The age of the oldest commit that is not archived.}
             files_written: {type: integer, format: int64}
             hole_before_lsn: {$ref: "#/components/schemas/Lsn", description: The archive has a gap before this LSN.}
+            term_start_lsn: {$ref: "#/components/schemas/Lsn", description: The first LSN of the last term in the WAL.}
             error: {type: string}
         backup_age_s: {type: integer, format: int64, description: The age of the newest backup in the bucket.}
         proved_age_s: {type: integer, format: int64, description: The age of the newest verified backup in the bucket.}

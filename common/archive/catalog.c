@@ -66,7 +66,7 @@ bool catalog_take_listing(struct catalog *c, const struct bucket_listing *listin
 	c->backups.count = c->leftovers.count = 0;
 	for (size_t i = 0; i < listing->count; i++) {
 		const char *name = listing->entries[i].name, *ending;
-		struct catalog_backup b = {0};
+		struct catalog_backup b = {.modified_us = listing->entries[i].modified_us};
 
 		memcpy(b.info.cluster_id, c->cluster_id, sizeof(c->cluster_id));
 		ending = parse_name(&b.info, name);
@@ -221,29 +221,65 @@ static enum db_err find_start(struct catalog *c, struct errmsg *em)
 	return err;
 }
 
-enum db_err catalog_measure(struct catalog *c, bool all, struct errmsg *em)
+/* Where a listing of the log must start to show whether the newest backup is superseded. After a failover that has
+ * discarded records, the log continues behind an earlier backup, and the backup that was written last may be any. */
+static uint64_t listing_start(const struct catalog_backups *backups)
 {
-	struct catalog_backup *backups = c->backups.items;
-	size_t count = c->backups.count, first = all || count == 0 ? 0 : count - 1;
-	struct archive_list log = {0};
-	struct wal_pos pos = {0};
-	enum db_err err = find_start(c, em);
+	size_t latest = 0;
 
-	if (err == DB_OK)
-		err = log_objects_list(&log, c->bucket, c->cluster_id, count > 0 ? backups[first].info.pos.lsn : 0, em);
-	if (count == 0)
-		pos = log_objects_reach(&log, pos);
-	for (size_t i = first; i < count && err == DB_OK; i++) {
-		err = catalog_load(c, &backups[i], em);
-		pos = log_objects_reach(&log, backups[i].info.pos);
-		backups[i].to_lsn = pos.lsn;
+	for (size_t i = 1; i < backups->count; i++)
+		if (backups->items[i].modified_us > backups->items[latest].modified_us)
+			latest = i;
+	return latest == 0 ? 0 : backups->items[latest - 1].info.pos.lsn;
+}
+
+/* Sets c->usable, and returns where a restore to the end arrives. */
+static struct wal_pos find_end(struct catalog *c, const struct archive_list *log)
+{
+	const struct catalog_backup *backups = c->backups.items, *newest = catalog_newest(c);
+	struct wal_pos end;
+
+	for (c->usable = c->backups.count; c->usable > 0 && backups[c->usable - 1].superseded;)
+		c->usable--;
+	end = log_objects_reach(log, c->usable > 0 ? backups[c->usable - 1].info.pos : (struct wal_pos){0});
+	if (newest == NULL || !newest->superseded || end.term > newest->info.pos.term)
+		return end;
+	c->usable = c->backups.count; /* no other start leads to the later master's records */
+	return log_objects_reach(log, newest->info.pos);
+}
+
+static enum db_err measure(struct catalog *c, bool all, struct errmsg *em)
+{
+	const size_t count = c->backups.count;
+	struct archive_list log;
+	struct wal_pos end;
+	enum db_err err = log_objects_list(&log, c->bucket, c->cluster_id, all ? 0 : listing_start(&c->backups), em);
+
+	for (size_t i = all || count == 0 ? 0 : count - 1; i < count && err == DB_OK; i++) {
+		struct catalog_backup *b = &c->backups.items[i];
+
+		err = catalog_load(c, b, em);
+		b->to_lsn = log_objects_reach(&log, b->info.pos).lsn;
+		b->superseded = log_objects_supersede(&log, b->info.pos);
 	}
-	c->last_lsn = c->to_lsn = pos.lsn;
+	end = find_end(c, &log);
+	c->last_lsn = c->to_lsn = end.lsn;
 	for (size_t i = 0; i < log.count; i++) {
 		c->last_lsn = MAX(c->last_lsn, log.entries[i].last_lsn);
 		c->last_term = MAX(c->last_term, log.entries[i].term);
 	}
-	c->has_gap = log_objects_after_hole(&log, pos) != NULL;
+	c->has_gap = log_objects_after_hole(&log, end) != NULL;
 	archive_list_fini(&log);
+	return err;
+}
+
+enum db_err catalog_measure(struct catalog *c, bool all, struct errmsg *em)
+{
+	enum db_err err = find_start(c, em);
+
+	if (err == DB_OK)
+		err = measure(c, all, em);
+	if (err == DB_OK && !all && c->backups.count > 0 && catalog_newest(c)->superseded)
+		err = measure(c, true, em);
 	return err;
 }

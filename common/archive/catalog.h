@@ -27,9 +27,11 @@ struct catalog_origin {
 struct catalog_backup {
 	struct backup_info info; /* until it is loaded: only cluster_id, pos.lsn and record_checksum */
 	bool proved, loaded;
-	uint64_t created_us;
+	uint64_t created_us, modified_us; /* by the writer's clock, and of the description by the store's */
 	struct catalog_origin origin;
-	uint64_t to_lsn; /* set by catalog_measure(): the log continues it without a gap up to this LSN */
+	/* Set by catalog_measure(): */
+	uint64_t to_lsn; /* the log continues the backup without a gap up to this LSN */
+	bool superseded; /* a failover may have discarded its last records; see log_objects_supersede() */
 };
 
 struct catalog_backups {
@@ -43,11 +45,12 @@ struct catalog {
 	struct catalog_backups backups;
 	struct catalog_backups leftovers; /* without a description: being written, or partly deleted */
 	/* Set by catalog_measure(): */
+	size_t usable;     /* a restore chooses among so many of the first backups; the others are superseded */
 	uint64_t from_lsn; /* the earliest LSN that can be restored; 0: none can */
 	uint64_t to_lsn;   /* where a restore to the end arrives, unless the log has a gap */
 	uint64_t last_lsn; /* the highest LSN in any object; above to_lsn if the log has a gap */
 	uint64_t last_term;
-	bool has_gap; /* after the newest backup */
+	bool has_gap; /* after the last usable backup */
 };
 
 /* ---- pure */
@@ -62,7 +65,7 @@ void catalog_encode(struct buf *out, const struct catalog_backup *b);
 enum db_err catalog_decode(struct catalog_backup *b, const struct buf *text, struct errmsg *em) MUST_CHECK;
 struct json *catalog_origin_to_json(const struct catalog_origin *origin); /* an object or null, for json_free() */
 bool catalog_origin_parse(struct catalog_origin *origin, const struct json *json);
-struct catalog_backup *catalog_newest(const struct catalog *c); /* NULL: there is no backup */
+struct catalog_backup *catalog_newest(const struct catalog *c); /* the one with the highest LSN, or NULL */
 void catalog_fini(struct catalog *c);
 
 /* ---- requests */
@@ -70,7 +73,7 @@ void catalog_fini(struct catalog *c);
 enum db_err catalog_list(struct catalog *c, struct errmsg *em) MUST_CHECK;
 /* Reads the description, unless b is loaded already. */
 enum db_err catalog_load(const struct catalog *c, struct catalog_backup *b, struct errmsg *em) MUST_CHECK;
-/* Loads the newest backup, or all of them, and lists the log that follows. */
+/* Lists the log, and loads the newest backup. Loads all of them if all is true, or if the newest is superseded. */
 enum db_err catalog_measure(struct catalog *c, bool all, struct errmsg *em) MUST_CHECK;
 
 #endif

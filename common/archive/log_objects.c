@@ -129,6 +129,14 @@ const struct archive_entry *log_objects_after_hole(const struct archive_list *li
 	return NULL;
 }
 
+bool log_objects_supersede(const struct archive_list *list, struct wal_pos pos)
+{
+	for (size_t i = 0; i < list->count && list->entries[i].first_lsn <= pos.lsn; i++)
+		if (list->entries[i].term > pos.term)
+			return true;
+	return false;
+}
+
 const struct archive_entry *log_step_rival(const struct log_step *step, const struct wal_record *record)
 {
 	for (const struct archive_entry *e = step->near; e < step->near + step->near_count; e++)

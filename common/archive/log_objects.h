@@ -45,6 +45,8 @@ bool log_plan_make(struct log_plan *plan, const struct archive_list *list, struc
 struct wal_pos log_objects_reach(const struct archive_list *list, struct wal_pos pos);
 /* The object behind the hole that follows pos; NULL: the log ends at pos. Objects of lower terms do not count. */
 const struct archive_entry *log_objects_after_hole(const struct archive_list *list, struct wal_pos pos);
+/* Whether a master of a later term has archived LSNs up to that of pos. Its history may lack the record at pos. */
+bool log_objects_supersede(const struct archive_list *list, struct wal_pos pos);
 
 /* An object of the step's own term that ends at this record's LSN with another record; NULL: there is none. */
 const struct archive_entry *log_step_rival(const struct log_step *step, const struct wal_record *record);

@@ -12,6 +12,7 @@
 
 struct retention {
 	const struct catalog *catalog;
+	uint64_t term; /* of the newest backup */
 	size_t deleted;
 };
 
@@ -62,7 +63,7 @@ static enum db_err delete_log(struct retention *r, uint64_t lsn, struct errmsg *
 			if (!log_object_parse(objects.entries[i].name, &entry))
 				continue;
 			more &= entry.last_lsn < lsn;
-			if (entry.last_lsn < lsn)
+			if (entry.last_lsn < lsn && entry.term <= r->term)
 				err = delete_object(r, objects.entries[i].name, em);
 			snprintf(after, sizeof(after), "%s", objects.entries[i].name);
 		}
@@ -72,20 +73,22 @@ static enum db_err delete_log(struct retention *r, uint64_t lsn, struct errmsg *
 	return err;
 }
 
-enum db_err retention_apply(struct catalog *c, uint64_t keep_ms, uint64_t now_us, size_t *deleted, struct errmsg *em)
+enum db_err retention_apply(struct catalog *c, const struct catalog_backup *newest, uint64_t keep_ms, uint64_t now_us,
+			    size_t *deleted, struct errmsg *em)
 {
-	struct retention r = {.catalog = c};
+	struct retention r = {.catalog = c, .term = newest->info.pos.term};
 	struct catalog_backup *backups = c->backups.items;
+	const struct catalog_backups counted = {.items = backups, .count = (size_t)(newest - backups) + 1};
 	const struct catalog_backup *kept;
 	enum db_err err = DB_OK;
 
 	*deleted = 0;
-	if (keep_ms == 0 || c->backups.count == 0)
+	if (keep_ms == 0)
 		return DB_OK;
-	for (size_t i = 0; i < c->backups.count && (i == 0 || plan_is_expired(&backups[i - 1], keep_ms, now_us)); i++)
-		if ((err = catalog_load(c, &backups[i], em)) != DB_OK)
+	for (size_t i = 0; i < counted.count && (i == 0 || plan_is_expired(&backups[i - 1], keep_ms, now_us)); i++)
+		if ((err = catalog_load(c, &backups[i], em)) != DB_OK || backups[i].info.pos.term > r.term)
 			return err;
-	kept = plan_oldest_kept(&c->backups, keep_ms, now_us);
+	kept = plan_oldest_kept(&counted, keep_ms, now_us);
 	for (size_t i = 0; kept != NULL && &backups[i] != kept && err == DB_OK; i++)
 		err = delete_backup(&r, &backups[i], UINT64_MAX, em);
 	for (size_t i = 0; i < c->leftovers.count && err == DB_OK; i++) {

@@ -114,6 +114,7 @@ static void put_archive(struct buf *out, const struct node_env *env)
 	const bool in_bucket = env->config.archive.url[0] != '\0';
 	const char *target = in_bucket ? env->config.archive.url : env->config.archive.dir;
 	struct archiver_status archive;
+	struct wal_pos term_start;
 
 	archiver_get_status(env->archiver, &archive);
 	if (!archive.on)
@@ -123,6 +124,8 @@ static void put_archive(struct buf *out, const struct node_env *env)
 	put_number(out, "archived_lsn", archive.archived_lsn);
 	put_number(out, "lag_ms", archive.lag_ms);
 	put_number(out, "files_written", archive.files_total);
+	if (in_bucket && wal_terms(store_wal(env->own.store), &term_start, 1) == 1)
+		put_number(out, "term_start_lsn", term_start.lsn);
 	if (archive.hole_lsn > 0)
 		put_number(out, "hole_before_lsn", archive.hole_lsn);
 	if (archive.error[0] != '\0')

@@ -37,7 +37,9 @@ static struct json *cluster_to_json(const struct catalog *c)
 		json_add_string(backup, "time", time);
 		json_add_bool(backup, "proved", b->proved);
 		json_add_int(backup, "size_bytes", (int64_t)b->info.size_bytes);
-		if (b == newest ? c->has_gap : b->to_lsn < b[1].info.pos.lsn)
+		if (i >= c->usable)
+			json_add_bool(backup, "superseded", true);
+		else if (i + 1 == c->usable ? c->has_gap : b->to_lsn < b[1].info.pos.lsn)
 			json_add_int(backup, "gap_after_lsn", (int64_t)b->to_lsn);
 		json_add(backups, NULL, backup);
 	}
@@ -60,6 +62,8 @@ static void print_cluster(const struct json *c)
 		printf("\n  backup lsn=%" PRId64 " time=%s (%" PRId64 " bytes), %s", json_get_int(b, "lsn"),
 		       json_get_string(b, "time"), json_get_int(b, "size_bytes"),
 		       json_get_bool(b, "proved") ? "proved" : "not proved");
+		if (json_get_bool(b, "superseded"))
+			printf(", superseded by a failover");
 		if (json_get(b, "gap_after_lsn") != NULL)
 			printf("\n  the log has a gap after lsn=%" PRId64, json_get_int(b, "gap_after_lsn"));
 	}

@@ -178,13 +178,34 @@ static enum db_err restore_from(const struct catalog *c, const struct bucket_log
 	return err;
 }
 
+bool bucket_source_was_discarded(const struct catalog_backup *b, uint64_t term, const struct replay_state *state,
+				 enum db_err err)
+{
+	return err == DB_DIVERGED && b->info.pos.term < term && state->pos.lsn == b->info.pos.lsn;
+}
+
+static enum db_err restore_cluster(const struct catalog *c, const struct bucket_log *log,
+				   const struct replay_goal *goal, struct replay_state *state, struct errmsg *em)
+{
+	size_t count = c->usable;
+	enum db_err err;
+
+	if (count > 0 && c->backups.items[count - 1].superseded)
+		log_warn(
+		    "a failover may have discarded the last writes in the newest backup, and no other one is usable");
+	do
+		err = restore_from(c, log, *goal, &count, state, em);
+	while (count > 0 && bucket_source_was_discarded(&c->backups.items[count - 1], c->last_term, state, err) &&
+	       (--count > 0 || c->from_lsn == 1));
+	return err;
+}
+
 enum db_err bucket_source_restore(struct bucket_source *s, const struct replay_goal *goal, const char *scratch_dir,
 				  struct replay_state *state, struct catalog_origin *origin, struct errmsg *em)
 {
 	struct object_keys keys;
 	struct bucket_log log = {.bucket = s->bucket, .keys = &keys, .scratch_dir = scratch_dir};
 	struct catalog *c = NULL;
-	size_t count;
 	enum db_err err = object_keys_load(&keys, s->config->archive.key_file, em);
 
 	if (err == DB_OK)
@@ -195,11 +216,5 @@ enum db_err bucket_source_restore(struct bucket_source *s, const struct replay_g
 		return err;
 	log.cluster_id = memcpy(origin->cluster_id, c->cluster_id, sizeof(c->cluster_id));
 	origin->lsn = c->last_lsn;
-	count = c->backups.count;
-	err = restore_from(c, &log, *goal, &count, state, em);
-	/* With durability "async", a failover may have discarded the last records of the backup. */
-	if (err == DB_DIVERGED && count > 0 && c->backups.items[count - 1].info.pos.term < c->last_term &&
-	    state->pos.lsn == c->backups.items[count - 1].info.pos.lsn && (--count > 0 || c->from_lsn == 1))
-		err = restore_from(c, &log, *goal, &count, state, em);
-	return err;
+	return restore_cluster(c, &log, goal, state, em);
 }

@@ -39,5 +39,9 @@ enum db_err bucket_source_restore(struct bucket_source *s, const struct replay_g
 enum db_err bucket_source_fetch(const struct bucket_log *log, const struct catalog_backup *b,
 				const struct replay_goal *goal, struct replay_state *state,
 				struct errmsg *em) MUST_CHECK;
+/* Whether err from bucket_source_fetch() means that a failover before this term has discarded the last records of b.
+ * That happens with durability "async", and after `recover`. */
+bool bucket_source_was_discarded(const struct catalog_backup *b, uint64_t term, const struct replay_state *state,
+				 enum db_err err);
 
 #endif

@@ -31,6 +31,8 @@ enum db_err online_look(const struct online *o, struct online_source *s, struct 
 		s->replica = strcmp(role, "replica") == 0;
 		s->whole = strcmp(state, "up") == 0 && json_get_int(json, "lag_ms") == 0;
 		s->committed_lsn = (uint64_t)json_get_int(json, "committed_lsn");
+		s->first_lsn = (uint64_t)json_get_int(json, "first_lsn");
+		s->term_start_lsn = (uint64_t)json_get_int(json_get(json, "archive"), "term_start_lsn");
 		s->archived_lsn = (uint64_t)json_get_int(json_get(json, "archive"), "archived_lsn");
 		s->hole_lsn = (uint64_t)json_get_int(json_get(json, "archive"), "hole_before_lsn");
 	} else if (err == DB_OK) {

@@ -17,7 +17,7 @@ struct online_source {
 	bool near;                   /* on this host */
 	bool replica;
 	bool whole; /* the master, or a replica with every record of its master */
-	uint64_t term, committed_lsn, archived_lsn, hole_lsn; /* as its /status says */
+	uint64_t term, first_lsn, committed_lsn, archived_lsn, hole_lsn, term_start_lsn; /* from its /status */
 };
 
 /* Zero-initialise it. */

@@ -186,8 +186,10 @@ static enum db_err verify_log(struct round *r, struct catalog_backup *before, co
 		err = open_scratch(r, MAX(before->info.size_bytes, b->info.size_bytes), &state.fd, em);
 	if (err == DB_OK)
 		err = bucket_source_fetch(&log, before, &goal, &state, em);
-	if (err == DB_OK &&
-	    (state.db_checksum != b->info.db_checksum || state.record_checksum != b->info.record_checksum))
+	if (bucket_source_was_discarded(before, b->info.pos.term, &state, err))
+		err = DB_OK; /* as after a gap, b is the remedy */
+	else if (err == DB_OK &&
+		 (state.db_checksum != b->info.db_checksum || state.record_checksum != b->info.record_checksum))
 		err = errmsg_set(em, DB_DIVERGED, "it leads to another database than the new backup");
 	if (state.fd >= 0)
 		close(state.fd);
@@ -222,13 +224,23 @@ static enum db_err verify(struct round *r, struct catalog_backup *b, struct errm
 
 /* ---- the round */
 
-/* Sets *b to the newest backup if a restore can use it and reach the end of the log. */
+/* Sets *b to the backup that a restore would use, unless it does not lead to the master's state. The master may not
+ * have archived anything in its term yet, so the bucket alone does not show every gap or discarded record. */
 static enum db_err find_usable(struct round *r, struct catalog_backup **b, struct errmsg *em)
 {
-	enum db_err err = r->catalog.backups.count > 0 ? catalog_measure(&r->catalog, false, em) : DB_NOTFOUND;
+	struct catalog *c = &r->catalog;
+	struct catalog_backup *last;
+	enum db_err err = c->backups.count > 0 ? find_master(r, em) : DB_NOTFOUND;
 
-	*b = err == DB_OK && !r->catalog.has_gap ? catalog_newest(&r->catalog) : NULL;
-	return err == DB_NOTFOUND || err == DB_CORRUPT ? DB_OK : err;
+	if (err == DB_OK)
+		err = catalog_measure(c, false, em);
+	if (err != DB_OK || c->usable == 0 || c->has_gap || r->master->first_lsn > c->to_lsn + 1)
+		return err == DB_NOTFOUND || err == DB_CORRUPT ? DB_OK : err;
+	last = &c->backups.items[c->usable - 1];
+	if (!last->superseded &&
+	    (last->info.pos.term >= r->master->term || last->info.pos.lsn < r->master->term_start_lsn))
+		*b = last;
+	return DB_OK;
 }
 
 static void note_backup(struct round *r, const struct catalog_backup *b)
@@ -271,7 +283,7 @@ static enum db_err work(struct round *r, bool if_needed, struct errmsg *em)
 	err = verifies ? verify(r, b, em) : DB_OK;
 	note_backup(r, b);
 	if (err == DB_OK)
-		err = retention_apply(&r->catalog, r->config.archive.keep_ms, clock_wall_us(), &deleted, em);
+		err = retention_apply(&r->catalog, b, r->config.archive.keep_ms, clock_wall_us(), &deleted, em);
 	if (err != DB_OK)
 		return err;
 	r->state.error[0] = '\0';

@@ -2,6 +2,7 @@
 import gzip
 import os
 import secrets
+import shutil
 import signal
 import time
 
@@ -167,3 +168,41 @@ def a_gap_is_followed_by_a_backup(ctx):
     assert str(before + 1) in a.refusal("--to-lsn", before + 2)
     listed, = a.clusters()
     assert listed["backups"][0]["gap_after_lsn"] == before and listed["to_lsn"] == last, listed
+
+
+@scenario(start=False, quick=False, cases={"found_by_the_restore": (False,), "found_by_the_round": (True,)})
+def backups_of_discarded_writes_are_not_used(ctx, expires):
+    """The node returns with an older copy of its files, as after `recover` or an "async" failover."""
+    s3 = S3Mock(ctx)
+    a = Archive(ctx, s3)
+    c = a.started()
+    insert(c, 0)
+    c.stop()
+    node, older = os.path.join(c.data_dir, "node1"), os.path.join(ctx.directory, "older")
+    shutil.copytree(node, older)
+    c.start()
+    for n in range(100, 110):
+        discarded = insert(c, n)
+    a.back_up(c)
+    if expires:
+        c.wait(lambda: c.node_status("node1")["backup_age_s"] >= 1, 10, "the backup to expire")
+        insert(c, 110)
+        a.back_up(c, keep_ms=1000)
+        c.config["archive"]["interval_ms"] = 3600000  # so the bucket shows nothing of the new term
+    else:
+        s3.fail(403, kind="PUT", key="/backups/")
+    c.stop()
+    shutil.rmtree(node)
+    os.rename(older, node)
+    c.write_config()
+    c.start()
+    if expires:
+        c.wait(lambda: last_round(c)["lsn"] <= c.node_status("node1")["archive"]["archived_lsn"], 30, "a new backup")
+        assert a.rows() == [0]
+        lsn = c.ok("INSERT INTO t VALUES (1, 1)")["lsn"]
+        a.back_up(c, keep_ms=1000)
+    else:
+        lsn = insert(c, 1)
+    assert a.rows() == [0, 1]
+    listed, = a.clusters()
+    assert listed["to_lsn"] == lsn < discarded and listed["backups"][-1]["superseded"], listed
