@@ -139,6 +139,12 @@ static struct catalog_backup *find_made(const struct round *r)
 
 /* ---- verifying */
 
+/* Whether an object is at fault, so that a retry would fail too. */
+static bool is_damage(enum db_err err)
+{
+	return err == DB_NOTFOUND || err == DB_CORRUPT || err == DB_GAP || err == DB_DIVERGED;
+}
+
 static enum db_err await_archive(struct round *r, uint64_t lsn, struct errmsg *em)
 {
 	uint64_t deadline_ms = clock_mono_ms() + r->config.archive.interval_ms + ARCHIVE_WAIT_MS;
@@ -200,32 +206,32 @@ static enum db_err verify_log(struct round *r, struct catalog_backup *before, co
 	return err;
 }
 
-/* Marks b as proved even if the log before it is damaged, because a restore of b does not need that log. */
+/* Marks b as proved if it is intact, and the backup before it and the log lead to the same database. */
 static enum db_err verify(struct round *r, struct catalog_backup *b, struct errmsg *em)
 {
 	char time[TIME_TEXT_MAX];
 	struct buf text = {0};
-	struct errmsg log_em = {0};
-	enum db_err log_err = b == r->catalog.backups.items ? DB_OK : verify_log(r, b - 1, b, &log_em), err;
+	enum db_err err = pieces_download(r->catalog.bucket, &r->keys, &b->info, -1, em);
 
-	if (log_err == DB_UNAVAILABLE)
-		return errmsg_set(em, log_err, "%s", log_em.text);
-	err = pieces_download(r->catalog.bucket, &r->keys, &b->info, -1, em);
-	time_text_put(clock_wall_us(), time);
-	buf_printf(&text, "%s\n", time);
-	if (err == DB_OK)
-		err = put_object(r, b, ".proved", &text, em);
-	buf_fini(&text);
+	if (err == DB_OK && b != r->catalog.backups.items) {
+		err = verify_log(r, b - 1, b, em);
+		r->state.done = is_damage(err); /* only the next backup can be proved */
+	}
 	if (err != DB_OK)
 		return err;
-	b->proved = r->state.done = true;
-	return log_err == DB_OK ? DB_OK : errmsg_set(em, log_err, "%s", log_em.text);
+	time_text_put(clock_wall_us(), time);
+	buf_printf(&text, "%s\n", time);
+	err = put_object(r, b, ".proved", &text, em);
+	buf_fini(&text);
+	b->proved |= err == DB_OK;
+	r->state.done = err == DB_OK;
+	return err;
 }
 
 /* ---- the round */
 
-/* Sets *b to the backup that a restore would use, unless it does not lead to the master's state. The master may not
- * have archived anything in its term yet, so the bucket alone does not show every gap or discarded record. */
+/* Sets *b to the backup that a restore would use, unless it is damaged or does not lead to the master's state. The
+ * master may not have archived anything in its term yet, so the bucket does not show every gap or discarded record. */
 static enum db_err find_usable(struct round *r, struct catalog_backup **b, struct errmsg *em)
 {
 	struct catalog *c = &r->catalog;
@@ -235,12 +241,15 @@ static enum db_err find_usable(struct round *r, struct catalog_backup **b, struc
 	if (err == DB_OK)
 		err = catalog_measure(c, false, em);
 	if (err != DB_OK || c->usable == 0 || c->has_gap || r->master->first_lsn > c->to_lsn + 1)
-		return err == DB_NOTFOUND || err == DB_CORRUPT ? DB_OK : err;
+		return is_damage(err) ? DB_OK : err;
 	last = &c->backups.items[c->usable - 1];
-	if (!last->superseded &&
-	    (last->info.pos.term >= r->master->term || last->info.pos.lsn < r->master->term_start_lsn))
-		*b = last;
-	return DB_OK;
+	if (last->superseded ||
+	    (last->info.pos.term < r->master->term && last->info.pos.lsn >= r->master->term_start_lsn))
+		return DB_OK;
+	if (!last->proved && r->config.archive.verify)
+		err = pieces_download(c->bucket, &r->keys, &last->info, -1, em);
+	*b = err == DB_OK ? last : NULL;
+	return is_damage(err) ? DB_OK : err;
 }
 
 static void note_backup(struct round *r, const struct catalog_backup *b)
@@ -261,6 +270,8 @@ static enum db_err work(struct round *r, bool if_needed, struct errmsg *em)
 	size_t deleted = 0;
 	enum db_err err = catalog_list(&r->catalog, em);
 
+	if (err == DB_OK && r->catalog.backups.count == 0) /* the state may be that of another archive.url */
+		r->state = (struct round_state){0};
 	r->state.done = false;
 	if (err == DB_OK && if_needed)
 		err = find_usable(r, &b, em);

@@ -88,7 +88,13 @@ def bad_objects_are_named_and_nothing_is_deleted(ctx, encrypted):
     assert next_log.split("/")[-1] in a.refusal() and "gap_after_lsn" in a.clusters()[0]["backups"][-1]
     assert "nothing was deleted" in a.back_up(c, code=1, keep_ms=1000) and s3.counts["DELETE"] == 0
     assert "failed verification" in c.node_status("node1")["backup_error"]
-    assert a.rows() == [0, 1, 2, 3]
+    assert a.rows() == [0, 1, 2, 3] and not a.clusters()[0]["backups"][-1]["proved"]
+
+    last = insert(c, 4)
+    s3.fail(b"ok", kind="PUT", key="%020d" % last, times=1)  # the store acknowledges a piece and loses it
+    assert ".gz: the object is missing" in a.back_up(c, code=1)
+    await_backup(c, last)
+    assert last_round(c)["error"] == "" and a.clusters()[0]["backups"][-1]["proved"]
 
 
 @scenario(start=False, quick=False)
