@@ -6,6 +6,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 #include <unistd.h>
 
 #include "common/archive/pieces.h"
@@ -14,6 +15,8 @@
 #include "common/base/array.h"
 #include "common/base/hex.h"
 #include "common/base/log.h"
+
+#define ATTEMPTS 4 /* while the retention of a running cluster deletes objects that were just listed */
 
 static bool is_stopping(void *arg)
 {
@@ -93,15 +96,22 @@ void bucket_source_close(struct bucket_source *s)
 	bucket_close(s->bucket);
 }
 
+static enum db_err read_cluster(struct catalog *c, bool all, struct errmsg *em)
+{
+	enum db_err err = DB_NOTFOUND;
+
+	for (unsigned i = 0; i < ATTEMPTS && err == DB_NOTFOUND; i++)
+		if ((err = catalog_list(c, em)) == DB_OK)
+			err = catalog_measure(c, all, em);
+	return err;
+}
+
 enum db_err bucket_source_read(struct bucket_source *s, bool all, struct errmsg *em)
 {
 	enum db_err err = DB_OK;
 
-	for (size_t i = 0; i < s->count && err == DB_OK; i++) {
-		err = catalog_list(&s->clusters[i], em);
-		if (err == DB_OK)
-			err = catalog_measure(&s->clusters[i], all, em);
-	}
+	for (size_t i = 0; i < s->count && err == DB_OK; i++)
+		err = read_cluster(&s->clusters[i], all, em);
 	return err;
 }
 
@@ -200,6 +210,16 @@ static enum db_err restore_cluster(const struct catalog *c, const struct bucket_
 	return err;
 }
 
+/* Reads c again. Returns true if its oldest backup has been deleted since the last time. */
+static bool was_pruned(struct catalog *c)
+{
+	const uint64_t oldest_lsn = c->backups.count > 0 ? c->backups.items[0].info.pos.lsn : 0;
+	struct errmsg em = {0};
+
+	return read_cluster(c, false, &em) == DB_OK && c->backups.count > 0 &&
+	       c->backups.items[0].info.pos.lsn > oldest_lsn;
+}
+
 enum db_err bucket_source_restore(struct bucket_source *s, const struct replay_goal *goal, const char *scratch_dir,
 				  struct replay_state *state, struct catalog_origin *origin, struct errmsg *em)
 {
@@ -215,6 +235,10 @@ enum db_err bucket_source_restore(struct bucket_source *s, const struct replay_g
 	if (err != DB_OK)
 		return err;
 	log.cluster_id = memcpy(origin->cluster_id, c->cluster_id, sizeof(c->cluster_id));
-	origin->lsn = c->last_lsn;
-	return restore_cluster(c, &log, goal, state, em);
+	for (unsigned attempt = 1;; attempt++) {
+		err = restore_cluster(c, &log, goal, state, em);
+		origin->lsn = MAX(c->last_lsn, state->pos.lsn); /* the replay lists the log later than the catalog */
+		if ((err != DB_NOTFOUND && err != DB_GAP) || attempt == ATTEMPTS || !was_pruned(c))
+			return err;
+	}
 }

@@ -115,6 +115,14 @@ def rounds_follow_the_writes_and_old_objects_expire(ctx):
     c.wait(lambda: c.node_status("node1")["backup_age_s"] >= 2, 10, "two intervals without a write")
     assert s3.requests[before:] == [] and last_round(c) == last
 
+    def expire_meanwhile(_, kind, key):
+        if kind == "GET" and key.endswith(".gz"):
+            s3.hook = None
+            await_backup(c, insert(c, 3))
+            c.wait(lambda: a.back_up(c) and key not in s3.objects, 10, "the backup to be deleted")
+    s3.hook = expire_meanwhile
+    assert a.rows() == [0, 1, 2, 3]
+
 
 @scenario(start=False, quick=False, timeout_s=120)
 def a_round_may_be_killed_at_each_request(ctx):
