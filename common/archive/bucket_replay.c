@@ -2,7 +2,6 @@
 #include "common/archive/bucket_replay.h"
 
 #include <errno.h>
-#include <fcntl.h>
 #include <inttypes.h>
 #include <stdlib.h>
 #include <unistd.h>
@@ -10,6 +9,7 @@
 #include "common/archive/prefetch.h"
 #include "common/base/hex.h"
 #include "common/file/write_all.h"
+#include "common/store/scratch.h"
 
 #define SCRATCH_MAX ((uint64_t)256 << 20) /* for an object with several records */
 
@@ -222,9 +222,9 @@ enum db_err bucket_replay(struct replay_state *s, const struct bucket_log *log, 
 
 	if (err != DB_OK || (goal->until == REPLAY_TO_LSN && goal->lsn == s->pos.lsn))
 		return err;
-	w.scratch_fd = open(log->scratch_dir, O_RDWR | O_TMPFILE | O_CLOEXEC, 0600);
-	if (w.scratch_fd < 0)
-		return errmsg_errno(em, errno, "cannot create a scratch file in \"%s\"", log->scratch_dir);
+	err = scratch_open_unlinked(log->scratch_dir, &w.scratch_fd, em);
+	if (err != DB_OK)
+		return err;
 	err = log_objects_list(&list, log->bucket, log->cluster_id, s->pos.lsn, em);
 	if (err == DB_OK)
 		err = walk_to(&w, goal, em);

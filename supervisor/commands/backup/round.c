@@ -33,6 +33,7 @@
 
 #define LOCK_PATH       "run/backups.lock"
 #define NICENESS        10
+#define STALL_MS        30000u /* a node aborts GET /backup if its client reads nothing for so long */
 #define POLL_MS         20
 #define ARCHIVE_WAIT_MS 60000u
 #define REPLAY_BYTES    ((uint64_t)64 << 20) /* the scratch space of bucket_replay() */
@@ -45,6 +46,7 @@ struct round {
 	struct online_source *master; /* in online; NULL: it was not needed yet */
 	struct catalog_backup made;   /* the new backup, as the master's response describes it */
 	struct pieces *upload;
+	uint64_t stalled_ms; /* the longest wait for the store during the upload */
 	struct round_state state;
 };
 
@@ -62,7 +64,10 @@ static enum db_err find_master(struct round *r, struct errmsg *em)
 
 static enum db_err take_bytes(void *arg, const void *bytes, size_t len, struct errmsg *em)
 {
+	const uint64_t began_ms = clock_mono_ms();
 	struct round *r = arg;
+	enum db_err err;
+	uint64_t ms;
 
 	if (memcmp(r->made.info.cluster_id, r->config.cluster_id, sizeof(r->config.cluster_id)) != 0)
 		return errmsg_set(em, DB_INVALID, "the node at %s belongs to another cluster", r->master->address);
@@ -70,7 +75,10 @@ static enum db_err take_bytes(void *arg, const void *bytes, size_t len, struct e
 		r->upload = pieces_create(r->catalog.bucket, &r->keys, &r->made.info);
 	if (r->upload == NULL)
 		return errmsg_set(em, DB_NOMEM, "out of memory");
-	return pieces_upload(r->upload, bytes, len, em);
+	err = pieces_upload(r->upload, bytes, len, em);
+	ms = clock_mono_ms() - began_ms;
+	r->stalled_ms = MAX(r->stalled_ms, ms);
+	return err;
 }
 
 /* Only the restored host has the file. The other hosts take the origin from an earlier backup. */
@@ -112,6 +120,9 @@ static enum db_err upload(struct round *r, struct errmsg *em)
 		err = find_master(r, em);
 	if (err == DB_OK)
 		err = online_fetch(&r->online, r->master, &r->made.info, take_bytes, r, em);
+	if (err == DB_CLOSED && r->stalled_ms >= STALL_MS)
+		errmsg_context(em, "the store is too slow: the master gave up while a piece took %" PRIu64 " s",
+			       r->stalled_ms / 1000);
 	if (err == DB_OK)
 		err = pieces_finish_upload(r->upload, em);
 	pieces_free(r->upload);
