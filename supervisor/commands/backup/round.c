@@ -196,18 +196,18 @@ static enum db_err verify_log(struct round *r, struct catalog_backup *before, co
 	enum db_err err = await_archive(r, goal.lsn, em);
 
 	if (err == DB_OK && r->master->hole_lsn > before->info.pos.lsn + 1)
-		return DB_OK; /* the archiver has reported this gap, and b is the remedy */
+		return DB_OK; /* the archiver has reported this gap, and b begins after it */
 	if (err == DB_OK)
 		err = catalog_load(&r->catalog, before, em);
 	if (err == DB_OK)
 		err = open_scratch(r, MAX(before->info.size_bytes, b->info.size_bytes), &state.fd, em);
 	if (err == DB_OK)
 		err = bucket_source_fetch(&log, before, &goal, &state, em);
-	if (bucket_source_was_discarded(before, b->info.pos.term, &state, err))
-		err = DB_OK; /* as after a gap, b is the remedy */
-	else if (err == DB_OK &&
-		 (state.db_checksum != b->info.db_checksum || state.record_checksum != b->info.record_checksum))
+	if (err == DB_OK &&
+	    (state.db_checksum != b->info.db_checksum || state.record_checksum != b->info.record_checksum))
 		err = errmsg_set(em, DB_DIVERGED, "it leads to another database than the new backup");
+	if (bucket_source_was_discarded(before, b->info.pos.term, &state, err))
+		err = DB_OK; /* b does not depend on that backup */
 	if (state.fd >= 0)
 		close(state.fd);
 	if (err != DB_OK)

@@ -48,7 +48,7 @@ def any_moment_is_restored_from(ctx, store):
         assert len(pieces) == 2 and gzip.decompress(b"".join(pieces)).startswith(b"SQLite format 3")
 
 
-@scenario(start=False, cases={"plain": (False,), "encrypted": (True,)}, quick=("encrypted",))
+@scenario(start=False, cases={"plain": (False,), "encrypted": (True,)}, quick=("encrypted",), timeout_s=120)
 def bad_objects_are_named_and_nothing_is_deleted(ctx, encrypted):
     s3, keys = S3Mock(ctx), [os.path.join(ctx.directory, name) for name in ("right.key", "wrong.key")]
     for path in keys:
@@ -89,12 +89,6 @@ def bad_objects_are_named_and_nothing_is_deleted(ctx, encrypted):
     assert "nothing was deleted" in a.back_up(c, code=1, keep_ms=1000) and s3.counts["DELETE"] == 0
     assert "failed verification" in c.node_status("node1")["backup_error"]
     assert a.rows() == [0, 1, 2, 3] and not a.clusters()[0]["backups"][-1]["proved"]
-
-    last = insert(c, 4)
-    s3.fail(b"ok", kind="PUT", key="%020d" % last, times=1)  # the store acknowledges a piece and loses it
-    assert ".gz: the object is missing" in a.back_up(c, code=1)
-    await_backup(c, last)
-    assert last_round(c)["error"] == "" and a.clusters()[0]["backups"][-1]["proved"]
 
 
 @scenario(start=False, quick=False)
@@ -163,6 +157,12 @@ def a_round_may_be_killed_at_each_request(ctx):
     assert old in s3.objects
     a.back_up(c)
     assert young in s3.objects and old not in s3.objects
+
+    last = insert(c, 3)
+    s3.fail(b"ok", kind="PUT", key="%020d" % last, times=1)  # the store acknowledges a piece and loses it
+    assert ".gz: the object is missing" in a.back_up(c, code=1)
+    await_backup(c, last)
+    assert last_round(c)["error"] == "" and a.clusters()[0]["backups"][-1]["proved"]
 
 
 @scenario(start=False, quick=False)
