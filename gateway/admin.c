@@ -224,8 +224,8 @@ void admin_submit(struct admin *a, struct admin_job *job)
 	thread_wake(&a->thread);
 }
 
-enum db_err admin_create(struct admin **out, const char *path, const char *node_id,
-			 const struct cluster_config *config, struct errmsg *em)
+enum db_err admin_create(struct admin **out, const char *path, const char *node_id, const struct cluster_config *config,
+			 struct errmsg *em)
 {
 	struct admin *a = calloc(1, sizeof(*a));
 	enum db_err err;

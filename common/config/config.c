@@ -187,7 +187,7 @@ static enum db_err read_plain(struct cluster_config *c, const struct buf *text, 
 }
 
 enum db_err config_read_document(struct cluster_config *c, const void *bytes, size_t len, const char *path,
-			     enum config_source source, struct errmsg *em)
+				 enum config_source source, struct errmsg *em)
 {
 	struct buf converted = {0}, plain = {0};
 	enum db_err err = text_to_utf8(&bytes, &len, &converted, em);

@@ -33,7 +33,7 @@ struct sender_options {
 	uint64_t term;
 	const atomic_uint_fast64_t *members_version; /* for HELLO; borrowed */
 	const atomic_uint_fast64_t *sendable_lsn;    /* later records wait for their group commit; borrowed */
-	const atomic_uint_fast64_t *archived_lsn; /* for COMMIT; borrowed */
+	const atomic_uint_fast64_t *archived_lsn;    /* for COMMIT; borrowed */
 	/* Returns the committed LSN; *load: how busy writes keep us. Any thread, holding no lock. */
 	uint64_t (*look)(void *arg, struct write_load *load);
 	void *arg;

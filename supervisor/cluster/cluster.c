@@ -288,9 +288,9 @@ static void on_begin(struct cluster *c, const struct cluster_event *ev, uint64_t
 
 	if (master >= CLUSTER_NODES_MAX || !member_present(c, master) || c->hosts || ev->u.begin.outdated != NULL)
 		master = CLUSTER_NOBODY;
+	/* A founder's node is elected, because only PROMOTE tells it about `awaited` before it serves. */
 	if (first && c->membership.awaited > 0)
-		master =
-		    CLUSTER_NOBODY; /* it is elected, because only PROMOTE tells it of `awaited` before it serves */
+		master = CLUSTER_NOBODY;
 	assert(c->phase == PHASE_IDLE && !(first && ev->u.begin.recover));
 	assert(master == CLUSTER_NOBODY || ev->u.begin.adopted == 0);
 	if (master != CLUSTER_NOBODY) {

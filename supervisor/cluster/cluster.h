@@ -101,10 +101,10 @@ enum cluster_event_type {
 	CLUSTER_PERSIST_FAILED, /* see (a) */
 	CLUSTER_TICK,
 	CLUSTER_SWITCHOVER,
-	CLUSTER_ADD,     /* adds node; undoes its removal, if one is under way */
-	CLUSTER_REMOVE,  /* removes node; undoes its addition, if one is under way */
+	CLUSTER_ADD,       /* adds node; undoes its removal, if one is under way */
+	CLUSTER_REMOVE,    /* removes node; undoes its addition, if one is under way */
 	CLUSTER_HAND_OVER, /* this host will stop: a master on it hands over to another host */
-	CLUSTER_STOP,    /* ends the nodes of this host */
+	CLUSTER_STOP,      /* ends the nodes of this host */
 	CLUSTER_WITNESS, /* the supervisor of node's host has told its cluster_floors(); CLUSTER_NOBODY: a caller has */
 	CLUSTER_CLAIMED, /* the coordinator's answer to CLUSTER_CLAIM */
 	CLUSTER_OUTDATED, /* the members name no hosts, but a cluster over several hosts has this host as a member */

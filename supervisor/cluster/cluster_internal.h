@@ -26,7 +26,7 @@ enum member_phase {
 };
 
 struct member {
-	unsigned number; /* of the node that the rest is about */
+	unsigned number; /* of the node that the other fields describe */
 	enum member_phase phase;
 	bool local;     /* on our host. The others are ALIVE for as long as they are members */
 	bool forgot;    /* its files hold less than its floor: it is not started again */
@@ -186,10 +186,10 @@ struct cluster {
 	unsigned elector;       /* the number of our node whose seat gave the term of our last election */
 	uint64_t released_term; /* see watch.c */
 	bool claiming;          /* ELECTING: the coordinator has not granted the term yet */
-	bool was_present;       /* a master that serves has our node as a member, or had it as a full member */
-	bool was_settled;       /* the latter */
-	bool rejoins;
-	bool drains; /* our host is draining */
+	bool was_present;       /* since our start, a serving master has had our node as a member */
+	bool was_settled;       /* as a full member, so was_present no longer changes */
+	bool rejoins;           /* see struct cluster_view */
+	bool drains;            /* our host is draining */
 	uint64_t invited_until_ms; /* a new node under our host's name is ours until then */
 	bool hands_over;        /* we stop as soon as the switchover is over */
 	struct {
@@ -347,7 +347,7 @@ bool hosts_master_agrees(const struct cluster *c);                           /* 
 const struct members *hosts_members_of(const struct cluster *c, unsigned n); /* an election of n counts by these */
 /* This supervisor may promote n in a term of its node with the number elector. */
 bool hosts_may_elect(const struct cluster *c, unsigned n, unsigned elector);
-unsigned hosts_occupant(const struct cluster *c, unsigned n); /* the number of cluster_entry() */
+unsigned hosts_occupant(const struct cluster *c, unsigned n);  /* the number of cluster_entry() */
 bool hosts_was_succeeded(const struct cluster *c, unsigned n); /* a supervisor has seen a later node in its seat */
 void hosts_persist_failed(struct cluster *c, uint64_t now_ms);
 void hosts_note_floor(struct cluster *c, unsigned n);

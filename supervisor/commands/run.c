@@ -198,8 +198,8 @@ static enum exit_code run_member(const struct run_options *o, int original_dir, 
 	return code;
 }
 
-/* *rejoins: on entry, the last call has set it. On return, the supervisor has learned at its start that this host was
- * removed. */
+/* Sets *rejoins if the supervisor learns at its start that this host was removed. The caller then calls again with that
+ * value, and the host joins as a new node. */
 static enum exit_code run_locked(const struct run_options *o, int original_dir, int report_fd, const char *data_dir,
 				 bool *rejoins)
 {
@@ -342,7 +342,7 @@ enum exit_code command_run(const struct run_options *o)
 	/* A peer that goes away is an error of write(), and a terminal that does must not take the cluster along. */
 	signal(SIGPIPE, SIG_IGN);
 	signal(SIGHUP, SIG_IGN); /* until the loop handles it as a request to reload */
-	if (getpid() == 1) /* which would ignore the signal while no event loop handles it */
+	if (getpid() == 1)       /* which would ignore the signal while no event loop handles it */
 		signal(SIGTERM, end_at_once);
 	original_dir = open(".", O_RDONLY | O_DIRECTORY | O_CLOEXEC);
 	if (original_dir < 0) {

@@ -34,7 +34,7 @@ struct survey_node {
 
 struct survey {
 	struct members members; /* as the supervisor has stored them */
-	unsigned node_count; /* nodes are counted by their seats */
+	unsigned node_count;    /* nodes are counted by their seats */
 	unsigned best;  /* the node that would be the master; node_count: none can be */
 	uint64_t term;  /* the highest term found anywhere */
 	struct survey_node nodes[CONFIG_NODES_MAX];

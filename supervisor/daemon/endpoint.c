@@ -151,8 +151,7 @@ static enum db_err bind_patiently(int *fd, const struct cluster_config *config, 
 
 /* Nodes that have just been started, or are slow, get some time. */
 static enum db_err fetch_patiently(int *fd, const struct cluster_config *config, const struct members *members,
-			 const struct process *nodes,
-				   struct errmsg *em)
+				   const struct process *nodes, struct errmsg *em)
 {
 	const struct timespec rest = {.tv_nsec = REST_MS * 1000000L};
 	uint64_t give_up_ms = clock_mono_ms() + HANG_MS;
@@ -188,8 +187,7 @@ static void end_nodes(const struct members *members, struct process nodes[CONFIG
 }
 
 enum db_err endpoint_open(int *fd, const struct cluster_config *config, const struct members *members,
-			  struct process nodes[CONFIG_NODES_MAX],
-			  struct errmsg *em)
+			  struct process nodes[CONFIG_NODES_MAX], struct errmsg *em)
 {
 	struct errmsg fetch_em = {0};
 	bool any = false;

@@ -18,7 +18,6 @@
  * DB_INVALID: no address of this host, or the running nodes listen at another one. DB_IO. The message names the
  * settings to change. */
 enum db_err endpoint_open(int *fd, const struct cluster_config *config, const struct members *members,
-			  struct process nodes[CONFIG_NODES_MAX],
-			  struct errmsg *em);
+			  struct process nodes[CONFIG_NODES_MAX], struct errmsg *em);
 
 #endif

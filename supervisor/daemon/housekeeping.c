@@ -32,7 +32,7 @@ struct housekeeping {
 	bool removed;                       /* the data directory was removed, which was logged */
 	bool failing;                       /* run/no-master could not be written, which was logged */
 	char told[CLUSTER_REASON_MAX];      /* the text in run/no-master; empty: there is no such file */
-	unsigned numbers[CLUSTER_NODES_MAX]; /* of the nodes that the next two are about */
+	unsigned numbers[CLUSTER_NODES_MAX]; /* of the nodes that stamps and noted describe */
 	uint64_t stamps[CLUSTER_NODES_MAX]; /* of the salvage directories */
 	char noted[CLUSTER_NODES_MAX][160]; /* the newest salvage file that the timeline knows */
 };

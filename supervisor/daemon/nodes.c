@@ -144,7 +144,7 @@ const char *nodes_start(struct nodes *ns, const struct cluster_action *a)
 				      .floor = members_name_hosts(members) ? &a->u.spawn.floor : NULL,
 				      .members = members_count(members),
 				      .listen_fd = ns->options.endpoint_fd,
-.logs_to_stderr = ns->options.config->logging.to_stderr};
+				      .logs_to_stderr = ns->options.config->logging.to_stderr};
 	struct managed *m = &ns->items[n];
 	struct cluster_view view;
 	struct errmsg em = {0};
