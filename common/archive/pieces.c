@@ -9,11 +9,13 @@
 #include <stdlib.h>
 #include <sys/param.h>
 
+#include "common/base/clock.h"
 #include "common/base/thread.h"
 #include "common/file/write_all.h"
 #include "common/store/checksum.h"
 
-#define RING        8u /* pieces in memory at a time, each packed and unpacked */
+#define RING        8u    /* pieces in memory at a time, each packed and unpacked */
+#define SLOW_MS     4000u /* an upload that takes longer lowers the number of parallel ones */
 #define PIECE_PAGES (CATALOG_PIECE_BYTES / WAL_PAGE_SIZE)
 
 /* A piece belongs to its thread until that is joined. */
@@ -24,6 +26,7 @@ struct piece {
 	char name[OBJECT_NAME_MAX];
 	struct buf pages, object;
 	uint64_t checksum; /* of all pages that have passed through this place in the ring */
+	uint64_t upload_ms;
 	struct errmsg em;
 };
 
@@ -33,7 +36,8 @@ struct pieces {
 	struct backup_info info;
 	int fd;        /* of a download */
 	uint64_t size; /* of an upload so far */
-	size_t started;
+	size_t started, uploaded;
+	size_t window;           /* so many uploads may run at a time */
 	struct piece ring[RING]; /* the piece at started % RING has no thread */
 };
 
@@ -42,7 +46,7 @@ struct pieces *pieces_create(struct bucket *bucket, const struct object_keys *ke
 	struct pieces *all = calloc(1, sizeof(*all));
 
 	if (all != NULL)
-		*all = (struct pieces){.bucket = bucket, .keys = keys, .info = *info};
+		*all = (struct pieces){.bucket = bucket, .keys = keys, .info = *info, .window = 2};
 	return all;
 }
 
@@ -108,11 +112,28 @@ static void end_piece(struct piece *p, enum db_err err)
 
 static void upload_piece(void *arg)
 {
+	const uint64_t began_ms = clock_mono_ms();
 	struct piece *p = arg;
 	enum db_err err =
 	    object_pack(p->all->keys, p->name, p->pages.data, p->pages.len, byte_sink_to_buf(&p->object), &p->em);
 
 	end_piece(p, err == DB_OK ? bucket_put(p->all->bucket, p->name, p->object.data, p->object.len, &p->em) : err);
+	p->upload_ms = clock_mono_ms() - began_ms;
+}
+
+/* Uploads that share a slow link all end late, and the node aborts a backup that is not read meanwhile. So the window
+ * grows only while the uploads are fast. */
+static enum db_err await_window(struct pieces *all, struct errmsg *em)
+{
+	enum db_err err = DB_OK;
+
+	while (err == DB_OK && all->started - all->uploaded >= all->window) {
+		struct piece *p = &all->ring[all->uploaded++ % RING];
+
+		err = await_piece(p, em);
+		all->window = p->upload_ms < SLOW_MS ? MIN(all->window + 1, RING) : MAX(all->window - 1, 2);
+	}
+	return err;
 }
 
 enum db_err pieces_upload(struct pieces *all, const uint8_t *bytes, size_t len, struct errmsg *em)
@@ -128,8 +149,9 @@ enum db_err pieces_upload(struct pieces *all, const uint8_t *bytes, size_t len, 
 		buf_put(pages, bytes, n);
 		if (pages->failed)
 			err = errmsg_set(em, DB_NOMEM, "out of memory");
-		else if (pages->len == CATALOG_PIECE_BYTES)
-			err = start_piece(all, "upload", upload_piece, em);
+		else if (pages->len == CATALOG_PIECE_BYTES &&
+			 (err = start_piece(all, "upload", upload_piece, em)) == DB_OK)
+			err = await_window(all, em);
 	}
 	return err;
 }
