@@ -29,6 +29,7 @@ struct housekeeping {
 	struct ledger *ledger;              /* NULL: it cannot be written */
 	struct refusal *refusal;            /* NULL: there is no endpoint */
 	uint64_t absent_ms;                 /* since when no node accepts at the endpoint; 0: one does */
+	pid_t spared;                       /* see launcher_collect_orphans() */
 	bool removed;                       /* the data directory was removed, which was logged */
 	bool failing;                       /* run/no-master could not be written, which was logged */
 	char told[CLUSTER_REASON_MAX];      /* the text in run/no-master; empty: there is no such file */
@@ -204,6 +205,8 @@ static void on_round(evutil_socket_t fd, short what, void *arg)
 	watch_salvage(h);
 	rounds_tick(&h->rounds, h->options.cluster, h->options.config, now_ms);
 	note_positions(h, now_ms);
+	if (getpid() == 1)
+		launcher_collect_orphans(&h->spared);
 }
 
 /* ---- life */

@@ -4,6 +4,7 @@
  *   - writes into run/no-master why there is no master, for the nodes to tell their clients;
  *   - notes in the timeline that a node has salvaged a tail of its log;
  *   - starts the backups to a bucket (supervisor/daemon/rounds.h);
+ *   - collects orphans, if it is process 1 of a container;
  *   - records each node's position in the ledger;
  *   - answers clients at the endpoint when there has been no master for seconds (supervisor/daemon/refusal.h).
  *

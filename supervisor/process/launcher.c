@@ -382,6 +382,19 @@ void process_collect(const struct process *p, int *code, int *signal)
 		*signal = info.si_status;
 }
 
+void launcher_collect_orphans(pid_t *spared)
+{
+	siginfo_t info = {0};
+
+	while (waitid(P_ALL, 0, &info, WEXITED | WNOHANG | WNOWAIT) == 0 && info.si_pid != 0) {
+		if (getsid(info.si_pid) == info.si_pid && info.si_pid != *spared)
+			break;
+		waitpid(info.si_pid, NULL, WNOHANG);
+		info.si_pid = 0;
+	}
+	*spared = info.si_pid;
+}
+
 void process_close(struct process *p)
 {
 	if (p->pidfd >= 0)

@@ -53,6 +53,11 @@ bool process_gone(const struct process *p);
 void process_collect(const struct process *p, int *code, int *signal);
 void process_close(struct process *p); /* closes the pidfd; the process runs on */
 
+/* For process 1 of a container, which inherits the orphans of probes and of other commands: collects those that have
+ * ended. Call it periodically, and keep *spared (0 at first) between the calls. A process that launcher_spawn() may
+ * have started is spared until the next call, so that process_collect() can read how it ended. */
+void launcher_collect_orphans(pid_t *spared);
+
 /* Identifies this boot of the host: pids and start times of another one mean nothing. DB_IO. */
 enum db_err launcher_boot_id(char out[64], struct errmsg *em);
 

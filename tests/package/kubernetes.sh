@@ -230,6 +230,7 @@ install_release() {
 }
 
 step_install() {
+	local orphan
 	kube label namespace "$namespace" pod-security.kubernetes.io/enforce=restricted >/dev/null
 	openssl rand -hex 24 >"$work/token"
 	put_secret db-token --from-file "$work/token"
@@ -240,6 +241,8 @@ step_install() {
 	kube exec db-0 -- grizzly "CREATE TABLE t(id TEXT PRIMARY KEY)"
 	start_writes
 	stop_writes
+	orphan=$(kube exec db-0 -- sh -c 'sleep 1 >/dev/null 2>&1 & echo $!')
+	await "the supervisor to collect an orphan" kube exec db-0 -- test ! -e "/proc/$orphan"
 	[ "$(incarnations | grep -c ' 0$')" -eq 3 ] || die "a container was restarted: $(incarnations)"
 }
 

@@ -88,10 +88,12 @@ spec:
                 - -c
                 - >-
                   printf 'GET /ready?settled HTTP/1.1\r\nHost: localhost\r\nConnection: close\r\n\r\n' |
-                  openssl s_client -quiet -connect localhost:{{ $port }} -cert "$1" -key "$2" 2>&1 | grep -q '^HTTP/1.1 200'
+                  timeout 3 openssl s_client -quiet -connect localhost:{{ $port }} -cert "$1" -key "$2" 2>&1 |
+                  grep -q '^HTTP/1.1 200'
                 - probe
                 - {{ quote $tls.cert_file }}
                 - {{ quote $tls.key_file }}
+            timeoutSeconds: 10
             {{- else }}
             httpGet:
               path: /ready?settled
