@@ -172,17 +172,3 @@ tests:
         exp_alerts:
           - exp_labels: {severity: warning, node: node2}
             exp_annotations: {summary: "node2 has not completed a scrub for three days: damage may go unnoticed"}
-
-  - interval: 5m
-    input_series: # neither cluster makes a backup, but only the first one has writes
-      - {series: 'grizzly_backup_age_seconds{instance="a",node="node1",role="master"}', values: "0+300x600"}
-      - {series: 'grizzly_archived_lsn{instance="a",node="node1",role="master"}', values: "0+5x600"}
-      - {series: 'grizzly_backup_age_seconds{instance="b",node="node1",role="master"}', values: "0+300x600"}
-      - {series: 'grizzly_archived_lsn{instance="b",node="node1",role="master"}', values: "7x600"}
-    alert_rule_test:
-      - {eval_time: 47h, alertname: GrizzlyBackupOld, exp_alerts: []}
-      - eval_time: 49h
-        alertname: GrizzlyBackupOld
-        exp_alerts:
-          - exp_labels: {severity: critical, instance: a, node: node1, role: master}
-            exp_annotations: {summary: "the newest backup in the bucket is more than two days old, although there were writes"}

@@ -41,7 +41,7 @@ def promtool_has_nothing_to_say(c):
 def rules_are_right_and_alert_when_they_should(ctx):
     tool = promtool(ctx)
     folder = os.path.join(ctx.source_dir, "packaging", "monitoring")
-    for words in (["check", "rules", "alerts.yml"], ["test", "rules", "alerts_test.yml"]):
+    for words in (["check", "rules", "alerts.yml"], ["test", "rules", "alerts_test.yml", "alerts_days_test.yml"]):
         done = subprocess.run([tool, *words], cwd=folder, capture_output=True, text=True, check=False)
         assert done.returncode == 0, done.stdout + done.stderr
 
