@@ -155,9 +155,19 @@ static const struct members *committed_members(const struct world *w, const stru
 	return check_members_of(w, &c->committed[c->committed_lsn].state);
 }
 
+/* The checker's history ends at a lossy failover. The supervisors go on storing each committed version. */
 const struct members *check_committed_members(const struct world *w)
 {
-	return committed_members(w, w->checker);
+	const struct members *newest = committed_members(w, w->checker);
+
+	for (uint32_t i = 0; w->checker->lossy && i < w->host_count; i++) {
+		const struct supervisor_files *files = &w->hosts[i].supervisor.files;
+
+		if (&w->hosts[i] != w->astray && files->checker == w->checker &&
+		    files->members.version > newest->version)
+			newest = &files->members;
+	}
+	return newest;
 }
 
 /* The first version that names hosts is stored before it is committed, as on one host. */

@@ -127,6 +127,8 @@ void operator_act(struct world *w)
 		invite(s, &w->hosts[h]);
 	if (w->astray == NULL)
 		remove_forgetful(s);
+	if (recovery_refused_learner(w) != NULL)
+		supervisor_later(s, EV_CHANGE, recovery_refused_learner(w)->seat, 0, CHANGE_REMOVE, 0);
 	if (w->healed_us == 0 && !grow(s) && w->faults.end_us == 0)
 		faults_begin(w);
 }

@@ -157,7 +157,8 @@ static void dismiss_twin(struct world *w)
 	empty_disk(h);
 }
 
-/* A founding can fail for good if a disk was lost or two hosts had one name. No write has been acknowledged then. */
+/* A founding can fail for good if a disk was lost, two hosts had one name, or the founder's only witness was removed.
+ * No write has been acknowledged then. */
 static void give_founding_up(struct world *w)
 {
 	bool is_split = false;
@@ -168,7 +169,7 @@ static void give_founding_up(struct world *w)
 	for (uint32_t i = 0; i < w->host_count; i++)
 		is_split |=
 		    w->hosts[i].supervisor.files.checker != NULL && w->hosts[i].supervisor.files.checker != w->checker;
-	if (!is_split && recovery_is_possible(w, 0))
+	if (!is_split && recovery_is_possible(w, 0) && !recovery_lacks_witness(w))
 		return;
 	trace(w, "the operator gives the founding up");
 	for (uint32_t i = 0; i < w->host_count; i++)
@@ -211,8 +212,10 @@ void peers_operate(struct world *w)
 		return;
 	if (w->peers.twin != NULL)
 		dismiss_twin(w);
-	if (!serves && w->peers.is_muddled && w->now_us > w->healed_us + MUDDLED_US)
+	if (!serves && ((w->peers.is_muddled && w->now_us > w->healed_us + MUDDLED_US) || recovery_lacks_witness(w)))
 		give_founding_up(w);
+	if (recovery_refused_learner(w) != NULL)
+		empty_disk(recovery_refused_learner(w)->host);
 	for (uint32_t i = 0; i < w->host_count; i++)
 		bring_back(&w->hosts[i]);
 }

@@ -11,6 +11,8 @@
 
 #define LOOK_US     MS(20)
 #define PROGRESS_US MS(90000) /* until everything must be well; the longest grace of the product is 60 s */
+#define PATIENCE_US (PROGRESS_US / 4)
+#define REFUSED_US  MS(10000) /* until the operator attends to a refused learner */
 
 /* With async durability a replica may hold committed records that a failover has passed over: people have to look. */
 static bool is_refused(const struct node *n, const struct node *master)
@@ -119,6 +121,16 @@ static bool is_member(const struct node *n, const struct node *master)
 	return n->checker == master->checker && members_present(node_state_in(n, &master->master.versions.force));
 }
 
+static const struct node *refused_learner(const struct node *master)
+{
+	const struct members *members = &master->master.versions.force;
+	uint32_t pending = members_pending(members);
+	const struct node *n =
+	    pending != MEMBERS_NOBODY ? node_in_seat(master->world, master->checker, members, pending) : NULL;
+
+	return n != NULL && is_refused(n, master) ? n : NULL;
+}
+
 /* Each *_trouble() says what is not well yet; NULL: nothing. */
 
 static const char *node_trouble(const struct node *n, const struct node *master)
@@ -140,9 +152,6 @@ static const char *node_trouble(const struct node *n, const struct node *master)
 static const char *supervisor_trouble(const struct sim_supervisor *s, const struct node *master)
 {
 	const struct members *members = &master->master.versions.force;
-	uint32_t pending = members_pending(members);
-	const struct node *learner =
-	    pending != MEMBERS_NOBODY ? node_in_seat(s->world, master->checker, members, pending) : NULL;
 	struct cluster_view view;
 
 	if (s->host->is_absent || members_on_host(members, s->host->address) == 0 ||
@@ -155,7 +164,7 @@ static const char *supervisor_trouble(const struct sim_supervisor *s, const stru
 		return "a supervisor does not know the master";
 	if (!members_equal(cluster_members(s->cluster), members))
 		return "a supervisor has other members than the master";
-	if (learner != NULL && is_refused(learner, master))
+	if (refused_learner(master) != NULL)
 		return NULL; /* the learner waits to be removed */
 	if (view.changing || view.ending)
 		return "a change of the members is not completed";
@@ -235,12 +244,23 @@ void recovery_begin(struct world *w)
 	world_later(w, EV_LOOK, 0, LOOK_US, 0, 0);
 }
 
-/* With --peers: by a supervisor's outdated members, every host that could be its witness has lost its disk since. */
-static bool lacks_witness(const struct world *w)
+static bool has_waited(const struct world *w, uint64_t us)
+{
+	return w->healed_us != 0 && w->now_us > w->healed_us + us;
+}
+
+const struct node *recovery_refused_learner(const struct world *w)
+{
+	const struct node *master = has_waited(w, REFUSED_US) ? newest_master(w) : NULL;
+
+	return master != NULL ? refused_learner(master) : NULL;
+}
+
+bool recovery_lacks_witness(const struct world *w)
 {
 	uint32_t waiting = 0, members = 0;
 
-	for (uint32_t i = 0; i < w->host_count && w->peers.count > 0; i++) {
+	for (uint32_t i = 0; i < w->host_count && w->peers.count > 0 && has_waited(w, PATIENCE_US); i++) {
 		const struct sim_supervisor *s = &w->hosts[i].supervisor;
 
 		members += s->alive && members_on_host(cluster_members(s->cluster), s->host->address) != 0;
@@ -252,8 +272,9 @@ static bool lacks_witness(const struct world *w)
 /* A removal after a disk was lost may leave too few voters. Only `recover` helps then. */
 static bool is_hopeless(const struct world *w)
 {
-	return w->host_count > 1 && w->now_us > w->healed_us + PROGRESS_US / 4 && damaged_nodes(w) != 0 &&
-	       (w->peers.count == 0 || w->checker->serves) && (!recovery_is_possible(w, 0) || lacks_witness(w));
+	return w->host_count > 1 && has_waited(w, PATIENCE_US) && damaged_nodes(w) != 0 &&
+	       (w->peers.count == 0 || w->checker->serves) &&
+	       (!recovery_is_possible(w, 0) || recovery_lacks_witness(w));
 }
 
 /* For a quorum, or as the only witness that a supervisor knows: its stored members may be older than the log's. */
@@ -262,7 +283,7 @@ static bool is_needed(const struct host *h)
 	const struct world *w = h->world;
 	uint32_t i;
 
-	for (i = 0; i < w->host_count && w->now_us > w->healed_us + PROGRESS_US / 4; i++)
+	for (i = 0; i < w->host_count && has_waited(w, PATIENCE_US); i++)
 		if (i != h->index && w->hosts[i].supervisor.alive && w->hosts[i].supervisor.witnesses == 0 &&
 		    w->hosts[i].supervisor.files.members.version < check_committed_members(w)->version)
 			return true;

@@ -459,9 +459,11 @@ static void ask_witness(struct sim_supervisor *s, struct host *h)
 		claim(s, &h->supervisor);
 		return;
 	}
-	feed(&h->supervisor, &call);
 	tell_agreed(s, &h->supervisor);
-	if (!h->supervisor.alive)
+	if (h->supervisor.alive)
+		feed(&h->supervisor, &call);
+	tell_agreed(&h->supervisor, s);
+	if (!h->supervisor.alive || !s->alive)
 		return;
 	event.node = (unsigned)__builtin_ctz(nodes);
 	state = cluster_members(s->cluster)->entries[event.node].state;
@@ -469,7 +471,6 @@ static void ask_witness(struct sim_supervisor *s, struct host *h)
 		s->witnesses |= 1u << h->index;
 	event.u.floors = cluster_floors(h->supervisor.cluster);
 	feed(s, &event);
-	tell_agreed(&h->supervisor, s);
 }
 
 static void call_by_name(struct sim_supervisor *s, uint32_t name)

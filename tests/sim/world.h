@@ -720,5 +720,9 @@ void check_whole(struct node *n, const struct node *master); /* in the end */
 bool recovery_is_possible(const struct world *w, uint32_t without);
 void recovery_begin(struct world *w);
 void recovery_look(struct world *w);
+/* A node that the master has refused after a lossy failover, and whose change blocks all others; NULL: none. */
+const struct node *recovery_refused_learner(const struct world *w);
+/* With --peers: the only member waits for a witness, but all that its outdated members name were emptied or removed. */
+bool recovery_lacks_witness(const struct world *w);
 
 #endif
