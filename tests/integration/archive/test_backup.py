@@ -172,7 +172,7 @@ def begin_and_freeze(c, path, *options):
     raise AssertionError("no copy could be stopped on its way")
 
 
-@scenario(timeout_s=90)
+@scenario(timeout_s=90, quick=False)
 def killed_node_breaks_the_copy_cleanly_or_another_takes_over(c):
     fill(c, 60)
     c.wait_converged()

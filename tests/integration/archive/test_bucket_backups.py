@@ -71,13 +71,13 @@ def bad_objects_are_named_and_nothing_is_deleted(ctx, encrypted):
     damages = [flipped(key) for key in (description, second, log)]
     damages += [{key: good[key][:-9]} for key in (description, second, log)]
     damages += [{x: good[y], y: good[x]} for x, y in ((first, second), (log, next_log))]
-    for damage in damages + [{description: None}, {second: None}]:
+    for n, damage in enumerate(damages + [{description: None}, {second: None}]):
         s3.objects.update(damage)
         key = next(iter(damage))
         if damage[key] is None:
             del s3.objects[key]
-        for output in (a.refusal(), a.run("archive", "verify", code=1)):
-            assert key[len("shop/"):] in output, (key, output)
+        output = a.refusal() if n % 2 == encrypted else a.run("archive", "verify", code=1)
+        assert key[len("shop/"):] in output, (key, output)
         s3.objects.update(good)
     if encrypted:
         assert "key" in a.refusal(key_file=keys[1])

@@ -179,7 +179,7 @@ def what_cannot_be_restored_is_refused_and_leaves_nothing(ctx):
     assert c.command("restore").returncode == 2
 
 
-@scenario(start=False, timeout_s=60)
+@scenario(start=False, timeout_s=60, quick=False)
 def interrupted_restore_leaves_no_data_directory(ctx):
     c = ctx.cluster(replicas=0)
     c.start()

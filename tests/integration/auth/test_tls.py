@@ -212,7 +212,7 @@ def sessions_are_resumed(ctx):
             assert s.session_reused
 
 
-@scenario(start=False, timeout_s=120)
+@scenario(start=False, timeout_s=120, quick=False)
 def reload_under_load_drops_no_connection(ctx):
     c = serve(ctx, replicas=1)
     c.ok("CREATE TABLE t(a)")
@@ -260,7 +260,7 @@ def reload_under_load_drops_no_connection(ctx):
     assert sum(counts) >= 80, counts
 
 
-@scenario(start=False, timeout_s=120)
+@scenario(start=False, timeout_s=120, quick=False)
 def large_bodies_large_answers_and_slow_readers(ctx):
     c = serve(ctx, http={"request_timeout_ms": 2000 * ctx.slow})
     text = "x" * (12 << 20)

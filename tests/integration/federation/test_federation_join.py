@@ -212,7 +212,7 @@ def errors_name_node_and_table(ctx):
     assert "refused the token" in refused.message, refused.text
 
 
-@scenario(start=False, timeout_s=120)
+@scenario(start=False, timeout_s=120, quick=False)
 def a_lost_node_never_shortens_an_answer(ctx):
     a, b = two(ctx, rows=300000)
     client = Client("127.0.0.1", a.port, a.token, timeout_s=60, keep_alive=False)

@@ -395,7 +395,7 @@ def clients_that_leave_end_the_work_there(ctx):
     fake.close()
 
 
-@scenario(start=False, timeout_s=60)
+@scenario(start=False, timeout_s=60, quick=False)
 def node_stops_in_order_while_clients_stall(ctx):
     a, b = two(ctx)
     b.ok("CREATE TABLE big(id INTEGER PRIMARY KEY, name TEXT, amount REAL, grp INTEGER)")

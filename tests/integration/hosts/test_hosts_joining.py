@@ -29,7 +29,7 @@ def certificate_settings(host, ca):
     return path
 
 
-@scenario(start=False, timeout_s=120, cases={"insecure": (False,), "tls": (True,)}, quick=("tls",))
+@scenario(start=False, timeout_s=120, cases={"insecure": (False,), "tls": (True,)}, quick=False)
 def the_same_commands_make_the_cluster_and_start_it_again(ctx, tls):
     hosts = Hosts(ctx)
     first = hosts[1]

@@ -79,7 +79,7 @@ def endless_statements_hold_nobody(c, kind):
     c.wait_converged()
 
 
-@scenario(timeout_s=60, replicas=1, settings={"query": {"slow_threads": 1}})
+@scenario(timeout_s=60, replicas=1, settings={"query": {"slow_threads": 1}}, quick=False)
 def more_endless_reads_than_threads_take_turns(c):
     c.ok("CREATE TABLE rows(v)")
     c.ok("INSERT INTO rows " + ENDLESS.replace("FROM c)", "FROM c LIMIT 20000)") + "SELECT 1 FROM c")

@@ -339,7 +339,7 @@ class Attack(threading.Thread):
             s.close()
 
 
-@scenario(start=False, timeout_s=120)
+@scenario(start=False, timeout_s=120, quick=False)
 def strangers_neither_cut_a_link_nor_keep_a_member_out(ctx):
     ctx.need_open_files(4096)
     c = serve(ctx, replicas=2, **OVER_TCP)

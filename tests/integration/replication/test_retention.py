@@ -100,7 +100,7 @@ def process_of(c, node):
     raise AssertionError("no process of " + node)
 
 
-@scenario(timeout_s=120, settings=SMALL)
+@scenario(timeout_s=120, settings=SMALL, quick=False)
 def replica_stopped_during_its_snapshot_is_cut_off_too(c):
     c.ok("CREATE TABLE churn(v); INSERT INTO churn VALUES (x'')")
     c.ok("CREATE TABLE big(v)")
@@ -169,7 +169,7 @@ def replica_lost_under_load_comes_back_though_more_is_written_than_the_log_may_h
     c.check_integrity()
 
 
-@scenario(timeout_s=90, settings=SMALL)
+@scenario(timeout_s=90, settings=SMALL, quick=False)
 def backup_that_holds_the_log_is_broken_off_at_the_cap(c):
     c.ok("CREATE TABLE churn(v); INSERT INTO churn VALUES (x'')")
     c.ok("CREATE TABLE big(v)")

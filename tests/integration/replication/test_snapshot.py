@@ -140,7 +140,7 @@ def snapshot_goes_on_where_it_was_cut_short(c):
     assert c.query("SELECT count(*) FROM big", node=node, consistency="stale").value == 1000
 
 
-@scenario(timeout_s=120, settings=SMALL_LOG)
+@scenario(timeout_s=120, settings=SMALL_LOG, quick=False)
 def writes_and_reads_go_on_during_a_snapshot(c):
     fill(c, 60)
     trim(c)
@@ -205,7 +205,7 @@ def master_killed_during_a_snapshot(c):
     c.check_integrity()
 
 
-@scenario(timeout_s=120, settings=SMALL_LOG)
+@scenario(timeout_s=120, settings=SMALL_LOG, quick=False)
 def replica_killed_during_a_snapshot(c):
     fill(c, 100)
     trim(c)

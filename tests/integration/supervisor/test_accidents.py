@@ -178,7 +178,7 @@ def base_file_written_by_another_program_is_replaced(c):
         assert c.query("SELECT v FROM keep", node=node, consistency="stale").value == 7, node
 
 
-@scenario(timeout_s=60)
+@scenario(timeout_s=60, quick=False)
 def looking_changes_nothing(c):
     """A command that only lists took the leader's lock away."""
     c.ok("CREATE TABLE keep(v)")

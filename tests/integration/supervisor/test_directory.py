@@ -50,7 +50,7 @@ def remove(place):
         shutil.rmtree(place, ignore_errors=True)
 
 
-@scenario(timeout_s=120)
+@scenario(timeout_s=120, quick=False)
 def directory_is_known_whatever_is_done_to_it(c):
     copy = os.path.join(c.ctx.directory, "a copy")
     c.ok("CREATE TABLE t(v); INSERT INTO t VALUES (7)")

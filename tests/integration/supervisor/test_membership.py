@@ -218,7 +218,7 @@ def freeze_all(c, nodes):
     return [c.freeze_pid(c.last_pids[n]) for n in nodes]
 
 
-@scenario(timeout_s=90, settings=SETTINGS)
+@scenario(timeout_s=90, settings=SETTINGS, quick=False)
 def the_quorum_follows_the_members(c):
     c.ok("CREATE TABLE q(v)")
     add(c, 4)
@@ -408,7 +408,7 @@ def a_change_survives_the_death_of(c, victim):
     c.wait_converged()
 
 
-@scenario(timeout_s=90)
+@scenario(timeout_s=90, quick=False)
 def members_survive_a_kill_of_everything(c):
     load = Load(c, writers=2)
     add(c, 4)

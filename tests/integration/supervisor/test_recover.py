@@ -150,7 +150,7 @@ def outlive(c, survivor):
     return [node["id"] for node in c.status()["nodes"]]
 
 
-@scenario(timeout_s=120, settings=SETTINGS)
+@scenario(timeout_s=120, settings=SETTINGS, quick=False)
 def members_that_changed_are_those_that_are_recovered(c):
     """The configuration still names the three of the beginning, of which one has left and a fourth has come."""
     c.ok("CREATE TABLE t(v); INSERT INTO t VALUES (1)")
