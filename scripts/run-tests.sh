@@ -32,7 +32,7 @@ quick_scenarios=(
 tsan_scenarios=(replication/replicas_are_equal_after_load failover/killed_master_loses_no_acknowledged_insert_on_fresh
 	switchover/switchover_under_load_fails_no_request_on_kept links/over_tls_if_there_is_tls restart/orderly_stop
 	streaming/streams_are_one_snapshot transactions/all_kinds_together dialects/mcp_tools
-	query/runaway_query federation_faults/crowds_join_at_once)
+	query/runaway_query federation_faults/crowds_join_at_once bucket_first_start/a_first_start_waits)
 # These programs start no thread, so ThreadSanitizer skips them. It also skips the fuzz targets and the simulator.
 tsan_skips=(
 	test_ack_watch test_admission test_answer test_auth test_backup_file test_catch_up test_change test_cluster
