@@ -330,10 +330,13 @@ void hosts_on_witness(struct cluster *c, const struct cluster_event *ev, uint64_
 }
 
 /* The only hosts that our stored members know may be gone for good. A newer host can then be our witness, but only its
- * own call tells us of it. */
+ * own call tells us of it. And if every node that we know was removed along with ours, no node tells us of that. */
 void hosts_on_agreed(struct cluster *c, const struct members *committed, uint64_t now_ms)
 {
-	if (!removed_check(c, committed, true, now_ms) && c->awaits_witnesses && c->first_witness_ms == UINT64_MAX)
+	bool lacks_witness = c->awaits_witnesses && c->first_witness_ms == UINT64_MAX;
+	bool is_left_out = c->hosts && !cluster_serves(c) && members_on_host(committed, c->opt.host) == 0;
+
+	if (!removed_check(c, committed, true, now_ms) && (lacks_witness || is_left_out))
 		learn_agreed(c, committed, now_ms);
 }
 

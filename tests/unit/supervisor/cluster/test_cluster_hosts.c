@@ -601,6 +601,22 @@ UNIT_TEST(a_host_that_was_added_meanwhile_can_be_the_witness)
 	CU_ASSERT(s.nodes[1].spawns == 1 && s.nodes[1].floor.lsn == 9);
 }
 
+UNIT_TEST(a_running_host_learns_of_its_removal_though_all_nodes_that_it_knows_are_gone)
+{
+	struct members newer;
+
+	serve("ab", 'b');
+	s.nodes[0].silent = s.nodes[2].silent = true;
+	run(5000);
+	newer = s.members;
+	newer.version += 7;
+	newer.entries[0].state = newer.entries[1].state = MEMBERS_REMOVED;
+	newer.entries[2] = voter_on('c');
+	step((struct cluster_event){.type = CLUSTER_AGREED, .u.agreed = &newer});
+	run(500);
+	CU_ASSERT(members_equal(&s.stored, &newer));
+}
+
 UNIT_TEST(only_the_masters_supervisor_keeps_a_ticket_for_one_addition_and_one_term)
 {
 	struct gather_ticket kept = {0};
