@@ -251,10 +251,15 @@ static bool lacks(const struct node *n, uint64_t lsn)
 	       (record_of(n, lsn, &checksum) && checksum != n->checker->committed[lsn].checksum);
 }
 
-/* A base file beyond the committed history holds a history of its own. */
+/* A node that has got back all that it forgot may lag like any replica. A base file beyond the committed history holds
+ * a history of its own. */
 static bool is_outdated(const struct node *n)
 {
-	return n->forgot && (lacks(n, n->checker->committed_lsn) || n->disk.base.lsn > n->checker->committed_lsn);
+	uint64_t lsn = n->checker->committed_lsn;
+
+	if (n->disk.last.lsn < lsn && n->disk.last.lsn >= n->forgot_lsn && n->disk.promised_term >= n->forgot_term)
+		lsn = n->disk.last.lsn;
+	return n->forgot && (lacks(n, lsn) || n->disk.base.lsn > n->checker->committed_lsn);
 }
 
 static bool is_shut_out(const struct node *n)

@@ -169,6 +169,10 @@ static void replace_files(struct world *w, uint32_t nodes, bool whole)
 	trace(w, "nodes %x%s get other files", nodes, whole ? " and their supervisor" : "");
 	for (i = 0; i < SIM_NODES_MAX; i++) {
 		if (nodes >> i & 1) {
+			uint64_t held = w->nodes[i].disk.last.lsn, committed = w->checker->committed_lsn;
+
+			w->nodes[i].forgot_lsn = held > committed ? held : committed;
+			w->nodes[i].forgot_term = w->nodes[i].disk.promised_term;
 			disk_copy(&w->nodes[i].disk, &w->image.disks[i]);
 			w->nodes[i].forgot = true;
 		}

@@ -237,6 +237,7 @@ struct node {
 	struct disk disk;
 	bool retired; /* its store was put aside */
 	bool forgot;  /* its disk was emptied or replaced by an older copy */
+	uint64_t forgot_lsn, forgot_term; /* what it must hold and have promised to have forgotten nothing */
 	/* the process */
 	bool alive;       /* there is one */
 	bool up;          /* it has opened its files and listens */
