@@ -396,7 +396,9 @@ step_bucket() {
 
 step_mutual_tls() {
 	start_writes
-	upgrade --set settings.tls.client_certificates=required,settings.tls.client_ca_file=/etc/grizzly/tls/ca.crt
+	upgrade --set settings.tls.client_certificates=optional,settings.tls.client_ca_file=/etc/grizzly/tls/ca.crt
+	await_hosts 3
+	upgrade --set settings.tls.client_certificates=required
 	await_hosts 3
 	stop_writes
 	! kube exec client -- grizzly --token-file /tls/token --retry-for 0 "SELECT 1" 2>/dev/null ||

@@ -407,7 +407,9 @@ void host_faults_leave_one(struct world *w)
 	struct host *h = victim(w);
 	uint64_t how = rng_below(&w->rng, 8);
 
-	if (how > 4 || (w->peers.count > 0 && !w->checker->serves) || !recovery_is_possible(w, host_nodes(h)))
+	/* A second host of one name is a lasting fault already. */
+	if (how > 4 || w->peers.twin != NULL || (w->peers.count > 0 && !w->checker->serves) ||
+	    !recovery_is_possible(w, host_nodes(h)))
 		return;
 	trace(w, "a fault of host%u lasts", h->index + 1);
 	if (how != 0)

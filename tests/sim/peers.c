@@ -184,14 +184,18 @@ static void bring_back(struct host *h)
 	struct world *w = h->world;
 	struct sim_supervisor *s = &h->supervisor;
 	struct cluster_view view;
+	uint32_t own;
 
 	if (!s->alive)
 		return;
 	cluster_view(s->cluster, &view);
+	own = members_on_host(cluster_members(s->cluster), h->address);
+	if (own != 0)
+		s->was_joining = cluster_members(s->cluster)->entries[__builtin_ctz(own)].state == MEMBERS_JOINING;
 	if (s->files.checker != w->checker && w->checker->serves) {
 		empty_disk(h);
-	} else if ((w->peers.has_removals || w->peers.twin != NULL || s->exits >= LEARNER_EXITS) && !view.rejoins &&
-		   (view.outdated || members_on_host(&s->files.members, h->address) == 0)) {
+	} else if ((w->peers.has_removals || w->peers.twin != NULL || s->exits >= LEARNER_EXITS || s->was_joining) &&
+		   !view.rejoins && (view.outdated || members_on_host(&s->files.members, h->address) == 0)) {
 		super_die(s);
 		host_up_later(h, MS(10));
 	}

@@ -632,6 +632,7 @@ void super_start(struct sim_supervisor *s)
 	s->paused_us = s->tick_us = s->ticket.value = 0;
 	s->stepping = s->roster_due = false;
 	s->queue_count = s->changes_asked = s->witnesses = s->exits = 0;
+	s->was_joining = false;
 	memset(s->watched, 0, sizeof(s->watched));
 	memset(s->timer_us, 0, sizeof(s->timer_us));
 	memset(s->seq, 0, sizeof(s->seq));

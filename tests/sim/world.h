@@ -304,6 +304,7 @@ struct sim_supervisor {
 	uint32_t watched[SIM_NODES_MAX];     /* the process that is its node's; 0: none */
 	bool answered[SIM_NODES_MAX];
 	bool roster_due;
+	bool was_joining;      /* its node was last seen in the joint membership */
 	unsigned exits;         /* of its nodes' processes */
 	unsigned changes_asked; /* and not answered yet */
 	uint32_t witnesses;     /* bit h: host h has told its floors */
