@@ -67,7 +67,7 @@ def the_same_commands_make_the_cluster_and_start_it_again(ctx, tls):
     assert hosts.wait(lambda: hosts[3].query("SELECT x FROM t").rows, 20, "a read") == [[1]]
 
 
-@scenario(start=False, timeout_s=120)
+@scenario(start=False, timeout_s=120, quick=False)
 def a_host_on_standby_is_added_and_removed(ctx):
     hosts = Hosts(ctx).start(1)
     first, second, third = hosts

@@ -108,7 +108,7 @@ def a_second_host_of_one_name_waits_until_the_first_is_gone(ctx):
     rows.check()
 
 
-@scenario(start=False, timeout_s=120)
+@scenario(start=False, timeout_s=120, quick=False)
 def the_list_shrinks_and_grows_with_kept_disks(ctx):
     hosts = Peers(ctx, 4).start(3)
     first, second, third, fourth = hosts

@@ -54,7 +54,7 @@ def peer(c, node):
     return next(r for r in c.node_status(c.last_master)["replicas"] if r["id"] == node)
 
 
-@scenario(timeout_s=120, settings=SMALL)
+@scenario(timeout_s=120, settings=SMALL, quick=False)
 def stopped_replica_is_cut_off_at_the_cap_and_comes_back_by_snapshot(c):
     c.ok("CREATE TABLE churn(v); INSERT INTO churn VALUES (x'')")
     c.wait_converged()

@@ -113,7 +113,7 @@ def replica_that_was_away_for_longer_than_the_log_gets_a_snapshot(ctx):
     c.check_integrity()
 
 
-@scenario(timeout_s=120, settings=SMALL_LOG)
+@scenario(timeout_s=120, settings=SMALL_LOG, quick=False)
 def snapshot_goes_on_where_it_was_cut_short(c):
     fill(c, 100)
     trim(c)
