@@ -69,7 +69,7 @@ static off_t overflow_offset(int index)
 	return 2 * SLOTFILE_SLOT_SIZE + (off_t)index * SLOTFILE_OVERFLOW_SIZE;
 }
 
-/* Whatever lies beyond the end of the file stays as it is in slot. */
+/* If the file ends early, the remaining bytes of slot are not changed. */
 static bool read_slot(const struct slotfile *f, uint8_t *slot, int index)
 {
 	return pread(f->fd, slot, SLOTFILE_SLOT_SIZE, (off_t)index * SLOTFILE_SLOT_SIZE) >= 0 &&

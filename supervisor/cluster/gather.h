@@ -29,7 +29,7 @@ enum gather_kind {
 	GATHER_MEMBER,
 };
 
-/* What a host has said about itself. All zero: it has not answered. */
+/* A host's response to the state request. All zero: the host has not responded. */
 struct gather_state {
 	enum gather_kind kind;
 	uint64_t asked_ms; /* when the request was sent, by the asker's clock */
@@ -67,7 +67,7 @@ struct gather_decision gather_decide(const struct gather_state *states, unsigned
  * before the first start. */
 void gather_found(struct members *m, unsigned count);
 
-/* What the supervisor with this core answers to the host named asker. */
+/* Returns this supervisor's response to a state request from the host named asker. */
 struct gather_state gather_answer(const struct cluster *c, const char *asker, uint64_t now_ms);
 
 /* Two hosts of one name may both be invited, but only one may get the new node. So a waiting process answers with a

@@ -144,8 +144,8 @@ static void do_probe(struct sim_supervisor *s, const struct cluster_action *a)
 		enqueue(s, &ev);
 }
 
-/* What lies in its directory makes way. A process that is there all the same was left by a supervisor that died: it has
- * lost its files, and is killed as a stranger at the next start. */
+/* Sets the node's files aside. If the node still runs, a supervisor that died has left it behind. That process has lost
+ * its files, and the next supervisor kills it. */
 void super_retire(struct node *n)
 {
 	if (n->checker == NULL)

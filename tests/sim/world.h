@@ -406,7 +406,7 @@ struct term_use {
 	bool promoted;   /* a supervisor has sent its PROMOTE */
 };
 
-/* What a node has done. It counts also when the node's disk is gone. */
+/* The checker's record of a node's actions, which outlasts the node's disk. */
 struct deeds {
 	uint64_t voted_term; /* of the last SET_TERM that it accepted with an undamaged log */
 	uint64_t held_lsn;   /* when its disk was emptied */
