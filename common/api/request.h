@@ -25,6 +25,7 @@ enum query_format { QUERY_ROWS, QUERY_OBJECTS, QUERY_NDJSON };
 
 #define QUERY_NAMED_PARAMS_MAX 1000 /* names in one `params` object */
 #define QUERY_REQUEST_ID_MAX   64   /* bytes of a request_id */
+#define QUERY_AS_OF_MAX        47   /* bytes of an "as_of" */
 #define QUERY_FINGERPRINT_SIZE 16
 
 enum query_value_type { QUERY_NULL, QUERY_INTEGER, QUERY_REAL, QUERY_TEXT, QUERY_BLOB };
@@ -72,6 +73,7 @@ struct query_request {
 	const char *request_id; /* NUL-terminated, as query_request_id_ok() has it; NULL: not given */
 	/* Its name in logs: its request_id, or the name that the frontend found or made; "": none. */
 	char trace_id[QUERY_REQUEST_ID_MAX + 1];
+	char as_of[QUERY_AS_OF_MAX + 1]; /* an LSN in digits, an event's id or a time; "": the present */
 	const struct query_request
 	    *asked; /* the client's, for which this one stands in: its fingerprint counts; NULL: none */
 	const struct query_copies *copies; /* rows of other nodes that the writer needs (copies.h); NULL: none */
