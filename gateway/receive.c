@@ -63,6 +63,8 @@ static enum query_code look_at_text(struct front_request *req, struct query_erro
 	enum federated_plan plan;
 	enum query_code code = admin_sql_parse(req->query, &admin, error);
 
+	if (req->query->interval_ms != UINT64_MAX)
+		return query_error_set(error, QUERY_BAD_REQUEST, "\"interval_ms\" is only for /watch");
 	if (req->query->qualifies_columns && !result_shape_can_qualify())
 		return query_error_set(error, QUERY_BAD_REQUEST,
 				       "qualified names need a SQLite with SQLITE_ENABLE_COLUMN_METADATA");

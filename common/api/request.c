@@ -7,6 +7,7 @@
  */
 #include "common/api/request.h"
 
+#include <assert.h>
 #include <errno.h>
 #include <math.h>
 #include <stdlib.h>
@@ -22,6 +23,7 @@
 struct parsed {
 	struct query_request request;
 	char *body;
+	char *params_text;          /* of a script */
 	struct query_param *params; /* of all statements, one after the other */
 };
 
@@ -287,6 +289,14 @@ static enum query_code read_token(struct parser *p)
 	return QUERY_OK;
 }
 
+static enum query_code read_interval(struct parser *p)
+{
+	if (p->json.value.type != JSON_INTEGER || p->json.value.integer < 0)
+		return query_error_set(p->error, QUERY_BAD_REQUEST, "\"interval_ms\" must be an integer, zero or more");
+	p->request->interval_ms = (uint64_t)p->json.value.integer;
+	return QUERY_OK;
+}
+
 /* own: what "sql" and "params" say. */
 static enum query_code read_member(struct parser *p, struct query_statement *own)
 {
@@ -304,6 +314,8 @@ static enum query_code read_member(struct parser *p, struct query_statement *own
 		return read_statements(p);
 	if (strcmp(key, "token") == 0)
 		return read_token(p);
+	if (strcmp(key, "interval_ms") == 0)
+		return read_interval(p);
 	if (options_know(key))
 		return options_take(p->request, &p->given, key, &p->json.value, p->error);
 	return query_error_set(p->error, QUERY_BAD_REQUEST, "unknown key \"%.100s\"", key);
@@ -385,7 +397,8 @@ static struct parsed *new_request(void)
 	struct parsed *parsed = malloc(sizeof(*parsed));
 
 	if (parsed != NULL)
-		*parsed = (struct parsed){.request = {.max_lag_ms = UINT64_MAX, .document = parsed}};
+		*parsed = (struct parsed){
+		    .request = {.max_lag_ms = UINT64_MAX, .interval_ms = UINT64_MAX, .document = parsed}};
 	return parsed;
 }
 
@@ -500,12 +513,29 @@ enum query_code query_request_parse_script(struct query_request **out, const voi
 	return QUERY_OK;
 }
 
+enum query_code query_request_parse_params(struct query_request *r, const char *json, size_t len,
+					   struct query_error *error)
+{
+	struct parser p = {.error = error, .request = r, .parsed = r->document};
+	enum query_code code;
+
+	assert(r->statement_count == 1 && p.parsed->params_text == NULL);
+	json_reader_init(&p.json, json, len);
+	json_reader_next(&p.json);
+	code = check_json(&p, read_params(&p, &r->statements[0]));
+	p.parsed->params_text = json_reader_take(&p.json);
+	json_reader_fini(&p.json);
+	place_params(p.parsed);
+	return code;
+}
+
 void query_request_free(struct query_request *r)
 {
 	struct parsed *parsed = r == NULL ? NULL : r->document;
 
 	if (parsed != NULL) {
 		free(parsed->body);
+		free(parsed->params_text);
 		free(parsed->params);
 		free(r->statements);
 	}

@@ -66,6 +66,7 @@ struct query_request {
 	uint64_t min_lsn;       /* 0: not given */
 	uint64_t max_lag_ms;    /* UINT64_MAX: not given */
 	uint64_t timeout_ms;    /* 0: not given */
+	uint64_t interval_ms;   /* of a live query; UINT64_MAX: not given */
 	enum query_format format;
 	bool integer_texts; /* in the answer, integers beyond +-2^53 are {"$int":"…"} */
 	bool qualifies_columns; /* a read names a column of a table "table.name" */
@@ -98,6 +99,10 @@ struct query_option {
 enum query_code query_request_parse_script(struct query_request **out, const void *script, size_t len,
 					   const struct query_option *options,
 					   const struct query_request_limits *limits, struct query_error *error);
+/* Gives a parsed script its parameters, once: json is the value of the key "params". After an error the caller must
+ * still free r. */
+enum query_code query_request_parse_params(struct query_request *r, const char *json, size_t len,
+					   struct query_error *error);
 void query_request_free(struct query_request *r); /* NULL is fine */
 
 /* 1 to QUERY_REQUEST_ID_MAX bytes of UTF-8 without control characters (U+0000 to U+001F, U+007F to U+009F). */

@@ -140,6 +140,22 @@ static void fuzz_body(struct fuzz_in *in)
 	query_request_free(r);
 }
 
+/* The option "params" in the URL of /watch. */
+static void fuzz_params(const struct fuzz_in *in)
+{
+	const struct query_request_limits limits = {.sql_length_max = 200, .statements_max = 5};
+	struct query_request *r;
+	struct query_error error;
+
+	FUZZ_CHECK(query_request_parse_script(&r, "SELECT ?", 8, &(struct query_option){0}, &limits, &error) ==
+		   QUERY_OK);
+	if (query_request_parse_params(r, (const char *)in->p, in->left, &error) == QUERY_OK)
+		check_request(r, &limits);
+	else
+		FUZZ_CHECK(error.code == QUERY_BAD_REQUEST);
+	query_request_free(r);
+}
+
 /* ---- numbers */
 
 static void check_real(double v)
@@ -198,6 +214,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 		break;
 	default:
 		fuzz_body(&in);
+		fuzz_params(&in);
 	}
 	return 0;
 }
