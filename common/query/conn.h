@@ -36,6 +36,10 @@ enum conn_control {
 	CONN_CONTROL_COUNT
 };
 
+/* The arguments are those of SQLite's preupdate hook. */
+typedef void conn_row_hook(void *arg, sqlite3 *db, int op, const char *schema, const char *table,
+			   sqlite3_int64 old_rowid, sqlite3_int64 new_rowid);
+
 struct query_conn {
 	sqlite3 *db; /* owned */
 	struct query_conn_options options;
@@ -53,6 +57,10 @@ struct query_conn {
 	struct query_error refusal;      /* of STEP_REFUSED: step.h */
 	uint64_t repeated_lsn;           /* see query_repeated_lsn() */
 	const struct built_index *built; /* see query_use_built_index() */
+	struct capture *capture;         /* NULL: the change feed is off (capture.h) */
+	bool has_capture_table;          /* the virtual table of capture.c is registered */
+	conn_row_hook *row_hook;         /* shares the preupdate hook with the capture; NULL: none */
+	void *row_hook_arg;
 	bool foreign_keys_failed;        /* the running write failed because of a foreign key */
 	bool in_batch; /* between query_batch_begin() and commit or rollback, even when SQLite lost the transaction */
 };

@@ -38,6 +38,7 @@ struct query_conn_options {
 	struct receipts_bounds receipts;
 	uint64_t (*next_lsn)(void *arg); /* what the open transaction's record will have, for its receipts; NULL: 0 */
 	void *next_lsn_arg;
+	uint64_t event_bytes_max; /* of one transaction in the change feed; 0: no limit */
 };
 
 /* Takes db on DB_OK (query_conn_free() closes it); on error it stays the caller's. Foreign keys are enforced,

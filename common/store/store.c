@@ -468,6 +468,11 @@ uint64_t store_unseen_log_bytes(struct store *s)
 	return s->log_bytes - atomic_load(&s->visible_log_bytes);
 }
 
+uint64_t store_transaction_bytes_max(const struct store *s)
+{
+	return s->transaction_bytes_max;
+}
+
 uint64_t store_durable_lsn(struct store *s)
 {
 	return wal_durable_lsn(s->wal);
