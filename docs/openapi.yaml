@@ -671,7 +671,7 @@ components:
     ErrorCode:
       type: string
       enum: [BAD_REQUEST, SQL_ERROR, STREAM_EXPIRED, CONSTRAINT, CONFLICT, UNAUTHORIZED, FORBIDDEN, NOT_FOUND,
-             METHOD_NOT_ALLOWED, TOO_LARGE, OVERLOADED, REMOTE_ERROR, NO_MASTER, NO_QUORUM, TIMEOUT, INTERNAL]
+             METHOD_NOT_ALLOWED, GONE, TOO_LARGE, OVERLOADED, REMOTE_ERROR, NO_MASTER, NO_QUORUM, TIMEOUT, INTERNAL]
 
     QueryRequest:
       description: A request has either `sql`, with optional `params`, or `statements`.

@@ -21,7 +21,7 @@ static enum query_code run_job(struct remote_job *job, struct query_conn *c, str
 		return query_error_set(error, QUERY_TOO_LARGE,
 				       "this write needs more than %zu MiB of rows of other nodes: split it",
 				       FILL_BYTES_MAX >> 20);
-	case QUERY_GONE:
+	case QUERY_ABANDONED:
 		return query_error_set(error, QUERY_NO_MASTER, "the node is stopping; the request was not executed");
 	default:
 		return error->code;

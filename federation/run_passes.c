@@ -59,7 +59,7 @@ static enum query_outcome fail_remote(struct remote_query *q, struct query_error
 	int statement = error->code != QUERY_OK ? error->statement : -1;
 
 	if (q->asker->cancelled != NULL && atomic_load(q->asker->cancelled))
-		return QUERY_GONE;
+		return QUERY_ABANDONED;
 	*error = q->error;
 	error->statement = statement;
 	return QUERY_FAILED;
@@ -77,7 +77,7 @@ static enum query_outcome run_pass(struct remote_query *q, struct run *r, struct
 	scope_reset(r->c); /* the next pass, or request, begins without this one's BEGIN and PRAGMAs */
 	if (q->error.code != QUERY_OK)
 		return fail_remote(q, r->error);
-	if (outcome == QUERY_GONE || r->c->guard.stop != GUARD_GO)
+	if (outcome == QUERY_ABANDONED || r->c->guard.stop != GUARD_GO)
 		return outcome;
 	if (q->missed) {
 		bool whole_pass = !q->abort && outcome == QUERY_ANSWERED;

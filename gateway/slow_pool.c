@@ -186,7 +186,7 @@ static bool run_read(struct slow_thread *t, struct slow_job *job)
 		note_broken(&error);
 		end_stream(job, &out, false);
 		break;
-	case QUERY_GONE:
+	case QUERY_ABANDONED:
 		http_stream_end(job->stream, false);
 		break;
 	case QUERY_OVER_BUDGET:

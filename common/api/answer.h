@@ -24,6 +24,7 @@
 	X(FORBIDDEN, 403)                                                                                              \
 	X(NOT_FOUND, 404)                                                                                              \
 	X(METHOD_NOT_ALLOWED, 405)                                                                                     \
+	X(GONE, 410)                                                                                                   \
 	X(TOO_LARGE, 413)                                                                                              \
 	X(OVERLOADED, 429)                                                                                             \
 	X(REMOTE_ERROR, 502)                                                                                           \

@@ -170,6 +170,10 @@ struct cluster_config {
 	} retries;
 	struct {
 		uint64_t keep_bytes;
+		uint64_t keep_s;
+	} feed;
+	struct {
+		uint64_t keep_bytes;
 		uint64_t max_bytes;
 	} log;
 	struct {

@@ -223,6 +223,10 @@ const struct config_key config_keys[] = {
     {"retries", "bytes_max", CONFIG_MAY_DIFFER, NUMBER(retries.bytes_max, 64 * KIB, 64 * GIB, 64 * MIB),
      "The maximum total size of the idempotency records, counting the id, the response and 64 bytes for each. The "
      "oldest are discarded first."},
+    {"feed", "keep_bytes", CONFIG_RELOAD | CONFIG_MAY_DIFFER, NUMBER(feed.keep_bytes, MIB, 1024 * GIB, 256 * MIB),
+     "The maximum size of the change feed. The oldest events are pruned first, whether or not they have been read."},
+    {"feed", "keep_s", CONFIG_RELOAD | CONFIG_MAY_DIFFER, NUMBER(feed.keep_s, 1, 3660 * (uint64_t)86400, 86400),
+     "How long the change feed keeps an event, unless `feed.keep_bytes` prunes it first."},
     {"replication", "local", CONFIG_MAY_DIFFER, WORD(replication.local, local_words, REPLICATION_IPC),
      "How nodes with the same `bind` address replicate: over Unix sockets in the data directory (`ipc`), or over "
      "their ports (`tcp`), with TLS if it is configured."},

@@ -102,7 +102,7 @@ enum query_outcome {
 	QUERY_OVER_BUDGET, /* ops_max or bytes_max was exceeded, nothing was flushed: run it again elsewhere */
 	QUERY_WRITES,      /* only with ops_max: an extension's function writes, so it is a request for the writer */
 	QUERY_BROKEN, /* failed after a piece was flushed: out holds the end that says so, then close the connection */
-	QUERY_GONE,   /* the client has gone; nothing more to say */
+	QUERY_ABANDONED,   /* the client has gone; nothing more to say */
 };
 
 /* query_classify() for a thread that others wait for: preparing a statement may take long, however short it is.

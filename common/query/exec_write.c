@@ -89,7 +89,7 @@ static enum query_code run_guarded(struct run *r, uint64_t deadline_ms)
 	outcome = run_request(r);
 	pace_end(&r->c->pace);
 	guard_disarm(&r->c->guard);
-	if (outcome == QUERY_GONE)
+	if (outcome == QUERY_ABANDONED)
 		return query_error_set(r->error, QUERY_TIMEOUT, "the client has left; its write was undone");
 	return outcome == QUERY_ANSWERED ? QUERY_OK : r->error->code;
 }

@@ -12,7 +12,7 @@
 #include <stdbool.h>
 
 #include "common/base/buf.h"
-#include "common/api/request.h"
+#include "common/api/typed_value.h"
 
 /* All zero before its first use. */
 struct result_shape {
@@ -53,31 +53,7 @@ void result_put_values(struct buf *out, const struct result_shape *shape, enum q
 /* Column i of the current row; texts and blobs are borrowed from stmt. False: SQLite had no memory for it. */
 static inline bool result_get_value(struct query_value *v, sqlite3_stmt *stmt, int i)
 {
-	sqlite3_value *from = sqlite3_column_value(stmt, i); /* one look-up for what follows */
-
-	switch (sqlite3_value_type(from)) {
-	case SQLITE_INTEGER:
-		v->type = QUERY_INTEGER;
-		v->integer = sqlite3_value_int64(from);
-		return true;
-	case SQLITE_FLOAT:
-		v->type = QUERY_REAL;
-		v->real = sqlite3_value_double(from);
-		return true;
-	case SQLITE_TEXT:
-		v->type = QUERY_TEXT;
-		v->data.bytes = (const char *)sqlite3_value_text(from);
-		v->data.len = (size_t)sqlite3_value_bytes(from);
-		return v->data.bytes != NULL;
-	case SQLITE_BLOB:
-		v->type = QUERY_BLOB;
-		v->data.bytes = sqlite3_value_blob(from);
-		v->data.len = (size_t)sqlite3_value_bytes(from);
-		return v->data.bytes != NULL || v->data.len == 0;
-	default:
-		v->type = QUERY_NULL;
-		return true;
-	}
+	return query_value_from_sqlite(v, sqlite3_column_value(stmt, i));
 }
 
 #endif

@@ -67,7 +67,7 @@ static enum query_outcome step_failed(struct run *r, int rc)
 	if (pace_is_outgrown(&r->c->pace, rc) && r->reading && r->c->pace.kind == QUERY_BRISK)
 		return QUERY_OVER_BUDGET;
 	if (stopped && stop == GUARD_CANCELLED)
-		return QUERY_GONE;
+		return QUERY_ABANDONED;
 	if (stopped && stop == GUARD_OVER_BUDGET && r->reading)
 		return QUERY_OVER_BUDGET;
 	return fail(r, conn_error(r->c, rc, r->error));
@@ -96,7 +96,7 @@ static enum query_outcome flush(struct run *r)
 {
 	r->flushed_bytes += r->out->len;
 	if (!r->sink->flush(r->sink->arg, r->out))
-		return QUERY_GONE;
+		return QUERY_ABANDONED;
 	buf_clear(r->out);
 	r->flushed = true;
 	r->start = 0;
@@ -448,7 +448,7 @@ enum query_outcome run_break_off(struct run *r, enum query_outcome outcome)
 	struct buf *out = r->out;
 
 	out->failed = false;
-	if (!r->flushed || outcome == QUERY_GONE) {
+	if (!r->flushed || outcome == QUERY_ABANDONED) {
 		out->len = r->start;
 		return outcome;
 	}

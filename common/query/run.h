@@ -42,7 +42,7 @@ struct run {
 };
 
 /* QUERY_ANSWERED: all statements ran, and out (with what was flushed) holds the answer up to its trailer. Else the
- * error is set, except for QUERY_GONE and QUERY_OVER_BUDGET, and run_break_off() makes out presentable. */
+ * error is set, except for QUERY_ABANDONED and QUERY_OVER_BUDGET, and run_break_off() makes out presentable. */
 enum query_outcome run_request(struct run *r);
 
 /* query_write() for a run that has not begun. */

@@ -1,7 +1,6 @@
 /* typed_rows.c - see typed_rows.h. The row function is the hottest code of a read that another node asked for. */
 #include "common/query/typed_rows.h"
 
-#include <math.h>
 #include <stdlib.h>
 #include <string.h>
 #include <strings.h>
@@ -37,85 +36,10 @@ bool typed_rows_accepted(const char *accept)
 	return false;
 }
 
-/* Room for TYPED_NUMBER_BYTES_MAX is there. */
-static uint8_t *store_number(uint8_t *at, uint64_t v)
-{
-	for (; v >= 0x80; v >>= 7)
-		*at++ = (uint8_t)(v | 0x80);
-	*at++ = (uint8_t)v;
-	return at;
-}
-
 void typed_rows_put_number(struct buf *out, uint64_t v)
 {
 	if (buf_reserve(out, TYPED_NUMBER_BYTES_MAX))
-		out->len = (size_t)(store_number(out->data + out->len, v) - out->data);
-}
-
-/* Each of these writes one value at the end of out, where VALUE_BYTES_MAX and the bytes of a text or blob have room. */
-#define VALUE_BYTES_MAX (1 + TYPED_NUMBER_BYTES_MAX)
-
-static inline void store_integer(struct buf *out, int64_t v)
-{
-	uint8_t *at = out->data + out->len;
-
-	if (v >= 0 && v <= TYPED_SHORT_INTEGER_MAX) {
-		*at++ = (uint8_t)(TYPED_SHORT_INTEGER | v);
-	} else {
-		*at++ = TYPED_INTEGER;
-		at = store_number(at, (uint64_t)v << 1 ^ (uint64_t)(v >> 63));
-	}
-	out->len = (size_t)(at - out->data);
-}
-
-static inline void store_real(struct buf *out, double v)
-{
-	uint64_t bits;
-
-	if (isnan(v)) {
-		out->data[out->len++] = TYPED_NULL;
-		return;
-	}
-	memcpy(&bits, &v, sizeof(bits));
-	out->data[out->len] = TYPED_REAL;
-	store_u64le(out->data + out->len + 1, bits);
-	out->len += 9;
-}
-
-static inline void store_bytes(struct buf *out, enum typed_rows_value tag, const void *bytes, size_t len)
-{
-	uint8_t *at = out->data + out->len;
-
-	if (tag == TYPED_TEXT && len <= TYPED_SHORT_TEXT_MAX) {
-		*at++ = (uint8_t)(TYPED_SHORT_TEXT | len);
-	} else {
-		*at++ = (uint8_t)tag;
-		at = store_number(at, len);
-	}
-	if (len > 0)
-		memcpy(at, bytes, len);
-	out->len = (size_t)(at + len - out->data);
-}
-
-static inline void put_value(struct buf *out, const struct query_value *v)
-{
-	bool has_bytes = v->type == QUERY_TEXT || v->type == QUERY_BLOB;
-
-	if (!buf_reserve(out, VALUE_BYTES_MAX + (has_bytes ? v->data.len : 0)))
-		return;
-	if (v->type == QUERY_NULL)
-		out->data[out->len++] = TYPED_NULL;
-	else if (v->type == QUERY_INTEGER)
-		store_integer(out, v->integer);
-	else if (v->type == QUERY_REAL)
-		store_real(out, v->real);
-	else
-		store_bytes(out, v->type == QUERY_TEXT ? TYPED_TEXT : TYPED_BLOB, v->data.bytes, v->data.len);
-}
-
-void typed_rows_put_value(struct buf *out, const struct query_value *v)
-{
-	put_value(out, v);
+		out->len = (size_t)(typed_number_store(out->data + out->len, v) - out->data);
 }
 
 bool typed_rows_put_row(struct buf *out, sqlite3_stmt *stmt, size_t columns)
@@ -127,7 +51,7 @@ bool typed_rows_put_row(struct buf *out, sqlite3_stmt *stmt, size_t columns)
 	for (i = 0; i < columns; i++) {
 		if (!result_get_value(&v, stmt, (int)i))
 			return false;
-		put_value(out, &v);
+		typed_value_put(out, &v);
 	}
 	return true;
 }

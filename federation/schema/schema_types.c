@@ -5,30 +5,22 @@
 #include <string.h>
 #include <strings.h>
 
+#include "common/sql/affinity.h"
+
 enum remote_affinity remote_type_affinity(const char *type)
 {
-	if (strcasestr(type, "INT") != NULL)
-		return REMOTE_NUMERIC;
-	if (strcasestr(type, "CHAR") != NULL || strcasestr(type, "CLOB") != NULL || strcasestr(type, "TEXT") != NULL)
-		return REMOTE_TEXT;
-	if (type[0] == '\0' || strcasestr(type, "BLOB") != NULL)
-		return REMOTE_BLOB;
-	return REMOTE_NUMERIC;
+	enum sql_affinity affinity = sql_affinity(type);
+
+	return affinity == SQL_AFFINITY_TEXT   ? REMOTE_TEXT
+	       : affinity == SQL_AFFINITY_BLOB ? REMOTE_BLOB
+					       : REMOTE_NUMERIC;
 }
 
 const char *remote_plain_type(const char *type, bool strict)
 {
-	enum remote_affinity affinity = remote_type_affinity(type);
+	static const char *const names[] = {"INT", "TEXT", "BLOB", "REAL", "NUM"}; /* by enum sql_affinity */
 
-	if (affinity == REMOTE_TEXT)
-		return "TEXT";
-	if (affinity == REMOTE_BLOB || (strict && strcasecmp(type, "ANY") == 0))
-		return "BLOB";
-	if (strcasestr(type, "INT") != NULL)
-		return "INT";
-	if (strcasestr(type, "REAL") != NULL || strcasestr(type, "FLOA") != NULL || strcasestr(type, "DOUB") != NULL)
-		return "REAL";
-	return "NUM";
+	return strict && strcasecmp(type, "ANY") == 0 ? "BLOB" : names[sql_affinity(type)];
 }
 
 /* Whether SQLite would take text for a type and nothing but a type: words, and one or two numbers in parentheses. */

@@ -56,7 +56,7 @@ static void put_row(struct record *rec, const struct rows_reader *r)
 	rec->rows++;
 	buf_put_u8(&rec->bytes, TYPED_ROWS_ROW);
 	for (i = 0; i < rows_reader_column_count(r); i++)
-		typed_rows_put_value(&rec->bytes, &rows_reader_values(r)[i]);
+		typed_value_put(&rec->bytes, &rows_reader_values(r)[i]);
 }
 
 static enum rows_event drain(struct record *rec, struct rows_reader *r)

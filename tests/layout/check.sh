@@ -22,8 +22,9 @@ common/client                  common/auth
 common/bucket                  common/client
 common/archive                 common/wal common/store common/bucket
 common/http                    common/auth common/api
+common/feed                    common/sql common/api
 common/query/functions         common/sql common/api
-common/query                   common/auth common/sql common/api common/query/functions
+common/query                   common/auth common/sql common/api common/feed common/query/functions
 common/query/diagnostics       common/sql common/api common/query
 common/query/dump              common/sql common/query
 common/rows                    common/api common/query

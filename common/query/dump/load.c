@@ -106,7 +106,7 @@ static enum query_code on_statement(struct copy_walk *w, const char *sql)
 	run.flushed = true; /* so that no pace holds: the statement cannot run again */
 	outcome = run_request(&run);
 	buf_fini(&out);
-	if (outcome == QUERY_GONE)
+	if (outcome == QUERY_ABANDONED)
 		return query_error_set(w->error, QUERY_TIMEOUT, "the client has gone");
 	return outcome == QUERY_ANSWERED ? QUERY_OK : explain(w->error, "", sql);
 }

@@ -570,11 +570,12 @@ static void test_a_client_that_goes_ends_the_stream(void)
 	struct query_fixture b;
 
 	fixture_init(&b);
-	CU_ASSERT_EQUAL(stream(&b, &refusing, "{\"sql\":\"" SERIES(100000) "SELECT x FROM s\"}", 100), QUERY_GONE);
+	CU_ASSERT_EQUAL(stream(&b, &refusing, "{\"sql\":\"" SERIES(100000) "SELECT x FROM s\"}", 100), QUERY_ABANDONED);
 	CU_ASSERT_EQUAL(refusing.pieces, 3);
-	CU_ASSERT_EQUAL(stream(&b, &cancelled, "{\"sql\":\"" SERIES(100000) "SELECT x FROM s\"}", 100), QUERY_GONE);
+	CU_ASSERT_EQUAL(stream(&b, &cancelled, "{\"sql\":\"" SERIES(100000) "SELECT x FROM s\"}", 100),
+			QUERY_ABANDONED);
 	CU_ASSERT_EQUAL(cancelled.pieces, 3);
-	CU_ASSERT_EQUAL(stream(&b, &before, "{\"sql\":\"SELECT 1\"}", 100), QUERY_GONE);
+	CU_ASSERT_EQUAL(stream(&b, &before, "{\"sql\":\"SELECT 1\"}", 100), QUERY_ABANDONED);
 	CU_ASSERT_EQUAL(b.out.len, 0);
 	buf_fini(&refusing.all);
 	buf_fini(&cancelled.all);

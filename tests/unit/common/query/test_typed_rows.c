@@ -229,7 +229,7 @@ static void test_random_values_come_back(void)
 	for (i = 0; i < RANDOM_VALUES; i++) {
 		make_value(&values[i], &state, room[i]);
 		buf_put_u8(&out, TYPED_ROWS_ROW);
-		typed_rows_put_value(&out, &values[i]);
+		typed_value_put(&out, &values[i]);
 	}
 	typed_rows_put_result_end(&out, RANDOM_VALUES);
 	typed_rows_put_end(&out, 1, UINT64_MAX);

@@ -1,0 +1,89 @@
+/*
+ * event.h - the stored format of the change feed's events: the column `data` of _grizzly_changes.
+ *
+ *	data    = version entry*
+ *	entry   = op, four bytes little-endian with the length of body, body
+ *	'T'     = name has_rowid count (name key_position)*count
+ *	'I' 'D' = row
+ *	'U'     = row row                  old and new; a new value that equals the old one is FEED_SAME_VALUE
+ *	'S'     = change type name sql
+ *	'C'     = request_id               NULL if there is none
+ *	row     = rowid value*count        the rowid is NULL in a table WITHOUT ROWID
+ *
+ * Every field of a body is a value of typed_value.h. 'T' is not an event: it describes the table of the rows that
+ * follow it in the same `data`. Pure; out->failed reports a lack of memory.
+ */
+#ifndef GRIZZLY_COMMON_FEED_EVENT_H
+#define GRIZZLY_COMMON_FEED_EVENT_H
+
+#include "common/api/typed_value.h"
+
+#define FEED_VERSION     1
+#define FEED_ENTRY_HEAD  5
+#define FEED_SAME_VALUE  0x05
+#define FEED_CHUNK_BYTES (32 << 10) /* a stored row ends at the first description after this many bytes */
+
+enum feed_op {
+	FEED_TABLE = 'T',
+	FEED_INSERT = 'I',
+	FEED_UPDATE = 'U',
+	FEED_DELETE = 'D',
+	FEED_SCHEMA = 'S',
+	FEED_COMMIT = 'C',
+};
+
+enum feed_change { FEED_CREATE, FEED_ALTER, FEED_DROP };
+enum feed_object { FEED_OF_TABLE, FEED_OF_VIEW, FEED_OF_INDEX, FEED_OF_TRIGGER };
+
+/* Begins an entry, and returns its offset for feed_entry_end(). The caller appends the body in between. */
+size_t feed_entry_begin(struct buf *out, enum feed_op op);
+void feed_entry_end(struct buf *out, size_t offset);
+/* Ends an update instead: it first replaces each unchanged value of the new row. columns excludes the rowid. */
+void feed_update_end(struct buf *out, size_t offset, size_t columns);
+
+void feed_put_integer(struct buf *out, int64_t integer);
+void feed_put_text(struct buf *out, const char *text); /* appends NULL for a null pointer */
+void feed_put_schema(struct buf *out, enum feed_change change, enum feed_object type, const char *name,
+		     const char *sql);
+void feed_put_commit(struct buf *out, const char *request_id);
+
+/* A decoded 'T' entry. Its texts are not NUL-terminated. */
+struct feed_description {
+	struct query_value name;
+	bool has_rowid;
+	size_t count;
+	struct feed_described_column {
+		struct query_value name;
+		int64_t key_position; /* in the primary key, from 1; 0 for other columns */
+	} * columns;
+};
+
+/* Holds the current entry. Zero-initialise it; it can decode one `data` after another. Values borrow from `data`. */
+struct feed_decoder {
+	enum feed_op op;
+	struct feed_description table;
+	struct query_value *old, *new; /* the rowid, then table.count values; NULL if the event has no such row */
+	enum feed_change change;
+	enum feed_object type;
+	struct query_value name, sql; /* of FEED_SCHEMA */
+	struct query_value request_id;
+
+	/* Private. */
+	struct rd in, body;
+	struct query_value *values;
+	size_t value_capacity, column_capacity;
+};
+
+void feed_decoder_start(struct feed_decoder *d, const void *data, size_t len);
+/* Advances to the next entry, and sets op, or table for a description. Returns false at the end or after an error. */
+bool feed_decoder_next(struct feed_decoder *d);
+/* Decodes the other fields of the current event; a caller that skips the event need not. Returns false on an error. */
+bool feed_decoder_load(struct feed_decoder *d);
+/* Returns QUERY_OK, or INTERNAL if the data is malformed or of a later version, or if memory ran out. */
+enum query_code feed_decoder_error(const struct feed_decoder *d, struct query_error *error);
+void feed_decoder_fini(struct feed_decoder *d);
+
+/* Compares a decoded name with a C string as SQLite does, ignoring the case of ASCII letters. */
+bool feed_name_is(const struct query_value *name, const char *other);
+
+#endif

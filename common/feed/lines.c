@@ -1,0 +1,272 @@
+/* lines.c - see lines.h. */
+#include "common/feed/lines.h"
+
+#include <stdlib.h>
+
+#include "common/base/array.h"
+#include "common/base/time_text.h"
+
+/* The state of one call. The JSON that all rows of a table share is made once for each description. */
+struct output {
+	const struct feed_lines *lines;
+	struct buf *out;
+	struct feed_decoder event;
+	bool is_selected;  /* the filter passes the described table */
+	struct buf shared; /* ,"table":…,"key":[…] and then "name": for each column; empty until the first row */
+	size_t *ends, end_capacity; /* where each of those pieces ends */
+};
+
+static void output_fini(struct output *o)
+{
+	feed_decoder_fini(&o->event);
+	buf_fini(&o->shared);
+	free(o->ends);
+}
+
+void feed_lines_start(struct feed_lines *l, const struct feed_position *position)
+{
+	l->position = *position;
+	l->is_new = true;
+	l->owes_commit = l->is_at_end = false;
+}
+
+bool feed_lines_selects(const struct feed_lines *l, const struct query_value *table)
+{
+	for (size_t i = 0; i < l->table_count; i++)
+		if (feed_name_is(table, l->tables[i]))
+			return true;
+	return l->table_count == 0;
+}
+
+/* A position whose seq is 0 gives a line without seq and id. */
+static void begin_line(const struct feed_lines *l, struct buf *out, const char *op, const struct feed_position *p)
+{
+	char id[FEED_ID_MAX];
+	size_t id_len = p->seq != 0 ? feed_id_format(p, id) : 0;
+
+	if (l->is_event_stream && id_len > 0) {
+		buf_puts(out, "id: ");
+		buf_put(out, id, id_len);
+		buf_put_u8(out, '\n');
+	}
+	buf_puts(out, l->is_event_stream ? "data: {\"op\":\"" : "{\"op\":\"");
+	buf_puts(out, op);
+	if (id_len > 0) {
+		buf_puts(out, "\",\"seq\":");
+		buf_put(out, id, strcspn(id, "-"));
+		buf_puts(out, ",\"id\":\"");
+		buf_put(out, id, id_len);
+	}
+	buf_puts(out, "\",\"lsn\":");
+	json_put_int(out, (int64_t)p->lsn);
+}
+
+static void end_line(const struct feed_lines *l, struct buf *out)
+{
+	buf_put(out, "}\n\n", l->is_event_stream ? 3 : 2);
+}
+
+void feed_lines_put_position(const struct feed_lines *l, struct buf *out)
+{
+	begin_line(l, out, "position", &l->position);
+	end_line(l, out);
+}
+
+void feed_lines_put_snapshot(const struct feed_lines *l, struct buf *out, uint64_t lsn)
+{
+	begin_line(l, out, "snapshot", &(struct feed_position){.lsn = lsn});
+	end_line(l, out);
+}
+
+static void put_member(const struct output *o, const char *key, const struct query_value *v)
+{
+	buf_puts(o->out, key);
+	if (o->lines->integer_texts && v->type == QUERY_INTEGER)
+		json_put_int_text(o->out, v->integer);
+	else
+		json_put_value(o->out, v);
+}
+
+static bool make_shared(struct output *o)
+{
+	const struct feed_description *t = &o->event.table;
+	const char *comma = "";
+	int64_t last_position = 0;
+
+	if (!ARRAY_RESERVE(o->ends, o->end_capacity, t->count + 1))
+		return false;
+	buf_puts(&o->shared, ",\"table\":");
+	json_put_value(&o->shared, &t->name);
+	buf_puts(&o->shared, ",\"key\":[");
+	for (size_t i = 0; i < t->count; i++)
+		last_position = t->columns[i].key_position > last_position ? t->columns[i].key_position : last_position;
+	for (int64_t position = 1; position <= last_position; position++) {
+		for (size_t i = 0; i < t->count; i++) {
+			if (t->columns[i].key_position != position)
+				continue;
+			buf_puts(&o->shared, comma);
+			json_put_value(&o->shared, &t->columns[i].name);
+			comma = ",";
+		}
+	}
+	buf_put_u8(&o->shared, ']');
+	for (size_t i = 0; i < t->count; i++) {
+		o->ends[i] = o->shared.len;
+		buf_put_u8(&o->shared, i == 0 ? '{' : ',');
+		json_put_value(&o->shared, &t->columns[i].name);
+		buf_put_u8(&o->shared, ':');
+	}
+	o->ends[t->count] = o->shared.len;
+	return !o->shared.failed;
+}
+
+static void put_row(const struct output *o, const char *key, const struct query_value *row)
+{
+	if (row == NULL)
+		return;
+	buf_puts(o->out, key);
+	for (size_t i = 0; i < o->event.table.count; i++) {
+		buf_put(o->out, o->shared.data + o->ends[i], o->ends[i + 1] - o->ends[i]);
+		put_member(o, "", &row[i + 1]);
+	}
+	buf_put_u8(o->out, '}');
+}
+
+static void put_change(struct output *o, const struct feed_position *p)
+{
+	const struct feed_decoder *e = &o->event;
+
+	if (o->shared.len == 0 && !make_shared(o)) {
+		o->out->failed = true;
+		return;
+	}
+	begin_line(o->lines, o->out, e->old == NULL ? "insert" : e->new == NULL ? "delete" : "update", p);
+	buf_put(o->out, o->shared.data, o->ends[0]);
+	if (e->table.has_rowid) {
+		put_member(o, ",\"rowid\":", e->new != NULL ? e->new : e->old);
+		if (e->old != NULL && e->new != NULL && e->old->integer != e->new->integer)
+			put_member(o, ",\"old_rowid\":", e->old);
+	}
+	put_row(o, ",\"old\":", e->old);
+	put_row(o, ",\"new\":", e->new);
+}
+
+static void put_event(struct output *o, const struct feed_position *p, uint64_t time_us)
+{
+	char time[TIME_TEXT_MAX];
+
+	if (o->out->failed || !feed_decoder_load(&o->event))
+		return;
+	if (o->event.op == FEED_SCHEMA) {
+		begin_line(o->lines, o->out, "schema", p);
+		put_member(o, ",\"sql\":", &o->event.sql);
+	} else if (o->event.op == FEED_COMMIT) {
+		begin_line(o->lines, o->out, "commit", p);
+		time_text_put(time_us, time);
+		buf_puts(o->out, ",\"time\":");
+		json_put_string(o->out, time, strlen(time));
+		if (o->event.request_id.type == QUERY_TEXT)
+			put_member(o, ",\"request_id\":", &o->event.request_id);
+	} else {
+		put_change(o, p);
+	}
+	end_line(o->lines, o->out);
+}
+
+/* Advances to the next event, past any descriptions. */
+static bool next_event(struct output *o)
+{
+	while (feed_decoder_next(&o->event)) {
+		if (o->event.op != FEED_TABLE)
+			return true;
+		o->is_selected = feed_lines_selects(o->lines, &o->event.table.name);
+		buf_clear(&o->shared);
+	}
+	return false;
+}
+
+static enum query_code output_error(const struct output *o, struct query_error *error)
+{
+	return o->out->failed ? query_error_set(error, QUERY_INTERNAL, "out of memory")
+			      : feed_decoder_error(&o->event, error);
+}
+
+enum query_code feed_lines_put_data(const struct feed_lines *l, struct buf *out, const void *data, size_t len,
+				    uint64_t lsn, struct query_error *error)
+{
+	struct output o = {.lines = l, .out = out};
+	enum query_code code;
+
+	for (feed_decoder_start(&o.event, data, len); next_event(&o);)
+		put_event(&o, &(struct feed_position){.lsn = lsn}, 0);
+	code = output_error(&o, error);
+	output_fini(&o);
+	return code;
+}
+
+/* Writes the row's events that follow the position. Returns false if it stopped before the end of the row. */
+static bool put_stored_row(struct output *o, struct feed_lines *l, const struct feed_row *row, size_t len_max)
+{
+	struct feed_position p = {row->seq, row->tag, row->lsn};
+
+	for (feed_decoder_start(&o->event, row->data, row->len); next_event(o); p.seq++) {
+		enum feed_op op = o->event.op;
+		size_t len = o->out->len;
+		bool is_wanted;
+
+		/* A stream that begins inside a transaction gets its commit. A log record ends with a commit. */
+		if (l->is_new)
+			l->owes_commit = p.seq <= l->position.seq ? op != FEED_COMMIT
+					 : p.seq == row->seq      ? row->lsn == l->position.lsn
+								  : l->owes_commit;
+		if (p.seq <= l->position.seq)
+			continue;
+		is_wanted =
+		    op == FEED_COMMIT ? l->owes_commit || l->table_count == 0 : op == FEED_SCHEMA || o->is_selected;
+		if (is_wanted)
+			put_event(o, &p, row->time_us);
+		if (o->out->failed || o->event.in.bad || (len > 0 && o->out->len > len_max)) {
+			o->out->len = len;
+			return false;
+		}
+		l->owes_commit = op != FEED_COMMIT && (l->owes_commit || is_wanted);
+		l->is_new = false;
+		l->position = p;
+	}
+	o->event.in.bad |= p.seq != row->seq + row->count;
+	return !o->event.in.bad;
+}
+
+enum query_code feed_lines_read(struct feed_lines *l, struct feed_reader *r, struct buf *out, size_t len_max,
+				struct query_error *error)
+{
+	const struct feed_after after = {FEED_AFTER_ID, l->position.seq, l->position.tag};
+	struct output o = {.lines = l, .out = out};
+	struct feed_position verified;
+	bool is_ahead;
+	enum query_code code = feed_reader_find(r, &after, &verified, &is_ahead, error);
+
+	l->is_at_end = false;
+	l->stopped_at_len = 0;
+	for (size_t scanned = 0; code == QUERY_OK && scanned < len_max && out->len < len_max;) {
+		uint64_t next = l->position.seq + 1;
+		struct feed_row row;
+
+		code = feed_reader_row(r, next, l->row_len_max != 0 ? l->row_len_max : SIZE_MAX, &row, error);
+		l->is_at_end = code == QUERY_OK && next >= row.seq + row.count;
+		if (code != QUERY_OK || l->is_at_end)
+			break;
+		if (row.data == NULL && l->row_len_max != 0 && row.len > l->row_len_max) {
+			l->stopped_at_len = row.len;
+			break;
+		}
+		if (!put_stored_row(&o, l, &row, len_max))
+			break;
+		scanned += row.len;
+	}
+	feed_reader_release(r);
+	if (code == QUERY_OK)
+		code = output_error(&o, error);
+	output_fini(&o);
+	return code;
+}

@@ -1,0 +1,191 @@
+/* reader.c - see reader.h. */
+#include "common/feed/reader.h"
+
+#include <limits.h>
+#include <stdlib.h>
+
+#include "common/base/hex.h"
+#include "common/base/time_text.h"
+#include "common/json/number.h"
+
+#define TAG_DIGITS 8
+
+size_t feed_id_format(const struct feed_position *p, char out[FEED_ID_MAX])
+{
+	const uint8_t tag[] = {(uint8_t)(p->tag >> 24), (uint8_t)(p->tag >> 16), (uint8_t)(p->tag >> 8),
+			       (uint8_t)p->tag};
+	size_t len = number_put_int(out, (int64_t)p->seq);
+
+	out[len] = '-';
+	return (size_t)(hex_format(out + len + 1, tag, sizeof(tag)) - out);
+}
+
+bool feed_after_parse(struct feed_after *after, const char *text)
+{
+	size_t digits = strspn(text, "0123456789");
+	const char *rest = text + digits;
+
+	*after = (struct feed_after){.number = strtoull(text, NULL, 10)};
+	if (digits == 0) {
+		after->kind = strcmp(text, "oldest") == 0 ? FEED_AFTER_OLDEST : FEED_AFTER_NOW;
+		return after->kind == FEED_AFTER_OLDEST || strcmp(text, "now") == 0;
+	}
+	if (*rest == '\0') {
+		after->kind = FEED_AFTER_LSN;
+	} else if (*rest == '-' && strlen(rest + 1) == TAG_DIGITS && hex_is_digits(rest + 1, TAG_DIGITS)) {
+		after->kind = FEED_AFTER_ID;
+		after->tag = (uint32_t)strtoul(rest + 1, NULL, 16);
+	} else {
+		after->kind = FEED_AFTER_TIME;
+		return *rest == '-' && time_text_parse(text, &after->number);
+	}
+	return after->number <= INT64_MAX;
+}
+
+void feed_reader_release(struct feed_reader *r)
+{
+	sqlite3_reset(r->row); /* returns the last step's error, which has been reported */
+}
+
+void feed_reader_fini(struct feed_reader *r)
+{
+	sqlite3_finalize(r->state);
+	sqlite3_finalize(r->row);
+	r->state = r->row = NULL;
+}
+
+static int prepare_once(struct feed_reader *r, sqlite3_stmt **stmt, const char *sql)
+{
+	return *stmt != NULL ? SQLITE_OK : sqlite3_prepare_v3(r->db, sql, -1, SQLITE_PREPARE_PERSISTENT, stmt, NULL);
+}
+
+static enum query_code fail(int rc, struct query_error *error)
+{
+	return query_error_set(error, QUERY_INTERNAL, "cannot read the change feed: %s", sqlite3_errstr(rc));
+}
+
+enum query_code feed_reader_first(struct feed_reader *r, uint64_t *first, struct query_error *error)
+{
+	int rc = prepare_once(r, &r->state,
+			      "SELECT max(floor, (SELECT min(seq) FROM main._grizzly_changes)) FROM main._grizzly_feed "
+			      "WHERE state = 'on'");
+
+	if (rc == SQLITE_OK && (rc = sqlite3_step(r->state)) == SQLITE_ROW)
+		*first = (uint64_t)sqlite3_column_int64(r->state, 0);
+	sqlite3_reset(r->state);
+	if (rc == SQLITE_DONE || rc == SQLITE_ERROR) /* the latter means that the tables do not exist */
+		return query_error_set(error, QUERY_CONFLICT,
+				       "the change feed is off; an admin starts it with START FEED");
+	return rc == SQLITE_ROW ? QUERY_OK : fail(rc, error);
+}
+
+enum query_code feed_reader_row(struct feed_reader *r, uint64_t seq, size_t len_max, struct feed_row *row,
+				struct query_error *error)
+{
+	int rc = prepare_once(r, &r->row,
+			      "SELECT seq, count, lsn, time_us, total, tag, length(data), CASE WHEN length(data) <= ?2 "
+			      "THEN data END FROM main._grizzly_changes WHERE seq <= ?1 ORDER BY seq DESC LIMIT 1");
+	int limit;
+
+	*row = (struct feed_row){0};
+	if (rc != SQLITE_OK)
+		return fail(rc, error);
+	feed_reader_release(r);
+	sqlite3_bind_int64(r->row, 1, seq < INT64_MAX ? (int64_t)seq : INT64_MAX);
+	sqlite3_bind_int64(r->row, 2, len_max < INT64_MAX ? (int64_t)len_max : INT64_MAX);
+	limit = sqlite3_limit(r->db, SQLITE_LIMIT_LENGTH, INT_MAX); /* an update holds two rows of the maximum size */
+	rc = sqlite3_step(r->row);
+	sqlite3_limit(r->db, SQLITE_LIMIT_LENGTH, limit);
+	if (rc != SQLITE_ROW)
+		return rc == SQLITE_DONE ? QUERY_OK : fail(rc, error);
+	*row = (struct feed_row){
+	    .seq = (uint64_t)sqlite3_column_int64(r->row, 0),
+	    .count = (uint64_t)sqlite3_column_int64(r->row, 1),
+	    .lsn = (uint64_t)sqlite3_column_int64(r->row, 2),
+	    .time_us = (uint64_t)sqlite3_column_int64(r->row, 3),
+	    .total = (uint64_t)sqlite3_column_int64(r->row, 4),
+	    .tag = (uint32_t)sqlite3_column_int64(r->row, 5),
+	    .len = (size_t)sqlite3_column_int64(r->row, 6),
+	    .data = sqlite3_column_blob(r->row, 7),
+	};
+	return QUERY_OK;
+}
+
+enum query_code feed_reader_bounds(struct feed_reader *r, struct feed_row *oldest, struct feed_row *newest,
+				   struct query_error *error)
+{
+	uint64_t first = 0;
+	enum query_code code = feed_reader_first(r, &first, error);
+
+	if (code == QUERY_OK)
+		code = feed_reader_row(r, first, 0, oldest, error);
+	if (code == QUERY_OK)
+		code = feed_reader_row(r, UINT64_MAX, 0, newest, error);
+	if (code == QUERY_OK && oldest->count == 0)
+		return query_error_set(error, QUERY_INTERNAL, "the change feed has no rows; STOP FEED and START FEED");
+	return code;
+}
+
+static bool is_after(const struct feed_row *row, const struct feed_after *after)
+{
+	return (after->kind == FEED_AFTER_LSN ? row->lsn : row->time_us) > after->number;
+}
+
+/* Advances *row to the last row, up to the event high, that is not after an LSN or a time. */
+static enum query_code bisect(struct feed_reader *r, const struct feed_after *after, struct feed_row *row,
+			      uint64_t high, struct query_error *error)
+{
+	for (uint64_t low = row->seq + row->count; low <= high;) {
+		uint64_t middle = low + (high - low) / 2;
+		struct feed_row found;
+
+		if (feed_reader_row(r, middle, 0, &found, error) != QUERY_OK)
+			return error->code;
+		if (is_after(&found, after)) {
+			high = middle - 1;
+		} else {
+			*row = found;
+			low = middle + 1;
+		}
+	}
+	return QUERY_OK;
+}
+
+static enum query_code gone(const struct feed_row *oldest, const char *reason, struct query_error *error)
+{
+	struct feed_position end = feed_row_end(oldest);
+	char id[FEED_ID_MAX], time[TIME_TEXT_MAX];
+
+	feed_id_format(&end, id);
+	time_text_put(oldest->time_us, time);
+	return query_error_set(error, QUERY_GONE,
+			       "the position %s; the oldest id is %s (%s), and snapshot=1 starts from the current rows",
+			       reason, id, time);
+}
+
+enum query_code feed_reader_find(struct feed_reader *r, const struct feed_after *after, struct feed_position *position,
+				 bool *is_ahead, struct query_error *error)
+{
+	struct feed_row oldest = {0}, newest = {0}, row;
+	enum query_code code = feed_reader_bounds(r, &oldest, &newest, error);
+	bool is_id = after->kind == FEED_AFTER_ID, is_search = after->kind >= FEED_AFTER_LSN;
+
+	*is_ahead = false;
+	if (code != QUERY_OK)
+		return code;
+	if (is_id ? after->number < feed_row_end(&oldest).seq : is_search && is_after(&oldest, after))
+		return gone(&oldest, "is older than the change feed", error);
+	row = after->kind == FEED_AFTER_NOW ? newest : oldest;
+	if (is_search)
+		code = bisect(r, after, &row, feed_row_end(&newest).seq, error);
+	else if (is_id)
+		code = feed_reader_row(r, after->number, 0, &row, error);
+	*position = feed_row_end(&row);
+	if (code != QUERY_OK || !is_id)
+		return code;
+	*is_ahead = after->number > position->seq;
+	if (*is_ahead || after->tag != row.tag)
+		return gone(&oldest, "belongs to another history of the database", error);
+	position->seq = after->number;
+	return QUERY_OK;
+}

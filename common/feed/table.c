@@ -1,0 +1,150 @@
+/* table.c - see table.h. */
+#include "common/feed/table.h"
+
+#include <stdlib.h>
+
+#include "common/sql/affinity.h"
+
+/* The columns of PRAGMA table_list and PRAGMA table_xinfo. */
+enum { LIST_NAME = 1, LIST_TYPE, LIST_COLUMNS, LIST_WITHOUT_ROWID };
+enum { INFO_CID, INFO_NAME, INFO_TYPE, INFO_DEFAULT = 4, INFO_KEY, INFO_HIDDEN };
+#define HIDDEN_VIRTUAL 2
+
+bool feed_name_is_internal(const char *name)
+{
+	return sqlite3_strnicmp(name, "_grizzly_", 9) == 0 || sqlite3_strnicmp(name, "sqlite_", 7) == 0;
+}
+
+/* Frees sql, which is NULL if memory ran out. */
+static int prepare(sqlite3 *db, char *sql, sqlite3_stmt **stmt)
+{
+	int rc = sql != NULL ? sqlite3_prepare_v2(db, sql, -1, stmt, NULL) : SQLITE_NOMEM;
+
+	sqlite3_free(sql);
+	return rc;
+}
+
+static int read_kind(struct feed_table *t, sqlite3 *db, const char *name)
+{
+	sqlite3_stmt *list = NULL;
+	int rc = prepare(db, sqlite3_mprintf("PRAGMA main.table_list(%Q)", name), &list);
+
+	if (rc == SQLITE_OK && (rc = sqlite3_step(list)) == SQLITE_ROW) {
+		const char *type = (const char *)sqlite3_column_text(list, LIST_TYPE);
+
+		name = (const char *)sqlite3_column_text(list, LIST_NAME);
+		t->name = name != NULL && type != NULL ? strdup(name) : NULL;
+		t->makes_events = t->name != NULL && strcmp(type, "table") == 0 && !feed_name_is_internal(name);
+		t->has_rowid = !sqlite3_column_int(list, LIST_WITHOUT_ROWID);
+		t->columns = calloc((size_t)sqlite3_column_int(list, LIST_COLUMNS) + 1, sizeof(*t->columns));
+		rc = t->name != NULL && t->columns != NULL ? SQLITE_OK : SQLITE_NOMEM;
+	}
+	sqlite3_finalize(list);
+	return rc == SQLITE_DONE ? SQLITE_OK : rc;
+}
+
+static int add_column(struct feed_table *t, sqlite3_stmt *info, const char *name)
+{
+	const char *type = (const char *)sqlite3_column_text(info, INFO_TYPE);
+	int hidden = sqlite3_column_int(info, INFO_HIDDEN);
+
+	t->has_virtual_columns |= hidden == HIDDEN_VIRTUAL;
+	if (hidden != 0)
+		return SQLITE_OK;
+	t->columns[t->count] = (struct feed_column){
+	    .name = strdup(name),
+	    .cid = sqlite3_column_int(info, INFO_CID),
+	    .key_position = sqlite3_column_int(info, INFO_KEY),
+	    .is_real = type != NULL && sql_affinity(type) == SQL_AFFINITY_REAL,
+	    .has_default = sqlite3_column_type(info, INFO_DEFAULT) != SQLITE_NULL,
+	    .follows_virtual = t->has_virtual_columns,
+	};
+	return t->columns[t->count++].name != NULL && type != NULL ? SQLITE_OK : SQLITE_NOMEM;
+}
+
+static int read_columns(struct feed_table *t, sqlite3 *db)
+{
+	const char *rowid_names[] = {"oid", "rowid", "_rowid_"};
+	sqlite3_stmt *info = NULL;
+	int rc = prepare(db, sqlite3_mprintf("PRAGMA main.table_xinfo(%Q)", t->name), &info);
+
+	while (rc == SQLITE_OK && (rc = sqlite3_step(info)) == SQLITE_ROW) {
+		const char *name = (const char *)sqlite3_column_text(info, INFO_NAME);
+
+		rc = name != NULL ? add_column(t, info, name) : SQLITE_NOMEM;
+		for (size_t i = 0; i < 3; i++)
+			if (sqlite3_stricmp(name, rowid_names[i]) == 0)
+				rowid_names[i] = NULL;
+	}
+	sqlite3_finalize(info);
+	for (size_t i = 0; i < 3; i++)
+		if (t->has_rowid && rowid_names[i] != NULL)
+			t->rowid_name = rowid_names[i];
+	return rc == SQLITE_DONE ? SQLITE_OK : rc;
+}
+
+int feed_table_read(struct feed_table *t, sqlite3 *db, const char *name)
+{
+	struct buf *out = &t->description;
+	size_t offset;
+	int rc;
+
+	*t = (struct feed_table){0};
+	rc = read_kind(t, db, name);
+	if (rc != SQLITE_OK || !t->makes_events || (rc = read_columns(t, db)) != SQLITE_OK)
+		return rc;
+	offset = feed_entry_begin(out, FEED_TABLE);
+	feed_put_text(out, t->name);
+	feed_put_integer(out, t->has_rowid);
+	feed_put_integer(out, (int64_t)t->count);
+	for (size_t i = 0; i < t->count; i++) {
+		feed_put_text(out, t->columns[i].name);
+		feed_put_integer(out, t->columns[i].key_position);
+	}
+	feed_entry_end(out, offset);
+	return out->failed ? SQLITE_NOMEM : SQLITE_OK;
+}
+
+void feed_table_fini(struct feed_table *t)
+{
+	for (size_t i = 0; i < t->count; i++)
+		free(t->columns[i].name);
+	free(t->columns);
+	free(t->name);
+	buf_fini(&t->description);
+	*t = (struct feed_table){0};
+}
+
+int feed_table_select(const struct feed_table *t, sqlite3 *db, bool by_key, sqlite3_stmt **stmt)
+{
+	sqlite3_str *sql;
+	const char *joiner = " WHERE ";
+
+	*stmt = NULL;
+	if (t->has_rowid && t->rowid_name == NULL)
+		return SQLITE_ERROR;
+	sql = sqlite3_str_new(NULL);
+	sqlite3_str_appendf(sql, "SELECT %s", t->has_rowid ? t->rowid_name : "NULL");
+	for (size_t i = 0; i < t->count; i++)
+		sqlite3_str_appendf(sql, ", \"%w\"", t->columns[i].name);
+	sqlite3_str_appendf(sql, " FROM main.\"%w\"", t->name);
+	if (by_key && t->has_rowid)
+		sqlite3_str_appendf(sql, " WHERE %s = ?", t->rowid_name);
+	for (size_t i = 0; by_key && !t->has_rowid && i < t->count; i++) {
+		if (t->columns[i].key_position == 0)
+			continue;
+		sqlite3_str_appendf(sql, "%s\"%w\" = ?", joiner, t->columns[i].name);
+		joiner = " AND ";
+	}
+	return prepare(db, sqlite3_str_finish(sql), stmt);
+}
+
+void feed_table_put_row(struct buf *out, sqlite3_stmt *stmt)
+{
+	struct query_value v = {0};
+
+	for (int i = 0, count = sqlite3_column_count(stmt); i < count; i++) {
+		out->failed |= !query_value_from_sqlite(&v, sqlite3_column_value(stmt, i));
+		typed_value_put(out, &v);
+	}
+}

@@ -1,0 +1,46 @@
+/*
+ * table.h - reads from the schema what the change feed must know about a table of the main database.
+ *
+ * The functions run PRAGMAs and read tables, so the connection's authorizer must allow that. They return SQLite's
+ * result codes.
+ */
+#ifndef GRIZZLY_COMMON_FEED_TABLE_H
+#define GRIZZLY_COMMON_FEED_TABLE_H
+
+#include "common/feed/event.h"
+
+struct feed_column {
+	char *name;
+	int cid;          /* its index among all columns, including generated ones */
+	int key_position; /* in the primary key, from 1; 0 for other columns */
+	bool is_real;     /* it has REAL affinity */
+	bool has_default;
+	bool follows_virtual; /* a virtual generated column precedes it */
+};
+
+struct feed_table {
+	char *name;        /* as the schema spells it; NULL if the table does not exist */
+	bool makes_events; /* false for views, and for virtual, shadow and internal tables; the rest is then unset */
+	bool has_rowid;
+	bool has_virtual_columns;
+	const char
+	    *rowid_name; /* an SQL name for the rowid; NULL if there is no rowid, or columns hide all its names */
+	size_t count;
+	struct feed_column *columns; /* all but the generated ones */
+	struct buf description;      /* the table's 'T' entry */
+};
+
+/* Whether the name is reserved for SQLite's or Grizzly's own tables. */
+bool feed_name_is_internal(const char *name);
+
+/* Call feed_table_fini() afterwards, also after an error. */
+int feed_table_read(struct feed_table *t, sqlite3 *db, const char *name);
+void feed_table_fini(struct feed_table *t);
+
+/* Prepares a SELECT of the rowid (or NULL) and the columns. With by_key it selects one row, whose parameters are the
+ * rowid or, WITHOUT ROWID, the key's columns in the order of t->columns. It fails if the rowid has no name. */
+int feed_table_select(const struct feed_table *t, sqlite3 *db, bool by_key, sqlite3_stmt **stmt);
+/* Appends the current row of that SELECT as a `row` of event.h. */
+void feed_table_put_row(struct buf *out, sqlite3_stmt *stmt);
+
+#endif
