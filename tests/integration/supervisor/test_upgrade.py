@@ -94,9 +94,9 @@ def build_successors(ctx, place):
         lines = [define + '"%s"\n' % OTHERS_VERSION if line.startswith(define) else line for line in f]
     with open(header, "w", encoding="utf-8") as f:
         f.writelines(lines)
-    remake(ctx, build, ["WIRE_MINOR=6u"])
+    remake(ctx, build, ["WIRE_MINOR=7u"])
     take(build, os.path.join(place, "successor"))
-    remake(ctx, build, ["WIRE_MINOR=6u", "SEGMENT_VERSION=3u"])
+    remake(ctx, build, ["WIRE_MINOR=7u", "SEGMENT_VERSION=3u"])
     take(build, os.path.join(place, "newer-formats"))
 
 
