@@ -13,6 +13,7 @@
 #include "common/store/overlay.h"
 #include "common/store/snapshots.h"
 
+struct read_set;
 struct scratch;
 struct store;
 struct vfs;
@@ -47,6 +48,7 @@ struct db_file {
 	bool configured;             /* the connection is set up: pragmas that would undo that are refused */
 	bool (*may_read)(void *arg); /* see store_watch_reads(); NULL: nobody is asked */
 	void *may_read_arg;
+	struct read_set *read_set; /* see read_set_record(); NULL: nothing is recorded */
 	uint32_t fetched_pgno; /* the last one */
 	bool checks_always;    /* see store_check_always() */
 	const uint64_t *round; /* see store_check_once_a_round(); NULL: each transaction is a round */

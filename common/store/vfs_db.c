@@ -28,6 +28,7 @@
 
 #include "common/base/clock.h"
 #include "common/base/log.h"
+#include "common/store/read_set.h"
 #include "common/store/scratch.h"
 #include "common/store/store_internal.h"
 
@@ -107,6 +108,8 @@ static int read_page(struct db_file *f, uint32_t pgno, size_t offset, size_t len
 	uint8_t whole[WAL_PAGE_SIZE];
 	int rc = SQLITE_OK;
 
+	if (f->read_set != NULL)
+		read_set_add(f, pgno);
 	if (page == NULL && len == WAL_PAGE_SIZE)
 		return read_stored(f, pgno, out);
 	if (page == NULL) /* a part of the header, which every transaction begins with */
@@ -134,6 +137,8 @@ static void pin(struct db_file *f)
 		f->snapshot = snapshots_pin(&f->store->snapshots, f->pin);
 	if (f->is_fixed)
 		f->snapshot = f->fixed; /* held, or not older than what is pinned: every version it needs is kept */
+	if (f->read_set != NULL)
+		read_set_restart(f);
 }
 
 static int db_close(sqlite3_file *file)
@@ -188,8 +193,9 @@ static int db_read(sqlite3_file *file, void *out, int len, sqlite3_int64 at)
 		return rc;
 	/* Records that the writer did not write may repeat a change counter it has seen before (a log tail that was cut
 	 * and written anew), and a cache may hold a damaged page from when checksums were missing. Show SQLite a
-	 * different counter, so that it gives up its cache. */
-	if ((f->kind == DB_WRITER && f->store->writer_cache_stale) || f->doubts != atomic_load(&f->store->doubts)) {
+	 * different counter, so that it gives up its cache. A read set must also see every page. */
+	if ((f->kind == DB_WRITER && f->store->writer_cache_stale) || f->doubts != atomic_load(&f->store->doubts) ||
+	    f->read_set != NULL) {
 		for (i = 0; i < len; i++)
 			bytes[i] = (uint8_t)~bytes[i];
 		f->doubts = atomic_load(&f->store->doubts);
@@ -401,6 +407,8 @@ static int db_fetch(sqlite3_file *file, sqlite3_int64 at, int len, void **page)
 	*page = NULL;
 	if (f->may_read != NULL && !f->may_read(f->may_read_arg))
 		return SQLITE_INTERRUPT;
+	if (f->read_set != NULL)
+		read_set_add(f, pgno);
 	if (f->kind == DB_READER && len == (int)WAL_PAGE_SIZE && at % WAL_PAGE_SIZE == 0 &&
 	    pgno <= f->snapshot.db_size_pages && f->lock >= SQLITE_LOCK_SHARED && !may_end_file(f, pgno))
 		*page = (void *)(uintptr_t)fetch_checked(f, pgno);

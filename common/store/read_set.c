@@ -1,0 +1,97 @@
+/*
+ * read_set.c - see read_set.h.
+ *
+ * A reader asks xFetch for every page but the first, even if the page is in SQLite's cache. FTS5 has a cache of its
+ * own, which it drops together with SQLite's. For that reason, db_read() makes a recording connection drop its cache
+ * before each transaction.
+ */
+#include "common/store/read_set.h"
+
+#include <assert.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "common/base/array.h"
+#include "common/store/store_internal.h"
+#include "common/store/vfs.h"
+#include "common/wal/fast_hash.h"
+
+/* The part of page 1 from the schema version to the application id. */
+#define SETTINGS_OFFSET 40
+#define SETTINGS_BYTES  32
+
+void read_set_fini(struct read_set *set)
+{
+	free(set->pages);
+	*set = (struct read_set){0};
+}
+
+void read_set_record(struct read_set *set, sqlite3 *db)
+{
+	struct db_file *f = db_file_of(db);
+
+	assert(f != NULL && f->kind == DB_READER && f->lock == SQLITE_LOCK_NONE);
+	f->read_set = set;
+}
+
+static uint64_t hash_settings(struct store *s, struct snapshot at)
+{
+	const uint8_t *page = at.db_size_pages > 0 ? store_checked_page(s, 1, at.lsn, CHECK_IF_DUE) : NULL;
+
+	return page != NULL ? XXH3_64bits(page + SETTINGS_OFFSET, SETTINGS_BYTES) : 0;
+}
+
+static uint64_t hash_page(struct store *s, struct snapshot at, uint32_t pgno)
+{
+	return pgno <= at.db_size_pages ? store_page_hash(s, pgno, page_index_find(s->index, pgno, at.lsn)) : 0;
+}
+
+void read_set_restart(struct db_file *f)
+{
+	f->read_set->count = 0;
+	f->read_set->is_incomplete = false;
+	f->read_set->sum = hash_settings(f->store, f->snapshot);
+}
+
+void read_set_add(struct db_file *f, uint32_t pgno)
+{
+	struct read_set *set = f->read_set;
+	size_t low = 0, high = set->count;
+
+	if (pgno == 1 || set->is_incomplete)
+		return;
+	while (low < high) {
+		size_t middle = (low + high) / 2;
+
+		if (set->pages[middle] == pgno)
+			return;
+		if (set->pages[middle] < pgno)
+			low = middle + 1;
+		else
+			high = middle;
+	}
+	if (set->count == READ_SET_PAGES_MAX || !ARRAY_RESERVE(set->pages, set->capacity, set->count + 1)) {
+		set->is_incomplete = true;
+		return;
+	}
+	memmove(set->pages + low + 1, set->pages + low, (set->count++ - low) * sizeof(*set->pages));
+	set->pages[low] = pgno;
+	set->sum += hash_page(f->store, f->snapshot, pgno);
+}
+
+bool read_set_has_changed(const struct read_set *set, sqlite3 *db)
+{
+	struct db_file *f = db_file_of(db);
+	struct snapshot now;
+	uint64_t sum;
+
+	assert(f != NULL && f->lock == SQLITE_LOCK_NONE);
+	if (set->is_incomplete || set->count == 0)
+		return true;
+	now = snapshots_pin(&f->store->snapshots, f->pin);
+	sum = hash_settings(f->store, now);
+	for (size_t i = 0; i < set->count; i++)
+		sum += hash_page(f->store, now, set->pages[i]);
+	snapshots_unpin(f->pin);
+	return sum != set->sum;
+}
