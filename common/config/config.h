@@ -94,6 +94,9 @@ struct config_extensions {
 	char paths[CONFIG_EXTENSIONS_MAX][CONFIG_PATH_MAX];
 };
 
+#define CONFIG_SINKS_MAX     32
+#define CONFIG_SINK_NAME_MAX 64
+
 #define CONFIG_KEYS_MAX 128
 
 /* Where a setting's value comes from. Each source overrides the earlier ones: see config_overrides.h. */
@@ -171,6 +174,7 @@ struct cluster_config {
 	struct {
 		uint64_t keep_bytes;
 		uint64_t keep_s;
+		char sinks[32768]; /* validated JSON, see config_sinks(); "": none */
 	} feed;
 	struct {
 		uint64_t keep_bytes;
