@@ -49,6 +49,7 @@ include master/sources.am
 include replica/sources.am
 include gateway/sources.am
 include gateway/dialects/sources.am
+include gateway/live/sources.am
 include console/sources.am
 include node/sources.am
 include supervisor/sources.am

@@ -32,7 +32,10 @@ struct forward;
 struct front_fetch;
 struct front_request;
 struct hrana;
+struct live_group;
 struct ship;
+
+enum front_live { FRONT_FOLLOWERS, FRONT_WATCHES, FRONT_LIVE_KINDS };
 
 struct frontend {
 	struct frontend_options options;
@@ -46,6 +49,7 @@ struct frontend {
 	pthread_mutex_t mutex; /* guards workers */
 	LIST_HEAD(, front_worker) workers;
 	atomic_bool stopping;
+	atomic_uint live_counts[FRONT_LIVE_KINDS]; /* live/live.c */
 };
 
 static inline const struct frontend_options *frontend_get_options(const struct frontend *f)
@@ -83,6 +87,9 @@ struct front_worker {
 	LIST_HEAD(, front_fetch) fetches; /* front_fetch.c */
 	LIST_HEAD(, forward) forwards;    /* forward.c */
 	struct ship *ships;               /* federate.c */
+	struct live_group *live;          /* live/live.c; NULL until the first live response */
+	/* Set with `live`. It is called after a commit or a change of role, and last with `stopping`. */
+	void (*look_after_live)(struct front_worker *w);
 
 	/* Any thread. */
 	struct timings timings;
@@ -90,6 +97,7 @@ struct front_worker {
 	struct http_task role_task, visible_task;
 	atomic_bool role_task_posted, visible_task_posted;
 	atomic_bool waits_for_lsn; /* something may be on the waiting list */
+	atomic_bool live_waits;    /* live responses wait for the next commit */
 };
 
 struct front_request {

@@ -59,12 +59,19 @@ static void on_tick(evutil_socket_t fd, short what, void *arg)
 	log_set_request_id(NULL);
 }
 
+static void look_after_live(struct front_worker *w)
+{
+	if (w->live != NULL)
+		w->look_after_live(w);
+}
+
 static void on_visible_task(struct http_task *task)
 {
 	struct front_worker *w = CONTAINER_OF(task, struct front_worker, visible_task);
 
 	atomic_store(&w->visible_task_posted, false);
 	wait_for_lsn_dispatch_due(w);
+	look_after_live(w);
 }
 
 void frontend_on_visible(struct frontend *f)
@@ -85,6 +92,7 @@ static void on_role_task(struct http_task *task)
 	forward_look_after(w);
 	wait_for_lsn_dispatch_all(w);
 	park_dispatch_all(w);
+	look_after_live(w);
 }
 
 void frontend_on_role_change(struct frontend *f)
@@ -119,7 +127,9 @@ void frontend_get_counters(struct frontend *f, struct frontend_counters *out)
 {
 	struct front_worker *w;
 
-	*out = (struct frontend_counters){.streams = streams_count(f->streams)};
+	*out = (struct frontend_counters){.streams = streams_count(f->streams),
+					  .followers = atomic_load(&f->live_counts[FRONT_FOLLOWERS]),
+					  .watches = atomic_load(&f->live_counts[FRONT_WATCHES])};
 	pthread_mutex_lock(&f->mutex);
 	LIST_FOREACH(w, &f->workers, listed) {
 		out->reads_inline += atomic_load(&w->counts.reads_here);
@@ -220,6 +230,7 @@ void front_worker_free(struct front_worker *w)
 	w->stopping = true;
 	front_fetch_stop(w); /* their requests end with them */
 	federate_stop(w);
+	look_after_live(w);
 	fail_all(&w->parked);
 	fail_all(&w->waiting);
 	worker_free(w);

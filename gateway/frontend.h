@@ -38,11 +38,15 @@ struct frontend_options {
 	unsigned node;           /* from 1 */
 	struct timings *timings; /* of the gateway's threads but the HTTP workers, who have their own */
 	struct slow_log *slow_log;
+	/* Whether GET /ready succeeds, and a replica has caught up since it started. Any thread. */
+	bool (*is_ready)(void *arg, char *reason, size_t size);
+	void *is_ready_arg;
 };
 
 struct frontend_counters {
 	uint64_t reads_inline, reads_slow, writes, forwarded, parked;
 	uint64_t streams, conflicts;
+	uint64_t followers, watches;
 };
 
 enum db_err frontend_create(struct frontend **out, const struct frontend_options *options, struct errmsg *em);

@@ -280,9 +280,10 @@ static void run_owners_read(struct slow_thread *t, struct slow_job *job)
 
 static void run_job(struct slow_thread *t, struct slow_job *job)
 {
+	const struct query_request *request = job->fill != NULL ? job->fill->request : job->request;
 	uint64_t began_us, ended_us;
 
-	log_set_request_id(job->fill != NULL ? job->fill->request->trace_id : job->request->trace_id);
+	log_set_request_id(request != NULL ? request->trace_id : NULL);
 	if (is_expired(job, clock_mono_ms())) {
 		answer_expired(t->pool, job);
 		return;

@@ -48,7 +48,7 @@ enum db_err slow_pool_submit(struct slow_pool *p, struct query_request *request,
  * between slow_pool_submit_fill() and done(). */
 struct slow_fill {
 	const struct federated_request *federated; /* borrowed; NULL: `request` is classified */
-	const struct query_request *request;       /* borrowed */
+	const struct query_request *request;       /* borrowed; may be NULL with `read` */
 	enum query_kind kind;                      /* what it is, unless error.code says why that is not known */
 	uint64_t deadline_ms;
 	void (*done)(struct slow_fill *f); /* any thread, no lock held; the pool's last access */

@@ -13,7 +13,8 @@ static uint64_t visible_lsn(const struct front_worker *w)
 
 void wait_for_lsn_on_visible(struct front_worker *w)
 {
-	if (atomic_load(&w->waits_for_lsn) && !atomic_exchange(&w->visible_task_posted, true))
+	if ((atomic_load(&w->waits_for_lsn) || atomic_load(&w->live_waits)) &&
+	    !atomic_exchange(&w->visible_task_posted, true))
 		http_worker_post(w->worker, &w->visible_task);
 }
 

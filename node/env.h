@@ -55,6 +55,7 @@ struct node_env {
 	struct remote_access *access;
 	struct remote_pool *pool;
 	struct frontend *frontend;
+	struct piece_cache *feed_pieces;
 	struct backups *backups;
 	struct archiver *archiver;
 	struct token_sync *token_sync;

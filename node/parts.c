@@ -19,11 +19,13 @@
 #include "common/wire/mesh.h"
 #include "node/monitoring/reports.h"
 #include "gateway/frontend.h"
+#include "gateway/live/pieces.h"
 #include "node/backup/archiver.h"
 #include "node/backup/backup.h"
 #include "node/checkpointer.h"
 #include "node/control.h"
 #include "node/health/disk_watch.h"
+#include "node/routes/readiness.h"
 #include "node/routes/routes.h"
 #include "node/env.h"
 #include "node/peer_copies.h"
@@ -101,7 +103,9 @@ static enum db_err start_gateway(struct node_env *env, struct errmsg *em)
 					   .node_id = env->options.id,
 					   .node = env->options.node,
 					   .timings = &env->timings,
-					   .slow_log = &env->slow_log};
+					   .slow_log = &env->slow_log,
+					   .is_ready = readiness_is_current,
+					   .is_ready_arg = env};
 	struct remote_pool_options pool = {.max_connections = env->config.remote.max_connections};
 	enum db_err err = remote_access_create(&env->access, &env->config, env->options.token_path, em);
 
@@ -142,6 +146,8 @@ static enum db_err start_http(struct node_env *env, struct errmsg *em)
 		err = token_sync_create(&env->token_sync, env, em);
 	if (err == DB_OK)
 		err = reports_create(&env->reports, &reports, em);
+	if (err == DB_OK && (env->feed_pieces = piece_cache_create()) == NULL)
+		err = errmsg_set(em, DB_NOMEM, "out of memory");
 	if (err == DB_OK)
 		err = endpoints_create_server(&env->server, env, em);
 	if (err == DB_OK && env->endpoint_fd >= 0)
@@ -238,6 +244,7 @@ void parts_stop(struct node_env *env, bool failed, uint64_t grace_ms)
 	reports_free(env->reports);
 	backups_free(env->backups);
 	frontend_free(env->frontend);
+	piece_cache_free(env->feed_pieces);
 	remote_pool_free(env->pool);
 	remote_access_free(env->access);
 	roles_free(env->roles);

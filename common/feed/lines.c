@@ -253,7 +253,8 @@ enum query_code feed_lines_read(struct feed_lines *l, struct feed_reader *r, str
 		struct feed_row row;
 
 		code = feed_reader_row(r, next, l->row_len_max != 0 ? l->row_len_max : SIZE_MAX, &row, error);
-		l->is_at_end = code == QUERY_OK && next >= row.seq + row.count;
+		l->is_at_end =
+		    code == QUERY_OK && (next >= row.seq + row.count || (l->last_seq != 0 && next > l->last_seq));
 		if (code != QUERY_OK || l->is_at_end)
 			break;
 		if (row.data == NULL && l->row_len_max != 0 && row.len > l->row_len_max) {

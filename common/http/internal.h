@@ -312,7 +312,6 @@ void http_request_put_headers(struct http_request *req, int status, const char *
 void http_request_take_headers_back(struct evhttp_request *ereq, struct http_lent *lent);
 void http_request_forget(struct http_request *req); /* frees it, evhttp's stays the connection's */
 
-void http_free_reference(const void *bytes, size_t len, void *arg); /* evbuffer_ref_cleanup_cb: free(bytes) */
 
 /* cors.c */
 const struct config_cors *http_cors_of(const struct http_server *s); /* NULL: no origin is allowed */

@@ -169,6 +169,12 @@ void http_stream_give_up(struct http_stream *st);
 enum db_err http_stream_try_write(struct http_stream *st, const void *bytes, size_t len);
 /* The same, but b is always taken (left cleared). DB_BUSY: more than 256 KiB wait now. */
 enum db_err http_stream_put(struct http_stream *st, struct buf *b);
+/* For such a producer that uses neither of the two: sends len > 0 bytes at once, and without copying them. release is
+ * called on the worker's thread when they are no longer needed, also after an error. DB_BUSY: the socket has not taken
+ * all of them yet; there is room again when it has. */
+typedef void (*http_release)(const void *bytes, size_t len, void *arg);
+enum db_err http_stream_send(struct http_stream *st, const void *bytes, size_t len, http_release release, void *arg);
+void http_free_reference(const void *bytes, size_t len, void *arg); /* an http_release that calls free(bytes) */
 /* Such a producer is called, on the worker's thread and from its loop: after a DB_BUSY when there is room again, and
  * once when the client has gone. Not after it has ended the stream. */
 void http_stream_set_wakeup(struct http_stream *st, void (*wakeup)(void *arg), void *arg);

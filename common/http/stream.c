@@ -23,8 +23,7 @@
 #include "common/base/clock.h"
 #include "common/base/container.h"
 
-#define ROOM_BYTES (HTTP_STREAM_PENDING_MAX / 2) /* a producer is called back when no more than this waits */
-#define TAKE_MIN   4096u /* less than this taken is nothing taken, unless it is all that waits */
+#define TAKE_MIN 4096u /* less than this taken is nothing taken, unless it is all that waits */
 
 struct piece {
 	STAILQ_ENTRY(piece) entry;
@@ -51,6 +50,7 @@ struct http_stream {
 	struct pieces pieces;
 	size_t queued;        /* bytes in pieces */
 	size_t in_output;     /* bytes that wait for the socket */
+	size_t room_bytes;    /* a producer on the worker's loop is called back when no more than this waits */
 	size_t taken;         /* bytes taken since progress_ms */
 	uint64_t progress_ms; /* when the client took something, or there was nothing to take */
 	bool posted;          /* task is on its way */
@@ -105,7 +105,7 @@ static bool wakeup_is_due(const struct http_stream *st)
 		return false;
 	if (st->client_gone)
 		return st->wants_gone;
-	return st->wants_room && st->queued + st->in_output <= ROOM_BYTES;
+	return st->wants_room && st->queued + st->in_output <= st->room_bytes;
 }
 
 /* Lock held, on the worker's thread. The call comes from the loop, not from inside whoever told us. */
@@ -192,6 +192,19 @@ static void start(struct http_stream *st)
 	http_request_take_headers_back(req->ereq, &lent);
 }
 
+/* False when memory is short: bytes are still the caller's. */
+static bool put_chunk(struct http_stream *st, const void *bytes, size_t len, http_release release, void *arg)
+{
+	if (!st->started)
+		start(st);
+	if (evbuffer_add_reference(st->chunk, bytes, len, release, arg) != 0)
+		return false;
+	evhttp_send_reply_chunk(st->req->ereq, st->chunk);
+	st->req->conn->asked = 0;
+	evbuffer_drain(st->chunk, evbuffer_get_length(st->chunk)); /* evhttp leaves it there after a HEAD */
+	return true;
+}
+
 /* False when memory is short: the stream cannot go on, and pieces are left. */
 static bool send_pieces(struct http_stream *st, struct pieces *pieces)
 {
@@ -205,15 +218,10 @@ static bool send_pieces(struct http_stream *st, struct pieces *pieces)
 		return true;
 	}
 	while ((piece = STAILQ_FIRST(pieces)) != NULL) {
-		if (!st->started)
-			start(st);
-		if (evbuffer_add_reference(st->chunk, piece->bytes, piece->len, http_free_reference, NULL) != 0)
+		if (!put_chunk(st, piece->bytes, piece->len, http_free_reference, NULL))
 			return false;
 		STAILQ_REMOVE_HEAD(pieces, entry);
 		free(piece);
-		evhttp_send_reply_chunk(st->req->ereq, st->chunk);
-		st->req->conn->asked = 0;
-		evbuffer_drain(st->chunk, evbuffer_get_length(st->chunk)); /* evhttp leaves it there after a HEAD */
 	}
 	if (st->started) {
 		http_conn_watch(st->req->conn);
@@ -360,6 +368,7 @@ enum db_err http_stream_create(struct http_stream **out, struct http_request *re
 	st->worker = req->worker;
 	st->req = req;
 	st->status = status;
+	st->room_bytes = HTTP_STREAM_PENDING_MAX / 2;
 	st->has_length = evhttp_find_header(evhttp_request_get_output_headers(req->ereq), "Content-Length") != NULL;
 	STAILQ_INIT(&st->pieces);
 	st->client_gone = req->conn == NULL;
@@ -527,6 +536,29 @@ enum db_err http_stream_put(struct http_stream *st, struct buf *b)
 	enum db_err err = hand_over(st, b);
 
 	return err == DB_OK ? http_stream_try_write(st, NULL, 0) : err;
+}
+
+enum db_err http_stream_send(struct http_stream *st, const void *bytes, size_t len, http_release release, void *arg)
+{
+	struct http_conn *c = st->req->conn;
+	bool is_busy;
+
+	assert(http_worker_is_self(st->worker) && st->req->parent == NULL && len > 0);
+	if (c == NULL || !put_chunk(st, bytes, len, release, arg)) {
+		release(bytes, len, arg);
+		return c == NULL ? DB_CLOSED : DB_NOMEM;
+	}
+	http_conn_watch(c);
+	http_conn_flush(c);
+	if (st->req->conn == NULL)
+		return DB_CLOSED;
+	pthread_mutex_lock(&st->lock);
+	st->room_bytes = 0;
+	is_busy = st->wants_room = st->in_output > 0;
+	pthread_mutex_unlock(&st->lock);
+	if (!is_busy && c->ssl == NULL)
+		bufferevent_disable(c->bev, EV_WRITE); /* This saves two calls of epoll_ctl() and a wake-up. */
+	return is_busy ? DB_BUSY : DB_OK;
 }
 
 void http_stream_set_wakeup(struct http_stream *st, void (*wakeup)(void *arg), void *arg)

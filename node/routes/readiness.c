@@ -39,14 +39,22 @@ static const char *why_not_serving(struct node_env *env, const struct roles_view
 	return roles_is_cut_off(env->roles) ? NO_MAJORITY : NULL;
 }
 
+static const char *why_not_caught_up(const struct roles_view *view)
+{
+	if (view->role != WIRE_ROLE_MASTER && (!view->lag_known || view->lag_ms == UINT64_MAX))
+		return "this replica has not caught up with its master since it started";
+	return NULL;
+}
+
 static const char *why_not_settled(struct node_env *env, const struct roles_view *view)
 {
+	const char *why = why_not_caught_up(view);
 	bool is_replica = view->role != WIRE_ROLE_MASTER;
 	unsigned seat = members_seat(env->options.node);
 	struct members members;
 
-	if (is_replica && (!view->lag_known || view->lag_ms == UINT64_MAX))
-		return "this replica has not caught up with its master since it started";
+	if (why != NULL)
+		return why;
 	if (!is_replica || view->has_hosts)
 		roles_get_members(env->roles, &members);
 	else if (roles_read_committed_members(env->roles, &members) != DB_OK)
@@ -74,6 +82,21 @@ static enum query_code check_ready(struct node_env *env, const struct roles_view
 	else
 		return QUERY_OK;
 	return QUERY_NO_MASTER;
+}
+
+bool readiness_is_current(void *arg, char *reason, size_t size)
+{
+	struct node_env *env = arg;
+	struct roles_view view;
+	const char *why;
+
+	roles_get_view(env->roles, &view);
+	if (check_ready(env, &view, false, reason, size) != QUERY_OK)
+		return false;
+	why = why_not_caught_up(&view);
+	if (why != NULL)
+		snprintf(reason, size, "%s", why);
+	return why == NULL;
 }
 
 void readiness_on_ready(void *arg, struct http_request *req)

@@ -10,6 +10,7 @@
 #include "node/monitoring/reports.h"
 #include "gateway/barrier.h"
 #include "gateway/frontend.h"
+#include "gateway/live/follow.h"
 #include "node/backup/backup.h"
 #include "node/env.h"
 #include "node/monitoring/metrics.h"
@@ -35,6 +36,13 @@ static void on_writes(void *arg, struct http_request *req)
 {
 	(void)arg;
 	frontend_on_writes(req);
+}
+
+static void on_changes(void *arg, struct http_request *req)
+{
+	struct node_env *env = arg;
+
+	follow_start(env->feed_pieces, req);
 }
 
 static void on_health(void *arg, struct http_request *req)
@@ -178,6 +186,7 @@ enum db_err endpoints_create_server(struct http_server **out, struct node_env *e
 	    {"/concurrent/v2", HTTP_GET | HTTP_HEAD, HTTP_OPEN, AUTH_NONE, on_health},
 	    {"/concurrent/v3", HTTP_GET | HTTP_HEAD, HTTP_OPEN, AUTH_NONE, on_health},
 	    {"/writes/*", HTTP_GET | HTTP_HEAD, HTTP_TOKEN, AUTH_READ, on_writes},
+	    {"/changes", HTTP_GET, HTTP_TOKEN_OR_BODY, AUTH_NONE, on_changes}, /* the token may be in the URL */
 	    {"/health", HTTP_GET | HTTP_HEAD, HTTP_OPEN, AUTH_NONE, on_health},
 	    {"/ready", HTTP_GET | HTTP_HEAD, HTTP_OPEN, AUTH_NONE, readiness_on_ready},
 	    {"/master", HTTP_GET | HTTP_HEAD, HTTP_OPEN, AUTH_NONE, readiness_on_master},

@@ -48,6 +48,8 @@ gateway                        common/query/dump common/rows common/transaction 
 gateway                        master/replication master/writer replica
 master                         common/store common/wire master/replication master/writer
 gateway/dialects               common/auth common/sql common/api common/http common/rows gateway master
+gateway/live                   common/auth common/api common/store common/http common/query common/feed gateway
+gateway/live                   gateway/dialects
 node/health                    common/store common/query common/wire
 node                           common/auth common/api common/wal common/store common/client common/http
 node                           common/query/functions common/query/diagnostics common/wire master/replication replica
@@ -57,7 +59,7 @@ node/backup                    node
 node/monitoring                common/auth common/api common/client common/http common/query common/query/diagnostics
 node/monitoring                common/wire common/archive gateway node node/backup
 node/routes                    common/http common/wire console gateway gateway/dialects node/health node node/backup
-node/routes                    node/monitoring
+node/routes                    node/monitoring gateway/live
 shell/base                     common/api
 shell/client                   common/auth common/sql common/client common/rows shell/base
 shell/transfer                 shell/client
@@ -91,7 +93,7 @@ common/base/planted.h          tests/sim
 master/main.c                  node
 node/checkpointer.c            node/backup
 node/control.c                 node/backup
-node/parts.c                   node/backup node/monitoring node/routes
+node/parts.c                   node/backup node/monitoring node/routes gateway/live
 replica/main.c                 node
 shell/main.c                   shell/export shell/import shell/prompt shell/session
 supervisor/main.c              supervisor/commands

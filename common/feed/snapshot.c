@@ -1,0 +1,153 @@
+/* snapshot.c - see snapshot.h. Rows pass through the stored format, so that they are written exactly as events are. */
+#include "common/feed/snapshot.h"
+
+#include <stdlib.h>
+
+#include "common/feed/table.h"
+
+#define CHUNK_BYTES    (16 << 10)
+#define JSON_GROWTH    6 /* A stored byte becomes at most this many: "\u0001". */
+#define POSITION_BYTES 256
+
+/* Each step is a statement, or else the name of a table whose rows follow. Triggers come last, so that the rows do not
+ * fire them in a copy. */
+static const char steps_sql[] =
+    "WITH objects AS MATERIALIZED (SELECT rowid AS position, type, name, sql FROM main.sqlite_schema"
+    "  WHERE sql NOT NULL AND tbl_name NOT LIKE 'sqlite!_%' ESCAPE '!' AND tbl_name NOT LIKE '!_grizzly!_%' ESCAPE '!'"
+    "    AND tbl_name COLLATE NOCASE NOT IN (SELECT name FROM pragma_table_list WHERE type = 'shadow'))"
+    "SELECT sql, name, CASE type WHEN 'table' THEN 1 WHEN 'trigger' THEN 4 ELSE 2 END AS stage, position FROM objects "
+    "UNION ALL SELECT NULL, name, 3, position FROM objects WHERE type = 'table' ORDER BY stage, position";
+
+struct feed_snapshot {
+	sqlite3 *db;
+	uint64_t lsn;
+	const struct feed_lines *lines;
+	sqlite3_stmt *steps;
+	sqlite3_stmt *rows; /* of `table`; NULL between tables */
+	struct feed_table table;
+	struct buf data;     /* the next chunk of lines, in the stored format */
+	size_t repeated_len; /* of the table's description, which each line of the chunk repeats */
+	bool has_begun, has_row;
+};
+
+void feed_snapshot_free(struct feed_snapshot *s)
+{
+	if (s == NULL)
+		return;
+	sqlite3_finalize(s->steps);
+	sqlite3_finalize(s->rows);
+	feed_table_fini(&s->table);
+	buf_fini(&s->data);
+	free(s);
+}
+
+static enum query_code fail(int rc, struct query_error *error)
+{
+	return query_error_set(error, QUERY_INTERNAL, "cannot read the snapshot: %s", sqlite3_errstr(rc));
+}
+
+enum query_code feed_snapshot_create(struct feed_snapshot **out, sqlite3 *db, uint64_t lsn, struct feed_lines *lines,
+				     struct query_error *error)
+{
+	struct feed_reader reader = {.db = db};
+	struct feed_position position;
+	sqlite3_stmt *steps;
+	bool is_ahead;
+	enum query_code code =
+	    feed_reader_find(&reader, &(struct feed_after){.kind = FEED_AFTER_NOW}, &position, &is_ahead, error);
+	int rc;
+
+	*out = NULL;
+	feed_reader_fini(&reader);
+	if (code != QUERY_OK)
+		return code;
+	feed_lines_start(lines, &position);
+	rc = sqlite3_prepare_v2(db, steps_sql, -1, &steps, NULL);
+	if (rc != SQLITE_OK)
+		return fail(rc, error);
+	*out = malloc(sizeof(**out));
+	if (*out == NULL) {
+		sqlite3_finalize(steps);
+		return fail(SQLITE_NOMEM, error);
+	}
+	**out = (struct feed_snapshot){.db = db, .lsn = lsn, .lines = lines, .steps = steps};
+	return QUERY_OK;
+}
+
+/* These two return SQLITE_OK while there is more to do, and SQLITE_DONE at the end of the snapshot. */
+
+static int put_rows(struct feed_snapshot *s)
+{
+	struct buf *data = &s->data;
+	size_t first;
+	int rc = SQLITE_ROW;
+
+	buf_put(data, s->table.description.data, s->table.description.len);
+	for (first = data->len; !data->failed && (s->has_row || (rc = sqlite3_step(s->rows)) == SQLITE_ROW);) {
+		size_t offset = feed_entry_begin(data, FEED_INSERT);
+
+		feed_table_put_row(data, s->rows);
+		feed_entry_end(data, offset);
+		s->has_row = offset > first && data->len + s->repeated_len > CHUNK_BYTES;
+		if (s->has_row) {
+			data->len = offset; /* The row begins the next chunk. */
+			break;
+		}
+		s->repeated_len += first;
+	}
+	if (rc != SQLITE_DONE)
+		return rc == SQLITE_ROW ? SQLITE_OK : rc;
+	sqlite3_finalize(s->rows);
+	s->rows = NULL;
+	return SQLITE_OK;
+}
+
+static int take_step(struct feed_snapshot *s, struct buf *data)
+{
+	int rc = sqlite3_step(s->steps);
+	struct query_value name;
+
+	if (rc != SQLITE_ROW)
+		return rc;
+	if (!query_value_from_sqlite(&name, sqlite3_column_value(s->steps, 1)))
+		return SQLITE_NOMEM;
+	if (sqlite3_column_type(s->steps, 0) != SQLITE_NULL) {
+		/* A line has only the SQL text, so the other fields need not be right. */
+		feed_put_schema(data, FEED_CREATE, FEED_OF_TABLE, "", (const char *)sqlite3_column_text(s->steps, 0));
+		return SQLITE_OK;
+	}
+	if (!feed_lines_selects(s->lines, &name))
+		return SQLITE_OK;
+	feed_table_fini(&s->table);
+	rc = feed_table_read(&s->table, s->db, (const char *)sqlite3_column_text(s->steps, 1));
+	return rc == SQLITE_OK && s->table.makes_events ? feed_table_select(&s->table, s->db, false, &s->rows) : rc;
+}
+
+enum query_code feed_snapshot_read(struct feed_snapshot *s, struct buf *out, size_t len_max, bool *is_done,
+				   struct query_error *error)
+{
+	int rc = SQLITE_OK;
+
+	*is_done = false;
+	if (!s->has_begun)
+		feed_lines_put_snapshot(s->lines, out, s->lsn);
+	s->has_begun = true;
+	for (;; buf_clear(&s->data), s->repeated_len = 0) {
+		if (s->data.len == 0) {
+			buf_put_u8(&s->data, FEED_VERSION);
+			rc = s->rows != NULL ? put_rows(s) : take_step(s, &s->data);
+		}
+		if (rc != SQLITE_OK || s->data.failed)
+			break;
+		if (out->len > 0 && out->len + JSON_GROWTH * (s->data.len + s->repeated_len) + POSITION_BYTES > len_max)
+			return QUERY_OK;
+		if (feed_lines_put_data(s->lines, out, s->data.data, s->data.len, s->lsn, error) != QUERY_OK)
+			return error->code;
+	}
+	*is_done = rc == SQLITE_DONE;
+	if (*is_done)
+		feed_lines_put_position(s->lines, out);
+	if (out->failed || s->data.failed)
+		rc = SQLITE_NOMEM;
+	return rc == SQLITE_DONE ? QUERY_OK : fail(rc, error);
+}

@@ -1,0 +1,344 @@
+/*
+ * follow.c - see follow.h.
+ *
+ * Each turn sends one piece. The worker writes it, unless another follower at the same position has done so already.
+ * Large rows and the pieces of a snapshot are written by a slow-query thread, which never waits for the client.
+ */
+#include "gateway/live/follow.h"
+
+#include <stdlib.h>
+
+#include "common/base/clock.h"
+#include "common/base/container.h"
+#include "common/feed/snapshot.h"
+#include "common/query/conn.h"
+#include "gateway/live/follow_options.h"
+#include "gateway/live/live.h"
+#include "gateway/live/pieces.h"
+
+#define RETRY_MS_MAX   250
+#define OFF_GRACE_MS   200  /* A replica may be about to learn of a START FEED that has been acknowledged. */
+#define AHEAD_GRACE_MS 2000 /* A master may be about to learn that it has a successor. */
+
+struct follower {
+	struct live live;
+	struct follow_options options;
+	struct piece_cache *cache;
+	struct feed_lines lines;
+	struct feed_reader reader; /* on the worker's connection */
+	enum { FINDING, COPYING, STREAMING } phase;
+	enum piece_permit permit;
+	uint64_t waiting_ms; /* since when retry() has been called; 0: the follower makes progress */
+	struct query_error overdue;
+
+	/* A slow-query thread uses these, and `lines`. */
+	struct query_conn *snapshot_conn;
+	struct feed_snapshot *snapshot;
+	struct buf snapshot_text;
+	bool is_snapshot_done;
+	struct piece *large_piece;
+	struct query_error error;
+};
+
+static struct follower *follower_of(struct live *l)
+{
+	return CONTAINER_OF(l, struct follower, live);
+}
+
+static const struct frontend_options *node_of(const struct follower *f)
+{
+	return frontend_get_options(f->live.worker->frontend);
+}
+
+/* ---- waiting */
+
+static void set_deadline(struct follower *f, uint64_t deadline_ms, enum query_code code, const char *message)
+{
+	query_error_set(&f->overdue, code, "%s", message);
+	f->live.overdue = &f->overdue;
+	f->live.deadline_ms = deadline_ms;
+}
+
+/* Repeats this turn at growing intervals, and fails with the given error after the client's timeout. */
+static void retry(struct follower *f, enum query_code code, const char *message)
+{
+	uint64_t now_ms = clock_mono_ms(), pause_ms;
+
+	if (f->waiting_ms == 0)
+		f->waiting_ms = now_ms;
+	set_deadline(f, f->live.has_begun ? f->waiting_ms + f->live.timeout_ms : f->live.deadline_ms, code, message);
+	pause_ms = 1 + (now_ms - f->waiting_ms) / 4;
+	f->live.not_before_ms = now_ms + (pause_ms < RETRY_MS_MAX ? pause_ms : RETRY_MS_MAX);
+	live_again(&f->live);
+}
+
+static void stop_waiting(struct follower *f)
+{
+	f->waiting_ms = f->live.not_before_ms = f->live.deadline_ms = 0;
+}
+
+static bool take_permit(struct follower *f, enum piece_permit permit, const char *refusal)
+{
+	if (!piece_permit_take(f->cache, permit)) {
+		retry(f, QUERY_OVERLOADED, refusal);
+		return false;
+	}
+	f->permit = permit;
+	stop_waiting(f);
+	live_run_slowly(&f->live);
+	return true;
+}
+
+static void return_permit(struct follower *f)
+{
+	piece_permit_return(f->cache, f->permit);
+	f->permit = PERMIT_NONE;
+}
+
+/* ---- the stream */
+
+static enum query_code begin_reading(struct query_conn *c, struct query_error *error)
+{
+	int rc = conn_control(c, CONN_BEGIN);
+
+	if (rc != SQLITE_OK)
+		return conn_error(c, rc, error);
+	authorizer_enter(&c->authorizer, AUTHORIZER_TRUSTED);
+	return QUERY_OK;
+}
+
+static void end_reading(struct query_conn *c, struct feed_reader *reader)
+{
+	feed_reader_release(reader);
+	conn_rollback(c);
+}
+
+/* Returns NULL after an error, or if the next row is larger than row_len_max. */
+static struct piece *write_piece(struct follower *f, struct query_conn *c, struct feed_reader *reader,
+				 size_t row_len_max)
+{
+	struct piece content = {.from = f->lines, .to = f->lines, .lsn = store_visible_lsn(node_of(f)->store)}, *piece;
+	enum query_code code = begin_reading(c, &f->error);
+
+	content.to.row_len_max = row_len_max;
+	if (code == QUERY_OK)
+		code = feed_lines_read(&content.to, reader, &content.text, PIECE_BYTES, &f->error);
+	end_reading(c, reader);
+	if (code != QUERY_OK || (content.to.stopped_at_len > 0 && content.to.position.seq == f->lines.position.seq)) {
+		buf_fini(&content.text);
+		return NULL;
+	}
+	piece = piece_add(f->cache, &content, f->options.filter);
+	if (piece == NULL)
+		query_error_set(&f->error, QUERY_INTERNAL, "out of memory");
+	return piece;
+}
+
+static void send_position(struct live *l)
+{
+	struct follower *f = follower_of(l);
+	struct buf line = {0};
+
+	if (f->phase != STREAMING)
+		return; /* A client that resumed at this id would miss the rest of its snapshot. */
+	feed_lines_put_position(&f->lines, &line);
+	live_send(l, &line);
+}
+
+static void send_piece(struct follower *f, struct piece *piece)
+{
+	bool is_at_end = piece->to.is_at_end;
+
+	stop_waiting(f);
+	f->lines = piece->to;
+	f->lines.tables = f->options.tables;
+	if (piece->text.len > 0)
+		live_send_shared(&f->live, piece->text.data, piece->text.len, piece_release, piece);
+	else
+		piece_release(NULL, 0, piece);
+	if (!is_at_end) {
+		live_again(&f->live);
+	} else if (!f->options.follows) {
+		send_position(&f->live);
+		live_end(&f->live, NULL);
+	}
+}
+
+static void stream(struct follower *f)
+{
+	struct piece *piece = f->large_piece;
+
+	f->large_piece = NULL;
+	if (piece == NULL)
+		piece = piece_find(f->cache, &f->lines, f->options.filter, f->live.seen_lsn);
+	if (piece == NULL)
+		piece = write_piece(f, f->live.worker->conn, &f->reader, PIECE_BYTES);
+	if (piece != NULL)
+		send_piece(f, piece);
+	else if (f->error.code == QUERY_OK)
+		take_permit(f, PERMIT_LARGE_ROW, "other followers have not read their large events; try again later");
+}
+
+static void write_large_piece(struct follower *f, struct query_conn *c)
+{
+	struct feed_reader reader = {.db = c->db};
+
+	f->large_piece = piece_find(f->cache, &f->lines, f->options.filter, UINT64_MAX);
+	if (f->large_piece == NULL)
+		f->large_piece = write_piece(f, c, &reader, 0);
+	feed_reader_fini(&reader);
+	return_permit(f);
+}
+
+/* ---- the snapshot. It has a connection of its own, whose read transaction lasts from one piece to the next. */
+
+static enum query_code open_snapshot(struct follower *f)
+{
+	const struct frontend_options *node = node_of(f);
+	const struct query_conn_options options = {.node_id = node->node_id, .extensions = node->extensions};
+	struct errmsg em = {0};
+	sqlite3 *db = NULL;
+	int rc;
+
+	if (store_open_reader(node->store, &db, &em) != DB_OK ||
+	    query_conn_create(&f->snapshot_conn, db, &options, &em) != DB_OK) {
+		sqlite3_close(db);
+		return query_error_set(&f->error, QUERY_INTERNAL, "%s", em.text);
+	}
+	rc = conn_run(f->snapshot_conn, "BEGIN; SELECT 1 FROM sqlite_schema LIMIT 1");
+	if (rc != SQLITE_OK)
+		return conn_error(f->snapshot_conn, rc, &f->error);
+	authorizer_enter(&f->snapshot_conn->authorizer, AUTHORIZER_TRUSTED);
+	return feed_snapshot_create(&f->snapshot, db, store_snapshot_lsn(db), &f->lines, &f->error);
+}
+
+static void close_snapshot(struct follower *f)
+{
+	feed_snapshot_free(f->snapshot);
+	query_conn_free(f->snapshot_conn);
+	f->snapshot = NULL;
+	f->snapshot_conn = NULL;
+	return_permit(f);
+}
+
+static void send_snapshot_text(struct follower *f)
+{
+	uint64_t deadline_ms = f->live.deadline_ms;
+
+	live_send(&f->live, &f->snapshot_text);
+	f->live.deadline_ms = f->is_snapshot_done ? 0 : deadline_ms;
+	if (!f->is_snapshot_done) {
+		live_run_slowly(&f->live);
+		return;
+	}
+	close_snapshot(f);
+	f->phase = STREAMING;
+	if (f->options.follows)
+		live_again(&f->live);
+	else
+		live_end(&f->live, NULL);
+}
+
+static bool run_slowly(struct live *l, struct query_conn *c)
+{
+	struct follower *f = follower_of(l);
+
+	if (f->phase == STREAMING)
+		write_large_piece(f, c);
+	else if (f->snapshot != NULL || open_snapshot(f) == QUERY_OK)
+		feed_snapshot_read(f->snapshot, &f->snapshot_text, PIECE_BYTES, &f->is_snapshot_done, &f->error);
+	return true;
+}
+
+/* ---- the start */
+
+/* Whether a later commit may still give this node the position that it has failed to find. */
+static bool may_be_behind(const struct follower *f, bool is_ahead)
+{
+	const struct role_functions *role = &node_of(f)->role;
+	uint64_t waited_ms = f->waiting_ms != 0 ? clock_mono_ms() - f->waiting_ms : 0;
+	struct roles_view view;
+
+	role->get_view(role->roles, &view);
+	if (view.role != WIRE_ROLE_MASTER)
+		return is_ahead || (f->error.code == QUERY_CONFLICT && waited_ms < OFF_GRACE_MS);
+	return is_ahead && (waited_ms < AHEAD_GRACE_MS || !view.ready || clock_boot_us() >= view.lease_until_us);
+}
+
+static void find_start(struct follower *f)
+{
+	struct query_conn *c = f->live.worker->conn;
+	struct feed_position position;
+	struct feed_row newest = {0};
+	bool is_ahead = false;
+
+	f->reader.db = c->db;
+	f->lines.is_event_stream = f->live.is_sse;
+	if (begin_reading(c, &f->error) == QUERY_OK &&
+	    feed_reader_find(&f->reader, &f->options.after, &position, &is_ahead, &f->error) == QUERY_OK)
+		feed_reader_row(&f->reader, UINT64_MAX, 0, &newest, &f->error);
+	end_reading(c, &f->reader);
+	if (f->error.code != QUERY_OK) {
+		if (!may_be_behind(f, is_ahead))
+			return;
+		retry(f, is_ahead ? QUERY_TIMEOUT : f->error.code,
+		      is_ahead ? "this node did not reach the position in time" : f->error.message);
+		f->error.code = QUERY_OK;
+	} else if (!f->options.wants_snapshot) {
+		stop_waiting(f);
+		feed_lines_start(&f->lines, &position);
+		f->lines.last_seq = f->options.follows ? 0 : feed_row_end(&newest).seq;
+		f->phase = STREAMING;
+		send_position(&f->live);
+		live_again(&f->live);
+	} else if (take_permit(f, PERMIT_SNAPSHOT, "this node is sending too many snapshots; try again later")) {
+		f->phase = COPYING;
+		set_deadline(f, clock_mono_ms() + node_of(f)->config->query.timeout_max_ms, QUERY_TIMEOUT,
+			     "the snapshot took longer than query.timeout_max_ms; copy the tables by ranges of keys");
+	}
+}
+
+static void take_turn(struct live *l)
+{
+	static void (*const phases[])(struct follower * f) = {find_start, send_snapshot_text, stream};
+	struct follower *f = follower_of(l);
+
+	if (f->error.code == QUERY_OK)
+		phases[f->phase](f);
+	if (f->error.code != QUERY_OK)
+		live_end(l, &f->error);
+}
+
+static void follower_free(struct live *l)
+{
+	struct follower *f = follower_of(l);
+
+	close_snapshot(f);
+	buf_fini(&f->snapshot_text);
+	piece_release(NULL, 0, f->large_piece);
+	feed_reader_fini(&f->reader);
+	follow_options_fini(&f->options);
+	free(f);
+}
+
+void follow_start(struct piece_cache *cache, struct http_request *http)
+{
+	static const struct live_kind kind = {FRONT_FOLLOWERS, take_turn, send_position, run_slowly, follower_free};
+	struct follower *f = calloc(1, sizeof(*f));
+
+	if (f == NULL) {
+		http_reply_errorf(http, QUERY_INTERNAL, "out of memory");
+		return;
+	}
+	f->cache = cache;
+	if (follow_options_parse(&f->options, http_request_options(http), http_request_header(http, "Last-Event-ID"),
+				 &f->error) != QUERY_OK) {
+		http_reply_error(http, &f->error);
+		follower_free(&f->live);
+		return;
+	}
+	f->lines = (struct feed_lines){.tables = f->options.tables,
+				       .table_count = f->options.table_count,
+				       .integer_texts = f->options.live.integer_texts};
+	live_start(&f->live, &kind, http, &f->options.live);
+}

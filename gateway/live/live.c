@@ -1,0 +1,497 @@
+/*
+ * live.c - see live.h. The live responses of one HTTP worker form a group, which only that worker's thread uses.
+ *
+ * A commit starts a round, in which each response gets a turn. Sending to many clients after every commit would take
+ * the processor from the writes, so each round incurs a rest. The rest is taken only once BURST_US of it have
+ * accumulated: a lone commit is sent at once, and under load one round sends many commits.
+ */
+#include "gateway/live/live.h"
+
+#include <assert.h>
+#include <stdlib.h>
+
+#include "common/base/clock.h"
+#include "common/base/container.h"
+#include "common/base/log.h"
+
+#define TICK_MS       100
+#define KEEP_ALIVE_MS 2000
+#define NOT_READY_MS  5000
+#define SLICE_US      1000 /* Turns give way to the worker's other requests after this time. */
+
+#define REST_SENT_US   400 /* for each response that has sent something since the previous round */
+#define REST_SILENT_US 20  /* for each other one */
+#define REST_FREE_US   (4 * REST_SENT_US)
+#define REST_MAX_US    50000
+#define BURST_US       100000
+
+TAILQ_HEAD(live_list, live);
+
+struct live_group {
+	struct front_worker *worker;
+	struct live_list all, queue;
+	struct event *tick, *rest, *resume;
+	uint64_t lsn;          /* of the latest round */
+	uint64_t rested_us;    /* when the rest of all rounds so far is over */
+	uint64_t not_ready_ms; /* since when the node is not ready; 0: it is ready */
+	char reason[ERRMSG_TEXT_MAX];
+};
+
+static const struct frontend_options *options_of(const struct front_worker *w)
+{
+	return frontend_get_options(w->frontend);
+}
+
+static void arm(struct event *timer, uint64_t after_us)
+{
+	const struct timeval after = {(time_t)(after_us / 1000000), (suseconds_t)(after_us % 1000000)};
+
+	if (event_add(timer, &after) != 0)
+		log_error("cannot add a timer: followers and live queries may be delayed");
+}
+
+/* ---- turns */
+
+static bool is_due(struct live *l)
+{
+	const struct live_group *g = l->group;
+	uint64_t now_ms;
+
+	if (l->is_on_thread || l->stream == NULL)
+		return !l->is_on_thread; /* It is due to be freed. */
+	l->is_admitted = l->is_admitted || (g->not_ready_ms == 0 && g->lsn >= l->min_lsn);
+	if (!l->is_admitted || l->is_blocked || l->wants_thread || (!l->wants_turn && l->seen_lsn >= g->lsn))
+		return false;
+	if (l->not_before_ms == 0 || (now_ms = clock_mono_ms()) >= l->not_before_ms)
+		return true;
+	arm(l->timer, (l->not_before_ms - now_ms) * 1000);
+	return false;
+}
+
+static void enqueue_if_due(struct live *l)
+{
+	if (l->is_queued || !is_due(l))
+		return;
+	if (TAILQ_EMPTY(&l->group->queue))
+		arm(l->group->resume, 0);
+	TAILQ_INSERT_TAIL(&l->group->queue, l, queued);
+	l->is_queued = true;
+}
+
+static void release(struct live *l)
+{
+	if (l->timer != NULL)
+		event_free(l->timer);
+	free(l->token);
+	l->kind->free(l);
+}
+
+static void submit(struct live *l)
+{
+	if (l->stream == NULL || !l->wants_thread || l->is_on_thread)
+		return;
+	/* If the pool's queue is full, the next tick tries again. */
+	l->is_on_thread = slow_pool_submit_fill(l->worker->frontend->slow_pool, &l->fill) == DB_OK;
+}
+
+static void run_queue(struct live_group *g, uint64_t until_us)
+{
+	struct live *l;
+
+	while ((l = TAILQ_FIRST(&g->queue)) != NULL && clock_mono_us() < until_us) {
+		if (l->stream != NULL && is_due(l)) {
+			l->wants_turn = false;
+			l->seen_lsn = g->lsn;
+			l->kind->turn(l);
+			submit(l);
+		}
+		TAILQ_REMOVE(&g->queue, l, queued);
+		l->is_queued = false;
+		if (l->stream != NULL || l->is_on_thread) {
+			enqueue_if_due(l);
+			continue;
+		}
+		TAILQ_REMOVE(&g->all, l, listed);
+		release(l);
+	}
+	if (l != NULL)
+		arm(g->resume, 0);
+	else
+		event_del(g->resume);
+}
+
+static void start_round(struct live_group *g)
+{
+	uint64_t now_us = clock_mono_us(), rest_us = 0, lsn;
+	bool rests = g->rested_us > now_us + BURST_US;
+	struct live *l;
+
+	/* Either the thread that moves the visible LSN sees the flag, or this one sees the new LSN. */
+	atomic_store(&g->worker->live_waits, !rests && !TAILQ_EMPTY(&g->all));
+	if (rests) {
+		arm(g->rest, g->rested_us - now_us - BURST_US);
+		return;
+	}
+	lsn = store_visible_lsn(options_of(g->worker)->store);
+	if (lsn == g->lsn)
+		return;
+	g->lsn = lsn;
+	TAILQ_FOREACH(l, &g->all, listed) {
+		rest_us += l->has_sent ? REST_SENT_US : REST_SILENT_US;
+		l->has_sent = false;
+		enqueue_if_due(l);
+	}
+	if (g->rested_us < now_us)
+		g->rested_us = now_us;
+	if (rest_us > REST_FREE_US)
+		g->rested_us += rest_us - REST_FREE_US < REST_MAX_US ? rest_us - REST_FREE_US : REST_MAX_US;
+}
+
+/* The callback of the group's timers `rest` and `resume`. */
+static void on_resume(evutil_socket_t fd, short what, void *arg)
+{
+	(void)fd;
+	(void)what;
+	start_round(arg);
+	run_queue(arg, clock_mono_us() + SLICE_US);
+}
+
+static void on_timer(evutil_socket_t fd, short what, void *arg)
+{
+	(void)fd;
+	(void)what;
+	enqueue_if_due(arg);
+}
+
+void live_again(struct live *l)
+{
+	l->wants_turn = true;
+}
+
+/* ---- slow-query threads */
+
+void live_run_slowly(struct live *l)
+{
+	l->wants_thread = true;
+	l->has_run = false;
+}
+
+static bool on_thread(struct slow_fill *fill, struct query_conn *c, const struct query_sink *sink)
+{
+	struct live *l = CONTAINER_OF(fill, struct live, fill);
+
+	(void)sink;
+	l->has_run = atomic_load(&l->is_ended) || l->kind->run_slowly(l, c);
+	return l->has_run;
+}
+
+static void on_thread_done(struct slow_fill *fill)
+{
+	struct live *l = CONTAINER_OF(fill, struct live, fill);
+
+	http_worker_post(l->worker->worker, &l->fill_task);
+}
+
+static void on_back_from_thread(struct http_task *task)
+{
+	struct live *l = CONTAINER_OF(task, struct live, fill_task);
+
+	l->is_on_thread = false;
+	l->wants_thread = !l->has_run; /* The pool drops its jobs when the node stops. */
+	l->wants_turn = true;
+	enqueue_if_due(l);
+}
+
+/* ---- output */
+
+void live_send_shared(struct live *l, const void *bytes, size_t len, http_release release_bytes, void *arg)
+{
+	enum db_err err;
+
+	if (l->stream == NULL) {
+		release_bytes(bytes, len, arg);
+		return;
+	}
+	err = http_stream_send(l->stream, bytes, len, release_bytes, arg);
+	if (err == DB_NOMEM)
+		http_stream_give_up(l->stream); /* on_wakeup() follows, as it does for DB_CLOSED */
+	if (!l->has_begun)
+		l->deadline_ms = 0;
+	l->has_begun = l->has_sent = true;
+	l->is_blocked = err != DB_OK;
+	l->sent_ms = clock_mono_ms();
+}
+
+void live_send(struct live *l, struct buf *b)
+{
+	bool failed = b->failed;
+	size_t len = 0;
+	uint8_t *bytes = buf_take(b, &len);
+
+	buf_fini(b);
+	if (bytes != NULL)
+		live_send_shared(l, bytes, len, http_free_reference, NULL);
+	else if (failed && l->stream != NULL)
+		http_stream_give_up(l->stream);
+}
+
+/* EventSource never reconnects after a status other than 200, so it gets temporary errors as an event. */
+static bool is_error_an_event(const struct live *l, const struct query_error *error)
+{
+	return l->has_begun || (l->is_sse && l->has_url_token &&
+				(query_code_http_status(error->code) > 500 || error->code == QUERY_OVERLOADED));
+}
+
+static void end_stream(struct live *l, const struct query_error *error)
+{
+	struct buf line = {0};
+
+	if (error != NULL && !is_error_an_event(l, error)) {
+		http_stream_error(l->stream, error);
+		return;
+	}
+	if (error != NULL) {
+		if (error->code == QUERY_INTERNAL)
+			log_error("the response to %s has failed: %s", http_request_path(l->http), error->message);
+		buf_puts(&line, l->is_sse ? "data: " : "");
+		answer_put_error(&line, error);
+		buf_puts(&line, l->is_sse ? "\n" : "");
+		live_send(l, &line);
+	}
+	http_stream_end(l->stream, true);
+}
+
+void live_end(struct live *l, const struct query_error *error)
+{
+	if (l->stream == NULL)
+		return;
+	end_stream(l, error);
+	l->stream = NULL;
+	atomic_store(&l->is_ended, true);
+	atomic_fetch_sub(&l->worker->frontend->live_counts[l->kind->counted_as], 1);
+	enqueue_if_due(l);
+}
+
+static void on_wakeup(void *arg)
+{
+	struct live *l = arg;
+
+	l->is_blocked = false;
+	if (atomic_load(http_stream_gone(l->stream)))
+		live_end(l, NULL);
+	else
+		enqueue_if_due(l);
+}
+
+/* ---- periodic checks */
+
+static void check_readiness(struct live_group *g, uint64_t now_ms)
+{
+	const struct frontend_options *o = options_of(g->worker);
+
+	if (o->is_ready(o->is_ready_arg, g->reason, sizeof(g->reason)))
+		g->not_ready_ms = 0;
+	else if (g->not_ready_ms == 0)
+		g->not_ready_ms = now_ms;
+}
+
+/* QUERY_OK: the response may stay open. */
+static enum query_code check(struct live *l, uint64_t now_ms, struct query_error *error)
+{
+	const struct live_group *g = l->group;
+
+	if (!http_request_authenticate(l->http, l->token))
+		return query_error_set(error, QUERY_UNAUTHORIZED, "the token was revoked or has expired");
+	if (l->has_begun && g->not_ready_ms != 0 && now_ms - g->not_ready_ms >= NOT_READY_MS)
+		return query_error_set(error, QUERY_NO_MASTER, "this node has not been ready for %d s: %s",
+				       NOT_READY_MS / 1000, g->reason);
+	if (l->is_blocked && http_stream_stalled_ms(l->stream) >= options_of(l->worker)->config->http.idle_timeout_ms)
+		return query_error_set(error, QUERY_TIMEOUT, "the client has read nothing for http.idle_timeout_ms");
+	if (l->deadline_ms == 0 || now_ms < l->deadline_ms)
+		return QUERY_OK;
+	if (l->overdue != NULL)
+		return (*error = *l->overdue).code;
+	if (g->not_ready_ms != 0)
+		return query_error_set(error, QUERY_TIMEOUT, "this node did not become ready in time: %s", g->reason);
+	return query_error_set(error, QUERY_TIMEOUT, "this node did not reach the requested min_lsn in time");
+}
+
+static void on_tick(evutil_socket_t fd, short what, void *arg)
+{
+	struct live_group *g = arg;
+	uint64_t now_ms = clock_mono_ms();
+	struct query_error error;
+	struct live *l;
+
+	(void)fd;
+	(void)what;
+	check_readiness(g, now_ms);
+	TAILQ_FOREACH(l, &g->all, listed) {
+		if (l->stream == NULL)
+			continue;
+		if (check(l, now_ms, &error) != QUERY_OK)
+			live_end(l, &error);
+		else if (l->has_begun && !l->is_blocked && !l->wants_thread && now_ms >= l->sent_ms + KEEP_ALIVE_MS)
+			l->kind->keep_alive(l);
+		submit(l);
+		enqueue_if_due(l);
+	}
+	if (!TAILQ_EMPTY(&g->all))
+		arm(g->tick, TICK_MS * 1000);
+}
+
+/* ---- the group */
+
+static void group_free(struct live_group *g)
+{
+	struct event *events[] = {g->tick, g->rest, g->resume};
+
+	assert(TAILQ_EMPTY(&g->all)); /* frontend_finish() has brought all back from the slow-query threads */
+	for (size_t i = 0; i < sizeof(events) / sizeof(events[0]); i++)
+		if (events[i] != NULL)
+			event_free(events[i]);
+	g->worker->live = NULL;
+	free(g);
+}
+
+static const struct query_error stopping = {
+    .code = QUERY_NO_MASTER, .statement = -1, .message = "the node is stopping"};
+
+static void look_after(struct front_worker *w)
+{
+	struct live_group *g = w->live;
+	struct live *l;
+
+	if (!w->stopping && !atomic_load(&w->frontend->stopping)) {
+		on_resume(-1, 0, g);
+		return;
+	}
+	TAILQ_FOREACH(l, &g->all, listed) {
+		if (l->stream != NULL && l->is_blocked)
+			http_stream_give_up(l->stream); /* The node does not wait for a slow client. */
+		live_end(l, &stopping);
+	}
+	run_queue(g, UINT64_MAX);
+	if (w->stopping)
+		group_free(g);
+}
+
+/* NULL: out of memory. */
+static struct live_group *group_of(struct front_worker *w)
+{
+	struct event_base *base = http_worker_base(w->worker);
+	struct live_group *g = w->live;
+
+	if (g != NULL || (g = calloc(1, sizeof(*g))) == NULL)
+		return g;
+	g->worker = w;
+	TAILQ_INIT(&g->all);
+	TAILQ_INIT(&g->queue);
+	g->tick = evtimer_new(base, on_tick, g);
+	g->rest = evtimer_new(base, on_resume, g);
+	g->resume = evtimer_new(base, on_resume, g);
+	w->live = g;
+	w->look_after_live = look_after;
+	if (g->tick == NULL || g->rest == NULL || g->resume == NULL)
+		group_free(g);
+	return w->live;
+}
+
+/* ---- starting */
+
+/* Returns the valid token, or NULL after it has refused the request. All tokens of one request must be equal. */
+static const char *authorize(struct http_request *http, const struct live_options *o)
+{
+	const char *given[] = {http_request_bearer(http), o->body_token, o->url_token}, *token = NULL;
+	bool are_equal = true;
+
+	for (size_t i = 0; i < sizeof(given) / sizeof(given[0]); i++) {
+		are_equal = are_equal && (token == NULL || given[i] == NULL || auth_same_token(token, given[i]));
+		token = token != NULL ? token : given[i];
+	}
+	if (token == NULL || !are_equal || !http_request_authenticate(http, token))
+		http_reply_unauthorized(http);
+	else if (o->url_token != NULL && http_request_role(http) != AUTH_READ)
+		http_reply_errorf(
+		    http, QUERY_FORBIDDEN,
+		    "a token in a URL must have the role read; send other tokens in the header Authorization");
+	else
+		return token;
+	return NULL;
+}
+
+/* Live responses are never evicted, so they must leave connections for other requests, also of the same address. */
+static unsigned live_max(const struct cluster_config *config)
+{
+	unsigned max = (config->http.connections_max + 1) / 2, of_address = config->http.address_connections_max;
+
+	of_address -= of_address / 4;
+	return of_address != 0 && of_address < max ? of_address : max;
+}
+
+static void join_group(struct live *l)
+{
+	struct frontend *f = l->worker->frontend;
+	struct live_group *g = l->group;
+	unsigned max = live_max(f->options.config);
+	struct query_error error;
+
+	if (!evtimer_pending(g->tick, NULL)) {
+		g->not_ready_ms = 0;
+		arm(g->tick, TICK_MS * 1000);
+	}
+	TAILQ_INSERT_TAIL(&g->all, l, listed);
+	atomic_fetch_add(&f->live_counts[l->kind->counted_as], 1);
+	if (atomic_load(&f->live_counts[FRONT_FOLLOWERS]) + atomic_load(&f->live_counts[FRONT_WATCHES]) > max) {
+		query_error_set(&error, QUERY_OVERLOADED,
+				"this node has its limit of %u followers and live queries, which depends on "
+				"http.connections_max and http.address_connections_max; try another node",
+				max);
+		live_end(l, &error);
+		return;
+	}
+	http_stream_set_wakeup(l->stream, on_wakeup, l);
+	check_readiness(g, clock_mono_ms());
+	if (atomic_load(&f->stopping))
+		live_end(l, &stopping);
+	start_round(g);
+	enqueue_if_due(l);
+}
+
+void live_start(struct live *l, const struct live_kind *kind, struct http_request *http,
+		const struct live_options *options)
+{
+	const char *accept = http_request_header(http, "Accept"), *token;
+	struct front_request timing;
+
+	front_request_init(&timing, http, options->timeout_ms);
+	l->kind = kind;
+	l->worker = timing.worker;
+	token = authorize(http, options);
+	if (token == NULL) {
+		release(l);
+		return;
+	}
+	l->http = http;
+	l->is_sse = accept != NULL && strcasestr(accept, "text/event-stream") != NULL;
+	l->has_url_token = options->url_token != NULL;
+	l->min_lsn = options->min_lsn;
+	l->deadline_ms = timing.deadline_ms;
+	l->timeout_ms = timing.deadline_ms - timing.started_us / 1000;
+	l->wants_turn = true;
+	l->fill = (struct slow_fill){.deadline_ms = UINT64_MAX, .read = on_thread, .done = on_thread_done};
+	l->fill_task.run = on_back_from_thread;
+	l->token = strdup(token);
+	l->group = group_of(l->worker);
+	l->timer = evtimer_new(http_worker_base(l->worker->worker), on_timer, l);
+	http_reply_add_header(http, "Cache-Control", "no-store");
+	http_reply_add_header(http, "X-Accel-Buffering", "no"); /* for nginx */
+	if (l->token != NULL && l->group != NULL && l->timer != NULL &&
+	    http_stream_create(&l->stream, http, 200, l->is_sse ? "text/event-stream" : "application/x-ndjson") ==
+		DB_OK) {
+		join_group(l);
+		return;
+	}
+	http_reply_errorf(http, QUERY_INTERNAL, "out of memory");
+	release(l);
+}

@@ -1,0 +1,79 @@
+/*
+ * live.h - a response that stays open and grows as the database changes: the part that /changes and /watch share.
+ *
+ * A live response has no thread and holds no snapshot. Its owner embeds struct live, and gets turns on the HTTP worker.
+ * This module checks the token again and again, waits for readiness and min_lsn, applies back-pressure, limits the
+ * number of responses, and ends them when the client leaves or the node stops.
+ */
+#ifndef GRIZZLY_GATEWAY_LIVE_LIVE_H
+#define GRIZZLY_GATEWAY_LIVE_LIVE_H
+
+#include "gateway/front_request.h"
+#include "gateway/live/live_options.h"
+#include "gateway/slow_pool.h"
+
+struct live;
+
+struct live_kind {
+	enum front_live counted_as;
+	/* The first turn comes when the node is ready and has min_lsn. Another follows each commit (under load, each
+	 * group of commits), live_again() and live_run_slowly(), but only once the client has taken what was sent.
+	 * Other requests wait meanwhile, so a turn must be short. */
+	void (*turn)(struct live *l);
+	/* Called after 2 s without output, once the response has begun. Never while run_slowly() is pending. */
+	void (*keep_alive)(struct live *l);
+	/* Called on a slow-query thread after live_run_slowly(), and must not call the functions below. It returns
+	 * false if it gave way to other reads (QUERY_OVER_BUDGET), and is then called again. */
+	bool (*run_slowly)(struct live *l, struct query_conn *c);
+	void (*free)(struct live *l); /* never from inside one of the functions below, except live_start() */
+};
+
+struct live {
+	/* The owner reads these. */
+	struct front_worker *worker;
+	bool is_sse;          /* the client accepts text/event-stream */
+	bool has_begun;       /* something was sent */
+	uint64_t seen_lsn;    /* The turn must cover the commits up to this LSN. */
+	uint64_t timeout_ms;  /* the client's, or the default; at most query.timeout_max_ms */
+	atomic_bool is_ended; /* for query_read_limits.cancelled */
+	/* The owner may set these. */
+	uint64_t not_before_ms; /* no turn comes before this clock_mono_ms() */
+	uint64_t deadline_ms;   /* the response then fails with `overdue`; the first output resets it to 0, for none */
+	const struct query_error *overdue; /* borrowed; NULL: TIMEOUT, because the node is not ready or is behind */
+
+	/* Private. */
+	const struct live_kind *kind;
+	struct live_group *group;
+	struct http_request *http;
+	struct http_stream *stream; /* NULL once the response has ended */
+	char *token;
+	TAILQ_ENTRY(live) listed, queued;
+	struct event *timer;
+	struct slow_fill fill;
+	struct http_task fill_task;
+	uint64_t min_lsn, sent_ms;
+	bool is_admitted, is_queued, is_blocked, wants_turn, wants_thread, is_on_thread;
+	bool has_url_token, has_sent, has_run;
+};
+
+/* Takes the zeroed l and the request, whose route is HTTP_TOKEN_OR_BODY. It checks the token and the limit, and after a
+ * refusal it has called kind->free(). */
+void live_start(struct live *l, const struct live_kind *kind, struct http_request *http,
+		const struct live_options *options);
+
+/* The following functions are for turn() and keep_alive(). They do nothing once the response has ended. */
+
+/* Sends the content of b, which is left empty. The caller has framed it as lines or as server-sent events. */
+void live_send(struct live *l, struct buf *b);
+/* Sends bytes without copying them. release(arg) follows exactly once on the worker's thread, perhaps after the
+ * front_worker has been freed. */
+void live_send_shared(struct live *l, const void *bytes, size_t len, http_release release, void *arg);
+/* Asks for another turn without a commit, after the other responses have had theirs. */
+void live_again(struct live *l);
+/* Has kind->run_slowly() called. The next turn follows its end. */
+void live_run_slowly(struct live *l);
+/* Ends the response. An error is its last line, or an ordinary error response if it has not begun. error may be NULL.
+ */
+void live_end(struct live *l, const struct query_error *error);
+
+#endif
