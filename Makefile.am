@@ -54,6 +54,7 @@ include console/sources.am
 include node/sources.am
 include supervisor/sources.am
 include shell/sources.am
+include sink/sources.am
 include tests/layout/sources.am
 include tests/unit/sources.am
 include tests/fuzz/sources.am

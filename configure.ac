@@ -77,6 +77,9 @@ AC_CHECK_LIB([nng], [nng_aio_reap], [NNG_LIBS=-lnng],
              [missing_libraries="$missing_libraries nng (Debian package: libnng-dev);"])
 AC_CHECK_HEADER([nng/nng.h], [], [missing_libraries="$missing_libraries nng/nng.h (Debian package: libnng-dev);"])
 AC_SUBST([NNG_LIBS])
+dnl grizzly-sink loads librdkafka at run time, so only its header is needed.
+AC_CHECK_HEADER([librdkafka/rdkafka.h], [],
+		[missing_libraries="$missing_libraries librdkafka/rdkafka.h (Debian package: librdkafka-dev);"])
 AS_IF([test -n "$missing_libraries"], [AC_MSG_ERROR([missing:$missing_libraries install them with apt-get install])])
 
 GRIZZLY_CFLAGS="-std=gnu11 -pthread -fno-strict-aliasing -ffp-contract=off -Wall -Wextra -Wshadow -Wconversion -Wno-sign-conversion dnl

@@ -278,6 +278,7 @@ if [ "${GRIZZLY_TESTS_PART:-packages}" = packages ]; then
 	install_packages "${build_packages[@]}" python3
 	if [ "$suite" != quick ]; then
 		install_packages chromium-driver iproute2 libsqlite3-mod-spatialite nftables vde-switch vde-wirefilter
+		install_packages kcat nng-utils
 		command -v npm >/dev/null 2>&1 || install_packages nodejs npm ca-certificates
 		fetch_program usr/bin/promtool "$top_dir/build-tools" promtool prometheus
 		fetch_program usr/bin/etcd "$top_dir/build-tools" etcd-server

@@ -22,7 +22,7 @@ struct http_blocking {
 struct http_transfer {
 	const char *method;         /* NULL: POST if there is a body, otherwise GET */
 	const char *address;        /* "host:port" */
-	const char *base_url;       /* instead of address: a URL for which http_url_is_valid() holds */
+	const char *base_url;       /* instead of address: an http or https URL without a query or a fragment */
 	const char *path;           /* begins with a slash */
 	const char *bearer_token;   /* NULL: none */
 	const char *const *headers; /* "Name: value", NULL-terminated; NULL: none */

@@ -1,5 +1,5 @@
 /*
- * libnng.h - the libnng sockets behind "nng://" addresses (link.h). Only the files of the link module include it.
+ * libnng.h - the libnng sockets behind "nng://" addresses (link.h). Only the link module and grizzly-sink use it.
  *
  * Debian 12 has NNG 1.5.2, which crashes, hangs or stops accepting when a connection ends at the wrong moment. Newer
  * versions keep some of these faults. Six rules avoid them, and tests/unit/common/wire/test_link_faults.c provokes them:
@@ -27,8 +27,10 @@ struct libnng_push;
 
 enum libnng_push_state { LIBNNG_CONNECTING, LIBNNG_CONNECTED, LIBNNG_ENDED };
 
-/* Connects in the background, and wakes wake_fd when the state changes. DB_NOMEM, DB_INVALID, DB_IO. */
-enum db_err libnng_push_create(struct libnng_push **out, const char *url, int wake_fd, struct errmsg *em);
+/* Connects in the background, and wakes wake_fd when the state changes. DB_NOMEM, DB_INVALID, DB_IO.
+ * A synchronous socket connects before this returns (DB_UNAVAILABLE), may have a tcp:// address, and has no queue. */
+enum db_err libnng_push_create(struct libnng_push **out, const char *url, bool synchronous, int wake_fd,
+			       struct errmsg *em);
 enum libnng_push_state libnng_push_state(struct libnng_push *p);
 /* Whether the socket file was removed, replaced or touched since it connected: the peer wants a new connection. */
 bool libnng_push_is_outdated(const struct libnng_push *p);

@@ -22,7 +22,7 @@
 #define CLOSE_LIMIT_MS 10000u
 
 struct libnng_push {
-	char url[LINK_URL_MAX]; /* ipc:// */
+	char url[LINK_URL_MAX]; /* ipc:// or tcp:// */
 	nng_socket sock;
 	int room_fd; /* NNG's */
 	int wake_fd; /* borrowed */
@@ -65,9 +65,9 @@ static void on_pipe_event(nng_pipe pipe, nng_pipe_ev event, void *arg)
 		nng_dialer_set_ms(nng_pipe_dialer(pipe), NNG_OPT_RECONNMINT, LINK_NEVER_MS);
 }
 
-static int set_up(struct libnng_push *p)
+static int set_up(struct libnng_push *p, bool synchronous)
 {
-	int rv = nng_socket_set_int(p->sock, NNG_OPT_SENDBUF, QUEUE_MESSAGES);
+	int rv = nng_socket_set_int(p->sock, NNG_OPT_SENDBUF, synchronous ? 0 : QUEUE_MESSAGES);
 	int event;
 
 	if (rv == 0)
@@ -81,7 +81,8 @@ static int set_up(struct libnng_push *p)
 	return rv;
 }
 
-enum db_err libnng_push_create(struct libnng_push **out, const char *url, int wake_fd, struct errmsg *em)
+enum db_err libnng_push_create(struct libnng_push **out, const char *url, bool synchronous, int wake_fd,
+			       struct errmsg *em)
 {
 	struct libnng_push *p = calloc(1, sizeof(*p));
 	nng_dialer dialer;
@@ -93,14 +94,14 @@ enum db_err libnng_push_create(struct libnng_push **out, const char *url, int wa
 		return errmsg_set(em, DB_NOMEM, "out of memory");
 	p->wake_fd = wake_fd;
 	pthread_mutex_init(&p->lock, NULL);
-	err = link_ipc_url(p->url, link_url_path(url), em);
+	err = (link_url_is_tcp(url) ? link_tcp_url : link_ipc_url)(p->url, link_url_path(url), em);
 	rv = nng_push0_open(&p->sock);
 	if (rv == 0)
-		rv = set_up(p);
+		rv = set_up(p, synchronous);
 	if (rv != 0)
 		err = link_error(em, rv, "cannot open a socket for", url);
 	if (err == DB_OK)
-		err = link_dial(&dialer, p->sock, p->url, false, em);
+		err = link_dial(&dialer, p->sock, p->url, synchronous, em);
 	if (err == DB_OK)
 		*out = p;
 	else

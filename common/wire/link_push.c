@@ -294,7 +294,7 @@ static bool attempt_libnng(struct link_push *p, const char *url)
 	uint64_t deadline_ms = clock_mono_ms() + LINK_NNG_ATTEMPT_MS;
 	struct errmsg em = {0};
 
-	if (libnng_push_create(&p->nng, url, p->wake_fd, &em) != DB_OK && !p->logged)
+	if (libnng_push_create(&p->nng, url, false, p->wake_fd, &em) != DB_OK && !p->logged)
 		log_warn("link: %s; trying again", em.text);
 	p->logged = p->nng == NULL;
 	if (p->nng == NULL)

@@ -18,7 +18,8 @@ from support.documents import FENCE, blocks, chapter, read_document
 from support.harness import scenario
 
 EXAMPLE_PAGES = ("protocol", "errors", "sql", "running", "monitoring")
-SOURCE_FOLDERS = ("common", "federation", "gateway", "master", "node", "replica", "supervisor", "shell", "console")
+SOURCE_FOLDERS = ("common", "federation", "gateway", "master", "node", "replica", "supervisor", "shell", "sink",
+                  "console")
 VOLATILE = ("lsn", "time_ms", "node", "bytes", "ms")
 
 
@@ -138,7 +139,7 @@ def metrics_are_all_documented(c):
 @scenario(start=False, timeout_s=30, quick=False)
 def command_line_options_are_all_in_the_manual_pages(ctx):
     c = ctx.cluster(replicas=0)
-    for program in ("grizzly", "grizzly-supervisor", "grizzly-master", "grizzly-replica"):
+    for program in ("grizzly", "grizzly-supervisor", "grizzly-master", "grizzly-replica", "grizzly-sink"):
         usage = subprocess.run([os.path.join(ctx.build_dir, program), "--help"], capture_output=True, text=True,
                                env=c.environment(), check=True).stdout
         manual = read_document(c, "docs/man/%s.1" % program.replace("replica", "master")).replace("\\-", "-")

@@ -75,6 +75,7 @@ shell/import/load              shell/import/types
 shell/import                   common/sql shell/base shell/client shell/transfer shell/import/read shell/import/types
 shell/import                   shell/import/load
 shell/prompt                   common/sql shell/base shell/client shell/output shell/session
+sink                           common/api common/client common/wire
 supervisor
 supervisor/cluster             common/wal common/wire
 supervisor/process
@@ -102,7 +103,7 @@ supervisor/main.c              supervisor/commands
 core=supervisor/cluster
 core_system='assert.h inttypes.h limits.h signal.h stdarg.h stdbool.h stddef.h stdint.h stdio.h stdlib.h string.h'
 
-sources=$(find common federation master replica gateway node supervisor shell console -name '*.[ch]')
+sources=$(find common federation master replica gateway node supervisor shell sink console -name '*.[ch]')
 
 # shellcheck disable=SC2086 # words: names of files, without spaces
 grep '^#include' $sources | awk -F '["<>]' -v folders="$folders" -v core="$core" -v core_system="$core_system" '

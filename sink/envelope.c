@@ -1,0 +1,207 @@
+/*
+ * envelope.c - see envelope.h.
+ *
+ * The batch is read from its end, because only the commit line has the time of the events before it. The messages are
+ * therefore added in reverse order.
+ */
+#include "sink/envelope.h"
+
+#include <assert.h>
+#include <inttypes.h>
+#include <stdlib.h>
+#include <xxhash.h>
+
+#include "common/api/answer.h"
+#include "common/base/array.h"
+#include "common/base/time_text.h"
+#include "sink/line.h"
+#include "sink/target.h"
+
+#define HASH_SUFFIX_LEN 9
+
+struct translation {
+	struct envelopes *out;
+	struct buf *b; /* out->bytes */
+	const char *prefix;
+	uint64_t ts_ms;
+	struct line line;
+};
+
+static struct envelope_part part_since(const struct buf *b, size_t at)
+{
+	return (struct envelope_part){at, b->len - at};
+}
+
+static void add(struct translation *t, size_t topic_at, struct envelope_part key, struct envelope_part value)
+{
+	struct envelopes *out = t->out;
+
+	if (ARRAY_RESERVE(out->items, out->capacity, out->count + 1))
+		out->items[out->count++] = (struct envelope){topic_at, key, value};
+	else
+		t->b->failed = true;
+}
+
+/* A table name that Kafka would refuse is changed, and gets a hash so that two tables do not share a topic. */
+static size_t put_topic(struct translation *t, const char *table)
+{
+	size_t at = t->b->len, len = strlen(table), room = KAFKA_TOPIC_MAX - strlen(t->prefix) - 1;
+
+	buf_printf(t->b, "%s.", t->prefix);
+	if (len <= room && strspn(table, KAFKA_NAME_CHARS) == len) {
+		buf_puts(t->b, table);
+	} else {
+		for (size_t i = 0; i < len && i < room - HASH_SUFFIX_LEN; i++)
+			buf_put_u8(t->b, strchr(KAFKA_NAME_CHARS, table[i]) != NULL ? (uint8_t)table[i] : '_');
+		buf_printf(t->b, "-%08" PRIx32, (uint32_t)XXH32(table, len, 0));
+	}
+	buf_put_u8(t->b, 0);
+	return at;
+}
+
+/* Writes the character before, the name and the value, which is null if there is no field. */
+static void put_member(struct buf *b, char before, const char *name, const struct line_field *f)
+{
+	buf_put_u8(b, (uint8_t)before);
+	json_put_string(b, name, strlen(name));
+	buf_put_u8(b, ':');
+	buf_put(b, f != NULL ? f->json : "null", f != NULL ? f->json_len : strlen("null"));
+}
+
+static void put_row(struct buf *b, const struct line_fields *row)
+{
+	for (size_t i = 0; row != NULL && i < row->count; i++)
+		put_member(b, i == 0 ? '{' : ',', row->items[i].name, &row->items[i]);
+	buf_puts(b, row != NULL && row->count > 0 ? "}" : "null");
+}
+
+/* The result is null if the line lacks a part of the key. */
+static struct envelope_part put_key(struct translation *t, const struct line_fields *row)
+{
+	const struct line *l = &t->line;
+	const struct line_field *f = NULL;
+	size_t at = t->b->len;
+
+	if (l->key.count == 0) {
+		f = row == &l->old_row ? line_find(&l->members, "old_rowid") : NULL;
+		f = f != NULL ? f : line_find(&l->members, "rowid");
+		put_member(t->b, '{', "rowid", f);
+	}
+	for (size_t i = 0; i < l->key.count; i++) {
+		f = l->key.items[i].text != NULL ? line_find(row, l->key.items[i].text) : NULL;
+		if (f == NULL)
+			break;
+		put_member(t->b, i == 0 ? '{' : ',', f->name, f);
+	}
+	buf_put_u8(t->b, '}');
+	return part_since(t->b, f != NULL ? at : t->b->len);
+}
+
+/* Ends the value that begins at the offset at. */
+static struct envelope_part put_source(struct translation *t, size_t at)
+{
+	buf_printf(t->b, ",\"ts_ms\":%" PRIu64 ",\"source\":{\"connector\":\"grizzly\"", t->ts_ms);
+	put_member(t->b, ',', "table", line_find(&t->line.members, "table"));
+	put_member(t->b, ',', "lsn", line_find(&t->line.members, "lsn"));
+	put_member(t->b, ',', "seq", line_find(&t->line.members, "seq"));
+	buf_puts(t->b, "}}");
+	return part_since(t->b, at);
+}
+
+static struct envelope_part put_change(struct translation *t, char op)
+{
+	size_t at = t->b->len;
+
+	buf_puts(t->b, "{\"before\":");
+	put_row(t->b, op == 'u' || op == 'd' ? &t->line.old_row : NULL);
+	buf_puts(t->b, ",\"after\":");
+	put_row(t->b, op != 'd' ? &t->line.new_row : NULL);
+	buf_printf(t->b, ",\"op\":\"%c\"", op);
+	return put_source(t, at);
+}
+
+static bool add_row_messages(struct translation *t, bool has_old, bool has_new)
+{
+	const struct envelope_part null = {0};
+	struct envelope_part old_key = has_old ? put_key(t, &t->line.old_row) : null;
+	struct envelope_part new_key = has_new ? put_key(t, &t->line.new_row) : null;
+	const char *table = line_text(&t->line, "table");
+	size_t topic_at;
+
+	if (table == NULL || (has_old && old_key.len == 0) || (has_new && new_key.len == 0))
+		return false;
+	topic_at = put_topic(t, table);
+	if (old_key.len == new_key.len && memcmp(t->b->data + old_key.at, t->b->data + new_key.at, new_key.len) == 0) {
+		add(t, topic_at, new_key, put_change(t, 'u'));
+		return true;
+	}
+	if (has_new)
+		add(t, topic_at, new_key, put_change(t, line_find(&t->line.members, "seq") != NULL ? 'c' : 'r'));
+	if (has_old) {
+		add(t, topic_at, old_key, null);
+		add(t, topic_at, old_key, put_change(t, 'd'));
+	}
+	return true;
+}
+
+static void add_schema_message(struct translation *t)
+{
+	size_t topic_at = t->b->len, at;
+
+	buf_put(t->b, t->prefix, strlen(t->prefix) + 1);
+	at = t->b->len;
+	put_member(t->b, '{', "ddl", line_find(&t->line.members, "sql"));
+	add(t, topic_at, (struct envelope_part){0}, put_source(t, at));
+}
+
+/* False: the line lacks a member. Lines of other kinds, such as position and snapshot, make no message. */
+static bool translate_line(struct translation *t)
+{
+	const char *op = line_text(&t->line, "op"), *time = line_text(&t->line, "time");
+	uint64_t time_us;
+
+	if (op == NULL)
+		return false;
+	if (strcmp(op, "insert") == 0 || strcmp(op, "update") == 0 || strcmp(op, "delete") == 0)
+		return add_row_messages(t, op[0] != 'i', op[0] != 'd');
+	if (strcmp(op, "schema") == 0)
+		add_schema_message(t);
+	if (strcmp(op, "commit") == 0) {
+		if (time == NULL || !time_text_parse(time, &time_us))
+			return false;
+		t->ts_ms = time_us / 1000;
+	}
+	return true;
+}
+
+enum db_err envelopes_translate(struct envelopes *out, const struct buf *batch, const char *prefix, uint64_t now_ms,
+				struct errmsg *em)
+{
+	struct translation t = {.out = out, .b = &out->bytes, .prefix = prefix, .ts_ms = now_ms};
+	enum db_err err = DB_OK;
+	size_t len = batch->len;
+
+	assert(out->count == 0 && strlen(prefix) <= KAFKA_PREFIX_MAX);
+	while (len > 0 && (err = line_read_last(&t.line, batch, &len, em)) == DB_OK) {
+		if (line_find(&t.line.members, "seq") == NULL)
+			t.ts_ms = now_ms; /* no commit belongs to the lines of a snapshot */
+		if (!translate_line(&t)) {
+			err = errmsg_set(em, DB_INVALID, "an event lacks its op, table, key or time");
+			break;
+		}
+	}
+	line_fini(&t.line);
+	for (size_t i = 0; i < out->count / 2; i++) {
+		struct envelope first = out->items[i];
+
+		out->items[i] = out->items[out->count - 1 - i];
+		out->items[out->count - 1 - i] = first;
+	}
+	return out->bytes.failed ? errmsg_set(em, DB_NOMEM, "out of memory") : err;
+}
+
+void envelopes_fini(struct envelopes *e)
+{
+	free(e->items);
+	buf_fini(&e->bytes);
+}

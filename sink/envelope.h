@@ -1,0 +1,31 @@
+/* envelope.h - translates a batch into Kafka messages in Debezium's envelope, without schemas (docs/sinks.md). Pure. */
+#ifndef GRIZZLY_SINK_ENVELOPE_H
+#define GRIZZLY_SINK_ENVELOPE_H
+
+#include "common/base/buf.h"
+
+#define KAFKA_TOPIC_MAX 249
+
+struct envelope_part {
+	size_t at, len; /* in envelopes.bytes; a length of 0 means null */
+};
+
+struct envelope {
+	size_t topic_at;            /* of a string with a NUL */
+	struct envelope_part key;   /* null for a schema event */
+	struct envelope_part value; /* null for a tombstone */
+};
+
+/* Zero-initialise it. */
+struct envelopes {
+	struct envelope *items; /* in the order in which they must be sent */
+	size_t count, capacity;
+	struct buf bytes;
+};
+
+/* An event's ts_ms is the time of its commit if the batch has that line, and otherwise now_ms. DB_INVALID, DB_NOMEM. */
+enum db_err envelopes_translate(struct envelopes *out, const struct buf *batch, const char *prefix, uint64_t now_ms,
+				struct errmsg *em);
+void envelopes_fini(struct envelopes *e);
+
+#endif

@@ -1,0 +1,79 @@
+/* webhook.c - sends each batch as one HTTP request. Errors name only the host, because the path may be a secret. */
+#include <ctype.h>
+#include <fcntl.h>
+
+#include "common/client/http_blocking.h"
+#include "common/file/textfile.h"
+#include "sink/sink.h"
+
+#define TIMEOUT_MS         30000
+#define TOKEN_BYTES_MAX    16384
+#define RESPONSE_BYTES_MAX 65536
+
+/* Unlike token_load(), this accepts any length, because the receiver decides what its tokens look like. */
+static enum db_err read_token(struct buf *token, const char *path, struct errmsg *em)
+{
+	enum db_err err = textfile_read(token, AT_FDCWD, path, TOKEN_BYTES_MAX, em);
+	size_t valid = 0;
+
+	if (err != DB_OK)
+		return errmsg_context(em, "token_file");
+	while (token->len > 0 && isspace(token->data[token->len - 1]))
+		token->len--;
+	while (valid < token->len && isgraph(token->data[valid]))
+		valid++;
+	if (valid == 0 || valid < token->len)
+		return errmsg_set(em, DB_INVALID, "token_file: %s must hold one line of ASCII without spaces", path);
+	buf_put_u8(token, 0);
+	return token->failed ? errmsg_set(em, DB_NOMEM, "out of memory") : DB_OK;
+}
+
+static enum db_err post(struct http_blocking *client, const struct sink_options *o, const char *token,
+			const struct buf *batch, struct errmsg *em)
+{
+	static const char *const headers[] = {"Content-Type: application/x-ndjson", NULL};
+	struct buf response = {0};
+	struct http_transfer t = {.base_url = o->target.origin,
+				  .path = o->target.path,
+				  .bearer_token = token,
+				  .headers = headers,
+				  .body = batch->data,
+				  .body_len = batch->len,
+				  .tls = {.on = o->target.scheme == SINK_HTTPS, .ca_file = o->ca_file},
+				  .timeout_ms = o->timeout_ms,
+				  .response = &response,
+				  .response_max = RESPONSE_BYTES_MAX};
+
+	/* Only the status counts. The body is read so that the connection can be used again. */
+	http_blocking_run(client, &t, em);
+	buf_fini(&response);
+	if (t.status / 100 == 2)
+		return DB_OK;
+	if (t.status >= 300)
+		return errmsg_set(em, DB_IO, "%s responded with status %ld%s", o->target.host, t.status,
+				  t.status / 100 == 3 ? ", and redirects are not followed" : "");
+	if (t.timed_out)
+		return errmsg_set(em, DB_TIMEOUT, "%s: no response within %g s", o->target.host,
+				  (double)o->timeout_ms / 1000);
+	if (em->err == DB_OK)
+		errmsg_set(em, DB_IO, "the response has no final status");
+	return errmsg_context(em, "%s", o->target.host);
+}
+
+static enum db_err deliver(void *state, const struct sink_options *o, const struct buf *batch, struct errmsg *em)
+{
+	struct buf token = {0};
+	enum db_err err = o->token_file != NULL ? read_token(&token, o->token_file, em) : DB_OK;
+
+	if (err == DB_OK)
+		err = post(state, o, (const char *)token.data, batch, em);
+	buf_fini(&token);
+	return err;
+}
+
+static void close_webhook(void *state)
+{
+	http_blocking_fini(state);
+}
+
+const struct sink_kind sink_webhook = {sizeof(struct http_blocking), TIMEOUT_MS, NULL, deliver, close_webhook};
