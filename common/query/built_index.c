@@ -1,7 +1,9 @@
 /* built_index.c - see built_index.h. On the writer's thread. */
 #include "common/query/built_index.h"
 
-#include "common/query/conn.h"
+#include <string.h>
+
+#include "common/query/capture.h"
 #include "common/query/schema_edit.h"
 
 void query_use_built_index(struct query_conn *c, const struct built_index *index)
@@ -53,5 +55,9 @@ enum query_code built_index_finish(struct query_conn *c, struct query_error *err
 		code = find_name(c, index->name, &found, error);
 	if (code != QUERY_OK || found != 0) /* found: it says IF NOT EXISTS */
 		return code;
-	return rename_index(c, index, error);
+	code = rename_index(c, index, error);
+	if (code != QUERY_OK || c->capture == NULL)
+		return code;
+	return capture_edited_schema(c, strcmp(index->from, BUILT_INDEX_UNFINISHED) == 0 ? index->sql : index->original,
+				     error);
 }

@@ -10,6 +10,7 @@
 
 #include "common/base/clock.h"
 #include "common/base/log.h"
+#include "common/query/capture.h"
 #include "common/query/functions/functions.h"
 #include "common/query/listings.h"
 #include "common/query/newer_sql.h"
@@ -174,6 +175,7 @@ void query_conn_free(struct query_conn *c)
 	db = c->db;
 	if (conn_in_transaction(c))
 		conn_rollback(c);
+	capture_stop(c);
 	release(c);
 	rc = sqlite3_close(db);
 	if (rc != SQLITE_OK)

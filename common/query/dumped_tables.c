@@ -5,7 +5,7 @@
 #include <string.h>
 
 #include "common/query/built_index.h"
-#include "common/query/conn.h"
+#include "common/query/capture.h"
 #include "common/query/schema_edit.h"
 #include "common/sql/splitter.h"
 
@@ -126,6 +126,8 @@ static enum query_code add_row(struct query_conn *c, sqlite3_stmt *row, struct q
 	memcpy(added->name, name, strlen(name) + 1);
 	added->next = c->scope.dumped;
 	c->scope.dumped = added;
+	if (c->capture != NULL && capture_edited_schema(c, sql, error) != QUERY_OK)
+		return error->code;
 	return schema_edit(c,
 			   "INSERT INTO sqlite_schema(type, name, tbl_name, rootpage, sql) "
 			   "VALUES('table', ?1, ?1, 0, ?2)",

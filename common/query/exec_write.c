@@ -5,6 +5,7 @@
  * statement fails; conn_in_transaction() tells afterwards, and the caller is told by *batch_lost.
  */
 #include "common/query/built_index.h"
+#include "common/query/capture.h"
 #include "common/query/copies.h"
 #include "common/query/run.h"
 
@@ -12,8 +13,14 @@ enum db_err query_batch_begin(struct query_conn *c, struct errmsg *em)
 {
 	int rc = conn_control(c, CONN_BEGIN_IMMEDIATE);
 
-	if (rc != SQLITE_OK)
-		return conn_db_error(c, rc, em, "cannot begin a transaction");
+	if (rc == SQLITE_OK && c->capture != NULL)
+		rc = capture_begin_batch(c);
+	if (rc != SQLITE_OK) {
+		enum db_err err = conn_db_error(c, rc, em, "cannot begin a transaction");
+
+		conn_rollback(c);
+		return err;
+	}
 	c->in_batch = true;
 	return DB_OK;
 }
@@ -26,8 +33,9 @@ enum db_err query_batch_commit(struct query_conn *c, struct errmsg *em)
 	c->in_batch = false;
 	if (!conn_in_transaction(c))
 		return errmsg_set(em, DB_INVALID, "cannot commit: the transaction was rolled back before");
-	rc = conn_control(c, CONN_COMMIT);
-	if (rc != SQLITE_OK)
+	if (c->capture != NULL)
+		err = capture_store(c, em);
+	if (err == DB_OK && (rc = conn_control(c, CONN_COMMIT)) != SQLITE_OK)
 		err = conn_db_error(c, rc, em, "cannot commit");
 	conn_rollback(c); /* does nothing after a commit */
 	return err;
@@ -192,6 +200,8 @@ static enum query_code run_in_savepoint(struct run *r, uint64_t deadline_ms)
 	if (rc != SQLITE_OK)
 		return conn_error(c, rc, r->error);
 	code = r->request->request_id != NULL ? run_once(r, deadline_ms) : run_and_check(r, deadline_ms);
+	if (code == QUERY_OK && c->capture != NULL)
+		code = capture_end_transaction(c, r->request->request_id, r->error);
 	if (code != QUERY_OK)
 		return code;
 	rc = conn_control(c, CONN_RELEASE); /* outside a batch this commits */

@@ -4,22 +4,25 @@
 #include <string.h>
 
 #include "common/query/alter_column.h"
+#include "common/query/capture.h"
 #include "common/sql/statement_kind.h"
 
-/* Called when any statement begins to run. */
+/* Called when any statement begins to run and, for the change feed, when it has ended. */
 static int on_statement(unsigned event, void *arg, void *stmt, void *text)
 {
 	struct query_conn *c = arg;
 	const char *sql = sqlite3_sql(stmt);
 	enum sql_kind kind;
 
-	(void)event;
 	(void)text;
-	guard_note_statement(&c->guard);
+	if (event == SQLITE_TRACE_STMT)
+		guard_note_statement(&c->guard);
 	if (c->authorizer.phase != AUTHORIZER_STEP || sqlite3_stmt_readonly(stmt) || sql == NULL)
 		return 0;
 	kind = sql_kind_of(sql, sql + strlen(sql));
-	if (c->authorizer.nested_role != AUTH_ADMIN)
+	if (c->capture != NULL && sql_may_change_schema(kind))
+		capture_trace(c, stmt, event == SQLITE_TRACE_PROFILE);
+	if (event == SQLITE_TRACE_STMT && c->authorizer.nested_role != AUTH_ADMIN)
 		c->authorizer.nested_role = kind == SQL_DML || kind == SQL_WITH ? AUTH_WRITE : AUTH_ADMIN;
 	return 0;
 }
@@ -36,7 +39,7 @@ void step_watch_extensions(struct query_conn *c)
 	c->pace.has_extensions = true;
 	c->guard.extended = c->db;
 	sqlite3_commit_hook(c->db, on_commit, c);
-	sqlite3_trace_v2(c->db, SQLITE_TRACE_STMT, on_statement, c);
+	sqlite3_trace_v2(c->db, SQLITE_TRACE_STMT | (c->capture != NULL ? SQLITE_TRACE_PROFILE : 0), on_statement, c);
 }
 
 static int check_extensions(struct query_conn *c, int rc, enum auth_role role, bool may_write)
@@ -75,7 +78,7 @@ static int alter(struct query_conn *c, const char *sql)
 	return c->guard.stop != GUARD_GO ? SQLITE_INTERRUPT : STEP_REFUSED;
 }
 
-int step_statement(struct query_conn *c, const struct statement *s, enum auth_role role, bool may_write)
+static int step(struct query_conn *c, const struct statement *s, enum auth_role role, bool may_write)
 {
 	int rc;
 
@@ -94,4 +97,14 @@ int step_statement(struct query_conn *c, const struct statement *s, enum auth_ro
 	return c->vectors.is_due || (!s->dml && strcasestr(sqlite3_sql(s->stmt), VECTOR_INDEX_FUNCTION) != NULL)
 		   ? check_vectors(c)
 		   : rc;
+}
+
+int step_statement(struct query_conn *c, const struct statement *s, enum auth_role role, bool may_write)
+{
+	int rc;
+
+	if (c->capture == NULL)
+		return step(c, s, role, may_write);
+	rc = capture_before_step(c, s);
+	return capture_after_step(c, rc == SQLITE_OK ? step(c, s, role, may_write) : rc);
 }

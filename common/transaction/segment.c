@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "common/base/clock.h"
+#include "common/query/capture.h"
 #include "common/sql/splitter.h"
 #include "common/sql/statement_kind.h"
 #include "common/transaction/as_query.h"
@@ -324,6 +325,9 @@ static void execute(struct segment *g, const struct query_statement *statement, 
 	x.hides_rowids = x.random != NULL && run->at.state.begin == BEGIN_CONCURRENT;
 	on.may_write = on.may_write && !is_readonly(&run->at.state);
 	end = execution_run(&on, &x);
+	if (c->capture != NULL && c->scope.depth == 0 && (end == EXECUTION_DONE || end == EXECUTION_FAILED) &&
+	    capture_end_transaction(on.conn, NULL, &run->error) != QUERY_OK)
+		end = EXECUTION_FATAL;
 	if (end == EXECUTION_DONE || end == EXECUTION_FAILED) {
 		if (x.random != NULL && c->scope.depth > 0)
 			log_statement(g, &x, text->kind, c->guard.ops - ops_before);

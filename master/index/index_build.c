@@ -553,7 +553,7 @@ enum db_err index_build_begin(struct index_build **out, const struct index_build
 	enum db_err err;
 
 	*out = NULL;
-	if (!index_changes_are_told() || !has_imposters())
+	if (!capture_is_possible() || !has_imposters())
 		return errmsg_set(em, DB_NOTFOUND, "this SQLite was compiled without the preupdate hook");
 	err = create(&b, options, em);
 	if (err != DB_OK)

@@ -28,8 +28,8 @@ struct index_build;
 
 struct index_build_options {
 	struct store *store;
-	sqlite3 *writer;         /* whose changes are noted */
-	void (*wake)(void *arg); /* called on the sorting thread when the rows are sorted */
+	struct query_conn *writer; /* whose changes are noted */
+	void (*wake)(void *arg);   /* called on the sorting thread when the rows are sorted */
 	void *arg;
 };
 

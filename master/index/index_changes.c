@@ -5,14 +5,8 @@
 #include <string.h>
 
 /* An SQLite that was built without it has none of them. */
-#pragma weak sqlite3_preupdate_hook
 #pragma weak sqlite3_preupdate_old
 #pragma weak sqlite3_preupdate_new
-
-bool index_changes_are_told(void)
-{
-	return sqlite3_preupdate_hook != NULL && sqlite3_preupdate_old != NULL && sqlite3_preupdate_new != NULL;
-}
 
 static bool same_value(sqlite3_value *a, sqlite3_value *b)
 {
@@ -85,7 +79,8 @@ static void on_change(void *arg, sqlite3 *db, int op, const char *schema, const 
 		note(c, NULL, new_rowid);
 }
 
-int index_changes_follow(struct index_changes *c, const struct index_texts *texts, sqlite3 *writer, sqlite3 *builder)
+int index_changes_follow(struct index_changes *c, const struct index_texts *texts, struct query_conn *writer,
+			 sqlite3 *builder)
 {
 	int rc = sqlite3_prepare_v3(builder, texts->note, -1, SQLITE_PREPARE_PERSISTENT, &c->note, NULL);
 
@@ -93,14 +88,14 @@ int index_changes_follow(struct index_changes *c, const struct index_texts *text
 		return rc;
 	c->texts = texts;
 	c->writer = writer;
-	sqlite3_preupdate_hook(writer, on_change, c);
+	capture_share_hook(writer, on_change, c);
 	return SQLITE_OK;
 }
 
 void index_changes_stop(struct index_changes *c)
 {
 	if (c->writer != NULL)
-		sqlite3_preupdate_hook(c->writer, NULL, NULL);
+		capture_share_hook(c->writer, NULL, NULL);
 	c->writer = NULL;
 	sqlite3_finalize(c->note);
 	c->note = NULL;

@@ -12,19 +12,20 @@
 #include <sqlite3.h>
 #include <stdbool.h>
 
+#include "common/query/capture.h"
 #include "master/index/index_texts.h"
 
 /* All zero at first. */
 struct index_changes {
 	const struct index_texts *texts; /* borrowed */
-	sqlite3 *writer;                 /* whose changes are noted; NULL: nobody's */
+	struct query_conn *writer;        /* whose changes are noted; NULL: nobody's */
 	sqlite3_stmt *note;
 	bool failed; /* a change could not be noted: the index would be wrong */
 };
 
-bool index_changes_are_told(void); /* whether this SQLite has the hook */
 /* builder: has the temporary table. An SQLite result code. */
-int index_changes_follow(struct index_changes *c, const struct index_texts *texts, sqlite3 *writer, sqlite3 *builder);
+int index_changes_follow(struct index_changes *c, const struct index_texts *texts, struct query_conn *writer,
+			 sqlite3 *builder);
 void index_changes_stop(struct index_changes *c); /* stopped already is fine */
 
 #endif

@@ -7,7 +7,8 @@
 
 #include "common/base/log.h"
 #include "common/base/thread.h"
-#include "common/query/exec.h"
+#include "common/feed/reader.h"
+#include "common/query/capture.h"
 #include "common/rows/grizzly_rows.h"
 #include "common/transaction/stream.h"
 #include "master/writer/time_slice.h"
@@ -47,6 +48,7 @@ static enum db_err connect(struct dry_run_thread *t, sqlite3 **db, struct query_
 	const struct query_conn_options conn_options = {.node_id = options->node_id,
 							.extensions = options->extensions,
 							.receipts = options->receipts,
+							.event_bytes_max = store_transaction_bytes_max(options->store),
 							.statement_cache_max = 32,
 							.yields = must_preempt,
 							.yields_arg = t};
@@ -65,6 +67,18 @@ static enum db_err connect(struct dry_run_thread *t, sqlite3 **db, struct query_
 	return errmsg_set(em, DB_NOMEM, "out of memory");
 }
 
+/* A dry run captures events as the writer does, because that takes a large part of a write's time. */
+static enum query_code capture_if_on(struct query_conn *conn, sqlite3 *db, struct query_error *error)
+{
+	struct feed_reader reader = {.db = db};
+	struct query_error why;
+	uint64_t first;
+	bool is_on = feed_reader_first(&reader, &first, &why) == QUERY_OK; /* the writer meets any other error again */
+
+	feed_reader_fini(&reader);
+	return is_on && capture_is_possible() ? capture_start(conn, NULL, NULL, error) : QUERY_OK;
+}
+
 /* Runs the job as the writer would, and undoes it. */
 static void execute(struct dry_run_thread *t, const struct write_job *job, struct query_error *error)
 {
@@ -76,6 +90,10 @@ static void execute(struct dry_run_thread *t, const struct write_job *job, struc
 
 	if (connect(t, &db, &conn, &em) != DB_OK) {
 		query_error_set(error, QUERY_INTERNAL, "%s", em.text);
+		return;
+	}
+	if (capture_if_on(conn, db, error) != QUERY_OK) {
+		query_conn_free(conn);
 		return;
 	}
 	if (!job->alone && query_batch_begin(conn, &em) != DB_OK)

@@ -328,6 +328,7 @@ enum db_err writer_create(struct writer **out, const struct writer_options *opti
 							.yields = writer_must_preempt,
 							.yields_arg = w,
 							.receipts = options->receipts,
+							.event_bytes_max = store_transaction_bytes_max(options->store),
 							.next_lsn = open_lsn,
 							.next_lsn_arg = w};
 	struct dry_run_options dry_run = {.finished = writer_on_dry_run, .arg = w};

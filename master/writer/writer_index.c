@@ -95,7 +95,7 @@ static void on_sorted(void *arg)
 
 static struct index_build_options options_of(struct writer *w)
 {
-	return (struct index_build_options){.store = w->options.store, .writer = w->db, .wake = on_sorted, .arg = w};
+	return (struct index_build_options){.store = w->options.store, .writer = w->conn, .wake = on_sorted, .arg = w};
 }
 
 /* Has the records that a build has written since `lsn` synced and sent, as a batch without jobs. Takes batch. */

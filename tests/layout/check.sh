@@ -41,7 +41,7 @@ master/snapshot                common/wire
 master/replication             common/wal common/store common/wire master/snapshot
 master/index                   common/sql common/store common/query
 master/writer                  common/sql common/api common/store common/query common/query/dump common/rows
-master/writer                  common/transaction master/index
+master/writer                  common/feed common/transaction master/index
 replica                        common/api common/wal common/store common/query/functions common/query common/wire
 gateway                        common/api common/store common/client common/http common/query common/query/diagnostics
 gateway                        common/query/dump common/rows common/transaction common/wire federation/plan federation

@@ -39,7 +39,7 @@ static void rig_open(struct rig *r)
 	UNIT_OK(store_open(&r->store, &options, &em), &em);
 	UNIT_OK(store_open_writer(r->store, &r->db, &em), &em);
 	UNIT_OK(query_conn_create(&r->conn, r->db, &conn_options, &em), &em);
-	r->options = (struct index_build_options){.store = r->store, .writer = r->db, .wake = on_wake, .arg = r};
+	r->options = (struct index_build_options){.store = r->store, .writer = r->conn, .wake = on_wake, .arg = r};
 }
 
 static void rig_init(struct rig *r, uint32_t seed)

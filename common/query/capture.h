@@ -1,0 +1,51 @@
+/*
+ * capture.h - turns the changes on a connection into the events of the change feed, and stores them with each batch.
+ *
+ * SQLite's preupdate hook reports rows, and step.c reports statements that change the schema. The events wait in a
+ * buffer that follows the transaction's savepoints (capture_buffer.h). query_batch_commit() inserts them into
+ * _grizzly_changes. On the connection's thread.
+ */
+#ifndef GRIZZLY_COMMON_QUERY_CAPTURE_H
+#define GRIZZLY_COMMON_QUERY_CAPTURE_H
+
+#include "common/query/conn.h"
+
+/* What a batch is about to add to _grizzly_changes. */
+struct capture_append {
+	uint64_t seq;     /* of its first event */
+	uint64_t bytes;   /* of its rows' data */
+	uint64_t total;   /* its rows' total, which includes those bytes */
+	uint64_t time_us; /* its rows' time */
+};
+
+/* Runs before a batch's events are inserted. The authorizer allows its SQL. An SQLite result code; an error fails the
+ * batch. */
+typedef int capture_prune_fn(void *arg, sqlite3 *db, const struct capture_append *append);
+
+bool capture_is_possible(void); /* whether this SQLite has the preupdate hook */
+
+/* Both are called between batches, and may be repeated. prune may be NULL. QUERY_CONFLICT: SQLite lacks the hook. */
+enum query_code capture_start(struct query_conn *c, capture_prune_fn *prune, void *arg, struct query_error *error);
+void capture_stop(struct query_conn *c);
+bool capture_is_on(const struct query_conn *c);
+
+/* Sets or, with NULL, removes a second user of the connection's preupdate hook. Needs capture_is_possible(). */
+void capture_share_hook(struct query_conn *c, conn_row_hook *hook, void *arg);
+
+/* ---- calls of the code that executes statements, only while c->capture is set */
+
+int capture_begin_batch(struct query_conn *c);                      /* after BEGIN; an SQLite result code */
+enum db_err capture_store(struct query_conn *c, struct errmsg *em); /* before COMMIT */
+
+/* Around each step of a client's statement. Both return result codes of step.h; the second takes the step's. */
+int capture_before_step(struct query_conn *c, const struct statement *s);
+int capture_after_step(struct query_conn *c, int rc);
+/* Reports the start or the end of any statement during such a step, for extensions that change the schema. */
+void capture_trace(struct query_conn *c, sqlite3_stmt *stmt, bool has_ended);
+
+/* Adds the event of a CREATE or DROP that the node has carried out by editing sqlite_schema. */
+enum query_code capture_edited_schema(struct query_conn *c, const char *sql, struct query_error *error);
+/* Adds a commit event if the transaction has events. request_id may be NULL. */
+enum query_code capture_end_transaction(struct query_conn *c, const char *request_id, struct query_error *error);
+
+#endif

@@ -1,0 +1,83 @@
+/*
+ * capture_priv.h - the state of a capture, shared by its three files.
+ *
+ * capture.c follows transactions and stores their events. capture_rows.c makes the events of rows, and capture_schema.c
+ * those of the schema.
+ *
+ * A hook cannot fail its statement. So the first error is kept, and fails the statement when its step returns. It
+ * remains until a rollback to an earlier savepoint, and until then the batch cannot commit.
+ */
+#ifndef GRIZZLY_COMMON_QUERY_CAPTURE_PRIV_H
+#define GRIZZLY_COMMON_QUERY_CAPTURE_PRIV_H
+
+#include "common/feed/table.h"
+#include "common/query/capture.h"
+#include "common/query/capture_buffer.h"
+
+/* The state at a savepoint. */
+struct capture_mark {
+	struct capture_offset end;
+	uint64_t committed_bytes;
+	bool has_failed;
+};
+
+/* A CREATE, ALTER or DROP that is running. */
+struct capture_ddl {
+	sqlite3_stmt *stmt; /* NULL: there is none */
+	const char *sql;
+	bool is_clients, creates;
+	bool hides_rows;             /* the rows that it changes make no events */
+	int64_t version, last_rowid; /* of sqlite_schema, before it */
+};
+
+struct capture {
+	struct query_conn *c;
+	capture_prune_fn *prune;
+	void *prune_arg;
+	sqlite3_stmt *join, *newest, *insert;
+	struct query_error error;
+
+	/* The open batch. */
+	bool has_joined;
+	bool has_ddl, has_dumped_tables;
+	struct capture_buffer buffer;
+	uint64_t committed_bytes;   /* the end of the last commit event */
+	struct capture_mark *marks; /* by the savepoint's level */
+	size_t mark_capacity;
+	struct capture_ddl ddl;
+
+	struct captured_table *tables; /* the most recently used one is first */
+	bool tables_are_stale;
+	struct captured_table *pending; /* if set, the last event lacks its new row, which is not in this table yet */
+	size_t pending_offset;          /* of that event in buffer.tail */
+};
+
+/* capture.c */
+
+/* The settings of the client's statement, while the capture runs its own. */
+struct capture_saved {
+	enum authorizer_phase phase;
+	int length_limit;
+};
+
+struct capture_saved capture_enter(struct capture *cp);
+void capture_leave(struct capture *cp, struct capture_saved saved);
+/* Returns whether there is no error, after looking at rc, the buffer's memory and the transaction's size. */
+bool capture_check(struct capture *cp, int rc);
+enum query_code capture_result(struct capture *cp, struct query_error *error); /* the same, for a client */
+/* Calls capture_buffer_begin_event(). Returns false after an error. */
+bool capture_begin_event(struct capture *cp, const struct buf *description);
+
+/* capture_rows.c */
+
+void capture_install_hook(struct query_conn *c); /* or removes it, if nobody needs it */
+void capture_finish_pending(struct capture *cp);
+void capture_all_rows(struct capture *cp, const char *table); /* adds an insert for each */
+void capture_forget_tables(struct capture *cp);
+
+/* capture_schema.c */
+
+/* Removes the events of tables that have since become the shadow tables of a dump's virtual tables. */
+void capture_remove_shadow_events(struct capture *cp);
+
+#endif

@@ -1,0 +1,310 @@
+/* capture_schema.c - watches the statements that the preupdate hook misses: DDL and VACUUM (see capture_priv.h). */
+#include "common/query/capture_priv.h"
+
+#include <stdlib.h>
+
+#include "common/query/step.h"
+#include "common/sql/splitter.h"
+
+/* Prepares a statement, and returns it for sqlite3_finalize() at its first row. Returns NULL if there is no row, and
+ * after an error. Frees sql, which is NULL if memory ran out. */
+static sqlite3_stmt *first_row(struct capture *cp, char *sql)
+{
+	sqlite3_stmt *stmt = NULL;
+	int rc = sql != NULL ? sqlite3_prepare_v2(cp->c->db, sql, -1, &stmt, NULL) : SQLITE_NOMEM;
+
+	sqlite3_free(sql);
+	if (rc == SQLITE_OK && (rc = sqlite3_step(stmt)) == SQLITE_ROW)
+		return stmt;
+	capture_check(cp, rc == SQLITE_DONE ? SQLITE_OK : rc);
+	sqlite3_finalize(stmt);
+	return NULL;
+}
+
+/* Likewise returns the row's first value, or 0. */
+static int64_t first_number(struct capture *cp, char *sql)
+{
+	sqlite3_stmt *stmt = first_row(cp, sql);
+	int64_t number = stmt != NULL ? sqlite3_column_int64(stmt, 0) : 0;
+
+	sqlite3_finalize(stmt);
+	return number;
+}
+
+/* ---- DDL */
+
+struct ddl_text {
+	enum feed_change change;
+	enum feed_object type;
+	bool is_virtual;
+	struct sql_token name;
+};
+
+/* Takes one of the words, and returns its index. Returns count if none comes next. */
+static size_t take_one(struct sql_lexer *l, const char *const *words, size_t count)
+{
+	size_t i = 0;
+
+	while (i < count && !sql_take(l, words[i]))
+		i++;
+	return i;
+}
+
+/* Parses the start of a statement that SQLite has accepted. Returns false unless it is a CREATE, ALTER or DROP, and for
+ * CREATE TEMP. */
+static bool parse_ddl(struct ddl_text *d, const char *sql)
+{
+	static const char *const changes[] = {[FEED_CREATE] = "CREATE", [FEED_ALTER] = "ALTER", [FEED_DROP] = "DROP"};
+	static const char *const types[] = {[FEED_OF_TABLE] = "TABLE",
+					    [FEED_OF_VIEW] = "VIEW",
+					    [FEED_OF_INDEX] = "INDEX",
+					    [FEED_OF_TRIGGER] = "TRIGGER"};
+	const char *end = sql + strlen(sql);
+	struct sql_lexer l = {sql_skip_blank(sql, end), end};
+
+	if ((d->change = take_one(&l, changes, FEED_DROP + 1)) > FEED_DROP)
+		return false;
+	d->is_virtual = !sql_take(&l, "UNIQUE") && sql_take(&l, "VIRTUAL");
+	if ((d->type = take_one(&l, types, FEED_OF_TRIGGER + 1)) > FEED_OF_TRIGGER)
+		return false;
+	sql_take(&l, d->change == FEED_CREATE ? "IF NOT EXISTS" : "IF EXISTS");
+	d->name = sql_token_take(&l);
+	if (sql_take_mark(&l, '.'))
+		d->name = sql_token_take(&l);
+	return true;
+}
+
+/* Adds the event of the first statement in sql, which is NULL if memory ran out. */
+static void add_event(struct capture *cp, const char *sql)
+{
+	char *name = NULL, *text = NULL;
+	struct ddl_text d = {0};
+
+	cp->has_ddl = cp->tables_are_stale = true;
+	if (sql != NULL && parse_ddl(&d, sql)) {
+		const char *end = sql + strlen(sql), *start = sql_skip_blank(sql, end);
+
+		end = sql_statement_end(start, end);
+		while (sql_skip_white(end - 1, end) == end)
+			end--;
+		text = strndup(start, (size_t)(end - start));
+		name = sql_token_name(&d.name);
+	}
+	if (name == NULL || text == NULL)
+		capture_check(cp, SQLITE_NOMEM);
+	else if (!feed_name_is_internal(name) && capture_begin_event(cp, NULL))
+		feed_put_schema(&cp->buffer.tail, d.change, d.type, name, text);
+	/* The hook does not report the rows of CREATE TABLE ... AS SELECT. */
+	if (capture_check(cp, SQLITE_OK) && d.change == FEED_CREATE && d.type == FEED_OF_TABLE && !d.is_virtual &&
+	    first_number(cp, sqlite3_mprintf("SELECT 1 FROM main.\"%w\"", name)) != 0)
+		capture_all_rows(cp, name);
+	cp->has_dumped_tables |= d.is_virtual && cp->ddl.stmt == NULL;
+	sqlite3_free(name);
+	free(text);
+}
+
+static int64_t schema_version(struct capture *cp)
+{
+	return first_number(cp, sqlite3_mprintf("PRAGMA main.schema_version"));
+}
+
+static void begin_ddl(struct capture *cp, sqlite3_stmt *stmt, const char *sql)
+{
+	struct capture_saved saved;
+	struct ddl_text d;
+
+	if (!parse_ddl(&d, sql))
+		return;
+	capture_finish_pending(cp);
+	saved = capture_enter(cp);
+	/* A copy repeats what these statements do to rows, by executing them. DROP TABLE differs: its foreign keys delete
+	 * and update rows of other tables. */
+	cp->ddl = (struct capture_ddl){.stmt = stmt,
+				       .sql = sql,
+				       .creates = d.change == FEED_CREATE,
+				       .hides_rows = d.change == FEED_ALTER || d.is_virtual};
+	cp->ddl.version = schema_version(cp);
+	cp->ddl.last_rowid = first_number(cp, sqlite3_mprintf("SELECT max(rowid) FROM main.sqlite_schema"));
+	capture_leave(cp, saved);
+}
+
+static void end_ddl(struct capture *cp)
+{
+	const struct capture_saved saved = capture_enter(cp);
+	bool has_changed;
+
+	capture_finish_pending(cp);
+	has_changed = schema_version(cp) != cp->ddl.version;
+	if (has_changed && cp->ddl.creates) { /* its own row comes before those of its indexes or shadow tables */
+		sqlite3_stmt *row = first_row(
+		    cp, sqlite3_mprintf("SELECT sql FROM main.sqlite_schema WHERE rowid > %lld ORDER BY rowid",
+					(long long)cp->ddl.last_rowid));
+
+		if (row != NULL)
+			add_event(cp, (const char *)sqlite3_column_text(row, 0));
+		sqlite3_finalize(row);
+	} else if (has_changed) {
+		add_event(cp, cp->ddl.sql);
+	}
+	cp->ddl = (struct capture_ddl){0};
+	capture_leave(cp, saved);
+}
+
+void capture_trace(struct query_conn *c, sqlite3_stmt *stmt, bool has_ended)
+{
+	struct capture *cp = c->capture;
+
+	if (!has_ended && cp->ddl.stmt == NULL)
+		begin_ddl(cp, stmt, sqlite3_sql(stmt));
+	else if (has_ended && cp->ddl.stmt == stmt && !cp->ddl.is_clients)
+		end_ddl(cp);
+}
+
+enum query_code capture_edited_schema(struct query_conn *c, const char *sql, struct query_error *error)
+{
+	add_event(c->capture, sql);
+	return capture_result(c->capture, error);
+}
+
+/* ---- a dump's virtual tables */
+
+struct shadow_filter {
+	struct capture_buffer kept;
+	struct feed_decoder decoder;
+	struct buf description; /* the entry of the current table; empty for a shadow table */
+	sqlite3_stmt *shadows;  /* has one row: their names, each followed by a NUL */
+};
+
+static bool is_shadow(struct shadow_filter *f, const struct query_value *name)
+{
+	const char *p = sqlite3_column_blob(f->shadows, 0), *end = p + sqlite3_column_bytes(f->shadows, 0);
+
+	for (; p < end; p += strlen(p) + 1)
+		if (feed_name_is(name, p))
+			return true;
+	return false;
+}
+
+static int filter_row(void *arg, const void *data, size_t len, uint64_t events)
+{
+	struct shadow_filter *f = arg;
+	struct feed_decoder *d = &f->decoder;
+	int rc = SQLITE_OK;
+
+	(void)events;
+	feed_decoder_start(d, data, len);
+	for (const uint8_t *entry = d->in.p; rc == SQLITE_OK && feed_decoder_next(d); entry = d->in.p) {
+		bool is_row = d->op != FEED_SCHEMA && d->op != FEED_COMMIT;
+
+		if (d->op == FEED_TABLE) {
+			f->kept.description = NULL;
+			f->description.len = 0;
+			if (!is_shadow(f, &d->table.name))
+				buf_put(&f->description, entry, (size_t)(d->in.p - entry));
+		} else if (is_row ? f->description.len > 0
+				  : d->op == FEED_COMMIT || !feed_decoder_load(d) || !is_shadow(f, &d->name)) {
+			rc = capture_buffer_begin_event(&f->kept, is_row ? &f->description : NULL);
+			buf_put(&f->kept.tail, entry, (size_t)(d->in.p - entry));
+		}
+	}
+	return d->in.bad || f->description.failed ? SQLITE_NOMEM : rc;
+}
+
+void capture_remove_shadow_events(struct capture *cp)
+{
+	struct shadow_filter f = {.kept.db = cp->c->db};
+	int rc;
+
+	f.shadows = first_row(cp, sqlite3_mprintf("SELECT CAST(group_concat(name || x'00', '') AS BLOB) "
+						  "FROM pragma_table_list WHERE type = 'shadow' GROUP BY type"));
+	if (f.shadows == NULL)
+		return;
+	rc = sqlite3_column_blob(f.shadows, 0) != NULL ? capture_buffer_drain(&cp->buffer, filter_row, &f)
+						       : SQLITE_NOMEM;
+	capture_buffer_fini(&cp->buffer);
+	cp->buffer = f.kept;
+	cp->committed_bytes = capture_buffer_end(&cp->buffer).bytes;
+	capture_check(cp, rc);
+	feed_decoder_fini(&f.decoder);
+	buf_fini(&f.description);
+	sqlite3_finalize(f.shadows);
+}
+
+/* ---- VACUUM */
+
+static bool has_rowid_gaps(struct capture *cp, const char *name)
+{
+	struct feed_table t;
+	bool has_gaps = capture_check(cp, feed_table_read(&t, cp->c->db, name)) && t.makes_events &&
+			(t.rowid_name == NULL ||
+			 first_number(cp, sqlite3_mprintf("SELECT min(%s) <> 1 OR max(%s) <> count(*) FROM main.\"%w\"",
+							  t.rowid_name, t.rowid_name, name)));
+
+	feed_table_fini(&t);
+	return has_gaps;
+}
+
+/* VACUUM numbers the rows of a table without a key or an index from 1, and calls no hook. */
+static void check_vacuum(struct capture *cp)
+{
+	sqlite3_stmt *tables =
+	    first_row(cp, sqlite3_mprintf("SELECT name FROM main.sqlite_schema s WHERE type = 'table' AND rootpage > 0 "
+					  "AND NOT EXISTS (SELECT 1 FROM pragma_index_list(s.name)) "
+					  "AND NOT EXISTS (SELECT 1 FROM pragma_table_info(s.name) WHERE pk)"));
+
+	for (bool more = tables != NULL; more; more = sqlite3_step(tables) == SQLITE_ROW) {
+		const char *name = (const char *)sqlite3_column_text(tables, 0);
+
+		if (!capture_check(cp, name != NULL ? SQLITE_OK : SQLITE_NOMEM))
+			break;
+		if (has_rowid_gaps(cp, name))
+			query_error_set(
+			    &cp->error, QUERY_CONFLICT,
+			    "VACUUM would change the rowids of table \"%.100s\", which the change feed cannot "
+			    "report; create an index on any of its columns first, so that it keeps them",
+			    name);
+	}
+	capture_check(cp, sqlite3_finalize(tables)); /* returns the step's error */
+}
+
+/* ---- steps */
+
+static int step_result(struct capture *cp, int rc)
+{
+	if (capture_result(cp, &cp->c->refusal) == QUERY_OK)
+		return rc;
+	if (!cp->has_joined) /* no rollback will clear it */
+		cp->error.code = QUERY_OK;
+	return cp->c->guard.stop != GUARD_GO ? SQLITE_INTERRUPT : STEP_REFUSED;
+}
+
+int capture_before_step(struct query_conn *c, const struct statement *s)
+{
+	struct capture *cp = c->capture;
+
+	if (s->alone) {
+		check_vacuum(cp);
+	} else if (s->writes && !s->dml) {
+		begin_ddl(cp, s->stmt, s->alters != NULL ? s->alters : sqlite3_sql(s->stmt));
+		cp->ddl.is_clients = true;
+	} else {
+		return SQLITE_OK;
+	}
+	return step_result(cp, SQLITE_OK);
+}
+
+int capture_after_step(struct query_conn *c, int rc)
+{
+	struct capture *cp = c->capture;
+
+	if ((rc & 0xFF) == SQLITE_CONSTRAINT && cp->pending != NULL) { /* OR FAIL keeps the rows before */
+		conn_error(c, rc, &c->refusal);                        /* the SELECT replaces SQLite's message */
+		rc = STEP_REFUSED;
+	}
+	if (rc == SQLITE_DONE && cp->ddl.stmt != NULL)
+		end_ddl(cp);
+	else if (rc == SQLITE_DONE || rc == SQLITE_ROW || rc == STEP_REFUSED)
+		capture_finish_pending(cp);
+	cp->ddl = (struct capture_ddl){0};
+	return step_result(cp, rc);
+}
