@@ -1,10 +1,11 @@
-/* main.c - the program `grizzly`: the SQL shell, import and export. */
+/* main.c - the program `grizzly`: the SQL shell and its subcommands. */
 #include <langinfo.h>
 #include <locale.h>
 #include <unistd.h>
 
 #include "config.h"
 #include "shell/export/export.h"
+#include "shell/follow.h"
 #include "shell/import/import.h"
 #include "shell/options.h"
 #include "shell/prompt/prompt.h"
@@ -12,10 +13,8 @@
 
 /* With --help among the arguments, run() gets no client. */
 static const struct subcommand subcommands[] = {
-    {"import", import_command},
-    {"export", export_command},
-    {"dump", dump_command},
-    {NULL, NULL},
+    {"import", import_command},   {"export", export_command}, {"dump", dump_command},
+    {"changes", changes_command}, {"watch", watch_command},   {NULL, NULL},
 };
 
 /* The database's text is UTF-8 whatever the locale says. Numbers keep the C locale. */
@@ -48,8 +47,6 @@ static enum shell_status run_shell(struct client *client, const struct options *
 			    .keep_going = o->keep_going};
 	enum shell_status status, closed;
 
-	if (!o->mode_given && isatty(STDOUT_FILENO))
-		s.display.style.mode = OUTPUT_BOX;
 	if (o->word_count > 0)
 		status = run_arguments(&s, o->words);
 	else

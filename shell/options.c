@@ -4,6 +4,7 @@
 #include <ctype.h>
 #include <stdlib.h>
 #include <sys/stat.h>
+#include <unistd.h>
 
 #include "shell/session/hints.h"
 
@@ -14,6 +15,8 @@ void options_print_help(void)
 	puts("Usage: grizzly [OPTION]... [SQL]...\n"
 	     "       grizzly [OPTION]... import FILE|- [TABLE]       see grizzly import --help\n"
 	     "       grizzly [OPTION]... export TABLE|SQL [-o FILE]  see grizzly export --help\n"
+	     "       grizzly [OPTION]... changes                     see grizzly changes --help\n"
+	     "       grizzly [OPTION]... watch SQL                   see grizzly watch --help\n"
 	     "Runs SQL from the arguments, from files or from standard input.\n"
 	     "On a terminal without these it prompts; .help lists the commands there.\n"
 	     "\n"
@@ -26,6 +29,7 @@ void options_print_help(void)
 	     "  --timeout SECONDS    for each statement (the most that the server allows)\n"
 	     "  --retry-for SECONDS  how long to try again after a failure (30)\n"
 	     "  --consistency LEVEL  linearizable (default), session or stale\n"
+	     "  --as-of POSITION     read the past, as of an LSN, an event's id or a time\n"
 	     "Input:\n"
 	     "  -c SQL               the same as SQL without -c\n"
 	     "  -f FILE              run this script; - is standard input\n"
@@ -55,6 +59,7 @@ static const char **value_place(struct options *o, const char *word)
 	    {"--timeout", &o->timeout},
 	    {"--retry-for", &o->retry},
 	    {"--consistency", &o->consistency},
+	    {"--as-of", &o->as_of},
 	    {"--null", o->subcommand == NULL ? &o->style.null_text : NULL},
 	    {"-nullvalue", o->subcommand == NULL ? &o->style.null_text : NULL},
 	};
@@ -177,6 +182,8 @@ enum shell_status options_parse(struct options *o, const struct subcommand *subc
 		}
 	}
 	o->words[o->word_count] = NULL;
+	if (!o->mode_given && isatty(STDOUT_FILENO))
+		o->style.mode = OUTPUT_BOX;
 	return SHELL_OK;
 }
 
@@ -199,5 +206,8 @@ enum shell_status options_apply(const struct options *o, struct client *client)
 		return shell_report(SHELL_USAGE, "--retry-for takes seconds from 0 to %d", SECONDS_MAX);
 	if (o->consistency != NULL && !client_set_consistency(client, o->consistency))
 		return shell_report(SHELL_USAGE, "--consistency takes linearizable, session or stale");
+	if (o->as_of != NULL && o->subcommand != NULL)
+		return shell_report(SHELL_USAGE, "--as-of is for SQL, and does not go with %s", o->subcommand->name);
+	client->as_of = o->as_of;
 	return SHELL_OK;
 }

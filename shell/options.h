@@ -8,7 +8,7 @@
 
 struct options {
 	struct target_options target;
-	const char *timeout, *retry, *consistency; /* as typed; NULL: not given */
+	const char *timeout, *retry, *consistency, *as_of; /* as typed; NULL: not given */
 	struct output_style style;
 	bool mode_given, keep_going, help, version;
 	const struct subcommand *subcommand; /* NULL: the shell */
@@ -18,7 +18,7 @@ struct options {
 
 /* subcommands ends with a NULL name. Reuses argv for o->words. Reports its errors. */
 enum shell_status options_parse(struct options *o, const struct subcommand *subcommands, int argc, char **argv);
-/* Gives the client its timeout, retry time and consistency. Reports its errors. */
+/* Gives the client its timeout, retry time, consistency and --as-of. Reports its errors. */
 enum shell_status options_apply(const struct options *o, struct client *client);
 void options_print_help(void);
 

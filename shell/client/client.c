@@ -140,8 +140,7 @@ static enum shell_status run_call(struct client *c, struct call *call, struct qu
 		if (end == REPLY_OK)
 			return SHELL_OK;
 		if (error->code == QUERY_UNAUTHORIZED && c->target.token == NULL)
-			return fail(error, QUERY_UNAUTHORIZED,
-				    "a token is needed: give --token-file FILE or set GRIZZLY_TOKEN");
+			return fail(error, QUERY_UNAUTHORIZED, CLIENT_NEEDS_TOKEN);
 		if (end == REPLY_REFUSED && !reply_error_is_temporary(error))
 			return SHELL_FAILED;
 		if (end == REPLY_REFUSED && call->once && error->outcome_unknown && error->code != QUERY_NO_QUORUM)
@@ -153,6 +152,18 @@ static enum shell_status run_call(struct client *c, struct call *call, struct qu
 /* ---- queries */
 
 enum repeat { REPEAT_BY_ID, REPEAT_FREELY, REPEAT_NEVER };
+
+static void put_as_of(struct buf *body, const char *as_of)
+{
+	int64_t lsn;
+
+	buf_puts(body, "\"as_of\":");
+	if (json_parse_int(as_of, strlen(as_of), &lsn))
+		json_put_int(body, lsn);
+	else
+		json_put_string(body, as_of, strlen(as_of));
+	buf_put_u8(body, ',');
+}
 
 static enum shell_status send_query(struct client *c, const struct buf *members, enum repeat repeat,
 				    const struct result_sink *sink, struct query_error *error)
@@ -167,6 +178,8 @@ static enum shell_status send_query(struct client *c, const struct buf *members,
 		   consistency_names[c->lsn_outdated ? QUERY_LINEARIZABLE : c->consistency]);
 	if (c->consistency == QUERY_SESSION)
 		buf_printf(&body, "\"min_lsn\":%" PRIu64 ",", c->lsn);
+	if (c->as_of != NULL)
+		put_as_of(&body, c->as_of);
 	c->request_id[0] = '\0';
 	if (repeat == REPEAT_BY_ID) { /* ids that ascend share their pages in the server's table */
 		snprintf(c->request_id, sizeof(c->request_id), "%014" PRIx64 "-%08x%08x", clock_wall_us(), arc4random(),

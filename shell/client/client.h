@@ -18,6 +18,8 @@
 #include "shell/base/result_sink.h"
 #include "shell/client/exchange.h"
 
+#define CLIENT_NEEDS_TOKEN "a token is needed: give --token-file FILE or set GRIZZLY_TOKEN"
+
 struct client {
 	struct target target;
 	struct connection *connection;
@@ -27,6 +29,7 @@ struct client {
 	unsigned long retry_ms;
 	uint64_t deadline_ms; /* not 0: requests end by this clock_mono_ms(), whatever the server does */
 	enum query_consistency consistency;
+	const char *as_of;                         /* every query reads this state; NULL: the present */
 	uint64_t lsn;                              /* the highest one seen, for QUERY_SESSION */
 	bool lsn_outdated;                         /* a transaction was committed at an LSN that is not known */
 	int64_t last_rowid;                        /* of the last row inserted */

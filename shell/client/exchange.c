@@ -78,10 +78,13 @@ static void probe_server(struct run *r)
 static bool may_wait(struct http_transfer *t)
 {
 	struct run *r = t->arg;
+	uint64_t silent_ms = clock_mono_ms() - r->heard_ms;
 
 	if (r->failure != NULL || interrupt_pending())
 		return false;
-	if (r->x->probe_path != NULL && t->sent && clock_mono_ms() - r->heard_ms >= SILENCE_MS)
+	if (r->x->silence_ms != 0 && r->x->http_status != 0)
+		r->failure = silent_ms >= r->x->silence_ms ? "has fallen silent" : NULL;
+	else if (r->x->probe_path != NULL && t->sent && silent_ms >= SILENCE_MS)
 		probe_server(r);
 	return true;
 }

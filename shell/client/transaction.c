@@ -177,6 +177,10 @@ enum shell_status transaction_run(struct transaction *t, enum step_kind kind, co
 
 	t->client->outcome_unknown = false;
 	t->client->request_id[0] = '\0';
+	if (t->client->as_of != NULL) {
+		query_error_set(error, QUERY_BAD_REQUEST, "an interactive transaction cannot read the past (--as-of)");
+		return SHELL_FAILED;
+	}
 	if (is_first && (t->journal = tmpfile()) == NULL) {
 		query_error_set(error, QUERY_INTERNAL, "cannot create a temporary file: %s", strerror(errno));
 		return SHELL_FAILED;

@@ -145,7 +145,7 @@ static void put_insert(struct output *o, const struct query_value *values)
 	}
 	for (size_t i = 0; i < o->column_count; i++) {
 		buf_puts(&o->text, i == 0 ? " VALUES(" : ",");
-		value_put_sql(&o->text, &values[i], NULL);
+		value_put_sql(&o->text, &values[i], o->read_real);
 	}
 	buf_puts(&o->text, ");\n");
 }
@@ -181,6 +181,9 @@ static bool on_columns(void *arg, const char *const *names, size_t count)
 		return check(o, make_names_unique(o, names));
 	if (mode != OUTPUT_INSERT)
 		put_separated_header(o);
+	else if (o->db == NULL)
+		check(o, sqlite3_open(":memory:", &o->db) == SQLITE_OK &&
+			     sqlite3_prepare_v2(o->db, SQL_READ_REAL, -1, &o->read_real, NULL) == SQLITE_OK);
 	return write_text(o);
 }
 
@@ -239,5 +242,7 @@ int output_fini(struct output *o)
 	check(o, fflush(o->file) == 0);
 	buf_fini(&o->text);
 	buf_fini(&o->scratch);
+	sqlite3_finalize(o->read_real);
+	sqlite3_close(o->db);
 	return o->failure;
 }

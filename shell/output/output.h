@@ -4,6 +4,7 @@
 #ifndef GRIZZLY_SHELL_OUTPUT_OUTPUT_H
 #define GRIZZLY_SHELL_OUTPUT_OUTPUT_H
 
+#include <sqlite3.h>
 #include <stdio.h>
 
 #include "shell/base/result_sink.h"
@@ -45,6 +46,8 @@ struct output {
 	size_t column_count;
 	struct grid *grid;
 	struct plan_tree tree;
+	sqlite3 *db;             /* of read_real */
+	sqlite3_stmt *read_real; /* see sql_put_real(); NULL until INSERT statements need it */
 };
 
 bool output_mode_parse(const char *name, enum output_mode *mode);

@@ -6,7 +6,6 @@
 #include <stdlib.h>
 #include <unistd.h>
 
-#include "common/base/clock.h"
 #include "common/file/textfile.h"
 #include "common/file/write_all.h"
 #include "shell/session/hints.h"
@@ -115,21 +114,9 @@ static enum shell_status read_script(struct session *s, const struct command_lin
 	return status;
 }
 
-static enum shell_status watch_once(struct session *s, const char *sql, double seconds)
-{
-	if (isatty(STDOUT_FILENO)) {
-		char now[sizeof("00:00:00")];
-
-		clock_format(now, sizeof(now), clock_wall_us(), "%H:%M:%S");
-		printf("%s%s UTC, every %g s; Ctrl-C ends it\n", display_has_colours() ? "\033[H\033[2J" : "", now,
-		       seconds);
-	}
-	return input_run_text(s, sql, strlen(sql));
-}
-
 static enum shell_status watch(struct session *s, const struct command_line *line)
 {
-	char *behind, *sql;
+	char *behind, *sql, pace[32];
 	double seconds = strtod(line->rest, &behind);
 	enum shell_status status;
 
@@ -142,10 +129,12 @@ static enum shell_status watch(struct session *s, const struct command_line *lin
 	if (sql == NULL)
 		return shell_report(SHELL_FAILED, "out of memory");
 	s->display.unpaged = true;
-	do
-		status = watch_once(s, sql, seconds);
-	while (status == SHELL_OK && !s->display.reader_left && !s->quit &&
-	       interrupt_sleep((unsigned long)(seconds * 1000)));
+	snprintf(pace, sizeof(pace), "every %g s", seconds);
+	do {
+		display_redraw(pace);
+		status = input_run_text(s, sql, strlen(sql));
+	} while (status == SHELL_OK && !s->display.reader_left && !s->quit &&
+		 interrupt_sleep((unsigned long)(seconds * 1000)));
 	s->display.unpaged = false;
 	free(sql);
 	return status;

@@ -7,6 +7,7 @@
 #include <sys/ioctl.h>
 #include <unistd.h>
 
+#include "common/base/clock.h"
 #include "shell/output/pager.h"
 
 bool display_has_colours(void)
@@ -29,6 +30,15 @@ static struct winsize screen_size(int terminal_fd)
 size_t display_screen_width(int terminal_fd)
 {
 	return screen_size(terminal_fd).ws_col;
+}
+
+void display_redraw(const char *pace)
+{
+	char now[sizeof("00:00:00")];
+
+	clock_format(now, sizeof(now), clock_wall_us(), "%H:%M:%S");
+	if (isatty(STDOUT_FILENO))
+		printf("%s%s UTC, %s; Ctrl-C ends it\n", display_has_colours() ? "\033[H\033[2J" : "", now, pace);
 }
 
 struct result_sink display_begin(struct display *d, const struct output_style *style)

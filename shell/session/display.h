@@ -24,6 +24,8 @@ struct display {
 /* Whether stdout is a terminal that takes escape sequences, and NO_COLOR is not set. */
 bool display_has_colours(void);
 size_t display_screen_width(int terminal_fd);
+/* On a terminal, clears the screen for a repeated query and prints the time and pace, such as "every 2 s". */
+void display_redraw(const char *pace);
 
 /* The sink for the results of one request. style NULL: d->style. */
 struct result_sink display_begin(struct display *d, const struct output_style *style);

@@ -68,7 +68,7 @@ shell/output                   common/sql common/api shell/base
 shell/export                   common/sql common/query/functions common/query shell/base shell/client shell/transfer
 shell/export                   shell/import/read shell/output
 shell/session                  common/sql shell/base shell/client shell/output shell/export
-shell                          shell/session
+shell                          shell/client shell/session
 shell/import/types             common/api shell/base shell/import/read
 shell/import/load              common/sql common/api common/query shell/transfer shell/import/read
 shell/import/load              shell/import/types
