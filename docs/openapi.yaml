@@ -73,6 +73,7 @@ paths:
         - {name: format, in: query, schema: {$ref: "#/components/schemas/Format"}}
         - {name: integers, in: query, schema: {$ref: "#/components/schemas/Integers"}}
         - {name: column_names, in: query, schema: {$ref: "#/components/schemas/ColumnNames"}}
+        - {name: as_of, in: query, schema: {$ref: "#/components/schemas/AsOf"}}
         - {name: request_id, in: query, schema: {$ref: "#/components/schemas/RequestId"}}
       requestBody:
         required: true
@@ -703,6 +704,7 @@ components:
         format: {$ref: "#/components/schemas/Format"}
         integers: {$ref: "#/components/schemas/Integers"}
         column_names: {$ref: "#/components/schemas/ColumnNames"}
+        as_of: {$ref: "#/components/schemas/AsOf"}
         request_id: {$ref: "#/components/schemas/RequestId"}
     Parameters:
       description: An array binds `?` and `?1`. An object binds `:name`, `@name` and `$name`.
@@ -728,6 +730,11 @@ components:
       type: integer
       format: int64
       minimum: 0
+    AsOf:
+      description: Reads the database as it was at this position of the change feed. The request must not write.
+      oneOf:
+        - {type: integer, format: int64, minimum: 0, description: An LSN.}
+        - {type: string, description: "An event's id, or a time in RFC 3339."}
     MaxLag:
       description: The largest replication lag that a `stale` read accepts. Not allowed with `session`.
       type: integer

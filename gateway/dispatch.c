@@ -10,6 +10,7 @@
 #include <string.h>
 
 #include "common/base/clock.h"
+#include "common/query/past.h"
 #include "gateway/destinations.h"
 #include "master/replication/lease.h"
 
@@ -58,6 +59,10 @@ static void get_facts(struct route_facts *f, const struct front_request *req, co
 	f->min_lsn = query->min_lsn;
 	f->max_lag_ms = query->max_lag_ms;
 	f->has_request_id = query->request_id != NULL;
+	/* A node that may lack events would show another state than the one that was asked for. */
+	if (query->as_of[0] != '\0' && f->consistency != QUERY_LINEARIZABLE && f->min_lsn <= f->visible_lsn &&
+	    f->lag_ms != UINT64_MAX && !past_is_complete(req->worker->conn, query->as_of, view->term))
+		f->consistency = QUERY_LINEARIZABLE;
 }
 
 /* Any moment between a request's arrival and its execution will do for the lease, so one host never reads the clock. */

@@ -117,7 +117,8 @@ static bool is_read(struct front_request *req)
 	if (req->kind == REQUEST_SQL)
 		return query_classify_briefly(req->worker->conn, req->query, &kind, &error) == QUERY_ANSWERED &&
 		       kind == QUERY_KIND_READ;
-	return req->kind == REQUEST_JOIN || req->kind == REQUEST_SHOW_REPLICAS || req->kind == REQUEST_WRITE_STATE;
+	return req->kind == REQUEST_LONG_READ || req->kind == REQUEST_JOIN || req->kind == REQUEST_SHOW_REPLICAS ||
+	       req->kind == REQUEST_WRITE_STATE;
 }
 
 /* Whether it may be sent anywhere again though it may have been executed. */

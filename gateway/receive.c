@@ -7,6 +7,7 @@
 
 #include "common/base/clock.h"
 #include "common/api/admin_sql.h"
+#include "common/query/past.h"
 #include "common/query/result_shape.h"
 #include "common/query/typed_rows.h"
 #include "gateway/front_request.h"
@@ -86,6 +87,15 @@ static enum query_code look_at_text(struct front_request *req, struct query_erro
 	return code;
 }
 
+/* Its statements are not prepared here, because they may name a table that no longer exists. */
+static enum query_code check_as_of(struct front_request *req, struct query_error *error)
+{
+	if (req->kind != REQUEST_SQL)
+		return query_error_set(error, QUERY_BAD_REQUEST, "\"as_of\" is only for reading this cluster's tables");
+	req->kind = REQUEST_LONG_READ;
+	return past_check(req->query->as_of, error);
+}
+
 /* Takes query. */
 static void start(struct http_request *http, struct query_request *query)
 {
@@ -100,13 +110,14 @@ static void start(struct http_request *http, struct query_request *query)
 	*req = (struct front_request){.query = query};
 	front_request_init(req, http, query->timeout_ms);
 	req->parsed_us = clock_mono_us();
-	if (look_at_text(req, &error) != QUERY_OK) {
+	if (look_at_text(req, &error) != QUERY_OK ||
+	    (query->as_of[0] != '\0' && check_as_of(req, &error) != QUERY_OK)) {
 		front_request_fail_with(req, &error);
 		return;
 	}
 	query->cancelled = http_request_header(http, CANCEL_HEADER) != NULL ? http_request_gone(http) : NULL;
-	query->typed = req->kind == REQUEST_SQL && query->format == QUERY_ROWS && !query->qualifies_columns &&
-		       typed_rows_accepted(http_request_header(http, "Accept"));
+	query->typed = (req->kind == REQUEST_SQL || req->kind == REQUEST_LONG_READ) && query->format == QUERY_ROWS &&
+		       !query->qualifies_columns && typed_rows_accepted(http_request_header(http, "Accept"));
 	front_request_dispatch(req);
 }
 

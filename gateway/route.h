@@ -16,7 +16,7 @@
 enum request_kind {
 	REQUEST_SQL,             /* statements about tables of this cluster alone, not prepared yet */
 	REQUEST_READ,            /* such statements, prepared: they only read */
-	REQUEST_LONG_READ,       /* the same, and preparing them took long already */
+	REQUEST_LONG_READ,       /* the same, and preparing them took long already; or they have "as_of" */
 	REQUEST_WRITE,           /* one of them writes */
 	REQUEST_FAULTY,          /* they cannot be prepared on this node's snapshot */
 	REQUEST_SHIP_READ,       /* reads tables of one other cluster and nothing else */

@@ -7,6 +7,8 @@
 #include <string.h>
 #include <strings.h>
 
+#include "common/api/request_options.h"
+
 #define OPTIONS_MAX 16 /* more than there are */
 
 bool is_script_body(const struct http_request *http)
@@ -46,6 +48,8 @@ enum query_code query_body_parse(struct query_request **out, struct http_request
 
 	*out = NULL;
 	if (!is_script_body(http)) {
+		if (options != NULL && (strstr(options, "as_of=") == options || strstr(options, "&as_of=") != NULL))
+			return query_error_set(error, QUERY_BAD_REQUEST, OPTIONS_NO_AS_OF);
 		body = http_request_body(http, &len);
 		return query_request_parse(out, body, len, limits, error);
 	}

@@ -148,9 +148,49 @@ static void end_stream(struct slow_job *job, struct buf *out, bool whole)
 	http_stream_end(job->stream, whole);
 }
 
+/* Takes db. */
+static enum db_err create_conn(struct query_conn **conn, struct slow_thread *t, sqlite3 *db, struct errmsg *em)
+{
+	const struct query_conn_options options = {.node_id = t->pool->options.node_id,
+						   .extensions = t->pool->options.extensions,
+						   .statement_cache_max = 32,
+						   .snapshot_lsn = store_snapshot_lsn,
+						   .watch_reads = store_watch_reads,
+						   .yields = must_break_off,
+						   .yields_arg = t};
+	enum db_err err = query_conn_create(conn, db, &options, em);
+
+	if (err != DB_OK)
+		sqlite3_close(db);
+	return err;
+}
+
+/* A request with "as_of" needs a connection whose writes nobody else sees (common/query/past.h). */
+static enum query_outcome read_past(struct slow_thread *t, struct slow_job *job, const struct query_read_limits *limits,
+				    const struct query_sink *sink, struct buf *out, struct query_error *error)
+{
+	enum query_outcome outcome;
+	struct query_conn *conn;
+	struct errmsg em = {0};
+	sqlite3 *db;
+
+	if (store_open_trial(t->pool->options.store, &db, &em) != DB_OK || create_conn(&conn, t, db, &em) != DB_OK) {
+		query_error_set(error, QUERY_INTERNAL, "%s", em.text);
+		return QUERY_FAILED;
+	}
+	outcome = query_read(conn, job->request, limits, sink, job->started_us, out, error);
+	if (outcome == QUERY_FAILED && store_trial_error(db, &em) == DB_TOO_LARGE)
+		query_error_set(error, QUERY_TOO_LARGE,
+				"going back to \"as_of\" changes more pages than store.transaction_bytes_max allows");
+	query_conn_free(conn);
+	return outcome;
+}
+
 static enum query_outcome read_job(struct slow_thread *t, struct slow_job *job, const struct query_read_limits *limits,
 				   const struct query_sink *sink, struct buf *out, struct query_error *error)
 {
+	if (job->request->as_of[0] != '\0')
+		return read_past(t, job, limits, sink, out, error);
 	if (job->federated == NULL)
 		return query_read(t->conn, job->request, limits, sink, job->started_us, out, error);
 	return run_here(t->pool->options.federation, t->conn, job->federated, limits, sink, job->started_us, out,
@@ -327,28 +367,15 @@ static struct slow_job *take_job(struct slow_thread *t)
 /* Gives t a connection, in place of the one that it has. On error it keeps that one. */
 static enum db_err open_conn(struct slow_thread *t, struct errmsg *em)
 {
-	const struct query_conn_options options = {.node_id = t->pool->options.node_id,
-						   .extensions = t->pool->options.extensions,
-						   .statement_cache_max = 32,
-						   .snapshot_lsn = store_snapshot_lsn,
-						   .watch_reads = store_watch_reads,
-						   .yields = must_break_off,
-						   .yields_arg = t};
 	struct query_conn *conn;
 	sqlite3 *db;
-	enum db_err err;
+	enum db_err err = store_open_reader(t->pool->options.store, &db, em);
 
-	err = store_open_reader(t->pool->options.store, &db, em);
-	if (err != DB_OK)
-		return err;
-	err = query_conn_create(&conn, db, &options, em);
-	if (err != DB_OK) {
-		sqlite3_close(db);
-		return err;
+	if (err == DB_OK && (err = create_conn(&conn, t, db, em)) == DB_OK) {
+		query_conn_free(t->conn);
+		t->conn = conn;
 	}
-	query_conn_free(t->conn);
-	t->conn = conn;
-	return DB_OK;
+	return err;
 }
 
 static void work(struct slow_thread *t, struct slow_job *job)

@@ -25,7 +25,10 @@ void wait_for_lsn(struct front_request *req)
 	if (front_request_is_over(req))
 		return;
 	if (clock_mono_ms() >= req->deadline_ms) {
-		front_request_fail(req, QUERY_TIMEOUT, "this node did not reach the requested min_lsn in time");
+		front_request_fail(req, QUERY_TIMEOUT,
+				   req->query->as_of[0] != '\0'
+				       ? "this node did not reach the requested LSN in time"
+				       : "this node did not reach the requested min_lsn in time");
 		return;
 	}
 	TAILQ_INSERT_TAIL(&w->waiting, req, listed);

@@ -1,12 +1,26 @@
 /* request_options.c - see request_options.h. */
 #include "common/api/request_options.h"
 
+#include <inttypes.h>
+#include <stdio.h>
 #include <string.h>
+#include <sys/param.h>
 
-enum option_index { CONSISTENCY, MIN_LSN, MAX_LAG_MS, TIMEOUT_MS, FORMAT, INTEGERS, COLUMN_NAMES, REQUEST_ID, OPTION_COUNT };
+enum option_index {
+	CONSISTENCY,
+	MIN_LSN,
+	MAX_LAG_MS,
+	TIMEOUT_MS,
+	FORMAT,
+	INTEGERS,
+	COLUMN_NAMES,
+	REQUEST_ID,
+	AS_OF,
+	OPTION_COUNT
+};
 
 static const char *const names[OPTION_COUNT] = {"consistency", "min_lsn",  "max_lag_ms", "timeout_ms",
-						"format",      "integers", "column_names", "request_id"};
+						"format",      "integers", "column_names", "request_id", "as_of"};
 
 static enum option_index find_option(const char *name)
 {
@@ -65,6 +79,21 @@ static enum query_code read_request_id(struct query_request *r, const struct jso
 	return QUERY_OK;
 }
 
+/* An LSN also acts as min_lsn, so that a node waits for it. */
+static enum query_code read_as_of(struct query_request *r, const struct json_value *v, struct query_error *error)
+{
+	if (v->type == JSON_INTEGER && v->integer >= 0) {
+		snprintf(r->as_of, sizeof(r->as_of), "%" PRId64, v->integer);
+		r->min_lsn = MAX(r->min_lsn, (uint64_t)v->integer);
+	} else if (v->type == JSON_STRING && v->len <= QUERY_AS_OF_MAX && strlen(v->text) == v->len &&
+		   strspn(v->text, "0123456789") < v->len) {
+		memcpy(r->as_of, v->text, v->len + 1);
+	} else {
+		return query_error_set(error, QUERY_BAD_REQUEST, "\"as_of\" must be " OPTIONS_AS_OF);
+	}
+	return QUERY_OK;
+}
+
 enum query_code options_take(struct query_request *r, struct options_given *given, const char *name,
 			     const struct json_value *v, struct query_error *error)
 {
@@ -74,6 +103,7 @@ enum query_code options_take(struct query_request *r, struct options_given *give
 	static const char *const column_names[] = {"plain", "qualified", NULL};
 	enum option_index i = find_option(name);
 	unsigned word = 0;
+	uint64_t lsn = 0;
 	enum query_code code;
 
 	if ((given->bits & 1u << i) != 0)
@@ -98,7 +128,11 @@ enum query_code options_take(struct query_request *r, struct options_given *give
 		r->qualifies_columns = word == 1;
 		return code;
 	case MIN_LSN:
-		return read_uint(&r->min_lsn, name, 0, v, error);
+		code = read_uint(&lsn, name, 0, v, error);
+		r->min_lsn = MAX(r->min_lsn, lsn);
+		return code;
+	case AS_OF:
+		return read_as_of(r, v, error);
 	case MAX_LAG_MS:
 		return read_uint(&r->max_lag_ms, name, 0, v, error);
 	case TIMEOUT_MS:

@@ -7,6 +7,7 @@
 #include "common/query/run.h"
 
 #include "common/base/clock.h"
+#include "common/query/past.h"
 #include "common/query/typed_rows.h"
 
 /* started_us may have come from another thread's clock reading; never negative. */
@@ -35,20 +36,29 @@ static void put_end(struct run *r, uint64_t lsn, uint64_t started_us)
 	buf_puts(r->out, ",\"status\":\"ok\"}\n");
 }
 
+static enum query_outcome run_in_past(struct run *r, uint64_t *lsn)
+{
+	if (past_enter(r->c, r->request, lsn, r->error) == QUERY_OK)
+		return run_request(r);
+	return r->c->guard.stop != GUARD_GO ? run_stopped(r) : QUERY_FAILED;
+}
+
 static enum query_outcome run_in_snapshot(struct run *r, const struct query_read_limits *limits, uint64_t *lsn)
 {
 	struct query_conn *c = r->c;
+	bool is_past = r->request->as_of[0] != '\0';
 	enum query_outcome outcome;
 	int rc;
 
 	conn_snapshot_lsn(c);
 	guard_arm(&c->guard, limits->ops_max, limits->deadline_ms, limits->cancelled);
 	pace_begin(&c->pace, limits->ops_max != 0 ? QUERY_BRISK : QUERY_PATIENT, r->request);
-	outcome = run_request(r);
+	outcome = is_past ? run_in_past(r, lsn) : run_request(r);
 	pace_end(&c->pace);
-	*lsn = conn_snapshot_lsn(c);
+	if (!is_past)
+		*lsn = conn_snapshot_lsn(c);
 	guard_disarm(&c->guard);
-	if (outcome != QUERY_ANSWERED) {
+	if (outcome != QUERY_ANSWERED || is_past) {
 		conn_rollback(c);
 		/* The budget may have cut SQLite off while it read a changed schema: it reads the whole of it now, or
 		 * each further request would begin to. After the rollback, which forgets a schema that was read in

@@ -78,8 +78,7 @@ enum query_outcome run_out_of_memory(struct run *r)
 	return step_failed(r, SQLITE_NOMEM);
 }
 
-/* After the clock or the flag was asked outside SQLite. */
-static enum query_outcome guard_stopped(struct run *r)
+enum query_outcome run_stopped(struct run *r)
 {
 	return step_failed(r, SQLITE_INTERRUPT);
 }
@@ -104,7 +103,7 @@ static enum query_outcome flush(struct run *r)
 	r->c->guard.ops_max = 0; /* too late to run it elsewhere */
 	r->c->guard.stop = GUARD_GO;
 	pace_relax(&r->c->pace);
-	return guard_check(&r->c->guard) == GUARD_GO ? QUERY_ANSWERED : guard_stopped(r);
+	return guard_check(&r->c->guard) == GUARD_GO ? QUERY_ANSWERED : run_stopped(r);
 }
 
 /* What the operator allows an answer to be, wherever it is made. */
@@ -429,7 +428,7 @@ enum query_outcome run_request(struct run *r)
 	r->start = r->out->len;
 	mark_whole(r, RUN_OPEN_ANSWER);
 	if (guard_check(&r->c->guard) != GUARD_GO)
-		return guard_stopped(r);
+		return run_stopped(r);
 	for (i = 0; i < r->request->statement_count && outcome == QUERY_ANSWERED; i++)
 		outcome = run_script(r, &r->request->statements[i]);
 	if (outcome != QUERY_ANSWERED)

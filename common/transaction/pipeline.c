@@ -10,6 +10,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/api/request_options.h"
 #include "common/json/json_reader.h"
 #include "common/json/base64.h"
 
@@ -223,6 +224,8 @@ static void read_common_member(struct parser *p, struct step *step)
 	} else if (is_key(p, "sql_id")) {
 		step->sql_id = read_int32(p);
 		step->has_sql_id = true;
+	} else if (is_key(p, "as_of")) {
+		refuse(p, OPTIONS_NO_AS_OF);
 	} else {
 		json_reader_skip(&p->json);
 	}
@@ -394,6 +397,8 @@ static void read_body(struct parser *p)
 		else if (!is_cursor && is_key(p, "requests") && expect(p, JSON_ARRAY))
 			while (json_reader_next(&p->json))
 				read_request(p);
+		else if (is_key(p, "as_of"))
+			refuse(p, OPTIONS_NO_AS_OF);
 		else
 			json_reader_skip(&p->json);
 	}

@@ -5,6 +5,7 @@
 #include <inttypes.h>
 #include <stdlib.h>
 
+#include "common/api/request_options.h"
 #include "gateway/dialects/entries.h"
 
 struct batch {
@@ -106,6 +107,8 @@ static enum query_code read_body(struct entries *entries, const void *body, size
 				read_entry(entries, &json);
 		} else if (strcmp(json.key, "sql") == 0) {
 			json_reader_refuse(&json, "send a request with \"sql\" to /query");
+		} else if (strcmp(json.key, "as_of") == 0) {
+			json_reader_refuse(&json, OPTIONS_NO_AS_OF);
 		} else {
 			json_reader_skip(&json);
 		}

@@ -1,6 +1,8 @@
 /* mcp_tools.c - see mcp_tools.h. */
 #include "gateway/dialects/mcp_tools.h"
 
+#include "common/api/request_options.h"
+
 #define STEPS_MAX 4
 
 enum tool_input { INPUT_NONE, INPUT_TABLE, INPUT_SQL };
@@ -90,6 +92,8 @@ enum query_code mcp_call_check(const struct mcp_call *call, struct query_error *
 	if (required != NULL && json_get_string(call->arguments, required) == NULL)
 		return query_error_set(error, QUERY_BAD_REQUEST, "%s needs the argument \"%s\", a string",
 				       call->tool->name, required);
+	if (json_get(call->arguments, "as_of") != NULL)
+		return query_error_set(error, QUERY_BAD_REQUEST, OPTIONS_NO_AS_OF);
 	return QUERY_OK;
 }
 

@@ -9,6 +9,7 @@
 #include "shell/base/screen_text.h"
 #include "common/sql/splitter.h"
 #include "common/sql/statement_kind.h"
+#include "common/sql/table_names.h"
 #include "shell/client/json_answer.h"
 #include "shell/output/output.h"
 #include "shell/session/hints.h"
@@ -48,6 +49,16 @@ static void split(const char *text, size_t len)
 	statement_text_read(text, len);
 }
 
+static void find_tables(const char *text, size_t len)
+{
+	struct table_names names = {.lexer = {text, text + len}};
+	struct sql_token name;
+
+	while (table_names_next(&names, &name))
+		FUZZ_CHECK(text <= name.start && name.start < name.end && name.end <= text + len);
+	buf_fini(&names.outer);
+}
+
 static void explain_error(const char *text, size_t len, size_t at)
 {
 	struct buf marked = {0};
@@ -73,6 +84,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 	free(whole);
 	free(bytewise);
 	split((const char *)in.p, in.left);
+	find_tables((const char *)in.p, in.left);
 	explain_error((const char *)in.p, in.left, choice);
 	return 0;
 }

@@ -5,6 +5,7 @@
 #include "common/sql/literal.h"
 #include "common/sql/splitter.h"
 #include "common/sql/statement_kind.h"
+#include "common/sql/table_names.h"
 #include "tests/unit/unit.h"
 
 #define COUNT(array) (sizeof(array) / sizeof((array)[0]))
@@ -207,4 +208,28 @@ UNIT_TEST(names_texts_and_statements_are_written_for_a_script)
 	buf_put_u8(&out, '\0');
 	CU_ASSERT_STRING_EQUAL(out.data, "\"a\"\"b\"'it''s\r'CAST(X'0d0a' AS TEXT) a '--';\nb; c -- d\n;\ne /* f*/;\n");
 	buf_fini(&out);
+}
+
+UNIT_TEST(every_name_of_a_table_is_found)
+{
+	static const char *const cases[][2] = {
+	    {"SELECT x, y FROM a p, main.\"b\" JOIN 'c' USING (x, y), [d] ORDER BY x, y", "a \"b\" 'c' [d] "},
+	    {"SELECT (SELECT x, y FROM a), z FROM ((b, c) JOIN (SELECT x, y FROM d), e), f(x, y), g", "a b c d e f g "},
+	    {"SELECT x IS DISTINCT FROM y, x IN (y, z), x IN main.a; VALUES (x, y), (1, 2)", "a "},
+	    {"SELECT 1 FROM a JOIN b ON window IN (x, y), window UNION SELECT x, y FROM/**/c", "a b window c "},
+	    {")) FROM a.", ""},
+	};
+
+	for (size_t i = 0; i < COUNT(cases); i++) {
+		struct table_names names = {.lexer = lexer_of(cases[i][0])};
+		struct buf found = {0};
+		struct sql_token name;
+
+		while (table_names_next(&names, &name))
+			buf_printf(&found, "%.*s ", (int)(name.end - name.start), name.start);
+		buf_put_u8(&found, '\0');
+		CU_ASSERT_STRING_EQUAL(found.data, cases[i][1]);
+		buf_fini(&found);
+		buf_fini(&names.outer);
+	}
 }

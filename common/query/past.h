@@ -1,0 +1,24 @@
+/*
+ * past.h - "as_of": shows a request the database as it was at a position of the change feed.
+ *
+ * The events since then are undone, newest first, in a transaction that is never committed. Only the tables that the
+ * request names are changed. query_read() does this for a request with as_of, which therefore needs a connection of
+ * store_open_trial(). That connection no longer enforces triggers and constraints afterwards, and must be closed.
+ */
+#ifndef GRIZZLY_COMMON_QUERY_PAST_H
+#define GRIZZLY_COMMON_QUERY_PAST_H
+
+#include "common/query/exec.h"
+
+/* Returns BAD_REQUEST unless as_of is an LSN, an id or a time. */
+enum query_code past_check(const char *as_of, struct query_error *error);
+
+/* Whether c, on a node in this term that shows the request's min_lsn, surely has every event up to as_of and since. */
+bool past_is_complete(struct query_conn *c, const char *as_of, uint64_t term);
+
+/* Begins a transaction and undoes the events in it. The caller has armed the guard, and rolls back in any case. *lsn is
+ * the last log record that the state includes, wholly or in part. */
+enum query_code past_enter(struct query_conn *c, const struct query_request *request, uint64_t *lsn,
+			   struct query_error *error);
+
+#endif
