@@ -12,6 +12,12 @@
 #include "gateway/admin.h"
 #include "gateway/destinations.h"
 
+static const char select_replicas[] =
+    "SELECT value->>'id' AS id, value->>'address' AS address, value->>'replication' AS replication, "
+    "value->>'role' AS role, value->>'voting' AS voting, value->>'state' AS state, "
+    "value->>'durable_lsn' AS durable_lsn, value->>'applied_lsn' AS applied_lsn, value->>'lag_ms' AS lag_ms, "
+    "value->>'member' AS member, value->>'host' AS host FROM json_each(?1, '$.replicas')";
+
 /* A statement with the supervisor. */
 struct asked {
 	struct admin_job job;
@@ -33,46 +39,6 @@ static void reply_done(struct front_request *req, const struct admin_job *job)
 	front_request_free(req);
 }
 
-/* The rows come out of the supervisor's JSON by a SELECT, so that they have the shape of any read, in every format. */
-static void put_rows_request(struct buf *out, const struct buf *rows)
-{
-	static const char sql[] =
-	    "SELECT value->>'id' AS id, value->>'address' AS address, value->>'replication' AS replication, "
-	    "value->>'role' AS role, value->>'voting' AS voting, value->>'state' AS state, "
-	    "value->>'durable_lsn' AS durable_lsn, value->>'applied_lsn' AS applied_lsn, value->>'lag_ms' AS lag_ms, "
-	    "value->>'member' AS member, value->>'host' AS host FROM json_each(?1, '$.replicas')";
-
-	buf_puts(out, "{\"sql\":");
-	json_put_string(out, sql, strlen(sql));
-	buf_puts(out, ",\"params\":[");
-	json_put_string(out, (const char *)rows->data, rows->len);
-	buf_puts(out, "]}");
-}
-
-static void reply_rows(struct front_request *req, const struct admin_job *job)
-{
-	const struct query_request_limits limits = {0, 0};
-	struct query_error error = {.statement = -1};
-	struct query_request *query = NULL;
-	struct buf text = {0};
-
-	put_rows_request(&text, &job->text);
-	if (text.failed || query_request_parse(&query, text.data, text.len, &limits, &error) != QUERY_OK) {
-		buf_fini(&text);
-		front_request_fail(req, QUERY_INTERNAL, "the supervisor's answer cannot be shown");
-		return;
-	}
-	buf_fini(&text);
-	query->format = req->query->format;
-	query->integer_texts = req->query->integer_texts;
-	query->from_statements = req->query->from_statements;
-	query->role = req->query->role;
-	memcpy(query->trace_id, req->query->trace_id, sizeof(query->trace_id));
-	query_request_free(req->query);
-	req->query = query;
-	read_here(req);
-}
-
 /* Back on the worker's thread with the supervisor's verdict. */
 static void on_answered(struct http_task *task)
 {
@@ -83,7 +49,7 @@ static void on_answered(struct http_task *task)
 	if (a->job.error.code != QUERY_OK)
 		front_request_fail_with(req, &a->job.error);
 	else if (req->kind == REQUEST_SHOW_REPLICAS)
-		reply_rows(req, &a->job);
+		show_rows(req, select_replicas, &a->job.text);
 	else
 		reply_done(req, &a->job);
 	buf_fini(&a->job.text);

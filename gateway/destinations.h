@@ -21,6 +21,8 @@ void write_here(struct front_request *req, bool alone);
 void fill_and_write(struct front_request *req);
 /* write_state.c: answers what became of a write. */
 void write_state_answer(struct front_request *req);
+/* show.c: answers SHOW FEED or SHOW SINKS. */
+void show_here(struct front_request *req);
 /* hrana.c: runs a pipeline or a cursor on its stream, on the master of that term. */
 void hrana_start(struct front_request *req, uint64_t term);
 /* ask_supervisor.c: asks the supervisor. */
@@ -52,6 +54,9 @@ void forward_look_after(struct front_worker *w);
 bool write_outlasted_lease(const struct front_request *req);
 #define WRITE_LEASE_LOST "this master has lost its lease meanwhile; the write may still be committed"
 
+/* show.c: answers with the rows that `select` makes of the JSON text in its parameter ?1. So they have the shape of any
+ * read, in every format. */
+void show_rows(struct front_request *req, const char *select, const struct buf *json);
 /* write.c: as write_here(), with the rows of other clusters, which are taken out of *rows. */
 void write_filled(struct front_request *req, struct slow_fill *rows);
 /* slow_step.c: a slow-query thread does the part of the request that takes long, then the worker calls then(), which

@@ -130,6 +130,9 @@ static void hand_over(struct front_request *req, enum route route, const struct 
 	case ROUTE_WRITE_STATE:
 		write_state_answer(req);
 		break;
+	case ROUTE_SHOW:
+		show_here(req);
+		break;
 	case ROUTE_STREAM:
 		hrana_start(req, view->term);
 		break;

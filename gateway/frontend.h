@@ -82,6 +82,8 @@ void frontend_on_visible(struct frontend *f);
 
 /* Since the workers that run were started. */
 void frontend_get_counters(struct frontend *f, struct frontend_counters *out);
+/* The size of the change feed, read on the worker of the request. False: the database cannot be read. */
+bool frontend_get_feed_bytes(struct http_request *http, uint64_t *bytes);
 /* Adds what the workers have counted. */
 void frontend_collect_timings(struct frontend *f, struct timings *sum);
 

@@ -60,6 +60,11 @@ static enum request_kind kind_of_plan(enum federated_plan plan)
 /* Sets what the text alone tells: kind, and the references to other clusters. */
 static enum query_code look_at_text(struct front_request *req, struct query_error *error)
 {
+	static const enum request_kind admin_kinds[ADMIN_KIND_COUNT] = {
+	    [ADMIN_ADD_REPLICA] = REQUEST_CHANGE_REPLICAS, [ADMIN_REMOVE_REPLICA] = REQUEST_CHANGE_REPLICAS,
+	    [ADMIN_SHOW_REPLICAS] = REQUEST_SHOW_REPLICAS, [ADMIN_START_FEED] = REQUEST_START_FEED,
+	    [ADMIN_STOP_FEED] = REQUEST_STOP_FEED,         [ADMIN_SHOW_FEED] = REQUEST_SHOW_FEED,
+	    [ADMIN_SHOW_SINKS] = REQUEST_SHOW_SINKS};
 	struct admin_statement admin;
 	enum federated_plan plan;
 	enum query_code code = admin_sql_parse(req->query, &admin, error);
@@ -70,7 +75,7 @@ static enum query_code look_at_text(struct front_request *req, struct query_erro
 		return query_error_set(error, QUERY_BAD_REQUEST,
 				       "qualified names need a SQLite with SQLITE_ENABLE_COLUMN_METADATA");
 	if (code == QUERY_OK && admin.kind != ADMIN_NONE) {
-		req->kind = admin.kind == ADMIN_SHOW_REPLICAS ? REQUEST_SHOW_REPLICAS : REQUEST_CHANGE_REPLICAS;
+		req->kind = admin_kinds[admin.kind];
 		return QUERY_OK;
 	}
 	if (code == QUERY_OK && federated_request_possible(req->query))

@@ -43,7 +43,7 @@ struct roles_view {
 struct role_functions {
 	struct roles *roles;
 	void (*get_view)(struct roles *r, struct roles_view *out);
-	/* DB_CLOSED: not the master. DB_FULL: the disk is low on space, em says so. Otherwise as writer_submit(). */
+	/* DB_CLOSED: not the master. DB_FULL: the disk is low on space, em says so. Otherwise as master_submit(). */
 	enum db_err (*submit)(struct roles *r, struct write_job *job, struct errmsg *em);
 	void (*abandon_lock)(struct roles *r, uint64_t holder); /* as writer_abandon_lock() */
 	/* As writer_find(); WRITER_UNSURE: not the master. */

@@ -3,9 +3,14 @@
 
 #include "common/client/between_nodes.h"
 
+static bool is_admin_write(enum request_kind kind)
+{
+	return kind == REQUEST_LOAD || kind == REQUEST_START_FEED || kind == REQUEST_STOP_FEED;
+}
+
 enum auth_role route_role_needed(enum request_kind kind)
 {
-	if (kind == REQUEST_CHANGE_REPLICAS || kind == REQUEST_LOAD)
+	if (kind == REQUEST_CHANGE_REPLICAS || is_admin_write(kind))
 		return AUTH_ADMIN;
 	return kind == REQUEST_SHIP_WRITE || kind == REQUEST_FILL ? AUTH_WRITE : AUTH_READ;
 }
@@ -54,6 +59,8 @@ static enum route route_here(const struct route_facts *f)
 	case REQUEST_LONG_READ:
 	case REQUEST_JOIN:
 		return behind ? ROUTE_WAIT_FOR_LSN : ROUTE_READ_SLOWLY;
+	case REQUEST_SHOW_FEED:
+		return behind ? ROUTE_WAIT_FOR_LSN : ROUTE_SHOW;
 	case REQUEST_FAULTY:
 		return behind ? ROUTE_WAIT_FOR_LSN : route_faulty(f);
 	case REQUEST_WRITE:
@@ -72,7 +79,7 @@ static enum route route_here(const struct route_facts *f)
 static bool needs_lease(const struct route_facts *f)
 {
 	bool may_read = f->kind == REQUEST_SQL || f->kind == REQUEST_READ || f->kind == REQUEST_LONG_READ ||
-			f->kind == REQUEST_JOIN;
+			f->kind == REQUEST_JOIN || f->kind == REQUEST_SHOW_FEED;
 
 	return !may_read || !may_read_on_replica(f);
 }
@@ -97,7 +104,9 @@ enum route route_of(const struct route_facts *f)
 		return ROUTE_WAIT_FOR_LEASE;
 	if (f->kind == REQUEST_STREAM)
 		return f->is_master ? ROUTE_STREAM : to_master(f);
-	if (f->kind == REQUEST_LOAD)
+	if (f->kind == REQUEST_SHOW_SINKS)
+		return f->is_master ? ROUTE_SHOW : to_master(f);
+	if (is_admin_write(f->kind))
 		return f->is_master ? ROUTE_WRITE : to_master(f);
 	if (f->kind == REQUEST_WRITE_STATE)
 		return f->is_master ? ROUTE_WRITE_STATE : to_master(f);

@@ -25,6 +25,10 @@ enum request_kind {
 	REQUEST_FILL,            /* changes tables of this cluster by what it reads of others */
 	REQUEST_SHOW_REPLICAS,   /* SHOW REPLICAS */
 	REQUEST_CHANGE_REPLICAS, /* ADD REPLICA, REMOVE REPLICA */
+	REQUEST_START_FEED,      /* START FEED */
+	REQUEST_STOP_FEED,       /* STOP FEED */
+	REQUEST_SHOW_FEED,       /* SHOW FEED */
+	REQUEST_SHOW_SINKS,      /* SHOW SINKS */
 	REQUEST_WRITE_STATE,     /* GET /writes/ID: what became of a write */
 	REQUEST_STREAM,          /* a pipeline or cursor of libSQL's protocol */
 	REQUEST_LOAD,            /* an uploaded script or SQLite file */
@@ -61,6 +65,7 @@ enum route {
 	ROUTE_WRITE,          /* to the writer */
 	ROUTE_FILL,           /* to a slow-query thread for the other clusters' rows, then to the writer */
 	ROUTE_WRITE_STATE,    /* the master's answer to GET /writes/ID */
+	ROUTE_SHOW,           /* SHOW FEED or SHOW SINKS, answered from this node's snapshot */
 	ROUTE_STREAM,         /* runs on a stream of this master */
 	ROUTE_SUPERVISOR,     /* which keeps the members */
 	ROUTE_MASTER,         /* forwarded */

@@ -9,6 +9,7 @@
 
 #include "common/base/clock.h"
 #include "common/base/container.h"
+#include "common/file/audit.h"
 #include "gateway/destinations.h"
 
 struct write {
@@ -26,6 +27,17 @@ static void write_free(struct write *w)
 	buf_fini(&w->remote);
 	buf_fini(&w->job.answer);
 	free(w);
+}
+
+static void audit_feed_switch(const struct write *w)
+{
+	const struct query_error *error = &w->job.error;
+	char by[AUDIT_BY_MAX];
+
+	http_request_put_client(w->req->http, by, sizeof(by));
+	audit_write(frontend_get_options(w->req->worker->frontend)->node_id,
+		    w->job.feed == FEED_SWITCH_ON ? "start feed" : "stop feed", "", by,
+		    error->code == QUERY_OK ? "ok" : error->message);
 }
 
 static void answer(struct front_request *req, struct write *w)
@@ -62,6 +74,8 @@ static void on_written(struct http_task *task)
 	struct front_request *req = w->req;
 
 	front_request_speaks(req);
+	if (w->job.feed != FEED_SWITCH_NONE && (w->job.outcome != WRITE_MOVED || w->job.error.code != QUERY_OK))
+		audit_feed_switch(w);
 	switch (w->job.outcome) {
 	case WRITE_DONE:
 		if (write_outlasted_lease(req))
@@ -114,6 +128,11 @@ static void submit(struct write *w)
 		front_count(&req->worker->counts.writes);
 		return;
 	}
+	if (err == DB_INVALID) {
+		w->job.outcome = WRITE_ERROR;
+		on_written(&w->task);
+		return;
+	}
 	write_free(w);
 	if (err == DB_BUSY)
 		front_request_fail(req, QUERY_OVERLOADED, "too many writes are waiting; try again later");
@@ -130,7 +149,9 @@ void write_here(struct front_request *req, bool alone)
 	if (w == NULL)
 		return;
 	w->job.load = req->load;
-	w->job.alone = alone || req->load != NULL;
+	if (req->kind == REQUEST_START_FEED || req->kind == REQUEST_STOP_FEED)
+		w->job.feed = req->kind == REQUEST_START_FEED ? FEED_SWITCH_ON : FEED_SWITCH_OFF;
+	w->job.alone = alone || req->load != NULL || w->job.feed != FEED_SWITCH_NONE;
 	submit(w);
 }
 

@@ -131,6 +131,8 @@ static enum db_err start_parts(struct master *m, struct errmsg *em)
 					      .receipts = {.count_max = m->options.config->retries.count_max,
 							   .age_max_ms = m->options.config->retries.age_max_ms,
 							   .bytes_max = m->options.config->retries.bytes_max},
+					      /* A test builds a predecessor, which has no feed. */
+					      .feed = WIRE_MINOR >= WIRE_MINOR_FEED ? m->options.feed : NULL,
 					      .first_lsn = m->term_start_lsn,
 					      .on_sealed = on_sealed,
 					      .on_durable = on_durable,
@@ -296,7 +298,16 @@ void master_redial(struct master *m, uint32_t nodes)
 
 enum db_err master_submit(struct master *m, struct write_job *job)
 {
-	return writer_submit(m->writer, job);
+	char id[WIRE_NAME_MAX];
+	enum db_err err = DB_OK;
+
+	if (job->feed == FEED_SWITCH_ON)
+		err = replication_check_voters(m->replication, WIRE_MINOR_FEED, id);
+	if (err == DB_INVALID)
+		query_error_set(&job->error, QUERY_CONFLICT,
+				"%s runs an older version, which would record no changes as master: upgrade it first",
+				id);
+	return err == DB_OK ? writer_submit(m->writer, job) : err;
 }
 
 void master_abandon_lock(struct master *m, uint64_t holder)

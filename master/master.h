@@ -27,6 +27,7 @@ struct master_options {
 	struct mesh *mesh;                   /* likewise */
 	const char *node_id;                 /* borrowed */
 	const struct extensions *extensions; /* borrowed */
+	const struct feed_settings *feed;    /* borrowed */
 	unsigned node;                       /* our number, from 1 */
 	const struct members
 	    *members; /* as the supervisor told with the promotion; copied. NULL: nobody did, see master_create() */
@@ -57,7 +58,9 @@ void master_get_members(struct master *m, struct members *out);
 void master_get_members_in_force(struct master *m, struct members *out);
 void master_redial(struct master *m, uint32_t nodes); /* as replication_redial() */
 
-enum db_err master_submit(struct master *m, struct write_job *job);          /* as writer_submit() */
+/* As writer_submit(). For START FEED also DB_INVALID: a voter is too old, as job->error says; and DB_UNAVAILABLE: a
+ * voter has not told its version yet. */
+enum db_err master_submit(struct master *m, struct write_job *job);
 enum writer_knowledge master_find(struct master *m, const char *request_id); /* as writer_find() */
 void master_abandon_lock(struct master *m, uint64_t holder);                 /* as writer_abandon_lock() */
 void master_on_message(struct master *m, const struct wire_msg *msg);

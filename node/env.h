@@ -12,6 +12,7 @@
 #include "common/config/config.h"
 #include "common/config/members.h"
 #include "common/base/timings.h"
+#include "common/feed/retention.h"
 #include "common/query/diagnostics/slow_log.h"
 #include "node/options.h"
 #include "node/own_store.h"
@@ -23,6 +24,7 @@ struct node_env {
 	struct members_entry entry; /* our ports */
 	unsigned members;           /* of the cluster, when we were started */
 	uint64_t started_ms;
+	struct feed_settings feed; /* as last reloaded */
 	atomic_bool host_drains; /* the main thread keeps it equal to drain_mark_exists() */
 
 	/* Descriptors; -1: none. */

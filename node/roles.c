@@ -141,6 +141,7 @@ static enum db_err start_master(struct roles *r, uint64_t term, const struct mem
 					       .mesh = r->env->mesh,
 					       .node_id = r->env->options.id,
 					       .node = r->env->options.node,
+					       .feed = &r->env->feed,
 					       .members = members,
 					       .log_members = &r->log_members,
 					       .term = term,

@@ -24,6 +24,12 @@
 
 /* ---- at the start */
 
+static void set_feed_retention(struct node_env *env, const struct cluster_config *config)
+{
+	atomic_store(&env->feed.keep_bytes, config->feed.keep_bytes);
+	atomic_store(&env->feed.keep_s, config->feed.keep_s);
+}
+
 static void log_certificate(const struct node_env *env)
 {
 	char text[TLS_TEXT_MAX];
@@ -80,6 +86,7 @@ enum db_err settings_load(struct node_env *env, struct errmsg *em)
 	log_set(config->logging.level, config->logging.format);
 	env->slow_log.node_id = env->options.id;
 	slow_log_set(&env->slow_log, config->logging.slow_query_ms);
+	set_feed_retention(env, config);
 	err = config_check_exposure(config, env->options.config_path, em);
 	if (err == DB_OK)
 		err = find_place(env, em);
@@ -143,6 +150,7 @@ void settings_reload(struct node_env *env)
 		       CONFIG_NAME_MAX); /* no other thread reads it */
 		log_info("reloaded \"logging\" (level %s) and \"cors_origins\"", log_level_name(running.logging.level));
 		slow_log_set(&env->slow_log, running.logging.slow_query_ms);
+		set_feed_retention(env, &fresh);
 		if (http_server_set_cors(env->server, &running.http.cors) != DB_OK)
 			log_error("\"cors_origins\" are unchanged: out of memory");
 	} else {

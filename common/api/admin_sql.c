@@ -6,6 +6,18 @@
 
 #include "common/sql/statement_kind.h"
 
+static const struct {
+	const char *words, *arguments;
+} syntax[ADMIN_KIND_COUNT] = {
+    [ADMIN_ADD_REPLICA] = {"ADD REPLICA", " host:port [READONLY]"},
+    [ADMIN_REMOVE_REPLICA] = {"REMOVE REPLICA", " host:port, or nodeN"},
+    [ADMIN_SHOW_REPLICAS] = {"SHOW REPLICAS", ""},
+    [ADMIN_START_FEED] = {"START FEED", ""},
+    [ADMIN_STOP_FEED] = {"STOP FEED", ""},
+    [ADMIN_SHOW_FEED] = {"SHOW FEED", ""},
+    [ADMIN_SHOW_SINKS] = {"SHOW SINKS", ""},
+};
+
 /* Sets *l after the first two words, if they are those of such a statement. */
 static enum admin_kind kind_of(const struct query_statement *s, struct sql_lexer *l)
 {
@@ -14,21 +26,10 @@ static enum admin_kind kind_of(const struct query_statement *s, struct sql_lexer
 	*l = (struct sql_lexer){sql_skip_blank(s->sql, end), end};
 	if (!sql_runs_alone(sql_kind_of(l->p, end)))
 		return ADMIN_NONE;
-	if (sql_take(l, "ADD REPLICA"))
-		return ADMIN_ADD_REPLICA;
-	if (sql_take(l, "REMOVE REPLICA"))
-		return ADMIN_REMOVE_REPLICA;
-	return sql_take(l, "SHOW REPLICAS") ? ADMIN_SHOW_REPLICAS : ADMIN_NONE;
-}
-
-static bool any_among_several(const struct query_request *request)
-{
-	struct sql_lexer l;
-
-	for (size_t i = 0; request->statement_count > 1 && i < request->statement_count; i++)
-		if (kind_of(&request->statements[i], &l) != ADMIN_NONE)
-			return true;
-	return false;
+	for (enum admin_kind kind = ADMIN_NONE + 1; kind < ADMIN_KIND_COUNT; kind++)
+		if (sql_take(l, syntax[kind].words))
+			return kind;
+	return ADMIN_NONE;
 }
 
 /* An address without quotes is not an SQL token: it extends to the next white space or semicolon. */
@@ -52,26 +53,21 @@ static bool take_address(struct sql_lexer *l, struct admin_statement *out)
 enum query_code admin_sql_parse(const struct query_request *request, struct admin_statement *out,
 				struct query_error *error)
 {
-	static const char *const usages[] = {[ADMIN_ADD_REPLICA] = "ADD REPLICA host:port [READONLY]",
-					     [ADMIN_REMOVE_REPLICA] = "REMOVE REPLICA host:port, or nodeN",
-					     [ADMIN_SHOW_REPLICAS] = "SHOW REPLICAS"};
+	const struct query_statement *s = request->statements;
 	struct sql_lexer l;
 	bool ok;
 
 	memset(out, 0, sizeof(*out));
-	if (any_among_several(request))
-		return query_error_set(error, QUERY_BAD_REQUEST,
-				       "ADD REPLICA, REMOVE REPLICA and SHOW REPLICAS must be alone in their request");
-	if (request->statement_count != 1)
-		return QUERY_OK;
-	out->kind = kind_of(&request->statements[0], &l);
+	while (s < request->statements + request->statement_count && (out->kind = kind_of(s, &l)) == ADMIN_NONE)
+		s++;
 	if (out->kind == ADMIN_NONE)
 		return QUERY_OK;
-	ok = out->kind == ADMIN_SHOW_REPLICAS || take_address(&l, out);
+	ok = request->statement_count == 1 && (syntax[out->kind].arguments[0] == '\0' || take_address(&l, out));
 	if (ok && out->kind == ADMIN_ADD_REPLICA)
 		out->readonly = sql_take(&l, "READONLY") || sql_take(&l, "NONVOTING");
-	if (!ok || sql_skip_blank(l.p, l.end) != l.end || request->statements[0].param_count != 0)
+	if (!ok || sql_skip_blank(l.p, l.end) != l.end || s->param_count != 0)
 		return query_error_set(error, QUERY_BAD_REQUEST,
-				       "expected %s, alone in its request and without parameters", usages[out->kind]);
+				       "expected %s%s, alone in its request and without parameters",
+				       syntax[out->kind].words, syntax[out->kind].arguments);
 	return QUERY_OK;
 }

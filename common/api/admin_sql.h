@@ -2,6 +2,7 @@
  * admin_sql.h - the statements that are the cluster's and not SQLite's:
  *
  *   ADD REPLICA host:port [READONLY | NONVOTING]      REMOVE REPLICA host:port | nodeN      SHOW REPLICAS
+ *   START FEED      STOP FEED      SHOW FEED      SHOW SINKS
  *
  * In any case, with comments and semicolons around, the address bare or in quotes. Each is a request of its own,
  * without parameters. Pure.
@@ -15,7 +16,17 @@
 
 #define ADMIN_ADDRESS_MAX 272 /* a name of 253 characters, a port and the NUL */
 
-enum admin_kind { ADMIN_NONE, ADMIN_ADD_REPLICA, ADMIN_REMOVE_REPLICA, ADMIN_SHOW_REPLICAS };
+enum admin_kind {
+	ADMIN_NONE,
+	ADMIN_ADD_REPLICA,
+	ADMIN_REMOVE_REPLICA,
+	ADMIN_SHOW_REPLICAS,
+	ADMIN_START_FEED,
+	ADMIN_STOP_FEED,
+	ADMIN_SHOW_FEED,
+	ADMIN_SHOW_SINKS,
+	ADMIN_KIND_COUNT
+};
 
 struct admin_statement {
 	enum admin_kind kind;            /* ADMIN_NONE: the request is SQLite's */

@@ -43,7 +43,8 @@ const char *dumped_table_values(const char *sql, const char *end)
 static bool take_own_name(struct sql_lexer *l)
 {
 	return sql_take(l, RECEIPTS_PREFIX "receipts") || sql_take(l, RECEIPTS_PREFIX "members") ||
-	       sql_take(l, RECEIPTS_PREFIX "tokens");
+	       sql_take(l, RECEIPTS_PREFIX "tokens") || sql_take(l, RECEIPTS_PREFIX "feed") ||
+	       sql_take(l, RECEIPTS_PREFIX "changes") || sql_take(l, RECEIPTS_PREFIX "sinks");
 }
 
 const char *dumped_own_table(const char *sql, const char *end)

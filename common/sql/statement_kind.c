@@ -15,7 +15,7 @@ static const struct {
     {"VALUES", SQL_READ},       {"EXPLAIN", SQL_READ},      {"PRAGMA", SQL_PRAGMA},
     {"CREATE", SQL_DDL},        {"DROP", SQL_DDL},          {"ALTER", SQL_ALTER},
     {"VACUUM", SQL_VACUUM},     {"SHOW", SQL_SHOW},         {"ADD", SQL_MEMBERSHIP},
-    {"REMOVE", SQL_MEMBERSHIP},
+    {"REMOVE", SQL_MEMBERSHIP}, {"START", SQL_FEED},        {"STOP", SQL_FEED},
 };
 
 static enum sql_kind take_verb(struct sql_lexer *l)
@@ -48,6 +48,8 @@ enum sql_kind sql_kind_of(const char *sql, const char *end)
 	switch (kind) {
 	case SQL_DDL:
 		return sql_take(&l, "INDEX") || sql_take(&l, "UNIQUE INDEX") ? SQL_INDEX : kind;
+	case SQL_FEED:
+		return sql_take(&l, "FEED") ? kind : SQL_OTHER;
 	case SQL_VACUUM: /* VACUUM [schema] [INTO file]: whatever follows the schema counts as INTO */
 		sql_token_peek(l, &first, &second);
 		return ends_statement(&first) || (ends_statement(&second) && !sql_token_is_word(&first, "INTO"))

@@ -23,6 +23,7 @@ enum sql_kind {
 	SQL_VACUUM,
 	SQL_VACUUM_INTO,
 	SQL_MEMBERSHIP, /* ADD and REMOVE, as in ADD REPLICA */
+	SQL_FEED,       /* START FEED, STOP FEED */
 	SQL_SHOW,
 
 	SQL_BEGIN,

@@ -415,7 +415,8 @@ static void run_sql(struct segment *g)
 			  "tables of other clusters cannot be used in an open transaction: send the statement by "
 			  "itself, or the whole transaction as one batch");
 	else if (txn != TXN_NONE && sql_runs_alone(text.kind))
-		fail_step(run, "SQLITE_ERROR", "cannot VACUUM or manage replicas from within a transaction");
+		fail_step(run, "SQLITE_ERROR",
+			  "cannot VACUUM or manage replicas or the feed from within a transaction");
 	else
 		place_and_run(g, statement, text);
 }

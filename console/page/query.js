@@ -42,7 +42,7 @@ function planSection({rows}) {
 
 // A browser repeats a request by itself when a kept connection breaks. The server takes no id for these statements.
 function newRequestId([first]) {
-  if (['VACUUM', 'ADD', 'REMOVE'].includes(first?.tokens[0])) return undefined;
+  if (['VACUUM', 'ADD', 'REMOVE', 'START', 'STOP'].includes(first?.tokens[0])) return undefined;
   return [Date.now(), ...crypto.getRandomValues(new Uint32Array(2))].join('-');
 }
 

@@ -3,6 +3,7 @@
 
 #include <pthread.h>
 #include <stdatomic.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -156,6 +157,22 @@ static void choose_record_format(struct replication *r)
 		deltas = deltas && (r->senders[i] == NULL || sender_reads_deltas(r->senders[i]));
 	store_set_deltas(r->store, deltas);
 	pthread_mutex_unlock(&r->mutex);
+}
+
+enum db_err replication_check_voters(struct replication *r, uint8_t minor, char id[WIRE_NAME_MAX])
+{
+	enum db_err err = DB_OK;
+
+	pthread_rwlock_rdlock(&r->senders_lock);
+	pthread_mutex_lock(&r->mutex);
+	for (size_t i = 0; i < MEMBERS_MAX && err == DB_OK; i++)
+		if (r->senders[i] != NULL && members_votes(r->members.entries[i].state)) {
+			snprintf(id, WIRE_NAME_MAX, "%s", sender_id(r->senders[i]));
+			err = sender_check_minor(r->senders[i], minor);
+		}
+	pthread_mutex_unlock(&r->mutex);
+	pthread_rwlock_unlock(&r->senders_lock);
+	return err;
 }
 
 void replication_on_message(struct replication *r, const struct wire_msg *msg)

@@ -385,6 +385,15 @@ bool sender_reads_deltas(const struct sender *s)
 	return minor == MINOR_UNKNOWN ? clock_mono_ms() >= s->created_ms + HOLD_MS : minor >= (int)WIRE_MINOR_DELTAS;
 }
 
+enum db_err sender_check_minor(const struct sender *s, uint8_t wanted)
+{
+	int minor = atomic_load(&s->minor);
+
+	if (minor == MINOR_UNKNOWN)
+		return clock_mono_ms() < s->created_ms + ANSWER_MS ? DB_UNAVAILABLE : DB_OK;
+	return minor < wanted ? DB_INVALID : DB_OK;
+}
+
 bool sender_on_message(struct sender *s, const struct wire_msg *msg)
 {
 	bool counts = false;

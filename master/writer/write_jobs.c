@@ -15,7 +15,7 @@ static const struct {
 	bool waits;     /* to be executed, so it has no result (2) */
 	bool expires;   /* jobs_expire() looks at it; a thread is about to move jobs out of the other states */
 } states[JOB_STATE_COUNT] = {
-    [JOB_IDLE] = {TO(JOB_QUEUED) | TO(JOB_AWAITS_LOCK) | TO(JOB_HOLDS_LOCK)},
+    [JOB_IDLE] = {TO(JOB_QUEUED) | TO(JOB_AWAITS_LOCK) | TO(JOB_HOLDS_LOCK) | TO(JOB_PATIENT)},
     [JOB_QUEUED] = {TO(JOB_EXECUTING) | TO(JOB_ENDED), .waits = true, .expires = true},
     [JOB_AWAITS_DRY_RUN] = {TO(JOB_DRY_RUN) | TO(JOB_ENDED), .waits = true, .expires = true},
     [JOB_DRY_RUN] = {TO(JOB_MEASURED) | TO(JOB_AWAITS_DRY_RUN) | TO(JOB_ENDED)},
@@ -25,6 +25,7 @@ static const struct {
     [JOB_BLOCKED] = {TO(JOB_QUEUED) | TO(JOB_ENDED), .waits = true, .expires = true},
     [JOB_AWAITS_INDEX] = {TO(JOB_EXECUTING) | TO(JOB_ENDED), .waits = true, .expires = true},
     [JOB_INDEXING] = {TO(JOB_EXECUTING) | TO(JOB_AWAITS_INDEX) | TO(JOB_ENDED), .waits = true, .expires = true},
+    [JOB_PATIENT] = {TO(JOB_EXECUTING) | TO(JOB_ENDED), .waits = true, .expires = true},
     [JOB_EXECUTING] = {TO(JOB_EXECUTED) | TO(JOB_QUEUED) | TO(JOB_AWAITS_DRY_RUN) | TO(JOB_BLOCKED) |
 		       TO(JOB_AWAITS_INDEX) | TO(JOB_INDEXING) | TO(JOB_ENDED)},
     [JOB_EXECUTED] = {TO(JOB_SEALED) | TO(JOB_QUEUED) | TO(JOB_ENDED)},

@@ -29,6 +29,7 @@ enum job_state {
 	JOB_BLOCKED,        /* conflicts with the holder of the write lock, and waits for the release */
 	JOB_AWAITS_INDEX,   /* creates or drops an index, and waits for the index builds before it */
 	JOB_INDEXING,       /* waits while its index is built */
+	JOB_PATIENT,        /* waits until the write lock is free, without hurrying its holder */
 	JOB_EXECUTING,      /* the writer thread works on it */
 	JOB_EXECUTED,       /* is part of the open batch, whether it succeeded or failed */
 	JOB_SEALED,         /* its batch is in the log, and waits for the commit */
@@ -51,6 +52,8 @@ enum job_retry {
 	RETRY_TOGETHER, /* another job caused the rollback */
 };
 
+enum feed_switch { FEED_SWITCH_NONE, FEED_SWITCH_ON, FEED_SWITCH_OFF };
+
 /* One write request. The submitter zeroes it and fills the first part; the writer owns it until it calls done().
  * All pointers are borrowed. */
 struct write_job {
@@ -62,6 +65,8 @@ struct write_job {
 	uint64_t lock_holder;                /* if not 0, the job needs the write lock for the stream of this number */
 	bool has_lock;                       /* an earlier job of the stream got the lock */
 	bool alone;                          /* runs outside any transaction: QUERY_KIND_WRITE_ALONE */
+	bool is_patient;                     /* with trusted_sql: it waits as JOB_PATIENT, and gets its own batch */
+	enum feed_switch feed;               /* if set, it starts or stops the change feed; needs `alone` */
 	uint64_t deadline_ms;                /* clock_mono_ms() */
 	void (*done)(struct write_job *job); /* any thread, no lock held; the writer's last access */
 

@@ -81,10 +81,36 @@ static void abandon_open(struct writer *w)
 	writer_fail_batch(w, QUERY_NO_QUORUM, "not enough replicas answer; the write was not executed");
 }
 
+/* When the node's own background work is due: a patient job, or pruning. It never runs beside the lock's holder. */
+static uint64_t background_due_us(const struct writer *w, uint64_t now_us)
+{
+	if (w->draining || w->txn.lock.holder != 0 || (w->in_flight > 0 && w->in_flight >= w->options.pipeline_depth))
+		return UINT64_MAX;
+	return writer_has(w, JOB_PATIENT) ? 0 : writer_feed_due_us(w, now_us);
+}
+
+/* It has a batch of its own, so that no other job's failure sends a patient job to the queue. */
+static void run_background(struct writer *w)
+{
+	struct write_job *job;
+
+	if (w->open)
+		writer_seal(w);
+	pthread_mutex_lock(&w->mutex);
+	job = jobs_take(&w->jobs, JOB_PATIENT, JOB_EXECUTING);
+	pthread_mutex_unlock(&w->mutex);
+	if (job != NULL)
+		writer_run_job(w, job);
+	else
+		writer_maintain_feed(w);
+	if (w->open)
+		writer_seal(w);
+}
+
 /* Sleeps until something may be due; the mutex is released meanwhile. */
 static void wait_for_work(struct writer *w, uint64_t now_us)
 {
-	uint64_t index_us = writer_index_due_us(w, now_us);
+	uint64_t index_us = writer_index_due_us(w, now_us), background_us = background_due_us(w, now_us);
 
 	if (w->txn.lock.delayed_count > 0)
 		clock_wait(&w->work, &w->mutex, w->txn.lock.sync_due_us);
@@ -97,6 +123,8 @@ static void wait_for_work(struct writer *w, uint64_t now_us)
 	else if (w->open || writer_has_ready(w) || w->build != NULL || writer_has(w, JOB_AWAITS_INDEX) ||
 		 w->txn.lock.holder != 0 || writer_has(w, JOB_AWAITS_LOCK))
 		clock_wait(&w->work, &w->mutex, now_us + SWEEP_MS * 1000u);
+	else if (background_us != UINT64_MAX)
+		clock_wait(&w->work, &w->mutex, background_us);
 	else
 		pthread_cond_wait(&w->work, &w->mutex);
 }
@@ -145,6 +173,8 @@ static void run_writer(void *arg)
 			work_unlocked(w, writer_start_sync);
 		} else if (w->open && writer_lacks_quorum(w, now_us / 1000)) {
 			work_unlocked(w, abandon_open);
+		} else if (background_due_us(w, now_us) <= now_us) {
+			work_unlocked(w, run_background);
 		} else if (writer_index_due_us(w, now_us) <= now_us) {
 			work_unlocked(w, writer_run_index);
 		} else if (writer_txn_is_due(w, now_us)) {
@@ -219,6 +249,10 @@ static bool enqueue(struct writer *w, struct write_job *job)
 	if (job->lock_holder != 0) {
 		job_move(&w->jobs, job, job->has_lock ? JOB_HOLDS_LOCK : JOB_AWAITS_LOCK);
 		return job->has_lock || writer_count(w, JOB_AWAITS_LOCK) == 1;
+	}
+	if (job->is_patient) {
+		job_move(&w->jobs, job, JOB_PATIENT);
+		return true;
 	}
 	job_move(&w->jobs, job, JOB_QUEUED);
 	if (job->trusted_sql != NULL && w->txn.lock.holder != 0)
@@ -342,6 +376,7 @@ enum db_err writer_create(struct writer **out, const struct writer_options *opti
 	dry_run.jobs = &w->jobs;
 	dry_run.mutex = &w->mutex;
 	w->sealed_lsn = options->first_lsn;
+	w->feed.is_current = options->feed == NULL;
 	w->txn.lock.limit_us = options->lock_wait_ms * 1000;
 	STAILQ_INIT(&w->batches);
 	work_pulse_init(&w->pulse);

@@ -18,6 +18,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
+#include "common/feed/retention.h"
 #include "common/query/receipts.h"
 #include "common/store/store.h"
 #include "master/writer/write_jobs.h"
@@ -34,6 +35,7 @@ struct writer_options {
 	uint64_t lock_wait_ms;           /* how long the write lock may keep others waiting */
 	unsigned queue_max;              /* jobs waiting */
 	struct receipts_bounds receipts; /* how long answers are kept for repeats */
+	const struct feed_settings *feed; /* borrowed; NULL: the writer ignores the change feed */
 	unsigned pipeline_depth;         /* batches under way at a time; 0: one, and nothing is executed meanwhile */
 	uint64_t first_lsn;              /* sealed before the writer existed (the term's first record), to be synced */
 	void (*on_sealed)(void *arg);    /* new records lie in the log; calls may overlap */

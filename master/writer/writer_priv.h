@@ -1,8 +1,8 @@
 /*
- * writer_priv.h - the writer's struct, shared by its five files.
+ * writer_priv.h - the writer's struct, shared by its six files.
  *
  * writer.c has the threads and chooses what to do next. writer_run.c executes jobs, writer_batches.c commits them,
- * writer_index.c builds indexes, and writer_txn.c runs interactive transactions.
+ * writer_index.c builds indexes, writer_txn.c runs interactive transactions, and writer_feed.c keeps the change feed.
  *
  * The mutex guards the jobs and the counters; SQL, sealing, syncing and done() run without it. Only the writer thread
  * moves jobs to or from JOB_EXECUTED, so it may read that list without the mutex.
@@ -57,6 +57,17 @@ struct writer_txn {
 	enum lock_end stopped_by;
 };
 
+/* The change feed (writer_feed.c). */
+struct writer_feed {
+	bool is_current;                 /* capturing is on or off as the tables say; until then no job is executed */
+	uint64_t retry_us;               /* when to try again to reach that */
+	uint64_t newest_lsn;             /* of the newest event, when the tables were read */
+	bool has_backlog;                /* rows may be waiting to be pruned */
+	uint64_t pruned_us;              /* when a batch without jobs last pruned */
+	struct feed_retention retention; /* as it was then */
+	uint64_t added_bytes;            /* for feed_pruning_budget() */
+};
+
 struct writer {
 	struct writer_options options;
 	sqlite3 *db; /* belongs to conn; for sqlite3_interrupt() */
@@ -69,6 +80,7 @@ struct writer {
 	struct time_slice slice;
 	const struct query_request *stand_in; /* if set, it runs instead of the job's request */
 	uint64_t open_lsn;                    /* the LSN that the open batch's record will have */
+	struct writer_feed feed;
 
 	pthread_mutex_t mutex; /* guards everything below */
 	pthread_cond_t work;   /* wakes the writer thread */
@@ -157,6 +169,19 @@ void writer_run_index(struct writer *w);
 void writer_find_left_index(struct writer *w);
 /* Restarts the build for a VACUUM or a load, which change rowids and pages. */
 void writer_restart_index(struct writer *w);
+
+/* writer_feed.c; on the writer thread */
+
+/* Switches capturing on if the feed is on, and stores the term. False: that has failed, and no write may run. */
+bool writer_resume_feed(struct writer *w);
+/* Executes START FEED or STOP FEED in a transaction of its own. */
+enum query_code writer_switch_feed(struct writer *w, struct write_job *job);
+/* Stops capturing for the load of a SQLite file, whose rows make no events. */
+void writer_prepare_load(struct writer *w, struct query_load *load);
+/* When writer_maintain_feed() should be called, or this function again; UINT64_MAX: never. */
+uint64_t writer_feed_due_us(const struct writer *w, uint64_t now_us);
+/* Resumes the feed or prunes it, in a batch without jobs. */
+void writer_maintain_feed(struct writer *w);
 
 /* writer_txn.c; on the writer thread */
 

@@ -70,6 +70,8 @@ bool writer_begin_batch(struct writer *w)
 	struct errmsg em = {0};
 
 	assert(!w->open && !writer_has(w, JOB_EXECUTED));
+	if (!writer_resume_feed(w))
+		return false;
 	if (query_batch_begin(w->conn, &em) != DB_OK) {
 		log_warn("writer: cannot begin a transaction: %s", em.text);
 		return false;
@@ -210,7 +212,7 @@ static bool begin_slice(struct writer *w, struct write_job *job)
 		writer_block(w, job);
 		return false;
 	}
-	if (job->load != NULL)
+	if (job->load != NULL || job->feed != FEED_SWITCH_NONE)
 		return true;
 	if (job->alone && !check_vacuum(w, job))
 		return false;
@@ -298,8 +300,11 @@ static void execute(struct writer *w, struct write_job *job, bool *batch_lost)
 	w->slice.began_cpu_us = thread_cpu_us();
 	if (job->trusted_sql != NULL) {
 		code = query_write_trusted(w->conn, job->trusted_sql, &job->error, batch_lost);
+	} else if (job->feed != FEED_SWITCH_NONE) {
+		code = writer_switch_feed(w, job);
 	} else if (job->load != NULL) {
 		writer_restart_index(w); /* or the build would note every row that changes */
+		writer_prepare_load(w, job->load);
 		w->slice.is_load = true;
 		code = query_load(w->conn, job->load, job->deadline_ms, &job->error);
 		w->slice.is_load = false;
@@ -317,7 +322,7 @@ static void execute(struct writer *w, struct write_job *job, bool *batch_lost)
 	}
 	if (code == QUERY_OK) {
 		job->error.code = QUERY_OK;
-		job->repeated_lsn = job->trusted_sql == NULL && job->stream == NULL && job->load == NULL
+		job->repeated_lsn = job->trusted_sql == NULL && job->stream == NULL && !job->alone
 					? query_repeated_lsn(w->conn)
 					: 0;
 	}
@@ -326,14 +331,16 @@ static void execute(struct writer *w, struct write_job *job, bool *batch_lost)
 	timings_add(w->options.timings, TIMING_WRITE_EXECUTE, clock_mono_us() - w->slice.began_us);
 }
 
-/* VACUUM and loads, which commit by themselves. */
+/* VACUUM, loads, START FEED and STOP FEED, which commit by themselves. */
 static void run_alone(struct writer *w, struct write_job *job)
 {
 	struct batch *batch = calloc(1, sizeof(*batch));
-	bool batch_lost = false;
+	bool may_run = writer_resume_feed(w), batch_lost = false;
+	bool moves_rows = job->feed == FEED_SWITCH_NONE;
 
-	if (batch == NULL)
-		query_error_set(&job->error, QUERY_INTERNAL, "out of memory");
+	w->open_lsn = store_tip_lsn(w->options.store) + 1;
+	if (batch == NULL || !may_run)
+		query_error_set(&job->error, QUERY_INTERNAL, "cannot begin a transaction");
 	else
 		execute(w, job, &batch_lost);
 	writer_use_stores_reason(w, &job->error);
@@ -349,7 +356,8 @@ static void run_alone(struct writer *w, struct write_job *job)
 	}
 	writer_move(w, job, JOB_EXECUTED);
 	writer_enqueue_batch(w, batch);
-	writer_restart_index(w);
+	if (moves_rows)
+		writer_restart_index(w);
 }
 
 /* The job was undone because a page for it was not in memory: it runs again after those that wait. */

@@ -363,8 +363,9 @@ static void put_damage(struct metrics_text *m, const struct node_env *env)
 		metrics_one_ms(m, "scrub_age_seconds", "Time since the last complete scrub.", s.age_ms);
 }
 
-void metrics_put(struct buf *out, const struct node_env *env)
+void metrics_put(struct buf *out, const struct node_env *env, struct http_request *http)
 {
+	uint64_t feed_bytes;
 	struct wire_node_status node;
 	struct store_status store;
 	char labels[64];
@@ -397,6 +398,8 @@ void metrics_put(struct buf *out, const struct node_env *env)
 	put_http(&m, env->server);
 	put_tokens(&m, env->tokens);
 	put_queries(&m, env);
+	if (frontend_get_feed_bytes(http, &feed_bytes))
+		metrics_one(&m, "feed_bytes", "gauge", "Size of the change feed's stored events.", feed_bytes);
 	put_remote(&m, env);
 	put_timings(&m, env);
 	put_supervisor(out);

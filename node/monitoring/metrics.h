@@ -10,8 +10,10 @@
 
 #include "common/base/buf.h"
 
+struct http_request;
 struct node_env;
 
-void metrics_put(struct buf *out, const struct node_env *env);
+/* On the HTTP worker of the request. */
+void metrics_put(struct buf *out, const struct node_env *env, struct http_request *http);
 
 #endif

@@ -140,7 +140,7 @@ static void on_metrics(void *arg, struct http_request *req)
 	struct node_env *env = arg;
 	struct buf body = {0};
 
-	metrics_put(&body, env);
+	metrics_put(&body, env, req);
 	http_reply(req, 200, "text/plain; version=0.0.4", &body);
 }
 

@@ -204,7 +204,7 @@ static enum repeat repeat_of(const char *sql, const char *end)
 {
 	enum sql_kind kind = sql_kind_of(sql, end);
 
-	if (kind == SQL_VACUUM || kind == SQL_SHOW)
+	if (kind == SQL_VACUUM || kind == SQL_FEED || kind == SQL_SHOW)
 		return REPEAT_FREELY;
 	return kind == SQL_MEMBERSHIP ? REPEAT_NEVER : REPEAT_BY_ID;
 }

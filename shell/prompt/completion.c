@@ -138,12 +138,14 @@ static void offer_keyword(struct completion *c, const char *keyword, int len)
 
 static void offer_keywords(struct completion *c)
 {
+	static const char *const ours[] = {"SHOW REPLICAS", "SHOW FEED", "SHOW SINKS", "START FEED", "STOP FEED"};
 	const char *keyword;
 	int len;
 
 	for (int i = 0; sqlite3_keyword_name(i, &keyword, &len) == SQLITE_OK; i++)
 		offer_keyword(c, keyword, len);
-	offer_keyword(c, "SHOW REPLICAS", strlen("SHOW REPLICAS"));
+	for (size_t i = 0; i < sizeof(ours) / sizeof(ours[0]); i++)
+		offer_keyword(c, ours[i], (int)strlen(ours[i]));
 }
 
 static bool precedes_table(const struct sql_token *t)

@@ -45,7 +45,7 @@ master/writer                  common/feed common/transaction master/index
 replica                        common/api common/wal common/store common/query/functions common/query common/wire
 gateway                        common/api common/store common/client common/http common/query common/query/diagnostics
 gateway                        common/query/dump common/rows common/transaction common/wire federation/plan federation
-gateway                        master/replication master/writer replica
+gateway                        common/feed master/replication master/writer replica
 master                         common/store common/wire master/replication master/writer
 gateway/dialects               common/auth common/sql common/api common/http common/rows gateway master
 gateway/live                   common/auth common/api common/store common/http common/query common/feed gateway
@@ -53,7 +53,7 @@ gateway/live                   gateway/dialects
 node/health                    common/store common/query common/wire
 node                           common/auth common/api common/wal common/store common/client common/http
 node                           common/query/functions common/query/diagnostics common/wire master/replication replica
-node                           gateway master node/health
+node                           common/feed gateway master node/health
 node/backup                    common/api common/store common/archive common/http common/query/dump gateway/dialects
 node/backup                    node
 node/monitoring                common/auth common/api common/client common/http common/query common/query/diagnostics

@@ -4,6 +4,7 @@
 #include "common/base/container.h"
 #include "common/query/copy_steps.h"
 #include "common/query/dump/copy_walk.h"
+#include "common/query/feed_state.h"
 #include "common/query/run.h"
 #include "common/query/schema_edit.h"
 
@@ -19,6 +20,7 @@ struct copy {
 	struct copy_walk walk;
 	struct query_conn *c;
 	sqlite3_stmt *insert; /* into the table that is being filled */
+	bool resets_feed;
 };
 
 bool query_load_is_file(const struct query_load *load)
@@ -209,6 +211,8 @@ static enum query_code replace(struct copy *copy)
 		code = copy_walk(&copy->walk, NULL, 0, COPY_ROWIDS);
 	guard_disarm(&c->guard);
 	sqlite3_finalize(copy->insert);
+	if (code == QUERY_OK && copy->resets_feed)
+		code = feed_state_reset(c, true, error);
 	return end(c, code, error);
 }
 
@@ -287,7 +291,7 @@ static enum query_code check_file(struct copy_walk *w)
 enum query_code query_load(struct query_conn *c, struct query_load *load, uint64_t deadline_ms,
 			   struct query_error *error)
 {
-	struct copy copy = {.walk = {.is_upload = true, .error = error}, .c = c};
+	struct copy copy = {.walk = {.is_upload = true, .error = error}, .c = c, .resets_feed = load->resets_feed};
 	enum query_code code;
 
 	if (!query_load_is_file(load))

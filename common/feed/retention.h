@@ -1,0 +1,44 @@
+/*
+ * retention.h - decides which stored rows of the change feed are pruned, and when.
+ *
+ * A row is pruned when its successor is beyond a bound. So the oldest row only anchors a position, the newest row
+ * always stays, and a transaction that is larger than keep_bytes stays until keep_bytes have followed it. Pure.
+ */
+#ifndef GRIZZLY_COMMON_FEED_RETENTION_H
+#define GRIZZLY_COMMON_FEED_RETENTION_H
+
+#include <stdatomic.h>
+#include <stdbool.h>
+#include <stdint.h>
+
+/* The settings, which a reload changes while the writer reads them. */
+struct feed_settings {
+	atomic_uint_fast64_t keep_bytes, keep_s;
+};
+
+struct feed_retention {
+	uint64_t keep_bytes, keep_s;
+};
+
+/* One pass over the rows, from the oldest on. Set the first part, and zero the rest. */
+struct feed_pruning {
+	struct feed_retention retention;
+	uint64_t floor, total; /* of _grizzly_feed, and of the newest row */
+	uint64_t now_us;
+	uint64_t budget_bytes; /* the pass ends when it has freed this much */
+
+	uint64_t keep_seq; /* the rows before this one are pruned */
+	uint64_t freed_bytes, kept_len;
+	bool has_backlog; /* the budget has ended the pass */
+};
+
+struct feed_row;
+
+/* Takes the next row. Returns false when the pass has ended. */
+bool feed_pruning_take(struct feed_pruning *p, const struct feed_row *row);
+/* Adds a batch's events to *added_bytes, and returns the budget for pruning in that batch; 0: it does not prune. */
+uint64_t feed_pruning_budget(uint64_t *added_bytes, uint64_t batch_bytes);
+/* The time between two passes that do not depend on writes. */
+uint64_t feed_pruning_interval_us(const struct feed_retention *retention, bool has_backlog);
+
+#endif

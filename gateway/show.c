@@ -1,0 +1,92 @@
+/* show.c - answers SHOW statements, whose rows come from the node instead of from a client's SQL. */
+#include <inttypes.h>
+#include <string.h>
+
+#include "common/base/time_text.h"
+#include "common/query/feed_state.h"
+#include "gateway/destinations.h"
+
+void show_rows(struct front_request *req, const char *select, const struct buf *json)
+{
+	const struct query_request_limits limits = {0, 0};
+	struct query_error error = {.statement = -1};
+	struct query_request *query = NULL;
+	struct buf text = {0};
+	bool ok;
+
+	buf_puts(&text, "{\"sql\":");
+	json_put_string(&text, select, strlen(select));
+	buf_puts(&text, ",\"params\":[");
+	json_put_string(&text, (const char *)json->data, json->len);
+	buf_puts(&text, "]}");
+	ok = !json->failed && !text.failed &&
+	     query_request_parse(&query, text.data, text.len, &limits, &error) == QUERY_OK;
+	buf_fini(&text);
+	if (!ok) {
+		front_request_fail(req, QUERY_INTERNAL, "the rows of SHOW cannot be formatted");
+		return;
+	}
+	query->format = req->query->format;
+	query->integer_texts = req->query->integer_texts;
+	query->from_statements = req->query->from_statements;
+	query->role = req->query->role;
+	memcpy(query->trace_id, req->query->trace_id, sizeof(query->trace_id));
+	query_request_free(req->query);
+	req->query = query;
+	read_here(req);
+}
+
+static void put_feed(struct buf *json, const struct feed_state *state)
+{
+	const struct feed_position oldest = feed_row_end(&state->oldest), newest = feed_row_end(&state->newest);
+	char oldest_id[FEED_ID_MAX], newest_id[FEED_ID_MAX], time[TIME_TEXT_MAX];
+
+	feed_id_format(&oldest, oldest_id);
+	feed_id_format(&newest, newest_id);
+	time_text_put(state->oldest.time_us, time);
+	buf_printf(json, "[\"on\",\"%s\",\"%s\",\"%s\",%" PRIu64 "]", oldest_id, newest_id, time, state->bytes);
+}
+
+static void show_feed(struct front_request *req)
+{
+	struct query_error error = {.statement = -1};
+	struct feed_state state;
+	struct buf json = {0};
+
+	if (feed_state_read(req->worker->conn, &state, &error) != QUERY_OK) {
+		front_request_fail_with(req, &error);
+		return;
+	}
+	if (state.is_on)
+		put_feed(&json, &state);
+	else
+		buf_puts(&json, "[\"off\",null,null,null,0]");
+	show_rows(req,
+		  "SELECT ?1->>0 AS state, ?1->>1 AS oldest, ?1->>2 AS newest, ?1->>3 AS oldest_time, ?1->>4 AS bytes",
+		  &json);
+	buf_fini(&json);
+}
+
+static void show_sinks(struct front_request *req)
+{
+	front_request_fail(req, QUERY_BAD_REQUEST, "this version has no sinks");
+}
+
+void show_here(struct front_request *req)
+{
+	if (req->kind == REQUEST_SHOW_FEED)
+		show_feed(req);
+	else
+		show_sinks(req);
+}
+
+bool frontend_get_feed_bytes(struct http_request *http, uint64_t *bytes)
+{
+	struct front_worker *w = http_worker_data(http_request_worker(http));
+	struct query_error error;
+	struct feed_state state;
+	enum query_code code = feed_state_read(w->conn, &state, &error);
+
+	*bytes = state.bytes;
+	return code == QUERY_OK;
+}
