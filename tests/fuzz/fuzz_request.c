@@ -10,6 +10,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/api/admin_sql.h"
 #include "common/http/frame.h"
 #include "common/json/number.h"
 #include "common/api/request.h"
@@ -131,7 +132,11 @@ static void fuzz_body(struct fuzz_in *in)
 	enum query_code code = query_request_parse(&r, in->p, in->left, &limits, &error);
 
 	if (code == QUERY_OK) {
+		struct admin_statement admin;
+
 		check_request(r, &limits);
+		code = admin_sql_parse(r, &admin, &error);
+		FUZZ_CHECK(code == QUERY_BAD_REQUEST || admin.kind == ADMIN_NONE || r->statement_count == 1);
 	} else {
 		FUZZ_CHECK(r == NULL && error.code == code && error.message[0] != '\0');
 		FUZZ_CHECK(code == QUERY_BAD_REQUEST || code == QUERY_TOO_LARGE);

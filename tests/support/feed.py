@@ -60,5 +60,13 @@ def events(client, **options):
     return [line for line in changes(client, **options) if line.get("op") != "position"]
 
 
+def show_feed(c, **more):
+    return c.ok("SHOW FEED", format="objects", **more)["rows"][0]
+
+
+def assert_gone(c, after):
+    c.client().request("GET", "/changes?follow=0&after=%s" % after).must_fail(410, "GONE")
+
+
 def newest(client):
     return changes(client)[-1]["id"]

@@ -206,6 +206,8 @@ static void test_what_a_token_does_not_allow(void)
 {
 	static const struct route_case cases[] = {
 	    {"SHOW REPLICAS", ROUTE_SUPERVISOR, {MASTER, .kind = REQUEST_SHOW_REPLICAS, .role = AUTH_READ}},
+	    {"SHOW FEED", ROUTE_SHOW, {MASTER, .kind = REQUEST_SHOW_FEED, .role = AUTH_READ}},
+	    {"STOP FEED", ROUTE_REFUSE_ROLE, {MASTER, .kind = REQUEST_STOP_FEED, .role = AUTH_WRITE}},
 	    {"ADD REPLICA", ROUTE_REFUSE_ROLE, {MASTER, .kind = REQUEST_CHANGE_REPLICAS, .role = AUTH_WRITE}},
 	    {"ADD REPLICA on a replica",
 	     ROUTE_REFUSE_ROLE,

@@ -239,6 +239,10 @@ static void the_clusters_own_statements_are_told_from_sql(void)
 	check_sql("/* now */ ADD REPLICA \\\"h:1\\\" NONVOTING -- done", ADMIN_ADD_REPLICA, "h:1", true);
 	check_sql("remove replica node2", ADMIN_REMOVE_REPLICA, "node2", false);
 	check_sql("; show replicas ;", ADMIN_SHOW_REPLICAS, "", false);
+	check_sql("start /* the */ feed;", ADMIN_START_FEED, "", false);
+	check_sql("STOP FEED", ADMIN_STOP_FEED, "", false);
+	check_sql("SHOW FEED", ADMIN_SHOW_FEED, "", false);
+	check_sql("START TRANSACTION", ADMIN_NONE, "", false);
 	check_sql("SELECT 1", ADMIN_NONE, "", false);
 	check_sql("ADD COLUMN x", ADMIN_NONE, "", false);
 	check_sql("SHOW", ADMIN_NONE, "", false);
@@ -256,6 +260,7 @@ static void wrong_statements_are_refused(void)
 	    "{\"sql\":\"REMOVE REPLICA\"}",
 	    "{\"sql\":\"REMOVE REPLICA a READONLY\"}",
 	    "{\"sql\":\"SHOW REPLICAS x\"}",
+	    "{\"sql\":\"START FEED now\"}",
 	    "{\"sql\":\"SHOW REPLICAS; SELECT 1\"}",
 	    "{\"sql\":\"ADD REPLICA ?\",\"params\":[\"a\"]}",
 	    "{\"statements\":[{\"sql\":\"SELECT 1\"},{\"sql\":\"SHOW REPLICAS\"}]}",

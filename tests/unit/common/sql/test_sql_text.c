@@ -162,6 +162,8 @@ UNIT_TEST(the_first_words_give_the_kind)
 	    {"ROLLBACK TRANSACTION t TO s", SQL_ROLLBACK_TO},
 	    {"END", SQL_COMMIT},
 	    {"REMOVE REPLICA node2", SQL_MEMBERSHIP},
+	    {"start feed", SQL_FEED},
+	    {"START TRANSACTION", SQL_OTHER},
 	};
 
 	for (size_t i = 0; i < COUNT(cases); i++)
