@@ -158,6 +158,21 @@ UNIT_TEST(a_read_set_ignores_other_tables_and_checkpoints_up_to_its_limit)
 	fixture_close(&f);
 }
 
+UNIT_TEST(a_read_set_has_the_pages_that_fts5_had_cached)
+{
+	struct watched w = {.sql = "SELECT count(*) + (SELECT count(*) FROM words('cub')) FROM den"};
+	struct fixture f;
+
+	open_tables(&f);
+	run(&f, &w);
+	run(&f, &w);
+	SQL(f.w, "INSERT INTO words VALUES ('cub')");
+	fixture_commit(&f);
+	CU_ASSERT(read_set_has_changed(&w.set, f.r));
+	forget(&w);
+	fixture_close(&f);
+}
+
 int main(void)
 {
 	return store_init_sqlite(NULL) == DB_OK ? unit_run("read_set", NULL) : 1;
