@@ -53,6 +53,15 @@ static void client_free(struct client *c)
 	free(c);
 }
 
+/* A browser's EventSource gives up for good on any status but 200, so it gets the error as an event. */
+static bool wants_events(const char *head, size_t len)
+{
+	static const char changes[] = "GET /changes", watch[] = "GET /watch", type[] = "text/event-stream";
+
+	return head != NULL && memmem(head, len, type, sizeof(type) - 1) != NULL &&
+	       (memcmp(head, changes, sizeof(changes) - 1) == 0 || memcmp(head, watch, sizeof(watch) - 1) == 0);
+}
+
 /* The head lies at the beginning of the input, or what there is of it. */
 static void answer(struct client *c, size_t head_len)
 {
@@ -60,19 +69,21 @@ static void answer(struct client *c, size_t head_len)
 	const char *head = (const char *)evbuffer_pullup(bufferevent_get_input(c->bev), (ev_ssize_t)head_len);
 	char message[CLUSTER_REASON_MAX + 64];
 	struct buf out = {0}, body = {0};
+	bool is_event = wants_events(head, head_len);
 
 	c->answered = true;
 	snprintf(message, sizeof(message), "there is no master at the moment; the request was not executed: %s",
 		 c->owner->reason);
+	buf_puts(&body, is_event ? "data: " : "");
 	buf_puts(&body, "{\"status\":\"error\",\"code\":\"NO_MASTER\",\"message\":");
 	json_put_string(&body, message, strlen(message));
-	buf_puts(&body, "}\n");
+	buf_puts(&body, is_event ? "}\n\n" : "}\n");
 	if (head == NULL || !(http_cors_put_preflight(&out, cors, head, head_len) ||
 			      console_put_asset_response(&out, head, head_len))) {
-		buf_printf(&out,
-			   "HTTP/1.1 503 Service Unavailable\r\nContent-Type: application/json\r\nRetry-After: 1\r\n"
-			   "Connection: close\r\nContent-Length: %zu\r\n",
-			   body.len);
+		buf_puts(&out, is_event
+				   ? "HTTP/1.1 200 OK\r\nContent-Type: text/event-stream\r\nCache-Control: no-store\r\n"
+				   : "HTTP/1.1 503 Service Unavailable\r\nContent-Type: application/json\r\n");
+		buf_printf(&out, "Retry-After: 1\r\nConnection: close\r\nContent-Length: %zu\r\n", body.len);
 		http_cors_put_lines(&out, cors, head, head == NULL ? 0 : head_len);
 		buf_puts(&out, "\r\n");
 		if (head == NULL || head_len < 5 || memcmp(head, "HEAD ", 5) != 0)

@@ -4,8 +4,9 @@
  * Connections made while there is no master wait in the endpoint's backlog for the next one, which is right for a
  * failover of milliseconds. After some seconds the supervisor, which has the listening socket too, accepts them: it
  * reads one request of each, answers with 503 NO_MASTER and the reason, and closes. It stops as soon as there is a
- * master. Of a request it looks only at the length and whether it comes from a web page. With "tls" it speaks TLS as
- * the nodes do, with the present files, even if their certificate has expired: that may be why there is no master.
+ * master. Of a request it looks only at the length and whether it comes from a web page or its EventSource. With "tls"
+ * it speaks TLS as the nodes do, with the present files, even if their certificate has expired: that may be why there
+ * is no master.
  *
  * At most REFUSAL_CONNECTIONS_MAX at a time, each for at most REFUSAL_MS; the others keep waiting. Loop thread.
  */
