@@ -44,6 +44,7 @@ struct frontend {
 	/* Of requests that ask other clusters: threads of its own, for those clusters' queries may wait for reads of
 	 * ours. */
 	struct slow_pool *federated_pool;
+	struct slow_pool *_Atomic watch_pool; /* see frontend_watch_pool() */
 	struct admin *admin;
 	struct streams *streams;
 	pthread_mutex_t mutex; /* guards workers */
@@ -177,5 +178,7 @@ void front_dispatch_list(struct request_list *list);
 
 void front_worker_arm_tick(struct front_worker *w); /* there is something to look after */
 enum db_err front_worker_open_private(struct front_worker *w, struct errmsg *em);
+/* Sets *out to the pool for long live queries, whose threads the first call starts. Any worker's thread. */
+enum db_err frontend_watch_pool(struct frontend *f, struct slow_pool **out, struct errmsg *em);
 
 #endif

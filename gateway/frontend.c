@@ -236,26 +236,48 @@ void front_worker_free(struct front_worker *w)
 	worker_free(w);
 }
 
+static enum db_err create_pool(struct slow_pool **out, const struct frontend *f, unsigned thread_count,
+			       unsigned queue_max, struct errmsg *em)
+{
+	const struct frontend_options *o = &f->options;
+	const struct slow_pool_options slow = {.store = o->store,
+					       .node_id = o->node_id,
+					       .extensions = o->extensions,
+					       .thread_count = thread_count,
+					       .queue_max = queue_max,
+					       .result_rows_max = o->config->query.result_rows_max,
+					       .result_bytes_max = o->config->query.result_bytes_max,
+					       .federation = f->federation,
+					       .timings = o->timings,
+					       .slow_log = o->slow_log};
+
+	return slow_pool_create(out, &slow, em);
+}
+
+enum db_err frontend_watch_pool(struct frontend *f, struct slow_pool **out, struct errmsg *em)
+{
+	const struct cluster_config *config = f->options.config;
+	struct slow_pool *created = NULL, *none = NULL;
+	enum db_err err = DB_OK;
+
+	if (atomic_load(&f->watch_pool) == NULL)
+		err = create_pool(&created, f, (config->query.slow_threads + 1) / 2, config->http.connections_max, em);
+	if (created != NULL && !atomic_compare_exchange_strong(&f->watch_pool, &none, created))
+		slow_pool_free(created); /* Another worker was faster. */
+	*out = atomic_load(&f->watch_pool);
+	return err;
+}
+
 static enum db_err start_threads(struct frontend *f, struct errmsg *em)
 {
 	const struct frontend_options *o = &f->options;
 	const struct cluster_config *config = o->config;
-	struct slow_pool_options slow = {.store = o->store,
-					 .node_id = o->node_id,
-					 .extensions = o->extensions,
-					 .thread_count = config->query.slow_threads,
-					 .queue_max = config->query.slow_queue_max,
-					 .result_rows_max = config->query.result_rows_max,
-					 .result_bytes_max = config->query.result_bytes_max,
-					 .timings = o->timings,
-					 .slow_log = o->slow_log};
 	enum db_err err = federation_create(&f->federation, o->pool, o->access, o->node_id, em);
 
-	slow.federation = f->federation;
 	if (err == DB_OK)
-		err = slow_pool_create(&f->slow_pool, &slow, em);
+		err = create_pool(&f->slow_pool, f, config->query.slow_threads, config->query.slow_queue_max, em);
 	if (err == DB_OK)
-		err = slow_pool_create(&f->federated_pool, &slow, em);
+		err = create_pool(&f->federated_pool, f, config->query.slow_threads, config->query.slow_queue_max, em);
 	return err == DB_OK ? admin_create(&f->admin, "run/supervisor.ctl", o->node_id, o->config, em) : err;
 }
 
@@ -293,6 +315,7 @@ void frontend_finish(struct frontend *f)
 		return;
 	slow_pool_stop_fills(f->federated_pool);
 	slow_pool_stop_fills(f->slow_pool);
+	slow_pool_stop_fills(f->watch_pool);
 	admin_free(f->admin);
 	f->admin = NULL;
 }
@@ -304,6 +327,7 @@ void frontend_free(struct frontend *f)
 	frontend_finish(f);
 	slow_pool_free(f->federated_pool);
 	slow_pool_free(f->slow_pool);
+	slow_pool_free(f->watch_pool);
 	federation_free(f->federation);
 	streams_free(f->streams);
 	pthread_mutex_destroy(&f->mutex);

@@ -91,7 +91,7 @@ static void submit(struct live *l)
 	if (l->stream == NULL || !l->wants_thread || l->is_on_thread)
 		return;
 	/* If the pool's queue is full, the next tick tries again. */
-	l->is_on_thread = slow_pool_submit_fill(l->worker->frontend->slow_pool, &l->fill) == DB_OK;
+	l->is_on_thread = slow_pool_submit_fill(l->pool, &l->fill) == DB_OK;
 }
 
 static void run_queue(struct live_group *g, uint64_t until_us)
@@ -316,6 +316,18 @@ static enum query_code check(struct live *l, uint64_t now_ms, struct query_error
 	return query_error_set(error, QUERY_TIMEOUT, "this node did not reach the requested min_lsn in time");
 }
 
+static void keep_alive(struct live *l)
+{
+	struct buf line = {0};
+
+	if (l->kind->keep_alive == NULL) {
+		buf_puts(&line, "\n");
+		live_send(l, &line);
+	} else if (!l->wants_thread) {
+		l->kind->keep_alive(l);
+	}
+}
+
 static void on_tick(evutil_socket_t fd, short what, void *arg)
 {
 	struct live_group *g = arg;
@@ -331,8 +343,8 @@ static void on_tick(evutil_socket_t fd, short what, void *arg)
 			continue;
 		if (check(l, now_ms, &error) != QUERY_OK)
 			live_end(l, &error);
-		else if (l->has_begun && !l->is_blocked && !l->wants_thread && now_ms >= l->sent_ms + KEEP_ALIVE_MS)
-			l->kind->keep_alive(l);
+		else if (l->has_begun && !l->is_blocked && now_ms >= l->sent_ms + KEEP_ALIVE_MS)
+			keep_alive(l);
 		submit(l);
 		enqueue_if_due(l);
 	}
@@ -473,6 +485,8 @@ void live_start(struct live *l, const struct live_kind *kind, struct http_reques
 		return;
 	}
 	l->http = http;
+	l->role = front_role_of(http);
+	l->pool = l->worker->frontend->slow_pool;
 	l->is_sse = accept != NULL && strcasestr(accept, "text/event-stream") != NULL;
 	l->has_url_token = options->url_token != NULL;
 	l->min_lsn = options->min_lsn;

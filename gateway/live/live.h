@@ -20,7 +20,8 @@ struct live_kind {
 	 * group of commits), live_again() and live_run_slowly(), but only once the client has taken what was sent.
 	 * Other requests wait meanwhile, so a turn must be short. */
 	void (*turn)(struct live *l);
-	/* Called after 2 s without output, once the response has begun. Never while run_slowly() is pending. */
+	/* Called after 2 s without output, once the response has begun. Never while run_slowly() is pending. If it is
+	 * NULL, an empty line is sent, also during run_slowly(). */
 	void (*keep_alive)(struct live *l);
 	/* Called on a slow-query thread after live_run_slowly(), and must not call the functions below. It returns
 	 * false if it gave way to other reads (QUERY_OVER_BUDGET), and is then called again. */
@@ -31,6 +32,7 @@ struct live_kind {
 struct live {
 	/* The owner reads these. */
 	struct front_worker *worker;
+	enum auth_role role;
 	bool is_sse;          /* the client accepts text/event-stream */
 	bool has_begun;       /* something was sent */
 	uint64_t seen_lsn;    /* The turn must cover the commits up to this LSN. */
@@ -40,6 +42,7 @@ struct live {
 	uint64_t not_before_ms; /* no turn comes before this clock_mono_ms() */
 	uint64_t deadline_ms;   /* the response then fails with `overdue`; the first output resets it to 0, for none */
 	const struct query_error *overdue; /* borrowed; NULL: TIMEOUT, because the node is not ready or is behind */
+	struct slow_pool *pool;            /* for live_run_slowly(); at first the pool of all long reads */
 
 	/* Private. */
 	const struct live_kind *kind;

@@ -77,6 +77,7 @@ static void put_transactions(struct metrics_text *m, const struct frontend_count
 
 	metrics_one(m, "streams_open", "gauge", "Streams that wait for their clients' next requests.", front->streams);
 	metrics_one(m, "feed_followers", "gauge", "Open requests to /changes.", front->followers);
+	metrics_one(m, "watches", "gauge", "Open requests to /watch.", front->watches);
 	metrics_one(m, "transaction_conflicts_total", "counter", "Transactions refused with SQLITE_BUSY.",
 		    front->conflicts);
 	metrics_family(m, "write_turn_seconds_total", "counter",

@@ -11,6 +11,7 @@
 #include "gateway/barrier.h"
 #include "gateway/frontend.h"
 #include "gateway/live/follow.h"
+#include "gateway/live/watch.h"
 #include "node/backup/backup.h"
 #include "node/env.h"
 #include "node/monitoring/metrics.h"
@@ -187,6 +188,7 @@ enum db_err endpoints_create_server(struct http_server **out, struct node_env *e
 	    {"/concurrent/v3", HTTP_GET | HTTP_HEAD, HTTP_OPEN, AUTH_NONE, on_health},
 	    {"/writes/*", HTTP_GET | HTTP_HEAD, HTTP_TOKEN, AUTH_READ, on_writes},
 	    {"/changes", HTTP_GET, HTTP_TOKEN_OR_BODY, AUTH_NONE, on_changes}, /* the token may be in the URL */
+	    {"/watch", HTTP_GET | HTTP_POST, HTTP_TOKEN_OR_BODY, AUTH_NONE, watch_on_request},
 	    {"/health", HTTP_GET | HTTP_HEAD, HTTP_OPEN, AUTH_NONE, on_health},
 	    {"/ready", HTTP_GET | HTTP_HEAD, HTTP_OPEN, AUTH_NONE, readiness_on_ready},
 	    {"/master", HTTP_GET | HTTP_HEAD, HTTP_OPEN, AUTH_NONE, readiness_on_master},

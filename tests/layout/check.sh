@@ -49,7 +49,7 @@ gateway                        common/feed master/replication master/writer repl
 master                         common/store common/wire master/replication master/writer
 gateway/dialects               common/auth common/sql common/api common/http common/rows gateway master
 gateway/live                   common/auth common/api common/store common/http common/query common/feed gateway
-gateway/live                   gateway/dialects
+gateway/live                   gateway/dialects federation/plan
 node/health                    common/store common/query common/wire
 node                           common/auth common/api common/wal common/store common/client common/http
 node                           common/query/functions common/query/diagnostics common/wire master/replication replica

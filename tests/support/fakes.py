@@ -56,6 +56,63 @@ class Listener:
         self.listener.close()
 
 
+class Relay(Listener):
+    """A TCP connection passed on to far_port, whose answers break at a byte: limit None passes all on. then: "close", or
+    "stall" until close(). Counts connections."""
+
+    def __init__(self, port):
+        self.far_port, self.limit, self.then = port, None, "close"
+        self.open, self.peak, self.total = 0, 0, 0
+        self.lock, self.closed = threading.Lock(), threading.Event()
+        super().__init__()
+
+    def serve(self, near):
+        with self.lock:
+            self.open, self.total = self.open + 1, self.total + 1
+            self.peak = max(self.peak, self.open)
+        try:
+            with near, socket.create_connection(("127.0.0.1", self.far_port)) as far:
+                threading.Thread(target=self.pump_requests, args=(near, far), daemon=True).start()
+                self.pump_answers(far, near)
+        except OSError:
+            pass  # one of the two has gone
+        with self.lock:
+            self.open -= 1
+
+    @staticmethod
+    def pump_requests(near, far):
+        try:
+            while True:
+                piece = near.recv(65536)
+                if not piece:
+                    break
+                far.sendall(piece)
+        except OSError:
+            pass
+        try:
+            far.shutdown(socket.SHUT_RDWR)
+        except OSError:
+            pass
+
+    def pump_answers(self, far, near):
+        passed = 0
+        while True:
+            piece = far.recv(65536)
+            if not piece:
+                return
+            left = len(piece) if self.limit is None else max(0, self.limit - passed)
+            near.sendall(piece[:left])
+            passed += left
+            if left < len(piece):
+                if self.then == "stall":
+                    self.closed.wait(60)
+                return
+
+    def close(self):
+        self.closed.set()
+        super().close()
+
+
 class FakeNode(Listener):
     """Answers what the test says: answer(request number, socket) after a whole request has come, until it is false. Keeps the
     requests: (head, body as JSON)."""

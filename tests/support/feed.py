@@ -9,7 +9,7 @@ from support.client import Answer, QueryFailed
 class Stream:
     """One open response of JSON lines. The constructor raises QueryFailed unless the status is 200."""
 
-    def __init__(self, client, path="/changes", headers=None, **options):
+    def __init__(self, client, path="/changes", headers=None, body=None, **options):
         if client.tls is None:
             self.connection = http.client.HTTPConnection(client.host, client.port, timeout=client.timeout_s)
         else:
@@ -17,7 +17,8 @@ class Stream:
                                                           context=client.tls)
         sent = {} if "token" in options else {"Authorization": "Bearer " + client.token}
         try:
-            self.connection.request("GET", path + "?" + urllib.parse.urlencode(options), headers=sent | (headers or {}))
+            self.connection.request("GET" if body is None else "POST", path + "?" + urllib.parse.urlencode(options),
+                                    body, sent | (headers or {}))
             self.response = self.connection.getresponse()
             if self.response.status != 200:
                 raise QueryFailed(Answer(self.response.status, self.response.headers, self.response.read()))

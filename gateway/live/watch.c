@@ -1,0 +1,220 @@
+/*
+ * watch.c - see watch.h.
+ *
+ * At each turn (live.h), a watch asks its read set whether the pages of its last run have changed. If so, it runs on
+ * the HTTP worker, under the budget of any other read. A run that exceeds the budget starts again in a pool that only
+ * live queries use, so that they cannot keep other long reads waiting. A result is sent if its hash is new.
+ */
+#include "gateway/live/watch.h"
+
+#include <inttypes.h>
+#include <stdlib.h>
+#include <string.h>
+#include <xxhash.h>
+
+#include "common/base/clock.h"
+#include "common/base/container.h"
+#include "common/query/conn.h"
+#include "common/store/read_set.h"
+#include "gateway/live/live.h"
+#include "gateway/live/watch_request.h"
+
+#define INLINE_BYTES_MAX ((size_t)256 << 10)
+#define RESTS_PER_RUN    4
+/* After a comparison that finds no change, a watch pauses 1 µs for each of its pages and each watch of the node. All
+ * comparisons together then take about 2% of a core. The rounds of live.c make shorter pauses unnecessary. */
+#define PAUSE_MS_MIN 10
+#define PAUSE_MS_MAX 250
+
+struct watch {
+	struct live live;
+	struct query_request *query;
+	bool has_pragma; /* it may read the counters in page 1, which a read set ignores */
+	bool is_running; /* a slow-query thread has the rest of this struct until the next turn */
+	uint64_t lsn;    /* the client has the result as of this LSN */
+	uint64_t hash;   /* of that result */
+
+	bool is_classified; /* the statements are known to read only */
+	struct read_set read_set;
+	uint64_t began_us, ran_us;
+	enum query_outcome outcome;
+	struct buf result;
+	struct query_error error;
+};
+
+static const struct query_error too_slow = {
+    .code = QUERY_TIMEOUT, .statement = -1, .message = "a run of the live query did not end within timeout_ms"};
+
+static struct watch *watch_of(struct live *l)
+{
+	return CONTAINER_OF(l, struct watch, live);
+}
+
+/* The highest role makes a write a BAD_REQUEST for every token. query_read() checks the real role. */
+static enum query_outcome classify(struct watch *w, struct query_conn *c, const struct query_read_limits *limits)
+{
+	struct query_request as_admin = *w->query;
+	enum query_outcome outcome = QUERY_ANSWERED;
+	enum query_kind kind;
+
+	as_admin.role = AUTH_ADMIN;
+	if (limits->ops_max != 0)
+		outcome = query_classify_briefly(c, &as_admin, &kind, &w->error);
+	else if (query_classify_within(c, &as_admin, limits, &kind, &w->error) != QUERY_OK)
+		outcome = QUERY_FAILED;
+	w->is_classified = outcome == QUERY_ANSWERED;
+	return w->is_classified && kind != QUERY_KIND_READ ? QUERY_WRITES : outcome;
+}
+
+static void run(struct watch *w, struct query_conn *c, bool is_inline)
+{
+	const struct cluster_config *config = w->live.worker->frontend->options.config;
+	const struct query_read_limits limits = {.ops_max = is_inline ? config->query.inline_ops : 0,
+						 .bytes_max = is_inline ? INLINE_BYTES_MAX : WATCH_BYTES_MAX,
+						 .result_rows_max = config->query.result_rows_max,
+						 .result_bytes_max = config->query.result_bytes_max,
+						 .cancelled = &w->live.is_ended};
+	uint64_t began_us = clock_mono_us();
+
+	w->error = (struct query_error){.statement = -1};
+	w->outcome = w->is_classified ? QUERY_ANSWERED : classify(w, c, &limits);
+	if (w->outcome == QUERY_ANSWERED) {
+		read_set_record(&w->read_set, c->db);
+		w->outcome = query_read(c, w->query, &limits, NULL, w->began_us, &w->result, &w->error);
+		read_set_record(NULL, c->db);
+	}
+	if (w->outcome != QUERY_ANSWERED)
+		buf_fini(&w->result);
+	w->ran_us += clock_mono_us() - began_us;
+}
+
+static bool run_slowly(struct live *l, struct query_conn *c)
+{
+	struct watch *w = watch_of(l);
+
+	run(w, c, false);
+	/* Once the pool has preempted a run, yields() stays true. */
+	return w->outcome == QUERY_ANSWERED || !c->options.yields(c->options.yields_arg);
+}
+
+/* Sends the result unless the client has it. Its trailer has the LSN, and differs from run to run. */
+static void send_result(struct watch *w)
+{
+	static const char key[] = ",\"lsn\":";
+	const char *text = (const char *)w->result.data;
+	size_t len = w->result.len - strlen(key);
+	struct buf event = {0};
+	uint64_t hash;
+
+	while (memcmp(text + len, key, strlen(key)) != 0)
+		len--;
+	w->lsn = strtoull(text + len + strlen(key), NULL, 10);
+	hash = XXH3_64bits(text, len);
+	if (w->live.has_begun && hash == w->hash)
+		return;
+	w->hash = hash;
+	if (w->live.is_sse) {
+		buf_printf(&event, "id: %" PRIu64 "\ndata: ", w->lsn);
+		buf_put(&event, text, w->result.len);
+		buf_puts(&event, "\n");
+	}
+	live_send(&w->live, w->live.is_sse ? &event : &w->result);
+}
+
+static void end_run(struct watch *w)
+{
+	uint64_t rested_us = clock_mono_us() + RESTS_PER_RUN * w->ran_us;
+	uint64_t due_us = w->began_us + w->query->interval_ms * 1000;
+
+	w->is_running = false;
+	w->live.deadline_ms = 0;
+	w->live.not_before_ms = ((due_us > rested_us ? due_us : rested_us) + 999) / 1000;
+	if (w->outcome == QUERY_WRITES)
+		query_error_set(&w->error, QUERY_BAD_REQUEST, "a live query cannot write");
+	if (w->outcome == QUERY_OVER_BUDGET)
+		query_error_set(&w->error, QUERY_TOO_LARGE, "the result of a live query is larger than 1 MiB");
+	if (w->outcome == QUERY_ANSWERED)
+		send_result(w);
+	else
+		live_end(&w->live, &w->error);
+	buf_fini(&w->result);
+}
+
+static void start_run(struct watch *w)
+{
+	struct live *l = &w->live;
+	struct errmsg em = {0};
+
+	w->query->role = l->role;
+	w->began_us = clock_mono_us();
+	w->ran_us = 0;
+	run(w, l->worker->conn, true);
+	if (w->outcome != QUERY_OVER_BUDGET) {
+		end_run(w);
+	} else if (frontend_watch_pool(l->worker->frontend, &l->pool, &em) != DB_OK) {
+		query_error_set(&w->error, QUERY_INTERNAL, "cannot start the threads for live queries: %s", em.text);
+		live_end(l, &w->error);
+	} else {
+		w->is_running = true;
+		l->deadline_ms = w->began_us / 1000 + l->timeout_ms;
+		l->overdue = &too_slow;
+		live_run_slowly(l);
+	}
+}
+
+static void turn(struct live *l)
+{
+	struct watch *w = watch_of(l);
+	struct frontend *f = l->worker->frontend;
+	uint64_t lsn = store_visible_lsn(f->options.store), pause_ms;
+
+	if (w->is_running) {
+		end_run(w);
+		live_again(l); /* for the commits during the run */
+	} else if (l->has_begun && lsn == w->lsn) {
+		return;
+	} else if (!l->has_begun || w->has_pragma || read_set_has_changed(&w->read_set, l->worker->conn->db)) {
+		start_run(w);
+	} else {
+		pause_ms = w->read_set.count * atomic_load(&f->live_counts[FRONT_WATCHES]) / 1000;
+		if (pause_ms > PAUSE_MS_MAX)
+			pause_ms = PAUSE_MS_MAX;
+		l->not_before_ms = pause_ms >= PAUSE_MS_MIN ? clock_mono_ms() + pause_ms : 0;
+	}
+}
+
+static void watch_free(struct live *l)
+{
+	struct watch *w = watch_of(l);
+
+	query_request_free(w->query);
+	read_set_fini(&w->read_set);
+	buf_fini(&w->result);
+	free(w);
+}
+
+void watch_on_request(void *arg, struct http_request *http)
+{
+	static const struct live_kind kind = {
+	    .counted_as = FRONT_WATCHES, .turn = turn, .run_slowly = run_slowly, .free = watch_free};
+	const struct front_worker *worker = http_worker_data(http_request_worker(http));
+	const struct cluster_config *config = worker->frontend->options.config;
+	const struct query_request_limits limits = {config->query.sql_length_max, config->query.statements_max};
+	struct watch *w = calloc(1, sizeof(*w));
+	struct live_options options;
+
+	(void)arg;
+	if (w == NULL) {
+		http_reply_errorf(http, QUERY_INTERNAL, "out of memory");
+		return;
+	}
+	if (watch_request_parse(&w->query, &options, http, &limits, &w->error) == QUERY_OK) {
+		for (size_t i = 0; i < w->query->statement_count; i++)
+			w->has_pragma = w->has_pragma || strcasestr(w->query->statements[i].sql, "pragma") != NULL;
+		live_start(&w->live, &kind, http, &options);
+	} else {
+		http_reply_error(http, &w->error);
+		watch_free(&w->live);
+	}
+	buf_fini(&options.decoded);
+}
