@@ -5,6 +5,10 @@ import {counted, html, note, numberCell, table} from './dom.js';
 const ANSWER_LENGTH_MAX = 4 << 20;
 const CELL_TEXT = /^.{0,48}/u;  // what a cell shows of its value
 const TIMEOUT_MS = 300e3;
+const SILENCE_MS = 10e3;  // a live query sends an empty line every 2 s
+const RECONNECT_MS = 500;
+const TEMPORARY_CODES = ['UNREACHABLE', 'NO_MASTER', 'NO_QUORUM', 'TIMEOUT', 'OVERLOADED'];
+const BROKE_OFF = {code: 'UNREACHABLE', message: 'the answer broke off'};
 
 // The beginning of an answer up to its last whole row, closed so that it is JSON.
 function closeAtLastRow(text) {
@@ -36,8 +40,7 @@ async function readAnswer(response) {
   const reader = response.body.pipeThrough(new TextDecoderStream()).getReader();
   let text = '';
   while (text.length <= ANSWER_LENGTH_MAX) {
-    const {done, value} = await reader.read().catch(() =>
-      Promise.reject(new ApiError({code: 'UNREACHABLE', message: 'the answer broke off'})));
+    const {done, value} = await reader.read().catch(() => Promise.reject(new ApiError(BROKE_OFF)));
     if (done) return JSON.parse(text, keepSource);
     text += value;
   }
@@ -55,6 +58,40 @@ export async function runSql(body, {allowWrites, signal, timeoutMs = TIMEOUT_MS}
   }));
   if (answer.status === 'error') throw new ApiError(answer);
   return {results: [answer], ...answer};
+}
+
+// Yields the lines of a response that never ends by itself. A host that has died closes no connection.
+async function* linesOf(response) {
+  const reader = response.body.pipeThrough(new TextDecoderStream()).getReader();
+  for (let rest = ''; ;) {
+    const watchdog = setTimeout(() => reader.cancel(), SILENCE_MS);
+    const {value} = await reader.read().catch(() => ({}));
+    clearTimeout(watchdog);
+    if (value === undefined) throw new ApiError(BROKE_OFF);
+    const lines = (rest + value).split('\n');
+    rest = lines.pop();
+    yield* lines.filter(Boolean);
+  }
+}
+
+// Calls onAnswer with each result of a live query, and onRetry with each error after which it reconnects. It throws
+// any other error, and also when signal aborts.
+export async function watchSql(sql, {signal, onAnswer, onRetry}) {
+  for (let lsn = 0; ;) {
+    try {
+      const body = JSON.stringify({sql, integers: 'text', min_lsn: lsn});
+      for await (const line of linesOf(await request('/watch', {method: 'POST', body, signal}))) {
+        const answer = JSON.parse(line, keepSource);
+        if (answer.status === 'error') throw new ApiError(answer);
+        lsn = answer.lsn;
+        onAnswer({results: [answer], ...answer});
+      }
+    } catch (error) {
+      if (signal.aborted || !TEMPORARY_CODES.includes(error.code)) throw error;
+      onRetry(error);
+    }
+    await new Promise(resolve => setTimeout(resolve, RECONNECT_MS));
+  }
 }
 
 // As the program grizzly writes a value that is not NULL.

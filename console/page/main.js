@@ -1,7 +1,7 @@
 // main.js - signs in, shows the page that the address names, and refreshes it.
 //
 // A page is a module with create(...the parts of the address behind its name), which returns
-// {element, refresh, intervalMs}; the last two are optional.
+// {element, refresh, intervalMs, close}; all but the first are optional.
 import {hasToken, setToken} from './api.js';
 import * as cluster from './cluster.js';
 import {setText} from './dom.js';
@@ -9,6 +9,7 @@ import {setText} from './dom.js';
 const byId = id => document.getElementById(id);
 const links = [...document.querySelectorAll('nav a')];
 let visit = 0;  // counts the pages shown; work for an earlier one ends
+let shown = null;  // the page that was opened last
 
 async function keepFresh(page, ownVisit) {
   let problem = '';
@@ -27,7 +28,7 @@ async function keepFresh(page, ownVisit) {
 async function openPage(link, parts, ownVisit) {
   const module = link === links[0] ? cluster : await import(`./${link.hash.slice(1)}.js`);
   if (visit !== ownVisit) return;
-  const page = module.create(...parts.map(decodeURIComponent));
+  const page = shown = module.create(...parts.map(decodeURIComponent));
   byId('page').replaceChildren(page.element);
   page.element.querySelector('[data-focus]')?.focus();
   if (page.refresh) keepFresh(page, ownVisit);
@@ -37,6 +38,7 @@ function show() {
   const [hash, ...parts] = location.hash.split('/');
   const current = links.find(link => link.hash === hash) ?? links[0];
   visit++;
+  shown?.close?.();
   for (const link of links) link.setAttribute('aria-current', link === current ? 'page' : 'false');
   document.title = `${current.textContent} · Grizzly`;
   byId('sign-in').hidden = hasToken();

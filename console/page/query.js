@@ -1,7 +1,7 @@
 // query.js - the page with the SQL editor. Its text and history are kept in sessionStorage; "allow writes" is not.
-import {resultTable, runSql, saveCsv, valueText} from './answer.js';
+import {resultTable, runSql, saveCsv, valueText, watchSql} from './answer.js';
 import {get} from './api.js';
-import {counted, duration, html, note, visible} from './dom.js';
+import {counted, duration, html, note, setText, visible} from './dom.js';
 import {TABLES_SQL, dangerOf, statementsOf} from './sql.js';
 
 const ROWS_MAX = 1000;
@@ -89,13 +89,15 @@ function schemaEntry([name]) {
 
 class QueryPage {
   running = null;  // the AbortController of the request under way
+  watching = null;  // that of the live query
   editor = html('textarea', {
     id: 'sql', rows: 9, spellcheck: 'false', autocapitalize: 'off', 'aria-label': 'SQL', 'data-focus': '',
     placeholder: 'SELECT name FROM sqlite_schema', oninput: () => this.saveText(),
   });
   schema = html('section', {id: 'schema', class: 'card', 'aria-label': 'Tables and columns'});
   allowWrites = html('input', {id: 'allow-writes', type: 'checkbox'});
-  cancel = button('Cancel', () => this.running?.abort(), {disabled: ''});
+  live = html('input', {id: 'live', type: 'checkbox', onchange: () => this.live.checked ? this.run() : this.stopWatching()});
+  cancel = button('Cancel', () => this.abort(), {disabled: ''});
   state = html('p', {id: 'state', role: 'status'});
   results = html('div', {id: 'results'});
   history = html('ol', {class: 'history'});
@@ -103,7 +105,8 @@ class QueryPage {
     html('h1', {}, 'Query'), html('div', {class: 'editor'}, this.editor, this.schema),
     html('div', {class: 'toolbar'},
       button('Run', () => this.run(), {class: 'primary'}), button('Plan', () => this.explain()), this.cancel,
-      html('label', {}, this.allowWrites, ' Allow writes'), note('Ctrl+Enter runs the text or the selection. Esc cancels.')),
+      html('label', {}, this.allowWrites, ' Allow writes'), html('label', {}, this.live, ' Live'),
+      note('Ctrl+Enter runs the text or the selection. Esc cancels.')),
     this.state, this.results, html('details', {}, html('summary', {}, 'History'), this.history));
 
   constructor() {
@@ -137,7 +140,7 @@ class QueryPage {
   }
 
   onKey(event) {
-    if (event.key === 'Escape') this.running?.abort();
+    if (event.key === 'Escape') this.abort();
     if (event.key === 'Enter' && (event.ctrlKey || event.metaKey) && !event.repeat) {
       event.preventDefault();
       this.run();
@@ -149,6 +152,10 @@ class QueryPage {
     const statements = statementsOf(sql);
     const allowWrites = this.allowWrites.checked;
     if (this.running) return;
+    if (this.live.checked) {
+      await this.watch();
+      return;
+    }
     if (allowWrites && !userConfirms(sql, statements)) {
       this.say('Not executed.');
       return;
@@ -157,13 +164,55 @@ class QueryPage {
     if (allowWrites && statements.some(({tokens}) => ['CREATE', 'ALTER', 'DROP'].includes(tokens[0]))) this.showSchema();
   }
 
+  abort() {
+    this.running?.abort();
+    this.stopWatching();
+  }
+
+  stopWatching() {
+    if (!this.watching) return;
+    this.watching.abort();
+    this.watching = null;
+    this.cancel.disabled = true;
+    this.say('The result is no longer live.');
+  }
+
+  close() {
+    this.stopWatching();
+  }
+
+  // The new tables keep the scroll positions of the old ones.
+  showLive({results, node}) {
+    const tables = () => [...this.results.querySelectorAll('.scroll')];
+    const places = tables().map(table => [table.scrollLeft, table.scrollTop]);
+    this.results.replaceChildren(...results.map(resultSection));
+    tables().forEach((table, i) => places[i] && table.scrollTo(...places[i]));
+    this.say(`Live on ${node}.`);
+  }
+
+  async watch() {
+    const {chosen} = this;
+    if (!chosen.sql) return;
+    this.begin(chosen.sql);
+    const {signal} = this.watching = new AbortController();
+    const error = await watchSql(chosen.sql, {
+      signal, onAnswer: answer => this.showLive(answer),
+      onRetry: ({message}) => this.say(`Reconnecting: ${message}.`, 'banner warn'),
+    }).catch(reason => reason);
+    if (signal.aborted) return;
+    this.stopWatching();
+    this.showPlace(error, chosen, '');
+    this.say(`${error.code ?? 'Error'}: ${error.message}.`, 'banner bad');
+  }
+
   // As an entry of statements the text must be one statement, so nothing behind it runs.
   explain() {
     this.send({statements: [{sql: PLAN_PREFIX + this.chosen.sql}]}, this.allowWrites.checked, planSection);
   }
 
   say(text, className = '') {
-    Object.assign(this.state, {textContent: visible(text), className});
+    setText(this.state, text);
+    this.state.className = className;
   }
 
   // A selection stays as it is: it decides what runs next.
@@ -186,15 +235,20 @@ class QueryPage {
     else if (requestId && CLUSTER_CODES.includes(error.code)) this.state.append(' Nothing was written.');
   }
 
-  async send(body, allowWrites, section) {
-    const {chosen} = this;
-    if (this.running || !chosen.sql) return;
-    remember(chosen.sql);
+  begin(sql) {
+    this.stopWatching();
+    remember(sql);
     this.showHistory();
-    this.running = new AbortController();
     this.cancel.disabled = false;
     this.results.replaceChildren();
     this.say('Running…');
+  }
+
+  async send(body, allowWrites, section) {
+    const {chosen} = this;
+    if (this.running || !chosen.sql) return;
+    this.begin(chosen.sql);
+    this.running = new AbortController();
     try {
       const answer = await runSql(body, {allowWrites, signal: this.running.signal});
       this.results.replaceChildren(...answer.results.map(section));

@@ -10,6 +10,7 @@ from support.browser import CONTROL, ENTER, ESCAPE, Browser
 from support.cluster import Skip
 from support.harness import scenario
 from support.npm import provide_clients
+from support.tokens import metric
 
 SETTINGS = {"logging": {"slow_query_ms": 1}, "heartbeat": {"misses": 100, "stall_ms": 30000}}
 MARKUP = "<img src=x onerror=alert(1)>"
@@ -201,6 +202,23 @@ def watch_a_failover(c, b):
         check_page(c, b)
 
 
+def keep_a_result_live(c, b):
+    c.wait_all_up()
+    b.press("Query")
+    b.type("#live", " ")
+    run_sql(b, "DELETE FROM a", "a live query cannot write")
+    run_sql(b, "SELECT note FROM parent WHERE id = 1", "Live on " + c.master())
+    c.kill(c.master())
+    c.wait(lambda: c.ok("UPDATE parent SET note = ? WHERE id = 1", [MARKUP]), 20, "a new master")
+    b.wait_for(MARKUP, "#results")
+    check_page(c, b)
+    for leave in (lambda: b.type("#live", " "), lambda: b.press("Cluster")):
+        c.wait(lambda: metric(c, None, "watches") == 1, 10, "the live query")
+        leave()
+        c.wait(lambda: metric(c, None, "watches") == 0, 10, "its end")
+        b.run("document.querySelector('#live')?.click()")
+
+
 def lose_the_login(c, b):
     b.press("Sign out")
     b.type("#token", token_command(c, "add", "viewer", "--role", "read") + ENTER)
@@ -248,6 +266,12 @@ def open_without_a_master(c, b):
     c.wait(lambda: get(c, "/ready").code == "NO_MASTER", 30, "the supervisor to answer at the endpoint")
     b.open("http://127.0.0.1:%d/console" % c.port)
     assert "recover" in b.wait_for("There is no master")
+    assert b.run("""const source = new EventSource('/watch?sql=SELECT+1');
+        return new Promise(resolve => {
+            let code;
+            source.onmessage = event => code = JSON.parse(event.data).code;
+            source.onerror = () => resolve([code, source.readyState === EventSource.CONNECTING]);
+        })""") == ["NO_MASTER", True]
 
 
 @scenario(timeout_s=500, settings=SETTINGS, quick=False)
@@ -260,6 +284,6 @@ def every_page_works_in_chromium(c):
     except Skip as reason:
         c.ctx.note("without axe-core: %s" % reason)
     with Browser(c.environment(), 30 * c.ctx.patience) as b:
-        for step in (sign_in, browse_tables, query_and_save, confirm_what_destroys, watch_a_failover, lose_the_login,
-                     diagnose_faults, try_another_origin, open_without_a_master):
+        for step in (sign_in, browse_tables, query_and_save, confirm_what_destroys, watch_a_failover,
+                     keep_a_result_live, lose_the_login, diagnose_faults, try_another_origin, open_without_a_master):
             step(c, b)
