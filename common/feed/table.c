@@ -115,10 +115,31 @@ void feed_table_fini(struct feed_table *t)
 	*t = (struct feed_table){0};
 }
 
+/* Appends the clauses that search the primary key of a table WITHOUT ROWID. The key's collations may differ from those
+ * of its columns, and inside the preupdate hook another index may already lack the row. */
+static int append_key(sqlite3_str *sql, sqlite3 *db, const char *table)
+{
+	static const char clauses[] =
+	    "SELECT format(' INDEXED BY \"%%w\" WHERE %%s', pk, group_concat(term, ' AND ')) FROM (SELECT l.name AS "
+	    "pk, "
+	    "format('\"%%w\" = ?%%d COLLATE \"%%w\"', x.name, dense_rank() OVER (ORDER BY cid), coll) AS term "
+	    "FROM pragma_index_list(%Q, 'main') l, pragma_index_xinfo(l.name, 'main') x WHERE origin = 'pk' AND key)";
+	sqlite3_stmt *stmt = NULL;
+	int rc = prepare(db, sqlite3_mprintf(clauses, table), &stmt);
+
+	if (rc != SQLITE_OK)
+		return rc;
+	if (sqlite3_step(stmt) == SQLITE_ROW && sqlite3_column_text(stmt, 0) != NULL)
+		sqlite3_str_appendall(sql, (const char *)sqlite3_column_text(stmt, 0));
+	else
+		rc = SQLITE_NOMEM;
+	return sqlite3_finalize(stmt) != SQLITE_OK ? sqlite3_extended_errcode(db) : rc;
+}
+
 int feed_table_select(const struct feed_table *t, sqlite3 *db, bool by_key, sqlite3_stmt **stmt)
 {
 	sqlite3_str *sql;
-	const char *joiner = " WHERE ";
+	int rc;
 
 	*stmt = NULL;
 	if (t->has_rowid && t->rowid_name == NULL)
@@ -130,11 +151,9 @@ int feed_table_select(const struct feed_table *t, sqlite3 *db, bool by_key, sqli
 	sqlite3_str_appendf(sql, " FROM main.\"%w\"", t->name);
 	if (by_key && t->has_rowid)
 		sqlite3_str_appendf(sql, " WHERE %s = ?", t->rowid_name);
-	for (size_t i = 0; by_key && !t->has_rowid && i < t->count; i++) {
-		if (t->columns[i].key_position == 0)
-			continue;
-		sqlite3_str_appendf(sql, "%s\"%w\" = ?", joiner, t->columns[i].name);
-		joiner = " AND ";
+	if (by_key && !t->has_rowid && (rc = append_key(sql, db, t->name)) != SQLITE_OK) {
+		sqlite3_free(sqlite3_str_finish(sql));
+		return rc;
 	}
 	return prepare(db, sqlite3_str_finish(sql), stmt);
 }
