@@ -115,9 +115,9 @@ void feed_table_fini(struct feed_table *t)
 	*t = (struct feed_table){0};
 }
 
-/* Appends the clauses that search the primary key of a table WITHOUT ROWID. The key's collations may differ from those
- * of its columns, and inside the preupdate hook another index may already lack the row. */
-static int append_key(sqlite3_str *sql, sqlite3 *db, const char *table)
+/* The key's collations may differ from those of its columns, and inside the preupdate hook another index may already
+ * lack the row. */
+int feed_table_append_key(const struct feed_table *t, sqlite3 *db, sqlite3_str *sql)
 {
 	static const char clauses[] =
 	    "SELECT format(' INDEXED BY \"%%w\" WHERE %%s', pk, group_concat(term, ' AND ')) FROM (SELECT l.name AS "
@@ -125,9 +125,11 @@ static int append_key(sqlite3_str *sql, sqlite3 *db, const char *table)
 	    "format('\"%%w\" = ?%%d COLLATE \"%%w\"', x.name, dense_rank() OVER (ORDER BY cid), coll) AS term "
 	    "FROM pragma_index_list(%Q, 'main') l, pragma_index_xinfo(l.name, 'main') x WHERE origin = 'pk' AND key)";
 	sqlite3_stmt *stmt = NULL;
-	int rc = prepare(db, sqlite3_mprintf(clauses, table), &stmt);
+	int rc = SQLITE_OK;
 
-	if (rc != SQLITE_OK)
+	if (t->has_rowid)
+		sqlite3_str_appendf(sql, " WHERE %s = ?", t->rowid_name);
+	if (t->has_rowid || (rc = prepare(db, sqlite3_mprintf(clauses, t->name), &stmt)) != SQLITE_OK)
 		return rc;
 	if (sqlite3_step(stmt) == SQLITE_ROW && sqlite3_column_text(stmt, 0) != NULL)
 		sqlite3_str_appendall(sql, (const char *)sqlite3_column_text(stmt, 0));
@@ -149,9 +151,7 @@ int feed_table_select(const struct feed_table *t, sqlite3 *db, bool by_key, sqli
 	for (size_t i = 0; i < t->count; i++)
 		sqlite3_str_appendf(sql, ", \"%w\"", t->columns[i].name);
 	sqlite3_str_appendf(sql, " FROM main.\"%w\"", t->name);
-	if (by_key && t->has_rowid)
-		sqlite3_str_appendf(sql, " WHERE %s = ?", t->rowid_name);
-	if (by_key && !t->has_rowid && (rc = append_key(sql, db, t->name)) != SQLITE_OK) {
+	if (by_key && (rc = feed_table_append_key(t, db, sql)) != SQLITE_OK) {
 		sqlite3_free(sqlite3_str_finish(sql));
 		return rc;
 	}

@@ -40,6 +40,8 @@ void feed_table_fini(struct feed_table *t);
 /* Prepares a SELECT of the rowid (or NULL) and the columns. With by_key it selects one row, whose parameters are the
  * rowid or, WITHOUT ROWID, the key's columns in the order of t->columns. It fails if the rowid has no name. */
 int feed_table_select(const struct feed_table *t, sqlite3 *db, bool by_key, sqlite3_stmt **stmt);
+/* Appends the clauses that select one row, with those parameters, to a statement that ends with the table's name. */
+int feed_table_append_key(const struct feed_table *t, sqlite3 *db, sqlite3_str *sql);
 /* Appends the current row of that SELECT as a `row` of event.h. */
 void feed_table_put_row(struct buf *out, sqlite3_stmt *stmt);
 

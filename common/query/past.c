@@ -27,7 +27,7 @@
 struct source {
 	char *name;
 	struct feed_table table;
-	sqlite3_stmt *delete, *insert; /* ?1 is the rowid, and a column's parameter is its cid + 2 */
+	sqlite3_stmt *delete, *insert; /* NULL until an event needs them */
 };
 
 /* Deletes a row that an event has added, or inserts one that it has removed. */
@@ -136,60 +136,54 @@ static enum query_code examine_source(struct past *p, size_t index)
 
 /* ---- undoing */
 
-/* Takes sql, which is NULL if memory ran out. */
-static enum query_code prepare(struct past *p, char *sql, sqlite3_stmt **stmt)
+/* OR FAIL overrides the table's ON CONFLICT clauses, and needs no statement journal. */
+static void append_insert(sqlite3_str *sql, const struct feed_table *t)
 {
-	int rc = sql != NULL ? sqlite3_prepare_v2(p->c->db, sql, -1, stmt, NULL) : SQLITE_NOMEM;
-
-	sqlite3_free(sql);
-	return check(p, rc);
+	sqlite3_str_appendf(sql, "INSERT OR FAIL INTO \"%w\" (%s", t->name, t->has_rowid ? t->rowid_name : "");
+	for (size_t i = 0; i < t->count; i++)
+		sqlite3_str_appendf(sql, "%s\"%w\"", t->has_rowid || i > 0 ? "," : "", t->columns[i].name);
+	sqlite3_str_appendall(sql, ") VALUES (?");
+	for (size_t i = 1; i < t->count + t->has_rowid; i++)
+		sqlite3_str_appendall(sql, ",?");
+	sqlite3_str_appendall(sql, ")");
 }
 
-static enum query_code prepare_undoing(struct past *p, struct source *s)
+static enum query_code prepare_undo(struct past *p, const struct feed_table *t, bool inserts, sqlite3_stmt **stmt)
 {
-	/* The key's collation may differ from that of its column. */
-	static const char key_sql[] =
-	    "SELECT group_concat(format('\"%w\" = ?%d COLLATE \"%w\"', name, cid + 2, coll), ' AND ') "
-	    "FROM pragma_index_xinfo(?1) WHERE key";
-	const struct feed_table *t = &s->table;
-	sqlite3_str *insert;
-	char *key;
+	sqlite3_str *sql;
+	int rc = SQLITE_OK;
 
 	if (t->has_rowid && t->rowid_name == NULL)
 		return query_error_set(p->error, QUERY_CONFLICT,
 				       "the past of \"%.100s\" cannot be read: its columns hide the rowid", t->name);
-	if (t->has_rowid)
-		key = sqlite3_mprintf("%s = ?1", t->rowid_name);
-	else if (select_text(p, key_sql, t->name, &key) != QUERY_OK)
-		return p->error->code;
-	if (prepare(p, key != NULL ? sqlite3_mprintf("DELETE FROM \"%w\" WHERE %z", t->name, key) : NULL, &s->delete))
-		return p->error->code;
-	/* OR FAIL overrides the table's ON CONFLICT clauses, and needs no statement journal. */
-	insert = sqlite3_str_new(p->c->db);
-	sqlite3_str_appendf(insert, "INSERT OR FAIL INTO \"%w\" (", t->name);
-	for (size_t i = 0; i < t->count; i++)
-		sqlite3_str_appendf(insert, "%s\"%w\"", i > 0 ? "," : "", t->columns[i].name);
-	sqlite3_str_appendf(insert, "%s%s) VALUES (", t->has_rowid ? "," : "", t->rowid_name);
-	for (size_t i = 0; i < t->count; i++)
-		sqlite3_str_appendf(insert, "%s?%d", i > 0 ? "," : "", t->columns[i].cid + 2);
-	sqlite3_str_appendall(insert, t->has_rowid ? ",?1)" : ")");
-	return prepare(p, sqlite3_str_finish(insert), &s->insert);
+	sql = sqlite3_str_new(p->c->db);
+	if (inserts) {
+		append_insert(sql, t);
+	} else {
+		sqlite3_str_appendf(sql, "DELETE FROM \"%w\"", t->name);
+		rc = feed_table_append_key(t, p->c->db, sql);
+	}
+	if (rc == SQLITE_OK && (rc = sqlite3_str_errcode(sql)) == SQLITE_OK)
+		rc = sqlite3_prepare_v2(p->c->db, sqlite3_str_value(sql), -1, stmt, NULL);
+	sqlite3_free(sqlite3_str_finish(sql));
+	return check(p, rc);
 }
 
 static enum query_code run_undo(struct past *p, const struct undo *undo)
 {
 	const struct query_value *row = (const struct query_value *)p->values.data + undo->first_value;
+	sqlite3_stmt **prepared = undo->inserts ? &undo->source->insert : &undo->source->delete, *stmt;
 	const struct feed_table *t = &undo->source->table;
-	sqlite3_stmt *stmt;
-	int rc;
+	int rc = SQLITE_OK, bound = 0;
 
-	if (undo->source->insert == NULL && prepare_undoing(p, undo->source) != QUERY_OK)
+	if (*prepared == NULL && prepare_undo(p, t, undo->inserts, prepared) != QUERY_OK)
 		return p->error->code;
-	stmt = undo->inserts ? undo->source->insert : undo->source->delete;
-	rc = bind_value(stmt, 1, &row[0]);
+	stmt = *prepared;
+	if (t->has_rowid)
+		rc = bind_value(stmt, ++bound, &row[0]);
 	for (size_t i = 0; rc == SQLITE_OK && i < t->count; i++)
-		if (t->columns[i].cid + 2 <= sqlite3_bind_parameter_count(stmt))
-			rc = bind_value(stmt, t->columns[i].cid + 2, &row[i + 1]);
+		if (undo->inserts || (!t->has_rowid && t->columns[i].key_position > 0))
+			rc = bind_value(stmt, ++bound, &row[i + 1]);
 	if (rc == SQLITE_OK) {
 		sqlite3_step(stmt); /* the reset returns its error */
 		rc = sqlite3_reset(stmt);
