@@ -74,6 +74,7 @@ class Relay(Listener):
             with near, socket.create_connection(("127.0.0.1", self.far_port)) as far:
                 threading.Thread(target=self.pump_requests, args=(near, far), daemon=True).start()
                 self.pump_answers(far, near)
+                near.shutdown(socket.SHUT_RDWR)  # close() sends nothing while the other thread is in recv()
         except OSError:
             pass  # one of the two has gone
         with self.lock:
