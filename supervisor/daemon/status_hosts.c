@@ -111,9 +111,10 @@ int64_t status_hosts_round_trip_ms(const struct status_source *s, uint32_t nodes
 	unsigned n;
 
 	for (n = 0; n < MEMBERS_MAX; n++) {
+		if ((nodes >> n & 1) == 0)
+			continue;
 		cluster_node_view(s->cluster, n, s->now_ms, &v);
-		if ((nodes >> n & 1) != 0 && v.running && v.round_trip_ms != UINT64_MAX &&
-		    (int64_t)v.round_trip_ms > longest_ms)
+		if (v.running && v.round_trip_ms != UINT64_MAX && (int64_t)v.round_trip_ms > longest_ms)
 			longest_ms = (int64_t)v.round_trip_ms;
 	}
 	return longest_ms;
@@ -188,6 +189,7 @@ static void add_measurement(struct json *list, const char *host, const char *key
 void status_hosts_add(struct json *status, const struct status_source *s)
 {
 	const struct members *m = cluster_members(s->cluster);
+	const uint32_t first_on_hosts = members_first_on_hosts(m, UINT32_MAX);
 	const struct peer_view self = {.up = true, .has_clock = true};
 	struct json *hosts = json_new_array(), *warnings = json_new_array(), *round_trips = json_new_array();
 	struct json *clocks = json_new_array();
@@ -207,10 +209,11 @@ void status_hosts_add(struct json *status, const struct status_source *s)
 		bool own = members_is_on(&m->entries[n], s->host);
 		const char *host = own ? s->host : m->entries[n].host;
 		const struct peer_view peer = own ? self : peers_view(s->peers, host);
-		int64_t round_trip_ms = status_hosts_round_trip_ms(s, members_on_host(m, host));
+		int64_t round_trip_ms;
 
-		if ((members_first_on_hosts(m, UINT32_MAX) >> n & 1) == 0)
+		if ((first_on_hosts >> n & 1) == 0)
 			continue;
+		round_trip_ms = status_hosts_round_trip_ms(s, members_on_host(m, host));
 		json_add(hosts, NULL, host_to_json(host, &peer));
 		if (round_trip_ms >= 0)
 			add_measurement(round_trips, host, "round_trip_ms", round_trip_ms);
