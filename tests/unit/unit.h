@@ -24,6 +24,13 @@
 
 #define UNIT_PATH_MAX 512
 
+/* The number of rounds of a long random test. A sanitizer makes each round much slower, so it runs a fifth of them. */
+#if defined(__SANITIZE_ADDRESS__) || defined(__SANITIZE_THREAD__)
+#define UNIT_MANY(rounds) ((rounds) / 5)
+#else
+#define UNIT_MANY(rounds) (rounds)
+#endif
+
 struct unit_test {
 	const char *name;
 	void (*run)(void);

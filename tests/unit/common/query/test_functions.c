@@ -12,7 +12,7 @@
 #include "tests/unit/unit.h"
 
 #define SEED         20240611u
-#define ROUNDS       60000
+#define ROUNDS       UNIT_MANY(60000)
 #define ARGUMENTS    3
 #define PIECES_MAX   7
 #define DISAGREE_MAX 5 /* of one test, before it gives up */

@@ -8,12 +8,14 @@
 
 #define LONG_PATTERN "'%' || hex(zeroblob(520)) || '1%'"
 
+/* Only the end of the long text resembles LONG_PATTERN, because each such position costs a thousand comparisons. */
 static void fixture_fill(struct query_fixture *b)
 {
 	fixture_init(b);
 	fixture_write_ok(b, "CREATE TABLE t(id INTEGER PRIMARY KEY, a TEXT COLLATE NOCASE, g TEXT);"
 			    "CREATE INDEX ta ON t(a); CREATE INDEX tg ON t(g);"
-			    "INSERT INTO t(a, g) VALUES('abc', 'abc'),('x' || hex(zeroblob(530000)) || '1y', 'x')");
+			    "INSERT INTO t(a, g) VALUES('abc', 'abc'),"
+			    "('x' || printf('%.*c', 1050000, 'w') || hex(zeroblob(5000)) || '1y', 'x')");
 }
 
 static void read_is(struct query_fixture *b, const char *sql, const char *rows)

@@ -10,7 +10,7 @@
 #include "tests/unit/common/store/store_fixture.h"
 
 #define READERS      4
-#define TRANSACTIONS 1500
+#define TRANSACTIONS UNIT_MANY(1500)
 #define ACCOUNTS     500
 
 struct run {

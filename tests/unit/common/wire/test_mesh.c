@@ -501,9 +501,9 @@ static void a_stream_passes_and_back_pressure_holds_it(void)
 	far_end_listen(f);
 	near_end_dial(n, f->address, "run/out");
 	CU_ASSERT_TRUE_FATAL(wait_for(&n->sender.up, WAIT_MS));
-	for (i = 1; i <= 100; i++)
+	for (i = 1; i <= UNIT_MANY(100); i++)
 		CU_ASSERT_EQUAL(send_and_wait(&n->sender, i, LARGE), DB_OK);
-	AWAIT(atomic_load(&f->receiver.count) == 100);
+	AWAIT(atomic_load(&f->receiver.count) == UNIT_MANY(100));
 	near_end_close(n);
 	far_end_close(f);
 	identity_free(&ca);

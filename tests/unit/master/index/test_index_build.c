@@ -209,7 +209,7 @@ static void test_an_index_is_complete_whatever_changes_meanwhile(void)
 	struct rig r;
 	uint32_t seed;
 
-	for (seed = 1; seed <= 30; seed++) {
+	for (seed = 1; seed <= UNIT_MANY(30); seed++) {
 		rig_init(&r, seed);
 		fill(&r);
 		UNIT_OK(index_build_begin(&b, &r.options, indexes[seed % 6], strlen(indexes[seed % 6]), &em), &em);

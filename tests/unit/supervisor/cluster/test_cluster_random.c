@@ -16,7 +16,7 @@
 #include "tests/unit/supervisor/cluster/cluster_rig.h"
 #include "tests/unit/unit.h"
 
-#define SEEDS 1000
+#define SEEDS UNIT_MANY(1000)
 #define STEPS 400
 #define SLOTS 8 /* numbers that members may have */
 
