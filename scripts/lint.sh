@@ -55,7 +55,7 @@ install_packages "${build_packages[@]}"
 if git cat-file -e "$last_unchecked" 2>/dev/null; then
 	if [[ $(cat /etc/debian_version 2>/dev/null) == 12* ]]; then
 		check '*.c *.h' clang-format --dry-run --Werror
-		check '*.c' cppcheck --quiet --error-exitcode=1 --enable=warning,portability --inline-suppr -D__GNUC__ -I . \
+		check '*.c' cppcheck -j 2 --quiet --error-exitcode=1 --enable=warning,portability --inline-suppr -D__GNUC__ -I . \
 			--include="/usr/include/$(gcc -print-multiarch)/sys/queue.h"
 	else
 		say "SKIP clang-format, cppcheck: the sources follow Debian 12's versions"

@@ -46,8 +46,8 @@ tsan_skips=(
 	test_store_memory test_time_slice test_token test_token_share test_typed_rows test_unit test_walsender test_wire
 	test_write_lock
 )
-# They take longest, for they wait.
-long_programs=(test_supervisor test_link test_writer test_like_and_glob)
+# These programs take longest, so they start first.
+long_programs=(test_cluster_random test_index_build test_link test_mesh test_supervisor test_writer)
 
 print_help() {
 	cat <<-END
@@ -166,7 +166,7 @@ test_programs() {
 	done
 }
 
-# unit_tests DIRECTORY LABEL: the test programs of `make check` without the scenarios, three at a time, for some wait. The
+# unit_tests DIRECTORY LABEL: the test programs of `make check` without the scenarios, four at a time, for some wait. The
 # simulator and what else takes longest come first.
 unit_tests() {
 	local dir=$1 label=$2 programs=() long=() names=() name before=$passed started=$SECONDS
@@ -192,7 +192,7 @@ unit_tests() {
 	say "unit tests, $label: running ${#programs[@]} programs"
 	find "$dir" -name '*.trs' -delete
 	# ThreadSanitizer has each process sleep a second at its end, unless told.
-	TSAN_OPTIONS=atexit_sleep_ms=0 make -C "$dir" -j3 check TESTS="${programs[*]}" check_PROGRAMS= \
+	TSAN_OPTIONS=atexit_sleep_ms=0 make -C "$dir" -j4 check TESTS="${programs[*]}" check_PROGRAMS= \
 		LOG_COMPILER="timeout -k 5 $unit_limit_s" >"$dir/check.log" 2>&1 ||
 		true # each program's own result says what failed
 	for name in "${programs[@]}"; do
@@ -305,8 +305,11 @@ if [ -n "${GRIZZLY_TESTS_PART:-}" ]; then
 	[ -z "$filter" ] || scenario_options=(--filter "$filter")
 	case $GRIZZLY_TESTS_PART in
 	plain:build) build_for_tests plain --enable-werror || true ;;
-	asan:build) build_for_tests asan --enable-asan --enable-werror CFLAGS='-O1 -g1' || true ;;
-	tsan:build) build_for_tests tsan --enable-tsan --enable-werror CFLAGS='-O1 -g1' || true ;;
+	[at]san:build)
+		# These builds take less time with -Og and the gold linker. The plain build checks the warnings.
+		linker=$(command -v ld.gold || true)
+		build_for_tests "$stage" "--enable-$stage" CFLAGS='-Og -g1' ${linker:+LDFLAGS=-fuse-ld=gold} || true
+		;;
 	*:units) unit_tests "$dir" "$stage" ;;
 	plain:processes)
 		if [ "$suite" = rest ]; then
