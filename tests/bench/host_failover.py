@@ -140,6 +140,7 @@ def main():
     signal.signal(signal.SIGTERM, lambda *_: sys.exit(143))
     directory = tempfile.mkdtemp(prefix="hosts-", dir=options.work_dir)
     ctx = Context(os.path.abspath(options.build_dir), os.path.dirname(TESTS), directory, "")
+    ctx.store_settings = {}  # the defaults
     try:
         hosts = Hosts(ctx).start()
         hosts[1].ok("CREATE TABLE w(n INTEGER)")

@@ -100,6 +100,7 @@ def main():
     signal.signal(signal.SIGTERM, lambda *_: sys.exit(143))
     directory = tempfile.mkdtemp(prefix="peers-", dir=options.work_dir)
     ctx = Context(os.path.abspath(options.build_dir), os.path.dirname(TESTS), directory, "")
+    ctx.store_settings = {}  # the defaults
     try:
         print(json.dumps(measure(Peers(ctx), options.rounds)))
     except AssertionError:

@@ -13,6 +13,7 @@ import argparse
 import ctypes
 import faulthandler
 import fnmatch
+import gc
 import glob
 import importlib
 import json
@@ -299,6 +300,7 @@ def main():
     root = tempfile.mkdtemp(prefix="gz-")
     signal.signal(signal.SIGTERM, lambda *_: sys.exit(143))
     main_pid = os.getpid()
+    gc.freeze()  # Otherwise a collection in a child process copies every page of the imported modules.
     try:
         counts = run_batches(split_files(files), root, options)
     finally:

@@ -34,11 +34,13 @@ class Skip(Exception):
     """A scenario that cannot run here says why."""
 
 
-def wait_until(condition, deadline_s, what, interval_s=None):
-    """Polls until condition() is true and returns what it returned. A connection that fails counts as "not yet".
+def poll_interval_s(started):
+    """The interval grows with the wait, so that waiting scenarios leave the processors to the others."""
+    return min(POLL_FIRST_S + (time.monotonic() - started) / 20, POLL_LAST_S)
 
-    Without an interval_s: more and more seldom, for many scenarios that wait on few processors wait for each other.
-    """
+
+def wait_until(condition, deadline_s, what, interval_s=None):
+    """Polls until condition() is true and returns what it returned. A connection that fails counts as "not yet"."""
     started = time.monotonic()
     give_up = started + deadline_s
     last = None
@@ -50,10 +52,9 @@ def wait_until(condition, deadline_s, what, interval_s=None):
             last = result
         except NOT_YET as e:
             last = e
-        now = time.monotonic()
-        if now > give_up:
+        if time.monotonic() > give_up:
             raise ClusterError("waited %.1f s for %s (last: %r)" % (deadline_s, what, last))
-        time.sleep(min(POLL_FIRST_S + (now - started) / 20, POLL_LAST_S) if interval_s is None else interval_s)
+        time.sleep(poll_interval_s(started) if interval_s is None else interval_s)
 
 
 def process_state(pid):
@@ -190,7 +191,8 @@ class Cluster:
         self.supervisor_bin = os.path.join(ctx.build_dir, "grizzly-supervisor")
         os.makedirs(self.data_dir, exist_ok=True)
         self.config = {"cluster": uuid.uuid4().hex, "replicas": replicas, "bind": address, "http_port": self.port,
-                       "commit_timeout_ms": 15000}  # a slow machine has not lost its quorum
+                       "commit_timeout_ms": 15000,  # a slow machine has not lost its quorum
+                       "store": dict(ctx.store_settings)}
         if ctx.slow > 1:  # a sanitizer's pauses are not a hang
             self.config["heartbeat"] = {"interval_ms": 100, "misses": 3 * ctx.slow, "stall_ms": 3000 * ctx.slow}
         for key, value in (settings or {}).items():
@@ -234,7 +236,8 @@ class Cluster:
             raise ClusterError("the supervisor ended with %s" % self.supervisor.returncode)
 
     def wait_ready(self, deadline_s=20):
-        give_up = time.monotonic() + deadline_s * self.ctx.patience
+        started = time.monotonic()
+        give_up = started + deadline_s * self.ctx.patience
         last = None
         while time.monotonic() < give_up:
             self.check_supervisor()
@@ -245,7 +248,7 @@ class Cluster:
                 last = answer.text
             except (OSError, http.client.HTTPException) as e:
                 last = e
-            time.sleep(0.005)
+            time.sleep(poll_interval_s(started))
         raise ClusterError("the endpoint is not ready after %.0f s (last: %r)" % (deadline_s * self.ctx.patience, last))
 
     def are_all_up(self):

@@ -50,6 +50,8 @@ class Context:
         self.sanitizer = sanitizer      # "", "asan" or "tsan"
         self.slow = {"": 1, "asan": 3, "tsan": 6}[sanitizer]
         self.patience = 3 * self.slow   # for what is awaited: it costs time only when something fails
+        # With the default size, three nodes write 144 MB of zeros when they start, and more at each failover.
+        self.store_settings = {"segment_size_bytes": 2 << 20}
         self.clusters = []
         self.notes = []
 

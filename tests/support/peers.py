@@ -7,7 +7,7 @@ import shutil
 from support import certs
 from support.hosts import Hosts
 
-SHARED_SETTINGS = ("lease_ms", "heartbeat", "commit_timeout_ms")
+SHARED_SETTINGS = ("lease_ms", "heartbeat", "commit_timeout_ms", "store")
 
 
 class Peers(Hosts):

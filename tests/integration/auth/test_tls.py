@@ -343,7 +343,7 @@ class Records:
 
 
 @scenario(start=False, timeout_s=120, cases={"tls_1_2": (ssl.TLSVersion.TLSv1_2,),
-                                            "tls_1_3": (ssl.TLSVersion.TLSv1_3,)})
+                                            "tls_1_3": (ssl.TLSVersion.TLSv1_3,)}, quick=("tls_1_3",))
 def records_may_come_in_any_number_at_once_and_in_parts(ctx, version):
     c = serve(ctx)
     c.ok("CREATE TABLE t(a)")

@@ -194,7 +194,7 @@ def answers_that_stall(ctx):
     fake.close()
 
 
-@scenario(start=False, timeout_s=90)
+@scenario(start=False, timeout_s=90, quick=False)
 def crowds_ask_at_once(ctx):
     """Fifty clients at once: all are answered, and nobody is asked over more connections than are allowed."""
     a, b = two(ctx)
@@ -217,7 +217,7 @@ def crowds_ask_at_once(ctx):
     assert not failures, failures[:3]
 
 
-@scenario(start=False, timeout_s=90)
+@scenario(start=False, timeout_s=90, quick=False)
 def schema_changes_there_are_seen_at_once(ctx):
     a, b = two(ctx)
     for change, columns in (("ALTER TABLE orders ADD COLUMN extra DEFAULT 7", ["id", "name", "amount", "x", "extra"]),

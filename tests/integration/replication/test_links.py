@@ -344,7 +344,7 @@ def strangers_neither_cut_a_link_nor_keep_a_member_out(ctx):
     ctx.need_open_files(4096)
     c = serve(ctx, replicas=2, **OVER_TCP)
     c.wait_all_up()
-    load = Load(c, writers=2)
+    load = Load(c, writers=2, pause_s=0.02)
     load.wait_more(20)
     first = streams(c)
     attack = Attack(c)

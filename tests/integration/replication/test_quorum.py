@@ -43,7 +43,7 @@ def linearizable_reads_without_a_quorum_never_show_unacknowledged_rows(c):
     c.wait_writable()
 
 
-@scenario(timeout_s=90, settings=SETTINGS)
+@scenario(timeout_s=90, settings=SETTINGS, quick=False)
 def load_through_lost_quorum_keeps_what_was_acknowledged(c):
     load = Load(c, writers=4)
     for _ in range(3):

@@ -221,6 +221,6 @@ def replica_that_is_away_for_a_moment_needs_no_snapshot(c):
 def impossible_limits_are_refused(ctx):
     for settings, text in (({"log": {"keep_bytes": 64 * MIB, "max_bytes": 32 * MIB}}, "at least log.keep_bytes"),
                            ({"log": {"keep_bytes": MIB, "max_bytes": 32 * MIB}}, "4 times store.segment_size_bytes")):
-        c = ctx.cluster(replicas=0, settings=settings)
+        c = ctx.cluster(replicas=0, settings=dict(settings, store={"segment_size_bytes": 16 * MIB}))
         done = c.command("run")
         assert done.returncode == 2 and text in done.stderr, (done.returncode, done.stderr)

@@ -46,7 +46,7 @@ def empty_directory(c, node):
 
 
 @scenario(timeout_s=90, start=False, cases={"segment_header": (damage_segment_header,), "meta": (remove_meta,),
-                                            "directory": (empty_directory,)})
+                                            "directory": (empty_directory,)}, quick=("segment_header", "meta"))
 def damaged_store_is_replaced_from_the_master(ctx, damage):
     c = ctx.cluster(replicas=2, settings=SMALL_LOG)
     c.start()
@@ -70,7 +70,7 @@ def damaged_store_is_replaced_from_the_master(ctx, damage):
     c.wait_writable()
 
 
-@scenario(timeout_s=90, start=False, cases={"master": ("node1",), "replica": ("node2",)})
+@scenario(timeout_s=90, start=False, cases={"master": ("node1",), "replica": ("node2",)}, quick=("master",))
 def one_of_two_nodes_loses_its_directory(ctx, node):
     """The other one has everything; nothing can be acknowledged before the lost one is back, or the cluster hangs."""
     c = ctx.cluster(replicas=1, settings=SMALL_LOG)
@@ -186,7 +186,8 @@ def wait_whole_while_writing(c, node):
 
 @scenario(timeout_s=120, settings=SMALL_LOG)
 def master_killed_during_a_snapshot(c):
-    fill(c, 150)
+    megabytes = 150 // c.ctx.slow  # A sanitizer makes the transfer slow enough.
+    fill(c, megabytes)
     trim(c)
     load = Load(c, writers=2)
     load.wait_more(30)
@@ -201,7 +202,7 @@ def master_killed_during_a_snapshot(c):
     load.verify()
     wait_whole(c)
     load.verify(node, consistency="stale")
-    assert c.query("SELECT count(*) FROM big", node=node, consistency="stale").value == 1500
+    assert c.query("SELECT count(*) FROM big", node=node, consistency="stale").value == 10 * megabytes
     c.check_integrity()
 
 

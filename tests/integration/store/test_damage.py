@@ -115,7 +115,7 @@ def flip_without_sums(c, node):
 
 
 @scenario(start=False, cases={"bit": (flip_one,), "zeros": (zero_one,), "cut": (cut_short,),
-                              "bit_and_no_sums": (flip_without_sums,)})
+                              "bit_and_no_sums": (flip_without_sums,)}, quick=("bit", "cut", "bit_and_no_sums"))
 def base_file_damaged_while_stopped(ctx, damage):
     c = start(ctx)
     c.stop()
@@ -129,7 +129,7 @@ def base_file_damaged_while_stopped(ctx, damage):
     assert count(c, "node1", "repaired") >= 1
 
 
-@scenario(start=False, cases={"bit": (flip_one,), "zeros": (zero_one,), "cut": (cut_short,)})
+@scenario(start=False, cases={"bit": (flip_one,), "zeros": (zero_one,), "cut": (cut_short,)}, quick=("zeros", "cut"))
 def base_file_damaged_while_running(ctx, damage):
     """A stale read meets the damage on a replica, a write on the master."""
     c = start(ctx)

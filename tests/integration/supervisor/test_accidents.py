@@ -330,7 +330,7 @@ def many_writers_meet_no_busy_database(c):
     assert c.query("SELECT min(v) || ' ' || max(v) FROM n").value == "20 20"
 
 
-@scenario(timeout_s=60, cases={"killed": (True,), "frozen": (False,)})
+@scenario(timeout_s=60, cases={"killed": (True,), "frozen": (False,)}, quick=False)
 def dead_replica_holds_up_no_other(c, killed):
     """Dialling a dead node under a lock slowed the link to every living one."""
     c.ok("CREATE TABLE d(v)")

@@ -51,7 +51,7 @@ def kill_of_everything_at_once_loses_nothing_acknowledged(c):
     c.ctx.note("%d acked, %d unknown" % (len(load.acked), len(load.unknown)))
 
 
-@scenario(timeout_s=90, replicas=0)
+@scenario(timeout_s=90, replicas=0, quick=False)
 def kill_of_a_single_node_cluster_loses_nothing_acknowledged(c):
     load = Load(c, writers=4)
     for _ in range(3):

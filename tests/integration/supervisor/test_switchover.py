@@ -43,7 +43,7 @@ def switchover_chooses_a_target_itself(c):
     c.wait_converged()
 
 
-@scenario(timeout_s=60)
+@scenario(timeout_s=60, quick=False)
 def switchover_there_and_back_keeps_everything(c):
     load = Load(c, writers=4)
     first = c.master()
