@@ -515,7 +515,7 @@ static enum db_err run_in_scratch(struct selftest *t, struct errmsg *em)
 	if (err == DB_OK)
 		err = find_ports(t, em);
 	if (err == DB_OK)
-		err = launcher_find(t->program, "grizzly-supervisor", em);
+		err = program_find(t->program, "grizzly-supervisor", em);
 	if (err == DB_OK)
 		err = start_supervisor(t, em);
 	if (err != DB_OK)

@@ -311,9 +311,9 @@ enum db_err nodes_create(struct nodes **out, const struct nodes_options *options
 	for (n = 0; n < CLUSTER_NODES_MAX; n++)
 		ns->items[n] = (struct managed){
 		    .owner = ns, .index = n, .base = options->base, .process = PROCESS_NONE, .on_exit = on_exit_seen};
-	err = launcher_find(ns->master_program, "grizzly-master", em);
+	err = program_find(ns->master_program, "grizzly-master", em);
 	if (err == DB_OK)
-		err = launcher_find(ns->replica_program, "grizzly-replica", em);
+		err = program_find(ns->replica_program, "grizzly-replica", em);
 	if (err == DB_OK)
 		err = launcher_boot_id(ns->boot_id, em);
 	if (err == DB_OK)

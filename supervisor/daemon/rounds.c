@@ -53,7 +53,7 @@ static void start(struct rounds *r, const struct cluster_config *config, bool if
 	    .listen_fd = -1};
 	struct errmsg em = {0};
 
-	if (launcher_find(program, "grizzly-supervisor", &em) != DB_OK ||
+	if (program_find(program, "grizzly-supervisor", &em) != DB_OK ||
 	    launcher_spawn(&launch, &r->child, &em) != DB_OK)
 		fail(r, config, em.text, now_ms);
 }

@@ -15,7 +15,6 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/pidfd.h>
-#include <sys/stat.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
@@ -27,45 +26,6 @@
 #define EXEC_FAILED_CODE  127
 
 extern char **environ;
-
-/* ---- finding programs */
-
-static bool is_program(const char *path)
-{
-	struct stat st;
-
-	return stat(path, &st) == 0 && S_ISREG(st.st_mode) && access(path, X_OK) == 0;
-}
-
-static bool find_in(char out[PATH_MAX], const char *dir, size_t dir_len, const char *name)
-{
-	int n = snprintf(out, PATH_MAX, "%.*s/%s", (int)dir_len, dir, name);
-
-	return n > 0 && n < PATH_MAX && is_program(out);
-}
-
-enum db_err launcher_find(char out[PATH_MAX], const char *name, struct errmsg *em)
-{
-	char self[PATH_MAX];
-	const char *path = getenv("PATH");
-	const char *slash;
-	ssize_t len;
-
-	len = readlink("/proc/self/exe", self, sizeof(self) - 1);
-	self[len > 0 ? len : 0] = '\0';
-	slash = strrchr(self, '/');
-	if (slash != NULL && find_in(out, self, (size_t)(slash - self), name))
-		return DB_OK;
-	while (path != NULL && *path != '\0') {
-		size_t dir_len = strcspn(path, ":");
-
-		if (dir_len > 0 && find_in(out, path, dir_len, name))
-			return DB_OK;
-		path += dir_len + (path[dir_len] == ':');
-	}
-	out[0] = '\0';
-	return errmsg_set(em, DB_NOTFOUND, "program \"%s\" is neither beside \"%s\" nor in PATH", name, self);
-}
 
 /* ---- starting */
 
@@ -148,7 +108,7 @@ static enum db_err plan_init(struct child_plan *plan, const struct launch *l, st
 	enum db_err err;
 
 	*plan = (struct child_plan){.launch = l, .null_fd = -1, .log_fd = -1, .listen_fd = -1};
-	if (!is_program(l->program))
+	if (!program_exists(l->program))
 		return errmsg_set(em, DB_NOTFOUND, "\"%s\" is not an executable file", l->program);
 	plan->null_fd = open_safely("/dev/null", O_RDONLY);
 	if (plan->null_fd < 0)

@@ -14,6 +14,7 @@
 #include <sys/types.h>
 
 #include "common/base/err.h"
+#include "common/file/program.h"
 
 #define LAUNCHER_ARGS_MAX 16
 
@@ -31,9 +32,6 @@ struct launch {
 	const char *log_path;                /* stdout and stderr are appended to it; NULL: to our stderr */
 	int listen_fd;                       /* becomes descriptor 3 (LISTEN_FDS=1); -1: none */
 };
-
-/* Looks for a program beside our own binary, then in PATH. DB_NOTFOUND names the places. */
-enum db_err launcher_find(char out[PATH_MAX], const char *name, struct errmsg *em);
 
 /* Starts a process in a session of its own, so that neither our end nor a Ctrl-C at our terminal reaches it, with no
  * descriptors but 0 to 3, default signal handlers (SIGHUP is ignored) and an empty signal mask. If the program cannot

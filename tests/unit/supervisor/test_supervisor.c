@@ -733,7 +733,7 @@ static void processes_are_told_from_strangers(void)
 	l.program = "/nonexistent/program";
 	CU_ASSERT_EQUAL(launcher_spawn(&l, &p, &em), DB_NOTFOUND);
 	CU_ASSERT_EQUAL(p.pidfd, -1);
-	CU_ASSERT_EQUAL(launcher_find(found, "grizzly-no-such-program", &em), DB_NOTFOUND);
+	CU_ASSERT_EQUAL(program_find(found, "grizzly-no-such-program", &em), DB_NOTFOUND);
 }
 
 /* Ends the process when the other end of the pipe is closed. */
