@@ -84,6 +84,7 @@ void frontend_on_visible(struct frontend *f);
 void frontend_get_counters(struct frontend *f, struct frontend_counters *out);
 /* The size of the change feed, read on the worker of the request. False: the database cannot be read. */
 bool frontend_get_feed_bytes(struct http_request *http, uint64_t *bytes);
+struct json *frontend_read_sinks(struct http_request *http, struct errmsg *em); /* likewise; see sink_table_read() */
 /* Adds what the workers have counted. */
 void frontend_collect_timings(struct frontend *f, struct timings *sum);
 

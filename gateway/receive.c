@@ -64,7 +64,7 @@ static enum query_code look_at_text(struct front_request *req, struct query_erro
 	    [ADMIN_ADD_REPLICA] = REQUEST_CHANGE_REPLICAS, [ADMIN_REMOVE_REPLICA] = REQUEST_CHANGE_REPLICAS,
 	    [ADMIN_SHOW_REPLICAS] = REQUEST_SHOW_REPLICAS, [ADMIN_START_FEED] = REQUEST_START_FEED,
 	    [ADMIN_STOP_FEED] = REQUEST_STOP_FEED,         [ADMIN_SHOW_FEED] = REQUEST_SHOW_FEED,
-	    [ADMIN_SHOW_SINKS] = REQUEST_SHOW_SINKS};
+	    [ADMIN_SHOW_SINKS] = REQUEST_SHOW_SINKS,       [ADMIN_REMOVE_SINK] = REQUEST_REMOVE_SINK};
 	struct admin_statement admin;
 	enum federated_plan plan;
 	enum query_code code = admin_sql_parse(req->query, &admin, error);

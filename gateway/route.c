@@ -5,7 +5,8 @@
 
 static bool is_admin_write(enum request_kind kind)
 {
-	return kind == REQUEST_LOAD || kind == REQUEST_START_FEED || kind == REQUEST_STOP_FEED;
+	return kind == REQUEST_LOAD || kind == REQUEST_START_FEED || kind == REQUEST_STOP_FEED ||
+	       kind == REQUEST_REMOVE_SINK;
 }
 
 enum auth_role route_role_needed(enum request_kind kind)

@@ -29,6 +29,7 @@ enum request_kind {
 	REQUEST_STOP_FEED,       /* STOP FEED */
 	REQUEST_SHOW_FEED,       /* SHOW FEED */
 	REQUEST_SHOW_SINKS,      /* SHOW SINKS */
+	REQUEST_REMOVE_SINK,     /* REMOVE SINK */
 	REQUEST_WRITE_STATE,     /* GET /writes/ID: what became of a write */
 	REQUEST_STREAM,          /* a pipeline or cursor of libSQL's protocol */
 	REQUEST_LOAD,            /* an uploaded script or SQLite file */

@@ -3,6 +3,8 @@
 #include <string.h>
 
 #include "common/base/time_text.h"
+#include "common/feed/sink_table.h"
+#include "common/query/conn.h"
 #include "common/query/feed_state.h"
 #include "gateway/destinations.h"
 
@@ -67,9 +69,30 @@ static void show_feed(struct front_request *req)
 	buf_fini(&json);
 }
 
+struct json *frontend_read_sinks(struct http_request *http, struct errmsg *em)
+{
+	struct front_worker *w = http_worker_data(http_request_worker(http));
+
+	return sink_table_read(w->conn->db, em);
+}
+
 static void show_sinks(struct front_request *req)
 {
-	front_request_fail(req, QUERY_BAD_REQUEST, "this version has no sinks");
+	struct errmsg em = {0};
+	struct json *rows = frontend_read_sinks(req->http, &em);
+	struct buf json = {0};
+
+	if (rows == NULL) {
+		front_request_fail(req, QUERY_INTERNAL, em.text);
+		return;
+	}
+	json_write(&json, rows);
+	json_free(rows);
+	show_rows(req,
+		  "SELECT value->>'name' AS name, value->>'state' AS state, value->>'position' AS position, "
+		  "value->>'lag_events' AS lag_events, value->>'error' AS error FROM json_each(?1)",
+		  &json);
+	buf_fini(&json);
 }
 
 void show_here(struct front_request *req)

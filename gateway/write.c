@@ -7,8 +7,10 @@
  */
 #include <stdlib.h>
 
+#include "common/api/admin_sql.h"
 #include "common/base/clock.h"
 #include "common/base/container.h"
+#include "common/feed/sink_table.h"
 #include "common/file/audit.h"
 #include "gateway/destinations.h"
 
@@ -19,24 +21,27 @@ struct write {
 	/* Stands in for the client's request, with rows of other clusters; NULL: none does. */
 	struct query_request *filled;
 	struct buf remote; /* ,"remote":[…] for the answer */
+	struct buf sql;    /* job.trusted_sql, for REMOVE SINK */
+	char *sink;        /* its name */
 };
 
 static void write_free(struct write *w)
 {
 	query_request_free(w->filled);
 	buf_fini(&w->remote);
+	buf_fini(&w->sql);
+	free(w->sink);
 	buf_fini(&w->job.answer);
 	free(w);
 }
 
-static void audit_feed_switch(const struct write *w)
+static void audit(const struct write *w, const char *action, const char *object)
 {
 	const struct query_error *error = &w->job.error;
 	char by[AUDIT_BY_MAX];
 
 	http_request_put_client(w->req->http, by, sizeof(by));
-	audit_write(frontend_get_options(w->req->worker->frontend)->node_id,
-		    w->job.feed == FEED_SWITCH_ON ? "start feed" : "stop feed", "", by,
+	audit_write(frontend_get_options(w->req->worker->frontend)->node_id, action, object, by,
 		    error->code == QUERY_OK ? "ok" : error->message);
 }
 
@@ -49,6 +54,8 @@ static void answer(struct front_request *req, struct write *w)
 		front_request_free(req);
 		return;
 	}
+	if (w->sink != NULL)
+		buf_puts(body, "{\"status\":\"ok\",\"rows_affected\":0,\"last_insert_id\":0");
 	answer_put_trailer_fields(body, w->job.lsn, frontend_get_options(req->worker->frontend)->node_id,
 				  clock_mono_us() - req->started_us);
 	buf_put(body, w->remote.data, w->remote.len);
@@ -75,7 +82,9 @@ static void on_written(struct http_task *task)
 
 	front_request_speaks(req);
 	if (w->job.feed != FEED_SWITCH_NONE && (w->job.outcome != WRITE_MOVED || w->job.error.code != QUERY_OK))
-		audit_feed_switch(w);
+		audit(w, w->job.feed == FEED_SWITCH_ON ? "start feed" : "stop feed", "");
+	if (w->sink != NULL && w->job.outcome != WRITE_MOVED)
+		audit(w, "remove sink", w->sink);
 	switch (w->job.outcome) {
 	case WRITE_DONE:
 		if (write_outlasted_lease(req))
@@ -142,12 +151,41 @@ static void submit(struct write *w)
 		park_request(req);
 }
 
+/* Makes the job of REMOVE SINK. The sink's thread notices that the row is gone. */
+static enum query_code prepare_sink_removal(struct write *w, struct query_error *error)
+{
+	struct errmsg em = {DB_NOMEM, "out of memory"};
+	struct admin_statement statement;
+	struct json *rows;
+	bool exists;
+
+	if (admin_sql_parse(w->req->query, &statement, error) != QUERY_OK)
+		return error->code;
+	sink_table_put_removal(&w->sql, statement.address);
+	buf_put_u8(&w->sql, '\0');
+	w->sink = strdup(statement.address);
+	w->job.trusted_sql = (const char *)w->sql.data;
+	w->job.is_patient = true;
+	rows = w->sink != NULL && !w->sql.failed ? frontend_read_sinks(w->req->http, &em) : NULL;
+	if (rows == NULL)
+		return query_error_set(error, QUERY_INTERNAL, "%s", em.text);
+	exists = sink_table_find(rows, w->sink) != NULL;
+	json_free(rows);
+	return exists ? QUERY_OK : query_error_set(error, QUERY_NOT_FOUND, "there is no such sink; see SHOW SINKS");
+}
+
 void write_here(struct front_request *req, bool alone)
 {
 	struct write *w = write_create(req);
+	struct query_error error;
 
 	if (w == NULL)
 		return;
+	if (req->kind == REQUEST_REMOVE_SINK && prepare_sink_removal(w, &error) != QUERY_OK) {
+		write_free(w);
+		front_request_fail_with(req, &error);
+		return;
+	}
 	w->job.load = req->load;
 	if (req->kind == REQUEST_START_FEED || req->kind == REQUEST_STOP_FEED)
 		w->job.feed = req->kind == REQUEST_START_FEED ? FEED_SWITCH_ON : FEED_SWITCH_OFF;

@@ -54,6 +54,7 @@ struct node_env {
 	struct lost_writes *lost_writes;
 	struct schema_watch *schema;
 	struct roles *roles;
+	struct sinks *sinks;
 	struct remote_access *access;
 	struct remote_pool *pool;
 	struct frontend *frontend;

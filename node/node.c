@@ -34,6 +34,7 @@
 #include "node/parts.h"
 #include "node/roles.h"
 #include "node/settings.h"
+#include "node/sinks/sinks.h"
 #include "node/sockets.h"
 #include "node/tokens.h"
 
@@ -101,7 +102,7 @@ static void follow_news(struct node_env *env, struct snapshot_target **snapshot)
 		log_error("%s", em.text);
 }
 
-/* Applies what the present role means for the endpoint, and tells the HTTP workers. */
+/* Applies what the present role means for the endpoint and the sinks, and tells the HTTP workers. */
 static enum db_err follow_role(struct node_env *env, struct snapshot_target **snapshot, struct errmsg *em)
 {
 	struct roles_view view;
@@ -119,6 +120,7 @@ static enum db_err follow_role(struct node_env *env, struct snapshot_target **sn
 		http_server_set_accepting(env->server, env->endpoint_listener,
 					  roles_serves_endpoint(env->roles, &view));
 	frontend_on_role_change(env->frontend);
+	sinks_set_term(env->sinks, is_master && view.ready ? view.term : 0);
 	return DB_OK;
 }
 

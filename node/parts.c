@@ -32,6 +32,7 @@
 #include "node/roles.h"
 #include "node/health/schema_watch.h"
 #include "node/scrubber.h"
+#include "node/sinks/sinks.h"
 #include "node/sockets.h"
 #include "node/token_sync.h"
 #include "node/tokens.h"
@@ -83,11 +84,19 @@ static enum db_err start_role(struct node_env *env, struct errmsg *em)
 	return err == DB_OK ? roles_create(&env->roles, env, em) : err;
 }
 
+static enum db_err start_sinks(struct node_env *env, struct errmsg *em)
+{
+	const struct sinks_options options = {env->own.store, env->extensions, &env->config, env->roles, roles_submit};
+
+	return sinks_create(&env->sinks, &options, em);
+}
+
 static void on_visible(void *arg)
 {
 	struct node_env *env = arg;
 
 	frontend_on_visible(env->frontend);
+	sinks_on_visible(env->sinks);
 }
 
 static enum db_err start_gateway(struct node_env *env, struct errmsg *em)
@@ -186,7 +195,8 @@ static enum db_err start_links(struct node_env *env, struct errmsg *em)
 enum db_err parts_start(struct node_env *env, struct errmsg *em)
 {
 	static enum db_err (*const steps[])(struct node_env * env, struct errmsg * em) = {
-	    sockets_bind_http, start_store, start_role, start_gateway, start_http, sockets_join_read_port, start_links};
+	    sockets_bind_http, start_store, start_role, start_sinks,
+	    start_gateway, start_http, sockets_join_read_port, start_links};
 	enum db_err err = DB_OK;
 	size_t i;
 
@@ -225,6 +235,7 @@ void parts_stop(struct node_env *env, bool failed, uint64_t grace_ms)
 	if (!failed)
 		leave_endpoint(env);
 	token_sync_stop(env->token_sync);
+	sinks_set_term(env->sinks, 0);
 	frontend_stop(env->frontend);
 	if (failed)
 		roles_stop(env->roles);
@@ -248,6 +259,7 @@ void parts_stop(struct node_env *env, bool failed, uint64_t grace_ms)
 	remote_pool_free(env->pool);
 	remote_access_free(env->access);
 	roles_free(env->roles);
+	sinks_free(env->sinks);
 	lost_writes_free(env->lost_writes);
 	schema_watch_free(env->schema);
 	archiver_free(env->archiver);

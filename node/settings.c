@@ -14,6 +14,7 @@
 #include "common/wire/mesh.h"
 #include "common/wire/tunnel.h"
 #include "node/env.h"
+#include "node/sinks/sinks.h"
 #include "node/tokens.h"
 
 #define DESCRIPTORS_NEEDED 96u /* beside the log's files: links, epoll, sockets, scratch files */
@@ -148,9 +149,11 @@ void settings_reload(struct node_env *env)
 		config_apply(&running, &fresh);
 		memcpy(env->config.tls.member_name, fresh.tls.member_name,
 		       CONFIG_NAME_MAX); /* no other thread reads it */
-		log_info("reloaded \"logging\" (level %s) and \"cors_origins\"", log_level_name(running.logging.level));
+		log_info("reloaded \"logging\" (level %s), \"cors_origins\" and \"feed\"",
+			 log_level_name(running.logging.level));
 		slow_log_set(&env->slow_log, running.logging.slow_query_ms);
 		set_feed_retention(env, &fresh);
+		sinks_reload(env->sinks, &fresh);
 		if (http_server_set_cors(env->server, &running.http.cors) != DB_OK)
 			log_error("\"cors_origins\" are unchanged: out of memory");
 	} else {

@@ -16,6 +16,7 @@ static const struct {
     [ADMIN_STOP_FEED] = {"STOP FEED", ""},
     [ADMIN_SHOW_FEED] = {"SHOW FEED", ""},
     [ADMIN_SHOW_SINKS] = {"SHOW SINKS", ""},
+    [ADMIN_REMOVE_SINK] = {"REMOVE SINK", " name"},
 };
 
 /* Sets *l after the first two words, if they are those of such a statement. */

@@ -2,7 +2,7 @@
  * admin_sql.h - the statements that are the cluster's and not SQLite's:
  *
  *   ADD REPLICA host:port [READONLY | NONVOTING]      REMOVE REPLICA host:port | nodeN      SHOW REPLICAS
- *   START FEED      STOP FEED      SHOW FEED      SHOW SINKS
+ *   START FEED      STOP FEED      SHOW FEED      SHOW SINKS      REMOVE SINK name
  *
  * In any case, with comments and semicolons around, the address bare or in quotes. Each is a request of its own,
  * without parameters. Pure.
@@ -25,13 +25,14 @@ enum admin_kind {
 	ADMIN_STOP_FEED,
 	ADMIN_SHOW_FEED,
 	ADMIN_SHOW_SINKS,
+	ADMIN_REMOVE_SINK,
 	ADMIN_KIND_COUNT
 };
 
 struct admin_statement {
 	enum admin_kind kind;            /* ADMIN_NONE: the request is SQLite's */
 	bool readonly;                   /* of ADD */
-	char address[ADMIN_ADDRESS_MAX]; /* of ADD and REMOVE */
+	char address[ADMIN_ADDRESS_MAX]; /* of ADD and REMOVE; or the sink's name */
 };
 
 /* QUERY_OK: *out says which. QUERY_BAD_REQUEST: it is one of these, but wrong or not alone; *error says why. */

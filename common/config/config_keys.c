@@ -227,6 +227,11 @@ const struct config_key config_keys[] = {
      "The maximum size of the change feed. The oldest events are pruned first, whether or not they have been read."},
     {"feed", "keep_s", CONFIG_RELOAD | CONFIG_MAY_DIFFER, NUMBER(feed.keep_s, 1, 3660 * (uint64_t)86400, 86400),
      "How long the change feed keeps an event, unless `feed.keep_bytes` prunes it first."},
+    {"feed", "sinks", CONFIG_RELOAD | CONFIG_MAY_DIFFER, OTHER(config_sink_list, feed.sinks),
+     "Up to 32 receivers to which the master delivers the change feed, such as `[{\"name\": \"crm\", \"url\": "
+     "\"https://crm.example.org/hook\"}]`. Each has a `name`, and a `url` or a `command`. sinks.md describes these and "
+     "the optional `tables`, `from`, `token_file`, `ca_file`, `ack_url` and `options_file`. Paths are relative to the "
+     "data directory. Use the same list on all hosts."},
     {"replication", "local", CONFIG_MAY_DIFFER, WORD(replication.local, local_words, REPLICATION_IPC),
      "How nodes with the same `bind` address replicate: over Unix sockets in the data directory (`ipc`), or over "
      "their ports (`tcp`), with TLS if it is configured."},

@@ -58,7 +58,10 @@ static void put_key(struct buf *out, const struct cluster_config *c, const struc
 	}
 	put_comment(out, indent, f, &text);
 	buf_printf(out, "%s\"%s\": ", indent, k->name);
-	config_put_value(out, c, k);
+	buf_clear(&text);
+	config_put_value(&text, c, k);
+	for (size_t i = 0; i < text.len; i++) /* a star and a slash in a string must not end the comment */
+		buf_printf(out, i > 0 && text.data[i - 1] == '*' && text.data[i] == '/' ? "\\%c" : "%c", text.data[i]);
 	buf_puts(out, ",\n");
 	out->failed = out->failed || text.failed;
 	buf_fini(&text);

@@ -8,6 +8,7 @@
 
 #include "common/base/buf.h"
 #include "common/config/config.h"
+#include "common/json/json.h"
 
 enum config_use {
 	CONFIG_COMMON = 1, /* one of those that people set: shown first */
@@ -21,6 +22,12 @@ enum config_use {
 
 /* Every key with its value; reading it gives the same configuration. out->failed when memory is short. */
 void config_put_json(struct buf *out, const struct cluster_config *c);
+
+/* Overwrites the user, the password and the query in each webhook's URL with stars. */
+void config_hide_secrets(struct cluster_config *c);
+
+/* Returns "feed.sinks" as an array of valid objects, for json_free(). NULL: memory is short. */
+struct json *config_sinks(const struct cluster_config *c);
 
 /* Puts the names of the keys that differ, ", " in between; nothing: they are the same. */
 void config_put_differences(struct buf *out, const struct cluster_config *a, const struct cluster_config *b);

@@ -15,6 +15,7 @@
 #include "common/auth/tls.h"
 #include "common/client/remote_pool.h"
 #include "common/http/server.h"
+#include "common/json/json.h"
 #include "common/query/crash_list.h"
 #include "gateway/frontend.h"
 #include "common/archive/round_state.h"
@@ -364,6 +365,27 @@ static void put_damage(struct metrics_text *m, const struct node_env *env)
 		metrics_one_ms(m, "scrub_age_seconds", "Time since the last complete scrub.", s.age_ms);
 }
 
+static void put_sinks(struct metrics_text *m, struct http_request *http)
+{
+	static const char *const families[][2] = {
+	    {"sink_lag_events", "Events of the change feed after a sink's stored position."},
+	    {"sink_failing", "1 when a sink is retrying, gone or unconfigured."}};
+	struct json *rows = frontend_read_sinks(http, NULL); /* the sinks' thread logs a failure */
+	char label[CONFIG_SINK_NAME_MAX + 8];
+
+	for (int i = 0; i < 2 && json_first(rows) != NULL; i++) {
+		metrics_family(m, families[i][0], "gauge", families[i][1]);
+		for (const struct json *row = json_first(rows); row != NULL; row = json_next(row)) {
+			const char *state = json_get_string(row, "state");
+			bool is_failing = strcmp(state, "ok") != 0 && strcmp(state, "waiting") != 0;
+
+			snprintf(label, sizeof(label), "sink=\"%s\"", json_get_string(row, "name"));
+			metrics_sample(m, label, i == 0 ? (uint64_t)json_get_int(row, "lag_events") : is_failing);
+		}
+	}
+	json_free(rows);
+}
+
 void metrics_put(struct buf *out, const struct node_env *env, struct http_request *http)
 {
 	uint64_t feed_bytes;
@@ -401,6 +423,7 @@ void metrics_put(struct buf *out, const struct node_env *env, struct http_reques
 	put_queries(&m, env);
 	if (frontend_get_feed_bytes(http, &feed_bytes))
 		metrics_one(&m, "feed_bytes", "gauge", "Size of the change feed's stored events.", feed_bytes);
+	put_sinks(&m, http);
 	put_remote(&m, env);
 	put_timings(&m, env);
 	put_supervisor(out);

@@ -143,6 +143,18 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "the log of {{ $labels.node }} is near log.max_bytes: a replica, a backup, the archive or a long read needs old records"
+      - alert: GrizzlySinkFails
+        expr: max by (cluster, sink) (grizzly_sink_failing{role="master"}) == 1
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "the sink {{ $labels.sink }} does not deliver: SHOW SINKS says why"
+      - alert: GrizzlySinkLags
+        expr: max by (cluster, sink) (grizzly_sink_lag_events{role="master"}) > 100000
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "the sink {{ $labels.sink }} is far behind, and may miss events when they are pruned"
       - alert: GrizzlyArchiveFails
         expr: grizzly_archive_failing == 1
         for: 5m

@@ -172,3 +172,22 @@ tests:
         exp_alerts:
           - exp_labels: {severity: warning, node: node2}
             exp_annotations: {summary: "node2 has not completed a scrub for three days: damage may go unnoticed"}
+  - interval: 1m
+    input_series: # crm fails and falls behind; search has a burst, and one failed batch
+      - {series: 'grizzly_sink_failing{node="node1",role="master",sink="crm"}', values: "0x2 1x20"}
+      - {series: 'grizzly_sink_lag_events{node="node1",role="master",sink="crm"}', values: "0+50000x22"}
+      - {series: 'grizzly_sink_failing{node="node1",role="master",sink="search"}', values: "0x14 1 0x7"}
+      - {series: 'grizzly_sink_lag_events{node="node1",role="master",sink="search"}', values: "900x12 2000000x5 900x4"}
+    alert_rule_test:
+      - {eval_time: 6m, alertname: GrizzlySinkFails, exp_alerts: []}
+      - {eval_time: 9m, alertname: GrizzlySinkLags, exp_alerts: []}
+      - eval_time: 15m
+        alertname: GrizzlySinkFails
+        exp_alerts:
+          - exp_labels: {severity: warning, sink: crm}
+            exp_annotations: {summary: "the sink crm does not deliver: SHOW SINKS says why"}
+      - eval_time: 15m
+        alertname: GrizzlySinkLags
+        exp_alerts:
+          - exp_labels: {severity: warning, sink: crm}
+            exp_annotations: {summary: "the sink crm is far behind, and may miss events when they are pruned"}

@@ -153,10 +153,12 @@ static void check_safety(const struct cluster_config *c)
 
 static enum exit_code print_effective(const struct cluster_config *c)
 {
+	struct cluster_config shown = *c;
 	struct buf text = {0};
 	enum exit_code code = EXIT_FAILED;
 
-	config_put_json(&text, c);
+	config_hide_secrets(&shown);
+	config_put_json(&text, &shown);
 	if (!text.failed && fwrite(text.data, 1, text.len, stdout) == text.len && fflush(stdout) == 0)
 		code = EXIT_OK;
 	else

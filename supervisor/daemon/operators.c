@@ -151,7 +151,7 @@ static bool reload_config(struct cluster_config *config, struct buf *said, struc
 	if (err != DB_OK)
 		buf_printf(said, "nothing is reloaded: %s", em->text);
 	else
-		buf_printf(said, "reloaded \"logging\" (level %s) and \"cors_origins\"",
+		buf_printf(said, "reloaded \"logging\" (level %s), \"cors_origins\" and \"feed\"",
 			   log_level_name(config->logging.level));
 	if (err == DB_OK && waiting.len > 0)
 		buf_printf(said, "; takes effect when the cluster is stopped and started: %.*s", (int)waiting.len,

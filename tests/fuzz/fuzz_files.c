@@ -28,6 +28,7 @@
 #include "common/store/checksum.h"
 #include "common/store/snapshot_copy.h"
 #include "common/store/store.h"
+#include "node/sinks/sink_rules.h"
 #include "replica/salvage_diff.h"
 #include "tests/fuzz/fuzz.h"
 #include "tests/unit/common/store/store_verify.h"
@@ -63,6 +64,7 @@ static void fuzz_config(struct fuzz_in *in)
 	char path[FUZZ_PATH_MAX], address[CONFIG_ADDRESS_MAX];
 	struct buf written = {0};
 	struct errmsg em = {0};
+	struct json *sinks;
 	unsigned node;
 
 	config_init(&c);
@@ -84,6 +86,20 @@ static void fuzz_config(struct fuzz_in *in)
 	FUZZ_CHECK(config_load(&again, path, &em) == DB_OK);
 	FUZZ_CHECK(again.http_port == c.http_port && again.replicas == c.replicas && strcmp(again.bind, c.bind) == 0);
 	FUZZ_CHECK(memcmp(again.cluster_id, c.cluster_id, 16) == 0 && again.durability == c.durability);
+	config_hide_secrets(&c);
+	sinks = config_sinks(&c);
+	FUZZ_CHECK(json_type_of(sinks) == JSON_ARRAY && json_count(sinks) <= CONFIG_SINKS_MAX);
+	json_free(sinks);
+}
+
+/* The input as the output of a sink's program. */
+static void fuzz_sink_reply(const struct fuzz_in *in)
+{
+	char error[SINK_LINE_MAX] = "";
+	enum sink_reply reply = sink_parse_reply((const char *)in->p, in->left, true, error);
+
+	FUZZ_CHECK((error[0] != '\0') == (reply == SINK_REPLY_ERROR || reply == SINK_REPLY_BROKEN));
+	FUZZ_CHECK(strchr(error, '\n') == NULL && (reply != SINK_REPLY_OK || in->left <= strlen("ok\r\n")));
 }
 
 static void fuzz_token(struct fuzz_in *in)
@@ -457,6 +473,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 		fuzz_config(&in);
 		break;
 	case 2:
+		fuzz_sink_reply(&in);
 		fuzz_token(&in);
 		break;
 	case 3:

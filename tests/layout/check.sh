@@ -51,9 +51,10 @@ gateway/dialects               common/auth common/sql common/api common/http com
 gateway/live                   common/auth common/api common/store common/http common/query common/feed gateway
 gateway/live                   gateway/dialects federation/plan
 node/health                    common/store common/query common/wire
+node/sinks                     common/store common/feed common/query master/writer
 node                           common/auth common/api common/wal common/store common/client common/http
 node                           common/query/functions common/query/diagnostics common/wire master/replication replica
-node                           common/feed gateway master node/health
+node                           common/feed gateway master node/health node/sinks
 node/backup                    common/api common/store common/archive common/http common/query/dump gateway/dialects
 node/backup                    node
 node/monitoring                common/auth common/api common/client common/http common/query common/query/diagnostics

@@ -52,6 +52,7 @@ def rules_and_dashboard_ask_for_what_there_is(c):
     c.ok("SELECT 1")
     c.wait(lambda: "grizzly_supervisor_has_master" in metrics(c), 10, "the supervisor's figures")
     known = {"grizzly_backup_failing", "grizzly_backup_age_seconds", "grizzly_proved_age_seconds"}  # need a bucket
+    known |= {"grizzly_sink_lag_events", "grizzly_sink_failing"}  # need a sink
     for node in ("node1", "node2", "node3"):
         known |= set(metrics(c, node))
     folder = os.path.join(c.ctx.source_dir, "packaging", "monitoring")

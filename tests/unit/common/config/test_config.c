@@ -416,7 +416,8 @@ static void a_reload_takes_up_what_processes_can_change(void)
 	CU_ASSERT_FATAL(!names.failed);
 	CU_ASSERT_STRING_EQUAL((char *)names.data,
 			       "http.cors_origins logging.level drain_ms tls.member_name archive.backup_interval_ms "
-"archive.keep_ms archive.verify logging.format logging.slow_query_ms ");
+			       "archive.keep_ms archive.verify feed.keep_bytes feed.keep_s feed.sinks logging.format "
+			       "logging.slow_query_ms ");
 	buf_fini(&names);
 }
 
@@ -676,4 +677,45 @@ int main(void)
 	};
 
 	return unit_run("config", tests);
+}
+
+#define SINKS(list) "{\"feed\": {\"sinks\": " list "}}"
+
+UNIT_TEST(invalid_sinks_are_refused_with_the_reason)
+{
+	static const char *const cases[][2] = {
+	    {SINKS("{}"), "feed.sinks: expected a list"},
+	    {SINKS("[\"crm\"]"), "expected at most 32 objects"},
+	    {SINKS("[{\"url\": \"http://h\"}]"), "needs a \"name\""},
+	    {SINKS("[{\"name\": \"a'b\"}]"), "name: expected 1 to 63 letters"},
+	    {SINKS("[{\"name\": \"a\"}]"), "either \"url\" or \"command\""},
+	    {SINKS("[{\"name\": \"a\", \"url\": \"http://h\", \"command\": [\"x\"]}]"), "either \"url\" or"},
+	    {SINKS("[{\"name\": \"a\", \"url\": \"ftp://h\"}]"), "url: expected a URL with http://"},
+	    {SINKS("[{\"name\": \"a\", \"url\": \"http://\"}]"), "url: expected"},
+	    {SINKS("[{\"name\": \"a\", \"command\": \"x y\"}]"), "command: expected a list of words"},
+	    {SINKS("[{\"name\": \"a\", \"command\": [\"x\", 1]}]"), "command: expected"},
+	    {SINKS("[{\"name\": \"a\", \"command\": [\"x\"], \"tables\": []}]"), "tables: expected"},
+	    {SINKS("[{\"name\": \"a\", \"command\": [\"x\"], \"from\": \"then\"}]"), "from: expected \"oldest\""},
+	    {SINKS("[{\"name\": \"a\", \"command\": [\"x\"], \"token\": \"t\"}]"), "unknown key \"token\""},
+	    {SINKS("[{\"name\": \"a\", \"command\": [\"x\"], \"token_file\": \"t\"}]"), "begins with \"http\""},
+	    {SINKS("[{\"name\": \"a\", \"url\": \"http://h\", \"ack_url\": \"nng+ipc://a\"}]"), "begins with \"nng\""},
+	    {SINKS("[{\"name\": \"a\", \"url\": \"http://h\"}, {\"name\": \"a\", \"url\": \"http://i\"}]"),
+	     "two sinks"},
+	};
+
+	for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++)
+		expect_refusal(cases[i][0], cases[i][1]);
+}
+
+UNIT_TEST(a_webhook_is_shown_without_its_password_and_query)
+{
+	struct cluster_config c;
+	struct errmsg em;
+
+	UNIT_OK(
+	    parse(&c, SINKS("[{\"name\": \"a\", \"url\": \"https://u:p@w@h/a@b?k=\\\"s\", \"from\": \"now\"}]"), &em),
+	    &em);
+	config_hide_secrets(&c);
+	CU_ASSERT_STRING_EQUAL(c.feed.sinks,
+			       "[{\"name\":\"a\",\"url\":\"https://*****@h/a@b?*****\",\"from\":\"now\"}]");
 }

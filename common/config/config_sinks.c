@@ -1,0 +1,177 @@
+/*
+ * config_sinks.c - "feed.sinks" of cluster.json: the receivers of the change feed.
+ *
+ * The entries are validated here, and kept as JSON text because their lists have any length. Error messages never
+ * repeat a URL, which may contain a secret.
+ */
+#include <string.h>
+
+#include "common/config/config_key.h"
+
+#define NAME_CHARACTERS "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789-_."
+
+/* Whether text is a URL of a scheme that begins with family. */
+static bool is_url_of(const char *text, const char *family)
+{
+	static const char *const schemes[] = {"http://", "https://", "nng+tcp://", "nng+ipc://", "kafka://", NULL};
+
+	for (const char *const *s = schemes; text != NULL && *s != NULL; s++)
+		if (strncmp(text, *s, strlen(*s)) == 0)
+			return strncmp(text, family, strlen(family)) == 0 && text[strlen(*s)] != '\0';
+	return false;
+}
+
+static bool is_url(const char *text)
+{
+	return is_url_of(text, "");
+}
+
+static bool is_nng_url(const char *text)
+{
+	return is_url_of(text, "nng");
+}
+
+static bool is_name(const char *text)
+{
+	return strlen(text) < CONFIG_SINK_NAME_MAX && text[strspn(text, NAME_CHARACTERS)] == '\0';
+}
+
+static bool is_start(const char *text)
+{
+	return strcmp(text, "oldest") == 0 || strcmp(text, "now") == 0 || strcmp(text, "snapshot") == 0;
+}
+
+static const struct sink_key {
+	const char *name, *expected;
+	bool (*is_valid)(const char *text); /* NULL: any text that is not empty */
+	bool is_list;
+	const char *family; /* the key requires a url that begins with this; NULL: it fits every sink */
+} sink_keys[] = {
+    {"name", "1 to 63 letters, digits, \"-\", \"_\" or \".\"", is_name, false, NULL},
+    {"url", "a URL with http://, https://, nng+tcp://, nng+ipc:// or kafka://", is_url, false, NULL},
+    {"command", "a list of words, such as [\"./sink.py\", \"-v\"]", NULL, true, NULL},
+    {"tables", "a list of one or more table names", NULL, true, NULL},
+    {"from", "\"oldest\", \"now\" or \"snapshot\"", is_start, false, NULL},
+    {"token_file", "a path", NULL, false, "http"},
+    {"ca_file", "a path", NULL, false, "http"},
+    {"ack_url", "a URL with nng+tcp:// or nng+ipc://", is_nng_url, false, "nng"},
+    {"options_file", "a path", NULL, false, "kafka"},
+    {NULL, NULL, NULL, false, NULL},
+};
+
+/* Adds the value that r has come to. Returns false if it is invalid. */
+static bool read_value(struct json *sink, const struct sink_key *key, struct json_reader *r)
+{
+	const char *text = config_string(r);
+	bool good = r->value.type == JSON_ARRAY;
+	struct json *list;
+	size_t count = 0;
+
+	if (!key->is_list) {
+		json_add_string(sink, key->name, text);
+		return text != NULL && text[0] != '\0' && (key->is_valid == NULL || key->is_valid(text));
+	}
+	for (list = json_new_array(); good && json_reader_next(r); count++) {
+		text = config_string(r);
+		good = text != NULL && (count > 0 || text[0] != '\0');
+		json_add_string(list, NULL, text);
+	}
+	json_add(sink, key->name, list);
+	return good && count > 0;
+}
+
+/* Checks that the keys of a sink go together, and that no earlier sink has its name. */
+static void check_sink(const struct json *sink, const struct json *earlier, const struct config_key *k,
+		       struct json_reader *r)
+{
+	const char *name = json_get_string(sink, "name"), *url = json_get_string(sink, "url");
+
+	if (name == NULL)
+		config_refuse(r, k, "each sink needs a \"name\"");
+	if (r->error.err != DB_OK)
+		return;
+	if ((url == NULL) == (json_get(sink, "command") == NULL))
+		config_refuse(r, k, "the sink \"%s\" needs either \"url\" or \"command\"", name);
+	for (const struct sink_key *key = sink_keys; key->name != NULL; key++)
+		if (key->family != NULL && json_get(sink, key->name) != NULL && !is_url_of(url, key->family))
+			config_refuse(r, k, "the sink \"%s\" has \"%s\", which needs a url that begins with \"%s\"",
+				      name, key->name, key->family);
+	for (const struct json *other = json_first(earlier); other != NULL; other = json_next(other))
+		if (json_get_string(other, "name") != NULL && strcmp(json_get_string(other, "name"), name) == 0)
+			config_refuse(r, k, "two sinks have the name \"%s\"", name);
+}
+
+static void read_sink(struct json *sinks, const struct config_key *k, struct json_reader *r)
+{
+	struct json *sink = json_new_object();
+
+	if (r->value.type != JSON_OBJECT || json_count(sinks) == CONFIG_SINKS_MAX)
+		config_refuse(r, k, "expected at most %d objects, each with \"name\" and \"url\" or \"command\"",
+			      CONFIG_SINKS_MAX);
+	while (json_reader_next(r)) {
+		const struct sink_key *key = sink_keys;
+
+		while (key->name != NULL && strcmp(key->name, r->key) != 0)
+			key++;
+		if (key->name == NULL)
+			config_refuse(r, k, "unknown key \"%.60s\"", r->key);
+		else if (!read_value(sink, key, r))
+			config_refuse(r, k, "%s: expected %s", key->name, key->expected);
+	}
+	check_sink(sink, sinks, k, r);
+	json_add(sinks, NULL, sink);
+}
+
+static void read_sinks(struct cluster_config *c, const struct config_key *k, struct json_reader *r)
+{
+	struct json *sinks = json_new_array();
+	struct buf text = {0};
+
+	if (r->value.type != JSON_ARRAY)
+		config_refuse(r, k, "expected a list of sinks");
+	while (json_reader_next(r))
+		read_sink(sinks, k, r);
+	memset(c->feed.sinks, 0, sizeof(c->feed.sinks));
+	json_write(&text, sinks);
+	if (text.failed)
+		config_refuse(r, k, "out of memory");
+	else if (text.len >= sizeof(c->feed.sinks))
+		config_refuse(r, k, "the list is larger than %zu bytes", sizeof(c->feed.sinks) - 1);
+	else if (r->error.err == DB_OK && json_first(sinks) != NULL)
+		memcpy(c->feed.sinks, text.data, text.len);
+	buf_fini(&text);
+	json_free(sinks);
+}
+
+struct json *config_sinks(const struct cluster_config *c)
+{
+	return c->feed.sinks[0] == '\0' ? json_new_array() : json_parse(c->feed.sinks, strlen(c->feed.sinks), NULL);
+}
+
+static void add_sinks(struct json *object, const struct cluster_config *c, const struct config_key *k)
+{
+	json_add(object, k->name, config_sinks(c));
+}
+
+const struct config_type config_sink_list = {read_sinks, add_sinks, "a list of sinks", NULL};
+
+void config_hide_secrets(struct cluster_config *c)
+{
+	/* The text has no white space, and a quote inside a string has a backslash, so only a key matches. */
+	for (char *p = c->feed.sinks; (p = strstr(p, "\"url\":\"http")) != NULL;) {
+		char *host = strstr(p, "://") + 3;
+		bool in_path = false, in_query = false;
+
+		for (p = host; *p != '"'; p++) {
+			char *first = p;
+
+			p += *p == '\\';
+			if (in_query)
+				memset(first, '*', (size_t)(p + 1 - first));
+			else if (*p == '@' && !in_path)
+				memset(host, '*', (size_t)(p - host));
+			in_path |= *p == '/';
+			in_query |= *p == '?';
+		}
+	}
+}

@@ -1,0 +1,98 @@
+/* sink_table.c - see sink_table.h. */
+#include "common/feed/sink_table.h"
+
+#include <string.h>
+
+#include "common/sql/literal.h"
+
+#define SELECT_ROWS(newest)                                                                                            \
+	"SELECT name, state, position, error, max(0, (" newest ") - CAST(position AS INTEGER)) AS lag_events "         \
+	"FROM main._grizzly_sinks ORDER BY name"
+
+static void add_row(struct json *rows, sqlite3_stmt *stmt)
+{
+	struct json *row = json_new_object();
+
+	for (int i = 0; i < sqlite3_column_count(stmt); i++) {
+		if (sqlite3_column_type(stmt, i) == SQLITE_INTEGER)
+			json_add_int(row, sqlite3_column_name(stmt, i), sqlite3_column_int64(stmt, i));
+		else
+			json_add_string(row, sqlite3_column_name(stmt, i), (const char *)sqlite3_column_text(stmt, i));
+	}
+	json_add(rows, NULL, row);
+}
+
+struct json *sink_table_read(sqlite3 *db, struct errmsg *em)
+{
+	struct json *rows = json_new_array();
+	struct buf text = {0};
+	sqlite3_stmt *stmt = NULL;
+	int rc = sqlite3_prepare_v2(
+	    db, SELECT_ROWS("SELECT seq + count - 1 FROM main._grizzly_changes ORDER BY seq DESC LIMIT 1"), -1, &stmt,
+	    NULL);
+
+	/* SQLITE_ERROR means that a table does not exist. */
+	if (rc == SQLITE_ERROR)
+		rc = sqlite3_prepare_v2(db, SELECT_ROWS("NULL"), -1, &stmt, NULL);
+	while (stmt != NULL && (rc = sqlite3_step(stmt)) == SQLITE_ROW)
+		add_row(rows, stmt);
+	sqlite3_finalize(stmt);
+	json_write(&text, rows); /* only this reveals a failed allocation */
+	if (text.failed || (rc != SQLITE_DONE && rc != SQLITE_ERROR)) {
+		errmsg_set(em, DB_IO, "cannot read _grizzly_sinks: %s",
+			   sqlite3_errstr(text.failed ? SQLITE_NOMEM : rc));
+		json_free(rows);
+		rows = NULL;
+	}
+	buf_fini(&text);
+	return rows;
+}
+
+const struct json *sink_table_find(const struct json *rows, const char *name)
+{
+	const struct json *row = json_first(rows);
+
+	while (row != NULL && strcmp(json_get_string(row, "name"), name) != 0)
+		row = json_next(row);
+	return row;
+}
+
+static void put_text(struct buf *sql, const char *before, const char *text)
+{
+	buf_puts(sql, before);
+	if (text[0] == '\0')
+		buf_puts(sql, "NULL");
+	else
+		sql_put_quoted(sql, text, strlen(text), '\'');
+}
+
+static bool has_text(const struct json *row, const char *column, const char *text)
+{
+	const char *stored = json_get_string(row, column);
+
+	return strcmp(stored != NULL ? stored : "", text) == 0;
+}
+
+void sink_table_put_row(struct buf *sql, const struct json *old, const char *name, const char *state,
+			const char *position, const char *error)
+{
+	if (has_text(old, "state", state) && has_text(old, "position", position) && has_text(old, "error", error))
+		return;
+	if (old == NULL) {
+		buf_puts(sql, "CREATE TABLE IF NOT EXISTS _grizzly_sinks(name TEXT PRIMARY KEY, state TEXT, "
+			      "position TEXT, error TEXT) WITHOUT ROWID;");
+		put_text(sql, "INSERT OR IGNORE INTO _grizzly_sinks(name) VALUES (", name);
+		buf_puts(sql, ");");
+	}
+	put_text(sql, "UPDATE _grizzly_sinks SET state = ", state);
+	put_text(sql, ", position = ", position);
+	put_text(sql, ", error = ", error);
+	put_text(sql, " WHERE name = ", name);
+	buf_puts(sql, ";");
+}
+
+void sink_table_put_removal(struct buf *sql, const char *name)
+{
+	put_text(sql, "DELETE FROM _grizzly_sinks WHERE name = ", name);
+	buf_puts(sql, ";");
+}

@@ -1,0 +1,283 @@
+/* sinks.c - see sinks.h. */
+#include "node/sinks/sinks.h"
+
+#include <errno.h>
+#include <stdlib.h>
+#include <unistd.h>
+
+#include "common/base/clock.h"
+#include "common/base/container.h"
+#include "common/base/log.h"
+#include "common/base/thread.h"
+#include "common/base/wake.h"
+#include "common/config/config_show.h"
+#include "common/feed/sink_table.h"
+#include "master/writer/write_jobs.h"
+#include "node/sinks/sink.h"
+
+#define READ_ROWS_MS     100u
+#define STORE_ROWS_MS    1000u
+#define STORE_TIMEOUT_MS 60000u
+
+struct sinks {
+	struct sinks_options options;
+	struct json *config; /* "feed.sinks" */
+	uint64_t term;
+	struct thread thread;
+	int wake_fd;
+	atomic_bool awaits_commit;
+
+	/* The thread's own, while it runs. */
+	struct sink_source source;
+	struct sink *sinks[CONFIG_SINKS_MAX];
+	size_t count;
+	uint64_t read_rows_ms, store_rows_ms; /* not before these times */
+	struct errmsg failure;                /* as last logged */
+
+	atomic_bool is_writing; /* the writer has job and job_sql */
+	struct write_job job;
+	struct buf job_sql;
+};
+
+/* ---- the table */
+
+static void log_failure(struct sinks *s, const struct errmsg *em)
+{
+	if (em->err != DB_CLOSED && strcmp(em->text, s->failure.text) != 0)
+		log_warn("sinks: %s", em->text);
+	s->failure = *em;
+}
+
+static void on_written(struct write_job *job)
+{
+	struct sinks *s = CONTAINER_OF(job, struct sinks, job);
+
+	if (job->outcome == WRITE_ERROR)
+		log_warn("sinks: the positions are not stored yet: %s", job->error.message);
+	buf_fini(&job->answer);
+	atomic_store(&s->is_writing, false);
+	wake_up(s->wake_fd);
+}
+
+static void put_changes(struct sinks *s, struct buf *sql, const struct json *rows)
+{
+	for (size_t i = 0; i < s->count; i++)
+		sink_put_row(s->sinks[i], sql, sink_table_find(rows, sink_name(s->sinks[i])));
+	for (const struct json *row = json_first(rows); row != NULL; row = json_next(row)) {
+		const char *name = json_get_string(row, "name"), *position = json_get_string(row, "position");
+
+		if (sink_table_find(s->config, name) != NULL)
+			continue;
+		if (position != NULL)
+			sink_table_put_row(sql, row, name, "unconfigured", position, "");
+		else
+			sink_table_put_removal(sql, name);
+	}
+}
+
+/* Returns true if the rows were up to date. */
+static bool store_rows(struct sinks *s, const struct json *rows)
+{
+	static const struct query_request no_request;
+	struct errmsg em = {DB_NOMEM, "out of memory"};
+	uint64_t now_ms = clock_mono_ms();
+
+	buf_clear(&s->job_sql);
+	put_changes(s, &s->job_sql, rows);
+	if (s->job_sql.len == 0 && !s->job_sql.failed)
+		return true;
+	buf_put_u8(&s->job_sql, '\0');
+	s->store_rows_ms = now_ms + STORE_ROWS_MS;
+	s->job = (struct write_job){.request = &no_request,
+				    .trusted_sql = (const char *)s->job_sql.data,
+				    .is_patient = true,
+				    .deadline_ms = now_ms + STORE_TIMEOUT_MS,
+				    .done = on_written};
+	atomic_store(&s->is_writing, true);
+	if (s->job_sql.failed || s->options.submit(s->options.roles, &s->job, &em) != DB_OK) {
+		atomic_store(&s->is_writing, false);
+		errmsg_context(&em, "the positions are not stored yet");
+		log_failure(s, &em);
+	}
+	return false;
+}
+
+/* Reads the rows whenever a change could be stored, and otherwise periodically. NULL: not now, or it has failed. */
+static struct json *read_rows(struct sinks *s)
+{
+	struct errmsg em = {0};
+	uint64_t now_ms = clock_mono_ms();
+	struct json *rows = NULL;
+
+	if (atomic_load(&s->is_writing) || (now_ms < s->read_rows_ms && now_ms < s->store_rows_ms))
+		return NULL;
+	if (s->source.reader.db != NULL || store_open_reader(s->source.store, &s->source.reader.db, &em) == DB_OK)
+		rows = sink_table_read(s->source.reader.db, &em);
+	if (rows == NULL)
+		log_failure(s, &em);
+	for (size_t i = 0; rows != NULL && i < s->count; i++)
+		sink_on_row(s->sinks[i], sink_table_find(rows, sink_name(s->sinks[i])));
+	return rows;
+}
+
+/* ---- the thread */
+
+/* The sinks' descriptors come first in fds. */
+static void wait_for_work(struct sinks *s, struct pollfd *fds)
+{
+	uint64_t lsn = store_visible_lsn(s->source.store), now_ms = clock_mono_ms(), due_ms = now_ms + READ_ROWS_MS;
+	struct pollfd *wake = &fds[s->count * SINK_FD_COUNT];
+	bool awaits_commit = false;
+
+	for (size_t i = 0; i < s->count; i++) {
+		uint64_t sink_ms = sink_prepare_poll(s->sinks[i], &fds[i * SINK_FD_COUNT], lsn);
+
+		awaits_commit |= sink_ms == SINK_NEVER;
+		due_ms = sink_ms < due_ms ? sink_ms : due_ms;
+	}
+	atomic_store(&s->awaits_commit, awaits_commit);
+	if (due_ms < now_ms || (awaits_commit && store_visible_lsn(s->source.store) != lsn))
+		due_ms = now_ms;
+	*wake = (struct pollfd){s->wake_fd, POLLIN, 0};
+	if (poll(fds, (nfds_t)(wake + 1 - fds), (int)(due_ms - now_ms)) < 0 && errno != EINTR)
+		log_warn("sinks: poll: %s", strerror(errno));
+	if (wake->revents != 0)
+		wake_clear(s->wake_fd);
+}
+
+static void run(void *arg)
+{
+	struct pollfd fds[CONFIG_SINKS_MAX * SINK_FD_COUNT + 1] = {0};
+	struct sinks *s = arg;
+
+	for (s->read_rows_ms = 0; !atomic_load(&s->thread.stopping); wait_for_work(s, fds)) {
+		struct json *rows = read_rows(s);
+		bool is_stored;
+
+		for (size_t i = 0; i < s->count; i++)
+			sink_run(s->sinks[i], &s->source, &fds[i * SINK_FD_COUNT]);
+		is_stored = rows != NULL && clock_mono_ms() >= s->store_rows_ms && store_rows(s, rows);
+		if (rows != NULL && !atomic_load(&s->is_writing))
+			s->read_rows_ms = clock_mono_ms() + READ_ROWS_MS;
+		json_free(rows);
+		if (is_stored && s->count == 0)
+			break;
+	}
+	atomic_store(&s->awaits_commit, false);
+	feed_reader_fini(&s->source.reader);
+	sqlite3_close(s->source.reader.db);
+	s->source.reader.db = NULL;
+}
+
+void sinks_on_visible(struct sinks *s)
+{
+	if (atomic_load(&s->awaits_commit) && atomic_exchange(&s->awaits_commit, false))
+		wake_up(s->wake_fd);
+}
+
+/* ---- the main thread */
+
+static void stop_thread(struct sinks *s)
+{
+	thread_request_stop(&s->thread);
+	wake_up(s->wake_fd);
+	thread_join(&s->thread);
+}
+
+/* Frees the sinks that config does not list. */
+static void keep_only(struct sinks *s, const struct json *config)
+{
+	for (size_t i = s->count; i-- > 0;) {
+		if (sink_table_find(config, sink_name(s->sinks[i])) == NULL) {
+			sink_free(s->sinks[i]);
+			s->sinks[i] = s->sinks[--s->count];
+		}
+	}
+}
+
+static void configure(struct sinks *s, const struct json *entry)
+{
+	const char *name = json_get_string(entry, "name");
+	size_t i = 0;
+
+	while (i < s->count && strcmp(sink_name(s->sinks[i]), name) != 0)
+		i++;
+	if (i == s->count)
+		s->sinks[s->count++] = sink_create();
+	if (s->sinks[i] == NULL || !sink_configure(s->sinks[i], entry)) {
+		log_error("sink %s does not run until the next reload: out of memory", name);
+		sink_free(s->sinks[i]);
+		s->sinks[i] = s->sinks[--s->count];
+	}
+}
+
+static void start_thread(struct sinks *s)
+{
+	struct errmsg em = {0};
+
+	if (s->term == 0)
+		return;
+	for (const struct json *entry = json_first(s->config); entry != NULL; entry = json_next(entry))
+		configure(s, entry);
+	if (thread_start(&s->thread, "sinks", 0, run, s, &em) != DB_OK)
+		log_error("no sink runs until the next reload: %s", em.text);
+}
+
+void sinks_set_term(struct sinks *s, uint64_t term)
+{
+	if (s == NULL || term == s->term)
+		return;
+	stop_thread(s);
+	keep_only(s, NULL);
+	s->term = term;
+	start_thread(s);
+}
+
+void sinks_reload(struct sinks *s, const struct cluster_config *config)
+{
+	struct json *fresh = config_sinks(config);
+
+	if (fresh == NULL) {
+		log_error("\"feed.sinks\" is unchanged: out of memory");
+		return;
+	}
+	stop_thread(s);
+	json_free(s->config);
+	s->config = fresh;
+	keep_only(s, fresh);
+	start_thread(s);
+}
+
+enum db_err sinks_create(struct sinks **out, const struct sinks_options *options, struct errmsg *em)
+{
+	struct sinks *s = calloc(1, sizeof(*s));
+
+	*out = NULL;
+	if (s == NULL)
+		return errmsg_set(em, DB_NOMEM, "out of memory");
+	s->options = *options;
+	s->source =
+	    (struct sink_source){options->store, options->extensions, options->config->query.timeout_max_ms, {0}};
+	s->config = config_sinks(options->config);
+	s->wake_fd = wake_create();
+	if (s->config == NULL || s->wake_fd < 0) {
+		enum db_err err = errmsg_errno(em, errno, "cannot set up the sinks");
+
+		sinks_free(s);
+		return err;
+	}
+	*out = s;
+	return DB_OK;
+}
+
+void sinks_free(struct sinks *s)
+{
+	if (s == NULL)
+		return;
+	sinks_set_term(s, 0);
+	if (s->wake_fd >= 0)
+		close(s->wake_fd);
+	json_free(s->config);
+	buf_fini(&s->job_sql);
+	free(s);
+}

@@ -1,0 +1,40 @@
+/*
+ * sinks.h - the master's thread that delivers the change feed to the sinks of "feed.sinks" (docs/sinks.md).
+ *
+ * The thread polls the pipes of all programs. It compares _grizzly_sinks with the sinks' states, and stores the
+ * differences at most once a second, with a write that waits for clients' transactions. Without sinks it only marks the
+ * remaining rows as unconfigured, and ends.
+ *
+ * The node's main thread calls these functions, without holding the lock of the roles. It stops the thread before it
+ * changes anything, so there is no mutex.
+ */
+#ifndef GRIZZLY_NODE_SINKS_SINKS_H
+#define GRIZZLY_NODE_SINKS_SINKS_H
+
+#include "common/config/config.h"
+#include "common/store/store.h"
+
+struct extensions;
+struct roles;
+struct sinks;
+struct write_job;
+
+/* All pointers are borrowed. */
+struct sinks_options {
+	struct store *store;
+	const struct extensions *extensions;
+	const struct cluster_config *config;
+	struct roles *roles;
+	enum db_err (*submit)(struct roles *r, struct write_job *job, struct errmsg *em);
+};
+
+enum db_err sinks_create(struct sinks **out, const struct sinks_options *options, struct errmsg *em);
+void sinks_free(struct sinks *s); /* after the roles have stopped; NULL is fine */
+
+/* term is that of a ready master, or else 0. A change kills all programs. NULL is fine. */
+void sinks_set_term(struct sinks *s, uint64_t term);
+/* Applies a new "feed.sinks". Unchanged sinks are not interrupted. */
+void sinks_reload(struct sinks *s, const struct cluster_config *config);
+void sinks_on_visible(struct sinks *s); /* any thread; never blocks */
+
+#endif

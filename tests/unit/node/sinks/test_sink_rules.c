@@ -1,0 +1,85 @@
+/* test_sink_rules.c - a sink's states, back-off, replies and log limit. */
+#include "node/sinks/sink_rules.h"
+
+#include <string.h>
+
+#include "tests/unit/unit.h"
+
+UNIT_TEST(the_pause_doubles_from_a_tenth_of_a_second_up_to_ten)
+{
+	static const uint64_t pauses_ms[] = {100, 200, 400, 800, 1600, 3200, 6400, 10000, 10000};
+	struct sink_status s = {0};
+
+	for (size_t i = 0; i < sizeof(pauses_ms) / sizeof(pauses_ms[0]); i++) {
+		UNIT_EQ(sink_status_set(&s, SINK_RETRYING, "refused", 5000), i == 0);
+		UNIT_EQ(s.retry_ms, 5000 + pauses_ms[i]);
+	}
+	CU_ASSERT_TRUE(sink_status_set(&s, SINK_RETRYING, "status 500", 5000));
+	UNIT_EQ(s.retry_ms, 15000);
+}
+
+UNIT_TEST(every_other_state_ends_the_back_off)
+{
+	static const enum sink_state states[] = {SINK_OK, SINK_GONE, SINK_WAITING};
+	static const char *const names[] = {"ok", "gone", "waiting"};
+	struct sink_status s = {0};
+
+	for (size_t i = 0; i < 3; i++) {
+		sink_status_set(&s, SINK_RETRYING, "refused", 1000);
+		UNIT_EQ(s.retry_ms, 1100);
+		CU_ASSERT_STRING_EQUAL(sink_state_name(s.state), "retrying");
+		CU_ASSERT_TRUE(sink_status_set(&s, states[i], "", 1001));
+		CU_ASSERT_FALSE(sink_status_set(&s, states[i], "", 1001));
+		UNIT_EQ(s.retry_ms, 1001);
+		CU_ASSERT_STRING_EQUAL(s.error, "");
+		CU_ASSERT_STRING_EQUAL(sink_state_name(s.state), names[i]);
+	}
+}
+
+UNIT_TEST(only_a_lone_ok_after_the_whole_batch_confirms_it)
+{
+	static const struct {
+		const char *output;
+		bool has_read_batch;
+		enum sink_reply reply;
+		const char *error;
+	} cases[] = {
+	    {"ok\n", true, SINK_REPLY_OK, ""},
+	    {"ok\r\n", true, SINK_REPLY_OK, ""},
+	    {"ok", true, SINK_REPLY_INCOMPLETE, ""},
+	    {"ok\n", false, SINK_REPLY_BROKEN, "before it had read"},
+	    {"ok\nok\n", true, SINK_REPLY_BROKEN, "more than one line"},
+	    {"okay\n", true, SINK_REPLY_ERROR, "okay"},
+	    {"\n", true, SINK_REPLY_ERROR, "an empty line"},
+	    {"busy\n", false, SINK_REPLY_BROKEN, "busy"},
+	    {"busy\nok\n", true, SINK_REPLY_BROKEN, "busy"},
+	    {"B\xc3\xa4r \x1b[m\xff\xc3\n", true, SINK_REPLY_ERROR, "B\xc3\xa4r ?[m??"},
+	};
+
+	for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
+		char error[SINK_LINE_MAX] = "";
+
+		UNIT_EQ(sink_parse_reply(cases[i].output, strlen(cases[i].output), cases[i].has_read_batch, error),
+			cases[i].reply);
+		CU_ASSERT_PTR_NOT_NULL(strstr(error, cases[i].error));
+	}
+}
+
+UNIT_TEST(an_endless_line_is_truncated)
+{
+	char output[SINK_LINE_MAX], error[SINK_LINE_MAX];
+
+	memset(output, 'x', sizeof(output));
+	UNIT_EQ(sink_parse_reply(output, sizeof(output) - 1, true, error), SINK_REPLY_INCOMPLETE);
+	UNIT_EQ(sink_parse_reply(output, sizeof(output), true, error), SINK_REPLY_BROKEN);
+	UNIT_EQ(strlen(error), SINK_LINE_MAX - 1);
+}
+
+UNIT_TEST(log_lines_are_counted_anew_in_each_period)
+{
+	struct sink_log_limit limit = {0};
+
+	UNIT_EQ(sink_count_log_line(&limit, 7), 1);
+	UNIT_EQ(sink_count_log_line(&limit, 6 + SINK_LOG_PERIOD_MS), 2);
+	UNIT_EQ(sink_count_log_line(&limit, 7 + SINK_LOG_PERIOD_MS), 1);
+}
