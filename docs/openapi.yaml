@@ -182,6 +182,46 @@ paths:
         "200": {description: The headers of the response to GET.}
         default: {description: The status and headers of the error that GET returns.}
 
+  /changes:
+    get:
+      operationId: getChanges
+      tags: [SQL]
+      summary: Follow the change feed
+      description: Sends committed changes in order, and stays open. The page `changes.md` describes the lines.
+      x-role: read
+      parameters:
+        - {name: after, in: query, description: "An id, an LSN, a time in RFC 3339, or `oldest`.", schema: {type: string}}
+        - {name: Last-Event-ID, in: header, description: It overrides `after` and `snapshot`., schema: {type: string}}
+        - {name: snapshot, in: query, description: Begin with all rows., schema: {type: integer, enum: [0, 1]}}
+        - {name: tables, in: query, description: Table names with commas between them., schema: {type: string}}
+        - {name: follow, in: query, description: 0 ends at the newest event., schema: {type: integer, enum: [0, 1]}}
+        - {name: min_lsn, in: query, description: Wait for this LSN first., schema: {type: integer, minimum: 0}}
+        - {name: timeout_ms, in: query, description: The longest wait., schema: {type: integer, minimum: 1}}
+        - {name: integers, in: query, description: As in /query., schema: {type: string, enum: [number, text]}}
+        - {name: token, in: query, description: A token whose role is exactly `read`., schema: {type: string}}
+      responses:
+        "200":
+          description: The events. If the response fails later, its last line has the schema `Error`.
+          content:
+            application/x-ndjson:
+              schema: {type: string}
+            text/event-stream:
+              schema: {type: string}
+        "400": {$ref: "#/components/responses/BadRequest"}
+        "401": {$ref: "#/components/responses/Unauthorized"}
+        "403": {$ref: "#/components/responses/Forbidden"}
+        "409":
+          description: The feed is off (CONFLICT).
+          content: &error_content
+            application/json:
+              schema: {$ref: "#/components/schemas/Error"}
+        "410":
+          description: The feed no longer has the position (GONE).
+          content: *error_content
+        "429": {$ref: "#/components/responses/Overloaded"}
+        "504": {$ref: "#/components/responses/Timeout"}
+        default: {$ref: "#/components/responses/OtherError"}
+
   /health:
     get:
       operationId: getHealth

@@ -3,6 +3,7 @@
  *
  * The input is lines. The first is a digit for the endpoint, followed by the options of the address (MCP: the version,
  * or after a 5 the header Mcp-Name). The second is the body. Each further one answers a subrequest.
+ * The options are also parsed as those of /dump and of /changes.
  *
  * Every subrequest must be JSON, their number must be linear in the statements, and the client's answer must be the same
  * whether the answers come whole or byte by byte.
@@ -14,6 +15,7 @@
 #include "gateway/dialects/libsql_batch.h"
 #include "gateway/dialects/mcp.h"
 #include "gateway/dialects/rqlite.h"
+#include "gateway/live/follow_options.h"
 #include "node/backup/backup_form.h"
 #include "tests/fuzz/fuzz.h"
 
@@ -84,6 +86,19 @@ static void check_backup_options(const char *options)
 	backup_form_fini(&form);
 }
 
+static void check_follow_options(const char *options)
+{
+	struct follow_options o;
+	struct query_error error;
+
+	if (follow_options_parse(&o, options, NULL, &error) == QUERY_OK) {
+		FUZZ_CHECK(o.live.min_lsn <= INT64_MAX && (!o.wants_snapshot || o.after.kind == FEED_AFTER_NOW));
+		for (size_t i = 0; i < o.table_count; i++)
+			FUZZ_CHECK(o.tables[i][0] != '\0' && strstr(o.filter, o.tables[i]) != NULL);
+	}
+	follow_options_fini(&o);
+}
+
 static struct translation *run(char endpoint, struct span text, bool bytewise)
 {
 	struct span first = take_line(&text);
@@ -93,6 +108,7 @@ static struct translation *run(char endpoint, struct span text, bool bytewise)
 
 	FUZZ_CHECK(options != NULL);
 	check_backup_options(options);
+	check_follow_options(options);
 	t = translate(endpoint, options, take_line(&text));
 	free(options);
 	FUZZ_CHECK(t != NULL);

@@ -110,8 +110,12 @@ def document_is_valid_and_matches_the_routes_and_responses(c):
         interrupted = json.loads(dechunk(read_to_end(s))[0])
     samples.append((["components", "schemas", "InterruptedResponse"], interrupted))
 
+    call(409, "/changes")
+    query(200, {"sql": "START FEED"})
+    call(200, "/changes", "/changes?follow=0")
+    call(410, "/changes", "/changes?after=1-00000000")
     for path in document["paths"]:
-        if path not in ("/query", "/tokens"):
+        if path not in ("/query", "/changes", "/tokens"):
             call(200, path, path.format(request_id="order-1749", file="main.js", id="0"))
     call(200, "/ready", "/ready?version=true")
     call(200, "/status", node=replica)
