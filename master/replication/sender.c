@@ -23,6 +23,10 @@
 /* How long a replica that went away, or cannot be helped, keeps the log it needs next from being trimmed. */
 #define HOLD_MS 60000u
 
+/* After this silence a tick sends the committed LSN, because followers on the replica wait for it. Records that come
+ * more often carry that LSN themselves. */
+#define QUIET_US 600u
+
 /* On a connection this young, TCP cannot have backed off far. */
 #define YOUNG_MS 700u
 
@@ -60,6 +64,7 @@ struct sender {
 	uint64_t answer_ms;      /* ANSWER_MS to ANSWER_MS_MAX */
 	uint64_t answer_due_ms;  /* of its connection; 0: no answer is awaited */
 	bool flush_commit;       /* tell the committed LSN even when there is nothing else to say */
+	uint64_t spoken_us;      /* when the last message was built */
 	struct wire_msg msg;     /* the message being built: large, hence not on the stack */
 };
 
@@ -279,8 +284,11 @@ static nng_msg *build_message(struct sender *s, uint64_t committed_lsn, uint64_t
 	nng_msg *message;
 
 	walsender_set_archived(s->walsender, atomic_load(s->options.archived_lsn));
+	if (now_us - s->spoken_us >= QUIET_US)
+		walsender_on_quiet(s->walsender);
 	if (!walsender_next(s->walsender, committed_lsn, s->flush_commit, now_us / 1000, &s->msg))
 		return NULL;
+	s->spoken_us = now_us;
 	if (s->msg.head.type == WIRE_HELLO)
 		s->msg.body.hello.members_version = atomic_load(s->options.members_version);
 	message = link_msg_encode(&s->msg);

@@ -22,6 +22,7 @@ struct walsender {
 	size_t chunk_max;
 	uint64_t stream_id;
 	uint64_t spoken_ms;      /* when the last message was sent */
+	bool is_quiet;           /* see walsender_on_quiet() */
 	uint64_t committed_sent; /* the committed LSN that the replica was told last */
 	uint64_t archived_sent;  /* likewise */
 	uint64_t archived_lsn;
@@ -447,6 +448,11 @@ void walsender_set_archived(struct walsender *w, uint64_t archived_lsn)
 	w->archived_lsn = archived_lsn;
 }
 
+void walsender_on_quiet(struct walsender *w)
+{
+	w->is_quiet = true;
+}
+
 static bool next_while_streaming(struct walsender *w, uint64_t committed_lsn, bool flush_commit, uint64_t now_ms,
 				 struct wire_msg *msg)
 {
@@ -465,7 +471,8 @@ static bool next_while_streaming(struct walsender *w, uint64_t committed_lsn, bo
 		return true;
 	if (w->state != WALSENDER_STREAMING)
 		return false;
-	if ((flush_commit && committed_lsn > w->committed_sent && now_ms - w->spoken_ms > WALSENDER_NOTICE_MS) ||
+	if ((flush_commit && committed_lsn > w->committed_sent &&
+	     (w->is_quiet || now_ms - w->spoken_ms > WALSENDER_NOTICE_MS)) ||
 	    now_ms - w->spoken_ms >= WALSENDER_KEEPALIVE_MS) {
 		fill_commit(w, committed_lsn, msg);
 		return true;
@@ -604,6 +611,7 @@ bool walsender_next(struct walsender *w, uint64_t committed_lsn, bool flush_comm
 	}
 	if (send)
 		w->spoken_ms = now_ms;
+	w->is_quiet = false;
 	return send;
 }
 
