@@ -1,6 +1,7 @@
 """GET /changes: its options and errors, snapshots, failover, and the limits on followers."""
 import contextlib
 import json
+import signal
 import sqlite3
 
 from support.certs import serve
@@ -130,7 +131,7 @@ def snapshot_rebuilds_the_database_and_joins_the_stream(c):
     client = c.client()
     start_feed(c, SCHEMA)
     lsn = c.ok(NUMBERS % 3000 + "INSERT INTO t(v) SELECT hex(randomblob(iif(i = 7, 200000, 2000))) FROM n")["lsn"]
-    expected = {name: c.ok("SELECT * FROM " + name).rows for name in ("t", "log", '"odd name"', "few")}
+    expected = {name: c.query("SELECT * FROM " + name).rows for name in ("t", "log", '"odd name"', "few")}
     with Stream(client, snapshot=1) as stream:
         c.ok("DELETE FROM t WHERE id = 3000")  # The snapshot is larger than the socket's buffers, and is still open.
         first, *lines, position = stream.until("position")
@@ -160,7 +161,7 @@ def snapshot_rebuilds_the_database_and_joins_the_stream(c):
         c.stop()
 
 
-@scenario(quick=False)
+@scenario(quick=False, settings={"drain_ms": 50000})
 def followers_survive_changes_of_role_and_move_between_nodes(c):
     lsn = start_feed(c)
     nodes = [c.master()] + c.replicas()
@@ -183,16 +184,12 @@ def followers_survive_changes_of_role_and_move_between_nodes(c):
         c.wait_all_up()
         assert events(c.client(lost), after=seen[1]["id"], min_lsn=seen[-1]["lsn"]) == seen[2:]
 
-        # Without a supervisor no master is elected, so the replica stays not ready.
-        master = c.master()
-        replica = next(node for node in streams if node != master)
-        with contextlib.ExitStack() as frozen:
-            pid = c.pid(master)
-            frozen.callback(c.thaw, c.freeze("supervisor"))
-            frozen.callback(c.thaw, c.freeze_pid(pid))
-            *positions, error = streams[replica]
-            assert error["code"] == "NO_MASTER" and {line["id"] for line in positions} == {seen[-1]["id"]}
-            assert "ready" in refusal(c.client(replica), 504, "TIMEOUT", timeout_ms=1)
+        c.signal("supervisor", signal.SIGTERM)  # A host that drains is not ready.
+        for node, stream in streams.items():
+            *positions, error = stream
+            assert error["code"] == "NO_MASTER" and "draining" in error["message"]
+            assert {line["id"] for line in positions} == {seen[-1]["id"]}
+            assert "draining" in refusal(c.client(node), 504, "TIMEOUT", timeout_ms=1)
 
 
 @scenario(replicas=0, quick=False, settings={"feed": {"keep_bytes": 1 << 20}, "http": {"connections_max": 40}})
