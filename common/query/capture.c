@@ -269,26 +269,6 @@ enum query_code capture_end_transaction(struct query_conn *c, const char *reques
 	return capture_result(cp, error);
 }
 
-/* Computes where the buffer's events go, from the newest stored row. */
-static int find_end(struct capture *cp, struct capture_append *a)
-{
-	int rc = prepare_once(cp, "SELECT seq + count, total, time_us FROM main._grizzly_changes ORDER BY seq DESC",
-			      &cp->newest);
-
-	*a = (struct capture_append){.seq = 1, .bytes = capture_buffer_end(&cp->buffer).bytes};
-	a->total = a->bytes;
-	a->time_us = clock_wall_us();
-	if (rc == SQLITE_OK && sqlite3_step(cp->newest) == SQLITE_ROW) {
-		uint64_t last_us = (uint64_t)sqlite3_column_int64(cp->newest, 2);
-
-		a->seq = (uint64_t)sqlite3_column_int64(cp->newest, 0);
-		a->total += (uint64_t)sqlite3_column_int64(cp->newest, 1);
-		if (a->time_us < last_us) /* readers search the times by bisection */
-			a->time_us = last_us;
-	}
-	return rc == SQLITE_OK ? sqlite3_reset(cp->newest) : rc;
-}
-
 enum { SEQ = 1, COUNT, LSN, TIME_US, TAG, TOTAL, DATA }; /* the parameters of the INSERT */
 
 struct inserter {
@@ -310,27 +290,37 @@ static int insert_row(void *arg, const void *data, size_t len, uint64_t events)
 	return sqlite3_reset(in->stmt); /* returns the step's error */
 }
 
+/* Continues the numbers of the newest stored row. */
 static int insert_rows(struct capture *cp)
 {
 	const struct query_conn_options *options = &cp->c->options;
-	struct capture_append append;
+	int64_t seq = 1, total = (int64_t)capture_buffer_end(&cp->buffer).bytes, time_us = (int64_t)clock_wall_us();
 	uint32_t tag;
-	int rc = find_end(cp, &append);
+	int rc = prepare_once(cp, "SELECT seq + count, total, time_us FROM main._grizzly_changes ORDER BY seq DESC",
+			      &cp->newest);
 
-	if (rc == SQLITE_OK && cp->prune != NULL)
-		rc = cp->prune(cp->prune_arg, cp->c->db, &append);
-	cp->c->authorizer.phase = AUTHORIZER_TRUSTED; /* pruning may have left that phase */
+	if (rc == SQLITE_OK && sqlite3_step(cp->newest) == SQLITE_ROW) {
+		seq = sqlite3_column_int64(cp->newest, 0);
+		total += sqlite3_column_int64(cp->newest, 1);
+		if (time_us < sqlite3_column_int64(cp->newest, 2)) /* readers search the times by bisection */
+			time_us = sqlite3_column_int64(cp->newest, 2);
+	}
+	if (rc == SQLITE_OK)
+		rc = sqlite3_reset(cp->newest); /* returns the step's error */
 	if (rc == SQLITE_OK)
 		rc = prepare_once(cp, "INSERT INTO main._grizzly_changes VALUES (?, ?, ?, ?, ?, ?, ?)", &cp->insert);
+	if (rc == SQLITE_OK && cp->prune != NULL)
+		rc = cp->prune(cp->prune_arg, capture_buffer_end(&cp->buffer).bytes);
 	if (rc != SQLITE_OK)
 		return rc;
+	cp->c->authorizer.phase = AUTHORIZER_TRUSTED; /* pruning may have left that phase */
 	sqlite3_randomness(sizeof(tag), &tag);
 	sqlite3_bind_int64(cp->insert, LSN,
 			   options->next_lsn != NULL ? (int64_t)options->next_lsn(options->next_lsn_arg) : 0);
-	sqlite3_bind_int64(cp->insert, TIME_US, (int64_t)append.time_us);
+	sqlite3_bind_int64(cp->insert, TIME_US, time_us);
 	sqlite3_bind_int64(cp->insert, TAG, tag);
-	sqlite3_bind_int64(cp->insert, TOTAL, (int64_t)append.total);
-	return capture_buffer_drain(&cp->buffer, insert_row, &(struct inserter){cp->insert, append.seq});
+	sqlite3_bind_int64(cp->insert, TOTAL, total);
+	return capture_buffer_drain(&cp->buffer, insert_row, &(struct inserter){cp->insert, (uint64_t)seq});
 }
 
 enum db_err capture_store(struct query_conn *c, struct errmsg *em)

@@ -10,17 +10,8 @@
 
 #include "common/query/conn.h"
 
-/* What a batch is about to add to _grizzly_changes. */
-struct capture_append {
-	uint64_t seq;     /* of its first event */
-	uint64_t bytes;   /* of its rows' data */
-	uint64_t total;   /* its rows' total, which includes those bytes */
-	uint64_t time_us; /* its rows' time */
-};
-
-/* Runs before a batch's events are inserted. The authorizer allows its SQL. An SQLite result code; an error fails the
- * batch. */
-typedef int capture_prune_fn(void *arg, sqlite3 *db, const struct capture_append *append);
+/* Runs just before a batch inserts that many bytes of events. An SQLite result code; an error fails the batch. */
+typedef int capture_prune_fn(void *arg, uint64_t bytes);
 
 bool capture_is_possible(void); /* whether this SQLite has the preupdate hook */
 

@@ -7,8 +7,8 @@
 
 #include "common/base/log.h"
 #include "common/base/thread.h"
-#include "common/feed/reader.h"
 #include "common/query/capture.h"
+#include "common/query/feed_state.h"
 #include "common/rows/grizzly_rows.h"
 #include "common/transaction/stream.h"
 #include "master/writer/time_slice.h"
@@ -68,15 +68,12 @@ static enum db_err connect(struct dry_run_thread *t, sqlite3 **db, struct query_
 }
 
 /* A dry run captures events as the writer does, because that takes a large part of a write's time. */
-static enum query_code capture_if_on(struct query_conn *conn, sqlite3 *db, struct query_error *error)
+static enum query_code capture_if_on(struct query_conn *conn, struct query_error *error)
 {
-	struct feed_reader reader = {.db = db};
-	struct query_error why;
-	uint64_t first;
-	bool is_on = feed_reader_first(&reader, &first, &why) == QUERY_OK; /* the writer meets any other error again */
+	struct feed_state state;
+	enum query_code code = feed_state_read(conn, &state, error);
 
-	feed_reader_fini(&reader);
-	return is_on && capture_is_possible() ? capture_start(conn, NULL, NULL, error) : QUERY_OK;
+	return code == QUERY_OK && state.is_on ? capture_start(conn, NULL, NULL, error) : code;
 }
 
 /* Runs the job as the writer would, and undoes it. */
@@ -92,7 +89,7 @@ static void execute(struct dry_run_thread *t, const struct write_job *job, struc
 		query_error_set(error, QUERY_INTERNAL, "%s", em.text);
 		return;
 	}
-	if (capture_if_on(conn, db, error) != QUERY_OK) {
+	if (capture_if_on(conn, error) != QUERY_OK) {
 		query_conn_free(conn);
 		return;
 	}

@@ -72,13 +72,12 @@ static struct feed_retention retention_of(const struct writer *w)
 				       atomic_load(&w->options.feed->keep_s)};
 }
 
-static int prune_for_batch(void *arg, sqlite3 *db, const struct capture_append *append)
+static int prune_for_batch(void *arg, uint64_t bytes)
 {
 	struct writer *w = arg;
 	struct feed_pruning pass = {.retention = retention_of(w),
-				    .budget_bytes = feed_pruning_budget(&w->feed.added_bytes, append->bytes)};
+				    .budget_bytes = feed_pruning_budget(&w->feed.added_bytes, bytes)};
 
-	(void)db;
 	return pass.budget_bytes > 0 ? feed_state_prune(w->conn, &pass) : SQLITE_OK;
 }
 
