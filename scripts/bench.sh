@@ -21,15 +21,15 @@ print_help() {
 	  --quick          short runs: a smoke test, not a measurement
 	  --only NAME      one of disk, store, pipeline, catchup, snapshot, memory, reads, writes, bulk, import, lag, tools,
 	                   failover, restart, add-replica, federation, flood, greedy, guarded, hosts, clients, large,
-	                   peers, bucket, vectors (needs npm); may be repeated
+	                   peers, bucket, feed, vectors (needs npm); may be repeated
 	  --beside REVISION
 	                   build that git revision, and compare it with this tree in alternating rounds (9, or --rounds):
 	                   memory, reads, writes, scans and failover, or those of them that --only names
 	  --size-gb N      large, bucket: size of the database (1); needs four to seven times that on the disk
 	  --part NAME      large: measure only this: the rest of a name tests/bench/large_NAME.py; may be repeated
 	  --postgres       compare with scratch servers of PostgreSQL 15, which is installed for it: writes with two standbys
-	                   of which one must confirm, federation with postgres_fdw between two servers; clients uses it
-	                   whenever it is installed
+	                   of which one must confirm, federation with postgres_fdw between two servers, feed with
+	                   wal2json; clients uses it whenever it is installed
 	  --json FILE      write every figure there
 	  --build-dir DIR  where to build (build/)
 	  --work-dir DIR   where databases are written (\$TMPDIR or /tmp): its disk is the one that is measured
@@ -72,7 +72,7 @@ while [ $# -gt 0 ]; do
 		shift 2
 		;;
 	--postgres)
-		yardstick_packages=(postgresql-15)
+		yardstick_packages=(postgresql-15 postgresql-15-wal2json)
 		arguments+=("$1")
 		shift
 		;;

@@ -34,6 +34,7 @@ import large  # noqa: E402
 import tools  # noqa: E402
 from beside import Beside  # noqa: E402
 from bench_cluster import BenchError, Client, Cluster, cpu_seconds, memory_kib  # noqa: E402
+from feed import Feed  # noqa: E402
 from postgres import Postgres  # noqa: E402
 
 ROWS = 100000
@@ -583,10 +584,13 @@ class Bench:
     def bucket(self):
         bucket.measure(self)
 
+    def feed(self):
+        Feed(self).run()
+
     # -- all of it
 
     STANDALONE = ("disk", "store", "pipeline", "catchup", "snapshot", "add-replica", "federation", "flood",
-                  "tools", "clients", "greedy", "guarded", "hosts", "peers", "large", "bucket")
+                  "tools", "clients", "greedy", "guarded", "hosts", "peers", "large", "bucket", "feed")
     CLUSTERED = ("memory", "reads", "writes", "bulk", "lag", "failover", "restart", "import", "vectors")
 
     def run(self):
@@ -727,7 +731,7 @@ def main():
     parser.add_argument("--only", action="append", choices=Bench.STANDALONE + Bench.CLUSTERED + ("scans",))
     parser.add_argument("--beside", metavar="BUILD", type=os.path.abspath, help="compare with this other build")
     parser.add_argument("--rounds", type=int, help="of --beside")
-    parser.add_argument("--postgres", action="store_true", help="writes, federation: compare with PostgreSQL")
+    parser.add_argument("--postgres", action="store_true", help="writes, federation, feed: compare with PostgreSQL")
     parser.add_argument("--json", metavar="FILE", help="write everything measured there")
     parser.add_argument("--http-port", type=int, default=18480)
     parser.add_argument("--workers", type=int, default=2, help="threads of the bare evhttp server")

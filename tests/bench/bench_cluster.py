@@ -2,6 +2,7 @@
 
 import json
 import os
+import re
 import signal
 import socket
 import ssl
@@ -156,6 +157,16 @@ class Cluster:
         if done.returncode != 0:
             raise BenchError("status: exit %d: %s" % (done.returncode, done.stderr.decode()))
         return json.loads(done.stdout)
+
+    def reload(self, settings):
+        """Replaces these sections of cluster.json."""
+        path = os.path.join(self.data_dir, "cluster.json")
+        with open(path, encoding="utf-8") as f:
+            text = "".join(line for line in f if not line.lstrip().startswith("//"))
+        with open(path, "w", encoding="utf-8") as f:
+            json.dump(json.loads(re.sub(r",(\s*})", r"\1", text)) | settings, f)
+        subprocess.run([self.supervisor_path, "reload", "--data-dir", self.data_dir], check=True, timeout=60,
+                       stdout=subprocess.DEVNULL)
 
     def wait_whole(self, timeout_s=60.0):
         """Waits until there is a master and every node is up and has what was committed at the first look. The nodes'

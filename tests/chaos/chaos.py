@@ -9,8 +9,9 @@ A run: a cluster of three nodes, its data on a small file system of its own wher
 record every request and answer; the faults of schedule.py, printed before they are done. Then everything is healed, must
 come up and take writes again, and the history is judged: registers must be linearizable (linear.py), lists, bank and
 single rows must hold what was acknowledged once and in order (checks.py), LSNs must never go back, and all nodes must
-end with the same checksum and pass SQLite's integrity check and a scrub. The seed decides faults and requests, but not
-the processes' own timing. SIGKILL of everything stands for a power cut as far as processes go: the kernel keeps what
+end with the same checksum and pass SQLite's integrity check and a scrub. A plain SQLite that has applied the change feed
+must end with the same rows. The seed decides faults and requests, but not the processes' own timing.
+SIGKILL of everything stands for a power cut as far as processes go: the kernel keeps what
 was written and not synced, so what fdatasync is worth is tests/sim's and the log's own tests' to show.
 
 With --hosts each node is on a test host of its own, and hosts are cut off, paused and switched off (host_breaker.py).
@@ -42,6 +43,7 @@ import schedule  # noqa: E402
 import workloads  # noqa: E402
 from support.cluster import ClusterError, Skip, remove_directory  # noqa: E402
 from breaker import Breaker  # noqa: E402
+from support.feed_copy import Follower  # noqa: E402
 from support.harness import Context, build_sanitizer  # noqa: E402
 from host_breaker import HostBreaker  # noqa: E402
 from support.hosts import Hosts  # noqa: E402
@@ -138,6 +140,7 @@ class Run:
         chosen = [workloads.BY_NAME[n](self.seed) for n in self.options.workloads]
         for w in chosen:
             c.ok("; ".join(w.tables()))
+        self.followers = self.start_followers()
         self.history = history.History(self.history_path)
         workers = [workloads.Worker(self, i, w) for i, w in enumerate(self.workloads_of_workers(chosen))]
         number = len(workers)
@@ -163,6 +166,14 @@ class Run:
         self.report(breaker, bad)
         return bad
 
+    def start_followers(self):
+        """Every fifth run has no change feed. With async, a failover may make a position GONE."""
+        if self.seed % 5 == 0 or self.options.durability == "async":
+            return []
+        self.cluster.ok("START FEED")
+        return [Follower(self.seed, lambda dice: self.client(dice.randrange(3), self.choose_node(dice, "stale")),
+                         snapshot=1)]
+
     def recover(self, workers):
         """With all faults undone the cluster serves again, and every client with it."""
         c = self.cluster
@@ -182,6 +193,8 @@ class Run:
         try:
             c.wait_converged(60)
             c.check_integrity()
+            for follower in self.followers:
+                follower.finish(c.client(), 60 * self.slow)
             for host in self.ctx.clusters:
                 self.scrub(host)
             self.ctx.check_logs()
