@@ -90,8 +90,8 @@ class Feed:
         args = bench.args
         self.rounds = args.rounds or (1 if args.quick else 7)
         self.rows = 100000 if args.quick else 1000000
-        self.off, self.on = (Cluster(args.build_dir, os.path.join(bench.work_dir, "feed%d" % i), args.http_port + 400 * i)
-                             for i in (0, 1))
+        self.off = Cluster(args.build_dir, os.path.join(bench.work_dir, "feed-off"), args.http_port)
+        self.on = Cluster(args.build_dir, os.path.join(bench.work_dir, "feed-on"), args.http_port + 400)
         self.results = bench.results["feed"] = {}
 
     def run(self) -> None:
@@ -162,8 +162,8 @@ class Feed:
                 sampler.join()
             return peak
 
-        self.show("memory for a transaction of %d rows" % self.rows, "%.0f MB", growth(self.on), max(growth(self.off), 0.1),
-                  "feed off")
+        self.show("memory for a transaction of %d rows" % self.rows, "%.0f MB", growth(self.on),
+                  max(growth(self.off), 0.1), "feed off")
 
     def drain(self) -> None:
         """Reads transactions of 1,000 rows that were written before."""
@@ -212,17 +212,15 @@ class Feed:
             return sum(rows for _, rows in busy[1:]) / (busy[-1][0] - busy[0][0])
 
         try:
-            self.set_sinks([{"name": "bench", "url": "http://127.0.0.1:%d/" % server.server_port, "from": "now"}])
+            sink = {"name": "bench", "url": "http://127.0.0.1:%d/" % server.server_port, "from": "now"}
+            self.on.reload({"feed": {"sinks": [sink]}})
             deadline = time.monotonic() + 20
-            while not any(row[2] for row in self.on.client().query("SHOW SINKS")["rows"]) and time.monotonic() < deadline:
+            while time.monotonic() < deadline and not any(r[2] for r in self.on.client().query("SHOW SINKS")["rows"]):
                 time.sleep(0.05)
             yield deliver
         finally:
-            self.set_sinks([])
+            self.on.reload({"feed": {"sinks": []}})
             server.server_close()
-
-    def set_sinks(self, sinks: list[dict[str, str]]) -> None:
-        self.on.reload({"feed": {"sinks": sinks}})
 
     def read_postgres_backlog(self) -> float:
         port = self.bench.args.http_port + 1620
@@ -265,5 +263,5 @@ class Feed:
             writes += [timed(client.sock, b'"status":"ok"') for _ in range(60)]
             with open_stream(self.on, "/changes", address, min_lsn=client.query(FILL % 1)["lsn"]) as s:
                 events += [timed(s, b'"commit"') for _ in range(60)]
-        self.show("from a write to its event on " + where, "%.2f ms", statistics.median(events), statistics.median(writes),
-                  "the write alone")
+        self.show("from a write to its event on " + where, "%.2f ms", statistics.median(events),
+                  statistics.median(writes), "the write alone")

@@ -6,13 +6,13 @@
     chaos.py --check HISTORY       judges a register's history once more
 
 A run: a cluster of three nodes, its data on a small file system of its own where mounting is permitted; clients that
-record every request and answer; the faults of schedule.py, printed before they are done. Then everything is healed, must
-come up and take writes again, and the history is judged: registers must be linearizable (linear.py), lists, bank and
-single rows must hold what was acknowledged once and in order (checks.py), LSNs must never go back, and all nodes must
-end with the same checksum and pass SQLite's integrity check and a scrub. A plain SQLite that has applied the change feed
-must end with the same rows. The seed decides faults and requests, but not the processes' own timing.
-SIGKILL of everything stands for a power cut as far as processes go: the kernel keeps what
-was written and not synced, so what fdatasync is worth is tests/sim's and the log's own tests' to show.
+record every request and answer; the faults of schedule.py, printed before they are done. Then everything is healed,
+must come up and take writes again, and the history is judged: registers must be linearizable (linear.py), lists, bank
+and single rows must hold what was acknowledged once and in order (checks.py), LSNs must never go back, and all nodes
+must end with the same checksum and pass SQLite's integrity check and a scrub. A plain SQLite that has applied the
+change feed must end with the same rows. The seed decides faults and requests, but not the processes' own timing.
+SIGKILL of everything stands for a power cut as far as processes go: the kernel keeps what was written and not synced,
+so what fdatasync is worth is tests/sim's and the log's own tests' to show.
 
 With --hosts each node is on a test host of its own, and hosts are cut off, paused and switched off (host_breaker.py).
 
