@@ -6,9 +6,17 @@
 #include "common/base/clock.h"
 #include "gateway/destinations.h"
 
+#define AS_OF_WAIT_MS 5000 /* a mistyped LSN must not hold a shell until its long timeout */
+
 static uint64_t visible_lsn(const struct front_worker *w)
 {
 	return store_visible_lsn(frontend_get_options(w->frontend)->store);
+}
+
+static bool is_overdue(const struct front_request *req, uint64_t now_ms)
+{
+	return now_ms >= req->deadline_ms ||
+	       (req->query->as_of[0] != '\0' && now_ms >= req->started_us / 1000 + AS_OF_WAIT_MS);
 }
 
 void wait_for_lsn_on_visible(struct front_worker *w)
@@ -24,7 +32,7 @@ void wait_for_lsn(struct front_request *req)
 
 	if (front_request_is_over(req))
 		return;
-	if (clock_mono_ms() >= req->deadline_ms) {
+	if (is_overdue(req, clock_mono_ms())) {
 		front_request_fail(req, QUERY_TIMEOUT,
 				   req->query->as_of[0] != '\0'
 				       ? "this node did not reach the requested LSN in time"
@@ -47,7 +55,7 @@ void wait_for_lsn_dispatch_due(struct front_worker *w)
 
 	for (req = TAILQ_FIRST(&w->waiting); req != NULL; req = next) {
 		next = TAILQ_NEXT(req, listed);
-		if (req->query->min_lsn > lsn && now_ms < req->deadline_ms &&
+		if (req->query->min_lsn > lsn && !is_overdue(req, now_ms) &&
 		    !atomic_load(http_request_gone(req->http)))
 			continue;
 		TAILQ_REMOVE(&w->waiting, req, listed);

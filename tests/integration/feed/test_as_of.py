@@ -78,8 +78,10 @@ def every_kind_of_read_shows_the_past(c):
     assert c.query(one + " AND n NOT LIKE ?", ["x" * 2000], as_of=then).rows == [[7]]
 
     c.ok("INSERT INTO toe VALUES (1), (2), (3)")
-    second = feed.events(c.client(), after=now)[1]
+    _, second, _, commit = feed.events(c.client(), after=now)
     assert c.query("SELECT n FROM toe", as_of=second["id"]).rows == [[1], [2]]
+    # Without a later event, a replica cannot know that it has everything up to a time.
+    assert c.ok(one, as_of=commit["time"], node=c.replicas()[0], consistency="stale")["node"] == c.master()
 
     endless = "SELECT count(*) FROM paw a, paw b, paw c"
     refused(c, "TIMEOUT", "ran out of time", endless, then, timeout_ms=20)
