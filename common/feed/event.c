@@ -23,39 +23,43 @@ void feed_entry_end(struct buf *out, size_t offset)
 	store_u32le(out->data + offset + 1, (uint32_t)(out->len - offset - FEED_ENTRY_HEAD));
 }
 
-/* Skips a value, and returns its length in bytes. */
-static size_t skip_value(struct rd *in)
+/* The length in bytes of a value that the encoder has just written. It runs three times for each updated column. */
+static inline size_t value_length(const uint8_t *value)
 {
-	size_t left = in->left;
-	struct query_value unused;
+	size_t len = 1;
+	uint64_t number = 0;
 
-	typed_value_read(in, &unused);
-	assert(!in->bad);
-	return left - in->left;
+	if (*value >= TYPED_SHORT_TEXT || *value <= TYPED_REAL)
+		return *value == TYPED_REAL ? 9 : (*value & 0xC0) == TYPED_SHORT_TEXT ? 1u + (*value & 0x3F) : 1;
+	do
+		number |= (uint64_t)(value[len] & 0x7F) << 7 * (len - 1);
+	while (value[len++] >= 0x80);
+	return *value == TYPED_INTEGER ? len : len + (size_t)number;
 }
 
 void feed_update_end(struct buf *out, size_t offset, size_t columns)
 {
-	struct rd old, new;
-	uint8_t *to;
+	uint8_t *old, *new, *to;
 
 	if (out->failed)
 		return;
-	rd_init(&old, out->data + offset + FEED_ENTRY_HEAD, out->len - offset - FEED_ENTRY_HEAD);
-	new = old;
+	old = new = out->data + offset + FEED_ENTRY_HEAD;
 	for (size_t i = 0; i <= columns; i++)
-		skip_value(&new);
-	to = out->data + out->len - new.left;
+		new += value_length(new);
+	to = new;
 	for (size_t i = 0; i <= columns; i++) {
-		size_t old_len = skip_value(&old), len = skip_value(&new);
+		size_t old_len = value_length(old), len = value_length(new);
 
-		if (len == old_len && memcmp(old.p - len, new.p - len, len) == 0) {
+		if (len == old_len && memcmp(old, new, len) == 0) {
 			*to++ = FEED_SAME_VALUE;
 		} else {
-			memmove(to, new.p - len, len);
+			memmove(to, new, len);
 			to += len;
 		}
+		old += old_len;
+		new += len;
 	}
+	assert(new == out->data + out->len);
 	out->len = (size_t)(to - out->data);
 	feed_entry_end(out, offset);
 }

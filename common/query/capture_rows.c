@@ -185,6 +185,17 @@ void capture_all_rows(struct capture *cp, const char *name)
 
 /* ---- the hook */
 
+/* Like query_value_from_sqlite(), but SQLite need not copy a text to terminate it. */
+static bool convert(struct query_value *v, sqlite3_value *value)
+{
+	if (sqlite3_value_type(value) != SQLITE_TEXT)
+		return query_value_from_sqlite(v, value);
+	v->type = QUERY_TEXT;
+	v->data.bytes = sqlite3_value_blob(value);
+	v->data.len = (size_t)sqlite3_value_bytes(value);
+	return v->data.bytes != NULL || v->data.len == 0;
+}
+
 /* Appends the row with the hook's values. Returns false if they may be wrong, and after an error. is_stored: they come
  * from a record, which may lack the last columns. */
 static bool put_reported_row(struct capture *cp, const struct feed_table *t, value_getter *get, int64_t rowid,
@@ -201,7 +212,7 @@ static bool put_reported_row(struct capture *cp, const struct feed_table *t, val
 	for (const struct feed_column *column = t->columns; column < t->columns + t->count; column++) {
 		int rc = get(cp->c->db, column->cid, &value);
 
-		if (rc != SQLITE_OK || !query_value_from_sqlite(&v, value))
+		if (rc != SQLITE_OK || !convert(&v, value))
 			return capture_check(cp, rc != SQLITE_OK ? rc : SQLITE_NOMEM);
 		if (v.type == QUERY_NULL && column->has_default && is_stored) {
 			out->len = start;
