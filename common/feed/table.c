@@ -40,6 +40,12 @@ static int read_kind(struct feed_table *t, sqlite3 *db, const char *name)
 		rc = t->name != NULL && t->columns != NULL ? SQLITE_OK : SQLITE_NOMEM;
 	}
 	sqlite3_finalize(list);
+	if (rc == SQLITE_OK && t->makes_events && sqlite3_strglob(FEED_UNDECLARED_SHADOW, t->name) == 0 &&
+	    (rc = prepare(db, sqlite3_mprintf("SELECT 1 WHERE %Q NOT IN (" FEED_SHADOW_TABLES ")", t->name), &list)) ==
+		SQLITE_OK) {
+		t->makes_events = sqlite3_step(list) == SQLITE_ROW;
+		rc = sqlite3_finalize(list);
+	}
 	return rc == SQLITE_DONE ? SQLITE_OK : rc;
 }
 

@@ -9,6 +9,12 @@
 
 #include "common/feed/event.h"
 
+/* Selects the names of all shadow tables. sqlite-vec fails to declare some of its own as such. */
+#define FEED_UNDECLARED_SHADOW "*_vector_chunks[0-9][0-9]"
+#define FEED_SHADOW_TABLES                                                                                             \
+	"SELECT name FROM pragma_table_list WHERE type = 'shadow' OR name GLOB '" FEED_UNDECLARED_SHADOW "' AND "      \
+	"substr(name, 1, length(name) - 16) IN (SELECT name FROM pragma_table_list WHERE type = 'virtual')"
+
 struct feed_column {
 	char *name;
 	int cid;          /* its index among all columns, including generated ones */

@@ -216,7 +216,7 @@ void capture_remove_shadow_events(struct capture *cp)
 	int rc;
 
 	f.shadows = first_row(cp, sqlite3_mprintf("SELECT CAST(group_concat(name || x'00', '') AS BLOB) "
-						  "FROM pragma_table_list WHERE type = 'shadow' GROUP BY type"));
+						  "FROM (" FEED_SHADOW_TABLES ") HAVING count(*)"));
 	if (f.shadows == NULL)
 		return;
 	rc = sqlite3_column_blob(f.shadows, 0) != NULL ? capture_buffer_drain(&cp->buffer, filter_row, &f)

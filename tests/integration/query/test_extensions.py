@@ -3,6 +3,7 @@ import glob
 import os
 
 from support.backups import back_up, restored
+from support.feed import events, newest
 from support.harness import scenario
 from support.hosts import Hosts
 from support.hrana import fails, open_stream
@@ -53,6 +54,7 @@ def survives(c, settings, sql, rows):
 def sqlite_vec_works_everywhere(ctx):
     settings = with_sqlite_vec(ctx)
     c = ctx.cluster(settings=settings).start()
+    c.ok("START FEED")
     c.ok("CREATE VIRTUAL TABLE v USING vec0(e float[384]); CREATE TABLE t(e CHECK (vec_length(e) = 1), n AS "
          "(vec_to_json(e)));"
          "INSERT INTO t VALUES (vector('[1]'));INSERT INTO v(rowid, e) SELECT s.value,"
@@ -62,6 +64,7 @@ def sqlite_vec_works_everywhere(ctx):
     stream = open_stream(c).run("BEGIN", "DELETE FROM v WHERE rowid = 8")
     assert stream.rows(NEAREST) == [(7,), (6,)] and c.query(NEAREST).rows == [[7], [8]]
     stream.run("ROLLBACK", "BEGIN", "DELETE FROM v WHERE rowid = 7", "COMMIT")
+    assert {e["table"] for e in events(c.client(), after="oldest") if "table" in e} == {"t"}
     assert ask(c, add(c, "reader", "read"), "SELECT vec_length('[1,2]')").value == 2
     c.query("SELECT load_extension(?)", settings["sql"]["extensions"]).must_fail(403, "FORBIDDEN")
     survives(c, settings, NEAREST, [[8], [6]])
@@ -73,12 +76,17 @@ def spatialite_writes_from_a_select(ctx):
     c = ctx.cluster(settings=settings).start()
     assert c.query("SELECT InitSpatialMetadata(1, 'WGS84')", node=c.replicas()[0], consistency="stale").value == 1
     assert c.query("SELECT InitSpatialMetadata(1)").value == 0
+    c.ok("START FEED")
+    start = newest(c.client())
     c.ok("CREATE TABLE place(name)")
     stream = open_stream(c).run("BEGIN")
     assert stream.value("SELECT AddGeometryColumn('place', 'at', 4326, 'POINT', 'XY')") == 1
     stream.run("INSERT INTO place VALUES ('den', MakePoint(1, 1, 4326))")
     c.ok("SELECT count(*) FROM place")
     stream.run("COMMIT", "BEGIN TRANSACTION READONLY")
+    changes = events(c.client(), after=start, tables="place")
+    assert any(e["op"] == "schema" and e["sql"].startswith('ALTER TABLE "place" ADD COLUMN') for e in changes), changes
+    assert [list(e["new"]) for e in changes if e["op"] == "insert"] == [["name", "at"]]
     index = "SELECT CreateSpatialIndex('place', 'at')"
     with fails("SQLITE_READONLY"):
         stream.run(index)
