@@ -20,7 +20,7 @@
 #define SLICE_US      1000 /* Turns give way to the worker's other requests after this time. */
 
 #define REST_SENT_US   400 /* for each response that has sent something since the previous round */
-#define REST_SILENT_US 20  /* for each other one */
+#define REST_SILENT_US 100 /* for each other one */
 #define REST_FREE_US   (4 * REST_SENT_US)
 #define REST_MAX_US    50000
 #define BURST_US       100000

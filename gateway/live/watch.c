@@ -23,7 +23,7 @@
 #define RESTS_PER_RUN    4
 /* After a comparison that finds no change, a watch pauses 1 µs for each of its pages and each watch of the node. All
  * comparisons together then take about 2% of a core. The rounds of live.c make shorter pauses unnecessary. */
-#define PAUSE_MS_MIN 10
+#define PAUSE_MS_MIN 50
 #define PAUSE_MS_MAX 250
 
 struct watch {
