@@ -222,6 +222,56 @@ paths:
         "504": {$ref: "#/components/responses/Timeout"}
         default: {$ref: "#/components/responses/OtherError"}
 
+  /watch:
+    parameters:
+      - {name: interval_ms, in: query, schema: {$ref: "#/components/schemas/Interval"}}
+      - {name: min_lsn, in: query, schema: {$ref: "#/components/schemas/MinLsn"}}
+      - {name: Last-Event-ID, in: header, description: It overrides `min_lsn`., schema: {type: string}}
+      - {name: timeout_ms, in: query, schema: {$ref: "#/components/schemas/Timeout"}}
+      - {name: integers, in: query, schema: {$ref: "#/components/schemas/Integers"}}
+      - {name: token, in: query, description: A token whose role is exactly `read`., schema: {type: string}}
+    get:
+      operationId: getWatch
+      tags: [SQL]
+      summary: Run a live query
+      description: Sends the response of `/query` as one line, and again whenever its rows have changed.
+      x-role: read
+      parameters:
+        - {name: sql, in: query, required: true, description: Statements that only read., schema: {type: string}}
+        - {name: params, in: query, description: The parameters as a JSON array or object., schema: {type: string}}
+        - {name: format, in: query, schema: {type: string, enum: [rows, objects]}}
+        - {name: column_names, in: query, schema: {$ref: "#/components/schemas/ColumnNames"}}
+      responses: &watch_responses
+        "200":
+          description: |
+            Each line has the schema `QueryResponse`, or is empty. If the live query fails later, its last line has the
+            schema `Error`.
+          content:
+            application/x-ndjson:
+              schema: {type: string}
+            text/event-stream:
+              schema: {type: string}
+        "400": {$ref: "#/components/responses/BadRequest"}
+        "401": {$ref: "#/components/responses/Unauthorized"}
+        "403": {$ref: "#/components/responses/Forbidden"}
+        "413": {$ref: "#/components/responses/TooLarge"}
+        "429": {$ref: "#/components/responses/Overloaded"}
+        "504": {$ref: "#/components/responses/Timeout"}
+        default: {$ref: "#/components/responses/OtherError"}
+    post:
+      operationId: postWatch
+      tags: [SQL]
+      summary: Run a live query that is given as for /query
+      x-role: read
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: {$ref: "#/components/schemas/QueryRequest"}
+          application/sql:
+            schema: {type: string}
+      responses: *watch_responses
+
   /health:
     get:
       operationId: getHealth
@@ -745,6 +795,7 @@ components:
         integers: {$ref: "#/components/schemas/Integers"}
         column_names: {$ref: "#/components/schemas/ColumnNames"}
         as_of: {$ref: "#/components/schemas/AsOf"}
+        interval_ms: {$ref: "#/components/schemas/Interval"}
         request_id: {$ref: "#/components/schemas/RequestId"}
     Parameters:
       description: An array binds `?` and `?1`. An object binds `:name`, `@name` and `$name`.
@@ -785,6 +836,12 @@ components:
       type: integer
       format: int64
       minimum: 1
+    Interval:
+      description: The minimum time between two runs of a live query, in milliseconds. Only `/watch` accepts it.
+      type: integer
+      minimum: 0
+      maximum: 86400000
+      default: 50
     Format:
       description: Returns each row as an array, as an object, or as a line. `ndjson` is for a single read in `sql`.
       type: string

@@ -30,7 +30,7 @@ void read_set_record(struct read_set *set, sqlite3 *db)
 {
 	struct db_file *f = db_file_of(db);
 
-	assert(f != NULL && f->kind == DB_READER && f->lock == SQLITE_LOCK_NONE);
+	assert(f != NULL && f->kind == DB_READER);
 	f->read_set = set;
 }
 
@@ -85,8 +85,9 @@ bool read_set_has_changed(const struct read_set *set, sqlite3 *db)
 	struct snapshot now;
 	uint64_t sum;
 
-	assert(f != NULL && f->lock == SQLITE_LOCK_NONE);
-	if (set->is_incomplete || set->count == 0)
+	assert(f != NULL);
+	/* An extension may have left a transaction open, whose pin must stay. */
+	if (set->is_incomplete || set->count == 0 || f->lock != SQLITE_LOCK_NONE)
 		return true;
 	now = snapshots_pin(&f->store->snapshots, f->pin);
 	sum = hash_settings(f->store, now);

@@ -90,7 +90,7 @@ def requests_have_several_forms_and_clear_errors(c):
 
     refused = {
         "BAD_REQUEST": [{"sql": sql} for sql in ("DELETE FROM den", "SELECT 1; DROP TABLE den", "VACUUM", "",
-                                                 "SHOW REPLICAS", "REMOVE REPLICA node9",
+                                                 "SHOW REPLICAS", "START FEED",
                                                  "SELECT * FROM 127.0.0.1:%d@den" % c.port)] +
         [{"sql": "SELECT ?", "params": text} for text in ("", "1", "[1", "[]", '[1],"token":"x"')] +
         [{"sql": "SELECT 1", **more} for more in ({"as_of": lsn}, {"format": "ndjson"}, {"interval_ms": -1}, {"x": 1},

@@ -114,8 +114,10 @@ def document_is_valid_and_matches_the_routes_and_responses(c):
     query(200, {"sql": "START FEED"})
     call(200, "/changes", "/changes?follow=0")
     call(410, "/changes", "/changes?after=1-00000000")
+    call(400, "/watch", "/watch?sql=VACUUM")
+    call(413, "/watch", body='{"sql":"SELECT zeroblob(2000000)"}')
     for path in document["paths"]:
-        if path not in ("/query", "/changes", "/tokens"):
+        if path not in ("/query", "/changes", "/watch", "/tokens"):
             call(200, path, path.format(request_id="order-1749", file="main.js", id="0"))
     call(200, "/ready", "/ready?version=true")
     call(200, "/status", node=replica)
@@ -123,5 +125,5 @@ def document_is_valid_and_matches_the_routes_and_responses(c):
     call(503, "/master", node=replica)
     call(400, "/events", "/events?last=0")
     call(400, "/tokens", body="a single host shares no tokens")
-    assert succeeded == set(document["paths"]) - {"/tokens"}
+    assert succeeded == set(document["paths"]) - {"/tokens", "/watch"}  # a live query does not end
     validate(c, samples)

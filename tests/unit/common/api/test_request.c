@@ -382,6 +382,26 @@ static void test_a_script_has_its_options_beside_it(void)
 			QUERY_BAD_REQUEST);
 }
 
+UNIT_TEST(a_script_takes_one_json_value_as_its_parameters)
+{
+	static const char *const texts[] = {"[7, \"cub\"]", "", "7", "[7", "[7] 8", "[[7]]"};
+	struct query_error error;
+	struct query_request *r;
+
+	for (size_t i = 0; i < sizeof(texts) / sizeof(texts[0]); i++) {
+		CU_ASSERT_EQUAL_FATAL(
+		    query_request_parse_script(&r, "SELECT ?, ?", 11, &(struct query_option){0}, &limits, &error),
+		    QUERY_OK);
+		UNIT_EQ(query_request_parse_params(r, texts[i], strlen(texts[i]), &error),
+			i == 0 ? QUERY_OK : QUERY_BAD_REQUEST);
+		if (i == 0) {
+			UNIT_EQ(r->statements[0].param_count, 2);
+			UNIT_STR_EQ(r->statements[0].params[1].value.data.bytes, "cub");
+		}
+		query_request_free(r);
+	}
+}
+
 int main(void)
 {
 	static const struct unit_test tests[] = {
