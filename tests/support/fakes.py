@@ -57,8 +57,8 @@ class Listener:
 
 
 class Relay(Listener):
-    """A TCP connection passed on to far_port, whose answers break at a byte: limit None passes all on. then: "close", or
-    "stall" until close(). Counts connections."""
+    """A TCP connection passed on to far_port, whose answers break at a byte: limit None passes all on. then: "close",
+    "shutdown", or "stall" until close(). Counts connections."""
 
     def __init__(self, port):
         self.far_port, self.limit, self.then = port, None, "close"
@@ -74,7 +74,8 @@ class Relay(Listener):
             with near, socket.create_connection(("127.0.0.1", self.far_port)) as far:
                 threading.Thread(target=self.pump_requests, args=(near, far), daemon=True).start()
                 self.pump_answers(far, near)
-                near.shutdown(socket.SHUT_RDWR)  # close() sends nothing while the other thread is in recv()
+                if self.then == "shutdown":  # close() sends nothing while the other thread is in recv()
+                    near.shutdown(socket.SHUT_RDWR)
         except OSError:
             pass  # one of the two has gone
         with self.lock:

@@ -46,7 +46,7 @@ def browser_goes_on_after_a_failover_and_a_broken_snapshot(c):
         b.wait_for("Ursa: 310 kg", "#bears")
         b.run(FOLLOW, "changes", "http://%s/changes?token=%s" % (endpoint, token))
         await_lines(c, b, "changes", "line.op === 'position'")
-        relay.limit = 20000
+        relay.limit, relay.then = 20000, "shutdown"
         b.run(FOLLOW, "copy", "http://%s/changes?snapshot=1&tables=berry&token=%s" % (relay.address, token))
         await_lines(c, b, "copy", "line.op === 'insert'")
         relay.limit = None
