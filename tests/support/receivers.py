@@ -37,10 +37,10 @@ class Webhook(Listener):
                 body = f.read(length)
                 if len(body) != length:
                     return
-                self.heads.append((request_line.decode().strip(), headers))
                 response = self.response
                 if response == self.OK:
                     self.batches.append(body)
+                self.heads.append((request_line.decode().strip(), headers))
                 connection.sendall(response or b"")
 
 
@@ -48,7 +48,8 @@ class PullPeer(Listener):
     """A PULL socket at url, and a PUSH socket at ack_url that returns each batch's last id while `acknowledges`."""
 
     def __init__(self):
-        self.batches, self.acknowledges, self.connection, self.ack_peers = [], True, None, queue.Queue()
+        self.batches, self.dropped, self.acknowledges = [], [], True
+        self.connection, self.acks, self.ack_peers = None, None, queue.Queue()
         self.ack_listener = Listener()
         self.ack_listener.serve = lambda s: self.ack_peers.put(sp.Peer.accepted(s, sp.PUSH))
         super().__init__()
@@ -59,7 +60,7 @@ class PullPeer(Listener):
         self.acks = acks = self.ack_peers.get()
         while True:
             batch, acknowledges = peer.receive(), self.acknowledges
-            self.batches.append(batch)
+            (self.batches if acknowledges else self.dropped).append(batch)
             ids = [event["id"] for event in events_of([batch]) if "id" in event]
             if ids and acknowledges:
                 acks.send(ids[-1].encode())

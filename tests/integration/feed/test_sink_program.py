@@ -1,4 +1,4 @@
-"""grizzly-sink: each kind of receiver and its failures, over pipes."""
+"""grizzly-sink: each kind of receiver and its failures over pipes, and all kinds behind a cluster."""
 import json
 import os
 import pathlib
@@ -6,10 +6,11 @@ import shutil
 import socket
 import subprocess
 
+from support import feed
 from support.certs import make_certs
 from support.cluster import wait_until
 from support.harness import scenario
-from support.receivers import MockKafka, PullPeer, Webhook
+from support.receivers import MockKafka, PullPeer, Webhook, events_of
 
 SNAPSHOT = b'{"op":"snapshot","lsn":7}\n{"op":"insert","lsn":7,"table":"t","key":["id"],"rowid":9,"new":{"id":9}}\n'
 
@@ -122,7 +123,7 @@ def nng_with_an_ack_url_waits_for_the_last_id(ctx):
         assert peer.batches == batches
         peer.acknowledges = False
         sink.send(insert(4))
-        wait_until(lambda: len(peer.batches) == 4, 10 * ctx.patience, "the batch")
+        wait_until(lambda: peer.dropped, 10 * ctx.patience, "the batch")
         peer.acks.send(b"3-5be0c11d")
         peer.disconnect()
         assert sink.reply() == peer.address + " closed the connection"
@@ -187,3 +188,45 @@ def kafka_gets_envelopes_and_reports_failures(ctx):
     assert len(large["after"]["v"]) == 1_500_000
     write(ctx, "librdkafka.so.1", "")
     assert once(ctx, url, LD_LIBRARY_PATH=ctx.directory).startswith("Kafka needs the package librdkafka1: ")
+
+
+@scenario(start=False, timeout_s=120, quick=False)
+def every_kind_gets_all_events_in_order_over_a_failover(ctx):
+    hook, peer, kafka = Webhook(), PullPeer(), MockKafka(ctx)
+    c = ctx.cluster(settings={"feed": {"sinks": [
+        {"name": "hook", "url": "http://%s/hook?key=secret" % hook.address, "token_file": "token"},
+        {"name": "nng", "url": peer.url, "ack_url": peer.ack_url},
+        {"name": "kafka", "url": "kafka://%s/db" % kafka.address}]}}).start()
+    c.ok("START FEED")
+    c.ok("""CREATE TABLE "polar bear"(id INTEGER PRIMARY KEY, n, photo DEFAULT x'00ff')""")
+
+    def count(numbers):
+        for n in numbers:
+            c.ok('INSERT INTO "polar bear"(id, n) VALUES (?1 % 3, ?1) ON CONFLICT DO UPDATE SET n = ?1', [n])
+
+    def wait_delivered():
+        seq = feed.changes(c.client())[-1]["seq"]
+        c.wait(lambda: [row[2].split("-")[0] for row in c.ok("SHOW SINKS")["rows"] if row[2]] == [str(seq)] * 3,
+               30, "the sinks to reach %d" % seq)
+
+    count(range(10))
+    wait_delivered()
+    hook.response, peer.acknowledges = None, False  # The new master must send these events again.
+    count(range(10, 20))
+    c.wait(lambda: peer.dropped and len(hook.heads) > len(hook.batches), 10, "batches that are not confirmed")
+    hook.response, peer.acknowledges = Webhook.OK, True
+    c.kill(c.master())
+    c.wait_writable()
+    count(range(20, 30))
+    wait_delivered()
+
+    wanted = feed.events(c.client(), after="oldest")
+    for receiver in hook, peer:
+        assert list({e["seq"]: e for e in events_of(receiver.batches)}.values()) == wanted
+    assert hook.heads[-1][1]["Authorization"] == "Bearer " + c.token
+    messages = kafka.read("db.polar_bear-59442fdd")
+    for i in range(3):
+        rows = {value["source"]["seq"]: value["after"] for _, key, value in messages if key == {"id": i}}
+        assert list(rows.values()) == [{"id": i, "n": n, "photo": "AP8="} for n in range(i, 30, 3)]
+    assert "polar bear" in kafka.read("db")[0][2]["ddl"]
+    assert not [path for path in ctx.logs() if "secret" in pathlib.Path(path).read_text()]

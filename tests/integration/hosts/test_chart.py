@@ -119,6 +119,13 @@ def values_reach_the_objects_unchanged(ctx):
     assert container_of(objects)["args"][-2:] == ["--restore-from", "s3://bucket/db"]
     assert container_of(objects)["readinessProbe"]["httpGet"]["scheme"] == "HTTPS"
 
+    example = re.search(r"```yaml\n(settings:\n  feed:.*?)```", read_document(ctx.cluster(), "docs/kubernetes.md"), re.S)
+    (values,) = parse_yaml(ctx, example[1])
+    objects = render(ctx, **values)
+    assert settings_of(objects)["feed"] == values["settings"]["feed"]
+    assert values["extraVolumeMounts"][0] in container_of(objects)["volumeMounts"]
+    assert values["extraVolumes"][0] in pod_of(objects)["spec"]["volumes"]
+
     first, second = (render(ctx, "x" * 52 + last) for last in "ab")
     assert not first.keys() & second.keys()
     assert all(len(name) <= (52 if kind == "StatefulSet" else 63) for kind, name in first)
