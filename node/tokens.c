@@ -5,46 +5,21 @@
 #include <stdbool.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/stat.h>
 
 #include "common/base/log.h"
 #include "common/auth/token.h"
+#include "common/file/stamp.h"
 
 #define TOKENS_PATH "tokens"
-
-/* A file as it was when it was loaded last. */
-struct seen {
-	struct timespec modified;
-	ino_t inode; /* 0: there was none */
-	off_t size;
-};
 
 struct tokens {
 	struct auth *auth;
 	const char *token_path;
 	uint8_t cluster_id[16];
 	pthread_mutex_t mutex; /* guards what follows */
-	struct seen token, file;
+	struct file_stamp token, file;
 	uint64_t failures_total, changes_total;
 };
-
-/* Looked at before it is read: a change in between is seen the next time. True: it is another one than before. */
-static bool has_changed(struct seen *seen, const char *path)
-{
-	struct seen now = {0};
-	struct stat st;
-	bool changed;
-
-	if (stat(path, &st) == 0) {
-		now.modified = st.st_mtim;
-		now.inode = st.st_ino;
-		now.size = st.st_size;
-	}
-	changed = now.inode != seen->inode || now.size != seen->size || now.modified.tv_sec != seen->modified.tv_sec ||
-		  now.modified.tv_nsec != seen->modified.tv_nsec;
-	*seen = now;
-	return changed;
-}
 
 static enum db_err load_first(struct tokens *t, struct errmsg *em)
 {
@@ -78,7 +53,7 @@ static enum db_err load_file(struct tokens *t, struct errmsg *em)
 }
 
 /* What is damaged is looked at again when it changes, what could not be read the next time. */
-static void note_failure(struct tokens *t, struct seen *seen, enum db_err err, const struct errmsg *em)
+static void note_failure(struct tokens *t, struct file_stamp *seen, enum db_err err, const struct errmsg *em)
 {
 	t->failures_total++;
 	if (err != DB_CORRUPT && err != DB_INVALID && err != DB_NOTFOUND)
@@ -92,10 +67,10 @@ void tokens_look(struct tokens *t)
 	enum db_err err;
 
 	pthread_mutex_lock(&t->mutex);
-	err = has_changed(&t->token, t->token_path) ? load_first(t, &em) : DB_OK;
+	err = file_stamp_update(&t->token, t->token_path) ? load_first(t, &em) : DB_OK;
 	if (err != DB_OK)
 		note_failure(t, &t->token, err, &em);
-	err = has_changed(&t->file, TOKENS_PATH) ? load_file(t, &em) : DB_OK;
+	err = file_stamp_update(&t->file, TOKENS_PATH) ? load_file(t, &em) : DB_OK;
 	if (err != DB_OK)
 		note_failure(t, &t->file, err, &em);
 	pthread_mutex_unlock(&t->mutex);
@@ -106,7 +81,7 @@ enum db_err tokens_reload(struct tokens *t, uint64_t *checksum, struct errmsg *e
 	enum db_err err;
 
 	pthread_mutex_lock(&t->mutex);
-	has_changed(&t->file, TOKENS_PATH); /* notes what is about to be loaded */
+	file_stamp_update(&t->file, TOKENS_PATH); /* notes what is about to be loaded */
 	err = load_file(t, em);
 	if (err != DB_OK)
 		note_failure(t, &t->file, err, em);
@@ -128,7 +103,7 @@ enum db_err tokens_create(struct tokens **out, const uint8_t cluster_id[16], con
 	memcpy(t->cluster_id, cluster_id, sizeof(t->cluster_id));
 	err = auth_create(&t->auth, cluster_id, em);
 	if (err == DB_OK) {
-		has_changed(&t->token, token_path);
+		file_stamp_update(&t->token, token_path);
 		err = load_first(t, em);
 	}
 	if (err != DB_OK) {

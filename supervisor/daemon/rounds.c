@@ -62,16 +62,15 @@ static void start_if_due(struct rounds *r, const struct cluster_config *config, 
 			 uint64_t term, uint64_t now_ms)
 {
 	struct plan_master facts = {.committed_lsn = master->committed_lsn, .hole_lsn = master->archive.hole_lsn};
-	struct round_state last;
-	bool known = round_state_read(&last) && last.backup_us > 0, due;
+	bool known = r->last.backup_us > 0, due;
 
-	if (last.lsn != r->base_lsn || master->archive.bytes < r->base_bytes) {
-		r->base_lsn = last.lsn;
+	if (r->last.lsn != r->base_lsn || master->archive.bytes < r->base_bytes) {
+		r->base_lsn = r->last.lsn;
 		r->base_bytes = master->archive.bytes;
 	}
 	facts.log_bytes = master->archive.bytes - r->base_bytes;
-	due = known && plan_backup_is_due(&last, &facts, config->archive.backup_interval_ms, clock_wall_us());
-	if (now_ms < r->retry_ms || (known && !due && last.done && r->checked_term == term))
+	due = known && plan_backup_is_due(&r->last, &facts, config->archive.backup_interval_ms, clock_wall_us());
+	if (now_ms < r->retry_ms || (known && !due && r->last.done && r->checked_term == term))
 		return;
 	r->child_term = term;
 	start(r, config, !due, now_ms);
@@ -88,7 +87,10 @@ void rounds_tick(struct rounds *r, const struct cluster *cluster, const struct c
 	if (config->archive.url[0] == '\0' || r->child.pidfd >= 0 || view.master == CLUSTER_NOBODY || view.stopping)
 		return;
 	cluster_node_view(cluster, view.master, now_ms, &master);
-	if (!master.local && unlink(ROUND_STATE_PATH) == 0) /* another host makes the backups now */
+	if (file_stamp_update(&r->last_stamp, ROUND_STATE_PATH))
+		round_state_read(&r->last);
+	/* Another host makes the backups now. */
+	if (!master.local && r->last_stamp.inode != 0 && unlink(ROUND_STATE_PATH) == 0)
 		*r = ROUNDS_NONE;
 	if (!master.local || !master.answered || !master.status.ready)
 		return;

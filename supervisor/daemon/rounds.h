@@ -8,6 +8,7 @@
 #define GRIZZLY_SUPERVISOR_DAEMON_ROUNDS_H
 
 #include "common/archive/round_state.h"
+#include "common/file/stamp.h"
 #include "supervisor/cluster/cluster.h"
 #include "supervisor/process/launcher.h"
 
@@ -20,6 +21,8 @@ struct rounds {
 	uint64_t retry_ms;     /* no child starts before this time */
 	bool archiver_failed;
 	uint64_t base_lsn, base_bytes; /* the archiver's byte count when the backup at base_lsn became known */
+	struct round_state last;       /* the contents of ROUND_STATE_PATH */
+	struct file_stamp last_stamp;
 };
 
 #define ROUNDS_NONE ((struct rounds){.child = PROCESS_NONE})

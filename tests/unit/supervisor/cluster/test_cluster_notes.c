@@ -7,7 +7,9 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <unistd.h>
 
+#include "supervisor/daemon/rounds.h"
 #include "tests/unit/supervisor/cluster/cluster_rig.h"
 #include "tests/unit/unit.h"
 
@@ -202,6 +204,31 @@ static void a_recovery_begins_without_an_election(void)
 	CU_ASSERT_EQUAL(masters, 1);
 	cluster_free(c);
 	free(out);
+}
+
+UNIT_TEST(the_last_backups_file_is_read_only_when_it_changes)
+{
+	struct rounds rounds = {.child = PROCESS_NONE, .retry_ms = UINT64_MAX}; /* so that no backup starts */
+	struct cluster_config config = {.archive.url = "s3://bucket"};
+	char dir[UNIT_PATH_MAX];
+	struct errmsg em = {0};
+	struct rig r;
+
+	unit_tmpdir(dir);
+	CU_ASSERT_FATAL(chdir(dir) == 0 && mkdir("run", 0700) == 0);
+	rig_serve(&r, 3);
+	for (uint64_t lsn = 1; lsn <= 2; lsn++) {
+		UNIT_OK(round_state_write(&(struct round_state){.lsn = lsn}, &em), &em);
+		rounds_tick(&rounds, r.c, &config, r.now_ms);
+		UNIT_EQ(rounds.last.lsn, lsn);
+		rounds.last.lsn = 99;
+		rounds_tick(&rounds, r.c, &config, r.now_ms);
+		UNIT_EQ(rounds.last.lsn, 99);
+	}
+	UNIT_EQ(unlink(ROUND_STATE_PATH), 0);
+	rounds_tick(&rounds, r.c, &config, r.now_ms);
+	UNIT_EQ(rounds.last.lsn, 0);
+	rig_fini(&r);
 }
 
 int main(void)
