@@ -114,6 +114,7 @@ static enum exit_code run_command(const struct arguments *a)
 				.daemon = a->daemon,
 				.join = a->join,
 				.bootstrap = a->bootstrap,
+				.peers_text = a->peers,
 				.restore_from = a->restore_from,
 				.config = a->config};
 	struct peer_list peers;

@@ -30,6 +30,7 @@ struct run_options {
 	const char *restore_from; /* an s3:// URL; NULL: not given */
 	bool bootstrap;   /* with join: make the cluster if all the other hosts wait for one */
 	struct peer_list *peers; /* NULL, or as parsed from --peers; config.joins is set then */
+	const char *peers_text;  /* NULL, or the value of --peers */
 	bool was_removed;        /* with peers, set by `run` itself: the cluster has removed this host's nodes */
 	bool founds;             /* likewise: this host makes the cluster */
 	struct datadir_options config;

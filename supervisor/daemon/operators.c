@@ -287,7 +287,7 @@ static void on_replace_due(evutil_socket_t fd, short what, void *arg)
 	nodes_record(o->nodes);
 	log_info("is replaced by \"%s\"", o->successor);
 	if (datadir_follow(o->options.data_dir, &em) == DB_OK)
-		replace_run(o->successor, o->options.data_dir, o->options.config->settings_path, &em);
+		replace_run(o->successor, o->options.data_dir, o->options.config, o->options.peer_list, &em);
 	log_error("the supervisor is not replaced: %s", em.text);
 }
 

@@ -26,6 +26,7 @@ struct operators_options {
 	struct cluster_config *config; /* changed by a reload */
 	char *data_dir;                /* PATH_MAX bytes, see datadir_follow() */
 	const char *host;
+	const char *peer_list; /* the value of --peers, or NULL */
 	struct timeline *timeline;
 	uint64_t started_ms;
 	void (*tell)(void *arg, const struct cluster_event *ev);

@@ -44,7 +44,7 @@ struct supervisor {
 	struct cluster_config config;
 	char host[MEMBERS_HOST_MAX];
 	char data_dir[PATH_MAX];
-	bool has_peers;
+	const char *peer_list;
 	uint64_t started_ms;
 	struct coordinator coordinator;
 	bool coordinator_is_open;
@@ -301,7 +301,7 @@ static enum db_err create_cluster(struct supervisor *s, struct errmsg *em)
 				    .misses = s->config.heartbeat.misses,
 				    .endpoint_port = (uint16_t)s->config.http_port,
 				    .lease_ms = config_patience_ms(&s->config),
-				    .has_peers = s->has_peers,
+				    .has_peers = s->peer_list != NULL,
 				    .claims = s->config.coordinator.etcd.count > 0,
 				    .stall_ms = s->config.heartbeat.stall_ms};
 	enum db_err err;
@@ -347,6 +347,7 @@ static enum db_err create_operators(struct supervisor *s, struct errmsg *em)
 					    .config = &s->config,
 					    .data_dir = s->data_dir,
 					    .host = s->host,
+					    .peer_list = s->peer_list,
 					    .timeline = &s->timeline,
 					    .started_ms = s->started_ms,
 					    .tell = feed,
@@ -491,7 +492,7 @@ static void note_supervisor(struct supervisor *s, enum timeline_kind kind, const
 }
 
 enum db_err supervisor_create(struct supervisor **out, const struct cluster_config *config, const char *data_dir,
-			      bool has_peers, struct errmsg *em)
+			      const char *peers, struct errmsg *em)
 {
 	struct cluster_event begin = {.type = CLUSTER_BEGIN, .node = CLUSTER_NOBODY};
 	struct supervisor *s = calloc(1, sizeof(*s));
@@ -501,7 +502,7 @@ enum db_err supervisor_create(struct supervisor **out, const struct cluster_conf
 	if (s == NULL)
 		return errmsg_set(em, DB_NOMEM, "no memory for the supervisor");
 	s->config = *config;
-	s->has_peers = has_peers;
+	s->peer_list = peers;
 	s->endpoint_fd = s->timeline.fd = -1;
 	s->started_ms = clock_mono_ms();
 	snprintf(s->data_dir, sizeof(s->data_dir), "%s", data_dir);

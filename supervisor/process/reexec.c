@@ -27,17 +27,24 @@ enum db_err replace_check(const char *program, struct errmsg *em)
 	return DB_OK;
 }
 
-enum db_err replace_run(const char *program, const char *data_dir, const char *settings, struct errmsg *em)
+enum db_err replace_run(const char *program, const char *data_dir, const struct cluster_config *config,
+			const char *peers, struct errmsg *em)
 {
-	const char *const args[] = {"grizzly-supervisor",
-				    "run",
-				    "--data-dir",
-				    data_dir,
-				    settings[0] != '\0' ? "--settings" : NULL,
-				    settings,
-				    NULL};
+	const char *args[11] = {"grizzly-supervisor", "run", "--data-dir", data_dir}, **next = args + 4;
 	sigset_t none, before;
 
+	if (config->settings_path[0] != '\0') {
+		*next++ = "--settings";
+		*next++ = config->settings_path;
+	}
+	if (peers != NULL) {
+		*next++ = "--peers";
+		*next++ = peers;
+	}
+	if (peers != NULL && config->name[0] != '\0') { /* The machine's own name may fit another entry of the list. */
+		*next++ = "--name";
+		*next++ = config->name;
+	}
 	if (close_range(STDERR_FILENO + 1, ~0u, CLOSE_RANGE_CLOEXEC) != 0)
 		return errmsg_errno(em, errno, "cannot give up the descriptors");
 	sigemptyset(&none); /* the new program would inherit blocked signals */

@@ -8,11 +8,13 @@
 #define GRIZZLY_SUPERVISOR_PROCESS_REEXEC_H
 
 #include "common/base/err.h"
+#include "common/config/config.h"
 
 /* Could the program be run? DB_INVALID: no absolute path; DB_NOTFOUND: no executable file. */
 enum db_err replace_check(const char *program, struct errmsg *em);
-/* Runs `program run --data-dir data_dir` in this process, with --settings unless settings is "". Returns only if that
- * failed; then nothing has changed. */
-enum db_err replace_run(const char *program, const char *data_dir, const char *settings, struct errmsg *em);
+/* Runs `program run --data-dir data_dir` in this process, with the --settings of config, and with --peers unless
+ * peers is NULL. Returns only if that failed; then nothing has changed. */
+enum db_err replace_run(const char *program, const char *data_dir, const struct cluster_config *config,
+			const char *peers, struct errmsg *em);
 
 #endif

@@ -231,3 +231,14 @@ def one_machine_grows_from_one_loopback_address_to_three(ctx):
     succeeds(start(1, entries[:1]), "the cluster is ready")
     succeeds(start(2, entries))
     machine.wait(lambda: voters() == ["yes"] * 3, 20, "three voters")
+
+
+@scenario(start=False)
+def a_restarted_supervisor_keeps_its_peers(ctx):
+    hosts = Peers(ctx, count=2).start()
+    second = hosts[2]
+    succeeds(second.command("restart", "supervisor"))
+    with open("/proc/%d/cmdline" % second.supervisor.pid) as file:
+        words = file.read().split("\0")
+    assert words[words.index("--peers") + 1] == ",".join(host.name for host in hosts)
+    hosts.wait_voters(*hosts)
