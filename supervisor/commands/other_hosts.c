@@ -77,17 +77,11 @@ enum db_err other_hosts_ask(const char *host, const char *request, struct comman
 
 enum port_state { PORT_CLOSED, PORT_OPEN, PORT_SILENT };
 
-static enum port_state try_port(const char *host, unsigned port)
+static enum port_state try_address(const struct addrinfo *at)
 {
 	const struct timeval patience = {CONNECT_TIMEOUT_MS / 1000, 0};
 	enum port_state state = PORT_SILENT;
-	char ip[INET6_ADDRSTRLEN];
-	struct addrinfo *at;
-	int fd;
-
-	if (bind_find(&at, address_book_get(ip, host) ? ip : host, port, NULL) != DB_OK)
-		return PORT_SILENT;
-	fd = socket(at->ai_family, SOCK_STREAM | SOCK_CLOEXEC, 0);
+	int fd = socket(at->ai_family, SOCK_STREAM | SOCK_CLOEXEC, 0);
 	if (fd >= 0 && setsockopt(fd, SOL_SOCKET, SO_SNDTIMEO, &patience, sizeof(patience)) == 0) {
 		if (connect(fd, at->ai_addr, at->ai_addrlen) == 0)
 			state = PORT_OPEN;
@@ -96,21 +90,45 @@ static enum port_state try_port(const char *host, unsigned port)
 	}
 	if (fd >= 0)
 		close(fd);
-	freeaddrinfo(at);
 	return state;
 }
 
-/* The supervisor and all nodes of a host hold its endpoint, so that closes when the last of them has ended. */
-static bool await_end(const struct members_entry *e, uint64_t timeout_ms)
+/* PORT_OPEN: one of the addresses that DNS has for host accepts. PORT_CLOSED: all of them refuse. */
+static enum port_state try_addresses(const char *host, unsigned port)
 {
-	uint64_t deadline_ms = clock_mono_ms() + timeout_ms;
+	enum port_state state = PORT_CLOSED;
+	struct addrinfo *found;
+
+	if (bind_find(&found, host, port, NULL) != DB_OK)
+		return PORT_SILENT;
+	for (const struct addrinfo *at = found; at != NULL && state != PORT_OPEN; at = at->ai_next) {
+		enum port_state here = try_address(at);
+
+		state = here == PORT_CLOSED ? state : here;
+	}
+	freeaddrinfo(found);
+	return state;
+}
+
+static enum port_state try_port(const char *host, unsigned port)
+{
+	char ip[INET6_ADDRSTRLEN];
+
+	return try_addresses(address_book_get(ip, host) ? ip : host, port);
+}
+
+/* The supervisor and all nodes of a host hold its endpoint, so that closes when the last of them has ended. A host that
+ * did not respond may have left its last address to another machine, so its addresses in DNS must refuse too. */
+static bool await_end(const struct members_entry *e, bool was_told)
+{
+	uint64_t deadline_ms = clock_mono_ms() + (was_told ? STOP_TIMEOUT_MS : CONNECT_TIMEOUT_MS);
 
 	while (try_port(e->host, e->endpoint_port) != PORT_CLOSED) {
 		if (clock_mono_ms() >= deadline_ms)
 			return false;
 		poll(NULL, 0, POLL_MS);
 	}
-	return true;
+	return was_told || try_addresses(e->host, e->endpoint_port) == PORT_CLOSED;
 }
 
 /* One node of each other host. */
@@ -151,7 +169,7 @@ enum exit_code other_hosts_stop(void)
 	for (n = 0; n < MEMBERS_MAX; n++) {
 		if ((others_of(&k) >> n & 1) == 0)
 			continue;
-		if (await_end(&entries[n], (told >> n & 1) != 0 ? STOP_TIMEOUT_MS : CONNECT_TIMEOUT_MS)) {
+		if (await_end(&entries[n], (told >> n & 1) != 0)) {
 			printf("host %s is stopped\n", entries[n].host);
 			continue;
 		}

@@ -233,3 +233,15 @@ def a_name_is_remembered_and_an_emptied_first_host_joins_again(ctx):
     first.join(third)
     rows.check()
     assert first.own_node() == "node4"
+
+
+@scenario(start=False, quick=False)
+def a_closed_port_at_a_former_address_does_not_prove_a_stop(ctx):
+    hosts = Hosts(ctx, count=2, names=True).start()
+    first, second = hosts
+    hosts.wait(lambda: book_of(first) == {second.name: second.address}, 20, "the second host's address")
+    second.kill_all()
+    hosts.set_dns({second.name: network.address(12)})  # no machine responds there
+    fails(first.command("stop", "--all"), 1, "host %s may still run" % second.name)
+    hosts.set_dns()
+    succeeds(first.command("stop", "--all"), "host %s is stopped" % second.name)
