@@ -36,6 +36,7 @@ struct gather_state {
 	/* Of this host itself: it has answered an invitation. */
 	bool invited;
 	/* GATHER_MEMBER: */
+	char cluster[33];  /* its cluster's id in hexadecimal, set by the caller of gather_answer(); may be "" */
 	bool serves;       /* it sees a master that has its lease, and has a node that can forward to it */
 	bool awaited;      /* its cluster is still being founded */
 	bool changing;     /* a node is being added or removed, so ADD REPLICA would be refused */
@@ -50,7 +51,7 @@ enum gather_action {
 	GATHER_NO_MASTER, /* wait: the cluster of host `via` has no master */
 	GATHER_NAME_USED, /* wait: host `via` hears a node of another host with our name */
 	GATHER_FOUND,     /* start a cluster with gather_found() */
-	GATHER_REMOVE,    /* send REMOVE REPLICA for the old_node of host `via` to that host */
+	GATHER_REMOVE,    /* send REMOVE REPLICA for the old_node of host `via` to that host, for its cluster only */
 	GATHER_JOIN,      /* send ADD REPLICA to host `via` */
 };
 

@@ -7,6 +7,7 @@
 
 #include "common/api/answer.h"
 #include "common/base/clock.h"
+#include "common/base/hex.h"
 #include "common/base/log.h"
 #include "common/client/http_client.h"
 #include "supervisor/net/addresses.h"
@@ -23,6 +24,8 @@ struct join_request {
 	struct event *timer;
 	uint64_t give_up_ms;
 	unsigned old_node; /* to be removed; 0: this host is to be added */
+	uint8_t cluster_id[16];
+	bool has_cluster_id;
 	bool under_way;
 	uint64_t ended_ms;
 	int status;
@@ -122,24 +125,26 @@ static void on_due(evutil_socket_t fd, short what, void *arg)
 		j->options.failed(j->options.arg, &em);
 }
 
-void join_request_send(struct join_request *j, const char *endpoint, unsigned old_node)
+void join_request_send(struct join_request *j, const char *endpoint, unsigned old_node, const char *cluster)
 {
 	if (j->under_way || (old_node == j->old_node && clock_mono_ms() - j->ended_ms < RETRY_MS))
 		return;
 	snprintf(j->endpoints[0], sizeof(j->endpoints[0]), "%s", endpoint);
 	j->old_node = old_node;
+	j->has_cluster_id = old_node != 0 && hex_parse(j->cluster_id, sizeof(j->cluster_id), cluster);
 	on_due(-1, 0, j);
 }
 
 /* Always offers our certificate: whether the cluster asks clients for one is not known yet. */
 static void tls_of(const void *arg, const char *address, bool member, struct client_tls *tls)
 {
-	const struct cluster_config *config = arg;
+	const struct join_request *j = arg;
+	const struct cluster_config *config = j->options.config;
 
 	(void)address;
 	(void)member;
 	client_tls_own(tls, config);
-	tls->cluster_id = NULL; /* this host does not know it yet */
+	tls->cluster_id = j->has_cluster_id ? j->cluster_id : NULL;
 	tls->cert_file = config->tls.cert_file;
 	tls->key_file = config->tls.key_file;
 }
@@ -168,8 +173,8 @@ static enum db_err read_endpoints(struct join_request *j, struct errmsg *em)
 enum db_err join_request_create(struct join_request **out, const struct join_request_options *options,
 				struct errmsg *em)
 {
-	const struct http_client_options client = {.tls_of = tls_of, .tls_arg = options->config};
 	struct join_request *j = calloc(1, sizeof(*j));
+	const struct http_client_options client = {.tls_of = tls_of, .tls_arg = j};
 	enum db_err err;
 
 	*out = NULL;

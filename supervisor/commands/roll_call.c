@@ -137,7 +137,8 @@ static void decide(struct roll_call *r)
 		r->ticket++; /* a late welcome must not give us the node that is about to be removed */
 	say(r, d);
 	if (d.action == GATHER_REMOVE || (d.action == GATHER_JOIN && !via->changing))
-		join_request_send(r->request, r->hosts[d.via].endpoint, d.action == GATHER_REMOVE ? via->old_node : 0);
+		join_request_send(r->request, r->hosts[d.via].endpoint, d.action == GATHER_REMOVE ? via->old_node : 0,
+				  via->cluster);
 }
 
 static void on_state(void *arg, enum db_err err, const struct json *answer)

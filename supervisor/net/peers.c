@@ -10,6 +10,7 @@
 #include "common/base/clock.h"
 #include "common/config/address_book.h"
 #include "common/config/config_hosts.h"
+#include "common/base/hex.h"
 #include "common/base/log.h"
 #include "supervisor/net/addresses.h"
 #include "supervisor/net/admission.h"
@@ -158,6 +159,7 @@ static struct json *answer_outsider(void *arg, const struct json *request)
 	if (state_asker(request) == NULL)
 		return answer_claim(ps, request);
 	state = gather_answer(ps->options.cluster, state_asker(request), clock_mono_ms());
+	hex_format(state.cluster, ps->options.config->cluster_id, sizeof(ps->options.config->cluster_id));
 	return state_answer(&state, NULL);
 }
 

@@ -1,6 +1,7 @@
 /* state_message.c - see state_message.h. */
 #include "supervisor/net/state_message.h"
 
+#include <stdio.h>
 #include <string.h>
 
 #include "supervisor/net/host_message.h"
@@ -25,6 +26,7 @@ struct json *state_answer(const struct gather_state *s, const char *peers)
 	json_add_string(answer, "peers", peers);
 	json_add_bool(answer, "former", s->kind == GATHER_FORMER);
 	json_add_bool(answer, "member", s->kind == GATHER_MEMBER);
+	json_add_string(answer, "cluster", s->cluster);
 	json_add_bool(answer, "serves", s->serves);
 	json_add_bool(answer, "awaited", s->awaited);
 	json_add_bool(answer, "changing", s->changing);
@@ -48,12 +50,16 @@ static enum gather_kind kind_of(const struct json *answer, const char *own_peers
 
 struct gather_state state_read(const struct json *answer, const char *own_peers)
 {
-	return (struct gather_state){.kind = kind_of(answer, own_peers),
-				     .serves = json_get_bool(answer, "serves"),
-				     .awaited = json_get_bool(answer, "awaited"),
-				     .changing = json_get_bool(answer, "changing"),
-				     .version = (uint64_t)json_get_int(answer, "version"),
-				     .old_node = (unsigned)json_get_int(answer, "node"),
-				     .is_learner = json_get_bool(answer, "learner"),
-				     .name_answers = json_get_bool(answer, "answers")};
+	const char *cluster = json_get_string(answer, "cluster");
+	struct gather_state s = {.kind = kind_of(answer, own_peers),
+				 .serves = json_get_bool(answer, "serves"),
+				 .awaited = json_get_bool(answer, "awaited"),
+				 .changing = json_get_bool(answer, "changing"),
+				 .version = (uint64_t)json_get_int(answer, "version"),
+				 .old_node = (unsigned)json_get_int(answer, "node"),
+				 .is_learner = json_get_bool(answer, "learner"),
+				 .name_answers = json_get_bool(answer, "answers")};
+
+	snprintf(s.cluster, sizeof(s.cluster), "%s", cluster != NULL ? cluster : "");
+	return s;
 }

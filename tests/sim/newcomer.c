@@ -56,6 +56,11 @@ static void post(const struct host *from, struct host *to, struct event ev, cons
 		event_add(w, ev);
 }
 
+char newcomer_cluster_id(const struct sim_supervisor *s)
+{
+	return (char)(1 + (s->files.checker - s->world->checkers));
+}
+
 static void ask(struct sim_supervisor *s, uint32_t name)
 {
 	struct host *h = book_call(s->host, name);
@@ -68,6 +73,7 @@ static void ask(struct sim_supervisor *s, uint32_t name)
 		state = gather_answer(h->supervisor.cluster, s->host->address, host_now_ms(h));
 	else if (h->supervisor.list_length == s->list_length)
 		state.kind = own_kind(&h->supervisor);
+	state.cluster[0] = h->supervisor.alive ? newcomer_cluster_id(&h->supervisor) : 0;
 	state.asked_ms = host_now_ms(s->host);
 	post(h, s->host, (struct event){.kind = EV_STATE, .a = name}, &state, sizeof(state));
 }
@@ -122,7 +128,8 @@ static void call_roll(struct sim_supervisor *s)
 	}
 	s->removals += d.action == GATHER_REMOVE;
 	if (d.action == GATHER_REMOVE)
-		request_change(s, d.via, CHANGE_REMOVE_NUMBER, s->states[d.via].old_node);
+		request_change(s, d.via, CHANGE_REMOVE_NUMBER,
+			       (uint64_t)s->states[d.via].cluster[0] << 32 | s->states[d.via].old_node);
 	else if (d.action == GATHER_JOIN && !s->states[d.via].changing)
 		request_change(s, d.via, CHANGE_JOIN, s->host->name);
 	for (uint32_t name = 0; name < s->list_length; name++)

@@ -380,7 +380,8 @@ static bool read_change(struct sim_supervisor *s, const struct event *ev, struct
 	switch ((enum change)ev->a) {
 	case CHANGE_REMOVE_NUMBER:
 		*event = (struct cluster_event){.type = CLUSTER_REMOVE, .node = members_seat((unsigned)ev->b)};
-		return members_number(cluster_members(s->cluster), event->node) == ev->b;
+		return members_number(cluster_members(s->cluster), event->node) == (uint32_t)ev->b &&
+		       (ev->b >> 32 == 0 || (char)(ev->b >> 32) == newcomer_cluster_id(s));
 	case CHANGE_REMOVE:
 		event->type = CLUSTER_REMOVE;
 		return peers_may_remove(s);

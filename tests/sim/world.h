@@ -163,7 +163,7 @@ enum change {
 	CHANGE_ADD,
 	CHANGE_ADD_READONLY,
 	CHANGE_REMOVE,
-	CHANGE_REMOVE_NUMBER, /* b: the node's number */
+	CHANGE_REMOVE_NUMBER, /* b: the node's number; its upper half is 0 or the only cluster that may obey */
 	CHANGE_JOIN,          /* b: the name of a host with --peers */
 };
 
@@ -644,6 +644,7 @@ void newcomer_start(struct sim_supervisor *s); /* puts a former node aside */
 void newcomer_handle(struct sim_supervisor *s, const struct event *ev);
 /* Fills in the CLUSTER_ADD for the host of that name. False: it cannot be added. */
 bool newcomer_invite(struct sim_supervisor *s, uint32_t name, struct cluster_event *add);
+char newcomer_cluster_id(const struct sim_supervisor *s); /* not 0 */
 void newcomer_welcome(const struct sim_supervisor *s, struct host *h); /* if it has been added */
 
 /* ---- schedules with --peers (peers.c) */

@@ -267,6 +267,16 @@ static void an_empty_host_follows_the_best_member(void)
 	UNIT_EQ(decision(invited, member, empty).action, GATHER_JOIN);
 }
 
+UNIT_TEST(a_members_state_names_its_cluster)
+{
+	const struct gather_state member = {.kind = GATHER_MEMBER, .cluster = "0123456789abcdef0123456789abcdef"};
+	struct json *answer = state_answer(&member, NULL);
+	const struct gather_state got = state_read(answer, "list");
+
+	UNIT_STR_EQ(got.cluster, member.cluster);
+	json_free(answer);
+}
+
 int main(void)
 {
 	static const struct unit_test tests[] = {
