@@ -57,8 +57,8 @@ class Listener:
 
 
 class Relay(Listener):
-    """A TCP connection passed on to far_port, whose answers break at a byte: limit None passes all on. then: "close",
-    "shutdown", or "stall" until close(). Counts connections."""
+    """A TCP connection passed on to far_port, whose answers break at a byte: limit None passes all on. then:
+    "close", "shutdown", or "stall" until close(). Counts connections."""
 
     def __init__(self, port):
         self.far_port, self.limit, self.then = port, None, "close"

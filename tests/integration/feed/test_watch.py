@@ -141,7 +141,7 @@ def endless_queries_and_stalled_clients_hinder_nobody(c):
             while b"state 60." not in (line := lines.readline()):
                 assert line, "the stream has ended"
                 states += b"state " in line
-        assert states < 30
+        assert states < 50  # The kernel has buffered some.
 
 
 @scenario(shared=True, quick=False)
