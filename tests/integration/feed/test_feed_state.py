@@ -186,8 +186,8 @@ def restores_and_loads_end_the_positions_that_they_lose(ctx):
     insert(c, "loaded")
     assert seq_of(show_feed(c)["oldest"]) == seq_of(lost) + 1 and values(c, after="oldest") == ["loaded"]
     assert c.client().request("POST", "/db/load", b"SQLite format 3\0" + bytes(4080)).http == 400
-    script = ("CREATE TABLE _grizzly_feed(state); INSERT INTO _grizzly_feed VALUES('off');"
-              "INSERT INTO _grizzly_changes VALUES(1); INSERT INTO t VALUES('script');")
+    script = ("BEGIN; CREATE TABLE _grizzly_feed(state); INSERT INTO _grizzly_feed VALUES('off');"
+              "INSERT INTO _grizzly_changes VALUES(1); INSERT INTO t VALUES('script'); COMMIT;")
     assert "error" not in c.client().request("POST", "/db/load", script).text
     assert values(c, after="oldest") == ["loaded", "script"]
     c.ok("STOP FEED")
