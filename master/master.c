@@ -18,6 +18,7 @@
 struct master {
 	struct master_options options;
 	uint64_t term_start_lsn;
+	uint64_t ready_lsn; /* writer_ready_lsn() */
 	atomic_bool ready;
 	struct writer *writer;
 	struct replication *replication;
@@ -72,7 +73,7 @@ static void on_committed(void *arg, uint64_t lsn)
 	struct master *m = arg;
 
 	store_set_committed(m->options.store, lsn);
-	if (!atomic_exchange(&m->ready, true)) {
+	if (lsn >= m->ready_lsn && !atomic_exchange(&m->ready, true)) {
 		pthread_mutex_lock(&m->members_mutex);
 		member_versions_on_ready(&m->versions);
 		pthread_mutex_unlock(&m->members_mutex);
@@ -153,8 +154,10 @@ static enum db_err start_parts(struct master *m, struct errmsg *em)
 	enum db_err err;
 
 	err = writer_create(&m->writer, &writer, em);
-	if (err == DB_OK)
-		err = replication_create(&m->replication, &replication, em);
+	if (err != DB_OK)
+		return err;
+	m->ready_lsn = writer_ready_lsn(m->writer);
+	err = replication_create(&m->replication, &replication, em);
 	if (err == DB_OK)
 		err = writer_start(m->writer, em);
 	return err;

@@ -398,8 +398,17 @@ enum db_err writer_create(struct writer **out, const struct writer_options *opti
 		writer_free(w);
 		return err;
 	}
+	w->txn.delays_sync = true; /* until writer_start(): nobody could send the record yet */
+	if (!writer_resume_feed(w))
+		w->feed.floor_lsn = 0;
+	w->txn.delays_sync = false;
 	*out = w;
 	return DB_OK;
+}
+
+uint64_t writer_ready_lsn(const struct writer *w)
+{
+	return w->feed.floor_lsn;
 }
 
 void writer_stop(struct writer *w)

@@ -56,6 +56,9 @@ struct writer_counters {
 
 /* Opens the store's writer connection. Jobs may be submitted at once; they run after writer_start(). */
 enum db_err writer_create(struct writer **out, const struct writer_options *options, struct errmsg *em);
+/* The record that readers must wait for, because it makes the change feed's positions GONE; 0: none. Before the
+ * start. */
+uint64_t writer_ready_lsn(const struct writer *w);
 /* Starts the threads. On an error writer_stop() and writer_free() are still due. */
 enum db_err writer_start(struct writer *w, struct errmsg *em);
 /* Ends the threads; every job not executed yet is done as WRITE_MOVED, and so are those sealed but not committed that

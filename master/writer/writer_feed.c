@@ -135,7 +135,7 @@ static struct wal_pos last_write(struct wal *wal)
 	return last;
 }
 
-/* Formats before, the term and this cluster's id as an SQL statement. */
+/* Completes an assignment or a condition with the term and this cluster's id. */
 static void put_term_sql(char *sql, size_t size, struct writer *w, const char *before, uint64_t term)
 {
 	struct store_status status;
@@ -173,6 +173,7 @@ static enum query_code take_over(struct writer *w, struct query_error *error)
 		log_warn("the change feed begins anew, and its earlier positions are GONE: the write at lsn=%" PRIu64
 			 " may come from a master of an older version, or from a restore",
 			 last.lsn);
+		w->feed.floor_lsn = w->open_lsn;
 		if (feed_state_reset(w->conn, true, error) != QUERY_OK)
 			return error->code;
 	}

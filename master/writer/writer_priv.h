@@ -62,6 +62,7 @@ struct writer_feed {
 	bool is_current;                 /* capturing is on or off as the tables say; until then no job is executed */
 	uint64_t retry_us;               /* when to try again to reach that */
 	uint64_t newest_lsn;             /* of the newest event, when the tables were read */
+	uint64_t floor_lsn;              /* of the record in which this master has raised the floor for a gap */
 	bool has_backlog;                /* rows may be waiting to be pruned */
 	uint64_t pruned_us;              /* when a batch without jobs last pruned */
 	struct feed_retention retention; /* as it was then */

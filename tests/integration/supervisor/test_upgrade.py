@@ -248,7 +248,7 @@ def newer_formats_are_refused_in_words_and_stay_whole(ctx):
 
 @scenario(start=False, timeout_s=240, quick=False)
 def an_older_master_ends_the_positions_of_the_change_feed(ctx):
-    older = os.environ.get("GRIZZLY_OLD_PROGRAMS") or os.path.join(successors(ctx), "predecessor")
+    older = os.path.join(successors(ctx), "predecessor")
     c = cluster(ctx, ctx.build_dir)
     c.ok("CREATE TABLE t(v)")
     c.ok("START FEED")
