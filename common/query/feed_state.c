@@ -9,7 +9,7 @@
 #include "common/feed/event.h"
 #include "common/query/conn.h"
 
-#define LAST(column) "ifnull((SELECT " column " FROM _grizzly_changes ORDER BY seq DESC LIMIT 1), 0)"
+#define NEWEST "FROM _grizzly_changes ORDER BY seq DESC LIMIT 1"
 
 enum query_code feed_state_read(struct query_conn *c, struct feed_state *state, struct query_error *error)
 {
@@ -47,14 +47,12 @@ enum query_code feed_state_reset(struct query_conn *c, bool is_on, struct query_
 	snprintf(sql, sizeof(sql),
 		 "CREATE TABLE IF NOT EXISTS _grizzly_feed(state, term, floor, cluster);"
 		 "CREATE TABLE IF NOT EXISTS _grizzly_changes("
-		 "seq INTEGER PRIMARY KEY, count, lsn, time_us, tag, total, data);"
-		 "INSERT INTO _grizzly_feed(state) SELECT NULL WHERE NOT EXISTS (SELECT 1 FROM _grizzly_feed);"
-		 "INSERT INTO _grizzly_changes VALUES (max(" LAST(
-		     "seq + count") ", 1), 1, %" PRIu64 ", %" PRIu64 ", "
-				    "random() & 0xffffffff, " LAST(
-					"total") " + %zu, x'%s');"
-						 "UPDATE _grizzly_feed SET state = '%s', floor = " LAST("seq"),
-		 c->options.next_lsn(c->options.next_lsn_arg), clock_wall_us(), data.len, hex, is_on ? "on" : "off");
+		 "  seq INTEGER PRIMARY KEY, count, lsn, time_us, tag, total, data);"
+		 "INSERT OR IGNORE INTO _grizzly_feed(rowid) VALUES (1);"
+		 "UPDATE _grizzly_feed SET state = '%s', floor = ifnull((SELECT seq + count " NEWEST "), 1);"
+		 "INSERT INTO _grizzly_changes SELECT floor, 1, %" PRIu64 ", %" PRIu64 ", random() & 0xffffffff,"
+		 "  ifnull((SELECT total " NEWEST "), 0) + %zu, x'%s' FROM _grizzly_feed",
+		 is_on ? "on" : "off", c->options.next_lsn(c->options.next_lsn_arg), clock_wall_us(), data.len, hex);
 	buf_fini(&data);
 	rc = conn_run(c, sql);
 	return rc == SQLITE_OK ? QUERY_OK : conn_error(c, rc, error);
@@ -74,9 +72,9 @@ static bool take_row(struct feed_pruning *pass, sqlite3_stmt *rows)
 
 int feed_state_prune(struct query_conn *c, struct feed_pruning *pass)
 {
-	static const char list[] = "SELECT seq, time_us, total, length(data), (SELECT floor FROM _grizzly_feed), " LAST(
-	    "total") " FROM _grizzly_changes ORDER BY seq";
-	const enum authorizer_phase phase = c->authorizer.phase;
+	static const char list[] = "SELECT seq, time_us, total, length(data), (SELECT floor FROM _grizzly_feed), "
+				   "(SELECT total " NEWEST ") FROM _grizzly_changes ORDER BY seq";
+	const enum authorizer_phase phase = c->authorizer.phase; /* the INSERTs of the batch may follow */
 	sqlite3_stmt *rows = NULL;
 	char sql[80];
 	int rc = sqlite3_prepare_v2(c->db, list, -1, &rows, NULL);

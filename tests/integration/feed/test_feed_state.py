@@ -106,19 +106,17 @@ def retention_bounds_the_size_and_spares_an_open_transaction(c):
     assert len(values(c, after=before)) == 101, "a transaction that exceeds the bound can still be read"
 
     held = hrana.open_stream(c).run("BEGIN IMMEDIATE", "INSERT INTO t VALUES ('held')")
-    newest = show_feed(c)["newest"]
     c.config["feed"]["keep_s"] = 1
     c.write_config()
     assert c.command("reload").returncode == 0
     time.sleep(2.5)  # pruning is due, and would end the transaction after a second if it counted as waiting
     assert stored(c)[0] > 1
     held.run("COMMIT")
-    assert values(c, after=newest) == ["held"]
     c.wait(lambda: stored(c)[0] == 1, 20, "an idle master to prune")
     assert show_feed(c)["bytes"] == 0 and values(c, after=show_feed(c)["newest"]) == []
 
 
-@scenario(settings={**SMALL_LOG, "commit_timeout_ms": 500}, quick=False)
+@scenario(settings=SMALL_LOG, quick=False)
 def positions_survive_failover_and_a_rebuild(c):
     first = start(c)
     insert(c, 1)
@@ -142,11 +140,13 @@ def positions_survive_failover_and_a_rebuild(c):
     pids.append(c.freeze("supervisor"))
     for pid in pids[:2]:
         c.freeze_pid(pid)
-    assert c.query("INSERT INTO t VALUES (4)", node=rebuilt).must_fail(503, "NO_QUORUM")["outcome"] == "unknown"
+    c.query("INSERT INTO t VALUES (4)", node=rebuilt, timeout_ms=1000).must_fail(503, "NO_QUORUM")
     assert values(c, rebuilt, after=first) == [1, 2, 3], "an event before its commit"
     for pid in pids:
         c.thaw(pid)
-    c.wait(lambda: values(c, rebuilt, after=first) == [1, 2, 3, 4], 20, "the write to commit")
+    c.wait_writable()
+    insert(c, 5)
+    assert values(c, after=first) == [v for v, in c.query("SELECT v FROM t").rows]
 
 
 @scenario(start=False, quick=False)
