@@ -1,7 +1,8 @@
-/* test_feed_lines.c - positions, filters and size limits of the feed's reader, on tables that the test fills. */
+/* test_feed_lines.c - positions, filters and size limits of the feed's reader, and the decision to prune. */
 #include <stdlib.h>
 
 #include "common/feed/lines.h"
+#include "common/feed/retention.h"
 #include "common/feed/table.h"
 #include "tests/unit/unit.h"
 
@@ -210,4 +211,74 @@ UNIT_TEST(lines_have_the_documented_form_and_damage_is_an_error)
 	run(&r, "UPDATE _grizzly_changes SET data = substr(data, 1, length(data) - 1)");
 	UNIT_EQ(feed_lines_read(&r.lines, &r.reader, &r.out, 1000, &r.error), QUERY_INTERNAL);
 	tear_down(&r);
+}
+
+/* ---- retention */
+
+#define SECOND_US 1000000
+
+/* Prunes rows of 100 bytes: each has ten events, is its own record, and follows the one before after a second. */
+static struct feed_pruning prune_rows(unsigned count, struct feed_pruning pass)
+{
+	struct feed_row row = {.seq = 1, .time_us = SECOND_US, .total = 100, .len = 100};
+
+	pass.total = count * 100;
+	while (row.total <= pass.total && feed_pruning_take(&pass, &row)) {
+		row.seq += 10;
+		row.time_us += SECOND_US;
+		row.total += 100;
+	}
+	return pass;
+}
+
+UNIT_TEST(a_row_is_pruned_when_its_successor_is_beyond_a_bound)
+{
+	static const struct {
+		struct feed_retention retention;
+		uint64_t floor, budget_bytes, keep_seq;
+		bool has_backlog;
+	} cases[] = {
+	    {{1000, 100}, 1, 5000, 1, false},   /* within both bounds */
+	    {{300, 100}, 1, 5000, 61, false},   /* 300 bytes follow the anchor */
+	    {{301, 100}, 1, 5000, 51, false},   /* less than keep_bytes are never left */
+	    {{1000, 15}, 1, 5000, 41, false},   /* the anchor is 15 s old */
+	    {{1000, 1}, 1, 5000, 91, false},    /* the newest row stays */
+	    {{1000, 100}, 71, 5000, 71, false}, /* the floor */
+	    {{1000, 1}, 1, 250, 31, true},      /* the budget */
+	};
+
+	for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
+		struct feed_pruning pass = prune_rows(10, (struct feed_pruning){.retention = cases[i].retention,
+										.floor = cases[i].floor,
+										.now_us = 20 * SECOND_US,
+										.budget_bytes = cases[i].budget_bytes});
+
+		UNIT_EQ(pass.keep_seq, cases[i].keep_seq);
+		UNIT_EQ(pass.freed_bytes, (cases[i].keep_seq - 1) * 10);
+		UNIT_EQ(pass.has_backlog, cases[i].has_backlog);
+	}
+}
+
+UNIT_TEST(a_large_transaction_stays_until_keep_bytes_have_followed_it)
+{
+	for (uint64_t following = 99; following <= 100; following++) {
+		struct feed_pruning pass = {.retention = {100, 1}, .total = 9000 + following, .budget_bytes = 9000};
+
+		CU_ASSERT(feed_pruning_take(&pass, &(struct feed_row){.seq = 1, .total = 10, .len = 10}));
+		UNIT_EQ(feed_pruning_take(&pass, &(struct feed_row){.seq = 2, .total = 9000, .len = 500}),
+			following == 100);
+	}
+}
+
+UNIT_TEST(batches_prune_twice_what_they_add_and_an_idle_master_by_the_clock)
+{
+	uint64_t added = 0, budgets = 0;
+
+	for (int i = 0; i < 1000; i++)
+		budgets += feed_pruning_budget(&added, 1000);
+	UNIT_EQ(budgets, 2 * (1000 * 1000 - added));
+	CU_ASSERT(added < 64 * 1024);
+	UNIT_EQ(feed_pruning_interval_us(&(struct feed_retention){1, 86400}, false), 60 * SECOND_US);
+	UNIT_EQ(feed_pruning_interval_us(&(struct feed_retention){1, 2}, false), SECOND_US);
+	CU_ASSERT(feed_pruning_interval_us(&(struct feed_retention){1, 86400}, true) < SECOND_US);
 }
