@@ -116,8 +116,8 @@ class Relay(Listener):
 
 
 class FakeNode(Listener):
-    """Answers what the test says: answer(request number, socket) after a whole request has come, until it is false. Keeps the
-    requests: (head, body as JSON)."""
+    """Answers what the test says: answer(request number, socket) after a whole request has come, until it is false.
+    Keeps the requests: (head, body as JSON)."""
 
     def __init__(self, answer, listener=None):
         self.answer = answer
