@@ -2,7 +2,6 @@
 
 import json
 import os
-import re
 import signal
 import socket
 import ssl
@@ -159,12 +158,10 @@ class Cluster:
         return json.loads(done.stdout)
 
     def reload(self, settings):
-        """Replaces these sections of cluster.json."""
-        path = os.path.join(self.data_dir, "cluster.json")
-        with open(path, encoding="utf-8") as f:
-            text = "".join(line for line in f if not line.lstrip().startswith("//"))
-        with open(path, "w", encoding="utf-8") as f:
-            json.dump(json.loads(re.sub(r",(\s*})", r"\1", text)) | settings, f)
+        """Rewrites cluster.json with the first start's settings and these."""
+        own = {"cluster": self.status()["cluster"], "http_port": self.http_port, "replicas": self.replicas}
+        with open(os.path.join(self.data_dir, "cluster.json"), "w", encoding="utf-8") as f:
+            json.dump(own | (self.settings or {}) | settings, f)
         subprocess.run([self.supervisor_path, "reload", "--data-dir", self.data_dir], check=True, timeout=60,
                        stdout=subprocess.DEVNULL)
 

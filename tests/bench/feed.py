@@ -121,7 +121,10 @@ class Feed:
         self.show(title, "%.0f/s", a, b, note, statistics.median(x / y for x, y in pairs))
 
     def rate(self, cluster: Cluster, body: str, connections: int = 64) -> float:
-        return float(self.bench.load(cluster.endpoint, body, connections, duration_ms=1000,
+        path = os.path.join(self.bench.work_dir, "body")  # an argument cannot be as long as INSERTS
+        with open(path, "w", encoding="ascii") as f:
+            f.write(body)
+        return float(self.bench.load(cluster.endpoint, "", connections, "--body-file", path, duration_ms=1000,
                                      token_file=cluster.token_file)["rate"])
 
     def writes(self) -> None:
