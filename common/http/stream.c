@@ -248,6 +248,8 @@ static void finish_whole(struct http_stream *st)
 
 	if (!st->started)
 		start(st);
+	if (st->worker->draining) /* The head did not say so, and an idle connection would delay the stop. */
+		evhttp_add_header(evhttp_request_get_output_headers(ereq), "Connection", "close");
 	detach(st);
 	http_request_forget(st->req);
 	http_conn_set_writing(c);
