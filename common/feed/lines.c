@@ -14,6 +14,8 @@ struct output {
 	bool is_selected;  /* the filter passes the described table */
 	struct buf shared; /* ,"table":…,"key":[…] and then "name": for each column; empty until the first row */
 	size_t *ends, end_capacity; /* where each of those pieces ends */
+	uint64_t time_us;
+	char time[TIME_TEXT_MAX]; /* of time_us, which all commits of a record share */
 };
 
 static void output_fini(struct output *o)
@@ -153,8 +155,6 @@ static void put_change(struct output *o, const struct feed_position *p)
 
 static void put_event(struct output *o, const struct feed_position *p, uint64_t time_us)
 {
-	char time[TIME_TEXT_MAX];
-
 	if (o->out->failed || !feed_decoder_load(&o->event))
 		return;
 	if (o->event.op == FEED_SCHEMA) {
@@ -162,9 +162,11 @@ static void put_event(struct output *o, const struct feed_position *p, uint64_t 
 		put_member(o, ",\"sql\":", &o->event.sql);
 	} else if (o->event.op == FEED_COMMIT) {
 		begin_line(o->lines, o->out, "commit", p);
-		time_text_put(time_us, time);
+		if (o->time[0] == '\0' || o->time_us != time_us)
+			time_text_put(time_us, o->time);
+		o->time_us = time_us;
 		buf_puts(o->out, ",\"time\":");
-		json_put_string(o->out, time, strlen(time));
+		json_put_string(o->out, o->time, strlen(o->time));
 		if (o->event.request_id.type == QUERY_TEXT)
 			put_member(o, ",\"request_id\":", &o->event.request_id);
 	} else {
@@ -254,7 +256,7 @@ enum query_code feed_lines_read(struct feed_lines *l, struct feed_reader *r, str
 
 		code = feed_reader_row(r, next, l->row_len_max != 0 ? l->row_len_max : SIZE_MAX, &row, error);
 		l->is_at_end =
-		    code == QUERY_OK && (next >= row.seq + row.count || (l->last_seq != 0 && next > l->last_seq));
+		    code == QUERY_OK && (next >= row.seq + row.count || (l->last_lsn != 0 && row.lsn > l->last_lsn));
 		if (code != QUERY_OK || l->is_at_end)
 			break;
 		if (row.data == NULL && l->row_len_max != 0 && row.len > l->row_len_max) {

@@ -7,6 +7,7 @@
 #include "gateway/live/follow.h"
 
 #include <stdlib.h>
+#include <sys/param.h>
 
 #include "common/base/clock.h"
 #include "common/base/container.h"
@@ -62,13 +63,12 @@ static void set_deadline(struct follower *f, uint64_t deadline_ms, enum query_co
 /* Repeats this turn at growing intervals, and fails with the given error after the client's timeout. */
 static void retry(struct follower *f, enum query_code code, const char *message)
 {
-	uint64_t now_ms = clock_mono_ms(), pause_ms;
+	uint64_t now_ms = clock_mono_ms();
 
 	if (f->waiting_ms == 0)
 		f->waiting_ms = now_ms;
 	set_deadline(f, f->live.has_begun ? f->waiting_ms + f->live.timeout_ms : f->live.deadline_ms, code, message);
-	pause_ms = 1 + (now_ms - f->waiting_ms) / 4;
-	f->live.not_before_ms = now_ms + (pause_ms < RETRY_MS_MAX ? pause_ms : RETRY_MS_MAX);
+	f->live.not_before_ms = now_ms + MIN(1 + (now_ms - f->waiting_ms) / 4, RETRY_MS_MAX);
 	live_again(&f->live);
 }
 
@@ -117,7 +117,7 @@ static void end_reading(struct query_conn *c, struct feed_reader *reader)
 static struct piece *write_piece(struct follower *f, struct query_conn *c, struct feed_reader *reader,
 				 size_t row_len_max)
 {
-	struct piece content = {.from = f->lines, .to = f->lines, .lsn = store_visible_lsn(node_of(f)->store)}, *piece;
+	struct piece content = {.from = f->lines, .to = f->lines}, *piece;
 	enum query_code code = begin_reading(c, &f->error);
 
 	content.to.row_len_max = row_len_max;
@@ -150,8 +150,9 @@ static void send_piece(struct follower *f, struct piece *piece)
 	bool is_at_end = piece->to.is_at_end;
 
 	stop_waiting(f);
-	f->lines = piece->to;
-	f->lines.tables = f->options.tables;
+	f->lines.position = piece->to.position;
+	f->lines.owes_commit = piece->to.owes_commit;
+	f->lines.is_new = piece->to.is_new;
 	if (piece->text.len > 0)
 		live_send_shared(&f->live, piece->text.data, piece->text.len, piece_release, piece);
 	else
@@ -169,8 +170,10 @@ static void stream(struct follower *f)
 	struct piece *piece = f->large_piece;
 
 	f->large_piece = NULL;
+	if (f->options.follows) /* All followers of a round stop at the same event, and so share the next piece. */
+		f->lines.last_lsn = f->live.seen_lsn;
 	if (piece == NULL)
-		piece = piece_find(f->cache, &f->lines, f->options.filter, f->live.seen_lsn);
+		piece = piece_find(f->cache, &f->lines, f->options.filter);
 	if (piece == NULL)
 		piece = write_piece(f, f->live.worker->conn, &f->reader, PIECE_BYTES);
 	if (piece != NULL)
@@ -183,7 +186,7 @@ static void write_large_piece(struct follower *f, struct query_conn *c)
 {
 	struct feed_reader reader = {.db = c->db};
 
-	f->large_piece = piece_find(f->cache, &f->lines, f->options.filter, UINT64_MAX);
+	f->large_piece = piece_find(f->cache, &f->lines, f->options.filter);
 	if (f->large_piece == NULL)
 		f->large_piece = write_piece(f, c, &reader, 0);
 	feed_reader_fini(&reader);
@@ -287,7 +290,7 @@ static void find_start(struct follower *f)
 	} else if (!f->options.wants_snapshot) {
 		stop_waiting(f);
 		feed_lines_start(&f->lines, &position);
-		f->lines.last_seq = f->options.follows ? 0 : feed_row_end(&newest).seq;
+		f->lines.last_lsn = newest.lsn;
 		f->phase = STREAMING;
 		send_position(&f->live);
 		live_again(&f->live);

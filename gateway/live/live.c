@@ -9,6 +9,7 @@
 
 #include <assert.h>
 #include <stdlib.h>
+#include <sys/param.h>
 
 #include "common/base/clock.h"
 #include "common/base/container.h"
@@ -19,9 +20,10 @@
 #define NOT_READY_MS  5000
 #define SLICE_US      1000 /* Turns give way to the worker's other requests after this time. */
 
-#define REST_SENT_US   400 /* for each response that has sent something since the previous round */
-#define REST_SILENT_US 100 /* for each other one */
+#define REST_SENT_US   1000 /* for each response that has sent something since the previous round */
+#define REST_SILENT_US 100  /* for each other one */
 #define REST_FREE_US   (4 * REST_SENT_US)
+#define REST_COMMIT_US 20000 /* at most, for each commit of the round: commits that are further apart never wait */
 #define REST_MAX_US    50000
 #define BURST_US       100000
 
@@ -75,7 +77,8 @@ static void enqueue_if_due(struct live *l)
 	if (TAILQ_EMPTY(&l->group->queue))
 		arm(l->group->resume, 0);
 	TAILQ_INSERT_TAIL(&l->group->queue, l, queued);
-	l->is_queued = true;
+	l->is_queued = l->wants_turn = true;
+	l->seen_lsn = l->group->lsn;
 }
 
 static void release(struct live *l)
@@ -101,7 +104,6 @@ static void run_queue(struct live_group *g, uint64_t until_us)
 	while ((l = TAILQ_FIRST(&g->queue)) != NULL && clock_mono_us() < until_us) {
 		if (l->stream != NULL && is_due(l)) {
 			l->wants_turn = false;
-			l->seen_lsn = g->lsn;
 			l->kind->turn(l);
 			submit(l);
 		}
@@ -122,7 +124,7 @@ static void run_queue(struct live_group *g, uint64_t until_us)
 
 static void start_round(struct live_group *g)
 {
-	uint64_t now_us = clock_mono_us(), rest_us = 0, lsn;
+	uint64_t now_us = clock_mono_us(), rest_us = 0, limit_us, lsn;
 	bool rests = g->rested_us > now_us + BURST_US;
 	struct live *l;
 
@@ -135,16 +137,15 @@ static void start_round(struct live_group *g)
 	lsn = store_visible_lsn(options_of(g->worker)->store);
 	if (lsn == g->lsn)
 		return;
+	limit_us = MIN((lsn - g->lsn) * REST_COMMIT_US, REST_MAX_US);
 	g->lsn = lsn;
 	TAILQ_FOREACH(l, &g->all, listed) {
 		rest_us += l->has_sent ? REST_SENT_US : REST_SILENT_US;
 		l->has_sent = false;
 		enqueue_if_due(l);
 	}
-	if (g->rested_us < now_us)
-		g->rested_us = now_us;
 	if (rest_us > REST_FREE_US)
-		g->rested_us += rest_us - REST_FREE_US < REST_MAX_US ? rest_us - REST_FREE_US : REST_MAX_US;
+		g->rested_us = MAX(g->rested_us, now_us) + MIN(rest_us - REST_FREE_US, limit_us);
 }
 
 /* The callback of the group's timers `rest` and `resume`. */

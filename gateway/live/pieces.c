@@ -41,20 +41,24 @@ static size_t large_bytes(const struct piece *p)
 	return p->text.len > PIECE_BYTES ? p->text.len : 0;
 }
 
-static bool read_alike(const struct feed_lines *a, const struct feed_lines *b)
+/* Whether a read from l could have given this piece. */
+static bool fits(const struct piece *p, const struct feed_lines *l)
 {
-	return a->position.seq == b->position.seq && a->position.tag == b->position.tag &&
-	       a->owes_commit == b->owes_commit && a->is_new == b->is_new && a->last_seq == b->last_seq &&
-	       a->integer_texts == b->integer_texts && a->is_event_stream == b->is_event_stream;
+	const struct feed_lines *from = &p->from;
+
+	return from->position.seq == l->position.seq && from->position.tag == l->position.tag &&
+	       from->owes_commit == l->owes_commit && from->is_new == l->is_new &&
+	       from->integer_texts == l->integer_texts && from->is_event_stream == l->is_event_stream &&
+	       p->to.position.lsn <= l->last_lsn && (!p->to.is_at_end || from->last_lsn >= l->last_lsn);
 }
 
-struct piece *piece_find(struct piece_cache *c, const struct feed_lines *from, const char *filter, uint64_t lsn)
+struct piece *piece_find(struct piece_cache *c, const struct feed_lines *from, const char *filter)
 {
 	struct piece *p;
 
 	pthread_mutex_lock(&c->mutex);
 	LIST_FOREACH(p, &c->pieces, listed)
-		if (read_alike(&p->from, from) && (!p->to.is_at_end || p->lsn >= lsn) && strcmp(p->filter, filter) == 0)
+		if (fits(p, from) && strcmp(p->filter, filter) == 0)
 			break;
 	if (p != NULL)
 		p->references++;

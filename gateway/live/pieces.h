@@ -20,7 +20,6 @@ struct piece_cache;
 /* The result of one feed_lines_read(). It does not change once it is in the cache. */
 struct piece {
 	struct feed_lines from, to; /* before and after the read; their `tables` are not valid */
-	uint64_t lsn;               /* The read saw at least this LSN. */
 	struct buf text;
 
 	/* Private. */
@@ -34,7 +33,7 @@ struct piece_cache *piece_cache_create(void); /* NULL: out of memory */
 void piece_cache_free(struct piece_cache *c); /* NULL is fine; all references have been released */
 
 /* filter is the text of the option `tables`. Both functions return a reference, or NULL. */
-struct piece *piece_find(struct piece_cache *c, const struct feed_lines *from, const char *filter, uint64_t lsn);
+struct piece *piece_find(struct piece_cache *c, const struct feed_lines *from, const char *filter);
 struct piece *piece_add(struct piece_cache *c, const struct piece *content, const char *filter); /* takes the text */
 void piece_release(const void *bytes, size_t len, void *piece); /* an http_release; NULL is fine */
 

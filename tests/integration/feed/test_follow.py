@@ -220,7 +220,7 @@ def followers_share_a_large_event_over_tls_and_learn_of_a_stop(ctx):
     c = serve(ctx)
     client, size = c.client(), 12 << 20
     lsn = start_feed(c)
-    c.ok("INSERT INTO t VALUES (printf('%.*c', ?, 'x'))", [size])
+    c.ok("INSERT INTO t VALUES (hex(zeroblob(?)))", [size // 2])
     before_kb = rss_kb(c.pid(c.master()))
     with contextlib.ExitStack() as stack:
         streams = [stack.enter_context(Stream(client, after=lsn)) for _ in range(40)]
@@ -229,7 +229,7 @@ def followers_share_a_large_event_over_tls_and_learn_of_a_stop(ctx):
             assert b'"insert"' in stream.response.read(20)
         if not ctx.sanitizer:
             assert rss_kb(c.pid(c.master())) - before_kb < 10 * size >> 10
-        assert streams[0].response.readline().count(b"x") == size
+        assert streams[0].response.readline().endswith(b'"%s"}}\n' % (b"0" * size))
         streams[0].until("commit")
         c.stop()
         assert list(streams[0])[-1] == {"status": "error", "code": "NO_MASTER", "message": "the node is stopping"}
