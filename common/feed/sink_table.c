@@ -7,7 +7,7 @@
 
 #define SELECT_ROWS(newest)                                                                                            \
 	"SELECT name, state, position, error, max(0, (" newest ") - CAST(position AS INTEGER)) AS lag_events "         \
-	"FROM main._grizzly_sinks ORDER BY name"
+	"FROM main._grizzly_sinks WHERE typeof(name) = 'text' AND typeof(state) = 'text' ORDER BY name"
 
 static void add_row(struct json *rows, sqlite3_stmt *stmt)
 {

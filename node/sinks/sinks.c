@@ -98,6 +98,8 @@ static bool store_rows(struct sinks *s, const struct json *rows)
 		atomic_store(&s->is_writing, false);
 		errmsg_context(&em, "the positions are not stored yet");
 		log_failure(s, &em);
+	} else {
+		s->failure.text[0] = '\0';
 	}
 	return false;
 }

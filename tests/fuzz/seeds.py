@@ -320,7 +320,7 @@ def files():
         b'{"durability": "all", "heartbeat": {"interval_ms": 100, "misses": 3}, "commit_timeout_ms": 5000, /* x */}',
         b'{"http": {"workers": 2, "body_bytes_max": 1048576, "connections_max": 10}, "query": {"timeout_ms": 1, "slow_threads": 4}}',
         b'{"store": {"segment_size_bytes": 65536, "keep_bytes": 1000000}, "remote": {"max_connections": 10}, "bind": "::1"}',
-        b'{"feed": {"sinks": [{"name": "a", "url": "https://u:p@h/x?k=\\"", "token_file": "t", "ca_file": "c", "from": "now"}]}}',
+        b'{"feed": {"sinks": [{"name": "a", "url": "https://u:p@h/x?k=\\"", "ca_file": "c", "from": "now"}]}}',
         b'FEED_SINKS=[{"name": "b", "command": ["sh", "*/"], "tables": ["t"]}, {"name": "k", "url": "kafka://h:1/p"}]',
     )
     for i, config in enumerate(configs):

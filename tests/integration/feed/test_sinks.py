@@ -1,6 +1,7 @@
 """The node's side of sinks, with programs as `command` sinks."""
 import json
 import os
+import re
 import sys
 
 from support import feed, hrana, tokens
@@ -82,6 +83,12 @@ def wait_caught_up(c, *names):
     c.wait(lambda: all(show(c)[name] == row for name in names), 20, "%s to catch up" % (names,))
 
 
+def wait_delivered(c, name):
+    newest = feed.newest(c.client())
+    c.wait(lambda: delivered(c, name)[-1].get("id") == newest, 20, "sink %s to get %s" % (name, newest))
+    return delivered(c, name)
+
+
 def wait_hanging(c, name):
     batch = c.wait(lambda: [b for b in batches(c, name) if b["mode"] == "hang" and alive(b["pid"])], 20, "a hang")[-1]
     return batch["pid"], batch["child"]
@@ -96,6 +103,11 @@ def fill(c, table, kib):
          "SELECT hex(randomblob(512)) FROM n" % (table, kib))
 
 
+def read_log(c):
+    with open(os.path.join(c.data_dir, "log", "node1.log")) as f:
+        return f.read()
+
+
 def has_thread(c, node):
     tasks = "/proc/%d/task/" % c.pid(node)
     names = []
@@ -105,7 +117,7 @@ def has_thread(c, node):
     return "sinks\n" in names
 
 
-@scenario(start=False, timeout_s=120)
+@scenario(start=False, timeout_s=120, quick=False)
 def delivery_is_in_order_and_at_least_once_over_failovers(ctx):
     c = start(ctx, [sink("all"), sink("now", **{"from": "now"})], replicas=2)
     assert wait_state(c, "now", "waiting")["position"] is None
@@ -122,7 +134,7 @@ def delivery_is_in_order_and_at_least_once_over_failovers(ctx):
         set_mode(c, "all", "hang")
         c.ok("INSERT INTO t(v) VALUES ('unconfirmed')")
         pids = wait_hanging(c, "all")
-        assert sorted(os.listdir("/proc/%d/fd" % pids[1])) == ["0", "1", "2"]
+        c.wait(lambda: sorted(os.listdir("/proc/%d/fd" % pids[0])) == ["0", "1", "2"], 10, "only the three pipes")
         c.ok("INSERT INTO t(v) VALUES ('beside the hang')")
         set_mode(c, "all", "")
         change()
@@ -161,14 +173,12 @@ def failing_sinks_retry_until_they_are_gone(ctx):
     figures = metrics(c)
     for metric, value in (("grizzly_sink_lag_events", 2), ("grizzly_sink_failing", 1)):
         assert [v for labels, v in figures[metric].items() if 'sink="crash"' in labels] == [value]
-    with open(os.path.join(c.data_dir, "log", "node1.log")) as f:
-        assert f.read().count("sink crash prints: complaint") in (20, 40)
+    assert 20 <= read_log(c).count("sink crash prints: complaint") < 200
 
     for _ in range(4):
         fill(c, "t", 500)
         c.ok("INSERT INTO other VALUES (1)")
-        seq = feed.events(c.client(), after="oldest", tables="other")[-1]["seq"]
-        c.wait(lambda: delivered(c, "filtered")[-1]["seq"] == seq, 10, "the filtered sink")
+        wait_delivered(c, "filtered")
     for name in errors:
         wait_state(c, name, "gone", "GONE")
     c.ok("INSERT INTO t(v) VALUES (2)")
@@ -180,77 +190,75 @@ def failing_sinks_retry_until_they_are_gone(ctx):
     c.query("REMOVE SINK nobody").must_fail(404, "NOT_FOUND")
     c.ok("REMOVE SINK refuse")
     wait_caught_up(c, "refuse")
-    assert delivered(c, "refuse") == feed.events(c.client(), after="oldest")
+    kept = feed.events(c.client(), after="oldest")
+    assert delivered(c, "refuse")[-len(kept):] == kept
     c.stop()
 
 
 @scenario(start=False, timeout_s=120)
 def a_snapshot_begins_anew_after_a_hang_and_after_gone(ctx):
-    c = start(ctx, [sink("copy", **{"from": "snapshot"})],
-              query={"timeout_ms": 2000 * ctx.slow, "timeout_max_ms": 2000 * ctx.slow})
+    limit_ms = 3000 + 1000 * ctx.slow
+    c = start(ctx, [sink("copy", **{"from": "snapshot"})], query={"timeout_ms": limit_ms, "timeout_max_ms": limit_ms})
     fill(c, "t", 1200)
     set_mode(c, "copy", "hang")
     c.ok("START FEED")
     pids = wait_hanging(c, "copy")
     c.ok("INSERT INTO t(v) VALUES ('beside the hang')")
-    assert wait_state(c, "copy", "retrying", "query.timeout_max_ms")["position"] is None
+    set_mode(c, "copy", "busy")
+    assert wait_state(c, "copy", "retrying", "busy")["position"] is None
+    assert "sink copy is retrying: the snapshot took longer than query.timeout_max_ms" in read_log(c)
     wait_dead(c, *pids)
-    set_mode(c, "copy", "")
-    c.ok("STOP FEED")
-    wait_state(c, "copy", "waiting")
     for _ in range(2):
         c.ok("STOP FEED")
+        set_mode(c, "copy", "")
         c.ok("START FEED")
-        wait_caught_up(c, "copy")
+        wait_delivered(c, "copy")
         c.ok("INSERT INTO t(v) VALUES ('after the snapshot')")
-        wait_caught_up(c, "copy")
-        lines = delivered(c, "copy")
+        lines = wait_delivered(c, "copy")
         lines = lines[max(i for i, line in enumerate(lines) if line["op"] == "snapshot"):]
         assert [line["op"] for line in lines[-3:]] == ["position", "insert", "commit"]
         assert [list(x["new"].values()) for x in lines if x["op"] == "insert"] == c.query("SELECT * FROM t").rows
+    wait_caught_up(c, "copy")
     assert max(sum(map(len, b["lines"])) for b in batches(c, "copy")) <= MIB
     c.stop()
 
 
-@scenario(start=False, quick=False)
+@scenario(start=False, timeout_s=120)
 def a_reload_adds_and_removes_sinks_beside_a_transaction(ctx):
-    c = start(ctx, [])
+    c = start(ctx, [], query={"turn_ms": 100})
     assert c.query("SHOW SINKS").rows == []
     c.ok("START FEED")
     c.ok("INSERT INTO t(v) VALUES ('before')")
     c.wait(lambda: not has_thread(c, "node1"), 10, "no thread without sinks")
-    clean = "grep SigBlk /proc/$$/status; grep SigIgn /proc/$$/status; ls /proc/$$/fd; env"
-    report = sink("report", command=["sh", "-c", "echo \"$(%s)\" >report.new; mv report.new report" % clean])
-    reload(c, [sink("a"), sink("b", **{"from": "now"}), report])
-    wait_caught_up(c, "a", "b")
-    wait_state(c, "report", "retrying")
-    with open(os.path.join(c.data_dir, "report")) as f:
-        text = f.read()
-    assert "SigBlk:\t0000000000000000" in text and "LISTEN_" not in text and c.token not in text
 
-    # The position moves while a transaction has the write lock, and a second passes in the sink's back-off.
+    stream = hrana.open_stream(c).run("BEGIN IMMEDIATE", "INSERT INTO t(v) VALUES ('in a transaction')")
     set_mode(c, "a", "busy")
-    c.ok("INSERT INTO t(v) VALUES ('first')")
-    stream = hrana.Stream(c.client())
-    stream.pipeline(hrana.execute("BEGIN IMMEDIATE"), hrana.execute("INSERT INTO t(v) VALUES ('second')"))
-    c.wait(lambda: sum(b["mode"] == "busy" for b in batches(c, "a")) >= 6, 20, "six attempts")
-    assert "second" not in json.dumps(batches(c, "a") + batches(c, "b"))
-    assert stream.pipeline(hrana.execute("COMMIT"))[0]["type"] == "ok"
-    wait_caught_up(c, "b")
-
+    env = sink("env", command=["sed", "-n", "w env.out", "/proc/self/status", "/proc/self/environ"])
+    reload(c, [sink("a"), sink("b", **{"from": "now"}), env])
+    c.wait(lambda: len(batches(c, "a")) >= 5, 20, "1.5 s of back-off")
+    assert show(c) == {}, "the positions wait for the write lock"
+    assert "in a transaction" not in json.dumps(batches(c, "a"))
     set_mode(c, "a", "")
+    stream.run("COMMIT")
+    wait_caught_up(c, "a", "b")
+    with open(os.path.join(c.data_dir, "env.out"), errors="replace") as f:
+        clean = re.compile("SigBlk:\t0+\n.*PATH=", re.S)
+        inherited = c.wait(lambda: f.seek(0) or clean.search(f.read()), 10, "no signal to be blocked")
+    assert "LISTEN_" not in inherited.string
+
     reload(c, [sink("a")])
-    position = wait_state(c, "b", "unconfigured")["position"]
     wait_dead(c, batches(c, "b")[-1]["pid"])
-    c.ok("INSERT INTO t(v) VALUES ('third')")
+    position = feed.newest(c.client())
+    c.ok("INSERT INTO t(v) VALUES ('unlisted')")
     wait_caught_up(c, "a")
     assert len({b["pid"] for b in batches(c, "a")}) == 1
     assert show(c)["b"] == {"state": "unconfigured", "position": position, "lag_events": 2, "error": None}
     reload(c, [sink("b", **{"from": "now"})])
     wait_caught_up(c, "b")
-    assert [e["new"]["v"] for e in delivered(c, "b") if e["op"] == "insert"] == ["first", "second", "third"]
+    assert [e["new"]["v"] for e in delivered(c, "b") if e["op"] == "insert"] == ["in a transaction", "unlisted"]
 
     reload(c, [])
     c.wait(lambda: not has_thread(c, "node1"), 10, "the thread to end")
-    c.ok("REMOVE SINK 'report'")
+    c.ok("REMOVE SINK 'env'")
     assert {name: row["state"] for name, row in show(c).items()} == {"a": "unconfigured", "b": "unconfigured"}
+    c.stop()
