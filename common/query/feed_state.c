@@ -80,8 +80,8 @@ int feed_state_prune(struct query_conn *c, struct feed_pruning *pass)
 	int rc = sqlite3_prepare_v2(c->db, list, -1, &rows, NULL);
 
 	pass->now_us = clock_wall_us();
-	while (rc == SQLITE_OK && sqlite3_step(rows) == SQLITE_ROW && take_row(pass, rows))
-		continue;
+	for (bool goes_on = rc == SQLITE_OK; goes_on;)
+		goes_on = sqlite3_step(rows) == SQLITE_ROW && take_row(pass, rows);
 	if (rc == SQLITE_OK)
 		rc = sqlite3_finalize(rows); /* returns the step's error */
 	snprintf(sql, sizeof(sql), "DELETE FROM _grizzly_changes WHERE seq < %" PRIu64, pass->keep_seq);
