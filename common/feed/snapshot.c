@@ -147,6 +147,12 @@ enum query_code feed_snapshot_read(struct feed_snapshot *s, struct buf *out, siz
 	*is_done = rc == SQLITE_DONE;
 	if (*is_done)
 		feed_lines_put_position(s->lines, out);
+	if (rc == SQLITE_ERROR && s->table.makes_events && s->table.has_rowid && s->table.rowid_name == NULL)
+		return query_error_set(
+		    error, QUERY_CONFLICT,
+		    "a snapshot cannot read the table \"%s\"; rename one of its columns rowid, oid and "
+		    "_rowid_",
+		    s->table.name);
 	if (out->failed || s->data.failed)
 		rc = SQLITE_NOMEM;
 	return rc == SQLITE_DONE ? QUERY_OK : fail(rc, error);

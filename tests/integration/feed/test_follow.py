@@ -154,6 +154,9 @@ def snapshot_rebuilds_the_database_and_joins_the_stream(c):
     assert [data["op"] for _, data in sent] == ["snapshot"] + ["schema"] * 6 + ["insert", "schema", "position"]
     assert [event_id for event_id, _ in sent] == [None] * 9 + [newest(client)]
 
+    c.ok("CREATE TABLE hidden(rowid, oid, _rowid_)")
+    assert changes(client, snapshot=1, tables="hidden,t")[-1]["code"] == "CONFLICT"
+
     with contextlib.ExitStack() as stack:
         for _ in range(8):
             stack.enter_context(Stream(client, snapshot=1))
