@@ -4,7 +4,7 @@
 #include <stdlib.h>
 
 #include "common/query/step.h"
-#include "common/sql/splitter.h"
+#include "common/sql/lexer.h"
 
 /* Prepares a statement, and returns it for sqlite3_finalize() at its first row. Returns NULL if there is no row, and
  * after an error. Frees sql, which is NULL if memory ran out. */
@@ -74,7 +74,18 @@ static bool parse_ddl(struct ddl_text *d, const char *sql)
 	return true;
 }
 
-/* Adds the event of the first statement in sql, which is NULL if memory ran out. */
+/* Copies the first statement, without the comments around it and its semicolon. */
+static char *copy_statement(const char *sql)
+{
+	struct sql_lexer l = {sql, sql + strlen(sql)};
+	const char *start = l.p = sql_skip_blank(l.p, l.end), *end = start;
+
+	for (struct sql_token t; t = sql_token_take(&l), t.kind != SQL_TOKEN_END && !sql_token_is_mark(&t, ';');)
+		end = t.end;
+	return strndup(start, (size_t)(end - start));
+}
+
+/* sql is a CREATE as sqlite_schema has it, a client's ALTER or DROP, or NULL if memory ran out. */
 static void add_event(struct capture *cp, const char *sql)
 {
 	char *name = NULL, *text = NULL;
@@ -82,12 +93,7 @@ static void add_event(struct capture *cp, const char *sql)
 
 	cp->has_ddl = cp->tables_are_stale = true;
 	if (sql != NULL && parse_ddl(&d, sql)) {
-		const char *end = sql + strlen(sql), *start = sql_skip_blank(sql, end);
-
-		end = sql_statement_end(start, end);
-		while (sql_skip_white(end - 1, end) == end)
-			end--;
-		text = strndup(start, (size_t)(end - start));
+		text = d.change == FEED_CREATE ? strdup(sql) : copy_statement(sql);
 		name = sql_token_name(&d.name);
 	}
 	if (name == NULL || text == NULL)
@@ -275,7 +281,7 @@ static int step_result(struct capture *cp, int rc)
 		return rc;
 	if (!cp->has_joined) /* no rollback will clear it */
 		cp->error.code = QUERY_OK;
-	return cp->c->guard.stop != GUARD_GO ? SQLITE_INTERRUPT : STEP_REFUSED;
+	return cp->c->guard.stop != GUARD_GO ? SQLITE_INTERRUPT : STEP_NOT_CAPTURED;
 }
 
 int capture_before_step(struct query_conn *c, const struct statement *s)

@@ -298,7 +298,7 @@ enum query_code conn_error(struct query_conn *c, int rc, struct query_error *err
 {
 	const char *text = sqlite3_errmsg(c->db);
 
-	if (rc == STEP_REFUSED) {
+	if (rc == STEP_REFUSED || rc == STEP_NOT_CAPTURED) {
 		*error = c->refusal;
 		return error->code;
 	}

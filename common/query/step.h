@@ -11,9 +11,12 @@
 
 #include "common/query/conn.h"
 
-/* Result codes beside SQLite's. After either, the caller must roll back to a savepoint from before the statement. */
+/* Result codes beside SQLite's. After each, the caller must roll back to a savepoint from before the statement. */
 #define STEP_REFUSED (SQLITE_ABORT | 0x7E00) /* c->refusal is the error; conn_error() knows that */
 #define STEP_WRITES  (SQLITE_ABORT | 0x7F00) /* an extension wanted to write, which the statement may not here */
+/* Like STEP_REFUSED, for an error of the change feed. It fails a stream's whole transaction, as the store's limit
+ * does. */
+#define STEP_NOT_CAPTURED (SQLITE_ABORT | 0x7D00)
 
 /* For a connection that has extensions. */
 void step_watch_extensions(struct query_conn *c);

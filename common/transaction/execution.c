@@ -56,6 +56,8 @@ static enum execution_end sqlite_failed(struct query_conn *c, struct execution *
 	}
 	pace_is_outgrown(&c->pace, rc);
 	conn_error(c, rc, x->error);
+	if (rc == STEP_NOT_CAPTURED)
+		return EXECUTION_FATAL;
 	if (rc != SQLITE_MISMATCH)
 		return failed(x);
 	x->code = "SQLITE_MISMATCH";

@@ -17,7 +17,7 @@
 
 #include "common/base/clock.h"
 #include "common/json/json.h"
-#include "common/query/exec.h"
+#include "common/query/capture.h"
 #include "common/store/store.h"
 #include "tests/fuzz/fuzz.h"
 
@@ -133,6 +133,7 @@ static void open_all(void)
 	FUZZ_CHECK(store_open_writer(store, &writer_db, &em) == DB_OK);
 	writer = open_conn(writer_db);
 	fill_database();
+	FUZZ_CHECK(capture_start(writer, NULL, NULL, &(struct query_error){0}) == QUERY_OK); /* it parses DDL */
 	FUZZ_CHECK(store_sync(store, NULL, &em) == DB_OK);
 	store_set_committed(store, store_tip_lsn(store));
 	FUZZ_CHECK(store_open_reader(store, &reader_db, &em) == DB_OK);

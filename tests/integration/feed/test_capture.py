@@ -153,6 +153,8 @@ def events_that_do_not_fit_fail_their_request(ctx):
     for sql in ("UPDATE t SET n = n + 1;" * 50, "INSERT INTO t SELECT 1, v FROM t, generate_series(1, 30)"):
         answer = c.query(sql)
         assert answer.code == "TOO_LARGE" and "store.transaction_bytes_max" in answer.message, answer.text
+    with fails("TOO_LARGE", "store.transaction_bytes_max", 413):
+        open_stream(c).run("BEGIN CONCURRENT", *["UPDATE t SET n = n + 1"] * 50, "COMMIT")
     ballast = fill(place)
     answer = c.query("UPDATE t SET n = n + 1;" * 20)
     assert answer.code == "INTERNAL" and "the disk is full" in answer.message, answer.text

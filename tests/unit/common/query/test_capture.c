@@ -336,7 +336,7 @@ UNIT_TEST(ddl_makes_one_event_if_it_changes_the_main_schema)
 		    "");
 	UNIT_STR_EQ(events_of(&r, "CREATE TABLE u AS SELECT 1 AS rowid UNION SELECT 2.5"),
 		    "S(CREATE TABLE u(rowid)) I(u) I(u) C()");
-	UNIT_STR_EQ(events_of(&r, " ALTER TABLE u ADD b ; DROP TABLE u;"),
+	UNIT_STR_EQ(events_of(&r, " ALTER TABLE u ADD b ; DROP TABLE u -- gone"),
 		    "S(ALTER TABLE u ADD b) S(DROP TABLE u) C()");
 	UNIT_STR_EQ(events_of(&r, "CREATE TRIGGER g AFTER INSERT ON t BEGIN SELECT 1; SELECT 2; END;"),
 		    "S(CREATE TRIGGER g AFTER INSERT ON t BEGIN SELECT 1; SELECT 2; END) C()");
