@@ -15,7 +15,8 @@ typedef int capture_prune_fn(void *arg, uint64_t bytes);
 
 bool capture_is_possible(void); /* whether this SQLite has the preupdate hook */
 
-/* Both are called between batches, and may be repeated. prune may be NULL. QUERY_CONFLICT: SQLite lacks the hook. */
+/* Call these two between batches; a repeated call does nothing. prune may be NULL. Starting fails with QUERY_CONFLICT
+ * if SQLite lacks the hook. */
 enum query_code capture_start(struct query_conn *c, capture_prune_fn *prune, void *arg, struct query_error *error);
 void capture_stop(struct query_conn *c);
 bool capture_is_on(const struct query_conn *c);

@@ -25,7 +25,8 @@ struct capture_mark {
 struct capture_ddl {
 	sqlite3_stmt *stmt; /* NULL: there is none */
 	const char *sql;
-	bool is_clients, creates;
+	bool is_top_level; /* it is the client's statement, not one of an extension */
+	bool creates;
 	bool hides_rows;             /* the rows that it changes make no events */
 	int64_t version, last_rowid; /* of sqlite_schema, before it */
 };

@@ -162,7 +162,7 @@ void capture_trace(struct query_conn *c, sqlite3_stmt *stmt, bool has_ended)
 
 	if (!has_ended && cp->ddl.stmt == NULL)
 		begin_ddl(cp, stmt, sqlite3_sql(stmt));
-	else if (has_ended && cp->ddl.stmt == stmt && !cp->ddl.is_clients)
+	else if (has_ended && cp->ddl.stmt == stmt && !cp->ddl.is_top_level)
 		end_ddl(cp);
 }
 
@@ -292,7 +292,7 @@ int capture_before_step(struct query_conn *c, const struct statement *s)
 		check_vacuum(cp);
 	} else if (s->writes && !s->dml) {
 		begin_ddl(cp, s->stmt, s->alters != NULL ? s->alters : sqlite3_sql(s->stmt));
-		cp->ddl.is_clients = true;
+		cp->ddl.is_top_level = true;
 	} else {
 		return SQLITE_OK;
 	}

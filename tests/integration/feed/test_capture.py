@@ -136,11 +136,11 @@ def a_million_rows_and_an_index_in_slices(c):
 @scenario(replicas=0, timeout_s=120, quick=False)
 def an_update_of_60_mib_has_both_values(c):
     size = 60 << 20
-    c.ok("CREATE TABLE large(v); INSERT INTO large VALUES (printf('%.*c', ?, 'a'))", [size], timeout_ms=100000)
+    c.ok("CREATE TABLE large(v); INSERT INTO large VALUES (hex(zeroblob(?)))", [size // 2], timeout_ms=100000)
     feed = Feed(c)
     c.ok("UPDATE large SET v = 'b' || substr(v, 2)", timeout_ms=100000)
     update, _ = feed.events()
-    assert [(v[:2], len(v)) for v in (update["old"]["v"], update["new"]["v"])] == [("aa", size), ("ba", size)]
+    assert [(v[:2], len(v)) for v in (update["old"]["v"], update["new"]["v"])] == [("00", size), ("b0", size)]
 
 
 @scenario(start=False, quick=False)
