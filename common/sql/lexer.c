@@ -3,6 +3,7 @@
 #include "common/sql/lexer.h"
 
 #include <assert.h>
+#include <ctype.h>
 #include <sqlite3.h>
 #include <string.h>
 #include <strings.h>
@@ -40,10 +41,11 @@ const char *sql_find_closer(const char *p, const char *end, const char *closer)
 	return p != NULL ? p + len : NULL;
 }
 
+/* SQLite accepts a vertical tab only after other white space, and reports a syntax error elsewhere. */
 inline const char *sql_skip_white(const char *p, const char *end)
 {
 	while (p < end) {
-		if (*p == ' ' || (*p >= '\t' && *p <= '\r' && *p != '\v'))
+		if (*p == ' ' || (*p >= '\t' && *p <= '\r'))
 			p++;
 		else if (*p == '\xEF' && end - p >= 3 && memcmp(p, "\xEF\xBB\xBF", 3) == 0)
 			p += 3;
@@ -216,6 +218,10 @@ enum db_err sql_token_read(struct sql_lexer *l, struct sql_token *t, struct errm
 	} else if (is_alpha(*p)) {
 		t->kind = SQL_TOKEN_WORD;
 		t->end = sql_skip_word(p, end);
+	} else if (end - p > 2 && *p == '0' && (p[1] | 0x20) == 'x' && isxdigit((unsigned char)p[2])) {
+		t->kind = SQL_TOKEN_NUMBER; /* for SQLite 3.40, a word may follow without a space */
+		for (t->end = p + 2; t->end < end && (isxdigit((unsigned char)*t->end) || *t->end == '_');)
+			t->end++;
 	} else if (is_digit(*p) || (*p == '.' && p + 1 < end && is_digit(p[1]))) {
 		t->kind = SQL_TOKEN_NUMBER;
 		while (t->end < end && (is_name_byte(*t->end) || *t->end == '.'))

@@ -2,8 +2,8 @@
  * table_names.h - finds the names that stand for tables or views in SQL that reads.
  *
  * SQLite's authorizer cannot tell them: it reports neither a table that is only joined with USING, nor a view whose
- * columns are not used, nor a table that has been dropped. The search misses no name, but also finds those of common
- * table expressions and table-valued functions. Pure.
+ * columns are not used, nor a table that has been dropped. The search misses no name. It also finds table-valued
+ * functions, and rarely a common table expression (CTE), such as one that is used before its definition. Pure.
  */
 #ifndef GRIZZLY_COMMON_SQL_TABLE_NAMES_H
 #define GRIZZLY_COMMON_SQL_TABLE_NAMES_H
@@ -11,11 +11,18 @@
 #include "common/base/buf.h"
 #include "common/sql/lexer.h"
 
+#define TABLE_NAMES_CTES_MAX 64 /* further ones are taken for tables */
+
 /* Set lexer and zero the rest. The caller frees `outer`, and checks outer.failed at the end. */
 struct table_names {
 	struct sql_lexer lexer;
-	bool in_from;     /* a comma precedes a table */
-	struct buf outer; /* in_from outside each open parenthesis */
+	enum { CLAUSE_OTHER, CLAUSE_FROM, CLAUSE_WITH } clause;
+	struct buf outer; /* the clause outside each open parenthesis, in one byte */
+	size_t cte_count;
+	struct {
+		struct sql_token name;
+		size_t depth;         /* outer.len at its definition */
+	} ctes[TABLE_NAMES_CTES_MAX]; /* those in scope */
 };
 
 /* Finds the next name, without its schema. Returns false at the end of the text. */
