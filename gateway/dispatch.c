@@ -59,9 +59,17 @@ static void get_facts(struct route_facts *f, const struct front_request *req, co
 	f->min_lsn = query->min_lsn;
 	f->max_lag_ms = query->max_lag_ms;
 	f->has_request_id = query->request_id != NULL;
-	/* A node that may lack events would show another state than the one that was asked for. */
-	if (query->as_of[0] != '\0' && f->consistency != QUERY_LINEARIZABLE && f->min_lsn <= f->visible_lsn &&
-	    f->lag_ms != UINT64_MAX && !past_is_complete(req->worker->conn, query->as_of, view->term))
+}
+
+/* A node that lacks events would show the wrong state. So a replica forwards the request, and a new master waits. */
+static void add_as_of(struct route_facts *f, const struct front_request *req, uint64_t term)
+{
+	struct query_conn *c = req->worker->conn;
+
+	if (f->is_master && f->is_ready)
+		f->is_ready = !past_may_have_gap(c, term);
+	if (f->consistency != QUERY_LINEARIZABLE && f->min_lsn <= f->visible_lsn && f->lag_ms != UINT64_MAX &&
+	    (past_may_have_gap(c, term) || !past_has_position(c, req->query->as_of)))
 		f->consistency = QUERY_LINEARIZABLE;
 }
 
@@ -195,6 +203,8 @@ static void dispatch(struct front_request *req, struct prepared *p)
 
 	role->get_view(role->roles, &view);
 	get_facts(&facts, req, &view);
+	if (req->query != NULL && req->query->as_of[0] != '\0')
+		add_as_of(&facts, req, view.term);
 	add_lease(&facts, req, view.lease_until_us);
 	while ((route = route_of(&facts)) == ROUTE_PREPARE) {
 		if (!prepare(req, p))

@@ -12,10 +12,10 @@
 #include "common/api/request_options.h"
 #include "common/base/array.h"
 #include "common/base/clock.h"
-#include "common/feed/reader.h"
 #include "common/feed/table.h"
 #include "common/query/bind.h"
 #include "common/query/conn.h"
+#include "common/query/feed_state.h"
 #include "common/sql/splitter.h"
 #include "common/sql/statement_kind.h"
 #include "common/sql/table_names.h"
@@ -127,9 +127,9 @@ static enum query_code examine_source(struct past *p, size_t index)
 	if (code == QUERY_OK && exists && found != NULL)
 		code = add_sources(p, found, found + strlen(found));
 	else if (code == QUERY_OK && (exists || found != NULL || feed_name_is_internal(name)))
-		code = query_error_set(
-		    p->error, QUERY_CONFLICT,
-		    "the past of \"%.100s\" is not known: virtual and internal tables make no events", name);
+		code = query_error_set(p->error, QUERY_CONFLICT,
+				       "\"as_of\" cannot read \"%.100s\": virtual and internal tables make no events",
+				       name);
 	sqlite3_free(found);
 	return code;
 }
@@ -155,7 +155,7 @@ static enum query_code prepare_undo(struct past *p, const struct feed_table *t, 
 
 	if (t->has_rowid && t->rowid_name == NULL)
 		return query_error_set(p->error, QUERY_CONFLICT,
-				       "the past of \"%.100s\" cannot be read: its columns hide the rowid", t->name);
+				       "\"as_of\" cannot read \"%.100s\": its columns hide the rowid", t->name);
 	sql = sqlite3_str_new(p->c->db);
 	if (inserts) {
 		append_insert(sql, t);
@@ -190,11 +190,11 @@ static enum query_code run_undo(struct past *p, const struct undo *undo)
 	}
 	if ((rc & 0xFF) == SQLITE_CONSTRAINT || rc == SQLITE_ERROR)
 		return query_error_set(p->error, QUERY_CONFLICT,
-				       "an index that was created since forbids an old row: %s",
+				       "an index that was created after \"as_of\" forbids an old row: %s",
 				       sqlite3_errmsg(p->c->db));
 	if (rc == SQLITE_OK && sqlite3_changes(p->c->db) != 1)
-		return query_error_set(p->error, QUERY_INTERNAL, "\"%.100s\" lacks a row that its events have",
-				       t->name);
+		return query_error_set(p->error, QUERY_INTERNAL,
+				       "table \"%.100s\" lacks a row that the change feed reports", t->name);
 	return check(p, rc);
 }
 
@@ -219,7 +219,7 @@ static enum query_code check_schema_event(struct past *p)
 			       (int)(d->sql.data.len < 200 ? d->sql.data.len : 200), d->sql.data.bytes);
 }
 
-/* Collects what undoes the row's events after `position`. If a table had other columns then, a schema
+/* Collects the steps that undo the stored row's events after `position`. If a table had other columns then, a schema
  * change follows in this row or a newer one, and ends the request before anything of this row is undone. */
 static enum query_code collect_undos(struct past *p, const struct feed_row *row, uint64_t position)
 {
@@ -280,30 +280,29 @@ enum query_code past_check(const char *as_of, struct query_error *error)
 	return parse(&(struct feed_after){0}, as_of, error);
 }
 
-bool past_is_complete(struct query_conn *c, const char *as_of, uint64_t term)
+bool past_may_have_gap(struct query_conn *c, uint64_t term)
 {
-	struct feed_reader reader = {.db = c->db};
-	struct feed_row oldest, newest;
-	struct query_error error; /* the master will report it */
-	struct feed_after after;
-	int64_t stored_term;
-	bool has_events;
+	struct query_error error; /* the read itself will report it */
+	int64_t stored;
 
-	/* A master that has not stored its term may be of a release that captures nothing. */
-	if (parse(&after, as_of, &error) != QUERY_OK ||
-	    conn_ask(c, "SELECT term FROM _grizzly_feed", NULL, &stored_term, &error) != QUERY_OK ||
-	    (uint64_t)stored_term < term)
-		return false;
-	has_events = conn_control(c, CONN_BEGIN) == SQLITE_OK;
-	authorizer_enter(&c->authorizer, AUTHORIZER_TRUSTED);
-	has_events = has_events && feed_reader_bounds(&reader, &oldest, &newest, &error) == QUERY_OK;
-	c->authorizer.phase = AUTHORIZER_STEP;
-	feed_reader_fini(&reader);
-	conn_rollback(c);
-	if (!has_events || after.kind == FEED_AFTER_LSN)
-		return has_events;
-	return after.number < (after.kind == FEED_AFTER_ID ? newest.seq + newest.count : newest.time_us);
+	return conn_ask(c, "SELECT term FROM _grizzly_feed WHERE state = 'on'", NULL, &stored, &error) == QUERY_OK &&
+	       stored > 0 && (uint64_t)stored < term;
 }
+
+bool past_has_position(struct query_conn *c, const char *as_of)
+{
+	struct query_error error; /* the master will report it */
+	struct feed_state feed;
+	struct feed_after after;
+
+	if (parse(&after, as_of, &error) != QUERY_OK || feed_state_read(c, &feed, &error) != QUERY_OK || !feed.is_on)
+		return false;
+	if (after.kind == FEED_AFTER_ID)
+		return after.number <= feed_row_end(&feed.newest).seq;
+	return after.kind == FEED_AFTER_LSN || after.number < feed.newest.time_us;
+}
+
+/* ---- the request */
 
 static enum query_code go_back(struct past *p, const struct query_request *request, bool only_checks, uint64_t *lsn)
 {
@@ -329,40 +328,43 @@ static enum query_code go_back(struct past *p, const struct query_request *reque
 	return code == QUERY_OK ? undo_events(p, position.seq, feed_row_end(&newest).seq, only_checks) : code;
 }
 
-enum query_code past_enter(struct query_conn *c, const struct query_request *request, uint64_t *lsn,
-			   struct query_error *error)
+static void past_fini(struct past *p)
 {
-	struct past p = {.c = c, .error = error, .reader.db = c->db};
-	struct query_error fault = {.statement = -1};
-	enum query_kind kind;
-	enum query_code code = query_classify(c, request, &kind, &fault);
-
-	if (kind != QUERY_KIND_READ)
-		return query_error_set(error, QUERY_BAD_REQUEST, "a request with \"as_of\" must not write");
-	if (code != QUERY_OK && code != QUERY_SQL_ERROR) { /* a later DROP or ALTER may explain an SQL_ERROR */
-		*error = fault;
-		return code;
-	}
-	sqlite3_db_config(c->db, SQLITE_DBCONFIG_ENABLE_TRIGGER, 0, (int *)NULL); /* cannot fail */
-	sqlite3_db_config(c->db, SQLITE_DBCONFIG_ENABLE_FKEY, 0, (int *)NULL);
-	code = check(&p, conn_run(c, "PRAGMA ignore_check_constraints = ON; PRAGMA cache_size = -8000; BEGIN"));
-	authorizer_enter(&c->authorizer, AUTHORIZER_TRUSTED);
-	if (code == QUERY_OK)
-		code = go_back(&p, request, fault.code != QUERY_OK, lsn);
-	c->authorizer.phase = AUTHORIZER_STEP;
-	for (struct source *s = p.sources; p.source_count > 0; p.source_count--, s++) {
+	for (struct source *s = p->sources; p->source_count > 0; p->source_count--, s++) {
 		sqlite3_free(s->name);
 		feed_table_fini(&s->table);
 		sqlite3_finalize(s->delete); /* run_undo() has seen their errors */
 		sqlite3_finalize(s->insert);
 	}
-	free(p.sources);
-	feed_reader_fini(&p.reader);
-	feed_decoder_fini(&p.decoder);
-	buf_fini(&p.undos);
-	buf_fini(&p.values);
-	if (code != QUERY_OK || fault.code == QUERY_OK)
-		return code;
-	*error = fault;
-	return fault.code;
+	free(p->sources);
+	feed_reader_fini(&p->reader);
+	feed_decoder_fini(&p->decoder);
+	buf_fini(&p->undos);
+	buf_fini(&p->values);
+}
+
+enum query_code past_enter(struct query_conn *c, const struct query_request *request, uint64_t *lsn,
+			   struct query_error *error)
+{
+	struct past p = {.c = c, .error = error, .reader.db = c->db};
+	struct query_request as_admin = *request;
+	enum query_code prepared, code;
+	enum query_kind kind;
+
+	as_admin.role = AUTH_ADMIN; /* so a write is a BAD_REQUEST for every token; the run checks the real role */
+	prepared = query_classify(c, &as_admin, &kind, error);
+	if (kind != QUERY_KIND_READ)
+		return query_error_set(error, QUERY_BAD_REQUEST, "a request with \"as_of\" must not write");
+	if (prepared != QUERY_OK && prepared != QUERY_SQL_ERROR)
+		return prepared;
+	sqlite3_db_config(c->db, SQLITE_DBCONFIG_ENABLE_TRIGGER, 0, (int *)NULL); /* cannot fail */
+	sqlite3_db_config(c->db, SQLITE_DBCONFIG_ENABLE_FKEY, 0, (int *)NULL);
+	code = check(&p, conn_run(c, "PRAGMA ignore_check_constraints = ON; PRAGMA cache_size = -8000; BEGIN"));
+	authorizer_enter(&c->authorizer, AUTHORIZER_TRUSTED);
+	if (code == QUERY_OK) /* a later DROP or ALTER may explain an SQL_ERROR, and then replaces it */
+		code = go_back(&p, request, prepared != QUERY_OK, lsn);
+	c->authorizer.phase = AUTHORIZER_STEP;
+	past_fini(&p);
+	counters_set(&c->counters, &(struct counter_values){0});
+	return code != QUERY_OK ? code : prepared;
 }
