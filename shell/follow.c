@@ -20,7 +20,7 @@
 struct stream {
 	struct client *client;
 	void (*put_request)(struct stream *s, struct buf *path, struct buf *body); /* an empty body means GET */
-	/* Gets each whole line with its line feed. Returns true if the line is progress that a reconnection keeps. */
+	/* Gets each whole line with its line feed. Returns true if it is progress, which resets the retry time. */
 	bool (*on_line)(struct stream *s, struct span line);
 	bool is_finite;           /* a complete response ends the command */
 	bool is_over;             /* the output is closed or has failed */
@@ -66,7 +66,7 @@ static bool on_body(struct exchange *x, const void *bytes, size_t len)
 	return !s->is_over;
 }
 
-/* Sends one request. Returns true if another one is to follow, and s->error then says why. */
+/* Sends one request. Returns true if it should be retried; s->error then has the reason. */
 static bool attempt(struct stream *s)
 {
 	struct client *c = s->client;
@@ -119,15 +119,15 @@ static bool attempt(struct stream *s)
 
 static enum shell_status follow(struct stream *s)
 {
-	bool goes_on;
+	bool should_retry;
 
 	do
-		goes_on = attempt(s);
-	while (goes_on && client_prepare_retry(s->client, &s->retries));
+		should_retry = attempt(s);
+	while (should_retry && client_prepare_retry(s->client, &s->retries));
 	buf_fini(&s->partial);
 	if (interrupt_pending())
 		return SHELL_INTERRUPTED;
-	return goes_on ? shell_report(SHELL_UNREACHABLE, "%s", s->error.message) : s->status;
+	return should_retry ? shell_report(SHELL_UNREACHABLE, "%s", s->error.message) : s->status;
 }
 
 /* ---- grizzly changes */
@@ -136,7 +136,7 @@ struct changes {
 	struct stream stream;
 	const char *after, *tables; /* NULL: not given */
 	bool snapshot;
-	char last_id[QUERY_AS_OF_MAX + 1]; /* "": none yet, as during a snapshot, which therefore begins again */
+	char last_id[QUERY_AS_OF_MAX + 1]; /* "" until the first id, so a broken snapshot begins again */
 };
 
 static void put_option(struct buf *path, const char *name, const char *value)

@@ -130,24 +130,43 @@ static void put_object(struct output *o, const struct query_value *values)
 
 /* ---- insert */
 
+static bool is_omitted(const struct output *o, size_t column)
+{
+	const struct buf *names = o->style.omitted;
+
+	for (size_t at = 0; names != NULL && at < names->len; at += strlen((const char *)names->data + at) + 1)
+		if (strcasecmp((const char *)names->data + at, o->names[column]) == 0)
+			return true;
+	return false;
+}
+
+/* Appends the values in parentheses, or the columns' names if values is NULL. */
+static void put_list(struct output *o, const struct query_value *values)
+{
+	buf_put_u8(&o->text, '(');
+	for (size_t i = 0, count = 0; i < o->column_count; i++) {
+		if (is_omitted(o, i))
+			continue;
+		buf_puts(&o->text, count++ > 0 ? "," : "");
+		if (values != NULL)
+			value_put_sql(&o->text, &values[i], o->read_real);
+		else
+			sql_put_identifier(&o->text, o->names[i], strlen(o->names[i]));
+	}
+	buf_put_u8(&o->text, ')');
+}
+
 static void put_insert(struct output *o, const struct query_value *values)
 {
 	const char *table = o->style.table != NULL ? o->style.table : "table";
 
 	buf_puts(&o->text, "INSERT INTO ");
 	sql_put_identifier(&o->text, table, strlen(table));
-	if (o->style.header != HEADER_OFF) {
-		for (size_t i = 0; i < o->column_count; i++) {
-			buf_put_u8(&o->text, i == 0 ? '(' : ',');
-			sql_put_identifier(&o->text, o->names[i], strlen(o->names[i]));
-		}
-		buf_put_u8(&o->text, ')');
-	}
-	for (size_t i = 0; i < o->column_count; i++) {
-		buf_puts(&o->text, i == 0 ? " VALUES(" : ",");
-		value_put_sql(&o->text, &values[i], o->read_real);
-	}
-	buf_puts(&o->text, ");\n");
+	if (o->style.header != HEADER_OFF)
+		put_list(o, NULL);
+	buf_puts(&o->text, " VALUES");
+	put_list(o, values);
+	buf_puts(&o->text, ";\n");
 }
 
 /* ---- the sink */

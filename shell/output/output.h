@@ -26,9 +26,10 @@ enum output_mode {
 struct output_style {
 	enum output_mode mode;
 	enum { HEADER_BY_MODE, HEADER_ON, HEADER_OFF } header; /* by mode: all but list have one */
-	const char *null_text; /* NULL: "NULL" in box, line and markdown, else nothing */
-	const char *table;     /* of OUTPUT_INSERT; NULL: "table" */
-	size_t screen_width;   /* not 0: the file is a terminal, so cells wrap and control characters are escaped */
+	const char *null_text;     /* NULL: "NULL" in box, line and markdown, else nothing */
+	const char *table;         /* of OUTPUT_INSERT; NULL: "table" */
+	const struct buf *omitted; /* the columns that OUTPUT_INSERT leaves out, each ending with a NUL; may be NULL */
+	size_t screen_width;       /* not 0: the file is a terminal, so cells wrap and control characters are escaped */
 	bool colours;
 	bool plans; /* box, line and list draw a result with the columns of EXPLAIN QUERY PLAN as a tree */
 };

@@ -24,22 +24,55 @@ enum shell_status session_report(const struct session *s, enum shell_status stat
 	return shell_report(status, "%s, line %lu: %s", s->place.file, s->place.line, message);
 }
 
+static bool add_name(void *names, const struct query_value *values, size_t count)
+{
+	if (count > 0 && values[0].type == QUERY_TEXT)
+		buf_put(names, values[0].data.bytes, values[0].data.len);
+	buf_put_u8(names, '\0');
+	return true;
+}
+
+/* Rows from the past are meant to go back into their table, which accepts no values for its generated columns. */
+static enum shell_status find_generated_columns(struct client *c, const char *table, struct buf *names,
+						struct query_error *error)
+{
+	char *sql = sqlite3_mprintf("SELECT name FROM pragma_table_xinfo(%Q) WHERE hidden > 1", table);
+	const char *as_of = c->as_of;
+	enum shell_status status = SHELL_OK;
+
+	c->as_of = NULL;
+	if (sql != NULL)
+		status = client_sql(c, sql, strlen(sql), &(struct result_sink){.row = add_name, .arg = names}, error);
+	c->as_of = as_of;
+	if (sql == NULL || names->failed) {
+		query_error_set(error, QUERY_INTERNAL, "out of memory");
+		status = SHELL_FAILED;
+	}
+	sqlite3_free(sql);
+	return status;
+}
+
 enum shell_status session_submit(struct session *s, struct submission *what)
 {
 	struct output_style style = what->style != NULL ? *what->style : s->display.style;
 	uint64_t begun_us, elapsed_us;
-	enum shell_status status, shown;
+	enum shell_status status = SHELL_OK, shown;
+	struct buf generated = {0};
 	struct result_sink sink;
 
+	if (s->client->as_of != NULL && style.mode == OUTPUT_INSERT && style.table != NULL)
+		status = find_generated_columns(s->client, style.table, &generated, &what->error);
+	style.omitted = &generated;
 	style.plans = sql_has_word(what->sql, what->sql + what->len, "EXPLAIN");
 	sink = display_begin(&s->display, &style);
 	begun_us = clock_mono_us();
-	if (what->in_transaction)
+	if (status == SHELL_OK && what->in_transaction)
 		status = transaction_run(&s->transaction, what->step, what->sql, what->len, &sink, &what->error);
-	else
+	else if (status == SHELL_OK)
 		status = client_sql(s->client, what->sql, what->len, &sink, &what->error);
 	elapsed_us = clock_mono_us() - begun_us;
 	shown = display_end(&s->display);
+	buf_fini(&generated);
 	if (s->timer)
 		fprintf(stderr, "Time: %.3f ms\n", (double)elapsed_us / 1000);
 	if (status != SHELL_OK && what->error.code != QUERY_OK)

@@ -1,8 +1,8 @@
-"""Reading earlier states with "as_of": the rows of then, on every node, and the reasons for a refusal."""
+"""Reading earlier states with "as_of": the earlier rows, on every node, and the reasons for a refusal."""
 import json
 import random
 
-from support import feed
+from support import feed, tokens
 from support.harness import scenario
 from support.transfer import grizzly
 
@@ -74,6 +74,7 @@ def every_kind_of_read_shows_the_past(c):
     assert c.ok("BEGIN; ROLLBACK; " + one, as_of=then)["results"][2]["rows"] == [[7]]
     script = c.client().request("POST", "/query?as_of=%d" % then, one, {"Content-Type": "application/sql"})
     assert script.rows == [[7]]
+    assert c.query("WITH n AS (SELECT n FROM \v paw) SELECT count(*), changes() FROM n", as_of=then).rows == [[30000, 0]]
     # A long pattern makes the server run the request a second time.
     assert c.query(one + " AND n NOT LIKE ?", ["x" * 2000], as_of=then).rows == [[7]]
 
@@ -90,7 +91,7 @@ def every_kind_of_read_shows_the_past(c):
 
 
 @scenario(shared=True)
-def what_cannot_be_shown_is_refused(c):
+def states_that_cannot_be_shown_are_refused(c):
     then = start(c, "CREATE TABLE fur(n); INSERT INTO fur VALUES (1), (1); CREATE TABLE shed(n); "
                     "CREATE VIEW coat AS SELECT 1; CREATE VIRTUAL TABLE tale USING fts5(n)")
     c.ok("DELETE FROM fur; CREATE UNIQUE INDEX fur_n ON fur(n); DROP TABLE shed; CREATE TABLE grown(n); "
@@ -104,6 +105,7 @@ def what_cannot_be_shown_is_refused(c):
     refused(c, "SQL_ERROR", "no such table", "SELECT * FROM never", then)
     for sql in ["SELECT 1; DELETE FROM fur", "VACUUM", "STOP FEED", "SELECT * FROM 127.0.0.1:%d@fur" % c.port]:
         refused(c, "BAD_REQUEST", "as_of", sql, then)
+    tokens.ask(c, tokens.add(c, "past", "read"), "DELETE FROM fur", as_of=then).must_fail(400, "BAD_REQUEST")
     for value in [-1, 1.5, None, "", "7", "oldest", "now", "yesterday", "1-xyz", "9" * 99, "2999-01-01T00:00:00Z"]:
         refused(c, "BAD_REQUEST", "as_of", "SELECT 1", value)
     seq = int(feed.newest(c.client()).split("-")[0])
@@ -130,9 +132,9 @@ def what_cannot_be_shown_is_refused(c):
 @scenario(shared=True, quick=False)
 def one_line_undoes_a_delete(c):
     draw = random.Random(2)
-    values = [b"\0\xff", "a\0'\r\nb", None, -2 ** 63]
+    values = [b"\0\xff", "a\0'\r\nb", None, -2 ** 63, 2 ** 53 + 1]
     values += [draw.random() * 10 ** draw.randint(-300, 300) for _ in range(60)]
-    lsn = start(c, "CREATE TABLE bear(id INTEGER PRIMARY KEY, den, v)")
+    lsn = start(c, "CREATE TABLE bear(twice AS (den * 2), id INTEGER PRIMARY KEY, den, v, next AS (id + 1) STORED)")
     c.ok("INSERT INTO bear(den, v) VALUES (8, 1)" + ", (7, ?)" * len(values), values)
     before = c.query("SELECT * FROM bear").rows
     then = feed.events(c.client(), after=lsn)[-1]
@@ -144,3 +146,4 @@ def one_line_undoes_a_delete(c):
     grizzly(c, "--as-of", then["id"], "DELETE FROM bear", code=1, says=["must not write"])
     grizzly(c, "--as-of", then["id"], stdin=b"BEGIN;\nSELECT 1;\n.mode csv\n", code=1, says=["cannot read the past"])
     grizzly(c, "--as-of", then["id"], "dump", code=2, says=["--as-of"])
+    grizzly(c, "--as-of", then["id"], ".dump", code=1, says=["--as-of"])
