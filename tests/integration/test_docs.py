@@ -283,7 +283,7 @@ def checkout(c):
     return directory
 
 
-def check_session(c, directory, name):
+def check_session(c, directory, name, before_step=lambda command: None):
     """Types the console blocks of a document into a shell."""
     ctx, functions = c.ctx, ""
     steps = session(read_document(c, name))
@@ -293,6 +293,7 @@ def check_session(c, directory, name):
         if re.match(r"\w+\(\)", command):
             functions += command + "\n"
             continue
+        before_step(command)
         looks_only = "SELECT" in command or re.match(r"\S+ status ", command)
         give_up = time.monotonic() + 20 * ctx.slow
         got = normal(run_step(functions + command, c, directory))
@@ -305,7 +306,24 @@ def check_session(c, directory, name):
 @scenario(start=False, timeout_s=120, quick=False)
 def tour_shows_what_is_printed(ctx):
     c = ctx.cluster(replicas=2)
-    check_session(c, checkout(c), "docs/tour.md")
+    directory, watches = checkout(c), []
+    watch = next(body for _, _, body in blocks(read_document(c, "docs/tour.md")) if " watch " in body)
+
+    def second_terminal(command):
+        if command.startswith("kill -9"):
+            watches.append(subprocess.Popen(["bash", "-c", "exec " + watch], cwd=directory, env=c.environment(),
+                                            stdout=subprocess.PIPE, text=True))
+            assert "2|Bo\n" in watches[0].stdout
+        elif " switchover " in command:
+            assert "3|Cy\n" in watches[0].stdout
+
+    try:
+        check_session(c, directory, "docs/tour.md", second_terminal)
+        assert len(watches) == 1
+    finally:
+        for process in watches:
+            process.kill()
+            process.communicate()
 
 
 @scenario(start=False, timeout_s=60, quick=False)
