@@ -74,7 +74,7 @@ def every_kind_of_read_shows_the_past(c):
     assert c.ok("BEGIN; ROLLBACK; " + one, as_of=then)["results"][2]["rows"] == [[7]]
     script = c.client().request("POST", "/query?as_of=%d" % then, one, {"Content-Type": "application/sql"})
     assert script.rows == [[7]]
-    assert c.query("WITH n AS (SELECT n FROM \v paw) SELECT count(*), changes() FROM n", as_of=then).rows == [[30000, 0]]
+    assert c.query("WITH n AS (SELECT 1 FROM paw) SELECT count(*), changes() FROM n", as_of=then).rows == [[30000, 0]]
     # A long pattern makes the server run the request a second time.
     assert c.query(one + " AND n NOT LIKE ?", ["x" * 2000], as_of=then).rows == [[7]]
 
