@@ -87,7 +87,7 @@ static int step(struct query_conn *c, const struct statement *s, enum auth_role 
 	rc = sqlite3_step(s->stmt);
 	if (c->options.extensions != NULL)
 		rc = check_extensions(c, rc, role, may_write);
-	if ((rc & 0xFF) == SQLITE_CONSTRAINT && c->vectors.is_due) { /* OR FAIL keeps the rows before */
+	if (step_is_conflict(rc) && c->vectors.is_due) { /* OR FAIL keeps the rows before */
 		conn_error(c, rc, &c->refusal);
 		rc = check_vectors(c);
 		return rc == SQLITE_DONE ? STEP_REFUSED : rc;

@@ -18,6 +18,13 @@
  * does. */
 #define STEP_NOT_CAPTURED (SQLITE_ABORT | 0x7D00)
 
+/* Whether the statement's conflict clause decides what remains of it after this error. SQLite can stop in the middle of
+ * a row for any other error, including a wrong type in a STRICT table. */
+static inline bool step_is_conflict(int rc)
+{
+	return (rc & 0xFF) == SQLITE_CONSTRAINT && rc != SQLITE_CONSTRAINT_DATATYPE;
+}
+
 /* For a connection that has extensions. */
 void step_watch_extensions(struct query_conn *c);
 

@@ -56,6 +56,7 @@ static enum execution_end sqlite_failed(struct query_conn *c, struct execution *
 	}
 	pace_is_outgrown(&c->pace, rc);
 	conn_error(c, rc, x->error);
+	x->is_conflict = step_is_conflict(rc) || (rc == STEP_REFUSED && x->error->code == QUERY_CONSTRAINT);
 	if (rc == STEP_NOT_CAPTURED)
 		return EXECUTION_FATAL;
 	if (rc != SQLITE_MISMATCH)
@@ -224,7 +225,7 @@ static enum execution_end run_write(const struct executor *on, struct execution 
 	end = run_plain(on, x, s);
 	if (!conn_in_transaction(c))
 		return end;
-	keeps = end == EXECUTION_DONE || (end == EXECUTION_FAILED && x->error->code == QUERY_CONSTRAINT);
+	keeps = end == EXECUTION_DONE || (end == EXECUTION_FAILED && x->is_conflict);
 	if (keeps && c->scope.depth == 0 && scope_check_deferred(c, x->error) != QUERY_OK) {
 		end = failed(x);
 		keeps = false;

@@ -43,6 +43,7 @@ struct execution {
 	/* Found. */
 	uint64_t shown;   /* with `random`: the hash of all that the client learns of it */
 	bool has_effect;  /* later statements of the transaction may depend on it */
+	bool is_conflict; /* it failed, and its conflict clause decides what remains of it */
 	const char *code; /* of EXECUTION_FAILED: "SQLITE_CONSTRAINT", … */
 	struct query_error *error;
 };
