@@ -86,7 +86,8 @@ static int put_rows(struct feed_snapshot *s)
 	for (first = data->len; !data->failed && (s->has_row || (rc = sqlite3_step(s->rows)) == SQLITE_ROW);) {
 		size_t offset = feed_entry_begin(data, FEED_INSERT);
 
-		feed_table_put_row(data, s->rows);
+		if ((rc = feed_table_put_row(&s->table, s->rows, data)) != SQLITE_OK)
+			return rc;
 		feed_entry_end(data, offset);
 		s->has_row = offset > first && data->len + s->repeated_len > CHUNK_BYTES;
 		if (s->has_row) {

@@ -126,8 +126,8 @@ void feed_table_fini(struct feed_table *t)
 int feed_table_append_key(const struct feed_table *t, sqlite3 *db, sqlite3_str *sql)
 {
 	static const char clauses[] =
-	    "SELECT format(' INDEXED BY \"%%w\" WHERE %%s', pk, group_concat(term, ' AND ')) FROM (SELECT l.name AS "
-	    "pk, "
+	    "SELECT format(' INDEXED BY \"%%w\" WHERE %%s', pk, group_concat(term, ' AND ')) FROM ("
+	    "SELECT l.name AS pk, "
 	    "format('\"%%w\" = ?%%d COLLATE \"%%w\"', x.name, dense_rank() OVER (ORDER BY cid), coll) AS term "
 	    "FROM pragma_index_list(%Q, 'main') l, pragma_index_xinfo(l.name, 'main') x WHERE origin = 'pk' AND key)";
 	sqlite3_stmt *stmt = NULL;
@@ -144,6 +144,12 @@ int feed_table_append_key(const struct feed_table *t, sqlite3 *db, sqlite3_str *
 	return sqlite3_finalize(stmt) != SQLITE_OK ? sqlite3_extended_errcode(db) : rc;
 }
 
+/* Whether the rowid and the columns exceed SQLite's limit for one SELECT. A second one then reads the last column. */
+static bool is_too_wide(const struct feed_table *t, sqlite3 *db)
+{
+	return t->has_rowid && t->count >= (size_t)sqlite3_limit(db, SQLITE_LIMIT_COLUMN, -1);
+}
+
 int feed_table_select(const struct feed_table *t, sqlite3 *db, bool by_key, sqlite3_stmt **stmt)
 {
 	sqlite3_str *sql;
@@ -153,9 +159,9 @@ int feed_table_select(const struct feed_table *t, sqlite3 *db, bool by_key, sqli
 	if (t->has_rowid && t->rowid_name == NULL)
 		return SQLITE_ERROR;
 	sql = sqlite3_str_new(NULL);
-	sqlite3_str_appendf(sql, "SELECT %s", t->has_rowid ? t->rowid_name : "NULL");
-	for (size_t i = 0; i < t->count; i++)
-		sqlite3_str_appendf(sql, ", \"%w\"", t->columns[i].name);
+	sqlite3_str_appendf(sql, "SELECT %s", t->has_rowid ? t->rowid_name : "");
+	for (size_t i = 0; i < t->count - is_too_wide(t, db); i++)
+		sqlite3_str_appendf(sql, "%s \"%w\"", i > 0 || t->has_rowid ? "," : "", t->columns[i].name);
 	sqlite3_str_appendf(sql, " FROM main.\"%w\"", t->name);
 	if (by_key && (rc = feed_table_append_key(t, db, sql)) != SQLITE_OK) {
 		sqlite3_free(sqlite3_str_finish(sql));
@@ -164,7 +170,7 @@ int feed_table_select(const struct feed_table *t, sqlite3 *db, bool by_key, sqli
 	return prepare(db, sqlite3_str_finish(sql), stmt);
 }
 
-void feed_table_put_row(struct buf *out, sqlite3_stmt *stmt)
+static void put_values(struct buf *out, sqlite3_stmt *stmt)
 {
 	struct query_value v = {0};
 
@@ -172,4 +178,25 @@ void feed_table_put_row(struct buf *out, sqlite3_stmt *stmt)
 		out->failed |= !query_value_from_sqlite(&v, sqlite3_column_value(stmt, i));
 		typed_value_put(out, &v);
 	}
+}
+
+int feed_table_put_row(const struct feed_table *t, sqlite3_stmt *stmt, struct buf *out)
+{
+	sqlite3 *db = sqlite3_db_handle(stmt);
+	sqlite3_stmt *last = NULL;
+	int rc;
+
+	if (!t->has_rowid)
+		buf_put_u8(out, TYPED_NULL);
+	put_values(out, stmt);
+	if (!is_too_wide(t, db))
+		return SQLITE_OK;
+	rc = prepare(db,
+		     sqlite3_mprintf("SELECT \"%w\" FROM main.\"%w\" WHERE %s = %lld", t->columns[t->count - 1].name,
+				     t->name, t->rowid_name, sqlite3_column_int64(stmt, 0)),
+		     &last);
+	if (rc == SQLITE_OK && (rc = sqlite3_step(last)) == SQLITE_ROW)
+		put_values(out, last);
+	sqlite3_finalize(last);
+	return rc == SQLITE_ROW ? SQLITE_OK : rc;
 }

@@ -29,8 +29,7 @@ struct feed_table {
 	bool makes_events; /* false for views, and for virtual, shadow and internal tables; the rest is then unset */
 	bool has_rowid;
 	bool has_virtual_columns;
-	const char
-	    *rowid_name; /* an SQL name for the rowid; NULL if there is no rowid, or columns hide all its names */
+	const char *rowid_name; /* in SQL; NULL if there is no rowid, or columns hide all its names */
 	size_t count;
 	struct feed_column *columns; /* all but the generated ones */
 	struct buf description;      /* the table's 'T' entry */
@@ -43,12 +42,12 @@ bool feed_name_is_internal(const char *name);
 int feed_table_read(struct feed_table *t, sqlite3 *db, const char *name);
 void feed_table_fini(struct feed_table *t);
 
-/* Prepares a SELECT of the rowid (or NULL) and the columns. With by_key it selects one row, whose parameters are the
- * rowid or, WITHOUT ROWID, the key's columns in the order of t->columns. It fails if the rowid has no name. */
+/* Prepares a SELECT for feed_table_put_row(). With by_key it selects one row, whose parameters are the rowid or,
+ * WITHOUT ROWID, the key's columns in the order of t->columns. It fails if the rowid has no name. */
 int feed_table_select(const struct feed_table *t, sqlite3 *db, bool by_key, sqlite3_stmt **stmt);
 /* Appends the clauses that select one row, with those parameters, to a statement that ends with the table's name. */
 int feed_table_append_key(const struct feed_table *t, sqlite3 *db, sqlite3_str *sql);
 /* Appends the current row of that SELECT as a `row` of event.h. */
-void feed_table_put_row(struct buf *out, sqlite3_stmt *stmt);
+int feed_table_put_row(const struct feed_table *t, sqlite3_stmt *stmt, struct buf *out);
 
 #endif

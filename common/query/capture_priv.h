@@ -1,8 +1,8 @@
 /*
- * capture_priv.h - the state of a capture, shared by its three files.
+ * capture_priv.h - the state of a capture, shared by its files.
  *
  * capture.c follows transactions and stores their events. capture_rows.c makes the events of rows, and capture_schema.c
- * those of the schema.
+ * those of the schema. capture_shadow.c removes those of a dump's shadow tables.
  *
  * A hook cannot fail its statement. So the first error is kept, and fails the statement when its step returns. It
  * remains until a rollback to an earlier savepoint, and until then the batch cannot commit.
@@ -39,7 +39,7 @@ struct capture {
 	struct query_error error;
 
 	/* The open batch. */
-	bool has_joined;
+	bool has_joined; /* the virtual table takes part in the transaction */
 	bool has_ddl, has_dumped_tables;
 	struct capture_buffer buffer;
 	uint64_t committed_bytes;   /* the end of the last commit event */
@@ -49,7 +49,7 @@ struct capture {
 
 	struct captured_table *tables; /* the most recently used one is first */
 	bool tables_are_stale;
-	struct captured_table *pending; /* if set, the last event lacks its new row, which is not in this table yet */
+	struct captured_table *pending; /* if set, the last event lacks its new row, which SQLite has yet to write */
 	size_t pending_offset;          /* of that event in buffer.tail */
 };
 
@@ -61,6 +61,7 @@ struct capture_saved {
 	int length_limit;
 };
 
+/* The capture's own statements run between these two calls, without the authorizer's checks or a limit on length. */
 struct capture_saved capture_enter(struct capture *cp);
 void capture_leave(struct capture *cp, struct capture_saved saved);
 /* Returns whether there is no error, after looking at rc, the buffer's memory and the transaction's size. */
@@ -72,11 +73,11 @@ bool capture_begin_event(struct capture *cp, const struct buf *description);
 /* capture_rows.c */
 
 void capture_install_hook(struct query_conn *c); /* or removes it, if nobody needs it */
-void capture_finish_pending(struct capture *cp);
-void capture_all_rows(struct capture *cp, const char *table); /* adds an insert for each */
+void capture_finish_pending(struct capture *cp); /* selects the new row that the last event lacks, if any */
+void capture_all_rows(struct capture *cp, const char *table); /* adds an insert event for each row */
 void capture_forget_tables(struct capture *cp);
 
-/* capture_schema.c */
+/* capture_shadow.c */
 
 /* Removes the events of tables that have since become the shadow tables of a dump's virtual tables. */
 void capture_remove_shadow_events(struct capture *cp);

@@ -140,7 +140,7 @@ static bool put_selected_row(struct capture *cp, const struct captured_table *ta
 	int rc = sqlite3_step(table->by_key);
 
 	if (rc == SQLITE_ROW)
-		feed_table_put_row(&cp->buffer.tail, table->by_key);
+		capture_check(cp, feed_table_put_row(&table->t, table->by_key, &cp->buffer.tail));
 	else if (rc == SQLITE_DONE)
 		refuse(cp, &table->t, "the row is not found by the key that SQLite reports");
 	capture_check(cp, sqlite3_reset(table->by_key)); /* returns the step's error */
@@ -177,7 +177,7 @@ void capture_all_rows(struct capture *cp, const char *name)
 	while (sqlite3_step(rows) == SQLITE_ROW && capture_begin_event(cp, &table->t.description)) {
 		size_t offset = feed_entry_begin(&cp->buffer.tail, FEED_INSERT);
 
-		feed_table_put_row(&cp->buffer.tail, rows);
+		capture_check(cp, feed_table_put_row(&table->t, rows, &cp->buffer.tail));
 		feed_entry_end(&cp->buffer.tail, offset);
 	}
 	capture_check(cp, sqlite3_finalize(rows)); /* returns the step's error */
@@ -185,10 +185,10 @@ void capture_all_rows(struct capture *cp, const char *name)
 
 /* ---- the hook */
 
-/* Like query_value_from_sqlite(), but SQLite need not copy a text to terminate it. */
+/* Like query_value_from_sqlite(), but SQLite need not copy a UTF-8 text to terminate it. */
 static bool convert(struct query_value *v, sqlite3_value *value)
 {
-	if (sqlite3_value_type(value) != SQLITE_TEXT)
+	if (sqlite3_value_type(value) != SQLITE_TEXT || sqlite3_value_encoding(value) != SQLITE_UTF8)
 		return query_value_from_sqlite(v, value);
 	v->type = QUERY_TEXT;
 	v->data.bytes = sqlite3_value_blob(value);

@@ -172,70 +172,6 @@ enum query_code capture_edited_schema(struct query_conn *c, const char *sql, str
 	return capture_result(c->capture, error);
 }
 
-/* ---- a dump's virtual tables */
-
-struct shadow_filter {
-	struct capture_buffer kept;
-	struct feed_decoder decoder;
-	struct buf description; /* the entry of the current table; empty for a shadow table */
-	sqlite3_stmt *shadows;  /* has one row: their names, each followed by a NUL */
-};
-
-static bool is_shadow(struct shadow_filter *f, const struct query_value *name)
-{
-	const char *p = sqlite3_column_blob(f->shadows, 0), *end = p + sqlite3_column_bytes(f->shadows, 0);
-
-	for (; p < end; p += strlen(p) + 1)
-		if (feed_name_is(name, p))
-			return true;
-	return false;
-}
-
-static int filter_row(void *arg, const void *data, size_t len, uint64_t events)
-{
-	struct shadow_filter *f = arg;
-	struct feed_decoder *d = &f->decoder;
-	int rc = SQLITE_OK;
-
-	(void)events;
-	feed_decoder_start(d, data, len);
-	for (const uint8_t *entry = d->in.p; rc == SQLITE_OK && feed_decoder_next(d); entry = d->in.p) {
-		bool is_row = d->op != FEED_SCHEMA && d->op != FEED_COMMIT;
-
-		if (d->op == FEED_TABLE) {
-			f->kept.description = NULL;
-			f->description.len = 0;
-			if (!is_shadow(f, &d->table.name))
-				buf_put(&f->description, entry, (size_t)(d->in.p - entry));
-		} else if (is_row ? f->description.len > 0
-				  : d->op == FEED_COMMIT || !feed_decoder_load(d) || !is_shadow(f, &d->name)) {
-			rc = capture_buffer_begin_event(&f->kept, is_row ? &f->description : NULL);
-			buf_put(&f->kept.tail, entry, (size_t)(d->in.p - entry));
-		}
-	}
-	return d->in.bad || f->description.failed ? SQLITE_NOMEM : rc;
-}
-
-void capture_remove_shadow_events(struct capture *cp)
-{
-	struct shadow_filter f = {.kept.db = cp->c->db};
-	int rc;
-
-	f.shadows = first_row(cp, sqlite3_mprintf("SELECT CAST(group_concat(name || x'00', '') AS BLOB) "
-						  "FROM (" FEED_SHADOW_TABLES ") HAVING count(*)"));
-	if (f.shadows == NULL)
-		return;
-	rc = sqlite3_column_blob(f.shadows, 0) != NULL ? capture_buffer_drain(&cp->buffer, filter_row, &f)
-						       : SQLITE_NOMEM;
-	capture_buffer_fini(&cp->buffer);
-	cp->buffer = f.kept;
-	cp->committed_bytes = capture_buffer_end(&cp->buffer).bytes;
-	capture_check(cp, rc);
-	feed_decoder_fini(&f.decoder);
-	buf_fini(&f.description);
-	sqlite3_finalize(f.shadows);
-}
-
 /* ---- VACUUM */
 
 static bool has_rowid_gaps(struct capture *cp, const char *name)
@@ -303,8 +239,9 @@ int capture_after_step(struct query_conn *c, int rc)
 {
 	struct capture *cp = c->capture;
 
-	if ((rc & 0xFF) == SQLITE_CONSTRAINT && cp->pending != NULL) { /* OR FAIL keeps the rows before */
-		conn_error(c, rc, &c->refusal);                        /* the SELECT replaces SQLite's message */
+	/* OR FAIL keeps the earlier rows. Selecting the last of them replaces SQLite's message, so save that first. */
+	if (step_is_conflict(rc) && cp->pending != NULL) {
+		conn_error(c, rc, &c->refusal);
 		rc = STEP_REFUSED;
 	}
 	if (rc == SQLITE_DONE && cp->ddl.stmt != NULL)

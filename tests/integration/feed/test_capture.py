@@ -83,6 +83,27 @@ def streams_make_events_once_when_they_commit(c):
 
 
 @scenario(shared=True)
+def a_wrong_type_in_a_strict_table_undoes_its_statement(c):
+    c.ok("CREATE TABLE typed(id INTEGER PRIMARY KEY, n INT) STRICT; CREATE INDEX by_n ON typed(n);"
+         "INSERT INTO typed VALUES (1, 1)")
+    feed = Feed(c)
+    with fails("SQLITE_CONSTRAINT", "cannot store TEXT"):
+        open_stream(c).run("REPLACE INTO typed VALUES (2, 2), (1, 'x')")
+    assert feed.brief() == []
+    assert c.query("SELECT * FROM typed INDEXED BY by_n WHERE n > 0").rows == [[1, 1]]
+
+
+@scenario(shared=True)
+def rows_of_2000_columns_are_complete(c):
+    columns = ", ".join("c%d DEFAULT %d" % (n, n) for n in range(2000))
+    feed = Feed(c)
+    c.ok("CREATE TABLE wide(%s); INSERT INTO wide(c0) VALUES (NULL)" % columns)
+    c.ok("CREATE TABLE keyed(%s, PRIMARY KEY (c1)) WITHOUT ROWID; INSERT INTO keyed SELECT * FROM wide" % columns)
+    found = feed.events() + events(feed.client, snapshot=1, tables="wide,keyed")
+    assert [list(e["new"].values()) for e in found if "new" in e] == [[None, *range(1, 2000)]] * 4
+
+
+@scenario(shared=True)
 def scripts_and_other_dialects_make_events(c):
     feed = Feed(c)
     c.ok("CREATE TABLE d(a); CREATE VIRTUAL TABLE words USING fts5(w); INSERT INTO words VALUES ('bear')")

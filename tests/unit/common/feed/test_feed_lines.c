@@ -43,7 +43,7 @@ static void store(struct rig *r, int n, const char *events)
 		UNIT_EQ(sqlite3_step(stmt), SQLITE_ROW);
 		buf_put(&data, table.description.data, table.description.len);
 		offset = feed_entry_begin(&data, FEED_INSERT);
-		feed_table_put_row(&data, stmt);
+		UNIT_EQ(feed_table_put_row(&table, stmt, &data), SQLITE_OK);
 		feed_entry_end(&data, offset);
 		sqlite3_finalize(stmt);
 		feed_table_fini(&table);

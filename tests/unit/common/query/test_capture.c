@@ -41,10 +41,11 @@ static void finish(sqlite3_stmt *stmt)
 	CU_ASSERT_EQUAL_FATAL(sqlite3_finalize(stmt), SQLITE_OK);
 }
 
-static void rig_init(struct rig *r)
+static void rig_init_with(struct rig *r, const char *pragma)
 {
 	*r = (struct rig){.next_seq = 1};
 	fixture_init(&r->f);
+	UNIT_EQ(conn_run(r->f.writer, pragma), SQLITE_OK);
 	UNIT_EQ(sqlite3_open(sqlite3_db_filename(r->f.writer_db, "main"), &r->source), SQLITE_OK);
 	UNIT_EQ(sqlite3_open(":memory:", &r->copy), SQLITE_OK);
 	sqlite3_db_config(r->copy, SQLITE_DBCONFIG_ENABLE_TRIGGER, 0, (int *)NULL);
@@ -53,6 +54,11 @@ static void rig_init(struct rig *r)
 			 "total, data)"),
 		SQLITE_OK);
 	UNIT_EQ(capture_start(r->f.writer, NULL, NULL, &r->f.error), QUERY_OK);
+}
+
+static void rig_init(struct rig *r)
+{
+	rig_init_with(r, "PRAGMA encoding = 'UTF-8'");
 }
 
 static void rig_fini(struct rig *r)
@@ -91,7 +97,7 @@ static void expect_row(struct rig *r, const struct feed_table *t, const struct q
 			bind_value(stmt, ++parameter, &row[i]);
 	}
 	CU_ASSERT_EQUAL_FATAL(sqlite3_step(stmt), SQLITE_ROW);
-	feed_table_put_row(&found, stmt);
+	UNIT_EQ(feed_table_put_row(t, stmt, &found), SQLITE_OK);
 	CU_ASSERT_FATAL(found.len == wanted.len && memcmp(found.data, wanted.data, found.len) == 0);
 	sqlite3_finalize(stmt);
 	buf_fini(&wanted);
@@ -152,16 +158,16 @@ static void put_database(struct buf *out, sqlite3 *db)
 	sqlite3_stmt *rows,
 	    *objects = prepare(db, "SELECT name, sql FROM sqlite_schema WHERE name NOT GLOB 'sqlite_*' "
 				   "AND name NOT GLOB '_grizzly_*' AND name NOT GLOB 'fts_*' ORDER BY 1");
-	struct feed_table t;
+	struct feed_table t, any = {0};
 
 	while (sqlite3_step(objects) == SQLITE_ROW) {
-		feed_table_put_row(out, objects);
+		feed_table_put_row(&any, objects, out);
 		UNIT_EQ(feed_table_read(&t, db, (const char *)sqlite3_column_text(objects, 0)), SQLITE_OK);
 		if (t.makes_events) {
 			rows = prepare(db, "SELECT %s, * FROM \"%w\" ORDER BY 1", t.has_rowid ? t.rowid_name : "NULL",
 				       t.name);
 			while (sqlite3_step(rows) == SQLITE_ROW)
-				feed_table_put_row(out, rows);
+				feed_table_put_row(&any, rows, out);
 			UNIT_EQ(sqlite3_finalize(rows), SQLITE_OK);
 		}
 		feed_table_fini(&t);
@@ -273,6 +279,17 @@ UNIT_TEST(values_are_those_that_select_shows)
 		UNIT_CONTAINS(events_of(&r, "DELETE FROM t"), "D(t) D(t) C()");
 		rig_fini(&r);
 	}
+}
+
+UNIT_TEST(the_texts_of_a_utf16_database_become_utf8)
+{
+	struct rig r;
+
+	rig_init_with(&r, "PRAGMA encoding = 'UTF-16le'");
+	UNIT_STR_EQ(events_of(&r, "CREATE TABLE t(a); INSERT INTO t VALUES ('bear'); UPDATE t SET a = hex(a)"),
+		    "S(CREATE TABLE t(a)) I(t) U(t) C()");
+	UNIT_STR_EQ(events_of(&r, "DELETE FROM t WHERE a = '6200650061007200'"), "D(t) C()");
+	rig_fini(&r);
 }
 
 UNIT_TEST(a_write_whose_key_is_misreported_is_refused)
