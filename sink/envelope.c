@@ -14,8 +14,8 @@
 #include "common/api/answer.h"
 #include "common/base/array.h"
 #include "common/base/time_text.h"
+#include "common/config/sink_url.h"
 #include "sink/line.h"
-#include "sink/target.h"
 
 #define HASH_SUFFIX_LEN 9
 

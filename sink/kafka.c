@@ -4,6 +4,7 @@
  * The library is loaded at run time, so that Grizzly can be installed without it. Its callbacks run on this thread,
  * inside rd_kafka_flush().
  */
+#include <ctype.h>
 #include <dlfcn.h>
 #include <fcntl.h>
 #include <librdkafka/rdkafka.h>
@@ -30,9 +31,9 @@ struct kafka {
 	FUNCTIONS(X)
 #undef X
 	rd_kafka_t *producer;
-	struct errmsg failure; /* of the first message that was not delivered */
-	struct errmsg trouble; /* the last error that librdkafka is trying to recover from */
-	bool was_down;         /* all brokers were down, and none has been probed since */
+	struct errmsg failure;    /* of the first message that was not delivered */
+	struct errmsg last_error; /* the last error that librdkafka is trying to recover from */
+	bool was_down;            /* all brokers were down, and none has been probed since */
 };
 
 /* The options file can override these. */
@@ -80,8 +81,8 @@ static void on_error(rd_kafka_t *producer, int code, const char *reason, void *a
 	(void)producer;
 	if (code == RD_KAFKA_RESP_ERR__ALL_BROKERS_DOWN)
 		k->was_down = true;
-	if (code != RD_KAFKA_RESP_ERR__ALL_BROKERS_DOWN || k->trouble.err == DB_OK)
-		errmsg_set(&k->trouble, DB_IO, ": %s", reason);
+	if (code != RD_KAFKA_RESP_ERR__ALL_BROKERS_DOWN || k->last_error.err == DB_OK)
+		errmsg_set(&k->last_error, DB_IO, ": %s", reason);
 }
 
 static enum db_err set(struct kafka *k, rd_kafka_conf_t *conf, const char *name, const char *value, struct errmsg *em)
@@ -93,22 +94,35 @@ static enum db_err set(struct kafka *k, rd_kafka_conf_t *conf, const char *name,
 	return DB_OK;
 }
 
+/* A line of the options file is name=value, a comment or empty. */
+static enum db_err set_line(struct kafka *k, rd_kafka_conf_t *conf, char *line, struct errmsg *em)
+{
+	char name[128];
+	int value_at = 0;
+
+	for (size_t len = strlen(line); len > 0 && isspace((unsigned char)line[len - 1]); len--)
+		line[len - 1] = '\0';
+	line += strspn(line, " \t");
+	if (*line == '\0' || *line == '#')
+		return DB_OK;
+	if (sscanf(line, "%127[^= \t] = %n", name, &value_at) != 1 || value_at == 0)
+		return errmsg_set(em, DB_INVALID, "name=value is expected");
+	return set(k, conf, name, line + value_at, em);
+}
+
 static enum db_err read_options(struct kafka *k, rd_kafka_conf_t *conf, const char *path, struct errmsg *em)
 {
 	struct buf text = {0};
 	enum db_err err = textfile_read(&text, AT_FDCWD, path, OPTIONS_BYTES_MAX, em);
-	char *rest, *name, *value;
+	char *rest;
 
 	buf_put_u8(&text, 0);
 	if (text.failed)
 		err = errmsg_set(em, DB_NOMEM, "out of memory");
 	rest = (char *)text.data;
-	for (unsigned number = 1; err == DB_OK && rest != NULL; number++) {
-		if (!sink_option_parse(strsep(&rest, "\n"), &name, &value))
-			err = errmsg_set(em, DB_INVALID, "%s, line %u: name=value is expected", path, number);
-		else if (name != NULL && set(k, conf, name, value, em) != DB_OK)
+	for (unsigned number = 1; err == DB_OK && rest != NULL; number++)
+		if (set_line(k, conf, strsep(&rest, "\n"), em) != DB_OK)
 			err = errmsg_context(em, "%s, line %u", path, number);
-	}
 	buf_fini(&text);
 	return err == DB_OK ? DB_OK : errmsg_context(em, "options_file");
 }
@@ -126,7 +140,7 @@ static enum db_err open_kafka(void *state, const struct sink_options *o, struct 
 	k->conf_set_opaque(conf, k);
 	k->conf_set_dr_msg_cb(conf, on_report);
 	k->conf_set_error_cb(conf, on_error);
-	err = set(k, conf, "bootstrap.servers", o->target.host, em);
+	err = set(k, conf, "bootstrap.servers", o->url.host, em);
 	for (size_t i = 0; i < sizeof(defaults) / sizeof(defaults[0]) && err == DB_OK; i++)
 		err = set(k, conf, defaults[i][0], defaults[i][1], em);
 	if (err == DB_OK && o->options_file != NULL)
@@ -169,18 +183,20 @@ static enum db_err deliver(void *state, const struct sink_options *o, const stru
 	uint64_t deadline_ms = clock_mono_ms() + o->timeout_ms;
 	struct envelopes messages = {0};
 	struct kafka *k = state;
-	enum db_err err = envelopes_translate(&messages, batch, o->target.path, clock_wall_us() / 1000, em);
+	enum db_err err = envelopes_translate(&messages, batch, o->url.path, clock_wall_us() / 1000, em);
 
 	for (size_t i = 0; i < messages.count && err == DB_OK && k->failure.err == DB_OK; i++)
 		produce(k, messages.bytes.data, &messages.items[i]);
 	envelopes_fini(&messages);
 	while (err == DB_OK && k->failure.err == DB_OK &&
 	       k->flush(k->producer, POLL_MS) != RD_KAFKA_RESP_ERR_NO_ERROR) {
-		if (k->was_down && !probe(k, o->timeout_ms < PROBE_MS ? (int)o->timeout_ms : PROBE_MS))
-			err = errmsg_set(em, DB_UNAVAILABLE, "no Kafka broker can be reached%s", k->trouble.text);
-		else if (clock_mono_ms() >= deadline_ms)
+		int64_t left_ms = (int64_t)(deadline_ms - clock_mono_ms());
+
+		if (left_ms > 0 && k->was_down && !probe(k, left_ms < PROBE_MS ? (int)left_ms : PROBE_MS))
+			err = errmsg_set(em, DB_UNAVAILABLE, "no Kafka broker can be reached%s", k->last_error.text);
+		else if (left_ms <= 0)
 			err = errmsg_set(em, DB_TIMEOUT, "Kafka did not confirm the batch within %g s%s",
-					 (double)o->timeout_ms / 1000, k->trouble.text);
+					 (double)o->timeout_ms / 1000, k->last_error.text);
 	}
 	if (k->failure.err != DB_OK)
 		return errmsg_set(em, DB_IO, "%s", k->failure.text);
@@ -195,4 +211,4 @@ static void close_kafka(void *state)
 		k->destroy(k->producer);
 }
 
-const struct sink_kind sink_kafka = {sizeof(struct kafka), SINK_TIMEOUT_MS, open_kafka, deliver, close_kafka};
+const struct sink_kind sink_kafka = {sizeof(struct kafka), open_kafka, deliver, close_kafka};

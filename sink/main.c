@@ -13,6 +13,7 @@
 #include "common/wire/exit_code.h"
 #include "sink/sink.h"
 
+#define TIMEOUT_MS     30000
 #define TIMEOUT_MS_MAX 3600000
 
 static const char usage[] =
@@ -26,7 +27,7 @@ static const char usage[] =
     "  --ca-file F       webhook: the certificates to trust instead of the system's\n"
     "  --ack-url URL     NNG: the socket that returns the last id of each batch\n"
     "  --options-file F  Kafka: librdkafka's settings, as name=value lines\n"
-    "  --timeout-ms N    the time limit for a batch (30000 for a webhook, otherwise 25000)\n"
+    "  --timeout-ms N    the time limit for a batch (30000)\n"
     "  --help            print this text\n"
     "  --version         print the version\n";
 
@@ -44,7 +45,7 @@ static void parse_arguments(struct sink *s, int argc, char **argv)
 	    {"ack-url", required_argument, NULL, 'a'},    {"options-file", required_argument, NULL, 'o'},
 	    {"timeout-ms", required_argument, NULL, 'm'}, {"help", no_argument, NULL, 'h'},
 	    {"version", no_argument, NULL, 'V'},          {0}};
-	int64_t ms = 0;
+	int64_t ms = TIMEOUT_MS;
 	int c;
 
 	while ((c = getopt_long(argc, argv, "", known, NULL)) != -1) {
@@ -81,16 +82,14 @@ static enum db_err open_receiver(struct sink *s, struct errmsg *em)
 							[SINK_KAFKA] = &sink_kafka};
 	struct sink_options *o = &s->options;
 
-	if (sink_target_parse(&o->target, s->url, em) != DB_OK)
+	if (sink_url_parse(&o->url, s->url, em) != DB_OK)
 		return em->err;
-	s->kind = kinds[o->target.scheme];
+	s->kind = kinds[o->url.scheme];
 	if (((o->token_file != NULL || o->ca_file != NULL) && s->kind != &sink_webhook) ||
 	    (o->ack_url != NULL && s->kind != &sink_push) || (o->options_file != NULL && s->kind != &sink_kafka))
 		return errmsg_set(em, DB_INVALID,
 				  "token_file and ca_file need a webhook's URL, ack_url needs NNG's, and options_file "
 				  "needs Kafka's");
-	if (o->timeout_ms == 0)
-		o->timeout_ms = s->kind->default_timeout_ms;
 	s->state = calloc(1, s->kind->state_size);
 	if (s->state == NULL)
 		return errmsg_set(em, DB_NOMEM, "out of memory");

@@ -28,7 +28,7 @@ struct push {
 	int acks_fd;
 };
 
-static enum db_err make_url(char url[LINK_URL_MAX], const struct sink_target *target, struct errmsg *em)
+static enum db_err make_url(char url[LINK_URL_MAX], const struct sink_url *target, struct errmsg *em)
 {
 	if (target->scheme == SINK_NNG_TCP)
 		return link_tcp_url(url, target->host, em);
@@ -39,11 +39,11 @@ static enum db_err make_url(char url[LINK_URL_MAX], const struct sink_target *ta
 
 static enum db_err dial_acks(struct push *p, const char *ack_url, struct errmsg *em)
 {
-	struct sink_target target;
+	struct sink_url target;
 	char url[LINK_URL_MAX];
 	int rv;
 
-	if (sink_target_parse(&target, ack_url, em) != DB_OK || make_url(url, &target, em) != DB_OK)
+	if (sink_url_parse(&target, ack_url, em) != DB_OK || make_url(url, &target, em) != DB_OK)
 		return errmsg_context(em, "ack_url");
 	if ((rv = nng_pull0_open(&p->acks)) != 0 ||
 	    (rv = nng_socket_set_size(p->acks, NNG_OPT_RECVMAXSZ, ACK_BYTES_MAX)) != 0 ||
@@ -62,7 +62,7 @@ static enum db_err open_push(void *state, const struct sink_options *o, struct e
 	p->wake_fd = wake_create();
 	if (p->wake_fd < 0)
 		return errmsg_errno(em, errno, "cannot create an eventfd");
-	err = make_url(url, &o->target, em);
+	err = make_url(url, &o->url, em);
 	if (err == DB_OK)
 		err = libnng_push_create(&p->socket, url, true, p->wake_fd, em);
 	return err == DB_OK && o->ack_url != NULL ? dial_acks(p, o->ack_url, em) : err;
@@ -135,9 +135,9 @@ static enum db_err deliver(void *state, const struct sink_options *o, const stru
 		err = await_ack(p, id, deadline_ms);
 	}
 	if (err == DB_TIMEOUT)
-		return errmsg_set(em, err, "%s did not %s within %g s", o->target.host, step,
+		return errmsg_set(em, err, "%s did not %s within %g s", o->url.host, step,
 				  (double)o->timeout_ms / 1000);
-	return err == DB_OK ? DB_OK : errmsg_set(em, err, "%s closed the connection", o->target.host);
+	return err == DB_OK ? DB_OK : errmsg_set(em, err, "%s closed the connection", o->url.host);
 }
 
 static void close_push(void *state)
@@ -151,4 +151,4 @@ static void close_push(void *state)
 		close(p->wake_fd);
 }
 
-const struct sink_kind sink_push = {sizeof(struct push), SINK_TIMEOUT_MS, open_push, deliver, close_push};
+const struct sink_kind sink_push = {sizeof(struct push), open_push, deliver, close_push};

@@ -8,20 +8,16 @@
 #define GRIZZLY_SINK_SINK_H
 
 #include "common/base/buf.h"
-#include "sink/target.h"
-
-/* The master restarts a program that needs more than 30 s for a batch. This limit leaves time to report the reason. */
-#define SINK_TIMEOUT_MS 25000
+#include "common/config/sink_url.h"
 
 struct sink_options {
-	struct sink_target target;
+	struct sink_url url;
 	const char *token_file, *ca_file, *ack_url, *options_file; /* NULL: not given */
 	uint64_t timeout_ms;                                       /* for one batch */
 };
 
 struct sink_kind {
 	size_t state_size; /* the caller passes this many bytes as state, which are zero before open() */
-	uint64_t default_timeout_ms;
 	enum db_err (*open)(void *state, const struct sink_options *o, struct errmsg *em); /* may be NULL */
 	/* The batch has one or more lines, each with its line feed. DB_OK means that the receiver has all of them. */
 	enum db_err (*deliver)(void *state, const struct sink_options *o, const struct buf *batch, struct errmsg *em);

@@ -6,7 +6,6 @@
 #include "common/file/textfile.h"
 #include "sink/sink.h"
 
-#define TIMEOUT_MS         30000
 #define TOKEN_BYTES_MAX    16384
 #define RESPONSE_BYTES_MAX 65536
 
@@ -33,13 +32,13 @@ static enum db_err post(struct http_blocking *client, const struct sink_options 
 {
 	static const char *const headers[] = {"Content-Type: application/x-ndjson", NULL};
 	struct buf response = {0};
-	struct http_transfer t = {.base_url = o->target.origin,
-				  .path = o->target.path,
+	struct http_transfer t = {.base_url = o->url.origin,
+				  .path = o->url.path,
 				  .bearer_token = token,
 				  .headers = headers,
 				  .body = batch->data,
 				  .body_len = batch->len,
-				  .tls = {.on = o->target.scheme == SINK_HTTPS, .ca_file = o->ca_file},
+				  .tls = {.on = o->url.scheme == SINK_HTTPS, .ca_file = o->ca_file},
 				  .timeout_ms = o->timeout_ms,
 				  .response = &response,
 				  .response_max = RESPONSE_BYTES_MAX};
@@ -50,14 +49,14 @@ static enum db_err post(struct http_blocking *client, const struct sink_options 
 	if (t.status / 100 == 2)
 		return DB_OK;
 	if (t.status >= 300)
-		return errmsg_set(em, DB_IO, "%s responded with status %ld%s", o->target.host, t.status,
+		return errmsg_set(em, DB_IO, "%s responded with status %ld%s", o->url.host, t.status,
 				  t.status / 100 == 3 ? ", and redirects are not followed" : "");
 	if (t.timed_out)
-		return errmsg_set(em, DB_TIMEOUT, "%s: no response within %g s", o->target.host,
+		return errmsg_set(em, DB_TIMEOUT, "%s: no response within %g s", o->url.host,
 				  (double)o->timeout_ms / 1000);
 	if (em->err == DB_OK)
 		errmsg_set(em, DB_IO, "the response has no final status");
-	return errmsg_context(em, "%s", o->target.host);
+	return errmsg_context(em, "%s", o->url.host);
 }
 
 static enum db_err deliver(void *state, const struct sink_options *o, const struct buf *batch, struct errmsg *em)
@@ -76,4 +75,4 @@ static void close_webhook(void *state)
 	http_blocking_fini(state);
 }
 
-const struct sink_kind sink_webhook = {sizeof(struct http_blocking), TIMEOUT_MS, NULL, deliver, close_webhook};
+const struct sink_kind sink_webhook = {sizeof(struct http_blocking), NULL, deliver, close_webhook};

@@ -23,7 +23,7 @@ enum config_use {
 /* Every key with its value; reading it gives the same configuration. out->failed when memory is short. */
 void config_put_json(struct buf *out, const struct cluster_config *c);
 
-/* Overwrites the user, the password and the query in each webhook's URL with stars. */
+/* Overwrites the user, the password, the path and the query in each webhook's URL with stars. */
 void config_hide_secrets(struct cluster_config *c);
 
 /* Returns "feed.sinks" as an array of valid objects, for json_free(). NULL: memory is short. */

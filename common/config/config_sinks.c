@@ -7,28 +7,18 @@
 #include <string.h>
 
 #include "common/config/config_key.h"
+#include "common/config/sink_url.h"
 
 #define NAME_CHARACTERS "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789-_."
 
-/* Whether text is a URL of a scheme that begins with family. */
-static bool is_url_of(const char *text, const char *family)
+static bool begins_with(const char *text, const char *prefix)
 {
-	static const char *const schemes[] = {"http://", "https://", "nng+tcp://", "nng+ipc://", "kafka://", NULL};
-
-	for (const char *const *s = schemes; text != NULL && *s != NULL; s++)
-		if (strncmp(text, *s, strlen(*s)) == 0)
-			return strncmp(text, family, strlen(family)) == 0 && text[strlen(*s)] != '\0';
-	return false;
-}
-
-static bool is_url(const char *text)
-{
-	return is_url_of(text, "");
+	return text != NULL && strncmp(text, prefix, strlen(prefix)) == 0;
 }
 
 static bool is_nng_url(const char *text)
 {
-	return is_url_of(text, "nng");
+	return begins_with(text, "nng");
 }
 
 static bool is_name(const char *text)
@@ -45,10 +35,10 @@ static const struct sink_key {
 	const char *name, *expected;
 	bool (*is_valid)(const char *text); /* NULL: any text that is not empty */
 	bool is_list;
-	const char *family; /* the key requires a url that begins with this; NULL: it fits every sink */
+	const char *scheme; /* the key requires a url that begins with this; NULL: it fits every sink */
 } sink_keys[] = {
     {"name", "1 to 63 letters, digits, \"-\", \"_\" or \".\"", is_name, false, NULL},
-    {"url", "a URL with http://, https://, nng+tcp://, nng+ipc:// or kafka://", is_url, false, NULL},
+    {"url", "a URL", NULL, false, NULL},
     {"command", "a list of words, such as [\"./sink.py\", \"-v\"]", NULL, true, NULL},
     {"tables", "a list of one or more table names", NULL, true, NULL},
     {"from", "\"oldest\", \"now\" or \"snapshot\"", is_start, false, NULL},
@@ -80,6 +70,16 @@ static bool read_value(struct json *sink, const struct sink_key *key, struct jso
 	return good && count > 0;
 }
 
+static void check_url(const struct json *sink, const char *key, const struct config_key *k, struct json_reader *r)
+{
+	const char *text = json_get_string(sink, key);
+	struct errmsg em = {0};
+	struct sink_url url;
+
+	if (text != NULL && sink_url_parse(&url, text, &em) != DB_OK)
+		config_refuse(r, k, "%s of \"%s\": %s", key, json_get_string(sink, "name"), em.text);
+}
+
 /* Checks that the keys of a sink go together, and that no earlier sink has its name. */
 static void check_sink(const struct json *sink, const struct json *earlier, const struct config_key *k,
 		       struct json_reader *r)
@@ -92,10 +92,12 @@ static void check_sink(const struct json *sink, const struct json *earlier, cons
 		return;
 	if ((url == NULL) == (json_get(sink, "command") == NULL))
 		config_refuse(r, k, "the sink \"%s\" needs either \"url\" or \"command\"", name);
+	check_url(sink, "url", k, r);
+	check_url(sink, "ack_url", k, r);
 	for (const struct sink_key *key = sink_keys; key->name != NULL; key++)
-		if (key->family != NULL && json_get(sink, key->name) != NULL && !is_url_of(url, key->family))
+		if (key->scheme != NULL && json_get(sink, key->name) != NULL && !begins_with(url, key->scheme))
 			config_refuse(r, k, "the sink \"%s\" has \"%s\", which needs a url that begins with \"%s\"",
-				      name, key->name, key->family);
+				      name, key->name, key->scheme);
 	for (const struct json *other = json_first(earlier); other != NULL; other = json_next(other))
 		if (json_get_string(other, "name") != NULL && strcmp(json_get_string(other, "name"), name) == 0)
 			config_refuse(r, k, "two sinks have the name \"%s\"", name);
@@ -160,18 +162,17 @@ void config_hide_secrets(struct cluster_config *c)
 	/* The text has no white space, and a quote inside a string has a backslash, so only a key matches. */
 	for (char *p = c->feed.sinks; (p = strstr(p, "\"url\":\"http")) != NULL;) {
 		char *host = strstr(p, "://") + 3;
-		bool in_path = false, in_query = false;
+		bool in_path = false;
 
 		for (p = host; *p != '"'; p++) {
 			char *first = p;
 
 			p += *p == '\\';
-			if (in_query)
+			if (in_path)
 				memset(first, '*', (size_t)(p + 1 - first));
-			else if (*p == '@' && !in_path)
+			else if (*p == '@')
 				memset(host, '*', (size_t)(p - host));
-			in_path |= *p == '/';
-			in_query |= *p == '?';
+			in_path |= strchr("/?#", *p) != NULL;
 		}
 	}
 }

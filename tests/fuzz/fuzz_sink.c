@@ -1,14 +1,14 @@
 /*
  * fuzz_sink.c - what grizzly-sink parses.
  *
- * The input is read as a batch, as a URL and as a line of an options file. Every Kafka message of a batch must have a
- * valid topic, and a key and a value that are JSON or null.
+ * The input is read as a batch and as a URL. Every Kafka message of a batch must have a valid topic, and a key and a
+ * value that are JSON or null.
  */
 #include <stdlib.h>
 
+#include "common/config/sink_url.h"
 #include "sink/envelope.h"
 #include "sink/line.h"
-#include "sink/target.h"
 #include "tests/fuzz/fuzz.h"
 
 static void check_json(const struct buf *bytes, struct envelope_part part)
@@ -28,9 +28,9 @@ static void check_json(const struct buf *bytes, struct envelope_part part)
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
 	const struct buf batch = {.data = (uint8_t *)data, .len = size};
-	char *text = strndup(size > 0 ? (const char *)data : "", size), id[LINE_ID_MAX], *name, *value;
+	char *text = strndup(size > 0 ? (const char *)data : "", size), id[LINE_ID_MAX];
 	struct envelopes e = {0};
-	struct sink_target target;
+	struct sink_url target;
 	struct errmsg em = {0};
 	bool is_valid = envelopes_translate(&e, &batch, "db", 1, &em) == DB_OK;
 
@@ -44,11 +44,9 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 	envelopes_fini(&e);
 	FUZZ_CHECK(line_last_id(id, &batch, &em) == DB_OK || !is_valid);
 	FUZZ_CHECK(text != NULL);
-	if (sink_target_parse(&target, text, &em) == DB_OK)
+	if (sink_url_parse(&target, text, &em) == DB_OK)
 		FUZZ_CHECK(target.host[0] != '\0' &&
 			   (target.scheme == SINK_NNG_IPC || strchr(target.host, '@') == NULL));
-	if (sink_option_parse(text, &name, &value) && name != NULL)
-		FUZZ_CHECK(name[0] != '\0' && strchr(name, '=') == NULL && value != NULL);
 	free(text);
 	return 0;
 }

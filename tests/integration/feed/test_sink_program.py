@@ -163,7 +163,7 @@ def kafka_gets_envelopes_and_reports_failures(ctx):
                             ("no.such=secret", 'line 1: No such configuration property: "no.such"')):
             write(ctx, "options", text)
             assert sink(insert(1)) == "options_file: options, " + reply
-        write(ctx, "options", "reconnect.backoff.ms = 10\n")
+        write(ctx, "options", " # a=b\n reconnect.backoff.ms = 10 \r\nclient.id=a=#b")
         assert sink(SNAPSHOT + event("position", 0)) == "ok"
         assert sink(event("schema", 1, sql="CREATE TABLE u(a)") + insert(2, row["v"]) +
                     event("delete", 3, table="t", key=["id"], rowid=1, old=row) +

@@ -1,7 +1,7 @@
-/* test_sink.c - the pure parts of grizzly-sink: URLs, options, ids, and Debezium's envelope. */
+/* test_sink.c - the pure parts of grizzly-sink: URLs, ids, and Debezium's envelope. */
+#include "common/config/sink_url.h"
 #include "sink/envelope.h"
 #include "sink/line.h"
-#include "sink/target.h"
 #include "tests/unit/unit.h"
 
 #define NOW_MS 7
@@ -154,27 +154,16 @@ UNIT_TEST(urls_are_split_or_refused_without_showing_secrets)
 	static const char *const bad[] = {"ftp://secret",        "http:///secret",       "http://h/secret x",
 					  "http://u:secret/@h",  "nng+tcp://h:1/secret", "kafka://u:secret@h:1/db",
 					  "kafka://h:1/secret?", "kafka://h:1",          "kafka://h:1/.."};
-	struct sink_target t;
+	struct sink_url t;
 	struct errmsg em = {0};
 
 	for (size_t i = 0; i < sizeof(good) / sizeof(good[0]); i++) {
-		UNIT_OK(sink_target_parse(&t, good[i][0], &em), &em);
+		UNIT_OK(sink_url_parse(&t, good[i][0], &em), &em);
 		UNIT_STR_EQ(t.host, good[i][1]);
 		UNIT_STR_EQ(t.path, good[i][2]);
 	}
 	for (size_t i = 0; i < sizeof(bad) / sizeof(bad[0]); i++) {
-		UNIT_EQ(sink_target_parse(&t, bad[i], &em), DB_INVALID);
+		UNIT_EQ(sink_url_parse(&t, bad[i], &em), DB_INVALID);
 		CU_ASSERT_PTR_NULL(strstr(em.text, "secret"));
 	}
-}
-
-UNIT_TEST(an_option_is_split_at_its_first_equals_sign)
-{
-	char option[] = " sasl.password = a=#b \r", comment[] = " # a=b", wrong[] = "word", *name, *value;
-
-	CU_ASSERT(sink_option_parse(option, &name, &value));
-	UNIT_STR_EQ(name, "sasl.password");
-	UNIT_STR_EQ(value, "a=#b");
-	CU_ASSERT(sink_option_parse(comment, &name, &value) && name == NULL);
-	CU_ASSERT_FALSE(sink_option_parse(wrong, &name, &value));
 }

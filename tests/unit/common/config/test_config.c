@@ -690,8 +690,10 @@ UNIT_TEST(invalid_sinks_are_refused_with_the_reason)
 	    {SINKS("[{\"name\": \"a'b\"}]"), "name: expected 1 to 63 letters"},
 	    {SINKS("[{\"name\": \"a\"}]"), "either \"url\" or \"command\""},
 	    {SINKS("[{\"name\": \"a\", \"url\": \"http://h\", \"command\": [\"x\"]}]"), "either \"url\" or"},
-	    {SINKS("[{\"name\": \"a\", \"url\": \"ftp://h\"}]"), "url: expected a URL with http://"},
-	    {SINKS("[{\"name\": \"a\", \"url\": \"http://\"}]"), "url: expected"},
+	    {SINKS("[{\"name\": \"a\", \"url\": \"ftp://h\"}]"), "url of \"a\": expected http://"},
+	    {SINKS("[{\"name\": \"a\", \"url\": \"kafka://h:1\"}]"), "expected kafka://host:port/prefix"},
+	    {SINKS("[{\"name\": \"a\", \"url\": \"nng+ipc://a\", \"ack_url\": \"nng+tcp://h\"}]"), "ack_url of"},
+	    {SINKS("[{\"name\": \"a\", \"url\": \"http://\"}]"), "has no address"},
 	    {SINKS("[{\"name\": \"a\", \"command\": \"x y\"}]"), "command: expected a list of words"},
 	    {SINKS("[{\"name\": \"a\", \"command\": [\"x\", 1]}]"), "command: expected"},
 	    {SINKS("[{\"name\": \"a\", \"command\": [\"x\"], \"tables\": []}]"), "tables: expected"},
@@ -707,7 +709,7 @@ UNIT_TEST(invalid_sinks_are_refused_with_the_reason)
 		expect_refusal(cases[i][0], cases[i][1]);
 }
 
-UNIT_TEST(a_webhook_is_shown_without_its_password_and_query)
+UNIT_TEST(a_webhook_is_shown_without_its_password_path_and_query)
 {
 	struct cluster_config c;
 	struct errmsg em;
@@ -717,5 +719,5 @@ UNIT_TEST(a_webhook_is_shown_without_its_password_and_query)
 	    &em);
 	config_hide_secrets(&c);
 	CU_ASSERT_STRING_EQUAL(c.feed.sinks,
-			       "[{\"name\":\"a\",\"url\":\"https://*****@h/a@b?*****\",\"from\":\"now\"}]");
+			       "[{\"name\":\"a\",\"url\":\"https://*****@h/*********\",\"from\":\"now\"}]");
 }

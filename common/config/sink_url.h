@@ -1,8 +1,6 @@
-/* target.h - parses what the operator writes: a sink's URL, and the lines of Kafka's options file. Pure. */
-#ifndef GRIZZLY_SINK_TARGET_H
-#define GRIZZLY_SINK_TARGET_H
-
-#include <stdbool.h>
+/* sink_url.h - parses a sink's URL, for the validation of cluster.json and for grizzly-sink. Pure. */
+#ifndef GRIZZLY_COMMON_CONFIG_SINK_URL_H
+#define GRIZZLY_COMMON_CONFIG_SINK_URL_H
 
 #include "common/base/err.h"
 
@@ -12,7 +10,7 @@
 
 enum sink_scheme { SINK_HTTP, SINK_HTTPS, SINK_NNG_TCP, SINK_NNG_IPC, SINK_KAFKA };
 
-struct sink_target {
+struct sink_url {
 	enum sink_scheme scheme;
 	char host[SINK_URL_MAX]; /* with the port; for Kafka a list; for nng+ipc the socket file. It holds no secret. */
 	char origin[SINK_URL_MAX]; /* the URL up to the path, with any user and password */
@@ -20,9 +18,6 @@ struct sink_target {
 };
 
 /* DB_INVALID: the message does not quote the URL, which may hold a secret. */
-enum db_err sink_target_parse(struct sink_target *out, const char *url, struct errmsg *em);
-
-/* Splits "name = value" in place. *name is NULL for an empty line or a comment. False: the line has no such form. */
-bool sink_option_parse(char *line, char **name, char **value);
+enum db_err sink_url_parse(struct sink_url *out, const char *url, struct errmsg *em);
 
 #endif

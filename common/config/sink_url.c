@@ -1,10 +1,9 @@
-/* target.c - see target.h. */
-#include "sink/target.h"
+/* sink_url.c - see sink_url.h. */
+#include "common/config/sink_url.h"
 
+#include <stdbool.h>
 #include <stdio.h>
 #include <string.h>
-
-#define BLANKS " \t\r\n"
 
 static const char *const schemes[] = {[SINK_HTTP] = "http://",
 				      [SINK_HTTPS] = "https://",
@@ -26,7 +25,7 @@ static bool has_valid_port(const char *host)
 	return colon == NULL || strchr(colon, ']') != NULL || colon[1 + strspn(colon + 1, "0123456789")] == '\0';
 }
 
-enum db_err sink_target_parse(struct sink_target *out, const char *url, struct errmsg *em)
+enum db_err sink_url_parse(struct sink_url *out, const char *url, struct errmsg *em)
 {
 	const char *authority, *host, *end, *p;
 	int i;
@@ -35,9 +34,8 @@ enum db_err sink_target_parse(struct sink_target *out, const char *url, struct e
 		return errmsg_set(em, DB_INVALID, "the URL is longer than %d bytes", SINK_URL_MAX - 1);
 	for (i = 0; strncmp(url, schemes[i], strlen(schemes[i])) != 0; i++)
 		if (i == SINK_KAFKA)
-			return errmsg_set(
-			    em, DB_INVALID,
-			    "the URL must begin with http://, https://, nng+tcp://, nng+ipc:// or kafka://");
+			return errmsg_set(em, DB_INVALID,
+					  "expected http://, https://, nng+tcp://, nng+ipc:// or kafka://");
 	out->scheme = (enum sink_scheme)i;
 	host = authority = url + strlen(schemes[i]);
 	end = authority + strcspn(authority, out->scheme == SINK_NNG_IPC ? "" : "/?#");
@@ -55,40 +53,13 @@ enum db_err sink_target_parse(struct sink_target *out, const char *url, struct e
 	/* A password with a slash would otherwise be taken for the port, and be shown in messages. */
 	if (out->scheme != SINK_NNG_IPC && !has_valid_port(out->host))
 		return errmsg_set(em, DB_INVALID, "the URL's port is not a number");
-	if (out->scheme == SINK_NNG_TCP && (host != authority || *end != '\0'))
-		return errmsg_set(em, DB_INVALID, "the URL must have the form nng+tcp://host:port");
+	if (out->scheme == SINK_NNG_TCP && (host != authority || *end != '\0' || strchr(host, ':') == NULL))
+		return errmsg_set(em, DB_INVALID, "expected nng+tcp://host:port");
 	if (out->scheme == SINK_KAFKA && host != authority)
 		return errmsg_set(em, DB_INVALID, "Kafka's user name and password belong in options_file");
 	if (out->scheme == SINK_KAFKA && !is_topic_prefix(out->path))
 		return errmsg_set(em, DB_INVALID,
-				  "the URL must have the form kafka://host:port/prefix, with a prefix of up to %d "
-				  "letters, digits, dots, underscores and hyphens",
+				  "expected kafka://host:port/prefix; the prefix has up to %d of A-Z a-z 0-9 . _ -",
 				  KAFKA_PREFIX_MAX);
 	return DB_OK;
-}
-
-static char *trim(char *text)
-{
-	size_t len = strlen(text);
-
-	while (len > 0 && strchr(BLANKS, text[len - 1]) != NULL)
-		text[--len] = '\0';
-	return text + strspn(text, BLANKS);
-}
-
-bool sink_option_parse(char *line, char **name, char **value)
-{
-	char *equals;
-
-	*name = *value = NULL;
-	line = trim(line);
-	if (*line == '\0' || *line == '#')
-		return true;
-	equals = strchr(line, '=');
-	if (equals == NULL || equals == line)
-		return false;
-	*equals = '\0';
-	*name = trim(line);
-	*value = trim(equals + 1);
-	return true;
 }
