@@ -23,6 +23,7 @@
 
 struct frontend;
 struct front_worker;
+struct sinks;
 
 /* All pointers are borrowed. */
 struct frontend_options {
@@ -41,6 +42,8 @@ struct frontend_options {
 	/* Whether GET /ready succeeds, and a replica has caught up since it started. Any thread. */
 	bool (*is_ready)(void *arg, char *reason, size_t size);
 	void *is_ready_arg;
+	struct sinks *sinks; /* with describe_sinks(), which returns the rows of SHOW SINKS on any thread */
+	struct json *(*describe_sinks)(struct sinks *s, sqlite3 *db, struct errmsg *em);
 };
 
 struct frontend_counters {

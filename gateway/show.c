@@ -3,7 +3,7 @@
 #include <string.h>
 
 #include "common/base/time_text.h"
-#include "common/feed/sink_table.h"
+#include "common/json/json.h"
 #include "common/query/conn.h"
 #include "common/query/feed_state.h"
 #include "gateway/destinations.h"
@@ -72,8 +72,9 @@ static void show_feed(struct front_request *req)
 struct json *frontend_read_sinks(struct http_request *http, struct errmsg *em)
 {
 	struct front_worker *w = http_worker_data(http_request_worker(http));
+	const struct frontend_options *options = frontend_get_options(w->frontend);
 
-	return sink_table_read(w->conn->db, em);
+	return options->describe_sinks(options->sinks, w->conn->db, em);
 }
 
 static void show_sinks(struct front_request *req)
@@ -90,7 +91,7 @@ static void show_sinks(struct front_request *req)
 	json_free(rows);
 	show_rows(req,
 		  "SELECT value->>'name' AS name, value->>'state' AS state, value->>'position' AS position, "
-		  "value->>'lag_events' AS lag_events, value->>'error' AS error FROM json_each(?1)",
+		  "value->>'lag_events' AS lag_events, value->>'error' AS error FROM json_each(?1) ORDER BY 1",
 		  &json);
 	buf_fini(&json);
 }

@@ -11,6 +11,7 @@
 #include "common/base/clock.h"
 #include "common/base/container.h"
 #include "common/feed/sink_table.h"
+#include "common/query/conn.h"
 #include "common/file/audit.h"
 #include "gateway/destinations.h"
 
@@ -166,12 +167,12 @@ static enum query_code prepare_sink_removal(struct write *w, struct query_error 
 	w->sink = strdup(statement.address);
 	w->job.trusted_sql = (const char *)w->sql.data;
 	w->job.is_patient = true;
-	rows = w->sink != NULL && !w->sql.failed ? frontend_read_sinks(w->req->http, &em) : NULL;
+	rows = w->sink != NULL && !w->sql.failed ? sink_table_read(w->req->worker->conn->db, NULL, &em) : NULL;
 	if (rows == NULL)
 		return query_error_set(error, QUERY_INTERNAL, "%s", em.text);
 	exists = sink_table_find(rows, w->sink) != NULL;
 	json_free(rows);
-	return exists ? QUERY_OK : query_error_set(error, QUERY_NOT_FOUND, "there is no such sink; see SHOW SINKS");
+	return exists ? QUERY_OK : query_error_set(error, QUERY_NOT_FOUND, "no sink of this name has a stored position");
 }
 
 void write_here(struct front_request *req, bool alone)

@@ -86,7 +86,12 @@ static enum db_err start_role(struct node_env *env, struct errmsg *em)
 
 static enum db_err start_sinks(struct node_env *env, struct errmsg *em)
 {
-	const struct sinks_options options = {env->own.store, env->extensions, &env->config, env->roles, roles_submit};
+	const struct sinks_options options = {.store = env->own.store,
+					      .extensions = env->extensions,
+					      .config = &env->config,
+					      .roles = env->roles,
+					      .submit = roles_submit,
+					      .is_cut_off = roles_is_cut_off};
 
 	return sinks_create(&env->sinks, &options, em);
 }
@@ -114,7 +119,9 @@ static enum db_err start_gateway(struct node_env *env, struct errmsg *em)
 					   .timings = &env->timings,
 					   .slow_log = &env->slow_log,
 					   .is_ready = readiness_is_current,
-					   .is_ready_arg = env};
+					   .is_ready_arg = env,
+					   .sinks = env->sinks,
+					   .describe_sinks = sinks_describe};
 	struct remote_pool_options pool = {.max_connections = env->config.remote.max_connections};
 	enum db_err err = remote_access_create(&env->access, &env->config, env->options.token_path, em);
 

@@ -20,6 +20,7 @@
 #define DESCRIPTORS_NEEDED 96u /* beside the log's files: links, epoll, sockets, scratch files */
 /* Strangers at three ports. Of each member two tunnels in and two out, with two ends and the link's one, and a gate. */
 #define TUNNELS_NEEDED    (3 * TUNNEL_HANDSHAKES_MAX + 14 * MEMBERS_MAX)
+#define SINKS_NEEDED (5 * CONFIG_SINKS_MAX) /* four pipes and a pidfd for each program */
 #define CONNECTIONS_LEAST 16u
 #define REMOTES_EXPECTED  4u /* addresses that are asked at a time: the master, and other clusters */
 
@@ -102,7 +103,7 @@ void settings_fit_descriptors(struct node_env *env)
 	uint64_t needed = DESCRIPTORS_NEEDED + 4 * c->query.slow_threads +
 			  REMOTES_EXPECTED * c->remote.max_connections +
 			  (c->log.max_bytes + c->store.checkpoint_bytes) / c->store.segment_size_bytes +
-			  (config_has_tls(c) ? TUNNELS_NEEDED : 0);
+			  (config_has_tls(c) ? TUNNELS_NEEDED : 0) + (c->feed.sinks[0] != '\0' ? SINKS_NEEDED : 0);
 	uint64_t left = CONNECTIONS_LEAST;
 	struct rlimit limit;
 

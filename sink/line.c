@@ -23,7 +23,7 @@ static void unwrap(struct json_reader *r, const char *text, struct line_field *f
 		json_reader_refuse(r, "the object is neither a $blob nor a $real");
 }
 
-/* Adds the value that r has come to. False: memory is short. */
+/* Adds the reader's current value. False: memory is short. */
 static bool add_field(struct line_fields *fields, struct json_reader *r, const char *text)
 {
 	struct line_field f = {.name = r->key, .text = r->value.type == JSON_STRING ? r->value.text : NULL};

@@ -1,5 +1,5 @@
 /*
- * sink.h - what the three kinds of receiver have in common: webhook.c, push.c (NNG) and kafka.c.
+ * sink.h - the interface of the three kinds of receiver: webhook.c, push.c (NNG) and kafka.c.
  *
  * main.c opens a receiver for the first batch, and closes it after any error. So every attempt after a failure has new
  * connections, and reads the files again.

@@ -49,7 +49,7 @@ static const struct sink_key {
     {NULL, NULL, NULL, false, NULL},
 };
 
-/* Adds the value that r has come to. Returns false if it is invalid. */
+/* Adds the reader's current value. Returns false if it is invalid. */
 static bool read_value(struct json *sink, const struct sink_key *key, struct json_reader *r)
 {
 	const char *text = config_string(r);

@@ -6,23 +6,37 @@
 #include "common/sql/literal.h"
 
 #define SELECT_ROWS(newest)                                                                                            \
-	"SELECT name, state, position, error, max(0, (" newest ") - CAST(position AS INTEGER)) AS lag_events "         \
-	"FROM main._grizzly_sinks WHERE typeof(name) = 'text' AND typeof(state) = 'text' ORDER BY name"
+	"SELECT name, state, position, error, max(0, (" newest ") - CAST(position AS INTEGER)) "                       \
+	"FROM main._grizzly_sinks WHERE typeof(name) = 'text' AND typeof(state) = 'text'"
 
-static void add_row(struct json *rows, sqlite3_stmt *stmt)
+static void add_stored_row(struct json *rows, sqlite3_stmt *stmt, const struct json *listed)
 {
-	struct json *row = json_new_object();
+	const char *name = (const char *)sqlite3_column_text(stmt, 0);
+	bool is_listed = listed == NULL || sink_table_find(listed, name) != NULL;
+	struct json *row;
 
-	for (int i = 0; i < sqlite3_column_count(stmt); i++) {
-		if (sqlite3_column_type(stmt, i) == SQLITE_INTEGER)
-			json_add_int(row, sqlite3_column_name(stmt, i), sqlite3_column_int64(stmt, i));
-		else
-			json_add_string(row, sqlite3_column_name(stmt, i), (const char *)sqlite3_column_text(stmt, i));
-	}
+	if (!is_listed && sqlite3_column_type(stmt, 2) == SQLITE_NULL)
+		return;
+	row = json_new_object();
+	json_add_string(row, "name", name);
+	json_add_string(row, "state", is_listed ? (const char *)sqlite3_column_text(stmt, 1) : "unconfigured");
+	json_add_string(row, "position", (const char *)sqlite3_column_text(stmt, 2));
+	json_add_string(row, "error", is_listed ? (const char *)sqlite3_column_text(stmt, 3) : NULL);
+	if (sqlite3_column_type(stmt, 4) == SQLITE_INTEGER)
+		json_add_int(row, "lag_events", sqlite3_column_int64(stmt, 4));
 	json_add(rows, NULL, row);
 }
 
-struct json *sink_table_read(sqlite3 *db, struct errmsg *em)
+static void add_waiting_row(struct json *rows, const char *name)
+{
+	struct json *row = json_new_object();
+
+	json_add_string(row, "name", name);
+	json_add_string(row, "state", "waiting");
+	json_add(rows, NULL, row);
+}
+
+struct json *sink_table_read(sqlite3 *db, const struct json *listed, struct errmsg *em)
 {
 	struct json *rows = json_new_array();
 	struct buf text = {0};
@@ -35,8 +49,11 @@ struct json *sink_table_read(sqlite3 *db, struct errmsg *em)
 	if (rc == SQLITE_ERROR)
 		rc = sqlite3_prepare_v2(db, SELECT_ROWS("NULL"), -1, &stmt, NULL);
 	while (stmt != NULL && (rc = sqlite3_step(stmt)) == SQLITE_ROW)
-		add_row(rows, stmt);
+		add_stored_row(rows, stmt, listed);
 	sqlite3_finalize(stmt);
+	for (const struct json *entry = json_first(listed); entry != NULL; entry = json_next(entry))
+		if (sink_table_find(rows, json_get_string(entry, "name")) == NULL)
+			add_waiting_row(rows, json_get_string(entry, "name"));
 	json_write(&text, rows); /* only this reveals a failed allocation */
 	if (text.failed || (rc != SQLITE_DONE && rc != SQLITE_ERROR)) {
 		errmsg_set(em, DB_IO, "cannot read _grizzly_sinks: %s",
@@ -48,11 +65,18 @@ struct json *sink_table_read(sqlite3 *db, struct errmsg *em)
 	return rows;
 }
 
+static bool has_text(const struct json *row, const char *column, const char *text)
+{
+	const char *stored = json_get_string(row, column);
+
+	return strcmp(stored != NULL ? stored : "", text) == 0;
+}
+
 const struct json *sink_table_find(const struct json *rows, const char *name)
 {
-	const struct json *row = json_first(rows);
+	const struct json *row = name != NULL ? json_first(rows) : NULL;
 
-	while (row != NULL && strcmp(json_get_string(row, "name"), name) != 0)
+	while (row != NULL && !has_text(row, "name", name))
 		row = json_next(row);
 	return row;
 }
@@ -64,13 +88,6 @@ static void put_text(struct buf *sql, const char *before, const char *text)
 		buf_puts(sql, "NULL");
 	else
 		sql_put_quoted(sql, text, strlen(text), '\'');
-}
-
-static bool has_text(const struct json *row, const char *column, const char *text)
-{
-	const char *stored = json_get_string(row, column);
-
-	return strcmp(stored != NULL ? stored : "", text) == 0;
 }
 
 void sink_table_put_row(struct buf *sql, const struct json *old, const char *name, const char *state,

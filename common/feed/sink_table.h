@@ -12,8 +12,11 @@
 #include "common/json/json.h"
 
 /* Returns an array of objects with the columns of SHOW SINKS, for json_free(). db is outside a transaction. NULL: em
- * says why. */
-struct json *sink_table_read(sqlite3 *db, struct errmsg *em);
+ * says why.
+ *
+ * listed is "feed.sinks", or NULL for the rows as they are stored. A listed sink without a row is `waiting`. A sink
+ * that is not listed is `unconfigured` if it has a position, and is otherwise left out. */
+struct json *sink_table_read(sqlite3 *db, const struct json *listed, struct errmsg *em);
 const struct json *sink_table_find(const struct json *rows, const char *name);
 
 /* These append SQL statements. */

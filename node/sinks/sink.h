@@ -1,5 +1,5 @@
 /*
- * sink.h - one sink: reads batches from the change feed, and exchanges them with its program.
+ * sink.h - one sink: reads batches from the change feed for its program, and keeps its position and state.
  *
  * One batch is in flight at a time, and the position advances only when the program has confirmed it. A failed batch is
  * read anew. A failed batch of a snapshot restarts the snapshot, because a receiver cannot recognise repeated lines
@@ -8,23 +8,25 @@
 #ifndef GRIZZLY_NODE_SINKS_SINK_H
 #define GRIZZLY_NODE_SINKS_SINK_H
 
-#include <poll.h>
-
 #include "common/feed/reader.h"
 #include "node/sinks/sink_process.h"
 
 #define SINK_NEVER UINT64_MAX
 
-/* What all sinks read from. */
+struct roles;
+
+/* The parts of the node that all sinks use. */
 struct sink_source {
 	struct store *store;
 	const struct extensions *extensions;
 	uint64_t snapshot_limit_ms;
+	struct roles *roles;
+	bool (*is_cut_off)(struct roles *r);
 	struct feed_reader reader;
 };
 
-struct sink *sink_create(void); /* NULL: memory is short */
-void sink_free(struct sink *s); /* kills the program; NULL is fine */
+struct sink *sink_create(uint64_t visible_lsn); /* NULL: memory is short */
+void sink_free(struct sink *s);                 /* kills the program; NULL is fine */
 /* Copies an entry of "feed.sinks". If it differs from the previous one, the program restarts at the same position.
  * False: memory is short, and the sink must be freed. */
 bool sink_configure(struct sink *s, const struct json *config);
@@ -32,14 +34,14 @@ const char *sink_name(const struct sink *s);
 
 /* row is the sink's committed row in _grizzly_sinks, or NULL. The first call sets the position, and nothing is sent
  * before it. If the row disappears later, the sink begins anew. */
-void sink_on_row(struct sink *s, const struct json *row);
+void sink_on_row(struct sink *s, const struct json *row, uint64_t visible_lsn);
 /* Appends the SQL that brings the row up to date. */
 void sink_put_row(const struct sink *s, struct buf *sql, const struct json *row);
 
-/* Fills what poll() should wait for, and returns when sink_run() is due without any of that. SINK_NEVER: only after the
- * next commit. */
+/* Fills fds for poll(), and returns the time at which sink_run() is due even if they stay silent. SINK_NEVER: only
+ * after the next commit. */
 uint64_t sink_prepare_poll(const struct sink *s, struct pollfd fds[SINK_FD_COUNT], uint64_t visible_lsn);
-/* Does what is due. fds has the results of poll(). */
+/* Handles the results of poll(), and sends the next batch if it is due. */
 void sink_run(struct sink *s, struct sink_source *source, const struct pollfd fds[SINK_FD_COUNT]);
 
 #endif

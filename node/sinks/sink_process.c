@@ -3,21 +3,26 @@
 
 #include <errno.h>
 #include <fcntl.h>
-#include <poll.h>
 #include <signal.h>
 #include <spawn.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/ioctl.h>
 #include <sys/pidfd.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include "common/base/clock.h"
 #include "common/base/log.h"
 #include "common/file/program.h"
 
-#define PIPE_BYTES   (1 << 20)
-#define KILL_WAIT_MS 1000
+#define PIPE_BYTES    (1 << 20)
+#define KILL_WAIT_MS  1000
+#define LOG_LINES     20u /* of standard error in each period */
+#define LOG_PERIOD_MS 60000u
+
+/* ---- the processes */
 
 static void close_fd(int *fd)
 {
@@ -94,8 +99,9 @@ static void put_arguments(const char **argv, const struct json *config, const ch
 }
 
 /* A URL is passed in the environment, because ps shows the arguments to every user. */
-static enum db_err start_program(struct sink_process *p, const struct json *config, struct errmsg *em)
+static enum db_err start_program(struct sink_process *p, struct errmsg *em)
 {
+	const struct json *config = p->config;
 	const char *url = json_get_string(config, "url"), **argv, **envp;
 	char program[PATH_MAX], *url_variable = NULL;
 	size_t count = 0;
@@ -137,7 +143,7 @@ static enum db_err watch_program(struct sink_process *p, struct errmsg *em)
 	return rc == 0 ? DB_OK : errmsg_errno(em, rc, "cannot watch the program");
 }
 
-/* Also for a start that has failed halfway. */
+/* Kills the program, and closes the descriptors. A start that has failed halfway also ends here. */
 static void release(struct sink_process *p, struct errmsg *em)
 {
 	siginfo_t info = {0};
@@ -158,15 +164,17 @@ static void release(struct sink_process *p, struct errmsg *em)
 	for (int i = 0; i < SINK_FD_COUNT; i++)
 		close_fd(&p->fds[i]);
 	close_fd(&p->watchdog_fd);
-	*p = (struct sink_process){0};
+	p->pid = p->watchdog_pid = 0;
+	p->batch = NULL;
+	p->reply_len = 0;
 }
 
-enum db_err sink_process_start(struct sink_process *p, const struct json *config, struct errmsg *em)
+static enum db_err start(struct sink_process *p, struct errmsg *em)
 {
 	enum db_err err;
 
-	*p = (struct sink_process){.fds = {-1, -1, -1, -1}, .watchdog_fd = -1};
-	err = start_program(p, config, em);
+	p->fds[SINK_STDIN] = p->fds[SINK_STDOUT] = p->fds[SINK_STDERR] = p->fds[SINK_EXIT] = p->watchdog_fd = -1;
+	err = start_program(p, em);
 	if (err == DB_OK)
 		err = watch_program(p, em);
 	if (err != DB_OK)
@@ -176,13 +184,133 @@ enum db_err sink_process_start(struct sink_process *p, const struct json *config
 	return err;
 }
 
-void sink_process_close(struct sink_process *p, enum sink_fd which)
+/* ---- the pipes */
+
+/* Returns the number of bytes, and closes the pipe at its end. */
+static size_t read_pipe(int *fd, char *out, size_t size)
 {
-	close_fd(&p->fds[which]);
+	ssize_t n = *fd >= 0 ? read(*fd, out, size) : 0;
+
+	if (n == 0 || (n < 0 && errno != EAGAIN))
+		close_fd(fd);
+	return n > 0 ? (size_t)n : 0;
+}
+
+static void flush_log_line(struct sink_process *p)
+{
+	char text[SINK_LINE_MAX];
+
+	if (p->log_len == 0)
+		return;
+	if (clock_mono_ms() >= p->log_until_ms) {
+		p->log_until_ms = clock_mono_ms() + LOG_PERIOD_MS;
+		p->log_lines = 0;
+	}
+	if (++p->log_lines <= LOG_LINES) {
+		sink_copy_text(text, p->log_line, p->log_len);
+		log_warn("sink %s prints: %s", json_get_string(p->config, "name"), text);
+	} else if (p->log_lines == LOG_LINES + 1) {
+		log_warn("sink %s prints too much; further lines are dropped for up to a minute",
+			 json_get_string(p->config, "name"));
+	}
+	p->log_len = 0;
+}
+
+static void read_log(struct sink_process *p)
+{
+	char bytes[65536];
+	size_t len = read_pipe(&p->fds[SINK_STDERR], bytes, sizeof(bytes));
+
+	for (size_t i = 0; i < len; i++) {
+		if (bytes[i] == '\n')
+			flush_log_line(p);
+		else if (p->log_len < sizeof(p->log_line))
+			p->log_line[p->log_len++] = bytes[i];
+	}
+}
+
+static bool is_writing(const struct sink_process *p)
+{
+	return p->batch != NULL && p->sent < p->batch->len;
+}
+
+static void write_batch(struct sink_process *p)
+{
+	int *fd = &p->fds[SINK_STDIN];
+	ssize_t n = *fd >= 0 && is_writing(p) ? write(*fd, p->batch->data + p->sent, p->batch->len - p->sent) : 0;
+
+	if (n >= 0)
+		p->sent += (size_t)n;
+	else if (errno != EAGAIN)
+		close_fd(fd); /* the program's exit or the deadline fails the batch */
+}
+
+static enum sink_reply read_reply(struct sink_process *p, char error[SINK_LINE_MAX])
+{
+	int unread = 1;
+
+	p->reply_len += read_pipe(&p->fds[SINK_STDOUT], p->reply + p->reply_len, sizeof(p->reply) - p->reply_len);
+	if (p->batch == NULL)
+		return p->reply_len > 0 ? SINK_REPLY_BROKEN : SINK_REPLY_INCOMPLETE;
+	return sink_parse_reply(p->reply, p->reply_len,
+				!is_writing(p) && ioctl(p->fds[SINK_STDIN], FIONREAD, &unread) == 0 && unread == 0,
+				error);
+}
+
+enum db_err sink_process_send(struct sink_process *p, const struct buf *batch, struct errmsg *em)
+{
+	enum db_err err = p->pid != 0 ? DB_OK : start(p, em);
+
+	if (err != DB_OK)
+		return err;
+	p->batch = batch;
+	p->sent = 0;
+	write_batch(p);
+	return DB_OK;
+}
+
+void sink_process_prepare_poll(const struct sink_process *p, struct pollfd fds[SINK_FD_COUNT])
+{
+	for (int i = 0; i < SINK_FD_COUNT; i++) {
+		bool is_wanted = p->pid != 0 && (i != SINK_STDIN || is_writing(p));
+
+		fds[i] = (struct pollfd){is_wanted ? p->fds[i] : -1, i == SINK_STDIN ? POLLOUT : POLLIN, 0};
+	}
+}
+
+enum sink_reply sink_process_serve(struct sink_process *p, const struct pollfd fds[SINK_FD_COUNT],
+				   char error[SINK_LINE_MAX])
+{
+	bool has_batch = p->batch != NULL, has_ended = fds[SINK_EXIT].revents != 0;
+	enum sink_reply reply = SINK_REPLY_INCOMPLETE;
+	struct errmsg em = {0};
+
+	if (p->pid == 0)
+		return SINK_REPLY_INCOMPLETE;
+	if (fds[SINK_STDERR].revents != 0)
+		read_log(p);
+	if (fds[SINK_STDIN].revents != 0)
+		write_batch(p);
+	if (fds[SINK_STDOUT].revents != 0 || has_ended)
+		reply = read_reply(p, error);
+	if (has_ended || reply == SINK_REPLY_BROKEN)
+		sink_process_kill(p, &em);
+	if (has_ended && reply == SINK_REPLY_INCOMPLETE) {
+		snprintf(error, SINK_LINE_MAX, "%s", em.text);
+		reply = SINK_REPLY_BROKEN;
+	}
+	if (reply != SINK_REPLY_INCOMPLETE) {
+		p->batch = NULL;
+		p->reply_len = 0;
+	}
+	return has_batch ? reply : SINK_REPLY_INCOMPLETE;
 }
 
 void sink_process_kill(struct sink_process *p, struct errmsg *em)
 {
-	if (p->pid != 0)
-		release(p, em);
+	if (p->pid == 0)
+		return;
+	read_log(p);
+	flush_log_line(p);
+	release(p, em);
 }

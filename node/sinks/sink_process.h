@@ -1,5 +1,5 @@
 /*
- * sink_process.h - starts and kills the program of a sink.
+ * sink_process.h - the program of a sink: starts and kills it, writes its batches, and reads its output.
  *
  * The program leads its own session and process group. It inherits its three pipes, the working directory and the
  * environment without the node's secrets. posix_spawn() copies no page tables, so the other threads do not stall.
@@ -10,25 +10,37 @@
 #ifndef GRIZZLY_NODE_SINKS_SINK_PROCESS_H
 #define GRIZZLY_NODE_SINKS_SINK_PROCESS_H
 
+#include <poll.h>
 #include <sys/types.h>
 
 #include "common/base/err.h"
 #include "common/json/json.h"
+#include "node/sinks/sink_rules.h"
 
 /* The node's descriptors for a program. SINK_EXIT becomes readable when the program has ended. */
 enum sink_fd { SINK_STDIN, SINK_STDOUT, SINK_STDERR, SINK_EXIT, SINK_FD_COUNT };
 
-/* All zero while there is no program. */
+/* Zero-initialise it, and set config. No call waits for the program's input or output. */
 struct sink_process {
-	pid_t pid, watchdog_pid;
-	int fds[SINK_FD_COUNT]; /* non-blocking; -1: closed */
+	const struct json *config; /* borrowed: the entry of "feed.sinks" */
+	pid_t pid, watchdog_pid;   /* 0: there is no program */
+	int fds[SINK_FD_COUNT];    /* non-blocking; -1: closed */
 	int watchdog_fd;
+	const struct buf *batch; /* borrowed until the reply; NULL: no batch is in flight */
+	size_t sent;
+	char reply[SINK_LINE_MAX], log_line[SINK_LINE_MAX];
+	size_t reply_len, log_len;
+	uint64_t log_lines, log_until_ms; /* the lines of standard error in the period that ends then */
 };
 
-/* config is an entry of "feed.sinks". */
-enum db_err sink_process_start(struct sink_process *p, const struct json *config, struct errmsg *em);
-void sink_process_close(struct sink_process *p, enum sink_fd which);
-/* Kills the process group, if there is one. em, which may be NULL, is told how the program ended. */
+/* Starts the program if it does not run, and begins to write the batch. */
+enum db_err sink_process_send(struct sink_process *p, const struct buf *batch, struct errmsg *em);
+void sink_process_prepare_poll(const struct sink_process *p, struct pollfd fds[SINK_FD_COUNT]);
+/* Handles the results of poll(). Unless it returns SINK_REPLY_INCOMPLETE, the batch has ended, and error has the reason
+ * of a failure. */
+enum sink_reply sink_process_serve(struct sink_process *p, const struct pollfd fds[SINK_FD_COUNT],
+				   char error[SINK_LINE_MAX]);
+/* Kills the process group, if there is one, and forgets the batch. em, which may be NULL, is told how it ended. */
 void sink_process_kill(struct sink_process *p, struct errmsg *em);
 
 #endif

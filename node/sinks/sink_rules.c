@@ -70,10 +70,3 @@ void sink_copy_text(char out[SINK_LINE_MAX], const char *text, size_t len)
 		}
 	}
 }
-
-uint64_t sink_count_log_line(struct sink_log_limit *l, uint64_t now_ms)
-{
-	if (now_ms >= l->until_ms)
-		*l = (struct sink_log_limit){.until_ms = now_ms + SINK_LOG_PERIOD_MS};
-	return ++l->lines;
-}

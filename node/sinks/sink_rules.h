@@ -1,5 +1,5 @@
 /*
- * sink_rules.h - the decisions about one sink: its state, its back-off, its replies, and how much it may log.
+ * sink_rules.h - the decisions about one sink: its state, its back-off and its replies.
  *
  * Pure: the caller passes in the time.
  */
@@ -11,9 +11,6 @@
 #include <stdint.h>
 
 #define SINK_LINE_MAX 512 /* a reply with its line feed, or an error with its NUL */
-
-#define SINK_LOG_LINES     20u /* of standard error in each period */
-#define SINK_LOG_PERIOD_MS 60000u
 
 enum sink_state { SINK_OK, SINK_RETRYING, SINK_GONE, SINK_WAITING };
 
@@ -43,14 +40,5 @@ enum sink_reply sink_parse_reply(const char *output, size_t len, bool has_read_b
 
 /* Copies a program's text, as far as it fits, with '?' for control characters and invalid UTF-8. */
 void sink_copy_text(char out[SINK_LINE_MAX], const char *text, size_t len);
-
-/* All zero at first. */
-struct sink_log_limit {
-	uint64_t until_ms;
-	uint64_t lines;
-};
-
-/* Counts a line of standard error, and returns its number within the current period, from 1. */
-uint64_t sink_count_log_line(struct sink_log_limit *l, uint64_t now_ms);
 
 #endif

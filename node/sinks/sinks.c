@@ -21,7 +21,8 @@
 
 struct sinks {
 	struct sinks_options options;
-	struct json *config; /* "feed.sinks" */
+	pthread_mutex_t mutex; /* for changing config, and for reading it on other threads than the main thread */
+	struct json *config;   /* "feed.sinks" */
 	uint64_t term;
 	struct thread thread;
 	int wake_fd;
@@ -59,33 +60,17 @@ static void on_written(struct write_job *job)
 	wake_up(s->wake_fd);
 }
 
-static void put_changes(struct sinks *s, struct buf *sql, const struct json *rows)
-{
-	for (size_t i = 0; i < s->count; i++)
-		sink_put_row(s->sinks[i], sql, sink_table_find(rows, sink_name(s->sinks[i])));
-	for (const struct json *row = json_first(rows); row != NULL; row = json_next(row)) {
-		const char *name = json_get_string(row, "name"), *position = json_get_string(row, "position");
-
-		if (sink_table_find(s->config, name) != NULL)
-			continue;
-		if (position != NULL)
-			sink_table_put_row(sql, row, name, "unconfigured", position, "");
-		else
-			sink_table_put_removal(sql, name);
-	}
-}
-
-/* Returns true if the rows were up to date. */
-static bool store_rows(struct sinks *s, const struct json *rows)
+static void store_rows(struct sinks *s, const struct json *rows)
 {
 	static const struct query_request no_request;
 	struct errmsg em = {DB_NOMEM, "out of memory"};
 	uint64_t now_ms = clock_mono_ms();
 
 	buf_clear(&s->job_sql);
-	put_changes(s, &s->job_sql, rows);
+	for (size_t i = 0; i < s->count; i++)
+		sink_put_row(s->sinks[i], &s->job_sql, sink_table_find(rows, sink_name(s->sinks[i])));
 	if (s->job_sql.len == 0 && !s->job_sql.failed)
-		return true;
+		return;
 	buf_put_u8(&s->job_sql, '\0');
 	s->store_rows_ms = now_ms + STORE_ROWS_MS;
 	s->job = (struct write_job){.request = &no_request,
@@ -101,7 +86,6 @@ static bool store_rows(struct sinks *s, const struct json *rows)
 	} else {
 		s->failure.text[0] = '\0';
 	}
-	return false;
 }
 
 /* Reads the rows whenever a change could be stored, and otherwise periodically. NULL: not now, or it has failed. */
@@ -114,11 +98,26 @@ static struct json *read_rows(struct sinks *s)
 	if (atomic_load(&s->is_writing) || (now_ms < s->read_rows_ms && now_ms < s->store_rows_ms))
 		return NULL;
 	if (s->source.reader.db != NULL || store_open_reader(s->source.store, &s->source.reader.db, &em) == DB_OK)
-		rows = sink_table_read(s->source.reader.db, &em);
+		rows = sink_table_read(s->source.reader.db, NULL, &em);
 	if (rows == NULL)
 		log_failure(s, &em);
 	for (size_t i = 0; rows != NULL && i < s->count; i++)
-		sink_on_row(s->sinks[i], sink_table_find(rows, sink_name(s->sinks[i])));
+		sink_on_row(s->sinks[i], sink_table_find(rows, sink_name(s->sinks[i])),
+			    store_visible_lsn(s->source.store));
+	return rows;
+}
+
+struct json *sinks_describe(struct sinks *s, sqlite3 *db, struct errmsg *em)
+{
+	struct json *listed, *rows;
+
+	pthread_mutex_lock(&s->mutex);
+	listed = json_copy(s->config);
+	pthread_mutex_unlock(&s->mutex);
+	rows = listed != NULL ? sink_table_read(db, listed, em) : NULL;
+	if (listed == NULL)
+		errmsg_set(em, DB_NOMEM, "out of memory");
+	json_free(listed);
 	return rows;
 }
 
@@ -154,16 +153,14 @@ static void run(void *arg)
 
 	for (s->read_rows_ms = 0; !atomic_load(&s->thread.stopping); wait_for_work(s, fds)) {
 		struct json *rows = read_rows(s);
-		bool is_stored;
 
 		for (size_t i = 0; i < s->count; i++)
 			sink_run(s->sinks[i], &s->source, &fds[i * SINK_FD_COUNT]);
-		is_stored = rows != NULL && clock_mono_ms() >= s->store_rows_ms && store_rows(s, rows);
+		if (rows != NULL && clock_mono_ms() >= s->store_rows_ms)
+			store_rows(s, rows);
 		if (rows != NULL && !atomic_load(&s->is_writing))
 			s->read_rows_ms = clock_mono_ms() + READ_ROWS_MS;
 		json_free(rows);
-		if (is_stored && s->count == 0)
-			break;
 	}
 	atomic_store(&s->awaits_commit, false);
 	feed_reader_fini(&s->source.reader);
@@ -205,7 +202,7 @@ static void configure(struct sinks *s, const struct json *entry)
 	while (i < s->count && strcmp(sink_name(s->sinks[i]), name) != 0)
 		i++;
 	if (i == s->count)
-		s->sinks[s->count++] = sink_create();
+		s->sinks[s->count++] = sink_create(store_visible_lsn(s->source.store));
 	if (s->sinks[i] == NULL || !sink_configure(s->sinks[i], entry)) {
 		log_error("sink %s does not run until the next reload: out of memory", name);
 		sink_free(s->sinks[i]);
@@ -217,7 +214,7 @@ static void start_thread(struct sinks *s)
 {
 	struct errmsg em = {0};
 
-	if (s->term == 0)
+	if (s->term == 0 || json_first(s->config) == NULL)
 		return;
 	for (const struct json *entry = json_first(s->config); entry != NULL; entry = json_next(entry))
 		configure(s, entry);
@@ -244,10 +241,12 @@ void sinks_reload(struct sinks *s, const struct cluster_config *config)
 		return;
 	}
 	stop_thread(s);
+	keep_only(s, fresh);
+	pthread_mutex_lock(&s->mutex); /* SHOW SINKS lists a new sink only after its "now" is fixed */
 	json_free(s->config);
 	s->config = fresh;
-	keep_only(s, fresh);
 	start_thread(s);
+	pthread_mutex_unlock(&s->mutex);
 }
 
 enum db_err sinks_create(struct sinks **out, const struct sinks_options *options, struct errmsg *em)
@@ -258,8 +257,12 @@ enum db_err sinks_create(struct sinks **out, const struct sinks_options *options
 	if (s == NULL)
 		return errmsg_set(em, DB_NOMEM, "out of memory");
 	s->options = *options;
-	s->source =
-	    (struct sink_source){options->store, options->extensions, options->config->query.timeout_max_ms, {0}};
+	s->source = (struct sink_source){.store = options->store,
+					 .extensions = options->extensions,
+					 .snapshot_limit_ms = options->config->query.timeout_max_ms,
+					 .roles = options->roles,
+					 .is_cut_off = options->is_cut_off};
+	pthread_mutex_init(&s->mutex, NULL);
 	s->config = config_sinks(options->config);
 	s->wake_fd = wake_create();
 	if (s->config == NULL || s->wake_fd < 0) {
@@ -281,5 +284,6 @@ void sinks_free(struct sinks *s)
 		close(s->wake_fd);
 	json_free(s->config);
 	buf_fini(&s->job_sql);
+	pthread_mutex_destroy(&s->mutex);
 	free(s);
 }

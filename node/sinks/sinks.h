@@ -2,11 +2,11 @@
  * sinks.h - the master's thread that delivers the change feed to the sinks of "feed.sinks" (docs/sinks.md).
  *
  * The thread polls the pipes of all programs. It compares _grizzly_sinks with the sinks' states, and stores the
- * differences at most once a second, with a write that waits for clients' transactions. Without sinks it only marks the
- * remaining rows as unconfigured, and ends.
+ * differences at most once a second, with a write that waits for clients' transactions. There is no thread without
+ * sinks.
  *
- * The node's main thread calls these functions, without holding the lock of the roles. It stops the thread before it
- * changes anything, so there is no mutex.
+ * Unless noted, the node's main thread calls these functions, without holding the lock of the roles. It stops the
+ * thread before it changes anything.
  */
 #ifndef GRIZZLY_NODE_SINKS_SINKS_H
 #define GRIZZLY_NODE_SINKS_SINKS_H
@@ -26,6 +26,7 @@ struct sinks_options {
 	const struct cluster_config *config;
 	struct roles *roles;
 	enum db_err (*submit)(struct roles *r, struct write_job *job, struct errmsg *em);
+	bool (*is_cut_off)(struct roles *r);
 };
 
 enum db_err sinks_create(struct sinks **out, const struct sinks_options *options, struct errmsg *em);
@@ -36,5 +37,7 @@ void sinks_set_term(struct sinks *s, uint64_t term);
 /* Applies a new "feed.sinks". Unchanged sinks are not interrupted. */
 void sinks_reload(struct sinks *s, const struct cluster_config *config);
 void sinks_on_visible(struct sinks *s); /* any thread; never blocks */
+/* Calls sink_table_read() with the current "feed.sinks". Any thread. */
+struct json *sinks_describe(struct sinks *s, sqlite3 *db, struct errmsg *em);
 
 #endif

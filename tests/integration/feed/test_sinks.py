@@ -121,6 +121,7 @@ def has_thread(c, node):
 def delivery_is_in_order_and_at_least_once_over_failovers(ctx):
     c = start(ctx, [sink("all"), sink("now", **{"from": "now"})], replicas=2)
     assert wait_state(c, "now", "waiting")["position"] is None
+    assert c.query("SELECT name FROM sqlite_schema WHERE name = '_grizzly_sinks'").rows == []
     c.ok("START FEED")
     fill(c, "t", 2500)
     c.ok("INSERT INTO t(v) VALUES (hex(randomblob(%d)))" % MIB)
@@ -229,14 +230,15 @@ def a_reload_adds_and_removes_sinks_beside_a_transaction(ctx):
     assert c.query("SHOW SINKS").rows == []
     c.ok("START FEED")
     c.ok("INSERT INTO t(v) VALUES ('before')")
-    c.wait(lambda: not has_thread(c, "node1"), 10, "no thread without sinks")
+    assert not has_thread(c, "node1")
 
     stream = hrana.open_stream(c).run("BEGIN IMMEDIATE", "INSERT INTO t(v) VALUES ('in a transaction')")
     set_mode(c, "a", "busy")
     env = sink("env", command=["sed", "-n", "w env.out", "/proc/self/status", "/proc/self/environ"])
     reload(c, [sink("a"), sink("b", **{"from": "now"}), env])
     c.wait(lambda: len(batches(c, "a")) >= 5, 20, "1.5 s of back-off")
-    assert show(c) == {}, "the positions wait for the write lock"
+    assert [(row["state"], row["position"]) for row in show(c).values()] == [("waiting", None)] * 3, \
+        "the positions wait for the write lock"
     assert "in a transaction" not in json.dumps(batches(c, "a"))
     set_mode(c, "a", "")
     stream.run("COMMIT")

@@ -1,5 +1,6 @@
 """The lease, and clients that ask any host: no answer from the past, no needless election, no stuck request."""
 import os
+import pathlib
 import time
 from concurrent.futures import ThreadPoolExecutor
 
@@ -18,16 +19,25 @@ def start(hosts):
     return master
 
 
+def add_sink(host, sink):
+    path = pathlib.Path(host.data_dir, "cluster.json")
+    path.write_text('%s, "feed": {"sinks": [%s]}}' % (path.read_text().rpartition("}")[0], sink))
+    host.command("reload").check_returncode()
+
+
 @scenario(start=False, timeout_s=120, quick=False,
           cases={"by_its_clock": ({},), "with_lease_ms_0_and_async": ({"lease_ms": 0, "durability": "async"},)})
 def master_that_is_cut_off_answers_nothing_from_the_past(ctx, settings):
     hosts = Hosts(ctx, settings=settings)
     old = start(hosts)
+    old.ok("START FEED")
+    old.ok("UPDATE t SET k = 1")
     old.wait_converged()
     hosts.wait(lambda: [host for host in hosts if says_master(host)] == [old], 10, "one host to answer GET /master")
     hosts.isolate(old)
     new = hosts.master(hosts.others(old))
     new.ok("DELETE FROM t; INSERT INTO t VALUES (2), (3); CREATE TABLE later(v)", request_id="second")
+    add_sink(old, '{"name": "late", "command": ["touch", "delivered"]}')
 
     long_read = "WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n LIMIT 99999) SELECT count(*) FROM n, t"
     for sql, more in [(COUNT, {}), (long_read, {}), ("SELECT * FROM later", {}),
@@ -42,6 +52,7 @@ def master_that_is_cut_off_answers_nothing_from_the_past(ctx, settings):
     assert old.query(COUNT, consistency="stale").value == 1
     assert not says_master(old) and get(old, "/ready").http == 503
     assert get(old, "/status").json["lease_left_ms"] == 0
+    assert not os.path.exists(os.path.join(old.data_dir, "delivered")), "a sink gets no batch without the lease"
 
     hosts.net.heal()
     assert hosts.wait(lambda: old.query(COUNT).json.get("rows"), 20, "the old master to forward") == [[2]]

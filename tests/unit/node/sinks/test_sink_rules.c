@@ -1,4 +1,4 @@
-/* test_sink_rules.c - a sink's states, back-off, replies and log limit. */
+/* test_sink_rules.c - a sink's states, back-off and replies. */
 #include "node/sinks/sink_rules.h"
 
 #include <string.h>
@@ -73,13 +73,4 @@ UNIT_TEST(an_endless_line_is_truncated)
 	UNIT_EQ(sink_parse_reply(output, sizeof(output) - 1, true, error), SINK_REPLY_INCOMPLETE);
 	UNIT_EQ(sink_parse_reply(output, sizeof(output), true, error), SINK_REPLY_BROKEN);
 	UNIT_EQ(strlen(error), SINK_LINE_MAX - 1);
-}
-
-UNIT_TEST(log_lines_are_counted_anew_in_each_period)
-{
-	struct sink_log_limit limit = {0};
-
-	UNIT_EQ(sink_count_log_line(&limit, 7), 1);
-	UNIT_EQ(sink_count_log_line(&limit, 6 + SINK_LOG_PERIOD_MS), 2);
-	UNIT_EQ(sink_count_log_line(&limit, 7 + SINK_LOG_PERIOD_MS), 1);
 }
