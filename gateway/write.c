@@ -172,7 +172,8 @@ static enum query_code prepare_sink_removal(struct write *w, struct query_error 
 		return query_error_set(error, QUERY_INTERNAL, "%s", em.text);
 	exists = sink_table_find(rows, w->sink) != NULL;
 	json_free(rows);
-	return exists ? QUERY_OK : query_error_set(error, QUERY_NOT_FOUND, "no sink of this name has a stored position");
+	return exists ? QUERY_OK
+		      : query_error_set(error, QUERY_NOT_FOUND, "no sink of this name has a stored position");
 }
 
 void write_here(struct front_request *req, bool alone)

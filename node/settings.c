@@ -20,7 +20,7 @@
 #define DESCRIPTORS_NEEDED 96u /* beside the log's files: links, epoll, sockets, scratch files */
 /* Strangers at three ports. Of each member two tunnels in and two out, with two ends and the link's one, and a gate. */
 #define TUNNELS_NEEDED    (3 * TUNNEL_HANDSHAKES_MAX + 14 * MEMBERS_MAX)
-#define SINKS_NEEDED (5 * CONFIG_SINKS_MAX) /* four pipes and a pidfd for each program */
+#define SINKS_NEEDED      (5 * CONFIG_SINKS_MAX) /* four pipes and a pidfd for each program */
 #define CONNECTIONS_LEAST 16u
 #define REMOTES_EXPECTED  4u /* addresses that are asked at a time: the master, and other clusters */
 
