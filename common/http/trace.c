@@ -19,7 +19,8 @@
 #include "common/base/log.h"
 #include "common/api/request.h"
 
-#define LINES_MAX 10u /* a second, of a code */
+#define LOGGED_PATH_MAX 256
+#define LINES_MAX       10u /* a second, of a code */
 
 enum db_err http_trace_init(struct http_server *s, struct errmsg *em)
 {
@@ -126,12 +127,21 @@ static bool take_line(struct http_server *s, enum query_code code, uint64_t *lef
 	return may;
 }
 
+/* A mistyped URL such as /changes&token=… has a token in its path, so logs show only the part before "=" or "%". */
+static const char *path_for_log(const struct http_request *req, char out[LOGGED_PATH_MAX])
+{
+	snprintf(out, LOGGED_PATH_MAX, "%.*s", (int)strcspn(req->path, "=%"), req->path);
+	return out;
+}
+
 void http_trace_failed(struct http_request *req, const struct query_error *error)
 {
 	enum log_level level = level_of(req, error->code);
 	char skipped[24];
-	struct log_field fields[5] = {
-	    {"method", http_request_method_name(req)}, {"path", req->path}, {"code", query_code_name(error->code)}};
+	char path[LOGGED_PATH_MAX];
+	struct log_field fields[5] = {{"method", http_request_method_name(req)},
+				      {"path", path_for_log(req, path)},
+				      {"code", query_code_name(error->code)}};
 	uint64_t left_out = 0;
 	size_t count = 3;
 
@@ -152,13 +162,15 @@ void http_trace_failed(struct http_request *req, const struct query_error *error
 void http_trace_answered(struct http_request *req, int status)
 {
 	uint64_t us = clock_mono_us() - req->started_us;
-	char code[16], ms[32];
+	char code[16], ms[32], path[LOGGED_PATH_MAX];
 
 	snprintf(code, sizeof(code), "%d", status);
 	snprintf(ms, sizeof(ms), "%" PRIu64 ".%03u", us / 1000, (unsigned)(us % 1000));
 	log_set_request_id(req->id);
 	log_event(LOG_LEVEL_DEBUG, "request answered",
-		  (const struct log_field[]){
-		      {"method", http_request_method_name(req)}, {"path", req->path}, {"status", code}, {"ms", ms}},
+		  (const struct log_field[]){{"method", http_request_method_name(req)},
+					     {"path", path_for_log(req, path)},
+					     {"status", code},
+					     {"ms", ms}},
 		  4);
 }
