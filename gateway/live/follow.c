@@ -1,25 +1,30 @@
 /*
  * follow.c - see follow.h.
  *
- * Each turn sends one piece. The worker writes it, unless another follower at the same position has done so already.
- * Large rows and the pieces of a snapshot are written by a slow-query thread, which never waits for the client.
+ * Each turn sends one piece (pieces.h). The worker writes it, unless another follower at the same position has done so
+ * already. Large rows and the pieces of a snapshot are written by a slow-query thread, which never waits for the
+ * client.
  */
 #include "gateway/live/follow.h"
 
+#include <stdio.h>
 #include <stdlib.h>
 #include <sys/param.h>
 
 #include "common/base/clock.h"
 #include "common/base/container.h"
+#include "common/base/log.h"
 #include "common/feed/snapshot.h"
 #include "common/query/conn.h"
+#include "gateway/front_fetch.h"
 #include "gateway/live/follow_options.h"
 #include "gateway/live/live.h"
 #include "gateway/live/pieces.h"
 
 #define RETRY_MS_MAX   250
 #define OFF_GRACE_MS   200  /* A replica may be about to learn of a START FEED that has been acknowledged. */
-#define AHEAD_GRACE_MS 2000 /* A master may be about to learn that it has a successor. */
+#define AHEAD_GRACE_MS 2000 /* A replica may lag, and a master may be about to learn that it has a successor. */
+#define ASK_TIMEOUT_MS 5000
 
 struct follower {
 	struct live live;
@@ -31,6 +36,9 @@ struct follower {
 	enum piece_permit permit;
 	uint64_t waiting_ms; /* since when retry() has been called; 0: the follower makes progress */
 	struct query_error overdue;
+	bool is_forwarded;         /* the client is a replica's ask_master(), which has waited already */
+	struct front_fetch *fetch; /* of ask_master(); NULL: none is running */
+	int master_status;         /* the HTTP status of the master's last response; 0: none */
 
 	/* A slow-query thread uses these, and `lines`. */
 	struct query_conn *snapshot_conn;
@@ -165,11 +173,33 @@ static void send_piece(struct follower *f, struct piece *piece)
 	}
 }
 
+/* Starts the lines at the option `after`, and ends them at the newest event. */
+static enum query_code find_position(struct follower *f, bool *is_ahead)
+{
+	struct query_conn *c = f->live.worker->conn;
+	struct feed_position position;
+	struct feed_row newest;
+
+	f->reader.db = c->db;
+	if (begin_reading(c, &f->error) == QUERY_OK &&
+	    feed_reader_find(&f->reader, &f->options.after, &position, is_ahead, &f->error) == QUERY_OK &&
+	    feed_reader_row(&f->reader, UINT64_MAX, 0, &newest, &f->error) == QUERY_OK) {
+		feed_lines_start(&f->lines, &position);
+		f->lines.last_lsn = newest.lsn;
+	}
+	end_reading(c, &f->reader);
+	return f->error.code;
+}
+
 static void stream(struct follower *f)
 {
 	struct piece *piece = f->large_piece;
 
 	f->large_piece = NULL;
+	/* Commits from before the given time may still arrive, if this node lags or the time is in the future. */
+	if (piece == NULL && f->options.follows && f->options.after.kind == FEED_AFTER_TIME && f->lines.is_new &&
+	    find_position(f, &(bool){false}) != QUERY_OK)
+		return;
 	if (f->options.follows) /* All followers of a round stop at the same event, and so share the next piece. */
 		f->lines.last_lsn = f->live.seen_lsn;
 	if (piece == NULL)
@@ -255,33 +285,72 @@ static bool run_slowly(struct live *l, struct query_conn *c)
 
 /* ---- the start */
 
+static void on_master_head(void *arg, int status, const char *content_type)
+{
+	struct follower *f = arg;
+
+	(void)content_type;
+	f->master_status = status;
+	front_fetch_cancel(f->fetch);
+}
+
+static void on_master_end(void *arg, enum db_err err, const struct errmsg *em)
+{
+	(void)err; /* The next turn asks again. */
+	(void)em;
+	((struct follower *)arg)->fetch = NULL;
+}
+
+/* Only the master can tell whether an id beyond this replica's newest event exists, or was lost in a restore. */
+static void ask_master(struct follower *f, const char *address)
+{
+	const struct http_call_handler handler = {.on_head = on_master_head, .on_end = on_master_end, .arg = f};
+	const char *const headers[] = {FORWARDED_HEADER ": 1", NULL};
+	char id[FEED_ID_MAX], path[FEED_ID_MAX + 64];
+	const struct remote_request request = {.address = address,
+					       .path = path,
+					       .token = f->live.token,
+					       .headers = headers,
+					       .deadline_ms = clock_mono_ms() + ASK_TIMEOUT_MS,
+					       .member = true,
+					       .is_read = true};
+	struct errmsg em = {0};
+
+	if (f->fetch != NULL || f->master_status == 200 || address[0] == '\0')
+		return;
+	feed_id_format(&(struct feed_position){.seq = f->options.after.number, .tag = f->options.after.tag}, id);
+	snprintf(path, sizeof(path), "/changes?follow=0&timeout_ms=100&after=%s", id);
+	if (front_fetch_start(&f->fetch, f->live.worker, &request, &handler, &em) != DB_OK)
+		log_debug("cannot ask the master about a follower's position: %s", em.text);
+}
+
 /* Whether a later commit may still give this node the position that it has failed to find. */
-static bool may_be_behind(const struct follower *f, bool is_ahead)
+static bool may_be_behind(struct follower *f, bool is_ahead)
 {
 	const struct role_functions *role = &node_of(f)->role;
 	uint64_t waited_ms = f->waiting_ms != 0 ? clock_mono_ms() - f->waiting_ms : 0;
 	struct roles_view view;
 
 	role->get_view(role->roles, &view);
-	if (view.role != WIRE_ROLE_MASTER)
-		return is_ahead || (f->error.code == QUERY_CONFLICT && waited_ms < OFF_GRACE_MS);
-	return is_ahead && (waited_ms < AHEAD_GRACE_MS || !view.ready || clock_boot_us() >= view.lease_until_us);
+	if (!is_ahead)
+		return view.role != WIRE_ROLE_MASTER && f->error.code == QUERY_CONFLICT && waited_ms < OFF_GRACE_MS;
+	if (waited_ms < AHEAD_GRACE_MS && !f->is_forwarded)
+		return true;
+	if (view.role == WIRE_ROLE_MASTER)
+		return !view.ready || clock_boot_us() >= view.lease_until_us;
+	if (f->master_status == query_code_http_status(QUERY_GONE))
+		return false;
+	if (!f->is_forwarded)
+		ask_master(f, view.master_http);
+	return true;
 }
 
 static void find_start(struct follower *f)
 {
-	struct query_conn *c = f->live.worker->conn;
-	struct feed_position position;
-	struct feed_row newest = {0};
 	bool is_ahead = false;
 
-	f->reader.db = c->db;
 	f->lines.is_event_stream = f->live.is_sse;
-	if (begin_reading(c, &f->error) == QUERY_OK &&
-	    feed_reader_find(&f->reader, &f->options.after, &position, &is_ahead, &f->error) == QUERY_OK)
-		feed_reader_row(&f->reader, UINT64_MAX, 0, &newest, &f->error);
-	end_reading(c, &f->reader);
-	if (f->error.code != QUERY_OK) {
+	if (find_position(f, &is_ahead) != QUERY_OK) {
 		if (!may_be_behind(f, is_ahead))
 			return;
 		retry(f, is_ahead ? QUERY_TIMEOUT : f->error.code,
@@ -289,8 +358,6 @@ static void find_start(struct follower *f)
 		f->error.code = QUERY_OK;
 	} else if (!f->options.wants_snapshot) {
 		stop_waiting(f);
-		feed_lines_start(&f->lines, &position);
-		f->lines.last_lsn = newest.lsn;
 		f->phase = STREAMING;
 		send_position(&f->live);
 		live_again(&f->live);
@@ -303,7 +370,8 @@ static void find_start(struct follower *f)
 
 static void take_turn(struct live *l)
 {
-	static void (*const phases[])(struct follower * f) = {find_start, send_snapshot_text, stream};
+	static void (*const phases[])(struct follower * f) = {
+	    [FINDING] = find_start, [COPYING] = send_snapshot_text, [STREAMING] = stream};
 	struct follower *f = follower_of(l);
 
 	if (f->error.code == QUERY_OK)
@@ -316,6 +384,8 @@ static void follower_free(struct live *l)
 {
 	struct follower *f = follower_of(l);
 
+	if (f->fetch != NULL)
+		front_fetch_cancel(f->fetch);
 	close_snapshot(f);
 	buf_fini(&f->snapshot_text);
 	piece_release(NULL, 0, f->large_piece);
@@ -334,6 +404,7 @@ void follow_start(struct piece_cache *cache, struct http_request *http)
 		return;
 	}
 	f->cache = cache;
+	f->is_forwarded = http_request_header(http, FORWARDED_HEADER) != NULL;
 	if (follow_options_parse(&f->options, http_request_options(http), http_request_header(http, "Last-Event-ID"),
 				 &f->error) != QUERY_OK) {
 		http_reply_error(http, &f->error);

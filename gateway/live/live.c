@@ -2,8 +2,8 @@
  * live.c - see live.h. The live responses of one HTTP worker form a group, which only that worker's thread uses.
  *
  * A commit starts a round, in which each response gets a turn. Sending to many clients after every commit would take
- * the processor from the writes, so each round incurs a rest. The rest is taken only once BURST_US of it have
- * accumulated: a lone commit is sent at once, and under load one round sends many commits.
+ * the processor from the writes, so rounds are rate-limited: each adds to a pause (a "rest"), which delays the next
+ * round only once it exceeds BURST_US. A lone commit is thus sent at once, and under load one round sends many.
  */
 #include "gateway/live/live.h"
 
@@ -205,6 +205,19 @@ static void on_back_from_thread(struct http_task *task)
 
 /* ---- output */
 
+/* The field `retry` becomes part of the first event. Without it, a browser waits 3 s before it reconnects. */
+static void begin_response(struct live *l)
+{
+	struct buf field = {0};
+
+	l->has_begun = true;
+	l->deadline_ms = 0;
+	if (l->is_event_source) {
+		buf_puts(&field, "retry: 1000\n");
+		live_send(l, &field);
+	}
+}
+
 void live_send_shared(struct live *l, const void *bytes, size_t len, http_release release_bytes, void *arg)
 {
 	enum db_err err;
@@ -213,12 +226,12 @@ void live_send_shared(struct live *l, const void *bytes, size_t len, http_releas
 		release_bytes(bytes, len, arg);
 		return;
 	}
+	if (!l->has_begun)
+		begin_response(l);
 	err = http_stream_send(l->stream, bytes, len, release_bytes, arg);
 	if (err == DB_NOMEM)
 		http_stream_give_up(l->stream); /* on_wakeup() follows, as it does for DB_CLOSED */
-	if (!l->has_begun)
-		l->deadline_ms = 0;
-	l->has_begun = l->has_sent = true;
+	l->has_sent = true;
 	l->is_blocked = err != DB_OK;
 	l->sent_ms = clock_mono_ms();
 }
@@ -239,8 +252,8 @@ void live_send(struct live *l, struct buf *b)
 /* EventSource never reconnects after a status other than 200, so it gets temporary errors as an event. */
 static bool is_error_an_event(const struct live *l, const struct query_error *error)
 {
-	return l->has_begun || (l->is_sse && l->has_url_token &&
-				(query_code_http_status(error->code) > 500 || error->code == QUERY_OVERLOADED));
+	return l->has_begun ||
+	       (l->is_event_source && (query_code_http_status(error->code) > 500 || error->code == QUERY_OVERLOADED));
 }
 
 static void end_stream(struct live *l, const struct query_error *error)
@@ -489,7 +502,7 @@ void live_start(struct live *l, const struct live_kind *kind, struct http_reques
 	l->role = front_role_of(http);
 	l->pool = l->worker->frontend->slow_pool;
 	l->is_sse = accept != NULL && strcasestr(accept, "text/event-stream") != NULL;
-	l->has_url_token = options->url_token != NULL;
+	l->is_event_source = l->is_sse && options->url_token != NULL;
 	l->min_lsn = options->min_lsn;
 	l->deadline_ms = timing.deadline_ms;
 	l->timeout_ms = timing.deadline_ms - timing.started_us / 1000;

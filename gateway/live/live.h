@@ -32,6 +32,7 @@ struct live_kind {
 struct live {
 	/* The owner reads these. */
 	struct front_worker *worker;
+	char *token;
 	enum auth_role role;
 	bool is_sse;          /* the client accepts text/event-stream */
 	bool has_begun;       /* something was sent */
@@ -49,14 +50,17 @@ struct live {
 	struct live_group *group;
 	struct http_request *http;
 	struct http_stream *stream; /* NULL once the response has ended */
-	char *token;
 	TAILQ_ENTRY(live) listed, queued;
 	struct event *timer;
 	struct slow_fill fill;
 	struct http_task fill_task;
 	uint64_t min_lsn, sent_ms;
-	bool is_admitted, is_queued, is_blocked, wants_turn, wants_thread, is_on_thread;
-	bool has_url_token, has_sent, has_run;
+	bool is_event_source; /* is_sse with a token in the URL, which is how a browser asks */
+	bool is_admitted;     /* the node has been ready, and has reached min_lsn */
+	bool is_blocked;      /* the socket has not taken all output yet */
+	bool has_sent;        /* since the previous round */
+	bool has_run;         /* run_slowly() has finished its work */
+	bool is_queued, wants_turn, wants_thread, is_on_thread;
 };
 
 /* Takes the zeroed l and the request, whose route is HTTP_TOKEN_OR_BODY. It checks the token and the limit, and after a
@@ -75,8 +79,7 @@ void live_send_shared(struct live *l, const void *bytes, size_t len, http_releas
 void live_again(struct live *l);
 /* Has kind->run_slowly() called. The next turn follows its end. */
 void live_run_slowly(struct live *l);
-/* Ends the response. An error is its last line, or an ordinary error response if it has not begun. error may be NULL.
- */
+/* Ends the response. error, unless NULL, is its last line, or an ordinary error response if nothing was sent. */
 void live_end(struct live *l, const struct query_error *error);
 
 #endif

@@ -74,7 +74,7 @@ static void answer(struct client *c, size_t head_len)
 	c->answered = true;
 	snprintf(message, sizeof(message), "there is no master at the moment; the request was not executed: %s",
 		 c->owner->reason);
-	buf_puts(&body, is_event ? "data: " : "");
+	buf_puts(&body, is_event ? "retry: 1000\ndata: " : "");
 	buf_puts(&body, "{\"status\":\"error\",\"code\":\"NO_MASTER\",\"message\":");
 	json_put_string(&body, message, strlen(message));
 	buf_puts(&body, is_event ? "}\n\n" : "}\n");

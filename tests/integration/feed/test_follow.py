@@ -38,7 +38,7 @@ def server_sent(stream):
     """The events of a response that ends, as (id or None, data)."""
     *blocks, rest = stream.response.read().decode().split("\n\n")
     fields = [dict(line.split(": ", 1) for line in block.split("\n")) for block in blocks]
-    assert rest == "" and all(set(f) <= {"id", "data"} for f in fields)
+    assert rest == "" and all(set(f) <= {"id", "data", "retry"} for f in fields)
     return [(f.get("id"), json.loads(f["data"])) for f in fields]
 
 
@@ -81,8 +81,7 @@ def check_errors(c, client):
     refusal(client, 410, "GONE", after="2001-01-01T00:00:00Z")
     for options in ({"min_lsn": 1 << 40}, {"after": 1 << 40}, {"after": "%d-%s" % (int(seq) + 1000, tag)}):
         refusal(client, 504, "TIMEOUT", timeout_ms=1, **options)
-    # Only a master knows that no later events exist.
-    refusal(c.client(), 410, "GONE", after="%d-%s" % (int(seq) + 1000, tag))
+    refusal(client, 410, "GONE", after="%d-%s" % (int(seq) + 1000, tag))  # The replica asks the master.
 
 
 def check_tokens(c, client):
@@ -90,6 +89,8 @@ def check_tokens(c, client):
     assert reader not in refusal(client, 400, "BAD_REQUEST", token=reader, after=reader)
     assert writer not in refusal(client, 403, "FORBIDDEN", token=writer)
     refusal(client, 401, "UNAUTHORIZED", token=reader[:-1])
+    for path in ("/changes&token=", "/changes%3Ftoken%3D"):
+        client.request("GET", path + reader).must_fail(404, "NOT_FOUND")
     refusal(client, 401, "UNAUTHORIZED", token=reader, headers={"Authorization": "Bearer " + writer})
     with Stream(client, token=reader, headers=SSE, min_lsn=1 << 40, timeout_ms=1) as stream:
         assert [data["code"] for _, data in server_sent(stream)] == ["TIMEOUT"]  # an EventSource tries again
@@ -114,7 +115,9 @@ def options_errors_and_tokens(c):
     check_positions(c, client)
     check_errors(c, client)
     check_tokens(c, client)
-    with Stream(client) as stream:
+    with Stream(client, after="2200-01-01T00:00:00Z") as stream:
+        seq = events(client, after="oldest", min_lsn=c.ok("INSERT INTO t VALUES (3)")["lsn"])[-1]["seq"]
+        assert next(line for line in stream if line["seq"] >= seq - 1)["op"] == "position"
         c.ok("STOP FEED")
         assert list(stream)[-1]["code"] == "CONFLICT"
 

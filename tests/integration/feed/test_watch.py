@@ -77,9 +77,9 @@ def requests_have_several_forms_and_clear_errors(c):
     token = tokens.add(c, "page", "read")
     with watch(c, "SELECT name, :n n FROM den", params='{"n":9007199254740993}', format="objects", integers="text",
                token=token, headers={"Accept": "text/event-stream", "Last-Event-ID": str(lsn)}) as events:
-        event_id, data, end = (events.response.readline().decode() for _ in range(3))
+        retry, event_id, data, end = (events.response.readline().decode() for _ in range(4))
         result = json.loads(data.removeprefix("data: "))
-        assert (event_id, end) == ("id: %d\n" % result["lsn"], "\n")
+        assert (retry, event_id, end) == ("retry: 1000\n", "id: %d\n" % result["lsn"], "\n")
         assert result["rows"] == [{"name": "a\n&é", "n": {"$int": "9007199254740993"}}]
         tokens.revoke(c, "page")
         assert b'"UNAUTHORIZED"' in events.response.read()
