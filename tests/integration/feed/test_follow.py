@@ -207,8 +207,8 @@ def slow_and_many_followers_get_an_error_and_filtered_ones_stay_valid(c):
         old = filtered.until("position")[0]["id"]
         for _ in range(100):
             c.ok(NUMBERS % 20 + "INSERT INTO t SELECT randomblob(5000) FROM n")
-        *lines, error = idle
-        assert error["code"] == "GONE" and lines[-1]["seq"] == lines[0]["seq"] + len(lines) - 1
+        *lines, error = (line for line in idle if line.get("op") != "position")
+        assert error["code"] == "GONE" and lines[-1]["seq"] == int(old.split("-")[0]) + len(lines)
         refusal(client, 410, "GONE", after=old)
         fresh = next(line["id"] for line in filtered if line["id"] == newest(client))
         assert events(client, after=fresh) == []
@@ -231,8 +231,9 @@ def followers_share_a_large_event_over_tls_and_learn_of_a_stop(ctx):
     with contextlib.ExitStack() as stack:
         streams = [stack.enter_context(Stream(client, after=lsn)) for _ in range(40)]
         for stream in streams:
-            stream.until("position")
-            assert b'"insert"' in stream.response.read(20)
+            while b'"position"' in (start := stream.response.read(20)):
+                stream.response.readline()
+            assert b'"insert"' in start
         if not ctx.sanitizer:
             assert rss_kb(c.pid(c.master())) - before_kb < 10 * size >> 10
         assert streams[0].response.readline().endswith(b'"%s"}}\n' % (b"0" * size))
