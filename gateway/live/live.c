@@ -14,10 +14,10 @@
 #include "common/base/clock.h"
 #include "common/base/container.h"
 #include "common/base/log.h"
+#include "gateway/live/admission.h"
 
 #define TICK_MS       100
 #define KEEP_ALIVE_MS 2000
-#define NOT_READY_MS  5000
 #define SLICE_US      1000 /* Turns give way to the worker's other requests after this time. */
 
 #define REST_SENT_US   1000 /* for each response that has sent something since the previous round */
@@ -33,16 +33,10 @@ struct live_group {
 	struct front_worker *worker;
 	struct live_list all, queue;
 	struct event *tick, *rest, *resume;
-	uint64_t lsn;          /* of the latest round */
-	uint64_t rested_us;    /* when the rest of all rounds so far is over */
-	uint64_t not_ready_ms; /* since when the node is not ready; 0: it is ready */
-	char reason[ERRMSG_TEXT_MAX];
+	uint64_t lsn;       /* of the latest round */
+	uint64_t rested_us; /* when the rest of all rounds so far is over */
+	struct admission_readiness readiness;
 };
-
-static const struct frontend_options *options_of(const struct front_worker *w)
-{
-	return frontend_get_options(w->frontend);
-}
 
 static void arm(struct event *timer, uint64_t after_us)
 {
@@ -61,7 +55,7 @@ static bool is_due(struct live *l)
 
 	if (l->is_on_thread || l->stream == NULL)
 		return !l->is_on_thread; /* It is due to be freed. */
-	l->is_admitted = l->is_admitted || (g->not_ready_ms == 0 && g->lsn >= l->min_lsn);
+	l->is_admitted = l->is_admitted || (g->readiness.not_ready_ms == 0 && g->lsn >= l->min_lsn);
 	if (!l->is_admitted || l->is_blocked || l->wants_thread || (!l->wants_turn && l->seen_lsn >= g->lsn))
 		return false;
 	if (l->not_before_ms == 0 || (now_ms = clock_mono_ms()) >= l->not_before_ms)
@@ -134,7 +128,7 @@ static void start_round(struct live_group *g)
 		arm(g->rest, g->rested_us - now_us - BURST_US);
 		return;
 	}
-	lsn = store_visible_lsn(options_of(g->worker)->store);
+	lsn = store_visible_lsn(frontend_get_options(g->worker->frontend)->store);
 	if (lsn == g->lsn)
 		return;
 	limit_us = MIN((lsn - g->lsn) * REST_COMMIT_US, REST_MAX_US);
@@ -299,37 +293,6 @@ static void on_wakeup(void *arg)
 
 /* ---- periodic checks */
 
-static void check_readiness(struct live_group *g, uint64_t now_ms)
-{
-	const struct frontend_options *o = options_of(g->worker);
-
-	if (o->is_ready(o->is_ready_arg, g->reason, sizeof(g->reason)))
-		g->not_ready_ms = 0;
-	else if (g->not_ready_ms == 0)
-		g->not_ready_ms = now_ms;
-}
-
-/* QUERY_OK: the response may stay open. */
-static enum query_code check(struct live *l, uint64_t now_ms, struct query_error *error)
-{
-	const struct live_group *g = l->group;
-
-	if (!http_request_authenticate(l->http, l->token))
-		return query_error_set(error, QUERY_UNAUTHORIZED, "the token was revoked or has expired");
-	if (l->has_begun && g->not_ready_ms != 0 && now_ms - g->not_ready_ms >= NOT_READY_MS)
-		return query_error_set(error, QUERY_NO_MASTER, "this node has not been ready for %d s: %s",
-				       NOT_READY_MS / 1000, g->reason);
-	if (l->is_blocked && http_stream_stalled_ms(l->stream) >= options_of(l->worker)->config->http.idle_timeout_ms)
-		return query_error_set(error, QUERY_TIMEOUT, "the client has read nothing for http.idle_timeout_ms");
-	if (l->deadline_ms == 0 || now_ms < l->deadline_ms)
-		return QUERY_OK;
-	if (l->overdue != NULL)
-		return (*error = *l->overdue).code;
-	if (g->not_ready_ms != 0)
-		return query_error_set(error, QUERY_TIMEOUT, "this node did not become ready in time: %s", g->reason);
-	return query_error_set(error, QUERY_TIMEOUT, "this node did not reach the requested min_lsn in time");
-}
-
 static void keep_alive(struct live *l)
 {
 	struct buf line = {0};
@@ -351,11 +314,11 @@ static void on_tick(evutil_socket_t fd, short what, void *arg)
 
 	(void)fd;
 	(void)what;
-	check_readiness(g, now_ms);
+	admission_update_readiness(&g->readiness, g->worker->frontend, now_ms);
 	TAILQ_FOREACH(l, &g->all, listed) {
 		if (l->stream == NULL)
 			continue;
-		if (check(l, now_ms, &error) != QUERY_OK)
+		if (admission_check(l, &g->readiness, now_ms, &error) != QUERY_OK)
 			live_end(l, &error);
 		else if (l->has_begun && !l->is_blocked && now_ms >= l->sent_ms + KEEP_ALIVE_MS)
 			keep_alive(l);
@@ -425,59 +388,24 @@ static struct live_group *group_of(struct front_worker *w)
 
 /* ---- starting */
 
-/* Returns the valid token, or NULL after it has refused the request. All tokens of one request must be equal. */
-static const char *authorize(struct http_request *http, const struct live_options *o)
-{
-	const char *given[] = {http_request_bearer(http), o->body_token, o->url_token}, *token = NULL;
-	bool are_equal = true;
-
-	for (size_t i = 0; i < sizeof(given) / sizeof(given[0]); i++) {
-		are_equal = are_equal && (token == NULL || given[i] == NULL || auth_same_token(token, given[i]));
-		token = token != NULL ? token : given[i];
-	}
-	if (token == NULL || !are_equal || !http_request_authenticate(http, token))
-		http_reply_unauthorized(http);
-	else if (o->url_token != NULL && http_request_role(http) != AUTH_READ)
-		http_reply_errorf(
-		    http, QUERY_FORBIDDEN,
-		    "a token in a URL must have the role read; send other tokens in the header Authorization");
-	else
-		return token;
-	return NULL;
-}
-
-/* Live responses are never evicted, so they must leave connections for other requests, also of the same address. */
-static unsigned live_max(const struct cluster_config *config)
-{
-	unsigned max = (config->http.connections_max + 1) / 2, of_address = config->http.address_connections_max;
-
-	of_address -= of_address / 4;
-	return of_address != 0 && of_address < max ? of_address : max;
-}
-
 static void join_group(struct live *l)
 {
 	struct frontend *f = l->worker->frontend;
 	struct live_group *g = l->group;
-	unsigned max = live_max(f->options.config);
 	struct query_error error;
 
 	if (!evtimer_pending(g->tick, NULL)) {
-		g->not_ready_ms = 0;
+		g->readiness.not_ready_ms = 0;
 		arm(g->tick, TICK_MS * 1000);
 	}
 	TAILQ_INSERT_TAIL(&g->all, l, listed);
 	atomic_fetch_add(&f->live_counts[l->kind->counted_as], 1);
-	if (atomic_load(&f->live_counts[FRONT_FOLLOWERS]) + atomic_load(&f->live_counts[FRONT_WATCHES]) > max) {
-		query_error_set(&error, QUERY_OVERLOADED,
-				"this node has its limit of %u followers and live queries, which depends on "
-				"http.connections_max and http.address_connections_max; try another node",
-				max);
+	if (admission_check_count(f, &error) != QUERY_OK) {
 		live_end(l, &error);
 		return;
 	}
 	http_stream_set_wakeup(l->stream, on_wakeup, l);
-	check_readiness(g, clock_mono_ms());
+	admission_update_readiness(&g->readiness, g->worker->frontend, clock_mono_ms());
 	if (atomic_load(&f->stopping))
 		live_end(l, &stopping);
 	start_round(g);
@@ -493,7 +421,7 @@ void live_start(struct live *l, const struct live_kind *kind, struct http_reques
 	front_request_init(&timing, http, options->timeout_ms);
 	l->kind = kind;
 	l->worker = timing.worker;
-	token = authorize(http, options);
+	token = admission_authorize(http, options);
 	if (token == NULL) {
 		release(l);
 		return;

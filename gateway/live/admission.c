@@ -1,0 +1,72 @@
+/* admission.c - see admission.h. */
+#include "gateway/live/admission.h"
+
+#define NOT_READY_MS 5000
+
+const char *admission_authorize(struct http_request *http, const struct live_options *o)
+{
+	const char *given[] = {http_request_bearer(http), o->body_token, o->url_token}, *token = NULL;
+	bool are_equal = true;
+
+	for (size_t i = 0; i < sizeof(given) / sizeof(given[0]); i++) {
+		are_equal = are_equal && (token == NULL || given[i] == NULL || auth_same_token(token, given[i]));
+		token = token != NULL ? token : given[i];
+	}
+	if (token == NULL || !are_equal || !http_request_authenticate(http, token))
+		http_reply_unauthorized(http);
+	else if (o->url_token != NULL && http_request_role(http) != AUTH_READ)
+		http_reply_errorf(
+		    http, QUERY_FORBIDDEN,
+		    "a token in a URL must have the role read; send other tokens in the header Authorization");
+	else
+		return token;
+	return NULL;
+}
+
+/* Live responses are never evicted, so they must leave connections for other requests, also of the same address. */
+enum query_code admission_check_count(struct frontend *f, struct query_error *error)
+{
+	const struct cluster_config *config = frontend_get_options(f)->config;
+	unsigned max = (config->http.connections_max + 1) / 2, of_address = config->http.address_connections_max;
+
+	of_address -= of_address / 4;
+	if (of_address != 0 && of_address < max)
+		max = of_address;
+	if (atomic_load(&f->live_counts[FRONT_FOLLOWERS]) + atomic_load(&f->live_counts[FRONT_WATCHES]) <= max)
+		return QUERY_OK;
+	return query_error_set(error, QUERY_OVERLOADED,
+			       "this node has its limit of %u followers and live queries, which depends on "
+			       "http.connections_max and http.address_connections_max; try another node",
+			       max);
+}
+
+void admission_update_readiness(struct admission_readiness *r, const struct frontend *f, uint64_t now_ms)
+{
+	const struct frontend_options *o = frontend_get_options(f);
+
+	if (o->is_ready(o->is_ready_arg, r->reason, sizeof(r->reason)))
+		r->not_ready_ms = 0;
+	else if (r->not_ready_ms == 0)
+		r->not_ready_ms = now_ms;
+}
+
+enum query_code admission_check(const struct live *l, const struct admission_readiness *r, uint64_t now_ms,
+				struct query_error *error)
+{
+	const struct cluster_config *config = frontend_get_options(l->worker->frontend)->config;
+
+	if (!http_request_authenticate(l->http, l->token))
+		return query_error_set(error, QUERY_UNAUTHORIZED, "the token was revoked or has expired");
+	if (l->has_begun && r->not_ready_ms != 0 && now_ms - r->not_ready_ms >= NOT_READY_MS)
+		return query_error_set(error, QUERY_NO_MASTER, "this node has not been ready for %d s: %s",
+				       NOT_READY_MS / 1000, r->reason);
+	if (l->is_blocked && http_stream_stalled_ms(l->stream) >= config->http.idle_timeout_ms)
+		return query_error_set(error, QUERY_TIMEOUT, "the client has read nothing for http.idle_timeout_ms");
+	if (l->deadline_ms == 0 || now_ms < l->deadline_ms)
+		return QUERY_OK;
+	if (l->overdue != NULL)
+		return (*error = *l->overdue).code;
+	if (r->not_ready_ms != 0)
+		return query_error_set(error, QUERY_TIMEOUT, "this node did not become ready in time: %s", r->reason);
+	return query_error_set(error, QUERY_TIMEOUT, "this node did not reach the requested min_lsn in time");
+}
