@@ -86,14 +86,14 @@ static enum db_err start_role(struct node_env *env, struct errmsg *em)
 
 static enum db_err start_sinks(struct node_env *env, struct errmsg *em)
 {
-	const struct sinks_options options = {.store = env->own.store,
-					      .extensions = env->extensions,
-					      .config = &env->config,
-					      .roles = env->roles,
-					      .submit = roles_submit,
-					      .is_cut_off = roles_is_cut_off};
+	const struct sink_node node = {.store = env->own.store,
+				       .extensions = env->extensions,
+				       .snapshot_limit_ms = env->config.query.timeout_max_ms,
+				       .roles = env->roles,
+				       .is_cut_off = roles_is_cut_off,
+				       .submit = roles_submit};
 
-	return sinks_create(&env->sinks, &options, em);
+	return sinks_create(&env->sinks, &node, &env->config, em);
 }
 
 static void on_visible(void *arg)

@@ -179,29 +179,29 @@ static enum query_code read_events(struct sink *s, struct feed_reader *reader, s
 }
 
 /* The snapshot has its own connection, whose read transaction lasts over several batches. */
-static enum query_code begin_snapshot(struct sink *s, struct sink_source *source, struct query_error *error)
+static enum query_code begin_snapshot(struct sink *s, struct sink_node *node, struct query_error *error)
 {
 	struct errmsg em = {0};
 	uint64_t first;
 
-	if (feed_reader_first(&source->reader, &first, error) != QUERY_OK)
+	if (feed_reader_first(&node->reader, &first, error) != QUERY_OK)
 		return error->code;
-	if (store_open_reader(source->store, &s->snapshot_db, &em) != DB_OK ||
-	    extensions_load(source->extensions, s->snapshot_db, &em) != DB_OK)
+	if (store_open_reader(node->store, &s->snapshot_db, &em) != DB_OK ||
+	    extensions_load(node->extensions, s->snapshot_db, &em) != DB_OK)
 		return query_error_set(error, QUERY_INTERNAL, "%s", em.text);
 	if (sqlite3_exec(s->snapshot_db, "BEGIN; PRAGMA schema_version", NULL, NULL, NULL) != SQLITE_OK)
 		return query_error_set(error, QUERY_INTERNAL, "%s", sqlite3_errmsg(s->snapshot_db));
-	s->snapshot_deadline_ms = clock_mono_ms() + source->snapshot_limit_ms;
+	s->snapshot_deadline_ms = clock_mono_ms() + node->snapshot_limit_ms;
 	s->after_snapshot = s->feed;
 	return feed_snapshot_create(&s->snapshot, s->snapshot_db, store_snapshot_lsn(s->snapshot_db),
 				    &s->after_snapshot, error);
 }
 
-static enum query_code read_snapshot(struct sink *s, struct sink_source *source, struct query_error *error)
+static enum query_code read_snapshot(struct sink *s, struct sink_node *node, struct query_error *error)
 {
 	bool is_done = false;
 
-	if (s->snapshot == NULL && begin_snapshot(s, source, error) != QUERY_OK)
+	if (s->snapshot == NULL && begin_snapshot(s, node, error) != QUERY_OK)
 		return error->code;
 	if (clock_mono_ms() >= s->snapshot_deadline_ms)
 		return query_error_set(error, QUERY_TIMEOUT, SNAPSHOT_TIMEOUT);
@@ -213,18 +213,18 @@ static enum query_code read_snapshot(struct sink *s, struct sink_source *source,
 	return QUERY_OK;
 }
 
-static enum query_code read_batch(struct sink *s, struct sink_source *source, struct query_error *error)
+static enum query_code read_batch(struct sink *s, struct sink_node *node, struct query_error *error)
 {
-	sqlite3 *db = source->reader.db;
+	sqlite3 *db = node->reader.db;
 	enum query_code code;
 
 	if (sqlite3_exec(db, "BEGIN", NULL, NULL, NULL) != SQLITE_OK)
 		code = query_error_set(error, QUERY_INTERNAL, "%s", sqlite3_errmsg(db));
 	else if (s->id[0] == '\0' && starts_from(s, "snapshot"))
-		code = read_snapshot(s, source, error);
+		code = read_snapshot(s, node, error);
 	else
-		code = read_events(s, &source->reader, error);
-	feed_reader_release(&source->reader);
+		code = read_events(s, &node->reader, error);
+	feed_reader_release(&node->reader);
 	if (!sqlite3_get_autocommit(db) && sqlite3_exec(db, "ROLLBACK", NULL, NULL, NULL) != SQLITE_OK)
 		code = query_error_set(error, QUERY_INTERNAL, "%s", sqlite3_errmsg(db));
 	return code;
@@ -237,11 +237,11 @@ static void forget_position(struct sink *s)
 	s->feed.position.seq = 0;
 }
 
-static void next_batch(struct sink *s, struct sink_source *source)
+static void next_batch(struct sink *s, struct sink_node *node)
 {
-	uint64_t lsn = store_visible_lsn(source->store);
+	uint64_t lsn = store_visible_lsn(node->store);
 	struct query_error error = {.statement = -1};
-	enum query_code code = read_batch(s, source, &error);
+	enum query_code code = read_batch(s, node, &error);
 
 	if (code == QUERY_GONE && starts_from(s, "snapshot")) {
 		log_warn("sink %s begins a new snapshot, because the feed no longer has its position", sink_name(s));
@@ -285,16 +285,16 @@ uint64_t sink_prepare_poll(const struct sink *s, struct pollfd fds[SINK_FD_COUNT
 	return due_ms(s, visible_lsn);
 }
 
-void sink_run(struct sink *s, struct sink_source *source, const struct pollfd fds[SINK_FD_COUNT])
+void sink_run(struct sink *s, struct sink_node *node, const struct pollfd fds[SINK_FD_COUNT])
 {
 	serve_program(s, fds);
-	if (s->deadline_ms != 0 || due_ms(s, store_visible_lsn(source->store)) > clock_mono_ms())
+	if (s->deadline_ms != 0 || due_ms(s, store_visible_lsn(node->store)) > clock_mono_ms())
 		return;
 	/* Without the lease there may be a new master, and an old batch must not follow its batches. */
-	if (source->is_cut_off(source->roles))
+	if (node->is_cut_off(node->roles))
 		s->read_ms = clock_mono_ms() + RECHECK_MS;
 	else
-		next_batch(s, source);
+		next_batch(s, node);
 }
 
 void sink_on_row(struct sink *s, const struct json *row, uint64_t visible_lsn)

@@ -14,15 +14,17 @@
 #define SINK_NEVER UINT64_MAX
 
 struct roles;
+struct write_job;
 
-/* The parts of the node that all sinks use. */
-struct sink_source {
+/* The parts of the node that all sinks use. All pointers are borrowed. */
+struct sink_node {
 	struct store *store;
 	const struct extensions *extensions;
 	uint64_t snapshot_limit_ms;
 	struct roles *roles;
 	bool (*is_cut_off)(struct roles *r);
-	struct feed_reader reader;
+	enum db_err (*submit)(struct roles *r, struct write_job *job, struct errmsg *em);
+	struct feed_reader reader; /* zero at first; the sinks' thread opens it */
 };
 
 struct sink *sink_create(uint64_t visible_lsn); /* NULL: memory is short */
@@ -42,6 +44,6 @@ void sink_put_row(const struct sink *s, struct buf *sql, const struct json *row)
  * after the next commit. */
 uint64_t sink_prepare_poll(const struct sink *s, struct pollfd fds[SINK_FD_COUNT], uint64_t visible_lsn);
 /* Handles the results of poll(), and sends the next batch if it is due. */
-void sink_run(struct sink *s, struct sink_source *source, const struct pollfd fds[SINK_FD_COUNT]);
+void sink_run(struct sink *s, struct sink_node *node, const struct pollfd fds[SINK_FD_COUNT]);
 
 #endif

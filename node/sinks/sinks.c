@@ -12,15 +12,14 @@
 #include "common/base/wake.h"
 #include "common/config/config_show.h"
 #include "common/feed/sink_table.h"
+#include "common/store/store.h"
 #include "master/writer/write_jobs.h"
-#include "node/sinks/sink.h"
 
 #define READ_ROWS_MS     100u
 #define STORE_ROWS_MS    1000u
 #define STORE_TIMEOUT_MS 60000u
 
 struct sinks {
-	struct sinks_options options;
 	pthread_mutex_t mutex; /* for changing config, and for reading it on other threads than the main thread */
 	struct json *config;   /* "feed.sinks" */
 	uint64_t term;
@@ -29,7 +28,7 @@ struct sinks {
 	atomic_bool awaits_commit;
 
 	/* The thread's own, while it runs. */
-	struct sink_source source;
+	struct sink_node node;
 	struct sink *sinks[CONFIG_SINKS_MAX];
 	size_t count;
 	uint64_t read_rows_ms, store_rows_ms; /* not before these times */
@@ -79,7 +78,7 @@ static void store_rows(struct sinks *s, const struct json *rows)
 				    .deadline_ms = now_ms + STORE_TIMEOUT_MS,
 				    .done = on_written};
 	atomic_store(&s->is_writing, true);
-	if (s->job_sql.failed || s->options.submit(s->options.roles, &s->job, &em) != DB_OK) {
+	if (s->job_sql.failed || s->node.submit(s->node.roles, &s->job, &em) != DB_OK) {
 		atomic_store(&s->is_writing, false);
 		errmsg_context(&em, "the positions are not stored yet");
 		log_failure(s, &em);
@@ -97,13 +96,13 @@ static struct json *read_rows(struct sinks *s)
 
 	if (atomic_load(&s->is_writing) || (now_ms < s->read_rows_ms && now_ms < s->store_rows_ms))
 		return NULL;
-	if (s->source.reader.db != NULL || store_open_reader(s->source.store, &s->source.reader.db, &em) == DB_OK)
-		rows = sink_table_read(s->source.reader.db, NULL, &em);
+	if (s->node.reader.db != NULL || store_open_reader(s->node.store, &s->node.reader.db, &em) == DB_OK)
+		rows = sink_table_read(s->node.reader.db, NULL, &em);
 	if (rows == NULL)
 		log_failure(s, &em);
 	for (size_t i = 0; rows != NULL && i < s->count; i++)
 		sink_on_row(s->sinks[i], sink_table_find(rows, sink_name(s->sinks[i])),
-			    store_visible_lsn(s->source.store));
+			    store_visible_lsn(s->node.store));
 	return rows;
 }
 
@@ -126,7 +125,7 @@ struct json *sinks_describe(struct sinks *s, sqlite3 *db, struct errmsg *em)
 /* The sinks' descriptors come first in fds. */
 static void wait_for_work(struct sinks *s, struct pollfd *fds)
 {
-	uint64_t lsn = store_visible_lsn(s->source.store), now_ms = clock_mono_ms(), due_ms = now_ms + READ_ROWS_MS;
+	uint64_t lsn = store_visible_lsn(s->node.store), now_ms = clock_mono_ms(), due_ms = now_ms + READ_ROWS_MS;
 	struct pollfd *wake = &fds[s->count * SINK_FD_COUNT];
 	bool awaits_commit = false;
 
@@ -137,7 +136,7 @@ static void wait_for_work(struct sinks *s, struct pollfd *fds)
 		due_ms = sink_ms < due_ms ? sink_ms : due_ms;
 	}
 	atomic_store(&s->awaits_commit, awaits_commit);
-	if (due_ms < now_ms || (awaits_commit && store_visible_lsn(s->source.store) != lsn))
+	if (due_ms < now_ms || (awaits_commit && store_visible_lsn(s->node.store) != lsn))
 		due_ms = now_ms;
 	*wake = (struct pollfd){s->wake_fd, POLLIN, 0};
 	if (poll(fds, (nfds_t)(wake + 1 - fds), (int)(due_ms - now_ms)) < 0 && errno != EINTR)
@@ -155,7 +154,7 @@ static void run(void *arg)
 		struct json *rows = read_rows(s);
 
 		for (size_t i = 0; i < s->count; i++)
-			sink_run(s->sinks[i], &s->source, &fds[i * SINK_FD_COUNT]);
+			sink_run(s->sinks[i], &s->node, &fds[i * SINK_FD_COUNT]);
 		if (rows != NULL && clock_mono_ms() >= s->store_rows_ms)
 			store_rows(s, rows);
 		if (rows != NULL && !atomic_load(&s->is_writing))
@@ -163,9 +162,9 @@ static void run(void *arg)
 		json_free(rows);
 	}
 	atomic_store(&s->awaits_commit, false);
-	feed_reader_fini(&s->source.reader);
-	sqlite3_close(s->source.reader.db);
-	s->source.reader.db = NULL;
+	feed_reader_fini(&s->node.reader);
+	sqlite3_close(s->node.reader.db);
+	s->node.reader.db = NULL;
 }
 
 void sinks_on_visible(struct sinks *s)
@@ -202,7 +201,7 @@ static void configure(struct sinks *s, const struct json *entry)
 	while (i < s->count && strcmp(sink_name(s->sinks[i]), name) != 0)
 		i++;
 	if (i == s->count)
-		s->sinks[s->count++] = sink_create(store_visible_lsn(s->source.store));
+		s->sinks[s->count++] = sink_create(store_visible_lsn(s->node.store));
 	if (s->sinks[i] == NULL || !sink_configure(s->sinks[i], entry)) {
 		log_error("sink %s does not run until the next reload: out of memory", name);
 		sink_free(s->sinks[i]);
@@ -249,21 +248,17 @@ void sinks_reload(struct sinks *s, const struct cluster_config *config)
 	pthread_mutex_unlock(&s->mutex);
 }
 
-enum db_err sinks_create(struct sinks **out, const struct sinks_options *options, struct errmsg *em)
+enum db_err sinks_create(struct sinks **out, const struct sink_node *node, const struct cluster_config *config,
+			 struct errmsg *em)
 {
 	struct sinks *s = calloc(1, sizeof(*s));
 
 	*out = NULL;
 	if (s == NULL)
 		return errmsg_set(em, DB_NOMEM, "out of memory");
-	s->options = *options;
-	s->source = (struct sink_source){.store = options->store,
-					 .extensions = options->extensions,
-					 .snapshot_limit_ms = options->config->query.timeout_max_ms,
-					 .roles = options->roles,
-					 .is_cut_off = options->is_cut_off};
+	s->node = *node;
 	pthread_mutex_init(&s->mutex, NULL);
-	s->config = config_sinks(options->config);
+	s->config = config_sinks(config);
 	s->wake_fd = wake_create();
 	if (s->config == NULL || s->wake_fd < 0) {
 		enum db_err err = errmsg_errno(em, errno, "cannot set up the sinks");

@@ -12,24 +12,12 @@
 #define GRIZZLY_NODE_SINKS_SINKS_H
 
 #include "common/config/config.h"
-#include "common/store/store.h"
+#include "node/sinks/sink.h"
 
-struct extensions;
-struct roles;
 struct sinks;
-struct write_job;
 
-/* All pointers are borrowed. */
-struct sinks_options {
-	struct store *store;
-	const struct extensions *extensions;
-	const struct cluster_config *config;
-	struct roles *roles;
-	enum db_err (*submit)(struct roles *r, struct write_job *job, struct errmsg *em);
-	bool (*is_cut_off)(struct roles *r);
-};
-
-enum db_err sinks_create(struct sinks **out, const struct sinks_options *options, struct errmsg *em);
+enum db_err sinks_create(struct sinks **out, const struct sink_node *node, const struct cluster_config *config,
+			 struct errmsg *em);
 void sinks_free(struct sinks *s); /* after the roles have stopped; NULL is fine */
 
 /* term is that of a ready master, or else 0. A change kills all programs. NULL is fine. */
