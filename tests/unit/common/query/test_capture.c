@@ -386,6 +386,18 @@ UNIT_TEST(the_shadow_tables_of_a_dump_make_no_events)
 	}
 }
 
+UNIT_TEST(the_shadow_tables_of_an_earlier_batch_get_drop_events)
+{
+	struct rig r;
+
+	rig_init(&r);
+	events_of(&r, OTHER SHADOWS);
+	UNIT_STR_EQ(events_of(&r, "PRAGMA writable_schema=ON;" VIRTUAL),
+		    "S(DROP TABLE \"fts_content\") S(DROP TABLE \"fts_segments\") S(DROP TABLE \"fts_segdir\") "
+		    "S(CREATE VIRTUAL TABLE fts USING fts3(a)) C()");
+	rig_fini(&r);
+}
+
 /* ---- transactions */
 
 UNIT_TEST(replace_triggers_and_foreign_keys_make_events)
