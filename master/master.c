@@ -132,8 +132,7 @@ static enum db_err start_parts(struct master *m, struct errmsg *em)
 					      .receipts = {.count_max = m->options.config->retries.count_max,
 							   .age_max_ms = m->options.config->retries.age_max_ms,
 							   .bytes_max = m->options.config->retries.bytes_max},
-					      /* A test builds a predecessor, which has no feed. */
-					      .feed = WIRE_MINOR >= WIRE_MINOR_FEED ? m->options.feed : NULL,
+					      .feed = m->options.feed,
 					      .first_lsn = m->term_start_lsn,
 					      .on_sealed = on_sealed,
 					      .on_durable = on_durable,

@@ -39,7 +39,9 @@
 #define WIRE_MINOR_COPIES 4u /* a node answers COPY_REQUEST */
 #define WIRE_MINOR_NAMES  5u /* form 2 of the members: host names, and node numbers above 31 */
 #define WIRE_MINOR_BUCKET 5u /* wire_commit.archived_lsn, wire_node_status.archive */
-#define WIRE_MINOR_FEED   6u /* no new field: as master, the node captures events for the change feed */
+#ifndef WIRE_MINOR_FEED      /* a test raises it in the successor */
+#define WIRE_MINOR_FEED 6u   /* no new field: as master, the node captures events for the change feed */
+#endif
 #define WIRE_NAME_MAX     64 /* node ids and "host:port" addresses, NUL included */
 #define WIRE_REASON_MAX   256
 #define WIRE_TERMS_MAX    1024              /* newest entries of a term history that travel */

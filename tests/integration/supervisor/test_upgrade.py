@@ -3,7 +3,7 @@
 The successor is this build again but for the objects that know versions: it calls itself 99.0, and speaks the next
 minor version of the protocol, that is each of its messages has a field more. Up and down again nothing may be noticed.
 "Newer formats" is the successor with its log files of a newer version as well: there is no way back from these, which
-must be said and must harm nothing. The predecessor speaks the minor version before the change feed, and ignores it.
+must be said and must harm nothing. Both successors regard this build as too old for the change feed.
 
 GRIZZLY_OLD_COMMIT=REVISION: the upgrade also from a build of that revision (where the sources are a git repository).
 """
@@ -13,11 +13,10 @@ import shutil
 import subprocess
 import time
 
-from support.feed import assert_gone, events, show_feed
 from support.harness import scenario
 from support.load import Load
 from support.members import address, use_up_first_numbers
-from support.snapshots import SMALL_LOG, fill, log_of, lose_directory, pages_sent, standing, trim
+from support.snapshots import SMALL_LOG, fill, lose_directory, pages_sent, standing, trim
 
 PROGRAMS = ("grizzly-master", "grizzly-replica", "grizzly-supervisor")
 SOURCES = ("common", "master", "node", "replica", "supervisor")
@@ -95,11 +94,9 @@ def build_successors(ctx, place):
         lines = [define + '"%s"\n' % OTHERS_VERSION if line.startswith(define) else line for line in f]
     with open(header, "w", encoding="utf-8") as f:
         f.writelines(lines)
-    remake(ctx, build, ["WIRE_MINOR=5u"])
-    take(build, os.path.join(place, "predecessor"))
-    remake(ctx, build, ["WIRE_MINOR=7u"])
+    remake(ctx, build, ["WIRE_MINOR=7u", "WIRE_MINOR_FEED=7u"])
     take(build, os.path.join(place, "successor"))
-    remake(ctx, build, ["WIRE_MINOR=7u", "SEGMENT_VERSION=3u"])
+    remake(ctx, build, ["WIRE_MINOR=7u", "WIRE_MINOR_FEED=7u", "SEGMENT_VERSION=3u"])
     take(build, os.path.join(place, "newer-formats"))
 
 
@@ -182,6 +179,7 @@ def up_and_down(c, ours, other):
     load.wait_more(100)
     assert c.command("switchover").returncode == 0 and c.master() != first
     load.wait_more(100)  # a new master, an old replica
+    assert "node1 runs an older version" in c.query("START FEED").must_fail(409, "CONFLICT")["message"]
     must_restart(c, "node1")
     load.wait_more(100)
     assert versions(c) == [old, new, new, new], versions(c)
@@ -243,32 +241,6 @@ def newer_formats_are_refused_in_words_and_stay_whole(ctx):
     c.wait_all_up()
     check_load(c, load)
     assert c.query("SELECT count(*) FROM big", min_lsn=before, consistency="session", node=replica).value == 8
-    c.stop()
-
-
-@scenario(start=False, timeout_s=240, quick=False)
-def an_older_master_ends_the_positions_of_the_change_feed(ctx):
-    older = os.path.join(successors(ctx), "predecessor")
-    c = cluster(ctx, ctx.build_dir)
-    c.ok("CREATE TABLE t(v)")
-    c.ok("START FEED")
-    before = show_feed(c)["newest"]
-    install(c, older)
-    must_restart(c, "node2")
-    install(c, ctx.build_dir)
-    assert "node2 runs an older version" in c.query("START FEED").must_fail(409, "CONFLICT")["message"]
-    for sql, expected in (("SELECT 1", ["insert", "commit"]), ("INSERT INTO t VALUES ('unseen')", None)):
-        assert c.command("switchover", "--to", "node2").returncode == 0
-        c.ok(sql)
-        c.wait_all_up()
-        assert c.command("switchover", "--to", "node1").returncode == 0
-        c.ok("INSERT INTO t VALUES ('seen')")
-        c.wait_all_up()
-        if expected:  # the older master has written nothing
-            assert [e["op"] for e in events(c.client(), after=before)] == expected
-    assert_gone(c, before)
-    assert [e.get("new") for e in events(c.client(), after="oldest")] == [{"v": "seen"}, None]
-    assert "the change feed begins anew" in log_of(c, "node1")
     c.stop()
 
 

@@ -23,6 +23,7 @@ struct fixture {
 	struct writer *writer;
 	uint64_t term_start_lsn;
 	uint64_t commit_timeout_ms;
+	const struct feed_settings *feed;
 	pthread_mutex_t mutex; /* guards everything below */
 	pthread_cond_t changed;
 	bool commit_at_once; /* our own sync is quorum enough */
@@ -72,6 +73,7 @@ static void start_writer(struct fixture *f)
 	const struct writer_options options = {.store = f->store,
 					       .node_id = "node1",
 					       .commit_timeout_ms = f->commit_timeout_ms,
+					       .feed = f->feed,
 					       .queue_max = JOBS_MAX,
 					       .pipeline_depth = 2,
 					       .first_lsn = f->term_start_lsn,
@@ -150,7 +152,8 @@ static void submit_with(struct fixture *f, struct test_job *t, const char *sql, 
 	t->job.request = t->request;
 	t->job.deadline_ms = clock_mono_ms() + timeout_ms;
 	t->job.done = on_done;
-	t->job.alone = strcmp(sql, "vacuum") == 0;
+	t->job.feed = strcmp(sql, "start feed") == 0 ? FEED_SWITCH_ON : FEED_SWITCH_NONE;
+	t->job.alone = strcmp(sql, "vacuum") == 0 || t->job.feed != FEED_SWITCH_NONE;
 	CU_ASSERT_EQUAL(writer_submit(f->writer, &t->job), DB_OK);
 }
 
@@ -1058,6 +1061,47 @@ static void test_stopping_gives_back_sealed_jobs_that_may_be_repeated(void)
 	fixture_free(f);
 }
 
+/* Without settings, the writer ignores the feed as an older version does. The term before it has only its first
+ * record, as if its master had been killed at once. */
+static void fail_over(struct fixture *f, const struct feed_settings *feed)
+{
+	uint64_t term = wal_last(store_wal(f->store)).term;
+	struct errmsg em = {0};
+
+	writer_stop(f->writer);
+	writer_free(f->writer);
+	for (int i = 0; i < 2; i++) {
+		store_set_term(f->store, ++term);
+		UNIT_OK(store_append_term_start(f->store, &f->term_start_lsn, &em), &em);
+	}
+	f->feed = feed;
+	start_writer(f);
+}
+
+static void test_only_a_write_of_an_older_master_raises_the_feeds_floor(void)
+{
+	const struct feed_settings feed = {.keep_bytes = 1 << 20, .keep_s = 86400};
+	struct fixture *f = fixture_create(NEVER_MS, 0, true);
+
+	fail_over(f, &feed);
+	run(f, "start feed");
+	run(f, "create table t(a)");
+	run(f, "pragma user_version = 1"); /* makes no event */
+	fail_over(f, NULL);
+	fail_over(f, &feed);
+	run(f, "insert into t values (1)");
+	CU_ASSERT_EQUAL(value(f, "select floor from _grizzly_feed"), 1);
+	CU_ASSERT_EQUAL(writer_ready_lsn(f->writer), 0);
+
+	fail_over(f, NULL);
+	run(f, "insert into t values (2)");
+	fail_over(f, &feed);
+	run(f, "insert into t values (3)");
+	CU_ASSERT_EQUAL(value(f, "select floor from _grizzly_feed"), 6); /* after three transactions */
+	CU_ASSERT_EQUAL(writer_ready_lsn(f->writer), f->term_start_lsn + 1);
+	fixture_free(f);
+}
+
 int main(void)
 {
 	static const struct unit_test tests[] = {
@@ -1094,6 +1138,8 @@ int main(void)
 	     test_without_a_quorum_an_id_is_unsure_until_it_is_back},
 	    {"stopping gives back sealed jobs that may be repeated",
 	     test_stopping_gives_back_sealed_jobs_that_may_be_repeated},
+	    {"only a write of an older master raises the feed's floor",
+	     test_only_a_write_of_an_older_master_raises_the_feeds_floor},
 	    {NULL, NULL},
 	};
 
