@@ -68,7 +68,7 @@ enum query_code feed_reader_first(struct feed_reader *r, uint64_t *first, struct
 {
 	int rc = prepare_once(r, &r->state,
 			      "SELECT max(floor, (SELECT min(seq) FROM main._grizzly_changes)) FROM main._grizzly_feed "
-			      "WHERE state = 'on'");
+			      "WHERE state = 'on' AND EXISTS (SELECT 1 FROM main._grizzly_changes)");
 
 	if (rc == SQLITE_OK && (rc = sqlite3_step(r->state)) == SQLITE_ROW)
 		*first = (uint64_t)sqlite3_column_int64(r->state, 0);
@@ -121,8 +121,6 @@ enum query_code feed_reader_bounds(struct feed_reader *r, struct feed_row *oldes
 		code = feed_reader_row(r, first, 0, oldest, error);
 	if (code == QUERY_OK)
 		code = feed_reader_row(r, UINT64_MAX, 0, newest, error);
-	if (code == QUERY_OK && oldest->count == 0)
-		return query_error_set(error, QUERY_INTERNAL, "the change feed has no rows; STOP FEED and START FEED");
 	return code;
 }
 

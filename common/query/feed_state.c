@@ -45,7 +45,7 @@ enum query_code feed_state_reset(struct query_conn *c, bool is_on, struct query_
 	}
 	hex_format(hex, data.data, data.len);
 	snprintf(sql, sizeof(sql),
-		 "CREATE TABLE IF NOT EXISTS _grizzly_feed(state, term, floor, cluster);"
+		 "CREATE TABLE IF NOT EXISTS _grizzly_feed(state, term, floor, cluster, lsn);"
 		 "CREATE TABLE IF NOT EXISTS _grizzly_changes("
 		 "  seq INTEGER PRIMARY KEY, count, lsn, time_us, tag, total, data);"
 		 "INSERT OR IGNORE INTO _grizzly_feed(rowid) VALUES (1);"

@@ -1,7 +1,7 @@
 /*
  * feed_state.h - the change feed's tables as a whole (common/feed/reader.h): their state, their floor, and pruning.
  *
- * _grizzly_feed also has the column `cluster`, because a restored cluster counts its terms from 1 again.
+ * _grizzly_feed also has the columns `cluster` and `lsn`, which master/writer/writer_feed.c writes along with `term`.
  */
 #ifndef GRIZZLY_COMMON_QUERY_FEED_STATE_H
 #define GRIZZLY_COMMON_QUERY_FEED_STATE_H

@@ -400,7 +400,7 @@ enum db_err writer_create(struct writer **out, const struct writer_options *opti
 	}
 	w->txn.delays_sync = true; /* until writer_start(): nobody could send the record yet */
 	if (!writer_resume_feed(w))
-		w->feed.floor_lsn = 0;
+		w->feed.ready_lsn = 0;
 	w->txn.delays_sync = false;
 	*out = w;
 	return DB_OK;
@@ -408,7 +408,7 @@ enum db_err writer_create(struct writer **out, const struct writer_options *opti
 
 uint64_t writer_ready_lsn(const struct writer *w)
 {
-	return w->feed.floor_lsn;
+	return w->feed.ready_lsn;
 }
 
 void writer_stop(struct writer *w)

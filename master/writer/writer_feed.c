@@ -1,15 +1,18 @@
 /*
- * writer_feed.c - the writer's part in the change feed (common/query/feed_state.h, writer_priv.h).
+ * writer_feed.c - starts, stops and prunes the change feed (common/query/feed_state.h, writer_priv.h).
  *
- * The tables decide whether the writer captures. It reads them before its first write, and again after each job that
- * had to stop capturing. A master of an older version captures nothing, so each master stores its term. If another term
- * has written since, events may be missing, and the floor is raised.
+ * The feed's tables decide whether the writer captures. It reads them before its first write, and again after each job
+ * that had to stop capturing.
+ *
+ * A master of an older version captures nothing. So each master signs the feed: it stores its term, its cluster and the
+ * LSN in _grizzly_feed. If the next master cannot trace the last write to a master that captured, it raises the floor.
  */
 #include "master/writer/writer_priv.h"
 
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <sys/param.h>
 
 #include "common/base/clock.h"
 #include "common/base/hex.h"
@@ -19,49 +22,133 @@
 #include "common/query/dump/load.h"
 #include "common/query/feed_state.h"
 
-#define STEP_BYTES (1 << 20) /* are pruned in one batch without jobs */
-#define POLL_US    1000000   /* for reloaded settings, and after a failure */
+#define STEP_BYTES (1 << 20) /* the pruning budget of a batch without jobs */
+#define POLL_US    1000000   /* between two checks for reloaded settings, and between two attempts after a failure */
 #define TERMS_MAX  64
 
 /* ---- transactions without jobs */
 
-static enum query_code begin(struct writer *w, struct query_error *error)
+typedef enum query_code work_fn(struct writer *w, struct query_error *error);
+
+static enum query_code run_transaction(struct writer *w, work_fn *work, struct query_error *error)
 {
 	struct errmsg em = {0};
 
 	w->open_lsn = store_tip_lsn(w->options.store) + 1;
-	if (query_batch_begin(w->conn, &em) != DB_OK)
-		return query_error_set(error, QUERY_INTERNAL, "%s", em.text);
-	return QUERY_OK;
+	if (query_batch_begin(w->conn, &em) == DB_OK) {
+		if (work(w, error) != QUERY_OK) {
+			query_batch_rollback(w->conn);
+			return error->code;
+		}
+		if (query_batch_commit(w->conn, &em) == DB_OK)
+			return QUERY_OK;
+	}
+	return query_error_set(error, QUERY_INTERNAL, "%s", em.text);
 }
 
-/* Commits if code is QUERY_OK. */
-static enum query_code end(struct writer *w, enum query_code code, struct query_error *error)
-{
-	struct errmsg em = {0};
-
-	if (code != QUERY_OK)
-		query_batch_rollback(w->conn);
-	else if (query_batch_commit(w->conn, &em) != DB_OK)
-		code = query_error_set(error, QUERY_INTERNAL, "%s", em.text);
-	return code;
-}
-
-/* Runs work in a transaction, and has its record synced and sent. */
-static enum query_code run_batch(struct writer *w, enum query_code (*work)(struct writer *, struct query_error *),
-				 struct query_error *error)
+/* As run_transaction(), and has the record synced and sent if there is one. */
+static enum query_code run_batch(struct writer *w, work_fn *work, struct query_error *error)
 {
 	struct batch *batch = calloc(1, sizeof(*batch));
 	enum query_code code =
-	    batch != NULL ? begin(w, error) : query_error_set(error, QUERY_INTERNAL, "out of memory");
+	    batch != NULL ? run_transaction(w, work, error) : query_error_set(error, QUERY_INTERNAL, "out of memory");
 
-	if (code == QUERY_OK)
-		code = end(w, work(w, error), error);
 	if (code == QUERY_OK && store_tip_lsn(w->options.store) == w->open_lsn)
 		writer_enqueue_batch(w, batch);
 	else
 		free(batch);
 	return code;
+}
+
+/* Calls work. If it fails, schedules the next attempt, and logs the first failure of a series. */
+static bool attempt(struct writer *w, work_fn *work, const char *verb)
+{
+	struct query_error error;
+	bool ok = work(w, &error) == QUERY_OK;
+
+	if (!ok && w->feed.retry_us == 0) {
+		writer_use_stores_reason(w, &error);
+		log_warn("writer: cannot %s the change feed, and will try again: %s", verb, error.message);
+	}
+	w->feed.retry_us = ok ? 0 : clock_mono_us() + POLL_US;
+	return ok;
+}
+
+/* ---- the signature */
+
+/* As conn_ask(), with this cluster's id in ?1. */
+static enum query_code ask_with_cluster(struct writer *w, const char *sql, int64_t *answer, struct query_error *error)
+{
+	struct store_status status;
+	char cluster[2 * sizeof(status.cluster_id) + 1];
+
+	store_get_status(w->options.store, &status);
+	hex_format(cluster, status.cluster_id, sizeof(status.cluster_id));
+	return conn_ask(w->conn, sql, cluster, answer, error);
+}
+
+static enum query_code sign(struct writer *w, struct query_error *error)
+{
+	char sql[128];
+
+	snprintf(sql, sizeof(sql), "UPDATE _grizzly_feed SET cluster = ?1, term = %" PRIu64 ", lsn = %" PRIu64,
+		 wal_last(store_wal(w->options.store)).term, w->open_lsn);
+	return ask_with_cluster(w, sql, &(int64_t){0}, error);
+}
+
+enum query_code writer_sign_feed(struct writer *w, struct query_error *error)
+{
+	return capture_is_on(w->conn) ? sign(w, error) : QUERY_OK;
+}
+
+/* The last record that may have pages. The first record of a term has none. */
+static struct wal_pos last_write(struct wal *wal)
+{
+	struct wal_pos terms[TERMS_MAX], last = wal_last(wal);
+
+	for (size_t count = wal_terms(wal, terms, TERMS_MAX); count > 1 && terms[count - 1].lsn == last.lsn; count--)
+		last = (struct wal_pos){.term = terms[count - 2].term, .lsn = last.lsn - 1};
+	return last;
+}
+
+/* No event is missing if the last write is of the signed term. A restored cluster does not know that write's term, so
+ * it is also enough that the write was signed or has events. */
+static enum query_code check_for_gap(struct writer *w, struct query_error *error)
+{
+	const struct wal_pos last = last_write(store_wal(w->options.store));
+	int64_t is_complete;
+	char sql[256];
+
+	snprintf(sql, sizeof(sql),
+		 "SELECT (cluster, term) = (?1, %" PRIu64 ") OR %" PRIu64
+		 " IN (lsn, (SELECT lsn FROM _grizzly_changes ORDER BY seq DESC LIMIT 1)) FROM _grizzly_feed",
+		 last.term, last.lsn);
+	if (ask_with_cluster(w, sql, &is_complete, error) != QUERY_OK)
+		return error->code;
+	if (is_complete)
+		return QUERY_OK;
+	log_warn("the change feed begins anew, and its earlier positions are GONE: the write at lsn=%" PRIu64
+		 " may come from a master of an older version, or from a restore",
+		 last.lsn);
+	w->feed.ready_lsn = w->open_lsn;
+	return feed_state_reset(w->conn, true, error);
+}
+
+/* A restored cluster reuses the seq numbers of the lost events. Receivers that have seen those would drop the new ones
+ * as repeats. So the position of each sink loses its tag, which makes it GONE. */
+static enum query_code stop_restored_sinks(struct writer *w, struct query_error *error)
+{
+	int64_t has_any;
+
+	if (ask_with_cluster(
+		w, "SELECT 1 FROM _grizzly_feed, sqlite_schema WHERE cluster <> ?1 AND name = '_grizzly_sinks'",
+		&has_any, error) != QUERY_OK)
+		return error->code;
+	if (!has_any)
+		return QUERY_OK;
+	w->feed.ready_lsn = w->open_lsn;
+	return conn_ask(w->conn, "UPDATE _grizzly_sinks SET position = CAST(position AS INTEGER) || '-00000000'", NULL,
+			&has_any, error);
 }
 
 /* ---- pruning */
@@ -87,97 +174,62 @@ static enum query_code prune_step(struct writer *w, struct query_error *error)
 	int rc = feed_state_prune(w->conn, &pass);
 
 	w->feed.has_backlog = pass.has_backlog;
-	return rc == SQLITE_OK ? QUERY_OK : conn_error(w->conn, rc, error);
+	if (rc != SQLITE_OK)
+		return conn_error(w->conn, rc, error);
+	return pass.freed_bytes > 0 ? writer_sign_feed(w, error) : QUERY_OK;
+}
+
+static enum query_code prune(struct writer *w, struct query_error *error)
+{
+	enum query_code code;
+
+	w->feed.retention = retention_of(w);
+	code = run_batch(w, prune_step, error);
+	w->feed.has_backlog |= code != QUERY_OK;
+	w->feed.pruned_us = clock_mono_us();
+	return code;
 }
 
 uint64_t writer_feed_due_us(const struct writer *w, uint64_t now_us)
 {
 	const struct writer_feed *f = &w->feed;
 	struct feed_retention retention;
-	uint64_t due_us;
 
-	if (!f->is_current)
+	if (!f->is_current || f->retry_us != 0)
 		return f->retry_us;
 	if (!capture_is_on(w->conn) && !f->has_backlog)
 		return UINT64_MAX;
 	retention = retention_of(w);
 	if (retention.keep_bytes != f->retention.keep_bytes || retention.keep_s != f->retention.keep_s)
 		return 0;
-	due_us = f->pruned_us + feed_pruning_interval_us(&retention, f->has_backlog);
-	return due_us < now_us + POLL_US ? due_us : now_us + POLL_US;
+	return MIN(f->pruned_us + feed_pruning_interval_us(&retention, f->has_backlog), now_us + POLL_US);
 }
 
 void writer_maintain_feed(struct writer *w)
 {
-	struct query_error error;
-
-	if (!w->feed.is_current) {
+	if (w->feed.is_current)
+		attempt(w, prune, "prune");
+	else
 		writer_resume_feed(w);
-		return;
-	}
-	w->feed.retention = retention_of(w);
-	if (run_batch(w, prune_step, &error) != QUERY_OK) {
-		log_warn("writer: the change feed cannot be pruned: %s", error.message);
-		w->feed.has_backlog = false;
-	}
-	w->feed.pruned_us = clock_mono_us();
 }
 
-/* ---- the term */
+/* ---- resuming */
 
-/* The last record that may have pages. The first record of a term has none. */
-static struct wal_pos last_write(struct wal *wal)
+static enum query_code start_feed(struct writer *w, struct query_error *error)
 {
-	struct wal_pos terms[TERMS_MAX], last = wal_last(wal);
-
-	for (size_t count = wal_terms(wal, terms, TERMS_MAX); count > 1 && terms[count - 1].lsn == last.lsn; count--)
-		last = (struct wal_pos){.term = terms[count - 2].term, .lsn = last.lsn - 1};
-	return last;
+	return feed_state_reset(w->conn, true, error) == QUERY_OK ? sign(w, error) : error->code;
 }
 
-/* Completes an assignment or a condition with the term and this cluster's id. */
-static void put_term_sql(char *sql, size_t size, struct writer *w, const char *before, uint64_t term)
+static enum query_code stop_feed(struct writer *w, struct query_error *error)
 {
-	struct store_status status;
-	char cluster[2 * sizeof(status.cluster_id) + 1];
-
-	store_get_status(w->options.store, &status);
-	hex_format(cluster, status.cluster_id, sizeof(status.cluster_id));
-	snprintf(sql, size, "%s (term, cluster) = (%" PRIu64 ", '%s')", before, term, cluster);
+	return feed_state_reset(w->conn, false, error);
 }
 
-static enum query_code store_term(struct writer *w, struct query_error *error)
-{
-	char sql[160];
-
-	put_term_sql(sql, sizeof(sql), w, "UPDATE _grizzly_feed SET", wal_last(store_wal(w->options.store)).term);
-	return conn_ask(w->conn, sql, NULL, &(int64_t){0}, error);
-}
-
-/* The feed is complete if the last write was in the stored term. It also is if that write has events, which is all
- * that a restored cluster can tell. */
 static enum query_code take_over(struct writer *w, struct query_error *error)
 {
-	const struct wal_pos last = last_write(store_wal(w->options.store));
-	int64_t is_complete = last.lsn == w->feed.newest_lsn;
-	char sql[160];
-
-	if (!capture_is_possible()) {
-		log_error("the change feed is stopped, because SQLite on this node lacks the preupdate hook");
-		return feed_state_reset(w->conn, false, error);
-	}
-	put_term_sql(sql, sizeof(sql), w, "SELECT 1 FROM _grizzly_feed WHERE", last.term);
-	if (!is_complete && conn_ask(w->conn, sql, NULL, &is_complete, error) != QUERY_OK)
+	if (check_for_gap(w, error) != QUERY_OK || stop_restored_sinks(w, error) != QUERY_OK)
 		return error->code;
-	if (!is_complete) {
-		log_warn("the change feed begins anew, and its earlier positions are GONE: the write at lsn=%" PRIu64
-			 " may come from a master of an older version, or from a restore",
-			 last.lsn);
-		w->feed.floor_lsn = w->open_lsn;
-		if (feed_state_reset(w->conn, true, error) != QUERY_OK)
-			return error->code;
-	}
-	return store_term(w, error);
+	return sign(w, error);
 }
 
 static enum query_code resume(struct writer *w, struct query_error *error)
@@ -186,26 +238,23 @@ static enum query_code resume(struct writer *w, struct query_error *error)
 
 	if (feed_state_read(w->conn, &state, error) != QUERY_OK)
 		return error->code;
-	w->feed.newest_lsn = state.newest.lsn;
 	w->feed.has_backlog = state.has_tables;
 	if (!state.is_on)
 		return QUERY_OK;
-	if (run_batch(w, take_over, error) != QUERY_OK)
+	if (!capture_is_possible()) {
+		log_error("the change feed is stopped, because SQLite on this node lacks the preupdate hook");
+		return run_batch(w, stop_feed, error);
+	}
+	if (!w->feed.is_signed && run_batch(w, take_over, error) != QUERY_OK)
 		return error->code;
-	return capture_is_possible() ? capture_start(w->conn, prune_for_batch, w, error) : QUERY_OK;
+	w->feed.is_signed = true;
+	return capture_start(w->conn, prune_for_batch, w, error);
 }
 
 bool writer_resume_feed(struct writer *w)
 {
-	struct query_error error;
-
-	if (w->feed.is_current)
-		return true;
-	w->feed.is_current = resume(w, &error) == QUERY_OK;
-	if (!w->feed.is_current) {
-		log_warn("writer: cannot resume the change feed: %s", error.message);
-		w->feed.retry_us = clock_mono_us() + POLL_US;
-	}
+	if (!w->feed.is_current)
+		w->feed.is_current = attempt(w, resume, "resume");
 	return w->feed.is_current;
 }
 
@@ -220,21 +269,19 @@ static void suspend(struct writer *w)
 enum query_code writer_switch_feed(struct writer *w, struct write_job *job)
 {
 	bool is_on = job->feed == FEED_SWITCH_ON;
-	struct query_error *error = &job->error;
 	enum query_code code;
 
 	buf_printf(&job->answer, "{\"status\":\"ok\",%s\"rows_affected\":0,\"last_insert_id\":0%s",
 		   job->request->from_statements ? "\"results\":[{" : "", job->request->from_statements ? "}]" : "");
 	if (is_on == capture_is_on(w->conn))
 		return QUERY_OK;
-	if (!capture_is_possible() || w->options.feed == NULL)
-		return query_error_set(error, QUERY_CONFLICT,
+	if (!capture_is_possible())
+		return query_error_set(&job->error, QUERY_CONFLICT,
 				       "the change feed needs a SQLite with SQLITE_ENABLE_PREUPDATE_HOOK");
 	suspend(w);
-	code = begin(w, error);
-	if (code == QUERY_OK)
-		code = feed_state_reset(w->conn, is_on, error);
-	return end(w, code == QUERY_OK ? store_term(w, error) : code, error);
+	code = run_transaction(w, is_on ? start_feed : stop_feed, &job->error);
+	w->feed.is_signed |= is_on && code == QUERY_OK;
+	return code;
 }
 
 void writer_prepare_load(struct writer *w, struct query_load *load)

@@ -60,12 +60,12 @@ struct writer_txn {
 /* The change feed (writer_feed.c). */
 struct writer_feed {
 	bool is_current;                 /* capturing is on or off as the tables say; until then no job is executed */
-	uint64_t retry_us;               /* when to try again to reach that */
-	uint64_t newest_lsn;             /* of the newest event, when the tables were read */
-	uint64_t floor_lsn;              /* of the record in which this master has raised the floor for a gap */
+	bool is_signed;                  /* _grizzly_feed has this term */
+	uint64_t ready_lsn;              /* see writer_ready_lsn() */
+	uint64_t retry_us;               /* when to repeat a failed attempt to resume or to prune; 0: none has failed */
 	bool has_backlog;                /* rows may be waiting to be pruned */
 	uint64_t pruned_us;              /* when a batch without jobs last pruned */
-	struct feed_retention retention; /* as it was then */
+	struct feed_retention retention; /* the settings at that time */
 	uint64_t added_bytes;            /* for feed_pruning_budget() */
 };
 
@@ -175,6 +175,8 @@ void writer_restart_index(struct writer *w);
 
 /* Switches capturing on if the feed is on, and stores the term. False: that has failed, and no write may run. */
 bool writer_resume_feed(struct writer *w);
+/* In a batch with the node's own writes, which make no events. It keeps positions valid after a restore to its LSN. */
+enum query_code writer_sign_feed(struct writer *w, struct query_error *error);
 /* Executes START FEED or STOP FEED in a transaction of its own. */
 enum query_code writer_switch_feed(struct writer *w, struct write_job *job);
 /* Stops capturing for the load of a SQLite file, whose rows make no events. */

@@ -1,10 +1,11 @@
 """The change feed's life: START and STOP, retention, failover, rebuilds, loads and restores."""
 import json
 import os
+import shutil
 import time
 
 from support import hrana, tokens
-from support.backups import back_up, restored
+from support.backups import back_up, file_in, restored
 from support.feed import assert_gone, events, show_feed
 from support.harness import scenario
 from support.snapshots import SMALL_LOG, lose_directory, pages_sent, trim, wait_whole
@@ -152,18 +153,22 @@ def positions_survive_failover_and_a_rebuild(c):
 @scenario(start=False, quick=False)
 def restores_and_loads_end_the_positions_that_they_lose(ctx):
     archive, path = os.path.join(ctx.directory, "archive"), os.path.join(ctx.directory, "backup.db")
-    c = ctx.cluster(replicas=0, settings={"archive": {"dir": archive, "interval_ms": 100}}).start()
+    sinks = {"sinks": [{"name": "s", "command": ["sed", "-un", "s/^$/ok/p"]}]}
+    c = ctx.cluster(replicas=0, settings={"archive": {"dir": archive, "interval_ms": 100}, "feed": sinks}).start()
     first = start(c)
     assert c.command("restart", "node1").returncode == 0  # the stored term is not that of a restored cluster
     c.wait_writable()
     lsns = [insert(c, n) for n in range(10)]
     back_up(c, path)
-    kept = insert(c, "kept")
+    insert(c, "kept")
+    c.wait(lambda: c.query("SHOW SINKS").rows[0][2] == show_feed(c)["newest"], 20, "the sink's position")
+    kept = c.ok("SELECT 1")["lsn"]  # that of the position's write, which has no events
     last = insert(c, "lost")
     lost = show_feed(c)["newest"]
     c.wait(lambda: tokens.metric(c, "node1", "archived_lsn") >= last, 20, "the archive")
 
-    again, _ = restored(c, path, "--archive", archive, "--to-lsn", str(kept), replicas=0)
+    again, _ = restored(c, path, "--archive", archive, "--to-lsn", str(kept), replicas=0, settings={"feed": sinks})
+    again.wait(lambda: again.query("SHOW SINKS").rows[0][1] == "gone", 20, "the sink to stop")
     assert_gone(again, lost)
     insert(again, "new")
     assert seq_of(show_feed(again)["newest"]) == seq_of(lost)
@@ -179,6 +184,9 @@ def restores_and_loads_end_the_positions_that_they_lose(ctx):
     insert(plain, "two")
     assert values(plain, after="oldest") == ["one", "two"] and values(plain, after=lsn) == ["two"]
     assert_gone(plain, first)
+    purged, _ = restored(c, file_in(c, shutil.copy(path, path + "2"), "DELETE FROM _grizzly_changes"), replicas=0)
+    insert(purged, "unseen")
+    assert show_feed(purged) == OFF
 
     with open(path, "rb") as f:
         assert c.client().request("POST", "/db/load", f.read()).json == {"results": []}
