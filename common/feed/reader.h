@@ -63,8 +63,8 @@ struct feed_reader {
 void feed_reader_release(struct feed_reader *r);
 void feed_reader_fini(struct feed_reader *r);
 
-/* Returns CONFLICT if the feed is off. *first is the seq of the oldest valid position's row, or floor if that is
- * more. */
+/* Sets *first to the oldest row's seq, or to floor if that is higher. Returns CONFLICT if the feed is off. A feed
+ * without rows counts as off, because somebody may have deleted them from a backup. */
 enum query_code feed_reader_first(struct feed_reader *r, uint64_t *first, struct query_error *error);
 /* Reads the last row that begins at or before seq, with its data if that has at most len_max bytes. */
 enum query_code feed_reader_row(struct feed_reader *r, uint64_t seq, size_t len_max, struct feed_row *row,

@@ -30,7 +30,8 @@ uint64_t feed_pruning_budget(uint64_t *added_bytes, uint64_t batch_bytes)
 {
 	uint64_t sum = *added_bytes + batch_bytes;
 
-	*added_bytes = sum < GROUP_BYTES ? sum : 0;
+	/* A pass does not count its own batch. So the batch after a large one prunes too, however small it is. */
+	*added_bytes = sum < GROUP_BYTES ? sum : batch_bytes < GROUP_BYTES ? 0 : GROUP_BYTES;
 	return sum < GROUP_BYTES ? 0 : 2 * sum;
 }
 

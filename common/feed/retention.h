@@ -36,7 +36,7 @@ struct feed_row;
 
 /* Takes the next row. Returns false when the pass has ended. */
 bool feed_pruning_take(struct feed_pruning *p, const struct feed_row *row);
-/* Adds a batch's events to *added_bytes, and returns the budget for pruning in that batch; 0: it does not prune. */
+/* Adds a batch's events to *added_bytes, and returns that batch's pruning budget, which may be 0. */
 uint64_t feed_pruning_budget(uint64_t *added_bytes, uint64_t batch_bytes);
 /* The time between two passes that do not depend on writes. */
 uint64_t feed_pruning_interval_us(const struct feed_retention *retention, bool has_backlog);

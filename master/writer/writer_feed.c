@@ -164,8 +164,10 @@ static int prune_for_batch(void *arg, uint64_t bytes)
 	struct writer *w = arg;
 	struct feed_pruning pass = {.retention = retention_of(w),
 				    .budget_bytes = feed_pruning_budget(&w->feed.added_bytes, bytes)};
+	int rc = pass.budget_bytes > 0 ? feed_state_prune(w->conn, &pass) : SQLITE_OK;
 
-	return pass.budget_bytes > 0 ? feed_state_prune(w->conn, &pass) : SQLITE_OK;
+	w->feed.has_backlog |= pass.has_backlog;
+	return rc;
 }
 
 static enum query_code prune_step(struct writer *w, struct query_error *error)

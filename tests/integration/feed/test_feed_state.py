@@ -105,6 +105,7 @@ def retention_bounds_the_size_and_spares_an_open_transaction(c):
     c.ok("INSERT INTO t SELECT zeroblob(30000) FROM generate_series(1, 100)")
     insert(c, "after")
     assert len(values(c, after=before)) == 101, "a transaction that exceeds the bound can still be read"
+    c.wait(lambda: show_feed(c)["oldest"] == before, 10, "the events before it to be pruned")
 
     held = hrana.open_stream(c).run("BEGIN IMMEDIATE", "INSERT INTO t VALUES ('held')")
     c.config["feed"]["keep_s"] = 1
