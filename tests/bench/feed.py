@@ -10,6 +10,7 @@ import contextlib
 import json
 import multiprocessing
 import os
+import re
 import select
 import socket
 import statistics
@@ -17,6 +18,7 @@ import threading
 import time
 import urllib.parse
 from collections.abc import Callable, Iterator
+from concurrent.futures import ThreadPoolExecutor
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from typing import Any
 
@@ -70,9 +72,11 @@ def discarded(sockets: list[socket.socket]) -> Iterator[None]:
             s.close()
 
 
-def private_mb(pid: int) -> float:
+def memory_mb(pid: int) -> list[float]:
+    """The anonymous memory, and the RSS, which also counts the cached pages of mapped files."""
     with open("/proc/%d/status" % pid, encoding="ascii") as f:
-        return next(int(line.split()[1]) for line in f if line.startswith("RssAnon")) / 1024
+        fields = dict(line.split(":", 1) for line in f)
+    return [int(fields[name].split()[0]) / 1024 for name in ("RssAnon", "VmRSS")]
 
 
 class Receiver(BaseHTTPRequestHandler):
@@ -88,7 +92,7 @@ class Feed:
     def __init__(self, bench: Any) -> None:
         self.bench = bench
         args = bench.args
-        self.rounds = args.rounds or (1 if args.quick else 7)
+        self.rounds = args.rounds or (1 if args.quick else 11)
         self.rows = 100000 if args.quick else 1000000
         self.off = Cluster(args.build_dir, os.path.join(bench.work_dir, "feed-off"), args.http_port)
         self.on = Cluster(args.build_dir, os.path.join(bench.work_dir, "feed-on"), args.http_port + 400)
@@ -136,7 +140,12 @@ class Feed:
 
         def beside(count: int, stream: Callable[[int], socket.socket]) -> float:
             with discarded([stream(i) for i in range(count)]):
-                return self.rate(self.on, INSERT)
+                rate = self.rate(self.on, INSERT)
+            deadline = time.monotonic() + 10  # a node needs a moment to notice that its clients have left
+            while time.monotonic() < deadline and re.search(rb"\ngrizzly_(watches|feed_followers)\S* [1-9]",
+                                                            self.on.client().request("GET", "/metrics")[1]):
+                time.sleep(0.05)
+            return rate
 
         self.compare("INSERT beside 100 followers", lambda: beside(100, lambda _: open_stream(self.on, "/changes")),
                      lambda: self.rate(self.on, INSERT), "none")
@@ -145,28 +154,21 @@ class Feed:
             lambda: self.rate(self.on, INSERT), "none")
 
     def memory(self) -> None:
-        """The largest growth of a node's private memory during one transaction."""
-        def growth(cluster: Cluster) -> float:
-            before = {n["pid"]: private_mb(n["pid"]) for n in cluster.status()["nodes"]}
-            done, peak = threading.Event(), 0.0
+        """The largest growth of a node's memory during one transaction."""
+        def growth(cluster: Cluster) -> list[float]:
+            before = {n["pid"]: memory_mb(n["pid"]) for n in cluster.status()["nodes"]}
+            peaks = [0.1, 0.1]
+            with ThreadPoolExecutor(1) as pool:
+                work = pool.submit(lambda: (cluster.client().query(FILL % self.rows), cluster.wait_whole()))
+                while not work.done():
+                    for pid, old in before.items():
+                        peaks = [max(peak, mb - was) for peak, mb, was in zip(peaks, memory_mb(pid), old)]
+                    time.sleep(0.005)
+                work.result()
+            return peaks
 
-            def sample() -> None:
-                nonlocal peak
-                while not done.wait(0.005):
-                    peak = max(peak, *(private_mb(pid) - mb for pid, mb in before.items()))
-
-            sampler = threading.Thread(target=sample)
-            sampler.start()
-            try:
-                cluster.client().query(FILL % self.rows, timeout_ms=60000)
-                cluster.wait_whole()
-            finally:
-                done.set()
-                sampler.join()
-            return peak
-
-        self.show("memory for a transaction of %d rows" % self.rows, "%.0f MB", growth(self.on),
-                  max(growth(self.off), 0.1), "feed off")
+        for kind, on, off in zip(("anonymous memory", "RSS"), growth(self.on), growth(self.off)):
+            self.show("%d rows at once, %s" % (self.rows, kind), "%.0f MB", on, off, "feed off")
 
     def drain(self) -> None:
         """Reads transactions of 1,000 rows that were written before."""
