@@ -193,7 +193,7 @@ paths:
         - {name: after, in: query, description: "An id, an LSN, a time in RFC 3339, or `oldest`.", schema: {type: string}}
         - {name: Last-Event-ID, in: header, description: It overrides `after` and `snapshot`., schema: {type: string}}
         - {name: snapshot, in: query, description: Begin with all rows., schema: {type: integer, enum: [0, 1]}}
-        - {name: tables, in: query, description: Table names with commas between them., schema: {type: string}}
+        - {name: tables, in: query, description: Comma-separated table names., schema: {type: string}}
         - {name: follow, in: query, description: 0 ends at the newest event., schema: {type: integer, enum: [0, 1]}}
         - {name: min_lsn, in: query, description: Wait for this LSN first., schema: {type: integer, minimum: 0}}
         - {name: timeout_ms, in: query, description: The longest wait., schema: {type: integer, minimum: 1}}
@@ -261,7 +261,7 @@ paths:
     post:
       operationId: postWatch
       tags: [SQL]
-      summary: Run a live query that is given as for /query
+      summary: Run a live query with the body of /query
       x-role: read
       requestBody:
         required: true

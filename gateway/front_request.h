@@ -89,7 +89,7 @@ struct front_worker {
 	LIST_HEAD(, forward) forwards;    /* forward.c */
 	struct ship *ships;               /* federate.c */
 	struct live_group *live;          /* live/live.c; NULL until the first live response */
-	/* Set with `live`. It is called after a commit or a change of role, and last with `stopping`. */
+	/* Set together with `live`. Called after a commit or a change of role, and finally with `stopping` set. */
 	void (*look_after_live)(struct front_worker *w);
 
 	/* Any thread. */

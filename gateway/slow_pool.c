@@ -148,7 +148,7 @@ static void end_stream(struct slow_job *job, struct buf *out, bool whole)
 	http_stream_end(job->stream, whole);
 }
 
-/* Takes db. */
+/* Takes ownership of db. */
 static enum db_err create_conn(struct query_conn **conn, struct slow_thread *t, sqlite3 *db, struct errmsg *em)
 {
 	const struct query_conn_options options = {.node_id = t->pool->options.node_id,

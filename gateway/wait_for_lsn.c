@@ -6,7 +6,7 @@
 #include "common/base/clock.h"
 #include "gateway/destinations.h"
 
-#define AS_OF_WAIT_MS 5000 /* a mistyped LSN must not hold a shell until its long timeout */
+#define AS_OF_WAIT_MS 5000 /* a mistyped LSN must not block the shell for its whole timeout */
 
 static uint64_t visible_lsn(const struct front_worker *w)
 {

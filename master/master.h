@@ -59,7 +59,7 @@ void master_get_members_in_force(struct master *m, struct members *out);
 void master_redial(struct master *m, uint32_t nodes); /* as replication_redial() */
 
 /* As writer_submit(). For START FEED also DB_INVALID: a voter is too old, as job->error says; and DB_UNAVAILABLE: a
- * voter has not told its version yet. */
+ * voter has not reported its version yet. */
 enum db_err master_submit(struct master *m, struct write_job *job);
 enum writer_knowledge master_find(struct master *m, const char *request_id); /* as writer_find() */
 void master_abandon_lock(struct master *m, uint64_t holder);                 /* as writer_abandon_lock() */

@@ -102,7 +102,7 @@ static void follow_news(struct node_env *env, struct snapshot_target **snapshot)
 		log_error("%s", em.text);
 }
 
-/* Applies what the present role means for the endpoint and the sinks, and tells the HTTP workers. */
+/* Updates the endpoint and the sinks for the current role, and notifies the HTTP workers. */
 static enum db_err follow_role(struct node_env *env, struct snapshot_target **snapshot, struct errmsg *em)
 {
 	struct roles_view view;

@@ -191,11 +191,11 @@ enum shell_status changes_command(struct client *client, int argc, char **argv)
 		     "Prints the change feed as JSON lines, and reconnects after a failure.\n"
 		     "\n"
 		     "  --after POSITION  an event's id, an LSN, a time or oldest (default: now)\n"
-		     "  --snapshot        begin with the schema and all present rows\n"
+		     "  --snapshot        begin with the schema and all current rows\n"
 		     "  --tables A,B      print only the rows of these tables\n"
 		     "  --no-follow       end at the newest event\n"
 		     "\n"
-		     "grizzly --help lists the options of the connection.");
+		     "grizzly --help lists the connection options.");
 		return SHELL_OK;
 	}
 	while ((letter = getopt_long(argc, argv, ":", known, NULL)) != -1) {
@@ -280,7 +280,7 @@ enum shell_status watch_command(struct client *client, int argc, char **argv)
 		     "Prints the result of a query, and again whenever it changes. On a terminal it\n"
 		     "redraws the screen. It reconnects after a failure, and Ctrl-C ends it.\n"
 		     "\n"
-		     "grizzly --help lists the options of the connection and the output.");
+		     "grizzly --help lists the connection and output options.");
 		return SHELL_OK;
 	}
 	if (options_parse(&o, &(struct subcommand){NULL, NULL}, argc, argv) != SHELL_OK)

@@ -1,7 +1,7 @@
 /*
  * follow.h - the commands `grizzly changes` and `grizzly watch`, which print a response that stays open.
  *
- * Both reconnect when the response breaks off, and continue where it did. Their arguments are those of a
+ * Both reconnect when the response is interrupted, and resume from there. Their arguments are those of a
  * struct subcommand.
  */
 #ifndef GRIZZLY_SHELL_FOLLOW_H

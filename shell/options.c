@@ -207,7 +207,7 @@ enum shell_status options_apply(const struct options *o, struct client *client)
 	if (o->consistency != NULL && !client_set_consistency(client, o->consistency))
 		return shell_report(SHELL_USAGE, "--consistency takes linearizable, session or stale");
 	if (o->as_of != NULL && o->subcommand != NULL)
-		return shell_report(SHELL_USAGE, "--as-of is for SQL, and does not go with %s", o->subcommand->name);
+		return shell_report(SHELL_USAGE, "--as-of is for SQL, and cannot be used with %s", o->subcommand->name);
 	client->as_of = o->as_of;
 	return SHELL_OK;
 }

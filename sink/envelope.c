@@ -59,7 +59,7 @@ static size_t put_topic(struct translation *t, const char *table)
 	return at;
 }
 
-/* Writes the character before, the name and the value, which is null if there is no field. */
+/* Writes the character `before`, the name and the value, which is null if there is no field. */
 static void put_member(struct buf *b, char before, const char *name, const struct line_field *f)
 {
 	buf_put_u8(b, (uint8_t)before);

@@ -2,7 +2,7 @@
  * push.c - sends each batch as one message of a libnng PUSH socket, and waits for its acknowledgement if there is an
  * ack_url.
  *
- * The socket has one connection in its life (common/wire/libnng.h, rule 1), and the end of that connection is always
+ * The socket never reconnects (common/wire/libnng.h, rule 1), and the end of that connection is always
  * reported as an error. So an acknowledgement also covers all batches since the last error, including those of a
  * snapshot, which have no id. Rules 2 and 3 cannot be kept with large messages; if libnng hangs, the master restarts
  * this program.

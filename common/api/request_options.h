@@ -11,7 +11,7 @@
 
 #define OPTIONS_NAMES "consistency min_lsn max_lag_ms timeout_ms format integers column_names request_id as_of"
 #define OPTIONS_AS_OF "an LSN (a number), an event's id, or a time such as 2026-12-25T08:00:00Z"
-/* Other protocols ignore what they do not know, and would answer with the present. */
+/* The other protocols ignore unknown options, and would silently return current rows. */
 #define OPTIONS_NO_AS_OF "\"as_of\" works only in the JSON body of POST /query, or in its URL if the body is SQL text"
 
 /* Which options a request has: a bit for each. All zero before the first. */

@@ -35,7 +35,7 @@ static const struct sink_key {
 	const char *name, *expected;
 	bool (*is_valid)(const char *text); /* NULL: any text that is not empty */
 	bool is_list;
-	const char *scheme; /* the key requires a url that begins with this; NULL: it fits every sink */
+	const char *scheme; /* the key requires a url that begins with this; NULL: any sink may have it */
 } sink_keys[] = {
     {"name", "1 to 63 letters, digits, \"-\", \"_\" or \".\"", is_name, false, NULL},
     {"url", "a URL", NULL, false, NULL},
@@ -80,7 +80,7 @@ static void check_url(const struct json *sink, const char *key, const struct con
 		config_refuse(r, k, "%s of \"%s\": %s", key, json_get_string(sink, "name"), em.text);
 }
 
-/* Checks that the keys of a sink go together, and that no earlier sink has its name. */
+/* Checks that the keys of a sink are compatible, and that no earlier sink has its name. */
 static void check_sink(const struct json *sink, const struct json *earlier, const struct config_key *k,
 		       struct json_reader *r)
 {

@@ -16,7 +16,7 @@ struct feed_lines {
 	bool integer_texts;
 	bool is_event_stream;
 	size_t row_len_max; /* feed_lines_read() stops before a larger stored row; 0 means no limit */
-	uint64_t last_lsn;  /* feed_lines_read() treats later records as not yet committed; 0 means no limit */
+	uint64_t last_lsn;  /* feed_lines_read() ignores later log records; 0 means no limit */
 
 	struct feed_position position; /* after the last event that was written or skipped */
 	bool owes_commit;              /* the current transaction's commit must be written, whatever the filter */

@@ -1,8 +1,9 @@
 /*
  * retention.h - decides which stored rows of the change feed are pruned, and when.
  *
- * A row is pruned when its successor is beyond a bound. So the oldest row only anchors a position, the newest row
- * always stays, and a transaction that is larger than keep_bytes stays until keep_bytes have followed it. Pure.
+ * A row is pruned when the next row is also beyond keep_s, keep_bytes or the floor. So the oldest row only marks the
+ * oldest position, the newest row always stays, and a transaction that is larger than keep_bytes stays until keep_bytes
+ * have followed it. Pure.
  */
 #ifndef GRIZZLY_COMMON_FEED_RETENTION_H
 #define GRIZZLY_COMMON_FEED_RETENTION_H
@@ -29,12 +30,12 @@ struct feed_pruning {
 
 	uint64_t keep_seq; /* the rows before this one are pruned */
 	uint64_t freed_bytes, kept_len;
-	bool has_backlog; /* the budget has ended the pass */
+	bool has_backlog; /* the pass ended because it reached its budget */
 };
 
 struct feed_row;
 
-/* Takes the next row. Returns false when the pass has ended. */
+/* Examines the next row. Returns false when the pass has ended. */
 bool feed_pruning_take(struct feed_pruning *p, const struct feed_row *row);
 /* Adds a batch's events to *added_bytes, and returns that batch's pruning budget, which may be 0. */
 uint64_t feed_pruning_budget(uint64_t *added_bytes, uint64_t batch_bytes);

@@ -26,7 +26,7 @@ struct feed_snapshot {
 	sqlite3_stmt *rows; /* of `table`; NULL between tables */
 	struct feed_table table;
 	struct buf data;     /* the next chunk of lines, in the stored format */
-	size_t repeated_len; /* of the table's description, which each line of the chunk repeats */
+	size_t repeated_len; /* the size of the table's description, which each line repeats */
 	bool has_begun, has_row;
 };
 

@@ -169,9 +169,9 @@ void http_stream_give_up(struct http_stream *st);
 enum db_err http_stream_try_write(struct http_stream *st, const void *bytes, size_t len);
 /* The same, but b is always taken (left cleared). DB_BUSY: more than 256 KiB wait now. */
 enum db_err http_stream_put(struct http_stream *st, struct buf *b);
-/* For such a producer that uses neither of the two: sends len > 0 bytes at once, and without copying them. release is
- * called on the worker's thread when they are no longer needed, also after an error. DB_BUSY: the socket has not taken
- * all of them yet; there is room again when it has. */
+/* For a producer on the worker's loop that sends in no other way: sends len > 0 bytes at once, without copying them.
+ * release is called on the worker's thread when they are no longer needed, also after an error. DB_BUSY: some bytes
+ * still wait for the socket; the wake-up follows when they are sent. */
 typedef void (*http_release)(const void *bytes, size_t len, void *arg);
 enum db_err http_stream_send(struct http_stream *st, const void *bytes, size_t len, http_release release, void *arg);
 void http_free_reference(const void *bytes, size_t len, void *arg); /* an http_release that calls free(bytes) */

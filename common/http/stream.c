@@ -192,7 +192,7 @@ static void start(struct http_stream *st)
 	http_request_take_headers_back(req->ereq, &lent);
 }
 
-/* False when memory is short: bytes are still the caller's. */
+/* Returns false if memory ran out; the caller then still owns bytes. */
 static bool put_chunk(struct http_stream *st, const void *bytes, size_t len, http_release release, void *arg)
 {
 	if (!st->started)
@@ -248,7 +248,7 @@ static void finish_whole(struct http_stream *st)
 
 	if (!st->started)
 		start(st);
-	if (st->worker->draining) /* The head did not say so, and an idle connection would delay the stop. */
+	if (st->worker->draining) /* Close the connection, or it would delay the stop. */
 		evhttp_add_header(evhttp_request_get_output_headers(ereq), "Connection", "close");
 	detach(st);
 	http_request_forget(st->req);

@@ -110,7 +110,7 @@ static int on_update(sqlite3_vtab *table, int argc, sqlite3_value **argv, sqlite
 	return SQLITE_OK;
 }
 
-/* SQLite calls the functions below only for a table that has this one. */
+/* SQLite calls the functions below only if the module has this function. */
 static int on_begin(sqlite3_vtab *table)
 {
 	(void)table;
@@ -203,7 +203,7 @@ int capture_begin_batch(struct query_conn *c)
 	return rc;
 }
 
-/* SQLite prepares DELETE FROM t without calls of the hook if there is none. Setting the authorizer makes it prepare
+/* A DELETE FROM t that was prepared without a hook never calls one. Setting the authorizer makes SQLite prepare
  * all statements again. */
 static void set_capture(struct query_conn *c, struct capture *cp)
 {

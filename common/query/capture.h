@@ -3,7 +3,7 @@
  *
  * SQLite's preupdate hook reports rows, and step.c reports statements that change the schema. The events wait in a
  * buffer that follows the transaction's savepoints (capture_buffer.h). query_batch_commit() inserts them into
- * _grizzly_changes. On the connection's thread.
+ * _grizzly_changes. Use it on the connection's thread.
  */
 #ifndef GRIZZLY_COMMON_QUERY_CAPTURE_H
 #define GRIZZLY_COMMON_QUERY_CAPTURE_H
@@ -24,12 +24,13 @@ bool capture_is_on(const struct query_conn *c);
 /* Sets or, with NULL, removes a second user of the connection's preupdate hook. Needs capture_is_possible(). */
 void capture_share_hook(struct query_conn *c, conn_row_hook *hook, void *arg);
 
-/* ---- calls of the code that executes statements, only while c->capture is set */
+/* ---- called by the code that executes statements, only while c->capture is set */
 
 int capture_begin_batch(struct query_conn *c);                      /* after BEGIN; an SQLite result code */
 enum db_err capture_store(struct query_conn *c, struct errmsg *em); /* before COMMIT */
 
-/* Around each step of a client's statement. Both return result codes of step.h; the second takes the step's. */
+/* Call these before and after each step of a client's statement. Both return result codes of step.h, and the second
+ * takes the result of the step. */
 int capture_before_step(struct query_conn *c, const struct statement *s);
 int capture_after_step(struct query_conn *c, int rc);
 /* Reports the start or the end of any statement during such a step, for extensions that change the schema. */

@@ -64,9 +64,9 @@ struct capture_saved {
 /* The capture's own statements run between these two calls, without the authorizer's checks or a limit on length. */
 struct capture_saved capture_enter(struct capture *cp);
 void capture_leave(struct capture *cp, struct capture_saved saved);
-/* Returns whether there is no error, after looking at rc, the buffer's memory and the transaction's size. */
+/* Returns whether there is no error, after checking rc, the buffer's allocations and the transaction's size. */
 bool capture_check(struct capture *cp, int rc);
-enum query_code capture_result(struct capture *cp, struct query_error *error); /* the same, for a client */
+enum query_code capture_result(struct capture *cp, struct query_error *error); /* the same check, as a client's error */
 /* Calls capture_buffer_begin_event(). Returns false after an error. */
 bool capture_begin_event(struct capture *cp, const struct buf *description);
 

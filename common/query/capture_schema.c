@@ -40,7 +40,7 @@ struct ddl_text {
 	struct sql_token name;
 };
 
-/* Takes one of the words, and returns its index. Returns count if none comes next. */
+/* Consumes one of the words, and returns its index. Returns count if none comes next. */
 static size_t take_one(struct sql_lexer *l, const char *const *words, size_t count)
 {
 	size_t i = 0;
@@ -123,7 +123,7 @@ static void begin_ddl(struct capture *cp, sqlite3_stmt *stmt, const char *sql)
 		return;
 	capture_finish_pending(cp);
 	saved = capture_enter(cp);
-	/* A copy repeats what these statements do to rows, by executing them. DROP TABLE differs: its foreign keys delete
+	/* A consumer reproduces these row changes by running the statement. DROP TABLE differs: its foreign keys delete
 	 * and update rows of other tables. */
 	cp->ddl = (struct capture_ddl){.stmt = stmt,
 				       .sql = sql,

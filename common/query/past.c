@@ -21,7 +21,7 @@
 #include "common/sql/table_names.h"
 
 #define SOURCES_MAX   2000    /* names of tables and views in one request */
-#define CLOCK_SKEW_US 1000000 /* a client's present may be this far ahead */
+#define CLOCK_SKEW_US 1000000 /* a client's clock may be this far ahead */
 
 /* A name that the request reads, directly or through a view. */
 struct source {

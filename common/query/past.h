@@ -13,8 +13,8 @@
 /* Returns BAD_REQUEST unless as_of is an LSN, an id or a time. */
 enum query_code past_check(const char *as_of, struct query_error *error);
 
-/* Whether the feed is on, but the master of this term has not yet confirmed that it is complete. That master or the one
- * before may be of a release that records no events. */
+/* Whether the feed is on, but the master of this term has not yet confirmed that it is complete. This master or the
+ * previous one may run a release that records no events. */
 bool past_may_have_gap(struct query_conn *c, uint64_t term);
 /* Whether c has every event up to as_of. For an LSN, the caller must have waited for it. */
 bool past_has_position(struct query_conn *c, const char *as_of);

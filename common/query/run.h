@@ -50,7 +50,7 @@ enum query_code run_as_write(const struct run *fresh, uint64_t deadline_ms, bool
 
 /* Sets the error for a buffer that could not grow. */
 enum query_outcome run_out_of_memory(struct run *r);
-/* Sets the error after the guard has said stop outside a client's statement. */
+/* Sets the error after the guard has stopped work outside a client's statement. */
 enum query_outcome run_stopped(struct run *r);
 
 /* Takes a failed run's partial answer back or, when a piece of it was flushed, closes it with the error. Returns the

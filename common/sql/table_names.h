@@ -1,7 +1,7 @@
 /*
- * table_names.h - finds the names that stand for tables or views in SQL that reads.
+ * table_names.h - finds the names of tables and views in read-only SQL.
  *
- * SQLite's authorizer cannot tell them: it reports neither a table that is only joined with USING, nor a view whose
+ * SQLite's authorizer cannot list them: it reports neither a table that is only joined with USING, nor a view whose
  * columns are not used, nor a table that has been dropped. The search misses no name. It also finds table-valued
  * functions, and rarely a common table expression (CTE), such as one that is used before its definition. Pure.
  */
@@ -11,7 +11,7 @@
 #include "common/base/buf.h"
 #include "common/sql/lexer.h"
 
-#define TABLE_NAMES_CTES_MAX 64 /* further ones are taken for tables */
+#define TABLE_NAMES_CTES_MAX 64 /* further ones are reported as tables */
 
 /* Set lexer and zero the rest. The caller frees `outer`, and checks outer.failed at the end. */
 struct table_names {

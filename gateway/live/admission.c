@@ -23,7 +23,7 @@ const char *admission_authorize(struct http_request *http, const struct live_opt
 	return NULL;
 }
 
-/* Live responses are never evicted, so they must leave connections for other requests, also of the same address. */
+/* Live responses are never evicted, so they must leave connections for other requests, even from one address. */
 enum query_code admission_check_count(struct frontend *f, struct query_error *error)
 {
 	const struct cluster_config *config = frontend_get_options(f)->config;
@@ -35,7 +35,7 @@ enum query_code admission_check_count(struct frontend *f, struct query_error *er
 	if (atomic_load(&f->live_counts[FRONT_FOLLOWERS]) + atomic_load(&f->live_counts[FRONT_WATCHES]) <= max)
 		return QUERY_OK;
 	return query_error_set(error, QUERY_OVERLOADED,
-			       "this node has its limit of %u followers and live queries, which depends on "
+			       "this node has reached its limit of %u followers and live queries, which depends on "
 			       "http.connections_max and http.address_connections_max; try another node",
 			       max);
 }

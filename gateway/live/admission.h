@@ -5,7 +5,7 @@
 #include "gateway/live/live.h"
 
 struct admission_readiness {
-	uint64_t not_ready_ms; /* since when the node is not ready; 0: it is ready */
+	uint64_t not_ready_ms; /* when the node stopped being ready; 0: it is ready */
 	char reason[ERRMSG_TEXT_MAX];
 };
 

@@ -1,8 +1,8 @@
 /*
  * follow.c - see follow.h.
  *
- * Each turn sends one piece (pieces.h). The worker writes it, unless another follower at the same position has done so
- * already. Large rows and the pieces of a snapshot are written by a slow-query thread, which never waits for the
+ * Each poll sends one piece (pieces.h). The worker formats it, unless another follower at the same position has done so
+ * already. Large rows and the pieces of a snapshot are formatted by a slow-query thread, which never waits for the
  * client.
  */
 #include "gateway/live/follow.h"
@@ -34,7 +34,7 @@ struct follower {
 	struct feed_reader reader; /* on the worker's connection */
 	enum { FINDING, COPYING, STREAMING } phase;
 	enum piece_permit permit;
-	uint64_t waiting_ms; /* since when retry() has been called; 0: the follower makes progress */
+	uint64_t waiting_ms; /* the time of the first retry(); 0: the follower is not waiting */
 	struct query_error overdue;
 	bool is_forwarded;         /* the client is a replica's ask_master(), which has waited already */
 	struct front_fetch *fetch; /* of ask_master(); NULL: none is running */
@@ -68,7 +68,7 @@ static void set_deadline(struct follower *f, uint64_t deadline_ms, enum query_co
 	f->live.deadline_ms = deadline_ms;
 }
 
-/* Repeats this turn at growing intervals, and fails with the given error after the client's timeout. */
+/* Polls again at growing intervals, and fails with the given error after the client's timeout. */
 static void retry(struct follower *f, enum query_code code, const char *message)
 {
 	uint64_t now_ms = clock_mono_ms();
@@ -296,7 +296,7 @@ static void on_master_head(void *arg, int status, const char *content_type)
 
 static void on_master_end(void *arg, enum db_err err, const struct errmsg *em)
 {
-	(void)err; /* The next turn asks again. */
+	(void)err; /* The next poll asks again. */
 	(void)em;
 	((struct follower *)arg)->fetch = NULL;
 }
@@ -368,7 +368,7 @@ static void find_start(struct follower *f)
 	}
 }
 
-static void take_turn(struct live *l)
+static void poll_follower(struct live *l)
 {
 	static void (*const phases[])(struct follower * f) = {
 	    [FINDING] = find_start, [COPYING] = send_snapshot_text, [STREAMING] = stream};
@@ -396,7 +396,7 @@ static void follower_free(struct live *l)
 
 void follow_start(struct piece_cache *cache, struct http_request *http)
 {
-	static const struct live_kind kind = {FRONT_FOLLOWERS, take_turn, send_position, run_slowly, follower_free};
+	static const struct live_kind kind = {FRONT_FOLLOWERS, poll_follower, send_position, run_slowly, follower_free};
 	struct follower *f = calloc(1, sizeof(*f));
 
 	if (f == NULL) {

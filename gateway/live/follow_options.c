@@ -34,7 +34,7 @@ static enum query_code read_tables(struct follow_options *o, const char *list, s
 		o->tables[o->table_count] = strsep(&rest, ",");
 		if (o->tables[o->table_count][0] == '\0')
 			return query_error_set(error, QUERY_BAD_REQUEST,
-					       "\"tables\" must be names of tables with commas between them");
+					       "\"tables\" must be a comma-separated list of table names");
 	}
 	return QUERY_OK;
 }

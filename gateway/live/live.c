@@ -1,9 +1,9 @@
 /*
  * live.c - see live.h. The live responses of one HTTP worker form a group, which only that worker's thread uses.
  *
- * A commit starts a round, in which each response gets a turn. Sending to many clients after every commit would take
- * the processor from the writes, so rounds are rate-limited: each adds to a pause (a "rest"), which delays the next
- * round only once it exceeds BURST_US. A lone commit is thus sent at once, and under load one round sends many.
+ * A commit starts a round, which polls each response. Sending to many clients after every commit would take the
+ * processor from the writes, so rounds are throttled: each adds to a delay, and the next round waits only for the part
+ * of it that exceeds BURST_US. A single commit is thus sent at once, and under load one round sends many.
  */
 #include "gateway/live/live.h"
 
@@ -18,23 +18,23 @@
 
 #define TICK_MS       100
 #define KEEP_ALIVE_MS 2000
-#define SLICE_US      1000 /* Turns give way to the worker's other requests after this time. */
+#define SLICE_US      1000 /* Polling yields to the worker's other requests after this time. */
 
-#define REST_SENT_US   1000 /* for each response that has sent something since the previous round */
-#define REST_SILENT_US 100  /* for each other one */
-#define REST_FREE_US   (4 * REST_SENT_US)
-#define REST_COMMIT_US 20000 /* at most, for each commit of the round: commits that are further apart never wait */
-#define REST_MAX_US    50000
-#define BURST_US       100000
+#define DELAY_SENT_US   1000 /* a round adds this for each response that has sent since the previous round */
+#define DELAY_SILENT_US 100  /* for each other one */
+#define DELAY_FREE_US   (4 * DELAY_SENT_US)
+#define DELAY_COMMIT_US 20000 /* the most that a round adds per commit, so less frequent commits never wait */
+#define DELAY_MAX_US    50000
+#define BURST_US        100000
 
 TAILQ_HEAD(live_list, live);
 
 struct live_group {
 	struct front_worker *worker;
 	struct live_list all, queue;
-	struct event *tick, *rest, *resume;
-	uint64_t lsn;       /* of the latest round */
-	uint64_t rested_us; /* when the rest of all rounds so far is over */
+	struct event *tick, *throttle, *resume;
+	uint64_t lsn;          /* of the latest round */
+	uint64_t delay_end_us; /* when the accumulated delay ends */
 	struct admission_readiness readiness;
 };
 
@@ -46,7 +46,7 @@ static void arm(struct event *timer, uint64_t after_us)
 		log_error("cannot add a timer: followers and live queries may be delayed");
 }
 
-/* ---- turns */
+/* ---- polling */
 
 static bool is_due(struct live *l)
 {
@@ -56,7 +56,7 @@ static bool is_due(struct live *l)
 	if (l->is_on_thread || l->stream == NULL)
 		return !l->is_on_thread; /* It is due to be freed. */
 	l->is_admitted = l->is_admitted || (g->readiness.not_ready_ms == 0 && g->lsn >= l->min_lsn);
-	if (!l->is_admitted || l->is_blocked || l->wants_thread || (!l->wants_turn && l->seen_lsn >= g->lsn))
+	if (!l->is_admitted || l->is_blocked || l->wants_thread || (!l->wants_poll && l->seen_lsn >= g->lsn))
 		return false;
 	if (l->not_before_ms == 0 || (now_ms = clock_mono_ms()) >= l->not_before_ms)
 		return true;
@@ -71,7 +71,7 @@ static void enqueue_if_due(struct live *l)
 	if (TAILQ_EMPTY(&l->group->queue))
 		arm(l->group->resume, 0);
 	TAILQ_INSERT_TAIL(&l->group->queue, l, queued);
-	l->is_queued = l->wants_turn = true;
+	l->is_queued = l->wants_poll = true;
 	l->seen_lsn = l->group->lsn;
 }
 
@@ -97,8 +97,8 @@ static void run_queue(struct live_group *g, uint64_t until_us)
 
 	while ((l = TAILQ_FIRST(&g->queue)) != NULL && clock_mono_us() < until_us) {
 		if (l->stream != NULL && is_due(l)) {
-			l->wants_turn = false;
-			l->kind->turn(l);
+			l->wants_poll = false;
+			l->kind->poll(l);
 			submit(l);
 		}
 		TAILQ_REMOVE(&g->queue, l, queued);
@@ -118,31 +118,31 @@ static void run_queue(struct live_group *g, uint64_t until_us)
 
 static void start_round(struct live_group *g)
 {
-	uint64_t now_us = clock_mono_us(), rest_us = 0, limit_us, lsn;
-	bool rests = g->rested_us > now_us + BURST_US;
+	uint64_t now_us = clock_mono_us(), delay_us = 0, limit_us, lsn;
+	bool is_throttled = g->delay_end_us > now_us + BURST_US;
 	struct live *l;
 
 	/* Either the thread that moves the visible LSN sees the flag, or this one sees the new LSN. */
-	atomic_store(&g->worker->live_waits, !rests && !TAILQ_EMPTY(&g->all));
-	if (rests) {
-		arm(g->rest, g->rested_us - now_us - BURST_US);
+	atomic_store(&g->worker->live_waits, !is_throttled && !TAILQ_EMPTY(&g->all));
+	if (is_throttled) {
+		arm(g->throttle, g->delay_end_us - now_us - BURST_US);
 		return;
 	}
 	lsn = store_visible_lsn(frontend_get_options(g->worker->frontend)->store);
 	if (lsn == g->lsn)
 		return;
-	limit_us = MIN((lsn - g->lsn) * REST_COMMIT_US, REST_MAX_US);
+	limit_us = MIN((lsn - g->lsn) * DELAY_COMMIT_US, DELAY_MAX_US);
 	g->lsn = lsn;
 	TAILQ_FOREACH(l, &g->all, listed) {
-		rest_us += l->has_sent ? REST_SENT_US : REST_SILENT_US;
+		delay_us += l->has_sent ? DELAY_SENT_US : DELAY_SILENT_US;
 		l->has_sent = false;
 		enqueue_if_due(l);
 	}
-	if (rest_us > REST_FREE_US)
-		g->rested_us = MAX(g->rested_us, now_us) + MIN(rest_us - REST_FREE_US, limit_us);
+	if (delay_us > DELAY_FREE_US)
+		g->delay_end_us = MAX(g->delay_end_us, now_us) + MIN(delay_us - DELAY_FREE_US, limit_us);
 }
 
-/* The callback of the group's timers `rest` and `resume`. */
+/* The callback of the group's timers `throttle` and `resume`. */
 static void on_resume(evutil_socket_t fd, short what, void *arg)
 {
 	(void)fd;
@@ -160,7 +160,7 @@ static void on_timer(evutil_socket_t fd, short what, void *arg)
 
 void live_again(struct live *l)
 {
-	l->wants_turn = true;
+	l->wants_poll = true;
 }
 
 /* ---- slow-query threads */
@@ -193,7 +193,7 @@ static void on_back_from_thread(struct http_task *task)
 
 	l->is_on_thread = false;
 	l->wants_thread = !l->has_run; /* The pool drops its jobs when the node stops. */
-	l->wants_turn = true;
+	l->wants_poll = true;
 	enqueue_if_due(l);
 }
 
@@ -333,9 +333,9 @@ static void on_tick(evutil_socket_t fd, short what, void *arg)
 
 static void group_free(struct live_group *g)
 {
-	struct event *events[] = {g->tick, g->rest, g->resume};
+	struct event *events[] = {g->tick, g->throttle, g->resume};
 
-	assert(TAILQ_EMPTY(&g->all)); /* frontend_finish() has brought all back from the slow-query threads */
+	assert(TAILQ_EMPTY(&g->all)); /* frontend_finish() has waited for the slow-query threads */
 	for (size_t i = 0; i < sizeof(events) / sizeof(events[0]); i++)
 		if (events[i] != NULL)
 			event_free(events[i]);
@@ -377,11 +377,11 @@ static struct live_group *group_of(struct front_worker *w)
 	TAILQ_INIT(&g->all);
 	TAILQ_INIT(&g->queue);
 	g->tick = evtimer_new(base, on_tick, g);
-	g->rest = evtimer_new(base, on_resume, g);
+	g->throttle = evtimer_new(base, on_resume, g);
 	g->resume = evtimer_new(base, on_resume, g);
 	w->live = g;
 	w->look_after_live = look_after;
-	if (g->tick == NULL || g->rest == NULL || g->resume == NULL)
+	if (g->tick == NULL || g->throttle == NULL || g->resume == NULL)
 		group_free(g);
 	return w->live;
 }
@@ -434,7 +434,7 @@ void live_start(struct live *l, const struct live_kind *kind, struct http_reques
 	l->min_lsn = options->min_lsn;
 	l->deadline_ms = timing.deadline_ms;
 	l->timeout_ms = timing.deadline_ms - timing.started_us / 1000;
-	l->wants_turn = true;
+	l->wants_poll = true;
 	l->fill = (struct slow_fill){.deadline_ms = UINT64_MAX, .read = on_thread, .done = on_thread_done};
 	l->fill_task.run = on_back_from_thread;
 	l->token = strdup(token);

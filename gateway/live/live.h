@@ -1,8 +1,8 @@
 /*
  * live.h - a response that stays open and grows as the database changes: the part that /changes and /watch share.
  *
- * A live response has no thread and holds no snapshot. Its owner embeds struct live, and gets turns on the HTTP worker.
- * This module checks the token again and again, waits for readiness and min_lsn, applies back-pressure, limits the
+ * A live response has no thread and holds no snapshot. Its owner embeds struct live, and the HTTP worker polls it.
+ * This module rechecks the token, waits for readiness and min_lsn, applies back-pressure, limits the
  * number of responses, and ends them when the client leaves or the node stops.
  */
 #ifndef GRIZZLY_GATEWAY_LIVE_LIVE_H
@@ -16,10 +16,10 @@ struct live;
 
 struct live_kind {
 	enum front_live counted_as;
-	/* The first turn comes when the node is ready and has min_lsn. Another follows each commit (under load, each
-	 * group of commits), live_again() and live_run_slowly(), but only once the client has taken what was sent.
-	 * Other requests wait meanwhile, so a turn must be short. */
-	void (*turn)(struct live *l);
+	/* Sends whatever is new. First called when the node is ready and has min_lsn. Called again after each commit
+	 * (under load, each group of commits), live_again() and live_run_slowly(), once the client has read the earlier
+	 * output. It blocks the worker, so it must be quick. */
+	void (*poll)(struct live *l);
 	/* Called after 2 s without output, once the response has begun. Never while run_slowly() is pending. If it is
 	 * NULL, an empty line is sent, also during run_slowly(). */
 	void (*keep_alive)(struct live *l);
@@ -36,11 +36,11 @@ struct live {
 	enum auth_role role;
 	bool is_sse;          /* the client accepts text/event-stream */
 	bool has_begun;       /* something was sent */
-	uint64_t seen_lsn;    /* The turn must cover the commits up to this LSN. */
+	uint64_t seen_lsn;    /* The poll must cover the commits up to this LSN. */
 	uint64_t timeout_ms;  /* the client's, or the default; at most query.timeout_max_ms */
 	atomic_bool is_ended; /* for query_read_limits.cancelled */
 	/* The owner may set these. */
-	uint64_t not_before_ms; /* no turn comes before this clock_mono_ms() */
+	uint64_t not_before_ms; /* no poll happens before this clock_mono_ms() */
 	uint64_t deadline_ms;   /* the response then fails with `overdue`; the first output resets it to 0, for none */
 	const struct query_error *overdue; /* borrowed; NULL: TIMEOUT, because the node is not ready or is behind */
 	struct slow_pool *pool;            /* for live_run_slowly(); at first the pool of all long reads */
@@ -55,29 +55,29 @@ struct live {
 	struct slow_fill fill;
 	struct http_task fill_task;
 	uint64_t min_lsn, sent_ms;
-	bool is_event_source; /* is_sse with a token in the URL, which is how a browser asks */
+	bool is_event_source; /* is_sse with a token in the URL, as a browser's EventSource sends it */
 	bool is_admitted;     /* the node has been ready, and has reached min_lsn */
-	bool is_blocked;      /* the socket has not taken all output yet */
+	bool is_blocked;      /* some output still waits for the socket */
 	bool has_sent;        /* since the previous round */
 	bool has_run;         /* run_slowly() has finished its work */
-	bool is_queued, wants_turn, wants_thread, is_on_thread;
+	bool is_queued, wants_poll, wants_thread, is_on_thread;
 };
 
-/* Takes the zeroed l and the request, whose route is HTTP_TOKEN_OR_BODY. It checks the token and the limit, and after a
- * refusal it has called kind->free(). */
+/* Takes the zeroed l and the request, whose route is HTTP_TOKEN_OR_BODY. It checks the token and the limit on live
+ * responses, and calls kind->free() if it refuses the request. */
 void live_start(struct live *l, const struct live_kind *kind, struct http_request *http,
 		const struct live_options *options);
 
-/* The following functions are for turn() and keep_alive(). They do nothing once the response has ended. */
+/* The following functions are for poll() and keep_alive(). They do nothing once the response has ended. */
 
 /* Sends the content of b, which is left empty. The caller has framed it as lines or as server-sent events. */
 void live_send(struct live *l, struct buf *b);
 /* Sends bytes without copying them. release(arg) follows exactly once on the worker's thread, perhaps after the
  * front_worker has been freed. */
 void live_send_shared(struct live *l, const void *bytes, size_t len, http_release release, void *arg);
-/* Asks for another turn without a commit, after the other responses have had theirs. */
+/* Requests another poll without a commit, after the other responses have been polled. */
 void live_again(struct live *l);
-/* Has kind->run_slowly() called. The next turn follows its end. */
+/* Schedules kind->run_slowly(). The response is polled again when that has returned. */
 void live_run_slowly(struct live *l);
 /* Ends the response. error, unless NULL, is its last line, or an ordinary error response if nothing was sent. */
 void live_end(struct live *l, const struct query_error *error);

@@ -8,12 +8,12 @@
 
 struct live_options {
 	const char *url_token;  /* NULL: none */
-	const char *body_token; /* the caller's to set; it may have any role */
+	const char *body_token; /* set by the caller; it may have any role */
 	uint64_t min_lsn;
 	uint64_t timeout_ms; /* 0: not given */
 	bool integer_texts;
 	const char *own[LIVE_OWN_OPTIONS_MAX]; /* the decoded values of own_names, in their order; NULL: absent */
-	struct buf decoded;                    /* holds the texts; the caller's for buf_fini(), also after an error */
+	struct buf decoded;                    /* holds the texts; call buf_fini(), also after an error */
 };
 
 /* Reads token, min_lsn, timeout_ms, integers, and the options in own_names, which ends with NULL. text is what follows

@@ -1,5 +1,5 @@
 /*
- * pieces.h - lines of the change feed that are written once and sent to many followers, and the limits on their memory.
+ * pieces.h - a cache of formatted lines of the change feed, which followers share, and the limits on its memory.
  *
  * A node has one piece_cache, which any thread may use. A piece can be found for as long as it is being sent to any
  * client, and while it is one of the latest.
@@ -37,8 +37,8 @@ struct piece *piece_find(struct piece_cache *c, const struct feed_lines *from, c
 struct piece *piece_add(struct piece_cache *c, const struct piece *content, const char *filter); /* takes the text */
 void piece_release(const void *bytes, size_t len, void *piece); /* an http_release; NULL is fine */
 
-/* Work that takes much memory needs a permit. Large rows are read one at a time, and only while the pieces that were
- * made of them stay below PIECES_LARGE_BYTES_MAX. */
+/* Permits limit the work that takes much memory: snapshots and large rows. Large rows are read one at a time, and only
+ * while their pieces total less than PIECES_LARGE_BYTES_MAX. */
 enum piece_permit { PERMIT_NONE, PERMIT_LARGE_ROW, PERMIT_SNAPSHOT };
 bool piece_permit_take(struct piece_cache *c, enum piece_permit permit);
 void piece_permit_return(struct piece_cache *c, enum piece_permit permit);

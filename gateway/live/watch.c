@@ -1,9 +1,10 @@
 /*
  * watch.c - see watch.h.
  *
- * At each turn (live.h), a watch asks its read set whether the pages of its last run have changed. If so, it runs on
- * the HTTP worker, under the budget of any other read. A run that exceeds the budget starts again in a pool that only
- * live queries use, so that they cannot keep other long reads waiting. A result is sent if its hash is new.
+ * At each poll (live.h), a live query (struct watch) asks its read set whether the pages of its last run have changed.
+ * If so, it runs on the HTTP worker, under the budget of any other read. A run that exceeds the budget starts again in
+ * a pool that only live queries use, so that they cannot keep other long reads waiting. A result is sent if its hash is
+ * new.
  */
 #include "gateway/live/watch.h"
 
@@ -20,8 +21,8 @@
 #include "gateway/live/watch_request.h"
 
 #define INLINE_BYTES_MAX ((size_t)256 << 10)
-#define RESTS_PER_RUN    4
-/* After a comparison that finds no change, a watch pauses 1 µs for each of its pages and each watch of the node. All
+#define DELAY_FACTOR     4 /* the delay after a run, as a multiple of its duration */
+/* After a comparison that finds no change, a watch pauses for 1 µs * its pages * the node's watches. All
  * comparisons together then take about 2% of a core. The rounds of live.c make shorter pauses unnecessary. */
 #define PAUSE_MS_MIN 50
 #define PAUSE_MS_MAX 250
@@ -30,11 +31,11 @@ struct watch {
 	struct live live;
 	struct query_request *query;
 	bool has_pragma; /* it may read the counters in page 1, which a read set ignores */
-	bool is_running; /* a slow-query thread has the rest of this struct until the next turn */
+	bool is_running; /* a slow-query thread owns the fields below until the next poll */
 	uint64_t lsn;    /* the client has the result as of this LSN */
 	uint64_t hash;   /* of that result */
 
-	bool is_classified; /* the statements are known to read only */
+	bool is_classified; /* the statements are known to be read-only */
 	struct read_set read_set;
 	uint64_t began_us, ran_us;
 	enum query_outcome outcome;
@@ -50,7 +51,7 @@ static struct watch *watch_of(struct live *l)
 	return CONTAINER_OF(l, struct watch, live);
 }
 
-/* The highest role makes a write a BAD_REQUEST for every token. query_read() checks the real role. */
+/* Classifies as an admin, so that a write is BAD_REQUEST for every token. query_read() checks the real role. */
 static enum query_outcome classify(struct watch *w, struct query_conn *c, const struct query_read_limits *limits)
 {
 	struct query_request as_admin = *w->query;
@@ -123,12 +124,12 @@ static void send_result(struct watch *w)
 
 static void end_run(struct watch *w)
 {
-	uint64_t rested_us = clock_mono_us() + RESTS_PER_RUN * w->ran_us;
+	uint64_t delay_end_us = clock_mono_us() + DELAY_FACTOR * w->ran_us;
 	uint64_t due_us = w->began_us + w->query->interval_ms * 1000;
 
 	w->is_running = false;
 	w->live.deadline_ms = 0;
-	w->live.not_before_ms = ((due_us > rested_us ? due_us : rested_us) + 999) / 1000;
+	w->live.not_before_ms = ((due_us > delay_end_us ? due_us : delay_end_us) + 999) / 1000;
 	if (w->outcome == QUERY_WRITES)
 		query_error_set(&w->error, QUERY_BAD_REQUEST, "a live query cannot write");
 	if (w->outcome == QUERY_OVER_BUDGET)
@@ -162,7 +163,7 @@ static void start_run(struct watch *w)
 	}
 }
 
-static void turn(struct live *l)
+static void poll_watch(struct live *l)
 {
 	struct watch *w = watch_of(l);
 	struct frontend *f = l->worker->frontend;
@@ -196,7 +197,7 @@ static void watch_free(struct live *l)
 void watch_on_request(void *arg, struct http_request *http)
 {
 	static const struct live_kind kind = {
-	    .counted_as = FRONT_WATCHES, .turn = turn, .run_slowly = run_slowly, .free = watch_free};
+	    .counted_as = FRONT_WATCHES, .poll = poll_watch, .run_slowly = run_slowly, .free = watch_free};
 	const struct front_worker *worker = http_worker_data(http_request_worker(http));
 	const struct cluster_config *config = worker->frontend->options.config;
 	const struct query_request_limits limits = {config->query.sql_length_max, config->query.statements_max};

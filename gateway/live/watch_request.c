@@ -10,7 +10,7 @@
 #define INTERVAL_MS_DEFAULT 50
 #define INTERVAL_MS_MAX     86400000
 
-/* The options from SQL on are part of a body of JSON. Those from FORMAT on go to the parser of /query. */
+/* The options from SQL on are keys of a JSON body. Those from FORMAT on go to the parser of /query. */
 enum { INTERVAL_MS, SQL, PARAMS, FORMAT, NAME_COUNT = 7 };
 static const char *const names[NAME_COUNT + 1] = {"interval_ms",  "sql",         "params", "format",
 						  "column_names", "consistency", "as_of"};
@@ -51,7 +51,7 @@ static enum query_code parse_query(struct query_request **out, const struct live
 	return query_request_parse(out, body, len, limits, error);
 }
 
-/* Some options may stand in the URL or in the body. */
+/* Some options may be in the URL or in the body. */
 static enum query_code merge_options(struct query_request *query, struct live_options *o, const char *last_id,
 				     struct query_error *error)
 {

@@ -8,8 +8,8 @@
 
 #define WATCH_BYTES_MAX ((size_t)1 << 20) /* of the request's body, and of a result */
 
-/* Also after an error, the caller frees *out and options->decoded. Whether the SQL writes shows only when it is
- * prepared. */
+/* The caller frees *out and options->decoded, also after an error. It must refuse writes itself, because only preparing
+ * the SQL reveals them. */
 enum query_code watch_request_parse(struct query_request **out, struct live_options *options, struct http_request *http,
 				    const struct query_request_limits *limits, struct query_error *error);
 

@@ -23,8 +23,8 @@
 /* How long a replica that went away, or cannot be helped, keeps the log it needs next from being trimmed. */
 #define HOLD_MS 60000u
 
-/* After this silence a tick sends the committed LSN, because followers on the replica wait for it. Records that come
- * more often carry that LSN themselves. */
+/* After this long without a message, a tick sends the committed LSN, because the replica's /changes clients wait for
+ * it. Under a higher write rate, the records carry that LSN. */
 #define QUIET_US 600u
 
 /* On a connection this young, TCP cannot have backed off far. */

@@ -57,8 +57,8 @@ bool sender_note_minor(struct sender *s, uint8_t minor);
 /* Whether records with deltas may be written as far as this replica is concerned: its program reads them, or it has not
  * said a word for as long as the log is kept for it. */
 bool sender_reads_deltas(const struct sender *s);
-/* DB_INVALID: the replica speaks an older minor version. DB_UNAVAILABLE: it has not had the time to answer yet. A
- * replica that stays silent passes. */
+/* DB_INVALID: the replica speaks an older minor version. DB_UNAVAILABLE: it has not had time to respond yet. DB_OK also
+ * if it has not responded within that time. */
 enum db_err sender_check_minor(const struct sender *s, uint8_t wanted);
 /* A POSITION, WANT or ACK of our term. True: an ACK that counts. After anything else sender_kick() is due. */
 bool sender_on_message(struct sender *s, const struct wire_msg *msg);

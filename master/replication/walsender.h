@@ -114,7 +114,8 @@ bool walsender_move_snapshot(struct walsender *w);
  * WALSENDER_NOTICE_MS. */
 bool walsender_next(struct walsender *w, uint64_t committed_lsn, bool flush_commit, uint64_t now_ms,
 		    struct wire_msg *msg);
-/* The caller's finer clock shows a pause in the messages, so the next walsender_next() need not wait that long. */
+/* Lets the next walsender_next() send the committed LSN without waiting for WALSENDER_NOTICE_MS. The caller measures
+ * the pause between messages with a finer clock. */
 void walsender_on_quiet(struct walsender *w);
 
 struct walsender_status {

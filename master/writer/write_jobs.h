@@ -29,7 +29,7 @@ enum job_state {
 	JOB_BLOCKED,        /* conflicts with the holder of the write lock, and waits for the release */
 	JOB_AWAITS_INDEX,   /* creates or drops an index, and waits for the index builds before it */
 	JOB_INDEXING,       /* waits while its index is built */
-	JOB_PATIENT,        /* waits until the write lock is free, without hurrying its holder */
+	JOB_PATIENT,        /* waits until the write lock is free, without limiting its holder's time */
 	JOB_EXECUTING,      /* the writer thread works on it */
 	JOB_EXECUTED,       /* is part of the open batch, whether it succeeded or failed */
 	JOB_SEALED,         /* its batch is in the log, and waits for the commit */

@@ -81,7 +81,7 @@ static void abandon_open(struct writer *w)
 	writer_fail_batch(w, QUERY_NO_QUORUM, "not enough replicas answer; the write was not executed");
 }
 
-/* When the node's own background work is due: a patient job, or pruning. It never runs beside the lock's holder. */
+/* When the node's own background work is due: a JOB_PATIENT, or pruning. Never while a client holds the write lock. */
 static uint64_t background_due_us(const struct writer *w, uint64_t now_us)
 {
 	if (w->draining || w->txn.lock.holder != 0 || (w->in_flight > 0 && w->in_flight >= w->options.pipeline_depth))
@@ -89,7 +89,7 @@ static uint64_t background_due_us(const struct writer *w, uint64_t now_us)
 	return writer_has(w, JOB_PATIENT) ? 0 : writer_feed_due_us(w, now_us);
 }
 
-/* It has a batch of its own, so that no other job's failure sends a patient job to the queue. */
+/* Uses a separate batch, so that another job's failure cannot move a JOB_PATIENT to the ordinary queue. */
 static void run_background(struct writer *w)
 {
 	struct write_job *job;
@@ -398,7 +398,7 @@ enum db_err writer_create(struct writer **out, const struct writer_options *opti
 		writer_free(w);
 		return err;
 	}
-	w->txn.delays_sync = true; /* until writer_start(): nobody could send the record yet */
+	w->txn.delays_sync = true; /* until writer_start(), because the record cannot be replicated yet */
 	if (!writer_resume_feed(w))
 		w->feed.ready_lsn = 0;
 	w->txn.delays_sync = false;

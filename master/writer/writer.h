@@ -56,8 +56,8 @@ struct writer_counters {
 
 /* Opens the store's writer connection. Jobs may be submitted at once; they run after writer_start(). */
 enum db_err writer_create(struct writer **out, const struct writer_options *options, struct errmsg *em);
-/* The record that readers must wait for, because it makes the change feed's positions GONE; 0: none. Before the
- * start. */
+/* The record that readers must wait for, because it makes the change feed's positions GONE; 0: none. Call it before
+ * writer_start(). */
 uint64_t writer_ready_lsn(const struct writer *w);
 /* Starts the threads. On an error writer_stop() and writer_free() are still due. */
 enum db_err writer_start(struct writer *w, struct errmsg *em);

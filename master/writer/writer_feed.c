@@ -46,7 +46,7 @@ static enum query_code run_transaction(struct writer *w, work_fn *work, struct q
 	return query_error_set(error, QUERY_INTERNAL, "%s", em.text);
 }
 
-/* As run_transaction(), and has the record synced and sent if there is one. */
+/* As run_transaction(), and queues the log record, if there is one, for sync and replication. */
 static enum query_code run_batch(struct writer *w, work_fn *work, struct query_error *error)
 {
 	struct batch *batch = calloc(1, sizeof(*batch));

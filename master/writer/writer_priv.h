@@ -175,13 +175,14 @@ void writer_restart_index(struct writer *w);
 
 /* Switches capturing on if the feed is on, and stores the term. False: that has failed, and no write may run. */
 bool writer_resume_feed(struct writer *w);
-/* In a batch with the node's own writes, which make no events. It keeps positions valid after a restore to its LSN. */
+/* Stores the term, the cluster and the LSN in _grizzly_feed. Call it in a batch with the node's own writes, which make
+ * no events, so that positions stay valid after a restore to that batch's LSN. */
 enum query_code writer_sign_feed(struct writer *w, struct query_error *error);
 /* Executes START FEED or STOP FEED in a transaction of its own. */
 enum query_code writer_switch_feed(struct writer *w, struct write_job *job);
 /* Stops capturing for the load of a SQLite file, whose rows make no events. */
 void writer_prepare_load(struct writer *w, struct query_load *load);
-/* When writer_maintain_feed() should be called, or this function again; UINT64_MAX: never. */
+/* Returns when to call writer_maintain_feed(), or to ask again; UINT64_MAX: never. */
 uint64_t writer_feed_due_us(const struct writer *w, uint64_t now_us);
 /* Resumes the feed or prunes it, in a batch without jobs. */
 void writer_maintain_feed(struct writer *w);

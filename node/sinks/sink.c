@@ -14,8 +14,8 @@
 #define BATCH_BYTES_MAX  ((size_t)1 << 20)
 #define BATCH_TIMEOUT_MS 30000u
 #define URL_GRACE_MS     1000u /* grizzly-sink times out by itself, and its error says more than ours */
-#define COLLECT_MS       5u    /* a sink that has caught up lets commits collect, so it does not run for each one */
-#define RECHECK_MS       100u  /* the same for a sink that is waiting or gone, or whose master has no lease */
+#define COLLECT_MS       5u    /* a sink that has caught up waits this long, to batch several commits */
+#define RECHECK_MS       100u  /* the delay for a sink that is waiting or gone, or whose master has no lease */
 #define NO_LSN           UINT64_MAX
 #define SNAPSHOT_TIMEOUT "the snapshot took longer than query.timeout_max_ms"
 
@@ -27,7 +27,7 @@ struct sink {
 	bool has_state; /* this master has set the status */
 
 	bool is_loaded, has_row; /* _grizzly_sinks has been read; it has a row for this sink */
-	uint64_t start_lsn;      /* the meaning of "from": "now" */
+	uint64_t start_lsn;      /* where "from": "now" starts */
 	bool has_stored_id;      /* the row has a position */
 	char id[FEED_ID_MAX];    /* the confirmed position; "": there is none yet */
 	struct feed_lines feed;  /* at that position, once it is resolved; position.seq is 0 before */
@@ -268,7 +268,7 @@ static void next_batch(struct sink *s, struct sink_node *node)
 	}
 }
 
-/* ---- the calls of sinks.c */
+/* ---- called by sinks.c */
 
 static uint64_t due_ms(const struct sink *s, uint64_t visible_lsn)
 {
@@ -304,7 +304,7 @@ void sink_on_row(struct sink *s, const struct json *row, uint64_t visible_lsn)
 
 	if (!s->is_loaded && state != NULL) {
 		snprintf(s->id, sizeof(s->id), "%s", id != NULL ? id : "");
-		if (strcmp(state, sink_state_name(SINK_RETRYING)) == 0) /* the next read finds the other states */
+		if (strcmp(state, sink_state_name(SINK_RETRYING)) == 0) /* the next read recomputes other states */
 			sink_status_set(&s->status, SINK_RETRYING, error != NULL ? error : "", 0);
 	} else if (s->has_row && row == NULL) {
 		log_info("sink %s begins anew, because its position was removed", sink_name(s));

@@ -2,7 +2,7 @@
  * sink.h - one sink: reads batches from the change feed for its program, and keeps its position and state.
  *
  * One batch is in flight at a time, and the position advances only when the program has confirmed it. A failed batch is
- * read anew. A failed batch of a snapshot restarts the snapshot, because a receiver cannot recognise repeated lines
+ * read again. A failed batch of a snapshot restarts the snapshot, because a receiver cannot recognise repeated lines
  * without a seq. No call waits for the program. One thread at a time.
  */
 #ifndef GRIZZLY_NODE_SINKS_SINK_H
@@ -35,13 +35,13 @@ bool sink_configure(struct sink *s, const struct json *config);
 const char *sink_name(const struct sink *s);
 
 /* row is the sink's committed row in _grizzly_sinks, or NULL. The first call sets the position, and nothing is sent
- * before it. If the row disappears later, the sink begins anew. */
+ * before it. If the row disappears later, the sink starts over. */
 void sink_on_row(struct sink *s, const struct json *row, uint64_t visible_lsn);
 /* Appends the SQL that brings the row up to date. */
 void sink_put_row(const struct sink *s, struct buf *sql, const struct json *row);
 
-/* Fills fds for poll(), and returns the time at which sink_run() is due even if they stay silent. SINK_NEVER: only
- * after the next commit. */
+/* Fills fds for poll(), and returns the time at which sink_run() is due even if no descriptor is ready. SINK_NEVER:
+ * only after the next commit. */
 uint64_t sink_prepare_poll(const struct sink *s, struct pollfd fds[SINK_FD_COUNT], uint64_t visible_lsn);
 /* Handles the results of poll(), and sends the next batch if it is due. */
 void sink_run(struct sink *s, struct sink_node *node, const struct pollfd fds[SINK_FD_COUNT]);

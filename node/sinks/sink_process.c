@@ -186,7 +186,7 @@ static enum db_err start(struct sink_process *p, struct errmsg *em)
 
 /* ---- the pipes */
 
-/* Returns the number of bytes, and closes the pipe at its end. */
+/* Returns the number of bytes, and closes the pipe at EOF. */
 static size_t read_pipe(int *fd, char *out, size_t size)
 {
 	ssize_t n = *fd >= 0 ? read(*fd, out, size) : 0;

@@ -4,7 +4,7 @@
  * The program leads its own session and process group. It inherits its three pipes, the working directory and the
  * environment without the node's secrets. posix_spawn() copies no page tables, so the other threads do not stall.
  *
- * A second child, the watchdog, waits for the end of a pipe that only the node has open, and then kills that process
+ * A second child, the watchdog, waits for EOF on a pipe that only the node has open, and then kills that process
  * group. So the program and its children also die if the node is killed. PR_SET_PDEATHSIG would miss the children.
  */
 #ifndef GRIZZLY_NODE_SINKS_SINK_PROCESS_H
@@ -30,7 +30,7 @@ struct sink_process {
 	size_t sent;
 	char reply[SINK_LINE_MAX], log_line[SINK_LINE_MAX];
 	size_t reply_len, log_len;
-	uint64_t log_lines, log_until_ms; /* the lines of standard error in the period that ends then */
+	uint64_t log_lines, log_until_ms; /* stderr lines in the current period, and its end */
 };
 
 /* Starts the program if it does not run, and begins to write the batch. */
@@ -40,7 +40,7 @@ void sink_process_prepare_poll(const struct sink_process *p, struct pollfd fds[S
  * of a failure. */
 enum sink_reply sink_process_serve(struct sink_process *p, const struct pollfd fds[SINK_FD_COUNT],
 				   char error[SINK_LINE_MAX]);
-/* Kills the process group, if there is one, and forgets the batch. em, which may be NULL, is told how it ended. */
+/* Kills the process group, if there is one, and forgets the batch. em, unless NULL, gets the exit status. */
 void sink_process_kill(struct sink_process *p, struct errmsg *em);
 
 #endif

@@ -27,7 +27,7 @@ struct sinks {
 	int wake_fd;
 	atomic_bool awaits_commit;
 
-	/* The thread's own, while it runs. */
+	/* Only the thread uses these while it runs. */
 	struct sink_node node;
 	struct sink *sinks[CONFIG_SINKS_MAX];
 	size_t count;
@@ -87,7 +87,7 @@ static void store_rows(struct sinks *s, const struct json *rows)
 	}
 }
 
-/* Reads the rows whenever a change could be stored, and otherwise periodically. NULL: not now, or it has failed. */
+/* Reads the rows whenever a change could be stored, and otherwise periodically. NULL: not due, or an error. */
 static struct json *read_rows(struct sinks *s)
 {
 	struct errmsg em = {0};

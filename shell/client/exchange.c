@@ -83,7 +83,7 @@ static bool may_wait(struct http_transfer *t)
 	if (r->failure != NULL || interrupt_pending())
 		return false;
 	if (r->x->silence_ms != 0 && r->x->http_status != 0)
-		r->failure = silent_ms >= r->x->silence_ms ? "has fallen silent" : NULL;
+		r->failure = silent_ms >= r->x->silence_ms ? "has stopped sending" : NULL;
 	else if (r->x->probe_path != NULL && t->sent && silent_ms >= SILENCE_MS)
 		probe_server(r);
 	return true;

@@ -24,7 +24,7 @@ struct exchange {
 	const char *probe_path; /* is asked while the server is silent; NULL: no probes */
 	bool once;              /* use a new connection: libcurl repeats a request by itself when a kept one breaks */
 	long timeout_ms;        /* 0: none */
-	uint64_t silence_ms;    /* not 0: once the body has begun, this much silence is a failure; no probes then */
+	uint64_t silence_ms;    /* if not 0, the read timeout once the body has begun; it replaces the probes */
 	bool (*on_body)(struct exchange *x, const void *bytes, size_t len); /* false: stop. NULL: discard the body */
 	void *arg;
 	/* Results. */

@@ -275,7 +275,7 @@ static enum shell_status run_subcommand(struct session *s, struct command_line *
 	if (s->batch.open || transaction_is_open(&s->transaction))
 		return session_report(s, SHELL_FAILED, ".%s cannot run inside a transaction", name);
 	if (s->client->as_of != NULL)
-		return session_report(s, SHELL_FAILED, "--as-of is for SQL, and does not go with .%s", name);
+		return session_report(s, SHELL_FAILED, "--as-of is for SQL, and cannot be used with .%s", name);
 	while (sub->name != NULL && strcmp(sub->name, name) != 0)
 		sub++;
 	status = sub->name != NULL ? sub->run(s->client, line->count, line->words)

@@ -116,7 +116,8 @@ enum shell_status inspect_backup(struct session *s, const struct command_line *l
 	struct whole_file copy;
 
 	if (s->client->as_of != NULL)
-		return session_report(s, SHELL_FAILED, ".backup copies the present, and does not go with --as-of");
+		return session_report(s, SHELL_FAILED,
+				      ".backup copies the current state, and cannot be used with --as-of");
 	if (whole_file_open(&copy, line->words[1], &em) == DB_OK)
 		status = client_download(s->client, "/backup", copy.stream, &error);
 	if (status != SHELL_OK)

@@ -117,8 +117,8 @@ static enum port_state try_port(const char *host, unsigned port)
 	return try_addresses(address_book_get(ip, host) ? ip : host, port);
 }
 
-/* The supervisor and all nodes of a host hold its endpoint, so that closes when the last of them has ended. A host that
- * did not respond may have left its last address to another machine, so its addresses in DNS must refuse too. */
+/* The supervisor and all nodes of a host hold its endpoint open until the last of them has ended. If a host did not
+ * respond, another machine may now have its last address, so its addresses in DNS must refuse too. */
 static bool await_end(const struct members_entry *e, bool was_told)
 {
 	uint64_t deadline_ms = clock_mono_ms() + (was_told ? STOP_TIMEOUT_MS : CONNECT_TIMEOUT_MS);

@@ -194,7 +194,7 @@ class Feed:
                 if not piece:
                     raise BenchError("the feed broke off: %r" % tail)
                 rows, tail = rows + piece.count(b"}}\n"), (tail + piece[-200:])[-200:]
-        if rows < self.rows * 0.99:  # a few marks are cut in two
+        if rows < self.rows * 0.99:  # a few row endings are split between two reads
             raise BenchError("the feed had %d rows, and ended with %r" % (rows, tail))
         return self.rows / (time.monotonic() - began)
 

@@ -1,4 +1,4 @@
-"""The change feed's life: START and STOP, retention, failover, rebuilds, loads and restores."""
+"""The change feed's lifecycle: START and STOP, retention, failover, rebuilds, loads and restores."""
 import json
 import os
 import shutil
@@ -163,7 +163,7 @@ def restores_and_loads_end_the_positions_that_they_lose(ctx):
     back_up(c, path)
     insert(c, "kept")
     c.wait(lambda: c.query("SHOW SINKS").rows[0][2] == show_feed(c)["newest"], 20, "the sink's position")
-    kept = c.ok("SELECT 1")["lsn"]  # that of the position's write, which has no events
+    kept = c.ok("SELECT 1")["lsn"]  # the LSN of the write that stores the position; it has no events
     last = insert(c, "lost")
     lost = show_feed(c)["newest"]
     c.wait(lambda: tokens.metric(c, "node1", "archived_lsn") >= last, 20, "the archive")

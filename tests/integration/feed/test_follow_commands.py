@@ -1,4 +1,4 @@
-"""The commands `grizzly changes` and `grizzly watch`: over a failover, and against servers that break off."""
+"""The commands `grizzly changes` and `grizzly watch`: over a failover, and against servers that disconnect."""
 import contextlib
 import json
 import signal
