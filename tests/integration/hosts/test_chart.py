@@ -119,7 +119,8 @@ def values_reach_the_objects_unchanged(ctx):
     assert container_of(objects)["args"][-2:] == ["--restore-from", "s3://bucket/db"]
     assert container_of(objects)["readinessProbe"]["httpGet"]["scheme"] == "HTTPS"
 
-    example = re.search(r"```yaml\n(settings:\n  feed:.*?)```", read_document(ctx.cluster(), "docs/kubernetes.md"), re.S)
+    page = read_document(ctx.cluster(), "docs/kubernetes.md")
+    example = re.search(r"```yaml\n(settings:\n  feed:.*?)```", page, re.S)
     (values,) = parse_yaml(ctx, example[1])
     objects = render(ctx, **values)
     assert settings_of(objects)["feed"] == values["settings"]["feed"]
