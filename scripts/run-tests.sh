@@ -27,12 +27,14 @@ quick_scenarios=(
 	sql_additions/ vectors/
 	hrana/values_and_results dialects/rqlite_values_are_exact federation_join/joins_ask_by_keys
 	shell/every_mode_writes_exact_values import_export/a_whole_database_goes_in_and_out
+	feed_random/ as_of/one_line watch/only_changed_results
 )
 # The scenarios run under ThreadSanitizer: a start, a load with replicas, each kind of takeover, an orderly stop, joins.
 tsan_scenarios=(replication/replicas_are_equal_after_load failover/killed_master_loses_no_acknowledged_insert_on_fresh
 	switchover/switchover_under_load_fails_no_request_on_kept links/over_tls_if_there_is_tls restart/orderly_stop
 	streaming/streams_are_one_snapshot transactions/all_kinds_together dialects/mcp_tools
-	query/runaway_query federation_faults/crowds_join_at_once bucket_first_start/a_first_start_waits)
+	query/runaway_query federation_faults/crowds_join_at_once bucket_first_start/a_first_start_waits
+	follow/followers_survive watch/random_writes sinks/delivery_is_in_order)
 # These programs start no thread, so ThreadSanitizer skips them. It also skips the fuzz targets and the simulator.
 tsan_skips=(
 	test_ack_watch test_admission test_answer test_auth test_backup_file test_catch_up test_change test_cluster

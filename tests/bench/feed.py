@@ -128,7 +128,7 @@ class Feed:
         path = os.path.join(self.bench.work_dir, "body")  # an argument cannot be as long as INSERTS
         with open(path, "w", encoding="ascii") as f:
             f.write(body)
-        return float(self.bench.load(cluster.endpoint, "", connections, "--body-file", path, duration_ms=1000,
+        return float(self.bench.load(cluster.endpoint, "", connections, "--body-file", path, duration_ms=2000,
                                      token_file=cluster.token_file)["rate"])
 
     def writes(self) -> None:
