@@ -1,6 +1,5 @@
 /* webhook.c - sends each batch as one HTTP request. Errors name only the host, because the path may be a secret. */
 #include <ctype.h>
-#include <fcntl.h>
 
 #include "common/client/http_blocking.h"
 #include "common/file/textfile.h"
@@ -12,7 +11,7 @@
 /* Unlike token_load(), this accepts any length, because the receiver decides what its tokens look like. */
 static enum db_err read_token(struct buf *token, const char *path, struct errmsg *em)
 {
-	enum db_err err = textfile_read(token, AT_FDCWD, path, TOKEN_BYTES_MAX, em);
+	enum db_err err = textfile_read_utf8(token, path, TOKEN_BYTES_MAX, em);
 	size_t valid = 0;
 
 	if (err != DB_OK)

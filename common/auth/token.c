@@ -2,13 +2,11 @@
 #include "common/auth/token.h"
 
 #include <errno.h>
-#include <fcntl.h>
 #include <stdint.h>
 #include <string.h>
 #include <unistd.h>
 
 #include "common/base/buf.h"
-#include "common/base/text.h"
 #include "common/file/textfile.h"
 
 #define TOKEN_LEN_MIN        16
@@ -31,15 +29,13 @@ static enum db_err check_token(const char *token, size_t len, const char *path, 
 
 enum db_err token_load(char **token, const char *path, struct errmsg *em)
 {
-	struct buf content = {0}, converted = {0};
-	enum db_err err = textfile_read(&content, AT_FDCWD, path, TOKEN_FILE_BYTES_MAX, em);
-	const void *text = content.data;
+	struct buf content = {0};
+	enum db_err err = textfile_read_utf8(&content, path, TOKEN_FILE_BYTES_MAX, em);
+	const char *text = (const char *)content.data;
 	size_t len = content.len;
 
 	*token = NULL;
-	if (err == DB_OK && text_to_utf8(&text, &len, &converted, em) != DB_OK)
-		err = errmsg_context(em, "%s", path);
-	while (err == DB_OK && len > 0 && strchr("\r\n", ((const char *)text)[len - 1]) != NULL)
+	while (err == DB_OK && len > 0 && strchr("\r\n", text[len - 1]) != NULL)
 		len--;
 	if (err == DB_OK)
 		err = check_token(text, len, path, em);
@@ -48,7 +44,6 @@ enum db_err token_load(char **token, const char *path, struct errmsg *em)
 		err = *token != NULL ? DB_OK : errmsg_set(em, DB_NOMEM, "out of memory");
 	}
 	buf_fini(&content);
-	buf_fini(&converted);
 	return err;
 }
 

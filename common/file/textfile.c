@@ -9,6 +9,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "common/base/text.h"
 #include "common/file/dirs.h"
 #include "common/file/owner.h"
 #include "common/file/write_all.h"
@@ -86,4 +87,20 @@ enum db_err textfile_write(const char *path, const struct buf *content, const st
 	if (err != DB_OK || o.exclusive)
 		unlink(temporary);
 	return err == DB_OK && !o.unsynced ? dirs_sync_parent(path, em) : err;
+}
+
+enum db_err textfile_read_utf8(struct buf *out, const char *path, size_t bytes_max, struct errmsg *em)
+{
+	struct buf content = {0}, converted = {0};
+	enum db_err err = textfile_read(&content, AT_FDCWD, path, bytes_max, em);
+	const void *text = content.data;
+	size_t len = content.len;
+
+	if (err == DB_OK && text_to_utf8(&text, &len, &converted, em) != DB_OK)
+		err = errmsg_context(em, "%s", path);
+	if (err == DB_OK)
+		buf_put(out, text, len);
+	buf_fini(&content);
+	buf_fini(&converted);
+	return out->failed ? errmsg_set(em, DB_NOMEM, "out of memory") : err;
 }

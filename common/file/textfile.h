@@ -14,6 +14,8 @@
 /* Reads into out, which is empty. dir: where a relative path begins; AT_FDCWD. DB_NOTFOUND; DB_INVALID: larger than
  * bytes_max; DB_IO; DB_NOMEM. */
 enum db_err textfile_read(struct buf *out, int dir, const char *path, size_t bytes_max, struct errmsg *em);
+/* The same for a file that a user has written: it converts UTF-16 to UTF-8, and removes a byte-order mark. */
+enum db_err textfile_read_utf8(struct buf *out, const char *path, size_t bytes_max, struct errmsg *em);
 
 /* The defaults, all zero, replace the file durably and give it mode 0600. */
 struct textfile_options {

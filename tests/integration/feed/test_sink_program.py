@@ -24,7 +24,7 @@ def insert(seq, value="x"):
 
 
 def write(ctx, name, text):
-    pathlib.Path(ctx.directory, name).write_text(text)
+    pathlib.Path(ctx.directory, name).write_text(text, encoding="utf-8")
 
 
 class Sink:
@@ -76,7 +76,7 @@ def a_webhook_gets_batches_and_only_2xx_counts(ctx):
         assert sink(insert(1)).startswith("token_file: ")
         tokens, batches = ["short", "long" * 500], [insert(1) + insert(2), insert(3, "x" * 3_000_000)]
         for token, batch in zip(tokens, batches):
-            write(ctx, "token", token + "\n")
+            write(ctx, "token", "\ufeff" + token + "\r\n")  # as Notepad saves it
             assert sink(batch) == "ok"
         assert hook.batches == batches and hook.connections == 1
         assert [(line, h["Content-Type"], h["Authorization"]) for line, h in hook.heads] == [
