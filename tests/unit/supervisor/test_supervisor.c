@@ -741,7 +741,7 @@ static void *outlive(void *arg)
 {
 	char byte;
 
-	_exit(read(*(const int *)arg, &byte, 1) == 0 ? 7 : 8);
+	_exit(read((int)(intptr_t)arg, &byte, 1) == 0 ? 7 : 8);
 }
 
 /* Two threads, of which the first ends at once. */
@@ -755,7 +755,7 @@ static pid_t fork_headless(int ends[2])
 		pthread_t thread;
 
 		close(ends[1]);
-		if (pthread_create(&thread, NULL, outlive, &ends[0]) != 0)
+		if (pthread_create(&thread, NULL, outlive, (void *)(intptr_t)ends[0]) != 0)
 			_exit(9);
 		pthread_exit(NULL);
 	}
