@@ -106,5 +106,7 @@ void json_put_base64(struct buf *out, const void *bytes, size_t len); /* "base64
 struct query_value; /* request.h */
 /* Appends a value of a row or of a parameter, by the functions above; NULL as null. */
 void json_put_value(struct buf *out, const struct query_value *v);
+/* The same, but with integer_texts an integer is written by json_put_int_text(). */
+void json_put_result_value(struct buf *out, const struct query_value *v, bool integer_texts);
 
 #endif

@@ -199,3 +199,11 @@ void json_put_value(struct buf *out, const struct query_value *v)
 		break;
 	}
 }
+
+void json_put_result_value(struct buf *out, const struct query_value *v, bool integer_texts)
+{
+	if (integer_texts && v->type == QUERY_INTEGER)
+		json_put_int_text(out, v->integer);
+	else
+		json_put_value(out, v);
+}

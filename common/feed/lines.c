@@ -83,10 +83,7 @@ void feed_lines_put_snapshot(const struct feed_lines *l, struct buf *out, uint64
 static void put_member(const struct output *o, const char *key, const struct query_value *v)
 {
 	buf_puts(o->out, key);
-	if (o->lines->integer_texts && v->type == QUERY_INTEGER)
-		json_put_int_text(o->out, v->integer);
-	else
-		json_put_value(o->out, v);
+	json_put_result_value(o->out, v, o->lines->integer_texts);
 }
 
 static bool make_shared(struct output *o)

@@ -54,9 +54,9 @@ void feed_reader_fini(struct feed_reader *r)
 	r->state = r->row = NULL;
 }
 
-static int prepare_once(struct feed_reader *r, sqlite3_stmt **stmt, const char *sql)
+int feed_prepare_once(sqlite3 *db, sqlite3_stmt **stmt, const char *sql)
 {
-	return *stmt != NULL ? SQLITE_OK : sqlite3_prepare_v3(r->db, sql, -1, SQLITE_PREPARE_PERSISTENT, stmt, NULL);
+	return *stmt != NULL ? SQLITE_OK : sqlite3_prepare_v3(db, sql, -1, SQLITE_PREPARE_PERSISTENT, stmt, NULL);
 }
 
 static enum query_code fail(int rc, struct query_error *error)
@@ -66,7 +66,8 @@ static enum query_code fail(int rc, struct query_error *error)
 
 enum query_code feed_reader_first(struct feed_reader *r, uint64_t *first, struct query_error *error)
 {
-	int rc = prepare_once(r, &r->state,
+	int rc =
+	    feed_prepare_once(r->db, &r->state,
 			      "SELECT max(floor, (SELECT min(seq) FROM main._grizzly_changes)) FROM main._grizzly_feed "
 			      "WHERE state = 'on' AND EXISTS (SELECT 1 FROM main._grizzly_changes)");
 
@@ -82,7 +83,8 @@ enum query_code feed_reader_first(struct feed_reader *r, uint64_t *first, struct
 enum query_code feed_reader_row(struct feed_reader *r, uint64_t seq, size_t len_max, struct feed_row *row,
 				struct query_error *error)
 {
-	int rc = prepare_once(r, &r->row,
+	int rc =
+	    feed_prepare_once(r->db, &r->row,
 			      "SELECT seq, count, lsn, time_us, total, tag, length(data), CASE WHEN length(data) <= ?2 "
 			      "THEN data END FROM main._grizzly_changes WHERE seq <= ?1 ORDER BY seq DESC LIMIT 1");
 	int limit;

@@ -8,6 +8,7 @@
 
 #include "common/base/array.h"
 #include "common/base/clock.h"
+#include "common/feed/reader.h"
 #include "common/query/step.h"
 
 #define MODULE RECEIPTS_PREFIX "capture" /* the prefix keeps clients from writing to it */
@@ -181,17 +182,11 @@ static const sqlite3_module module = {
 
 /* ---- starting and stopping */
 
-static int prepare_once(struct capture *cp, const char *sql, sqlite3_stmt **stmt)
-{
-	return *stmt != NULL ? SQLITE_OK
-			     : sqlite3_prepare_v3(cp->c->db, sql, -1, SQLITE_PREPARE_PERSISTENT, stmt, NULL);
-}
-
 int capture_begin_batch(struct query_conn *c)
 {
 	struct capture *cp = c->capture;
 	const struct capture_saved saved = capture_enter(cp);
-	int rc = prepare_once(cp, "INSERT INTO main." MODULE " VALUES (0)", &cp->join);
+	int rc = feed_prepare_once(cp->c->db, &cp->join, "INSERT INTO main." MODULE " VALUES (0)");
 
 	if (rc == SQLITE_OK) {
 		sqlite3_step(cp->join);
@@ -296,8 +291,8 @@ static int insert_rows(struct capture *cp)
 	const struct query_conn_options *options = &cp->c->options;
 	int64_t seq = 1, total = (int64_t)capture_buffer_end(&cp->buffer).bytes, time_us = (int64_t)clock_wall_us();
 	uint32_t tag;
-	int rc = prepare_once(cp, "SELECT seq + count, total, time_us FROM main._grizzly_changes ORDER BY seq DESC",
-			      &cp->newest);
+	int rc = feed_prepare_once(cp->c->db, &cp->newest,
+				   "SELECT seq + count, total, time_us FROM main._grizzly_changes ORDER BY seq DESC");
 
 	if (rc == SQLITE_OK && sqlite3_step(cp->newest) == SQLITE_ROW) {
 		seq = sqlite3_column_int64(cp->newest, 0);
@@ -308,12 +303,12 @@ static int insert_rows(struct capture *cp)
 	if (rc == SQLITE_OK)
 		rc = sqlite3_reset(cp->newest); /* returns the step's error */
 	if (rc == SQLITE_OK)
-		rc = prepare_once(cp, "INSERT INTO main._grizzly_changes VALUES (?, ?, ?, ?, ?, ?, ?)", &cp->insert);
+		rc = feed_prepare_once(cp->c->db, &cp->insert,
+				       "INSERT INTO main._grizzly_changes VALUES (?, ?, ?, ?, ?, ?, ?)");
 	if (rc == SQLITE_OK && cp->prune != NULL)
 		rc = cp->prune(cp->prune_arg, capture_buffer_end(&cp->buffer).bytes);
 	if (rc != SQLITE_OK)
 		return rc;
-	cp->c->authorizer.phase = AUTHORIZER_TRUSTED; /* pruning may have left that phase */
 	sqlite3_randomness(sizeof(tag), &tag);
 	sqlite3_bind_int64(cp->insert, LSN,
 			   options->next_lsn != NULL ? (int64_t)options->next_lsn(options->next_lsn_arg) : 0);

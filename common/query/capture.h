@@ -10,7 +10,8 @@
 
 #include "common/query/conn.h"
 
-/* Runs just before a batch inserts that many bytes of events. An SQLite result code; an error fails the batch. */
+/* Runs just before a batch inserts that many bytes of events. It must keep the authorizer's phase. Returns an SQLite
+ * result code; an error fails the batch. */
 typedef int capture_prune_fn(void *arg, uint64_t bytes);
 
 bool capture_is_possible(void); /* whether this SQLite has the preupdate hook */

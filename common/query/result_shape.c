@@ -249,10 +249,7 @@ static inline void put_item(struct buf *out, const struct result_shape *shape, e
 		buf_put_u8(out, ',');
 	if (format != QUERY_ROWS)
 		buf_put(out, shape->keys.data + key, shape->key_ends[i] - key);
-	if (shape->integer_texts && v->type == QUERY_INTEGER)
-		json_put_int_text(out, v->integer);
-	else
-		json_put_value(out, v);
+	json_put_result_value(out, v, shape->integer_texts);
 }
 
 static inline void end_row(struct buf *out, enum query_format format)
