@@ -18,8 +18,8 @@ AM_DISTCHECK_CONFIGURE_FLAGS = --with-systemdsystemunitdir='$${prefix}/lib/syste
 
 # Everything a node is made of, users before what they use.
 base_libs = libauth.a libconfig.a libfile.a libjson.a libbase.a
-# These four are listed twice, because single files use the one before them (see tests/layout/check.sh).
-sql_libs = libquery.a libfeed.a libapi.a libsql.a
+# These five are listed twice, because single files use the one before them (see tests/layout/check.sh).
+sql_libs = libquery.a libpartition.a libfeed.a libapi.a libsql.a
 query_libs = librows.a libclient.a $(sql_libs) $(sql_libs)
 node_libs = libnode.a libconsole.a libgateway.a libmaster.a libreplica.a libhttp.a libtransaction.a libfederation.a \
 	libgzarchive.a libbucket.a $(query_libs) libstore.a libwal.a libwire.a $(base_libs) \
@@ -38,6 +38,7 @@ include common/wire/sources.am
 include common/sql/sources.am
 include common/api/sources.am
 include common/feed/sources.am
+include common/partition/sources.am
 include common/query/sources.am
 include common/transaction/sources.am
 include common/client/sources.am

@@ -78,6 +78,7 @@ struct query_request {
 	const struct query_request
 	    *asked; /* the client's, for which this one stands in: its fingerprint counts; NULL: none */
 	const struct query_copies *copies; /* rows of other nodes that the writer needs (copies.h); NULL: none */
+	const struct partition_claim *claim; /* what it was planned to touch in a group of partitions; NULL: no plan */
 	const atomic_bool *cancelled;      /* stops and undoes a write that is executing; NULL: nothing does */
 	void *document;                    /* private: the memory that query_request_free() frees; NULL in a copy */
 };

@@ -175,6 +175,8 @@ void query_conn_free(struct query_conn *c)
 	db = c->db;
 	if (conn_in_transaction(c))
 		conn_rollback(c);
+	if (c->planner != NULL)
+		c->free_planner(c->planner);
 	capture_stop(c);
 	release(c);
 	rc = sqlite3_close(db);

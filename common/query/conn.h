@@ -61,6 +61,9 @@ struct query_conn {
 	bool has_capture_table;          /* the virtual table of capture.c is registered */
 	conn_row_hook *row_hook;         /* shares the preupdate hook with the capture; NULL: none */
 	void *row_hook_arg;
+	struct conn_group *group;        /* the catalog and the row check of a partition; NULL until it is needed */
+	struct planner *planner;         /* federation/partition/plan.h; NULL until it is needed */
+	void (*free_planner)(struct planner *p);
 	bool foreign_keys_failed;        /* the running write failed because of a foreign key */
 	bool in_batch; /* between query_batch_begin() and commit or rollback, even when SQLite lost the transaction */
 };

@@ -23,8 +23,10 @@ common/bucket                  common/client
 common/archive                 common/wal common/store common/bucket
 common/http                    common/auth common/api
 common/feed                    common/sql common/api
+common/partition               common/auth common/sql common/api
 common/query/functions         common/sql common/api
 common/query                   common/auth common/sql common/api common/feed common/query/functions
+common/query                   common/partition
 common/query/diagnostics       common/sql common/api common/query
 common/query/dump              common/sql common/query
 common/rows                    common/api common/query
@@ -37,15 +39,24 @@ federation/schema              federation/plan
 federation/scan                common/sql common/query common/rows federation/schema
 federation                     common/sql common/api common/client common/query common/rows federation/plan
 federation                     federation/schema federation/scan
+federation/partition           common/auth common/sql common/api common/client common/partition common/query/functions
+federation/partition           common/query common/rows federation/plan federation/schema federation/scan federation
+master/partition               common/auth common/sql common/api common/store common/partition common/query/functions
+master/partition               common/query common/rows common/transaction
 master/snapshot                common/wire
 master/replication             common/wal common/store common/wire master/snapshot
 master/index                   common/sql common/store common/query
 master/writer                  common/sql common/api common/store common/query common/query/dump common/rows
 master/writer                  common/feed common/transaction master/index
+master/writer                  common/partition master/partition
 replica                        common/api common/wal common/store common/query/functions common/query common/wire
 gateway                        common/api common/store common/client common/http common/query common/query/diagnostics
 gateway                        common/query/dump common/rows common/transaction common/wire federation/plan federation
 gateway                        common/feed master/replication master/writer replica
+gateway                        common/partition federation/partition
+gateway/partition              common/auth common/sql common/api common/store common/client common/http common/feed
+gateway/partition              common/partition common/query common/rows common/transaction federation/plan
+gateway/partition              federation/schema federation federation/partition master/partition master/writer gateway
 master                         common/store common/wire master/replication master/writer
 gateway/dialects               common/auth common/sql common/api common/http common/rows gateway master
 gateway/live                   common/auth common/api common/store common/http common/query common/feed gateway

@@ -1,0 +1,186 @@
+/* catalog.c - see catalog.h. */
+#include "common/partition/catalog.h"
+
+#include <stdlib.h>
+
+#include "common/base/array.h"
+
+#define GROUP_SQL      "SELECT version, self, owners FROM _grizzly_group"
+#define PARTITIONS_SQL "SELECT number, addresses, cluster_id, moving FROM _grizzly_partitions"
+/* A primary key without an index is the rowid. */
+#define TABLES_SQL                                                                                                     \
+	"SELECT t.name, t.kind = 'copied', k.name, k.cid, "                                                            \
+	"iif(k.type = 'ANY' AND (SELECT strict FROM pragma_table_list(t.name) WHERE schema = 'main'), '', k.type), "   \
+	"i.name, ifnull(i.cid, -1) FROM _grizzly_tables t "                                                            \
+	"LEFT JOIN pragma_table_xinfo(t.name, 'main') k ON k.name = t.key COLLATE NOCASE "                             \
+	"LEFT JOIN pragma_table_xinfo(t.name, 'main') i ON t.kind = 'partitioned' AND i.pk = 1 AND NOT EXISTS "        \
+	"(SELECT 1 FROM pragma_index_list(t.name, 'main') WHERE origin = 'pk') ORDER BY t.name"
+
+/* False: memory is short. */
+static bool copy_text(char **out, sqlite3_stmt *row, int column)
+{
+	const char *text = (const char *)sqlite3_column_text(row, column);
+
+	*out = text != NULL ? strdup(text) : NULL;
+	return *out != NULL || sqlite3_column_type(row, column) == SQLITE_NULL;
+}
+
+static bool copy_blob(uint8_t *out, size_t size, sqlite3_stmt *row, int column)
+{
+	const void *blob = sqlite3_column_blob(row, column);
+
+	if (blob == NULL || (size_t)sqlite3_column_bytes(row, column) != size)
+		return false;
+	memcpy(out, blob, size);
+	return true;
+}
+
+static int take_group(struct catalog *c, sqlite3_stmt *row)
+{
+	c->version = (uint64_t)sqlite3_column_int64(row, 0);
+	c->self = (unsigned)sqlite3_column_int(row, 1);
+	return copy_blob(c->owners, sizeof(c->owners), row, 2) ? SQLITE_OK : SQLITE_CORRUPT;
+}
+
+static int take_partition(struct catalog *c, sqlite3_stmt *row)
+{
+	int64_t number = sqlite3_column_int64(row, 0);
+	struct catalog_partition *p;
+
+	if (number < 1 || number > PARTITIONS_MAX)
+		return SQLITE_CORRUPT;
+	p = &c->partitions[number];
+	partition_set_add(&c->members, (unsigned)number);
+	p->is_moving = sqlite3_column_int(row, 3) != 0;
+	if (!copy_blob(p->cluster_id, sizeof(p->cluster_id), row, 2))
+		return SQLITE_CORRUPT;
+	return copy_text(&p->addresses, row, 1) ? SQLITE_OK : SQLITE_NOMEM;
+}
+
+static int take_table(struct catalog *c, sqlite3_stmt *row)
+{
+	const char *type = (const char *)sqlite3_column_text(row, 4);
+	struct catalog_table *t;
+
+	if (!ARRAY_RESERVE(c->tables, c->table_capacity, c->table_count + 1))
+		return SQLITE_NOMEM;
+	t = &c->tables[c->table_count++];
+	*t = (struct catalog_table){.kind = sqlite3_column_int(row, 1) ? TABLE_COPIED : TABLE_PARTITIONED,
+				    .key_cid = sqlite3_column_int(row, 3),
+				    .affinity = sql_affinity(type != NULL ? type : ""),
+				    .id_cid = sqlite3_column_int(row, 6)};
+	if (!copy_text(&t->name, row, 0) || !copy_text(&t->key, row, 2) || !copy_text(&t->id, row, 5))
+		return SQLITE_NOMEM;
+	return t->kind == TABLE_COPIED || t->key != NULL ? SQLITE_OK : SQLITE_CORRUPT;
+}
+
+static int read_rows(struct catalog *c, sqlite3 *db, const char *sql, int (*take)(struct catalog *, sqlite3_stmt *))
+{
+	sqlite3_stmt *stmt;
+	int rc = sqlite3_prepare_v2(db, sql, -1, &stmt, NULL);
+
+	while (rc == SQLITE_OK && (rc = sqlite3_step(stmt)) == SQLITE_ROW)
+		rc = take(c, stmt);
+	sqlite3_finalize(stmt); /* repeats the step's error */
+	return rc == SQLITE_DONE ? SQLITE_OK : rc;
+}
+
+static int count_row(struct catalog *c, sqlite3_stmt *row)
+{
+	(void)row;
+	c->references++;
+	return SQLITE_OK;
+}
+
+static bool is_consistent(const struct catalog *c)
+{
+	for (unsigned bucket = 0; bucket < PARTITION_BUCKETS; bucket++)
+		if (c->owners[bucket] > PARTITIONS_MAX || !partition_set_has(c->members, c->owners[bucket]))
+			return false;
+	return c->self >= 1 && c->self <= PARTITIONS_MAX;
+}
+
+int catalog_read(sqlite3 *db, struct catalog **out)
+{
+	struct catalog *c = calloc(1, sizeof(*c));
+	int rc = c != NULL
+		     ? read_rows(c, db, "SELECT 1 FROM main.sqlite_schema WHERE name = '_grizzly_group'", count_row)
+		     : SQLITE_NOMEM;
+
+	*out = NULL;
+	if (rc != SQLITE_OK || c->references == 0) {
+		free(c);
+		return rc;
+	}
+	rc = read_rows(c, db, GROUP_SQL, take_group);
+	if (rc == SQLITE_OK)
+		rc = read_rows(c, db, PARTITIONS_SQL, take_partition);
+	if (rc == SQLITE_OK)
+		rc = read_rows(c, db, TABLES_SQL, take_table);
+	if (rc == SQLITE_OK && !is_consistent(c))
+		rc = SQLITE_CORRUPT;
+	if (rc == SQLITE_OK)
+		*out = c;
+	else
+		catalog_unref(c);
+	return rc;
+}
+
+struct catalog *catalog_ref(const struct catalog *c)
+{
+	struct catalog *shared = (struct catalog *)(uintptr_t)c;
+
+	atomic_fetch_add(&shared->references, 1);
+	return shared;
+}
+
+void catalog_unref(struct catalog *c)
+{
+	if (c == NULL || atomic_fetch_sub(&c->references, 1) > 1)
+		return;
+	for (unsigned p = 0; (p = partition_set_next(c->members, p)) != 0;)
+		free(c->partitions[p].addresses);
+	for (size_t i = 0; i < c->table_count; i++) {
+		free(c->tables[i].name);
+		free(c->tables[i].key);
+		free(c->tables[i].id);
+	}
+	free(c->tables);
+	free(c);
+}
+
+static int compare_name(const void *name, const void *table)
+{
+	return sqlite3_stricmp(name, ((const struct catalog_table *)table)->name);
+}
+
+const struct catalog_table *catalog_find_table(const struct catalog *c, const char *name)
+{
+	return c->table_count > 0 ? bsearch(name, c->tables, c->table_count, sizeof(*c->tables), compare_name) : NULL;
+}
+
+struct partition_set catalog_partitions_of(const struct catalog *c, const struct partition_claim *claim)
+{
+	struct partition_set set = {0};
+
+	if (claim->all)
+		return c->members;
+	if (claim->ordinary)
+		partition_set_add(&set, 1);
+	for (size_t i = 0; i < claim->count; i++)
+		partition_set_add(&set, catalog_owner(c, claim->keys[i]));
+	return set;
+}
+
+bool catalog_add_part(const struct catalog *c, const struct partition_claim *whole, unsigned partition,
+		      struct partition_claim *part)
+{
+	part->version = c->version;
+	if (whole->all)
+		claim_set_all(part);
+	part->ordinary = part->ordinary || (whole->ordinary && partition == 1);
+	for (size_t i = 0; i < whole->count; i++)
+		if (catalog_owner(c, whole->keys[i]) == partition && !claim_add_key(part, whole->keys[i]))
+			return false;
+	return true;
+}

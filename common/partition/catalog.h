@@ -1,0 +1,80 @@
+/*
+ * catalog.h - which partitions a group has, which buckets each owns, and how each table is spread.
+ *
+ * The catalog is rows in every partition; only `self` and `clock` differ between them. It changes only in a transaction
+ * that locks all partitions, and each change, or any DDL, raises its version. A database without these tables is a
+ * plain cluster. A struct catalog is an immutable, reference-counted copy of the rows, so any thread may use it.
+ */
+#ifndef GRIZZLY_COMMON_PARTITION_CATALOG_H
+#define GRIZZLY_COMMON_PARTITION_CATALOG_H
+
+#include <stdatomic.h>
+
+#include "common/partition/claim.h"
+#include "common/partition/key.h"
+
+/* owners has the number of a partition for each bucket. addresses is "host:port,host:port…". kind is 'partitioned' or
+ * 'copied'; ordinary tables have no row. */
+#define CATALOG_TABLES_SQL                                                                                             \
+	"CREATE TABLE _grizzly_group(version INTEGER NOT NULL, self INTEGER NOT NULL, clock INTEGER NOT NULL, "        \
+	"owners BLOB NOT NULL);"                                                                                       \
+	"CREATE TABLE _grizzly_partitions(number INTEGER PRIMARY KEY, addresses TEXT NOT NULL, "                       \
+	"cluster_id BLOB NOT NULL, moving INTEGER NOT NULL DEFAULT 0);"                                                \
+	"CREATE TABLE _grizzly_tables(name TEXT PRIMARY KEY COLLATE NOCASE, kind TEXT NOT NULL, key TEXT) "            \
+	"WITHOUT ROWID;"
+
+#define CATALOG_CLUSTER_ID_SIZE 16
+
+enum table_kind { TABLE_ORDINARY, TABLE_PARTITIONED, TABLE_COPIED };
+
+struct catalog_table {
+	char *name;
+	enum table_kind kind;
+	/* The rest is set for a partitioned table. */
+	char *key;                  /* the column's name */
+	int key_cid;                /* its index among all columns, including generated ones */
+	enum sql_affinity affinity; /* of the key: INTEGER, TEXT or BLOB */
+	char *id;                   /* the INTEGER PRIMARY KEY column, whose values the group generates; NULL: none */
+	int id_cid;                 /* -1: none. It may equal key_cid; otherwise a client may not choose the value */
+};
+
+struct catalog_partition {
+	char *addresses; /* NULL: there is no partition of this number. Empty in a group that never had a second one */
+	uint8_t cluster_id[CATALOG_CLUSTER_ID_SIZE];
+	bool is_moving; /* it may have rows of buckets that it does not own */
+};
+
+struct catalog {
+	atomic_uint references;
+	uint64_t version;
+	unsigned self;
+	struct partition_set members;
+	struct catalog_partition partitions[PARTITIONS_MAX + 1]; /* by number */
+	struct catalog_table *tables;                            /* sorted by name, ignoring case */
+	size_t table_count, table_capacity;
+	uint8_t owners[PARTITION_BUCKETS];
+};
+
+/* Reads the catalog that db sees; *out is NULL for a plain cluster. db must be in a transaction, and its authorizer
+ * must allow PRAGMAs. Returns an SQLite result code, SQLITE_CORRUPT for rows that contradict each other. */
+int catalog_read(sqlite3 *db, struct catalog **out);
+
+struct catalog *catalog_ref(const struct catalog *c);
+void catalog_unref(struct catalog *c); /* NULL is fine */
+
+/* NULL for an ordinary table, and for any other name. */
+const struct catalog_table *catalog_find_table(const struct catalog *c, const char *name);
+
+static inline unsigned catalog_owner(const struct catalog *c, uint64_t hash)
+{
+	return c->owners[key_bucket(hash)];
+}
+
+/* The partitions that a claim concerns. */
+struct partition_set catalog_partitions_of(const struct catalog *c, const struct partition_claim *claim);
+
+/* Adds the part of `whole` that concerns one partition to *part. False: memory is short. */
+bool catalog_add_part(const struct catalog *c, const struct partition_claim *whole, unsigned partition,
+		      struct partition_claim *part);
+
+#endif

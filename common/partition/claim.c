@@ -1,0 +1,81 @@
+/* claim.c - see claim.h. */
+#include "common/partition/claim.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#include "common/base/array.h"
+
+/* The index of the first key that is not below hash. */
+static size_t position_of(const struct partition_claim *c, uint64_t hash)
+{
+	size_t low = 0, high = c->count;
+
+	while (low < high) {
+		size_t middle = (low + high) / 2;
+
+		if (c->keys[middle] < hash)
+			low = middle + 1;
+		else
+			high = middle;
+	}
+	return low;
+}
+
+bool claim_has_key(const struct partition_claim *c, uint64_t hash)
+{
+	size_t at = position_of(c, hash);
+
+	return c->all || (at < c->count && c->keys[at] == hash);
+}
+
+void claim_set_all(struct partition_claim *c)
+{
+	c->all = true;
+	c->count = 0;
+}
+
+bool claim_add_key(struct partition_claim *c, uint64_t hash)
+{
+	size_t at = position_of(c, hash);
+
+	if (c->all || (at < c->count && c->keys[at] == hash))
+		return true;
+	if (c->count == CLAIM_KEYS_MAX) {
+		claim_set_all(c);
+		return true;
+	}
+	if (!ARRAY_RESERVE(c->keys, c->capacity, c->count + 1))
+		return false;
+	memmove(c->keys + at + 1, c->keys + at, (c->count++ - at) * sizeof(*c->keys));
+	c->keys[at] = hash;
+	return true;
+}
+
+bool claim_add(struct partition_claim *c, const struct partition_claim *other)
+{
+	if (other->all)
+		claim_set_all(c);
+	c->ordinary = c->ordinary || other->ordinary;
+	for (size_t i = 0; i < other->count; i++)
+		if (!claim_add_key(c, other->keys[i]))
+			return false;
+	return true;
+}
+
+void claim_fini(struct partition_claim *c)
+{
+	free(c->keys);
+	*c = (struct partition_claim){0};
+}
+
+unsigned partition_set_next(struct partition_set s, unsigned after)
+{
+	for (unsigned from = after + 1; from <= PARTITIONS_MAX; from = (from / 64 + 1) * 64) {
+		uint64_t rest = s.bits[from / 64] >> from % 64;
+
+		if (rest != 0)
+			return from + (unsigned)__builtin_ctzll(rest);
+	}
+	return 0;
+}

@@ -1,0 +1,124 @@
+/* key.c - see key.h. */
+#include "common/partition/key.h"
+
+#define XXH_STATIC_LINKING_ONLY /* for a state on the stack */
+#include <xxhash.h>
+
+#include "common/api/typed_value.h"
+
+#define PIECE_BYTES 256
+
+static uint64_t hash_number(char type, uint64_t bits)
+{
+	uint8_t bytes[1 + sizeof(bits)] = {(uint8_t)type};
+
+	store_u64le(bytes + 1, bits);
+	return XXH3_64bits(bytes, sizeof(bytes));
+}
+
+static uint64_t hash_bytes(char type, const char *bytes, size_t len)
+{
+	char piece[PIECE_BYTES] = {type};
+	bool is_short = len < sizeof(piece);
+	size_t used = 1;
+	XXH3_state_t state;
+
+	if (!is_short) {
+		XXH3_INITSTATE(&state);
+		XXH3_64bits_reset(&state);
+	}
+	for (size_t i = 0; i < len; i++) {
+		if (used == sizeof(piece)) {
+			XXH3_64bits_update(&state, piece, used);
+			used = 0;
+		}
+		piece[used++] = type == 't' && bytes[i] >= 'A' && bytes[i] <= 'Z' ? (char)(bytes[i] | 0x20) : bytes[i];
+	}
+	if (is_short)
+		return XXH3_64bits(piece, used);
+	XXH3_64bits_update(&state, piece, used);
+	return XXH3_64bits_digest(&state);
+}
+
+uint64_t key_hash(const struct query_value *v)
+{
+	uint64_t bits;
+	size_t len;
+
+	switch (v->type) {
+	case QUERY_INTEGER:
+		return hash_number('i', (uint64_t)v->integer);
+	case QUERY_REAL:
+		if (isnan(v->real)) /* SQLite stores NULL */
+			break;
+		if (v->real >= -0x1p63 && v->real < 0x1p63 && v->real == (double)(int64_t)v->real)
+			return hash_number('i', (uint64_t)(int64_t)v->real);
+		memcpy(&bits, &v->real, sizeof(bits));
+		return hash_number('r', bits);
+	case QUERY_TEXT:
+		len = v->data.len > 0 ? strnlen(v->data.bytes, v->data.len) : 0;
+		while (len > 0 && v->data.bytes[len - 1] == ' ')
+			len--;
+		return hash_bytes('t', v->data.bytes, len);
+	case QUERY_BLOB:
+		return hash_bytes('b', v->data.bytes, v->data.len);
+	case QUERY_NULL:
+		break;
+	}
+	return hash_bytes('n', NULL, 0);
+}
+
+static bool is_converted(const struct query_value *v, enum sql_affinity affinity)
+{
+	if (affinity == SQL_AFFINITY_TEXT)
+		return v->type == QUERY_INTEGER || (v->type == QUERY_REAL && !isnan(v->real));
+	return affinity == SQL_AFFINITY_INTEGER && v->type == QUERY_TEXT;
+}
+
+int key_hash_value_as(sqlite3_value *value, enum sql_affinity affinity, uint64_t *hash)
+{
+	sqlite3_value *copy = NULL;
+	struct query_value v;
+	bool ok = query_value_from_sqlite(&v, value);
+
+	if (ok && is_converted(&v, affinity)) {
+		copy = sqlite3_value_dup(value);
+		if (copy == NULL)
+			return SQLITE_NOMEM;
+		if (affinity == SQL_AFFINITY_TEXT) {
+			v = (struct query_value){.type = QUERY_TEXT,
+						 .data.bytes = (const char *)sqlite3_value_text(copy)};
+			v.data.len = (size_t)sqlite3_value_bytes(copy);
+			ok = v.data.bytes != NULL;
+		} else {
+			sqlite3_value_numeric_type(copy);
+			ok = query_value_from_sqlite(&v, copy);
+		}
+	}
+	if (ok)
+		*hash = key_hash(&v);
+	sqlite3_value_free(copy);
+	return ok ? SQLITE_OK : SQLITE_NOMEM;
+}
+
+int key_hash_as(sqlite3 *db, const struct query_value *v, enum sql_affinity affinity, uint64_t *hash)
+{
+	sqlite3_stmt *stmt;
+	int rc;
+
+	if (!is_converted(v, affinity)) {
+		*hash = key_hash(v);
+		return SQLITE_OK;
+	}
+	rc = sqlite3_prepare_v2(db, "SELECT ?", -1, &stmt, NULL);
+	if (rc == SQLITE_OK && v->type == QUERY_TEXT)
+		rc = sqlite3_bind_text64(stmt, 1, v->data.len > 0 ? v->data.bytes : "", v->data.len, SQLITE_STATIC,
+					 SQLITE_UTF8);
+	else if (rc == SQLITE_OK)
+		rc = v->type == QUERY_REAL ? sqlite3_bind_double(stmt, 1, v->real)
+					   : sqlite3_bind_int64(stmt, 1, v->integer);
+	if (rc == SQLITE_OK && (rc = sqlite3_step(stmt)) == SQLITE_ROW)
+		rc = key_hash_value_as(sqlite3_column_value(stmt, 0), affinity, hash);
+	sqlite3_finalize(stmt); /* repeats the step's error */
+	return rc;
+}

@@ -1,0 +1,103 @@
+/*
+ * step.h - a step, which is the body of POST /partition, and its reply.
+ *
+ * A transaction over several partitions is a series of steps; docs/partitioning-internals.md has the protocol. Both
+ * messages are binary, and a prepared step is stored in the same form. Pure; the decoders accept any bytes.
+ */
+#ifndef GRIZZLY_COMMON_PARTITION_STEP_H
+#define GRIZZLY_COMMON_PARTITION_STEP_H
+
+#include "common/partition/catalog.h"
+
+enum step_kind {
+	STEP_KIND_OPEN,    /* takes the locks, runs the statements, and rolls them back */
+	STEP_KIND_PREPARE, /* the same, and stores the step: from now on only the decider's outcome ends it */
+	STEP_KIND_DECIDE,  /* at the decider: runs and keeps the statements, and stores the outcome and the receipt */
+	STEP_KIND_FINISH,  /* runs and keeps the stored statements if `commits`, and frees the locks */
+	STEP_KIND_RESOLVE, /* at the decider: returns the outcome, and stores "aborted" if there is none */
+	STEP_KIND_STATUS,  /* at the router: whether it still runs the transaction */
+	STEP_KIND_CLOCK,   /* returns the clock, once the transactions that are prepared with these keys have ended */
+	STEP_KIND_READ,    /* runs `query` at the cut of `stamp` */
+};
+
+/* Identifies one attempt of a transaction. Ids are ordered by time first. */
+struct txn_id {
+	uint64_t time_us, random;
+};
+
+/* One statement, for one partition. */
+struct step_statement {
+	struct query_statement statement;  /* a single statement, with its own parameters */
+	const struct query_copies *copies; /* temporary tables that it reads; NULL: none */
+	unsigned index;                    /* of the client's statement that it belongs to */
+	unsigned piece;                    /* the results of one statement are merged in this order */
+	bool is_everywhere;                /* every partition runs it alike, so one result stands for all */
+	bool is_trusted;                   /* the node's own SQL: no rule for clients holds, and rows are not checked */
+	bool wants_result;
+	uint64_t time_us, seed; /* for the SQL functions of time, and for random() */
+	uint64_t shown;         /* the hash of the result that it had before and must have again; 0: none */
+	int64_t last_rowid, changes, total_changes; /* the counters before it */
+};
+
+struct step {
+	enum step_kind kind;
+	uint8_t cluster_id[CATALOG_CLUSTER_ID_SIZE]; /* of the partition that it is meant for */
+	struct txn_id id;
+	unsigned router, decider;
+	struct partition_claim claim; /* this partition's part, with the catalog's version */
+	enum auth_role role;          /* the client's */
+	bool may_wait;                /* for locks: the transaction holds none in this partition or a higher one */
+	bool commits;                 /* of `finish` */
+	uint64_t stamp;
+	uint64_t timeout_ms;
+	const struct step_statement *statements;
+	size_t statement_count;
+
+	/* Of `decide` and `resolve`, if the request has an id: what the receipt needs. */
+	const char *request_id;
+	uint8_t fingerprint[QUERY_FINGERPRINT_SIZE];
+	const void *other_results; /* the form of the response and the other partitions' results, for results.h */
+	size_t other_results_len;
+
+	/* Of `read` and `open`: the body of a POST /query that reads. It is the rest of the message, so a sender may append
+	 * it to an encoded step. It runs after the statements, and the response is then that of /query, in typed rows. */
+	const char *query;
+	size_t query_len;
+};
+
+/* What one statement has returned. */
+struct step_result {
+	unsigned index, piece;
+	bool is_everywhere, writes;
+	uint64_t shown;
+	int64_t changes, last_rowid;
+	const void *rows; /* one `result` of typed_rows.h; NULL: the statement has no columns */
+	size_t rows_len;
+};
+
+enum step_status {
+	STEP_STATUS_OK,
+	STEP_STATUS_FAILED,    /* `error` says why; also for a partition that did not answer */
+	STEP_STATUS_LOCKED,    /* another transaction has one of the locks */
+	STEP_STATUS_STALE,     /* the catalog has another version */
+	STEP_STATUS_CHANGED,   /* a statement's result differs from its `shown` */
+	STEP_STATUS_COMMITTED, /* the id has this outcome */
+	STEP_STATUS_ABORTED,   /* likewise */
+	STEP_STATUS_FORGOTTEN, /* the id is older than `horizon_us` */
+	STEP_STATUS_REPEATED,  /* the request_id has a receipt, whose response is `answer` */
+};
+
+struct step_reply {
+	enum step_status status;
+	struct query_error error;
+	uint64_t stamp; /* the partition's clock; of a committed transaction, its stamp */
+	uint64_t horizon_us;
+	uint64_t lsn;
+	uint64_t copied_hash; /* of the rows that the statements changed in copied tables */
+	const struct step_result *results;
+	size_t result_count;
+	const void *answer;
+	size_t answer_len;
+};
+
+#endif

@@ -1,0 +1,69 @@
+/*
+ * plan.h - which partitions a statement needs, and how it runs there.
+ *
+ * A planner belongs to one connection and is used by one thread at a time. It follows the connection's schema and
+ * catalog, and caches what it has proved about each SQL text.
+ */
+#ifndef GRIZZLY_FEDERATION_PARTITION_PLAN_H
+#define GRIZZLY_FEDERATION_PARTITION_PLAN_H
+
+#include "common/partition/catalog.h"
+#include "common/query/exec.h"
+#include "common/sql/statement_kind.h"
+
+enum plan_action {
+	PLAN_ANYWHERE, /* a read of copied tables, of the schema or of nothing: any partition runs it as it is */
+	PLAN_ONE,      /* one partition runs it as it is */
+	PLAN_READ,     /* a SELECT over several partitions: read.h */
+	PLAN_EACH,     /* an UPDATE or DELETE that each of several partitions runs on its own rows */
+	PLAN_EVERY,    /* DDL, or a write to a copied table: all partitions run it alike */
+	PLAN_REWRITE,  /* any other write, including an INSERT that needs a generated id: rewrite_write.h */
+	PLAN_CONTROL,  /* BEGIN, COMMIT, a savepoint, or a PRAGMA that holds for the request */
+};
+
+struct statement_plan {
+	struct query_statement statement; /* this statement alone, with its own parameters; the text ends with a NUL */
+	unsigned index;                   /* among the statements of the request */
+	enum sql_kind kind;
+	enum plan_action action;
+	bool writes;
+	bool uses_counters; /* it calls last_insert_rowid(), changes() or total_changes() */
+	/* What it reads and writes, in all partitions. For an INSERT with PLAN_REWRITE this omits the new rows' keys. */
+	struct partition_claim claim;
+	struct partition_set partitions; /* those that the claim concerns */
+	const char *target;              /* the table or view that an INSERT, UPDATE or DELETE names; else NULL */
+};
+
+struct planner;
+
+/* Sets *out to the planner of c, which c owns, brought up to date with what c sees now. NULL: c sees a plain
+ * cluster. */
+enum query_code planner_get(struct query_conn *c, struct planner **out, struct query_error *error);
+
+/* Valid until the planner is next brought up to date; see catalog_ref(). */
+const struct catalog *planner_catalog(const struct planner *p);
+
+/* The connection that has the planner's schema. */
+struct query_conn *planner_conn(const struct planner *p);
+
+/* Makes a planner with its own connection in memory, which has the schema and the catalog but no rows. It serves the
+ * statements that follow DDL in a transaction, on any thread, and planner_apply() executes that DDL on it. */
+enum query_code planner_fork(const struct planner *p, struct planner **out, struct query_error *error);
+enum query_code planner_apply(struct planner *fork, const struct query_statement *ddl, struct query_error *error);
+void planner_free(struct planner *fork); /* NULL is fine */
+
+/* A position between two statements of a request. Zero-initialise it, and set `request`. */
+struct plan_walk {
+	const struct query_request *request;
+	size_t entry, offset, params_taken;
+	unsigned index;
+};
+
+/* Plans the next statement; *out is NULL after the last. It fails as the statement would on one cluster when it is
+ * prepared and bound, or with FORBIDDEN for a form that a group refuses. *out borrows from the request, but not from
+ * the planner, so a walk may go on with another planner. */
+enum query_code plan_next(struct planner *p, struct plan_walk *walk, struct statement_plan **out,
+			  struct query_error *error);
+void statement_plan_free(struct statement_plan *plan); /* NULL is fine */
+
+#endif

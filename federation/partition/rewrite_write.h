@@ -1,0 +1,22 @@
+/*
+ * rewrite_write.h - turns a write that cannot run as it is (PLAN_REWRITE) into statements for single partitions.
+ *
+ * It runs on a federated slow-query thread of the router, whose transaction holds the locks of the plan's claim.
+ */
+#ifndef GRIZZLY_FEDERATION_PARTITION_REWRITE_WRITE_H
+#define GRIZZLY_FEDERATION_PARTITION_REWRITE_WRITE_H
+
+#include "common/partition/step.h"
+#include "federation/partition/read.h"
+
+/* Takes one statement, of which only `statement`, `copies`, `piece` and `is_everywhere` are set, and copies what it
+ * keeps. claim has the keys that the statement touches in that partition. False: memory is short. */
+typedef bool rewritten_fn(void *arg, unsigned partition, const struct step_statement *statement,
+			  const struct partition_claim *claim);
+
+/* Reads what the statement needs through reader, and passes each resulting statement to emit, at least one. */
+enum query_code rewrite_write(const struct group_reader *reader, const struct statement_plan *plan, enum auth_role role,
+			      const struct query_read_limits *limits, rewritten_fn *emit, void *arg,
+			      struct query_error *error);
+
+#endif
