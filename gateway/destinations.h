@@ -29,6 +29,8 @@ void hrana_start(struct front_request *req, uint64_t term);
 void ask_supervisor(struct front_request *req);
 /* forward.c: asks the master, at its HTTP address. */
 void forward_start(struct front_request *req, const char *master_http);
+/* partition/cut_read.c: a federated slow-query thread reads several partitions at one cut, and streams the answer. */
+void read_at_cut(struct front_request *req);
 /* park.c: until the role changes, a moment passes, or its deadline. */
 void park_request(struct front_request *req);
 /* park.c: until this master has its lease or steps down; for commit_timeout_ms at most. */

@@ -16,8 +16,9 @@ enum step_kind {
 	STEP_KIND_FINISH,  /* runs and keeps the stored statements if `commits`, and frees the locks */
 	STEP_KIND_RESOLVE, /* at the decider: returns the outcome, and stores "aborted" if there is none */
 	STEP_KIND_STATUS,  /* at the router: whether it still runs the transaction */
-	STEP_KIND_CLOCK,   /* returns the clock, once the transactions that are prepared with these keys have ended */
-	STEP_KIND_READ,    /* runs `query` at the cut of `stamp` */
+	STEP_KIND_CLOCK,   /* begins the cut `id`, and returns the clock once these keys' prepared transactions end */
+	STEP_KIND_CUT,     /* moves that cut to the clock `stamp`, and learns the outcomes that these keys need */
+	STEP_KIND_READ,    /* runs `query` at that cut */
 };
 
 /* Identifies one attempt of a transaction. Ids are ordered by time first. */
@@ -50,6 +51,8 @@ struct step {
 	bool commits;                 /* of `finish` */
 	uint64_t stamp;
 	uint64_t timeout_ms;
+	uint64_t keep_ms; /* of `clock`, `cut` and `read`: for how long the partition keeps the cut; 0 releases it */
+	bool is_whole;    /* of `cut`: it covers all partitions */
 	const struct step_statement *statements;
 	size_t statement_count;
 
