@@ -165,7 +165,7 @@ static void put_table(void *arg, struct buf *out, const struct federated_ref *re
 	}
 	buf_puts(out, "(");
 	put_select(out, table);
-	buf_puts(out, ")");
+	buf_puts(out, ref->has_bare_alias ? ") AS " : ")"); /* directly after a parenthesis, "over" is a keyword */
 	if (ref->has_alias || ref->is_operand)
 		return;
 	buf_puts(out, " AS ");

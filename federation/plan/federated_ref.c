@@ -137,7 +137,8 @@ void federated_ref_look_behind(struct sql_lexer ahead, const char *sql, struct f
 	}
 	ref->has_alias = is_alias(ahead, &next, ref->written);
 	if (ref->has_alias) {
-		ahead.p = sql_token_is_word(&next, "AS") ? after.end : next.end;
+		ref->has_bare_alias = !sql_token_is_word(&next, "AS");
+		ahead.p = ref->has_bare_alias ? next.end : after.end;
 		sql_token_peek(ahead, &next, &after);
 	}
 	if (sql_token_is_word(&next, "INDEXED") && sql_token_is_word(&after, "BY")) {

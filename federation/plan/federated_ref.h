@@ -21,6 +21,7 @@ struct federated_ref {
 	size_t table_len;
 	size_t statement;      /* which of federated_text.statements it stands in */
 	bool has_alias;        /* one follows: AS x or x */
+	bool has_bare_alias;   /* x without AS */
 	bool has_arguments;    /* in parentheses, before the alias, as of a table-valued function */
 	size_t hint, hint_end; /* INDEXED BY x or NOT INDEXED behind all that; both 0: none */
 	bool is_operand;       /* it stands in x IN host:port@table, where no alias may follow */

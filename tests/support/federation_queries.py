@@ -252,6 +252,7 @@ PLAIN = [
     "SELECT t.weight, count(DISTINCT o.person) AS n FROM {tags} t LEFT JOIN {orders} o ON t.tag = o.item GROUP BY "
     "t.weight",
     # windows
+    "SELECT \"over\".id, p.name FROM {v_orders} over INNER JOIN {people} p ON p.id = \"over\".person",
     "SELECT p.id, o.id AS oid, row_number() OVER (PARTITION BY p.id ORDER BY o.id) AS n FROM {people} p JOIN "
     "{orders} o ON o.person = p.id",
     "SELECT p.id, o.id AS oid, sum(o.qty) OVER (ORDER BY p.id, o.id ROWS BETWEEN 2 PRECEDING AND CURRENT ROW) AS s "

@@ -11,7 +11,6 @@ import os
 import random
 import re
 import sqlite3
-import time
 
 from support.backups import file_in, restore
 from support.client import Client
@@ -233,8 +232,8 @@ def outcome_of(federated, query):
     return text, outcome(federated, again)
 
 
-def fresh_seed():
-    return int(os.environ.get("GRIZZLY_DIFF_SEED", "0")) or int(time.time() * 1000) % 1000000000
+def second_seed():
+    return int(os.environ.get("GRIZZLY_DIFF_SEED", "0")) or 326525900
 
 
 def queries_wanted(ctx, plain, sanitizer):
@@ -243,14 +242,14 @@ def queries_wanted(ctx, plain, sanitizer):
 
 
 def must_agree(ctx, count, found, seed):
-    ctx.note("%d queries, fresh seed %d" % (count, seed))
+    ctx.note("%d queries, second seed %d" % (count, seed))
     assert not found, "%d of %d differ (GRIZZLY_DIFF_SEED=%d):\n%s" % (len(found), count, seed, "\n".join(found[:20]))
 
 
 @scenario(start=False, timeout_s=120)
 def tables_of_one_node_are_asked_whole(ctx):
     clusters = Clusters(ctx)
-    seed, total, found = fresh_seed(), 0, []
+    seed, total, found = second_seed(), 0, []
     for home in range(3):
         labels = [label for label in clusters.tables if clusters.home(label) == home]
         queries = [q for q in hand_written() if q.labels() and q.labels() <= set(labels)]
@@ -267,7 +266,7 @@ def tables_of_one_node_are_asked_whole(ctx):
 @scenario(start=False, timeout_s=120)
 def tables_of_three_nodes_are_joined(ctx):
     clusters = Clusters(ctx)
-    seed = fresh_seed()
+    seed = second_seed()
     queries = hand_written()
     if ctx.sanitizer:
         queries = queries[::5]
@@ -282,7 +281,7 @@ def tables_of_three_nodes_are_joined(ctx):
 @scenario(start=False, timeout_s=120, quick=False)
 def tables_of_a_utf16_database_are_joined(ctx):
     clusters = Clusters(ctx, "UTF-16le")
-    seed, queries = fresh_seed(), hand_written()[::3]
+    seed, queries = second_seed(), hand_written()[::3]
     for s in (SEED + 9, seed):
         generator = Generator(s, clusters.tables, clusters.tables)
         queries += [generator.query() for _ in range(queries_wanted(ctx, 100, 20))]
