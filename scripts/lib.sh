@@ -267,6 +267,14 @@ ensure_programs() {
 	build "$programs_dir" ""
 }
 
+# partition_dirs DIRECTORY: the names of the data directories partition2, partition3, … in it.
+partition_dirs() {
+	local dir
+	for dir in "$1"/partition{[2-9],[1-9][0-9],1[0-9][0-9]}/cluster.json; do
+		[ ! -f "$dir" ] || basename "$(dirname "$dir")"
+	done
+}
+
 # Like ensure_programs, but only looks: 1 when nothing has been built.
 find_programs() {
 	programs_dir=${GRIZZLY_BUILD_DIR:-$(own_build_dir)}

@@ -9,6 +9,7 @@ ready_timeout_s=${GRIZZLY_READY_TIMEOUT_S:-60}
 data_dir=./data
 foreground=no
 joins=no
+partitions=
 run_options=()
 http_port=8080
 bind=127.0.0.1
@@ -18,6 +19,7 @@ print_help() {
 	Usage: scripts/start-cluster.sh [--replicas N] [--data-dir DIR] [--http-port PORT] [--bind ADDRESS] [--foreground]
 	           [--config FILE] [--insecure | --ca-file FILE] [--join HOST:PORT | --standby] [--token-file FILE]
 	           [--peers LIST] [--settings FILE] [--name NAME] [--restore-from URL] [--with-sqlite PREFIX]
+	           [--partitions N]
 
 	Installs missing Debian packages, builds Grizzly in build/ when needed, starts a supervisor with one master and
 	its replicas, and waits until the cluster answers.
@@ -25,6 +27,8 @@ print_help() {
 	  --replicas N      replicas beside the master, 0..30 (2)
 	  --data-dir DIR    the data directory (./data); the first start writes the settings to DIR/cluster.json
 	  --http-port PORT  the cluster's HTTP endpoint (8080); node N uses PORT+N, PORT+100+N and PORT+200+N
+	  --partitions N    a group of N clusters, 1..10 (docs/partitioning.md); partition K is in DIR/partitionK, at
+	                    PORT+10*(K-1). Later starts take them along, and a higher N adds partitions
 	  --bind ADDRESS    the address that all sockets bind to (127.0.0.1)
 	  --foreground      the supervisor stays in this terminal; Ctrl-C stops the cluster
 	  --config FILE     the settings to begin with
@@ -54,7 +58,7 @@ while [ $# -gt 0 ]; do
 	--*=*) # --option=value: the same as two words
 		set -- "${1%%=*}" "${1#*=}" "${@:2}"
 		case $1 in
-		--replicas | --data-dir | --http-port | --name | --bind | --config | --settings | --ca-file | --token-file | --join | --peers | --restore-from | --with-sqlite) ;;
+		--replicas | --partitions | --data-dir | --http-port | --name | --bind | --config | --settings | --ca-file | --token-file | --join | --peers | --restore-from | --with-sqlite) ;;
 		*) usage_error "unknown option: $1=$2" ;;
 		esac
 		;;
@@ -64,6 +68,12 @@ while [ $# -gt 0 ]; do
 		take_value "$1" $#
 		whole_number "$1" "$2" 0 30
 		run_options+=("$1" "$2")
+		shift 2
+		;;
+	--partitions)
+		take_value "$1" $#
+		whole_number "$1" "$2" 1 10
+		partitions=$((10#$2))
 		shift 2
 		;;
 	--data-dir)
@@ -112,6 +122,28 @@ while [ $# -gt 0 ]; do
 	*) usage_error "unknown option: $1" ;;
 	esac
 done
+
+# options_named NAME…: sets `named` to those of run_options, each with its value.
+options_named() {
+	local i
+	named=()
+	for ((i = 0; i < ${#run_options[@]}; i++)); do
+		case ${run_options[i]} in
+		--insecure | --standby) [[ " $* " != *" ${run_options[i]} "* ]] || named+=("${run_options[i]}") ;;
+		*)
+			[[ " $* " != *" ${run_options[i]} "* ]] || named+=("${run_options[@]:i:2}")
+			i=$((i + 1))
+			;;
+		esac
+	done
+}
+
+if [ "${partitions:-1}" -gt 1 ]; then
+	options_named --join --peers --standby --restore-from
+	[ "${#named[@]}" -eq 0 ] || usage_error "--partitions does not go with ${named[0]}; use ADD PARTITION"
+	options_named --replicas
+	[ "${#named[@]}" -eq 0 ] || whole_number "--replicas with --partitions" "${named[-1]}" 0 8
+fi
 
 # tls_text KEY: of the section "tls" in cluster.json, as the supervisor understands it.
 tls_text() {
@@ -176,6 +208,51 @@ print_cluster() {
 	status:   $(shell_word "$programs_dir/grizzly-supervisor") status --data-dir $dir
 	stop:     $(shell_word "$top_dir/scripts/stop-cluster.sh") --data-dir $dir
 	END
+	[ -z "$(partition_dirs "$data_dir")" ] ||
+		run_sql 'SHOW PARTITIONS' | awk -F '|' -v scheme="$scheme" '{ print "partition " $1 ": " scheme "://" $2 }'
+}
+
+run_sql() {
+	"$programs_dir/grizzly" --data-dir "$data_dir" --list --no-header "$1"
+}
+
+# start_partition DIRECTORY OPTION…: starts it with this script, and prints its address.
+start_partition() {
+	GRIZZLY_BUILD_DIR=$programs_dir "$0" --data-dir "$@" | sed -n 's|^endpoint: .*://||p'
+}
+
+# Starts every DIR/partitionK, and creates and adds those that --partitions asks for beyond them.
+start_partitions() {
+	local dir k address members replicas
+	options_named --settings
+	for dir in $(partition_dirs "$data_dir"); do
+		start_partition "$data_dir/$dir" "${named[@]}" >/dev/null || die "the cluster in $data_dir/$dir did not start"
+	done
+	[ -n "$partitions" ] || return 0
+	members=$(run_sql 'SHOW PARTITIONS')
+	[ "$(wc -l <<<"$members")" -le "$partitions" ] ||
+		die "the group has more than $partitions partitions; REMOVE PARTITION makes it smaller"
+	[ "$partitions" -gt 1 ] || return 0
+	replicas=$(($("$programs_dir/grizzly-supervisor" replicas --data-dir "$data_dir" | grep -c '^node[0-9]') - 1))
+	[ "$replicas" -le 8 ] || die "--partitions needs 10 ports for each partition, so at most 8 replicas"
+	options_named --bind --config --settings --ca-file --insecure --name
+	for ((k = 2; k <= partitions && $(wc -l <<<"$members") < partitions; k++)); do
+		address=$(start_partition "$data_dir/partition$k" "${named[@]}" --replicas "$replicas" \
+			--http-port $((${endpoint##*:} + 10 * (k - 1))) --token-file "$data_dir/token") ||
+			die "partition $k did not start"
+		[[ $members == *"|$address|"* ]] || run_sql "ADD PARTITION $address" >/dev/null || die "partition $k was not added"
+		members=$(run_sql 'SHOW PARTITIONS')
+	done
+	[[ $members == *'|up|0|'* ]] || return 0
+	run_sql 'REBALANCE PARTITIONS' >/dev/null || die "the buckets were not rebalanced"
+	local give_up=$((SECONDS + ready_timeout_s))
+	while [[ $(run_sql 'SHOW PARTITIONS') =~ \|(moving\||up\|0\|) ]]; do
+		if [ "$SECONDS" -ge "$give_up" ]; then
+			say "rows are still moving to the new partitions; SHOW PARTITIONS shows the progress"
+			return 0
+		fi
+		sleep 0.05
+	done
 }
 
 show_logs() {
@@ -261,6 +338,7 @@ if is_running; then
 		"$programs_dir/grizzly-supervisor" run --data-dir "$data_dir" "${run_options[@]}" --daemon
 	fi
 	wait_until_ready || die "a cluster runs in $data_dir but does not answer; see $data_dir/log"
+	start_partitions
 	say "the cluster in $data_dir is running already"
 	print_cluster
 	exit 0
@@ -269,9 +347,15 @@ fi
 if [ "$foreground" = yes ]; then
 	(
 		if wait_until_ready; then
+			start_partitions
 			print_cluster
 		fi
 	) &
+	if [ "${partitions:-1}" -gt 1 ] || [ -n "$(partition_dirs "$data_dir")" ]; then
+		trap '"$top_dir/scripts/stop-cluster.sh" --data-dir "$data_dir" >/dev/null' EXIT
+		"$programs_dir/grizzly-supervisor" run --data-dir "$data_dir" "${run_options[@]}"
+		exit
+	fi
 	exec "$programs_dir/grizzly-supervisor" run --data-dir "$data_dir" "${run_options[@]}"
 fi
 
@@ -280,5 +364,6 @@ if ! wait_until_ready; then
 	show_logs
 	die "the cluster started but is not ready; stop it with scripts/stop-cluster.sh --data-dir $(shell_word "$data_dir")"
 fi
+start_partitions
 say "the cluster is ready"
 print_cluster

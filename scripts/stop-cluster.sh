@@ -13,6 +13,7 @@ print_help() {
 	Usage: scripts/stop-cluster.sh [--data-dir DIR] [--all]
 
 	Stops the supervisor and every node of the cluster in DIR (./data): requests under way are answered first.
+	It also stops the partitions in DIR/partition2, DIR/partition3 and so on.
 	With several hosts it stops this host only, after a switchover if the master is here; --all stops every host.
 	Exit codes: 0 stopped or not running, 1 failed, 2 bad options.
 	END
@@ -59,9 +60,14 @@ if [ ! -d "$data_dir" ]; then
 	say "no cluster runs in $data_dir"
 	exit 0
 fi
+failed=
+for dir in $(partition_dirs "$data_dir"); do
+	"$0" --data-dir "$data_dir/$dir" "${stop_options[@]}" || failed+=" $dir"
+done
 if ! find_programs; then
 	still=$(running_pids)
 	[ -z "$still" ] || die "the cluster in $data_dir runs (pids $still), but $programs_dir has no grizzly-supervisor to stop it"
+	[ -z "$failed" ] || die "not stopped:$failed"
 	say "no cluster runs in $data_dir"
 	exit 0
 fi
@@ -73,3 +79,4 @@ case $code:$said in
 0:*) say "the cluster in $data_dir is stopped" ;;
 *) die "the cluster in $data_dir could not be stopped (exit code $code)" ;;
 esac
+[ -z "$failed" ] || die "not stopped:$failed"
