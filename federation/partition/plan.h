@@ -27,7 +27,8 @@ struct statement_plan {
 	enum sql_kind kind;
 	enum plan_action action;
 	bool writes;
-	bool uses_counters; /* it calls last_insert_rowid(), changes() or total_changes() */
+	bool uses_counters;  /* it calls last_insert_rowid(), changes() or total_changes() */
+	bool changes_schema; /* later statements need planner_apply(); also for a temporary table, with PLAN_ONE */
 	/* What it reads and writes, in all partitions. For an INSERT with PLAN_REWRITE this omits the new rows' keys. */
 	struct partition_claim claim;
 	struct partition_set partitions; /* those that the claim concerns */
@@ -47,7 +48,8 @@ const struct catalog *planner_catalog(const struct planner *p);
 struct query_conn *planner_conn(const struct planner *p);
 
 /* Makes a planner with its own connection in memory, which has the schema and the catalog but no rows. It serves the
- * statements that follow DDL in a transaction, on any thread, and planner_apply() executes that DDL on it. */
+ * statements that follow DDL in a transaction, on any thread, and planner_apply() executes that DDL on it. It also
+ * takes the statements with PLAN_CONTROL, so that a ROLLBACK undoes the DDL. */
 enum query_code planner_fork(const struct planner *p, struct planner **out, struct query_error *error);
 enum query_code planner_apply(struct planner *fork, const struct query_statement *ddl, struct query_error *error);
 void planner_free(struct planner *fork); /* NULL is fine */
@@ -65,5 +67,13 @@ struct plan_walk {
 enum query_code plan_next(struct planner *p, struct plan_walk *walk, struct statement_plan **out,
 			  struct query_error *error);
 void statement_plan_free(struct statement_plan *plan); /* NULL is fine */
+
+/* Whether each row of the SELECT comes from rows with one key: that of the root, a partitioned table. So the SELECT
+ * reads no ordinary table, and all its other scans of partitioned tables follow the root. sql[start] to sql[end - 1] is
+ * the root's name, including any "main."; has_alias says that an alias follows it. False also if memory is short. */
+bool planner_follows_root(struct planner *p, const char *sql, size_t len, size_t start, size_t end, bool has_alias);
+
+/* For group_hooks: proves that each trigger of a partitioned table stays on its row's key. */
+enum query_code planner_check_triggers(struct query_conn *c, const struct catalog *catalog, struct query_error *error);
 
 #endif
