@@ -5,7 +5,10 @@
 
 #include "common/base/array.h"
 
-#define GROUP_SQL      "SELECT version, self, owners FROM _grizzly_group"
+#define GROUP_SQL "SELECT version, self, owners FROM _grizzly_group"
+#define LAYOUT_SQL                                                                                                     \
+	"SELECT ifnull(targets, owners), leaving, ifnull(last_number, 1) FROM _grizzly_group LEFT JOIN "               \
+	"_grizzly_layout"
 #define PARTITIONS_SQL "SELECT number, addresses, cluster_id, moving FROM _grizzly_partitions"
 /* A primary key without an index is the rowid. */
 #define TABLES_SQL                                                                                                     \
@@ -40,6 +43,13 @@ static int take_group(struct catalog *c, sqlite3_stmt *row)
 	c->version = (uint64_t)sqlite3_column_int64(row, 0);
 	c->self = (unsigned)sqlite3_column_int(row, 1);
 	return copy_blob(c->owners, sizeof(c->owners), row, 2) ? SQLITE_OK : SQLITE_CORRUPT;
+}
+
+static int take_layout(struct catalog *c, sqlite3_stmt *row)
+{
+	c->leaving = (unsigned)sqlite3_column_int(row, 1);
+	c->last_number = (unsigned)sqlite3_column_int(row, 2);
+	return copy_blob(c->targets, sizeof(c->targets), row, 0) ? SQLITE_OK : SQLITE_CORRUPT;
 }
 
 static int take_partition(struct catalog *c, sqlite3_stmt *row)
@@ -95,9 +105,10 @@ static int count_row(struct catalog *c, sqlite3_stmt *row)
 static bool is_consistent(const struct catalog *c)
 {
 	for (unsigned bucket = 0; bucket < PARTITION_BUCKETS; bucket++)
-		if (c->owners[bucket] > PARTITIONS_MAX || !partition_set_has(c->members, c->owners[bucket]))
+		if (c->owners[bucket] > PARTITIONS_MAX || !partition_set_has(c->members, c->owners[bucket]) ||
+		    c->targets[bucket] > PARTITIONS_MAX || !partition_set_has(c->members, c->targets[bucket]))
 			return false;
-	return c->self >= 1 && c->self <= PARTITIONS_MAX;
+	return c->leaving <= PARTITIONS_MAX && c->self >= 1 && c->self <= PARTITIONS_MAX;
 }
 
 int catalog_read(sqlite3 *db, struct catalog **out)
@@ -113,6 +124,8 @@ int catalog_read(sqlite3 *db, struct catalog **out)
 		return rc;
 	}
 	rc = read_rows(c, db, GROUP_SQL, take_group);
+	if (rc == SQLITE_OK)
+		rc = read_rows(c, db, LAYOUT_SQL, take_layout);
 	if (rc == SQLITE_OK)
 		rc = read_rows(c, db, PARTITIONS_SQL, take_partition);
 	if (rc == SQLITE_OK)

@@ -13,6 +13,14 @@
 #include "common/partition/claim.h"
 #include "common/partition/key.h"
 
+/* Each has one row at most. _grizzly_layout belongs to the catalog. The others belong to one partition: how far it is
+ * in sending its rows (gateway/partition/move.c), and the last piece that it has received
+ * (master/partition/intake.c). */
+#define CATALOG_MOVES_SQL                                                                                              \
+	"CREATE TABLE _grizzly_layout(targets, leaving, last_number);"                                                 \
+	"CREATE TABLE _grizzly_progress(epoch, event, receipt, position, scanned);"                                    \
+	"CREATE TABLE _grizzly_intake(epoch, term, seq, pieces);"
+
 /* owners has the number of a partition for each bucket. addresses is "host:port,host:port…". kind is 'partitioned' or
  * 'copied'; ordinary tables have no row. */
 #define CATALOG_TABLES_SQL                                                                                             \
@@ -21,7 +29,7 @@
 	"CREATE TABLE _grizzly_partitions(number INTEGER PRIMARY KEY, addresses TEXT NOT NULL, "                       \
 	"cluster_id BLOB NOT NULL, moving INTEGER NOT NULL DEFAULT 0);"                                                \
 	"CREATE TABLE _grizzly_tables(name TEXT PRIMARY KEY COLLATE NOCASE, kind TEXT NOT NULL, key TEXT) "            \
-	"WITHOUT ROWID;"
+	"WITHOUT ROWID;" CATALOG_MOVES_SQL
 
 #define CATALOG_CLUSTER_ID_SIZE 16
 
@@ -53,6 +61,9 @@ struct catalog {
 	struct catalog_table *tables;                            /* sorted by name, ignoring case */
 	size_t table_count, table_capacity;
 	uint8_t owners[PARTITION_BUCKETS];
+	uint8_t targets[PARTITION_BUCKETS]; /* the owners after the move; without one, the same */
+	unsigned leaving;                   /* the partition that is removed after the move; 0: none */
+	unsigned last_number;               /* the highest that a partition has ever had; numbers are not reused */
 };
 
 /* Reads the catalog that db sees; *out is NULL for a plain cluster. db must be in a transaction, and its authorizer

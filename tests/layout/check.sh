@@ -23,7 +23,7 @@ common/bucket                  common/client
 common/archive                 common/wal common/store common/bucket
 common/http                    common/auth common/api
 common/feed                    common/sql common/api
-common/partition               common/auth common/sql common/api
+common/partition               common/auth common/sql common/api common/feed
 common/query/functions         common/sql common/api
 common/query                   common/auth common/sql common/api common/feed common/query/functions
 common/query                   common/partition
