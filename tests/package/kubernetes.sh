@@ -10,7 +10,7 @@ set -euo pipefail
 # shellcheck source=scripts/lib.sh
 . "$(dirname "${BASH_SOURCE[0]}")/../../scripts/lib.sh"
 
-all_steps=(upgrade rollback certificate eviction pods volume scale recover bucket mutual_tls)
+all_steps=(upgrade rollback certificate eviction pods volume scale partitions recover bucket mutual_tls)
 steps=()
 failed=()
 image=
@@ -38,6 +38,7 @@ print_help() {
 	  pods         all pods are deleted at once
 	  volume       a host loses its volume
 	  scale        3, 5, 1 and 3 hosts, with the volumes kept
+	  partitions   1, 3, 2 and 1 partitions, with a partitioned table
 	  recover      two hosts lose their volumes, and recover restarts the cluster
 	  bucket       everything is deleted, and a new installation starts from the bucket
 	  mutual_tls   the pods become ready when clients need a certificate
@@ -338,6 +339,26 @@ step_scale() {
 }
 
 # This step follows docs/kubernetes.md.
+# has_partitions N: that many partitions are up and own buckets, and the table p is whole.
+has_partitions() {
+	local shown
+	shown=$(sql "SHOW PARTITIONS") && say "$shown" && [ "$(wc -l <<<"$shown")" -eq "$1" ] &&
+		[ "$(grep -c '|up|[1-9]' <<<"$shown")" -eq "$1" ] && [ "$(sql "SELECT count(*), sum(k) FROM p")" = "1000|500500" ]
+}
+
+step_partitions() {
+	local partitions
+	sql "CREATE TABLE p(k INTEGER PRIMARY KEY); ALTER TABLE p PARTITION BY (k);
+		WITH RECURSIVE n(i) AS (VALUES (1) UNION ALL SELECT i + 1 FROM n WHERE i < 1000) INSERT INTO p SELECT i FROM n"
+	for partitions in 3 2 1; do
+		start_writes
+		upgrade --set "partitions=$partitions"
+		await "$partitions partitions" has_partitions "$partitions"
+		await_hosts 3
+		stop_writes
+	done
+}
+
 step_recover() {
 	names_recover() {
 		kube logs db-1 | grep recover

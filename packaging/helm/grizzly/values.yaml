@@ -3,6 +3,9 @@
 # The number of pods, each with one node and one volume. Change it with `helm upgrade`, not with `kubectl scale`.
 hosts: 3
 
+# The number of clusters, each with that many hosts, over which partitioned tables are spread (docs/partitioning.md).
+partitions: 1
+
 # An image that was built from packaging/Dockerfile.
 image: grizzly:local
 imagePullPolicy: ""

@@ -130,3 +130,22 @@ def values_reach_the_objects_unchanged(ctx):
     first, second = (render(ctx, "x" * 52 + last) for last in "ab")
     assert not first.keys() & second.keys()
     assert all(len(name) <= (52 if kind == "StatefulSet" else 63) for kind, name in first)
+
+
+@scenario(start=False, quick=False)
+def each_partition_has_its_own_pods_and_services(ctx):
+    objects = render(ctx, partitions=3, hosts=2, tls={"issuer": "ca"}, settings={"remote": {"allow": ["other:1"]}})
+    names = ["db", "db-p2", "db-p3"]
+    for name in names:
+        for selector in (objects["Service", name]["spec"]["selector"],
+                         objects["Service", name + "-hosts"]["spec"]["selector"],
+                         objects["PodDisruptionBudget", name]["spec"]["selector"]["matchLabels"]):
+            assert [n for n in names if selector.items() <= pod_of(objects, name=n)["metadata"]["labels"].items()] == [
+                name]
+        assert {"name": "settings", "configMap": {"name": "db-settings"}} in pod_of(objects, name=name)["spec"]["volumes"]
+        assert name + ".shop.svc" in objects["Certificate", "db"]["spec"]["dnsNames"]
+    variables = {v["name"]: v.get("value") for v in pod_of(objects, "Job", "db-add")["spec"]["containers"][0]["env"]}
+    assert variables["WANTED"].split(" ") == [objects["ConfigMap", n + "-hosts"]["data"]["peers"] for n in names]
+    assert variables["WANTED"].endswith(" db-p3-0.db-p3-hosts.shop.svc:8080,db-p3-1.db-p3-hosts.shop.svc:8080")
+    assert settings_of(objects)["remote"]["allow"] == ["other:1", "db-*.db-*hosts.shop.svc:8080"]
+    assert ("Job", "db-add") not in render(ctx)

@@ -1,5 +1,22 @@
-{{/* The name of the StatefulSet and of the service. Kubernetes appends 11 characters to it for a label of 63. */}}
+{{/* Renders a template for each partition. The argument is a list of the context and the template's name. */}}
+{{- define "grizzly.each" -}}
+{{- range $k := untilStep 1 (add1 (first $).Values.partitions | int) 1 }}
+---
+{{ include (last $) (set (pick (first $) "Values" "Release" "Files") "Suffix" (ternary "" (print "-p" $k) (eq $k 1))) }}
+{{- end -}}
+{{- end -}}
+
+{{/* The name of a partition's StatefulSet and service. Kubernetes appends 11 characters to it for a label of 63. */}}
 {{- define "grizzly.name" -}}
+{{- $name := print (include "grizzly.releaseName" .) (.Suffix | default "") -}}
+{{- if gt (len $name) 52 -}}
+{{- fail (printf "%q is longer than 52 characters: set a shorter fullnameOverride" $name) -}}
+{{- end -}}
+{{- $name -}}
+{{- end -}}
+
+{{/* The name of partition 1, and of the objects that all partitions share. */}}
+{{- define "grizzly.releaseName" -}}
 {{- $name := .Values.fullnameOverride | default .Release.Name -}}
 {{- if not (regexMatch "^[a-z][-a-z0-9]*$" $name) -}}
 {{- fail (printf "a service cannot be named %q: set fullnameOverride to a name that begins with a letter and has no dots" $name) -}}
@@ -17,10 +34,10 @@ app.kubernetes.io/name: grizzly
 app.kubernetes.io/instance: {{ .Release.Name | quote }}
 {{- end -}}
 
-{{/* The labels of the hosts' pods, which the Job's pod must not match. */}}
+{{/* The labels of one partition's pods, which the Jobs' pods must not match. */}}
 {{- define "grizzly.selector" -}}
 {{ include "grizzly.labels" . }}
-app.kubernetes.io/component: host
+app.kubernetes.io/component: host{{ .Suffix | default "" }}
 {{- end -}}
 
 {{/* The metadata of an object. The argument is a list of the context and the suffix of the object's name. */}}
@@ -52,7 +69,7 @@ labels:
 {{- if .Values.tls.secret -}}
 {{ .Values.tls.secret }}
 {{- else if .Values.tls.issuer -}}
-{{ include "grizzly.name" . }}-tls
+{{ include "grizzly.releaseName" . }}-tls
 {{- else if not .Values.insecure -}}
 {{ fail "set tls.secret or tls.issuer, or insecure=true to run without TLS on a trusted network" }}
 {{- end -}}
@@ -68,14 +85,19 @@ labels:
 {{- if include "grizzly.tlsSecret" . -}}
 {{- $tls := dict "cert_file" "/etc/grizzly/tls/tls.crt" "key_file" "/etc/grizzly/tls/tls.key" "ca_file" "/etc/grizzly/tls/ca.crt" -}}
 {{- if .Values.tls.issuer -}}
-{{- $_ := set $tls "member_name" (include "grizzly.domain" .) -}}
+{{- $_ := set $tls "member_name" (include "grizzly.domain" (omit . "Suffix")) -}}
 {{- end -}}
 {{- $settings = dict "tls" $tls -}}
 {{- end -}}
-{{ mergeOverwrite $settings (deepCopy .Values.settings) | toJson }}
+{{- $_ := mergeOverwrite $settings (deepCopy .Values.settings) -}}
+{{- if gt (int .Values.partitions) 1 -}}
+{{- $pods := printf "%[1]s-*.%[1]s-*hosts.%s.svc:%s" (include "grizzly.releaseName" .) .Release.Namespace (include "grizzly.port" .) -}}
+{{- $_ := mergeOverwrite $settings (dict "remote" (dict "allow" (append (dig "remote" "allow" list $settings) $pods))) -}}
+{{- end -}}
+{{ toJson $settings }}
 {{- end -}}
 
-{{/* The fields that the hosts' pods and the Job's pod have in common. */}}
+{{/* The fields that the hosts' pods and the Jobs' pods have in common. */}}
 {{- define "grizzly.pod" -}}
 automountServiceAccountToken: false
 enableServiceLinks: false
@@ -132,5 +154,57 @@ volumeMounts:
 {{- range .Values.extraVolumes }}
 - {{ toJson . }}
 {{- end }}
+{{- end -}}
+{{- end -}}
+
+{{/* A hook that runs a script of files/ with the shell. The argument has context, name, hook, weight, script and env. */}}
+{{- define "grizzly.job" -}}
+{{- with .context -}}
+{{- $scheme := print (include "grizzly.scheme" .) "://" -}}
+apiVersion: batch/v1
+kind: Job
+metadata:
+  {{- include "grizzly.metadata" (list . (print "-" $.name)) | nindent 2 }}
+  annotations:
+    helm.sh/hook: {{ $.hook }}
+    helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded
+    helm.sh/hook-weight: {{ $.weight | default 0 | quote }}
+spec:
+  backoffLimit: 2
+  # The Job must not go on after Helm has given up, which it does after five minutes by default.
+  activeDeadlineSeconds: 280
+  ttlSecondsAfterFinished: 86400
+  template:
+    metadata:
+      labels:
+        {{- include "grizzly.labels" . | nindent 8 }}
+        app.kubernetes.io/component: {{ $.name }}
+    spec:
+      {{- include "grizzly.pod" . | nindent 6 }}
+      restartPolicy: Never
+      containers:
+        - name: {{ $.name }}
+          {{- include "grizzly.container" . | nindent 10 }}
+          workingDir: /tmp
+          command:
+            - sh
+            - -c
+            - |
+              {{- .Files.Get $.script | trim | nindent 14 }}
+          env:
+            {{- range $.env }}
+            - {{ toJson . }}
+            {{- end }}
+            - name: URLS
+              value: {{ print $scheme (include "grizzly.peers" . | replace "," (print "," $scheme)) | quote }}
+            - name: SETTINGS
+              value: {{ pick (include "grizzly.settings" . | fromJson) "tls" | toJson | toJson }}
+            - name: TOKEN_FILE
+              value: /etc/grizzly/token/token
+          resources:
+            requests: {cpu: 10m, memory: 32Mi}
+            limits: {cpu: 500m, memory: 128Mi}
+      volumes:
+        {{- include "grizzly.volumes" (list . true) | nindent 8 }}
 {{- end -}}
 {{- end -}}

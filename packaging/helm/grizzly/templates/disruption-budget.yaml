@@ -1,3 +1,5 @@
+{{- include "grizzly.each" (list . "grizzly.disruptionBudget") }}
+{{- define "grizzly.disruptionBudget" }}
 apiVersion: policy/v1
 kind: PodDisruptionBudget
 metadata:
@@ -8,3 +10,4 @@ spec:
   selector:
     matchLabels:
       {{- include "grizzly.selector" . | nindent 6 }}
+{{- end }}

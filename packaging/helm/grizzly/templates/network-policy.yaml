@@ -7,7 +7,7 @@ metadata:
 spec:
   podSelector:
     matchLabels:
-      {{- include "grizzly.selector" . | nindent 6 }}
+      {{- include "grizzly.labels" . | nindent 6 }}
   policyTypes: [Ingress]
   ingress:
     - ports: [{protocol: TCP, port: {{ $port }}, endPort: {{ add $port 331 }}}]

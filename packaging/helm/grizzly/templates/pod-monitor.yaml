@@ -1,3 +1,5 @@
+{{- include "grizzly.each" (list . "grizzly.podMonitor") }}
+{{- define "grizzly.podMonitor" }}
 {{- if .Values.podMonitor.enabled }}
 {{- $name := include "grizzly.name" . }}
 apiVersion: monitoring.coreos.com/v1
@@ -19,7 +21,7 @@ spec:
         credentials: {name: {{ .Values.podMonitor.tokenSecret | default .Values.token.secret | quote }}, key: token}
       {{- with include "grizzly.tlsSecret" . }}
       tlsConfig:
-        serverName: {{ $name }}.{{ $.Release.Namespace }}.svc
+        serverName: {{ include "grizzly.releaseName" $ }}.{{ $.Release.Namespace }}.svc
         ca:
           secret: {name: {{ quote . }}, key: ca.crt}
       {{- end }}
@@ -28,4 +30,5 @@ spec:
         - {targetLabel: job, replacement: grizzly}
         - {targetLabel: cluster, replacement: {{ .Release.Namespace }}/{{ $name }}}
         - {targetLabel: instance, sourceLabels: [__meta_kubernetes_pod_name]}
+{{- end }}
 {{- end }}

@@ -1,3 +1,5 @@
+{{- include "grizzly.each" (list . "grizzly.services") }}
+{{- define "grizzly.services" }}
 # The service for clients. Every pod forwards to the master, so no label has to follow it.
 apiVersion: v1
 kind: Service
@@ -25,3 +27,4 @@ spec:
     {{- include "grizzly.selector" . | nindent 4 }}
   ports:
     - {name: {{ include "grizzly.scheme" . }}, port: {{ include "grizzly.port" . }}, targetPort: endpoint}
+{{- end }}

@@ -1,4 +1,7 @@
+{{- include "grizzly.each" (list . "grizzly.statefulSet") }}
+{{- define "grizzly.statefulSet" }}
 {{- $name := include "grizzly.name" . }}
+{{- $release := include "grizzly.releaseName" . }}
 {{- $port := include "grizzly.port" . }}
 {{- $settings := include "grizzly.settings" . }}
 {{- $tls := (fromJson $settings).tls | default dict }}
@@ -22,7 +25,7 @@ spec:
         {{- merge (dict "checksum/settings" (sha256sum $settings)) (.Values.podAnnotations | default dict) | toYaml | nindent 8 }}
     spec:
       {{- include "grizzly.pod" . | nindent 6 }}
-      serviceAccountName: {{ .Values.serviceAccount.name | default $name | quote }}
+      serviceAccountName: {{ .Values.serviceAccount.name | default $release | quote }}
       terminationGracePeriodSeconds: {{ div (int .Values.settings.drain_ms) 1000 | add 55 | max 60 }}
       {{- with .Values.affinity }}
       affinity: {{ toJson . }}
@@ -114,7 +117,7 @@ spec:
       volumes:
         {{- include "grizzly.volumes" (list . false) | nindent 8 }}
         - name: settings
-          configMap: {name: {{ $name }}-settings}
+          configMap: {name: {{ $release }}-settings}
         {{- with .Values.archive.secret }}
         - name: archive
           secret:
@@ -134,3 +137,4 @@ spec:
         resources:
           requests:
             storage: {{ .Values.storage.size | quote }}
+{{- end }}

@@ -1,0 +1,60 @@
+#!/bin/sh
+# partitions.sh - makes the group's partitions those of the chart. It can be repeated after a failure.
+#
+# Before an upgrade or a rollback, it removes the partitions whose pods are about to be deleted, and waits until their
+# rows have moved. Afterwards, it adds the new ones and starts to rebalance. It runs in an empty directory, with these
+# variables:
+#   ACTION      remove or add
+#   WANTED      the hosts of each partition that the chart has, as for --peers, with spaces between partitions
+#   PREVIOUS    the number of partitions before the upgrade; not set before the first installation
+#   URLS        the endpoints of partition 1
+#   SETTINGS    the clusters' TLS settings, as JSON
+#   TOKEN_FILE  the first token
+set -eu
+
+if [ "$ACTION" = remove ] && [ "${PREVIOUS:-1}" -le "$(echo "$WANTED" | wc -w)" ]; then
+	echo "no partition has to be removed"
+	exit 0
+fi
+printf '%s\n' "$SETTINGS" >cluster.json
+
+# The pods may still be starting, so a statement is repeated until the Job's deadline.
+query() {
+	until grizzly --data-dir . --url "$URLS" --token-file "$TOKEN_FILE" --list --no-header "$1"; do
+		sleep 2
+	done
+}
+
+# A partition is identified by its headless service, whatever its number of hosts.
+service_of() {
+	echo "$1" | sed 's/^[^.]*\(\.[^.]*\.\).*/\1/'
+}
+
+await_moves() {
+	while query "SHOW PARTITIONS" | grep -v '|up|'; do
+		sleep 2
+	done
+}
+
+if [ "$ACTION" = remove ]; then
+	for row in $(query "SHOW PARTITIONS" | tail -n +2 | cut -d '|' -f 1,2 | tr -d ' ' | tac); do
+		case $WANTED in *"$(service_of "$row")"*) continue ;; esac
+		await_moves
+		while query "SHOW PARTITIONS" | grep "^${row%%|*}|"; do
+			query "REMOVE PARTITION ${row%%|*}"
+			await_moves
+		done
+		echo "removed partition $row"
+	done
+	exit 0
+fi
+
+for hosts in ${WANTED#* }; do
+	query "SHOW PARTITIONS" | grep -qF "$(service_of "$hosts")" && continue
+	await_moves
+	query "ADD PARTITION $hosts"
+	echo "added $hosts"
+done
+if query "SHOW PARTITIONS" | grep -q '|up|0|'; then
+	query "REBALANCE PARTITIONS"
+fi
