@@ -9,6 +9,9 @@
 
 #include "common/partition/catalog.h"
 
+#define STEP_COPIES_DIFFER                                                                                             \
+	"this write gives a copied table different rows in different partitions: let it depend only on copied tables"
+
 enum step_kind {
 	STEP_KIND_OPEN,    /* takes the locks, runs the statements, and rolls them back */
 	STEP_KIND_PREPARE, /* the same, and stores the step: from now on only the decider's outcome ends it */
@@ -35,6 +38,7 @@ struct step_statement {
 	bool is_everywhere;                /* every partition runs it alike, so one result stands for all */
 	bool is_trusted;                   /* the node's own SQL: no rule for clients holds, and rows are not checked */
 	bool wants_result;
+	bool must_fail;         /* it has failed in a stream: it must fail again, and the step goes on */
 	uint64_t time_us, seed; /* for the SQL functions of time, and for random() */
 	uint64_t shown;         /* the hash of the result that it had before and must have again; 0: none */
 	int64_t last_rowid, changes, total_changes; /* the counters before it */
@@ -49,6 +53,9 @@ struct step {
 	enum auth_role role;          /* the client's */
 	bool may_wait;                /* for locks: the transaction holds none in this partition or a higher one */
 	bool commits;                 /* of `finish` */
+	bool qualifies_columns;       /* as in struct query_request */
+	bool has_copied_hash;         /* `decide` fails with STEP_COPIES_DIFFER unless its own hash is copied_hash */
+	uint64_t copied_hash;
 	uint64_t stamp;
 	uint64_t timeout_ms;
 	uint64_t keep_ms; /* of `clock`, `cut` and `read`: for how long the partition keeps the cut; 0 releases it */
@@ -73,8 +80,9 @@ struct step_result {
 	unsigned index, piece;
 	bool is_everywhere, writes;
 	uint64_t shown;
-	int64_t changes, last_rowid;
-	const void *rows; /* one `result` of typed_rows.h; NULL: the statement has no columns */
+	int64_t changes, last_rowid; /* as in a response: 0 unless this statement has changed or inserted rows */
+	int64_t total_changes;       /* by this statement, with its triggers */
+	const void *rows;            /* one `result` of typed_rows.h; NULL: the statement has no columns */
 	size_t rows_len;
 };
 

@@ -29,7 +29,7 @@ common/query                   common/auth common/sql common/api common/feed com
 common/query                   common/partition
 common/query/diagnostics       common/sql common/api common/query
 common/query/dump              common/sql common/query
-common/rows                    common/api common/query
+common/rows                    common/api common/partition common/query
 common/transaction             common/sql common/api common/store common/query common/rows
 common/wire                    common/auth common/wal
 console                        common/http

@@ -1,0 +1,25 @@
+/*
+ * results.h - merges the results that partitions have returned (step.h) into the response to the client.
+ *
+ * The router collects results in a list, which is a buffer that it also sends to the decider. The decider adds its own
+ * results for the receipt, so both write the same bytes, and these are the bytes that one cluster writes (run.c).
+ * Pure; a list may contain any bytes.
+ */
+#ifndef GRIZZLY_COMMON_ROWS_RESULTS_H
+#define GRIZZLY_COMMON_ROWS_RESULTS_H
+
+#include "common/partition/step.h"
+
+/* Empties the list, and notes in which form the request wants its response. */
+void results_begin(struct buf *list, const struct query_request *request);
+void results_add(struct buf *list, const struct step_result *result);
+
+/* Appends the response up to its trailer, for the results in the list and `count` more. */
+enum query_code results_put_response(struct buf *out, const void *list, size_t len, const struct step_result *more,
+				     size_t count, struct query_error *error);
+
+/* Merges all results of one statement. merged->rows points into `rows`, which is cleared first. */
+enum query_code results_merge(struct step_result *merged, struct buf *rows, const void *list, size_t len,
+			      struct query_error *error);
+
+#endif
