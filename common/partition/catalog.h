@@ -25,7 +25,7 @@
  * 'copied'; ordinary tables have no row. */
 #define CATALOG_TABLES_SQL                                                                                             \
 	"CREATE TABLE _grizzly_group(version INTEGER NOT NULL, self INTEGER NOT NULL, clock INTEGER NOT NULL, "        \
-	"owners BLOB NOT NULL);"                                                                                       \
+	"owners BLOB NOT NULL, ids INTEGER NOT NULL DEFAULT 0);"                                                       \
 	"CREATE TABLE _grizzly_partitions(number INTEGER PRIMARY KEY, addresses TEXT NOT NULL, "                       \
 	"cluster_id BLOB NOT NULL, moving INTEGER NOT NULL DEFAULT 0);"                                                \
 	"CREATE TABLE _grizzly_tables(name TEXT PRIMARY KEY COLLATE NOCASE, kind TEXT NOT NULL, key TEXT) "            \

@@ -11,6 +11,7 @@
 #include "common/query/counters.h"
 #include "common/query/exec.h"
 #include "common/query/functions/guard.h"
+#include "common/query/generated_ids.h"
 #include "common/query/pace.h"
 #include "common/query/functions/random_tape.h"
 #include "common/query/receipts.h"
@@ -48,6 +49,7 @@ struct query_conn {
 	struct pace pace;
 	enum query_pace write_pace; /* see query_set_write_pace() */
 	struct counters counters;
+	struct generated_ids ids;
 	struct random_tape *random; /* of the running statement; NULL: it has none */
 	struct statement_cache *cache;
 	sqlite3_stmt *control[CONN_CONTROL_COUNT];

@@ -1,6 +1,10 @@
 /*
  * rewrite_write.h - turns a write that cannot run as it is (PLAN_REWRITE) into statements for single partitions.
  *
+ * One SELECT first reads the rows: the source of an INSERT or CREATE TABLE … AS, or the primary keys and new values of
+ * the rows that an UPDATE or DELETE changes. Each partition then gets a statement that takes its share of these rows
+ * from a parameter, through grizzly_rows().
+ *
  * It runs on a federated slow-query thread of the router, whose transaction holds the locks of the plan's claim.
  */
 #ifndef GRIZZLY_FEDERATION_PARTITION_REWRITE_WRITE_H
@@ -9,12 +13,14 @@
 #include "common/partition/step.h"
 #include "federation/partition/read.h"
 
-/* Takes one statement, of which only `statement`, `copies`, `piece` and `is_everywhere` are set, and copies what it
- * keeps. claim has the keys that the statement touches in that partition. False: memory is short. */
+/* Takes one statement, of which only `statement`, `piece`, `is_everywhere` and `wants_result` are set, and copies what
+ * it keeps. claim has the keys that the statement touches in that partition. keys_are_fixed: the text and parameters of
+ * the client's statement determine them. False: memory is short. */
 typedef bool rewritten_fn(void *arg, unsigned partition, const struct step_statement *statement,
-			  const struct partition_claim *claim);
+			  const struct partition_claim *claim, bool keys_are_fixed);
 
-/* Reads what the statement needs through reader, and passes each resulting statement to emit, at least one. */
+/* Reads what the statement needs through reader, and passes each resulting statement to emit, at least one. To generate
+ * ids it may also ask a partition that is not in reader->partitions. All reads precede the first emit(). */
 enum query_code rewrite_write(const struct group_reader *reader, const struct statement_plan *plan, enum auth_role role,
 			      const struct query_read_limits *limits, rewritten_fn *emit, void *arg,
 			      struct query_error *error);
