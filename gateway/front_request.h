@@ -35,6 +35,12 @@ struct hrana;
 struct live_group;
 struct ship;
 
+/* For how long a request has waited for locked keys, over all its tries (wait_for_locks.c). Zero at first. */
+struct lock_wait {
+	uint64_t since_ms; /* 0: it has not met a lock */
+	uint64_t clock; /* a read waits only for transactions that were prepared up to this clock; 0: not known yet */
+};
+
 enum front_live { FRONT_FOLLOWERS, FRONT_WATCHES, FRONT_LIVE_KINDS };
 
 struct frontend {
@@ -50,6 +56,7 @@ struct frontend {
 	pthread_mutex_t mutex; /* guards workers */
 	LIST_HEAD(, front_worker) workers;
 	atomic_bool stopping;
+	atomic_uint in_doubt; /* partition/recovery.c: prepared transactions whose decider does not answer */
 	atomic_uint live_counts[FRONT_LIVE_KINDS]; /* live/live.c */
 };
 
@@ -87,6 +94,11 @@ struct front_worker {
 	struct request_list waiting;      /* wait_for_lsn.c; oldest first */
 	LIST_HEAD(, front_fetch) fetches; /* front_fetch.c */
 	LIST_HEAD(, forward) forwards;    /* forward.c */
+	struct request_list locked;       /* wait_for_locks.c, as are the next two */
+	struct locks *locks;              /* on conn; NULL until it is needed */
+	uint64_t unlocked_lsn;            /* the last snapshot that had no locks */
+	LIST_HEAD(, step_call) steps;     /* partition/send.c */
+	struct recovery *recovery;        /* partition/recovery.c; NULL on all workers but one */
 	struct ship *ships;               /* federate.c */
 	struct live_group *live;          /* live/live.c; NULL until the first live response */
 	/* Set together with `live`. Called after a commit or a change of role, and finally with `stopping` set. */
@@ -109,6 +121,7 @@ struct front_request {
 	struct federated_request *federated; /* NULL: names no tables of other clusters */
 	struct hrana *hrana;                 /* of REQUEST_STREAM, whose query has only role, name and samples */
 	struct query_load *load;             /* of REQUEST_LOAD, whose query has only role and name */
+	struct step *step;                   /* of REQUEST_STEP, whose query is the step's own, or has no statements */
 	uint64_t started_us;
 	uint64_t parsed_us; /* since when it is understood */
 	uint64_t deadline_ms;
@@ -121,6 +134,9 @@ struct front_request {
 	/* park.c and wait_for_lsn.c */
 	TAILQ_ENTRY(front_request) listed;
 	uint64_t parked_ms; /* when it was first parked; 0: never */
+	/* wait_for_locks.c */
+	struct lock_wait lock_wait;
+	const struct partition_claim *awaited;
 	/* forward.c */
 	unsigned forward_breaks; /* how often the connection broke while the master had it */
 };

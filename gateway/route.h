@@ -33,6 +33,7 @@ enum request_kind {
 	REQUEST_WRITE_STATE,     /* GET /writes/ID: what became of a write */
 	REQUEST_STREAM,          /* a pipeline or cursor of libSQL's protocol */
 	REQUEST_LOAD,            /* an uploaded script or SQLite file */
+	REQUEST_STEP,            /* POST /partition */
 };
 
 struct route_facts {

@@ -3,6 +3,7 @@
  *
  * Invariant: a token leaves remote_access_token() only for an address that an entry of remote.nodes covers, or that is
  * one of this cluster's own as the configuration or the members spell it. Loopback and remote.allow open the door and give no key.
+ * remote_access_partition() gives the cluster's own token for the addresses that an admin has put into the catalog.
  */
 #include "common/client/remote_access.h"
 
@@ -14,6 +15,7 @@
 #include <sys/stat.h>
 
 #include "common/auth/token.h"
+#include "common/base/array.h"
 
 /* A token file's content as it was when last looked at. */
 struct token_cache {
@@ -23,9 +25,17 @@ struct token_cache {
 	char token[REMOTE_TOKEN_MAX]; /* "": nothing is cached */
 };
 
+struct known_partition {
+	char *addresses; /* NULL: it has not been asked */
+	size_t count, current;
+	uint64_t first_failure_ms, last_failure_ms; /* since it last answered; 0: none */
+};
+
 struct known_members {
 	pthread_mutex_t mutex;
 	struct members members;
+	struct known_partition *partitions; /* by number */
+	size_t partition_count, partition_capacity;
 };
 
 struct remote_access {
@@ -278,6 +288,104 @@ enum db_err remote_access_token(struct remote_access *a, const char *address, ch
 			  address);
 }
 
+/* ---- partitions; known->mutex is held in the first three functions */
+
+static void get_address(const struct known_partition *p, size_t index, char out[REMOTE_ADDRESS_MAX])
+{
+	const char *at = p->addresses;
+
+	while (index-- > 0)
+		at = strchr(at, ',') + 1;
+	snprintf(out, REMOTE_ADDRESS_MAX, "%.*s", (int)strcspn(at, ","), at);
+}
+
+/* NULL: memory is short. */
+static struct known_partition *note_partition(struct known_members *known, const struct partition_tries *tries)
+{
+	struct known_partition *p;
+
+	if (!ARRAY_RESERVE(known->partitions, known->partition_capacity, tries->partition + 1))
+		return NULL;
+	while (known->partition_count <= tries->partition)
+		known->partitions[known->partition_count++] = (struct known_partition){0};
+	p = &known->partitions[tries->partition];
+	if (p->addresses != NULL && strcmp(p->addresses, tries->addresses) == 0)
+		return p;
+	free(p->addresses);
+	*p = (struct known_partition){.addresses = strdup(tries->addresses), .count = 1};
+	for (const char *at = tries->addresses; *at != '\0'; at++)
+		p->count += *at == ',';
+	return p->addresses != NULL ? p : NULL;
+}
+
+static bool has_address(const struct known_partition *p, const char *address)
+{
+	char one[REMOTE_ADDRESS_MAX];
+
+	for (size_t i = 0; p->addresses != NULL && i < p->count; i++) {
+		get_address(p, i, one);
+		if (strcmp(one, address) == 0)
+			return true;
+	}
+	return false;
+}
+
+static bool is_partition(struct known_members *known, const char *address)
+{
+	bool found = false;
+
+	pthread_mutex_lock(&known->mutex);
+	for (size_t i = 0; i < known->partition_count && !found; i++)
+		found = has_address(&known->partitions[i], address);
+	pthread_mutex_unlock(&known->mutex);
+	return found;
+}
+
+enum db_err remote_access_partition(struct remote_access *a, struct partition_tries *tries,
+				    char token[REMOTE_TOKEN_MAX], struct errmsg *em)
+{
+	const struct known_partition *p;
+
+	pthread_mutex_lock(&a->known->mutex);
+	if ((p = note_partition(a->known, tries)) != NULL)
+		get_address(p, p->current, tries->address);
+	pthread_mutex_unlock(&a->known->mutex);
+	if (p == NULL)
+		return errmsg_set(em, DB_NOMEM, "out of memory");
+	return token_from(a, &a->own_cache, a->own_token_path, tries->address, token, em);
+}
+
+void remote_access_partition_answered(struct remote_access *a, const struct partition_tries *tries)
+{
+	pthread_mutex_lock(&a->known->mutex);
+	if (tries->partition < a->known->partition_count)
+		a->known->partitions[tries->partition].first_failure_ms = 0;
+	pthread_mutex_unlock(&a->known->mutex);
+}
+
+bool remote_access_partition_failed(struct remote_access *a, struct partition_tries *tries, uint64_t now_ms)
+{
+	enum { MEMORY_MS = 5 * REMOTE_PATIENCE_MS }; /* after so long, the partition may have been back unnoticed */
+	char current[REMOTE_ADDRESS_MAX];
+	struct known_partition *p;
+	bool goes_on = false;
+
+	pthread_mutex_lock(&a->known->mutex);
+	if ((p = note_partition(a->known, tries)) != NULL) {
+		get_address(p, p->current, current);
+		if (strcmp(current, tries->address) == 0) /* otherwise another request has moved on already */
+			p->current = (p->current + 1) % p->count;
+		if (p->first_failure_ms == 0 || now_ms > p->last_failure_ms + MEMORY_MS)
+			p->first_failure_ms = now_ms;
+		p->last_failure_ms = now_ms;
+		goes_on = ++tries->failures < p->count || now_ms < p->first_failure_ms + REMOTE_PATIENCE_MS;
+	}
+	pthread_mutex_unlock(&a->known->mutex);
+	return goes_on;
+}
+
+/* ---- TLS */
+
 void remote_access_set_tls(struct remote_access *a, struct tls_members *tls)
 {
 	a->tls = tls;
@@ -297,6 +405,10 @@ void remote_access_tls(const void *access, const char *address, bool member, str
 		node = &a->config->remote.nodes[i];
 		tls->on = node->tls;
 		tls->ca_file = node->ca_file[0] != '\0' ? node->ca_file : NULL;
+	} else if (config_has_tls(a->config) && is_partition(a->known, address)) {
+		client_tls_own(tls, a->config);
+		tls->loaded = a->tls;
+		tls->cluster_id = NULL;
 	}
 }
 
@@ -366,6 +478,9 @@ void remote_access_free(struct remote_access *a)
 		return;
 	pthread_mutex_destroy(&a->mutex);
 	pthread_mutex_destroy(&a->known->mutex);
+	for (size_t i = 0; i < a->known->partition_count; i++)
+		free(a->known->partitions[i].addresses);
+	free(a->known->partitions);
 	free(a->known);
 	free(a->own);
 	explicit_bzero(a->cache, sizeof(a->cache));

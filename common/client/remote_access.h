@@ -20,6 +20,7 @@
 #include "common/config/config.h"
 #include "common/config/members.h"
 #include "common/client/client_tls.h"
+#include "common/client/remote_pool.h"
 
 #define REMOTE_TOKEN_MAX 257 /* with its NUL */
 
@@ -42,8 +43,25 @@ void remote_access_set_members(struct remote_access *a, const struct members *me
 enum db_err remote_access_token(struct remote_access *a, const char *address, char token[REMOTE_TOKEN_MAX],
 				struct errmsg *em);
 
-/* Fills *tls, how to ask address: member, or an address that is known as this cluster's own, as its members ask each
- * other; one that remote.nodes names as that says; any other without TLS. For http_client_options.tls_of. Any
+/* The tries of one request to a partition of this cluster's group. Set the first two fields, and zero the rest. */
+struct partition_tries {
+	unsigned partition;
+	const char *addresses; /* as in the catalog */
+	unsigned failures;
+	char address[REMOTE_ADDRESS_MAX]; /* of the current try */
+};
+
+/* Sets tries->address to the address that answered last, or to the one after a failed one, and gives the cluster's own
+ * token. The catalog's addresses are always allowed. Send the request with remote_request.at_once. Any thread. */
+enum db_err remote_access_partition(struct remote_access *a, struct partition_tries *tries,
+				    char token[REMOTE_TOKEN_MAX], struct errmsg *em);
+/* Call one of these after each try. The second returns true if another try should follow after a short pause: an
+ * address is still untried, or the partition has failed for less than REMOTE_PATIENCE_MS, as in a failover. */
+void remote_access_partition_answered(struct remote_access *a, const struct partition_tries *tries);
+bool remote_access_partition_failed(struct remote_access *a, struct partition_tries *tries, uint64_t now_ms);
+
+/* Fills *tls, how to ask address: member, or an address of this cluster or of one of its partitions, as its members ask
+ * each other; one that remote.nodes names as that says; any other without TLS. For http_client_options.tls_of. Any
  * thread. */
 void remote_access_tls(const void *access, const char *address, bool member, struct client_tls *tls);
 

@@ -12,6 +12,7 @@
 
 #include "common/partition/claim.h"
 #include "common/partition/key.h"
+#include "common/partition/locks.h"
 
 /* Each has one row at most. _grizzly_layout belongs to the catalog. The others belong to one partition: how far it is
  * in sending its rows (gateway/partition/move.c), and the last piece that it has received
@@ -29,7 +30,7 @@
 	"CREATE TABLE _grizzly_partitions(number INTEGER PRIMARY KEY, addresses TEXT NOT NULL, "                       \
 	"cluster_id BLOB NOT NULL, moving INTEGER NOT NULL DEFAULT 0);"                                                \
 	"CREATE TABLE _grizzly_tables(name TEXT PRIMARY KEY COLLATE NOCASE, kind TEXT NOT NULL, key TEXT) "            \
-	"WITHOUT ROWID;" CATALOG_MOVES_SQL
+	"WITHOUT ROWID;" LOCKS_TABLES_SQL CATALOG_MOVES_SQL
 
 #define CATALOG_CLUSTER_ID_SIZE 16
 

@@ -18,27 +18,26 @@ enum step_kind {
 	STEP_KIND_DECIDE,  /* at the decider: runs and keeps the statements, and stores the outcome and the receipt */
 	STEP_KIND_FINISH,  /* runs and keeps the stored statements if `commits`, and frees the locks */
 	STEP_KIND_RESOLVE, /* at the decider: returns the outcome, and stores "aborted" if there is none */
-	STEP_KIND_STATUS,  /* at the router: whether it still runs the transaction */
+	STEP_KIND_RUN,     /* outside a transaction: runs and keeps the statements, and raises the clock to `stamp` */
+	STEP_KIND_STATUS,  /* at the router: OK if it still runs the transaction, and otherwise ABORTED */
 	STEP_KIND_CLOCK,   /* begins the cut `id`, and returns the clock once these keys' prepared transactions end */
 	STEP_KIND_CUT,     /* moves that cut to the clock `stamp`, and learns the outcomes that these keys need */
 	STEP_KIND_READ,    /* runs `query` at that cut */
-};
-
-/* Identifies one attempt of a transaction. Ids are ordered by time first. */
-struct txn_id {
-	uint64_t time_us, random;
+	STEP_KIND_COUNT
 };
 
 /* One statement, for one partition. */
 struct step_statement {
-	struct query_statement statement;  /* a single statement, with its own parameters */
-	const struct query_copies *copies; /* temporary tables that it reads; NULL: none */
-	unsigned index;                    /* of the client's statement that it belongs to */
-	unsigned piece;                    /* the results of one statement are merged in this order */
-	bool is_everywhere;                /* every partition runs it alike, so one result stands for all */
-	bool is_trusted;                   /* the node's own SQL: no rule for clients holds, and rows are not checked */
+	struct query_statement statement; /* a single statement, with its own parameters */
+	unsigned index;                   /* of the client's statement that it belongs to */
+	unsigned piece;                   /* the results of one statement are merged in this order */
+	bool is_everywhere;               /* every partition runs it alike, so one result stands for all */
+	/* The node's own SQL: no rule for clients holds, and rows are not checked. It may have several statements, each of
+	 * which takes ?1, ?2, … from the same parameters. Only one of them may return columns. */
+	bool is_trusted;
+	bool skips_triggers; /* with is_trusted: triggers and foreign keys are off */
 	bool wants_result;
-	bool must_fail;         /* it has failed in a stream: it must fail again, and the step goes on */
+	bool must_fail;         /* it has failed before. If it fails again, the step goes on */
 	uint64_t time_us, seed; /* for the SQL functions of time, and for random() */
 	uint64_t shown;         /* the hash of the result that it had before and must have again; 0: none */
 	int64_t last_rowid, changes, total_changes; /* the counters before it */
@@ -49,12 +48,15 @@ struct step {
 	uint8_t cluster_id[CATALOG_CLUSTER_ID_SIZE]; /* of the partition that it is meant for */
 	struct txn_id id;
 	unsigned router, decider;
-	struct partition_claim claim; /* this partition's part, with the catalog's version */
-	enum auth_role role;          /* the client's */
-	bool may_wait;                /* for locks: the transaction holds none in this partition or a higher one */
-	bool commits;                 /* of `finish` */
-	bool qualifies_columns;       /* as in struct query_request */
-	bool has_copied_hash;         /* `decide` fails with STEP_COPIES_DIFFER unless its own hash is copied_hash */
+	struct partition_set participants; /* of `prepare` and `decide`: all partitions of the transaction */
+	/* This partition's part, with the catalog's version. A `run` with version 0 ignores the version and the locks,
+	 * needs no catalog, and may have a cluster_id of zeros. */
+	struct partition_claim claim;
+	enum auth_role role;    /* the client's */
+	bool may_wait;          /* for locks: the transaction holds none in this partition or a higher one */
+	bool commits;           /* of `finish` */
+	bool qualifies_columns; /* as in struct query_request */
+	bool has_copied_hash;   /* `decide` fails with STEP_COPIES_DIFFER unless its own hash is copied_hash */
 	uint64_t copied_hash;
 	uint64_t stamp;
 	uint64_t timeout_ms;
@@ -63,7 +65,7 @@ struct step {
 	const struct step_statement *statements;
 	size_t statement_count;
 
-	/* Of `decide` and `resolve`, if the request has an id: what the receipt needs. */
+	/* If the request has an id: what the receipt needs. A `resolve` with an id of zeros only looks for the receipt. */
 	const char *request_id;
 	uint8_t fingerprint[QUERY_FINGERPRINT_SIZE];
 	const void *other_results; /* the form of the response and the other partitions' results, for results.h */
@@ -73,7 +75,21 @@ struct step {
 	 * it to an encoded step. It runs after the statements, and the response is then that of /query, in typed rows. */
 	const char *query;
 	size_t query_len;
+
+	/* Set by step_decode(): the whole message. */
+	const void *message;
+	size_t message_len;
 };
+
+#define STEP_TYPE "application/vnd.grizzly.step+v1" /* the Content-Type of steps and replies */
+#define STEP_PATH "/partition"
+
+void step_encode(struct buf *out, const struct step *step);
+/* *out is one block of memory with a copy of the bytes, which the caller passes to free(). */
+enum query_code step_decode(struct step **out, const void *bytes, size_t len, struct query_error *error);
+
+/* For remote_request.level, so that the steps which free locks never queue behind those that wait for locks. */
+unsigned step_level(enum step_kind kind);
 
 /* What one statement has returned. */
 struct step_result {
@@ -86,6 +102,11 @@ struct step_result {
 	size_t rows_len;
 };
 
+void step_result_encode(struct buf *out, const struct step_result *result);
+void step_result_decode(struct rd *in, struct step_result *result); /* borrows the rows; bad input sets in->bad */
+/* Sets *in to the first row of the result. A row is the byte 'R' and its values. */
+void step_result_open_rows(const struct step_result *result, struct rd *in);
+
 enum step_status {
 	STEP_STATUS_OK,
 	STEP_STATUS_FAILED,    /* `error` says why; also for a partition that did not answer */
@@ -96,12 +117,18 @@ enum step_status {
 	STEP_STATUS_ABORTED,   /* likewise */
 	STEP_STATUS_FORGOTTEN, /* the id is older than `horizon_us` */
 	STEP_STATUS_REPEATED,  /* the request_id has a receipt, whose response is `answer` */
+	STEP_STATUS_COUNT
 };
 
 struct step_reply {
 	enum step_status status;
-	struct query_error error;
-	uint64_t stamp; /* the partition's clock; of a committed transaction, its stamp */
+	struct query_error
+	    error; /* with any status, outcome_unknown means that a copy of the step may have run unseen */
+	/* Of FAILED: only the statement error.statement has failed, whose result is the last. An `open` keeps its locks. */
+	bool can_go_on;
+	bool
+	    lacks_results; /* of COMMITTED: an earlier copy of `decide` has run, and its results were too large to store */
+	uint64_t stamp;    /* the partition's clock; of a committed transaction, its stamp */
 	uint64_t horizon_us;
 	uint64_t lsn;
 	uint64_t copied_hash; /* of the rows that the statements changed in copied tables */
@@ -109,6 +136,16 @@ struct step_reply {
 	size_t result_count;
 	const void *answer;
 	size_t answer_len;
+	void *memory; /* set by step_reply_decode() */
 };
+
+/* Appends all but the results, which step_result_encode() appends behind it. */
+void step_reply_encode_head(struct buf *out, const struct step_reply *reply);
+/* These two fill in what is known only when the record is sealed. The LSN of REPEATED stays that of the receipt. */
+void step_reply_set_stamp(struct buf *encoded, uint64_t stamp);
+void step_reply_set_lsn(struct buf *encoded, uint64_t lsn);
+/* Copies the bytes. False: they are no reply, or memory is short. */
+bool step_reply_decode(struct step_reply *reply, const void *bytes, size_t len);
+void step_reply_fini(struct step_reply *reply);
 
 #endif

@@ -27,6 +27,7 @@ enum job_state {
 	JOB_AWAITS_LOCK,    /* is the first write of an interactive transaction, and waits for the write lock */
 	JOB_HOLDS_LOCK,     /* is a later request of that transaction, and waits for the writer thread */
 	JOB_BLOCKED,        /* conflicts with the holder of the write lock, and waits for the release */
+	JOB_AWAITS_KEYS,    /* waits for keys that a transaction over several partitions has locked */
 	JOB_AWAITS_INDEX,   /* creates or drops an index, and waits for the index builds before it */
 	JOB_INDEXING,       /* waits while its index is built */
 	JOB_PATIENT,        /* waits until the write lock is free, without limiting its holder's time */
@@ -54,6 +55,13 @@ enum job_retry {
 
 enum feed_switch { FEED_SWITCH_NONE, FEED_SWITCH_ON, FEED_SWITCH_OFF };
 
+/* What the record of a step's batch must do about the partition's clock (master/partition/step_rules.h). */
+struct job_clock {
+	uint64_t at_least;
+	bool is_stamp;   /* the reply's stamp is the clock of the record */
+	bool is_outcome; /* and so is the stamp of the outcome that the step has stored */
+};
+
 /* One write request. The submitter zeroes it and fills the first part; the writer owns it until it calls done().
  * All pointers are borrowed. */
 struct write_job {
@@ -61,6 +69,9 @@ struct write_job {
 	const char *trace_id;                /* for log lines; NULL for the node's own writes */
 	const char *trusted_sql;             /* if set, these statements of the node run instead of the request */
 	struct stream_run *stream;           /* if set, its next segment runs instead of the request */
+	const struct step *step;             /* if set, it runs instead, and answer gets its encoded reply */
+	uint64_t waited_ms;                  /* for locked keys, in earlier tries of the request */
+	bool waits_briefly;                  /* for locked keys; then it fails with QUERY_REASON_LOCKED */
 	struct query_load *load;             /* if set, it runs instead of the request; needs `alone` */
 	uint64_t lock_holder;                /* if not 0, the job needs the write lock for the stream of this number */
 	bool has_lock;                       /* an earlier job of the stream got the lock */
@@ -87,6 +98,9 @@ struct write_job {
 	unsigned yields;       /* how often other jobs ran while the disk read a page for it */
 	uint32_t awaited_pgno; /* the last of these pages */
 	bool in_one_piece;     /* its index cannot be built concurrently (index_build.h) */
+	uint64_t blocker;      /* JOB_AWAITS_KEYS: the id of the keys' holder; 0: it waits behind an older job */
+	unsigned decider;      /* of that holder; 0: it is not prepared */
+	struct job_clock clock;
 	uint64_t repeated_lsn; /* if not 0, its request_id was executed before, in this record */
 	uint64_t record_lsn;   /* from JOB_SEALED on: the record of its batch */
 	uint64_t overdue_ms;   /* and the time from which the quorum for that record counts as lost */

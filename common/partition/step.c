@@ -1,0 +1,405 @@
+/*
+ * step.c - see step.h.
+ *
+ * Each message begins with a magic whose last byte is the format's version. Numbers and values are those of
+ * typed_value.h, except that hashes and the fields which are filled in later have eight bytes. Backups contain stored
+ * steps, so a later format must keep the decoder for this one.
+ */
+#include "common/partition/step.h"
+
+#include <limits.h>
+#include <stdlib.h>
+
+#include "common/api/typed_value.h"
+
+#define STEP_MAGIC   "GzStep\0\1"
+#define REPLY_MAGIC  "GzDone\0\1"
+#define MAGIC_LEN    8
+#define STAMP_OFFSET MAGIC_LEN
+#define LSN_OFFSET   (STAMP_OFFSET + 8)
+
+/* The fewest bytes that each of these takes, which bounds the memory for a message of a given size. */
+#define STATEMENT_BYTES_MIN 24
+#define PARAM_BYTES_MIN     2
+
+/* ---- fields */
+
+static void put_number(struct buf *out, uint64_t v)
+{
+	if (buf_reserve(out, TYPED_NUMBER_BYTES_MAX))
+		out->len = (size_t)(typed_number_store(out->data + out->len, v) - out->data);
+}
+
+static uint64_t read_number(struct rd *in, uint64_t max)
+{
+	uint64_t v = typed_number_read(in);
+
+	in->bad |= v > max;
+	return in->bad ? 0 : v;
+}
+
+static void put_bytes(struct buf *out, const void *bytes, size_t len)
+{
+	put_number(out, len);
+	buf_put(out, bytes, len);
+}
+
+/* NULL for no bytes. */
+static const void *read_bytes(struct rd *in, size_t *len)
+{
+	const void *bytes = rd_bytes(in, *len = read_number(in, in->left));
+
+	*len = bytes != NULL ? *len : 0;
+	return *len > 0 ? bytes : NULL;
+}
+
+/* A text is written with its NUL. NULL has no bytes. */
+static void put_text(struct buf *out, const char *text)
+{
+	put_bytes(out, text, text != NULL ? strlen(text) + 1 : 0);
+}
+
+static const char *read_text(struct rd *in)
+{
+	size_t len;
+	const char *text = read_bytes(in, &len);
+
+	in->bad |= text != NULL && strnlen(text, len) != len - 1;
+	return in->bad ? NULL : text;
+}
+
+static void read_into(struct rd *in, void *out, size_t len)
+{
+	const void *bytes = rd_bytes(in, len);
+
+	if (bytes != NULL)
+		memcpy(out, bytes, len);
+}
+
+static void read_magic(struct rd *in, const char *magic)
+{
+	const void *bytes = rd_bytes(in, MAGIC_LEN);
+
+	in->bad |= bytes != NULL && memcmp(bytes, magic, MAGIC_LEN) != 0;
+}
+
+/* ---- steps */
+
+/* The SQL is left out if it is that of the statement before, which may be NULL. */
+static void put_statement(struct buf *out, const struct step_statement *s, const struct query_statement *before)
+{
+	bool repeats = before != NULL && before->sql_len == s->statement.sql_len &&
+		       memcmp(before->sql, s->statement.sql, before->sql_len) == 0;
+
+	put_text(out, repeats ? NULL : s->statement.sql);
+	put_number(out, s->index);
+	put_number(out, s->piece);
+	buf_put_u8(out, (uint8_t)(s->is_everywhere | s->is_trusted << 1 | s->skips_triggers << 2 |
+				  s->wants_result << 3 | s->must_fail << 4));
+	buf_put_u64le(out, s->time_us);
+	buf_put_u64le(out, s->seed);
+	put_number(out, s->shown);
+	put_number(out, (uint64_t)s->last_rowid);
+	put_number(out, (uint64_t)s->changes);
+	put_number(out, (uint64_t)s->total_changes);
+	put_number(out, s->statement.param_count);
+	for (size_t i = 0; i < s->statement.param_count; i++) {
+		put_text(out, s->statement.params[i].name);
+		typed_value_put(out, &s->statement.params[i].value);
+	}
+}
+
+/* Takes the statement's parameters from the front of `params`, which has room for `room` of them. */
+static void read_statement(struct rd *in, struct step_statement *s, const struct query_statement *before,
+			   struct query_param *params, size_t room)
+{
+	const char *sql = read_text(in);
+	struct query_statement *statement = &s->statement;
+	uint8_t flags;
+
+	if (sql != NULL)
+		*statement = (struct query_statement){.sql = sql, .sql_len = strlen(sql)};
+	else if (before != NULL)
+		*statement = *before;
+	else
+		in->bad = true;
+	s->index = (unsigned)read_number(in, INT_MAX);
+	s->piece = (unsigned)read_number(in, UINT_MAX);
+	flags = rd_u8(in);
+	s->is_everywhere = flags & 1;
+	s->is_trusted = flags & 2;
+	s->skips_triggers = flags & 4;
+	s->wants_result = flags & 8;
+	s->must_fail = flags & 16;
+	s->time_us = rd_u64le(in);
+	s->seed = rd_u64le(in);
+	s->shown = typed_number_read(in);
+	s->last_rowid = (int64_t)typed_number_read(in);
+	s->changes = (int64_t)typed_number_read(in);
+	s->total_changes = (int64_t)read_number(in, INT64_MAX / 2);
+	statement->params = params;
+	statement->param_count = read_number(in, room);
+	for (size_t i = 0; i < statement->param_count && !in->bad; i++) {
+		params[i].name = read_text(in);
+		typed_value_read(in, &params[i].value);
+		in->bad |= (params[i].name == NULL) != (params[0].name == NULL);
+		in->bad |= params[i].name != NULL && i >= QUERY_NAMED_PARAMS_MAX;
+	}
+}
+
+void step_encode(struct buf *out, const struct step *step)
+{
+	size_t param_count = 0;
+
+	for (size_t i = 0; i < step->statement_count; i++)
+		param_count += step->statements[i].statement.param_count;
+	buf_put(out, STEP_MAGIC, MAGIC_LEN);
+	put_number(out, step->statement_count);
+	put_number(out, param_count);
+	put_number(out, step->claim.count);
+	put_number(out, step->kind);
+	buf_put(out, step->cluster_id, sizeof(step->cluster_id));
+	put_number(out, step->id.time_us);
+	buf_put_u64le(out, step->id.random);
+	put_number(out, step->router);
+	put_number(out, step->decider);
+	put_number(out, step->participants.bits[0]);
+	put_number(out, step->participants.bits[1]);
+	put_number(out, step->role);
+	buf_put_u8(out,
+		   (uint8_t)(step->claim.all | step->claim.ordinary << 1 | step->may_wait << 2 | step->commits << 3 |
+			     step->qualifies_columns << 4 | step->has_copied_hash << 5 | step->is_whole << 6));
+	put_number(out, step->copied_hash);
+	put_number(out, step->stamp);
+	put_number(out, step->timeout_ms);
+	put_number(out, step->keep_ms);
+	put_number(out, step->claim.version);
+	put_text(out, step->request_id);
+	if (step->request_id != NULL)
+		buf_put(out, step->fingerprint, sizeof(step->fingerprint));
+	put_bytes(out, step->other_results, step->other_results_len);
+	for (size_t i = 0; i < step->claim.count; i++)
+		buf_put_u64le(out, step->claim.keys[i]);
+	for (size_t i = 0; i < step->statement_count; i++)
+		put_statement(out, &step->statements[i], i > 0 ? &step->statements[i - 1].statement : NULL);
+	buf_put(out, step->query, step->query_len);
+}
+
+static void read_head(struct rd *in, struct step *step)
+{
+	uint8_t flags;
+
+	step->kind = (enum step_kind)read_number(in, STEP_KIND_COUNT - 1);
+	read_into(in, step->cluster_id, sizeof(step->cluster_id));
+	step->id.time_us = read_number(in, INT64_MAX);
+	step->id.random = rd_u64le(in);
+	step->router = (unsigned)read_number(in, PARTITIONS_MAX);
+	step->decider = (unsigned)read_number(in, PARTITIONS_MAX);
+	step->participants.bits[0] = typed_number_read(in);
+	step->participants.bits[1] = typed_number_read(in);
+	step->role = (enum auth_role)read_number(in, AUTH_ADMIN);
+	flags = rd_u8(in);
+	step->claim.all = flags & 1;
+	step->claim.ordinary = flags & 2;
+	step->may_wait = flags & 4;
+	step->commits = flags & 8;
+	step->qualifies_columns = flags & 16;
+	step->has_copied_hash = flags & 32;
+	step->is_whole = flags & 64;
+	step->copied_hash = typed_number_read(in);
+	step->stamp = read_number(in, INT64_MAX / 2);
+	step->timeout_ms = typed_number_read(in);
+	step->keep_ms = typed_number_read(in);
+	step->claim.version = typed_number_read(in);
+	step->request_id = read_text(in);
+	if (step->request_id != NULL) {
+		read_into(in, step->fingerprint, sizeof(step->fingerprint));
+		in->bad |= !query_request_id_ok(step->request_id, strlen(step->request_id));
+	}
+	step->other_results = read_bytes(in, &step->other_results_len);
+	in->bad |= step->kind == STEP_KIND_FINISH && step->commits && step->stamp == 0;
+}
+
+/* The block has the step, then its statements, their parameters, its keys, and the message. */
+enum query_code step_decode(struct step **out, const void *bytes, size_t len, struct query_error *error)
+{
+	size_t statement_count, param_count, key_count;
+	struct step_statement *statements;
+	struct query_param *params;
+	struct step *step;
+	uint64_t *keys;
+	struct rd in;
+
+	*out = NULL;
+	rd_init(&in, bytes, len);
+	read_magic(&in, STEP_MAGIC);
+	statement_count = read_number(&in, len / STATEMENT_BYTES_MIN);
+	param_count = read_number(&in, len / PARAM_BYTES_MIN);
+	key_count = read_number(&in, CLAIM_KEYS_MAX);
+	if (in.bad)
+		return query_error_set(error, QUERY_BAD_REQUEST, "the body is not a step in this version's format");
+	step = malloc(sizeof(*step) + statement_count * sizeof(*statements) + param_count * sizeof(*params) +
+		      key_count * sizeof(*keys) + len);
+	if (step == NULL)
+		return query_error_set(error, QUERY_INTERNAL, "out of memory");
+	statements = (struct step_statement *)(step + 1);
+	params = (struct query_param *)(statements + statement_count);
+	keys = (uint64_t *)(params + param_count);
+	*step = (struct step){.claim = {.keys = keys, .count = key_count},
+			      .statements = statements,
+			      .statement_count = statement_count,
+			      .message = memcpy(keys + key_count, bytes, len),
+			      .message_len = len};
+	in.p = (const uint8_t *)step->message + (len - in.left);
+	read_head(&in, step);
+	for (size_t i = 0; i < key_count; i++) {
+		keys[i] = rd_u64le(&in);
+		in.bad |= i > 0 && keys[i] <= keys[i - 1];
+	}
+	for (size_t i = 0; i < statement_count && !in.bad; i++) {
+		read_statement(&in, &statements[i], i > 0 ? &statements[i - 1].statement : NULL, params, param_count);
+		params += statements[i].statement.param_count;
+		param_count -= statements[i].statement.param_count;
+	}
+	if (in.bad) {
+		free(step);
+		return query_error_set(error, QUERY_BAD_REQUEST, "the step is malformed");
+	}
+	step->query = in.left > 0 ? (const char *)in.p : NULL;
+	step->query_len = in.left;
+	*out = step;
+	return QUERY_OK;
+}
+
+unsigned step_level(enum step_kind kind)
+{
+	if (kind == STEP_KIND_FINISH || kind == STEP_KIND_RESOLVE || kind == STEP_KIND_STATUS)
+		return 3;
+	return kind == STEP_KIND_DECIDE ? 2 : 1;
+}
+
+/* ---- results */
+
+void step_result_encode(struct buf *out, const struct step_result *result)
+{
+	put_number(out, result->index);
+	put_number(out, result->piece);
+	buf_put_u8(out, (uint8_t)(result->is_everywhere | result->writes << 1));
+	put_number(out, result->shown);
+	put_number(out, (uint64_t)result->changes);
+	put_number(out, (uint64_t)result->last_rowid);
+	put_number(out, (uint64_t)result->total_changes);
+	put_bytes(out, result->rows, result->rows_len);
+}
+
+void step_result_decode(struct rd *in, struct step_result *result)
+{
+	uint8_t flags;
+
+	result->index = (unsigned)read_number(in, INT_MAX);
+	result->piece = (unsigned)read_number(in, UINT_MAX);
+	flags = rd_u8(in);
+	result->is_everywhere = flags & 1;
+	result->writes = flags & 2;
+	result->shown = typed_number_read(in);
+	result->changes = (int64_t)typed_number_read(in);
+	result->last_rowid = (int64_t)typed_number_read(in);
+	result->total_changes = (int64_t)typed_number_read(in);
+	result->rows = read_bytes(in, &result->rows_len);
+}
+
+void step_result_open_rows(const struct step_result *result, struct rd *in)
+{
+	size_t len;
+
+	rd_init(in, result->rows, result->rows_len);
+	rd_u8(in);
+	for (uint64_t texts = 2 * read_number(in, in->left); texts > 0 && !in->bad; texts--)
+		read_bytes(in, &len); /* the names, and then the types */
+}
+
+/* ---- replies */
+
+void step_reply_encode_head(struct buf *out, const struct step_reply *reply)
+{
+	buf_put(out, REPLY_MAGIC, MAGIC_LEN);
+	buf_put_u64le(out, reply->stamp);
+	buf_put_u64le(out, reply->lsn);
+	put_number(out, reply->status);
+	buf_put_u8(out, (uint8_t)(reply->can_go_on | reply->lacks_results << 1));
+	put_number(out, reply->horizon_us);
+	put_number(out, reply->copied_hash);
+	put_number(out, reply->error.code);
+	put_number(out, reply->error.reason);
+	put_number(out, (uint64_t)reply->error.statement + 1);
+	put_number(out, reply->error.position);
+	put_text(out, reply->error.message);
+	put_bytes(out, reply->answer, reply->answer_len);
+}
+
+void step_reply_set_stamp(struct buf *encoded, uint64_t stamp)
+{
+	store_u64le(encoded->data + STAMP_OFFSET, stamp);
+}
+
+void step_reply_set_lsn(struct buf *encoded, uint64_t lsn)
+{
+	if (load_u64le(encoded->data + LSN_OFFSET) == 0)
+		store_u64le(encoded->data + LSN_OFFSET, lsn);
+}
+
+static void read_reply_head(struct rd *in, struct step_reply *reply)
+{
+	struct query_error *error = &reply->error;
+	const char *message;
+	uint8_t flags;
+
+	read_magic(in, REPLY_MAGIC);
+	reply->stamp = rd_u64le(in);
+	reply->lsn = rd_u64le(in);
+	reply->status = (enum step_status)read_number(in, STEP_STATUS_COUNT - 1);
+	flags = rd_u8(in);
+	reply->can_go_on = flags & 1;
+	reply->lacks_results = flags & 2;
+	reply->horizon_us = typed_number_read(in);
+	reply->copied_hash = typed_number_read(in);
+	error->code = (enum query_code)read_number(in, QUERY_INTERNAL);
+	error->reason = (enum query_reason)read_number(in, QUERY_REASON_CUT_GONE);
+	error->statement = (int)read_number(in, INT_MAX) - 1;
+	error->position = (unsigned)read_number(in, UINT_MAX);
+	message = read_text(in);
+	in->bad |= message == NULL || strlen(message) >= sizeof(error->message);
+	in->bad |= reply->status == STEP_STATUS_FAILED && error->code == QUERY_OK;
+	if (!in->bad)
+		strcpy(error->message, message);
+	reply->answer = read_bytes(in, &reply->answer_len);
+}
+
+/* The memory has the results, and then the message. */
+bool step_reply_decode(struct step_reply *reply, const void *bytes, size_t len)
+{
+	struct step_result *results, result;
+	size_t count = 0;
+	struct rd in;
+
+	*reply = (struct step_reply){0};
+	rd_init(&in, bytes, len);
+	for (read_reply_head(&in, reply); in.left > 0 && !in.bad; count++)
+		step_result_decode(&in, &result);
+	if (in.bad || (results = malloc(count * sizeof(*results) + len)) == NULL)
+		return false;
+	rd_init(&in, memcpy(results + count, bytes, len), len);
+	read_reply_head(&in, reply);
+	for (size_t i = 0; i < count; i++)
+		step_result_decode(&in, &results[i]);
+	reply->memory = results;
+	reply->results = results;
+	reply->result_count = count;
+	return true;
+}
+
+void step_reply_fini(struct step_reply *reply)
+{
+	free(reply->memory);
+	reply->memory = NULL;
+}
