@@ -35,6 +35,7 @@ import tools  # noqa: E402
 from beside import Beside  # noqa: E402
 from bench_cluster import BenchError, Client, Cluster, cpu_seconds, memory_kib  # noqa: E402
 from feed import Feed  # noqa: E402
+from partitions import Partitions  # noqa: E402
 from postgres import Postgres  # noqa: E402
 
 ROWS = 100000
@@ -587,10 +588,13 @@ class Bench:
     def feed(self):
         Feed(self).run()
 
+    def partitions(self):
+        Partitions(self).run()
+
     # -- all of it
 
     STANDALONE = ("disk", "store", "pipeline", "catchup", "snapshot", "add-replica", "federation", "flood",
-                  "tools", "clients", "greedy", "guarded", "hosts", "peers", "large", "bucket", "feed")
+                  "tools", "clients", "greedy", "guarded", "hosts", "peers", "large", "bucket", "feed", "partitions")
     CLUSTERED = ("memory", "reads", "writes", "bulk", "lag", "failover", "restart", "import", "vectors")
 
     def run(self):

@@ -46,6 +46,7 @@ struct options {
 	const char *ca_file; /* NULL: no TLS */
 	char *token;         /* NULL: none */
 	char *body_loaded;   /* owns body when it came from a file */
+	char *keys;          /* for template_set_keys(); NULL: none */
 	unsigned connections;
 	uint64_t duration_ms;
 	uint64_t warmup_ms;
@@ -449,7 +450,8 @@ static int usage(void)
 	fputs("usage: load --address HOST:PORT --body JSON|--body-file F [--token-file F] [--connections N]\n"
 	      "            [--duration-ms N] [--warmup-ms N] [--requests N] [--ids N] [--sequence N] [--expect TEXT]\n"
 	      "            [--path P] [--ca-file F]\n"
-	      "In the body %r is a random number in 1..ids, %s the next of a sequence.\n",
+	      "In the body %r is a random number in 1..ids, %s the next of a sequence,\n"
+	      "and each %k the next number of a random line of --keys FILE.\n",
 	      stderr);
 	return 2;
 }
@@ -463,7 +465,8 @@ static bool parse(struct options *o, int argc, char **argv)
 	    {"connections", required_argument, NULL, 'c'}, {"duration-ms", required_argument, NULL, 'd'},
 	    {"warmup-ms", required_argument, NULL, 'w'},   {"ids", required_argument, NULL, 'i'},
 	    {"sequence", required_argument, NULL, 's'},    {"requests", required_argument, NULL, 'n'},
-	    {"ca-file", required_argument, NULL, 'C'},     {NULL, 0, NULL, 0},
+	    {"ca-file", required_argument, NULL, 'C'},     {"keys", required_argument, NULL, 'k'},
+	    {NULL, 0, NULL, 0},
 	};
 	int c;
 
@@ -481,6 +484,10 @@ static bool parse(struct options *o, int argc, char **argv)
 		case 'B':
 			free(o->body_loaded);
 			o->body = o->body_loaded = read_file(optarg);
+			break;
+		case 'k':
+			free(o->keys);
+			o->keys = read_file(optarg);
 			break;
 		case 'e':
 			o->expect = optarg;
@@ -544,6 +551,10 @@ int main(int argc, char **argv)
 		fprintf(stderr, "load: %s\n", strerror(errno));
 		goto free_load;
 	}
+	if (!template_set_keys(l.template, options.keys != NULL ? options.keys : "")) {
+		fputs("load: the body has more %k than --keys has numbers\n", stderr);
+		goto free_load;
+	}
 	for (unsigned i = 0; i < options.connections; i++)
 		l.connections[i].fd = -1;
 	status = tls_prepare(&l) && load_run(&l) ? 0 : 1;
@@ -560,6 +571,7 @@ free_load:
 		close(l.epoll_fd);
 free_options:
 	free(options.token);
+	free(options.keys);
 	free(options.body_loaded);
 	return status;
 }

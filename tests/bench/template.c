@@ -10,7 +10,7 @@
 
 struct slot {
 	size_t offset; /* in request */
-	char kind;     /* 'r' or 's' */
+	char kind;     /* 'r', 's' or 'k' */
 };
 
 struct template
@@ -22,11 +22,13 @@ struct template
 	uint64_t ids;
 	uint64_t sequence;
 	uint64_t random;
+	uint64_t *keys;
+	size_t key_count, key_slots;
 };
 
 static int is_slot(const char *p)
 {
-	return p[0] == '%' && (p[1] == 'r' || p[1] == 's');
+	return p[0] == '%' && (p[1] == 'r' || p[1] == 's' || p[1] == 'k');
 }
 
 /* Copies body with each gap widened, and notes where they are, relative to the body. */
@@ -50,6 +52,7 @@ static char *widen(struct template *t, const char *body, size_t *out_len)
 		}
 		p++;
 		t->slots[t->slot_count++] = (struct slot){.offset = pos, .kind = *p};
+		t->key_slots += *p == 'k';
 		memset(wide + pos, ' ', TEMPLATE_WIDTH);
 		pos += TEMPLATE_WIDTH;
 	}
@@ -88,7 +91,18 @@ void template_free(struct template *t)
 		return;
 	free(t->request);
 	free(t->slots);
+	free(t->keys);
 	free(t);
+}
+
+bool template_set_keys(struct template *t, const char *text)
+{
+	char *end;
+
+	t->keys = calloc(strlen(text) / 2 + 1, sizeof(*t->keys));
+	for (uint64_t key; t->keys != NULL && (key = strtoull(text, &end, 10)) != 0; text = end)
+		t->keys[t->key_count++] = key;
+	return t->keys != NULL && t->key_count >= t->key_slots;
 }
 
 static uint64_t next_random(struct template *t)
@@ -113,9 +127,12 @@ static void put_number(char *at, uint64_t v)
 
 const char *template_next(struct template *t, size_t *len)
 {
+	size_t key = t->key_slots > 0 ? next_random(t) % (t->key_count / t->key_slots) * t->key_slots : 0;
+
 	for (size_t i = 0; i < t->slot_count; i++)
-		put_number(t->request + t->slots[i].offset,
-			   t->slots[i].kind == 'r' ? next_random(t) % t->ids + 1 : t->sequence++);
+		put_number(t->request + t->slots[i].offset, t->slots[i].kind == 'r'   ? next_random(t) % t->ids + 1
+							    : t->slots[i].kind == 'k' ? t->keys[key++]
+										      : t->sequence++);
 	*len = t->len;
 	return t->request;
 }

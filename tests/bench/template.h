@@ -7,6 +7,7 @@
 #ifndef GRIZZLY_TESTS_BENCH_TEMPLATE_H
 #define GRIZZLY_TESTS_BENCH_TEMPLATE_H
 
+#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 
@@ -18,6 +19,10 @@ struct template;
 struct template *template_create(const char *address, const char *path, const char *token, const char *body,
 				 uint64_t ids, uint64_t first_sequence);
 void template_free(struct template *t); /* NULL is fine */
+
+/* For a body with "%k": text has lines with a positive number for each, and a request takes a random line. False: there
+ * is no complete line, or no memory. */
+bool template_set_keys(struct template *t, const char *text);
 
 /* Puts new numbers in and returns the request's bytes, valid until the next call. */
 const char *template_next(struct template *t, size_t *len);

@@ -1,0 +1,186 @@
+"""Partitioned tables: bench.py --only partitions.
+
+One plain cluster and a group run side by side, each cluster with three nodes. The measure is the CPU time of all nodes
+for one request, because two cores cannot show the rate of several machines. Each pair is measured in alternating
+rounds, and a ratio is the median of the rounds' ratios. The group then grows to 4 and 8 partitions.
+"""
+from __future__ import annotations
+
+import os
+import shutil
+import statistics
+import threading
+import time
+from collections.abc import Callable
+from typing import Any
+
+from bench_cluster import BenchError, Cluster, cpu_seconds
+from feed import memory_mb
+
+ACCOUNTS = 100000
+SCHEMA = """CREATE TABLE accounts(id INTEGER PRIMARY KEY, city TEXT, balance INTEGER);
+CREATE TABLE orders(account INTEGER, no INTEGER, kind INTEGER, amount REAL, PRIMARY KEY(account, no)) WITHOUT ROWID;
+CREATE TABLE events(account INTEGER, no INTEGER, name TEXT, PRIMARY KEY(account, no)) WITHOUT ROWID"""
+PARTITIONING = """ALTER TABLE accounts PARTITION BY (id); ALTER TABLE orders PARTITION BY (account);
+ALTER TABLE events PARTITION BY (account)"""
+NUMBERS = "WITH RECURSIVE n(i) AS (SELECT ? UNION ALL SELECT i + 1 FROM n WHERE i < ?) "
+READ = '{"sql":"SELECT * FROM accounts WHERE id = ?","params":[%k]}'
+INSERT = '{"sql":"INSERT INTO events VALUES (?, ?, ?)","params":[%%k,%%s,"%s"]}' % ("x" * 80)
+UPDATE = '{"sql":"UPDATE accounts SET balance = balance + 1 WHERE id = ?","params":[%k]}'
+TRANSFER = ('{"statements":[{"sql":"UPDATE accounts SET balance = balance - 1 WHERE id = ?","params":[%k]},'
+            '{"sql":"UPDATE accounts SET balance = balance + 1 WHERE id = ?","params":[%k]}]}')
+GROUP_BY = "SELECT kind, count(*), sum(amount) FROM orders GROUP BY kind"
+JOIN = "SELECT a.city, count(*), sum(o.amount) FROM accounts a JOIN orders o ON o.account = a.id GROUP BY a.city"
+
+
+class Partitions:
+    def __init__(self, bench: Any) -> None:
+        self.bench, self.args = bench, bench.args
+        self.rounds = self.args.rounds or (1 if self.args.quick else 7)
+        self.rows = 100000 if self.args.quick else 1000000
+        self.results = bench.results["partitions"] = {}
+        self.plain = Cluster(self.args.build_dir, os.path.join(bench.work_dir, "plain"), self.args.http_port + 400)
+        self.group: list[Cluster] = []
+
+    def run(self) -> None:
+        try:
+            self.plain.start()
+            self.add_cluster()
+            self.fill(self.plain, SCHEMA)
+            self.fill(self.group[0], SCHEMA + ";" + PARTITIONING)
+            self.bench.heading("a move from 1 to 2 partitions", "before")
+            self.move()
+            self.bench.heading("2 partitions: CPU of all nodes", "one cluster")
+            self.by_key()
+            self.compare("a transfer between two partitions", TRANSFER,
+                         ["%d %d" % pair for pair in zip(self.keys_of(1), self.keys_of(2))])
+            self.scan("GROUP BY over %d rows" % self.rows, GROUP_BY)
+            self.scan("a join by key", JOIN)
+            for count in (4, 8):
+                self.grow(count)
+                self.await_moves()
+                self.bench.heading("%d partitions: CPU of all nodes" % count, "one cluster")
+                self.by_key()
+        finally:
+            for cluster in (self.plain, *self.group):
+                cluster.stop()
+
+    def add_cluster(self) -> Cluster:
+        k = len(self.group)
+        cluster = Cluster(self.args.build_dir, os.path.join(self.bench.work_dir, "partition%d" % (k + 1)),
+                          self.args.http_port + 10 * k)
+        os.makedirs(cluster.data_dir)
+        if self.group:
+            shutil.copy(self.group[0].token_file, cluster.data_dir)
+        self.group.append(cluster)
+        cluster.start()
+        cluster.client().query("DROP TABLE started")
+        return cluster
+
+    def fill(self, cluster: Cluster, schema: str) -> None:
+        client = cluster.client()
+        client.query(schema)
+        client.query("INSERT INTO accounts " + NUMBERS + "SELECT i, 'city ' || (i % 50), 100 FROM n", [1, ACCOUNTS])
+        for first in range(0, self.rows, 50000):
+            client.query("INSERT INTO orders " + NUMBERS + "SELECT i / ? + 1, i, i % 100, i % 1000 * 0.25 FROM n",
+                         [first, first + 49999, self.rows // ACCOUNTS])
+
+    def grow(self, count: int) -> None:
+        while len(self.group) < count:
+            self.group[0].client().query("ADD PARTITION " + self.add_cluster().endpoint)
+        self.group[0].client().query("REBALANCE PARTITIONS")
+
+    def is_moving(self) -> bool:
+        rows = self.group[0].client().query("SHOW PARTITIONS", format="objects")["rows"]
+        return any(row["state"] != "up" or row["buckets"] == 0 for row in rows)
+
+    def await_moves(self, sample: Callable[[], None] = lambda: None) -> None:
+        deadline = time.monotonic() + 900
+        while self.is_moving():
+            if time.monotonic() > deadline:
+                raise BenchError("the move has not ended")
+            sample()
+            time.sleep(0.1)
+
+    def keys_of(self, number: int) -> list[int]:
+        client = self.group[0].client()
+        return [key for key in range(1, ACCOUNTS, 5) if client.query(
+            "EXPLAIN PARTITIONS SELECT * FROM accounts WHERE id = ?", [key], format="objects")["rows"][0]["partitions"]
+            == str(number)]
+
+    def show(self, title: str, form: str, pairs: list[tuple[float, float]]) -> None:
+        ours, baseline = (statistics.median(values) for values in zip(*pairs))
+        ratios = [a / b for a, b in pairs]
+        self.bench.line(title, form % ours, form % baseline, "%.2f" % statistics.median(ratios), "", "",
+                        "%.2f to %.2f" % (min(ratios), max(ratios)) if len(pairs) > 1 else "")
+        self.results["%d: %s" % (len(self.group), title)] = {"measured": ours, "baseline": baseline, "ratios": ratios}
+
+    def alternate(self, measure: Callable[[list[Cluster]], Any]) -> list[Any]:
+        return [(measure(self.group), measure([self.plain])) if i % 2 else
+                (measure([self.plain]), measure(self.group))[::-1] for i in range(self.rounds)]
+
+    @staticmethod
+    def cpu_of(clusters: list[Cluster], work: Callable[[], Any]) -> tuple[float, Any]:
+        """The CPU seconds of the nodes while work() runs, and its result."""
+        pids = {(c.endpoint, name): pid for c in clusters for name, pid in c.pids().items() if name != "supervisor"}
+        before = sum(cpu_seconds(pids).values())
+        result = work()
+        return sum(cpu_seconds(pids).values()) - before, result
+
+    def load(self, cluster: Cluster, body: str, keys: list[Any], connections: int, duration_ms: int) -> Any:
+        path = os.path.join(self.bench.work_dir, "keys")
+        with open(path, "w", encoding="ascii") as f:
+            f.write("\n".join(map(str, keys)))
+        return self.bench.load(cluster.endpoint, body, connections, "--keys", path, "--warmup-ms", 0,
+                               duration_ms=duration_ms, token_file=cluster.token_file)
+
+    def compare(self, title: str, body: str, keys: list[Any]) -> None:
+        def measure(clusters: list[Cluster]) -> float:
+            seconds, result = self.cpu_of(clusters, lambda: self.load(clusters[0], body, keys, 32, 1000))
+            return float(seconds * 1e6 / result["sent"])
+        self.show(title, "%.1f us", self.alternate(measure))
+
+    def by_key(self) -> None:
+        for place, keys in (("at the owner", self.keys_of(1)), ("with one hop", self.keys_of(2))):
+            self.compare("read by key, " + place, READ, keys)
+            self.compare("INSERT by key, " + place, INSERT, keys)
+
+    def scan(self, title: str, sql: str) -> None:
+        expected = sorted(self.plain.client().query(sql)["rows"])
+
+        def measure(clusters: list[Cluster]) -> tuple[float, float]:
+            client = clusters[0].client()
+            seconds, answer = self.cpu_of(clusters, lambda: client.query(sql))
+            if sorted(answer["rows"]) != expected:
+                raise BenchError("%s: the rows differ" % title)
+            return seconds, answer["time_ms"] / 1000
+        rounds = self.alternate(measure)
+        self.show(title + ": CPU", "%.2f s", [(ours[0], plain[0]) for ours, plain in rounds])
+        self.show(title + ": time", "%.2f s", [(ours[1], plain[1]) for ours, plain in rounds])
+
+    def move(self) -> None:
+        """16 connections update accounts through partition 1, in slices of half a second."""
+        first, keys = self.group[0], list(range(1, ACCOUNTS))
+        first.client().query("ADD PARTITION " + self.add_cluster().endpoint)
+        pids = [n["pid"] for c in self.group for n in c.status()["nodes"]]
+        before = [self.load(first, UPDATE, keys, 16, 500) for _ in range(6)]
+        memory = [[memory_mb(pid)[0] for pid in pids]]
+        watcher = threading.Thread(target=self.await_moves,
+                                   args=(lambda: memory.append([memory_mb(pid)[0] for pid in pids]),))
+        began = time.monotonic()
+        first.client().query("REBALANCE PARTITIONS")
+        watcher.start()
+        during = [self.load(first, UPDATE, keys, 16, 500)]
+        while watcher.is_alive():
+            during.append(self.load(first, UPDATE, keys, 16, 500))
+        seconds = time.monotonic() - began
+        after = [self.load(first, UPDATE, keys, 16, 500) for _ in range(6)]
+
+        def rate(slices: list[Any]) -> float:
+            return float(sum(s["requests"] for s in slices) / sum(s["seconds"] for s in slices))
+
+        self.show("writes during the move (%.1f s)" % seconds, "%.0f/s", [(rate(during), rate(before))])
+        self.show("writes afterwards, half with one hop", "%.0f/s", [(rate(after), rate(before))])
+        self.show("longest wait of a write", "%.0f ms",
+                  [(max(s["max_us"] for s in during) / 1000, max(s["max_us"] for s in before) / 1000)])
+        self.show("anonymous memory of the largest node", "%.0f MB", [(max(map(max, memory)), max(memory[0]))])
