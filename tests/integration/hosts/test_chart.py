@@ -142,7 +142,8 @@ def each_partition_has_its_own_pods_and_services(ctx):
                          objects["PodDisruptionBudget", name]["spec"]["selector"]["matchLabels"]):
             assert [n for n in names if selector.items() <= pod_of(objects, name=n)["metadata"]["labels"].items()] == [
                 name]
-        assert {"name": "settings", "configMap": {"name": "db-settings"}} in pod_of(objects, name=name)["spec"]["volumes"]
+        volumes = pod_of(objects, name=name)["spec"]["volumes"]
+        assert {"name": "settings", "configMap": {"name": "db-settings"}} in volumes
         assert name + ".shop.svc" in objects["Certificate", "db"]["spec"]["dnsNames"]
     variables = {v["name"]: v.get("value") for v in pod_of(objects, "Job", "db-add")["spec"]["containers"][0]["env"]}
     assert variables["WANTED"].split(" ") == [objects["ConfigMap", n + "-hosts"]["data"]["peers"] for n in names]
