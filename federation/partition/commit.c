@@ -36,7 +36,7 @@ void txn_commit_begin(struct txn_commit *c, uint64_t wall_us, uint64_t random)
 
 /* ---- phases */
 
-static void enter(struct txn_commit *c, enum txn_phase phase, struct partition_set partitions)
+static void enter(struct txn_commit *c, enum txn_round phase, struct partition_set partitions)
 {
 	c->phase = is_empty(partitions) ? TXN_IDLE : phase;
 	c->unsent = partitions;

@@ -12,7 +12,7 @@
 
 #include "common/partition/step.h"
 
-enum txn_phase { TXN_IDLE, TXN_OPENING, TXN_PREPARING, TXN_DECIDING, TXN_RESOLVING, TXN_FINISHING };
+enum txn_round { TXN_IDLE, TXN_OPENING, TXN_PREPARING, TXN_DECIDING, TXN_RESOLVING, TXN_FINISHING };
 
 enum txn_outcome {
 	TXN_OPEN,      /* the attempt goes on; after a round of `open`, `cause` is OK or a statement's error */
@@ -25,7 +25,7 @@ enum txn_outcome {
 /* Zero-initialise it. The caller only reads the fields. */
 struct txn_commit {
 	struct txn_id id;
-	enum txn_phase phase;
+	enum txn_round phase;
 	enum txn_outcome outcome;
 	enum step_status cause; /* the most important refusal of the round */
 	struct query_error error;
