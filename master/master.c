@@ -12,6 +12,8 @@
 #include "common/base/container.h"
 #include "common/base/log.h"
 #include "common/config/seats.h"
+#include "common/query/capture.h"
+#include "common/query/group.h"
 #include "master/replication/member_versions.h"
 #include "master/members_table.h"
 
@@ -120,8 +122,32 @@ static enum db_err start_term(struct master *m, struct errmsg *em)
 	return store_append_term_start(store, &m->term_start_lsn, em);
 }
 
+enum query_code master_check_partitions(struct master *m, struct query_error *error)
+{
+	char id[WIRE_NAME_MAX];
+
+	if (m->options.config->durability == DURABILITY_ASYNC)
+		return query_error_set(error, QUERY_FORBIDDEN, "%s", GROUP_NOT_ASYNC);
+	if (!capture_is_possible())
+		return query_error_set(error, QUERY_CONFLICT,
+				       "partitions need a SQLite with SQLITE_ENABLE_PREUPDATE_HOOK");
+	if (replication_check_members(m->replication, WIRE_MINOR_PARTITIONS, false, id) == DB_INVALID)
+		return query_error_set(error, QUERY_CONFLICT,
+				       "%s runs an older version, which knows no partitions: upgrade it first", id);
+	return QUERY_OK;
+}
+
+static enum query_code check_partitions(void *arg, struct query_error *error)
+{
+	return master_check_partitions(arg, error);
+}
+
 static enum db_err start_parts(struct master *m, struct errmsg *em)
 {
+	const struct group_hooks group = {.check_triggers = m->options.check_triggers,
+					  .check_cluster = check_partitions,
+					  .arg = m,
+					  .is_async = m->options.config->durability == DURABILITY_ASYNC};
 	const struct writer_options writer = {.store = m->options.store,
 					      .node_id = m->options.node_id,
 					      .extensions = m->options.extensions,
@@ -133,6 +159,7 @@ static enum db_err start_parts(struct master *m, struct errmsg *em)
 							   .age_max_ms = m->options.config->retries.age_max_ms,
 							   .bytes_max = m->options.config->retries.bytes_max},
 					      .feed = m->options.feed,
+					      .group = &group,
 					      .first_lsn = m->term_start_lsn,
 					      .on_sealed = on_sealed,
 					      .on_durable = on_durable,
@@ -304,7 +331,7 @@ enum db_err master_submit(struct master *m, struct write_job *job)
 	enum db_err err = DB_OK;
 
 	if (job->feed == FEED_SWITCH_ON)
-		err = replication_check_voters(m->replication, WIRE_MINOR_FEED, id);
+		err = replication_check_members(m->replication, WIRE_MINOR_FEED, true, id);
 	if (err == DB_INVALID)
 		query_error_set(&job->error, QUERY_CONFLICT,
 				"%s runs an older version, which would record no changes as master: upgrade it first",

@@ -21,6 +21,8 @@
 
 struct master;
 
+struct catalog;
+
 struct master_options {
 	struct store *store;
 	const struct cluster_config *config; /* borrowed, outlives it */
@@ -28,6 +30,9 @@ struct master_options {
 	const char *node_id;                 /* borrowed */
 	const struct extensions *extensions; /* borrowed */
 	const struct feed_settings *feed;    /* borrowed */
+	/* As in group_hooks. */
+	enum query_code (*check_triggers)(struct query_conn *c, const struct catalog *catalog,
+					  struct query_error *error);
 	unsigned node;                       /* our number, from 1 */
 	const struct members
 	    *members; /* as the supervisor told with the promotion; copied. NULL: nobody did, see master_create() */
@@ -61,6 +66,8 @@ void master_redial(struct master *m, uint32_t nodes); /* as replication_redial()
 /* As writer_submit(). For START FEED also DB_INVALID: a voter is too old, as job->error says; and DB_UNAVAILABLE: a
  * voter has not reported its version yet. */
 enum db_err master_submit(struct master *m, struct write_job *job);
+/* Whether this cluster may be a partition: every member can run one, and no failover loses writes. Any thread. */
+enum query_code master_check_partitions(struct master *m, struct query_error *error);
 enum writer_knowledge master_find(struct master *m, const char *request_id); /* as writer_find() */
 void master_abandon_lock(struct master *m, uint64_t holder);                 /* as writer_abandon_lock() */
 void master_on_message(struct master *m, const struct wire_msg *msg);

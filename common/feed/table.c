@@ -54,16 +54,16 @@ static int add_column(struct feed_table *t, sqlite3_stmt *info, const char *name
 	const char *type = (const char *)sqlite3_column_text(info, INFO_TYPE);
 	int hidden = sqlite3_column_int(info, INFO_HIDDEN);
 
-	t->has_virtual_columns |= hidden == HIDDEN_VIRTUAL;
+	t->virtual_columns += hidden == HIDDEN_VIRTUAL;
 	if (hidden != 0)
 		return SQLITE_OK;
 	t->columns[t->count] = (struct feed_column){
 	    .name = strdup(name),
 	    .cid = sqlite3_column_int(info, INFO_CID),
+	    .position = sqlite3_column_int(info, INFO_CID) - t->virtual_columns,
 	    .key_position = sqlite3_column_int(info, INFO_KEY),
 	    .is_real = type != NULL && sql_affinity(type) == SQL_AFFINITY_REAL,
 	    .has_default = sqlite3_column_type(info, INFO_DEFAULT) != SQLITE_NULL,
-	    .follows_virtual = t->has_virtual_columns,
 	};
 	return t->columns[t->count++].name != NULL && type != NULL ? SQLITE_OK : SQLITE_NOMEM;
 }

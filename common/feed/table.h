@@ -18,17 +18,17 @@
 struct feed_column {
 	char *name;
 	int cid;          /* its index among all columns, including generated ones */
+	int position;     /* its index in a record, which lacks the virtual columns */
 	int key_position; /* in the primary key, from 1; 0 for other columns */
 	bool is_real;     /* it has REAL affinity */
 	bool has_default;
-	bool follows_virtual; /* a virtual generated column precedes it */
 };
 
 struct feed_table {
 	char *name;        /* as the schema spells it; NULL if the table does not exist */
 	bool makes_events; /* false for views, and for virtual, shadow and internal tables; the rest is then unset */
 	bool has_rowid;
-	bool has_virtual_columns;
+	int virtual_columns;
 	const char *rowid_name; /* in SQL; NULL if there is no rowid, or columns hide all its names */
 	size_t count;
 	struct feed_column *columns; /* all but the generated ones */

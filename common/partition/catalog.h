@@ -32,6 +32,13 @@
 	"CREATE TABLE _grizzly_tables(name TEXT PRIMARY KEY COLLATE NOCASE, kind TEXT NOT NULL, key TEXT) "            \
 	"WITHOUT ROWID;" LOCKS_TABLES_SQL CATALOG_MOVES_SQL
 
+/* The catalog of a group of one partition, whose address and cluster id are not known yet. */
+#define CATALOG_CREATE_SQL                                                                                             \
+	CATALOG_TABLES_SQL                                                                                             \
+	"INSERT INTO _grizzly_group(version, self, clock, owners) "                                                    \
+	"VALUES (1, 1, 0, CAST(replace(hex(zeroblob(2048)), '0', char(1)) AS BLOB));"                                  \
+	"INSERT INTO _grizzly_partitions(number, addresses, cluster_id) VALUES (1, '', zeroblob(16));"
+
 #define CATALOG_CLUSTER_ID_SIZE 16
 
 enum table_kind { TABLE_ORDINARY, TABLE_PARTITIONED, TABLE_COPIED };

@@ -12,6 +12,7 @@
 
 #include "common/query/conn.h"
 #include "common/query/schema_edit.h"
+#include "common/sql/partition_alter.h"
 #include "common/sql/splitter.h"
 
 #define CREATE "CREATE TABLE " /* as every table's text begins in sqlite_schema */
@@ -29,13 +30,8 @@ static bool parse(struct parsed *p, const char *sql, const char *end)
 	struct sql_token t;
 
 	*p = (struct parsed){0};
-	if (!sql_take(&l, "ALTER") || (t = sql_token_take(&l), !sql_token_is_word(&t, "TABLE")))
+	if (!sql_take_alter_table(&l, &p->schema, &p->table))
 		return false;
-	p->table = sql_token_take(&l);
-	if (sql_take_mark(&l, '.')) {
-		p->schema = p->table;
-		p->table = sql_token_take(&l);
-	}
 	if (t = sql_token_take(&l), !sql_token_is_word(&t, "ALTER"))
 		return false;
 	p->column = sql_token_take(&l);
@@ -44,8 +40,7 @@ static bool parse(struct parsed *p, const char *sql, const char *end)
 	t = sql_token_take(&l);
 	p->new_name = sql_token_take(&l);
 	p->end = sql_statement_end(sql, end);
-	return sql_token_is_name(&p->table) && sql_token_is_name(&p->column) && sql_token_is_word(&t, "TO") &&
-	       sql_token_is_name(&p->new_name);
+	return sql_token_is_name(&p->column) && sql_token_is_word(&t, "TO") && sql_token_is_name(&p->new_name);
 }
 
 const char *alter_column_end(const char *sql, const char *end)
@@ -102,32 +97,15 @@ struct change {
 	char *old[FACT_COUNT], *new[FACT_COUNT];
 };
 
-/* Runs a statement whose text is made by sqlite3_mprintf(). Returns the first value of its first row, for
- * sqlite3_free(); NULL: there is none, or an error. */
+/* As schema_ask(). */
 static char *ask(struct change *x, const char *format, ...)
 {
-	sqlite3_stmt *stmt = NULL;
-	char *sql, *value = NULL;
 	va_list ap;
-	int rc;
+	char *value;
 
-	if (x->error->code != QUERY_OK)
-		return NULL;
 	va_start(ap, format);
-	sql = sqlite3_vmprintf(format, ap);
+	value = schema_vask(x->c, x->phase, x->error, format, ap);
 	va_end(ap);
-	authorizer_enter(&x->c->authorizer, x->phase);
-	rc = sql != NULL ? sqlite3_prepare_v2(x->c->db, sql, -1, &stmt, NULL) : SQLITE_NOMEM;
-	if (rc == SQLITE_OK)
-		rc = sqlite3_step(stmt);
-	if (rc == SQLITE_ROW && sqlite3_column_type(stmt, 0) != SQLITE_NULL &&
-	    (value = sqlite3_mprintf("%s", sqlite3_column_text(stmt, 0))) == NULL)
-		rc = SQLITE_NOMEM;
-	if (rc != SQLITE_ROW && rc != SQLITE_DONE)
-		conn_error(x->c, rc, x->error);
-	sqlite3_finalize(stmt); /* returns rc again */
-	x->c->authorizer.phase = AUTHORIZER_STEP;
-	sqlite3_free(sql);
 	return value;
 }
 

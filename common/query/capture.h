@@ -24,6 +24,7 @@ bool capture_is_on(const struct query_conn *c);
 
 /* Sets or, with NULL, removes a second user of the connection's preupdate hook. Needs capture_is_possible(). */
 void capture_share_hook(struct query_conn *c, conn_row_hook *hook, void *arg);
+void capture_install_hook(struct query_conn *c); /* or removes it, if nobody needs it */
 
 /* ---- called by the code that executes statements, only while c->capture is set */
 

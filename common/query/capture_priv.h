@@ -72,7 +72,6 @@ bool capture_begin_event(struct capture *cp, const struct buf *description);
 
 /* capture_rows.c */
 
-void capture_install_hook(struct query_conn *c); /* or removes it, if nobody needs it */
 void capture_finish_pending(struct capture *cp); /* selects the new row that the last event lacks, if any */
 void capture_all_rows(struct capture *cp, const char *table); /* adds an insert event for each row */
 void capture_forget_tables(struct capture *cp);

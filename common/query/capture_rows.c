@@ -13,6 +13,8 @@
 
 #include <stdlib.h>
 
+#include "common/query/group_priv.h"
+
 #pragma weak sqlite3_preupdate_hook
 #pragma weak sqlite3_preupdate_old
 #pragma weak sqlite3_preupdate_new
@@ -120,7 +122,7 @@ static bool bind_key(struct capture *cp, struct captured_table *table, value_get
 	for (const struct feed_column *column = t->columns; column < t->columns + t->count; column++) {
 		if (column->key_position == 0)
 			continue;
-		if (column->follows_virtual)
+		if (column->position != column->cid)
 			refuse(cp, t, "in a table WITHOUT ROWID, virtual columns must follow those of the primary key");
 		if (!capture_check(cp, get(cp->c->db, column->cid, &value)))
 			return false;
@@ -206,7 +208,7 @@ static bool put_reported_row(struct capture *cp, const struct feed_table *t, val
 	struct query_value v = {0};
 	sqlite3_value *value;
 
-	if (!t->has_rowid || t->has_virtual_columns)
+	if (!t->has_rowid || t->virtual_columns > 0)
 		return false;
 	feed_put_integer(out, rowid);
 	for (const struct feed_column *column = t->columns; column < t->columns + t->count; column++) {
@@ -254,6 +256,8 @@ static void on_row(void *arg, sqlite3 *db, int op, const char *schema, const cha
 
 	if (c->row_hook != NULL)
 		c->row_hook(c->row_hook_arg, db, op, schema, name, old_rowid, new_rowid);
+	if (c->group->is_stepping && strcmp(schema, "main") == 0)
+		group_check_row(c, op, name, old_rowid, new_rowid);
 	if (cp == NULL)
 		return;
 	capture_finish_pending(cp);
@@ -275,7 +279,9 @@ bool capture_is_possible(void)
 
 void capture_install_hook(struct query_conn *c)
 {
-	sqlite3_preupdate_hook(c->db, c->capture != NULL || c->row_hook != NULL ? on_row : NULL, c);
+	bool is_needed = c->capture != NULL || c->row_hook != NULL || c->group->has_hook;
+
+	sqlite3_preupdate_hook(c->db, is_needed ? on_row : NULL, c);
 }
 
 void capture_share_hook(struct query_conn *c, conn_row_hook *hook, void *arg)

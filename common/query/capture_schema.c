@@ -4,7 +4,7 @@
 #include <stdlib.h>
 
 #include "common/query/step.h"
-#include "common/sql/lexer.h"
+#include "common/sql/partition_alter.h"
 
 /* Prepares a statement, and returns it for sqlite3_finalize() at its first row. Returns NULL if there is no row, and
  * after an error. Frees sql, which is NULL if memory ran out. */
@@ -226,6 +226,8 @@ int capture_before_step(struct query_conn *c, const struct statement *s)
 
 	if (s->alone) {
 		check_vacuum(cp);
+	} else if (s->alters != NULL && partition_alter_parse(NULL, s->alters, strchr(s->alters, '\0')) != NULL) {
+		return SQLITE_OK; /* it changes nothing that a consumer could reproduce */
 	} else if (s->writes && !s->dml) {
 		begin_ddl(cp, s->stmt, s->alters != NULL ? s->alters : sqlite3_sql(s->stmt));
 		cp->ddl.is_top_level = true;

@@ -12,6 +12,7 @@
 #include "common/base/log.h"
 #include "common/query/capture.h"
 #include "common/query/functions/functions.h"
+#include "common/query/group_priv.h"
 #include "common/query/listings.h"
 #include "common/query/newer_sql.h"
 #include "common/query/functions/sql_functions.h"
@@ -79,6 +80,7 @@ static void release(struct query_conn *c)
 	for (i = 0; i < CONN_CONTROL_COUNT; i++)
 		sqlite3_finalize(c->control[i]); /* returns an old step's error, already dealt with */
 	sqlite3_finalize(c->vectors.stmt);
+	group_free(c);
 	receipts_fini(&c->receipts);
 	counters_fini(&c->counters);
 	statement_cache_free(c->cache);
@@ -133,6 +135,8 @@ enum db_err query_conn_create(struct query_conn **out, sqlite3 *db, const struct
 		rc = functions_install(db, &c->guard, &c->vectors);
 	if (rc == SQLITE_OK)
 		rc = listings_install(db);
+	if (rc == SQLITE_OK)
+		rc = group_install(c);
 	if (rc == SQLITE_OK)
 		rc = counters_init(&c->counters, db);
 	if (rc == SQLITE_OK)

@@ -6,6 +6,7 @@
 
 #include "common/query/built_index.h"
 #include "common/query/capture.h"
+#include "common/query/group_priv.h"
 #include "common/query/schema_edit.h"
 #include "common/sql/splitter.h"
 
@@ -184,6 +185,8 @@ enum query_code dumped_tables_open(struct query_conn *c, struct query_error *err
 
 	if (c->scope.dumped != NULL)
 		code = schema_renew(c, error);
+	if (code == QUERY_OK && c->scope.dumped != NULL && c->group->is_checking && group_has_catalog(c))
+		code = group_follow_ddl(c, "", error);
 	while (code == QUERY_OK && c->scope.dumped != NULL) {
 		code = open_table(c, c->scope.dumped->name, error);
 		if (code == QUERY_OK)

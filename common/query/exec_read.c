@@ -7,6 +7,7 @@
 #include "common/query/run.h"
 
 #include "common/base/clock.h"
+#include "common/query/group_priv.h"
 #include "common/query/past.h"
 #include "common/query/typed_rows.h"
 
@@ -43,6 +44,27 @@ static enum query_outcome run_in_past(struct run *r, uint64_t *lsn)
 	return r->c->guard.stop != GUARD_GO ? run_stopped(r) : QUERY_FAILED;
 }
 
+/* The claim is verified before and after the read. A read that sends pieces cannot be taken back, so it is verified in
+ * its own snapshot. */
+static enum query_code check_partition(struct run *r, bool is_past)
+{
+	const struct partition_claim *claim = r->request->claim;
+	struct query_conn *c = r->c;
+	const struct catalog *catalog;
+	int rc;
+
+	if (is_past)
+		return group_check_local(c, r->request, "\"as_of\"", r->error);
+	if (r->sink == NULL && claim == NULL)
+		return QUERY_OK;
+	if (r->sink != NULL && !conn_in_transaction(c) && (rc = conn_control(c, CONN_BEGIN)) != SQLITE_OK)
+		return conn_error(c, rc, r->error);
+	group_begin(c, &group_unchecked, r->error); /* cannot fail; grizzly_owns() then reads the catalog only once */
+	if (r->sink != NULL && group_catalog(c, &catalog, r->error) != QUERY_OK)
+		return r->error->code;
+	return group_confirm(c, claim, false, r->error);
+}
+
 static enum query_outcome run_in_snapshot(struct run *r, const struct query_read_limits *limits, uint64_t *lsn)
 {
 	struct query_conn *c = r->c;
@@ -51,6 +73,11 @@ static enum query_outcome run_in_snapshot(struct run *r, const struct query_read
 	int rc;
 
 	conn_snapshot_lsn(c);
+	if (check_partition(r, is_past) != QUERY_OK) {
+		group_end(c);
+		conn_rollback(c);
+		return QUERY_FAILED;
+	}
 	guard_arm(&c->guard, limits->ops_max, limits->deadline_ms, limits->cancelled);
 	pace_begin(&c->pace, limits->ops_max != 0 ? QUERY_BRISK : QUERY_PATIENT, r->request);
 	outcome = is_past ? run_in_past(r, lsn) : run_request(r);
@@ -58,6 +85,9 @@ static enum query_outcome run_in_snapshot(struct run *r, const struct query_read
 	if (!is_past)
 		*lsn = conn_snapshot_lsn(c);
 	guard_disarm(&c->guard);
+	group_end(c);
+	if (outcome == QUERY_ANSWERED && !is_past && group_confirm(c, r->request->claim, false, r->error) != QUERY_OK)
+		outcome = QUERY_FAILED;
 	if (outcome != QUERY_ANSWERED || is_past) {
 		conn_rollback(c);
 		/* The budget may have cut SQLite off while it read a changed schema: it reads the whole of it now, or

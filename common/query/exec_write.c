@@ -7,6 +7,7 @@
 #include "common/query/built_index.h"
 #include "common/query/capture.h"
 #include "common/query/copies.h"
+#include "common/query/group_priv.h"
 #include "common/query/run.h"
 
 enum db_err query_batch_begin(struct query_conn *c, struct errmsg *em)
@@ -161,8 +162,10 @@ static bool may_be_dump(const struct run *r)
 
 static enum query_code run_and_check(struct run *r, uint64_t deadline_ms)
 {
-	enum query_code code = begin_request(r, deadline_ms);
+	enum query_code code = group_begin_write(r->c, r->request->claim, false, r->error);
 
+	if (code == QUERY_OK)
+		code = begin_request(r, deadline_ms);
 	if (code == QUERY_OK)
 		code = built_index_finish(r->c, r->error);
 	if (code == QUERY_OK)
@@ -171,7 +174,12 @@ static enum query_code run_and_check(struct run *r, uint64_t deadline_ms)
 		code = scope_check_deferred(r->c, r->error);
 	if (code == QUERY_OK)
 		code = copies_drop(r->c, r->request, r->error);
-	return code == QUERY_OK ? scope_drop_temporary(r->c, r->error) : code;
+	if (code == QUERY_OK)
+		code = scope_drop_temporary(r->c, r->error);
+	if (code == QUERY_OK)
+		code = group_check_schema(r->c, r->error);
+	group_end(r->c);
+	return code;
 }
 
 /* The same for a request with a request_id: not twice, and with a receipt. */
@@ -224,6 +232,8 @@ static enum query_code run_trusted(struct query_conn *c, const char *sql, struct
 
 	if (rc == SQLITE_OK)
 		rc = conn_run(c, sql);
+	if (strstr(sql, "_grizzly_group") != NULL)
+		group_forget_catalog(c);
 	if (rc == SQLITE_OK)
 		rc = conn_control(c, CONN_RELEASE);
 	return rc == SQLITE_OK ? QUERY_OK : conn_error(c, rc, error);

@@ -37,3 +37,66 @@ enum query_code schema_renew(struct query_conn *c, struct query_error *error)
 	sqlite3_snprintf(sizeof(set), set, "PRAGMA schema_version=%d", (int)((unsigned)version + 1));
 	return schema_edit(c, set, NULL, NULL, error);
 }
+
+char *schema_vask(struct query_conn *c, enum authorizer_phase phase, struct query_error *error, const char *format,
+		  va_list ap)
+{
+	sqlite3_stmt *stmt = NULL;
+	char *sql, *value = NULL;
+	int rc;
+
+	if (error->code != QUERY_OK)
+		return NULL;
+	sql = sqlite3_vmprintf(format, ap);
+	authorizer_enter(&c->authorizer, phase);
+	rc = sql != NULL ? sqlite3_prepare_v2(c->db, sql, -1, &stmt, NULL) : SQLITE_NOMEM;
+	if (rc == SQLITE_OK)
+		rc = sqlite3_step(stmt);
+	if (rc == SQLITE_ROW && sqlite3_column_type(stmt, 0) != SQLITE_NULL &&
+	    (value = sqlite3_mprintf("%s", sqlite3_column_text(stmt, 0))) == NULL)
+		rc = SQLITE_NOMEM;
+	if (rc != SQLITE_ROW && rc != SQLITE_DONE)
+		conn_error(c, rc, error);
+	sqlite3_finalize(stmt); /* returns rc again */
+	c->authorizer.phase = AUTHORIZER_STEP;
+	sqlite3_free(sql);
+	return value;
+}
+
+char *schema_ask(struct query_conn *c, struct query_error *error, const char *format, ...)
+{
+	va_list ap;
+	char *value;
+
+	va_start(ap, format);
+	value = schema_vask(c, AUTHORIZER_TRUSTED, error, format, ap);
+	va_end(ap);
+	return value;
+}
+
+bool schema_has(struct query_conn *c, struct query_error *error, const char *format, ...)
+{
+	va_list ap;
+	char *value;
+	bool has;
+
+	va_start(ap, format);
+	value = schema_vask(c, AUTHORIZER_TRUSTED, error, format, ap);
+	va_end(ap);
+	has = value != NULL;
+	sqlite3_free(value);
+	return has;
+}
+
+void schema_refuse(struct query_conn *c, struct query_error *error, const char *format, ...)
+{
+	va_list ap;
+	char *why;
+
+	va_start(ap, format);
+	why = schema_vask(c, AUTHORIZER_TRUSTED, error, format, ap);
+	va_end(ap);
+	if (why != NULL)
+		query_error_set(error, QUERY_FORBIDDEN, "%s", why);
+	sqlite3_free(why);
+}

@@ -7,6 +7,7 @@
 #include "common/base/log.h"
 #include "common/query/conn.h"
 #include "common/query/dumped_tables.h"
+#include "common/query/group_priv.h"
 
 #define ONE_REQUEST                                                                                                    \
 	"a transaction cannot span requests to /query: send BEGIN, its statements and COMMIT together, or use a "      \
@@ -181,7 +182,10 @@ static enum query_code end_transaction(struct query_conn *c, struct query_error 
 
 static enum query_code commit(struct query_conn *c, struct query_error *error)
 {
-	if (scope_check_deferred(c, error) != QUERY_OK || run_savepoint(c, "RELEASE", 0, error) != QUERY_OK)
+	/* A request or a step applies the schema's rules at its own end. */
+	if (scope_check_deferred(c, error) != QUERY_OK ||
+	    (!c->group->has_begun && group_check_schema(c, error) != QUERY_OK) ||
+	    run_savepoint(c, "RELEASE", 0, error) != QUERY_OK)
 		return error->code;
 	return end_transaction(c, error);
 }

@@ -24,6 +24,7 @@
 #include "common/query/listings.h"
 #include "common/query/newer_sql.h"
 #include "common/query/receipts.h"
+#include "common/sql/partition_alter.h"
 #include "common/sql/statement_kind.h"
 
 struct script {
@@ -374,7 +375,8 @@ static int compile_text(struct statement_cache *c, struct statement *s, const ch
 	const char *values = dumped_table_values(sql, end);
 	int rc;
 
-	if ((*tail = alter_column_end(sql, end)) != NULL)
+	if ((*sql | 0x20) == 'a' &&
+	    ((*tail = alter_column_end(sql, end)) != NULL || (*tail = partition_alter_parse(NULL, sql, end)) != NULL))
 		return compile_alter(c, s, sql, *tail);
 	if (values != NULL)
 		sql = values;

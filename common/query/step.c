@@ -5,6 +5,7 @@
 
 #include "common/query/alter_column.h"
 #include "common/query/capture.h"
+#include "common/query/group_priv.h"
 #include "common/sql/statement_kind.h"
 
 /* Called when any statement begins to run and, for the change feed, when it has ended. */
@@ -71,7 +72,8 @@ static int check_vectors(struct query_conn *c)
 static int alter(struct query_conn *c, const char *sql)
 {
 	pace_relax(&c->pace);
-	if (alter_column(c, sql, &c->refusal) == QUERY_OK)
+	if ((alter_column_end(sql, sql + strlen(sql)) != NULL ? alter_column : group_alter)(c, sql, &c->refusal) ==
+	    QUERY_OK)
 		return check_vectors(c);
 	if (c->refusal.code == QUERY_CONSTRAINT) /* after such an error a stream would keep what was done */
 		c->refusal.code = QUERY_SQL_ERROR;
@@ -99,7 +101,7 @@ static int step(struct query_conn *c, const struct statement *s, enum auth_role 
 		   : rc;
 }
 
-int step_statement(struct query_conn *c, const struct statement *s, enum auth_role role, bool may_write)
+static int step_captured(struct query_conn *c, const struct statement *s, enum auth_role role, bool may_write)
 {
 	int rc;
 
@@ -107,4 +109,14 @@ int step_statement(struct query_conn *c, const struct statement *s, enum auth_ro
 		return step(c, s, role, may_write);
 	rc = capture_before_step(c, s);
 	return capture_after_step(c, rc == SQLITE_OK ? step(c, s, role, may_write) : rc);
+}
+
+int step_statement(struct query_conn *c, const struct statement *s, enum auth_role role, bool may_write)
+{
+	int rc;
+
+	if (!c->group->is_checking)
+		return step_captured(c, s, role, may_write);
+	rc = group_before_step(c, s);
+	return rc == SQLITE_OK ? group_after_step(c, s, step_captured(c, s, role, may_write)) : rc;
 }

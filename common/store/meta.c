@@ -22,8 +22,9 @@ static enum db_err meta_decode(struct meta *m, const uint8_t *bytes, size_t len,
 		return errmsg_set(em, DB_CORRUPT, "\"%s\" is not a store.meta file", path);
 	if (version > META_VERSION)
 		return errmsg_newer(em, path, version, META_VERSION);
-	if (version != META_VERSION)
+	if (version < META_VERSION_PLAIN)
 		return errmsg_set(em, DB_CORRUPT, "\"%s\" has the unknown format %u", path, version);
+	m->is_partition = version > META_VERSION_PLAIN;
 	id = rd_bytes(&r, sizeof(m->cluster_id));
 	if (id != NULL)
 		memcpy(m->cluster_id, id, sizeof(m->cluster_id));
@@ -66,7 +67,7 @@ enum db_err meta_write(struct slotfile *f, const struct meta *m, struct errmsg *
 	enum db_err err;
 
 	buf_put_u32le(&b, META_MAGIC);
-	buf_put_u16le(&b, META_VERSION);
+	buf_put_u16le(&b, m->is_partition ? META_VERSION : META_VERSION_PLAIN);
 	buf_put_u16le(&b, 0);
 	buf_put(&b, m->cluster_id, sizeof(m->cluster_id));
 	buf_put_u64le(&b, m->checkpoint.term);

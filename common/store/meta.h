@@ -19,7 +19,10 @@
 #include "common/file/slotfile.h"
 #include "common/wal/record.h"
 
-#define META_VERSION 1u /* bump when a field changes meaning; keep the old reader */
+#define META_VERSION_PLAIN 1u
+/* The same fields, for the database of a partition, which older programs must refuse. Bump it when a field changes its
+ * meaning; keep the old reader. */
+#define META_VERSION 2u
 
 struct meta {
 	uint8_t cluster_id[16];     /* all zero: not known yet */
@@ -31,6 +34,7 @@ struct meta {
 	uint32_t intent_size_pages; /* at intent_lsn */
 	uint64_t intent_lsn;        /* >= checkpoint.lsn; equal: no checkpoint was under way */
 	uint64_t page1_hash;        /* of the base file at checkpoint: shows that another program wrote to it */
+	bool is_partition;
 };
 
 /* Opens or creates path. *found is false for a new file; then *m is all zero. DB_INVALID: a newer format. */

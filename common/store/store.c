@@ -431,6 +431,31 @@ out:
 	return err;
 }
 
+bool store_is_partition(struct store *s)
+{
+	bool is_partition;
+
+	pthread_mutex_lock(&s->lock);
+	is_partition = s->meta.is_partition;
+	pthread_mutex_unlock(&s->lock);
+	return is_partition;
+}
+
+enum db_err store_mark_partition(struct store *s, struct errmsg *em)
+{
+	struct meta m;
+	enum db_err err;
+
+	if (store_is_partition(s))
+		return DB_OK;
+	pthread_mutex_lock(&s->checkpoint_lock);
+	m = s->meta;
+	m.is_partition = true;
+	err = store_write_meta(s, &m, em);
+	pthread_mutex_unlock(&s->checkpoint_lock);
+	return err;
+}
+
 void store_get_status(struct store *s, struct store_status *out)
 {
 	struct applied applied;

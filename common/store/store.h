@@ -63,6 +63,9 @@ void store_close(struct store *s); /* NULL is fine; every connection must have b
 
 /* Sets the cluster id of a new store, durably. DB_INVALID when it already has another. */
 enum db_err store_set_cluster_id(struct store *s, const uint8_t cluster_id[16], struct errmsg *em);
+/* Makes programs that know no partitions refuse this store from now on, durably. Any thread. */
+enum db_err store_mark_partition(struct store *s, struct errmsg *em);
+bool store_is_partition(struct store *s);
 
 struct store_status {
 	uint8_t cluster_id[16];

@@ -6,6 +6,7 @@
 
 #include "common/query/bind.h"
 #include "common/query/crash_list.h"
+#include "common/query/group_priv.h"
 #include "common/query/run.h"
 #include "common/query/step.h"
 #include "common/store/store.h"
@@ -226,11 +227,31 @@ static enum execution_end run_write(const struct executor *on, struct execution 
 	if (!conn_in_transaction(c))
 		return end;
 	keeps = end == EXECUTION_DONE || (end == EXECUTION_FAILED && x->is_conflict);
-	if (keeps && c->scope.depth == 0 && scope_check_deferred(c, x->error) != QUERY_OK) {
+	if (keeps && c->scope.depth == 0 &&
+	    (scope_check_deferred(c, x->error) != QUERY_OK ||
+	     (c->group->claim == NULL && group_check_schema(c, x->error) != QUERY_OK))) {
 		end = failed(x);
 		keeps = false;
 	}
 	return query_savepoint_close(c, keeps, x->error) == QUERY_OK ? end : EXECUTION_FATAL;
+}
+
+/* Runs a statement for which the caller has not called group_begin(), so that there must be no other partition. */
+static enum execution_end run_unclaimed(const struct executor *on, struct execution *x, const struct statement *s)
+{
+	struct query_conn *c = on->conn;
+	enum execution_end end;
+
+	if (!s->writes && !s->calls_extension && !c->scope.temporary) {
+		end = run_plain(on, x, s);
+		return end != EXECUTION_DONE || group_confirm(c, NULL, true, x->error) == QUERY_OK ? end : failed(x);
+	}
+	if (group_begin_write(c, NULL, true, x->error) != QUERY_OK)
+		end = failed(x);
+	else
+		end = s->writes || s->calls_extension ? run_write(on, x, s) : run_plain(on, x, s);
+	group_end(c);
+	return end;
 }
 
 static enum execution_end run_control(struct query_conn *c, struct execution *x, const struct query_request *request,
@@ -301,6 +322,8 @@ static enum execution_end run_prepared(const struct executor *on, struct executi
 		end = failed(x);
 	else if (s->control != CONTROL_NONE)
 		end = run_control(c, x, &request, s);
+	else if (!c->group->has_begun)
+		end = run_unclaimed(on, x, s);
 	else
 		end = s->writes || s->calls_extension ? run_write(on, x, s) : run_plain(on, x, s);
 	pace_end(&c->pace);

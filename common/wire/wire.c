@@ -594,7 +594,7 @@ void wire_encode_split(struct buf *b, const struct wire_msg *msg, const void **t
 	*tail_len = 0;
 	put_head(b, &msg->head);
 	put_body(b, msg, tail, tail_len);
-#if WIRE_MINOR > 6 /* what a successor may add: that we can do with it is tried before there is one */
+#if WIRE_MINOR > 7 /* what a successor may add: that we can do with it is tried before there is one */
 	if (*tail == NULL)
 		buf_put_u64le(b, WIRE_MINOR);
 #endif
@@ -602,8 +602,8 @@ void wire_encode_split(struct buf *b, const struct wire_msg *msg, const void **t
 
 static void get_additions(struct rd *r, const struct wire_msg *msg)
 {
-#if WIRE_MINOR > 6
-	if (msg->head.minor > 6 && r->left > 0)
+#if WIRE_MINOR > 7
+	if (msg->head.minor > 7 && r->left > 0)
 		r->bad = rd_u64le(r) != WIRE_MINOR || r->bad;
 #else
 	(void)r;

@@ -28,7 +28,7 @@
 #define WIRE_MAGIC   0x314d7a47u /* "GzM1" read little-endian */
 #define WIRE_VERSION 3u          /* bump when a body changes; peers of another version are refused by name */
 #ifndef WIRE_MINOR               /* a test builds a successor */
-#define WIRE_MINOR 6u            /* bump when fields are added as said above */
+#define WIRE_MINOR 7u            /* bump when fields are added as said above */
 #endif
 /* Minor version 1 added wire_node_status.version; 2 added wire_node_status.catch_up, wire_snapshot_begin.stale_pages,
  * and: */
@@ -41,6 +41,9 @@
 #define WIRE_MINOR_BUCKET 5u /* wire_commit.archived_lsn, wire_node_status.archive */
 #ifndef WIRE_MINOR_FEED      /* a test raises it in the successor */
 #define WIRE_MINOR_FEED 6u   /* no new field: as master, the node captures events for the change feed */
+#endif
+#ifndef WIRE_MINOR_PARTITIONS /* likewise */
+#define WIRE_MINOR_PARTITIONS 7u /* no new field: the node can be part of a partition */
 #endif
 #define WIRE_NAME_MAX     64 /* node ids and "host:port" addresses, NUL included */
 #define WIRE_REASON_MAX   256

@@ -15,7 +15,7 @@
 
 #include "common/base/clock.h"
 #include "common/base/container.h"
-#include "common/query/conn.h"
+#include "common/query/group.h"
 #include "common/store/read_set.h"
 #include "gateway/live/live.h"
 #include "gateway/live/watch_request.h"
@@ -80,10 +80,15 @@ static void run(struct watch *w, struct query_conn *c, bool is_inline)
 	w->error = (struct query_error){.statement = -1};
 	w->outcome = w->is_classified ? QUERY_ANSWERED : classify(w, c, &limits);
 	if (w->outcome == QUERY_ANSWERED) {
+		struct query_request unrouted = *w->query;
+
+		unrouted.claim = &group_unchecked;
 		read_set_record(&w->read_set, c->db);
-		w->outcome = query_read(c, w->query, &limits, NULL, w->began_us, &w->result, &w->error);
+		w->outcome = query_read(c, &unrouted, &limits, NULL, w->began_us, &w->result, &w->error);
 		read_set_record(NULL, c->db);
 	}
+	if (w->outcome == QUERY_ANSWERED && group_check_local(c, w->query, "/watch", &w->error) != QUERY_OK)
+		w->outcome = QUERY_FAILED;
 	if (w->outcome != QUERY_ANSWERED)
 		buf_fini(&w->result);
 	w->ran_us += clock_mono_us() - began_us;

@@ -159,16 +159,18 @@ static void choose_record_format(struct replication *r)
 	pthread_mutex_unlock(&r->mutex);
 }
 
-enum db_err replication_check_voters(struct replication *r, uint8_t minor, char id[WIRE_NAME_MAX])
+enum db_err replication_check_members(struct replication *r, uint8_t minor, bool voters_only, char id[WIRE_NAME_MAX])
 {
 	enum db_err err = DB_OK;
 
 	pthread_rwlock_rdlock(&r->senders_lock);
 	pthread_mutex_lock(&r->mutex);
-	for (size_t i = 0; i < MEMBERS_MAX && err == DB_OK; i++)
-		if (r->senders[i] != NULL && members_votes(r->members.entries[i].state)) {
+	for (size_t i = 0; i < MEMBERS_MAX && err != DB_INVALID; i++)
+		if (r->senders[i] != NULL && (!voters_only || members_votes(r->members.entries[i].state))) {
+			enum db_err own = sender_check_minor(r->senders[i], minor);
+
 			snprintf(id, WIRE_NAME_MAX, "%s", sender_id(r->senders[i]));
-			err = sender_check_minor(r->senders[i], minor);
+			err = own != DB_OK ? own : err;
 		}
 	pthread_mutex_unlock(&r->mutex);
 	pthread_rwlock_unlock(&r->senders_lock);
@@ -177,7 +179,7 @@ enum db_err replication_check_voters(struct replication *r, uint8_t minor, char 
 
 void replication_on_message(struct replication *r, const struct wire_msg *msg)
 {
-	bool counts;
+	bool counts, is_too_old;
 	size_t index;
 
 	pthread_rwlock_rdlock(&r->senders_lock);
@@ -192,9 +194,15 @@ void replication_on_message(struct replication *r, const struct wire_msg *msg)
 			r->on_deposed(r->arg, msg->head.term);
 		return;
 	}
-	if (sender_note_minor(r->senders[index], msg->head.minor))
+	/* Without the log an older node can neither serve a partition's rows nor be elected. */
+	is_too_old = msg->head.minor < WIRE_MINOR_PARTITIONS && store_is_partition(r->store);
+	if (sender_note_minor(r->senders[index], msg->head.minor)) {
 		choose_record_format(r);
-	counts = sender_on_message(r->senders[index], msg);
+		if (is_too_old)
+			log_error("%s runs an older version, which knows no partitions, and gets no data: upgrade it",
+				  msg->head.sender);
+	}
+	counts = !is_too_old && sender_on_message(r->senders[index], msg);
 	if (!counts)
 		sender_kick(r->senders[index]);
 	pthread_rwlock_unlock(&r->senders_lock);

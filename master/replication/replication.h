@@ -67,8 +67,8 @@ void replication_cut_slow(struct replication *r, uint64_t keep_lsn);
 /* Replaces the connections to these replicas (bit n: entry n), which were unreachable. Any thread. */
 void replication_redial(struct replication *r, uint32_t nodes);
 
-/* DB_INVALID: the voter `id` speaks a minor version below `minor`. Otherwise as sender_check_minor(). Any thread. */
-enum db_err replication_check_voters(struct replication *r, uint8_t minor, char id[WIRE_NAME_MAX]);
+/* DB_INVALID: the member `id` speaks a minor version below `minor`. Otherwise as sender_check_minor(). Any thread. */
+enum db_err replication_check_members(struct replication *r, uint8_t minor, bool voters_only, char id[WIRE_NAME_MAX]);
 
 /* Fills at most max entries, returns how many. */
 size_t replication_get_peers(struct replication *r, struct replication_peer *out, size_t max);

@@ -9,6 +9,7 @@
 
 #include "common/base/clock.h"
 #include "common/base/log.h"
+#include "common/query/group.h"
 #include "common/rows/grizzly_rows.h"
 
 #define BATCH_JOBS_MAX 512
@@ -391,6 +392,8 @@ enum db_err writer_create(struct writer **out, const struct writer_options *opti
 		else if (grizzly_rows_register(w->db) != SQLITE_OK) /* a query_conn keeps none of the modules before */
 			err = errmsg_set(em, DB_NOMEM, "out of memory");
 	}
+	if (err == DB_OK && options->group != NULL)
+		group_set_hooks(w->conn, options->group);
 	if (err == DB_OK)
 		err = dry_runs_create(&w->dry_runs, &dry_run, em);
 	if (err != DB_OK) {

@@ -8,7 +8,7 @@
 
 #include "common/base/log.h"
 #include "common/base/thread.h"
-#include "common/query/exec.h"
+#include "common/query/group.h"
 
 #define LOOK_MS 250
 
@@ -20,6 +20,19 @@ struct schema_watch {
 	pthread_mutex_t mutex;         /* guards what follows */
 	char failure[ERRMSG_TEXT_MAX]; /* empty: none */
 };
+
+static void mark_if_partition(struct schema_watch *w)
+{
+	const struct catalog *catalog;
+	struct query_error error;
+	struct errmsg em = {0};
+
+	if (group_catalog(w->conn, &catalog, &error) != QUERY_OK)
+		errmsg_set(&em, DB_IO, "%s", error.message);
+	else if (catalog == NULL || store_mark_partition(w->store, &em) == DB_OK)
+		return;
+	log_warn("cannot note in store.meta whether this node belongs to a partition: %s", em.text);
+}
 
 static void look(struct schema_watch *w)
 {
@@ -35,6 +48,8 @@ static void look(struct schema_watch *w)
 		w->seen_lsn = UINT64_MAX; /* it may have been for want of memory: look again */
 		snprintf(failure, sizeof(failure), "SQLite %s of this node cannot read the schema: %.400s",
 			 sqlite3_libversion(), error.message);
+	} else {
+		mark_if_partition(w);
 	}
 	pthread_mutex_lock(&w->mutex);
 	changed = strcmp(failure, w->failure) != 0;
@@ -53,6 +68,7 @@ static void run(void *arg)
 	do
 		look(w);
 	while (thread_wait(&w->thread, LOOK_MS));
+	look(w); /* an older program may be started next */
 }
 
 enum db_err schema_watch_create(struct schema_watch **out, struct store *store, struct errmsg *em)

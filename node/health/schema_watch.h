@@ -4,7 +4,7 @@
  * A master with a newer SQLite, or a restored file, may define something that this one cannot parse: then every
  * statement that names a table fails on this node, though it streams and acknowledges as ever. A thread of its own
  * checks whenever the visible database has changed, on a connection set up like those for clients. GET /ready and the
- * node's status show the result.
+ * node's status show the result. If the database has a catalog of partitions, the thread also marks the store as such.
  */
 #ifndef GRIZZLY_NODE_HEALTH_SCHEMA_WATCH_H
 #define GRIZZLY_NODE_HEALTH_SCHEMA_WATCH_H

@@ -28,7 +28,7 @@ common/query/functions         common/sql common/api
 common/query                   common/auth common/sql common/api common/feed common/query/functions
 common/query                   common/partition
 common/query/diagnostics       common/sql common/api common/query
-common/query/dump              common/sql common/query
+common/query/dump              common/sql common/partition common/query
 common/rows                    common/api common/partition common/query
 common/transaction             common/sql common/api common/store common/query common/rows
 common/wire                    common/auth common/wal
@@ -57,7 +57,7 @@ gateway                        common/partition federation/partition
 gateway/partition              common/auth common/sql common/api common/store common/client common/http common/feed
 gateway/partition              common/partition common/query common/rows common/transaction federation/plan
 gateway/partition              federation/schema federation federation/partition master/partition master/writer gateway
-master                         common/store common/wire master/replication master/writer
+master                         common/store common/query common/wire master/replication master/writer
 gateway/dialects               common/auth common/sql common/api common/http common/rows gateway master
 gateway/live                   common/auth common/api common/store common/http common/query common/feed gateway
 gateway/live                   gateway/dialects federation/plan

@@ -5,6 +5,7 @@
 #include "common/query/copy_steps.h"
 #include "common/query/dump/copy_walk.h"
 #include "common/query/feed_state.h"
+#include "common/query/group.h"
 #include "common/query/run.h"
 #include "common/query/schema_edit.h"
 
@@ -58,12 +59,13 @@ static bool discard(void *arg, struct buf *out)
 	return true;
 }
 
-static enum query_code load_script(struct query_conn *c, struct query_load *load, uint64_t deadline_ms,
-				   struct query_error *error)
+static enum query_code load_script(struct query_conn *c, struct query_load *load, const struct partition_claim *claim,
+				   uint64_t deadline_ms, struct query_error *error)
 {
 	const struct query_sink sink = {.flush = discard, .chunk_bytes = DISCARDED_BYTES};
 	struct query_statement script = {.sql = (const char *)load->bytes, .sql_len = load->len};
-	const struct query_request request = {.role = AUTH_ADMIN, .statements = &script, .statement_count = 1};
+	const struct query_request request = {
+	    .role = AUTH_ADMIN, .statements = &script, .statement_count = 1, .claim = claim};
 	struct buf out = {0};
 	/* wrote: the dump of an empty database has only a PRAGMA, which is no mistake. */
 	const struct run run = {.c = c, .request = &request, .error = error, .out = &out, .sink = &sink, .wrote = true};
@@ -292,10 +294,20 @@ enum query_code query_load(struct query_conn *c, struct query_load *load, uint64
 			   struct query_error *error)
 {
 	struct copy copy = {.walk = {.is_upload = true, .error = error}, .c = c, .resets_feed = load->resets_feed};
+	const struct catalog *catalog;
 	enum query_code code;
 
+	if (group_catalog(c, &catalog, error) != QUERY_OK)
+		return error->code;
+	if (catalog != NULL && (query_load_is_file(load) || partition_set_count(catalog->members) > 1))
+		return query_error_set(error, QUERY_FORBIDDEN,
+				       "a group of partitions cannot load a file in one piece, because its rows belong "
+				       "to different partitions; use grizzly import");
 	if (!query_load_is_file(load))
-		return load_script(c, load, deadline_ms, error);
+		return load_script(c, load,
+				   catalog != NULL ? &(struct partition_claim){.version = catalog->version, .all = true}
+						   : NULL,
+				   deadline_ms, error);
 	if (open_file(&copy.walk.source, c, load, error) != QUERY_OK)
 		return error->code;
 	guard_arm(&copy.walk.source->guard, 0, deadline_ms, NULL);

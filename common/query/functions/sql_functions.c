@@ -64,6 +64,7 @@ static const char *const allowed[] = {
     "geopoly_within",
     "geopoly_xform",
     "glob",
+    "grizzly_owns",
     "group_concat",
     "hex",
     "highlight",

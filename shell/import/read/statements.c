@@ -4,6 +4,7 @@
 #include <sys/param.h>
 
 #include "common/query/alter_column.h"
+#include "common/sql/partition_alter.h"
 #include "common/query/copy_steps.h"
 #include "common/sql/splitter.h"
 
@@ -137,6 +138,7 @@ const char *statements_syntax_error(sqlite3 *empty, const char *sql, size_t len)
 	if (len > PARSED_BYTES_MAX || sql_kind_of(sql, sql + len) == SQL_PRAGMA) /* preparing a PRAGMA executes it */
 		return NULL;
 	if (alter_column_end(sql_skip_blank(sql, sql + len), sql + len) != NULL ||
+	    partition_alter_parse(NULL, sql_skip_blank(sql, sql + len), sql + len) != NULL ||
 	    sqlite3_prepare_v2(empty, sql, (int)len, &stmt, NULL) == SQLITE_OK) {
 		sqlite3_finalize(stmt);
 		return NULL;

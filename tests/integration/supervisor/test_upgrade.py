@@ -3,7 +3,7 @@
 The successor is this build again but for the objects that know versions: it calls itself 99.0, and speaks the next
 minor version of the protocol, that is each of its messages has a field more. Up and down again nothing may be noticed.
 "Newer formats" is the successor with its log files of a newer version as well: there is no way back from these, which
-must be said and must harm nothing. Both successors regard this build as too old for the change feed.
+must be said and must harm nothing. Both successors regard this build as too old for the change feed and partitions.
 
 GRIZZLY_OLD_COMMIT=REVISION: the upgrade also from a build of that revision (where the sources are a git repository).
 """
@@ -94,9 +94,9 @@ def build_successors(ctx, place):
         lines = [define + '"%s"\n' % OTHERS_VERSION if line.startswith(define) else line for line in f]
     with open(header, "w", encoding="utf-8") as f:
         f.writelines(lines)
-    remake(ctx, build, ["WIRE_MINOR=7u", "WIRE_MINOR_FEED=7u"])
+    remake(ctx, build, ["WIRE_MINOR=8u", "WIRE_MINOR_FEED=8u", "WIRE_MINOR_PARTITIONS=8u"])
     take(build, os.path.join(place, "successor"))
-    remake(ctx, build, ["WIRE_MINOR=7u", "WIRE_MINOR_FEED=7u", "SEGMENT_VERSION=3u"])
+    remake(ctx, build, ["WIRE_MINOR=8u", "WIRE_MINOR_FEED=8u", "WIRE_MINOR_PARTITIONS=8u", "SEGMENT_VERSION=3u"])
     take(build, os.path.join(place, "newer-formats"))
 
 
@@ -180,6 +180,8 @@ def up_and_down(c, ours, other):
     assert c.command("switchover").returncode == 0 and c.master() != first
     load.wait_more(100)  # a new master, an old replica
     assert "node1 runs an older version" in c.query("START FEED").must_fail(409, "CONFLICT")["message"]
+    refused = c.query("CREATE TABLE copied(a); ALTER TABLE copied COPY TO ALL PARTITIONS").must_fail(409, "CONFLICT")
+    assert "node1 runs an older version" in refused["message"]
     must_restart(c, "node1")
     load.wait_more(100)
     assert versions(c) == [old, new, new, new], versions(c)

@@ -172,7 +172,7 @@ static void make_blob(const char *path, const uint8_t *begin, size_t begin_len, 
 
 static void test_a_newer_meta_and_ledger_are_refused(void)
 {
-	static const uint8_t meta[] = {'G', 'z', 'M', '1', 2, 0, 0, 0}, ledger[] = {2, 0, 0, 0};
+	static const uint8_t meta[] = {'G', 'z', 'M', '1', META_VERSION + 1, 0, 0, 0}, ledger[] = {2, 0, 0, 0};
 	char dir[UNIT_PATH_MAX], path[UNIT_PATH_MAX + 64];
 	struct ledger_book book;
 	struct errmsg em = {0};
@@ -183,7 +183,7 @@ static void test_a_newer_meta_and_ledger_are_refused(void)
 	unit_tmpdir(dir);
 	file_in(path, dir, "store.meta");
 	make_blob(path, meta, sizeof(meta), 200);
-	expect_newer(meta_open(&f, path, &m, &found, &em), &em, 1, NULL, NULL, 0);
+	expect_newer(meta_open(&f, path, &m, &found, &em), &em, META_VERSION, NULL, NULL, 0);
 	CU_ASSERT_EQUAL_FATAL(chdir(dir), 0);
 	make_blob(LEDGER_PATH, ledger, sizeof(ledger), 40);
 	expect_newer(ledger_read(&book, &em), &em, 1, NULL, NULL, 0);
