@@ -31,6 +31,8 @@ void ask_supervisor(struct front_request *req);
 void forward_start(struct front_request *req, const char *master_http);
 /* partition/cut_read.c: a federated slow-query thread reads several partitions at one cut, and streams the answer. */
 void read_at_cut(struct front_request *req);
+/* partition/group_write.c: this master runs it as a transaction over the partitions that it needs. */
+void group_write(struct front_request *req);
 /* park.c: until the role changes, a moment passes, or its deadline. */
 void park_request(struct front_request *req);
 /* park.c: until this master has its lease or steps down; for commit_timeout_ms at most. */

@@ -53,8 +53,9 @@ struct frontend {
 	struct slow_pool *_Atomic watch_pool; /* see frontend_watch_pool() */
 	struct admin *admin;
 	struct streams *streams;
-	pthread_mutex_t mutex; /* guards workers */
+	pthread_mutex_t mutex; /* guards the two lists */
 	LIST_HEAD(, front_worker) workers;
+	LIST_HEAD(, group_txn) transactions; /* partition/transaction_list.c */
 	atomic_bool stopping;
 	atomic_uint in_doubt; /* partition/recovery.c: prepared transactions whose decider does not answer */
 	atomic_uint live_counts[FRONT_LIVE_KINDS]; /* live/live.c */
@@ -70,6 +71,7 @@ TAILQ_HEAD(request_list, front_request);
 /* Requests that this worker sent to a destination. */
 struct front_counts {
 	atomic_uint_fast64_t reads_here, reads_slow, writes, forwarded, parked, conflicts;
+	atomic_uint_fast64_t group_commits, group_retries, group_unknown; /* attempts of a group_txn */
 };
 
 static inline void front_count(atomic_uint_fast64_t *count)

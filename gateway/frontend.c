@@ -138,6 +138,9 @@ void frontend_get_counters(struct frontend *f, struct frontend_counters *out)
 		out->forwarded += atomic_load(&w->counts.forwarded);
 		out->parked += atomic_load(&w->counts.parked);
 		out->conflicts += atomic_load(&w->counts.conflicts);
+		out->group_commits += atomic_load(&w->counts.group_commits);
+		out->group_retries += atomic_load(&w->counts.group_retries);
+		out->group_unknown += atomic_load(&w->counts.group_unknown);
 	}
 	pthread_mutex_unlock(&f->mutex);
 }

@@ -49,6 +49,7 @@ struct frontend_options {
 struct frontend_counters {
 	uint64_t reads_inline, reads_slow, writes, forwarded, parked;
 	uint64_t streams, conflicts;
+	uint64_t group_commits, group_retries, group_unknown;
 	uint64_t followers, watches;
 };
 

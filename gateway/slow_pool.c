@@ -308,7 +308,7 @@ static void run_owners_read(struct slow_thread *t, struct slow_job *job)
 	const struct query_sink sink = {flush_to_stream, t, CHUNK_BYTES};
 	bool is_done;
 
-	t->must_stay = false;
+	t->must_stay = job->fill->must_stay;
 	set_lent(t, job->stream);
 	is_done = job->fill->read(job->fill, t->conn, &sink);
 	set_lent(t, NULL);

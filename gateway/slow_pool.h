@@ -55,6 +55,7 @@ struct slow_fill {
 	/* Not NULL: it is called instead, with a sink that writes to stream, which stays the owner's to end. False: it
 	 * has given way to other reads, and is to be called again. */
 	bool (*read)(struct slow_fill *f, struct query_conn *c, const struct query_sink *sink);
+	bool must_stay; /* `read` asks other nodes, so it never has to give way */
 	struct http_stream *stream;
 	struct query_request *filled; /* the request for the writer, the owner's to free; NULL: error */
 	struct buf remote;            /* ,"remote":[…], the owner's */

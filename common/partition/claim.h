@@ -42,6 +42,11 @@ static inline void partition_set_add(struct partition_set *s, unsigned number)
 	s->bits[number / 64] |= (uint64_t)1 << number % 64;
 }
 
+static inline void partition_set_remove(struct partition_set *s, unsigned number)
+{
+	s->bits[number / 64] &= ~((uint64_t)1 << number % 64);
+}
+
 static inline bool partition_set_has(struct partition_set s, unsigned number)
 {
 	return s.bits[number / 64] >> number % 64 & 1;

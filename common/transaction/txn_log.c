@@ -44,10 +44,9 @@ static bool has_bytes(const struct query_value *v)
 	return v->type == QUERY_TEXT || v->type == QUERY_BLOB;
 }
 
-static size_t entry_size(const struct execution *x)
+size_t statement_copy_size(const struct query_statement *s)
 {
-	const struct query_statement *s = x->statement;
-	size_t i, size = sizeof(struct txn_entry) + s->sql_len + 1 + x->random->bytes.len;
+	size_t i, size = s->sql_len + 1;
 
 	for (i = 0; i < s->param_count; i++) {
 		size += sizeof(s->params[i]) + (s->params[i].name != NULL ? strlen(s->params[i].name) + 1 : 0);
@@ -67,21 +66,13 @@ static char *keep(char **room, const void *bytes, size_t len)
 	return copy;
 }
 
-static void fill_entry(struct txn_entry *e, const struct execution *x)
+struct query_statement statement_copy(struct query_param *memory, const struct query_statement *s)
 {
-	const struct query_statement *s = x->statement;
-	char *room = (char *)&e->params[s->param_count];
-	size_t i;
+	char *room = (char *)&memory[s->param_count];
+	const char *sql = keep(&room, s->sql, s->sql_len + 1);
 
-	*e = (struct txn_entry){.statement = *s, .wants_rows = x->wants_rows, .time_us = x->time_us, .shown = x->shown};
-	e->hides_rowids = x->hides_rowids;
-	e->statement.sql = keep(&room, s->sql, s->sql_len + 1);
-	e->statement.params = e->params;
-	e->random.is_replayed = true;
-	e->random.bytes.len = x->random->bytes.len;
-	e->random.bytes.data = (uint8_t *)keep(&room, x->random->bytes.data, x->random->bytes.len);
-	for (i = 0; i < s->param_count; i++) {
-		struct query_param *param = &e->params[i];
+	for (size_t i = 0; i < s->param_count; i++) {
+		struct query_param *param = &memory[i];
 
 		*param = s->params[i];
 		if (param->name != NULL)
@@ -89,6 +80,24 @@ static void fill_entry(struct txn_entry *e, const struct execution *x)
 		if (has_bytes(&param->value))
 			param->value.data.bytes = keep(&room, param->value.data.bytes, param->value.data.len);
 	}
+	return (struct query_statement){sql, s->sql_len, memory, s->param_count};
+}
+
+static size_t entry_size(const struct execution *x)
+{
+	return sizeof(struct txn_entry) + statement_copy_size(x->statement) + x->random->bytes.len;
+}
+
+static void fill_entry(struct txn_entry *e, const struct execution *x, size_t size)
+{
+	char *room = (char *)e + size - x->random->bytes.len;
+
+	*e = (struct txn_entry){.wants_rows = x->wants_rows, .time_us = x->time_us, .shown = x->shown};
+	e->hides_rowids = x->hides_rowids;
+	e->statement = statement_copy(e->params, x->statement);
+	e->random.is_replayed = true;
+	e->random.bytes.len = x->random->bytes.len;
+	e->random.bytes.data = (uint8_t *)keep(&room, x->random->bytes.data, x->random->bytes.len);
 }
 
 bool txn_log_add(struct txn_log *log, const struct execution *x, uint64_t ops)
@@ -103,7 +112,7 @@ bool txn_log_add(struct txn_log *log, const struct execution *x, uint64_t ops)
 		end->has_gap = true;
 		return !x->has_effect;
 	}
-	fill_entry(e, x);
+	fill_entry(e, x, size);
 	*(end->last != NULL ? &end->last->next : &log->first) = e;
 	end->last = e;
 	if (x->has_effect) {

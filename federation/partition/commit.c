@@ -18,17 +18,12 @@ static struct partition_set only(unsigned partition)
 	return s;
 }
 
-static void take_out(struct partition_set *s, unsigned partition)
-{
-	s->bits[partition / 64] &= ~((uint64_t)1 << partition % 64);
-}
-
 void txn_commit_begin(struct txn_commit *c, uint64_t wall_us, uint64_t random)
 {
 	/* The margin keeps the id above a horizon that advances with a clock ahead of ours. */
 	uint64_t least_us = c->horizon_us > 0 ? c->horizon_us + 30000000 : 0;
 
-	assert(c->phase == TXN_IDLE);
+	assert(c->phase == ROUND_IDLE);
 	*c = (struct txn_commit){.id = {wall_us > least_us ? wall_us : least_us, random},
 				 .is_ordered = c->is_ordered,
 				 .horizon_us = c->horizon_us};
@@ -38,7 +33,7 @@ void txn_commit_begin(struct txn_commit *c, uint64_t wall_us, uint64_t random)
 
 static void enter(struct txn_commit *c, enum txn_round phase, struct partition_set partitions)
 {
-	c->phase = is_empty(partitions) ? TXN_IDLE : phase;
+	c->phase = is_empty(partitions) ? ROUND_IDLE : phase;
 	c->unsent = partitions;
 }
 
@@ -46,7 +41,7 @@ static void finish(struct txn_commit *c, enum txn_outcome outcome)
 {
 	c->outcome = outcome;
 	c->is_sequential = false;
-	enter(c, TXN_FINISHING, c->held);
+	enter(c, ROUND_FINISHING, c->held);
 }
 
 /* The attempt can no longer commit. */
@@ -56,12 +51,12 @@ static void give_up(struct txn_commit *c)
 		       c->cause == STEP_STATUS_FORGOTTEN || (c->cause == STEP_STATUS_FAILED && c->in_doubt);
 
 	c->is_ordered |= retries;
-	finish(c, retries ? TXN_RETRY : TXN_ABORTED);
+	finish(c, retries ? ATTEMPT_RETRY : ATTEMPT_ABORTED);
 }
 
 static void begin_round(struct txn_commit *c)
 {
-	assert(c->phase == TXN_IDLE && c->outcome == TXN_OPEN);
+	assert(c->phase == ROUND_IDLE && c->outcome == ATTEMPT_OPEN);
 	c->cause = STEP_STATUS_OK;
 	c->is_sequential = c->is_ordered && is_empty(c->held);
 }
@@ -69,7 +64,7 @@ static void begin_round(struct txn_commit *c)
 void txn_commit_open(struct txn_commit *c, struct partition_set partitions)
 {
 	begin_round(c);
-	enter(c, TXN_OPENING, partitions);
+	enter(c, ROUND_OPENING, partitions);
 }
 
 void txn_commit_decide(struct txn_commit *c, struct partition_set partitions, unsigned decider)
@@ -77,47 +72,49 @@ void txn_commit_decide(struct txn_commit *c, struct partition_set partitions, un
 	assert(partition_set_has(partitions, decider));
 	begin_round(c);
 	c->decider = decider;
-	partitions = partition_set_union(partitions, c->held);
+	c->participants = partitions = partition_set_union(partitions, c->held);
 	if (!c->is_sequential || partition_set_next(partitions, decider) == 0)
-		take_out(&partitions, decider); /* `decide` takes its locks */
+		partition_set_remove(&partitions, decider); /* `decide` takes its locks */
 	if (is_empty(partitions))
-		enter(c, TXN_DECIDING, only(decider));
+		enter(c, ROUND_DECIDING, only(decider));
 	else
-		enter(c, TXN_PREPARING, partitions);
+		enter(c, ROUND_PREPARING, partitions);
 }
 
 void txn_commit_abort(struct txn_commit *c)
 {
-	assert(c->phase == TXN_IDLE && c->outcome == TXN_OPEN);
-	finish(c, TXN_ABORTED);
+	assert(c->phase == ROUND_IDLE && c->outcome == ATTEMPT_OPEN);
+	c->is_ordered = true;
+	finish(c, ATTEMPT_ABORTED);
 }
 
-void txn_commit_expire(struct txn_commit *c)
+void txn_commit_add_holder(struct txn_commit *c, unsigned partition)
 {
-	c->is_expired = true;
+	partition_set_add(&c->held, partition);
 }
 
 unsigned txn_commit_next(struct txn_commit *c, struct step *step)
 {
-	static const enum step_kind kinds[] = {[TXN_OPENING] = STEP_KIND_OPEN,
-					       [TXN_PREPARING] = STEP_KIND_PREPARE,
-					       [TXN_DECIDING] = STEP_KIND_DECIDE,
-					       [TXN_RESOLVING] = STEP_KIND_RESOLVE,
-					       [TXN_FINISHING] = STEP_KIND_FINISH};
+	static const enum step_kind kinds[] = {[ROUND_OPENING] = STEP_KIND_OPEN,
+					       [ROUND_PREPARING] = STEP_KIND_PREPARE,
+					       [ROUND_DECIDING] = STEP_KIND_DECIDE,
+					       [ROUND_RESOLVING] = STEP_KIND_RESOLVE,
+					       [ROUND_FINISHING] = STEP_KIND_FINISH};
 	unsigned p = partition_set_next(c->unsent, 0);
 	bool is_alone;
 
 	if (p == 0 || (c->is_sequential && !is_empty(c->awaited)))
 		return 0;
-	take_out(&c->unsent, p);
+	partition_set_remove(&c->unsent, p);
 	is_alone = is_empty(c->awaited) && (c->is_sequential || is_empty(c->unsent));
-	step->kind = c->phase == TXN_PREPARING && p == c->decider ? STEP_KIND_OPEN : kinds[c->phase];
+	step->kind = c->phase == ROUND_PREPARING && p == c->decider ? STEP_KIND_OPEN : kinds[c->phase];
 	step->id = c->id;
 	step->decider = c->decider;
+	step->participants = c->participants;
 	step->may_wait = (is_alone && partition_set_next(c->held, p - 1) == 0) || PLANTED(BUG_TXN_WAITS_OUT_OF_ORDER);
-	step->commits = c->outcome == TXN_COMMITTED;
-	step->stamp = c->phase == TXN_DECIDING || step->commits ? c->stamp : 0;
-	step->has_copied_hash = c->phase == TXN_DECIDING && c->has_copied_hash;
+	step->commits = c->outcome == ATTEMPT_COMMITTED;
+	step->stamp = c->phase == ROUND_DECIDING || step->commits ? c->stamp : 0;
+	step->has_copied_hash = c->phase == ROUND_DECIDING && c->has_copied_hash;
 	step->copied_hash = c->copied_hash;
 	partition_set_add(&c->awaited, p);
 	return p;
@@ -186,15 +183,15 @@ static void on_locked(struct txn_commit *c, unsigned partition, const struct ste
 	if (reply->status != STEP_STATUS_OK) {
 		note_refusal(c, partition, reply->status, &reply->error);
 		c->unsent = (struct partition_set){0};
-	} else if (c->phase == TXN_PREPARING && partition != c->decider) {
+	} else if (c->phase == ROUND_PREPARING && partition != c->decider) {
 		on_prepared(c, partition, reply);
 	}
 	if (!is_empty(c->unsent) || !is_empty(c->awaited))
 		return;
-	if (c->phase == TXN_OPENING && importance(c->cause, &c->error) <= 1)
-		c->phase = TXN_IDLE;
+	if (c->phase == ROUND_OPENING && importance(c->cause, &c->error) <= 1)
+		c->phase = ROUND_IDLE;
 	else if (c->cause == STEP_STATUS_OK)
-		enter(c, TXN_DECIDING, only(c->decider));
+		enter(c, ROUND_DECIDING, only(c->decider));
 	else
 		give_up(c);
 }
@@ -203,12 +200,12 @@ static void on_locked(struct txn_commit *c, unsigned partition, const struct ste
 static void on_decided(struct txn_commit *c, const struct step_reply *reply)
 {
 	enum step_status status = reply->status;
-	bool is_decide = c->phase == TXN_DECIDING;
+	bool is_decide = c->phase == ROUND_DECIDING;
 
 	if (status == STEP_STATUS_COMMITTED || (is_decide && status == STEP_STATUS_OK)) {
 		c->stamp = reply->stamp;
-		take_out(&c->held, c->decider);
-		finish(c, TXN_COMMITTED);
+		partition_set_remove(&c->held, c->decider);
+		finish(c, ATTEMPT_COMMITTED);
 		return;
 	}
 	if (is_decide) {
@@ -216,31 +213,31 @@ static void on_decided(struct txn_commit *c, const struct step_reply *reply)
 		note_refusal(c, c->decider, status, &reply->error);
 	}
 	if (status == STEP_STATUS_ABORTED || (!is_decide && status == STEP_STATUS_FORGOTTEN)) {
-		take_out(&c->held, c->decider);
+		partition_set_remove(&c->held, c->decider);
 		if (status == STEP_STATUS_FORGOTTEN && c->in_doubt)
-			finish(c, TXN_UNKNOWN);
+			finish(c, ATTEMPT_UNKNOWN);
 		else
 			give_up(c);
 	} else if (is_decide && ((status == STEP_STATUS_FAILED && !c->in_doubt) || PLANTED(BUG_TXN_TRUSTS_REFUSAL))) {
 		give_up(c);
-	} else if (is_decide || !c->is_expired) {
-		enter(c, TXN_RESOLVING, only(c->decider));
+	} else if (is_decide) {
+		enter(c, ROUND_RESOLVING, only(c->decider));
 	} else {
-		c->outcome = TXN_UNKNOWN;
-		c->phase = TXN_IDLE;
+		c->outcome = ATTEMPT_UNKNOWN;
+		c->phase = ROUND_IDLE;
 	}
 }
 
 void txn_commit_on_reply(struct txn_commit *c, unsigned partition, const struct step_reply *reply)
 {
 	assert(partition_set_has(c->awaited, partition));
-	take_out(&c->awaited, partition);
+	partition_set_remove(&c->awaited, partition);
 	if (reply->status == STEP_STATUS_FORGOTTEN && reply->horizon_us > c->horizon_us)
 		c->horizon_us = reply->horizon_us;
-	if (c->phase == TXN_OPENING || c->phase == TXN_PREPARING)
+	if (c->phase == ROUND_OPENING || c->phase == ROUND_PREPARING)
 		on_locked(c, partition, reply);
-	else if (c->phase != TXN_FINISHING)
+	else if (c->phase != ROUND_FINISHING)
 		on_decided(c, reply);
 	else if (is_empty(c->unsent) && is_empty(c->awaited))
-		c->phase = TXN_IDLE; /* A partition that has missed its `finish` asks the decider. */
+		c->phase = ROUND_IDLE; /* A partition that has missed its `finish` asks the decider. */
 }

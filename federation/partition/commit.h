@@ -12,14 +12,14 @@
 
 #include "common/partition/step.h"
 
-enum txn_round { TXN_IDLE, TXN_OPENING, TXN_PREPARING, TXN_DECIDING, TXN_RESOLVING, TXN_FINISHING };
+enum txn_round { ROUND_IDLE, ROUND_OPENING, ROUND_PREPARING, ROUND_DECIDING, ROUND_RESOLVING, ROUND_FINISHING };
 
 enum txn_outcome {
-	TXN_OPEN,      /* the attempt goes on; after a round of `open`, `cause` is OK or a statement's error */
-	TXN_COMMITTED, /* the client may be told at once, before the `finish` steps are answered */
-	TXN_RETRY,     /* aborted, but a new attempt may succeed */
-	TXN_ABORTED,   /* `cause` says why: FAILED, STALE, CHANGED or REPEATED */
-	TXN_UNKNOWN,   /* the decider has not told the outcome; the partitions find it out by themselves */
+	ATTEMPT_OPEN,      /* the attempt goes on; after a round of `open`, `cause` is OK or a statement's error */
+	ATTEMPT_COMMITTED, /* the client may be told at once, before the `finish` steps are answered */
+	ATTEMPT_RETRY,     /* aborted, but a new attempt may succeed */
+	ATTEMPT_ABORTED,   /* `cause` says why: FAILED, STALE, CHANGED or REPEATED */
+	ATTEMPT_UNKNOWN,   /* the decider has not told the outcome; the partitions find it out by themselves */
 };
 
 /* Zero-initialise it. The caller only reads the fields. */
@@ -32,12 +32,12 @@ struct txn_commit {
 	unsigned culprit; /* the partition that sent it */
 
 	unsigned decider;
+	struct partition_set participants;
 	struct partition_set held;            /* may have locks of this attempt */
 	struct partition_set unsent, awaited; /* the steps of this phase */
 	bool is_ordered;                      /* an earlier attempt met a lock */
 	bool is_sequential;                   /* the phase sends one step at a time, in ascending order */
 	bool in_doubt;                        /* a copy of `decide` may have run unseen */
-	bool is_expired;
 	bool has_copied_hash;
 	uint64_t copied_hash, stamp, horizon_us;
 };
@@ -45,22 +45,22 @@ struct txn_commit {
 /* Begins an attempt, whose id is above every horizon that the earlier ones have met. */
 void txn_commit_begin(struct txn_commit *c, uint64_t wall_us, uint64_t random);
 
-/* Each starts a round of an idle attempt whose outcome is TXN_OPEN. */
+/* Each starts a round of an idle attempt whose outcome is ATTEMPT_OPEN. */
 void txn_commit_open(struct txn_commit *c, struct partition_set partitions);
 void txn_commit_decide(struct txn_commit *c, struct partition_set partitions, unsigned decider); /* is among them */
 void txn_commit_abort(struct txn_commit *c);
 
-/* Returns the partition for the next step, or 0 if none is due. It sets the step's kind, id, decider, may_wait,
- * commits, stamp and copied hash. An `open` step in TXN_PREPARING only takes locks, and needs no statements. */
+/* Returns the partition for the next step, or 0 if none is due. It sets all that the protocol decides, but neither claim
+ * nor statements. An `open` step in ROUND_PREPARING only takes locks, and needs no statements. */
 unsigned txn_commit_next(struct txn_commit *c, struct step *step);
 /* Takes the only reply to a step. If none came, it is FAILED, with error.outcome_unknown unless it was never sent. */
 void txn_commit_on_reply(struct txn_commit *c, unsigned partition, const struct step_reply *reply);
-/* The time is up: a `resolve` that fails is not sent again. */
-void txn_commit_expire(struct txn_commit *c);
+/* The caller has sent that partition an `open` step of its own, which does not wait. */
+void txn_commit_add_holder(struct txn_commit *c, unsigned partition);
 
 static inline bool txn_commit_is_idle(const struct txn_commit *c)
 {
-	return c->phase == TXN_IDLE;
+	return c->phase == ROUND_IDLE;
 }
 
 #endif

@@ -1,0 +1,75 @@
+/* group_write.c - a request to /query that writes in several partitions, or must be rewritten: it gets a group_txn. */
+#include <stdlib.h>
+
+#include "common/base/clock.h"
+#include "common/base/container.h"
+#include "common/sql/splitter.h"
+#include "gateway/destinations.h"
+#include "gateway/partition/transaction.h"
+
+struct group_write {
+	struct group_call call;
+	struct front_request *req;
+	struct group_txn *txn;
+	struct buf response;
+};
+
+static bool has_one_statement(const struct query_request *request)
+{
+	const char *sql = request->statements[0].sql, *end = sql + request->statements[0].sql_len;
+
+	return request->statement_count == 1 &&
+	       (request->from_statements || sql_skip_blank(sql_statement_end(sql_skip_blank(sql, end), end), end) == end);
+}
+
+static void respond(struct group_write *w)
+{
+	struct front_request *req = w->req;
+
+	answer_put_trailer_fields(&w->response, w->call.lsn, frontend_get_options(req->worker->frontend)->node_id,
+				  clock_mono_us() - req->started_us);
+	group_txn_put_remote(w->txn, &w->response);
+	buf_puts(&w->response, "}\n");
+	http_reply(req->http, 200, "application/json", &w->response);
+	front_request_note(req, TIMING_WRITE_WHOLE);
+	front_request_free(req);
+}
+
+static void on_done(struct group_call *call)
+{
+	struct group_write *w = CONTAINER_OF(call, struct group_write, call);
+	struct front_request *req = w->req;
+
+	front_request_speaks(req);
+	if (call->end == GROUP_DONE) {
+		respond(w);
+	} else if (call->end == GROUP_NOT_MASTER && (!call->error.outcome_unknown || req->query->request_id != NULL)) {
+		req->in_doubt |= call->error.outcome_unknown;
+		park_request(req);
+	} else {
+		if (has_one_statement(req->query))
+			call->error.statement = -1;
+		front_request_fail_with(req, &call->error);
+	}
+	group_txn_free(w->txn);
+	buf_fini(&w->response);
+	free(w);
+}
+
+void group_write(struct front_request *req)
+{
+	struct group_write *w = malloc(sizeof(*w));
+	struct group_txn *txn = w != NULL ? group_txn_create(req->worker->frontend, req->query->role, NULL) : NULL;
+
+	if (txn == NULL) {
+		free(w);
+		front_request_fail(req, QUERY_INTERNAL, "out of memory");
+		return;
+	}
+	*w = (struct group_write){.req = req, .txn = txn};
+	w->call.worker = req->worker;
+	w->call.deadline_ms = req->deadline_ms;
+	w->call.cancelled = req->query->cancelled;
+	w->call.done = on_done;
+	group_txn_write(txn, &w->call, req->query, &w->response);
+}

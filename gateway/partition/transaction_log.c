@@ -1,0 +1,195 @@
+/* transaction_log.c - the statements and claims of a group_txn, and what its steps take from them. */
+#include <stdlib.h>
+
+#include "common/base/array.h"
+#include "common/base/clock.h"
+#include "common/rows/results.h"
+#include "common/transaction/txn_log.h"
+#include "gateway/partition/transaction_priv.h"
+
+/* SplitMix64. */
+uint64_t txn_random(struct group_txn *t)
+{
+	uint64_t z = t->random += 0x9E3779B97F4A7C15;
+
+	z = (z ^ z >> 30) * 0xBF58476D1CE4E5B9;
+	z = (z ^ z >> 27) * 0x94D049BB133111EB;
+	return z ^ z >> 31;
+}
+
+struct log_entry *txn_append(struct group_txn *t, const struct query_statement *statement, bool shares)
+{
+	struct log_entry *e;
+
+	if (!ARRAY_RESERVE(t->entries, t->capacity, t->count + 1))
+		return NULL;
+	e = &t->entries[t->count];
+	*e = (struct log_entry){.s = {.index = t->index, .time_us = clock_wall_us(), .seed = txn_random(t)}};
+	if (shares) {
+		e->s.statement = e[-1].s.statement;
+	} else {
+		e->memory = malloc(statement_copy_size(statement));
+		if (e->memory == NULL)
+			return NULL;
+		e->s.statement = statement_copy(e->memory, statement);
+	}
+	t->count++;
+	return e;
+}
+
+void txn_assign(struct log_entry *e, unsigned partition)
+{
+	e->reporter = partition;
+	partition_set_add(&e->partitions, partition);
+	partition_set_add(&e->unrun, partition);
+}
+
+bool group_txn_add_trusted(struct group_txn *t, struct partition_set partitions,
+			   const struct query_statement *statement)
+{
+	struct log_entry *e = txn_append(t, statement, false);
+
+	if (e == NULL)
+		return false;
+	e->s.is_trusted = true;
+	e->partitions = e->unrun = partitions;
+	e->reporter = partition_set_next(partitions, 0);
+	t->parts = partition_set_union(t->parts, partitions);
+	return true;
+}
+
+size_t group_txn_mark(const struct group_txn *t)
+{
+	return t->count;
+}
+
+void group_txn_cut(struct group_txn *t, size_t mark)
+{
+	while (t->count > mark)
+		free(t->entries[--t->count].memory);
+	if (t->settled > mark)
+		t->settled = mark;
+	if (t->verified > mark)
+		t->verified = mark;
+	if (t->applied > mark) {
+		planner_free(t->fork);
+		t->fork = NULL;
+		t->applied = 0;
+	}
+}
+
+struct counter_values *group_txn_counters(struct group_txn *t)
+{
+	return &t->counters;
+}
+
+/* ---- partitions */
+
+bool txn_claim(struct group_txn *t, struct partition_set partitions, const struct partition_claim *claim)
+{
+	for (unsigned p = 0; (p = partition_set_next(partitions, p)) != 0;) {
+		struct partition_claim *part = &t->claims[p], before = *part;
+
+		partition_set_add(&t->parts, p);
+		if (!catalog_add_part(t->catalog, claim, p, part))
+			return false;
+		if (part->count != before.count || part->all != before.all || part->ordinary != before.ordinary)
+			partition_set_remove(&t->locked, p);
+	}
+	return true;
+}
+
+unsigned txn_any_partition(const struct group_txn *t)
+{
+	unsigned lowest = partition_set_next(t->parts, 0);
+
+	return lowest == 0 || partition_set_has(t->parts, t->catalog->self) ? t->catalog->self : lowest;
+}
+
+struct partition_set txn_pending(struct group_txn *t, unsigned any)
+{
+	struct partition_set pending = {0};
+
+	for (struct log_entry *e = t->entries + t->settled; e < t->entries + t->count; e++) {
+		if (e->reporter == 0 && !e->is_source)
+			txn_assign(e, any);
+		pending = partition_set_union(pending, e->unrun);
+		t->settled += partition_set_count(pending) == 0;
+	}
+	t->parts = partition_set_union(t->parts, pending);
+	return pending;
+}
+
+/* ---- steps */
+
+bool txn_fill_step(struct group_txn *t, unsigned partition, size_t count, struct step *step)
+{
+	step->router = t->catalog->self;
+	step->role = t->role;
+	step->claim = t->claims[partition];
+	step->claim.version = t->catalog->version;
+	step->qualifies_columns = t->request != NULL && t->request->qualifies_columns;
+	step->statement_count = 0;
+	for (const struct log_entry *e = t->entries; e < t->entries + count; e++) {
+		struct step_statement *s;
+
+		if (!e->is_control && !partition_set_has(e->partitions, partition))
+			continue;
+		if (!ARRAY_RESERVE(t->scratch, t->scratch_capacity, step->statement_count + 1))
+			return false;
+		s = &t->scratch[step->statement_count++];
+		*s = e->s;
+		if (e->reporter != partition) {
+			s->wants_result = false;
+			s->shown = 0;
+		}
+	}
+	step->statements = t->scratch;
+	return true;
+}
+
+bool txn_take_reply(struct group_txn *t, unsigned partition, const struct step_reply *reply)
+{
+	const struct step_result *r = reply->results, *end = r + reply->result_count;
+	bool failed = reply->status == STEP_STATUS_FAILED;
+
+	for (struct log_entry *e = t->entries + t->settled; e < t->entries + t->count; e++) {
+		if (failed && (int)e->s.index >= reply->error.statement)
+			break;
+		partition_set_remove(&e->unrun, partition);
+		if (failed || e->reporter != partition || !e->s.wants_result)
+			continue;
+		if (r == end || r->index != e->s.index)
+			return false;
+		e->s.wants_result = false;
+		e->s.shown = r->shown;
+		e->result = (struct counter_values){r->last_rowid, r->changes, r->total_changes, false};
+		results_add(&t->results, r++);
+	}
+	if (!failed)
+		partition_set_add(&t->locked, partition);
+	return true;
+}
+
+void txn_count(struct group_txn *t, size_t count)
+{
+	struct counter_values *c = &t->running;
+	const struct log_entry *previous = NULL;
+	unsigned last_piece = 0;
+
+	for (; t->counted < count; t->counted++) {
+		const struct log_entry *e = &t->entries[t->counted];
+
+		if (previous == NULL || previous->s.index != e->s.index) {
+			c->changes = e->is_dml ? 0 : c->changes;
+			last_piece = 0;
+		}
+		c->changes += e->result.changes;
+		c->total_changes += e->result.total_changes;
+		if (e->result.last_rowid != 0 && e->s.piece >= last_piece) {
+			c->last_rowid = e->result.last_rowid;
+			last_piece = e->s.piece;
+		}
+		previous = e;
+	}
+}
