@@ -117,7 +117,7 @@ void hrana_free(struct hrana *h)
  * rolls the transaction back, and after a success the program would go on outside it. */
 static void refuse_accidental_close(struct hrana *h)
 {
-	struct step *steps = h->pipeline.steps;
+	struct pipeline_step *steps = h->pipeline.steps;
 
 	if (!h->keeps_empty_stream && h->stream->stream.state.txn != TXN_NONE && h->pipeline.step_count == 5 &&
 	    steps[1].kind == STEP_OF_BATCH && !sql_is_control(steps[1].text.kind) &&

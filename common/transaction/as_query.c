@@ -37,7 +37,7 @@ static bool is_one_statement(const struct query_statement *s)
 
 bool as_query_is_needed(struct stream_run *run, const struct statement_text *text, bool has_temporaries)
 {
-	const struct step *step = run_current(run);
+	const struct pipeline_step *step = run_current(run);
 
 	if (text->kind == SQL_BEGIN)
 		return step->kind != STEP_SEQUENCE && federated_transaction_size(run) > 0;
@@ -74,7 +74,7 @@ static void put_statement(struct as_query *q, const struct query_statement *s)
 
 static void put_transaction(struct as_query *q)
 {
-	const struct step *begin = run_current(q->run);
+	const struct pipeline_step *begin = run_current(q->run);
 	size_t i;
 
 	q->is_transaction = true;
@@ -92,7 +92,7 @@ static void put_transaction(struct as_query *q)
 }
 
 /* Whether the statement can stand in a FROM clause. */
-static bool is_select(const struct step *step)
+static bool is_select(const struct pipeline_step *step)
 {
 	struct sql_lexer l = {step->statement.sql, step->statement.sql + step->statement.sql_len};
 	struct sql_token t;
@@ -205,7 +205,7 @@ static void put_value(struct buf *out, struct span v)
 	}
 }
 
-static bool wants_rows(const struct step *step)
+static bool wants_rows(const struct pipeline_step *step)
 {
 	return step->kind != STEP_SEQUENCE && step->kind != STEP_DESCRIBE && !step->omits_rows;
 }
@@ -234,7 +234,7 @@ static void on_result(void *arg, const struct answer_result *result)
 	struct as_query *q = arg;
 	struct stream_run *run = q->run;
 	struct counter_values *counters = &run->at.state.conn.counters;
-	const struct step *step = run_current(run);
+	const struct pipeline_step *step = run_current(run);
 
 	if (q->results_left == 0)
 		return;
@@ -252,7 +252,7 @@ void as_query_begin(struct as_query *q, struct stream_run *run, struct query_con
 {
 	static const struct answer_handler handler = {on_row, on_result};
 	const struct query_statement statement = run_statement(run);
-	const struct step *step = run_current(run);
+	const struct pipeline_step *step = run_current(run);
 
 	*q = (struct as_query){.run = run, .role = run->options.role, .results_left = 1};
 	answer_reader_init(&q->reader, &handler, q);

@@ -39,7 +39,7 @@ struct parser {
 static const char *const request_names[] = {"execute",   "batch",          "sequence", "describe", "store_sql",
 					    "close_sql", "get_autocommit", "close",    NULL};
 
-const char *step_kind_name(enum step_kind kind)
+const char *step_kind_name(enum pipeline_step_kind kind)
 {
 	return request_names[kind];
 }
@@ -176,7 +176,7 @@ static void read_named_value(struct parser *p, struct query_param *param)
 		refuse(p, "each of \"named_args\" needs a \"name\"");
 }
 
-static void read_arguments(struct parser *p, struct step *step, bool named)
+static void read_arguments(struct parser *p, struct pipeline_step *step, bool named)
 {
 	size_t before = step->statement.param_count;
 
@@ -199,7 +199,7 @@ static void read_arguments(struct parser *p, struct step *step, bool named)
 
 /* ---- steps */
 
-static void read_sql(struct parser *p, struct step *step)
+static void read_sql(struct parser *p, struct pipeline_step *step)
 {
 	const struct json_value *v = &p->json.value;
 
@@ -217,7 +217,7 @@ static void read_sql(struct parser *p, struct step *step)
 }
 
 /* A member that a request and a statement may both have, or an unknown one. */
-static void read_common_member(struct parser *p, struct step *step)
+static void read_common_member(struct parser *p, struct pipeline_step *step)
 {
 	if (is_key(p, "sql")) {
 		read_sql(p, step);
@@ -231,7 +231,7 @@ static void read_common_member(struct parser *p, struct step *step)
 	}
 }
 
-static void read_statement(struct parser *p, struct step *step)
+static void read_statement(struct parser *p, struct pipeline_step *step)
 {
 	expect(p, JSON_OBJECT);
 	p->statement_count++;
@@ -247,7 +247,7 @@ static void read_statement(struct parser *p, struct step *step)
 	}
 }
 
-static void add_step(struct parser *p, const struct step *step)
+static void add_step(struct parser *p, const struct pipeline_step *step)
 {
 	size_t most = p->limits->statements_max;
 	bool has_sql = step->statement.sql != NULL;
@@ -301,7 +301,7 @@ static void read_condition(struct parser *p, unsigned depth)
 
 static void read_batch_step(struct parser *p, size_t batch)
 {
-	struct step step = {.kind = STEP_OF_BATCH, .batch = batch};
+	struct pipeline_step step = {.kind = STEP_OF_BATCH, .batch = batch};
 
 	expect(p, JSON_OBJECT);
 	while (next_member(p)) {
@@ -322,8 +322,9 @@ static void read_batch(struct parser *p)
 	size_t batch = p->pipeline->step_count;
 
 	expect(p, JSON_OBJECT);
-	buf_grow(&p->pipeline->step_array, STEPS_OF_A_BATCH * sizeof(struct step)); /* a failure shows in append() */
-	add_step(p, &(struct step){.kind = STEP_BATCH});
+	buf_grow(&p->pipeline->step_array,
+		 STEPS_OF_A_BATCH * sizeof(struct pipeline_step)); /* a failure shows in append() */
+	add_step(p, &(struct pipeline_step){.kind = STEP_BATCH});
 	while (next_member(p)) {
 		if (is_key(p, "steps") && expect(p, JSON_ARRAY))
 			while (json_reader_next(&p->json))
@@ -331,12 +332,12 @@ static void read_batch(struct parser *p)
 		else
 			json_reader_skip(&p->json);
 	}
-	add_step(p, &(struct step){.kind = STEP_BATCH_END, .batch = batch});
+	add_step(p, &(struct pipeline_step){.kind = STEP_BATCH_END, .batch = batch});
 }
 
 static void read_request(struct parser *p)
 {
-	struct step step = {0};
+	struct pipeline_step step = {0};
 	bool has_batch = false, has_statement = false;
 	int kind = -1;
 
@@ -359,7 +360,7 @@ static void read_request(struct parser *p)
 	} else if (has_batch != (kind == STEP_BATCH) || has_statement != (kind == STEP_EXECUTE)) {
 		refuse(p, "execute needs \"stmt\" and batch needs \"batch\"; no other request has them");
 	} else if (!has_batch) {
-		step.kind = (enum step_kind)kind;
+		step.kind = (enum pipeline_step_kind)kind;
 		add_step(p, &step);
 	}
 }
@@ -367,7 +368,7 @@ static void read_request(struct parser *p)
 static void read_v1_body(struct parser *p)
 {
 	bool is_batch = p->pipeline->form == FORM_V1_BATCH;
-	struct step step = {.kind = STEP_EXECUTE};
+	struct pipeline_step step = {.kind = STEP_EXECUTE};
 
 	while (next_member(p)) {
 		if (!is_key(p, is_batch ? "batch" : "stmt")) {
@@ -381,7 +382,7 @@ static void read_v1_body(struct parser *p)
 	}
 	if (p->pipeline->step_count == 0)
 		refuse(p, is_batch ? "\"batch\" is missing" : "\"stmt\" is missing");
-	add_step(p, &(struct step){.kind = STEP_CLOSE});
+	add_step(p, &(struct pipeline_step){.kind = STEP_CLOSE});
 }
 
 static void read_body(struct parser *p)
@@ -463,7 +464,7 @@ void pipeline_fini(struct pipeline *p)
 /* ---- questions */
 
 /* earlier: the steps of the batch before the one that is asked about, and how many they are. */
-static bool holds(const struct condition *c, const struct step *earlier, size_t count, bool is_autocommit)
+static bool holds(const struct condition *c, const struct pipeline_step *earlier, size_t count, bool is_autocommit)
 {
 	const struct condition *operand;
 
@@ -489,7 +490,7 @@ static bool holds(const struct condition *c, const struct step *earlier, size_t 
 bool pipeline_step_is_due(const struct pipeline *p, size_t index, bool is_autocommit)
 {
 	const struct condition *conditions = (const void *)p->conditions.data;
-	const struct step *step = &p->steps[index];
+	const struct pipeline_step *step = &p->steps[index];
 
 	return step->condition == 0 || holds(&conditions[step->condition - 1], &p->steps[step->batch + 1],
 					     index - step->batch - 1, is_autocommit);
@@ -512,7 +513,7 @@ bool pipeline_only_ends(const struct pipeline *p)
 	size_t i;
 
 	for (i = 0; i < p->step_count; i++) {
-		const struct step *step = &p->steps[i];
+		const struct pipeline_step *step = &p->steps[i];
 
 		if (step->kind == STEP_DESCRIBE || (step_executes(step) && step->text.kind != SQL_ROLLBACK))
 			return false;

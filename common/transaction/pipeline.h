@@ -17,7 +17,7 @@
 /* The form of a body and of its answer, which the path decides. */
 enum pipeline_form { FORM_V2_PIPELINE, FORM_V3_PIPELINE, FORM_CURSOR, FORM_V1_EXECUTE, FORM_V1_BATCH };
 
-enum step_kind {
+enum pipeline_step_kind {
 	STEP_EXECUTE,
 	STEP_BATCH,
 	STEP_SEQUENCE,
@@ -32,8 +32,8 @@ enum step_kind {
 
 enum step_outcome { STEP_SKIPPED, STEP_OK, STEP_FAILED };
 
-struct step {
-	enum step_kind kind;
+struct pipeline_step {
+	enum pipeline_step_kind kind;
 	struct query_statement statement; /* sql NULL: it has none, or sql_id is not looked up yet */
 	struct statement_text text;       /* of statement.sql */
 	bool has_sql_id;
@@ -54,7 +54,7 @@ struct step {
 struct pipeline {
 	enum pipeline_form form;
 	const char *baton; /* NULL: it opens a stream */
-	struct step *steps;
+	struct pipeline_step *steps;
 	size_t step_count;
 
 	/* Private. */
@@ -67,7 +67,7 @@ enum query_code pipeline_parse(struct pipeline *p, const void *body, size_t len,
 			       const struct query_request_limits *limits, struct query_error *error);
 void pipeline_fini(struct pipeline *p);
 
-const char *step_kind_name(enum step_kind kind); /* the "type" of a request */
+const char *step_kind_name(enum pipeline_step_kind kind); /* the "type" of a request */
 
 static inline bool pipeline_is_cursor(const struct pipeline *p)
 {
@@ -80,7 +80,7 @@ static inline bool pipeline_is_v1(const struct pipeline *p)
 }
 
 /* Whether the step executes SQL. */
-static inline bool step_executes(const struct step *step)
+static inline bool step_executes(const struct pipeline_step *step)
 {
 	return step->kind == STEP_EXECUTE || step->kind == STEP_OF_BATCH || step->kind == STEP_SEQUENCE;
 }

@@ -42,7 +42,7 @@ static void pass_step(struct stream_run *run, enum step_outcome outcome)
 static void fail_step_at(struct stream_run *run, const char *code, const char *message, unsigned position,
 			 bool outcome_unknown)
 {
-	struct step *step = run_current(run);
+	struct pipeline_step *step = run_current(run);
 
 	free(step->error_message);
 	step->error_message = strdup(message);
@@ -458,7 +458,7 @@ static bool shows_autocommit(const struct stream_run *run)
 static void run_step(struct segment *g)
 {
 	struct stream_run *run = g->run;
-	const struct step *step = run_current(run);
+	const struct pipeline_step *step = run_current(run);
 	bool has_sql =
 	    step->kind == STEP_SEQUENCE ? find_in_sequence(run) : step_executes(step) || step->kind == STEP_DESCRIBE;
 

@@ -24,7 +24,7 @@ void segment_run(struct segment *g);
 /* Rolls back the client's transaction on the connection, if it is open there. */
 void segment_undo(struct segment *g);
 
-static inline struct step *run_current(const struct stream_run *run)
+static inline struct pipeline_step *run_current(const struct stream_run *run)
 {
 	return &run->pipeline->steps[run->at.step];
 }

@@ -51,7 +51,7 @@ static void put_error(struct buf *out, const char *code, const char *message, un
 	buf_puts(out, "}");
 }
 
-static void put_step_error(struct buf *out, const struct step *s)
+static void put_step_error(struct buf *out, const struct pipeline_step *s)
 {
 	put_error(out, s->error_code, s->error_message, s->error_position, s->outcome_unknown);
 }
@@ -76,7 +76,7 @@ static void put_columns(struct buf *out, const struct result_columns *columns)
 /* The comma before a step that is not the first of its list. */
 static void separate(struct step_answer *a, size_t step)
 {
-	const struct step *s = &a->pipeline->steps[step];
+	const struct pipeline_step *s = &a->pipeline->steps[step];
 
 	if (step > (s->kind == STEP_OF_BATCH ? s->batch + 1 : 0))
 		buf_puts(&a->out, ",");
@@ -214,7 +214,7 @@ void step_answer_put_description(struct step_answer *a, size_t step, const struc
 
 static void end_batch(struct step_answer *a, size_t end)
 {
-	const struct step *steps = a->pipeline->steps;
+	const struct pipeline_step *steps = a->pipeline->steps;
 	size_t i;
 
 	buf_puts(&a->out, "],\"step_errors\":[");
@@ -231,7 +231,7 @@ static void end_batch(struct step_answer *a, size_t end)
 
 void step_answer_put_outcome(struct step_answer *a, size_t step, bool is_autocommit)
 {
-	const struct step *s = &a->pipeline->steps[step];
+	const struct pipeline_step *s = &a->pipeline->steps[step];
 
 	if (pipeline_is_cursor(a->pipeline)) {
 		if (s->outcome != STEP_FAILED)

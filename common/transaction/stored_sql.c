@@ -23,7 +23,7 @@ static struct stored_text **find(struct stored_sql *s, int32_t id)
 }
 
 /* Returns why it was refused, or NULL. */
-static const char *store(struct stored_sql *s, const struct step *step)
+static const char *store(struct stored_sql *s, const struct pipeline_step *step)
 {
 	size_t len = step->statement.sql_len;
 	struct stored_text *t;
@@ -56,7 +56,7 @@ static void close_text(struct stored_sql *s, int32_t id)
 	s->bytes -= t->len;
 }
 
-static void look_up(struct stored_sql *s, struct step *step, size_t *used_bytes)
+static void look_up(struct stored_sql *s, struct pipeline_step *step, size_t *used_bytes)
 {
 	const struct stored_text *t = *find(s, step->sql_id);
 
@@ -76,7 +76,7 @@ void stored_sql_apply(struct stored_sql *s, struct pipeline *p)
 	size_t i, used_bytes = 0;
 
 	for (i = 0; i < p->step_count; i++) {
-		struct step *step = &p->steps[i];
+		struct pipeline_step *step = &p->steps[i];
 
 		if (step->kind == STEP_STORE_SQL)
 			step->refusal = store(s, step);

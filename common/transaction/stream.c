@@ -40,7 +40,7 @@ static void look_ahead(struct stream_run *run)
 	size_t i;
 
 	for (i = 0; i < run->pipeline->step_count; i++) {
-		const struct step *step = &run->pipeline->steps[i];
+		const struct pipeline_step *step = &run->pipeline->steps[i];
 		enum sql_kind kind = step_executes(step) ? step->text.kind : SQL_READ;
 		bool is_script = step->kind == STEP_SEQUENCE;
 
