@@ -9,6 +9,7 @@
 #include "common/rows/results.h"
 
 #include <stdlib.h>
+#include <xxhash.h>
 
 #include "common/base/array.h"
 #include "common/query/result_shape.h"
@@ -104,27 +105,54 @@ static enum query_code sort(struct sorted *s, const void *list, size_t len, cons
 	return QUERY_OK;
 }
 
+/* Begins to read the rows of a result, and returns the number of columns. */
+static uint64_t skip_columns(struct rd *in, const struct step_result *r)
+{
+	uint64_t columns;
+
+	rd_init(in, r->rows, r->rows_len);
+	in->bad = rd_u8(in) != TYPED_ROWS_COLUMNS;
+	columns = typed_number_read(in);
+	for (uint64_t i = 0; i / 2 < columns && !in->bad; i++)
+		rd_bytes(in, (size_t)typed_number_read(in));
+	return columns;
+}
+
+static bool skip_row(struct rd *in, uint64_t columns)
+{
+	struct query_value ignored;
+
+	if (in->bad || in->left == 0 || *in->p != TYPED_ROWS_ROW)
+		return false;
+	rd_u8(in);
+	for (uint64_t i = 0; i < columns && !in->bad; i++)
+		typed_value_read(in, &ignored);
+	return !in->bad;
+}
+
+uint64_t results_hash(const struct step_result *r, bool is_ordered)
+{
+	struct rd in;
+	uint64_t columns = skip_columns(&in, r), hash = 0;
+
+	for (const uint8_t *row = in.p; skip_row(&in, columns); row = in.p)
+		hash += XXH3_64bits_withSeed(row, (size_t)(in.p - row), is_ordered ? hash : 0);
+	return hash != 0 ? hash : 1;
+}
+
 /* Appends the rows of one piece and counts them. The first piece also supplies the columns. */
 static bool append_rows(struct buf *rows, uint64_t *row_count, const struct step_result *piece)
 {
-	const uint8_t *from = piece->rows;
-	struct query_value ignored;
-	uint64_t columns;
 	struct rd in;
+	uint64_t columns = skip_columns(&in, piece);
+	const uint8_t *from = rows->len > 0 ? in.p : piece->rows;
 
-	rd_init(&in, piece->rows, piece->rows_len);
-	in.bad = rd_u8(&in) != TYPED_ROWS_COLUMNS;
-	columns = typed_number_read(&in);
-	for (uint64_t i = 0; i / 2 < columns && !in.bad; i++)
-		rd_bytes(&in, (size_t)typed_number_read(&in));
-	if (rows->len > 0)
-		from = in.p;
-	for (; rd_u8(&in) == TYPED_ROWS_ROW; ++*row_count)
-		for (uint64_t i = 0; i < columns && !in.bad; i++)
-			typed_value_read(&in, &ignored);
-	if (!in.bad)
-		buf_put(rows, from, (size_t)(in.p - 1 - from));
-	return !in.bad;
+	while (skip_row(&in, columns))
+		++*row_count;
+	if (rd_u8(&in) != TYPED_ROWS_RESULT_END)
+		return false;
+	buf_put(rows, from, (size_t)(in.p - 1 - from));
+	return true;
 }
 
 /* Merges the results of the statement that begins at *at, and advances *at. */

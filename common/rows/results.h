@@ -22,4 +22,7 @@ enum query_code results_put_response(struct buf *out, const void *list, size_t l
 enum query_code results_merge(struct step_result *merged, struct buf *rows, const void *list, size_t len,
 			      struct query_error *error);
 
+/* A hash of a result's rows, which is never 0. Their order counts only if is_ordered. */
+uint64_t results_hash(const struct step_result *result, bool is_ordered);
+
 #endif

@@ -50,8 +50,8 @@ void txn_commit_open(struct txn_commit *c, struct partition_set partitions);
 void txn_commit_decide(struct txn_commit *c, struct partition_set partitions, unsigned decider); /* is among them */
 void txn_commit_abort(struct txn_commit *c);
 
-/* Returns the partition for the next step, or 0 if none is due. It sets all that the protocol decides, but neither claim
- * nor statements. An `open` step in ROUND_PREPARING only takes locks, and needs no statements. */
+/* Returns the partition for the next step, or 0 if none is due. It sets all that the protocol decides, but neither
+ * claim nor statements. An `open` step in ROUND_PREPARING only takes locks, and needs no statements. */
 unsigned txn_commit_next(struct txn_commit *c, struct step *step);
 /* Takes the only reply to a step. If none came, it is FAILED, with error.outcome_unknown unless it was never sent. */
 void txn_commit_on_reply(struct txn_commit *c, unsigned partition, const struct step_reply *reply);

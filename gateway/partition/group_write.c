@@ -19,7 +19,8 @@ static bool has_one_statement(const struct query_request *request)
 	const char *sql = request->statements[0].sql, *end = sql + request->statements[0].sql_len;
 
 	return request->statement_count == 1 &&
-	       (request->from_statements || sql_skip_blank(sql_statement_end(sql_skip_blank(sql, end), end), end) == end);
+	       (request->from_statements ||
+		sql_skip_blank(sql_statement_end(sql_skip_blank(sql, end), end), end) == end);
 }
 
 static void respond(struct group_write *w)

@@ -175,7 +175,8 @@ static void on_reply(void *arg, unsigned partition, struct step_reply *reply)
 		txn_take_reply(t, partition, reply);
 	} else if (ran && reply->status == STEP_STATUS_OK) {
 		if (!txn_take_reply(t, partition, reply) || t->results.failed)
-			query_error_set(&reply->error, QUERY_INTERNAL, "the results of partition %u are lost", partition);
+			query_error_set(&reply->error, QUERY_INTERNAL, "the results of partition %u are lost",
+					partition);
 		else if (t->results.len > TXN_RESULTS_BYTES_MAX)
 			query_error_set(&reply->error, QUERY_TOO_LARGE, TXN_TOO_LARGE);
 		if (reply->error.code != QUERY_OK)
@@ -393,7 +394,8 @@ static void on_request_error(struct group_txn *t)
 
 	if (t->first_error.code != QUERY_OK && (failed < 0 || !is_sql_error(&t->error))) {
 		t->error = t->first_error;
-	} else if (t->error.code != QUERY_TIMEOUT && (failed > 0 || (t->error.code == QUERY_CONSTRAINT && t->index > 1))) {
+	} else if (t->error.code != QUERY_TIMEOUT &&
+		   (failed > 0 || (t->error.code == QUERY_CONSTRAINT && t->index > 1))) {
 		while (failed >= 0 && count > 0 && (int)t->entries[count - 1].s.index >= failed)
 			count--;
 		group_txn_cut(t, count);
@@ -462,7 +464,7 @@ static void on_unknown(struct group_txn *t)
 static void on_round_end(struct group_txn *t)
 {
 	const struct txn_commit *c = &t->commit;
-	void (*then)(struct group_txn *t) = t->then;
+	void (*then)(struct group_txn * t) = t->then;
 
 	t->then = NULL;
 	if (then != NULL) {
@@ -632,7 +634,8 @@ static void proceed(struct group_txn *t)
 		query_error_set(&t->error, QUERY_TIMEOUT,
 				"the time ran out while the write waited for its partitions; it was not executed");
 	} else if (t->tries > 0 && !is_master(t)) {
-		query_error_set(&t->error, QUERY_NO_MASTER, "this node is not the master; the request was not executed");
+		query_error_set(&t->error, QUERY_NO_MASTER,
+				"this node is not the master; the request was not executed");
 	} else {
 		on_planned(t, txn_plan(t, call->worker->conn, false));
 		return;

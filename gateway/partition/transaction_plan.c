@@ -4,8 +4,6 @@
  * Planning begins on the HTTP worker, and moves to a federated slow-query thread if it may take long or must read rows.
  * It stops whenever a statement needs locks or results that only a round of `open` steps can provide.
  */
-#include <xxhash.h>
-
 #include "common/base/clock.h"
 #include "common/query/conn.h"
 #include "common/query/typed_rows.h"
@@ -57,7 +55,6 @@ struct source {
 	struct group_txn *t;
 	size_t at;      /* its entry, which sees the entries before it */
 	bool is_replay; /* only the hash is wanted */
-	bool has_read;
 	uint64_t hash;
 };
 
@@ -73,7 +70,6 @@ static void put_step(void *arg, unsigned partition, struct buf *out)
 	memcpy(step.cluster_id, t->catalog->partitions[partition].cluster_id, sizeof(step.cluster_id));
 	partition_set_add(&t->parts, partition);
 	txn_commit_add_holder(&t->commit, partition);
-	source->has_read = true;
 	if (txn_fill_step(t, partition, source->at, &step))
 		step_encode(out, &step);
 	else
@@ -89,11 +85,6 @@ static bool emit(void *arg, unsigned partition, const struct step_statement *s, 
 	struct partition_set where = {0};
 	struct log_entry *e;
 
-	if (source->has_read && !t->commits)
-		source->hash = XXH3_64bits_withSeed(s->statement.sql, s->statement.sql_len,
-						    source->hash + partition + query_values_hash(&s->statement));
-	if (source->is_replay)
-		return true;
 	partition_set_add(&where, partition);
 	if (!txn_claim(t, where, claim) || (e = txn_append(t, &s->statement, false)) == NULL)
 		return false;
@@ -127,7 +118,6 @@ static enum query_code read_rows(struct source *source, const struct group_reade
 	    .role = t->role, .statements = &statement, .statement_count = 1, .typed = true};
 	struct step_result result = {.index = t->index};
 	enum query_outcome outcome;
-	size_t end;
 
 	buf_clear(&t->rows);
 	outcome = group_read(reader, &request, limits, NULL, 0, &t->rows, &t->error);
@@ -137,11 +127,11 @@ static enum query_code read_rows(struct source *source, const struct group_reade
 		return query_error_set(&t->error, QUERY_TIMEOUT, TXN_CLIENT_LEFT);
 	if (outcome != QUERY_ANSWERED)
 		return t->error.code;
-	for (end = t->rows.len - 1; t->rows.data[end - 1] >= 0x80;) /* The LSN at the end is no part of the result. */
-		end--;
 	result.rows = t->rows.data + TYPED_ROWS_MAGIC_LEN;
-	result.rows_len = end - TYPED_ROWS_MAGIC_LEN;
-	source->hash = XXH3_64bits(result.rows, result.rows_len);
+	result.rows_len = t->rows.len - TYPED_ROWS_MAGIC_LEN;
+	if (!t->commits || source->is_replay)
+		source->hash =
+		    results_hash(&result, sql_has_word(statement.sql, statement.sql + statement.sql_len, "ORDER"));
 	if (!source->is_replay)
 		results_add(&t->results, &result);
 	return QUERY_OK;
@@ -170,10 +160,10 @@ static enum query_code run_source(struct source *source, struct planner *planner
 	if (plan->action == PLAN_READ)
 		code = read_rows(source, &reader, plan, &limits);
 	else
-		code = rewrite_write(&reader, plan, t->role, &limits, emit, source, &t->error);
+		code = rewrite_write(&reader, plan, t->role, &limits, source->is_replay ? NULL : emit, source,
+				     &source->hash, &t->error);
 	store_stop_clock(0);
 	counters_set(counters, &(struct counter_values){0});
-	source->hash = source->has_read ? source->hash | 1 : 0;
 	return code;
 }
 
@@ -307,7 +297,7 @@ static enum txn_need plan_statements(struct group_txn *t, struct planner *own, b
 {
 	struct planner *planner = NULL;
 
-	for (; ; t->index++) {
+	for (;; t->index++) {
 		if (t->plan == NULL && is_at_end(&t->walk))
 			return TXN_NEEDS_NOTHING;
 		if (!is_slow && (t->has_ddl || is_long(t->request)))

@@ -27,15 +27,15 @@ enum txn_need {
 };
 
 struct log_entry {
-	struct step_statement s; /* wants_result: the result has not arrived yet */
-	void *memory;            /* of s.statement; NULL if an earlier entry owns it */
+	struct step_statement s;                /* wants_result: the result has not arrived yet */
+	void *memory;                           /* of s.statement; NULL if an earlier entry owns it */
 	struct partition_set partitions, unrun; /* where it belongs, and where it has not run yet */
-	unsigned reporter;       /* the partition whose result counts; 0 until txn_pending() has chosen any */
-	bool is_control;         /* it runs in every partition that takes part */
-	bool is_source;          /* the router runs it itself, through read.h or rewrite_write.h */
-	bool needs_fork;         /* later statements are planned on a private schema */
+	unsigned reporter; /* the partition whose result counts; 0 until txn_pending() has chosen any */
+	bool is_control;   /* it runs in every partition that takes part */
+	bool is_source;    /* the router runs it itself, through read.h or rewrite_write.h */
+	bool needs_fork;   /* later statements are planned on a private schema */
 	bool is_dml;
-	uint64_t read_hash;      /* of what a source has made of the rows that it read; 0: it has read none */
+	uint64_t read_hash; /* of what a source has made of the rows that it read; 0: it has read none */
 	struct counter_values result;
 };
 
