@@ -17,6 +17,7 @@
 #include "common/query/newer_sql.h"
 #include "common/query/functions/sql_functions.h"
 #include "common/query/step.h"
+#include "common/query/typed_rows.h"
 
 #define STATEMENT_CACHE_MAX_DEFAULT 256
 #define STEPS_OF_A_PAGE             512 /* of guard_work(): one from the disk takes longer, one in memory less */
@@ -81,6 +82,7 @@ static void release(struct query_conn *c)
 		sqlite3_finalize(c->control[i]); /* returns an old step's error, already dealt with */
 	sqlite3_finalize(c->vectors.stmt);
 	group_free(c);
+	generated_ids_fini(&c->ids);
 	receipts_fini(&c->receipts);
 	counters_fini(&c->counters);
 	statement_cache_free(c->cache);
@@ -137,6 +139,10 @@ enum db_err query_conn_create(struct query_conn **out, sqlite3 *db, const struct
 		rc = listings_install(db);
 	if (rc == SQLITE_OK)
 		rc = group_install(c);
+	if (rc == SQLITE_OK)
+		rc = generated_ids_install(c);
+	if (rc == SQLITE_OK)
+		rc = typed_rows_install(db);
 	if (rc == SQLITE_OK)
 		rc = counters_init(&c->counters, db);
 	if (rc == SQLITE_OK)

@@ -34,7 +34,9 @@ enum db_err query_batch_commit(struct query_conn *c, struct errmsg *em)
 	c->in_batch = false;
 	if (!conn_in_transaction(c))
 		return errmsg_set(em, DB_INVALID, "cannot commit: the transaction was rolled back before");
-	if (c->capture != NULL)
+	if (c->ids.is_unstored && (rc = generated_ids_store(c)) != SQLITE_OK)
+		err = conn_db_error(c, rc, em, "cannot reserve ids");
+	if (err == DB_OK && c->capture != NULL)
 		err = capture_store(c, em);
 	if (err == DB_OK && (rc = conn_control(c, CONN_COMMIT)) != SQLITE_OK)
 		err = conn_db_error(c, rc, em, "cannot commit");

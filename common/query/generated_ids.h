@@ -6,7 +6,7 @@
  * by 1024 at a time. A new writer continues from there. On the connection's thread.
  *
  * grizzly_id(table[, above]) returns a new id, which is larger than `above` if that is below GENERATED_IDS_JUMP_MAX.
- * With NULL for the table it only makes later ids larger than `above`. grizzly_id_taken() fails with
+ * grizzly_id_taken() fails with
  * QUERY_REASON_STALE_CATALOG, so that the router generates other ids.
  */
 #ifndef GRIZZLY_COMMON_QUERY_GENERATED_IDS_H
@@ -24,10 +24,10 @@ struct query_conn;
 
 /* Zero-initialise it. */
 struct generated_ids {
-	int64_t next;      /* the next count; 0: not read yet */
+	unsigned self;     /* the partition's number when the stored count was read; 0: it was not */
+	int64_t next;      /* the next count */
 	bool is_unstored;  /* the count has risen since the last commit */
 	uint64_t last_key; /* if is_unstored: the hash of the last id that is a key. No claim could name it */
-	char *table;       /* in which `find` looks for an id */
 	sqlite3_stmt *find, *store;
 };
 

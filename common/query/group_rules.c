@@ -289,6 +289,7 @@ enum query_code group_check_schema(struct query_conn *c, struct query_error *err
 	struct conn_group *g = c->group;
 	struct rules r = {.c = c, .error = error};
 	const struct catalog *catalog;
+	int rc;
 
 	if (!g->has_ddl)
 		return QUERY_OK;
@@ -305,6 +306,8 @@ enum query_code group_check_schema(struct query_conn *c, struct query_error *err
 	}
 	if (error->code == QUERY_OK && r.has_trigger && g->hooks.check_triggers != NULL)
 		g->hooks.check_triggers(c, catalog, error);
+	if (error->code == QUERY_OK && catalog != NULL && (rc = generated_ids_pass_old(c, catalog)) != SQLITE_OK)
+		conn_error(c, rc, error);
 	g->has_ddl = error->code != QUERY_OK;
 	return error->code;
 }

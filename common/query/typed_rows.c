@@ -118,3 +118,36 @@ void typed_rows_put_error(struct buf *out, const struct query_error *error)
 	put_name(out, error->message, strnlen(error->message, sizeof(error->message)));
 	typed_rows_put_number(out, error->statement >= 0 ? (uint64_t)error->statement + 1 : 0);
 }
+
+size_t typed_rows_skip_columns(struct rd *in)
+{
+	uint64_t columns;
+
+	in->bad |= rd_u8(in) != TYPED_ROWS_COLUMNS;
+	columns = typed_number_read(in);
+	for (uint64_t i = 0; i / 2 < columns && !in->bad; i++)
+		rd_bytes(in, (size_t)typed_number_read(in));
+	return in->bad ? 0 : (size_t)columns;
+}
+
+static void pack(sqlite3_context *context, int argc, sqlite3_value **argv)
+{
+	struct buf out = {0};
+	struct query_value v;
+
+	for (int i = 0; i < argc && !out.failed; i++) {
+		out.failed = !query_value_from_sqlite(&v, argv[i]);
+		typed_value_put(&out, &v);
+	}
+	if (out.failed)
+		sqlite3_result_error_nomem(context);
+	else
+		sqlite3_result_blob64(context, out.data, out.len, SQLITE_TRANSIENT);
+	buf_fini(&out);
+}
+
+int typed_rows_install(sqlite3 *db)
+{
+	return sqlite3_create_function(db, TYPED_ROWS_PACK_FUNCTION, -1, SQLITE_UTF8 | SQLITE_DIRECTONLY, NULL, pack,
+				       NULL, NULL);
+}

@@ -51,4 +51,11 @@ void typed_rows_put_error(struct buf *out, const struct query_error *error);
 
 void typed_rows_put_number(struct buf *out, uint64_t v);
 
+/* Reads the beginning of a result, and returns the number of its columns. Malformed input sets in->bad. */
+size_t typed_rows_skip_columns(struct rd *in);
+
+/* Installs the SQL function that returns its arguments as typed values in one blob. An SQLite result code. */
+#define TYPED_ROWS_PACK_FUNCTION "grizzly_pack"
+int typed_rows_install(sqlite3 *db);
+
 #endif

@@ -60,7 +60,7 @@ static struct sql_lexer take_clause(struct sql_lexer *l, const char *keyword, un
 	return take_word(l, keyword) ? take_span(l, stops) : (struct sql_lexer){l->p, l->p};
 }
 
-static bool take_inside(struct sql_lexer *l, struct sql_lexer *inside)
+bool write_form_take_inside(struct sql_lexer *l, struct sql_lexer *inside)
 {
 	const char *open = sql_skip_space(l->p, l->end);
 
@@ -139,7 +139,7 @@ bool write_form_read(struct write_form *f, const char *sql, size_t len)
 		return !clause_is_empty(f->source);
 	}
 	if (f->verb == WRITE_INSERT) {
-		take_inside(&l, &f->columns);
+		write_form_take_inside(&l, &f->columns);
 		if (!sql_take(&l, "DEFAULT VALUES"))
 			f->source = take_span(&l, AT_UPSERT | AT_RETURNING);
 		f->upsert = take_span(&l, AT_RETURNING);
@@ -169,7 +169,7 @@ bool write_form_take_item(struct sql_lexer *list, struct sql_lexer *item)
 bool write_form_take_row(struct sql_lexer *source, struct sql_lexer *row)
 {
 	return !clause_is_empty(*source) && (sql_take_mark(source, ',') || take_word(source, "VALUES")) &&
-	       take_inside(source, row);
+	       write_form_take_inside(source, row);
 }
 
 static int position_of(struct sql_lexer columns, const char *name)

@@ -41,6 +41,9 @@ static inline bool clause_is_empty(struct sql_lexer span)
 	return span.p == span.end;
 }
 
+/* Takes parentheses, if they come next, and sets *inside to their content. */
+bool write_form_take_inside(struct sql_lexer *l, struct sql_lexer *inside);
+
 /* Takes the next item of a list, and its comma. False: the list has ended. */
 bool write_form_take_item(struct sql_lexer *list, struct sql_lexer *item);
 
