@@ -141,7 +141,7 @@ enum query_code fill_here(const struct federation *f, struct query_conn *c, cons
 		code = run_job(&job, c, &rows, error);
 	}
 	if (code == QUERY_OK)
-		remote_asker_put(&job.asker, remote);
+		remote_asker_put(job.asker, remote);
 	buf_fini(&rows);
 	remote_job_fini(&job);
 	return code;

@@ -309,9 +309,16 @@ static void put_text(struct rewrite *w, size_t start, size_t end)
 		federated_text_rewrite(&w->out, w->text, w->plain, start, end, put_table, w->q);
 }
 
+void remote_note_traits(struct remote_traits *traits, const char *sql, size_t len)
+{
+	traits->row_lists = traits->row_lists || has_row_list(sql, len);
+	traits->left_joins = traits->left_joins || has_word(sql, len, "LEFT");
+	traits->where = traits->where || has_word(sql, len, "WHERE");
+	traits->outer_joins = traits->outer_joins || has_word(sql, len, "RIGHT") || has_word(sql, len, "FULL");
+}
+
 static enum query_code rewrite_text(struct rewrite *w, size_t len)
 {
-	struct remote_traits *traits = &w->q->traits;
 	const struct federated_text *text = w->text;
 	size_t i;
 	size_t at = text->statements[0].verb == FEDERATED_PLAN ? text->statements[0].body : 0;
@@ -319,11 +326,7 @@ static enum query_code rewrite_text(struct rewrite *w, size_t len)
 	w->plain = copy_without_hints(text, w->sql, len);
 	if (w->plain == NULL)
 		return w->code = query_error_set(w->error, QUERY_INTERNAL, "out of memory");
-	traits->row_lists = traits->row_lists || has_row_list(w->sql, len);
-	traits->left_joins = traits->left_joins || has_word(w->sql, len, "LEFT");
-	traits->where = traits->where || has_word(w->sql, len, "WHERE");
-	traits->outer_joins = traits->outer_joins || has_word(w->sql, len, "RIGHT") || has_word(w->sql, len, "FULL");
-
+	remote_note_traits(&w->q->traits, w->sql, len);
 	for (i = 0; i < text->query_count && w->code == QUERY_OK; i++) {
 		const struct federated_query *query = &text->queries[i];
 

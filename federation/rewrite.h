@@ -19,4 +19,7 @@ enum query_code remote_rewrite(struct remote_query *q, const struct federated_re
 			       struct query_error *error);
 void remote_rewrite_fini(struct query_request *out);
 
+/* Adds the traits that a statement or view may have. */
+void remote_note_traits(struct remote_traits *traits, const char *sql, size_t len);
+
 #endif

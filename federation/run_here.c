@@ -20,7 +20,7 @@
 
 static bool is_explained(const struct federated_request *fr)
 {
-	return fr->texts[0] != NULL && fr->texts[0]->statements[0].verb == FEDERATED_PLAN;
+	return fr != NULL && fr->texts[0] != NULL && fr->texts[0]->statements[0].verb == FEDERATED_PLAN;
 }
 
 /* The connection lends its sqlite3 handle, its guard and its authorizer; statements are prepared in a cache of their
@@ -129,7 +129,7 @@ static enum query_code find_encoding(struct remote_query *q, struct query_conn *
  * must be ours (pace.h), and nothing was sent. */
 static enum query_outcome begin(struct remote_query *q, struct run *r, const struct remote_job *job, bool *again)
 {
-	const struct query_request *asked = job->request->request;
+	const struct query_request *asked = q->asker->request;
 	struct query_request rewritten = {0}, selects = {0};
 	enum query_outcome outcome = QUERY_FAILED;
 	size_t start = r->out->len;
@@ -138,12 +138,13 @@ static enum query_outcome begin(struct remote_query *q, struct run *r, const str
 	*again = false;
 	r->request = job->copied != NULL ? &selects : &rewritten;
 	if (find_encoding(q, r->c, r->error) == QUERY_OK &&
-	    remote_rewrite(q, job->request, &rewritten, r->error) == QUERY_OK &&
+	    (job->rewrite != NULL ? job->rewrite(job->arg, q, &rewritten, r->error)
+				  : remote_rewrite(q, job->request, &rewritten, r->error)) == QUERY_OK &&
 	    (job->copied == NULL || remote_copy_select(q, asked, &selects, r->error) == QUERY_OK))
 		outcome = run_in_snapshot(q, r, job, &lsn);
 	if (outcome == QUERY_ANSWERED) {
 		r->sink = job->sink;
-		put_end(r, q->asker, lsn, job->started_us);
+		put_end(r, q->asker, job->rewrite != NULL ? job->lsn : lsn, job->started_us);
 		if (r->out->failed)
 			outcome = run_out_of_memory(r);
 		else if (job->copied != NULL &&
@@ -171,17 +172,18 @@ void remote_job_init(struct remote_job *job, const struct federation *f, const s
 		     const struct query_read_limits *limits)
 {
 	*job = (struct remote_job){.federation = f, .request = fr, .limits = limits};
-	job->asker = (struct remote_asker){.pool = f->pool,
+	job->asker = &job->own_asker;
+	job->own_asker = (struct remote_asker){.pool = f->pool,
 					   .access = f->access,
 					   .deadline_ms = limits->deadline_ms,
 					   .cancelled = limits->cancelled,
 					   .hops = fr->hops};
-	remote_asker_init(&job->asker);
+	remote_asker_init(job->asker);
 }
 
 void remote_job_fini(struct remote_job *job)
 {
-	remote_asker_fini(&job->asker);
+	remote_asker_fini(job->asker);
 }
 
 enum query_outcome remote_job_run(struct remote_job *job, const struct run *fresh)
@@ -190,11 +192,13 @@ enum query_outcome remote_job_run(struct remote_job *job, const struct run *fres
 	bool again = true, number_rows = false;
 	unsigned i;
 
-	job->asker.request = job->request->request;
-	if (mention_all(&job->asker, job->request, fresh->error) != QUERY_OK)
-		return QUERY_FAILED;
+	if (job->rewrite == NULL) {
+		job->asker->request = job->request->request;
+		if (mention_all(job->asker, job->request, fresh->error) != QUERY_OK)
+			return QUERY_FAILED;
+	}
 	for (i = 0; again && i < BEGINNINGS_MAX; i++) {
-		struct remote_query q = {.asker = &job->asker,
+		struct remote_query q = {.asker = job->asker,
 					 .schemas = job->federation->schemas,
 					 .budget = {MEMORY_MAX, DISK_MAX, job->federation->dir},
 					 .beginnings = i,

@@ -21,10 +21,13 @@ enum query_outcome run_here(const struct federation *f, struct query_conn *c, co
 			    const struct query_read_limits *limits, const struct query_sink *sink, uint64_t started_us,
 			    struct buf *out, struct query_error *error);
 
-/* ---- for fill_here.c, which runs reads on behalf of a write */
+/* ---- for fill_here.c, which runs reads on behalf of a write, and for partition/read.c */
+
+struct remote_query;
 
 struct remote_job {
-	struct remote_asker asker;
+	struct remote_asker own_asker; /* of remote_job_init() */
+	struct remote_asker *asker;
 	const struct federation *federation; /* this and what follows: borrowed */
 	const struct federated_request *request;
 	const struct query_read_limits *limits;
@@ -33,6 +36,11 @@ struct remote_job {
 	/* Not NULL: the rows of all tables are read instead, and *copied is the request for the writer
 	 * (fill_copies.h). */
 	struct query_request **copied;
+	/* Not NULL: it takes the place of `request` and remote_rewrite(), and the response reports `lsn`. */
+	enum query_code (*rewrite)(void *arg, struct remote_query *q, struct query_request *out,
+				   struct query_error *error);
+	void *arg;
+	uint64_t lsn;
 };
 
 void remote_job_init(struct remote_job *job, const struct federation *f, const struct federated_request *fr,

@@ -352,6 +352,9 @@ enum db_err remote_access_partition(struct remote_access *a, struct partition_tr
 	pthread_mutex_unlock(&a->known->mutex);
 	if (p == NULL)
 		return errmsg_set(em, DB_NOMEM, "out of memory");
+	if (tries->addresses[0] == '\0') /* the only partition of a group has none */
+		snprintf(tries->address, sizeof(tries->address), "%s:%u", config_local_host(a->config),
+			 a->config->http_port);
 	return token_from(a, &a->own_cache, a->own_token_path, tries->address, token, em);
 }
 

@@ -156,13 +156,16 @@ static void open_result(struct run *r)
 
 static enum query_outcome begin_rows(struct run *r, struct statement *s)
 {
-	if (!result_shape_update(&s->shape, r->request->format, r->request->qualifies_columns && !s->writes, s->stmt))
+	sqlite3_stmt *described =
+	    r->described != NULL && r->described[r->index] != NULL ? r->described[r->index] : s->stmt;
+
+	if (!result_shape_update(&s->shape, r->request->format, r->request->qualifies_columns && !s->writes, described))
 		return run_out_of_memory(r);
 	s->shape.integer_texts = r->request->integer_texts;
 	if (r->request->format == QUERY_NDJSON)
 		return QUERY_ANSWERED;
 	if (r->typed) {
-		if (!typed_rows_put_columns(r->out, s->stmt))
+		if (!typed_rows_put_columns(r->out, described))
 			return run_out_of_memory(r);
 	} else {
 		open_result(r);

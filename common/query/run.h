@@ -24,6 +24,8 @@ struct run {
 	bool made_tables;              /* between BEGIN and COMMIT, as dumps do */
 	bool unenforced;               /* foreign keys need not hold before the request's end */
 	bool alone_allowed;            /* outside a transaction: VACUUM may run, if it is the only statement */
+	/* For each statement, the one whose column names and types its result has. NULL, also in it: its own. */
+	sqlite3_stmt *const *described;
 
 	size_t start; /* out->len before the answer; 0 once flushed */
 	bool flushed;

@@ -30,4 +30,12 @@ enum query_outcome group_read(const struct group_reader *reader, const struct qu
 			      const struct query_read_limits *limits, const struct query_sink *sink,
 			      uint64_t started_us, struct buf *out, struct query_error *error);
 
+/* Takes one step of a plan. sql is borrowed, and need not end with a NUL. */
+typedef void group_step_fn(void *arg, const char *way, struct partition_set partitions, const char *sql, size_t len);
+
+/* For EXPLAIN PARTITIONS of a statement with PLAN_READ: passes each SELECT that the partitions would get to `step`, and
+ * then the one that this partition would run on their rows. It asks no partition. */
+enum query_code group_explain(struct planner *planner, const struct statement_plan *plan, group_step_fn *step,
+			      void *arg, struct query_error *error);
+
 #endif

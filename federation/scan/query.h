@@ -37,7 +37,8 @@ struct remote_query {
 	char encoding[12];   /* of this node's database: PRAGMA encoding */
 	unsigned beginnings; /* how often it has begun before */
 	bool for_writer;     /* all rows of the tables are fetched, for a statement that writes here */
-	/* rewrite.c: */
+	/* rewrite.c, or partition/read.c: */
+	const struct remote_group *group; /* NULL: the tables are those of other clusters */
 	struct remote_traits traits;
 	/* run_passes.c: */
 	bool prefer_keys; /* SQLite shall scan by keys: a table of this node is small, which SQLite does not know */

@@ -43,7 +43,7 @@ static void put_shape(struct buf *out, const struct remote_table *table, const s
 	for (i = 0; i < shape->condition_count; i++)
 		buf_printf(out, ";%d:%d:%s:%d", shape->conditions[i].column, shape->conditions[i].op,
 			   shape->conditions[i].collation != NULL ? shape->conditions[i].collation : "",
-			   shape->conditions[i].is_in);
+			   shape->conditions[i].is_in + 2 * shape->conditions[i].is_argument);
 	for (i = 0; i < shape->order_count; i++)
 		buf_printf(out, "/%d:%d", shape->orders[i].column, shape->orders[i].descending);
 	buf_printf(out, "|%d|%d|%d", shape->distinct, shape->limit, shape->offset);

@@ -30,7 +30,8 @@ struct choice {
 	bool by_index;
 	bool by_key; /* at most one row */
 	struct remote_traits traits;
-	bool prefer_keys, numbered;
+	bool prefer_keys;
+	bool numbered;           /* all rows and columns are fetched */
 	bool number_rows;        /* SQLite has asked for rowids */
 	int limit_at, offset_at; /* in info's constraints; -1: none */
 };
@@ -57,19 +58,15 @@ static bool is_supported(unsigned char op)
 /* The collation of constraint i, when it is not the column's own. False: it is one that the other node may not have. */
 static bool find_collation(const struct choice *c, int i, const struct remote_column *column, const char **collation)
 {
-	static const char *const known[] = {"BINARY", "NOCASE", "RTRIM"};
 	const char *wanted = sqlite3_vtab_collation(c->info, i), *own = column != NULL ? column->collation : "BINARY";
 	unsigned char op = c->info->aConstraint[i].op;
-	size_t k;
 
 	*collation = NULL;
 	if (column == NULL || wanted == NULL || op == SQLITE_INDEX_CONSTRAINT_LIKE ||
 	    op == SQLITE_INDEX_CONSTRAINT_GLOB || op == SQLITE_INDEX_CONSTRAINT_ISNULL ||
 	    op == SQLITE_INDEX_CONSTRAINT_ISNOTNULL || sqlite3_stricmp(wanted, own) == 0)
 		return true;
-	for (k = 0; k < sizeof(known) / sizeof(known[0]); k++)
-		if (sqlite3_stricmp(wanted, known[k]) == 0)
-			*collation = known[k];
+	*collation = remote_known_collation(wanted);
 	return *collation != NULL;
 }
 
@@ -177,6 +174,16 @@ static void add_condition(struct choice *c, int i)
 	weigh(c, condition, column);
 }
 
+/* Whether the condition gives a value to a hidden column of a partition's virtual table, as f(x) or k = 10 do. */
+static bool is_argument(const struct choice *c, int i)
+{
+	const struct sqlite3_index_constraint *from = &c->info->aConstraint[i];
+	const struct remote_column *column = from->iColumn >= 0 ? &c->schema->columns[from->iColumn] : NULL;
+
+	return c->schema->in_group && from->op == SQLITE_INDEX_CONSTRAINT_EQ && column != NULL && column->hidden &&
+	       column->expression == NULL && sqlite3_stricmp(column->name, "docid") != 0;
+}
+
 /* Whether only the other node's virtual table can check the condition: MATCH, and = with the FTS5 column that is named
  * like the table. */
 static bool is_match(const struct choice *c, int i)
@@ -197,12 +204,14 @@ static bool add_matches(struct choice *c)
 	int i;
 
 	for (i = 0; i < c->info->nConstraint; i++) {
-		if (!is_match(c, i))
+		if (!is_match(c, i) && !is_argument(c, i))
 			continue;
 		if (!c->info->aConstraint[i].usable)
 			return false;
-		c->shape.conditions[c->shape.condition_count] = (struct remote_condition){
-		    .column = c->info->aConstraint[i].iColumn, .op = SQLITE_INDEX_CONSTRAINT_MATCH};
+		c->shape.conditions[c->shape.condition_count] =
+		    (struct remote_condition){.column = c->info->aConstraint[i].iColumn,
+					      .op = SQLITE_INDEX_CONSTRAINT_MATCH,
+					      .is_argument = is_argument(c, i)};
 		c->info->aConstraintUsage[i].argvIndex = (int)++c->shape.condition_count;
 		c->info->aConstraintUsage[i].omit = 1;
 		c->selected *= 0.01;
@@ -269,6 +278,15 @@ static void add_limit(struct choice *c)
 		c->shape.offset = arguments;
 		info->aConstraintUsage[c->offset_at].argvIndex = ++arguments;
 	}
+}
+
+/* The rows of several partitions arrive interleaved, so SQLite must sort them. An order only serves a LIMIT. */
+static void interleave(struct choice *c)
+{
+	c->info->orderByConsumed = 0;
+	c->shape.distinct = false;
+	if (c->shape.limit < 0)
+		c->shape.order_count = 0;
 }
 
 /* ---- what is asked for */
@@ -377,7 +395,7 @@ int remote_choose(struct remote_table *table, sqlite3_index_info *info)
 			   .exact = true,
 			   .selected = 1,
 			   .prefer_keys = table->query->prefer_keys,
-			   .numbered = table->numbered,
+			   .numbered = table->numbered || table->statement.len > 0,
 			   .number_rows = table->query->number_rows,
 			   .traits = table->query->traits,
 			   .limit_at = -1,
@@ -397,6 +415,8 @@ int remote_choose(struct remote_table *table, sqlite3_index_info *info)
 		c.exact = false;
 	add_orders(&c);
 	add_limit(&c);
+	if (partition_set_count(table->partitions) > 1)
+		interleave(&c);
 	add_columns(&c);
 	set_cost(&c);
 	scan = remote_scan_add(table->query, table, &c.shape);

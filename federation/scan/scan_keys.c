@@ -20,6 +20,10 @@
 #define KEYS_FEW_QUERY   500  /* the same of a subquery or view */
 #define ROUNDS_MAX       8    /* of collecting: a recursive query finds its keys one level at a time */
 #define STRANGE_MAX      1000 /* keys that no collecting pass has seen */
+/* In a group, a scan for ranges fetches a table of so many rows rather than the same rows for each of many keys. It
+ * fetches any table after so many rounds, because a query must not run out of passes. */
+#define RANGE_ROWS_MAX   20000
+#define RANGE_ROUNDS_MAX 100
 
 /* One set of values that a scan in a loop looks for. */
 struct remote_key {
@@ -150,8 +154,10 @@ static bool are_too_many(const struct remote_scan *scan)
 	const struct remote_schema *schema = scan->shape.schema;
 	uint64_t rows = atomic_load(&schema->rows), few = KEYS_FEW, share = rows == UINT64_MAX ? 0 : rows / 5;
 
-	if (!remote_scan_has_hashed(scan))
-		return false; /* every key would have to look at every row */
+	if (!remote_scan_has_hashed(scan)) /* every key would have to look at every row */
+		return schema->in_group && scan->shape.conditions[0].op != SQLITE_INDEX_CONSTRAINT_MATCH &&
+		       (scan->keys->rounds >= RANGE_ROUNDS_MAX ||
+			(scan->keys->count > KEYS_FEW_SLOW && rows <= RANGE_ROWS_MAX));
 	if (schema->rowid_name == NULL && !schema->without_rowid)
 		return scan->keys->count > KEYS_FEW_QUERY;
 	if (!remote_scan_is_indexed(scan)) {
@@ -236,21 +242,29 @@ static enum query_code start_request(struct key_request *r)
 	size_t conditions = scan->shape.condition_count, i;
 	struct remote_key_values *keys = calloc(r->count, sizeof(*keys));
 	struct query_value *values = calloc(r->count * conditions, sizeof(*values));
+	struct remote_argument *arguments = calloc(conditions, sizeof(*arguments));
+	struct partition_set owners = {0};
 	struct buf statements = {0};
 	enum query_code code;
 
-	if (keys == NULL || values == NULL) {
+	if (keys == NULL || values == NULL || arguments == NULL) {
 		code = remote_query_no_memory(scan->query);
 	} else {
 		for (i = 0; i < r->count; i++) {
 			get_values(scan->keys, r->first + i, values + i * conditions);
 			keys[i].values = values + i * conditions;
+			for (size_t j = 0; j < conditions; j++)
+				arguments[j] = (struct remote_argument){.value = keys[i].values[j],
+									.skip = scan->shape.conditions[j].is_in};
+			remote_table_add_owners(scan->table, &scan->shape, arguments, &owners);
 		}
 		remote_sql_put_keys(&statements, &scan->shape, keys, r->count);
-		code = remote_table_ask(scan->table, &statements, (struct remote_taker){take_meanwhile, r}, &r->ask);
+		code = remote_table_ask(scan->table, owners, &statements, (struct remote_taker){take_meanwhile, r},
+					&r->ask);
 	}
 	free(keys);
 	free(values);
+	free(arguments);
 	buf_fini(&statements);
 	return code;
 }

@@ -167,6 +167,8 @@ struct remote_result *remote_result_start(struct remote_scan *scan, const struct
 					  uint64_t limit, bool keep)
 {
 	struct remote_result *r = calloc(1, sizeof(*r));
+	struct remote_table *table = scan->table;
+	struct partition_set owners = {0};
 	struct buf statements = {0};
 
 	if (r == NULL) {
@@ -178,11 +180,14 @@ struct remote_result *remote_result_start(struct remote_scan *scan, const struct
 	if (keep)
 		r->store = row_store_create(&scan->query->budget, scan->shape.column_count);
 	put_arguments(&r->arguments, scan, arguments, limit);
-	remote_sql_put_scan(&statements, &scan->shape, arguments, limit);
+	if (table->statement.len == 0)
+		remote_sql_put_scan(&statements, &scan->shape, arguments, limit);
+	remote_table_add_owners(table, &scan->shape, arguments, &owners);
 	if (r->arguments.failed || (keep && r->store == NULL))
 		remote_query_no_memory(scan->query);
 	else
-		remote_table_ask(scan->table, &statements, (struct remote_taker){take_meanwhile, r}, &r->ask);
+		remote_table_ask(table, owners, table->statement.len > 0 ? &table->statement : &statements,
+				 (struct remote_taker){take_meanwhile, r}, &r->ask);
 	buf_fini(&statements);
 	if (r->ask == NULL) {
 		remote_result_free(r);
@@ -247,7 +252,9 @@ enum query_code remote_results_prefetch(struct remote_query *q)
 		struct remote_argument *none;
 		struct remote_result *r;
 
-		if (!scan->chosen || !TAILQ_EMPTY(&scan->results) || has_values(&scan->shape))
+		/* A client's statement waits for its turn, so that an error is reported for the right one. */
+		if (!scan->chosen || !TAILQ_EMPTY(&scan->results) || has_values(&scan->shape) ||
+		    scan->table->statement.len > 0)
 			continue;
 		none = calloc(scan->shape.condition_count + 1, sizeof(*none));
 		if (none == NULL)

@@ -17,6 +17,7 @@ struct remote_condition {
 	unsigned char op;      /* SQLITE_INDEX_CONSTRAINT_… */
 	const char *collation; /* static; NULL: the column's own */
 	bool is_in;            /* its value is a list */
+	bool is_argument;      /* of MATCH: it is written as =, and gives a value to a virtual table's hidden column */
 };
 
 struct remote_order {

@@ -42,6 +42,8 @@ static void put_column(struct buf *sql, const struct remote_shape *shape, int co
 		buf_printf(sql, "t.%s", schema->rowid_name);
 	} else if (column < 0) {
 		buf_puts(sql, "NULL");
+	} else if (schema->columns[column].expression != NULL) {
+		buf_puts(sql, schema->columns[column].expression);
 	} else {
 		buf_puts(sql, "t.");
 		sql_put_identifier(sql, schema->columns[column].name, strlen(schema->columns[column].name));
@@ -83,7 +85,7 @@ static void put_left(struct buf *sql, const struct remote_shape *shape, const st
 	put_column(sql, shape, c->column);
 	if (c->collation != NULL)
 		buf_printf(sql, " COLLATE %s", c->collation);
-	buf_puts(sql, c->is_in ? " IN " : operator_of(c->op));
+	buf_puts(sql, c->is_in ? " IN " : c->is_argument ? " = " : operator_of(c->op));
 }
 
 /* Whether a JSON array carries it exactly, and json_each() gives it back. */
@@ -162,6 +164,15 @@ static void put_columns(struct buf *sql, const struct remote_shape *shape)
 	}
 }
 
+/* Appends the condition that every scan of the table has, if any. Returns what must precede the next condition. */
+static const char *put_filter(struct buf *sql, const struct remote_schema *schema)
+{
+	if (schema->filter == NULL)
+		return " WHERE ";
+	buf_printf(sql, " WHERE %s", schema->filter);
+	return " AND ";
+}
+
 static void put_orders(struct buf *sql, const struct remote_shape *shape, const char *before)
 {
 	size_t i;
@@ -187,6 +198,8 @@ static void put_heads(struct buf *out, const struct remote_schema *schema)
 {
 	struct buf sql = {0};
 
+	if (schema->in_group)
+		return;
 	remote_put_statement(out, REMOTE_VERSION_SQL, sizeof(REMOTE_VERSION_SQL) - 1);
 	if (schema->rowid_name != NULL && !schema->has_stat && !schema->is_virtual)
 		buf_printf(&sql, "SELECT max(%s) FROM %s", schema->rowid_name, schema->source);
@@ -199,7 +212,7 @@ static void put_heads(struct buf *out, const struct remote_schema *schema)
 
 static void put_with_params(struct buf *out, struct buf *sql, struct buf *params)
 {
-	buf_puts(out, ",{\"sql\":");
+	buf_puts(out, out->len > 0 ? ",{\"sql\":" : "{\"sql\":");
 	json_put_string(out, (const char *)sql->data, sql->len);
 	if (params->len > 0) {
 		buf_puts(out, ",\"params\":[");
@@ -216,13 +229,14 @@ void remote_sql_put_scan(struct buf *out, const struct remote_shape *shape, cons
 			 uint64_t limit)
 {
 	struct buf sql = {0}, params = {0};
-	const char *before = " WHERE ";
+	const char *before;
 	size_t i;
 
 	put_heads(out, shape->schema);
 	buf_puts(&sql, shape->distinct ? "SELECT DISTINCT " : "SELECT ");
 	put_columns(&sql, shape);
 	buf_printf(&sql, " FROM %s AS t", shape->schema->from);
+	before = put_filter(&sql, shape->schema);
 	for (i = 0; i < shape->condition_count; i++) {
 		if (arguments[i].skip)
 			continue;
@@ -274,7 +288,7 @@ static bool has_indexed(const struct remote_shape *shape)
 /* The conditions, compared with what is called value of the key, or a0, a1, … of it. */
 static void put_key_conditions(struct buf *sql, const struct remote_shape *shape, bool single)
 {
-	const char *before = " WHERE ";
+	const char *before = put_filter(sql, shape->schema);
 	size_t i, n = 0;
 
 	for (i = 0; i < shape->condition_count; i++) {
@@ -363,7 +377,7 @@ void remote_sql_put_keys(struct buf *out, const struct remote_shape *shape, cons
 
 void remote_sql_put_text(struct buf *out, const struct remote_shape *shape, bool keys)
 {
-	const char *before = " WHERE ";
+	const char *before;
 	size_t i;
 
 	buf_puts(out, shape->distinct ? "SELECT DISTINCT " : "SELECT ");
@@ -371,6 +385,7 @@ void remote_sql_put_text(struct buf *out, const struct remote_shape *shape, bool
 		buf_puts(out, "k.key,");
 	put_columns(out, shape);
 	buf_printf(out, " FROM %s%s AS t", keys ? "keys AS k JOIN " : "", shape->schema->from);
+	before = put_filter(out, shape->schema);
 	for (i = 0; i < shape->condition_count; i++) {
 		const struct remote_condition *c = &shape->conditions[i];
 

@@ -3,8 +3,8 @@
  *
  * Used by scan_result.c and scan_keys.c for their requests. A shape is written with its values as one SELECT or, when
  * the conditions' values come from an outer loop, as one SELECT for many keys: a key is one set of values. Every
- * request reads the schema's version first, and the table's size, in the same remote transaction. Pure. What may fail:
- * memory (out->failed).
+ * request to another cluster reads the schema's version first, and the table's size, in the same remote transaction.
+ * Pure. What may fail: memory (out->failed).
  */
 #ifndef GRIZZLY_FEDERATION_SCAN_SCAN_SQL_H
 #define GRIZZLY_FEDERATION_SCAN_SCAN_SQL_H

@@ -16,6 +16,7 @@
 static void free_table(struct remote_table *t)
 {
 	remote_schema_release(t->schema);
+	buf_fini(&t->statement);
 	free(t->module);
 	free(t->bare_name);
 	free(t);
@@ -118,19 +119,59 @@ enum query_code remote_tables_confirm(struct remote_query *q)
 
 /* ---- rows */
 
-enum query_code remote_table_ask(struct remote_table *table, const struct buf *statements, struct remote_taker taker,
-				 struct remote_ask **ask)
+/* The owners of the keys that a condition allows. False: it may allow keys of any partition. */
+static bool find_owners(const struct remote_table *table, const struct remote_condition *c,
+			const struct remote_argument *a, struct partition_set *owners)
+{
+	const struct query_value *values = c->is_in ? a->list : &a->value;
+
+	if (c->column != table->key_column || a->skip ||
+	    (c->op != SQLITE_INDEX_CONSTRAINT_EQ && c->op != SQLITE_INDEX_CONSTRAINT_IS))
+		return false;
+	for (size_t i = 0; i < (c->is_in ? a->list_len : 1); i++) {
+		/* The column's affinity may still turn a text into a number. Numbers for other columns are skipped. */
+		if (values[i].type == QUERY_TEXT && table->schema->columns[c->column].affinity == REMOTE_NUMERIC)
+			return false;
+		partition_set_add(owners, catalog_owner(table->query->group->catalog, key_hash(&values[i])));
+	}
+	return true;
+}
+
+void remote_table_add_owners(const struct remote_table *table, const struct remote_shape *shape,
+			     const struct remote_argument *arguments, struct partition_set *owners)
+{
+	struct partition_set found = table->partitions;
+
+	for (size_t i = 0; i < shape->condition_count && partition_set_count(found) > 1; i++) {
+		struct partition_set of_condition = {0};
+
+		if (find_owners(table, &shape->conditions[i], &arguments[i], &of_condition))
+			found = (struct partition_set){
+			    {found.bits[0] & of_condition.bits[0], found.bits[1] & of_condition.bits[1]}};
+	}
+	*owners = partition_set_union(*owners, found);
+}
+
+enum query_code remote_table_ask(struct remote_table *table, struct partition_set owners, const struct buf *statements,
+				 struct remote_taker taker, struct remote_ask **ask)
 {
 	const struct remote_name name = {table->address, table->name};
+	const char *text = (const char *)statements->data;
 	struct query_error error = {.statement = -1};
+	struct remote_query *q = table->query;
+	enum query_code code;
 
 	*ask = NULL;
 	if (statements->failed)
-		return remote_query_no_memory(table->query);
-	if (remote_ask_start(ask, table->query->asker, &name, (const char *)statements->data, statements->len, taker,
-			     &error) != QUERY_OK)
-		return remote_query_fail(table->query, &error);
-	return QUERY_OK;
+		return remote_query_no_memory(q);
+	if (q->group == NULL) {
+		code = remote_ask_start(ask, q->asker, &name, text, statements->len, taker, &error);
+	} else {
+		if (partition_set_count(owners) == 0) /* no row matters, so any partition may answer */
+			partition_set_add(&owners, partition_set_next(table->partitions, 0));
+		code = remote_ask_partitions(ask, q->asker, q->group, owners, text, statements->len, taker, &error);
+	}
+	return code == QUERY_OK ? QUERY_OK : remote_query_fail(q, &error);
 }
 
 static enum query_code fail_damaged(struct remote_table *table)
@@ -163,7 +204,7 @@ static enum query_code take_head(struct remote_table *table, const struct rows_r
 /* The other node does not know what we took for granted: what we know of it may be old. */
 static void note_refusal(struct remote_table *table, const struct query_error *refused)
 {
-	if (refused->code != QUERY_SQL_ERROR)
+	if (refused->code != QUERY_SQL_ERROR || table->schema->in_group)
 		return;
 	table->query->stale = table->cached || table->query->beginnings < REFUSALS_MAX;
 	remote_schemas_forget(table->query->schemas, table->address, REMOTE_ANY_VERSION);
@@ -173,6 +214,7 @@ enum query_code remote_table_next_row(struct remote_table *table, struct remote_
 				      const struct query_value **values, bool *busy)
 {
 	struct query_error error = {.statement = -1}, refused;
+	size_t results = table->schema->in_group ? 1 : 3; /* the last one has the rows */
 
 	*values = NULL;
 	*busy = false;
@@ -182,7 +224,7 @@ enum query_code remote_table_next_row(struct remote_table *table, struct remote_
 
 		switch (event) {
 		case REMOTE_ROW:
-			if (rows_reader_result_count(r) > 2) {
+			if (rows_reader_result_count(r) == results) {
 				remote_ask_count_row(ask);
 				*values = rows_reader_values(r);
 				return QUERY_OK;
@@ -191,12 +233,12 @@ enum query_code remote_table_next_row(struct remote_table *table, struct remote_
 				return table->query->error.code;
 			break;
 		case REMOTE_RESULT:
-			if (rows_reader_result_count(r) > 3 ||
-			    (rows_reader_result_count(r) == 3 && rows_reader_column_count(r) != columns))
+			if (rows_reader_result_count(r) > results ||
+			    (rows_reader_result_count(r) == results && rows_reader_column_count(r) != columns))
 				return fail_damaged(table);
 			break;
 		case REMOTE_DONE:
-			return rows_reader_result_count(r) == 3 ? QUERY_OK : fail_damaged(table);
+			return rows_reader_result_count(r) == results ? QUERY_OK : fail_damaged(table);
 		case REMOTE_BUSY:
 			*busy = true;
 			return QUERY_OK;

@@ -10,6 +10,7 @@
 #define GRIZZLY_FEDERATION_SCAN_TABLE_H
 
 #include "federation/scan/query.h"
+#include "federation/scan/scan_shape.h"
 
 struct remote_table {
 	struct remote_query *query;
@@ -22,6 +23,10 @@ struct remote_table {
 	bool cached;     /* its schema was not fetched for this query */
 	bool confirmed;  /* the other node has told in the course of this query that it is the present one */
 	bool registered; /* virtual_table.c: SQLite knows it */
+	/* In a group of partitions: */
+	struct partition_set partitions; /* those that are asked for its rows; not empty */
+	int key_column;                  /* that spreads the rows; it counts only if there are several partitions */
+	struct buf statement;            /* JSON; not empty: its rows are those of this statement, whatever the scan */
 };
 
 /* Adds a table, or finds the one of that name. NULL: no memory. */
@@ -40,9 +45,13 @@ enum query_code remote_table_note_version(struct remote_table *table, int64_t ve
  * remembered. */
 enum query_code remote_tables_confirm(struct remote_query *q);
 
-/* Sends the statements of a scan (scan_sql.h). */
-enum query_code remote_table_ask(struct remote_table *table, const struct buf *statements, struct remote_taker taker,
-				 struct remote_ask **ask);
+/* Adds the partitions of the table that may have rows with these arguments to *owners.
+ * Outside a group it adds none. */
+void remote_table_add_owners(const struct remote_table *table, const struct remote_shape *shape,
+			     const struct remote_argument *arguments, struct partition_set *owners);
+/* Sends the statements of a scan (scan_sql.h); in a group, to the owners. */
+enum query_code remote_table_ask(struct remote_table *table, struct partition_set owners, const struct buf *statements,
+				 struct remote_taker taker, struct remote_ask **ask);
 /* The next row of the answer, whose rows have so many columns; what stands before them is checked on the way. wait:
  * blocks. QUERY_OK with *values NULL: that was the last, or (*busy) nothing has come. */
 enum query_code remote_table_next_row(struct remote_table *table, struct remote_ask *ask, size_t columns, bool wait,

@@ -49,7 +49,7 @@ static int table_connect(sqlite3 *db, void *aux, int argc, const char *const *ar
 	else
 		rc = sqlite3_declare_vtab(db, (const char *)create.data);
 	buf_fini(&create);
-	if (rc == SQLITE_OK)
+	if (rc == SQLITE_OK && !table->schema->in_group) /* views read a group's tables */
 		rc = sqlite3_vtab_config(db, SQLITE_VTAB_DIRECTONLY);
 	if (rc != SQLITE_OK) {
 		free(vtab);

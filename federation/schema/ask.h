@@ -1,5 +1,5 @@
 /*
- * ask.h - one request of several reads to another node, and the rows it answers with.
+ * ask.h - one request of several reads to another node or to some partitions, and the rows that they answer with.
  *
  * The lowest step of a federated query: schema_fetch.c asks for schemas with it, table.c for rows. A remote_asker is
  * what all requests of one query share: where they go through, how long, on whose behalf, and the tally of what each
@@ -8,7 +8,8 @@
  *
  * Every failure is a query error whose message begins with "host:port@table: ": REMOTE_ERROR for all that is wrong with
  * the other node, FORBIDDEN for an address that may not be asked, TIMEOUT when the client has gone, INTERNAL for
- * memory.
+ * memory. For a partition it begins with "partition N: ". But a partition's SQL_ERROR and TOO_LARGE, and errors with a
+ * reason that makes a router try again, are passed on unchanged.
  */
 #ifndef GRIZZLY_FEDERATION_SCHEMA_ASK_H
 #define GRIZZLY_FEDERATION_SCHEMA_ASK_H
@@ -18,6 +19,7 @@
 
 #include "common/client/remote_access.h"
 #include "common/client/remote_pool.h"
+#include "common/partition/catalog.h"
 #include "federation/plan/federated_ref.h"
 #include "common/api/request.h"
 #include "common/rows/rows_reader.h"
@@ -28,6 +30,8 @@ struct remote_tally {
 	uint64_t requests, rows, bytes,
 	    us; /* us: from the first request's start to the last one's end, pauses left out */
 	uint64_t under_way, since_us;
+	unsigned partition; /* 0: the node is not asked as a partition */
+	bool is_own;        /* this node's partition, which "remote" omits */
 	char address[FEDERATED_ADDRESS_MAX];
 };
 
@@ -77,6 +81,20 @@ void remote_put_statement(struct buf *out, const char *sql, size_t len);
 enum query_code remote_ask_start(struct remote_ask **out, struct remote_asker *a, const struct remote_name *name,
 				 const char *statements, size_t len, struct remote_taker taker,
 				 struct query_error *error);
+
+/* How the partitions of a group are asked. */
+struct remote_group {
+	const struct catalog *catalog; /* borrowed */
+	/* Appends the encoded step (step.h) that precedes the /query body in a POST /partition to that partition. */
+	void (*put_step)(void *arg, unsigned partition, struct buf *out);
+	void *arg;
+};
+
+/* The same for one or more partitions, which all get the statements at once. group is copied. Their events are
+ * interleaved, and REMOTE_DONE follows the last. If one partition fails, the whole request does. */
+enum query_code remote_ask_partitions(struct remote_ask **out, struct remote_asker *a, const struct remote_group *group,
+				      struct partition_set partitions, const char *statements, size_t len,
+				      struct remote_taker taker, struct query_error *error);
 /* Gives up what has not come. NULL is fine. */
 void remote_ask_free(struct remote_ask *ask);
 
@@ -95,5 +113,7 @@ enum remote_event remote_ask_next(struct remote_ask *ask, bool wait, struct quer
 void remote_ask_count_row(struct remote_ask *ask);
 /* For columns and values. NULL before the first event. */
 const struct rows_reader *remote_ask_reader(const struct remote_ask *ask);
+/* The partition that the last event came from. */
+unsigned remote_ask_partition(const struct remote_ask *ask);
 
 #endif

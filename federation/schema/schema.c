@@ -1,6 +1,7 @@
 /* schema.c - see schema.h. */
 #include "federation/schema/schema.h"
 
+#include <sqlite3.h>
 #include <stdlib.h>
 #include <string.h>
 #include <strings.h>
@@ -42,12 +43,15 @@ void remote_schema_release(struct remote_schema *schema)
 	for (i = 0; i < schema->column_count; i++) {
 		free(schema->columns[i].name);
 		free(schema->columns[i].type);
+		free(schema->columns[i].expression);
+		sqlite3_free(schema->columns[i].other_collation);
 	}
 	free(schema->columns);
 	free(schema->key_columns);
 	buf_fini(&schema->index_names);
 	free(schema->source);
 	free(schema->from);
+	free(schema->filter);
 	free(schema->address);
 	free(schema);
 }

@@ -23,11 +23,13 @@ struct remote_column {
 	enum remote_affinity affinity;
 	const char *plain_type;    /* of the same affinity: remote_plain_type() */
 	const char *collation;     /* "BINARY", "NOCASE", "RTRIM" */
+	char *other_collation; /* for sqlite3_free(): the quoted name of an extension's, which `collation` is then */
 	bool hidden;               /* a virtual table's, which * leaves out */
 	bool indexed;              /* an index over all rows begins with it, in its collation; or it is the rowid */
 	bool unique;               /* no two rows have the same */
 	uint64_t key_place;        /* in the primary key, from 1; 0: it is not in it */
 	const char *key_collation; /* there, of a table WITHOUT ROWID; NULL: unknown */
+	char *expression;          /* what is selected in its place from the table, which is called t; NULL: itself */
 };
 
 struct remote_schema {
@@ -47,6 +49,9 @@ struct remote_schema {
 	bool is_virtual;        /* full text, an R*Tree: it may take time to find the largest rowid */
 	bool is_fts5;           /* where = with the column of the table's name means MATCH */
 	bool is_strict;
+	/* It is a table of this node's group of partitions. The partitions check the schema's version themselves. */
+	bool in_group;
+	char *filter; /* a condition on t that every scan has; NULL: none */
 	size_t *key_columns;
 	size_t key_count;
 	bool has_stat;                  /* it has been analysed */

@@ -23,6 +23,16 @@ const char *remote_plain_type(const char *type, bool strict)
 	return strict && strcasecmp(type, "ANY") == 0 ? "BLOB" : names[sql_affinity(type)];
 }
 
+const char *remote_known_collation(const char *name)
+{
+	static const char *const known[] = {"BINARY", "NOCASE", "RTRIM"};
+
+	for (size_t i = 0; i < sizeof(known) / sizeof(known[0]); i++)
+		if (strcasecmp(name, known[i]) == 0)
+			return known[i];
+	return NULL;
+}
+
 /* Whether SQLite would take text for a type and nothing but a type: words, and one or two numbers in parentheses. */
 bool remote_type_is_plain(const char *type)
 {

@@ -19,6 +19,8 @@ enum remote_affinity {
 enum remote_affinity remote_type_affinity(const char *type);
 /* A type of one word with the same affinity: "INT", "TEXT", "BLOB", "REAL" or "NUM". */
 const char *remote_plain_type(const char *type, bool strict);
+/* "BINARY", "NOCASE" or "RTRIM" as a static text; NULL for any other name. */
+const char *remote_known_collation(const char *name);
 /* Whether SQLite would take text for a type and nothing but a type: words, and one or two numbers in parentheses. */
 bool remote_type_is_plain(const char *type);
 

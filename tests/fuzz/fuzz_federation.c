@@ -1,12 +1,13 @@
 /*
- * fuzz_federation.c - host:port@table in any text.
+ * fuzz_federation.c - host:port@table in any text, and the splitting of a SELECT over partitions.
  *
  * What the scan yields lies within the text and in order, and the text rewritten for the node that has the tables holds
- * no reference any more.
+ * no reference any more. A SELECT that is split has a final SELECT that SQLite accepts, with as many columns.
  */
 #include <stdlib.h>
 #include <string.h>
 
+#include "federation/partition/split.h"
 #include "federation/plan/federated_text.h"
 #include "tests/fuzz/fuzz.h"
 
@@ -47,6 +48,48 @@ static void check_statements(const struct federated_text *f, size_t size)
 	}
 }
 
+static void check_final(sqlite3 *db, const struct split *split, int columns)
+{
+	struct buf create = {0};
+	sqlite3_stmt *final;
+
+	remote_schema_put_create(&create, split->gathered, split->gathered->column_count);
+	FUZZ_CHECK(sqlite3_exec(db, (const char *)create.data, NULL, NULL, NULL) == SQLITE_OK);
+	FUZZ_CHECK(sqlite3_prepare_v2(db, (const char *)split->final.data, -1, &final, NULL) == SQLITE_OK);
+	FUZZ_CHECK(sqlite3_column_count(final) == columns);
+	FUZZ_CHECK((size_t)sqlite3_bind_parameter_count(final) == split->final_params);
+	sqlite3_finalize(final);
+	buf_fini(&create);
+}
+
+static void check_split(const char *sql, size_t size)
+{
+	static const char schema[] =
+	    "CREATE TABLE a(k INTEGER PRIMARY KEY, n TEXT COLLATE NOCASE, v);"
+	    "CREATE TABLE b(k INT, \"end\" REAL, q, PRIMARY KEY(k, q));" CATALOG_CREATE_SQL
+	    "INSERT INTO _grizzly_tables(name, kind, key) VALUES ('a', 'partitioned', 'k'), ('b', 'partitioned', 'k')";
+	struct select_form form;
+	bool is_select = select_form_read(&form, sql, size);
+	struct split split = {0};
+	struct catalog *catalog;
+	sqlite3_stmt *stmt;
+	sqlite3 *db;
+
+	free(form.tokens);
+	if (!is_select)
+		return;
+	FUZZ_CHECK(sqlite3_open(":memory:", &db) == SQLITE_OK &&
+		   sqlite3_exec(db, schema, NULL, NULL, NULL) == SQLITE_OK);
+	FUZZ_CHECK(catalog_read(db, &catalog) == SQLITE_OK);
+	if (sqlite3_prepare_v2(db, sql, -1, &stmt, NULL) == SQLITE_OK &&
+	    split_select(&split, sql, size, stmt, catalog, "x"))
+		check_final(db, &split, sqlite3_column_count(stmt));
+	split_fini(&split);
+	catalog_unref(catalog);
+	sqlite3_finalize(stmt);
+	sqlite3_close(db);
+}
+
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
 	char *sql = malloc(size + 1); /* behind its end nothing may be read: the sanitizer sees */
@@ -59,6 +102,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 	sql[size] = '\0';
 	if (memchr(sql, '\0', size) != NULL)
 		goto done; /* query_request_parse() lets none through */
+	check_split(sql, size);
 	if (federated_text_scan(&f, sql, size, &error) != QUERY_OK) {
 		FUZZ_CHECK(f == NULL && error.code == QUERY_SQL_ERROR && error.message[0] != '\0');
 		goto done;

@@ -143,6 +143,10 @@ def federation():
         b"CREATE TRIGGER t AFTER INSERT ON a BEGIN DELETE FROM b; END; EXPLAIN FEDERATED SELECT 1 FROM h:1@a -- x:1@y",
         b"SELECT 'h:1@t', $a::b(h:1@t), @p FROM (h:1@a LEFT JOIN (SELECT count(*) FROM h:1@b)) /* h:1@c */",
         b"CREATE VIEW v AS SELECT * FROM h:1@a", b"SELECT * FROM h:0@a", b"SELECT * FROM :1@a", b"SELECT * FROM h:1@\"a",
+        b"SELECT a.n, avg(b.q) x, count(DISTINCT v) FROM a JOIN b ON b.k = a.k WHERE v > ? GROUP BY 1 HAVING x > :x",
+        b"SELECT DISTINCT *, hex(n) AS h FROM main.a AS t WHERE h IN (SELECT q FROM b) ORDER BY 2 DESC LIMIT ?2, 3",
+        b"SELECT k, max(\"end\") FILTER (WHERE q), sum(q) s FROM b GROUP BY k HAVING s ORDER BY s LIMIT 1 OFFSET 2",
+        b"SELECT b.*, rank() OVER w, CASE WHEN v THEN x'00' END FROM a LEFT JOIN b WINDOW w AS (ORDER BY n)",
     )
     for i, sql in enumerate(texts):
         yield "text%d" % i, sql

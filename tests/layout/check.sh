@@ -35,8 +35,8 @@ common/wire                    common/auth common/wal
 console                        common/http
 federation/plan                common/sql common/api
 federation/schema              common/sql common/api common/client common/query/functions common/query common/rows
-federation/schema              federation/plan
-federation/scan                common/sql common/query common/rows federation/schema
+federation/schema              common/partition federation/plan
+federation/scan                common/sql common/partition common/query common/rows federation/schema
 federation                     common/sql common/api common/client common/query common/rows federation/plan
 federation                     federation/schema federation/scan
 federation/partition           common/auth common/sql common/api common/client common/partition common/query/functions
