@@ -40,7 +40,18 @@ void park_for_lease(struct front_request *req);
 /* wait_for_lsn.c: until this node shows min_lsn, or its deadline. */
 void wait_for_lsn(struct front_request *req);
 
+/* wait_for_locks.c: until the prepared transactions that a read meets first on these keys have ended. False: there is
+ * none, or the claim is NULL or has no version, and the request is not taken. The claim must outlast the wait. */
+bool wait_for_locks(struct front_request *req, const struct partition_claim *claim);
+/* partition/receive_step.c: executes a step on this master. */
+void step_here(struct front_request *req);
+
 /* ---- looking after those that are there */
+
+/* After a commit, or with each tick: dispatches the reads whose transactions have ended. */
+void wait_for_locks_look_after(struct front_worker *w, bool is_tick);
+/* partition/send.c: fails the steps that a stopping worker still has, once their fetches have ended. */
+void step_calls_stop(struct front_worker *w);
 
 /* Dispatches all that are parked, all that wait for an LSN, and of these those whose time or LSN has come. */
 void park_dispatch_all(struct front_worker *w);

@@ -124,10 +124,12 @@ static void hand_over(struct front_request *req, enum route route, const struct 
 {
 	switch (route) {
 	case ROUTE_READ_HERE:
-		read_here(req);
+		if (!wait_for_locks(req, req->query->claim))
+			read_here(req);
 		break;
 	case ROUTE_READ_SLOWLY:
-		read_slowly(req);
+		if (!wait_for_locks(req, req->query->claim))
+			read_slowly(req);
 		break;
 	case ROUTE_WRITE:
 		write_here(req, p->error.code == QUERY_OK && p->kind == QUERY_KIND_WRITE_ALONE);
@@ -143,6 +145,9 @@ static void hand_over(struct front_request *req, enum route route, const struct 
 		break;
 	case ROUTE_STREAM:
 		hrana_start(req, view->term);
+		break;
+	case ROUTE_STEP:
+		step_here(req);
 		break;
 	case ROUTE_SUPERVISOR:
 		ask_supervisor(req);

@@ -112,6 +112,8 @@ static bool is_read(struct front_request *req)
 	struct query_error error;
 	enum query_kind kind;
 
+	if (req->kind == REQUEST_STEP)
+		return !step_is_write(req->step->kind);
 	if (req->kind == REQUEST_STREAM)
 		return hrana_is_repeatable(req->hrana);
 	if (req->kind == REQUEST_SQL)
@@ -124,7 +126,7 @@ static bool is_read(struct front_request *req)
 /* Whether it may be sent anywhere again though it may have been executed. */
 static bool is_repeatable(struct front_request *req)
 {
-	return is_read(req) || req->query->request_id != NULL;
+	return is_read(req) || req->query->request_id != NULL || req->step != NULL;
 }
 
 static void end_stream(struct forward *f, enum db_err err, const struct errmsg *em)
@@ -153,7 +155,13 @@ static void relay(struct forward *f)
 		struct query_error error;
 
 		query_error_read(&error, f->body.data, f->body.len);
-		if (error.code == QUERY_NO_MASTER) {
+		if (!front_request_is_passed_on(f->req) &&
+		    lock_wait_note(&f->req->lock_wait, &error, clock_mono_ms())) {
+			if (!front_request_is_over(f->req))
+				front_request_dispatch(f->req);
+			return;
+		}
+		if (error.code == QUERY_NO_MASTER && (f->req->step == NULL || !error.outcome_unknown)) {
 			f->req->in_doubt = f->req->in_doubt || error.outcome_unknown;
 			park_request(f->req);
 			return;
@@ -196,6 +204,10 @@ static void end_unanswered(struct forward *f, enum db_err err, const struct errm
 		return;
 	}
 	reads = is_read(req);
+	if (req->step != NULL && !reads) { /* its sender must learn that this copy may have run */
+		front_request_fail_unknown(req, QUERY_NO_MASTER, "the master was lost before it answered the step");
+		return;
+	}
 	if (!reads && err != DB_TIMEOUT && is_repeatable(req)) {
 		req->in_doubt = true;
 		park_request(req);
@@ -257,7 +269,7 @@ static enum db_err start_fetch(struct forward *f, struct errmsg *em)
 	struct front_request *req = f->req;
 	uint64_t now_ms = clock_mono_ms(), left_ms = req->deadline_ms > now_ms ? req->deadline_ms - now_ms : 0;
 	bool typed = req->query != NULL && req->query->typed;
-	char timeout[64], hops[64], role_max[64], trace[128], path[SCRIPT_PATH_SIZE];
+	char timeout[64], hops[64], role_max[64], trace[128], wait[LOCK_WAIT_HEADER_SIZE], path[SCRIPT_PATH_SIZE];
 	const char *const headers[] = {is_script_body(req->http) ? "Content-Type: " SCRIPT_TYPE
 								 : "Content-Type: application/json",
 				       FORWARDED_HEADER ": 1",
@@ -265,17 +277,21 @@ static enum db_err start_fetch(struct forward *f, struct errmsg *em)
 				       hops,
 				       role_max,
 				       trace,
+				       wait,
 				       cancels_on_close(req) ? CANCEL_HEADER ": 1" : CANCEL_HEADER ":", /* not sent */
 				       typed ? "Accept: " TYPED_ROWS_TYPE : NULL,
 				       NULL};
 	struct remote_request request = {
 	    .address = f->master_http,
-	    .path = req->query != NULL && req->hrana == NULL && req->load == NULL ? path : http_request_path(req->http),
+	    .path = req->query != NULL && req->hrana == NULL && req->load == NULL && req->step == NULL
+			? path
+			: http_request_path(req->http),
 	    .token = http_request_bearer(req->http),
 	    .headers = headers,
 	    .deadline_ms = req->deadline_ms + (left_ms / 2 < GRACE_MS_MAX ? left_ms / 2 : GRACE_MS_MAX),
 	    .member = true,
-	    .at_once = true};
+	    .at_once = true,
+	    .level = req->step != NULL ? step_level(req->step->kind) : 0};
 	const struct http_call_handler handler = {.on_head = on_head, .on_body = on_body, .on_end = on_end, .arg = f};
 
 	left_ms -= left_ms / 10 < MARGIN_MS_MAX ? left_ms / 10 : MARGIN_MS_MAX;
@@ -284,6 +300,8 @@ static enum db_err start_fetch(struct forward *f, struct errmsg *em)
 	snprintf(hops, sizeof(hops), HOPS_HEADER ": %u", req->federated != NULL ? req->federated->hops : 0);
 	snprintf(role_max, sizeof(role_max), ROLE_MAX_HEADER ": %s",
 		 auth_role_name(req->query != NULL ? req->query->role : http_request_role(req->http)));
+	front_request_is_passed_on(req);
+	lock_wait_put_header(&req->lock_wait, now_ms + 1, wait);
 	query_body_path(req->http, path);
 	request.body_is_mapped = req->load != NULL;
 	if (req->load != NULL)

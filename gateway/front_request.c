@@ -40,6 +40,7 @@ void front_request_free(struct front_request *req)
 	hrana_free(req->hrana);
 	federated_request_free(req->federated);
 	query_request_free(req->query);
+	free(req->step);
 	free(req);
 }
 

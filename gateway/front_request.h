@@ -14,6 +14,8 @@
 #include <sys/queue.h>
 
 #include "common/client/between_nodes.h"
+#include "common/partition/lock_wait.h"
+#include "common/partition/step.h"
 #include "federation/plan/federated_request.h"
 #include "common/query/exec.h"
 #include "common/query/dump/load.h"
@@ -34,12 +36,6 @@ struct front_request;
 struct hrana;
 struct live_group;
 struct ship;
-
-/* For how long a request has waited for locked keys, over all its tries (wait_for_locks.c). Zero at first. */
-struct lock_wait {
-	uint64_t since_ms; /* 0: it has not met a lock */
-	uint64_t clock; /* a read waits only for transactions that were prepared up to this clock; 0: not known yet */
-};
 
 enum front_live { FRONT_FOLLOWERS, FRONT_WATCHES, FRONT_LIVE_KINDS };
 
@@ -97,7 +93,7 @@ struct front_worker {
 	LIST_HEAD(, front_fetch) fetches; /* front_fetch.c */
 	LIST_HEAD(, forward) forwards;    /* forward.c */
 	struct request_list locked;       /* wait_for_locks.c, as are the next two */
-	struct locks *locks;              /* on conn; NULL until it is needed */
+	struct locks locks;               /* on conn */
 	uint64_t unlocked_lsn;            /* the last snapshot that had no locks */
 	LIST_HEAD(, step_call) steps;     /* partition/send.c */
 	struct recovery *recovery;        /* partition/recovery.c; NULL on all workers but one */
@@ -176,6 +172,13 @@ void front_request_fail_with(struct front_request *req, const struct query_error
 /* What the request may do: what its token allows and, when another node sends it for a client of its own, no more than
  * that node says. A client that sends the header itself can only take from what it may do. */
 enum auth_role front_role_of(const struct http_request *http);
+
+/* ---- wait_for_locks.c */
+
+/* Whether another node has sent the request, and will send it again after QUERY_REASON_LOCKED (lock_wait.h). */
+bool front_request_is_passed_on(struct front_request *req);
+/* Tells the request's job for how long it has waited for locked keys, and may wait. */
+void front_request_limit_wait(struct front_request *req, struct write_job *job);
 
 /* ---- load.c */
 

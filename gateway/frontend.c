@@ -8,6 +8,7 @@
 
 #include "common/base/container.h"
 #include "common/base/log.h"
+#include "common/query/conn.h"
 #include "federation/federation.h"
 #include "common/store/integrity.h"
 #include "gateway/admin.h"
@@ -23,8 +24,9 @@ static bool has_work(const struct front_worker *w)
 {
 	const struct frontend *f = w->frontend;
 
-	return !TAILQ_EMPTY(&w->parked) || !TAILQ_EMPTY(&w->waiting) || !LIST_EMPTY(&w->forwards) || w->ships != NULL ||
-	       slow_pool_has_jobs(f->slow_pool) || slow_pool_has_jobs(f->federated_pool);
+	return !TAILQ_EMPTY(&w->parked) || !TAILQ_EMPTY(&w->waiting) || !TAILQ_EMPTY(&w->locked) ||
+	       !LIST_EMPTY(&w->forwards) || w->ships != NULL || slow_pool_has_jobs(f->slow_pool) ||
+	       slow_pool_has_jobs(f->federated_pool);
 }
 
 void front_worker_arm_tick(struct front_worker *w)
@@ -48,6 +50,7 @@ static void on_tick(evutil_socket_t fd, short what, void *arg)
 	(void)what;
 	w->ticking = false;
 	wait_for_lsn_dispatch_due(w); /* for deadlines and clients that have gone */
+	wait_for_locks_look_after(w, true);
 	park_dispatch_all(w);
 	forward_look_after(w);
 	federate_look_after(w);
@@ -71,6 +74,7 @@ static void on_visible_task(struct http_task *task)
 
 	atomic_store(&w->visible_task_posted, false);
 	wait_for_lsn_dispatch_due(w);
+	wait_for_locks_look_after(w, false);
 	look_after_live(w);
 }
 
@@ -178,6 +182,7 @@ static void worker_free(struct front_worker *w)
 {
 	if (w->tick != NULL)
 		event_free(w->tick);
+	locks_fini(&w->locks);
 	query_conn_free(w->conn);
 	query_conn_free(w->private_conn);
 	buf_fini(&w->answer);
@@ -199,6 +204,7 @@ enum db_err front_worker_create(struct front_worker **out, struct frontend *f, s
 	w->visible_task.run = on_visible_task;
 	TAILQ_INIT(&w->parked);
 	TAILQ_INIT(&w->waiting);
+	TAILQ_INIT(&w->locked);
 	err = open_conn(w, false, em);
 	if (err == DB_OK && (w->tick = evtimer_new(http_worker_base(worker), on_tick, w)) == NULL)
 		err = errmsg_set(em, DB_NOMEM, "out of memory");
@@ -206,6 +212,7 @@ enum db_err front_worker_create(struct front_worker **out, struct frontend *f, s
 		worker_free(w);
 		return err;
 	}
+	w->locks.db = w->conn->db;
 	pthread_mutex_lock(&f->mutex);
 	LIST_INSERT_HEAD(&f->workers, w, listed);
 	pthread_mutex_unlock(&f->mutex);
@@ -232,10 +239,12 @@ void front_worker_free(struct front_worker *w)
 	pthread_mutex_unlock(&w->frontend->mutex);
 	w->stopping = true;
 	front_fetch_stop(w); /* their requests end with them */
+	step_calls_stop(w);
 	federate_stop(w);
 	look_after_live(w);
 	fail_all(&w->parked);
 	fail_all(&w->waiting);
+	fail_all(&w->locked);
 	worker_free(w);
 }
 

@@ -72,6 +72,8 @@ void frontend_on_query(struct http_request *http);
 void frontend_on_writes(struct http_request *http);
 /* The same for pipelines and cursors of libSQL's protocol. */
 void frontend_on_hrana(struct http_request *http);
+/* The same for POST /partition. */
+void frontend_on_step(struct http_request *http);
 /* The same for an upload (common/http/upload.h) of a script or a SQLite file. */
 void frontend_on_load(struct http_request *http, bool must_be_file);
 

@@ -105,6 +105,8 @@ enum route route_of(const struct route_facts *f)
 		return ROUTE_WAIT_FOR_LEASE;
 	if (f->kind == REQUEST_STREAM)
 		return f->is_master ? ROUTE_STREAM : to_master(f);
+	if (f->kind == REQUEST_STEP)
+		return f->is_master ? ROUTE_STEP : to_master(f);
 	if (f->kind == REQUEST_SHOW_SINKS)
 		return f->is_master ? ROUTE_SHOW : to_master(f);
 	if (is_admin_write(f->kind))

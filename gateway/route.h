@@ -69,6 +69,7 @@ enum route {
 	ROUTE_WRITE_STATE,    /* the master's answer to GET /writes/ID */
 	ROUTE_SHOW,           /* SHOW FEED or SHOW SINKS, answered from this node's snapshot */
 	ROUTE_STREAM,         /* runs on a stream of this master */
+	ROUTE_STEP,           /* this master executes the step */
 	ROUTE_SUPERVISOR,     /* which keeps the members */
 	ROUTE_MASTER,         /* forwarded */
 	ROUTE_OTHER_CLUSTER,  /* sent there whole */

@@ -62,7 +62,7 @@ void wait_for_lsn_dispatch_due(struct front_worker *w)
 		TAILQ_INSERT_TAIL(&due, req, listed);
 	}
 	front_dispatch_list(&due);
-	atomic_store(&w->waits_for_lsn, !TAILQ_EMPTY(&w->waiting));
+	atomic_store(&w->waits_for_lsn, !TAILQ_EMPTY(&w->waiting) || !TAILQ_EMPTY(&w->locked));
 }
 
 void wait_for_lsn_dispatch_all(struct front_worker *w)

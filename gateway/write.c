@@ -124,6 +124,7 @@ static struct write *write_create(struct front_request *req)
 	w->job.trace_id = req->query->trace_id;
 	w->job.deadline_ms = req->deadline_ms;
 	w->job.done = on_job_done;
+	front_request_limit_wait(req, &w->job);
 	return w;
 }
 

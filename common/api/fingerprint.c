@@ -103,6 +103,10 @@ void query_request_fingerprint(const struct query_request *r, uint8_t out[QUERY_
 	struct chain c = {0};
 	size_t i;
 
+	if (r->fingerprint != NULL) {
+		memcpy(out, r->fingerprint, QUERY_FINGERPRINT_SIZE);
+		return;
+	}
 	if (r->asked != NULL)
 		r = r->asked;
 	add_u64(&c, QUERY_FINGERPRINT_VERSION);

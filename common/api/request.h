@@ -77,6 +77,7 @@ struct query_request {
 	char as_of[QUERY_AS_OF_MAX + 1]; /* an LSN in digits, an event's id or a time; "": the present */
 	const struct query_request
 	    *asked; /* the client's, for which this one stands in: its fingerprint counts; NULL: none */
+	const uint8_t *fingerprint;        /* that of the client's request, if only this is known of it; else NULL */
 	const struct query_copies *copies; /* rows of other nodes that the writer needs (copies.h); NULL: none */
 	const struct partition_claim *claim; /* what it was planned to touch in a group of partitions; NULL: no plan */
 	const atomic_bool *cancelled;      /* stops and undoes a write that is executing; NULL: nothing does */

@@ -29,6 +29,15 @@ bool claim_has_key(const struct partition_claim *c, uint64_t hash)
 	return c->all || (at < c->count && c->keys[at] == hash);
 }
 
+bool claims_conflict(const struct partition_claim *a, const struct partition_claim *b)
+{
+	bool found = a->all || b->all || (a->ordinary && b->ordinary);
+
+	for (size_t i = 0; i < a->count && !found; i++)
+		found = claim_has_key(b, a->keys[i]);
+	return found;
+}
+
 void claim_set_all(struct partition_claim *c)
 {
 	c->all = true;

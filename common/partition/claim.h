@@ -29,6 +29,7 @@ bool claim_add_key(struct partition_claim *c, uint64_t hash);
 bool claim_add(struct partition_claim *c, const struct partition_claim *other);
 
 bool claim_has_key(const struct partition_claim *c, uint64_t hash);
+bool claims_conflict(const struct partition_claim *a, const struct partition_claim *b);
 void claim_set_all(struct partition_claim *c);
 void claim_fini(struct partition_claim *c); /* leaves it empty */
 

@@ -94,8 +94,7 @@ static void put_statement(struct buf *out, const struct step_statement *s, const
 	put_text(out, repeats ? NULL : s->statement.sql);
 	put_number(out, s->index);
 	put_number(out, s->piece);
-	buf_put_u8(out, (uint8_t)(s->is_everywhere | s->is_trusted << 1 | s->skips_triggers << 2 |
-				  s->wants_result << 3 | s->must_fail << 4));
+	buf_put_u8(out, (uint8_t)(s->is_everywhere | s->is_trusted << 1 | s->wants_result << 2 | s->must_fail << 3));
 	buf_put_u64le(out, s->time_us);
 	buf_put_u64le(out, s->seed);
 	put_number(out, s->shown);
@@ -128,9 +127,8 @@ static void read_statement(struct rd *in, struct step_statement *s, const struct
 	flags = rd_u8(in);
 	s->is_everywhere = flags & 1;
 	s->is_trusted = flags & 2;
-	s->skips_triggers = flags & 4;
-	s->wants_result = flags & 8;
-	s->must_fail = flags & 16;
+	s->wants_result = flags & 4;
+	s->must_fail = flags & 8;
 	s->time_us = rd_u64le(in);
 	s->seed = rd_u64le(in);
 	s->shown = typed_number_read(in);

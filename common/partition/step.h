@@ -35,7 +35,6 @@ struct step_statement {
 	/* The node's own SQL: no rule for clients holds, and rows are not checked. It may have several statements, each of
 	 * which takes ?1, ?2, … from the same parameters. Only one of them may return columns. */
 	bool is_trusted;
-	bool skips_triggers; /* with is_trusted: triggers and foreign keys are off */
 	bool wants_result;
 	bool must_fail;         /* it has failed before. If it fails again, the step goes on */
 	uint64_t time_us, seed; /* for the SQL functions of time, and for random() */
@@ -87,6 +86,12 @@ struct step {
 void step_encode(struct buf *out, const struct step *step);
 /* *out is one block of memory with a copy of the bytes, which the caller passes to free(). */
 enum query_code step_decode(struct step **out, const void *bytes, size_t len, struct query_error *error);
+
+/* Whether the writer executes steps of this kind. */
+static inline bool step_is_write(enum step_kind kind)
+{
+	return kind <= STEP_KIND_RUN;
+}
 
 /* For remote_request.level, so that the steps which free locks never queue behind those that wait for locks. */
 unsigned step_level(enum step_kind kind);

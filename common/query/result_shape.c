@@ -188,18 +188,24 @@ struct statement_columns {
 	struct buf *qualified; /* holds the last name; NULL: names are not qualified */
 };
 
-static const char *statement_column(const void *from, size_t i)
+const char *result_column_name(sqlite3_stmt *stmt, int column, struct buf *qualified)
 {
-	const struct statement_columns *s = from;
-	const char *name = sqlite3_column_name(s->stmt, (int)i);
-	const char *table = s->qualified != NULL ? sqlite3_column_table_name(s->stmt, (int)i) : NULL;
+	const char *name = sqlite3_column_name(stmt, column);
+	const char *table = qualified != NULL ? sqlite3_column_table_name(stmt, column) : NULL;
 
 	if (table == NULL || name == NULL)
 		return name;
-	buf_clear(s->qualified);
-	buf_printf(s->qualified, "%s.%s", table, name);
-	buf_put_u8(s->qualified, '\0');
-	return s->qualified->failed ? NULL : (const char *)s->qualified->data;
+	buf_clear(qualified);
+	buf_printf(qualified, "%s.%s", table, name);
+	buf_put_u8(qualified, '\0');
+	return qualified->failed ? NULL : (const char *)qualified->data;
+}
+
+static const char *statement_column(const void *from, size_t i)
+{
+	const struct statement_columns *s = from;
+
+	return result_column_name(s->stmt, (int)i, s->qualified);
 }
 
 static const char *statement_type(const void *from, size_t i)

@@ -40,6 +40,8 @@ bool result_shape_make(struct result_shape *shape, enum query_format format, con
  * from a table is called "table.name"; only if result_shape_can_qualify(). */
 bool result_shape_update(struct result_shape *shape, enum query_format format, bool qualifies, sqlite3_stmt *stmt);
 bool result_shape_can_qualify(void);
+/* With `qualified`, which then holds the text, a column of a table is named "table.name". NULL: memory is short. */
+const char *result_column_name(sqlite3_stmt *stmt, int column, struct buf *qualified);
 void result_shape_fini(struct result_shape *shape);
 
 /* Appends the current row of stmt, which is the row-th of the result, from 0: behind a comma, or as a line. False:

@@ -165,7 +165,7 @@ static enum query_outcome begin_rows(struct run *r, struct statement *s)
 	if (r->request->format == QUERY_NDJSON)
 		return QUERY_ANSWERED;
 	if (r->typed) {
-		if (!typed_rows_put_columns(r->out, described))
+		if (!typed_rows_put_columns(r->out, described, false))
 			return run_out_of_memory(r);
 	} else {
 		open_result(r);
@@ -259,7 +259,7 @@ static enum query_outcome run_control(struct run *r, struct statement *s)
 		return fail(r, r->error->code);
 	r->wrote = r->wrote || s->writes;
 	if (r->typed) {
-		if (!typed_rows_put_columns(r->out, s->stmt))
+		if (!typed_rows_put_columns(r->out, s->stmt, false))
 			return run_out_of_memory(r);
 		typed_rows_put_result_end(r->out, 0);
 	} else if (r->request->format != QUERY_NDJSON) {

@@ -78,22 +78,20 @@ static void put_type(struct buf *out, const char *type)
 			out->data[i] = (uint8_t)(out->data[i] - 'A' + 'a');
 }
 
-bool typed_rows_put_columns(struct buf *out, sqlite3_stmt *stmt)
+bool typed_rows_put_columns(struct buf *out, sqlite3_stmt *stmt, bool qualifies)
 {
 	int columns = sqlite3_column_count(stmt), i;
-	const char *name;
+	struct buf qualified = {0};
+	const char *name = "";
 
 	buf_put_u8(out, TYPED_ROWS_COLUMNS);
 	typed_rows_put_number(out, (uint64_t)columns);
-	for (i = 0; i < columns; i++) {
-		name = sqlite3_column_name(stmt, i);
-		if (name == NULL)
-			return false;
+	for (i = 0; i < columns && (name = result_column_name(stmt, i, qualifies ? &qualified : NULL)) != NULL; i++)
 		put_name(out, name, strlen(name));
-	}
+	buf_fini(&qualified);
 	for (i = 0; i < columns; i++)
 		put_type(out, sqlite3_column_decltype(stmt, i));
-	return true;
+	return name != NULL;
 }
 
 void typed_rows_put_result_end(struct buf *out, uint64_t rows)

@@ -41,8 +41,9 @@ enum typed_rows_mark {
 bool typed_rows_accepted(const char *accept);
 
 void typed_rows_put_magic(struct buf *out);
-/* The columns of stmt's result; declared types in lower case. False: SQLite had no memory for a name. */
-bool typed_rows_put_columns(struct buf *out, sqlite3_stmt *stmt);
+/* The columns of stmt's result; declared types in lower case. With `qualifies`, a column of a table is named
+ * "table.name". False: memory is short. */
+bool typed_rows_put_columns(struct buf *out, sqlite3_stmt *stmt, bool qualifies);
 /* The current row of stmt, whose result has that many columns. False: SQLite had no memory for a value. */
 bool typed_rows_put_row(struct buf *out, sqlite3_stmt *stmt, size_t columns);
 void typed_rows_put_result_end(struct buf *out, uint64_t rows);

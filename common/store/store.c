@@ -493,6 +493,11 @@ uint64_t store_unseen_log_bytes(struct store *s)
 	return s->log_bytes - atomic_load(&s->visible_log_bytes);
 }
 
+void store_lift_limit(struct store *s, bool is_lifted)
+{
+	atomic_store_explicit(&s->limit_is_lifted, is_lifted, memory_order_relaxed);
+}
+
 uint64_t store_transaction_bytes_max(const struct store *s)
 {
 	return s->transaction_bytes_max;

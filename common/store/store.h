@@ -112,6 +112,8 @@ enum db_err store_open_writer(struct store *s, sqlite3 **out, struct errmsg *em)
 /* A second connection that writes, for the owner's own work. Same thread as the writer connection; only one of the two
  * may have a transaction at a time. */
 enum db_err store_open_helper(struct store *s, sqlite3 **out, struct errmsg *em);
+/* While it is lifted, transaction_bytes_max does not hold: for changes that were promised before. Owner thread. */
+void store_lift_limit(struct store *s, bool is_lifted);
 /* Why the writer connection's last seal failed (DB_OK: it did not). Owner thread only. */
 enum db_err store_last_error(struct store *s, struct errmsg *em);
 /* Opens a connection on which a write is tried beside the writer. It sees the visible snapshot and its own writes,

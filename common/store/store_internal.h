@@ -67,6 +67,7 @@ struct store {
 	char *tmp_dir;           /* owned; scratch files */
 	uint64_t checkpoint_bytes;
 	uint64_t transaction_bytes_max;
+	atomic_bool limit_is_lifted;
 	uint64_t memory_bytes; /* of the machine */
 	struct wal *wal;
 	struct page_index *index;

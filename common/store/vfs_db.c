@@ -234,7 +234,7 @@ static int db_write(sqlite3_file *file, const void *bytes, int len, sqlite3_int6
 	assert(f->lock >= SQLITE_LOCK_RESERVED);
 	begin_overlay(f);
 	if ((uint64_t)o->page_count * WAL_PAGE_SIZE >= f->store->transaction_bytes_max &&
-	    overlay_find(o, pgno) == NULL) {
+	    !atomic_load(&f->store->limit_is_lifted) && overlay_find(o, pgno) == NULL) {
 		errmsg_set(f->error, DB_TOO_LARGE,
 			   "the transaction changes more than %" PRIu64 " bytes of pages, which is the limit: %s",
 			   f->store->transaction_bytes_max, STORE_TOO_LARGE_HINT);

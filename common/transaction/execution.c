@@ -9,6 +9,7 @@
 #include "common/query/group_priv.h"
 #include "common/query/run.h"
 #include "common/query/step.h"
+#include "common/query/typed_rows.h"
 #include "common/store/store.h"
 #include "common/transaction/hidden_rowid.h"
 
@@ -156,13 +157,19 @@ static enum execution_end put_row(const struct executor *on, struct execution *x
 
 	if (x->answer != NULL)
 		step_answer_begin_row(x->answer, is_first);
+	if (x->rows != NULL)
+		buf_put_u8(x->rows, TYPED_ROWS_ROW);
 	for (i = 0; i < count; i++) {
 		if (!result_get_value(&v, stmt, i))
 			return sqlite_failed(on->conn, x, SQLITE_NOMEM);
 		show_value(x, &v);
 		if (x->answer != NULL)
 			step_answer_put_value(x->answer, &v, i == 0);
+		if (x->rows != NULL)
+			typed_value_put(x->rows, &v);
 	}
+	if (x->rows != NULL && x->rows->len > on->conn->options.result_bytes_max)
+		return fatal(x, QUERY_TOO_LARGE, "the rows are too large for a transaction that writes");
 	if (x->answer == NULL)
 		return EXECUTION_DONE;
 	step_answer_end_row(x->answer);
@@ -176,19 +183,23 @@ static enum execution_end step_through(const struct executor *on, struct executi
 	sqlite3_stmt *stmt = s->stmt;
 	int rc = step_statement(on->conn, s, on->role, on->may_write); /* may prepare it anew, with other columns */
 	const struct result_columns columns = columns_of(stmt);
+	bool is_typed = x->rows != NULL && columns.count > 0;
 	enum execution_end end;
-	bool is_first = true;
+	uint64_t rows = 0;
 
 	if (x->answer != NULL)
 		step_answer_begin_result(x->answer, x->step, &columns);
+	if (is_typed && !typed_rows_put_columns(x->rows, stmt, x->qualifies_columns && !s->writes))
+		return sqlite_failed(on->conn, x, SQLITE_NOMEM);
 	for (; rc == SQLITE_ROW; rc = step_statement(on->conn, s, on->role, on->may_write)) {
 		if (!x->wants_rows || columns.count == 0)
 			continue;
-		end = put_row(on, x, stmt, is_first);
+		end = put_row(on, x, stmt, rows++ == 0);
 		if (end != EXECUTION_DONE)
 			return end;
-		is_first = false;
 	}
+	if (is_typed)
+		typed_rows_put_result_end(x->rows, rows);
 	x->has_effect = x->has_effect || on->conn->authorizer.nested_role > AUTH_READ;
 	if (rc == STEP_WRITES)
 		return EXECUTION_WRITES;
@@ -227,7 +238,7 @@ static enum execution_end run_write(const struct executor *on, struct execution 
 	if (!conn_in_transaction(c))
 		return end;
 	keeps = end == EXECUTION_DONE || (end == EXECUTION_FAILED && x->is_conflict);
-	if (keeps && c->scope.depth == 0 &&
+	if (keeps && c->scope.depth == 0 && !on->defers_foreign_keys &&
 	    (scope_check_deferred(c, x->error) != QUERY_OK ||
 	     (c->group->claim == NULL && group_check_schema(c, x->error) != QUERY_OK))) {
 		end = failed(x);
@@ -315,6 +326,7 @@ static enum execution_end run_prepared(const struct executor *on, struct executi
 	if (crash_list_enter(&mark, CRASH_RUNNING, sqlite3_sql(s->stmt), x->statement, x->error) != QUERY_OK)
 		return failed(x);
 	x->has_effect = s->writes || s->control != CONTROL_NONE;
+	x->is_dml = s->dml;
 	pace_begin(&c->pace, on->pace, &request);
 	binder_init(&binder, x->statement);
 	binder.allows_unused = true;
@@ -378,6 +390,7 @@ static bool runs_again(const struct executor *on)
 enum execution_end execution_run(const struct executor *on, struct execution *x)
 {
 	const struct answer_mark mark = x->answer != NULL ? step_answer_mark(x->answer) : (struct answer_mark){0};
+	const size_t rows_mark = x->rows != NULL ? x->rows->len : 0;
 	struct query_conn *c = on->conn;
 	enum execution_end end;
 
@@ -386,6 +399,8 @@ enum execution_end execution_run(const struct executor *on, struct execution *x)
 	do {
 		if (x->answer != NULL)
 			step_answer_take_back(x->answer, mark);
+		if (x->rows != NULL)
+			x->rows->len = rows_mark;
 		if (x->random != NULL)
 			x->random->read = 0;
 		x->shown = 0;

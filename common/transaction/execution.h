@@ -17,6 +17,7 @@ struct executor {
 	enum auth_role role;
 	enum query_pace pace;
 	bool may_write;
+	bool defers_foreign_keys;               /* the caller checks the deferred ones, even outside BEGIN … COMMIT */
 	bool may_spend;                         /* see query_conn_is_spent() */
 	const struct query_read_limits *limits; /* of the answer */
 	const struct query_sink *sink;          /* NULL: nothing can be sent from this thread */
@@ -36,6 +37,8 @@ struct execution {
 	bool wants_rows;
 	struct step_answer *answer; /* gets the result; NULL: nobody does */
 	size_t step;                /* whose result it is */
+	struct buf *rows;           /* gets it as one `result` of typed_rows.h, if it has columns; may be NULL */
+	bool qualifies_columns;     /* of `rows`, as in struct query_request */
 	struct random_tape *random; /* not NULL: it is logged or replayed; the clock stands at time_us */
 	uint64_t time_us;
 	bool hides_rowids; /* see hidden_rowid.h */
@@ -43,6 +46,7 @@ struct execution {
 	/* Found. */
 	uint64_t shown;   /* with `random`: the hash of all that the client learns of it */
 	bool has_effect;  /* later statements of the transaction may depend on it */
+	bool is_dml;      /* it is an INSERT, UPDATE or DELETE */
 	bool is_conflict; /* it failed, and its conflict clause decides what remains of it */
 	const char *code; /* of EXECUTION_FAILED: "SQLITE_CONSTRAINT", … */
 	struct query_error *error;

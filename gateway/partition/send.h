@@ -16,7 +16,7 @@ struct step_sending {
 	struct front_worker *worker;
 	const struct catalog *catalog; /* has the partition's addresses and cluster id, and this partition's number */
 	unsigned partition;
-	const struct step *step; /* its cluster_id and timeout_ms are filled in */
+	const struct step *step; /* its cluster_id is filled in */
 	uint64_t deadline_ms;    /* clock_mono_ms() */
 	const char *trace_id;    /* for logs; may be NULL */
 	/*
@@ -31,5 +31,8 @@ struct step_sending {
 
 /* After an error, such as a worker that is stopping, nothing was sent and done() is not called. */
 enum query_code step_send(const struct step_sending *sending, struct query_error *error);
+
+/* Hands the job of a step to this node's writer. NO_MASTER: there is none now. */
+enum query_code step_submit(struct front_worker *w, struct write_job *job, struct query_error *error);
 
 #endif

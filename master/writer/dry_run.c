@@ -11,6 +11,7 @@
 #include "common/query/feed_state.h"
 #include "common/rows/grizzly_rows.h"
 #include "common/transaction/stream.h"
+#include "master/partition/steps.h"
 #include "master/writer/time_slice.h"
 
 #define NICE    10 /* this work may be for nothing */
@@ -76,13 +77,29 @@ static enum query_code capture_if_on(struct query_conn *conn, struct query_error
 	return code == QUERY_OK && state.is_on ? capture_start(conn, NULL, NULL, error) : code;
 }
 
+static enum query_code write_job(struct query_conn *conn, const struct write_job *job, struct buf *answer,
+				 struct query_error *error)
+{
+	struct locks locks = {.db = conn->db};
+	struct step_run run = {conn, &locks, job->step, job->request, job->deadline_ms, .out = answer};
+	enum query_code code;
+	bool lost = false;
+
+	if (job->stream != NULL)
+		return stream_run_write(job->stream, conn, error, &lost);
+	if (job->step == NULL)
+		return query_write(conn, job->request, job->deadline_ms, answer, error, &lost);
+	code = steps_execute(&run, error, &lost);
+	locks_fini(&locks);
+	return code;
+}
+
 /* Runs the job as the writer would, and undoes it. */
 static void execute(struct dry_run_thread *t, const struct write_job *job, struct query_error *error)
 {
 	struct query_conn *conn;
 	struct errmsg em = {0};
 	struct buf answer = {0};
-	bool lost = false;
 	sqlite3 *db;
 
 	if (connect(t, &db, &conn, &em) != DB_OK) {
@@ -95,9 +112,7 @@ static void execute(struct dry_run_thread *t, const struct write_job *job, struc
 	}
 	if (!job->alone && query_batch_begin(conn, &em) != DB_OK)
 		query_error_set(error, QUERY_INTERNAL, "%s", em.text);
-	else if ((job->stream != NULL
-		      ? stream_run_write(job->stream, conn, error, &lost)
-		      : query_write(conn, job->request, job->deadline_ms, &answer, error, &lost)) == QUERY_OK)
+	else if (write_job(conn, job, &answer, error) == QUERY_OK)
 		error->code = QUERY_OK;
 	else if (store_trial_error(db, &em) != DB_OK)
 		job_use_stores_reason(error, &em);

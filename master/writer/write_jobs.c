@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "common/base/log.h"
+#include "common/partition/lock_wait.h"
 
 #define TO(state) (1u << (state))
 
@@ -23,11 +24,12 @@ static const struct {
     [JOB_AWAITS_LOCK] = {TO(JOB_EXECUTING) | TO(JOB_ENDED), .waits = true, .expires = true},
     [JOB_HOLDS_LOCK] = {TO(JOB_EXECUTING) | TO(JOB_ENDED), .waits = true},
     [JOB_BLOCKED] = {TO(JOB_QUEUED) | TO(JOB_ENDED), .waits = true, .expires = true},
+    [JOB_AWAITS_KEYS] = {TO(JOB_QUEUED) | TO(JOB_ENDED), .waits = true, .expires = true},
     [JOB_AWAITS_INDEX] = {TO(JOB_EXECUTING) | TO(JOB_ENDED), .waits = true, .expires = true},
     [JOB_INDEXING] = {TO(JOB_EXECUTING) | TO(JOB_AWAITS_INDEX) | TO(JOB_ENDED), .waits = true, .expires = true},
     [JOB_PATIENT] = {TO(JOB_EXECUTING) | TO(JOB_ENDED), .waits = true, .expires = true},
     [JOB_EXECUTING] = {TO(JOB_EXECUTED) | TO(JOB_QUEUED) | TO(JOB_AWAITS_DRY_RUN) | TO(JOB_BLOCKED) |
-		       TO(JOB_AWAITS_INDEX) | TO(JOB_INDEXING) | TO(JOB_ENDED)},
+		       TO(JOB_AWAITS_KEYS) | TO(JOB_AWAITS_INDEX) | TO(JOB_INDEXING) | TO(JOB_ENDED)},
     [JOB_EXECUTED] = {TO(JOB_SEALED) | TO(JOB_QUEUED) | TO(JOB_ENDED)},
     [JOB_SEALED] = {TO(JOB_ENDED), .expires = true},
     [JOB_ENDED] = {TO(JOB_IDLE)},
@@ -43,10 +45,18 @@ static void unlink_job(struct job_list *list, struct write_job *job)
 	list->count--;
 }
 
+uint64_t job_waits_since_us(const struct write_job *job)
+{
+	return job->submitted_us - job->waited_ms * 1000;
+}
+
 static void link_job(struct job_list *list, struct write_job *job, bool first)
 {
 	job->previous = first ? NULL : list->tail;
-	job->next = first ? list->head : NULL;
+	while (job->state == JOB_AWAITS_KEYS && job->previous != NULL &&
+	       job_waits_since_us(job->previous) > job_waits_since_us(job))
+		job->previous = job->previous->previous;
+	job->next = job->previous != NULL ? job->previous->next : list->head;
 	*(job->previous != NULL ? &job->previous->next : &list->head) = job;
 	*(job->next != NULL ? &job->next->previous : &list->tail) = job;
 	list->count++;
@@ -61,7 +71,8 @@ void job_move(struct jobs *jobs, struct write_job *job, enum job_state to)
 {
 	enum job_state from = job->state;
 	/* A job that is sent back through no fault of its own keeps its place before the jobs that came later. */
-	bool first = states[to].waits && (from == JOB_EXECUTED || from == JOB_BLOCKED || from == JOB_INDEXING);
+	bool first = states[to].waits &&
+		     (from == JOB_EXECUTED || from == JOB_BLOCKED || from == JOB_AWAITS_KEYS || from == JOB_INDEXING);
 
 	assert(job_may_move(from, to));
 	if (from != JOB_IDLE)
@@ -74,6 +85,7 @@ void job_move(struct jobs *jobs, struct write_job *job, enum job_state to)
 		memset(&job->error, 0, sizeof(job->error));
 		buf_clear(&job->answer);
 		job->repeated_lsn = 0;
+		job->clock = (struct step_clock){0};
 	}
 }
 
@@ -91,6 +103,27 @@ void jobs_requeue(struct jobs *jobs, enum job_state from)
 	assert(from == JOB_EXECUTED || from == JOB_BLOCKED);
 	while (jobs->in[from].tail != NULL)
 		job_move(jobs, jobs->in[from].tail, JOB_QUEUED);
+}
+
+void jobs_wake(struct jobs *jobs, const uint64_t *holder)
+{
+	for (struct write_job *job = jobs->in[JOB_AWAITS_KEYS].tail, *previous; job != NULL; job = previous) {
+		previous = job->previous;
+		if (holder == NULL || job->blocker == *holder || job->blocker == 0)
+			job_move(jobs, job, JOB_QUEUED);
+	}
+}
+
+bool jobs_wake_due(struct jobs *jobs, uint64_t now_ms)
+{
+	unsigned count = jobs->in[JOB_AWAITS_KEYS].count;
+
+	for (struct write_job *job = jobs->in[JOB_AWAITS_KEYS].tail, *previous; job != NULL; job = previous) {
+		previous = job->previous;
+		if (now_ms >= job->recheck_ms)
+			job_move(jobs, job, JOB_QUEUED);
+	}
+	return jobs->in[JOB_AWAITS_KEYS].count < count;
 }
 
 void jobs_seal(struct jobs *jobs, uint64_t lsn, uint64_t overdue_ms)
@@ -156,6 +189,8 @@ static void expire(struct jobs *jobs, struct write_job *job, bool lacks_quorum)
 			jobs->unknown_lsn = job->record_lsn;
 	} else if (lacks_quorum) {
 		query_error_set(error, QUERY_NO_QUORUM, "not enough replicas answer; the write was not executed");
+	} else if (job->state == JOB_AWAITS_KEYS) {
+		lock_wait_time_out(error, job->decider);
 	} else if (job->state == JOB_SEALED) { /* not its own error: the writes that caused that may still be lost */
 		query_error_set(error, QUERY_TIMEOUT,
 				"the write was undone; the time ran out while it waited for the commit of other "
@@ -176,8 +211,13 @@ void jobs_expire(struct jobs *jobs, uint64_t now_ms, uint64_t commit_timeout_ms,
 
 			next = job->next;
 			if (now_ms >= job->deadline_ms ||
-			    (stalled && now_ms >= job->submitted_us / 1000 + commit_timeout_ms))
+			    (stalled && now_ms >= job->submitted_us / 1000 + commit_timeout_ms)) {
 				expire(jobs, job, stalled);
+			} else if (state == JOB_AWAITS_KEYS && job->waits_briefly &&
+				   lock_wait_is_over(job->submitted_us / 1000, job->deadline_ms, now_ms)) {
+				locks_refuse(&job->error);
+				job_end(jobs, job, WRITE_ERROR);
+			}
 		}
 	}
 }
@@ -189,7 +229,8 @@ void jobs_abort(struct jobs *jobs)
 	assert(jobs->in[JOB_EXECUTING].count == 0 && jobs->in[JOB_DRY_RUN].count == 0);
 	for (enum job_state state = JOB_QUEUED; state < JOB_ENDED; state++) {
 		while ((job = jobs->in[state].head) != NULL) {
-			bool in_log = is_in_log(job);
+			bool in_log = is_in_log(job),
+			     is_repeatable = job->request->request_id != NULL || job->step != NULL;
 
 			/* The next master executes a job that is not in the log, even a failed one: the writes that made
 			 * it fail may be lost. For a job in the log it can find the outcome only by a request_id. */
@@ -197,7 +238,7 @@ void jobs_abort(struct jobs *jobs)
 				set_unknown(&job->error);
 			else
 				memset(&job->error, 0, sizeof(job->error));
-			job_end(jobs, job, in_log && job->request->request_id == NULL ? WRITE_ERROR : WRITE_MOVED);
+			job_end(jobs, job, in_log && !is_repeatable ? WRITE_ERROR : WRITE_MOVED);
 		}
 	}
 }

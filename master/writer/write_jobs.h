@@ -17,6 +17,7 @@
 
 #include "common/api/answer.h"
 #include "common/api/request.h"
+#include "master/partition/step_rules.h"
 
 enum job_state {
 	JOB_IDLE,           /* belongs to its submitter */
@@ -54,13 +55,6 @@ enum job_retry {
 };
 
 enum feed_switch { FEED_SWITCH_NONE, FEED_SWITCH_ON, FEED_SWITCH_OFF };
-
-/* What the record of a step's batch must do about the partition's clock (master/partition/step_rules.h). */
-struct job_clock {
-	uint64_t at_least;
-	bool is_stamp;   /* the reply's stamp is the clock of the record */
-	bool is_outcome; /* and so is the stamp of the outcome that the step has stored */
-};
 
 /* One write request. The submitter zeroes it and fills the first part; the writer owns it until it calls done().
  * All pointers are borrowed. */
@@ -100,7 +94,8 @@ struct write_job {
 	bool in_one_piece;     /* its index cannot be built concurrently (index_build.h) */
 	uint64_t blocker;      /* JOB_AWAITS_KEYS: the id of the keys' holder; 0: it waits behind an older job */
 	unsigned decider;      /* of that holder; 0: it is not prepared */
-	struct job_clock clock;
+	uint64_t recheck_ms;   /* when it runs again even if no holder has ended */
+	struct step_clock clock;
 	uint64_t repeated_lsn; /* if not 0, its request_id was executed before, in this record */
 	uint64_t record_lsn;   /* from JOB_SEALED on: the record of its batch */
 	uint64_t overdue_ms;   /* and the time from which the quorum for that record counts as lost */
@@ -123,6 +118,11 @@ void job_move(struct jobs *jobs, struct write_job *job, enum job_state to);
 struct write_job *jobs_take(struct jobs *jobs, enum job_state from, enum job_state to);
 /* Moves all jobs of a state to the front of the queue, in their order. */
 void jobs_requeue(struct jobs *jobs, enum job_state from);
+/* Queues the jobs that wait for the keys of that transaction, or behind another job. NULL: all that wait for keys. */
+void jobs_wake(struct jobs *jobs, const uint64_t *holder);
+/* Queues those whose recheck_ms has come. False: there is none. */
+bool jobs_wake_due(struct jobs *jobs, uint64_t now_ms);
+uint64_t job_waits_since_us(const struct write_job *job); /* including the earlier tries of its request */
 /* Moves the open batch to JOB_SEALED. */
 void jobs_seal(struct jobs *jobs, uint64_t lsn, uint64_t overdue_ms);
 bool jobs_have_id(const struct jobs *jobs, const char *request_id);

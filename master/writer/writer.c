@@ -235,10 +235,16 @@ static unsigned waiting_count(const struct writer *w)
 	return writer_count(w, JOB_QUEUED) + writer_count(w, JOB_AWAITS_LOCK) + writer_count(w, JOB_BLOCKED);
 }
 
-static uint64_t sql_hash(const struct query_request *request)
+static uint64_t sql_hash(const struct write_job *job)
 {
+	const struct query_request *request = job->request;
 	uint64_t hash = 0;
 
+	for (size_t i = 0; job->step != NULL && i < job->step->statement_count; i++) {
+		const struct query_statement *s = &job->step->statements[i].statement;
+
+		hash = XXH3_64bits_withSeed(s->sql, s->sql_len, hash);
+	}
 	for (size_t i = 0; i < request->statement_count; i++)
 		hash = XXH3_64bits_withSeed(request->statements[i].sql, request->statements[i].sql_len, hash);
 	return hash != 0 ? hash : 1;
@@ -271,16 +277,18 @@ enum db_err writer_submit(struct writer *w, struct write_job *job)
 {
 	enum db_err err = DB_OK;
 	uint64_t now_us = clock_mono_us();
+	bool ends_wait = job->has_lock || (job->step != NULL && (job->step->kind == STEP_KIND_FINISH ||
+								 job->step->kind == STEP_KIND_RESOLVE));
 	bool wake;
 
 	assert(job->state == JOB_IDLE && job->record_lsn == 0 && job->dry_runs == 0);
 	job->submitted_us = now_us;
-	job->sql_hash = sql_hash(job->request);
-	job->in_one_piece = job->stream != NULL;
+	job->sql_hash = sql_hash(job);
+	job->in_one_piece = job->stream != NULL || job->step != NULL;
 	pthread_mutex_lock(&w->mutex);
 	if (w->stopping)
 		err = DB_CLOSED;
-	else if (!job->has_lock && waiting_count(w) + writer_count(w, JOB_MEASURED) >= w->options.queue_max)
+	else if (!ends_wait && waiting_count(w) + writer_count(w, JOB_MEASURED) >= w->options.queue_max)
 		err = DB_BUSY;
 	wake = err == DB_OK && enqueue(w, job);
 	pthread_mutex_unlock(&w->mutex);
@@ -336,6 +344,7 @@ void writer_get_counters(struct writer *w, struct writer_counters *out)
 	memcpy(out->lock_ends_total, w->txn.lock.ends_total, sizeof(out->lock_ends_total));
 	out->lock_total_us = w->txn.lock.held_total_us;
 	out->dry_runs_total = w->dry_runs_total;
+	out->key_waiters = writer_count(w, JOB_AWAITS_KEYS);
 	pthread_mutex_unlock(&w->mutex);
 }
 
@@ -386,6 +395,7 @@ enum db_err writer_create(struct writer **out, const struct writer_options *opti
 	pthread_cond_init(&w->sealed, NULL);
 	err = store_open_writer(options->store, &w->db, em);
 	if (err == DB_OK) {
+		w->locks.db = w->db;
 		err = query_conn_create(&w->conn, w->db, &conn_options, em);
 		if (err != DB_OK)
 			sqlite3_close(w->db);
@@ -452,6 +462,7 @@ void writer_free(struct writer *w)
 		return;
 	assert(w->stopping && !writer_has(w, JOB_QUEUED) && w->in_flight == 0);
 	dry_runs_free(w->dry_runs);
+	locks_fini(&w->locks);
 	query_conn_free(w->conn);
 	pthread_cond_destroy(&w->work);
 	pthread_cond_destroy(&w->sealed);

@@ -52,6 +52,7 @@ struct writer_counters {
 	uint64_t jobs_total;
 	uint64_t queue_length;
 	uint64_t dry_runs_total; /* writes that took long while others waited */
+	uint64_t key_waiters;    /* writes that wait for locked keys of a partition */
 	uint64_t lock_ends_total[LOCK_END_COUNT];
 	uint64_t lock_total_us;
 };

@@ -28,12 +28,15 @@ bool writer_lacks_quorum(const struct writer *w, uint64_t now_ms)
 void writer_sweep(struct writer *w)
 {
 	uint64_t now_ms = clock_mono_ms();
-	bool sync_is_late;
+	bool sync_is_late, has_woken;
 
 	pthread_mutex_lock(&w->mutex);
 	jobs_expire(&w->jobs, now_ms, w->options.commit_timeout_ms, writer_lacks_quorum(w, now_ms));
+	has_woken = jobs_wake_due(&w->jobs, now_ms);
 	sync_is_late = w->txn.lock.delayed_count > 0 && now_ms * 1000 > w->txn.lock.sync_due_us;
 	writer_unlock(w);
+	if (has_woken)
+		pthread_cond_signal(&w->work);
 	if (sync_is_late) /* the writer thread is in a long statement of the next holder */
 		writer_start_sync(w);
 }

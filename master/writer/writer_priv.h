@@ -1,8 +1,9 @@
 /*
- * writer_priv.h - the writer's struct, shared by its six files.
+ * writer_priv.h - the writer's struct, shared by its seven files.
  *
  * writer.c has the threads and chooses what to do next. writer_run.c executes jobs, writer_batches.c commits them,
- * writer_index.c builds indexes, writer_txn.c runs interactive transactions, and writer_feed.c keeps the change feed.
+ * writer_index.c builds indexes, writer_txn.c runs interactive transactions, writer_feed.c keeps the change feed, and
+ * writer_steps.c runs the steps of transactions over several partitions.
  *
  * The mutex guards the jobs and the counters; SQL, sealing, syncing and done() run without it. Only the writer thread
  * moves jobs to or from JOB_EXECUTED, so it may read that list without the mutex.
@@ -82,6 +83,7 @@ struct writer {
 	const struct query_request *stand_in; /* if set, it runs instead of the job's request */
 	uint64_t open_lsn;                    /* the LSN that the open batch's record will have */
 	struct writer_feed feed;
+	struct locks locks; /* of a partition */
 
 	pthread_mutex_t mutex; /* guards everything below */
 	pthread_cond_t work;   /* wakes the writer thread */
@@ -186,6 +188,14 @@ void writer_prepare_load(struct writer *w, struct query_load *load);
 uint64_t writer_feed_due_us(const struct writer *w, uint64_t now_us);
 /* Resumes the feed or prunes it, in a batch without jobs. */
 void writer_maintain_feed(struct writer *w);
+
+/* writer_steps.c; on the writer thread */
+
+enum query_code writer_execute_step(struct writer *w, struct write_job *job, bool *batch_lost);
+/* Makes the executing job, which has failed with QUERY_REASON_LOCKED, wait. False: it has another error now. */
+bool writer_await_keys(struct writer *w, struct write_job *job, bool *batch_lost);
+/* Stores the clock that the open batch's steps need, and puts it into their replies. An error rolls the batch back. */
+enum db_err writer_store_clock(struct writer *w, struct errmsg *em);
 
 /* writer_txn.c; on the writer thread */
 

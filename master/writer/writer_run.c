@@ -39,6 +39,7 @@ void writer_fail_batch(struct writer *w, enum query_code code, const char *messa
 
 	pthread_mutex_lock(&w->mutex);
 	w->open = false;
+	jobs_wake(&w->jobs, NULL);
 	while ((job = w->jobs.in[JOB_EXECUTED].head) != NULL) {
 		query_error_set(&job->error, code, "%s", message);
 		job_end(&w->jobs, job, WRITE_ERROR);
@@ -53,6 +54,7 @@ static void retry_batch(struct writer *w, enum job_retry retry)
 		job->retry = retry;
 	pthread_mutex_lock(&w->mutex);
 	w->open = false;
+	jobs_wake(&w->jobs, NULL); /* the locks that they wait for may have gone with the batch */
 	jobs_requeue(&w->jobs, JOB_EXECUTED);
 	pthread_mutex_unlock(&w->mutex);
 }
@@ -94,7 +96,10 @@ static void commit_batch(struct writer *w)
 		writer_fail_batch(w, QUERY_INTERNAL, "out of memory");
 		return;
 	}
-	err = query_batch_commit(w->conn, &em);
+	err = writer_store_clock(w, &em);
+	if (err == DB_OK)
+		err = query_batch_commit(w->conn, &em);
+	store_lift_limit(w->options.store, false);
 	if (err == DB_OK) {
 		assert(store_tip_lsn(w->options.store) <= w->open_lsn); /* or receipts would lie */
 		writer_enqueue_batch(w, batch);
@@ -206,7 +211,7 @@ static bool begin_slice(struct writer *w, struct write_job *job)
 		writer_fail(w, job);
 		return false;
 	}
-	if (job->trusted_sql != NULL)
+	if (job->trusted_sql != NULL || (job->step != NULL && job->step->kind == STEP_KIND_FINISH))
 		return true;
 	if (job->alone && w->txn.lock.holder != 0) {
 		writer_block(w, job);
@@ -224,7 +229,7 @@ static bool begin_slice(struct writer *w, struct write_job *job)
 	w->slice.allowed_us = job->dry_runs > 0 ? time_slice_measured_us(job->measured_us, job->dry_runs)
 						: time_slice_first_us(&w->history, job->sql_hash, now_us);
 	/* The next jobs run while the disk reads a page for this one, so the disk reads many pages at a time. */
-	w->slice.may_yield = job->yields < YIELDS_MAX && job->stream == NULL && !job->alone &&
+	w->slice.may_yield = job->yields < YIELDS_MAX && job->stream == NULL && job->step == NULL && !job->alone &&
 			     job->retry == RETRY_NONE && writer_has(w, JOB_QUEUED);
 	w->slice.is_index = writer_is_index(job);
 	/* Clients that write now will write again before an endless write times out. */
@@ -255,7 +260,8 @@ static void end_slice(struct writer *w, const struct write_job *job)
 }
 
 /* An error in a dry run is final, because it depends on committed data only. The exception is a job with a request_id:
- * it may repeat a job that is not committed yet, which only the writer thread can see. */
+ * it may repeat a job that is not committed yet, which only the writer thread can see. A job that has met a lock waits
+ * in the writer. */
 void writer_on_dry_run(void *arg, struct write_job *job)
 {
 	struct writer *w = arg;
@@ -264,7 +270,8 @@ void writer_on_dry_run(void *arg, struct write_job *job)
 	if (code == QUERY_OK || code == QUERY_TIMEOUT)
 		time_slice_note(&w->history, job->sql_hash, code == QUERY_OK ? job->measured_us : SLICE_UNLIMITED,
 				clock_mono_us());
-	if (code != QUERY_OK && !(job->request->request_id != NULL && job_error_depends_on_data(code))) {
+	if (code != QUERY_OK && job->error.reason != QUERY_REASON_LOCKED &&
+	    !(job->request->request_id != NULL && job_error_depends_on_data(code))) {
 		job_end(&w->jobs, job, WRITE_ERROR);
 		return;
 	}
@@ -314,9 +321,12 @@ static void execute(struct writer *w, struct write_job *job, bool *batch_lost)
 		query_set_write_pace(w->conn, job->dry_runs > 0 ? QUERY_PROVEN : QUERY_BRISK);
 		if (w->slice.may_yield)
 			store_yield_to_disk(w->options.store, w->slice.began_us + YIELD_US, job->awaited_pgno);
-		code = job->stream != NULL
-			   ? stream_run_write(job->stream, w->conn, &job->error, batch_lost)
-			   : query_write(w->conn, request, job->deadline_ms, &job->answer, &job->error, batch_lost);
+		if (job->step != NULL)
+			code = writer_execute_step(w, job, batch_lost);
+		else if (job->stream != NULL)
+			code = stream_run_write(job->stream, w->conn, &job->error, batch_lost);
+		else
+			code = query_write(w->conn, request, job->deadline_ms, &job->answer, &job->error, batch_lost);
 		yielded_pgno = store_end_yielding(w->options.store);
 		if (code != QUERY_OK)
 			w->slice.yielded_pgno = yielded_pgno;
@@ -324,7 +334,7 @@ static void execute(struct writer *w, struct write_job *job, bool *batch_lost)
 	}
 	if (code == QUERY_OK) {
 		job->error.code = QUERY_OK;
-		job->repeated_lsn = job->trusted_sql == NULL && job->stream == NULL && !job->alone
+		job->repeated_lsn = job->trusted_sql == NULL && job->stream == NULL && job->step == NULL && !job->alone
 					? query_repeated_lsn(w->conn)
 					: 0;
 	}
@@ -435,6 +445,9 @@ void writer_run_in_batch(struct writer *w, struct write_job *job)
 	if (!w->txn.checks_each)
 		execute(w, job, &batch_lost);
 	else if (!execute_checked(w, job, &batch_lost))
+		return;
+	if (job->error.code == QUERY_CONFLICT && job->error.reason == QUERY_REASON_LOCKED && !batch_lost &&
+	    writer_await_keys(w, job, &batch_lost))
 		return;
 	if (batch_lost)
 		lose_batch(w, job);

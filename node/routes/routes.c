@@ -33,6 +33,12 @@ static void on_hrana(void *arg, struct http_request *req)
 	frontend_on_hrana(req);
 }
 
+static void on_step(void *arg, struct http_request *req)
+{
+	(void)arg;
+	frontend_on_step(req);
+}
+
 static void on_writes(void *arg, struct http_request *req)
 {
 	(void)arg;
@@ -216,6 +222,7 @@ enum db_err endpoints_create_server(struct http_server **out, struct node_env *e
 	    {"/dump", HTTP_GET, HTTP_TOKEN, AUTH_ADMIN, on_current_backup},
 	    {"/db/load*", HTTP_POST, HTTP_TOKEN, AUTH_ADMIN, on_load},
 	    {"/boot", HTTP_POST, HTTP_TOKEN, AUTH_ADMIN, on_load},
+	    {"/partition", HTTP_POST, HTTP_TOKEN, AUTH_ADMIN, on_step},
 	    {"/tokens", HTTP_POST, HTTP_TOKEN, AUTH_ADMIN, token_sync_on_offer},
 	    {"/tokens/*", HTTP_GET, HTTP_TOKEN, AUTH_ADMIN, token_sync_on_state},
 	    {"/metrics", HTTP_GET | HTTP_HEAD, HTTP_TOKEN, AUTH_READ, on_metrics},

@@ -2,11 +2,30 @@
 #include "common/query/functions/random_tape.h"
 
 #include <string.h>
+#include <sys/param.h>
+#include <xxhash.h>
+
+static void compute(struct random_tape *tape, uint8_t *out, size_t len)
+{
+	uint8_t input[24], block[8];
+
+	store_u64le(input, tape->seed[0]);
+	store_u64le(input + 8, tape->seed[1]);
+	for (size_t at = 0; at < len; at += sizeof(block)) {
+		store_u64le(input + 16, tape->read++);
+		store_u64le(block, XXH3_64bits(input, sizeof(input)));
+		memcpy(out + at, block, MIN(sizeof(block), len - at));
+	}
+}
 
 static void draw(sqlite3_context *context, void *out, size_t len)
 {
 	struct random_tape *tape = *(struct random_tape **)sqlite3_user_data(context);
 
+	if (tape != NULL && tape->is_seeded) {
+		compute(tape, out, len);
+		return;
+	}
 	if (tape != NULL && tape->read + len <= tape->bytes.len) {
 		memcpy(out, tape->bytes.data + tape->read, len);
 		tape->read += len;

@@ -17,6 +17,8 @@ struct random_tape {
 	size_t read;      /* of bytes: given out */
 	bool is_replayed; /* nothing is added */
 	bool ran_out;     /* bytes were given out that are not on it */
+	bool is_seeded;   /* all bytes are computed from the seed instead, and `read` counts blocks of them */
+	uint64_t seed[2];
 };
 
 /* *tape is looked at with each call, and may be NULL. An SQLite result code. */

@@ -1,0 +1,159 @@
+/*
+ * receive_step.c - POST /partition: a step from another node of the group.
+ *
+ * It is dispatched like any request, so a replica forwards it, and a master waits for its lease. The reply of the
+ * writer is the response. If there is none, or if the step has a query, the response is like that of POST /query.
+ */
+#include <stdlib.h>
+
+#include "common/base/clock.h"
+#include "common/base/container.h"
+#include "gateway/destinations.h"
+#include "gateway/partition/send.h"
+#include "gateway/partition/transaction.h"
+
+struct received {
+	struct write_job job;
+	struct front_request *req;
+	struct http_task task;
+};
+
+static void send_response(struct front_request *req, struct buf *body)
+{
+	http_reply(req->http, 200, req->step->query != NULL ? front_content_type(req->query) : STEP_TYPE, body);
+	front_request_free(req);
+}
+
+static void on_written(struct http_task *task)
+{
+	struct received *r = CONTAINER_OF(task, struct received, task);
+	struct front_request *req = r->req;
+
+	front_request_speaks(req);
+	if (r->job.outcome == WRITE_DONE) {
+		if (req->step->query == NULL)
+			step_reply_set_lsn(&r->job.answer, r->job.lsn);
+		send_response(req, &r->job.answer);
+	} else if (r->job.outcome == WRITE_MOVED && !r->job.error.outcome_unknown) {
+		front_request_dispatch(req);
+	} else { /* only the sender may repeat a step that may have run */
+		http_reply_error(req->http, &r->job.error);
+		front_request_free(req);
+	}
+	buf_fini(&r->job.answer);
+	free(r);
+}
+
+static void on_job_done(struct write_job *job)
+{
+	struct received *r = CONTAINER_OF(job, struct received, job);
+
+	http_worker_post(r->req->worker->worker, &r->task);
+}
+
+static void write_step(struct front_request *req)
+{
+	struct received *r = malloc(sizeof(*r));
+	struct query_error error;
+
+	if (r == NULL) {
+		front_request_fail(req, QUERY_INTERNAL, "out of memory");
+		return;
+	}
+	*r = (struct received){.req = req, .task.run = on_written};
+	r->job = (struct write_job){.request = req->query,
+				    .trace_id = req->query->trace_id,
+				    .step = req->step,
+				    .deadline_ms = req->deadline_ms,
+				    .done = on_job_done};
+	front_request_limit_wait(req, &r->job);
+	if (step_submit(req->worker, &r->job, &error) == QUERY_OK)
+		return;
+	free(r);
+	if (error.code == QUERY_NO_MASTER)
+		park_request(req);
+	else
+		front_request_fail_with(req, &error);
+}
+
+static void answer_status(struct front_request *req)
+{
+	bool is_running = group_txn_is_running(req->worker->frontend, req->step->id);
+	struct buf body = {0};
+
+	step_reply_encode_head(&body, &(struct step_reply){.status = is_running ? STEP_STATUS_OK : STEP_STATUS_ABORTED,
+							   .error.statement = -1});
+	send_response(req, &body);
+}
+
+void step_here(struct front_request *req)
+{
+	if (step_is_write(req->step->kind))
+		write_step(req);
+	else if (req->step->kind == STEP_KIND_STATUS)
+		answer_status(req);
+	else
+		front_request_fail(req, QUERY_BAD_REQUEST, "this node does not know the kind of the step");
+}
+
+/* ---- arrival */
+
+/* A restored copy of a partition has another cluster id. Only a step that checks no version may leave the id open. */
+static bool is_meant_for(const struct step *step, const struct cluster_config *config)
+{
+	static const uint8_t any[CATALOG_CLUSTER_ID_SIZE];
+	bool may_be_any = step->claim.version == 0 && step->kind >= STEP_KIND_RUN;
+
+	return memcmp(step->cluster_id, config->cluster_id, sizeof(any)) == 0 ||
+	       (may_be_any && memcmp(step->cluster_id, any, sizeof(any)) == 0);
+}
+
+static enum query_code parse(struct front_request *req, struct http_request *http, const struct cluster_config *config,
+			     struct query_error *error)
+{
+	size_t len;
+	const void *body = http_request_body(http, &len);
+
+	if (step_decode(&req->step, body, len, error) != QUERY_OK)
+		return error->code;
+	if (!is_meant_for(req->step, config))
+		return query_error_set(error, QUERY_NOT_FOUND,
+				       "another cluster answers at the partition's address, perhaps a restored copy");
+	if (req->step->query != NULL && step_is_write(req->step->kind) && req->step->kind != STEP_KIND_OPEN)
+		return query_error_set(error, QUERY_BAD_REQUEST, "a step of this kind cannot have a query");
+	if (req->step->query == NULL)
+		req->query = calloc(1, sizeof(*req->query));
+	else if (query_request_parse(&req->query, req->step->query, req->step->query_len,
+				     &(struct query_request_limits){0}, error) != QUERY_OK)
+		return error->code;
+	if (req->query == NULL)
+		return query_error_set(error, QUERY_INTERNAL, "out of memory");
+	req->query->role = AUTH_READ;
+	req->query->typed = req->step->query != NULL;
+	req->query->request_id = req->step->request_id;
+	strcpy(req->query->trace_id, http_request_id(http));
+	return QUERY_OK;
+}
+
+void frontend_on_step(struct http_request *http)
+{
+	const struct front_worker *w = http_worker_data(http_request_worker(http));
+	const char *left = http_request_header(http, FORWARDED_TIMEOUT_HEADER);
+	struct front_request *req = calloc(1, sizeof(*req));
+	struct query_error error;
+
+	if (req == NULL) {
+		http_reply_errorf(http, QUERY_INTERNAL, "out of memory");
+	} else if (parse(req, http, frontend_get_options(w->frontend)->config, &error) != QUERY_OK) {
+		http_reply_error(http, &error);
+		front_request_free(req);
+	} else {
+		req->kind = REQUEST_STEP;
+		front_request_init(req, http,
+				   left != NULL                  ? strtoull(left, NULL, 10)
+				   : req->query->timeout_ms != 0 ? req->query->timeout_ms
+								 : req->step->timeout_ms);
+		req->parsed_us = req->started_us;
+		front_request_dispatch(req);
+	}
+}

@@ -1,0 +1,145 @@
+/*
+ * writer_steps.c - the writer's part in transactions over several partitions (master/partition/steps.h, writer_priv.h).
+ *
+ * A job that meets a locked key becomes JOB_AWAITS_KEYS, and runs again when that key's holder ends. These jobs are
+ * listed from the oldest. A new transaction does not take a key that an older one of them wants, because a job with
+ * many keys would otherwise never find all of them free.
+ */
+#include "master/writer/writer_priv.h"
+
+#include <sys/param.h>
+
+#include "common/base/clock.h"
+#include "common/base/log.h"
+#include "master/partition/steps.h"
+
+#define HOLD_BACK_MS 1000 /* for so long a waiting job keeps new transactions from its keys */
+
+/* A request without a claim may touch anything. */
+static const struct partition_claim *claim_of(const struct write_job *job)
+{
+	static const struct partition_claim all = {.all = true};
+
+	return job->step != NULL ? &job->step->claim : job->request->claim != NULL ? job->request->claim : &all;
+}
+
+static bool is_wanted(struct writer *w, const struct write_job *job)
+{
+	const struct write_job *other;
+	bool found = false;
+
+	pthread_mutex_lock(&w->mutex);
+	for (other = w->jobs.in[JOB_AWAITS_KEYS].head; other != NULL && !found; other = other->next) {
+		if (job_waits_since_us(other) >= job_waits_since_us(job))
+			break;
+		found = w->slice.began_us < job_waits_since_us(other) + HOLD_BACK_MS * 1000 &&
+			claims_conflict(claim_of(other), claim_of(job));
+	}
+	pthread_mutex_unlock(&w->mutex);
+	return found;
+}
+
+static void wake(struct writer *w, struct txn_id id)
+{
+	pthread_mutex_lock(&w->mutex);
+	jobs_wake(&w->jobs, &id.random);
+	pthread_mutex_unlock(&w->mutex);
+}
+
+enum query_code writer_execute_step(struct writer *w, struct write_job *job, bool *batch_lost)
+{
+	struct step_run run = {.conn = w->conn,
+			       .locks = &w->locks,
+			       .step = job->step,
+			       .query = job->request,
+			       .deadline_ms = job->deadline_ms,
+			       .wall_us = clock_wall_us(),
+			       .is_wanted = is_wanted(w, job),
+			       .out = &job->answer};
+	enum query_code code;
+
+	if (job->step->kind == STEP_KIND_FINISH)
+		store_lift_limit(w->options.store, true);
+	code = steps_execute(&run, &job->error, batch_lost);
+	job->clock = run.clock;
+	if (run.has_released)
+		wake(w, job->step->id);
+	return code;
+}
+
+/* ---- waiting */
+
+/* Aborts a transaction that is not prepared, as `resolve` does. */
+static enum query_code abort_holder(struct writer *w, struct txn_id id, struct query_error *error, bool *batch_lost)
+{
+	const struct step resolve = {.kind = STEP_KIND_RESOLVE, .id = id};
+	struct buf reply = {0};
+	struct step_run run = {.conn = w->conn, .locks = &w->locks, .step = &resolve, .out = &reply};
+	enum query_code code = steps_execute(&run, error, batch_lost);
+
+	log_info("writer: an open transaction over partitions is undone why=%s", lock_end_name(LOCK_EXPIRED));
+	buf_fini(&reply);
+	return code;
+}
+
+/* In how many milliseconds an open holder has kept the job waiting for query.turn_ms. */
+static uint64_t turn_left_ms(const struct writer *w, const struct write_job *job, const struct lock_holder *holder)
+{
+	uint64_t waited_us = clock_mono_us() - job_waits_since_us(job), held_us = clock_wall_us() - holder->began_us;
+
+	return w->options.lock_wait_ms - MIN(w->options.lock_wait_ms, MIN(waited_us, held_us) / 1000);
+}
+
+bool writer_await_keys(struct writer *w, struct write_job *job, bool *batch_lost)
+{
+	struct lock_holder holder;
+	uint64_t left_ms = 0;
+	bool is_held;
+	int rc =
+	    locks_find_conflict(&w->locks, claim_of(job), job->step != NULL ? &job->step->id : NULL, &holder, &is_held);
+
+	if (rc != SQLITE_OK) {
+		conn_error(w->conn, rc, &job->error);
+		return false;
+	}
+	if (is_held)
+		left_ms = holder.prepared != 0 ? UINT32_MAX : turn_left_ms(w, job, &holder);
+	if (is_held && left_ms == 0 && abort_holder(w, holder.id, &job->error, batch_lost) != QUERY_OK)
+		return false;
+	job->blocker = is_held ? holder.id.random : 0;
+	job->decider = is_held && holder.prepared != 0 ? holder.decider : 0;
+	job->recheck_ms = clock_mono_ms() + left_ms;
+	writer_move(w, job, JOB_AWAITS_KEYS);
+	if (is_held && left_ms == 0)
+		wake(w, holder.id);
+	return true;
+}
+
+/* ---- sealing */
+
+enum db_err writer_store_clock(struct writer *w, struct errmsg *em)
+{
+	struct write_job *first = w->jobs.in[JOB_EXECUTED].head, *job;
+	enum db_err err = DB_OK;
+	uint64_t clock = 0;
+	int rc;
+
+	for (job = first; job != NULL; job = job->next)
+		clock = MAX(clock, job->clock.at_least);
+	if (clock == 0)
+		return DB_OK;
+	authorizer_enter(&w->conn->authorizer, AUTHORIZER_TRUSTED);
+	rc = locks_raise_clock(&w->locks, clock);
+	for (job = first; job != NULL && rc == SQLITE_OK; job = job->next) {
+		if (job->clock.is_stamp)
+			step_reply_set_stamp(&job->answer, clock);
+		if (job->clock.is_outcome && job->clock.at_least != clock)
+			rc = locks_correct_stamp(&w->locks, job->step->id, clock);
+	}
+	w->conn->authorizer.phase = AUTHORIZER_STEP;
+	if (rc != SQLITE_OK) {
+		err = conn_db_error(w->conn, rc, em, "cannot raise the partition's clock");
+		query_batch_rollback(w->conn);
+	}
+	return err;
+}
