@@ -1029,6 +1029,18 @@ components:
         uptime_ms: {type: integer, format: int64}
         certificate_expires_s: {type: integer, format: int64, description: "With TLS, in seconds since 1970."}
         lease_left_ms: {type: integer, description: "With several hosts, the remaining time of the master's lease."}
+        partition: {type: integer, description: "In a group of partitions, the number of this cluster."}
+        catalog_version: {type: integer, description: "In a group, the version of this node's catalog."}
+        partitions:
+          type: array
+          description: In a group, its members according to this node's catalog.
+          items:
+            type: object
+            properties:
+              partition: {type: integer}
+              address: {type: string}
+              buckets: {type: integer}
+              moving: {type: boolean}
         members:
           description: With several hosts, the members of the cluster.
           type: array

@@ -21,7 +21,9 @@
 #include "gateway/role.h"
 #include "replica/lost_writes.h"
 
+struct catalog;
 struct frontend;
+struct query_load;
 struct front_worker;
 struct sinks;
 
@@ -76,6 +78,8 @@ void frontend_on_hrana(struct http_request *http);
 void frontend_on_step(struct http_request *http);
 /* The same for an upload (common/http/upload.h) of a script or a SQLite file. */
 void frontend_on_load(struct http_request *http, bool must_be_file);
+/* Appends the answer to such an upload, and returns its HTTP status. */
+int frontend_put_load_answer(struct buf *body, const struct query_load *load, const struct query_error *error);
 
 /* Closes the streams that have expired, and those that hold a snapshot before keep_lsn. Any thread, several times a
  * second. */
@@ -90,6 +94,8 @@ void frontend_on_visible(struct frontend *f);
 void frontend_get_counters(struct frontend *f, struct frontend_counters *out);
 /* The size of the change feed, read on the worker of the request. False: the database cannot be read. */
 bool frontend_get_feed_bytes(struct http_request *http, uint64_t *bytes);
+/* Likewise. NULL: this is a plain cluster, or its database cannot be read. Valid until the worker's next request. */
+const struct catalog *frontend_get_catalog(struct http_request *http);
 struct json *frontend_read_sinks(struct http_request *http, struct errmsg *em); /* likewise; see sink_table_read() */
 /* Adds what the workers have counted. */
 void frontend_collect_timings(struct frontend *f, struct timings *sum);

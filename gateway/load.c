@@ -41,22 +41,28 @@ static void put_result(struct buf *body, const struct query_load *load)
 	buf_puts(body, "}]");
 }
 
-static void reply(struct http_request *http, const struct query_load *load, const struct query_error *error)
+int frontend_put_load_answer(struct buf *body, const struct query_load *load, const struct query_error *error)
 {
 	bool is_script = load->bytes != NULL && !query_load_is_file(load);
-	struct buf body = {0};
 	int status = 200;
 
 	log_info("a load of %zu bytes has ended: %s", load->len, query_code_name(error->code));
-	buf_puts(&body, "{\"results\":[");
+	buf_puts(body, "{\"results\":[");
 	if (error->code != QUERY_OK)
-		status = put_error(&body, error, is_script);
+		status = put_error(body, error, is_script);
 	else if (is_script)
-		put_result(&body, load);
+		put_result(body, load);
 	else
-		buf_put_u8(&body, ']');
-	buf_puts(&body, "}\n");
-	http_reply(http, status, "application/json", &body);
+		buf_put_u8(body, ']');
+	buf_puts(body, "}\n");
+	return status;
+}
+
+static void reply(struct http_request *http, const struct query_load *load, const struct query_error *error)
+{
+	struct buf body = {0};
+
+	http_reply(http, frontend_put_load_answer(&body, load, error), "application/json", &body);
 }
 
 void load_reply(struct front_request *req, const struct query_error *error)

@@ -6,6 +6,7 @@
 #include "common/json/json.h"
 #include "common/query/conn.h"
 #include "common/query/feed_state.h"
+#include "common/query/group.h"
 #include "gateway/destinations.h"
 
 void show_rows(struct front_request *req, const char *select, const struct buf *json)
@@ -113,4 +114,13 @@ bool frontend_get_feed_bytes(struct http_request *http, uint64_t *bytes)
 
 	*bytes = state.bytes;
 	return code == QUERY_OK;
+}
+
+const struct catalog *frontend_get_catalog(struct http_request *http)
+{
+	struct front_worker *w = http_worker_data(http_request_worker(http));
+	const struct catalog *catalog;
+	struct query_error error;
+
+	return group_catalog(w->conn, &catalog, &error) == QUERY_OK ? catalog : NULL;
 }

@@ -12,6 +12,14 @@
 
 #define BOOKMARK_TABLE "grizzly_import" /* shell/import/load/bookmark.h; it is not copied */
 
+/* The ALTER that a row of _grizzly_tables stands for. Its parser takes keywords as names. */
+#define COPY_NAME(name)                                                                                                \
+	"iif(" name " GLOB '[A-Za-z]*' AND " name " NOT GLOB '*[^A-Za-z0-9_]*', " name ", printf('\"%w\"', " name "))"
+#define COPY_ALTER                                                                                                     \
+	"'ALTER TABLE ' || " COPY_NAME("g.name") " || iif(g.key IS NULL, ' COPY TO ALL PARTITIONS', "                  \
+						 "' PARTITION BY (' || " COPY_NAME("g.key") " || ')')"
+#define COPY_FIND_CATALOG "SELECT 1 FROM sqlite_schema WHERE name = '_grizzly_group'"
+
 /* The columns of the result; all are text. */
 enum copy_step_column {
 	STEP_NAME,    /* of the table, index or view that the step creates or fills; else "" */
@@ -25,6 +33,8 @@ enum copy_option {
 	/* The copy is one transaction of a node. Indexes come after the rows, which is faster; the whole database has
 	 * its statistics and its application_id; names are no patterns. */
 	COPY_AT_ONCE = 2,
+	COPY_FROM_GROUP = 4,   /* the original has a catalog of partitions */
+	COPY_PARTITIONING = 8, /* with that: the copy gets the same, so it must be a cluster */
 };
 
 /* tables: their names, or LIKE patterns with a %; none: the whole database. options: of enum copy_option, or-ed. For

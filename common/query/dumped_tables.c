@@ -41,11 +41,28 @@ const char *dumped_table_values(const char *sql, const char *end)
 	return sql_take(&l, "VALUES") ? sql : NULL;
 }
 
+static bool take_catalog_name(struct sql_lexer *l)
+{
+	for (const char *p = CATALOG_TABLES_SQL; (p = strstr(p, RECEIPTS_PREFIX)) != NULL; p++) {
+		char name[32];
+
+		if (sql_take(l, sqlite3_snprintf(sizeof(name), name, "%.*s", (int)strcspn(p, "( "), p)))
+			return true;
+	}
+	return false;
+}
+
 static bool take_own_name(struct sql_lexer *l)
 {
-	return sql_take(l, RECEIPTS_PREFIX "receipts") || sql_take(l, RECEIPTS_PREFIX "members") ||
-	       sql_take(l, RECEIPTS_PREFIX "tokens") || sql_take(l, RECEIPTS_PREFIX "feed") ||
-	       sql_take(l, RECEIPTS_PREFIX "changes") || sql_take(l, RECEIPTS_PREFIX "sinks");
+	struct sql_lexer ahead = *l;
+	const struct sql_token t = sql_token_take(&ahead);
+
+	if (!sql_has_word(t.start, t.end, RECEIPTS_PREFIX))
+		return false;
+	return take_catalog_name(l) || sql_take(l, RECEIPTS_PREFIX "receipts") ||
+	       sql_take(l, RECEIPTS_PREFIX "members") || sql_take(l, RECEIPTS_PREFIX "tokens") ||
+	       sql_take(l, RECEIPTS_PREFIX "feed") || sql_take(l, RECEIPTS_PREFIX "changes") ||
+	       sql_take(l, RECEIPTS_PREFIX "sinks");
 }
 
 const char *dumped_own_table(const char *sql, const char *end)
@@ -171,6 +188,32 @@ static enum query_code open_table(struct query_conn *c, const char *name, struct
 	return code;
 }
 
+/* In a group the dump's rows go to partition 1 only, and a module cannot open its tables while they are empty. So
+ * everywhere else the table is created anew. */
+static enum query_code recreate_if_empty(struct query_conn *c, const char *name, struct query_error *error)
+{
+#define SHADOWS "FROM pragma_table_list WHERE type = 'shadow' AND rtrim(name, replace(name, '_', '')) = %Q || '_'"
+	char *any_row, *script = NULL;
+	int rc;
+
+	error->code = QUERY_OK;
+	any_row = schema_ask(
+	    c, error, "SELECT group_concat(format('SELECT 1 FROM \"%%w\"', name), ' UNION ALL ') " SHADOWS, name);
+	if (any_row != NULL && !schema_has(c, error, "%s", any_row))
+		script = schema_ask(c, error,
+				    "SELECT group_concat(format('DROP TABLE \"%%w\";', name), '') || "
+				    "(SELECT sql FROM sqlite_schema WHERE type = 'table' AND name = %Q) " SHADOWS,
+				    name, name);
+	if (script != NULL &&
+	    schema_edit(c, "DELETE FROM sqlite_schema WHERE type = 'table' AND name = ?1", name, NULL, error) ==
+		QUERY_OK &&
+	    schema_renew(c, error) == QUERY_OK && (rc = conn_run(c, script)) != SQLITE_OK)
+		conn_error(c, rc, error);
+	sqlite3_free(any_row);
+	sqlite3_free(script);
+	return error->code;
+}
+
 static void forget_first(struct query_conn *c)
 {
 	struct dumped_table *first = c->scope.dumped;
@@ -181,14 +224,18 @@ static void forget_first(struct query_conn *c)
 
 enum query_code dumped_tables_open(struct query_conn *c, struct query_error *error)
 {
-	enum query_code code = QUERY_OK;
+	enum query_code code;
 
-	if (c->scope.dumped != NULL)
-		code = schema_renew(c, error);
-	if (code == QUERY_OK && c->scope.dumped != NULL && c->group->is_checking && group_has_catalog(c))
+	if (c->scope.dumped == NULL)
+		return QUERY_OK;
+	code = schema_renew(c, error);
+	if (code == QUERY_OK && c->group->is_checking && group_has_catalog(c))
 		code = group_follow_ddl(c, "", error);
 	while (code == QUERY_OK && c->scope.dumped != NULL) {
-		code = open_table(c, c->scope.dumped->name, error);
+		if (group_has_catalog(c))
+			code = recreate_if_empty(c, c->scope.dumped->name, error);
+		if (code == QUERY_OK)
+			code = open_table(c, c->scope.dumped->name, error);
 		if (code == QUERY_OK)
 			forget_first(c);
 	}

@@ -4,6 +4,7 @@ import {diagnose, diagnoseFailure, isSilent, nodeLevel, spareVoters} from './dia
 import {counted, duration, grouped, html, moment, note, size, svg, update, withCode} from './dom.js';
 
 const PATIENCE_MS = 2000;
+const PARTITIONS_TIMEOUT_MS = 5000;
 const DETAILED_NODES_MAX = 9;
 // Each level has a shape of its own, so that it can be told without its colour.
 const SHAPES = {
@@ -79,14 +80,31 @@ function figures(cluster, node, events) {
     fullest && figure('Disk', `${size(fullest.disk_free_bytes)} free`, `on the fullest disk, ${fullest.id}’s`));
 }
 
+// SHOW PARTITIONS asks the other partitions, which may take seconds.
+async function partitions(own) {
+  const {resultTable, runSql, valueText} = await import('./answer.js');
+  const heading = html('h2', {}, `This cluster is partition ${own}`);
+  try {
+    const {results: [result]} = await runSql({sql: 'SHOW PARTITIONS'}, {timeoutMs: PARTITIONS_TIMEOUT_MS});
+    const away = result.rows.filter(row => row[2] === 'away').map(row => valueText(row[0]));
+    return [heading, away.length > 0 && html('p', {class: 'banner warn'},
+      `Partition ${away.join(', ')} does not answer. Requests that need its keys fail.`), resultTable('Partitions', result)];
+  } catch (error) {
+    return [heading, note(`The other partitions are not known: ${error.message}`)];
+  }
+}
+
 export function create() {
   const verdict = html('div', {id: 'verdict', role: 'status'});
   const details = html('div');
+  const group = html('div');
+  let isAsking = false;
 
   // No picture is better than an old one in which all is well.
   function showFailure(error, node) {
     update(verdict, banner([diagnoseFailure(error, node)]));
     update(details);
+    update(group);
   }
 
   async function refresh() {
@@ -99,7 +117,11 @@ export function create() {
     }
     update(verdict, banner(diagnose(cluster.value)));
     update(details, picture(cluster.value), figures(cluster.value, node.value, events.value?.events));
+    if (node.value?.partition && !isAsking) {
+      isAsking = true;
+      partitions(node.value.partition).then(content => update(group, content)).finally(() => isAsking = false);
+    }
   }
 
-  return {element: html('div', {}, verdict, details), refresh, intervalMs: 1000};
+  return {element: html('div', {}, verdict, details, group), refresh, intervalMs: 1000};
 }

@@ -13,6 +13,7 @@
 void rqlite_on_execute(void *arg, struct http_request *http);
 void rqlite_on_query(void *arg, struct http_request *http);
 void rqlite_on_request(void *arg, struct http_request *http);
+void rqlite_on_load(struct http_request *http, bool must_be_file);
 void libsql_on_batch(void *arg, struct http_request *http);
 void mcp_on_message(void *arg, struct http_request *http);
 

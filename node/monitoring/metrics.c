@@ -16,6 +16,8 @@
 #include "common/client/remote_pool.h"
 #include "common/http/server.h"
 #include "common/json/json.h"
+#include "common/partition/catalog.h"
+#include "common/partition/shares.h"
 #include "common/query/crash_list.h"
 #include "gateway/frontend.h"
 #include "common/archive/round_state.h"
@@ -386,6 +388,19 @@ static void put_sinks(struct metrics_text *m, struct http_request *http)
 	json_free(rows);
 }
 
+static void put_partition(struct metrics_text *m, const struct catalog *catalog)
+{
+	if (catalog == NULL)
+		return;
+	metrics_one(m, "partition_number", "gauge", "The number of this node's partition.", catalog->self);
+	metrics_one(m, "partitions", "gauge", "Partitions in the group.", partition_set_count(catalog->members));
+	metrics_one(m, "partition_buckets", "gauge", "Buckets of keys that this partition owns, of 4096.",
+		    shares_count(catalog->owners, catalog->self));
+	metrics_one(m, "partition_moving", "gauge", "1 while rows move to or from this partition.",
+		    catalog->partitions[catalog->self].is_moving);
+	metrics_one(m, "partition_catalog_version", "gauge", "The version of the group's catalog.", catalog->version);
+}
+
 void metrics_put(struct buf *out, const struct node_env *env, struct http_request *http)
 {
 	uint64_t feed_bytes;
@@ -424,6 +439,7 @@ void metrics_put(struct buf *out, const struct node_env *env, struct http_reques
 	if (frontend_get_feed_bytes(http, &feed_bytes))
 		metrics_one(&m, "feed_bytes", "gauge", "Size of the change feed's stored events.", feed_bytes);
 	put_sinks(&m, http);
+	put_partition(&m, frontend_get_catalog(http));
 	put_remote(&m, env);
 	put_timings(&m, env);
 	put_supervisor(out);

@@ -12,6 +12,8 @@
 #include "common/client/remote_pool.h"
 #include "common/api/answer.h"
 #include "common/archive/round_state.h"
+#include "common/partition/catalog.h"
+#include "common/partition/shares.h"
 #include "node/backup/archiver.h"
 #include "config.h"
 #include "node/env.h"
@@ -78,6 +80,22 @@ static void put_hosts(struct buf *out, const struct node_env *env, uint64_t leas
 		put_text(out, "http", address);
 		buf_puts(out, "}");
 		separator = ",";
+	}
+	buf_puts(out, "]");
+}
+
+static void put_partitions(struct buf *out, const struct catalog *catalog)
+{
+	const char *separator = "";
+
+	put_number(out, "partition", catalog->self);
+	put_number(out, "catalog_version", catalog->version);
+	buf_puts(out, ",\"partitions\":[");
+	for (unsigned p = 0; (p = partition_set_next(catalog->members, p)) != 0; separator = ",") {
+		buf_printf(out, "%s{\"partition\":%u", separator, p);
+		put_text(out, "address", catalog->partitions[p].addresses);
+		put_number(out, "buckets", shares_count(catalog->owners, p));
+		buf_printf(out, ",\"moving\":%s}", catalog->partitions[p].is_moving ? "true" : "false");
 	}
 	buf_puts(out, "]");
 }
@@ -194,7 +212,7 @@ static void put_rqlite_status(struct buf *out, const struct node_env *env, const
 		   (clock_mono_ms() - env->started_ms) / 1000, sysconf(_SC_NPROCESSORS_ONLN));
 }
 
-void status_put_json(struct buf *out, const struct node_env *env)
+void status_put_json(struct buf *out, const struct node_env *env, const struct catalog *catalog)
 {
 	struct wire_node_status node;
 	struct store_status store;
@@ -231,6 +249,8 @@ void status_put_json(struct buf *out, const struct node_env *env)
 	if (env->tls != NULL)
 		put_number(out, "certificate_expires_s", (uint64_t)tls_server_expires_s(env->tls));
 	put_hosts(out, env, node.lease_left_ms);
+	if (catalog != NULL)
+		put_partitions(out, catalog);
 	put_log(out, env, &store);
 	put_archive(out, env);
 	put_backups(out, env);

@@ -6,8 +6,10 @@
 
 #include "common/base/buf.h"
 
+struct catalog;
 struct node_env;
 
-void status_put_json(struct buf *out, const struct node_env *env);
+void status_put_json(struct buf *out, const struct node_env *env,
+		     const struct catalog *catalog); /* NULL: it has none */
 
 #endif

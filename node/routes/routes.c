@@ -75,7 +75,7 @@ static void on_status(void *arg, struct http_request *req)
 	struct node_env *env = arg;
 	struct buf body = {0};
 
-	status_put_json(&body, env);
+	status_put_json(&body, env, frontend_get_catalog(req));
 	http_reply(req, 200, "application/json", &body);
 }
 
@@ -139,7 +139,7 @@ static void on_load(void *arg, struct http_request *req)
 	if (redirects(req))
 		return;
 	audit(arg, req, "load", "begun");
-	frontend_on_load(req, strncmp(http_request_path(req), "/boot", strlen("/boot")) == 0);
+	rqlite_on_load(req, strncmp(http_request_path(req), "/boot", strlen("/boot")) == 0);
 }
 
 static void on_metrics(void *arg, struct http_request *req)

@@ -263,7 +263,7 @@ static void read_rows(struct copy *c)
 	const char *step[STEP_COLUMN_COUNT];
 	struct buf sql = {0};
 
-	buf_puts(&sql, "PRAGMA schema_version");
+	buf_puts(&sql, c->version_sql);
 	for (size_t at = 0; next_step(&c->steps, &at, step);)
 		if (step[STEP_COLUMNS][0] != '\0')
 			buf_printf(&sql, ";%s", step[STEP_SQL]);
@@ -276,15 +276,19 @@ static void read_rows(struct copy *c)
 
 enum db_err copy_tables(struct copy *c, char *const *tables, size_t count)
 {
-	char *query = copy_steps_query(tables, count, c->db != NULL ? COPY_ROWIDS : 0);
+	const bool is_group = remote_integer(c->client, c->em, COPY_FIND_CATALOG) != 0;
+	const unsigned options = c->db != NULL ? COPY_ROWIDS : is_group ? COPY_PARTITIONING : 0;
+	char *query = copy_steps_query(tables, count, options | (is_group ? COPY_FROM_GROUP : 0));
 
+	/* Each partition has its own schema_version. */
+	c->version_sql = is_group ? "SELECT version FROM _grizzly_group" : "PRAGMA schema_version";
 	if (query == NULL)
 		return errmsg_set(c->em, DB_NOMEM, "out of memory");
 	for (size_t i = 0; i < count; i++)
 		if (strchr(tables[i], '%') == NULL && !remote_exists(c->client, tables[i], c->em) &&
 		    c->em->err == DB_OK)
 			errmsg_set(c->em, DB_NOTFOUND, "no such table: %s", tables[i]);
-	c->schema_version = remote_integer(c->client, c->em, "PRAGMA schema_version");
+	c->schema_version = remote_integer(c->client, c->em, "%s", c->version_sql);
 	if (remote_query(c->client, &(struct result_sink){.row = keep_step, .arg = &c->steps}, c->em, "%s", query) ==
 	    DB_OK)
 		read_rows(c);

@@ -19,9 +19,10 @@ struct copy {
 	struct errmsg *em;
 	uint64_t rows, large_rows; /* the latter: beyond ROW_BYTES_MAX, in db */
 	/* The rest is private. */
-	struct buf steps;       /* their texts, each with a NUL */
-	size_t next_step;       /* in steps */
-	int64_t schema_version; /* when the steps were read */
+	struct buf steps;        /* their texts, each with a NUL */
+	size_t next_step;        /* in steps */
+	int64_t schema_version;  /* when the steps were read */
+	const char *version_sql; /* which selects it */
 	bool has_begun;
 	const char *table;    /* that is being filled */
 	struct buf sql;       /* the INSERT for it */

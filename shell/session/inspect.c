@@ -3,8 +3,10 @@
 
 #include <sqlite3.h>
 
+#include "common/query/copy_steps.h"
 #include "shell/export/whole_file.h"
 #include "shell/output/value_text.h"
+#include "shell/transfer/remote.h"
 
 #define EVENTS_SHOWN 20
 
@@ -35,9 +37,18 @@ enum shell_status inspect_tables(struct session *s, const struct command_line *l
 	return list_objects(s, line, "name", "type IN ('table', 'view')", "name");
 }
 
+/* The caller's next request meets an error again. */
+static bool has_partitions(struct session *s)
+{
+	return remote_integer(s->client, &(struct errmsg){0}, COPY_FIND_CATALOG) != 0;
+}
+
 enum shell_status inspect_schema(struct session *s, const struct command_line *line)
 {
-	return list_objects(s, line, "sql || ';'", "sql IS NOT NULL", "rowid");
+	static const char with_alter[] = "sql || ';' || ifnull((SELECT char(10) || " COPY_ALTER " || ';' "
+					 "FROM _grizzly_tables g WHERE type = 'table' AND g.name = tbl_name), '')";
+
+	return list_objects(s, line, has_partitions(s) ? with_alter : "sql || ';'", "sql IS NOT NULL", "rowid");
 }
 
 enum shell_status inspect_describe(struct session *s, const struct command_line *line)
@@ -118,6 +129,10 @@ enum shell_status inspect_backup(struct session *s, const struct command_line *l
 	if (s->client->as_of != NULL)
 		return session_report(s, SHELL_FAILED,
 				      ".backup copies the current state, and cannot be used with --as-of");
+	if (has_partitions(s))
+		fputs("note: .backup saves only this partition; .dump and `grizzly-supervisor backup --all-partitions` "
+		      "save all of them\n",
+		      stderr);
 	if (whole_file_open(&copy, line->words[1], &em) == DB_OK)
 		status = client_download(s->client, "/backup", copy.stream, &error);
 	if (status != SHELL_OK)

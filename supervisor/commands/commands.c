@@ -19,6 +19,7 @@
 #include "common/file/owner.h"
 #include "common/query/extensions.h"
 #include "common/wire/link.h"
+#include "supervisor/commands/status_partitions.h"
 #include "supervisor/commands/status_text.h"
 #include "supervisor/process/procfs.h"
 
@@ -139,11 +140,20 @@ fini:
 	return code;
 }
 
+static enum db_err put_status(struct buf *b, const char *json, size_t len, struct errmsg *em)
+{
+	enum db_err err = status_text_put(b, json, len, em);
+
+	if (err == DB_OK)
+		status_partitions_put(b, json, len);
+	return err;
+}
+
 static enum exit_code print_status(const char *data_dir, bool json, bool clear)
 {
 	if (clear)
 		fputs("\033[H\033[J", stdout);
-	return print_answer(data_dir, "{\"command\":\"status\"}", json ? NULL : status_text_put);
+	return print_answer(data_dir, "{\"command\":\"status\"}", json ? NULL : put_status);
 }
 
 enum exit_code command_status(const char *data_dir, bool json, bool watch)

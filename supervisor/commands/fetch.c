@@ -1,6 +1,7 @@
 /* fetch.c - see fetch.h. */
 #include "supervisor/commands/fetch.h"
 
+#include <string.h>
 #include <sys/param.h>
 
 #define CONNECT_TIMEOUT_MS 2000u
@@ -22,6 +23,8 @@ static enum db_err run(const struct fetch *f, struct http_transfer *t, const str
 
 	t->address = f->address;
 	t->path = f->path;
+	t->body = f->body;
+	t->body_len = f->body != NULL ? strlen(f->body) : 0;
 	t->bearer_token = f->token;
 	t->tls = *f->tls;
 	t->connect_timeout_ms = CONNECT_TIMEOUT_MS;

@@ -1,5 +1,5 @@
 /*
- * fetch.h - the GET requests that commands send to a node. Any status but 200 is an error.
+ * fetch.h - the requests that commands send to a node. Any status but 200 is an error.
  */
 #ifndef GRIZZLY_SUPERVISOR_COMMANDS_FETCH_H
 #define GRIZZLY_SUPERVISOR_COMMANDS_FETCH_H
@@ -9,6 +9,7 @@
 struct fetch {
 	const char *address; /* "host:port" */
 	const char *path;
+	const char *body; /* JSON for a POST; NULL: it is a GET */
 	const char *token;
 	const struct client_tls *tls;
 	uint64_t timeout_ms; /* for the entire transfer; 0: it fails only if the node stalls */

@@ -14,6 +14,7 @@
 #include "common/http/frame.h"
 #include "common/json/number.h"
 #include "common/api/request.h"
+#include "common/sql/partition_alter.h"
 #include "common/sql/splitter.h"
 #include "common/sql/statement_kind.h"
 #include "tests/fuzz/fuzz.h"
@@ -113,11 +114,12 @@ static void check_request(const struct query_request *r, const struct query_requ
 	FUZZ_CHECK(r->format <= QUERY_NDJSON && r->consistency <= QUERY_STALE);
 	for (i = 0; i < r->statement_count; i++) {
 		const struct query_statement *s = &r->statements[i];
-		const char *end = s->sql + s->sql_len;
+		const char *end = s->sql + s->sql_len, *alter_end = partition_alter_parse(NULL, s->sql, end);
 
 		FUZZ_CHECK(s->sql_len <= limits->sql_length_max && *end == '\0' && strlen(s->sql) == s->sql_len);
 		FUZZ_CHECK(sql_skip_space(s->sql, end) <= end && sql_skip_blank(s->sql, end) <= end);
 		FUZZ_CHECK(sql_kind_of(s->sql, end) <= SQL_ROLLBACK_TO);
+		FUZZ_CHECK(alter_end == NULL || (alter_end > s->sql && alter_end <= end));
 		sql_looks_several(s->sql, end);
 		for (j = 0; j < s->param_count; j++)
 			check_value(&s->params[j].value);

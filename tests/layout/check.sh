@@ -28,7 +28,7 @@ common/query/functions         common/sql common/api
 common/query                   common/auth common/sql common/api common/feed common/query/functions
 common/query                   common/partition
 common/query/diagnostics       common/sql common/api common/query
-common/query/dump              common/sql common/partition common/query
+common/query/dump              common/sql common/api common/partition common/query
 common/rows                    common/api common/partition common/query
 common/transaction             common/sql common/api common/store common/query common/rows
 common/wire                    common/auth common/wal
@@ -69,7 +69,7 @@ node                           common/feed gateway master node/health node/sinks
 node/backup                    common/api common/store common/archive common/http common/query/dump gateway/dialects
 node/backup                    node
 node/monitoring                common/auth common/api common/client common/http common/query common/query/diagnostics
-node/monitoring                common/wire common/archive gateway node node/backup
+node/monitoring                common/wire common/archive common/partition gateway node node/backup
 node/routes                    common/http common/wire console gateway gateway/dialects node/health node node/backup
 node/routes                    node/monitoring gateway/live
 shell/base                     common/api
@@ -79,7 +79,7 @@ shell/import/read              common/sql common/query/functions common/query sh
 shell/output                   common/sql common/api shell/base
 shell/export                   common/sql common/query/functions common/query shell/base shell/client shell/transfer
 shell/export                   shell/import/read shell/output
-shell/session                  common/sql shell/base shell/client shell/output shell/export
+shell/session                  common/sql common/query shell/base shell/client shell/transfer shell/output shell/export
 shell                          shell/client shell/session
 shell/import/types             common/api shell/base shell/import/read
 shell/import/load              common/sql common/api common/query shell/transfer shell/import/read

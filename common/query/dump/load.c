@@ -59,13 +59,12 @@ static bool discard(void *arg, struct buf *out)
 	return true;
 }
 
-static enum query_code load_script(struct query_conn *c, struct query_load *load, const struct partition_claim *claim,
-				   uint64_t deadline_ms, struct query_error *error)
+static enum query_code load_script(struct query_conn *c, struct query_load *load, uint64_t deadline_ms,
+				   struct query_error *error)
 {
 	const struct query_sink sink = {.flush = discard, .chunk_bytes = DISCARDED_BYTES};
 	struct query_statement script = {.sql = (const char *)load->bytes, .sql_len = load->len};
-	const struct query_request request = {
-	    .role = AUTH_ADMIN, .statements = &script, .statement_count = 1, .claim = claim};
+	const struct query_request request = {.role = AUTH_ADMIN, .statements = &script, .statement_count = 1};
 	struct buf out = {0};
 	/* wrote: the dump of an empty database has only a PRAGMA, which is no mistake. */
 	const struct run run = {.c = c, .request = &request, .error = error, .out = &out, .sink = &sink, .wrote = true};
@@ -299,15 +298,12 @@ enum query_code query_load(struct query_conn *c, struct query_load *load, uint64
 
 	if (group_catalog(c, &catalog, error) != QUERY_OK)
 		return error->code;
-	if (catalog != NULL && (query_load_is_file(load) || partition_set_count(catalog->members) > 1))
+	if (catalog != NULL)
 		return query_error_set(error, QUERY_FORBIDDEN,
-				       "a group of partitions cannot load a file in one piece, because its rows belong "
-				       "to different partitions; use grizzly import");
+				       "a group of partitions loads only SQL in UTF-8 of up to http.body_bytes_max, "
+				       "because each row must be sent to its partition; use grizzly import");
 	if (!query_load_is_file(load))
-		return load_script(c, load,
-				   catalog != NULL ? &(struct partition_claim){.version = catalog->version, .all = true}
-						   : NULL,
-				   deadline_ms, error);
+		return load_script(c, load, deadline_ms, error);
 	if (open_file(&copy.walk.source, c, load, error) != QUERY_OK)
 		return error->code;
 	guard_arm(&copy.walk.source->guard, 0, deadline_ms, NULL);

@@ -5,6 +5,7 @@
 #include <xxhash.h>
 
 #include "common/base/clock.h"
+#include "common/sql/partition_alter.h"
 #include "common/sql/statement_kind.h"
 
 /* A batch should take the writer less than its first turn (master/writer/time_slice.h). A row without indexes costs 1. */
@@ -123,6 +124,8 @@ static bool admit(struct loader *l, const void *text, size_t len, bool is_row, s
 	bool is_full =
 	    l->batch_cost >= BATCH_COST_MAX || (l->batch_cost > 0 && l->batch.text.len + len > BATCH_BYTES_MAX);
 
+	/* Without its ALTER, a new table may break the rules for foreign keys between partitions. */
+	is_full = is_full && (is_row || partition_alter_parse(NULL, text, (const char *)text + len) == NULL);
 	if (interrupt_pending())
 		errmsg_set(em, DB_CLOSED, "interrupted");
 	if (em->err != DB_OK || (is_full && !l->is_one_request && flush(l, false, em) != DB_OK))

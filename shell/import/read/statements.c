@@ -90,7 +90,7 @@ static enum load_effect effect_of(enum sql_kind kind, struct sql_lexer l, char t
 		return effect_of_ddl(l, table);
 	if (kind == SQL_SAVEPOINT || kind == SQL_RELEASE || kind == SQL_ROLLBACK_TO)
 		return EFFECT_STATEFUL;
-	return kind == SQL_ALTER ? EFFECT_REMOVAL : EFFECT_NONE;
+	return kind == SQL_ALTER && partition_alter_parse(NULL, l.p, l.end) == NULL ? EFFECT_REMOVAL : EFFECT_NONE;
 }
 
 /* Gets the text up to a statement's semicolon, or up to the file's end, into the window; returns its end. */
