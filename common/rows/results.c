@@ -108,14 +108,8 @@ static enum query_code sort(struct sorted *s, const void *list, size_t len, cons
 /* Begins to read the rows of a result, and returns the number of columns. */
 static uint64_t skip_columns(struct rd *in, const struct step_result *r)
 {
-	uint64_t columns;
-
 	rd_init(in, r->rows, r->rows_len);
-	in->bad = rd_u8(in) != TYPED_ROWS_COLUMNS;
-	columns = typed_number_read(in);
-	for (uint64_t i = 0; i / 2 < columns && !in->bad; i++)
-		rd_bytes(in, (size_t)typed_number_read(in));
-	return columns;
+	return typed_rows_skip_columns(in);
 }
 
 static bool skip_row(struct rd *in, uint64_t columns)

@@ -401,6 +401,17 @@ bool sql_take_parentheses(struct sql_lexer *l)
 
 /* ---- whole texts */
 
+bool sql_has_token(const char *sql, const char *end, const char *keyword)
+{
+	struct sql_lexer l = {sql, end};
+	struct sql_token t;
+
+	while (sql_token_next(&l, &t))
+		if (sql_token_is_word(&t, keyword))
+			return true;
+	return false;
+}
+
 bool sql_has_word(const char *sql, const char *end, const char *prefix)
 {
 	size_t len = strlen(prefix);

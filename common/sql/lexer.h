@@ -113,6 +113,8 @@ bool sql_take_parentheses(struct sql_lexer *l);
 /* Whether a word that begins with prefix (ASCII, in any case) occurs anywhere, even in quotes or comments. SQL has no
  * escapes in names, so a text cannot hide such a name from this search. */
 bool sql_has_word(const char *sql, const char *end, const char *prefix);
+/* Whether the keyword is one of the text's tokens. */
+bool sql_has_token(const char *sql, const char *end, const char *keyword);
 /* Whether the text has a host:port@table, valid or malformed. */
 bool sql_has_ref(const char *sql, const char *end);
 /* How many bytes of a piece of SQL an error message quotes, for "%.*s". */

@@ -2,6 +2,7 @@
 #include "federation/partition/rewrite_priv.h"
 
 #include <inttypes.h>
+#include <stdio.h>
 #include <stdlib.h>
 
 #include "common/query/conn.h"

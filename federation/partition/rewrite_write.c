@@ -123,7 +123,7 @@ void draft_put_select(struct rewrite *r)
 static bool may_read_table(struct sql_lexer clause)
 {
 	return !clause_is_empty(clause) &&
-	       (sql_has_word(clause.p, clause.end, "FROM") || sql_has_word(clause.p, clause.end, "IN"));
+	       (sql_has_token(clause.p, clause.end, "FROM") || sql_has_token(clause.p, clause.end, "IN"));
 }
 
 void draft_put_head(struct rewrite *r)
