@@ -303,13 +303,12 @@ struct share {
 static void put_row(struct buf *out, const struct rewrite *r, const struct selected_row *row)
 {
 	struct rd in = {row->values, SIZE_MAX, false};
-	struct query_value v;
 
 	buf_put_u8(out, TYPED_ROWS_ROW);
 	for (size_t i = 0, selected = 0; i < r->width; selected++) {
 		size_t packed = 2 * selected < r->packed.len ? load_u16le(r->packed.data + 2 * selected) : 0;
+		struct query_value v = {.type = QUERY_NULL};
 
-		v.type = QUERY_NULL;
 		if (selected < r->selected.width)
 			typed_value_read(&in, &v);
 		if ((int)i == r->id && row->id != 0)
