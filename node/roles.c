@@ -12,6 +12,7 @@
 #include "common/base/wake.h"
 #include "common/config/seats.h"
 #include "common/store/integrity.h"
+#include "federation/partition/plan.h"
 #include "node/health/disk_watch.h"
 #include "node/scrubber.h"
 #include "replica/lost_writes.h"
@@ -136,6 +137,7 @@ static enum db_err start_replica(struct roles *r, struct errmsg *em)
 static enum db_err start_master(struct roles *r, uint64_t term, const struct members *members, struct errmsg *em)
 {
 	const struct master_options options = {.store = r->env->own.store,
+					       .check_triggers = planner_check_triggers,
 					       .config = &r->env->config,
 					       .extensions = r->env->extensions,
 					       .mesh = r->env->mesh,

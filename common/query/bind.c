@@ -57,27 +57,29 @@ static enum query_code bind_positional(struct binder *b, struct query_conn *c, c
 	return code;
 }
 
-static bool name_matches(const char *variable, const char *name)
+const struct query_param *binder_find(const struct binder *b, const char *variable)
 {
-	return strcmp(variable, name) == 0 || strcmp(variable + 1, name) == 0;
+	for (const struct query_param *p = b->params; p < b->params + b->count; p++)
+		if (strcmp(variable, p->name) == 0 || strcmp(variable + 1, p->name) == 0)
+			return p;
+	return NULL;
 }
 
 static enum query_code bind_variable(struct binder *b, struct query_conn *c, sqlite3_stmt *stmt, int index,
 				     struct query_error *error)
 {
 	const char *variable = sqlite3_bind_parameter_name(stmt, index);
+	const struct query_param *param;
 	size_t i;
 
 	if (variable == NULL || variable[0] == '?')
 		return query_error_set(error, QUERY_BAD_REQUEST,
 				       "the statement has a parameter without a name (?): give \"params\" as an array");
-	for (i = 0; i < b->count; i++) {
-		if (name_matches(variable, b->params[i].name)) {
-			b->used[i / 64] |= (uint64_t)1 << i % 64;
-			return bind_at(c, stmt, index, &b->params[i].value, error);
-		}
-	}
-	return query_error_set(error, QUERY_BAD_REQUEST, "no value given for parameter %.100s", variable);
+	if ((param = binder_find(b, variable)) == NULL)
+		return query_error_set(error, QUERY_BAD_REQUEST, "no value given for parameter %.100s", variable);
+	i = (size_t)(param - b->params);
+	b->used[i / 64] |= (uint64_t)1 << i % 64;
+	return bind_at(c, stmt, index, &param->value, error);
 }
 
 static enum query_code check_all_used(const struct binder *b, struct query_error *error)

@@ -23,6 +23,9 @@ void binder_init(struct binder *b, const struct query_statement *from);
 enum query_code binder_bind(struct binder *b, struct query_conn *c, const struct statement *to,
 			    struct query_error *error);
 
+/* The named value for a variable such as ":a"; NULL: there is none. */
+const struct query_param *binder_find(const struct binder *b, const char *variable);
+
 /* One value, in place. An SQLite result code. */
 int bind_value(sqlite3_stmt *stmt, int index, const struct query_value *v);
 

@@ -40,11 +40,10 @@ static enum query_code judge(struct classifier *k, const struct statement *s)
 		return blame(k, QUERY_FORBIDDEN);
 	if (k->request->from_statements && !s->last)
 		return blame(k, query_error_set(k->error, QUERY_BAD_REQUEST,
-						"each of \"statements\" holds one SQL statement, this one holds "
-						"several"));
+						RUN_ONE_IN_EACH));
 	if (s->alone && k->several)
 		return blame(k, query_error_set(k->error, QUERY_BAD_REQUEST,
-						"VACUUM must be the only statement of its request"));
+						RUN_VACUUM_ALONE));
 	if (s->alone && k->request->request_id != NULL)
 		return query_error_set(k->error, QUERY_BAD_REQUEST, "%s", CONN_ALONE_WITH_ID);
 	if (s->writes)

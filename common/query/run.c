@@ -348,7 +348,7 @@ static enum query_outcome check_statement(struct run *r, const struct statement 
 	if (r->request->from_statements && !s->last)
 		return fail(r,
 			    query_error_set(r->error, QUERY_BAD_REQUEST,
-					    "each of \"statements\" holds one SQL statement, this one holds several"));
+					    RUN_ONE_IN_EACH));
 	if (r->reading && s->writes)
 		return fail(r, query_error_set(r->error, QUERY_INTERNAL,
 					       "a statement that writes came to a connection that only reads"));
@@ -356,7 +356,7 @@ static enum query_outcome check_statement(struct run *r, const struct statement 
 		return fail(r, query_error_set(r->error, QUERY_BAD_REQUEST, "%s", CONN_ALONE_WITH_ID));
 	if (s->alone && (r->several || !r->alone_allowed))
 		return fail(r, query_error_set(r->error, QUERY_BAD_REQUEST,
-					       "VACUUM must be the only statement of its request"));
+					       RUN_VACUUM_ALONE));
 	return QUERY_ANSWERED;
 }
 

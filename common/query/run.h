@@ -9,6 +9,9 @@
 
 #include "common/query/conn.h"
 
+#define RUN_ONE_IN_EACH  "each of \"statements\" holds one SQL statement, this one holds several"
+#define RUN_VACUUM_ALONE "VACUUM must be the only statement of its request"
+
 struct run {
 	struct query_conn *c;
 	const struct query_request *request;

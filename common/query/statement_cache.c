@@ -134,12 +134,16 @@ static struct script *find(struct statement_cache *c, uint64_t hash, const char 
 	return s;
 }
 
-void statement_cache_free(struct statement_cache *c)
+void statement_cache_clear(struct statement_cache *c)
 {
-	if (c == NULL)
-		return;
 	while (c->newest != NULL)
 		drop(c, c->newest);
+}
+
+void statement_cache_free(struct statement_cache *c)
+{
+	if (c != NULL)
+		statement_cache_clear(c);
 	free(c);
 }
 

@@ -61,6 +61,7 @@ struct script_walk {
 /* NULL when memory is short. */
 struct statement_cache *statement_cache_create(sqlite3 *db, struct authorizer *authorizer, size_t statements_max);
 void statement_cache_free(struct statement_cache *c); /* NULL is fine */
+void statement_cache_clear(struct statement_cache *c); /* not during a walk */
 
 /* Makes SQLite compare the schema that the connection knows with the database's, and forget one that is out of date. It
  * does so itself whenever a statement runs, but not while one is prepared. An SQLite result code: whether the schema

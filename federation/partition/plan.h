@@ -8,7 +8,7 @@
 #define GRIZZLY_FEDERATION_PARTITION_PLAN_H
 
 #include "common/partition/catalog.h"
-#include "common/query/exec.h"
+#include "common/query/bind.h"
 #include "common/sql/statement_kind.h"
 
 enum plan_action {
@@ -22,8 +22,9 @@ enum plan_action {
 };
 
 struct statement_plan {
-	struct query_statement statement; /* this statement alone, with its own parameters; the text ends with a NUL */
-	unsigned index;                   /* among the statements of the request */
+	struct query_statement
+	    statement;  /* this statement alone, with its parameters by position; the text ends with a NUL */
+	unsigned index; /* among the statements of the request */
 	enum sql_kind kind;
 	enum plan_action action;
 	bool writes;
@@ -33,6 +34,11 @@ struct statement_plan {
 	struct partition_claim claim;
 	struct partition_set partitions; /* those that the claim concerns */
 	const char *target;              /* the table or view that an INSERT, UPDATE or DELETE names; else NULL */
+	/* Of an INSERT with PLAN_REWRITE: the partitions that may get its rows. */
+	struct partition_set receivers;
+	/* Of such an INSERT that has one row and lacks only its id: the text with which its one receiver can run it. The
+	 * claim then has the row's key, unless that is the id. Otherwise NULL. */
+	char *with_id;
 };
 
 struct planner;
@@ -40,6 +46,9 @@ struct planner;
 /* Sets *out to the planner of c, which c owns, brought up to date with what c sees now. NULL: c sees a plain
  * cluster. */
 enum query_code planner_get(struct query_conn *c, struct planner **out, struct query_error *error);
+
+/* The planner of c as it was last brought up to date, at no cost; NULL if c has since seen another catalog, or none. */
+struct planner *planner_get_last(const struct query_conn *c);
 
 /* Valid until the planner is next brought up to date; see catalog_ref(). */
 const struct catalog *planner_catalog(const struct planner *p);
@@ -57,7 +66,8 @@ void planner_free(struct planner *fork); /* NULL is fine */
 /* A position between two statements of a request. Zero-initialise it, and set `request`. */
 struct plan_walk {
 	const struct query_request *request;
-	size_t entry, offset, params_taken;
+	size_t entry, offset;
+	struct binder binder;
 	unsigned index;
 };
 

@@ -66,6 +66,7 @@ node/sinks                     common/store common/feed common/query master/writ
 node                           common/auth common/api common/wal common/store common/client common/http
 node                           common/query/functions common/query/diagnostics common/wire master/replication replica
 node                           common/feed gateway master node/health node/sinks
+node                           federation/partition
 node/backup                    common/api common/store common/archive common/http common/query/dump gateway/dialects
 node/backup                    node
 node/monitoring                common/auth common/api common/client common/http common/query common/query/diagnostics

@@ -1,0 +1,177 @@
+/*
+ * triggers.c - planner_check_triggers() of plan.h.
+ *
+ * A trigger runs in the partition of its row, under the lock of that row's key. So each of its scans of a partitioned
+ * table must be pinned to NEW's or OLD's key, or follow such a scan, and each row that it inserts must have that key.
+ */
+#include "common/sql/splitter.h"
+#include "federation/partition/planner.h"
+
+struct proof {
+	struct footprint f;
+	sqlite3 *db;
+	const char *name;                  /* of the trigger */
+	const struct catalog_table *table; /* that it belongs to */
+	struct query_error *error;
+};
+
+static enum query_code refuse(const struct proof *p, const char *why)
+{
+	return query_error_set(
+	    p->error, QUERY_FORBIDDEN,
+	    "trigger \"%.60s\" must stay on its row's partition key, but %s; use NEW.%.60s or OLD.%.60s "
+	    "as the key of each partitioned table in it, with the same type",
+	    p->name, why, p->table->key, p->table->key);
+}
+
+static bool is_own_key(const struct proof *p, struct probe_slot slot, enum sql_affinity affinity)
+{
+	struct sql_lexer l = slot.text;
+
+	return affinity == p->table->affinity && (sql_take(&l, "NEW") || sql_take(&l, "OLD")) &&
+	       sql_take_mark(&l, '.') && sql_take_name(&l, p->table->key) && clause_is_empty(l);
+}
+
+/* A table or alias named NEW or OLD would give NEW.x another meaning. An INSERT that scans nothing is safe, and so are
+ * the names of its columns, and those that SET assigns. */
+static bool may_hide_row(const struct footprint *f)
+{
+	struct sql_lexer l = {(const char *)f->text.text.data, (const char *)f->text.text.data + f->text.text.len};
+	struct sql_token t;
+
+	if (f->is_write && f->form.verb == WRITE_INSERT)
+		l = f->text.has_subquery ? f->form.source : (struct sql_lexer){l.p, l.p};
+	while (sql_token_next(&l, &t))
+		if (sql_token_is_name(&t) && (sql_token_is_named(&t, "NEW") || sql_token_is_named(&t, "OLD")) &&
+		    !sql_take_mark(&l, '='))
+			return true;
+	return false;
+}
+
+/* The values of an INSERT's SELECT, unless it is compound or has a star. */
+static bool find_selected(struct sql_lexer source, struct sql_lexer *list)
+{
+	struct sql_token t;
+
+	if (!sql_take(&source, "SELECT"))
+		return false;
+	sql_take(&source, "DISTINCT");
+	*list = source;
+	for (sql_take_parentheses(&source); sql_token_next(&source, &t); sql_take_parentheses(&source)) {
+		if (sql_token_is_word(&t, "UNION") || sql_token_is_word(&t, "INTERSECT") ||
+		    sql_token_is_word(&t, "EXCEPT"))
+			return false;
+		if (list->end == source.end && (sql_token_is_word(&t, "FROM") || sql_token_is_word(&t, "WHERE")))
+			list->end = t.start;
+	}
+	return true;
+}
+
+static bool has_star(struct sql_lexer list)
+{
+	struct sql_lexer item;
+
+	while (write_form_take_item(&list, &item))
+		if (item.end[-1] == '*')
+			return true;
+	return false;
+}
+
+static bool inserts_own_key(const struct proof *p)
+{
+	const struct footprint *f = &p->f;
+	struct sql_lexer source = f->form.source, row;
+
+	if (f->key_position < 0)
+		return false;
+	if (find_selected(source, &row))
+		return !has_star(row) && is_own_key(p, footprint_value_at(f, row, f->key_position), f->table->affinity);
+	while (write_form_take_row(&source, &row))
+		if (!is_own_key(p, footprint_value_at(f, row, f->key_position), f->table->affinity))
+			return false;
+	return clause_is_empty(source);
+}
+
+static enum query_code check_statement(struct proof *p, const char *sql, const char *end)
+{
+	struct footprint *f = &p->f;
+
+	if (footprint_read(f, p->db, PROBE_TEXT_TRIGGER, sql, (size_t)(end - sql), NULL, p->error) != QUERY_OK)
+		return p->error->code;
+	if (f->scans->reads_all_keys)
+		return refuse(p, "it may read or change rows with other keys");
+	for (size_t i = 0; i < f->scans->pin_count; i++) {
+		const struct probe_pin *pin = &f->scans->pins[i];
+
+		if (pin->names_index || !is_own_key(p, f->text.slots[pin->slot], pin->affinity))
+			return refuse(p, "it may read or change rows with other keys");
+	}
+	if (f->table != NULL && f->table->kind == TABLE_PARTITIONED && f->form.verb == WRITE_INSERT &&
+	    !inserts_own_key(p))
+		return refuse(p, "it may insert rows with other keys");
+	return may_hide_row(f) ? refuse(p, "it has a table or column named NEW or OLD") : QUERY_OK;
+}
+
+static bool is_verb(const struct sql_token *t)
+{
+	return sql_token_is_word(t, "SELECT") || sql_token_is_word(t, "INSERT") || sql_token_is_word(t, "UPDATE") ||
+	       sql_token_is_word(t, "DELETE") || sql_token_is_word(t, "REPLACE") || sql_token_is_word(t, "WITH") ||
+	       sql_token_is_word(t, "VALUES");
+}
+
+/* BEGIN may also be a name, so the body is known by the verb after it. */
+static enum query_code check_trigger(struct proof *p, const char *sql)
+{
+	struct sql_lexer l = {sql, sql + strlen(sql)};
+	const char *when = NULL, *end;
+	struct sql_token t, next;
+	enum query_code code = QUERY_OK;
+	bool has_table = false;
+	char *select;
+
+	while (sql_token_next(&l, &t)) {
+		sql_token_peek(l, &next, NULL);
+		if (has_table && sql_token_is_word(&t, "BEGIN") && is_verb(&next))
+			break;
+		has_table = has_table || sql_token_is_word(&t, "ON");
+		when = when == NULL && sql_token_is_word(&t, "WHEN") ? t.end : when;
+	}
+	if (when != NULL) {
+		select = sqlite3_mprintf("SELECT %.*s", (int)(t.start - when), when);
+		code = select != NULL ? check_statement(p, select, select + strlen(select))
+				      : query_error_set(p->error, QUERY_INTERNAL, "out of memory");
+		sqlite3_free(select);
+	}
+	for (; code == QUERY_OK && (end = sql_statement_end(l.p, l.end)) < l.end; l.p = end + 1)
+		code = check_statement(p, l.p, end);
+	return code;
+}
+
+enum query_code planner_check_triggers(struct query_conn *c, const struct catalog *catalog, struct query_error *error)
+{
+	struct proof p = {.f.catalog = catalog, .db = c->db, .error = error};
+	enum query_code code = QUERY_OK;
+	sqlite3_stmt *rows = NULL;
+	int rc = probe_create(&p.f.probe, c->db, catalog);
+
+	if (rc == SQLITE_OK)
+		rc = sqlite3_prepare_v2(c->db,
+					"SELECT name, tbl_name, sql FROM main.sqlite_schema WHERE type = 'trigger'", -1,
+					&rows, NULL);
+	while (rc == SQLITE_OK && code == QUERY_OK && (rc = sqlite3_step(rows)) == SQLITE_ROW) {
+		const char *table = (const char *)sqlite3_column_text(rows, 1),
+			   *sql = (const char *)sqlite3_column_text(rows, 2);
+
+		p.name = (const char *)sqlite3_column_text(rows, 0);
+		rc = p.name != NULL && table != NULL && sql != NULL ? SQLITE_OK : SQLITE_NOMEM;
+		if (rc == SQLITE_OK && (p.table = catalog_find_table(catalog, table)) != NULL &&
+		    p.table->kind == TABLE_PARTITIONED)
+			code = check_trigger(&p, sql);
+	}
+	if (code == QUERY_OK && rc != SQLITE_DONE)
+		code = conn_error(c, rc, error);
+	sqlite3_finalize(rows); /* repeats the step's error */
+	probe_free(p.f.probe);
+	footprint_fini(&p.f);
+	return code;
+}
