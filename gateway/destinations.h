@@ -15,6 +15,7 @@
 void read_here(struct front_request *req);
 /* read_slowly.c: a slow-query thread reads, and streams the answer. */
 void read_slowly(struct front_request *req);
+void read_slowly_with(struct front_request *req, struct slow_reader *reader); /* also takes reader */
 /* write.c: the writer of this master executes it. alone: outside any transaction. */
 void write_here(struct front_request *req, bool alone);
 /* fill.c: a slow-query thread reads the other clusters' rows; then the writer executes it. */
@@ -33,6 +34,8 @@ void forward_start(struct front_request *req, const char *master_http);
 void read_at_cut(struct front_request *req);
 /* partition/group_write.c: this master runs it as a transaction over the partitions that it needs. */
 void group_write(struct front_request *req);
+/* partition/cut_step.c: this master answers a step `clock`, `cut` or `read`. */
+void cut_step(struct front_request *req);
 /* park.c: until the role changes, a moment passes, or its deadline. */
 void park_request(struct front_request *req);
 /* park.c: until this master has its lease or steps down; for commit_timeout_ms at most. */
@@ -61,6 +64,10 @@ void wait_for_lsn_dispatch_due(struct front_worker *w);
 void wait_for_lsn_on_visible(struct front_worker *w);
 /* Now and then, and when the master changes: gives up requests whose client has gone or whose master was replaced. */
 void forward_look_after(struct front_worker *w);
+/* partition/kept_cuts.c. The sweep releases the cuts that have expired, and those before keep_lsn; any thread. */
+struct kept_cuts *kept_cuts_create(struct store *store); /* NULL: memory is short */
+void kept_cuts_sweep(struct kept_cuts *k, uint64_t keep_lsn);
+void kept_cuts_free(struct kept_cuts *k); /* NULL is fine */
 
 /* ---- what destinations use of each other */
 

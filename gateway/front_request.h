@@ -49,7 +49,8 @@ struct frontend {
 	struct slow_pool *_Atomic watch_pool; /* see frontend_watch_pool() */
 	struct admin *admin;
 	struct streams *streams;
-	pthread_mutex_t mutex; /* guards the two lists */
+	struct kept_cuts *cuts; /* partition/kept_cuts.h */
+	pthread_mutex_t mutex;  /* guards the two lists */
 	LIST_HEAD(, front_worker) workers;
 	LIST_HEAD(, group_txn) transactions; /* partition/transaction_list.c */
 	atomic_bool stopping;

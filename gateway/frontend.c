@@ -113,6 +113,7 @@ void frontend_on_role_change(struct frontend *f)
 void frontend_sweep_streams(struct frontend *f, uint64_t keep_lsn)
 {
 	streams_sweep(f->streams, keep_lsn);
+	kept_cuts_sweep(f->cuts, keep_lsn);
 }
 
 /* ---- figures */
@@ -304,7 +305,8 @@ enum db_err frontend_create(struct frontend **out, const struct frontend_options
 	f->options = *options;
 	pthread_mutex_init(&f->mutex, NULL);
 	f->streams = streams_create(&f->options);
-	err = f->streams != NULL ? start_threads(f, em) : errmsg_set(em, DB_NOMEM, "out of memory");
+	f->cuts = kept_cuts_create(options->store);
+	err = f->streams != NULL && f->cuts != NULL ? start_threads(f, em) : errmsg_set(em, DB_NOMEM, "out of memory");
 	if (err != DB_OK) {
 		frontend_free(f);
 		return err;
@@ -342,6 +344,7 @@ void frontend_free(struct frontend *f)
 	slow_pool_free(f->watch_pool);
 	federation_free(f->federation);
 	streams_free(f->streams);
+	kept_cuts_free(f->cuts);
 	pthread_mutex_destroy(&f->mutex);
 	free(f);
 }

@@ -4,25 +4,36 @@
  */
 #include "gateway/destinations.h"
 
-void read_slowly(struct front_request *req)
+void read_slowly_with(struct front_request *req, struct slow_reader *reader)
 {
 	struct front_worker *w = req->worker;
-	struct slow_pool *pool = req->federated != NULL ? w->frontend->federated_pool : w->frontend->slow_pool;
+	bool asks_others = req->federated != NULL || (reader != NULL && reader->asks_others);
+	struct slow_pool *pool = asks_others ? w->frontend->federated_pool : w->frontend->slow_pool;
 	struct query_error error = {.statement = -1};
 	struct http_stream *stream;
 
 	if (http_stream_create(&stream, req->http, 200, front_content_type(req->query)) != DB_OK) {
 		front_request_fail(req, QUERY_INTERNAL, "out of memory");
-		return;
+		goto free_reader;
 	}
 	front_count(&w->counts.reads_slow);
-	if (slow_pool_submit(pool, req->query, req->federated, stream, req->started_us, req->deadline_ms) != DB_OK) {
+	if (slow_pool_submit(pool, req->query, req->federated, reader, stream, req->started_us, req->deadline_ms) !=
+	    DB_OK) {
 		query_error_set(&error, QUERY_OVERLOADED, "too many long queries are running; try again later");
 		http_stream_error(stream, &error);
 	} else {
 		req->query = NULL; /* the pool's now */
 		req->federated = NULL;
+		reader = NULL;
 		front_worker_arm_tick(w);
 	}
 	front_request_free(req);
+free_reader:
+	if (reader != NULL)
+		reader->free(reader);
+}
+
+void read_slowly(struct front_request *req)
+{
+	read_slowly_with(req, NULL);
 }

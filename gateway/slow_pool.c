@@ -34,6 +34,7 @@ struct slow_job {
 	STAILQ_ENTRY(slow_job) queued;
 	struct query_request *request;
 	struct federated_request *federated; /* NULL: names no tables of other nodes */
+	struct slow_reader *reader;          /* NULL: the request runs as it is */
 	struct http_stream *stream;          /* NULL: a fill that sends nothing */
 	struct slow_fill *fill;
 	uint64_t started_us;
@@ -133,6 +134,8 @@ static bool flush_to_stream(void *arg, struct buf *out)
 static void free_job(struct slow_pool *p, struct slow_job *job)
 {
 	p->under_way--;
+	if (job->reader != NULL)
+		job->reader->free(job->reader);
 	federated_request_free(job->federated);
 	query_request_free(job->request);
 	free(job);
@@ -189,6 +192,9 @@ static enum query_outcome read_past(struct slow_thread *t, struct slow_job *job,
 static enum query_outcome read_job(struct slow_thread *t, struct slow_job *job, const struct query_read_limits *limits,
 				   const struct query_sink *sink, struct buf *out, struct query_error *error)
 {
+	if (job->reader != NULL)
+		return job->reader->read(
+		    job->reader, &(struct slow_read){t->conn, job->request, limits, sink, job->started_us, out, error});
 	if (job->request->as_of[0] != '\0')
 		return read_past(t, job, limits, sink, out, error);
 	if (job->federated == NULL)
@@ -385,7 +391,7 @@ static void work(struct slow_thread *t, struct slow_job *job)
 	t->job = job;
 	t->began_us = clock_mono_us();
 	t->began_cpu_us = thread_cpu_us();
-	t->must_stay = job->federated != NULL || job->fill != NULL;
+	t->must_stay = job->federated != NULL || job->fill != NULL || (job->reader != NULL && job->reader->asks_others);
 	t->is_broken_off = false;
 	run_job(t, job);
 	log_set_request_id(NULL);
@@ -482,7 +488,8 @@ static enum db_err submit(struct slow_pool *p, struct slow_job *job)
 }
 
 enum db_err slow_pool_submit(struct slow_pool *p, struct query_request *request, struct federated_request *federated,
-			     struct http_stream *stream, uint64_t started_us, uint64_t deadline_ms)
+			     struct slow_reader *reader, struct http_stream *stream, uint64_t started_us,
+			     uint64_t deadline_ms)
 {
 	struct slow_job *job = calloc(1, sizeof(*job));
 
@@ -490,6 +497,7 @@ enum db_err slow_pool_submit(struct slow_pool *p, struct query_request *request,
 		return DB_NOMEM;
 	job->request = request;
 	job->federated = federated;
+	job->reader = reader;
 	job->stream = stream;
 	job->started_us = started_us;
 	job->deadline_ms = deadline_ms;

@@ -38,11 +38,30 @@ enum db_err slow_pool_create(struct slow_pool **out, const struct slow_pool_opti
 /* Jobs under way are cancelled and answered, waiting ones too. NULL is fine. */
 void slow_pool_free(struct slow_pool *p);
 
+/* The arguments of query_read(). */
+struct slow_read {
+	struct query_conn *conn;
+	const struct query_request *request;
+	const struct query_read_limits *limits;
+	const struct query_sink *sink;
+	uint64_t started_us;
+	struct buf *out;
+	struct query_error *error;
+};
+
+/* Runs a request in place of query_read(). */
+struct slow_reader {
+	enum query_outcome (*read)(struct slow_reader *r, const struct slow_read *job);
+	void (*free)(struct slow_reader *r); /* any thread, after the response; also if read() was never called */
+	bool asks_others;                    /* so it is never broken off and begun again */
+};
+
 /* Runs request (of kind READ) and answers through stream. federated: its references to other nodes' tables, NULL: it
- * has none. DB_OK: takes all three. DB_BUSY: the queue is full, they stay the caller's. started_us and deadline_ms:
- * common/base/clock.h. */
+ * has none. reader may be NULL. DB_OK: takes all four. DB_BUSY: the queue is full, they stay the caller's. started_us
+ * and deadline_ms: common/base/clock.h. */
 enum db_err slow_pool_submit(struct slow_pool *p, struct query_request *request, struct federated_request *federated,
-			     struct http_stream *stream, uint64_t started_us, uint64_t deadline_ms);
+			     struct slow_reader *reader, struct http_stream *stream, uint64_t started_us,
+			     uint64_t deadline_ms);
 /* Of a request that goes on elsewhere, the part that takes long: the SELECT of an INSERT that names tables of other
  * nodes, finding out what the request does (query_classify_within()), or a stream's reads. In its owner's hands but
  * between slow_pool_submit_fill() and done(). */

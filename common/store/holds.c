@@ -2,12 +2,17 @@
 #include "common/store/holds.h"
 
 #include <assert.h>
+#include <endian.h>
 #include <stdlib.h>
+#include <string.h>
 
 #include "common/store/store_internal.h"
 #include "common/store/vfs.h"
 
+#define SIZE_PAGES_OFFSET 28 /* in page 1 */
+
 struct store_holds {
+	struct store *store;
 	struct snapshots *snapshots;
 	pthread_mutex_t mutex; /* guards what follows */
 	struct pin_slot *slot;
@@ -22,6 +27,7 @@ struct store_holds *store_holds_create(struct store *s)
 		free(h);
 		return NULL;
 	}
+	h->store = s;
 	h->snapshots = &s->snapshots;
 	pthread_mutex_init(&h->mutex, NULL);
 	TAILQ_INIT(&h->held);
@@ -51,6 +57,28 @@ void store_hold(struct store_holds *h, struct store_hold *hold)
 	TAILQ_INSERT_TAIL(&h->held, hold, listed);
 	keep_oldest(h);
 	pthread_mutex_unlock(&h->mutex);
+}
+
+bool store_hold_at(struct store_holds *h, struct store_hold *hold, uint64_t lsn)
+{
+	struct store_hold *older;
+	const uint8_t *first;
+	uint32_t size_pages;
+
+	pthread_mutex_lock(&h->mutex);
+	assert(TAILQ_FIRST(&h->held)->snapshot.lsn <= lsn && lsn <= store_visible_lsn(h->store));
+	snapshots_pin_memory(h->snapshots, h->slot);
+	first = store_checked_page(h->store, 1, lsn, CHECK_IF_DUE);
+	if (first != NULL) {
+		memcpy(&size_pages, first + SIZE_PAGES_OFFSET, sizeof(size_pages));
+		*hold = (struct store_hold){.is_held = true, .snapshot = {lsn, be32toh(size_pages)}};
+		for (older = TAILQ_LAST(&h->held, hold_list); older->snapshot.lsn > lsn;)
+			older = TAILQ_PREV(older, hold_list, listed);
+		TAILQ_INSERT_AFTER(&h->held, older, hold, listed);
+	}
+	keep_oldest(h);
+	pthread_mutex_unlock(&h->mutex);
+	return first != NULL;
 }
 
 void store_release(struct store_holds *h, struct store_hold *hold)

@@ -26,6 +26,9 @@ void store_holds_free(struct store_holds *h);            /* all are released; NU
 
 void store_hold(struct store_holds *h, struct store_hold *hold);    /* the visible snapshot */
 void store_release(struct store_holds *h, struct store_hold *hold); /* not held is fine */
+/* Holds the snapshot at lsn, which lies between one that h holds and the visible one. False: its first page is
+ * damaged. */
+bool store_hold_at(struct store_holds *h, struct store_hold *hold, uint64_t lsn);
 
 /* From its next transaction on, db, a reader or a trial, sees the held snapshot; NULL: the visible one again. */
 void store_read_at(sqlite3 *db, const struct store_hold *hold);

@@ -37,6 +37,8 @@ struct snapshot_source;
 
 /* Pins the visible snapshot. DB_NOMEM. On error *out is NULL. */
 enum db_err snapshot_source_open(struct snapshot_source **out, struct store *s, struct errmsg *em);
+/* Makes a new source show the snapshot at lsn instead, which the caller holds (holds.h) until it closes the source. */
+void snapshot_source_go_back(struct snapshot_source *src, uint64_t lsn);
 void snapshot_source_close(struct snapshot_source *src); /* NULL is fine; before store_close() */
 const struct snapshot_header *snapshot_source_header(const struct snapshot_source *src);
 /* The verified image of pgno (1..db_size_pages), borrowed until the source is closed, moved or renewed. NULL: it is

@@ -26,7 +26,7 @@ static struct snapshot_header header_of(const struct change *c)
 }
 
 /* The record at the pinned LSN: its change is in the list, unless a checkpoint has reached just it. */
-static void fill_header(struct snapshot_source *src, uint64_t lsn)
+void snapshot_source_go_back(struct snapshot_source *src, uint64_t lsn)
 {
 	struct store *s = src->s;
 	const struct change *c;
@@ -61,7 +61,7 @@ enum db_err snapshot_source_open(struct snapshot_source **out, struct store *s, 
 	}
 	src->s = s;
 	pinned = snapshots_pin(&s->snapshots, src->pin);
-	fill_header(src, pinned.lsn);
+	snapshot_source_go_back(src, pinned.lsn);
 	*out = src;
 	return DB_OK;
 }

@@ -18,6 +18,8 @@ struct frontend;
  * cut_read() takes the snapshots, also in the partitions that this read does not need, unless they are away. Any
  * thread. NULL: memory is short. */
 struct cut *cut_create(struct frontend *f);
+/* The same for one request. It covers only the partitions that this request needs. */
+struct cut *cut_create_single(struct frontend *f);
 /* Lets the partitions release their snapshots, without waiting for them. Any thread. NULL is fine. */
 void cut_free(struct cut *cut);
 
@@ -32,5 +34,11 @@ void cut_free(struct cut *cut);
 enum query_outcome cut_read(struct cut *cut, struct query_conn *c, const struct query_request *request,
 			    const struct query_read_limits *limits, const struct query_sink *sink, uint64_t started_us,
 			    struct buf *out, struct query_error *error);
+
+/* For a backup: takes a cut whose snapshots all have one catalog, and describes it. The partitions keep it for some
+ * seconds, for GET /backup. A cluster that has never had a second partition takes no snapshot. if_first is for a
+ * caller that only wants the LSNs: the snapshots are not kept, and anything but partition 1 of a group is NOT_FOUND. */
+enum query_code cut_take_for_backup(struct frontend *f, struct query_conn *c, const struct query_read_limits *limits,
+				    bool if_first, struct buf *record, struct query_error *error);
 
 #endif

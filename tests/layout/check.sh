@@ -56,6 +56,7 @@ gateway                        common/feed master/replication master/writer repl
 gateway                        common/partition federation/partition
 gateway/partition              common/auth common/sql common/api common/store common/client common/http common/feed
 gateway/partition              common/partition common/query common/rows common/transaction federation/plan
+gateway/partition              common/query/functions
 gateway/partition              federation/schema federation federation/partition master/partition master/writer gateway
 master                         common/store common/query common/wire master/replication master/writer
 gateway/dialects               common/auth common/sql common/api common/http common/rows gateway master
@@ -68,7 +69,7 @@ node                           common/query/functions common/query/diagnostics c
 node                           common/feed gateway master node/health node/sinks
 node                           federation/partition
 node/backup                    common/api common/store common/archive common/http common/query/dump gateway/dialects
-node/backup                    node
+node/backup                    common/partition gateway gateway/partition node
 node/monitoring                common/auth common/api common/client common/http common/query common/query/diagnostics
 node/monitoring                common/wire common/archive common/partition gateway node node/backup
 node/routes                    common/http common/wire console gateway gateway/dialects node/health node node/backup
@@ -103,6 +104,8 @@ supervisor/commands            supervisor/cluster supervisor/process supervisor/
 supervisor/commands            common/api supervisor/daemon
 supervisor/commands/backup     common/auth common/store common/archive common/query/functions common/query
 supervisor/commands/backup     common/client supervisor/process supervisor/datadir supervisor/commands
+supervisor/commands            common/partition
+supervisor/commands/backup     common/bucket common/partition
 common/base/planted.h          tests/sim
 master/main.c                  node
 node/checkpointer.c            node/backup

@@ -5,6 +5,7 @@
 #include <unistd.h>
 
 #include "common/base/buf.h"
+#include "common/store/holds.h"
 #include "common/store/snapshot_copy.h"
 #include "tests/unit/common/store/store_fixture.h"
 
@@ -474,6 +475,39 @@ static void test_a_snapshot_replaces_a_store_and_the_log_goes_on(void)
 	CU_ASSERT(fixture_is_intact(p.replica.r));
 	CU_ASSERT(fixture_verifies(p.replica.s));
 	CU_ASSERT_EQUAL(VALUE(p.replica.r, "select sum(a) from t"), VALUE(p.master.w, "select sum(a) from t"));
+	pair_close(&p);
+}
+
+UNIT_TEST(a_hold_keeps_every_later_snapshot_readable)
+{
+	struct store_hold oldest, later;
+	struct snapshot_source *src;
+	struct store_holds *holds;
+	struct errmsg em = {0};
+	struct pair p;
+
+	pair_new(&p);
+	holds = store_holds_create(p.master.s);
+	SQL(p.master.w, "create table pad(v)");
+	fixture_commit(&p.master);
+	store_hold(holds, &oldest);
+	for (int i = 0; i < 4; i++) {
+		SQL(p.master.w, "insert into pad values (randomblob(9000))");
+		fixture_commit(&p.master);
+	}
+	fixture_checkpoint(&p.master);
+	CU_ASSERT(store_hold_at(holds, &later, oldest.snapshot.lsn + 2));
+	store_release(holds, &oldest);
+	fixture_checkpoint(&p.master);
+	store_read_at(p.master.r, &later);
+	UNIT_EQ(VALUE(p.master.r, "select sum(length(v || '') >= 0) from pad"), 2);
+	store_read_at(p.master.r, NULL);
+	UNIT_OK(snapshot_source_open(&src, p.master.s, &em), &em);
+	snapshot_source_go_back(src, later.snapshot.lsn);
+	UNIT_EQ(snapshot_source_header(src)->db_size_pages, later.snapshot.db_size_pages);
+	snapshot_source_close(src);
+	store_release(holds, &later);
+	store_holds_free(holds);
 	pair_close(&p);
 }
 
