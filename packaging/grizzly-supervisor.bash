@@ -30,7 +30,7 @@ _grizzly_supervisor()
 		mapfile -t COMPREPLY < <(compgen -W "$ids" -- "$cur")
 		return
 		;;
-	*:--replicas | *:--http-port | *:--name | *:--bind | *:--join | *:--peers | *:--last | *:--to-lsn | *:--to-time | *:--seconds)
+	*:--replicas | *:--http-port | *:--name | *:--bind | *:--join | *:--peers | *:--last | *:--to-lsn | *:--to-time | *:--seconds | *:--partition*)
 		return
 		;;
 	esac
@@ -49,9 +49,9 @@ _grizzly_supervisor()
 	switchover) options+=" --to" ;;
 	add-replica) options+=" --readonly" ;;
 	replicas | salvage) options+=" --json" ;;
-	backup) options+=" --to --node --offline --force --progress" ;;
-	restore) options+=" --from --archive --to-lsn --to-time --to-end --config --settings --replicas --http-port --name --bind --insecure --ca-file" ;;
-	archive) options+=" list verify backup --from --settings --json --if-needed" ;;
+	backup) options+=" --to --all-partitions --node --offline --force --progress" ;;
+	restore) options+=" --from --archive --to-lsn --to-time --to-end --partitions-at --partition --token-file --config --settings --replicas --http-port --name --bind --insecure --ca-file" ;;
+	archive) options+=" list verify backup cut --from --settings --json --if-needed" ;;
 	stop) options+=" --all" ;;
 	check-config) options+=" --config --settings" ;;
 	selftest) options+=" --seconds --replicas --json --keep" ;;

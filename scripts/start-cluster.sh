@@ -237,6 +237,8 @@ start_partitions() {
 	[ "$replicas" -le 8 ] || die "--partitions needs 10 ports for each partition, so at most 8 replicas"
 	options_named --bind --config --settings --ca-file --insecure --name
 	for ((k = 2; k <= partitions && $(wc -l <<<"$members") < partitions; k++)); do
+		# The file gives the partition a folder of its own below archive.url.
+		(umask 077 && mkdir -p "$data_dir/partition$k" && echo "$k" >"$data_dir/partition$k/partition")
 		address=$(start_partition "$data_dir/partition$k" "${named[@]}" --replicas "$replicas" \
 			--http-port $((${endpoint##*:} + 10 * (k - 1))) --token-file "$data_dir/token") ||
 			die "partition $k did not start"

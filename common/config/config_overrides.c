@@ -3,6 +3,7 @@
 
 #include <ctype.h>
 #include <errno.h>
+#include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -130,9 +131,43 @@ bool config_has_overrides(const struct cluster_config *c)
 	return c->settings_path[0] != '\0';
 }
 
-/* Names the sources if the settings do not go together. */
-static enum db_err check(const struct cluster_config *c, const char *path, struct errmsg *em)
+static void name_beside(char out[PATH_MAX], const char *path, const char *name)
 {
+	const char *slash = strrchr(path, '/');
+
+	snprintf(out, PATH_MAX, "%.*s%s", slash != NULL ? (int)(slash + 1 - path) : 0, path, name);
+}
+
+enum db_err config_read_partition(struct cluster_config *c, const char *path, struct errmsg *em)
+{
+	char name[PATH_MAX], folder[32], *url = c->archive.url;
+	size_t len = strlen(url);
+	struct json *number = NULL;
+	enum db_err err;
+
+	name_beside(name, path, CONFIG_PARTITION_PATH);
+	if (len == 0 || access(name, F_OK) != 0)
+		return DB_OK;
+	err = json_load(&number, name, em);
+	if (err == DB_OK && (json_type_of(number) != JSON_INTEGER || json_as_int(number) < 2))
+		err = errmsg_set(em, DB_INVALID, "\"%s\" must contain the number of a partition, from 2", name);
+	if (err == DB_OK) {
+		snprintf(folder, sizeof(folder), "/partition%" PRId64, json_as_int(number));
+		len -= url[len - 1] == '/';
+		url[len] = '\0';
+		if (strcmp(strrchr(url, '/'), folder) != 0 &&
+		    (size_t)snprintf(url + len, CONFIG_URL_MAX - len, "%s", folder) >= CONFIG_URL_MAX - len)
+			err = errmsg_set(em, DB_INVALID, "archive.url is too long to continue with %s", folder);
+	}
+	json_free(number);
+	return err;
+}
+
+/* Names the sources if the settings do not go together. */
+static enum db_err check(struct cluster_config *c, const char *path, struct errmsg *em)
+{
+	if (path != NULL && config_read_partition(c, path, em) != DB_OK)
+		return DB_INVALID;
 	if (config_check(c, em) == DB_OK)
 		return DB_OK;
 	errmsg_context(em, "%s%s", path != NULL ? path : "the defaults",
@@ -151,11 +186,10 @@ enum db_err config_load_overridden(struct cluster_config *c, const char *path, c
 
 enum db_err config_load(struct cluster_config *c, const char *path, struct errmsg *em)
 {
-	const char *slash = strrchr(path, '/');
 	char saved[PATH_MAX];
 	enum db_err err = config_read_file(c, path, CONFIG_FROM_FILE, em);
 
-	snprintf(saved, sizeof(saved), "%.*s" CONFIG_OVERRIDES_PATH, slash != NULL ? (int)(slash + 1 - path) : 0, path);
+	name_beside(saved, path, CONFIG_OVERRIDES_PATH);
 	if (err == DB_OK && access(saved, F_OK) == 0)
 		err = config_read_file(c, saved, CONFIG_FROM_SETTINGS, em);
 	return err == DB_OK ? check(c, path, em) : err;

@@ -10,6 +10,7 @@
 #include "common/config/config.h"
 
 #define CONFIG_OVERRIDES_PATH  "run/settings.json"
+#define CONFIG_PARTITION_PATH  "partition" /* a number above 1: archive.url continues with /partitionNUMBER */
 #define CONFIG_VARIABLE_PREFIX "GRIZZLY_SET_"
 #define CONFIG_WITH_OVERRIDES  "with --settings and GRIZZLY_SET_ variables" /* for messages */
 
@@ -26,6 +27,10 @@ enum db_err config_load_overridden(struct cluster_config *c, const char *path, c
  * "", the overrides saved in data_dir; the variables. data_dir may be NULL, and need not exist. */
 enum db_err config_load_for_command(struct cluster_config *c, const char *data_dir, const char *settings,
 				    struct errmsg *em);
+
+/* Applies the file CONFIG_PARTITION_PATH beside the file path, if there is one, so that the partitions of a group can
+ * share their settings. The functions that load settings call it. */
+enum db_err config_read_partition(struct cluster_config *c, const char *path, struct errmsg *em);
 
 bool config_has_overrides(const struct cluster_config *c);
 /* Saves the overrides of c in the current directory, or removes the saved ones if c has none. */

@@ -12,6 +12,10 @@
 #include "common/base/hex.h"
 #include "common/base/log.h"
 #include "common/base/thread.h"
+#include "common/partition/cut_record.h"
+#include "gateway/dialects/rqlite_request.h"
+#include "gateway/front_request.h"
+#include "gateway/partition/kept_cuts.h"
 #include "node/backup/archiver.h"
 #include "node/backup/backup_body.h"
 #include "node/env.h"
@@ -19,6 +23,7 @@
 struct transfer {
 	struct backups *owner;
 	LIST_ENTRY(transfer) listed; /* owner's list */
+	struct cut_view cut; /* of GET /backup?cut=ID */
 	struct snapshot_source *source;
 	struct http_stream *stream;
 	struct backup_form form;
@@ -52,6 +57,7 @@ static void delist(struct transfer *t)
 static void transfer_free(struct transfer *t)
 {
 	snapshot_source_close(t->source);
+	kept_cuts_return(t->owner->env->frontend->cuts, &t->cut);
 	backup_form_fini(&t->form);
 	free(t);
 }
@@ -133,6 +139,25 @@ static bool take_place(struct backups *b)
 	return taken;
 }
 
+/* One transfer uses a cut up. */
+static enum query_code go_to_cut(struct transfer *t, const struct http_request *req, struct query_error *error)
+{
+	enum query_code code = QUERY_OK;
+	struct buf text = {0};
+	struct txn_id id;
+
+	if (!rqlite_get_option(http_request_options(req), "cut", &text))
+		return QUERY_OK;
+	if (t->form.kind != BACKUP_PAGES || text.failed || !cut_id_parse(&id, (const char *)text.data))
+		code = query_error_set(error, QUERY_BAD_REQUEST, "\"cut\" takes an id from GET /backup/cut");
+	else if (kept_cuts_borrow(t->owner->env->frontend->cuts, id, 0, &t->cut, error) != QUERY_OK)
+		code = query_error_set(error, QUERY_GONE, "this node does not keep that cut; take another one");
+	else
+		snapshot_source_go_back(t->source, t->cut.hold.snapshot.lsn);
+	buf_fini(&text);
+	return code;
+}
+
 /* All but the thread. */
 static enum query_code prepare(struct transfer *t, struct http_request *req, struct query_error *error)
 {
@@ -142,7 +167,8 @@ static enum query_code prepare(struct transfer *t, struct http_request *req, str
 	if (snapshot_source_open(&t->source, t->owner->env->own.store, &em) != DB_OK)
 		return query_error_set(error, QUERY_INTERNAL, "%s", em.text);
 	if (backup_form_parse(&t->form, http_request_path(req), http_request_options(req),
-			      snapshot_source_header(t->source)->db_size_pages == 0, error) != QUERY_OK)
+			      snapshot_source_header(t->source)->db_size_pages == 0, error) != QUERY_OK ||
+	    go_to_cut(t, req, error) != QUERY_OK)
 		return error->code;
 	if (t->form.kind == BACKUP_PAGES)
 		add_headers(t->owner, req, t);

@@ -58,18 +58,22 @@ static const char usage_text[] =
     "      --json          as JSON\n"
     "  backup      copy the database to a file while the cluster runs\n"
     "      --to FILE       the file; FILE.json beside it describes it\n"
+    "      --all-partitions  every partition of the group, at one moment; --to is a directory or s3://BUCKET/PREFIX\n"
     "      --node ID       from this node (a replica that has everything, else the master)\n"
     "      --offline       from the files of nodes that do not run\n"
     "      --force         replace FILE\n"
     "      --progress      print the progress every second\n"
     "  restore     make a new cluster's data directory from a backup, any SQLite file or a bucket\n"
-    "      --from FILE     what to restore\n"
+    "      --from FILE     what to restore; a directory of backup --all-partitions restores the whole group\n"
     "      --from URL      s3://BUCKET/PREFIX[/CLUSTER]; to the end, unless --to-lsn or --to-time is given\n"
     "      --archive DIR   go on from FILE with the log archived in DIR, to\n"
     "      --to-lsn N      exactly this LSN, or\n"
     "      --to-time T     the last record not later than T (RFC 3339, or seconds since 1970), or\n"
     "      --to-end        the end of the archive\n"
-    "      --config, --replicas, --http-port, --name, --bind, --insecure, --ca-file, --settings as for run\n"
+    "      --partitions-at A,B,...  the new endpoints of all partitions; only the one of\n"
+    "      --partition K   is restored\n"
+    "      --config, --replicas, --http-port, --name, --bind, --insecure, --ca-file, --token-file, --settings as for "
+    "run\n"
     "  archive list    show the clusters and backups in a bucket; --data-dir may be left out\n"
     "      --from URL      s3://BUCKET/PREFIX[/CLUSTER] (archive.url)\n"
     "      --settings F    read archive.* from this file\n"
@@ -77,7 +81,9 @@ static const char usage_text[] =
     "  archive verify  restore the bucket into a scratch file and check it; takes --from and --settings\n"
     "  archive backup  upload a backup to archive.url now, verify it, and delete what has expired\n"
     "      --if-needed     only if the bucket has no proved backup that its log continues\n"
-    "  scrub       check every page and the kept log of this host's nodes, and repair them; exit code 1: damage remains\n"
+    "  archive cut     in partition 1: record a moment to which the group can be restored from archive.url\n"
+    "  scrub       check every page and the kept log of this host's nodes, and repair them; exit code 1: damage "
+    "remains\n"
     "  stop        end the nodes and the supervisor of this host\n"
     "      --all           of every host\n"
     "  restart nodeN|all|supervisor  restart it while the cluster serves, for example after an upgrade\n"
@@ -153,18 +159,31 @@ static enum exit_code backup_command(const struct arguments *a)
 					 .node = a->node,
 					 .force = a->force,
 					 .progress = a->progress,
-					 .offline = a->offline};
+					 .offline = a->offline,
+					 .all_partitions = a->all_partitions};
 
+	if (a->all_partitions && (a->node != NULL || a->offline))
+		return options_error(
+		    "--all-partitions asks each partition's running master, so it takes neither --node "
+		    "nor --offline",
+		    NULL);
 	return a->to == NULL ? options_error("--to is missing", NULL) : command_backup(&o);
 }
 
 static enum exit_code restore_command(const struct arguments *a)
 {
-	struct restore_options o = {
-	    .data_dir = a->data_dir, .from = a->from, .archive = a->archive, .goal = a->goal, .config = a->config};
+	struct restore_options o = {.data_dir = a->data_dir,
+				    .from = a->from,
+				    .archive = a->archive,
+				    .goal = a->goal,
+				    .config = a->config,
+				    .partitions_at = a->partitions_at,
+				    .partition = a->partition};
 
 	if (a->from == NULL)
 		return options_error("--from is missing", NULL);
+	if ((a->partitions_at != NULL) != (a->partition != 0))
+		return options_error("--partitions-at and --partition need each other", NULL);
 	o.from_bucket = strncmp(a->from, "s3://", 5) == 0;
 	if (a->goals == 0)
 		o.goal.until = REPLAY_TO_END;
@@ -204,6 +223,14 @@ static enum exit_code archive_backup_command(const struct arguments *a)
 {
 	const struct archive_options o = archive_options_of(a);
 
+	return command_archive_backup(&o);
+}
+
+static enum exit_code archive_cut_command(const struct arguments *a)
+{
+	struct archive_options o = archive_options_of(a);
+
+	o.only_cut = true;
 	return command_archive_backup(&o);
 }
 
@@ -313,15 +340,20 @@ static const struct command {
     {"add-replica", add_replica_command, NO_ADDRESS, {OPTION_READONLY}},
     {"remove-replica", remove_replica_command, NO_ADDRESS, {OPTION_NONE}},
     {"replicas", replicas_command, NULL, {OPTION_JSON}},
-    {"backup", backup_command, NULL, {OPTION_TO, OPTION_NODE, OPTION_OFFLINE, OPTION_FORCE, OPTION_PROGRESS}},
+    {"backup",
+     backup_command,
+     NULL,
+     {OPTION_TO, OPTION_NODE, OPTION_OFFLINE, OPTION_FORCE, OPTION_PROGRESS, OPTION_ALL_PARTITIONS}},
     {"restore",
      restore_command,
      NULL,
      {OPTION_FROM, OPTION_ARCHIVE, OPTION_TO_LSN, OPTION_TO_TIME, OPTION_TO_END, OPTION_CONFIG, OPTION_REPLICAS,
-      OPTION_HTTP_PORT, OPTION_NAME, OPTION_BIND, OPTION_INSECURE, OPTION_CA_FILE, OPTION_SETTINGS}},
+      OPTION_HTTP_PORT, OPTION_NAME, OPTION_BIND, OPTION_INSECURE, OPTION_CA_FILE, OPTION_SETTINGS, OPTION_TOKEN_FILE,
+      OPTION_PARTITIONS_AT, OPTION_PARTITION}},
     {"archive list", archive_list_command, NULL, {OPTION_FROM, OPTION_SETTINGS, OPTION_JSON}},
     {"archive verify", archive_verify_command, NULL, {OPTION_FROM, OPTION_SETTINGS}},
     {"archive backup", archive_backup_command, NULL, {OPTION_SETTINGS, OPTION_IF_NEEDED}},
+    {"archive cut", archive_cut_command, NULL, {OPTION_SETTINGS}},
     {"stop", stop_command, NULL, {OPTION_ALL}},
     {"restart", restart_command, NO_PART, {OPTION_NONE}},
     {"scrub", scrub_command, NULL, {OPTION_NONE}},

@@ -43,6 +43,7 @@ struct backup_options {
 	bool force;
 	bool progress; /* lines, also where stderr is no terminal */
 	bool offline;
+	bool all_partitions; /* `to` is a directory, or an s3:// URL */
 };
 
 struct restore_options {
@@ -52,6 +53,8 @@ struct restore_options {
 	const char *archive; /* NULL: the backup as it is */
 	struct replay_goal goal;
 	struct datadir_options config; /* of the new cluster */
+	const char *partitions_at;     /* NULL: a group is restored side by side */
+	unsigned partition;            /* with partitions_at: the one to restore */
 };
 
 struct archive_options {
@@ -59,6 +62,7 @@ struct archive_options {
 	const char *from;     /* NULL: archive.url */
 	const char *settings; /* "": not given */
 	bool json, if_needed;
+	bool only_cut; /* `archive cut` */
 };
 
 struct selftest_options {

@@ -11,6 +11,7 @@
 #include "common/config/bind.h"
 #include "common/base/clock.h"
 #include "common/base/time_text.h"
+#include "common/partition/claim.h"
 
 #define PORT_MAX     65535
 #define REPLICAS_MAX 30 /* beside the master: CONFIG_NODES_MAX in all */
@@ -32,6 +33,7 @@ static const struct {
     [OPTION_DATA_DIR] = {"data-dir", A_TEXT},
     [OPTION_ACCEPT_LOSS] = {"accept-loss", NULL},
     [OPTION_ALL] = {"all", NULL},
+    [OPTION_ALL_PARTITIONS] = {"all-partitions", NULL},
     [OPTION_ARCHIVE] = {"archive", A_TEXT},
     [OPTION_BIND] = {"bind", "an IPv4 or IPv6 address, or a name of this host"},
     [OPTION_BOOTSTRAP] = {"bootstrap", NULL},
@@ -52,6 +54,8 @@ static const struct {
     [OPTION_NAME] = {"name", "a host name of up to 253 letters, digits, dots, hyphens and underscores"},
     [OPTION_NODE] = {"node", A_TEXT},
     [OPTION_OFFLINE] = {"offline", NULL},
+    [OPTION_PARTITION] = {"partition", "a number from 1 to " RANGE_TO(PARTITIONS_MAX)},
+    [OPTION_PARTITIONS_AT] = {"partitions-at", "addresses as HOST:PORT, separated by commas"},
     [OPTION_PEERS] = {"peers", "hosts as NAME or NAME:PORT, separated by commas"},
     [OPTION_PROGRESS] = {"progress", NULL},
     [OPTION_READONLY] = {"readonly", NULL},
@@ -174,6 +178,10 @@ static bool take_value(struct arguments *a, enum option_id id, const char *value
 		return bind_take_name(a->name, sizeof(a->name), value);
 	case OPTION_NODE:
 		return parse_text(value, &a->node);
+	case OPTION_PARTITION:
+		return parse_number(value, 1, PARTITIONS_MAX, &a->partition);
+	case OPTION_PARTITIONS_AT:
+		return parse_text(value, &a->partitions_at);
 	case OPTION_PEERS:
 		return parse_text(value, &a->peers);
 	case OPTION_REPLICAS:
@@ -205,6 +213,7 @@ static void take_flag(struct arguments *a, enum option_id id)
 {
 	a->accept_loss |= id == OPTION_ACCEPT_LOSS;
 	a->all |= id == OPTION_ALL;
+	a->all_partitions |= id == OPTION_ALL_PARTITIONS;
 	a->bootstrap |= id == OPTION_BOOTSTRAP;
 	a->config.insecure |= id == OPTION_INSECURE;
 	a->config.joins |= id == OPTION_STANDBY;

@@ -18,6 +18,7 @@ enum option_id {
 	OPTION_DATA_DIR,
 	OPTION_ACCEPT_LOSS,
 	OPTION_ALL,
+	OPTION_ALL_PARTITIONS,
 	OPTION_ARCHIVE,
 	OPTION_BIND,
 	OPTION_BOOTSTRAP,
@@ -38,6 +39,8 @@ enum option_id {
 	OPTION_NAME,
 	OPTION_NODE,
 	OPTION_OFFLINE,
+	OPTION_PARTITION,
+	OPTION_PARTITIONS_AT,
 	OPTION_PEERS,
 	OPTION_PROGRESS,
 	OPTION_READONLY,
@@ -65,14 +68,17 @@ struct arguments {
 	char name[CONFIG_NAME_MAX];
 	bool accept_loss, all, bootstrap, daemon, follow, force, if_needed, json, keep, offline, progress, readonly,
 	    watch;
+	bool all_partitions;
 	const char *archive;
 	const char *from;
 	const char *join;
 	const char *node;
+	const char *partitions_at;
 	const char *peers;
 	const char *restore_from;
 	const char *to;
 	unsigned last;
+	unsigned partition;
 	unsigned seconds;
 	struct replay_goal goal;
 	unsigned goals; /* how many of --to-lsn, --to-time, --to-end */

@@ -15,6 +15,8 @@
 #define RETRY_MIN_MS ((uint64_t)1000)
 #define RETRY_MAX_MS ((uint64_t)3600000)
 #define KILL_WAIT_MS 1000
+#define CUT_EVERY_MS 3600000
+#define CUT_SOON_MS  60000 /* after a failure, and after a backup, which may have come just before ADD PARTITION */
 
 /* The pause doubles with each failure, because every attempt may transfer the whole database. */
 static void fail(struct rounds *r, const struct cluster_config *config, const char *why, uint64_t now_ms)
@@ -34,6 +36,12 @@ static void collect(struct rounds *r, const struct cluster_config *config, uint6
 	process_collect(&r->child, &code, &signal);
 	process_close(&r->child);
 	round_state_read(&state);
+	r->cut_ms = now_ms + (r->child_only_cuts && code == 0 ? CUT_EVERY_MS : CUT_SOON_MS);
+	if (r->child_only_cuts) {
+		if (code != 0)
+			log_error("archive cut failed: %s", code > 0 ? state.error : "see " LOG_PATH);
+		return;
+	}
 	r->checked_term = code >= 0 && state.done ? r->child_term : 0;
 	if (code != 0) {
 		fail(r, config, code > 0 && state.error[0] != '\0' ? state.error : "see " LOG_PATH, now_ms);
@@ -46,13 +54,14 @@ static void collect(struct rounds *r, const struct cluster_config *config, uint6
 static void start(struct rounds *r, const struct cluster_config *config, bool if_needed, uint64_t now_ms)
 {
 	char program[PATH_MAX];
-	const struct launch launch = {
-	    .program = program,
-	    .args = {"grizzly-supervisor", "archive", "backup", "--data-dir", ".", if_needed ? "--if-needed" : NULL},
-	    .log_path = LOG_PATH,
-	    .listen_fd = -1};
+	const struct launch launch = {.program = program,
+				      .args = {"grizzly-supervisor", "archive", r->child_only_cuts ? "cut" : "backup",
+					       "--data-dir", ".", if_needed ? "--if-needed" : NULL},
+				      .log_path = LOG_PATH,
+				      .listen_fd = -1};
 	struct errmsg em = {0};
 
+	r->cut_ms = now_ms + CUT_SOON_MS;
 	if (program_find(program, "grizzly-supervisor", &em) != DB_OK ||
 	    launcher_spawn(&launch, &r->child, &em) != DB_OK)
 		fail(r, config, em.text, now_ms);
@@ -70,10 +79,11 @@ static void start_if_due(struct rounds *r, const struct cluster_config *config, 
 	}
 	facts.log_bytes = master->archive.bytes - r->base_bytes;
 	due = known && plan_backup_is_due(&r->last, &facts, config->archive.backup_interval_ms, clock_wall_us());
-	if (now_ms < r->retry_ms || (known && !due && r->last.done && r->checked_term == term))
+	r->child_only_cuts = known && !due && r->last.done && r->checked_term == term;
+	if (now_ms < r->retry_ms || (r->child_only_cuts && now_ms < r->cut_ms))
 		return;
 	r->child_term = term;
-	start(r, config, !due, now_ms);
+	start(r, config, !due && !r->child_only_cuts, now_ms);
 }
 
 void rounds_tick(struct rounds *r, const struct cluster *cluster, const struct cluster_config *config, uint64_t now_ms)

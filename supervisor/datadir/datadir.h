@@ -8,6 +8,7 @@
  *   hosts.key        with several hosts: signs what their supervisors send each other (0600)
  *   addresses/       see common/config/address_book.h
  *   founded, outdated  see outdated.h
+ *   partition        see common/config/config_overrides.h
  *
  * The process works inside the directory from datadir_enter() on; all other paths of the supervisor are relative.
  */
@@ -52,6 +53,7 @@ struct datadir_options {
 	unsigned replicas;
 	unsigned http_port;
 	bool new_cluster; /* a "cluster" in config_path is replaced by a new one */
+	const uint8_t *cluster_id; /* the id of a new cluster; NULL: a random one */
 	bool insecure;
 	bool joins; /* --join or --standby: cluster.json has the cluster's settings, whatever config_path says */
 	char ca_file[PATH_MAX];    /* absolute, with node.pem and node.key beside it; "": not given */

@@ -32,11 +32,13 @@
 #include "common/file/textfile.h"
 #include "common/auth/token.h"
 
-static enum db_err random_cluster_id(uint8_t id[16], struct errmsg *em)
+static enum db_err new_cluster_id(uint8_t id[16], const struct datadir_options *o, struct errmsg *em)
 {
-	ssize_t n = getrandom(id, 16, 0);
-
-	return n == 16 ? DB_OK : errmsg_errno(em, errno, "cannot make a cluster id");
+	if (o->cluster_id != NULL) {
+		memcpy(id, o->cluster_id, 16);
+		return DB_OK;
+	}
+	return getrandom(id, 16, 0) == 16 ? DB_OK : errmsg_errno(em, errno, "cannot make a cluster id");
 }
 
 static bool is_zero(const uint8_t id[16])
@@ -192,11 +194,12 @@ static void insert_members(struct buf *out, const struct buf *text, const struct
 }
 
 /* Replaces the cluster id wherever it stands in text; all ids have the same length. */
-static enum db_err renew_cluster_id(struct buf *text, const struct cluster_config *c, struct errmsg *em)
+static enum db_err renew_cluster_id(struct buf *text, const struct cluster_config *c, const struct datadir_options *o,
+				    struct errmsg *em)
 {
 	char old[33], fresh[33];
 	uint8_t id[16];
-	enum db_err err = random_cluster_id(id, em);
+	enum db_err err = new_cluster_id(id, o, em);
 	size_t i;
 
 	hex_format(old, c->cluster_id, 16);
@@ -245,9 +248,9 @@ static enum db_err copy_given(struct cluster_config *c, const struct datadir_opt
 
 	err = read_given(c, &text, o, dir, em);
 	if (err == DB_OK && o->new_cluster && !is_zero(c->cluster_id))
-		err = renew_cluster_id(&text, c, em);
+		err = renew_cluster_id(&text, c, o, em);
 	if (err == DB_OK && is_zero(c->cluster_id)) {
-		err = random_cluster_id(id, em);
+		err = new_cluster_id(id, o, em);
 		put_cluster_id(&members, id);
 	}
 	if (err == DB_OK)
@@ -304,7 +307,7 @@ static enum db_err create_config(struct cluster_config *c, const struct datadir_
 	if (err == DB_OK)
 		err = take_options(c, o, em);
 	if (err == DB_OK)
-		err = random_cluster_id(c->cluster_id, em);
+		err = new_cluster_id(c->cluster_id, o, em);
 	c->name[0] = '\0'; /* store_name() adds it, once the start has not been refused */
 	config_put_new(&text, c);
 	if (text.failed)
@@ -331,6 +334,8 @@ static enum db_err compare_given(const struct cluster_config *c, const struct da
 	buf_fini(&text);
 	if (err == DB_OK)
 		err = config_override(&given, o->settings, em);
+	if (err == DB_OK)
+		err = config_read_partition(&given, DATADIR_CONFIG, em);
 	if (err != DB_OK)
 		return err;
 	if (!is_zero(given.cluster_id) && memcmp(given.cluster_id, c->cluster_id, sizeof(c->cluster_id)) != 0)

@@ -13,6 +13,7 @@
 #include "common/bucket/listing.h"
 #include "common/bucket/response.h"
 #include "common/bucket/signature.h"
+#include "common/partition/cut_record.h"
 #include "tests/fuzz/fuzz.h"
 
 #define SECRET "the-secret-key"
@@ -117,6 +118,24 @@ static void fuzz_catalog(const uint8_t *data, size_t size)
 	buf_fini(&text);
 }
 
+/* An accepted record of a group's backup says the same when it is written and read again. */
+static void fuzz_cut_record(const uint8_t *data, size_t size)
+{
+	struct cut_record r = {0}, again = {0};
+	struct buf text = {0};
+
+	buf_put(&text, data, size);
+	if (cut_record_parse(&r, &text, "input", NULL) == DB_OK) {
+		buf_clear(&text);
+		cut_record_put(&text, &r);
+		FUZZ_CHECK(cut_record_parse(&again, &text, "copy", NULL) == DB_OK && again.count == r.count);
+		FUZZ_CHECK(again.id.random == r.id.random && again.parts[r.count - 1].lsn == r.parts[r.count - 1].lsn);
+	}
+	cut_record_fini(&r);
+	cut_record_fini(&again);
+	buf_fini(&text);
+}
+
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
 	const char *text = (const char *)data;
@@ -125,6 +144,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 	fuzz_listing((struct xml){text, size});
 	fuzz_object(data, size);
 	fuzz_catalog(data, size);
+	fuzz_cut_record(data, size);
 	fuzz_error(data, size, 301);
 	fuzz_error(data, size, 400 + (long)(size % 5));
 	check_credentials(&c, credentials_parse_file(&c, text, size, NULL));

@@ -8,8 +8,10 @@ import threading
 ACCOUNTS, EACH = 50, 1000
 
 
-def open_bank(c):
+def open_bank(c, is_partitioned=False):
     c.ok("CREATE TABLE bank(id INTEGER PRIMARY KEY, balance INTEGER NOT NULL, pad BLOB)")
+    if is_partitioned:
+        c.ok("ALTER TABLE bank PARTITION BY (id)")
     c.ok("INSERT INTO bank WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n WHERE i < %d) "
          "SELECT i, %d, randomblob(3000) FROM n" % (ACCOUNTS, EACH))
 

@@ -1,6 +1,6 @@
 /*
  * backup.c - `grizzly-supervisor backup`: a consistent copy of the database in a file, from a running node, or with
- * --offline from the files of nodes that do not run.
+ * --offline from the files of nodes that do not run. group_backup.h does --all-partitions.
  *
  * Online it asks each node for its status, then the best one for GET /backup: a replica that has every record, to spare
  * the master, else the master. If the transfer breaks the next node is asked. The file is compared with the checksum in
@@ -9,6 +9,7 @@
  * Offline it takes the supervisor's lock, opens the most advanced store as the node would, and copies the same
  * snapshot.
  */
+#include <fcntl.h>
 #include <inttypes.h>
 #include <limits.h>
 #include <signal.h>
@@ -26,7 +27,9 @@
 #include "common/archive/backup_file.h"
 #include "supervisor/commands/commands.h"
 #include "supervisor/datadir/datadir.h"
+#include "supervisor/commands/backup/group_backup.h"
 #include "supervisor/commands/backup/online.h"
+#include "supervisor/commands/backup/partition_file.h"
 #include "common/base/time_text.h"
 
 #define TERMINAL_EVERY_MS 100u
@@ -40,8 +43,9 @@ struct progress {
 	uint64_t told_ms;
 };
 
-static void progress_show(struct progress *p, uint64_t done, uint64_t total, bool last)
+static void progress_show(void *arg, uint64_t done, uint64_t total, bool last)
 {
+	struct progress *p = arg;
 	uint64_t now_ms = clock_mono_ms();
 	unsigned percent = total == 0 ? 100 : (unsigned)(done * 100 / total);
 
@@ -275,6 +279,20 @@ static void print_result(const struct backup_info *info, const char *host, const
 	       host);
 }
 
+static void warn_of_partition(const char *path)
+{
+	const int fd = open(path, O_RDONLY | O_CLOEXEC);
+	struct partition_file file;
+
+	if (fd >= 0 && partition_file_read(&file, fd, NULL) == DB_OK && file.has_others)
+		fprintf(stderr,
+			"grizzly-supervisor: this file is only partition %u of a group, and cannot be restored by "
+			"itself; use --all-partitions\n",
+			file.self);
+	if (fd >= 0)
+		close(fd);
+}
+
 /* The clock may have run ahead when the last record was written; a backup must not be of the future. */
 static enum db_err finish(struct copy *o, struct errmsg *em)
 {
@@ -285,13 +303,33 @@ static enum db_err finish(struct copy *o, struct errmsg *em)
 	return backup_writer_finish(o->writer, &o->info, em);
 }
 
+static enum db_err back_up_cluster(const char *path, const struct backup_options *options, struct progress *progress,
+				   struct errmsg *em)
+{
+	struct copy o = {.progress = progress};
+	enum db_err err = backup_writer_create(&o.writer, path, options->force, em);
+
+	if (err == DB_OK)
+		err = options->offline ? back_up_offline(&o, options, em) : back_up_online(&o, options, em);
+	if (err == DB_OK)
+		err = finish(&o, em);
+	backup_writer_free(o.writer);
+	if (err == DB_OK) {
+		print_result(&o.info, o.host, path);
+		warn_of_partition(path);
+	}
+	return err;
+}
+
 enum exit_code command_backup(const struct backup_options *options)
 {
 	struct progress progress = {.terminal = isatty(STDERR_FILENO) && !options->progress,
 				    .lines = options->progress};
-	struct copy o = {.progress = &progress};
-	struct errmsg em = {0};
+	const bool to_bucket = strncmp(options->to, "s3://", 5) == 0;
 	char path[PATH_MAX];
+	const struct group_target group = {to_bucket ? options->to : path, to_bucket, options->force, progress_show,
+					   &progress};
+	struct errmsg em = {0};
 	enum exit_code code;
 	enum db_err err;
 
@@ -302,14 +340,9 @@ enum exit_code command_backup(const struct backup_options *options)
 	if (err == DB_OK)
 		err = datadir_enter(options->data_dir, false, &em);
 	if (err == DB_OK)
-		err = backup_writer_create(&o.writer, path, options->force, &em);
-	if (err == DB_OK)
-		err = options->offline ? back_up_offline(&o, options, &em) : back_up_online(&o, options, &em);
-	if (err == DB_OK)
-		err = finish(&o, &em);
-	backup_writer_free(o.writer);
-	if (err == DB_OK)
-		print_result(&o.info, o.host, path);
+		err = options->all_partitions ? group_backup(&group, &em)
+					      : back_up_cluster(path, options, &progress, &em);
+	progress_end(&progress);
 	code = command_report(err, &em);
 	return err == DB_UNAVAILABLE ? EXIT_UNREACHABLE : code;
 }

@@ -117,11 +117,14 @@ enum db_err bucket_source_read(struct bucket_source *s, bool all, struct errmsg 
 
 /* ---- restoring */
 
-static enum db_err choose_cluster(struct bucket_source *s, struct catalog **out, struct errmsg *em)
+enum db_err bucket_source_choose(struct bucket_source *s, struct catalog **out, struct errmsg *em)
 {
 	char id[33], list[ERRMSG_TEXT_MAX] = "";
 	size_t current = 0;
+	enum db_err err = bucket_source_read(s, false, em);
 
+	if (err != DB_OK)
+		return err;
 	for (size_t i = 0; i < s->count; i++) {
 		struct catalog *c = &s->clusters[i];
 		size_t len = strlen(list);
@@ -229,9 +232,7 @@ enum db_err bucket_source_restore(struct bucket_source *s, const struct replay_g
 	enum db_err err = object_keys_load(&keys, s->config->archive.key_file, em);
 
 	if (err == DB_OK)
-		err = bucket_source_read(s, false, em);
-	if (err == DB_OK)
-		err = choose_cluster(s, &c, em);
+		err = bucket_source_choose(s, &c, em);
 	if (err != DB_OK)
 		return err;
 	log.cluster_id = memcpy(origin->cluster_id, c->cluster_id, sizeof(c->cluster_id));

@@ -14,6 +14,7 @@
 #include "common/base/log.h"
 #include "common/file/dirs.h"
 #include "common/file/textfile.h"
+#include "supervisor/commands/backup/group_restore.h"
 #include "supervisor/commands/backup/restore_nodes.h"
 #include "supervisor/commands/commands.h"
 #include "supervisor/commands/standby.h"
@@ -39,6 +40,8 @@ static enum db_err restore(const struct cluster_config *config, struct bucket_so
 	struct restore_source source = {.fd = -1};
 	enum db_err err = restore_source_download(&source, from, &(struct replay_goal){.until = REPLAY_TO_END}, em);
 
+	if (err == DB_OK)
+		err = group_restore_adopt_whole(&source, config, em);
 	if (err == DB_OK)
 		err = textfile_write(DATADIR_UNFINISHED, &(struct buf){0}, NULL, em);
 	if (err == DB_OK)

@@ -134,8 +134,10 @@ static bool read_number(uint64_t *out, const struct http_transfer *t, const char
 /* Returns false if a header is missing. */
 static bool read_info(struct backup_info *info, const struct http_transfer *t)
 {
-	const char *id = http_transfer_header(t, "Grizzly-Cluster");
+	const char *id = http_transfer_header(t, "Grizzly-Cluster"), *node = http_transfer_header(t, "Grizzly-Node");
 
+	if (node != NULL)
+		snprintf(info->node, sizeof(info->node), "%s", node);
 	return id != NULL && hex_parse(info->cluster_id, sizeof(info->cluster_id), id) &&
 	       read_number(&info->pos.lsn, t, "Grizzly-Lsn", 10) &&
 	       read_number(&info->pos.term, t, "Grizzly-Term", 10) &&
@@ -159,10 +161,11 @@ enum db_err online_fetch(const struct online *o, const struct online_source *s, 
 			 online_bytes_fn *take, void *arg, struct errmsg *em)
 {
 	struct download d = {.info = info, .take = take, .arg = arg};
+	char path[sizeof("/backup?cut=") + sizeof(s->cut)];
 	const struct fetch f = {
-	    .address = s->address, .path = "/backup", .token = o->token, .tls = &o->tls, .on_body = on_body, .arg = &d};
+	    .address = s->address, .path = path, .token = o->token, .tls = &o->tls, .on_body = on_body, .arg = &d};
 
 	memset(info, 0, sizeof(*info));
-	memcpy(info->node, s->id, sizeof(info->node));
+	snprintf(path, sizeof(path), "/backup%s%s", s->cut[0] != '\0' ? "?cut=" : "", s->cut);
 	return fetch_get(&f, em);
 }

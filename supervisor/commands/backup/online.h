@@ -9,11 +9,13 @@
 #include "common/archive/backup_file.h"
 #include "common/client/client_tls.h"
 #include "common/config/members.h"
+#include "common/partition/cut_record.h"
 
 struct online_source {
 	char id[BACKUP_NODE_MAX];
 	char address[CONFIG_ADDRESS_MAX];
 	char host[MEMBERS_HOST_MAX]; /* "": the members name no hosts */
+	char cut[CUT_ID_TEXT_MAX];   /* of a group's backup; "": the node sends what it shows now */
 	bool near;                   /* on this host */
 	bool replica;
 	bool whole; /* the master, or a replica with every record of its master */

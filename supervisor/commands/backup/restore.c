@@ -4,7 +4,8 @@
  *
  * Everything is made in "<D>.restoring" and renamed to D as the last step: D is a whole data directory or not there.
  * Where D cannot be replaced (a mount point, the service's own directory) everything is made in "D/restoring" and moved
- * up: until that has ended no cluster starts in D.
+ * up: until that has ended no cluster starts in D. The other partitions of a group are made in subdirectories of that
+ * working directory, so they appear together with the first.
  */
 #include <dirent.h>
 #include <errno.h>
@@ -18,10 +19,16 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "common/base/hex.h"
 #include "common/base/log.h"
+#include "common/config/config_hosts.h"
+#include "common/config/config_key.h"
+#include "common/config/config_overrides.h"
+#include "common/file/textfile.h"
 #include "common/file/owner.h"
 #include "common/file/dirs.h"
 #include "supervisor/commands/commands.h"
+#include "supervisor/commands/backup/group_restore.h"
 #include "supervisor/commands/backup/restore_nodes.h"
 #include "common/base/time_text.h"
 #include "supervisor/process/procfs.h"
@@ -37,6 +44,8 @@ struct restore {
 	int original_dir;
 	char original_path[PATH_MAX];
 	struct cluster_config config;
+	struct group_restore group;
+	struct buf results; /* the lines to print at the end */
 };
 
 /* ---- the directory */
@@ -48,13 +57,22 @@ static bool is_furniture(const char *name)
 	       strcmp(name, "lost+found") == 0;
 }
 
+/* "partition", with or without a number. */
+static bool is_of_partition(const char *name)
+{
+	const size_t len = strlen(CONFIG_PARTITION_PATH);
+
+	return strncmp(name, CONFIG_PARTITION_PATH, len) == 0 && name[len + strspn(name + len, "0123456789")] == '\0';
+}
+
 /* Entries that may be removed: the run/ of a cluster that ended, and, if a restore was interrupted, what it had moved
  * up. */
 static bool is_left_over(const char *name, bool interrupted)
 {
 	return strcmp(name, DATADIR_RUN) == 0 ||
 	       (interrupted && (strncmp(name, "node", 4) == 0 || strcmp(name, DATADIR_TERM) == 0 ||
-				strcmp(name, DATADIR_ORIGIN) == 0));
+				strcmp(name, DATADIR_ORIGIN) == 0 || strcmp(name, DATADIR_TOKEN) == 0 ||
+				is_of_partition(name)));
 }
 
 /* Whether a directory beside D can be renamed to D: not if D is a mount point or a link, nor if we may not write to the
@@ -165,8 +183,6 @@ static enum db_err resolve(struct restore *r, struct errmsg *em)
 	return DB_OK;
 }
 
-/* ---- the command */
-
 /* Everything goes from D/restoring to D; cluster.json last, for until then a start is refused. */
 static enum db_err move_up(const struct restore *r, struct errmsg *em)
 {
@@ -191,10 +207,6 @@ static enum db_err move_up(const struct restore *r, struct errmsg *em)
 
 static enum db_err put_in_place(struct restore *r, struct errmsg *em)
 {
-	enum db_err err = restore_source_close(&r->source, em);
-
-	if (err != DB_OK)
-		return err;
 	if (fsync(r->dir_fd) != 0)
 		return errmsg_errno(em, errno, "cannot sync \"%s\"", r->working);
 	if (r->inside)
@@ -203,6 +215,8 @@ static enum db_err put_in_place(struct restore *r, struct errmsg *em)
 		return errmsg_errno(em, errno, "cannot rename \"%s\" to \"%s\"", r->working, r->dir);
 	return dirs_sync_parent(r->dir, em);
 }
+
+/* ---- one cluster */
 
 static enum db_err read_file(struct restore *r, struct errmsg *em)
 {
@@ -225,10 +239,11 @@ static enum db_err resolve_setting(const struct restore *r, char path[CONFIG_PAT
 	return errmsg_set(em, DB_INVALID, "the absolute path of \"%s\" is too long", relative);
 }
 
-static enum db_err read_bucket(struct restore *r, struct errmsg *em)
+/* Finds the cut of a group if goal is NULL, and otherwise downloads the database. */
+static enum db_err read_bucket(struct restore *r, const char *url, const struct replay_goal *goal, struct errmsg *em)
 {
 	struct cluster_config config = r->config;
-	struct bucket_source from = {.config = &config, .url = r->options->from};
+	struct bucket_source from = {.config = &config, .url = url};
 	enum db_err err = resolve_setting(r, config.archive.key_file, em);
 
 	if (err == DB_OK)
@@ -238,10 +253,166 @@ static enum db_err read_bucket(struct restore *r, struct errmsg *em)
 	if (err == DB_OK)
 		err = bucket_source_open(&from, em);
 	if (err == DB_OK)
-		err = restore_source_download(&r->source, &from, &r->options->goal, em);
+		err = goal != NULL ? restore_source_download(&r->source, &from, goal, em)
+				   : group_restore_find_archives(&r->group, &from, &r->options->goal, em);
 	bucket_source_close(&from);
 	return err;
 }
+
+/* Makes the nodes in the current directory from r->source. folder: where that directory will be below D. */
+static enum db_err write_cluster(struct restore *r, const char *folder, struct errmsg *em)
+{
+	const unsigned nodes = config_node_count(&r->config);
+	char time[TIME_TEXT_MAX];
+	enum db_err err = owner_act(DATADIR_ROSTER, em);
+
+	if (err == DB_OK)
+		err = restore_nodes(&r->source, &r->config, em);
+	time_text_put(r->source.info.time_us, time);
+	buf_printf(&r->results, "restored lsn=%" PRIu64 " time=%s (%" PRIu64 " bytes) for %u node%s in %s%s\n",
+		   r->source.info.pos.lsn, time, (uint64_t)r->source.db_size_pages * WAL_PAGE_SIZE, nodes,
+		   nodes == 1 ? "" : "s", r->dir, folder);
+	return err == DB_OK ? restore_source_close(&r->source, em) : err;
+}
+
+static enum db_err restore_whole(struct restore *r, struct errmsg *em)
+{
+	const struct restore_options *o = r->options;
+	enum db_err err;
+
+	if (r->group.cut.count == 1 && !o->from_bucket)
+		group_store_place(r->source.path, r->group.root, r->group.cut.parts[0].number);
+	err = o->from_bucket ? read_bucket(r, o->from, &o->goal, em) : read_file(r, em);
+	if (err == DB_OK)
+		err = group_restore_adopt_whole(&r->source, &r->config, em);
+	if (err == DB_OK && o->partitions_at != NULL)
+		return errmsg_set(em, DB_INVALID, "--partitions-at needs the backup of a group of several partitions");
+	return err == DB_OK ? write_cluster(r, "", em) : err;
+}
+
+/* ---- a group of partitions */
+
+static enum db_err restore_partition(struct restore *r, unsigned index, const char *folder, struct errmsg *em)
+{
+	const struct cut_part *part = &r->group.cut.parts[index];
+	const struct replay_goal goal = {.until = REPLAY_TO_LSN, .lsn = part->lsn};
+	char *path = r->source.path, cluster[33];
+	struct buf number = {0};
+	enum db_err err;
+
+	buf_printf(&number, "%u\n", part->number);
+	err = part->number > 1 ? textfile_write(CONFIG_PARTITION_PATH, &number, NULL, em) : DB_OK;
+	buf_fini(&number);
+	owner_return();
+	r->source = (struct restore_source){.fd = -1, .extensions = &r->config.sql.extensions};
+	group_store_place(path, r->group.root, part->number);
+	hex_format(cluster, part->cluster_id, sizeof(part->cluster_id));
+	if (r->options->from_bucket)
+		snprintf(path + strlen(path), PATH_MAX - strlen(path), "/%s", cluster);
+	if (err == DB_OK)
+		err = r->options->from_bucket ? read_bucket(r, path, &goal, em) : read_file(r, em);
+	if (err == DB_OK)
+		err = group_restore_adopt(&r->group, index, &r->source, em);
+	if (err == DB_OK)
+		err = write_cluster(r, folder, em);
+	if (err != DB_OK)
+		errmsg_context(em, "partition %u", part->number);
+	return err;
+}
+
+/* It gets the token and the cluster.json of partition 1, with its own id and ports. */
+static enum db_err restore_beside_first(struct restore *r, unsigned index, struct errmsg *em)
+{
+	const struct cut_part *part = &r->group.layout.parts[index];
+	const unsigned offset = GROUP_PORT_STEP * (part->number - 1);
+	struct cluster_config config;
+	struct buf text = {0};
+	struct json *json;
+	char folder[32];
+	enum db_err err;
+
+	snprintf(folder, sizeof(folder), "/partition%u", part->number);
+	config_init(&config);
+	err = config_read_file(&config, DATADIR_CONFIG, CONFIG_FROM_FILE, em);
+	memcpy(config.cluster_id, part->cluster_id, sizeof(config.cluster_id));
+	config.http_port = r->config.http_port + offset;
+	config.http_read_port += config.http_read_port != 0 ? offset : 0;
+	json = config_changed(&config);
+	json_write_indented(&text, json);
+	json_free(json);
+	buf_put_u8(&text, '\n');
+	if (err == DB_OK)
+		err = config_check(&config, em);
+	if (err == DB_OK)
+		err = datadir_enter(folder + 1, true, em);
+	if (err == DB_OK)
+		err = textfile_write(DATADIR_CONFIG, &text, NULL, em);
+	buf_fini(&text);
+	if (err == DB_OK)
+		err = dirs_copy_file("..", ".", DATADIR_TOKEN, em);
+	memcpy(r->config.cluster_id, part->cluster_id, sizeof(r->config.cluster_id));
+	if (err == DB_OK)
+		err = restore_partition(r, index, folder, em);
+	if (err == DB_OK)
+		err = dirs_sync(".", em);
+	return err == DB_OK ? datadir_enter("..", false, em) : err;
+}
+
+static enum db_err restore_side_by_side(struct restore *r, struct errmsg *em)
+{
+	enum db_err err = group_restore_place_here(&r->group, &r->config, em);
+
+	if (err == DB_OK)
+		err = datadir_token(&r->config, &r->options->config, em);
+	if (err == DB_OK)
+		err = restore_partition(r, 0, "", em);
+	for (unsigned i = 1; i < r->group.cut.count && err == DB_OK; i++)
+		err = restore_beside_first(r, i, em);
+	return err;
+}
+
+/* The settings were needed to find the cut, and are now written again with the id that follows from it. */
+static enum db_err restore_one_of_group(struct restore *r, struct datadir_options *options, struct errmsg *em)
+{
+	const struct cut_part *part = r->group.layout.parts;
+	enum db_err err = group_restore_place_at(&r->group, r->options->partitions_at, em);
+
+	if (err != DB_OK)
+		return err;
+	while (part->number != r->options->partition)
+		if (++part == r->group.layout.parts + r->group.layout.count)
+			return errmsg_set(em, DB_INVALID, "the backup has no partition %u", r->options->partition);
+	options->cluster_id = part->cluster_id;
+	if (!options->has_http_port && options->config_path == NULL) {
+		options->has_http_port = true;
+		options->http_port = (unsigned)strtoul(strrchr(part->addresses, ':') + 1, NULL, 10);
+	}
+	err = dirs_remove(DATADIR_CONFIG, em);
+	if (err == DB_OK)
+		err = datadir_config(&r->config, options, r->original_dir, em);
+	return err == DB_OK ? restore_partition(r, (unsigned)(part - r->group.layout.parts), "", em) : err;
+}
+
+static enum db_err restore_group(struct restore *r, struct datadir_options *options, struct errmsg *em)
+{
+	char time[TIME_TEXT_MAX];
+	enum db_err err = owner_act(DATADIR_ROSTER, em);
+
+	if (r->options->archive != NULL)
+		return errmsg_set(em, DB_INVALID,
+				  "a group of partitions is restored only to the moment of a backup, because each "
+				  "partition's archive ends at another one; leave out --archive");
+	time_text_put(r->group.cut.time_us, time);
+	buf_printf(&r->results, "the backup has %u partitions, as of time=%s\n", r->group.cut.count, time);
+	if (r->options->partitions_at != NULL)
+		buf_puts(&r->results, "restore all of them with the same --partitions-at and token; a partition must "
+				      "never be restored alone into a group that has run\n");
+	if (err != DB_OK)
+		return err;
+	return r->options->partitions_at != NULL ? restore_one_of_group(r, options, em) : restore_side_by_side(r, em);
+}
+
+/* ---- the command */
 
 static enum db_err make_datadir(struct restore *r, struct errmsg *em)
 {
@@ -254,14 +425,15 @@ static enum db_err make_datadir(struct restore *r, struct errmsg *em)
 		err = make_working(r, em);
 	if (err == DB_OK)
 		err = datadir_config(&r->config, &options, r->original_dir, em);
+	if (err == DB_OK && options.token_file[0] != '\0')
+		err = datadir_renew_token(&options, em);
 	owner_return(); /* what it is made from may be root's */
 	r->source.extensions = &r->config.sql.extensions;
 	if (err == DB_OK)
-		err = r->options->from_bucket ? read_bucket(r, em) : read_file(r, em);
+		err = r->options->from_bucket ? read_bucket(r, r->options->from, NULL, em)
+					      : group_restore_find_files(&r->group, r->source.path, em);
 	if (err == DB_OK)
-		err = owner_act(DATADIR_ROSTER, em);
-	if (err == DB_OK)
-		err = restore_nodes(&r->source, &r->config, em);
+		err = r->group.cut.count > 1 ? restore_group(r, &options, em) : restore_whole(r, em);
 	return err == DB_OK ? put_in_place(r, em) : err;
 }
 
@@ -277,16 +449,6 @@ static void clean_up(struct restore *r, bool made)
 		close(r->dir_fd);
 	if (r->original_dir >= 0)
 		close(r->original_dir);
-}
-
-static void print_result(const struct restore *r)
-{
-	char time[TIME_TEXT_MAX];
-
-	time_text_put(r->source.info.time_us, time);
-	printf("restored lsn=%" PRIu64 " time=%s (%" PRIu64 " bytes) for %u node%s in %s\n", r->source.info.pos.lsn,
-	       time, (uint64_t)r->source.db_size_pages * WAL_PAGE_SIZE, config_node_count(&r->config),
-	       config_node_count(&r->config) == 1 ? "" : "s", r->dir);
 }
 
 enum exit_code command_restore(const struct restore_options *options)
@@ -308,8 +470,10 @@ enum exit_code command_restore(const struct restore_options *options)
 	if (err == DB_OK)
 		err = make_datadir(r, &em);
 	clean_up(r, err == DB_OK);
-	if (err == DB_OK)
-		print_result(r);
+	if (err == DB_OK && !r->results.failed)
+		fwrite(r->results.data, 1, r->results.len, stdout);
+	buf_fini(&r->results);
+	group_restore_fini(&r->group);
 	free(r);
 	return command_report(err, &em);
 }

@@ -145,8 +145,7 @@ static enum db_err take_foreign(struct restore_source *s, bool fits, struct errm
 	return s->fd >= 0 ? DB_OK : errmsg_errno(em, errno, "cannot open \"%s\"", WORK_FILE);
 }
 
-/* Reads the size and checksum of the database. */
-static enum db_err measure(struct restore_source *s, struct errmsg *em)
+enum db_err restore_source_measure(struct restore_source *s, struct errmsg *em)
 {
 	struct stat st;
 
@@ -186,7 +185,7 @@ enum db_err restore_source_open(struct restore_source *s, struct errmsg *em)
 	if (err == DB_OK && !s->is_backup)
 		err = take_foreign(s, fits, em);
 	if (err == DB_OK)
-		err = measure(s, em);
+		err = restore_source_measure(s, em);
 	if (err == DB_OK && s->is_backup)
 		err = check_backup(s, em);
 	return err;
@@ -203,11 +202,14 @@ static enum db_err copy_piece(void *arg, uint32_t first_pgno, const uint8_t *pag
 	return DB_OK;
 }
 
-static enum db_err copy_to_work(struct restore_source *s, struct errmsg *em)
+enum db_err restore_source_make_writable(struct restore_source *s, struct errmsg *em)
 {
-	int fd = open(WORK_FILE, O_RDWR | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
 	enum db_err err;
+	int fd;
 
+	if ((fcntl(s->fd, F_GETFL) & O_ACCMODE) == O_RDWR)
+		return DB_OK;
+	fd = open(WORK_FILE, O_RDWR | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
 	if (fd < 0)
 		return errmsg_errno(em, errno, "cannot create a copy of \"%s\"", s->path);
 	err = restore_source_pages(s, copy_piece, &fd, em);
@@ -234,7 +236,7 @@ enum db_err restore_source_replay(struct restore_source *s, const char *archive,
 	if (!s->is_backup)
 		return errmsg_set(em, DB_INVALID, "\"%s.json\" is missing: it says which archived records come next",
 				  s->path);
-	err = copy_to_work(s, em);
+	err = restore_source_make_writable(s, em);
 	if (err != DB_OK)
 		return err;
 	state = replay_state_of(&s->info, s->fd);

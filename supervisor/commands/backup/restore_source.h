@@ -36,6 +36,10 @@ enum db_err restore_source_replay(struct restore_source *s, const char *archive,
 enum db_err restore_source_download(struct restore_source *s, struct bucket_source *from,
 				    const struct replay_goal *goal, struct errmsg *em);
 
+/* Replaces the original file by a copy. After a change to s->fd, the second function updates the size and checksum. */
+enum db_err restore_source_make_writable(struct restore_source *s, struct errmsg *em);
+enum db_err restore_source_measure(struct restore_source *s, struct errmsg *em);
+
 /* Pages first_pgno to first_pgno + count - 1. */
 typedef enum db_err (*restore_pages_fn)(void *arg, uint32_t first_pgno, const uint8_t *pages, uint32_t count,
 					struct errmsg *em);

@@ -2,7 +2,8 @@
  * round.c - `grizzly-supervisor archive backup`: one round of uploading a backup, verifying it, and deleting old ones.
  *
  * The supervisor runs it when a backup is due (supervisor/daemon/rounds.h). It may be killed at any point: a backup
- * exists only once its description is stored, and nothing is deleted unless the verification has succeeded.
+ * exists only once its description is stored, and nothing is deleted unless the verification has succeeded. In
+ * partition 1 of a group the round ends by recording a cut, which is all that `archive cut` does.
  */
 #include <errno.h>
 #include <fcntl.h>
@@ -28,12 +29,13 @@
 #include "common/file/owner.h"
 #include "common/store/scratch.h"
 #include "supervisor/commands/backup/bucket_source.h"
-#include "supervisor/commands/backup/online.h"
+#include "supervisor/commands/backup/bucket_upload.h"
+#include "supervisor/commands/backup/group_backup.h"
 #include "supervisor/commands/commands.h"
 
 #define LOCK_PATH       "run/backups.lock"
 #define NICENESS        10
-#define STALL_MS        30000u /* a node aborts GET /backup if its client reads nothing for so long */
+#define CUT_FAILED      "cannot record a cut of the group"
 #define POLL_MS         20
 #define ARCHIVE_WAIT_MS 60000u
 #define REPLAY_BYTES    ((uint64_t)64 << 20) /* the scratch space of bucket_replay() */
@@ -45,8 +47,6 @@ struct round {
 	struct online online;
 	struct online_source *master; /* in online; NULL: it was not needed yet */
 	struct catalog_backup made;   /* the new backup, as the master's response describes it */
-	struct pieces *upload;
-	uint64_t stalled_ms; /* the longest wait for the store during the upload */
 	struct round_state state;
 };
 
@@ -62,78 +62,12 @@ static enum db_err find_master(struct round *r, struct errmsg *em)
 
 /* ---- uploading */
 
-static enum db_err take_bytes(void *arg, const void *bytes, size_t len, struct errmsg *em)
-{
-	const uint64_t began_ms = clock_mono_ms();
-	struct round *r = arg;
-	enum db_err err;
-	uint64_t ms;
-
-	if (memcmp(r->made.info.cluster_id, r->config.cluster_id, sizeof(r->config.cluster_id)) != 0)
-		return errmsg_set(em, DB_INVALID, "the node at %s belongs to another cluster", r->master->address);
-	if (r->upload == NULL)
-		r->upload = pieces_create(r->catalog.bucket, &r->keys, &r->made.info);
-	if (r->upload == NULL)
-		return errmsg_set(em, DB_NOMEM, "out of memory");
-	err = pieces_upload(r->upload, bytes, len, em);
-	ms = clock_mono_ms() - began_ms;
-	r->stalled_ms = MAX(r->stalled_ms, ms);
-	return err;
-}
-
-/* Only the restored host has the file. The other hosts take the origin from an earlier backup. */
-static enum db_err find_origin(struct round *r, struct errmsg *em)
-{
-	struct json *json = NULL;
-	bool known = json_load(&json, DATADIR_ORIGIN, NULL) == DB_OK && catalog_origin_parse(&r->made.origin, json);
-
-	json_free(json);
-	for (size_t i = r->catalog.backups.count; i > 0 && !known; i--) {
-		struct catalog_backup *b = &r->catalog.backups.items[i - 1];
-		enum db_err err = catalog_load(&r->catalog, b, em);
-
-		if (err == DB_UNAVAILABLE) /* a damaged description must not prevent new backups */
-			return err;
-		r->made.origin = b->origin;
-		known = err == DB_OK;
-	}
-	return DB_OK;
-}
-
-static enum db_err put_object(const struct round *r, const struct catalog_backup *b, const char *ending,
-			      const struct buf *text, struct errmsg *em)
-{
-	char name[OBJECT_NAME_MAX];
-
-	catalog_name(&b->info, ending, name);
-	if (text->failed)
-		return errmsg_set(em, DB_NOMEM, "out of memory");
-	return bucket_put(r->catalog.bucket, name, text->data, text->len, em);
-}
-
 static enum db_err upload(struct round *r, struct errmsg *em)
 {
-	struct buf text = {0};
-	enum db_err err = find_origin(r, em);
+	enum db_err err = find_master(r, em);
 
-	if (err == DB_OK)
-		err = find_master(r, em);
-	if (err == DB_OK)
-		err = online_fetch(&r->online, r->master, &r->made.info, take_bytes, r, em);
-	if (err == DB_CLOSED && r->stalled_ms >= STALL_MS)
-		errmsg_context(em, "the store is too slow: the master gave up while a piece took %" PRIu64 " s",
-			       r->stalled_ms / 1000);
-	if (err == DB_OK)
-		err = pieces_finish_upload(r->upload, em);
-	pieces_free(r->upload);
-	if (err != DB_OK)
-		return err;
-	r->made.created_us = clock_wall_us();
-	r->made.info.time_us = MIN(r->made.info.time_us, r->made.created_us); /* the clock may have been ahead */
-	catalog_encode(&text, &r->made);
-	err = put_object(r, &r->made, ".json", &text, em);
-	buf_fini(&text);
-	return err == DB_OK ? catalog_list(&r->catalog, em) : err;
+	bucket_upload_read_origin(&r->made.origin);
+	return err == DB_OK ? bucket_upload(&r->catalog, &r->keys, &r->online, r->master, &r->made, em) : err;
 }
 
 /* Returns the new backup as the store lists it. NULL: the listing lacks it. */
@@ -232,7 +166,7 @@ static enum db_err verify(struct round *r, struct catalog_backup *b, struct errm
 		return err;
 	time_text_put(clock_wall_us(), time);
 	buf_printf(&text, "%s\n", time);
-	err = put_object(r, b, ".proved", &text, em);
+	err = bucket_upload_text(&r->catalog, b, ".proved", &text, em);
 	buf_fini(&text);
 	b->proved |= err == DB_OK;
 	r->state.done = err == DB_OK;
@@ -333,7 +267,18 @@ static enum db_err prepare(struct round *r, const struct archive_options *o, int
 	return err;
 }
 
-static enum db_err run(struct round *r, bool if_needed, struct errmsg *em)
+static enum db_err record_cut(struct round *r, struct errmsg *em)
+{
+	enum db_err err = group_record_cut(&r->config, em);
+
+	if (strncmp(r->state.error, CUT_FAILED, strlen(CUT_FAILED)) == 0)
+		r->state.error[0] = '\0';
+	if (err != DB_OK)
+		errmsg_context(em, CUT_FAILED);
+	return err;
+}
+
+static enum db_err run(struct round *r, const struct archive_options *o, struct errmsg *em)
 {
 	const struct bucket_options options = archive_bucket_options(&r->config);
 	struct errmsg write_em = {0};
@@ -343,8 +288,10 @@ static enum db_err run(struct round *r, bool if_needed, struct errmsg *em)
 	memcpy(r->catalog.cluster_id, r->config.cluster_id, sizeof(r->config.cluster_id));
 	if (err == DB_OK)
 		err = bucket_open(&r->catalog.bucket, &options, em);
+	if (err == DB_OK && !o->only_cut)
+		err = work(r, o->if_needed, em);
 	if (err == DB_OK)
-		err = work(r, if_needed, em);
+		err = record_cut(r, em);
 	if (err != DB_OK)
 		snprintf(r->state.error, sizeof(r->state.error), "%s", em->text);
 	if (round_state_write(&r->state, &write_em) != DB_OK && err == DB_OK)
@@ -369,7 +316,7 @@ enum exit_code command_archive_backup(const struct archive_options *o)
 		log_warn("cannot lower the priority: %s", strerror(errno));
 	err = prepare(&r, o, &lock_fd, &em);
 	if (err == DB_OK)
-		err = run(&r, o->if_needed, &em);
+		err = run(&r, o, &em);
 	if (lock_fd >= 0)
 		close(lock_fd);
 	return command_report(err, &em);
