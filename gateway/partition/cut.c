@@ -41,7 +41,6 @@ struct cut {
 struct reading {
 	struct cut *cut;
 	struct remote_asker asker;
-	enum auth_role role;
 	struct partition_claim claim;
 	struct partition_set needed;
 	enum step_kind kind; /* of the steps that are being sent */
@@ -52,12 +51,13 @@ struct reading {
 static void reading_init(struct reading *r, struct cut *cut, const struct query_request *request,
 			 const struct query_read_limits *limits, struct query_error *error)
 {
+	static const struct query_request own = {.role = AUTH_READ};
 	const struct frontend_options *options = frontend_get_options(cut->frontend);
 
-	*r = (struct reading){.cut = cut, .role = request != NULL ? request->role : AUTH_READ, .error = error};
+	*r = (struct reading){.cut = cut, .error = error};
 	r->asker = (struct remote_asker){.pool = options->pool,
 					 .access = options->access,
-					 .request = request,
+					 .request = request != NULL ? request : &own,
 					 .deadline_ms = limits->deadline_ms,
 					 .cancelled = limits->cancelled};
 	remote_asker_init(&r->asker);
@@ -79,7 +79,7 @@ static void put_step(void *arg, unsigned partition, struct buf *out)
 			    .id = cut->id,
 			    .router = cut->catalog->self,
 			    .claim.version = cut->catalog->version,
-			    .role = r->role,
+			    .role = r->asker.request->role,
 			    .stamp = cut->stamp,
 			    .keep_ms = cut->keep_ms,
 			    .is_whole = cut->is_whole};

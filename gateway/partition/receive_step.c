@@ -92,6 +92,8 @@ void step_here(struct front_request *req)
 		write_step(req);
 	else if (req->step->kind == STEP_KIND_STATUS)
 		answer_status(req);
+	else if (req->step->kind >= STEP_KIND_CLOCK && req->step->kind <= STEP_KIND_READ && req->step->query != NULL)
+		cut_step(req);
 	else
 		front_request_fail(req, QUERY_BAD_REQUEST, "this node does not know the kind of the step");
 }
