@@ -6,6 +6,7 @@
 #ifndef GRIZZLY_GATEWAY_DESTINATIONS_H
 #define GRIZZLY_GATEWAY_DESTINATIONS_H
 
+#include "common/partition/catalog.h"
 #include "gateway/federate.h" /* sends a request to another cluster: ROUTE_OTHER_CLUSTER */
 #include "gateway/front_request.h"
 #include "gateway/slow_pool.h"
@@ -69,7 +70,23 @@ struct kept_cuts *kept_cuts_create(struct store *store); /* NULL: memory is shor
 void kept_cuts_sweep(struct kept_cuts *k, uint64_t keep_lsn);
 void kept_cuts_free(struct kept_cuts *k); /* NULL is fine */
 
+/* partition/noted_index.c: now and then, on one worker of a partition's master. */
+void noted_index_look_after(struct front_worker *w);
+
 /* ---- what destinations use of each other */
+
+/* partition/search.c: runs a SELECT of the node's own in the masters of all partitions, to find one with such a row. */
+struct partition_search {
+	void (*done)(struct partition_search *s); /* on the worker's thread, possibly at once */
+	unsigned found;                           /* a partition that has returned a row; 0: none */
+	int64_t value;                            /* the first column of that row */
+	struct query_error error;                 /* set if a partition could not be searched */
+	unsigned awaited;
+};
+
+/* text is the parameter ?1. A partition that lacks the table has no row. Only s must outlive the call. */
+void partition_search(struct partition_search *s, const struct front_request *req, const struct catalog *catalog,
+		      const char *select, const char *text);
 
 /* write.c: with `async` no quorum confirms a write, so a long write must not be acknowledged after the lease has
  * ended. */

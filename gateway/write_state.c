@@ -14,8 +14,10 @@
 #include <string.h>
 
 #include "common/base/clock.h"
+#include "common/base/container.h"
 #include "common/config/address_book.h"
 #include "common/json/json.h"
+#include "common/query/group.h"
 #include "gateway/destinations.h"
 #include "gateway/front_fetch.h"
 
@@ -30,6 +32,7 @@ struct ask {
 	unsigned node; /* the seat being asked, from 1 */
 	int status;
 	struct buf body;
+	struct partition_search search;
 };
 
 /* ---- the id */
@@ -185,7 +188,22 @@ static void ask_next(struct ask *a)
 	ask_end(a, "unknown", 0);
 }
 
-static void ask_others(struct front_request *req, const char *id)
+static void on_searched(struct partition_search *search)
+{
+	struct ask *a = CONTAINER_OF(search, struct ask, search);
+
+	if (search->found != 0) {
+		ask_end(a, "committed", (uint64_t)search->value);
+	} else if (search->error.code != QUERY_OK) {
+		front_request_fail_with(a->req, &search->error);
+		free(a);
+	} else {
+		ask_next(a);
+	}
+}
+
+/* In a group, any partition may have the receipt. */
+static void ask_others(struct front_request *req, const char *id, const struct catalog *catalog)
 {
 	const struct role_functions *role = &frontend_get_options(req->worker->frontend)->role;
 	struct ask *a = calloc(1, sizeof(*a));
@@ -197,7 +215,12 @@ static void ask_others(struct front_request *req, const char *id)
 	a->req = req;
 	memcpy(a->id, id, sizeof(a->id));
 	role->get_members(role->roles, &a->members);
-	ask_next(a);
+	a->search.done = on_searched;
+	if (catalog != NULL && partition_set_count(catalog->members) > 1)
+		partition_search(&a->search, req, catalog, "SELECT lsn FROM _grizzly_receipts WHERE request_id = ?1",
+				 id);
+	else
+		ask_next(a);
 }
 
 /* ---- the master's answer */
@@ -206,6 +229,7 @@ void write_state_answer(struct front_request *req)
 {
 	const struct role_functions *role = &frontend_get_options(req->worker->frontend)->role;
 	struct query_error error = {.statement = -1};
+	const struct catalog *catalog;
 	enum writer_knowledge under_way;
 	char id[QUERY_REQUEST_ID_MAX + 1];
 	uint64_t lsn = 0;
@@ -213,7 +237,8 @@ void write_state_answer(struct front_request *req)
 
 	decode_id(id, req->http); /* it was good when it came */
 	under_way = role->find_write(role->roles, id);
-	if (query_find_write(req->worker->conn, id, &found, &lsn, &error) != QUERY_OK)
+	if (query_find_write(req->worker->conn, id, &found, &lsn, &error) != QUERY_OK ||
+	    group_catalog(req->worker->conn, &catalog, &error) != QUERY_OK)
 		front_request_fail(req, error.code, error.message);
 	else if (found)
 		reply_state(req, id, "committed", lsn);
@@ -226,7 +251,7 @@ void write_state_answer(struct front_request *req)
 	else if (lost_here(req, id, &lsn))
 		reply_state(req, id, "lost", lsn);
 	else
-		ask_others(req, id);
+		ask_others(req, id, catalog);
 }
 
 /* ---- entry */

@@ -23,14 +23,14 @@
 	"CREATE TABLE _grizzly_intake(epoch, term, seq, pieces);"
 
 /* owners has the number of a partition for each bucket. addresses is "host:port,host:port…". kind is 'partitioned' or
- * 'copied'; ordinary tables have no row. */
+ * 'copied'; ordinary tables have no row. _grizzly_indexes has the CREATE INDEX that this partition has yet to run. */
 #define CATALOG_TABLES_SQL                                                                                             \
 	"CREATE TABLE _grizzly_group(version INTEGER NOT NULL, self INTEGER NOT NULL, clock INTEGER NOT NULL, "        \
 	"owners BLOB NOT NULL, ids INTEGER NOT NULL DEFAULT 0);"                                                       \
 	"CREATE TABLE _grizzly_partitions(number INTEGER PRIMARY KEY, addresses TEXT NOT NULL, "                       \
 	"cluster_id BLOB NOT NULL, moving INTEGER NOT NULL DEFAULT 0);"                                                \
 	"CREATE TABLE _grizzly_tables(name TEXT PRIMARY KEY COLLATE NOCASE, kind TEXT NOT NULL, key TEXT) "            \
-	"WITHOUT ROWID;" LOCKS_TABLES_SQL CATALOG_MOVES_SQL
+	"WITHOUT ROWID; CREATE TABLE _grizzly_indexes(sql TEXT NOT NULL);" LOCKS_TABLES_SQL CATALOG_MOVES_SQL
 
 /* The catalog of a group of one partition, whose address and cluster id are not known yet. */
 #define CATALOG_CREATE_SQL                                                                                             \

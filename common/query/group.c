@@ -196,9 +196,9 @@ enum query_code group_begin_write(struct query_conn *c, const struct partition_c
 
 	if (group_begin(c, claim, error) != QUERY_OK)
 		return error->code;
-	if (!g->is_checking)
+	if (!g->is_checking && (claim == NULL || !claim->all))
 		return QUERY_OK;
-	if (!fits(g->catalog, claim, allows_one))
+	if (g->is_checking && !fits(g->catalog, claim, allows_one))
 		return fail_stale(error);
 	rc = locks_find_conflict(&g->locks, claim != NULL ? claim : &(struct partition_claim){.all = true}, NULL,
 				 &holder, &is_locked);

@@ -157,6 +157,11 @@ enum query_code group_follow_ddl(struct query_conn *c, const char *sql, struct q
 			return query_error_set(error, QUERY_FORBIDDEN,
 					       "the schema cannot change while rows move between partitions; try again "
 					       "when SHOW PARTITIONS no longer shows \"moving\"");
+	if (schema_has(c, error, "SELECT 1 FROM _grizzly_indexes")) {
+		query_error_set(error, QUERY_CONFLICT, "a partition is still building an index");
+		error->reason = QUERY_REASON_STALE_CATALOG; /* so the router tries again */
+		return QUERY_CONFLICT;
+	}
 	if (!sql_take_alter_table(&l, &schema, &table)) {
 		if (!sql_take(&l, "CREATE"))
 			schema_has(c, error, "DELETE FROM _grizzly_tables WHERE " IS_GONE);

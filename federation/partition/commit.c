@@ -196,29 +196,24 @@ static void on_locked(struct txn_commit *c, unsigned partition, const struct ste
 		give_up(c);
 }
 
-/* The reply to `decide` or `resolve`. */
+/* The reply to `decide` or `resolve`. A decider stores "aborted" before it refuses, so its refusal is final. */
 static void on_decided(struct txn_commit *c, const struct step_reply *reply)
 {
 	enum step_status status = reply->status;
 	bool is_decide = c->phase == ROUND_DECIDING;
 
-	if (status == STEP_STATUS_COMMITTED || (is_decide && status == STEP_STATUS_OK)) {
-		c->stamp = reply->stamp;
-		partition_set_remove(&c->held, c->decider);
-		finish(c, ATTEMPT_COMMITTED);
-		return;
-	}
-	if (is_decide) {
+	if (is_decide && status != STEP_STATUS_COMMITTED) {
 		c->in_doubt = reply->error.outcome_unknown;
 		note_refusal(c, c->decider, status, &reply->error);
 	}
-	if (status == STEP_STATUS_ABORTED || (!is_decide && status == STEP_STATUS_FORGOTTEN)) {
+	if (status != STEP_STATUS_FAILED)
 		partition_set_remove(&c->held, c->decider);
-		if (status == STEP_STATUS_FORGOTTEN && c->in_doubt)
-			finish(c, ATTEMPT_UNKNOWN);
-		else
-			give_up(c);
-	} else if (is_decide && ((status == STEP_STATUS_FAILED && !c->in_doubt) || PLANTED(BUG_TXN_TRUSTS_REFUSAL))) {
+	if (status == STEP_STATUS_COMMITTED) {
+		c->stamp = reply->stamp;
+		finish(c, ATTEMPT_COMMITTED);
+	} else if (status == STEP_STATUS_FORGOTTEN && c->in_doubt) {
+		finish(c, ATTEMPT_UNKNOWN);
+	} else if (status != STEP_STATUS_FAILED || !c->in_doubt || PLANTED(BUG_TXN_TRUSTS_REFUSAL)) {
 		give_up(c);
 	} else if (is_decide) {
 		enter(c, ROUND_RESOLVING, only(c->decider));

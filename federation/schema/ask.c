@@ -69,6 +69,18 @@ bool remote_asker_mention(struct remote_asker *a, const char *address)
 	return find_tally(a, address, 0) != NULL;
 }
 
+void remote_asker_count_step(struct remote_asker *a, const struct catalog *catalog, unsigned partition, uint64_t us)
+{
+	struct remote_tally *t = find_tally(a, "", partition);
+	const char *addresses = catalog->partitions[partition].addresses;
+
+	if (t == NULL)
+		return;
+	if (t->requests++ == 0)
+		snprintf(t->address, sizeof(t->address), "%.*s", (int)strcspn(addresses, ","), addresses);
+	t->us += us;
+}
+
 void remote_asker_init(struct remote_asker *a)
 {
 	STAILQ_INIT(&a->tallies);

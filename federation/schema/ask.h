@@ -60,6 +60,9 @@ void remote_asker_put(const struct remote_asker *a, struct buf *out);
 /* Makes room for the address, so that it is listed in this place. False: no memory. */
 bool remote_asker_mention(struct remote_asker *a, const char *address);
 
+/* Counts a step that another partition has answered. "remote" omits it if memory is short. */
+void remote_asker_count_step(struct remote_asker *a, const struct catalog *catalog, unsigned partition, uint64_t us);
+
 /* Who is asked, and what errors name. */
 struct remote_name {
 	const char *address; /* "host:port" */

@@ -4,6 +4,7 @@
  * The functions that continue an operation are called last, because the operation may end in them, and its caller may
  * then free the transaction. After a lost lock or a stale catalog the operation is planned again from its beginning.
  */
+#include <stdio.h>
 #include <stdlib.h>
 
 #include "common/base/clock.h"
@@ -74,6 +75,11 @@ void group_txn_free(struct group_txn *t)
 	free(t);
 }
 
+const struct catalog *group_txn_catalog(const struct group_txn *t)
+{
+	return t->catalog;
+}
+
 void group_txn_put_remote(const struct group_txn *t, struct buf *out)
 {
 	remote_asker_put(&t->asker, out);
@@ -135,24 +141,11 @@ static bool is_sql_error(const struct query_error *error)
 	return execution_code_of(error->code) != NULL;
 }
 
-/* What every reply may carry: an error, or the response from a receipt. */
+/* Any reply may carry the response from a receipt. */
 static void note_reply(struct group_txn *t, unsigned partition, struct step_reply *reply)
 {
-	struct remote_tally *tally = remote_asker_tally_partition(&t->asker, t->catalog, partition);
-	struct query_error *error = &reply->error, plain;
-
-	if (t->request != NULL)
-		log_set_request_id(t->request->trace_id);
-	if (tally != NULL) {
-		tally->requests++;
-		tally->us += clock_mono_us() - t->round_us;
-	}
-	if (reply->status == STEP_STATUS_FAILED && partition != t->catalog->self && !is_sql_error(error) &&
-	    error->code != QUERY_REMOTE_ERROR && error->code != QUERY_CONFLICT && error->statement < 0) {
-		plain = *error;
-		query_error_set(error, QUERY_REMOTE_ERROR, "partition %u: %s", partition, plain.message);
-		error->outcome_unknown = plain.outcome_unknown;
-	}
+	if (partition != t->catalog->self)
+		remote_asker_count_step(&t->asker, t->catalog, partition, clock_mono_us() - t->round_us);
 	if (reply->answer_len > 0 && t->response != NULL && !t->has_receipt) {
 		buf_put(t->response, reply->answer, reply->answer_len);
 		t->has_receipt = true;
@@ -367,6 +360,9 @@ static void restart(struct group_txn *t)
 		return;
 	}
 	front_count(&t->call->worker->counts.group_retries);
+	if (t->commit.cause != STEP_STATUS_OK)
+		snprintf(t->refusal, sizeof(t->refusal), "partition %u answered \"%.100s\"", t->commit.culprit,
+			 t->commit.error.code != QUERY_OK ? t->commit.error.message : "locked");
 	begin_attempt(t);
 	rewind_call(t);
 	pause_and_proceed(t);
@@ -383,6 +379,22 @@ static void restart_with_new_catalog(struct group_txn *t)
 }
 
 /* ---- errors */
+
+/* A dump from Python may fill a table before it creates the table's parent. One cluster runs such a script again. */
+static void fail_request(struct group_txn *t)
+{
+	bool lacks_parent = strcmp(t->error.message, "FOREIGN KEY constraint failed") == 0 ||
+			    strstr(t->error.message, "no such table: main.") == t->error.message;
+
+	if (t->dump_error.code == QUERY_OK && t->has_ddl && t->has_begin && lacks_parent) {
+		t->dump_error = t->error;
+		abort_then(t, restart);
+		return;
+	}
+	if (t->dump_error.code != QUERY_OK && (t->error.code == QUERY_CONSTRAINT || t->error.code == QUERY_SQL_ERROR))
+		t->error = t->dump_error;
+	fail(t, GROUP_FAILED);
+}
 
 /* One cluster reports the first statement that fails. So the earlier statements run in the partitions where they have
  * not run yet, and an error of theirs replaces this one. */
@@ -402,7 +414,7 @@ static void on_request_error(struct group_txn *t)
 		pending = txn_pending(t, txn_any_partition(t));
 	}
 	if (partition_set_count(pending) == 0) {
-		fail(t, GROUP_FAILED);
+		fail_request(t);
 		return;
 	}
 	t->first_error = t->error;
@@ -437,7 +449,7 @@ static void on_error(struct group_txn *t)
 
 	if (t->error.reason == QUERY_REASON_STALE_CATALOG)
 		abort_then(t, restart_with_new_catalog);
-	else if (t->error.code == QUERY_CONFLICT && t->error.reason != QUERY_REASON_NONE)
+	else if (t->error.code == QUERY_CONFLICT)
 		abort_then(t, restart);
 	else if (t->response != NULL)
 		on_request_error(t);
@@ -476,7 +488,7 @@ static void on_round_end(struct group_txn *t)
 		fail(t, GROUP_FAILED);
 	} else if (c->outcome == ATTEMPT_UNKNOWN) {
 		on_unknown(t);
-	} else if (c->cause == STEP_STATUS_OK) {
+	} else if (c->cause == STEP_STATUS_OK && c->outcome == ATTEMPT_OPEN) {
 		proceed(t);
 	} else if (c->cause == STEP_STATUS_STALE) {
 		restart_with_new_catalog(t);
@@ -626,13 +638,16 @@ static void proceed(struct group_txn *t)
 
 	if (t->first_error.code != QUERY_OK) {
 		t->error = t->first_error;
-	} else if (call->worker->stopping || atomic_load(&t->frontend->stopping)) {
+		fail_request(t);
+		return;
+	}
+	if (call->worker->stopping || atomic_load(&t->frontend->stopping)) {
 		query_error_set(&t->error, QUERY_NO_MASTER, FRONT_STOPPING);
 	} else if (call->cancelled != NULL && atomic_load(call->cancelled)) {
 		query_error_set(&t->error, QUERY_TIMEOUT, TXN_CLIENT_LEFT);
 	} else if (clock_mono_ms() >= call->deadline_ms) {
-		query_error_set(&t->error, QUERY_TIMEOUT,
-				"the time ran out while the write waited for its partitions; it was not executed");
+		query_error_set(&t->error, QUERY_TIMEOUT, "the time ran out, and the write was not executed%s%s",
+				t->refusal[0] != '\0' ? ": " : "", t->refusal);
 	} else if (t->tries > 0 && !is_master(t)) {
 		query_error_set(&t->error, QUERY_NO_MASTER,
 				"this node is not the master; the request was not executed");
@@ -653,6 +668,7 @@ static void start(struct group_txn *t, struct group_call *call, const struct que
 	t->request = request;
 	t->start = t->count;
 	t->tries = 0;
+	t->refusal[0] = '\0';
 	t->asker.request = request != NULL ? request : &no_request;
 	t->asker.deadline_ms = call->deadline_ms;
 	t->asker.cancelled = call->cancelled;

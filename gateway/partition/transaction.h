@@ -36,7 +36,8 @@ struct group_call {
 	struct query_error error;
 	/* After group_txn_execute(); its rows are valid until the transaction is next used. */
 	struct step_result result;
-	uint64_t lsn; /* after a commit: the decider's */
+	uint64_t lsn;     /* after a commit: the decider's */
+	bool notes_index; /* after group_txn_write(): the partitions have yet to build the request's index */
 };
 
 /* NULL: memory is short. With catalog NULL the transaction uses this node's. A caller that supplies a catalog gets
@@ -72,6 +73,9 @@ struct counter_values *group_txn_counters(struct group_txn *t);
 /* Appends a copy of one statement of the node's own, to run in these partitions at the commit. False: no memory. */
 bool group_txn_add_trusted(struct group_txn *t, struct partition_set partitions,
 			   const struct query_statement *statement);
+
+/* The catalog that the last operation has used. */
+const struct catalog *group_txn_catalog(const struct group_txn *t);
 
 /* Appends ,"remote":[…] with the other partitions that the transaction has asked. */
 void group_txn_put_remote(const struct group_txn *t, struct buf *out);

@@ -4,6 +4,9 @@
  * Planning begins on the HTTP worker, and moves to a federated slow-query thread if it may take long or must read rows.
  * It stops whenever a statement needs locks or results that only a round of `open` steps can provide.
  */
+#include <inttypes.h>
+#include <stdio.h>
+
 #include "common/base/clock.h"
 #include "common/query/conn.h"
 #include "common/query/typed_rows.h"
@@ -242,6 +245,7 @@ static enum query_code add_statement(struct group_txn *t, struct planner *planne
 	e->s.wants_result = !e->is_source;
 	e->s.is_everywhere = plan->action == PLAN_EVERY;
 	t->has_ddl |= e->needs_fork;
+	t->has_begin |= plan->kind == SQL_BEGIN;
 	if (plan->uses_counters) {
 		txn_count(t, source.at);
 		e->s.last_rowid = t->running.last_rowid;
@@ -260,6 +264,46 @@ static enum query_code add_statement(struct group_txn *t, struct planner *planne
 		return add_each(t, plan, first);
 	}
 	return QUERY_OK;
+}
+
+/* Whether this is a CREATE INDEX that no row can make fail: it is not UNIQUE, and calls no function. */
+static bool is_harmless_index(const struct query_statement *s)
+{
+	struct sql_lexer l = {s->sql, s->sql + s->sql_len};
+	struct sql_token token, previous = {0};
+	unsigned calls = 0;
+
+	if (!sql_take(&l, "CREATE INDEX"))
+		return false;
+	for (; sql_token_next(&l, &token); previous = token) {
+		calls += sql_token_is_mark(&token, '(') && sql_token_is_name(&previous) &&
+			 !sql_token_is_word(&previous, "IN") && !sql_token_is_word(&previous, "WHERE") &&
+			 !sql_token_is_word(&previous, "AND") && !sql_token_is_word(&previous, "OR");
+		calls += sql_token_is_mark(&token, '>') && sql_token_is_mark(&previous, '-');
+		calls += sql_token_is_word(&token, "LIKE") || sql_token_is_word(&token, "GLOB") ||
+			 sql_token_is_word(&token, "REGEXP") || sql_token_is_word(&token, "MATCH");
+	}
+	return calls == 1; /* The table's name and its columns look like a call. */
+}
+
+/* The transaction only notes the index (noted_index.c). DDL that does nothing takes the statement's place, so that the
+ * rules for DDL apply and the catalog's version rises. */
+static enum query_code note_index(struct group_txn *t, struct planner *planner, const struct statement_plan *plan)
+{
+	static const char note[] = "INSERT INTO _grizzly_indexes VALUES (?1)";
+	const struct query_param text = {
+	    .value = {.type = QUERY_TEXT, .data = {plan->statement.sql, plan->statement.sql_len}}};
+	struct statement_plan stand_in = *plan;
+	char sql[64];
+
+	snprintf(sql, sizeof(sql), "DROP INDEX IF EXISTS i%016" PRIx64, txn_random(t));
+	stand_in.statement = (struct query_statement){.sql = sql, .sql_len = strlen(sql)};
+	t->call->notes_index = true;
+	if (add_statement(t, planner, &stand_in) != QUERY_OK)
+		return t->error.code;
+	return group_txn_add_trusted(t, plan->partitions, &(struct query_statement){note, strlen(note), &text, 1})
+		   ? QUERY_OK
+		   : out_of_memory(t);
 }
 
 /* A statement that reads nothing but copied tables takes its lock with its first request, without waiting. */
@@ -296,6 +340,7 @@ static bool is_at_end(const struct plan_walk *walk)
 static enum txn_need plan_statements(struct group_txn *t, struct planner *own, bool is_slow)
 {
 	struct planner *planner = NULL;
+	bool is_noted;
 
 	for (;; t->index++) {
 		if (t->plan == NULL && is_at_end(&t->walk))
@@ -317,13 +362,37 @@ static enum txn_need plan_statements(struct group_txn *t, struct planner *own, b
 			return TXN_NEEDS_OPEN;
 		if (is_source(t->plan) && !is_slow)
 			return TXN_NEEDS_THREAD;
-		if (add_statement(t, planner, t->plan) != QUERY_OK)
+		is_noted = t->plan->kind == SQL_INDEX && t->response != NULL && t->index == 0 && is_at_end(&t->walk) &&
+			   is_harmless_index(&t->plan->statement);
+		if ((is_noted ? note_index : add_statement)(t, planner, t->plan) != QUERY_OK)
 			break;
 		statement_plan_free(t->plan);
 		t->plan = NULL;
 	}
 	t->error.statement = (int)t->index;
 	return TXN_NEEDS_TO_FAIL;
+}
+
+/* Runs the statements with foreign keys off, and then fails if any row lacks its parent (see exec_write.c). */
+static enum txn_need plan_dump(struct group_txn *t, struct planner *own, bool is_slow)
+{
+	static const char off[] = "PRAGMA foreign_keys = OFF",
+			  check[] = "SELECT json('an orphan') FROM pragma_foreign_key_check";
+	enum txn_need need;
+
+	if (t->count == 0) {
+		struct log_entry *e = txn_append(t, &(struct query_statement){off, strlen(off), NULL, 0}, false);
+
+		if (e == NULL && out_of_memory(t))
+			return TXN_NEEDS_TO_FAIL;
+		e->is_control = e->needs_fork = true;
+	}
+	need = plan_statements(t, own, is_slow);
+	if (need == TXN_NEEDS_NOTHING &&
+	    !group_txn_add_trusted(t, t->parts, &(struct query_statement){check, strlen(check), NULL, 0}) &&
+	    out_of_memory(t))
+		return TXN_NEEDS_TO_FAIL;
+	return need;
 }
 
 enum txn_need txn_plan(struct group_txn *t, struct query_conn *c, bool is_slow)
@@ -342,6 +411,8 @@ enum txn_need txn_plan(struct group_txn *t, struct query_conn *c, bool is_slow)
 	if (t->locks_all && !txn_claim(t, t->catalog->members, &(struct partition_claim){.all = true}) &&
 	    out_of_memory(t))
 		return TXN_NEEDS_TO_FAIL;
+	if (t->dump_error.code != QUERY_OK)
+		return plan_dump(t, own, is_slow);
 	need = replay_sources(t, own, is_slow);
 	return need == TXN_NEEDS_NOTHING && t->request != NULL ? plan_statements(t, own, is_slow) : need;
 }

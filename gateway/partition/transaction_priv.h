@@ -47,7 +47,7 @@ struct group_txn {
 	struct catalog *catalog; /* NULL until the first operation */
 	bool has_own_catalog;
 	bool has_history; /* an operation has succeeded */
-	bool locks_all, has_ddl;
+	bool locks_all, has_ddl, has_begin;
 	struct txn_commit commit;
 	struct remote_asker asker;
 	uint64_t random; /* the state of the generator for seeds and ids */
@@ -83,11 +83,13 @@ struct group_txn {
 	struct buf results, rows;
 	struct query_error error;
 	struct query_error first_error; /* while earlier statements run, to see whether one of them fails too */
+	struct query_error dump_error;  /* while a dump runs again, with foreign keys checked at its end */
 	enum group_end end;
 	bool has_receipt;   /* `response` is complete */
 	bool lacks_results; /* the decider has committed, but its reply was lost */
 	bool is_broken;     /* a statement's error has ended the transaction */
 	unsigned tries, lookups;
+	char refusal[128];                 /* why the last attempt was given up */
 	uint64_t round_us;                 /* when the last step was sent */
 	void (*then)(struct group_txn *t); /* follows an abort */
 	struct slow_fill fill;

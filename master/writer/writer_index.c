@@ -12,12 +12,14 @@
 
 #include "common/base/clock.h"
 #include "common/base/log.h"
+#include "common/query/group.h"
 #include "common/sql/statement_kind.h"
 #include "master/index/index_texts.h"
 
 #define STEP_US       10000  /* while others wait */
 #define STEP_ALONE_US 100000 /* while nobody has written for QUIET_US */
 #define QUIET_US      500000
+#define RECHECK_US    2000 /* while a built index waits for prepared transactions */
 /* A database of 16 MiB: an index may take long to be dropped, which SQLite does not interrupt. */
 #define LARGE_PAGES 4096u
 
@@ -77,6 +79,7 @@ static void end_build(struct writer *w)
 {
 	struct index_build *build = w->build;
 
+	w->index_waits_us = 0;
 	index_build_end(build);
 	if (!index_build_is_gone(build))
 		return;
@@ -129,6 +132,8 @@ static void run_request(struct writer *w, struct write_job *job, const struct bu
 	struct query_request request = *job->request;
 
 	request.statements = &statement;
+	if (request.claim != NULL && request.claim->version == 0)
+		request.claim = &group_unchecked; /* awaits_transactions() has looked for locks */
 	if (request.asked == NULL)
 		request.asked = job->request;
 	job->dry_runs++; /* runs with QUERY_PROVEN: it ends for sure */
@@ -234,6 +239,29 @@ static void fail_build(struct writer *w, const struct errmsg *why)
 	writer_defer(w, job);
 }
 
+static bool until_prepared(void *found, const struct lock_holder *holder)
+{
+	*(bool *)found = holder->prepared != 0;
+	return holder->prepared == 0;
+}
+
+/* A transaction that is prepared in this partition must run again exactly as before, and so with the same indexes. */
+static bool awaits_transactions(struct writer *w)
+{
+	uint64_t now_us = clock_mono_us();
+	bool found = false;
+
+	if (group_last_catalog(w->conn) == NULL ||
+	    (locks_each_conflict(&w->locks, &(struct partition_claim){.all = true}, until_prepared, &found) ==
+		 SQLITE_OK &&
+	     !found))
+		return false;
+	if (w->index_waits_us == 0)
+		w->index_waits_us = now_us;
+	w->index_due_us = now_us + RECHECK_US;
+	return true;
+}
+
 static void run_step(struct writer *w)
 {
 	struct batch *batch = calloc(1, sizeof(*batch));
@@ -258,7 +286,7 @@ static void run_step(struct writer *w)
 		fail_build(w, &em);
 	else if (index_build_violation(w->build) != NULL)
 		refuse_job(w, index_build_violation(w->build));
-	else if (index_build_result(w->build) != NULL)
+	else if (index_build_result(w->build) != NULL && !awaits_transactions(w))
 		finish_job(w, index_build_result(w->build));
 	else if (index_build_is_gone(w->build))
 		end_build(w);
@@ -284,6 +312,8 @@ uint64_t writer_index_due_us(const struct writer *w, uint64_t now_us)
 		return writer_has(w, JOB_AWAITS_INDEX) ? 0 : UINT64_MAX;
 	if (!index_build_is_due(w->build, w->committed_lsn))
 		return UINT64_MAX;
+	if (w->index_waits_us != 0)
+		return w->index_due_us;
 	if (is_urgent(w, now_us))
 		return others_write ? w->history.next_long_us : 0;
 	STAILQ_FOREACH(batch, &w->batches, entry)

@@ -83,6 +83,7 @@ struct writer {
 	const struct query_request *stand_in; /* if set, it runs instead of the job's request */
 	uint64_t open_lsn;                    /* the LSN that the open batch's record will have */
 	struct writer_feed feed;
+	uint64_t index_waits_us, index_due_us; /* since when, and until when, a built index waits for transactions */
 	struct locks locks; /* of a partition */
 
 	pthread_mutex_t mutex; /* guards everything below */

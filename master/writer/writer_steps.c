@@ -26,7 +26,7 @@ static const struct partition_claim *claim_of(const struct write_job *job)
 static bool is_wanted(struct writer *w, const struct write_job *job)
 {
 	const struct write_job *other;
-	bool found = false;
+	bool found = w->index_waits_us != 0 && w->slice.began_us < w->index_waits_us + HOLD_BACK_MS * 1000;
 
 	pthread_mutex_lock(&w->mutex);
 	for (other = w->jobs.in[JOB_AWAITS_KEYS].head; other != NULL && !found; other = other->next) {

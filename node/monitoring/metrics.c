@@ -83,6 +83,11 @@ static void put_transactions(struct metrics_text *m, const struct frontend_count
 	metrics_one(m, "watches", "gauge", "Open requests to /watch.", front->watches);
 	metrics_one(m, "transaction_conflicts_total", "counter", "Transactions refused with SQLITE_BUSY.",
 		    front->conflicts);
+	metrics_family(m, "partition_attempts_total", "counter",
+		       "Attempts of transactions over partitions that this node has routed, by how they ended.");
+	metrics_sample(m, "end=\"committed\"", front->group_commits);
+	metrics_sample(m, "end=\"retried\"", front->group_retries);
+	metrics_sample(m, "end=\"unknown\"", front->group_unknown);
 	metrics_family(m, "write_turn_seconds_total", "counter",
 		       "Time for which the write lock was held in this term.");
 	metrics_sample_ms(m, "", writer->lock_total_us / 1000);

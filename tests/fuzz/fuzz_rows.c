@@ -10,6 +10,7 @@
 #include <string.h>
 
 #include "common/json/json_reader.h"
+#include "common/rows/results.h"
 #include "common/rows/shipped_answer.h"
 #include "tests/fuzz/fuzz.h"
 
@@ -193,6 +194,20 @@ static void fuzz_forwarded_error(const uint8_t *data, size_t size)
 	buf_fini(&body);
 }
 
+/* The bytes as a router's list of results, and as the rows of one more. */
+static void fuzz_results(const uint8_t *data, size_t size)
+{
+	const struct step_result more = {.rows = data, .rows_len = size};
+	struct query_error error;
+	struct buf out = {0};
+
+	results_put_response(&out, data, size, NULL, 0, &error);
+	results_put_response(&out, "", 1, &more, 1, &error);
+	results_first_integer(&more, &(int64_t){0});
+	FUZZ_CHECK(results_hash(&more, true) != 0);
+	buf_fini(&out);
+}
+
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
 	struct fuzz_in in = {data, size};
@@ -215,6 +230,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 	buf_fini(&pieces.bytes);
 	buf_fini(&again.bytes);
 	fuzz_forwarded_error(in.p, in.left);
+	fuzz_results(in.p, in.left);
 	fuzz_client(choice, in.p, in.left, step);
 	return 0;
 }

@@ -1,0 +1,207 @@
+"""Requests to /query that write in several partitions: their responses, errors, repeats, locks and indexes."""
+import concurrent.futures
+import contextlib
+import threading
+
+from support.group import Group
+from support.harness import scenario
+
+SCHEMA = """
+CREATE TABLE accounts(id INTEGER PRIMARY KEY, balance INTEGER CHECK (balance >= 0), note TEXT);
+CREATE TABLE cards(account INTEGER PRIMARY KEY REFERENCES accounts DEFERRABLE INITIALLY DEFERRED, n);
+CREATE TABLE rates(name TEXT PRIMARY KEY, value);
+CREATE TABLE plain(id INTEGER PRIMARY KEY, x);
+"""
+SPREAD = """ALTER TABLE accounts PARTITION BY (id); ALTER TABLE cards PARTITION BY (account);
+ALTER TABLE rates COPY TO ALL PARTITIONS;"""
+FILL = "INSERT INTO accounts SELECT value, 100, 'same' FROM generate_series(1, 30)"
+TRANSFER = "UPDATE accounts SET balance = balance - ? WHERE id = ?; UPDATE accounts SET balance = balance + ? WHERE id = ?"
+STATE = ("SELECT * FROM accounts ORDER BY id; SELECT * FROM cards ORDER BY 1; SELECT * FROM rates ORDER BY 1; "
+         "SELECT * FROM plain; SELECT name FROM sqlite_schema WHERE name NOT LIKE '%grizzly%' ORDER BY 1")
+
+
+def bank(ctx, partitions=3, **more):
+    """The group, and an account in each partition."""
+    g = Group(ctx, partitions, **more)
+    g.ok(SCHEMA + SPREAD + FILL)
+    return g, [g.keys_of(p, "accounts", "id")[0] for p in g.clusters]
+
+
+@contextlib.contextmanager
+def meanwhile(*functions):
+    """Calls each function again and again on a thread of its own, and raises what it raises."""
+    stop = threading.Event()
+
+    def repeat(function):
+        while not stop.is_set():
+            function()
+
+    with concurrent.futures.ThreadPoolExecutor(len(functions)) as pool:
+        running = [pool.submit(repeat, f) for f in functions]
+        try:
+            yield
+        finally:
+            stop.set()
+        for r in running:
+            r.result()
+
+
+def requests(a, b, c):
+    def take(key, amount, more=""):
+        return "UPDATE accounts SET balance = balance - %d WHERE id = %d %s;" % (amount, key, more)
+
+    rows = take(a, 1, "RETURNING id, balance, 1 << 60, 1.5, x'00', id") + take(b, 1, "RETURNING note")
+    yield from ({"sql": rows, **form} for form in ({}, {"format": "objects"}, {"integers": "text"}))
+    yield {"statements": [{"sql": "UPDATE accounts SET balance = balance + ?", "params": [1]}]}
+    yield {"sql": TRANSFER, "params": [1, b, 1, c]}
+    yield {"sql": TRANSFER, "params": [1, b, 1]}
+    yield {"sql": take(a, 1) + "SELECT * FROM accounts WHERE id = %d" % b, "column_names": "qualified"}
+    yield from ({"sql": sql} for sql in [
+        # The first statement that fails is reported, wherever it runs, and nothing remains.
+        take(a, 1) + take(b, 1000),
+        take(a, 1000) + take(b, 1000) + take(c, 1000),
+        take(a, 1) + take(c, 1000) + take(b, 1000),
+        take(a, 1) + take(b, 1000) + "SELEC 1",
+        take(a, 1) + take(b, 1) + "SELECT nothing",
+        "UPDATE accounts SET balance = balance - (id = %d) * 1000 - 1" % c,
+        "DELETE FROM accounts WHERE id = %d; INSERT INTO cards VALUES (%d, 1); %s" % (b, b, take(a, 1)),
+        take(a, 1) + "BEGIN; INSERT INTO cards VALUES (1000, 1); COMMIT;" + take(b, 1),
+        take(a, 1) + "INSERT OR ROLLBACK INTO accounts VALUES (%d, 1, '')" % b,
+        "INSERT INTO accounts VALUES (%d, 0, 'x') ON CONFLICT DO UPDATE SET note = 'other';" % a
+        + "INSERT INTO cards VALUES (%d, 1); CREATE UNIQUE INDEX i ON accounts(id * 0, id, note) WHERE json(note)" % a,
+        # Transactions and savepoints.
+        "BEGIN;" + take(a, 1) + "SAVEPOINT s;" + take(b, 2) + "ROLLBACK TO s;" + take(c, 3) + "COMMIT",
+        "BEGIN;" + take(a, 1) + take(b, 1),
+        take(a, 1) + take(b, 1) + "COMMIT",
+        "BEGIN; CREATE TABLE t(a); INSERT INTO t VALUES (1); ROLLBACK; CREATE TABLE t(b); INSERT INTO t(b) VALUES (2);"
+        "SELECT * FROM t; DROP TABLE t",
+        "PRAGMA ignore_check_constraints = ON;" + take(a, 1000) + take(b, 1000) + take(a, -1000) + take(b, -1000),
+        # Statements that depend on earlier ones.
+        "INSERT INTO plain(x) VALUES (1), (2); UPDATE accounts SET note = last_insert_rowid() || changes() "
+        "WHERE id = %d; UPDATE accounts SET balance = balance + 1; SELECT changes(), total_changes(), "
+        "last_insert_rowid(); INSERT INTO accounts VALUES (changes() + 100, total_changes(), '')" % c,
+        take(b, 7) + "SELECT sum(balance) FROM accounts; INSERT INTO plain(x) SELECT min(balance) FROM accounts",
+        "INSERT INTO rates VALUES ('a', 1), ('b', 2) RETURNING name; SELECT count(*) FROM rates;" + take(c, 1),
+        "ALTER TABLE accounts ADD COLUMN more DEFAULT 5; SELECT sum(more) FROM accounts; ANALYZE; DROP TABLE sqlite_stat1",
+        "CREATE INDEX by_note ON accounts(note)",
+        "CREATE INDEX by_note ON accounts(note)",
+        "CREATE INDEX IF NOT EXISTS by_note ON accounts(note)",
+        "DROP INDEX by_note",
+        "VACUUM",
+        # Dumps.
+        "BEGIN; CREATE TABLE child(p REFERENCES parent); INSERT INTO child VALUES (1);"
+        "CREATE TABLE parent(p PRIMARY KEY); COMMIT",
+        "BEGIN; CREATE TABLE child(p REFERENCES parent); INSERT INTO child VALUES (1);"
+        "CREATE TABLE parent(p PRIMARY KEY); INSERT INTO parent VALUES (1); COMMIT",
+        "PRAGMA foreign_keys=OFF; BEGIN;"
+        + "".join("INSERT INTO accounts(id, balance) VALUES (%d, 1);" % i for i in range(200, 3200)) + "COMMIT;"
+        "DELETE FROM accounts WHERE id >= 200",
+    ])
+
+
+def essence(answer):
+    return answer.http, answer.text.split(',"lsn":')[0]
+
+
+@scenario(start=False)
+def responses_and_errors_are_those_of_one_cluster(ctx):
+    g, keys = bank(ctx)
+    one = ctx.cluster(replicas=0).start()
+    one.ok(SCHEMA + FILL)
+    for i, request in enumerate(requests(*keys)):
+        at = i % 3 + 1
+        assert essence(g.query(at=at, **request)) == essence(one.query(**request)), str(request)[:300]
+        assert g.ok(STATE, at=at % 3 + 1)["results"] == one.ok(STATE)["results"], str(request)[:300]
+    remote = g.ok(TRANSFER, [1, keys[0], 1, keys[2]])["remote"]
+    assert [r["node"] for r in remote] == [g.show()[2]["address"]]
+
+    g.ok("INSERT INTO rates VALUES (hex(randomblob(8)), random()), ('now', strftime('%f'))")
+    copies = [g.ok("SELECT * FROM rates ORDER BY 1", at=p)["rows"] for p in g.clusters]
+    assert len(copies[0]) == 4 and copies[0] == copies[1] == copies[2]
+
+    g.ok("CREATE TABLE twice(k INTEGER, n, v, PRIMARY KEY (k, n)); ALTER TABLE twice PARTITION BY (k);"
+         "INSERT INTO twice VALUES (?1, 1, 0), (?1, 2, 0)", [keys[1]])
+    g.query("CREATE UNIQUE INDEX once ON twice(k, v)").must_fail(409, "CONSTRAINT")
+    assert not any(g.ok("SELECT 1 FROM sqlite_schema WHERE name = 'once'", at=p)["rows"] for p in g.clusters)
+    g.wait_unlocked()
+
+
+@scenario(start=False, quick=False)
+def a_request_id_counts_at_every_endpoint(ctx):
+    g, (a, b, c) = bank(ctx)
+    bodies = [(TRANSFER + " RETURNING balance", [100, b, 100, c]),
+              ("INSERT INTO accounts(balance) VALUES (1), (2) RETURNING id", None),
+              ("INSERT INTO cards VALUES (?, 1), (?, 2)", [a, c]),
+              ("INSERT INTO cards VALUES (?, 1); SELECT count(*) FROM cards", [b]),
+              ("CREATE TABLE later(x); DELETE FROM cards", None)]
+    first = [g.query(sql, params, request_id="r%d" % i) for i, (sql, params) in enumerate(bodies)]
+
+    def check_repeats():
+        before = g.ok("SELECT * FROM sqlite_schema")["rows"]
+        for at in g.clusters:
+            for i, (sql, params) in enumerate(bodies):
+                again = g.query(sql, params, request_id="r%d" % i, at=at)
+                assert essence(again) == (200, essence(first[i])[1] + ',"repeated":true')
+                assert g[at].client().request("GET", "/writes/r%d" % i).must()["state"] == "committed"
+        assert g.ok("SELECT * FROM sqlite_schema")["rows"] == before
+
+    check_repeats()
+    assert g.ok("SELECT sum(balance) FROM accounts")["rows"] == [[3003]]
+    g.query(TRANSFER, [1, b, 1, c], request_id="r0").must_fail(400, "BAD_REQUEST")
+    assert g[2].client().request("GET", "/writes/never").must()["state"] == "unknown"
+    g.ok("DROP TABLE cards; DROP TABLE accounts")
+    check_repeats()
+
+
+@scenario(start=False)
+def opposite_transfers_end_beside_writes_to_a_copied_table(ctx):
+    g, (a, b, c) = bank(ctx)
+    g.ok("INSERT INTO rates VALUES ('n', 0); UPDATE accounts SET balance = 100000")
+    done = [0] * 4
+
+    def transfer(i, source, target):
+        client = g[i % 3 + 1].client()
+
+        def once():
+            client.query(TRANSFER, [1, source, 1, target]).must()
+            done[i] += 1
+        return once
+
+    with meanwhile(transfer(0, a, b), transfer(1, b, a), transfer(2, c, a), transfer(3, b, c)):
+        for i in range(15):
+            g.ok("UPDATE rates SET value = value + 1", at=i % 3 + 1)
+            results = g.ok("UPDATE accounts SET note = '' WHERE id = ?; SELECT sum(balance) FROM accounts", [c])
+            assert results["results"][1]["rows"] == [[3000000]]
+        g[1].wait(lambda: min(done) > 10, 30, "every client to get its turn")
+    assert [g.ok("SELECT value FROM rates", at=p)["rows"] for p in g.clusters] == [[[15]]] * 3
+    assert g.query("SELECT balance FROM accounts WHERE id = ?", [a]).value == 100000 - done[0] + done[1] + done[2]
+
+    g[3].stop()
+    answer = g.query(TRANSFER, [1, a, 1, c])
+    answer.must_fail(502, "REMOTE_ERROR")
+    assert "partition 3" in answer.message and "outcome" not in answer.json
+    g.ok(TRANSFER, [1, a, 1, b])
+
+
+@scenario(start=False, quick=False)
+def an_index_is_built_beside_writes_and_across_a_failover(ctx):
+    g, (a, b) = bank(ctx, 2, replicas=2)
+    g.ok("CREATE TABLE big(k INTEGER, n, v, PRIMARY KEY (k, n)); ALTER TABLE big PARTITION BY (k)")
+    g.ok("INSERT INTO big SELECT ?, value, hex(randomblob(20)) FROM generate_series(1, 150000)", [b])
+    master, client = g[2].master(), g[1].client()
+
+    def is_building():
+        client.query(TRANSFER + "; INSERT INTO big SELECT ?, min(n) - 1, 'new' FROM big WHERE k = ?",
+                     [0, a, 0, b, b, b]).must()
+        return g.ok("SELECT 1 FROM sqlite_schema WHERE name = '_grizzly_building'", at=2)["rows"]
+
+    with concurrent.futures.ThreadPoolExecutor() as pool:
+        created = pool.submit(g[1].client().query, "CREATE INDEX by_v ON big(v)")
+        g[1].wait(is_building, 20, "a write during the build")
+        g[2].kill(master)
+        altered = pool.submit(g[1].client().query, "ALTER TABLE big RENAME COLUMN v TO w")
+        created.result().must()
+        altered.result().must()
+    for p in g.clusters:
+        assert g.query("SELECT sql FROM sqlite_schema WHERE name = 'by_v'", at=p).value.endswith("big(w)")
+    assert g.query("PRAGMA integrity_check", at=2).value == "ok"
