@@ -65,12 +65,16 @@ static bool is_empty(struct token_range r)
 
 /* ---- names */
 
+static bool is_current_time(const struct sql_token *t)
+{
+	return sql_token_is_word(t, "CURRENT_DATE") || sql_token_is_word(t, "CURRENT_TIME") ||
+	       sql_token_is_word(t, "CURRENT_TIMESTAMP");
+}
+
 /* A name in single quotes is a string unless it is qualified, and a few keywords never name a column. */
 static bool may_be_column(const struct sql_token *t)
 {
-	return sql_token_is_name(t) && *t->start != '\'' && !sql_token_is_word(t, "NULL") &&
-	       !sql_token_is_word(t, "CURRENT_DATE") && !sql_token_is_word(t, "CURRENT_TIME") &&
-	       !sql_token_is_word(t, "CURRENT_TIMESTAMP");
+	return sql_token_is_name(t) && *t->start != '\'' && !sql_token_is_word(t, "NULL") && !is_current_time(t);
 }
 
 /* The first table that has the column. alias may be NULL. */
@@ -171,6 +175,16 @@ static bool is_special(struct splitting *s, const struct sql_token *name)
 	return false;
 }
 
+/* The functions of time read the clock for 'now', and also if they get no time: date(), strftime('%s'). */
+static bool may_read_clock(const struct select_form *f, struct token_range r)
+{
+	for (size_t i = r.from; i < r.to; i++)
+		if (is_current_time(select_token(f, i)) || sql_token_is_named(select_token(f, i), "now") ||
+		    (select_is_mark(f, i, '(') && select_is_mark(f, i + 1 + select_is_word(f, i - 1, "strftime"), ')')))
+			return true;
+	return false;
+}
+
 static bool has_partial_form(const struct splitting *s, const struct call *call)
 {
 	const struct select_form *f = &s->f;
@@ -188,7 +202,8 @@ static bool has_partial_form(const struct splitting *s, const struct call *call)
 		}
 	}
 	if (call->is_distinct)
-		return has_column && call->aggregate < MIN && call->rest.to == call->arguments.to + 1;
+		return has_column && call->aggregate < MIN && call->rest.to == call->arguments.to + 1 &&
+		       !may_read_clock(f, call->arguments);
 	/* These forms keep the collation of a column. */
 	return call->aggregate < MIN || !(select_is_mark(f, first, '+') || select_is_mark(f, first, '(') ||
 					  select_is_word(f, first, "CAST") || select_is_word(f, first, "ALL"));
@@ -520,13 +535,24 @@ static bool is_root_key(struct splitting *s, struct token_range term)
 	return is_column(s, term, &ref) && ref.column == &s->out->tables[s->root]->columns[s->root_table->key_cid];
 }
 
+/* The router computes each group's terms again, at a later time. That must not move a partition's group to another. */
+static bool may_group_by_time(struct splitting *s)
+{
+	struct token_range list = s->f.clauses[SELECT_RESULT], term;
+
+	while ((s->f.is_distinct || !is_empty(s->f.clauses[SELECT_GROUP])) && select_take_term(&s->f, &list, &term))
+		if (may_read_clock(&s->f, term) && mode_of(s, term) == MODE_PLAIN)
+			return true;
+	return may_read_clock(&s->f, s->f.clauses[SELECT_GROUP]);
+}
+
 static void choose(struct splitting *s)
 {
 	const struct select_form *f = &s->f;
 	struct token_range list = f->clauses[SELECT_GROUP], term;
 	struct call call;
 
-	s->mode = is_empty(list) ? MODE_PLAIN : MODE_GROUPS;
+	s->mode = may_group_by_time(s) ? MODE_ROWS : is_empty(list) ? MODE_PLAIN : MODE_GROUPS;
 	for (enum select_clause c = SELECT_RESULT; c < SELECT_CLAUSES; c = c == SELECT_RESULT ? SELECT_GROUP : c + 1) {
 		enum mode mode = mode_of(s, f->clauses[c]);
 

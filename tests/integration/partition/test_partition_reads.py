@@ -1,0 +1,118 @@
+"""SELECTs over several partitions: a group and a plain cluster with the same rows give the same responses."""
+from support.group import Group
+from support.harness import scenario
+
+SCHEMA = """
+CREATE TABLE cust(id INTEGER PRIMARY KEY, name TEXT COLLATE NOCASE, city VARCHAR(20), score DECIMAL(4, 1));
+CREATE TABLE ord(cid INTEGER, no INTEGER, item INTEGER, q INTEGER, PRIMARY KEY(cid, no));
+CREATE TABLE tag(k TEXT COLLATE NOCASE PRIMARY KEY, n INTEGER) WITHOUT ROWID;
+CREATE TABLE lone(k INTEGER PRIMARY KEY, x);
+CREATE TABLE item(id INTEGER PRIMARY KEY, title TEXT);
+CREATE TABLE place(id INTEGER PRIMARY KEY, v F32_BLOB(2));
+CREATE INDEX place_v ON place(libsql_vector_idx(v));
+CREATE INDEX ord_item ON ord(item);
+CREATE VIRTUAL TABLE note USING fts5(body);
+CREATE VIEW head AS SELECT cid, no FROM ord ORDER BY no, cid LIMIT 5;
+CREATE VIEW best AS SELECT h.cid, c.name FROM head h JOIN cust c ON c.id = h.cid + 1;
+CREATE VIEW found AS SELECT rowid AS id, bm25(note) AS weight FROM note WHERE note MATCH 'bear';
+"""
+SPREAD = """
+ALTER TABLE cust PARTITION BY (id); ALTER TABLE ord PARTITION BY (cid); ALTER TABLE tag PARTITION BY (k);
+ALTER TABLE lone PARTITION BY (k); ALTER TABLE item COPY TO ALL PARTITIONS
+"""
+ROWS = """
+INSERT INTO cust SELECT value, 'Name' || (value % 7), 'city' || (value % 3), value / 2.0 FROM generate_series(1, 60);
+INSERT INTO ord SELECT value % 50, value, value % 5, value * 7 % 1009 FROM generate_series(1, 1000);
+INSERT INTO tag VALUES ('a', 1), ('7', 2), ('07', 3), ('B', 4), ('8.0', 5);
+INSERT INTO lone VALUES (1, 'only');
+INSERT INTO item VALUES (1, 'honey'), (2, 'fish'), (9, 'unsold');
+INSERT INTO place VALUES (3, vector('[1, 0]')), (4, vector('[0, 1]')), (5, vector('[1, 1]'));
+INSERT INTO note(rowid, body) VALUES (3, 'a brown bear'), (4, 'bear bear cub'), (5, 'a fox'), (6, 'no owl'), (7, 'elk');
+"""
+
+# Each statement with the way that it takes. None: any.
+SELECTS = [
+    ("one", "SELECT * FROM cust WHERE id = '7'"),
+    ("one", "SELECT * FROM cust WHERE id = 7.0"),
+    ("one", "SELECT * FROM tag WHERE k = 7"),
+    ("one", "SELECT * FROM tag WHERE k = 'A'"),
+    ("general", "SELECT k, id FROM tag JOIN cust ON id = k ORDER BY k"),
+    ("split", "SELECT id FROM cust WHERE id = CASE WHEN score > 9 THEN 30 ELSE 2 END ORDER BY 1"),
+    ("split", "SELECT id FROM cust WHERE id = coalesce(nullif(score * 2, 4), 1) ORDER BY 1 LIMIT 5"),
+    ("general", "SELECT count(*) FROM cust a JOIN ord b ON b.cid IS a.id"),
+    ("general", "SELECT * FROM head WHERE cid = 9"),
+    ("general", "SELECT * FROM best ORDER BY 1"),
+    ("split", "SELECT count(*), x FROM lone"),
+    ("split", "SELECT max(q), no, avg(q), sum(q) FROM ord"),
+    ("split", "SELECT avg(q), sum(q), total(q), count(*) FROM ord WHERE q < 0"),
+    ("general", "SELECT title, count(no) FROM item LEFT JOIN ord ON item = item.id GROUP BY 1 ORDER BY 1"),
+    ("split", "SELECT city, title, sum(q) FROM cust c JOIN ord ON cid = c.id JOIN item i ON i.id = item GROUP BY 1, 2"),
+    ("split", "SELECT c.*, c.name FROM cust c ORDER BY score DESC LIMIT 3 OFFSET 2"),
+    ("split", "SELECT id, rank() OVER (PARTITION BY city ORDER BY id DESC) FROM cust ORDER BY id"),
+    ("general", "SELECT rowid, main.cust.name FROM cust ORDER BY 1 LIMIT 2"),
+    ("general", "SELECT * FROM (SELECT no FROM ord ORDER BY q DESC LIMIT 4 OFFSET 3) ORDER BY 1"),
+    ("general", "SELECT count(*) FROM (SELECT DISTINCT item FROM ord ORDER BY item)"),
+    ("general", "SELECT count(*) FROM (SELECT * FROM ord INDEXED BY ord_item WHERE item = 1 OR cid = 7)"),
+    ("general", "SELECT count(*), count(id), count(no) FROM cust FULL JOIN ord ON id = q"),
+    ("general", "SELECT sum((SELECT count(*) FROM ord b WHERE b.q < a.q)) FROM ord a"),
+    ("general", "WITH RECURSIVE up(n) AS (SELECT 1 UNION SELECT no FROM up, ord WHERE no BETWEEN n AND n + 1) "
+                "SELECT count(*) FROM up"),
+    ("general", "SELECT id, j.value FROM cust, json_each(json_array(score, city)) j WHERE id < 3 ORDER BY 1, 2"),
+    ("general", "SELECT name, highlight(note, 0, '<', '>'), bm25(n.note, 2.0) FROM note n JOIN cust ON id = n.rowid "
+                "WHERE note MATCH 'bear' ORDER BY rank"),
+    ("general", "SELECT name, body FROM note('fox') JOIN cust ON id = note.rowid"),
+    ("general", "SELECT * FROM found JOIN cust USING (id) ORDER BY weight"),
+    ("general", "SELECT name FROM vector_top_k('place_v', '[1, 0.1]', 2) t JOIN cust ON cust.id = t.id ORDER BY 1"),
+    ("general", "SELECT s.name, k FROM sqlite_schema s, tag WHERE length(s.name) = n + 2 ORDER BY 1"),
+    (None, "SELECT p.name, k FROM tag JOIN pragma_table_info('cust') p ON p.cid = n ORDER BY 1"),
+    ("split", "SELECT sum(9223372036854775807 / 59 + id * 0) FROM cust"),
+    ("split", "SELECT id FROM cust WHERE json(name) > 0"),
+    ("general", "SELECT * FROM (SELECT json(name) FROM cust)"),
+]
+REQUESTS = [
+    {"sql": "SELECT ?, city, count(*) FROM cust WHERE id > ? GROUP BY 2 LIMIT ?", "params": ["x", 5, 2]},
+    {"sql": "SELECT snippet(note, 0, :a, :a, '', :n), :n FROM note, cust WHERE note = :word AND id = note.rowid",
+     "params": {"a": "'", "n": 2, "word": "fox"}},
+    {"sql": "BEGIN; SELECT count(*) FROM ord; SELECT name FROM cust WHERE id = ?; PRAGMA table_info(tag); SELECT ?; "
+            "SELECT * FROM best ORDER BY 1; COMMIT", "params": [3, 4]},
+    {"sql": "SELECT count(*) FROM ord; SELECT json(name) FROM cust WHERE id = 3; SELECT json(city) FROM cust"},
+    {"sql": "SELECT count(*) FROM ord; SELECT nothing FROM cust"},
+    {"statements": [{"sql": "SELECT min(id) FROM cust"}]},
+    {"sql": "SELECT name, name, id FROM cust ORDER BY id LIMIT 2", "format": "objects"},
+    {"sql": "SELECT c.id, o.no FROM cust c, ord o WHERE cid = id ORDER BY 2 LIMIT 2", "column_names": "qualified"},
+    {"sql": "SELECT no, printf('%.300c', 'x') FROM ord ORDER BY no"},
+]
+
+
+def essence(answer):
+    return answer.http, {k: v for k, v in answer.json.items() if k not in ("lsn", "node", "time_ms", "remote")}
+
+
+def rows_sent(answer):
+    return [node["rows"] for node in answer["remote"]]
+
+
+@scenario(start=False)
+def selects_answer_as_one_cluster_does(ctx):
+    g, plain = Group(ctx, 3), ctx.cluster(replicas=0).start()
+    plain.ok(SCHEMA + ROWS)
+    g.ok(SCHEMA + SPREAD)
+    g.ok(ROWS)
+
+    for i, request in enumerate([{"sql": sql} for _, sql in SELECTS] + REQUESTS):
+        assert essence(g.query(at=i % 3 + 1, **request)) == essence(plain.query(**request)), request
+    for way, sql in SELECTS:
+        assert way in (None, g.explain(sql)[0][0]), sql
+
+    assert g.explain("SELECT count(*) FROM ord") == [("split", "1,2,3"), ("split", "1")]
+    assert rows_sent(g.ok("SELECT item, avg(q) FROM ord GROUP BY item")) == [5, 5]
+    assert rows_sent(g.ok("SELECT * FROM ord ORDER BY q LIMIT 3", at=2)) == [3, 3]
+    key, = g.keys_of(3, "cust", "id")
+    looked_up = g.ok("SELECT name FROM lone CROSS JOIN cust ON id = lone.k + ?", [key - 1])
+    assert looked_up["rows"] == [["Name%d" % (key % 7)]]
+    assert sum(rows_sent(looked_up)) <= 2
+
+    g[3].stop()
+    for sql in ("SELECT count(*) FROM ord", "SELECT * FROM head"):
+        answer = g.query(sql)
+        assert answer.code == "REMOTE_ERROR" and "partition 3" in answer.message, answer
