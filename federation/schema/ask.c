@@ -168,8 +168,7 @@ static enum query_code fail_transport(struct source *s, struct query_error *erro
 /* Whether a partition's error is one that a single cluster would give too, or one that makes the router try again. */
 static bool is_about_request(const struct query_error *e)
 {
-	return e->code == QUERY_SQL_ERROR || e->code == QUERY_TOO_LARGE || e->reason == QUERY_REASON_STALE_CATALOG ||
-	       e->reason == QUERY_REASON_LOCKED || e->reason == QUERY_REASON_CUT_GONE;
+	return e->code == QUERY_SQL_ERROR || e->code == QUERY_TOO_LARGE || e->code == QUERY_CONFLICT;
 }
 
 static void fail_refused(struct source *s, struct query_error *error, const struct query_error *theirs)

@@ -8,8 +8,8 @@
  *
  * Every failure is a query error whose message begins with "host:port@table: ": REMOTE_ERROR for all that is wrong with
  * the other node, FORBIDDEN for an address that may not be asked, TIMEOUT when the client has gone, INTERNAL for
- * memory. For a partition it begins with "partition N: ". But a partition's SQL_ERROR and TOO_LARGE, and errors with a
- * reason that makes a router try again, are passed on unchanged.
+ * memory. For a partition it begins with "partition N: ". But a partition's SQL_ERROR, TOO_LARGE and CONFLICT are
+ * passed on unchanged.
  */
 #ifndef GRIZZLY_FEDERATION_SCHEMA_ASK_H
 #define GRIZZLY_FEDERATION_SCHEMA_ASK_H
