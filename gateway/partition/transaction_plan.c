@@ -21,6 +21,12 @@ static enum query_code out_of_memory(struct group_txn *t)
 	return query_error_set(&t->error, QUERY_INTERNAL, "out of memory");
 }
 
+static enum txn_need fail_for_memory(struct group_txn *t)
+{
+	out_of_memory(t);
+	return TXN_NEEDS_TO_FAIL;
+}
+
 /* Sets *out to a planner that knows the DDL among the first `count` entries. Each entry is looked at once. */
 static enum query_code planner_at(struct group_txn *t, struct planner *own, size_t count, struct planner **out)
 {
@@ -306,10 +312,11 @@ static enum query_code note_index(struct group_txn *t, struct planner *planner, 
 		   : out_of_memory(t);
 }
 
-/* A statement that reads nothing but copied tables takes its lock with its first request, without waiting. */
+/* An INSERT that probably reads nothing needs no round. If it does read, that request takes the locks, without
+ * waiting. */
 static bool needs_open(struct group_txn *t, const struct statement_plan *plan)
 {
-	bool reads = is_source(plan) && (partition_set_count(plan->partitions) > 0 ||
+	bool reads = is_source(plan) && ((partition_set_count(plan->partitions) > 0 && plan->with_id == NULL) ||
 					 (t->commit.is_ordered && partition_set_count(t->commit.held) == 0));
 
 	return (reads && partition_set_count(t->locked) < partition_set_count(t->parts)) ||
@@ -337,40 +344,57 @@ static bool is_at_end(const struct plan_walk *walk)
 			     sql_skip_blank(s->sql + walk->offset, s->sql + s->sql_len) == s->sql + s->sql_len);
 }
 
+/* Sets t->plan. Even a short statement may take long to prepare. */
+static enum txn_need plan_guarded(struct group_txn *t, struct planner *planner, bool is_slow)
+{
+	struct guard *guard = &planner_conn(planner)->guard;
+	struct plan_walk walk = t->walk;
+	enum query_code code;
+	bool is_over_budget;
+
+	guard_arm(guard, 0, t->call->deadline_ms, t->call->cancelled);
+	guard->allocations_max = is_slow ? GUARD_MOST_ALLOCATIONS : GUARD_BRIEF_ALLOCATIONS;
+	code = plan_next(planner, &walk, &t->plan, &t->error);
+	is_over_budget = guard->stop == GUARD_OVER_BUDGET;
+	guard_disarm(guard);
+	if (code != QUERY_OK)
+		return is_over_budget && !is_slow ? TXN_NEEDS_THREAD : TXN_NEEDS_TO_FAIL;
+	t->walk = walk;
+	if (t->plan == NULL)
+		return TXN_NEEDS_NOTHING;
+	note_home(t, &t->plan->claim);
+	return txn_claim(t, t->plan->partitions, &t->plan->claim) ? TXN_NEEDS_NOTHING : fail_for_memory(t);
+}
+
 static enum txn_need plan_statements(struct group_txn *t, struct planner *own, bool is_slow)
 {
-	struct planner *planner = NULL;
-	bool is_noted;
+	for (; t->plan != NULL || !is_at_end(&t->walk); t->index++) {
+		struct planner *planner = NULL;
+		enum txn_need need;
+		bool is_noted;
 
-	for (;; t->index++) {
-		if (t->plan == NULL && is_at_end(&t->walk))
-			return TXN_NEEDS_NOTHING;
 		if (!is_slow && (t->has_ddl || is_long(t->request)))
 			return TXN_NEEDS_THREAD;
 		if (planner_at(t, own, t->count, &planner) != QUERY_OK)
 			return TXN_NEEDS_TO_FAIL;
-		if (t->plan == NULL) {
-			if (plan_next(planner, &t->walk, &t->plan, &t->error) != QUERY_OK)
-				break;
-			if (t->plan == NULL)
-				return TXN_NEEDS_NOTHING;
-			if (!txn_claim(t, t->plan->partitions, &t->plan->claim) && out_of_memory(t))
-				break;
-			note_home(t, &t->plan->claim);
-		}
+		need = t->plan == NULL ? plan_guarded(t, planner, is_slow) : TXN_NEEDS_NOTHING;
+		t->error.statement = (int)t->index;
+		if (need != TXN_NEEDS_NOTHING || t->plan == NULL)
+			return need;
 		if (needs_open(t, t->plan))
 			return TXN_NEEDS_OPEN;
 		if (is_source(t->plan) && !is_slow)
 			return TXN_NEEDS_THREAD;
 		is_noted = t->plan->kind == SQL_INDEX && t->response != NULL && t->index == 0 && is_at_end(&t->walk) &&
 			   is_harmless_index(&t->plan->statement);
-		if ((is_noted ? note_index : add_statement)(t, planner, t->plan) != QUERY_OK)
-			break;
+		if ((is_noted ? note_index : add_statement)(t, planner, t->plan) != QUERY_OK) {
+			t->error.statement = (int)t->index;
+			return TXN_NEEDS_TO_FAIL;
+		}
 		statement_plan_free(t->plan);
 		t->plan = NULL;
 	}
-	t->error.statement = (int)t->index;
-	return TXN_NEEDS_TO_FAIL;
+	return TXN_NEEDS_NOTHING;
 }
 
 /* Runs the statements with foreign keys off, and then fails if any row lacks its parent (see exec_write.c). */
@@ -383,15 +407,14 @@ static enum txn_need plan_dump(struct group_txn *t, struct planner *own, bool is
 	if (t->count == 0) {
 		struct log_entry *e = txn_append(t, &(struct query_statement){off, strlen(off), NULL, 0}, false);
 
-		if (e == NULL && out_of_memory(t))
-			return TXN_NEEDS_TO_FAIL;
+		if (e == NULL)
+			return fail_for_memory(t);
 		e->is_control = e->needs_fork = true;
 	}
 	need = plan_statements(t, own, is_slow);
 	if (need == TXN_NEEDS_NOTHING &&
-	    !group_txn_add_trusted(t, t->parts, &(struct query_statement){check, strlen(check), NULL, 0}) &&
-	    out_of_memory(t))
-		return TXN_NEEDS_TO_FAIL;
+	    !group_txn_add_trusted(t, t->parts, &(struct query_statement){check, strlen(check), NULL, 0}))
+		return fail_for_memory(t);
 	return need;
 }
 
@@ -408,9 +431,8 @@ enum txn_need txn_plan(struct group_txn *t, struct query_conn *c, bool is_slow)
 		t->catalog = catalog_ref(planner_catalog(own));
 	if (own != NULL && planner_catalog(own)->version != t->catalog->version)
 		return planner_catalog(own)->version < t->catalog->version ? TXN_NEEDS_TIME : TXN_NEEDS_CATALOG;
-	if (t->locks_all && !txn_claim(t, t->catalog->members, &(struct partition_claim){.all = true}) &&
-	    out_of_memory(t))
-		return TXN_NEEDS_TO_FAIL;
+	if (t->locks_all && !txn_claim(t, t->catalog->members, &(struct partition_claim){.all = true}))
+		return fail_for_memory(t);
 	if (t->dump_error.code != QUERY_OK)
 		return plan_dump(t, own, is_slow);
 	need = replay_sources(t, own, is_slow);
