@@ -483,6 +483,8 @@ paths:
       summary: Download this node's copy of the database
       description: A download that is shorter than its `Content-Length` has failed, and is not a valid backup.
       x-role: admin
+      parameters:
+        - {name: cut, in: query, schema: {type: string}, description: An id from `/backup/cut`; only the master has it.}
       responses:
         "200":
           description: A consistent snapshot, as a SQLite database file.
@@ -501,6 +503,39 @@ paths:
         "403": {$ref: "#/components/responses/Forbidden"}
         "429": {$ref: "#/components/responses/Overloaded"}
         "503": {$ref: "#/components/responses/Unavailable"}
+        default: {$ref: "#/components/responses/OtherError"}
+
+  /backup/cut:
+    get:
+      operationId: takeBackupCut
+      tags: [Backup]
+      summary: Choose one moment for a backup of all partitions
+      description: Each partition's master keeps its snapshot for 30 seconds, or until `/backup?cut=` asks for it.
+      x-role: admin
+      responses:
+        "200":
+          description: The cut. Without `addresses`, the cluster has no other partitions and keeps no snapshot.
+          content:
+            application/json:
+              schema:
+                type: object
+                required: [format, cut, time_us, version, partitions]
+                properties:
+                  format: {type: integer}
+                  cut: {type: string}
+                  time_us: {type: integer}
+                  version: {type: integer, description: The version of the group's catalog.}
+                  partitions:
+                    type: array
+                    items:
+                      type: object
+                      properties:
+                        partition: {type: integer}
+                        addresses: {type: string}
+                        cluster: {type: string}
+                        lsn: {type: integer}
+        "401": {$ref: "#/components/responses/Unauthorized"}
+        "403": {$ref: "#/components/responses/Forbidden"}
         default: {$ref: "#/components/responses/OtherError"}
 
   /console:

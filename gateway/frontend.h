@@ -80,8 +80,8 @@ void frontend_on_step(struct http_request *http);
 void frontend_on_load(struct http_request *http, bool must_be_file);
 /* Appends the answer to such an upload, and returns its HTTP status. */
 int frontend_put_load_answer(struct buf *body, const struct query_load *load, const struct query_error *error);
-/* GET /backup/cut: see cut_take_for_backup() in partition/cut.h. */
-void frontend_on_backup_cut(struct http_request *http, bool if_first);
+/* GET /backup/cut, behind a barrier (barrier.h); see cut_take_for_backup() in partition/cut.h. */
+void frontend_on_backup_cut(void *arg, struct http_request *http);
 
 /* Closes the streams and cuts that have expired, and those that hold a snapshot before keep_lsn. Any thread, several
  * times a second. */

@@ -22,6 +22,7 @@
 #define OPTIONAL_WAIT_MS 1000 /* for a partition that the request does not need */
 #define BACKUP_KEEP_MS   30000
 #define PAUSE_MAX_MS     20
+#define BREAKS_MAX       2
 #define NO_STATEMENT     "{\"sql\":\"SELECT 1\"}" /* the query of `clock` and `cut`, which is not run */
 
 struct cut {
@@ -263,21 +264,21 @@ static void give_up(struct cut *cut)
 	cut->catalog = NULL;
 }
 
-/* Whether to take another cut after an error. This node may first have to learn of a new catalog. */
+/* Whether to take another cut after an error. This node may first have to learn of a new catalog. A partition that
+ * failed in the middle of its rows may have a new master; if not, the next `clock` fails. */
 static bool pause_for_retry(struct reading *r, unsigned tries, uint64_t until_ms)
 {
-	const enum query_reason reason = r->error->reason;
-	const unsigned pause_ms = MIN(tries, PAUSE_MAX_MS);
+	const bool is_outdated =
+	    r->error->reason == QUERY_REASON_STALE_CATALOG || r->error->reason == QUERY_REASON_CUT_GONE;
+	const bool has_broken = r->error->code == QUERY_REMOTE_ERROR && r->kind == STEP_KIND_READ && tries < BREAKS_MAX;
 
 	give_up(r->cut);
-	if (reason != QUERY_REASON_STALE_CATALOG && reason != QUERY_REASON_CUT_GONE)
-		return false;
-	if (clock_mono_ms() + pause_ms + PAUSE_MAX_MS < until_ms) {
-		poll(NULL, 0, (int)pause_ms);
+	if ((is_outdated || has_broken) && clock_mono_ms() + 2 * PAUSE_MAX_MS < until_ms) {
+		poll(NULL, 0, (int)MIN(tries, PAUSE_MAX_MS));
 		*r->error = (struct query_error){.statement = -1};
 		return true;
 	}
-	if (r->cut->is_single)
+	if (is_outdated && r->cut->is_single)
 		query_error_set(
 		    r->error, QUERY_TIMEOUT,
 		    "the time ran out before this node and the partitions agreed on a schema and a snapshot");
@@ -376,7 +377,7 @@ static enum query_code take_whole(struct reading *r, const struct catalog *catal
 }
 
 enum query_code cut_take_for_backup(struct frontend *f, struct query_conn *c, const struct query_read_limits *limits,
-				    bool if_first, struct buf *out, struct query_error *error)
+				    struct buf *out, struct query_error *error)
 {
 	struct cut_record record = {.time_us = clock_wall_us(), .count = 1, .parts = {{1, (char[]){""}}}};
 	struct cut cut = {.frontend = f, .is_single = true};
@@ -388,20 +389,13 @@ enum query_code cut_take_for_backup(struct frontend *f, struct query_conn *c, co
 	memcpy(record.parts[0].cluster_id, frontend_get_options(f)->config->cluster_id, CATALOG_CLUSTER_ID_SIZE);
 	reading_init(&r, &cut, NULL, limits, error);
 	do {
-		bool is_group;
-
 		code = group_catalog(c, &catalog, error);
-		is_group = code == QUERY_OK && catalog != NULL &&
-			   catalog->partitions[partition_set_next(catalog->members, 0)].addresses[0] != '\0';
-		if (code == QUERY_OK && if_first && (!is_group || catalog->self != 1))
-			code = query_error_set(error, QUERY_NOT_FOUND, "this cluster is not partition 1 of a group");
-		else if (is_group)
+		if (code == QUERY_OK && catalog != NULL &&
+		    catalog->partitions[partition_set_next(catalog->members, 0)].addresses[0] != '\0')
 			code = take_whole(&r, catalog, &record);
 	} while (code != QUERY_OK && pause_for_retry(&r, tries++, limits->deadline_ms));
 	if (code == QUERY_OK)
 		cut_record_put(out, &record);
-	if (if_first)
-		give_up(&cut);
 	catalog_unref(cut.catalog);
 	reading_fini(&r);
 	return error->code;

@@ -36,9 +36,8 @@ enum query_outcome cut_read(struct cut *cut, struct query_conn *c, const struct 
 			    struct buf *out, struct query_error *error);
 
 /* For a backup: takes a cut whose snapshots all have one catalog, and describes it. The partitions keep it for some
- * seconds, for GET /backup. A cluster that has never had a second partition takes no snapshot. if_first is for a
- * caller that only wants the LSNs: the snapshots are not kept, and anything but partition 1 of a group is NOT_FOUND. */
+ * seconds, for GET /backup. A cluster that has never had a second partition takes no snapshot. */
 enum query_code cut_take_for_backup(struct frontend *f, struct query_conn *c, const struct query_read_limits *limits,
-				    bool if_first, struct buf *record, struct query_error *error);
+				    struct buf *record, struct query_error *error);
 
 #endif

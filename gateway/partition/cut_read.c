@@ -44,7 +44,6 @@ void read_at_cut(struct front_request *req)
 struct backup_cut {
 	struct slow_fill fill;
 	struct frontend *frontend;
-	bool if_first;
 };
 
 static bool take_backup_cut(struct slow_fill *fill, struct query_conn *c, const struct query_sink *sink)
@@ -54,7 +53,7 @@ static bool take_backup_cut(struct slow_fill *fill, struct query_conn *c, const 
 						 .cancelled = http_stream_gone(fill->stream)};
 	struct buf record = {0};
 
-	if (cut_take_for_backup(b->frontend, c, &limits, b->if_first, &record, &fill->error) == QUERY_OK &&
+	if (cut_take_for_backup(b->frontend, c, &limits, &record, &fill->error) == QUERY_OK &&
 	    (record.failed || !sink->flush(sink->arg, &record)))
 		query_error_set(&fill->error, QUERY_INTERNAL, "the cut cannot be sent");
 	buf_fini(&record);
@@ -70,11 +69,12 @@ static void end_backup_cut(struct slow_fill *fill)
 	free(CONTAINER_OF(fill, struct backup_cut, fill));
 }
 
-void frontend_on_backup_cut(struct http_request *http, bool if_first)
+void frontend_on_backup_cut(void *arg, struct http_request *http)
 {
 	struct backup_cut *b = calloc(1, sizeof(*b));
 	struct front_request req = {0};
 
+	(void)arg;
 	front_request_init(&req, http, 0);
 	if (b == NULL || http_stream_create(&b->fill.stream, http, 200, "application/json") != DB_OK) {
 		free(b);
@@ -82,7 +82,6 @@ void frontend_on_backup_cut(struct http_request *http, bool if_first)
 		return;
 	}
 	b->frontend = req.worker->frontend;
-	b->if_first = if_first;
 	b->fill.read = take_backup_cut;
 	b->fill.done = end_backup_cut;
 	b->fill.deadline_ms = req.deadline_ms;

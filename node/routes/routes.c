@@ -120,6 +120,12 @@ static void on_current(void *arg, struct http_request *req)
 	start_backup(arg, req, true);
 }
 
+/* A node that is behind might take a partition for a whole database. */
+static void on_backup_cut(void *arg, struct http_request *req)
+{
+	barrier_start(req, frontend_on_backup_cut, arg);
+}
+
 static bool redirects(struct http_request *req)
 {
 	return rqlite_has_option(http_request_options(req), "redirect") && rqlite_redirect(req);
@@ -218,6 +224,7 @@ enum db_err endpoints_create_server(struct http_server **out, struct node_env *e
 	    {"/history", HTTP_GET | HTTP_HEAD, HTTP_TOKEN, AUTH_READ, on_report},
 	    {"/slow", HTTP_GET | HTTP_HEAD, HTTP_TOKEN, AUTH_READ, on_report},
 	    {"/backup", HTTP_GET, HTTP_TOKEN, AUTH_ADMIN, on_backup},
+	    {"/backup/cut", HTTP_GET, HTTP_TOKEN, AUTH_ADMIN, on_backup_cut},
 	    {"/db/backup*", HTTP_GET, HTTP_TOKEN, AUTH_ADMIN, on_current_backup},
 	    {"/dump", HTTP_GET, HTTP_TOKEN, AUTH_ADMIN, on_current_backup},
 	    {"/db/load*", HTTP_POST, HTTP_TOKEN, AUTH_ADMIN, on_load},

@@ -32,8 +32,6 @@ static enum db_err run(const struct fetch *f, struct http_transfer *t, const str
 	t->stall_timeout_s = STALL_TIMEOUT_S;
 	err = http_blocking_run(&client, t, em);
 	http_blocking_fini(&client);
-	if (f->status != NULL)
-		*f->status = t->status;
 	if (t->unreachable)
 		return errmsg_set(em, DB_UNAVAILABLE, "no connection to %s: %s", f->address, t->cause);
 	if (err == DB_IO)

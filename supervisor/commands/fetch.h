@@ -17,7 +17,6 @@ struct fetch {
 	enum db_err (*on_body)(void *arg, const struct http_transfer *t, const void *bytes, size_t len,
 			       struct errmsg *em);
 	void *arg;
-	long *status; /* gets the response's HTTP status; may be NULL */
 };
 
 /* DB_UNAVAILABLE: there was no connection. DB_CLOSED: the connection broke or stalled. DB_INVALID: the status is not

@@ -62,15 +62,12 @@ static void group_free(struct group *g)
 	free(g);
 }
 
-/* DB_NOTFOUND: the node does not take this cut, or is of a release without partitions. */
-static enum db_err take_cut(struct group *g, const char *path, struct errmsg *em)
+static enum db_err take_cut(struct group *g, struct errmsg *em)
 {
-	long status = 0;
 	const struct fetch f = {.address = g->nodes.sources[0].address,
-				.path = path,
+				.path = "/backup/cut",
 				.token = g->nodes.token,
-				.tls = &g->nodes.tls,
-				.status = &status};
+				.tls = &g->nodes.tls};
 	struct buf text = {0};
 	enum db_err err = fetch_text(&f, CUT_RECORD_BYTES_MAX, &text, em);
 
@@ -79,7 +76,7 @@ static enum db_err take_cut(struct group *g, const char *path, struct errmsg *em
 	buf_fini(&text);
 	for (unsigned i = 0; i < g->cut.count; i++)
 		g->transfers[i] = (struct transfer){.group = g, .part = &g->cut.parts[i]};
-	return status == 404 ? DB_NOTFOUND : err == DB_INVALID ? DB_CLOSED : err;
+	return err == DB_INVALID ? DB_CLOSED : err;
 }
 
 static enum db_err open_archive(struct transfer *t, const char *root, struct errmsg *em)
@@ -244,7 +241,7 @@ enum db_err group_backup(const struct group_target *to, struct errmsg *em)
 	if (err == DB_OK)
 		err = online_find(&g->nodes, &g->config, NULL, em);
 	if (err == DB_OK)
-		err = take_cut(g, "/backup/cut", em);
+		err = take_cut(g, em);
 	if (err == DB_OK)
 		err = to->is_bucket ? back_up_to_bucket(g, to, em) : back_up_to_directory(g, to, em);
 	if (err == DB_OK)
@@ -314,12 +311,10 @@ enum db_err group_record_cut(const struct cluster_config *config, struct errmsg 
 		return errmsg_set(em, DB_NOMEM, "out of memory");
 	g->config = *config;
 	err = online_find(&g->nodes, config, NULL, em);
-	if (err == DB_OK)
-		err = take_cut(g, "/backup/cut?if_first", em);
-	if (err == DB_OK)
+	if (err == DB_OK && g->nodes.sources[0].partition == 1)
+		err = take_cut(g, em);
+	if (err == DB_OK && g->cut.count > 0 && g->cut.parts[0].addresses[0] != '\0')
 		err = record_cut(g, em);
-	else if (err == DB_NOTFOUND)
-		err = DB_OK;
 	group_free(g);
 	return err;
 }

@@ -8,10 +8,14 @@
 #include <sys/stat.h>
 #include <xxhash.h>
 
+#include "common/config/config_hosts.h"
 #include "common/config/config_key.h"
+#include "common/file/dirs.h"
 #include "common/file/textfile.h"
 #include "supervisor/commands/backup/partition_file.h"
+#include "supervisor/datadir/datadir.h"
 
+#define PORT_STEP        10 /* between the endpoints of the partitions in one data directory */
 #define SIDE_BY_SIDE_MAX 10 /* partitions, and nodes of each with its endpoint: the next ports are 100 higher */
 
 /* ---- the cut */
@@ -91,11 +95,34 @@ enum db_err group_restore_place_here(struct group_restore *g, const struct clust
 				  "one data directory has ports only for partitions 1 to 10, with 8 replicas each; "
 				  "restore each partition with --partitions-at and --partition");
 	for (unsigned i = 0; i < g->cut.count && err == DB_OK; i++) {
-		name_endpoint(address, first, GROUP_PORT_STEP * (g->cut.parts[i].number - 1));
+		name_endpoint(address, first, PORT_STEP * (g->cut.parts[i].number - 1));
 		err = add_part(g, strdup(address), seed, em);
 	}
 	memcpy(g->layout.parts[0].cluster_id, first->cluster_id, sizeof(first->cluster_id));
 	return err;
+}
+
+enum db_err group_restore_copy_settings(const struct cut_part *part, unsigned first_port, struct errmsg *em)
+{
+	const unsigned offset = PORT_STEP * (part->number - 1);
+	struct cluster_config config;
+	struct buf text = {0};
+	struct json *json;
+	enum db_err err;
+
+	config_init(&config);
+	err = config_read_file(&config, "../" DATADIR_CONFIG, CONFIG_FROM_FILE, em);
+	memcpy(config.cluster_id, part->cluster_id, sizeof(config.cluster_id));
+	config.http_port = first_port + offset;
+	config.http_read_port += config.http_read_port != 0 ? offset : 0;
+	json = config_changed(&config);
+	json_write_indented(&text, json);
+	json_free(json);
+	buf_put_u8(&text, '\n');
+	if (err == DB_OK)
+		err = textfile_write(DATADIR_CONFIG, &text, NULL, em);
+	buf_fini(&text);
+	return err == DB_OK ? dirs_copy_file("..", ".", DATADIR_TOKEN, em) : err;
 }
 
 /* Returns false unless each address of the list is valid, and differs from those after it. */

@@ -10,8 +10,6 @@
 #include "supervisor/commands/backup/group_store.h"
 #include "supervisor/commands/backup/restore_source.h"
 
-#define GROUP_PORT_STEP 10 /* between the endpoints of the partitions in one data directory */
-
 /* Zero-initialise it. */
 struct group_restore {
 	struct cut_record cut;    /* has no partitions if the source is not a group's backup */
@@ -26,8 +24,10 @@ enum db_err group_restore_find_archives(struct group_restore *g, struct bucket_s
 
 /* Places the partitions side by side with partition 1, which has the settings `first`. */
 enum db_err group_restore_place_here(struct group_restore *g, const struct cluster_config *first, struct errmsg *em);
-/* Places them at the addresses of --partitions-at. The ids depend only on that list and the cut, so that hosts which
- * restore one partition each agree on them. */
+/* Gives the current directory the token and the cluster.json of its parent, with the id and the ports of part. */
+enum db_err group_restore_copy_settings(const struct cut_part *part, unsigned first_port, struct errmsg *em);
+/* Places the partitions at the addresses of --partitions-at. The ids depend only on that list and the cut, so that
+ * hosts which restore one partition each agree on them. */
 enum db_err group_restore_place_at(struct group_restore *g, const char *list, struct errmsg *em);
 
 /* Checks that the database in s is partition `index` of the cut, and writes the layout into it. */

@@ -18,7 +18,8 @@ struct online_source {
 	char cut[CUT_ID_TEXT_MAX];   /* of a group's backup; "": the node sends what it shows now */
 	bool near;                   /* on this host */
 	bool replica;
-	bool whole; /* the master, or a replica with every record of its master */
+	unsigned partition; /* 0: the cluster has no catalog of partitions */
+	bool whole;         /* the master, or a replica with every record of its master */
 	uint64_t term, first_lsn, committed_lsn, archived_lsn, hole_lsn, term_start_lsn; /* from its /status */
 };
 

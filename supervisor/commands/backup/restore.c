@@ -21,8 +21,6 @@
 
 #include "common/base/hex.h"
 #include "common/base/log.h"
-#include "common/config/config_hosts.h"
-#include "common/config/config_key.h"
 #include "common/config/config_overrides.h"
 #include "common/file/textfile.h"
 #include "common/file/owner.h"
@@ -320,37 +318,17 @@ static enum db_err restore_partition(struct restore *r, unsigned index, const ch
 	return err;
 }
 
-/* It gets the token and the cluster.json of partition 1, with its own id and ports. */
 static enum db_err restore_beside_first(struct restore *r, unsigned index, struct errmsg *em)
 {
 	const struct cut_part *part = &r->group.layout.parts[index];
-	const unsigned offset = GROUP_PORT_STEP * (part->number - 1);
-	struct cluster_config config;
-	struct buf text = {0};
-	struct json *json;
 	char folder[32];
 	enum db_err err;
 
 	snprintf(folder, sizeof(folder), "/partition%u", part->number);
-	config_init(&config);
-	err = config_read_file(&config, DATADIR_CONFIG, CONFIG_FROM_FILE, em);
-	memcpy(config.cluster_id, part->cluster_id, sizeof(config.cluster_id));
-	config.http_port = r->config.http_port + offset;
-	config.http_read_port += config.http_read_port != 0 ? offset : 0;
-	json = config_changed(&config);
-	json_write_indented(&text, json);
-	json_free(json);
-	buf_put_u8(&text, '\n');
-	if (err == DB_OK)
-		err = config_check(&config, em);
-	if (err == DB_OK)
-		err = datadir_enter(folder + 1, true, em);
-	if (err == DB_OK)
-		err = textfile_write(DATADIR_CONFIG, &text, NULL, em);
-	buf_fini(&text);
-	if (err == DB_OK)
-		err = dirs_copy_file("..", ".", DATADIR_TOKEN, em);
 	memcpy(r->config.cluster_id, part->cluster_id, sizeof(r->config.cluster_id));
+	err = datadir_enter(folder + 1, true, em);
+	if (err == DB_OK)
+		err = group_restore_copy_settings(part, r->config.http_port, em);
 	if (err == DB_OK)
 		err = restore_partition(r, index, folder, em);
 	if (err == DB_OK)

@@ -1,0 +1,143 @@
+"""A group is backed up at one cut, and is restored only as a whole, with new addresses and ids."""
+import json
+import os
+import shutil
+import time
+
+from support.backups import ACCOUNTS, EACH, Transfers, back_up, look_into, open_bank, restore
+from support.buckets import Archive, await_backup
+from support.group import Group
+from support.harness import scenario
+from support.s3_mock import S3Mock
+
+TOTAL = "SELECT sum(balance), count(*) FROM bank"
+
+
+def start_restored(first):
+    """Starts the two partitions that were restored into the data directory of first."""
+    second = first.ctx.cluster(replicas=0, port=first.port + 10, data_dir=os.path.join(first.ctx.directory, "unused"))
+    second.data_dir = os.path.join(first.data_dir, "partition2")
+    for c in (first, second):
+        c.start_supervisor()
+    for c in (first, second):
+        c.wait_ready()
+    return first, second
+
+
+def refusal(c, source, *options):
+    target = os.path.join(c.ctx.directory, "refused")
+    done = c.command("restore", "--from", source, "--data-dir", target, *options)
+    assert done.returncode != 0 and not os.path.exists(target) and not os.path.exists(target + ".restoring"), done
+    return done.stderr
+
+
+@scenario(start=False)
+def a_backup_under_transfers_runs_beside_the_group(ctx):
+    g = Group(ctx)
+    open_bank(g, is_partitioned=True)
+    backups = [os.path.join(ctx.directory, "backup%d" % n) for n in range(6)]
+    transfers = Transfers(g[1], clients=6)
+    try:
+        g[1].wait(lambda: transfers.done > 5, 20, "transfers")
+        for n, path in enumerate(backups):
+            back_up(g[n % 2 + 1], path, "--all-partitions")
+    finally:
+        transfers.stop()
+    assert transfers.failed == 0
+
+    def count_prepared(path):
+        return sum(look_into("%s/partition%d.db" % (path, p),
+                             "SELECT count(*) FROM _grizzly_transactions WHERE prepared")[0][0] for p in (1, 2))
+    best = max(backups, key=count_prepared)
+    other = backups[backups.index(best) - 1]
+    g.ok("DELETE FROM bank")
+    first = ctx.cluster(replicas=0)
+    done = restore(first, best)
+    assert done.returncode == 0, done.stderr
+    for c in start_restored(first):
+        assert c.ok(TOTAL).rows == [[ACCOUNTS * EACH, ACCOUNTS]]
+        c.ok("UPDATE bank SET pad = NULL")
+    assert [row[1] for row in first.ok("SHOW PARTITIONS").rows] == ["127.0.0.1:%d" % (first.port + n) for n in (0, 10)]
+    assert g.ok(TOTAL).rows == [[None, 0]]
+
+    assert "is there already" in g[1].command("backup", "--all-partitions", "--to", best).stderr
+    assert "only partition 2" in back_up(g[2], os.path.join(ctx.directory, "own.db")).stderr
+    assert "only partition 2 of a group" in refusal(g[1], best + "/partition2.db")
+    assert "leave out --archive" in refusal(g[1], best, "--archive", ctx.directory, "--to-end")
+    assert "each of the backup's 2 partitions" in refusal(g[1], best, "--partitions-at", "127.0.0.1:1", "--partition", "1")
+    for name in ("partition2.db", "partition2.db.json"):
+        shutil.copy(os.path.join(best, name), other)
+    assert "from another backup" in refusal(g[1], other)
+    os.remove(os.path.join(other, "group.json"))
+    assert "not a complete backup" in refusal(g[1], other)
+
+    # Partition 2 is lost, and a copy of it is restored at its address.
+    g[2].stop()
+    failed = g[1].command("backup", "--all-partitions", "--force", "--to", best)
+    assert failed.returncode == 1 and "partition 2" in failed.stderr, failed
+    fresh = ctx.cluster(replicas=0)
+    shutil.rmtree(g[2].data_dir)
+    options = ("--partitions-at", "127.0.0.1:%d,127.0.0.1:%d" % (fresh.port, g[2].port),
+               "--token-file", os.path.join(g[1].data_dir, "token"))
+    assert restore(fresh, best, *options, "--partition", "1").returncode == 0
+    assert g[2].command("restore", "--from", best, *options, "--partition", "2", "--replicas", "0").returncode == 0
+    g[2].start()
+    assert fresh.start().ok(TOTAL).rows == [[ACCOUNTS * EACH, ACCOUNTS]]
+    answer = g.query(TOTAL)
+    assert answer.code == "REMOTE_ERROR" and "partition 2" in answer.message, answer
+
+
+@scenario(start=False, quick=False)
+def a_group_is_restored_from_a_bucket_to_a_recorded_cut(ctx):
+    s3 = S3Mock(ctx)
+    a = Archive(ctx, s3)
+    g = Group(ctx, partitions=1, settings={"archive": dict(a.settings)})
+    await_backup(g[1], 1)
+    second = a.cluster()
+    shutil.copy(os.path.join(g[1].data_dir, "token"), second.data_dir)
+    with open(os.path.join(second.data_dir, "partition"), "w") as f:
+        print(2, file=f)
+    g.add(second.start())
+    g.rebalance()
+    open_bank(g, is_partitioned=True)
+    await_backup(second, 1)
+    assert s3.names("shop/partition2/%s/backups/" % second.config["cluster"])
+    assert "only partition 1 of a group" in a.refusal(code=2)
+
+    def total(*options, **more):
+        a.restore(*options, **more)
+        return sum(look_into(os.path.join(a.directory, folder, "node1", "main.db"), TOTAL)[0][0]
+                   for folder in ("", "partition2"))
+
+    def add_one():
+        lsn = g.ok("UPDATE bank SET balance = balance + 1")["lsn"]
+        g.wait_unlocked()
+        return lsn
+
+    assert "cut of 2 partitions" in a.run("archive", "cut", "--data-dir", g[1].data_dir)
+    between, lsn = time.time(), add_one()
+    assert "cut of 2 partitions" in a.back_up(g[1])
+    a.run("backup", "--data-dir", second.data_dir, "--all-partitions", "--to", s3.url("elsewhere"))
+    add_one()
+    assert total("--to-time", between) == ACCOUNTS * EACH
+    assert total() == total(url=s3.url("elsewhere")) == ACCOUNTS * (EACH + 1)
+    assert "only partition 1 of a group" in a.refusal("--to-lsn", lsn, code=2)
+    assert "only partition 2 of a group" in a.refusal(url=a.url + "/partition2", code=2)
+    standby = a.cluster()
+    assert "only partition 1" in standby.command("run", "--restore-from", a.url).stderr
+
+    # The restored group archives below the same prefix, and takes the old one's place there.
+    for c in g.clusters.values():
+        c.stop()
+    first = a.cluster()
+    assert restore(first, a.url).returncode == 0
+    for c in start_restored(first):
+        await_backup(c, 1)
+    assert first.ok(TOTAL).rows == [[ACCOUNTS * (EACH + 1), ACCOUNTS]]
+    a.run("archive", "cut", "--data-dir", first.data_dir)
+    newest = json.loads(s3.objects[max(s3.names("/cuts/"), key=os.path.basename)])
+    assert newest["partitions"][1]["addresses"] == "127.0.0.1:%d" % (first.port + 10)
+    assert total() == ACCOUNTS * (EACH + 1)
+
+    del s3.objects[s3.names("elsewhere/partition2/")[-1]]
+    assert "partition 2" in a.refusal(url=s3.url("elsewhere"))
