@@ -98,6 +98,10 @@ static void end_run(struct hrana *h)
 {
 	h->req->query->statement_count = 0;
 	stream_run_fini(&h->run);
+	if (h->stream != NULL) {
+		stream_txn_free(h->stream->in_group, h->req->worker);
+		h->stream->in_group = NULL;
+	}
 	streams_close(streams_of(h), h->stream);
 	h->stream = NULL;
 }

@@ -58,4 +58,7 @@ void hrana_lose_master(struct hrana *h);
 void hrana_go_on(struct hrana *h); /* the last segment stands */
 void hrana_ask_query(struct hrana *h);
 
+/* partition/stream.c: runs one statement in PLACE_GROUP. Returns false if it has taken the request. */
+bool hrana_run_in_group(struct hrana *h);
+
 #endif

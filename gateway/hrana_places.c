@@ -186,8 +186,13 @@ void hrana_go_on(struct hrana *h)
 {
 	struct stream_run *run = &h->run;
 
-	for (stream_run_go_on(run); run->next == PLACE_READER || run->next == PLACE_PRIVATE; stream_run_go_on(run))
-		run_on_worker(h->req->worker, run);
+	for (stream_run_go_on(run); run->next == PLACE_READER || run->next == PLACE_PRIVATE || run->next == PLACE_GROUP;
+	     stream_run_go_on(run)) {
+		if (run->next != PLACE_GROUP)
+			run_on_worker(h->req->worker, run);
+		else if (!hrana_run_in_group(h))
+			return;
+	}
 	if (run->next == PLACE_DONE)
 		hrana_finish(h);
 	else if (run->next == PLACE_FAILED)

@@ -162,6 +162,7 @@ void streams_close(struct streams *t, struct client_stream *s)
 	}
 	if (s->stream.state.txn == TXN_LOCK)
 		role->abandon_lock(role->roles, s->number);
+	stream_txn_free(s->in_group, NULL);
 	stream_fini(&s->stream);
 	explicit_bzero(s->token, strlen(s->token));
 	free(s);
@@ -197,7 +198,7 @@ static bool is_over(struct streams *t, const struct client_stream *s, const stru
 	if (s->term < sweep->term || now_ms - s->idle_since_ms >= sweep->idle_max_ms ||
 	    (hold->is_held && hold->snapshot.lsn < sweep->keep_lsn))
 		return true;
-	return s->stream.state.txn == TXN_LOCK &&
+	return (s->stream.state.txn == TXN_LOCK || s->stream.state.txn == TXN_GROUP) &&
 	       auth_check(t->options->auth, &memo, s->token, strlen(s->token), true, name) != AUTH_OK;
 }
 

@@ -15,12 +15,15 @@
 #define STREAMS_BYTES_MAX    ((size_t)256 << 20) /* of stored SQL, logs and temporary tables together */
 #define STREAM_EMPTY_IDLE_MS 10000               /* for a stream that has nothing to lose */
 
+struct front_worker;
+struct stream_txn;
 struct streams;
 
 struct client_stream {
 	struct stream stream;
-	uint64_t number;           /* names it to the writer */
-	char baton[BATON_LEN + 1]; /* "": it has none */
+	struct stream_txn *in_group; /* its open transaction in a group of partitions; else NULL */
+	uint64_t number;             /* names it to the writer */
+	char baton[BATON_LEN + 1];   /* "": it has none */
 
 	/* Private. */
 	LIST_ENTRY(client_stream) chained; /* while it has a baton */
@@ -29,6 +32,9 @@ struct client_stream {
 	uint64_t term, idle_since_ms;
 	char token[];
 };
+
+/* partition/stream.c: aborts the transaction. Without a worker, the partitions learn that later. NULL is fine. */
+void stream_txn_free(struct stream_txn *t, struct front_worker *worker);
 
 struct streams *streams_create(const struct frontend_options *options); /* borrows them; NULL: out of memory */
 void streams_free(struct streams *t);                                   /* no request has a stream; NULL is fine */

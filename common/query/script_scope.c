@@ -363,6 +363,12 @@ enum query_code scope_set_switches(struct query_conn *c, const bool switched[SWI
 	return rc == SQLITE_OK ? QUERY_OK : conn_error(c, rc, error);
 }
 
+void scope_put_switch(struct buf *out, enum pragma_switch which, bool is_switched)
+{
+	buf_printf(out, "PRAGMA %s=%d", which == SWITCH_WRITABLE_SCHEMA ? "writable_schema" : switches[which].pragma,
+		   switches[which].usual != is_switched);
+}
+
 void scope_reset(struct query_conn *c)
 {
 	struct script_scope *scope = &c->scope;

@@ -59,6 +59,9 @@ void scope_stop_enforcing(struct query_conn *c);
 enum query_code scope_set_switches(struct query_conn *c, const bool switched[SWITCH_COUNT], struct query_error *error);
 enum query_code scope_roll_back(struct query_conn *c, struct query_error *error);
 
+/* Appends the PRAGMA that gives a switch this state. */
+void scope_put_switch(struct buf *out, enum pragma_switch which, bool is_switched);
+
 /* Puts everything back: after every request, a failed one only when it has been undone. */
 void scope_reset(struct query_conn *c);
 

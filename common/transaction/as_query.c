@@ -9,25 +9,6 @@
 #include "common/sql/statement_kind.h"
 #include "common/transaction/segment.h"
 
-/* The statements between the BEGIN at run->at and its COMMIT, if all would run after successes and one of them names a
- * table of another cluster; else 0. */
-static size_t federated_transaction_size(struct stream_run *run)
-{
-	struct pipeline *p = run->pipeline;
-	bool is_federated = false;
-	size_t i;
-
-	for (i = run->at.step + 1; i < p->step_count && p->steps[i].kind == run_current(run)->kind; i++) {
-		p->steps[i - 1].outcome = STEP_OK;
-		if (!pipeline_step_is_due(p, i, false))
-			return 0;
-		if (sql_is_control(p->steps[i].text.kind))
-			return p->steps[i].text.kind == SQL_COMMIT && is_federated ? i - run->at.step - 1 : 0;
-		is_federated = is_federated || p->steps[i].text.is_federated;
-	}
-	return 0;
-}
-
 static bool is_one_statement(const struct query_statement *s)
 {
 	const char *end = s->sql + s->sql_len;
@@ -35,23 +16,125 @@ static bool is_one_statement(const struct query_statement *s)
 	return sql_skip_blank(sql_statement_end(sql_skip_blank(s->sql, end), end), end) == end;
 }
 
+/* l is after PRAGMA. */
+static enum statement_need need_of_pragma(struct sql_lexer l)
+{
+	struct sql_token name = sql_token_take(&l);
+	const struct pragma *pragma;
+	char text[CONTROL_ARGUMENT_MAX] = "";
+
+	if (sql_take_mark(&l, '.'))
+		name = sql_token_take(&l);
+	if (sql_token_is_name(&name) && name.end - name.start < CONTROL_ARGUMENT_MAX)
+		sql_unquote(text, name.start, name.end);
+	pragma = pragma_find(text);
+	if (pragma == NULL || pragma->rule > PRAGMA_WRITES)
+		return NEEDS_NO_ROWS;
+	return pragma->rule == PRAGMA_WRITES || (pragma->rule == PRAGMA_GET_SET && sql_skip_blank(l.p, l.end) < l.end)
+		   ? NEEDS_TO_WRITE
+		   : NEEDS_TO_READ;
+}
+
+/* The kind of the statement behind its WITH. */
+static enum sql_kind main_kind_of(const struct query_statement *s)
+{
+	struct sql_lexer l = {sql_skip_blank(s->sql, s->sql + s->sql_len), s->sql + s->sql_len};
+
+	sql_take_with(&l);
+	return sql_kind_of(l.p, l.end);
+}
+
+enum statement_need statement_need_of(const struct query_statement *s)
+{
+	struct sql_lexer l = {sql_skip_blank(s->sql, s->sql + s->sql_len), s->sql + s->sql_len};
+
+	if (l.p == l.end || !is_one_statement(s))
+		return NEEDS_NO_ROWS;
+	if (sql_take(&l, "PRAGMA"))
+		return need_of_pragma(l);
+	if (main_kind_of(s) != SQL_READ)
+		return NEEDS_TO_WRITE;
+	return sql_has_token(l.p, l.end, "FROM") || sql_has_token(l.p, l.end, "IN") ? NEEDS_TO_READ : NEEDS_NO_ROWS;
+}
+
+bool as_query_needs_counters(const struct stream_run *run, const char *sql, const char *end)
+{
+	const struct counter_values *c = &run->at.state.conn.counters;
+
+	return (c->last_rowid != 0 || c->total_changes != 0) &&
+	       (sql_has_word(sql, end, "last_insert_rowid") || sql_has_word(sql, end, "changes") ||
+		sql_has_word(sql, end, "total_changes"));
+}
+
+/* Whether the step has the same effect in a transaction at /query as in one of the stream. */
+static bool fits_query(const struct stream_run *run, const struct pipeline_step *step)
+{
+	const struct query_statement *s = &step->statement;
+
+	return step->refusal == NULL && s->sql != NULL && step->text.kind != SQL_PRAGMA &&
+	       !sql_runs_alone(step->text.kind) && is_one_statement(s) &&
+	       !as_query_needs_counters(run, s->sql, s->sql + s->sql_len);
+}
+
+/* The statements between the BEGIN at run->at and its COMMIT, if all would run after successes, and if one of them
+ * names a table of another cluster or a group lets them run together; else 0. */
+static size_t transaction_size(struct stream_run *run, bool *is_federated)
+{
+	const bool *switched = run->at.state.conn.switched;
+	bool fits = run->at.state.is_in_group && !run->splits_transactions && memchr(switched, 1, SWITCH_COUNT) == NULL;
+	struct pipeline *p = run->pipeline;
+	size_t i;
+
+	*is_federated = false;
+	for (i = run->at.step + 1; i < p->step_count && p->steps[i].kind == run_current(run)->kind; i++) {
+		p->steps[i - 1].outcome = STEP_OK;
+		if (!pipeline_step_is_due(p, i, false))
+			return 0;
+		if (sql_is_control(p->steps[i].text.kind))
+			return p->steps[i].text.kind == SQL_COMMIT && (*is_federated || fits) ? i - run->at.step - 1
+											      : 0;
+		*is_federated = *is_federated || p->steps[i].text.is_federated;
+		fits = fits && fits_query(run, &p->steps[i]);
+	}
+	return 0;
+}
+
+bool as_query_takes_transaction(struct stream_run *run)
+{
+	return run_current(run)->kind != STEP_SEQUENCE && transaction_size(run, &(bool){false}) > 0;
+}
+
 bool as_query_is_needed(struct stream_run *run, const struct statement_text *text, bool has_temporaries)
 {
 	const struct pipeline_step *step = run_current(run);
 
 	if (text->kind == SQL_BEGIN)
-		return step->kind != STEP_SEQUENCE && federated_transaction_size(run) > 0;
+		return as_query_takes_transaction(run);
 	return (text->is_federated || sql_runs_alone(text->kind) || (text->kind == SQL_INDEX && !has_temporaries)) &&
 	       (step->kind == STEP_SEQUENCE || is_one_statement(&step->statement));
 }
 
 /* ---- the request */
 
+/* A stream may give named values that the statement does not use, but /query refuses them. */
+static bool is_used(const struct query_statement *s, const char *name)
+{
+	struct sql_lexer l = {s->sql, s->sql + s->sql_len};
+	size_t len = strlen(name);
+	struct sql_token t;
+
+	while (sql_token_next(&l, &t))
+		if (t.kind == SQL_TOKEN_VARIABLE && (size_t)(t.end - t.start) - len <= 1 &&
+		    memcmp(t.end - len, name, len) == 0)
+			return true;
+	return false;
+}
+
 static void put_statement(struct as_query *q, const struct query_statement *s)
 {
 	struct buf *out = &q->body;
 	bool named = s->param_count > 0 && s->params[0].name != NULL;
-	size_t i;
+	size_t i, count = 0;
 
 	if (s->sql == NULL) {
 		out->failed = true;
@@ -62,7 +145,9 @@ static void put_statement(struct as_query *q, const struct query_statement *s)
 	json_put_string(out, s->sql, s->sql_len);
 	buf_puts(out, named ? ",\"params\":{" : ",\"params\":[");
 	for (i = 0; i < s->param_count; i++) {
-		buf_puts(out, i > 0 ? "," : "");
+		if (named && !is_used(s, s->params[i].name))
+			continue;
+		buf_puts(out, count++ > 0 ? "," : "");
 		if (named) {
 			json_put_string(out, s->params[i].name, strlen(s->params[i].name));
 			buf_puts(out, ":");
@@ -72,13 +157,37 @@ static void put_statement(struct as_query *q, const struct query_statement *s)
 	buf_puts(out, named ? "}" : "]");
 }
 
+void as_query_put_switch(struct buf *out, enum pragma_switch which, bool is_switched)
+{
+	buf_puts(out, "{\"sql\":\"");
+	scope_put_switch(out, which, is_switched);
+	buf_puts(out, "\"}");
+}
+
+/* In a group, the stream's PRAGMAs precede a write. */
+static void put_with_switches(struct as_query *q, const struct query_statement *s)
+{
+	const struct stream_state *state = &q->run->at.state;
+
+	for (int which = 0; state->is_in_group && state->txn == TXN_NONE && which < SWITCH_COUNT; which++) {
+		if (!state->conn.switched[which] || !sql_surely_writes(main_kind_of(s)))
+			continue;
+		buf_puts(&q->body, q->switches_left++ > 0 ? "" : "\"statements\":[");
+		as_query_put_switch(&q->body, which, true);
+		buf_puts(&q->body, ",");
+	}
+	buf_puts(&q->body, q->switches_left > 0 ? "{" : "");
+	put_statement(q, s);
+	buf_puts(&q->body, q->switches_left > 0 ? "}]" : "");
+}
+
 static void put_transaction(struct as_query *q)
 {
 	const struct pipeline_step *begin = run_current(q->run);
 	size_t i;
 
 	q->is_transaction = true;
-	q->results_left = federated_transaction_size(q->run);
+	q->results_left = transaction_size(q->run, &q->is_federated);
 	if (begin->text.begin == BEGIN_READONLY)
 		q->role = AUTH_READ;
 	buf_puts(&q->body, "\"statements\":[");
@@ -144,7 +253,34 @@ static void put_probe(struct as_query *q, struct query_conn *c, const struct que
 /* The names and types of a result, as arrays of strings. */
 struct column_lists {
 	struct json *names, *types;
+	const struct buf *spellings; /* see as_query.types */
 };
+
+/* /query reports types in lower case, and a stream as they were declared. */
+static void learn_types(struct as_query *q)
+{
+	const struct query_statement *s = &run_current(q->run)->statement;
+	struct script_walk walk;
+	struct statement *prepared;
+
+	buf_clear(&q->types);
+	if (!q->run->at.state.is_in_group || run_current(q->run)->kind == STEP_SEQUENCE ||
+	    s->sql_len > SCRIPT_BYTES_KEPT ||
+	    (main_kind_of(s) != SQL_READ && !sql_has_word(s->sql, s->sql + s->sql_len, "RETURNING")) ||
+	    script_walk_begin(&walk, q->conn->cache, s->sql, s->sql_len) != SQLITE_OK)
+		return;
+	guard_arm(&q->conn->guard, 0, 0, NULL);
+	q->conn->guard.allocations_max = GUARD_BRIEF_ALLOCATIONS;
+	if (script_walk_next(&walk, &prepared) == SQLITE_OK && prepared != NULL) {
+		for (int i = 0; i < sqlite3_column_count(prepared->stmt); i++) {
+			const char *type = sqlite3_column_decltype(prepared->stmt, i);
+
+			buf_put(&q->types, type, type != NULL ? strlen(type) + 1 : 0);
+		}
+	}
+	guard_disarm(&q->conn->guard);
+	script_walk_end(&walk);
+}
 
 static const char *string_at(const struct json *array, size_t i)
 {
@@ -163,7 +299,11 @@ static const char *name_at(const void *lists, size_t i)
 static const char *type_at(const void *lists, size_t i)
 {
 	const char *type = string_at(((const struct column_lists *)lists)->types, i);
+	const struct buf *spellings = ((const struct column_lists *)lists)->spellings;
 
+	for (size_t at = 0; type != NULL && at < spellings->len; at += strlen((const char *)spellings->data + at) + 1)
+		if (sqlite3_stricmp((const char *)spellings->data + at, type) == 0)
+			return (const char *)spellings->data + at;
 	return type != NULL && type[0] != '\0' ? type : NULL;
 }
 
@@ -171,7 +311,7 @@ static void put_columns(struct as_query *q, const struct answer_result *result)
 {
 	struct stream_run *run = q->run;
 	struct column_lists lists = {json_parse(result->columns.data, result->columns.len, NULL),
-				     json_parse(result->types.data, result->types.len, NULL)};
+				     json_parse(result->types.data, result->types.len, NULL), &q->types};
 	struct description d = {.columns = {json_count(lists.names), name_at, type_at, &lists}};
 
 	if (result->columns.len > 0 && lists.names == NULL)
@@ -235,10 +375,19 @@ static void on_result(void *arg, const struct answer_result *result)
 	struct stream_run *run = q->run;
 	struct counter_values *counters = &run->at.state.conn.counters;
 	const struct pipeline_step *step = run_current(run);
+	const struct query_statement statement = run_statement(run);
 
+	if (q->switches_left > 0) {
+		q->switches_left--;
+		return;
+	}
 	if (q->results_left == 0)
 		return;
 	q->results_left--;
+	if (run->at.state.is_in_group && statement.sql != NULL && main_kind_of(&statement) == SQL_DML) {
+		counters->changes = result->rows_affected;
+		counters->total_changes += result->rows_affected;
+	}
 	if (result->last_insert_id != 0)
 		counters->last_rowid = result->last_insert_id;
 	if (step->kind != STEP_SEQUENCE && (result->row_count == 0 || !wants_rows(step)))
@@ -246,6 +395,8 @@ static void on_result(void *arg, const struct answer_result *result)
 	if (step->kind != STEP_SEQUENCE && step->kind != STEP_DESCRIBE)
 		step_answer_end_result(&run->answer, run->at.step, result->rows_affected, &counters->last_rowid);
 	run_pass_statement(run);
+	if (q->results_left > 0)
+		learn_types(q);
 }
 
 void as_query_begin(struct as_query *q, struct stream_run *run, struct query_conn *c, uint64_t timeout_ms)
@@ -254,16 +405,26 @@ void as_query_begin(struct as_query *q, struct stream_run *run, struct query_con
 	const struct query_statement statement = run_statement(run);
 	const struct pipeline_step *step = run_current(run);
 
-	*q = (struct as_query){.run = run, .role = run->options.role, .results_left = 1};
+	*q = (struct as_query){.run = run, .role = run->options.role, .results_left = 1, .conn = c};
 	answer_reader_init(&q->reader, &handler, q);
 	buf_printf(&q->body, "{\"timeout_ms\":%" PRIu64 ",", timeout_ms);
 	if (step->kind == STEP_DESCRIBE)
 		put_probe(q, c, &statement);
-	else if (step->kind != STEP_SEQUENCE && step->text.kind == SQL_BEGIN)
+	else if (step->kind != STEP_SEQUENCE && step->text.kind == SQL_BEGIN && run->at.state.txn == TXN_NONE)
 		put_transaction(q);
 	else
-		put_statement(q, &statement);
+		put_with_switches(q, &statement);
 	buf_puts(&q->body, "}");
+	learn_types(q);
+}
+
+static const char *code_of(const struct stream_run *run, const struct query_error *error)
+{
+	if (error->code == QUERY_CONFLICT && run->at.state.txn == TXN_GROUP)
+		return "SQLITE_BUSY";
+	if (error->code == QUERY_SQL_ERROR && strcmp(error->message, sqlite3_errstr(SQLITE_MISMATCH)) == 0)
+		return "SQLITE_MISMATCH";
+	return error->code == QUERY_REMOTE_ERROR ? "REMOTE_ERROR" : execution_code_of(error->code);
 }
 
 /* /query tells nothing of the statements before the one that fails. So the first one without a result gets the
@@ -271,10 +432,13 @@ void as_query_begin(struct as_query *q, struct stream_run *run, struct query_con
 static void fail(struct as_query *q, const struct query_error *error)
 {
 	struct stream_run *run = q->run;
-	const char *code = error->code == QUERY_REMOTE_ERROR ? "REMOTE_ERROR" : execution_code_of(error->code);
+	const char *code = code_of(run, error);
 
 	run->error = *error;
-	if (code == NULL || q->results_left == 0 || !run_fail_statement(run, code, error))
+	if (q->is_transaction && !q->is_federated && execution_code_of(error->code) != NULL &&
+	    !error->outcome_unknown && run_go_back(run, &run->begun))
+		run->splits_transactions = true;
+	else if (code == NULL || q->results_left == 0 || !run_fail_statement(run, code, error))
 		run->next = PLACE_FAILED;
 	else if (q->is_transaction)
 		run->at.state.txn = TXN_FAILED;
@@ -295,5 +459,6 @@ void as_query_end(struct as_query *q, bool whole)
 	}
 	answer_reader_fini(&q->reader);
 	sqlite3_finalize(q->params);
+	buf_fini(&q->types);
 	buf_fini(&q->body);
 }

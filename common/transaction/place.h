@@ -16,6 +16,7 @@ enum place {
 	PLACE_BATCH,       /* the writer's, in the group commit: no transaction stays open */
 	PLACE_LOCK,        /* the writer's, with the write lock */
 	PLACE_QUERY,       /* as a request to /query (as_query.h) */
+	PLACE_GROUP,       /* in a group of partitions, where gateway/partition/stream.h decides */
 	PLACE_DONE,        /* nowhere: the pipeline has run */
 	PLACE_FAILED,      /* nowhere: the request fails, and the stream is closed */
 };
@@ -25,6 +26,7 @@ enum txn_state {
 	TXN_OPEN,    /* between segments it has only read, on a snapshot that the stream holds */
 	TXN_PRIVATE, /* BEGIN CONCURRENT has written, which only its log knows */
 	TXN_LOCK,    /* it has the write lock, and the writer has its log */
+	TXN_GROUP,   /* it is in a group of partitions, and the gateway has its state */
 	TXN_FAILED,  /* undone: every statement but ROLLBACK fails */
 };
 

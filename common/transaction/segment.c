@@ -6,13 +6,11 @@
 
 #include "common/base/clock.h"
 #include "common/query/capture.h"
+#include "common/query/group_priv.h"
 #include "common/sql/splitter.h"
 #include "common/sql/statement_kind.h"
 #include "common/transaction/as_query.h"
 #include "common/transaction/temporaries.h"
-
-#define CONFLICT                                                                                                       \
-	"database is locked: another transaction has changed what this one has read; roll it back and try again"
 
 /* ---- moving through the steps */
 
@@ -227,6 +225,37 @@ static void use_snapshot(struct segment *g, const struct statement_text *text)
 		store_read_at(g->on.conn->db, &stream->snapshot);
 }
 
+static void conflict(struct segment *g)
+{
+	g->run->met_conflict = true;
+	fail_transaction(g);
+	fail_step(g->run, "SQLITE_BUSY", STREAM_CONFLICT);
+}
+
+/* The cluster has turned out to be a partition. A transaction that began earlier holds none of a partition's locks. */
+static void join_group(struct segment *g)
+{
+	if (g->run->at.state.txn != TXN_NONE) {
+		conflict(g);
+		return;
+	}
+	g->run->at.state.is_in_group = true;
+	end_segment(g, PLACE_GROUP);
+}
+
+/* A worker relies on what it saw last, unless the statement begins a transaction. That is safe because execution_run()
+ * checks again after each read, before a worker sends its rows. */
+static bool finds_group(struct segment *g, const struct statement_text *text)
+{
+	const struct catalog *catalog;
+	struct query_error error;
+
+	if (g->place == PLACE_READER && (g->run->at.state.txn != TXN_NONE || !sql_is_control(text->kind)))
+		return group_confirm(g->on.conn, NULL, false, &error) != QUERY_OK &&
+		       error.reason == QUERY_REASON_STALE_CATALOG;
+	return group_catalog(g->on.conn, &catalog, &error) == QUERY_OK && catalog != NULL;
+}
+
 /* Puts the stream on the connection. False: the current step has failed, or the segment is over. */
 static bool enter(struct segment *g)
 {
@@ -244,13 +273,10 @@ static bool enter(struct segment *g)
 		end = txn_log_replay(g->log, &g->on, is_on_writer(g) ? REPLAY_ALL : REPLAY_EFFECTS, &run->error);
 	else if (conn_state_set(c, &run->at.state.conn, &run->error) == QUERY_OK)
 		end = EXECUTION_DONE;
-	if (end == EXECUTION_FAILED) {
-		run->met_conflict = true;
-		fail_transaction(g);
-		fail_step(run, "SQLITE_BUSY", CONFLICT);
-	} else if (end != EXECUTION_DONE) {
+	if (end == EXECUTION_FAILED)
+		conflict(g);
+	else if (end != EXECUTION_DONE)
 		break_off(g, end);
-	}
 	return end == EXECUTION_DONE;
 }
 
@@ -299,6 +325,8 @@ static void conclude(struct segment *g, const struct execution *x, enum executio
 
 	if (end == EXECUTION_DONE)
 		run_pass_statement(run);
+	else if (end == EXECUTION_FATAL && x->error->reason == QUERY_REASON_STALE_CATALOG && run_go_back(run, &run->at))
+		join_group(g);
 	else if (end != EXECUTION_FAILED)
 		break_off(g, end);
 	else if (!run_fail_statement(run, x->code, x->error))
@@ -379,9 +407,18 @@ static void place_and_run(struct segment *g, struct query_statement statement, s
 		run->has_begun = true;
 		run->at.state.begin = begin_kind_of(run, &text);
 	}
+	if (run->at.state.is_in_group) {
+		end_segment(g, PLACE_GROUP);
+		return;
+	}
 	if (moves_on(g, &text, sql_surely_writes(text.kind)))
 		return;
 	use_snapshot(g, &text);
+	/* A transaction that has itself made the cluster a partition goes on; its COMMIT checks the schema's rules. */
+	if ((!g->has_entered || run->at.state.txn == TXN_NONE) && finds_group(g, &text)) {
+		join_group(g);
+		return;
+	}
 	if (!g->has_entered && !enter(g))
 		return;
 	if (describes)

@@ -1,6 +1,6 @@
 /*
- * segment.h - the part of a run that takes place on one connection. Private to common/transaction: stream.c begins and ends
- * segments as each place needs it, segment.c runs their steps.
+ * segment.h - the part of a run that takes place on one connection. stream.c begins and ends segments as each place
+ * needs it, and segment.c runs their steps. The functions run_…() are also for the places that have no connection.
  */
 #ifndef GRIZZLY_COMMON_TRANSACTION_SEGMENT_H
 #define GRIZZLY_COMMON_TRANSACTION_SEGMENT_H

@@ -7,8 +7,6 @@
 #include "common/transaction/segment.h"
 #include "common/transaction/temporaries.h"
 
-#define WORKER_ANSWER_BYTES_MAX ((size_t)256 << 10)
-
 void stream_fini(struct stream *s)
 {
 	stored_sql_fini(&s->stored);
@@ -75,7 +73,7 @@ void stream_run_go_on(struct stream_run *run)
 	struct stream *stream = run->stream;
 
 	stream->state = run->at.state;
-	if (stream->state.txn != TXN_OPEN && stream->state.txn != TXN_PRIVATE) {
+	if (stream->state.txn != TXN_OPEN && stream->state.txn != TXN_PRIVATE && stream->state.txn != TXN_GROUP) {
 		txn_log_clear(&stream->log);
 		store_release(stream->holds, &stream->snapshot);
 	}

@@ -19,12 +19,18 @@
 #include "common/transaction/stored_sql.h"
 #include "common/transaction/txn_log.h"
 
+#define WORKER_ANSWER_BYTES_MAX ((size_t)256 << 10)
+
+#define STREAM_CONFLICT                                                                                                \
+	"database is locked: another transaction has changed what this one has read; roll it back and try again"
+
 /* The part of a stream that statements change. */
 struct stream_state {
 	struct conn_state conn;
 	enum txn_state txn;
 	enum begin_kind begin;
 	bool is_closed;
+	bool is_in_group;    /* the cluster is a partition, so all statements go to PLACE_GROUP */
 	bool takes_rollback; /* the client was told of a failed transaction, and has only read since */
 };
 
@@ -75,7 +81,8 @@ struct stream_run {
 	struct run_point pause; /* a segment in PLACE_BATCH that comes here ends */
 	struct buf temporaries; /* what the stream has after this segment, if has_saved */
 	bool has_saved;
-	struct buf sql; /* the current statement of a STEP_SEQUENCE */
+	bool splits_transactions; /* in a group, one has failed as a whole (as_query.h) */
+	struct buf sql;           /* the current statement of a STEP_SEQUENCE */
 };
 
 /* Borrows stream and pipeline until stream_run_fini(). */

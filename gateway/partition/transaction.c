@@ -49,6 +49,12 @@ struct group_txn *group_txn_create(struct frontend *f, enum auth_role role, cons
 	return t;
 }
 
+void group_txn_reopen(struct group_txn *t)
+{
+	t->commits = false;
+	begin_attempt(t);
+}
+
 static void forget_catalog(struct group_txn *t)
 {
 	for (unsigned p = 0; (p = partition_set_next(t->parts, p)) != 0;)

@@ -67,6 +67,12 @@ void group_txn_abort(struct group_txn *t, struct front_worker *worker);
 size_t group_txn_mark(const struct group_txn *t);
 void group_txn_cut(struct group_txn *t, size_t mark);
 
+/* After a commit has failed for certain, lets the transaction go on. It takes its locks again when it is next used. */
+void group_txn_reopen(struct group_txn *t);
+
+/* A connection that has the schema as the transaction sees it: c, which is a reader, or the transaction's own. */
+struct query_conn *group_txn_schema(struct group_txn *t, struct query_conn *c);
+
 /* The values of last_insert_rowid(), changes() and total_changes(), which the caller may also set. */
 struct counter_values *group_txn_counters(struct group_txn *t);
 

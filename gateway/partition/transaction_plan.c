@@ -52,6 +52,17 @@ static enum query_code planner_at(struct group_txn *t, struct planner *own, size
 	return QUERY_OK;
 }
 
+/* After an error, preparing a statement on c reports what is missing. */
+struct query_conn *group_txn_schema(struct group_txn *t, struct query_conn *c)
+{
+	struct planner *p = NULL;
+
+	if (!t->has_ddl || planner_get(c, &p, &t->error) != QUERY_OK || p == NULL ||
+	    planner_at(t, p, t->count, &p) != QUERY_OK)
+		return c;
+	return planner_conn(p);
+}
+
 static void note_home(struct group_txn *t, const struct partition_claim *claim)
 {
 	if (t->home == 0 && (claim->count > 0 || claim->ordinary))

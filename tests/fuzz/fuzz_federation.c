@@ -8,6 +8,7 @@
 #include <string.h>
 
 #include "federation/partition/split.h"
+#include "federation/partition/write_form.h"
 #include "federation/plan/federated_text.h"
 #include "tests/fuzz/fuzz.h"
 
@@ -90,6 +91,27 @@ static void check_split(const char *sql, size_t size)
 	sqlite3_close(db);
 }
 
+/* The statements that are made from a write consist of its own text and a few words. */
+static void check_write_form(const char *sql, size_t size)
+{
+	const struct catalog_table table = {.name = (char[]){"t"}, .key = (char[]){"k"}, .id = (char[]){"id"}};
+	struct sql_lexer source, row, item;
+	struct buf out = {0};
+	struct write_form f;
+
+	if (!write_form_read(&f, sql, size))
+		return;
+	for (source = f.source; write_form_take_row(&source, &row);)
+		while (write_form_take_item(&row, &item))
+			FUZZ_CHECK(f.source.p < item.p && item.p < item.end && item.end < f.source.end);
+	if (f.verb == WRITE_INSERT)
+		write_form_put_with_id(&f, &table, (int)(size % 4) - 1, &out);
+	else if (f.verb != WRITE_CREATE)
+		write_form_put_owned(&f, &table, &out);
+	FUZZ_CHECK(!out.failed && out.len < 2 * size + 64);
+	buf_fini(&out);
+}
+
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
 	char *sql = malloc(size + 1); /* behind its end nothing may be read: the sanitizer sees */
@@ -103,6 +125,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 	if (memchr(sql, '\0', size) != NULL)
 		goto done; /* query_request_parse() lets none through */
 	check_split(sql, size);
+	check_write_form(sql, size);
 	if (federated_text_scan(&f, sql, size, &error) != QUERY_OK) {
 		FUZZ_CHECK(f == NULL && error.code == QUERY_SQL_ERROR && error.message[0] != '\0');
 		goto done;

@@ -1,0 +1,152 @@
+"""Streams of libSQL's protocol in a group: they answer as on one cluster, and their transactions are serializable."""
+from concurrent.futures import ThreadPoolExecutor
+
+from support.group import Group
+from support.harness import scenario
+from support.hrana import CLOSE, HranaError, encode, execute, fails, open_stream, rows_of, transaction
+
+SCHEMA = """
+CREATE TABLE a(id INTEGER PRIMARY KEY, n Int CHECK (n >= 0));
+CREATE TABLE child(id INTEGER PRIMARY KEY REFERENCES a DEFERRABLE INITIALLY DEFERRED, v TEXT);
+INSERT INTO a WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n WHERE i < 20) SELECT i, 100 FROM n;
+"""
+PARTITIONING = "ALTER TABLE a PARTITION BY (id); ALTER TABLE child PARTITION BY (id)"
+SUM, COUNTERS = "SELECT count(*), sum(n) FROM a", "SELECT last_insert_rowid(), changes(), total_changes()"
+
+
+def start(ctx, replicas=0, **settings):
+    g = Group(ctx, 1, replicas, settings)
+    g.ok(SCHEMA + PARTITIONING)
+    g.replicas = 0
+    g.add(*g.start_empty())
+    g.rebalance()
+    return g
+
+
+def describe(sql):
+    return {"type": "describe", "sql": sql}
+
+
+def sequence(sql):
+    return {"type": "sequence", "sql": sql}
+
+
+REQUESTS = [
+    SUM, "SELECT * FROM a WHERE id = 3", "INSERT INTO a VALUES (21, 1), (22, 2) RETURNING *", COUNTERS,
+    "INSERT INTO child VALUES (last_insert_rowid(), 'x')", "SELECT * FROM a WHERE id = last_insert_rowid()",
+    "INSERT INTO a VALUES (1, 1)", "INSERT INTO a VALUES ('x', 1)", "SELECT * FROM none", "SELECT 1; SELECT 2", " ",
+    "COMMIT", "ROLLBACK", "RELEASE s", "BEGIN NONSENSE", "PRAGMA table_info(a)", "PRAGMA journal_mode",
+    {"type": "execute", "stmt": {"sql": "SELECT n FROM a WHERE id = :id", "named_args": [
+        {"name": "id", "value": encode(2)}, {"name": "d", "value": encode(0)}]}},
+    describe("SELECT id, n FROM a WHERE id = :id"), describe("DELETE FROM a"),
+    transaction("UPDATE a SET n = n + 1", SUM, begin="BEGIN IMMEDIATE"), COUNTERS,
+    transaction("UPDATE a SET n = 0 WHERE id < 9", "UPDATE a SET n = -1 WHERE id = 9", SUM), SUM,
+    transaction(SUM, "DELETE FROM a", begin="BEGIN READONLY"),
+    sequence("UPDATE a SET n = 5 WHERE id = 1; BEGIN; DELETE FROM a WHERE id IN (2, 3); COMMIT; nonsense"), SUM,
+
+    "BEGIN", SUM, "SAVEPOINT s", "SELECT n FROM a WHERE id = 1", "BEGIN", "UPDATE a SET n = n + 1", SUM,
+    "UPDATE a SET n = n - 50", "INSERT INTO a VALUES (30, 1), (31, 1), (1, 1)", SUM, {"type": "get_autocommit"},
+    "SAVEPOINT t", "DELETE FROM a WHERE id < 10", "ROLLBACK TO T", SUM, "ROLLBACK TO s", "RELEASE t", SUM,
+    "INSERT INTO child VALUES (40, 'orphan')", "COMMIT", "INSERT INTO a VALUES (40, 1)", "SELECT last_insert_rowid()",
+    "COMMIT", SUM,
+
+    "SAVEPOINT outer", "UPDATE a SET n = 1 WHERE id = 4", "RELEASE outer", "SELECT n FROM a WHERE id = 4",
+    "BEGIN CONCURRENT", "DELETE FROM a WHERE id = 5", "INSERT OR ROLLBACK INTO a VALUES (1, 1)", SUM, "ROLLBACK", SUM,
+
+    "PRAGMA foreign_keys=OFF", "PRAGMA foreign_keys", "INSERT INTO child VALUES (50, 'orphan')", "BEGIN EXCLUSIVE",
+    "INSERT INTO child VALUES (51, 'orphan'), (52, 'orphan')", "CREATE TABLE m(x Text)", "ALTER TABLE a ADD c DEFAULT 1",
+    describe("SELECT * FROM m"), "INSERT INTO m SELECT sum(c) FROM a", "SELECT count(*) FROM pragma_table_info('a')",
+    "PRAGMA user_version = 3", "COMMIT", "PRAGMA foreign_keys=ON", "INSERT INTO child VALUES (53, 'orphan')",
+    "SELECT * FROM m", "PRAGMA user_version", "BEGIN", "DROP TABLE m", "SELECT * FROM m", "ROLLBACK", "SELECT * FROM m",
+]
+
+
+def stable(value):
+    if isinstance(value, dict):
+        return {k: stable(v) for k, v in value.items() if k not in ("query_duration_ms", "rows_read", "offset")}
+    return [stable(v) for v in value] if isinstance(value, list) else value
+
+
+@scenario(start=False)
+def a_stream_answers_as_on_one_cluster(ctx):
+    g, one = start(ctx), ctx.cluster(replicas=0).start()
+    one.ok(SCHEMA)
+    ours, theirs = open_stream(g[2], prefix="/v3"), open_stream(one, prefix="/v3")
+    for request in REQUESTS:
+        request = execute(request) if isinstance(request, str) else request
+        assert stable(ours.pipeline(request)) == stable(theirs.pipeline(request)), request
+    long = "SELECT a.id, b.id, hex(zeroblob(500)) FROM a, a b ORDER BY 1, 2"
+    for s in (ours, theirs):
+        s.run("BEGIN")
+    assert ours.cursor(long, SUM) == theirs.cursor(long, SUM)
+    ours.run("COMMIT")
+    assert ours.rows("EXPLAIN PARTITIONS " + SUM)[0][:2] == ("split", "1,2")
+    with fails("SQLITE_AUTH", "partition"):
+        ours.run("CREATE TEMP TABLE t(x)")
+
+    ours.run("BEGIN IMMEDIATE", "INSERT INTO a(n) VALUES (1)", "INSERT INTO child VALUES (last_insert_rowid(), 'new')")
+    new = ours.value("SELECT last_insert_rowid()")
+    assert rows_of(ours.pipeline(execute("COMMIT"), execute("SELECT id FROM child WHERE v = 'new'"), CLOSE)[1][
+        "response"]["result"]) == [(new,)]
+
+
+@scenario(start=False, timeout_s=90, quick=False)
+def transactions_of_streams_are_serializable(ctx):
+    g = start(ctx, 1, query={"turn_ms": 300})
+    here, there = g.keys_of(1, "a", "id")[0], g.keys_of(2, "a", "id")[0]
+
+    # A deferred transaction reads one cut and blocks nobody. It can write only if its reads still hold.
+    stale, fresh = open_stream(g[1]).run("BEGIN"), open_stream(g[2]).run("BEGIN")
+    assert stale.rows(SUM) == [(20, 2000)] and fresh.value("SELECT n FROM a WHERE id = ?", here) == 100
+    g.ok("UPDATE a SET n = 0 WHERE id = ?", [there])
+    assert stale.value("SELECT n FROM a WHERE id = ?", there) == 100
+    with fails("SQLITE_BUSY"):
+        stale.rows("UPDATE a SET n = 0 WHERE id = ?", here)
+    with fails("SQLITE_ABORT"):
+        stale.run("COMMIT")
+    stale.run("ROLLBACK")
+    fresh.run("UPDATE a SET n = 100 WHERE id = %d" % there, "COMMIT")
+
+    # An idle transaction loses its locks after query.turn_ms, and a closed one at once.
+    idle = open_stream(g[2]).run("BEGIN IMMEDIATE", "UPDATE a SET n = n + 1 WHERE id = %d RETURNING n" % here)
+    g.ok("UPDATE a SET n = n + 10 WHERE id = ?", [here])
+    with fails("SQLITE_BUSY"):
+        idle.run("COMMIT")
+    open_stream(g[2]).run("BEGIN EXCLUSIVE", "DELETE FROM a").pipeline(CLOSE)
+    assert g.query(SUM).rows == [[20, 2010]]
+
+    def transfer(at):
+        s, done = open_stream(g[at]), 0
+        source, target = (here, there) if at == 1 else (there, here)
+        while done < 10:
+            try:
+                n = s.run("BEGIN IMMEDIATE").value("SELECT n FROM a WHERE id = ?", source)
+                s.rows("UPDATE a SET n = ? WHERE id = ?", n - at, source)
+                s.run("UPDATE a SET n = n + %d WHERE id = %d" % (at, target), "COMMIT")
+                done += 1
+            except HranaError as e:
+                assert e.code == "SQLITE_BUSY", e
+                s.run("ROLLBACK")
+
+    with ThreadPoolExecutor(2) as pool:
+        list(pool.map(transfer, [1, 2]))
+    assert [g.query("SELECT n FROM a WHERE id = ?", [key]).value for key in (here, there)] == [120, 90]
+
+    lost = open_stream(g[1]).run("BEGIN IMMEDIATE", "DELETE FROM a")
+    g[1].kill(g[1].master())
+    g[1].wait(lambda: g.query(SUM).ok, 20, "a new master")
+    lost.client = g[1].client()
+    with fails("STREAM_EXPIRED", http=400):
+        lost.run("COMMIT")
+    assert g.ok("UPDATE a SET n = 1", at=2)["rows_affected"] == 20
+
+
+@scenario(replicas=0, quick=False)
+def a_transaction_from_before_the_group_cannot_commit(c):
+    c.ok(SCHEMA)
+    early = open_stream(c).run("BEGIN CONCURRENT", "INSERT INTO a(n) VALUES (1)")
+    maker = open_stream(c).run("BEGIN", *PARTITIONING.split(";"), "COMMIT")
+    with fails("SQLITE_BUSY"):
+        early.run("COMMIT")
+    for s in (early.run("ROLLBACK"), maker):
+        assert s.value("INSERT INTO a(n) VALUES (1) RETURNING id") % 128 == 1
