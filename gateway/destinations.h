@@ -37,6 +37,10 @@ void read_at_cut(struct front_request *req);
 void group_write(struct front_request *req);
 /* partition/cut_step.c: this master answers a step `clock`, `cut` or `read`. */
 void cut_step(struct front_request *req);
+/* partition/ship.c: sends it whole to the partition of its plan. */
+void ship_to_partition(struct front_request *req);
+/* partition/explain.c: answers EXPLAIN PARTITIONS. */
+void explain_partitions(struct front_request *req);
 /* park.c: until the role changes, a moment passes, or its deadline. */
 void park_request(struct front_request *req);
 /* park.c: until this master has its lease or steps down; for commit_timeout_ms at most. */
@@ -87,6 +91,9 @@ struct partition_search {
 /* text is the parameter ?1. A partition that lacks the table has no row. Only s must outlive the call. */
 void partition_search(struct partition_search *s, const struct front_request *req, const struct catalog *catalog,
 		      const char *select, const char *text);
+bool explain_partitions_is_asked(const struct query_request *request);
+/* partition/ship.c: reads req->from_partition. False: the request is meant for another cluster. */
+bool ship_read_header(const struct front_request *req, uint64_t *version);
 
 /* write.c: with `async` no quorum confirms a write, so a long write must not be acknowledged after the lease has
  * ended. */

@@ -5,14 +5,19 @@
  * the answer depends on it. A few statements take long to prepare: INSERTs of many megabytes, or short texts that name
  * the same common table expression twice, again and again. Those are prepared on a slow-query thread, and the request
  * comes back.
+ *
+ * In a group of partitions every node prepares and plans a request, because its keys may be another partition's.
  */
 #include <stdio.h>
 #include <string.h>
 
 #include "common/base/clock.h"
+#include "common/query/group.h"
 #include "common/query/past.h"
 #include "gateway/destinations.h"
 #include "master/replication/lease.h"
+
+#define CATALOG_READ_US 100000 /* how often a worker on a plain cluster looks for a catalog */
 
 /* What preparing the statements has shown. */
 struct prepared {
@@ -48,8 +53,7 @@ static void get_facts(struct route_facts *f, const struct front_request *req, co
 	f->lag_known = view->lag_known;
 	f->lag_ms = view->lag_ms;
 	f->visible_lsn = store_visible_lsn(frontend_get_options(req->worker->frontend)->store);
-	if (req->federated != NULL)
-		f->hops = req->federated->hops;
+	f->hops = front_request_hops(req);
 	if (query == NULL) {
 		f->role = http_request_role(req->http);
 		return;
@@ -59,6 +63,49 @@ static void get_facts(struct route_facts *f, const struct front_request *req, co
 	f->min_lsn = query->min_lsn;
 	f->max_lag_ms = query->max_lag_ms;
 	f->has_request_id = query->request_id != NULL;
+}
+
+/* The catalog that the worker saw last is good enough: a request that runs here with another one fails, and comes back.
+ * But a replica that forwards everything would never learn that its cluster has become a partition. */
+static const struct catalog *get_catalog(struct front_request *req, uint64_t version)
+{
+	struct front_worker *w = req->worker;
+	const struct catalog *catalog = group_last_catalog(w->conn);
+	struct query_error error;
+
+	if ((catalog != NULL ? catalog->version : 0) >= version &&
+	    req->started_us < w->catalog_read_us + CATALOG_READ_US)
+		return catalog;
+	w->catalog_read_us = req->started_us;
+	group_catalog(w->conn, &catalog, &error); /* the request's own statements will meet any error again */
+	return group_last_catalog(w->conn);
+}
+
+/* An LSN belongs to one partition, and a client cannot tell to which. So a session's reads are linearizable. */
+static void add_group(struct route_facts *f, struct front_request *req, uint64_t sender_version)
+{
+	const struct catalog *catalog = get_catalog(req, sender_version);
+
+	f->lacks_catalog = (catalog != NULL ? catalog->version : 0) < sender_version;
+	if (catalog == NULL)
+		return;
+	f->place = ROWS_UNPLANNED;
+	f->min_lsn = 0;
+	if (f->consistency == QUERY_SESSION)
+		f->consistency = QUERY_LINEARIZABLE;
+}
+
+static bool is_about_rows(const struct front_request *req)
+{
+	return req->kind == REQUEST_SQL || req->kind == REQUEST_LONG_READ || req->kind == REQUEST_JOIN ||
+	       req->kind == REQUEST_FILL;
+}
+
+static void set_plan(struct front_request *req, struct request_plan *plan)
+{
+	request_plan_free(req->plan);
+	req->plan = plan;
+	req->query->claim = plan != NULL && plan->partition != 0 ? &plan->claim : NULL;
 }
 
 /* A node that lacks events would show the wrong state. So a replica forwards the request, and a new master waits. */
@@ -85,17 +132,41 @@ static void add_lease(struct route_facts *f, struct front_request *req, uint64_t
 	f->lag_ms = f->lacks_lease ? (req->lease_asked_us - until_us) / 1000 + 1 : 0;
 }
 
-static void add_prepared(struct route_facts *f, const struct prepared *p, const struct query_request *query)
+static void add_prepared(struct route_facts *f, const struct prepared *p, const struct front_request *req)
 {
-	if (p->error.code != QUERY_OK) {
+	const struct request_plan *plan = req->plan;
+
+	if (plan == NULL)
+		f->place = f->place == ROWS_IN_CLUSTER ? ROWS_IN_CLUSTER : ROWS_IN_SEVERAL;
+	else if (plan->partition == 0)
+		f->place = ROWS_IN_SEVERAL;
+	else
+		f->place = plan->partition == plan->catalog->self ? ROWS_IN_THIS_PARTITION : ROWS_IN_OTHER_PARTITION;
+	if (p->error.code == QUERY_SQL_ERROR && explain_partitions_is_asked(req->query)) {
+		f->kind = REQUEST_EXPLAIN;
+	} else if (p->error.code != QUERY_OK) {
 		f->kind = REQUEST_FAULTY;
 		f->error = p->error.code;
-		f->text_role = query_text_role(query);
-	} else if (p->kind == QUERY_KIND_READ) {
+		f->text_role = query_text_role(req->query);
+	} else if (f->kind == REQUEST_SQL && p->kind == QUERY_KIND_READ) {
 		f->kind = p->was_slow ? REQUEST_LONG_READ : REQUEST_READ;
-	} else {
+	} else if (f->kind == REQUEST_SQL) {
 		f->kind = REQUEST_WRITE;
 	}
+}
+
+/* DDL may have been acknowledged while this partition has only prepared it. So a request that names an unknown table
+ * waits for such a transaction, and is then prepared once more. True: the request is taken. */
+static bool awaits_ddl(struct front_request *req)
+{
+	static const struct partition_claim no_keys = {.version = 1};
+
+	if (req->has_awaited_ddl || group_last_catalog(req->worker->conn) == NULL)
+		return false;
+	req->has_awaited_ddl = true;
+	if (!wait_for_locks(req, &no_keys))
+		front_request_dispatch(req);
+	return true;
 }
 
 static void refuse_role(struct front_request *req)
@@ -108,9 +179,10 @@ static void refuse_role(struct front_request *req)
 
 static void refuse_hops(struct front_request *req)
 {
-	char name[FEDERATED_NAME_MAX], why[FEDERATED_NAME_MAX + 160];
+	char name[FEDERATED_NAME_MAX] = "partitions", why[FEDERATED_NAME_MAX + 160];
 
-	federated_ref_name(name, sizeof(name), federated_request_first_ref(req->federated));
+	if (req->federated != NULL)
+		federated_ref_name(name, sizeof(name), federated_request_first_ref(req->federated));
 	snprintf(
 	    why, sizeof(why),
 	    "%s: the request has been passed on %u times already, which is the limit: do nodes refer to each other "
@@ -158,6 +230,19 @@ static void hand_over(struct front_request *req, enum route route, const struct 
 	case ROUTE_OTHER_CLUSTER:
 		federate_start(req);
 		break;
+	case ROUTE_OTHER_PARTITION:
+		ship_to_partition(req);
+		break;
+	case ROUTE_READ_AT_CUT:
+		read_at_cut(req);
+		break;
+	case ROUTE_GROUP_WRITE:
+		group_write(req);
+		break;
+	case ROUTE_EXPLAIN:
+		if (!awaits_ddl(req))
+			explain_partitions(req);
+		break;
 	case ROUTE_WAIT_FOR_LEASE:
 		park_for_lease(req);
 		break;
@@ -177,7 +262,8 @@ static void hand_over(struct front_request *req, enum route route, const struct 
 		front_request_fail(req, QUERY_NO_QUORUM, ROLES_AWAITS_HOSTS "; the request was not executed");
 		break;
 	case ROUTE_REFUSE_FAULTY:
-		front_request_fail_with(req, &p->error);
+		if (!awaits_ddl(req))
+			front_request_fail_with(req, &p->error);
 		break;
 	case ROUTE_PREPARE: /* was done */
 	case ROUTE_PARK:
@@ -189,11 +275,21 @@ static void hand_over(struct front_request *req, enum route route, const struct 
 static void on_prepared_slowly(struct front_request *req, struct slow_fill *result);
 
 /* False: it takes long, and a slow-query thread does it; the request is taken. */
-static bool prepare(struct front_request *req, struct prepared *p)
+static bool prepare(struct front_request *req, struct prepared *p, bool in_group)
 {
+	struct query_conn *c = req->worker->conn;
+	struct request_plan *plan = NULL;
+	enum query_outcome outcome = QUERY_ANSWERED;
+
 	if (p->is_known)
 		return true;
-	p->is_known = query_classify_briefly(req->worker->conn, req->query, &p->kind, &p->error) != QUERY_OVER_BUDGET;
+	if (req->kind != REQUEST_SQL)
+		request_plan_by_names(c, req->query, &plan, &p->error);
+	else if ((outcome = query_classify_briefly(c, req->query, &p->kind, &p->error)) == QUERY_ANSWERED && in_group)
+		outcome = request_plan_briefly(c, req->query, &plan, &p->error);
+	if (in_group)
+		set_plan(req, plan);
+	p->is_known = outcome != QUERY_OVER_BUDGET;
 	if (!p->is_known)
 		slow_step(req, NULL, on_prepared_slowly);
 	return p->is_known;
@@ -204,17 +300,25 @@ static void dispatch(struct front_request *req, struct prepared *p)
 	const struct role_functions *role = &frontend_get_options(req->worker->frontend)->role;
 	struct roles_view view;
 	struct route_facts facts;
+	uint64_t sender_version = 0;
 	enum route route;
 
+	if (req->from_partition != NULL && !ship_read_header(req, &sender_version)) {
+		front_request_fail(req, QUERY_NO_MASTER,
+				   "another cluster answers at its address; the request was not executed");
+		return;
+	}
 	role->get_view(role->roles, &view);
 	get_facts(&facts, req, &view);
+	if (is_about_rows(req))
+		add_group(&facts, req, sender_version);
 	if (req->query != NULL && req->query->as_of[0] != '\0')
 		add_as_of(&facts, req, view.term);
 	add_lease(&facts, req, view.lease_until_us);
 	while ((route = route_of(&facts)) == ROUTE_PREPARE) {
-		if (!prepare(req, p))
+		if (!prepare(req, p, facts.place != ROWS_IN_CLUSTER))
 			return;
-		add_prepared(&facts, p, req->query);
+		add_prepared(&facts, p, req);
 	}
 	hand_over(req, route, p, &view);
 }
@@ -224,6 +328,8 @@ static void on_prepared_slowly(struct front_request *req, struct slow_fill *resu
 {
 	struct prepared p = {.is_known = true, .was_slow = true, .kind = result->kind, .error = result->error};
 
+	set_plan(req, result->plan);
+	result->plan = NULL;
 	dispatch(req, &p);
 }
 
@@ -240,6 +346,27 @@ void front_request_dispatch_write(struct front_request *req)
 	struct prepared p = {.is_known = true, .kind = QUERY_KIND_WRITE, .error = {.statement = -1}};
 
 	dispatch(req, &p);
+}
+
+/* The writer may have a catalog that no reader sees yet. */
+void front_request_retry_or_fail(struct front_request *req, const struct query_error *error)
+{
+	uint64_t version = req->plan != NULL ? req->plan->claim.version : 0;
+	const struct catalog *catalog;
+
+	if (!is_about_rows(req) || (error->reason != QUERY_REASON_STALE_CATALOG &&
+				    (error->reason != QUERY_REASON_LOCKED || front_request_is_passed_on(req)))) {
+		front_request_fail_with(req, error);
+		return;
+	}
+	catalog = get_catalog(req, UINT64_MAX);
+	if (clock_mono_ms() >= req->deadline_ms)
+		front_request_fail(req, QUERY_TIMEOUT,
+				   "the time ran out while the partitions were changing; the request was not executed");
+	else if (catalog != NULL && catalog->version != version)
+		front_request_dispatch(req);
+	else
+		park_request(req);
 }
 
 void front_dispatch_list(struct request_list *list)

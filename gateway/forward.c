@@ -26,6 +26,7 @@
 #include "common/base/log.h"
 #include "common/query/typed_rows.h"
 #include "gateway/destinations.h"
+#include "gateway/forward.h"
 #include "gateway/front_fetch.h"
 #include "gateway/hrana.h"
 #include "gateway/script_body.h"
@@ -35,17 +36,6 @@
 #define STALL_MS        30000              /* a client that takes nothing of a stream for so long is cut off */
 #define MARGIN_MS_MAX   50                 /* the master gets so much less time: its own TIMEOUT says more than ours */
 #define GRACE_MS_MAX    500                /* and is waited for so much longer, for it may be busy */
-
-struct forward {
-	LIST_ENTRY(forward) listed; /* worker's list */
-	struct front_request *req;
-	char master_http[WIRE_NAME_MAX];
-	struct front_fetch *fetch;
-	int status;
-	char content_type[64];
-	struct buf body;            /* the answer's beginning, until there is a stream */
-	struct http_stream *stream; /* has req's HTTP request */
-};
 
 /* ---- the answer comes */
 
@@ -70,6 +60,35 @@ static void on_wakeup(void *arg)
 		front_fetch_resume(f->fetch);
 }
 
+/* A JSON string cannot contain the pattern, because its quotes would be escaped. */
+void forward_count_rows(struct forward *f, size_t len)
+{
+	static const char key[] = "],\"row_count\":";
+	const uint8_t *p = f->body.data, *end = p + f->body.len;
+
+	while ((p = memmem(p, (size_t)(end - p), key, sizeof(key) - 1)) != NULL && p < f->body.data + len) {
+		uint64_t rows = 0;
+
+		for (p += sizeof(key) - 1; p < end && *p >= '0' && *p <= '9'; p++)
+			rows = rows * 10 + (uint64_t)(*p - '0');
+		f->rows += rows;
+	}
+}
+
+/* Writes f->body to the stream, except for its last `kept` bytes. */
+static enum db_err write_body(struct forward *f, size_t kept)
+{
+	size_t len = f->body.len > kept ? f->body.len - kept : 0;
+	enum db_err err = f->body.failed ? DB_NOMEM : http_stream_try_write(f->stream, f->body.data, len);
+
+	if (err != DB_OK || len == 0)
+		return err;
+	if (kept > 0)
+		forward_count_rows(f, len);
+	memmove(f->body.data, f->body.data + len, f->body.len -= len);
+	return DB_OK;
+}
+
 /* After an error f->stream tells whether the stream exists. */
 static enum db_err start_stream(struct forward *f)
 {
@@ -80,9 +99,7 @@ static enum db_err start_stream(struct forward *f)
 	if (err != DB_OK)
 		return err;
 	http_stream_set_wakeup(f->stream, on_wakeup, f);
-	err = http_stream_try_write(f->stream, f->body.data, f->body.len);
-	buf_fini(&f->body);
-	return err;
+	return DB_OK;
 }
 
 static bool on_body(void *arg, const void *bytes, size_t len)
@@ -90,16 +107,16 @@ static bool on_body(void *arg, const void *bytes, size_t len)
 	struct forward *f = arg;
 	enum db_err err = DB_OK;
 
-	if (f->stream == NULL && f->body.len + len <= WHOLE_BYTES_MAX) {
-		buf_put(&f->body, bytes, len);
-		return true;
-	}
-	if (f->stream == NULL)
+	buf_put(&f->body, bytes, len);
+	if (f->stream == NULL && (f->body.len > WHOLE_BYTES_MAX || f->body.failed))
 		err = start_stream(f);
-	if (err == DB_OK)
-		err = http_stream_try_write(f->stream, bytes, len);
-	if (err == DB_BUSY)
+	if (err == DB_OK && f->stream != NULL)
+		err = write_body(f, f->on_end != NULL ? FORWARD_TAIL_BYTES : 0);
+	if (err == DB_BUSY) {
+		f->body.len -= len;
 		return false; /* on_wakeup() goes on */
+	}
+	f->bytes += len;
 	if (err != DB_OK)
 		front_fetch_cancel(f->fetch); /* that was on_end() */
 	return true;
@@ -107,7 +124,7 @@ static bool on_body(void *arg, const void *bytes, size_t len)
 
 /* ---- it has come, or not */
 
-static bool is_read(struct front_request *req)
+bool forward_is_read(struct front_request *req)
 {
 	struct query_error error;
 	enum query_kind kind;
@@ -126,13 +143,15 @@ static bool is_read(struct front_request *req)
 /* Whether it may be sent anywhere again though it may have been executed. */
 static bool is_repeatable(struct front_request *req)
 {
-	return is_read(req) || req->query->request_id != NULL || req->step != NULL;
+	return forward_is_read(req) || req->query->request_id != NULL || req->step != NULL;
 }
 
 static void end_stream(struct forward *f, enum db_err err, const struct errmsg *em)
 {
 	if (err == DB_IO || err == DB_TIMEOUT)
 		log_warn("forward: an answer breaks off: %s", em->text);
+	if (f->body.len > 0 && http_stream_put(f->stream, &f->body) == DB_NOMEM)
+		err = DB_NOMEM;
 	http_stream_end(f->stream, err == DB_OK);
 	if (err == DB_OK && f->status == 200)
 		front_request_note(f->req, TIMING_FORWARD_WHOLE);
@@ -148,6 +167,27 @@ static void relay_broken(struct forward *f, enum db_err err, const struct errmsg
 		front_request_fail(f->req, QUERY_INTERNAL, "out of memory");
 }
 
+void forward_relay(struct forward *f, enum db_err err, const struct errmsg *em)
+{
+	if (f->stream != NULL) {
+		end_stream(f, err, em);
+		return;
+	}
+	http_reply(f->req->http, f->status, f->content_type, &f->body);
+	if (f->status == 200)
+		front_request_note(f->req, TIMING_FORWARD_WHOLE);
+	front_request_free(f->req);
+}
+
+bool forward_resends_locked(struct forward *f, const struct query_error *error)
+{
+	if (front_request_is_passed_on(f->req) || !lock_wait_note(&f->req->lock_wait, error, clock_mono_ms()))
+		return false;
+	if (!front_request_is_over(f->req))
+		front_request_dispatch(f->req);
+	return true;
+}
+
 /* NO_MASTER means that the node is not the master any more, so the request waits for the next one. */
 static void relay(struct forward *f)
 {
@@ -155,12 +195,8 @@ static void relay(struct forward *f)
 		struct query_error error;
 
 		query_error_read(&error, f->body.data, f->body.len);
-		if (!front_request_is_passed_on(f->req) &&
-		    lock_wait_note(&f->req->lock_wait, &error, clock_mono_ms())) {
-			if (!front_request_is_over(f->req))
-				front_request_dispatch(f->req);
+		if (forward_resends_locked(f, &error))
 			return;
-		}
 		if (error.code == QUERY_NO_MASTER && (f->req->step == NULL || !error.outcome_unknown)) {
 			f->req->in_doubt = f->req->in_doubt || error.outcome_unknown;
 			park_request(f->req);
@@ -170,13 +206,11 @@ static void relay(struct forward *f)
 			front_request_fail(f->req, QUERY_NO_QUORUM, "");
 			return;
 		}
-		error.outcome_unknown = error.outcome_unknown && !is_read(f->req); /* a table name may have the words */
+		error.outcome_unknown =
+		    error.outcome_unknown && !forward_is_read(f->req); /* a table name may have the words */
 		answer_upgrade_error(&f->body, &error);
 	}
-	http_reply(f->req->http, f->status, f->content_type, &f->body);
-	if (f->status == 200)
-		front_request_note(f->req, TIMING_FORWARD_WHOLE);
-	front_request_free(f->req);
+	forward_relay(f, DB_OK, NULL);
 }
 
 /* The master may have crashed on it (common/query/crash_list.h): then no other node is to try. */
@@ -203,7 +237,7 @@ static void end_unanswered(struct forward *f, enum db_err err, const struct errm
 			front_request_fail_with(req, &why);
 		return;
 	}
-	reads = is_read(req);
+	reads = forward_is_read(req);
 	if (req->step != NULL && !reads) { /* its sender must learn that this copy may have run */
 		front_request_fail_unknown(req, QUERY_NO_MASTER, "the master was lost before it answered the step");
 		return;
@@ -236,7 +270,9 @@ static void on_end(void *arg, enum db_err err, const struct errmsg *em)
 
 	front_request_speaks(f->req);
 	LIST_REMOVE(f, listed);
-	if (f->stream != NULL)
+	if (f->on_end != NULL)
+		f->on_end(f, err, em);
+	else if (f->stream != NULL)
 		end_stream(f, err, em);
 	else if (err == DB_OK)
 		relay(f);
@@ -264,15 +300,18 @@ static bool cancels_on_close(const struct front_request *req)
 	return http_request_header(req->http, CANCEL_HEADER) != NULL;
 }
 
-static enum db_err start_fetch(struct forward *f, struct errmsg *em)
+enum db_err forward_send(struct forward *f, const char *token, const char *partition_header, struct errmsg *em)
 {
+	const bool to_master = f->on_end == NULL;
 	struct front_request *req = f->req;
 	uint64_t now_ms = clock_mono_ms(), left_ms = req->deadline_ms > now_ms ? req->deadline_ms - now_ms : 0;
 	bool typed = req->query != NULL && req->query->typed;
 	char timeout[64], hops[64], role_max[64], trace[128], wait[LOCK_WAIT_HEADER_SIZE], path[SCRIPT_PATH_SIZE];
+	char partition[96];
 	const char *const headers[] = {is_script_body(req->http) ? "Content-Type: " SCRIPT_TYPE
 								 : "Content-Type: application/json",
-				       FORWARDED_HEADER ": 1",
+				       to_master ? FORWARDED_HEADER ": 1" : FORWARDED_HEADER ":",
+				       partition,
 				       timeout,
 				       hops,
 				       role_max,
@@ -282,22 +321,25 @@ static enum db_err start_fetch(struct forward *f, struct errmsg *em)
 				       typed ? "Accept: " TYPED_ROWS_TYPE : NULL,
 				       NULL};
 	struct remote_request request = {
-	    .address = f->master_http,
+	    .address = f->to.address,
 	    .path = req->query != NULL && req->hrana == NULL && req->load == NULL && req->step == NULL
 			? path
 			: http_request_path(req->http),
-	    .token = http_request_bearer(req->http),
+	    .token = token,
 	    .headers = headers,
 	    .deadline_ms = req->deadline_ms + (left_ms / 2 < GRACE_MS_MAX ? left_ms / 2 : GRACE_MS_MAX),
-	    .member = true,
+	    .member = to_master,
 	    .at_once = true,
-	    .level = req->step != NULL ? step_level(req->step->kind) : 0};
+	    .level = req->step != NULL ? step_level(req->step->kind) : to_master ? 0 : front_request_hops(req)};
 	const struct http_call_handler handler = {.on_head = on_head, .on_body = on_body, .on_end = on_end, .arg = f};
+	enum db_err err;
 
 	left_ms -= left_ms / 10 < MARGIN_MS_MAX ? left_ms / 10 : MARGIN_MS_MAX;
 	snprintf(timeout, sizeof(timeout), FORWARDED_TIMEOUT_HEADER ": %" PRIu64, left_ms > 0 ? left_ms : 1);
 	snprintf(trace, sizeof(trace), REQUEST_ID_HEADER ": %s", http_request_id(req->http));
-	snprintf(hops, sizeof(hops), HOPS_HEADER ": %u", req->federated != NULL ? req->federated->hops : 0);
+	snprintf(hops, sizeof(hops), HOPS_HEADER ": %u", front_request_hops(req) + !to_master);
+	snprintf(partition, sizeof(partition), PARTITION_HEADER ":%s",
+		 partition_header != NULL ? partition_header : "");
 	snprintf(role_max, sizeof(role_max), ROLE_MAX_HEADER ": %s",
 		 auth_role_name(req->query != NULL ? req->query->role : http_request_role(req->http)));
 	front_request_is_passed_on(req);
@@ -308,12 +350,17 @@ static enum db_err start_fetch(struct forward *f, struct errmsg *em)
 		request.body = http_request_upload(req->http, &request.body_len);
 	else if (req->query != NULL)
 		request.body = http_request_body(req->http, &request.body_len);
-	return front_fetch_start(&f->fetch, req->worker, &request, &handler, em);
+	snprintf(f->content_type, sizeof(f->content_type), "application/json");
+	if ((err = front_fetch_start(&f->fetch, req->worker, &request, &handler, em)) != DB_OK)
+		return err;
+	LIST_INSERT_HEAD(&req->worker->forwards, f, listed);
+	front_count(&req->worker->counts.forwarded);
+	front_worker_arm_tick(req->worker);
+	return DB_OK;
 }
 
 void forward_start(struct front_request *req, const char *master_http)
 {
-	struct front_worker *w = req->worker;
 	struct forward *f;
 	struct errmsg em = {0};
 	enum db_err err;
@@ -324,19 +371,14 @@ void forward_start(struct front_request *req, const char *master_http)
 		return;
 	}
 	f->req = req;
-	snprintf(f->master_http, sizeof(f->master_http), "%s", master_http);
-	LIST_INSERT_HEAD(&w->forwards, f, listed);
-	snprintf(f->content_type, sizeof(f->content_type), "application/json");
-	err = start_fetch(f, &em);
+	snprintf(f->to.address, sizeof(f->to.address), "%s", master_http);
+	err = forward_send(f, http_request_bearer(req->http), req->from_partition, &em);
 	if (err != DB_OK) {
-		LIST_REMOVE(f, listed);
 		free(f);
 		end_unasked(req, err, &em);
 		return;
 	}
 	log_debug("forwards to the master, %s", master_http);
-	front_count(&w->counts.forwarded);
-	front_worker_arm_tick(w);
 }
 
 /* ---- looking after those under way */
@@ -345,7 +387,7 @@ static bool client_has_gone(struct forward *f)
 {
 	if (f->stream != NULL)
 		return http_stream_stalled_ms(f->stream) >= STALL_MS;
-	return atomic_load(http_request_gone(f->req->http)) && (is_read(f->req) || cancels_on_close(f->req));
+	return atomic_load(http_request_gone(f->req->http)) && (forward_is_read(f->req) || cancels_on_close(f->req));
 }
 
 static void leave_former_master(struct forward *f, bool was_lost)
@@ -369,7 +411,7 @@ void forward_look_after(struct front_worker *w)
 		next = LIST_NEXT(f, listed);
 		if (client_has_gone(f))
 			front_fetch_cancel(f->fetch);
-		else if (strcmp(f->master_http, view.master_http) != 0)
+		else if (f->on_end == NULL && strcmp(f->to.address, view.master_http) != 0)
 			leave_former_master(f, view.former_master_lost);
 	}
 }

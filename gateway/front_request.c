@@ -24,11 +24,13 @@ void front_request_init(struct front_request *req, struct http_request *http, ui
 	req->worker = w;
 	req->started_us = http_request_started_us(http);
 	req->is_forwarded = http_request_header(http, FORWARDED_HEADER) != NULL;
+	req->from_partition = http_request_header(http, PARTITION_HEADER);
 	if (timeout_ms == 0)
 		timeout_ms = config->query.timeout_ms;
 	if (timeout_ms > config->query.timeout_max_ms)
 		timeout_ms = config->query.timeout_max_ms;
-	left = req->is_forwarded ? http_request_header(http, FORWARDED_TIMEOUT_HEADER) : NULL;
+	left = req->is_forwarded || req->from_partition != NULL ? http_request_header(http, FORWARDED_TIMEOUT_HEADER)
+								: NULL;
 	left_ms = left != NULL ? strtoull(left, NULL, 10) : 0;
 	if (left_ms > 0 && left_ms < timeout_ms)
 		timeout_ms = left_ms;
@@ -38,6 +40,7 @@ void front_request_init(struct front_request *req, struct http_request *http, ui
 void front_request_free(struct front_request *req)
 {
 	hrana_free(req->hrana);
+	request_plan_free(req->plan);
 	federated_request_free(req->federated);
 	query_request_free(req->query);
 	free(req->step);

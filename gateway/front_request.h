@@ -16,6 +16,7 @@
 #include "common/client/between_nodes.h"
 #include "common/partition/lock_wait.h"
 #include "common/partition/step.h"
+#include "federation/partition/request_plan.h"
 #include "federation/plan/federated_request.h"
 #include "common/query/exec.h"
 #include "common/query/dump/load.h"
@@ -83,6 +84,7 @@ struct front_worker {
 	struct http_worker *worker;
 	struct query_conn *conn;
 	struct query_conn *private_conn; /* for BEGIN CONCURRENT; NULL until that is used */
+	uint64_t catalog_read_us;        /* dispatch.c: when conn last looked for a catalog; 0: it is due */
 	struct buf answer;               /* reused by every read that is answered at once */
 	bool stopping;                   /* nothing is parked or sent any more */
 	struct event *tick;              /* runs while something below waits */
@@ -122,6 +124,8 @@ struct front_request {
 	struct hrana *hrana;                 /* of REQUEST_STREAM, whose query has only role, name and samples */
 	struct query_load *load;             /* of REQUEST_LOAD, whose query has only role and name */
 	struct step *step;                   /* of REQUEST_STEP, whose query is the step's own, or has no statements */
+	struct request_plan *plan;           /* in a group, of the last dispatch; query->claim points into it */
+	const char *from_partition;          /* the value of PARTITION_HEADER; NULL: it has none */
 	uint64_t started_us;
 	uint64_t parsed_us; /* since when it is understood */
 	uint64_t deadline_ms;
@@ -139,6 +143,10 @@ struct front_request {
 	const struct partition_claim *awaited;
 	/* forward.c */
 	unsigned forward_breaks; /* how often the connection broke while the master had it */
+	/* partition/ship.c */
+	unsigned ship_tries, ship_failures;
+	/* dispatch.c */
+	bool has_awaited_ddl;
 };
 
 /* ---- front_request.c */
@@ -175,6 +183,9 @@ void front_request_fail_with(struct front_request *req, const struct query_error
  * that node says. A client that sends the header itself can only take from what it may do. */
 enum auth_role front_role_of(const struct http_request *http);
 
+/* How often clusters have passed it on. */
+unsigned front_request_hops(const struct front_request *req);
+
 /* ---- wait_for_locks.c */
 
 /* Whether another node has sent the request, and will send it again after QUERY_REASON_LOCKED (lock_wait.h). */
@@ -193,8 +204,10 @@ void load_reply(struct front_request *req, const struct query_error *error);
 void front_request_dispatch(struct front_request *req);
 /* The same for a request that was taken for a read, and has turned out to write. */
 void front_request_dispatch_write(struct front_request *req);
+/* Answers with an error of its execution, unless the request must be planned again or wait for locked keys. */
+void front_request_retry_or_fail(struct front_request *req, const struct query_error *error);
 
-/* The same for a whole list. Requests that still cannot go enlist themselves anew. */
+/* Dispatches a whole list. Requests that still cannot go enlist themselves anew. */
 void front_dispatch_list(struct request_list *list);
 
 /* ---- frontend.c */

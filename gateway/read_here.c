@@ -45,6 +45,6 @@ void read_here(struct front_request *req)
 		front_request_dispatch_write(req);
 		break;
 	default:
-		front_request_fail_with(req, &error);
+		front_request_retry_or_fail(req, &error);
 	}
 }

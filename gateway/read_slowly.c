@@ -4,6 +4,18 @@
  */
 #include "gateway/destinations.h"
 
+/* The pool has freed the request, so it is parsed again. Its deadline still counts from its arrival. */
+static bool plan_again(struct http_request *http, const struct query_error *error)
+{
+	struct front_worker *w = http_worker_data(http_request_worker(http));
+
+	if (error->reason != QUERY_REASON_STALE_CATALOG)
+		return false;
+	w->catalog_read_us = 0;
+	frontend_on_query(http);
+	return true;
+}
+
 void read_slowly_with(struct front_request *req, struct slow_reader *reader)
 {
 	struct front_worker *w = req->worker;
@@ -16,6 +28,8 @@ void read_slowly_with(struct front_request *req, struct slow_reader *reader)
 		front_request_fail(req, QUERY_INTERNAL, "out of memory");
 		goto free_reader;
 	}
+	if (reader == NULL && req->kind == REQUEST_SQL)
+		http_stream_set_retry(stream, plan_again);
 	front_count(&w->counts.reads_slow);
 	if (slow_pool_submit(pool, req->query, req->federated, reader, stream, req->started_us, req->deadline_ms) !=
 	    DB_OK) {

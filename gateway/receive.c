@@ -13,12 +13,13 @@
 #include "gateway/front_request.h"
 #include "gateway/script_body.h"
 
-/* The token may come in the header, in the body, or in both and then equal. */
+/* The token may come in the header, in the body, or in both and then equal. Another partition sends its own token with
+ * the client's body. */
 static bool is_authorized(struct http_request *http, const struct query_request *query)
 {
 	const char *bearer = http_request_bearer(http);
 
-	if (query->token == NULL)
+	if (query->token == NULL || http_request_header(http, PARTITION_HEADER) != NULL)
 		return http_request_authorized(http);
 	return bearer != NULL ? auth_same_token(bearer, query->token) : http_request_authenticate(http, query->token);
 }
@@ -40,6 +41,11 @@ static unsigned hops_of(const struct http_request *http)
 	unsigned long count = hops != NULL ? strtoul(hops, NULL, 10) : 0;
 
 	return count > HOPS_MAX ? HOPS_MAX : (unsigned)count;
+}
+
+unsigned front_request_hops(const struct front_request *req)
+{
+	return req->federated != NULL || req->from_partition != NULL ? hops_of(req->http) : 0;
 }
 
 static enum request_kind kind_of_plan(enum federated_plan plan)

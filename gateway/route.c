@@ -24,6 +24,13 @@ static enum route to_master(const struct route_facts *f)
 	return f->knows_master ? ROUTE_MASTER : ROUTE_PARK;
 }
 
+static enum route to_writer(const struct route_facts *f)
+{
+	if (!f->is_master)
+		return to_master(f);
+	return f->place == ROWS_IN_SEVERAL ? ROUTE_GROUP_WRITE : ROUTE_WRITE;
+}
+
 static bool may_read_on_replica(const struct route_facts *f)
 {
 	if (f->lag_ms == UINT64_MAX)
@@ -43,7 +50,7 @@ static bool may_read_on_replica(const struct route_facts *f)
 static enum route route_faulty(const struct route_facts *f)
 {
 	if (f->has_request_id && f->error != QUERY_FORBIDDEN && f->role >= f->text_role)
-		return f->is_master ? ROUTE_WRITE : to_master(f);
+		return to_writer(f);
 	if (!f->is_master && !f->is_forwarded && f->error == QUERY_SQL_ERROR)
 		return to_master(f);
 	return ROUTE_REFUSE_FAULTY;
@@ -64,8 +71,10 @@ static enum route route_here(const struct route_facts *f)
 		return behind ? ROUTE_WAIT_FOR_LSN : ROUTE_SHOW;
 	case REQUEST_FAULTY:
 		return behind ? ROUTE_WAIT_FOR_LSN : route_faulty(f);
+	case REQUEST_EXPLAIN:
+		return behind ? ROUTE_WAIT_FOR_LSN : ROUTE_EXPLAIN;
 	case REQUEST_WRITE:
-		return f->is_master ? ROUTE_WRITE : to_master(f);
+		return to_writer(f);
 	case REQUEST_FILL:
 		return f->is_master ? ROUTE_FILL : to_master(f);
 	default:
@@ -97,6 +106,16 @@ enum route route_of(const struct route_facts *f)
 		return ROUTE_OTHER_CLUSTER;
 	if (f->kind == REQUEST_SHOW_REPLICAS || f->kind == REQUEST_CHANGE_REPLICAS)
 		return f->is_master ? ROUTE_SUPERVISOR : to_master(f);
+	/* Other partitions serve their keys whatever becomes of this one's master. A request is only passed on to a newer
+	 * catalog, so it cannot circle. */
+	if (f->lacks_catalog)
+		return f->is_master ? ROUTE_PARK : to_master(f);
+	if (f->place == ROWS_UNPLANNED && f->lag_ms != UINT64_MAX)
+		return ROUTE_PREPARE;
+	if (f->place == ROWS_IN_OTHER_PARTITION)
+		return ROUTE_OTHER_PARTITION;
+	if (f->place == ROWS_IN_SEVERAL && (f->kind == REQUEST_READ || f->kind == REQUEST_LONG_READ))
+		return ROUTE_READ_AT_CUT;
 	if (f->is_master && !f->is_ready)
 		return ROUTE_PARK;
 	if (f->awaits_hosts && needs_lease(f)) /* another founder's cluster may be the one that serves */

@@ -30,15 +30,26 @@ enum request_kind {
 	REQUEST_SHOW_FEED,       /* SHOW FEED */
 	REQUEST_SHOW_SINKS,      /* SHOW SINKS */
 	REQUEST_REMOVE_SINK,     /* REMOVE SINK */
+	REQUEST_EXPLAIN,         /* EXPLAIN PARTITIONS */
 	REQUEST_WRITE_STATE,     /* GET /writes/ID: what became of a write */
 	REQUEST_STREAM,          /* a pipeline or cursor of libSQL's protocol */
 	REQUEST_LOAD,            /* an uploaded script or SQLite file */
 	REQUEST_STEP,            /* POST /partition */
 };
 
+/* Where its rows are. */
+enum rows_place {
+	ROWS_IN_CLUSTER,   /* this cluster has no partitions, or the request is not about rows */
+	ROWS_UNPLANNED, /* in a group */
+	ROWS_IN_THIS_PARTITION,
+	ROWS_IN_OTHER_PARTITION,
+	ROWS_IN_SEVERAL, /* or it must be rewritten, or changes the schema; or it is faulty */
+};
+
 struct route_facts {
 	/* The request. */
 	enum request_kind kind;
+	enum rows_place place;
 	enum auth_role role;      /* what its token allows */
 	enum auth_role text_role; /* REQUEST_FAULTY: the least that its text needs if it writes */
 	enum query_code error;    /* REQUEST_FAULTY: why */
@@ -54,6 +65,7 @@ struct route_facts {
 	bool knows_master; /* a replica that knows the master's address */
 	bool lacks_lease;  /* a master that may have had a successor when the request came */
 	bool awaits_hosts; /* the master of a new cluster in which not all hosts vote yet */
+	bool lacks_catalog; /* the partition that sent the request has a newer one */
 	bool lag_known;
 	uint64_t
 	    lag_ms; /* UINT64_MAX: a replica is being rebuilt, nothing may be read here. Master: since its lease ended */
@@ -73,6 +85,10 @@ enum route {
 	ROUTE_SUPERVISOR,     /* which keeps the members */
 	ROUTE_MASTER,         /* forwarded */
 	ROUTE_OTHER_CLUSTER,  /* sent there whole */
+	ROUTE_OTHER_PARTITION, /* likewise */
+	ROUTE_READ_AT_CUT,    /* reads several partitions */
+	ROUTE_GROUP_WRITE,    /* becomes a transaction over the partitions that it needs */
+	ROUTE_EXPLAIN,        /* EXPLAIN PARTITIONS, answered from this node's snapshot */
 	ROUTE_PARK,           /* waits until there is a master that serves */
 	ROUTE_WAIT_FOR_LEASE, /* waits until a majority confirms this master */
 	ROUTE_WAIT_FOR_LSN,   /* waits until this node shows min_lsn */

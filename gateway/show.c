@@ -33,6 +33,7 @@ void show_rows(struct front_request *req, const char *select, const struct buf *
 	query->integer_texts = req->query->integer_texts;
 	query->from_statements = req->query->from_statements;
 	query->role = req->query->role;
+	query->claim = &group_unchecked;
 	memcpy(query->trace_id, req->query->trace_id, sizeof(query->trace_id));
 	query_request_free(req->query);
 	req->query = query;

@@ -37,6 +37,7 @@ struct slow_job {
 	struct slow_reader *reader;          /* NULL: the request runs as it is */
 	struct http_stream *stream;          /* NULL: a fill that sends nothing */
 	struct slow_fill *fill;
+	struct partition_claim claim; /* the request's plan is gone, and a read needs only the version */
 	uint64_t started_us;
 	uint64_t deadline_ms;
 	unsigned turns; /* that were broken off */
@@ -263,11 +264,11 @@ static void run_fill(struct slow_thread *t, struct slow_job *job)
 	const struct query_read_limits limits = {.deadline_ms = f->deadline_ms, .cancelled = &t->pool->fills_stopped};
 
 	f->error.statement = -1;
-	if (f->federated == NULL)
-		query_classify_within(t->conn, f->request, &limits, &f->kind, &f->error);
-	else
+	if (f->federated != NULL)
 		fill_here(t->pool->options.federation, t->conn, f->federated, &limits, &f->filled, &f->remote,
 			  &f->error);
+	else if (query_classify_within(t->conn, f->request, &limits, &f->kind, &f->error) == QUERY_OK)
+		request_plan_within(t->conn, f->request, &limits, &f->plan, &f->error);
 	end_fill(t->pool, job);
 }
 
@@ -496,6 +497,10 @@ enum db_err slow_pool_submit(struct slow_pool *p, struct query_request *request,
 	if (job == NULL)
 		return DB_NOMEM;
 	job->request = request;
+	if (request->claim != NULL) {
+		job->claim.version = request->claim->version;
+		request->claim = &job->claim;
+	}
 	job->federated = federated;
 	job->reader = reader;
 	job->stream = stream;

@@ -16,6 +16,7 @@
 #include "common/api/request.h"
 #include "federation/plan/federated_request.h"
 #include "federation/federation.h"
+#include "federation/partition/request_plan.h"
 #include "common/store/store.h"
 #include "common/query/diagnostics/slow_log.h"
 
@@ -69,6 +70,7 @@ struct slow_fill {
 	const struct federated_request *federated; /* borrowed; NULL: `request` is classified */
 	const struct query_request *request;       /* borrowed; may be NULL with `read` */
 	enum query_kind kind;                      /* what it is, unless error.code says why that is not known */
+	struct request_plan *plan;                 /* likewise, in a group; the owner's to free */
 	uint64_t deadline_ms;
 	void (*done)(struct slow_fill *f); /* any thread, no lock held; the pool's last access */
 	/* Not NULL: it is called instead, with a sink that writes to stream, which stays the owner's to end. False: it

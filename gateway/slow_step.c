@@ -17,6 +17,7 @@ struct slow_step {
 static void step_free(struct slow_step *s)
 {
 	query_request_free(s->fill.filled);
+	request_plan_free(s->fill.plan);
 	buf_fini(&s->fill.remote);
 	free(s);
 }

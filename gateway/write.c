@@ -94,7 +94,7 @@ static void on_written(struct http_task *task)
 			answer(req, w);
 		break;
 	case WRITE_ERROR:
-		front_request_fail_with(req, &w->job.error);
+		front_request_retry_or_fail(req, &w->job.error);
 		break;
 	case WRITE_MOVED:
 		req->in_doubt = req->in_doubt || w->job.error.code != QUERY_OK;
@@ -120,7 +120,8 @@ static struct write *write_create(struct front_request *req)
 		return NULL;
 	}
 	*w = (struct write){.req = req, .task.run = on_written};
-	w->job.request = req->query;
+	w->job.request =
+	    req->plan != NULL && req->plan->with_ids.statements != NULL ? &req->plan->with_ids : req->query;
 	w->job.trace_id = req->query->trace_id;
 	w->job.deadline_ms = req->deadline_ms;
 	w->job.done = on_job_done;

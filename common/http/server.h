@@ -185,6 +185,10 @@ uint64_t http_stream_stalled_ms(struct http_stream *st);
 void http_stream_end(struct http_stream *st, bool whole);
 /* Producer's thread: instead of any write, answers with an error in the usual shape, and frees st. */
 void http_stream_error(struct http_stream *st, const struct query_error *error);
+/* On the worker's thread, before the first write. retry() is offered the request after such an error, and returns true
+ * if it has taken it. */
+void http_stream_set_retry(struct http_stream *st,
+			   bool (*retry)(struct http_request *req, const struct query_error *error));
 const atomic_bool *http_stream_gone(const struct http_stream *st);
 
 /* Subrequests: a handler lets another handler work for its client, and gets the answer. On the worker's thread. */

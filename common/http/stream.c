@@ -42,6 +42,7 @@ struct http_stream {
 	struct evbuffer *chunk;   /* the worker's */
 	int status;
 	char *content_type;
+	bool (*retry)(struct http_request *req, const struct query_error *error);
 	bool started;         /* the worker's: the head was sent */
 	bool chunked;         /* the worker's: its end shows by a last chunk */
 	bool has_length;      /* Content-Length was announced: it shows by that */
@@ -287,7 +288,8 @@ static void finish(struct http_stream *st, enum stream_end end)
 	} else if (end == STREAM_ERROR && !st->started) {
 		evhttp_remove_header(evhttp_request_get_output_headers(req->ereq), "Content-Length");
 		req->stream = NULL;
-		http_reply_error(req, &st->error);
+		if (st->retry == NULL || st->worker->draining || !st->retry(req, &st->error))
+			http_reply_error(req, &st->error);
 	} else if (end == STREAM_WHOLE) {
 		finish_whole(st);
 	} else {
@@ -600,6 +602,12 @@ void http_stream_end(struct http_stream *st, bool whole)
 void http_stream_set_status(struct http_stream *st, int status)
 {
 	st->status = status;
+}
+
+void http_stream_set_retry(struct http_stream *st,
+			   bool (*retry)(struct http_request *req, const struct query_error *error))
+{
+	st->retry = retry;
 }
 
 void http_stream_error(struct http_stream *st, const struct query_error *error)

@@ -77,28 +77,21 @@ static bool is_converted(const struct query_value *v, enum sql_affinity affinity
 
 int key_hash_value_as(sqlite3_value *value, enum sql_affinity affinity, uint64_t *hash)
 {
-	sqlite3_value *copy = NULL;
 	struct query_value v;
-	bool ok = query_value_from_sqlite(&v, value);
 
-	if (ok && is_converted(&v, affinity)) {
-		copy = sqlite3_value_dup(value);
-		if (copy == NULL)
+	if (affinity == SQL_AFFINITY_INTEGER)
+		sqlite3_value_numeric_type(
+		    value); /* SQLite 3.53 crashes if this gets a copy from sqlite3_value_dup() */
+	if (!query_value_from_sqlite(&v, value))
+		return SQLITE_NOMEM;
+	if (affinity == SQL_AFFINITY_TEXT && is_converted(&v, affinity)) {
+		v.type = QUERY_TEXT;
+		if ((v.data.bytes = (const char *)sqlite3_value_text(value)) == NULL)
 			return SQLITE_NOMEM;
-		if (affinity == SQL_AFFINITY_TEXT) {
-			v = (struct query_value){.type = QUERY_TEXT,
-						 .data.bytes = (const char *)sqlite3_value_text(copy)};
-			v.data.len = (size_t)sqlite3_value_bytes(copy);
-			ok = v.data.bytes != NULL;
-		} else {
-			sqlite3_value_numeric_type(copy);
-			ok = query_value_from_sqlite(&v, copy);
-		}
+		v.data.len = (size_t)sqlite3_value_bytes(value);
 	}
-	if (ok)
-		*hash = key_hash(&v);
-	sqlite3_value_free(copy);
-	return ok ? SQLITE_OK : SQLITE_NOMEM;
+	*hash = key_hash(&v);
+	return SQLITE_OK;
 }
 
 int key_hash_as(sqlite3 *db, const struct query_value *v, enum sql_affinity affinity, uint64_t *hash)

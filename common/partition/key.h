@@ -25,7 +25,7 @@ static inline unsigned key_bucket(uint64_t hash)
 uint64_t key_hash(const struct query_value *stored);
 
 /* The hash that a value has once it is stored in a column of that affinity (INTEGER, TEXT or BLOB). If the type
- * changes, SQLite converts the value on the connection db. Both return an SQLite result code. */
+ * changes, SQLite converts the value: on the connection db, or in place. Both return an SQLite result code. */
 int key_hash_as(sqlite3 *db, const struct query_value *value, enum sql_affinity affinity, uint64_t *hash);
 int key_hash_value_as(sqlite3_value *value, enum sql_affinity affinity, uint64_t *hash);
 

@@ -50,6 +50,15 @@ enum query_code group_create(struct query_conn *c, struct query_error *error);
 enum query_code group_check_local(struct query_conn *c, const struct query_request *request, const char *feature,
 				  struct query_error *error);
 
+/* The kinds of tables that a text names, also through views, and those that it writes; by enum table_kind. */
+struct table_kinds {
+	bool named[TABLE_COPIED + 1], written[TABLE_COPIED + 1];
+};
+
+/* For a text that cannot be prepared. It uses the catalog that c saw last, which must exist. */
+enum query_code group_find_kinds(struct query_conn *c, const char *sql, struct table_kinds *out,
+				 struct query_error *error);
+
 /* ---- a request or step */
 
 /* Verifies the claim's version in c's transaction, and checks the rows that clients' statements change until

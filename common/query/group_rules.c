@@ -118,6 +118,20 @@ static struct uses find_uses(struct query_conn *c, const char *sql, struct query
 
 /* ---- statements */
 
+enum query_code group_find_kinds(struct query_conn *c, const char *sql, struct table_kinds *out,
+				 struct query_error *error)
+{
+	struct uses u;
+
+	error->code = QUERY_OK;
+	u = find_uses(c, sql, error);
+	for (enum table_kind kind = 0; kind < KINDS; kind++) {
+		out->named[kind] = u.named[kind][0] != '\0';
+		out->written[kind] = u.written[kind][0] != '\0';
+	}
+	return error->code;
+}
+
 enum query_code group_check_temporary(struct query_conn *c, const char *sql, struct query_error *error)
 {
 	const struct uses u = find_uses(c, sql, error);

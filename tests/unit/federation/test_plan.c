@@ -290,7 +290,7 @@ UNIT_TEST(some_forms_are_refused)
 
 	for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++)
 		check_script(c, (struct planned){.sql = cases[i][0]}, "[]", cases[i][1]);
-	if (sqlite3_compileoption_used("ENABLE_UPDATE_DELETE_LIMIT")) {
+	if (conn_run(c, "DELETE FROM note LIMIT 1") == SQLITE_OK) { /* not every build of SQLite has the clause */
 		check_script(c, (struct planned){.sql = "DELETE FROM ord LIMIT 1"}, "[]", "LIMIT");
 		check_script(c, (struct planned){"DELETE FROM ord WHERE cid = 1 ORDER BY n LIMIT 1", PLAN_ONE, "1"},
 			     "[]", NULL);
