@@ -1,6 +1,7 @@
 /*
  * ask_supervisor.c - ADD REPLICA, REMOVE REPLICA and SHOW REPLICAS of a client of the master: asked of the supervisor
- * by gateway/admin.h, answered on the HTTP worker like a write or a read.
+ * by gateway/admin.h, answered on the HTTP worker like a write or a read. The statements that change a group of
+ * partitions take the same way to the mover.
  */
 #include <stddef.h>
 #include <stdlib.h>
@@ -80,5 +81,8 @@ void ask_supervisor(struct front_request *req)
 	a->job.done = on_job_done;
 	a->job.request_id = req->query->trace_id;
 	http_request_put_client(req->http, a->job.by, sizeof(a->job.by));
-	admin_submit(req->worker->frontend->admin, &a->job);
+	if (req->kind == REQUEST_CHANGE_GROUP)
+		mover_submit(req->worker->frontend->mover, &a->job);
+	else
+		admin_submit(req->worker->frontend->admin, &a->job);
 }

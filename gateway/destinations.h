@@ -7,6 +7,7 @@
 #define GRIZZLY_GATEWAY_DESTINATIONS_H
 
 #include "common/partition/catalog.h"
+#include "gateway/admin.h"
 #include "gateway/federate.h" /* sends a request to another cluster: ROUTE_OTHER_CLUSTER */
 #include "gateway/front_request.h"
 #include "gateway/slow_pool.h"
@@ -23,8 +24,11 @@ void write_here(struct front_request *req, bool alone);
 void fill_and_write(struct front_request *req);
 /* write_state.c: answers what became of a write. */
 void write_state_answer(struct front_request *req);
-/* show.c: answers SHOW FEED or SHOW SINKS. */
+/* show.c: answers SHOW FEED, SHOW SINKS or SHOW PARTITIONS. */
 void show_here(struct front_request *req);
+/* partition/describe.c: answer SHOW PARTITIONS, and the step `describe`. */
+void show_partitions(struct front_request *req);
+void describe_step(struct front_request *req);
 /* hrana.c: runs a pipeline or a cursor on its stream, on the master of that term. */
 void hrana_start(struct front_request *req, uint64_t term);
 /* ask_supervisor.c: asks the supervisor. */
@@ -76,6 +80,23 @@ void kept_cuts_free(struct kept_cuts *k); /* NULL is fine */
 
 /* partition/noted_index.c: now and then, on one worker of a partition's master. */
 void noted_index_look_after(struct front_worker *w);
+/* ---- partition/mover.c: the thread of a master that executes the statements which change its group, and that sends
+ * the rows of its buckets when they move. The catalog says what is to be moved, so a new master goes on by itself. */
+
+/* f is borrowed. Call mover_free() also after an error. */
+enum db_err mover_create(struct mover **out, struct frontend *f, struct errmsg *em);
+/* Ends the thread and answers the remaining jobs, while the HTTP workers still run. NULL is fine in both. */
+void mover_stop(struct mover *m);
+void mover_free(struct mover *m);
+/* The rest is for any thread. */
+void mover_submit(struct mover *m, struct admin_job *job);
+void mover_wake(struct mover *m); /* the role or the catalog may have changed */
+
+struct mover_status {
+	char progress[320]; /* for people; "": it has nothing to do */
+	uint64_t rows_sent, rows_deleted;
+};
+void mover_get_status(struct mover *m, struct mover_status *out);
 
 /* ---- what destinations use of each other */
 

@@ -49,6 +49,7 @@ struct frontend {
 	struct slow_pool *federated_pool;
 	struct slow_pool *_Atomic watch_pool; /* see frontend_watch_pool() */
 	struct admin *admin;
+	struct mover *mover;
 	struct streams *streams;
 	struct kept_cuts *cuts; /* partition/kept_cuts.h */
 	pthread_mutex_t mutex;  /* guards the two lists */

@@ -108,6 +108,7 @@ void frontend_on_role_change(struct frontend *f)
 		if (!atomic_exchange(&w->role_task_posted, true))
 			http_worker_post(w->worker, &w->role_task);
 	pthread_mutex_unlock(&f->mutex);
+	mover_wake(f->mover);
 }
 
 void frontend_sweep_streams(struct frontend *f, uint64_t keep_lsn)
@@ -130,9 +131,13 @@ void frontend_collect_timings(struct frontend *f, struct timings *sum)
 
 void frontend_get_counters(struct frontend *f, struct frontend_counters *out)
 {
+	struct mover_status mover;
 	struct front_worker *w;
 
+	mover_get_status(f->mover, &mover);
 	*out = (struct frontend_counters){.streams = streams_count(f->streams),
+					  .rows_sent = mover.rows_sent,
+					  .rows_deleted = mover.rows_deleted,
 					  .followers = atomic_load(&f->live_counts[FRONT_FOLLOWERS]),
 					  .watches = atomic_load(&f->live_counts[FRONT_WATCHES])};
 	pthread_mutex_lock(&f->mutex);
@@ -291,6 +296,8 @@ static enum db_err start_threads(struct frontend *f, struct errmsg *em)
 		err = create_pool(&f->slow_pool, f, config->query.slow_threads, config->query.slow_queue_max, em);
 	if (err == DB_OK)
 		err = create_pool(&f->federated_pool, f, config->query.slow_threads, config->query.slow_queue_max, em);
+	if (err == DB_OK)
+		err = mover_create(&f->mover, f, em);
 	return err == DB_OK ? admin_create(&f->admin, "run/supervisor.ctl", o->node_id, o->config, em) : err;
 }
 
@@ -330,6 +337,7 @@ void frontend_finish(struct frontend *f)
 	slow_pool_stop_fills(f->federated_pool);
 	slow_pool_stop_fills(f->slow_pool);
 	slow_pool_stop_fills(f->watch_pool);
+	mover_stop(f->mover);
 	admin_free(f->admin);
 	f->admin = NULL;
 }
@@ -345,6 +353,7 @@ void frontend_free(struct frontend *f)
 	federation_free(f->federation);
 	streams_free(f->streams);
 	kept_cuts_free(f->cuts);
+	mover_free(f->mover);
 	pthread_mutex_destroy(&f->mutex);
 	free(f);
 }

@@ -53,6 +53,7 @@ struct frontend_counters {
 	uint64_t streams, conflicts;
 	uint64_t group_commits, group_retries, group_unknown;
 	uint64_t followers, watches;
+	uint64_t rows_sent, rows_deleted; /* by moves between partitions */
 };
 
 enum db_err frontend_create(struct frontend **out, const struct frontend_options *options, struct errmsg *em);

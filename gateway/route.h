@@ -31,6 +31,8 @@ enum request_kind {
 	REQUEST_SHOW_SINKS,      /* SHOW SINKS */
 	REQUEST_REMOVE_SINK,     /* REMOVE SINK */
 	REQUEST_EXPLAIN,         /* EXPLAIN PARTITIONS */
+	REQUEST_SHOW_PARTITIONS, /* SHOW PARTITIONS */
+	REQUEST_CHANGE_GROUP,    /* ADD, ALTER or REMOVE PARTITION, REBALANCE PARTITIONS */
 	REQUEST_WRITE_STATE,     /* GET /writes/ID: what became of a write */
 	REQUEST_STREAM,          /* a pipeline or cursor of libSQL's protocol */
 	REQUEST_LOAD,            /* an uploaded script or SQLite file */
@@ -79,10 +81,10 @@ enum route {
 	ROUTE_WRITE,          /* to the writer */
 	ROUTE_FILL,           /* to a slow-query thread for the other clusters' rows, then to the writer */
 	ROUTE_WRITE_STATE,    /* the master's answer to GET /writes/ID */
-	ROUTE_SHOW,           /* SHOW FEED or SHOW SINKS, answered from this node's snapshot */
+	ROUTE_SHOW,           /* SHOW FEED, SINKS or PARTITIONS, answered by this node */
 	ROUTE_STREAM,         /* runs on a stream of this master */
 	ROUTE_STEP,           /* this master executes the step */
-	ROUTE_SUPERVISOR,     /* which keeps the members */
+	ROUTE_SUPERVISOR,     /* which keeps the members; for a change of the group, the mover */
 	ROUTE_MASTER,         /* forwarded */
 	ROUTE_OTHER_CLUSTER,  /* sent there whole */
 	ROUTE_OTHER_PARTITION, /* likewise */

@@ -7,6 +7,7 @@
 #include "common/query/conn.h"
 #include "common/query/feed_state.h"
 #include "common/query/group.h"
+#include "common/query/group.h"
 #include "gateway/destinations.h"
 
 void show_rows(struct front_request *req, const char *select, const struct buf *json)
@@ -61,7 +62,7 @@ static void show_feed(struct front_request *req)
 		front_request_fail_with(req, &error);
 		return;
 	}
-	if (state.is_on)
+	if (state.is_on && !state.is_private)
 		put_feed(&json, &state);
 	else
 		buf_puts(&json, "[\"off\",null,null,null,0]");
@@ -102,6 +103,8 @@ void show_here(struct front_request *req)
 {
 	if (req->kind == REQUEST_SHOW_FEED)
 		show_feed(req);
+	else if (req->kind == REQUEST_SHOW_PARTITIONS)
+		show_partitions(req);
 	else
 		show_sinks(req);
 }

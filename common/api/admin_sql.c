@@ -2,9 +2,14 @@
 #include "common/api/admin_sql.h"
 
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 
 #include "common/sql/statement_kind.h"
+
+#define LIST_MAX   32 /* addresses of one partition */
+#define DIGITS     "0123456789"
+#define NAME_CHARS "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ-_." DIGITS
 
 static const struct {
 	const char *words, *arguments;
@@ -17,6 +22,11 @@ static const struct {
     [ADMIN_SHOW_FEED] = {"SHOW FEED", ""},
     [ADMIN_SHOW_SINKS] = {"SHOW SINKS", ""},
     [ADMIN_REMOVE_SINK] = {"REMOVE SINK", " name"},
+    [ADMIN_ADD_PARTITION] = {"ADD PARTITION", " host:port[, host:port]..."},
+    [ADMIN_ALTER_PARTITION] = {"ALTER PARTITION", " number ADDRESS host:port[, host:port]..."},
+    [ADMIN_REMOVE_PARTITION] = {"REMOVE PARTITION", " number"},
+    [ADMIN_REBALANCE_PARTITIONS] = {"REBALANCE PARTITIONS", ""},
+    [ADMIN_SHOW_PARTITIONS] = {"SHOW PARTITIONS", ""},
 };
 
 /* Sets *l after the first two words, if they are those of such a statement. */
@@ -33,7 +43,7 @@ static enum admin_kind kind_of(const struct query_statement *s, struct sql_lexer
 	return ADMIN_NONE;
 }
 
-/* An address without quotes is not an SQL token: it extends to the next white space or semicolon. */
+/* An address without quotes is not an SQL token: it extends to the next white space, comma or semicolon. */
 static bool take_address(struct sql_lexer *l, struct admin_statement *out)
 {
 	const char *start = sql_skip_space(l->p, l->end), *p = start;
@@ -41,14 +51,64 @@ static bool take_address(struct sql_lexer *l, struct admin_statement *out)
 
 	if (is_quoted)
 		p = sql_find_closer(p + 1, l->end, sql_closer(p, l->end));
-	else if (start > l->p)
-		while (p < l->end && *p != ';' && sql_skip_white(p, l->end) == p)
+	else if (start > l->p || start[-1] == ',')
+		while (p < l->end && *p != ';' && *p != ',' && sql_skip_white(p, l->end) == p)
 			p++;
 	if (p == NULL || p - start - 2 * is_quoted >= ADMIN_ADDRESS_MAX)
 		return false;
 	l->p = p;
 	return snprintf(out->address, sizeof(out->address), "%.*s", (int)(p - start) - 2 * is_quoted,
 			start + is_quoted) > 0;
+}
+
+static bool is_host_and_port(const char *address)
+{
+	bool is_ipv6 = address[0] == '[';
+	size_t len = is_ipv6 ? strspn(address + 1, DIGITS "abcdefABCDEF:.") + 1 : strspn(address, NAME_CHARS);
+	const char *port = address + len + is_ipv6;
+
+	if (len <= is_ipv6 || (is_ipv6 && address[len] != ']') || *port++ != ':')
+		return false;
+	return port[strspn(port, DIGITS)] == '\0' && *port > '0' && strtoul(port, NULL, 10) <= UINT16_MAX;
+}
+
+/* Appends the addresses to joined, unless that is NULL. */
+static bool take_list(struct sql_lexer *l, struct buf *joined)
+{
+	struct admin_statement one;
+	unsigned count = 0;
+
+	do {
+		if (++count > LIST_MAX || !take_address(l, &one) || !is_host_and_port(one.address))
+			return false;
+		if (joined != NULL)
+			buf_printf(joined, "%s%s", count > 1 ? "," : "", one.address);
+	} while (sql_take_mark(l, ','));
+	return true;
+}
+
+void admin_sql_put_addresses(struct buf *out, const struct admin_statement *s)
+{
+	if (s->list != NULL)
+		take_list(&(struct sql_lexer){s->list, s->list_end}, out);
+	buf_put_u8(out, '\0');
+}
+
+static bool take_arguments(struct sql_lexer *l, struct admin_statement *out)
+{
+	if (out->kind == ADMIN_ALTER_PARTITION || out->kind == ADMIN_REMOVE_PARTITION) {
+		if (!take_address(l, out) || out->address[strspn(out->address, DIGITS)] != '\0' ||
+		    strlen(out->address) > 9)
+			return false;
+		out->partition = (unsigned)strtoul(out->address, NULL, 10);
+		if (out->kind == ADMIN_REMOVE_PARTITION || !sql_take(l, "ADDRESS"))
+			return out->kind == ADMIN_REMOVE_PARTITION;
+	} else if (out->kind != ADMIN_ADD_PARTITION) {
+		return syntax[out->kind].arguments[0] == '\0' || take_address(l, out);
+	}
+	out->list = l->p;
+	out->list_end = l->end;
+	return take_list(l, NULL);
 }
 
 enum query_code admin_sql_parse(const struct query_request *request, struct admin_statement *out,
@@ -63,7 +123,7 @@ enum query_code admin_sql_parse(const struct query_request *request, struct admi
 		s++;
 	if (out->kind == ADMIN_NONE)
 		return QUERY_OK;
-	ok = request->statement_count == 1 && (syntax[out->kind].arguments[0] == '\0' || take_address(&l, out));
+	ok = request->statement_count == 1 && take_arguments(&l, out);
 	if (ok && out->kind == ADMIN_ADD_REPLICA)
 		out->readonly = sql_take(&l, "READONLY") || sql_take(&l, "NONVOTING");
 	if (!ok || sql_skip_blank(l.p, l.end) != l.end || s->param_count != 0)

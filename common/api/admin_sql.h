@@ -3,6 +3,8 @@
  *
  *   ADD REPLICA host:port [READONLY | NONVOTING]      REMOVE REPLICA host:port | nodeN      SHOW REPLICAS
  *   START FEED      STOP FEED      SHOW FEED      SHOW SINKS      REMOVE SINK name
+ *   ADD PARTITION host:port[, host:port]...      ALTER PARTITION n ADDRESS host:port[, host:port]...
+ *   REMOVE PARTITION n      REBALANCE PARTITIONS      SHOW PARTITIONS
  *
  * In any case, with comments and semicolons around, the address bare or in quotes. Each is a request of its own,
  * without parameters. Pure.
@@ -26,6 +28,11 @@ enum admin_kind {
 	ADMIN_SHOW_FEED,
 	ADMIN_SHOW_SINKS,
 	ADMIN_REMOVE_SINK,
+	ADMIN_ADD_PARTITION,
+	ADMIN_ALTER_PARTITION,
+	ADMIN_REMOVE_PARTITION,
+	ADMIN_REBALANCE_PARTITIONS,
+	ADMIN_SHOW_PARTITIONS,
 	ADMIN_KIND_COUNT
 };
 
@@ -33,10 +40,14 @@ struct admin_statement {
 	enum admin_kind kind;            /* ADMIN_NONE: the request is SQLite's */
 	bool readonly;                   /* of ADD */
 	char address[ADMIN_ADDRESS_MAX]; /* of ADD and REMOVE; or the sink's name */
+	unsigned partition;              /* of ALTER and REMOVE PARTITION */
+	const char *list, *list_end;     /* of ADD and ALTER PARTITION: the addresses, in the request's text */
 };
 
 /* QUERY_OK: *out says which. QUERY_BAD_REQUEST: it is one of these, but wrong or not alone; *error says why. */
 enum query_code admin_sql_parse(const struct query_request *request, struct admin_statement *out,
 				struct query_error *error);
+/* Appends the addresses, if there are any, as "host:port,host:port", and a NUL. */
+void admin_sql_put_addresses(struct buf *out, const struct admin_statement *s);
 
 #endif

@@ -66,13 +66,16 @@ static enum query_code fail(int rc, struct query_error *error)
 
 enum query_code feed_reader_first(struct feed_reader *r, uint64_t *first, struct query_error *error)
 {
-	int rc =
-	    feed_prepare_once(r->db, &r->state,
-			      "SELECT max(floor, (SELECT min(seq) FROM main._grizzly_changes)) FROM main._grizzly_feed "
-			      "WHERE state = 'on' AND EXISTS (SELECT 1 FROM main._grizzly_changes)");
+	int rc = feed_prepare_once(
+	    r->db, &r->state,
+	    "SELECT max(floor, (SELECT min(seq) FROM main._grizzly_changes)), state = 'private' "
+	    "FROM main._grizzly_feed WHERE state <> 'off' AND EXISTS (SELECT 1 FROM main._grizzly_changes)");
 
-	if (rc == SQLITE_OK && (rc = sqlite3_step(r->state)) == SQLITE_ROW)
+	if (rc == SQLITE_OK && (rc = sqlite3_step(r->state)) == SQLITE_ROW) {
 		*first = (uint64_t)sqlite3_column_int64(r->state, 0);
+		r->is_private = sqlite3_column_int(r->state, 1) != 0;
+		rc = r->is_private && !r->accepts_private ? SQLITE_DONE : rc;
+	}
 	sqlite3_reset(r->state);
 	if (rc == SQLITE_DONE || rc == SQLITE_ERROR) /* the latter means that the tables do not exist */
 		return query_error_set(error, QUERY_CONFLICT,

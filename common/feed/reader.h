@@ -1,12 +1,14 @@
 /*
  * reader.h - finds positions and stored rows in the change feed's tables.
  *
- *	_grizzly_feed(state, term, floor)     one row; state is 'on' or 'off', and positions below floor are GONE
+ *	_grizzly_feed(state, term, floor)     one row; state is 'on', 'off' or 'private'; positions below floor are GONE
  *	_grizzly_changes(seq INTEGER PRIMARY KEY, count, lsn, time_us, tag, total, data)
  *
  * A row of _grizzly_changes holds the events from seq to seq + count - 1 (event.h). tag is random for each log record,
  * and total is the size of all `data` up to the end of that record. From floor on, lsn and time_us never decrease. The
  * oldest row serves only to verify the position at its end.
+ *
+ * A private feed records the changes for a move between partitions. For clients it is off.
  *
  * The caller holds one read transaction around calls that belong together. The functions return INTERNAL if SQLite
  * fails.
@@ -60,6 +62,8 @@ int feed_prepare_once(sqlite3 *db, sqlite3_stmt **stmt, const char *sql);
 struct feed_reader {
 	sqlite3 *db;
 	sqlite3_stmt *state, *row;
+	bool accepts_private; /* may be set too */
+	bool is_private;      /* as last read */
 };
 
 /* Releases the last row. Call it before ending the read transaction, which that row keeps open. */

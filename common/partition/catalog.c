@@ -5,7 +5,7 @@
 
 #include "common/base/array.h"
 
-#define GROUP_SQL "SELECT version, self, owners FROM _grizzly_group"
+#define GROUP_SQL "SELECT version, self, owners, revision FROM _grizzly_group"
 #define LAYOUT_SQL                                                                                                     \
 	"SELECT ifnull(targets, owners), leaving, ifnull(last_number, 1) FROM _grizzly_group LEFT JOIN "               \
 	"_grizzly_layout"
@@ -42,6 +42,7 @@ static int take_group(struct catalog *c, sqlite3_stmt *row)
 {
 	c->version = (uint64_t)sqlite3_column_int64(row, 0);
 	c->self = (unsigned)sqlite3_column_int(row, 1);
+	c->revision = (uint64_t)sqlite3_column_int64(row, 3);
 	return copy_blob(c->owners, sizeof(c->owners), row, 2) ? SQLITE_OK : SQLITE_CORRUPT;
 }
 
@@ -108,7 +109,8 @@ static bool is_consistent(const struct catalog *c)
 		if (c->owners[bucket] > PARTITIONS_MAX || !partition_set_has(c->members, c->owners[bucket]) ||
 		    c->targets[bucket] > PARTITIONS_MAX || !partition_set_has(c->members, c->targets[bucket]))
 			return false;
-	return c->leaving <= PARTITIONS_MAX && c->self >= 1 && c->self <= PARTITIONS_MAX;
+	return partition_set_has(c->members, 1) && c->leaving <= PARTITIONS_MAX && c->self >= 1 &&
+	       c->self <= PARTITIONS_MAX;
 }
 
 int catalog_read(sqlite3 *db, struct catalog **out)
@@ -170,6 +172,24 @@ static int compare_name(const void *name, const void *table)
 const struct catalog_table *catalog_find_table(const struct catalog *c, const char *name)
 {
 	return c->table_count > 0 ? bsearch(name, c->tables, c->table_count, sizeof(*c->tables), compare_name) : NULL;
+}
+
+enum query_code catalog_check_member(const struct catalog *c, struct query_error *error)
+{
+	if (partition_set_has(c->members, c->self))
+		return QUERY_OK;
+	return query_error_set(error, QUERY_FORBIDDEN, "this cluster %s; ask partition 1 at %.300s",
+			       catalog_is_joining(c) ? "serves no clients until ADD PARTITION has made it a partition"
+						     : "was a partition, and has been removed from its group",
+			       c->partitions[1].addresses[0] != '\0' ? c->partitions[1].addresses : "its endpoint");
+}
+
+bool catalog_is_moving(const struct catalog *c)
+{
+	for (unsigned p = 0; (p = partition_set_next(c->members, p)) != 0;)
+		if (c->partitions[p].is_moving)
+			return true;
+	return false;
 }
 
 struct partition_set catalog_partitions_of(const struct catalog *c, const struct partition_claim *claim)

@@ -14,19 +14,18 @@
 #include "common/partition/key.h"
 #include "common/partition/locks.h"
 
-/* Each has one row at most. _grizzly_layout belongs to the catalog. The others belong to one partition: how far it is
- * in sending its rows (gateway/partition/move.c), and the last piece that it has received
- * (master/partition/intake.c). */
+/* _grizzly_layout belongs to the catalog, and has one row at most. The others belong to one partition: how far it is in
+ * sending its rows (gateway/partition/move.c), and what it has received last (master/partition/intake.c). */
 #define CATALOG_MOVES_SQL                                                                                              \
 	"CREATE TABLE _grizzly_layout(targets, leaving, last_number);"                                                 \
 	"CREATE TABLE _grizzly_progress(epoch, event, receipt, position, scanned);"                                    \
-	"CREATE TABLE _grizzly_intake(epoch, term, seq, pieces);"
+	"CREATE TABLE _grizzly_intake(epoch, term, seq, filled, piece);"
 
 /* owners has the number of a partition for each bucket. addresses is "host:port,host:port…". kind is 'partitioned' or
  * 'copied'; ordinary tables have no row. _grizzly_indexes has the CREATE INDEX that this partition has yet to run. */
 #define CATALOG_TABLES_SQL                                                                                             \
 	"CREATE TABLE _grizzly_group(version INTEGER NOT NULL, self INTEGER NOT NULL, clock INTEGER NOT NULL, "        \
-	"owners BLOB NOT NULL, ids INTEGER NOT NULL DEFAULT 0);"                                                       \
+	"owners BLOB NOT NULL, ids INTEGER NOT NULL DEFAULT 0, revision INTEGER NOT NULL DEFAULT 0);"                  \
 	"CREATE TABLE _grizzly_partitions(number INTEGER PRIMARY KEY, addresses TEXT NOT NULL, "                       \
 	"cluster_id BLOB NOT NULL, moving INTEGER NOT NULL DEFAULT 0);"                                                \
 	"CREATE TABLE _grizzly_tables(name TEXT PRIMARY KEY COLLATE NOCASE, kind TEXT NOT NULL, key TEXT) "            \
@@ -63,6 +62,7 @@ struct catalog_partition {
 struct catalog {
 	atomic_uint references;
 	uint64_t version;
+	uint64_t revision; /* this partition's count of changes outside a transaction, such as new addresses */
 	unsigned self;
 	struct partition_set members;
 	struct catalog_partition partitions[PARTITIONS_MAX + 1]; /* by number */
@@ -88,6 +88,16 @@ static inline unsigned catalog_owner(const struct catalog *c, uint64_t hash)
 {
 	return c->owners[key_bucket(hash)];
 }
+
+/* Whether ADD PARTITION has begun to take this cluster in, and has not ended. */
+static inline bool catalog_is_joining(const struct catalog *c)
+{
+	return c->self > c->last_number;
+}
+
+/* FORBIDDEN if this cluster is joining, or has been removed: its tables are not kept up to date. */
+enum query_code catalog_check_member(const struct catalog *c, struct query_error *error);
+bool catalog_is_moving(const struct catalog *c); /* in any partition */
 
 /* The partitions that a claim concerns. */
 struct partition_set catalog_partitions_of(const struct catalog *c, const struct partition_claim *claim);

@@ -18,11 +18,13 @@ enum step_kind {
 	STEP_KIND_DECIDE,  /* at the decider: runs and keeps the statements, and stores the outcome and the receipt */
 	STEP_KIND_FINISH,  /* runs and keeps the stored statements if `commits`, and frees the locks */
 	STEP_KIND_RESOLVE, /* at the decider: returns the outcome, and stores "aborted" if there is none */
-	STEP_KIND_RUN,     /* outside a transaction: runs and keeps the statements, and raises the clock to `stamp` */
-	STEP_KIND_STATUS,  /* at the router: OK if it still runs the transaction, and otherwise ABORTED */
-	STEP_KIND_CLOCK,   /* begins the cut `id`, and returns the clock once these keys' prepared transactions end */
-	STEP_KIND_CUT,     /* moves that cut to the clock `stamp`, and learns the outcomes that these keys need */
-	STEP_KIND_READ,    /* runs `query` at that cut */
+	STEP_KIND_INTAKE, /* outside a transaction: moves rows, or prepares a new partition (master/partition/intake.h) */
+	STEP_KIND_RUN,    /* outside a transaction: runs and keeps the statements, and raises the clock to `stamp` */
+	STEP_KIND_STATUS,   /* at the router: OK if it still runs the transaction, and otherwise ABORTED */
+	STEP_KIND_CLOCK,    /* begins the cut `id`, and returns the clock once these keys' prepared transactions end */
+	STEP_KIND_CUT,      /* moves that cut to the clock `stamp`, and learns the outcomes that these keys need */
+	STEP_KIND_READ,     /* runs `query` at that cut */
+	STEP_KIND_DESCRIBE, /* returns facts about the cluster (gateway/partition/describe.h) */
 	STEP_KIND_COUNT
 };
 
@@ -61,6 +63,8 @@ struct step {
 	uint64_t timeout_ms;
 	uint64_t keep_ms; /* of `clock`, `cut` and `read`: for how long the partition keeps the cut; 0 releases it */
 	bool is_whole;    /* of `cut`: it covers all partitions */
+	unsigned op;      /* of `intake` and `describe`. The payload of `intake` is in other_results */
+	uint64_t offset;  /* of that payload, in a longer one */
 	const struct step_statement *statements;
 	size_t statement_count;
 

@@ -13,7 +13,7 @@
 
 enum query_code feed_state_read(struct query_conn *c, struct feed_state *state, struct query_error *error)
 {
-	struct feed_reader reader = {.db = c->db};
+	struct feed_reader reader = {.db = c->db, .accepts_private = true};
 	int rc = conn_control(c, CONN_BEGIN);
 	enum query_code code;
 
@@ -25,6 +25,7 @@ enum query_code feed_state_read(struct query_conn *c, struct feed_state *state, 
 	feed_reader_fini(&reader);
 	conn_rollback(c);
 	state->is_on = code == QUERY_OK;
+	state->is_private = reader.is_private;
 	state->bytes = state->newest.total - state->oldest.total;
 	if (code == QUERY_CONFLICT)
 		code = error->code = QUERY_OK;
@@ -49,10 +50,11 @@ enum query_code feed_state_reset(struct query_conn *c, bool is_on, struct query_
 		 "CREATE TABLE IF NOT EXISTS _grizzly_changes("
 		 "  seq INTEGER PRIMARY KEY, count, lsn, time_us, tag, total, data);"
 		 "INSERT OR IGNORE INTO _grizzly_feed(rowid) VALUES (1);"
-		 "UPDATE _grizzly_feed SET state = '%s', floor = ifnull((SELECT seq + count " NEWEST "), 1);"
+		 "UPDATE _grizzly_feed SET state = iif(%d, iif(state = 'private', state, 'on'), 'off'),"
+		 "  floor = ifnull((SELECT seq + count " NEWEST "), 1);"
 		 "INSERT INTO _grizzly_changes SELECT floor, 1, %" PRIu64 ", %" PRIu64 ", random() & 0xffffffff,"
 		 "  ifnull((SELECT total " NEWEST "), 0) + %zu, x'%s' FROM _grizzly_feed",
-		 is_on ? "on" : "off", c->options.next_lsn(c->options.next_lsn_arg), clock_wall_us(), data.len, hex);
+		 is_on, c->options.next_lsn(c->options.next_lsn_arg), clock_wall_us(), data.len, hex);
 	buf_fini(&data);
 	rc = conn_run(c, sql);
 	return rc == SQLITE_OK ? QUERY_OK : conn_error(c, rc, error);

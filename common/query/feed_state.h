@@ -12,6 +12,7 @@
 
 struct feed_state {
 	bool has_tables, is_on;
+	bool is_private;                /* it is on, but not for clients */
 	struct feed_row oldest, newest; /* all zero if the feed is off */
 	uint64_t bytes;                 /* of the events after the oldest position */
 };

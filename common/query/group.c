@@ -35,9 +35,10 @@ static bool is_current(struct query_conn *c)
 	struct conn_group *g = c->group;
 	sqlite3_stmt **stmt = g->catalog != NULL ? &g->version : &g->schema_version;
 	int64_t mark = 0;
-	int rc = step_mark(
-	    c, stmt, g->catalog != NULL ? "SELECT version * 128 + self FROM _grizzly_group" : "PRAGMA schema_version",
-	    &mark);
+	int rc = step_mark(c, stmt,
+			   g->catalog != NULL ? "SELECT (revision << 40) + version FROM _grizzly_group"
+					      : "PRAGMA schema_version",
+			   &mark);
 
 	sqlite3_reset(*stmt); /* returns rc again */
 	/* If c's own change was rolled back, another transaction may have given the same version another content. */
@@ -60,7 +61,7 @@ static int load(struct query_conn *c)
 	catalog_unref(g->catalog);
 	g->catalog = catalog;
 	if (catalog != NULL)
-		g->mark = (int64_t)catalog->version * 128 + catalog->self;
+		g->mark = (int64_t)((catalog->revision << 40) + catalog->version);
 	g->is_own = g->is_own && data_version(c) == g->data_version;
 	return SQLITE_OK;
 }

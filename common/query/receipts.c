@@ -298,12 +298,37 @@ static int prune(struct query_conn *c, const struct ends *e, int64_t bytes)
 	return rc;
 }
 
-enum query_code receipts_keep(struct query_conn *c, const struct query_request *request, const void *answer, size_t len,
-			      struct query_error *error)
+/* Adds a receipt after the last one. */
+static int append(struct query_conn *c, const struct query_request *request, const void *answer, size_t len,
+		  bool prunes)
 {
 	int64_t bytes = (int64_t)(RECEIPTS_ROW_BYTES + strlen(request->request_id) + len);
 	struct ends ends;
 	bool exists;
+	int rc = open_table(c, true, &exists);
+
+	if (rc == SQLITE_OK)
+		rc = read_last(c, &ends);
+	if (rc == SQLITE_OK)
+		rc = insert(c, request, answer, len, bytes, &ends);
+	return rc == SQLITE_OK && prunes ? prune(c, &ends, bytes) : rc;
+}
+
+enum query_code receipts_adopt(struct query_conn *c, const struct query_request *request, const void *answer,
+			       size_t len, struct query_error *error)
+{
+	int rc = seek(c, request->request_id);
+
+	if (rc == SQLITE_ROW)
+		rc = finish(c, RECEIPTS_FIND, rc);
+	else if (rc == SQLITE_DONE)
+		rc = append(c, request, answer, len, false);
+	return rc == SQLITE_OK ? QUERY_OK : failed(c, rc, error);
+}
+
+enum query_code receipts_keep(struct query_conn *c, const struct query_request *request, const void *answer, size_t len,
+			      struct query_error *error)
+{
 	int rc;
 
 	if (len > RECEIPTS_ANSWER_MAX) {
@@ -314,13 +339,7 @@ enum query_code receipts_keep(struct query_conn *c, const struct query_request *
 		error->reason = QUERY_REASON_REQUEST_ID;
 		return error->code;
 	}
-	rc = open_table(c, true, &exists);
-	if (rc == SQLITE_OK)
-		rc = read_last(c, &ends);
-	if (rc == SQLITE_OK)
-		rc = insert(c, request, answer, len, bytes, &ends);
-	if (rc == SQLITE_OK)
-		rc = prune(c, &ends, bytes);
+	rc = append(c, request, answer, len, true);
 	return rc == SQLITE_OK ? QUERY_OK : failed(c, rc, error);
 }
 

@@ -1,15 +1,16 @@
 /*
  * receipts.h - what was answered to writes that carried a request_id, so that a repeat changes nothing.
  *
- * A receipt is a row of the table _grizzly_receipts in the database itself, written in the savepoint of its request:
- * it is there exactly when the write is, and goes wherever the log goes (replicas, snapshots, backups, restarts).
- * Clients may read the table; the authorizer and statement_cache.c keep them from writing it. It is made by the first
+ * A receipt is a row of the table _grizzly_receipts in the database itself, written in the savepoint of its request: it
+ * is there exactly when the write is, and goes wherever the log goes (replicas, snapshots, backups, restarts). Clients
+ * may read the table; the authorizer and statement_cache.c keep them from writing it. It is made by the first
  * request_id.
  *
  * Rows are numbered without gaps (seq) and carry the running sum of their sizes, so that the first and the last row
  * tell how many there are and how large: no look beyond them is ever needed. The oldest ones go when there are too
  * many, too large or too old, a few with each new one: as many as give back what the new one takes, at least
- * PRUNE_ROWS_MIN. Invariant: once below its bounds by count and size, the table stays below them.
+ * PRUNE_ROWS_MIN. Invariant: once below its bounds by count and size, the table stays below them, until a move between
+ * partitions brings more.
  *
  * On the connection's thread, inside the transaction of its caller; nothing is remembered outside the table but
  * prepared statements and the receipts' ages (receipt_ages.h), and a rollback needs no care.
@@ -67,6 +68,10 @@ enum query_code receipts_find(struct query_conn *c, const struct query_request *
  * RECEIPTS_ANSWER_MAX. After an error the request must be undone. */
 enum query_code receipts_keep(struct query_conn *c, const struct query_request *request, const void *answer, size_t len,
 			      struct query_error *error);
+/* Keeps a receipt that has moved from another partition, unless it is here already. It removes none, so that this
+ * partition's own receipts go only gradually, with later writes. */
+enum query_code receipts_adopt(struct query_conn *c, const struct query_request *request, const void *answer,
+			       size_t len, struct query_error *error);
 
 /* Calls each(arg, id, len, lsn) for every receipt of a record after lsn that db sees, newest first. For a store that
  * is about to lose those records. DB_OK also when there are none. */

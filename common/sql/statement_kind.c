@@ -8,14 +8,15 @@ static const struct {
 	char word[sizeof("SAVEPOINT")];
 	enum sql_kind kind;
 } verbs[] = {
-    {"SELECT", SQL_READ},       {"INSERT", SQL_DML},        {"UPDATE", SQL_DML},
-    {"DELETE", SQL_DML},        {"WITH", SQL_WITH},         {"BEGIN", SQL_BEGIN},
-    {"COMMIT", SQL_COMMIT},     {"REPLACE", SQL_DML},       {"SAVEPOINT", SQL_SAVEPOINT},
-    {"RELEASE", SQL_RELEASE},   {"ROLLBACK", SQL_ROLLBACK}, {"END", SQL_COMMIT},
-    {"VALUES", SQL_READ},       {"EXPLAIN", SQL_READ},      {"PRAGMA", SQL_PRAGMA},
-    {"CREATE", SQL_DDL},        {"DROP", SQL_DDL},          {"ALTER", SQL_ALTER},
-    {"VACUUM", SQL_VACUUM},     {"SHOW", SQL_SHOW},         {"ADD", SQL_MEMBERSHIP},
-    {"REMOVE", SQL_MEMBERSHIP}, {"START", SQL_FEED},        {"STOP", SQL_FEED},
+    {"SELECT", SQL_READ},          {"INSERT", SQL_DML},        {"UPDATE", SQL_DML},
+    {"DELETE", SQL_DML},           {"WITH", SQL_WITH},         {"BEGIN", SQL_BEGIN},
+    {"COMMIT", SQL_COMMIT},        {"REPLACE", SQL_DML},       {"SAVEPOINT", SQL_SAVEPOINT},
+    {"RELEASE", SQL_RELEASE},      {"ROLLBACK", SQL_ROLLBACK}, {"END", SQL_COMMIT},
+    {"VALUES", SQL_READ},          {"EXPLAIN", SQL_READ},      {"PRAGMA", SQL_PRAGMA},
+    {"CREATE", SQL_DDL},           {"DROP", SQL_DDL},          {"ALTER", SQL_ALTER},
+    {"VACUUM", SQL_VACUUM},        {"SHOW", SQL_SHOW},         {"ADD", SQL_MEMBERSHIP},
+    {"REMOVE", SQL_MEMBERSHIP},    {"START", SQL_FEED},        {"STOP", SQL_FEED},
+    {"REBALANCE", SQL_MEMBERSHIP},
 };
 
 static enum sql_kind take_verb(struct sql_lexer *l)
@@ -48,6 +49,8 @@ enum sql_kind sql_kind_of(const char *sql, const char *end)
 	switch (kind) {
 	case SQL_DDL:
 		return sql_take(&l, "INDEX") || sql_take(&l, "UNIQUE INDEX") ? SQL_INDEX : kind;
+	case SQL_ALTER:
+		return sql_take(&l, "PARTITION") ? SQL_MEMBERSHIP : kind;
 	case SQL_FEED:
 		return sql_take(&l, "FEED") ? kind : SQL_OTHER;
 	case SQL_VACUUM: /* VACUUM [schema] [INTO file]: whatever follows the schema counts as INTO */

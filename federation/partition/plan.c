@@ -206,6 +206,8 @@ enum query_code plan_next(struct planner *p, struct plan_walk *walk, struct stat
 	bool is_last;
 
 	*out = NULL;
+	if (catalog_check_member(planner_catalog(p), error) != QUERY_OK)
+		return error->code;
 	for (; walk->entry < r->statement_count; walk->entry++, walk->offset = 0) {
 		entry = &r->statements[walk->entry];
 		text_end = entry->sql + entry->sql_len;

@@ -90,6 +90,8 @@ void step_here(struct front_request *req)
 {
 	if (step_is_write(req->step->kind))
 		write_step(req);
+	else if (req->step->kind == STEP_KIND_DESCRIBE)
+		describe_step(req);
 	else if (req->step->kind == STEP_KIND_STATUS)
 		answer_status(req);
 	else if (req->step->kind >= STEP_KIND_CLOCK && req->step->kind <= STEP_KIND_READ && req->step->query != NULL)

@@ -7,6 +7,7 @@
 #include "common/query/group.h"
 #include "common/rows/results.h"
 #include "common/transaction/txn_log.h"
+#include "master/partition/intake.h"
 #include "master/partition/step_statements.h"
 
 #define STORED_RESULTS_MAX ((size_t)64 << 10) /* bytes that an outcome keeps for a `decide` whose reply is lost */
@@ -289,6 +290,18 @@ static enum query_code execute(struct work *w, struct query_error *error)
 	return code == QUERY_OK && step->query == NULL ? put_reply(w, error) : code;
 }
 
+static enum query_code execute_intake(struct work *w, struct query_error *error)
+{
+	enum query_code code = query_savepoint_open(w->c, error);
+
+	if (code != QUERY_OK)
+		return code;
+	code = intake_run(w->c, w->step, &w->answer, error);
+	if (close_savepoint(w->c, code == QUERY_OK, error) != QUERY_OK)
+		return error->code;
+	return code == QUERY_OK ? put_reply(w, error) : code;
+}
+
 enum query_code steps_execute(struct step_run *run, struct query_error *error, bool *batch_lost)
 {
 	const struct step *step = run->step;
@@ -301,7 +314,7 @@ enum query_code steps_execute(struct step_run *run, struct query_error *error, b
 	enum query_code code;
 
 	w.c->pace.outgrown = false;
-	code = execute(&w, error);
+	code = step->kind == STEP_KIND_INTAKE ? execute_intake(&w, error) : execute(&w, error);
 	group_end(w.c);
 	run->clock = code == QUERY_OK ? w.verdict.clock : (struct step_clock){0};
 	*batch_lost = !conn_in_transaction(w.c);

@@ -54,7 +54,8 @@ enum job_retry {
 	RETRY_TOGETHER, /* another job caused the rollback */
 };
 
-enum feed_switch { FEED_SWITCH_NONE, FEED_SWITCH_ON, FEED_SWITCH_OFF };
+/* The last two start and stop a private feed (common/feed/reader.h), and leave one that clients have started alone. */
+enum feed_switch { FEED_SWITCH_NONE, FEED_SWITCH_ON, FEED_SWITCH_OFF, FEED_SWITCH_PRIVATE_ON, FEED_SWITCH_PRIVATE_OFF };
 
 /* One write request. The submitter zeroes it and fills the first part; the writer owns it until it calls done().
  * All pointers are borrowed. */

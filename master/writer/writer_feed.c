@@ -222,6 +222,20 @@ static enum query_code start_feed(struct writer *w, struct query_error *error)
 	return feed_state_reset(w->conn, true, error) == QUERY_OK ? sign(w, error) : error->code;
 }
 
+static enum query_code start_private_feed(struct writer *w, struct query_error *error)
+{
+	if (start_feed(w, error) != QUERY_OK)
+		return error->code;
+	return conn_ask(w->conn, "UPDATE _grizzly_feed SET state = 'private'", NULL, &(int64_t){0}, error);
+}
+
+static enum query_code publish_feed(struct writer *w, struct query_error *error)
+{
+	if (sign(w, error) != QUERY_OK)
+		return error->code;
+	return conn_ask(w->conn, "UPDATE _grizzly_feed SET state = 'on'", NULL, &(int64_t){0}, error);
+}
+
 static enum query_code stop_feed(struct writer *w, struct query_error *error)
 {
 	return feed_state_reset(w->conn, false, error);
@@ -270,18 +284,24 @@ static void suspend(struct writer *w)
 
 enum query_code writer_switch_feed(struct writer *w, struct write_job *job)
 {
-	bool is_on = job->feed == FEED_SWITCH_ON;
+	bool is_private = job->feed >= FEED_SWITCH_PRIVATE_ON;
+	bool is_on = job->feed == FEED_SWITCH_ON || job->feed == FEED_SWITCH_PRIVATE_ON;
+	struct feed_state state;
 	enum query_code code;
 
 	buf_printf(&job->answer, "{\"status\":\"ok\",%s\"rows_affected\":0,\"last_insert_id\":0%s",
 		   job->request->from_statements ? "\"results\":[{" : "", job->request->from_statements ? "}]" : "");
-	if (is_on == capture_is_on(w->conn))
+	if (feed_state_read(w->conn, &state, &job->error) != QUERY_OK)
+		return job->error.code;
+	if (job->feed == FEED_SWITCH_ON && state.is_private)
+		return run_transaction(w, publish_feed, &job->error);
+	if (is_on == state.is_on || (!is_on && is_private != state.is_private))
 		return QUERY_OK;
 	if (!capture_is_possible())
 		return query_error_set(&job->error, QUERY_CONFLICT,
 				       "the change feed needs a SQLite with SQLITE_ENABLE_PREUPDATE_HOOK");
 	suspend(w);
-	code = run_transaction(w, is_on ? start_feed : stop_feed, &job->error);
+	code = run_transaction(w, !is_on ? stop_feed : is_private ? start_private_feed : start_feed, &job->error);
 	w->feed.is_signed |= is_on && code == QUERY_OK;
 	return code;
 }

@@ -211,7 +211,8 @@ static bool begin_slice(struct writer *w, struct write_job *job)
 		writer_fail(w, job);
 		return false;
 	}
-	if (job->trusted_sql != NULL || (job->step != NULL && job->step->kind == STEP_KIND_FINISH))
+	if (job->trusted_sql != NULL ||
+	    (job->step != NULL && (job->step->kind == STEP_KIND_FINISH || job->step->kind == STEP_KIND_INTAKE)))
 		return true;
 	if (job->alone && w->txn.lock.holder != 0) {
 		writer_block(w, job);

@@ -81,6 +81,10 @@ static void put_transactions(struct metrics_text *m, const struct frontend_count
 	metrics_one(m, "streams_open", "gauge", "Streams that wait for their clients' next requests.", front->streams);
 	metrics_one(m, "feed_followers", "gauge", "Open requests to /changes.", front->followers);
 	metrics_one(m, "watches", "gauge", "Open requests to /watch.", front->watches);
+	metrics_one(m, "partition_rows_sent_total", "counter", "Rows that moves and ADD PARTITION have sent.",
+		    front->rows_sent);
+	metrics_one(m, "partition_rows_deleted_total", "counter", "Rows that were deleted here after they had moved.",
+		    front->rows_deleted);
 	metrics_one(m, "transaction_conflicts_total", "counter", "Transactions refused with SQLITE_BUSY.",
 		    front->conflicts);
 	metrics_family(m, "partition_attempts_total", "counter",

@@ -138,8 +138,8 @@ static void offer_keyword(struct completion *c, const char *keyword, int len)
 
 static void offer_keywords(struct completion *c)
 {
-	static const char *const ours[] = {"SHOW REPLICAS", "SHOW FEED", "SHOW SINKS",
-					   "START FEED",    "STOP FEED", "REMOVE SINK"};
+	static const char *const ours[] = {"SHOW REPLICAS", "SHOW FEED",   "SHOW SINKS",      "START FEED",
+					   "STOP FEED",     "REMOVE SINK", "SHOW PARTITIONS", "REBALANCE PARTITIONS"};
 	const char *keyword;
 	int len;
 

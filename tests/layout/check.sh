@@ -42,7 +42,7 @@ federation                     federation/schema federation/scan
 federation/partition           common/auth common/sql common/api common/client common/partition common/query/functions
 federation/partition           common/query common/rows federation/plan federation/schema federation/scan federation
 master/partition               common/auth common/sql common/api common/store common/partition common/query/functions
-master/partition               common/query common/rows common/transaction
+master/partition               common/query common/query/dump common/rows common/transaction
 master/snapshot                common/wire
 master/replication             common/wal common/store common/wire master/snapshot
 master/index                   common/sql common/store common/query

@@ -182,7 +182,7 @@ static enum query_code drop_tables(struct query_conn *c, struct query_error *err
 
 /* Triggers, views and virtual tables have no pages, and are deleted from the schema: DROP would need the module of a
  * virtual table, and its data intact. sqlite_sequence can be dropped only under another name. */
-static enum query_code drop_all(struct query_conn *c, struct query_error *error)
+enum query_code query_drop_all(struct query_conn *c, struct query_error *error)
 {
 	if (edit_schema(c, "DELETE FROM sqlite_schema WHERE coalesce(rootpage, 0) = 0", error) != QUERY_OK ||
 	    drop_tables(c, error) != QUERY_OK ||
@@ -207,7 +207,7 @@ static enum query_code replace(struct copy *copy)
 	scope_stop_enforcing(c);
 	guard_arm(&c->guard, 0, limits->deadline_ms, limits->cancelled);
 	if (code == QUERY_OK)
-		code = drop_all(c, error);
+		code = query_drop_all(c, error);
 	if (code == QUERY_OK)
 		code = copy_walk(&copy->walk, NULL, 0, COPY_ROWIDS);
 	guard_disarm(&c->guard);

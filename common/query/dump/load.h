@@ -25,5 +25,7 @@ enum query_code query_load(struct query_conn *c, struct query_load *load, uint64
 /* The same with what source sees in the place of a file. */
 enum query_code query_load_from(struct query_conn *c, struct query_conn *source, const atomic_bool *cancelled,
 				struct query_error *error);
+/* Drops everything but the cluster's own tables, in a batch without foreign keys. */
+enum query_code query_drop_all(struct query_conn *c, struct query_error *error);
 
 #endif

@@ -242,6 +242,11 @@ static void the_clusters_own_statements_are_told_from_sql(void)
 	check_sql("start /* the */ feed;", ADMIN_START_FEED, "", false);
 	check_sql("STOP FEED", ADMIN_STOP_FEED, "", false);
 	check_sql("SHOW FEED", ADMIN_SHOW_FEED, "", false);
+	check_sql("ADD PARTITION a-b.c:1,[::1]:65535 , 'h:2';", ADMIN_ADD_PARTITION, "", false);
+	check_sql("alter partition 2 address h:1", ADMIN_ALTER_PARTITION, "2", false);
+	check_sql("REMOVE PARTITION 12", ADMIN_REMOVE_PARTITION, "12", false);
+	check_sql("REBALANCE PARTITIONS", ADMIN_REBALANCE_PARTITIONS, "", false);
+	check_sql("ALTER TABLE partition PARTITION BY (a)", ADMIN_NONE, "", false);
 	check_sql("START TRANSACTION", ADMIN_NONE, "", false);
 	check_sql("SELECT 1", ADMIN_NONE, "", false);
 	check_sql("ADD COLUMN x", ADMIN_NONE, "", false);
@@ -261,6 +266,13 @@ static void wrong_statements_are_refused(void)
 	    "{\"sql\":\"REMOVE REPLICA a READONLY\"}",
 	    "{\"sql\":\"SHOW REPLICAS x\"}",
 	    "{\"sql\":\"START FEED now\"}",
+	    "{\"sql\":\"ADD PARTITION h\"}",
+	    "{\"sql\":\"ADD PARTITION h:1,\"}",
+	    "{\"sql\":\"ADD PARTITION h:65536\"}",
+	    "{\"sql\":\"ADD PARTITION h/x:1\"}",
+	    "{\"sql\":\"ADD PARTITION []:1\"}",
+	    "{\"sql\":\"ALTER PARTITION 2 h:1\"}",
+	    "{\"sql\":\"REMOVE PARTITION 4294967298\"}",
 	    "{\"sql\":\"SHOW REPLICAS; SELECT 1\"}",
 	    "{\"sql\":\"ADD REPLICA ?\",\"params\":[\"a\"]}",
 	    "{\"statements\":[{\"sql\":\"SELECT 1\"},{\"sql\":\"SHOW REPLICAS\"}]}",

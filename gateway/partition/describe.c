@@ -1,0 +1,230 @@
+/* describe.c - see describe.h: the step `describe`, and SHOW PARTITIONS, which sends it to every partition. */
+#include "gateway/partition/describe.h"
+
+#include <stdlib.h>
+
+#include "common/base/container.h"
+#include "common/base/hex.h"
+#include "common/config/bind.h"
+#include "common/json/json.h"
+#include "common/partition/shares.h"
+#include "common/query/group.h"
+#include "gateway/destinations.h"
+#include "gateway/partition/round.h"
+
+#define AWAY_MS 800 /* a partition that is silent for longer is shown as away */
+
+/* A request that waits for the other partitions. */
+struct survey {
+	struct round round;
+	struct front_request *req;
+	struct catalog *catalog;
+};
+
+struct catalog *describe_plain_catalog(void)
+{
+	struct catalog *c = calloc(1, sizeof(*c));
+
+	if (c == NULL || (c->partitions[1].addresses = strdup("")) == NULL) {
+		free(c);
+		return NULL;
+	}
+	c->references = c->self = c->last_number = 1;
+	c->version = 1;
+	partition_set_add(&c->members, 1);
+	memset(c->owners, 1, sizeof(c->owners));
+	memset(c->targets, 1, sizeof(c->targets));
+	return c;
+}
+
+/* False: the address is not known. */
+static bool find_source_address(char out[INET6_ADDRSTRLEN], const char *bound, const char *peers)
+{
+	char host[CONFIG_ADDRESS_MAX], peer[INET6_ADDRSTRLEN];
+	bool is_ipv6 = peers[0] == '[';
+
+	snprintf(host, sizeof(host), "%.*s", (int)strcspn(peers + is_ipv6, is_ipv6 ? "]" : ":"), peers + is_ipv6);
+	return bind_resolve(peer, host, &(struct errmsg){0}) == DB_OK && bind_source_address(out, bound, peer);
+}
+
+void describe_put_own_addresses(struct buf *out, struct frontend *f, const char *peers)
+{
+	const struct cluster_config *config = f->options.config;
+	const char *host = config->name[0] != '\0' ? config->name : config->bind;
+	char address[CONFIG_ADDRESS_MAX], source[INET6_ADDRSTRLEN];
+	struct members members;
+	uint32_t firsts;
+
+	f->options.role.get_members(f->options.role.roles, &members);
+	firsts = members_name_hosts(&members) ? members_first_on_hosts(&members, UINT32_MAX) : 0;
+	for (unsigned seat = 0; seat < MEMBERS_MAX; seat++) {
+		if ((firsts >> seat & 1) == 0)
+			continue;
+		config_host_address(members.entries[seat].host, members.entries[seat].endpoint_port, address);
+		buf_printf(out, "%s%s", out->len > 0 ? "," : "", address);
+	}
+	if (firsts == 0) {
+		if (peers != NULL && bind_is_wildcard(host) && find_source_address(source, host, peers))
+			host = source;
+		config_host_address(host, config->http_port, address);
+		buf_puts(out, address);
+	}
+	buf_put_u8(out, '\0');
+}
+
+/* catalog is NULL for a plain cluster. */
+static enum query_code describe(struct front_worker *w, const struct catalog *catalog, struct json **out,
+				struct query_error *error)
+{
+	char id[2 * CATALOG_CLUSTER_ID_SIZE + 1];
+	struct mover_status mover;
+	struct store_status store;
+	int64_t prepared = 0;
+
+	*out = NULL;
+	if (catalog != NULL && conn_ask(w->conn, "SELECT count(*) FROM _grizzly_transactions WHERE prepared", NULL,
+					&prepared, error) != QUERY_OK)
+		return error->code;
+	store_get_status(w->frontend->options.store, &store);
+	hex_format(id, store.cluster_id, sizeof(store.cluster_id));
+	mover_get_status(w->frontend->mover, &mover);
+	*out = json_new_object();
+	json_add_string(*out, "cluster_id", id);
+	json_add_int(*out, "prepared", prepared);
+	json_add_bool(*out, "moving", catalog != NULL && catalog->partitions[catalog->self].is_moving);
+	json_add_string(*out, "progress", mover.progress[0] != '\0' ? mover.progress : NULL);
+	return QUERY_OK;
+}
+
+/* Takes req. done() gets the answers of all other members. */
+static void start_survey(struct front_request *req, const struct catalog *catalog, void (*done)(struct round *r))
+{
+	struct survey *s = calloc(1, sizeof(*s));
+
+	if (s == NULL || (s->catalog = catalog != NULL ? catalog_ref(catalog) : describe_plain_catalog()) == NULL) {
+		free(s);
+		front_request_fail(req, QUERY_INTERNAL, "out of memory");
+		return;
+	}
+	s->req = req;
+	s->round.catalog = s->catalog;
+	s->round.to = s->catalog->members;
+	s->round.step.kind = STEP_KIND_DESCRIBE;
+	s->round.timeout_ms = AWAY_MS;
+	s->round.done = done;
+	partition_set_remove(&s->round.to, s->catalog->self);
+	round_start(&s->round, req->worker);
+}
+
+static void survey_free(struct survey *s)
+{
+	round_clear(&s->round);
+	catalog_unref(s->catalog);
+	free(s);
+}
+
+/* ---- the step */
+
+static void reply(struct front_request *req, const struct query_error *error, const struct buf *answer)
+{
+	struct buf body = {0};
+
+	step_reply_encode_head(
+	    &body, &(struct step_reply){.status = error->code == QUERY_OK ? STEP_STATUS_OK : STEP_STATUS_FAILED,
+					.error = *error,
+					.answer = answer->data,
+					.answer_len = answer->len});
+	body.failed |= answer->failed;
+	http_reply(req->http, 200, STEP_TYPE, &body);
+	front_request_free(req);
+}
+
+static void on_others_asked(struct round *r)
+{
+	struct survey *s = CONTAINER_OF(r, struct survey, round);
+
+	reply(s->req, &r->parts[round_failed(r)].error, &(struct buf){0});
+	survey_free(s);
+}
+
+void describe_step(struct front_request *req)
+{
+	struct query_error error = {.statement = -1};
+	const struct catalog *catalog;
+	struct json *description;
+	struct buf answer = {0};
+
+	if (group_catalog(req->worker->conn, &catalog, &error) == QUERY_OK && req->step->op == DESCRIBE_ASKS_OTHERS) {
+		start_survey(req, catalog, on_others_asked);
+		return;
+	}
+	if (error.code == QUERY_OK && describe(req->worker, catalog, &description, &error) == QUERY_OK) {
+		json_write(&answer, description);
+		json_free(description);
+		if (catalog != NULL)
+			mover_wake(req->worker->frontend->mover);
+	}
+	reply(req, &error, &answer);
+	buf_fini(&answer);
+}
+
+/* ---- SHOW PARTITIONS */
+
+/* Takes the description, which is NULL for a partition that is away. */
+static struct json *make_row(const struct survey *s, unsigned p, struct json *description)
+{
+	const struct catalog_partition *partition = &s->catalog->partitions[p];
+	const char *state = partition->is_moving || json_get_bool(description, "moving") ? "moving" : "up";
+	struct json *row = description != NULL ? description : json_new_object();
+	struct buf own = {0};
+
+	if (partition->addresses[0] == '\0')
+		describe_put_own_addresses(&own, s->req->worker->frontend, NULL);
+	json_add_int(row, "partition", p);
+	json_add_string(row, "address", own.len > 0 && !own.failed ? (const char *)own.data : partition->addresses);
+	json_add_string(row, "state", description != NULL ? state : "away");
+	json_add_int(row, "buckets", shares_count(s->catalog->owners, p));
+	if (description == NULL)
+		json_add_string(row, "progress", s->round.parts[p].error.message);
+	buf_fini(&own);
+	return row;
+}
+
+static void on_shown(struct round *r)
+{
+	struct survey *s = CONTAINER_OF(r, struct survey, round);
+	struct query_error error = {.statement = -1};
+	struct json *rows = json_new_array(), *own = NULL;
+	const struct catalog *current;
+	struct buf text = {0};
+
+	if (group_catalog(s->req->worker->conn, &current, &error) == QUERY_OK)
+		describe(s->req->worker, current, &own, &error);
+	for (unsigned p = 0; (p = partition_set_next(s->catalog->members, p)) != 0;)
+		json_add(rows, NULL, make_row(s, p, p == s->catalog->self ? json_copy(own) : round_description(r, p)));
+	json_write(&text, rows);
+	if (error.code != QUERY_OK)
+		front_request_fail_with(s->req, &error);
+	else
+		show_rows(s->req,
+			  "SELECT value->>'partition' AS partition, value->>'address' AS address, "
+			  "value->>'state' AS state, value->>'buckets' AS buckets, value->>'prepared' AS prepared, "
+			  "value->>'progress' AS progress FROM json_each(?1)",
+			  &text);
+	json_free(own);
+	json_free(rows);
+	buf_fini(&text);
+	survey_free(s);
+}
+
+void show_partitions(struct front_request *req)
+{
+	struct query_error error = {.statement = -1};
+	const struct catalog *catalog;
+
+	if (group_catalog(req->worker->conn, &catalog, &error) != QUERY_OK ||
+	    (catalog != NULL && catalog_check_member(catalog, &error) != QUERY_OK))
+		front_request_fail_with(req, &error);
+	else
+		start_survey(req, catalog, on_shown);
+}

@@ -1,0 +1,36 @@
+/*
+ * round.h - sends one step to several partitions at the same time, and collects the answers. On an HTTP worker.
+ */
+#ifndef GRIZZLY_GATEWAY_PARTITION_ROUND_H
+#define GRIZZLY_GATEWAY_PARTITION_ROUND_H
+
+#include "gateway/partition/send.h"
+
+/* The caller zeroes it, fills the first part, and keeps it until done(). */
+struct round {
+	const struct catalog *catalog;
+	struct partition_set to;
+	struct step step;
+	uint64_t timeout_ms;
+	void (*done)(struct round *r); /* may be called before round_start() returns */
+
+	struct round_part {
+		/* These replace the step's own. */
+		unsigned op;
+		const void *payload;
+		size_t payload_len;
+		/* The result. */
+		struct query_error error;
+		struct buf answer;
+	} parts[PARTITIONS_MAX + 1];
+	unsigned pending;
+};
+
+void round_start(struct round *r, struct front_worker *worker);
+/* The lowest partition that has failed, or 0. */
+unsigned round_failed(const struct round *r);
+/* A partition's answer to the step `describe`, for json_free(); NULL if it has given none. */
+struct json *round_description(const struct round *r, unsigned partition);
+void round_clear(struct round *r); /* frees the answers, and zeroes it */
+
+#endif

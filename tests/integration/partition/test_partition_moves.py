@@ -1,0 +1,223 @@
+"""ADD, ALTER and REMOVE PARTITION, REBALANCE PARTITIONS and SHOW PARTITIONS, and moves while clients write."""
+import http.client
+import json
+import os
+import random
+import shutil
+import sqlite3
+import threading
+
+from support import hrana, tokens
+from support.fakes import FakeNode
+from support.feed import events, show_feed
+from support.group import Group
+from support.harness import scenario
+from support.metrics import metrics
+
+SEED = int(os.environ.get("GRIZZLY_MOVE_SEED", 1))
+
+SCHEMA = """
+CREATE TABLE kinds(name TEXT, uses INTEGER);
+CREATE TABLE users(id INTEGER PRIMARY KEY, n INTEGER, twice AS (2 * n), data BLOB);
+CREATE TABLE seats(user INTEGER REFERENCES users ON DELETE CASCADE, name TEXT, seat INTEGER,
+  PRIMARY KEY (name COLLATE NOCASE DESC, user), UNIQUE (user, seat));
+CREATE TABLE visits(user INTEGER, day TEXT, n INTEGER, PRIMARY KEY (day, user DESC)) WITHOUT ROWID;
+CREATE TABLE notes(text);
+CREATE TRIGGER counts AFTER INSERT ON seats BEGIN UPDATE users SET n = n + 1 WHERE id = new.user; END;
+"""
+ROWS = """
+WITH RECURSIVE i(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM i WHERE i < %d) INSERT INTO users(id, n) SELECT i, 0 FROM i;
+INSERT INTO seats SELECT id, column1, column2 FROM users, (VALUES ('a', 1), ('B', 2));
+INSERT INTO visits SELECT id, column1, 1 FROM users, (VALUES ('mon'), ('tue'));
+INSERT INTO kinds(rowid, name, uses) SELECT 3 * id, 'kind' || id, 0 FROM users;
+UPDATE users SET data = zeroblob(300000) WHERE id <= 8;
+INSERT INTO notes VALUES ('ordinary');
+"""
+PARTITIONING = """
+ALTER TABLE kinds COPY TO ALL PARTITIONS; ALTER TABLE users PARTITION BY (id);
+ALTER TABLE seats PARTITION BY (user); ALTER TABLE visits PARTITION BY (user);
+"""
+CONTENTS = ["SELECT rowid, * FROM kinds ORDER BY 1", "SELECT id, n, twice, length(data) FROM users ORDER BY 1",
+            "SELECT * FROM seats ORDER BY 1, 2", "SELECT * FROM visits ORDER BY 1, 2", "SELECT * FROM notes"]
+WRITES = [
+    "UPDATE seats SET seat = -seat WHERE user = {0}; UPDATE seats SET seat = 3 + seat WHERE user = {0}",
+    "UPDATE visits SET n = n + 1 WHERE user = {0}",
+    "UPDATE OR REPLACE visits SET day = 'any' WHERE user = {0} AND day = 'tue'",
+    "DELETE FROM seats WHERE user = {0} AND name = 'a'; INSERT OR IGNORE INTO seats VALUES ({0}, 'c', 1)",
+    "UPDATE users SET n = n + 1 WHERE id = {0}; UPDATE users SET n = n - 1 WHERE id = {0} + 1",
+    "UPDATE kinds SET uses = uses + 1 WHERE rowid = 3 * {0}",
+]
+
+
+def address(c):
+    return "%s:%d" % (c.address, c.port)
+
+
+def refused(answer, code, words):
+    assert answer.code == code and words in answer.message, answer
+
+
+class Writer:
+    """Fills a cluster, and then sends it random writes, which one SQLite gets too. It also counts rows meanwhile."""
+
+    def __init__(self, g, users):
+        self.pick, self.thread = random.Random(SEED), None
+        self.g, self.users, self.sent, self.error, self.stops = g, users, [], None, False
+        self.db = sqlite3.connect(":memory:", check_same_thread=False)
+        self.db.executescript(SCHEMA + ROWS % users)
+        g.ok(SCHEMA + ROWS % users, request_id="fill")
+        self.write("UPDATE users SET n = n + 7 WHERE id = 1")
+        g.ok(PARTITIONING)
+
+    def ask(self, sql, **more):
+        def answer():
+            try:
+                got = self.g.query(sql, **more)
+            except (OSError, http.client.HTTPException):
+                return None
+            return got if got.http < 500 else None
+        return self.g[1].wait(answer, 30, "an answer to " + sql)
+
+    def write(self, sql):
+        self.ask(sql, request_id="write%d" % len(self.sent)).must()
+        self.db.executescript(sql)
+        self.sent.append(sql)
+
+    def run(self):
+        try:
+            while not self.stops:
+                self.write(self.pick.choice(WRITES).format(self.pick.randint(1, self.users)))
+                if len(self.sent) % 10 == 0:
+                    assert self.ask("SELECT count(*) FROM users").value == self.users
+        except AssertionError as error:
+            self.error = error
+
+    def __enter__(self):
+        self.stops, self.thread = False, threading.Thread(target=self.run, daemon=True)
+        self.thread.start()
+        return self
+
+    def __exit__(self, *_):
+        self.stops = True
+        self.thread.join()
+        if self.error is not None:
+            raise self.error
+
+    def check(self, at):
+        """Repeats the first and the last writes, and compares all rows."""
+        numbered = list(enumerate(self.sent))
+        for number, sql in numbered[:20] + numbered[-20:]:
+            assert self.g.ok(sql, at=at, request_id="write%d" % number).get("repeated"), sql
+        for sql in CONTENTS:
+            assert self.g.query(sql, at=at).rows == [list(row) for row in self.db.execute(sql)], sql
+
+
+def stored(c, sql):
+    """What one partition's own file has."""
+    path = os.path.join(c.data_dir, "copy.db")
+    with open(path, "wb") as f:
+        f.write(c.client().request("GET", "/backup").body)
+    db = sqlite3.connect(path)
+    try:
+        return db.execute(sql).fetchone()[0]
+    finally:
+        db.close()
+
+
+@scenario(start=False)
+def a_database_grows_and_shrinks_while_clients_write(ctx):
+    g = Group(ctx, 1, settings={"http": {"body_bytes_max": 200000}})
+    second, third = g.start_empty(2)
+    third.ok("START FEED")
+    with Writer(g, 1000) as writer:
+        assert (g.add(second), g.add(third)) == (2, 3)
+        g.ok("REBALANCE PARTITIONS", at=3)
+        g.wait_balanced()
+    writer.check(at=2)
+    counts = [stored(c, "SELECT count(*) FROM users") for c in g.clusters.values()]
+    assert sum(counts) == 1000 and min(counts) > 250
+    assert stored(g[1], "SELECT state FROM _grizzly_feed") == "off"
+    assert sum(metrics(g[1])["grizzly_partition_rows_deleted_total"].values()) > 1000
+
+    with writer:
+        g.ok("REMOVE PARTITION 3", at=2)
+        g[1].wait(lambda: len(g.show()) == 2, 30, "partition 3 to leave")
+        g.wait_balanced()
+    writer.check(at=1)
+    third.wait(lambda: not third.query("SELECT 1 FROM kinds").ok, 10, "partition 3 to learn that it has left")
+    refused(third.query("SELECT * FROM users"), "FORBIDDEN", "has been removed")
+    refused(g.query("ADD PARTITION " + address(third)), "FORBIDDEN", "was partition 3")
+    assert show_feed(third)["state"] == "on"
+    ops = [e["op"] for e in events(third.client(), after="oldest") if e.get("table") == "users"]
+    assert ops.count("insert") == ops.count("delete") >= counts[2]
+    assert g.add(g.start_empty()[0]) == 4
+
+
+@scenario(start=False, quick=False, timeout_s=120)
+def a_move_survives_its_masters_and_a_stopped_feed(ctx):
+    g = Group(ctx, 1, replicas=2)
+    with Writer(g, 20000) as writer:
+        g.add(g.start_empty()[0])
+        g.ok("START FEED")
+        g.ok("REBALANCE PARTITIONS")
+        refused(g.query("ADD PARTITION 127.0.0.1:1"), "CONFLICT", "buckets are moving")
+        for disturb in (lambda: g.ok("STOP FEED"), lambda: g[2].kill(g[2].master()), lambda: g[1].kill(g[1].master())):
+            def progress():
+                return writer.ask("SHOW PARTITIONS").rows[0]
+            before = progress()
+            g[1].wait(lambda: progress()[2] == "up" or progress()[5] not in (None, before[5]), 30, "progress")
+            disturb()
+        g[1].wait_ready()
+        g.wait_balanced(90)
+    writer.check(at=2)
+    assert sum(stored(c, "SELECT count(*) FROM users") for c in g.clusters.values()) == 20000
+
+
+@scenario(start=False, quick=False)
+def statements_are_checked_and_audited(ctx):
+    g = Group(ctx, 1)
+    first = g[1]
+    assert first.query("SHOW PARTITIONS").rows == [[1, address(first), "up", 4096, 0, None]]
+    g.ok("REBALANCE PARTITIONS")
+    second, third = g.start_empty(2)
+    foreign = ctx.cluster(replicas=0).start()
+    loose = ctx.cluster(replicas=0, settings={"durability": "async"})
+    shutil.copy(os.path.join(first.data_dir, "token"), loose.data_dir)
+    loose.start()
+    second.ok("CREATE TABLE t(a)")
+    body = b'{"status":"error","code":"NOT_FOUND","message":"no such path"}'
+    older = FakeNode(lambda _, s: s.sendall(b"HTTP/1.1 404 Not Found\r\nContent-Length: %d\r\n\r\n%s" % (len(body), body)))
+    try:
+        for where, words in [(address(first), "itself"), (address(second), "has tables"), (address(foreign), "token"),
+                             (address(loose), "async"), ("127.0.0.1:%d" % older.port, "older"),
+                             ("nowhere.invalid:8080", "remote.allow")]:
+            answer = g.query("ADD PARTITION " + where)
+            assert not answer.ok and words in answer.message and "partition" in answer.message, answer
+    finally:
+        older.close()
+    refused(tokens.ask(first, tokens.add(first, "app", "write"), "REBALANCE PARTITIONS"), "FORBIDDEN", "admin")
+    refused(g.query("REMOVE PARTITION 1"), "FORBIDDEN", "partition 1 cannot be removed")
+    refused(g.query("REMOVE PARTITION 2"), "NOT_FOUND", "no partition 2")
+    assert first.query("SELECT name FROM sqlite_schema WHERE name = '_grizzly_group'").rows == []
+
+    second.ok("DROP TABLE t")
+    g.add(second)
+    refused(g.query("ADD PARTITION " + address(second)), "FORBIDDEN", "already partition 2")
+    refused(third.query("ADD PARTITION " + address(second)), "FORBIDDEN", "is partition 2 of a group")
+    stream = hrana.open_stream(second)
+    stream.run("ADD PARTITION " + address(third))
+    assert [row[0] for row in stream.rows("SHOW PARTITIONS")] == [1, 2, 3]
+    with open(os.path.join(second.data_dir, "log", "audit.jsonl")) as f:
+        lines = [json.loads(line) for line in f]
+    assert [(e["detail"], e["outcome"]) for e in lines if e["action"] == "add partition"] == [(address(third), "ok")]
+
+    # Partition 2 moves to another port, and partition 3 is lost before it has got buckets.
+    for c in (second, third):
+        c.stop()
+    assert [p["state"] for p in g.show()] == ["up", "away", "away"]
+    g.clusters[2] = second = ctx.cluster(replicas=0, data_dir=second.data_dir).start()
+    refused(g.query("ALTER PARTITION 2 ADDRESS " + address(first)), "REMOTE_ERROR", "partition 2")
+    refused(g.query("ALTER PARTITION 2 ADDRESS " + address(second)), "REMOTE_ERROR", "partition 3")
+    g.ok("REMOVE PARTITION 3")
+    g.wait_balanced()
+    assert [(p["address"], p["buckets"]) for p in g.show(at=2)] == [(address(first), 2048), (address(second), 2048)]
