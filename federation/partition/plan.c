@@ -10,7 +10,8 @@ struct owned_plan {
 	struct statement_plan plan;
 	struct query_param *params; /* the named values, by position */
 	char *target;
-	char text[]; /* unless the statement ends with its request's text */
+	struct buf owned; /* the statement during a move */
+	char text[];      /* unless the statement ends with its request's text */
 };
 
 void statement_plan_free(struct statement_plan *plan)
@@ -22,6 +23,7 @@ void statement_plan_free(struct statement_plan *plan)
 	claim_fini(&plan->claim);
 	free(plan->with_id);
 	free(o->params);
+	buf_fini(&o->owned);
 	sqlite3_free(o->target);
 	free(o);
 }
@@ -96,10 +98,27 @@ static enum query_code plan_ddl(struct planner *p, struct statement_plan *plan, 
 	return read_footprint(p, plan, s->stmt, error);
 }
 
+/* During a move, two partitions may have the same row. */
+static enum query_code keep_to_owners(struct owned_plan *o, const struct catalog_table *table,
+				      struct query_error *error)
+{
+	struct query_statement *s = &o->plan.statement;
+	struct write_form form;
+
+	if (write_form_read(&form, s->sql, s->sql_len))
+		write_form_put_owned(&form, table, &o->owned);
+	if (o->owned.len == 0 || o->owned.failed)
+		return query_error_set(error, QUERY_INTERNAL, "out of memory");
+	s->sql = (const char *)o->owned.data;
+	s->sql_len = o->owned.len - 1;
+	return QUERY_OK;
+}
+
 static enum query_code plan_rows(struct planner *p, struct owned_plan *o, const struct statement *s,
 				 const char *request_id, struct query_error *error)
 {
 	struct footprint *f = &p->footprint;
+	const struct catalog_table *table;
 
 	if (read_footprint(p, &o->plan, s->stmt, error) != QUERY_OK)
 		return error->code;
@@ -108,7 +127,11 @@ static enum query_code plan_rows(struct planner *p, struct owned_plan *o, const 
 	o->plan.uses_counters = f->text.uses_counters;
 	/* A function of an extension may use that extension's own tables. */
 	o->plan.claim.ordinary = s->calls_extension && f->table == NULL && !f->scans->reads_partitioned;
-	return plan_keys(p, &o->plan, s->stmt, request_id, error);
+	table = f->table;
+	if (plan_keys(p, &o->plan, s->stmt, request_id, error) != QUERY_OK)
+		return error->code;
+	return o->plan.action == PLAN_EACH && catalog_is_moving(p->catalog) ? keep_to_owners(o, table, error)
+									    : QUERY_OK;
 }
 
 static enum query_code plan_statement(struct planner *p, struct owned_plan *o, const struct statement *s,

@@ -135,11 +135,7 @@ int table_schema_read(sqlite3 *db, const struct catalog *catalog, const char *na
 bool table_put_owned(struct buf *out, const struct catalog *catalog, const struct catalog_table *table,
 		     const char *alias, size_t alias_len)
 {
-	unsigned p = partition_set_next(catalog->members, 0);
-
-	while (p != 0 && !catalog->partitions[p].is_moving)
-		p = partition_set_next(catalog->members, p);
-	if (p == 0)
+	if (!catalog_is_moving(catalog))
 		return false;
 	buf_printf(out, "grizzly_owns(%.*s.", (int)alias_len, alias);
 	sql_put_identifier(out, table->key, strlen(table->key));
