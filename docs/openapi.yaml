@@ -573,6 +573,30 @@ paths:
         default: {$ref: "#/components/responses/OtherError"}
     head: *open_head
 
+  /partition:
+    post:
+      operationId: executeStep
+      tags: [Internal]
+      summary: Execute one step of a transaction or read over several partitions
+      description: The nodes of a group use this route. Any node forwards the step to its master.
+      x-role: admin
+      requestBody:
+        required: true
+        description: The step, in a binary format that may change between releases.
+        content:
+          application/vnd.grizzly.step+v1:
+            schema: {type: string, format: binary}
+      responses:
+        "200":
+          description: The reply, or typed rows if the step has a query.
+          content:
+            application/vnd.grizzly.step+v1:
+              schema: {type: string, format: binary}
+        "400": {$ref: "#/components/responses/BadRequest"}
+        "401": {$ref: "#/components/responses/Unauthorized"}
+        "403": {$ref: "#/components/responses/Forbidden"}
+        default: {$ref: "#/components/responses/OtherError"}
+
   /tokens:
     post:
       operationId: offerTokens

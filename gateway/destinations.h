@@ -64,6 +64,10 @@ void step_here(struct front_request *req);
 void wait_for_locks_look_after(struct front_worker *w, bool is_tick);
 /* partition/send.c: fails the steps that a stopping worker still has, once their fetches have ended. */
 void step_calls_stop(struct front_worker *w);
+/* partition/recovery.c: one worker ends the transactions that have lost their routers. False: memory is short. */
+bool recovery_start(struct front_worker *w);
+void recovery_on_role_change(struct front_worker *w);
+void recovery_free(struct recovery *r); /* after step_calls_stop(); NULL is fine */
 
 /* Dispatches all that are parked, all that wait for an LSN, and of these those whose time or LSN has come. */
 void park_dispatch_all(struct front_worker *w);

@@ -56,7 +56,8 @@ struct frontend {
 	LIST_HEAD(, front_worker) workers;
 	LIST_HEAD(, group_txn) transactions; /* partition/transaction_list.c */
 	atomic_bool stopping;
-	atomic_uint in_doubt; /* partition/recovery.c: prepared transactions whose decider does not answer */
+	atomic_bool has_recovery; /* a worker runs partition/recovery.c */
+	atomic_uint in_doubt;     /* its count of prepared transactions whose decider does not answer */
 	atomic_uint live_counts[FRONT_LIVE_KINDS]; /* live/live.c */
 };
 

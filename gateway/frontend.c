@@ -97,6 +97,7 @@ static void on_role_task(struct http_task *task)
 	wait_for_lsn_dispatch_all(w);
 	park_dispatch_all(w);
 	look_after_live(w);
+	recovery_on_role_change(w);
 }
 
 void frontend_on_role_change(struct frontend *f)
@@ -188,6 +189,7 @@ static void worker_free(struct front_worker *w)
 {
 	if (w->tick != NULL)
 		event_free(w->tick);
+	recovery_free(w->recovery);
 	locks_fini(&w->locks);
 	query_conn_free(w->conn);
 	query_conn_free(w->private_conn);
@@ -213,6 +215,8 @@ enum db_err front_worker_create(struct front_worker **out, struct frontend *f, s
 	TAILQ_INIT(&w->locked);
 	err = open_conn(w, false, em);
 	if (err == DB_OK && (w->tick = evtimer_new(http_worker_base(worker), on_tick, w)) == NULL)
+		err = errmsg_set(em, DB_NOMEM, "out of memory");
+	if (err == DB_OK && !atomic_exchange(&f->has_recovery, true) && !recovery_start(w))
 		err = errmsg_set(em, DB_NOMEM, "out of memory");
 	if (err != DB_OK) {
 		worker_free(w);

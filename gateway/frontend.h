@@ -100,6 +100,12 @@ bool frontend_get_feed_bytes(struct http_request *http, uint64_t *bytes);
 /* Likewise. NULL: this is a plain cluster, or its database cannot be read. Valid until the worker's next request. */
 const struct catalog *frontend_get_catalog(struct http_request *http);
 struct json *frontend_read_sinks(struct http_request *http, struct errmsg *em); /* likewise; see sink_table_read() */
+
+struct lock_counters {
+	uint64_t locks, prepared, in_doubt;
+};
+bool frontend_get_lock_counters(struct http_request *http, struct lock_counters *out); /* likewise; of a partition */
+
 /* Adds what the workers have counted. */
 void frontend_collect_timings(struct frontend *f, struct timings *sum);
 

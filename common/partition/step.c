@@ -310,16 +310,6 @@ void step_result_decode(struct rd *in, struct step_result *result)
 	result->rows = read_bytes(in, &result->rows_len);
 }
 
-void step_result_open_rows(const struct step_result *result, struct rd *in)
-{
-	size_t len;
-
-	rd_init(in, result->rows, result->rows_len);
-	rd_u8(in);
-	for (uint64_t texts = 2 * read_number(in, in->left); texts > 0 && !in->bad; texts--)
-		read_bytes(in, &len); /* the names, and then the types */
-}
-
 /* ---- replies */
 
 void step_reply_encode_head(struct buf *out, const struct step_reply *reply)
@@ -404,4 +394,23 @@ void step_reply_fini(struct step_reply *reply)
 {
 	free(reply->memory);
 	reply->memory = NULL;
+}
+
+void step_reply_open_rows(const struct step_reply *reply, struct rd *in)
+{
+	bool has_rows = reply->status == STEP_STATUS_OK && reply->result_count > 0;
+	size_t len;
+
+	rd_init(in, has_rows ? reply->results->rows : NULL, has_rows ? reply->results->rows_len : 0);
+	rd_u8(in);
+	for (uint64_t texts = 2 * read_number(in, in->left); texts > 0 && !in->bad; texts--)
+		read_bytes(in, &len); /* the names, and then the types */
+}
+
+bool step_read_row(struct rd *in, struct query_value *row, size_t columns)
+{
+	in->bad |= rd_u8(in) != 'R';
+	for (size_t i = 0; i < columns && !in->bad; i++)
+		typed_value_read(in, &row[i]);
+	return !in->bad;
 }

@@ -113,8 +113,6 @@ struct step_result {
 
 void step_result_encode(struct buf *out, const struct step_result *result);
 void step_result_decode(struct rd *in, struct step_result *result); /* borrows the rows; bad input sets in->bad */
-/* Sets *in to the first row of the result. A row is the byte 'R' and its values. */
-void step_result_open_rows(const struct step_result *result, struct rd *in);
 
 enum step_status {
 	STEP_STATUS_OK,
@@ -156,5 +154,10 @@ void step_reply_set_lsn(struct buf *encoded, uint64_t lsn);
 /* Copies the bytes. False: they are no reply, or memory is short. */
 bool step_reply_decode(struct step_reply *reply, const void *bytes, size_t len);
 void step_reply_fini(struct step_reply *reply);
+
+/* Sets *in to the rows of the first result; to none unless the status is OK. */
+void step_reply_open_rows(const struct step_reply *reply, struct rd *in);
+/* Reads the next row, which has that many columns. False: there is none. */
+bool step_read_row(struct rd *in, struct query_value *row, size_t columns);
 
 #endif

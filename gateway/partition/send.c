@@ -17,9 +17,9 @@
 #include "gateway/destinations.h"
 #include "gateway/front_fetch.h"
 
-#define PAUSE_MS  5
-#define GRACE_MS  250 /* a partition is awaited so much longer than the deadline, because its own error says more */
-#define DAY_MS    86400000
+#define PAUSE_MS 5
+#define GRACE_MS 250 /* a partition is awaited so much longer than the deadline, because its own error says more */
+#define DAY_MS   86400000
 
 struct step_call {
 	LIST_ENTRY(step_call) listed; /* in the worker's list */
@@ -228,7 +228,8 @@ static void try_elsewhere(struct step_call *call)
 {
 	bool goes_on = remote_access_partition_failed(options_of(call)->access, &call->tries, clock_mono_ms());
 
-	try_later(call, goes_on && (has_several_addresses(call) || (call->kind != STEP_KIND_STATUS && !call->is_silent)));
+	try_later(call,
+		  goes_on && (has_several_addresses(call) || (call->kind != STEP_KIND_STATUS && !call->is_silent)));
 }
 
 static void on_refusal(struct step_call *call)
@@ -332,6 +333,7 @@ static void post(struct step_call *call, uint64_t now_ms)
 	snprintf(trace, sizeof(trace), REQUEST_ID_HEADER ": %s", call->request.trace_id);
 	lock_wait_put_header(&call->wait, now_ms, wait);
 	buf_clear(&call->body);
+	call->is_silent = false;
 	if (err == DB_OK)
 		err = front_fetch_start(&call->fetch, call->sending.worker, &request, &handler, &em);
 	explicit_bzero(token, sizeof(token));
@@ -405,6 +407,22 @@ enum query_code step_send(const struct step_sending *sending, struct query_error
 	LIST_INSERT_HEAD(&sending->worker->steps, call, listed);
 	try_step(call);
 	return QUERY_OK;
+}
+
+void step_send_sql(struct step_sending sending, struct partition_set to, const char *sql,
+		   const struct query_param *params, size_t param_count, uint64_t stamp)
+{
+	const struct step_statement statement = {
+	    {sql, strlen(sql), params, param_count}, .is_trusted = true, .wants_result = true};
+	const struct step step = {STEP_KIND_RUN, .stamp = stamp, .statements = &statement, .statement_count = 1};
+
+	sending.step = &step;
+	for (sending.partition = 0; (sending.partition = partition_set_next(to, sending.partition)) != 0;) {
+		struct step_reply failure = {.status = STEP_STATUS_FAILED};
+
+		if (step_send(&sending, &failure.error) != QUERY_OK)
+			sending.done(sending.arg, sending.partition, &failure);
+	}
 }
 
 void step_calls_stop(struct front_worker *w)

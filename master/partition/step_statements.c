@@ -40,13 +40,19 @@ static int run_prepared(struct query_conn *c, sqlite3_stmt *stmt, const struct q
 static enum statements_end run_trusted(struct query_conn *c, const struct query_statement *s, struct buf *rows,
 				       struct query_error *error)
 {
-	const char *sql = s->sql;
+	const char *sql = s->sql, *end = sql + s->sql_len;
 	int rc = SQLITE_OK;
 
 	group_trust(c, true);
-	while (*sql != '\0' && (rc == SQLITE_OK || rc == SQLITE_DONE)) {
+	while ((sql = sql_skip_blank(sql, end)) < end && (rc == SQLITE_OK || rc == SQLITE_DONE)) {
+		enum sql_kind kind = sql_kind_of(sql, end);
 		sqlite3_stmt *stmt = NULL;
 
+		if (kind == SQL_PRAGMA || kind > SQL_ALTER) { /* such as COMMIT or ATTACH */
+			query_error_set(error, QUERY_FORBIDDEN, "a step may only read and change tables");
+			rc = SQLITE_AUTH;
+			break;
+		}
 		authorizer_enter(&c->authorizer, AUTHORIZER_TRUSTED);
 		rc = sqlite3_prepare_v2(c->db, sql, -1, &stmt, &sql);
 		if (stmt != NULL)

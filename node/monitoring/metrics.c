@@ -397,8 +397,12 @@ static void put_sinks(struct metrics_text *m, struct http_request *http)
 	json_free(rows);
 }
 
-static void put_partition(struct metrics_text *m, const struct catalog *catalog)
+static void put_partition(struct metrics_text *m, const struct node_env *env, struct http_request *http)
 {
+	const struct catalog *catalog = frontend_get_catalog(http);
+	struct writer_counters writer;
+	struct lock_counters locks;
+
 	if (catalog == NULL)
 		return;
 	metrics_one(m, "partition_number", "gauge", "The number of this node's partition.", catalog->self);
@@ -408,6 +412,13 @@ static void put_partition(struct metrics_text *m, const struct catalog *catalog)
 	metrics_one(m, "partition_moving", "gauge", "1 while rows move to or from this partition.",
 		    catalog->partitions[catalog->self].is_moving);
 	metrics_one(m, "partition_catalog_version", "gauge", "The version of the group's catalog.", catalog->version);
+	roles_get_write_counters(env->roles, &writer);
+	metrics_one(m, "partition_lock_waiters", "gauge", "Writes that wait for locked keys.", writer.key_waiters);
+	if (!frontend_get_lock_counters(http, &locks))
+		return;
+	metrics_one(m, "partition_locks", "gauge", "Keys that transactions have locked.", locks.locks);
+	metrics_one(m, "partition_prepared", "gauge", "Transactions that wait for their outcome.", locks.prepared);
+	metrics_one(m, "partition_in_doubt", "gauge", "Of these, those whose decider does not answer.", locks.in_doubt);
 }
 
 void metrics_put(struct buf *out, const struct node_env *env, struct http_request *http)
@@ -448,7 +459,7 @@ void metrics_put(struct buf *out, const struct node_env *env, struct http_reques
 	if (frontend_get_feed_bytes(http, &feed_bytes))
 		metrics_one(&m, "feed_bytes", "gauge", "Size of the change feed's stored events.", feed_bytes);
 	put_sinks(&m, http);
-	put_partition(&m, frontend_get_catalog(http));
+	put_partition(&m, env, http);
 	put_remote(&m, env);
 	put_timings(&m, env);
 	put_supervisor(out);

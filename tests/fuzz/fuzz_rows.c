@@ -10,6 +10,7 @@
 #include <string.h>
 
 #include "common/json/json_reader.h"
+#include "common/partition/lock_wait.h"
 #include "common/rows/results.h"
 #include "common/rows/shipped_answer.h"
 #include "tests/fuzz/fuzz.h"
@@ -208,6 +209,37 @@ static void fuzz_results(const uint8_t *data, size_t size)
 	buf_fini(&out);
 }
 
+/* The bytes as a step, which must keep its meaning when it is encoded again, and as a reply. */
+static void fuzz_step(const uint8_t *data, size_t size)
+{
+	struct buf once = {0}, twice = {0};
+	struct step *step, *again;
+	struct query_error error;
+	struct lock_wait wait = {0};
+	struct query_value row[2];
+	struct step_reply reply;
+	struct rd rows;
+
+	if (step_decode(&step, data, size, &error) == QUERY_OK) {
+		step_encode(&once, step);
+		FUZZ_CHECK(step_decode(&again, once.data, once.len, &error) == QUERY_OK);
+		step_encode(&twice, again);
+		FUZZ_CHECK(same(&once, &twice));
+		free(step);
+		free(again);
+	}
+	buf_fini(&once);
+	buf_fini(&twice);
+	if (!step_reply_decode(&reply, data, size))
+		return;
+	for (step_reply_open_rows(&reply, &rows); step_read_row(&rows, row, 2);)
+		;
+	lock_wait_read_header(&wait, reply.error.message, 1000);
+	lock_wait_note(&wait, &reply.error, 1000);
+	FUZZ_CHECK(wait.since_ms > 0 && wait.since_ms <= 1000);
+	step_reply_fini(&reply);
+}
+
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
 	struct fuzz_in in = {data, size};
@@ -231,6 +263,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 	buf_fini(&again.bytes);
 	fuzz_forwarded_error(in.p, in.left);
 	fuzz_results(in.p, in.left);
+	fuzz_step(in.p, in.left);
 	fuzz_client(choice, in.p, in.left, step);
 	return 0;
 }

@@ -3,6 +3,7 @@
 
 #include <string.h>
 
+#include "tests/sim/group.h"
 #include "tests/sim/world.h"
 
 static enum bug planted; /* the one piece of state that the product's code can see, hence not in the world */
@@ -53,6 +54,15 @@ static const struct {
     [BUG_SEAT_FORMER_ELECTS] = {"former-elects", "a supervisor promotes a log in which its own node is removed"},
     [BUG_SEAT_SAME_TERM] = {"seat-same-term", "a supervisor promotes a log that ends in the election's term"},
     [BUG_SEAT_HEIR_VOTES] = {"heir-votes", "the promise of a seat's new node counts for its former node"},
+    [BUG_TXN_WAITS_OUT_OF_ORDER] = {"waits-out-of-order", "a step waits for locks in any partition"},
+    [BUG_TXN_IGNORES_STAMPS] = {"ignores-stamps", "decide does not carry the clocks of the prepared partitions"},
+    [BUG_TXN_TRUSTS_REFUSAL] = {"trusts-refusal", "a router aborts when the reply to decide is lost"},
+    [BUG_STEP_DECIDE_IGNORES_LOCKS] = {"decide-ignores-locks", "a decider writes keys that others have locked"},
+    [BUG_STEP_OUTCOME_NO_FENCE] = {"no-fence", "an aborted transaction takes further steps"},
+    [BUG_STEP_NO_HORIZON] = {"no-horizon", "a transaction whose outcome was dropped takes further steps"},
+    [BUG_STEP_RESOLVE_STORES_NOTHING] = {"resolve-forgets", "resolve replies aborted without storing it"},
+    [BUG_STEP_FINISH_NO_STAMP] = {"finish-no-stamp", "finish does not raise the clock to the transaction's stamp"},
+    [BUG_STEP_EARLY_STAMP] = {"early-stamp", "a step replies with the clock before its record is sealed"},
 };
 
 bool bug_planted(enum bug bug)
@@ -91,6 +101,8 @@ uint64_t bug_seed_range(enum bug bug)
 {
 	if (bug == BUG_UNCHECKED_PAGE || bug == BUG_ANY_COPY)
 		return SIM_DAMAGE_SEEDS;
+	if (bug >= BUG_TXN_WAITS_OUT_OF_ORDER)
+		return SIM_GROUP_SEEDS;
 	if (bug >= BUG_FOUNDS_EARLY)
 		return SIM_PEERS_SEEDS;
 	return bug == BUG_UNGUARDED_TURN || bug == BUG_STREAM_OUTLIVES_TERM ? SIM_TRANSFER_SEEDS : 0;

@@ -13,6 +13,7 @@
 #include <time.h>
 
 #include "tests/sim/bugs.h"
+#include "tests/sim/group.h"
 #include "tests/sim/sim_log.h"
 #include "tests/sim/world.h"
 
@@ -21,7 +22,7 @@
 
 struct options {
 	uint64_t seed, seed_base, schedules, seconds;
-	bool one, hosts, forever, keep_going, trace, plants;
+	bool one, hosts, partitions, forever, keep_going, trace, plants;
 	enum bug bug;
 	const char *regressions, *check;
 };
@@ -48,6 +49,8 @@ static void print_totals(const struct sim_totals *t, double cpu_s)
 
 	printf("%" PRIu64 " schedules in %.1f s of processor time: %.0f a minute\n", t->schedules, cpu_s,
 	       cpu_s > 0 ? (double)t->schedules * 60 / cpu_s : 0);
+	if (t->events == 0) /* a group's schedules count nothing else */
+		return;
 	printf("each on average: %.1f s simulated, %.1f faults, %.1f elections, %.0f writes acknowledged, %.0f reads, "
 	       "%.2f cuts, %.2f snapshots, %.2f switchovers, %.2f changes of the members, %.3f lossy failovers "
 	       "(async), %.0f events\n",
@@ -68,16 +71,25 @@ static void print_totals(const struct sim_totals *t, double cpu_s)
 
 static bool run_one(struct world *w, uint64_t seed, bool hosts, bool tracing)
 {
+	if (seed >= SIM_GROUP_SEEDS) {
+		w->totals.schedules++;
+		return group_run(seed, tracing, w->why, sizeof(w->why));
+	}
 	sim_log_to(tracing ? w : NULL);
 	return world_run(w, seed, hosts, tracing);
 }
 
 static void report(const struct world *w, uint64_t seed, enum bug bug)
 {
-	printf("seed %" PRIu64 " breaks a promise after %.3f s: %s\n", seed, (double)(w->now_us - MS(1000)) / 1e6,
-	       w->why);
-	printf("replay: sim --seed %" PRIu64 "%s%s%s --trace\n", seed, w->host_count > 1 ? " --hosts" : "",
-	       bug == BUG_NONE ? "" : " --plant ", bug == BUG_NONE ? "" : bug_name(bug));
+	bool is_cluster = seed < SIM_GROUP_SEEDS;
+
+	printf("seed %" PRIu64 " breaks a promise", seed);
+	if (is_cluster)
+		printf(" after %.3f s", (double)(w->now_us - MS(1000)) / 1e6);
+	printf(": %s\n", w->why);
+	printf("replay: sim --seed %" PRIu64 "%s%s%s --trace\n", seed,
+	       is_cluster && w->host_count > 1 ? " --hosts" : "", bug == BUG_NONE ? "" : " --plant ",
+	       bug == BUG_NONE ? "" : bug_name(bug));
 	fflush(stdout);
 }
 
@@ -160,7 +172,10 @@ static int run_many(struct world *w, const struct options *o)
 	int code = 0;
 
 	memset(&w->totals, 0, sizeof(w->totals));
-	printf("seeds from %" PRIu64 ", %s\n", seed, o->hosts ? "over several hosts" : "on one host");
+	printf("seeds from %" PRIu64 ", %s\n", seed,
+	       seed >= SIM_GROUP_SEEDS ? "in a group of partitions"
+	       : o->hosts              ? "over several hosts"
+				       : "on one host");
 	while (!stopped && (o->forever || (o->schedules > 0 ? w->totals.schedules < o->schedules
 							    : now - started < (double)o->seconds &&
 								  seconds_of(CLOCK_MONOTONIC) < late))) {
@@ -196,7 +211,7 @@ static int run_many(struct world *w, const struct options *o)
 #define CHECK_DAMAGE    (CHECK_HOSTS / 4)
 
 /* What the test suite runs: the seeds that once failed, fresh ones on one host, and from seeds that do not change
- * schedules over hosts, with --peers, with transfers and with damaged pages, and the planted bugs. */
+ * schedules over hosts, with --peers, with transfers, with damaged pages and with partitions, and the planted bugs. */
 static int check(struct world *w, const struct options *o)
 {
 	const struct options fresh = {.seed_base = o->seed_base, .seconds = CHECK_SECONDS};
@@ -205,8 +220,9 @@ static int check(struct world *w, const struct options *o)
 	const struct options damage = {.seed_base = SIM_DAMAGE_SEEDS, .schedules = CHECK_DAMAGE};
 	const struct options far_damage = {.seed_base = SIM_DAMAGE_SEEDS, .schedules = CHECK_DAMAGE, .hosts = true};
 	const struct options peers = {.seed_base = SIM_PEERS_SEEDS, .schedules = CHECK_HOSTS / 2, .hosts = true};
+	const struct options group = {.seed_base = SIM_GROUP_SEEDS, .schedules = CHECK_HOSTS};
 	const struct options plants = {.check = o->check, .seconds = 60};
-	int total = CHECK_PLANTS ? 8 : 7, failed = run_regressions(w, o->check);
+	int total = CHECK_PLANTS ? 9 : 8, failed = run_regressions(w, o->check);
 
 	fflush(stdout);
 	failed += run_many(w, &fresh);
@@ -215,6 +231,7 @@ static int check(struct world *w, const struct options *o)
 	failed += run_many(w, &transfers);
 	failed += run_many(w, &damage);
 	failed += run_many(w, &far_damage);
+	failed += run_many(w, &group);
 	fflush(stdout);
 	if (CHECK_PLANTS)
 		failed += find_bugs(w, &plants);
@@ -251,6 +268,7 @@ static void print_help(void)
 
 	puts("usage: sim [options]\n"
 	     "  --hosts           clusters that grow over several hosts (default: one host)\n"
+	     "  --partitions      transactions over a group of partitions\n"
 	     "  --schedules N     run N schedules (default 1000)\n"
 	     "  --seconds N       run for N seconds of processor time\n"
 	     "  --forever         until interrupted; failing seeds are printed\n"
@@ -283,6 +301,7 @@ enum {
 	OPT_FOREVER,
 	OPT_KEEP_GOING,
 	OPT_HOSTS,
+	OPT_PARTITIONS,
 	OPT_TRACE,
 	OPT_PLANT,
 	OPT_PLANTS,
@@ -301,6 +320,7 @@ static int parse_options(struct options *o, int argc, char **argv)
 					      {"forever", no_argument, NULL, OPT_FOREVER},
 					      {"keep-going", no_argument, NULL, OPT_KEEP_GOING},
 					      {"hosts", no_argument, NULL, OPT_HOSTS},
+					      {"partitions", no_argument, NULL, OPT_PARTITIONS},
 					      {"trace", no_argument, NULL, OPT_TRACE},
 					      {"plant", required_argument, NULL, OPT_PLANT},
 					      {"plants", no_argument, NULL, OPT_PLANTS},
@@ -334,6 +354,9 @@ static int parse_options(struct options *o, int argc, char **argv)
 			break;
 		case OPT_HOSTS:
 			o->hosts = true;
+			break;
+		case OPT_PARTITIONS:
+			o->partitions = true;
 			break;
 		case OPT_TRACE:
 			o->trace = true;
@@ -375,6 +398,8 @@ int main(int argc, char **argv)
 		return code;
 	if (o.schedules == 0 && o.seconds == 0 && !o.plants && o.bug == BUG_NONE)
 		o.schedules = 1000;
+	if (o.partitions && o.seed_base < SIM_GROUP_SEEDS)
+		o.seed_base += SIM_GROUP_SEEDS;
 	signal(SIGINT, on_signal);
 	signal(SIGTERM, on_signal);
 	w = world_create();
