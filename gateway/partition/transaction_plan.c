@@ -123,7 +123,7 @@ static bool emit(void *arg, unsigned partition, const struct step_statement *s, 
 				       .changes = origin->s.changes,
 				       .total_changes = origin->s.total_changes};
 	/* One partition's result stands for all, also in the counters. */
-	if (s->is_everywhere && e[-1].s.is_everywhere && e[-1].s.piece == s->piece)
+	if (s->is_everywhere && partition != partition_set_next(t->catalog->members, 0))
 		e->s.wants_result = false;
 	txn_assign(e, partition);
 	return true;
