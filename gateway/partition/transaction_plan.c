@@ -323,6 +323,23 @@ static enum query_code note_index(struct group_txn *t, struct planner *planner, 
 		   : out_of_memory(t);
 }
 
+static bool is_at_end(const struct plan_walk *walk)
+{
+	const struct query_statement *s = &walk->request->statements[walk->entry];
+	size_t left = walk->request->statement_count - walk->entry;
+
+	return left == 0 || (left == 1 && walk->offset > 0 &&
+			     sql_skip_blank(s->sql + walk->offset, s->sql + s->sql_len) == s->sql + s->sql_len);
+}
+
+static enum query_code add_plan(struct group_txn *t, struct planner *planner, const struct statement_plan *plan)
+{
+	if (plan->kind == SQL_INDEX && t->response != NULL && t->index == 0 && is_at_end(&t->walk) &&
+	    is_harmless_index(&plan->statement))
+		return note_index(t, planner, plan);
+	return add_statement(t, planner, plan);
+}
+
 /* An INSERT that probably reads nothing needs no round. If it does read, that request takes the locks, without
  * waiting. */
 static bool needs_open(struct group_txn *t, const struct statement_plan *plan)
@@ -343,16 +360,6 @@ static bool is_long(const struct query_request *request)
 	for (size_t i = 0; i < request->statement_count && bytes <= WORKER_SQL_BYTES_MAX; i++)
 		bytes += request->statements[i].sql_len;
 	return bytes > WORKER_SQL_BYTES_MAX;
-}
-
-/* Saves making a private schema for DDL that nothing follows. */
-static bool is_at_end(const struct plan_walk *walk)
-{
-	const struct query_statement *s = &walk->request->statements[walk->entry];
-	size_t left = walk->request->statement_count - walk->entry;
-
-	return left == 0 || (left == 1 && walk->offset > 0 &&
-			     sql_skip_blank(s->sql + walk->offset, s->sql + s->sql_len) == s->sql + s->sql_len);
 }
 
 /* Sets t->plan. Even a short statement may take long to prepare. */
@@ -382,7 +389,6 @@ static enum txn_need plan_statements(struct group_txn *t, struct planner *own, b
 	for (; t->plan != NULL || !is_at_end(&t->walk); t->index++) {
 		struct planner *planner = NULL;
 		enum txn_need need;
-		bool is_noted;
 
 		if (!is_slow && (t->has_ddl || is_long(t->request)))
 			return TXN_NEEDS_THREAD;
@@ -396,9 +402,7 @@ static enum txn_need plan_statements(struct group_txn *t, struct planner *own, b
 			return TXN_NEEDS_OPEN;
 		if (is_source(t->plan) && !is_slow)
 			return TXN_NEEDS_THREAD;
-		is_noted = t->plan->kind == SQL_INDEX && t->response != NULL && t->index == 0 && is_at_end(&t->walk) &&
-			   is_harmless_index(&t->plan->statement);
-		if ((is_noted ? note_index : add_statement)(t, planner, t->plan) != QUERY_OK) {
+		if (add_plan(t, planner, t->plan) != QUERY_OK) {
 			t->error.statement = (int)t->index;
 			return TXN_NEEDS_TO_FAIL;
 		}
