@@ -141,6 +141,8 @@ void query_error_read(struct query_error *error, const void *body, size_t len)
 	while (is_object && json_reader_next(&json)) {
 		if (json.value.type == JSON_STRING)
 			query_error_read_member(error, json.key, json.value.text, json.value.len);
+		else if (json.value.type == JSON_INTEGER && strcmp(json.key, "statement") == 0)
+			error->statement = (int)(json.value.integer & INT32_MAX);
 		json_reader_skip(&json);
 	}
 	json_reader_fini(&json);

@@ -134,19 +134,6 @@ uint64_t results_hash(const struct step_result *r, bool is_ordered)
 	return hash != 0 ? hash : 1;
 }
 
-bool results_first_integer(const struct step_result *r, int64_t *value)
-{
-	struct query_value v = {0};
-	struct rd in;
-
-	if (skip_columns(&in, r) > 0 && rd_u8(&in) == TYPED_ROWS_ROW)
-		typed_value_read(&in, &v);
-	if (in.bad || v.type != QUERY_INTEGER)
-		return false;
-	*value = v.integer;
-	return true;
-}
-
 /* Appends the rows of one piece and counts them. The first piece also supplies the columns. */
 static bool append_rows(struct buf *rows, uint64_t *row_count, const struct step_result *piece)
 {

@@ -24,7 +24,5 @@ enum query_code results_merge(struct step_result *merged, struct buf *rows, cons
 
 /* A hash of a result's rows, which is never 0. Their order counts only if is_ordered. */
 uint64_t results_hash(const struct step_result *result, bool is_ordered);
-/* Reads the first column of the first row. False: there is none, or it is no integer. */
-bool results_first_integer(const struct step_result *result, int64_t *value);
 
 #endif

@@ -204,7 +204,6 @@ static void fuzz_results(const uint8_t *data, size_t size)
 
 	results_put_response(&out, data, size, NULL, 0, &error);
 	results_put_response(&out, "", 1, &more, 1, &error);
-	results_first_integer(&more, &(int64_t){0});
 	FUZZ_CHECK(results_hash(&more, true) != 0);
 	buf_fini(&out);
 }

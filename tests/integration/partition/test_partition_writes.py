@@ -197,7 +197,7 @@ def an_index_is_built_beside_writes_and_across_a_failover(ctx):
 
     with concurrent.futures.ThreadPoolExecutor() as pool:
         created = pool.submit(g[1].client().query, "CREATE INDEX by_v ON big(v)")
-        g[1].wait(is_building, 20, "a write during the build")
+        g[1].wait(is_building, 10, "a write during the build")
         g[2].kill(master)
         altered = pool.submit(g[1].client().query, "ALTER TABLE big RENAME COLUMN v TO w")
         created.result().must()
