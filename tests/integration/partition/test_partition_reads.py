@@ -57,7 +57,7 @@ SELECTS = [
     ("general", "SELECT sum((SELECT count(*) FROM ord b WHERE b.q < a.q)) FROM ord a"),
     ("general", "WITH RECURSIVE up(n) AS (SELECT 1 UNION SELECT no FROM up, ord WHERE no BETWEEN n AND n + 1) "
                 "SELECT count(*) FROM up"),
-    ("general", "SELECT id, j.value FROM cust, json_each(json_array(score, city)) j WHERE id < 3 ORDER BY 1, 2"),
+    ("general", "SELECT name, value FROM cust, json_each(json_array(score, city)) WHERE score < 2 ORDER BY 1, 2"),
     ("general", "SELECT name, highlight(note, 0, '<', '>'), bm25(n.note, 2.0) FROM note n JOIN cust ON id = n.rowid "
                 "WHERE note MATCH 'bear' ORDER BY rank"),
     ("general", "SELECT name, body FROM note('fox') JOIN cust ON id = note.rowid"),
