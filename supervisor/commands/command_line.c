@@ -59,6 +59,7 @@ static const char usage_text[] =
     "  backup      copy the database to a file while the cluster runs\n"
     "      --to FILE       the file; FILE.json beside it describes it\n"
     "      --all-partitions  every partition of the group, at one moment; --to is a directory or s3://BUCKET/PREFIX\n"
+    "      --settings F    with a bucket: read archive.* from this file\n"
     "      --node ID       from this node (a replica that has everything, else the master)\n"
     "      --offline       from the files of nodes that do not run\n"
     "      --force         replace FILE\n"
@@ -160,7 +161,8 @@ static enum exit_code backup_command(const struct arguments *a)
 					 .force = a->force,
 					 .progress = a->progress,
 					 .offline = a->offline,
-					 .all_partitions = a->all_partitions};
+					 .all_partitions = a->all_partitions,
+					 .settings = a->config.settings};
 
 	if (a->all_partitions && (a->node != NULL || a->offline))
 		return options_error(
@@ -343,7 +345,7 @@ static const struct command {
     {"backup",
      backup_command,
      NULL,
-     {OPTION_TO, OPTION_NODE, OPTION_OFFLINE, OPTION_FORCE, OPTION_PROGRESS, OPTION_ALL_PARTITIONS}},
+     {OPTION_TO, OPTION_NODE, OPTION_OFFLINE, OPTION_FORCE, OPTION_PROGRESS, OPTION_ALL_PARTITIONS, OPTION_SETTINGS}},
     {"restore",
      restore_command,
      NULL,

@@ -44,6 +44,7 @@ struct backup_options {
 	bool progress; /* lines, also where stderr is no terminal */
 	bool offline;
 	bool all_partitions; /* `to` is a directory, or an s3:// URL */
+	const char *settings; /* with all_partitions; "": not given */
 };
 
 struct restore_options {

@@ -12,6 +12,8 @@
 #include "common/base/time_text.h"
 #include "common/config/config_overrides.h"
 #include "supervisor/commands/backup/bucket_source.h"
+#include "supervisor/commands/backup/group_store.h"
+#include "supervisor/commands/backup/partition_file.h"
 #include "supervisor/commands/backup/sqlite_check.h"
 #include "supervisor/commands/commands.h"
 
@@ -67,7 +69,22 @@ static void print_cluster(const struct json *c)
 		if (json_get(b, "gap_after_lsn") != NULL)
 			printf("\n  the log has a gap after lsn=%" PRId64, json_get_int(b, "gap_after_lsn"));
 	}
+	if (json_get(c, "last_cut") != NULL)
+		printf("\n  the last cut of its group of partitions is at time=%s", json_get_string(c, "last_cut"));
 	putchar('\n');
+}
+
+static enum db_err add_last_cut(struct json *to, const struct catalog *c, struct errmsg *em)
+{
+	struct cut_record cut = {0};
+	char time[TIME_TEXT_MAX];
+	enum db_err err = group_store_get(c->bucket, c->cluster_id, UINT64_MAX, &cut, em);
+
+	time_text_put(cut.time_us, time);
+	if (cut.count > 1)
+		json_add_string(to, "last_cut", time);
+	cut_record_fini(&cut);
+	return err;
 }
 
 static enum db_err list(struct bucket_source *s, const struct archive_options *o, struct errmsg *em)
@@ -79,8 +96,13 @@ static enum db_err list(struct bucket_source *s, const struct archive_options *o
 		return err;
 	all = json_new_object();
 	clusters = json_new_array();
-	for (size_t i = 0; i < s->count; i++)
-		json_add(clusters, NULL, cluster_to_json(&s->clusters[i]));
+	for (size_t i = 0; i < s->count; i++) {
+		struct json *cluster = cluster_to_json(&s->clusters[i]);
+
+		if (err == DB_OK)
+			err = add_last_cut(cluster, &s->clusters[i], em);
+		json_add(clusters, NULL, cluster);
+	}
 	json_add(all, "clusters", clusters);
 	if (o->json && !json_print(all))
 		err = errmsg_set(em, DB_NOMEM, "out of memory");
@@ -127,6 +149,8 @@ static enum db_err verify(struct bucket_source *s, const struct archive_options 
 	if (err == DB_OK && (err = sqlite_check(file.db, true, em)) != DB_OK)
 		errmsg_context(em, "the restored database fails integrity_check");
 	sqlite_file_close(&file);
+	if (err == DB_OK)
+		partition_file_warn(state.fd, "verify the others with --from PREFIX/partitionK");
 	close(state.fd);
 	if (err != DB_OK)
 		return err;

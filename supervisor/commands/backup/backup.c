@@ -282,15 +282,11 @@ static void print_result(const struct backup_info *info, const char *host, const
 static void warn_of_partition(const char *path)
 {
 	const int fd = open(path, O_RDONLY | O_CLOEXEC);
-	struct partition_file file;
 
-	if (fd >= 0 && partition_file_read(&file, fd, NULL) == DB_OK && file.has_others)
-		fprintf(stderr,
-			"grizzly-supervisor: this file is only partition %u of a group, and cannot be restored by "
-			"itself; use --all-partitions\n",
-			file.self);
-	if (fd >= 0)
-		close(fd);
+	if (fd < 0)
+		return;
+	partition_file_warn(fd, "it cannot be restored by itself, so use --all-partitions");
+	close(fd);
 }
 
 /* The clock may have run ahead when the last record was written; a backup must not be of the future. */
@@ -327,8 +323,12 @@ enum exit_code command_backup(const struct backup_options *options)
 				    .lines = options->progress};
 	const bool to_bucket = strncmp(options->to, "s3://", 5) == 0;
 	char path[PATH_MAX];
-	const struct group_target group = {to_bucket ? options->to : path, to_bucket, options->force, progress_show,
-					   &progress};
+	const struct group_target group = {.root = to_bucket ? options->to : path,
+					   .is_bucket = to_bucket,
+					   .force = options->force,
+					   .settings = options->settings,
+					   .progress = progress_show,
+					   .arg = &progress};
 	struct errmsg em = {0};
 	enum exit_code code;
 	enum db_err err;

@@ -20,11 +20,11 @@
 #include "common/base/clock.h"
 #include "common/base/thread.h"
 #include "common/base/time_text.h"
+#include "common/config/config_overrides.h"
 #include "common/file/dirs.h"
 #include "common/file/textfile.h"
 #include "supervisor/commands/backup/bucket_upload.h"
 #include "supervisor/commands/fetch.h"
-#include "supervisor/datadir/datadir.h"
 
 #define POLL_MS         10
 #define ARCHIVE_WAIT_MS 60000u /* in addition to archive.interval_ms */
@@ -234,8 +234,7 @@ enum db_err group_backup(const struct group_target *to, struct errmsg *em)
 
 	if (g == NULL)
 		return errmsg_set(em, DB_NOMEM, "out of memory");
-	config_init(&g->config);
-	err = config_load(&g->config, DATADIR_CONFIG, em);
+	err = config_load_for_command(&g->config, ".", to->settings, em);
 	if (err == DB_OK && !to->is_bucket && !(is_new = mkdir(to->root, 0700) == 0) && errno != EEXIST)
 		err = errmsg_errno(em, errno, "cannot create \"%s\"", to->root);
 	if (err == DB_OK)

@@ -13,6 +13,7 @@
 struct group_target {
 	const char *root; /* the absolute path of a directory, or an s3:// URL */
 	bool is_bucket, force;
+	const char *settings; /* as for config_load_for_command() */
 	/* Is called now and then while the partitions send their files. It counts only complete uploads to a bucket. */
 	void (*progress)(void *arg, uint64_t done, uint64_t total, bool last);
 	void *arg;

@@ -4,6 +4,7 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <sqlite3.h>
+#include <stdio.h>
 #include <sys/mman.h>
 #include <unistd.h>
 
@@ -83,6 +84,15 @@ enum db_err partition_file_read(struct partition_file *out, int fd, struct errms
 		err = read_catalog(out, &m, em);
 	unmap(&m);
 	return err;
+}
+
+void partition_file_warn(int fd, const char *advice)
+{
+	struct partition_file file;
+
+	if (partition_file_read(&file, fd, NULL) == DB_OK && file.has_others)
+		fprintf(stderr, "grizzly-supervisor: this database is only partition %u of a group; %s\n", file.self,
+			advice);
 }
 
 static enum db_err rewrite_rows(const struct mapped *m, const struct cut_record *layout, struct errmsg *em)

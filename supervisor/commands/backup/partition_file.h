@@ -17,6 +17,8 @@ struct partition_file {
 };
 
 enum db_err partition_file_read(struct partition_file *out, int fd, struct errmsg *em);
+/* Prints a warning that ends with advice, if the database is only one of several partitions. */
+void partition_file_warn(int fd, const char *advice);
 /* Stores the addresses and the cluster ids of layout, which must have every partition of the catalog. */
 enum db_err partition_file_rewrite(int fd, const struct cut_record *layout, struct errmsg *em);
 

@@ -119,6 +119,7 @@ def a_group_is_restored_from_a_bucket_to_a_recorded_cut(ctx):
     assert "cut of 2 partitions" in a.back_up(g[1])
     a.run("backup", "--data-dir", second.data_dir, "--all-partitions", "--to", s3.url("elsewhere"))
     add_one()
+    assert "last_cut" in a.clusters()[0] and "only partition 1" in a.run("archive", "verify")
     assert total("--to-time", between) == ACCOUNTS * EACH
     assert total() == total(url=s3.url("elsewhere")) == ACCOUNTS * (EACH + 1)
     assert "only partition 1 of a group" in a.refusal("--to-lsn", lsn, code=2)
