@@ -55,10 +55,10 @@ def a_backup_under_transfers_runs_beside_the_group(ctx):
     done = restore(first, best)
     assert done.returncode == 0, done.stderr
     for c in start_restored(first):
-        assert c.ok(TOTAL).rows == [[ACCOUNTS * EACH, ACCOUNTS]]
+        assert c.query(TOTAL).rows == [[ACCOUNTS * EACH, ACCOUNTS]]
         c.ok("UPDATE bank SET pad = NULL")
-    assert [row[1] for row in first.ok("SHOW PARTITIONS").rows] == ["127.0.0.1:%d" % (first.port + n) for n in (0, 10)]
-    assert g.ok(TOTAL).rows == [[None, 0]]
+    assert [row[1] for row in first.query("SHOW PARTITIONS").rows] == ["127.0.0.1:%d" % (first.port + n) for n in (0, 10)]
+    assert g.query(TOTAL).rows == [[None, 0]]
 
     assert "is there already" in g[1].command("backup", "--all-partitions", "--to", best).stderr
     assert "only partition 2" in back_up(g[2], os.path.join(ctx.directory, "own.db")).stderr
@@ -82,7 +82,7 @@ def a_backup_under_transfers_runs_beside_the_group(ctx):
     assert restore(fresh, best, *options, "--partition", "1").returncode == 0
     assert g[2].command("restore", "--from", best, *options, "--partition", "2", "--replicas", "0").returncode == 0
     g[2].start()
-    assert fresh.start().ok(TOTAL).rows == [[ACCOUNTS * EACH, ACCOUNTS]]
+    assert fresh.start().query(TOTAL).rows == [[ACCOUNTS * EACH, ACCOUNTS]]
     answer = g.query(TOTAL)
     assert answer.code == "REMOTE_ERROR" and "partition 2" in answer.message, answer
 
@@ -134,7 +134,7 @@ def a_group_is_restored_from_a_bucket_to_a_recorded_cut(ctx):
     assert restore(first, a.url).returncode == 0
     for c in start_restored(first):
         await_backup(c, 1)
-    assert first.ok(TOTAL).rows == [[ACCOUNTS * (EACH + 1), ACCOUNTS]]
+    assert first.query(TOTAL).rows == [[ACCOUNTS * (EACH + 1), ACCOUNTS]]
     a.run("archive", "cut", "--data-dir", first.data_dir)
     newest = json.loads(s3.objects[max(s3.names("/cuts/"), key=os.path.basename)])
     assert newest["partitions"][1]["addresses"] == "127.0.0.1:%d" % (first.port + 10)

@@ -20,7 +20,7 @@ def check_sums(g, transfers, count, **more):
     goal, n = transfers.done + count, 0
     while transfers.done < goal or n < count:
         n += 1
-        assert g.ok(SUMS[n % len(SUMS)], at=n // len(SUMS) % len(g.clusters) + 1, **more).value == ACCOUNTS * EACH
+        assert g.query(SUMS[n % len(SUMS)], at=n // len(SUMS) % len(g.clusters) + 1, **more).value == ACCOUNTS * EACH
         assert transfers.failed < 10
 
 
@@ -39,8 +39,8 @@ def reads_show_whole_transactions(ctx):
     keys = [g.keys_of(p, "bank", "id")[0] for p in (1, 2, 3)]
     for n in range(15):
         g.ok("".join("UPDATE bank SET balance = %d WHERE id = %d;" % (n, key) for key in keys))
-        answer = g.ok("SELECT balance FROM bank WHERE id IN (?, ?)", keys[1:], at=3)
-        assert answer.rows == [[n], [n]] and [r["node"] for r in answer["remote"]] == [g.show()[1]["address"]]
+        answer = g.query("SELECT balance FROM bank WHERE id IN (?, ?)", keys[1:], at=3)
+        assert answer.rows == [[n], [n]] and [r["node"] for r in answer.must()["remote"]] == [g.show()[1]["address"]]
 
     g.wait_unlocked()
     g.ok(SUMS[0])
@@ -49,7 +49,7 @@ def reads_show_whole_transactions(ctx):
     assert lsns(g) == before, "a read of an idle group has written"
 
     # The client takes nothing for a while, so the second statement asks the partitions after the writes.
-    total = g.ok(SUMS[0]).value
+    total = g.query(SUMS[0]).value
     response = open_read(g[1], "SELECT pad FROM bank, generate_series(1, 60); " + SUMS[0])
     g.ok("UPDATE bank SET balance = balance + 1")
     g.ok("UPDATE bank SET balance = balance + 1 WHERE id = ?", [keys[1]])
@@ -74,6 +74,6 @@ def sums_stay_right_during_failovers(ctx):
             g[p].wait_ready()
         check_sums(g, transfers, 15)
         g[1].wait_all_up()
-        assert g.ok(SUMS[2], node=g[1].replicas()[0], consistency="stale").value == ACCOUNTS * EACH
+        assert g.query(SUMS[2], node=g[1].replicas()[0], consistency="stale").value == ACCOUNTS * EACH
     finally:
         transfers.stop()
