@@ -7,7 +7,6 @@
 #include "common/query/conn.h"
 #include "common/query/feed_state.h"
 #include "common/query/group.h"
-#include "common/query/group.h"
 #include "gateway/destinations.h"
 
 void show_rows(struct front_request *req, const char *select, const struct buf *json)

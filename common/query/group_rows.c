@@ -10,6 +10,7 @@
 
 #pragma weak sqlite3_preupdate_old
 #pragma weak sqlite3_preupdate_new
+#pragma weak sqlite3_preupdate_depth
 
 #define MAPS_COLUMNS_VERSION                                                                                           \
 	3049000 /* since then the hook takes a column's index, and not its position in the record */
@@ -116,6 +117,16 @@ static void refuse_change(const struct row *r, const char *column)
 			column == r->table->key ? "decides the row's partition" : "is generated");
 }
 
+/* The action of a foreign key to a copied table also reaches the copies of rows that move. That is harmless: they are
+ * about to be deleted, or to be replaced by the owner's. */
+static bool may_reach_copies(const struct row *r)
+{
+	const struct conn_group *g = r->c->group;
+
+	return g->catalog->partitions[g->catalog->self].is_moving && g->claim != NULL && g->claim->all &&
+	       sqlite3_preupdate_depth(r->c->db) > 0;
+}
+
 static void check_key(const struct row *r, const struct feed_column *column, int64_t old_rowid)
 {
 	struct conn_group *g = r->c->group;
@@ -130,7 +141,7 @@ static void check_key(const struct row *r, const struct feed_column *column, int
 	old.rowid = old_rowid;
 	if (r->op == SQLITE_UPDATE && get(&old, column, &v) && key_hash(&v) != hash)
 		refuse_change(r, r->table->key);
-	else if (catalog_owner(g->catalog, hash) != g->catalog->self ||
+	else if ((catalog_owner(g->catalog, hash) != g->catalog->self && !may_reach_copies(r)) ||
 		 (g->claim != NULL && !claim_has_key(g->claim, hash) &&
 		  !(r->c->ids.is_unstored && r->c->ids.last_key == hash)))
 		fail_misplaced(g, r->table->name);

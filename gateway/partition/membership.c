@@ -113,7 +113,7 @@ static enum query_code refuse_cluster(struct change *c)
 {
 	struct query_error why = c->m->error;
 
-	if (why.code == QUERY_UNAUTHORIZED)
+	if (strstr(why.message, "a valid token is needed") != NULL)
 		query_error_set(&why, QUERY_REMOTE_ERROR,
 				"it has another first token; start it with --token-file and this cluster's token");
 	else if (strstr(why.message, "no such path") != NULL)

@@ -11,6 +11,7 @@
 #include "common/base/clock.h"
 #include "common/partition/locks.h"
 #include "common/partition/moved_rows.h"
+#include "common/query/capture.h"
 #include "common/query/dump/load.h"
 #include "common/query/group.h"
 
@@ -175,7 +176,9 @@ static enum query_code apply_rows(struct intake *in)
 			rc = moved_tables_find(&in->tables, &d.table, &table);
 		else if (feed_decoder_load(&d))
 			rc = apply_event(in, &d, table);
-	code = rc != SQLITE_OK ? check(in, rc) : feed_decoder_error(&d, in->error);
+	if (rc == SQLITE_OK && in->c->capture != NULL) /* the last event may still lack its row */
+		rc = capture_after_step(in->c, SQLITE_DONE);
+	code = rc != SQLITE_OK && rc != SQLITE_DONE ? check(in, rc) : feed_decoder_error(&d, in->error);
 	feed_decoder_fini(&d);
 	buf_put_u32le(in->answer, (uint32_t)(clock_mono_us() - in->began_us));
 	return code;
@@ -321,6 +324,8 @@ enum query_code intake_run(struct query_conn *c, const struct step *step, struct
 	authorizer_enter(&c->authorizer, AUTHORIZER_TRUSTED);
 	if (code == QUERY_OK)
 		code = run_op(&in, &whole);
+	if (code == QUERY_OK && c->capture != NULL)
+		code = capture_end_transaction(c, NULL, error);
 	moved_tables_fini(&in.tables);
 	sqlite3_db_config(c->db, SQLITE_DBCONFIG_ENABLE_TRIGGER, 1, (int *)NULL);
 	c->authorizer.phase = AUTHORIZER_STEP;

@@ -1,6 +1,7 @@
 /* steps.c - see steps.h. */
 #include "master/partition/steps.h"
 
+#include <stdio.h>
 #include <stdlib.h>
 
 #include "common/query/capture.h"
@@ -148,6 +149,19 @@ static enum query_code run_checked(struct work *w, enum step_status *status, str
 	return step->request_id != NULL ? keep_receipt(w, error) : QUERY_OK;
 }
 
+/* SQLite also counts the copies of moving rows as children of a copied row, although their owner may have deleted
+ * them. */
+static void explain_foreign_key(struct query_conn *c, struct query_error *error)
+{
+	const struct catalog *catalog = group_last_catalog(c);
+	size_t len = strlen(error->message);
+
+	if (c->foreign_keys_failed && catalog != NULL && catalog->partitions[catalog->self].is_moving &&
+	    group_end(c) != 0)
+		snprintf(error->message + len, sizeof(error->message) - len,
+			 "; while rows move between partitions their old copies count too, so try again afterwards");
+}
+
 /* An error that is the request's fault becomes the reply, and changes the verdict. */
 static enum query_code run_statements(struct work *w, struct query_error *error)
 {
@@ -164,6 +178,8 @@ static enum query_code run_statements(struct work *w, struct query_error *error)
 		return error->code;
 	if (code == QUERY_OK || w->step->query != NULL || (execution_code_of(code) == NULL && code != QUERY_CONFLICT))
 		return code;
+	if (code == QUERY_CONSTRAINT)
+		explain_foreign_key(c, error);
 	w->reply.error = *error;
 	w->verdict =
 	    step_refuse(w->step, &w->facts, error->reason == QUERY_REASON_STALE_CATALOG ? STEP_STATUS_STALE : status);

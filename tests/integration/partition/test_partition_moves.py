@@ -8,7 +8,7 @@ import sqlite3
 import threading
 
 from support import hrana, tokens
-from support.fakes import FakeNode
+from support.fakes import Listener
 from support.feed import events, show_feed
 from support.group import Group
 from support.harness import scenario
@@ -17,8 +17,9 @@ from support.metrics import metrics
 SEED = int(os.environ.get("GRIZZLY_MOVE_SEED", 1))
 
 SCHEMA = """
-CREATE TABLE kinds(name TEXT, uses INTEGER);
-CREATE TABLE users(id INTEGER PRIMARY KEY, n INTEGER, twice AS (2 * n), data BLOB);
+CREATE TABLE kinds(name TEXT UNIQUE, uses INTEGER);
+CREATE TABLE users(id INTEGER PRIMARY KEY, n INTEGER, twice AS (2 * n), data BLOB,
+  kind TEXT REFERENCES kinds(name) ON DELETE SET NULL);
 CREATE TABLE seats(user INTEGER REFERENCES users ON DELETE CASCADE, name TEXT, seat INTEGER,
   PRIMARY KEY (name COLLATE NOCASE DESC, user), UNIQUE (user, seat));
 CREATE TABLE visits(user INTEGER, day TEXT, n INTEGER, PRIMARY KEY (day, user DESC)) WITHOUT ROWID;
@@ -30,6 +31,7 @@ WITH RECURSIVE i(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM i WHERE i < %d) INS
 INSERT INTO seats SELECT id, column1, column2 FROM users, (VALUES ('a', 1), ('B', 2));
 INSERT INTO visits SELECT id, column1, 1 FROM users, (VALUES ('mon'), ('tue'));
 INSERT INTO kinds(rowid, name, uses) SELECT 3 * id, 'kind' || id, 0 FROM users;
+UPDATE users SET kind = 'kind' || id;
 UPDATE users SET data = zeroblob(300000) WHERE id <= 8;
 INSERT INTO notes VALUES ('ordinary');
 """
@@ -37,7 +39,7 @@ PARTITIONING = """
 ALTER TABLE kinds COPY TO ALL PARTITIONS; ALTER TABLE users PARTITION BY (id);
 ALTER TABLE seats PARTITION BY (user); ALTER TABLE visits PARTITION BY (user);
 """
-CONTENTS = ["SELECT rowid, * FROM kinds ORDER BY 1", "SELECT id, n, twice, length(data) FROM users ORDER BY 1",
+CONTENTS = ["SELECT rowid, * FROM kinds ORDER BY 1", "SELECT id, n, twice, kind, length(data) FROM users ORDER BY 1",
             "SELECT * FROM seats ORDER BY 1, 2", "SELECT * FROM visits ORDER BY 1, 2", "SELECT * FROM notes"]
 WRITES = [
     "UPDATE seats SET seat = -seat WHERE user = {0}; UPDATE seats SET seat = 3 + seat WHERE user = {0}",
@@ -46,6 +48,7 @@ WRITES = [
     "DELETE FROM seats WHERE user = {0} AND name = 'a'; INSERT OR IGNORE INTO seats VALUES ({0}, 'c', 1)",
     "UPDATE users SET n = n + 1 WHERE id = {0}; UPDATE users SET n = n - 1 WHERE id = {0} + 1",
     "UPDATE kinds SET uses = uses + 1 WHERE rowid = 3 * {0}",
+    "DELETE FROM kinds WHERE rowid = 3 * {0}",
 ]
 
 
@@ -64,7 +67,7 @@ class Writer:
         self.pick, self.thread = random.Random(SEED), None
         self.g, self.users, self.sent, self.error, self.stops = g, users, [], None, False
         self.db = sqlite3.connect(":memory:", check_same_thread=False)
-        self.db.executescript(SCHEMA + ROWS % users)
+        self.db.executescript("PRAGMA foreign_keys = ON;" + SCHEMA + ROWS % users)
         g.ok(SCHEMA + ROWS % users, request_id="fill")
         self.write("UPDATE users SET n = n + 7 WHERE id = 1")
         g.ok(PARTITIONING)
@@ -110,6 +113,13 @@ class Writer:
             assert self.g.ok(sql, at=at, request_id="write%d" % number).get("repeated"), sql
         for sql in CONTENTS:
             assert self.g.query(sql, at=at).rows == [list(row) for row in self.db.execute(sql)], sql
+
+
+class OlderCluster(Listener):
+    def serve(self, s):
+        body = b'{"status":"error","code":"NOT_FOUND","message":"no such path: /partition"}'
+        while s.recv(65536):
+            s.sendall(b"HTTP/1.1 404 Not Found\r\nContent-Length: %d\r\n\r\n%s" % (len(body), body))
 
 
 def stored(c, sql):
@@ -185,10 +195,9 @@ def statements_are_checked_and_audited(ctx):
     shutil.copy(os.path.join(first.data_dir, "token"), loose.data_dir)
     loose.start()
     second.ok("CREATE TABLE t(a)")
-    body = b'{"status":"error","code":"NOT_FOUND","message":"no such path"}'
-    older = FakeNode(lambda _, s: s.sendall(b"HTTP/1.1 404 Not Found\r\nContent-Length: %d\r\n\r\n%s" % (len(body), body)))
+    older = OlderCluster()
     try:
-        for where, words in [(address(first), "itself"), (address(second), "has tables"), (address(foreign), "token"),
+        for where, words in [(address(first), "itself"), (address(second), "has tables"), (address(foreign), "first token"),
                              (address(loose), "async"), ("127.0.0.1:%d" % older.port, "older"),
                              ("nowhere.invalid:8080", "remote.allow")]:
             answer = g.query("ADD PARTITION " + where)
