@@ -102,14 +102,14 @@ void step_here(struct front_request *req)
 
 /* ---- arrival */
 
-/* A restored copy of a partition has another cluster id. Only a step that checks no version may leave the id open. */
+/* A restored copy of a partition has another cluster id. The id is all zero for a cluster that is being
+ * added, and in a group of one partition, which asks only itself. */
 static bool is_meant_for(const struct step *step, const struct cluster_config *config)
 {
 	static const uint8_t any[CATALOG_CLUSTER_ID_SIZE];
-	bool may_be_any = step->claim.version == 0 && step->kind >= STEP_KIND_RUN;
 
 	return memcmp(step->cluster_id, config->cluster_id, sizeof(any)) == 0 ||
-	       (may_be_any && memcmp(step->cluster_id, any, sizeof(any)) == 0);
+	       memcmp(step->cluster_id, any, sizeof(any)) == 0;
 }
 
 static enum query_code parse(struct front_request *req, struct http_request *http, const struct cluster_config *config,
