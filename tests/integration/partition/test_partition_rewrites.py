@@ -39,7 +39,8 @@ WRITES = [
     ("INSERT INTO copied SELECT id, count(*) OVER () FROM large ORDER BY id LIMIT 4 RETURNING *", None),
     ("UPDATE a SET w = (SELECT max(id) FROM a) + ? WHERE id IN (SELECT n FROM b WHERE n < ?)", [1, 9]),
     ("UPDATE b AS t SET n = n + 100 WHERE v = 'V' COLLATE BINARY AND n IN (SELECT x FROM plain) RETURNING twice", None),
-    ("UPDATE a SET (v, w) = (SELECT k, twice FROM b WHERE n = a.id + 1), oid = 1 IS DISTINCT FROM 2 WHERE id < 30", None),
+    ("UPDATE a SET (v, w) = (SELECT k, twice FROM b WHERE n = a.id + 1 ORDER BY k), "
+     "oid = 1 IS DISTINCT FROM 2 WHERE id < 30", None),
     ("UPDATE a SET (v, w) = (p.x, c.y) FROM plain p LEFT JOIN copied c USING (x) WHERE a.id = p.x + 40", None),
     ("WITH a AS (SELECT 50 AS id) DELETE FROM a WHERE id IN (SELECT id FROM a UNION SELECT x + 50 FROM plain)", None),
     ("DELETE FROM b WHERE n NOT IN (SELECT id FROM large WHERE id % 2) AND k > 'k'", None),
@@ -48,8 +49,8 @@ WRITES = [
     ("CREATE TABLE made AS SELECT a.id, b.*, n + 1, a.v FROM a JOIN b ON n = id WHERE id > ? ORDER BY id", [0]),
     ("CREATE TABLE IF NOT EXISTS made AS SELECT * FROM a", None),
 ]
-CONTENT = ["SELECT * FROM a ORDER BY id", "SELECT * FROM b ORDER BY k, v COLLATE BINARY", "SELECT * FROM copied ORDER BY x",
-           "SELECT rowid, * FROM plain"]
+CONTENT = """SELECT * FROM a ORDER BY id; SELECT * FROM b ORDER BY k, v COLLATE BINARY; SELECT * FROM copied ORDER BY x;
+             SELECT rowid, * FROM plain"""
 
 
 def shown(answer, sql):
@@ -64,9 +65,9 @@ def rewritten_writes_give_what_one_cluster_gives(ctx):
     g.ok(SCHEMA + PARTITIONING)
     one.ok(SCHEMA)
     for i, (sql, params) in enumerate(WRITES):
-        assert shown(g.query(sql, params, at=i % 3 + 1), sql) == shown(one.query(sql, params), sql)
-        assert shown(g.query(statements=[{"sql": s} for s in CONTENT]), "") == shown(
-            one.query(statements=[{"sql": s} for s in CONTENT]), ""), sql
+        ours, theirs = [(shown(c.query(sql, params), sql), shown(c.query(CONTENT), "")) for c in (g[i % 3 + 1], one)]
+        assert ours[0] == theirs[0], sql
+        assert ours[1] == theirs[1], sql
     for at in (1, 2):
         for sql in ("SELECT * FROM made", "SELECT sql FROM sqlite_schema WHERE name = 'made'"):
             assert g.query(sql, at=at).rows == one.query(sql).rows

@@ -45,7 +45,7 @@ REQUESTS = [
     sequence("UPDATE a SET n = 5 WHERE id = 1; BEGIN; DELETE FROM a WHERE id IN (2, 3); COMMIT; nonsense"), SUM,
 
     "BEGIN", SUM, "SAVEPOINT s", "SELECT n FROM a WHERE id = 1", "BEGIN", "UPDATE a SET n = n + 1", SUM,
-    "UPDATE a SET n = n - 50", "INSERT INTO a VALUES (30, 1), (31, 1), (1, 1)", SUM, {"type": "get_autocommit"},
+    "UPDATE a SET n = n - 50", "INSERT INTO a VALUES (1, 1), (30, 1), (31, 1), (32, 1)", SUM, {"type": "get_autocommit"},
     "SAVEPOINT t", "DELETE FROM a WHERE id < 10", "ROLLBACK TO T", SUM, "ROLLBACK TO s", "RELEASE t", SUM,
     "INSERT INTO child VALUES (40, 'orphan')", "COMMIT", "INSERT INTO a VALUES (40, 1)", "SELECT last_insert_rowid()",
     "COMMIT", SUM,
@@ -56,8 +56,9 @@ REQUESTS = [
     "PRAGMA foreign_keys=OFF", "PRAGMA foreign_keys", "INSERT INTO child VALUES (50, 'orphan')", "BEGIN EXCLUSIVE",
     "INSERT INTO child VALUES (51, 'orphan'), (52, 'orphan')", "CREATE TABLE m(x Text)", "ALTER TABLE a ADD c DEFAULT 1",
     describe("SELECT * FROM m"), "INSERT INTO m SELECT sum(c) FROM a", "SELECT count(*) FROM pragma_table_info('a')",
-    "PRAGMA user_version = 3", "COMMIT", "PRAGMA foreign_keys=ON", "INSERT INTO child VALUES (53, 'orphan')",
+    "PRAGMA user_version = 3", "COMMIT", "PRAGMA foreign_keys=ON",
     "SELECT * FROM m", "PRAGMA user_version", "BEGIN", "DROP TABLE m", "SELECT * FROM m", "ROLLBACK", "SELECT * FROM m",
+    "INSERT INTO child VALUES (53, 'orphan')",
 ]
 
 
@@ -72,12 +73,13 @@ def a_stream_answers_as_on_one_cluster(ctx):
     g, one = start(ctx), ctx.cluster(replicas=0).start()
     one.ok(SCHEMA)
     ours, theirs = open_stream(g[2], prefix="/v3"), open_stream(one, prefix="/v3")
-    for request in REQUESTS:
-        request = execute(request) if isinstance(request, str) else request
-        assert stable(ours.pipeline(request)) == stable(theirs.pipeline(request)), request
-    long = "SELECT a.id, b.id, hex(zeroblob(500)) FROM a, a b ORDER BY 1, 2"
+    answers = [(request, *[stable(s.pipeline(execute(request) if isinstance(request, str) else request))
+                           for s in (ours, theirs)]) for request in REQUESTS]
+    differences = ["%s:\n%s\n%s" % answer for answer in answers if answer[1] != answer[2]]
+    assert not differences, "\n".join(differences)
     for s in (ours, theirs):
-        s.run("BEGIN")
+        s.run("INSERT INTO a(id) VALUES (60)", "BEGIN")
+    long = "SELECT a.id, b.id, hex(zeroblob(500)) FROM a, a b ORDER BY 1, 2"
     assert ours.cursor(long, SUM) == theirs.cursor(long, SUM)
     ours.run("COMMIT")
     assert ours.rows("EXPLAIN PARTITIONS " + SUM)[0][:2] == ("split", "1,2")
