@@ -207,7 +207,9 @@ static enum query_code recreate_if_empty(struct query_conn *c, const char *name,
 	if (script != NULL &&
 	    schema_edit(c, "DELETE FROM sqlite_schema WHERE type = 'table' AND name = ?1", name, NULL, error) ==
 		QUERY_OK &&
-	    schema_renew(c, error) == QUERY_OK && (rc = conn_run(c, script)) != SQLITE_OK)
+	    schema_renew(c, error) == QUERY_OK &&
+	    ((rc = statement_cache_forget_old_schema(c->cache)) != SQLITE_OK ||
+	     (rc = conn_run(c, script)) != SQLITE_OK))
 		conn_error(c, rc, error);
 	sqlite3_free(any_row);
 	sqlite3_free(script);

@@ -66,15 +66,24 @@ static int load(struct query_conn *c)
 	return SQLITE_OK;
 }
 
+/* The writer makes all changes itself, so it knows when a plain cluster gets a catalog. */
+static bool is_still_plain(const struct query_conn *c)
+{
+	const struct conn_group *g = c->group;
+
+	return g->is_known && !g->is_own && g->catalog == NULL &&
+	       (c->options.next_lsn != NULL ||
+		(sqlite3_txn_state(c->db, "main") != SQLITE_TXN_NONE && data_version(c) == g->data_version));
+}
+
 enum query_code group_catalog(struct query_conn *c, const struct catalog **out, struct query_error *error)
 {
 	struct conn_group *g = c->group;
 	const enum authorizer_phase phase = c->authorizer.phase;
-	const bool is_armed = c->guard.armed, is_writer = c->options.next_lsn != NULL;
+	const bool is_armed = c->guard.armed;
 	int rc = SQLITE_OK;
 
-	/* The writer makes all changes itself, so it knows when a plain cluster gets a catalog. */
-	if (!is_writer || !g->is_known || g->is_own || g->catalog != NULL) {
+	if (!is_still_plain(c)) {
 		c->authorizer.phase = AUTHORIZER_TRUSTED;
 		c->guard.armed = false; /* or a small budget would never let a large catalog be read */
 		if (!g->is_known || !is_current(c))

@@ -9,10 +9,10 @@
 #include <unistd.h>
 #include <zlib.h>
 
-#include "common/query/dump/dump.h"
 #include "common/query/dump/load.h"
 #include "common/store/checksum.h"
 #include "common/store/integrity.h"
+#include "node/backup/group_dump.h"
 #include "node/env.h"
 
 #define PIECE_BYTES (64u * WAL_PAGE_SIZE) /* handed to the stream at a time */
@@ -190,7 +190,7 @@ static bool send_script(struct body *b, struct query_conn *reader)
 					.sink = {.flush = send_more, .arg = b, .chunk_bytes = PIECE_BYTES}};
 	struct query_error error;
 
-	if (query_dump(reader, &dump, &error) == QUERY_OK)
+	if (group_dump(b->env->frontend, reader, dump, &error) == QUERY_OK)
 		return true;
 	if (b->error->code == QUERY_OK) /* else send_more() has said why */
 		*b->error = error;

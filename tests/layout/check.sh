@@ -69,7 +69,7 @@ node                           common/query/functions common/query/diagnostics c
 node                           common/feed gateway master node/health node/sinks
 node                           federation/partition
 node/backup                    common/api common/store common/archive common/http common/query/dump gateway/dialects
-node/backup                    common/partition gateway gateway/partition node
+node/backup                    common/partition gateway gateway/partition common/query common/rows node
 node/monitoring                common/auth common/api common/client common/http common/query common/query/diagnostics
 node/monitoring                common/wire common/archive common/partition gateway node node/backup
 node/routes                    common/http common/wire console gateway gateway/dialects node/health node node/backup

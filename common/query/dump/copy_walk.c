@@ -17,8 +17,12 @@ static enum query_code walk_rows(struct copy_walk *w, const char *table, const c
 	char *into = sqlite3_mprintf(has_rowid ? "\"%w\"(%s) VALUES(" : "\"%w\" VALUES(", table, columns);
 	enum query_code code = QUERY_OK;
 	sqlite3_stmt *rows = NULL;
-	int rc = into != NULL ? sqlite3_prepare_v2(w->source->db, select, -1, &rows, NULL) : SQLITE_NOMEM;
+	int rc = into != NULL ? SQLITE_DONE : SQLITE_NOMEM;
 
+	if (into != NULL && w->on_table != NULL)
+		code = w->on_table(w, into, select);
+	else if (into != NULL)
+		rc = sqlite3_prepare_v2(w->source->db, select, -1, &rows, NULL);
 	for (bool is_first = true; rows != NULL && code == QUERY_OK && (rc = sqlite3_step(rows)) == SQLITE_ROW;
 	     is_first = false)
 		code = w->on_row(w, into, rows, is_first);

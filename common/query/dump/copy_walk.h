@@ -15,6 +15,8 @@ struct copy_walk {
 	/* Each sets *error when it fails. into: `"table" VALUES(`, perhaps with columns before VALUES. */
 	enum query_code (*on_statement)(struct copy_walk *w, const char *sql);
 	enum query_code (*on_row)(struct copy_walk *w, const char *into, sqlite3_stmt *row, bool is_first);
+	/* If set, it reads a table's rows with that SELECT, instead of the walk and on_row(). */
+	enum query_code (*on_table)(struct copy_walk *w, const char *into, const char *select);
 };
 
 /* The arguments are those of copy_steps_query(). */

@@ -1,0 +1,107 @@
+"""The rules of a group as clients meet them, its dumps, and what its status shows."""
+import os
+import sqlite3
+
+from support.feed import events, newest
+from support.group import Group
+from support.harness import scenario
+from support.hrana import fails, open_stream
+from support.metrics import metrics
+from support.transfer import grizzly, save
+
+SCHEMA = """
+CREATE TABLE "order"(id INTEGER PRIMARY KEY AUTOINCREMENT, "cust id" INT REFERENCES cust, amount CHECK (amount > 0));
+CREATE TABLE cust(id INTEGER PRIMARY KEY, name TEXT, land REFERENCES land, total DEFAULT 0);
+CREATE TABLE land(code TEXT PRIMARY KEY);
+CREATE VIRTUAL TABLE note USING fts5(body);
+ALTER TABLE "order" PARTITION BY ("cust id");
+ALTER TABLE cust PARTITION BY (id);
+ALTER TABLE land COPY TO ALL PARTITIONS;
+CREATE TRIGGER adds AFTER INSERT ON "order" BEGIN
+  UPDATE cust SET total = total + NEW.amount WHERE id = NEW."cust id";
+END"""
+ROWS = """
+INSERT INTO land VALUES ('fi'), ('ca');
+INSERT INTO note VALUES ('brown bear');
+WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n LIMIT 40)
+  INSERT INTO cust(id, name, land) SELECT i, 'it''s ' || i, 'fi' FROM n;
+INSERT INTO "order"("cust id", amount) SELECT id, id + 0.5 FROM cust"""
+CONTENTS = """SELECT * FROM "order" ORDER BY id; SELECT * FROM cust ORDER BY id; SELECT * FROM land ORDER BY 1;
+SELECT rowid, * FROM note('bear'); SELECT * FROM _grizzly_tables"""
+
+
+def refused(answer, words):
+    message = answer.must_fail(403, "FORBIDDEN")["message"]
+    assert "partition" in message and words in message, message
+
+
+def contents(c):
+    return [result["rows"] for result in c.ok(CONTENTS)["results"]]
+
+
+@scenario(replicas=0, quick=False)
+def a_plain_cluster_becomes_a_group_of_one(c):
+    c.ok("START FEED")
+    start = newest(c.client())
+    c.ok("CREATE TABLE t(k PRIMARY KEY, v); INSERT INTO t VALUES (NULL, 0), (1, 1); CREATE TABLE plain(a)")
+    refused(c.query("ALTER TABLE t PARTITION BY (k)"), "NULL")
+    assert "partition" not in c.node_status("node1") and "partition" not in c.command("status").stdout.lower()
+    stream = open_stream(c)
+    stream.run("BEGIN", "DELETE FROM t WHERE k IS NULL", "ALTER TABLE t PARTITION BY (k)",
+               "CREATE UNIQUE INDEX by_v ON t(v)")
+    with fails("SQLITE_AUTH", "must contain its key"):
+        stream.run("COMMIT")
+    stream.run("DROP INDEX by_v", "COMMIT")
+    feed = str(events(c.client(), after=start))
+    assert "by_v" in feed and "PARTITION" not in feed, "a consumer could not execute it"
+
+    refused(c.query("INSERT INTO t VALUES (NULL, 2)"), "NULL")
+    refused(c.query("SELECT * FROM t", as_of=c.ok("INSERT INTO plain VALUES (1)")["lsn"]), "as_of")
+    refused(c.client().request("GET", "/watch?sql=SELECT+*+FROM+t"), "/watch")
+    refused(c.client().request("POST", "/db/load", c.client().request("GET", "/backup").body), "import")
+    c.stop()
+    with open(os.path.join(c.data_dir, "node1", "store.meta"), "rb") as f:
+        assert b"GzM1\2\0" in f.read(), "older programs know only format 1"
+
+
+@scenario(replicas=0, settings={"durability": "async"}, quick=False)
+def async_durability_is_refused(c):
+    refused(c.query("CREATE TABLE t(a); ALTER TABLE t COPY TO ALL PARTITIONS"), "async")
+
+
+@scenario(start=False, timeout_s=120)
+def dumps_keep_the_rows_and_the_partitioning(ctx):
+    g = Group(ctx)
+    g.ok(SCHEMA, at=2)
+    g.ok(ROWS)
+    expected = contents(g[1])
+    refused(g.query("ALTER TABLE cust COPY TO ALL PARTITIONS"), "has rows")
+    refused(g[2].client().request("GET", "/watch?sql=SELECT+*+FROM+note"), "partition 1")
+    schema = grizzly(g[2], "-c", ".schema").stdout.decode()
+    assert 'ALTER TABLE order PARTITION BY ("cust id");' in schema and "land COPY TO ALL PARTITIONS;" in schema
+
+    status = g[2].command("status").stdout
+    assert "this cluster is partition 2" in status and status.count(" 2048 ") == 2, status
+    assert [p["buckets"] for p in g[2].node_status("node1")["partitions"]] == [2048, 2048]
+    assert list(metrics(g[2])["grizzly_partition_number"].values()) == [2]
+
+    path = os.path.join(ctx.directory, "all.db")
+    grizzly(g[2], "dump", "-o", path)
+    with sqlite3.connect(path) as db:
+        assert [list(row) for row in db.execute("SELECT * FROM cust ORDER BY id")] == expected[1]
+    by_shell, by_node = grizzly(g[2], "dump").stdout, g[2].client().request("GET", "/dump").body
+    plain = ctx.cluster(replicas=0).start()
+    grizzly(plain, "import", save(plain, by_node, "node.sql"))
+    assert contents(plain) == expected
+
+    for load in (lambda: grizzly(g[2], "import", save(plain, by_shell, "shell.sql")),
+                 lambda: g[2].client().request("POST", "/db/load", by_node)):
+        g.ok('DROP TABLE "order"; DROP TABLE cust; DROP TABLE land; DROP TABLE note')
+        load()
+        assert contents(g[2]) == expected
+    g.ok('INSERT INTO "order"("cust id", amount) SELECT id, 1 FROM cust')
+    assert g.query('SELECT count(DISTINCT id) FROM "order"').value == 80
+
+    csv = "id,name\n" + "".join("%d,n%d\n" % (i, i) for i in range(100, 6100))
+    grizzly(g[2], "import", save(plain, csv, "cust.csv"), "--table", "cust")
+    assert grizzly(g[1], "export", "cust").stdout.count(b"\n") == 6041
