@@ -5,7 +5,7 @@
 #include <xxhash.h>
 
 #include "common/base/array.h"
-#include "common/query/conn.h"
+#include "common/query/bind.h"
 #include "common/query/typed_rows.h"
 #include "common/rows/grizzly_rows.h"
 
@@ -176,6 +176,44 @@ static bool find_rows(struct selection *s, struct rewrite *r)
 	return !in.bad || rewrite_check(r, SQLITE_INTERNAL);
 }
 
+/* LIKE and GLOB need the limits of pace.h. */
+static bool is_plain(const struct query_statement *select)
+{
+	struct sql_lexer l = {select->sql, select->sql + select->sql_len};
+	struct sql_token t;
+
+	while (sql_token_next(&l, &t))
+		if (t.kind == SQL_TOKEN_WORD && (sql_token_is_word(&t, "FROM") || sql_token_is_word(&t, "IN") ||
+						 sql_token_is_word(&t, "LIKE") || sql_token_is_word(&t, "GLOB")))
+			return false;
+	return true;
+}
+
+/* Runs a SELECT without tables, usually VALUES. group_read() would plan it, and prepare it three times. */
+static enum query_outcome read_plain(struct rewrite *r, const struct query_statement *select, struct buf *out)
+{
+	struct query_conn *c = r->conn;
+	sqlite3_stmt *stmt = NULL;
+	int rc;
+
+	authorizer_enter(&c->authorizer, AUTHORIZER_STEP);
+	guard_arm(&c->guard, 0, r->limits->deadline_ms, r->limits->cancelled);
+	rc = sqlite3_prepare_v2(c->db, select->sql, -1, &stmt, NULL);
+	for (size_t i = 0; rc == SQLITE_OK && i < select->param_count; i++)
+		rc = bind_value(stmt, (int)i + 1, &select->params[i].value);
+	if (rc == SQLITE_OK)
+		rewrite_begin_rows(out, (size_t)sqlite3_column_count(stmt));
+	while (rc == SQLITE_OK && out->len <= ROWS_BYTES_MAX && (rc = sqlite3_step(stmt)) == SQLITE_ROW)
+		rc = typed_rows_put_row(out, stmt, (size_t)sqlite3_column_count(stmt)) ? SQLITE_OK : SQLITE_NOMEM;
+	rewrite_end_rows(out, 0); /* find_rows() counts them */
+	if (out->failed)
+		rc = SQLITE_NOMEM;
+	rewrite_check(r, rc);
+	sqlite3_finalize(stmt); /* repeats the step's error */
+	guard_disarm(&c->guard);
+	return rc == SQLITE_DONE ? QUERY_ANSWERED : rc == SQLITE_OK ? QUERY_OVER_BUDGET : QUERY_FAILED;
+}
+
 static void put_step(void *arg, unsigned partition, struct buf *out)
 {
 	struct rewrite *r = arg;
@@ -197,7 +235,8 @@ bool selection_read(struct selection *s, struct rewrite *r, struct draft *select
 	reader.put_step = put_step;
 	reader.arg = r;
 	if (draft_end(r, select, &statement))
-		outcome = group_read(&reader, &request, &limits, NULL, 0, &s->answer, r->error);
+		outcome = is_plain(&statement) ? read_plain(r, &statement, &s->answer)
+					       : group_read(&reader, &request, &limits, NULL, 0, &s->answer, r->error);
 	draft_fini(select);
 	if (outcome == QUERY_OVER_BUDGET)
 		query_error_set(r->error, QUERY_TOO_LARGE,
