@@ -117,8 +117,6 @@ struct partition_search {
 void partition_search(struct partition_search *s, const struct front_request *req, const struct catalog *catalog,
 		      const char *select, const char *text);
 bool explain_partitions_is_asked(const struct query_request *request);
-/* partition/ship.c: reads req->from_partition. False: the request is meant for another cluster. */
-bool ship_read_header(const struct front_request *req, uint64_t *version);
 
 /* write.c: with `async` no quorum confirms a write, so a long write must not be acknowledged after the lease has
  * ended. */

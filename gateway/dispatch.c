@@ -82,11 +82,11 @@ static const struct catalog *get_catalog(struct front_request *req, uint64_t ver
 }
 
 /* An LSN belongs to one partition, and a client cannot tell to which. So a session's reads are linearizable. */
-static void add_group(struct route_facts *f, struct front_request *req, uint64_t sender_version)
+static void add_group(struct route_facts *f, struct front_request *req)
 {
-	const struct catalog *catalog = get_catalog(req, sender_version);
+	const struct catalog *catalog = get_catalog(req, req->sender_version);
 
-	f->lacks_catalog = (catalog != NULL ? catalog->version : 0) < sender_version;
+	f->lacks_catalog = (catalog != NULL ? catalog->version : 0) < req->sender_version;
 	if (catalog == NULL)
 		return;
 	f->place = ROWS_UNPLANNED;
@@ -167,6 +167,17 @@ static bool awaits_ddl(struct front_request *req)
 	if (!wait_for_locks(req, &no_keys))
 		front_request_dispatch(req);
 	return true;
+}
+
+/* A partition whose catalog still has this removed cluster tries again. */
+static void refuse_faulty(struct front_request *req, const struct query_error *error)
+{
+	const struct catalog *catalog = group_last_catalog(req->worker->conn);
+
+	if (req->sender_version != 0 && catalog != NULL && !partition_set_has(catalog->members, catalog->self))
+		front_request_fail(req, QUERY_NO_MASTER, error->message);
+	else if (!awaits_ddl(req))
+		front_request_fail_with(req, error);
 }
 
 static void refuse_role(struct front_request *req)
@@ -262,8 +273,7 @@ static void hand_over(struct front_request *req, enum route route, const struct 
 		front_request_fail(req, QUERY_NO_QUORUM, ROLES_AWAITS_HOSTS "; the request was not executed");
 		break;
 	case ROUTE_REFUSE_FAULTY:
-		if (!awaits_ddl(req))
-			front_request_fail_with(req, &p->error);
+		refuse_faulty(req, &p->error);
 		break;
 	case ROUTE_PREPARE: /* was done */
 	case ROUTE_PARK:
@@ -300,18 +310,12 @@ static void dispatch(struct front_request *req, struct prepared *p)
 	const struct role_functions *role = &frontend_get_options(req->worker->frontend)->role;
 	struct roles_view view;
 	struct route_facts facts;
-	uint64_t sender_version = 0;
 	enum route route;
 
-	if (req->from_partition != NULL && !ship_read_header(req, &sender_version)) {
-		front_request_fail(req, QUERY_NO_MASTER,
-				   "another cluster answers at its address; the request was not executed");
-		return;
-	}
 	role->get_view(role->roles, &view);
 	get_facts(&facts, req, &view);
 	if (is_about_rows(req))
-		add_group(&facts, req, sender_version);
+		add_group(&facts, req);
 	if (req->query != NULL && req->query->as_of[0] != '\0')
 		add_as_of(&facts, req, view.term);
 	add_lease(&facts, req, view.lease_until_us);

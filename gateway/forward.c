@@ -23,6 +23,7 @@
 
 #include "common/base/buf.h"
 #include "common/base/clock.h"
+#include "common/base/hex.h"
 #include "common/base/log.h"
 #include "common/query/typed_rows.h"
 #include "gateway/destinations.h"
@@ -300,18 +301,19 @@ static bool cancels_on_close(const struct front_request *req)
 	return http_request_header(req->http, CANCEL_HEADER) != NULL;
 }
 
-enum db_err forward_send(struct forward *f, const char *token, const char *partition_header, struct errmsg *em)
+enum db_err forward_send(struct forward *f, const char *token, struct errmsg *em)
 {
 	const bool to_master = f->on_end == NULL;
 	struct front_request *req = f->req;
 	uint64_t now_ms = clock_mono_ms(), left_ms = req->deadline_ms > now_ms ? req->deadline_ms - now_ms : 0;
 	bool typed = req->query != NULL && req->query->typed;
 	char timeout[64], hops[64], role_max[64], trace[128], wait[LOCK_WAIT_HEADER_SIZE], path[SCRIPT_PATH_SIZE];
-	char partition[96];
+	char version[64] = PARTITION_HEADER ":", cluster[64] = CLUSTER_HEADER ":";
 	const char *const headers[] = {is_script_body(req->http) ? "Content-Type: " SCRIPT_TYPE
 								 : "Content-Type: application/json",
 				       to_master ? FORWARDED_HEADER ": 1" : FORWARDED_HEADER ":",
-				       partition,
+				       version,
+				       cluster,
 				       timeout,
 				       hops,
 				       role_max,
@@ -338,8 +340,12 @@ enum db_err forward_send(struct forward *f, const char *token, const char *parti
 	snprintf(timeout, sizeof(timeout), FORWARDED_TIMEOUT_HEADER ": %" PRIu64, left_ms > 0 ? left_ms : 1);
 	snprintf(trace, sizeof(trace), REQUEST_ID_HEADER ": %s", http_request_id(req->http));
 	snprintf(hops, sizeof(hops), HOPS_HEADER ": %u", front_request_hops(req) + !to_master);
-	snprintf(partition, sizeof(partition), PARTITION_HEADER ":%s",
-		 partition_header != NULL ? partition_header : "");
+	if (!to_master || req->sender_version != 0)
+		snprintf(version, sizeof(version), PARTITION_HEADER ": %" PRIu64,
+			 to_master ? req->sender_version : req->plan->catalog->version);
+	if (!to_master)
+		hex_format(stpcpy(cluster, CLUSTER_HEADER ": "),
+			   req->plan->catalog->partitions[f->to.partition].cluster_id, CATALOG_CLUSTER_ID_SIZE);
 	snprintf(role_max, sizeof(role_max), ROLE_MAX_HEADER ": %s",
 		 auth_role_name(req->query != NULL ? req->query->role : http_request_role(req->http)));
 	front_request_is_passed_on(req);
@@ -372,7 +378,7 @@ void forward_start(struct front_request *req, const char *master_http)
 	}
 	f->req = req;
 	snprintf(f->to.address, sizeof(f->to.address), "%s", master_http);
-	err = forward_send(f, http_request_bearer(req->http), req->from_partition, &em);
+	err = forward_send(f, http_request_bearer(req->http), &em);
 	if (err != DB_OK) {
 		free(f);
 		end_unasked(req, err, &em);
@@ -411,7 +417,9 @@ void forward_look_after(struct front_worker *w)
 		next = LIST_NEXT(f, listed);
 		if (client_has_gone(f))
 			front_fetch_cancel(f->fetch);
-		else if (f->on_end == NULL && strcmp(f->to.address, view.master_http) != 0)
+		else if (f->on_end != NULL)
+			front_fetch_check_alive(f->fetch, &f->to);
+		else if (strcmp(f->to.address, view.master_http) != 0)
 			leave_former_master(f, view.former_master_lost);
 	}
 }

@@ -21,8 +21,8 @@ struct forward {
 	void (*on_end)(struct forward *f, enum db_err err, const struct errmsg *em);
 };
 
-/* Takes f, which is from calloc(), on DB_OK. partition_header is the value of PARTITION_HEADER, or NULL. */
-enum db_err forward_send(struct forward *f, const char *token, const char *partition_header, struct errmsg *em);
+/* Takes f, which is from calloc(), on DB_OK. */
+enum db_err forward_send(struct forward *f, const char *token, struct errmsg *em);
 
 /* Passes on f->body as the end of the response, and takes the request. */
 void forward_relay(struct forward *f, enum db_err err, const struct errmsg *em);

@@ -7,6 +7,7 @@
 
 #include <stdlib.h>
 
+#include "common/base/clock.h"
 #include "common/base/container.h"
 #include "gateway/front_request.h"
 
@@ -24,6 +25,9 @@ struct front_fetch {
 	bool has_head;
 	bool paused;      /* on_body did not take piece */
 	struct buf piece; /* to be offered again; empty: none */
+	struct front_fetch *probe;
+	uint64_t alive_ms; /* when the address last showed that it lives; 0: never checked */
+	bool is_silent;
 };
 
 static void release(struct front_fetch *f)
@@ -39,7 +43,9 @@ static void end(struct front_fetch *f, enum db_err err, const struct errmsg *em)
 	LIST_REMOVE(f, listed);
 	remote_fetch_free(f->fetch); /* posts no more */
 	f->fetch = NULL;
-	f->handler.on_end(f->handler.arg, err, em);
+	if (f->probe != NULL)
+		front_fetch_cancel(f->probe);
+	f->handler.on_end(f->handler.arg, err, f->is_silent ? &(struct errmsg){err, "it does not answer"} : em);
 	release(f);
 }
 
@@ -178,6 +184,46 @@ void front_fetch_cancel(struct front_fetch *f)
 void front_fetch_withdraw(struct front_fetch *f)
 {
 	remote_fetch_withdraw(f->fetch);
+}
+
+static bool skip_body(void *arg, const void *bytes, size_t len)
+{
+	(void)arg, (void)bytes, (void)len;
+	return true;
+}
+
+static void on_probe_end(void *arg, enum db_err err, const struct errmsg *em)
+{
+	struct front_fetch *f = arg;
+
+	(void)em;
+	f->probe = NULL;
+	f->alive_ms = clock_mono_ms();
+	if (f->fetch == NULL || f->has_head || (err != DB_TIMEOUT && err != DB_UNAVAILABLE))
+		return;
+	f->is_silent = true;
+	front_fetch_withdraw(f);
+}
+
+/* With one address, a mistake fails the request. */
+void front_fetch_check_alive(struct front_fetch *f, const struct partition_tries *to)
+{
+	const uint64_t now_ms = clock_mono_ms(), silent_ms = strchr(to->addresses, ',') != NULL ? 400 : 2000;
+	const struct remote_request request = {.address = to->address,
+					       .path = "/health",
+					       .deadline_ms = now_ms + silent_ms,
+					       .at_once = true,
+					       .level = REMOTE_LEVEL_MAX};
+	const struct http_call_handler handler = {.on_body = skip_body, .on_end = on_probe_end, .arg = f};
+
+	if (f->alive_ms == 0 || (f->probe == NULL && !f->has_head && now_ms >= f->alive_ms + silent_ms &&
+				 front_fetch_start(&f->probe, f->worker, &request, &handler, NULL) != DB_OK))
+		f->alive_ms = now_ms;
+}
+
+bool front_fetch_was_silent(const struct front_fetch *f)
+{
+	return f->is_silent;
 }
 
 void front_fetch_stop(struct front_worker *w)

@@ -9,7 +9,7 @@
 #define GRIZZLY_GATEWAY_FRONT_FETCH_H
 
 #include "common/client/http_client.h"
-#include "common/client/remote_pool.h"
+#include "common/client/remote_access.h"
 
 struct front_worker;
 struct front_fetch;
@@ -24,6 +24,10 @@ void front_fetch_resume(struct front_fetch *f);
 /* on_end is called with DB_CLOSED before this returns; also from on_head and on_body. */
 void front_fetch_cancel(struct front_fetch *f);
 void front_fetch_withdraw(struct front_fetch *f); /* as remote_fetch_withdraw(): on_end comes later */
+/* A host that has died closes no connection. So call this now and then for a request to a partition: if the response is
+ * late, it asks the address for /health, and withdraws the fetch if that fails too. */
+void front_fetch_check_alive(struct front_fetch *f, const struct partition_tries *to);
+bool front_fetch_was_silent(const struct front_fetch *f); /* it was withdrawn so; also in on_end */
 /* Cancels all of the worker's. */
 void front_fetch_stop(struct front_worker *w);
 

@@ -127,7 +127,7 @@ struct front_request {
 	struct query_load *load;             /* of REQUEST_LOAD, whose query has only role and name */
 	struct step *step;                   /* of REQUEST_STEP, whose query is the step's own, or has no statements */
 	struct request_plan *plan;           /* in a group, of the last dispatch; query->claim points into it */
-	const char *from_partition;          /* the value of PARTITION_HEADER; NULL: it has none */
+	uint64_t sender_version;             /* of PARTITION_HEADER; 0: no other partition has sent it */
 	uint64_t started_us;
 	uint64_t parsed_us; /* since when it is understood */
 	uint64_t deadline_ms;

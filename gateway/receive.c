@@ -45,7 +45,7 @@ static unsigned hops_of(const struct http_request *http)
 
 unsigned front_request_hops(const struct front_request *req)
 {
-	return req->federated != NULL || req->from_partition != NULL ? hops_of(req->http) : 0;
+	return req->federated != NULL || req->sender_version != 0 ? hops_of(req->http) : 0;
 }
 
 static enum request_kind kind_of_plan(enum federated_plan plan)

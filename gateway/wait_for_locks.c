@@ -52,7 +52,7 @@ static int search(struct front_request *req, struct search *s)
 
 bool front_request_is_passed_on(struct front_request *req)
 {
-	if (!req->is_forwarded && req->step == NULL && req->from_partition == NULL)
+	if (!req->is_forwarded && req->step == NULL && req->sender_version == 0)
 		return false;
 	lock_wait_read_header(&req->lock_wait, http_request_header(req->http, LOCK_WAIT_HEADER), clock_mono_ms());
 	return true;

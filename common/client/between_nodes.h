@@ -22,8 +22,7 @@
 /* A write that is still executing when its connection closes is undone. Without it only reads end then. */
 #define CANCEL_HEADER "Grizzly-Cancel-On-Close"
 
-/* A partition has sent the request whole to this one. The value is this cluster's id in hexadecimal, a slash, and the
- * version of the sender's catalog. */
+/* Another partition has sent the request whole to this one. The value is the version of the sender's catalog. */
 #define PARTITION_HEADER "Grizzly-Partition"
 
 /* The request's name in logs (common/http/trace.c), so that the other node uses it, too. */

@@ -115,6 +115,8 @@ static bool has_ddl(const struct query_statement *s)
 static enum query_code plan_by_names(struct planner *p, const struct query_request *r, struct request_plan *plan,
 				     struct query_error *error)
 {
+	if (catalog_check_member(plan->catalog, error) != QUERY_OK)
+		return error->code;
 	for (const struct query_statement *s = r->statements; s < r->statements + r->statement_count; s++) {
 		struct table_kinds uses;
 

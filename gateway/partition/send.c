@@ -1,8 +1,8 @@
 /*
  * send.c - see send.h.
  *
- * A call is in the writer, or has a fetch, or waits for its timer. A host that has died closes no connection. So the timer
- * also asks a silent address for /health, and gives up the fetch if that fails.
+ * A call is in the writer, or has a fetch, or waits for its timer. During a fetch, the timer checks that the
+ * address is alive.
  */
 #include "gateway/partition/send.h"
 
@@ -18,6 +18,7 @@
 #include "gateway/front_fetch.h"
 
 #define PAUSE_MS 5
+#define CHECK_MS 100
 #define GRACE_MS 250 /* a partition is awaited so much longer than the deadline, because its own error says more */
 #define DAY_MS   86400000
 
@@ -41,8 +42,8 @@ struct step_call {
 
 	/* Over HTTP. */
 	struct partition_tries tries;
-	struct front_fetch *fetch, *probe;
-	bool is_silent; /* the probe has failed */
+	struct front_fetch *fetch;
+	bool is_silent; /* the last fetch was withdrawn, because its address did not answer */
 	int status;
 	struct buf body;
 };
@@ -203,12 +204,6 @@ static bool has_several_addresses(const struct step_call *call)
 	return strchr(call->tries.addresses, ',') != NULL;
 }
 
-/* The time before /health is asked, and for its response. With one address, a mistake fails the step. */
-static unsigned silent_ms(const struct step_call *call)
-{
-	return has_several_addresses(call) ? 400 : 2000;
-}
-
 static void on_head(void *arg, int status, const char *content_type)
 {
 	struct step_call *call = arg;
@@ -259,15 +254,13 @@ static void on_end(void *arg, enum db_err err, const struct errmsg *em)
 {
 	struct step_call *call = arg;
 
+	call->is_silent = front_fetch_was_silent(call->fetch);
 	call->fetch = NULL;
 	if (call->timer != NULL)
 		evtimer_del(call->timer);
-	if (call->probe != NULL)
-		front_fetch_cancel(call->probe);
 	if (err != DB_OK) {
 		call->may_have_run |= err != DB_UNAVAILABLE && err != DB_INVALID;
-		query_error_set(&call->error, QUERY_REMOTE_ERROR, "%s",
-				call->is_silent ? "it does not answer" : em->text);
+		query_error_set(&call->error, QUERY_REMOTE_ERROR, "%s", em->text);
 		try_elsewhere(call);
 	} else if (call->status != 200) {
 		on_refusal(call);
@@ -275,40 +268,6 @@ static void on_end(void *arg, enum db_err err, const struct errmsg *em)
 		remote_access_partition_answered(options_of(call)->access, &call->tries);
 		deliver_bytes(call, &call->body);
 	}
-}
-
-static bool skip_body(void *arg, const void *bytes, size_t len)
-{
-	(void)arg;
-	(void)bytes;
-	(void)len;
-	return true;
-}
-
-static void on_probe_end(void *arg, enum db_err err, const struct errmsg *em)
-{
-	struct step_call *call = arg;
-
-	(void)em;
-	call->probe = NULL;
-	call->is_silent = call->fetch != NULL && (err == DB_TIMEOUT || err == DB_UNAVAILABLE);
-	if (call->is_silent)
-		front_fetch_withdraw(call->fetch);
-	else if (call->fetch != NULL)
-		start_timer(call, silent_ms(call));
-}
-
-static void probe(struct step_call *call)
-{
-	const struct remote_request request = {.address = call->tries.address,
-					       .path = "/health",
-					       .deadline_ms = clock_mono_ms() + silent_ms(call),
-					       .at_once = true,
-					       .level = REMOTE_LEVEL_MAX};
-	const struct http_call_handler handler = {.on_body = skip_body, .on_end = on_probe_end, .arg = call};
-
-	if (front_fetch_start(&call->probe, call->sending.worker, &request, &handler, NULL) != DB_OK)
-		start_timer(call, silent_ms(call));
 }
 
 static void post(struct step_call *call, uint64_t now_ms)
@@ -341,7 +300,7 @@ static void post(struct step_call *call, uint64_t now_ms)
 		query_error_set(&call->error, QUERY_REMOTE_ERROR, "%s", em.text);
 		try_later(call, false);
 	} else {
-		start_timer(call, silent_ms(call));
+		start_timer(call, CHECK_MS);
 	}
 }
 
@@ -370,12 +329,14 @@ static void on_timer(evutil_socket_t fd, short what, void *arg)
 
 	(void)fd;
 	(void)what;
-	if (call->fetch != NULL)
-		probe(call);
-	else if (call->has_failed)
+	if (call->fetch != NULL) {
+		front_fetch_check_alive(call->fetch, &call->tries);
+		start_timer(call, CHECK_MS);
+	} else if (call->has_failed) {
 		deliver_error(call);
-	else
+	} else {
 		try_step(call);
+	}
 }
 
 enum query_code step_send(const struct step_sending *sending, struct query_error *error)

@@ -6,15 +6,19 @@
  * certainly not executed, or may be repeated, is dispatched again while the partition fails over.
  */
 #include <inttypes.h>
-#include <stdio.h>
 #include <stdlib.h>
 
 #include "common/base/clock.h"
-#include "common/base/hex.h"
 #include "gateway/destinations.h"
 #include "gateway/forward.h"
+#include "gateway/front_fetch.h"
 
 #define RETRY_MS 20 /* a try needs at least so much time, including its pause */
+
+static struct remote_access *access_of(const struct front_request *req)
+{
+	return frontend_get_options(req->worker->frontend)->access;
+}
 
 static bool ends_with(const struct buf *b, size_t len, const char *text)
 {
@@ -60,9 +64,9 @@ static void try_again(struct forward *f, const char *why, bool may_have_run)
 {
 	struct front_request *req = f->req;
 	uint64_t now_ms = clock_mono_ms();
-	bool goes_on =
-	    remote_access_partition_failed(frontend_get_options(req->worker->frontend)->access, &f->to, now_ms);
+	bool goes_on = remote_access_partition_failed(access_of(req), &f->to, now_ms);
 
+	goes_on = goes_on && !(front_fetch_was_silent(f->fetch) && strchr(f->to.addresses, ',') == NULL);
 	req->ship_failures = f->to.failures;
 	req->in_doubt = req->in_doubt || (may_have_run && !forward_is_read(req));
 	if (goes_on && now_ms + RETRY_MS < req->deadline_ms && (!req->in_doubt || req->query->request_id != NULL))
@@ -87,7 +91,7 @@ static void on_refusal(struct forward *f)
 		try_again(f, error.message, error.outcome_unknown);
 		return;
 	}
-	remote_access_partition_answered(frontend_get_options(req->worker->frontend)->access, &f->to);
+	remote_access_partition_answered(access_of(req), &f->to);
 	if (forward_resends_locked(f, &error))
 		return;
 	if (error.code == QUERY_NO_QUORUM || error.code == QUERY_INTERNAL ||
@@ -100,7 +104,7 @@ static void on_refusal(struct forward *f)
 static void on_end(struct forward *f, enum db_err err, const struct errmsg *em)
 {
 	if (err == DB_OK && f->status == 200) {
-		remote_access_partition_answered(frontend_get_options(f->req->worker->frontend)->access, &f->to);
+		remote_access_partition_answered(access_of(f->req), &f->to);
 		put_remote(f);
 	}
 	if (f->stream != NULL || (err == DB_OK && f->status == 200))
@@ -115,42 +119,25 @@ static void on_end(struct forward *f, enum db_err err, const struct errmsg *em)
 
 void ship_to_partition(struct front_request *req)
 {
-	const struct catalog *catalog = req->plan->catalog;
-	const struct catalog_partition *partition = &catalog->partitions[req->plan->partition];
+	const unsigned number = req->plan->partition;
 	struct errmsg em = {DB_NOMEM, "out of memory"};
 	struct forward *f = calloc(1, sizeof(*f));
 	char token[REMOTE_TOKEN_MAX];
 	enum db_err err = DB_NOMEM;
-	struct buf header = {0};
 
-	hex_put(&header, partition->cluster_id, sizeof(partition->cluster_id));
-	buf_put_u8(&header, '/');
-	json_put_int(&header, (int64_t)catalog->version);
-	buf_put_u8(&header, '\0');
-	if (f != NULL && !header.failed) {
+	if (f != NULL) {
 		f->req = req;
-		f->to = (struct partition_tries){req->plan->partition, partition->addresses, req->ship_failures, ""};
+		f->to = (struct partition_tries){number, req->plan->catalog->partitions[number].addresses,
+						 req->ship_failures, ""};
 		f->on_end = on_end;
 		req->ship_tries++;
-		err = remote_access_partition(frontend_get_options(req->worker->frontend)->access, &f->to, token, &em);
+		err = remote_access_partition(access_of(req), &f->to, token, &em);
 	}
 	if (err == DB_OK)
-		err = forward_send(f, token, (const char *)header.data, &em);
+		err = forward_send(f, token, &em);
 	explicit_bzero(token, sizeof(token));
-	buf_fini(&header);
 	if (err == DB_OK)
 		return;
 	free(f);
 	fail(req, em.text, false);
-}
-
-bool ship_read_header(const struct front_request *req, uint64_t *version)
-{
-	const struct cluster_config *config = frontend_get_options(req->worker->frontend)->config;
-	char digits[2 * CATALOG_CLUSTER_ID_SIZE + 1];
-	uint8_t id[CATALOG_CLUSTER_ID_SIZE];
-	size_t len = (size_t)snprintf(digits, sizeof(digits), "%.32s", req->from_partition);
-
-	*version = req->from_partition[len] == '/' ? strtoull(req->from_partition + len + 1, NULL, 10) : 0;
-	return hex_parse(id, sizeof(id), digits) && memcmp(id, config->cluster_id, sizeof(id)) == 0;
 }

@@ -1,5 +1,5 @@
 /*
- * fuzz_federation.c - host:port@table in any text, and the splitting of a SELECT over partitions.
+ * fuzz_federation.c - host:port@table in any text, and the probing and splitting of statements over partitions.
  *
  * What the scan yields lies within the text and in order, and the text rewritten for the node that has the tables holds
  * no reference any more. A SELECT that is split has a final SELECT that SQLite accepts, with as many columns.
@@ -7,6 +7,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "federation/partition/footprint.h"
 #include "federation/partition/split.h"
 #include "federation/partition/write_form.h"
 #include "federation/plan/federated_text.h"
@@ -63,6 +64,25 @@ static void check_final(sqlite3 *db, const struct split *split, int columns)
 	buf_fini(&create);
 }
 
+/* Each pin names a slot, and each slot lies within the text. */
+static void check_footprint(sqlite3 *db, const struct catalog *catalog, const char *sql, size_t size)
+{
+	struct footprint f = {.catalog = catalog};
+	struct query_error error;
+
+	FUZZ_CHECK(probe_create(&f.probe, db, catalog) == SQLITE_OK);
+	if (footprint_read(&f, db, size % 2 ? PROBE_TEXT_KEYS : PROBE_TEXT_TRIGGER, sql, size, NULL, &error) ==
+	    QUERY_OK) {
+		for (size_t i = 0; i < f.scans->pin_count; i++)
+			FUZZ_CHECK(f.scans->pins[i].slot < f.text.slot_count);
+		for (size_t i = 0; i < f.text.slot_count; i++)
+			FUZZ_CHECK(f.text.slots[i].text.p >= sql && f.text.slots[i].text.end <= sql + size);
+		footprint_follows_root(&f, sql, size);
+	}
+	probe_free(f.probe);
+	footprint_fini(&f);
+}
+
 static void check_split(const char *sql, size_t size)
 {
 	static const char schema[] =
@@ -77,12 +97,13 @@ static void check_split(const char *sql, size_t size)
 	sqlite3 *db;
 
 	free(form.tokens);
-	if (!is_select)
+	if (!is_select && !write_form_read(&(struct write_form){0}, sql, size))
 		return;
 	FUZZ_CHECK(sqlite3_open(":memory:", &db) == SQLITE_OK &&
 		   sqlite3_exec(db, schema, NULL, NULL, NULL) == SQLITE_OK);
 	FUZZ_CHECK(catalog_read(db, &catalog) == SQLITE_OK);
-	if (sqlite3_prepare_v2(db, sql, -1, &stmt, NULL) == SQLITE_OK &&
+	check_footprint(db, catalog, sql, size);
+	if (sqlite3_prepare_v2(db, sql, -1, &stmt, NULL) == SQLITE_OK && is_select &&
 	    split_select(&split, sql, size, stmt, catalog, "x"))
 		check_final(db, &split, sqlite3_column_count(stmt));
 	split_fini(&split);

@@ -222,6 +222,31 @@ static void test_what_a_token_does_not_allow(void)
 	check(cases);
 }
 
+static void test_in_a_group(void)
+{
+#define OTHER   .place = ROWS_IN_OTHER_PARTITION
+#define SEVERAL .place = ROWS_IN_SEVERAL
+	static const struct route_case cases[] = {
+	    {"a replica plans every request", ROUTE_PREPARE, {REPLICA, .place = ROWS_UNPLANNED}},
+	    {"unless it is being rebuilt", ROUTE_MASTER, {REPLICA, .place = ROWS_UNPLANNED, .lag_ms = UINT64_MAX}},
+	    {"its own keys", ROUTE_MASTER, {REPLICA, .kind = REQUEST_READ, .place = ROWS_IN_THIS_PARTITION}},
+	    {"other keys need no master here", ROUTE_OTHER_PARTITION, {.kind = REQUEST_WRITE, OTHER}},
+	    {"nor a lease", ROUTE_OTHER_PARTITION, {MASTER, .kind = REQUEST_READ, OTHER, .lacks_lease = true}},
+	    {"a read of several", ROUTE_READ_AT_CUT, {REPLICA, .kind = REQUEST_READ, SEVERAL}},
+	    {"a write to several", ROUTE_GROUP_WRITE, {MASTER, .kind = REQUEST_WRITE, SEVERAL}},
+	    {"the same on a replica", ROUTE_MASTER, {REPLICA, .kind = REQUEST_WRITE, SEVERAL}},
+	    {"any partition may have a receipt",
+	     ROUTE_GROUP_WRITE,
+	     {MASTER, .kind = REQUEST_FAULTY, SEVERAL, .error = QUERY_SQL_ERROR, .has_request_id = true}},
+	    {"a master waits for the sender's catalog",
+	     ROUTE_PARK,
+	     {MASTER, .place = ROWS_UNPLANNED, .lacks_catalog = true}},
+	    {"a replica asks its master", ROUTE_MASTER, {REPLICA, .place = ROWS_UNPLANNED, .lacks_catalog = true}},
+	    {NULL}};
+
+	check(cases);
+}
+
 int main(void)
 {
 	static const struct unit_test tests[] = {
@@ -232,6 +257,7 @@ int main(void)
 	    {"stale reads by their lag", test_stale_reads_by_their_lag},
 	    {"statements that cannot be prepared", test_statements_that_cannot_be_prepared},
 	    {"tables of one other cluster", test_tables_of_one_other_cluster},
+	    {"in a group of partitions", test_in_a_group},
 	    {"what a token does not allow", test_what_a_token_does_not_allow},
 	    {NULL, NULL},
 	};
