@@ -24,7 +24,7 @@
 #define ROWS_FIRST  256
 #define ROWS_MAX    8192
 #define SLICE_BYTES ((size_t)512 << 10)
-#define SCAN_US     15000
+#define SCAN_US     30000
 #define STORE_MS    500 /* between two writes of the progress */
 #define LOG_MS      10000
 

@@ -7,15 +7,18 @@
 #include "master/partition/intake.h"
 
 #include <stdarg.h>
+#include <sys/param.h>
 
 #include "common/base/clock.h"
+#include "common/base/thread.h"
 #include "common/partition/locks.h"
 #include "common/partition/moved_rows.h"
 #include "common/query/capture.h"
 #include "common/query/dump/load.h"
 #include "common/query/group.h"
 
-#define SWEEP_US 5000 /* for which one step may keep the writer */
+#define SWEEP_US    5000 /* the cost of one step */
+#define WAIT_WEIGHT 4    /* time that the writer spends waiting, for the disk or a core, costs so many times less */
 
 #define NEW_REVISION "UPDATE _grizzly_group SET revision = revision + 1;"
 
@@ -26,7 +29,7 @@ struct intake {
 	struct rd payload;
 	struct buf *answer;
 	struct query_error *error;
-	uint64_t began_us;
+	uint64_t began_us, began_cpu_us;
 	uint32_t scanned, deleted;
 	struct moved_tables tables;
 };
@@ -126,6 +129,14 @@ static enum query_code join(struct intake *in)
 
 /* ---- rows */
 
+/* Elapsed time alone would make the steps tiny on a busy machine. */
+static uint32_t cost_us(const struct intake *in)
+{
+	uint64_t cpu_us = thread_cpu_us() - in->began_cpu_us, elapsed_us = clock_mono_us() - in->began_us;
+
+	return (uint32_t)MAX(cpu_us, elapsed_us / WAIT_WEIGHT);
+}
+
 static enum query_code adopt_receipts(struct intake *in)
 {
 	size_t len, id_len, fingerprint_len;
@@ -180,7 +191,7 @@ static enum query_code apply_rows(struct intake *in)
 		rc = capture_after_step(in->c, SQLITE_DONE);
 	code = rc != SQLITE_OK && rc != SQLITE_DONE ? check(in, rc) : feed_decoder_error(&d, in->error);
 	feed_decoder_fini(&d);
-	buf_put_u32le(in->answer, (uint32_t)(clock_mono_us() - in->began_us));
+	buf_put_u32le(in->answer, cost_us(in));
 	return code;
 }
 
@@ -194,7 +205,7 @@ static int sweep_row(void *arg, struct moved_table *table, const struct query_va
 		in->deleted++;
 		rc = moved_row_delete(&in->tables, table, row);
 	}
-	return rc == SQLITE_OK && clock_mono_us() - in->began_us > SWEEP_US ? SQLITE_ROW : rc;
+	return rc == SQLITE_OK && clock_mono_us() - in->began_us > SWEEP_US && cost_us(in) > SWEEP_US ? SQLITE_ROW : rc;
 }
 
 static enum query_code sweep(struct intake *in)
@@ -310,7 +321,12 @@ enum query_code intake_run(struct query_conn *c, const struct step *step, struct
 {
 	/* The rows have passed their checks, and had their effects, where they were written. */
 	static const bool switched[SWITCH_COUNT] = {[SWITCH_FOREIGN_KEYS] = true, [SWITCH_IGNORE_CHECKS] = true};
-	struct intake in = {.c = c, .step = step, .answer = answer, .error = error, .began_us = clock_mono_us()};
+	struct intake in = {.c = c,
+			    .step = step,
+			    .answer = answer,
+			    .error = error,
+			    .began_us = clock_mono_us(),
+			    .began_cpu_us = thread_cpu_us()};
 	const struct catalog *catalog;
 	struct buf whole = {0};
 	enum query_code code;

@@ -224,7 +224,8 @@ def statements_are_checked_and_audited(ctx):
     for c in (second, third):
         c.stop()
     assert [p["state"] for p in g.show()] == ["up", "away", "away"]
-    g.clusters[2] = second = ctx.cluster(replicas=0, data_dir=second.data_dir).start()
+    g.clusters[2] = second = ctx.cluster(replicas=0, data_dir=second.data_dir,
+                                         settings={"cluster": second.config["cluster"]}).start()
     refused(g.query("ALTER PARTITION 2 ADDRESS " + address(first)), "REMOTE_ERROR", "partition 2")
     refused(g.query("ALTER PARTITION 2 ADDRESS " + address(second)), "REMOTE_ERROR", "partition 3")
     g.ok("REMOVE PARTITION 3")
