@@ -12,7 +12,7 @@
 #include "gateway/destinations.h"
 #include "gateway/partition/round.h"
 
-#define AWAY_MS 800 /* a partition that is silent for longer is shown as away */
+#define AWAY_MS 1200 /* a partition that is silent for longer is away; this suffices to pass over one lost host */
 
 /* A request that waits for the other partitions. */
 struct survey {
