@@ -238,7 +238,7 @@ static enum execution_end run_write(const struct executor *on, struct execution 
 	if (!conn_in_transaction(c))
 		return end;
 	keeps = end == EXECUTION_DONE || (end == EXECUTION_FAILED && x->is_conflict);
-	if (keeps && c->scope.depth == 0 && !on->defers_foreign_keys &&
+	if (keeps && c->scope.depth == 0 && !on->is_request &&
 	    (scope_check_deferred(c, x->error) != QUERY_OK ||
 	     (c->group->claim == NULL && group_check_schema(c, x->error) != QUERY_OK))) {
 		end = failed(x);
@@ -265,16 +265,18 @@ static enum execution_end run_unclaimed(const struct executor *on, struct execut
 	return end;
 }
 
-static enum execution_end run_control(struct query_conn *c, struct execution *x, const struct query_request *request,
-				      struct statement *s)
+static enum execution_end run_control(const struct executor *on, struct execution *x,
+				      const struct query_request *request, struct statement *s)
 {
+	struct query_conn *c = on->conn;
+	bool is_outside = c->scope.depth == 0 && !on->is_request;
 	enum query_code code;
 
-	if (c->scope.depth == 0 && s->control == CONTROL_COMMIT)
+	if (is_outside && s->control == CONTROL_COMMIT)
 		return refuse(x, "SQLITE_ERROR", "cannot commit - no transaction is active");
-	if (c->scope.depth == 0 && s->control == CONTROL_ROLLBACK)
+	if (is_outside && s->control == CONTROL_ROLLBACK)
 		return refuse(x, "SQLITE_ERROR", "cannot rollback - no transaction is active");
-	if (c->scope.depth == 0 && (s->control == CONTROL_RELEASE || s->control == CONTROL_ROLLBACK_TO)) {
+	if (is_outside && (s->control == CONTROL_RELEASE || s->control == CONTROL_ROLLBACK_TO)) {
 		query_error_set(x->error, QUERY_SQL_ERROR, "no such savepoint: %s", s->argument);
 		return failed(x);
 	}
@@ -333,7 +335,7 @@ static enum execution_end run_prepared(const struct executor *on, struct executi
 	if (binder_bind(&binder, c, s, x->error) != QUERY_OK)
 		end = failed(x);
 	else if (s->control != CONTROL_NONE)
-		end = run_control(c, x, &request, s);
+		end = run_control(on, x, &request, s);
 	else if (!c->group->has_begun)
 		end = run_unclaimed(on, x, s);
 	else

@@ -17,7 +17,7 @@ struct executor {
 	enum auth_role role;
 	enum query_pace pace;
 	bool may_write;
-	bool defers_foreign_keys;               /* the caller checks the deferred ones, even outside BEGIN … COMMIT */
+	bool is_request; /* as in /query: the caller checks deferred foreign keys, and a lone COMMIT is FORBIDDEN */
 	bool may_spend;                         /* see query_conn_is_spent() */
 	const struct query_read_limits *limits; /* of the answer */
 	const struct query_sink *sink;          /* NULL: nothing can be sent from this thread */

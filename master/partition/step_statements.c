@@ -79,7 +79,7 @@ static enum statements_end run_clients(struct query_conn *c, const struct step *
 				    .pace = rows != NULL ? c->write_pace : QUERY_PROVEN,
 				    .may_write = true,
 				    .may_spend = true,
-				    .defers_foreign_keys = true};
+				    .is_request = true};
 	struct random_tape random = {.is_seeded = true, .seed = {s->seed, s->time_us}};
 	struct execution x = {.statement = &s->statement,
 			      .wants_rows = rows != NULL,
