@@ -51,20 +51,30 @@ static void put_default(struct buf *out, const char *text)
 	sqlite3_free(name);
 }
 
+/* Whether conflicts may keep rows from being inserted. */
+static bool may_skip(const struct write_form *f)
+{
+	return f->conflict == WRITE_OR_IGNORE || !clause_is_empty(f->upsert);
+}
+
+/* The query takes as long as the rest of a short INSERT, and most need none of its facts. */
 static bool study_table(struct rewrite *r, struct insert *in)
 {
+	const struct write_form *f = &r->form;
+	bool may_default = !id_is_key(r) && (r->key < 0 || f->conflict == WRITE_OR_REPLACE);
 	sqlite3_stmt *stmt = NULL;
-	bool ok = rewrite_prepare(r, KEY_SQL, &stmt) &&
-		  rewrite_check(r, sqlite3_bind_int(stmt, 2, r->table->key_cid)) &&
-		  rewrite_check(r, sqlite3_step(stmt));
+	bool ok;
 
-	if (ok && sqlite3_column_text(stmt, 0) != NULL && !id_is_key(r))
+	if (!may_default && (r->selected.count < 2 || (clause_is_empty(f->returning) && !may_skip(f))))
+		return true;
+	ok = rewrite_prepare(r, KEY_SQL, &stmt) && rewrite_check(r, sqlite3_bind_int(stmt, 2, r->table->key_cid)) &&
+	     rewrite_check(r, sqlite3_step(stmt));
+	if (ok && may_default && sqlite3_column_text(stmt, 0) != NULL)
 		put_default(&in->key_default, (const char *)sqlite3_column_text(stmt, 0));
 	in->key_is_not_null = ok && sqlite3_column_int(stmt, 1);
 	in->has_own_parents = ok && sqlite3_column_int(stmt, 2);
 	sqlite3_finalize(stmt); /* repeats the step's error */
-	return ok && rewrite_check(r, in->key_default.failed ? SQLITE_NOMEM : SQLITE_OK) &&
-	       rewrite_check(r, write_form_find_columns(&r->form, r->conn->db, r->table, &r->key, &r->id));
+	return ok && rewrite_check(r, in->key_default.failed ? SQLITE_NOMEM : SQLITE_OK);
 }
 
 static void put_repeated(struct buf *sql, const struct buf *expression, size_t count)
@@ -262,14 +272,15 @@ static void choose_order(struct rewrite *r, const struct insert *in)
 		return;
 	if (!clause_is_empty(r->form.returning))
 		r->ordered_from = 0;
-	else if (r->table->id != NULL && (r->form.conflict == WRITE_OR_IGNORE || !clause_is_empty(r->form.upsert)))
+	else if (r->table->id != NULL && may_skip(&r->form))
 		r->ordered_from = count > ORDERED_ROWS ? count - ORDERED_ROWS : 0;
 }
 
 static bool complete_rows(struct rewrite *r)
 {
 	struct insert in = {.generator = generated_id_partition(r->catalog, NULL)};
-	bool ok = study_table(r, &in) && evaluate_defaults(r, &in);
+	bool ok = rewrite_check(r, write_form_find_columns(&r->form, r->conn->db, r->table, &r->key, &r->id)) &&
+		  study_table(r, &in) && evaluate_defaults(r, &in);
 
 	r->keys_are_fixed = has_fixed_keys(r) && r->defaults.count == 0;
 	ok = ok && place_rows(r, &in) && draw_ids(r, &in) &&

@@ -190,9 +190,15 @@ int write_form_find_columns(const struct write_form *f, sqlite3 *db, const struc
 				  "SELECT column1, ?2 FROM (VALUES ('rowid'), ('oid'), ('_rowid_')) WHERE ?2 >= 0 AND "
 				  "column1 NOT IN (SELECT lower(name) FROM pragma_table_xinfo(?1, 'main'))";
 	sqlite3_stmt *stmt = NULL;
-	int rc = clause_is_empty(f->source) ? SQLITE_DONE : sqlite3_prepare_v2(db, sql, -1, &stmt, NULL);
+	int rc;
 
-	*key = *id = -1;
+	*key = position_of(f->columns, table->key);
+	*id = table->id != NULL ? position_of(f->columns, table->id) : -1;
+	if (clause_is_empty(f->source) ||
+	    (!clause_is_empty(f->columns) && position_of(f->columns, "rowid") < 0 &&
+	     position_of(f->columns, "oid") < 0 && position_of(f->columns, "_rowid_") < 0))
+		return SQLITE_OK;
+	rc = sqlite3_prepare_v2(db, sql, -1, &stmt, NULL);
 	if (rc == SQLITE_OK)
 		rc = sqlite3_bind_text(stmt, 1, table->name, -1, SQLITE_STATIC);
 	if (rc == SQLITE_OK)
