@@ -29,6 +29,8 @@ void show_here(struct front_request *req);
 /* partition/describe.c: answer SHOW PARTITIONS, and the step `describe`. */
 void show_partitions(struct front_request *req);
 void describe_step(struct front_request *req);
+/* partition/abandon.c: executes ABANDON PARTITION, and answers with its rows. */
+void abandon_partition(struct front_request *req);
 /* hrana.c: runs a pipeline or a cursor on its stream, on the master of that term. */
 void hrana_start(struct front_request *req, uint64_t term);
 /* ask_supervisor.c: asks the supervisor. */

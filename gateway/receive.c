@@ -73,7 +73,7 @@ static enum query_code look_at_text(struct front_request *req, struct query_erro
 	    [ADMIN_SHOW_SINKS] = REQUEST_SHOW_SINKS,       [ADMIN_REMOVE_SINK] = REQUEST_REMOVE_SINK,
 	    [ADMIN_ADD_PARTITION] = REQUEST_CHANGE_GROUP,  [ADMIN_ALTER_PARTITION] = REQUEST_CHANGE_GROUP,
 	    [ADMIN_REMOVE_PARTITION] = REQUEST_CHANGE_GROUP, [ADMIN_REBALANCE_PARTITIONS] = REQUEST_CHANGE_GROUP,
-	    [ADMIN_SHOW_PARTITIONS] = REQUEST_SHOW_PARTITIONS};
+	    [ADMIN_SHOW_PARTITIONS] = REQUEST_SHOW_PARTITIONS, [ADMIN_ABANDON_PARTITION] = REQUEST_ABANDON};
 	struct admin_statement admin;
 	enum federated_plan plan;
 	enum query_code code = admin_sql_parse(req->query, &admin, error);

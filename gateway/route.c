@@ -11,7 +11,8 @@ static bool is_admin_write(enum request_kind kind)
 
 enum auth_role route_role_needed(enum request_kind kind)
 {
-	if (kind == REQUEST_CHANGE_REPLICAS || kind == REQUEST_CHANGE_GROUP || is_admin_write(kind))
+	if (kind == REQUEST_CHANGE_REPLICAS || kind == REQUEST_CHANGE_GROUP || kind == REQUEST_ABANDON ||
+	    is_admin_write(kind))
 		return AUTH_ADMIN;
 	return kind == REQUEST_SHIP_WRITE || kind == REQUEST_FILL ? AUTH_WRITE : AUTH_READ;
 }
@@ -128,7 +129,7 @@ enum route route_of(const struct route_facts *f)
 		return f->is_master ? ROUTE_STEP : to_master(f);
 	if (f->kind == REQUEST_CHANGE_GROUP)
 		return f->is_master ? ROUTE_SUPERVISOR : to_master(f);
-	if (f->kind == REQUEST_SHOW_SINKS || f->kind == REQUEST_SHOW_PARTITIONS)
+	if (f->kind == REQUEST_SHOW_SINKS || f->kind == REQUEST_SHOW_PARTITIONS || f->kind == REQUEST_ABANDON)
 		return f->is_master ? ROUTE_SHOW : to_master(f);
 	if (is_admin_write(f->kind))
 		return f->is_master ? ROUTE_WRITE : to_master(f);

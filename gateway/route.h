@@ -33,6 +33,7 @@ enum request_kind {
 	REQUEST_EXPLAIN,         /* EXPLAIN PARTITIONS */
 	REQUEST_SHOW_PARTITIONS, /* SHOW PARTITIONS */
 	REQUEST_CHANGE_GROUP,    /* ADD, ALTER or REMOVE PARTITION, REBALANCE PARTITIONS */
+	REQUEST_ABANDON,         /* ABANDON PARTITION */
 	REQUEST_WRITE_STATE,     /* GET /writes/ID: what became of a write */
 	REQUEST_STREAM,          /* a pipeline or cursor of libSQL's protocol */
 	REQUEST_LOAD,            /* an uploaded script or SQLite file */

@@ -104,6 +104,8 @@ void show_here(struct front_request *req)
 		show_feed(req);
 	else if (req->kind == REQUEST_SHOW_PARTITIONS)
 		show_partitions(req);
+	else if (req->kind == REQUEST_ABANDON)
+		abandon_partition(req);
 	else
 		show_sinks(req);
 }

@@ -27,6 +27,7 @@ static const struct {
     [ADMIN_REMOVE_PARTITION] = {"REMOVE PARTITION", " number"},
     [ADMIN_REBALANCE_PARTITIONS] = {"REBALANCE PARTITIONS", ""},
     [ADMIN_SHOW_PARTITIONS] = {"SHOW PARTITIONS", ""},
+    [ADMIN_ABANDON_PARTITION] = {"ABANDON PARTITION", " number [CONFIRM]"},
 };
 
 /* Sets *l after the first two words, if they are those of such a statement. */
@@ -96,13 +97,14 @@ void admin_sql_put_addresses(struct buf *out, const struct admin_statement *s)
 
 static bool take_arguments(struct sql_lexer *l, struct admin_statement *out)
 {
-	if (out->kind == ADMIN_ALTER_PARTITION || out->kind == ADMIN_REMOVE_PARTITION) {
+	if (strncmp(syntax[out->kind].arguments, " number", strlen(" number")) == 0) {
 		if (!take_address(l, out) || out->address[strspn(out->address, DIGITS)] != '\0' ||
 		    strlen(out->address) > 9)
 			return false;
 		out->partition = (unsigned)strtoul(out->address, NULL, 10);
-		if (out->kind == ADMIN_REMOVE_PARTITION || !sql_take(l, "ADDRESS"))
-			return out->kind == ADMIN_REMOVE_PARTITION;
+		out->is_confirmed = out->kind == ADMIN_ABANDON_PARTITION && sql_take(l, "CONFIRM");
+		if (out->kind != ADMIN_ALTER_PARTITION || !sql_take(l, "ADDRESS"))
+			return out->kind != ADMIN_ALTER_PARTITION;
 	} else if (out->kind != ADMIN_ADD_PARTITION) {
 		return syntax[out->kind].arguments[0] == '\0' || take_address(l, out);
 	}

@@ -4,7 +4,7 @@
  *   ADD REPLICA host:port [READONLY | NONVOTING]      REMOVE REPLICA host:port | nodeN      SHOW REPLICAS
  *   START FEED      STOP FEED      SHOW FEED      SHOW SINKS      REMOVE SINK name
  *   ADD PARTITION host:port[, host:port]...      ALTER PARTITION n ADDRESS host:port[, host:port]...
- *   REMOVE PARTITION n      REBALANCE PARTITIONS      SHOW PARTITIONS
+ *   REMOVE PARTITION n      REBALANCE PARTITIONS      SHOW PARTITIONS      ABANDON PARTITION n [CONFIRM]
  *
  * In any case, with comments and semicolons around, the address bare or in quotes. Each is a request of its own,
  * without parameters. Pure.
@@ -33,6 +33,7 @@ enum admin_kind {
 	ADMIN_REMOVE_PARTITION,
 	ADMIN_REBALANCE_PARTITIONS,
 	ADMIN_SHOW_PARTITIONS,
+	ADMIN_ABANDON_PARTITION,
 	ADMIN_KIND_COUNT
 };
 
@@ -40,7 +41,8 @@ struct admin_statement {
 	enum admin_kind kind;            /* ADMIN_NONE: the request is SQLite's */
 	bool readonly;                   /* of ADD */
 	char address[ADMIN_ADDRESS_MAX]; /* of ADD and REMOVE; or the sink's name */
-	unsigned partition;              /* of ALTER and REMOVE PARTITION */
+	unsigned partition;              /* of ALTER, REMOVE and ABANDON PARTITION */
+	bool is_confirmed;               /* of ABANDON PARTITION */
 	const char *list, *list_end;     /* of ADD and ALTER PARTITION: the addresses, in the request's text */
 };
 

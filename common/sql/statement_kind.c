@@ -8,15 +8,15 @@ static const struct {
 	char word[sizeof("SAVEPOINT")];
 	enum sql_kind kind;
 } verbs[] = {
-    {"SELECT", SQL_READ},          {"INSERT", SQL_DML},        {"UPDATE", SQL_DML},
-    {"DELETE", SQL_DML},           {"WITH", SQL_WITH},         {"BEGIN", SQL_BEGIN},
-    {"COMMIT", SQL_COMMIT},        {"REPLACE", SQL_DML},       {"SAVEPOINT", SQL_SAVEPOINT},
-    {"RELEASE", SQL_RELEASE},      {"ROLLBACK", SQL_ROLLBACK}, {"END", SQL_COMMIT},
-    {"VALUES", SQL_READ},          {"EXPLAIN", SQL_READ},      {"PRAGMA", SQL_PRAGMA},
-    {"CREATE", SQL_DDL},           {"DROP", SQL_DDL},          {"ALTER", SQL_ALTER},
-    {"VACUUM", SQL_VACUUM},        {"SHOW", SQL_SHOW},         {"ADD", SQL_MEMBERSHIP},
-    {"REMOVE", SQL_MEMBERSHIP},    {"START", SQL_FEED},        {"STOP", SQL_FEED},
-    {"REBALANCE", SQL_MEMBERSHIP},
+    {"SELECT", SQL_READ},          {"INSERT", SQL_DML},         {"UPDATE", SQL_DML},
+    {"DELETE", SQL_DML},           {"WITH", SQL_WITH},          {"BEGIN", SQL_BEGIN},
+    {"COMMIT", SQL_COMMIT},        {"REPLACE", SQL_DML},        {"SAVEPOINT", SQL_SAVEPOINT},
+    {"RELEASE", SQL_RELEASE},      {"ROLLBACK", SQL_ROLLBACK},  {"END", SQL_COMMIT},
+    {"VALUES", SQL_READ},          {"EXPLAIN", SQL_READ},       {"PRAGMA", SQL_PRAGMA},
+    {"CREATE", SQL_DDL},           {"DROP", SQL_DDL},           {"ALTER", SQL_ALTER},
+    {"VACUUM", SQL_VACUUM},        {"SHOW", SQL_SHOW},          {"ADD", SQL_MEMBERSHIP},
+    {"REMOVE", SQL_MEMBERSHIP},    {"START", SQL_FEED},         {"STOP", SQL_FEED},
+    {"REBALANCE", SQL_MEMBERSHIP}, {"ABANDON", SQL_MEMBERSHIP},
 };
 
 static enum sql_kind take_verb(struct sql_lexer *l)

@@ -315,6 +315,12 @@ static void try_step(struct step_call *call)
 		role->get_view(role->roles, &view);
 	if (view.role == WIRE_ROLE_MASTER) {
 		write_locally(call, &view);
+	} else if (call->message.len > options_of(call)->config->http.body_bytes_max) {
+		query_error_set(&call->error, QUERY_TOO_LARGE,
+				"the statements for partition %u have %zu bytes, more than http.body_bytes_max: split "
+				"the transaction",
+				call->sending.partition, call->message.len);
+		try_later(call, false);
 	} else if (call->tries.addresses[0] != '\0') {
 		post(call, clock_mono_ms());
 	} else {

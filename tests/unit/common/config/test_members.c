@@ -245,6 +245,7 @@ static void the_clusters_own_statements_are_told_from_sql(void)
 	check_sql("ADD PARTITION a-b.c:1,[::1]:65535 , 'h:2';", ADMIN_ADD_PARTITION, "", false);
 	check_sql("alter partition 2 address h:1", ADMIN_ALTER_PARTITION, "2", false);
 	check_sql("REMOVE PARTITION 12", ADMIN_REMOVE_PARTITION, "12", false);
+	check_sql("abandon partition 3 confirm;", ADMIN_ABANDON_PARTITION, "3", false);
 	check_sql("REBALANCE PARTITIONS", ADMIN_REBALANCE_PARTITIONS, "", false);
 	check_sql("ALTER TABLE partition PARTITION BY (a)", ADMIN_NONE, "", false);
 	check_sql("START TRANSACTION", ADMIN_NONE, "", false);

@@ -3,6 +3,7 @@
 
 #include <string.h>
 
+#include "common/partition/lock_wait.h"
 #include "tests/unit/unit.h"
 
 #define DEADLINE_MS 1000
@@ -108,4 +109,75 @@ UNIT_TEST(the_next_master_gets_only_jobs_that_are_safe_to_repeat)
 		UNIT_EQ(job[i].error.outcome_unknown, i != 2);
 	}
 	UNIT_EQ(job[2].error.code, QUERY_OK);
+}
+
+/* ---- partitions */
+
+/* Three jobs that wait for keys. The last has come through another node, and has waited longest. */
+static void await_keys(void)
+{
+	execute_three();
+	for (int i = 0; i < 3; i++) {
+		job[i].submitted_us = 100000 + (uint64_t)i;
+		job[i].waited_ms = i == 2 ? 40 : 0;
+		job[i].waits_briefly = i == 2;
+		job[i].blocker = i == 1 ? 8 : 7;
+		job[i].decider = 3;
+		job_move(&jobs, &job[i], JOB_QUEUED);
+		job_move(&jobs, &job[i], JOB_EXECUTING);
+		job_move(&jobs, &job[i], JOB_AWAITS_KEYS);
+	}
+}
+
+UNIT_TEST(the_end_of_a_transaction_wakes_its_waiters_from_the_oldest)
+{
+	await_keys();
+	jobs_wake(&jobs, &(uint64_t){7});
+	CU_ASSERT_PTR_EQUAL(jobs_take(&jobs, JOB_QUEUED, JOB_ENDED), &job[2]);
+	CU_ASSERT_PTR_EQUAL(jobs_take(&jobs, JOB_QUEUED, JOB_ENDED), &job[0]);
+	UNIT_EQ(job[1].state, JOB_AWAITS_KEYS);
+}
+
+UNIT_TEST(another_nodes_request_waits_briefly_and_is_sent_again_with_its_place)
+{
+	char header[LOCK_WAIT_HEADER_SIZE];
+	struct lock_wait sender = {0}, receiver = {0};
+
+	await_keys();
+	jobs_expire(&jobs, 119, DEADLINE_MS, false);
+	UNIT_EQ(deliver(), 0);
+	jobs_expire(&jobs, 120, DEADLINE_MS, false);
+	UNIT_EQ(deliver(), 1);
+	CU_ASSERT(lock_wait_note(&sender, &job[2].error, 520));
+	lock_wait_refuse(&(struct lock_wait){.clock = 9}, &job[2].error);
+	CU_ASSERT(lock_wait_note(&sender, &job[2].error, 540));
+	lock_wait_put_header(&sender, 540, header);
+	lock_wait_read_header(&receiver, strchr(header, ' '), 7040);
+	UNIT_EQ(receiver.since_ms, 7000);
+	UNIT_EQ(receiver.clock, 9);
+
+	jobs_expire(&jobs, DEADLINE_MS, DEADLINE_MS, false);
+	UNIT_EQ(deliver(), 3);
+	CU_ASSERT_FALSE(lock_wait_note(&sender, &job[0].error, 560));
+	UNIT_CONTAINS(job[0].error.message, "partition 3");
+}
+
+UNIT_TEST(a_refused_decide_is_final_but_one_that_waits_is_not)
+{
+	struct step step = {.kind = STEP_KIND_DECIDE, .id = {50, 1}, .stamp = 3};
+	struct step_facts facts = {.txn = {.clock = 8, .horizon_us = 49}, .is_locked = true};
+
+	UNIT_EQ(step_judge(&step, &facts).stores, STORED_ABORTED);
+	step.may_wait = true;
+	CU_ASSERT(step_judge(&step, &facts).waits);
+	UNIT_EQ(step_judge(&step, &facts).stores, STORED_NOTHING);
+
+	facts.is_locked = false;
+	facts.is_wanted = true; /* holds back only the steps that take locks */
+	UNIT_EQ(step_judge(&step, &facts).stores, STORED_COMMITTED);
+	UNIT_EQ(step_judge(&step, &facts).stamp, 9);
+	step.kind = STEP_KIND_PREPARE;
+	CU_ASSERT(step_judge(&step, &facts).waits);
+	facts.txn.horizon_us = 50;
+	UNIT_EQ(step_judge(&step, &facts).status, STEP_STATUS_FORGOTTEN);
 }
