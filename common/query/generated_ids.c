@@ -174,6 +174,12 @@ static enum query_code new_id(struct query_conn *c, const char *name, int64_t ab
 		return c->refusal.code;
 	if (catalog != NULL && name != NULL)
 		t = catalog_find_table(catalog, name);
+	if (catalog != NULL && name == NULL && c->in_batch && c->scope.switched[SWITCH_IGNORE_CHECKS]) {
+		if ((rc = begin_counting(c, catalog)) != SQLITE_OK)
+			return conn_error(c, rc, &c->refusal);
+		pass(&c->ids, above);
+		return QUERY_OK;
+	}
 	/* A statement that may be replayed would get another id then. */
 	if (!c->in_batch || c->random != NULL || t == NULL || t->id == NULL ||
 	    (t->id_cid == t->key_cid && memchr(catalog->owners, (int)catalog->self, PARTITION_BUCKETS) == NULL))

@@ -6,8 +6,8 @@
  * by 1024 at a time. A new writer continues from there. On the connection's thread.
  *
  * grizzly_id(table[, above]) returns a new id, which is larger than `above` if that is below GENERATED_IDS_JUMP_MAX.
- * grizzly_id_taken() fails with
- * QUERY_REASON_STALE_CATALOG, so that the router generates other ids.
+ * With NULL for the table, and while a dump's PRAGMA ignore_check_constraints is on, it only makes later ids larger.
+ * grizzly_id_taken() fails with QUERY_REASON_STALE_CATALOG, so that the router generates other ids.
  */
 #ifndef GRIZZLY_COMMON_QUERY_GENERATED_IDS_H
 #define GRIZZLY_COMMON_QUERY_GENERATED_IDS_H

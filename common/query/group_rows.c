@@ -12,8 +12,8 @@
 #pragma weak sqlite3_preupdate_new
 #pragma weak sqlite3_preupdate_depth
 
-#define MAPS_COLUMNS_VERSION                                                                                           \
-	3049000 /* since then the hook takes a column's index, and not its position in the record */
+/* Since this version the hook takes a column's index, and not its position in the record. */
+#define MAPS_COLUMNS_VERSION 3049000
 
 struct row {
 	struct query_conn *c;

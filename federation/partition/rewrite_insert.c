@@ -180,7 +180,7 @@ static bool ask_for_ids(struct rewrite *r, const struct insert *in, struct remot
 	bool ok;
 
 	for (unsigned p = 0; (p = partition_set_next(r->catalog->members, p)) != 0;) {
-		if (in->id_counts[p] > 0 || (in->largest_id > 0 && !id_is_key(r)))
+		if (in->id_counts[p] > 0)
 			partition_set_add(&partitions, p);
 		most = in->id_counts[p] > most ? in->id_counts[p] : most;
 	}
@@ -200,7 +200,7 @@ static bool ask_for_ids(struct rewrite *r, const struct insert *in, struct remot
 	return ok;
 }
 
-/* Gives each row an id from the writer of its partition. Every partition passes the chosen ids that are not keys. */
+/* Gives each row an id from the writer of its partition. */
 static bool draw_ids(struct rewrite *r, const struct insert *in)
 {
 	struct selection *s = &r->selected;
@@ -222,6 +222,24 @@ static bool draw_ids(struct rewrite *r, const struct insert *in)
 	}
 	remote_ask_free(ask);
 	return event == REMOTE_DONE;
+}
+
+/* Makes every partition count beyond the chosen ids that are not keys. This needs no request of its own, so that the
+ * many INSERTs of a dump take linear time. */
+static bool pass_chosen_ids(struct rewrite *r, const struct insert *in)
+{
+	bool ok = true;
+
+	for (unsigned p = 0; ok && (p = partition_set_next(r->catalog->members, p)) != 0;) {
+		struct draft pass = {0};
+
+		buf_puts(&pass.sql, "SELECT " GENERATED_ID_FUNCTION "(NULL, ?)");
+		buf_put(&pass.params,
+			&(struct query_param){.value = {.type = QUERY_INTEGER, .integer = in->largest_id}},
+			sizeof(struct query_param));
+		ok = rewrite_emit_silent(r, p, &pass, &(struct partition_claim){0});
+	}
+	return ok;
 }
 
 /* Ids that are keys are not locked yet, so a client may choose one of them before the INSERT runs. This statement
@@ -284,7 +302,8 @@ static bool complete_rows(struct rewrite *r)
 
 	r->keys_are_fixed = has_fixed_keys(r) && r->defaults.count == 0;
 	ok = ok && place_rows(r, &in) && draw_ids(r, &in) &&
-	     (!id_is_key(r) || in.id_counts[in.generator] == 0 || guard_ids(r, &in));
+	     (!id_is_key(r) || in.id_counts[in.generator] == 0 || guard_ids(r, &in)) &&
+	     (id_is_key(r) || in.largest_id == 0 || pass_chosen_ids(r, &in));
 	choose_order(r, &in);
 	buf_fini(&in.key_default);
 	return ok;
