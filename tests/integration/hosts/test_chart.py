@@ -134,7 +134,8 @@ def values_reach_the_objects_unchanged(ctx):
 
 @scenario(start=False, quick=False)
 def each_partition_has_its_own_pods_and_services(ctx):
-    objects = render(ctx, partitions=3, hosts=2, tls={"issuer": "ca"}, settings={"remote": {"allow": ["other:1"]}})
+    objects = render(ctx, partitions=3, hosts=2, tls={"issuer": "ca"},
+                     settings={"remote": {"allow": ["other:1"]}, "archive": {"url": "s3://b/db/"}})
     names = ["db", "db-p2", "db-p3"]
     for name in names:
         for selector in (objects["Service", name]["spec"]["selector"],
@@ -149,4 +150,6 @@ def each_partition_has_its_own_pods_and_services(ctx):
     assert variables["WANTED"].split(" ") == [objects["ConfigMap", n + "-hosts"]["data"]["peers"] for n in names]
     assert variables["WANTED"].endswith(" db-p3-0.db-p3-hosts.shop.svc:8080,db-p3-1.db-p3-hosts.shop.svc:8080")
     assert settings_of(objects)["remote"]["allow"] == ["other:1", "db-*.db-*hosts.shop.svc:8080"]
+    assert [v["value"] for n in names for v in pod_of(objects, name=n)["spec"]["containers"][0]["env"][1:]] == [
+        "s3://b/db/partition2", "s3://b/db/partition3"]
     assert ("Job", "db-add") not in render(ctx)

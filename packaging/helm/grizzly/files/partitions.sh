@@ -2,8 +2,8 @@
 # partitions.sh - makes the group's partitions those of the chart. It can be repeated after a failure.
 #
 # Before an upgrade or a rollback, it removes the partitions whose pods are about to be deleted, and waits until their
-# rows have moved. Afterwards, it adds the new ones and starts to rebalance. It runs in an empty directory, with these
-# variables:
+# rows have moved. Afterwards, it adds the new ones, records changed hosts, and starts to rebalance. It runs in an empty
+# directory, with these variables:
 #   ACTION      remove or add
 #   WANTED      the hosts of each partition that the chart has, as for --peers, with spaces between partitions
 #   PREVIOUS    the number of partitions before the upgrade; not set before the first installation
@@ -49,11 +49,15 @@ if [ "$ACTION" = remove ]; then
 	exit 0
 fi
 
-for hosts in ${WANTED#* }; do
-	query "SHOW PARTITIONS" | grep -qF "$(service_of "$hosts")" && continue
-	await_moves
-	query "ADD PARTITION $hosts"
-	echo "added $hosts"
+for hosts in $WANTED; do
+	row=$(query "SHOW PARTITIONS" | cut -d '|' -f 1,2 | tr -d ' ' | grep -F "$(service_of "$hosts")") || row=
+	if [ -n "$row" ] && [ "${row#*|}" != "$hosts" ]; then
+		query "ALTER PARTITION ${row%%|*} ADDRESS $hosts"
+	elif [ -z "$row" ] && [ "$hosts" != "${WANTED%% *}" ]; then
+		await_moves
+		query "ADD PARTITION $hosts"
+		echo "added $hosts"
+	fi
 done
 if query "SHOW PARTITIONS" | grep -q '|up|0|'; then
 	query "REBALANCE PARTITIONS"

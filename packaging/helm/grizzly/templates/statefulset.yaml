@@ -72,6 +72,10 @@ spec:
             - name: PEERS
               valueFrom:
                 configMapKeyRef: {name: {{ $name }}-hosts, key: peers}
+            {{- if and .Suffix (dig "archive" "url" "" .Values.settings) }}
+            - name: GRIZZLY_SET_ARCHIVE_URL
+              value: {{ print (trimSuffix "/" .Values.settings.archive.url) "/partition" (trimPrefix "-p" .Suffix) | quote }}
+            {{- end }}
             {{- range .Values.extraEnv }}
             - {{ toJson . }}
             {{- end }}
