@@ -149,7 +149,9 @@ static enum role role_of(const struct sql_token *t, enum role before)
 		return before == ROLE_OPERAND ? ROLE_OPERATOR : ROLE_OTHER;
 	if (*t->start == '.')
 		return ROLE_DOT;
-	return before == ROLE_TOP_K || memchr("=<>*/%|", *t->start, 7) != NULL ? ROLE_OPERATOR : ROLE_OTHER;
+	if (*t->start == '(')
+		return before == ROLE_TOP_K || before == ROLE_OPERATOR ? ROLE_OPERATOR : ROLE_OTHER;
+	return memchr("=<>*/%|", *t->start, 7) != NULL ? ROLE_OPERATOR : ROLE_OTHER;
 }
 
 struct rewriter {

@@ -148,6 +148,8 @@ UNIT_TEST(a_read_is_pinned_to_the_keys_that_sqlite_compares)
 	    {"SELECT * FROM cust WHERE id = - 7 AND name > 'a' LIMIT 3", PLAN_ONE, "-7"},
 	    {"SELECT * FROM cust WHERE id = -9223372036854775808", PLAN_ONE, "-9223372036854775808"},
 	    {"SELECT * FROM cust WHERE id IN (1, -2, '3', 0x10, NULL)", ANY, "1, -2, 3, 16, NULL"},
+	    {"SELECT * FROM cust WHERE id = 1 OR id = (2)", ANY, "1, 2"},
+	    {"SELECT * FROM ord WHERE (cid, no) = (1, 2)", PLAN_ONE, "1"},
 	    {"SELECT * FROM tag WHERE k = 7", PLAN_ONE, "'7'"},
 	    {"SELECT * FROM tag WHERE k IN ('it''s', x'00', 1.50)", ANY, "'IT''S', x'00', '1.5'"},
 	    {"SELECT twice FROM ord INDEXED BY by_n WHERE (cid, no) = (SELECT 1, 2) AND n = 1", PLAN_READ, ALL},
