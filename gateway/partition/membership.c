@@ -222,7 +222,7 @@ static enum query_code add(struct change *c)
 		    &m->error, QUERY_FORBIDDEN,
 		    "a cluster with \"durability\": \"async\" cannot have partitions, because a failover "
 		    "may lose its part of a transaction; choose another durability");
-	if (check_allowed(c) != QUERY_OK || check_no_move(c) != QUERY_OK)
+	if (check_no_move(c) != QUERY_OK)
 		return m->error.code;
 	if (identify(c) != QUERY_OK)
 		return refuse_cluster(c);
@@ -260,7 +260,7 @@ static enum query_code alter(struct change *c)
 	const struct step_statement update = {{sql, sizeof(sql) - 1, params, 2}, .is_trusted = true};
 	struct query_error why;
 
-	if (check_number(c) != QUERY_OK || check_allowed(c) != QUERY_OK ||
+	if (check_number(c) != QUERY_OK ||
 	    set_addresses(c, c->number, c->addresses) != QUERY_OK ||
 	    mover_greet(m, c->catalog, partition_set_of(c->number)) != QUERY_OK ||
 	    (c->is_plain && mover_send(m, c->catalog, c->catalog->members, INTAKE_FOUND, NULL) != QUERY_OK))
@@ -322,7 +322,7 @@ enum query_code membership_execute(struct mover *m, enum admin_kind kind, unsign
 				   char message[ERRMSG_TEXT_MAX])
 {
 	struct change c = {.m = m, .kind = kind, .number = number, .addresses = addresses, .message = message};
-	enum query_code code = QUERY_CONFLICT;
+	enum query_code code = check_allowed(&c) == QUERY_OK ? QUERY_CONFLICT : m->error.code;
 
 	for (unsigned attempt = 0; attempt < ATTEMPTS_MAX && (code == QUERY_CONFLICT || code == QUERY_GONE);
 	     attempt++) {

@@ -17,7 +17,7 @@
 #define DESCRIBE_MS     2000 /* a partition that is silent for longer is away; a failover is shorter */
 #define WRITE_MS        10000
 #define PIECE_BYTES_MAX ((size_t)1 << 20)
-#define PAUSE_FACTOR    2 /* a pause is so many times as long as the slice before it */
+#define PAUSE_FACTOR    3 /* a pause is so many times as long as the slice before it */
 
 /* ---- waiting for other threads */
 

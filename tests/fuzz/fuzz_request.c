@@ -139,6 +139,13 @@ static void fuzz_body(struct fuzz_in *in)
 		check_request(r, &limits);
 		code = admin_sql_parse(r, &admin, &error);
 		FUZZ_CHECK(code == QUERY_BAD_REQUEST || admin.kind == ADMIN_NONE || r->statement_count == 1);
+		if (code == QUERY_OK && admin.list != NULL) {
+			struct buf list = {0};
+
+			admin_sql_put_addresses(&list, &admin);
+			FUZZ_CHECK(strlen((char *)list.data) == list.len - 1 && strchr((char *)list.data, ':') != NULL);
+			buf_fini(&list);
+		}
 	} else {
 		FUZZ_CHECK(r == NULL && error.code == code && error.message[0] != '\0');
 		FUZZ_CHECK(code == QUERY_BAD_REQUEST || code == QUERY_TOO_LARGE);

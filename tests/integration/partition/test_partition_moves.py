@@ -170,7 +170,7 @@ def a_move_survives_its_masters_and_a_stopped_feed(ctx):
         g.add(g.start_empty()[0])
         g.ok("START FEED")
         g.ok("REBALANCE PARTITIONS")
-        refused(g.query("ADD PARTITION 127.0.0.1:1"), "CONFLICT", "buckets are moving")
+        refused(g.query("ADD PARTITION " + address(g[2])), "CONFLICT", "buckets are moving")
         for disturb in (lambda: g.ok("STOP FEED"), lambda: g[2].kill(g[2].master()), lambda: g[1].kill(g[1].master())):
             def progress():
                 return writer.ask("SHOW PARTITIONS").rows[0]
@@ -199,7 +199,7 @@ def statements_are_checked_and_audited(ctx):
     try:
         for where, words in [(address(first), "itself"), (address(second), "has tables"), (address(foreign), "first token"),
                              (address(loose), "async"), ("127.0.0.1:%d" % older.port, "older"),
-                             ("nowhere.invalid:8080", "remote.allow")]:
+                             ("0.0.0.0:%d" % third.port, "remote.allow")]:
             answer = g.query("ADD PARTITION " + where)
             assert not answer.ok and words in answer.message and "partition" in answer.message, answer
     finally:

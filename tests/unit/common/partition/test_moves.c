@@ -59,7 +59,7 @@ static struct catalog *open_group(sqlite3 **db)
 			     "INSERT INTO _grizzly_tables(name, kind, key) VALUES ('a', 'partitioned', 'k'), "
 			     "('b', 'partitioned', 'k'), ('c', 'partitioned', 'k');"
 			     "CREATE VIEW v(x) AS VALUES (1), (2.5), ('a'), ('B'), (x'');"
-			     "INSERT INTO a SELECT * FROM v, v, v; INSERT INTO b SELECT * FROM v, v;"
+			     "INSERT INTO a SELECT * FROM v, v v2, v v3; INSERT INTO b SELECT * FROM v, v v2;"
 			     "INSERT INTO c(k) SELECT * FROM v",
 			     NULL, NULL, NULL),
 		SQLITE_OK);
