@@ -812,12 +812,13 @@ components:
           description: Present if a write may have been committed. Without this key, the request changed nothing.
         reason:
           type: string
-          enum: [role, change_in_progress, request_id]
+          enum: [role, change_in_progress, request_id, cut_gone]
           description: |
             Distinguishes errors that have the same code.
             - `role` (FORBIDDEN): the request needs a token with a higher role.
             - `change_in_progress` (CONFLICT): another membership change must finish first.
             - `request_id` (TOO_LARGE): the response is too large to be stored with an idempotency key.
+            - `cut_gone` (REMOTE_ERROR): a partition lost its snapshot during a long read; send the read again.
     ErrorCode:
       type: string
       enum: [BAD_REQUEST, SQL_ERROR, STREAM_EXPIRED, CONSTRAINT, CONFLICT, UNAUTHORIZED, FORBIDDEN, NOT_FOUND,

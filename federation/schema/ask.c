@@ -180,8 +180,9 @@ static void fail_refused(struct source *s, struct query_error *error, const stru
 		error->reason = theirs->reason;
 		return;
 	}
-	if (s->at.partition != 0 && theirs->code == QUERY_TIMEOUT) {
-		fail(s, error, QUERY_TIMEOUT, theirs->message, "");
+	if (s->at.partition != 0 && (theirs->code == QUERY_TIMEOUT || theirs->reason == QUERY_REASON_CUT_GONE)) {
+		fail(s, error, theirs->code, theirs->message, "");
+		error->reason = theirs->reason;
 		return;
 	}
 	if (theirs->code == QUERY_UNAUTHORIZED) {
@@ -423,6 +424,8 @@ static bool may_try_again(struct source *s, enum db_err err)
 {
 	uint64_t now_ms = clock_mono_ms();
 
+	if (s->at.partition != 0 && err == DB_TIMEOUT) /* The next request goes to another host. */
+		remote_access_partition_failed(s->ask->asker->access, &s->at, now_ms);
 	if (s->handed_out || now_ms >= s->ask->asker->deadline_ms)
 		return false;
 	if (s->at.partition == 0)

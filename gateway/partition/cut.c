@@ -20,6 +20,7 @@
 #include "gateway/partition/kept_cuts.h"
 
 #define OPTIONAL_WAIT_MS 1000 /* for a partition that the request does not need */
+#define HOST_WAIT_MS     2000 /* for one of a partition's several hosts */
 #define BACKUP_KEEP_MS   30000
 #define PAUSE_MAX_MS     20
 #define BREAKS_MAX       2
@@ -92,15 +93,24 @@ static void put_step(void *arg, unsigned partition, struct buf *out)
 	claim_fini(&step.claim);
 }
 
-static enum query_code send_step(struct reading *r, unsigned partition, struct remote_ask **ask,
-				 struct query_error *error)
+/* The step `clock` or `cut` for one partition. */
+struct call {
+	unsigned partition;
+	struct remote_ask *ask; /* NULL: it could not be sent */
+	uint64_t deadline_ms, try_deadline_ms;
+};
+
+/* A host that has died closes no connection, so a try ends early if the partition has other hosts. */
+static enum query_code send_step(struct reading *r, struct call *call, struct query_error *error)
 {
 	const struct remote_group group = {r->cut->catalog, put_step, r};
-	struct partition_set one = {0};
+	const uint64_t early_ms = clock_mono_ms() + HOST_WAIT_MS;
+	const bool has_hosts = strchr(group.catalog->partitions[call->partition].addresses, ',') != NULL;
 
-	partition_set_add(&one, partition);
-	return remote_ask_partitions(ask, &r->asker, &group, one, NO_STATEMENT, strlen(NO_STATEMENT),
-				     (struct remote_taker){0}, error);
+	call->try_deadline_ms = has_hosts && early_ms + HOST_WAIT_MS < call->deadline_ms ? early_ms : call->deadline_ms;
+	r->asker.deadline_ms = call->try_deadline_ms;
+	return remote_ask_partitions(&call->ask, &r->asker, &group, partition_set_of(call->partition), NO_STATEMENT,
+				     strlen(NO_STATEMENT), (struct remote_taker){0}, error);
 }
 
 static enum query_code receive_row(struct remote_ask *ask, uint64_t row[CUT_COLUMNS], struct query_error *error)
@@ -119,45 +129,57 @@ static enum query_code receive_row(struct remote_ask *ask, uint64_t row[CUT_COLU
 }
 
 /* A partition waits only briefly for a prepared transaction, so that it keeps no connection from that transaction. */
-static enum query_code await_step(struct reading *r, unsigned partition, struct remote_ask **ask,
-				  struct query_error *error)
+static bool must_send_again(const struct call *call, const struct query_error *error)
 {
-	enum query_code code;
-
-	while ((code = receive_row(*ask, r->rows[partition], error)) != QUERY_OK &&
-	       error->reason == QUERY_REASON_LOCKED) {
-		remote_ask_free(*ask);
-		if (send_step(r, partition, ask, error) != QUERY_OK)
-			return error->code;
-	}
-	return code;
+	return error->reason == QUERY_REASON_LOCKED ||
+	       (call->try_deadline_ms < call->deadline_ms &&
+		clock_mono_ms() + HOST_WAIT_MS / 10 >= call->try_deadline_ms && error->reason == QUERY_REASON_NONE);
 }
 
-/* Sends a step to some partitions at once. One that fails leaves the cut, which is an error only if it is needed. */
+static enum query_code await_step(struct reading *r, struct call *call, struct query_error *error)
+{
+	r->asker.deadline_ms = call->try_deadline_ms;
+	while (receive_row(call->ask, r->rows[call->partition], error) != QUERY_OK) {
+		if (!must_send_again(call, error))
+			return error->code;
+		remote_ask_free(call->ask);
+		if (send_step(r, call, error) != QUERY_OK)
+			return error->code;
+	}
+	return QUERY_OK;
+}
+
+/* A partition that fails leaves the cut, which is an error only if it is needed. */
+static enum query_code give_up_partition(struct reading *r, unsigned partition, const struct query_error *error)
+{
+	if (partition_set_has(r->needed, partition)) {
+		*r->error = *error;
+		return error->code;
+	}
+	partition_set_remove(&r->cut->members, partition);
+	return QUERY_OK;
+}
+
+/* Sends a step to some partitions at once, and waits for their rows. */
 static enum query_code run_round(struct reading *r, enum step_kind kind, struct partition_set to)
 {
-	const uint64_t deadline_ms = r->asker.deadline_ms, optional_ms = clock_mono_ms() + OPTIONAL_WAIT_MS;
-	struct remote_ask *asks[PARTITIONS_MAX + 1] = {0};
+	const uint64_t deadline_ms = r->asker.deadline_ms;
+	const uint64_t optional_ms = MIN(deadline_ms, clock_mono_ms() + OPTIONAL_WAIT_MS);
+	struct call calls[PARTITIONS_MAX], *end = calls;
 	enum query_code code = QUERY_OK;
 	struct query_error error;
 
 	r->kind = kind;
-	for (int awaits = 0; awaits < 2; awaits++) {
-		for (unsigned p = 0; code == QUERY_OK && (p = partition_set_next(to, p)) != 0;) {
-			const bool is_needed = partition_set_has(r->needed, p);
-
-			r->asker.deadline_ms = is_needed ? deadline_ms : MIN(deadline_ms, optional_ms);
-			if (awaits ? asks[p] == NULL || await_step(r, p, &asks[p], &error) == QUERY_OK
-				   : send_step(r, p, &asks[p], &error) == QUERY_OK)
-				continue;
-			if (is_needed)
-				code = (*r->error = error).code;
-			else
-				partition_set_remove(&r->cut->members, p);
-		}
+	for (unsigned p = 0; code == QUERY_OK && (p = partition_set_next(to, p)) != 0; end++) {
+		*end = (struct call){p, .deadline_ms = partition_set_has(r->needed, p) ? deadline_ms : optional_ms};
+		if (send_step(r, end, &error) != QUERY_OK)
+			code = give_up_partition(r, p, &error);
 	}
-	for (unsigned p = 0; (p = partition_set_next(to, p)) != 0;)
-		remote_ask_free(asks[p]);
+	for (struct call *call = calls; call < end; call++) {
+		if (code == QUERY_OK && call->ask != NULL && await_step(r, call, &error) != QUERY_OK)
+			code = give_up_partition(r, call->partition, &error);
+		remote_ask_free(call->ask);
+	}
 	r->asker.deadline_ms = deadline_ms;
 	return code;
 }

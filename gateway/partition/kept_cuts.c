@@ -50,7 +50,7 @@ struct advance {
 static enum query_code gone(struct query_error *error)
 {
 	query_error_set(error, QUERY_REMOTE_ERROR,
-			"a partition has lost the snapshot that the read began with, as after a failover; try again");
+			"the snapshot that the read began with is gone, as after a failover; send the read again");
 	error->reason = QUERY_REASON_CUT_GONE;
 	return error->code;
 }

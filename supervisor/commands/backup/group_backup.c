@@ -162,9 +162,10 @@ static enum db_err run_transfers(struct group *g, const struct group_target *to,
 
 	for (struct transfer *t = g->transfers; t < g->transfers + g->cut.count; t++) {
 		g->running++;
-		t->err = thread_start(&t->thread, "backup", 0, run_transfer, t, &t->em);
-		if (!t->thread.started)
+		if (thread_start(&t->thread, "backup", 0, run_transfer, t, &t->em) != DB_OK) {
+			t->err = DB_NOMEM;
 			g->running--;
+		}
 	}
 	for (; g->running > 0; poll(NULL, 0, POLL_MS))
 		show_progress(g, to, false);
