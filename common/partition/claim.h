@@ -48,6 +48,14 @@ static inline void partition_set_remove(struct partition_set *s, unsigned number
 	s->bits[number / 64] &= ~((uint64_t)1 << number % 64);
 }
 
+static inline struct partition_set partition_set_of(unsigned number)
+{
+	struct partition_set set = {0};
+
+	partition_set_add(&set, number);
+	return set;
+}
+
 static inline bool partition_set_has(struct partition_set s, unsigned number)
 {
 	return s.bits[number / 64] >> number % 64 & 1;

@@ -66,14 +66,6 @@ enum query_code mover_pace(struct mover *m, uint64_t began_ms);
 void mover_report(struct mover *m, uint64_t rows_sent, uint64_t rows_deleted, const char *format, ...)
     PRINTF_LIKE(4, 5);
 
-static inline struct partition_set partition_set_of(unsigned number)
-{
-	struct partition_set set = {0};
-
-	partition_set_add(&set, number);
-	return set;
-}
-
 /* ---- copy.c */
 
 /* Brings other partitions' copies of rows up to date. The caller zeroes it, and sets the first three members. */

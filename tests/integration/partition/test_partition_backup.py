@@ -64,7 +64,8 @@ def a_backup_under_transfers_runs_beside_the_group(ctx):
     assert "only partition 2" in back_up(g[2], os.path.join(ctx.directory, "own.db")).stderr
     assert "only partition 2 of a group" in refusal(g[1], best + "/partition2.db")
     assert "leave out --archive" in refusal(g[1], best, "--archive", ctx.directory, "--to-end")
-    assert "each of the backup's 2 partitions" in refusal(g[1], best, "--partitions-at", "127.0.0.1:1", "--partition", "1")
+    for addresses in ("127.0.0.1:1", "127.0.0.1:1,127.0.0.1:1", "127.0.0.1:1,127.0.0.1:2+"):
+        assert "backup's 2 partitions" in refusal(g[1], best, "--partitions-at", addresses, "--partition", "1")
     for name in ("partition2.db", "partition2.db.json"):
         shutil.copy(os.path.join(best, name), other)
     assert "from another backup" in refusal(g[1], other)

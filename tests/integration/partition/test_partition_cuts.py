@@ -2,6 +2,7 @@
 import http.client
 import json
 import os
+import socket
 
 from support.backups import ACCOUNTS, EACH, Transfers, open_bank
 from support.group import Group
@@ -77,3 +78,8 @@ def sums_stay_right_during_failovers(ctx):
         assert g.query(SUMS[2], node=g[1].replicas()[0], consistency="stale").value == ACCOUNTS * EACH
     finally:
         transfers.stop()
+
+    # The first of a partition's hosts accepts connections, but never answers.
+    with socket.create_server(("127.0.0.1", 0)) as silent:
+        g.ok("ALTER PARTITION 2 ADDRESS 127.0.0.1:%d,127.0.0.1:%d" % (silent.getsockname()[1], g[2].port))
+        assert g.query(SUMS[0]).value == ACCOUNTS * EACH
