@@ -103,6 +103,7 @@ static enum query_code add_table(struct general *g, const char *name, const char
 	    general_add_table(g->q, module, schema, general_choose(g->partitions, known != NULL ? catalog->self : 1));
 	if (table == NULL)
 		return no_memory(g);
+	g->has_added = true;
 	if (strcasecmp(name, "pragma_table_list") == 0)
 		schema->rowid_name = NULL; /* listings.c has none */
 	if (known != NULL && known->kind == TABLE_PARTITIONED) {
@@ -319,6 +320,7 @@ static enum query_code create_view(struct general *g, struct general_view *view)
 	struct buf sql = {0};
 
 	view->state = VIEW_CREATED;
+	g->has_added = true;
 	buf_puts(&sql, VIEW_BEGIN "IF NOT EXISTS ");
 	code = put_text(g, rest, strlen(rest), NULL, &sql);
 	buf_put_u8(&sql, '\0');

@@ -17,6 +17,7 @@ struct general {
 	struct query_conn *here;         /* where the statements run */
 	struct partition_set partitions; /* that may be asked */
 	struct query_error *error;
+	bool has_added; /* a table or a view */
 	bool has_views;
 	struct general_view *views; /* all of the schema, sorted by name */
 	size_t view_count, view_capacity;

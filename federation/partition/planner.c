@@ -29,6 +29,7 @@ static void free_planner(struct planner *p)
 {
 	take_catalog(p, NULL);
 	footprint_fini(&p->footprint);
+	query_conn_free(p->spare);
 	free(p);
 }
 

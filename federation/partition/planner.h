@@ -11,6 +11,7 @@ struct planner {
 	uint64_t version;           /* for claims: a fork keeps that of its origin */
 	struct footprint footprint; /* its probe is NULL until it is needed */
 	struct partition_claim all; /* of a fork, for its DDL */
+	struct query_conn *spare;   /* an empty connection in memory that read.c keeps; may be NULL */
 };
 
 /* Sets p->footprint.probe if it is NULL. */

@@ -13,6 +13,7 @@
 #include "common/base/array.h"
 #include "federation/partition/general.h"
 #include "federation/partition/parameters.h"
+#include "federation/partition/planner.h"
 #include "federation/partition/split.h"
 #include "federation/rewrite.h"
 #include "federation/run_here.h"
@@ -46,6 +47,7 @@ struct reading {
 	struct read_statement *statements;
 	size_t count, capacity;
 	struct query_conn *here;
+	bool here_is_changed; /* it has had tables or views of the group, so it cannot serve another read */
 };
 
 static enum query_code no_memory(struct query_error *error)
@@ -123,7 +125,6 @@ static enum query_code choose_way(struct reading *r, struct read_statement *s, s
 static enum query_code open_here(struct reading *r, struct query_error *error)
 {
 	struct query_conn *c = planner_conn(r->planner);
-	const struct counter_values counters = counters_get(&c->counters);
 	const struct query_conn_options options = {.node_id = c->options.node_id,
 						   .extensions = c->options.extensions,
 						   .yields = c->options.yields,
@@ -132,6 +133,10 @@ static enum query_code open_here(struct reading *r, struct query_error *error)
 	sqlite3_vfs *vfs = NULL;
 	sqlite3 *db = NULL;
 
+	r->here = r->planner->spare;
+	r->planner->spare = NULL;
+	if (r->here != NULL)
+		return QUERY_OK;
 	sqlite3_file_control(c->db, "main", SQLITE_FCNTL_VFS_POINTER, &vfs);
 	if (sqlite3_open_v2(":memory:", &db, SQLITE_OPEN_READWRITE | SQLITE_OPEN_NOMUTEX,
 			    vfs != NULL ? vfs->zName : NULL) != SQLITE_OK ||
@@ -139,7 +144,6 @@ static enum query_code open_here(struct reading *r, struct query_error *error)
 		sqlite3_close(db);
 		return query_error_set(error, QUERY_INTERNAL, "%s", em.text[0] != '\0' ? em.text : "out of memory");
 	}
-	counters_set(&r->here->counters, &counters);
 	return QUERY_OK;
 }
 
@@ -164,7 +168,10 @@ static enum query_code begin_reading(struct reading *r, struct query_error *erro
 
 static void end_reading(struct reading *r)
 {
-	query_conn_free(r->here);
+	if (r->here != NULL && !r->here_is_changed && !query_conn_is_spent(r->here))
+		r->planner->spare = r->here;
+	else
+		query_conn_free(r->here);
 	for (struct read_statement *s = r->statements; r->count > 0; s++, r->count--) {
 		if (s->split != NULL)
 			split_fini(s->split);
@@ -257,7 +264,7 @@ static enum query_code rewrite_statement(const struct reading *r, struct general
 /* In the place of remote_rewrite(). */
 static enum query_code rewrite(void *arg, struct remote_query *q, struct query_request *out, struct query_error *error)
 {
-	const struct reading *r = arg;
+	struct reading *r = arg;
 	struct general g = {
 	    .q = q, .schema = planner_conn(r->planner), .here = r->here, .partitions = r->partitions, .error = error};
 	enum query_code code = QUERY_OK;
@@ -273,6 +280,7 @@ static enum query_code rewrite(void *arg, struct remote_query *q, struct query_r
 		return no_memory(error);
 	for (size_t i = 0; i < r->count && code == QUERY_OK; i++)
 		code = rewrite_statement(r, &g, i, &out->statements[i]);
+	r->here_is_changed = r->here_is_changed || g.has_added;
 	general_fini(&g);
 	return code;
 }
@@ -288,9 +296,11 @@ static enum query_code find_lsn(struct query_conn *c, uint64_t *lsn, struct quer
 
 static enum query_outcome run_reading(struct reading *r, struct remote_job *job, struct run *fresh)
 {
+	const struct counter_values counters = counters_get(&planner_conn(r->planner)->counters);
 	sqlite3_stmt **described = calloc(r->count + 1, sizeof(*described));
 	enum query_outcome outcome = QUERY_FAILED;
 
+	counters_set(&r->here->counters, &counters);
 	fresh->c = r->here;
 	fresh->described = described;
 	for (size_t i = 0; described != NULL && i < r->count; i++)
