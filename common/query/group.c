@@ -168,7 +168,7 @@ enum query_code group_resume(struct query_conn *c, struct query_error *error)
 	if (g->is_checking && !g->has_hook && capture_is_possible()) {
 		g->has_hook = true;
 		capture_install_hook(c);
-		/* A DELETE FROM t that was prepared without a hook never calls one. This makes SQLite prepare it again. */
+		/* SQLite must prepare a DELETE FROM t again: one that was prepared without a hook calls none. */
 		authorizer_install(&c->authorizer, c->db);
 	}
 	return QUERY_OK;

@@ -219,24 +219,23 @@ static enum query_code prepare_step(struct query_conn *c, const struct statement
 	const char *sql = text_of(s), *end = sql + strlen(sql);
 	const enum sql_kind kind = s->dml ? SQL_DML : sql_kind_of(sql, end);
 	const bool alters_column = s->alters != NULL && alter_column_end(sql, end) != NULL;
-	const bool has_temporary = c->scope.temporary || s->makes_temporary;
 	/* These change no row of a table in the catalog, so a series of them reads the catalog only once. */
-	const bool only_creates = (sql_take(&(struct sql_lexer){sql, end}, "CREATE") || s->alters != NULL) &&
-				  !alters_column && !has_temporary;
+	const bool only_creates =
+	    (sql_take(&(struct sql_lexer){sql, end}, "CREATE") || s->alters != NULL) && !alters_column;
 
 	/* The change that c has made to the catalog may have been rolled back since. */
 	if (g->is_own && !(only_creates && group_has_catalog(c)) && group_resume(c, error) != QUERY_OK)
 		return error->code;
 	if (!g->is_checking)
 		return QUERY_OK;
-	if (g->hooks.is_async && partition_set_count(g->catalog->members) > 1 && s->writes)
+	if (g->hooks.is_async && partition_set_count(g->catalog->members) > 1)
 		return query_error_set(error, QUERY_FORBIDDEN, "%s", GROUP_NOT_ASYNC);
 	g->is_ddl = kind >= SQL_DDL && kind <= SQL_ALTER;
-	g->is_stepping = s->writes && g->is_known;
+	g->is_stepping = g->is_known;
 	if (alters_column)
 		check_alter_column(c, sql, error);
-	g->schema_before = g->is_ddl && has_temporary ? schema_version(c, error) : -1;
-	return has_temporary && error->code == QUERY_OK ? group_check_temporary(c, sql, error) : error->code;
+	g->schema_before = g->is_ddl && (c->scope.temporary || s->makes_temporary) ? schema_version(c, error) : -1;
+	return error->code;
 }
 
 static int refused(struct query_conn *c)
@@ -252,7 +251,7 @@ int group_before_step(struct query_conn *c, const struct statement *s)
 
 	g->is_ddl = false;
 	g->error.code = QUERY_OK;
-	if (sqlite3_stmt_busy(s->stmt) || !(s->writes || c->scope.temporary))
+	if (sqlite3_stmt_busy(s->stmt) || !s->writes)
 		return SQLITE_OK;
 	c->refusal.code = QUERY_OK;
 	if (prepare_step(c, s, &c->refusal) != QUERY_OK)

@@ -72,9 +72,4 @@ enum query_code group_follow_ddl(struct query_conn *c, const char *sql, struct q
 /* Executes a statement of partition_alter.h. After an error the caller must roll back to a savepoint from before. */
 enum query_code group_alter(struct query_conn *c, const char *sql, struct query_error *error);
 
-/* group_rules.c */
-
-/* Refuses a statement that names a partitioned table beside temporary ones. */
-enum query_code group_check_temporary(struct query_conn *c, const char *sql, struct query_error *error);
-
 #endif

@@ -132,18 +132,6 @@ enum query_code group_find_kinds(struct query_conn *c, const char *sql, struct t
 	return error->code;
 }
 
-enum query_code group_check_temporary(struct query_conn *c, const char *sql, struct query_error *error)
-{
-	const struct uses u = find_uses(c, sql, error);
-
-	if (error->code == QUERY_OK && u.named[TABLE_PARTITIONED][0] != '\0')
-		query_error_set(error, QUERY_FORBIDDEN,
-				"the partitioned table \"%s\" cannot be used together with temporary tables, views or "
-				"triggers, because these exist in one partition only; use WITH or a plain table",
-				u.named[TABLE_PARTITIONED]);
-	return error->code;
-}
-
 enum query_code group_check_local(struct query_conn *c, const struct query_request *request, const char *feature,
 				  struct query_error *error)
 {

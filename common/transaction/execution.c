@@ -253,14 +253,11 @@ static enum execution_end run_unclaimed(const struct executor *on, struct execut
 	struct query_conn *c = on->conn;
 	enum execution_end end;
 
-	if (!s->writes && !s->calls_extension && !c->scope.temporary) {
+	if (!s->writes && !s->calls_extension) {
 		end = run_plain(on, x, s);
 		return end != EXECUTION_DONE || group_confirm(c, NULL, true, x->error) == QUERY_OK ? end : failed(x);
 	}
-	if (group_begin_write(c, NULL, true, x->error) != QUERY_OK)
-		end = failed(x);
-	else
-		end = s->writes || s->calls_extension ? run_write(on, x, s) : run_plain(on, x, s);
+	end = group_begin_write(c, NULL, true, x->error) == QUERY_OK ? run_write(on, x, s) : failed(x);
 	group_end(c);
 	return end;
 }

@@ -1,7 +1,9 @@
 """The rules of a group as clients meet them, its dumps, and what its status shows."""
 import os
+import re
 import sqlite3
 
+from support import browser
 from support.feed import events, newest
 from support.group import Group
 from support.harness import scenario
@@ -56,6 +58,7 @@ def a_plain_cluster_becomes_a_group_of_one(c):
     assert "by_v" in feed and "PARTITION" not in feed, "a consumer could not execute it"
 
     refused(c.query("INSERT INTO t VALUES (NULL, 2)"), "NULL")
+    refused(c.query("CREATE TEMP TABLE x(a); INSERT INTO x SELECT k FROM t"), "temporary")
     refused(c.query("SELECT * FROM t", as_of=c.ok("INSERT INTO plain VALUES (1)")["lsn"]), "as_of")
     refused(c.client().request("GET", "/watch?sql=SELECT+*+FROM+t"), "/watch")
     refused(c.client().request("POST", "/db/load", c.client().request("GET", "/backup").body), "import")
@@ -105,3 +108,16 @@ def dumps_keep_the_rows_and_the_partitioning(ctx):
     csv = "id,name\n" + "".join("%d,n%d\n" % (i, i) for i in range(100, 6100))
     grizzly(g[2], "import", save(plain, csv, "cust.csv"), "--table", "cust")
     assert grizzly(g[1], "export", "cust").stdout.count(b"\n") == 6041
+
+
+@scenario(start=False, quick=False)
+def the_console_and_status_name_a_partition_that_is_away(ctx):
+    if not browser.is_installed():
+        ctx.skip("chromium-driver is not installed")
+    g = Group(ctx)
+    g[2].stop()
+    assert re.search(r"2  away +2048", g[1].command("status").stdout)
+    with browser.Browser(g[1].environment(), 30 * ctx.patience) as b:
+        b.sign_in("%s:%d" % (g[1].address, g[1].port), g[1].token)
+        b.wait_for("This cluster is partition 1")
+        b.wait_for("Partition 2 does not answer")

@@ -101,8 +101,6 @@ UNIT_TEST(the_schema_rules_refuse_and_change_nothing)
 	    {"CREATE VIRTUAL TABLE t USING fts5(name, content='cust')", "content"},
 	    {"ALTER TABLE ord ALTER COLUMN cid TO cid TEXT", "key"},
 	    {"CREATE TABLE t(i INTEGER PRIMARY KEY, a); ALTER TABLE t PARTITION BY (a); ALTER TABLE t DROP a", "key"},
-	    {"CREATE TEMP TABLE t(a); INSERT INTO t SELECT id FROM cust", "temporary"},
-	    {"CREATE TEMP TRIGGER t AFTER INSERT ON cust BEGIN SELECT 1; END; SELECT 1", "temporary"},
 	    {"INSERT INTO tag VALUES ('a', NULL)", "NULL"},
 	    {"INSERT INTO cust VALUES (1, 0); UPDATE cust SET id = 2", "cannot be changed"},
 	    {"INSERT INTO ord VALUES (1, NULL, 0); UPDATE ord SET id = 2", "generated"},
