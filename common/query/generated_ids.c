@@ -164,6 +164,13 @@ static int generate(struct query_conn *c, const struct catalog *catalog, const s
 	return rc == SQLITE_OK ? SQLITE_FULL : rc;
 }
 
+static enum query_code refuse(struct query_conn *c)
+{
+	return query_error_set(&c->refusal, QUERY_FORBIDDEN,
+			       "only the partitions themselves may call " GENERATED_ID_FUNCTION
+			       "(): omit the id instead");
+}
+
 static enum query_code new_id(struct query_conn *c, const char *name, int64_t above, int64_t *id)
 {
 	const struct catalog_table *t = NULL;
@@ -183,8 +190,7 @@ static enum query_code new_id(struct query_conn *c, const char *name, int64_t ab
 	/* A statement that may be replayed would get another id then. */
 	if (!c->in_batch || c->random != NULL || t == NULL || t->id == NULL ||
 	    (t->id_cid == t->key_cid && memchr(catalog->owners, (int)catalog->self, PARTITION_BUCKETS) == NULL))
-		return query_error_set(&c->refusal, QUERY_FORBIDDEN,
-				       GENERATED_ID_FUNCTION "() is for the partitions' own use: omit the id instead");
+		return refuse(c);
 	if ((rc = begin_counting(c, catalog)) == SQLITE_OK) {
 		pass(&c->ids, above);
 		rc = generate(c, catalog, t, id);
@@ -214,6 +220,8 @@ static void on_id_taken(sqlite3_context *context, int argc, sqlite3_value **argv
 	(void)argv;
 	query_error_set(&c->refusal, QUERY_CONFLICT, "another client has just inserted a generated id; try again");
 	c->refusal.reason = QUERY_REASON_STALE_CATALOG;
+	if (c->random == NULL) /* It is not in a step, so a client has called it. */
+		refuse(c);
 	sqlite3_result_error_code(context, STEP_REFUSED);
 }
 

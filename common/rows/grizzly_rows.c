@@ -8,6 +8,11 @@
 #include "common/query/typed_rows.h"
 #include "common/rows/rows_reader.h"
 
+struct rows_table {
+	sqlite3_vtab base;
+	int columns; /* before the hidden ones */
+};
+
 struct rows_cursor {
 	sqlite3_vtab_cursor base;
 	struct rows_reader *reader;
@@ -23,15 +28,16 @@ static struct rows_cursor *cursor_of(sqlite3_vtab_cursor *base)
 
 static int rows_connect(sqlite3 *db, void *aux, int argc, const char *const *argv, sqlite3_vtab **out, char **error)
 {
+	const int columns = *(const int *)aux;
+	struct rows_table *table;
 	struct buf create = {0};
 	int rc = SQLITE_NOMEM, i;
 
-	(void)aux;
 	(void)argc;
 	(void)argv;
 	(void)error;
 	buf_puts(&create, "CREATE TABLE x(");
-	for (i = 0; i < GRIZZLY_ROWS_COLUMNS_MAX; i++)
+	for (i = 0; i < columns; i++)
 		buf_printf(&create, "c%d,", i);
 	buf_puts(&create, "typed_rows HIDDEN, result HIDDEN)");
 	buf_put_u8(&create, '\0');
@@ -42,8 +48,12 @@ static int rows_connect(sqlite3 *db, void *aux, int argc, const char *const *arg
 		rc = sqlite3_vtab_config(db, SQLITE_VTAB_DIRECTONLY);
 	if (rc != SQLITE_OK)
 		return rc;
-	*out = calloc(1, sizeof(**out));
-	return *out != NULL ? SQLITE_OK : SQLITE_NOMEM;
+	table = calloc(1, sizeof(*table));
+	if (table == NULL)
+		return SQLITE_NOMEM;
+	table->columns = columns;
+	*out = &table->base;
+	return SQLITE_OK;
 }
 
 static int rows_disconnect(sqlite3_vtab *base)
@@ -55,13 +65,13 @@ static int rows_disconnect(sqlite3_vtab *base)
 /* The arguments are hidden columns: the rows, without which there is nothing, and the result, 0 unless it is given. */
 static int rows_best_index(sqlite3_vtab *base, sqlite3_index_info *info)
 {
+	const int columns = CONTAINER_OF(base, struct rows_table, base)->columns;
 	int found[2] = {-1, -1}, i;
 
-	(void)base;
 	for (i = 0; i < info->nConstraint; i++)
-		if (info->aConstraint[i].iColumn >= GRIZZLY_ROWS_COLUMNS_MAX && info->aConstraint[i].usable &&
+		if (info->aConstraint[i].iColumn >= columns && info->aConstraint[i].usable &&
 		    info->aConstraint[i].op == SQLITE_INDEX_CONSTRAINT_EQ)
-			found[info->aConstraint[i].iColumn - GRIZZLY_ROWS_COLUMNS_MAX] = i;
+			found[info->aConstraint[i].iColumn - columns] = i;
 	if (found[0] < 0)
 		return SQLITE_CONSTRAINT;
 	for (i = 0; i < 2 && found[i] >= 0; i++) {
@@ -198,5 +208,9 @@ static const sqlite3_module rows_module = {
 
 int grizzly_rows_register(sqlite3 *db)
 {
-	return sqlite3_create_module_v2(db, "grizzly_rows", &rows_module, NULL, NULL);
+	static const int usual = GRIZZLY_ROWS_COLUMNS_MAX, wide = GRIZZLY_WIDE_ROWS_COLUMNS_MAX;
+	int rc = sqlite3_create_module(db, "grizzly_rows", &rows_module, (void *)(uintptr_t)&usual);
+
+	return rc == SQLITE_OK ? sqlite3_create_module(db, "grizzly_wide_rows", &rows_module, (void *)(uintptr_t)&wide)
+			       : rc;
 }

@@ -11,6 +11,8 @@
 #include <sqlite3.h>
 
 #define GRIZZLY_ROWS_COLUMNS_MAX 256
+/* grizzly_wide_rows() has as many columns as SQLite allows, and takes milliseconds to set up. */
+#define GRIZZLY_WIDE_ROWS_COLUMNS_MAX 1998
 
 /* An SQLite result code. */
 int grizzly_rows_register(sqlite3 *db);

@@ -108,7 +108,8 @@ void draft_put(struct draft *d, const struct rewrite *r, struct sql_lexer clause
 void draft_put_rows(struct rewrite *r)
 {
 	r->rows_param = r->write.params.len / sizeof(struct query_param);
-	buf_puts(&r->write.sql, " FROM grizzly_rows(?)");
+	buf_puts(&r->write.sql, r->width > GRIZZLY_ROWS_COLUMNS_MAX ? " FROM grizzly_wide_rows(?) AS grizzly_rows"
+								    : " FROM grizzly_rows(?)");
 	buf_put(&r->write.params, &(struct query_param){0}, sizeof(struct query_param));
 }
 
@@ -421,11 +422,11 @@ static bool send_write(struct rewrite *r)
 	struct query_statement write;
 	bool ok;
 
-	if (r->width > GRIZZLY_ROWS_COLUMNS_MAX) {
+	if (r->width > GRIZZLY_WIDE_ROWS_COLUMNS_MAX) {
 		query_error_set(r->error, QUERY_TOO_LARGE,
 				"a write whose rows are sent to partitions may have %d columns, but this one has %zu: "
 				"write one row at a time",
-				GRIZZLY_ROWS_COLUMNS_MAX, r->width);
+				GRIZZLY_WIDE_ROWS_COLUMNS_MAX, r->width);
 		return false;
 	}
 	ok = draft_end(r, &r->write, &write) && send_rows(r, &write, shares);

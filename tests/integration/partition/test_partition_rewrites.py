@@ -75,6 +75,9 @@ def rewritten_writes_give_what_one_cluster_gives(ctx):
     keys = g.keys_of(2, "a", "id", 3)
     assert not g.ok("REPLACE INTO a(id, v) VALUES (?, date('now')), (?, 2), (?, 3)", keys, at=2,
                     request_id="local").get("remote")
+    g.ok("CREATE TABLE wide(id INTEGER PRIMARY KEY, %s); ALTER TABLE wide PARTITION BY (id); INSERT INTO wide VALUES %s"
+         % (",".join("c%d" % i for i in range(300)), ",".join("(%d%s)" % (key, ",1" * 300) for key in range(9))))
+    assert g.query("SELECT sum(c299) FROM wide").value == 9
     values = ",".join("(%d, ?1)" % i for i in range(1000, 41000))
     assert g.ok("INSERT INTO a(id, v) VALUES " + values, ["many"])["rows_affected"] == 40000
     assert g.query("SELECT count(*) FROM a WHERE v = 'many'").value == 40000
