@@ -62,7 +62,7 @@ static bool get(const struct row *r, const struct feed_column *column, struct qu
 {
 	const bool is_stored = r->is_old || r->op == SQLITE_INSERT;
 	int index = column->cid;
-	sqlite3_value *value;
+	sqlite3_value *value = NULL;
 
 	*v = (struct query_value){.type = QUERY_INTEGER, .integer = r->rowid};
 	if (index == r->table->id_cid)
