@@ -318,6 +318,7 @@ static enum query_code create_view(struct general *g, struct general_view *view)
 	const char *rest = view->sql + strlen(VIEW_BEGIN);
 	enum query_code code;
 	struct buf sql = {0};
+	int64_t nothing;
 
 	view->state = VIEW_CREATED;
 	g->has_added = true;
@@ -325,8 +326,7 @@ static enum query_code create_view(struct general *g, struct general_view *view)
 	code = put_text(g, rest, strlen(rest), NULL, &sql);
 	buf_put_u8(&sql, '\0');
 	if (code == QUERY_OK)
-		code = sql.failed ? no_memory(g)
-				  : conn_ask(g->here, (const char *)sql.data, NULL, &(int64_t){0}, g->error);
+		code = sql.failed ? no_memory(g) : conn_ask(g->here, (const char *)sql.data, NULL, &nothing, g->error);
 	buf_fini(&sql);
 	return code;
 }
