@@ -286,7 +286,7 @@ void step_result_encode(struct buf *out, const struct step_result *result)
 {
 	put_number(out, result->index);
 	put_number(out, result->piece);
-	buf_put_u8(out, (uint8_t)(result->is_everywhere | result->writes << 1));
+	buf_put_u8(out, (uint8_t)(result->is_everywhere | result->writes << 1 | result->inserts_zero << 2));
 	put_number(out, result->shown);
 	put_number(out, (uint64_t)result->changes);
 	put_number(out, (uint64_t)result->last_rowid);
@@ -303,6 +303,7 @@ void step_result_decode(struct rd *in, struct step_result *result)
 	flags = rd_u8(in);
 	result->is_everywhere = flags & 1;
 	result->writes = flags & 2;
+	result->inserts_zero = flags & 4;
 	result->shown = typed_number_read(in);
 	result->changes = (int64_t)typed_number_read(in);
 	result->last_rowid = (int64_t)typed_number_read(in);

@@ -104,6 +104,7 @@ unsigned step_level(enum step_kind kind);
 struct step_result {
 	unsigned index, piece;
 	bool is_everywhere, writes;
+	bool inserts_zero; /* last_rowid is 0 because the last inserted row has that rowid */
 	uint64_t shown;
 	int64_t changes, last_rowid; /* as in a response: 0 unless this statement has changed or inserted rows */
 	int64_t total_changes;       /* by this statement, with its triggers */

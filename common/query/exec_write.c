@@ -256,6 +256,16 @@ enum query_code query_write_trusted(struct query_conn *c, const char *sql, struc
 	return code;
 }
 
+/* VACUUM may renumber the rows of an ordinary table, which a prepared transaction must find again. */
+static enum query_code run_alone(struct run *r, uint64_t deadline_ms)
+{
+	static const struct partition_claim ordinary = {.ordinary = true};
+	enum query_code code = group_begin_write(r->c, r->request->claim != NULL ? &ordinary : NULL, true, r->error);
+
+	group_end(r->c);
+	return code == QUERY_OK ? run_guarded(r, deadline_ms) : code;
+}
+
 static enum query_code write_once(struct run *r, uint64_t deadline_ms, bool *batch_lost)
 {
 	struct query_conn *c = r->c;
@@ -271,7 +281,7 @@ static enum query_code write_once(struct run *r, uint64_t deadline_ms, bool *bat
 				       "the transaction of this batch was rolled back before");
 	}
 	r->alone_allowed = is_alone(c, r->request);
-	code = r->alone_allowed ? run_guarded(r, deadline_ms) : run_in_savepoint(r, deadline_ms);
+	code = r->alone_allowed ? run_alone(r, deadline_ms) : run_in_savepoint(r, deadline_ms);
 	if (code != QUERY_OK) {
 		run_break_off(r, QUERY_FAILED);
 		if (!r->alone_allowed && !undo(c))

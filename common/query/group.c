@@ -206,7 +206,7 @@ enum query_code group_begin_write(struct query_conn *c, const struct partition_c
 
 	if (group_begin(c, claim, error) != QUERY_OK)
 		return error->code;
-	if (!g->is_checking && (claim == NULL || !claim->all))
+	if (!g->is_checking && (claim == NULL || !(claim->all || claim->ordinary)))
 		return QUERY_OK;
 	if (g->is_checking && !fits(g->catalog, claim, allows_one))
 		return fail_stale(error);

@@ -17,7 +17,7 @@
 
 /* The claim of a request that the node itself makes, or has verified in another way. With it nothing is checked, and
  * DDL does not raise the catalog's version. Any claim with version 0 means the same, except that a write
- * with `all` still waits for locks. */
+ * with `all` or `ordinary` still waits for locks. */
 extern const struct partition_claim group_unchecked;
 
 /* What only the writer's connection needs to know. Each function may be NULL. */

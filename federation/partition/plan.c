@@ -4,6 +4,7 @@
 #include <stdlib.h>
 
 #include "common/query/run.h"
+#include "common/query/schema_edit.h"
 #include "common/sql/splitter.h"
 
 struct owned_plan {
@@ -134,6 +135,20 @@ static enum query_code plan_rows(struct planner *p, struct owned_plan *o, const 
 									    : QUERY_OK;
 }
 
+/* VACUUM runs in one partition, and gives new rowids to the rows of a table that has no key or index. */
+static enum query_code plan_vacuum(struct planner *p, struct statement_plan *plan, struct query_error *error)
+{
+	plan->action = PLAN_ANYWHERE;
+	error->code = QUERY_OK;
+	if (partition_set_count(p->catalog->members) > 1)
+		schema_refuse(p->conn, error,
+			      "SELECT format('VACUUM would renumber the rows of the copied table \"%%s\" in this "
+			      "partition alone; create an index on that table first', name) FROM _grizzly_tables t "
+			      "WHERE kind = 'copied' AND NOT EXISTS (SELECT 1 FROM pragma_index_list(t.name)) "
+			      "AND NOT EXISTS (SELECT 1 FROM pragma_table_info(t.name) WHERE pk)");
+	return error->code;
+}
+
 static enum query_code plan_statement(struct planner *p, struct owned_plan *o, const struct statement *s,
 				      const char *request_id, struct query_error *error)
 {
@@ -145,7 +160,9 @@ static enum query_code plan_statement(struct planner *p, struct owned_plan *o, c
 	plan->claim.version = p->version;
 	if (s->control != CONTROL_NONE && s->control != CONTROL_DUMPED_TABLE)
 		plan->action = PLAN_CONTROL;
-	else if (s->alone || sqlite3_stmt_isexplain(s->stmt) != 0 || (plan->kind == SQL_PRAGMA && !s->writes))
+	else if (s->alone)
+		code = plan_vacuum(p, plan, error);
+	else if (sqlite3_stmt_isexplain(s->stmt) != 0 || (plan->kind == SQL_PRAGMA && !s->writes))
 		plan->action = PLAN_ANYWHERE;
 	else if (s->dml || plan->kind == SQL_READ || plan->kind == SQL_WITH)
 		code = plan_rows(p, o, s, request_id, error);

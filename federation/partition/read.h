@@ -22,6 +22,7 @@ struct group_reader {
 	/* Appends the encoded step (step.h) that precedes the /query body in each POST /partition to that partition. */
 	void (*put_step)(void *arg, unsigned partition, struct buf *out);
 	void *arg;
+	struct id_stock **ids; /* only for rewrite_write.h */
 };
 
 /* As query_read(), for a request whose statements only read. With request->typed, out gets typed rows. If a partition

@@ -4,6 +4,7 @@
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <sys/param.h>
 
 #include "common/query/conn.h"
 #include "common/query/typed_rows.h"
@@ -171,7 +172,36 @@ static bool has_fixed_keys(const struct rewrite *r)
 
 /* ---- generated ids */
 
-static bool ask_for_ids(struct rewrite *r, const struct insert *in, struct remote_ask **ask)
+struct id_stock {
+	struct id_stock *next;
+	struct id_list {
+		struct buf ids; /* of int64_t */
+		size_t taken;
+	} lists[PARTITIONS_MAX + 1];
+	char table[];
+};
+
+void id_stock_free(struct id_stock **ids)
+{
+	for (struct id_stock *stock; (stock = *ids) != NULL; free(stock)) {
+		*ids = stock->next;
+		for (unsigned p = 0; p <= PARTITIONS_MAX; p++)
+			buf_fini(&stock->lists[p].ids);
+	}
+}
+
+static struct id_stock *find_stock(struct rewrite *r)
+{
+	struct id_stock **at = r->reader->ids;
+
+	while (*at != NULL && strcmp((*at)->table, r->table->name) != 0)
+		at = &(*at)->next;
+	if (*at == NULL && (*at = calloc(1, sizeof(**at) + strlen(r->table->name) + 1)) != NULL)
+		memcpy((*at)->table, r->table->name, strlen(r->table->name));
+	return *at;
+}
+
+static bool ask_for_ids(struct rewrite *r, const struct insert *in, struct id_stock *stock, struct remote_ask **ask)
 {
 	const struct remote_group group = {r->catalog, r->reader->put_step, r->reader->arg};
 	struct buf call = {0}, sql = {0}, statements = {0};
@@ -180,9 +210,14 @@ static bool ask_for_ids(struct rewrite *r, const struct insert *in, struct remot
 	bool ok;
 
 	for (unsigned p = 0; (p = partition_set_next(r->catalog->members, p)) != 0;) {
-		if (in->id_counts[p] > 0)
+		struct id_list *list = &stock->lists[p];
+
+		if (in->largest_id > 0) /* The client may have chosen one of those in stock. */
+			list->ids.len = list->taken = 0;
+		if (list->taken + in->id_counts[p] > list->ids.len / sizeof(int64_t)) {
 			partition_set_add(&partitions, p);
-		most = in->id_counts[p] > most ? in->id_counts[p] : most;
+			most = MAX(most, in->id_counts[p] + list->taken);
+		}
 	}
 	if (partition_set_count(partitions) == 0)
 		return true;
@@ -204,23 +239,27 @@ static bool ask_for_ids(struct rewrite *r, const struct insert *in, struct remot
 static bool draw_ids(struct rewrite *r, const struct insert *in)
 {
 	struct selection *s = &r->selected;
-	size_t next[PARTITIONS_MAX + 1] = {0};
+	struct id_stock *stock = find_stock(r);
+	enum remote_event event = REMOTE_DONE;
 	struct remote_ask *ask = NULL;
-	enum remote_event event;
 
-	if (!ask_for_ids(r, in, &ask))
+	if (stock == NULL)
+		return rewrite_check(r, SQLITE_NOMEM);
+	if (!ask_for_ids(r, in, stock, &ask))
 		return false;
-	if (ask == NULL)
-		return true;
-	while ((event = remote_ask_next(ask, true, r->error, NULL)) == REMOTE_RESULT || event == REMOTE_ROW) {
-		unsigned p = remote_ask_partition(ask);
-
-		while (next[p] < s->count && (!s->rows[next[p]].needs_id || s->rows[next[p]].partition != p))
-			next[p]++;
-		if (event == REMOTE_ROW && next[p] < s->count)
-			s->rows[next[p]++].id = rows_reader_values(remote_ask_reader(ask))->integer;
-	}
+	while (ask != NULL && (event = remote_ask_next(ask, true, r->error, NULL)) <= REMOTE_ROW)
+		if (event == REMOTE_ROW)
+			buf_put(&stock->lists[remote_ask_partition(ask)].ids,
+				&rows_reader_values(remote_ask_reader(ask))->integer, sizeof(int64_t));
 	remote_ask_free(ask);
+	for (size_t i = 0; i < s->count && event == REMOTE_DONE; i++) {
+		struct id_list *list = &stock->lists[s->rows[i].partition];
+
+		if (s->rows[i].needs_id && list->taken == list->ids.len / sizeof(int64_t))
+			return rewrite_check(r, SQLITE_NOMEM);
+		if (s->rows[i].needs_id)
+			s->rows[i].id = ((const int64_t *)list->ids.data)[list->taken++];
+	}
 	return event == REMOTE_DONE;
 }
 
@@ -301,7 +340,7 @@ static bool complete_rows(struct rewrite *r)
 		  study_table(r, &in) && evaluate_defaults(r, &in);
 
 	r->keys_are_fixed = has_fixed_keys(r) && r->defaults.count == 0;
-	ok = ok && place_rows(r, &in) && draw_ids(r, &in) &&
+	ok = ok && place_rows(r, &in) && (r->table->id == NULL || draw_ids(r, &in)) &&
 	     (!id_is_key(r) || in.id_counts[in.generator] == 0 || guard_ids(r, &in)) &&
 	     (id_is_key(r) || in.largest_id == 0 || pass_chosen_ids(r, &in));
 	choose_order(r, &in);

@@ -13,6 +13,7 @@
 #include "common/query/generated_ids.h"
 #include "common/rows/results.h"
 #include "common/transaction/execution.h"
+#include "federation/partition/rewrite_write.h"
 #include "gateway/partition/send.h"
 #include "gateway/partition/transaction_priv.h"
 
@@ -29,6 +30,7 @@ static void begin_attempt(struct group_txn *t)
 	txn_commit_begin(&t->commit, clock_wall_us(), txn_random(t));
 	t->locked = (struct partition_set){0};
 	t->verified = 0;
+	id_stock_free(&t->ids); /* their reservation may have been lost with the locks */
 	txn_publish_id(t);
 }
 
@@ -61,6 +63,7 @@ static void forget_catalog(struct group_txn *t)
 		claim_fini(&t->claims[p]);
 	t->parts = (struct partition_set){0};
 	t->home = 0;
+	id_stock_free(&t->ids);
 	catalog_unref(t->catalog);
 	t->catalog = NULL;
 }

@@ -164,6 +164,7 @@ bool txn_take_reply(struct group_txn *t, unsigned partition, const struct step_r
 		e->s.wants_result = false;
 		e->s.shown = r->shown;
 		e->result = (struct counter_values){r->last_rowid, r->changes, r->total_changes, false};
+		e->has_inserted = r->last_rowid != 0 || r->inserts_zero;
 		results_add(&t->results, r++);
 	}
 	if (!failed)
@@ -186,7 +187,7 @@ void txn_count(struct group_txn *t, size_t count)
 		}
 		c->changes += e->result.changes;
 		c->total_changes += e->result.total_changes;
-		if (e->result.last_rowid != 0 && e->s.piece >= last_piece) {
+		if (e->has_inserted && e->s.piece >= last_piece) {
 			c->last_rowid = e->result.last_rowid;
 			last_piece = e->s.piece;
 		}

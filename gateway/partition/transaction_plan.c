@@ -169,7 +169,8 @@ static enum query_code run_source(struct source *source, struct planner *planner
 				      .asker = &t->asker,
 				      .partitions = plan->partitions,
 				      .put_step = put_step,
-				      .arg = source};
+				      .arg = source,
+				      .ids = &t->ids};
 	struct counters *counters = &planner_conn(planner)->counters;
 	enum query_code code;
 
@@ -262,6 +263,8 @@ static enum query_code add_statement(struct group_txn *t, struct planner *planne
 	e->s.wants_result = !e->is_source;
 	e->s.is_everywhere = plan->action == PLAN_EVERY;
 	t->has_ddl |= e->needs_fork;
+	if (plan->changes_schema)
+		id_stock_free(&t->ids);
 	t->has_begin |= plan->kind == SQL_BEGIN;
 	if (plan->uses_counters) {
 		txn_count(t, source.at);

@@ -34,7 +34,7 @@ struct log_entry {
 	bool is_control;   /* it runs in every partition that takes part */
 	bool is_source;    /* the router runs it itself, through read.h or rewrite_write.h */
 	bool needs_fork;   /* later statements are planned on a private schema */
-	bool is_dml;
+	bool is_dml, has_inserted;
 	uint64_t read_hash; /* of what a source has made of the rows that it read; 0: it has read none */
 	struct counter_values result;
 };
@@ -64,6 +64,7 @@ struct group_txn {
 	unsigned next_index;            /* likewise */
 	struct planner *fork;           /* has the effect of the entries before `applied` */
 	size_t applied;
+	struct id_stock *ids;
 	struct step_statement *scratch;
 	size_t scratch_capacity;
 

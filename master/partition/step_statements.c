@@ -99,6 +99,7 @@ static enum statements_end run_clients(struct query_conn *c, const struct step *
 	result->total_changes = counters_get(&c->counters).total_changes - s->total_changes;
 	if (x.is_dml) {
 		result->changes = sqlite3_changes64(c->db);
+		result->inserts_zero = sqlite3_last_insert_rowid(c->db) == 0;
 		result->last_rowid = counters_end_statement(&c->counters);
 	}
 	if (end != EXECUTION_DONE && end != EXECUTION_FAILED)

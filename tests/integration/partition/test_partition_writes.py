@@ -80,6 +80,7 @@ def requests(a, b, c):
         "INSERT INTO plain(x) VALUES (1), (2); UPDATE accounts SET note = last_insert_rowid() || changes() "
         "WHERE id = %d; UPDATE accounts SET balance = balance + 1; SELECT changes(), total_changes(), "
         "last_insert_rowid(); INSERT INTO accounts VALUES (changes() + 100, total_changes(), '')" % c,
+        take(b, 1) + "REPLACE INTO plain VALUES (7, 1); REPLACE INTO plain VALUES (0, 1); SELECT last_insert_rowid()",
         take(b, 7) + "SELECT sum(balance) FROM accounts; INSERT INTO plain(x) SELECT min(balance) FROM accounts",
         "INSERT INTO rates VALUES ('a', 1), ('b', 2) RETURNING name; SELECT count(*) FROM rates;" + take(c, 1),
         "ALTER TABLE accounts ADD COLUMN more DEFAULT 5; SELECT sum(more) FROM accounts; ANALYZE; DROP TABLE sqlite_stat1",
@@ -123,6 +124,15 @@ def responses_and_errors_are_those_of_one_cluster(ctx):
          "INSERT INTO twice VALUES (?1, 1, 0), (?1, 2, 0)", [keys[1]])
     g.query("CREATE UNIQUE INDEX once ON twice(k, v)").must_fail(409, "CONSTRAINT")
     assert not any(g.ok("SELECT 1 FROM sqlite_schema WHERE name = 'once'", at=p)["rows"] for p in g.clusters)
+
+    g.ok("CREATE TABLE heap(x); ALTER TABLE heap COPY TO ALL PARTITIONS")
+    g.query("VACUUM", at=2).must_fail(403, "FORBIDDEN")
+
+    # Each request for ids replays the script so far, so there must be few.
+    g.ok("CREATE TABLE log(id INTEGER PRIMARY KEY, k INTEGER); ALTER TABLE log PARTITION BY (k)")
+    answer = g.ok("".join("INSERT INTO log(k) VALUES (%d);" % k for k in range(300)))
+    assert max(r["requests"] for r in answer["remote"]) < 15
+    assert g.query("SELECT count(DISTINCT id) FROM log").value == 300
     g.wait_unlocked()
 
 
