@@ -159,8 +159,8 @@ enum db_err group_restore_place_at(struct group_restore *g, const char *list, st
 	for (size_t len; g->layout.count < count && err == DB_OK; list += len + 1) {
 		char *addresses = strndup(list, len = strcspn(list, ","));
 
-		for (char *plus = addresses; plus != NULL && (plus = strchr(plus, '+')) != NULL;)
-			*plus = ',';
+		for (size_t i = 0; addresses != NULL && i < len; i++)
+			addresses[i] = addresses[i] == '+' ? ',' : addresses[i];
 		err = add_part(g, addresses, seed, em);
 	}
 	return err;

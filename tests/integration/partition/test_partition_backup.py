@@ -57,7 +57,8 @@ def a_backup_under_transfers_runs_beside_the_group(ctx):
     for c in start_restored(first):
         assert c.query(TOTAL).rows == [[ACCOUNTS * EACH, ACCOUNTS]]
         c.ok("UPDATE bank SET pad = NULL")
-    assert [row[1] for row in first.query("SHOW PARTITIONS").rows] == ["127.0.0.1:%d" % (first.port + n) for n in (0, 10)]
+    addresses = [row[1] for row in first.query("SHOW PARTITIONS").rows]
+    assert addresses == ["127.0.0.1:%d" % (first.port + n) for n in (0, 10)]
     assert g.query(TOTAL).rows == [[None, 0]]
 
     assert "is there already" in g[1].command("backup", "--all-partitions", "--to", best).stderr
