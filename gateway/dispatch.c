@@ -17,7 +17,7 @@
 #include "gateway/destinations.h"
 #include "master/replication/lease.h"
 
-#define CATALOG_READ_US 100000 /* how often a worker on a plain cluster looks for a catalog */
+#define CATALOG_READ_US 1000000 /* how often a replica of a plain cluster looks for a catalog */
 
 /* What preparing the statements has shown. */
 struct prepared {
@@ -65,26 +65,26 @@ static void get_facts(struct route_facts *f, const struct front_request *req, co
 	f->has_request_id = query->request_id != NULL;
 }
 
-/* The catalog that the worker saw last is good enough: a request that runs here with another one fails, and comes back.
- * But a replica that forwards everything would never learn that its cluster has become a partition. */
-static const struct catalog *get_catalog(struct front_request *req, uint64_t version)
+/* The catalog that the worker saw last usually does: a request that runs here with another one fails, and comes back.
+ * That does not hold for a request that asks other clusters, waits for an LSN, or is only forwarded. */
+static const struct catalog *get_catalog(const struct route_facts *f, const struct front_request *req)
 {
 	struct front_worker *w = req->worker;
 	const struct catalog *catalog = group_last_catalog(w->conn);
-	struct query_error error;
 
-	if ((catalog != NULL ? catalog->version : 0) >= version &&
-	    req->started_us < w->catalog_read_us + CATALOG_READ_US)
+	if (catalog != NULL ? catalog->version >= req->sender_version
+			    : req->sender_version == 0 && req->federated == NULL && f->min_lsn <= f->visible_lsn &&
+				  (f->is_master || f->consistency != QUERY_LINEARIZABLE ||
+				   req->started_us < w->catalog_read_us + CATALOG_READ_US))
 		return catalog;
 	w->catalog_read_us = req->started_us;
-	group_catalog(w->conn, &catalog, &error); /* the request's own statements will meet any error again */
-	return group_last_catalog(w->conn);
+	return frontend_get_catalog(req->http);
 }
 
 /* An LSN belongs to one partition, and a client cannot tell to which. So a session's reads are linearizable. */
-static void add_group(struct route_facts *f, struct front_request *req)
+static void add_group(struct route_facts *f, const struct front_request *req)
 {
-	const struct catalog *catalog = get_catalog(req, req->sender_version);
+	const struct catalog *catalog = get_catalog(f, req);
 
 	f->lacks_catalog = (catalog != NULL ? catalog->version : 0) < req->sender_version;
 	if (catalog == NULL)
@@ -161,7 +161,7 @@ static bool awaits_ddl(struct front_request *req)
 {
 	static const struct partition_claim no_keys = {.version = 1};
 
-	if (req->has_awaited_ddl || group_last_catalog(req->worker->conn) == NULL)
+	if (req->has_awaited_ddl || frontend_get_catalog(req->http) == NULL)
 		return false;
 	req->has_awaited_ddl = true;
 	if (!wait_for_locks(req, &no_keys))
@@ -363,7 +363,7 @@ void front_request_retry_or_fail(struct front_request *req, const struct query_e
 		front_request_fail_with(req, error);
 		return;
 	}
-	catalog = get_catalog(req, UINT64_MAX);
+	catalog = frontend_get_catalog(req->http);
 	if (clock_mono_ms() >= req->deadline_ms)
 		front_request_fail(req, QUERY_TIMEOUT,
 				   "the time ran out while the partitions were changing; the request was not executed");

@@ -86,7 +86,7 @@ struct front_worker {
 	struct http_worker *worker;
 	struct query_conn *conn;
 	struct query_conn *private_conn; /* for BEGIN CONCURRENT; NULL until that is used */
-	uint64_t catalog_read_us;        /* dispatch.c: when conn last looked for a catalog; 0: it is due */
+	uint64_t catalog_read_us;        /* dispatch.c: when conn last looked for a catalog */
 	struct buf answer;               /* reused by every read that is answered at once */
 	bool stopping;                   /* nothing is parked or sent any more */
 	struct event *tick;              /* runs while something below waits */

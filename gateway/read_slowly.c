@@ -7,11 +7,9 @@
 /* The pool has freed the request, so it is parsed again. Its deadline still counts from its arrival. */
 static bool plan_again(struct http_request *http, const struct query_error *error)
 {
-	struct front_worker *w = http_worker_data(http_request_worker(http));
-
 	if (error->reason != QUERY_REASON_STALE_CATALOG)
 		return false;
-	w->catalog_read_us = 0;
+	frontend_get_catalog(http); /* brings the worker's copy up to date */
 	frontend_on_query(http);
 	return true;
 }

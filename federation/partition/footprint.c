@@ -1,6 +1,8 @@
 /* footprint.c - see footprint.h. */
 #include "federation/partition/footprint.h"
 
+#include "common/sql/statement_kind.h"
+
 static enum query_code out_of_memory(struct query_error *error)
 {
 	return query_error_set(error, QUERY_INTERNAL, "out of memory");
@@ -263,7 +265,8 @@ static bool make_text(struct footprint *f, enum probe_text_mode mode, const char
 	const struct buf *text = &f->text.text;
 
 	probe_text_make(&f->text, mode, sql, len, stmt);
-	f->is_write = !text->failed && text->len > 0 && write_form_read(&f->form, (const char *)text->data, text->len);
+	f->is_write = !text->failed && text->len > 0 && sql_kind_of(sql, sql + len) != SQL_READ &&
+		      write_form_read(&f->form, (const char *)text->data, text->len);
 	return !text->failed;
 }
 

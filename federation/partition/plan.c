@@ -34,6 +34,13 @@ static bool has_temporary(const struct planner *p)
 	return p->conn->scope.temporary;
 }
 
+static enum query_code refuse_temporary(struct query_error *error)
+{
+	return query_error_set(error, QUERY_FORBIDDEN,
+			       "a request with temporary tables cannot use partitioned tables, because temporary ones "
+			       "exist only in partition 1; use WITH, or an ordinary table");
+}
+
 /* Whether a DROP or ALTER names a temporary object. */
 static enum query_code names_temporary(struct planner *p, const struct query_statement *s, int64_t *found,
 				       struct query_error *error)
@@ -70,10 +77,7 @@ static enum query_code read_footprint(struct planner *p, const struct statement_
 		return p->conn->guard.stop != GUARD_GO ? conn_error(p->conn, SQLITE_INTERRUPT, error) : error->code;
 	if (has_temporary(p) &&
 	    (f->scans->reads_partitioned || (f->table != NULL && f->table->kind == TABLE_PARTITIONED)))
-		return query_error_set(
-		    error, QUERY_FORBIDDEN,
-		    "a request with temporary tables cannot use partitioned tables, because temporary "
-		    "ones exist only in partition 1; use WITH, or an ordinary table");
+		return refuse_temporary(error);
 	return QUERY_OK;
 }
 

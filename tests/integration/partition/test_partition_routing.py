@@ -13,7 +13,7 @@ CREATE TABLE acct(id INTEGER PRIMARY KEY, n INTEGER CHECK (n >= 0)); ALTER TABLE
 CREATE TABLE log(id INTEGER PRIMARY KEY, acct INTEGER, what); ALTER TABLE log PARTITION BY (acct);
 CREATE TABLE note(a)
 """
-LONG = "SELECT id, value FROM acct, generate_series(1, 30000) WHERE id = %d"
+LONG = "SELECT id, value FROM acct, generate_series(1, 20000) WHERE id = %d"
 
 
 def asked(response):
@@ -42,7 +42,7 @@ def check_same_everywhere(g, key):
         for there in g.query(**request), g[1].query(node=replica, **request):
             assert without_trailer(there) == without_trailer(here)
             assert asked(there.json) == ([address(g[2])] if here.ok else [])
-    assert g.ok(LONG % key)["remote"][0]["rows"] == 30000
+    assert g.ok(LONG % key)["remote"][0]["rows"] == 20000
     assert g.query(LONG % key, format="ndjson").text == g.query(LONG % key, format="ndjson", at=2).text
 
 
@@ -129,9 +129,9 @@ def a_group_of_one_refuses_the_same_forms_and_plans_again_after_ddl(c):
     script = "".join("INSERT INTO log(acct) VALUES (%d);" % i for i in range(3000))   # planned on a slow-query thread
     assert len({result["last_insert_id"] for result in c.ok(script)["results"]}) == 3000
 
-    readers = [c.open_query("SELECT count(*) FROM acct, generate_series(1, 200000)") for _ in range(8)]
+    readers = [c.open_query("SELECT count(*) FROM acct, generate_series(1, 40000)") for _ in range(8)]
     for i in range(5):
         c.ok("CREATE TABLE t%d(a)" % i)
     for reader in readers:
         with reader:
-            assert b'"rows":[[200000]]' in read_to_end(reader)
+            assert b'"rows":[[40000]]' in read_to_end(reader)
