@@ -8,6 +8,7 @@
 
 #include "common/base/clock.h"
 #include "common/base/container.h"
+#include "common/query/group.h"
 #include "gateway/destinations.h"
 #include "gateway/partition/send.h"
 #include "gateway/partition/transaction.h"
@@ -76,6 +77,90 @@ static void write_step(struct front_request *req)
 		front_request_fail_with(req, &error);
 }
 
+/* ---- a bundle (send.h) */
+
+struct bundle {
+	struct front_request *req;
+	unsigned count, pending;
+	struct bundled {
+		struct bundle *bundle;
+		bool may_have_run;
+		struct buf reply;
+	} steps[STEP_BUNDLE_MAX];
+};
+
+static void count_bundled(struct bundle *b)
+{
+	struct buf answer = {0}, body = {0};
+
+	if (--b->pending > 0)
+		return;
+	for (struct bundled *s = b->steps; s < b->steps + b->count; s++) {
+		buf_put_u8(&answer, s->may_have_run || s->reply.failed);
+		buf_put_blob(&answer, s->reply.data, s->reply.failed ? 0 : s->reply.len);
+		buf_fini(&s->reply);
+	}
+	step_reply_encode_head(&body, &(struct step_reply){.answer = answer.data, .answer_len = answer.len});
+	if (answer.failed || body.failed)
+		front_request_fail_unknown(b->req, QUERY_INTERNAL, "out of memory");
+	else
+		send_response(b->req, &body);
+	buf_fini(&answer);
+	buf_fini(&body);
+	free(b);
+}
+
+static void on_bundled(void *arg, unsigned partition, struct step_reply *reply)
+{
+	struct bundled *s = arg;
+
+	(void)partition;
+	s->may_have_run = reply->error.outcome_unknown;
+	if (reply->status != STEP_STATUS_FAILED || front_status_settles(query_code_http_status(reply->error.code)))
+		step_reply_encode_head(&s->reply, reply);
+	for (size_t i = 0; i < reply->result_count; i++)
+		step_result_encode(&s->reply, &reply->results[i]);
+	step_reply_fini(reply);
+	count_bundled(s->bundle);
+}
+
+static void write_bundle(struct front_request *req)
+{
+	struct step_sending sending = {req->worker, .deadline_ms = req->deadline_ms, .done = on_bundled};
+	struct bundle *b = calloc(1, sizeof(*b));
+	struct query_error error;
+	struct rd in;
+
+	if (b == NULL || group_catalog(req->worker->conn, &sending.catalog, &error) != QUERY_OK ||
+	    sending.catalog == NULL) {
+		free(b);
+		front_request_fail(req, QUERY_INTERNAL, "the steps cannot be executed together");
+		return;
+	}
+	b->req = req;
+	b->pending = 1;
+	sending.partition = sending.catalog->self;
+	rd_init(&in, req->step->other_results, req->step->other_results_len);
+	while (in.left > 0 && b->count < STEP_BUNDLE_MAX) {
+		size_t len = 0;
+		const uint8_t *bytes = rd_blob(&in, SIZE_MAX, &len);
+		struct step *step;
+
+		b->steps[b->count].bundle = b;
+		sending.arg = &b->steps[b->count++];
+		if (bytes == NULL || step_decode(&step, bytes, len, &error) != QUERY_OK)
+			break;
+		step->may_wait = false;
+		sending.step = step;
+		if (step->kind <= STEP_KIND_FINISH && step->query == NULL)
+			b->pending += step_send(&sending, &error) == QUERY_OK;
+		free(step);
+	}
+	count_bundled(b);
+}
+
+/* ---- other steps */
+
 static void answer_status(struct front_request *req)
 {
 	bool is_running = group_txn_is_running(req->worker->frontend, req->step->id);
@@ -88,7 +173,9 @@ static void answer_status(struct front_request *req)
 
 void step_here(struct front_request *req)
 {
-	if (step_is_write(req->step->kind))
+	if (req->step->kind == STEP_KIND_RUN && req->step->op == STEP_OP_BUNDLE)
+		write_bundle(req);
+	else if (step_is_write(req->step->kind))
 		write_step(req);
 	else if (req->step->kind == STEP_KIND_DESCRIBE)
 		describe_step(req);

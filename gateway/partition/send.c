@@ -1,8 +1,8 @@
 /*
  * send.c - see send.h.
  *
- * A call is in the writer, or has a fetch, or waits for its timer. During a fetch, the timer checks that the
- * address is alive.
+ * A call is in the writer, or has a fetch, or waits for its timer or a bundle. During a fetch, the timer checks that
+ * the address is alive.
  */
 #include "gateway/partition/send.h"
 
@@ -21,6 +21,9 @@
 #define CHECK_MS 100
 #define GRACE_MS 250 /* a partition is awaited so much longer than the deadline, because its own error says more */
 #define DAY_MS   86400000
+
+#define BUNDLE_MS         500 /* a bundle's time, which bounds what a long step in it costs the others */
+#define BUNDLED_BYTES_MAX 4096
 
 struct step_call {
 	LIST_ENTRY(step_call) listed; /* in the worker's list */
@@ -41,6 +44,9 @@ struct step_call {
 	struct http_task task;
 
 	/* Over HTTP. */
+	uint8_t cluster_id[CATALOG_CLUSTER_ID_SIZE];
+	enum { ALONE, QUEUED, BUNDLED } company;
+	bool may_wait;
 	struct partition_tries tries;
 	struct front_fetch *fetch;
 	bool is_silent; /* the last fetch was withdrawn, because its address did not answer */
@@ -345,10 +351,137 @@ static void on_timer(evutil_socket_t fd, short what, void *arg)
 	}
 }
 
+/* NULL: memory is short. */
+static struct step_call *call_create(const struct step_sending *sending, const char *addresses,
+				     const uint8_t *cluster_id)
+{
+	struct step_call *call = calloc(1, sizeof(*call));
+	struct step step = *sending->step;
+
+	if (call == NULL)
+		return NULL;
+	call->sending = *sending;
+	call->kind = step.kind;
+	call->may_wait = step.may_wait;
+	call->tries = (struct partition_tries){.partition = sending->partition, .addresses = strdup(addresses)};
+	if (sending->trace_id != NULL)
+		snprintf(call->request.trace_id, sizeof(call->request.trace_id), "%s", sending->trace_id);
+	memcpy(call->cluster_id, cluster_id, sizeof(call->cluster_id));
+	memcpy(step.cluster_id, cluster_id, sizeof(step.cluster_id));
+	step_encode(&call->message, &step);
+	if (call->message.failed || call->tries.addresses == NULL) {
+		call_free(call);
+		return NULL;
+	}
+	LIST_INSERT_HEAD(&sending->worker->steps, call, listed);
+	return call;
+}
+
+/* ---- bundles. A worker has at most one under way to each partition; meanwhile the next steps are queued. */
+
+struct bundle {
+	struct front_worker *worker;
+	struct step_call *calls[STEP_BUNDLE_MAX];
+	unsigned count;
+};
+
+static void send_bundle(struct front_worker *w, unsigned partition);
+
+static void unbundle(struct step_call *call, struct rd *answer)
+{
+	bool may_have_run = rd_u8(answer);
+	struct step_reply reply;
+	size_t len = 0;
+	const uint8_t *bytes = rd_blob(answer, SIZE_MAX, &len);
+
+	call->company = ALONE;
+	call->may_have_run |= may_have_run;
+	if (bytes == NULL || !step_reply_decode(&reply, bytes, len)) {
+		call->may_have_run |= len > 0;
+		try_step(call);
+	} else if (reply.status == STEP_STATUS_LOCKED && call->may_wait) {
+		step_reply_fini(&reply);
+		try_step(call);
+	} else {
+		deliver(call, &reply);
+	}
+}
+
+static void on_bundle(void *arg, unsigned partition, struct step_reply *reply)
+{
+	struct bundle *b = arg;
+	struct rd answer;
+
+	rd_init(&answer, reply->answer, reply->answer_len);
+	for (unsigned i = 0; i < b->count && !b->worker->stopping; i++) {
+		b->calls[i]->may_have_run |= reply->error.outcome_unknown;
+		unbundle(b->calls[i], &answer);
+	}
+	if (!b->worker->stopping)
+		send_bundle(b->worker, partition);
+	step_reply_fini(reply);
+	free(b);
+}
+
+/* Sends the oldest of the queued steps, unless a bundle is under way. */
+static void send_bundle(struct front_worker *w, unsigned partition)
+{
+	struct step_sending sending = {w, .partition = partition, .done = on_bundle};
+	struct step_call *call, *carrier = NULL;
+	struct bundle found = {.worker = w};
+	struct buf steps = {0};
+	unsigned queued = 0;
+
+	LIST_FOREACH(call, &w->steps, listed) {
+		if (call->sending.partition == partition && call->company == BUNDLED)
+			return;
+		if (call->sending.partition == partition && call->company == QUEUED)
+			found.calls[queued++ % STEP_BUNDLE_MAX] = call;
+	}
+	if ((found.count = MIN(queued, STEP_BUNDLE_MAX)) == 0)
+		return;
+	for (unsigned i = 0; i < found.count; i++) {
+		found.calls[i]->company = BUNDLED;
+		buf_put_blob(&steps, found.calls[i]->message.data, found.calls[i]->message.len);
+	}
+	sending.step = &(struct step){STEP_KIND_RUN, .op = STEP_OP_BUNDLE, .other_results = steps.data,
+				      .other_results_len = steps.len};
+	sending.deadline_ms = clock_mono_ms() + BUNDLE_MS;
+	if (!steps.failed && (sending.arg = malloc(sizeof(found))) != NULL)
+		carrier = call_create(&sending, found.calls[0]->tries.addresses, found.calls[0]->cluster_id);
+	buf_fini(&steps);
+	if (carrier != NULL) {
+		*(struct bundle *)sending.arg = found;
+		carrier->kind = STEP_KIND_FINISH; /* for its level */
+		try_step(carrier);
+		return;
+	}
+	free(sending.arg);
+	LIST_FOREACH(call, &w->steps, listed)
+		if (call->sending.partition == partition && call->company != ALONE)
+			unbundle(call, &(struct rd){0});
+}
+
+/* A `decide` that meets a lock and may not wait aborts its transaction, so one that may wait goes alone. */
+static bool should_bundle(const struct step_call *call, const struct step *step)
+{
+	const struct step_call *other;
+
+	if (call->is_own || step->kind == STEP_KIND_OPEN || step->kind > STEP_KIND_FINISH || step->claim.all ||
+	    (step->kind == STEP_KIND_DECIDE && step->may_wait) || call->message.len > BUNDLED_BYTES_MAX ||
+	    call->sending.deadline_ms < clock_coarse_ms() + 4 * BUNDLE_MS)
+		return false;
+	LIST_FOREACH(other, &call->sending.worker->steps, listed)
+		if (other != call && other->sending.partition == call->sending.partition)
+			return true;
+	return false;
+}
+
+/* ---- sending */
+
 enum query_code step_send(const struct step_sending *sending, struct query_error *error)
 {
 	const struct catalog_partition *partition = &sending->catalog->partitions[sending->partition];
-	struct step step = *sending->step;
 	struct step_call *call;
 
 	if (sending->worker->stopping)
@@ -356,23 +489,14 @@ enum query_code step_send(const struct step_sending *sending, struct query_error
 	if (partition->addresses == NULL)
 		return query_error_set(error, QUERY_REMOTE_ERROR, "partition %u is not in the group",
 				       sending->partition);
-	if ((call = calloc(1, sizeof(*call))) == NULL)
+	if ((call = call_create(sending, partition->addresses, partition->cluster_id)) == NULL)
 		return query_error_set(error, QUERY_INTERNAL, "out of memory");
-	call->sending = *sending;
-	call->kind = step.kind;
 	call->is_own = sending->partition == sending->catalog->self;
-	call->tries =
-	    (struct partition_tries){.partition = sending->partition, .addresses = strdup(partition->addresses)};
-	if (sending->trace_id != NULL)
-		snprintf(call->request.trace_id, sizeof(call->request.trace_id), "%s", sending->trace_id);
-	memcpy(step.cluster_id, partition->cluster_id, sizeof(step.cluster_id));
-	step_encode(&call->message, &step);
-	if (call->message.failed || call->tries.addresses == NULL) {
-		call_free(call);
-		return query_error_set(error, QUERY_INTERNAL, "out of memory");
-	}
-	LIST_INSERT_HEAD(&sending->worker->steps, call, listed);
-	try_step(call);
+	call->company = should_bundle(call, sending->step) ? QUEUED : ALONE;
+	if (call->company == QUEUED)
+		send_bundle(sending->worker, sending->partition);
+	else
+		try_step(call);
 	return QUERY_OK;
 }
 
@@ -395,7 +519,10 @@ void step_send_sql(struct step_sending sending, struct partition_set to, const c
 void step_calls_stop(struct front_worker *w)
 {
 	while (!LIST_EMPTY(&w->steps)) {
-		query_error_set(&LIST_FIRST(&w->steps)->error, QUERY_NO_MASTER, "the node is stopping");
-		deliver_error(LIST_FIRST(&w->steps));
+		struct step_call *call = LIST_FIRST(&w->steps);
+
+		call->may_have_run |= call->company == BUNDLED;
+		query_error_set(&call->error, QUERY_NO_MASTER, "the node is stopping");
+		deliver_error(call);
 	}
 }
