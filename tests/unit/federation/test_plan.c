@@ -286,6 +286,8 @@ UNIT_TEST(some_forms_are_refused)
 	    {"INSERT INTO tag VALUES (1, 2) ON CONFLICT DO UPDATE SET t = 1 WHERE t IN (SELECT a FROM note)",
 	     "ON CONFLICT"},
 	    {"CREATE TEMP TABLE x(a); SELECT * FROM cust WHERE id = 1", "temporary"},
+	    {"CREATE TEMP TABLE x AS SELECT * FROM big", "temporary"},
+	    {"CREATE TEMP TRIGGER x AFTER INSERT ON note BEGIN DELETE FROM cust; END", "temporary"},
 	    {"SELECT 1; SELECT nothing_here FROM cust", "no such column"},
 	};
 	struct query_conn *c = open_group();
