@@ -152,11 +152,10 @@ enum query_code group_follow_ddl(struct query_conn *c, const char *sql, struct q
 	error->code = QUERY_OK;
 	if (c->group->claim != NULL && !c->group->claim->all)
 		return query_error_set(error, QUERY_INTERNAL, "DDL came to a partition without a lock on all of them");
-	for (unsigned p = 0; (p = partition_set_next(c->group->catalog->members, p)) != 0;)
-		if (c->group->catalog->partitions[p].is_moving)
-			return query_error_set(error, QUERY_FORBIDDEN,
-					       "the schema cannot change while rows move between partitions; try again "
-					       "when SHOW PARTITIONS no longer shows \"moving\"");
+	if (catalog_is_moving(c->group->catalog))
+		return query_error_set(error, QUERY_FORBIDDEN,
+				       "the schema cannot change while rows move between partitions; try again "
+				       "when SHOW PARTITIONS no longer shows \"moving\"");
 	if (schema_has(c, error, "SELECT 1 FROM _grizzly_indexes")) {
 		query_error_set(error, QUERY_CONFLICT, "a partition is still building an index");
 		error->reason = QUERY_REASON_STALE_CATALOG; /* so the router tries again */

@@ -1,5 +1,5 @@
 /*
- * fuzz_feed.c - any bytes as a stored row of the change feed, and as a client's position.
+ * fuzz_feed.c - any bytes as a stored row of the change feed, as a client's position, and as a move's payload.
  *
  * The lines of a row that decodes must be JSON, and an id that parses must print as it was given.
  */
@@ -7,6 +7,8 @@
 #include <stdlib.h>
 
 #include "common/feed/lines.h"
+#include "common/query/conn.h"
+#include "master/partition/intake.h"
 #include "tests/fuzz/fuzz.h"
 
 static void fuzz_position(const uint8_t *data, size_t size)
@@ -41,9 +43,32 @@ static void fuzz_events(const uint8_t *data, size_t size)
 	buf_fini(&out);
 }
 
+/* This partition owns every key, so no payload may change its rows. */
+static void fuzz_intake(const uint8_t *data, size_t size)
+{
+	struct step step = {.router = 1, .claim.version = 1, .other_results = data, .other_results_len = size};
+	struct query_error error;
+	struct buf answer = {0};
+	struct query_conn *c;
+	int64_t sum;
+	sqlite3 *db;
+
+	FUZZ_CHECK(sqlite3_open(":memory:", &db) == SQLITE_OK &&
+		   query_conn_create(&c, db, &(struct query_conn_options){0}, &(struct errmsg){0}) == DB_OK);
+	FUZZ_CHECK(conn_run(c, CATALOG_CREATE_SQL
+			    "CREATE TABLE t(k, v, PRIMARY KEY (k, v)); INSERT INTO t VALUES (1, 2), (3, 4);"
+			    "INSERT INTO _grizzly_tables VALUES ('t', 'partitioned', 'k'); BEGIN") == SQLITE_OK);
+	for (step.op = INTAKE_ROWS; step.op <= INTAKE_SWEEP; step.op++)
+		FUZZ_CHECK(intake_run(c, &step, &answer, &error) == QUERY_OK || size > 0 || step.op == INTAKE_ROWS);
+	FUZZ_CHECK(conn_ask(c, "SELECT sum(k + v) FROM t", NULL, &sum, &error) == QUERY_OK && sum == 10);
+	buf_fini(&answer);
+	query_conn_free(c);
+}
+
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
 	fuzz_position(data, size);
 	fuzz_events(data, size);
+	fuzz_intake(data, size);
 	return 0;
 }
