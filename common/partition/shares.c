@@ -25,7 +25,7 @@ struct partition_set shares_equalize(uint8_t owners[PARTITION_BUCKETS], struct p
 		unsigned rank = 0;
 
 		for (unsigned q = 0; (q = partition_set_next(members, q)) != 0;)
-			rank += has[q] > has[p] || (has[q] == has[p] && q < p);
+			rank += has[q] + (q < p) > has[p];
 		due[p] = PARTITION_BUCKETS / count + (rank < PARTITION_BUCKETS % count);
 	}
 	for (unsigned bucket = PARTITION_BUCKETS, to = 0; bucket-- > 0;) {

@@ -307,7 +307,8 @@ static void run_job(struct mover *m)
 	buf_fini(&addresses);
 	if (m->job == NULL)
 		return;
-	m->job->error = code == QUERY_OK ? (struct query_error){0} : m->error;
+	m->job->error = m->error;
+	m->job->error.code = code;
 	memcpy(m->job->message, message, sizeof(message));
 	m->job->done(m->job);
 }

@@ -27,7 +27,8 @@ CREATE TABLE notes(text);
 CREATE TRIGGER counts AFTER INSERT ON seats BEGIN UPDATE users SET n = n + 1 WHERE id = new.user; END;
 """
 ROWS = """
-WITH RECURSIVE i(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM i WHERE i < %d) INSERT INTO users(id, n) SELECT i, 0 FROM i;
+WITH RECURSIVE i(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM i WHERE i < %d)
+  INSERT INTO users(id, n) SELECT i, 0 FROM i;
 INSERT INTO seats SELECT id, column1, column2 FROM users, (VALUES ('a', 1), ('B', 2));
 INSERT INTO visits SELECT id, column1, 1 FROM users, (VALUES ('mon'), ('tue'));
 INSERT INTO kinds(rowid, name, uses) SELECT 3 * id, 'kind' || id, 0 FROM users;
@@ -168,15 +169,22 @@ def a_move_survives_its_masters_and_a_stopped_feed(ctx):
     g = Group(ctx, 1, replicas=2)
     with Writer(g, 20000) as writer:
         g.add(g.start_empty()[0])
-        g.ok("START FEED")
         g.ok("REBALANCE PARTITIONS")
         refused(g.query("ADD PARTITION " + address(g[2])), "CONFLICT", "buckets are moving")
-        for disturb in (lambda: g.ok("STOP FEED"), lambda: g[2].kill(g[2].master()), lambda: g[1].kill(g[1].master())):
-            def progress():
+
+        def await_progress():
+            def shown():
                 return writer.ask("SHOW PARTITIONS").rows[0]
-            before = progress()
-            g[1].wait(lambda: progress()[2] == "up" or progress()[5] not in (None, before[5]), 30, "progress")
-            disturb()
+            before = shown()
+            g[1].wait(lambda: shown()[2] == "up" or shown()[5] not in (None, before[5]), 30, "progress")
+        await_progress()
+        assert show_feed(g[1])["state"] == "off"
+        g.ok("START FEED")
+        assert show_feed(g[1])["state"] == "on"
+        g.ok("STOP FEED")
+        for c in (g[2], g[1]):
+            await_progress()
+            c.kill(c.master())
         g[1].wait_ready()
         g.wait_balanced(90)
     writer.check(at=2)
