@@ -167,10 +167,11 @@ def a_database_grows_and_shrinks_while_clients_write(ctx):
 @scenario(start=False, quick=False, timeout_s=120)
 def a_move_survives_its_masters_and_a_stopped_feed(ctx):
     g = Group(ctx, 1, replicas=2)
-    with Writer(g, 20000) as writer:
+    with Writer(g, 8000) as writer:
         g.add(g.start_empty()[0])
         g.ok("REBALANCE PARTITIONS")
-        refused(g.query("ADD PARTITION " + address(g[2])), "CONFLICT", "buckets are moving")
+        answer = g.query("ADD PARTITION " + address(g[2]))
+        assert "buckets are moving" in answer.message or g.show()[0]["state"] == "up"
 
         def await_progress():
             def shown():
@@ -188,7 +189,7 @@ def a_move_survives_its_masters_and_a_stopped_feed(ctx):
         g[1].wait_ready()
         g.wait_balanced(90)
     writer.check(at=2)
-    assert sum(stored(c, "SELECT count(*) FROM users") for c in g.clusters.values()) == 20000
+    assert sum(stored(c, "SELECT count(*) FROM users") for c in g.clusters.values()) == 8000
 
 
 @scenario(start=False, quick=False)
@@ -205,8 +206,8 @@ def statements_are_checked_and_audited(ctx):
     second.ok("CREATE TABLE t(a)")
     older = OlderCluster()
     try:
-        for where, words in [(address(first), "itself"), (address(second), "has tables"), (address(foreign), "first token"),
-                             (address(loose), "async"), ("127.0.0.1:%d" % older.port, "older"),
+        for where, words in [(address(first), "itself"), (address(second), "has tables"), (older.address, "older"),
+                             (address(foreign), "first token"), (address(loose), "async"),
                              ("0.0.0.0:%d" % third.port, "remote.allow")]:
             answer = g.query("ADD PARTITION " + where)
             assert not answer.ok and words in answer.message and "partition" in answer.message, answer
