@@ -210,7 +210,9 @@ static void end_call(struct group_txn *t, enum group_end end)
 	struct group_call *call = t->call;
 
 	call->end = end;
-	call->error = end == GROUP_DONE ? (struct query_error){.statement = -1} : t->error;
+	if (end == GROUP_DONE)
+		query_error_set(&t->error, QUERY_OK, "%s", "");
+	call->error = t->error;
 	statement_plan_free(t->plan);
 	t->plan = NULL;
 	t->call = NULL;

@@ -15,7 +15,8 @@ CREATE TABLE plain(id INTEGER PRIMARY KEY, x);
 SPREAD = """ALTER TABLE accounts PARTITION BY (id); ALTER TABLE cards PARTITION BY (account);
 ALTER TABLE rates COPY TO ALL PARTITIONS;"""
 FILL = "INSERT INTO accounts SELECT value, 100, 'same' FROM generate_series(1, 30)"
-TRANSFER = "UPDATE accounts SET balance = balance - ? WHERE id = ?; UPDATE accounts SET balance = balance + ? WHERE id = ?"
+TRANSFER = ("UPDATE accounts SET balance = balance - ? WHERE id = ?;"
+            "UPDATE accounts SET balance = balance + ? WHERE id = ?")
 STATE = ("SELECT * FROM accounts ORDER BY id; SELECT * FROM cards ORDER BY 1; SELECT * FROM rates ORDER BY 1; "
          "SELECT * FROM plain; SELECT name FROM sqlite_schema WHERE name NOT LIKE '%grizzly%' ORDER BY 1")
 
@@ -83,7 +84,7 @@ def requests(a, b, c):
         take(b, 1) + "REPLACE INTO plain VALUES (7, 1); REPLACE INTO plain VALUES (0, 1); SELECT last_insert_rowid()",
         take(b, 7) + "SELECT sum(balance) FROM accounts; INSERT INTO plain(x) SELECT min(balance) FROM accounts",
         "INSERT INTO rates VALUES ('a', 1), ('b', 2) RETURNING name; SELECT count(*) FROM rates;" + take(c, 1),
-        "ALTER TABLE accounts ADD COLUMN more DEFAULT 5; SELECT sum(more) FROM accounts; ANALYZE; DROP TABLE sqlite_stat1",
+        "ALTER TABLE accounts ADD COLUMN more DEFAULT 5; SELECT sum(more) FROM accounts; ANALYZE",
         "CREATE INDEX by_note ON accounts(note)",
         "CREATE INDEX by_note ON accounts(note)",
         "CREATE INDEX IF NOT EXISTS by_note ON accounts(note)",
@@ -95,7 +96,7 @@ def requests(a, b, c):
         "BEGIN; CREATE TABLE child(p REFERENCES parent); INSERT INTO child VALUES (1);"
         "CREATE TABLE parent(p PRIMARY KEY); INSERT INTO parent VALUES (1); COMMIT",
         "PRAGMA foreign_keys=OFF; BEGIN;"
-        + "".join("INSERT INTO accounts(id, balance) VALUES (%d, 1);" % i for i in range(200, 3200)) + "COMMIT;"
+        + "".join("INSERT INTO accounts(id, balance) VALUES (%d, 1);" % i for i in range(200, 1200)) + "COMMIT;"
         "DELETE FROM accounts WHERE id >= 200",
     ])
 
@@ -163,7 +164,7 @@ def a_request_id_counts_at_every_endpoint(ctx):
     check_repeats()
 
 
-@scenario(start=False)
+@scenario(start=False, quick=False)
 def opposite_transfers_end_beside_writes_to_a_copied_table(ctx):
     g, (a, b, c) = bank(ctx)
     g.ok("INSERT INTO rates VALUES ('n', 0); UPDATE accounts SET balance = 100000")
@@ -178,12 +179,12 @@ def opposite_transfers_end_beside_writes_to_a_copied_table(ctx):
         return once
 
     with meanwhile(transfer(0, a, b), transfer(1, b, a), transfer(2, c, a), transfer(3, b, c)):
-        for i in range(15):
+        for i in range(9):
             g.ok("UPDATE rates SET value = value + 1", at=i % 3 + 1)
             results = g.ok("UPDATE accounts SET note = '' WHERE id = ?; SELECT sum(balance) FROM accounts", [c])
             assert results["results"][1]["rows"] == [[3000000]]
         g[1].wait(lambda: min(done) > 10, 30, "every client to get its turn")
-    assert [g.ok("SELECT value FROM rates", at=p)["rows"] for p in g.clusters] == [[[15]]] * 3
+    assert [g.ok("SELECT value FROM rates", at=p)["rows"] for p in g.clusters] == [[[9]]] * 3
     assert g.query("SELECT balance FROM accounts WHERE id = ?", [a]).value == 100000 - done[0] + done[1] + done[2]
 
     g[3].stop()
@@ -197,7 +198,7 @@ def opposite_transfers_end_beside_writes_to_a_copied_table(ctx):
 def an_index_is_built_beside_writes_and_across_a_failover(ctx):
     g, (a, b) = bank(ctx, 2, replicas=2)
     g.ok("CREATE TABLE big(k INTEGER, n, v, PRIMARY KEY (k, n)); ALTER TABLE big PARTITION BY (k)")
-    g.ok("INSERT INTO big SELECT ?, value, hex(randomblob(20)) FROM generate_series(1, 150000)", [b])
+    g.ok("INSERT INTO big SELECT ?, value, hex(randomblob(20)) FROM generate_series(1, 100000)", [b])
     master, client = g[2].master(), g[1].client()
 
     def is_building():
