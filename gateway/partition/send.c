@@ -243,6 +243,10 @@ static void on_refusal(struct step_call *call)
 				call->status);
 		error->outcome_unknown = true;
 	}
+	if (error->code == QUERY_TOO_LARGE)
+		query_error_set(error, QUERY_TOO_LARGE,
+				"this transaction would send more than http.body_bytes_max of statements and rows to "
+				"one partition: split it");
 	call->may_have_run |= error->outcome_unknown;
 	if (error->code == QUERY_NO_MASTER || error->code == QUERY_NO_QUORUM || error->code == QUERY_REMOTE_ERROR ||
 	    error->code == QUERY_NOT_FOUND) {

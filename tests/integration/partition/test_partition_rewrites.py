@@ -78,12 +78,13 @@ def rewritten_writes_give_what_one_cluster_gives(ctx):
     g.ok("CREATE TABLE wide(id INTEGER PRIMARY KEY, %s); ALTER TABLE wide PARTITION BY (id); INSERT INTO wide VALUES %s"
          % (",".join("c%d" % i for i in range(300)), ",".join("(%d%s)" % (key, ",1" * 300) for key in range(9))))
     assert g.query("SELECT sum(c299) FROM wide").value == 9
-    values = ",".join("(%d, ?1)" % i for i in range(1000, 41000))
-    assert g.ok("INSERT INTO a(id, v) VALUES " + values, ["many"])["rows_affected"] == 40000
-    assert g.query("SELECT count(*) FROM a WHERE v = 'many'").value == 40000
+    count = 1000 if ctx.sanitizer else 33000  # more than SQLite allows parameters
+    values = ",".join("(%d, ?1)" % (1000 + i) for i in range(count))
+    assert g.ok("INSERT INTO a(id, v) VALUES " + values, ["many"])["rows_affected"] == count
+    assert g.query("SELECT count(*) FROM a WHERE v = 'many'").value == count
 
 
-@scenario(start=False, timeout_s=90)
+@scenario(start=False, timeout_s=90, quick=False)
 def generated_ids_are_unique(ctx):
     g = Group(ctx, 1, replicas=1)
     g.ok("""CREATE TABLE own(id INTEGER PRIMARY KEY AUTOINCREMENT, v); CREATE TABLE item(id INTEGER PRIMARY KEY, k INT);
