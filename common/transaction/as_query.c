@@ -375,7 +375,7 @@ static void on_result(void *arg, const struct answer_result *result)
 	struct stream_run *run = q->run;
 	struct counter_values *counters = &run->at.state.conn.counters;
 	const struct pipeline_step *step = run_current(run);
-	const struct query_statement statement = run_statement(run);
+	struct query_statement statement;
 
 	if (q->switches_left > 0) {
 		q->switches_left--;
@@ -384,6 +384,7 @@ static void on_result(void *arg, const struct answer_result *result)
 	if (q->results_left == 0)
 		return;
 	q->results_left--;
+	statement = run_statement(run);
 	if (run->at.state.is_in_group && statement.sql != NULL && main_kind_of(&statement) == SQL_DML) {
 		counters->changes = result->rows_affected;
 		counters->total_changes += result->rows_affected;

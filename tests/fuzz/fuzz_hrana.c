@@ -122,6 +122,8 @@ static void run_to_end(struct stream_run *run)
 			run_on_writer(run);
 		else if (run->next == PLACE_QUERY)
 			run_as_query(run);
+		else if (run->next == PLACE_GROUP) /* It needs the gateway. */
+			run->next = PLACE_FAILED;
 		else
 			stream_run_read(run, run->next == PLACE_PRIVATE ? private : reader,
 					run->next == PLACE_SLOW_READER ? &never_full : NULL, NULL);

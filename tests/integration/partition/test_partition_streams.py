@@ -45,7 +45,7 @@ REQUESTS = [
     sequence("UPDATE a SET n = 5 WHERE id = 1; BEGIN; DELETE FROM a WHERE id IN (2, 3); COMMIT; nonsense"), SUM,
 
     "BEGIN", SUM, "SAVEPOINT s", "SELECT n FROM a WHERE id = 1", "BEGIN", "UPDATE a SET n = n + 1", SUM,
-    "UPDATE a SET n = n - 50", "INSERT INTO a VALUES (1, 1), (30, 1), (31, 1), (32, 1)", SUM, {"type": "get_autocommit"},
+    "UPDATE a SET n = n - 50", "INSERT INTO a VALUES (1, 1), (30, 1), (31, 1)", SUM, {"type": "get_autocommit"},
     "SAVEPOINT t", "DELETE FROM a WHERE id < 10", "ROLLBACK TO T", SUM, "ROLLBACK TO s", "RELEASE t", SUM,
     "INSERT INTO child VALUES (40, 'orphan')", "COMMIT", "INSERT INTO a VALUES (40, 1)", "SELECT last_insert_rowid()",
     "COMMIT", SUM,
@@ -54,9 +54,9 @@ REQUESTS = [
     "BEGIN CONCURRENT", "DELETE FROM a WHERE id = 5", "INSERT OR ROLLBACK INTO a VALUES (1, 1)", SUM, "ROLLBACK", SUM,
 
     "PRAGMA foreign_keys=OFF", "PRAGMA foreign_keys", "INSERT INTO child VALUES (50, 'orphan')", "BEGIN EXCLUSIVE",
-    "INSERT INTO child VALUES (51, 'orphan'), (52, 'orphan')", "CREATE TABLE m(x Text)", "ALTER TABLE a ADD c DEFAULT 1",
-    describe("SELECT * FROM m"), "INSERT INTO m SELECT sum(c) FROM a", "SELECT count(*) FROM pragma_table_info('a')",
-    "PRAGMA user_version = 3", "COMMIT", "PRAGMA foreign_keys=ON",
+    "INSERT INTO child VALUES (51, 'orphan'), (52, 'orphan')", "CREATE TABLE m(x Text)",
+    "ALTER TABLE a ADD c DEFAULT 1", describe("SELECT * FROM m"), "INSERT INTO m SELECT sum(c) FROM a",
+    "PRAGMA table_info(a)", "PRAGMA user_version = 3", "COMMIT", "PRAGMA foreign_keys=ON",
     "SELECT * FROM m", "PRAGMA user_version", "BEGIN", "DROP TABLE m", "SELECT * FROM m", "ROLLBACK", "SELECT * FROM m",
     "INSERT INTO child VALUES (53, 'orphan')",
 ]
