@@ -27,7 +27,7 @@ quick_scenarios=(
 	sql_additions/ vectors/
 	hrana/values_and_results dialects/rqlite_values_are_exact federation_join/joins_ask_by_keys
 	shell/every_mode_writes_exact_values import_export/a_whole_database_goes_in_and_out
-	feed_random/ as_of/one_line watch/only_changed_results
+	feed_random/ as_of/one_line watch/only_changed_results partition_diff/writes
 )
 # The scenarios run under ThreadSanitizer: a start, a load with replicas, each kind of takeover, an orderly stop, joins.
 tsan_scenarios=(replication/replicas_are_equal_after_load failover/killed_master_loses_no_acknowledged_insert_on_fresh

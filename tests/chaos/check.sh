@@ -1,5 +1,5 @@
 #!/bin/sh
-# check.sh - the tests of the history checks, then short attacks on one host and on three, as one test of `make check`.
+# check.sh - the tests of the history checks, then short attacks on one host, on three, and on a group of partitions.
 # The last line is "N passed, N failed". CHAOS_SECONDS: how long the attack takes (20).
 # GRIZZLY_SKIP_INTEGRATION: left out (exit 77, automake's "skipped"), for callers that run it themselves.
 if [ -n "${GRIZZLY_SKIP_INTEGRATION:-}" ]; then
@@ -45,6 +45,9 @@ attack --hosts --pause-ms 10 &
 attack
 count $?
 wait $!
+count $?
+python3 "$here/partitions.py" --build-dir "${top_builddir:-.}" --seconds $((${CHAOS_SECONDS:-20} / 2)) --partitions 3 \
+	--pause-ms 20
 count $?
 echo "$passed passed, $failed failed"
 [ "$failed" -eq 0 ]
