@@ -151,10 +151,9 @@ static void inquire(struct inquiry *q)
 /* Moves the cursor to the inquiry for that holder, or with NULL to the end. Those on the way have no locks any more. */
 static void pass_inquiries(struct recovery *r, const struct lock_holder *holder)
 {
-	struct inquiry *q;
-
-	while ((q = *r->cursor) != NULL &&
-	       (holder == NULL || (int64_t)q->holder.id.random < (int64_t)holder->id.random)) {
+	for (struct inquiry *q = *r->cursor; q != NULL; q = *r->cursor) {
+		if (holder != NULL && (int64_t)q->holder.id.random >= (int64_t)holder->id.random)
+			return;
 		q->is_in_doubt = false;
 		if (q->is_busy) {
 			r->cursor = &q->next;

@@ -58,9 +58,11 @@ static struct step_verdict judge_statements(const struct step *step, const struc
 	if (facts->is_stale)
 		return step_refuse(step, facts, STEP_STATUS_STALE);
 	if ((facts->is_locked && !(step->kind == STEP_KIND_DECIDE && PLANTED(BUG_STEP_DECIDE_IGNORES_LOCKS))) ||
-	    (facts->is_wanted && takes_locks && txn->stored == STORED_NOTHING))
-		return step->may_wait ? (struct step_verdict){.waits = true}
-				      : step_refuse(step, facts, STEP_STATUS_LOCKED);
+	    (facts->is_wanted && takes_locks && txn->stored == STORED_NOTHING)) {
+		if (step->may_wait)
+			return (struct step_verdict){.waits = true};
+		return step_refuse(step, facts, STEP_STATUS_LOCKED);
+	}
 	if (step->kind == STEP_KIND_RUN) {
 		v.clock.at_least = step->stamp;
 	} else if (step->kind == STEP_KIND_OPEN) {

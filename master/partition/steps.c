@@ -194,7 +194,7 @@ static enum query_code gather_facts(struct work *w, struct query_error *error)
 	bool has_claim = step->kind != STEP_KIND_FINISH && step->kind != STEP_KIND_RESOLVE;
 	bool is_unchecked = step->kind == STEP_KIND_RUN && step->claim.version == 0;
 	struct step_facts *facts = &w->facts;
-	struct lock_holder holder;
+	struct lock_holder holder = {0};
 	int rc;
 
 	if (has_claim && group_begin(w->c, &step->claim, &w->reply.error) != QUERY_OK) {

@@ -92,7 +92,7 @@ static uint64_t turn_left_ms(const struct writer *w, const struct write_job *job
 
 bool writer_await_keys(struct writer *w, struct write_job *job, bool *batch_lost)
 {
-	struct lock_holder holder;
+	struct lock_holder holder = {0};
 	uint64_t left_ms = 0;
 	bool is_held;
 	int rc =
