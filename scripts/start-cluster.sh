@@ -10,6 +10,9 @@ data_dir=./data
 foreground=no
 joins=no
 partitions=
+replicas=0
+not_for_groups=
+settings=()
 run_options=()
 http_port=8080
 bind=127.0.0.1
@@ -63,10 +66,12 @@ while [ $# -gt 0 ]; do
 		esac
 		;;
 	esac
+	[[ ! $1 =~ ^--(join|peers|standby|restore-from)$ ]] || not_for_groups=$1
 	case $1 in
 	--replicas)
 		take_value "$1" $#
 		whole_number "$1" "$2" 0 30
+		replicas=$2
 		run_options+=("$1" "$2")
 		shift 2
 		;;
@@ -99,6 +104,7 @@ while [ $# -gt 0 ]; do
 	--name | --config | --settings | --ca-file | --token-file | --join | --peers | --restore-from)
 		take_value "$1" $#
 		[ "$1" != --join ] || joins=yes
+		[ "$1" != --settings ] || settings=("$1" "$2")
 		run_options+=("$1" "$2")
 		shift 2
 		;;
@@ -123,26 +129,9 @@ while [ $# -gt 0 ]; do
 	esac
 done
 
-# options_named NAME…: sets `named` to those of run_options, each with its value.
-options_named() {
-	local i
-	named=()
-	for ((i = 0; i < ${#run_options[@]}; i++)); do
-		case ${run_options[i]} in
-		--insecure | --standby) [[ " $* " != *" ${run_options[i]} "* ]] || named+=("${run_options[i]}") ;;
-		*)
-			[[ " $* " != *" ${run_options[i]} "* ]] || named+=("${run_options[@]:i:2}")
-			i=$((i + 1))
-			;;
-		esac
-	done
-}
-
 if [ "${partitions:-1}" -gt 1 ]; then
-	options_named --join --peers --standby --restore-from
-	[ "${#named[@]}" -eq 0 ] || usage_error "--partitions does not go with ${named[0]}; use ADD PARTITION"
-	options_named --replicas
-	[ "${#named[@]}" -eq 0 ] || whole_number "--replicas with --partitions" "${named[-1]}" 0 8
+	[ -z "$not_for_groups" ] || usage_error "--partitions does not go with $not_for_groups; use ADD PARTITION"
+	whole_number "--replicas with --partitions" "$replicas" 0 8
 fi
 
 # tls_text KEY: of the section "tls" in cluster.json, as the supervisor understands it.
@@ -221,31 +210,46 @@ start_partition() {
 	GRIZZLY_BUILD_DIR=$programs_dir "$0" --data-dir "$@" | sed -n 's|^endpoint: .*://||p'
 }
 
-# Starts every DIR/partitionK, and creates and adds those that --partitions asks for beyond them.
+# Starts every DIR/partitionK, all at once, and then adds those that --partitions asks for.
 start_partitions() {
-	local dir k address members replicas
-	options_named --settings
+	local dir pid pids=() failed=no
 	for dir in $(partition_dirs "$data_dir"); do
-		start_partition "$data_dir/$dir" "${named[@]}" >/dev/null || die "the cluster in $data_dir/$dir did not start"
+		(start_partition "$data_dir/$dir" "${settings[@]}" >/dev/null || die "$data_dir/$dir did not start") &
+		pids+=($!)
 	done
-	[ -n "$partitions" ] || return 0
-	members=$(run_sql 'SHOW PARTITIONS')
-	[ "$(wc -l <<<"$members")" -le "$partitions" ] ||
-		die "the group has more than $partitions partitions; REMOVE PARTITION makes it smaller"
-	[ "$partitions" -gt 1 ] || return 0
+	for pid in "${pids[@]}"; do
+		wait "$pid" || failed=yes
+	done
+	[ "$failed" = no ] || die "the other partitions run"
+	[ -z "$partitions" ] || add_partitions
+}
+
+# Prints DIR/cluster.json for a new partition: without the id and the ports, and with paths that work one level down.
+shared_settings() {
+	sed -E -e 's/"(cluster|replicas|http_port|http_read_port)"\s*:\s*"?\w+"?\s*,?//g' \
+		-e 's|(_file"\s*:\s*")([^/"])|\1../\2|g' "$data_dir/cluster.json"
+}
+
+add_partitions() {
+	local k dir address count
+	count=$(run_sql 'SHOW PARTITIONS' | wc -l)
+	[ "$count" -le "$partitions" ] || die "the group has $count partitions; REMOVE PARTITION makes it smaller"
 	replicas=$(($("$programs_dir/grizzly-supervisor" replicas --data-dir "$data_dir" | grep -c '^node[0-9]') - 1))
-	[ "$replicas" -le 8 ] || die "--partitions needs 10 ports for each partition, so at most 8 replicas"
-	options_named --bind --config --settings --ca-file --insecure --name
-	for ((k = 2; k <= partitions && $(wc -l <<<"$members") < partitions; k++)); do
-		# The file gives the partition a folder of its own below archive.url.
-		(umask 077 && mkdir -p "$data_dir/partition$k" && echo "$k" >"$data_dir/partition$k/partition")
-		address=$(start_partition "$data_dir/partition$k" "${named[@]}" --replicas "$replicas" \
+	# The number of a removed partition is not used again. A plain cluster lacks this table.
+	k=$(run_sql 'SELECT ifnull(max(last_number), 1) FROM _grizzly_layout' 2>/dev/null) || k=1
+	for ((k++; count < partitions; k++, count++)); do
+		[ "$replicas" -le 8 ] || die "--partitions needs 10 ports for each partition, so at most 8 replicas"
+		[ "$k" -le 10 ] || die "there are no ports for partition $k; start a cluster, and use ADD PARTITION"
+		dir=$data_dir/partition$k
+		# The file `partition` gives it a folder of its own below archive.url.
+		(umask 077 && mkdir -p "$dir" && echo "$k" >"$dir/partition" && shared_settings >"$dir.json")
+		address=$(start_partition "$dir" "${settings[@]}" --config "$dir.json" --replicas "$replicas" \
 			--http-port $((${endpoint##*:} + 10 * (k - 1))) --token-file "$data_dir/token") ||
 			die "partition $k did not start"
-		[[ $members == *"|$address|"* ]] || run_sql "ADD PARTITION $address" >/dev/null || die "partition $k was not added"
-		members=$(run_sql 'SHOW PARTITIONS')
+		rm "$dir.json"
+		run_sql "ADD PARTITION $address" >/dev/null || die "partition $k was not added"
 	done
-	[[ $members == *'|up|0|'* ]] || return 0
+	[[ $(run_sql 'SHOW PARTITIONS') == *'|up|0|'* ]] || return 0
 	run_sql 'REBALANCE PARTITIONS' >/dev/null || die "the buckets were not rebalanced"
 	local give_up=$((SECONDS + ready_timeout_s))
 	while [[ $(run_sql 'SHOW PARTITIONS') =~ \|(moving\||up\|0\|) ]]; do
