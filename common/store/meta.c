@@ -61,6 +61,17 @@ enum db_err meta_open(struct slotfile *f, const char *path, struct meta *m, bool
 	return err;
 }
 
+bool meta_is_partition(const char *path)
+{
+	uint8_t bytes[SLOTFILE_DATA_MAX];
+	struct errmsg em = {0};
+	struct meta m = {0};
+	size_t len;
+
+	return slotfile_peek(path, bytes, sizeof(bytes), &len, &em) == DB_OK &&
+	       meta_decode(&m, bytes, len, path, &em) == DB_OK && m.is_partition;
+}
+
 enum db_err meta_write(struct slotfile *f, const struct meta *m, struct errmsg *em)
 {
 	struct buf b = {0};

@@ -39,6 +39,8 @@ struct meta {
 
 /* Opens or creates path. *found is false for a new file; then *m is all zero. DB_INVALID: a newer format. */
 enum db_err meta_open(struct slotfile *f, const char *path, struct meta *m, bool *found, struct errmsg *em);
+/* Whether the file, which a running node may have open, is readable and belongs to a partition. */
+bool meta_is_partition(const char *path);
 /* Durable on DB_OK. */
 enum db_err meta_write(struct slotfile *f, const struct meta *m, struct errmsg *em);
 

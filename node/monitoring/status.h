@@ -9,7 +9,7 @@
 struct catalog;
 struct node_env;
 
-void status_put_json(struct buf *out, const struct node_env *env,
-		     const struct catalog *catalog); /* NULL: it has none */
+/* catalog is NULL for a cluster without partitions. */
+void status_put_json(struct buf *out, const struct node_env *env, const struct catalog *catalog);
 
 #endif

@@ -145,15 +145,23 @@ static enum db_err put_status(struct buf *b, const char *json, size_t len, struc
 	enum db_err err = status_text_put(b, json, len, em);
 
 	if (err == DB_OK)
-		status_partitions_put(b, json, len);
+		status_partitions_put(b, json, len, false);
 	return err;
+}
+
+static enum db_err put_status_json(struct buf *b, const char *json, size_t len, struct errmsg *em)
+{
+	(void)em;
+	status_partitions_put(b, json, len, true);
+	buf_puts(b, "\n");
+	return DB_OK;
 }
 
 static enum exit_code print_status(const char *data_dir, bool json, bool clear)
 {
 	if (clear)
 		fputs("\033[H\033[J", stdout);
-	return print_answer(data_dir, "{\"command\":\"status\"}", json ? NULL : put_status);
+	return print_answer(data_dir, "{\"command\":\"status\"}", json ? put_status_json : put_status);
 }
 
 enum exit_code command_status(const char *data_dir, bool json, bool watch)

@@ -2,12 +2,14 @@
 #include "supervisor/commands/status_partitions.h"
 
 #include <inttypes.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "common/auth/token.h"
 #include "common/config/config_overrides.h"
 #include "common/json/json.h"
+#include "common/store/meta.h"
 #include "supervisor/commands/fetch.h"
 #include "supervisor/datadir/datadir.h"
 
@@ -45,39 +47,56 @@ static void put_group(struct buf *b, struct fetch f, int64_t own)
 	else
 		buf_puts(b, "PARTITION  STATE   BUCKETS  PREPARED  ADDRESS\n");
 	for (const struct json *row = json_first(json_get(answer, "rows")); row != NULL; row = json_next(row)) {
-		buf_printf(b, "%9" PRId64 "  %-6s  %7" PRId64, json_get_int(row, "partition"), text_of(row, "state"),
-			   json_get_int(row, "buckets"));
+		char prepared[24] = "-";
+
 		if (json_type_of(json_get(row, "prepared")) == JSON_INTEGER)
-			buf_printf(b, "  %8" PRId64, json_get_int(row, "prepared"));
-		else
-			buf_printf(b, "  %8s", "-");
-		buf_printf(b, "  %s\n", text_of(row, "address"));
+			snprintf(prepared, sizeof(prepared), "%" PRId64, json_get_int(row, "prepared"));
+		buf_printf(b, "%9" PRId64 "  %-6s  %7" PRId64 "  %8s  %s\n", json_get_int(row, "partition"),
+			   text_of(row, "state"), json_get_int(row, "buckets"), prepared, text_of(row, "address"));
 	}
 	json_free(answer);
 }
 
-void status_partitions_put(struct buf *b, const char *status, size_t len)
+/* The address of a partition's node that is up, preferably the master; NULL if there is none. */
+static const char *find_node(const struct json *status)
 {
-	struct json *json = json_parse(status, len, NULL), *node_status = NULL;
+	const char *address = NULL;
+	char path[64];
+
+	for (const struct json *node = json_first(json_get(status, "nodes")); node != NULL; node = json_next(node)) {
+		snprintf(path, sizeof(path), "%s/store.meta", text_of(node, "id"));
+		if (strcmp(text_of(node, "state"), "up") == 0 && meta_is_partition(path) &&
+		    (address == NULL || strcmp(text_of(node, "role"), "master") == 0))
+			address = json_get_string(node, "http");
+	}
+	return address;
+}
+
+void status_partitions_put(struct buf *b, const char *status, size_t len, bool as_json)
+{
+	struct json *json = json_parse(status, len, NULL), *node = NULL;
 	struct cluster_config *config = malloc(sizeof(*config));
 	struct client_tls tls;
-	struct fetch f = {.path = "/status", .tls = &tls, .timeout_ms = STATUS_MS};
+	struct fetch f = {.address = find_node(json), .path = "/status", .tls = &tls, .timeout_ms = STATUS_MS};
 	struct errmsg em = {0};
 	char *token = NULL;
 
-	for (const struct json *node = json_first(json_get(json, "nodes")); node != NULL; node = json_next(node))
-		if (strcmp(text_of(node, "state"), "up") == 0 &&
-		    (f.address == NULL || strcmp(text_of(node, "role"), "master") == 0))
-			f.address = json_get_string(node, "http");
 	if (f.address != NULL && config != NULL && config_load_for_command(config, ".", NULL, &em) == DB_OK &&
 	    token_load(&token, DATADIR_TOKEN, &em) == DB_OK) {
 		client_tls_own(&tls, config);
 		f.token = token;
-		node_status = fetch_json(&f, &em);
+		node = fetch_json(&f, &em);
 	}
-	if (json_get_int(node_status, "partition") > 0)
-		put_group(b, f, json_get_int(node_status, "partition"));
-	json_free(node_status);
+	if (json_get_int(node, "partition") > 0 && as_json) {
+		json_add_int(json, "partition", json_get_int(node, "partition"));
+		json_add(json, "partitions", json_copy(json_get(node, "partitions")));
+		json_write(b, json);
+	} else if (as_json) {
+		buf_put(b, status, len);
+	} else if (json_get_int(node, "partition") > 0) {
+		put_group(b, f, json_get_int(node, "partition"));
+	}
+	json_free(node);
 	json_free(json);
 	free(token);
 	free(config);

@@ -6,8 +6,9 @@
 
 #include "common/base/buf.h"
 
-/* Asks a node that is up, according to the supervisor's status, for SHOW PARTITIONS, and appends the result as text.
- * It appends nothing for a plain cluster, or if no node answers. The current directory is the data directory. */
-void status_partitions_put(struct buf *b, const char *status, size_t len);
+/* Appends the result of SHOW PARTITIONS as text. With as_json it asks no other partition, and appends the supervisor's
+ * `status` with the members "partition" and "partitions" of a node's /status. The partitions are omitted for a plain
+ * cluster, and if no node answers. The current directory is the data directory. */
+void status_partitions_put(struct buf *b, const char *status, size_t len, bool as_json);
 
 #endif
