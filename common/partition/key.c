@@ -19,14 +19,11 @@ static uint64_t hash_number(char type, uint64_t bits)
 static uint64_t hash_bytes(char type, const char *bytes, size_t len)
 {
 	char piece[PIECE_BYTES] = {type};
-	bool is_short = len < sizeof(piece);
 	size_t used = 1;
 	XXH3_state_t state;
 
-	if (!is_short) {
-		XXH3_INITSTATE(&state);
-		XXH3_64bits_reset(&state);
-	}
+	XXH3_INITSTATE(&state);
+	XXH3_64bits_reset(&state);
 	for (size_t i = 0; i < len; i++) {
 		if (used == sizeof(piece)) {
 			XXH3_64bits_update(&state, piece, used);
@@ -34,8 +31,6 @@ static uint64_t hash_bytes(char type, const char *bytes, size_t len)
 		}
 		piece[used++] = type == 't' && bytes[i] >= 'A' && bytes[i] <= 'Z' ? (char)(bytes[i] | 0x20) : bytes[i];
 	}
-	if (is_short)
-		return XXH3_64bits(piece, used);
 	XXH3_64bits_update(&state, piece, used);
 	return XXH3_64bits_digest(&state);
 }
@@ -79,9 +74,8 @@ int key_hash_value_as(sqlite3_value *value, enum sql_affinity affinity, uint64_t
 {
 	struct query_value v;
 
-	if (affinity == SQL_AFFINITY_INTEGER)
-		sqlite3_value_numeric_type(
-		    value); /* SQLite 3.53 crashes if this gets a copy from sqlite3_value_dup() */
+	if (affinity == SQL_AFFINITY_INTEGER) /* in place: SQLite 3.53 crashes on a copy from sqlite3_value_dup() */
+		sqlite3_value_numeric_type(value);
 	if (!query_value_from_sqlite(&v, value))
 		return SQLITE_NOMEM;
 	if (affinity == SQL_AFFINITY_TEXT && is_converted(&v, affinity)) {

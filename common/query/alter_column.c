@@ -11,6 +11,7 @@
 #include <string.h>
 
 #include "common/query/conn.h"
+#include "common/query/group_priv.h"
 #include "common/query/schema_edit.h"
 #include "common/sql/partition_alter.h"
 #include "common/sql/splitter.h"
@@ -289,6 +290,12 @@ enum query_code alter_column(struct query_conn *c, const char *sql, struct query
 	x.column = sql_token_name(&p.column);
 	if (x.table == NULL || x.column == NULL)
 		query_error_set(error, QUERY_INTERNAL, "out of memory");
+	if (group_has_catalog(c))
+		schema_refuse(c, error,
+			      "SELECT format('\"%%s\" cannot be altered, because it is the partition key of \"%%s\"; "
+			      "create a new table, and fill it with INSERT ... SELECT', key, name) "
+			      "FROM _grizzly_tables WHERE name = %Q AND key = %Q COLLATE NOCASE",
+			      x.table, x.column);
 	find_column(&x, &p);
 	x.new_text = error->code == QUERY_OK ? edit_text(x.old_text, &p) : NULL;
 	refuse_if(&x, x.new_text == NULL, "TO takes the definition of one column");

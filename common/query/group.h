@@ -1,6 +1,6 @@
 /*
- * group.h - what a connection does as part of a group of partitions: it keeps the catalog, verifies claims, checks each
- * changed row, and follows DDL.
+ * group.h - a connection in a group of partitions. It caches the catalog, verifies claims, checks each changed row, and
+ * updates the catalog after DDL.
  *
  * query_read(), query_write() and execution_run() call these functions themselves. Code that executes a step calls
  * group_begin() and group_end() around its statements instead. Use them on the connection's thread.
@@ -20,7 +20,7 @@
  * with `all` or `ordinary` still waits for locks. */
 extern const struct partition_claim group_unchecked;
 
-/* What only the writer's connection needs to know. Each function may be NULL. */
+/* Only the writer's connection has these. Each function may be NULL. */
 struct group_hooks {
 	/* Proves that each trigger of a partitioned table stays on its row's key. */
 	enum query_code (*check_triggers)(struct query_conn *c, const struct catalog *catalog,
@@ -50,14 +50,16 @@ enum query_code group_create(struct query_conn *c, struct query_error *error);
 enum query_code group_check_local(struct query_conn *c, const struct query_request *request, const char *feature,
 				  struct query_error *error);
 
-/* The kinds of tables that a text names, also through views, and those that it writes; by enum table_kind. */
+#define TABLE_KINDS          (TABLE_COPIED + 1)
+#define TABLE_KINDS_NAME_MAX 64
+
+/* For each kind of table, one that a text names (also through views) and one that it writes; "" if there is none. */
 struct table_kinds {
-	bool named[TABLE_COPIED + 1], written[TABLE_COPIED + 1];
+	char named[TABLE_KINDS][TABLE_KINDS_NAME_MAX], written[TABLE_KINDS][TABLE_KINDS_NAME_MAX];
 };
 
-/* For a text that cannot be prepared. It uses the catalog that c saw last, which must exist. */
-enum query_code group_find_kinds(struct query_conn *c, const char *sql, struct table_kinds *out,
-				 struct query_error *error);
+/* It needs no prepared statement, and uses the catalog that c saw last. error->code must be QUERY_OK before. */
+struct table_kinds group_find_kinds(struct query_conn *c, const char *sql, struct query_error *error);
 
 /* ---- a request or step */
 

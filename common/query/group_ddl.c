@@ -1,7 +1,6 @@
 /* group_ddl.c - executes the two ALTERs, and makes the catalog follow all other DDL (see group_priv.h). */
 #include "common/query/group_priv.h"
 
-#include "common/query/alter_column.h"
 #include "common/query/copy_steps.h"
 #include "common/query/schema_edit.h"
 #include "common/query/step.h"
@@ -16,8 +15,7 @@ static void check_table(struct query_conn *c, const struct partition_alter *a, c
 	schema_refuse(
 	    c, error,
 	    "SELECT format('\"%%s\" is %%s, so it cannot be partitioned or copied to all partitions; use a plain "
-	    "table', "
-	    "name, CASE WHEN schema <> 'main' THEN 'temporary' WHEN type = 'view' THEN 'a view' "
+	    "table', name, CASE WHEN schema <> 'main' THEN 'temporary' WHEN type = 'view' THEN 'a view' "
 	    "WHEN type = 'virtual' THEN 'a virtual table' ELSE 'an internal table' END) FROM pragma_table_list(%Q) "
 	    "WHERE type <> 'table' OR schema <> 'main' OR lower(name) GLOB 'sqlite_*' OR name = '" BOOKMARK_TABLE "'",
 	    table);
@@ -195,32 +193,14 @@ static int64_t schema_version(struct query_conn *c, struct query_error *error)
 	return version;
 }
 
-static void check_alter_column(struct query_conn *c, const char *sql, struct query_error *error)
-{
-	struct sql_lexer l = {sql, sql + strlen(sql)};
-	const struct catalog *catalog = c->group->catalog;
-	struct sql_token schema, table;
-
-	sql_take_alter_table(&l, &schema, &table);
-	if (!sql_take(&l, "ALTER COLUMN"))
-		sql_take(&l, "ALTER");
-	for (const struct catalog_table *t = catalog->tables; t < catalog->tables + catalog->table_count; t++)
-		if (t->key != NULL && sql_token_is_named(&table, t->name) && sql_take_name(&l, t->key))
-			query_error_set(error, QUERY_FORBIDDEN,
-					"\"%.100s\" cannot be altered, because it is the partition key of \"%.100s\"; "
-					"create a new table, and fill it with INSERT ... SELECT",
-					t->key, t->name);
-}
-
 static enum query_code prepare_step(struct query_conn *c, const struct statement *s, struct query_error *error)
 {
 	struct conn_group *g = c->group;
 	const char *sql = text_of(s), *end = sql + strlen(sql);
 	const enum sql_kind kind = s->dml ? SQL_DML : sql_kind_of(sql, end);
-	const bool alters_column = s->alters != NULL && alter_column_end(sql, end) != NULL;
 	/* These change no row of a table in the catalog, so a series of them reads the catalog only once. */
-	const bool only_creates =
-	    (sql_take(&(struct sql_lexer){sql, end}, "CREATE") || s->alters != NULL) && !alters_column;
+	const bool only_creates = sql_take(&(struct sql_lexer){sql, end}, "CREATE") ||
+				  (s->alters != NULL && partition_alter_parse(NULL, sql, end) != NULL);
 
 	/* The change that c has made to the catalog may have been rolled back since. */
 	if (g->is_own && !(only_creates && group_has_catalog(c)) && group_resume(c, error) != QUERY_OK)
@@ -231,8 +211,6 @@ static enum query_code prepare_step(struct query_conn *c, const struct statement
 		return query_error_set(error, QUERY_FORBIDDEN, "%s", GROUP_NOT_ASYNC);
 	g->is_ddl = kind >= SQL_DDL && kind <= SQL_ALTER;
 	g->is_stepping = g->is_known;
-	if (alters_column)
-		check_alter_column(c, sql, error);
 	g->schema_before = g->is_ddl && (c->scope.temporary || s->makes_temporary) ? schema_version(c, error) : -1;
 	return error->code;
 }

@@ -8,23 +8,23 @@
 #include "common/query/schema_edit.h"
 #include "common/sql/table_names.h"
 
-#define KINDS (TABLE_COPIED + 1)
-
-static const char *const kind_names[KINDS] = {
+static const char *const kind_names[TABLE_KINDS] = {
     [TABLE_ORDINARY] = "ordinary", [TABLE_PARTITIONED] = "partitioned", [TABLE_COPIED] = "copied"};
 
 /* ---- the tables of a text */
 
+/* The state of group_find_kinds(). */
 struct uses {
 	struct query_conn *c;
 	struct query_error *error;
-	char named[KINDS][64], written[KINDS][64]; /* one table of each kind, for messages; "": none */
-	const struct catalog_table *needs_id;      /* an INSERT fills this table, whose id is not its key */
-	struct buf views;                          /* the texts of those that were met, each with its NUL */
+	struct table_kinds *out;
+	struct buf views; /* the definitions of the views found so far, each with its NUL */
 };
 
-static enum table_kind kind_of(const struct catalog_table *t)
+static enum table_kind kind_of(const struct query_conn *c, const char *table)
 {
+	const struct catalog_table *t = catalog_find_table(c->group->catalog, table);
+
 	return t != NULL ? t->kind : TABLE_ORDINARY;
 }
 
@@ -39,10 +39,9 @@ static void add_view(struct uses *u, const char *name)
 	sqlite3_free(sql);
 }
 
-static void add_name(struct uses *u, const struct sql_token *token, bool writes, bool inserts)
+static void add_name(struct uses *u, const struct sql_token *token, bool writes)
 {
 	char *name = sql_token_name(token);
-	const struct catalog_table *t;
 
 	u->views.failed |= name == NULL;
 	if (name == NULL || feed_name_is_internal(name)) {
@@ -51,12 +50,11 @@ static void add_name(struct uses *u, const struct sql_token *token, bool writes,
 		   SQLITE_OK) {
 		add_view(u, name);
 	} else {
-		t = catalog_find_table(u->c->group->catalog, name);
-		sqlite3_snprintf(sizeof(u->named[0]), u->named[kind_of(t)], "%s", name);
+		const enum table_kind kind = kind_of(u->c, name);
+
+		sqlite3_snprintf(TABLE_KINDS_NAME_MAX, u->out->named[kind], "%s", name);
 		if (writes)
-			sqlite3_snprintf(sizeof(u->written[0]), u->written[kind_of(t)], "%s", name);
-		if (inserts && t != NULL && t->id != NULL && t->id_cid != t->key_cid)
-			u->needs_id = t;
+			sqlite3_snprintf(TABLE_KINDS_NAME_MAX, u->out->written[kind], "%s", name);
 	}
 	sqlite3_free(name);
 }
@@ -68,12 +66,12 @@ static void add_targets(struct uses *u, struct sql_lexer l)
 	struct sql_token t;
 
 	while (sql_token_next(&l, &t)) {
-		const bool inserts = sql_token_is_word(&t, "INTO"), is_on = expects_on && sql_token_is_word(&t, "ON");
+		const bool is_on = expects_on && sql_token_is_word(&t, "ON");
 		struct sql_lexer ahead = l;
 		struct sql_token name;
 
 		expects_on = !is_on && (expects_on || sql_token_is_word(&t, "TRIGGER"));
-		if (!is_on && !inserts && !(sql_token_is_word(&t, "UPDATE") && !expects_on) &&
+		if (!is_on && !sql_token_is_word(&t, "INTO") && !(sql_token_is_word(&t, "UPDATE") && !expects_on) &&
 		    !(sql_token_is_word(&t, "DELETE") && sql_take(&ahead, "FROM")))
 			continue;
 		if (sql_take(&ahead, "OR"))
@@ -82,7 +80,7 @@ static void add_targets(struct uses *u, struct sql_lexer l)
 		if (sql_take_mark(&ahead, '.'))
 			name = sql_token_take(&ahead);
 		if (sql_token_is_name(&name))
-			add_name(u, &name, !is_on, inserts);
+			add_name(u, &name, !is_on);
 	}
 }
 
@@ -92,14 +90,15 @@ static void add_sources(struct uses *u, const char *sql)
 	struct sql_token name;
 
 	while (u->error->code == QUERY_OK && table_names_next(&names, &name))
-		add_name(u, &name, false, false);
+		add_name(u, &name, false);
 	u->views.failed |= names.outer.failed;
 	buf_fini(&names.outer);
 }
 
-static struct uses find_uses(struct query_conn *c, const char *sql, struct query_error *error)
+struct table_kinds group_find_kinds(struct query_conn *c, const char *sql, struct query_error *error)
 {
-	struct uses u = {.c = c, .error = error};
+	struct table_kinds kinds = {0};
+	struct uses u = {.c = c, .error = error, .out = &kinds};
 
 	add_targets(&u, (struct sql_lexer){sql, sql + strlen(sql)});
 	add_sources(&u, sql);
@@ -113,23 +112,7 @@ static struct uses find_uses(struct query_conn *c, const char *sql, struct query
 	if (u.views.failed)
 		query_error_set(error, QUERY_INTERNAL, "out of memory");
 	buf_fini(&u.views);
-	return u;
-}
-
-/* ---- statements */
-
-enum query_code group_find_kinds(struct query_conn *c, const char *sql, struct table_kinds *out,
-				 struct query_error *error)
-{
-	struct uses u;
-
-	error->code = QUERY_OK;
-	u = find_uses(c, sql, error);
-	for (enum table_kind kind = 0; kind < KINDS; kind++) {
-		out->named[kind] = u.named[kind][0] != '\0';
-		out->written[kind] = u.written[kind][0] != '\0';
-	}
-	return error->code;
+	return kinds;
 }
 
 enum query_code group_check_local(struct query_conn *c, const struct query_request *request, const char *feature,
@@ -141,7 +124,7 @@ enum query_code group_check_local(struct query_conn *c, const struct query_reque
 		return error->code;
 	error->code = QUERY_OK;
 	for (size_t i = 0; catalog != NULL && i < request->statement_count && error->code == QUERY_OK; i++) {
-		const struct uses u = find_uses(c, request->statements[i].sql, error);
+		const struct table_kinds u = group_find_kinds(c, request->statements[i].sql, error);
 
 		if (u.named[TABLE_PARTITIONED][0] != '\0')
 			query_error_set(
@@ -203,8 +186,7 @@ static void check_unique(struct rules *r)
 	schema_refuse(
 	    r->c, r->error,
 	    "SELECT format('%%s of the partitioned table \"%%s\" must contain its key \"%%s\", because a partition "
-	    "sees "
-	    "only its own rows; add the key, or keep the unique values in a table that is partitioned by them', "
+	    "sees only its own rows; add the key, or keep the unique values in a table partitioned by them', "
 	    "CASE origin WHEN 'pk' THEN 'the PRIMARY KEY' WHEN 'u' THEN 'each UNIQUE constraint' "
 	    "ELSE format('the UNIQUE index \"%%s\"', l.name) END, t.name, t.key) "
 	    "FROM _grizzly_tables t CROSS JOIN pragma_index_list(t.name, 'main') l WHERE kind = 'partitioned' "
@@ -233,17 +215,17 @@ static void check_foreign_key(struct rules *r, const char *const *row)
 		    "a foreign key of the %s table \"%.60s\" cannot refer to the %s table \"%.60s\", because "
 		    "the two rows may be in different partitions; copy the parent to all partitions, or "
 		    "partition both tables in one request by columns of that foreign key with one type",
-		    kind_names[kind_of(child)], row[0], kind_names[kind_of(parent)], row[1]);
+		    kind_names[kind_of(r->c, row[0])], row[0], kind_names[kind_of(r->c, row[1])], row[1]);
 }
 
 /* The row has the trigger's name, its table or view, and its text. */
 static void check_trigger(struct rules *r, const char *const *row)
 {
-	const enum table_kind own = kind_of(catalog_find_table(r->c->group->catalog, row[1]));
-	const struct uses u = find_uses(r->c, row[2], r->error);
+	const enum table_kind own = kind_of(r->c, row[1]);
+	const struct table_kinds u = group_find_kinds(r->c, row[2], r->error);
 
 	r->has_trigger |= own == TABLE_PARTITIONED;
-	for (enum table_kind kind = 0; kind < KINDS; kind++) {
+	for (enum table_kind kind = 0; kind < TABLE_KINDS; kind++) {
 		const char *other = kind == TABLE_COPIED ? u.written[kind] : u.named[kind];
 
 		if (kind != own && other[0] != '\0')
@@ -255,12 +237,6 @@ static void check_trigger(struct rules *r, const char *const *row)
 			    row[0], row[1], kind == TABLE_COPIED ? "write" : "use", kind_names[kind], other,
 			    kind_names[own]);
 	}
-	if (u.needs_id != NULL && r->error->code == QUERY_OK)
-		query_error_set(
-		    r->error, QUERY_FORBIDDEN,
-		    "the trigger \"%.60s\" cannot insert into the partitioned table \"%.60s\", because it "
-		    "cannot generate a unique \"%.60s\"; give that table a PRIMARY KEY that contains its key",
-		    row[0], u.needs_id->name, u.needs_id->id);
 }
 
 /* The row has a virtual table's name and its text. A full-text table reads its external content itself. */
@@ -277,7 +253,7 @@ static void check_content(struct rules *r, const char *const *row)
 	select = sqlite3_mprintf("SELECT * FROM %.*s", (int)(t.end - t.start), t.start);
 	if (select == NULL)
 		query_error_set(r->error, QUERY_INTERNAL, "out of memory");
-	else if (find_uses(r->c, select, r->error).named[TABLE_PARTITIONED][0] != '\0')
+	else if (group_find_kinds(r->c, select, r->error).named[TABLE_PARTITIONED][0] != '\0')
 		query_error_set(
 		    r->error, QUERY_FORBIDDEN,
 		    "the virtual table \"%.60s\" cannot take its content from a partitioned table, because it "

@@ -88,7 +88,6 @@ static enum query_code plan_ddl(struct planner *p, struct statement_plan *plan, 
 				struct query_error *error)
 {
 	int64_t is_temporary = s->makes_temporary;
-	struct table_kinds uses;
 	struct write_form form;
 
 	plan->changes_schema = plan->kind != SQL_PRAGMA;
@@ -97,10 +96,11 @@ static enum query_code plan_ddl(struct planner *p, struct statement_plan *plan, 
 	plan->action = is_temporary ? PLAN_ONE : PLAN_EVERY;
 	plan->claim.ordinary = is_temporary;
 	plan->claim.all = !is_temporary;
-	if (is_temporary && group_find_kinds(p->conn, plan->statement.sql, &uses, error) != QUERY_OK)
-		return error->code;
+	error->code = QUERY_OK;
 	if (is_temporary)
-		return uses.named[TABLE_PARTITIONED] ? refuse_temporary(error) : QUERY_OK;
+		return group_find_kinds(p->conn, plan->statement.sql, error).named[TABLE_PARTITIONED][0] != '\0'
+			   ? refuse_temporary(error)
+			   : error->code;
 	if (plan->kind != SQL_DDL || !write_form_read(&form, plan->statement.sql, plan->statement.sql_len))
 		return QUERY_OK;
 	if (partition_set_count(p->catalog->members) > 1)

@@ -117,14 +117,15 @@ static enum query_code plan_by_names(struct planner *p, const struct query_reque
 {
 	if (catalog_check_member(plan->catalog, error) != QUERY_OK)
 		return error->code;
+	error->code = QUERY_OK;
 	for (const struct query_statement *s = r->statements; s < r->statements + r->statement_count; s++) {
-		struct table_kinds uses;
+		const struct table_kinds uses = group_find_kinds(planner_conn(p), s->sql, error);
 
-		if (group_find_kinds(planner_conn(p), s->sql, &uses, error) != QUERY_OK)
+		if (error->code != QUERY_OK)
 			return error->code;
-		plan->claim.ordinary = plan->claim.ordinary || uses.named[TABLE_ORDINARY];
-		plan->claim.all = plan->claim.all || uses.written[TABLE_COPIED] || has_ddl(s);
-		if (r->as_of[0] == '\0' && (uses.named[TABLE_PARTITIONED] ||
+		plan->claim.ordinary = plan->claim.ordinary || uses.named[TABLE_ORDINARY][0];
+		plan->claim.all = plan->claim.all || uses.written[TABLE_COPIED][0] || has_ddl(s);
+		if (r->as_of[0] == '\0' && (uses.named[TABLE_PARTITIONED][0] ||
 					    (plan->claim.all && partition_set_count(plan->catalog->members) > 1)))
 			return query_error_set(
 			    error, QUERY_FORBIDDEN,

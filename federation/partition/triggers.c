@@ -4,12 +4,13 @@
  * A trigger runs in the partition of its row, under the lock of that row's key. So each of its scans of a partitioned
  * table must be pinned to NEW's or OLD's key, or follow such a scan, and each row that it inserts must have that key.
  */
+#include "common/query/schema_edit.h"
 #include "common/sql/splitter.h"
 #include "federation/partition/planner.h"
 
 struct proof {
 	struct footprint f;
-	sqlite3 *db;
+	struct query_conn *c;
 	const char *name;                  /* of the trigger */
 	const struct catalog_table *table; /* that it belongs to */
 	struct query_error *error;
@@ -24,12 +25,51 @@ static enum query_code refuse(const struct proof *p, const char *why)
 	    p->name, why, p->table->key, p->table->key);
 }
 
+/* Takes NEW.column or OLD.column. */
+static bool take_row_column(struct sql_lexer *l, struct sql_token *column)
+{
+	if (!(sql_take(l, "NEW") || sql_take(l, "OLD")) || !sql_take_mark(l, '.'))
+		return false;
+	*column = sql_token_take(l);
+	return true;
+}
+
 static bool is_own_key(const struct proof *p, struct probe_slot slot, enum sql_affinity affinity)
 {
-	struct sql_lexer l = slot.text;
+	struct sql_token column;
 
-	return affinity == p->table->affinity && (sql_take(&l, "NEW") || sql_take(&l, "OLD")) &&
-	       sql_take_mark(&l, '.') && sql_take_name(&l, p->table->key) && clause_is_empty(l);
+	return affinity == p->table->affinity && take_row_column(&slot.text, &column) &&
+	       sql_token_is_named(&column, p->table->key) && clause_is_empty(slot.text);
+}
+
+/* Whether a name means the rowid of the trigger's table. A declared column may be called "oid". */
+static bool is_rowid(const struct proof *p, const struct sql_token *name)
+{
+	if (p->table->id != NULL && sql_token_is_named(name, p->table->id))
+		return true;
+	return token_names_rowid(name) &&
+	       !schema_has(
+		   p->c, p->error,
+		   "SELECT 1 FROM pragma_table_xinfo(%Q, 'main') WHERE name = trim(%.*Q, '\"''`[]') COLLATE NOCASE",
+		   p->table->name, (int)(name->end - name->start), name->start);
+}
+
+/* An id is unique in the group. So an UPDATE or DELETE of the trigger's table whose WHERE begins with `id = NEW.id`
+ * stays on the key. Returns that beginning, or NULL. */
+static const char *find_own_row(const struct proof *p, const char *sql, const char *end)
+{
+	struct sql_token left, right;
+	struct write_form form;
+	struct sql_lexer l;
+
+	if (p->table->id == NULL || !write_form_read(&form, sql, (size_t)(end - sql)) || !clause_is_empty(form.from) ||
+	    !sql_token_is_named(&form.table, p->table->name))
+		return NULL;
+	l = form.where;
+	left = sql_token_take(&l);
+	if (!sql_take_mark(&l, '=') || !take_row_column(&l, &right) || !(clause_is_empty(l) || sql_take(&l, "AND")))
+		return NULL;
+	return is_rowid(p, &left) && is_rowid(p, &right) ? left.start : NULL;
 }
 
 /* A table or alias named NEW or OLD would give NEW.x another meaning. An INSERT that scans nothing is safe, and so are
@@ -92,24 +132,47 @@ static bool inserts_own_key(const struct proof *p)
 	return clause_is_empty(source);
 }
 
-static enum query_code check_statement(struct proof *p, const char *sql, const char *end)
+static enum query_code check_footprint(struct proof *p)
 {
-	struct footprint *f = &p->f;
+	const struct footprint *f = &p->f;
+	bool stays = !f->scans->reads_all_keys;
+	struct sql_token column;
 
-	if (footprint_read(f, p->db, PROBE_TEXT_TRIGGER, sql, (size_t)(end - sql), NULL, p->error) != QUERY_OK)
-		return p->error->code;
-	if (f->scans->reads_all_keys)
+	for (const struct probe_pin *pin = f->scans->pins; stays && pin < f->scans->pins + f->scans->pin_count; pin++)
+		stays = !pin->names_index && is_own_key(p, f->text.slots[pin->slot], pin->affinity);
+	if (!stays)
 		return refuse(p, "it may read or change rows with other keys");
-	for (size_t i = 0; i < f->scans->pin_count; i++) {
-		const struct probe_pin *pin = &f->scans->pins[i];
-
-		if (pin->names_index || !is_own_key(p, f->text.slots[pin->slot], pin->affinity))
-			return refuse(p, "it may read or change rows with other keys");
+	for (size_t i = 0; p->table->id == NULL && i < f->text.slot_count; i++)
+		if (take_row_column(&(struct sql_lexer){f->text.slots[i].text.p, f->text.slots[i].text.end}, &column) &&
+		    is_rowid(p, &column))
+			return refuse(p, "it uses the rowid, which changes when the row moves");
+	if (f->table != NULL && f->table->kind == TABLE_PARTITIONED && f->form.verb == WRITE_INSERT) {
+		if (!inserts_own_key(p))
+			return refuse(p, "it may insert rows with other keys");
+		if (f->table->id != NULL && f->table->id_cid != f->table->key_cid)
+			return query_error_set(
+			    p->error, QUERY_FORBIDDEN,
+			    "trigger \"%.60s\" cannot generate a unique \"%.60s\" for the partitioned "
+			    "table \"%.60s\"; give that table a PRIMARY KEY that contains its key",
+			    p->name, f->table->id, f->table->name);
 	}
-	if (f->table != NULL && f->table->kind == TABLE_PARTITIONED && f->form.verb == WRITE_INSERT &&
-	    !inserts_own_key(p))
-		return refuse(p, "it may insert rows with other keys");
-	return may_hide_row(f) ? refuse(p, "it has a table or column named NEW or OLD") : QUERY_OK;
+	return may_hide_row(f) ? refuse(p, "it has a table or column named NEW or OLD") : p->error->code;
+}
+
+/* Checks the text from sql to end, with `before` in front of it. */
+static enum query_code check_statement(struct proof *p, const char *before, const char *sql, const char *end)
+{
+	const char *own_row = find_own_row(p, sql, end);
+	char *text = own_row == NULL ? sqlite3_mprintf("%s %.*s", before, (int)(end - sql), sql)
+				     : sqlite3_mprintf("%.*s \"%w\" = NEW.\"%w\" AND %.*s", (int)(own_row - sql), sql,
+						       p->table->key, p->table->key, (int)(end - own_row), own_row);
+
+	if (text == NULL)
+		return query_error_set(p->error, QUERY_INTERNAL, "out of memory");
+	if (footprint_read(&p->f, p->c->db, PROBE_TEXT_TRIGGER, text, strlen(text), NULL, p->error) == QUERY_OK)
+		check_footprint(p);
+	sqlite3_free(text);
+	return p->error->code;
 }
 
 static bool is_verb(const struct sql_token *t)
@@ -127,7 +190,6 @@ static enum query_code check_trigger(struct proof *p, const char *sql)
 	struct sql_token t, next;
 	enum query_code code = QUERY_OK;
 	bool has_table = false;
-	char *select;
 
 	while (sql_token_next(&l, &t)) {
 		sql_token_peek(l, &next, NULL);
@@ -136,24 +198,21 @@ static enum query_code check_trigger(struct proof *p, const char *sql)
 		has_table = has_table || sql_token_is_word(&t, "ON");
 		when = when == NULL && sql_token_is_word(&t, "WHEN") ? t.end : when;
 	}
-	if (when != NULL) {
-		select = sqlite3_mprintf("SELECT %.*s", (int)(t.start - when), when);
-		code = select != NULL ? check_statement(p, select, select + strlen(select))
-				      : query_error_set(p->error, QUERY_INTERNAL, "out of memory");
-		sqlite3_free(select);
-	}
+	if (when != NULL)
+		code = check_statement(p, "SELECT", when, t.start);
 	for (; code == QUERY_OK && (end = sql_statement_end(l.p, l.end)) < l.end; l.p = end + 1)
-		code = check_statement(p, l.p, end);
+		code = check_statement(p, "", l.p, end);
 	return code;
 }
 
 enum query_code planner_check_triggers(struct query_conn *c, const struct catalog *catalog, struct query_error *error)
 {
-	struct proof p = {.f.catalog = catalog, .db = c->db, .error = error};
+	struct proof p = {.f.catalog = catalog, .c = c, .error = error};
 	enum query_code code = QUERY_OK;
 	sqlite3_stmt *rows = NULL;
 	int rc = probe_create(&p.f.probe, c->db, catalog);
 
+	error->code = QUERY_OK;
 	if (rc == SQLITE_OK)
 		rc = sqlite3_prepare_v2(c->db,
 					"SELECT name, tbl_name, sql FROM main.sqlite_schema WHERE type = 'trigger'", -1,

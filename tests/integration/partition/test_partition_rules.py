@@ -1,7 +1,9 @@
 """The rules of a group as clients meet them, its dumps, and what its status shows."""
+import json
 import os
 import re
 import sqlite3
+import subprocess
 
 from support import browser
 from support.feed import events, newest
@@ -80,12 +82,14 @@ def dumps_keep_the_rows_and_the_partitioning(ctx):
     expected = contents(g[1])
     refused(g.query("ALTER TABLE cust COPY TO ALL PARTITIONS"), "has rows")
     refused(g[2].client().request("GET", "/watch?sql=SELECT+*+FROM+note"), "partition 1")
+    refused(g.query("CREATE TEMP TABLE x AS SELECT * FROM cust; SELECT * FROM x"), "temporary")
     schema = grizzly(g[2], "-c", ".schema").stdout.decode()
     assert 'ALTER TABLE order PARTITION BY ("cust id");' in schema and "land COPY TO ALL PARTITIONS;" in schema
 
     status = g[2].command("status").stdout
     assert "this cluster is partition 2" in status and status.count(" 2048 ") == 2, status
-    assert [p["buckets"] for p in g[2].node_status("node1")["partitions"]] == [2048, 2048]
+    status = json.loads(g[2].command("status", "--json").stdout)
+    assert status["partition"] == 2 and [p["buckets"] for p in status["partitions"]] == [2048, 2048]
     assert list(metrics(g[2])["grizzly_partition_number"].values()) == [2]
 
     path = os.path.join(ctx.directory, "all.db")
@@ -121,3 +125,21 @@ def the_console_and_status_name_a_partition_that_is_away(ctx):
         b.sign_in("%s:%d" % (g[1].address, g[1].port), g[1].token)
         b.wait_for("This cluster is partition 1")
         b.wait_for("Partition 2 does not answer")
+
+
+@scenario(start=False, quick=False, timeout_s=120)
+def the_scripts_start_and_stop_every_partition(ctx):
+    c = ctx.cluster(replicas=0)  # for its ports and its directory
+
+    def script(name, *options):
+        done = subprocess.run([os.path.join(ctx.source_dir, "scripts", name), "--data-dir", c.data_dir + "-group",
+                               *options], stdin=subprocess.DEVNULL, capture_output=True, text=True, timeout=100,
+                              env=dict(c.environment(), GRIZZLY_BUILD_DIR=os.path.abspath(ctx.build_dir)), check=False)
+        assert done.returncode == 0, done
+        return done.stdout
+    config = save(c, json.dumps({"replicas": 0, "http_port": c.port}), "first.json")
+    second = "partition 2: http://127.0.0.1:%d" % (c.port + 10)
+    assert second in script("start-cluster.sh", "--partitions", "2", "--config", config)
+    assert script("stop-cluster.sh").count("is stopped") == 2
+    assert second in script("start-cluster.sh")
+    assert script("stop-cluster.sh").count("is stopped") == 2

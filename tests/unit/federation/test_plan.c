@@ -307,29 +307,39 @@ UNIT_TEST(a_trigger_must_stay_on_its_rows_key)
 	static const struct {
 		const char *text;
 		bool stays;
+		const char *table;
 	} cases[] = {
-	    {"BEGIN UPDATE cust SET name = (SELECT sum(n) FROM ord WHERE cid = cust.id) WHERE id = new.cid; END", true},
-	    {"WHEN (SELECT 1 FROM cust WHERE id = OLD.\"cid\") BEGIN SELECT RAISE(ABORT, 'a;') FROM land; END", true},
+	    {"BEGIN UPDATE cust SET name = (SELECT sum(n) FROM ord WHERE cid = cust.id) WHERE id = new.cid; END", true,
+	     "ord"},
+	    {"BEGIN UPDATE ord SET n = NEW.rowid WHERE cid = NEW.cid; END", false, "ord"},
+	    {"BEGIN INSERT INTO log(cid) VALUES (NEW.cid); END", false, "ord"},
+	    {"BEGIN UPDATE log SET what = 1 WHERE id = NEW.id; END", true, "log"},
+	    {"BEGIN DELETE FROM log WHERE \"rowid\" = OLD.rowid AND what; END", true, "log"},
+	    {"BEGIN DELETE FROM log WHERE id = OLD.id AND what OR cid; END", false, "log"},
+	    {"BEGIN DELETE FROM log WHERE id = OLD.id + 1; END", false, "log"},
+	    {"BEGIN DELETE FROM cust WHERE id = OLD.id; END", false, "log"},
+	    {"WHEN (SELECT 1 FROM cust WHERE id = OLD.\"cid\") BEGIN SELECT RAISE(ABORT, 'a;') FROM land; END", true,
+	     "ord"},
 	    {"BEGIN INSERT INTO ord VALUES (1, NEW.cid, 1), (2, OLD.cid, NEW.n) ON CONFLICT DO UPDATE SET n = 1; END",
-	     true},
-	    {"BEGIN INSERT INTO cust(name, id) SELECT (name), NEW.cid FROM land WHERE code = NEW.n; END", true},
-	    {"WHEN (SELECT count(*) FROM cust) BEGIN SELECT 1; END", false},
-	    {"BEGIN SELECT 1; DELETE FROM cust WHERE id = NEW.n; END", false},
-	    {"BEGIN DELETE FROM cust WHERE id = 1; END", false},
-	    {"BEGIN DELETE FROM tag WHERE k = NEW.cid; END", false},
-	    {"BEGIN UPDATE cust SET id = 1 WHERE id = NEW.cid; END", false},
-	    {"BEGIN INSERT INTO ord VALUES (1, NEW.cid, 1), (2, NEW.cid + 1, 1); END", false},
-	    {"BEGIN INSERT INTO cust(name) VALUES (NEW.cid); END", false},
-	    {"BEGIN INSERT INTO cust(id) SELECT NEW.cid UNION SELECT 1; END", false},
-	    {"BEGIN SELECT 1 FROM (SELECT 1 cid) AS new, cust WHERE id = new.cid; END", false},
+	     true, "ord"},
+	    {"BEGIN INSERT INTO cust(name, id) SELECT (name), NEW.cid FROM land WHERE code = NEW.n; END", true, "ord"},
+	    {"WHEN (SELECT count(*) FROM cust) BEGIN SELECT 1; END", false, "ord"},
+	    {"BEGIN SELECT 1; DELETE FROM cust WHERE id = NEW.n; END", false, "ord"},
+	    {"BEGIN DELETE FROM cust WHERE id = 1; END", false, "ord"},
+	    {"BEGIN DELETE FROM tag WHERE k = NEW.cid; END", false, "ord"},
+	    {"BEGIN UPDATE cust SET id = 1 WHERE id = NEW.cid; END", false, "ord"},
+	    {"BEGIN INSERT INTO ord VALUES (1, NEW.cid, 1), (2, NEW.cid + 1, 1); END", false, "ord"},
+	    {"BEGIN INSERT INTO cust(name) VALUES (NEW.cid); END", false, "ord"},
+	    {"BEGIN INSERT INTO cust(id) SELECT NEW.cid UNION SELECT 1; END", false, "ord"},
+	    {"BEGIN SELECT 1 FROM (SELECT 1 cid) AS new, cust WHERE id = new.cid; END", false, "ord"},
 	};
 	struct query_conn *c = open_group();
 	struct query_error error = {0};
 	const struct catalog *catalog;
 
 	for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
-		char *sql =
-		    sqlite3_mprintf("DROP TRIGGER IF EXISTS t; CREATE TRIGGER t AFTER UPDATE ON ord %s", cases[i].text);
+		char *sql = sqlite3_mprintf("DROP TRIGGER IF EXISTS t; CREATE TRIGGER t AFTER UPDATE ON %s %s",
+					    cases[i].table, cases[i].text);
 
 		UNIT_EQ(conn_run(c, sql), SQLITE_OK);
 		UNIT_EQ(group_catalog(c, &catalog, &error), QUERY_OK);

@@ -97,7 +97,6 @@ UNIT_TEST(the_schema_rules_refuse_and_change_nothing)
 	     "BEGIN SELECT 1; END",
 	     "cust"},
 	    {"CREATE TRIGGER t AFTER DELETE ON land BEGIN DELETE FROM tag; END", "tag"},
-	    {"CREATE TRIGGER t AFTER INSERT ON cust BEGIN INSERT INTO ord(cid) VALUES (NEW.id); END", "unique"},
 	    {"CREATE VIRTUAL TABLE t USING fts5(name, content='cust')", "content"},
 	    {"ALTER TABLE ord ALTER COLUMN cid TO cid TEXT", "key"},
 	    {"CREATE TABLE t(i INTEGER PRIMARY KEY, a); ALTER TABLE t PARTITION BY (a); ALTER TABLE t DROP a", "key"},
