@@ -60,16 +60,15 @@ if [ ! -d "$data_dir" ]; then
 	say "no cluster runs in $data_dir"
 	exit 0
 fi
-failed=
+failed=0
 for dir in $(partition_dirs "$data_dir"); do
-	"$0" --data-dir "$data_dir/$dir" "${stop_options[@]}" || failed+=" $dir"
+	"$0" --data-dir "$data_dir/$dir" "${stop_options[@]}" || failed=1
 done
 if ! find_programs; then
 	still=$(running_pids)
 	[ -z "$still" ] || die "the cluster in $data_dir runs (pids $still), but $programs_dir has no grizzly-supervisor to stop it"
-	[ -z "$failed" ] || die "not stopped:$failed"
 	say "no cluster runs in $data_dir"
-	exit 0
+	exit "$failed"
 fi
 code=0
 said=$("$programs_dir/grizzly-supervisor" stop --data-dir "$data_dir" "${stop_options[@]}") || code=$?
@@ -79,4 +78,4 @@ case $code:$said in
 0:*) say "the cluster in $data_dir is stopped" ;;
 *) die "the cluster in $data_dir could not be stopped (exit code $code)" ;;
 esac
-[ -z "$failed" ] || die "not stopped:$failed"
+exit "$failed"

@@ -5,10 +5,9 @@
 
 #include "common/base/array.h"
 
-#define GROUP_SQL "SELECT version, self, owners, revision FROM _grizzly_group"
-#define LAYOUT_SQL                                                                                                     \
-	"SELECT ifnull(targets, owners), leaving, ifnull(last_number, 1) FROM _grizzly_group LEFT JOIN "               \
-	"_grizzly_layout"
+#define GROUP_SQL                                                                                                      \
+	"SELECT version, self, owners, revision, ifnull(targets, owners), leaving, ifnull(last_number, 1) "            \
+	"FROM _grizzly_group LEFT JOIN _grizzly_layout"
 #define PARTITIONS_SQL "SELECT number, addresses, cluster_id, moving FROM _grizzly_partitions"
 /* A primary key without an index is the rowid. */
 #define TABLES_SQL                                                                                                     \
@@ -43,14 +42,11 @@ static int take_group(struct catalog *c, sqlite3_stmt *row)
 	c->version = (uint64_t)sqlite3_column_int64(row, 0);
 	c->self = (unsigned)sqlite3_column_int(row, 1);
 	c->revision = (uint64_t)sqlite3_column_int64(row, 3);
-	return copy_blob(c->owners, sizeof(c->owners), row, 2) ? SQLITE_OK : SQLITE_CORRUPT;
-}
-
-static int take_layout(struct catalog *c, sqlite3_stmt *row)
-{
-	c->leaving = (unsigned)sqlite3_column_int(row, 1);
-	c->last_number = (unsigned)sqlite3_column_int(row, 2);
-	return copy_blob(c->targets, sizeof(c->targets), row, 0) ? SQLITE_OK : SQLITE_CORRUPT;
+	c->leaving = (unsigned)sqlite3_column_int(row, 5);
+	c->last_number = (unsigned)sqlite3_column_int(row, 6);
+	if (!copy_blob(c->owners, sizeof(c->owners), row, 2) || !copy_blob(c->targets, sizeof(c->targets), row, 4))
+		return SQLITE_CORRUPT;
+	return SQLITE_OK;
 }
 
 static int take_partition(struct catalog *c, sqlite3_stmt *row)
@@ -126,8 +122,6 @@ int catalog_read(sqlite3 *db, struct catalog **out)
 		return rc;
 	}
 	rc = read_rows(c, db, GROUP_SQL, take_group);
-	if (rc == SQLITE_OK)
-		rc = read_rows(c, db, LAYOUT_SQL, take_layout);
 	if (rc == SQLITE_OK)
 		rc = read_rows(c, db, PARTITIONS_SQL, take_partition);
 	if (rc == SQLITE_OK)

@@ -144,21 +144,17 @@ enum query_code group_check_local(struct query_conn *c, const struct query_reque
 
 /* ---- the schema */
 
-struct rules {
-	struct query_conn *c;
-	struct query_error *error;
-	bool has_trigger; /* on a partitioned table */
-};
-
 /* Calls check with the three texts of each row. */
-static void check_rows(struct rules *r, const char *sql, void (*check)(struct rules *r, const char *const *row))
+static void check_rows(struct query_conn *c, const char *sql,
+		       void (*check)(struct query_conn *, const char *const *, struct query_error *),
+		       struct query_error *error)
 {
 	sqlite3_stmt *stmt = NULL;
 	int rc;
 
-	authorizer_enter(&r->c->authorizer, AUTHORIZER_TRUSTED);
-	rc = sqlite3_prepare_v2(r->c->db, sql, -1, &stmt, NULL);
-	while (rc == SQLITE_OK && r->error->code == QUERY_OK && (rc = sqlite3_step(stmt)) == SQLITE_ROW) {
+	authorizer_enter(&c->authorizer, AUTHORIZER_TRUSTED);
+	rc = sqlite3_prepare_v2(c->db, sql, -1, &stmt, NULL);
+	while (rc == SQLITE_OK && error->code == QUERY_OK && (rc = sqlite3_step(stmt)) == SQLITE_ROW) {
 		const char *row[3];
 
 		rc = SQLITE_OK;
@@ -166,25 +162,25 @@ static void check_rows(struct rules *r, const char *sql, void (*check)(struct ru
 			if ((row[i] = (const char *)sqlite3_column_text(stmt, i)) == NULL)
 				rc = SQLITE_NOMEM;
 		if (rc == SQLITE_OK)
-			check(r, row);
-		r->c->authorizer.phase = AUTHORIZER_TRUSTED;
+			check(c, row, error);
+		c->authorizer.phase = AUTHORIZER_TRUSTED;
 	}
 	if (rc != SQLITE_OK && rc != SQLITE_DONE)
-		conn_error(r->c, rc, r->error);
+		conn_error(c, rc, error);
 	sqlite3_finalize(stmt); /* returns rc again */
-	r->c->authorizer.phase = AUTHORIZER_STEP;
+	c->authorizer.phase = AUTHORIZER_STEP;
 }
 
-static void check_unique(struct rules *r)
+static void check_unique(struct query_conn *c, struct query_error *error)
 {
 	schema_refuse(
-	    r->c, r->error,
+	    c, error,
 	    "SELECT format('\"%%s\" cannot be partitioned without a PRIMARY KEY, because moves find its rows by "
 	    "that; declare one that contains \"%%s\", or an INTEGER PRIMARY KEY', name, key) "
 	    "FROM _grizzly_tables t WHERE kind = 'partitioned' "
 	    "AND NOT EXISTS (SELECT 1 FROM pragma_table_info(t.name, 'main') WHERE pk)");
 	schema_refuse(
-	    r->c, r->error,
+	    c, error,
 	    "SELECT format('%%s of the partitioned table \"%%s\" must contain its key \"%%s\", because a partition "
 	    "sees only its own rows; add the key, or keep the unique values in a table partitioned by them', "
 	    "CASE origin WHEN 'pk' THEN 'the PRIMARY KEY' WHEN 'u' THEN 'each UNIQUE constraint' "
@@ -204,33 +200,32 @@ static const char foreign_keys[] =
     "WHERE s.type = 'table' AND ifnull(c.kind, p.kind) NOT NULL AND p.kind IS NOT 'copied' AND "
     "f.\"table\" COLLATE NOCASE IN (SELECT name FROM main.sqlite_schema WHERE type = 'table') GROUP BY s.name, f.id";
 
-static void check_foreign_key(struct rules *r, const char *const *row)
+static void check_foreign_key(struct query_conn *c, const char *const *row, struct query_error *error)
 {
-	const struct catalog_table *child = catalog_find_table(r->c->group->catalog, row[0]);
-	const struct catalog_table *parent = catalog_find_table(r->c->group->catalog, row[1]);
+	const struct catalog_table *child = catalog_find_table(c->group->catalog, row[0]);
+	const struct catalog_table *parent = catalog_find_table(c->group->catalog, row[1]);
 
 	if (row[2][0] != '1' || child->affinity != parent->affinity)
 		query_error_set(
-		    r->error, QUERY_FORBIDDEN,
+		    error, QUERY_FORBIDDEN,
 		    "a foreign key of the %s table \"%.60s\" cannot refer to the %s table \"%.60s\", because "
 		    "the two rows may be in different partitions; copy the parent to all partitions, or "
 		    "partition both tables in one request by columns of that foreign key with one type",
-		    kind_names[kind_of(r->c, row[0])], row[0], kind_names[kind_of(r->c, row[1])], row[1]);
+		    kind_names[kind_of(c, row[0])], row[0], kind_names[kind_of(c, row[1])], row[1]);
 }
 
 /* The row has the trigger's name, its table or view, and its text. */
-static void check_trigger(struct rules *r, const char *const *row)
+static void check_trigger(struct query_conn *c, const char *const *row, struct query_error *error)
 {
-	const enum table_kind own = kind_of(r->c, row[1]);
-	const struct table_kinds u = group_find_kinds(r->c, row[2], r->error);
+	const enum table_kind own = kind_of(c, row[1]);
+	const struct table_kinds u = group_find_kinds(c, row[2], error);
 
-	r->has_trigger |= own == TABLE_PARTITIONED;
 	for (enum table_kind kind = 0; kind < TABLE_KINDS; kind++) {
 		const char *other = kind == TABLE_COPIED ? u.written[kind] : u.named[kind];
 
 		if (kind != own && other[0] != '\0')
 			query_error_set(
-			    r->error, QUERY_FORBIDDEN,
+			    error, QUERY_FORBIDDEN,
 			    "the trigger \"%.60s\" on \"%.60s\" cannot %s the %s table \"%s\", because it runs "
 			    "in one partition and may use only %s tables, and read copied ones; do its work in "
 			    "a statement of the same request",
@@ -240,7 +235,7 @@ static void check_trigger(struct rules *r, const char *const *row)
 }
 
 /* The row has a virtual table's name and its text. A full-text table reads its external content itself. */
-static void check_content(struct rules *r, const char *const *row)
+static void check_content(struct query_conn *c, const char *const *row, struct query_error *error)
 {
 	struct sql_lexer l = {row[1], row[1] + strlen(row[1])};
 	struct sql_token t;
@@ -252,10 +247,10 @@ static void check_content(struct rules *r, const char *const *row)
 	t = sql_token_take(&l);
 	select = sqlite3_mprintf("SELECT * FROM %.*s", (int)(t.end - t.start), t.start);
 	if (select == NULL)
-		query_error_set(r->error, QUERY_INTERNAL, "out of memory");
-	else if (group_find_kinds(r->c, select, r->error).named[TABLE_PARTITIONED][0] != '\0')
+		query_error_set(error, QUERY_INTERNAL, "out of memory");
+	else if (group_find_kinds(c, select, error).named[TABLE_PARTITIONED][0] != '\0')
 		query_error_set(
-		    r->error, QUERY_FORBIDDEN,
+		    error, QUERY_FORBIDDEN,
 		    "the virtual table \"%.60s\" cannot take its content from a partitioned table, because it "
 		    "is in partition 1 only; let it store its own content",
 		    row[0]);
@@ -265,7 +260,6 @@ static void check_content(struct rules *r, const char *const *row)
 enum query_code group_check_schema(struct query_conn *c, struct query_error *error)
 {
 	struct conn_group *g = c->group;
-	struct rules r = {.c = c, .error = error};
 	const struct catalog *catalog;
 	int rc;
 
@@ -275,14 +269,15 @@ enum query_code group_check_schema(struct query_conn *c, struct query_error *err
 		return error->code;
 	error->code = QUERY_OK;
 	if (catalog != NULL && catalog->table_count > 0) {
-		check_unique(&r);
-		check_rows(&r, foreign_keys, check_foreign_key);
-		check_rows(&r, "SELECT name, tbl_name, sql FROM main.sqlite_schema WHERE type = 'trigger'",
-			   check_trigger);
-		check_rows(&r, "SELECT name, sql, '' FROM main.sqlite_schema WHERE type = 'table' AND rootpage = 0",
-			   check_content);
+		check_unique(c, error);
+		check_rows(c, foreign_keys, check_foreign_key, error);
+		check_rows(c, "SELECT name, tbl_name, sql FROM main.sqlite_schema WHERE type = 'trigger'",
+			   check_trigger, error);
+		check_rows(c, "SELECT name, sql, '' FROM main.sqlite_schema WHERE type = 'table' AND rootpage = 0",
+			   check_content, error);
 	}
-	if (error->code == QUERY_OK && r.has_trigger && g->hooks.check_triggers != NULL)
+	if (catalog != NULL && g->hooks.check_triggers != NULL &&
+	    schema_has(c, error, "SELECT 1 FROM main.sqlite_schema WHERE type = 'trigger'"))
 		g->hooks.check_triggers(c, catalog, error);
 	if (error->code == QUERY_OK && catalog != NULL && (rc = generated_ids_pass_old(c, catalog)) != SQLITE_OK)
 		conn_error(c, rc, error);

@@ -6,6 +6,7 @@
  */
 #include "common/query/schema_edit.h"
 #include "common/sql/splitter.h"
+#include "common/sql/statement_kind.h"
 #include "federation/partition/planner.h"
 
 struct proof {
@@ -91,6 +92,7 @@ static bool may_hide_row(const struct footprint *f)
 /* The values of an INSERT's SELECT, unless it is compound or has a star. */
 static bool find_selected(struct sql_lexer source, struct sql_lexer *list)
 {
+	struct sql_lexer item;
 	struct sql_token t;
 
 	if (!sql_take(&source, "SELECT"))
@@ -104,17 +106,10 @@ static bool find_selected(struct sql_lexer source, struct sql_lexer *list)
 		if (list->end == source.end && (sql_token_is_word(&t, "FROM") || sql_token_is_word(&t, "WHERE")))
 			list->end = t.start;
 	}
-	return true;
-}
-
-static bool has_star(struct sql_lexer list)
-{
-	struct sql_lexer item;
-
-	while (write_form_take_item(&list, &item))
+	for (source = *list; write_form_take_item(&source, &item);)
 		if (item.end[-1] == '*')
-			return true;
-	return false;
+			return false;
+	return true;
 }
 
 static bool inserts_own_key(const struct proof *p)
@@ -125,7 +120,7 @@ static bool inserts_own_key(const struct proof *p)
 	if (f->key_position < 0)
 		return false;
 	if (find_selected(source, &row))
-		return !has_star(row) && is_own_key(p, footprint_value_at(f, row, f->key_position), f->table->affinity);
+		return is_own_key(p, footprint_value_at(f, row, f->key_position), f->table->affinity);
 	while (write_form_take_row(&source, &row))
 		if (!is_own_key(p, footprint_value_at(f, row, f->key_position), f->table->affinity))
 			return false;
@@ -160,7 +155,7 @@ static enum query_code check_footprint(struct proof *p)
 }
 
 /* Checks the text from sql to end, with `before` in front of it. */
-static enum query_code check_statement(struct proof *p, const char *before, const char *sql, const char *end)
+static void check_statement(struct proof *p, const char *before, const char *sql, const char *end)
 {
 	const char *own_row = find_own_row(p, sql, end);
 	char *text = own_row == NULL ? sqlite3_mprintf("%s %.*s", before, (int)(end - sql), sql)
@@ -168,69 +163,58 @@ static enum query_code check_statement(struct proof *p, const char *before, cons
 						       p->table->key, p->table->key, (int)(end - own_row), own_row);
 
 	if (text == NULL)
-		return query_error_set(p->error, QUERY_INTERNAL, "out of memory");
-	if (footprint_read(&p->f, p->c->db, PROBE_TEXT_TRIGGER, text, strlen(text), NULL, p->error) == QUERY_OK)
+		query_error_set(p->error, QUERY_INTERNAL, "out of memory");
+	else if (footprint_read(&p->f, p->c->db, PROBE_TEXT_TRIGGER, text, strlen(text), NULL, p->error) == QUERY_OK)
 		check_footprint(p);
 	sqlite3_free(text);
-	return p->error->code;
-}
-
-static bool is_verb(const struct sql_token *t)
-{
-	return sql_token_is_word(t, "SELECT") || sql_token_is_word(t, "INSERT") || sql_token_is_word(t, "UPDATE") ||
-	       sql_token_is_word(t, "DELETE") || sql_token_is_word(t, "REPLACE") || sql_token_is_word(t, "WITH") ||
-	       sql_token_is_word(t, "VALUES");
 }
 
 /* BEGIN may also be a name, so the body is known by the verb after it. */
-static enum query_code check_trigger(struct proof *p, const char *sql)
+static void check_trigger(struct proof *p, const char *sql)
 {
 	struct sql_lexer l = {sql, sql + strlen(sql)};
 	const char *when = NULL, *end;
-	struct sql_token t, next;
-	enum query_code code = QUERY_OK;
 	bool has_table = false;
+	struct sql_token t;
 
 	while (sql_token_next(&l, &t)) {
-		sql_token_peek(l, &next, NULL);
-		if (has_table && sql_token_is_word(&t, "BEGIN") && is_verb(&next))
+		const enum sql_kind next = sql_token_is_word(&t, "BEGIN") ? sql_kind_of(l.p, l.end) : SQL_OTHER;
+
+		if (has_table && (next == SQL_READ || next == SQL_DML || next == SQL_WITH))
 			break;
 		has_table = has_table || sql_token_is_word(&t, "ON");
 		when = when == NULL && sql_token_is_word(&t, "WHEN") ? t.end : when;
 	}
 	if (when != NULL)
-		code = check_statement(p, "SELECT", when, t.start);
-	for (; code == QUERY_OK && (end = sql_statement_end(l.p, l.end)) < l.end; l.p = end + 1)
-		code = check_statement(p, "", l.p, end);
-	return code;
+		check_statement(p, "SELECT", when, t.start);
+	for (; p->error->code == QUERY_OK && (end = sql_statement_end(l.p, l.end)) < l.end; l.p = end + 1)
+		check_statement(p, "", l.p, end);
 }
 
 enum query_code planner_check_triggers(struct query_conn *c, const struct catalog *catalog, struct query_error *error)
 {
+	static const char triggers[] = "SELECT s.name, t.name, sql FROM main.sqlite_schema s JOIN _grizzly_tables t "
+				       "ON t.name = tbl_name WHERE type = 'trigger' AND kind = 'partitioned'";
 	struct proof p = {.f.catalog = catalog, .c = c, .error = error};
-	enum query_code code = QUERY_OK;
 	sqlite3_stmt *rows = NULL;
 	int rc = probe_create(&p.f.probe, c->db, catalog);
 
 	error->code = QUERY_OK;
 	if (rc == SQLITE_OK)
-		rc = sqlite3_prepare_v2(c->db,
-					"SELECT name, tbl_name, sql FROM main.sqlite_schema WHERE type = 'trigger'", -1,
-					&rows, NULL);
-	while (rc == SQLITE_OK && code == QUERY_OK && (rc = sqlite3_step(rows)) == SQLITE_ROW) {
+		rc = sqlite3_prepare_v2(c->db, triggers, -1, &rows, NULL);
+	while (rc == SQLITE_OK && error->code == QUERY_OK && (rc = sqlite3_step(rows)) == SQLITE_ROW) {
 		const char *table = (const char *)sqlite3_column_text(rows, 1),
 			   *sql = (const char *)sqlite3_column_text(rows, 2);
 
 		p.name = (const char *)sqlite3_column_text(rows, 0);
 		rc = p.name != NULL && table != NULL && sql != NULL ? SQLITE_OK : SQLITE_NOMEM;
-		if (rc == SQLITE_OK && (p.table = catalog_find_table(catalog, table)) != NULL &&
-		    p.table->kind == TABLE_PARTITIONED)
-			code = check_trigger(&p, sql);
+		if (rc == SQLITE_OK && (p.table = catalog_find_table(catalog, table)) != NULL)
+			check_trigger(&p, sql);
 	}
-	if (code == QUERY_OK && rc != SQLITE_DONE)
-		code = conn_error(c, rc, error);
+	if (error->code == QUERY_OK && rc != SQLITE_DONE)
+		conn_error(c, rc, error);
 	sqlite3_finalize(rows); /* repeats the step's error */
 	probe_free(p.f.probe);
 	footprint_fini(&p.f);
-	return code;
+	return error->code;
 }
