@@ -312,6 +312,7 @@ static void put_text(struct rewrite *w, size_t start, size_t end)
 void remote_note_traits(struct remote_traits *traits, const char *sql, size_t len)
 {
 	traits->row_lists = traits->row_lists || has_row_list(sql, len);
+	traits->collates = traits->collates || has_word(sql, len, "COLLATE");
 	traits->left_joins = traits->left_joins || has_word(sql, len, "LEFT");
 	traits->where = traits->where || has_word(sql, len, "WHERE");
 	traits->outer_joins = traits->outer_joins || has_word(sql, len, "RIGHT") || has_word(sql, len, "FULL");

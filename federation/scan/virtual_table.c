@@ -171,7 +171,8 @@ static int take_list(struct remote_scan *scan, const struct remote_condition *co
 		get_value(item, &v);
 		if (v.type == QUERY_NULL)
 			continue;
-		if (!remote_condition_may_push(&scan->shape, condition, &v))
+		if (!remote_condition_may_push(&scan->shape, condition, &v) ||
+		    (v.type == QUERY_TEXT && scan->query->traits.collates && condition->collation == NULL))
 			to->skip = true;
 		if (!ARRAY_RESERVE(list, room, count + 1)) {
 			rc = SQLITE_NOMEM;
