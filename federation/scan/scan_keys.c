@@ -20,10 +20,7 @@
 #define KEYS_FEW_QUERY   500  /* the same of a subquery or view */
 #define ROUNDS_MAX       8    /* of collecting: a recursive query finds its keys one level at a time */
 #define STRANGE_MAX      1000 /* keys that no collecting pass has seen */
-/* In a group, a scan for ranges fetches a table of so many rows rather than the same rows for each of many keys. It
- * fetches any table after so many rounds, because a query must not run out of passes. */
-#define RANGE_ROWS_MAX   20000
-#define RANGE_ROUNDS_MAX 100
+#define RANGE_ROUNDS_MAX 100 /* the same for ranges in a group, where a query must not run out of passes */
 
 /* One set of values that a scan in a loop looks for. */
 struct remote_key {
@@ -42,6 +39,7 @@ struct remote_keys {
 	struct row_store *rows;
 	struct row_store *values; /* a row for each key */
 	unsigned rounds;          /* how often keys were asked for */
+	uint64_t fetched;         /* rows, for all keys together */
 	uint64_t strange;         /* keys fetched one by one, because they differ from pass to pass */
 	bool want_whole;          /* the table is to be fetched instead */
 };
@@ -148,6 +146,15 @@ static void get_values(const struct remote_keys *keys, size_t key, struct query_
 	row_store_values(keys->values, keys->all[key].values, values);
 }
 
+/* Whether the scan looks for overlapping ranges in a group, and has already fetched more rows than its table has. */
+static bool repeats_rows(const struct remote_scan *scan)
+{
+	const struct remote_shape *shape = &scan->shape;
+
+	return shape->schema->in_group && scan->keys->fetched > atomic_load(&shape->schema->rows) &&
+	       !remote_scan_has_hashed(scan) && shape->conditions[0].op != SQLITE_INDEX_CONSTRAINT_MATCH;
+}
+
 /* Whether the table had better be fetched once. */
 static bool are_too_many(const struct remote_scan *scan)
 {
@@ -156,8 +163,7 @@ static bool are_too_many(const struct remote_scan *scan)
 
 	if (!remote_scan_has_hashed(scan)) /* every key would have to look at every row */
 		return schema->in_group && scan->shape.conditions[0].op != SQLITE_INDEX_CONSTRAINT_MATCH &&
-		       (scan->keys->rounds >= RANGE_ROUNDS_MAX ||
-			(scan->keys->count > KEYS_FEW_SLOW && rows <= RANGE_ROWS_MAX));
+		       (scan->keys->rounds >= RANGE_ROUNDS_MAX || repeats_rows(scan));
 	if (schema->rowid_name == NULL && !schema->without_rowid)
 		return scan->keys->count > KEYS_FEW_QUERY;
 	if (!remote_scan_is_indexed(scan)) {
@@ -200,6 +206,7 @@ static enum query_code take_row(const struct key_request *r, const struct query_
 	else
 		key->first = row;
 	key->last = row;
+	keys->fetched++;
 	return QUERY_OK;
 }
 
@@ -212,7 +219,7 @@ static enum query_code read_request(struct key_request *r, bool wait, bool *read
 	size_t i;
 
 	*read = false;
-	while (code == QUERY_OK && r->ask != NULL && !busy) {
+	while (code == QUERY_OK && r->ask != NULL && !busy && !repeats_rows(r->scan)) {
 		code = remote_table_next_row(r->scan->table, r->ask, r->scan->shape.column_count + 1, wait, &values,
 					     &busy);
 		*read = *read || !busy;
@@ -280,7 +287,7 @@ static size_t share_keys(const struct remote_scan *scan)
 	return share < max ? share : max;
 }
 
-/* All keys that were not asked for, a few requests at once. */
+/* All keys that were not asked for, a few requests at once. If rows repeat, some keys stay unknown. */
 static enum query_code fetch_keys(struct remote_scan *scan)
 {
 	struct key_request requests[REQUESTS_AT_ONCE] = {{0}};
@@ -290,7 +297,7 @@ static enum query_code fetch_keys(struct remote_scan *scan)
 	bool read;
 
 	keys->rounds++;
-	while (code == QUERY_OK && (keys->asked < keys->count || ended < begun)) {
+	while (code == QUERY_OK && !repeats_rows(scan) && (keys->asked < keys->count || ended < begun)) {
 		if (keys->asked < keys->count && begun - ended < REQUESTS_AT_ONCE) {
 			struct key_request *r = &requests[begun % REQUESTS_AT_ONCE];
 			size_t left = keys->count - keys->asked;
