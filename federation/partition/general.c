@@ -31,13 +31,10 @@ static enum query_code no_memory(const struct general *g)
 
 /* ---- tables */
 
-struct partition_set general_choose(struct partition_set partitions, unsigned preferred)
+struct partition_set general_choose(const struct general *g, unsigned preferred)
 {
-	struct partition_set one = {0};
-
-	partition_set_add(&one,
-			  partition_set_has(partitions, preferred) ? preferred : partition_set_next(partitions, 0));
-	return one;
+	return partition_set_of(partition_set_has(g->partitions, preferred) ? preferred
+									    : partition_set_next(g->partitions, 0));
 }
 
 struct remote_table *general_add_table(struct remote_query *q, const char *name, struct remote_schema *schema,
@@ -99,8 +96,7 @@ static enum query_code add_table(struct general *g, const char *name, const char
 		/* If the statement really read a table that SQLite cannot open, it would not have been planned. */
 		return rc == SQLITE_OK || rc == SQLITE_ERROR ? QUERY_OK : conn_error(g->schema, rc, g->error);
 	}
-	table =
-	    general_add_table(g->q, module, schema, general_choose(g->partitions, known != NULL ? catalog->self : 1));
+	table = general_add_table(g->q, module, schema, general_choose(g, known != NULL ? catalog->self : 1));
 	if (table == NULL)
 		return no_memory(g);
 	g->has_added = true;
@@ -175,6 +171,7 @@ struct text {
 	const char *copied;               /* the text before it is in out */
 	const struct query_param *params; /* by index */
 	struct buf *out;
+	bool expects_table; /* the previous token is FROM or JOIN */
 };
 
 /* Omits the text from `start` to the lexer's position. */
@@ -198,7 +195,8 @@ static enum query_code take_name(struct general *g, struct text *x, const struct
 		return no_memory(g);
 	view = g->view_count > 0 ? bsearch(name, g->views, g->view_count, sizeof(*view), compare_view) : NULL;
 	/* Under its own name, a listing such as sqlite_schema would be that of g->here. */
-	if (view == NULL && *t->start != '\'' && listings_named(name, false) != 0) {
+	if (view == NULL && listings_named(name, false) != 0 &&
+	    (x->expects_table || (*t->start != '\'' && (g->reads_listing || strncasecmp(name, "sqlite_", 7) == 0)))) {
 		snprintf(listing, sizeof(listing), "_grizzly_listing_%u", listings_named(name, false));
 		module = listing;
 		omit(x, t->start);
@@ -250,7 +248,7 @@ static bool is_search_function(const struct sql_token *t)
 	static const char *const names[] = {"bm25", "highlight", "snippet", "offsets", "matchinfo", "fts5_get_locale"};
 
 	for (size_t i = 0; i < sizeof(names) / sizeof(names[0]); i++)
-		if (sql_token_is_word(t, names[i]))
+		if (sql_token_is_named(t, names[i]))
 			return true;
 	return false;
 }
@@ -292,7 +290,7 @@ static enum query_code take_search_call(struct general *g, struct text *x, const
 static enum query_code put_text(struct general *g, const char *sql, size_t len, const struct query_param *params,
 				struct buf *out)
 {
-	struct text x = {{sql, sql + len}, sql, params, out};
+	struct text x = {{sql, sql + len}, sql, params, out, false};
 	enum query_code code = QUERY_OK;
 	struct remote_table *table;
 	struct sql_token t;
@@ -307,6 +305,7 @@ static enum query_code put_text(struct general *g, const char *sql, size_t len, 
 			if (code == QUERY_OK && is_search_function(&t))
 				code = take_search_call(g, &x, &t);
 		}
+		x.expects_table = sql_token_is_word(&t, "FROM") || sql_token_is_word(&t, "JOIN");
 	}
 	buf_put(out, x.copied, (size_t)(sql + len - x.copied));
 	return code;
@@ -338,7 +337,6 @@ enum query_code general_add(struct general *g, const struct query_statement *sel
 	struct buf numbered = {0};
 
 	parameters_number(&numbered, stmt, select->sql, select->sql_len);
-	buf_put_u8(&numbered, '\0');
 	if (code == QUERY_OK)
 		code = numbered.failed
 			   ? no_memory(g)

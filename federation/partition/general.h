@@ -16,6 +16,7 @@ struct general {
 	struct query_conn *schema;       /* has the group's schema */
 	struct query_conn *here;         /* where the statements run */
 	struct partition_set partitions; /* that may be asked */
+	bool reads_listing;              /* such as sqlite_schema (listings.h); else dbstat may be a column */
 	struct query_error *error;
 	bool has_added; /* a table or a view */
 	bool has_views;
@@ -34,7 +35,7 @@ void general_fini(struct general *g);
 struct remote_table *general_add_table(struct remote_query *q, const char *name, struct remote_schema *schema,
 				       struct partition_set partitions);
 
-/* The set of one partition: `preferred` if it is among `partitions`, else the first of them. */
-struct partition_set general_choose(struct partition_set partitions, unsigned preferred);
+/* The set of one partition: `preferred` if it is among g->partitions, else the first of them. */
+struct partition_set general_choose(const struct general *g, unsigned preferred);
 
 #endif

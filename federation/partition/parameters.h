@@ -7,8 +7,13 @@
 #include <sqlite3.h>
 
 #include "common/base/buf.h"
+#include "common/sql/lexer.h"
 
-/* Appends sql with each parameter as ?N, where N is its index in stmt, which has the same parameters. */
+/* The index that SQLite gives the parameter t of stmt, or -1. *highest is the largest index before t, and is updated.
+ * stmt is needed only for a named parameter, and may be NULL. */
+int parameters_index(const struct sql_token *t, sqlite3_stmt *stmt, int *highest);
+
+/* Appends sql with each parameter as ?N, where N is its index in stmt, which has the same parameters, and a NUL. */
 void parameters_number(struct buf *out, sqlite3_stmt *stmt, const char *sql, size_t len);
 
 /* Completes a text that was made from a numbered one, and returns how many values it takes. It omits the numbers that

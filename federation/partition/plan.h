@@ -78,11 +78,6 @@ enum query_code plan_next(struct planner *p, struct plan_walk *walk, struct stat
 			  struct query_error *error);
 void statement_plan_free(struct statement_plan *plan); /* NULL is fine */
 
-/* Whether each row of the SELECT comes from rows with one key: that of the root, a partitioned table. So the SELECT
- * reads no ordinary table, and all its other scans of partitioned tables follow the root. sql[start] to sql[end - 1] is
- * the root's name, including any "main."; has_alias says that an alias follows it. False also if memory is short. */
-bool planner_follows_root(struct planner *p, const char *sql, size_t len, size_t start, size_t end, bool has_alias);
-
 /* For group_hooks: proves that each trigger of a partitioned table stays on its row's key. */
 enum query_code planner_check_triggers(struct query_conn *c, const struct catalog *catalog, struct query_error *error);
 

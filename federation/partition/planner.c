@@ -84,34 +84,6 @@ enum query_code planner_need_probe(struct planner *p, struct query_error *error)
 		   : query_error_set(error, QUERY_INTERNAL, "cannot plan for partitions: %s", sqlite3_errstr(rc));
 }
 
-bool planner_follows_root(struct planner *p, const char *sql, size_t len, size_t start, size_t end, bool has_alias)
-{
-	struct sql_lexer l = {sql + start, sql + end};
-	struct sql_token name = sql_token_take(&l);
-	const struct catalog_table *table;
-	struct query_error error;
-	struct buf text = {0};
-	char *unquoted;
-	bool follows;
-
-	if (sql_take_mark(&l, '.'))
-		name = sql_token_take(&l);
-	unquoted = sql_token_name(&name);
-	table = unquoted != NULL ? catalog_find_table(p->catalog, unquoted) : NULL;
-	sqlite3_free(unquoted);
-	if (table == NULL || table->kind != TABLE_PARTITIONED || planner_need_probe(p, &error) != QUERY_OK)
-		return false;
-	buf_put(&text, sql, start);
-	buf_put_u8(&text, ' ');
-	probe_put_root(&text, table);
-	buf_puts(&text, has_alias ? " " : " AS ");
-	buf_put(&text, name.start, has_alias ? 0 : (size_t)(name.end - name.start));
-	buf_put(&text, sql + end, len - end);
-	follows = !text.failed && footprint_follows_root(&p->footprint, (const char *)text.data, text.len);
-	buf_fini(&text);
-	return follows;
-}
-
 /* ---- forks */
 
 /* Tables come first, and a virtual table creates its own shadow tables. SQLite lets nobody create its own tables. */

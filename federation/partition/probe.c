@@ -51,11 +51,9 @@ static bool may_jump(const char *name)
 	static const char straight[] =
 	    " Add AddImm Affinity AggFinal AggInverse AggStep AggValue And BeginSubrtn BitAnd BitNot BitOr Blob Cast "
 	    "Column Compare Concat Copy Delete Divide Explain Function IdxInsert Insert Int64 IntCopy Integer IsTrue "
-	    "MakeRecord Move Multiply NewRowid Noop Not Null OffsetLimit OpenAutoindex OpenDup OpenEphemeral "
-	    "OpenPseudo "
-	    "OpenRead Or PureFunc Real Remainder ResultRow RowData Rowid SCopy Sequence ShiftLeft ShiftRight "
-	    "SorterData "
-	    "SorterInsert SorterOpen String8 Subtract VColumn VOpen Variable ZeroOrNull ";
+	    "MakeRecord Move Multiply NewRowid Noop Not Null OffsetLimit OpenAutoindex OpenDup OpenEphemeral Or Real "
+	    "OpenPseudo OpenRead PureFunc Remainder ResultRow RowData Rowid SCopy Sequence ShiftLeft ShiftRight "
+	    "SorterData SorterInsert SorterOpen String8 Subtract VColumn VOpen Variable ZeroOrNull ";
 	char word[32];
 
 	snprintf(word, sizeof(word), " %s ", name);
@@ -281,10 +279,9 @@ const struct probe_result *probe_insert(struct probe *p, const struct write_form
 
 void probe_put_root(struct buf *out, const struct catalog_table *table)
 {
-	char *name = sqlite3_mprintf("\"" PROBE_ROOT "%w\"", table->name);
+	char *name = sqlite3_mprintf(" \"" PROBE_ROOT "%w\" ", table->name);
 
-	if (name != NULL)
-		buf_puts(out, name);
+	buf_puts(out, name != NULL ? name : "");
 	out->failed = out->failed || name == NULL;
 	sqlite3_free(name);
 }

@@ -48,7 +48,7 @@ const struct probe_result *probe_select(struct probe *p, const struct buf *selec
 /* Caches write_form_find_columns(). */
 const struct probe_result *probe_insert(struct probe *p, const struct write_form *f, const struct catalog_table *table);
 
-/* Appends the name of a table's root, in quotes. */
+/* Appends the name of a table's root, in quotes and between spaces. */
 void probe_put_root(struct buf *out, const struct catalog_table *table);
 
 #endif

@@ -253,8 +253,7 @@ int probe_tables_install(sqlite3 *db, sqlite3 *source, const struct catalog *cat
 	    {"SELECT name, iif(type = 'view', sql, NULL), 0 FROM main.sqlite_schema WHERE type IN ('table', 'view')",
 	     add_table},
 	    {"SELECT name, iif(type = 'view', sql, NULL), 1 FROM temp.sqlite_schema WHERE type IN ('table', 'view') "
-	     "AND "
-	     "name <> 'sqlite_sequence'",
+	     "AND name <> 'sqlite_sequence'",
 	     add_table},
 	};
 	const struct installer in = {db, source, catalog};

@@ -6,6 +6,7 @@
 
 #include "common/api/answer.h"
 #include "common/base/array.h"
+#include "federation/partition/parameters.h"
 
 /* ---- constants */
 
@@ -28,32 +29,13 @@ static bool take_rest_of_literal(const struct sql_token *t, struct sql_lexer *l)
 	return is_blob || t->kind == SQL_TOKEN_NUMBER || (t->kind == SQL_TOKEN_QUOTED && *t->start == '\'');
 }
 
-/* Numbers a parameter as SQLite does. */
-static int number_param(const struct sql_token *t, sqlite3_stmt *stmt, int *last)
-{
-	int number = 0;
-	char *name;
-
-	if (t->end - t->start == 1) {
-		number = *last + 1;
-	} else if (*t->start == '?') {
-		for (const char *p = t->start + 1; p < t->end && number < 1000000; p++)
-			number = number * 10 + (*p - '0');
-	} else if (stmt != NULL && (name = strndup(t->start, (size_t)(t->end - t->start))) != NULL) {
-		number = sqlite3_bind_parameter_index(stmt, name);
-		free(name);
-	}
-	*last = number > *last ? number : *last;
-	return number > 0 ? number : -1;
-}
-
 bool probe_slot_take(struct probe_slot *slot, sqlite3_stmt *stmt, int *param, struct sql_lexer *literal)
 {
 	struct sql_lexer l = slot->text;
 	struct sql_token t = sql_token_take(&l);
 
 	literal->p = t.start;
-	*param = t.kind == SQL_TOKEN_VARIABLE ? number_param(&t, stmt, &slot->last_param) : 0;
+	*param = t.kind == SQL_TOKEN_VARIABLE ? parameters_index(&t, stmt, &slot->last_param) : 0;
 	if (is_sign(&t) && (t = sql_token_take(&l)).kind != SQL_TOKEN_NUMBER)
 		return false;
 	if (*param == 0 && !take_rest_of_literal(&t, &l) && !sql_token_is_word(&t, "NULL"))
@@ -70,7 +52,7 @@ struct probe_slot probe_text_original(const struct probe_text *t, struct sql_lex
 {
 	struct sql_lexer l = expression;
 	struct sql_token first = sql_token_take(&l);
-	int last = 0, number = first.kind == SQL_TOKEN_VARIABLE ? number_param(&first, NULL, &last) : 0;
+	int last = 0, number = first.kind == SQL_TOKEN_VARIABLE ? parameters_index(&first, NULL, &last) : 0;
 
 	if (number < 1 || (size_t)number > t->slot_count || l.p != l.end)
 		return (struct probe_slot){expression, 0};
@@ -101,32 +83,24 @@ enum role {
 	ROLE_TOP_K,
 };
 
-#define WORD(text, role)                                                                                               \
-	{                                                                                                              \
-		text, sizeof(text) - 1, role                                                                           \
-	}
-
 static enum role role_of_word(const char *word, size_t len)
 {
 	static const struct {
-		const char *text;
-		size_t len;
+		char text[20];
 		enum role role;
-	} words[] = {
-	    WORD("select", ROLE_SELECT),    WORD("in", ROLE_IN),
-	    WORD("and", ROLE_OPERATOR),     WORD("limit", ROLE_OPERATOR),
-	    WORD("offset", ROLE_OPERATOR),  WORD("like", ROLE_OPERATOR),
-	    WORD("between", ROLE_OPERATOR), WORD("match", ROLE_OPERATOR),
-	    WORD("by", ROLE_OTHER),         WORD("indexed", ROLE_INDEXED),
-	    WORD("rowid", ROLE_ROWID),      WORD("oid", ROLE_ROWID),
-	    WORD("_rowid_", ROLE_ROWID),    WORD("last_insert_rowid", ROLE_COUNTER),
-	    WORD("changes", ROLE_COUNTER),  WORD("total_changes", ROLE_COUNTER),
-	    WORD("new", ROLE_ROW),          WORD("old", ROLE_ROW),
-	    WORD("raise", ROLE_RAISE),      WORD("vector_top_k", ROLE_TOP_K),
-	};
+	} words[] = {{"select", ROLE_SELECT},    {"in", ROLE_IN},
+		     {"and", ROLE_OPERATOR},     {"limit", ROLE_OPERATOR},
+		     {"offset", ROLE_OPERATOR},  {"like", ROLE_OPERATOR},
+		     {"between", ROLE_OPERATOR}, {"match", ROLE_OPERATOR},
+		     {"by", ROLE_OTHER},         {"indexed", ROLE_INDEXED},
+		     {"rowid", ROLE_ROWID},      {"oid", ROLE_ROWID},
+		     {"_rowid_", ROLE_ROWID},    {"last_insert_rowid", ROLE_COUNTER},
+		     {"changes", ROLE_COUNTER},  {"total_changes", ROLE_COUNTER},
+		     {"new", ROLE_ROW},          {"old", ROLE_ROW},
+		     {"raise", ROLE_RAISE},      {"vector_top_k", ROLE_TOP_K}};
 
-	for (size_t i = 0; i < sizeof(words) / sizeof(words[0]); i++)
-		if (words[i].len == len && (words[i].text[0] | 0x20) == (*word | 0x20) &&
+	for (size_t i = 0; i < sizeof(words) / sizeof(words[0]) && len < sizeof(words[0].text); i++)
+		if ((words[i].text[0] | 0x20) == (*word | 0x20) && words[i].text[len] == '\0' &&
 		    strncasecmp(word, words[i].text, len) == 0)
 			return words[i].role;
 	return ROLE_OPERAND;
@@ -214,7 +188,7 @@ static bool put_constant(struct rewriter *r, const struct sql_token *t)
 
 	if (t->kind == SQL_TOKEN_VARIABLE) {
 		put_slot(r, t->start, t->end);
-		number_param(t, r->stmt, &r->last_param);
+		parameters_index(t, r->stmt, &r->last_param);
 		return true;
 	}
 	if ((is_sign(t) && last.kind != SQL_TOKEN_NUMBER) || !take_rest_of_literal(&last, &l))

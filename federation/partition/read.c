@@ -23,8 +23,6 @@
 #include "federation/scan/scan_study.h"
 #include "federation/scan/virtual_table.h"
 
-#define GATHERED_NAME_MAX 40
-
 enum way {
 	WAY_CONTROL, /* a statement without a result, such as BEGIN */
 	WAY_ONE,
@@ -37,6 +35,7 @@ struct read_statement {
 	sqlite3_stmt *stmt; /* on the planner's connection; it never runs */
 	enum way way;
 	struct split *split; /* of WAY_SPLIT */
+	char gathered[40];   /* the name of the table that has the partitions' rows */
 };
 
 struct reading {
@@ -47,6 +46,7 @@ struct reading {
 	struct read_statement *statements;
 	size_t count, capacity;
 	struct query_conn *here;
+	bool reads_listing;
 	bool here_is_changed; /* it has had tables or views of the group, so it cannot serve another read */
 };
 
@@ -55,35 +55,41 @@ static enum query_code no_memory(struct query_error *error)
 	return query_error_set(error, QUERY_INTERNAL, "out of memory");
 }
 
-static void name_gathered(char name[GATHERED_NAME_MAX], size_t index)
-{
-	snprintf(name, GATHERED_NAME_MAX, "_grizzly_gathered_%zu", index);
-}
-
 /* ---- the way of each statement */
+
+/* Whether each row of the SELECT comes from rows with one key, that of the root. */
+static bool follows_root(struct planner *p, const struct query_statement *select, const struct split *split)
+{
+	const struct select_table *root = &split->root;
+	const char *rest = root->alias.start == root->name.start ? root->name.start : root->name.end;
+	struct buf text = {0};
+	bool follows;
+
+	buf_put(&text, select->sql, (size_t)(root->start - select->sql));
+	probe_put_root(&text, split->root_table);
+	buf_puts(&text, rest == root->name.start ? "AS " : "");
+	buf_put(&text, rest, (size_t)(select->sql + select->sql_len - rest));
+	follows = !text.failed && footprint_follows_root(&p->footprint, (const char *)text.data, text.len);
+	buf_fini(&text);
+	return follows;
+}
 
 static void try_split(struct reading *r, struct read_statement *s)
 {
 	const struct query_statement *select = &s->plan->statement;
 	struct authorizer *authorizer = &planner_conn(r->planner)->authorizer;
 	struct split *split = s->split = malloc(sizeof(*s->split));
-	char name[GATHERED_NAME_MAX];
 	bool is_split;
 
-	if (split == NULL)
-		return;
-	name_gathered(name, (size_t)(s - r->statements));
 	authorizer_enter(authorizer, AUTHORIZER_TRUSTED);
-	is_split = split_select(split, select->sql, select->sql_len, s->stmt, r->group.catalog, name);
+	is_split =
+	    split != NULL && split_select(split, select->sql, select->sql_len, s->stmt, r->group.catalog, s->gathered);
 	authorizer->phase = AUTHORIZER_STEP;
-	if (is_split &&
-	    planner_follows_root(r->planner, select->sql, select->sql_len, (size_t)(split->root.start - select->sql),
-				 (size_t)(split->root.name.end - select->sql),
-				 split->root.alias.start != split->root.name.start))
+	if (is_split && follows_root(r->planner, select, split))
 		s->way = WAY_SPLIT;
 }
 
-/* Only this thread knows the counters, and a SELECT without tables needs no partition. */
+/* A SELECT runs here if it needs no table, or calls a function such as changes(), which only this thread knows. */
 static enum way way_of(const struct statement_plan *plan, const struct statement *s)
 {
 	bool is_select = plan->kind != SQL_PRAGMA && sqlite3_stmt_isexplain(s->stmt) == 0;
@@ -109,6 +115,7 @@ static enum query_code choose_way(struct reading *r, struct read_statement *s, s
 		return no_memory(error);
 	rc = script_walk_next(&walk, &prepared);
 	if (prepared != NULL && (s->way = way_of(s->plan, prepared)) != WAY_CONTROL) {
+		r->reads_listing = r->reads_listing || prepared->lists != 0;
 		authorizer_enter(&c->authorizer, AUTHORIZER_TRUSTED);
 		rc = sqlite3_prepare_v2(c->db, sqlite3_sql(prepared->stmt), -1, &s->stmt, NULL);
 		c->authorizer.phase = AUTHORIZER_STEP;
@@ -151,6 +158,7 @@ static enum query_code begin_reading(struct reading *r, struct query_error *erro
 {
 	struct plan_walk walk = {.request = &r->request};
 	struct statement_plan *plan;
+	struct read_statement *s;
 	enum query_code code;
 
 	r->group.catalog = catalog_ref(planner_catalog(r->planner));
@@ -159,8 +167,10 @@ static enum query_code begin_reading(struct reading *r, struct query_error *erro
 			statement_plan_free(plan);
 			return no_memory(error);
 		}
-		r->statements[r->count++] = (struct read_statement){.plan = plan};
-		if (choose_way(r, &r->statements[r->count - 1], error) != QUERY_OK)
+		s = &r->statements[r->count++];
+		*s = (struct read_statement){.plan = plan};
+		snprintf(s->gathered, sizeof(s->gathered), "_grizzly_gathered_%u", plan->index);
+		if (choose_way(r, s, error) != QUERY_OK)
 			return error->code;
 	}
 	return code == QUERY_OK ? open_here(r, error) : code;
@@ -186,22 +196,15 @@ static void end_reading(struct reading *r)
 /* ---- the statements that run here */
 
 /* Adds the table whose rows the partitions return for `sent`. Takes schema; NULL: memory was short. */
-static enum query_code add_gathered(const struct reading *r, struct remote_query *q, size_t index,
-				    struct remote_schema *schema, const struct query_statement *sent,
-				    struct query_error *error)
+static enum query_code add_gathered(struct general *g, const struct read_statement *s, struct remote_schema *schema,
+				    const struct query_statement *sent)
 {
-	const struct statement_plan *plan = r->statements[index].plan;
-	bool is_anywhere = plan->action == PLAN_ANYWHERE || partition_set_count(plan->partitions) == 0;
-	char name[GATHERED_NAME_MAX];
-	struct remote_table *table;
+	bool is_anywhere = s->plan->action == PLAN_ANYWHERE || partition_set_count(s->plan->partitions) == 0;
+	struct partition_set asked = is_anywhere ? general_choose(g, g->q->group->catalog->self) : s->plan->partitions;
+	struct remote_table *table = schema != NULL ? general_add_table(g->q, s->gathered, schema, asked) : NULL;
 
-	name_gathered(name, index);
-	table = schema != NULL ? general_add_table(q, name, schema,
-						   is_anywhere ? general_choose(r->partitions, r->group.catalog->self)
-							       : plan->partitions)
-			       : NULL;
 	if (table == NULL)
-		return no_memory(error);
+		return no_memory(g->error);
 	buf_puts(&table->statement, "{\"sql\":");
 	json_put_string(&table->statement, sent->sql, sent->sql_len);
 	for (size_t i = 0; i < sent->param_count; i++) {
@@ -209,7 +212,7 @@ static enum query_code add_gathered(const struct reading *r, struct remote_query
 		json_put_value(&table->statement, &sent->params[i].value);
 	}
 	buf_puts(&table->statement, sent->param_count > 0 ? "]}" : "}");
-	return table->statement.failed ? no_memory(error) : QUERY_OK;
+	return table->statement.failed ? no_memory(g->error) : QUERY_OK;
 }
 
 /* NULL: memory is short. */
@@ -228,29 +231,25 @@ static struct remote_schema *create_untyped(int columns)
 	return schema;
 }
 
-static enum query_code rewrite_statement(const struct reading *r, struct general *g, size_t index,
-					 struct query_statement *out)
+static enum query_code rewrite_statement(struct general *g, const struct read_statement *s, struct query_statement *out)
 {
-	const struct read_statement *s = &r->statements[index];
 	struct query_statement sent = s->plan->statement;
 	enum query_code code = QUERY_OK;
-	char name[GATHERED_NAME_MAX];
 	struct buf sql = {0};
 
 	*out = sent;
 	if (s->way == WAY_CONTROL) {
 		buf_put(&sql, sent.sql, sent.sql_len);
 	} else if (s->way == WAY_ONE) {
-		name_gathered(name, index);
-		buf_printf(&sql, "SELECT * FROM %s", name);
+		buf_printf(&sql, "SELECT * FROM %s", s->gathered);
 		out->param_count = 0;
-		code = add_gathered(r, g->q, index, create_untyped(sqlite3_column_count(s->stmt)), &sent, g->error);
+		code = add_gathered(g, s, create_untyped(sqlite3_column_count(s->stmt)), &sent);
 	} else if (s->way == WAY_SPLIT) {
 		buf_put(&sql, s->split->final.data, s->split->final.len);
 		out->param_count = s->split->final_params;
 		sent = (struct query_statement){(const char *)s->split->partial.data, s->split->partial.len,
 						sent.params, s->split->partial_params};
-		code = add_gathered(r, g->q, index, remote_schema_hold(s->split->gathered), &sent, g->error);
+		code = add_gathered(g, s, remote_schema_hold(s->split->gathered), &sent);
 	} else {
 		code = general_add(g, &sent, s->stmt, &sql);
 		out->param_count = parameters_finish(&sql);
@@ -261,12 +260,11 @@ static enum query_code rewrite_statement(const struct reading *r, struct general
 	return code == QUERY_OK && out->sql == NULL ? no_memory(g->error) : code;
 }
 
-/* In the place of remote_rewrite(). */
+/* This replaces remote_rewrite(): it makes the statements that run here, and their virtual tables. */
 static enum query_code rewrite(void *arg, struct remote_query *q, struct query_request *out, struct query_error *error)
 {
 	struct reading *r = arg;
-	struct general g = {
-	    .q = q, .schema = planner_conn(r->planner), .here = r->here, .partitions = r->partitions, .error = error};
+	struct general g = {q, planner_conn(r->planner), r->here, r->partitions, r->reads_listing, .error = error};
 	enum query_code code = QUERY_OK;
 
 	q->group = &r->group;
@@ -279,7 +277,7 @@ static enum query_code rewrite(void *arg, struct remote_query *q, struct query_r
 	if (out->statements == NULL)
 		return no_memory(error);
 	for (size_t i = 0; i < r->count && code == QUERY_OK; i++)
-		code = rewrite_statement(r, &g, i, &out->statements[i]);
+		code = rewrite_statement(&g, &r->statements[i], &out->statements[i]);
 	r->here_is_changed = r->here_is_changed || g.has_added;
 	general_fini(&g);
 	return code;
@@ -386,9 +384,8 @@ enum query_code group_explain(struct planner *planner, const struct statement_pl
 			    .request = {.role = AUTH_READ, .statements = &select, .statement_count = 1}};
 	enum query_code code = begin_reading(&r, error);
 	const struct split *split = code == QUERY_OK && r.statements[0].way == WAY_SPLIT ? r.statements[0].split : NULL;
-	struct partition_set self = {0};
+	struct partition_set self = partition_set_of(r.group.catalog->self);
 
-	partition_set_add(&self, r.group.catalog->self);
 	if (split != NULL) {
 		step(arg, "split", plan->partitions, (const char *)split->partial.data, split->partial.len);
 		step(arg, "split", self, (const char *)split->final.data, split->final.len);

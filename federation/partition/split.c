@@ -11,6 +11,7 @@
 
 #include "common/sql/literal.h"
 #include "federation/partition/parameters.h"
+#include "federation/partition/probe_text.h"
 
 #define GATHERED    "gathered" /* its alias in the final SELECT, where no other table exists */
 #define OWN_PREFIX  "_grizzly_"
@@ -29,7 +30,6 @@ struct splitting {
 	struct select_form f;
 	sqlite3 *db;
 	size_t root;
-	const struct catalog_table *root_table;
 	enum mode mode;
 	bool ok;
 	bool has_columns;  /* a base column is shipped */
@@ -324,11 +324,8 @@ static void put_merged(struct splitting *s, struct buf *out, const struct call *
 /* A qualified name or a rowid that is no column has no place in the gathered table. */
 static bool is_unknown_name(const struct select_form *f, size_t i)
 {
-	const struct sql_token *t = select_token(f, i);
-
-	return sql_token_is_mark(t, '.') ||
-	       (may_be_column(t) &&
-		(sql_token_is_named(t, "rowid") || sql_token_is_named(t, "oid") || sql_token_is_named(t, "_rowid_")));
+	return select_is_mark(f, i, '.') ||
+	       (may_be_column(select_token(f, i)) && token_names_rowid(select_token(f, i)));
 }
 
 /* Appends a clause as it reads the gathered table, and ships what it needs. */
@@ -486,7 +483,7 @@ static void put_where(const struct splitting *s, const struct catalog *catalog)
 	size_t start = out->len;
 
 	buf_puts(out, keywords[SELECT_WHERE]);
-	if (!table_put_owned(out, catalog, s->root_table, alias->start, (size_t)(alias->end - alias->start))) {
+	if (!table_put_owned(out, catalog, s->out->root_table, alias->start, (size_t)(alias->end - alias->start))) {
 		out->len = start;
 		put_clause(s, SELECT_WHERE);
 	} else if (is_sent(s, SELECT_WHERE)) {
@@ -532,7 +529,7 @@ static bool is_root_key(struct splitting *s, struct token_range term)
 	if (term.to == term.from + 1 && t->start + strspn(t->start, "0123456789") == t->end)
 		for (size_t n = ordinal_of(s, term); n > 0 && select_take_term(&s->f, &list, &result); n--)
 			term = without_alias(&s->f, result);
-	return is_column(s, term, &ref) && ref.column == &s->out->tables[s->root]->columns[s->root_table->key_cid];
+	return is_column(s, term, &ref) && ref.column == &s->out->tables[s->root]->columns[s->out->root_table->key_cid];
 }
 
 /* The router computes each group's terms again, at a later time. That must not move a partition's group to another. */
@@ -605,13 +602,13 @@ static bool read_tables(struct splitting *s, const struct catalog *catalog)
 		s->ok = table != NULL && table_schema_read(s->db, catalog, name, &s->out->tables[i]) == SQLITE_OK &&
 			s->out->tables[i] != NULL && !s->out->tables[i]->is_virtual;
 		sqlite3_free(name);
-		if (s->ok && s->root_table == NULL && table->kind == TABLE_PARTITIONED) {
+		if (s->ok && s->out->root_table == NULL && table->kind == TABLE_PARTITIONED) {
 			s->root = i;
-			s->root_table = table;
+			s->out->root_table = table;
 			s->out->root = s->f.tables[i];
 		}
 	}
-	return s->ok && s->root_table != NULL && !s->out->root.is_outer;
+	return s->ok && s->out->root_table != NULL && !s->out->root.is_outer;
 }
 
 /* Appends the text with the columns in the place of each *. SQLite treats their names as aliases. */
@@ -654,10 +651,8 @@ static bool normalize(struct splitting *s, sqlite3_stmt *stmt, struct buf *text)
 	struct buf expanded = {0};
 
 	put_expanded(s, &expanded);
-	buf_put_u8(&expanded, '\0');
 	if (!expanded.failed)
-		parameters_number(text, stmt, (const char *)expanded.data, expanded.len - 1);
-	buf_put_u8(text, '\0');
+		parameters_number(text, stmt, (const char *)expanded.data, expanded.len);
 	s->ok = !expanded.failed && !text->failed;
 	buf_fini(&expanded);
 	if (!s->ok || strcasestr((const char *)text->data, OWN_PREFIX) != NULL)

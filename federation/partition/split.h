@@ -6,8 +6,7 @@
  * applies its own rules for names and comparisons.
  *
  * This code works on tokens and reads only the schema. Its result is right if all scans follow the root, the first
- * partitioned table; the caller proves that with planner_follows_root(). What it does not understand, it does not
- * split.
+ * partitioned table; the caller proves that with the probe. A SELECT with any unknown form is not split.
  */
 #ifndef GRIZZLY_FEDERATION_PARTITION_SPLIT_H
 #define GRIZZLY_FEDERATION_PARTITION_SPLIT_H
@@ -20,6 +19,7 @@ struct split {
 	size_t partial_params, final_params; /* each takes so many of the SELECT's first parameters */
 	struct remote_schema *gathered;      /* the columns of the partial SELECT */
 	struct select_table root;            /* in the text of the SELECT */
+	const struct catalog_table *root_table;
 	struct remote_schema *tables[SELECT_TABLES_MAX];
 };
 

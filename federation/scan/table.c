@@ -168,7 +168,7 @@ enum query_code remote_table_ask(struct remote_table *table, struct partition_se
 		code = remote_ask_start(ask, q->asker, &name, text, statements->len, taker, &error);
 	} else {
 		if (partition_set_count(owners) == 0) /* no row matters, so any partition may answer */
-			partition_set_add(&owners, partition_set_next(table->partitions, 0));
+			owners = partition_set_of(partition_set_next(table->partitions, 0));
 		code = remote_ask_partitions(ask, q->asker, q->group, owners, text, statements->len, taker, &error);
 	}
 	return code == QUERY_OK ? QUERY_OK : remote_query_fail(q, &error);

@@ -76,7 +76,7 @@ static enum query_code explain(struct query_conn *c, const struct query_request 
 	if (planner_get(c, &planner, error) != QUERY_OK)
 		return error->code;
 	if (planner == NULL) {
-		put_step(json, "one", (struct partition_set){{1u << 1}}, s.sql, (size_t)(end - s.sql));
+		put_step(json, "one", partition_set_of(1), s.sql, (size_t)(end - s.sql));
 		return query_classify(c, &request, &kind, error);
 	}
 	code = plan_next(planner, &(struct plan_walk){.request = &request}, &plan, error);

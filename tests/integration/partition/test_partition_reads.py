@@ -6,7 +6,7 @@ SCHEMA = """
 CREATE TABLE cust(id INTEGER PRIMARY KEY, name TEXT COLLATE NOCASE, city VARCHAR(20), score DECIMAL(4, 1));
 CREATE TABLE ord(cid INTEGER, no INTEGER, item INTEGER, q INTEGER, PRIMARY KEY(cid, no));
 CREATE TABLE tag(k TEXT COLLATE NOCASE PRIMARY KEY, n INTEGER) WITHOUT ROWID;
-CREATE TABLE lone(k INTEGER PRIMARY KEY, x);
+CREATE TABLE lone(k INTEGER PRIMARY KEY, x, dbstat);
 CREATE TABLE item(id INTEGER PRIMARY KEY, title TEXT);
 CREATE TABLE place(id INTEGER PRIMARY KEY, v F32_BLOB(2));
 CREATE INDEX place_v ON place(libsql_vector_idx(v));
@@ -24,7 +24,7 @@ ROWS = """
 INSERT INTO cust SELECT value, 'Name' || (value % 7), 'city' || (value % 3), value / 2.0 FROM generate_series(1, 60);
 INSERT INTO ord SELECT value % 50, value, value % 5, value * 7 % 1009 FROM generate_series(1, 1000);
 INSERT INTO tag VALUES ('a', 1), ('7', 2), ('07', 3), ('B', 4), ('8.0', 5);
-INSERT INTO lone VALUES (1, 'only');
+INSERT INTO lone VALUES (1, 'only', 2);
 INSERT INTO item VALUES (1, 'honey'), (2, 'fish'), (9, 'unsold');
 INSERT INTO place VALUES (3, vector('[1, 0]')), (4, vector('[0, 1]')), (5, vector('[1, 1]'));
 INSERT INTO note(rowid, body) VALUES (3, 'a brown bear'), (4, 'bear bear cub'), (5, 'a fox'), (6, 'no owl'), (7, 'elk');
@@ -65,11 +65,17 @@ SELECTS = [
     ("general", "SELECT name FROM vector_top_k('place_v', '[1, 0.1]', 2) t JOIN cust ON cust.id = t.id ORDER BY 1"),
     ("general", "SELECT s.name, k FROM sqlite_schema s, tag WHERE length(s.name) = n + 2 ORDER BY 1"),
     (None, "SELECT p.name, k FROM tag JOIN pragma_table_info('cust') p ON p.cid = n ORDER BY 1"),
+    ("general", "SELECT count(*) FROM 'sqlite_master', lone WHERE type = 'view'"),
+    ("general", "SELECT dbstat FROM (SELECT * FROM lone) WHERE dbstat > 1"),
+    ("general", "SELECT count(*) FROM cust WHERE city IN (SELECT upper(city) COLLATE NOCASE FROM cust)"),
+    ("general", "SELECT count(*) FROM (SELECT 1 FROM cust WHERE city = 'CITY1' COLLATE NOCASE OR "
+                "city = 'CITY2' COLLATE NOCASE)"),
     ("split", "SELECT sum(9223372036854775807 / 59 + id * 0) FROM cust"),
     ("split", "SELECT id FROM cust WHERE json(name) > 0"),
     ("general", "SELECT * FROM (SELECT json(name) FROM cust)"),
 ]
 REQUESTS = [
+    {"sql": "SELECT id + :n FROM cust UNION SELECT 1 ORDER BY id + :n LIMIT 2", "params": {"n": 1}},
     {"sql": "SELECT ?, city, count(*) FROM cust WHERE id > ? GROUP BY 2 LIMIT ?", "params": ["x", 5, 2]},
     {"sql": "SELECT snippet(note, 0, :a, :a, '', :n), :n FROM note, cust WHERE note = :word AND id = note.rowid",
      "params": {"a": "'", "n": 2, "word": "fox"}},
