@@ -1091,6 +1091,7 @@ components:
         lease_left_ms: {type: integer, description: "With several hosts, the remaining time of the master's lease."}
         partition: {type: integer, description: "In a group of partitions, the number of this cluster."}
         catalog_version: {type: integer, description: "In a group, the version of this node's catalog."}
+        move: {type: string, description: "On a master that sends or deletes moving rows, its progress."}
         partitions:
           type: array
           description: In a group, its members according to this node's catalog.

@@ -254,7 +254,7 @@ add_partitions() {
 	local give_up=$((SECONDS + ready_timeout_s))
 	while [[ $(run_sql 'SHOW PARTITIONS') =~ \|(moving\||up\|0\|) ]]; do
 		if [ "$SECONDS" -ge "$give_up" ]; then
-			say "rows are still moving to the new partitions; SHOW PARTITIONS shows the progress"
+			say "rows are still moving to the new partitions; grizzly-supervisor status shows the progress"
 			return 0
 		fi
 		sleep 0.05

@@ -189,6 +189,7 @@ enum query_code group_begin(struct query_conn *c, const struct partition_claim *
 	g->has_begun = true;
 	g->claim = claim;
 	g->copied_hash = 0;
+	g->has_spoiled_copies = false;
 	if (!is_checked(g))
 		return QUERY_OK;
 	if (group_resume(c, error) != QUERY_OK)

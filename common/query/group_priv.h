@@ -33,6 +33,7 @@ struct conn_group {
 	bool is_checking; /* there is a catalog, and the statements are a client's */
 	const struct partition_claim *claim;
 	uint64_t copied_hash;
+	bool has_spoiled_copies; /* of rows that move here, so that their source must send them anew */
 
 	/* During a step. */
 	bool is_stepping; /* rows are checked */

@@ -117,14 +117,32 @@ static void refuse_change(const struct row *r, const char *column)
 			column == r->table->key ? "decides the row's partition" : "is generated");
 }
 
-/* The action of a foreign key to a copied table also reaches the copies of rows that move. That is harmless: they are
- * about to be deleted, or to be replaced by the owner's. */
+static bool changes_primary_key(const struct row *r)
+{
+	struct row old = *r;
+	struct query_value a, b;
+
+	old.is_old = true;
+	for (const struct feed_column *c = r->columns->columns; c < r->columns->columns + r->columns->count; c++)
+		if (c->key_position > 0 && get(r, c, &a) && get(&old, c, &b) &&
+		    (key_hash(&a) != key_hash(&b) ||
+		     (a.type == QUERY_TEXT && b.type == QUERY_TEXT &&
+		      (a.data.len != b.data.len || memcmp(a.data.bytes, b.data.bytes, a.data.len) != 0))))
+			return true;
+	return false;
+}
+
+/* The action of a foreign key to a copied table also reaches the copies of rows that move. If such a copy is out of
+ * date, its owner is about to replace it. But nothing would undo the effects on other rows, or a new primary key. */
 static bool may_reach_copies(const struct row *r)
 {
-	const struct conn_group *g = r->c->group;
+	struct conn_group *g = r->c->group;
+	const int depth = sqlite3_preupdate_depth(r->c->db);
 
-	return g->catalog->partitions[g->catalog->self].is_moving && g->claim != NULL && g->claim->all &&
-	       sqlite3_preupdate_depth(r->c->db) > 0;
+	if (!g->catalog->partitions[g->catalog->self].is_moving || g->claim == NULL || !g->claim->all || depth == 0)
+		return false;
+	g->has_spoiled_copies |= depth > 1 || (r->op == SQLITE_UPDATE && changes_primary_key(r));
+	return true;
 }
 
 static void check_key(const struct row *r, const struct feed_column *column, int64_t old_rowid)

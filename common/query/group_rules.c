@@ -263,6 +263,9 @@ enum query_code group_check_schema(struct query_conn *c, struct query_error *err
 	const struct catalog *catalog;
 	int rc;
 
+	if (g->has_spoiled_copies &&
+	    (rc = conn_run(c, "UPDATE _grizzly_intake SET filled = -abs(filled)")) != SQLITE_OK)
+		return conn_error(c, rc, error);
 	if (!g->has_ddl)
 		return QUERY_OK;
 	if (group_catalog(c, &catalog, error) != QUERY_OK)

@@ -28,24 +28,19 @@
 #define STORE_MS    500 /* between two writes of the progress */
 #define LOG_MS      10000
 
-/* The locks that it has got delay writes while it waits for others. So it first waits briefly. */
+/* Writes wait for the mover's first locks while it waits for the others, so its first attempt is brief. */
 #define LOCK_FIRST_MS 80
 #define LOCK_LAST_MS  5120
-
-/* What is left of one part of a slice. */
-struct budget {
-	size_t rows, bytes;
-};
+#define HOLD_MS       400 /* it starts no further slice when it has held the locks for so long */
 
 struct slice {
 	struct mover *m;
 	struct copy *copy;
 	struct moved_tables tables;
 	const struct moved_table *described[PARTITIONS_MAX + 1]; /* last, in each target's slice */
-	struct budget used;
+	size_t rows_max, entries, bytes;
 	uint64_t rows, began_us;
-	bool has_backlog; /* of receipts or events */
-	bool is_behind;   /* of events */
+	bool has_more_receipts, has_more_events;
 	bool is_last;
 };
 
@@ -53,7 +48,7 @@ struct slice {
 
 static bool has_room(const struct slice *s)
 {
-	return s->used.rows < s->copy->rows_max && s->used.bytes < SLICE_BYTES;
+	return s->entries < s->rows_max && s->bytes < SLICE_BYTES;
 }
 
 static void add_row(struct slice *s, enum feed_op op, const struct moved_table *table, const struct query_value *row)
@@ -73,8 +68,8 @@ static void add_row(struct slice *s, enum feed_op op, const struct moved_table *
 	moved_row_put(out, table, row, op == FEED_DELETE);
 	feed_entry_end(out, offset);
 	s->rows += op == FEED_INSERT;
-	s->used.rows++;
-	s->used.bytes += out->len - offset;
+	s->entries++;
+	s->bytes += out->len - offset;
 }
 
 /* A receipt does not say which keys its request had, so every target gets all. */
@@ -91,7 +86,7 @@ static enum query_code add_receipts(struct slice *s)
 		SQLITE_OK &&
 	    (rc = sqlite3_prepare_v2(db, sql, -1, &stmt, NULL)) == SQLITE_OK) {
 		sqlite3_bind_int64(stmt, 1, s->copy->receipt);
-		for (; !(s->has_backlog = !has_room(s)) && sqlite3_step(stmt) == SQLITE_ROW; s->used.rows++) {
+		for (; !(s->has_more_receipts = !has_room(s)) && sqlite3_step(stmt) == SQLITE_ROW; s->entries++) {
 			s->copy->receipt = sqlite3_column_int64(stmt, 0);
 			for (int i = 1; i <= 3; i++) {
 				const void *bytes =
@@ -100,7 +95,7 @@ static enum query_code add_receipts(struct slice *s)
 				receipts.failed |= bytes == NULL;
 				buf_put_blob(&receipts, bytes, (size_t)sqlite3_column_bytes(stmt, i) + (i == 1));
 			}
-			s->used.bytes = receipts.len;
+			s->bytes = receipts.len;
 		}
 		rc = sqlite3_finalize(stmt); /* returns the step's error */
 	}
@@ -136,35 +131,25 @@ static enum query_code add_events(struct slice *s, const struct feed_row *row)
 	return code;
 }
 
-/* GONE: the feed no longer has the next event. */
-static enum query_code check_feed(struct mover *m, const struct copy *copy, struct feed_reader *reader)
-{
-	uint64_t first = 0;
-	enum query_code code = feed_reader_first(reader, &first, &m->error);
-
-	if (code == QUERY_CONFLICT || (code == QUERY_OK && copy->event <= first))
-		return query_error_set(&m->error, QUERY_GONE,
-				       "the change feed was stopped, or has dropped changes that the new partition "
-				       "needs; raise feed.keep_bytes if this happens again");
-	return code;
-}
-
 static enum query_code add_feed(struct slice *s)
 {
 	struct feed_reader reader = {.db = s->tables.db, .accepts_private = true};
-	enum query_code code = check_feed(s->m, s->copy, &reader);
+	struct query_error *error = &s->m->error;
+	uint64_t first = 0;
+	enum query_code code = feed_reader_first(&reader, &first, error);
 	struct feed_row row;
 
+	if (code == QUERY_CONFLICT || (code == QUERY_OK && s->copy->event <= first))
+		code = query_error_set(error, QUERY_GONE,
+				       "the change feed was stopped, or has dropped changes that the new partition "
+				       "needs; raise feed.keep_bytes if this happens again");
 	while (code == QUERY_OK &&
-	       (code = feed_reader_row(&reader, s->copy->event, SIZE_MAX, &row, &s->m->error)) == QUERY_OK &&
-	       row.seq == s->copy->event) {
-		if (!has_room(s)) {
-			s->has_backlog = s->is_behind = true;
-			break;
-		}
+	       (code = feed_reader_row(&reader, s->copy->event, SIZE_MAX, &row, error)) == QUERY_OK &&
+	       row.seq == s->copy->event && has_room(s)) {
 		code = add_events(s, &row);
 		s->copy->event += row.count;
 	}
+	s->has_more_events = code == QUERY_OK && row.seq == s->copy->event;
 	feed_reader_fini(&reader);
 	return code;
 }
@@ -193,10 +178,10 @@ static enum query_code read_slice(struct slice *s)
 	authorizer_enter(&m->conn->authorizer, AUTHORIZER_TRUSTED);
 	if (add_receipts(s) != QUERY_OK)
 		return m->error.code;
-	s->used = (struct budget){0};
+	s->entries = s->bytes = 0;
 	if (add_feed(s) != QUERY_OK)
 		return m->error.code;
-	if (s->has_backlog)
+	if (s->has_more_receipts || s->has_more_events)
 		return QUERY_OK;
 	rc = moved_tables_scan(&s->tables, &s->copy->position, false, add_scanned, s);
 	s->is_last = rc == SQLITE_DONE;
@@ -217,64 +202,64 @@ static void adapt(struct copy *copy, const struct round *round, size_t rows)
 }
 
 /* Every target gets a slice, even an empty one, so that it refuses those of an earlier master from now on. */
-static enum query_code send_slice(struct mover *m, struct copy *copy, struct slice *s)
+static enum query_code send_slice(struct mover *m, struct copy *copy, size_t rows_max, struct slice *s)
 {
 	enum query_code code = mover_check(m, conn_control(m->conn, CONN_BEGIN));
 
-	*s = (struct slice){m, copy, {m->conn->db, copy->catalog, copy->kind, NULL}, .began_us = clock_mono_us()};
+	*s = (struct slice){
+	    m, copy, {m->conn->db, copy->catalog, copy->kind, NULL}, .rows_max = rows_max, .began_us = clock_mono_us()};
 	if (code == QUERY_OK)
 		code = read_slice(s);
 	moved_tables_fini(&s->tables);
 	conn_rollback(m->conn);
 	if (code != QUERY_OK || mover_send(m, copy->catalog, copy->targets, INTAKE_ROWS, copy->slices) != QUERY_OK)
 		return m->error.code;
-	adapt(copy, &m->round, s->used.rows);
-	if (copy->kind == TABLE_COPIED)
-		mover_report(m, s->rows, 0, "adding partition %u: %u%%", partition_set_next(copy->targets, 0),
-			     percent(copy->scanned, copy->total));
-	else
-		mover_report(m, s->rows, 0, "sending rows: %u%%", percent(copy->scanned, copy->total));
+	mover_report(m, s->rows, 0, "sending %s: %" PRIu64 "%%", copy->kind == TABLE_COPIED ? "copied tables" : "rows",
+		     MIN(99, 100 * copy->scanned / (copy->total + 1)));
 	return QUERY_OK;
 }
 
 /* ---- a whole copy */
 
-enum query_code copy_count_rows(struct mover *m, const struct catalog *catalog, enum table_kind kind, uint64_t *count)
+static enum query_code count_rows(struct mover *m, struct copy *copy)
 {
+	const struct catalog_table *tables = copy->catalog->tables;
 	enum query_code code = QUERY_OK;
 
-	*count = 0;
 	guard_arm(&m->conn->guard, 0, 0, &m->f->stopping);
-	for (size_t i = 0; i < catalog->table_count && code == QUERY_OK; i++) {
-		char *sql = sqlite3_mprintf("SELECT count(*) FROM main.\"%w\"", catalog->tables[i].name);
+	for (const struct catalog_table *t = tables; t < tables + copy->catalog->table_count && code == QUERY_OK; t++) {
+		char *sql = sqlite3_mprintf("SELECT count(*) FROM main.\"%w\"", t->name);
 		int64_t rows = 0;
 
-		if (catalog->tables[i].kind == kind)
+		if (t->kind == copy->kind)
 			code =
 			    sql != NULL ? conn_ask(m->conn, sql, NULL, &rows, &m->error) : mover_check(m, SQLITE_NOMEM);
-		*count += (uint64_t)rows;
+		copy->total += (uint64_t)rows;
 		sqlite3_free(sql);
 	}
 	guard_disarm(&m->conn->guard);
 	return code;
 }
 
+/* Sets *count to the number of events that have yet to be sent. */
+static enum query_code count_backlog(struct mover *m, const struct copy *copy, uint64_t *count)
+{
+	int64_t next = 0;
+	enum query_code code =
+	    conn_ask(m->conn, "SELECT seq + count FROM _grizzly_changes ORDER BY seq DESC", NULL, &next, &m->error);
+
+	*count = (uint64_t)next - copy->event;
+	return code;
+}
+
 enum query_code copy_begin(struct mover *m, struct copy *copy)
 {
-	struct feed_reader reader = {.db = m->conn->db, .accepts_private = true};
-	int64_t next = (int64_t)copy->event;
-	enum query_code code = mover_write(m, NULL, FEED_SWITCH_PRIVATE_ON);
-
-	if (code == QUERY_OK && next == 0)
-		code = conn_ask(m->conn, "SELECT seq + count FROM _grizzly_changes ORDER BY seq DESC", NULL, &next,
-				&m->error);
-	copy->event = (uint64_t)next;
 	copy->rows_max = ROWS_FIRST;
 	copy->stored_ms = clock_mono_ms();
-	if (code == QUERY_OK)
-		code = check_feed(m, copy, &reader);
-	feed_reader_fini(&reader);
-	return code == QUERY_OK ? copy_count_rows(m, copy->catalog, copy->kind, &copy->total) : code;
+	if (mover_write(m, NULL, FEED_SWITCH_PRIVATE_ON) != QUERY_OK ||
+	    (copy->event == 0 && count_backlog(m, copy, &copy->event) != QUERY_OK)) /* all events so far are skipped */
+		return m->error.code;
+	return count_rows(m, copy);
 }
 
 void copy_fini(struct copy *copy)
@@ -307,20 +292,30 @@ static enum query_code store_progress(struct mover *m, struct copy *copy)
 	return code;
 }
 
-/* Sends slices until one has had all that was left. It does not pause while it is behind the clients' writes. */
+/* Sends slices until the rest is small, or until the backlog has not shrunk for STORE_MS, so that only the locks can
+ * keep the clients from outrunning the copy. */
 static enum query_code catch_up(struct mover *m, struct copy *copy)
 {
-	struct slice s;
+	for (;;) {
+		uint64_t began_ms = clock_mono_ms(), earlier = copy->backlog;
+		struct slice s;
 
-	do {
-		uint64_t began_ms = clock_mono_ms();
-
-		if (send_slice(m, copy, &s) != QUERY_OK ||
-		    (began_ms >= copy->stored_ms + STORE_MS && store_progress(m, copy) != QUERY_OK) ||
-		    (s.is_last || s.is_behind ? mover_pause(m, 0) : mover_pace(m, began_ms)) != QUERY_OK)
+		if (began_ms >= copy->stored_ms + STORE_MS) {
+			if (store_progress(m, copy) != QUERY_OK || count_backlog(m, copy, &copy->backlog) != QUERY_OK)
+				return m->error.code;
+			copy->is_outrun |= earlier > 0 && copy->backlog >= earlier;
+			began_ms = clock_mono_ms();
+		}
+		if (send_slice(m, copy, copy->rows_max, &s) != QUERY_OK)
 			return m->error.code;
-	} while (!s.is_last);
-	return QUERY_OK;
+		adapt(copy, &m->round, s.entries);
+		if ((s.is_last || s.has_more_events ? mover_pause(m, 0) : mover_pace(m, began_ms)) != QUERY_OK)
+			return m->error.code;
+		if (!s.has_more_events)
+			copy->backlog = copy->is_outrun = false;
+		if (s.is_last || copy->is_outrun)
+			return QUERY_OK;
+	}
 }
 
 enum query_code copy_put_script(struct mover *m, struct buf *script, const char *select)
@@ -356,16 +351,18 @@ static enum query_code send_counters(struct mover *m, struct copy *copy)
 	return mover_send(m, copy->catalog, copy->targets, INTAKE_SCRIPT, copy->slices);
 }
 
-/* All partitions are locked, so nothing changes meanwhile. */
-static enum query_code complete(struct mover *m, struct copy *copy)
+/* Clients wait meanwhile, so the slices are as large as possible: usually one has all that is left. */
+static enum query_code send_under_locks(struct mover *m, struct copy *copy, bool *is_complete)
 {
+	const uint64_t end_ms = clock_mono_ms() + HOLD_MS;
 	struct slice s;
 
 	do {
-		if (send_slice(m, copy, &s) != QUERY_OK)
+		if (send_slice(m, copy, ROWS_MAX, &s) != QUERY_OK)
 			return m->error.code;
-	} while (!s.is_last);
-	return copy->kind == TABLE_COPIED ? send_counters(m, copy) : QUERY_OK;
+	} while (!s.is_last && clock_mono_ms() < end_ms);
+	*is_complete = s.is_last;
+	return s.is_last && copy->kind == TABLE_COPIED ? send_counters(m, copy) : QUERY_OK;
 }
 
 /* ---- changes of the catalog */
@@ -396,28 +393,36 @@ void change_put_sql(struct buf *out, const struct catalog *catalog)
 	buf_put(out, ")", sizeof(")"));
 }
 
-enum query_code change_commit(struct mover *m, const struct catalog *catalog, struct catalog *next, struct copy *copy)
+static enum query_code lock_when_ready(struct mover *m, const struct catalog *catalog, struct copy *copy)
 {
-	struct buf sql = {0};
-	enum query_code code;
-
 	for (uint64_t wait_ms = LOCK_FIRST_MS;; wait_ms *= 2) {
 		/* No partition is locked in vain while another is away. */
 		if (mover_greet(m, catalog, catalog->members) != QUERY_OK ||
 		    (copy != NULL && catch_up(m, copy) != QUERY_OK))
 			return m->error.code;
 		if (mover_lock(m, catalog, wait_ms) == QUERY_OK)
-			break;
+			return QUERY_OK;
 		if (m->error.code == QUERY_CONFLICT || wait_ms >= LOCK_LAST_MS || mover_pause(m, wait_ms) != QUERY_OK)
 			return m->error.code;
 	}
+}
+
+enum query_code change_commit(struct mover *m, const struct catalog *catalog, struct catalog *next, struct copy *copy)
+{
+	enum query_code code = QUERY_OK;
+	bool is_complete = copy == NULL;
+	struct buf sql = {0};
+
 	next->version = catalog->version + 1;
 	change_put_sql(&sql, next);
-	if (copy == NULL || complete(m, copy) == QUERY_OK) {
-		code = mover_unlock(m, catalog, &sql);
-	} else {
-		code = m->error.code;
-		mover_unlock(m, catalog, NULL);
+	while (code == QUERY_OK && (code = lock_when_ready(m, catalog, copy)) == QUERY_OK) {
+		if (copy != NULL)
+			code = send_under_locks(m, copy, &is_complete);
+		if (code == QUERY_OK && is_complete) {
+			code = mover_unlock(m, catalog, &sql);
+			break;
+		}
+		mover_unlock(m, catalog, NULL); /* an abort cannot fail */
 	}
 	buf_fini(&sql);
 	if (code == QUERY_OK) /* This wakes the other movers. One that misses it finds the change a second later. */

@@ -72,35 +72,40 @@ void describe_put_own_addresses(struct buf *out, struct frontend *f, const char 
 	buf_put_u8(out, '\0');
 }
 
-/* catalog is NULL for a plain cluster. */
-static enum query_code describe(struct front_worker *w, const struct catalog *catalog, struct json **out,
-				struct query_error *error)
+/* Sets *out to the description of this cluster, for the partition `sender`. */
+static enum query_code describe(struct front_worker *w, unsigned sender, struct json **out, struct query_error *error)
 {
+	static const char count[] = "SELECT count(*) FROM _grizzly_transactions WHERE prepared";
 	char id[2 * CATALOG_CLUSTER_ID_SIZE + 1];
-	struct mover_status mover;
-	struct store_status store;
+	const struct catalog *c;
 	int64_t prepared = 0;
 
-	*out = NULL;
-	if (catalog != NULL && conn_ask(w->conn, "SELECT count(*) FROM _grizzly_transactions WHERE prepared", NULL,
-					&prepared, error) != QUERY_OK)
+	if (group_catalog(w->conn, &c, error) != QUERY_OK ||
+	    (c != NULL && conn_ask(w->conn, count, NULL, &prepared, error) != QUERY_OK))
 		return error->code;
-	store_get_status(w->frontend->options.store, &store);
-	hex_format(id, store.cluster_id, sizeof(store.cluster_id));
-	mover_get_status(w->frontend->mover, &mover);
+	hex_format(id, w->frontend->options.config->cluster_id, CATALOG_CLUSTER_ID_SIZE);
 	*out = json_new_object();
 	json_add_string(*out, "cluster_id", id);
 	json_add_int(*out, "prepared", prepared);
-	json_add_bool(*out, "moving", catalog != NULL && catalog->partitions[catalog->self].is_moving);
-	json_add_string(*out, "progress", mover.progress[0] != '\0' ? mover.progress : NULL);
+	json_add_bool(*out, "moving", c != NULL && c->partitions[c->self].is_moving);
+	json_add_bool(*out, "sender_is_removed",
+		      c != NULL && sender <= c->last_number && !partition_set_has(c->members, sender));
 	return QUERY_OK;
 }
 
 /* Takes req. done() gets the answers of all other members. */
-static void start_survey(struct front_request *req, const struct catalog *catalog, void (*done)(struct round *r))
+static void start_survey(struct front_request *req, bool must_be_member, void (*done)(struct round *r))
 {
-	struct survey *s = calloc(1, sizeof(*s));
+	struct query_error error = {.statement = -1};
+	const struct catalog *catalog;
+	struct survey *s;
 
+	if (group_catalog(req->worker->conn, &catalog, &error) != QUERY_OK ||
+	    (must_be_member && catalog != NULL && catalog_check_member(catalog, &error) != QUERY_OK)) {
+		front_request_fail_with(req, &error);
+		return;
+	}
+	s = calloc(1, sizeof(*s));
 	if (s == NULL || (s->catalog = catalog != NULL ? catalog_ref(catalog) : describe_plain_catalog()) == NULL) {
 		free(s);
 		front_request_fail(req, QUERY_INTERNAL, "out of memory");
@@ -150,20 +155,17 @@ static void on_others_asked(struct round *r)
 void describe_step(struct front_request *req)
 {
 	struct query_error error = {.statement = -1};
-	const struct catalog *catalog;
-	struct json *description;
+	struct json *description = NULL;
 	struct buf answer = {0};
 
-	if (group_catalog(req->worker->conn, &catalog, &error) == QUERY_OK && req->step->op == DESCRIBE_ASKS_OTHERS) {
-		start_survey(req, catalog, on_others_asked);
+	if (req->step->op == DESCRIBE_ASKS_OTHERS) {
+		start_survey(req, false, on_others_asked);
 		return;
 	}
-	if (error.code == QUERY_OK && describe(req->worker, catalog, &description, &error) == QUERY_OK) {
+	if (describe(req->worker, req->step->router, &description, &error) == QUERY_OK)
 		json_write(&answer, description);
-		json_free(description);
-		if (catalog != NULL)
-			mover_wake(req->worker->frontend->mover);
-	}
+	json_free(description);
+	mover_wake(req->worker->frontend->mover);
 	reply(req, &error, &answer);
 	buf_fini(&answer);
 }
@@ -184,8 +186,6 @@ static struct json *make_row(const struct survey *s, unsigned p, struct json *de
 	json_add_string(row, "address", own.len > 0 && !own.failed ? (const char *)own.data : partition->addresses);
 	json_add_string(row, "state", description != NULL ? state : "away");
 	json_add_int(row, "buckets", shares_count(s->catalog->owners, p));
-	if (description == NULL)
-		json_add_string(row, "progress", s->round.parts[p].error.message);
 	buf_fini(&own);
 	return row;
 }
@@ -195,11 +195,9 @@ static void on_shown(struct round *r)
 	struct survey *s = CONTAINER_OF(r, struct survey, round);
 	struct query_error error = {.statement = -1};
 	struct json *rows = json_new_array(), *own = NULL;
-	const struct catalog *current;
 	struct buf text = {0};
 
-	if (group_catalog(s->req->worker->conn, &current, &error) == QUERY_OK)
-		describe(s->req->worker, current, &own, &error);
+	describe(s->req->worker, s->catalog->self, &own, &error);
 	for (unsigned p = 0; (p = partition_set_next(s->catalog->members, p)) != 0;)
 		json_add(rows, NULL, make_row(s, p, p == s->catalog->self ? json_copy(own) : round_description(r, p)));
 	json_write(&text, rows);
@@ -208,8 +206,8 @@ static void on_shown(struct round *r)
 	else
 		show_rows(s->req,
 			  "SELECT value->>'partition' AS partition, value->>'address' AS address, "
-			  "value->>'state' AS state, value->>'buckets' AS buckets, value->>'prepared' AS prepared, "
-			  "value->>'progress' AS progress FROM json_each(?1)",
+			  "value->>'state' AS state, value->>'buckets' AS buckets, value->>'prepared' AS prepared "
+			  "FROM json_each(?1)",
 			  &text);
 	json_free(own);
 	json_free(rows);
@@ -219,12 +217,5 @@ static void on_shown(struct round *r)
 
 void show_partitions(struct front_request *req)
 {
-	struct query_error error = {.statement = -1};
-	const struct catalog *catalog;
-
-	if (group_catalog(req->worker->conn, &catalog, &error) != QUERY_OK ||
-	    (catalog != NULL && catalog_check_member(catalog, &error) != QUERY_OK))
-		front_request_fail_with(req, &error);
-	else
-		start_survey(req, catalog, on_shown);
+	start_survey(req, true, on_shown);
 }

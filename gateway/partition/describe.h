@@ -1,8 +1,8 @@
 /*
- * describe.h - what a partition says about itself, in SHOW PARTITIONS and to a cluster that adds it.
+ * describe.h - a partition's description of itself, for SHOW PARTITIONS and for the movers.
  *
- * The answer to the step `describe` is a JSON object: cluster_id, prepared, moving, and progress. A plain
- * cluster answers too. gateway/destinations.h declares the entry points.
+ * The answer to the step `describe` is a JSON object: cluster_id, prepared, moving and sender_is_removed. A
+ * plain cluster answers too. gateway/destinations.h declares the entry points.
  */
 #ifndef GRIZZLY_GATEWAY_PARTITION_DESCRIBE_H
 #define GRIZZLY_GATEWAY_PARTITION_DESCRIBE_H

@@ -47,7 +47,6 @@ static enum query_code set_addresses(struct change *c, unsigned number, const ch
 static enum query_code read_catalog(struct change *c)
 {
 	struct mover *m = c->m;
-	struct store_status status;
 	struct buf own = {0};
 	enum query_code code;
 
@@ -60,8 +59,7 @@ static enum query_code read_catalog(struct change *c)
 		return m->error.code;
 	if (partition_set_count(c->catalog->members) > 1)
 		return QUERY_OK;
-	store_get_status(m->f->options.store, &status);
-	memcpy(c->catalog->partitions[1].cluster_id, status.cluster_id, CATALOG_CLUSTER_ID_SIZE);
+	memcpy(c->catalog->partitions[1].cluster_id, m->f->options.config->cluster_id, CATALOG_CLUSTER_ID_SIZE);
 	if (c->catalog->partitions[1].addresses[0] != '\0')
 		return QUERY_OK;
 	describe_put_own_addresses(&own, m->f, c->kind == ADMIN_ADD_PARTITION ? c->addresses : NULL);
@@ -260,8 +258,7 @@ static enum query_code alter(struct change *c)
 	const struct step_statement update = {{sql, sizeof(sql) - 1, params, 2}, .is_trusted = true};
 	struct query_error why;
 
-	if (check_number(c) != QUERY_OK ||
-	    set_addresses(c, c->number, c->addresses) != QUERY_OK ||
+	if (check_number(c) != QUERY_OK || set_addresses(c, c->number, c->addresses) != QUERY_OK ||
 	    mover_greet(m, c->catalog, partition_set_of(c->number)) != QUERY_OK ||
 	    (c->is_plain && mover_send(m, c->catalog, c->catalog->members, INTAKE_FOUND, NULL) != QUERY_OK))
 		return m->error.code;

@@ -29,33 +29,26 @@ static bool has_turn(const struct catalog *catalog)
 	return false;
 }
 
-/* Deletes the rows that a partition does not own. total is the number of its rows, or 0 if that is not known. */
-static enum query_code sweep(struct mover *m, const struct catalog *catalog, unsigned partition, uint64_t total)
+/* Deletes the rows that a partition does not own. */
+static enum query_code sweep(struct mover *m, const struct catalog *catalog, unsigned partition)
 {
 	struct buf positions[PARTITIONS_MAX + 1] = {0}, *position = &positions[partition];
 	const struct buf *answer = &m->round.parts[partition].answer;
 	enum query_code code;
-	uint64_t scanned = 0;
+	uint64_t total = 0;
 
 	do {
-		uint64_t began_ms = clock_mono_ms();
-		uint32_t deleted;
+		uint64_t began_ms = clock_mono_ms(), deleted;
 		struct rd in;
 
 		if ((code = mover_send(m, catalog, partition_set_of(partition), INTAKE_SWEEP, positions)) != QUERY_OK)
 			break;
 		rd_init(&in, answer->data, answer->len);
-		scanned += rd_u32le(&in);
-		deleted = rd_u32le(&in);
+		total += deleted = rd_u32le(&in);
+		mover_report(m, 0, deleted, "deleting old copies in partition %u: %" PRIu64 " rows", partition, total);
 		buf_clear(position);
 		buf_put(position, in.p, in.left);
-		if (partition == catalog->self)
-			mover_report(m, 0, deleted, "deleting moved rows: %u%%", percent(scanned, total));
-		else
-			mover_report(m, 0, 0, "deleting an incomplete copy in partition %u", partition);
-		code = mover_check(m, position->failed ? SQLITE_NOMEM : SQLITE_OK);
-		if (code == QUERY_OK && position->len > 0)
-			code = mover_pace(m, began_ms);
+		code = position->failed ? mover_check(m, SQLITE_NOMEM) : mover_pace(m, began_ms);
 	} while (code == QUERY_OK && position->len > 0);
 	buf_fini(position);
 	return code;
@@ -82,38 +75,35 @@ static enum query_code read_progress(struct mover *m, struct copy *copy)
 	return mover_check(m, sqlite3_finalize(stmt)); /* it returns the step's error */
 }
 
-/* Goes on from the stored progress. Without that, the targets first lose the rows of any earlier attempt, because
- * nothing tells which of those have been deleted here since. */
-static enum query_code resume(struct mover *m, struct copy *copy)
+/* Continues from the stored progress. Without it, the targets first delete the rows of any earlier attempt, because
+ * this partition may have deleted some of those since. */
+static enum query_code send_buckets(struct mover *m, struct copy *copy, struct catalog *next)
 {
 	/* A target that is away would make every attempt count the rows in vain. */
 	if (mover_greet(m, copy->catalog, copy->targets) != QUERY_OK || read_progress(m, copy) != QUERY_OK)
 		return m->error.code;
-	if (copy->event != 0) {
-		if (copy_begin(m, copy) == QUERY_OK) {
-			log_info("partitions: the move goes on after %" PRIu64 " rows", copy->scanned);
-			return QUERY_OK;
-		}
-		if (m->error.code != QUERY_GONE)
+	for (unsigned p = 0; (p = partition_set_next(copy->targets, p)) != 0;) {
+		next->partitions[p].is_moving = awaits_buckets(next, p);
+		if (copy->event == 0 && sweep(m, copy->catalog, p) != QUERY_OK)
 			return m->error.code;
-		log_warn("partitions: the move begins again: %s", m->error.message);
-		copy_fini(copy);
-		*copy = (struct copy){.catalog = copy->catalog, .kind = copy->kind, .targets = copy->targets};
 	}
-	for (unsigned p = 0; (p = partition_set_next(copy->targets, p)) != 0;)
-		if (sweep(m, copy->catalog, p, 0) != QUERY_OK)
-			return m->error.code;
-	log_info("partitions: sending rows to %u other partitions", partition_set_count(copy->targets));
-	return copy_begin(m, copy);
+	log_info("partitions: sending rows to %u other partitions; %" PRIu64 " rows are scanned so far",
+		 partition_set_count(copy->targets), copy->scanned);
+	if (copy_begin(m, copy) == QUERY_OK && change_commit(m, copy->catalog, next, copy) == QUERY_OK) {
+		log_info("partitions: the buckets have their new owners");
+		return QUERY_OK;
+	}
+	if (m->error.code != QUERY_GONE)
+		return m->error.code;
+	log_warn("partitions: the move begins again: %s", m->error.message);
+	return mover_write(m, "DELETE FROM _grizzly_progress", FEED_SWITCH_NONE);
 }
 
 enum query_code move_advance(struct mover *m, const struct catalog *catalog, bool *has_advanced)
 {
 	struct copy copy = {.catalog = catalog, .kind = TABLE_PARTITIONED};
 	struct catalog next = *catalog;
-	unsigned buckets = 0;
 	enum query_code code;
-	uint64_t total;
 
 	*has_advanced = has_turn(catalog);
 	if (!*has_advanced)
@@ -123,14 +113,9 @@ enum query_code move_advance(struct mover *m, const struct catalog *catalog, boo
 			continue;
 		next.owners[bucket] = next.targets[bucket];
 		partition_set_add(&copy.targets, next.targets[bucket]);
-		buckets++;
 	}
-	if (buckets > 0) {
-		for (unsigned p = 0; (p = partition_set_next(copy.targets, p)) != 0;)
-			next.partitions[p].is_moving = awaits_buckets(&next, p);
-		code = resume(m, &copy) == QUERY_OK ? change_commit(m, catalog, &next, &copy) : m->error.code;
-		if (code == QUERY_OK)
-			log_info("partitions: %u buckets have a new owner", buckets);
+	if (partition_set_count(copy.targets) > 0) {
+		code = send_buckets(m, &copy, &next);
 		copy_fini(&copy);
 		return code;
 	}
@@ -139,8 +124,7 @@ enum query_code move_advance(struct mover *m, const struct catalog *catalog, boo
 		partition_set_remove(&next.members, next.self);
 		next.leaving = 0;
 	}
-	if (copy_count_rows(m, catalog, TABLE_PARTITIONED, &total) != QUERY_OK ||
-	    sweep(m, catalog, next.self, total) != QUERY_OK || change_commit(m, catalog, &next, NULL) != QUERY_OK)
+	if (sweep(m, catalog, next.self) != QUERY_OK || change_commit(m, catalog, &next, NULL) != QUERY_OK)
 		return m->error.code;
 	log_info("partitions: the moved rows are deleted%s",
 		 catalog->leaving == next.self ? ", and this cluster has left its group" : "");

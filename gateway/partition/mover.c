@@ -10,6 +10,8 @@
 #include "common/base/clock.h"
 #include "common/base/container.h"
 #include "common/base/log.h"
+#include "common/json/json.h"
+#include "common/partition/shares.h"
 #include "common/query/feed_state.h"
 
 #define POLL_MS         1000 /* in a group: for a move whose beginning this master has missed */
@@ -390,6 +392,23 @@ static enum query_code stop_private_feed(struct mover *m)
 	return feed.is_private ? mover_write(m, NULL, FEED_SWITCH_PRIVATE_OFF) : QUERY_OK;
 }
 
+/* A partition without buckets may have been removed while it was away. Its copied tables are then out of date. */
+static enum query_code notice_removal(struct mover *m, const struct catalog *catalog)
+{
+	static const char leave[] = "DELETE FROM _grizzly_partitions WHERE number = (SELECT self FROM _grizzly_group);"
+				    "UPDATE _grizzly_group SET revision = revision + 1";
+	struct json *description;
+	bool is_removed;
+
+	if (shares_count(catalog->owners, catalog->self) > 0 || !partition_set_has(catalog->members, catalog->self) ||
+	    mover_greet(m, catalog, partition_set_of(1)) != QUERY_OK)
+		return QUERY_OK;
+	description = round_description(&m->round, 1);
+	is_removed = json_get_bool(description, "sender_is_removed");
+	json_free(description);
+	return is_removed ? mover_write(m, leave, FEED_SWITCH_NONE) : QUERY_OK;
+}
+
 /* Sets *wait_ms to the time until it should be called again. */
 static enum query_code look_after_group(struct mover *m, uint64_t *wait_ms)
 {
@@ -402,6 +421,8 @@ static enum query_code look_after_group(struct mover *m, uint64_t *wait_ms)
 	code = move_advance(m, catalog, &has_advanced);
 	if (code == QUERY_OK)
 		code = stop_private_feed(m);
+	if (code == QUERY_OK && !has_advanced)
+		code = notice_removal(m, catalog);
 	catalog_unref(catalog);
 	*wait_ms = has_advanced ? 0 : POLL_MS;
 	return code;

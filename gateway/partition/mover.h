@@ -1,5 +1,5 @@
 /*
- * mover.h - what the files of the mover share. All of it runs on the mover's thread, and blocks it.
+ * mover.h - the mover's internal functions. They all run on the mover's thread, and block it.
  *
  * mover.c has the thread, and does I/O for the others. copy.c sends rows, and changes the catalog when they have
  * arrived. move.c moves this partition's buckets, and membership.c executes the statements. A function that fails
@@ -29,7 +29,7 @@ struct mover {
 	bool has_statement;    /* a statement is being executed */
 	struct admin_job *job; /* its job, until that is answered */
 
-	/* What the thread waits for. */
+	/* The operation that the thread waits for. */
 	sem_t done;
 	struct http_task task;
 	struct front_worker *worker;
@@ -82,29 +82,24 @@ struct copy {
 
 	/* Private. */
 	uint64_t total, stored_ms;
+	uint64_t backlog; /* the unsent events at stored_ms; 0 if a slice has had all of them since */
+	bool is_outrun;   /* clients write faster than the slices are sent */
 	size_t rows_max;
 	struct buf slices[PARTITIONS_MAX + 1];
 };
 
-/* Starts the feed that it needs. With copy->event set, it fails with GONE unless the feed still has that event. */
+/* Starts the change feed, which the copy needs. */
 enum query_code copy_begin(struct mover *m, struct copy *copy);
 void copy_fini(struct copy *copy);
-/* Sets *count to the number of rows in this partition's tables of that kind. */
-enum query_code copy_count_rows(struct mover *m, const struct catalog *catalog, enum table_kind kind, uint64_t *count);
 
 /* Appends the statements that store the version and the layout of a catalog, and a NUL. */
 void change_put_sql(struct buf *out, const struct catalog *catalog);
 /* Replaces the layout by that of `next` in all members of the catalog, and raises the version. It first completes
- * copy, unless that is NULL. It fails with CONFLICT if the catalog is no longer current. */
+ * copy, unless that is NULL. CONFLICT: the catalog is no longer current. GONE: the copy must begin again. */
 enum query_code change_commit(struct mover *m, const struct catalog *catalog, struct catalog *next, struct copy *copy);
 
 /* Appends the text in each row of the SELECT as a statement. */
 enum query_code copy_put_script(struct mover *m, struct buf *script, const char *select);
-
-static inline unsigned percent(uint64_t done, uint64_t total)
-{
-	return done >= total ? 99 : (unsigned)(100 * done / total);
-}
 
 /* ---- move.c */
 

@@ -2,6 +2,7 @@
  * intake.c - see intake.h.
  *
  * Row 0 of _grizzly_intake has the id of the last step, and in `filled` the catalog's version at which rows last came.
+ * A client's write negates it if the copies may no longer converge (common/query/group_rows.c).
  * The other rows are the pieces of an incomplete payload, at their offset + 1.
  */
 #include "master/partition/intake.h"
@@ -30,7 +31,7 @@ struct intake {
 	struct buf *answer;
 	struct query_error *error;
 	uint64_t began_us, began_cpu_us;
-	uint32_t scanned, deleted;
+	uint32_t deleted;
 	struct moved_tables tables;
 };
 
@@ -176,11 +177,15 @@ static enum query_code apply_rows(struct intake *in)
 	struct feed_decoder d = {0};
 	struct moved_table *table = NULL;
 	enum query_code code;
+	int64_t filled = 0;
 	int rc = SQLITE_OK;
 
 	if (adopt_receipts(in) != QUERY_OK ||
-	    run(in, NULL, "UPDATE _grizzly_intake SET filled = %lld", (long long)in->catalog->version) != QUERY_OK)
+	    run(in, &filled, "UPDATE _grizzly_intake SET filled = iif(filled = -%lld, filled, %lld) RETURNING filled",
+		(long long)in->catalog->version, (long long)in->catalog->version) != QUERY_OK)
 		return in->error->code;
+	if (filled < 0)
+		return query_error_set(in->error, QUERY_GONE, "a write to a copied table has changed the moved rows");
 	authorizer_enter(&in->c->authorizer, AUTHORIZER_TRUSTED);
 	for (feed_decoder_start(&d, in->payload.p, in->payload.left); rc == SQLITE_OK && feed_decoder_next(&d);)
 		if (d.op == FEED_TABLE)
@@ -200,7 +205,6 @@ static int sweep_row(void *arg, struct moved_table *table, const struct query_va
 	struct intake *in = arg;
 	int rc = SQLITE_OK;
 
-	in->scanned++;
 	if (!owns(in, table, row)) {
 		in->deleted++;
 		rc = moved_row_delete(&in->tables, table, row);
@@ -214,18 +218,19 @@ static enum query_code sweep(struct intake *in)
 	struct buf position = {0};
 	int rc = SQLITE_DONE;
 
-	if (!may_have_rows && run(in, &may_have_rows, "SELECT 1 FROM _grizzly_intake WHERE filled = %lld",
+	if (!may_have_rows && run(in, &may_have_rows, "SELECT 1 FROM _grizzly_intake WHERE abs(filled) = %lld",
 				  (long long)in->catalog->version) != QUERY_OK)
 		return in->error->code;
 	buf_put(&position, in->payload.p, in->payload.left);
 	authorizer_enter(&in->c->authorizer, AUTHORIZER_TRUSTED);
 	if (may_have_rows)
 		rc = moved_tables_scan(&in->tables, &position, true, sweep_row, in);
-	buf_put_u32le(in->answer, in->scanned);
 	buf_put_u32le(in->answer, in->deleted);
 	buf_put(in->answer, position.data, rc == SQLITE_ROW ? position.len : 0);
 	buf_fini(&position);
-	return rc == SQLITE_ROW || rc == SQLITE_DONE ? QUERY_OK : check(in, rc);
+	if (rc == SQLITE_DONE)
+		return run(in, NULL, "UPDATE _grizzly_intake SET filled = NULL");
+	return rc == SQLITE_ROW ? QUERY_OK : check(in, rc);
 }
 
 /* ---- steps */

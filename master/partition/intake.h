@@ -22,7 +22,7 @@ enum intake_op {
 	 * change feed. The answer is the time that it took, a u32 of microseconds. */
 	INTAKE_ROWS,
 	/* A position of moved_rows.h. It deletes some of the rows after it that this partition does not own. The answer is
-	 * two u32, the rows scanned and deleted, then the next position unless all is done. */
+	 * a u32, the number of deleted rows, then the next position unless all is done. */
 	INTAKE_SWEEP,
 };
 

@@ -14,6 +14,7 @@
 #include "common/archive/round_state.h"
 #include "common/partition/catalog.h"
 #include "common/partition/shares.h"
+#include "gateway/destinations.h"
 #include "node/backup/archiver.h"
 #include "config.h"
 #include "node/env.h"
@@ -84,10 +85,14 @@ static void put_hosts(struct buf *out, const struct node_env *env, uint64_t leas
 	buf_puts(out, "]");
 }
 
-static void put_partitions(struct buf *out, const struct catalog *catalog)
+static void put_partitions(struct buf *out, const struct node_env *env, const struct catalog *catalog)
 {
 	const char *separator = "";
+	struct mover_status mover;
 
+	mover_get_status(env->frontend->mover, &mover);
+	if (mover.progress[0] != '\0')
+		put_text(out, "move", mover.progress);
 	put_number(out, "partition", catalog->self);
 	put_number(out, "catalog_version", catalog->version);
 	buf_puts(out, ",\"partitions\":[");
@@ -250,7 +255,7 @@ void status_put_json(struct buf *out, const struct node_env *env, const struct c
 		put_number(out, "certificate_expires_s", (uint64_t)tls_server_expires_s(env->tls));
 	put_hosts(out, env, node.lease_left_ms);
 	if (catalog != NULL)
-		put_partitions(out, catalog);
+		put_partitions(out, env, catalog);
 	put_log(out, env, &store);
 	put_archive(out, env);
 	put_backups(out, env);

@@ -95,6 +95,8 @@ void status_partitions_put(struct buf *b, const char *status, size_t len, bool a
 		buf_put(b, status, len);
 	} else if (json_get_int(node, "partition") > 0) {
 		put_group(b, f, json_get_int(node, "partition"));
+		if (json_get_string(node, "move") != NULL)
+			buf_printf(b, "move: %s\n", json_get_string(node, "move"));
 	}
 	json_free(node);
 	json_free(json);

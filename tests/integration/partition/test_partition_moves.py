@@ -24,6 +24,8 @@ CREATE TABLE seats(user INTEGER REFERENCES users ON DELETE CASCADE, name TEXT, s
   PRIMARY KEY (name COLLATE NOCASE DESC, user), UNIQUE (user, seat));
 CREATE TABLE visits(user INTEGER, day TEXT, n INTEGER, PRIMARY KEY (day, user DESC)) WITHOUT ROWID;
 CREATE TABLE notes(text);
+CREATE TABLE bears(user INTEGER PRIMARY KEY, kind TEXT REFERENCES kinds(name) ON DELETE CASCADE);
+CREATE TRIGGER mourns AFTER DELETE ON bears BEGIN INSERT INTO visits VALUES (old.user, 'funeral', 1); END;
 CREATE TRIGGER counts AFTER INSERT ON seats BEGIN UPDATE users SET n = n + 1 WHERE id = new.user; END;
 """
 ROWS = """
@@ -35,13 +37,16 @@ INSERT INTO kinds(rowid, name, uses) SELECT 3 * id, 'kind' || id, 0 FROM users;
 UPDATE users SET kind = 'kind' || id;
 UPDATE users SET data = zeroblob(300000) WHERE id <= 8;
 INSERT INTO notes VALUES ('ordinary');
+INSERT INTO kinds(rowid, name) VALUES (1, 'polar');
+INSERT INTO bears SELECT id, 'polar' FROM users WHERE id <= 20;
 """
 PARTITIONING = """
 ALTER TABLE kinds COPY TO ALL PARTITIONS; ALTER TABLE users PARTITION BY (id);
-ALTER TABLE seats PARTITION BY (user); ALTER TABLE visits PARTITION BY (user);
+ALTER TABLE seats PARTITION BY (user); ALTER TABLE visits PARTITION BY (user); ALTER TABLE bears PARTITION BY (user);
 """
 CONTENTS = ["SELECT rowid, * FROM kinds ORDER BY 1", "SELECT id, n, twice, kind, length(data) FROM users ORDER BY 1",
-            "SELECT * FROM seats ORDER BY 1, 2", "SELECT * FROM visits ORDER BY 1, 2", "SELECT * FROM notes"]
+            "SELECT * FROM seats ORDER BY 1, 2", "SELECT * FROM visits ORDER BY 1, 2", "SELECT * FROM notes",
+            "SELECT * FROM bears ORDER BY 1"]
 WRITES = [
     "UPDATE seats SET seat = -seat WHERE user = {0}; UPDATE seats SET seat = 3 + seat WHERE user = {0}",
     "UPDATE visits SET n = n + 1 WHERE user = {0}",
@@ -65,7 +70,7 @@ class Writer:
     """Fills a cluster, and then sends it random writes, which one SQLite gets too. It also counts rows meanwhile."""
 
     def __init__(self, g, users):
-        self.pick, self.thread = random.Random(SEED), None
+        self.pick, self.thread, self.queued = random.Random(SEED), None, []
         self.g, self.users, self.sent, self.error, self.stops = g, users, [], None, False
         self.db = sqlite3.connect(":memory:", check_same_thread=False)
         self.db.executescript("PRAGMA foreign_keys = ON;" + SCHEMA + ROWS % users)
@@ -89,8 +94,9 @@ class Writer:
 
     def run(self):
         try:
-            while not self.stops:
-                self.write(self.pick.choice(WRITES).format(self.pick.randint(1, self.users)))
+            while self.queued or not self.stops:
+                sql = self.queued.pop() if self.queued else self.pick.choice(WRITES)
+                self.write(sql.format(self.pick.randint(1, self.users)))
                 if len(self.sent) % 10 == 0:
                     assert self.ask("SELECT count(*) FROM users").value == self.users
         except AssertionError as error:
@@ -123,6 +129,10 @@ class OlderCluster(Listener):
             s.sendall(b"HTTP/1.1 404 Not Found\r\nContent-Length: %d\r\n\r\n%s" % (len(body), body))
 
 
+def rows_deleted(c):
+    return sum(metrics(c)["grizzly_partition_rows_deleted_total"].values())
+
+
 def stored(c, sql):
     """What one partition's own file has."""
     path = os.path.join(c.data_dir, "copy.db")
@@ -143,12 +153,13 @@ def a_database_grows_and_shrinks_while_clients_write(ctx):
     with Writer(g, 1000) as writer:
         assert (g.add(second), g.add(third)) == (2, 3)
         g.ok("REBALANCE PARTITIONS", at=3)
+        assert all(p["state"] == "moving" or p["buckets"] in (1365, 1366) for p in g.show())
         g.wait_balanced()
     writer.check(at=2)
     counts = [stored(c, "SELECT count(*) FROM users") for c in g.clusters.values()]
     assert sum(counts) == 1000 and min(counts) > 250
     assert stored(g[1], "SELECT state FROM _grizzly_feed") == "off"
-    assert sum(metrics(g[1])["grizzly_partition_rows_deleted_total"].values()) > 1000
+    assert rows_deleted(g[1]) > 1000
 
     with writer:
         g.ok("REMOVE PARTITION 3", at=2)
@@ -167,36 +178,43 @@ def a_database_grows_and_shrinks_while_clients_write(ctx):
 @scenario(start=False, quick=False, timeout_s=120)
 def a_move_survives_its_masters_and_a_stopped_feed(ctx):
     g = Group(ctx, 1, replicas=2)
-    with Writer(g, 8000) as writer:
+    with Writer(g, 3000) as writer:
         g.add(g.start_empty()[0])
         g.ok("REBALANCE PARTITIONS")
         answer = g.query("ADD PARTITION " + address(g[2]))
         assert "buckets are moving" in answer.message or g.show()[0]["state"] == "up"
 
+        def shown():
+            status = g[1].node_status(g[1].master())
+            return status.get("move", "") if status["partitions"][0]["moving"] else "done"
+
         def await_progress():
-            def shown():
-                return writer.ask("SHOW PARTITIONS").rows[0]
             before = shown()
-            g[1].wait(lambda: shown()[2] == "up" or shown()[5] not in (None, before[5]), 30, "progress")
+            g[1].wait(lambda: shown() == "done" or "%" in shown() != before, 30, "progress")
         await_progress()
         assert show_feed(g[1])["state"] == "off"
         g.ok("START FEED")
         assert show_feed(g[1])["state"] == "on"
         g.ok("STOP FEED")
+        g[1].wait(lambda: rows_deleted(g[1]), 30, "a new beginning")
+        await_progress()
+        # The target's copies of the bears are out of date, so the foreign key and the trigger act only there.
+        writer.queued.append("UPDATE bears SET kind = NULL; DELETE FROM kinds WHERE name = 'polar'")
+        await_progress()
         for c in (g[2], g[1]):
             await_progress()
             c.kill(c.master())
         g[1].wait_ready()
         g.wait_balanced(90)
     writer.check(at=2)
-    assert sum(stored(c, "SELECT count(*) FROM users") for c in g.clusters.values()) == 8000
+    assert sum(stored(c, "SELECT count(*) FROM users") for c in g.clusters.values()) == 3000
 
 
 @scenario(start=False, quick=False)
 def statements_are_checked_and_audited(ctx):
     g = Group(ctx, 1)
     first = g[1]
-    assert first.query("SHOW PARTITIONS").rows == [[1, address(first), "up", 4096, 0, None]]
+    assert first.query("SHOW PARTITIONS").rows == [[1, address(first), "up", 4096, 0]]
     g.ok("REBALANCE PARTITIONS")
     second, third = g.start_empty(2)
     foreign = ctx.cluster(replicas=0).start()
@@ -240,3 +258,5 @@ def statements_are_checked_and_audited(ctx):
     g.ok("REMOVE PARTITION 3")
     g.wait_balanced()
     assert [(p["address"], p["buckets"]) for p in g.show(at=2)] == [(address(first), 2048), (address(second), 2048)]
+    third = ctx.cluster(replicas=0, data_dir=third.data_dir, settings={"cluster": third.config["cluster"]}).start()
+    third.wait(lambda: not third.query("SELECT * FROM sqlite_schema").ok, 10, "partition 3 to learn that it has left")
