@@ -6,8 +6,8 @@
 #include "common/base/array.h"
 
 #define GROUP_SQL                                                                                                      \
-	"SELECT version, self, owners, revision, ifnull(targets, owners), leaving, ifnull(last_number, 1) "            \
-	"FROM _grizzly_group LEFT JOIN _grizzly_layout"
+	"SELECT version, self, owners, revision, ifnull(targets, owners), leaving, ifnull(last_number, 1), "           \
+	"restored IS version FROM _grizzly_group LEFT JOIN _grizzly_layout"
 #define PARTITIONS_SQL "SELECT number, addresses, cluster_id, moving FROM _grizzly_partitions"
 /* A primary key without an index is the rowid. */
 #define TABLES_SQL                                                                                                     \
@@ -44,6 +44,7 @@ static int take_group(struct catalog *c, sqlite3_stmt *row)
 	c->revision = (uint64_t)sqlite3_column_int64(row, 3);
 	c->leaving = (unsigned)sqlite3_column_int(row, 5);
 	c->last_number = (unsigned)sqlite3_column_int(row, 6);
+	c->is_as_restored = sqlite3_column_int(row, 7) != 0;
 	if (!copy_blob(c->owners, sizeof(c->owners), row, 2) || !copy_blob(c->targets, sizeof(c->targets), row, 4))
 		return SQLITE_CORRUPT;
 	return SQLITE_OK;

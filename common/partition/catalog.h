@@ -25,7 +25,7 @@
  * 'copied'; ordinary tables have no row. _grizzly_indexes has the CREATE INDEX that this partition has yet to run. */
 #define CATALOG_TABLES_SQL                                                                                             \
 	"CREATE TABLE _grizzly_group(version INTEGER NOT NULL, self INTEGER NOT NULL, clock INTEGER NOT NULL, "        \
-	"owners BLOB NOT NULL, ids INTEGER NOT NULL DEFAULT 0, revision INTEGER NOT NULL DEFAULT 0);"                  \
+	"owners BLOB NOT NULL, ids INTEGER NOT NULL DEFAULT 0, revision INTEGER NOT NULL DEFAULT 0, restored);"        \
 	"CREATE TABLE _grizzly_partitions(number INTEGER PRIMARY KEY, addresses TEXT NOT NULL, "                       \
 	"cluster_id BLOB NOT NULL, moving INTEGER NOT NULL DEFAULT 0);"                                                \
 	"CREATE TABLE _grizzly_tables(name TEXT PRIMARY KEY COLLATE NOCASE, kind TEXT NOT NULL, key TEXT) "            \
@@ -62,7 +62,8 @@ struct catalog_partition {
 struct catalog {
 	atomic_uint references;
 	uint64_t version;
-	uint64_t revision; /* this partition's count of changes outside a transaction, such as new addresses */
+	uint64_t revision;   /* this partition's count of changes outside a transaction, such as new addresses */
+	bool is_as_restored; /* `restore` has stored the version in `restored`, and it has not been raised since */
 	unsigned self;
 	struct partition_set members;
 	struct catalog_partition partitions[PARTITIONS_MAX + 1]; /* by number */

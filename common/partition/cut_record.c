@@ -46,6 +46,7 @@ void cut_record_put(struct buf *out, const struct cut_record *r)
 		json_add_string(part, "addresses", p->addresses);
 		json_add_string(part, "cluster", id);
 		json_add_int(part, "lsn", (int64_t)p->lsn);
+		json_add_int(part, "folder", p->folder);
 		json_add(parts, NULL, part);
 	}
 	json_add(root, "partitions", parts);
@@ -58,7 +59,8 @@ static enum db_err take_part(struct cut_record *r, const struct json *from)
 {
 	const int64_t number = json_get_int(from, "partition"), lsn = json_get_int(from, "lsn");
 	const char *addresses = json_get_string(from, "addresses"), *cluster = json_get_string(from, "cluster");
-	struct cut_part part = {.number = (unsigned)number, .lsn = (uint64_t)lsn};
+	struct cut_part part = {
+	    .number = (unsigned)number, .lsn = (uint64_t)lsn, .folder = (unsigned)json_get_int(from, "folder")};
 
 	if (number <= (r->count > 0 ? r->parts[r->count - 1].number : 0) || number > PARTITIONS_MAX || lsn < 0 ||
 	    addresses == NULL || cluster == NULL || !hex_parse(part.cluster_id, sizeof(part.cluster_id), cluster))

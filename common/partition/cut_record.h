@@ -2,7 +2,8 @@
  * cut_record.h - the description of a group's backup: which LSN of which cluster belongs to one cut.
  *
  * It is the response of GET /backup/cut, and is stored as the last file or object of a backup: {"format": 1, "cut": 32
- * hex digits, "time_us", "version", "partitions": [{"partition", "addresses", "cluster", "lsn"}, …]}. Pure.
+ * hex digits, "time_us", "version", "partitions": [{"partition", "addresses", "cluster", "lsn", "folder"}, …]}.
+ * Pure.
  */
 #ifndef GRIZZLY_COMMON_PARTITION_CUT_RECORD_H
 #define GRIZZLY_COMMON_PARTITION_CUT_RECORD_H
@@ -19,6 +20,7 @@ struct cut_part {
 	char *addresses; /* as in the catalog; empty if the cluster has never had a second partition */
 	uint8_t cluster_id[16];
 	uint64_t lsn;
+	unsigned folder; /* it archives below PREFIX/partitionFOLDER, which may have been a removed partition's */
 };
 
 /* Zero-initialise it. */

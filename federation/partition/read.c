@@ -335,9 +335,13 @@ enum query_outcome group_read(const struct group_reader *reader, const struct qu
 			    .typed = request->typed && request->format == QUERY_ROWS,
 			    .start = out->len,
 			    .whole = out->len};
-	enum query_outcome outcome =
-	    begin_reading(&r, error) == QUERY_OK ? run_reading(&r, &job, &fresh) : QUERY_FAILED;
+	enum query_outcome outcome = QUERY_FAILED;
 
+	if (begin_reading(&r, error) == QUERY_OK) {
+		if (reader->asks_once != NULL)
+			*reader->asks_once = r.count == 1 && r.statements[0].way != WAY_GENERAL;
+		outcome = run_reading(&r, &job, &fresh);
+	}
 	end_reading(&r);
 	return outcome;
 }

@@ -22,6 +22,7 @@ struct group_reader {
 	/* Appends the encoded step (step.h) that precedes the /query body in each POST /partition to that partition. */
 	void (*put_step)(void *arg, unsigned partition, struct buf *out);
 	void *arg;
+	bool *asks_once;       /* unless NULL, is set before any request to whether each partition gets one at most */
 	struct id_stock **ids; /* only for rewrite_write.h */
 };
 

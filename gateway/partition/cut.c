@@ -45,6 +45,8 @@ struct reading {
 	struct remote_asker asker;
 	struct partition_claim claim;
 	struct partition_set needed;
+	unsigned retries;
+	bool asks_once;      /* see group_reader */
 	enum step_kind kind; /* of the steps that are being sent */
 	uint64_t rows[PARTITIONS_MAX + 1][CUT_COLUMNS];
 	struct query_error *error;
@@ -76,7 +78,7 @@ static void reading_fini(struct reading *r)
 static void put_step(void *arg, unsigned partition, struct buf *out)
 {
 	const struct reading *r = arg;
-	const struct cut *cut = r->cut;
+	struct cut *cut = r->cut;
 	struct step step = {.kind = r->kind,
 			    .id = cut->id,
 			    .router = cut->catalog->self,
@@ -86,6 +88,10 @@ static void put_step(void *arg, unsigned partition, struct buf *out)
 			    .keep_ms = cut->keep_ms,
 			    .is_whole = cut->is_whole};
 
+	if (r->kind == STEP_KIND_READ && r->asks_once && cut->is_single && r->retries == 0) {
+		step.keep_ms = 0; /* This saves the round that releases the snapshots. */
+		partition_set_remove(&cut->holders, partition);
+	}
 	memcpy(step.cluster_id, cut->catalog->partitions[partition].cluster_id, sizeof(step.cluster_id));
 	if (r->kind != STEP_KIND_READ && !catalog_add_part(cut->catalog, &r->claim, partition, &step.claim))
 		out->failed = true;
@@ -138,14 +144,20 @@ static bool must_send_again(const struct call *call, const struct query_error *e
 
 static enum query_code await_step(struct reading *r, struct call *call, struct query_error *error)
 {
+	uint64_t *row = r->rows[call->partition];
+
 	r->asker.deadline_ms = call->try_deadline_ms;
-	while (receive_row(call->ask, r->rows[call->partition], error) != QUERY_OK) {
+	while (receive_row(call->ask, row, error) != QUERY_OK) {
 		if (!must_send_again(call, error))
 			return error->code;
 		remote_ask_free(call->ask);
 		if (send_step(r, call, error) != QUERY_OK)
 			return error->code;
 	}
+	/* A partition that is only late has the transaction prepared which has raised the version. */
+	if (r->kind == STEP_KIND_CLOCK && row[CUT_VERSION] < r->cut->catalog->version && !row[CUT_HAS_PREPARED])
+		return query_error_set(error, QUERY_REMOTE_ERROR, "an old copy of partition %u answers at its address",
+				       call->partition);
 	return QUERY_OK;
 }
 
@@ -191,12 +203,10 @@ static enum query_code take(struct reading *r, const struct catalog *catalog, ui
 	struct cut *cut = r->cut;
 	struct partition_set behind = {0};
 
-	*cut = (struct cut){.frontend = cut->frontend,
-			    .is_single = cut->is_single,
-			    .catalog = catalog_ref(catalog),
-			    .id.time_us = clock_wall_us(),
-			    .keep_ms = keep_ms,
-			    .renewed_ms = clock_mono_ms()};
+	cut->catalog = catalog_ref(catalog);
+	cut->id.time_us = clock_wall_us();
+	cut->keep_ms = keep_ms;
+	cut->renewed_ms = clock_mono_ms();
 	sqlite3_randomness(sizeof(cut->id.random), &cut->id.random);
 	cut->holders = cut->members = cut->is_single ? r->needed : catalog->members;
 	if (run_round(r, STEP_KIND_CLOCK, cut->members) != QUERY_OK)
@@ -272,7 +282,8 @@ static void on_released(struct slow_fill *fill)
 static void give_up(struct cut *cut)
 {
 	struct frontend *f = cut->frontend;
-	struct cut *copy = cut->catalog != NULL && !atomic_load(&f->stopping) ? malloc(sizeof(*copy)) : NULL;
+	struct cut *copy =
+	    partition_set_count(cut->holders) > 0 && !atomic_load(&f->stopping) ? malloc(sizeof(*copy)) : NULL;
 
 	if (copy == NULL) {
 		catalog_unref(cut->catalog);
@@ -283,21 +294,23 @@ static void give_up(struct cut *cut)
 		if (slow_pool_submit_fill(f->federated_pool, &copy->release) != DB_OK)
 			on_released(&copy->release);
 	}
-	cut->catalog = NULL;
+	*cut = (struct cut){.frontend = f, .is_single = cut->is_single};
 }
 
 /* Whether to take another cut after an error. This node may first have to learn of a new catalog. A partition that
  * failed in the middle of its rows may have a new master; if not, the next `clock` fails. */
-static bool pause_for_retry(struct reading *r, unsigned tries, uint64_t until_ms)
+static bool pause_for_retry(struct reading *r, uint64_t until_ms)
 {
 	const bool is_outdated =
 	    r->error->reason == QUERY_REASON_STALE_CATALOG || r->error->reason == QUERY_REASON_CUT_GONE;
-	const bool has_broken = r->error->code == QUERY_REMOTE_ERROR && r->kind == STEP_KIND_READ && tries < BREAKS_MAX;
+	const bool has_broken =
+	    r->error->code == QUERY_REMOTE_ERROR && r->kind == STEP_KIND_READ && r->retries < BREAKS_MAX;
 
 	give_up(r->cut);
 	if ((is_outdated || has_broken) && clock_mono_ms() + 2 * PAUSE_MAX_MS < until_ms) {
-		poll(NULL, 0, (int)MIN(tries, PAUSE_MAX_MS));
+		poll(NULL, 0, (int)MIN(r->retries, PAUSE_MAX_MS));
 		*r->error = (struct query_error){.statement = -1};
+		r->retries++;
 		return true;
 	}
 	if (is_outdated && r->cut->is_single)
@@ -356,10 +369,12 @@ enum query_outcome cut_read(struct cut *cut, struct query_conn *c, const struct 
 	/* The caller of a longer cut may hold c at an old schema. */
 	const uint64_t until_ms = cut->is_single ? limits->deadline_ms : clock_mono_ms() + OPTIONAL_WAIT_MS;
 	struct reading r;
-	struct group_reader reader = {
-	    .federation = cut->frontend->federation, .asker = &r.asker, .put_step = put_step, .arg = &r};
+	struct group_reader reader = {.federation = cut->frontend->federation,
+				      .asker = &r.asker,
+				      .put_step = put_step,
+				      .arg = &r,
+				      .asks_once = &r.asks_once};
 	enum query_outcome outcome;
-	unsigned tries = 0;
 
 	reading_init(&r, cut, request, limits, error);
 	do {
@@ -368,7 +383,7 @@ enum query_outcome cut_read(struct cut *cut, struct query_conn *c, const struct 
 			r.kind = STEP_KIND_READ;
 			outcome = group_read(&reader, request, limits, sink, started_us, out, error);
 		}
-	} while (outcome == QUERY_FAILED && !cut->was_read && pause_for_retry(&r, tries++, until_ms));
+	} while (outcome == QUERY_FAILED && !cut->was_read && pause_for_retry(&r, until_ms));
 	cut->was_read = cut->catalog != NULL;
 	if (outcome == QUERY_FAILED && (error->reason == QUERY_REASON_STALE_CATALOG ||
 					(error->reason == QUERY_REASON_CUT_GONE && error->code != QUERY_CONFLICT)))
@@ -392,7 +407,8 @@ static enum query_code take_whole(struct reading *r, const struct catalog *catal
 
 		if (r->rows[p][CUT_VERSION] != catalog->version)
 			return fail_gone(r->error, "the schema has changed");
-		*part = (struct cut_part){p, catalog->partitions[p].addresses, .lsn = r->rows[p][CUT_LSN]};
+		*part = (struct cut_part){p, catalog->partitions[p].addresses, .lsn = r->rows[p][CUT_LSN],
+					  .folder = r->rows[p][CUT_FOLDER] > 1 ? (unsigned)r->rows[p][CUT_FOLDER] : p};
 		memcpy(part->cluster_id, catalog->partitions[p].cluster_id, sizeof(part->cluster_id));
 	}
 	return QUERY_OK;
@@ -405,7 +421,6 @@ enum query_code cut_take_for_backup(struct frontend *f, struct query_conn *c, co
 	struct cut cut = {.frontend = f, .is_single = true};
 	const struct catalog *catalog;
 	enum query_code code;
-	unsigned tries = 0;
 	struct reading r;
 
 	memcpy(record.parts[0].cluster_id, frontend_get_options(f)->config->cluster_id, CATALOG_CLUSTER_ID_SIZE);
@@ -415,7 +430,7 @@ enum query_code cut_take_for_backup(struct frontend *f, struct query_conn *c, co
 		if (code == QUERY_OK && catalog != NULL &&
 		    catalog->partitions[partition_set_next(catalog->members, 0)].addresses[0] != '\0')
 			code = take_whole(&r, catalog, &record);
-	} while (code != QUERY_OK && pause_for_retry(&r, tries++, limits->deadline_ms));
+	} while (code != QUERY_OK && pause_for_retry(&r, limits->deadline_ms));
 	if (code == QUERY_OK)
 		cut_record_put(out, &record);
 	catalog_unref(cut.catalog);

@@ -109,10 +109,13 @@ static void start_read(struct front_request *req)
 
 /* ---- `clock` and `cut` */
 
-static void answer_row(struct front_request *req, const uint64_t row[CUT_COLUMNS])
+static void answer_row(struct front_request *req, uint64_t row[CUT_COLUMNS])
 {
+	const char *folder = strrchr(frontend_get_options(req->worker->frontend)->config->archive.url, '/');
 	struct buf *out = &req->worker->answer;
 
+	if (folder != NULL && strncmp(folder, "/partition", strlen("/partition")) == 0)
+		row[CUT_FOLDER] = strtoul(folder + strlen("/partition"), NULL, 10);
 	buf_clear(out);
 	typed_rows_put_magic(out);
 	buf_put_u8(out, TYPED_ROWS_COLUMNS);

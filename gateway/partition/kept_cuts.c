@@ -322,7 +322,9 @@ enum query_code kept_cuts_borrow(struct kept_cuts *k, struct txn_id id, uint64_t
 	pthread_mutex_lock(&k->mutex);
 	cut = find(k, id);
 	code = copy_cut(k, cut, view, error);
-	if (cut != NULL)
+	if (cut != NULL && keep_ms == 0)
+		drop(k, cut);
+	else if (cut != NULL)
 		cut->expires_ms = clock_mono_ms() + keep_ms;
 	pthread_mutex_unlock(&k->mutex);
 	return code;

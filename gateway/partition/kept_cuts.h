@@ -15,7 +15,7 @@
 struct kept_cuts; /* gateway/destinations.h creates, sweeps and frees it */
 
 /* The columns of the row that answers `clock` and `cut`. */
-enum cut_column { CUT_CLOCK, CUT_LSN, CUT_VERSION, CUT_HAS_PREPARED, CUT_COLUMNS };
+enum cut_column { CUT_CLOCK, CUT_LSN, CUT_VERSION, CUT_HAS_PREPARED, CUT_FOLDER, CUT_COLUMNS };
 
 enum cut_progress {
 	CUT_READY,
@@ -35,7 +35,7 @@ struct cut_view {
 	size_t replay_count, replay_capacity;
 };
 
-/* Also keeps the cut for keep_ms from now on. Call kept_cuts_return() in any case. */
+/* Also keeps the cut for keep_ms from now on; 0 releases it. Call kept_cuts_return() in any case. */
 enum query_code kept_cuts_borrow(struct kept_cuts *k, struct txn_id id, uint64_t keep_ms, struct cut_view *view,
 				 struct query_error *error);
 void kept_cuts_return(struct kept_cuts *k, struct cut_view *view);

@@ -418,6 +418,13 @@ static enum query_code look_after_group(struct mover *m, uint64_t *wait_ms)
 
 	if (catalog == NULL)
 		return code;
+	/* A partition that is restored twice gets the same cluster id, so the group raises its version to reject it. */
+	if (catalog->is_as_restored && !catalog_is_moving(catalog)) {
+		struct catalog next = *catalog;
+
+		if (change_commit(m, catalog, &next, NULL) != QUERY_OK)
+			log_debug("partitions: the restored catalog keeps its version for now: %s", m->error.message);
+	}
 	code = move_advance(m, catalog, &has_advanced);
 	if (code == QUERY_OK)
 		code = stop_private_feed(m);

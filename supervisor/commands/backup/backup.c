@@ -285,7 +285,7 @@ static void warn_of_partition(const char *path)
 
 	if (fd < 0)
 		return;
-	partition_file_warn(fd, "it cannot be restored by itself, so use --all-partitions");
+	partition_file_warn(fd, "only a backup with --all-partitions can restore the group");
 	close(fd);
 }
 

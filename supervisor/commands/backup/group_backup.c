@@ -84,7 +84,7 @@ static enum db_err open_archive(struct transfer *t, const char *root, struct err
 	struct bucket_options options = archive_bucket_options(&t->group->config);
 	char url[PATH_MAX];
 
-	group_store_place(url, root, t->part->number);
+	group_store_place(url, root, t->part);
 	options.url = url;
 	memcpy(t->catalog.cluster_id, t->part->cluster_id, sizeof(t->catalog.cluster_id));
 	return bucket_open(&t->catalog.bucket, &options, em);
@@ -218,7 +218,7 @@ static enum db_err back_up_to_directory(struct group *g, const struct group_targ
 	enum db_err err = DB_OK;
 
 	for (struct transfer *t = g->transfers; t < g->transfers + g->cut.count && err == DB_OK; t++) {
-		group_store_place(path, to->root, t->part->number);
+		group_store_place(path, to->root, t->part);
 		err = backup_writer_create(&t->writer, path, to->force, em);
 	}
 	if (err == DB_OK)

@@ -205,13 +205,13 @@ enum db_err group_restore_adopt_whole(struct restore_source *s, const struct clu
 
 	if (err != DB_OK || (!file.has_others && !file.has_addresses))
 		return err;
-	if (file.has_others)
+	if (file.has_others && s->origin.lsn > 0)
 		return errmsg_set(em, DB_INVALID,
-				  "this database is only partition %u of a group, so it lacks rows and may have half "
-				  "of a transaction. Restore the whole group with `restore --from` the directory or "
-				  "the URL of `backup --all-partitions`, without --to-lsn and not before its time. "
-				  "To rescue only this partition's rows, import its file with `grizzly import`",
+				  "this archive is only partition %u of a group, so it lacks rows. Restore the whole "
+				  "group with `restore --from` the URL of partition 1, without --to-lsn and not before "
+				  "the first recorded cut",
 				  file.self);
+	partition_file_warn(s->fd, "the new cluster serves only that partition's keys, and the group rejects it");
 	layout.parts[0].number = file.self;
 	name_endpoint(address, config, 0);
 	memcpy(layout.parts[0].cluster_id, config->cluster_id, sizeof(config->cluster_id));

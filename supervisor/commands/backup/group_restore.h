@@ -33,8 +33,8 @@ enum db_err group_restore_place_at(struct group_restore *g, const char *list, st
 /* Checks that the database in s is partition `index` of the cut, and writes the layout into it. */
 enum db_err group_restore_adopt(const struct group_restore *g, unsigned index, struct restore_source *s,
 				struct errmsg *em);
-/* The same for a database that is restored by itself, with these settings. DB_INVALID: it is only one of several
- * partitions. */
+/* The same for a database that is restored by itself, with these settings. One of several partitions is cut
+ * off from the others; from a bucket it is refused with DB_INVALID. */
 enum db_err group_restore_adopt_whole(struct restore_source *s, const struct cluster_config *config, struct errmsg *em);
 
 void group_restore_fini(struct group_restore *g);

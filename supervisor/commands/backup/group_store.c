@@ -11,14 +11,14 @@
 #define FOLDER_LEN (32 + sizeof(FOLDER) - 1)
 #define NAME_SIZE  (FOLDER_LEN + 20 + sizeof(".json"))
 
-void group_store_place(char out[PATH_MAX], const char *root, unsigned partition)
+void group_store_place(char out[PATH_MAX], const char *root, const struct cut_part *part)
 {
-	const bool is_url = strncmp(root, "s3://", 5) == 0;
-
-	if (is_url && partition == 1)
-		snprintf(out, PATH_MAX, "%s", root);
+	if (strncmp(root, "s3://", 5) != 0)
+		snprintf(out, PATH_MAX, "%.*s/partition%u.db", PATH_MAX - 32, root, part->number);
+	else if (part->number > 1)
+		snprintf(out, PATH_MAX, "%.*s/partition%u", PATH_MAX - 32, root, part->folder);
 	else
-		snprintf(out, PATH_MAX, "%.*s/partition%u%s", PATH_MAX - 32, root, partition, is_url ? "" : ".db");
+		snprintf(out, PATH_MAX, "%s", root);
 }
 
 static void name_record(char out[NAME_SIZE], const uint8_t cluster_id[16], uint64_t time_us)

@@ -17,7 +17,7 @@
 #define GROUP_RECORD_NAME "group.json"
 
 /* Writes the path of a partition's file in the directory root, or the URL of its archive below the URL root. */
-void group_store_place(char out[PATH_MAX], const char *root, unsigned partition);
+void group_store_place(char out[PATH_MAX], const char *root, const struct cut_part *part);
 
 /* Stores r, and deletes the earlier records that are older than keep_ms, unless that is 0. */
 enum db_err group_store_put(struct bucket *b, const struct cut_record *r, uint64_t keep_ms, struct errmsg *em);

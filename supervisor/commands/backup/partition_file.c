@@ -12,7 +12,11 @@
 
 #define CATALOG_SQL                                                                                                    \
 	"SELECT self, version, max(number != self), max(addresses != '') FROM _grizzly_group, _grizzly_partitions"
-#define REWRITE_SQL "UPDATE _grizzly_partitions SET addresses = ?, cluster_id = ? WHERE number = ?"
+/* ?4: the other rows get this address too, with ids that no cluster has. */
+#define REWRITE_SQL                                                                                                    \
+	"UPDATE _grizzly_partitions SET addresses = ?1, cluster_id = iif(number = ?3, ?2, randomblob(16)) WHERE "      \
+	"number = ?3 OR ?4"
+#define MARK_SQL "UPDATE _grizzly_group SET restored = version"
 
 struct mapped {
 	sqlite3 *db;
@@ -95,37 +99,29 @@ void partition_file_warn(int fd, const char *advice)
 			advice);
 }
 
-static enum db_err rewrite_rows(const struct mapped *m, const struct cut_record *layout, struct errmsg *em)
+static bool rewrite_rows(sqlite3 *db, const struct cut_record *layout)
 {
 	sqlite3_stmt *update = NULL;
-	bool ok = sqlite3_exec(m->db, "UPDATE _grizzly_partitions SET addresses = ''", NULL, NULL, NULL) == SQLITE_OK &&
-		  sqlite3_prepare_v2(m->db, REWRITE_SQL, -1, &update, NULL) == SQLITE_OK;
-	int64_t missing = sqlite3_changes64(m->db);
-	enum db_err err;
+	bool ok = sqlite3_prepare_v2(db, REWRITE_SQL, -1, &update, NULL) == SQLITE_OK;
 
-	for (const struct cut_part *p = layout->parts; ok && p < layout->parts + layout->count; p++) {
+	for (const struct cut_part *p = layout->parts; ok && p < layout->parts + layout->count; p++)
 		ok = sqlite3_bind_text(update, 1, p->addresses, -1, SQLITE_STATIC) == SQLITE_OK &&
 		     sqlite3_bind_blob(update, 2, p->cluster_id, sizeof(p->cluster_id), SQLITE_STATIC) == SQLITE_OK &&
-		     sqlite3_bind_int(update, 3, (int)p->number) == SQLITE_OK && sqlite3_step(update) == SQLITE_DONE &&
-		     sqlite3_reset(update) == SQLITE_OK;
-		missing -= sqlite3_changes64(m->db);
-	}
-	err = ok ? DB_OK : fail(m, em);
+		     sqlite3_bind_int(update, 3, (int)p->number) == SQLITE_OK &&
+		     sqlite3_bind_int(update, 4, p == layout->parts) == SQLITE_OK &&
+		     sqlite3_step(update) == SQLITE_DONE && sqlite3_reset(update) == SQLITE_OK;
 	sqlite3_finalize(update);
-	if (err == DB_OK && missing > 0)
-		return errmsg_set(em, DB_CORRUPT, "the database has a partition that the backup's description lacks");
-	return err;
+	return ok && (layout->count == 1 || sqlite3_exec(db, MARK_SQL, NULL, NULL, NULL) == SQLITE_OK);
 }
 
 enum db_err partition_file_rewrite(int fd, const struct cut_record *layout, struct errmsg *em)
 {
-	sqlite3_int64 size;
+	sqlite3_int64 size = 0;
 	struct mapped m;
 	enum db_err err = map(&m, fd, GROWTH_BYTES, em);
 
-	if (err == DB_OK)
-		err = rewrite_rows(&m, layout, em);
-	if (err == DB_OK && sqlite3_serialize(m.db, "main", &size, SQLITE_SERIALIZE_NOCOPY) == NULL)
+	if (err == DB_OK &&
+	    (!rewrite_rows(m.db, layout) || sqlite3_serialize(m.db, "main", &size, SQLITE_SERIALIZE_NOCOPY) == NULL))
 		err = fail(&m, em);
 	unmap(&m);
 	if (err == DB_OK && ftruncate(fd, size) != 0)

@@ -19,7 +19,7 @@ struct partition_file {
 enum db_err partition_file_read(struct partition_file *out, int fd, struct errmsg *em);
 /* Prints a warning that ends with advice, if the database is only one of several partitions. */
 void partition_file_warn(int fd, const char *advice);
-/* Stores the addresses and the cluster ids of layout, which must have every partition of the catalog. */
+/* Stores the addresses and the cluster ids of layout. The partitions that it lacks can no longer be reached. */
 enum db_err partition_file_rewrite(int fd, const struct cut_record *layout, struct errmsg *em);
 
 #endif

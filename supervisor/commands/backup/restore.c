@@ -279,7 +279,7 @@ static enum db_err restore_whole(struct restore *r, struct errmsg *em)
 	enum db_err err;
 
 	if (r->group.cut.count == 1 && !o->from_bucket)
-		group_store_place(r->source.path, r->group.root, r->group.cut.parts[0].number);
+		group_store_place(r->source.path, r->group.root, r->group.cut.parts);
 	err = o->from_bucket ? read_bucket(r, o->from, &o->goal, em) : read_file(r, em);
 	if (err == DB_OK)
 		err = group_restore_adopt_whole(&r->source, &r->config, em);
@@ -298,12 +298,12 @@ static enum db_err restore_partition(struct restore *r, unsigned index, const ch
 	struct buf number = {0};
 	enum db_err err;
 
-	buf_printf(&number, "%u\n", part->number);
+	buf_printf(&number, "%u\n", part->folder);
 	err = part->number > 1 ? textfile_write(CONFIG_PARTITION_PATH, &number, NULL, em) : DB_OK;
 	buf_fini(&number);
 	owner_return();
 	r->source = (struct restore_source){.fd = -1, .extensions = &r->config.sql.extensions};
-	group_store_place(path, r->group.root, part->number);
+	group_store_place(path, r->group.root, part);
 	hex_format(cluster, part->cluster_id, sizeof(part->cluster_id));
 	if (r->options->from_bucket)
 		snprintf(path + strlen(path), PATH_MAX - strlen(path), "/%s", cluster);
@@ -383,8 +383,7 @@ static enum db_err restore_group(struct restore *r, struct datadir_options *opti
 	time_text_put(r->group.cut.time_us, time);
 	buf_printf(&r->results, "the backup has %u partitions, as of time=%s\n", r->group.cut.count, time);
 	if (r->options->partitions_at != NULL)
-		buf_puts(&r->results, "restore all of them with the same --partitions-at and token; a partition must "
-				      "never be restored alone into a group that has run\n");
+		buf_puts(&r->results, "restore all of them with the same --partitions-at and token\n");
 	if (err != DB_OK)
 		return err;
 	return r->options->partitions_at != NULL ? restore_one_of_group(r, options, em) : restore_side_by_side(r, em);

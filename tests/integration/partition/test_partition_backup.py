@@ -31,6 +31,11 @@ def refusal(c, source, *options):
     return done.stderr
 
 
+def assert_refused(c, partition):
+    answer = c.query(TOTAL)
+    assert answer.code == "REMOTE_ERROR" and "partition %d" % partition in answer.message, answer
+
+
 @scenario(start=False)
 def a_backup_under_transfers_runs_beside_the_group(ctx):
     g = Group(ctx)
@@ -63,7 +68,6 @@ def a_backup_under_transfers_runs_beside_the_group(ctx):
 
     assert "is there already" in g[1].command("backup", "--all-partitions", "--to", best).stderr
     assert "only partition 2" in back_up(g[2], os.path.join(ctx.directory, "own.db")).stderr
-    assert "only partition 2 of a group" in refusal(g[1], best + "/partition2.db")
     assert "leave out --archive" in refusal(g[1], best, "--archive", ctx.directory, "--to-end")
     for addresses in ("127.0.0.1:1", "127.0.0.1:1,127.0.0.1:1", "127.0.0.1:1,127.0.0.1:2+"):
         assert "backup's 2 partitions" in refusal(g[1], best, "--partitions-at", addresses, "--partition", "1")
@@ -74,19 +78,39 @@ def a_backup_under_transfers_runs_beside_the_group(ctx):
     assert "not a complete backup" in refusal(g[1], other)
 
     # Partition 2 is lost, and a copy of it is restored at its address.
+    key, = g.keys_of(2, "bank", "id")
     g[2].stop()
     failed = g[1].command("backup", "--all-partitions", "--force", "--to", best)
     assert failed.returncode == 1 and "partition 2" in failed.stderr, failed
     fresh = ctx.cluster(replicas=0)
-    shutil.rmtree(g[2].data_dir)
+    with open(os.path.join(best, "group.json")) as f:
+        version = json.load(f)["version"]
+
+    def restore_second(source, *options):
+        if g[2].supervisor is not None:
+            g[2].stop()
+        shutil.rmtree(g[2].data_dir)
+        done = g[2].command("restore", "--from", source, "--replicas", "0", "--http-port", str(g[2].port), *options)
+        assert done.returncode == 0, done.stderr
+        g[2].start()
+        return done
     options = ("--partitions-at", "127.0.0.1:%d,127.0.0.1:%d" % (fresh.port, g[2].port),
                "--token-file", os.path.join(g[1].data_dir, "token"))
     assert restore(fresh, best, *options, "--partition", "1").returncode == 0
-    assert g[2].command("restore", "--from", best, *options, "--partition", "2", "--replicas", "0").returncode == 0
-    g[2].start()
-    assert fresh.start().query(TOTAL).rows == [[ACCOUNTS * EACH, ACCOUNTS]]
-    answer = g.query(TOTAL)
-    assert answer.code == "REMOTE_ERROR" and "partition 2" in answer.message, answer
+    fresh.start()
+    restore_second(best, *options, "--partition", "2")
+    assert fresh.query(TOTAL).rows == [[ACCOUNTS * EACH, ACCOUNTS]]
+    assert_refused(g[1], 2)
+
+    # The same command again gives a copy with the same id, which the restored group rejects once it has run.
+    fresh.wait(lambda: fresh.node_status("node1")["catalog_version"] > version, 20, "a new version of the catalog")
+    restore_second(best, *options, "--partition", "2")
+    assert_refused(fresh, 2)
+
+    # One partition's file becomes a cluster that has only its own keys.
+    assert "only partition 2" in restore_second(best + "/partition2.db", *options[2:]).stderr
+    assert g[2].query("SELECT count(*) FROM bank WHERE id = ?", [key]).value == 1
+    assert_refused(g[2], 1)
 
 
 @scenario(start=False, quick=False)
@@ -98,12 +122,12 @@ def a_group_is_restored_from_a_bucket_to_a_recorded_cut(ctx):
     second = a.cluster()
     shutil.copy(os.path.join(g[1].data_dir, "token"), second.data_dir)
     with open(os.path.join(second.data_dir, "partition"), "w") as f:
-        print(2, file=f)
+        print(5, file=f)  # The folder differs from the number, as after REMOVE and ADD.
     g.add(second.start())
     g.rebalance()
     open_bank(g, is_partitioned=True)
     await_backup(second, 1)
-    assert s3.names("shop/partition2/%s/backups/" % second.config["cluster"])
+    assert s3.names("shop/partition5/%s/backups/" % second.config["cluster"])
     assert "only partition 1 of a group" in a.refusal(code=2)
 
     def total(*options, **more):
@@ -125,7 +149,7 @@ def a_group_is_restored_from_a_bucket_to_a_recorded_cut(ctx):
     assert total("--to-time", between) == ACCOUNTS * EACH
     assert total() == total(url=s3.url("elsewhere")) == ACCOUNTS * (EACH + 1)
     assert "only partition 1 of a group" in a.refusal("--to-lsn", lsn, code=2)
-    assert "only partition 2 of a group" in a.refusal(url=a.url + "/partition2", code=2)
+    assert "only partition 2 of a group" in a.refusal(url=a.url + "/partition5", code=2)
     standby = a.cluster()
     assert "only partition 1" in standby.command("run", "--restore-from", a.url).stderr
 
@@ -142,5 +166,5 @@ def a_group_is_restored_from_a_bucket_to_a_recorded_cut(ctx):
     assert newest["partitions"][1]["addresses"] == "127.0.0.1:%d" % (first.port + 10)
     assert total() == ACCOUNTS * (EACH + 1)
 
-    del s3.objects[s3.names("elsewhere/partition2/")[-1]]
+    del s3.objects[s3.names("elsewhere/partition5/")[-1]]
     assert "partition 2" in a.refusal(url=s3.url("elsewhere"))
