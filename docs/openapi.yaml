@@ -534,6 +534,7 @@ paths:
                         addresses: {type: string}
                         cluster: {type: string}
                         lsn: {type: integer}
+                        folder: {type: integer, description: The K of its archive's `PREFIX/partitionK`.}
         "401": {$ref: "#/components/responses/Unauthorized"}
         "403": {$ref: "#/components/responses/Forbidden"}
         default: {$ref: "#/components/responses/OtherError"}

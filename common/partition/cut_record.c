@@ -1,6 +1,8 @@
 /* cut_record.c - see cut_record.h. */
 #include "common/partition/cut_record.h"
 
+#include <inttypes.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -11,21 +13,14 @@
 
 void cut_id_format(char out[CUT_ID_TEXT_MAX], struct txn_id id)
 {
-	uint8_t bytes[16];
-
-	store_u64le(bytes, id.time_us);
-	store_u64le(bytes + 8, id.random);
-	hex_format(out, bytes, sizeof(bytes));
+	snprintf(out, CUT_ID_TEXT_MAX, "%016" PRIx64 "%016" PRIx64, id.time_us, id.random);
 }
 
 bool cut_id_parse(struct txn_id *id, const char *text)
 {
-	uint8_t bytes[16];
-
-	if (text == NULL || !hex_parse(bytes, sizeof(bytes), text))
-		return false;
-	*id = (struct txn_id){load_u64le(bytes), load_u64le(bytes + 8)};
-	return true;
+	return text != NULL && strspn(text, "0123456789abcdef") == CUT_ID_TEXT_MAX - 1 &&
+	       text[CUT_ID_TEXT_MAX - 1] == '\0' &&
+	       sscanf(text, "%16" SCNx64 "%16" SCNx64, &id->time_us, &id->random) == 2;
 }
 
 void cut_record_put(struct buf *out, const struct cut_record *r)

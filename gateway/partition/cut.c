@@ -23,7 +23,7 @@
 #define HOST_WAIT_MS     2000 /* for one of a partition's several hosts */
 #define BACKUP_KEEP_MS   30000
 #define PAUSE_MAX_MS     20
-#define BREAKS_MAX       2
+#define BREAKS_MAX       2                        /* retries of a read whose connection has broken */
 #define NO_STATEMENT     "{\"sql\":\"SELECT 1\"}" /* the query of `clock` and `cut`, which is not run */
 
 struct cut {
@@ -34,7 +34,7 @@ struct cut {
 	uint64_t stamp, keep_ms, renewed_ms;
 	struct partition_set holders;       /* may keep a snapshot */
 	struct partition_set members;       /* keep their snapshot of the cut */
-	struct partition_set with_prepared; /* have prepared transactions in that snapshot */
+	struct partition_set with_prepared; /* may have prepared transactions in that snapshot */
 	bool is_whole, was_read;
 	struct slow_fill release;
 };
@@ -154,6 +154,8 @@ static enum query_code await_step(struct reading *r, struct call *call, struct q
 		if (send_step(r, call, error) != QUERY_OK)
 			return error->code;
 	}
+	if (!row[CUT_HAS_PREPARED])
+		partition_set_remove(&r->cut->with_prepared, call->partition);
 	/* A partition that is only late has the transaction prepared which has raised the version. */
 	if (r->kind == STEP_KIND_CLOCK && row[CUT_VERSION] < r->cut->catalog->version && !row[CUT_HAS_PREPARED])
 		return query_error_set(error, QUERY_REMOTE_ERROR, "an old copy of partition %u answers at its address",
@@ -201,7 +203,6 @@ static enum query_code run_round(struct reading *r, enum step_kind kind, struct 
 static enum query_code take(struct reading *r, const struct catalog *catalog, uint64_t keep_ms)
 {
 	struct cut *cut = r->cut;
-	struct partition_set behind = {0};
 
 	cut->catalog = catalog_ref(catalog);
 	cut->id.time_us = clock_wall_us();
@@ -216,13 +217,8 @@ static enum query_code take(struct reading *r, const struct catalog *catalog, ui
 		cut->stamp = MAX(cut->stamp, r->rows[p][CUT_CLOCK]);
 	for (unsigned p = 0; (p = partition_set_next(cut->members, p)) != 0;)
 		if (r->rows[p][CUT_CLOCK] < cut->stamp || r->rows[p][CUT_HAS_PREPARED])
-			partition_set_add(&behind, p);
-	if (run_round(r, STEP_KIND_CUT, behind) != QUERY_OK)
-		return r->error->code;
-	for (unsigned p = 0; (p = partition_set_next(cut->members, p)) != 0;)
-		if (r->rows[p][CUT_HAS_PREPARED])
 			partition_set_add(&cut->with_prepared, p);
-	return QUERY_OK;
+	return run_round(r, STEP_KIND_CUT, cut->with_prepared); /* It removes those that have none. */
 }
 
 static enum query_code fail_gone(struct query_error *error, const char *why)
@@ -297,8 +293,8 @@ static void give_up(struct cut *cut)
 	*cut = (struct cut){.frontend = f, .is_single = cut->is_single};
 }
 
-/* Whether to take another cut after an error. This node may first have to learn of a new catalog. A partition that
- * failed in the middle of its rows may have a new master; if not, the next `clock` fails. */
+/* Returns whether to take another cut after an error. This node may first have to learn of a new catalog. A partition
+ * that failed in the middle of its rows may have a new master; if not, the next `clock` fails. */
 static bool pause_for_retry(struct reading *r, uint64_t until_ms)
 {
 	const bool is_outdated =
@@ -440,21 +436,12 @@ enum query_code cut_take_for_backup(struct frontend *f, struct query_conn *c, co
 
 /* ---- life */
 
-struct cut *cut_create(struct frontend *f)
+struct cut *cut_create(struct frontend *f, bool is_single)
 {
-	struct cut *cut = calloc(1, sizeof(*cut));
+	struct cut *cut = malloc(sizeof(*cut));
 
 	if (cut != NULL)
-		cut->frontend = f;
-	return cut;
-}
-
-struct cut *cut_create_single(struct frontend *f)
-{
-	struct cut *cut = cut_create(f);
-
-	if (cut != NULL)
-		cut->is_single = true;
+		*cut = (struct cut){.frontend = f, .is_single = is_single};
 	return cut;
 }
 

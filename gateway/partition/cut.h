@@ -14,12 +14,9 @@
 struct cut;
 struct frontend;
 
-/* Makes a cut for several requests, such as those of a deferred transaction or a dump. It sends nothing: the first
- * cut_read() takes the snapshots, also in the partitions that this read does not need, unless they are away. Any
- * thread. NULL: memory is short. */
-struct cut *cut_create(struct frontend *f);
-/* The same for one request. It covers only the partitions that this request needs. */
-struct cut *cut_create_single(struct frontend *f);
+/* Sends nothing: the first cut_read() takes the snapshots. A single cut serves one request, and covers only the
+ * partitions that it needs. Any other covers all that are not away. Any thread. NULL: memory is short. */
+struct cut *cut_create(struct frontend *f, bool is_single);
 /* Lets the partitions release their snapshots, without waiting for them. Any thread. NULL is fine. */
 void cut_free(struct cut *cut);
 

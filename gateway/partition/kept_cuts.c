@@ -298,33 +298,24 @@ enum cut_progress kept_cuts_advance(struct kept_cuts *k, struct query_conn *c, s
 
 /* ---- readers */
 
-static enum query_code copy_cut(struct kept_cuts *k, const struct kept_cut *cut, struct cut_view *view,
-				struct query_error *error)
-{
-	if (cut == NULL || !cut->hold.is_held || !store_hold_at(k->holds, &view->hold, cut->hold.snapshot.lsn))
-		return gone(error);
-	for (size_t i = 0; i < cut->prepared_count; i++) {
-		if (!cut->prepared[i].is_in_cut)
-			continue;
-		if (!ARRAY_RESERVE(view->replays, view->replay_capacity, view->replay_count + 1))
-			return query_error_set(error, QUERY_INTERNAL, "out of memory");
-		view->replays[view->replay_count++] = cut->prepared[i].holder.id;
-	}
-	return QUERY_OK;
-}
-
 enum query_code kept_cuts_borrow(struct kept_cuts *k, struct txn_id id, uint64_t keep_ms, struct cut_view *view,
 				 struct query_error *error)
 {
+	enum query_code code = QUERY_OK;
 	struct kept_cut *cut;
-	enum query_code code;
 
 	pthread_mutex_lock(&k->mutex);
 	cut = find(k, id);
-	code = copy_cut(k, cut, view, error);
-	if (cut != NULL && keep_ms == 0)
+	if (cut == NULL || !cut->hold.is_held || !store_hold_at(k->holds, &view->hold, cut->hold.snapshot.lsn))
+		code = gone(error);
+	else if (cut->prepared_count > 0 && (view->replays = calloc(cut->prepared_count, sizeof(id))) == NULL)
+		code = query_error_set(error, QUERY_INTERNAL, "out of memory");
+	for (size_t i = 0; code == QUERY_OK && i < cut->prepared_count; i++)
+		if (cut->prepared[i].is_in_cut)
+			view->replays[view->replay_count++] = cut->prepared[i].holder.id;
+	if (code == QUERY_OK && keep_ms == 0)
 		drop(k, cut);
-	else if (cut != NULL)
+	else if (code == QUERY_OK)
 		cut->expires_ms = clock_mono_ms() + keep_ms;
 	pthread_mutex_unlock(&k->mutex);
 	return code;

@@ -32,7 +32,7 @@ enum cut_progress kept_cuts_advance(struct kept_cuts *k, struct query_conn *c, s
 struct cut_view {
 	struct store_hold hold;
 	struct txn_id *replays; /* the transactions that are only prepared in the snapshot, but belong to the cut */
-	size_t replay_count, replay_capacity;
+	size_t replay_count;
 };
 
 /* Also keeps the cut for keep_ms from now on; 0 releases it. Call kept_cuts_return() in any case. */

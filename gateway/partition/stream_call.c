@@ -137,7 +137,7 @@ static bool read_on_thread(struct slow_fill *fill, struct query_conn *conn, cons
 	struct stream *stream = run->stream;
 	struct query_read_limits limits = run->options.limits;
 	struct frontend *f = c->h->req->worker->frontend;
-	struct cut *cut = c->t == NULL ? cut_create_single(f) : c->t->cut != NULL ? c->t->cut : cut_create(f);
+	struct cut *cut = c->t != NULL && c->t->cut != NULL ? c->t->cut : cut_create(f, c->t == NULL);
 	enum query_outcome outcome = QUERY_FAILED;
 
 	c->sink = sink;

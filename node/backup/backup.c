@@ -139,7 +139,7 @@ static bool take_place(struct backups *b)
 	return taken;
 }
 
-/* One transfer uses a cut up. */
+/* The transfer releases the cut, so each cut can be fetched only once. */
 static enum query_code go_to_cut(struct transfer *t, const struct http_request *req, struct query_error *error)
 {
 	enum query_code code = QUERY_OK;

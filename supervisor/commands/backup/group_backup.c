@@ -79,23 +79,18 @@ static enum db_err take_cut(struct group *g, struct errmsg *em)
 	return err == DB_INVALID ? DB_CLOSED : err;
 }
 
-static enum db_err open_archive(struct transfer *t, const char *root, struct errmsg *em)
+static enum db_err open_archives(struct group *g, const char *root, struct errmsg *em)
 {
-	struct bucket_options options = archive_bucket_options(&t->group->config);
+	struct bucket_options options = archive_bucket_options(&g->config);
 	char url[PATH_MAX];
+	enum db_err err = DB_OK;
 
-	group_store_place(url, root, t->part);
 	options.url = url;
-	memcpy(t->catalog.cluster_id, t->part->cluster_id, sizeof(t->catalog.cluster_id));
-	return bucket_open(&t->catalog.bucket, &options, em);
-}
-
-static enum db_err open_archives(struct group *g, const char *url, struct errmsg *em)
-{
-	enum db_err err = open_archive(g->transfers, url, em);
-
-	for (unsigned i = 1; i < g->cut.count && err == DB_OK; i++)
-		err = open_archive(&g->transfers[i], bucket_url(g->transfers[0].catalog.bucket), em);
+	for (struct transfer *t = g->transfers; t < g->transfers + g->cut.count && err == DB_OK; t++) {
+		group_store_place(url, t == g->transfers ? root : bucket_url(g->transfers->catalog.bucket), t->part);
+		memcpy(t->catalog.cluster_id, t->part->cluster_id, sizeof(t->catalog.cluster_id));
+		err = bucket_open(&t->catalog.bucket, &options, em);
+	}
 	return err;
 }
 
@@ -272,15 +267,6 @@ static enum db_err await_archive(struct transfer *t, uint64_t deadline_ms, struc
 	return err;
 }
 
-static bool has_same_lsns(const struct cut_record *a, const struct cut_record *b)
-{
-	bool same = a->count == b->count;
-
-	for (unsigned i = 0; same && i < a->count; i++)
-		same = a->parts[i].lsn == b->parts[i].lsn;
-	return same;
-}
-
 static enum db_err record_cut(struct group *g, struct errmsg *em)
 {
 	const uint64_t deadline_ms = clock_mono_ms() + g->config.archive.interval_ms + ARCHIVE_WAIT_MS;
@@ -288,8 +274,10 @@ static enum db_err record_cut(struct group *g, struct errmsg *em)
 	enum db_err err = open_archives(g, g->config.archive.url, em);
 	struct bucket *bucket = g->transfers[0].catalog.bucket;
 	bool is_known = err == DB_OK && group_store_get(bucket, g->config.cluster_id, UINT64_MAX, &last, em) == DB_OK &&
-			has_same_lsns(&last, &g->cut); /* A damaged record must not prevent new ones. */
+			last.count == g->cut.count; /* A damaged record must not prevent new ones. */
 
+	for (unsigned i = 0; is_known && i < last.count; i++)
+		is_known = last.parts[i].lsn == g->cut.parts[i].lsn;
 	cut_record_fini(&last);
 	if (is_known)
 		return DB_OK;

@@ -217,9 +217,3 @@ enum db_err group_restore_adopt_whole(struct restore_source *s, const struct clu
 	memcpy(layout.parts[0].cluster_id, config->cluster_id, sizeof(config->cluster_id));
 	return rewrite(s, &layout, em);
 }
-
-void group_restore_fini(struct group_restore *g)
-{
-	cut_record_fini(&g->cut);
-	cut_record_fini(&g->layout);
-}

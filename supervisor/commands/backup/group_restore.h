@@ -10,7 +10,7 @@
 #include "supervisor/commands/backup/group_store.h"
 #include "supervisor/commands/backup/restore_source.h"
 
-/* Zero-initialise it. */
+/* Zero-initialise it, and call cut_record_fini() on both records. */
 struct group_restore {
 	struct cut_record cut;    /* has no partitions if the source is not a group's backup */
 	struct cut_record layout; /* the same partitions, with their new addresses and cluster ids */
@@ -36,7 +36,5 @@ enum db_err group_restore_adopt(const struct group_restore *g, unsigned index, s
 /* The same for a database that is restored by itself, with these settings. One of several partitions is cut
  * off from the others; from a bucket it is refused with DB_INVALID. */
 enum db_err group_restore_adopt_whole(struct restore_source *s, const struct cluster_config *config, struct errmsg *em);
-
-void group_restore_fini(struct group_restore *g);
 
 #endif

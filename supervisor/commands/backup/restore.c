@@ -360,6 +360,7 @@ static enum db_err restore_one_of_group(struct restore *r, struct datadir_option
 	while (part->number != r->options->partition)
 		if (++part == r->group.layout.parts + r->group.layout.count)
 			return errmsg_set(em, DB_INVALID, "the backup has no partition %u", r->options->partition);
+	buf_puts(&r->results, "restore all of them with the same --partitions-at and token\n");
 	options->cluster_id = part->cluster_id;
 	if (!options->has_http_port && options->config_path == NULL) {
 		options->has_http_port = true;
@@ -376,16 +377,14 @@ static enum db_err restore_group(struct restore *r, struct datadir_options *opti
 	char time[TIME_TEXT_MAX];
 	enum db_err err = owner_act(DATADIR_ROSTER, em);
 
+	if (err != DB_OK)
+		return err;
 	if (r->options->archive != NULL)
 		return errmsg_set(em, DB_INVALID,
 				  "a group of partitions is restored only to the moment of a backup, because each "
 				  "partition's archive ends at another one; leave out --archive");
 	time_text_put(r->group.cut.time_us, time);
 	buf_printf(&r->results, "the backup has %u partitions, as of time=%s\n", r->group.cut.count, time);
-	if (r->options->partitions_at != NULL)
-		buf_puts(&r->results, "restore all of them with the same --partitions-at and token\n");
-	if (err != DB_OK)
-		return err;
 	return r->options->partitions_at != NULL ? restore_one_of_group(r, options, em) : restore_side_by_side(r, em);
 }
 
@@ -450,7 +449,8 @@ enum exit_code command_restore(const struct restore_options *options)
 	if (err == DB_OK && !r->results.failed)
 		fwrite(r->results.data, 1, r->results.len, stdout);
 	buf_fini(&r->results);
-	group_restore_fini(&r->group);
+	cut_record_fini(&r->group.cut);
+	cut_record_fini(&r->group.layout);
 	free(r);
 	return command_report(err, &em);
 }
