@@ -20,19 +20,6 @@ struct barrier {
 	struct http_task task;
 };
 
-static void ignore_row(void *arg, const struct answer_result *result, struct span row)
-{
-	(void)arg;
-	(void)result;
-	(void)row;
-}
-
-static void ignore_result(void *arg, const struct answer_result *result)
-{
-	(void)arg;
-	(void)result;
-}
-
 static void on_body(void *arg, const void *bytes, size_t len)
 {
 	struct barrier *b = arg;
@@ -50,7 +37,7 @@ static void on_end(void *arg, bool whole)
 
 static void ask(struct barrier *b, const char *consistency)
 {
-	static const struct answer_handler ignore = {ignore_row, ignore_result};
+	static const struct answer_handler ignore = {NULL, NULL};
 	const struct http_subrequest_handler handler = {on_body, on_end, b};
 	int len =
 	    snprintf(b->query, sizeof(b->query),

@@ -351,10 +351,9 @@ enum db_err forward_send(struct forward *f, const char *token, struct errmsg *em
 	front_request_is_passed_on(req);
 	lock_wait_put_header(&req->lock_wait, now_ms + 1, wait);
 	query_body_path(req->http, path);
-	request.body_is_mapped = req->load != NULL;
-	if (req->load != NULL)
-		request.body = http_request_upload(req->http, &request.body_len);
-	else if (req->query != NULL)
+	request.body = http_request_upload(req->http, &request.body_len);
+	request.body_is_mapped = request.body != NULL;
+	if (!request.body_is_mapped && req->query != NULL)
 		request.body = http_request_body(req->http, &request.body_len);
 	snprintf(f->content_type, sizeof(f->content_type), "application/json");
 	if ((err = front_fetch_start(&f->fetch, req->worker, &request, &handler, em)) != DB_OK)

@@ -235,6 +235,8 @@ static bool check_target(struct http_frame *f, const uint8_t *target, size_t len
 		len -= (size_t)(path - target);
 	}
 	f->is_upload = is_upload(f, path, len);
+	f->has_large_path =
+	    f->uploads != NULL && f->uploads->large_path != NULL && equals(path, len, f->uploads->large_path);
 	if (len > 1 && path[0] == '/' && path[1] == '/') /* evhttp would take it for a host */
 		return refuse(f, QUERY_NOT_FOUND, "no such path: it begins with two slashes");
 	return len > 0 || path > target || refuse(f, QUERY_BAD_REQUEST, "the request line has no target");
@@ -438,6 +440,7 @@ static bool check_head(struct http_frame *f)
 	if (body && f->coding == FRAME_UNKNOWN_CODING)
 		return refuse_as(f, 415, QUERY_BAD_REQUEST,
 				 "the body's Content-Encoding is not supported; use gzip, deflate or none");
+	f->is_upload |= f->has_large_path && f->method == FRAME_POST && f->content_length > f->body_bytes_max;
 	return check_size(f, f->content_length);
 }
 

@@ -64,6 +64,7 @@ struct http_frame {
 	enum http_frame_coding coding; /* Content-Encoding */
 	bool version_1_0;
 	bool is_upload;
+	bool has_large_path; /* see struct http_uploads */
 	bool rewrite; /* evhttp would refuse it or read it differently */
 	bool has_length;
 	bool has_transfer; /* Transfer-Encoding */

@@ -17,6 +17,7 @@ struct http_request;
 
 struct http_uploads {
 	const char *const *paths; /* their beginnings, for POST; ends with NULL; borrowed. NULL: there are none */
+	const char *large_path;   /* its body is an upload only if it exceeds body_bytes_max; borrowed, or NULL */
 	const char *dir;          /* for the files; borrowed */
 	uint64_t bytes_max;       /* of a body, packed and unpacked */
 	uint64_t low_space_bytes; /* a body is refused that would leave less free on the disk */

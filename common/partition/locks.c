@@ -1,6 +1,8 @@
 /* locks.c - see locks.h. */
 #include "common/partition/locks.h"
 
+#include <limits.h>
+
 #include <assert.h>
 
 /* A key whose hash equals one of these is only locked more widely than it needs. */
@@ -193,7 +195,12 @@ int locks_read_facts(struct locks *l, struct txn_id id, struct txn_facts *facts)
 
 int locks_read_body(struct locks *l, struct txn_id id, struct buf *out)
 {
-	return read_blob(l, BODY, id, out, &(bool){false});
+	int limit =
+	    sqlite3_limit(l->db, SQLITE_LIMIT_LENGTH, INT_MAX); /* A step may be larger than a client's value. */
+	int rc = read_blob(l, BODY, id, out, &(bool){false});
+
+	sqlite3_limit(l->db, SQLITE_LIMIT_LENGTH, limit);
+	return rc;
 }
 
 int locks_read_results(struct locks *l, struct txn_id id, struct buf *out, bool *has_any)
@@ -215,6 +222,7 @@ static int take_key(struct locks *l, uint64_t key, struct txn_id id, struct buf 
 
 static int hold(struct locks *l, const struct lock_holder *h, const struct buf *keys, const void *body, size_t len)
 {
+	int limit = sqlite3_limit(l->db, SQLITE_LIMIT_LENGTH, INT_MAX); /* as in locks_read_body() */
 	int rc = bind_numbers(l, HOLD,
 			      NUMBERS(h->id.time_us, h->id.random, h->router, h->decider, h->began_us, h->prepared));
 
@@ -223,7 +231,9 @@ static int hold(struct locks *l, const struct lock_holder *h, const struct buf *
 					 keys->len, SQLITE_STATIC);
 	if (rc == SQLITE_OK)
 		rc = sqlite3_bind_blob64(l->statements[HOLD], 8, h->prepared != 0 ? body : NULL, len, SQLITE_STATIC);
-	return end(l, HOLD, step(l, HOLD, rc));
+	rc = end(l, HOLD, step(l, HOLD, rc));
+	sqlite3_limit(l->db, SQLITE_LIMIT_LENGTH, limit);
+	return rc;
 }
 
 int locks_take(struct locks *l, const struct lock_holder *holder, const struct partition_claim *claim, const void *body,

@@ -28,7 +28,7 @@ unsigned generated_id_partition(const struct catalog *catalog, const char *reque
 /* ---- the count */
 
 /* Unlike conn_ask(), it may run inside a client's statement. */
-static int ask(struct query_conn *c, const char *sql, int64_t *answer)
+static int read_integer(struct query_conn *c, const char *sql, int64_t *answer)
 {
 	sqlite3_stmt *stmt = NULL;
 	int rc = sql != NULL ? sqlite3_prepare_v2(c->db, sql, -1, &stmt, NULL) : SQLITE_NOMEM;
@@ -39,7 +39,7 @@ static int ask(struct query_conn *c, const char *sql, int64_t *answer)
 	return rc == SQLITE_ROW || rc == SQLITE_DONE ? SQLITE_OK : rc;
 }
 
-static void pass(struct generated_ids *ids, int64_t id)
+static void skip_past(struct generated_ids *ids, int64_t id)
 {
 	if (id < GENERATED_IDS_JUMP_MAX && id / IDS_OF_A_COUNT >= ids->next)
 		ids->next = id / IDS_OF_A_COUNT + 1;
@@ -49,7 +49,8 @@ static void pass(struct generated_ids *ids, int64_t id)
 static int begin_counting(struct query_conn *c, const struct catalog *catalog)
 {
 	struct generated_ids *ids = &c->ids;
-	int rc = ids->self == catalog->self ? SQLITE_OK : ask(c, "SELECT max(ids, 1) FROM _grizzly_group", &ids->next);
+	int rc = ids->self == catalog->self ? SQLITE_OK
+					    : read_integer(c, "SELECT max(ids, 1) FROM _grizzly_group", &ids->next);
 
 	if (rc == SQLITE_OK) {
 		ids->self = catalog->self;
@@ -95,8 +96,9 @@ int generated_ids_pass_old(struct query_conn *c, const struct catalog *catalog)
 		if (t->id == NULL || (t->id_cid == t->key_cid && !has_autoincrement(c, t)))
 			continue;
 		sql = largest_sql(c, t, false);
-		if ((rc = begin_counting(c, catalog)) == SQLITE_OK && (rc = ask(c, sql, &largest)) == SQLITE_OK)
-			pass(&c->ids, largest);
+		if ((rc = begin_counting(c, catalog)) == SQLITE_OK &&
+		    (rc = read_integer(c, sql, &largest)) == SQLITE_OK)
+			skip_past(&c->ids, largest);
 		sqlite3_free(sql);
 	}
 	return rc;
@@ -156,7 +158,7 @@ static int generate(struct query_conn *c, const struct catalog *catalog, const s
 		sqlite3_bind_int64(ids->find, 1, *id); /* neither can fail */
 		sqlite3_bind_int64(ids->find, 2, (int64_t)hash);
 		if ((rc = sqlite3_step(ids->find)) == SQLITE_ROW) {
-			pass(ids, sqlite3_column_int64(ids->find, 0));
+			skip_past(ids, sqlite3_column_int64(ids->find, 0));
 			rc = SQLITE_OK;
 		}
 		sqlite3_reset(ids->find); /* repeats the step's error */
@@ -171,6 +173,13 @@ static enum query_code refuse(struct query_conn *c)
 			       "(): omit the id instead");
 }
 
+/* A statement that may be replayed has c->random, and would get another id then. */
+static bool may_generate(const struct query_conn *c, const struct catalog *catalog, const struct catalog_table *t)
+{
+	return c->random == NULL && t != NULL && t->id != NULL &&
+	       (t->id_cid != t->key_cid || memchr(catalog->owners, (int)catalog->self, PARTITION_BUCKETS) != NULL);
+}
+
 static enum query_code new_id(struct query_conn *c, const char *name, int64_t above, int64_t *id)
 {
 	const struct catalog_table *t = NULL;
@@ -181,19 +190,12 @@ static enum query_code new_id(struct query_conn *c, const char *name, int64_t ab
 		return c->refusal.code;
 	if (catalog != NULL && name != NULL)
 		t = catalog_find_table(catalog, name);
-	if (catalog != NULL && name == NULL && c->in_batch && c->scope.switched[SWITCH_IGNORE_CHECKS]) {
-		if ((rc = begin_counting(c, catalog)) != SQLITE_OK)
-			return conn_error(c, rc, &c->refusal);
-		pass(&c->ids, above);
-		return QUERY_OK;
-	}
-	/* A statement that may be replayed would get another id then. */
-	if (!c->in_batch || c->random != NULL || t == NULL || t->id == NULL ||
-	    (t->id_cid == t->key_cid && memchr(catalog->owners, (int)catalog->self, PARTITION_BUCKETS) == NULL))
+	if (catalog == NULL || !c->in_batch ||
+	    !(name == NULL ? c->scope.switched[SWITCH_IGNORE_CHECKS] : may_generate(c, catalog, t)))
 		return refuse(c);
 	if ((rc = begin_counting(c, catalog)) == SQLITE_OK) {
-		pass(&c->ids, above);
-		rc = generate(c, catalog, t, id);
+		skip_past(&c->ids, above);
+		rc = name != NULL ? generate(c, catalog, t, id) : SQLITE_DONE;
 	}
 	if (c->ids.next >= COUNTS_MAX)
 		return query_error_set(&c->refusal, QUERY_TOO_LARGE, "partition %u has no ids below 2^53 left",

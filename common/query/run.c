@@ -165,7 +165,7 @@ static enum query_outcome begin_rows(struct run *r, struct statement *s)
 	if (r->request->format == QUERY_NDJSON)
 		return QUERY_ANSWERED;
 	if (r->typed) {
-		if (!typed_rows_put_columns(r->out, described, false))
+		if (!typed_rows_put_columns(r->out, described, r->request->qualifies_columns))
 			return run_out_of_memory(r);
 	} else {
 		open_result(r);

@@ -85,7 +85,8 @@ static void end_result(struct answer_reader *r)
 {
 	struct answer_result *result = &r->result;
 
-	r->handler->on_result(r->arg, result);
+	if (r->handler->on_result != NULL)
+		r->handler->on_result(r->arg, result);
 	r->result_is_whole = false;
 	buf_clear(&result->columns);
 	buf_clear(&result->types);
@@ -133,7 +134,8 @@ void answer_reader_feed(struct answer_reader *r, const void *bytes, size_t len)
 		if (frame == JSON_FRAME_MEMBER) {
 			take_member(r, (struct span){key, key + strlen(key)}, value);
 		} else if (frame == JSON_FRAME_ELEMENT && strcmp(key, "rows") == 0) {
-			r->handler->on_row(r->arg, &r->result, value);
+			if (r->handler->on_row != NULL)
+				r->handler->on_row(r->arg, &r->result, value);
 			r->result.row_count++;
 		} else if (frame == JSON_FRAME_OBJECT_END && r->result_is_whole && r->error.code == QUERY_OK) {
 			end_result(r);

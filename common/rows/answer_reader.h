@@ -26,6 +26,7 @@ struct answer_result {
 	int64_t rows_affected, last_insert_id;
 };
 
+/* Either function may be NULL. */
 struct answer_handler {
 	void (*on_row)(void *arg, const struct answer_result *result, struct span row);
 	void (*on_result)(void *arg, const struct answer_result *result); /* behind its rows; not if it broke off */

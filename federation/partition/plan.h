@@ -36,6 +36,8 @@ struct statement_plan {
 	const char *target;              /* the table or view that an INSERT, UPDATE or DELETE names; else NULL */
 	/* Of an INSERT with PLAN_REWRITE: the partitions that may get its rows. */
 	struct partition_set receivers;
+	int key_position, id_position; /* among the values of each of its rows; -1: not given */
+	bool has_fixed_keys;           /* its text and parameters give every key */
 	/* Of such an INSERT that has one row and lacks only its id: the text with which its one receiver can run it. The
 	 * claim then has the row's key, unless that is the id. Otherwise NULL. */
 	char *with_id;

@@ -215,13 +215,14 @@ static enum plan_action plan_insert(struct keying *k, const char *request_id)
 	const struct catalog *catalog = k->p->catalog;
 	struct statement_plan *plan = k->plan;
 	struct new_rows rows = {0};
-	bool is_fixed;
 
 	read_rows(k, &rows);
-	is_fixed = rows.are_known && !(rows.need_ids && k->f->table->id_cid == k->f->table->key_cid);
-	if (k->f->form.conflict == WRITE_OR_FAIL && rows.count > 1 && !(is_fixed && rows.keys.count == 1))
+	plan->key_position = k->f->key_position;
+	plan->id_position = k->f->id_position;
+	plan->has_fixed_keys = rows.are_known && !(rows.need_ids && k->f->table->id_cid == k->f->table->key_cid);
+	if (k->f->form.conflict == WRITE_OR_FAIL && rows.count > 1 && !(plan->has_fixed_keys && rows.keys.count == 1))
 		refuse_over_keys(k, "INSERT OR FAIL", "use OR ABORT, or one statement for each key");
-	if (!rows.are_known || (!is_fixed && rows.count > 1))
+	if (!rows.are_known || (!plan->has_fixed_keys && rows.count > 1))
 		claim_set_all(&rows.keys);
 	plan->receivers = catalog_partitions_of(catalog, &rows.keys);
 	if (rows.are_known && rows.need_ids && rows.count == 1) {

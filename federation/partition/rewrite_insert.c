@@ -58,8 +58,8 @@ static bool may_skip(const struct write_form *f)
 	return f->conflict == WRITE_OR_IGNORE || !clause_is_empty(f->upsert);
 }
 
-/* The query takes as long as the rest of a short INSERT, and most need none of its facts. */
-static bool study_table(struct rewrite *r, struct insert *in)
+/* Runs KEY_SQL only if the INSERT needs its facts, because it takes as long as the rest of a short INSERT. */
+static bool describe_key(struct rewrite *r, struct insert *in)
 {
 	const struct write_form *f = &r->form;
 	bool may_default = !id_is_key(r) && (r->key < 0 || f->conflict == WRITE_OR_REPLACE);
@@ -145,29 +145,11 @@ static bool place_rows(struct rewrite *r, struct insert *in)
 		row->needs_id = r->table->id != NULL && id.type == QUERY_NULL;
 		if ((id.type != QUERY_NULL && !note_chosen_id(r, in, &id)) || !rewrite_place(r, row, &key))
 			return false;
-		if (row->needs_id && id_is_key(r)) {
+		if (row->needs_id && id_is_key(r))
 			row->partition = in->generator;
-			r->keys_are_fixed = false;
-		}
 		in->id_counts[row->partition] += row->needs_id;
 	}
 	return true;
-}
-
-/* Whether the source is a list of rows in which each key is a literal or a parameter. */
-static bool has_fixed_keys(const struct rewrite *r)
-{
-	struct sql_lexer source = r->form.source, row, value = {0};
-	struct sql_token t;
-
-	while (r->key >= 0 && write_form_take_row(&source, &row)) {
-		for (int i = 0; i <= r->key; i++)
-			write_form_take_item(&row, &value);
-		while (sql_token_next(&value, &t))
-			if (t.kind == SQL_TOKEN_WORD && !sql_token_is_word(&t, "x"))
-				return false;
-	}
-	return r->key >= 0 && clause_is_empty(source);
 }
 
 /* ---- generated ids */
@@ -236,7 +218,7 @@ static bool ask_for_ids(struct rewrite *r, const struct insert *in, struct id_st
 }
 
 /* Gives each row an id from the writer of its partition. */
-static bool draw_ids(struct rewrite *r, const struct insert *in)
+static bool assign_ids(struct rewrite *r, const struct insert *in)
 {
 	struct selection *s = &r->selected;
 	struct id_stock *stock = find_stock(r);
@@ -265,17 +247,15 @@ static bool draw_ids(struct rewrite *r, const struct insert *in)
 
 /* Makes every partition count beyond the chosen ids that are not keys. This needs no request of its own, so that the
  * many INSERTs of a dump take linear time. */
-static bool pass_chosen_ids(struct rewrite *r, const struct insert *in)
+static bool skip_chosen_ids(struct rewrite *r, const struct insert *in)
 {
 	bool ok = true;
 
 	for (unsigned p = 0; ok && (p = partition_set_next(r->catalog->members, p)) != 0;) {
 		struct draft pass = {0};
 
-		buf_puts(&pass.sql, "SELECT " GENERATED_ID_FUNCTION "(NULL, ?)");
-		buf_put(&pass.params,
-			&(struct query_param){.value = {.type = QUERY_INTEGER, .integer = in->largest_id}},
-			sizeof(struct query_param));
+		draft_put_param(&pass, "SELECT " GENERATED_ID_FUNCTION "(NULL, ?)",
+				(struct query_value){.type = QUERY_INTEGER, .integer = in->largest_id});
 		ok = rewrite_emit_silent(r, p, &pass, &(struct partition_claim){0});
 	}
 	return ok;
@@ -303,13 +283,11 @@ static bool guard_ids(struct rewrite *r, const struct insert *in)
 		typed_value_put(&ids, &id);
 	}
 	rewrite_end_rows(&ids, in->id_counts[in->generator]);
-	buf_puts(&guard.sql, "SELECT " GENERATED_ID_TAKEN_FUNCTION "() FROM grizzly_rows(?) r CROSS JOIN main.");
+	draft_put_param(&guard, "SELECT " GENERATED_ID_TAKEN_FUNCTION "() FROM grizzly_rows(?) r CROSS JOIN main.",
+			(struct query_value){.type = QUERY_BLOB, .data = {(char *)ids.data, ids.len}});
 	sql_put_identifier(&guard.sql, r->table->name, strlen(r->table->name));
 	buf_puts(&guard.sql, " t ON r.c0 = t.");
 	sql_put_identifier(&guard.sql, r->table->id, strlen(r->table->id));
-	buf_put(&guard.params,
-		&(struct query_param){.value = {.type = QUERY_BLOB, .data = {(char *)ids.data, ids.len}}},
-		sizeof(struct query_param));
 	guard.sql.failed |= ids.failed;
 	ok = rewrite_emit_silent(r, in->generator, &guard, &claim);
 	claim_fini(&claim);
@@ -336,13 +314,15 @@ static void choose_order(struct rewrite *r, const struct insert *in)
 static bool complete_rows(struct rewrite *r)
 {
 	struct insert in = {.generator = generated_id_partition(r->catalog, NULL)};
-	bool ok = rewrite_check(r, write_form_find_columns(&r->form, r->conn->db, r->table, &r->key, &r->id)) &&
-		  study_table(r, &in) && evaluate_defaults(r, &in);
+	bool ok;
 
-	r->keys_are_fixed = has_fixed_keys(r) && r->defaults.count == 0;
-	ok = ok && place_rows(r, &in) && (r->table->id == NULL || draw_ids(r, &in)) &&
+	r->key = r->plan->key_position;
+	r->id = r->plan->id_position;
+	ok = describe_key(r, &in) && evaluate_defaults(r, &in) && place_rows(r, &in) &&
+	     (r->table->id == NULL || assign_ids(r, &in)) &&
 	     (!id_is_key(r) || in.id_counts[in.generator] == 0 || guard_ids(r, &in)) &&
-	     (id_is_key(r) || in.largest_id == 0 || pass_chosen_ids(r, &in));
+	     (id_is_key(r) || in.largest_id == 0 || skip_chosen_ids(r, &in));
+	r->keys_are_fixed &= r->defaults.count == 0;
 	choose_order(r, &in);
 	buf_fini(&in.key_default);
 	return ok;

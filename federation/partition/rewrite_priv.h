@@ -70,6 +70,7 @@ bool rewrite_prepare(struct rewrite *r, const char *sql, sqlite3_stmt **stmt);
 
 /* Appends a space and a part of the client's statement. Each parameter in it becomes a new one. */
 void draft_put(struct draft *d, const struct rewrite *r, struct sql_lexer clause);
+void draft_put_param(struct draft *d, const char *sql, struct query_value value); /* sql has one parameter */
 /* These two append FROM grizzly_rows(), or a SELECT of all its columns, to r->write. */
 void draft_put_rows(struct rewrite *r);
 void draft_put_select(struct rewrite *r);

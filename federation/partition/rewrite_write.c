@@ -2,6 +2,7 @@
 #include "federation/partition/rewrite_priv.h"
 
 #include <stdlib.h>
+#include <sys/param.h>
 #include <xxhash.h>
 
 #include "common/base/array.h"
@@ -9,7 +10,9 @@
 #include "common/query/typed_rows.h"
 #include "common/rows/grizzly_rows.h"
 
-#define ROWS_BYTES_MAX ((size_t)48 << 20) /* a value may have 64 MiB */
+#define ROWS_MAX        5000000
+#define ROWS_BYTES_MAX  ((size_t)256 << 20)
+#define SHARE_BYTES_MAX ((size_t)32 << 20) /* A share is one parameter, and a value may have 64 MiB. */
 
 bool rewrite_check(struct rewrite *r, int rc)
 {
@@ -65,7 +68,7 @@ static bool find_variables(struct rewrite *r)
 			v.index = largest + 1;
 			buf_put(&named, &v, *t.start != '?' ? sizeof(v) : 0);
 		}
-		largest = v.index > largest ? v.index : largest;
+		largest = MAX(largest, v.index);
 		buf_put(&r->variables, &v, sizeof(v));
 	}
 	ok = !named.failed && !r->variables.failed && largest <= s->param_count;
@@ -73,44 +76,34 @@ static bool find_variables(struct rewrite *r)
 	return ok || rewrite_check(r, SQLITE_NOMEM);
 }
 
-/* Sets *end behind the last variable, and returns the first one at or after `from`. */
-static const struct variable *variables_from(const struct rewrite *r, const char *from, const struct variable **end)
-{
-	const struct variable *low = (const struct variable *)r->variables.data;
-	const struct variable *high = *end = low != NULL ? low + r->variables.len / sizeof(*low) : NULL;
-
-	while (low != high) {
-		const struct variable *middle = low + (high - low) / 2;
-
-		if (middle->start < from)
-			low = middle + 1;
-		else
-			high = middle;
-	}
-	return low;
-}
-
 void draft_put(struct draft *d, const struct rewrite *r, struct sql_lexer clause)
 {
-	const struct variable *end, *v;
+	const struct variable *v = (const struct variable *)r->variables.data;
 
 	if (clause_is_empty(clause))
 		return;
 	buf_puts(&d->sql, " ");
-	for (v = variables_from(r, clause.p, &end); v != end && v->start < clause.end; clause.p = v++->end) {
-		buf_put(&d->sql, clause.p, (size_t)(v->start - clause.p));
-		buf_puts(&d->sql, "?");
-		buf_put(&d->params, &r->plan->statement.params[v->index - 1], sizeof(struct query_param));
+	for (size_t i = 0; i < r->variables.len / sizeof(*v) && v[i].start < clause.end; i++) {
+		if (v[i].start < clause.p)
+			continue;
+		buf_put(&d->sql, clause.p, (size_t)(v[i].start - clause.p));
+		draft_put_param(d, "?", r->plan->statement.params[v[i].index - 1].value);
+		clause.p = v[i].end;
 	}
 	buf_put(&d->sql, clause.p, (size_t)(clause.end - clause.p));
+}
+
+void draft_put_param(struct draft *d, const char *sql, struct query_value value)
+{
+	buf_puts(&d->sql, sql);
+	buf_put(&d->params, &(struct query_param){.value = value}, sizeof(struct query_param));
 }
 
 void draft_put_rows(struct rewrite *r)
 {
 	r->rows_param = r->write.params.len / sizeof(struct query_param);
-	buf_puts(&r->write.sql, r->width > GRIZZLY_ROWS_COLUMNS_MAX ? " FROM grizzly_wide_rows(?) AS grizzly_rows"
-								    : " FROM grizzly_rows(?)");
-	buf_put(&r->write.params, &(struct query_param){0}, sizeof(struct query_param));
+	buf_puts(&r->write.sql, r->width > GRIZZLY_ROWS_COLUMNS_MAX ? " FROM grizzly_wide_rows" : " FROM grizzly_rows");
+	draft_put_param(&r->write, "(?) AS grizzly_rows", (struct query_value){0});
 }
 
 void draft_put_select(struct rewrite *r)
@@ -156,6 +149,14 @@ static bool draft_end(struct rewrite *r, struct draft *d, struct query_statement
 
 /* ---- reading the rows */
 
+static bool refuse_size(struct rewrite *r)
+{
+	query_error_set(r->error, QUERY_TOO_LARGE,
+			"this write would send more than %d rows or %zu MiB to the partitions: split it", ROWS_MAX,
+			ROWS_BYTES_MAX >> 20);
+	return false;
+}
+
 static bool find_rows(struct selection *s, struct rewrite *r)
 {
 	struct query_value ignored;
@@ -167,6 +168,8 @@ static bool find_rows(struct selection *s, struct rewrite *r)
 	while (rd_u8(&in) == TYPED_ROWS_ROW) {
 		const uint8_t *values = in.p;
 
+		if (s->count == ROWS_MAX)
+			return refuse_size(r);
 		if (!ARRAY_RESERVE(s->rows, s->capacity, s->count + 1))
 			return rewrite_check(r, SQLITE_NOMEM);
 		s->rows[s->count++] = (struct selected_row){.values = values, .partition = r->table == NULL};
@@ -177,7 +180,7 @@ static bool find_rows(struct selection *s, struct rewrite *r)
 	return !in.bad || rewrite_check(r, SQLITE_INTERNAL);
 }
 
-/* LIKE and GLOB need the limits of pace.h. */
+/* Whether the SELECT can read no table, and has no LIKE or GLOB, which need the limits of pace.h. */
 static bool is_plain(const struct query_statement *select)
 {
 	struct sql_lexer l = {select->sql, select->sql + select->sql_len};
@@ -240,9 +243,7 @@ bool selection_read(struct selection *s, struct rewrite *r, struct draft *select
 					       : group_read(&reader, &request, &limits, NULL, 0, &s->answer, r->error);
 	draft_fini(select);
 	if (outcome == QUERY_OVER_BUDGET)
-		query_error_set(r->error, QUERY_TOO_LARGE,
-				"this write would send more than %zu MiB of rows to the partitions: split it",
-				ROWS_BYTES_MAX >> 20);
+		refuse_size(r);
 	else if (outcome == QUERY_ABANDONED)
 		query_error_set(r->error, QUERY_TIMEOUT, "the client has gone");
 	r->error->position = 0; /* it would refer to the SELECT */
@@ -254,12 +255,12 @@ bool selection_read_source(struct rewrite *r)
 {
 	const struct write_form *f = &r->form;
 	bool nests = !clause_is_empty(f->with) && sql_take(&(struct sql_lexer){f->source.p, f->source.end}, "WITH");
-	const struct variable *end, *v;
+	const struct variable *v = (const struct variable *)r->variables.data;
 	struct draft select = {0};
 	size_t count = 0;
 
-	for (v = variables_from(r, f->with.p, &end); v != end && v->start < f->source.end; v++)
-		count = v->index > count ? v->index : count;
+	for (size_t i = 0; i < r->variables.len / sizeof(*v) && v[i].start < f->source.end; i++)
+		count = MAX(count, v[i].index);
 	buf_put(&select.params, r->plan->statement.params, count * sizeof(struct query_param));
 	buf_put(&select.sql, f->with.p, (size_t)(f->with.end - f->with.p));
 	buf_puts(&select.sql, nests ? " SELECT * FROM (" : " ");
@@ -332,7 +333,7 @@ bool rewrite_emit_silent(struct rewrite *r, unsigned partition, struct draft *d,
 	return ok;
 }
 
-/* The rows that wait to be sent to one partition. */
+/* One partition's rows that have not been sent yet. */
 struct share {
 	struct buf rows;
 	size_t count, last; /* last: the position of the last one in the selection, plus 1 */
@@ -391,7 +392,8 @@ static bool send_shares(struct rewrite *r, const struct query_statement *write, 
 	return true;
 }
 
-/* Results are merged by the position of their last rows. So from ordered_from on, a share ends with each run. */
+/* Results are merged by the position of their last rows. So from ordered_from on, all shares are sent whenever a row
+ * has another partition than the one before it. */
 static bool send_rows(struct rewrite *r, const struct query_statement *write, struct share *shares)
 {
 	const struct selected_row *rows = r->selected.rows;
@@ -408,6 +410,8 @@ static bool send_rows(struct rewrite *r, const struct query_statement *write, st
 		share->last = i + 1;
 		if (rewrite_is_partitioned(r) && !claim_add_key(&share->claim, rows[i].hash))
 			return rewrite_check(r, SQLITE_NOMEM);
+		if (share->rows.len > SHARE_BYTES_MAX && !send_share(r, write, share, rows[i].partition))
+			return false;
 	}
 	if (r->selected.count > 0)
 		return send_shares(r, write, shares);
@@ -483,7 +487,7 @@ static bool rewrite(struct rewrite *r)
 	if (r->form.verb == WRITE_CREATE)
 		return rewrite_create(r);
 	r->table = catalog_find_table(r->catalog, r->name);
-	r->keys_are_fixed = !rewrite_is_partitioned(r);
+	r->keys_are_fixed = !rewrite_is_partitioned(r) || r->plan->has_fixed_keys;
 	return (r->form.verb == WRITE_INSERT ? rewrite_insert(r) : rewrite_change(r)) &&
 	       (r->emit == NULL || send_write(r));
 }

@@ -172,14 +172,15 @@ bool write_form_take_row(struct sql_lexer *source, struct sql_lexer *row)
 	       write_form_take_inside(source, row);
 }
 
-static int position_of(struct sql_lexer columns, const char *name)
+/* If a column is named twice, SQLite takes the last value for the rowid, and the first for any other column. */
+static int position_of(struct sql_lexer columns, const char *name, bool is_rowid)
 {
 	struct sql_lexer item;
+	int found = -1;
 
-	for (int i = 0; write_form_take_item(&columns, &item); i++)
-		if (sql_take_name(&item, name))
-			return i;
-	return -1;
+	for (int i = 0; (found < 0 || is_rowid) && write_form_take_item(&columns, &item); i++)
+		found = sql_take_name(&item, name) ? i : found;
+	return found;
 }
 
 int write_form_find_columns(const struct write_form *f, sqlite3 *db, const struct catalog_table *table, int *key,
@@ -192,11 +193,11 @@ int write_form_find_columns(const struct write_form *f, sqlite3 *db, const struc
 	sqlite3_stmt *stmt = NULL;
 	int rc;
 
-	*key = position_of(f->columns, table->key);
-	*id = table->id != NULL ? position_of(f->columns, table->id) : -1;
+	*key = position_of(f->columns, table->key, table->key_cid == table->id_cid);
+	*id = table->id != NULL ? position_of(f->columns, table->id, true) : -1;
 	if (clause_is_empty(f->source) ||
-	    (!clause_is_empty(f->columns) && position_of(f->columns, "rowid") < 0 &&
-	     position_of(f->columns, "oid") < 0 && position_of(f->columns, "_rowid_") < 0))
+	    (!clause_is_empty(f->columns) && position_of(f->columns, "rowid", true) < 0 &&
+	     position_of(f->columns, "oid", true) < 0 && position_of(f->columns, "_rowid_", true) < 0))
 		return SQLITE_OK;
 	rc = sqlite3_prepare_v2(db, sql, -1, &stmt, NULL);
 	if (rc == SQLITE_OK)
@@ -206,7 +207,9 @@ int write_form_find_columns(const struct write_form *f, sqlite3 *db, const struc
 	for (int i = 0; rc == SQLITE_OK && (rc = sqlite3_step(stmt)) == SQLITE_ROW; i++) {
 		const char *name = (const char *)sqlite3_column_text(stmt, 0);
 		int cid = sqlite3_column_int(stmt, 1);
-		int position = clause_is_empty(f->columns) || name == NULL ? i : position_of(f->columns, name);
+		int position = clause_is_empty(f->columns) || name == NULL
+				   ? i
+				   : position_of(f->columns, name, cid == table->id_cid);
 
 		*key = cid == table->key_cid && position > *key ? position : *key;
 		*id = cid == table->id_cid && position > *id ? position : *id;

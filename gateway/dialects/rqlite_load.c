@@ -9,6 +9,7 @@
 #include <stdlib.h>
 
 #include "common/base/text.h"
+#include "common/sql/lexer.h"
 #include "gateway/dialects/exchange.h"
 #include "gateway/front_request.h"
 
@@ -21,17 +22,14 @@ struct script {
 static void put_query(void *arg, struct buf *body)
 {
 	const struct script *s = arg;
+	const char *sql = (const char *)s->load.bytes, *end = sql + s->load.len;
 
 	buf_printf(body, "{\"timeout_ms\":%llu,\"sql\":", (unsigned long long)s->timeout_ms);
-	json_put_string(body, (const char *)s->load.bytes, s->load.len);
+	if (sql_skip_blank(sql, end) == end) /* POST /query would refuse an empty script. */
+		buf_puts(body, "\"SELECT 1\"");
+	else
+		json_put_string(body, sql, s->load.len);
 	buf_put_u8(body, '}');
-}
-
-static void on_row(void *arg, const struct answer_result *result, struct span row)
-{
-	(void)arg;
-	(void)result;
-	(void)row;
 }
 
 static void on_result(void *arg, const struct answer_result *result)
@@ -69,13 +67,13 @@ static bool is_utf8(const char *text, size_t len)
 
 void rqlite_on_load(struct http_request *http, bool must_be_file)
 {
-	static const struct dialect dialect = {put_query, {on_row, on_result}, on_end, destroy};
+	static const struct dialect dialect = {put_query, {NULL, on_result}, on_end, destroy};
 	const struct front_worker *w = http_worker_data(http_request_worker(http));
 	const struct cluster_config *config = frontend_get_options(w->frontend)->config;
 	struct query_load load = {0};
 	struct script *s;
 
-	/* The writer refuses in words what does not go this way. */
+	/* In a group, the writer refuses all other uploads. */
 	load.bytes = http_request_upload(http, &load.len);
 	if (must_be_file || load.bytes == NULL || query_load_is_file(&load) || load.len > config->http.body_bytes_max ||
 	    frontend_get_catalog(http) == NULL || !is_utf8((const char *)load.bytes, load.len)) {

@@ -8,6 +8,7 @@
 
 #include "common/base/clock.h"
 #include "common/base/container.h"
+#include "common/http/upload.h"
 #include "common/query/group.h"
 #include "gateway/destinations.h"
 #include "gateway/partition/send.h"
@@ -203,8 +204,10 @@ static enum query_code parse(struct front_request *req, struct http_request *htt
 			     struct query_error *error)
 {
 	size_t len;
-	const void *body = http_request_body(http, &len);
+	const void *body = http_request_upload(http, &len);
 
+	if (body == NULL)
+		body = http_request_body(http, &len);
 	if (step_decode(&req->step, body, len, error) != QUERY_OK)
 		return error->code;
 	if (!is_meant_for(req->step, config))

@@ -243,10 +243,6 @@ static void on_refusal(struct step_call *call)
 				call->status);
 		error->outcome_unknown = true;
 	}
-	if (error->code == QUERY_TOO_LARGE)
-		query_error_set(error, QUERY_TOO_LARGE,
-				"this transaction would send more than http.body_bytes_max of statements and rows to "
-				"one partition: split it");
 	call->may_have_run |= error->outcome_unknown;
 	if (error->code == QUERY_NO_MASTER || error->code == QUERY_NO_QUORUM || error->code == QUERY_REMOTE_ERROR ||
 	    error->code == QUERY_NOT_FOUND) {
@@ -325,12 +321,6 @@ static void try_step(struct step_call *call)
 		role->get_view(role->roles, &view);
 	if (view.role == WIRE_ROLE_MASTER) {
 		write_locally(call, &view);
-	} else if (call->message.len > options_of(call)->config->http.body_bytes_max) {
-		query_error_set(&call->error, QUERY_TOO_LARGE,
-				"the statements for partition %u have %zu bytes, more than http.body_bytes_max: split "
-				"the transaction",
-				call->sending.partition, call->message.len);
-		try_later(call, false);
 	} else if (call->tries.addresses[0] != '\0') {
 		post(call, clock_mono_ms());
 	} else {

@@ -198,7 +198,7 @@ static enum script_control read_control(struct query_conn *c, const struct query
 
 static bool run_control(struct hrana *h, const struct query_statement *statement, const struct statement_text *text)
 {
-	bool is_ours = text->kind == SQL_BEGIN && text->begin >= BEGIN_CONCURRENT; /* SQLite does not know these */
+	bool is_ours = text->kind == SQL_BEGIN && text->begin >= BEGIN_CONCURRENT; /* SQLite lacks these kinds */
 	char name[CONTROL_ARGUMENT_MAX];
 	enum script_control control = is_ours ? CONTROL_BEGIN : read_control(h->req->worker->conn, statement, name);
 
@@ -245,6 +245,7 @@ bool hrana_run_in_group(struct hrana *h)
 	const struct sql_lexer l = {sql_skip_blank(statement.sql, statement.sql + statement.sql_len),
 				    statement.sql + statement.sql_len};
 	const enum statement_need need = statement_need_of(&statement);
+	const bool explains = sql_take(&(struct sql_lexer){l.p, l.end}, "EXPLAIN PARTITIONS");
 
 	run->next = PLACE_READER;
 	if (run->stream->temporaries.len > 0) {
@@ -255,9 +256,8 @@ bool hrana_run_in_group(struct hrana *h)
 	    as_query_is_needed(run, &text, false))
 		return ask_query(h);
 	if (run_current(run)->kind == STEP_DESCRIBE)
-		return sql_take(&(struct sql_lexer){l.p, l.end}, "EXPLAIN PARTITIONS") ? pass(run)
-										       : try_on_worker(h, &statement);
-	if (sql_take(&(struct sql_lexer){l.p, l.end}, "EXPLAIN PARTITIONS"))
+		return explains ? pass(run) : try_on_worker(h, &statement);
+	if (explains)
 		return ask_query(h);
 	if (sql_is_control(text.kind))
 		return run_control(h, &statement, &text);

@@ -91,15 +91,9 @@ static void hash_row(void *arg, const struct answer_result *result, struct span 
 	c->hash += XXH3_64bits_withSeed(row.p, span_len(row), c->is_ordered ? result->row_count : 0);
 }
 
-static void ignore_result(void *arg, const struct answer_result *result)
-{
-	(void)arg;
-	(void)result;
-}
-
 static void begin_hash(struct stream_call *c, const struct query_request *request)
 {
-	static const struct answer_handler handler = {hash_row, ignore_result};
+	static const struct answer_handler handler = {hash_row, NULL};
 	const struct query_statement *s = request->statements;
 
 	answer_reader_fini(&c->hasher);

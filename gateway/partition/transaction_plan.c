@@ -134,8 +134,11 @@ static enum query_code read_rows(struct source *source, const struct group_reade
 {
 	struct group_txn *t = source->t;
 	struct query_statement statement = plan->statement;
-	const struct query_request request = {
-	    .role = t->role, .statements = &statement, .statement_count = 1, .typed = true};
+	const struct query_request request = {.role = t->role,
+					      .statements = &statement,
+					      .statement_count = 1,
+					      .typed = true,
+					      .qualifies_columns = t->request != NULL && t->request->qualifies_columns};
 	struct step_result result = {.index = t->index};
 	enum query_outcome outcome;
 

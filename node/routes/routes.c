@@ -237,6 +237,7 @@ enum db_err endpoints_create_server(struct http_server **out, struct node_env *e
 	};
 	static const char *const upload_paths[] = {"/db/load", "/boot", NULL};
 	const struct http_uploads uploads = {.paths = upload_paths,
+					     .large_path = "/partition",
 					     .dir = env->options.id,
 					     .bytes_max = env->config.store.transaction_bytes_max,
 					     .low_space_bytes = env->config.store.low_space_bytes};

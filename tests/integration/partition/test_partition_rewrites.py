@@ -22,6 +22,7 @@ def series(count):
 WRITES = [
     ("INSERT INTO a(id, v) VALUES (9, 'x'), ('3', x'00'), (7.0, 1.5), (1, NULL), (-4, 2) RETURNING *", None),
     ("INSERT INTO a(v, rowid, oid) VALUES (?, ?, ?3), (?1, 20 + ?2, ?), (?3, 40, 0)", ["p", 11, 1, 2]),
+    ("INSERT INTO a(id, v, id, v) VALUES (1, 1, 81, 2), (1, 1, 82, 2), (1, 1, 83, 2), (1, 1, 84, 2)", None),
     (series(30) + "INSERT OR IGNORE INTO a(id, v) SELECT 31 - i, i FROM n RETURNING id, v", None),
     (series(60) + "INSERT OR IGNORE INTO a(id, v) SELECT 61 - i, i FROM n", None),
     ("INSERT INTO a AS t(id, v) VALUES (1, :v), (70, :v), (2, :w), (70, 5) "
@@ -63,7 +64,7 @@ def shown(answer, sql):
 
 @scenario(start=False)
 def rewritten_writes_give_what_one_cluster_gives(ctx):
-    g, one = Group(ctx, 3), ctx.cluster(replicas=0).start()
+    g, one = Group(ctx, 3, settings={"http": {"body_bytes_max": 500000}}), ctx.cluster(replicas=0).start()
     g.ok(SCHEMA + PARTITIONING)
     one.ok(SCHEMA)
     for i, (sql, params) in enumerate(WRITES):
@@ -84,6 +85,14 @@ def rewritten_writes_give_what_one_cluster_gives(ctx):
     values = ",".join("(%d, ?1)" % (1000 + i) for i in range(count))
     assert g.ok("INSERT INTO a(id, v) VALUES " + values, ["many"])["rows_affected"] == count
     assert g.query("SELECT count(*) FROM a WHERE v = 'many'").value == count
+
+    # Each partition's share is larger than http.body_bytes_max.
+    large = series(100) + "INSERT INTO b SELECT i, -1, zeroblob(40000) FROM n; SELECT count(*) FROM b WHERE n < 0"
+    assert g.ok(large, at=2)["results"][1]["rows"] == [[100]]
+    for path, body in [("/db/load", " "), ("/db/request?qualify_columns", '["SELECT id FROM a ORDER BY 1 LIMIT 1", '
+                                                                          '"DELETE FROM plain"]')]:
+        ours, theirs = [c.client().request("POST", path, body).json for c in (g[2], one)]
+        assert ours == theirs, path
 
 
 @scenario(start=False, timeout_s=90, quick=False)
