@@ -16,7 +16,6 @@
  * The pool of the process, whose connections it takes, makes no pauses for it after failures (at_once): who is master
  * we hear from the cluster, and a new one is asked without delay.
  */
-#include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -25,6 +24,7 @@
 #include "common/base/clock.h"
 #include "common/base/hex.h"
 #include "common/base/log.h"
+#include "common/json/number.h"
 #include "common/query/typed_rows.h"
 #include "gateway/destinations.h"
 #include "gateway/forward.h"
@@ -301,6 +301,12 @@ static bool cancels_on_close(const struct front_request *req)
 	return http_request_header(req->http, CANCEL_HEADER) != NULL;
 }
 
+static void put_number(char *header, const char *name, uint64_t number)
+{
+	header = stpcpy(header, name);
+	header[number_put_uint(header, number)] = '\0';
+}
+
 enum db_err forward_send(struct forward *f, const char *token, struct errmsg *em)
 {
 	const bool to_master = f->on_end == NULL;
@@ -331,23 +337,24 @@ enum db_err forward_send(struct forward *f, const char *token, struct errmsg *em
 	    .headers = headers,
 	    .deadline_ms = req->deadline_ms + (left_ms / 2 < GRACE_MS_MAX ? left_ms / 2 : GRACE_MS_MAX),
 	    .member = to_master,
+	    .to_partition = !to_master,
 	    .at_once = true,
 	    .level = req->step != NULL ? step_level(req->step->kind) : to_master ? 0 : front_request_hops(req)};
 	const struct http_call_handler handler = {.on_head = on_head, .on_body = on_body, .on_end = on_end, .arg = f};
 	enum db_err err;
 
 	left_ms -= left_ms / 10 < MARGIN_MS_MAX ? left_ms / 10 : MARGIN_MS_MAX;
-	snprintf(timeout, sizeof(timeout), FORWARDED_TIMEOUT_HEADER ": %" PRIu64, left_ms > 0 ? left_ms : 1);
+	put_number(timeout, FORWARDED_TIMEOUT_HEADER ": ", left_ms > 0 ? left_ms : 1);
 	snprintf(trace, sizeof(trace), REQUEST_ID_HEADER ": %s", http_request_id(req->http));
-	snprintf(hops, sizeof(hops), HOPS_HEADER ": %u", front_request_hops(req) + !to_master);
+	put_number(hops, HOPS_HEADER ": ", front_request_hops(req) + !to_master);
 	if (!to_master || req->sender_version != 0)
-		snprintf(version, sizeof(version), PARTITION_HEADER ": %" PRIu64,
-			 to_master ? req->sender_version : req->plan->catalog->version);
+		put_number(version, PARTITION_HEADER ": ",
+			   to_master ? req->sender_version : req->plan->catalog->version);
 	if (!to_master)
 		hex_format(stpcpy(cluster, CLUSTER_HEADER ": "),
 			   req->plan->catalog->partitions[f->to.partition].cluster_id, CATALOG_CLUSTER_ID_SIZE);
-	snprintf(role_max, sizeof(role_max), ROLE_MAX_HEADER ": %s",
-		 auth_role_name(req->query != NULL ? req->query->role : http_request_role(req->http)));
+	strcpy(stpcpy(role_max, ROLE_MAX_HEADER ": "),
+	       auth_role_name(req->query != NULL ? req->query->role : http_request_role(req->http)));
 	front_request_is_passed_on(req);
 	lock_wait_put_header(&req->lock_wait, now_ms + 1, wait);
 	query_body_path(req->http, path);
@@ -355,7 +362,7 @@ enum db_err forward_send(struct forward *f, const char *token, struct errmsg *em
 	request.body_is_mapped = request.body != NULL;
 	if (!request.body_is_mapped && req->query != NULL)
 		request.body = http_request_body(req->http, &request.body_len);
-	snprintf(f->content_type, sizeof(f->content_type), "application/json");
+	strcpy(f->content_type, "application/json");
 	if ((err = front_fetch_start(&f->fetch, req->worker, &request, &handler, em)) != DB_OK)
 		return err;
 	LIST_INSERT_HEAD(&req->worker->forwards, f, listed);

@@ -96,6 +96,7 @@ struct front_worker {
 	struct request_list parked;       /* park.c; oldest first */
 	struct request_list waiting;      /* wait_for_lsn.c; oldest first */
 	LIST_HEAD(, front_fetch) fetches; /* front_fetch.c */
+	LIST_HEAD(, direct_conn) direct_conns; /* direct_conn.c */
 	LIST_HEAD(, forward) forwards;    /* forward.c */
 	struct request_list locked;       /* wait_for_locks.c, as are the next two */
 	struct locks locks;               /* on conn */

@@ -68,5 +68,8 @@ void query_body_path(const struct http_request *http, char path[SCRIPT_PATH_SIZE
 {
 	const char *options = is_script_body(http) ? http_request_options(http) : NULL;
 
-	snprintf(path, SCRIPT_PATH_SIZE, "/query%s%s", options != NULL ? "?" : "", options != NULL ? options : "");
+	if (options != NULL)
+		snprintf(path, SCRIPT_PATH_SIZE, "/query?%s", options);
+	else
+		strcpy(path, "/query");
 }

@@ -12,8 +12,10 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 #include <sys/stat.h>
 
+#include "common/base/clock.h"
 #include "common/auth/token.h"
 #include "common/base/array.h"
 
@@ -48,6 +50,7 @@ struct remote_access {
 	pthread_mutex_t mutex; /* guards what follows */
 	struct token_cache cache[CONFIG_REMOTE_NODES_MAX];
 	struct token_cache own_cache;
+	uint64_t own_checked_ms; /* when a request to a partition last compared own_cache with its file */
 };
 
 /* ---- addresses and patterns */
@@ -296,7 +299,7 @@ static void get_address(const struct known_partition *p, size_t index, char out[
 
 	while (index-- > 0)
 		at = strchr(at, ',') + 1;
-	snprintf(out, REMOTE_ADDRESS_MAX, "%.*s", (int)strcspn(at, ","), at);
+	*(char *)mempcpy(out, at, MIN(strcspn(at, ","), REMOTE_ADDRESS_MAX - 1)) = '\0';
 }
 
 /* NULL: memory is short. */
@@ -341,6 +344,20 @@ static bool is_partition(struct known_members *known, const char *address)
 	return found;
 }
 
+/* Saves a stat() for most requests. One that a new token fails is tried again. */
+static bool copy_recent_token(struct remote_access *a, char token[REMOTE_TOKEN_MAX])
+{
+	const uint64_t now_ms = clock_coarse_ms();
+	bool is_recent;
+
+	pthread_mutex_lock(&a->mutex);
+	is_recent = a->own_checked_ms == now_ms && a->own_cache.token[0] != '\0';
+	a->own_checked_ms = now_ms;
+	memcpy(token, a->own_cache.token, REMOTE_TOKEN_MAX);
+	pthread_mutex_unlock(&a->mutex);
+	return is_recent;
+}
+
 enum db_err remote_access_partition(struct remote_access *a, struct partition_tries *tries,
 				    char token[REMOTE_TOKEN_MAX], struct errmsg *em)
 {
@@ -355,6 +372,8 @@ enum db_err remote_access_partition(struct remote_access *a, struct partition_tr
 	if (tries->addresses[0] == '\0') /* the only partition of a group has none */
 		snprintf(tries->address, sizeof(tries->address), "%s:%u", config_local_host(a->config),
 			 a->config->http_port);
+	if (copy_recent_token(a, token))
+		return DB_OK;
 	return token_from(a, &a->own_cache, a->own_token_path, tries->address, token, em);
 }
 

@@ -85,6 +85,7 @@ struct remote_request {
 	bool body_is_mapped;
 	uint64_t deadline_ms; /* clock_mono_ms(); covers waiting, too */
 	bool member;          /* address is one of this cluster's own, whatever remote.nodes says */
+	bool to_partition;    /* a POST with a token to another partition, which an HTTP worker may send itself */
 	bool is_read;         /* may be sent again when a kept connection turns out to have been closed */
 	/* Goes whatever became of others before: the caller knows from elsewhere that the address is the one to ask,
 	 * and makes its own pauses. */

@@ -14,6 +14,7 @@ struct keying {
 	struct statement_plan *plan;
 	sqlite3_stmt *stmt;
 	struct query_error *error; /* its code is QUERY_OK until something fails */
+	size_t value_count;        /* of the values that were taken */
 };
 
 static void check_memory(struct keying *k, bool ok)
@@ -63,6 +64,7 @@ static bool take_value(struct keying *k, struct probe_slot *slot, struct query_v
 	check_memory(k, param >= 0 && (size_t)param <= k->plan->statement.param_count);
 	if (k->error->code != QUERY_OK)
 		return false;
+	k->plan->only_key.number = k->value_count++ == 0 ? param : 0;
 	if (param > 0)
 		*v = k->plan->statement.params[param - 1].value;
 	if (param > 0 || read_plain(*literal, v))
@@ -79,6 +81,7 @@ static void add_key(struct keying *k, struct partition_claim *claim, const struc
 	uint64_t hash = 0;
 	int rc;
 
+	k->plan->only_key.affinity = affinity;
 	if (claim->all)
 		return;
 	rc = literal.p != NULL ? hash_literal(db, literal, affinity, &hash) : key_hash_as(db, v, affinity, &hash);
@@ -281,7 +284,7 @@ static enum plan_action plan_write(struct keying *k, const char *request_id)
 enum query_code plan_keys(struct planner *p, struct statement_plan *plan, sqlite3_stmt *stmt, const char *request_id,
 			  struct query_error *error)
 {
-	struct keying k = {p, &p->footprint, plan, stmt, error};
+	struct keying k = {p, &p->footprint, plan, stmt, error, 0};
 	unsigned count;
 
 	error->code = QUERY_OK;

@@ -288,6 +288,7 @@ static void post(struct step_call *call, uint64_t now_ms)
 					       .body = call->message.data,
 					       .body_len = call->message.len,
 					       .deadline_ms = deadline_ms + (step_is_write(call->kind) ? GRACE_MS : 0),
+					       .to_partition = true,
 					       .at_once = true,
 					       .level = step_level(call->kind)};
 	const struct http_call_handler handler = {on_head, on_body, on_end, call};

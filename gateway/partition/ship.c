@@ -5,7 +5,6 @@
  * a stale catalog here costs only a hop. The response comes back unchanged but for "remote". A request that was
  * certainly not executed, or may be repeated, is dispatched again while the partition fails over.
  */
-#include <inttypes.h>
 #include <stdlib.h>
 
 #include "common/base/clock.h"
@@ -25,6 +24,12 @@ static bool ends_with(const struct buf *b, size_t len, const char *text)
 	return len >= strlen(text) && memcmp(b->data + len - strlen(text), text, strlen(text)) == 0;
 }
 
+static void put_number(struct buf *b, const char *before, uint64_t number)
+{
+	buf_puts(b, before);
+	json_put_int(b, (int64_t)number);
+}
+
 /* The response ends with its trailer, which may have "remote" already, and a long one then with its status. */
 static void put_remote(struct forward *f)
 {
@@ -42,9 +47,15 @@ static void put_remote(struct forward *f)
 	body->len -= has_list;
 	buf_puts(body, has_list ? ",{\"node\":" : ",\"remote\":[{\"node\":");
 	json_put_string(body, f->to.address, strlen(f->to.address));
-	buf_printf(body,
-		   ",\"requests\":%u,\"rows\":%" PRIu64 ",\"bytes\":%" PRIu64 ",\"ms\":%" PRIu64 ".%03" PRIu64 "}]%s",
-		   f->req->ship_tries, f->rows, f->bytes, us / 1000, us % 1000, end);
+	put_number(body, ",\"requests\":", f->req->ship_tries);
+	put_number(body, ",\"rows\":", f->rows);
+	put_number(body, ",\"bytes\":", f->bytes);
+	put_number(body, ",\"ms\":", us / 1000);
+	put_number(body, ".", us / 100 % 10);
+	put_number(body, "", us / 10 % 10);
+	put_number(body, "", us % 10);
+	buf_puts(body, "}]");
+	buf_puts(body, end);
 }
 
 static void fail(struct front_request *req, const char *why, bool outcome_unknown)

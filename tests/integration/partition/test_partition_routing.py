@@ -46,6 +46,25 @@ def check_same_everywhere(g, key):
     assert g.query(LONG % key, format="ndjson").text == g.query(LONG % key, format="ndjson", at=2).text
 
 
+def check_remembered_texts(g, key):
+    """A worker remembers which parameter of a text is its key, and keeps its connection to the owner."""
+    def count_pooled():
+        return sum(entry["requests"] for entry in client.request("GET", "/status").json["remote"])
+
+    mine, = g.keys_of(1, "acct", "id")
+    client, there = g[1].client(keep_alive=True), [address(g[2])]
+    for value, remote in (key, there), (mine, []), (str(key), there), (float(key), there):
+        answer = client.query("SELECT ?, count(*) FROM acct WHERE id = ?", [mine, value]).must()
+        assert asked(answer) == remote and answer["rows"] == [[mine, len(remote)]]
+    pooled = count_pooled()
+    for _ in range(20):
+        assert client.query("SELECT n FROM acct WHERE id = ?", [key]).value == 5
+    assert count_pooled() < pooled + 20
+    assert client.query(LONG % key).rows == [[key, value] for value in range(1, 20001)]
+    client.query("SELECT ?, count(*) FROM acct WHERE id = ?", [key]).must_fail(400, "BAD_REQUEST")
+    client.close()
+
+
 def check_roles(g, key):
     reader = tokens.add(g[1], "reader", "read")
     sql = "SELECT n FROM acct WHERE id = %d" % key
@@ -79,6 +98,7 @@ def a_request_goes_whole_to_the_owner_of_its_keys(ctx):
     assert asked(g.ok("INSERT INTO note VALUES (1)", at=2)) == [address(g[1])]
     assert asked(g.ok("SELECT count(*) FROM sqlite_schema; PRAGMA table_info(acct)", at=2)) == []
     check_same_everywhere(g, key)
+    check_remembered_texts(g, key)
     check_roles(g, key)
     check_dialects(g, key)
 
