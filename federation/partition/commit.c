@@ -101,17 +101,20 @@ unsigned txn_commit_next(struct txn_commit *c, struct step *step)
 					       [ROUND_RESOLVING] = STEP_KIND_RESOLVE,
 					       [ROUND_FINISHING] = STEP_KIND_FINISH};
 	unsigned p = partition_set_next(c->unsent, 0);
-	bool is_alone;
+	bool is_alone, skips_decider;
 
 	if (p == 0 || (c->is_sequential && !is_empty(c->awaited)))
 		return 0;
 	partition_set_remove(&c->unsent, p);
 	is_alone = is_empty(c->awaited) && (c->is_sequential || is_empty(c->unsent));
+	/* If this step meets a lock, the lower decider probably will too, and cannot wait: waiting here is in vain. */
+	skips_decider = c->phase == ROUND_PREPARING && c->decider < p && !partition_set_has(c->held, c->decider);
 	step->kind = c->phase == ROUND_PREPARING && p == c->decider ? STEP_KIND_OPEN : kinds[c->phase];
 	step->id = c->id;
 	step->decider = c->decider;
 	step->participants = c->participants;
-	step->may_wait = (is_alone && partition_set_next(c->held, p - 1) == 0) || PLANTED(BUG_TXN_WAITS_OUT_OF_ORDER);
+	step->may_wait = (is_alone && !skips_decider && partition_set_next(c->held, p - 1) == 0) ||
+			 PLANTED(BUG_TXN_WAITS_OUT_OF_ORDER);
 	step->commits = c->outcome == ATTEMPT_COMMITTED;
 	step->stamp = c->phase == ROUND_DECIDING || step->commits ? c->stamp : 0;
 	step->has_copied_hash = c->phase == ROUND_DECIDING && c->has_copied_hash;

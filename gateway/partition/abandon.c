@@ -15,7 +15,7 @@
 #include "common/file/audit.h"
 #include "common/query/group.h"
 #include "gateway/destinations.h"
-#include "gateway/partition/send.h"
+#include "gateway/partition/round.h"
 
 #define PREPARED_SQL                                                                                                   \
 	"SELECT time_us, id, iif(length(body) < 65536, body, NULL) FROM _grizzly_transactions "                        \
@@ -42,20 +42,10 @@ struct abandon {
 	struct partition_set answered;
 	struct doubt *doubts;
 	size_t count, capacity;
-	unsigned pending;
-	void (*next)(struct abandon *a); /* after the pending replies */
+	struct round round;
+	size_t finished; /* doubts */
 	struct query_error error;
 };
-
-static struct step_sending sending_for(struct abandon *a, void (*done)(void *, unsigned, struct step_reply *))
-{
-	return (struct step_sending){.worker = a->req->worker,
-				     .catalog = a->catalog,
-				     .deadline_ms = a->req->deadline_ms,
-				     .trace_id = a->req->query->trace_id,
-				     .done = done,
-				     .arg = a};
-}
 
 /* ---- the response */
 
@@ -106,24 +96,37 @@ static void respond(struct abandon *a)
 	else
 		show_rows(req, ROWS_SQL, &json);
 	buf_fini(&json);
+	round_clear(&a->round);
 	catalog_unref(a->catalog);
 	free(a->doubts);
 	free(a);
 }
 
-/* ---- the three rounds */
+/* ---- the rounds, from the last to the first */
 
-/* A round counts itself as one more reply, so that it does not end before all its steps are sent. */
-static void begin_round(struct abandon *a, unsigned steps, void (*next)(struct abandon *a))
+static struct round *next_round(struct abandon *a, struct partition_set to, void (*done)(struct round *r))
 {
-	a->pending = steps + 1;
-	a->next = next;
+	round_clear(&a->round);
+	a->round = (struct round){a->catalog, to, .deadline_ms = a->req->deadline_ms, .done = done, .arg = a};
+	return &a->round;
 }
 
-static void count_reply(struct abandon *a)
+/* Ends one transaction in each round. */
+static void finish_next(struct round *r)
 {
-	if (--a->pending == 0)
-		(a->error.code == QUERY_OK ? a->next : respond)(a);
+	struct abandon *a = r->arg;
+	const struct doubt *d;
+
+	if (round_failed(r) != 0)
+		a->error = r->parts[round_failed(r)].error;
+	if (a->error.code != QUERY_OK || !a->statement.is_confirmed || a->finished == a->count) {
+		respond(a);
+		return;
+	}
+	d = &a->doubts[a->finished++];
+	next_round(a, d->prepared, finish_next)->step =
+	    (struct step){STEP_KIND_FINISH, .id = d->id, .commits = d->stamp != 0, .stamp = d->stamp};
+	round_start(r, a->req->worker);
 }
 
 static struct doubt *find_doubt(struct abandon *a, int64_t random)
@@ -134,55 +137,21 @@ static struct doubt *find_doubt(struct abandon *a, int64_t random)
 	return NULL;
 }
 
-/* Takes the reply to `finish`, or to OUTCOMES_SQL. */
-static void on_outcomes(void *arg, unsigned partition, struct step_reply *reply)
+/* Takes the rows of OUTCOMES_SQL. */
+static void on_outcomes(struct round *r)
 {
-	struct abandon *a = arg;
 	struct query_value row[2];
 	struct doubt *d;
-	struct rd in;
 
-	(void)partition;
-	if (reply->status == STEP_STATUS_FAILED)
-		a->error = reply->error;
-	step_reply_open_rows(reply, &in);
-	while (step_read_row(&in, row, 2) && (d = find_doubt(a, row[0].integer)) != NULL) {
-		d->has_outcome = true;
-		d->stamp = (uint64_t)row[1].integer;
+	for (unsigned p = 0; (p = partition_set_next(r->to, p)) != 0;) {
+		struct rd rows = round_rows(r, p);
+
+		while (step_read_row(&rows, row, 2) && (d = find_doubt(r->arg, row[0].integer)) != NULL) {
+			d->has_outcome = true;
+			d->stamp = (uint64_t)row[1].integer;
+		}
 	}
-	step_reply_fini(reply);
-	count_reply(a);
-}
-
-static void finish_all(struct abandon *a)
-{
-	struct step_sending sending = sending_for(a, on_outcomes);
-
-	begin_round(a, 0, respond);
-	for (const struct doubt *d = a->doubts; d != NULL && d < a->doubts + a->count; d++) {
-		sending.step =
-		    &(struct step){STEP_KIND_FINISH, .id = d->id, .commits = d->stamp != 0, .stamp = d->stamp};
-		for (sending.partition = 0;
-		     (sending.partition = partition_set_next(d->prepared, sending.partition)) != 0;)
-			a->pending += step_send(&sending, &a->error) == QUERY_OK;
-	}
-	count_reply(a);
-}
-
-static void ask_for_outcomes(struct abandon *a)
-{
-	struct buf ids = {0};
-
-	buf_puts(&ids, "[[0,0]");
-	for (size_t i = 0; i < a->count; i++)
-		buf_printf(&ids, ",[%" PRIu64 ",%" PRId64 "]", a->doubts[i].id.time_us,
-			   (int64_t)a->doubts[i].id.random);
-	buf_put_u8(&ids, ']');
-	begin_round(a, partition_set_count(a->answered), a->statement.is_confirmed ? finish_all : respond);
-	step_send_sql(sending_for(a, on_outcomes), a->answered, OUTCOMES_SQL,
-		      &(struct query_param){.value = {QUERY_TEXT, .data = {(const char *)ids.data, ids.len}}}, 1, 0);
-	buf_fini(&ids);
-	count_reply(a);
+	finish_next(r);
 }
 
 /* Takes a row of PREPARED_SQL. False: memory is short. */
@@ -205,22 +174,35 @@ static bool add_doubt(struct abandon *a, unsigned partition, const struct query_
 	return true;
 }
 
-static void on_prepared(void *arg, unsigned partition, struct step_reply *reply)
+static void on_prepared(struct round *r)
 {
-	struct abandon *a = arg;
+	struct abandon *a = r->arg;
 	struct query_value row[3];
-	struct rd in;
+	struct buf ids = {0};
 
-	if (reply->status == STEP_STATUS_OK)
-		partition_set_add(&a->answered, partition);
-	if (reply->status == STEP_STATUS_OK && partition == a->statement.partition)
+	for (unsigned p = 0; (p = partition_set_next(r->to, p)) != 0;) {
+		if (r->parts[p].error.code == QUERY_OK)
+			partition_set_add(&a->answered, p);
+		for (struct rd rows = round_rows(r, p); step_read_row(&rows, row, 3);)
+			ids.failed |= !add_doubt(a, p, row);
+	}
+	buf_puts(&ids, "[[0,0]");
+	for (size_t i = 0; i < a->count; i++)
+		buf_printf(&ids, ",[%" PRIu64 ",%" PRId64 "]", a->doubts[i].id.time_us,
+			   (int64_t)a->doubts[i].id.random);
+	buf_put_u8(&ids, ']');
+	if (partition_set_has(a->answered, a->statement.partition))
 		query_error_set(&a->error, QUERY_CONFLICT,
-				"partition %u answers, so its transactions end by themselves", partition);
-	for (step_reply_open_rows(reply, &in); step_read_row(&in, row, 3);)
-		if (!add_doubt(a, partition, row))
-			query_error_set(&a->error, QUERY_INTERNAL, "out of memory");
-	step_reply_fini(reply);
-	count_reply(a);
+				"partition %u answers, so its transactions end by themselves", a->statement.partition);
+	else if (ids.failed)
+		query_error_set(&a->error, QUERY_INTERNAL, "out of memory");
+	if (a->error.code != QUERY_OK)
+		respond(a);
+	else
+		round_start_sql(next_round(a, a->answered, on_outcomes), a->req->worker, OUTCOMES_SQL,
+				&(struct query_param){.value = {QUERY_TEXT, .data = {(const char *)ids.data, ids.len}}},
+				1);
+	buf_fini(&ids);
 }
 
 static enum query_code check_partition(struct abandon *a)
@@ -251,8 +233,6 @@ void abandon_partition(struct front_request *req)
 		respond(a);
 		return;
 	}
-	begin_round(a, partition_set_count(a->catalog->members), ask_for_outcomes);
-	step_send_sql(sending_for(a, on_prepared), a->catalog->members, PREPARED_SQL,
-		      &(struct query_param){.value = {QUERY_INTEGER, .integer = a->statement.partition}}, 1, 0);
-	count_reply(a);
+	round_start_sql(next_round(a, a->catalog->members, on_prepared), req->worker, PREPARED_SQL,
+			&(struct query_param){.value = {QUERY_INTEGER, .integer = a->statement.partition}}, 1);
 }

@@ -251,11 +251,15 @@ static enum query_code add(struct change *c)
 static enum query_code alter(struct change *c)
 {
 	struct mover *m = c->m;
-	static const char sql[] = "UPDATE _grizzly_partitions SET addresses = ?1 WHERE number = ?2;"
-				  "UPDATE _grizzly_group SET revision = revision + 1";
-	const struct query_param params[] = {{.value = {QUERY_TEXT, .data = {c->addresses, strlen(c->addresses)}}},
-					     {.value = {QUERY_INTEGER, .integer = c->number}}};
-	const struct step_statement update = {{sql, sizeof(sql) - 1, params, 2}, .is_trusted = true};
+	static const char sql[] =
+	    "UPDATE _grizzly_partitions SET addresses = ?1, cluster_id = iif(?2 = 1, ?3, cluster_id) WHERE number = ?2;"
+	    "UPDATE _grizzly_group SET revision = revision + 1";
+	const struct query_param params[] = {
+	    {.value = {QUERY_TEXT, .data = {c->addresses, strlen(c->addresses)}}},
+	    {.value = {QUERY_INTEGER, .integer = c->number}},
+	    {.value = {QUERY_BLOB,
+		       .data = {(const char *)c->catalog->partitions[1].cluster_id, CATALOG_CLUSTER_ID_SIZE}}}};
+	const struct step_statement update = {{sql, sizeof(sql) - 1, params, 3}, .is_trusted = true};
 	struct query_error why;
 
 	if (check_number(c) != QUERY_OK || set_addresses(c, c->number, c->addresses) != QUERY_OK ||

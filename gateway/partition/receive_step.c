@@ -190,14 +190,15 @@ void step_here(struct front_request *req)
 
 /* ---- arrival */
 
-/* A restored copy of a partition has another cluster id. The id is all zero for a cluster that is being
- * added, and in a group of one partition, which asks only itself. */
+/* A restored copy of a partition has another cluster id. The id is all zero when ADD PARTITION asks for it,
+ * and in a group of one without an address, which reads from its own endpoint. Neither changes a table. */
 static bool is_meant_for(const struct step *step, const struct cluster_config *config)
 {
 	static const uint8_t any[CATALOG_CLUSTER_ID_SIZE];
 
 	return memcmp(step->cluster_id, config->cluster_id, sizeof(any)) == 0 ||
-	       memcmp(step->cluster_id, any, sizeof(any)) == 0;
+	       (memcmp(step->cluster_id, any, sizeof(any)) == 0 &&
+		(step->kind == STEP_KIND_OPEN || !step_is_write(step->kind)));
 }
 
 static enum query_code parse(struct front_request *req, struct http_request *http, const struct cluster_config *config,

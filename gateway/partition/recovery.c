@@ -15,7 +15,7 @@
 #include "common/base/log.h"
 #include "common/query/group.h"
 #include "gateway/destinations.h"
-#include "gateway/partition/send.h"
+#include "gateway/partition/round.h"
 #include "gateway/partition/transaction.h"
 
 #define TICK_MS      25
@@ -28,13 +28,14 @@
 /* How long the router may be silent. To end an open transaction by mistake costs its client more. */
 #define SILENCE_MS(prepared) ((prepared) ? 200 : 1000)
 
-/* ?1: the newest id's time. ?2: the clock before the others were asked. ?3: those that have not answered. ?4: the ids
- * that the others have prepared. */
-#define MAY_GO "time_us <= ?1 AND stamp <= ?2 AND participants & ?3 = 0 AND id NOT IN (SELECT value FROM json_each(?4))"
+/* ?1: the time of the newest id to drop. ?2: the clock before the other partitions were asked. ?3: those that have not
+ * answered. ?4: the ids that they have prepared. */
+#define DROPPABLE                                                                                                      \
+	"time_us <= ?1 AND stamp <= ?2 AND participants & ?3 = 0 AND id NOT IN (SELECT value FROM json_each(?4))"
 #define DROP_SQL                                                                                                       \
 	"UPDATE _grizzly_horizon SET time_us = max(time_us, (SELECT ifnull(max(time_us), 0) FROM "                     \
-	"(SELECT time_us FROM _grizzly_outcomes WHERE " MAY_GO " ORDER BY 1 LIMIT 50000)));"                           \
-	"DELETE FROM _grizzly_outcomes WHERE time_us <= (SELECT time_us FROM _grizzly_horizon) AND " MAY_GO
+	"(SELECT time_us FROM _grizzly_outcomes WHERE " DROPPABLE " ORDER BY 1 LIMIT 50000)));"                        \
+	"DELETE FROM _grizzly_outcomes WHERE time_us <= (SELECT time_us FROM _grizzly_horizon) AND " DROPPABLE
 #define PREPARED_SQL                                                                                                   \
 	"SELECT clock, (SELECT group_concat(id) FROM _grizzly_transactions WHERE prepared) FROM _grizzly_group"
 
@@ -49,10 +50,9 @@ struct inquiry {
 };
 
 struct dropping {
-	unsigned pending; /* replies */
+	struct round round;
 	uint64_t due_ms;
-	uint64_t until_us, clock, away, others_clock;
-	struct buf prepared; /* a JSON array without its end */
+	uint64_t until_us, clock; /* ?1 and ?2 of DROPPABLE */
 	/* The newest id at a moment. A minute later it is old, whatever the clock of its router said. */
 	uint64_t sample_us, sampled_ms, aged_us;
 };
@@ -203,15 +203,6 @@ static void look_at_holders(struct recovery *r, bool is_master, uint64_t now_ms)
 
 /* ---- old outcomes */
 
-static struct step_sending sending_for(struct recovery *r, void (*done)(void *, unsigned, struct step_reply *))
-{
-	return (struct step_sending){.worker = r->worker,
-				     .catalog = r->catalog,
-				     .deadline_ms = clock_mono_ms() + STEP_MS,
-				     .done = done,
-				     .arg = r};
-}
-
 static bool read_number(struct front_worker *w, const char *sql, uint64_t *number)
 {
 	struct query_error error;
@@ -222,67 +213,48 @@ static bool read_number(struct front_worker *w, const char *sql, uint64_t *numbe
 	return ok;
 }
 
-static void on_dropped(void *arg, unsigned partition, struct step_reply *reply)
+static void on_dropped(struct round *round)
 {
-	struct recovery *r = arg;
-
-	(void)partition;
-	if (reply->status != STEP_STATUS_OK)
-		log_debug("partition: old outcomes stay for now: %s", reply->error.message);
-	step_reply_fini(reply);
-	r->dropping.pending--;
+	if (round_failed(round) != 0)
+		log_debug("partition: old outcomes stay for now: %s", round->parts[round_failed(round)].error.message);
+	round_clear(round);
 }
 
-/* A backup has the snapshots of one clock. So the record that drops an outcome gets a clock above that of every
- * snapshot in which the transaction is still prepared. */
-static void drop_outcomes(struct recovery *r)
+/* Takes the rows of PREPARED_SQL. A backup has the snapshots of one clock, so the record that drops an outcome gets a
+ * clock above that of every snapshot in which the transaction is still prepared. */
+static void drop_outcomes(struct round *round)
 {
-	struct dropping *d = &r->dropping;
-	struct query_param params[] = {
-	    {.value = {QUERY_INTEGER, .integer = (int64_t)d->until_us}},
-	    {.value = {QUERY_INTEGER, .integer = (int64_t)d->clock}},
-	    {.value = {QUERY_INTEGER, .integer = (int64_t)d->away}},
-	    {.value = {QUERY_TEXT, .data = {(const char *)d->prepared.data, d->prepared.len}}}};
-	struct partition_set self = {0};
+	struct recovery *r = round->arg;
+	uint64_t away = 0, clock = r->dropping.clock;
+	struct buf ids = {0};
 
-	if (d->prepared.failed)
-		return;
-	partition_set_add(&self, r->catalog->self);
-	d->pending++;
-	step_send_sql(sending_for(r, on_dropped), self, DROP_SQL, params, 4, MAX(d->others_clock, d->clock) + 1);
-}
+	buf_puts(&ids, "[0");
+	for (unsigned p = 0; (p = partition_set_next(round->to, p)) != 0;) {
+		struct rd rows = round_rows(round, p);
+		struct query_value row[2];
 
-/* Takes the row of PREPARED_SQL. */
-static bool note_prepared(struct dropping *d, const struct step_reply *reply)
-{
-	struct query_value row[2];
-	struct rd in;
+		if (!step_read_row(&rows, row, 2)) {
+			away |= (uint64_t)1 << p % 64;
+			continue;
+		}
+		clock = MAX(clock, (uint64_t)row[0].integer);
+		if (row[1].type == QUERY_TEXT)
+			buf_printf(&ids, ",%.*s", (int)row[1].data.len, row[1].data.bytes);
+	}
+	buf_put_u8(&ids, ']');
+	round_clear(round);
+	if (!ids.failed) {
+		const struct query_param params[] = {
+		    {.value = {QUERY_INTEGER, .integer = (int64_t)r->dropping.until_us}},
+		    {.value = {QUERY_INTEGER, .integer = (int64_t)r->dropping.clock}},
+		    {.value = {QUERY_INTEGER, .integer = (int64_t)away}},
+		    {.value = {QUERY_TEXT, .data = {(const char *)ids.data, ids.len}}}};
 
-	step_reply_open_rows(reply, &in);
-	if (!step_read_row(&in, row, 2))
-		return false;
-	d->others_clock = MAX(d->others_clock, (uint64_t)row[0].integer);
-	if (row[1].type == QUERY_TEXT)
-		buf_printf(&d->prepared, ",%.*s", (int)row[1].data.len, row[1].data.bytes);
-	return true;
-}
-
-static void count_reply(struct recovery *r)
-{
-	if (--r->dropping.pending > 0)
-		return;
-	buf_put_u8(&r->dropping.prepared, ']');
-	drop_outcomes(r);
-}
-
-static void on_prepared(void *arg, unsigned partition, struct step_reply *reply)
-{
-	struct recovery *r = arg;
-
-	if (!note_prepared(&r->dropping, reply))
-		r->dropping.away |= (uint64_t)1 << partition % 64;
-	step_reply_fini(reply);
-	count_reply(r);
+		*round = (struct round){
+		    r->catalog, partition_set_of(r->catalog->self), {.stamp = clock + 1}, STEP_MS, .done = on_dropped};
+		round_start_sql(round, r->worker, DROP_SQL, params, 4);
+	}
+	buf_fini(&ids);
 }
 
 static void begin_dropping(struct recovery *r, uint64_t now_ms)
@@ -302,12 +274,8 @@ static void begin_dropping(struct recovery *r, uint64_t now_ms)
 	    oldest_us > d->until_us || !read_number(r->worker, "SELECT clock FROM _grizzly_group", &d->clock))
 		return;
 	partition_set_remove(&others, r->catalog->self);
-	d->away = d->others_clock = 0;
-	buf_clear(&d->prepared);
-	buf_puts(&d->prepared, "[0");
-	d->pending = partition_set_count(others) + 1;
-	step_send_sql(sending_for(r, on_prepared), others, PREPARED_SQL, NULL, 0, 0);
-	count_reply(r);
+	d->round = (struct round){r->catalog, others, .timeout_ms = STEP_MS, .done = drop_outcomes, .arg = r};
+	round_start_sql(&d->round, r->worker, PREPARED_SQL, NULL, 0);
 }
 
 /* ---- life */
@@ -356,7 +324,7 @@ static void on_timer(evutil_socket_t fd, short what, void *arg)
 	(void)what;
 	log_set_request_id(NULL);
 	look_at_holders(r, is_master, now_ms);
-	if (is_master && r->dropping.pending == 0 && now_ms >= r->dropping.due_ms)
+	if (is_master && r->dropping.round.pending == 0 && now_ms >= r->dropping.due_ms)
 		begin_dropping(r, now_ms);
 	if (is_master)
 		noted_index_look_after(r->worker);
@@ -391,6 +359,5 @@ void recovery_free(struct recovery *r)
 	pass_inquiries(r, NULL);
 	event_free(r->timer);
 	catalog_unref(r->catalog);
-	buf_fini(&r->dropping.prepared);
 	free(r);
 }

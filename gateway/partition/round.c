@@ -14,7 +14,10 @@ static void on_reply(void *arg, unsigned partition, struct step_reply *reply)
 {
 	struct round *r = arg;
 	struct round_part *part = &r->parts[partition];
+	struct rd rows;
 
+	step_reply_open_rows(reply, &rows);
+	buf_put(&part->answer, rows.p, rows.left);
 	buf_put(&part->answer, reply->answer, reply->answer_len);
 	if (reply->status == STEP_STATUS_FAILED)
 		part->error = reply->error;
@@ -31,7 +34,8 @@ void round_start(struct round *r, struct front_worker *worker)
 	struct step_sending sending = {.worker = worker,
 				       .catalog = r->catalog,
 				       .step = &r->step,
-				       .deadline_ms = clock_mono_ms() + r->timeout_ms,
+				       .deadline_ms =
+					   r->deadline_ms != 0 ? r->deadline_ms : clock_mono_ms() + r->timeout_ms,
 				       .done = on_reply,
 				       .arg = r};
 
@@ -48,6 +52,21 @@ void round_start(struct round *r, struct front_worker *worker)
 		r->pending += step_send(&sending, &part->error) == QUERY_OK;
 	}
 	count_down(r);
+}
+
+void round_start_sql(struct round *r, struct front_worker *worker, const char *sql, const struct query_param *params,
+		     size_t param_count)
+{
+	r->step.kind = STEP_KIND_RUN;
+	r->step.statements =
+	    &(struct step_statement){{sql, strlen(sql), params, param_count}, .is_trusted = true, .wants_result = true};
+	r->step.statement_count = 1;
+	round_start(r, worker);
+}
+
+struct rd round_rows(const struct round *r, unsigned partition)
+{
+	return (struct rd){.p = r->parts[partition].answer.data, .left = r->parts[partition].answer.len};
 }
 
 unsigned round_failed(const struct round *r)

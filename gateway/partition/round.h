@@ -11,8 +11,9 @@ struct round {
 	const struct catalog *catalog;
 	struct partition_set to;
 	struct step step;
-	uint64_t timeout_ms;
-	void (*done)(struct round *r); /* may be called before round_start() returns */
+	uint64_t timeout_ms, deadline_ms; /* one of the two */
+	void (*done)(struct round *r);    /* may be called before round_start() returns */
+	void *arg;
 
 	struct round_part {
 		/* These replace the step's own. */
@@ -27,6 +28,11 @@ struct round {
 };
 
 void round_start(struct round *r, struct front_worker *worker);
+/* Starts a round of `run` steps with the node's own SQL, without checks of the version or of locks. */
+void round_start_sql(struct round *r, struct front_worker *worker, const char *sql, const struct query_param *params,
+		     size_t param_count);
+/* The rows that this SQL has returned in a partition, for step_read_row(); none if it has failed. */
+struct rd round_rows(const struct round *r, unsigned partition);
 /* The lowest partition that has failed, or 0. */
 unsigned round_failed(const struct round *r);
 /* A partition's answer to the step `describe`, for json_free(); NULL if it has given none. */

@@ -1,34 +1,42 @@
 /* search.c - partition_search(). The SELECT is a write job, so it follows the writes that are already queued. */
+#include <stdlib.h>
+
 #include "gateway/destinations.h"
-#include "gateway/partition/send.h"
+#include "gateway/partition/round.h"
 
-static void on_reply(void *arg, unsigned partition, struct step_reply *reply)
+static void on_round(struct round *r)
 {
-	struct partition_search *s = arg;
+	struct partition_search *s = r->arg;
 	struct query_value value;
-	struct rd rows;
 
-	step_reply_open_rows(reply, &rows);
-	if (reply->status != STEP_STATUS_OK && reply->error.code != QUERY_SQL_ERROR) {
-		s->error = reply->error;
-		s->error.statement = -1;
-		s->error.outcome_unknown = false;
-	} else if (step_read_row(&rows, &value, 1) && value.type == QUERY_INTEGER) {
-		s->value = value.integer;
-		s->found = partition;
+	for (unsigned p = 0; (p = partition_set_next(r->to, p)) != 0;) {
+		const struct query_error *error = &r->parts[p].error;
+		struct rd rows = round_rows(r, p);
+
+		if (error->code != QUERY_OK && error->code != QUERY_SQL_ERROR) {
+			query_error_set(&s->error, error->code, "%s", error->message);
+		} else if (step_read_row(&rows, &value, 1) && value.type == QUERY_INTEGER) {
+			s->value = value.integer;
+			s->found = p;
+		}
 	}
-	step_reply_fini(reply);
-	if (--s->awaited == 0)
-		s->done(s);
+	round_clear(r);
+	free(r);
+	s->done(s);
 }
 
 void partition_search(struct partition_search *s, const struct front_request *req, const struct catalog *catalog,
 		      const char *select, const char *text)
 {
-	const struct query_param param = {.value = {.type = QUERY_TEXT, .data = {text, strlen(text)}}};
-	const struct step_sending sending = {
-	    .worker = req->worker, .catalog = catalog, .deadline_ms = req->deadline_ms, .done = on_reply, .arg = s};
+	struct round *r = malloc(sizeof(*r));
 
-	*s = (struct partition_search){.done = s->done, .awaited = partition_set_count(catalog->members)};
-	step_send_sql(sending, catalog->members, select, &param, 1, 0);
+	*s = (struct partition_search){.done = s->done};
+	if (r == NULL) {
+		query_error_set(&s->error, QUERY_INTERNAL, "out of memory");
+		s->done(s);
+		return;
+	}
+	*r = (struct round){catalog, catalog->members, .deadline_ms = req->deadline_ms, .done = on_round, .arg = s};
+	round_start_sql(r, req->worker, select,
+			&(struct query_param){.value = {QUERY_TEXT, .data = {text, strlen(text)}}}, 1);
 }

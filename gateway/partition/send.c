@@ -30,6 +30,7 @@ struct step_call {
 	struct step_sending sending;  /* without its pointers to the catalog, the step and the trace_id */
 	bool is_own;                  /* it is for this cluster */
 	enum step_kind kind;
+	unsigned level; /* as in struct remote_request */
 	struct buf message;
 	struct query_request request; /* has the trace_id, and stands for the client's in the writer */
 	struct event *timer;          /* NULL until it is needed */
@@ -290,7 +291,7 @@ static void post(struct step_call *call, uint64_t now_ms)
 					       .deadline_ms = deadline_ms + (step_is_write(call->kind) ? GRACE_MS : 0),
 					       .to_partition = true,
 					       .at_once = true,
-					       .level = step_level(call->kind)};
+					       .level = call->level};
 	const struct http_call_handler handler = {on_head, on_body, on_end, call};
 	struct errmsg em = {0};
 	enum db_err err = remote_access_partition(options_of(call)->access, &call->tries, token, &em);
@@ -352,11 +353,14 @@ static struct step_call *call_create(const struct step_sending *sending, const c
 {
 	struct step_call *call = calloc(1, sizeof(*call));
 	struct step step = *sending->step;
+	unsigned lowest = partition_set_next(step.participants, 0);
 
 	if (call == NULL)
 		return NULL;
 	call->sending = *sending;
 	call->kind = step.kind;
+	/* A transaction that may hold locks in a lower partition must not queue behind those that hold none. */
+	call->level = MAX(step_level(step.kind), lowest != 0 && lowest < sending->partition ? 2u : 1u);
 	call->may_wait = step.may_wait;
 	call->tries = (struct partition_tries){.partition = sending->partition, .addresses = strdup(addresses)};
 	if (sending->trace_id != NULL)
@@ -422,7 +426,7 @@ static void on_bundle(void *arg, unsigned partition, struct step_reply *reply)
 static void send_bundle(struct front_worker *w, unsigned partition)
 {
 	struct step_sending sending = {w, .partition = partition, .done = on_bundle};
-	struct step_call *call, *carrier = NULL;
+	struct step_call *call, *carrier = NULL, *oldest[STEP_BUNDLE_MAX];
 	struct bundle found = {.worker = w};
 	struct buf steps = {0};
 	unsigned queued = 0;
@@ -431,11 +435,12 @@ static void send_bundle(struct front_worker *w, unsigned partition)
 		if (call->sending.partition == partition && call->company == BUNDLED)
 			return;
 		if (call->sending.partition == partition && call->company == QUEUED)
-			found.calls[queued++ % STEP_BUNDLE_MAX] = call;
+			oldest[queued++ % STEP_BUNDLE_MAX] = call;
 	}
 	if ((found.count = MIN(queued, STEP_BUNDLE_MAX)) == 0)
 		return;
-	for (unsigned i = 0; i < found.count; i++) {
+	for (unsigned i = 0; i < found.count; i++) { /* a `finish` must precede the next step for its keys */
+		found.calls[i] = oldest[(queued - 1 - i) % STEP_BUNDLE_MAX];
 		found.calls[i]->company = BUNDLED;
 		buf_put_blob(&steps, found.calls[i]->message.data, found.calls[i]->message.len);
 	}
@@ -447,7 +452,7 @@ static void send_bundle(struct front_worker *w, unsigned partition)
 	buf_fini(&steps);
 	if (carrier != NULL) {
 		*(struct bundle *)sending.arg = found;
-		carrier->kind = STEP_KIND_FINISH; /* for its level */
+		carrier->level = step_level(STEP_KIND_FINISH);
 		try_step(carrier);
 		return;
 	}
@@ -493,22 +498,6 @@ enum query_code step_send(const struct step_sending *sending, struct query_error
 	else
 		try_step(call);
 	return QUERY_OK;
-}
-
-void step_send_sql(struct step_sending sending, struct partition_set to, const char *sql,
-		   const struct query_param *params, size_t param_count, uint64_t stamp)
-{
-	const struct step_statement statement = {
-	    {sql, strlen(sql), params, param_count}, .is_trusted = true, .wants_result = true};
-	const struct step step = {STEP_KIND_RUN, .stamp = stamp, .statements = &statement, .statement_count = 1};
-
-	sending.step = &step;
-	for (sending.partition = 0; (sending.partition = partition_set_next(to, sending.partition)) != 0;) {
-		struct step_reply failure = {.status = STEP_STATUS_FAILED};
-
-		if (step_send(&sending, &failure.error) != QUERY_OK)
-			sending.done(sending.arg, sending.partition, &failure);
-	}
 }
 
 void step_calls_stop(struct front_worker *w)

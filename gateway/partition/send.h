@@ -37,10 +37,6 @@ struct step_sending {
 
 /* After an error, such as a worker that is stopping, nothing was sent and done() is not called. */
 enum query_code step_send(const struct step_sending *sending, struct query_error *error);
-/* Sends a `run` with the node's own SQL and that stamp to each partition of a set, without checks of the version or of
- * locks. It calls sending.done() once for each, possibly before it returns. */
-void step_send_sql(struct step_sending sending, struct partition_set to, const char *sql,
-		   const struct query_param *params, size_t param_count, uint64_t stamp);
 
 /* Hands the job of a step to this node's writer. NO_MASTER: there is none now. */
 enum query_code step_submit(struct front_worker *w, struct write_job *job, struct query_error *error);

@@ -201,6 +201,13 @@ static void expire(struct jobs *jobs, struct write_job *job, bool lacks_quorum)
 	job_end(jobs, job, WRITE_ERROR);
 }
 
+/* The oldest job stays while its holder is young: between two tries it would lose its keys to newer transactions. */
+static bool must_be_sent_again(const struct write_job *job, uint64_t now_ms)
+{
+	return job->waits_briefly && (job->previous != NULL || now_ms >= job->holds_back_ms) &&
+	       lock_wait_is_over(job->submitted_us / 1000, job->deadline_ms, now_ms);
+}
+
 void jobs_expire(struct jobs *jobs, uint64_t now_ms, uint64_t commit_timeout_ms, bool lacks_quorum)
 {
 	struct write_job *job, *next;
@@ -213,8 +220,7 @@ void jobs_expire(struct jobs *jobs, uint64_t now_ms, uint64_t commit_timeout_ms,
 			if (now_ms >= job->deadline_ms ||
 			    (stalled && now_ms >= job->submitted_us / 1000 + commit_timeout_ms)) {
 				expire(jobs, job, stalled);
-			} else if (state == JOB_AWAITS_KEYS && job->waits_briefly &&
-				   lock_wait_is_over(job->submitted_us / 1000, job->deadline_ms, now_ms)) {
+			} else if (state == JOB_AWAITS_KEYS && must_be_sent_again(job, now_ms)) {
 				locks_refuse(&job->error);
 				job_end(jobs, job, WRITE_ERROR);
 			}

@@ -96,6 +96,7 @@ struct write_job {
 	uint64_t blocker;      /* JOB_AWAITS_KEYS: the id of the keys' holder; 0: it waits behind an older job */
 	unsigned decider;      /* of that holder; 0: it is not prepared */
 	uint64_t recheck_ms;   /* when it runs again even if no holder has ended */
+	uint64_t holds_back_ms; /* until when it keeps new transactions from its keys */
 	struct step_clock clock;
 	uint64_t repeated_lsn; /* if not 0, its request_id was executed before, in this record */
 	uint64_t record_lsn;   /* from JOB_SEALED on: the record of its batch */

@@ -13,7 +13,9 @@
 #include "common/base/log.h"
 #include "master/partition/steps.h"
 
-#define HOLD_BACK_MS 1000 /* for so long a waiting job keeps new transactions from its keys */
+/* A waiting job keeps new transactions from its keys until the holder that it waits for is this old. So it keeps its
+ * place in a queue that moves, but does not block others behind a transaction in doubt. */
+#define HOLD_BACK_MS 1000
 
 /* A request without a claim may touch anything. */
 static const struct partition_claim *claim_of(const struct write_job *job)
@@ -32,8 +34,8 @@ static bool is_wanted(struct writer *w, const struct write_job *job)
 	for (other = w->jobs.in[JOB_AWAITS_KEYS].head; other != NULL && !found; other = other->next) {
 		if (job_waits_since_us(other) >= job_waits_since_us(job))
 			break;
-		found = w->slice.began_us < job_waits_since_us(other) + HOLD_BACK_MS * 1000 &&
-			claims_conflict(claim_of(other), claim_of(job));
+		found =
+		    w->slice.began_us / 1000 < other->holds_back_ms && claims_conflict(claim_of(other), claim_of(job));
 	}
 	pthread_mutex_unlock(&w->mutex);
 	return found;
@@ -82,18 +84,10 @@ static enum query_code abort_holder(struct writer *w, struct txn_id id, struct q
 	return code;
 }
 
-/* In how many milliseconds an open holder has kept the job waiting for query.turn_ms. */
-static uint64_t turn_left_ms(const struct writer *w, const struct write_job *job, const struct lock_holder *holder)
-{
-	uint64_t waited_us = clock_mono_us() - job_waits_since_us(job), held_us = clock_wall_us() - holder->began_us;
-
-	return w->options.lock_wait_ms - MIN(w->options.lock_wait_ms, MIN(waited_us, held_us) / 1000);
-}
-
 bool writer_await_keys(struct writer *w, struct write_job *job, bool *batch_lost)
 {
 	struct lock_holder holder = {0};
-	uint64_t left_ms = 0;
+	uint64_t now_ms = clock_mono_ms(), held_ms = 0, left_ms = 0, turn_ms = w->options.lock_wait_ms;
 	bool is_held;
 	int rc =
 	    locks_find_conflict(&w->locks, claim_of(job), job->step != NULL ? &job->step->id : NULL, &holder, &is_held);
@@ -102,13 +96,17 @@ bool writer_await_keys(struct writer *w, struct write_job *job, bool *batch_lost
 		conn_error(w->conn, rc, &job->error);
 		return false;
 	}
-	if (is_held)
-		left_ms = holder.prepared != 0 ? UINT32_MAX : turn_left_ms(w, job, &holder);
+	if (is_held) { /* an open holder may keep the job waiting for query.turn_ms */
+		held_ms = (clock_wall_us() - holder.began_us) / 1000;
+		left_ms = turn_ms - MIN(turn_ms, MIN(now_ms - job_waits_since_us(job) / 1000, held_ms));
+		left_ms = holder.prepared != 0 ? UINT32_MAX : left_ms;
+	}
 	if (is_held && left_ms == 0 && abort_holder(w, holder.id, &job->error, batch_lost) != QUERY_OK)
 		return false;
 	job->blocker = is_held ? holder.id.random : 0;
 	job->decider = is_held && holder.prepared != 0 ? holder.decider : 0;
-	job->recheck_ms = clock_mono_ms() + left_ms;
+	job->recheck_ms = now_ms + left_ms;
+	job->holds_back_ms = now_ms + HOLD_BACK_MS - MIN(HOLD_BACK_MS, held_ms);
 	writer_move(w, job, JOB_AWAITS_KEYS);
 	if (is_held && left_ms == 0)
 		wake(w, holder.id);
