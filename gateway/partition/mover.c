@@ -18,7 +18,6 @@
 #define RETRY_MS        250
 #define DESCRIBE_MS     2000 /* a partition that is silent for longer is away; a failover is shorter */
 #define WRITE_MS        10000
-#define PIECE_BYTES_MAX ((size_t)1 << 20)
 #define PAUSE_FACTOR    3 /* a pause is so many times as long as the slice before it */
 
 /* ---- waiting for other threads */
@@ -126,29 +125,14 @@ enum query_code mover_greet(struct mover *m, const struct catalog *catalog, stru
 enum query_code mover_send(struct mover *m, const struct catalog *catalog, struct partition_set to, enum intake_op op,
 			   const struct buf *payloads)
 {
-	const size_t piece = MIN(PIECE_BYTES_MAX, m->f->options.config->http.body_bytes_max / 2);
-	struct step step = {.kind = STEP_KIND_INTAKE};
-
-	for (struct partition_set rest; partition_set_count(to) > 0; to = rest, step.offset += piece) {
-		rest = (struct partition_set){0};
-		round_clear(&m->round);
-		for (unsigned p = 0; (p = partition_set_next(to, p)) != 0;) {
-			struct round_part *part = &m->round.parts[p];
-			size_t left = payloads != NULL ? payloads[p].len - step.offset : 0;
-
-			if (payloads != NULL && payloads[p].failed)
-				return mover_check(m, SQLITE_NOMEM);
-			part->op = left > piece ? INTAKE_PIECE : op;
-			part->payload = left > 0 ? payloads[p].data + step.offset : NULL;
-			part->payload_len = MIN(left, piece);
-			if (left > piece)
-				partition_set_add(&rest, p);
-		}
-		step.id = (struct txn_id){m->term, ++m->seq};
-		if (run_round(m, catalog, to, &step) != QUERY_OK)
-			return m->error.code;
+	round_clear(&m->round);
+	for (unsigned p = 0; payloads != NULL && (p = partition_set_next(to, p)) != 0;) {
+		if (payloads[p].failed)
+			return mover_check(m, SQLITE_NOMEM);
+		m->round.parts[p].payload = payloads[p].data;
+		m->round.parts[p].payload_len = payloads[p].len;
 	}
-	return QUERY_OK;
+	return run_round(m, catalog, to, &(struct step){.kind = STEP_KIND_INTAKE, .op = op, .id = {m->term, ++m->seq}});
 }
 
 /* ---- transactions */

@@ -52,7 +52,7 @@ enum query_code mover_ask(struct mover *m, const struct catalog *catalog, struct
 			  const struct step *step);
 /* The same for the step `describe`, which succeeds if they all answer. */
 enum query_code mover_greet(struct mover *m, const struct catalog *catalog, struct partition_set to);
-/* The same for the step `intake`, in pieces if necessary. payloads is indexed by partition; NULL: they are empty. */
+/* The same for the step `intake`. payloads is indexed by partition; NULL: they are empty. */
 enum query_code mover_send(struct mover *m, const struct catalog *catalog, struct partition_set to, enum intake_op op,
 			   const struct buf *payloads);
 /* Begins m->txn, which locks all members of the catalog. */

@@ -46,7 +46,6 @@ void round_start(struct round *r, struct front_worker *worker)
 	while ((sending.partition = partition_set_next(r->to, sending.partition)) != 0) {
 		struct round_part *part = &r->parts[sending.partition];
 
-		r->step.op = part->op;
 		r->step.other_results = part->payload;
 		r->step.other_results_len = part->payload_len;
 		r->pending += step_send(&sending, &part->error) == QUERY_OK;

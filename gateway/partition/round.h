@@ -16,9 +16,7 @@ struct round {
 	void *arg;
 
 	struct round_part {
-		/* These replace the step's own. */
-		unsigned op;
-		const void *payload;
+		const void *payload; /* replaces the step's own */
 		size_t payload_len;
 		/* The result. */
 		struct query_error error;

@@ -1,9 +1,8 @@
 /*
  * intake.c - see intake.h.
  *
- * Row 0 of _grizzly_intake has the id of the last step, and in `filled` the catalog's version at which rows last came.
+ * _grizzly_intake's only row has the id of the last step, and in `filled` the catalog's version when rows last came.
  * A client's write negates it if the copies may no longer converge (common/query/group_rows.c).
- * The other rows are the pieces of an incomplete payload, at their offset + 1.
  */
 #include "master/partition/intake.h"
 
@@ -252,49 +251,11 @@ static enum query_code check_sender(struct intake *in)
 		return query_error_set(in->error, QUERY_CONFLICT, "the catalog or the sender has changed meanwhile");
 	return run(in, NULL,
 		   "INSERT OR IGNORE INTO _grizzly_intake(rowid) VALUES (0);"
-		   "UPDATE _grizzly_intake SET epoch = %lld, term = %lld, seq = %lld WHERE rowid = 0;"
-		   "DELETE FROM _grizzly_intake WHERE rowid > %lld",
-		   epoch, term, seq, (long long)in->step->offset);
+		   "UPDATE _grizzly_intake SET epoch = %lld, term = %lld, seq = %lld WHERE rowid = 0",
+		   epoch, term, seq);
 }
 
-static enum query_code store_piece(struct intake *in)
-{
-	sqlite3_stmt *stmt;
-	int rc = sqlite3_prepare_v2(in->c->db, "INSERT INTO _grizzly_intake(rowid, piece) VALUES (? + 1, ?)", -1, &stmt,
-				    NULL);
-
-	if (rc == SQLITE_OK) {
-		sqlite3_bind_int64(stmt, 1, (int64_t)in->step->offset);
-		sqlite3_bind_blob64(stmt, 2, in->payload.p, in->payload.left, SQLITE_STATIC);
-		sqlite3_step(stmt);
-		rc = sqlite3_finalize(stmt); /* returns the step's error */
-	}
-	return check(in, rc);
-}
-
-/* Puts the stored pieces before the payload. */
-static enum query_code join_pieces(struct intake *in, struct buf *whole)
-{
-	sqlite3_stmt *stmt;
-	int rc = sqlite3_prepare_v2(in->c->db, "SELECT piece FROM _grizzly_intake WHERE rowid > 0", -1, &stmt, NULL);
-
-	while (rc == SQLITE_OK && sqlite3_step(stmt) == SQLITE_ROW) {
-		const void *piece = sqlite3_column_blob(stmt, 0);
-
-		buf_put(whole, piece, piece != NULL ? (size_t)sqlite3_column_bytes(stmt, 0) : 0);
-	}
-	if (rc == SQLITE_OK)
-		rc = sqlite3_finalize(stmt); /* returns the step's error */
-	buf_put(whole, in->payload.p, in->payload.left);
-	if (check(in, whole->failed ? SQLITE_NOMEM : rc) != QUERY_OK)
-		return in->error->code;
-	if (whole->len - in->payload.left != in->step->offset)
-		return refuse_step(in);
-	rd_init(&in->payload, whole->data, whole->len);
-	return run(in, NULL, "DELETE FROM _grizzly_intake WHERE rowid > 0");
-}
-
-static enum query_code run_op(struct intake *in, struct buf *whole)
+static enum query_code run_op(struct intake *in)
 {
 	const enum intake_op op = in->step->op;
 
@@ -305,11 +266,6 @@ static enum query_code run_op(struct intake *in, struct buf *whole)
 	if (in->catalog == NULL)
 		return refuse_step(in);
 	if (check_locks(in, false) != QUERY_OK || check_sender(in) != QUERY_OK)
-		return in->error->code;
-	authorizer_enter(&in->c->authorizer, AUTHORIZER_TRUSTED);
-	if (op == INTAKE_PIECE)
-		return store_piece(in);
-	if (in->step->offset > 0 && join_pieces(in, whole) != QUERY_OK)
 		return in->error->code;
 	in->tables = (struct moved_tables){in->c->db, in->catalog,
 					   catalog_is_joining(in->catalog) ? TABLE_COPIED : TABLE_PARTITIONED, NULL};
@@ -333,7 +289,6 @@ enum query_code intake_run(struct query_conn *c, const struct step *step, struct
 			    .began_us = clock_mono_us(),
 			    .began_cpu_us = thread_cpu_us()};
 	const struct catalog *catalog;
-	struct buf whole = {0};
 	enum query_code code;
 
 	if (group_catalog(c, &catalog, error) != QUERY_OK)
@@ -344,7 +299,7 @@ enum query_code intake_run(struct query_conn *c, const struct step *step, struct
 	code = scope_set_switches(c, switched, error);
 	authorizer_enter(&c->authorizer, AUTHORIZER_TRUSTED);
 	if (code == QUERY_OK)
-		code = run_op(&in, &whole);
+		code = run_op(&in);
 	if (code == QUERY_OK && c->capture != NULL)
 		code = capture_end_transaction(c, NULL, error);
 	moved_tables_fini(&in.tables);
@@ -353,6 +308,5 @@ enum query_code intake_run(struct query_conn *c, const struct step *step, struct
 	if (step->op < INTAKE_ROWS)
 		group_forget_catalog(c);
 	catalog_unref(in.catalog);
-	buf_fini(&whole);
 	return code == QUERY_OK && answer->failed ? check(&in, SQLITE_NOMEM) : code;
 }

@@ -10,13 +10,12 @@
 #include "common/partition/step.h"
 #include "common/query/exec.h"
 
-/* What the step's payload is. The numbers are sent as they are. */
+/* The operations, and their payloads. The numbers are part of the protocol. */
 enum intake_op {
 	INTAKE_FOUND, /* nothing. A plain cluster becomes a group of one */
 	INTAKE_JOIN,  /* one byte. An empty cluster prepares to be the partition of that number */
 	/* Only the latest sender may send the rest. For a cluster that is joining, the term must be that of INTAKE_JOIN. */
 	INTAKE_LEAVE,  /* nothing. A cluster that is joining becomes empty again */
-	INTAKE_PIECE,  /* the bytes at `offset` of a long payload. The step with the last piece has the real op */
 	INTAKE_SCRIPT, /* SQL and a NUL, for a cluster that is joining */
 	/* A blob of receipts, each three blobs: id with a NUL, fingerprint, response. Then inserts and deletes as in the
 	 * change feed. The answer is the time that it took, a u32 of microseconds. */
