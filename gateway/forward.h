@@ -4,7 +4,7 @@
 
 #include "gateway/front_request.h"
 
-#define FORWARD_TAIL_BYTES 48 /* of a long response that gets "remote": so many are held back until its end */
+#define FORWARD_TAIL_BYTES 48 /* the last bytes of a long response are held back, to add "remote" */
 
 struct forward {
 	LIST_ENTRY(forward) listed; /* worker's list */

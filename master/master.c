@@ -133,7 +133,7 @@ enum query_code master_check_partitions(struct master *m, struct query_error *er
 				       "partitions need a SQLite with SQLITE_ENABLE_PREUPDATE_HOOK");
 	if (replication_check_members(m->replication, WIRE_MINOR_PARTITIONS, false, id) == DB_INVALID)
 		return query_error_set(error, QUERY_CONFLICT,
-				       "%s runs an older version, which knows no partitions: upgrade it first", id);
+				       "%s runs an older version without support for partitions: upgrade it first", id);
 	return QUERY_OK;
 }
 

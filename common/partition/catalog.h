@@ -1,9 +1,10 @@
 /*
  * catalog.h - which partitions a group has, which buckets each owns, and how each table is spread.
  *
- * The catalog is rows in every partition; only `self` and `clock` differ between them. It changes only in a transaction
- * that locks all partitions, and each change, or any DDL, raises its version. A database without these tables is a
- * plain cluster. A struct catalog is an immutable, reference-counted copy of the rows, so any thread may use it.
+ * Every partition stores the catalog in tables; only `self` and `clock` differ between them. It changes only in a
+ * transaction that locks all partitions, and each change, or any DDL, raises its version. A database without these
+ * tables is a plain cluster. A struct catalog is an immutable, reference-counted copy of the rows, so any thread may
+ * use it.
  */
 #ifndef GRIZZLY_COMMON_PARTITION_CATALOG_H
 #define GRIZZLY_COMMON_PARTITION_CATALOG_H

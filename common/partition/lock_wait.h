@@ -2,7 +2,7 @@
  * lock_wait.h - how a request that one node sends to another waits for locked keys. Pure.
  *
  * Waiting requests must not occupy all connections between two nodes. So the receiver refuses such a request after a
- * short time, with QUERY_REASON_LOCKED, and the sender sends it again. A header lets it keep its place meanwhile.
+ * short time, with QUERY_REASON_LOCKED, and the sender sends it again. A header tells how long it has waited.
  */
 #ifndef GRIZZLY_COMMON_PARTITION_LOCK_WAIT_H
 #define GRIZZLY_COMMON_PARTITION_LOCK_WAIT_H

@@ -2,7 +2,7 @@
  * locks.h - a partition's rows about transactions over several partitions: locks, outcomes, and the clock.
  *
  * They are ordinary rows, so a new master has them without any recovery. The functions run in the connection's
- * transaction if it has one, and return SQLite result codes. Those that write need an authorizer that trusts them.
+ * transaction if it has one, and return SQLite result codes. Those that write need an authorizer that allows it.
  */
 #ifndef GRIZZLY_COMMON_PARTITION_LOCKS_H
 #define GRIZZLY_COMMON_PARTITION_LOCKS_H

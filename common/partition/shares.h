@@ -1,5 +1,5 @@
 /*
- * shares.h - how the buckets are shared out among partitions. Pure.
+ * shares.h - distributes the buckets evenly among partitions. Pure.
  */
 #ifndef GRIZZLY_COMMON_PARTITION_SHARES_H
 #define GRIZZLY_COMMON_PARTITION_SHARES_H

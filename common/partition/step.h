@@ -33,8 +33,8 @@ struct step_statement {
 	struct query_statement statement; /* a single statement, with its own parameters */
 	unsigned index;                   /* of the client's statement that it belongs to */
 	unsigned piece;                   /* the results of one statement are merged in this order */
-	bool is_everywhere;               /* every partition runs it alike, so one result stands for all */
-	/* The node's own SQL: no rule for clients holds, and rows are not checked. It may have several statements, each of
+	bool is_everywhere;               /* all partitions run it identically, so one result suffices */
+	/* The node's own SQL: client rules do not apply, and rows are not checked. It may have several statements, each of
 	 * which takes ?1, ?2, … from the same parameters. Only one of them may return columns. */
 	bool is_trusted;
 	bool wants_result;

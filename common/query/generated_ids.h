@@ -1,9 +1,10 @@
 /*
  * generated_ids.h - the values of an INTEGER PRIMARY KEY that a partition generates: a count × 128 + its own number.
  *
- * The writer of the partition that will store a row generates its id, so no log has the row without the reservation.
- * The count is in memory, where no rollback resets it. Before a batch commits, _grizzly_group.ids is raised beyond it,
- * by 1024 at a time. A new writer continues from there. On the connection's thread.
+ * The writer of the partition that will store a row generates its id, so any log that has the row also has the id's
+ * reservation. The count is in memory, where no rollback resets it. Before a batch commits, _grizzly_group.ids is
+ * raised beyond it, by 1024 at a time. A new writer continues from there. Use these functions on the connection's
+ * thread.
  *
  * grizzly_id(table[, above]) returns a new id, which is larger than `above` if that is below GENERATED_IDS_JUMP_MAX.
  * With NULL for the table, and while a dump's PRAGMA ignore_check_constraints is on, it only makes later ids larger.

@@ -149,7 +149,7 @@ enum query_code group_follow_ddl(struct query_conn *c, const char *sql, struct q
 
 	error->code = QUERY_OK;
 	if (c->group->claim != NULL && !c->group->claim->all)
-		return query_error_set(error, QUERY_INTERNAL, "DDL came to a partition without a lock on all of them");
+		return query_error_set(error, QUERY_INTERNAL, "DDL in a partition needs a lock on all partitions");
 	if (catalog_is_moving(c->group->catalog))
 		return query_error_set(error, QUERY_FORBIDDEN,
 				       "the schema cannot change while rows move between partitions; try again "

@@ -2,8 +2,8 @@
  * footprint.h - finds which tables and keys one statement can touch, and refuses the forms that a group cannot run.
  *
  * The probe takes only SELECTs. So a write is probed as a SELECT with the same expressions, tables and condition.
- * Triggers and foreign keys need no look: the schema's rules keep them on the key, or the kind of table, that they
- * start from.
+ * Triggers and foreign keys need no analysis, because the schema's rules confine them to the same key, or to the same
+ * kind of table.
  */
 #ifndef GRIZZLY_FEDERATION_PARTITION_FOOTPRINT_H
 #define GRIZZLY_FEDERATION_PARTITION_FOOTPRINT_H

@@ -1,4 +1,4 @@
-/* planner.h - the inside of a planner, for the files that implement plan.h. */
+/* planner.h - the private state of a planner, for the files that implement plan.h. */
 #ifndef GRIZZLY_FEDERATION_PARTITION_PLANNER_H
 #define GRIZZLY_FEDERATION_PARTITION_PLANNER_H
 

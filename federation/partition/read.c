@@ -110,7 +110,7 @@ static enum query_code choose_way(struct reading *r, struct read_statement *s, s
 	int rc;
 
 	if (s->plan->writes && s->plan->action != PLAN_CONTROL)
-		return query_error_set(error, QUERY_INTERNAL, "a statement that writes came to a read of partitions");
+		return query_error_set(error, QUERY_INTERNAL, "a read over partitions cannot run a write statement");
 	if (script_walk_begin(&walk, c->cache, s->plan->statement.sql, s->plan->statement.sql_len) != SQLITE_OK)
 		return no_memory(error);
 	rc = script_walk_next(&walk, &prepared);

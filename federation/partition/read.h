@@ -1,5 +1,5 @@
 /*
- * read.h - runs SELECTs over several partitions, and gives what one SQLite with all rows gives.
+ * read.h - runs SELECTs over several partitions, with the results that one SQLite database with all rows would return.
  *
  * It runs on a federated slow-query thread, which blocks for the partitions' responses. The caller decides which state
  * the partitions show: a cut, or an open transaction.

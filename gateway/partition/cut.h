@@ -2,9 +2,9 @@
  * cut.h - the router's side of a read over several partitions.
  *
  * A cut is one snapshot in each partition, chosen so that together they show every transaction entirely or not at all,
- * and every write that was acknowledged before. The partitions keep these snapshots (kept_cuts.h) until the cut is
- * freed. Any node may take a cut. One thread at a time uses it, and blocks for the partitions' responses, so it must
- * be a thread of the federated pool or one of the caller's own.
+ * and every write that was acknowledged before the cut began. The partitions keep these snapshots (kept_cuts.h) until
+ * the cut is freed. Any node may take a cut. One thread at a time uses it, and blocks for the partitions' responses, so
+ * it must be a thread of the federated pool or one of the caller's own.
  */
 #ifndef GRIZZLY_GATEWAY_PARTITION_CUT_H
 #define GRIZZLY_GATEWAY_PARTITION_CUT_H

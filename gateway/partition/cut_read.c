@@ -55,7 +55,7 @@ static bool take_backup_cut(struct slow_fill *fill, struct query_conn *c, const 
 
 	if (cut_take_for_backup(b->frontend, c, &limits, &record, &fill->error) == QUERY_OK &&
 	    (record.failed || !sink->flush(sink->arg, &record)))
-		query_error_set(&fill->error, QUERY_INTERNAL, "the cut cannot be sent");
+		query_error_set(&fill->error, QUERY_INTERNAL, "cannot send the description of the cut");
 	buf_fini(&record);
 	return true;
 }

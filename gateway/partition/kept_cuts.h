@@ -3,7 +3,7 @@
  *
  * The step `clock` holds the visible snapshot, which keeps all later ones readable too. The step `cut` then moves the
  * hold forward past every record that raises the clock to at most the cut's stamp. So the writer does nothing for
- * readers, and there is one hold for each cut, whatever the rate of transactions. Any thread.
+ * readers, and there is one hold for each cut, whatever the rate of transactions. Any thread may call these functions.
  */
 #ifndef GRIZZLY_GATEWAY_PARTITION_KEPT_CUTS_H
 #define GRIZZLY_GATEWAY_PARTITION_KEPT_CUTS_H

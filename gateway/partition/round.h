@@ -1,5 +1,5 @@
 /*
- * round.h - sends one step to several partitions at the same time, and collects the answers. On an HTTP worker.
+ * round.h - sends one step to several partitions at the same time, from an HTTP worker, and collects the replies.
  */
 #ifndef GRIZZLY_GATEWAY_PARTITION_ROUND_H
 #define GRIZZLY_GATEWAY_PARTITION_ROUND_H

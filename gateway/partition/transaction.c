@@ -478,7 +478,7 @@ static void on_unknown(struct group_txn *t)
 {
 	front_count(&t->call->worker->counts.group_unknown);
 	query_error_set(&t->error, QUERY_REMOTE_ERROR,
-			"partition %u decides this transaction, and did not tell the outcome; the write may have been "
+			"partition %u did not report the outcome of this transaction; the write may have been "
 			"committed: %s",
 			t->commit.decider, t->commit.error.message);
 	fail(t, GROUP_FAILED);

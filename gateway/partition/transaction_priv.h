@@ -1,6 +1,6 @@
 /*
- * transaction_priv.h - the inside of a group_txn. transaction_log.c keeps its statements and claims, transaction_plan.c
- * fills that log from a request, and transaction.c sends the steps.
+ * transaction_priv.h - the private state of a group_txn. transaction_log.c keeps its statements and claims,
+ * transaction_plan.c fills that log from a request, and transaction.c sends the steps.
  */
 #ifndef GRIZZLY_GATEWAY_PARTITION_TRANSACTION_PRIV_H
 #define GRIZZLY_GATEWAY_PARTITION_TRANSACTION_PRIV_H

@@ -1,9 +1,9 @@
 /*
  * step_rules.h - what a partition does with a step, given what it has stored. Pure, so the simulator runs it too.
  *
- * Invariants: (1) An id that has an outcome, or is below the horizon, takes no further step, so any step may arrive
- * late or twice. (2) Only `finish` ends a prepared transaction. (3) A record with a `prepare` or a commit raises the
- * clock, and a transaction's stamp is the clock of the record that has its `decide`.
+ * Invariants: (1) An id that has an outcome, or is below the horizon, is not changed by further steps, so any step may
+ * arrive late or twice. (2) Only `finish` ends a prepared transaction. (3) A record with a `prepare` or a commit raises
+ * the clock, and a transaction's stamp is the clock of the record that has its `decide`.
  */
 #ifndef GRIZZLY_MASTER_PARTITION_STEP_RULES_H
 #define GRIZZLY_MASTER_PARTITION_STEP_RULES_H

@@ -1,6 +1,6 @@
 /*
  * steps.h - executes a step on a connection that writes: gathers the facts, asks step_rules.h, runs the statements, and
- * stores what the verdict says. It reads no clock. Use it on the connection's thread, inside a batch.
+ * stores the resulting locks, outcome and clock. It reads no clock. Use it on the connection's thread, inside a batch.
  */
 #ifndef GRIZZLY_MASTER_PARTITION_STEPS_H
 #define GRIZZLY_MASTER_PARTITION_STEPS_H

@@ -199,7 +199,7 @@ void replication_on_message(struct replication *r, const struct wire_msg *msg)
 	if (sender_note_minor(r->senders[index], msg->head.minor)) {
 		choose_record_format(r);
 		if (is_too_old)
-			log_error("%s runs an older version, which knows no partitions, and gets no data: upgrade it",
+			log_error("%s runs an older version without partitions, so it gets no data: upgrade it",
 				  msg->head.sender);
 	}
 	counts = !is_too_old && sender_on_message(r->senders[index], msg);

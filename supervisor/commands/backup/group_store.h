@@ -1,5 +1,5 @@
 /*
- * group_store.h - where the backups of a group of partitions lie.
+ * group_store.h - the layout of the backups of a group of partitions.
  *
  *   DIR/partitionK.db             each partition's backup (common/archive/backup_file.h)
  *   DIR/group.json                the record of their cut, written last
