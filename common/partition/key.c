@@ -46,7 +46,7 @@ uint64_t key_hash(const struct query_value *v)
 	case QUERY_REAL:
 		if (isnan(v->real)) /* SQLite stores NULL */
 			break;
-		if (v->real >= -0x1p63 && v->real < 0x1p63 && v->real == (double)(int64_t)v->real)
+		if (v->real >= (double)INT64_MIN && v->real < -(double)INT64_MIN && v->real == (double)(int64_t)v->real)
 			return hash_number('i', (uint64_t)(int64_t)v->real);
 		memcpy(&bits, &v->real, sizeof(bits));
 		return hash_number('r', bits);

@@ -145,7 +145,7 @@ static bool has_others(const struct catalog *catalog)
 	return catalog != NULL && (partition_set_count(catalog->members) > 1 || catalog->owners[0] != catalog->self);
 }
 
-static enum query_code fail_stale(struct query_error *error)
+enum query_code group_fail_stale(struct query_error *error)
 {
 	query_error_set(error, QUERY_CONFLICT, "the catalog of partitions has changed meanwhile; try again");
 	error->reason = QUERY_REASON_STALE_CATALOG;
@@ -194,7 +194,7 @@ enum query_code group_begin(struct query_conn *c, const struct partition_claim *
 		return QUERY_OK;
 	if (group_resume(c, error) != QUERY_OK)
 		return error->code;
-	return fits(g->catalog, claim, true) ? QUERY_OK : fail_stale(error);
+	return fits(g->catalog, claim, true) ? QUERY_OK : group_fail_stale(error);
 }
 
 enum query_code group_begin_write(struct query_conn *c, const struct partition_claim *claim, bool allows_one,
@@ -210,7 +210,7 @@ enum query_code group_begin_write(struct query_conn *c, const struct partition_c
 	if (!g->is_checking && (claim == NULL || !(claim->all || claim->ordinary)))
 		return QUERY_OK;
 	if (g->is_checking && !fits(g->catalog, claim, allows_one))
-		return fail_stale(error);
+		return group_fail_stale(error);
 	rc = locks_find_conflict(&g->locks, claim != NULL ? claim : &(struct partition_claim){.all = true}, NULL,
 				 &holder, &is_locked);
 	if (rc != SQLITE_OK)
@@ -229,7 +229,7 @@ enum query_code group_confirm(struct query_conn *c, const struct partition_claim
 		return QUERY_OK;
 	if (group_catalog(c, &catalog, error) != QUERY_OK)
 		return error->code;
-	return fits(catalog, claim, allows_one) ? QUERY_OK : fail_stale(error);
+	return fits(catalog, claim, allows_one) ? QUERY_OK : group_fail_stale(error);
 }
 
 void group_trust(struct query_conn *c, bool trusts)

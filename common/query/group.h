@@ -40,6 +40,8 @@ void group_set_hooks(struct query_conn *c, const struct group_hooks *hooks);
 enum query_code group_catalog(struct query_conn *c, const struct catalog **out, struct query_error *error);
 /* The catalog that c saw last, at no cost. It is up to date after c has reported QUERY_REASON_STALE_CATALOG. */
 const struct catalog *group_last_catalog(const struct query_conn *c);
+/* Sets the error that makes the router plan again. */
+enum query_code group_fail_stale(struct query_error *error);
 /* Call it after the node's own SQL has changed the catalog on c. query_write_trusted() and group_trust() do. */
 void group_forget_catalog(struct query_conn *c);
 

@@ -18,7 +18,7 @@ struct executor {
 	enum query_pace pace;
 	bool may_write;
 	bool is_request; /* as in /query: the caller checks deferred foreign keys, and a lone COMMIT is FORBIDDEN */
-	bool may_spend;                         /* see query_conn_is_spent() */
+	bool may_spend;  /* see query_conn_is_spent() */
 	const struct query_read_limits *limits; /* of the answer */
 	const struct query_sink *sink;          /* NULL: nothing can be sent from this thread */
 };

@@ -156,7 +156,9 @@ static void raise_clock(struct front_request *req)
 
 	if (group_catalog(req->worker->conn, &sending.catalog, &error) == QUERY_OK) {
 		sending.partition = sending.catalog->self;
-		if (step_send(&sending, &error) == QUERY_OK)
+		if (!partition_set_has(sending.catalog->members, sending.partition)) /* It has just been removed. */
+			group_fail_stale(&error);
+		else if (step_send(&sending, &error) == QUERY_OK)
 			return;
 	}
 	front_request_fail_with(req, &error);

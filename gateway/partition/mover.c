@@ -14,11 +14,11 @@
 #include "common/partition/shares.h"
 #include "common/query/feed_state.h"
 
-#define POLL_MS         1000 /* in a group: for a move whose beginning this master has missed */
-#define RETRY_MS        250
-#define DESCRIBE_MS     2000 /* a partition that is silent for longer is away; a failover is shorter */
-#define WRITE_MS        10000
-#define PAUSE_FACTOR    3 /* a pause is so many times as long as the slice before it */
+#define POLL_MS      1000 /* in a group: for a move whose beginning this master has missed */
+#define RETRY_MS     250
+#define DESCRIBE_MS  2000 /* a partition that is silent for longer is away; a failover is shorter */
+#define WRITE_MS     10000
+#define PAUSE_FACTOR 3 /* a pause is so many times as long as the slice before it */
 
 /* ---- waiting for other threads */
 

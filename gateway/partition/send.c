@@ -211,6 +211,13 @@ static bool has_several_addresses(const struct step_call *call)
 	return strchr(call->tries.addresses, ',') != NULL;
 }
 
+/* A try that the deadline has cut short says less than the failure before it. */
+static void note_failure(struct step_call *call, enum db_err err, const struct errmsg *em)
+{
+	if (err != DB_TIMEOUT || call->tries.failures == 0 || call->error.code == QUERY_CONFLICT)
+		query_error_set(&call->error, QUERY_REMOTE_ERROR, "%s", em->text);
+}
+
 static void on_head(void *arg, int status, const char *content_type)
 {
 	struct step_call *call = arg;
@@ -267,7 +274,7 @@ static void on_end(void *arg, enum db_err err, const struct errmsg *em)
 		evtimer_del(call->timer);
 	if (err != DB_OK) {
 		call->may_have_run |= err != DB_UNAVAILABLE && err != DB_INVALID;
-		query_error_set(&call->error, QUERY_REMOTE_ERROR, "%s", em->text);
+		note_failure(call, err, em);
 		try_elsewhere(call);
 	} else if (call->status != 200) {
 		on_refusal(call);
@@ -305,7 +312,7 @@ static void post(struct step_call *call, uint64_t now_ms)
 		err = front_fetch_start(&call->fetch, call->sending.worker, &request, &handler, &em);
 	explicit_bzero(token, sizeof(token));
 	if (err != DB_OK) {
-		query_error_set(&call->error, QUERY_REMOTE_ERROR, "%s", em.text);
+		note_failure(call, err, &em);
 		try_later(call, false);
 	} else {
 		start_timer(call, CHECK_MS);

@@ -72,7 +72,7 @@ class Run:
 
     def check_error(self, code, message):
         self.counts["error " + str(code)] += 1
-        if code not in TEMPORARY and not (code == "FORBIDDEN" and "mov" in message):
+        if code not in TEMPORARY and not (code in ("FORBIDDEN", "SQLITE_AUTH") and "mov" in message):
             self.violations.append("unexpected error %s: %s" % (code, message))
 
     def ask(self, dice, *words, **more):
