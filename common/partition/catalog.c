@@ -173,7 +173,7 @@ enum query_code catalog_check_member(const struct catalog *c, struct query_error
 {
 	if (partition_set_has(c->members, c->self))
 		return QUERY_OK;
-	return query_error_set(error, QUERY_FORBIDDEN, "this cluster %s; ask partition 1 at %.300s",
+	return query_error_set(error, QUERY_FORBIDDEN, "this cluster %s; connect to partition 1 at %.300s",
 			       catalog_is_joining(c) ? "serves no clients until ADD PARTITION has made it a partition"
 						     : "was a partition, and has been removed from its group",
 			       c->partitions[1].addresses[0] != '\0' ? c->partitions[1].addresses : "its endpoint");

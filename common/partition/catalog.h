@@ -1,10 +1,10 @@
 /*
  * catalog.h - which partitions a group has, which buckets each owns, and how each table is spread.
  *
- * Every partition stores the catalog in tables; only `self` and `clock` differ between them. It changes only in a
- * transaction that locks all partitions, and each change, or any DDL, raises its version. A database without these
- * tables is a plain cluster. A struct catalog is an immutable, reference-counted copy of the rows, so any thread may
- * use it.
+ * Every partition stores the catalog in tables. Except for addresses, it changes only in a transaction that locks all
+ * partitions and raises its version, as any DDL does. A database without these tables is a plain cluster. A struct
+ * catalog is an immutable, reference-counted copy of the rows, so any thread may use it. docs/partitioning-internals.md
+ * defines the terms.
  */
 #ifndef GRIZZLY_COMMON_PARTITION_CATALOG_H
 #define GRIZZLY_COMMON_PARTITION_CATALOG_H
@@ -15,8 +15,8 @@
 #include "common/partition/key.h"
 #include "common/partition/locks.h"
 
-/* _grizzly_layout belongs to the catalog, and has one row at most. The others belong to one partition: how far it is in
- * sending its rows (gateway/partition/move.c), and what it has received last (master/partition/intake.c). */
+/* _grizzly_layout is part of the catalog, and has at most one row. The other two are local to a partition: the progress
+ * of the rows that it sends (gateway/partition/move.c), and its last `intake` step (master/partition/intake.c). */
 #define CATALOG_MOVES_SQL                                                                                              \
 	"CREATE TABLE _grizzly_layout(targets, leaving, last_number);"                                                 \
 	"CREATE TABLE _grizzly_progress(epoch, event, receipt, position, scanned);"                                    \
@@ -91,7 +91,7 @@ static inline unsigned catalog_owner(const struct catalog *c, uint64_t hash)
 	return c->owners[key_bucket(hash)];
 }
 
-/* Whether ADD PARTITION has begun to take this cluster in, and has not ended. */
+/* Whether an ADD PARTITION of this cluster has begun, and has not finished. */
 static inline bool catalog_is_joining(const struct catalog *c)
 {
 	return c->self > c->last_number;

@@ -78,8 +78,8 @@ enum db_err cut_record_parse(struct cut_record *r, const struct buf *text, const
 	json_free(root);
 	if (err == DB_OK)
 		return DB_OK;
-	return errmsg_set(em, err,
-			  err == DB_NOMEM ? "no memory for \"%s\"" : "\"%s\" is damaged, or of a later release", name);
+	return errmsg_set(
+	    em, err, err == DB_NOMEM ? "no memory for \"%s\"" : "\"%s\" is damaged, or from a later release", name);
 }
 
 void cut_record_fini(struct cut_record *r)

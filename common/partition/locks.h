@@ -44,7 +44,7 @@ struct lock_holder {
 	struct txn_id id;
 	unsigned router, decider;
 	uint64_t began_us; /* the master's wall clock at its first lock */
-	uint64_t prepared; /* see above */
+	uint64_t prepared; /* 0: it is open; see LOCKS_TABLES_SQL */
 };
 
 /* Calls visit() for the holder of each lock that conflicts with the claim, until it returns false. */

@@ -10,7 +10,7 @@
 #include "common/partition/catalog.h"
 
 #define STEP_COPIES_DIFFER                                                                                             \
-	"this write gives a copied table different rows in different partitions: let it depend only on copied tables"
+	"this write gives a copied table different rows in different partitions; make it depend only on copied tables"
 
 enum step_kind {
 	STEP_KIND_OPEN,    /* takes the locks, runs the statements, and rolls them back */
@@ -38,7 +38,7 @@ struct step_statement {
 	 * which takes ?1, ?2, … from the same parameters. Only one of them may return columns. */
 	bool is_trusted;
 	bool wants_result;
-	bool must_fail;         /* it has failed before. If it fails again, the step goes on */
+	bool must_fail;         /* it has failed before. If it fails again, the step continues */
 	uint64_t time_us, seed; /* for the SQL functions of time, and for random() */
 	uint64_t shown;         /* the hash of the result that it had before and must have again; 0: none */
 	int64_t last_rowid, changes, total_changes; /* the counters before it */

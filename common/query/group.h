@@ -70,7 +70,7 @@ struct table_kinds group_find_kinds(struct query_conn *c, const char *sql, struc
 enum query_code group_begin(struct query_conn *c, const struct partition_claim *claim, struct query_error *error);
 /* Suspends or resumes all checks, for statements of the node's own between those two calls. */
 void group_trust(struct query_conn *c, bool trusts);
-/* Applies the schema's rules after DDL, and records spoiled copies of moving rows. Call it after the last statement. */
+/* Call it after the last statement. It applies the schema's rules after DDL, and stores has_spoiled_copies. */
 enum query_code group_check_schema(struct query_conn *c, struct query_error *error);
 /* Returns a hash of the rows that were changed in copied tables, in any order. It may be called without a begin. */
 uint64_t group_end(struct query_conn *c);

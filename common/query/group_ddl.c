@@ -42,7 +42,7 @@ static void check_key(struct query_conn *c, const char *table, const char *key, 
 		      "WHEN hidden THEN 'it is a generated column; choose one that INSERT fills' "
 		      "WHEN %d AND NOT (strict AND c.type = 'ANY' COLLATE NOCASE) THEN 'its type ' || c.type || "
 		      "' has REAL or NUMERIC affinity; make it INTEGER, TEXT or BLOB with ALTER COLUMN' "
-		      "WHEN upper(%Q) NOT IN " GROUP_COLLATIONS " THEN 'the hash does not know its collation; "
+		      "WHEN upper(%Q) NOT IN " GROUP_COLLATIONS " THEN 'a key cannot have its collation; "
 		      "use BINARY, NOCASE or RTRIM' END FROM pragma_table_list(%Q) t "
 		      "LEFT JOIN pragma_table_xinfo(t.name, 'main') c ON c.name = %Q COLLATE NOCASE",
 		      key, type != NULL && sql_affinity(type) >= SQL_AFFINITY_REAL, collation, table, key);
@@ -155,7 +155,7 @@ enum query_code group_follow_ddl(struct query_conn *c, const char *sql, struct q
 				       "the schema cannot change while rows move between partitions; try again "
 				       "when SHOW PARTITIONS no longer shows \"moving\"");
 	if (schema_has(c, error, "SELECT 1 FROM _grizzly_indexes")) {
-		query_error_set(error, QUERY_CONFLICT, "a partition is still building an index");
+		query_error_set(error, QUERY_CONFLICT, "a partition is still building an index; try again later");
 		error->reason = QUERY_REASON_STALE_CATALOG; /* so the router tries again */
 		return QUERY_CONFLICT;
 	}

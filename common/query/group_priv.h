@@ -24,7 +24,7 @@ struct conn_group {
 	unsigned data_version; /* SQLite's, when the mark was last compared */
 	struct locks locks;
 	bool has_hook;
-	bool has_ddl; /* the schema's rules are due */
+	bool has_ddl; /* the schema's rules must be checked at the end */
 
 	/* Between group_begin() and group_end(). */
 	bool has_begun;
@@ -33,7 +33,7 @@ struct conn_group {
 	bool is_checking; /* there is a catalog, and the statements are a client's */
 	const struct partition_claim *claim;
 	uint64_t copied_hash;
-	bool has_spoiled_copies; /* of rows that move here, so that their source must send them anew */
+	bool has_spoiled_copies; /* a cascade has changed rows that are moving here, so the move must restart */
 
 	/* During a step. */
 	bool is_stepping; /* rows are checked */

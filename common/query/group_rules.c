@@ -175,8 +175,8 @@ static void check_unique(struct query_conn *c, struct query_error *error)
 {
 	schema_refuse(
 	    c, error,
-	    "SELECT format('\"%%s\" cannot be partitioned without a PRIMARY KEY, because moves find its rows by "
-	    "that; declare one that contains \"%%s\", or an INTEGER PRIMARY KEY', name, key) "
+	    "SELECT format('\"%%s\" cannot be partitioned without a PRIMARY KEY, because moving its rows needs "
+	    "one; declare one that contains \"%%s\", or an INTEGER PRIMARY KEY', name, key) "
 	    "FROM _grizzly_tables t WHERE kind = 'partitioned' "
 	    "AND NOT EXISTS (SELECT 1 FROM pragma_table_info(t.name, 'main') WHERE pk)");
 	schema_refuse(

@@ -1,7 +1,7 @@
 /*
  * commit.h - the router's side of the commit protocol: which step goes to which partition next.
  *
- * A transaction is a series of attempts, each with its own id. The caller starts a round, sends every order that
+ * A transaction is a series of attempts, each with its own id. The caller starts a round, sends every step that
  * txn_commit_next() returns, and reports each reply, until txn_commit_is_idle(). Pure: no I/O and no clock.
  *
  * Invariants: (1) A step waits for a lock only if the attempt can hold none in that partition or a higher one, so there
@@ -19,7 +19,7 @@ enum txn_outcome {
 	ATTEMPT_COMMITTED, /* the client may be told at once, before the `finish` steps are answered */
 	ATTEMPT_RETRY,     /* aborted, but a new attempt may succeed */
 	ATTEMPT_ABORTED,   /* `cause` says why: FAILED, STALE, CHANGED or REPEATED */
-	ATTEMPT_UNKNOWN,   /* the decider has not told the outcome; the partitions find it out by themselves */
+	ATTEMPT_UNKNOWN,   /* the decider has not replied; the partitions ask it for the outcome themselves */
 };
 
 /* Zero-initialise it. The caller only reads the fields. */
@@ -47,7 +47,7 @@ void txn_commit_begin(struct txn_commit *c, uint64_t wall_us, uint64_t random);
 
 /* Each starts a round of an idle attempt whose outcome is ATTEMPT_OPEN. */
 void txn_commit_open(struct txn_commit *c, struct partition_set partitions);
-void txn_commit_decide(struct txn_commit *c, struct partition_set partitions, unsigned decider); /* is among them */
+void txn_commit_decide(struct txn_commit *c, struct partition_set partitions, unsigned decider); /* one of them */
 void txn_commit_abort(struct txn_commit *c);
 
 /* Returns the partition for the next step, or 0 if none is due. It sets all that the protocol decides, but neither

@@ -15,8 +15,8 @@ struct request_plan {
 /*
  * These three set *out, which borrows from the request. It is NULL on a plain cluster, and after an error.
  *
- * The first two are like query_classify_briefly() and query_classify_within(). A plan for this partition may rest on a
- * catalog that c saw earlier, because its execution verifies the claim. Any other result rests on the present catalog.
+ * The first two are like query_classify_briefly() and query_classify_within(). A plan for this partition may use a
+ * catalog that c saw earlier, because its execution verifies the claim. Any other result uses the current catalog.
  */
 enum query_outcome request_plan_briefly(struct query_conn *c, const struct query_request *request,
 					struct request_plan **out, struct query_error *error);

@@ -69,7 +69,7 @@ static void put_row(struct buf *json, const struct abandon *a, const struct doub
 		buf_printf(json,
 			   "\"partition %u may have committed it, and its client may have been told so; its changes in "
 			   "the partitions listed here are then lost%s\"]",
-			   a->statement.partition, all_answered ? "" : ". Another partition does not answer either");
+			   a->statement.partition, all_answered ? "" : ". Another partition is also unreachable");
 }
 
 static void respond(struct abandon *a)
@@ -193,7 +193,8 @@ static void on_prepared(struct round *r)
 	buf_put_u8(&ids, ']');
 	if (partition_set_has(a->answered, a->statement.partition))
 		query_error_set(&a->error, QUERY_CONFLICT,
-				"partition %u answers, so its transactions end by themselves", a->statement.partition);
+				"partition %u answers, so it cannot be abandoned; its transactions end automatically",
+				a->statement.partition);
 	else if (ids.failed)
 		query_error_set(&a->error, QUERY_INTERNAL, "out of memory");
 	if (a->error.code != QUERY_OK)

@@ -99,7 +99,8 @@ static enum query_code check_allowed(struct change *c)
 		err = remote_access_token(c->m->f->options.access, address, token, &em);
 		explicit_bzero(token, sizeof(token));
 		if (err != DB_OK)
-			return query_error_set(&c->m->error, QUERY_FORBIDDEN, "no partition may be at %s", em.text);
+			return query_error_set(&c->m->error, QUERY_FORBIDDEN, "a partition cannot have the address %s",
+					       em.text);
 	}
 	return QUERY_OK;
 }
@@ -181,7 +182,8 @@ static enum query_code check_way_back(struct change *c, struct partition_set joi
 		return QUERY_OK;
 	why = c->m->error;
 	return query_error_set(&c->m->error, QUERY_REMOTE_ERROR,
-			       "it does not reach the group (ALTER PARTITION n ADDRESS corrects an address): %.250s",
+			       "it cannot reach every partition (if an address is wrong, run ALTER PARTITION n "
+			       "ADDRESS): %.220s",
 			       why.message);
 }
 
@@ -240,7 +242,7 @@ static enum query_code add(struct change *c)
 	}
 	m->term = term;
 	copy_fini(&copy);
-	snprintf(c->message, ERRMSG_TEXT_MAX, "partition %u is added; REBALANCE PARTITIONS gives it buckets",
+	snprintf(c->message, ERRMSG_TEXT_MAX, "partition %u was added; run REBALANCE PARTITIONS to give it rows",
 		 c->number);
 	return code;
 }
@@ -290,7 +292,7 @@ static enum query_code rebalance(struct change *c)
 				       "partition 1 cannot be removed, because it has the ordinary tables");
 	if (c->kind == ADMIN_REMOVE_PARTITION && check_number(c) != QUERY_OK)
 		return m->error.code;
-	snprintf(c->message, ERRMSG_TEXT_MAX, "the buckets are moving already; see SHOW PARTITIONS");
+	snprintf(c->message, ERRMSG_TEXT_MAX, "buckets are already moving; see SHOW PARTITIONS");
 	if (catalog_is_moving(&next))
 		return c->number == 0 || c->number == next.leaving ? QUERY_OK : check_no_move(c);
 	partition_set_remove(&staying, c->number);
@@ -299,7 +301,7 @@ static enum query_code rebalance(struct change *c)
 		next.partitions[p].is_moving = true;
 	for (unsigned bucket = 0; bucket < PARTITION_BUCKETS; bucket++)
 		buckets += next.owners[bucket] != next.targets[bucket];
-	snprintf(c->message, ERRMSG_TEXT_MAX, "%u buckets move; see SHOW PARTITIONS", buckets);
+	snprintf(c->message, ERRMSG_TEXT_MAX, "moving %u buckets; see SHOW PARTITIONS", buckets);
 	if (partition_set_has(changed, c->number)) {
 		next.leaving = c->number;
 	} else if (c->number != 0) {
@@ -310,10 +312,10 @@ static enum query_code rebalance(struct change *c)
 			c->catalog->partitions[c->number].addresses = NULL;
 			c->catalog->members = staying;
 		}
-		snprintf(c->message, ERRMSG_TEXT_MAX, "partition %u is removed, and %u buckets move", c->number,
+		snprintf(c->message, ERRMSG_TEXT_MAX, "partition %u was removed; moving %u buckets", c->number,
 			 buckets);
 	} else if (buckets == 0) {
-		snprintf(c->message, ERRMSG_TEXT_MAX, "the shares are equal already");
+		snprintf(c->message, ERRMSG_TEXT_MAX, "the buckets are already evenly distributed");
 		return QUERY_OK;
 	}
 	return change_commit(m, c->catalog, &next, NULL);

@@ -95,7 +95,7 @@ static enum query_code send_buckets(struct mover *m, struct copy *copy, struct c
 	}
 	if (m->error.code != QUERY_GONE)
 		return m->error.code;
-	log_warn("partitions: the move begins again: %s", m->error.message);
+	log_warn("partitions: the move restarts: %s", m->error.message);
 	return mover_write(m, "DELETE FROM _grizzly_progress", FEED_SWITCH_NONE);
 }
 

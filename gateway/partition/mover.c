@@ -313,7 +313,8 @@ static void expire_jobs(struct mover *m)
 	struct admin_job *job = m->job;
 
 	if (job != NULL && clock_mono_ms() >= job->deadline_ms) {
-		query_error_set(&job->error, QUERY_TIMEOUT, "the change takes longer; it goes on, see SHOW PARTITIONS");
+		query_error_set(&job->error, QUERY_TIMEOUT,
+				"the request timed out, but the change continues; see SHOW PARTITIONS");
 		job->error.outcome_unknown = true;
 		m->job = NULL;
 		job->done(job);
@@ -407,7 +408,7 @@ static enum query_code look_after_group(struct mover *m, uint64_t *wait_ms)
 		struct catalog next = *catalog;
 
 		if (change_commit(m, catalog, &next, NULL) != QUERY_OK)
-			log_debug("partitions: the restored catalog keeps its version for now: %s", m->error.message);
+			log_debug("partitions: cannot raise the restored catalog's version yet: %s", m->error.message);
 	}
 	code = move_advance(m, catalog, &has_advanced);
 	if (code == QUERY_OK)
@@ -434,7 +435,7 @@ static void run(void *arg)
 		wait_ms = view.role == WIRE_ROLE_MASTER && !may_move ? RETRY_MS : THREAD_FOREVER;
 		if (may_move && look_after_group(m, &wait_ms) != QUERY_OK) {
 			if (strcmp(logged, m->error.message) != 0)
-				log_warn("partitions: the move waits, and will go on: %s", m->error.message);
+				log_warn("partitions: the move is paused, and will be retried: %s", m->error.message);
 			memcpy(logged, m->error.message, sizeof(logged));
 			mover_report(m, 0, 0, "waiting: %s", logged);
 			mover_pause(m, RETRY_MS); /* the next pass notices a change of the role */

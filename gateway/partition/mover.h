@@ -22,7 +22,7 @@ struct mover {
 	LIST_HEAD(, admin_job) jobs; /* those that wait; the newest is first */
 	struct mover_status status;
 
-	struct query_conn *conn; /* reads this node's database; NULL while there is nothing to look after */
+	struct query_conn *conn; /* reads this node's database; NULL while the mover is idle */
 	struct query_error error;
 	uint64_t term, seq;    /* the id of the last step `intake` */
 	uint64_t paced_lsn;    /* the visible LSN at the last pause */
@@ -59,9 +59,9 @@ enum query_code mover_send(struct mover *m, const struct catalog *catalog, struc
 enum query_code mover_lock(struct mover *m, const struct catalog *catalog, uint64_t wait_ms);
 /* Ends it. It commits the SQL, which ends with a NUL; with NULL it aborts. */
 enum query_code mover_unlock(struct mover *m, const struct catalog *catalog, const struct buf *sql);
-/* Sleeps, and looks after the jobs. It fails if this node is no longer the master. */
+/* Sleeps, but still serves and expires jobs. It fails if this node is no longer the master. */
 enum query_code mover_pause(struct mover *m, uint64_t ms);
-/* The same after a slice of work: if clients write, it leaves them most of the time. */
+/* The same after a slice of work: if clients write, it sleeps for a multiple of the time that the slice took. */
 enum query_code mover_pace(struct mover *m, uint64_t began_ms);
 void mover_report(struct mover *m, uint64_t rows_sent, uint64_t rows_deleted, const char *format, ...)
     PRINTF_LIKE(4, 5);
@@ -74,7 +74,7 @@ struct copy {
 	enum table_kind kind; /* all copied rows, or the rows and receipts of the buckets that move */
 	struct partition_set targets;
 
-	/* How far it is: the next event of the feed, the last receipt, and the scan of the tables. */
+	/* The progress: the next event of the feed, the last receipt, and the scan of the tables. */
 	uint64_t event;
 	int64_t receipt;
 	struct buf position;

@@ -27,7 +27,7 @@ struct noted_index {
 static void end(struct noted_index *n, const char *why)
 {
 	if (why != NULL)
-		log_warn("an index of the partitions is not built yet, and will be tried again: %s", why);
+		log_warn("cannot build this partition's part of an index, and will retry: %s", why);
 	n->worker->index_due_ms = why != NULL ? clock_mono_ms() + RETRY_MS : 0;
 	buf_fini(&n->job.answer);
 	sqlite3_free((char *)n->statement.sql);

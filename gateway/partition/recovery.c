@@ -1,5 +1,5 @@
 /*
- * recovery.c - ends the transactions that their routers have left, and drops old outcomes. One HTTP worker does this
+ * recovery.c - ends the transactions whose routers have failed, and drops old outcomes. One HTTP worker does this
  * while its node is the master of a partition.
  *
  * For each transaction that has had its locks for a while, an inquiry asks the router. If that no longer runs it, the
@@ -216,7 +216,8 @@ static bool read_number(struct front_worker *w, const char *sql, uint64_t *numbe
 static void on_dropped(struct round *round)
 {
 	if (round_failed(round) != 0)
-		log_debug("partition: old outcomes stay for now: %s", round->parts[round_failed(round)].error.message);
+		log_debug("partition: cannot delete old outcomes yet: %s",
+			  round->parts[round_failed(round)].error.message);
 	round_clear(round);
 }
 
