@@ -436,6 +436,9 @@ static void fail(struct as_query *q, const struct query_error *error)
 	const char *code = code_of(run, error);
 
 	run->error = *error;
+	if (run->at.state.is_in_group && error->code == QUERY_CONSTRAINT && !q->is_transaction &&
+	    !sql_is_control(run_current(run)->text.kind))
+		run->at.state.conn.counters.changes = 0; /* as in SQLite */
 	if (q->is_transaction && !q->is_federated && execution_code_of(error->code) != NULL &&
 	    !error->outcome_unknown && run_go_back(run, &run->begun))
 		run->splits_transactions = true;

@@ -226,6 +226,7 @@ static enum query_code parse(struct front_request *req, struct http_request *htt
 	req->query->role = AUTH_READ;
 	req->query->typed = req->step->query != NULL;
 	req->query->request_id = req->step->request_id;
+	req->query->cancelled = http_request_header(http, CANCEL_HEADER) != NULL ? http_request_gone(http) : NULL;
 	strcpy(req->query->trace_id, http_request_id(http));
 	return QUERY_OK;
 }

@@ -194,6 +194,7 @@ static void write_locally(struct step_call *call, const struct roles_view *view)
 	}
 	buf_fini(&call->job.answer);
 	call->request.request_id = call->step->request_id;
+	call->request.cancelled = call->sending.cancelled;
 	call->task.run = on_written;
 	call->job = (struct write_job){.request = &call->request,
 				       .trace_id = call->request.trace_id[0] != '\0' ? call->request.trace_id : NULL,
@@ -264,6 +265,11 @@ static void on_refusal(struct step_call *call)
 		deliver_error(call);
 }
 
+static bool is_cancelled(const struct step_call *call)
+{
+	return call->sending.cancelled != NULL && atomic_load(call->sending.cancelled);
+}
+
 static void on_end(void *arg, enum db_err err, const struct errmsg *em)
 {
 	struct step_call *call = arg;
@@ -275,7 +281,10 @@ static void on_end(void *arg, enum db_err err, const struct errmsg *em)
 	if (err != DB_OK) {
 		call->may_have_run |= err != DB_UNAVAILABLE && err != DB_INVALID;
 		note_failure(call, err, em);
-		try_elsewhere(call);
+		if (is_cancelled(call))
+			try_later(call, false);
+		else
+			try_elsewhere(call);
 	} else if (call->status != 200) {
 		on_refusal(call);
 	} else {
@@ -288,7 +297,8 @@ static void post(struct step_call *call, uint64_t now_ms)
 {
 	uint64_t deadline_ms = MAX(call->sending.deadline_ms, now_ms + 1);
 	char token[REMOTE_TOKEN_MAX], timeout[64], wait[LOCK_WAIT_HEADER_SIZE], trace[128];
-	const char *const headers[] = {"Content-Type: " STEP_TYPE, "Accept:", timeout, wait, trace, NULL};
+	const char *cancels = call->sending.cancelled != NULL ? CANCEL_HEADER ": 1" : NULL;
+	const char *const headers[] = {"Content-Type: " STEP_TYPE, "Accept:", timeout, wait, trace, cancels, NULL};
 	const struct remote_request request = {.address = call->tries.address,
 					       .path = STEP_PATH,
 					       .token = token,
@@ -344,7 +354,9 @@ static void on_timer(evutil_socket_t fd, short what, void *arg)
 
 	(void)fd;
 	(void)what;
-	if (call->fetch != NULL) {
+	if (call->fetch != NULL && is_cancelled(call)) {
+		front_fetch_cancel(call->fetch);
+	} else if (call->fetch != NULL) {
 		front_fetch_check_alive(call->fetch, &call->tries);
 		start_timer(call, CHECK_MS);
 	} else if (call->has_failed) {
@@ -476,7 +488,7 @@ static bool should_bundle(const struct step_call *call, const struct step *step)
 
 	if (call->is_own || step->kind == STEP_KIND_OPEN || step->kind > STEP_KIND_FINISH || step->claim.all ||
 	    (step->kind == STEP_KIND_DECIDE && step->may_wait) || call->message.len > BUNDLED_BYTES_MAX ||
-	    call->sending.deadline_ms < clock_coarse_ms() + 4 * BUNDLE_MS)
+	    call->sending.cancelled != NULL || call->sending.deadline_ms < clock_coarse_ms() + 4 * BUNDLE_MS)
 		return false;
 	LIST_FOREACH(other, &call->sending.worker->steps, listed)
 		if (other != call && other->sending.partition == call->sending.partition)

@@ -22,9 +22,10 @@ struct step_sending {
 	struct front_worker *worker;
 	const struct catalog *catalog; /* has the partition's addresses and cluster id, and this partition's number */
 	unsigned partition;
-	const struct step *step; /* its cluster_id is filled in */
-	uint64_t deadline_ms;    /* clock_mono_ms() */
-	const char *trace_id;    /* for logs; may be NULL */
+	const struct step *step;      /* its cluster_id is filled in */
+	uint64_t deadline_ms;         /* clock_mono_ms() */
+	const char *trace_id;         /* for logs; may be NULL */
+	const atomic_bool *cancelled; /* stops the step's statements; it must last until done(), or be NULL */
 	/*
 	 * Is called once, from the worker's loop; it may be NULL. The callee owns the reply: it copies the struct if it
 	 * needs it later, and calls step_reply_fini(). A partition that does not answer gives STEP_STATUS_FAILED with

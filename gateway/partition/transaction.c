@@ -28,7 +28,7 @@ static void run_round(struct group_txn *t);
 static void begin_attempt(struct group_txn *t)
 {
 	txn_commit_begin(&t->commit, clock_wall_us(), txn_random(t));
-	t->locked = (struct partition_set){0};
+	t->locked = t->replayed = (struct partition_set){0};
 	t->verified = 0;
 	id_stock_free(&t->ids); /* their reservation may have been lost with the locks */
 	txn_publish_id(t);
@@ -113,6 +113,9 @@ static enum query_code send_step(struct group_txn *t, struct step_sending *sendi
 	sending->step = step;
 	sending->arg = t;
 	sending->trace_id = t->request != NULL ? t->request->trace_id : NULL;
+	sending->cancelled = step->kind <= STEP_KIND_DECIDE ? t->call->cancelled : NULL;
+	if (sending->cancelled != NULL && atomic_load(sending->cancelled))
+		return query_error_set(error, QUERY_TIMEOUT, TXN_CLIENT_LEFT);
 	sending->deadline_ms = step->kind == STEP_KIND_FINISH ? least_ms : t->call->deadline_ms;
 	if (step->kind == STEP_KIND_RESOLVE && sending->deadline_ms < least_ms)
 		sending->deadline_ms = least_ms;
@@ -244,9 +247,15 @@ static void on_lookup(void *arg, unsigned partition, struct step_reply *reply)
 	struct group_txn *t = arg;
 
 	note_reply(t, partition, reply);
-	if (reply->status == STEP_STATUS_FAILED && (is_sql_error(&t->error) || is_sql_error(&reply->error))) {
+	if (reply->status == STEP_STATUS_FAILED && is_sql_error(&reply->error)) {
 		t->error = reply->error;
 		t->error.outcome_unknown = false;
+	} else if (reply->status == STEP_STATUS_FAILED && is_sql_error(&t->error)) {
+		const struct query_error own = t->error;
+
+		query_error_set(&t->error, reply->error.code,
+				"the request fails now (%s), but its request_id could not be looked up: %s",
+				own.message, reply->error.message);
 	}
 	step_reply_fini(reply);
 	if (--t->lookups == 0)
@@ -587,7 +596,10 @@ static void on_task(struct http_task *task)
 
 	if (t->fill.error.code != QUERY_OK)
 		t->error = t->fill.error;
-	on_planned(t, t->need);
+	if (t->need == TXN_NEEDS_TO_FAIL && t->refusal[0] != '\0' && clock_mono_ms() >= t->call->deadline_ms)
+		proceed(t); /* reports why the earlier attempts have failed */
+	else
+		on_planned(t, t->need);
 }
 
 static void start_thread(struct group_txn *t)

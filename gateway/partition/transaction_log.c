@@ -122,11 +122,38 @@ struct partition_set txn_pending(struct group_txn *t, unsigned any)
 
 /* ---- steps */
 
+/* Rows with different keys do not affect each other. So if the statements that a partition has yet to run touch only
+ * one key, it need not repeat those on other keys, from *from on. Returns that key, or NULL. */
+static uint64_t *find_only_key(struct group_txn *t, unsigned partition, size_t *from)
+{
+	uint64_t *key = NULL;
+
+	for (*from = t->count; *from > 0; --*from) {
+		struct log_entry *e = &t->entries[*from - 1];
+		bool is_unrun = partition_set_has(e->unrun, partition);
+
+		if (is_unrun && (e->key == 0 || (key != NULL && *key != e->key)))
+			return NULL;
+		if (is_unrun)
+			key = &e->key;
+		else if (e->key == 0 && partition_set_has(e->partitions, partition))
+			break;
+	}
+	return key;
+}
+
 bool txn_fill_step(struct group_txn *t, unsigned partition, size_t count, struct step *step)
 {
+	bool may_skip = step->kind == STEP_KIND_OPEN && count == t->count && t->plan == NULL &&
+			partition_set_has(t->replayed, partition);
+	size_t from = 0;
+	uint64_t *key = may_skip ? find_only_key(t, partition, &from) : NULL;
+
 	step->router = t->catalog->self;
 	step->role = t->role;
 	step->claim = t->claims[partition];
+	if (key != NULL && from == 0 && !step->claim.all) /* The partition keeps the earlier locks. */
+		step->claim = (struct partition_claim){.keys = key, .count = 1};
 	step->claim.version = t->catalog->version;
 	step->qualifies_columns = t->request != NULL && t->request->qualifies_columns;
 	step->statement_count = 0;
@@ -134,6 +161,8 @@ bool txn_fill_step(struct group_txn *t, unsigned partition, size_t count, struct
 		struct step_statement *s;
 
 		if (!e->is_control && !partition_set_has(e->partitions, partition))
+			continue;
+		if (key != NULL && e >= t->entries + from && !e->is_control && e->key != *key)
 			continue;
 		if (!ARRAY_RESERVE(t->scratch, t->scratch_capacity, step->statement_count + 1))
 			return false;
@@ -167,8 +196,10 @@ bool txn_take_reply(struct group_txn *t, unsigned partition, const struct step_r
 		e->has_inserted = r->last_rowid != 0 || r->inserts_zero;
 		results_add(&t->results, r++);
 	}
-	if (!failed)
+	if (!failed) {
 		partition_set_add(&t->locked, partition);
+		partition_set_add(&t->replayed, partition);
+	}
 	return true;
 }
 

@@ -9,12 +9,18 @@
 
 #include "common/base/clock.h"
 #include "common/query/conn.h"
+#include "common/query/schema_edit.h"
 #include "common/query/typed_rows.h"
 #include "common/rows/results.h"
 #include "federation/partition/rewrite_write.h"
 #include "gateway/partition/transaction_priv.h"
 
 #define WORKER_SQL_BYTES_MAX 8192 /* a longer request is planned on a slow-query thread */
+
+/* The virtual generated columns of a table that a text may name. A quote in a name may be doubled in the text. */
+#define GENERATED_COLUMN_SQL                                                                                           \
+	"SELECT 1 FROM pragma_table_xinfo(%Q, 'main') "                                                                \
+	"WHERE hidden = 2 AND (instr(lower(%Q), lower(name)) OR name GLOB '*[\"''`]*')"
 
 static enum query_code out_of_memory(struct group_txn *t)
 {
@@ -69,6 +75,11 @@ static void note_home(struct group_txn *t, const struct partition_claim *claim)
 		t->home = claim->count > 0 ? catalog_owner(t->catalog, claim->keys[0]) : 1;
 }
 
+static uint64_t only_key(const struct partition_claim *claim)
+{
+	return claim->count == 1 && !claim->ordinary ? claim->keys[0] : 0;
+}
+
 /* ---- statements that the router reads or rewrites */
 
 struct source {
@@ -102,11 +113,9 @@ static bool emit(void *arg, unsigned partition, const struct step_statement *s, 
 	struct source *source = arg;
 	struct group_txn *t = source->t;
 	const struct log_entry *origin;
-	struct partition_set where = {0};
 	struct log_entry *e;
 
-	partition_set_add(&where, partition);
-	if (!txn_claim(t, where, claim) || (e = txn_append(t, &s->statement, false)) == NULL)
+	if (!txn_claim(t, partition_set_of(partition), claim) || (e = txn_append(t, &s->statement, false)) == NULL)
 		return false;
 	if (keys_are_fixed)
 		note_home(t, claim);
@@ -125,6 +134,7 @@ static bool emit(void *arg, unsigned partition, const struct step_statement *s, 
 	/* One partition's result stands for all, also in the counters. */
 	if (s->is_everywhere && partition != partition_set_next(t->catalog->members, 0))
 		e->s.wants_result = false;
+	e->key = only_key(claim);
 	txn_assign(e, partition);
 	return true;
 }
@@ -283,30 +293,40 @@ static enum query_code add_statement(struct group_txn *t, struct planner *planne
 		e->partitions = e->unrun = plan->partitions;
 		e->reporter = first;
 	} else if (plan->action == PLAN_ONE || plan->action == PLAN_EACH) {
+		e->key = plan->changes_schema ? 0 : only_key(&plan->claim);
 		txn_assign(e, first);
 		return add_each(t, plan, first);
 	}
 	return QUERY_OK;
 }
 
-/* Whether this is a CREATE INDEX that no row can make fail: it is not UNIQUE, and calls no function. */
-static bool is_harmless_index(const struct query_statement *s)
+/* Whether this is a CREATE INDEX that no row can make fail: it is not UNIQUE, and calls no function, not even through
+ * a generated column. If the schema cannot be read, the answer is no. */
+static bool is_harmless_index(struct query_conn *c, const struct query_statement *s)
 {
 	struct sql_lexer l = {s->sql, s->sql + s->sql_len};
-	struct sql_token token, previous = {0};
+	struct sql_token token, previous = {0}, table = {0};
+	struct query_error error = {0};
 	unsigned calls = 0;
+	bool is_harmless;
+	char *name;
 
 	if (!sql_take(&l, "CREATE INDEX"))
 		return false;
 	for (; sql_token_next(&l, &token); previous = token) {
+		table = calls == 0 ? previous : table;
 		calls += sql_token_is_mark(&token, '(') && sql_token_is_name(&previous) &&
 			 !sql_token_is_word(&previous, "IN") && !sql_token_is_word(&previous, "WHERE") &&
 			 !sql_token_is_word(&previous, "AND") && !sql_token_is_word(&previous, "OR");
 		calls += sql_token_is_mark(&token, '>') && sql_token_is_mark(&previous, '-');
+		calls += sql_token_is_mark(&token, '|');
 		calls += sql_token_is_word(&token, "LIKE") || sql_token_is_word(&token, "GLOB") ||
 			 sql_token_is_word(&token, "REGEXP") || sql_token_is_word(&token, "MATCH");
 	}
-	return calls == 1; /* The table's name and its columns look like a call. */
+	name = calls == 1 ? sql_token_name(&table) : NULL; /* The table's name and its columns look like a call. */
+	is_harmless = name != NULL && !schema_has(c, &error, GENERATED_COLUMN_SQL, name, s->sql);
+	sqlite3_free(name);
+	return is_harmless && error.code == QUERY_OK;
 }
 
 /* The transaction only notes the index (noted_index.c). DDL that does nothing takes the statement's place, so that the
@@ -341,7 +361,7 @@ static bool is_at_end(const struct plan_walk *walk)
 static enum query_code add_plan(struct group_txn *t, struct planner *planner, const struct statement_plan *plan)
 {
 	if (plan->kind == SQL_INDEX && t->response != NULL && t->index == 0 && is_at_end(&t->walk) &&
-	    is_harmless_index(&plan->statement))
+	    is_harmless_index(planner_conn(planner), &plan->statement))
 		return note_index(t, planner, plan);
 	return add_statement(t, planner, plan);
 }

@@ -35,6 +35,7 @@ struct log_entry {
 	bool is_source;    /* the router runs it itself, through read.h or rewrite_write.h */
 	bool needs_fork;   /* later statements are planned on a private schema */
 	bool is_dml, has_inserted;
+	uint64_t key;       /* the hash of the only key that it touches; 0: it may touch other rows */
 	uint64_t read_hash; /* of what a source has made of the rows that it read; 0: it has read none */
 	struct counter_values result;
 };
@@ -59,6 +60,7 @@ struct group_txn {
 	size_t verified;                /* the sources before this one have run in this attempt */
 	struct partition_set parts;     /* the partitions that take part */
 	struct partition_set locked;    /* those that have granted their whole claim to this attempt */
+	struct partition_set replayed;  /* those that have run their part of the log in this attempt */
 	unsigned home;                  /* the owner of the first key that the request names; 0: none */
 	struct counter_values counters; /* before the operation */
 	unsigned next_index;            /* likewise */

@@ -171,7 +171,7 @@ static enum query_code run_statements(struct work *w, struct query_error *error)
 
 	if (query_savepoint_open(c, error) != QUERY_OK)
 		return error->code;
-	guard_arm(&c->guard, 0, w->run->deadline_ms, NULL);
+	guard_arm(&c->guard, 0, w->run->deadline_ms, w->run->query != NULL ? w->run->query->cancelled : NULL);
 	code = run_checked(w, &status, error);
 	guard_disarm(&c->guard);
 	if (close_savepoint(c, code == QUERY_OK && w->verdict.keeps, error) != QUERY_OK)

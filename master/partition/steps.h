@@ -13,7 +13,7 @@ struct step_run {
 	struct query_conn *conn;
 	struct locks *locks; /* on that connection */
 	const struct step *step;
-	const struct query_request *query; /* the step's trailing query, if it has one */
+	const struct query_request *query; /* has the step's trailing query, if any, and cancels the statements */
 	uint64_t deadline_ms, wall_us;
 	bool is_wanted;  /* as in struct step_facts */
 	struct buf *out; /* is empty, and gets the encoded reply, or the response to the query */

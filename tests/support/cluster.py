@@ -405,13 +405,13 @@ class Cluster:
     def ok(self, sql=None, params=None, statements=None, node=None, **more):
         return self.query(sql, params, statements, node, **more).must()
 
-    def open_query(self, sql, node=None, **more):
+    def open_query(self, sql, node=None, headers="", **more):
         """A socket on which the query was sent, and nothing was read. The server closes it behind the answer."""
         body = json.dumps(dict({"sql": sql}, **more)).encode()
         port = self.port if node is None else self.node_port(node)
         s = socket.create_connection((self.address, port), timeout=60 * self.ctx.slow)
         s.sendall(b"POST /query HTTP/1.1\r\nHost: x\r\nConnection: close\r\nAuthorization: Bearer %s\r\n"
-                  b"Content-Length: %d\r\n\r\n%s" % (self.token.encode(), len(body), body))
+                  b"%sContent-Length: %d\r\n\r\n%s" % (self.token.encode(), headers.encode(), len(body), body))
         return s
 
     def node_status(self, node_id):

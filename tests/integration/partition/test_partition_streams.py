@@ -50,6 +50,11 @@ REQUESTS = [
     "INSERT INTO child VALUES (40, 'orphan')", "COMMIT", "INSERT INTO a VALUES (40, 1)", "SELECT last_insert_rowid()",
     "COMMIT", SUM,
 
+    "BEGIN IMMEDIATE", *["UPDATE a SET n = n + id WHERE id = %d RETURNING n" % (i % 4 + 10) for i in range(8)],
+    "UPDATE a SET n = n * 2 WHERE id > 10",
+    *["UPDATE a SET n = n + 1 WHERE id = %d RETURNING n" % i for i in (11, 12, 11)],
+    "INSERT INTO a VALUES (1, 1)", "SELECT changes()", "COMMIT", SUM,
+
     "SAVEPOINT outer", "UPDATE a SET n = 1 WHERE id = 4", "RELEASE outer", "SELECT n FROM a WHERE id = 4",
     "BEGIN CONCURRENT", "DELETE FROM a WHERE id = 5", "INSERT OR ROLLBACK INTO a VALUES (1, 1)", SUM, "ROLLBACK", SUM,
 

@@ -17,8 +17,9 @@ ALTER TABLE rates COPY TO ALL PARTITIONS;"""
 FILL = "INSERT INTO accounts SELECT value, 100, 'same' FROM generate_series(1, 30)"
 TRANSFER = ("UPDATE accounts SET balance = balance - ? WHERE id = ?;"
             "UPDATE accounts SET balance = balance + ? WHERE id = ?")
-STATE = ("SELECT * FROM accounts ORDER BY id; SELECT * FROM cards ORDER BY 1; SELECT * FROM rates ORDER BY 1; "
-         "SELECT * FROM plain; SELECT name FROM sqlite_schema WHERE name NOT LIKE '%grizzly%' ORDER BY 1")
+STATE = ("SELECT id, balance, note FROM accounts ORDER BY id; SELECT * FROM cards ORDER BY 1; "
+         "SELECT * FROM rates ORDER BY 1; SELECT * FROM plain; "
+         "SELECT name FROM sqlite_schema WHERE name NOT LIKE '%grizzly%' ORDER BY 1")
 
 
 def bank(ctx, partitions=3, **more):
@@ -89,6 +90,9 @@ def requests(a, b, c):
         "CREATE INDEX by_note ON accounts(note)",
         "CREATE INDEX IF NOT EXISTS by_note ON accounts(note)",
         "DROP INDEX by_note",
+        "ALTER TABLE accounts ADD COLUMN j AS (iif(note = 'same', json(note), 0))",
+        "CREATE INDEX by_j ON accounts(J)",
+        "ALTER TABLE accounts DROP COLUMN j",
         "VACUUM",
         # Dumps.
         "BEGIN; CREATE TABLE child(p REFERENCES parent); INSERT INTO child VALUES (1);"
@@ -191,7 +195,17 @@ def opposite_transfers_end_beside_writes_to_a_copied_table(ctx):
     answer = g.query(TRANSFER, [1, a, 1, c])
     answer.must_fail(502, "REMOTE_ERROR")
     assert "partition 3" in answer.message and "outcome" not in answer.json
+    assert "no such column" in g.query("UPDATE accounts SET nope = 1", request_id="typo").message
     g.ok(TRANSFER, [1, a, 1, b])
+
+    # A client that leaves cancels its write, which would otherwise hold its locks until its timeout.
+    endless = ("UPDATE accounts SET note = (WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n) "
+               "SELECT max(i) FROM n) WHERE id = ?; DELETE FROM accounts WHERE id = ?")
+    for keys in ([a, b], [b, a]):
+        with g[1].open_query(endless, headers="Grizzly-Cancel-On-Close: 1\r\n", params=keys, timeout_ms=120000):
+            g[1].wait(lambda: g.query("UPDATE accounts SET note = '' WHERE id = ?", keys[1:], timeout_ms=100).code
+                      == "TIMEOUT", 10, "the prepared partition's lock")
+        assert [r["rows_affected"] for r in g.ok(TRANSFER, [1, a, 1, b])["results"]] == [1, 1]
 
 
 @scenario(start=False, quick=False)
