@@ -1,10 +1,12 @@
 /*
  * transaction_priv.h - the private state of a group_txn. transaction_log.c keeps its statements and claims,
- * transaction_plan.c fills that log from a request, and transaction.c sends the steps.
+ * transaction_plan.c fills that log from a request, transaction_steps.c sends it to the partitions, and transaction.c
+ * decides what happens next.
  */
 #ifndef GRIZZLY_GATEWAY_PARTITION_TRANSACTION_PRIV_H
 #define GRIZZLY_GATEWAY_PARTITION_TRANSACTION_PRIV_H
 
+#include "common/transaction/execution.h"
 #include "federation/partition/commit.h"
 #include "federation/partition/plan.h"
 #include "federation/schema/ask.h"
@@ -102,6 +104,11 @@ struct group_txn {
 	struct partition_claim claims[PARTITIONS_MAX + 1];
 };
 
+static inline bool is_sql_error(const struct query_error *error)
+{
+	return execution_code_of(error->code) != NULL;
+}
+
 /* ---- transaction_log.c; false and NULL mean that memory is short */
 
 uint64_t txn_random(struct group_txn *t);
@@ -120,10 +127,23 @@ bool txn_take_reply(struct group_txn *t, unsigned partition, const struct step_r
 /* Adds the results of the first `count` entries, which have all arrived, to `running`. */
 void txn_count(struct group_txn *t, size_t count);
 
-/* ---- transaction_list.c */
+/* ---- transaction_state.c */
 
-void txn_publish_id(struct group_txn *t); /* that of its current attempt */
-void txn_withdraw_id(struct group_txn *t);
+void txn_begin_attempt(struct group_txn *t);  /* with a new id, and without locks */
+void txn_forget_catalog(struct group_txn *t); /* and the claims that depend on it */
+
+/* ---- transaction_steps.c */
+
+/* These two prepare a round, and return false if no partition needs a step. */
+bool txn_start_opening(struct group_txn *t);
+bool txn_start_deciding(struct group_txn *t);
+void txn_run_round(struct group_txn *t);        /* and then calls txn_on_round_end() */
+void txn_look_for_receipt(struct group_txn *t); /* and then calls txn_report_failure() */
+
+/* ---- transaction.c */
+
+void txn_on_round_end(struct group_txn *t);
+void txn_report_failure(struct group_txn *t);
 
 /* ---- transaction_plan.c */
 
