@@ -124,7 +124,8 @@ static bool runs_as_it_is(const struct statement_plan *s)
 	       (s->action == PLAN_ANYWHERE || s->action == PLAN_ONE || s->action == PLAN_CONTROL || s->with_id != NULL);
 }
 
-/* It stops at the first statement that rules out a single partition: whoever runs the request then plans it anew. */
+/* It stops at the first statement that rules out a single partition: whoever runs the request then plans it anew. A
+ * request that must be rewritten also goes to another partition if that has all its keys. */
 static enum query_code plan_statements(struct planner *p, const struct query_request *r, struct request_plan *plan,
 				       struct query_error *error)
 {
@@ -133,7 +134,7 @@ static enum query_code plan_statements(struct planner *p, const struct query_req
 	struct partition_set needed = {0};
 	struct statement_plan *s;
 	struct splice texts = {0};
-	bool is_whole = true, ok = true;
+	bool is_whole = true, has_owner = true, ok = true;
 	enum query_code code;
 
 	if (known != NULL && recall(p, known, r->statements, plan))
@@ -142,16 +143,20 @@ static enum query_code plan_statements(struct planner *p, const struct query_req
 		if (known != NULL && s->index == 0)
 			remember(known, &walk, s);
 		needed = partition_set_union(needed, partition_set_union(s->partitions, s->receivers));
-		is_whole = runs_as_it_is(s) && partition_set_count(needed) <= 1;
+		is_whole = is_whole && runs_as_it_is(s) && partition_set_count(needed) <= 1;
+		has_owner = is_whole || (!s->changes_schema && partition_set_count(needed) == 1 &&
+					 !partition_set_has(needed, plan->catalog->self));
 		ok = !is_whole ||
 		     (claim_add(&plan->claim, &s->claim) && (s->with_id == NULL || splice(&texts, plan, &walk, s)));
 		statement_plan_free(s);
-		if (!is_whole || !ok)
+		if (!has_owner || !ok)
 			break;
 	}
 	ok = ok && end_splice(&texts, plan, r);
 	buf_fini(&texts.text);
-	if (is_whole)
+	if (!is_whole && code != QUERY_OK) /* An earlier statement may fail first, which only running it shows. */
+		code = error->code = QUERY_OK;
+	else if (has_owner)
 		plan->partition = partition_set_count(needed) > 0 ? partition_set_next(needed, 0) : plan->catalog->self;
 	return ok ? code : query_error_set(error, QUERY_INTERNAL, "out of memory");
 }

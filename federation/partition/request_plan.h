@@ -6,7 +6,8 @@
 
 struct request_plan {
 	struct catalog *catalog;
-	unsigned partition; /* 0: no single partition can run the request as it is, and the rest is incomplete */
+	/* 0: the request needs a group_txn or a cut. The rest is complete only if this is the catalog's own partition. */
+	unsigned partition;
 	struct partition_claim claim;
 	/* Stands in for a request that needs generated ids. Otherwise it has no statements. */
 	struct query_request with_ids;

@@ -138,6 +138,8 @@ def responses_and_errors_are_those_of_one_cluster(ctx):
     answer = g.ok("".join("INSERT INTO log(k) VALUES (%d);" % k for k in range(300)))
     assert max(r["requests"] for r in answer["remote"]) < 15
     assert g.query("SELECT count(DISTINCT id) FROM log").value == 300
+    answer = g.ok("INSERT INTO log(k) VALUES (?1), (?1); INSERT INTO log(k) VALUES (?1)", [keys[1]] * 2)
+    assert [r["requests"] for r in answer["remote"]] == [1]
     g.wait_unlocked()
 
 
