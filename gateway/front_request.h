@@ -103,7 +103,7 @@ struct front_worker {
 	uint64_t unlocked_lsn;            /* the last snapshot that had no locks */
 	LIST_HEAD(, step_call) steps;     /* partition/send.c */
 	struct recovery *recovery;        /* partition/recovery.c; NULL on all workers but one */
-	uint64_t index_due_ms;            /* partition/noted_index.c */
+	uint64_t index_due_ms, no_index_lsn; /* partition/noted_index.c */
 	struct ship *ships;               /* federate.c */
 	struct live_group *live;          /* live/live.c; NULL until the first live response */
 	/* Set together with `live`. Called after a commit or a change of role, and finally with `stopping` set. */

@@ -20,7 +20,7 @@
 #define CATALOG_MOVES_SQL                                                                                              \
 	"CREATE TABLE _grizzly_layout(targets, leaving, last_number);"                                                 \
 	"CREATE TABLE _grizzly_progress(epoch, event, receipt, position, scanned);"                                    \
-	"CREATE TABLE _grizzly_intake(epoch, term, seq, filled, piece);"
+	"CREATE TABLE _grizzly_intake(epoch, term, seq, filled);"
 
 /* owners has the number of a partition for each bucket. addresses is "host:port,host:port…". kind is 'partitioned' or
  * 'copied'; ordinary tables have no row. _grizzly_indexes has the CREATE INDEX that this partition has yet to run. */

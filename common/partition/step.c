@@ -172,7 +172,6 @@ void step_encode(struct buf *out, const struct step *step)
 	put_number(out, step->timeout_ms);
 	put_number(out, step->keep_ms);
 	put_number(out, step->op);
-	put_number(out, step->offset);
 	put_number(out, step->claim.version);
 	put_text(out, step->request_id);
 	if (step->request_id != NULL)
@@ -211,7 +210,6 @@ static void read_head(struct rd *in, struct step *step)
 	step->timeout_ms = typed_number_read(in);
 	step->keep_ms = typed_number_read(in);
 	step->op = (unsigned)read_number(in, UINT8_MAX);
-	step->offset = read_number(in, UINT32_MAX);
 	step->claim.version = typed_number_read(in);
 	step->request_id = read_text(in);
 	if (step->request_id != NULL) {

@@ -64,7 +64,6 @@ struct step {
 	uint64_t keep_ms; /* of `clock`, `cut` and `read`: for how long the partition keeps the cut; 0 releases it */
 	bool is_whole;    /* of `cut`: it covers all partitions */
 	unsigned op;      /* of `intake` and `describe`. The payload of `intake` is in other_results */
-	uint64_t offset;  /* of that payload, in a longer one */
 	const struct step_statement *statements;
 	size_t statement_count;
 

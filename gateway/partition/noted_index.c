@@ -76,16 +76,19 @@ static void on_written(struct http_task *task)
 void noted_index_look_after(struct front_worker *w)
 {
 	static const struct partition_claim waits_for_locks = {.all = true};
+	const uint64_t lsn = store_visible_lsn(frontend_get_options(w->frontend)->store);
 	struct query_error error = {0};
 	struct noted_index *n;
 	char *sql;
 
-	if (clock_mono_ms() < w->index_due_ms)
+	if (clock_mono_ms() < w->index_due_ms || lsn == w->no_index_lsn)
 		return;
 	sql = schema_ask(w->conn, &error, "SELECT sql FROM _grizzly_indexes");
 	if (error.code != QUERY_OK) {
 		log_warn("cannot look for an index to build: %s", error.message);
 		w->index_due_ms = clock_mono_ms() + RETRY_MS;
+	} else if (sql == NULL) {
+		w->no_index_lsn = lsn;
 	}
 	if (sql == NULL || (n = calloc(1, sizeof(*n))) == NULL) {
 		sqlite3_free(sql);

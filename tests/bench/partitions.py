@@ -1,8 +1,9 @@
 """Partitioned tables: bench.py --only partitions.
 
 One plain cluster and a group run side by side, each cluster with three nodes. The measure is the CPU time of all nodes
-for one request, because two cores cannot show the rate of several machines. Each pair is measured in alternating
-rounds, and a ratio is the median of the rounds' ratios. The group then grows to 4 and 8 partitions.
+for one request, because two cores cannot show the rate of several machines. The time that the nodes use when idle is
+subtracted. Each pair is measured in alternating rounds, and a ratio is the median of the rounds' ratios. The group then
+grows to 4 and 8 partitions.
 """
 from __future__ import annotations
 
@@ -31,6 +32,15 @@ TRANSFER = ('{"statements":[{"sql":"UPDATE accounts SET balance = balance - 1 WH
             '{"sql":"UPDATE accounts SET balance = balance + 1 WHERE id = ?","params":[%k]}]}')
 GROUP_BY = "SELECT kind, count(*), sum(amount) FROM orders GROUP BY kind"
 JOIN = "SELECT a.city, count(*), sum(o.amount) FROM accounts a JOIN orders o ON o.account = a.id GROUP BY a.city"
+IDLE_S = 3
+
+
+def node_pids(cluster: Cluster) -> dict[str, int]:
+    return {name: pid for name, pid in cluster.pids().items() if name != "supervisor"}
+
+
+def node_cpu(cluster: Cluster) -> float:
+    return float(sum(cpu_seconds(node_pids(cluster)).values()))
 
 
 class Partitions:
@@ -41,6 +51,7 @@ class Partitions:
         self.results = bench.results["partitions"] = {}
         self.plain = Cluster(self.args.build_dir, os.path.join(bench.work_dir, "plain"), self.args.http_port + 400)
         self.group: list[Cluster] = []
+        self.idle: dict[Cluster, float] = {}  # CPU seconds per second
 
     def run(self) -> None:
         try:
@@ -90,13 +101,12 @@ class Partitions:
             self.group[0].client().query("ADD PARTITION " + self.add_cluster().endpoint)
         self.group[0].client().query("REBALANCE PARTITIONS")
 
-    def is_moving(self) -> bool:
-        rows = self.group[0].client().query("SHOW PARTITIONS", format="objects")["rows"]
-        return any(row["state"] != "up" or row["buckets"] == 0 for row in rows)
+    def partitions(self) -> Any:
+        return self.group[0].client().query("SHOW PARTITIONS", format="objects")["rows"]
 
     def await_moves(self, sample: Callable[[], None] = lambda: None) -> None:
         deadline = time.monotonic() + 900
-        while self.is_moving():
+        while any(row["state"] != "up" or row["buckets"] == 0 for row in self.partitions()):
             if time.monotonic() > deadline:
                 raise BenchError("the move has not ended")
             sample()
@@ -119,13 +129,21 @@ class Partitions:
         return [(measure(self.group), measure([self.plain])) if i % 2 else
                 (measure([self.plain]), measure(self.group))[::-1] for i in range(self.rounds)]
 
-    @staticmethod
-    def cpu_of(clusters: list[Cluster], work: Callable[[], Any]) -> tuple[float, Any]:
-        """The CPU seconds of the nodes while work() runs, and its result."""
-        pids = {(c.endpoint, name): pid for c in clusters for name, pid in c.pids().items() if name != "supervisor"}
-        before = sum(cpu_seconds(pids).values())
+    def measure_idle(self) -> None:
+        clusters = [self.plain, *self.group]
+        before = [node_cpu(c) for c in clusters]
+        time.sleep(IDLE_S)
+        self.idle = {c: (node_cpu(c) - seconds) / IDLE_S for c, seconds in zip(clusters, before)}
+        self.show("an idle cluster, per second", "%.0f ms",
+                  [(1000 * statistics.mean(self.idle[c] for c in self.group), 1000 * self.idle[self.plain])])
+
+    def cpu_of(self, clusters: list[Cluster], work: Callable[[], Any]) -> tuple[float, Any]:
+        """The CPU seconds that work() adds to the nodes' idle use, and its result."""
+        pids = {(c, name): pid for c in clusters for name, pid in node_pids(c).items()}
+        before, began = sum(cpu_seconds(pids).values()), time.monotonic()
         result = work()
-        return sum(cpu_seconds(pids).values()) - before, result
+        idle = sum(self.idle[c] for c in clusters) * (time.monotonic() - began)
+        return sum(cpu_seconds(pids).values()) - before - idle, result
 
     def load(self, cluster: Cluster, body: str, keys: list[Any], connections: int, duration_ms: int) -> Any:
         path = os.path.join(self.bench.work_dir, "keys")
@@ -141,6 +159,7 @@ class Partitions:
         self.show(title, "%.1f us", self.alternate(measure))
 
     def by_key(self) -> None:
+        self.measure_idle()
         for place, keys in (("at the owner", self.keys_of(1)), ("with one hop", self.keys_of(2))):
             self.compare("read by key, " + place, READ, keys)
             self.compare("INSERT by key, " + place, INSERT, keys)
@@ -159,7 +178,8 @@ class Partitions:
         self.show(title + ": time", "%.2f s", [(ours[1], plain[1]) for ours, plain in rounds])
 
     def move(self) -> None:
-        """16 connections update accounts through partition 1, in slices of half a second."""
+        """16 connections update accounts through partition 1, in slices of half a second. Once the buckets have their
+        new owner, half of the writes take a hop, so the deletion is compared with the time after the move."""
         first, keys = self.group[0], list(range(1, ACCOUNTS))
         first.client().query("ADD PARTITION " + self.add_cluster().endpoint)
         pids = [n["pid"] for c in self.group for n in c.status()["nodes"]]
@@ -170,9 +190,12 @@ class Partitions:
         began = time.monotonic()
         first.client().query("REBALANCE PARTITIONS")
         watcher.start()
-        during = [self.load(first, UPDATE, keys, 16, 500)]
-        while watcher.is_alive():
-            during.append(self.load(first, UPDATE, keys, 16, 500))
+        copying, deleting = [], []
+        while watcher.is_alive() and self.partitions()[1]["buckets"] == 0:
+            copying.append(self.load(first, UPDATE, keys, 16, 500))
+        while watcher.is_alive() or not deleting:
+            deleting.append(self.load(first, UPDATE, keys, 16, 500))
+        during = copying + deleting
         seconds = time.monotonic() - began
         after = [self.load(first, UPDATE, keys, 16, 500) for _ in range(6)]
 
@@ -180,7 +203,8 @@ class Partitions:
             return float(sum(s["requests"] for s in slices) / sum(s["seconds"] for s in slices))
 
         self.show("writes during the move (%.1f s)" % seconds, "%.0f/s", [(rate(during), rate(before))])
-        self.show("writes afterwards, half with one hop", "%.0f/s", [(rate(after), rate(before))])
+        self.show("  while rows are copied", "%.0f/s", [(rate(copying or during), rate(before))])
+        self.show("  while they are deleted, against afterwards", "%.0f/s", [(rate(deleting), rate(after))])
         self.show("longest wait of a write", "%.0f ms",
                   [(max(s["max_us"] for s in during) / 1000, max(s["max_us"] for s in before) / 1000)])
         self.show("anonymous memory of the largest node", "%.0f MB", [(max(map(max, memory)), max(memory[0]))])

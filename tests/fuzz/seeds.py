@@ -169,7 +169,7 @@ def rows():
     for i, answer in enumerate(typed):
         yield "typed%d" % i, bytes([1, i * 9]) + magic + answer
     statement = b"\x09SELECT ?\0\0\0\4" + bytes(16) + b"\0\0\0\0\1\3:a\0\x41x"
-    head = b"\1\1\1\1" + bytes(16) + b"\7" + bytes(8) + b"\1\2\6\0\3\4" + bytes(6) + b"\1\2r\0" + bytes(16) + b"\0"
+    head = b"\1\1\1\1" + bytes(16) + b"\7" + bytes(8) + b"\1\2\6\0\3\4" + bytes(5) + b"\1\2r\0" + bytes(16) + b"\0"
     yield "step", b"\0\0GzStep\0\1" + head + bytes(8) + statement + b"{}"
     result = b"\0\0\2\5\1\0\1\x0dC\2\1a\1b\0\0R\x81\0c\1"
     yield "reply", b"\0\0GzDone\0\1" + bytes(16) + b"\0\0\0\0\5\5\0\0\x0a; clock 7\0\0" + result

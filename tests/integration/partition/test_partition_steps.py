@@ -35,7 +35,7 @@ class Attempt:
 
     def encode(self, at, kind, sql=None, stamp=0, version=None):
         step = b"GzStep\0\1" + number(sql is not None, 0, 0, kind) + bytes.fromhex(self.clusters[at]) + self.id
-        step += number(1, 1, 6, 0, 3, 1 | 8 * (kind == FINISH and stamp > 0), 0, stamp, 0, 0, 0, 0)
+        step += number(1, 1, 6, 0, 3, 1 | 8 * (kind == FINISH and stamp > 0), 0, stamp, 0, 0, 0)
         step += number(version or self.version, 0, 0)
         if sql is not None:
             step += number(len(sql) + 1) + sql.encode() + b"\0" + number(0, 0, 4) + bytes(16) + number(0, 0, 0, 0, 0)
