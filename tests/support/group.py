@@ -2,15 +2,18 @@
 import os
 import shutil
 
+from . import certs
+
 BUCKETS = 4096
 
 
 class Group:
     """g[1] is the Cluster of partition 1. Requests go there, unless `at` names another partition."""
 
-    def __init__(self, ctx, partitions=2, replicas=0, settings=None):
-        self.ctx, self.replicas, self.settings = ctx, replicas, settings
-        self.clusters = {1: ctx.cluster(replicas=replicas, settings=settings).start()}
+    def __init__(self, ctx, partitions=2, replicas=0, settings=None, tls=False):
+        first = certs.serve(ctx, replicas) if tls else ctx.cluster(replicas=replicas, settings=settings).start()
+        self.ctx, self.replicas, self.settings = ctx, replicas, {"tls": certs.FILES} if tls else settings
+        self.clusters = {1: first}
         for c in self.start_empty(partitions - 1):
             self.add(c)
         if partitions > 1:
@@ -24,6 +27,9 @@ class Group:
         started = [self.ctx.cluster(replicas=self.replicas, settings=self.settings) for _ in range(count)]
         for c in started:
             shutil.copy(os.path.join(self[1].data_dir, "token"), c.data_dir)
+            c.tls = self[1].tls
+            if c.tls:
+                shutil.copytree(certs.certs_of(self[1]), certs.certs_of(c))
             c.start_supervisor()
         for c in started:
             c.wait_ready()

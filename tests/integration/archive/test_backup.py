@@ -124,7 +124,7 @@ class SlowReader:
         self.answer.close()
 
 
-@scenario(timeout_s=90)
+@scenario(timeout_s=90, quick=False)
 def slow_clients_hold_up_nobody_and_are_limited(c):
     fill(c, 20)
     c.wait_converged()
@@ -213,7 +213,7 @@ def replica_that_just_restarted_gives_no_copy(c):
     check_copy(path)
 
 
-@scenario(timeout_s=90)
+@scenario(timeout_s=90, quick=False)
 def failover_does_not_disturb_a_copy_from_a_replica(c):
     fill(c, 40)
     open_bank(c)

@@ -15,7 +15,7 @@ from support.s3_mock import S3Mock, write_credentials
 DAY_S = 86400
 
 
-@scenario(start=False, cases={"mock": (S3Mock,), "minio": (Minio,)}, quick=("mock",), timeout_s=120)
+@scenario(start=False, cases={"mock": (S3Mock,), "minio": (Minio,)}, quick=False, timeout_s=120)
 def any_moment_is_restored_from(ctx, store):
     store = store(ctx)
     store.page_size = 2

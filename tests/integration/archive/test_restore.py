@@ -430,7 +430,7 @@ def full_archive_holds_up_no_write_and_is_caught_up_with(ctx):
     history.check(must_restore(c, path, "caught-up", "--to-lsn", max(history.at_lsn)), max(history.at_lsn))
 
 
-@scenario(start=False, timeout_s=90)
+@scenario(start=False, timeout_s=90, quick=False)
 def hole_in_the_archive_is_said_and_a_new_backup_goes_on_behind_it(ctx):
     c = archiving(ctx, replicas=1, settings={
         "store": {"segment_size_bytes": 1 << 20, "checkpoint_bytes": 1 << 20},

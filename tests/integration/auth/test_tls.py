@@ -141,7 +141,7 @@ def plain_http_to_https_and_https_to_plain_http_are_told_so(ctx):
     plain.client().query("SELECT 1").must()
 
 
-@scenario(start=False, timeout_s=90)
+@scenario(start=False, timeout_s=90, quick=False)
 def without_a_master_clients_are_told_so_in_tls(ctx):
     """By the supervisor, to pages of other origins as well, and to who has ended its side."""
     c = serve(ctx, replicas=2, http={"cors_origins": ["https://app.example.org"]})

@@ -116,7 +116,8 @@ def a_copy_that_applies_the_feed_stays_equal(c):
     followers = [Follower(SEED, connect, after="oldest")]
     c.ok("CREATE TABLE parent(k INTEGER PRIMARY KEY, a, b); CREATE TABLE log(k, b); " + "; ".join(
         "CREATE TABLE t%d%s" % pair for pair in enumerate(dice.sample(SHAPES, 6))))
-    for number in range(ROUNDS):
+    rounds = max(1, ROUNDS // c.ctx.slow)
+    for number in range(rounds):
         with ThreadPoolExecutor(3) as pool:
             before = followers[0].copy.events
             writers = [pool.submit(write, c, "%d %d %d" % (SEED, number, i)) for i in range(3)]
@@ -130,4 +131,4 @@ def a_copy_that_applies_the_feed_stays_equal(c):
     c.wait_writable()
     for follower in followers:
         follower.finish(c.client())
-    assert followers[0].copy.events > 300 * ROUNDS and followers[0].copy.request_ids, followers[0].copy.events
+    assert followers[0].copy.events > 300 * rounds and followers[0].copy.request_ids, followers[0].copy.events

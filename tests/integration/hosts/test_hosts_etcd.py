@@ -136,7 +136,7 @@ def make_client_certificate(directory):
     return path
 
 
-@scenario(start=False)
+@scenario(start=False, quick=False)
 def tls_a_user_and_several_clusters(ctx):
     hosts = Hosts(ctx, count=2, tls=True)
     first, second = hosts

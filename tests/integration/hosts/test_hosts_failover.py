@@ -91,7 +91,7 @@ def first_majority_elects_after_a_power_cut_of_all(ctx):
     rows.check()
 
 
-@scenario(start=False)
+@scenario(start=False, quick=False)
 def host_with_an_older_disk_does_not_come_back_under_its_number(ctx):
     hosts = Hosts(ctx).start()
     rows = Rows(hosts)

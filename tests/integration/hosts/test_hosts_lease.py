@@ -59,7 +59,7 @@ def master_that_is_cut_off_answers_nothing_from_the_past(ctx, settings):
     old.wait_converged()
 
 
-@scenario(start=False, timeout_s=120)
+@scenario(start=False, timeout_s=120, quick=False)
 def forwarded_requests_leave_a_dead_host(ctx):
     hosts = Hosts(ctx, tls=True)
     old = start(hosts)

@@ -27,7 +27,7 @@ def remove(hosts, host):
     through.wait(lambda: through.ok("REMOVE REPLICA '%s:%d'" % (host.identity, PORT)), 20, "the removal")
 
 
-@scenario(start=False, timeout_s=120)
+@scenario(start=False, timeout_s=120, quick=False)
 def a_cluster_needs_every_host_and_refills_empty_disks(ctx):
     hosts = Peers(ctx, tls=True)
     first, second, third = hosts

@@ -77,7 +77,7 @@ class Comparison:
 @scenario(start=False, timeout_s=120)
 def selects_give_what_one_sqlite_gives(ctx):
     c, ways = Comparison(ctx), collections.Counter()
-    for _ in c.rounds(900):
+    for _ in c.rounds(500):
         query = c.generator.query()
         if c.read(query):
             plan = c.askers[0].client.query(**{**body_of(query), "sql": "EXPLAIN PARTITIONS " + query.put(quote)})

@@ -155,3 +155,13 @@ def a_group_of_one_refuses_the_same_forms_and_plans_again_after_ddl(c):
     for reader in readers:
         with reader:
             assert b'"rows":[[40000]]' in read_to_end(reader)
+
+
+@scenario(start=False, quick=False)
+def partitions_ask_each_other_over_tls(ctx):
+    g = Group(ctx, 2, tls=True)
+    g.ok(SCHEMA)
+    a, b = (g.keys_of(p, "acct", "id")[0] for p in (1, 2))
+    g.ok("INSERT INTO acct VALUES (?, 1), (?, 2)", [a, b])
+    assert asked(g.ok("UPDATE acct SET n = 5 WHERE id = ?", [b])) == [address(g[2])]
+    assert g.query("SELECT sum(n) FROM acct", at=2).value == 6

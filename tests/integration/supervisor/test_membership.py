@@ -268,7 +268,7 @@ def a_removal_that_would_leave_no_quorum_is_refused(c):
     assert writes_work(c)
 
 
-@scenario(timeout_s=90, replicas=1, settings=SETTINGS)
+@scenario(timeout_s=90, replicas=1, settings=SETTINGS, quick=False)
 def a_readonly_replica_serves_reads_and_never_counts(c):
     c.ok("CREATE TABLE q(v)")
     add(c, 3, " NONVOTING")

@@ -19,7 +19,7 @@ def has(c, name):
     return os.path.exists(os.path.join(c.data_dir, name))
 
 
-@scenario(timeout_s=120)
+@scenario(timeout_s=120, quick=False)
 def one_host_goes_past_node31(c):
     c.ok("CREATE TABLE t(v); INSERT INTO t VALUES (1)")
     use_up_first_numbers(c)

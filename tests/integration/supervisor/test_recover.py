@@ -25,7 +25,7 @@ def lose(c, nodes):
         shutil.rmtree(os.path.join(c.data_dir, node))
 
 
-@scenario(timeout_s=90, settings=SETTINGS)
+@scenario(timeout_s=90, settings=SETTINGS, quick=False)
 def lost_quorum_is_recovered_only_when_the_loss_is_accepted(c):
     c.ok("CREATE TABLE t(v); INSERT INTO t VALUES (1), (2)")
     c.wait_converged()
