@@ -237,9 +237,11 @@ const struct config_key config_keys[] = {
      "their ports (`tcp`), with TLS if it is configured."},
     {"remote", "allow", CONFIG_MAY_DIFFER, LIST(config_allowed_nodes, remote.allow),
      "The nodes of other clusters that federated queries may access without a token, as `[\"host:port\"]`. Host and "
-     "port may contain `*`. Loopback addresses are always allowed."},
+     "port may contain `*`. Loopback addresses are always allowed. `ADD PARTITION` may also send the first token to "
+     "these addresses."},
     {"remote", "max_connections", 0, NUMBER(remote.max_connections, 1, 1000, 10),
-     "The maximum number of connections from a node to one other node for federated queries."},
+     "The maximum number of connections from a node to one other node for federated queries. Each HTTP worker may open "
+     "four times as many to each address of another partition."},
     {"coordinator", "etcd", 0, OTHER(config_etcd_urls, coordinator.etcd),
      "The members of an etcd cluster, such as `[\"http://10.0.0.1:2379\"]`. Grizzly publishes its master, members "
      "and hosts there. A multi-host cluster then cannot elect a master while etcd is unreachable."},
