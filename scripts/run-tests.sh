@@ -37,16 +37,17 @@ tsan_scenarios=(replication/replicas_are_equal_after_load failover/killed_master
 	follow/followers_survive watch/random_writes sinks/delivery_is_in_order)
 # These programs start no thread, so ThreadSanitizer skips them. It also skips the fuzz targets and the simulator.
 tsan_skips=(
-	test_ack_watch test_admission test_answer test_auth test_backup_file test_catch_up test_change test_cluster
-	test_cluster_hosts test_cluster_notes test_cluster_random test_cluster_stall test_commit test_config
-	test_crash_list test_federated_text test_formats test_functions test_import test_json test_lease
-	test_like_and_glob test_load_sample test_lost_writes test_members test_object test_plan test_query_memory
-	test_query_read test_query_write test_receipts test_record test_remote_access test_remote_schema test_remote_sql
-	test_request test_roles test_route test_row_store test_rows_reader test_salvage test_scripts test_settings
-	test_shared_connections test_shell test_ship_request test_shipped_answer test_snapshot_pace test_standing
+	test_ack_watch test_admission test_answer test_auth test_backup_file test_capture test_catch_up test_change
+	test_claim test_cluster test_cluster_hosts test_cluster_notes test_cluster_random test_cluster_stall test_commit
+	test_config test_crash_list test_federated_text test_feed_lines test_formats test_functions test_group
+	test_import test_json test_lease test_like_and_glob test_load_sample test_lost_writes test_members test_moves
+	test_object test_pieces test_plan test_query_memory test_query_read test_query_write test_read_set test_receipts
+	test_record test_remote_access test_remote_schema test_remote_sql test_request test_roles test_route
+	test_row_store test_rows_reader test_salvage test_scripts test_settings test_shared_connections test_shell
+	test_ship_request test_shipped_answer test_sink_rules test_snapshot_pace test_split test_sql_text test_standing
 	test_store test_store_apply test_store_cold test_store_crash test_store_damage test_store_dry_run
-	test_store_memory test_time_slice test_token test_token_share test_typed_rows test_unit test_walsender test_wire
-	test_write_lock
+	test_store_memory test_time_slice test_token test_token_share test_txn_commit test_typed_rows test_unit
+	test_walsender test_wire test_write_form test_write_lock
 )
 # These programs take longest, so they start first.
 long_programs=(test_cluster_random test_index_build test_link test_mesh test_supervisor test_writer)
@@ -306,7 +307,7 @@ if [ -n "${GRIZZLY_TESTS_PART:-}" ]; then
 	scenario_options=()
 	[ -z "$filter" ] || scenario_options=(--filter "$filter")
 	case $GRIZZLY_TESTS_PART in
-	plain:build) build_for_tests plain --enable-werror || true ;;
+	plain:build) build_for_tests plain --enable-werror CFLAGS='-O2 -g1' || true ;;
 	[at]san:build)
 		# These builds take less time with -Og and the gold linker. The plain build checks the warnings.
 		linker=$(command -v ld.gold || true)

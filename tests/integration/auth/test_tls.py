@@ -435,7 +435,7 @@ def address_that_others_reach_needs_tls_or_insecure(ctx):
     c.start()
 
 
-@scenario(start=False, replicas=0)
+@scenario(start=False, replicas=0, quick=False)
 def federation_speaks_https_to_those_that_the_configuration_names(ctx):
     far = serve(ctx)
     far.ok("CREATE TABLE t(a); INSERT INTO t VALUES (41)")
@@ -454,7 +454,7 @@ def federation_speaks_https_to_those_that_the_configuration_names(ctx):
     assert not answer.ok and "certificate" in answer.text, answer.text
 
 
-@scenario(start=False)
+@scenario(start=False, quick=False)
 def keys_show_nowhere(ctx):
     c = serve(ctx, replicas=1, logging={"level": "debug"})
     c.ok("CREATE TABLE t(a)", node=c.replicas()[0])

@@ -155,7 +155,7 @@ def endless_answers_are_bounded(ctx):
     assert a.ok("SELECT 1")["rows"] == [[1]]
 
 
-@scenario(start=False)
+@scenario(start=False, quick=False)
 def answers_that_stall(ctx):
     a = ctx.cluster(replicas=0).start()
     good = GOOD

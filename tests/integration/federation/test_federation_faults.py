@@ -51,7 +51,7 @@ def remote_error(answer, name):
     return message
 
 
-@scenario(start=False, timeout_s=120)
+@scenario(start=False, timeout_s=120, quick=False)
 def node_that_dies_in_a_join_breaks_the_answer(ctx):
     a, b = joined(ctx, 300000)
     for form in ("rows", "ndjson"):
@@ -109,7 +109,7 @@ def answers_cut_anywhere_are_errors(ctx):
     relay.close()
 
 
-@scenario(start=False, timeout_s=120)
+@scenario(start=False, timeout_s=120, quick=False)
 def schema_changes_there_never_give_a_wrong_row(ctx):
     a, b = joined(ctx, 10)
     sql = "SELECT l.grp, t.one, t.two FROM little l JOIN %s t ON t.id = l.grp" % at(b, "t")

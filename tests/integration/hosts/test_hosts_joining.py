@@ -109,7 +109,7 @@ def a_host_on_standby_is_added_and_removed(ctx):
     fails(third.command("run", *third.join_options(first)), 2, "a cluster of its own")
 
 
-@scenario(start=False, timeout_s=120)
+@scenario(start=False, timeout_s=120, quick=False)
 def two_hosts_join_at_once_and_an_interrupted_join_goes_on(ctx):
     hosts = Hosts(ctx, 4).start(1)
     for host in hosts[2], hosts[3]:

@@ -74,7 +74,7 @@ def async_durability_is_refused(c):
     refused(c.query("CREATE TABLE t(a); ALTER TABLE t COPY TO ALL PARTITIONS"), "async")
 
 
-@scenario(start=False, timeout_s=120)
+@scenario(start=False, timeout_s=120, quick=False)
 def dumps_keep_the_rows_and_the_partitioning(ctx):
     g = Group(ctx)
     g.ok(SCHEMA, at=2)

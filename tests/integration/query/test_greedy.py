@@ -113,7 +113,7 @@ def long_writes_are_done_once_and_failed_ones_are_never_in_doubt(c):
     c.wait_converged()
 
 
-@scenario(timeout_s=90)
+@scenario(timeout_s=90, quick=False)
 def a_switchover_takes_writes_on_trial_along(c):
     c.ok("CREATE TABLE long(n); CREATE TABLE g(n); CREATE TABLE w(n)")
     greedy = Greedy(c, GREEDY["writes"][:1])

@@ -85,7 +85,7 @@ def client_that_reads_nothing_costs_little_memory_and_blocks_nobody(c):
     memory.must_be_flat(c)
 
 
-@scenario(shared=True, timeout_s=60)
+@scenario(shared=True, timeout_s=60, quick=False)
 def streams_that_fail_midway_say_so_and_close(c):
     """The last row fails: an error after rows were sent, never a shorter result that looks whole."""
     sql = ("WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i+1 FROM n WHERE i < 300000) "

@@ -146,7 +146,7 @@ def exercise(c, snapshot=True):
     c.check_integrity()
 
 
-@scenario(timeout_s=90)
+@scenario(timeout_s=90, quick=False)
 def members_of_one_host_use_sockets_in_a_closed_directory(c):
     assert stat.S_IMODE(os.stat(os.path.join(c.data_dir, "run")).st_mode) == 0o700
     assert all(stat.S_ISSOCK(os.stat(path).st_mode) for path in files(c))

@@ -87,7 +87,7 @@ def one_of_two_nodes_loses_its_directory(ctx, node):
     assert c.query("SELECT count(*) FROM big", node=node, consistency="stale").value == 30
 
 
-@scenario(timeout_s=90, start=False)
+@scenario(timeout_s=90, start=False, quick=False)
 def replica_that_was_away_for_longer_than_the_log_gets_a_snapshot(ctx):
     c = ctx.cluster(replicas=2, settings=SMALL_LOG)
     c.start()

@@ -190,7 +190,7 @@ def a_write_token_needs_the_table_of_bookmarks(c):
     assert b"VALUES(1,'x');" in grizzly(c, "--token-file", token, "dump").stdout
 
 
-@scenario(shared=True)
+@scenario(shared=True, quick=False)
 def a_bad_sql_file_writes_nothing(c):
     create, insert = "CREATE TABLE script(n CHECK (n > 0));\n", "INSERT INTO script VALUES (1);\n"
     large = create + insert * 5001
@@ -207,7 +207,7 @@ def a_bad_sql_file_writes_nothing(c):
     assert counts(c, "script") == [5002, 1]
 
 
-@scenario(shared=True)
+@scenario(shared=True, quick=False)
 def sql_of_other_systems_is_named(c):
     rows = "INSERT INTO `other` VALUES (1,'O\\'Hara');\n"
     for system, texts in (

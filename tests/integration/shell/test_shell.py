@@ -401,7 +401,7 @@ def fail_over(c):
     c.kill(c.wait_all_up()["master"])
 
 
-@scenario(timeout_s=120, settings=SHARED["settings"])
+@scenario(timeout_s=120, settings=SHARED["settings"], quick=False)
 def scripts_results_and_transactions_survive_failovers(c):
     c.ok("CREATE TABLE t(a)")
     replica = ("--url", "127.0.0.1:%d" % c.node_port(c.replicas()[0]), "--token-file", "token")

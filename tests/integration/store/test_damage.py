@@ -170,7 +170,7 @@ def all_nodes_damaged_in_different_pages(ctx, flip, write_more):
     check_repaired_in_place(c, pids)
 
 
-@scenario(start=False)
+@scenario(start=False, quick=False)
 def a_page_that_no_node_has_fails_only_its_requests(ctx):
     c = start(ctx)
     make_master(c, "node3")  # its writer has no page in its cache
@@ -296,7 +296,7 @@ def a_first_page_that_no_node_has_any_more(ctx, lose_sums):
     scrub(c)
 
 
-@scenario(start=False)
+@scenario(start=False, quick=False)
 def a_damaged_record_that_only_the_master_has_costs_the_replicas_nothing(ctx):
     c = start(ctx)
     pids = c.pids()

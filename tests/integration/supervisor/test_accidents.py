@@ -381,7 +381,7 @@ def newer_slot(slot):
     return head + struct.pack("<Q", hasher.XXH3_64bits_withSeed(slot[24:24 + length], length, seed)) + slot[24:]
 
 
-@scenario(replicas=2, timeout_s=60)
+@scenario(replicas=2, timeout_s=60, quick=False)
 def files_of_a_newer_version_are_refused_and_left_alone(c):
     """A node that was run by a newer program before: it says so, and nothing is set aside or made anew."""
     c.ok("CREATE TABLE t(a)")

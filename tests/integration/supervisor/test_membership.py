@@ -100,7 +100,7 @@ def a_replica_is_added_and_removed_by_sql(c):
     c.wait_converged()
 
 
-@scenario(timeout_s=60)
+@scenario(timeout_s=60, quick=False)
 def the_command_line_adds_shows_and_removes(c):
     done = c.command("add-replica", address(c, 4))
     assert done.returncode == 0 and done.stdout == "node4 is a voting member\n", done
@@ -378,7 +378,7 @@ def kill_now(c, victim, number):
             pass  # it has just ended
 
 
-@scenario(timeout_s=120, cases=VICTIMS, quick=("master",))
+@scenario(timeout_s=120, cases=VICTIMS, quick=False)
 def a_change_survives_the_death_of(c, victim):
     load = Load(c, writers=3)
     load.wait_more(50)

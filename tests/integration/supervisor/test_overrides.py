@@ -31,7 +31,7 @@ def allows(c, origin):
     return "Access-Control-Allow-Origin" in get(c, "/health", headers={"Origin": origin}).headers
 
 
-@scenario(start=False)
+@scenario(start=False, quick=False)
 def file_and_variables_override_cluster_json_and_follow_changes(ctx):
     c = ctx.cluster(replicas=0, settings={"query": {"statements_max": 1, "result_rows_max": 1, "timeout_ms": 7000}})
     written = Path(c.data_dir, "cluster.json").read_text()

@@ -83,7 +83,7 @@ def lost_quorum_is_recovered_only_when_the_loss_is_accepted(c):
     c.stop()
 
 
-@scenario(timeout_s=90, settings=SETTINGS)
+@scenario(timeout_s=90, settings=SETTINGS, quick=False)
 def what_may_be_missing_is_estimated_from_what_was_last_seen(c):
     """The survivor was down while the others went on without it."""
     c.ok("CREATE TABLE t(v); INSERT INTO t VALUES (0)")
