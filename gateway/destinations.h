@@ -112,7 +112,6 @@ struct partition_search {
 	unsigned found;                           /* a partition that has returned a row; 0: none */
 	int64_t value;                            /* the first column of that row */
 	struct query_error error;                 /* set if a partition could not be searched */
-	unsigned awaited;
 };
 
 /* text is the parameter ?1. A partition that lacks the table has no row. Only s must outlive the call. */

@@ -1,9 +1,8 @@
 /* locks.c - see locks.h. */
 #include "common/partition/locks.h"
 
-#include <limits.h>
-
 #include <assert.h>
+#include <limits.h>
 
 /* A key whose hash equals one of these is only locked more widely than it needs. */
 #define KEY_ALL      ((uint64_t)INT64_MIN)

@@ -3,6 +3,7 @@
 
 #include <stdlib.h>
 
+#include "common/base/clock.h"
 #include "common/base/container.h"
 #include "common/base/hex.h"
 #include "common/config/bind.h"
@@ -115,7 +116,7 @@ static void start_survey(struct front_request *req, bool must_be_member, void (*
 	s->round.catalog = s->catalog;
 	s->round.to = s->catalog->members;
 	s->round.step.kind = STEP_KIND_DESCRIBE;
-	s->round.timeout_ms = AWAY_MS;
+	s->round.deadline_ms = clock_mono_ms() + AWAY_MS;
 	s->round.done = done;
 	partition_set_remove(&s->round.to, s->catalog->self);
 	round_start(&s->round, req->worker);

@@ -251,8 +251,8 @@ static void drop_outcomes(struct round *round)
 		    {.value = {QUERY_INTEGER, .integer = (int64_t)away}},
 		    {.value = {QUERY_TEXT, .data = {(const char *)ids.data, ids.len}}}};
 
-		*round = (struct round){
-		    r->catalog, partition_set_of(r->catalog->self), {.stamp = clock + 1}, STEP_MS, .done = on_dropped};
+		*round = (struct round){r->catalog, partition_set_of(r->catalog->self), .step.stamp = clock + 1,
+					.deadline_ms = clock_mono_ms() + STEP_MS, .done = on_dropped};
 		round_start_sql(round, r->worker, DROP_SQL, params, 4);
 	}
 	buf_fini(&ids);
@@ -275,7 +275,8 @@ static void begin_dropping(struct recovery *r, uint64_t now_ms)
 	    oldest_us > d->until_us || !read_number(r->worker, "SELECT clock FROM _grizzly_group", &d->clock))
 		return;
 	partition_set_remove(&others, r->catalog->self);
-	d->round = (struct round){r->catalog, others, .timeout_ms = STEP_MS, .done = drop_outcomes, .arg = r};
+	d->round = (struct round){r->catalog, others, .deadline_ms = clock_mono_ms() + STEP_MS, .done = drop_outcomes,
+				  .arg = r};
 	round_start_sql(&d->round, r->worker, PREPARED_SQL, NULL, 0);
 }
 

@@ -1,7 +1,6 @@
 /* round.c - see round.h. */
 #include "gateway/partition/round.h"
 
-#include "common/base/clock.h"
 #include "common/json/json.h"
 
 static void count_down(struct round *r)
@@ -34,8 +33,7 @@ void round_start(struct round *r, struct front_worker *worker)
 	struct step_sending sending = {.worker = worker,
 				       .catalog = r->catalog,
 				       .step = &r->step,
-				       .deadline_ms =
-					   r->deadline_ms != 0 ? r->deadline_ms : clock_mono_ms() + r->timeout_ms,
+				       .deadline_ms = r->deadline_ms,
 				       .done = on_reply,
 				       .arg = r};
 

@@ -11,8 +11,8 @@ struct round {
 	const struct catalog *catalog;
 	struct partition_set to;
 	struct step step;
-	uint64_t timeout_ms, deadline_ms; /* one of the two */
-	void (*done)(struct round *r);    /* may be called before round_start() returns */
+	uint64_t deadline_ms;          /* clock_mono_ms() */
+	void (*done)(struct round *r); /* may be called before round_start() returns */
 	void *arg;
 
 	struct round_part {
