@@ -13,28 +13,6 @@ release=
 passed=0
 failed=0
 unit_limit_s=300 # one test program
-# The scenarios of --quick, as patterns of run.py --filter. They need no root, and no package beyond Python.
-quick_scenarios=(
-	query/read_answers_with query/write_answers_with query/integers_are_exact
-	replication/replicas_are_equal_after_load replication/writes_on_a_replica_are_forwarded
-	replication/replica_far_behind_gets_a_snapshot damage/base_file_damaged_while_running_bit
-	failover/killed_master_loses_no_acknowledged_insert_on_fresh failover/frozen_master_loses_no_acknowledged_insert_on_kept
-	failover/old_master_returns switchover/switchover_under_load_fails_no_request_on_kept
-	quorum/no_quorum_refuses_writes restart/kill_of_everything_at_once membership/a_replica_is_added_and_removed_by_sql
-	retries/retries_while_the_master_is_killed transactions/all_kinds_together
-	backup/copies_under_concurrent_transfers restore/backup_becomes_a_cluster_of_its_own
-	tls/every_port_and_every_hop tokens/every_role_and_every_path
-	sql_additions/ vectors/
-	hrana/values_and_results dialects/rqlite_values_are_exact federation_join/joins_ask_by_keys
-	shell/every_mode_writes_exact_values import_export/a_whole_database_goes_in_and_out
-	feed_random/ as_of/one_line watch/only_changed_results partition_diff/writes
-)
-# The scenarios run under ThreadSanitizer: a start, a load with replicas, each kind of takeover, an orderly stop, joins.
-tsan_scenarios=(replication/replicas_are_equal_after_load failover/killed_master_loses_no_acknowledged_insert_on_fresh
-	switchover/switchover_under_load_fails_no_request_on_kept links/over_tls_if_there_is_tls restart/orderly_stop
-	streaming/streams_are_one_snapshot transactions/all_kinds_together dialects/mcp_tools
-	query/runaway_query federation_faults/crowds_join_at_once bucket_first_start/a_first_start_waits
-	follow/followers_survive watch/random_writes sinks/delivery_is_in_order)
 # These programs start no thread, so ThreadSanitizer skips them. It also skips the fuzz targets and the simulator.
 tsan_skips=(
 	test_ack_watch test_admission test_answer test_auth test_backup_file test_capture test_catch_up test_change
@@ -316,19 +294,19 @@ if [ -n "${GRIZZLY_TESTS_PART:-}" ]; then
 	*:units) unit_tests "$dir" "$stage" ;;
 	plain:processes)
 		if [ "$suite" = rest ]; then
-			scenario_options+=("${quick_scenarios[@]/#/--exclude=}")
+			scenario_options+=(--unmarked quick)
 		elif [ "$suite" = quick ] && [ -z "$filter" ]; then
-			scenario_options=("${quick_scenarios[@]/#/--filter=}")
+			scenario_options=(--marked quick)
 		fi
 		scenarios "$dir" plain --jobs 5 "${scenario_options[@]}"
 		chaos "$dir" plain 20
 		;;
 	asan:processes)
-		scenarios "$dir" asan --quick --jobs 6 "${scenario_options[@]}"
+		scenarios "$dir" asan --unmarked no_asan --jobs 6 "${scenario_options[@]}"
 		chaos "$dir" asan 12
 		;;
 	tsan:processes)
-		[ -n "$filter" ] || scenario_options=("${tsan_scenarios[@]/#/--filter=}")
+		[ -n "$filter" ] || scenario_options=(--marked tsan)
 		scenarios "$dir" tsan --jobs 2 "${scenario_options[@]}"
 		chaos "$dir" tsan 12
 		;;

@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """Runs the integration scenarios: real processes, real sockets, real signals.
 
-    run.py --build-dir DIR [--filter PATTERN]… [--exclude PATTERN]… [--jobs N] [--quick] [--list]
+    run.py --build-dir DIR [--filter PATTERN]… [--exclude PATTERN]… [--marked MARK] [--unmarked MARK] [--jobs N] [--list]
 
 Every scenario runs in a child process with a hard timeout and a scratch directory of its own; whatever it leaves
 behind is killed and removed. Scenarios run --jobs at a time, those that share their file's cluster one after the other;
@@ -28,6 +28,7 @@ import time
 
 PR_SET_PDEATHSIG = 1
 OPEN_FILES = 20000
+MARKS = ("quick", "tsan", "no_asan")
 HERE = os.path.dirname(os.path.abspath(__file__))
 sys.path[0] = os.path.dirname(HERE)
 sys.dont_write_bytecode = True
@@ -44,7 +45,7 @@ def matches(file_name, spec, patterns):
     return any(fnmatch.fnmatch("%s/%s" % (file_name, spec["name"]), "*" + p + "*") for p in patterns)
 
 
-def find_scenarios(patterns, excluded, quick):
+def find_scenarios(patterns, excluded, marked, unmarked):
     """[(file name, module, [scenario])] of those wanted, in file order."""
     found = []
     for path in sorted(glob.glob("**/test_*.py", root_dir=HERE, recursive=True), key=os.path.basename):
@@ -52,7 +53,8 @@ def find_scenarios(patterns, excluded, quick):
         if not any("/" not in p or fnmatch.fnmatch(name, "*" + p.split("/")[0]) for p in patterns or [""]):
             continue  # Importing all files takes two seconds.
         module = importlib.import_module("integration." + path[:-3].replace("/", "."))
-        wanted = [s for s in getattr(module, "SCENARIOS", []) if (s["quick"] or not quick) and
+        wanted = [s for s in getattr(module, "SCENARIOS", [])
+                  if (not marked or marked in s["marks"]) and unmarked not in s["marks"] and
                   matches(name, s, patterns or [""]) and not matches(name, s, excluded)]
         if wanted:
             found.append((name, module, wanted))
@@ -272,10 +274,11 @@ def main():
     parser.add_argument("--exclude", action="append", default=[], metavar="PATTERN",
                         help="leave out the names that contain it; may be repeated")
     parser.add_argument("--jobs", type=int, default=1, help="scenarios that run at the same time (1)")
-    parser.add_argument("--quick", action="store_true", help="leave out the scenarios marked as long")
+    parser.add_argument("--marked", choices=MARKS, help="only the scenarios with this mark")
+    parser.add_argument("--unmarked", choices=MARKS, help="only the scenarios without this mark")
     parser.add_argument("--list", action="store_true", help="print the names only")
     options = parser.parse_args()
-    files = find_scenarios(options.filter, options.exclude, options.quick)
+    files = find_scenarios(options.filter, options.exclude, options.marked, options.unmarked)
     for pattern in options.filter:
         if not any(matches(name, spec, [pattern]) for name, _, wanted in files for spec in wanted):
             print("no scenario matches the filter %s" % pattern, file=sys.stderr)

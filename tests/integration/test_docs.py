@@ -136,7 +136,7 @@ def metrics_are_all_documented(c):
             assert line.split()[2] in text, line
 
 
-@scenario(start=False, timeout_s=30, quick=False)
+@scenario(start=False, timeout_s=30)
 def command_line_options_are_all_in_the_manual_pages(ctx):
     c = ctx.cluster(replicas=0)
     for program in ("grizzly", "grizzly-supervisor", "grizzly-master", "grizzly-replica", "grizzly-sink"):
@@ -155,7 +155,7 @@ def anchors(text):
     return {re.sub(r"[^\w -]", "", heading.lower()).replace(" ", "-") for heading in headings}
 
 
-@scenario(start=False, quick=False)
+@scenario(start=False)
 def links_between_pages_lead_somewhere(ctx):
     c = ctx.cluster()  # never started
     files = os.listdir(os.path.join(ctx.source_dir, "docs"))
@@ -173,7 +173,7 @@ def links_between_pages_lead_somewhere(ctx):
     assert linked == set(pages[1:]), "README.md names other pages than there are: %s" % (linked ^ set(pages[1:]))
 
 
-@scenario(start=False, quick=False)
+@scenario(start=False)
 def pages_named_in_the_sources_exist(ctx):
     """A comment names a page, and sometimes one of its headings: page, comma, heading in quotes."""
     c, named, missing = ctx.cluster(), 0, []
@@ -191,7 +191,7 @@ def pages_named_in_the_sources_exist(ctx):
     assert named > 10 and not missing, (named, missing)
 
 
-@scenario(start=False, quick=False)
+@scenario(start=False)
 def source_paths_named_on_the_pages_exist(ctx):
     """A path in backticks is a file, a folder, a program with a .c file, or a scenario such as shell/NAME."""
     c, named, missing = ctx.cluster(), 0, []  # never started
@@ -206,7 +206,7 @@ def source_paths_named_on_the_pages_exist(ctx):
     assert named > 100 and not missing, (named, missing)
 
 
-@scenario(start=False, quick=False)
+@scenario(start=False)
 def architecture_lists_every_source_folder(ctx):
     text = chapter(read_document(ctx.cluster(), "docs/architecture.md"), "Source folders")
     listed = set(re.findall(r"^\| `([\w/]+)` \|", text, re.M))
@@ -303,7 +303,7 @@ def check_session(c, directory, name, before_step=lambda command: None):
         assert got == printed, "$ %s\nprinted:\n%s\ncame:\n%s" % (command, printed, got)
 
 
-@scenario(start=False, timeout_s=120, quick=False)
+@scenario(start=False, timeout_s=120)
 def tour_shows_what_is_printed(ctx):
     c = ctx.cluster(replicas=2)
     directory, watches = checkout(c), []
@@ -326,7 +326,7 @@ def tour_shows_what_is_printed(ctx):
             process.communicate()
 
 
-@scenario(start=False, timeout_s=60, quick=False)
+@scenario(start=False, timeout_s=60)
 def page_for_people_from_sqlite_shows_what_is_printed(ctx):
     c = ctx.cluster(replicas=2)
     directory = checkout(c)
@@ -334,7 +334,7 @@ def page_for_people_from_sqlite_shows_what_is_printed(ctx):
     check_session(c, directory, "docs/migrating.md")
 
 
-@scenario(start=False, timeout_s=120, quick=False)
+@scenario(start=False, timeout_s=120)
 def first_commands_of_the_readme_can_be_pasted_at_once(ctx):
     """Through a pipe, where a command that reads its input would swallow those behind it."""
     c = ctx.cluster(replicas=2)
@@ -353,7 +353,7 @@ def test_is_there(c, room, name):
     return any(re.search(form % name, read_document(c, path), re.M) for path in paths)
 
 
-@scenario(start=False, quick=False)
+@scenario(start=False)
 def tests_named_on_the_pages_exist(ctx):
     c, named = ctx.cluster(), {}  # never started
     for page, least in (("docs/guarantees", 80), ("tests/known-failures", 60), ("docs/security", 12)):
@@ -370,7 +370,7 @@ def tests_named_on_the_pages_exist(ctx):
     assert len(failures) >= 38 and not bare, (len(failures), bare)
 
 
-@scenario(start=False, timeout_s=120, quick=False)
+@scenario(start=False, timeout_s=120)
 def backup_page_shows_what_is_printed(ctx):
     c = ctx.cluster(replicas=2)
     directory = checkout(c)
@@ -401,7 +401,7 @@ def log_lines(text):
     return sorted(re.sub(r"\bms=[\d.]+", "ms=N", line) for line in text.splitlines())
 
 
-@scenario(start=False, timeout_s=60, quick=False)
+@scenario(start=False, timeout_s=60)
 def following_a_request_in_the_logs_shows_what_is_printed(ctx):
     c = ctx.cluster(replicas=2)
     directory = checkout(c)
@@ -419,7 +419,7 @@ def following_a_request_in_the_logs_shows_what_is_printed(ctx):
                "what is printed behind $ %s: %s" % (command, printed))
 
 
-@scenario(start=False, timeout_s=60, quick=False)
+@scenario(start=False, timeout_s=60)
 def tokens_chapter_of_the_security_page_shows_what_is_printed(ctx):
     c = ctx.cluster(replicas=2)
     directory = checkout(c)
@@ -435,7 +435,7 @@ def tokens_chapter_of_the_security_page_shows_what_is_printed(ctx):
         assert c.client().request("GET", "/metrics", token=f.read().strip()).http == 200
 
 
-@scenario(start=False, quick=False)
+@scenario(start=False)
 def certificates_of_the_manual(ctx):
     """docs/security.md, TLS: the script makes what it says, and the line that it prints serves HTTPS."""
     c = ctx.cluster(replicas=0)

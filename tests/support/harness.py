@@ -11,22 +11,26 @@ SANITIZER_MARKS = ("ERROR: AddressSanitizer", "ERROR: LeakSanitizer", "runtime e
                    "closed what is not open: descriptor")
 
 
-def scenario(timeout_s=60, shared=False, start=True, replicas=2, settings=None, quick=True, cases=None):
+def scenario(timeout_s=60, shared=False, start=True, replicas=2, settings=None, cases=None, quick=False, tsan=False,
+             no_asan=""):
     """Registers a function(c) in its module's SCENARIOS; c is a started Cluster, with start=False a Context.
 
     shared: c is the one cluster of the file (the module's SHARED: keyword arguments of Cluster). cases: {suffix:
-    arguments}, one scenario per entry, called as function(c, *arguments). quick=False: left out of run.py --quick, the
-    runs under AddressSanitizer: for what has nothing of our C code do what another scenario has not had it do (texts
-    and scripts are looked at, a build is made, the same is done more often, another parameter is given), or finds by its
-    length what a sanitizer does not look for. With cases also the suffixes of those that are kept.
+    arguments}, one scenario per entry, called as function(c, *arguments).
+
+    The marks choose the runs that have the scenario. quick: scripts/run-tests.sh --quick, which has no root and no
+    package beyond Python. tsan: the run under ThreadSanitizer. Both take True, or a list of the suffixes of cases.
+    no_asan: the reason why the run under AddressSanitizer omits it. Time is not a reason.
     """
     def register(function):
         listing = function.__globals__.setdefault("SCENARIOS", [])
         variants = [("_" + suffix, arguments) for suffix, arguments in cases.items()] if cases else [("", ())]
         for suffix, arguments in variants:
+            marks = {mark for mark, value in (("quick", quick), ("tsan", tsan), ("no_asan", bool(no_asan)))
+                     if value is True or suffix[1:] in (value or ())}
             listing.append({"name": function.__name__ + suffix, "function": function, "arguments": arguments,
                             "timeout_s": timeout_s, "shared": shared, "start": start, "replicas": replicas,
-                            "settings": settings, "quick": quick if isinstance(quick, bool) else suffix[1:] in quick})
+                            "settings": settings, "marks": marks})
         return function
     return register
 

@@ -17,7 +17,7 @@ def leftovers(ctx, name):
     return sorted(f for f in os.listdir(ctx.directory) if f.startswith(name))
 
 
-@scenario(timeout_s=90)
+@scenario(timeout_s=90, quick=True)
 def copies_under_concurrent_transfers_are_consistent(c):
     open_bank(c)
     transfers = Transfers(c)
@@ -124,7 +124,7 @@ class SlowReader:
         self.answer.close()
 
 
-@scenario(timeout_s=90, quick=False)
+@scenario(timeout_s=90)
 def slow_clients_hold_up_nobody_and_are_limited(c):
     fill(c, 20)
     c.wait_converged()
@@ -172,7 +172,7 @@ def begin_and_freeze(c, path, *options):
     raise AssertionError("no copy could be stopped on its way")
 
 
-@scenario(timeout_s=90, quick=False)
+@scenario(timeout_s=90)
 def killed_node_breaks_the_copy_cleanly_or_another_takes_over(c):
     fill(c, 60)
     c.wait_converged()
@@ -213,7 +213,7 @@ def replica_that_just_restarted_gives_no_copy(c):
     check_copy(path)
 
 
-@scenario(timeout_s=90, quick=False)
+@scenario(timeout_s=90)
 def failover_does_not_disturb_a_copy_from_a_replica(c):
     fill(c, 40)
     open_bank(c)

@@ -15,7 +15,7 @@ from support.s3_mock import S3Mock, write_credentials
 DAY_S = 86400
 
 
-@scenario(start=False, cases={"mock": (S3Mock,), "minio": (Minio,)}, quick=False, timeout_s=120)
+@scenario(start=False, cases={"mock": (S3Mock,), "minio": (Minio,)}, timeout_s=120)
 def any_moment_is_restored_from(ctx, store):
     store = store(ctx)
     store.page_size = 2
@@ -48,7 +48,7 @@ def any_moment_is_restored_from(ctx, store):
         assert len(pieces) == 2 and gzip.decompress(b"".join(pieces)).startswith(b"SQLite format 3")
 
 
-@scenario(start=False, cases={"plain": (False,), "encrypted": (True,)}, quick=("encrypted",), timeout_s=120)
+@scenario(start=False, cases={"plain": (False,), "encrypted": (True,)}, timeout_s=120)
 def bad_objects_are_named_and_nothing_is_deleted(ctx, encrypted):
     s3, keys = S3Mock(ctx), [os.path.join(ctx.directory, name) for name in ("right.key", "wrong.key")]
     for path in keys:
@@ -91,7 +91,7 @@ def bad_objects_are_named_and_nothing_is_deleted(ctx, encrypted):
     assert a.rows() == [0, 1, 2, 3] and not a.clusters()[0]["backups"][-1]["proved"]
 
 
-@scenario(start=False, quick=False)
+@scenario(start=False)
 def rounds_follow_the_writes_and_old_objects_expire(ctx):
     s3 = S3Mock(ctx)
     a = Archive(ctx, s3, backup_interval_ms=1000, keep_ms=1000)
@@ -118,7 +118,7 @@ def rounds_follow_the_writes_and_old_objects_expire(ctx):
     assert a.rows() == [0, 1, 2, 3]
 
 
-@scenario(start=False, quick=False, timeout_s=240)
+@scenario(start=False, timeout_s=240)
 def a_round_may_be_killed_at_each_request(ctx):
     s3 = S3Mock(ctx)
     a = Archive(ctx, s3)
@@ -165,7 +165,7 @@ def a_round_may_be_killed_at_each_request(ctx):
     assert last_round(c)["error"] == "" and a.clusters()[0]["backups"][-1]["proved"]
 
 
-@scenario(start=False, quick=False)
+@scenario(start=False)
 def a_gap_is_followed_by_a_backup(ctx):
     s3 = S3Mock(ctx)
     a = Archive(ctx, s3)
@@ -184,7 +184,7 @@ def a_gap_is_followed_by_a_backup(ctx):
     assert listed["backups"][0]["gap_after_lsn"] == before and listed["to_lsn"] == last, listed
 
 
-@scenario(start=False, quick=False, cases={"found_by_the_restore": (False,), "found_by_the_round": (True,)})
+@scenario(start=False, cases={"found_by_the_restore": (False,), "found_by_the_round": (True,)})
 def backups_of_discarded_writes_are_not_used(ctx, expires):
     """The node returns with an older copy of its files, as after `recover` or an "async" failover."""
     s3 = S3Mock(ctx)

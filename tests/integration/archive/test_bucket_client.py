@@ -76,7 +76,7 @@ def each_failure_names_its_cause(ctx):
     check_works(list_archive(ctx, secure, {}, **secure.settings("shop")))
 
 
-@scenario(start=False, quick=False)
+@scenario(start=False)
 def retries_are_bounded(ctx):
     flaky, failing, absent = S3Mock(ctx), S3Mock(ctx), S3Mock(ctx, address="127.0.0.3")
     for fault in (503, 429, 403, "cut", "drop"):
@@ -121,7 +121,7 @@ def check_logs_lack(ctx, secrets):
         assert not [secret for secret in secrets if secret and secret in text], path
 
 
-@scenario(start=False, quick=False)
+@scenario(start=False)
 def a_node_reads_a_replaced_credentials_file(ctx):
     s3 = S3Mock(ctx)
     c = ctx.cluster(replicas=0, settings={"archive": s3.settings("shop", interval_ms=50)}).start()
@@ -132,7 +132,7 @@ def a_node_reads_a_replaced_credentials_file(ctx):
     check_logs_lack(ctx, [SECRET, "another-made-up-secret"])
 
 
-@scenario(start=False, quick=False)
+@scenario(start=False)
 def a_node_renews_its_role_before_it_expires(ctx):
     """The mock accepts expired keys, so no 403 causes the renewals."""
     s3 = S3Mock(ctx)

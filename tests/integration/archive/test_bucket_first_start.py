@@ -58,7 +58,7 @@ def one_command_line_before_and_after_a_disaster(ctx):
     assert a.rows(url=a.url + "/" + old) == [1, 3] and a.rows(url=a.url + "/" + new + "/") == [1, 2]
 
 
-@scenario(start=False)
+@scenario(start=False, tsan=True)
 def a_first_start_waits_for_the_store_and_survives_interruptions(ctx):
     s3 = S3Mock(ctx)
     a = Archive(ctx, s3)
@@ -83,7 +83,7 @@ def a_first_start_waits_for_the_store_and_survives_interruptions(ctx):
     assert rows(c) == [1] and not os.path.exists(os.path.join(c.data_dir, "restore.unfinished"))
 
 
-@scenario(start=False, timeout_s=120, quick=False)
+@scenario(start=False, timeout_s=120)
 def hosts_that_all_lost_their_disks_return_from_the_bucket(ctx):
     hosts = Peers(ctx)
     s3 = S3Mock(ctx, address=network.address(network.CLIENTS))

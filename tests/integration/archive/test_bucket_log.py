@@ -89,7 +89,7 @@ class Writer(threading.Thread):
         self.join()
 
 
-@scenario(start=False, timeout_s=120, cases={"mock": (S3Mock,), "minio": (Minio,)}, quick=("mock",))
+@scenario(start=False, timeout_s=120, cases={"mock": (S3Mock,), "minio": (Minio,)})
 def a_failover_while_the_store_fails_leaves_no_hole(ctx, kind):
     store = kind(ctx)
     c = archiving(ctx, store)
@@ -119,7 +119,7 @@ def a_failover_while_the_store_fails_leaves_no_hole(ctx, kind):
     assert set(writer.rows) <= set(rows) and rows == [n for n, in c.query("SELECT n FROM t ORDER BY n").rows]
 
 
-@scenario(start=False, timeout_s=120, quick=False)
+@scenario(start=False, timeout_s=120)
 def only_the_master_sends_and_a_hanging_store_delays_nothing(ctx):
     s3 = S3Mock(ctx)
     c = archiving(ctx, s3)
@@ -231,7 +231,7 @@ def keys_and_credentials_are_replaced_while_the_cluster_runs(ctx):
     assert not re.search("|".join(map(re.escape, [old_key[1:], new_key[1:], SECRET, new_secret])), "".join(shown))
 
 
-@scenario(start=False, timeout_s=120, quick=False)
+@scenario(start=False, timeout_s=120)
 def heavy_writes_make_few_objects_and_a_huge_record_gets_its_own(ctx):
     s3 = S3Mock(ctx)
     c = archiving(ctx, s3, replicas=0, interval_ms=3600000)

@@ -22,7 +22,7 @@ def refused(c, source, *options):
     return done.stderr
 
 
-@scenario(timeout_s=120)
+@scenario(timeout_s=120, quick=True)
 def backup_becomes_a_cluster_of_its_own(c):
     fill(c, 5)
     c.ok("CREATE TABLE t(a TEXT PRIMARY KEY, b REAL); INSERT INTO t VALUES ('x', 1.5), ('y', 2.5)")
@@ -53,7 +53,7 @@ def backup_becomes_a_cluster_of_its_own(c):
     assert fresh.query("SELECT count(*) FROM t").value == 3
 
 
-@scenario(timeout_s=60, quick=False)
+@scenario(timeout_s=60)
 def nodes_of_the_old_cluster_do_not_fit_the_new_one(c):
     c.ok("CREATE TABLE t(a); INSERT INTO t VALUES (1)")
     c.wait_converged()
@@ -72,7 +72,7 @@ def nodes_of_the_old_cluster_do_not_fit_the_new_one(c):
     fresh.stop()
 
 
-@scenario(start=False, timeout_s=90, quick=False)
+@scenario(start=False, timeout_s=90)
 def ordinary_sqlite_files_are_taken(ctx):
     c = ctx.cluster(replicas=0)
     ddl = ("CREATE TABLE t(id INTEGER PRIMARY KEY, v)", "INSERT INTO t VALUES (1, 'one'), (2, x'00ff'), (3, 2.5)",
@@ -130,7 +130,7 @@ def file_whose_writer_died_is_read_with_its_journal(ctx):
         assert {n: open(os.path.join(place, n), "rb").read() for n in os.listdir(place)} == before
 
 
-@scenario(start=False, timeout_s=60, quick=False)
+@scenario(start=False, timeout_s=60)
 def what_cannot_be_restored_is_refused_and_leaves_nothing(ctx):
     c = ctx.cluster(replicas=0)
     c.start()
@@ -179,7 +179,7 @@ def what_cannot_be_restored_is_refused_and_leaves_nothing(ctx):
     assert c.command("restore").returncode == 2
 
 
-@scenario(start=False, timeout_s=60, quick=False)
+@scenario(start=False, timeout_s=60)
 def interrupted_restore_leaves_no_data_directory(ctx):
     c = ctx.cluster(replicas=0)
     c.start()
@@ -281,7 +281,7 @@ def must_fail(c, source, *goal):
     return done.stderr
 
 
-@scenario(start=False, timeout_s=180, quick=False)
+@scenario(start=False, timeout_s=180)
 def any_archived_point_is_restored_also_across_failovers(ctx):
     c = archiving(ctx)
     c.start()
@@ -335,7 +335,7 @@ def any_archived_point_is_restored_also_across_failovers(ctx):
     assert look_into(os.path.join(directory, "node1", "main.db"), "SELECT v FROM h WHERE n = -1") == [("the last",)]
 
 
-@scenario(start=False, timeout_s=90, quick=False)
+@scenario(start=False, timeout_s=90)
 def damage_and_holes_in_the_archive_are_named(ctx):
     c = archiving(ctx, replicas=0)
     c.start()
@@ -430,7 +430,7 @@ def full_archive_holds_up_no_write_and_is_caught_up_with(ctx):
     history.check(must_restore(c, path, "caught-up", "--to-lsn", max(history.at_lsn)), max(history.at_lsn))
 
 
-@scenario(start=False, timeout_s=90, quick=False)
+@scenario(start=False, timeout_s=90)
 def hole_in_the_archive_is_said_and_a_new_backup_goes_on_behind_it(ctx):
     c = archiving(ctx, replicas=1, settings={
         "store": {"segment_size_bytes": 1 << 20, "checkpoint_bytes": 1 << 20},

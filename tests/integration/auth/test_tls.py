@@ -39,7 +39,7 @@ def refused(c, context, name="localhost"):
     raise AssertionError("it was served")
 
 
-@scenario(start=False, timeout_s=90)
+@scenario(start=False, timeout_s=90, quick=True)
 def every_port_and_every_hop_speaks_https(ctx):
     c = serve(ctx, replicas=2)
     c.ok("CREATE TABLE t(a); INSERT INTO t VALUES (1)")
@@ -141,7 +141,7 @@ def plain_http_to_https_and_https_to_plain_http_are_told_so(ctx):
     plain.client().query("SELECT 1").must()
 
 
-@scenario(start=False, timeout_s=90, quick=False)
+@scenario(start=False, timeout_s=90)
 def without_a_master_clients_are_told_so_in_tls(ctx):
     """By the supervisor, to pages of other origins as well, and to who has ended its side."""
     c = serve(ctx, replicas=2, http={"cors_origins": ["https://app.example.org"]})
@@ -173,7 +173,7 @@ def ask_raw(c, request):
     return answer
 
 
-@scenario(start=False, quick=False)  # of OpenSSL and our settings for it
+@scenario(start=False)
 def old_versions_and_weak_ciphers_are_refused(ctx):
     c = serve(ctx)
 
@@ -212,7 +212,7 @@ def sessions_are_resumed(ctx):
             assert s.session_reused
 
 
-@scenario(start=False, timeout_s=120, quick=False)
+@scenario(start=False, timeout_s=120)
 def reload_under_load_drops_no_connection(ctx):
     c = serve(ctx, replicas=1)
     c.ok("CREATE TABLE t(a)")
@@ -260,7 +260,7 @@ def reload_under_load_drops_no_connection(ctx):
     assert sum(counts) >= 80, counts
 
 
-@scenario(start=False, timeout_s=120, quick=False)
+@scenario(start=False, timeout_s=120)
 def large_bodies_large_answers_and_slow_readers(ctx):
     c = serve(ctx, http={"request_timeout_ms": 2000 * ctx.slow})
     text = "x" * (12 << 20)
@@ -343,7 +343,7 @@ class Records:
 
 
 @scenario(start=False, timeout_s=120, cases={"tls_1_2": (ssl.TLSVersion.TLSv1_2,),
-                                            "tls_1_3": (ssl.TLSVersion.TLSv1_3,)}, quick=("tls_1_3",))
+                                            "tls_1_3": (ssl.TLSVersion.TLSv1_3,)})
 def records_may_come_in_any_number_at_once_and_in_parts(ctx, version):
     c = serve(ctx)
     c.ok("CREATE TABLE t(a)")
@@ -435,7 +435,7 @@ def address_that_others_reach_needs_tls_or_insecure(ctx):
     c.start()
 
 
-@scenario(start=False, replicas=0, quick=False)
+@scenario(start=False, replicas=0)
 def federation_speaks_https_to_those_that_the_configuration_names(ctx):
     far = serve(ctx)
     far.ok("CREATE TABLE t(a); INSERT INTO t VALUES (41)")
@@ -454,7 +454,7 @@ def federation_speaks_https_to_those_that_the_configuration_names(ctx):
     assert not answer.ok and "certificate" in answer.text, answer.text
 
 
-@scenario(start=False, quick=False)
+@scenario(start=False)
 def keys_show_nowhere(ctx):
     c = serve(ctx, replicas=1, logging={"level": "debug"})
     c.ok("CREATE TABLE t(a)", node=c.replicas()[0])
@@ -516,7 +516,7 @@ STALLS = {"stream": ("WITH RECURSIVE i(x) AS (VALUES(1) UNION ALL SELECT x+1 FRO
           "whole": ("SELECT hex(zeroblob(120000))", {})}
 
 
-@scenario(start=False, timeout_s=120, quick=("stream_tls", "whole_plain"),
+@scenario(start=False, timeout_s=120,
           cases={"%s_%s" % (kind, how): (kind, how == "tls") for kind in STALLS for how in ("plain", "tls")})
 def client_that_stalls_is_cut_and_costs_nothing_more(ctx, kind, encrypted):
     settings = {"http": {"idle_timeout_ms": 1000}}

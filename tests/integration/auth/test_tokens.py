@@ -39,7 +39,7 @@ STATEMENTS = [
 ]
 
 
-@scenario(timeout_s=120, quick=False)
+@scenario(timeout_s=120)
 def every_role_and_every_kind_of_statement(c):
     c.ok("CREATE TABLE t(a INTEGER PRIMARY KEY, b); CREATE TABLE u(a); CREATE VIRTUAL TABLE ft USING fts5(x); "
          "CREATE VIRTUAL TABLE rt USING rtree(id, x0, x1)")
@@ -64,7 +64,7 @@ def every_role_and_every_kind_of_statement(c):
     assert c.ok("SELECT count(*) FROM sqlite_schema WHERE name LIKE 'm%'")["rows"] == [[8]]  # admin and first alone
 
 
-@scenario(timeout_s=60)
+@scenario(timeout_s=60, quick=True)
 def every_role_and_every_path(c):
     tokens = {role: add(c, "the-" + role, role) for role in RANK}
     c.ok("CREATE TABLE t(a)")
@@ -321,7 +321,7 @@ def damaged_while_the_nodes_run(c):
     assert c.query("SELECT 1").ok
 
 
-@scenario(timeout_s=90, quick=False)
+@scenario(timeout_s=90)
 def with_and_without_supervisor_and_nodes(c):
     before = add(c, "before", "read")
     pid = c.pid(c.replicas()[0])

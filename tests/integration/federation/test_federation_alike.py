@@ -154,7 +154,7 @@ def declared_types_and_names_are_kept(ctx):
     p.a.ok("CREATE TABLE exact AS SELECT * FROM %s@exact" % address(p.b))
 
 
-@scenario(start=False, quick=False)
+@scenario(start=False)
 def rows_in_parentheses_compare_as_in_one_database(ctx):
     p = Pair(ctx)
     p.b_has("CREATE TABLE p(a, b TEXT, c INT, d TEXT COLLATE NOCASE); "

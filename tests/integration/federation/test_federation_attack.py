@@ -118,7 +118,7 @@ def redirects_take_no_token_elsewhere(ctx):
     thief.close()
 
 
-@scenario(start=False, timeout_s=90, quick=False)
+@scenario(start=False, timeout_s=90)
 def endless_answers_are_bounded(ctx):
     """A value without end, blanks without end, a field without end: there is a limit to each."""
     a = ctx.cluster(replicas=0).start()
@@ -155,7 +155,7 @@ def endless_answers_are_bounded(ctx):
     assert a.ok("SELECT 1")["rows"] == [[1]]
 
 
-@scenario(start=False, quick=False)
+@scenario(start=False)
 def answers_that_stall(ctx):
     a = ctx.cluster(replicas=0).start()
     good = GOOD
@@ -194,7 +194,7 @@ def answers_that_stall(ctx):
     fake.close()
 
 
-@scenario(start=False, timeout_s=90, quick=False)
+@scenario(start=False, timeout_s=90)
 def crowds_ask_at_once(ctx):
     """Fifty clients at once: all are answered, and nobody is asked over more connections than are allowed."""
     a, b = two(ctx)
@@ -217,7 +217,7 @@ def crowds_ask_at_once(ctx):
     assert not failures, failures[:3]
 
 
-@scenario(start=False, timeout_s=90, quick=False)
+@scenario(start=False, timeout_s=90)
 def schema_changes_there_are_seen_at_once(ctx):
     a, b = two(ctx)
     for change, columns in (("ALTER TABLE orders ADD COLUMN extra DEFAULT 7", ["id", "name", "amount", "x", "extra"]),

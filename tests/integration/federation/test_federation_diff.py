@@ -160,7 +160,7 @@ def tables_of_three_nodes_are_joined(ctx):
     must_agree(ctx, *compare(clusters, lambda q: askers[picks.randrange(3)], queries), seed)
 
 
-@scenario(start=False, timeout_s=120, quick=False)
+@scenario(start=False, timeout_s=120)
 def tables_of_a_utf16_database_are_joined(ctx):
     clusters = Clusters(ctx, "UTF-16le")
     seed, queries = second_seed(), hand_written()[::3]

@@ -51,7 +51,7 @@ def remote_error(answer, name):
     return message
 
 
-@scenario(start=False, timeout_s=120, quick=False)
+@scenario(start=False, timeout_s=120)
 def node_that_dies_in_a_join_breaks_the_answer(ctx):
     a, b = joined(ctx, 300000)
     for form in ("rows", "ndjson"):
@@ -109,7 +109,7 @@ def answers_cut_anywhere_are_errors(ctx):
     relay.close()
 
 
-@scenario(start=False, timeout_s=120, quick=False)
+@scenario(start=False, timeout_s=120)
 def schema_changes_there_never_give_a_wrong_row(ctx):
     a, b = joined(ctx, 10)
     sql = "SELECT l.grp, t.one, t.two FROM little l JOIN %s t ON t.id = l.grp" % at(b, "t")
@@ -186,7 +186,7 @@ def joins_of_two_nodes_that_need_each_other(ctx):
         assert answer.rows == expected, answer.text[:300]
 
 
-@scenario(start=False, timeout_s=120)
+@scenario(start=False, timeout_s=120, tsan=True)
 def crowds_join_at_once(ctx):
     """Fifty at once, two tables of the same node in each: over ten connections, and none waits for another for ever."""
     a, b, relay = through_relay(ctx, 20000)
@@ -212,7 +212,7 @@ def crowds_join_at_once(ctx):
     relay.close()
 
 
-@scenario(start=False, timeout_s=120, quick=False)
+@scenario(start=False, timeout_s=120)
 def million_rows_are_joined_at_flat_memory(ctx):
     a, b = joined(ctx, 1000000)
     pid = a.pid("node1")

@@ -56,7 +56,7 @@ def remote_of(answer, c):
     return found[0]
 
 
-@scenario(start=False)
+@scenario(start=False, quick=True)
 def joins_ask_by_keys_or_fetch_once(ctx):
     a, b = two(ctx, rows=50000)
     join = "SELECT f.id, r.name FROM few f JOIN %s r ON r.id = f.id ORDER BY 1" % at(b)
@@ -113,7 +113,7 @@ def conditions_order_and_limits_are_sent(ctx):
     assert a.ok(sql + " WHERE f.id || r.name NOT LIKE '%' || hex(zeroblob(99))")["rows"] == a.ok(sql)["rows"]
 
 
-@scenario(start=False, quick=False)
+@scenario(start=False)
 def three_nodes_and_any_of_them_itself(ctx):
     c = ctx.cluster(replicas=0).start()
     b = ctx.cluster(replicas=0).start()
@@ -140,7 +140,7 @@ def three_nodes_and_any_of_them_itself(ctx):
         names[1], names[2]))["rows"] == [[5 + 3]]
 
 
-@scenario(start=False, quick=False)
+@scenario(start=False)
 def a_changed_schema_is_noticed(ctx):
     a, b = two(ctx)
     join = "SELECT f.id, r.* FROM few f JOIN %s r ON r.id = f.id WHERE f.id = 3" % at(b)
@@ -212,7 +212,7 @@ def errors_name_node_and_table(ctx):
     assert "refused the token" in refused.message, refused.text
 
 
-@scenario(start=False, timeout_s=120, quick=False)
+@scenario(start=False, timeout_s=120)
 def a_lost_node_never_shortens_an_answer(ctx):
     a, b = two(ctx, rows=300000)
     client = Client("127.0.0.1", a.port, a.token, timeout_s=60, keep_alive=False)
@@ -386,7 +386,7 @@ def transactions_in_queries_end_with_them(ctx):
         assert a.ok("BEGIN; %s; COMMIT" % join)["results"][1]["rows"] == [[20]]
 
 
-@scenario(start=False, timeout_s=120, quick=False)
+@scenario(start=False, timeout_s=120)
 def memory_stays_small(ctx):
     a, b = two(ctx, rows=100000)
     node = a.pid("node1")

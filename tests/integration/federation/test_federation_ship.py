@@ -335,7 +335,7 @@ def million_rows_at_flat_memory(ctx):
     wait_until(lambda: in_flight(b) == 0 and in_flight(a) == 0, 10 * ctx.slow, "the other node to be left alone")
 
 
-@scenario(start=False, timeout_s=90, quick=False)
+@scenario(start=False, timeout_s=90)
 def node_that_dies_midway_breaks_the_answer(ctx):
     a, b = two(ctx)
     b.ok("CREATE TABLE big(id INTEGER PRIMARY KEY, name TEXT, amount REAL, grp INTEGER)")
@@ -395,7 +395,7 @@ def clients_that_leave_end_the_work_there(ctx):
     fake.close()
 
 
-@scenario(start=False, timeout_s=60, quick=False)
+@scenario(start=False, timeout_s=60)
 def node_stops_in_order_while_clients_stall(ctx):
     a, b = two(ctx)
     b.ok("CREATE TABLE big(id INTEGER PRIMARY KEY, name TEXT, amount REAL, grp INTEGER)")

@@ -129,7 +129,7 @@ def states_that_cannot_be_shown_are_refused(c):
     refused(c, "GONE", "oldest id", "SELECT 1", altered)
 
 
-@scenario(shared=True, quick=False)
+@scenario(shared=True, quick=True)
 def one_line_undoes_a_delete(c):
     draw = random.Random(2)
     values = [b"\0\xff", "a\0'\r\nb", None, -2 ** 63, 2 ** 53 + 1]

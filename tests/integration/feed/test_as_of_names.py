@@ -48,7 +48,7 @@ def select(dice, depth):
     return sql + (" LIMIT 1 + " + scalar(dice, depth) if dice.random() < 0.3 else "")
 
 
-@scenario(replicas=0, quick=False)
+@scenario(replicas=0)
 def random_queries_show_the_earlier_rows(c):
     dice = random.Random(1)
     c.ok("START FEED")

@@ -122,7 +122,7 @@ def scripts_and_other_dialects_make_events(c):
     assert feed.brief() == ["DROP TABLE words", "commit", "CREATE VIRTUAL TABLE words USING fts5(w)", "commit"]
 
 
-@scenario(start=False, quick=False)
+@scenario(start=False)
 def rows_from_another_cluster_make_events(ctx):
     a, b = two(ctx)
     feed = Feed(a)
@@ -131,7 +131,7 @@ def rows_from_another_cluster_make_events(ctx):
     assert feed.brief() == ["CREATE TABLE mine(id INT)", "insert 1", "commit", "insert 2", "commit"]
 
 
-@scenario(replicas=0, timeout_s=120, quick=False)
+@scenario(replicas=0, timeout_s=120)
 def a_million_rows_and_an_index_in_slices(c):
     c.ok("CREATE TABLE big(n, name)")
     feed = Feed(c)
@@ -154,7 +154,7 @@ def a_million_rows_and_an_index_in_slices(c):
                                     "update 5"]
 
 
-@scenario(replicas=0, timeout_s=120, quick=False)
+@scenario(replicas=0, timeout_s=120)
 def an_update_of_60_mib_has_both_values(c):
     size = 60 << 20
     c.ok("CREATE TABLE large(v); INSERT INTO large VALUES (hex(zeroblob(?)))", [size // 2], timeout_ms=100000)
@@ -164,7 +164,7 @@ def an_update_of_60_mib_has_both_values(c):
     assert [(v[:2], len(v)) for v in (update["old"]["v"], update["new"]["v"])] == [("00", size), ("b0", size)]
 
 
-@scenario(start=False, quick=False)
+@scenario(start=False)
 def events_that_do_not_fit_fail_their_request(ctx):
     c = ctx.cluster(replicas=0, settings={"store": STORE["store"] | {"transaction_bytes_max": 4 << 20}})
     place = small_disk(ctx, c, "node1", 48)

@@ -118,7 +118,7 @@ def retention_bounds_the_size_and_spares_an_open_transaction(c):
     assert show_feed(c)["bytes"] == 0 and values(c, after=show_feed(c)["newest"]) == []
 
 
-@scenario(settings=SMALL_LOG, quick=False)
+@scenario(settings=SMALL_LOG)
 def positions_survive_failover_and_a_rebuild(c):
     first = start(c)
     insert(c, 1)
@@ -151,7 +151,7 @@ def positions_survive_failover_and_a_rebuild(c):
     assert values(c, after=first) == [v for v, in c.query("SELECT v FROM t").rows]
 
 
-@scenario(start=False, quick=False)
+@scenario(start=False)
 def restores_and_loads_end_the_positions_that_they_lose(ctx):
     archive, path = os.path.join(ctx.directory, "archive"), os.path.join(ctx.directory, "backup.db")
     sinks = {"sinks": [{"name": "s", "command": ["sed", "-un", "s/^$/ok/p"]}]}

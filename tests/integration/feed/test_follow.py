@@ -167,7 +167,7 @@ def snapshot_rebuilds_the_database_and_joins_the_stream(c):
         c.stop()
 
 
-@scenario(quick=False, settings={"drain_ms": 50000})
+@scenario(settings={"drain_ms": 50000}, tsan=True)
 def followers_survive_changes_of_role_and_move_between_nodes(c):
     lsn = start_feed(c)
     nodes = [c.master()] + c.replicas()
@@ -198,7 +198,7 @@ def followers_survive_changes_of_role_and_move_between_nodes(c):
             assert "draining" in refusal(c.client(node), 504, "TIMEOUT", timeout_ms=1)
 
 
-@scenario(replicas=0, quick=False, settings={"feed": {"keep_bytes": 1 << 20}, "http": {"connections_max": 40}})
+@scenario(replicas=0, settings={"feed": {"keep_bytes": 1 << 20}, "http": {"connections_max": 40}})
 def slow_and_many_followers_get_an_error_and_filtered_ones_stay_valid(c):
     client, node = c.client(), c.master()
     start_feed(c, "CREATE TABLE t(v); CREATE TABLE quiet(v)")
@@ -221,7 +221,7 @@ def slow_and_many_followers_get_an_error_and_filtered_ones_stay_valid(c):
     c.wait(lambda: metric(c, node, "feed_followers") == 0, 10, "the node to notice that the followers have left")
 
 
-@scenario(start=False, quick=False)
+@scenario(start=False)
 def followers_share_a_large_event_over_tls_and_learn_of_a_stop(ctx):
     c = serve(ctx)
     client, size = c.client(), 12 << 20

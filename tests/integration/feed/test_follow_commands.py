@@ -80,7 +80,7 @@ class Breaking(Listener):
         s.close()
 
 
-@scenario(start=False, quick=False)
+@scenario(start=False)
 def changes_survives_cut_and_silent_connections(ctx):
     snapshot = b'{"op":"snapshot","lsn":7}\n{"op":"insert","table":"t","key":["id"],"new":{"id":"5-11111111"}}\n'
     position = b'{"op":"position","seq":9,"id":"9-0000000a","lsn":7}\n'

@@ -103,7 +103,7 @@ def a_webhook_gets_batches_and_only_2xx_counts(ctx):
     assert "options_file needs Kafka" in once(ctx, "http://" + hook.address, "--options-file", "token")
 
 
-@scenario(start=False, quick=False)
+@scenario(start=False)
 def a_webhook_must_have_a_trusted_certificate(ctx):
     hook = Webhook(make_certs(ctx, os.path.join(ctx.directory, "ours")))
     make_certs(ctx, os.path.join(ctx.directory, "other"))
@@ -137,7 +137,7 @@ def nng_with_an_ack_url_waits_for_the_last_id(ctx):
         assert once(ctx, peer.url, "--ack-url", "nng+tcp://" + address).startswith("ack_url: cannot connect")
 
 
-@scenario(start=False, quick=False)
+@scenario(start=False)
 def a_pull_socket_of_libnng_is_dialled_again_after_its_death(ctx):
     if shutil.which("nngcat") is None:
         ctx.skip("needs nngcat")
@@ -190,7 +190,7 @@ def kafka_gets_envelopes_and_reports_failures(ctx):
     assert once(ctx, url, LD_LIBRARY_PATH=ctx.directory).startswith("Kafka needs the package librdkafka1: ")
 
 
-@scenario(start=False, timeout_s=120, quick=False)
+@scenario(start=False, timeout_s=120)
 def every_kind_gets_all_events_in_order_over_a_failover(ctx):
     hook, peer, kafka = Webhook(), PullPeer(), MockKafka(ctx)
     c = ctx.cluster(settings={"feed": {"sinks": [

@@ -117,7 +117,7 @@ def has_thread(c, node):
     return "sinks\n" in names
 
 
-@scenario(start=False, timeout_s=120, quick=False)
+@scenario(start=False, timeout_s=120, tsan=True)
 def delivery_is_in_order_and_at_least_once_over_failovers(ctx):
     c = start(ctx, [sink("all"), sink("now", **{"from": "now"})], replicas=2)
     assert wait_state(c, "now", "waiting")["position"] is None
@@ -196,7 +196,7 @@ def failing_sinks_retry_until_they_are_gone(ctx):
     c.stop()
 
 
-@scenario(start=False, timeout_s=120, quick=False)
+@scenario(start=False, timeout_s=120)
 def a_snapshot_begins_anew_after_a_hang_and_after_gone(ctx):
     limit_ms = 3000 + 1000 * ctx.slow
     c = start(ctx, [sink("copy", **{"from": "snapshot"})], query={"timeout_ms": limit_ms, "timeout_max_ms": limit_ms})
@@ -224,7 +224,7 @@ def a_snapshot_begins_anew_after_a_hang_and_after_gone(ctx):
     c.stop()
 
 
-@scenario(start=False, timeout_s=120, quick=False)
+@scenario(start=False, timeout_s=120)
 def a_reload_adds_and_removes_sinks_beside_a_transaction(ctx):
     c = start(ctx, [], query={"turn_ms": 100})
     assert c.query("SHOW SINKS").rows == []

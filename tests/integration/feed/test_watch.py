@@ -48,7 +48,7 @@ def await_watches(c, count):
     c.wait(lambda: metric(c, None, "watches") == count, 20, "%d live queries" % count)
 
 
-@scenario(shared=True)
+@scenario(shared=True, quick=True)
 def only_changed_results_are_sent_until_the_table_is_dropped(c):
     lsn = c.ok("CREATE TABLE bear(id INTEGER PRIMARY KEY, kg); CREATE TABLE noise(a);"
                "INSERT INTO bear VALUES (1, 300), (2, 200)")["lsn"]
@@ -144,7 +144,7 @@ def endless_queries_and_stalled_clients_hinder_nobody(c):
         assert states < 50  # The kernel has buffered some.
 
 
-@scenario(shared=True, quick=False)
+@scenario(shared=True, tsan=True)
 def random_writes_end_in_the_last_state_on_both_nodes(c):
     rng = random.Random(1)
     lsn = c.ok("CREATE TABLE a(id INTEGER PRIMARY KEY, b, v); CREATE TABLE b(id INTEGER PRIMARY KEY, v);"
@@ -172,7 +172,7 @@ def random_writes_end_in_the_last_state_on_both_nodes(c):
     assert metric(c, None, "checkpoint_lsn") > lsn
 
 
-@scenario(quick=False)
+@scenario()
 def a_live_query_goes_on_when_its_node_changes_its_role(c):
     lsn = c.ok("CREATE TABLE t(n)")["lsn"]
     with contextlib.ExitStack() as stack:

@@ -34,18 +34,18 @@ def run_program(c, name):
     run(c, os.path.join(c.ctx.directory, "clients"), "node", name + ".mjs")
 
 
-@scenario(shared=True, timeout_s=120, quick=False, cases={name: (name,) for name in PROGRAMS})
+@scenario(shared=True, timeout_s=120, cases={name: (name,) for name in PROGRAMS})
 def program_with(c, name):
     run_program(c, name)
 
 
-@scenario(timeout_s=120, quick=False, settings=SHARED["settings"])
+@scenario(timeout_s=120, settings=SHARED["settings"])
 def master_is_killed_under_the_clients(c):
     run_program(c, "failover")
     c.wait_converged()
 
 
-@scenario(timeout_s=180, quick=False, replicas=0, settings=SHARED["settings"])
+@scenario(timeout_s=180, replicas=0, settings=SHARED["settings"])
 def drizzle_kit_pushes_and_migrates(c):
     c.ok("CREATE TABLE gone(a); DROP TABLE gone", request_id="once")
     c.ok("ADD REPLICA 127.0.0.1:%d" % c.node_port("node2"))
@@ -54,7 +54,7 @@ def drizzle_kit_pushes_and_migrates(c):
     c.check_integrity()
 
 
-@scenario(shared=True, timeout_s=120, quick=False, cases={language.lower(): (language,) for language in EXAMPLES})
+@scenario(shared=True, timeout_s=120, cases={language.lower(): (language,) for language in EXAMPLES})
 def documented_example_in(c, language):
     name, program = EXAMPLES[language]
     need(c.ctx, "javac" if program == "java" else program)

@@ -82,7 +82,7 @@ def rqlite_results_have_its_shapes(c, on_replica):
     assert plain.json["results"] == [] and plain.json["sequence_number"] > 0 and names(c) == [], plain.text
 
 
-@scenario(shared=True)
+@scenario(shared=True, quick=True)
 def rqlite_values_are_exact(c):
     sent = [2 ** 63 - 1, 1.0, "a\0\"]", None, True, [0, 255, 1, 2], "X'00ff'", [], "x'0'"]
     statement = ["SELECT " + "?, " * len(sent) + "-9e999", *sent]
@@ -386,7 +386,7 @@ def call_tool(c, name, node=None, **arguments):
     return rpc(c, "tools/call", {"name": name, "arguments": arguments}, node).json["result"]
 
 
-@scenario(shared=True, cases=PLACES)
+@scenario(shared=True, cases=PLACES, tsan=True)
 def mcp_tools_only_read_and_cut_long_results(c, on_replica):
     node = node_of(c, on_replica)
     fresh_table(c)

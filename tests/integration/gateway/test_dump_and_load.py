@@ -270,7 +270,7 @@ def thread_names(pid):
     return names
 
 
-@scenario(quick=False)
+@scenario()
 def a_load_is_one_transaction_among_others(c):
     empty = get(c, "/db/backup").body
     assert contents(c, empty) == {"user_version": (0,), "application_id": (0,)} and len(empty) > 0

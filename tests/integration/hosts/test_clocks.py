@@ -11,7 +11,7 @@ def insert(c, value):
     return c.ok("INSERT INTO t VALUES (?)", [value], request_id=value).get("repeated", False)
 
 
-@scenario(start=False, timeout_s=120, quick=False)
+@scenario(start=False, timeout_s=120)
 def a_host_with_a_wrong_clock_doubles_no_write_and_is_named(ctx):
     def named(host):
         return [line for line in host.status()["warnings"] if "clock" in line]
@@ -38,7 +38,7 @@ def a_host_with_a_wrong_clock_doubles_no_write_and_is_named(ctx):
     hosts.wait(lambda: not any(map(named, hosts)), 20, "the warnings to end")
 
 
-@scenario(start=False, quick=False)
+@scenario(start=False)
 def a_jump_or_a_restart_forgets_no_receipt(ctx):
     faults = Faults(ctx)
     c = faults.prepare(ctx.cluster(replicas=0)).start()
@@ -52,7 +52,7 @@ def a_jump_or_a_restart_forgets_no_receipt(ctx):
     assert not insert(c, "third") and insert(c, "first") and insert(c, "second")
 
 
-@scenario(start=False, quick=False)
+@scenario(start=False)
 def receipts_from_the_future_expire(ctx):
     faults = Faults(ctx)
     c = faults.prepare(ctx.cluster(replicas=1, settings={"retries": {"age_max_ms": 1000}})).start()

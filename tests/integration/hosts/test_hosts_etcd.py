@@ -54,14 +54,14 @@ def start_three(ctx, names=None):
     return hosts, etcd
 
 
-@scenario(start=False, quick=False)
+@scenario(start=False)
 def etcd_lists_hosts_by_their_names(ctx):
     hosts, etcd = start_three(ctx, names=["db-1", ".".join(["a" * 63] * 4)[:253], None])
     hosts.move_master(hosts[2])
     assert wait_published(hosts, etcd)["term"]["elector"] in [host.identity for host in hosts]
 
 
-@scenario(start=False, timeout_s=120, quick=False)
+@scenario(start=False, timeout_s=120)
 def master_and_etcds_leader_die_together(ctx):
     hosts, etcd = start_three(ctx)
     dead = hosts.wait(etcd.leader, 20, "a leader of etcd")
@@ -79,7 +79,7 @@ def master_and_etcds_leader_die_together(ctx):
         host.stop()
 
 
-@scenario(start=False, timeout_s=120, quick=False)
+@scenario(start=False, timeout_s=120)
 def without_etcd_the_master_serves_and_nobody_elects(ctx):
     hosts, etcd = start_three(ctx)
     master = hosts.master()
@@ -104,7 +104,7 @@ def without_etcd_the_master_serves_and_nobody_elects(ctx):
     assert hosts.master().query("SELECT x FROM t").value == 1
 
 
-@scenario(start=False, quick=False, cases={"learner": (b"etcdserver: rpc not supported for learner",),
+@scenario(start=False, cases={"learner": (b"etcdserver: rpc not supported for learner",),
                                            "other": (b"etcdserver: not capable",)})
 def a_refusing_member_is_skipped_and_deleted_keys_return(ctx, message):
     def refuse(number, s):
@@ -136,7 +136,7 @@ def make_client_certificate(directory):
     return path
 
 
-@scenario(start=False, quick=False)
+@scenario(start=False)
 def tls_a_user_and_several_clusters(ctx):
     hosts = Hosts(ctx, count=2, tls=True)
     first, second = hosts

@@ -7,7 +7,7 @@ from support.host_checks import Rows
 from support.hosts import Hosts
 
 
-@scenario(start=False, cases={"plain": (False,), "tls": (True,)}, quick=["tls"])
+@scenario(start=False, cases={"plain": (False,), "tls": (True,)})
 def master_host_loses_power(ctx, tls):
     hosts = Hosts(ctx, tls=tls).start()
     rows = Rows(hosts)
@@ -21,7 +21,7 @@ def master_host_loses_power(ctx, tls):
     hosts.wait(lambda: all(host.status()["failovers"] > failovers for host in hosts), 10, "every host to count it")
 
 
-@scenario(start=False, quick=False)
+@scenario(start=False)
 def master_that_is_cut_off_is_replaced_and_reads_nothing_from_the_past(ctx):
     hosts = Hosts(ctx).start()
     rows = Rows(hosts)
@@ -38,7 +38,7 @@ def master_that_is_cut_off_is_replaced_and_reads_nothing_from_the_past(ctx):
         rows.check()
 
 
-@scenario(start=False, quick=False)
+@scenario(start=False)
 def master_whose_ack_port_is_closed_is_replaced(ctx):
     hosts = Hosts(ctx).start()
     rows = Rows(hosts)
@@ -49,7 +49,7 @@ def master_whose_ack_port_is_closed_is_replaced(ctx):
     rows.check()
 
 
-@scenario(start=False, quick=False)
+@scenario(start=False)
 def killed_master_is_replaced_without_waiting_for_its_lease(ctx):
     hosts = Hosts(ctx, settings={"lease_ms": 20000}).start()  # The start takes one lease.
     rows = Rows(hosts)
@@ -61,7 +61,7 @@ def killed_master_is_replaced_without_waiting_for_its_lease(ctx):
     rows.check()
 
 
-@scenario(start=False, quick=False)
+@scenario(start=False)
 def others_elect_and_switch_over_while_the_masters_supervisor_is_down(ctx):
     hosts = Hosts(ctx).start()
     rows = Rows(hosts)
@@ -76,7 +76,7 @@ def others_elect_and_switch_over_while_the_masters_supervisor_is_down(ctx):
         rows.check()
 
 
-@scenario(start=False, quick=False)
+@scenario(start=False)
 def first_majority_elects_after_a_power_cut_of_all(ctx):
     hosts = Hosts(ctx).start()
     rows = Rows(hosts)
@@ -91,7 +91,7 @@ def first_majority_elects_after_a_power_cut_of_all(ctx):
     rows.check()
 
 
-@scenario(start=False, quick=False)
+@scenario(start=False)
 def host_with_an_older_disk_does_not_come_back_under_its_number(ctx):
     hosts = Hosts(ctx).start()
     rows = Rows(hosts)

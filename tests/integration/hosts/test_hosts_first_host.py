@@ -57,7 +57,7 @@ def await_stop(hosts):
         assert host.query("SELECT v FROM t").value == "new"
 
 
-@scenario(start=False, timeout_s=120, cases={"plain": (False,), "tls": (True,)}, quick=False)
+@scenario(start=False, timeout_s=120, cases={"plain": (False,), "tls": (True,)})
 def a_disk_from_before_the_joins_stops_when_it_is_called(ctx, tls):
     hosts = Hosts(ctx, tls=tls).start(1)
     first, *others = hosts
@@ -98,7 +98,7 @@ def a_disk_from_before_the_joins_stops_when_it_is_called(ctx, tls):
     write(hosts[2], "REMOVE REPLICA node1")
 
 
-@scenario(start=False, timeout_s=120, quick=False)
+@scenario(start=False, timeout_s=120)
 def an_emptied_host_stops_when_it_is_called(ctx):
     hosts = with_one_token(ctx).start()
     first, *others = hosts
@@ -114,7 +114,7 @@ def an_emptied_host_stops_when_it_is_called(ctx):
     await_stop(hosts)
 
 
-@scenario(start=False, timeout_s=120, quick=False)
+@scenario(start=False, timeout_s=120)
 def a_disk_from_when_the_host_had_a_majority_deposes_no_master(ctx):
     hosts = Hosts(ctx)
     first, second, third = hosts
@@ -144,7 +144,7 @@ def a_disk_from_when_the_host_had_a_majority_deposes_no_master(ctx):
     assert (second.status()["term"], third.status()["master"]) == (term, second.own_node())
 
 
-@scenario(start=False, timeout_s=120, quick=False)
+@scenario(start=False, timeout_s=120)
 def hosts_of_a_former_cluster_stop_neither_a_restored_cluster_nor_one_with_another_token(ctx):
     hosts = with_one_token(ctx).start()
     first, second, third = hosts
@@ -175,7 +175,7 @@ def hosts_of_a_former_cluster_stop_neither_a_restored_cluster_nor_one_with_anoth
     assert first.status()["master"] == "node1"
 
 
-@scenario(start=False, timeout_s=120, quick=False)
+@scenario(start=False, timeout_s=120)
 def bootstrap_makes_a_cluster_only_if_all_hosts_are_empty(ctx):
     hosts = with_one_token(ctx)
     first, *others = hosts

@@ -29,7 +29,7 @@ def certificate_settings(host, ca):
     return path
 
 
-@scenario(start=False, timeout_s=120, cases={"insecure": (False,), "tls": (True,)}, quick=False)
+@scenario(start=False, timeout_s=120, cases={"insecure": (False,), "tls": (True,)})
 def the_same_commands_make_the_cluster_and_start_it_again(ctx, tls):
     hosts = Hosts(ctx)
     first = hosts[1]
@@ -67,7 +67,7 @@ def the_same_commands_make_the_cluster_and_start_it_again(ctx, tls):
     assert hosts.wait(lambda: hosts[3].query("SELECT x FROM t").rows, 20, "a read") == [[1]]
 
 
-@scenario(start=False, timeout_s=120, quick=False)
+@scenario(start=False, timeout_s=120)
 def a_host_on_standby_is_added_and_removed(ctx):
     hosts = Hosts(ctx).start(1)
     first, second, third = hosts
@@ -109,7 +109,7 @@ def a_host_on_standby_is_added_and_removed(ctx):
     fails(third.command("run", *third.join_options(first)), 2, "a cluster of its own")
 
 
-@scenario(start=False, timeout_s=120, quick=False)
+@scenario(start=False, timeout_s=120)
 def two_hosts_join_at_once_and_an_interrupted_join_goes_on(ctx):
     hosts = Hosts(ctx, 4).start(1)
     for host in hosts[2], hosts[3]:
@@ -124,7 +124,7 @@ def two_hosts_join_at_once_and_an_interrupted_join_goes_on(ctx):
     succeeds(late.command("run", "--daemon", *late.join_options(hosts[2])), "node4")
 
 
-@scenario(start=False, timeout_s=120, quick=False)
+@scenario(start=False, timeout_s=120)
 def a_changed_or_emptied_host_says_what_to_do(ctx):
     hosts = Hosts(ctx).start()
     first, second, _ = hosts
@@ -171,7 +171,7 @@ def a_changed_or_emptied_host_says_what_to_do(ctx):
     fails(first.command("run", "--daemon", "--config", os.path.join(ctx.directory, "kept.json")), 2, "had joined")
 
 
-@scenario(start=False, timeout_s=120, quick=False)
+@scenario(start=False, timeout_s=120)
 def a_cluster_on_loopback_grows_to_three_hosts_by_the_advice_of_status(ctx):
     hosts = Hosts(ctx)
     first, second, third = hosts
@@ -192,7 +192,7 @@ def a_cluster_on_loopback_grows_to_three_hosts_by_the_advice_of_status(ctx):
     third.wait_writable()
 
 
-@scenario(quick=False)
+@scenario()
 def a_removal_may_follow_the_masters_removal_at_once(c):
     c.wait_all_up()
     old = c.status()["master"]
@@ -203,7 +203,7 @@ def a_removal_may_follow_the_masters_removal_at_once(c):
         c.client(staying).query("REMOVE REPLICA " + leaving).must()
 
 
-@scenario(start=False, timeout_s=120, quick=False)
+@scenario(start=False, timeout_s=120)
 def a_loopback_address_is_another_host_only_where_a_supervisor_waits(ctx):
     host = Hosts(ctx, 1)[1]
     host.config["bind"] = "127.0.0.1"
@@ -218,7 +218,7 @@ def a_loopback_address_is_another_host_only_where_a_supervisor_waits(ctx):
     succeeds(host.command("stop", "--all"))
 
 
-@scenario(start=False, timeout_s=120, quick=False)
+@scenario(start=False, timeout_s=120)
 def addresses_may_be_names_come_late_or_be_loopback_by_mistake(ctx):
     hosts = Hosts(ctx).start(2)
     first, second, third = hosts

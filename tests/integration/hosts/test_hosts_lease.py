@@ -25,7 +25,7 @@ def add_sink(host, sink):
     host.command("reload").check_returncode()
 
 
-@scenario(start=False, timeout_s=120, quick=False,
+@scenario(start=False, timeout_s=120,
           cases={"by_its_clock": ({},), "with_lease_ms_0_and_async": ({"lease_ms": 0, "durability": "async"},)})
 def master_that_is_cut_off_answers_nothing_from_the_past(ctx, settings):
     hosts = Hosts(ctx, settings=settings)
@@ -59,7 +59,7 @@ def master_that_is_cut_off_answers_nothing_from_the_past(ctx, settings):
     old.wait_converged()
 
 
-@scenario(start=False, timeout_s=120, quick=False)
+@scenario(start=False, timeout_s=120)
 def forwarded_requests_leave_a_dead_host(ctx):
     hosts = Hosts(ctx, tls=True)
     old = start(hosts)
@@ -91,7 +91,7 @@ def forwarded_requests_leave_a_dead_host(ctx):
     hosts.wait(lambda: last.query(COUNT, timeout_ms=50).code == "NO_MASTER", 20, "the last host to miss its master")
 
 
-@scenario(start=False, timeout_s=120, quick=False)
+@scenario(start=False, timeout_s=120)
 def lease_outlasts_slow_disks_but_not_a_closed_port(ctx):
     hosts = Hosts(ctx, settings={"lease_ms": 1500 * ctx.slow, "heartbeat": {"stall_ms": 600000}})
     faults = Faults(ctx)
@@ -113,7 +113,7 @@ def lease_outlasts_slow_disks_but_not_a_closed_port(ctx):
     hosts.master(others).wait_writable()
 
 
-@scenario(start=False, timeout_s=120, quick=False)
+@scenario(start=False, timeout_s=120)
 def drain_ends_by_itself(ctx):
     master = start(Hosts(ctx, 2, {"lease_ms": 3000}))
     node, term = master.own_node(), get(master, "/status").json["term"]
@@ -131,7 +131,7 @@ def drain_ends_by_itself(ctx):
         host.kill_all()
 
 
-@scenario(start=False, timeout_s=120, quick=False)
+@scenario(start=False, timeout_s=120)
 def async_write_that_outlasts_the_lease_is_not_acknowledged(ctx):
     hosts = Hosts(ctx, 2, {"durability": "async", "lease_ms": 1500, "heartbeat": {"stall_ms": 600000}})
     faults = Faults(ctx)
@@ -150,7 +150,7 @@ def async_write_that_outlasts_the_lease_is_not_acknowledged(ctx):
     assert "lost its lease meanwhile" in error["message"] and error["outcome"] == "unknown", error
 
 
-@scenario(start=False, timeout_s=120, quick=False)
+@scenario(start=False, timeout_s=120)
 def replica_in_a_minority_refuses_before_the_query_timeout(ctx):
     hour_ms = 3600000
     hosts = Hosts(ctx, 2, {"commit_timeout_ms": 2000, "query": {"timeout_ms": hour_ms, "timeout_max_ms": hour_ms}})

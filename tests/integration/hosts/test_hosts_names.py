@@ -34,7 +34,7 @@ def check_untouched(staging):
     assert len(nodes_of(staging)) == 1 and not os.path.exists(os.path.join(staging.data_dir, "outdated"))
 
 
-@scenario(start=False, quick=False)
+@scenario(start=False)
 def hosts_keep_their_nodes_at_other_addresses(ctx):
     hosts = Hosts(ctx, 4, tls=True, names=["db-1.example.org", "db-2.example.org", LONGEST_NAME, "staging"]).start(3)
     first, second, third, staging = hosts
@@ -103,7 +103,7 @@ def hosts_keep_their_nodes_at_other_addresses(ctx):
     assert staging.status()["warnings"] == []
 
 
-@scenario(start=False, quick=False)
+@scenario(start=False)
 def hosts_with_only_ipv6_serve_and_stop_while_dns_hangs(ctx):
     hosts = Hosts(ctx, names=True, ipv6=True).start()
     first, second, third = hosts
@@ -127,7 +127,7 @@ def hosts_with_only_ipv6_serve_and_stop_while_dns_hangs(ctx):
     second.stop()  # its lookup would last for minutes
 
 
-@scenario(start=False, quick=False)
+@scenario(start=False)
 def a_request_that_is_forwarded_to_another_cluster_is_sent_again(ctx):
     hosts = Hosts(ctx, 3).start(2)
     first, second, staging = hosts
@@ -151,7 +151,7 @@ def a_request_that_is_forwarded_to_another_cluster_is_sent_again(ctx):
     check_untouched(staging)
 
 
-@scenario(start=False, quick=False)
+@scenario(start=False)
 def a_cluster_of_ip_addresses_moves_and_gets_names(ctx):
     hosts = Hosts(ctx, 4, names=[None, None, None, "db-4"])
     first, second, third, named = hosts
@@ -201,7 +201,7 @@ def a_cluster_of_ip_addresses_moves_and_gets_names(ctx):
     assert nodes_of(second) == {"node1": first.name, "node2": second.name, "node4": "db-4"}
 
 
-@scenario(start=False, quick=False)
+@scenario(start=False)
 def a_name_is_remembered_and_an_emptied_first_host_joins_again(ctx):
     hosts = Hosts(ctx, names=True)
     first, second, third = hosts
@@ -235,7 +235,7 @@ def a_name_is_remembered_and_an_emptied_first_host_joins_again(ctx):
     assert first.own_node() == "node4"
 
 
-@scenario(start=False, quick=False)
+@scenario(start=False)
 def a_closed_port_at_a_former_address_does_not_prove_a_stop(ctx):
     hosts = Hosts(ctx, count=2, names=True).start()
     first, second = hosts

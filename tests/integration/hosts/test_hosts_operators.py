@@ -10,7 +10,7 @@ from support.hosts import Hosts
 from support.load import Load
 
 
-@scenario(start=False, timeout_s=120, quick=False)
+@scenario(start=False, timeout_s=120)
 def commands_work_from_any_host(ctx):
     hosts = Hosts(ctx, settings={"lease_ms": 3000}, tls=True).start()
     first, second, third = hosts
@@ -45,7 +45,7 @@ def commands_work_from_any_host(ctx):
     assert [host.supervisor.wait(30) for host in hosts.running()] == [0, 0]
 
 
-@scenario(start=False, timeout_s=120, quick=False)
+@scenario(start=False, timeout_s=120)
 def commands_follow_each_other_at_once_on_changing_hosts(ctx):
     hosts = Hosts(ctx, settings={"lease_ms": 3000}).start()
     rng = random.Random(1)
@@ -62,7 +62,7 @@ def commands_follow_each_other_at_once_on_changing_hosts(ctx):
     load.verify()
 
 
-@scenario(start=False, timeout_s=120, quick=False)
+@scenario(start=False, timeout_s=120)
 def backup_and_archives_restore_a_cluster_that_grows_again(ctx):
     hosts = Hosts(ctx, settings={"archive": {"dir": "archive"}}).start()
     first, second, _ = hosts
@@ -86,7 +86,7 @@ def backup_and_archives_restore_a_cluster_that_grows_again(ctx):
     assert [node["host"] for node in first.status()["nodes"]] == [second.address, first.address]
 
 
-@scenario(start=False, timeout_s=120, quick=False)
+@scenario(start=False, timeout_s=120)
 def the_last_host_recovers_and_the_lost_ones_cannot_harm_it(ctx):
     hosts = Hosts(ctx, 4).start(3)
     first, second, last, new = hosts

@@ -30,7 +30,7 @@ def example_for(host, name):
     return str(path)
 
 
-@scenario(start=False, timeout_s=120, quick=False)
+@scenario(start=False, timeout_s=120)
 def haproxy_and_keepalived_follow_the_master(ctx):
     def wait_for_both():
         for address in (proxy.address, VIRTUAL):
@@ -74,7 +74,7 @@ def shrink(hosts, count):
                         "sh", "-c", packaged(hosts.ctx, "helm/grizzly/files/shrink.sh"))
 
 
-@scenario(start=False, timeout_s=120, quick=False)
+@scenario(start=False, timeout_s=120)
 def containers_form_a_cluster_that_shrinks_and_restarts(ctx):
     entrypoint = json.loads(re.search(r"^ENTRYPOINT (.*)", packaged(ctx, "Dockerfile"), re.M).group(1))
     assert entrypoint == ["grizzly-supervisor", "run", "--data-dir", "/var/lib/grizzly"]
@@ -102,7 +102,7 @@ def containers_form_a_cluster_that_shrinks_and_restarts(ctx):
     rows.check()
 
 
-@scenario(start=False, timeout_s=120, quick=False)
+@scenario(start=False, timeout_s=120)
 def service_stands_by_joins_stops_and_starts_again(ctx):
     hosts = Hosts(ctx).start(2)
     service, wait_s = hosts[3], 20 * ctx.patience

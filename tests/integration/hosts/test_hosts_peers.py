@@ -27,7 +27,7 @@ def remove(hosts, host):
     through.wait(lambda: through.ok("REMOVE REPLICA '%s:%d'" % (host.identity, PORT)), 20, "the removal")
 
 
-@scenario(start=False, timeout_s=120, quick=False)
+@scenario(start=False, timeout_s=120)
 def a_cluster_needs_every_host_and_refills_empty_disks(ctx):
     hosts = Peers(ctx, tls=True)
     first, second, third = hosts
@@ -63,7 +63,7 @@ def a_cluster_needs_every_host_and_refills_empty_disks(ctx):
     rows.check()
 
 
-@scenario(start=False, timeout_s=120, quick=False)
+@scenario(start=False, timeout_s=120)
 def two_empty_hosts_of_three_wait_for_a_recovery(ctx):
     hosts = Peers(ctx).start()
     first, second, third = hosts
@@ -83,7 +83,7 @@ def two_empty_hosts_of_three_wait_for_a_recovery(ctx):
     rows.check()
 
 
-@scenario(start=False, timeout_s=120, quick=False)
+@scenario(start=False, timeout_s=120)
 def a_second_host_of_one_name_waits_until_the_first_is_gone(ctx):
     hosts = Peers(ctx, 4, names=["a.example.org", "b.example.org", "c.example.org", "c.example.org"])
     original, twin = hosts[3], hosts[4]
@@ -108,7 +108,7 @@ def a_second_host_of_one_name_waits_until_the_first_is_gone(ctx):
     rows.check()
 
 
-@scenario(start=False, timeout_s=120, quick=False)
+@scenario(start=False, timeout_s=120)
 def the_list_shrinks_and_grows_with_kept_disks(ctx):
     hosts = Peers(ctx, 4).start(3)
     first, second, third, fourth = hosts
@@ -158,7 +158,7 @@ def the_list_shrinks_and_grows_with_kept_disks(ctx):
     hosts.wait_voters(first, fourth)
 
 
-@scenario(start=False, timeout_s=120, quick=False)
+@scenario(start=False, timeout_s=120)
 def an_older_disk_is_refused_until_it_is_emptied(ctx):
     hosts = Peers(ctx, names=None)
     for host in hosts:  # the founder completes this file
@@ -186,7 +186,7 @@ def an_older_disk_is_refused_until_it_is_emptied(ctx):
     rows.check()
 
 
-@scenario(start=False, quick=False)
+@scenario(start=False)
 def a_host_says_which_peer_has_another_list_or_token(ctx):
     hosts = Peers(ctx)
     first, second, third = hosts
@@ -213,7 +213,7 @@ def a_host_says_which_peer_has_another_list_or_token(ctx):
     first.supervisor = None
 
 
-@scenario(start=False, timeout_s=120, quick=False)
+@scenario(start=False, timeout_s=120)
 def one_machine_grows_from_one_loopback_address_to_three(ctx):
     machine = Peers(ctx, 1, names=None)[1]
     entries = ["127.0.0.1:8081", "127.0.0.2:8082", "127.0.0.3:8083"]

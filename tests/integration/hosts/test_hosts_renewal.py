@@ -22,7 +22,7 @@ def finish(load):
     load.verify()
 
 
-@scenario(start=False, timeout_s=120, quick=False)
+@scenario(start=False, timeout_s=120)
 def rolling_restart_fails_no_request(ctx):
     hosts = Hosts(ctx, settings={"drain_ms": 2000 + 500 * ctx.slow}).start()
     with Balancer(hosts) as balancer:
@@ -37,7 +37,7 @@ def rolling_restart_fails_no_request(ctx):
     assert [host.status()["failovers"] for host in hosts] == [0, 0, 0]
 
 
-@scenario(start=False, quick=False)
+@scenario(start=False)
 def write_is_not_forwarded_on_a_tls_connection_to_a_former_process(ctx):
     hosts = Hosts(ctx, tls=True).start()
     hosts.move_master(hosts[1])
@@ -87,7 +87,7 @@ def make_certs(hosts, directory, *options):
     return read_files(certs.make_certs(hosts.ctx, os.path.join(hosts.ctx.directory, directory), *addresses, *options))
 
 
-@scenario(start=False, timeout_s=120, quick=False)
+@scenario(start=False, timeout_s=120)
 def certificate_and_ca_are_replaced_under_load(ctx):
     tls = dict(certs.FILES, **certs.CLIENTS, client_certificates="optional", member_name=MEMBER_NAME)
     hosts = Hosts(ctx, settings={"tls": tls}, tls=True)
@@ -114,7 +114,7 @@ def certificate_and_ca_are_replaced_under_load(ctx):
         host.ok("SELECT 1")
 
 
-@scenario(start=False, timeout_s=90, quick=False)
+@scenario(start=False, timeout_s=90)
 def certificate_for_another_name_is_no_member(ctx):
     hosts = Hosts(ctx, count=2, tls=True)
     first, second = hosts

@@ -51,7 +51,7 @@ def check_no_secret_shows(host, tokens):
         assert secret.encode() not in shown and secret.encode().hex().encode() not in shown
 
 
-@scenario(start=False, timeout_s=120, quick=False)
+@scenario(start=False, timeout_s=120)
 def changes_on_any_host_reach_all(ctx):
     hosts = Hosts(ctx, tls=True)
     first = hosts[1].start().token
@@ -83,7 +83,7 @@ def changes_on_any_host_reach_all(ctx):
     assert master.command("stop", "--all").returncode == 0
 
 
-@scenario(start=False, timeout_s=120, quick=False)
+@scenario(start=False, timeout_s=120)
 def host_that_was_away_gets_changes_and_brings_its_own(ctx):
     hosts = Hosts(ctx).start()
     away = hosts.master()

@@ -274,7 +274,7 @@ def open_without_a_master(c, b):
         })""") == ["NO_MASTER", True]
 
 
-@scenario(timeout_s=500, settings=SETTINGS, quick=False)
+@scenario(timeout_s=500, settings=SETTINGS)
 def every_page_works_in_chromium(c):
     if not browser.is_installed():
         c.ctx.skip("chromium-driver is not installed")

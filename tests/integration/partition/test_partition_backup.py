@@ -113,7 +113,7 @@ def a_backup_under_transfers_runs_beside_the_group(ctx):
     assert_refused(g[2], 1)
 
 
-@scenario(start=False, quick=False)
+@scenario(start=False)
 def a_group_is_restored_from_a_bucket_to_a_recorded_cut(ctx):
     s3 = S3Mock(ctx)
     a = Archive(ctx, s3)

@@ -63,7 +63,7 @@ def open_read(c, sql):
     return connection.getresponse()
 
 
-@scenario(start=False, quick=False)
+@scenario(start=False)
 def sums_stay_right_during_failovers(ctx):
     g = Group(ctx, replicas=2)
     open_bank(g, is_partitioned=True)

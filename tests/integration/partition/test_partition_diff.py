@@ -87,7 +87,7 @@ def selects_give_what_one_sqlite_gives(ctx):
     assert min(ways[way] for way in ("one", "split", "general")) > sum(ways.values()) / 20, ways
 
 
-@scenario(start=False, timeout_s=120)
+@scenario(start=False, timeout_s=120, quick=True)
 def writes_change_what_one_sqlite_changes(ctx):
     c = Comparison(ctx)
     for i in c.rounds(300):

@@ -175,7 +175,7 @@ def a_database_grows_and_shrinks_while_clients_write(ctx):
     assert g.add(g.start_empty()[0]) == 4
 
 
-@scenario(start=False, quick=False, timeout_s=120)
+@scenario(start=False, timeout_s=120)
 def a_move_survives_its_masters_and_a_stopped_feed(ctx):
     g = Group(ctx, 1, replicas=2)
     with Writer(g, 3000) as writer:
@@ -210,7 +210,7 @@ def a_move_survives_its_masters_and_a_stopped_feed(ctx):
     assert sum(stored(c, "SELECT count(*) FROM users") for c in g.clusters.values()) == 3000
 
 
-@scenario(start=False, quick=False)
+@scenario(start=False)
 def statements_are_checked_and_audited(ctx):
     g = Group(ctx, 1)
     first = g[1]

@@ -98,7 +98,7 @@ def rows_sent(answer):
     return [node["rows"] for node in answer["remote"]]
 
 
-@scenario(start=False, quick=False)
+@scenario(start=False)
 def selects_answer_as_one_cluster_does(ctx):
     g, plain = Group(ctx, 3), ctx.cluster(replicas=0).start()
     plain.ok(SCHEMA + ROWS)

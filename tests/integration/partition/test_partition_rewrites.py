@@ -95,7 +95,7 @@ def rewritten_writes_give_what_one_cluster_gives(ctx):
         assert ours == theirs, path
 
 
-@scenario(start=False, timeout_s=90, quick=False)
+@scenario(start=False, timeout_s=90)
 def generated_ids_are_unique(ctx):
     g = Group(ctx, 1, replicas=1)
     g.ok("""CREATE TABLE own(id INTEGER PRIMARY KEY AUTOINCREMENT, v); CREATE TABLE item(id INTEGER PRIMARY KEY, k INT);

@@ -112,7 +112,7 @@ def a_request_goes_whole_to_the_owner_of_its_keys(ctx):
     assert g.query("SELECT n FROM acct WHERE id = ?", [key]).value == 7
 
 
-@scenario(start=False, quick=False)
+@scenario(start=False)
 def a_partition_that_is_away_or_replaced_fails_only_its_own_keys(ctx):
     g = Group(ctx)
     g.ok(SCHEMA)
@@ -135,7 +135,7 @@ def a_partition_that_is_away_or_replaced_fails_only_its_own_keys(ctx):
     assert stranger.query("SELECT n FROM acct").value == 9
 
 
-@scenario(replicas=0, quick=False, settings={"query": {"slow_threads": 1}})
+@scenario(replicas=0, settings={"query": {"slow_threads": 1}})
 def a_group_of_one_refuses_the_same_forms_and_plans_again_after_ddl(c):
     assert c.query("EXPLAIN PARTITIONS SELECT 1").rows == [["one", "1", "SELECT 1"]]
     c.ok(SCHEMA + "; CREATE TABLE pair(k INTEGER, x, PRIMARY KEY (k, x)); ALTER TABLE pair PARTITION BY (k)")
@@ -157,7 +157,7 @@ def a_group_of_one_refuses_the_same_forms_and_plans_again_after_ddl(c):
             assert b'"rows":[[40000]]' in read_to_end(reader)
 
 
-@scenario(start=False, quick=False)
+@scenario(start=False)
 def partitions_ask_each_other_over_tls(ctx):
     g = Group(ctx, 2, tls=True)
     g.ok(SCHEMA)

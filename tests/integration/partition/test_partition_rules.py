@@ -43,7 +43,7 @@ def contents(c):
     return [result["rows"] for result in c.ok(CONTENTS)["results"]]
 
 
-@scenario(replicas=0, quick=False)
+@scenario(replicas=0)
 def a_plain_cluster_becomes_a_group_of_one(c):
     c.ok("START FEED")
     start = newest(c.client())
@@ -69,12 +69,12 @@ def a_plain_cluster_becomes_a_group_of_one(c):
         assert b"GzM1\2\0" in f.read(), "older programs know only format 1"
 
 
-@scenario(replicas=0, settings={"durability": "async"}, quick=False)
+@scenario(replicas=0, settings={"durability": "async"})
 def async_durability_is_refused(c):
     refused(c.query("CREATE TABLE t(a); ALTER TABLE t COPY TO ALL PARTITIONS"), "async")
 
 
-@scenario(start=False, timeout_s=120, quick=False)
+@scenario(start=False, timeout_s=120)
 def dumps_keep_the_rows_and_the_partitioning(ctx):
     g = Group(ctx)
     g.ok(SCHEMA, at=2)
@@ -114,7 +114,7 @@ def dumps_keep_the_rows_and_the_partitioning(ctx):
     assert grizzly(g[1], "export", "cust").stdout.count(b"\n") == 6041
 
 
-@scenario(start=False, quick=False)
+@scenario(start=False)
 def the_console_and_status_name_a_partition_that_is_away(ctx):
     if not browser.is_installed():
         ctx.skip("chromium-driver is not installed")
@@ -127,7 +127,7 @@ def the_console_and_status_name_a_partition_that_is_away(ctx):
         b.wait_for("Partition 2 does not answer")
 
 
-@scenario(start=False, quick=False, timeout_s=120)
+@scenario(start=False, timeout_s=120)
 def the_scripts_start_and_stop_every_partition(ctx):
     c = ctx.cluster(replicas=0)  # for its ports and its directory
 

@@ -142,7 +142,7 @@ def transfer_once(g, keys, request_id):
     g[1].wait(is_acknowledged, 60, "the transfer")
 
 
-@scenario(start=False, timeout_s=120, quick=False)
+@scenario(start=False, timeout_s=120)
 def a_transfer_survives_a_kill_around_each_step(ctx):
     """A frozen master holds the transfer at one step, while the router, the decider or the prepared master dies."""
     g, keys = open_bank(ctx, 3, replicas=2)
@@ -168,7 +168,7 @@ def a_transfer_survives_a_kill_around_each_step(ctx):
             g[victim].wait_all_up()
 
 
-@scenario(start=False, quick=False)
+@scenario(start=False)
 def an_admin_frees_the_keys_of_a_lost_decider(ctx):
     g, keys = open_bank(ctx, 2)
     other = g.keys_of(2, "a", "id", 2)[1]

@@ -97,7 +97,7 @@ def a_stream_answers_as_on_one_cluster(ctx):
         "response"]["result"]) == [(new,)]
 
 
-@scenario(start=False, timeout_s=90, quick=False)
+@scenario(start=False, timeout_s=90)
 def transactions_of_streams_are_serializable(ctx):
     g = start(ctx, 1, query={"turn_ms": 300})
     here, there = g.keys_of(1, "a", "id")[0], g.keys_of(2, "a", "id")[0]
@@ -148,7 +148,7 @@ def transactions_of_streams_are_serializable(ctx):
     assert g.ok("UPDATE a SET n = 1", at=2)["rows_affected"] == 20
 
 
-@scenario(replicas=0, quick=False)
+@scenario(replicas=0)
 def a_transaction_from_before_the_group_cannot_commit(c):
     c.ok(SCHEMA)
     early = open_stream(c).run("BEGIN CONCURRENT", "INSERT INTO a(n) VALUES (1)")

@@ -143,7 +143,7 @@ def responses_and_errors_are_those_of_one_cluster(ctx):
     g.wait_unlocked()
 
 
-@scenario(start=False, quick=False)
+@scenario(start=False)
 def a_request_id_counts_at_every_endpoint(ctx):
     g, (a, b, c) = bank(ctx)
     bodies = [(TRANSFER + " RETURNING balance", [100, b, 100, c]),
@@ -170,7 +170,7 @@ def a_request_id_counts_at_every_endpoint(ctx):
     check_repeats()
 
 
-@scenario(start=False, quick=False)
+@scenario(start=False)
 def opposite_transfers_end_beside_writes_to_a_copied_table(ctx):
     g, (a, b, c) = bank(ctx)
     g.ok("INSERT INTO rates VALUES ('n', 0); UPDATE accounts SET balance = 100000")
@@ -210,7 +210,7 @@ def opposite_transfers_end_beside_writes_to_a_copied_table(ctx):
         assert [r["rows_affected"] for r in g.ok(TRANSFER, [1, a, 1, b])["results"]] == [1, 1]
 
 
-@scenario(start=False, quick=False)
+@scenario(start=False)
 def an_index_is_built_beside_writes_and_across_a_failover(ctx):
     g, (a, b) = bank(ctx, 2, replicas=2)
     g.ok("CREATE TABLE big(k INTEGER, n, v, PRIMARY KEY (k, n)); ALTER TABLE big PARTITION BY (k)")

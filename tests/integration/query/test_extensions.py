@@ -50,7 +50,7 @@ def survives(c, settings, sql, rows):
     empty.check_integrity()
 
 
-@scenario(start=False, timeout_s=180, quick=False)
+@scenario(start=False, timeout_s=180)
 def sqlite_vec_works_everywhere(ctx):
     settings = with_sqlite_vec(ctx)
     c = ctx.cluster(settings=settings).start()
@@ -70,7 +70,7 @@ def sqlite_vec_works_everywhere(ctx):
     survives(c, settings, NEAREST, [[8], [6]])
 
 
-@scenario(start=False, timeout_s=180, quick=False)
+@scenario(start=False, timeout_s=180)
 def spatialite_writes_from_a_select(ctx):
     settings = with_spatialite(ctx)
     c = ctx.cluster(settings=settings).start()
@@ -119,7 +119,7 @@ def a_missing_file_stops_the_start(c):
     assert done.returncode == 2 and 'sql.extensions: cannot load "lib/absent.so"' in done.stderr, done.stderr
 
 
-@scenario(start=False, timeout_s=120, quick=False)
+@scenario(start=False, timeout_s=120)
 def status_names_a_host_with_other_extensions(ctx):
     hosts = Hosts(ctx, count=2)
     hosts[2].config.update(with_spatialite(ctx))

@@ -60,7 +60,7 @@ def beside_unanswered(c, statements, asks):
         s.close()
 
 
-@scenario(timeout_s=90, cases={k.replace(" ", "_"): (k,) for k in GREEDY}, quick=("writes", "functions_in_reads"))
+@scenario(timeout_s=90, cases={k.replace(" ", "_"): (k,) for k in GREEDY})
 def endless_statements_hold_nobody(c, kind):
     c.ok("CREATE TABLE g(n); CREATE TABLE rows(id INTEGER PRIMARY KEY, v); CREATE TABLE w(n)")
     c.ok("INSERT INTO rows " + ENDLESS.replace("FROM c)", "FROM c LIMIT 20000)") + "SELECT n, 1 FROM c")
@@ -79,7 +79,7 @@ def endless_statements_hold_nobody(c, kind):
     c.wait_converged()
 
 
-@scenario(timeout_s=60, replicas=1, settings={"query": {"slow_threads": 1}}, quick=False)
+@scenario(timeout_s=60, replicas=1, settings={"query": {"slow_threads": 1}})
 def more_endless_reads_than_threads_take_turns(c):
     c.ok("CREATE TABLE rows(v)")
     c.ok("INSERT INTO rows " + ENDLESS.replace("FROM c)", "FROM c LIMIT 20000)") + "SELECT 1 FROM c")
@@ -91,7 +91,7 @@ def more_endless_reads_than_threads_take_turns(c):
     beside_unanswered(c, GREEDY["reads"][:1] * 6, [lambda: c.ok("SELECT sum(v) FROM rows")])
 
 
-@scenario(timeout_s=90, quick=False)
+@scenario(timeout_s=90)
 def long_writes_are_done_once_and_failed_ones_are_never_in_doubt(c):
     c.ok("CREATE TABLE g(n); CREATE TABLE long(n)")
     load = Load(c, writers=4)
@@ -113,7 +113,7 @@ def long_writes_are_done_once_and_failed_ones_are_never_in_doubt(c):
     c.wait_converged()
 
 
-@scenario(timeout_s=90, quick=False)
+@scenario(timeout_s=90)
 def a_switchover_takes_writes_on_trial_along(c):
     c.ok("CREATE TABLE long(n); CREATE TABLE g(n); CREATE TABLE w(n)")
     greedy = Greedy(c, GREEDY["writes"][:1])

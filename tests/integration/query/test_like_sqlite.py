@@ -84,7 +84,7 @@ def compare(c, requests):
     assert not found, "%d of %d requests differ:\n%s" % (len(found), len(requests), "\n".join(found[:20]))
 
 
-@scenario(shared=True, quick=False)
+@scenario(shared=True)
 def requests_of_all_kinds(c):
     compare(c, written_requests())
 

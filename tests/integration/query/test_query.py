@@ -19,7 +19,7 @@ def table(c, columns, name="t"):
     c.ok("DROP TABLE IF EXISTS %s; CREATE TABLE %s(%s)" % (name, name, columns))
 
 
-@scenario(shared=True)
+@scenario(shared=True, quick=True)
 def read_answers_with_columns_types_rows_and_trailer(c):
     table(c, "id INTEGER PRIMARY KEY, name VARCHAR(20), price REAL, data BLOB, any")
     c.ok("INSERT INTO t VALUES (1, 'a', 1.5, x'00ff', NULL)")
@@ -48,7 +48,7 @@ def empty_result_has_columns_and_no_rows(c):
     assert (answer["columns"], answer["rows"], answer["row_count"]) == (["a", "b"], [], 0), answer
 
 
-@scenario(shared=True)
+@scenario(shared=True, quick=True)
 def write_answers_with_rows_affected_and_last_insert_id(c):
     table(c, "id INTEGER PRIMARY KEY, v")
     answer = c.ok("INSERT INTO t(v) VALUES (1), (2), (3)")
@@ -86,7 +86,7 @@ def returning_gives_rows_too(c):
     assert objects["rows"] == [{"v": "a!"}, {"v": "b!"}], objects
 
 
-@scenario(shared=True)
+@scenario(shared=True, quick=True)
 def integers_are_exact_over_64_bits_in_both_directions(c):
     table(c, "v INTEGER")
     values = [0, 1, -1, 2**53 - 1, 2**53, 2**53 + 1, -2**53 - 1, INT_MAX - 1, INT_MAX, INT_MIN, INT_MIN + 1]
@@ -459,7 +459,7 @@ def other_authorization_schemes_are_refused(c, form):
         401, "UNAUTHORIZED")
 
 
-@scenario(shared=True)
+@scenario(shared=True, tsan=True)
 def runaway_query_times_out_while_others_are_served(c):
     import threading
     endless = "WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i+1 FROM n) SELECT count(*) FROM n"

@@ -225,7 +225,7 @@ class Retrier(threading.Thread):
                 return
 
 
-@scenario(replicas=2, timeout_s=90)
+@scenario(replicas=2, timeout_s=90, quick=True)
 def retries_while_the_master_is_killed_write_exactly_once(c):
     table(c, "retried", "k TEXT")
     stopping = threading.Event()

@@ -38,7 +38,7 @@ VALUES = {
 }
 
 
-@scenario(shared=True)
+@scenario(shared=True, quick=True)
 def newer_functions_give_what_a_new_sqlite_gives(c):
     assert {sql: c.query("SELECT " + sql).value for sql in VALUES} == VALUES
     c.ok("CREATE TABLE u(at INTEGER DEFAULT (cast(unixepoch('subsecond') * 1000 AS INTEGER)) NOT NULL, day);"
@@ -53,7 +53,7 @@ def newer_functions_give_what_a_new_sqlite_gives(c):
         c.query("SELECT " + endless, timeout_ms=100).must_fail(504, "TIMEOUT")
 
 
-@scenario(shared=True)
+@scenario(shared=True, quick=True)
 def newer_sql_works_or_names_its_version(c):
     minor = int(c.query("SELECT sqlite_version()").value.split(".")[1])
     for since, sql in ((44, "SELECT group_concat(value ORDER BY -value) FROM generate_series(1, 3)"),
@@ -64,7 +64,7 @@ def newer_sql_works_or_names_its_version(c):
     assert c.query("SELECT 1 WHERE ORDER BY 1").message == 'near "ORDER": syntax error'
 
 
-@scenario(shared=True)
+@scenario(shared=True, quick=True)
 def a_long_literal_or_format_is_never_null(c):
     blob = "x'%s'" % ("ab" * 1200000)
     c.ok("CREATE TABLE long(v DEFAULT %s)" % blob)
@@ -80,7 +80,7 @@ def text_of(c, table):
     return c.query("SELECT sql FROM sqlite_schema WHERE name = ?", [table]).value
 
 
-@scenario(shared=True)
+@scenario(shared=True, quick=True)
 def alter_column_replaces_a_definition(c):
     c.ok("""CREATE TABLE parent(id INTEGER PRIMARY KEY); INSERT INTO parent VALUES (1); CREATE TABLE fired(a);
             CREATE TABLE "a,b"(id INTEGER PRIMARY KEY, /* ( */ "n""x" text DEFAULT ',' CHECK (1 IN (1, 2)) -- )
@@ -116,7 +116,7 @@ def alter_column_replaces_a_definition(c):
     c.check_integrity()
 
 
-@scenario(shared=True)
+@scenario(shared=True, quick=True)
 def alter_column_refuses_and_changes_nothing(c):
     c.ok("CREATE TABLE r(id INTEGER PRIMARY KEY, a TEXT, u TEXT UNIQUE, g AS (id), big); CREATE VIEW v AS "
          "SELECT * FROM r;"
@@ -158,7 +158,7 @@ def alter_column_refuses_and_changes_nothing(c):
     c.check_integrity()
 
 
-@scenario(shared=True)
+@scenario(shared=True, quick=True)
 def no_listing_shows_own_tables(c):
     c.ok("CREATE TABLE mine(a UNIQUE); INSERT INTO mine VALUES (1); CREATE TABLE grizzly_import(a TEXT PRIMARY KEY);"
          "INSERT INTO grizzly_import VALUES (1)", request_id="once")

@@ -85,7 +85,7 @@ def client_that_reads_nothing_costs_little_memory_and_blocks_nobody(c):
     memory.must_be_flat(c)
 
 
-@scenario(shared=True, timeout_s=60, quick=False)
+@scenario(shared=True, timeout_s=60)
 def streams_that_fail_midway_say_so_and_close(c):
     """The last row fails: an error after rows were sent, never a shorter result that looks whole."""
     sql = ("WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i+1 FROM n WHERE i < 300000) "
@@ -100,7 +100,7 @@ def streams_that_fail_midway_say_so_and_close(c):
         assert not received.endswith(b"0\r\n\r\n"), "a broken stream ended as a whole one"
 
 
-@scenario(shared=True, timeout_s=60)
+@scenario(shared=True, timeout_s=60, tsan=True)
 def streams_are_one_snapshot_while_writes_go_on(c):
     c.ok("DROP TABLE IF EXISTS s; CREATE TABLE s(v INTEGER, pad TEXT)")
     c.ok("INSERT INTO s WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i+1 FROM n WHERE i < 50000) "

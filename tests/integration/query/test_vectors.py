@@ -21,7 +21,7 @@ def cosine(a, b):
     return 1 - sum(x * y for x, y in zip(a, b)) / math.hypot(*a) / math.hypot(*b)
 
 
-@scenario(shared=True)
+@scenario(shared=True, quick=True)
 def values_and_distances(c):
     stream = open_stream(c)
     assert stream.rows("SELECT vector(' [1, 2.5 ] '), vector32(vector64('[1]')), vector64('[1]'), vector('[]')") == [
@@ -42,7 +42,7 @@ def values_and_distances(c):
     refused(c, "SELECT vector_distance_l2('[1]', vector64('[1]'))", "same type")
 
 
-@scenario(shared=True)
+@scenario(shared=True, quick=True)
 def an_index_refuses_other_lengths(c):
     c.ok("CREATE TABLE t(two F32_BLOB(2), three FLOAT32(3), plain BLOB); INSERT INTO t(three) VALUES (vector('[1]'));"
          "CREATE INDEX by_two ON t(libsql_vector_idx(two))")
@@ -68,7 +68,7 @@ def an_index_refuses_other_lengths(c):
     c.ok("DROP INDEX by_three; UPDATE t SET three = two, two = '[3,4]'")
 
 
-@scenario(replicas=0)
+@scenario(replicas=0, quick=True)
 def the_nearest_are_exact_wherever_the_table_goes(c):
     draw = random.Random(8)
     vectors = {key: [draw.randint(-999, 999) for _ in range(20)] for key in range(1, 301)}

@@ -146,7 +146,7 @@ def exercise(c, snapshot=True):
     c.check_integrity()
 
 
-@scenario(timeout_s=90, quick=False)
+@scenario(timeout_s=90)
 def members_of_one_host_use_sockets_in_a_closed_directory(c):
     assert stat.S_IMODE(os.stat(os.path.join(c.data_dir, "run")).st_mode) == 0o700
     assert all(stat.S_ISSOCK(os.stat(path).st_mode) for path in files(c))
@@ -175,7 +175,7 @@ def listeners_of_libnng_outlive_hang_ups_before_the_handshake(c):
     wait_kinds(c, "libnng")
 
 
-@scenario(quick=False)
+@scenario()
 def replica_that_was_taken_off_its_stream_gets_a_new_one(c):
     """libnng keeps the master's connection, so the replica has to ask for another."""
     c.ok("CREATE TABLE t(v)")
@@ -190,7 +190,7 @@ def replica_that_was_taken_off_its_stream_gets_a_new_one(c):
     c.wait_converged(30)
 
 
-@scenario(timeout_s=90, quick=False)
+@scenario(timeout_s=90)
 def member_without_a_socket_file_is_reached_over_tcp(c):
     """One whose version does not know of it, say."""
     c.ok("CREATE TABLE t(v)")
@@ -204,7 +204,7 @@ def member_without_a_socket_file_is_reached_over_tcp(c):
     exercise(c, snapshot=False)
 
 
-@scenario(settings=OVER_TCP, timeout_s=90, quick=False)
+@scenario(settings=OVER_TCP, timeout_s=90)
 def over_tcp_if_that_is_asked_for(c):
     exercise(c, snapshot=False)
     wait_established(c, (4, 0))
@@ -222,12 +222,12 @@ def over_tls(ctx, ca_file="certs/ca.pem", snapshot=True, rsa=False):
         assert "stopped accepting" not in log_of(c, node)
 
 
-@scenario(start=False, timeout_s=120)
+@scenario(start=False, timeout_s=120, tsan=True)
 def over_tls_if_there_is_tls(ctx):
     over_tls(ctx)
 
 
-@scenario(start=False, timeout_s=120, quick=False, cases={"with_one_certificate": ("", False),
+@scenario(start=False, timeout_s=120, cases={"with_one_certificate": ("", False),
                                                            "with_rsa_keys": ("certs/ca.pem", True)})
 def over_tls_also(ctx, ca_file, rsa):
     over_tls(ctx, ca_file, False, rsa)
@@ -339,7 +339,7 @@ class Attack(threading.Thread):
             s.close()
 
 
-@scenario(start=False, timeout_s=120, quick=False)
+@scenario(start=False, timeout_s=120)
 def strangers_neither_cut_a_link_nor_keep_a_member_out(ctx):
     ctx.need_open_files(4096)
     c = serve(ctx, replicas=2, **OVER_TCP)
@@ -367,7 +367,7 @@ def strangers_neither_cut_a_link_nor_keep_a_member_out(ctx):
     c.wait_converged(30)
 
 
-@scenario(start=False, timeout_s=90, quick=False)
+@scenario(start=False, timeout_s=90)
 def new_certificate_is_taken_without_cutting_a_link(ctx):
     c = serve(ctx, replicas=2, **OVER_TCP)
     load = Load(c, writers=2)

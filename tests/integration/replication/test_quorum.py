@@ -11,7 +11,7 @@ from support.members import lose_quorum
 SETTINGS = {"commit_timeout_ms": 2000}
 
 
-@scenario(timeout_s=60, settings=SETTINGS)
+@scenario(timeout_s=60, settings=SETTINGS, quick=True)
 def no_quorum_refuses_writes_serves_reads_and_recovers(c):
     c.ok("CREATE TABLE n(v); INSERT INTO n VALUES (1)")
     frozen = lose_quorum(c)
@@ -43,7 +43,7 @@ def linearizable_reads_without_a_quorum_never_show_unacknowledged_rows(c):
     c.wait_writable()
 
 
-@scenario(timeout_s=90, settings=SETTINGS, quick=False)
+@scenario(timeout_s=90, settings=SETTINGS)
 def load_through_lost_quorum_keeps_what_was_acknowledged(c):
     load = Load(c, writers=4)
     for _ in range(3):

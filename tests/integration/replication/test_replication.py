@@ -9,7 +9,7 @@ from support.load import Load
 SHARED = {"replicas": 2}
 
 
-@scenario(shared=True)
+@scenario(shared=True, quick=True, tsan=True)
 def replicas_are_equal_after_load(c):
     load = Load(c, writers=6, name="equal")
     load.wait_more(400)
@@ -86,7 +86,7 @@ def linearizable_reads_on_a_replica_are_forwarded(c):
         assert answer["rows"] == [[i]] and answer["node"] == master, (i, answer)
 
 
-@scenario(shared=True)
+@scenario(shared=True, quick=True)
 def writes_on_a_replica_are_forwarded(c):
     c.ok("DROP TABLE IF EXISTS f; CREATE TABLE f(id INTEGER PRIMARY KEY, v UNIQUE)")
     master = c.master()
@@ -176,7 +176,7 @@ def killed_replica_is_restarted_and_catches_up(c):
 
 
 @scenario(timeout_s=120, settings={"store": {"segment_size_bytes": 1 << 20, "checkpoint_bytes": 2 << 20,
-                                             "keep_bytes": 4 << 20}})
+                                             "keep_bytes": 4 << 20}}, quick=True)
 def replica_far_behind_gets_a_snapshot(c):
     """More log than is kept passes while a replica stands still: only a whole copy can bring it back."""
     c.ok("CREATE TABLE far(v BLOB)")

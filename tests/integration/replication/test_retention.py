@@ -54,7 +54,7 @@ def peer(c, node):
     return next(r for r in c.node_status(c.last_master)["replicas"] if r["id"] == node)
 
 
-@scenario(timeout_s=120, settings=SMALL, quick=False)
+@scenario(timeout_s=120, settings=SMALL)
 def stopped_replica_is_cut_off_at_the_cap_and_comes_back_by_snapshot(c):
     c.ok("CREATE TABLE churn(v); INSERT INTO churn VALUES (x'')")
     c.wait_converged()
@@ -100,7 +100,7 @@ def process_of(c, node):
     raise AssertionError("no process of " + node)
 
 
-@scenario(timeout_s=120, settings=SMALL, quick=False)
+@scenario(timeout_s=120, settings=SMALL)
 def replica_stopped_during_its_snapshot_is_cut_off_too(c):
     c.ok("CREATE TABLE churn(v); INSERT INTO churn VALUES (x'')")
     c.ok("CREATE TABLE big(v)")
@@ -129,7 +129,7 @@ def replica_stopped_during_its_snapshot_is_cut_off_too(c):
     c.check_integrity()
 
 
-@scenario(timeout_s=120, settings=SMALL, quick=False)
+@scenario(timeout_s=120, settings=SMALL)
 def replica_lost_under_load_comes_back_though_more_is_written_than_the_log_may_hold(c):
     c.ok("CREATE TABLE churn(v); INSERT INTO churn VALUES (x'')")
     c.ok("CREATE TABLE big(v)")
@@ -169,7 +169,7 @@ def replica_lost_under_load_comes_back_though_more_is_written_than_the_log_may_h
     c.check_integrity()
 
 
-@scenario(timeout_s=90, settings=SMALL, quick=False)
+@scenario(timeout_s=90, settings=SMALL)
 def backup_that_holds_the_log_is_broken_off_at_the_cap(c):
     c.ok("CREATE TABLE churn(v); INSERT INTO churn VALUES (x'')")
     c.ok("CREATE TABLE big(v)")

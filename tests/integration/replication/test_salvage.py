@@ -48,7 +48,7 @@ def salvaged(c):
     return json.loads(done.stdout)
 
 
-@scenario(timeout_s=60, settings=SETTINGS, quick=False)
+@scenario(timeout_s=60, settings=SETTINGS)
 def rows_of_a_deposed_master_are_kept_readable(c):
     c.ok("CREATE TABLE a(id INTEGER PRIMARY KEY, v TEXT); INSERT INTO a VALUES (1,'one'),(2,'two'),(3,'three');"
          "CREATE TABLE k(x TEXT, y INTEGER, v, PRIMARY KEY(x, y)) WITHOUT ROWID; INSERT INTO k VALUES ('p',1,'old');"
@@ -141,7 +141,7 @@ def salvage_that_cannot_be_written_delays_the_return_but_does_not_prevent_it(c):
     assert {"op": "insert", "table": "b", "rowid": 2, "new": {"v": 2}} in changes, changes
 
 
-@scenario(timeout_s=120, settings=dict(SMALL_LOG, **SETTINGS), quick=False)
+@scenario(timeout_s=120, settings=dict(SMALL_LOG, **SETTINGS))
 def log_that_a_snapshot_replaces_is_kept_too(c):
     """The deposed master was away for so long that its successor's log does not reach back to where they part."""
     c.ok("CREATE TABLE b(v); INSERT INTO b VALUES (1)")

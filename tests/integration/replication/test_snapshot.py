@@ -46,7 +46,7 @@ def empty_directory(c, node):
 
 
 @scenario(timeout_s=90, start=False, cases={"segment_header": (damage_segment_header,), "meta": (remove_meta,),
-                                            "directory": (empty_directory,)}, quick=("segment_header", "meta"))
+                                            "directory": (empty_directory,)})
 def damaged_store_is_replaced_from_the_master(ctx, damage):
     c = ctx.cluster(replicas=2, settings=SMALL_LOG)
     c.start()
@@ -70,7 +70,7 @@ def damaged_store_is_replaced_from_the_master(ctx, damage):
     c.wait_writable()
 
 
-@scenario(timeout_s=90, start=False, cases={"master": ("node1",), "replica": ("node2",)}, quick=("master",))
+@scenario(timeout_s=90, start=False, cases={"master": ("node1",), "replica": ("node2",)})
 def one_of_two_nodes_loses_its_directory(ctx, node):
     """The other one has everything; nothing can be acknowledged before the lost one is back, or the cluster hangs."""
     c = ctx.cluster(replicas=1, settings=SMALL_LOG)
@@ -87,7 +87,7 @@ def one_of_two_nodes_loses_its_directory(ctx, node):
     assert c.query("SELECT count(*) FROM big", node=node, consistency="stale").value == 30
 
 
-@scenario(timeout_s=90, start=False, quick=False)
+@scenario(timeout_s=90, start=False)
 def replica_that_was_away_for_longer_than_the_log_gets_a_snapshot(ctx):
     c = ctx.cluster(replicas=2, settings=SMALL_LOG)
     c.start()
@@ -113,7 +113,7 @@ def replica_that_was_away_for_longer_than_the_log_gets_a_snapshot(ctx):
     c.check_integrity()
 
 
-@scenario(timeout_s=120, settings=SMALL_LOG, quick=False)
+@scenario(timeout_s=120, settings=SMALL_LOG)
 def snapshot_goes_on_where_it_was_cut_short(c):
     fill(c, 100)
     trim(c)
@@ -140,7 +140,7 @@ def snapshot_goes_on_where_it_was_cut_short(c):
     assert c.query("SELECT count(*) FROM big", node=node, consistency="stale").value == 1000
 
 
-@scenario(timeout_s=120, settings=SMALL_LOG, quick=False)
+@scenario(timeout_s=120, settings=SMALL_LOG)
 def writes_and_reads_go_on_during_a_snapshot(c):
     fill(c, 60)
     trim(c)
@@ -206,7 +206,7 @@ def master_killed_during_a_snapshot(c):
     c.check_integrity()
 
 
-@scenario(timeout_s=120, settings=SMALL_LOG, quick=False)
+@scenario(timeout_s=120, settings=SMALL_LOG)
 def replica_killed_during_a_snapshot(c):
     fill(c, 100)
     trim(c)

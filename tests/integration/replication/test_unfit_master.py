@@ -44,7 +44,7 @@ def master_below_the_low_space_mark_hands_over_and_elections_prefer_room(ctx):
     c.wait(lambda: c.node("node1")["unfit"] is None, 20, "node1 to be fit again")
 
 
-@scenario(start=False, quick=False)
+@scenario(start=False)
 def master_whose_log_cannot_grow_above_the_mark_hands_over(ctx):
     c, faults = start(ctx, settings={"store": {"segment_size_bytes": 65536}})
     c.ok("CREATE TABLE f(v)")
@@ -58,7 +58,7 @@ def master_whose_log_cannot_grow_above_the_mark_hands_over(ctx):
     c.ok("INSERT INTO f VALUES (randomblob(20000))")
 
 
-@scenario(start=False, quick=False)
+@scenario(start=False)
 def other_hosts_replace_a_master_whose_disk_hangs_below_its_supervisor_too(ctx):
     faults = Faults(ctx)
     hosts, rows = start_hosts(ctx, faults, settings={"heartbeat": {"probe_ms": 200, "stall_ms": 1000}})
@@ -74,7 +74,7 @@ def other_hosts_replace_a_master_whose_disk_hangs_below_its_supervisor_too(ctx):
 
 # -- records that do not get through
 
-@scenario(start=False, quick=False, cases={"plain": (False,), "tls": (True,)})
+@scenario(start=False, cases={"plain": (False,), "tls": (True,)})
 def master_whose_large_packets_are_lost_hands_over(ctx, tls):
     hosts, rows = start_hosts(ctx, tls=tls)
     hosts.net.lose_large_packets([1], [2, 3])
@@ -87,7 +87,7 @@ def master_whose_large_packets_are_lost_hands_over(ctx, tls):
     rows.check()
 
 
-@scenario(start=False, quick=False)
+@scenario(start=False)
 def replica_says_that_records_do_not_arrive_and_the_master_stays(ctx):
     hosts, rows = start_hosts(ctx)
     term = hosts[1].status()["term"]
@@ -99,7 +99,7 @@ def replica_says_that_records_do_not_arrive_and_the_master_stays(ctx):
     assert says_master(hosts[1]) and hosts[1].status()["term"] == term
 
 
-@scenario(start=False, quick=False)
+@scenario(start=False)
 def large_record_on_a_slow_link_is_no_reason_to_hand_over(ctx):
     """The record is one message, and takes longer than a blocked one is waited for."""
     hosts, _ = start_hosts(ctx, settings={"commit_timeout_ms": 30000, "lease_ms": 2000})

@@ -140,7 +140,7 @@ def two_imports_at_once_double_nothing(c):
     assert counts(c, table) == [3000, 3000]
 
 
-@scenario(timeout_s=180, quick=False)
+@scenario(timeout_s=180)
 def every_row_once_although_import_and_master_are_killed(c):
     rng, table = random.Random(1), table_with_small_batches(c)
     victims = ["master"] * 3 + [signal.SIGINT] * 2 + [signal.SIGKILL] * 15
@@ -176,7 +176,7 @@ def progress_shows_on_a_terminal(c):
     assert all(part in shown for part in (b"rows committed", b"%", b"rows/s", b"left", b"\x1b[Kimported 400")), shown
 
 
-@scenario(replicas=0, quick=False)
+@scenario(replicas=0)
 def a_write_token_needs_the_table_of_bookmarks(c):
     added = subprocess.check_output([c.supervisor_bin, "token", "add", "loader", "--role", "write",
                                      "--data-dir", c.data_dir], text=True, stderr=subprocess.DEVNULL)
@@ -190,7 +190,7 @@ def a_write_token_needs_the_table_of_bookmarks(c):
     assert b"VALUES(1,'x');" in grizzly(c, "--token-file", token, "dump").stdout
 
 
-@scenario(shared=True, quick=False)
+@scenario(shared=True)
 def a_bad_sql_file_writes_nothing(c):
     create, insert = "CREATE TABLE script(n CHECK (n > 0));\n", "INSERT INTO script VALUES (1);\n"
     large = create + insert * 5001
@@ -207,7 +207,7 @@ def a_bad_sql_file_writes_nothing(c):
     assert counts(c, "script") == [5002, 1]
 
 
-@scenario(shared=True, quick=False)
+@scenario(shared=True)
 def sql_of_other_systems_is_named(c):
     rows = "INSERT INTO `other` VALUES (1,'O\\'Hara');\n"
     for system, texts in (
@@ -263,7 +263,7 @@ def virtual_tables_first(dump):
     return ";\n".join(lines[:2] + early + [line for line in lines[2:] if line not in early])
 
 
-@scenario(replicas=0)
+@scenario(replicas=0, quick=True)
 def a_whole_database_goes_in_and_out(c):
     def import_library(path, **more):
         for name in ("words", "boxes", "book", "author", '"odd ""name"'):
@@ -328,7 +328,7 @@ def an_exact_import_keeps_any_value_in_any_column_from(c, extension):
             assert_same(rows_of(c, target), expected)
 
 
-@scenario(shared=True, quick=False, timeout_s=120, cases={
+@scenario(shared=True, timeout_s=120, cases={
     "csv": ("csv", "randomblob(8388000)"), "json": ("json", "replace(hex(zeroblob(1500000)), '0', char(1))"),
     "db": ("db", "replace(hex(zeroblob(4194000)), '0', '\"')"), "sql": ("sql", "randomblob(13000000)")})
 def a_large_row_comes_back_from(c, extension, value):
@@ -355,7 +355,7 @@ def long_blobs_in_a_script_are_stored(c):
         [1100000, 2200002, 1100001, "AB01"]]
 
 
-@scenario(timeout_s=120, quick=False)
+@scenario(timeout_s=120)
 def an_export_is_one_snapshot_across_a_failover(c):
     c.ok("CREATE TABLE t AS WITH n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n LIMIT 2000) SELECT i, 0 AS v FROM n")
     with contextlib.ExitStack() as stack:

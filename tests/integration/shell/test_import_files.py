@@ -248,8 +248,7 @@ FILES = {
 }
 
 
-@scenario(shared=True, cases=FILES,
-          quick=("code_pages", "gzip", "json_layouts", "names", "other_columns_than_the_table", "damage"))
+@scenario(shared=True, cases=FILES)
 def a_file_with(c, *checks):
     for check in checks:
         check(c)

@@ -68,7 +68,7 @@ def response(body, kind="application/json", missing=0):
 
 # ---- arguments and scripts
 
-@scenario(shared=True)
+@scenario(shared=True, quick=True)
 def every_mode_writes_exact_values(c):
     modes = {
         "list": "9223372036854775807|1.0|||a,\"b'|x'00ff'|-Inf\n",
@@ -169,7 +169,7 @@ def addresses_are_tried_in_turn_and_get_no_local_token(c):
                    env=dict(c.environment(), GRIZZLY_URL=dead + "," + live, GRIZZLY_TOKEN=c.token)) == "1\n"
 
 
-@scenario(start=False, quick=False)
+@scenario(start=False)
 def a_local_cluster_is_found_and_its_state_is_explained(ctx):
     def supervisor(command):
         return subprocess.run(["grizzly-supervisor", command], cwd=ctx.directory, env=c.environment(),
@@ -187,7 +187,7 @@ def a_local_cluster_is_found_and_its_state_is_explained(ctx):
     assert done.returncode == 2 and "use sudo" in done.stderr, done
 
 
-@scenario(shared=True, quick=False)
+@scenario(shared=True)
 def frozen_server_is_left_for_the_next(c):
     class Frozen(Listener):
         def serve(self, s):
@@ -196,7 +196,7 @@ def frozen_server_is_left_for_the_next(c):
     assert run(c, "--url", "%s,127.0.0.1:%d" % (Frozen().address, c.port), "--token-file", "token", "SELECT 1") == "1\n"
 
 
-@scenario(start=False, quick=False)
+@scenario(start=False)
 def certificates_are_checked(ctx):
     c = certs.serve(ctx)
     assert run(c, "--data-dir", c.data_dir, "SELECT 1", cwd=ctx.directory) == "1\n"
@@ -230,7 +230,7 @@ def session_keeps_counters_and_pragmas_between_requests(c):
     assert "between BEGIN and COMMIT" in fail(c, 1, "BEGIN; DELETE FROM counted; COMMIT; SELECT changes()")
 
 
-@scenario(shared=True, quick=False)
+@scenario(shared=True)
 def transaction_beyond_one_request_stays_whole(c):
     c.ok("CREATE TABLE large(a)")
     rows = "INSERT INTO large VALUES (length('%s'));\n" % ("x" * 1000000) * 18
@@ -401,7 +401,7 @@ def fail_over(c):
     c.kill(c.wait_all_up()["master"])
 
 
-@scenario(timeout_s=120, settings=SHARED["settings"], quick=False)
+@scenario(timeout_s=120, settings=SHARED["settings"])
 def scripts_results_and_transactions_survive_failovers(c):
     c.ok("CREATE TABLE t(a)")
     replica = ("--url", "127.0.0.1:%d" % c.node_port(c.replicas()[0]), "--token-file", "token")

@@ -115,7 +115,7 @@ def flip_without_sums(c, node):
 
 
 @scenario(start=False, cases={"bit": (flip_one,), "zeros": (zero_one,), "cut": (cut_short,),
-                              "bit_and_no_sums": (flip_without_sums,)}, quick=("bit", "cut", "bit_and_no_sums"))
+                              "bit_and_no_sums": (flip_without_sums,)})
 def base_file_damaged_while_stopped(ctx, damage):
     c = start(ctx)
     c.stop()
@@ -129,7 +129,7 @@ def base_file_damaged_while_stopped(ctx, damage):
     assert count(c, "node1", "repaired") >= 1
 
 
-@scenario(start=False, cases={"bit": (flip_one,), "zeros": (zero_one,), "cut": (cut_short,)}, quick=("zeros", "cut"))
+@scenario(start=False, cases={"bit": (flip_one,), "zeros": (zero_one,), "cut": (cut_short,)}, quick=["bit"])
 def base_file_damaged_while_running(ctx, damage):
     """A stale read meets the damage on a replica, a write on the master."""
     c = start(ctx)
@@ -170,7 +170,7 @@ def all_nodes_damaged_in_different_pages(ctx, flip, write_more):
     check_repaired_in_place(c, pids)
 
 
-@scenario(start=False, quick=False)
+@scenario(start=False)
 def a_page_that_no_node_has_fails_only_its_requests(ctx):
     c = start(ctx)
     make_master(c, "node3")  # its writer has no page in its cache
@@ -296,7 +296,7 @@ def a_first_page_that_no_node_has_any_more(ctx, lose_sums):
     scrub(c)
 
 
-@scenario(start=False, quick=False)
+@scenario(start=False)
 def a_damaged_record_that_only_the_master_has_costs_the_replicas_nothing(ctx):
     c = start(ctx)
     pids = c.pids()

@@ -52,7 +52,7 @@ def full_disk_of_a_replica_holds_up_nobody_and_recovers(ctx):
     c.wait_converged(30)
 
 
-@scenario(start=False, timeout_s=90, quick=False)
+@scenario(start=False, timeout_s=90)
 def full_disk_of_a_master_with_replicas_loses_nothing(ctx):
     """It may refuse or hand over to a replica; what it acknowledged stays either way."""
     c = ctx.cluster(replicas=2, settings=STORE)

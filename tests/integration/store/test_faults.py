@@ -160,7 +160,7 @@ def a_master_whose_writer_stands_still_is_replaced(ctx):
 
 # -- a way back to the master that is dead, though nobody says so
 
-@scenario(start=False, timeout_s=120, quick=False)
+@scenario(start=False, timeout_s=120)
 def a_replica_whose_acknowledgements_get_lost_makes_another_connection(ctx):
     c, faults = start(ctx, replicas=1, settings=dict(PROBING, replication={"local": "tcp"}))
     c.ok("CREATE TABLE t(v)")
@@ -178,7 +178,7 @@ def a_replica_whose_acknowledgements_get_lost_makes_another_connection(ctx):
     c.wait_converged(30)
 
 
-@scenario(start=False, quick=False)
+@scenario(start=False)
 def a_master_that_cannot_close_a_socket_of_libnng_ends_and_is_replaced(ctx):
     c, faults = start(ctx)
     c.ok("CREATE TABLE t(v)")

@@ -59,7 +59,7 @@ def start_by_another_user_changes_nothing(c):
     assert c.query("SELECT v FROM keep").value == 7
 
 
-@scenario(timeout_s=60, settings=SMALL_LOG, quick=False)
+@scenario(timeout_s=60, settings=SMALL_LOG)
 def long_reader_holds_up_neither_writes_nor_the_checkpoints_after_it(c):
     """Checkpoints that wait for readers, with the writers waiting for them, froze whole applications."""
     c.ok("CREATE TABLE r(i, t)")
@@ -178,7 +178,7 @@ def base_file_written_by_another_program_is_replaced(c):
         assert c.query("SELECT v FROM keep", node=node, consistency="stale").value == 7, node
 
 
-@scenario(timeout_s=60, quick=False)
+@scenario(timeout_s=60)
 def looking_changes_nothing(c):
     """A command that only lists took the leader's lock away."""
     c.ok("CREATE TABLE keep(v)")
@@ -204,7 +204,7 @@ def looking_changes_nothing(c):
     assert not changed, changed
 
 
-@scenario(timeout_s=60, cases={"in_front": (0,), "behind": (-1,)}, quick=("behind",))
+@scenario(timeout_s=60, cases={"in_front": (0,), "behind": (-1,)})
 def lagging_replica_is_not_promoted(c, which):
     """Hours of writes were lost to the promotion of a replica that lagged."""
     load = Load(c, writers=4)
@@ -330,7 +330,7 @@ def many_writers_meet_no_busy_database(c):
     assert c.query("SELECT min(v) || ' ' || max(v) FROM n").value == "20 20"
 
 
-@scenario(timeout_s=60, cases={"killed": (True,), "frozen": (False,)}, quick=False)
+@scenario(timeout_s=60, cases={"killed": (True,), "frozen": (False,)})
 def dead_replica_holds_up_no_other(c, killed):
     """Dialling a dead node under a lock slowed the link to every living one."""
     c.ok("CREATE TABLE d(v)")
@@ -381,7 +381,7 @@ def newer_slot(slot):
     return head + struct.pack("<Q", hasher.XXH3_64bits_withSeed(slot[24:24 + length], length, seed)) + slot[24:]
 
 
-@scenario(replicas=2, timeout_s=60, quick=False)
+@scenario(replicas=2, timeout_s=60)
 def files_of_a_newer_version_are_refused_and_left_alone(c):
     """A node that was run by a newer program before: it says so, and nothing is set aside or made anew."""
     c.ok("CREATE TABLE t(a)")

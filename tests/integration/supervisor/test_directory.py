@@ -50,7 +50,7 @@ def remove(place):
         shutil.rmtree(place, ignore_errors=True)
 
 
-@scenario(timeout_s=120, quick=False)
+@scenario(timeout_s=120)
 def directory_is_known_whatever_is_done_to_it(c):
     copy = os.path.join(c.ctx.directory, "a copy")
     c.ok("CREATE TABLE t(v); INSERT INTO t VALUES (7)")
@@ -102,7 +102,7 @@ def directory_is_known_whatever_is_done_to_it(c):
     assert code == 1 and "still runs: end it with kill" in said, (code, said)
 
 
-@scenario(timeout_s=60, replicas=0, quick=False)
+@scenario(timeout_s=60, replicas=0)
 def port_of_another_cluster_is_named_at_once(c):
     other = os.path.join(c.ctx.directory, "other")
     for port, named in ((c.port, c.port), (c.port - 1, c.port), (c.port - 100, c.port + 1)):

@@ -66,7 +66,7 @@ def hung_master_is_suspected_killed_and_fenced(c):
     assert wait_for(c, "master-ready", node=c.last_master)["outage_heard_ms"] >= missed["silent_ms"]
 
 
-@scenario(timeout_s=60, quick=False)
+@scenario(timeout_s=60)
 def switchover_and_supervisor_changes_are_told(c):
     old = c.master()
     target = c.replicas()[0]
@@ -103,7 +103,7 @@ def events_are_followed(c):
             follower.kill()
 
 
-@scenario(timeout_s=60, quick=False)
+@scenario(timeout_s=60)
 def torn_line_and_full_file_are_survived(c):
     c.stop()
     path = os.path.join(c.data_dir, "log", "events.jsonl")

@@ -55,18 +55,18 @@ def takeover(c, how, keep_alive):
 
 
 @scenario(timeout_s=90, cases={"on_kept_connections": (True,), "on_fresh_connections": (False,)},
-          quick=("on_fresh_connections",))
+          quick=["on_fresh_connections"], tsan=["on_fresh_connections"])
 def killed_master_loses_no_acknowledged_insert(c, keep_alive):
     takeover(c, KILL, keep_alive)
 
 
 @scenario(timeout_s=90, cases={"on_kept_connections": (True,), "on_fresh_connections": (False,)},
-          quick=("on_kept_connections",))
+          quick=["on_kept_connections"])
 def frozen_master_loses_no_acknowledged_insert(c, keep_alive):
     takeover(c, FREEZE, keep_alive)
 
 
-@scenario(timeout_s=120, quick=False)
+@scenario(timeout_s=120)
 def five_failovers_in_a_row(c):
     load = Load(c, writers=4)
     for i in range(5):
@@ -108,7 +108,7 @@ def clients_that_connect_meanwhile_wait_and_are_served(c):
     assert not errors and sorted(results) == list(range(50)), (errors[:3], len(results))
 
 
-@scenario(timeout_s=60)
+@scenario(timeout_s=60, quick=True)
 def old_master_returns_as_a_replica_and_catches_up(c):
     load = Load(c, writers=4)
     load.wait_more(50)
@@ -192,7 +192,7 @@ def two_at_once_cases():
             for how_a in (KILL, FREEZE) for how_b in (KILL, FREEZE)}
 
 
-@scenario(timeout_s=90, cases=two_at_once_cases(), quick=False)
+@scenario(timeout_s=90, cases=two_at_once_cases())
 def two_at_once(c, a, how_a, b, how_b):
     """Recovers by itself while a supervisor runs; a frozen one is woken, a killed one is started anew."""
     load = Load(c, writers=4)

@@ -75,7 +75,7 @@ def in_background(function, *arguments):
 # -- roads
 
 
-@scenario(timeout_s=60)
+@scenario(timeout_s=60, quick=True)
 def a_replica_is_added_and_removed_by_sql(c):
     c.ok("CREATE TABLE t(v); INSERT INTO t VALUES (1)")
     assert "node4" in add(c, 4)["message"]
@@ -100,7 +100,7 @@ def a_replica_is_added_and_removed_by_sql(c):
     c.wait_converged()
 
 
-@scenario(timeout_s=60, quick=False)
+@scenario(timeout_s=60)
 def the_command_line_adds_shows_and_removes(c):
     done = c.command("add-replica", address(c, 4))
     assert done.returncode == 0 and done.stdout == "node4 is a voting member\n", done
@@ -218,7 +218,7 @@ def freeze_all(c, nodes):
     return [c.freeze_pid(c.last_pids[n]) for n in nodes]
 
 
-@scenario(timeout_s=90, settings=SETTINGS, quick=False)
+@scenario(timeout_s=90, settings=SETTINGS)
 def the_quorum_follows_the_members(c):
     c.ok("CREATE TABLE q(v)")
     add(c, 4)
@@ -268,7 +268,7 @@ def a_removal_that_would_leave_no_quorum_is_refused(c):
     assert writes_work(c)
 
 
-@scenario(timeout_s=90, replicas=1, settings=SETTINGS, quick=False)
+@scenario(timeout_s=90, replicas=1, settings=SETTINGS)
 def a_readonly_replica_serves_reads_and_never_counts(c):
     c.ok("CREATE TABLE q(v)")
     add(c, 3, " NONVOTING")
@@ -378,7 +378,7 @@ def kill_now(c, victim, number):
             pass  # it has just ended
 
 
-@scenario(timeout_s=120, cases=VICTIMS, quick=False)
+@scenario(timeout_s=120, cases=VICTIMS)
 def a_change_survives_the_death_of(c, victim):
     load = Load(c, writers=3)
     load.wait_more(50)
@@ -408,7 +408,7 @@ def a_change_survives_the_death_of(c, victim):
     c.wait_converged()
 
 
-@scenario(timeout_s=90, quick=False)
+@scenario(timeout_s=90)
 def members_survive_a_kill_of_everything(c):
     load = Load(c, writers=2)
     add(c, 4)

@@ -19,7 +19,7 @@ def has(c, name):
     return os.path.exists(os.path.join(c.data_dir, name))
 
 
-@scenario(timeout_s=120, quick=False)
+@scenario(timeout_s=120)
 def one_host_goes_past_node31(c):
     c.ok("CREATE TABLE t(v); INSERT INTO t VALUES (1)")
     use_up_first_numbers(c)
@@ -68,7 +68,7 @@ def one_host_goes_past_node31(c):
     c.stop()
 
 
-@scenario(start=False, timeout_s=120, quick=False)
+@scenario(start=False, timeout_s=120)
 def node32_is_master_of_hosts_while_node1_returns(ctx):
     hosts = Hosts(ctx, count=4, tls=True).start(3)
     former, heir = hosts[1], hosts[4]
@@ -98,7 +98,7 @@ def node32_is_master_of_hosts_while_node1_returns(ctx):
     rows.check()
 
 
-@scenario(start=False, timeout_s=120, quick=False)
+@scenario(start=False, timeout_s=120)
 def a_listed_host_whose_seat_was_inherited_joins_again(ctx):
     hosts = Peers(ctx).start()
     first, second, third = hosts

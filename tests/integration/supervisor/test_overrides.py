@@ -31,7 +31,7 @@ def allows(c, origin):
     return "Access-Control-Allow-Origin" in get(c, "/health", headers={"Origin": origin}).headers
 
 
-@scenario(start=False, quick=False)
+@scenario(start=False)
 def file_and_variables_override_cluster_json_and_follow_changes(ctx):
     c = ctx.cluster(replicas=0, settings={"query": {"statements_max": 1, "result_rows_max": 1, "timeout_ms": 7000}})
     written = Path(c.data_dir, "cluster.json").read_text()
@@ -66,7 +66,7 @@ def file_and_variables_override_cluster_json_and_follow_changes(ctx):
     assert Path(c.data_dir, "cluster.json").read_text() == written
 
 
-@scenario(start=False, quick=False)
+@scenario(start=False)
 def wrong_overrides_are_named_and_leave_no_cluster(ctx):
     c = ctx.cluster(replicas=0)
     os.remove(os.path.join(c.data_dir, "cluster.json"))
@@ -81,7 +81,7 @@ def wrong_overrides_are_named_and_leave_no_cluster(ctx):
     assert not os.path.exists(os.path.join(c.data_dir, "cluster.json"))
 
 
-@scenario(start=False, quick=False)
+@scenario(start=False)
 def name_from_a_variable_binds_all_addresses_at_the_first_start(ctx):
     host = Hosts(ctx, count=1)[1]
     empty(host)
@@ -92,7 +92,7 @@ def name_from_a_variable_binds_all_addresses_at_the_first_start(ctx):
     succeeds(host.command("stop"))
 
 
-@scenario(start=False, quick=False)
+@scenario(start=False)
 def joining_host_writes_no_override_to_cluster_json(ctx):
     hosts = Hosts(ctx, count=2, settings={"remote": {"allow": ["a.example:1"]}})
     for host in hosts:
@@ -106,7 +106,7 @@ def joining_host_writes_no_override_to_cluster_json(ctx):
     assert effective["remote"]["allow"] == ["a.example:1"]
 
 
-@scenario(start=False, quick=False)
+@scenario(start=False)
 def draining_host_serves_until_the_second_signal(ctx):
     c = ctx.cluster(replicas=0, settings={"drain_ms": 600000})
 

@@ -51,7 +51,7 @@ def as_packaged(ctx):
     return c
 
 
-@scenario(start=False, timeout_s=120, quick=False)
+@scenario(start=False, timeout_s=120)
 def what_root_commands_leave_is_the_owners(ctx):
     c = as_packaged(ctx)
     backup = os.path.join(c.logs, "backup.db")

@@ -25,7 +25,7 @@ def lose(c, nodes):
         shutil.rmtree(os.path.join(c.data_dir, node))
 
 
-@scenario(timeout_s=90, settings=SETTINGS, quick=False)
+@scenario(timeout_s=90, settings=SETTINGS)
 def lost_quorum_is_recovered_only_when_the_loss_is_accepted(c):
     c.ok("CREATE TABLE t(v); INSERT INTO t VALUES (1), (2)")
     c.wait_converged()
@@ -83,7 +83,7 @@ def lost_quorum_is_recovered_only_when_the_loss_is_accepted(c):
     c.stop()
 
 
-@scenario(timeout_s=90, settings=SETTINGS, quick=False)
+@scenario(timeout_s=90, settings=SETTINGS)
 def what_may_be_missing_is_estimated_from_what_was_last_seen(c):
     """The survivor was down while the others went on without it."""
     c.ok("CREATE TABLE t(v); INSERT INTO t VALUES (0)")
@@ -150,7 +150,7 @@ def outlive(c, survivor):
     return [node["id"] for node in c.status()["nodes"]]
 
 
-@scenario(timeout_s=120, settings=SETTINGS, quick=False)
+@scenario(timeout_s=120, settings=SETTINGS)
 def members_that_changed_are_those_that_are_recovered(c):
     """The configuration still names the three of the beginning, of which one has left and a fourth has come."""
     c.ok("CREATE TABLE t(v); INSERT INTO t VALUES (1)")

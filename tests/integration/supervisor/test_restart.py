@@ -8,7 +8,7 @@ from support.harness import scenario
 from support.load import Load
 
 
-@scenario(timeout_s=60)
+@scenario(timeout_s=60, tsan=True)
 def orderly_stop_and_start_keeps_everything(c):
     load = Load(c, writers=4)
     load.wait_more(100)
@@ -36,7 +36,7 @@ def stop_under_load_loses_nothing_acknowledged(c):
     c.check_integrity()
 
 
-@scenario(timeout_s=90)
+@scenario(timeout_s=90, quick=True)
 def kill_of_everything_at_once_loses_nothing_acknowledged(c):
     load = Load(c, writers=6)
     for _ in range(3):
@@ -51,7 +51,7 @@ def kill_of_everything_at_once_loses_nothing_acknowledged(c):
     c.ctx.note("%d acked, %d unknown" % (len(load.acked), len(load.unknown)))
 
 
-@scenario(timeout_s=90, replicas=0, quick=False)
+@scenario(timeout_s=90, replicas=0)
 def kill_of_a_single_node_cluster_loses_nothing_acknowledged(c):
     load = Load(c, writers=4)
     for _ in range(3):
@@ -62,7 +62,7 @@ def kill_of_a_single_node_cluster_loses_nothing_acknowledged(c):
     load.verify()
 
 
-@scenario(timeout_s=60, quick=False)
+@scenario(timeout_s=60)
 def terms_never_go_back_over_restarts(c):
     terms = []
     for _ in range(3):
@@ -90,7 +90,7 @@ def data_directory_may_move_between_stop_and_start(c):
     c.wait_converged()
 
 
-@scenario(timeout_s=60, start=False, quick=("with_quotes", "long"), cases={
+@scenario(timeout_s=60, start=False, cases={
     "with_spaces": ("a b  c",), "with_umlauts": ("dätä 🐻",), "with_quotes": ("it's \"d\"",), "long": ("x" * 120,)})
 def data_directory_names_may_be_strange(ctx, name):
     c = ctx.cluster(replicas=1, data_dir=os.path.join(ctx.directory, name))

@@ -30,7 +30,7 @@ def scratch_client(ctx, directory):
     return wait_until(find, 30 * ctx.slow, "the selftest's cluster to be written to")
 
 
-@scenario(start=False, timeout_s=90, quick=False)
+@scenario(start=False, timeout_s=90)
 def selftest_of_a_good_disk_is_good(ctx):
     directory, process = start(ctx, "--seconds", "6", "--json")
     out, err = process.communicate(timeout=80 * ctx.slow)
@@ -46,7 +46,7 @@ def selftest_of_a_good_disk_is_good(ctx):
     ctx.note("%d writes, failovers %s ms" % (told["appends"] + told["transfers"], told["failovers_ms"]))
 
 
-@scenario(start=False, timeout_s=90, quick=False)
+@scenario(start=False, timeout_s=90)
 def selftest_notices_writes_that_are_lost_and_doubled(ctx):
     directory, process = start(ctx, "--seconds", "3", "--json")
     client = scratch_client(ctx, directory)

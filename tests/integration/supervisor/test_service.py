@@ -143,7 +143,7 @@ def program(ctx, name):
     return found
 
 
-@scenario(start=False, timeout_s=60, quick=False)
+@scenario(start=False, timeout_s=60)
 def service_file_is_clean(ctx):
     verify = program(ctx, "systemd-analyze")
     with open(os.path.join(ctx.build_dir, "packaging", "grizzly.service")) as f:
@@ -161,7 +161,7 @@ def service_file_is_clean(ctx):
     assert done.returncode == 0 and "grizzly" not in done.stderr, done.stderr
 
 
-@scenario(start=False, quick=False)
+@scenario(start=False)
 def service_is_restarted_for_as_long_as_its_port_is_busy(ctx):
     unit = configparser.ConfigParser(interpolation=None)
     unit.read(os.path.join(ctx.build_dir, "packaging", "grizzly.service"))
@@ -172,7 +172,7 @@ def service_is_restarted_for_as_long_as_its_port_is_busy(ctx):
     assert unit["Service"]["Restart"] == "on-failure" and unit["Unit"]["StartLimitIntervalSec"] == "0"
 
 
-@scenario(start=False, timeout_s=60, quick=False)
+@scenario(start=False, timeout_s=60)
 def manual_pages_are_clean(ctx):
     mandoc = program(ctx, "mandoc")
     pages = sorted(glob.glob(os.path.join(ctx.source_dir, "docs", "man", "*.[1-9]")))
@@ -181,7 +181,7 @@ def manual_pages_are_clean(ctx):
     assert done.returncode == 0, done.stdout + done.stderr
 
 
-@scenario(start=False, timeout_s=60, quick=False)
+@scenario(start=False, timeout_s=60)
 def completion_offers_every_command_and_option(ctx):
     """The program's own help is what there is to offer."""
     script = os.path.join(ctx.source_dir, "packaging", "grizzly-supervisor.bash")

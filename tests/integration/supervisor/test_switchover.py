@@ -14,8 +14,9 @@ def move(c, load, *words):
     return old, new
 
 
-@scenario(timeout_s=60, quick=("on_kept_connections",),
-          cases={"on_kept_connections": (True,), "on_fresh_connections": (False,)})
+@scenario(timeout_s=60,
+          cases={"on_kept_connections": (True,), "on_fresh_connections": (False,)},
+          quick=["on_kept_connections"], tsan=["on_kept_connections"])
 def switchover_under_load_fails_no_request(c, keep_alive):
     load = Load(c, writers=6, keep_alive=keep_alive)
     load.wait_more(100)
@@ -43,7 +44,7 @@ def switchover_chooses_a_target_itself(c):
     c.wait_converged()
 
 
-@scenario(timeout_s=60, quick=False)
+@scenario(timeout_s=60)
 def switchover_there_and_back_keeps_everything(c):
     load = Load(c, writers=4)
     first = c.master()

@@ -205,13 +205,13 @@ def up_and_down(c, ours, other):
     c.stop()
 
 
-@scenario(start=False, timeout_s=240, quick=False)
+@scenario(start=False, timeout_s=240)
 def cluster_goes_up_and_down_under_load_and_nobody_notices(ctx):
     other = os.path.join(successors(ctx), "successor")
     up_and_down(cluster(ctx, ctx.build_dir), ctx.build_dir, other)
 
 
-@scenario(start=False, timeout_s=240, quick=False)
+@scenario(start=False, timeout_s=240)
 def newer_formats_are_refused_in_words_and_stay_whole(ctx):
     newer = os.path.join(successors(ctx), "newer-formats")
     c = cluster(ctx, ctx.build_dir, store={"segment_size_bytes": 65536, "checkpoint_bytes": 65536},

@@ -21,7 +21,7 @@ def codes(batch):
     return [e["code"] if e else r and "ok" for r, e in zip(result["step_results"], result["step_errors"])]
 
 
-@scenario(shared=True)
+@scenario(shared=True, quick=True)
 def values_and_results_have_their_shape(c):
     s = open_stream(c)
     values = (None, -2 ** 63, 9007199254740993, 1.0, -2.5e-300, "", "ä\0\"", b"", b"\0\xff\1\2")

@@ -269,7 +269,7 @@ def transfer_money(c, begin, seed):
     return done
 
 
-@scenario(shared=True)
+@scenario(shared=True, quick=True, tsan=True)
 def all_kinds_together_lose_no_update(c):
     fresh(c)
     c.ok("INSERT INTO a(n) VALUES (0), (0), (0), (0); CREATE TABLE moves AS SELECT 0 AS n")
@@ -281,7 +281,7 @@ def all_kinds_together_lose_no_update(c):
     c.check_integrity()
 
 
-@scenario(replicas=0, settings=PATIENT, quick=False)
+@scenario(replicas=0, settings=PATIENT)
 def an_index_is_built_between_turns(c):
     c.ok("CREATE TABLE big(id INTEGER PRIMARY KEY, name, amount, x); " + ROWS % (150000, "big"))
     s, build = open_stream(c), later(open_stream(c).run, "CREATE INDEX names ON big(x, name)")
