@@ -1,6 +1,6 @@
 # Grizzly: a replicated SQL database. Run `autoreconf -fi` first in a git checkout (scripts/ do it for you).
 AC_PREREQ([2.69])
-AC_INIT([grizzly], [0.2.0])
+AC_INIT([grizzly], [0.4.0])
 AC_CONFIG_AUX_DIR([build-aux])
 AC_CONFIG_SRCDIR([common/wal/record.h])
 AC_CONFIG_HEADERS([config.h])
@@ -9,6 +9,17 @@ AM_SILENT_RULES([yes])
 AC_PROG_CC
 AM_PROG_AR
 AC_PROG_RANLIB
+dnl sys/pidfd.h and arc4random()
+AC_MSG_CHECKING([for Linux with glibc >= 2.36])
+AC_COMPILE_IFELSE([AC_LANG_PROGRAM([[#include <features.h>
+#if !defined(__linux__) || !__GLIBC_PREREQ(2, 36)
+#error
+#endif]])], [AC_MSG_RESULT([yes])], [
+	AC_MSG_RESULT([no])
+	found_libc=$(getconf GNU_LIBC_VERSION 2>/dev/null) || found_libc="no glibc"
+	AC_MSG_ERROR([Grizzly needs Linux with glibc 2.36 or later, as in Debian 12 and Ubuntu 24.04.
+This system has $found_libc. Use the container image instead.])
+])
 AC_PATH_PROG([PKG_CONFIG], [pkg-config], [no])
 AS_IF([test "$PKG_CONFIG" = no], [AC_MSG_ERROR([pkg-config is missing; Debian package: pkg-config])])
 
@@ -53,6 +64,10 @@ AS_IF([test -z "$with_sqlite"], [GRIZZLY_PKG([SQLITE], [sqlite3], [3.40], [libsq
 	SQLITE_CFLAGS="-I$sqlite_dir/include"
 	SQLITE_LIBS="$sqlite_lib -Wl,-rpath,${sqlite_lib%/*}"
 ])
+saved_LIBS=$LIBS
+LIBS="$SQLITE_LIBS -lm $LIBS"
+AC_CHECK_FUNC([sqlite3_preupdate_hook])
+LIBS=$saved_LIBS
 dnl For the SQL functions that Grizzly adds.
 GRIZZLY_PKG([PCRE], [libpcre2-8], [10.30], [libpcre2-dev])
 SQLITE_LIBS="$SQLITE_LIBS $PCRE_LIBS -lm"
@@ -108,3 +123,7 @@ AC_SUBST([systemdsystemunitdir], [$with_systemdsystemunitdir])
 
 AC_CONFIG_FILES([Makefile])
 AC_OUTPUT
+AS_IF([test "$ac_cv_func_sqlite3_preupdate_hook" = no],
+      [AC_MSG_WARN([this SQLite was built without SQLITE_ENABLE_PREUPDATE_HOOK.
+The change feed and partitioned tables are unavailable, and CREATE INDEX blocks other writes.
+A node with this SQLite stops a running change feed when it becomes the master.])])
