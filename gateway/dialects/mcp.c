@@ -22,8 +22,8 @@ enum rpc_code {
 	RPC_UNSUPPORTED_VERSION = -32022,
 };
 
-/* Newest first. All but the first begin with "initialize". 2025-03-26 is missing because it requires batches. */
-static const char *const versions[] = {"2026-07-28", "2025-11-25", "2025-06-18", NULL};
+/* Newest first. All but the first begin with "initialize". The batches of 2025-03-26 are refused. */
+static const char *const versions[] = {"2026-07-28", "2025-11-25", "2025-06-18", "2025-03-26", NULL};
 
 struct mcp {
 	struct translation t;
@@ -249,8 +249,6 @@ static void take_request(struct mcp *m, const struct mcp_input *input)
 	else if (m->is_current && !headers_agree(m, input, in_body))
 		fail(m, 400, RPC_HEADER_MISMATCH,
 		     "the headers MCP-Protocol-Version, Mcp-Method and Mcp-Name must repeat the values of the body");
-	else if (m->is_current && json_type_of(json_get(meta, META_PREFIX "clientCapabilities")) != JSON_OBJECT)
-		fail(m, 400, RPC_INVALID_PARAMS, "_meta needs the object " META_PREFIX "clientCapabilities");
 	else
 		run_method(m);
 }

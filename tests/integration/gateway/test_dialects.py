@@ -414,7 +414,7 @@ def mcp_refuses_what_its_protocol_forbids(c):
     assert "result" in current("tools/call", "tools/call", "=?base64?bGlzdF90YWJsZXM=?=").json
     for name in ("=?base64?cXVlcnk=?=", "=?base64?*?=", "=?base64?="):
         assert refusal(current("tools/call", "tools/call", name)) == (400, -32020)
-    assert refusal(current("tools/list", "tools/list", capabilities="other")) == (400, -32602)
+    assert current("tools/list", "tools/list", capabilities="other").json["result"]["tools"]
     assert "id" not in post(c, "/mcp", []).json
     assert refusal(c.client().request("POST", "/mcp", "{")) == (400, -32700)
     assert refusal(post(c, "/mcp", [])) == (400, -32600)
@@ -423,7 +423,8 @@ def mcp_refuses_what_its_protocol_forbids(c):
     assert refusal(rpc(c, "ping", headers={"MCP-Protocol-Version": "2099-01-01"})) == (400, -32022)
     assert refusal(current("tools/list", "tools/call")) == (400, -32020)
     assert refusal(current("prompts/list", "prompts/list")) == (404, -32601)
-    assert rpc(c, "initialize", {"protocolVersion": "2025-03-26"}).json["result"]["protocolVersion"] == "2025-11-25"
+    assert rpc(c, "initialize", {"protocolVersion": "2025-03-26"}).json["result"]["protocolVersion"] == "2025-03-26"
+    assert rpc(c, "tools/list", headers={"MCP-Protocol-Version": "2025-03-26"}).json["result"]["tools"]
     assert post(c, "/mcp", {"jsonrpc": "2.0", "method": "notifications/initialized"}).http == 202
     rpc(c, "ping", headers={"Origin": "http://elsewhere.example"}).must_fail(403, "FORBIDDEN")
     rpc(c, "ping", token=None).must_fail(401, "UNAUTHORIZED")
