@@ -5,6 +5,8 @@
 
 #include "common/base/array.h"
 
+/* Release 0.3.0 made no column "format". The name then refers to the outer query. */
+#define FORMAT_SQL "SELECT (SELECT format FROM _grizzly_group) FROM (SELECT 1 AS format)"
 #define GROUP_SQL                                                                                                      \
 	"SELECT version, self, owners, revision, ifnull(targets, owners), leaving, ifnull(last_number, 1), "           \
 	"restored IS version FROM _grizzly_group LEFT JOIN _grizzly_layout"
@@ -35,6 +37,12 @@ static bool copy_blob(uint8_t *out, size_t size, sqlite3_stmt *row, int column)
 		return false;
 	memcpy(out, blob, size);
 	return true;
+}
+
+static int check_format(struct catalog *c, sqlite3_stmt *row)
+{
+	(void)c;
+	return sqlite3_column_int64(row, 0) <= CATALOG_FORMAT ? SQLITE_OK : SQLITE_FORMAT;
 }
 
 static int take_group(struct catalog *c, sqlite3_stmt *row)
@@ -122,7 +130,9 @@ int catalog_read(sqlite3 *db, struct catalog **out)
 		free(c);
 		return rc;
 	}
-	rc = read_rows(c, db, GROUP_SQL, take_group);
+	rc = read_rows(c, db, FORMAT_SQL, check_format);
+	if (rc == SQLITE_OK)
+		rc = read_rows(c, db, GROUP_SQL, take_group);
 	if (rc == SQLITE_OK)
 		rc = read_rows(c, db, PARTITIONS_SQL, take_partition);
 	if (rc == SQLITE_OK)

@@ -22,11 +22,15 @@
 	"CREATE TABLE _grizzly_progress(epoch, event, receipt, position, scanned);"                                    \
 	"CREATE TABLE _grizzly_intake(epoch, term, seq, filled);"
 
+/* The newest _grizzly_group.format that catalog_read() accepts; it returns SQLITE_FORMAT for a later one. */
+#define CATALOG_FORMAT 1
+
 /* owners has the number of a partition for each bucket. addresses is "host:port,host:port…". kind is 'partitioned' or
  * 'copied'; ordinary tables have no row. _grizzly_indexes has the CREATE INDEX that this partition has yet to run. */
 #define CATALOG_TABLES_SQL                                                                                             \
 	"CREATE TABLE _grizzly_group(version INTEGER NOT NULL, self INTEGER NOT NULL, clock INTEGER NOT NULL, "        \
-	"owners BLOB NOT NULL, ids INTEGER NOT NULL DEFAULT 0, revision INTEGER NOT NULL DEFAULT 0, restored);"        \
+	"owners BLOB NOT NULL, ids INTEGER NOT NULL DEFAULT 0, revision INTEGER NOT NULL DEFAULT 0, restored, "        \
+	"format INTEGER NOT NULL DEFAULT 1);"                                                                          \
 	"CREATE TABLE _grizzly_partitions(number INTEGER PRIMARY KEY, addresses TEXT NOT NULL, "                       \
 	"cluster_id BLOB NOT NULL, moving INTEGER NOT NULL DEFAULT 0);"                                                \
 	"CREATE TABLE _grizzly_tables(name TEXT PRIMARY KEY COLLATE NOCASE, kind TEXT NOT NULL, key TEXT) "            \

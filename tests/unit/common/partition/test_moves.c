@@ -67,6 +67,18 @@ static struct catalog *open_group(sqlite3 **db)
 	return catalog;
 }
 
+UNIT_TEST(a_catalog_of_a_newer_format_is_refused)
+{
+	struct catalog *catalog;
+	sqlite3 *db;
+
+	UNIT_EQ(sqlite3_open(":memory:", &db), SQLITE_OK);
+	UNIT_EQ(sqlite3_exec(db, CATALOG_CREATE_SQL "UPDATE _grizzly_group SET format = format + 1", NULL, NULL, NULL),
+		SQLITE_OK);
+	UNIT_EQ(catalog_read(db, &catalog), SQLITE_FORMAT);
+	sqlite3_close(db);
+}
+
 static int pause_at_row(void *arg, struct moved_table *table, const struct query_value *row)
 {
 	(void)arg;
