@@ -7,6 +7,7 @@
 #define PCRE2_CODE_UNIT_WIDTH 8
 #include <pcre2.h>
 #include <stdlib.h>
+#include <string.h>
 
 #include "common/query/functions/functions.h"
 
@@ -59,12 +60,40 @@ static void fail(sqlite3_context *context, int error)
 	sqlite3_result_error(context, text, -1);
 }
 
+/* PCRE2_ALT_BSUX turns \x{e9} off, so it becomes \u{e9}. */
+static void respell_hex_escapes(char *p)
+{
+	for (; (p = strchr(p, '\\')) != NULL && p[1] != '\0'; p += 2) {
+		if (p[1] == 'Q' && (p = strstr(p, "\\E")) == NULL)
+			return;
+		if (p[1] == 'x' && p[2] == '{')
+			p[1] = 'u';
+	}
+}
+
+/* Leaves *error as it is if memory is short. */
+static pcre2_code *compile_code(PCRE2_SPTR pattern, uint32_t options, int *error)
+{
+	pcre2_compile_context *extra = pcre2_compile_context_create(NULL);
+	char *respelled = sqlite3_mprintf("%s", pattern);
+	pcre2_code *code = NULL;
+	size_t offset;
+
+	if (extra != NULL && respelled != NULL) {
+		respell_hex_escapes(respelled);
+		pcre2_set_compile_extra_options(extra, PCRE2_EXTRA_ALT_BSUX);
+		code = pcre2_compile((PCRE2_SPTR)respelled, PCRE2_ZERO_TERMINATED, options, error, &offset, extra);
+	}
+	pcre2_compile_context_free(extra);
+	sqlite3_free(respelled);
+	return code;
+}
+
 /* NULL: context has the error. */
 static struct regexp *compile(sqlite3_context *context, PCRE2_SPTR pattern, uint32_t options)
 {
 	struct regexp *r = calloc(1, sizeof(*r));
-	int error = PCRE2_ERROR_NOMEMORY, ignored;
-	size_t offset;
+	int error = PCRE2_ERROR_NOMEMORY;
 
 	if (r == NULL) {
 		fail(context, error);
@@ -73,9 +102,9 @@ static struct regexp *compile(sqlite3_context *context, PCRE2_SPTR pattern, uint
 	r->guard = sqlite3_user_data(context);
 	r->found = pcre2_match_data_create(1, NULL);
 	r->limits = pcre2_match_context_create(NULL);
-	r->code = pcre2_compile(pattern, PCRE2_ZERO_TERMINATED, SYNTAX | options,
-				r->found != NULL && r->limits != NULL ? &error : &ignored, &offset, NULL);
-	if (r->code == NULL || r->found == NULL || r->limits == NULL) {
+	if (r->found != NULL && r->limits != NULL)
+		r->code = compile_code(pattern, SYNTAX | options, &error);
+	if (r->code == NULL) {
 		regexp_free(r);
 		fail(context, error);
 		return NULL;

@@ -33,6 +33,8 @@ VALUES = {
     "(SELECT count(*) FROM generate_series(1, 3) a, generate_series(1, a.value))": 6,
     "(SELECT count(*) FROM generate_series(1, NULL))": 0,
     "('Bär' REGEXP '^B.r$') || (12 REGEXP '\\d{3}') || regexpi('a', 'A')": "101",
+    r"'ééé熊🐻' REGEXP '^\x{e9}\u00e9\xe9[\x{4e00}-\x{9fff}]\x{1F43B}$'": 1,
+    r"'\xx\x{e9}é\x{' REGEXP '^\\x{2}\Q\x{e9}\E\x{e9}\Q\x{'": 1,
     "NULL REGEXP 'a'": None,
     "printf('%.60c!', 'a') REGEXP '(a+)+$'": 0,
 }
