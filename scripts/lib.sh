@@ -126,9 +126,10 @@ fetch_server() {
 
 # fetch_conda PROGRAM DIRECTORY PACKAGE: links DIRECTORY/PROGRAM to the program of a conda-forge package, which is
 # installed below DIRECTORY, unless the program is there already. This is for test tools that Debian does not have.
+# A fourth argument names another folder of the package than bin.
 fetch_conda() {
-	local program=$1 dir=$2 package=$3
-	if [ -x "$dir/$program" ] || command -v "$program" >/dev/null 2>&1; then
+	local program=$1 dir=$2 package=$3 folder=${4:-bin}
+	if [ -e "$dir/$program" ] || command -v "$program" >/dev/null 2>&1; then
 		return 0
 	fi
 	if ! command -v micromamba >/dev/null 2>&1; then
@@ -139,7 +140,7 @@ fetch_conda() {
 	rm -rf "$dir/conda/$package"
 	mkdir -p "$dir/conda"
 	if micromamba create -y -q -p "$dir/conda/$package" -c conda-forge "$package" >"$dir/fetch.log" 2>&1; then
-		ln -sf "conda/$package/bin/$program" "$dir/$program"
+		ln -sf "conda/$package/$folder/$program" "$dir/$program"
 	else
 		tail -n 3 "$dir/fetch.log" >&2
 		say "could not fetch $program ($dir/fetch.log): going on without it"
@@ -219,7 +220,7 @@ build() {
 		(cd "$dir" && run_logged "$dir/configure.log" configure "$top_dir/configure" "$@")
 	fi
 	say "make ${targets:-all} ($dir)"
-	run_logged "$dir/make.log" make make -C "$dir" -j2 "${words[@]}"
+	run_logged "$dir/make.log" make make -C "$dir" -j"$(nproc)" "${words[@]}"
 }
 
 # The files of this source tree, each ended by a NUL: neither what git ignores nor what was built.
@@ -255,6 +256,7 @@ own_build_dir() {
 }
 
 # Sets programs_dir to where grizzly-supervisor is, building it first unless GRIZZLY_BUILD_DIR names a finished build.
+# The arguments are options of configure, for the first build.
 ensure_programs() {
 	if [ -n "${GRIZZLY_BUILD_DIR:-}" ]; then
 		programs_dir=$(cd "$GRIZZLY_BUILD_DIR" && pwd)
@@ -264,7 +266,7 @@ ensure_programs() {
 	check_place "$top_dir"
 	install_packages "${build_packages[@]}"
 	programs_dir=$(own_build_dir)
-	build "$programs_dir" ""
+	build "$programs_dir" "" "$@"
 }
 
 # partition_dirs DIRECTORY: the names of the data directories partition2, partition3, … in it.

@@ -13,22 +13,6 @@ release=
 passed=0
 failed=0
 unit_limit_s=300 # one test program
-# These programs start no thread, so ThreadSanitizer skips them. It also skips the fuzz targets and the simulator.
-tsan_skips=(
-	test_ack_watch test_admission test_answer test_auth test_backup_file test_capture test_catch_up test_change
-	test_claim test_cluster test_cluster_hosts test_cluster_notes test_cluster_random test_cluster_stall test_commit
-	test_config test_crash_list test_federated_text test_feed_lines test_formats test_functions test_group
-	test_import test_json test_lease test_like_and_glob test_load_sample test_lost_writes test_members test_moves
-	test_object test_pieces test_plan test_query_memory test_query_read test_query_write test_read_set test_receipts
-	test_record test_remote_access test_remote_schema test_remote_sql test_request test_roles test_route
-	test_row_store test_rows_reader test_salvage test_scripts test_settings test_shared_connections test_shell
-	test_ship_request test_shipped_answer test_sink_rules test_snapshot_pace test_split test_sql_text test_standing
-	test_store test_store_apply test_store_cold test_store_crash test_store_damage test_store_dry_run
-	test_store_memory test_time_slice test_token test_token_share test_txn_commit test_typed_rows test_unit
-	test_walsender test_wire test_write_form test_write_lock
-)
-# These programs take longest, so they start first.
-long_programs=(test_cluster_random test_index_build test_link test_mesh test_supervisor test_writer)
 
 print_help() {
 	cat <<-END
@@ -122,12 +106,12 @@ count_program() {
 	fi
 }
 
-# is_skipped LABEL PROGRAM
+# is_skipped LABEL PROGRAM: ThreadSanitizer skips the programs that started no thread in the plain build.
 is_skipped() {
 	case $1:$suite in
 	plain:quick) [[ $2 != tests/unit/* ]] ;;
 	plain:rest) [[ $2 == tests/unit/* ]] ;;
-	tsan:*) [[ $2 == tests/fuzz/* || $2 == tests/sim/* || " ${tsan_skips[*]} " == *" ${2##*/} "* ]] ;;
+	tsan:*) [[ $2 == tests/fuzz/* || $2 == tests/sim/* ]] || grep -qsx "single-threaded" "$top_dir/build-plain/$2.log" ;;
 	*) return 1 ;;
 	esac
 }
@@ -148,7 +132,7 @@ test_programs() {
 }
 
 # unit_tests DIRECTORY LABEL: the test programs of `make check` without the scenarios, four at a time, for some wait. The
-# simulator and what else takes longest come first.
+# simulator and the programs with a comment "Starts first" come first.
 unit_tests() {
 	local dir=$1 label=$2 programs=() long=() names=() name before=$passed started=$SECONDS
 	read -r -a names < <(all_tests "$dir")
@@ -160,7 +144,7 @@ unit_tests() {
 				continue
 			elif [[ $name == tests/sim/* ]]; then
 				long=("$name" "${long[@]}")
-			elif [[ " ${long_programs[*]} " == *" ${name##*/} "* ]]; then
+			elif grep -qs '^/\* Starts first' "$top_dir/$name.c"; then
 				long+=("$name")
 			else
 				programs+=("$name")
@@ -249,10 +233,10 @@ build_test_programs() {
 	elif [ "$stage" != plain ]; then
 		options=(CFLAGS='-O0 -g1' check_PROGRAMS="$(test_programs "$dir" "$stage")")
 		is_skipped "$stage" tests/sim/sim ||
-			run_logged "$dir/make-sim.log" "make tests/sim/sim" make -C "$dir" -j2 tests/sim/sim libunit.a || return 1
+			run_logged "$dir/make-sim.log" "make tests/sim/sim" make -C "$dir" -j"$(nproc)" tests/sim/sim libunit.a || return 1
 	fi
 	# `check` without tests builds the test programs.
-	run_logged "$dir/make-check.log" "make check" make -C "$dir" -j2 check TESTS= "${options[@]}"
+	run_logged "$dir/make-check.log" "make check" make -C "$dir" -j"$(nproc)" check TESTS= "${options[@]}"
 }
 
 if [ "${GRIZZLY_TESTS_PART:-packages}" = packages ]; then
@@ -267,6 +251,7 @@ if [ "${GRIZZLY_TESTS_PART:-packages}" = packages ]; then
 		fetch_server keepalived "$top_dir/build-tools"
 		fetch_conda helm "$top_dir/build-tools" kubernetes-helm
 		fetch_conda minio "$top_dir/build-tools" minio-server
+		fetch_conda libsqlite3.so.0 "$top_dir/build-tools" libsqlite lib
 	fi
 	[ -z "${GRIZZLY_TESTS_PART:-}" ] || exit 0
 fi

@@ -335,7 +335,7 @@ start_failed() {
 	die "the cluster did not start"
 }
 
-ensure_programs
+ensure_programs CFLAGS="${CFLAGS:--O2 -g1}"
 mkdir -p "$data_dir" || die "cannot create $data_dir"
 data_dir=$(cd "$data_dir" && pwd)
 

@@ -8,8 +8,11 @@ behind is killed and removed. Scenarios run --jobs at a time, those that share t
 those that may take longest come first, so that none of them is what all the others' processors wait for at the end. The
 runner prints one line for each scenario, and at last "N passed, N failed". For a failure it prints the operands of the
 assert, the local variables and the end of each log. The complete logs are kept in DIR/integration-failures.
+
+Before the counts, it prints the total CPU time and the most expensive scenarios. Those that share a cluster count as one.
 """
 import argparse
+import contextlib
 import ctypes
 import faulthandler
 import fnmatch
@@ -27,6 +30,8 @@ import tempfile
 import time
 
 PR_SET_PDEATHSIG = 1
+PR_SET_CHILD_SUBREAPER = 36
+EXPENSIVE_SHOWN = 20
 OPEN_FILES = 20000
 MARKS = ("quick", "tsan", "no_asan")
 HERE = os.path.dirname(os.path.abspath(__file__))
@@ -232,10 +237,32 @@ def print_report(report, counts):
         print("\t" + report["text"].rstrip().replace("\n", "\n\t"), flush=True)
 
 
+def fork_under_reaper():
+    """Returns in a new child. The caller adopts that child's daemons and orphans, so that its CPU time includes theirs,
+    and exits when the child has."""
+    ctypes.CDLL(None).prctl(PR_SET_CHILD_SUBREAPER, 1)
+    pid = os.fork()
+    if pid == 0:
+        die_with_parent()
+        return
+    while os.wait()[0] != pid:
+        pass
+    with contextlib.suppress(ChildProcessError):
+        while os.waitpid(-1, os.WNOHANG)[0] != 0:
+            pass
+    os._exit(0)
+
+
+def print_costs(costs):
+    print("CPU time: %.1f s, of which the most expensive scenarios took:" % sum(seconds for seconds, _ in costs))
+    for cost in sorted(costs, reverse=True)[:EXPENSIVE_SHOWN]:
+        print("%8.1f s  %s" % cost)
+
+
 def run_batches(batches, root, options):
     """Forks a process per batch, options.jobs at a time, and prints what they report."""
     counts = {"pass": 0, "fail": 0, "skip": 0}
-    waiting, running = list(batches), {}
+    waiting, running, costs = list(batches), {}, []
     while waiting or running:
         while waiting and len(running) < options.jobs:
             name, module, numbered = waiting.pop(0)
@@ -244,10 +271,13 @@ def run_batches(batches, root, options):
             if pid == 0:
                 os.close(read_fd)
                 die_with_parent()
+                fork_under_reaper()
                 with os.fdopen(write_fd, "w") as out:
                     run_batch(name, module, numbered, root, options, out)
                 os._exit(0)
             os.close(write_fd)
+            spec = numbered[0][1]
+            name += "/" + ("(shared cluster)" if spec["shared"] else spec["name"])
             running[read_fd] = {"pid": pid, "left": len(numbered), "data": b"", "name": name}
         for fd in select.select(list(running), [], [], 1.0)[0]:
             batch = running[fd]
@@ -257,12 +287,14 @@ def run_batches(batches, root, options):
                 batch["left"] -= 1
                 print_report(json.loads(line), counts)
             if not piece:
-                os.waitpid(batch["pid"], 0)
+                usage = os.wait4(batch["pid"], 0)[2]
+                costs.append((usage.ru_utime + usage.ru_stime, batch["name"]))
                 os.close(fd)
                 for _ in range(batch["left"]):
-                    print_report({"result": "fail", "seconds": 0.0, "notes": [], "name": batch["name"] + "/?",
+                    print_report({"result": "fail", "seconds": 0.0, "notes": [], "name": batch["name"],
                                   "text": "the runner's process of this batch died"}, counts)
                 del running[fd]
+    print_costs(costs)
     return counts
 
 

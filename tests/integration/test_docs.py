@@ -155,7 +155,7 @@ def anchors(text):
     return {re.sub(r"[^\w -]", "", heading.lower()).replace(" ", "-") for heading in headings}
 
 
-@scenario(start=False)
+@scenario(start=False, no_asan="runs none of our programs")
 def links_between_pages_lead_somewhere(ctx):
     c = ctx.cluster()  # never started
     files = os.listdir(os.path.join(ctx.source_dir, "docs"))
@@ -173,7 +173,7 @@ def links_between_pages_lead_somewhere(ctx):
     assert linked == set(pages[1:]), "README.md names other pages than there are: %s" % (linked ^ set(pages[1:]))
 
 
-@scenario(start=False)
+@scenario(start=False, no_asan="runs none of our programs")
 def pages_named_in_the_sources_exist(ctx):
     """A comment names a page, and sometimes one of its headings: page, comma, heading in quotes."""
     c, named, missing = ctx.cluster(), 0, []
@@ -191,7 +191,7 @@ def pages_named_in_the_sources_exist(ctx):
     assert named > 10 and not missing, (named, missing)
 
 
-@scenario(start=False)
+@scenario(start=False, no_asan="runs none of our programs")
 def source_paths_named_on_the_pages_exist(ctx):
     """A path in backticks is a file, a folder, a program with a .c file, or a scenario such as shell/NAME."""
     c, named, missing = ctx.cluster(), 0, []  # never started
@@ -206,7 +206,7 @@ def source_paths_named_on_the_pages_exist(ctx):
     assert named > 100 and not missing, (named, missing)
 
 
-@scenario(start=False)
+@scenario(start=False, no_asan="runs none of our programs")
 def architecture_lists_every_source_folder(ctx):
     text = chapter(read_document(ctx.cluster(), "docs/architecture.md"), "Source folders")
     listed = set(re.findall(r"^\| `([\w/]+)` \|", text, re.M))
@@ -353,7 +353,7 @@ def test_is_there(c, room, name):
     return any(re.search(form % name, read_document(c, path), re.M) for path in paths)
 
 
-@scenario(start=False)
+@scenario(start=False, no_asan="runs none of our programs")
 def tests_named_on_the_pages_exist(ctx):
     c, named = ctx.cluster(), {}  # never started
     for page, least in (("docs/guarantees", 80), ("tests/known-failures", 60), ("docs/security", 12)):

@@ -15,7 +15,7 @@ def failure_of(function):
     raise AssertionError("%s did not fail" % function.__name__)
 
 
-@scenario(start=False)
+@scenario(start=False, no_asan="runs none of our programs")
 def a_failed_assert_shows_operands_and_locals(ctx):
     queue = [5, 7, 9]
 
@@ -29,7 +29,7 @@ def a_failed_assert_shows_operands_and_locals(ctx):
     assert "unrelated = {'node': 'node2'}" in text and "queue = [5]" in text
 
 
-@scenario(start=False)
+@scenario(start=False, no_asan="runs none of our programs")
 def long_values_are_shortened_and_their_difference_is_named(ctx):
     def compares():
         rows, body = [[n] for n in range(100000)], "x" * 1000000
@@ -40,7 +40,7 @@ def long_values_are_shortened_and_their_difference_is_named(ctx):
     assert "(length 1000000)" in text and len(text) < 4000
 
 
-@scenario(start=False)
+@scenario(start=False, no_asan="runs none of our programs")
 def an_assert_that_passed_keeps_no_value(ctx):
     references = []
 
@@ -57,7 +57,7 @@ def an_assert_that_passed_keeps_no_value(ctx):
     assert "KeyError: None" in text and "Operands" not in text
 
 
-@scenario(start=False)
+@scenario(start=False, no_asan="runs none of our programs")
 def no_file_imports_a_file_of_scenarios(ctx):
     """Shared helpers belong in tests/support."""
     paths = glob.glob(ctx.source_dir + "/tests/**/*.py", recursive=True)

@@ -11,6 +11,8 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/resource.h>
+#include <sys/single_threaded.h>
 #include <sys/syscall.h>
 #include <unistd.h>
 
@@ -219,6 +221,15 @@ static bool every_pattern_matched(const struct selection *s)
 	return true;
 }
 
+/* scripts/run-tests.sh skips such a program under ThreadSanitizer. A child process may have had threads. */
+static void report_single_thread(void)
+{
+	struct rusage children;
+
+	if (__libc_single_threaded && getrusage(RUSAGE_CHILDREN, &children) == 0 && children.ru_maxrss == 0)
+		puts("single-threaded");
+}
+
 int unit_run_suites(const struct unit_suite *suites)
 {
 	struct selection selection = {0};
@@ -241,6 +252,7 @@ int unit_run_suites(const struct unit_suite *suites)
 	} else if (!selection.list) {
 		CU_basic_set_mode(CU_BRM_VERBOSE);
 		CU_basic_run_tests();
+		report_single_thread();
 		code =
 		    CU_get_number_of_tests_run() == 0 || CU_get_number_of_failure_records() + count_stray_closes() > 0;
 	}

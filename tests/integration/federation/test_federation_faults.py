@@ -229,7 +229,7 @@ def million_rows_are_joined_at_flat_memory(ctx):
     end = tail[tail.rindex(b'"row_count"'):]
     assert b'"row_count":1000000,' in end and b'"status":"ok"}' in end, end
     ctx.note("%d KiB above idle" % (peak - idle))
-    assert peak - idle < 60000, "%d KiB above idle" % (peak - idle)
+    assert ctx.sanitizer or peak - idle < 60000, "%d KiB above idle" % (peak - idle)
 
 
 @scenario(start=False, timeout_s=120)

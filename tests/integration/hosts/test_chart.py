@@ -55,7 +55,7 @@ def settings_of(objects):
     return json.loads(objects["ConfigMap", "db-settings"]["data"]["settings.json"])
 
 
-@scenario(start=False)
+@scenario(start=False, no_asan="runs none of our programs")
 def lints_and_refuses_wrong_values(ctx):
     for values in REQUIRED, {**REQUIRED, **OPTIONAL}:
         done = helm(ctx, "lint", "--strict", chart(ctx), values=values)
@@ -71,7 +71,7 @@ def lints_and_refuses_wrong_values(ctx):
     assert [name for name in defaults if not re.search("`%s[`.]" % name, page)] == []
 
 
-@scenario(start=False)
+@scenario(start=False, no_asan="runs none of our programs")
 def pods_are_restricted_and_only_settings_restart_them(ctx):
     three, five = render(ctx), render(ctx, hosts=5)
     hosts, job = pod_of(three), pod_of(three, "Job", "db-shrink")
@@ -95,7 +95,7 @@ def pods_are_restricted_and_only_settings_restart_them(ctx):
     assert pod_of(render(ctx, settings={"lease_ms": 800}))["metadata"] != hosts["metadata"]
 
 
-@scenario(start=False)
+@scenario(start=False, no_asan="runs none of our programs")
 def values_reach_the_objects_unchanged(ctx):
     text = 'a: "b"\n{{ c }} # $(d) \\'
     objects = render(ctx, tls={}, insecure=True, token={"secret": "null"}, podAnnotations={"note": text},
@@ -132,7 +132,7 @@ def values_reach_the_objects_unchanged(ctx):
     assert all(len(name) <= (52 if kind == "StatefulSet" else 63) for kind, name in first)
 
 
-@scenario(start=False)
+@scenario(start=False, no_asan="runs none of our programs")
 def each_partition_has_its_own_pods_and_services(ctx):
     objects = render(ctx, partitions=3, hosts=2, tls={"issuer": "ca"},
                      settings={"remote": {"allow": ["other:1"]}, "archive": {"url": "s3://b/db/"}})

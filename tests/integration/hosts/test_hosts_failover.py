@@ -21,7 +21,7 @@ def master_host_loses_power(ctx, tls):
     hosts.wait(lambda: all(host.status()["failovers"] > failovers for host in hosts), 10, "every host to count it")
 
 
-@scenario(start=False)
+@scenario(start=False, tsan=True)
 def master_that_is_cut_off_is_replaced_and_reads_nothing_from_the_past(ctx):
     hosts = Hosts(ctx).start()
     rows = Rows(hosts)

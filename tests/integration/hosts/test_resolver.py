@@ -31,7 +31,7 @@ class Resolver:
         self.path.unlink()
 
 
-@scenario(start=False)
+@scenario(start=False, no_asan="preloads a library")
 def a_node_keeps_forwarding_and_limits_its_lookups(ctx):
     c = ctx.cluster(replicas=1, settings={"remote": {"allow": ["*.test:*"]}})
     resolver = Resolver(c)
@@ -57,7 +57,7 @@ def a_node_keeps_forwarding_and_limits_its_lookups(ctx):
     c.stop()
 
 
-@scenario(start=False)
+@scenario(start=False, no_asan="preloads a library")
 def a_supervisor_asks_the_next_member_of_etcd_and_stops(ctx):
     second = FakeNode(lambda number, s: False)
     urls = ["http://slow.test:%d" % second.port, "http://second.test:%d" % second.port]
@@ -68,7 +68,7 @@ def a_supervisor_asks_the_next_member_of_etcd_and_stops(ctx):
     c.stop()
 
 
-@scenario(start=False)
+@scenario(start=False, no_asan="preloads a library")
 def the_shell_ends_on_ctrl_c(ctx):
     c = ctx.cluster(replicas=0)
     resolver = Resolver(c)

@@ -25,7 +25,7 @@ def check_sums(g, transfers, count, **more):
         assert transfers.failed < 10
 
 
-@scenario(start=False)
+@scenario(start=False, tsan=True)
 def reads_show_whole_transactions(ctx):
     g = Group(ctx, partitions=3)
     open_bank(g, is_partitioned=True)

@@ -13,7 +13,8 @@ from support.group import Group
 from support.harness import scenario
 from support.partition_generator import PartitionGenerator, partitioning, tables
 
-SEED = int(os.environ.get("GRIZZLY_DIFF_SEED", 1))
+FIRST_SEED = int(os.environ.get("GRIZZLY_DIFF_SEED", 1))
+SEEDS = {str(n + 1): (FIRST_SEED + n,) for n in range(5)}
 
 
 def body_of(query):
@@ -23,9 +24,9 @@ def body_of(query):
 
 
 class Comparison:
-    def __init__(self, ctx):
-        self.ctx, self.tables, self.found = ctx, tables(), []
-        self.sqlite, self.generator = Sqlite(self.tables), PartitionGenerator(SEED, self.tables)
+    def __init__(self, ctx, seed):
+        self.ctx, self.seed, self.tables, self.found = ctx, seed, tables(), []
+        self.sqlite, self.generator = Sqlite(self.tables), PartitionGenerator(seed, self.tables)
         self.group = Group(ctx, 3)
         for table in self.tables.values():
             self.group.ok(table.script().replace(table.ddl, table.ddl + ";" + partitioning(table.name), 1))
@@ -71,12 +72,12 @@ class Comparison:
 
     def must_agree(self):
         assert not self.found, "%d differ (GRIZZLY_DIFF_SEED=%d):\n%s" % (
-            len(self.found), SEED, "\n".join(self.found[:12]))
+            len(self.found), self.seed, "\n".join(self.found[:12]))
 
 
-@scenario(start=False, timeout_s=120)
-def selects_give_what_one_sqlite_gives(ctx):
-    c, ways = Comparison(ctx), collections.Counter()
+@scenario(start=False, timeout_s=120, cases=SEEDS)
+def selects_give_what_one_sqlite_gives(ctx, seed):
+    c, ways = Comparison(ctx, seed), collections.Counter()
     for _ in c.rounds(500):
         query = c.generator.query()
         if c.read(query):
@@ -87,9 +88,9 @@ def selects_give_what_one_sqlite_gives(ctx):
     assert min(ways[way] for way in ("one", "split", "general")) > sum(ways.values()) / 20, ways
 
 
-@scenario(start=False, timeout_s=120, quick=True)
-def writes_change_what_one_sqlite_changes(ctx):
-    c = Comparison(ctx)
+@scenario(start=False, timeout_s=120, cases=SEEDS, quick=["1"])
+def writes_change_what_one_sqlite_changes(ctx, seed):
+    c = Comparison(ctx, seed)
     for i in c.rounds(300):
         queries = [c.generator.write() for _ in range(c.generator.pick([1, 1, 2, 3]))]
         if c.generator.chance(20):

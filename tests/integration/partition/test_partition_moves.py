@@ -145,7 +145,7 @@ def stored(c, sql):
         db.close()
 
 
-@scenario(start=False)
+@scenario(start=False, tsan=True)
 def a_database_grows_and_shrinks_while_clients_write(ctx):
     g = Group(ctx, 1, settings={"http": {"body_bytes_max": 200000}})
     second, third = g.start_empty(2)

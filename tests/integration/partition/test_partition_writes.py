@@ -170,7 +170,7 @@ def a_request_id_counts_at_every_endpoint(ctx):
     check_repeats()
 
 
-@scenario(start=False)
+@scenario(start=False, tsan=True)
 def opposite_transfers_end_beside_writes_to_a_copied_table(ctx):
     g, (a, b, c) = bank(ctx)
     g.ok("INSERT INTO rates VALUES ('n', 0); UPDATE accounts SET balance = 100000")

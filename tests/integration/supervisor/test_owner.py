@@ -22,8 +22,9 @@ def others(c):
 
 def as_user(c, *words):
     program = os.path.join(c.ctx.directory, "grizzly-supervisor")
+    environment = dict(c.environment(), LSAN_OPTIONS="detect_leaks=0")  # the user may not reach the suppressions
     return subprocess.run([program, words[0], "--data-dir", c.data_dir, *words[1:]], stdin=subprocess.DEVNULL,
-                          capture_output=True, text=True, env=c.environment(), user=USER, group=USER, extra_groups=[],
+                          capture_output=True, text=True, env=environment, user=USER, group=USER, extra_groups=[],
                           timeout=60, check=False)
 
 

@@ -143,7 +143,7 @@ def program(ctx, name):
     return found
 
 
-@scenario(start=False, timeout_s=60)
+@scenario(start=False, timeout_s=60, no_asan="runs none of our programs")
 def service_file_is_clean(ctx):
     verify = program(ctx, "systemd-analyze")
     with open(os.path.join(ctx.build_dir, "packaging", "grizzly.service")) as f:
@@ -172,7 +172,7 @@ def service_is_restarted_for_as_long_as_its_port_is_busy(ctx):
     assert unit["Service"]["Restart"] == "on-failure" and unit["Unit"]["StartLimitIntervalSec"] == "0"
 
 
-@scenario(start=False, timeout_s=60)
+@scenario(start=False, timeout_s=60, no_asan="runs none of our programs")
 def manual_pages_are_clean(ctx):
     mandoc = program(ctx, "mandoc")
     pages = sorted(glob.glob(os.path.join(ctx.source_dir, "docs", "man", "*.[1-9]")))

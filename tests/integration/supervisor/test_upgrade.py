@@ -5,7 +5,7 @@ minor version of the protocol, that is each of its messages has a field more. Up
 "Newer formats" is the successor with its log files of a newer version as well: there is no way back from these, which
 must be said and must harm nothing. Both successors regard this build as too old for the change feed and partitions.
 
-GRIZZLY_OLD_COMMIT=REVISION: the upgrade also from a build of that revision (where the sources are a git repository).
+The last scenario upgrades from the last release, or from GRIZZLY_OLD_COMMIT=REVISION.
 """
 import fcntl
 import os
@@ -16,19 +16,12 @@ import time
 from support.harness import scenario
 from support.load import Load
 from support.members import address, use_up_first_numbers
+from support.releases import PROGRAMS, last_release, make, run, take
 from support.snapshots import SMALL_LOG, fill, lose_directory, pages_sent, standing, trim
 
-PROGRAMS = ("grizzly-master", "grizzly-replica", "grizzly-supervisor")
 SOURCES = ("common", "master", "node", "replica", "supervisor")
 BUILD_FILES = ("Makefile", "config.status", "config.h", "stamp-h1", ".dirstamp", *PROGRAMS)
 OTHERS_VERSION = "99.0"
-
-
-def run(words, directory, **more):
-    done = subprocess.run(words, cwd=directory, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE,
-                          stderr=subprocess.STDOUT, text=True, check=False, **more)
-    assert done.returncode == 0, "%s: exit %d\n%s" % (" ".join(words), done.returncode, done.stdout[-3000:])
-    return done.stdout
 
 
 def copy_build(ctx, build):
@@ -66,23 +59,6 @@ def remake(ctx, build, macros):
     source = "." if in_tree else os.path.realpath(ctx.source_dir)
     make(build, *(w + "=" + source for w in ("srcdir", "top_srcdir", "VPATH") if not in_tree),
          "CPPFLAGS=" + " ".join("-D" + m for m in macros))
-
-
-def configure(source, build):
-    os.makedirs(build)
-    run([os.path.join(source, "configure"), "--disable-dependency-tracking", "CFLAGS=-O0"], build)
-
-
-def make(build, *assignments):
-    run(["make", "-s", "-j2", *assignments, *PROGRAMS], build, timeout=600)
-
-
-def take(build, place):
-    """Copies of the programs, in a directory of their own."""
-    os.makedirs(place, exist_ok=True)
-    for name in PROGRAMS:
-        shutil.copy2(os.path.join(build, name), os.path.join(place, name + ".new"))
-        os.rename(os.path.join(place, name + ".new"), os.path.join(place, name))
 
 
 def build_successors(ctx, place):
@@ -205,13 +181,13 @@ def up_and_down(c, ours, other):
     c.stop()
 
 
-@scenario(start=False, timeout_s=240)
+@scenario(start=False, timeout_s=240, no_asan="makes its own builds")
 def cluster_goes_up_and_down_under_load_and_nobody_notices(ctx):
     other = os.path.join(successors(ctx), "successor")
     up_and_down(cluster(ctx, ctx.build_dir), ctx.build_dir, other)
 
 
-@scenario(start=False, timeout_s=240)
+@scenario(start=False, timeout_s=240, no_asan="makes its own builds")
 def newer_formats_are_refused_in_words_and_stay_whole(ctx):
     newer = os.path.join(successors(ctx), "newer-formats")
     c = cluster(ctx, ctx.build_dir, store={"segment_size_bytes": 65536, "checkpoint_bytes": 65536},
@@ -302,17 +278,7 @@ def lose_files(c, load, node):
 
 @scenario(start=False, timeout_s=900)
 def upgrade_from_an_older_commit(ctx):
-    commit = os.environ.get("GRIZZLY_OLD_COMMIT")
-    if not commit:
-        ctx.skip("GRIZZLY_OLD_COMMIT names none")
-    if not os.path.exists(os.path.join(ctx.source_dir, ".git")) or ctx.sanitizer:
-        ctx.skip("needs the sources' history, and no sanitizer")
-    source, build = os.path.join(ctx.directory, "old-source"), os.path.join(ctx.directory, "old-build")
-    run(["git", "clone", "-q", ctx.source_dir, source], ctx.directory)
-    run(["git", "checkout", "-q", commit], source)
-    run(["autoreconf", "-fi"], source)
-    configure(source, build)
-    make(build)
+    build = last_release(ctx)
     with open(os.path.join(build, "grizzly-supervisor"), "rb") as f:
         program = f.read()
     if b"restart nodeN" not in program:

@@ -4,6 +4,7 @@
  * This program is everything by turns: the tests, and, copied to the names grizzly-supervisor, grizzly-master and
  * grizzly-replica in a directory of its own, the supervisor and its nodes. Each test has a data directory and a port.
  */
+/* Starts first in scripts/run-tests.sh, because it takes long. */
 #include <errno.h>
 #include <fcntl.h>
 #include <libgen.h>

@@ -4,6 +4,7 @@
  * Every wait is for an event, with WAIT_MS as the deadline. Run with the arguments "listen URL" or "pull URL" the
  * program is the process that gets killed or paused.
  */
+/* Starts first in scripts/run-tests.sh, because it takes long. */
 #include "common/wire/link.h"
 
 #include <arpa/inet.h>

@@ -4,6 +4,7 @@
  * Certificates are made here. Every wait is for an event, with WAIT_MS as the deadline. The working directory is a
  * scratch one, for socket files' names are short.
  */
+/* Starts first in scripts/run-tests.sh, because it takes long. */
 #include "common/wire/mesh.h"
 
 #include <arpa/inet.h>

@@ -1,4 +1,5 @@
 /* test_index_build.c - indexes built beside other writes, slice by slice, with changes of every kind in between. */
+/* Starts first in scripts/run-tests.sh, because it takes long. */
 #include <pthread.h>
 #include <stdio.h>
 #include <stdlib.h>

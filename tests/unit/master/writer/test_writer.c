@@ -1,6 +1,7 @@
 /*
  * test_writer.c - the writer's threads on a real store; the test plays replication and says what is committed.
  */
+/* Starts first in scripts/run-tests.sh, because it takes long. */
 #include <fcntl.h>
 #include <inttypes.h>
 #include <pthread.h>

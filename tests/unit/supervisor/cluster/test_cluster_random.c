@@ -7,6 +7,7 @@
  * by a promotion, and when the trouble ends there is a master again. A failing seed is printed; to run it alone,
  * set UNIT_SEED in the environment.
  */
+/* Starts first in scripts/run-tests.sh, because it takes long. */
 #include <inttypes.h>
 #include <signal.h>
 #include <stdio.h>
