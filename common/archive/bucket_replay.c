@@ -8,8 +8,8 @@
 
 #include "common/archive/prefetch.h"
 #include "common/base/hex.h"
+#include "common/file/spill.h"
 #include "common/file/write_all.h"
-#include "common/store/scratch.h"
 
 #define SCRATCH_MAX ((uint64_t)256 << 20) /* for an object with several records */
 
@@ -222,7 +222,7 @@ enum db_err bucket_replay(struct replay_state *s, const struct bucket_log *log, 
 
 	if (err != DB_OK || (goal->until == REPLAY_TO_LSN && goal->lsn == s->pos.lsn))
 		return err;
-	err = scratch_open_unlinked(log->scratch_dir, &w.scratch_fd, em);
+	err = spill_open_unlinked(log->scratch_dir, &w.scratch_fd, em);
 	if (err != DB_OK)
 		return err;
 	err = log_objects_list(&list, log->bucket, log->cluster_id, s->pos.lsn, em);

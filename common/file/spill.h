@@ -21,4 +21,7 @@ struct spill {
 enum db_err spill_open(struct spill *s, const char *dir, size_t size, struct errmsg *em);
 void spill_close(struct spill *s); /* closed already is fine */
 
+/* Opens an empty file without a name in dir, also where O_TMPFILE is missing. After an error *fd is -1. */
+enum db_err spill_open_unlinked(const char *dir, int *fd, struct errmsg *em);
+
 #endif

@@ -7,7 +7,6 @@
 #include "common/http/internal.h"
 
 #include <errno.h>
-#include <fcntl.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/mman.h>
@@ -19,6 +18,7 @@
 #include "common/file/spill.h"
 #include "common/file/write_all.h"
 
+#define CANNOT_KEEP     "the body cannot be kept on this node's disk: "
 #define GZIP_FIRST_BYTE 0x1f
 #define SPACE_STEP      ((uint64_t)1 << 20) /* the free space is looked at once for so many bytes */
 
@@ -63,7 +63,7 @@ static void refuse(struct http_conn *c, enum query_code code, const char *what, 
 
 static void refuse_to_keep(struct http_conn *c, int number)
 {
-	refuse(c, QUERY_INTERNAL, "the body cannot be kept on this node's disk: ", strerror(number));
+	refuse(c, QUERY_INTERNAL, CANNOT_KEEP, strerror(number));
 }
 
 /* ---- the file */
@@ -160,6 +160,7 @@ static bool begin(struct http_conn *c, struct evbuffer *input)
 	struct http_request probe = {.worker = c->worker, .conn = c};
 	struct http_frame *f = &c->frame;
 	struct http_upload *u = c->upload = calloc(1, sizeof(*u));
+	struct errmsg em = {0};
 	const uint8_t *head;
 	size_t behind;
 
@@ -176,8 +177,8 @@ static bool begin(struct http_conn *c, struct evbuffer *input)
 	evbuffer_drain(input, evbuffer_get_length(input) - behind);
 	probe.headers = c->headers;
 	http_request_read_header(&probe);
-	if (probe.role == AUTH_ADMIN && (u->fd = open(f->uploads->dir, O_RDWR | O_TMPFILE | O_CLOEXEC, 0600)) < 0)
-		refuse_to_keep(c, errno);
+	if (probe.role == AUTH_ADMIN && spill_open_unlinked(f->uploads->dir, &u->fd, &em) != DB_OK)
+		refuse(c, QUERY_INTERNAL, CANNOT_KEEP, em.text);
 	return true;
 }
 

@@ -18,7 +18,7 @@
 #include <unistd.h>
 
 #include "common/base/array.h"
-#include "common/store/scratch.h"
+#include "common/file/spill.h"
 #include "common/wal/record.h"
 
 #define MEMORY_PAGES      256u  /* of a chunk */
@@ -109,7 +109,7 @@ static enum db_err map_file(const struct images *im, struct chunk *c, struct err
 {
 	void *addr = MAP_FAILED;
 	int fd, failed;
-	enum db_err err = scratch_open_unlinked(im->dir, &fd, em);
+	enum db_err err = spill_open_unlinked(im->dir, &fd, em);
 
 	if (err != DB_OK)
 		return err;

@@ -11,7 +11,7 @@
 #include <unistd.h>
 
 #include "common/base/array.h"
-#include "common/store/scratch.h"
+#include "common/file/spill.h"
 #include "common/wal/record.h"
 
 #define CHUNK_PAGES   256u
@@ -130,7 +130,7 @@ static enum db_err map_chunk(struct overlay *o, uint8_t **chunk, struct errmsg *
 	void *addr;
 
 	if (o->fd < 0) {
-		err = scratch_open_unlinked(o->dir, &o->fd, em);
+		err = spill_open_unlinked(o->dir, &o->fd, em);
 		if (err != DB_OK)
 			return err;
 	}

@@ -2,14 +2,13 @@
 #include "common/store/scratch.h"
 
 #include <errno.h>
-#include <fcntl.h>
 #include <stdbool.h>
-#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
 
 #include "common/base/array.h"
+#include "common/file/spill.h"
 #include "common/file/write_all.h"
 
 #define MEMORY_MIN ((size_t)16 << 10)
@@ -28,30 +27,6 @@ void scratch_fini(struct scratch *s)
 	free(s->memory);
 	memset(s, 0, sizeof(*s));
 	s->fd = -1;
-}
-
-enum db_err scratch_open_unlinked(const char *dir, int *fd, struct errmsg *em)
-{
-	char path[4096];
-
-	*fd = open(dir, O_TMPFILE | O_RDWR | O_CLOEXEC, 0600);
-	if (*fd >= 0)
-		return DB_OK;
-	if (errno != EOPNOTSUPP && errno != EISDIR && errno != EINVAL)
-		return errmsg_errno(em, errno, "cannot create a scratch file in \"%s\"", dir);
-	/* The file system knows no O_TMPFILE. */
-	snprintf(path, sizeof(path), "%s/scratch-XXXXXX", dir);
-	*fd = mkostemp(path, O_CLOEXEC);
-	if (*fd < 0)
-		return errmsg_errno(em, errno, "cannot create \"%s\"", path);
-	if (unlink(path) != 0) {
-		enum db_err err = errmsg_errno(em, errno, "cannot unlink \"%s\"", path);
-
-		close(*fd);
-		*fd = -1;
-		return err;
-	}
-	return DB_OK;
 }
 
 static enum db_err write_at(struct scratch *s, const uint8_t *bytes, size_t len, uint64_t at, struct errmsg *em)
@@ -115,7 +90,7 @@ static enum db_err move_to_file(struct scratch *s, struct errmsg *em)
 	enum db_err err;
 	int fd;
 
-	err = scratch_open_unlinked(s->dir, &fd, em);
+	err = spill_open_unlinked(s->dir, &fd, em);
 	if (err != DB_OK)
 		return err;
 	s->fd = fd;

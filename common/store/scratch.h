@@ -35,7 +35,4 @@ enum db_err scratch_write(struct scratch *s, const void *bytes, size_t len, uint
 /* Cuts to size (<= the current one, else nothing happens). To 0: back in memory; cannot fail. */
 enum db_err scratch_truncate(struct scratch *s, uint64_t size, struct errmsg *em);
 
-/* An open unlinked file in dir. */
-enum db_err scratch_open_unlinked(const char *dir, int *fd, struct errmsg *em);
-
 #endif

@@ -11,6 +11,7 @@
  *   space   statvfs(), fstatvfs()            free BYTES
  *   wall    clock_gettime(CLOCK_REALTIME)    offset SECONDS             (no path: every process)
  *   exchange  renameat2(RENAME_EXCHANGE)     errno NUMBER             (no path)
+ *   tmpfile open(), openat() with O_TMPFILE  errno NUMBER             (no path)
  *   getfd   pidfd_getfd()                    errno NUMBER             (no path)
  *   acks    sendmsg()                        swallow             (instead of a path: a TCP port; what the first
  *   connection to it
@@ -163,6 +164,16 @@ static int suffer(const char *name, int fd)
 	return load(&f, name) && path_of(fd, path) ? suffer_path(name, path) : 0;
 }
 
+static int refusal(const char *name)
+{
+	struct fault f;
+
+	if (!load(&f, name))
+		return 0;
+	hit(name);
+	return atoi(f.word);
+}
+
 #define REAL(type, function, ...) ((type(*)(__VA_ARGS__))dlsym(RTLD_NEXT, function))
 
 #define FAIL_IF(error, result)                                                                                         \
@@ -267,6 +278,8 @@ static int open_fault(int dir, const char *path, int flags)
 	char base[PATH_MAX], full[PATH_MAX * 2];
 	struct fault f;
 
+	if ((flags & O_TMPFILE) == O_TMPFILE && load(&f, "tmpfile"))
+		return refusal("tmpfile");
 	if ((flags & (O_WRONLY | O_RDWR | O_CREAT)) == 0 || !load(&f, "open"))
 		return 0;
 	if (path[0] == '/') {
@@ -304,16 +317,6 @@ int openat(int dir, const char *path, int flags, ...)
 }
 
 /* ---- what a file system or a sandbox does not allow */
-
-static int refusal(const char *name)
-{
-	struct fault f;
-
-	if (!load(&f, name))
-		return 0;
-	hit(name);
-	return atoi(f.word);
-}
 
 int renameat2(int from_dir, const char *from, int to_dir, const char *to, unsigned flags)
 {

@@ -11,9 +11,9 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "common/file/spill.h"
 #include "common/file/write_all.h"
 #include "common/store/checksum.h"
-#include "common/store/scratch.h"
 #include "common/file/dirs.h"
 #include "common/file/owner.h"
 #include "supervisor/commands/backup/sqlite_check.h"
@@ -253,7 +253,7 @@ enum db_err restore_source_download(struct restore_source *s, struct bucket_sour
 				    const struct replay_goal *goal, struct errmsg *em)
 {
 	struct replay_state state = {0};
-	enum db_err err = scratch_open_unlinked(".", &s->fd, em);
+	enum db_err err = spill_open_unlinked(".", &s->fd, em);
 
 	state.fd = s->fd;
 	if (err == DB_OK && !owner_give(s->fd, "."))

@@ -27,7 +27,7 @@
 #include "common/base/time_text.h"
 #include "common/config/config_overrides.h"
 #include "common/file/owner.h"
-#include "common/store/scratch.h"
+#include "common/file/spill.h"
 #include "supervisor/commands/backup/bucket_source.h"
 #include "supervisor/commands/backup/bucket_upload.h"
 #include "supervisor/commands/backup/group_backup.h"
@@ -117,7 +117,7 @@ static enum db_err open_scratch(const struct round *r, uint64_t bytes, int *fd, 
 				  " bytes of free space on the disk of the data directory; "
 				  "make room, or set archive.verify to false",
 				  needed);
-	return scratch_open_unlinked(".", fd, em);
+	return spill_open_unlinked(".", fd, em);
 }
 
 /* Restores the backup `before`, replays the log on it, and compares the result with b. */

@@ -577,3 +577,17 @@ def a_snapshot_that_finds_no_room_is_fetched_later(ctx):
     faults.off("write")
     c.wait_all_up(40)
     c.wait_converged(30)
+
+
+@scenario(start=False)
+def large_writes_and_uploads_need_no_o_tmpfile(ctx):
+    c, faults = start(ctx)
+    faults.fail("tmpfile", "-", errno.EOPNOTSUPP)
+    c.ok("START FEED")
+    c.ok("CREATE TABLE t(v); INSERT INTO t VALUES (randomblob(5000000))")
+    script = "INSERT INTO t VALUES ('%s');" % ("x" * 2000000)
+    assert c.client("node2").request("POST", "/db/load", script).json["results"][0]["rows_affected"] == 1
+    c.wait_converged()
+    assert c.query("SELECT sum(length(v)) FROM t", node="node3", consistency="stale").value == 7000000
+    assert faults.hits("tmpfile") > 0
+    assert [name for _, _, names in os.walk(c.data_dir) for name in names if name.startswith("scratch-")] == []
