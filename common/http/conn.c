@@ -18,7 +18,7 @@
  *     one that has gone, so departure.c replaces its callbacks until the answer is written. While a pipelined request
  *     waits, (4), they are in force again: reading is off then, so that they do not see such an end.
  * (3) evhttp_send_done(), which ends a reply, runs the request's on-complete callback before it frees the request, and
- *     only then reads on.
+ *     only then reads on. evhttp_send_reply_end() calls it if neither output nor a last chunk is left.
  * (4) Bytes read ahead (pipelining) that lie in the input when evhttp reads on would be parsed unchecked. So the
  *     on-complete callback takes them out of the buffer and they are put back in the next turn, as if they came then.
  */
@@ -158,18 +158,11 @@ void http_conn_close(struct http_conn *c)
 static void send_continue(struct http_conn *c)
 {
 	static const char line[] = "HTTP/1.1 100 Continue\r\n\r\n";
-	ssize_t n;
 
 	c->frame.expect_continue = false;
-	if (c->ssl != NULL) {
-		if (!http_tls_send_now(c, line, sizeof(line) - 1))
-			http_conn_end_output(c, true);
+	if (bufferevent_write(c->bev, line, sizeof(line) - 1) == 0 && bufferevent_enable(c->bev, EV_WRITE) == 0)
 		return;
-	}
-	n = send(bufferevent_getfd(c->bev), line, sizeof(line) - 1, MSG_NOSIGNAL | MSG_DONTWAIT);
-	if (n == (ssize_t)sizeof(line) - 1 || n == -1)
-		return; /* not sent: clients go on without it after a moment; a broken socket is reported elsewhere */
-	query_error_set(&c->frame.error, QUERY_INTERNAL, "the connection accepts no data");
+	query_error_set(&c->frame.error, QUERY_INTERNAL, "out of memory");
 	c->frame.error.statement = -1;
 	c->frame.state = FRAME_BAD;
 }
@@ -303,8 +296,6 @@ static void take_input(struct http_conn *c, struct evbuffer *input, size_t added
 		http_upload_take(c, input);
 	if (f->expect_continue && f->state != FRAME_COMPLETE && f->state != FRAME_BAD && f->state > FRAME_HEAD)
 		send_continue(c);
-	if (c->state != CONN_READING)
-		return;
 	if (f->state == FRAME_BAD) {
 		http_conn_refuse(c, &f->error);
 	} else if (!count_body(c, evbuffer_get_length(input))) {
@@ -407,6 +398,7 @@ void http_conn_set_pending(struct http_conn *c, struct http_request *req)
 
 void http_conn_set_writing(struct http_conn *c)
 {
+	c->answered = c->req->ereq;
 	c->req = NULL;
 	http_conn_set_state(c, CONN_WRITING);
 }
@@ -513,7 +505,7 @@ void http_conn_settle_fresh(struct http_worker *w)
 	while ((c = SLIST_FIRST(&w->fresh)) != NULL) {
 		SLIST_REMOVE_HEAD(&w->fresh, in_fresh);
 		bev = c->bev;
-		bufferevent_getcb(bev, NULL, &w->evhttp_write, &w->evhttp_event, &evcon);
+		bufferevent_getcb(bev, NULL, NULL, NULL, &evcon);
 		if (evcon == NULL) {
 			evbuffer_remove_cb_entry(bufferevent_get_input(bev), c->input_cb);
 			if (c->ssl != NULL)

@@ -16,6 +16,9 @@
 #include "common/http/internal.h"
 
 #include <errno.h>
+#include <linux/sockios.h>
+#include <string.h>
+#include <sys/ioctl.h>
 #include <sys/socket.h>
 
 #include "common/base/clock.h"
@@ -23,11 +26,33 @@
 #define ASK_AFTER_MS 250u
 #define ZEROS_MAX    8u /* some clients keep a chunk's size in 16 digits */
 
+/* If a closed socket has or gets input, the kernel resets it and drops the part of the response that it has not sent. */
+static bool needs_lingering_close(struct http_conn *c)
+{
+	const char *connection = evhttp_find_header(evhttp_request_get_output_headers(c->answered), "Connection");
+	bool closes = connection != NULL ? strcmp(connection, "close") == 0 : c->frame.version_1_0;
+	int unsent = 0;
+
+	return closes && (ioctl(bufferevent_getfd(c->bev), SIOCOUTQNSD, &unsent) != 0 || unsent > 0);
+}
+
+/* Every whole response ends here. Under TLS a call may be a late one for earlier output (tls.c, rule 7). evhttp's own
+ * write callback would end a response on such a call, so it is never left in place. */
 static void on_written(struct bufferevent *bev, void *arg)
 {
 	struct http_conn *c = arg;
+	bufferevent_data_cb read_cb;
+	bufferevent_event_cb event_cb;
 
-	c->worker->evhttp_write(bev, c->evcon); /* may free c */
+	if (c->state != CONN_WRITING || evbuffer_get_length(bufferevent_get_output(bev)) > 0)
+		return;
+	if (needs_lingering_close(c)) {
+		http_conn_end_output(c, false);
+		return;
+	}
+	evhttp_send_reply_end(c->answered); /* may free c; libevent keeps bev until this callback returns */
+	bufferevent_getcb(bev, &read_cb, NULL, &event_cb, &arg);
+	bufferevent_setcb(bev, read_cb, NULL, event_cb, arg);
 }
 
 static void on_event(struct bufferevent *bev, short what, void *arg)

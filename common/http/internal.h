@@ -29,11 +29,12 @@
 #define HTTP_HOLD               SIZE_MAX /* read watermark that keeps evhttp from its input */
 #define HTTP_STREAM_PENDING_MAX (256u * 1024u)
 #define HTTP_COPY_MAX           2048u       /* replies up to this are copied, longer ones referenced */
-#define HTTP_LINGER_MS          2000u       /* how long a refused client's bytes are thrown away… */
-#define HTTP_LINGER_BYTES_MAX   (64u << 20) /* …and how many of them */
+#define HTTP_LINGER_MS          2000u       /* a refused client's time for each HTTP_TAKE_MIN that it still sends */
+#define HTTP_LINGER_BYTES_MAX   (64u << 20) /* the most that is discarded of such input */
 #define HTTP_SMALL_BODY_MAX     65536u      /* smaller bodies are not counted: connections_max bounds them */
 #define HTTP_EVICT_MS           1000u       /* who has been idle or sending for less is not closed to make room */
 #define HTTP_TAKE_MIN           65536u      /* what a client must take of its answer in idle_timeout_ms */
+#define HTTP_STREAM_TAKE_MIN    4096u       /* less is no progress of a stream, unless it is all that waits */
 #define HTTP_RETRY_AFTER_S      "1"         /* with each 429 */
 
 enum http_conn_state {
@@ -64,6 +65,7 @@ struct http_conn {
 	TAILQ_ENTRY(http_conn) in_held, in_ready, in_flush;
 	bool is_held, is_ready, is_flush; /* whether it is on that list of the worker's */
 	struct http_request *req;         /* CONN_PENDING: the handler's; else NULL */
+	struct evhttp_request *answered;  /* CONN_WRITING: whose response is being sent */
 	uint16_t local_port;              /* 0: not looked up yet */
 	struct http_header *headers;      /* owned until the request has arrived */
 	struct http_upload *upload;       /* likewise; NULL: the request is none */
@@ -81,7 +83,7 @@ struct http_conn {
 	uint64_t ask_ms;      /* when the next byte is due */
 	uint64_t since_ms;    /* of state, or of the request's first byte */
 	size_t output_seen;   /* bytes of output that waited at progress_ms */
-	uint64_t tls_seen;    /* what TLS had written by then */
+	uint64_t taken_seen;  /* what the client had taken by then */
 	uint64_t progress_ms; /* when HTTP_TAKE_MIN had been taken for the last time */
 };
 
@@ -134,8 +136,6 @@ struct http_worker {
 	struct http_conn *parsing;        /* whose request evhttp is parsing right now */
 	uint64_t round;                   /* see http_worker_round() */
 	struct http_conn *flushing;       /* whose response evhttp is ending right now */
-	bufferevent_data_cb evhttp_write; /* evhttp's own callbacks */
-	bufferevent_event_cb evhttp_event;
 	bool draining;
 	void *data;
 	uint64_t now_ms;  /* of the last sweep */
@@ -299,7 +299,6 @@ void http_tls_read_on(struct http_conn *c);       /* after input, and after read
 void http_tls_rest(struct http_conn *c);          /* gives back what an idle connection needs not */
 void http_tls_flush(struct http_conn *c);         /* writes within this turn what the socket takes; may free c */
 uint64_t http_tls_written(const struct http_conn *c);
-bool http_tls_send_now(struct http_conn *c, const void *bytes, size_t len); /* while no output waits; false: not sent */
 void http_tls_shut_down(struct http_conn *c); /* TLS's own last words, as far as they go */
 
 /* request.c */

@@ -26,9 +26,12 @@ static void on_last_read(struct bufferevent *bev, void *arg)
 {
 	struct evbuffer *input = bufferevent_get_input(bev);
 	struct http_conn *c = arg;
+	size_t len = evbuffer_get_length(input);
 
-	c->lingered += evbuffer_get_length(input);
-	evbuffer_drain(input, evbuffer_get_length(input));
+	if (c->lingered % HTTP_TAKE_MIN + len >= HTTP_TAKE_MIN && !c->worker->draining)
+		c->since_ms = c->worker->now_ms; /* many clients read nothing until they have sent the whole body */
+	c->lingered += len;
+	evbuffer_drain(input, len);
 	if (c->lingered > HTTP_LINGER_BYTES_MAX)
 		http_conn_close(c);
 }
@@ -39,7 +42,7 @@ static void on_last_written(struct bufferevent *bev, void *arg)
 {
 	struct http_conn *c = arg;
 
-	if (c->state != CONN_REFUSED)
+	if (c->state != CONN_REFUSED || evbuffer_get_length(bufferevent_get_output(bev)) > 0) /* tls.c, rule 7 */
 		return;
 	if (c->ssl != NULL)
 		http_tls_shut_down(c);

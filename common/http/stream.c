@@ -23,8 +23,6 @@
 #include "common/base/clock.h"
 #include "common/base/container.h"
 
-#define TAKE_MIN 4096u /* less than this taken is nothing taken, unless it is all that waits */
-
 struct piece {
 	STAILQ_ENTRY(piece) entry;
 	uint8_t *bytes;
@@ -156,7 +154,7 @@ static void http_stream_on_output(struct evbuffer *output, const struct evbuffer
 	pthread_mutex_lock(&st->lock);
 	st->in_output = evbuffer_get_length(output);
 	st->taken += info->n_deleted;
-	if (st->taken >= TAKE_MIN || st->in_output == 0 || info->orig_size == 0) {
+	if (st->taken >= HTTP_STREAM_TAKE_MIN || st->in_output == 0 || info->orig_size == 0) {
 		st->progress_ms = clock_mono_ms();
 		st->taken = 0;
 	}
@@ -245,22 +243,18 @@ static void finish_whole(struct http_stream *st)
 {
 	struct evhttp_request *ereq = st->req->ereq;
 	struct http_conn *c = st->req->conn;
-	bool ends_now;
 
 	if (!st->started)
 		start(st);
 	if (st->worker->draining) /* Close the connection, or it would delay the stop. */
 		evhttp_add_header(evhttp_request_get_output_headers(ereq), "Connection", "close");
 	detach(st);
-	http_request_forget(st->req);
 	http_conn_set_writing(c);
-	/* Without a last chunk to send evhttp may end the connection right there. */
-	ends_now = evbuffer_get_length(bufferevent_get_output(c->bev)) == 0;
-	evhttp_send_reply_end(ereq);
-	if (!ends_now || st->chunked) {
-		http_conn_watch(c);
-		http_conn_flush(c);
-	}
+	http_request_forget(st->req);
+	if (st->chunked)
+		evhttp_send_reply_end(ereq); /* adds the last chunk */
+	http_conn_watch(c);
+	http_conn_flush(c);
 }
 
 static void finish_broken(struct http_stream *st)

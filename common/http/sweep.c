@@ -5,6 +5,8 @@
  */
 #include "common/http/internal.h"
 
+#include <linux/tcp.h>
+
 #define EVICT_LOOKS 64    /* connections looked at to find one to close */
 #define TLS_REST_MS 1000u /* idle for longer, a connection keeps no buffers of TLS */
 
@@ -103,14 +105,21 @@ static void sweep_reading(struct http_conn *c, uint64_t now_ms)
 	}
 }
 
-/* Whether TLS has written HTTP_TAKE_MIN since this was last so: what waits for it need not have become less. */
-static bool tls_progressed(struct http_conn *c)
+/* Whether the client has taken `bytes` since this was last so. The output need not have shrunk: a socket accepts more
+ * only when a third of its buffer is free, which can be over a megabyte. Some sandboxes report no acknowledged bytes. */
+static bool has_taken(struct http_conn *c, uint64_t bytes)
 {
-	uint64_t written = c->ssl != NULL ? http_tls_written(c) : 0;
+	uint64_t taken = c->ssl != NULL ? http_tls_written(c) : 0;
+	struct tcp_info info = {0};
+	socklen_t len = sizeof(info);
 
-	if (written - c->tls_seen < HTTP_TAKE_MIN)
+	if (evbuffer_get_length(bufferevent_get_output(c->bev)) == 0)
 		return false;
-	c->tls_seen = written;
+	if (getsockopt(bufferevent_getfd(c->bev), IPPROTO_TCP, TCP_INFO, &info, &len) == 0 && info.tcpi_bytes_acked > 0)
+		taken = info.tcpi_bytes_acked;
+	if (taken < c->taken_seen + bytes)
+		return false;
+	c->taken_seen = taken;
 	return true;
 }
 
@@ -119,7 +128,7 @@ static void sweep_writing(struct http_conn *c, uint64_t now_ms)
 {
 	size_t waiting = evbuffer_get_length(bufferevent_get_output(c->bev));
 
-	if (waiting > c->output_seen || waiting + HTTP_TAKE_MIN <= c->output_seen || tls_progressed(c)) {
+	if (waiting > c->output_seen || waiting + HTTP_TAKE_MIN <= c->output_seen || has_taken(c, HTTP_TAKE_MIN)) {
 		c->output_seen = waiting;
 		c->progress_ms = now_ms;
 	} else if (now_ms - c->progress_ms >= c->worker->server->options.idle_timeout_ms) {
@@ -142,7 +151,7 @@ void http_conn_sweep(struct http_worker *w)
 			sweep_writing(c, w->now_ms);
 			break;
 		case CONN_PENDING: /* a handler's time is its own affair */
-			if (tls_progressed(c) && c->req != NULL && c->req->stream != NULL)
+			if (c->req != NULL && c->req->stream != NULL && has_taken(c, HTTP_STREAM_TAKE_MIN))
 				http_stream_note_progress(c->req->stream);
 			http_conn_look_after(c);
 			break;

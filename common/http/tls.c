@@ -14,6 +14,7 @@
  * (5) It waits for the socket before it reads, and reads no more than a record each time. So of what lies in memory
  *     already, read ahead of it, it knows nothing: its read event is made active by hand for that.
  * (6) It makes room for as much as it may read at once. What is left of a record then it reads in one piece of its own.
+ * (7) It defers the write callback. When that runs, there may be new output, or even a new request.
  *
  * OpenSSL reads the head of a record and its body apart. Behind a buffer that is one call for both;
  * SSL_set_read_ahead() would do the same, but not tell what it has.
@@ -113,8 +114,10 @@ static bool write_record(struct http_conn *c, struct evbuffer *output, size_t le
 {
 	char bytes[RECORD_BYTES];
 
-	if (evbuffer_copyout(output, bytes, len) != (ev_ssize_t)len || !http_tls_send_now(c, bytes, len))
+	if (evbuffer_copyout(output, bytes, len) != (ev_ssize_t)len || SSL_write(c->ssl, bytes, (int)len) != (int)len) {
+		ERR_clear_error();
 		return false;
+	}
 	evbuffer_drain(output, len);
 	return true;
 }
@@ -124,8 +127,8 @@ void http_tls_flush(struct http_conn *c)
 	struct evbuffer *output = bufferevent_get_output(c->bev);
 	size_t len = evbuffer_get_length(output);
 
-	if (len > 0 && len <= RECORD_BYTES && !SSL_want_write(c->ssl)) {
-		if (write_record(c, output, len)) {
+	if (len <= RECORD_BYTES && !SSL_want_write(c->ssl)) {
+		if (len == 0 || write_record(c, output, len)) {
 			event_del(&c->bev->ev_write);
 			bufferevent_trigger(c->bev, EV_WRITE, 0);
 			return;
@@ -139,14 +142,6 @@ void http_tls_flush(struct http_conn *c)
 uint64_t http_tls_written(const struct http_conn *c)
 {
 	return BIO_number_written(SSL_get_wbio(c->ssl)); /* (2) */
-}
-
-bool http_tls_send_now(struct http_conn *c, const void *bytes, size_t len)
-{
-	if (SSL_write(c->ssl, bytes, (int)len) == (int)len)
-		return true;
-	ERR_clear_error();
-	return false;
 }
 
 /* Who speaks plain HTTP here is told so in plain HTTP. Its request is thrown away first, lest the answer is lost by a

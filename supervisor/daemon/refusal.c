@@ -28,7 +28,7 @@ struct client {
 	struct bufferevent *bev;
 	SSL *ssl; /* the bufferevent's; NULL: without TLS */
 	bool answered;
-	bool ended; /* it has closed its sending side */
+	bool ended; /* it sends nothing more */
 	LIST_ENTRY(client) entry;
 };
 
@@ -95,15 +95,17 @@ static void answer(struct client *c, size_t head_len)
 	buf_fini(&body);
 }
 
-/* The length that the headers announce; 0 when they do not. */
+/* The length that the headers announce; 0 when they do not, or when the client awaits 100 Continue. */
 static size_t body_length(struct evbuffer *in, size_t header_len)
 {
-	static const char name[] = "content-length:";
+	static const char name[] = "content-length:", expect[] = "100-continue\r\n";
 	const char *at = (const char *)evbuffer_pullup(in, (ev_ssize_t)header_len);
 	const char *end = at + header_len;
 	unsigned long long v = 0;
 
-	while (at != NULL && (at = memchr(at, '\n', (size_t)(end - at))) != NULL) {
+	if (at == NULL || memmem(at, header_len, expect, sizeof(expect) - 1) != NULL)
+		return 0;
+	while ((at = memchr(at, '\n', (size_t)(end - at))) != NULL) {
 		at++;
 		if ((size_t)(end - at) < sizeof(name) || strncasecmp(at, name, sizeof(name) - 1) != 0)
 			continue;
@@ -147,14 +149,15 @@ static void on_written(struct bufferevent *bev, void *arg)
 		client_free(c);
 }
 
-/* A client that has closed its sending side may still wait for its answer. */
+/* A client that has closed its sending side, or sends nothing more, may still wait for its answer. */
 static void on_end(struct bufferevent *bev, short what, void *arg)
 {
 	struct client *c = arg;
 
 	if ((what & BEV_EVENT_CONNECTED) != 0)
 		return; /* of TLS */
-	c->ended = (what & BEV_EVENT_EOF) != 0 && c->answered && evbuffer_get_length(bufferevent_get_output(bev)) > 0;
+	c->ended = (what & BEV_EVENT_READING) != 0 && (what & BEV_EVENT_ERROR) == 0 && c->answered &&
+		   evbuffer_get_length(bufferevent_get_output(bev)) > 0;
 	if (!c->ended || bufferevent_enable(bev, EV_WRITE) != 0)
 		client_free(c);
 }

@@ -8,6 +8,8 @@ import http.client
 import json
 import socket
 
+ETHERNET_MSS = 1448
+
 
 class QueryFailed(AssertionError):
     """An answer that a scenario expected to be ok was not."""
@@ -81,6 +83,20 @@ def encode(value):
     return value
 
 
+def connect(address, timeout):
+    """Like socket.create_connection(), with Ethernet's segment size. With loopback's own, a new socket takes megabytes at
+    once, so that the server would hardly ever find it full."""
+    s = socket.socket(socket.AF_INET6 if ":" in address[0] else socket.AF_INET)
+    try:
+        s.setsockopt(socket.IPPROTO_TCP, socket.TCP_MAXSEG, ETHERNET_MSS)
+        s.settimeout(timeout)
+        s.connect(address)
+    except OSError:
+        s.close()
+        raise
+    return s
+
+
 class Client:
     """One connection, kept alive when keep_alive, opened when needed."""
 
@@ -96,6 +112,16 @@ class Client:
             self.connection.close()
             self.connection = None
 
+    def open_socket(self):
+        s = connect((self.host, self.port), self.timeout_s)
+        s.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+        return s if self.tls is None else self.tls.wrap_socket(s, server_hostname=self.host)
+
+    def open_connection(self):
+        connection = http.client.HTTPConnection(self.host, self.port, timeout=self.timeout_s)
+        connection.sock = self.open_socket()
+        return connection
+
     def request(self, method, path, body=None, headers=None, token=True):
         """token: True sends the right one, a string sends that, None sends none."""
         sent = dict(headers or {})
@@ -106,13 +132,7 @@ class Client:
         if isinstance(body, str):
             body = body.encode()
         if self.connection is None:
-            if self.tls is None:
-                connection = http.client.HTTPConnection(self.host, self.port, timeout=self.timeout_s)
-            else:
-                connection = http.client.HTTPSConnection(self.host, self.port, timeout=self.timeout_s, context=self.tls)
-            connection.connect()
-            self.connection = connection
-            self.connection.sock.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+            self.connection = self.open_connection()
         try:
             self.connection.request(method, path, body=body, headers=sent)
             response = self.connection.getresponse()
@@ -153,7 +173,7 @@ def read_to_end(s):
 def raw_exchange(host, port, pieces, timeout_s=10.0):
     """Sends bytes pieces as they are and reads until the peer closes or timeout_s passes in silence."""
     received = b""
-    with socket.create_connection((host, port), timeout=timeout_s) as s:
+    with connect((host, port), timeout_s) as s:
         try:
             for piece in pieces:
                 s.sendall(piece)

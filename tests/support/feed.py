@@ -1,5 +1,4 @@
 """A client for the streams of /changes and /watch."""
-import http.client
 import json
 import urllib.parse
 
@@ -10,11 +9,7 @@ class Stream:
     """One open response of JSON lines. The constructor raises QueryFailed unless the status is 200."""
 
     def __init__(self, client, path="/changes", headers=None, body=None, **options):
-        if client.tls is None:
-            self.connection = http.client.HTTPConnection(client.host, client.port, timeout=client.timeout_s)
-        else:
-            self.connection = http.client.HTTPSConnection(client.host, client.port, timeout=client.timeout_s,
-                                                          context=client.tls)
+        self.connection = client.open_connection()
         sent = {} if "token" in options else {"Authorization": "Bearer " + client.token}
         try:
             self.connection.request("GET" if body is None else "POST", path + "?" + urllib.parse.urlencode(options),

@@ -173,5 +173,13 @@ class Network:
               for a in senders for b in receivers))
 
     @staticmethod
+    def lose_packets(one_in):
+        """Drops packets at random, also those from and to the clients."""
+        drop = "meta l4proto tcp numgen random mod %d 0 drop" % one_in
+        nft("add rule bridge faults lost " + drop,
+            *("add chain bridge faults %s { type filter hook %s priority 0; %s; }" % (hook, hook, drop)
+              for hook in ("input", "output")))
+
+    @staticmethod
     def heal():
-        nft("flush chain bridge faults lost")
+        nft("flush table bridge faults")

@@ -9,6 +9,7 @@
 #include <arpa/inet.h>
 #include <errno.h>
 #include <netinet/in.h>
+#include <netinet/tcp.h>
 #include <poll.h>
 #include <pthread.h>
 #include <stdio.h>
@@ -332,6 +333,7 @@ static inline void client_open(struct client *c, const struct site *site)
 
 	memset(c, 0, sizeof(*c));
 	c->fd = socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
+	CU_ASSERT(setsockopt(c->fd, IPPROTO_TCP, TCP_MAXSEG, &(int){1448}, sizeof(int)) == 0); /* as on Ethernet */
 	CU_ASSERT_FATAL(connect(c->fd, (struct sockaddr *)&address, sizeof(address)) == 0);
 }
 
