@@ -1,6 +1,7 @@
 /* run_passes.c - see run_passes.h. */
 #include "federation/run_passes.h"
 
+#include "common/base/memory.h"
 #include "federation/explain_federated.h"
 #include "federation/scan/scan_keys.h"
 #include "federation/scan/scan_result.h"
@@ -61,6 +62,8 @@ static enum query_outcome fail_remote(struct remote_query *q, struct query_error
 	if (q->asker->cancelled != NULL && atomic_load(q->asker->cancelled))
 		return QUERY_ABANDONED;
 	*error = q->error;
+	if (memory_meter_excess() != MEMORY_WITHIN_LIMITS)
+		query_error_set_memory(error);
 	error->statement = statement;
 	return QUERY_FAILED;
 }

@@ -7,6 +7,7 @@
 
 #include "common/base/clock.h"
 #include "common/transaction/counter_baton.h"
+#include "gateway/parsed_size.h"
 
 #define CONCURRENT_PREFIX "/concurrent/"
 
@@ -77,7 +78,9 @@ void frontend_on_hrana(struct http_request *http)
 		return;
 	}
 	h->all_concurrent = strncmp(path, CONCURRENT_PREFIX, strlen(CONCURRENT_PREFIX)) == 0;
-	if (pipeline_parse(&h->pipeline, body, len, form_of(path), &limits, &error) != QUERY_OK) {
+	parsed_size_begin();
+	if (parsed_size_end(http, false, pipeline_parse(&h->pipeline, body, len, form_of(path), &limits, &error),
+			    &error) != QUERY_OK) {
 		front_request_fail_with(h->req, &error);
 		return;
 	}

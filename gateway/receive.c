@@ -11,6 +11,7 @@
 #include "common/query/result_shape.h"
 #include "common/query/typed_rows.h"
 #include "gateway/front_request.h"
+#include "gateway/parsed_size.h"
 #include "gateway/script_body.h"
 
 /* The token may come in the header, in the body, or in both and then equal. Another partition sends its own token with
@@ -143,7 +144,9 @@ void frontend_on_query(struct http_request *http)
 	struct query_error error = {.statement = -1};
 	struct query_request *query;
 
-	if (query_body_parse(&query, http, &limits, &error) != QUERY_OK) {
+	parsed_size_begin();
+	if (parsed_size_end(http, false, query_body_parse(&query, http, &limits, &error), &error) != QUERY_OK) {
+		query_request_free(query);
 		http_reply_error(http, &error);
 		return;
 	}

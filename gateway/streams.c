@@ -9,6 +9,7 @@
 #include <xxhash.h>
 
 #include "common/base/clock.h"
+#include "common/base/memory.h"
 
 #define BUCKETS    4096
 #define TRIM_AFTER 256 /* streams swept */
@@ -127,7 +128,7 @@ bool streams_give_baton(struct streams *t, struct client_stream *s)
 	pthread_mutex_lock(&t->mutex);
 	if (t->count >= count_max && (evicted = TAILQ_FIRST(&t->empty)) != NULL)
 		take_out(t, evicted);
-	fits = t->count < count_max && t->idle_bytes + stream_bytes(&s->stream) <= STREAMS_BYTES_MAX &&
+	fits = t->count < count_max && t->idle_bytes + stream_bytes(&s->stream) <= memory_get_limits()->held_bytes &&
 	       draw_baton(t, s->baton);
 	if (fits) {
 		LIST_INSERT_HEAD(chain_of(t, s->baton), s, chained);

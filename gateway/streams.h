@@ -12,7 +12,6 @@
 #include "gateway/frontend.h"
 
 #define BATON_LEN            32
-#define STREAMS_BYTES_MAX    ((size_t)256 << 20) /* of stored SQL, logs and temporary tables together */
 #define STREAM_EMPTY_IDLE_MS 10000               /* for a stream that has nothing to lose */
 
 struct front_worker;

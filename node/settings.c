@@ -4,12 +4,15 @@
 #include <errno.h>
 #include <inttypes.h>
 #include <string.h>
+#include <sys/param.h>
 #include <sys/resource.h>
 #include <unistd.h>
 
 #include "common/auth/tls_members.h"
+#include "common/base/memory.h"
 #include "common/config/config_show.h"
 #include "common/base/log.h"
+#include "common/file/host_memory.h"
 #include "common/http/server.h"
 #include "common/wire/mesh.h"
 #include "common/wire/tunnel.h"
@@ -123,6 +126,21 @@ void settings_fit_descriptors(struct node_env *env)
 	c->http.connections_max = (unsigned)left;
 	if (c->http.address_connections_max > left / 2)
 		c->http.address_connections_max = (unsigned)(left / 2);
+}
+
+void settings_fit_memory(struct node_env *env)
+{
+	struct cluster_config *c = &env->config, defaults;
+	uint64_t host_bytes = host_memory_bytes();
+	const struct memory_limits limits =
+	    memory_limits_for(host_bytes, config_node_count(c), c->query.memory_bytes_max);
+
+	memory_set_limits(limits);
+	config_init(&defaults);
+	if (c->http.requests_bytes_max == defaults.http.requests_bytes_max)
+		c->http.requests_bytes_max = MAX(limits.held_bytes, c->http.body_bytes_max + MEMORY_SMALL_BYTES);
+	log_info("memory limits in MiB: host=%" PRIu64 " request=%" PRId64 " all_requests=%" PRId64 " bodies=%zu",
+		 host_bytes >> 20, limits.request_bytes >> 20, limits.total_bytes >> 20, c->http.requests_bytes_max >> 20);
 }
 
 /* ---- while it runs */

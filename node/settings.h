@@ -13,6 +13,8 @@ struct node_env;
 enum db_err settings_load(struct node_env *env, struct errmsg *em);
 /* Raises the limit of open files, and lowers the number of clients where that is not enough. */
 void settings_fit_descriptors(struct node_env *env);
+/* Derives the limits of common/base/memory.h and the default of http.requests_bytes_max from the host's memory. */
+void settings_fit_memory(struct node_env *env);
 /* After SIGHUP: takes up what can be changed while the node runs, certificates included. What cannot is logged. */
 void settings_reload(struct node_env *env);
 

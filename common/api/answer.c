@@ -5,6 +5,7 @@
 #include <stdarg.h>
 #include <stdio.h>
 
+#include "common/base/memory.h"
 #include "common/json/json_reader.h"
 #include "common/json/number.h"
 
@@ -59,6 +60,18 @@ enum query_code query_error_set(struct query_error *error, enum query_code code,
 	vsnprintf(error->message, sizeof(error->message), fmt, ap);
 	va_end(ap);
 	return code;
+}
+
+enum query_code query_error_set_memory(struct query_error *error)
+{
+	if (memory_meter_excess() == MEMORY_OVER_REQUEST)
+		return query_error_set(error, QUERY_TOO_LARGE,
+				       "the request needs more than %d MiB of memory (query.memory_bytes_max)",
+				       (int)(memory_meter_limit() >> 20));
+	if (memory_meter_excess() == MEMORY_OVER_TOTAL)
+		return query_error_set(error, QUERY_OVERLOADED,
+				       "other requests use the memory that this one needs; try again later");
+	return query_error_set(error, QUERY_INTERNAL, "out of memory");
 }
 
 enum query_code query_error_set_role(struct query_error *error, const char *subject, enum auth_role needed,

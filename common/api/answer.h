@@ -69,6 +69,8 @@ struct query_error {
  * that is too long is truncated; invalid UTF-8 in it is replaced at writing. */
 enum query_code query_error_set(struct query_error *error, enum query_code code, const char *fmt, ...)
     PRINTF_LIKE(3, 4);
+/* Sets the error for a failed allocation: TOO_LARGE or OVERLOADED if this thread's meter refused it, else INTERNAL. */
+enum query_code query_error_set_memory(struct query_error *error);
 /* Sets FORBIDDEN with QUERY_REASON_ROLE. The message begins with subject, such as "this statement". */
 enum query_code query_error_set_role(struct query_error *error, const char *subject, enum auth_role needed,
 				     enum auth_role role);

@@ -14,6 +14,7 @@
 #include <string.h>
 
 #include "common/base/array.h"
+#include "common/base/memory.h"
 #include "common/json/json_reader.h"
 #include "common/json/base64.h"
 #include "common/api/request_options.h"
@@ -141,7 +142,7 @@ static enum query_code read_value(struct parser *p, struct query_value *out)
 /* Room for one more item of those that count says, zeroed. NULL: no memory. */
 static void *next_item(void **items, size_t *max, size_t count, size_t size)
 {
-	if (!array_reserve(items, max, count + 1, size))
+	if (!memory_charge((int64_t)size) || !array_reserve(items, max, count + 1, size))
 		return NULL;
 	return memset((char *)*items + count * size, 0, size);
 }

@@ -4,12 +4,22 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "common/base/array.h"
+#include "common/base/memory.h"
 
-#define BUF_CAP_MIN 256
+#define BUF_CAP_MIN      256
+#define BUF_METERED_MIN  4096
+#define BUF_DOUBLING_MAX ((size_t)16 << 20) /* a larger buffer grows by an eighth, because its capacity is metered */
+
+static bool charge(size_t old_cap, size_t cap)
+{
+	int64_t more = (int64_t)(cap < BUF_METERED_MIN ? 0 : cap) - (int64_t)(old_cap < BUF_METERED_MIN ? 0 : old_cap);
+
+	return more == 0 || memory_charge(more);
+}
 
 void buf_fini(struct buf *b)
 {
+	charge(b->cap, 0);
 	free(b->data);
 	*b = (struct buf){0};
 }
@@ -22,11 +32,20 @@ void buf_clear(struct buf *b)
 
 bool buf_grow(struct buf *b, size_t extra)
 {
-	size_t size = b->len + extra;
+	size_t size = b->len + extra, cap = b->cap > BUF_CAP_MIN ? b->cap : BUF_CAP_MIN;
+	uint8_t *moved = NULL;
 
-	if (b->failed || size < extra || !ARRAY_RESERVE(b->data, b->cap, size > BUF_CAP_MIN ? size : BUF_CAP_MIN))
-		b->failed = true;
-	return !b->failed;
+	if (!b->failed && size >= extra && size <= PTRDIFF_MAX / 4) {
+		while (cap < size)
+			cap += cap < BUF_DOUBLING_MAX ? cap : cap / 8;
+		moved = charge(b->cap, cap) ? realloc(b->data, cap) : NULL;
+	}
+	b->failed = moved == NULL;
+	if (b->failed)
+		return false;
+	b->data = moved;
+	b->cap = cap;
+	return true;
 }
 
 uint8_t *buf_take(struct buf *b, size_t *len)
@@ -36,6 +55,7 @@ uint8_t *buf_take(struct buf *b, size_t *len)
 	if (b->failed || b->len == 0)
 		return NULL;
 	*len = b->len;
+	charge(b->cap, 0);
 	*b = (struct buf){0};
 	return data;
 }

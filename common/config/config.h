@@ -150,6 +150,7 @@ struct cluster_config {
 		unsigned slow_threads;
 		uint64_t result_rows_max;
 		uint64_t result_bytes_max;
+		uint64_t memory_bytes_max;
 		unsigned slow_queue_max;
 		unsigned write_queue_max;
 		uint64_t turn_ms;

@@ -120,8 +120,8 @@ const struct config_key config_keys[] = {
      "limit, the node closes an idle connection or returns OVERLOADED. 0 means no limit. Behind a proxy, set it to "
      "`http.connections_max`."},
     {"http", "requests_bytes_max", 0, NUMBER(http.requests_bytes_max, 64 * KIB, 64 * GIB, 256 * MIB),
-     "The maximum total size of the request bodies over 64 KiB that a node holds in memory. Further large requests "
-     "fail with OVERLOADED."},
+     "The maximum total size of the large requests and live queries that a node holds in memory. Further ones fail "
+     "with OVERLOADED. The node lowers the default on a host with little memory."},
     {"http", "request_timeout_ms", 0, NUMBER(http.request_timeout_ms, 10, DAY_MS, 10000),
      "How long a client may take to send a request, from the first byte to the last, before it fails with TIMEOUT."},
     {"http", "idle_timeout_ms", 0, NUMBER(http.idle_timeout_ms, 10, DAY_MS, 60000),
@@ -147,6 +147,9 @@ const struct config_key config_keys[] = {
     {"query", "result_bytes_max", 0, NUMBER(query.result_bytes_max, 0, INT64_MAX, 0),
      "The maximum size of the response to a read request. A larger response fails with TOO_LARGE, even if streaming "
      "has begun. 0 means no limit."},
+    {"query", "memory_bytes_max", 0, NUMBER(query.memory_bytes_max, 0, 1024 * GIB, 0),
+     "The maximum memory for executing one request. A request that needs more fails with TOO_LARGE. 0 means 400 MiB, "
+     "or 768 MiB for large writes, and less on a host with little memory."},
     {"query", "write_queue_max", 0, NUMBER(query.write_queue_max, 1, 1000000, 4096),
      "The maximum number of queued writes. Further ones fail with OVERLOADED."},
     {"query", "turn_ms", 0, NUMBER(query.turn_ms, 10, 3600000, 5000),

@@ -16,6 +16,7 @@
 #include "common/base/clock.h"
 #include "common/base/hex.h"
 #include "common/base/log.h"
+#include "common/base/memory.h"
 #include "common/base/text.h"
 
 static const char json_type[] = "application/json";
@@ -106,6 +107,12 @@ void http_free_reference(const void *bytes, size_t len, void *arg)
 	free((void *)(uintptr_t)bytes);
 }
 
+void http_free_response(const void *bytes, size_t len, void *arg)
+{
+	memory_release_response(len);
+	http_free_reference(bytes, len, arg);
+}
+
 /* Moves body's content into out; false when memory is short. */
 static bool put_body(struct evbuffer *out, struct buf *body)
 {
@@ -118,9 +125,11 @@ static bool put_body(struct evbuffer *out, struct buf *body)
 	if (body->len <= HTTP_COPY_MAX)
 		return evbuffer_add(out, body->data, body->len) == 0;
 	bytes = buf_take(body, &len);
-	rc = evbuffer_add_reference(out, bytes, len, http_free_reference, NULL);
+	rc = evbuffer_add_reference(out, bytes, len, http_free_response, NULL);
 	if (rc != 0)
 		free(bytes);
+	else
+		memory_hold_response(len);
 	return rc == 0;
 }
 
@@ -238,6 +247,23 @@ const void *http_request_body(struct http_request *req, size_t *len)
 	if (bytes == NULL)
 		*len = 0; /* out of memory: an empty body, which no handler takes for a request */
 	return bytes == NULL ? "" : bytes;
+}
+
+bool http_request_reserve(struct http_request *req, size_t bytes, unsigned percent)
+{
+	struct http_server *s = req->worker->server;
+	size_t more, others;
+
+	while (req->parent != NULL)
+		req = req->parent;
+	more = bytes > req->body_bytes ? bytes - req->body_bytes : 0;
+	others = atomic_fetch_add(&s->body_bytes, more) - req->body_bytes;
+	if (others > 0 && others + bytes > s->options.requests_bytes_max / 100 * percent) {
+		atomic_fetch_sub(&s->body_bytes, more);
+		return false;
+	}
+	req->body_bytes += more;
+	return true;
 }
 
 const char *http_request_path(const struct http_request *req)

@@ -140,6 +140,9 @@ void http_request_put_client(const struct http_request *req, char *out, size_t s
 bool http_request_origin_allowed(const struct http_request *req);
 /* Becomes true when the client has gone; may be read by any thread while the request lives. */
 const atomic_bool *http_request_gone(const struct http_request *req);
+/* Counts the request with so many bytes until it ends, instead of its body. False: together with others, it would take
+ * more than `percent` of requests_bytes_max. */
+bool http_request_reserve(struct http_request *req, size_t bytes, unsigned percent);
 
 void http_reply_add_header(struct http_request *req, const char *name, const char *value); /* before the reply */
 /* Each of these ends the request: req must not be used afterwards. body's content is taken (left cleared). */
@@ -175,6 +178,7 @@ enum db_err http_stream_put(struct http_stream *st, struct buf *b);
 typedef void (*http_release)(const void *bytes, size_t len, void *arg);
 enum db_err http_stream_send(struct http_stream *st, const void *bytes, size_t len, http_release release, void *arg);
 void http_free_reference(const void *bytes, size_t len, void *arg); /* an http_release that calls free(bytes) */
+void http_free_response(const void *bytes, size_t len, void *arg);  /* the same after memory_hold_response(len) */
 /* Such a producer is called, on the worker's thread and from its loop: after a DB_BUSY when there is room again, and
  * once when the client has gone. Not after it has ended the stream. */
 void http_stream_set_wakeup(struct http_stream *st, void (*wakeup)(void *arg), void *arg);

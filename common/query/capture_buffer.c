@@ -5,6 +5,7 @@
 #include <stdlib.h>
 
 #include "common/base/array.h"
+#include "common/base/memory.h"
 
 #define MEMORY_BYTES ((size_t)1 << 20)  /* a longer tail moves to the file before the next event */
 #define PIECE_BYTES  ((size_t)64 << 10) /* the most that SQLite passes to a VFS at once */
@@ -64,6 +65,7 @@ int capture_buffer_begin_event(struct capture_buffer *b, const struct buf *descr
 	const struct capture_offset end = capture_buffer_end(b);
 	int rc;
 
+	memory_meter_allow_bulk(); /* the event of an update adds several copies of its row */
 	if (b->row_count == 0 || end.bytes - b->rows[b->row_count - 1].bytes >= FEED_CHUNK_BYTES) {
 		if (b->tail.len >= MEMORY_BYTES && (rc = spill(b)) != SQLITE_OK)
 			return rc;

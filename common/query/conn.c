@@ -272,6 +272,8 @@ static enum query_code interrupted(struct query_conn *c, struct query_error *err
 		return query_error_set(error, QUERY_TIMEOUT, "the request ran out of time and was stopped");
 	case GUARD_OVER_BUDGET:
 		return query_error_set(error, QUERY_TIMEOUT, "the request took too many operations and was stopped");
+	case GUARD_NO_MEMORY:
+		return query_error_set_memory(error);
 	case GUARD_CANCELLED:
 	case GUARD_GO:
 		break;
@@ -310,6 +312,10 @@ enum query_code conn_error(struct query_conn *c, int rc, struct query_error *err
 {
 	const char *text = sqlite3_errmsg(c->db);
 
+	if (c->guard.stop == GUARD_NO_MEMORY) /* a function or a virtual table may have made another error of it */
+		return interrupted(c, error);
+	if (rc == RESULT_ROW_TOO_LARGE)
+		return query_error_set(error, QUERY_TOO_LARGE, "a row is larger than %d MiB", QUERY_VALUE_BYTES_MAX >> 20);
 	if (rc == STEP_REFUSED || rc == STEP_NOT_CAPTURED) {
 		*error = c->refusal;
 		return error->code;
@@ -341,7 +347,7 @@ enum query_code conn_error(struct query_conn *c, int rc, struct query_error *err
 	case SQLITE_NOMEM:
 		if (c->guard.stop != GUARD_GO)
 			return interrupted(c, error);
-		return query_error_set(error, QUERY_INTERNAL, "out of memory");
+		return query_error_set_memory(error);
 	case SQLITE_FULL:
 		return query_error_set(error, QUERY_INTERNAL, "the disk is full: the request changed nothing");
 	case SQLITE_IOERR:

@@ -265,20 +265,22 @@ static inline void end_row(struct buf *out, enum query_format format)
 		buf_put_u8(out, '\n');
 }
 
-bool result_put_row(struct buf *out, const struct result_shape *shape, enum query_format format, uint64_t row,
-		    sqlite3_stmt *stmt)
+int result_put_row(struct buf *out, const struct result_shape *shape, enum query_format format, uint64_t row,
+		   sqlite3_stmt *stmt)
 {
 	struct query_value v;
-	size_t i;
+	size_t i, bytes = 0;
 
 	begin_row(out, format, row);
 	for (i = 0; i < shape->columns; i++) {
-		if (!result_get_value(&v, stmt, (int)i))
-			return false;
+		int rc = result_next_value(&v, stmt, (int)i, &bytes);
+
+		if (rc != SQLITE_OK)
+			return rc;
 		put_item(out, shape, format, i, &v);
 	}
 	end_row(out, format);
-	return true;
+	return SQLITE_OK;
 }
 
 void result_put_values(struct buf *out, const struct result_shape *shape, enum query_format format, uint64_t row,

@@ -13,6 +13,10 @@
 
 #include "common/base/buf.h"
 #include "common/api/typed_value.h"
+#include "common/query/exec.h"
+
+#define RESULT_ROW_BYTES_MAX (QUERY_VALUE_BYTES_MAX + (64 << 10)) /* short texts fit beside the largest value */
+#define RESULT_ROW_TOO_LARGE (SQLITE_ABORT | 0x7000) /* a result code beside SQLite's, which conn_error() knows */
 
 /* All zero before its first use. */
 struct result_shape {
@@ -44,10 +48,10 @@ bool result_shape_can_qualify(void);
 const char *result_column_name(sqlite3_stmt *stmt, int column, struct buf *qualified);
 void result_shape_fini(struct result_shape *shape);
 
-/* Appends the current row of stmt, which is the row-th of the result, from 0: behind a comma, or as a line. False:
- * SQLite had no memory for a value. */
-bool result_put_row(struct buf *out, const struct result_shape *shape, enum query_format format, uint64_t row,
-		    sqlite3_stmt *stmt);
+/* Appends the current row of stmt, which is the row-th of the result, from 0: behind a comma, or as a line. Returns
+ * what result_next_value() does. */
+int result_put_row(struct buf *out, const struct result_shape *shape, enum query_format format, uint64_t row,
+		   sqlite3_stmt *stmt);
 /* The same for a row that is there. */
 void result_put_values(struct buf *out, const struct result_shape *shape, enum query_format format, uint64_t row,
 		       const struct query_value *values);
@@ -56,6 +60,16 @@ void result_put_values(struct buf *out, const struct result_shape *shape, enum q
 static inline bool result_get_value(struct query_value *v, sqlite3_stmt *stmt, int i)
 {
 	return query_value_from_sqlite(v, sqlite3_column_value(stmt, i));
+}
+
+/* The same for each column in turn; *row_bytes starts at 0. SQLITE_OK, SQLITE_NOMEM or RESULT_ROW_TOO_LARGE. */
+static inline int result_next_value(struct query_value *v, sqlite3_stmt *stmt, int i, size_t *row_bytes)
+{
+	if (!result_get_value(v, stmt, i))
+		return SQLITE_NOMEM;
+	if ((v->type == QUERY_TEXT || v->type == QUERY_BLOB) && (*row_bytes += v->data.len) > RESULT_ROW_BYTES_MAX)
+		return RESULT_ROW_TOO_LARGE;
+	return SQLITE_OK;
 }
 
 #endif

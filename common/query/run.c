@@ -9,6 +9,7 @@
 #include <assert.h>
 #include <inttypes.h>
 
+#include "common/base/memory.h"
 #include "common/query/bind.h"
 #include "common/query/crash_list.h"
 #include "common/sql/splitter.h"
@@ -93,6 +94,8 @@ static void mark_whole(struct run *r, enum run_open open)
 
 static enum query_outcome flush(struct run *r)
 {
+	if (r->c->guard.stop == GUARD_NO_MEMORY)
+		return run_stopped(r);
 	r->flushed_bytes += r->out->len;
 	if (!r->sink->flush(r->sink->arg, r->out))
 		return QUERY_ABANDONED;
@@ -131,6 +134,8 @@ static enum query_outcome piece_done(struct run *r, enum run_open open)
 		return run_out_of_memory(r);
 	if (check_result(r) != QUERY_ANSWERED)
 		return QUERY_FAILED;
+	if (!memory_admits_response(waiting) && (r->sink != NULL || !r->reading))
+		return fail(r, query_error_set(r->error, QUERY_OVERLOADED, RUN_UNREAD));
 	mark_whole(r, open);
 	if (r->sink != NULL)
 		return waiting >= r->sink->chunk_bytes ? flush(r) : QUERY_ANSWERED;
@@ -139,11 +144,11 @@ static enum query_outcome piece_done(struct run *r, enum run_open open)
 
 static enum query_outcome put_row(struct run *r, struct statement *s, uint64_t row)
 {
-	bool ok = r->typed ? typed_rows_put_row(r->out, s->stmt, s->shape.columns)
-			   : result_put_row(r->out, &s->shape, r->request->format, row, s->stmt);
+	int rc = r->typed ? typed_rows_put_row(r->out, s->stmt, s->shape.columns)
+			  : result_put_row(r->out, &s->shape, r->request->format, row, s->stmt);
 
-	if (!ok)
-		return run_out_of_memory(r);
+	if (rc != SQLITE_OK)
+		return step_failed(r, rc);
 	r->rows++;
 	return piece_done(r, r->open);
 }
@@ -452,6 +457,8 @@ enum query_outcome run_break_off(struct run *r, enum query_outcome outcome)
 	out->failed = false;
 	if (!r->flushed || outcome == QUERY_ABANDONED) {
 		out->len = r->start;
+		if (out->len == 0 && out->cap > MEMORY_SMALL_BYTES)
+			buf_fini(out);
 		return outcome;
 	}
 	out->len = r->whole;

@@ -11,6 +11,7 @@
 
 #define RUN_ONE_IN_EACH  "each of \"statements\" holds one SQL statement, this one holds several"
 #define RUN_VACUUM_ALONE "VACUUM must be the only statement of its request"
+#define RUN_UNREAD       "responses that other clients have not read use too much memory; try again later"
 
 struct run {
 	struct query_conn *c;

@@ -16,6 +16,7 @@
 #include <string.h>
 #include <xxhash.h>
 
+#include "common/base/memory.h"
 #include "common/query/alter_column.h"
 #include "common/query/crash_list.h"
 #include "common/query/dumped_tables.h"
@@ -27,6 +28,12 @@
 #include "common/sql/partition_alter.h"
 #include "common/sql/statement_kind.h"
 
+/* A short text can compile to a huge program, so a cache is limited in bytes too. */
+#define BYTES_MIN            ((size_t)2 << 20)
+#define BYTES_OF_A_STATEMENT ((size_t)32 << 10)
+
+#define BULK_TEXT_BYTES ((size_t)1 << 20) /* SQLite needs about 1 KB to prepare each row of an INSERT */
+
 struct script {
 	struct script *newer, *older; /* by last use */
 	struct script *chain;         /* next in the same bucket */
@@ -34,6 +41,7 @@ struct script {
 	bool cached;       /* in the table */
 	bool shows_schema; /* one of statements[] does, see (4) */
 	size_t kept;       /* of statements[] */
+	size_t bytes;      /* of them, when its last walk ended */
 	const char *rest;  /* text behind the kept statements */
 	struct statement statements[SCRIPT_STATEMENTS_KEPT];
 	size_t len;
@@ -46,6 +54,7 @@ struct statement_cache {
 	struct authorizer *authorizer; /* borrowed */
 	size_t statements_max;
 	size_t statements;
+	size_t bytes; /* of all scripts in the table */
 	struct script *newest, *oldest;
 	size_t bucket_mask;
 	struct script *buckets[];
@@ -122,6 +131,7 @@ static void drop(struct statement_cache *c, struct script *s)
 	unlink_by_use(c, s);
 	assert(c->statements >= s->kept); /* (2) */
 	c->statements -= s->kept;
+	c->bytes -= s->bytes;
 	script_free(s);
 }
 
@@ -471,6 +481,8 @@ static int prepare(struct script_walk *w, struct statement *s, const char **next
 		snprintf(a->reason, sizeof(a->reason), "%.*s", (int)sizeof(a->reason) - 1, refused.message);
 		return SQLITE_AUTH;
 	}
+	if (w->script->len > BULK_TEXT_BYTES && sql_kind_of(*next, w->script->sql + w->script->len) == SQL_DML)
+		memory_meter_allow_bulk();
 	guard_set_preparing(true);
 	rc = compile(w, s, next, keep);
 	guard_set_preparing(false);
@@ -523,16 +535,27 @@ int script_walk_next(struct script_walk *w, struct statement **out)
 	return SQLITE_OK;
 }
 
+static size_t count_bytes(struct statement_cache *c, struct script *script)
+{
+	c->bytes -= script->bytes;
+	script->bytes = 0;
+	for (const struct statement *s = script->statements; s < script->statements + script->kept; s++)
+		script->bytes += s->bytes + s->shape.head.cap + s->shape.keys.cap;
+	c->bytes += script->bytes;
+	return script->bytes;
+}
+
 void script_walk_end(struct script_walk *w)
 {
 	struct statement_cache *c = w->cache;
+	size_t bytes_max = BYTES_MIN + c->statements_max * BYTES_OF_A_STATEMENT;
 
 	statement_fini(&w->passing);
 	if (!w->script->cached)
 		script_free(w->script); /* (3) */
-	else if (w->script->kept == 0 || w->script->shows_schema)
-		drop(c, w->script); /* nothing of it could be prepared, or (4) */
+	else if (w->script->kept == 0 || w->script->shows_schema || count_bytes(c, w->script) > bytes_max)
+		drop(c, w->script); /* nothing of it could be prepared, (4), or it would displace all others */
 	w->script = NULL;
-	while (c->statements > c->statements_max)
+	while (c->statements > c->statements_max || c->bytes > bytes_max)
 		drop(c, c->oldest);
 }

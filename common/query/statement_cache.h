@@ -4,8 +4,8 @@
  * A text may hold several statements, and a later one may need what an earlier one creates, so they are prepared one by
  * one as the walk reaches them. The first SCRIPT_STATEMENTS_KEPT of a text stay prepared while the text is in the
  * cache; the rest, and texts above SCRIPT_BYTES_KEPT, are finalized behind the walk, so that a bulk load costs no
- * memory. The least recently used texts leave when more than the maximum of statements is kept. SQLite prepares a
- * statement anew by itself when the schema has changed.
+ * memory. The least recently used texts leave when more than the maximum of statements is kept, or when they take
+ * too much memory. SQLite prepares a statement anew by itself when the schema has changed.
  *
  * One per connection, on its thread; one walk at a time. A statement is valid until the walk's next step or end, and
  * must be reset by then.

@@ -42,18 +42,20 @@ void typed_rows_put_number(struct buf *out, uint64_t v)
 		out->len = (size_t)(typed_number_store(out->data + out->len, v) - out->data);
 }
 
-bool typed_rows_put_row(struct buf *out, sqlite3_stmt *stmt, size_t columns)
+int typed_rows_put_row(struct buf *out, sqlite3_stmt *stmt, size_t columns)
 {
 	struct query_value v = {0};
-	size_t i;
+	size_t i, bytes = 0;
 
 	buf_put_u8(out, TYPED_ROWS_ROW);
 	for (i = 0; i < columns; i++) {
-		if (!result_get_value(&v, stmt, (int)i))
-			return false;
+		int rc = result_next_value(&v, stmt, (int)i, &bytes);
+
+		if (rc != SQLITE_OK)
+			return rc;
 		typed_value_put(out, &v);
 	}
-	return true;
+	return SQLITE_OK;
 }
 
 void typed_rows_put_magic(struct buf *out)

@@ -23,6 +23,7 @@
 #include "common/base/log.h"
 #include "common/base/timings.h"
 #include "common/file/dirs.h"
+#include "common/file/host_memory.h"
 #include "common/store/store_internal.h"
 #include "common/store/vfs.h"
 
@@ -320,7 +321,7 @@ static struct store *store_alloc(const struct store_options *options)
 	    options->transaction_bytes_max == 0 ? STORE_TRANSACTION_BYTES_MAX_DEFAULT : options->transaction_bytes_max;
 	s->memory_bytes = options->memory_bytes;
 	if (s->memory_bytes == 0)
-		s->memory_bytes = (uint64_t)sysconf(_SC_PHYS_PAGES) * (uint64_t)sysconf(_SC_PAGESIZE);
+		s->memory_bytes = host_memory_bytes();
 	s->timings = options->timings;
 	s->repair = options->repair;
 	s->sums = sums_create();

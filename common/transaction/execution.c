@@ -4,6 +4,7 @@
 #include <string.h>
 #include <xxhash.h>
 
+#include "common/base/memory.h"
 #include "common/query/bind.h"
 #include "common/query/crash_list.h"
 #include "common/query/group_priv.h"
@@ -133,8 +134,12 @@ static enum execution_end check_answer(const struct executor *on, struct executi
 	const struct query_read_limits *limits = on->limits;
 	const struct step_answer *a = x->answer;
 
-	if (a->out.failed)
-		return fatal(x, QUERY_INTERNAL, "out of memory");
+	if (a->out.failed || on->conn->guard.stop == GUARD_NO_MEMORY) {
+		query_error_set_memory(x->error);
+		return EXECUTION_FATAL;
+	}
+	if (!memory_admits_response(a->out.len) && (on->sink != NULL || on->may_write))
+		return fatal(x, QUERY_OVERLOADED, RUN_UNREAD);
 	if (limits->result_rows_max != 0 && a->rows > limits->result_rows_max)
 		return fatal(x, QUERY_TOO_LARGE, "the answer has more rows than query.result_rows_max");
 	if (limits->result_bytes_max != 0 && a->sent_bytes + a->out.len > limits->result_bytes_max)
@@ -153,15 +158,22 @@ static enum execution_end check_answer(const struct executor *on, struct executi
 static enum execution_end put_row(const struct executor *on, struct execution *x, sqlite3_stmt *stmt, bool is_first)
 {
 	int i, count = sqlite3_column_count(stmt);
+	const struct answer_mark mark = x->answer != NULL ? step_answer_mark(x->answer) : (struct answer_mark){0};
 	struct query_value v;
+	size_t bytes = 0;
 
 	if (x->answer != NULL)
 		step_answer_begin_row(x->answer, is_first);
 	if (x->rows != NULL)
 		buf_put_u8(x->rows, TYPED_ROWS_ROW);
 	for (i = 0; i < count; i++) {
-		if (!result_get_value(&v, stmt, i))
-			return sqlite_failed(on->conn, x, SQLITE_NOMEM);
+		int rc = result_next_value(&v, stmt, i, &bytes);
+
+		if (rc != SQLITE_OK) {
+			if (x->answer != NULL) /* a cursor goes on after the error, so it must not keep half a line */
+				step_answer_take_back(x->answer, mark);
+			return sqlite_failed(on->conn, x, rc);
+		}
 		show_value(x, &v);
 		if (x->answer != NULL)
 			step_answer_put_value(x->answer, &v, i == 0);

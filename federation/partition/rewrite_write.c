@@ -208,7 +208,7 @@ static enum query_outcome read_plain(struct rewrite *r, const struct query_state
 	if (rc == SQLITE_OK)
 		rewrite_begin_rows(out, (size_t)sqlite3_column_count(stmt));
 	while (rc == SQLITE_OK && out->len <= ROWS_BYTES_MAX && (rc = sqlite3_step(stmt)) == SQLITE_ROW)
-		rc = typed_rows_put_row(out, stmt, (size_t)sqlite3_column_count(stmt)) ? SQLITE_OK : SQLITE_NOMEM;
+		rc = typed_rows_put_row(out, stmt, (size_t)sqlite3_column_count(stmt));
 	rewrite_end_rows(out, 0); /* find_rows() counts them */
 	if (out->failed)
 		rc = SQLITE_NOMEM;

@@ -10,6 +10,7 @@
 #include "common/base/clock.h"
 #include "common/base/container.h"
 #include "common/base/log.h"
+#include "common/base/memory.h"
 #include "gateway/frontend.h"
 
 #define JSON_TYPE   "application/json"
@@ -25,6 +26,7 @@ struct exchange {
 	struct http_task task;
 	struct http_stream *stream; /* NULL: nothing was sent yet */
 	struct event *stall_timer;  /* exists with the stream */
+	struct query_error refusal; /* set if the translation needed too much memory */
 	bool is_full;               /* the stream has no room */
 	bool waits_for_room;        /* before the next subrequest */
 };
@@ -84,8 +86,8 @@ static void send_piece(struct exchange *x)
 {
 	enum db_err err = DB_NOMEM;
 
-	if (x->stream != NULL || open_stream(x))
-		err = http_stream_put(x->stream, outgoing(x));
+	if (!outgoing(x)->failed && (x->stream != NULL || open_stream(x)))
+		err = http_stream_put(x->stream, &x->t->out);
 	x->is_full = err == DB_BUSY;
 	x->t->out.failed = err != DB_OK && err != DB_BUSY;
 }
@@ -100,7 +102,9 @@ static void finish(struct exchange *x)
 {
 	struct translation *t = x->t;
 
-	if (x->stream == NULL) {
+	if (x->stream == NULL && x->refusal.code != QUERY_OK) {
+		http_reply_error(x->http, &x->refusal);
+	} else if (x->stream == NULL) {
 		http_reply(x->http, t->status, JSON_TYPE, outgoing(x));
 	} else {
 		send_piece(x);
@@ -125,8 +129,16 @@ static void on_body(void *arg, const void *bytes, size_t len)
 	struct exchange *x = arg;
 
 	note_time(x);
+	memory_meter_start(NULL); /* a blob as an indented array of numbers is 30 times as large */
 	answer_reader_feed(&x->reader, bytes, len);
 	send_if_long(x);
+	if (memory_meter_excess() != MEMORY_WITHIN_LIMITS) {
+		query_error_set_memory(&x->refusal);
+		x->refusal.outcome_unknown = !x->reader.only_reads;
+		buf_fini(&x->t->out);
+		x->t->out.failed = true;
+	}
+	memory_meter_stop();
 	if (x->t->has_enough || is_abandoned(x))
 		http_subrequest_cancel(x->sub);
 	else

@@ -14,6 +14,7 @@
 #include "common/base/clock.h"
 #include "common/base/container.h"
 #include "common/base/log.h"
+#include "common/base/memory.h"
 #include "gateway/live/admission.h"
 
 #define TICK_MS       100
@@ -237,8 +238,9 @@ void live_send(struct live *l, struct buf *b)
 	uint8_t *bytes = buf_take(b, &len);
 
 	buf_fini(b);
+	memory_hold_response(len);
 	if (bytes != NULL)
-		live_send_shared(l, bytes, len, http_free_reference, NULL);
+		live_send_shared(l, bytes, len, http_free_response, NULL);
 	else if (failed && l->stream != NULL)
 		http_stream_give_up(l->stream);
 }

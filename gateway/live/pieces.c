@@ -5,6 +5,8 @@
 #include <pthread.h>
 #include <stdlib.h>
 
+#include "common/base/memory.h"
+
 #define LATEST_COUNT     16
 #define LATEST_BYTES_MAX (4 * PIECE_BYTES) /* A larger piece is freed as soon as its clients have it. */
 
@@ -119,7 +121,7 @@ bool piece_permit_take(struct piece_cache *c, enum piece_permit permit)
 
 	pthread_mutex_lock(&c->mutex);
 	is_free = permit == PERMIT_SNAPSHOT ? c->permits[permit] < PIECES_SNAPSHOTS_MAX
-					    : c->permits[permit] == 0 && c->large_bytes < PIECES_LARGE_BYTES_MAX;
+					    : c->permits[permit] == 0 && c->large_bytes < memory_get_limits()->held_bytes;
 	c->permits[permit] += is_free;
 	pthread_mutex_unlock(&c->mutex);
 	return is_free;

@@ -12,7 +12,6 @@
 #include "common/feed/lines.h"
 
 #define PIECE_BYTES            ((size_t)256 << 10) /* A stored row above this size is "large". */
-#define PIECES_LARGE_BYTES_MAX ((size_t)256 << 20)
 #define PIECES_SNAPSHOTS_MAX   8
 
 struct piece_cache;
@@ -38,7 +37,7 @@ struct piece *piece_add(struct piece_cache *c, const struct piece *content, cons
 void piece_release(const void *bytes, size_t len, void *piece); /* an http_release; NULL is fine */
 
 /* Permits limit the work that takes much memory: snapshots and large rows. Large rows are read one at a time, and only
- * while their pieces total less than PIECES_LARGE_BYTES_MAX. */
+ * while their pieces total less than memory_limits.held_bytes. */
 enum piece_permit { PERMIT_NONE, PERMIT_LARGE_ROW, PERMIT_SNAPSHOT };
 bool piece_permit_take(struct piece_cache *c, enum piece_permit permit);
 void piece_permit_return(struct piece_cache *c, enum piece_permit permit);

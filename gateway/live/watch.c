@@ -15,10 +15,13 @@
 
 #include "common/base/clock.h"
 #include "common/base/container.h"
+#include "common/base/memory.h"
 #include "common/query/group.h"
+#include "common/query/run.h"
 #include "common/store/read_set.h"
 #include "gateway/live/live.h"
 #include "gateway/live/watch_request.h"
+#include "gateway/parsed_size.h"
 
 #define INLINE_BYTES_MAX ((size_t)256 << 10)
 #define DELAY_FACTOR     4 /* the delay after a run, as a multiple of its duration */
@@ -139,6 +142,10 @@ static void end_run(struct watch *w)
 		query_error_set(&w->error, QUERY_BAD_REQUEST, "a live query cannot write");
 	if (w->outcome == QUERY_OVER_BUDGET)
 		query_error_set(&w->error, QUERY_TOO_LARGE, "the result of a live query is larger than 1 MiB");
+	if (w->outcome == QUERY_ANSWERED && !memory_admits_response(w->result.len)) {
+		query_error_set(&w->error, QUERY_OVERLOADED, RUN_UNREAD);
+		w->outcome = QUERY_FAILED;
+	}
 	if (w->outcome == QUERY_ANSWERED)
 		send_result(w);
 	else
@@ -208,13 +215,16 @@ void watch_on_request(void *arg, struct http_request *http)
 	const struct query_request_limits limits = {config->query.sql_length_max, config->query.statements_max};
 	struct watch *w = calloc(1, sizeof(*w));
 	struct live_options options;
+	enum query_code code;
 
 	(void)arg;
 	if (w == NULL) {
 		http_reply_errorf(http, QUERY_INTERNAL, "out of memory");
 		return;
 	}
-	if (watch_request_parse(&w->query, &options, http, &limits, &w->error) == QUERY_OK) {
+	parsed_size_begin();
+	code = watch_request_parse(&w->query, &options, http, &limits, &w->error);
+	if (parsed_size_end(http, true, code, &w->error) == QUERY_OK) {
 		for (size_t i = 0; i < w->query->statement_count; i++)
 			w->has_pragma = w->has_pragma || strcasestr(w->query->statements[i].sql, "pragma") != NULL;
 		live_start(&w->live, &kind, http, &options);

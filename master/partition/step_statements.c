@@ -30,8 +30,8 @@ static int run_prepared(struct query_conn *c, sqlite3_stmt *stmt, const struct q
 	if (columns > 0 && !typed_rows_put_columns(rows, stmt, false))
 		return SQLITE_NOMEM;
 	for (; (rc = step_trusted(c, stmt)) == SQLITE_ROW; count++)
-		if (columns > 0 && !typed_rows_put_row(rows, stmt, columns))
-			return SQLITE_NOMEM;
+		if (columns > 0 && (rc = typed_rows_put_row(rows, stmt, columns)) != SQLITE_OK)
+			return rc;
 	if (columns > 0)
 		typed_rows_put_result_end(rows, count);
 	return rc;

@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "common/base/memory.h"
 #include "common/query/capture.h"
 #include "common/query/group.h"
 #include "common/rows/results.h"
@@ -66,6 +67,7 @@ static enum query_code replay_step(struct query_conn *c, struct step *body, stru
 	body->claim.version = catalog->version;
 	c->options.event_bytes_max = 0;
 	guard_arm(&c->guard, 0, 0, NULL);
+	memory_meter_stop();
 	if (group_begin(c, &body->claim, error) != QUERY_OK ||
 	    step_statements_run(c, body, NULL, error) != STATEMENTS_DONE)
 		code = error->code;

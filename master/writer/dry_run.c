@@ -6,6 +6,7 @@
 #include <stdlib.h>
 
 #include "common/base/log.h"
+#include "common/base/memory.h"
 #include "common/base/thread.h"
 #include "common/query/capture.h"
 #include "common/query/feed_state.h"
@@ -155,6 +156,7 @@ static void run_thread(void *arg)
 	struct dry_runs *d = t->all;
 	struct write_job *job;
 
+	memory_meter_favor();
 	pthread_mutex_lock(d->options.mutex);
 	while (!d->stopping) {
 		job = jobs_take(d->options.jobs, JOB_AWAITS_DRY_RUN, JOB_DRY_RUN);

@@ -7,7 +7,9 @@
 #include <string.h>
 
 #include "common/base/log.h"
+#include "common/base/memory.h"
 #include "common/partition/lock_wait.h"
+#include "common/transaction/stream.h"
 
 #define TO(state) (1u << (state))
 
@@ -67,6 +69,16 @@ bool job_may_move(enum job_state from, enum job_state to)
 	return (states[from].moves & TO(to)) != 0;
 }
 
+/* A job that runs is not counted, or its own response could get it refused. */
+static void count_response(struct write_job *job)
+{
+	memory_release_response(job->response_bytes);
+	job->response_bytes = 0;
+	if (job->state != JOB_IDLE && job->state != JOB_EXECUTING && job->state != JOB_DRY_RUN)
+		job->response_bytes = job->stream != NULL ? job->stream->answer.out.cap : job->answer.cap;
+	memory_hold_response(job->response_bytes);
+}
+
 void job_move(struct jobs *jobs, struct write_job *job, enum job_state to)
 {
 	enum job_state from = job->state;
@@ -83,10 +95,11 @@ void job_move(struct jobs *jobs, struct write_job *job, enum job_state to)
 	assert(jobs->in[JOB_EXECUTING].count <= 1); /* (1) */
 	if (states[to].waits) {                     /* (2) */
 		memset(&job->error, 0, sizeof(job->error));
-		buf_clear(&job->answer);
+		buf_fini(&job->answer);
 		job->repeated_lsn = 0;
 		job->clock = (struct step_clock){0};
 	}
+	count_response(job);
 }
 
 struct write_job *jobs_take(struct jobs *jobs, enum job_state from, enum job_state to)

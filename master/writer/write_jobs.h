@@ -98,6 +98,7 @@ struct write_job {
 	uint64_t recheck_ms;   /* when it runs again even if no holder has ended */
 	uint64_t holds_back_ms; /* until when it keeps new transactions from its keys */
 	struct step_clock clock;
+	size_t response_bytes; /* as passed to memory_hold_response() */
 	uint64_t repeated_lsn; /* if not 0, its request_id was executed before, in this record */
 	uint64_t record_lsn;   /* from JOB_SEALED on: the record of its batch */
 	uint64_t overdue_ms;   /* and the time from which the quorum for that record counts as lost */

@@ -9,6 +9,7 @@
 
 #include "common/base/clock.h"
 #include "common/base/log.h"
+#include "common/base/memory.h"
 #include "common/query/group.h"
 #include "common/rows/grizzly_rows.h"
 
@@ -164,6 +165,7 @@ static void run_writer(void *arg)
 	struct writer *w = arg;
 	uint64_t now_us;
 
+	memory_meter_favor();
 	writer_find_left_index(w);
 	pthread_mutex_lock(&w->mutex);
 	while (!w->stopping) {

@@ -4,6 +4,7 @@
 #include <stddef.h>
 
 #include "common/base/clock.h"
+#include "common/base/memory.h"
 #include "common/query/functions/table_function.h"
 
 /* Work that takes about as long as one operation. */
@@ -12,6 +13,9 @@
 
 #define ALLOCATIONS_PERIOD 1024 /* between two questions while a statement is prepared: some 0.3 ms */
 
+#define BLOCK_HEADER_BYTES 16 /* what malloc() adds to each block */
+#define OVERDRAFT_BYTES    (2 << 20)
+
 /* File statics, for SQLite hands its memory functions no context: its own allocator, and the armed guard of this
  * thread. */
 static sqlite3_mem_methods memory;
@@ -19,6 +23,8 @@ static _Thread_local struct guard *running;
 
 enum guard_stop guard_check(struct guard *g)
 {
+	if (g->stop == GUARD_NO_MEMORY)
+		return g->stop;
 	if (g->cancelled != NULL && atomic_load_explicit(g->cancelled, memory_order_relaxed))
 		g->stop = GUARD_CANCELLED;
 	else if (g->deadline_ms != 0 && clock_mono_ms() >= g->deadline_ms)
@@ -53,7 +59,7 @@ static bool count(struct guard *g, uint64_t ops)
 	if (!g->armed)
 		return false;
 	g->ops += ops;
-	if (g->ops_max != 0 && g->ops > g->ops_max)
+	if (g->ops_max != 0 && g->ops > g->ops_max && g->stop != GUARD_NO_MEMORY)
 		g->stop = GUARD_OVER_BUDGET;
 	if (guard_check(g) == GUARD_GO)
 		return false;
@@ -107,14 +113,42 @@ static bool refuses(int bytes)
 	       (running->preparing || running->extended == NULL);
 }
 
+/* The overdraft lets most statements reach the progress handler, and lets SQLite roll them back. */
+static int64_t on_excess(void)
+{
+	running->stop = GUARD_NO_MEMORY;
+	if (!running->armed)
+		return INT64_MAX;
+	return running->extended != NULL ? memory_get_limits()->request_bytes / 4 : OVERDRAFT_BYTES;
+}
+
+/* The allocator rounds sizes up, so the meter learns a block's size afterwards. */
 static void *watched_malloc(int bytes)
 {
-	return refuses(bytes) ? NULL : memory.xMalloc(bytes);
+	void *block = refuses(bytes) ? NULL : memory.xMalloc(bytes);
+
+	if (running == NULL || block == NULL || memory_charge(memory.xSize(block) + BLOCK_HEADER_BYTES))
+		return block;
+	memory.xFree(block);
+	return NULL;
+}
+
+static void watched_free(void *block)
+{
+	if (running != NULL)
+		memory_charge(-(memory.xSize(block) + BLOCK_HEADER_BYTES));
+	memory.xFree(block);
 }
 
 static void *watched_realloc(void *old, int bytes)
 {
-	return refuses(bytes) ? NULL : memory.xRealloc(old, bytes);
+	void *block;
+
+	if (refuses(bytes) || !memory_charge(bytes - memory.xSize(old)))
+		return NULL;
+	block = memory.xRealloc(old, bytes);
+	memory_charge(memory.xSize(block != NULL ? block : old) - bytes); /* an excess stops the statement later */
+	return block;
 }
 
 int guard_watch_memory(void)
@@ -126,6 +160,7 @@ int guard_watch_memory(void)
 		return rc;
 	watched = memory;
 	watched.xMalloc = watched_malloc;
+	watched.xFree = watched_free;
 	watched.xRealloc = watched_realloc;
 	return sqlite3_config(SQLITE_CONFIG_MALLOC, &watched);
 }
@@ -152,11 +187,14 @@ void guard_arm(struct guard *g, uint64_t ops_max, uint64_t deadline_ms, const at
 			    .yields_arg = g->yields_arg,
 			    .extended = g->extended};
 	running = g;
+	memory_meter_start(on_excess);
 }
 
 void guard_disarm(struct guard *g)
 {
 	*g = (struct guard){.yields = g->yields, .yields_arg = g->yields_arg, .extended = g->extended};
-	if (running == g)
-		running = NULL;
+	if (running != g)
+		return;
+	running = NULL;
+	memory_meter_stop();
 }

@@ -1,5 +1,5 @@
 /*
- * guard.h - stops a running statement: too many operations, too late, or nobody left to answer.
+ * guard.h - stops a running statement: too many operations, too much memory, too late, or nobody left to answer.
  *
  * SQLite calls it about every GUARD_PERIOD_OPS virtual-machine steps; when it says stop, the step fails with
  * SQLITE_INTERRUPT and guard.stop tells why. One operation may build a value of many megabytes, so it is also asked
@@ -8,7 +8,7 @@
  * operations that read a whole table (conn.c). Preparing a statement is one long call without any operation (before
  * SQLite 3.41), and a short text may grow without end there, by its views and common table expressions: then each
  * allocation counts. Armed only around a client's statements, so that no COMMIT or ROLLBACK of ours is ever
- * interrupted. One per connection, on the connection's thread.
+ * interrupted. The thread's memory meter (memory.h) is on for as long. One per connection, on its thread.
  */
 #ifndef GRIZZLY_COMMON_QUERY_FUNCTIONS_GUARD_H
 #define GRIZZLY_COMMON_QUERY_FUNCTIONS_GUARD_H
@@ -25,9 +25,9 @@
 
 /* Of SQLite's parser and planner, while they prepare a request's statements. */
 #define GUARD_BRIEF_ALLOCATIONS 50000    /* 20 ms, about */
-#define GUARD_MOST_ALLOCATIONS  30000000 /* what 16 MiB of SQL may take, and 3 GiB of memory */
+#define GUARD_MOST_ALLOCATIONS  30000000 /* what 16 MiB of SQL may take */
 
-enum guard_stop { GUARD_GO, GUARD_OVER_BUDGET, GUARD_TOO_LATE, GUARD_CANCELLED };
+enum guard_stop { GUARD_GO, GUARD_OVER_BUDGET, GUARD_TOO_LATE, GUARD_CANCELLED, GUARD_NO_MEMORY };
 
 struct guard {
 	bool armed;
@@ -44,7 +44,7 @@ struct guard {
 	bool (*yields)(void *arg);
 	void *yields_arg;
 	/* Likewise: the connection if it has extensions, else NULL. Their error handling is poor. sqlite-vec crashes on
-	 * a failed allocation, so a running statement is never refused memory. SpatiaLite repeats an interrupted
+	 * a failed allocation, so a running statement has a large overdraft. SpatiaLite repeats an interrupted
 	 * statement of its own for ever, so each repetition is spared twice as long. */
 	sqlite3 *extended;
 	uint64_t spared, spared_max; /* times that such a statement was not interrupted */

@@ -1,6 +1,7 @@
 /* test_pieces.c - which followers share a piece of the feed, and the limits on large pieces. */
 #include "gateway/live/pieces.h"
 
+#include "common/base/memory.h"
 #include "tests/unit/unit.h"
 
 static bool is_found(struct piece_cache *c, struct feed_lines from, const char *filter)
@@ -34,7 +35,7 @@ UNIT_TEST(a_piece_serves_only_the_same_position_and_options)
 UNIT_TEST(large_rows_wait_until_large_pieces_are_released)
 {
 	struct piece_cache *c = piece_cache_create();
-	const struct piece content = {.text = {.len = PIECES_LARGE_BYTES_MAX}};
+	const struct piece content = {.text = {.len = memory_get_limits()->held_bytes}};
 	struct piece *p;
 
 	CU_ASSERT(piece_permit_take(c, PERMIT_LARGE_ROW));
