@@ -84,8 +84,8 @@ def encode(value):
 
 
 def connect(address, timeout):
-    """Like socket.create_connection(), with Ethernet's segment size. With loopback's own, a new socket takes megabytes at
-    once, so that the server would hardly ever find it full."""
+    """Like socket.create_connection(), with Ethernet's segment size. With loopback's own, a new socket takes megabytes
+    at once, so that the server would hardly ever find it full."""
     s = socket.socket(socket.AF_INET6 if ":" in address[0] else socket.AF_INET)
     try:
         s.setsockopt(socket.IPPROTO_TCP, socket.TCP_MAXSEG, ETHERNET_MSS)

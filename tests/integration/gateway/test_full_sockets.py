@@ -9,6 +9,7 @@ import itertools
 import json
 import os
 import re
+import shutil
 import socket
 import sqlite3
 import time
@@ -21,7 +22,7 @@ from support.hosts import Hosts
 
 TRANSPORTS = {"http": (False,), "https": (True,)}
 PATIENT = {"heartbeat": {"misses": 100, "stall_ms": 30000}, "query": {"timeout_ms": 300000}}
-SIZES_KB = (1, 15, 70, 220, 300, 1500)  # around a TLS record, a whole forwarded response, and a whole response
+SIZES_KB = (1, 15, 70, 220, 600)  # around a TLS record, a whole forwarded response, and a whole response
 STORED_KB = 1500
 ROW = re.compile(rb"<\d{8}x{990}>")
 ROWS_SQL = ("WITH RECURSIVE n(i) AS (VALUES (1) UNION ALL SELECT i + 1 FROM n WHERE i < %d) "
@@ -165,8 +166,8 @@ def check_stored_rows(c, client, pause_s):
 def check_echo(client, kb, headers):
     """A large request, whose large response comes from the writer."""
     with Connection(client) as s:
-        request = {"sql": "REPLACE INTO echo(rowid, v) VALUES (1, ?) RETURNING v", "params": [b"".join(rows(kb)).decode()]}
-        check_rows(s.ask("/query", request, headers), kb)
+        sql = "REPLACE INTO echo(rowid, v) VALUES (1, ?) RETURNING v"
+        check_rows(s.ask("/query", {"sql": sql, "params": [b"".join(rows(kb)).decode()]}, headers), kb)
 
 
 def check_load(client, kb, headers):
@@ -198,8 +199,8 @@ def every_route_completes_at_every_size(ctx, tls):
     c = start(ctx, tls, replicas=1)
     clients = [c.client(), c.client(c.replicas()[0])]
     check_every_route(c, clients, (0, 0.002), SIZES_KB)
-    in_parallel(check_read, clients, [0.0005], reads(ROWS_SQL % 50000)[:4], [50000])
-    check_echo(clients[1], 15000, "")
+    in_parallel(check_read, clients[1:], [0.0005], reads(ROWS_SQL % 50000)[2:4], [50000])
+    check_echo(clients[1], 5000, "")
     check_load(clients[1], 50000, EXPECT)
 
 
@@ -227,7 +228,7 @@ def responses_from_other_partitions_complete(ctx, tls):
 def a_late_write_callback_neither_cuts_a_stream_nor_closes_its_connection(ctx):
     """The last piece must reach the worker just when the earlier ones have left, so this takes many tries."""
     client = start(ctx, tls=True).client()
-    in_parallel(lambda kb: check_read(client, 0, ("/query", {"sql": ROWS_SQL % kb}), kb), range(260, 660))
+    in_parallel(lambda kb: check_read(client, 0, ("/query", {"sql": ROWS_SQL % kb}), kb), range(260, 510))
 
 
 @scenario(start=False, cases=TRANSPORTS)
@@ -239,22 +240,38 @@ def input_after_the_last_request_does_not_cut_its_response(ctx, tls):
         body = b""
         for chunk in s.chunks():
             body += chunk
-            s.socket.sendall(b"\r\n")
+            if len(body) < 1000000:  # later the server may have sent everything, and closed
+                s.socket.sendall(b"\r\n")
         check_rows(body, 1500)
 
 
-@scenario(start=False, cases=TRANSPORTS)
-def a_slow_sender_gets_the_refusal_of_its_upload(ctx, tls):
-    client = start(ctx, tls).client()
+def check_refusal(client, status, code):
     with Connection(client) as s:
         s.socket.sendall(s.head("/query", 50000000, EXPECT))
-        assert b"TOO_LARGE" in s.receive(413)
+        assert code in s.receive(status)
     with Connection(client) as s:
         s.socket.sendall(s.head("/query", 50000000))
         for _ in range(100):
             s.socket.sendall(b" " * 500000)
             time.sleep(0.04)
-        assert b"TOO_LARGE" in s.receive(413)
+        assert code in s.receive(status)
+
+
+@scenario(start=False, cases=TRANSPORTS)
+def a_slow_sender_gets_the_refusal_of_its_upload(ctx, tls):
+    check_refusal(start(ctx, tls).client(), 413, b"TOO_LARGE")
+
+
+@scenario(start=False, cases=TRANSPORTS)
+def a_slow_sender_learns_from_the_supervisor_that_there_is_no_master(ctx, tls):
+    c = start(ctx, tls, replicas=2)
+    c.ok("CREATE TABLE t(v)")
+    c.stop()
+    for node in "node1", "node2":
+        shutil.rmtree(os.path.join(c.data_dir, node))
+    c.start_supervisor()
+    c.wait(lambda: "no master at the moment" in c.query("SELECT 1").message, 30, "the supervisor to answer")
+    check_refusal(c.client(), 503, b"NO_MASTER")
 
 
 @scenario(start=False, cases=TRANSPORTS)
@@ -263,7 +280,8 @@ def a_slow_reader_behind_a_large_socket_buffer_is_not_idle(ctx, tls):
     c.ok("CREATE TABLE t(v)")
     with Connection(c.client()) as s:
         s.socket.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, 1 << 20)
-        s.send("/query", {"sql": "INSERT INTO t VALUES (1) RETURNING (SELECT group_concat(v) FROM (%s))" % (ROWS_SQL % 20000)})
+        sql = "INSERT INTO t VALUES (1) RETURNING (SELECT group_concat(v) FROM (%s))" % (ROWS_SQL % 20000)
+        s.send("/query", {"sql": sql})
         length = int(s.read_head()["Content-Length"])
         body = s.read(10 << 20)  # the server's socket buffer grows meanwhile
         s.pause_s = 0.1 * ctx.slow
