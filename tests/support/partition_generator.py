@@ -138,6 +138,9 @@ class PartitionGenerator(Generator):
         column = self.pick([c for c in table.columns if c.name not in table.key and c not in self.key_columns])
         value = self.new_value(table, column)
         where = self.condition([source], 0)
+        if "{%s}" % table.name in where and '"%s"' % column.name in where:
+            # SQLite 3.40 wrongly lets such a subquery see the rows that the UPDATE has already changed.
+            where = "%s.%s %% 5 = 0" % (table.name, table.key[-1])
         key = self.key_of(source)
         if key and column.kind == "int" and table.name != "cust" and self.chance(30):
             value = self.pick(["(SELECT count(*) FROM cust WHERE id = %s)", "(SELECT count(*) FROM cust WHERE id < %s)",

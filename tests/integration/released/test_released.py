@@ -148,8 +148,9 @@ def start_group(ctx, directory, second_port):
 def group_of_0_3_0_with_prepared_transactions(ctx):
     c = start_group(ctx, enter(ctx, "0.3.0") / "group", 19510)
     assert c.query("SELECT sum(balance), sum(abs(balance - 100)) FROM customer").rows == [[10000, 234]]
-    c.wait(lambda: [(p["state"], p["buckets"], p["prepared"]) for p in c.query("SHOW PARTITIONS", format="objects").rows]
-           == [("up", 2048, 0)] * 2, 20, "the prepared transactions to end")
+    c.wait(lambda: [(p["state"], p["buckets"], p["prepared"])
+                    for p in c.query("SHOW PARTITIONS", format="objects").rows] == [("up", 2048, 0)] * 2,
+           20, "the prepared transactions to end")
     assert c.query(ORDERS).rows == [[212, 8649992, 15174]]
     for n in range(1, 21):
         assert c.query("SELECT n FROM tag WHERE name = ?", ["bär %d" % n]).value == n
