@@ -17,7 +17,7 @@ enum query_code parsed_size_end(struct http_request *http, bool is_live, enum qu
 {
 	size_t bytes, body_len;
 
-	if (code != QUERY_OK && memory_meter_excess() != MEMORY_WITHIN_LIMITS)
+	if (memory_meter_excess() != MEMORY_WITHIN_LIMITS)
 		code = query_error_set_memory(error);
 	bytes = memory_meter_stop();
 	if (code != QUERY_OK || (!is_live && bytes <= MEMORY_SMALL_BYTES))

@@ -88,8 +88,11 @@ static enum query_code look_at_text(struct front_request *req, struct query_erro
 		req->kind = admin_kinds[admin.kind];
 		return QUERY_OK;
 	}
-	if (code == QUERY_OK && federated_request_possible(req->query))
+	if (code == QUERY_OK && federated_request_possible(req->query)) {
+		parsed_size_begin();
 		code = federated_request_scan(&req->federated, req->query, error);
+		code = parsed_size_end(req->http, false, code, error);
+	}
 	if (code != QUERY_OK || req->federated == NULL)
 		return code;
 	if (req->query->qualifies_columns)

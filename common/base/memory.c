@@ -22,7 +22,8 @@ static _Atomic int64_t reserved_bytes;
 static atomic_size_t response_bytes;
 
 static _Thread_local struct meter {
-	bool is_on, is_bulk, is_favored;
+	unsigned depth; /* 0: it is off */
+	bool is_bulk, is_favored;
 	enum memory_excess excess;
 	int64_t used;
 	int64_t reserved; /* beyond the first step; it never shrinks, because malloc() keeps what is freed */
@@ -56,23 +57,26 @@ const struct memory_limits *memory_get_limits(void)
 
 void memory_meter_start(int64_t (*on_excess)(void))
 {
-	if (meter.is_on)
-		memory_meter_stop();
-	meter.is_on = true;
+	meter.depth++;
 	meter.on_excess = on_excess;
 }
 
 size_t memory_meter_stop(void)
 {
-	int64_t used = meter.used;
+	int64_t used = MAX(meter.used, 0);
 
+	if (meter.depth > 1) {
+		meter.depth--;
+		meter.on_excess = NULL;
+		return (size_t)used;
+	}
 	if (meter.reserved > 0) {
 		if (meter.reserved - used > limits.total_bytes / ASSURED_SHARE)
 			malloc_trim(0); /* other threads cannot use what this one has freed */
 		reserved_bytes -= meter.reserved;
 	}
 	meter = (struct meter){.is_favored = meter.is_favored};
-	return (size_t)MAX(used, 0);
+	return (size_t)used;
 }
 
 enum memory_excess memory_meter_excess(void)
@@ -82,7 +86,7 @@ enum memory_excess memory_meter_excess(void)
 
 void memory_meter_allow_bulk(void)
 {
-	meter.is_bulk = meter.is_on;
+	meter.is_bulk = meter.depth > 0;
 }
 
 int64_t memory_meter_limit(void)
@@ -119,11 +123,16 @@ static __attribute__((noinline)) bool may_grow_to(int64_t bytes)
 	       (meter.on_excess != NULL && bytes - meter.reserved - STEP_BYTES <= meter.on_excess());
 }
 
+bool memory_meter_is_on(void)
+{
+	return meter.depth > 0;
+}
+
 bool memory_charge(int64_t bytes)
 {
 	int64_t used = meter.used + bytes;
 
-	if (!meter.is_on)
+	if (meter.depth == 0)
 		return true;
 	if (used > meter.reserved + STEP_BYTES && bytes > 0 && !may_grow_to(used))
 		return false;

@@ -32,10 +32,12 @@ const struct memory_limits *memory_get_limits(void);
 enum memory_excess { MEMORY_WITHIN_LIMITS, MEMORY_OVER_REQUEST, MEMORY_OVER_TOTAL };
 
 /* Turns this thread's meter on, at zero. For each allocation beyond a limit, on_excess() returns by how many bytes the
- * thread may overdraw before the allocation fails. NULL allows no overdraft. */
+ * thread may overdraw before the allocation fails. NULL allows no overdraft. A meter that is on keeps counting, and
+ * needs one more stop; only the innermost start may have an on_excess. */
 void memory_meter_start(int64_t (*on_excess)(void));
 /* Turns it off, if it is on. Returns the bytes that are still allocated. */
 size_t memory_meter_stop(void);
+bool memory_meter_is_on(void);
 /* The first limit that was exceeded since the meter started. */
 enum memory_excess memory_meter_excess(void);
 /* Gives the running meter the higher limit. */

@@ -22,6 +22,7 @@
 
 #include "common/base/clock.h"
 #include "common/base/container.h"
+#include "common/base/memory.h"
 
 struct piece {
 	STAILQ_ENTRY(piece) entry;
@@ -69,7 +70,7 @@ static void free_pieces(struct pieces *pieces)
 
 	while ((piece = STAILQ_FIRST(pieces)) != NULL) {
 		STAILQ_REMOVE_HEAD(pieces, entry);
-		free(piece->bytes);
+		http_free_response(piece->bytes, piece->len, NULL);
 		free(piece);
 	}
 }
@@ -217,7 +218,7 @@ static bool send_pieces(struct http_stream *st, struct pieces *pieces)
 		return true;
 	}
 	while ((piece = STAILQ_FIRST(pieces)) != NULL) {
-		if (!put_chunk(st, piece->bytes, piece->len, http_free_reference, NULL))
+		if (!put_chunk(st, piece->bytes, piece->len, http_free_response, NULL))
 			return false;
 		STAILQ_REMOVE_HEAD(pieces, entry);
 		free(piece);
@@ -419,6 +420,7 @@ static void enqueue(struct http_stream *st, struct piece *piece)
 	if (st->queued + st->in_output == 0)
 		st->progress_ms = clock_mono_ms();
 	STAILQ_INSERT_TAIL(&st->pieces, piece, entry);
+	memory_hold_response(piece->len);
 	st->queued += piece->len;
 }
 

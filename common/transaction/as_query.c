@@ -4,6 +4,7 @@
 #include <inttypes.h>
 #include <string.h>
 
+#include "common/base/memory.h"
 #include "common/json/json.h"
 #include "common/sql/splitter.h"
 #include "common/sql/statement_kind.h"
@@ -238,12 +239,14 @@ static void put_probe(struct as_query *q, struct query_conn *c, const struct que
 		buf_clear(&probe);
 		buf_puts(&probe, "SELECT 1 LIMIT 0");
 	}
+	memory_meter_start(NULL);
 	if (probe.failed || list.failed)
 		q->body.failed = true;
 	else if (sqlite3_prepare_v2(c->db, (char *)list.data, (int)list.len, &q->params, NULL) == SQLITE_OK)
 		put_statement(q, &(struct query_statement){.sql = (char *)probe.data, .sql_len = probe.len});
 	else /* for its error */
 		put_statement(q, &(struct query_statement){.sql = (char *)list.data, .sql_len = list.len});
+	memory_meter_stop();
 	buf_fini(&probe);
 	buf_fini(&list);
 }

@@ -11,6 +11,7 @@
 #include <stdlib.h>
 
 #include "common/base/array.h"
+#include "common/base/memory.h"
 #include "federation/partition/general.h"
 #include "federation/partition/parameters.h"
 #include "federation/partition/planner.h"
@@ -337,12 +338,16 @@ enum query_outcome group_read(const struct group_reader *reader, const struct qu
 			    .whole = out->len};
 	enum query_outcome outcome = QUERY_FAILED;
 
+	memory_meter_start(NULL); /* all statements stay prepared until the end */
 	if (begin_reading(&r, error) == QUERY_OK) {
 		if (reader->asks_once != NULL)
 			*reader->asks_once = r.count == 1 && r.statements[0].way != WAY_GENERAL;
 		outcome = run_reading(&r, &job, &fresh);
 	}
 	end_reading(&r);
+	if (outcome == QUERY_FAILED && memory_meter_excess() != MEMORY_WITHIN_LIMITS)
+		query_error_set_memory(error);
+	memory_meter_stop();
 	return outcome;
 }
 

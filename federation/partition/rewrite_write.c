@@ -6,6 +6,7 @@
 #include <xxhash.h>
 
 #include "common/base/array.h"
+#include "common/base/memory.h"
 #include "common/query/bind.h"
 #include "common/query/typed_rows.h"
 #include "common/rows/grizzly_rows.h"
@@ -202,6 +203,7 @@ static enum query_outcome read_plain(struct rewrite *r, const struct query_state
 
 	authorizer_enter(&c->authorizer, AUTHORIZER_STEP);
 	guard_arm(&c->guard, 0, r->limits->deadline_ms, r->limits->cancelled);
+	memory_meter_allow_bulk();
 	rc = sqlite3_prepare_v2(c->db, select->sql, -1, &stmt, NULL);
 	for (size_t i = 0; rc == SQLITE_OK && i < select->param_count; i++)
 		rc = bind_value(stmt, (int)i + 1, &select->params[i].value);

@@ -12,6 +12,7 @@
 #include <stdlib.h>
 
 #include "common/base/array.h"
+#include "common/base/memory.h"
 #include "common/sql/splitter.h"
 #include "common/sql/statement_kind.h"
 #include "federation/plan/federated_scopes.h"
@@ -73,7 +74,7 @@ static enum query_code note_query(struct scan *s, size_t end)
 		return QUERY_OK;
 	while (f->query_count > 0 && f->queries[f->query_count - 1].start >= scope->start)
 		f->query_count--;
-	if (!ARRAY_RESERVE(f->queries, s->query_room, f->query_count + 1))
+	if (!memory_charge(sizeof(*f->queries)) || !ARRAY_RESERVE(f->queries, s->query_room, f->query_count + 1))
 		return out_of_memory(s);
 	f->queries[f->query_count++] = (struct federated_query){.start = scope->start,
 								.end = end,
@@ -189,7 +190,8 @@ static enum query_code take_ref(struct scan *s)
 	if (code == QUERY_OK && f->ref_count == FEDERATED_REFS_MAX)
 		code = query_error_set(s->error, QUERY_SQL_ERROR,
 				       "more than %d tables of other nodes are named in one text", FEDERATED_REFS_MAX);
-	if (code == QUERY_OK && !ARRAY_RESERVE(f->refs, s->ref_room, f->ref_count + 1))
+	if (code == QUERY_OK &&
+	    (!memory_charge(sizeof(*f->refs)) || !ARRAY_RESERVE(f->refs, s->ref_room, f->ref_count + 1)))
 		code = out_of_memory(s);
 	if (code != QUERY_OK) {
 		free(ref.table);
@@ -351,7 +353,8 @@ static enum query_code begin_statement(struct scan *s)
 	struct federated_text *f = s->f;
 	size_t at = (size_t)(s->token.start - s->sql);
 
-	if (!ARRAY_RESERVE(f->statements, s->statement_room, f->statement_count + 1))
+	if (!memory_charge(sizeof(*f->statements)) ||
+	    !ARRAY_RESERVE(f->statements, s->statement_room, f->statement_count + 1))
 		return out_of_memory(s);
 	s->statement = &f->statements[f->statement_count++];
 	*s->statement =

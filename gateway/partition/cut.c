@@ -12,6 +12,7 @@
 
 #include "common/base/clock.h"
 #include "common/base/container.h"
+#include "common/base/memory.h"
 #include "common/partition/cut_record.h"
 #include "common/query/group.h"
 #include "federation/partition/read.h"
@@ -346,13 +347,19 @@ static enum query_code prepare_read(struct reading *r, struct query_conn *c, str
 				     ? deadline_ms - now_ms
 				     : frontend_get_options(r->cut->frontend)->config->query.timeout_max_ms;
 	const struct catalog *catalog;
+	enum query_code code;
 
 	if (planner_get(c, &reader->planner, r->error) != QUERY_OK)
 		return r->error->code;
 	if (reader->planner == NULL)
 		return query_error_set(r->error, QUERY_INTERNAL, "this cluster is not a partition");
-	if (plan_request(r, reader->planner, r->asker.request) != QUERY_OK)
-		return r->error->code;
+	memory_meter_start(NULL);
+	code = plan_request(r, reader->planner, r->asker.request);
+	if (memory_meter_excess() != MEMORY_WITHIN_LIMITS)
+		code = query_error_set_memory(r->error);
+	memory_meter_stop();
+	if (code != QUERY_OK)
+		return code;
 	reader->partitions = r->needed;
 	catalog = planner_catalog(reader->planner);
 	return r->cut->was_read ? resume(r, catalog) : take(r, catalog, keep_ms);

@@ -22,6 +22,7 @@
 #include "common/base/clock.h"
 #include "common/config/config_key.h"
 #include "common/config/config_overrides.h"
+#include "common/file/host_memory.h"
 #include "common/file/slotfile.h"
 #include "common/file/textfile.h"
 #include "common/auth/token.h"
@@ -460,6 +461,15 @@ static void fuzz_snapshot(struct fuzz_in *in)
 	free(pages);
 }
 
+/* The input as /proc/self/cgroup. No path below /dev/null exists, so there is no limit. */
+static void fuzz_cgroups(const struct fuzz_in *in)
+{
+	char *text = strndup((const char *)in->p, in->left);
+
+	FUZZ_CHECK(text != NULL && host_memory_of_cgroups("/dev/null", text) == UINT64_MAX);
+	free(text);
+}
+
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
 	struct fuzz_in in = {data, size};
@@ -473,6 +483,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 		fuzz_config(&in);
 		break;
 	case 2:
+		fuzz_cgroups(&in);
 		fuzz_sink_reply(&in);
 		fuzz_token(&in);
 		break;

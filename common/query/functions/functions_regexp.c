@@ -56,6 +56,10 @@ static void fail(sqlite3_context *context, int error)
 		sqlite3_result_error_code(context, SQLITE_INTERRUPT);
 		return;
 	}
+	if (error == PCRE2_ERROR_NOMEMORY || error == PCRE2_ERROR_HEAP_FAILED) {
+		sqlite3_result_error_nomem(context);
+		return;
+	}
 	pcre2_get_error_message(error, (PCRE2_UCHAR *)text + 8, sizeof(text) - 8);
 	sqlite3_result_error(context, text, -1);
 }
@@ -72,9 +76,9 @@ static void respell_hex_escapes(char *p)
 }
 
 /* Leaves *error as it is if memory is short. */
-static pcre2_code *compile_code(PCRE2_SPTR pattern, uint32_t options, int *error)
+static pcre2_code *compile_code(PCRE2_SPTR pattern, uint32_t options, pcre2_general_context *memory, int *error)
 {
-	pcre2_compile_context *extra = pcre2_compile_context_create(NULL);
+	pcre2_compile_context *extra = pcre2_compile_context_create(memory);
 	char *respelled = sqlite3_mprintf("%s", pattern);
 	pcre2_code *code = NULL;
 	size_t offset;
@@ -89,21 +93,37 @@ static pcre2_code *compile_code(PCRE2_SPTR pattern, uint32_t options, int *error
 	return code;
 }
 
+/* PCRE2 uses SQLite's allocator, so that its memory counts towards the request's limit. */
+static void *allocate(size_t bytes, void *arg)
+{
+	(void)arg;
+	return sqlite3_malloc64(bytes);
+}
+
+static void release(void *block, void *arg)
+{
+	(void)arg;
+	sqlite3_free(block);
+}
+
 /* NULL: context has the error. */
 static struct regexp *compile(sqlite3_context *context, PCRE2_SPTR pattern, uint32_t options)
 {
 	struct regexp *r = calloc(1, sizeof(*r));
 	int error = PCRE2_ERROR_NOMEMORY;
+	pcre2_general_context *memory;
 
 	if (r == NULL) {
 		fail(context, error);
 		return NULL;
 	}
 	r->guard = sqlite3_user_data(context);
-	r->found = pcre2_match_data_create(1, NULL);
-	r->limits = pcre2_match_context_create(NULL);
-	if (r->found != NULL && r->limits != NULL)
-		r->code = compile_code(pattern, SYNTAX | options, &error);
+	memory = pcre2_general_context_create(allocate, release, NULL);
+	r->found = pcre2_match_data_create(1, memory);
+	r->limits = pcre2_match_context_create(memory);
+	if (memory != NULL && r->found != NULL && r->limits != NULL)
+		r->code = compile_code(pattern, SYNTAX | options, memory, &error);
+	pcre2_general_context_free(memory);
 	if (r->code == NULL) {
 		regexp_free(r);
 		fail(context, error);

@@ -127,7 +127,7 @@ static void *watched_malloc(int bytes)
 {
 	void *block = refuses(bytes) ? NULL : memory.xMalloc(bytes);
 
-	if (running == NULL || block == NULL || memory_charge(memory.xSize(block) + BLOCK_HEADER_BYTES))
+	if (block == NULL || !memory_meter_is_on() || memory_charge(memory.xSize(block) + BLOCK_HEADER_BYTES))
 		return block;
 	memory.xFree(block);
 	return NULL;
@@ -135,7 +135,7 @@ static void *watched_malloc(int bytes)
 
 static void watched_free(void *block)
 {
-	if (running != NULL)
+	if (memory_meter_is_on())
 		memory_charge(-(memory.xSize(block) + BLOCK_HEADER_BYTES));
 	memory.xFree(block);
 }
@@ -186,6 +186,8 @@ void guard_arm(struct guard *g, uint64_t ops_max, uint64_t deadline_ms, const at
 			    .yields = g->yields,
 			    .yields_arg = g->yields_arg,
 			    .extended = g->extended};
+	if (running != NULL)
+		memory_meter_stop();
 	running = g;
 	memory_meter_start(on_excess);
 }
