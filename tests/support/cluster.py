@@ -16,7 +16,7 @@ import uuid
 import http.client
 
 from support import sp
-from support.client import Client, QueryFailed
+from support.client import Client, QueryFailed, connect
 
 PORT_FIRST, PORT_LAST, PORT_STEP = 10000, 32000, 310  # below the range the kernel hands out to clients
 TAG = "GRIZZLY_TEST_DIR"
@@ -409,7 +409,7 @@ class Cluster:
         """A socket on which the query was sent, and nothing was read. The server closes it behind the answer."""
         body = json.dumps(dict({"sql": sql}, **more)).encode()
         port = self.port if node is None else self.node_port(node)
-        s = socket.create_connection((self.address, port), timeout=60 * self.ctx.slow)
+        s = connect((self.address, port), timeout=60 * self.ctx.slow)
         s.sendall(b"POST /query HTTP/1.1\r\nHost: x\r\nConnection: close\r\nAuthorization: Bearer %s\r\n"
                   b"%sContent-Length: %d\r\n\r\n%s" % (self.token.encode(), headers.encode(), len(body), body))
         return s
