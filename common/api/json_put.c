@@ -80,7 +80,12 @@ static size_t put_special(struct buf *out, const uint8_t *p, size_t len)
 		return 1;
 	}
 	n = text_utf8_size((const char *)p, len);
-	if (n > 0)
+	/* Python's splitlines(), for one, would break a JSON line at these three characters. */
+	if (n == 2 && p[0] == 0xC2 && p[1] == 0x85)
+		put_escape(out, p[1]);
+	else if (n == 3 && p[0] == 0xE2 && p[1] == 0x80 && (p[2] | 1) == 0xA9)
+		buf_puts(out, p[2] == 0xA8 ? "\\u2028" : "\\u2029");
+	else if (n > 0)
 		buf_put(out, p, n);
 	else
 		buf_put(out, "\xEF\xBF\xBD", 3);

@@ -154,8 +154,11 @@ static bool decode_unicode(struct json_reader *r, char **out)
 			r->p += 6;
 		}
 	}
-	if (c >= 0xd800 && c < 0xe000)
-		return fail(r, escape, "\\u%04X is half of a surrogate pair", c);
+	if (c >= 0xd800 && c < 0xe000) {
+		if (!r->replaces_surrogates)
+			return fail(r, escape, "\\u%04X is half of a surrogate pair", c);
+		c = 0xfffd;
+	}
 	*out = text_put_utf8(*out, c);
 	return true;
 }
@@ -506,7 +509,7 @@ void json_reader_init(struct json_reader *r, const void *text, size_t len)
 {
 	r->key = NULL;
 	r->error = (struct json_error){0};
-	r->takes_any_number = false;
+	r->takes_any_number = r->replaces_surrogates = false;
 	r->text = text;
 	r->keys = NULL;
 	r->key_count = r->keys_max = 0;

@@ -44,6 +44,7 @@ struct json_reader {
 	size_t from, to;         /* where a value that is not a container stands in the text */
 	struct json_error error;
 	bool takes_any_number; /* may be set: integers beyond 64 bits are reals, reals beyond a double infinite */
+	bool replaces_surrogates; /* may be set: half of a surrogate pair is U+FFFD */
 	/* The rest is private. */
 	const char *text;      /* as given */
 	char *copy;            /* the same, in which strings are decoded where they stand */
