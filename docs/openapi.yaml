@@ -811,6 +811,9 @@ components:
           type: string
           const: unknown
           description: Present if a write may have been committed. Without this key, the request changed nothing.
+        extended_code:
+          type: string
+          description: With CONSTRAINT, the name of SQLite's extended result code, such as `SQLITE_CONSTRAINT_UNIQUE`.
         reason:
           type: string
           enum: [role, change_in_progress, request_id, cut_gone]

@@ -386,6 +386,7 @@ static void relay_error(struct ship *s)
 		error.statement = theirs->statement;
 		error.outcome_unknown = theirs->outcome_unknown;
 		error.reason = theirs->reason;
+		error.constraint = theirs->constraint;
 		fail_with(s, &error);
 	} else {
 		fail(s, QUERY_REMOTE_ERROR, what, theirs->message);

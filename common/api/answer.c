@@ -19,6 +19,21 @@ static const char *const reason_names[] = {[QUERY_REASON_ROLE] = "role",
 					   [QUERY_REASON_LOCKED] = "locked",
 					   [QUERY_REASON_CUT_GONE] = "cut_gone"};
 
+static const char *const constraint_names[] = {NULL,
+					       "SQLITE_CONSTRAINT_CHECK",
+					       "SQLITE_CONSTRAINT_COMMITHOOK",
+					       "SQLITE_CONSTRAINT_FOREIGNKEY",
+					       "SQLITE_CONSTRAINT_FUNCTION",
+					       "SQLITE_CONSTRAINT_NOTNULL",
+					       "SQLITE_CONSTRAINT_PRIMARYKEY",
+					       "SQLITE_CONSTRAINT_TRIGGER",
+					       "SQLITE_CONSTRAINT_UNIQUE",
+					       "SQLITE_CONSTRAINT_VTAB",
+					       "SQLITE_CONSTRAINT_ROWID",
+					       "SQLITE_CONSTRAINT_PINNED",
+					       "SQLITE_CONSTRAINT_DATATYPE"};
+#define CONSTRAINT_COUNT (sizeof(constraint_names) / sizeof(constraint_names[0]))
+
 const char *query_code_name(enum query_code code)
 {
 	switch (code) {
@@ -55,6 +70,7 @@ enum query_code query_error_set(struct query_error *error, enum query_code code,
 	error->statement = -1;
 	error->position = 0;
 	error->outcome_unknown = false;
+	error->constraint = 0;
 	error->reason = QUERY_REASON_NONE;
 	va_start(ap, fmt);
 	vsnprintf(error->message, sizeof(error->message), fmt, ap);
@@ -72,6 +88,13 @@ enum query_code query_error_set_memory(struct query_error *error)
 		return query_error_set(error, QUERY_OVERLOADED,
 				       "other requests use the memory that this one needs; try again later");
 	return query_error_set(error, QUERY_INTERNAL, "out of memory");
+}
+
+enum query_code query_error_set_constraint(struct query_error *error, int rc, const char *message)
+{
+	query_error_set(error, QUERY_CONSTRAINT, "%s", message);
+	error->constraint = (uint8_t)(rc >> 8);
+	return error->code;
 }
 
 enum query_code query_error_set_role(struct query_error *error, const char *subject, enum auth_role needed,
@@ -136,6 +159,10 @@ void query_error_read_member(struct query_error *error, const char *key, const c
 		derive_keys(error);
 	} else if (strcmp(key, "outcome") == 0) {
 		error->outcome_unknown |= equals(text, len, "unknown");
+	} else if (strcmp(key, "extended_code") == 0) {
+		for (uint8_t i = 1; i < CONSTRAINT_COUNT; i++)
+			if (equals(text, len, constraint_names[i]))
+				error->constraint = i;
 	} else if (strcmp(key, "reason") == 0) {
 		for (size_t i = QUERY_REASON_NONE + 1; i < sizeof(reason_names) / sizeof(reason_names[0]); i++)
 			if (equals(text, len, reason_names[i]))
@@ -162,6 +189,12 @@ void query_error_read(struct query_error *error, const void *body, size_t len)
 }
 
 /* ---- writing */
+
+void answer_put_error_constraint(struct buf *out, uint8_t constraint)
+{
+	if (constraint != 0 && constraint < CONSTRAINT_COUNT)
+		buf_printf(out, ",\"extended_code\":\"%s\"", constraint_names[constraint]);
+}
 
 void answer_put_error_outcome(struct buf *out, bool is_unknown)
 {
@@ -207,6 +240,7 @@ void answer_put_error_fields(struct buf *out, const struct query_error *error)
 		json_put_int(out, error->statement);
 	}
 	answer_put_error_offset(out, error->position);
+	answer_put_error_constraint(out, error->constraint);
 	put_keys(out, error);
 }
 

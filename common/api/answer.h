@@ -61,6 +61,7 @@ struct query_error {
 	int statement; /* index from 0 of the failing one of several statements; -1: none */
 	unsigned position; /* of the fault in the SQL text, in bytes from 1; 0: not known */
 	bool outcome_unknown; /* a write of the request may have been committed, or may be committed later */
+	uint8_t constraint;   /* of CONSTRAINT: SQLite's extended result code >> 8; 0: not known */
 	enum query_reason reason;
 	char message[ERRMSG_TEXT_MAX];
 };
@@ -71,6 +72,8 @@ enum query_code query_error_set(struct query_error *error, enum query_code code,
     PRINTF_LIKE(3, 4);
 /* Sets the error for a failed allocation: TOO_LARGE or OVERLOADED if this thread's meter refused it, else INTERNAL. */
 enum query_code query_error_set_memory(struct query_error *error);
+/* Sets CONSTRAINT. rc is SQLite's extended result code. */
+enum query_code query_error_set_constraint(struct query_error *error, int rc, const char *message);
 /* Sets FORBIDDEN with QUERY_REASON_ROLE. The message begins with subject, such as "this statement". */
 enum query_code query_error_set_role(struct query_error *error, const char *subject, enum auth_role needed,
 				     enum auth_role role);
@@ -88,6 +91,8 @@ void answer_put_error(struct buf *out, const struct query_error *error);
 void answer_put_error_fields(struct buf *out, const struct query_error *error);
 /* Appends ,"offset":n for a query_error.position, if that is known. */
 void answer_put_error_offset(struct buf *out, unsigned position);
+/* Appends ,"extended_code":"SQLITE_CONSTRAINT_…" for a query_error.constraint, if that is known. */
+void answer_put_error_constraint(struct buf *out, uint8_t constraint);
 /* Appends ,"outcome":"unknown" if is_unknown. */
 void answer_put_error_outcome(struct buf *out, bool is_unknown);
 /* Adds "outcome" and "reason" to an older node's response, from which query_error_read() has filled *error. */

@@ -317,7 +317,7 @@ void step_reply_encode_head(struct buf *out, const struct step_reply *reply)
 	buf_put_u64le(out, reply->stamp);
 	buf_put_u64le(out, reply->lsn);
 	put_number(out, reply->status);
-	buf_put_u8(out, (uint8_t)(reply->can_go_on | reply->lacks_results << 1));
+	buf_put_u8(out, (uint8_t)(reply->can_go_on | reply->lacks_results << 1 | reply->error.constraint << 2));
 	put_number(out, reply->horizon_us);
 	put_number(out, reply->copied_hash);
 	put_number(out, reply->error.code);
@@ -352,6 +352,7 @@ static void read_reply_head(struct rd *in, struct step_reply *reply)
 	flags = rd_u8(in);
 	reply->can_go_on = flags & 1;
 	reply->lacks_results = flags & 2;
+	error->constraint = flags >> 2;
 	reply->horizon_us = typed_number_read(in);
 	reply->copied_hash = typed_number_read(in);
 	error->code = (enum query_code)read_number(in, QUERY_INTERNAL);

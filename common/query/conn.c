@@ -334,7 +334,7 @@ enum query_code conn_error(struct query_conn *c, int rc, struct query_error *err
 	case SQLITE_RANGE:
 		return query_error_set(error, QUERY_SQL_ERROR, "%s", text);
 	case SQLITE_CONSTRAINT:
-		return query_error_set(error, QUERY_CONSTRAINT, "%s", text);
+		return query_error_set_constraint(error, rc, text);
 	case SQLITE_AUTH:
 		return query_error_set(error, QUERY_FORBIDDEN, "%s", text);
 	case SQLITE_TOOBIG:

@@ -151,7 +151,8 @@ static enum query_code run_unenforced(struct run *r, uint64_t deadline_ms)
 	if (run_guarded(r, deadline_ms) != QUERY_OK || count_orphans(r->c, deadline_ms, &after, r->error) != QUERY_OK)
 		return r->error->code;
 	if (after > before)
-		return query_error_set(r->error, QUERY_CONSTRAINT, "FOREIGN KEY constraint failed");
+		return query_error_set_constraint(r->error, SQLITE_CONSTRAINT_FOREIGNKEY,
+						  "FOREIGN KEY constraint failed");
 	return QUERY_OK;
 }
 

@@ -76,7 +76,7 @@ enum query_code scope_check_deferred(struct query_conn *c, struct query_error *e
 	if (violated == 0)
 		return QUERY_OK;
 	c->foreign_keys_failed = true;
-	return query_error_set(error, QUERY_CONSTRAINT, "FOREIGN KEY constraint failed");
+	return query_error_set_constraint(error, SQLITE_CONSTRAINT_FOREIGNKEY, "FOREIGN KEY constraint failed");
 }
 
 /* SQLite ignores this PRAGMA inside a transaction. Here it is obeyed there, too, until the transaction ends: if it were

@@ -208,31 +208,21 @@ void rqlite_answer_put_result(struct rqlite_answer *a, const struct answer_resul
 	buf_put_u8(a->out, '}');
 }
 
-/* SQLite's extended result code, as far as code and message tell it; SQLITE_OK: the error is none of SQLite's. */
+/* SQLite's extended result code; SQLITE_OK: the error is none of SQLite's. */
 static int sqlite_code_of(const struct query_error *error)
 {
-	static const struct {
-		enum query_code code;
-		const char *prefix;
-		int sqlite_code;
-	} known[] = {
-	    {QUERY_CONSTRAINT, "UNIQUE constraint", SQLITE_CONSTRAINT_UNIQUE},
-	    {QUERY_CONSTRAINT, "NOT NULL constraint", SQLITE_CONSTRAINT_NOTNULL},
-	    {QUERY_CONSTRAINT, "CHECK constraint", SQLITE_CONSTRAINT_CHECK},
-	    {QUERY_CONSTRAINT, "FOREIGN KEY constraint", SQLITE_CONSTRAINT_FOREIGNKEY},
-	    {QUERY_CONSTRAINT, "", SQLITE_CONSTRAINT},
-	    {QUERY_SQL_ERROR, "datatype mismatch", SQLITE_MISMATCH},
-	    {QUERY_SQL_ERROR, "", SQLITE_ERROR},
-	    {QUERY_FORBIDDEN, "", SQLITE_AUTH},
-	    {QUERY_TOO_LARGE, "", SQLITE_TOOBIG},
-	};
-	size_t i;
-
-	for (i = 0; i < sizeof(known) / sizeof(known[0]); i++)
-		if (known[i].code == error->code &&
-		    strncmp(error->message, known[i].prefix, strlen(known[i].prefix)) == 0)
-			return known[i].sqlite_code;
-	return SQLITE_OK;
+	switch (error->code) {
+	case QUERY_CONSTRAINT:
+		return SQLITE_CONSTRAINT | error->constraint << 8;
+	case QUERY_SQL_ERROR:
+		return strcmp(error->message, sqlite3_errstr(SQLITE_MISMATCH)) == 0 ? SQLITE_MISMATCH : SQLITE_ERROR;
+	case QUERY_FORBIDDEN:
+		return SQLITE_AUTH;
+	case QUERY_TOO_LARGE:
+		return SQLITE_TOOBIG;
+	default:
+		return SQLITE_OK;
+	}
 }
 
 void rqlite_answer_put_error(struct rqlite_answer *a, const struct query_error *error)

@@ -207,9 +207,10 @@ static void refuse_job(struct writer *w, const char *violation)
 	struct write_job *job = take_job(w, JOB_INDEXING);
 	struct batch *batch = calloc(1, sizeof(*batch));
 
-	if (job != NULL)
-		query_error_set(&job->error, batch == NULL ? QUERY_INTERNAL : QUERY_CONSTRAINT, "%s",
-				batch == NULL ? "out of memory" : violation);
+	if (job != NULL && batch == NULL)
+		query_error_set(&job->error, QUERY_INTERNAL, "out of memory");
+	else if (job != NULL)
+		query_error_set_constraint(&job->error, SQLITE_CONSTRAINT_UNIQUE, violation);
 	end_build(w);
 	if (job == NULL || batch == NULL) {
 		free(batch);
