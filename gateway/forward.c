@@ -133,7 +133,7 @@ bool forward_is_read(struct front_request *req)
 	if (req->kind == REQUEST_STEP)
 		return !step_is_write(req->step->kind);
 	if (req->kind == REQUEST_STREAM)
-		return hrana_is_repeatable(req->hrana);
+		return !pipeline_may_commit(&req->hrana->pipeline, &req->hrana->baton);
 	if (req->kind == REQUEST_SQL)
 		return query_classify_briefly(req->worker->conn, req->query, &kind, &error) == QUERY_ANSWERED &&
 		       kind == QUERY_KIND_READ;
@@ -209,6 +209,8 @@ static void relay(struct forward *f)
 		}
 		error.outcome_unknown =
 		    error.outcome_unknown && !forward_is_read(f->req); /* a table name may have the words */
+		if (error.code == QUERY_STREAM_EXPIRED && hrana_report_loss(f->req->hrana, &error))
+			return; /* The master runs an older release. */
 		answer_upgrade_error(&f->body, &error);
 	}
 	forward_relay(f, DB_OK, NULL);
@@ -256,7 +258,7 @@ static void end_unanswered(struct forward *f, enum db_err err, const struct errm
 	else if (!reads)
 		front_request_fail_unknown(req, QUERY_REMOTE_ERROR,
 					   "the connection to the master broke; the write may have been committed");
-	else if (f->body.len > 0)
+	else if (f->body.len > 0 && req->hrana == NULL)
 		relay_broken(f, err, em);
 	else if (err == DB_CLOSED || req->forward_breaks++ < BREAKS_MAX)
 		park_request(req);
@@ -404,9 +406,11 @@ static bool client_has_gone(struct forward *f)
 
 static void leave_former_master(struct forward *f, bool was_lost)
 {
+	bool has_stream_there = f->req->hrana != NULL && f->req->hrana->baton.id != NULL;
+
 	if (was_lost)
 		front_fetch_withdraw(f->fetch);
-	else if (f->stream == NULL && f->body.len == 0 && is_repeatable(f->req))
+	else if (f->stream == NULL && f->body.len == 0 && !has_stream_there && is_repeatable(f->req))
 		front_fetch_cancel(f->fetch);
 }
 

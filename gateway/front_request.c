@@ -64,6 +64,8 @@ bool front_status_settles(int status)
 
 static void reply_error(struct front_request *req, const struct query_error *error)
 {
+	if (hrana_report_loss(req->hrana, error))
+		return;
 	if (req->load != NULL)
 		load_reply(req, error);
 	else

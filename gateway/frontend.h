@@ -31,6 +31,7 @@ struct sinks;
 struct frontend_options {
 	struct store *store;
 	struct role_functions role;
+	struct txn_gate *gate;
 	struct auth *auth;
 	struct lost_writes *lost_writes;
 	struct remote_access *access;

@@ -6,14 +6,13 @@
 #include <string.h>
 
 #include "common/base/clock.h"
-#include "common/transaction/counter_baton.h"
 #include "gateway/parsed_size.h"
 
 #define CONCURRENT_PREFIX "/concurrent/"
 
 #define STREAM_GONE                                                                                                    \
 	"the stream has expired, and its transaction was undone: it was idle for too long, the master has changed, "   \
-	"or the baton was used before"
+	"or the baton was used before. Its temporary tables and stored SQL are gone; send ROLLBACK to go on"
 
 static struct streams *streams_of(const struct hrana *h)
 {
@@ -84,15 +83,13 @@ void frontend_on_hrana(struct http_request *http)
 		front_request_fail_with(h->req, &error);
 		return;
 	}
-	h->keeps_empty_stream = h->pipeline.form == FORM_V2_PIPELINE;
-	if (h->pipeline.baton != NULL && counter_baton_read(&h->initial, h->pipeline.baton))
-		h->pipeline.baton = NULL;
-	front_request_dispatch(h->req);
-}
-
-bool hrana_is_repeatable(const struct hrana *h)
-{
-	return (h->pipeline.baton == NULL && pipeline_only_reads(&h->pipeline)) || pipeline_only_ends(&h->pipeline);
+	h->baton = baton_parse(h->pipeline.baton);
+	if (h->req->query->role >= baton_role_needed(&h->baton)) {
+		front_request_dispatch(h->req);
+		return;
+	}
+	query_error_set_role(&error, "a PRAGMA of this stream", baton_role_needed(&h->baton), h->req->query->role);
+	front_request_fail_with(h->req, &error);
 }
 
 /* ---- the stream */
@@ -107,6 +104,9 @@ static void end_run(struct hrana *h)
 	}
 	streams_close(streams_of(h), h->stream);
 	h->stream = NULL;
+	if (h->is_in_gate)
+		h->req->worker->frontend->options.gate->open--;
+	h->is_in_gate = false;
 }
 
 void hrana_free(struct hrana *h)
@@ -114,31 +114,32 @@ void hrana_free(struct hrana *h)
 	if (h == NULL)
 		return;
 	end_run(h);
-	if (!h->has_started && h->pipeline.baton != NULL) /* clients give a stream up at any HTTP error */
-		streams_close_baton(streams_of(h), h->pipeline.baton);
+	if (!h->has_started && h->baton.id != NULL) /* its transaction must not go on without this request */
+		streams_close_id(streams_of(h), h->baton.id);
 	pipeline_fini(&h->pipeline);
 	free(h);
 }
 
-/* libSQL's Rust driver runs a statement that was prepared before BEGIN as: a batch of one, get_autocommit, close. That
- * rolls the transaction back, and after a success the program would go on outside it. */
+/* libSQL's Rust driver closes the stream with a statement that was prepared before BEGIN. That rolls the transaction
+ * back, and after a success the program would go on outside it. */
 static void refuse_accidental_close(struct hrana *h)
 {
 	struct pipeline_step *steps = h->pipeline.steps;
 
-	if (!h->keeps_empty_stream && h->stream->stream.state.txn != TXN_NONE && h->pipeline.step_count == 5 &&
-	    steps[1].kind == STEP_OF_BATCH && !sql_is_control(steps[1].text.kind) &&
-	    steps[3].kind == STEP_GET_AUTOCOMMIT && steps[4].kind == STEP_CLOSE)
+	if (h->stream->stream.state.txn != TXN_NONE && pipeline_is_closing_statement(&h->pipeline) &&
+	    !sql_is_control(steps[1].text.kind))
 		steps[1].refusal = "this request closes the stream inside its transaction, which is undone: prepare "
 				   "the statement after BEGIN";
 }
 
-static void begin_run(struct hrana *h)
+static void begin_run(struct hrana *h, bool refuses_all)
 {
 	const struct cluster_config *config = frontend_get_options(h->req->worker->frontend)->config;
 	struct query_request *query = h->req->query;
 	const struct run_options options = {.role = query->role,
 					    .all_concurrent = h->all_concurrent,
+					    .loss = &h->loss,
+					    .refuses_all = refuses_all,
 					    .limits = {.ops_max = config->query.inline_ops,
 						       .deadline_ms = h->req->deadline_ms,
 						       .cancelled = query->cancelled,
@@ -147,7 +148,7 @@ static void begin_run(struct hrana *h)
 	size_t i;
 
 	if (h->stream == NULL) {
-		front_request_fail(h->req, QUERY_INTERNAL, "out of memory");
+		hrana_fail(h, QUERY_INTERNAL, "out of memory");
 		return;
 	}
 	stream_run_init(&h->run, &h->stream->stream, &h->pipeline, &options);
@@ -159,33 +160,48 @@ static void begin_run(struct hrana *h)
 	hrana_go_on(h);
 }
 
-/* ROLLBACK and close succeed on a stream that is gone, since that is what has happened to it. They run on a stand-in
- * whose transaction has failed. */
-static void end_expired(struct hrana *h)
+/* False: the request would begin a transaction during a switchover. */
+static bool enter_gate(struct hrana *h)
+{
+	struct txn_gate *gate = h->req->worker->frontend->options.gate;
+	bool continues = h->baton.id != NULL && (h->baton.state.lost & LOST_TRANSACTION);
+
+	if (!continues && !pipeline_needs_one_master(&h->pipeline))
+		return true;
+	h->is_in_gate = true;
+	gate->open++;
+	return continues || !gate->is_closed;
+}
+
+static void park(struct hrana *h)
 {
 	end_run(h);
-	h->keeps_empty_stream = false;
-	h->stream = streams_open(streams_of(h), "", 0, &(struct stream_state){.txn = TXN_FAILED});
-	begin_run(h);
+	park_request(h->req);
 }
 
 void hrana_start(struct front_request *req, uint64_t term)
 {
 	struct hrana *h = req->hrana;
 	const char *token = http_request_bearer(req->http);
-	enum db_err err = DB_OK;
+	enum db_err err = DB_NOTFOUND;
 
+	if (!enter_gate(h)) {
+		park(h);
+		return;
+	}
 	h->has_started = true;
-	if (h->pipeline.baton == NULL)
-		h->stream = streams_open(streams_of(h), token, term, &h->initial);
-	else
-		err = streams_take(streams_of(h), h->pipeline.baton, token, term, &h->stream);
-	if (err == DB_OK)
-		begin_run(h);
-	else if (err != DB_BUSY)
-		hrana_fail(h, QUERY_STREAM_EXPIRED, STREAM_GONE);
+	if (h->baton.id != NULL)
+		err = streams_take(streams_of(h), h->baton.id, token, term, &h->stream);
+	if (err == DB_NOTFOUND) {
+		h->baton.id = NULL;
+		h->stream = streams_open(streams_of(h), token, term, &h->baton.state);
+	}
+	if (h->stream != NULL && h->stream->stream.state.lost != 0 && h->loss.code == QUERY_OK)
+		query_error_set(&h->loss, QUERY_STREAM_EXPIRED, STREAM_GONE);
+	if (err != DB_BUSY)
+		begin_run(h, false);
 	else if (clock_mono_ms() < req->deadline_ms)
-		park_request(req);
+		park(h);
 	else
 		hrana_fail(h, QUERY_TIMEOUT, "the stream's cursor was not read to its end");
 }
@@ -197,23 +213,18 @@ bool hrana_open_reply(struct hrana *h)
 	return h->reply != NULL || http_stream_create(&h->reply, h->req->http, 200, content_type_of(h)) == DB_OK;
 }
 
-/* False: the stream would need one, and gets none. */
+/* False: the master would have to keep the stream, and cannot. Clients of /v2 take a null baton for a closed stream. */
 static bool put_baton(struct hrana *h)
 {
-	const struct stream_state *state = &h->run.at.state;
-	bool is_needed = stream_run_needs_stream(&h->run);
-	bool has_baton =
-	    (is_needed || (h->keeps_empty_stream && !state->is_closed)) && streams_give_baton(streams_of(h), h->stream);
-	struct buf counters = {0};
+	char text[BATON_SIZE];
+	bool has_baton;
 
-	if (!has_baton && !state->is_closed)
-		counter_baton_put(&counters, state);
-	h->run.answer.out.failed = h->run.answer.out.failed || counters.failed;
-	step_answer_put_baton(&h->run.answer, has_baton         ? h->stream->baton
-					      : counters.failed ? NULL
-								: (const char *)counters.data);
-	buf_fini(&counters);
-	return has_baton || !is_needed;
+	if (stream_run_needs_stream(&h->run) && !streams_give_id(streams_of(h), h->stream))
+		return false;
+	has_baton = !h->run.at.state.is_closed &&
+		    (baton_format(text, &h->run, h->stream->id) || h->pipeline.form == FORM_V2_PIPELINE);
+	step_answer_put_baton(&h->run.answer, has_baton ? text : NULL);
+	return true;
 }
 
 bool hrana_prepare_piece(struct hrana *h)
@@ -245,7 +256,7 @@ void hrana_finish(struct hrana *h)
 		front_count(h->timing == TIMING_SLOW_WHOLE ? &counts->reads_slow : &counts->reads_here);
 	front_request_note(req, h->timing);
 	/* A client that has left without its baton cannot come back for its transaction. */
-	if (h->stream->baton[0] != '\0' && (h->reply != NULL || !atomic_load(http_request_gone(req->http)))) {
+	if (h->stream->id[0] != '\0' && (h->reply != NULL || !atomic_load(http_request_gone(req->http)))) {
 		streams_keep(streams_of(h), h->stream);
 		h->stream = NULL;
 	}
@@ -258,6 +269,8 @@ void hrana_finish(struct hrana *h)
 	front_request_free(req);
 }
 
+/* ---- failures */
+
 /* The beginning of the answer was sent. A cursor has a line for an error; a pipeline can only break off. */
 static void break_off(struct hrana *h, const struct query_error *error)
 {
@@ -268,13 +281,59 @@ static void break_off(struct hrana *h, const struct query_error *error)
 	buf_fini(&line);
 }
 
+static bool is_master(const struct hrana *h)
+{
+	const struct role_functions *role = &frontend_get_options(h->req->worker->frontend)->role;
+	struct roles_view view;
+
+	role->get_view(role->roles, &view);
+	return view.role == WIRE_ROLE_MASTER && view.lease_until_us > clock_boot_us();
+}
+
+/* After NO_MASTER a forwarding node tries again. A request without a baton has no connection to lose. */
+static bool is_loss(const struct hrana *h, enum query_code code)
+{
+	if (code == QUERY_STREAM_EXPIRED)
+		return !pipeline_is_v1(&h->pipeline);
+	return h->pipeline.baton != NULL && (code == QUERY_REMOTE_ERROR || (code == QUERY_NO_QUORUM && !is_master(h)) ||
+					     (code == QUERY_NO_MASTER && !h->req->is_forwarded));
+}
+
+bool hrana_report_loss(struct hrana *h, const struct query_error *error)
+{
+	if (h == NULL || h->has_sent || !is_loss(h, error->code))
+		return false;
+	h->loss = *error;
+	if (!error->outcome_unknown && (h->baton.state.lost & LOST_TRANSACTION))
+		h->loss.code = QUERY_STREAM_EXPIRED;
+	end_run(h);
+	h->has_written = error->outcome_unknown; /* in case this run fails too */
+	h->stream = streams_open(streams_of(h), "", 0, &h->baton.state);
+	begin_run(h, true);
+	return true;
+}
+
+/* The request runs again without the lost state, perhaps on another master, unless it would only lose the lock again. */
+static bool runs_again(const struct hrana *h)
+{
+	return !h->has_written && h->reply == NULL &&
+	       (h->baton.id != NULL || !is_master(h) || h->req->worker->frontend->options.gate->is_closed);
+}
+
 void hrana_fail_with(struct hrana *h, const struct query_error *cause)
 {
 	enum query_code code = cause->code;
 	struct query_error error;
 
-	if (code == QUERY_STREAM_EXPIRED && h->reply == NULL && pipeline_only_ends(&h->pipeline)) {
-		end_expired(h);
+	if ((h->baton.state.lost & LOST_TRANSACTION) && (cause->outcome_unknown || h->has_written) &&
+	    !pipeline_may_commit(&h->pipeline, &h->baton)) {
+		h->has_written = false;
+		hrana_fail(h, code, "the transaction was undone, and the writes that it has read are not confirmed");
+		return;
+	}
+	if (code == QUERY_STREAM_EXPIRED && runs_again(h)) {
+		h->loss = *cause;
+		park(h);
 		return;
 	}
 	/* After these two codes, nodes and clients send a request again. */
@@ -284,6 +343,8 @@ void hrana_fail_with(struct hrana *h, const struct query_error *cause)
 			h->has_written ? "; earlier statements of this request may have been committed" : "");
 	error.outcome_unknown = cause->outcome_unknown || h->has_written;
 	error.reason = cause->reason;
+	if (hrana_report_loss(h, &error))
+		return;
 	end_run(h);
 	if (h->has_sent)
 		break_off(h, &error);
@@ -300,14 +361,4 @@ void hrana_fail(struct hrana *h, enum query_code code, const char *message)
 
 	query_error_set(&error, code, "%s", message);
 	hrana_fail_with(h, &error);
-}
-
-void hrana_lose_master(struct hrana *h)
-{
-	if (h->pipeline.baton != NULL || h->has_written || h->reply != NULL) {
-		hrana_fail(h, QUERY_STREAM_EXPIRED, "the master has changed; the open transaction was undone");
-		return;
-	}
-	end_run(h);
-	park_request(h->req);
 }

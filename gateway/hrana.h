@@ -8,21 +8,24 @@
 #ifndef GRIZZLY_GATEWAY_HRANA_H
 #define GRIZZLY_GATEWAY_HRANA_H
 
+#include "common/transaction/effects.h"
 #include "gateway/destinations.h"
 #include "gateway/streams.h"
 
-#define HRANA_SAMPLES_MAX 8
+#define HRANA_SAMPLES_MAX    8
+#define HRANA_MASTER_CHANGED "the master has changed; the open transaction was undone"
 
 struct hrana {
 	struct front_request *req;
 	struct pipeline pipeline;
-	bool keeps_empty_stream; /* /v2, whose clients take a missing baton for a broken connection */
 	bool all_concurrent;
-	struct stream_state initial; /* of a new stream: what a counter baton has brought */
+	struct baton baton;
+	struct query_error loss; /* for run_options.loss */
 	struct query_statement
 	    samples[HRANA_SAMPLES_MAX]; /* req->query's: for the slow log and the writer's time slices */
 
 	bool has_started;             /* hrana_start() was called */
+	bool is_in_gate;              /* it is counted in txn_gate.open */
 	struct client_stream *stream; /* NULL: the run has not begun */
 	struct stream_run run;
 	enum timing timing;        /* what kind of request it counts as */
@@ -36,8 +39,9 @@ struct hrana {
 
 void hrana_free(struct hrana *h); /* for front_request_free(); NULL is fine */
 
-/* Whether it may be sent to a master again though it may have been executed. */
-bool hrana_is_repeatable(const struct hrana *h);
+/* Drivers give up their connection at an HTTP error. So if the error comes from a lost stream or master, this takes the
+ * request and responds with status 200, a baton, and the error for each statement. On any node; h may be NULL. */
+bool hrana_report_loss(struct hrana *h, const struct query_error *error);
 
 /* Makes h->reply, unless it is there. False: out of memory. */
 bool hrana_open_reply(struct hrana *h);
@@ -46,12 +50,10 @@ bool hrana_open_reply(struct hrana *h);
  * would need a baton, and gets none. */
 bool hrana_prepare_piece(struct hrana *h);
 
-/* Each of these takes the request. The run is at PLACE_DONE; it fails, and its stream is closed; this node is no longer
- * the master, and has not executed the segment. */
+/* Each of these takes the request. The run is at PLACE_DONE; it fails, and its transaction is lost. */
 void hrana_finish(struct hrana *h);
 void hrana_fail(struct hrana *h, enum query_code code, const char *message);
 void hrana_fail_with(struct hrana *h, const struct query_error *cause);
-void hrana_lose_master(struct hrana *h);
 
 /* ---- hrana_places.c and hrana_query.c; they take the request */
 

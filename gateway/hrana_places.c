@@ -47,7 +47,7 @@ static void on_written(struct http_task *task)
 
 	log_set_request_id(job->trace_id);
 	if (job->outcome == WRITE_MOVED) {
-		hrana_lose_master(h);
+		hrana_fail(h, QUERY_STREAM_EXPIRED, HRANA_MASTER_CHANGED);
 	} else if (is_committed && write_outlasted_lease(h->req)) {
 		hrana_fail_with(h, &(struct query_error){
 				       .code = QUERY_NO_QUORUM, .outcome_unknown = true, .message = WRITE_LEASE_LOST});
@@ -93,7 +93,7 @@ static void go_to_writer(struct hrana *h)
 	else if (err == DB_FULL && !pipeline_only_ends(&h->pipeline))
 		hrana_fail(h, QUERY_INTERNAL, em.text);
 	else
-		hrana_lose_master(h);
+		hrana_fail(h, QUERY_STREAM_EXPIRED, HRANA_MASTER_CHANGED);
 }
 
 /* ---- a slow-query thread */

@@ -6,6 +6,7 @@
 #ifndef GRIZZLY_GATEWAY_ROLE_H
 #define GRIZZLY_GATEWAY_ROLE_H
 
+#include <stdatomic.h>
 #include <stdbool.h>
 #include <stdint.h>
 
@@ -37,6 +38,12 @@ struct roles_view {
 	enum master_contact contact;     /* replica */
 	bool former_master_lost;         /* the master before the present term was MASTER_LOST in the end */
 	uint64_t lease_until_us;         /* master: see lease_until_us() */
+};
+
+/* Lets a switchover wait for interactive transactions. A request adds itself to `open` before it reads `is_closed`. */
+struct txn_gate {
+	atomic_uint open;      /* running requests of transactions, and idle streams with one */
+	atomic_bool is_closed; /* new transactions wait for the next master */
 };
 
 /* Each is called with `roles`, by any thread. */

@@ -9,6 +9,7 @@
 #include <xxhash.h>
 
 #include "common/base/clock.h"
+#include "common/base/hex.h"
 #include "common/base/memory.h"
 
 #define BUCKETS    4096
@@ -25,43 +26,39 @@ struct streams {
 
 	pthread_mutex_t mutex; /* guards what follows */
 	struct stream_chain buckets[BUCKETS];
-	struct stream_list empty, in_use; /* the idle ones, oldest first */
+	struct stream_list idle;
 	size_t count, idle_bytes;
-	unsigned char random[32 * BATON_LEN]; /* for the next batons: a call of RAND_bytes() costs microseconds */
+	unsigned char random[32 * STREAM_ID_LEN]; /* for the next ids: a call of RAND_bytes() costs microseconds */
 	size_t random_left;
 };
 
 /* ---- the table; mutex held */
 
-static struct stream_chain *chain_of(struct streams *t, const char *baton)
+static struct stream_chain *chain_of(struct streams *t, const char *id)
 {
-	return &t->buckets[XXH3_64bits(baton, strlen(baton)) % BUCKETS];
+	return &t->buckets[XXH3_64bits(id, strlen(id)) % BUCKETS];
 }
 
-static struct client_stream *find(struct streams *t, const char *baton)
+static struct client_stream *find(struct streams *t, const char *id)
 {
-	struct client_stream *s = LIST_FIRST(chain_of(t, baton));
+	struct client_stream *s = LIST_FIRST(chain_of(t, id));
 
-	while (s != NULL && !auth_same_token(s->baton, baton))
+	while (s != NULL && !auth_same_token(s->id, id))
 		s = LIST_NEXT(s, chained);
 	return s;
-}
-
-static struct stream_list *list_of(struct streams *t, const struct client_stream *s)
-{
-	return stream_is_empty(&s->stream) ? &t->empty : &t->in_use;
 }
 
 static void take_out(struct streams *t, struct client_stream *s)
 {
 	if (s->is_idle) {
-		TAILQ_REMOVE(list_of(t, s), s, idle);
+		TAILQ_REMOVE(&t->idle, s, idle);
+		t->options->gate->open -= s->stream.state.txn != TXN_NONE;
 		t->idle_bytes -= stream_bytes(&s->stream);
 	}
 	LIST_REMOVE(s, chained);
 	t->count--;
 	s->is_idle = false;
-	s->baton[0] = '\0';
+	s->id[0] = '\0';
 }
 
 /* ---- a stream */
@@ -80,14 +77,14 @@ struct client_stream *streams_open(struct streams *t, const char *token, uint64_
 	return s;
 }
 
-enum db_err streams_take(struct streams *t, const char *baton, const char *token, uint64_t term,
+enum db_err streams_take(struct streams *t, const char *id, const char *token, uint64_t term,
 			 struct client_stream **out)
 {
 	enum db_err err = DB_NOTFOUND;
 	struct client_stream *s;
 
 	pthread_mutex_lock(&t->mutex);
-	s = find(t, baton);
+	s = find(t, id);
 	if (s != NULL && s->term == term && auth_same_token(s->token, token))
 		err = s->is_idle ? DB_OK : DB_BUSY;
 	if (err == DB_OK)
@@ -98,44 +95,31 @@ enum db_err streams_take(struct streams *t, const char *baton, const char *token
 }
 
 /* Mutex held. */
-static bool draw_baton(struct streams *t, char baton[BATON_LEN + 1])
+static bool draw_id(struct streams *t, char id[STREAM_ID_LEN + 1])
 {
-	static const char digits[] = "0123456789abcdef";
-	const unsigned char *bits;
-	size_t i;
-
 	if (t->random_left == 0) {
 		if (RAND_bytes(t->random, sizeof(t->random)) != 1)
 			return false;
 		t->random_left = sizeof(t->random);
 	}
-	t->random_left -= BATON_LEN / 2;
-	bits = t->random + t->random_left;
-	for (i = 0; i < BATON_LEN / 2; i++) {
-		baton[2 * i] = digits[bits[i] >> 4];
-		baton[2 * i + 1] = digits[bits[i] & 15];
-	}
-	baton[BATON_LEN] = '\0';
+	t->random_left -= STREAM_ID_LEN / 2;
+	hex_format(id, t->random + t->random_left, STREAM_ID_LEN / 2);
 	return true;
 }
 
-bool streams_give_baton(struct streams *t, struct client_stream *s)
+bool streams_give_id(struct streams *t, struct client_stream *s)
 {
 	size_t count_max = t->options->config->query.streams_max;
-	struct client_stream *evicted = NULL;
 	bool fits;
 
 	pthread_mutex_lock(&t->mutex);
-	if (t->count >= count_max && (evicted = TAILQ_FIRST(&t->empty)) != NULL)
-		take_out(t, evicted);
 	fits = t->count < count_max && t->idle_bytes + stream_bytes(&s->stream) <= memory_get_limits()->held_bytes &&
-	       draw_baton(t, s->baton);
+	       draw_id(t, s->id);
 	if (fits) {
-		LIST_INSERT_HEAD(chain_of(t, s->baton), s, chained);
+		LIST_INSERT_HEAD(chain_of(t, s->id), s, chained);
 		t->count++;
 	}
 	pthread_mutex_unlock(&t->mutex);
-	streams_close(t, evicted);
 	return fits;
 }
 
@@ -145,7 +129,8 @@ void streams_keep(struct streams *t, struct client_stream *s)
 	pthread_mutex_lock(&t->mutex);
 	s->is_idle = true;
 	s->idle_since_ms = clock_mono_ms();
-	TAILQ_INSERT_TAIL(list_of(t, s), s, idle);
+	TAILQ_INSERT_TAIL(&t->idle, s, idle);
+	t->options->gate->open += s->stream.state.txn != TXN_NONE;
 	t->idle_bytes += stream_bytes(&s->stream);
 	pthread_mutex_unlock(&t->mutex);
 }
@@ -156,7 +141,7 @@ void streams_close(struct streams *t, struct client_stream *s)
 
 	if (s == NULL)
 		return;
-	if (s->baton[0] != '\0') {
+	if (s->id[0] != '\0') {
 		pthread_mutex_lock(&t->mutex);
 		take_out(t, s);
 		pthread_mutex_unlock(&t->mutex);
@@ -169,12 +154,12 @@ void streams_close(struct streams *t, struct client_stream *s)
 	free(s);
 }
 
-void streams_close_baton(struct streams *t, const char *baton)
+void streams_close_id(struct streams *t, const char *id)
 {
 	struct client_stream *s;
 
 	pthread_mutex_lock(&t->mutex);
-	s = find(t, baton);
+	s = find(t, id);
 	if (s != NULL && s->is_idle)
 		take_out(t, s);
 	else
@@ -203,7 +188,7 @@ static bool is_over(struct streams *t, const struct client_stream *s, const stru
 	       auth_check(t->options->auth, &memo, s->token, strlen(s->token), true, name) != AUTH_OK;
 }
 
-static void sweep_list(struct streams *t, struct stream_list *list, const struct sweep *sweep)
+static void sweep_list(struct streams *t, const struct sweep *sweep)
 {
 	struct stream_list over = TAILQ_HEAD_INITIALIZER(over);
 	struct client_stream *s, *next;
@@ -211,7 +196,7 @@ static void sweep_list(struct streams *t, struct stream_list *list, const struct
 
 	pthread_mutex_lock(&t->mutex);
 	now_ms = clock_mono_ms();
-	for (s = TAILQ_FIRST(list); s != NULL; s = next) {
+	for (s = TAILQ_FIRST(&t->idle); s != NULL; s = next) {
 		next = TAILQ_NEXT(s, idle);
 		if (is_over(t, s, sweep, now_ms)) {
 			take_out(t, s);
@@ -236,10 +221,7 @@ void streams_sweep(struct streams *t, uint64_t keep_lsn)
 		return;
 	role->get_view(role->roles, &view);
 	sweep.term = view.term;
-	sweep_list(t, &t->in_use, &sweep);
-	if (sweep.idle_max_ms > STREAM_EMPTY_IDLE_MS)
-		sweep.idle_max_ms = STREAM_EMPTY_IDLE_MS;
-	sweep_list(t, &t->empty, &sweep);
+	sweep_list(t, &sweep);
 	if (t->swept >= TRIM_AFTER && t->swept >= streams_count(t)) {
 		t->swept = 0;
 		malloc_trim(0); /* small blocks do not go back to the system by themselves */
@@ -266,8 +248,7 @@ struct streams *streams_create(const struct frontend_options *options)
 	}
 	t->options = options;
 	pthread_mutex_init(&t->mutex, NULL);
-	TAILQ_INIT(&t->empty);
-	TAILQ_INIT(&t->in_use);
+	TAILQ_INIT(&t->idle);
 	return t;
 }
 
@@ -277,8 +258,7 @@ void streams_free(struct streams *t)
 
 	if (t == NULL)
 		return;
-	sweep_list(t, &t->in_use, &all);
-	sweep_list(t, &t->empty, &all);
+	sweep_list(t, &all);
 	store_holds_free(t->holds);
 	pthread_mutex_destroy(&t->mutex);
 	free(t);

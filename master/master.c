@@ -354,6 +354,11 @@ void master_on_message(struct master *m, const struct wire_msg *msg)
 	replication_on_message(m->replication, msg);
 }
 
+void master_set_hurried(struct master *m, bool is_hurried)
+{
+	writer_set_hurried(m->writer, is_hurried);
+}
+
 void master_set_draining(struct master *m, bool draining)
 {
 	writer_set_draining(m->writer, draining);

@@ -71,6 +71,7 @@ enum query_code master_check_partitions(struct master *m, struct query_error *er
 enum writer_knowledge master_find(struct master *m, const char *request_id); /* as writer_find() */
 void master_abandon_lock(struct master *m, uint64_t holder);                 /* as writer_abandon_lock() */
 void master_on_message(struct master *m, const struct wire_msg *msg);
+void master_set_hurried(struct master *m, bool is_hurried);
 void master_set_draining(struct master *m, bool draining);
 bool master_is_drained(struct master *m);
 bool master_is_ready(struct master *m);     /* one atomic load */

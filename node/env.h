@@ -14,6 +14,7 @@
 #include "common/base/timings.h"
 #include "common/feed/retention.h"
 #include "common/query/diagnostics/slow_log.h"
+#include "gateway/role.h"
 #include "node/options.h"
 #include "node/own_store.h"
 
@@ -25,6 +26,7 @@ struct node_env {
 	unsigned members;           /* of the cluster, when we were started */
 	uint64_t started_ms;
 	struct feed_settings feed; /* as last reloaded */
+	struct txn_gate gate;
 	atomic_bool host_drains; /* the main thread keeps it equal to drain_mark_exists() */
 
 	/* Descriptors; -1: none. */

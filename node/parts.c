@@ -110,6 +110,7 @@ static enum db_err start_gateway(struct node_env *env, struct errmsg *em)
 					   .role = {env->roles, roles_get_view, roles_submit, roles_abandon_lock,
 						    roles_find_write, roles_get_members, roles_renew_lease,
 						    roles_is_cut_off},
+					   .gate = &env->gate,
 					   .auth = tokens_auth(env->tokens),
 					   .lost_writes = env->lost_writes,
 					   .extensions = env->extensions,
@@ -220,16 +221,27 @@ static void close_fd(int fd)
 		close(fd);
 }
 
-/* With several hosts a replica takes clients at the endpoint. New connections now wait in the kernel for its next
+/* Closing a keep-alive connection can break a request that is on its way. So a replica first serves on for up to
+ * wait_ms, with "Connection: close".
+ *
+ * With several hosts it also takes clients at the endpoint. New connections then wait in the kernel for its next
  * process, and those that were just accepted get time to send their request. */
-static void leave_endpoint(struct node_env *env)
+static void leave_clients(struct node_env *env, uint64_t wait_ms)
 {
+	uint64_t until_ms = clock_mono_ms() + wait_ms;
+	struct http_counters counters;
 	struct roles_view view;
 
 	if (env->server == NULL || env->roles == NULL || env->endpoint_fd < 0)
 		return;
-	roles_get_view(env->roles, &view);
-	if (view.role != WIRE_ROLE_REPLICA || !view.ready || !roles_serves_endpoint(env->roles, &view))
+	atomic_store(&env->host_drains, true);
+	do {
+		roles_get_view(env->roles, &view);
+		if (view.role != WIRE_ROLE_REPLICA || !view.ready)
+			return;
+		http_server_get_counters(env->server, &counters);
+	} while (counters.connections_open > 0 && clock_mono_ms() < until_ms && poll(NULL, 0, 10) == 0);
+	if (!roles_serves_endpoint(env->roles, &view))
 		return;
 	http_server_set_accepting(env->server, env->endpoint_listener, false);
 	poll(NULL, 0, LAST_CLIENTS_MS);
@@ -240,7 +252,7 @@ void parts_stop(struct node_env *env, bool failed, uint64_t grace_ms)
 	sockets_leave_read_port(env);
 	control_free(env->control);
 	if (!failed)
-		leave_endpoint(env);
+		leave_clients(env, grace_ms / 3);
 	token_sync_stop(env->token_sync);
 	sinks_set_term(env->sinks, 0);
 	frontend_stop(env->frontend);

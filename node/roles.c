@@ -163,6 +163,7 @@ static enum db_err start_master(struct roles *r, uint64_t term, const struct mem
 	r->deposed_by_term = 0;
 	pthread_mutex_unlock(&r->news_mutex);
 	r->draining = false;
+	atomic_store(&r->env->gate.is_closed, false);
 	r->master_term = term;
 	store_forget_checks(r->env->own.store);
 	err = master_create(&r->master, &options, em);
@@ -307,14 +308,26 @@ enum db_err roles_set_members(struct roles *r, uint64_t term, const struct membe
 	return err;
 }
 
+void roles_advance_drain(struct roles *r)
+{
+	if (r->master != NULL && r->draining &&
+	    (atomic_load(&r->env->gate.open) == 0 || clock_mono_us() >= r->grace_until_us))
+		master_set_draining(r->master, true);
+}
+
 void roles_set_draining(struct roles *r, bool draining)
 {
 	if (draining != r->draining)
 		log_info("%s", draining ? "drains: writes wait, a switchover is under way"
 					: "resumes: the switchover was given up");
+	if (!r->draining)
+		r->grace_until_us = clock_mono_us() + WRITE_LOCK_HURRY_US;
 	r->draining = draining;
+	atomic_store(&r->env->gate.is_closed, draining);
 	atomic_store(&r->drain_until_ms, draining && roles_has_hosts(r) ? clock_mono_ms() + DRAIN_MS : 0);
-	master_set_draining(r->master, draining);
+	master_set_hurried(r->master, draining);
+	if (!draining)
+		master_set_draining(r->master, false);
 }
 
 enum db_err roles_drain(struct roles *r, bool draining, struct errmsg *em)

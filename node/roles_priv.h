@@ -35,6 +35,7 @@ struct roles {
 	uint64_t master_term;
 	uint64_t answered_term; /* see promise_check_promotion() */
 	bool draining;
+	uint64_t grace_until_us; /* while draining: until then the writer works on for open transactions */
 	struct members log_members; /* as seen when it was last to be promoted */
 
 	pthread_mutex_t news_mutex; /* guards everything below; taken last */
@@ -50,6 +51,8 @@ struct roles {
 
 /* roles.c. On a master, with the lock held exclusively. */
 void roles_set_draining(struct roles *r, bool draining);
+/* With the lock held: stops the writer of a draining master, once no transaction is open or their time is over. */
+void roles_advance_drain(struct roles *r);
 
 /* roles_hosts.c */
 void roles_get_host_members(struct roles *r, struct members *out); /* the last master's, or else the log's */

@@ -212,6 +212,7 @@ void roles_get_status(struct roles *r, struct wire_node_status *out)
 
 	memset(out, 0, sizeof(*out));
 	pthread_rwlock_rdlock(&r->lock);
+	roles_advance_drain(r); /* The supervisor polls the status during a switchover. */
 	store_get_status(r->env->own.store, &store);
 	out->promised_term = atomic_load(&r->promised_term);
 	out->last = store.tip;

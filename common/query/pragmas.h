@@ -33,6 +33,12 @@ enum pragma_switch {
 	SWITCH_COUNT
 };
 
+/* Whether only an admin may turn the switch away from its default. */
+static inline bool pragma_switch_needs_admin(enum pragma_switch which)
+{
+	return which == SWITCH_FOREIGN_KEYS || which == SWITCH_IGNORE_CHECKS || which == SWITCH_WRITABLE_SCHEMA;
+}
+
 struct pragma {
 	const char *name;
 	enum pragma_rule rule;

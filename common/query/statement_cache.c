@@ -257,9 +257,8 @@ static int examine_pragma(struct statement_cache *c, struct statement *s, bool h
 	int rc = SQLITE_OK;
 
 	if (p->rule == PRAGMA_SWITCH) {
-		if ((p->which == SWITCH_FOREIGN_KEYS && !pragma_is_on(s->argument)) ||
-		    ((p->which == SWITCH_IGNORE_CHECKS || p->which == SWITCH_WRITABLE_SCHEMA) &&
-		     pragma_is_on(s->argument)))
+		if (pragma_switch_needs_admin(p->which) &&
+		    pragma_is_on(s->argument) != (p->which == SWITCH_FOREIGN_KEYS))
 			s->needs = AUTH_ADMIN;
 		return SQLITE_OK;
 	}

@@ -429,7 +429,7 @@ enum query_code pipeline_parse(struct pipeline *p, const void *body, size_t len,
 	parser.code = QUERY_BAD_REQUEST;
 	parser.statement_count = 0;
 	json_reader_init(&parser.json, body, len);
-	parser.json.takes_any_number = true;
+	parser.json.takes_any_number = parser.json.replaces_surrogates = true;
 	json_reader_next(&parser.json);
 	expect(&parser, JSON_OBJECT);
 	if (pipeline_is_v1(p))
@@ -496,28 +496,13 @@ bool pipeline_step_is_due(const struct pipeline *p, size_t index, bool is_autoco
 					     index - step->batch - 1, is_autocommit);
 }
 
-bool pipeline_only_reads(const struct pipeline *p)
+bool pipeline_step_asks_autocommit(const struct pipeline *p, size_t index)
 {
-	size_t i;
+	const struct condition *conditions = (const void *)p->conditions.data;
+	size_t first = p->steps[index].condition;
 
-	for (i = 0; i < p->step_count; i++)
-		if (p->steps[i].kind == STEP_SEQUENCE ||
-		    (p->steps[i].kind != STEP_DESCRIBE && sql_may_write(p->steps[i].text.kind)))
-			return false;
-	return true;
-}
-
-bool pipeline_only_ends(const struct pipeline *p)
-{
-	bool ends = false;
-	size_t i;
-
-	for (i = 0; i < p->step_count; i++) {
-		const struct pipeline_step *step = &p->steps[i];
-
-		if (step->kind == STEP_DESCRIBE || (step_executes(step) && step->text.kind != SQL_ROLLBACK))
-			return false;
-		ends = ends || step_executes(step) || step->kind == STEP_CLOSE;
-	}
-	return ends;
+	for (size_t i = 0; first != 0 && i < conditions[first - 1].size; i++)
+		if (conditions[first - 1 + i].kind == IF_AUTOCOMMIT)
+			return true;
+	return p->steps[index].kind == STEP_GET_AUTOCOMMIT;
 }

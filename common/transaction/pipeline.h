@@ -49,6 +49,7 @@ struct pipeline_step {
 	char *error_message;     /* owned */
 	unsigned error_position; /* as in struct query_error */
 	bool outcome_unknown;    /* likewise */
+	uint8_t constraint;      /* likewise */
 };
 
 struct pipeline {
@@ -79,6 +80,13 @@ static inline bool pipeline_is_v1(const struct pipeline *p)
 	return p->form >= FORM_V1_EXECUTE;
 }
 
+/* A batch of one statement, get_autocommit, close: libSQL's Rust driver sends this if it expects no transaction next. */
+static inline bool pipeline_is_closing_statement(const struct pipeline *p)
+{
+	return p->form == FORM_V3_PIPELINE && p->step_count == 5 && p->steps[1].kind == STEP_OF_BATCH &&
+	       p->steps[3].kind == STEP_GET_AUTOCOMMIT && p->steps[4].kind == STEP_CLOSE;
+}
+
 /* Whether the step executes SQL. */
 static inline bool step_executes(const struct pipeline_step *step)
 {
@@ -88,10 +96,7 @@ static inline bool step_executes(const struct pipeline_step *step)
 /* Whether the step's condition holds, by the outcomes of the steps before it. */
 bool pipeline_step_is_due(const struct pipeline *p, size_t index, bool is_autocommit);
 
-/* Whether no text in it can write. */
-bool pipeline_only_reads(const struct pipeline *p);
-
-/* Whether it does no more than roll back and close, which succeeds on a stream that is gone. */
-bool pipeline_only_ends(const struct pipeline *p);
+/* Whether the step is get_autocommit, or has is_autocommit in its condition. */
+bool pipeline_step_asks_autocommit(const struct pipeline *p, size_t index);
 
 #endif

@@ -29,30 +29,38 @@ static void go_to_next_step(struct stream_run *run)
 	run->at.answer = step_answer_mark(&run->answer);
 }
 
+static bool is_autocommit(const struct stream_run *run)
+{
+	return run->at.state.txn == TXN_NONE && !(run->at.state.lost & LOST_TRANSACTION);
+}
+
 static void pass_step(struct stream_run *run, enum step_outcome outcome)
 {
 	run_current(run)->outcome = outcome;
-	step_answer_put_outcome(&run->answer, run->at.step, run->at.state.txn == TXN_NONE);
+	step_answer_put_outcome(&run->answer, run->at.step, is_autocommit(run));
 	go_to_next_step(run);
 }
 
-/* position counts from the step's present statement. */
-static void fail_step_at(struct stream_run *run, const char *code, const char *message, unsigned position,
-			 bool outcome_unknown)
+/* The error's position counts from the step's present statement. */
+static void fail_step_with(struct stream_run *run, const char *code, const struct query_error *error)
 {
 	struct pipeline_step *step = run_current(run);
 
 	free(step->error_message);
-	step->error_message = strdup(message);
+	step->error_message = strdup(error->message);
 	step->error_code = code;
-	step->error_position = position > 0 ? position + (unsigned)run->at.offset : 0;
-	step->outcome_unknown = outcome_unknown;
+	step->error_position = error->position > 0 ? error->position + (unsigned)run->at.offset : 0;
+	step->outcome_unknown = error->outcome_unknown;
+	step->constraint = error->constraint;
 	pass_step(run, STEP_FAILED);
 }
 
 static void fail_step(struct stream_run *run, const char *code, const char *message)
 {
-	fail_step_at(run, code, message, 0, false);
+	struct query_error error;
+
+	query_error_set(&error, QUERY_SQL_ERROR, "%s", message);
+	fail_step_with(run, code, &error);
 }
 
 struct query_statement run_statement(struct stream_run *run)
@@ -95,7 +103,7 @@ bool run_fail_statement(struct stream_run *run, const char *code, const struct q
 {
 	if (!step_answer_take_back(&run->answer, run->at.answer) && !pipeline_is_cursor(run->pipeline))
 		return false;
-	fail_step_at(run, code, error->message, error->position, error->outcome_unknown);
+	fail_step_with(run, code, error);
 	return true;
 }
 
@@ -393,6 +401,44 @@ static void run_in_failed_transaction(struct stream_run *run, const struct state
 	run_pass_without_rows(run);
 }
 
+static bool has_loss(const struct stream_run *run)
+{
+	return run->at.state.lost != 0 || run->options.refuses_all;
+}
+
+static void report_loss(struct stream_run *run)
+{
+	run_fail_statement(run, query_code_name(run->options.loss->code), run->options.loss);
+}
+
+/* (4). Knex sends no ROLLBACK after a failed COMMIT, and other clients need theirs to succeed. */
+static void refuse_after_loss(struct stream_run *run, enum sql_kind kind)
+{
+	struct stream_state *state = &run->at.state;
+
+	state->lost &= kind == SQL_COMMIT ? 0 : (uint8_t)~LOST_OBJECTS;
+	state->takes_rollback = true;
+	run->options.refuses_all |= state->lost == 0;
+	report_loss(run);
+}
+
+static void run_after_loss(struct segment *g, const struct query_statement *statement, enum sql_kind kind)
+{
+	struct stream_run *run = g->run;
+	struct execution x = {
+	    .statement = statement, .answer = &run->answer, .step = run->at.step, .error = &run->error};
+	bool describes = run_current(run)->kind == STEP_DESCRIBE;
+
+	if (!describes && kind == SQL_ROLLBACK)
+		run->at.state.lost &= LOST_OBJECTS;
+	if (describes ? sql_is_control(kind) : kind == SQL_ROLLBACK)
+		run_pass_without_rows(run);
+	else if (describes && !run->options.refuses_all && execution_describe(&g->on, &x) == EXECUTION_DONE)
+		run_pass_statement(run);
+	else
+		refuse_after_loss(run, kind);
+}
+
 static void place_and_run(struct segment *g, struct query_statement statement, struct statement_text text)
 {
 	struct stream_run *run = g->run;
@@ -406,6 +452,8 @@ static void place_and_run(struct segment *g, struct query_statement statement, s
 		run->begun = run->at;
 		run->has_begun = true;
 		run->at.state.begin = begin_kind_of(run, &text);
+		run->at.state.began_by_savepoint = text.kind == SQL_SAVEPOINT;
+		run->at.state.began_unenforced = run->at.state.conn.switched[SWITCH_FOREIGN_KEYS];
 	}
 	if (run->at.state.is_in_group) {
 		end_segment(g, PLACE_GROUP);
@@ -441,11 +489,15 @@ static void run_sql(struct segment *g)
 	}
 	if (run_current(run)->kind == STEP_SEQUENCE)
 		text = statement_text_read(statement.sql, statement.sql_len);
-	if (run_current(run)->kind != STEP_DESCRIBE && text.kind != SQL_READ)
+	if (run_current(run)->kind != STEP_DESCRIBE && text.kind != SQL_READ && text.kind != SQL_COMMIT)
 		run->at.state.takes_rollback = false;
 	if (run->pipeline->form == FORM_V3_PIPELINE)
 		run->answer.started_us = clock_mono_us();
-	if (txn == TXN_FAILED || (takes_rollback && text.kind == SQL_ROLLBACK))
+	if (text.kind == SQL_BEGIN && (run->at.state.lost & LOST_PERHAPS))
+		run->at.state.lost &= LOST_OBJECTS;
+	if (has_loss(run))
+		run_after_loss(g, &statement, text.kind);
+	else if (txn == TXN_FAILED || (takes_rollback && text.kind == SQL_ROLLBACK))
 		run_in_failed_transaction(run, &text);
 	else if (txn != TXN_NONE && text.is_federated)
 		fail_step(run, "SQLITE_ERROR",
@@ -459,6 +511,14 @@ static void run_sql(struct segment *g)
 }
 
 /* ---- steps */
+
+/* libSQL's Rust driver closes the stream with a batch of one and get_autocommit, even if the statement fails. Its
+ * ROLLBACK would then fail on a new stream, and MikroORM would never release the connection. */
+static bool must_stay_open(const struct stream_run *run)
+{
+	return has_loss(run) && pipeline_is_closing_statement(run->pipeline) &&
+	       run->pipeline->steps[1].outcome == STEP_FAILED;
+}
 
 static void close_stream(struct segment *g)
 {
@@ -492,6 +552,13 @@ static bool shows_autocommit(const struct stream_run *run)
 		   pipeline_step_is_due(run->pipeline, run->at.step, false);
 }
 
+/* (3) */
+static void leave_failed_transaction(struct stream_run *run)
+{
+	run->at.state.txn = TXN_NONE;
+	run->at.state.takes_rollback = true;
+}
+
 static void run_step(struct segment *g)
 {
 	struct stream_run *run = g->run;
@@ -499,12 +566,14 @@ static void run_step(struct segment *g)
 	bool has_sql =
 	    step->kind == STEP_SEQUENCE ? find_in_sequence(run) : step_executes(step) || step->kind == STEP_DESCRIBE;
 
-	if (run->at.state.txn == TXN_FAILED && shows_autocommit(run)) { /* (3) */
-		run->at.state.txn = TXN_NONE;
-		run->at.state.takes_rollback = true;
-	}
-	if (!pipeline_step_is_due(run->pipeline, run->at.step, run->at.state.txn == TXN_NONE))
+	if (run->at.state.txn == TXN_FAILED && shows_autocommit(run))
+		leave_failed_transaction(run);
+	if (!pipeline_step_is_due(run->pipeline, run->at.step, is_autocommit(run)))
 		pass_step(run, STEP_SKIPPED);
+	else if (step->refusal != NULL && step->kind != STEP_STORE_SQL && has_loss(run))
+		refuse_after_loss(run, step->text.kind);
+	else if (step->kind == STEP_CLOSE && must_stay_open(run))
+		report_loss(run);
 	else if (step->refusal != NULL)
 		fail_step(run, "SQLITE_MISUSE", step->refusal);
 	else if (step->kind == STEP_CLOSE)
@@ -526,5 +595,8 @@ void segment_run(struct segment *g)
 	run->met_conflict = false;
 	while (!g->is_over && run->at.step < run->pipeline->step_count)
 		run_step(g);
+	if (run->at.state.txn == TXN_FAILED && run->at.step == 1 && run->pipeline->step_count == 1 &&
+	    step_executes(run->pipeline->steps) && run->pipeline->steps->text.kind == SQL_COMMIT)
+		leave_failed_transaction(run);
 	end_segment(g, PLACE_DONE);
 }

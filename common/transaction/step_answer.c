@@ -40,20 +40,21 @@ static void put_text(struct buf *out, const char *text)
 		json_put_string(out, text, strlen(text));
 }
 
-static void put_error(struct buf *out, const char *code, const char *message, unsigned position, bool outcome_unknown)
+static void begin_error(struct buf *out, const char *code, const char *message, bool outcome_unknown)
 {
 	buf_puts(out, "{\"message\":");
 	put_text(out, message != NULL ? message : "out of memory");
 	buf_puts(out, ",\"code\":");
 	put_text(out, code);
-	answer_put_error_offset(out, position);
 	answer_put_error_outcome(out, outcome_unknown);
-	buf_puts(out, "}");
 }
 
 static void put_step_error(struct buf *out, const struct pipeline_step *s)
 {
-	put_error(out, s->error_code, s->error_message, s->error_position, s->outcome_unknown);
+	begin_error(out, s->error_code, s->error_message, s->outcome_unknown);
+	answer_put_error_offset(out, s->error_position);
+	answer_put_error_constraint(out, s->constraint);
+	buf_puts(out, "}");
 }
 
 static void put_columns(struct buf *out, const struct result_columns *columns)
@@ -285,6 +286,6 @@ void step_answer_put_baton(struct step_answer *a, const char *baton)
 void step_answer_put_cursor_error(struct buf *out, const struct query_error *error)
 {
 	buf_puts(out, "{\"type\":\"error\",\"error\":");
-	put_error(out, query_code_name(error->code), error->message, 0, error->outcome_unknown);
-	buf_puts(out, "}\n");
+	begin_error(out, query_code_name(error->code), error->message, error->outcome_unknown);
+	buf_puts(out, "}}\n");
 }

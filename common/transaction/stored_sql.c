@@ -39,6 +39,7 @@ static const char *store(struct stored_sql *s, const struct pipeline_step *step)
 	memcpy(t->sql, step->statement.sql, len + 1);
 	s->open = t;
 	s->count++;
+	s->had_control |= sql_is_control(t->text.kind);
 	s->bytes += len;
 	return NULL;
 }

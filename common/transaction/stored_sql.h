@@ -19,6 +19,7 @@ struct stored_sql {
 	struct stored_text *open;
 	struct stored_text *closed; /* steps of the running pipeline may still point into these */
 	size_t count, bytes;        /* of the open ones */
+	bool had_control;           /* one of them is or was BEGIN, COMMIT or the like */
 };
 
 /* Stores and closes as p says, and gives each step with an sql_id its text or a refusal. */

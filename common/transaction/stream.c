@@ -15,17 +15,6 @@ void stream_fini(struct stream *s)
 	buf_fini(&s->temporaries);
 }
 
-static bool is_empty_in(const struct stream *s, const struct stream_state *state)
-{
-	return state->txn == TXN_NONE && s->stored.count == 0 && s->temporaries.len == 0 &&
-	       memchr(state->conn.switched, 1, sizeof(state->conn.switched)) == NULL;
-}
-
-bool stream_is_empty(const struct stream *s)
-{
-	return is_empty_in(s, &s->state);
-}
-
 size_t stream_bytes(const struct stream *s)
 {
 	return s->stored.bytes + s->log.end.bytes + s->temporaries.cap;
@@ -97,7 +86,8 @@ bool stream_run_needs_stream(const struct stream_run *run)
 		    (kind == SQL_WITH && i > run->at.step))
 			return true;
 	}
-	return !run->at.state.is_closed && !is_empty_in(run->stream, &run->at.state);
+	return !run->at.state.is_closed &&
+	       (run->at.state.txn != TXN_NONE || run->stream->stored.count > 0 || run->stream->temporaries.len > 0);
 }
 
 void stream_run_cut_short(struct stream_run *run)

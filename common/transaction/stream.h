@@ -8,8 +8,9 @@
  * One thread at a time. Invariants:
  * (1) A segment in PLACE_BATCH may be repeated, as the writer does with any request, until stream_run_go_on().
  * (2) A transaction that begins and ends in one request runs in one segment if it writes, so it meets no conflict.
- * (3) After a transaction was undone against the client's will, nothing runs until the client has sent ROLLBACK, or was
- *     told that it is in autocommit mode.
+ * (3) After an error has undone a transaction, nothing runs until the client has ended it with ROLLBACK or a failing
+ *     COMMIT, or was told that it is in autocommit mode.
+ * (4) The same holds for a lost transaction, but that one counts as open until the client ends it.
  */
 #ifndef GRIZZLY_COMMON_TRANSACTION_STREAM_H
 #define GRIZZLY_COMMON_TRANSACTION_STREAM_H
@@ -24,6 +25,13 @@
 #define STREAM_CONFLICT                                                                                                \
 	"database is locked: another transaction has changed what this one has read; roll it back and try again"
 
+/* What a stream has lost with the master's part of its state. The values are part of a baton. */
+enum stream_loss {
+	LOST_TRANSACTION = 1,
+	LOST_PERHAPS = 2, /* with the former: there may have been none, so BEGIN ends it too */
+	LOST_OBJECTS = 4, /* temporary tables or stored SQL; one request fails to say so */
+};
+
 /* The part of a stream that statements change. */
 struct stream_state {
 	struct conn_state conn;
@@ -32,6 +40,8 @@ struct stream_state {
 	bool is_closed;
 	bool is_in_group;    /* the cluster is a partition, so all statements go to PLACE_GROUP */
 	bool takes_rollback; /* the client was told of a failed transaction, and has only read since */
+	uint8_t lost;        /* bits of enum stream_loss; with any of them txn is TXN_NONE */
+	bool began_by_savepoint, began_unenforced; /* the open transaction; the latter: with foreign keys off */
 };
 
 /* All zero at first, but for holds. */
@@ -45,7 +55,6 @@ struct stream {
 };
 
 void stream_fini(struct stream *s);
-bool stream_is_empty(const struct stream *s); /* whether a new stream would do as well, counters aside */
 size_t stream_bytes(const struct stream *s);
 
 /* A point between two statements of a run. */
@@ -60,6 +69,8 @@ struct run_options {
 	enum auth_role role;
 	bool all_concurrent;             /* every BEGIN that may write is BEGIN CONCURRENT */
 	struct query_read_limits limits; /* ops_max: of an HTTP worker; bytes_max is not used */
+	const struct query_error *loss;  /* the error of a statement that is refused because of state.lost */
+	bool refuses_all;                /* all further statements but ROLLBACK are refused with that error */
 };
 
 struct stream_run {
@@ -93,7 +104,7 @@ void stream_run_fini(struct stream_run *run);
 /* The last segment stands: the stream takes over what it has done, and the next one begins behind it. */
 void stream_run_go_on(struct stream_run *run);
 
-/* Whether the stream will, or before the run's end may, hold something that its next request needs. */
+/* Whether the stream will, or before the run's end may, hold something that a baton cannot. */
 bool stream_run_needs_stream(const struct stream_run *run);
 
 /* Ends a cursor's run that has failed in its last statement because the client wants no more rows. The stream stays,

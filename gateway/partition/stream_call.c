@@ -239,7 +239,7 @@ static void on_operation(struct http_task *task)
 	} else if (c->call.end == GROUP_CONFLICT || (c->call.end == GROUP_STATEMENT_FAILED && verifies)) {
 		conflict(c);
 	} else if (c->call.end == GROUP_NOT_MASTER && !error->outcome_unknown) {
-		fail(c, QUERY_STREAM_EXPIRED, "the master has changed; the open transaction was undone");
+		fail(c, QUERY_STREAM_EXPIRED, HRANA_MASTER_CHANGED);
 	} else if (c->kind == STREAM_COMMIT && error->code == QUERY_CONSTRAINT && !error->outcome_unknown) {
 		group_txn_reopen(c->t->txn); /* A deferred foreign key is violated. */
 		finish(c, error, false);

@@ -50,7 +50,7 @@ enum lock_end write_lock_check(struct write_lock *l, const struct lock_facts *f,
 		return LOCK_KEPT;
 	note_since(&l->wanted_since_us, is_wanted, now_us);
 	note_since(&l->blocks_since_us, f->writes_wait, now_us);
-	note_since(&l->hurried_since_us, f->cluster_waits, now_us);
+	note_since(&l->hurried_since_us, f->cluster_waits || f->is_hurried, now_us);
 	if (l->is_abandoned)
 		return LOCK_ABANDONED;
 	if (f->lacks_quorum)

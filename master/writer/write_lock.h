@@ -59,6 +59,7 @@ struct lock_facts {
 	bool writes_wait;       /* single writes wait because of the holder */
 	bool transactions_wait; /* other transactions wait for the lock */
 	bool cluster_waits;     /* a switchover or one of the node's own writes waits */
+	bool is_hurried;        /* a switchover waits for the open transactions, which may still get the lock */
 	bool lacks_quorum;
 };
 

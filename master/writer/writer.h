@@ -76,6 +76,8 @@ void writer_abandon_lock(struct writer *w, uint64_t holder);
 
 /* Everything up to lsn is committed: answers the jobs concerned. Any thread, one at a time. */
 void writer_on_committed(struct writer *w, uint64_t lsn);
+/* While hurried, each holder of the write lock has WRITE_LOCK_HURRY_US to finish. */
+void writer_set_hurried(struct writer *w, bool is_hurried);
 /* While draining, jobs are queued but not executed. What was executed is sealed. */
 void writer_set_draining(struct writer *w, bool draining);
 /* True while draining and nothing is executed but uncommitted. */

@@ -48,6 +48,7 @@ struct time_slice {
 struct writer_txn {
 	struct write_lock lock; /* only the writer thread changes holder and is_exclusive */
 	bool own_write_waits;   /* a job with trusted_sql waits, perhaps for the release of the lock */
+	bool is_hurried;
 
 	/* Writer thread only. */
 	struct txn_log log; /* of the holder's transaction */

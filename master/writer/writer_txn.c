@@ -26,6 +26,7 @@ static struct lock_facts facts_of(const struct writer *w, uint64_t now_us)
 						  writer_has(w, JOB_INDEXING) || (stops_all && writer_has_ready(w)),
 				   .transactions_wait = writer_has(w, JOB_AWAITS_LOCK),
 				   .cluster_waits = w->draining || w->txn.own_write_waits,
+				   .is_hurried = w->txn.is_hurried,
 				   .lacks_quorum = writer_lacks_quorum(w, now_us / 1000)};
 }
 
@@ -247,6 +248,13 @@ void writer_block(struct writer *w, struct write_job *job)
 	assert(w->txn.lock.holder != 0); /* or nothing would unblock the job */
 	job_move(&w->jobs, job, JOB_BLOCKED);
 	w->txn.own_write_waits = w->txn.own_write_waits || job->trusted_sql != NULL;
+	pthread_mutex_unlock(&w->mutex);
+}
+
+void writer_set_hurried(struct writer *w, bool is_hurried)
+{
+	pthread_mutex_lock(&w->mutex);
+	w->txn.is_hurried = is_hurried;
 	pthread_mutex_unlock(&w->mutex);
 }
 

@@ -34,7 +34,7 @@ for (const [place, address] of Object.entries({ endpoint: () => url, replica: re
     await tx.execute(note("lost", 1));
     await killMaster();
     await assert.rejects(tx.execute(note("lost", 2)), { code: "STREAM_EXPIRED" });
-    await assert.rejects(tx.commit(), { code: "TRANSACTION_CLOSED" });
+    await assert.rejects(tx.commit(), { code: "STREAM_EXPIRED" });
     await writePair(client, place);
     const found = await halves();
     assert.deepEqual([found.get("lost"), found.get(place)], [undefined, 2]);

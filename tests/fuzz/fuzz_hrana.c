@@ -12,7 +12,7 @@
 #include "common/base/clock.h"
 #include "common/json/json.h"
 #include "common/transaction/as_query.h"
-#include "common/transaction/counter_baton.h"
+#include "common/transaction/effects.h"
 #include "tests/fuzz/fuzz.h"
 
 #define DEADLINE_MS  100
@@ -188,6 +188,7 @@ static bool run_line(struct stream *stream, const char *p, const char *end)
 	const struct query_request_limits limits = {.sql_length_max = 4096, .statements_max = 100};
 	const struct run_options options = {
 	    .role = AUTH_ADMIN,
+	    .loss = &(const struct query_error){.code = QUERY_STREAM_EXPIRED},
 	    .limits = {.ops_max = 1000, .deadline_ms = clock_mono_ms() + DEADLINE_MS, .result_bytes_max = 1 << 20}};
 	struct query_error error;
 	struct pipeline pipeline;
@@ -197,13 +198,19 @@ static bool run_line(struct stream *stream, const char *p, const char *end)
 
 	put_body(&body, p, end);
 	if (pipeline_parse(&pipeline, body.data, body.len, form_of(*p), &limits, &error) == QUERY_OK) {
-		if (pipeline.baton != NULL && stream_is_empty(stream))
-			counter_baton_read(&stream->state, pipeline.baton);
+		const struct baton baton = baton_parse(pipeline.baton);
+		char text[BATON_SIZE];
+
+		if (pipeline.baton != NULL && stream->state.txn == TXN_NONE)
+			stream->state = baton.state;
+		pipeline_may_commit(&pipeline, &baton);
 		stream_run_init(&run, stream, &pipeline, &options);
 		run_to_end(&run);
 		goes_on = run.next == PLACE_DONE;
 		if (goes_on && !pipeline_is_cursor(&pipeline))
 			check_answer(&run);
+		baton_format(text, &run, "");
+		FUZZ_CHECK(baton_parse(text).id != NULL || baton_parse(text).state.lost == run.at.state.lost);
 		stream_run_fini(&run);
 	}
 	pipeline_fini(&pipeline);

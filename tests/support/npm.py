@@ -6,13 +6,21 @@ import re
 import shutil
 import subprocess
 
-INSTALL_S = 150
+INSTALL_S = 300
 NO_NETWORK = r"\b(ENOTFOUND|EAI_AGAIN|ECONN\w+|ETIMEDOUT|E\w+UNREACH|ERR_SOCKET_TIMEOUT|FETCH_ERROR|E40[13]|E5\d\d)\b"
 
 
 def need(ctx, program):
     if shutil.which(program) is None:
         ctx.skip("%s is not installed" % program)
+
+
+def client_environment(c, node=None):
+    """For a program that uses tests/clients/cluster.mjs. It outlives the cluster's hosts."""
+    url = "%s://%s:%d" % ("https" if c.tls else "http", c.address, c.node_port(node) if node else c.port)
+    kept = {name: value for name, value in c.ctx.environment().items()
+            if name != "LD_PRELOAD" and not name.lower().endswith("_proxy")}
+    return dict(kept, GRIZZLY_URL=url, GRIZZLY_TOKEN=c.token, DATA_DIR=c.data_dir)
 
 
 def install(ctx, sources, place):

@@ -9,7 +9,7 @@ import sys
 
 from support.documents import blocks, chapter, read_document
 from support.harness import scenario
-from support.npm import need, provide_clients
+from support.npm import client_environment, need, provide_clients
 
 # A busy machine must not make a client's transaction expire.
 SHARED = {"settings": {"mcp": True, "query": {"turn_ms": 60000}}}
@@ -21,9 +21,7 @@ EXAMPLES = {"JavaScript": ("example.mjs", "node"), "Python": ("example.py", sys.
 
 def run(c, directory, *command):
     """What the program printed."""
-    environment = {name: value for name, value in c.environment().items()
-                   if name != "LD_PRELOAD" and not name.lower().endswith("_proxy")}
-    environment.update(GRIZZLY_URL="http://127.0.0.1:%d" % c.port, GRIZZLY_TOKEN=c.token, DATA_DIR=c.data_dir)
+    environment = client_environment(c)
     done = subprocess.run(command, cwd=directory, env=environment, capture_output=True, text=True, check=False)
     assert done.returncode == 0, done.stdout[-20000:] + done.stderr[-3000:]
     return done.stdout

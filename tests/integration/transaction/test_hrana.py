@@ -7,6 +7,7 @@ import sqlite3
 
 from support.cluster import rss_kb
 from support.federation import ROWS, at, two
+from support.group import Group
 from support.harness import scenario
 from support.hrana import CLOSE, decode, encode, execute, fails, open_stream, rows_of, statement, transaction
 from support.tokens import add, metric
@@ -84,7 +85,7 @@ def batons_are_given_when_needed_and_good_once(c):
     others = open_stream(c, token=add(c, "other", "admin")).run("BEGIN")
     for baton in (used, "0" * 32, "x", others.baton):
         s.baton = baton
-        with fails("STREAM_EXPIRED", http=400):
+        with fails("STREAM_EXPIRED"):
             s.run("COMMIT")
         results = s.pipeline(execute("ROLLBACK"), {"type": "get_autocommit"}, CLOSE)
         assert [r["type"] for r in results] == ["ok"] * 3 and results[1]["response"]["is_autocommit"]
@@ -278,8 +279,7 @@ def streams_and_answers_are_limited(c):
         open_stream(c).run(COUNT % 6 + "SELECT i FROM n")
     empty = open_stream(c).run("SELECT 1")
     kept = [open_stream(c).run("BEGIN") for _ in range(3)]
-    with fails("STREAM_EXPIRED", http=400):
-        empty.run("SELECT 1")
+    assert empty.value("SELECT 1") == 1
     with fails("OVERLOADED", "streams_max", 429):
         open_stream(c).run("BEGIN IMMEDIATE")
     assert open_stream(c).value("SELECT 1") == 1 and metric(c, None, "streams_open") == 3
@@ -297,6 +297,38 @@ def streams_that_are_left_expire(c):
         s.baton = None
         s.pipeline({"type": "store_sql", "sql_id": 1, "sql": sql}, execute("BEGIN"), execute(sql))
     c.wait(lambda: metric(c, None, "streams_open") == 0, 10, "all streams to expire")
-    with fails("STREAM_EXPIRED", http=400):
+    with fails("STREAM_EXPIRED"):
         s.run("COMMIT")
     c.ok("INSERT INTO t VALUES (1)")
+
+
+@scenario(shared=True)
+def text_breaks_no_line_and_no_request(c):
+    text = "a\x85\u2028\u2029\x0b\x0c\x1c\u2027\u202a"
+    s, sql = open_stream(c, prefix="/v3"), "SELECT '%s'" % text
+    for response in (s.post("/cursor", batch={"steps": [{"stmt": {"sql": sql}}]}), c.query(sql, format="ndjson")):
+        assert repr(text) in repr([json.loads(line) for line in response.text.splitlines()])
+    assert s.rows("SELECT ?, '\udc00'", "a\ud83d\U0001f600\ud83d") == [("a\ufffd\U0001f600\ufffd", "\ufffd")]
+    assert c.query("SELECT ?", ["\ud83d"]).code == "BAD_REQUEST"
+
+
+@scenario(start=False, cases={"cluster": (1,), "group": (2,)})
+def constraint_errors_have_their_extended_code_in_a(ctx, partitions):
+    c = Group(ctx, partitions)[1]
+    c.ok("CREATE TABLE p(k INTEGER PRIMARY KEY); CREATE TABLE t(k INT NOT NULL REFERENCES p DEFERRABLE INITIALLY "
+         "DEFERRED, a INT NOT NULL, b INT NOT NULL CHECK (b > 0), PRIMARY KEY (k, a), UNIQUE (k, b)) STRICT")
+    if partitions > 1:
+        c.ok("ALTER TABLE p PARTITION BY (k); ALTER TABLE t PARTITION BY (k)")
+    c.ok("CREATE TRIGGER r BEFORE INSERT ON t WHEN new.a = 9 BEGIN SELECT RAISE(ABORT, 'UNIQUE constraint'); END")
+    for key in range(1, 5):
+        c.ok("INSERT INTO p VALUES (%d); INSERT INTO t VALUES (%d, 1, 1)" % (key, key))
+        for name, number, row in (("PRIMARYKEY", 1555, ", 1, 2"), ("UNIQUE", 2067, ", 2, 1"), ("CHECK", 275, ", 2, 0"),
+                                  ("NOTNULL", 1299, ", 2, NULL"), ("FOREIGNKEY", 787, "0, 2, 2"),
+                                  ("TRIGGER", 1811, ", 9, 9"), ("DATATYPE", 3091, ", 'x', 2")):
+            sql, s = "INSERT INTO t VALUES (%d%s)" % (key, row), open_stream(c, prefix="/v3")
+            results = s.cursor(sql) + s.run("BEGIN").pipeline(execute(sql)) + s.pipeline(execute("COMMIT"), CLOSE)
+            assert [(r["error"]["code"], r["error"].get("extended_code")) for r in results if "error" in r] == [
+                ("SQLITE_CONSTRAINT", "SQLITE_CONSTRAINT_" + name)] * 2
+            assert c.query(sql).json["extended_code"] == "SQLITE_CONSTRAINT_" + name
+            result, = c.client().request("POST", "/db/execute", json.dumps([sql])).json["results"]
+            assert result["error_v2"]["sqlite"] == {"code": 19, "extended_code": number}

@@ -195,7 +195,7 @@ def errors_undo_the_statement_or_everything(c, begin):
     with fails("TIMEOUT", http=504):
         s.run(ENDLESS)
     s.headers = {}
-    with fails("STREAM_EXPIRED", http=400):
+    with fails("STREAM_EXPIRED"):
         s.run(RAISE)
     with fails("TOO_LARGE", "transaction_bytes_max", 413):
         s.run("ROLLBACK", *begin, RAISE, "INSERT INTO a VALUES (9, zeroblob(2000000))", "COMMIT")
@@ -312,12 +312,12 @@ def a_turn_expires_only_when_others_wait(c):
     for hold, wait in ((READ, [RAISE]), (EXCLUSIVE, [ELSEWHERE]), (RAISE, ["BEGIN IMMEDIATE", "COMMIT"])):
         s.run("BEGIN IMMEDIATE", RAISE, hold).client.close()
         open_stream(c).run(*wait)
-        with fails("STREAM_EXPIRED", "turn_ms", 400):
+        with fails("STREAM_EXPIRED", "turn_ms"):
             s.run("COMMIT")
         s.run("ROLLBACK")
     endless = later(s.run("BEGIN IMMEDIATE", RAISE).run, ENDLESS)
     c.wait(lambda: c.ok(ELSEWHERE) and endless.done(), 10, "the statement to be stopped")
-    with fails("STREAM_EXPIRED", "turn_ms", 400):
+    with fails("STREAM_EXPIRED", "turn_ms"):
         endless.result()
     assert c.query(READ).value == 2 and turns(c, "expired") == 4
 
@@ -357,7 +357,7 @@ def a_turn_ends_with_its_master_and_gives_way_to_the_cluster(c):
         s = open_stream(c, c.replicas()[0]).run("BEGIN IMMEDIATE", RAISE, EXCLUSIVE)
         event()
         c.wait_writable()
-        with fails("STREAM_EXPIRED", http=400):
+        with fails("STREAM_EXPIRED"):
             s.run("COMMIT")
         s.run("ROLLBACK", "BEGIN IMMEDIATE", ELSEWHERE, "COMMIT")
     assert c.query("SELECT n FROM a").rows == [[0], [4]]
@@ -372,7 +372,7 @@ def a_snapshot_lasts_until_the_log_is_full(c):
         c.ok("UPDATE a SET n = randomblob(200000)")
         assert s.value(READ) == 0
     c.wait(lambda: c.ok("UPDATE a SET n = randomblob(400000)") and metric(c, None, "streams_open") == 0, 15, "its end")
-    with fails("STREAM_EXPIRED", http=400):
+    with fails("STREAM_EXPIRED"):
         s.run(READ)
 
 

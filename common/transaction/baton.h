@@ -1,0 +1,32 @@
+/*
+ * baton.h - the text that a client sends back to continue its stream.
+ *
+ * A baton holds the stream's counters and PRAGMAs, so most streams need no memory on any node, never expire, and survive
+ * a failover. If the master keeps more for the stream, the baton also has the id of that state, and says what the client
+ * has lost when the id is no longer known. A baton is not signed, so baton_role_needed() applies to every request. Pure.
+ */
+#ifndef GRIZZLY_COMMON_TRANSACTION_BATON_H
+#define GRIZZLY_COMMON_TRANSACTION_BATON_H
+
+#include "common/transaction/stream.h"
+
+#define STREAM_ID_LEN 32
+#define BATON_SIZE    96
+
+struct baton {
+	const char *id;            /* NULL: the master keeps nothing */
+	struct stream_state state; /* of the stream that continues without the master's part */
+	bool has_written;          /* the open transaction may have something to commit */
+	bool hides_commit;         /* RELEASE or stored SQL may commit it */
+};
+
+/* Writes the baton for the end of the run, which may not be reached yet. id: "" if the master keeps nothing. Returns
+ * false if a new stream would do as well. */
+bool baton_format(char out[BATON_SIZE], const struct stream_run *run, const char *id);
+
+/* Borrows text, which may be NULL. Any other format counts as the id of an older release's stream. */
+struct baton baton_parse(const char *text);
+
+enum auth_role baton_role_needed(const struct baton *b); /* for its PRAGMAs */
+
+#endif

@@ -1,0 +1,134 @@
+/* effects.c - see effects.h. Any statement may fail or be skipped, except a valid BEGIN without a condition. */
+#include "common/transaction/effects.h"
+
+#include <stdio.h>
+
+#include "common/sql/splitter.h"
+
+struct walk {
+	bool is_inside; /* a transaction is certainly open, or has failed so that no statement runs */
+	bool has_written, hides_commit;
+	bool stores_write;
+};
+
+static bool is_valid_begin(struct sql_lexer l)
+{
+	static const char *const kinds[] = {"DEFERRED", "IMMEDIATE", "EXCLUSIVE", "CONCURRENT"};
+	struct sql_token t;
+
+	sql_token_take(&l);
+	t = sql_token_take(&l);
+	for (size_t i = 0; i < sizeof(kinds) / sizeof(kinds[0]); i++) {
+		if (sql_token_is_word(&t, kinds[i])) {
+			t = sql_token_take(&l);
+			break;
+		}
+	}
+	return sql_skip_blank(sql_token_is_word(&t, "TRANSACTION") ? t.end : t.start, l.end) == l.end;
+}
+
+static bool may_write(struct sql_lexer l, enum sql_kind kind)
+{
+	const struct pragma *pragma;
+	struct sql_token t;
+	char name[32];
+
+	if (kind == SQL_WITH) {
+		sql_take_with(&l);
+		return sql_kind_of(l.p, l.end) != SQL_READ;
+	}
+	if (!sql_take(&l, "PRAGMA"))
+		return sql_may_write(kind) && kind != SQL_SHOW;
+	t = sql_token_take(&l);
+	snprintf(name, sizeof(name), "%.*s", (int)(t.end - t.start), t.start);
+	pragma = pragma_find(name);
+	return pragma == NULL || pragma->rule == PRAGMA_WRITES ||
+	       (pragma->rule == PRAGMA_GET_SET && sql_skip_blank(l.p, l.end) < l.end);
+}
+
+static bool write_may_commit(struct walk *w)
+{
+	w->has_written = true;
+	return !w->is_inside;
+}
+
+static bool statement_may_commit(struct walk *w, struct sql_lexer l, bool surely_runs)
+{
+	enum sql_kind kind = sql_kind_of(l.p, l.end);
+	bool commits = kind == SQL_COMMIT || (kind == SQL_RELEASE && w->hides_commit);
+
+	if (kind == SQL_BEGIN)
+		w->is_inside |= surely_runs && is_valid_begin(l);
+	else if (kind == SQL_SAVEPOINT)
+		w->hides_commit |= !w->is_inside;
+	else if (commits || kind == SQL_ROLLBACK)
+		w->is_inside = false;
+	return commits ? w->has_written : may_write(l, kind) && write_may_commit(w);
+}
+
+static bool step_may_commit(struct walk *w, const struct pipeline_step *step)
+{
+	bool is_script = step->kind == STEP_SEQUENCE;
+	bool surely_runs = step->condition == 0 && step->statement.param_count == 0;
+	const char *end;
+	struct sql_lexer l;
+
+	if (step->has_sql_id)
+		return is_script || w->hides_commit || (w->stores_write && write_may_commit(w));
+	end = step->statement.sql + step->statement.sql_len;
+	for (l.end = step->statement.sql; (l.p = sql_skip_blank(l.end, end)) < end; surely_runs = false) {
+		l.end = is_script ? sql_statement_end(l.p, end) : end;
+		if (statement_may_commit(w, l, surely_runs))
+			return true;
+	}
+	return false;
+}
+
+bool pipeline_may_commit(const struct pipeline *p, const struct baton *baton)
+{
+	struct walk w = {.is_inside = (baton->state.lost & (LOST_TRANSACTION | LOST_PERHAPS)) == LOST_TRANSACTION,
+			 .has_written = baton->has_written,
+			 .hides_commit = baton->hides_commit,
+			 .stores_write = baton->id != NULL};
+
+	for (size_t i = 0; i < p->step_count; i++) {
+		const struct pipeline_step *step = &p->steps[i];
+
+		if (pipeline_step_asks_autocommit(p, i)) /* stream.h (3) */
+			w.is_inside = false;
+		if (step->kind == STEP_STORE_SQL) {
+			w.hides_commit |= sql_is_control(step->text.kind);
+			w.stores_write |= sql_may_write(step->text.kind);
+		} else if (step_executes(step) && step_may_commit(&w, step)) {
+			return true;
+		}
+	}
+	return false;
+}
+
+bool pipeline_needs_one_master(const struct pipeline *p)
+{
+	size_t count = 0;
+	bool writes = false;
+
+	for (size_t i = 0; i < p->step_count; i++) {
+		const struct pipeline_step *step = &p->steps[i];
+
+		if (!step_executes(step))
+			continue;
+		if (step->kind == STEP_SEQUENCE || step->has_sql_id || sql_is_control(step->text.kind))
+			return true;
+		writes |= sql_may_write(step->text.kind) && !sql_runs_alone(step->text.kind);
+		count++;
+	}
+	return writes && count > 1;
+}
+
+bool pipeline_only_ends(const struct pipeline *p)
+{
+	for (size_t i = 0; i < p->step_count; i++)
+		if ((step_executes(&p->steps[i]) || p->steps[i].kind == STEP_DESCRIBE) &&
+		    p->steps[i].text.kind != SQL_ROLLBACK)
+			return false;
+	return true;
+}

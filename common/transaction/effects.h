@@ -1,0 +1,19 @@
+/*
+ * effects.h - what a pipeline may do, judged by its text alone, so that any node can tell before it runs. Pure.
+ */
+#ifndef GRIZZLY_COMMON_TRANSACTION_EFFECTS_H
+#define GRIZZLY_COMMON_TRANSACTION_EFFECTS_H
+
+#include "common/transaction/baton.h"
+
+/* False: it cannot commit a write, so its outcome is never unknown, and it may be sent again. */
+bool pipeline_may_commit(const struct pipeline *p, const struct baton *baton);
+
+/* Whether a switchover could interrupt it on a stream without a transaction. Reads finish on the old master, and a
+ * single write moves to the new one. */
+bool pipeline_needs_one_master(const struct pipeline *p);
+
+/* Whether it does no more than roll back and close. */
+bool pipeline_only_ends(const struct pipeline *p);
+
+#endif
