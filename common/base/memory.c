@@ -71,7 +71,7 @@ size_t memory_meter_stop(void)
 		return (size_t)used;
 	}
 	if (meter.reserved > 0) {
-		if (meter.reserved - used > limits.total_bytes / ASSURED_SHARE)
+		if (meter.excess != MEMORY_WITHIN_LIMITS || meter.reserved - used > limits.total_bytes / ASSURED_SHARE)
 			malloc_trim(0); /* other threads cannot use what this one has freed */
 		reserved_bytes -= meter.reserved;
 	}
