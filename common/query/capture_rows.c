@@ -261,6 +261,8 @@ static void on_row(void *arg, sqlite3 *db, int op, const char *schema, const cha
 	if (cp == NULL)
 		return;
 	capture_finish_pending(cp);
+	if (c->rebuilds.stand_in != NULL && strcmp(name, c->rebuilds.stand_in) == 0)
+		return;
 	/* SQLite reports sqlite3_blob_write() as a DELETE. Only extensions call it, for their own storage. */
 	if (cp->error.code != QUERY_OK || cp->ddl.hides_rows || strcmp(schema, "main") != 0 ||
 	    (op == SQLITE_DELETE && sqlite3_preupdate_blobwrite(db) >= 0) || (table = find_table(cp, name)) == NULL)

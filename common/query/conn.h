@@ -14,6 +14,7 @@
 #include "common/query/generated_ids.h"
 #include "common/query/pace.h"
 #include "common/query/functions/random_tape.h"
+#include "common/query/rebuild.h"
 #include "common/query/receipts.h"
 #include "common/query/script_scope.h"
 #include "common/query/statement_cache.h"
@@ -55,6 +56,7 @@ struct query_conn {
 	sqlite3_stmt *control[CONN_CONTROL_COUNT];
 	struct receipts receipts;
 	struct script_scope scope;
+	struct rebuilds rebuilds;
 	struct vector_check vectors;
 	struct query_error refusal;      /* of STEP_REFUSED: step.h */
 	uint64_t repeated_lsn;           /* see query_repeated_lsn() */

@@ -147,7 +147,7 @@ static enum query_code run_unenforced(struct run *r, uint64_t deadline_ms)
 
 	if (count_orphans(r->c, deadline_ms, &before, r->error) != QUERY_OK)
 		return r->error->code;
-	scope_stop_enforcing(r->c);
+	scope_enforce(r->c, false);
 	if (run_guarded(r, deadline_ms) != QUERY_OK || count_orphans(r->c, deadline_ms, &after, r->error) != QUERY_OK)
 		return r->error->code;
 	if (after > before)

@@ -38,6 +38,11 @@ enum query_code schema_renew(struct query_conn *c, struct query_error *error)
 	return schema_edit(c, set, NULL, NULL, error);
 }
 
+bool schema_has_table(struct query_conn *c, const char *schema, const char *table)
+{
+	return sqlite3_table_column_metadata(c->db, schema, table, NULL, NULL, NULL, NULL, NULL, NULL) == SQLITE_OK;
+}
+
 char *schema_vask(struct query_conn *c, enum authorizer_phase phase, struct query_error *error, const char *format,
 		  va_list ap)
 {

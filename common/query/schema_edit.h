@@ -21,6 +21,9 @@ enum query_code schema_edit(struct query_conn *c, const char *statement, const c
 /* Gives the schema a new version: every connection reads it again, c too. */
 enum query_code schema_renew(struct query_conn *c, struct query_error *error);
 
+/* By the schema that c has loaded. schema NULL: main or temp. */
+bool schema_has_table(struct query_conn *c, const char *schema, const char *table);
+
 /* These run a statement whose text is made by sqlite3_mprintf(), and do nothing while *error is set. The first two
  * return the first value of its first row, for sqlite3_free(); NULL: there is none, or an error. */
 char *schema_vask(struct query_conn *c, enum authorizer_phase phase, struct query_error *error, const char *format,

@@ -8,6 +8,7 @@
 #include "common/query/conn.h"
 #include "common/query/dumped_tables.h"
 #include "common/query/group_priv.h"
+#include "common/query/rebuild_drop.h"
 
 #define ONE_REQUEST                                                                                                    \
 	"a transaction cannot span requests to /query: send BEGIN, its statements and COMMIT together, or use a "      \
@@ -15,7 +16,8 @@
 
 struct scope_level {
 	struct scope_level *below;
-	char name[]; /* "": BEGIN */
+	size_t note_count; /* of rebuild.h, when it began */
+	char name[];       /* "": BEGIN */
 };
 
 /* verb and the savepoint of the level that has depth levels below it. */
@@ -150,6 +152,7 @@ static enum query_code push(struct query_conn *c, const char *name, struct query
 	}
 	memcpy(level->name, name, strlen(name) + 1);
 	level->below = scope->top;
+	level->note_count = c->rebuilds.notes.count;
 	scope->top = level;
 	scope->depth++;
 	return QUERY_OK;
@@ -184,17 +187,26 @@ static enum query_code commit(struct query_conn *c, struct query_error *error)
 {
 	/* A request or a step applies the schema's rules at its own end. */
 	if (scope_check_deferred(c, error) != QUERY_OK ||
-	    (!c->group->has_begun && group_check_schema(c, error) != QUERY_OK) ||
+	    (!c->group->has_begun &&
+	     (group_check_schema(c, error) != QUERY_OK || rebuild_finish(c, error) != QUERY_OK)) ||
 	    run_savepoint(c, "RELEASE", 0, error) != QUERY_OK)
 		return error->code;
 	return end_transaction(c, error);
+}
+
+/* After a rollback to the level that has depth levels below it. */
+static void forget_undone(struct query_conn *c, size_t depth)
+{
+	dumped_tables_forget(c);
+	pop_to(&c->scope, depth + 1);
+	rebuilds_truncate(&c->rebuilds, c->scope.top->note_count);
 }
 
 enum query_code scope_roll_back(struct query_conn *c, struct query_error *error)
 {
 	if (run_savepoint(c, "ROLLBACK TO", 0, error) != QUERY_OK || run_savepoint(c, "RELEASE", 0, error) != QUERY_OK)
 		return error->code;
-	dumped_tables_forget(c);
+	forget_undone(c, 0);
 	return end_transaction(c, error);
 }
 
@@ -222,8 +234,7 @@ static enum query_code run_named(struct query_conn *c, const struct statement *s
 	if (s->control == CONTROL_ROLLBACK_TO) {
 		if (run_savepoint(c, "ROLLBACK TO", depth, error) != QUERY_OK)
 			return error->code;
-		dumped_tables_forget(c);
-		pop_to(&c->scope, depth + 1);
+		forget_undone(c, depth);
 		return QUERY_OK;
 	}
 	if (depth == 0)
@@ -345,12 +356,12 @@ enum query_code scope_finish(struct query_conn *c, bool wrote, struct query_erro
 		    error, QUERY_FORBIDDEN,
 		    "temporary tables, views and triggers last only until their request ends, and this request does "
 		    "nothing else: send them together with the statements that need them");
-	return dumped_tables_open(c, error);
+	return dumped_tables_open(c, error) == QUERY_OK ? rebuild_finish(c, error) : error->code;
 }
 
-void scope_stop_enforcing(struct query_conn *c)
+void scope_enforce(struct query_conn *c, bool on)
 {
-	turn(c, SWITCH_FOREIGN_KEYS, false); /* cannot fail */
+	turn(c, SWITCH_FOREIGN_KEYS, on); /* cannot fail */
 }
 
 enum query_code scope_set_switches(struct query_conn *c, const bool switched[SWITCH_COUNT], struct query_error *error)
@@ -382,5 +393,6 @@ void scope_reset(struct query_conn *c)
 	scope->temporary = scope->temporary_last = false;
 	scope->last_switched = NULL;
 	scope->unenforced_inside = false;
+	rebuilds_truncate(&c->rebuilds, 0);
 	dumped_tables_forget(c);
 }

@@ -52,8 +52,8 @@ enum query_code scope_finish(struct query_conn *c, bool wrote, struct query_erro
  * connection. */
 enum query_code scope_drop_temporary(struct query_conn *c, struct query_error *error);
 
-/* Turns foreign keys off until scope_reset(), or until the request turns them on. */
-void scope_stop_enforcing(struct query_conn *c);
+/* Turns foreign keys on or off until scope_reset(), or until the request switches them. */
+void scope_enforce(struct query_conn *c, bool on);
 
 /* For a stream: sets the switches as it left them on another connection; rolls back its open transaction. */
 enum query_code scope_set_switches(struct query_conn *c, const bool switched[SWITCH_COUNT], struct query_error *error);

@@ -26,6 +26,7 @@
 #include "common/query/newer_sql.h"
 #include "common/query/receipts.h"
 #include "common/sql/partition_alter.h"
+#include "common/sql/statement_head.h"
 #include "common/sql/statement_kind.h"
 
 /* A short text can compile to a huge program, so a cache is limited in bytes too. */
@@ -321,6 +322,13 @@ static int examine(struct statement_cache *c, struct statement *s, const char *s
 	s->alone = kind == SQL_VACUUM;
 	s->makes_temporary = c->authorizer->makes_temporary;
 	s->needs = needed_role(s, kind);
+	if (s->writes && s->alters == NULL) {
+		const struct statement_head head = statement_head_read(sql, end);
+
+		s->has_head = head.verb != HEAD_OTHER;
+		if (head.if_not_exists) /* step_statement() executes it only for an admin */
+			s->needs = AUTH_WRITE;
+	}
 	if (!s->dml || c->authorizer->inserts_into[0] == '\0')
 		return SQLITE_OK;
 	s->inserts_into = strdup(c->authorizer->inserts_into);
@@ -381,6 +389,19 @@ static bool has_oversized_blob(const char *sql, const char *end)
 	return t.kind != SQL_TOKEN_END;
 }
 
+/* The actions of a DROP TABLE may need a table that the same rebuild has dropped. If they are to run after all, SQLite
+ * prepares the statement again, and reports that. */
+static int prepare_without_actions(sqlite3 *db, const char *sql, sqlite3_stmt **stmt, const char **tail)
+{
+	int enforces, rc;
+
+	sqlite3_db_config(db, SQLITE_DBCONFIG_ENABLE_FKEY, -1, &enforces);
+	sqlite3_db_config(db, SQLITE_DBCONFIG_ENABLE_FKEY, 0, (int *)NULL);
+	rc = sqlite3_prepare_v2(db, sql, -1, stmt, tail);
+	sqlite3_db_config(db, SQLITE_DBCONFIG_ENABLE_FKEY, enforces, (int *)NULL);
+	return rc;
+}
+
 /* *tail is behind the statement at sql. */
 static int compile_text(struct statement_cache *c, struct statement *s, const char *sql, const char *end,
 			unsigned flags, const char **tail)
@@ -404,6 +425,8 @@ static int compile_text(struct statement_cache *c, struct statement *s, const ch
 		authorizer_enter(c->authorizer, AUTHORIZER_PREPARE);
 		rc = sqlite3_prepare_v3(c->db, sql, (int)(end - sql) + 1, flags, &s->stmt, tail);
 	}
+	if (rc == SQLITE_ERROR && statement_head_read(sql, end).verb == HEAD_DROP_TABLE)
+		rc = prepare_without_actions(c->db, sql, &s->stmt, tail);
 	if (rc == SQLITE_OK && s->stmt == NULL)
 		rc = SQLITE_MISUSE; /* sql_skip_blank() says there is a statement and SQLite says there is none */
 	if (rc == SQLITE_OK)

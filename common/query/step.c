@@ -6,6 +6,7 @@
 #include "common/query/alter_column.h"
 #include "common/query/capture.h"
 #include "common/query/group_priv.h"
+#include "common/query/rebuild_drop.h"
 #include "common/sql/statement_kind.h"
 
 /* Called when any statement begins to run and, for the change feed, when it has ended. */
@@ -111,7 +112,7 @@ static int step_captured(struct query_conn *c, const struct statement *s, enum a
 	return capture_after_step(c, rc == SQLITE_OK ? step(c, s, role, may_write) : rc);
 }
 
-int step_statement(struct query_conn *c, const struct statement *s, enum auth_role role, bool may_write)
+static int step_checked(struct query_conn *c, const struct statement *s, enum auth_role role, bool may_write)
 {
 	int rc;
 
@@ -119,4 +120,32 @@ int step_statement(struct query_conn *c, const struct statement *s, enum auth_ro
 		return step_captured(c, s, role, may_write);
 	rc = group_before_step(c, s);
 	return rc == SQLITE_OK ? group_after_step(c, s, step_captured(c, s, role, may_write)) : rc;
+}
+
+/* CREATE … IF NOT EXISTS for a role that may create nothing. Triggers have a namespace of their own. */
+static int require_existing(struct query_conn *c, const struct statement *s, enum auth_role role)
+{
+	const char *sql = sqlite3_sql(s->stmt);
+	const struct statement_head head = statement_head_read(sql, sql + strlen(sql));
+	char *name = sql_token_name(&head.name);
+
+	if (name == NULL)
+		return SQLITE_NOMEM;
+	c->refusal.code = QUERY_OK;
+	if (!schema_has(c, &c->refusal,
+			"SELECT 1 FROM main.sqlite_schema WHERE name = %Q COLLATE NOCASE AND (type = 'trigger') = %d",
+			name, head.verb == HEAD_CREATE_TRIGGER) &&
+	    c->refusal.code == QUERY_OK)
+		query_error_set_role(&c->refusal, "this statement", AUTH_ADMIN, role);
+	sqlite3_free(name);
+	return c->refusal.code == QUERY_OK ? SQLITE_DONE : c->guard.stop != GUARD_GO ? SQLITE_INTERRUPT : STEP_REFUSED;
+}
+
+int step_statement(struct query_conn *c, const struct statement *s, enum auth_role role, bool may_write)
+{
+	if (s->has_head && role < AUTH_ADMIN && !s->dml)
+		return require_existing(c, s, role);
+	if (s->has_head && role == AUTH_ADMIN && !sqlite3_stmt_busy(s->stmt))
+		return rebuild_step(c, s, step_checked);
+	return step_checked(c, s, role, may_write);
 }

@@ -1,6 +1,6 @@
 /*
  * step.h - sqlite3_step() for a client's statement, with what SQLite does not do itself: ALTER COLUMN, the lengths in
- * vector indexes, the watch over extensions, the change feed's schema events, and the checks of a partition.
+ * vector indexes, the watch over extensions, the change feed's schema events, table rebuilds, and a partition's checks.
  *
  * An extension may run SQL of its own, even inside a SELECT, as SpatiaLite's AddGeometryColumn() does. Such SQL needs
  * the same role as the client's would, and a write must reach the writer. An extension may also swallow the errors of

@@ -8,6 +8,7 @@
 #include "common/query/bind.h"
 #include "common/query/crash_list.h"
 #include "common/query/group_priv.h"
+#include "common/query/rebuild_drop.h"
 #include "common/query/run.h"
 #include "common/query/step.h"
 #include "common/query/typed_rows.h"
@@ -251,7 +252,7 @@ static enum execution_end run_write(const struct executor *on, struct execution 
 		return end;
 	keeps = end == EXECUTION_DONE || (end == EXECUTION_FAILED && x->is_conflict);
 	if (keeps && c->scope.depth == 0 && !on->is_request &&
-	    (scope_check_deferred(c, x->error) != QUERY_OK ||
+	    (rebuild_finish(c, x->error) != QUERY_OK || scope_check_deferred(c, x->error) != QUERY_OK ||
 	     (c->group->claim == NULL && group_check_schema(c, x->error) != QUERY_OK))) {
 		end = failed(x);
 		keeps = false;

@@ -108,6 +108,13 @@ static enum query_code plan_ddl(struct planner *p, struct statement_plan *plan, 
 	return read_footprint(p, plan, s->stmt, error);
 }
 
+/* Without the role admin, CREATE … IF NOT EXISTS only looks for its object, which one partition can do. */
+static void plan_lookup(struct statement_plan *plan)
+{
+	plan->action = PLAN_ONE;
+	plan->claim.ordinary = true;
+}
+
 /* During a move, two partitions may have the same row. */
 static enum query_code keep_to_owners(struct owned_plan *o, const struct catalog_table *table,
 				      struct query_error *error)
@@ -159,7 +166,7 @@ static enum query_code plan_vacuum(struct planner *p, struct statement_plan *pla
 }
 
 static enum query_code plan_statement(struct planner *p, struct owned_plan *o, const struct statement *s,
-				      const char *request_id, struct query_error *error)
+				      const struct query_request *request, struct query_error *error)
 {
 	struct statement_plan *plan = &o->plan;
 	enum query_code code = QUERY_OK;
@@ -174,7 +181,9 @@ static enum query_code plan_statement(struct planner *p, struct owned_plan *o, c
 	else if (sqlite3_stmt_isexplain(s->stmt) != 0 || (plan->kind == SQL_PRAGMA && !s->writes))
 		plan->action = PLAN_ANYWHERE;
 	else if (s->dml || plan->kind == SQL_READ || plan->kind == SQL_WITH)
-		code = plan_rows(p, o, s, request_id, error);
+		code = plan_rows(p, o, s, request->request_id, error);
+	else if (s->has_head && request->role < AUTH_ADMIN)
+		plan_lookup(plan);
 	else
 		code = plan_ddl(p, plan, s, error);
 	plan->partitions = catalog_partitions_of(p->catalog, &plan->claim);
@@ -239,7 +248,7 @@ static enum query_code prepare_and_plan(struct planner *p, struct plan_walk *wal
 			error->position = script.error_position + (text == entry ? 0 : (unsigned)(start - entry->sql));
 	} else if ((code = check_place(walk, s, is_last, error)) == QUERY_OK &&
 		   (code = take_params(c, &walk->binder, s, is_last, o, error)) == QUERY_OK) {
-		code = plan_statement(p, o, s, walk->request->request_id, error);
+		code = plan_statement(p, o, s, walk->request, error);
 	}
 	script_walk_end(&script);
 	return code;

@@ -10,6 +10,7 @@
 #include "common/query/bind.h"
 #include "common/query/typed_rows.h"
 #include "common/rows/grizzly_rows.h"
+#include "common/sql/table_names.h"
 
 #define ROWS_MAX        5000000
 #define ROWS_BYTES_MAX  ((size_t)256 << 20)
@@ -107,12 +108,34 @@ void draft_put_rows(struct rewrite *r)
 	draft_put_param(&r->write, "(?) AS grizzly_rows", (struct query_value){0});
 }
 
+/* Names the source tables without reading them, so that the receivers can recognise a rebuild (rebuild.h). */
+static void mention_sources(struct rewrite *r)
+{
+	const struct query_statement *s = &r->plan->statement;
+	struct table_names names = {.lexer = {s->sql, s->sql + s->sql_len}};
+	struct sql_token token;
+
+	while (table_names_next(&names, &token)) {
+		char *name = sql_token_name(&token);
+
+		names.outer.failed |= name == NULL;
+		if (name != NULL && schema_has_table(r->conn, "main", name))
+			buf_printf(&r->write.sql, " OR EXISTS (SELECT 1 FROM main.%.*s)",
+				   (int)(token.end - token.start), token.start);
+		sqlite3_free(name);
+	}
+	r->write.sql.failed |= names.outer.failed;
+	buf_fini(&names.outer);
+}
+
 void draft_put_select(struct rewrite *r)
 {
 	for (size_t i = 0; i < r->width; i++)
 		buf_printf(&r->write.sql, "%sc%zu", i > 0 ? "," : " SELECT ", i);
 	draft_put_rows(r);
 	buf_puts(&r->write.sql, " WHERE 1"); /* without it, SQLite would take an upsert for the ON of a join */
+	if (r->role == AUTH_ADMIN && !sql_take(&(struct sql_lexer){r->form.source.p, r->form.source.end}, "VALUES"))
+		mention_sources(r);
 }
 
 static bool may_read_table(struct sql_lexer clause)

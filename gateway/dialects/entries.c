@@ -7,6 +7,7 @@
 #include "gateway/dialects/entries.h"
 
 #include "common/sql/splitter.h"
+#include "common/sql/statement_head.h"
 #include "common/sql/statement_kind.h"
 
 #define BLANK_STAND_IN "SELECT 1 WHERE 0"
@@ -14,7 +15,7 @@
 struct entry {
 	size_t text_from, text_to; /* without the comma behind it */
 	size_t first_statement, last_statement;
-	bool is_split;
+	bool is_split, drops_table;
 	enum entry_kind kind;
 };
 
@@ -88,6 +89,7 @@ static void add(struct entries *e, const char *sql, size_t len, const struct buf
 		e->share_state = e->share_state || shares_state(kind, p, behind);
 		if (may_write(kind, p, behind))
 			entry.kind = ENTRY_MAY_WRITE;
+		entry.drops_table |= kind == SQL_DDL && statement_head_read(p, behind).verb == HEAD_DROP_TABLE;
 		entry.last_statement = e->statement_count++;
 		p = sql_skip_blank(behind, end);
 	}
@@ -146,6 +148,13 @@ void entries_put_query(const struct entries *e, struct buf *body, size_t first, 
 size_t entries_last_statement(const struct entries *e, size_t first, size_t entry)
 {
 	return entry_at(e, entry).last_statement - entry_at(e, first).first_statement;
+}
+
+size_t entries_find_drop(const struct entries *e, size_t first, size_t end)
+{
+	while (first < end && !entry_at(e, first).drops_table)
+		first++;
+	return first;
 }
 
 enum entry_kind entries_kind(const struct entries *e, size_t entry)

@@ -38,6 +38,8 @@ enum query_code entries_check(const struct entries *e, const struct json_error *
 void entries_put_query(const struct entries *e, struct buf *body, size_t first, size_t end);
 /* The index of the last statement of `entry`, in a request that begins with the entry `first`. */
 size_t entries_last_statement(const struct entries *e, size_t first, size_t entry);
+/* The first of these entries that has a DROP TABLE, or else `end`. */
+size_t entries_find_drop(const struct entries *e, size_t first, size_t end);
 
 enum entry_kind {
 	ENTRY_BLANK, /* /query gets a stand-in, whose result is not to be shown */

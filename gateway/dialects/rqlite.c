@@ -77,6 +77,9 @@ static void go_on(struct rqlite *r, size_t size)
 		size = 1;
 	r->first = r->next;
 	r->end = r->next + (size < left ? size : left);
+	/* A group with the copy and the DROP of a rebuild, but without its RENAME, would run foreign key actions. */
+	if (r->first < r->end && r->end < r->request.entries.count)
+		r->end = entries_find_drop(&r->request.entries, r->first + 1, r->end);
 	r->t.is_done = left == 0 && !r->asks_lsn;
 	if (r->t.is_done)
 		rqlite_answer_end(&r->answer, r->lsn, r->t.elapsed_us);

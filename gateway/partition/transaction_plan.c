@@ -360,8 +360,8 @@ static bool is_at_end(const struct plan_walk *walk)
 
 static enum query_code add_plan(struct group_txn *t, struct planner *planner, const struct statement_plan *plan)
 {
-	if (plan->kind == SQL_INDEX && t->response != NULL && t->index == 0 && is_at_end(&t->walk) &&
-	    is_harmless_index(planner_conn(planner), &plan->statement))
+	if (plan->kind == SQL_INDEX && plan->changes_schema && t->response != NULL && t->index == 0 &&
+	    is_at_end(&t->walk) && is_harmless_index(planner_conn(planner), &plan->statement))
 		return note_index(t, planner, plan);
 	return add_statement(t, planner, plan);
 }

@@ -63,6 +63,7 @@ static enum db_err connect(struct dry_run_thread *t, sqlite3 **db, struct query_
 		sqlite3_close(*db);
 		return err;
 	}
+	(*conn)->rebuilds.recent = &(*t->all->options.writer_conn)->rebuilds.own_recent;
 	if (grizzly_rows_register(*db) == SQLITE_OK) /* a query_conn keeps none of the modules before */
 		return DB_OK;
 	query_conn_free(*conn);

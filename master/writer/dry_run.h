@@ -17,6 +17,7 @@ struct dry_runs;
 /* All pointers are the writer's. */
 struct dry_run_options {
 	const struct writer_options *writer;
+	struct query_conn *const *writer_conn; /* only for its recent notes (rebuild.h) */
 	struct jobs *jobs;
 	pthread_mutex_t *mutex; /* guards jobs */
 	/* The job has its error and measured_us, and must be moved on. Called with the mutex held. */

@@ -385,6 +385,7 @@ enum db_err writer_create(struct writer **out, const struct writer_options *opti
 		return errmsg_set(em, DB_NOMEM, "out of memory");
 	w->options = *options;
 	dry_run.writer = &w->options;
+	dry_run.writer_conn = &w->conn;
 	dry_run.jobs = &w->jobs;
 	dry_run.mutex = &w->mutex;
 	w->sealed_lsn = options->first_lsn;

@@ -31,7 +31,8 @@ static bool looks_like(const struct query_request *request, const char *verb)
 	const struct query_statement *s = request->statements;
 	const char *end;
 
-	if (request->statement_count != 1 || s->param_count != 0 || request->copies != NULL)
+	if (request->statement_count != 1 || s->param_count != 0 || request->copies != NULL ||
+	    request->role < AUTH_ADMIN)
 		return false;
 	end = s->sql + s->sql_len;
 	return sql_kind_of(s->sql, end) == SQL_INDEX &&

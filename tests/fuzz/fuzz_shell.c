@@ -9,6 +9,7 @@
 #include "shell/base/screen_text.h"
 #include "common/sql/splitter.h"
 #include "common/sql/statement_kind.h"
+#include "common/sql/statement_head.h"
 #include "common/sql/table_names.h"
 #include "shell/client/json_answer.h"
 #include "shell/output/output.h"
@@ -52,8 +53,10 @@ static void split(const char *text, size_t len)
 static void find_tables(const char *text, size_t len)
 {
 	struct table_names names = {.lexer = {text, text + len}};
+	const struct statement_head head = statement_head_read(text, text + len);
 	struct sql_token name;
 
+	FUZZ_CHECK(head.verb == HEAD_OTHER || (text <= head.name.start && head.name.end <= text + len));
 	while (table_names_next(&names, &name))
 		FUZZ_CHECK(text <= name.start && name.start < name.end && name.end <= text + len);
 	buf_fini(&names.outer);

@@ -204,7 +204,7 @@ static enum query_code replace(struct copy *copy)
 
 	copy->walk.on_statement = on_statement;
 	copy->walk.on_row = on_row;
-	scope_stop_enforcing(c);
+	scope_enforce(c, false);
 	guard_arm(&c->guard, 0, limits->deadline_ms, limits->cancelled);
 	if (code == QUERY_OK)
 		code = query_drop_all(c, error);

@@ -30,7 +30,7 @@ STATEMENTS = [
     ("write", "DELETE FROM t WHERE a < 0"), ("write", "WITH c AS (SELECT -1 AS x) DELETE FROM t WHERE a IN c"),
     ("write", "INSERT INTO ft VALUES ('word')"), ("write", "INSERT INTO rt VALUES (NULL, 1, 2)"),
     ("write", "SELECT 1; INSERT INTO t VALUES (NULL, 2)"),
-    ("admin", "CREATE TABLE n{n}(a)"), ("admin", "CREATE TABLE IF NOT EXISTS t(a)"),
+    ("admin", "CREATE TABLE n{n}(a)"), ("write", "CREATE TABLE IF NOT EXISTS t(a)"),
     ("admin", "CREATE INDEX i{n} ON t(b)"), ("admin", "CREATE VIEW v{n} AS SELECT 1"),
     ("admin", "ALTER TABLE u ADD COLUMN c{n}"), ("admin", "DROP TABLE IF EXISTS nothing_{n}"),
     ("admin", "ANALYZE"), ("admin", "REINDEX"), ("admin", "VACUUM"), ("admin", "PRAGMA user_version = {n}"),

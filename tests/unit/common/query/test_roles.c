@@ -36,7 +36,7 @@ static const struct {
     {"INSERT INTO r VALUES (1, 0, 1)", AUTH_WRITE},
     {"INSERT INTO v VALUES (8)", AUTH_WRITE}, /* through a trigger */
     {"CREATE TABLE n(a)", AUTH_ADMIN},
-    {"CREATE TABLE IF NOT EXISTS t(a)", AUTH_ADMIN},
+    {"CREATE TABLE IF NOT EXISTS t(a)", AUTH_WRITE},
     {"CREATE TABLE n2 AS SELECT * FROM t", AUTH_ADMIN},
     {"CREATE INDEX i ON t(b)", AUTH_ADMIN},
     {"CREATE VIEW v2 AS SELECT 1", AUTH_ADMIN},

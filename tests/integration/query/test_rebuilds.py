@@ -1,0 +1,213 @@
+"""A table rebuild keeps the rows of other tables, and every other DROP TABLE does what it does in SQLite."""
+import json
+import sqlite3
+
+from support import feed, tokens
+from support.feed_copy import Copy
+from support.group import Group
+from support.harness import scenario
+from support.hrana import execute, fails, open_stream, transaction
+
+SCHEMA = """
+CREATE TABLE p(id INTEGER PRIMARY KEY, code TEXT COLLATE NOCASE UNIQUE, up REFERENCES p ON DELETE CASCADE);
+CREATE TABLE c(id INTEGER PRIMARY KEY, p REFERENCES P ON DELETE CASCADE);
+CREATE TABLE grandchild(c REFERENCES c ON DELETE CASCADE);
+CREATE TABLE nulled(code REFERENCES p(code) ON DELETE SET NULL, p REFERENCES p ON DELETE SET DEFAULT);
+CREATE TABLE log(id);
+CREATE TRIGGER logs AFTER DELETE ON c BEGIN INSERT INTO log VALUES (old.id); END;
+INSERT INTO p VALUES (1, 'a', NULL), (2, 'b', 1); INSERT INTO c VALUES (1, 1), (2, 2), (3, NULL);
+INSERT INTO grandchild VALUES (1), (3); INSERT INTO nulled VALUES ('A', 2), ('an old orphan', NULL);
+"""
+STRICT_CHILD = """
+CREATE TABLE strict(a REFERENCES p ON DELETE RESTRICT, b REFERENCES p, c REFERENCES p DEFERRABLE INITIALLY DEFERRED);
+INSERT INTO strict VALUES (1, 1, 2)
+"""
+TABLES = "SELECT name FROM sqlite_schema WHERE type = 'table' ORDER BY 1"
+COLUMNS = "(id INTEGER PRIMARY KEY, code TEXT COLLATE NOCASE NOT NULL UNIQUE, up REFERENCES p ON DELETE CASCADE)"
+CREATE, CREATE_AGAIN = "CREATE TABLE p2" + COLUMNS, "CREATE TABLE p" + COLUMNS
+COPY, DROP, RENAME = "INSERT INTO p2 SELECT * FROM p", "DROP TABLE p", "ALTER TABLE p2 RENAME TO p"
+BACKUP, SET_ASIDE = "CREATE TABLE old AS SELECT * FROM p", "ALTER TABLE p RENAME TO old"
+COPY_BACK = [CREATE_AGAIN, "INSERT INTO p SELECT * FROM old", "DROP TABLE old"]
+REBUILDS = [
+    [CREATE, COPY, DROP, RENAME] * 2,
+    [CREATE.replace("up ", "renamed "), "WITH x AS (SELECT * FROM main.[P]) REPLACE INTO `P2` SELECT * FROM x",
+     "/**/ drop table if exists MAIN.'P'", RENAME],
+    [CREATE, "INSERT INTO p2 VALUES (9, 'z', NULL)", "CREATE VIEW v AS SELECT * FROM p",
+     "INSERT INTO p2(id, code, up) SELECT * FROM v", "DROP VIEW v", DROP, RENAME],
+    [BACKUP, DROP, *COPY_BACK],
+    [BACKUP.replace("TABLE", "TEMP TABLE"), DROP, *COPY_BACK],
+    [SET_ASIDE, *COPY_BACK],
+    [CREATE, COPY, SET_ASIDE, RENAME, "DROP TABLE old"],
+    [CREATE, COPY, "SAVEPOINT s", DROP, "ROLLBACK TO s", DROP, "RELEASE s", RENAME],
+    ["CREATE TABLE c2(id INTEGER PRIMARY KEY, p REFERENCES p ON DELETE CASCADE)", "INSERT INTO c2 SELECT * FROM c",
+     "ALTER TABLE grandchild ADD p REFERENCES p ON DELETE CASCADE", CREATE, COPY, DROP, "DROP TABLE c", RENAME,
+     "ALTER TABLE c2 RENAME TO c"],
+]
+PLAIN_DROPS = [
+    [DROP],
+    [DROP, CREATE_AGAIN],
+    [BACKUP, DROP],
+    [BACKUP, DROP, "DROP TABLE nulled"],
+    [BACKUP, "DROP TABLE old", DROP, CREATE_AGAIN],
+    [CREATE, "SAVEPOINT s", COPY, "ROLLBACK TO s", "RELEASE s", DROP, CREATE_AGAIN],
+    [BACKUP, "SAVEPOINT s", DROP, "ROLLBACK TO s", "RELEASE s"],
+    ["CREATE TABLE d(p REFERENCES p ON DELETE CASCADE)", "INSERT INTO d SELECT id FROM p", DROP, CREATE_AGAIN],
+    ["INSERT INTO log VALUES (0)", "INSERT INTO log SELECT id FROM p", DROP, CREATE_AGAIN],
+]
+
+
+def reset(c, schema=SCHEMA):
+    c.ok("PRAGMA foreign_keys=OFF;" + "".join("DROP TABLE %s;" % name for name, in c.query(TABLES).rows) + schema)
+
+
+def contents(rows):
+    return {name: sorted(map(list, rows("SELECT * FROM " + name)), key=str) for name, in list(rows(TABLES))}
+
+
+def assert_like_sqlite(c, sqls, foreign_keys="OFF", schema=SCHEMA):
+    db = sqlite3.connect(":memory:")
+    db.executescript(";".join([schema, "PRAGMA foreign_keys=" + foreign_keys, *sqls]))
+    assert contents(lambda sql: c.query(sql).rows) == contents(db.execute)
+    db.close()
+
+
+def routes(c):
+    """Each of these functions runs a list of statements as one transaction."""
+    def post(path, body):
+        answer = c.client().request("POST", path, body)
+        assert answer.http == 200 and "error" not in answer.text, answer
+
+    def batch(sqls):
+        assert not any(open_stream(c).ask(transaction(*sqls))["result"]["step_errors"])
+
+    return [lambda sqls: c.ok(";".join(sqls)),
+            lambda sqls: open_stream(c).run("BEGIN", *sqls, "COMMIT"),
+            lambda sqls: open_stream(c).run("BEGIN CONCURRENT", *sqls, "COMMIT"),
+            lambda sqls: c.ok(statements=[{"sql": sql} for sql in ["BEGIN", *sqls, "COMMIT"]]),
+            lambda sqls: open_stream(c).ask({"type": "sequence", "sql": ";".join(["BEGIN", *sqls, "COMMIT"])}),
+            lambda sqls: post("/db/execute?transaction", json.dumps(sqls)),
+            lambda sqls: post("/db/load", ";".join(sqls)),
+            batch]
+
+
+@scenario()
+def a_rebuild_in_a_transaction_keeps_all_children(c):
+    for sqls in REBUILDS:
+        for run in routes(c):
+            reset(c, SCHEMA + STRICT_CHILD)
+            run(sqls)
+            assert_like_sqlite(c, sqls, schema=SCHEMA + STRICT_CHILD)
+            c.query("DELETE FROM p").must_fail(409, "CONSTRAINT")
+
+
+@scenario()
+def other_drops_run_their_actions(c):
+    for sqls in PLAIN_DROPS:
+        for run in routes(c)[:3]:
+            reset(c)
+            run(sqls)
+            assert_like_sqlite(c, sqls, "ON")
+    for key in ("", "ON DELETE RESTRICT", "DEFERRABLE INITIALLY DEFERRED"):
+        reset(c, SCHEMA + "CREATE TABLE d(p REFERENCES p %s); INSERT INTO d VALUES (1)" % key)
+        c.query(BACKUP + ";" + DROP).must_fail(409, "CONSTRAINT")
+
+
+@scenario()
+def the_feed_reports_only_the_actions_that_ran(c):
+    c.ok("START FEED")
+    copy, after = Copy(), feed.newest(c.client())
+    for sqls in (REBUILDS[0], REBUILDS[3], [BACKUP, DROP]):
+        for run in routes(c)[:2]:
+            reset(c)
+            run(sqls)
+            for line in feed.changes(c.client(), after=after):
+                copy.apply(line)
+            after = feed.newest(c.client())
+            assert contents(copy.rows) == contents(lambda sql: c.query(sql).rows)
+
+
+@scenario()
+def a_rebuild_that_loses_a_parent_cannot_commit(c):
+    reset(c)
+    sqls = [CREATE, COPY + " WHERE id = 1", DROP, RENAME]
+    c.query(";".join(sqls)).must_fail(409, "CONSTRAINT")
+    s = open_stream(c).run("BEGIN", *sqls)
+    with fails("SQLITE_CONSTRAINT", "lacks rows"):
+        s.run("COMMIT")
+    s.run("INSERT INTO p VALUES (2, 'b', 1)", "COMMIT")
+    assert_like_sqlite(c, [])
+
+
+@scenario(quick=True)
+def a_drop_alone_after_the_copy_is_refused(c):
+    reset(c)
+    results = open_stream(c).pipeline(*map(execute, (CREATE, COPY, DROP)))
+    assert '"c"' in results[2]["error"]["message"]
+    for sql in (DROP, "BEGIN; DROP TABLE p; COMMIT"):
+        c.query(sql).must_fail(409, "CONSTRAINT")
+    c.ok(DROP + ";" + RENAME)
+    open_stream(c).run(SET_ASIDE, *COPY_BACK)
+    assert_like_sqlite(c, [])
+    sqls = [BACKUP, "DELETE FROM p", DROP]
+    open_stream(c).run(*sqls)
+    assert_like_sqlite(c, sqls, "ON")
+
+
+@scenario()
+def independent_statements_lose_no_child_if_the_rename_fails(c):
+    reset(c)
+    sqls = [CREATE, COPY, DROP, "ALTER TABLE p2 RENAME TO log"]
+    results = c.client().request("POST", "/db/execute", json.dumps(sqls)).json["results"]
+    assert ["error" in result for result in results] == [False, False, True, True]
+    assert_like_sqlite(c, sqls[:2])
+
+
+@scenario()
+def a_failover_before_the_transaction_loses_no_child(c):
+    reset(c)
+    c.ok(CREATE + ";" + COPY)
+    c.kill(c.master())
+    c.query(DROP + ";" + RENAME).must_fail(409, "CONSTRAINT")
+    s = open_stream(c).run("DELETE FROM p2", "BEGIN", COPY)
+    c.ok("INSERT INTO log VALUES (7)")  # The open transaction is replayed after this write.
+    s.run(DROP, RENAME, "COMMIT")
+    assert_like_sqlite(c, ["INSERT INTO log VALUES (7)"])
+
+
+@scenario(tsan=True)
+def a_dry_run_knows_the_copy(c):
+    reset(c)
+    c.ok(CREATE + ";" + COPY)
+    c.ok(";".join([DROP, "SELECT length(randomblob(2e6))", RENAME]))  # A large value causes a dry run.
+    assert tokens.metric(c, c.master(), "write_trials_total") == 1
+    assert_like_sqlite(c, [])
+
+
+@scenario(start=False)
+def a_rebuild_in_a_group_works_or_is_refused(ctx):
+    g = Group(ctx)
+    create = "CREATE TABLE p2(id INT PRIMARY KEY)"
+    for way in (None, "PARTITION BY (id)", "COPY TO ALL PARTITIONS"):
+        def spread(table, how=way):
+            return ["ALTER TABLE %s %s" % (table, how)] if way else []
+
+        g.ok(";".join(["CREATE TABLE p(id INT PRIMARY KEY)", *spread("p"),
+                       "CREATE TABLE c(id INT PRIMARY KEY REFERENCES p ON DELETE CASCADE)",
+                       *spread("c", "PARTITION BY (id)")]))
+        g.ok("INSERT INTO p SELECT value FROM generate_series(1, 20)")
+        g.ok("INSERT INTO c VALUES (?)", g.keys_of(2, "c", "id") if way else [1])
+        sqls = [create, *spread("p2"), COPY, DROP, RENAME]
+        g.ok(";".join(sqls))
+        open_stream(g[2]).run(*sqls[:-3], "BEGIN", *sqls[-3:], "COMMIT")
+        again = [create.replace("p2", "p"), *spread("p"), *COPY_BACK[1:]]
+        assert g.query(";".join([SET_ASIDE, *again])).code == "CONSTRAINT"
+        out = ["CREATE TABLE old(id)", "INSERT INTO old SELECT * FROM p", DROP]
+        assert g.query(";".join(out + again)).code == ("CONSTRAINT" if way else None)
+        for first in ([create], [create, *spread("p2")]):
+            with fails("SQLITE_CONSTRAINT", '"c"'):
+                open_stream(g[1]).run(*first, COPY, DROP)
+            g.ok("DROP TABLE p2")
+        assert g.query("SELECT count(*) FROM c").value == 1
+        g.ok(BACKUP + ";" + DROP)
+        assert g.query("SELECT count(*) FROM c").value == 0
+        g.ok("DROP TABLE c; DROP TABLE old")
