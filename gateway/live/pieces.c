@@ -120,8 +120,9 @@ bool piece_permit_take(struct piece_cache *c, enum piece_permit permit)
 	bool is_free;
 
 	pthread_mutex_lock(&c->mutex);
-	is_free = permit == PERMIT_SNAPSHOT ? c->permits[permit] < PIECES_SNAPSHOTS_MAX
-					    : c->permits[permit] == 0 && c->large_bytes < memory_get_limits()->held_bytes;
+	is_free = permit == PERMIT_SNAPSHOT
+		      ? c->permits[permit] < PIECES_SNAPSHOTS_MAX
+		      : c->permits[permit] == 0 && c->large_bytes < memory_get_limits()->held_bytes;
 	c->permits[permit] += is_free;
 	pthread_mutex_unlock(&c->mutex);
 	return is_free;

@@ -11,8 +11,8 @@
 
 #include "common/feed/lines.h"
 
-#define PIECE_BYTES            ((size_t)256 << 10) /* A stored row above this size is "large". */
-#define PIECES_SNAPSHOTS_MAX   8
+#define PIECE_BYTES          ((size_t)256 << 10) /* A stored row above this size is "large". */
+#define PIECES_SNAPSHOTS_MAX 8
 
 struct piece_cache;
 

@@ -88,14 +88,14 @@ struct write_job {
 	uint64_t submitted_us;
 	uint64_t sql_hash; /* of its SQL without the parameters; never 0 */
 	enum job_retry retry;
-	unsigned dry_runs;     /* how many it has had */
-	uint64_t measured_us;  /* the CPU time of the last one */
-	unsigned yields;       /* how often other jobs ran while the disk read a page for it */
-	uint32_t awaited_pgno; /* the last of these pages */
-	bool in_one_piece;     /* its index cannot be built concurrently (index_build.h) */
-	uint64_t blocker;      /* JOB_AWAITS_KEYS: the id of the keys' holder; 0: it waits behind an older job */
-	unsigned decider;      /* of that holder; 0: it is not prepared */
-	uint64_t recheck_ms;   /* when it runs again even if no holder has ended */
+	unsigned dry_runs;      /* how many it has had */
+	uint64_t measured_us;   /* the CPU time of the last one */
+	unsigned yields;        /* how often other jobs ran while the disk read a page for it */
+	uint32_t awaited_pgno;  /* the last of these pages */
+	bool in_one_piece;      /* its index cannot be built concurrently (index_build.h) */
+	uint64_t blocker;       /* JOB_AWAITS_KEYS: the id of the keys' holder; 0: it waits behind an older job */
+	unsigned decider;       /* of that holder; 0: it is not prepared */
+	uint64_t recheck_ms;    /* when it runs again even if no holder has ended */
 	uint64_t holds_back_ms; /* until when it keeps new transactions from its keys */
 	struct step_clock clock;
 	size_t response_bytes; /* as passed to memory_hold_response() */
