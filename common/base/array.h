@@ -15,9 +15,12 @@
 
 #include "common/base/err.h"
 
-/* Makes room for count items by doubling the capacity as often as needed. The items may move, and new ones are not
+/* Makes room for count items by raising the capacity as often as needed. The items may move, and new ones are not
  * initialised. Returns false and changes nothing if memory is short or the size would overflow. */
 #define ARRAY_RESERVE(items, capacity, count) array_reserve(&(items), &(capacity), (count), sizeof(*(items)))
+
+/* The capacity after that. It doubles up to 16 MiB and then grows by an eighth, since memory limits count all of it. */
+size_t array_grown_capacity(size_t capacity, size_t count, size_t item_size);
 
 /* The slow path of ARRAY_RESERVE(). items_address is the address of the array's pointer. */
 bool array_grow(void *items_address, size_t *capacity, size_t count, size_t item_size) MUST_CHECK;

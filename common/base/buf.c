@@ -4,11 +4,11 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "common/base/array.h"
 #include "common/base/memory.h"
 
-#define BUF_CAP_MIN      256
-#define BUF_METERED_MIN  4096
-#define BUF_DOUBLING_MAX ((size_t)16 << 20) /* a larger buffer grows by an eighth, because its capacity is metered */
+#define BUF_CAP_MIN     256
+#define BUF_METERED_MIN 4096
 
 static bool charge(size_t old_cap, size_t cap)
 {
@@ -32,20 +32,12 @@ void buf_clear(struct buf *b)
 
 bool buf_grow(struct buf *b, size_t extra)
 {
-	size_t size = b->len + extra, cap = b->cap > BUF_CAP_MIN ? b->cap : BUF_CAP_MIN;
-	uint8_t *moved = NULL;
+	size_t size = b->len + extra > BUF_CAP_MIN ? b->len + extra : BUF_CAP_MIN;
 
-	if (!b->failed && size >= extra && size <= PTRDIFF_MAX / 4) {
-		while (cap < size)
-			cap += cap < BUF_DOUBLING_MAX ? cap : cap / 8;
-		moved = charge(b->cap, cap) ? realloc(b->data, cap) : NULL;
-	}
-	b->failed = moved == NULL;
-	if (b->failed)
-		return false;
-	b->data = moved;
-	b->cap = cap;
-	return true;
+	if (b->failed || extra > PTRDIFF_MAX / 4 || !charge(b->cap, array_grown_capacity(b->cap, size, 1)) ||
+	    !ARRAY_RESERVE(b->data, b->cap, size))
+		b->failed = true;
+	return !b->failed;
 }
 
 uint8_t *buf_take(struct buf *b, size_t *len)
