@@ -57,6 +57,8 @@ void wait_for_lsn(struct front_request *req);
 /* wait_for_locks.c: until the prepared transactions that a read meets first on these keys have ended. False: there is
  * none, or the claim is NULL or has no version, and the request is not taken. The claim must outlast the wait. */
 bool wait_for_locks(struct front_request *req, const struct partition_claim *claim);
+/* wait_for_indexes.c. False: no index awaits a rebuild with this node's libraries, and the request is not taken. */
+bool wait_for_indexes(struct front_request *req);
 /* partition/receive_step.c: executes a step on this master. */
 void step_here(struct front_request *req);
 

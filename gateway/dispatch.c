@@ -205,6 +205,11 @@ static void refuse_hops(struct front_request *req)
 static void hand_over(struct front_request *req, enum route route, const struct prepared *p,
 		      const struct roles_view *view)
 {
+	/* Unlike a short read, these cannot start again when they meet a stale index. */
+	if ((route == ROUTE_FILL || route == ROUTE_STREAM || route == ROUTE_STEP || route == ROUTE_READ_AT_CUT ||
+	     route == ROUTE_GROUP_WRITE) &&
+	    wait_for_indexes(req))
+		return;
 	switch (route) {
 	case ROUTE_READ_HERE:
 		if (!wait_for_locks(req, req->query->claim))
@@ -358,6 +363,11 @@ void front_request_retry_or_fail(struct front_request *req, const struct query_e
 	uint64_t version = req->plan != NULL ? req->plan->claim.version : 0;
 	const struct catalog *catalog;
 
+	if (is_about_rows(req) && error->reason == QUERY_REASON_STALE_INDEX) {
+		if (!wait_for_indexes(req))
+			park_request(req);
+		return;
+	}
 	if (!is_about_rows(req) || (error->reason != QUERY_REASON_STALE_CATALOG &&
 				    (error->reason != QUERY_REASON_LOCKED || front_request_is_passed_on(req)))) {
 		front_request_fail_with(req, error);

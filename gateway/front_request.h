@@ -101,6 +101,7 @@ struct front_worker {
 	struct request_list locked;       /* wait_for_locks.c, as are the next two */
 	struct locks locks;               /* on conn */
 	uint64_t unlocked_lsn;            /* the last snapshot that had no locks */
+	uint64_t reindexed_term;          /* wait_for_indexes.c: as its master, this node has finished rebuilding */
 	LIST_HEAD(, step_call) steps;     /* partition/send.c */
 	struct recovery *recovery;        /* partition/recovery.c; NULL on all workers but one */
 	uint64_t index_due_ms, no_index_lsn; /* partition/noted_index.c */

@@ -164,6 +164,7 @@ static enum db_err open_conn(struct front_worker *w, bool is_private, struct err
 	const struct query_conn_options conn_options = {.node_id = options->node_id,
 							.extensions = options->extensions,
 							.snapshot_lsn = store_snapshot_lsn,
+							.checks_indexes = true,
 							.watch_reads = store_watch_reads};
 	sqlite3 *db = NULL;
 	enum db_err err =

@@ -7,7 +7,7 @@
 /* The pool has freed the request, so it is parsed again. Its deadline still counts from its arrival. */
 static bool plan_again(struct http_request *http, const struct query_error *error)
 {
-	if (error->reason != QUERY_REASON_STALE_CATALOG)
+	if (error->reason != QUERY_REASON_STALE_CATALOG && error->reason != QUERY_REASON_STALE_INDEX)
 		return false;
 	frontend_get_catalog(http); /* brings the worker's copy up to date */
 	frontend_on_query(http);
@@ -47,5 +47,6 @@ free_reader:
 
 void read_slowly(struct front_request *req)
 {
-	read_slowly_with(req, NULL);
+	if (!wait_for_indexes(req))
+		read_slowly_with(req, NULL);
 }

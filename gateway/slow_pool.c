@@ -159,6 +159,7 @@ static enum db_err create_conn(struct query_conn **conn, struct slow_thread *t, 
 						   .extensions = t->pool->options.extensions,
 						   .statement_cache_max = 32,
 						   .snapshot_lsn = store_snapshot_lsn,
+						   .checks_indexes = true,
 						   .watch_reads = store_watch_reads,
 						   .yields = must_break_off,
 						   .yields_arg = t};

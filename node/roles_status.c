@@ -192,6 +192,8 @@ static void put_health(struct roles *r, struct wire_node_status *out)
 		tls_server_say_expired(r->env->tls, out->reason, sizeof(out->reason));
 	}
 	if (out->reason[0] == '\0')
+		schema_watch_say_stale(r->env->schema, out->reason, sizeof(out->reason));
+	if (out->reason[0] == '\0')
 		snprintf(out->reason, sizeof(out->reason), "%.250s", files.repaired);
 }
 

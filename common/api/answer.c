@@ -15,6 +15,7 @@
 static const char *const reason_names[] = {[QUERY_REASON_ROLE] = "role",
 					   [QUERY_REASON_CHANGE_IN_PROGRESS] = "change_in_progress",
 					   [QUERY_REASON_REQUEST_ID] = "request_id",
+					   [QUERY_REASON_STALE_INDEX] = "stale_index",
 					   [QUERY_REASON_STALE_CATALOG] = "stale_catalog",
 					   [QUERY_REASON_LOCKED] = "locked",
 					   [QUERY_REASON_CUT_GONE] = "cut_gone"};

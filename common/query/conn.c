@@ -81,6 +81,7 @@ static void release(struct query_conn *c)
 	for (i = 0; i < CONN_CONTROL_COUNT; i++)
 		sqlite3_finalize(c->control[i]); /* returns an old step's error, already dealt with */
 	sqlite3_finalize(c->vectors.stmt);
+	stale_indexes_fini(&c->indexes);
 	group_free(c);
 	generated_ids_fini(&c->ids);
 	rebuilds_fini(&c->rebuilds);
@@ -252,9 +253,22 @@ bool conn_in_transaction(const struct query_conn *c)
 	return sqlite3_get_autocommit(c->db) == 0;
 }
 
+unsigned conn_data_version(const struct query_conn *c)
+{
+	unsigned version = 0;
+
+	sqlite3_file_control(c->db, NULL, SQLITE_FCNTL_DATA_VERSION, &version); /* cannot fail */
+	return version;
+}
+
 uint64_t conn_snapshot_lsn(struct query_conn *c)
 {
-	return c->options.snapshot_lsn != NULL ? c->options.snapshot_lsn(c->db) : 0;
+	uint64_t lsn = c->options.snapshot_lsn != NULL ? c->options.snapshot_lsn(c->db) : 0;
+
+	if (c->indexes.read_lsn != 0)
+		lsn = c->indexes.read_lsn;
+	c->indexes.read_lsn = 0;
+	return lsn;
 }
 
 void conn_rollback(struct query_conn *c)
@@ -366,6 +380,9 @@ enum query_code conn_error(struct query_conn *c, int rc, struct query_error *err
 	case SQLITE_NOTADB:
 		return query_error_set(error, QUERY_INTERNAL, "the database is corrupt on this node (SQLite %d): %s",
 				       rc, text);
+	case SQLITE_FORMAT: /* only catalog_read() returns it */
+		return query_error_set(error, QUERY_INTERNAL,
+				       "the catalog of partitions was written by a newer version: upgrade this node");
 	case SQLITE_READONLY:
 		return query_error_set(error, QUERY_INTERNAL,
 				       "a request that writes came to a connection that only reads");

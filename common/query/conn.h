@@ -12,11 +12,13 @@
 #include "common/query/exec.h"
 #include "common/query/functions/guard.h"
 #include "common/query/generated_ids.h"
+#include "common/query/index_libraries.h"
 #include "common/query/pace.h"
 #include "common/query/functions/random_tape.h"
 #include "common/query/rebuild.h"
 #include "common/query/receipts.h"
 #include "common/query/script_scope.h"
+#include "common/query/stale_indexes.h"
 #include "common/query/statement_cache.h"
 #include "common/query/functions/vector_index.h"
 
@@ -58,6 +60,8 @@ struct query_conn {
 	struct script_scope scope;
 	struct rebuilds rebuilds;
 	struct vector_check vectors;
+	struct stale_indexes indexes;
+	struct index_libraries libraries;
 	struct query_error refusal;      /* of STEP_REFUSED: step.h */
 	uint64_t repeated_lsn;           /* see query_repeated_lsn() */
 	const struct built_index *built; /* see query_use_built_index() */
@@ -85,6 +89,8 @@ int conn_open_schema(struct query_conn *c, bool open);
 bool conn_in_transaction(const struct query_conn *c);
 /* Rolls back whatever transaction is open. Failure is logged: SQLite ends the transaction all the same. */
 void conn_rollback(struct query_conn *c);
+/* Changes when the connection commits, or begins to read a snapshot with other commits. */
+unsigned conn_data_version(const struct query_conn *c);
 /* The LSN that was read since the previous call: call it before and after the statements of a request. */
 uint64_t conn_snapshot_lsn(struct query_conn *c);
 

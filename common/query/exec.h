@@ -27,6 +27,7 @@ struct query_conn_options {
 	size_t statement_cache_max;            /* prepared statements kept; 0: 256 */
 	size_t result_bytes_max;               /* bytes of a write's RETURNING rows; 0: 64 MiB */
 	uint64_t (*snapshot_lsn)(sqlite3 *db); /* store_snapshot_lsn(); NULL: always 0 */
+	bool checks_indexes;                   /* reads through a stale index fail: stale_indexes.h */
 	/* store_watch_reads(), for operations that read a whole table, as count(*) does; NULL: they run to their end.
 	 */
 	void (*watch_reads)(sqlite3 *db, bool (*may_read)(void *arg), void *arg);

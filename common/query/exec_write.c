@@ -28,7 +28,9 @@ enum db_err query_batch_begin(struct query_conn *c, struct errmsg *em)
 
 enum db_err query_batch_commit(struct query_conn *c, struct errmsg *em)
 {
+	struct query_error error;
 	enum db_err err = DB_OK;
+	bool records_indexes;
 	int rc;
 
 	c->in_batch = false;
@@ -36,11 +38,16 @@ enum db_err query_batch_commit(struct query_conn *c, struct errmsg *em)
 		return errmsg_set(em, DB_INVALID, "cannot commit: the transaction was rolled back before");
 	if (c->ids.is_unstored && (rc = generated_ids_store(c)) != SQLITE_OK)
 		err = conn_db_error(c, rc, em, "cannot reserve ids");
+	records_indexes = err == DB_OK && index_libraries_is_due(c);
+	if (records_indexes && index_libraries_record(c, &error) != QUERY_OK)
+		err = errmsg_set(em, DB_IO, "cannot update _grizzly_libraries: %s", error.message);
 	if (err == DB_OK && c->capture != NULL)
 		err = capture_store(c, em);
 	if (err == DB_OK && (rc = conn_control(c, CONN_COMMIT)) != SQLITE_OK)
 		err = conn_db_error(c, rc, em, "cannot commit");
 	conn_rollback(c); /* does nothing after a commit */
+	if (err == DB_OK && records_indexes)
+		index_libraries_on_commit(c);
 	return err;
 }
 

@@ -11,14 +11,6 @@ const struct partition_claim group_unchecked = {0};
 
 /* ---- the catalog */
 
-static unsigned data_version(const struct query_conn *c)
-{
-	unsigned version = 0;
-
-	sqlite3_file_control(c->db, NULL, SQLITE_FCNTL_DATA_VERSION, &version); /* cannot fail */
-	return version;
-}
-
 /* The statement keeps its snapshot until the caller resets it. */
 static int step_mark(struct query_conn *c, sqlite3_stmt **stmt, const char *sql, int64_t *mark)
 {
@@ -42,7 +34,7 @@ static bool is_current(struct query_conn *c)
 
 	sqlite3_reset(*stmt); /* returns rc again */
 	/* If c's own change was rolled back, another transaction may have given the same version another content. */
-	return rc == SQLITE_OK && mark == g->mark && (!g->is_own || data_version(c) == g->data_version);
+	return rc == SQLITE_OK && mark == g->mark && (!g->is_own || conn_data_version(c) == g->data_version);
 }
 
 static int load(struct query_conn *c)
@@ -62,7 +54,7 @@ static int load(struct query_conn *c)
 	g->catalog = catalog;
 	if (catalog != NULL)
 		g->mark = (int64_t)((catalog->revision << 40) + catalog->version);
-	g->is_own = g->is_own && data_version(c) == g->data_version;
+	g->is_own = g->is_own && conn_data_version(c) == g->data_version;
 	return SQLITE_OK;
 }
 
@@ -73,7 +65,7 @@ static bool is_still_plain(const struct query_conn *c)
 
 	return g->is_known && !g->is_own && g->catalog == NULL &&
 	       (c->options.next_lsn != NULL ||
-		(sqlite3_txn_state(c->db, "main") != SQLITE_TXN_NONE && data_version(c) == g->data_version));
+		(sqlite3_txn_state(c->db, "main") != SQLITE_TXN_NONE && conn_data_version(c) == g->data_version));
 }
 
 enum query_code group_catalog(struct query_conn *c, const struct catalog **out, struct query_error *error)
@@ -90,7 +82,7 @@ enum query_code group_catalog(struct query_conn *c, const struct catalog **out, 
 			rc = load(c);
 		c->guard.armed = is_armed;
 		c->authorizer.phase = phase;
-		g->data_version = data_version(c);
+		g->data_version = conn_data_version(c);
 	}
 	g->is_fresh = g->has_begun && rc == SQLITE_OK;
 	*out = g->catalog;
@@ -106,7 +98,7 @@ void group_forget_catalog(struct query_conn *c)
 {
 	c->group->is_known = c->group->is_fresh = false;
 	c->group->is_own = true;
-	c->group->data_version = data_version(c);
+	c->group->data_version = conn_data_version(c);
 }
 
 bool group_has_catalog(struct query_conn *c)
@@ -225,7 +217,7 @@ enum query_code group_confirm(struct query_conn *c, const struct partition_claim
 	const struct catalog *catalog = g->catalog;
 
 	if ((claim != NULL && claim->version == 0) ||
-	    (g->is_known && data_version(c) == g->data_version && fits(catalog, claim, allows_one)))
+	    (g->is_known && conn_data_version(c) == g->data_version && fits(catalog, claim, allows_one)))
 		return QUERY_OK;
 	if (group_catalog(c, &catalog, error) != QUERY_OK)
 		return error->code;

@@ -49,6 +49,7 @@ static int check_extensions(struct query_conn *c, int rc, enum auth_role role, b
 	const struct authorizer *a = &c->authorizer;
 
 	c->scope.temporary = c->scope.temporary || (may_write && a->makes_temporary);
+	c->indexes.has_run_ddl |= may_write && a->nested_role == AUTH_ADMIN;
 	if (a->nested_role > role) {
 		query_error_set_role(&c->refusal, "this statement", a->nested_role, role);
 		return STEP_REFUSED;
@@ -85,9 +86,10 @@ static int step(struct query_conn *c, const struct statement *s, enum auth_role 
 {
 	int rc;
 
+	c->indexes.has_run_ddl |= may_write && s->needs == AUTH_ADMIN;
 	if (s->alters != NULL)
 		return alter(c, s->alters);
-	rc = sqlite3_step(s->stmt);
+	rc = stale_indexes_step(c, s, may_write);
 	if (c->options.extensions != NULL)
 		rc = check_extensions(c, rc, role, may_write);
 	if (step_is_conflict(rc) && c->vectors.is_due) { /* OR FAIL keeps the rows before */

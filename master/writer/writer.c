@@ -123,7 +123,7 @@ static void wait_for_work(struct writer *w, uint64_t now_us)
 	else if (index_us < now_us + SWEEP_MS * 1000u)
 		clock_wait(&w->work, &w->mutex, index_us);
 	else if (w->open || writer_has_ready(w) || w->build != NULL || writer_has(w, JOB_AWAITS_INDEX) ||
-		 w->txn.lock.holder != 0 || writer_has(w, JOB_AWAITS_LOCK))
+		 w->txn.lock.holder != 0 || writer_has(w, JOB_AWAITS_LOCK) || w->reindex.due_us != UINT64_MAX)
 		clock_wait(&w->work, &w->mutex, now_us + SWEEP_MS * 1000u);
 	else if (background_us != UINT64_MAX)
 		clock_wait(&w->work, &w->mutex, background_us);
@@ -176,6 +176,8 @@ static void run_writer(void *arg)
 			work_unlocked(w, writer_start_sync);
 		} else if (w->open && writer_lacks_quorum(w, now_us / 1000)) {
 			work_unlocked(w, abandon_open);
+		} else if (w->reindex.due_us <= now_us && !w->draining && w->txn.lock.holder == 0) {
+			work_unlocked(w, writer_reindex);
 		} else if (background_due_us(w, now_us) <= now_us) {
 			work_unlocked(w, run_background);
 		} else if (writer_index_due_us(w, now_us) <= now_us) {
@@ -415,8 +417,7 @@ enum db_err writer_create(struct writer **out, const struct writer_options *opti
 		return err;
 	}
 	w->txn.delays_sync = true; /* until writer_start(), because the record cannot be replicated yet */
-	if (!writer_resume_feed(w))
-		w->feed.ready_lsn = 0;
+	writer_take_over(w);
 	w->txn.delays_sync = false;
 	*out = w;
 	return DB_OK;

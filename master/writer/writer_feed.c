@@ -28,8 +28,6 @@
 
 /* ---- transactions without jobs */
 
-typedef enum query_code work_fn(struct writer *w, struct query_error *error);
-
 static enum query_code run_transaction(struct writer *w, work_fn *work, struct query_error *error)
 {
 	struct errmsg em = {0};
@@ -46,8 +44,7 @@ static enum query_code run_transaction(struct writer *w, work_fn *work, struct q
 	return query_error_set(error, QUERY_INTERNAL, "%s", em.text);
 }
 
-/* As run_transaction(), and queues the log record, if there is one, for sync and replication. */
-static enum query_code run_batch(struct writer *w, work_fn *work, struct query_error *error)
+enum query_code writer_run_batch(struct writer *w, work_fn *work, struct query_error *error)
 {
 	struct batch *batch = calloc(1, sizeof(*batch));
 	enum query_code code =
@@ -101,8 +98,7 @@ enum query_code writer_sign_feed(struct writer *w, struct query_error *error)
 	return capture_is_on(w->conn) ? sign(w, error) : QUERY_OK;
 }
 
-/* The last record that may have pages. The first record of a term has none. */
-static struct wal_pos last_write(struct wal *wal)
+struct wal_pos writer_last_write(struct wal *wal)
 {
 	struct wal_pos terms[TERMS_MAX], last = wal_last(wal);
 
@@ -115,7 +111,7 @@ static struct wal_pos last_write(struct wal *wal)
  * it is also enough that the write was signed or has events. */
 static enum query_code check_for_gap(struct writer *w, struct query_error *error)
 {
-	const struct wal_pos last = last_write(store_wal(w->options.store));
+	const struct wal_pos last = writer_last_write(store_wal(w->options.store));
 	int64_t is_complete;
 	char sql[256];
 
@@ -186,7 +182,7 @@ static enum query_code prune(struct writer *w, struct query_error *error)
 	enum query_code code;
 
 	w->feed.retention = retention_of(w);
-	code = run_batch(w, prune_step, error);
+	code = writer_run_batch(w, prune_step, error);
 	w->feed.has_backlog |= code != QUERY_OK;
 	w->feed.pruned_us = clock_mono_us();
 	return code;
@@ -259,9 +255,9 @@ static enum query_code resume(struct writer *w, struct query_error *error)
 		return QUERY_OK;
 	if (!capture_is_possible()) {
 		log_error("the change feed is stopped, because SQLite on this node lacks the preupdate hook");
-		return run_batch(w, stop_feed, error);
+		return writer_run_batch(w, stop_feed, error);
 	}
-	if (!w->feed.is_signed && run_batch(w, take_over, error) != QUERY_OK)
+	if (!w->feed.is_signed && writer_run_batch(w, take_over, error) != QUERY_OK)
 		return error->code;
 	w->feed.is_signed = true;
 	return capture_start(w->conn, prune_for_batch, w, error);

@@ -71,6 +71,13 @@ struct writer_feed {
 	uint64_t added_bytes;            /* for feed_pruning_budget() */
 };
 
+/* The rebuild of stale indexes (writer_reindex.c). */
+struct writer_reindex {
+	uint64_t due_us;            /* when to call writer_reindex(); UINT64_MAX: never */
+	struct query_error failure; /* of the last REINDEX, whose index is verified next */
+	bool is_done;
+};
+
 struct writer {
 	struct writer_options options;
 	sqlite3 *db; /* belongs to conn; for sqlite3_interrupt() */
@@ -84,6 +91,7 @@ struct writer {
 	const struct query_request *stand_in; /* if set, it runs instead of the job's request */
 	uint64_t open_lsn;                    /* the LSN that the open batch's record will have */
 	struct writer_feed feed;
+	struct writer_reindex reindex;
 	uint64_t index_waits_us, index_due_us; /* since when, and until when, a built index waits for transactions */
 	struct locks locks; /* of a partition */
 
@@ -175,8 +183,20 @@ void writer_find_left_index(struct writer *w);
 /* Restarts the build for a VACUUM or a load, which change rowids and pages. */
 void writer_restart_index(struct writer *w);
 
+/* writer_reindex.c; on the writer thread */
+
+/* Checks what earlier masters have left, and resumes the feed. Call it before the thread starts. */
+void writer_take_over(struct writer *w);
+/* Rebuilds one stale index. */
+void writer_reindex(struct writer *w);
+
 /* writer_feed.c; on the writer thread */
 
+typedef enum query_code work_fn(struct writer *w, struct query_error *error);
+/* Calls work in a transaction without jobs, and queues the log record, if there is one, for sync and replication. */
+enum query_code writer_run_batch(struct writer *w, work_fn *work, struct query_error *error);
+/* The last record that may have pages. The first record of a term has none. */
+struct wal_pos writer_last_write(struct wal *wal);
 /* Switches capturing on if the feed is on, and stores the term. False: that has failed, and no write may run. */
 bool writer_resume_feed(struct writer *w);
 /* Stores the term, the cluster and the LSN in _grizzly_feed. Call it in a batch with the node's own writes, which make

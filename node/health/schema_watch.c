@@ -9,6 +9,7 @@
 #include "common/base/log.h"
 #include "common/base/thread.h"
 #include "common/query/group.h"
+#include "common/query/stale_indexes.h"
 
 #define LOOK_MS 250
 
@@ -19,6 +20,7 @@ struct schema_watch {
 	struct thread thread;
 	pthread_mutex_t mutex;         /* guards what follows */
 	char failure[ERRMSG_TEXT_MAX]; /* empty: none */
+	struct query_error stale;      /* about a stale index; its message is empty if there is none */
 };
 
 static void mark_if_partition(struct schema_watch *w)
@@ -37,7 +39,7 @@ static void mark_if_partition(struct schema_watch *w)
 static void look(struct schema_watch *w)
 {
 	uint64_t lsn = store_visible_lsn(w->store);
-	struct query_error error = {.statement = -1};
+	struct query_error error = {.statement = -1}, stale = {0};
 	char failure[ERRMSG_TEXT_MAX] = "";
 	bool changed;
 
@@ -50,8 +52,10 @@ static void look(struct schema_watch *w)
 			 sqlite3_libversion(), error.message);
 	} else {
 		mark_if_partition(w);
+		stale_indexes_find(w->conn, &stale);
 	}
 	pthread_mutex_lock(&w->mutex);
+	w->stale = stale;
 	changed = strcmp(failure, w->failure) != 0;
 	memcpy(w->failure, failure, sizeof(failure));
 	pthread_mutex_unlock(&w->mutex);
@@ -109,6 +113,16 @@ void schema_watch_free(struct schema_watch *w)
 	query_conn_free(w->conn);
 	pthread_mutex_destroy(&w->mutex);
 	free(w);
+}
+
+void schema_watch_say_stale(struct schema_watch *w, char *text, size_t size)
+{
+	text[0] = '\0';
+	if (w == NULL)
+		return;
+	pthread_mutex_lock(&w->mutex);
+	snprintf(text, size, "%s", w->stale.message);
+	pthread_mutex_unlock(&w->mutex);
 }
 
 bool schema_watch_is_readable(struct schema_watch *w, char *text, size_t size)

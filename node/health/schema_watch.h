@@ -23,5 +23,7 @@ void schema_watch_free(struct schema_watch *w); /* NULL is fine */
 
 /* Any thread. Whether the schema could be read at the last look; if not, text says what is wrong. w NULL: true. */
 bool schema_watch_is_readable(struct schema_watch *w, char *text, size_t size);
+/* Any thread. Describes an index that was stale at the last look; empty if there was none, or if w is NULL. */
+void schema_watch_say_stale(struct schema_watch *w, char *text, size_t size);
 
 #endif

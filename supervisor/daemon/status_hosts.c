@@ -6,6 +6,7 @@
 
 #include "config.h"
 
+#include "common/query/functions/functions.h"
 #include "supervisor/daemon/status_clocks.h"
 
 /* A master uses 0.9 of its lease, and gets its renewal a round trip late. Longer ones than this leave no margin. */
@@ -223,6 +224,10 @@ void status_hosts_add(struct json *status, const struct status_source *s)
 		add_warning(warnings, &text);
 		if (peer.version != NULL && strcmp(peer.version, PACKAGE_VERSION) != 0)
 			buf_printf(&text, "the supervisor of host %s runs version %.60s", host, peer.version);
+		add_warning(warnings, &text);
+		if (peer.libraries != NULL && strcmp(peer.libraries, functions_libraries().text) != 0)
+			buf_printf(&text, "libraries differ: host %s has %.100s, and this host has %s", host,
+				   peer.libraries, functions_libraries().text);
 		add_warning(warnings, &text);
 		if (!own && peer.up)
 			put_other_extensions(&text, s->config, host, peer.extensions != NULL ? peer.extensions : "");

@@ -12,6 +12,7 @@
 #include "common/config/config_hosts.h"
 #include "common/base/hex.h"
 #include "common/base/log.h"
+#include "common/query/functions/functions.h"
 #include "supervisor/net/addresses.h"
 #include "supervisor/net/admission.h"
 #include "supervisor/datadir/datadir.h"
@@ -106,6 +107,7 @@ static struct json *own_report(const struct peers *ps, const struct json *reques
 	json_add_string(report, "extensions", extensions.failed ? "?" : (const char *)extensions.data);
 	buf_fini(&extensions);
 	json_add_string(report, "version", PACKAGE_VERSION);
+	json_add_string(report, "libraries", functions_libraries().text);
 	json_add_int(report, "time_ms", wall_ms());
 	json_add(report, "settings", config_agreed(ps->options.config));
 	json_add(report, "floors", own_floors(ps));
@@ -449,6 +451,7 @@ struct peer_view peers_view(const struct peers *ps, const char *host)
 				  .clock_offset_ms = p->clock_offset_ms,
 				  .minor = json_get_int(p->report, "minor"),
 				  .version = json_get_string(p->report, "version"),
+				  .libraries = json_get_string(p->report, "libraries"),
 				  .extensions = json_get_string(p->report, "extensions"),
 				  .nodes = json_get(p->report, "nodes"),
 				  .differences = p->differences[0] == '\0' ? NULL : p->differences};

@@ -96,6 +96,8 @@ supervisor/process
 supervisor/datadir             common/auth common/wal common/wire supervisor/cluster supervisor/process
 supervisor/etcd                common/client supervisor/cluster
 supervisor/net                 common/auth common/wire supervisor/cluster supervisor/process supervisor/datadir
+supervisor/net                 common/query/functions
+supervisor/daemon              common/query/functions
 supervisor/daemon              common/auth common/api common/http common/query common/query/diagnostics common/wire
 supervisor/daemon              console supervisor/cluster supervisor/process supervisor/datadir supervisor/etcd
 supervisor/daemon              common/archive supervisor/net

@@ -1,6 +1,12 @@
 /* functions.c - functions_install() of functions.h, generate_series() and printf(). */
 #include "common/query/functions/functions.h"
 
+#define PCRE2_CODE_UNIT_WIDTH 8
+#include <gnu/libc-version.h>
+#include <pcre2.h>
+#include <stdio.h>
+#include <string.h>
+
 #include "common/query/functions/builtins.h"
 #include "common/query/functions/table_function.h"
 #include "common/query/functions/vector_index.h"
@@ -53,6 +59,17 @@ static int install_format(sqlite3 *db, const char *name)
 		return SQLITE_NOMEM;
 	*b = (struct builtins){0};
 	return sqlite3_create_function_v2(db, name, -1, FUNCTIONS_FLAGS, b, format, NULL, NULL, builtins_free);
+}
+
+struct library_versions functions_libraries(void)
+{
+	struct library_versions versions;
+	char pcre[32] = "";
+
+	pcre2_config(PCRE2_CONFIG_VERSION, pcre); /* a date follows the number */
+	snprintf(versions.text, sizeof(versions.text), "SQLite %s, PCRE2 %.*s, glibc %s", sqlite3_libversion(),
+		 (int)strcspn(pcre, " "), pcre, gnu_get_libc_version());
+	return versions;
 }
 
 int functions_install(sqlite3 *db, struct guard *guard, struct vector_check *vectors)

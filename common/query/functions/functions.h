@@ -28,6 +28,13 @@ int functions_install_dates(sqlite3 *db);
 int functions_install_regexp(sqlite3 *db, struct guard *guard);
 int functions_install_vectors(sqlite3 *db, struct guard *guard);
 
+/* The versions of the libraries that compute the results of functions. Computed indexes are rebuilt whenever this
+ * text changes (index_libraries.h), so extend it if one of our own functions changes its results. */
+struct library_versions {
+	char text[96];
+};
+struct library_versions functions_libraries(void);
+
 /* Makes text the result, or its error, and frees it. */
 void functions_result_str(sqlite3_context *context, sqlite3_str *text);
 

@@ -4,6 +4,7 @@
 #include <stdbool.h>
 #include <string.h>
 
+#include "common/query/computed_indexes.h"
 #include "common/query/functions/functions.h"
 
 enum db_err sqlite_file_open(struct sqlite_file *f, const char *path, bool writes,
@@ -56,6 +57,22 @@ static bool is_false_alarm(sqlite3 *db, const char *verdict)
 	return found;
 }
 
+/* An index that other libraries have computed is not damaged. The master of a restored cluster rebuilds it. */
+static bool names_stale_index(sqlite3 *db, const char *verdict)
+{
+	const char *name = strstr(verdict, " index ");
+	struct computed_indexes list = {0};
+	bool found = false;
+
+	if (name == NULL || computed_indexes_read(&list, db) != SQLITE_OK)
+		return false;
+	for (size_t i = 0; i < list.count && !found; i++)
+		found = list.items[i].state != COMPUTED_USABLE &&
+			strcmp(name + strlen(" index "), list.items[i].name) == 0;
+	computed_indexes_fini(&list);
+	return found;
+}
+
 enum db_err sqlite_check(sqlite3 *db, bool full, struct errmsg *em)
 {
 	sqlite3_stmt *statement = NULL;
@@ -69,7 +86,8 @@ enum db_err sqlite_check(sqlite3 *db, bool full, struct errmsg *em)
 		err = errmsg_set(em, DB_CORRUPT, "SQLite: %s", sqlite3_errmsg(db));
 	} else {
 		text = (const char *)sqlite3_column_text(statement, 0);
-		if (text == NULL || (strcmp(text, "ok") != 0 && !is_false_alarm(db, text)))
+		if (text == NULL ||
+		    (strcmp(text, "ok") != 0 && !is_false_alarm(db, text) && !names_stale_index(db, text)))
 			err = errmsg_set(em, DB_CORRUPT, "it is damaged: %.300s", text == NULL ? "?" : text);
 	}
 	sqlite3_finalize(statement);

@@ -1,0 +1,180 @@
+"""Indexes whose entries depend on SQLite's version, when that version changes.
+
+The second SQLite is the one that scripts/run-tests.sh fetches. It rounds 2.675 differently from SQLite 3.40, and
+prints more digits of a REAL than 3.46.
+"""
+import os
+import pathlib
+import subprocess
+
+from support import feed
+from support.backups import back_up, restore
+from support.buckets import Archive
+from support.group import Group
+from support.harness import scenario
+from support.hosts import Hosts
+from support.hrana import open_stream
+from support.releases import last_release
+from support.s3_mock import S3Mock
+
+KEY = "round(x, 2) || ' ' || (x / 7)"
+LONG = "length(x / 7) > 17"
+TABLE = "CREATE TABLE t(id INTEGER PRIMARY KEY, x REAL, g TEXT AS (%s))" % KEY
+FILL = "INSERT INTO t(id, x) SELECT value, value / 1000.0 FROM generate_series(1, %d)"
+INDEXES = {"by_expression": "(%s)" % KEY, "by_column": "(g)", "partial": "(x) WHERE " + LONG}
+READS = {"by_expression": "SELECT id FROM t %%s WHERE %s = round(2.675, 2) || ' ' || (2.675 / 7)" % KEY,
+         "by_column": "SELECT count(*) FROM t a NOT INDEXED CROSS JOIN t %s ON t.g = a.g AND t.id = a.id",
+         "partial": "SELECT count(*) FROM t %s WHERE " + LONG}
+
+
+def other_sqlite(ctx):
+    """The variables of a process that uses it. The directory has no other library of that package."""
+    library = pathlib.Path(ctx.source_dir, "build-tools/conda/libsqlite/lib/libsqlite3.so.0")
+    if not library.exists():
+        ctx.skip("needs a second SQLite, which scripts/run-tests.sh fetches with micromamba")
+    link = pathlib.Path(ctx.directory, "lib", library.name)
+    link.parent.mkdir()
+    link.symlink_to(library)
+    return {"LD_LIBRARY_PATH": str(link.parent)}
+
+
+def restart(c, variables, programs=None):
+    if c.supervisor:
+        c.stop()
+    c.environment = lambda: {**c.ctx.environment(), **variables}
+    c.supervisor_bin = os.path.join(programs or c.ctx.build_dir, "grizzly-supervisor")
+    return c.start(all_up=False)
+
+
+def fill(c, rows=3000):
+    c.ok(FILL % rows)
+    for index in INDEXES.items():
+        c.ok("CREATE INDEX %s ON t%s" % index)
+
+
+def filled(c, rows=3000):
+    c.ok(TABLE)
+    fill(c, rows)
+    return c
+
+
+def check_reads(c, **options):
+    """The master reads the expected rows without an index."""
+    for name, sql in READS.items():
+        assert c.query(sql % ("INDEXED BY " + name), **options).rows == c.query(sql % "NOT INDEXED").rows, name
+
+
+def rebuilds(c):
+    return sum(log.read_text().count("rebuilding index") for log in pathlib.Path(c.data_dir, "log").glob("node*.log"))
+
+
+@scenario(start=False)
+def requests_wait_for_the_rebuild_and_the_feed_continues(ctx):
+    other = other_sqlite(ctx)
+    c = filled(ctx.cluster(replicas=0).start(), 60000 // ctx.slow)
+    c.ok("START FEED")
+    position = feed.newest(c.client())
+    restart(c, other)
+    through_index = open_stream(c).value(READS["partial"] % "INDEXED BY partial")
+    assert through_index == c.query(READS["partial"] % "NOT INDEXED").value
+    check_reads(restart(c, {}))
+    assert restart(c, other).ok("DELETE FROM t WHERE x = 2.675")["rows_affected"] == 1
+    assert [e["op"] for e in feed.events(c.client(), after=position)] == ["delete", "commit"]
+    c.check_integrity()
+    assert rebuilds(c) == 9
+
+
+@scenario(tsan=True)
+def equal_libraries_cost_no_rebuild_and_no_record(c):
+    c.ok(TABLE + "; CREATE INDEX plain ON t(x)")
+    assert c.query("SELECT 1 FROM sqlite_schema WHERE name = '_grizzly_libraries'").rows == []
+    fill(c)
+    for n in (1, 2):
+        lsn, term = c.ok("DELETE FROM t WHERE id = ?", [n])["lsn"], c.status()["term"]
+        c.kill(c.master())
+        check_reads(c)
+        assert c.ok("SELECT 1")["lsn"] - lsn <= c.wait_all_up()["term"] - term
+    assert rebuilds(c) == 0
+
+
+@scenario(start=False, timeout_s=900)
+def the_last_release_may_write_before_and_in_between(ctx):
+    other, old = other_sqlite(ctx), last_release(ctx)
+    c = filled(restart(ctx.cluster(replicas=0), {}, old))
+    check_reads(restart(c, other))
+    restart(c, {}, old).ok("REINDEX")
+    check_reads(restart(c, other))
+    c.check_integrity()
+
+
+@scenario(start=False)
+def backups_are_verified_restored_and_loaded(ctx):
+    other, archive = other_sqlite(ctx), Archive(ctx, S3Mock(ctx))
+    c = filled(archive.cluster().start())
+    archive.back_up(c)
+    verified = subprocess.run([c.supervisor_bin, "archive", "verify", "--data-dir", c.data_dir], capture_output=True,
+                              env={**c.environment(), **other})
+    assert verified.returncode == 0, verified
+    path = pathlib.Path(ctx.directory, "backup.db")
+    back_up(c, str(path))
+    fresh = ctx.cluster(replicas=0)
+    assert restore(fresh, str(path)).returncode == 0
+    check_reads(restart(fresh, other))
+    assert fresh.client().request("POST", "/db/load", path.read_bytes()).json == {"results": []}
+    check_reads(fresh)
+    fresh.check_integrity()
+
+
+@scenario(start=False)
+def mixed_hosts_are_named_and_read_right_after_a_failover(ctx):
+    other, hosts = other_sqlite(ctx), Hosts(ctx, tls=True)
+    hosts[2].variables = hosts[3].variables = other
+    hosts.start()
+    hosts.move_master(hosts[1])
+    filled(hosts[1]).wait_converged()
+    hosts.wait(lambda: "libraries differ: host 10.77.0.2" in hosts[1].command("status").stdout, 10, "the warning")
+    check_reads(hosts[2], consistency="stale")
+    assert hosts[2].ok("SELECT x FROM t WHERE id = 1", consistency="stale")["node"] == "node2"
+    hosts[1].power_off()
+    check_reads(hosts.master())
+    hosts[1].power_on()
+    hosts.wait_all_up()
+    hosts[1].wait_converged()
+    for host in hosts:
+        check_reads(host, consistency="stale")
+    for host in (hosts[2], hosts[3]):
+        assert host.ok(READS["by_expression"] % "", consistency="stale")["node"] == host.own_node()
+
+
+@scenario(start=False)
+def each_partition_rebuilds_its_own(ctx):
+    other, g = other_sqlite(ctx), Group(ctx)
+    g.ok(TABLE + "; ALTER TABLE t PARTITION BY (id)")
+    fill(g)
+    for number in (2, 1):
+        restart(g[number], other)
+        sql = READS["partial"]
+        assert g.query(sql % "INDEXED BY partial").rows == g.query(sql % "NOT INDEXED").rows
+        assert rebuilds(g[number]) == 3
+    assert g.ok("DELETE FROM t WHERE x > 0")["rows_affected"] == 3000
+
+
+@scenario(start=False)
+def a_unique_index_that_cannot_be_rebuilt_fails_only_its_users(ctx):
+    c = filled(restart(ctx.cluster(replicas=0), other_sqlite(ctx)))
+    c.ok("CREATE TABLE u(x REAL, n); CREATE UNIQUE INDEX texts ON u(x || '') WHERE n = 1; "
+         "CREATE TABLE v(x REAL, g AS (x || '') UNIQUE); "
+         "INSERT INTO u VALUES (0.3, 1), (0.1 + 0.2, 1); INSERT INTO v SELECT x FROM u")
+    check_reads(restart(c, {}))
+    if c.query("SELECT (0.1 + 0.2) || ''").value != "0.3":
+        ctx.skip("both SQLite versions print a REAL alike")
+    read = "SELECT count(*) FROM u WHERE x || '' = '0.3' AND n = ?"
+    for sql in (read, "INSERT INTO u VALUES (5, ?)"):
+        assert 'index "texts" is stale' in c.query(sql, [1]).must_fail(400, "SQL_ERROR")["message"]
+    c.wait(lambda: "UNIQUE constraint failed" in c.command("status").stdout, 10, "status to name the index")
+    c.ok("DELETE FROM t WHERE x = 2.675; ALTER TABLE v RENAME TO w")
+    assert "is stale" in c.query("SELECT x FROM w WHERE g = '0.3'").message
+    c.ok("CREATE TABLE copy AS SELECT x FROM w NOT INDEXED; DROP TABLE w")
+    c.ok("DROP INDEX texts; DELETE FROM u WHERE x > 0.3; CREATE UNIQUE INDEX texts ON u(x || '') WHERE n = 1")
+    assert c.query(read, [1]).value == 1
+    c.check_integrity()
