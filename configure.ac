@@ -69,7 +69,7 @@ LIBS="$SQLITE_LIBS -lm $LIBS"
 AC_CHECK_FUNC([sqlite3_preupdate_hook])
 LIBS=$saved_LIBS
 dnl For the SQL functions that Grizzly adds.
-GRIZZLY_PKG([PCRE], [libpcre2-8], [10.30], [libpcre2-dev])
+GRIZZLY_PKG([PCRE], [libpcre2-8], [10.33], [libpcre2-dev])
 SQLITE_LIBS="$SQLITE_LIBS $PCRE_LIBS -lm"
 dnl CURLOPT_QUICK_EXIT
 GRIZZLY_PKG([CURL], [libcurl], [7.87], [libcurl4-openssl-dev])
