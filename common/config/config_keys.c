@@ -155,10 +155,10 @@ const struct config_key config_keys[] = {
     {"query", "turn_ms", 0, NUMBER(query.turn_ms, 10, 3600000, 5000),
      "How long an interactive transaction may hold the write lock while other writes wait. It is then rolled back."},
     {"query", "stream_idle_ms", 0, NUMBER(query.stream_idle_ms, 100, 86400000, 60000),
-     "How long a stream (a client's session) may be idle before it is closed and its transaction is rolled back."},
+     "How long a stream (a client's session) may be idle before it loses its transaction, temporary tables and "
+     "stored SQL."},
     {"query", "streams_max", 0, NUMBER(query.streams_max, 1, 100000, 16384),
-     "The maximum number of open streams. At the limit, the master closes a stream that has no state, or returns "
-     "OVERLOADED."},
+     "The maximum number of streams with a transaction, temporary tables or stored SQL. Further ones get OVERLOADED."},
     {"sql", "extensions", 0, OTHER(config_extension_files, sql.extensions),
      "The SQLite extensions that every node loads, such as `[\"mod_spatialite\", \"lib/vec0.so\"]`. Paths are "
      "relative to the data directory, and a bare name is also searched for in the system's libraries. A node does "

@@ -406,9 +406,14 @@ static bool has_loss(const struct stream_run *run)
 	return run->at.state.lost != 0 || run->options.refuses_all;
 }
 
+/* Some drivers pass on only the message, so it has the code too. */
 static void report_loss(struct stream_run *run)
 {
-	run_fail_statement(run, query_code_name(run->options.loss->code), run->options.loss);
+	const struct query_error *loss = run->options.loss;
+
+	query_error_set(&run->error, loss->code, "%.480s (%s)", loss->message, query_code_name(loss->code));
+	run->error.outcome_unknown = loss->outcome_unknown;
+	run_fail_statement(run, query_code_name(loss->code), &run->error);
 }
 
 /* (4). Knex sends no ROLLBACK after a failed COMMIT, and other clients need theirs to succeed. */

@@ -1,7 +1,7 @@
 // The main loop of the applications that tests/support/applications.py runs. Each transaction prints one JSON line.
 // The line "pause" on standard input stops the workers, "go" starts them, and the end of the input ends the program.
 import { createInterface } from "node:readline";
-import { setTimeout as sleep } from "node:timers/promises";
+import { setImmediate as poll, setTimeout as sleep } from "node:timers/promises";
 
 const WORKERS = 4;
 
@@ -16,6 +16,7 @@ export async function serve(order) {
       const error = await order(id, 1 + (worker % 2)).then(() => null, (e) => `${e.code} ${e.message}`);
       console.log(JSON.stringify({ id, error }));
       await sleep(error ? 100 : 20);
+      await poll(); // With a blocking driver, overdue timers would keep Node.js from reading its input.
     }
   };
   for await (const line of createInterface({ input: process.stdin })) {

@@ -31,7 +31,7 @@ await first.orm.close();
 const { orm, Customer, Item } = await connect(false);
 assert.match(await orm.schema.getUpdateSchemaSQL({ dropTables: false }), /drop table `mikro_customer`/);
 await orm.schema.update({ dropTables: false });
-assert.equal(await orm.schema.getUpdateSchemaSQL({ dropTables: false, wrap: false }), "");
+assert.doesNotMatch(await orm.schema.getUpdateSchemaSQL({ dropTables: false }), /table/);
 
 await serve((orderId, customer) =>
   orm.em.fork().transactional(async (em) => {

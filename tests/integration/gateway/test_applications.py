@@ -84,8 +84,8 @@ def read_large(hosts, stop):
 def work_on_three_hosts_with_tls_and_delay(ctx):
     hosts = Hosts(ctx, tls=True).start()
     hosts.set_round_trip(4)  # 1 ms each way on each host's link
-    hosts[1].ok("CREATE TABLE large AS WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n LIMIT %d) "
-                "SELECT i, hex(randomblob(8)) FROM n" % ROWS)
+    hosts[1].ok("CREATE TABLE large(i INTEGER, t TEXT); INSERT INTO large WITH RECURSIVE n(i) AS "
+                "(SELECT 1 UNION ALL SELECT i + 1 FROM n LIMIT %d) SELECT i, hex(randomblob(8)) FROM n" % ROWS)
     applications = [Application(host, name) for host, name in zip(hosts, NAMES)]
     stop, started = threading.Event(), time.monotonic()
     reads = ThreadPoolExecutor(1).submit(read_large, hosts, stop)
