@@ -55,6 +55,7 @@ struct frontend {
 	pthread_mutex_t mutex;  /* guards the two lists */
 	LIST_HEAD(, front_worker) workers;
 	LIST_HEAD(, group_txn) transactions; /* partition/transaction_list.c */
+	atomic_size_t transaction_bytes;     /* of their logs */
 	atomic_bool stopping;
 	atomic_bool has_recovery; /* a worker runs partition/recovery.c */
 	atomic_uint in_doubt;     /* its count of prepared transactions whose decider does not answer */

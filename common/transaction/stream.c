@@ -3,6 +3,7 @@
 
 #include <string.h>
 
+#include "common/base/memory.h"
 #include "common/query/dumped_tables.h"
 #include "common/transaction/segment.h"
 #include "common/transaction/temporaries.h"
@@ -197,8 +198,11 @@ static enum query_code clean_up(struct stream_run *run, struct query_conn *c)
 	enum query_code code = dumped_tables_open(c, &run->error);
 
 	buf_fini(&run->temporaries);
-	if (code == QUERY_OK && c->scope.temporary && !is_closing(run))
+	if (code == QUERY_OK && c->scope.temporary && !is_closing(run)) {
+		memory_meter_start(NULL);
 		code = temporaries_save(c, &run->temporaries, &run->error);
+		memory_meter_stop();
+	}
 	run->has_saved = code == QUERY_OK && c->scope.temporary;
 	return code == QUERY_OK ? scope_drop_temporary(c, &run->error) : code;
 }

@@ -65,6 +65,10 @@ static void abort_then(struct group_txn *t, void (*then)(struct group_txn *t))
 /* Ends the transaction with t->error. */
 static void fail(struct group_txn *t, enum group_end end)
 {
+	if (t->log_refusal != QUERY_OK)
+		query_error_set(
+		    &t->error, t->log_refusal,
+		    "writes over several partitions need too much memory (query.memory_bytes_max): split this one");
 	t->end = end;
 	t->error.outcome_unknown = t->commit.outcome == ATTEMPT_UNKNOWN;
 	abort_then(t, txn_look_for_receipt);

@@ -3,6 +3,7 @@
 
 #include "common/base/array.h"
 #include "common/base/clock.h"
+#include "common/base/memory.h"
 #include "common/rows/results.h"
 #include "common/transaction/txn_log.h"
 #include "gateway/partition/transaction_priv.h"
@@ -17,22 +18,39 @@ uint64_t txn_random(struct group_txn *t)
 	return z ^ z >> 31;
 }
 
+/* A log gets half of each limit, because its steps copy it. */
+static bool has_room(struct group_txn *t, size_t bytes)
+{
+	const struct memory_limits *limits = memory_get_limits();
+
+	if (t->log_bytes + bytes > (size_t)limits->bulk_bytes / 2)
+		t->log_refusal = QUERY_TOO_LARGE;
+	else if (t->log_bytes + bytes > MEMORY_SMALL_BYTES &&
+		 t->frontend->transaction_bytes + bytes > (size_t)limits->total_bytes / 2)
+		t->log_refusal = QUERY_OVERLOADED;
+	return t->log_refusal == QUERY_OK;
+}
+
 struct log_entry *txn_append(struct group_txn *t, const struct query_statement *statement, bool shares)
 {
+	size_t size = shares ? 0 : statement_copy_size(statement);
 	struct log_entry *e;
 
-	if (!ARRAY_RESERVE(t->entries, t->capacity, t->count + 1))
+	if (!has_room(t, sizeof(*e) + size) || !ARRAY_RESERVE(t->entries, t->capacity, t->count + 1))
 		return NULL;
 	e = &t->entries[t->count];
 	*e = (struct log_entry){.s = {.index = t->index, .time_us = clock_wall_us(), .seed = txn_random(t)}};
 	if (shares) {
 		e->s.statement = e[-1].s.statement;
 	} else {
-		e->memory = malloc(statement_copy_size(statement));
+		e->memory = malloc(size);
 		if (e->memory == NULL)
 			return NULL;
 		e->s.statement = statement_copy(e->memory, statement);
 	}
+	e->bytes = sizeof(*e) + size;
+	t->log_bytes += e->bytes;
+	t->frontend->transaction_bytes += e->bytes;
 	t->count++;
 	return e;
 }
@@ -65,8 +83,13 @@ size_t group_txn_mark(const struct group_txn *t)
 
 void group_txn_cut(struct group_txn *t, size_t mark)
 {
-	while (t->count > mark)
-		free(t->entries[--t->count].memory);
+	while (t->count > mark) {
+		struct log_entry *e = &t->entries[--t->count];
+
+		t->log_bytes -= e->bytes;
+		t->frontend->transaction_bytes -= e->bytes;
+		free(e->memory);
+	}
 	if (t->settled > mark)
 		t->settled = mark;
 	if (t->verified > mark)

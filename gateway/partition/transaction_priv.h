@@ -40,9 +40,12 @@ struct log_entry {
 	uint64_t key;       /* the hash of the only key that it touches; 0: it may touch other rows */
 	uint64_t read_hash; /* of what a source has made of the rows that it read; 0: it has read none */
 	struct counter_values result;
+	size_t bytes; /* with its memory */
 };
 
 struct group_txn {
+	size_t log_bytes;
+	enum query_code log_refusal;  /* TOO_LARGE or OVERLOADED: a memory limit has refused an entry */
 	LIST_ENTRY(group_txn) listed; /* frontend's mutex guards the list and listed_id */
 	struct txn_id listed_id;
 	struct frontend *frontend;

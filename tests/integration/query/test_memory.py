@@ -135,6 +135,8 @@ def a_group_refuses_greedy_requests(ctx):
             requests = [hrana.execute("BEGIN"), hrana.execute(sql), {"type": "close"}]
             assert_refused(post(g[1], "/v2/pipeline", {"requests": requests}), sql[:50])
         assert_refused(g.query("SELECT %s FROM t;" % columns("n", 200) * 400))
+        g.ok("ALTER TABLE t ADD v")
+        assert_refused(g.query("INSERT OR REPLACE INTO t SELECT n + 50, zeroblob(50000) FROM t WHERE n < 50;" * 20))
     assert g.query("SELECT count(*) FROM t").value == 20
 
 
