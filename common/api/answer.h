@@ -49,11 +49,12 @@ enum query_reason {
 	QUERY_REASON_ROLE,               /* FORBIDDEN: a higher role would be allowed to do it */
 	QUERY_REASON_CHANGE_IN_PROGRESS, /* CONFLICT: another membership change must end first */
 	QUERY_REASON_REQUEST_ID,         /* TOO_LARGE: the response does not fit into an idempotency record */
-	QUERY_REASON_STALE_INDEX,        /* OVERLOADED: an index must be rebuilt with this node's libraries */
 	/* CONFLICT, inside a group of partitions. A node tries again instead of passing these on to a client. */
 	QUERY_REASON_STALE_CATALOG, /* the request was planned with another version of the catalog */
 	QUERY_REASON_LOCKED,        /* a transaction over several partitions has locked one of its keys */
 	QUERY_REASON_CUT_GONE,      /* a partition no longer has the snapshot that a read needs */
+	/* Partitions exchange the values above as numbers, and release 0.3.0 rejects any other. */
+	QUERY_REASON_STALE_INDEX, /* OVERLOADED: an index must be rebuilt with this node's libraries */
 };
 
 /* A client's error; caller-owned, nothing to free. */

@@ -311,6 +311,8 @@ void step_result_decode(struct rd *in, struct step_result *result)
 
 /* ---- replies */
 
+_Static_assert(QUERY_REASON_CUT_GONE == 6 && QUERY_INTERNAL == 17, "older releases read these numbers");
+
 void step_reply_encode_head(struct buf *out, const struct step_reply *reply)
 {
 	buf_put(out, REPLY_MAGIC, MAGIC_LEN);
@@ -321,7 +323,7 @@ void step_reply_encode_head(struct buf *out, const struct step_reply *reply)
 	put_number(out, reply->horizon_us);
 	put_number(out, reply->copied_hash);
 	put_number(out, reply->error.code);
-	put_number(out, reply->error.reason);
+	put_number(out, reply->error.reason <= QUERY_REASON_CUT_GONE ? reply->error.reason : QUERY_REASON_NONE);
 	put_number(out, (uint64_t)reply->error.statement + 1);
 	put_number(out, reply->error.position);
 	put_text(out, reply->error.message);
