@@ -11,7 +11,7 @@
 #define ID_AT       26
 #define COUNT_MAX   ((uint64_t)1 << 62) /* so that counting on cannot overflow */
 
-enum { FLAGS_LOST = 7, FLAG_HAS_WRITTEN = 8, FLAG_HIDES_COMMIT = 16 };
+enum { FLAGS_LOST = 15, FLAG_HAS_WRITTEN = 16, FLAG_HIDES_COMMIT = 32 };
 
 _Static_assert(SWITCH_COUNT < 8 && 2 * ID_AT + STREAM_ID_LEN < BATON_SIZE, "the baton's parts must fit");
 

@@ -409,8 +409,14 @@ static bool has_loss(const struct stream_run *run)
 /* Some drivers pass on only the message, so it has the code too. */
 static void report_loss(struct stream_run *run)
 {
+	static const struct query_error in_doubt = {
+	    .code = QUERY_REMOTE_ERROR,
+	    .outcome_unknown = true,
+	    .message = "an earlier request lost its master; the transaction may have been committed"};
 	const struct query_error *loss = run->options.loss;
 
+	if (run->at.state.lost & LOST_IN_DOUBT)
+		loss = &in_doubt;
 	query_error_set(&run->error, loss->code, "%.480s (%s)", loss->message, query_code_name(loss->code));
 	run->error.outcome_unknown = loss->outcome_unknown;
 	run_fail_statement(run, query_code_name(loss->code), &run->error);
@@ -421,10 +427,13 @@ static void refuse_after_loss(struct stream_run *run, enum sql_kind kind)
 {
 	struct stream_state *state = &run->at.state;
 
+	report_loss(run);
 	state->lost &= kind == SQL_COMMIT ? 0 : (uint8_t)~LOST_OBJECTS;
 	state->takes_rollback = true;
-	run->options.refuses_all |= state->lost == 0;
-	report_loss(run);
+	if (state->lost == 0)
+		run->options.refuses_all = true;
+	else if (run->error.outcome_unknown)
+		state->lost |= LOST_IN_DOUBT;
 }
 
 static void run_after_loss(struct segment *g, const struct query_statement *statement, enum sql_kind kind)
@@ -498,7 +507,7 @@ static void run_sql(struct segment *g)
 		run->at.state.takes_rollback = false;
 	if (run->pipeline->form == FORM_V3_PIPELINE)
 		run->answer.started_us = clock_mono_us();
-	if (text.kind == SQL_BEGIN && (run->at.state.lost & LOST_PERHAPS))
+	if (text.kind == SQL_BEGIN && step_executes(run_current(run)) && (run->at.state.lost & LOST_PERHAPS))
 		run->at.state.lost &= LOST_OBJECTS;
 	if (has_loss(run))
 		run_after_loss(g, &statement, text.kind);

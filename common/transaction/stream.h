@@ -28,8 +28,9 @@
 /* What a stream has lost with the master's part of its state. The values are part of a baton. */
 enum stream_loss {
 	LOST_TRANSACTION = 1,
-	LOST_PERHAPS = 2, /* with the former: there may have been none, so BEGIN ends it too */
-	LOST_OBJECTS = 4, /* temporary tables or stored SQL; one request fails to say so */
+	LOST_PERHAPS = 2,  /* with the former: there may have been none, so BEGIN ends it too */
+	LOST_OBJECTS = 4,  /* temporary tables or stored SQL; one request fails to say so */
+	LOST_IN_DOUBT = 8, /* with LOST_TRANSACTION: an earlier request may have committed it */
 };
 
 /* The part of a stream that statements change. */

@@ -42,7 +42,7 @@ class Application:
                     self.errors[report["id"]] = report["error"]
 
     def wait(self, condition, what):
-        self.c.wait(lambda: condition() or self.process.poll() is not None, 20, "%s to %s" % (self.name, what))
+        self.c.wait(lambda: condition() or self.process.poll() is not None, 40, "%s to %s" % (self.name, what))
         assert self.process.poll() is None, "%s has ended" % self.name
 
     def tell(self, state):

@@ -14,7 +14,7 @@ from support.hosts import Hosts
 from support.hrana import open_stream
 from support.tokens import metric
 
-NAMES = ("knex", "mikro")
+NAMES = ("mikro", "knex")  # MikroORM is first, because it inspects every table
 ROUNDS = int(os.environ.get("APPLICATION_ROUNDS", 2))
 SECONDS = int(os.environ.get("APPLICATION_SECONDS", 0))
 ROWS = 50000

@@ -83,6 +83,7 @@ def batons_of_others(c):
     assert s.value("SELECT last_insert_rowid()") == 7
     s.baton = "ab" * 16  # its streams, which may have had a transaction
     for _ in range(2):
+        s.ask({"type": "describe", "sql": "BEGIN"})
         with fails("STREAM_EXPIRED"):
             s.run("SELECT 1")
     s.run("BEGIN", "SELECT 1", "COMMIT")
@@ -106,6 +107,9 @@ def only_a_request_that_could_commit_has_an_unknown_outcome(c):
     for s, future, (_, sql, code) in zip(streams, sent, cases):
         error = future.result()[0].get("error", {})
         assert (error.get("code"), "outcome" in error) == (code, code == "REMOTE_ERROR"), sql
+        if (sql, code) == ("RELEASE x", "REMOTE_ERROR"):
+            with fails(code, "may have been committed", outcome="unknown"):
+                s.run("COMMIT")
         s.pipeline(execute("ROLLBACK"))
         assert s.value(COUNT) == 0
 
