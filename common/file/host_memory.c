@@ -2,21 +2,25 @@
 #include "common/file/host_memory.h"
 
 #include <fcntl.h>
+#include <stdbool.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <string.h>
 #include <sys/param.h>
 #include <unistd.h>
 
-#include "common/file/textfile.h"
-
-#define FILE_BYTES_MAX ((size_t)64 << 10)
-
-static bool read_text(struct buf *out, const char *path)
+/* Allocates nothing, so that a lack of memory cannot hide a limit. The kernel returns these files in one read. */
+static bool read_text(char *out, size_t size, const char *path)
 {
-	enum db_err err = textfile_read(out, AT_FDCWD, path, FILE_BYTES_MAX, NULL);
+	int fd = open(path, O_RDONLY | O_CLOEXEC);
+	ssize_t len;
 
-	buf_put_u8(out, '\0');
-	return err == DB_OK && !out->failed;
+	if (fd < 0)
+		return false;
+	len = read(fd, out, size - 1);
+	close(fd);
+	out[MAX(len, 0)] = '\0';
+	return len > 0;
 }
 
 /* A container may see its own cgroup at the mount point but under the host's name, so missing files are normal. */
@@ -24,15 +28,13 @@ static uint64_t lower_to_limits(uint64_t lowest, const char *root, const char *c
 				const char *file)
 {
 	for (const char *end = strchr(cgroup, '\0'); end != NULL; end = memrchr(cgroup, '/', (size_t)(end - cgroup))) {
-		struct buf text = {0};
-		char path[PATH_MAX];
+		char path[PATH_MAX], text[32];
 		int len =
 		    snprintf(path, sizeof(path), "%s/%s%.*s/%s", root, controller, (int)(end - cgroup), cgroup, file);
-		uint64_t limit = len < PATH_MAX && read_text(&text, path) ? strtoull((char *)text.data, NULL, 10) : 0;
+		uint64_t limit = len < PATH_MAX && read_text(text, sizeof(text), path) ? strtoull(text, NULL, 10) : 0;
 
 		if (limit != 0) /* "max" is no limit */
 			lowest = MIN(lowest, limit);
-		buf_fini(&text);
 	}
 	return lowest;
 }
@@ -58,10 +60,9 @@ uint64_t host_memory_of_cgroups(const char *root, char *membership)
 uint64_t host_memory_bytes(void)
 {
 	uint64_t machine = (uint64_t)sysconf(_SC_PHYS_PAGES) * (uint64_t)sysconf(_SC_PAGESIZE), limit = UINT64_MAX;
-	struct buf text = {0};
+	char text[16384];
 
-	if (read_text(&text, "/proc/self/cgroup"))
-		limit = host_memory_of_cgroups("/sys/fs/cgroup", (char *)text.data);
-	buf_fini(&text);
+	if (read_text(text, sizeof(text), "/proc/self/cgroup"))
+		limit = host_memory_of_cgroups("/sys/fs/cgroup", text);
 	return MIN(machine, limit);
 }

@@ -281,8 +281,9 @@ enum db_err writer_submit(struct writer *w, struct write_job *job)
 {
 	enum db_err err = DB_OK;
 	uint64_t now_us = clock_mono_us();
-	bool ends_wait = job->has_lock || (job->step != NULL && (job->step->kind == STEP_KIND_FINISH ||
-								 job->step->kind == STEP_KIND_RESOLVE));
+	bool ends_wait =
+	    job->has_lock ||
+	    (job->step != NULL && (job->step->kind == STEP_KIND_FINISH || job->step->kind == STEP_KIND_RESOLVE));
 	bool wake;
 
 	assert(job->state == JOB_IDLE && job->record_lsn == 0 && job->dry_runs == 0);
