@@ -48,11 +48,12 @@ char *schema_vask(struct query_conn *c, enum authorizer_phase phase, struct quer
 {
 	sqlite3_stmt *stmt = NULL;
 	char *sql, *value = NULL;
-	int rc;
+	int rc, length_max;
 
 	if (error->code != QUERY_OK)
 		return NULL;
 	sql = sqlite3_vmprintf(format, ap);
+	length_max = sqlite3_limit(c->db, SQLITE_LIMIT_LENGTH, QUERY_VALUE_BYTES_MAX); /* pace.h may have lowered it */
 	authorizer_enter(&c->authorizer, phase);
 	rc = sql != NULL ? sqlite3_prepare_v2(c->db, sql, -1, &stmt, NULL) : SQLITE_NOMEM;
 	if (rc == SQLITE_OK)
@@ -64,6 +65,7 @@ char *schema_vask(struct query_conn *c, enum authorizer_phase phase, struct quer
 		conn_error(c, rc, error);
 	sqlite3_finalize(stmt); /* returns rc again */
 	c->authorizer.phase = AUTHORIZER_STEP;
+	sqlite3_limit(c->db, SQLITE_LIMIT_LENGTH, length_max);
 	sqlite3_free(sql);
 	return value;
 }

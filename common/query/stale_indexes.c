@@ -20,7 +20,10 @@ int stale_indexes_refresh(struct query_conn *c)
 
 		rc = SQLITE_OK;
 		if (!x->is_cached || version != x->schema_version) {
+			int length_max = sqlite3_limit(c->db, SQLITE_LIMIT_LENGTH, QUERY_VALUE_BYTES_MAX); /* pace.h */
+
 			rc = computed_indexes_read(&x->list, c->db);
+			sqlite3_limit(c->db, SQLITE_LIMIT_LENGTH, length_max);
 			/* After a rollback, the same version may stand for another schema. */
 			x->is_cached = rc == SQLITE_OK && sqlite3_txn_state(c->db, "main") != SQLITE_TXN_WRITE;
 		}
