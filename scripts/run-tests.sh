@@ -13,6 +13,8 @@ release=
 passed=0
 failed=0
 unit_limit_s=300 # one test program
+# If ccache is installed, all checkouts share their objects.
+export PATH=/usr/lib/ccache:$PATH CCACHE_BASEDIR=$top_dir CCACHE_NOHASHDIR=1 CCACHE_DEPEND=1
 
 print_help() {
 	cat <<-END
