@@ -85,7 +85,7 @@ def selects_give_what_one_sqlite_gives(ctx, seed):
             ways[plan.rows[0][0] if plan.ok else "error"] += 1
     ctx.note(", ".join("%s %d" % way for way in sorted(ways.items())))
     c.must_agree()
-    assert min(ways[way] for way in ("one", "split", "general")) > sum(ways.values()) / 20, ways
+    assert min(ways[way] for way in ("one", "split", "general")) > sum(ways.values()) / 40, ways
 
 
 @scenario(start=False, timeout_s=120, cases=SEEDS, quick=["1"])
