@@ -33,5 +33,6 @@ bool array_grow(void *items_address, size_t *capacity, size_t count, size_t item
 		return false;
 	memcpy(items_address, &moved, sizeof(moved));
 	*capacity = grown;
+	/* cppcheck-suppress memleak ; memcpy() has stored the pointer */
 	return true;
 }

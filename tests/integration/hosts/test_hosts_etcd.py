@@ -105,7 +105,7 @@ def without_etcd_the_master_serves_and_nobody_elects(ctx):
 
 
 @scenario(start=False, cases={"learner": (b"etcdserver: rpc not supported for learner",),
-                                           "other": (b"etcdserver: not capable",)})
+                              "other": (b"etcdserver: not capable",)})
 def a_refusing_member_is_skipped_and_deleted_keys_return(ctx, message):
     def refuse(number, s):
         body = b'{"code":9,"message":"%s"}' % message
