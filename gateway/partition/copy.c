@@ -159,8 +159,10 @@ static int add_scanned(void *arg, struct moved_table *table, const struct query_
 	struct slice *s = arg;
 
 	add_row(s, FEED_INSERT, table, row);
-	s->copy->scanned++;
-	return has_room(s) && clock_mono_us() - s->began_us < SCAN_US ? SQLITE_OK : SQLITE_ROW;
+	/* On an overloaded host the time is up before the scan begins, and one row for each slice is too slow. */
+	if (++s->copy->scanned % ROWS_MIN == 0 && clock_mono_us() - s->began_us >= SCAN_US)
+		return SQLITE_ROW;
+	return has_room(s) ? SQLITE_OK : SQLITE_ROW;
 }
 
 /* Receipts and events each have a budget, so that neither starves; the scan gets what the events leave. */

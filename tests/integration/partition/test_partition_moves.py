@@ -3,6 +3,7 @@ import http.client
 import json
 import os
 import random
+import re
 import shutil
 import sqlite3
 import threading
@@ -191,7 +192,7 @@ def a_move_survives_its_masters_and_a_stopped_feed(ctx):
         def await_progress():
             before = shown()
             g[1].wait(lambda: shown() == "done" or "%" in shown() != before, 30, "progress")
-        await_progress()
+        g[1].wait(lambda: re.search(r"[1-9]0?%|done", shown()), 30, "rows that a new beginning must delete")
         assert show_feed(g[1])["state"] == "off"
         g.ok("START FEED")
         assert show_feed(g[1])["state"] == "on"
