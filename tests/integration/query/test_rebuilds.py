@@ -1,8 +1,9 @@
 """A table rebuild keeps the rows of other tables, and every other DROP TABLE does what it does in SQLite."""
 import json
+import os
 import sqlite3
 
-from support import feed, tokens
+from support import backups, certs, feed, tokens
 from support.feed_copy import Copy
 from support.group import Group
 from support.harness import scenario
@@ -98,6 +99,25 @@ def a_rebuild_in_a_transaction_keeps_all_children(c):
             run(sqls)
             assert_like_sqlite(c, sqls, schema=SCHEMA + STRICT_CHILD)
             c.query("DELETE FROM p").must_fail(409, "CONSTRAINT")
+
+
+@scenario(start=False)
+def rebuilds_work_after_a_restore_with_tls_and_the_feed(ctx):
+    first, path = certs.serve(ctx), os.path.join(ctx.directory, "backup.db")
+    first.ok("START FEED")
+    reset(first)
+    backups.back_up(first, path)
+    c = ctx.cluster(settings={"tls": {key: os.path.join(first.data_dir, name) for key, name in certs.FILES.items()},
+                              "query": {"memory_bytes_max": 16 << 20}})
+    c.tls = first.tls
+    assert backups.restore(c, path).returncode == 0
+    c.start()
+    assert feed.show_feed(c)["state"] == "on"
+    greedy = "SELECT " + ", ".join("zeroblob(%d) || id" % (5000000 + i) for i in range(100)) + " FROM c"
+    assert "memory_bytes_max" in c.query(";".join([CREATE, COPY, DROP, greedy, RENAME])).message
+    for run in routes(c):
+        run(REBUILDS[0])
+        assert_like_sqlite(c, [])
 
 
 @scenario()
