@@ -22,9 +22,8 @@ def others(c):
 
 def as_user(c, *words):
     program = os.path.join(c.ctx.directory, "grizzly-supervisor")
-    environment = dict(c.environment(), LSAN_OPTIONS="detect_leaks=0")  # the user may not reach the suppressions
     return subprocess.run([program, words[0], "--data-dir", c.data_dir, *words[1:]], stdin=subprocess.DEVNULL,
-                          capture_output=True, text=True, env=environment, user=USER, group=USER, extra_groups=[],
+                          capture_output=True, text=True, env=c.environment(), user=USER, group=USER, extra_groups=[],
                           timeout=60, check=False)
 
 
@@ -37,6 +36,7 @@ def as_packaged(ctx):
     """A data directory as the package makes it, with a link to its logs alone; programs that its user can reach."""
     if os.geteuid() != 0:
         ctx.skip("needs root, for other users' files")
+    os.environ["LSAN_OPTIONS"] = "detect_leaks=0"  # it needs ptrace(), which a change of the user forbids
     c = ctx.cluster(replicas=2)
     os.unlink(os.path.join(c.data_dir, "cluster.json"))
     c.logs = os.path.join(ctx.directory, "logs")
