@@ -945,15 +945,15 @@ static void test_dead_node_is_looked_at_rarely_and_found_again(void)
 	CU_ASSERT_EQUAL(ask_at(&rig, dead.address, "/ok", &em),
 			DB_UNAVAILABLE); /* whoever finds it out hears at once */
 	CU_ASSERT_PTR_NOT_NULL(strstr(em.text, dead.address));
-	for (i = 0; i < 3; i++) /* each waits for the next look, after 50, 100, 200 ms */
+	for (i = 0; i < 4; i++) /* each waits for the next look, after 50, 100, 200, 400 ms */
 		CU_ASSERT_EQUAL(ask_at(&rig, dead.address, "/ok", &em), DB_UNAVAILABLE);
-	for (i = 0; i < 100; i++) /* it is left alone for 400 ms now, and these have less */
-		CU_ASSERT_EQUAL(finish(start_at(&rig, dead.address, "/ok", 20), &body, &em), DB_UNAVAILABLE);
+	for (i = 0; i < 10; i++) /* it is left alone for 800 ms now, and these have less */
+		CU_ASSERT_EQUAL(finish(start_at(&rig, dead.address, "/ok", 300), &body, &em), DB_UNAVAILABLE);
 	CU_ASSERT_PTR_NOT_NULL(strstr(em.text, "it has failed for"));
 	c = counters_of(&rig);
-	CU_ASSERT(c.failures_total == 104 && c.backoff_refusals_total >= 99);
+	CU_ASSERT(c.failures_total == 15 && c.backoff_refusals_total >= 9);
 	a = address_of(&rig, dead.address);
-	CU_ASSERT(a.failing && a.failing_ms >= 350 && a.failures_total == 104);
+	CU_ASSERT(a.failing && a.failing_ms >= 750 && a.failures_total == 15);
 	CU_ASSERT_PTR_NOT_NULL(strstr(a.last_error, dead.address));
 	/* Another node is asked as ever. */
 	CU_ASSERT_EQUAL(ask(&rig, "/ok"), DB_OK);
@@ -980,7 +980,7 @@ static void test_requests_wait_for_the_next_look_within_their_time(void)
 	stub_init(&dead);
 	for (i = 0; i < 4; i++) /* then left alone for 400 ms */
 		CU_ASSERT_EQUAL(ask_at(&rig, dead.address, "/ok", &em), DB_UNAVAILABLE);
-	hasty = start_at(&rig, dead.address, "/ok", 30);
+	hasty = start_at(&rig, dead.address, "/ok", 200);
 	for (i = 0; i < 30; i++)
 		f[i] = start_at(&rig, dead.address, "/ok", WAIT_MS);
 	CU_ASSERT_EQUAL(finish(hasty, &body, &em), DB_UNAVAILABLE); /* its time ends before */
