@@ -225,17 +225,15 @@ build_for_tests() {
 	fi
 }
 
-# build_test_programs DIRECTORY STAGE: all in the plain build; with --quick or a sanitizer those that the stage runs. With
-# a sanitizer their own sources are not optimized; the product, the rigs and the simulator, which do the work, are.
+# build_test_programs DIRECTORY STAGE: all in the plain build; with --quick or a sanitizer those that the stage runs. Their
+# own sources are then not optimized; the product, the rigs and the simulator, which do the work, are.
 build_test_programs() {
-	local dir=$1 stage=$2 options=()
+	local dir=$1 stage=$2 options=() optimized=(libunit.a)
 	say "make test programs ($dir)"
-	if [ "$suite" = quick ]; then
-		options=(check_PROGRAMS="$(test_programs "$dir" "$stage")")
-	elif [ "$stage" != plain ]; then
+	if [[ $suite == quick || $stage != plain ]]; then
 		options=(CFLAGS='-O0 -g1' check_PROGRAMS="$(test_programs "$dir" "$stage")")
-		is_skipped "$stage" tests/sim/sim ||
-			run_logged "$dir/make-sim.log" "make tests/sim/sim" make -C "$dir" -j"$(nproc)" tests/sim/sim libunit.a || return 1
+		is_skipped "$stage" tests/sim/sim || optimized+=(tests/sim/sim)
+		run_logged "$dir/make-rigs.log" "make ${optimized[*]}" make -C "$dir" -j"$(nproc)" "${optimized[@]}" || return 1
 	fi
 	# `check` without tests builds the test programs.
 	run_logged "$dir/make-check.log" "make check" make -C "$dir" -j"$(nproc)" check TESTS= "${options[@]}"
@@ -269,14 +267,14 @@ fi
 if [ -n "${GRIZZLY_TESTS_PART:-}" ]; then
 	stage=${GRIZZLY_TESTS_PART%:*}
 	dir=$top_dir/build-$stage
+	linker=$(! command -v ld.gold >/dev/null || echo -fuse-ld=gold) # it is faster
 	scenario_options=()
 	[ -z "$filter" ] || scenario_options=(--filter "$filter")
 	case $GRIZZLY_TESTS_PART in
-	plain:build) build_for_tests plain --enable-werror CFLAGS='-O2 -g1' || true ;;
+	plain:build) build_for_tests plain --enable-werror CFLAGS='-O2 -g1' LDFLAGS="$linker" || true ;;
 	[at]san:build)
-		# These builds take less time with -Og and the gold linker. The plain build checks the warnings.
-		linker=$(command -v ld.gold || true)
-		build_for_tests "$stage" "--enable-$stage" CFLAGS='-Og -g1' ${linker:+LDFLAGS=-fuse-ld=gold} || true
+		# -Og compiles faster, and the plain build checks the warnings. Without PIE, a process starts faster.
+		build_for_tests "$stage" "--enable-$stage" CFLAGS='-Og -g1' LDFLAGS="-no-pie $linker" || true
 		;;
 	*:units) unit_tests "$dir" "$stage" ;;
 	plain:processes)
@@ -285,7 +283,7 @@ if [ -n "${GRIZZLY_TESTS_PART:-}" ]; then
 		elif [ "$suite" = quick ] && [ -z "$filter" ]; then
 			scenario_options=(--marked quick)
 		fi
-		scenarios "$dir" plain --jobs 5 "${scenario_options[@]}"
+		scenarios "$dir" plain --jobs 6 "${scenario_options[@]}"
 		chaos "$dir" plain 20
 		;;
 	asan:processes)

@@ -4,9 +4,10 @@
     run.py --build-dir DIR [--filter PATTERN]… [--exclude PATTERN]… [--marked MARK] [--unmarked MARK] [--jobs N] [--list]
 
 Every scenario runs in a child process with a hard timeout and a scratch directory of its own; whatever it leaves
-behind is killed and removed. Scenarios run --jobs at a time, those that share their file's cluster one after the other;
-those that may take longest come first, so that none of them is what all the others' processors wait for at the end. The
-runner prints one line for each scenario, and at last "N passed, N failed". For a failure it prints the operands of the
+behind is killed and removed. Up to --jobs scenarios run at a time, and fewer while the processors are busy. Those that
+share their file's cluster run one after the other, and those that may take longest come first.
+
+The runner prints one line for each scenario, and at last "N passed, N failed". For a failure it prints the operands of the
 assert, the local variables and the end of each log. The complete logs are kept in DIR/integration-failures.
 
 Before the counts, it prints the total CPU time and the most expensive scenarios. Those that share a cluster count as one.
@@ -33,6 +34,7 @@ PR_SET_PDEATHSIG = 1
 PR_SET_CHILD_SUBREAPER = 36
 EXPENSIVE_SHOWN = 20
 OPEN_FILES = 20000
+TMPFS, TMPFS_BYTES_MIN = "/dev/shm", 8 << 30
 MARKS = ("quick", "tsan", "no_asan")
 HERE = os.path.dirname(os.path.abspath(__file__))
 sys.path[0] = os.path.dirname(HERE)
@@ -259,12 +261,38 @@ def print_costs(costs):
         print("%8.1f s  %s" % cost)
 
 
+class Processors:
+    """Scenarios that compete for a processor take longer, and their clients and heartbeats use it up meanwhile."""
+
+    def __init__(self):
+        self.count, self.spare, self.total = len(os.sched_getaffinity(0)), 0, 0
+
+    def have_room(self, running):
+        """Beyond one scenario more than processors: once for each 40 ticks of which a quarter were idle or niced."""
+        with open("/proc/stat") as f:
+            ticks = [int(word) for word in f.readline().split()[1:9]]
+        spare, total = ticks[1] + ticks[3] + ticks[4] - self.spare, sum(ticks) - self.total
+        has_room = running <= self.count or 4 * spare >= total >= 40
+        if has_room or total >= 40:
+            self.spare, self.total = self.spare + spare, self.total + total
+        return has_room
+
+
+def scratch_parent(sanitizer):
+    """The plain build tests the real file system. The slower builds use memory if there is enough."""
+    with contextlib.suppress(FileNotFoundError):
+        fs = os.statvfs(TMPFS)
+        if sanitizer and not fs.f_flag & os.ST_NOEXEC and fs.f_bavail * fs.f_frsize >= TMPFS_BYTES_MIN:
+            return os.environ.get("TMPDIR", TMPFS)
+    return None
+
+
 def run_batches(batches, root, options):
-    """Forks a process per batch, options.jobs at a time, and prints what they report."""
+    """Forks a process per batch, up to options.jobs at a time, and prints what they report."""
     counts = {"pass": 0, "fail": 0, "skip": 0}
-    waiting, running, costs = list(batches), {}, []
+    waiting, running, costs, processors = list(batches), {}, [], Processors()
     while waiting or running:
-        while waiting and len(running) < options.jobs:
+        while waiting and len(running) < options.jobs and processors.have_room(len(running)):
             name, module, numbered = waiting.pop(0)
             read_fd, write_fd = os.pipe()
             pid = os.fork()
@@ -279,7 +307,7 @@ def run_batches(batches, root, options):
             spec = numbered[0][1]
             name += "/" + ("(shared cluster)" if spec["shared"] else spec["name"])
             running[read_fd] = {"pid": pid, "left": len(numbered), "data": b"", "name": name}
-        for fd in select.select(list(running), [], [], 1.0)[0]:
+        for fd in select.select(list(running), [], [], 0.1)[0]:
             batch = running[fd]
             piece = os.read(fd, 65536)
             *lines, batch["data"] = (batch["data"] + piece).split(b"\n")
@@ -305,7 +333,7 @@ def main():
                         help="only file/scenario names that contain it; * and ? as in file names; may be repeated")
     parser.add_argument("--exclude", action="append", default=[], metavar="PATTERN",
                         help="leave out the names that contain it; may be repeated")
-    parser.add_argument("--jobs", type=int, default=1, help="scenarios that run at the same time (1)")
+    parser.add_argument("--jobs", type=int, default=1, help="the most scenarios that run at the same time (1)")
     parser.add_argument("--marked", choices=MARKS, help="only the scenarios with this mark")
     parser.add_argument("--unmarked", choices=MARKS, help="only the scenarios without this mark")
     parser.add_argument("--list", action="store_true", help="print the names only")
@@ -332,7 +360,7 @@ def main():
         os.environ["LD_PRELOAD"] = library
     soft, hard = resource.getrlimit(resource.RLIMIT_NOFILE)
     resource.setrlimit(resource.RLIMIT_NOFILE, (max(soft, min(hard, OPEN_FILES)), hard))
-    root = tempfile.mkdtemp(prefix="gz-")
+    root = tempfile.mkdtemp(prefix="gz-", dir=scratch_parent(options.sanitizer))
     signal.signal(signal.SIGTERM, lambda *_: sys.exit(143))
     main_pid = os.getpid()
     gc.freeze()  # Otherwise a collection in a child process copies every page of the imported modules.

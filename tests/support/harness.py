@@ -82,7 +82,8 @@ class Context:
         e[TAG] = self.directory
         e["GRIZZLY_BUILD_DIR"] = self.build_dir
         e["PATH"] = self.build_dir + os.pathsep + e.get("PATH", "")
-        e.setdefault("ASAN_OPTIONS", "detect_leaks=1:abort_on_error=0")
+        # With the default quarantine of 256 MB, most processes never reuse memory, and each page costs a fault.
+        e.setdefault("ASAN_OPTIONS", "detect_leaks=1:abort_on_error=0:quarantine_size_mb=32")
         e.setdefault("UBSAN_OPTIONS", "print_stacktrace=1")
         suppressions = os.path.join(self.source_dir, "tests", "support")
         e.setdefault("LSAN_OPTIONS", "print_suppressions=0:suppressions=" + os.path.join(suppressions, "lsan.supp"))
