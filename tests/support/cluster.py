@@ -195,6 +195,7 @@ class Cluster:
                        "store": dict(ctx.store_settings)}
         if ctx.slow > 1:  # a sanitizer's pauses are not a hang
             self.config["heartbeat"] = {"interval_ms": 100, "misses": 3 * ctx.slow, "stall_ms": 3000 * ctx.slow}
+            self.config["query"] = {"timeout_ms": 30000 * ctx.slow}
         for key, value in (settings or {}).items():
             if isinstance(value, dict):
                 self.config.setdefault(key, {}).update(value)
