@@ -228,7 +228,7 @@ def over_tls_if_there_is_tls(ctx):
 
 
 @scenario(start=False, timeout_s=120, cases={"with_one_certificate": ("", False),
-                                                           "with_rsa_keys": ("certs/ca.pem", True)})
+                                             "with_rsa_keys": ("certs/ca.pem", True)})
 def over_tls_also(ctx, ca_file, rsa):
     over_tls(ctx, ca_file, False, rsa)
 
