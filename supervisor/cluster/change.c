@@ -36,6 +36,7 @@
 	5u /* exits of a learner's process, other than to install a snapshot, before it is given up */
 #define LEARNER_LAG_MS    1000u  /* a learner that is less behind has caught up */
 #define LEARNER_AWAY_MS   60000u /* a learner on another host that is silent for so long is given up */
+#define FIRST_ANSWER_MS   3000u
 #define FAST_POLLS_MS     2000u
 #define RETRY_MS          200u /* after a PERSIST that failed */
 #define HANDOVER_RETRY_MS 1000u
@@ -571,6 +572,16 @@ static bool drives(const struct cluster *c, unsigned n)
 	return c->change.asked || c->members[c->master].local || c->members[n].local;
 }
 
+/* Another supervisor has added the operator's node before ours has heard it. A response now would be followed by a
+ * status in which the node is away, and the next change could be refused for lack of a quorum. */
+static bool awaits_added_node(const struct cluster *c, uint64_t now_ms)
+{
+	const struct member *m = &c->members[c->change.node];
+
+	return c->change.asked && member_present(c, c->change.node) && !m->local && m->status.role == 0 &&
+	       now_ms - c->change.since_ms < FIRST_ANSWER_MS;
+}
+
 void change_progress(struct cluster *c, uint64_t now_ms)
 {
 	unsigned n = members_pending(&c->membership);
@@ -588,7 +599,8 @@ void change_progress(struct cluster *c, uint64_t now_ms)
 			undo(c, n, "the version with old and new voters found no quorum of both", now_ms);
 	} else if (n != MEMBERS_NOBODY) {
 		pass_on(c, n, now_ms);
-	} else if (!retire(c, now_ms) && (c->change.asked || c->change.text[0] != '\0')) {
+	} else if (!retire(c, now_ms) && (c->change.asked || c->change.text[0] != '\0') &&
+		   !awaits_added_node(c, now_ms)) {
 		if (c->hosts && c->change.asked)
 			judge_outcome(c);
 		finish(c);
@@ -658,6 +670,7 @@ void change_describe(const struct cluster *c, char *out, size_t size)
 	} else if (c->master != CLUSTER_NOBODY && c->phase == PHASE_SERVING && !committed(c)) {
 		snprintf(out, size, "version %" PRIu64 " of the members is being committed", c->membership.version);
 	} else if (c->change.asked) {
-		snprintf(out, size, NODE_NAME_FMT " is being removed, its process ends", NODE_NAME(c->change.node));
+		snprintf(out, size, NODE_NAME_FMT " is being %s", NODE_NAME(c->change.node),
+			 member_present(c, c->change.node) ? "added" : "removed, its process ends");
 	}
 }

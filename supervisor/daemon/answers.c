@@ -126,8 +126,7 @@ static bool put_again(const struct answers *a, struct buf *reply)
 
 	cluster_view(a->cluster, &v);
 	if (v.ending)
-		answers_put_result(reply, "error", "AGAIN",
-				   "another change of the members is under way: a removed node's process ends", 0);
+		answers_put_result(reply, "error", "AGAIN", "another change of the members is under way", 0);
 	return v.ending;
 }
 

@@ -38,10 +38,10 @@ def empty(*hosts):
 
 
 def settled(host, sql):
-    """A change of the members, once the one before it is over."""
+    """A change of the members, once the one before it is over and the voters answer."""
     def answer():
         got = host.query(sql)
-        return [got] if "under way" not in got.text and "no master" not in got.text else None
+        return None if any(text in got.text for text in ("under way", "no master", "would have no quorum")) else [got]
     return host.wait(answer, 20, sql)[0]
 
 

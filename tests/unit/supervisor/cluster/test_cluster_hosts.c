@@ -537,6 +537,25 @@ static void undoing_an_addition_is_answered_by_its_result(void)
 	}
 }
 
+static void an_addition_is_answered_when_our_supervisor_has_heard_the_node(void)
+{
+	struct members_entry entry = voter_on('d');
+	unsigned stays_silent;
+
+	for (stays_silent = 0; stays_silent < 2; stays_silent++) {
+		serve("abc", 'b');
+		s.nodes[3].silent = true;
+		step((struct cluster_event){.type = CLUSTER_ADD, .node = 3, .u.add = entry});
+		run(200);
+		log_version(0, 3, MEMBERS_VOTER, true);
+		run(1000);
+		CU_ASSERT(s.answers == 0);
+		s.nodes[3].silent = stays_silent;
+		run(stays_silent ? 4000 : 200);
+		CU_ASSERT(s.answers == 1 && s.change_ok);
+	}
+}
+
 /* ---- floors */
 
 static void a_node_waits_for_a_witness_though_its_neighbour_runs(void)
@@ -837,6 +856,7 @@ static const struct unit_test tests[] = {
     TEST(a_new_node_starts_when_its_host_has_stored_it),
     TEST(of_two_additions_with_one_number_the_second_fails),
     TEST(undoing_an_addition_is_answered_by_its_result),
+    TEST(an_addition_is_answered_when_our_supervisor_has_heard_the_node),
     TEST(a_node_waits_for_a_witness_though_its_neighbour_runs),
     TEST(the_floor_holds_where_our_file_knows_the_others_only_as_learners),
     TEST(a_floor_has_only_what_is_durable_and_committed),
