@@ -305,10 +305,7 @@ def main():
             run.violations.append(repr(e))
         print("\t" + ", ".join("%s %d" % count for count in sorted(run.counts.items())))
         if run.violations:
-            place = os.path.join(options.build_dir, "chaos-failures", "partitions-%d" % options.seed)
-            os.makedirs(place, exist_ok=True)
-            for path in run.ctx.logs():
-                shutil.copy(path, os.path.join(place, run.ctx.log_name(path)))
+            place = run.ctx.keep_logs("chaos-failures", "partitions-%d" % options.seed)
             print("FAIL, the logs are in %s\n\t%s" % (place, "\n\t".join(v[:1500] for v in run.violations[:8])))
     finally:
         remove_directory(run.ctx.directory)

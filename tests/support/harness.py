@@ -2,6 +2,7 @@
 import glob
 import os
 import resource
+import shutil
 import subprocess
 
 from support.cluster import TAG, Cluster, Skip
@@ -99,6 +100,14 @@ class Context:
     def log_name(self, path):
         """A name for a copy of a log: several clusters or hosts have logs of the same names."""
         return os.path.relpath(path, self.directory).replace("/log/", ".").replace("/", ".").lstrip(".")
+
+    def keep_logs(self, *names):
+        """Copies the logs to that path below the build directory, and returns it."""
+        place = os.path.join(self.build_dir, *names)
+        os.makedirs(place, exist_ok=True)
+        for path in self.logs():
+            shutil.copy(path, os.path.join(place, self.log_name(path)))
+        return place
 
     def check_logs(self):
         """A sanitizer's report or a failed assertion in any process fails the scenario, whatever it saw itself."""

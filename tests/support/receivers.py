@@ -28,6 +28,9 @@ class Webhook(Listener):
             self.tls.load_cert_chain(os.path.join(certs, "node.pem"), os.path.join(certs, "node.key"))
         super().__init__()
 
+    def response_to(self, body):
+        return self.response
+
     def serve(self, s):
         self.connections += 1
         with self.tls.wrap_socket(s, server_side=True) if self.tls else s as connection, connection.makefile("rb") as f:
@@ -37,7 +40,7 @@ class Webhook(Listener):
                 body = f.read(length)
                 if len(body) != length:
                     return
-                response = self.response
+                response = self.response_to(body)
                 if response == self.OK:
                     self.batches.append(body)
                 self.heads.append((request_line.decode().strip(), headers))
