@@ -17,6 +17,7 @@
 #include "common/query/conn.h"
 #include "common/query/feed_state.h"
 #include "common/sql/splitter.h"
+#include "common/sql/statement_head.h"
 #include "common/sql/statement_kind.h"
 #include "common/sql/table_names.h"
 
@@ -77,11 +78,18 @@ static struct source *find_source(struct past *p, const struct query_value *name
 	return NULL;
 }
 
-static enum query_code add_source(struct past *p, const struct sql_token *token)
+static bool has_source(const struct past *p, const struct sql_token *token)
 {
 	for (size_t i = 0; i < p->source_count; i++)
 		if (sql_token_is_named(token, p->sources[i].name))
-			return QUERY_OK;
+			return true;
+	return false;
+}
+
+static enum query_code add_source(struct past *p, const struct sql_token *token)
+{
+	if (has_source(p, token))
+		return QUERY_OK;
 	if (p->source_count == SOURCES_MAX)
 		return query_error_set(p->error, QUERY_TOO_LARGE, "a request with \"as_of\" may name at most %d tables",
 				       SOURCES_MAX);
@@ -212,8 +220,9 @@ static enum query_code check_schema_event(struct past *p)
 {
 	const struct feed_decoder *d = &p->decoder;
 	bool is_read = (d->type == FEED_OF_TABLE || d->type == FEED_OF_VIEW) && find_source(p, &d->name) != NULL;
+	const struct statement_head head = statement_head_read(d->sql.data.bytes, d->sql.data.bytes + d->sql.data.len);
 
-	if (d->change != FEED_ALTER && !is_read)
+	if (!is_read && !(head.verb == HEAD_RENAME_TABLE && has_source(p, &head.new_name)))
 		return QUERY_OK;
 	return query_error_set(p->error, QUERY_CONFLICT, "\"as_of\" cannot go back beyond this schema change: %.*s",
 			       (int)(d->sql.data.len < 200 ? d->sql.data.len : 200), d->sql.data.bytes);

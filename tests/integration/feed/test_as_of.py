@@ -147,3 +147,19 @@ def one_line_undoes_a_delete(c):
     grizzly(c, "--as-of", then["id"], stdin=b"BEGIN;\nSELECT 1;\n.mode csv\n", code=1, says=["cannot read the past"])
     grizzly(c, "--as-of", then["id"], "dump", code=2, says=["--as-of"])
     grizzly(c, "--as-of", then["id"], ".dump", code=1, says=["--as-of"])
+
+
+@scenario(shared=True)
+def only_migrations_of_the_tables_read_are_refused(c):
+    then = start(c, """CREATE TABLE lake(id INTEGER PRIMARY KEY, v); INSERT INTO lake VALUES (1, 'a'), (2, 'b');
+        CREATE TABLE fish(lake REFERENCES lake ON DELETE CASCADE); INSERT INTO fish VALUES (1), (2);
+        CREATE VIEW catch AS SELECT * FROM fish; CREATE TABLE pond AS SELECT 1 n;
+        CREATE VIEW water AS SELECT * FROM pond""")
+    c.ok("DELETE FROM lake WHERE id = 1; ALTER TABLE lake ADD w; ALTER TABLE lake RENAME v TO fish")
+    c.ok("CREATE TABLE new_lake(id INTEGER PRIMARY KEY); INSERT INTO new_lake SELECT id FROM lake; DROP TABLE lake; "
+         "ALTER TABLE new_lake RENAME TO lake; DELETE FROM lake")
+    c.ok("""ALTER TABLE main.POND RENAME TO pool; ALTER TABLE [pool] RENAME /**/ TO "Big ""Sea" """)
+    for name in ("fish", "catch"):
+        assert c.query("SELECT * FROM " + name, as_of=then).rows == [[1], [2]]
+    for name in ("lake", "fish, lake", "pond", "pool", '[big "sea]', "water"):
+        refused(c, "CONFLICT", "schema change", "SELECT * FROM " + name, then)
