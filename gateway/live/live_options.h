@@ -10,6 +10,7 @@ struct live_options {
 	const char *url_token;  /* NULL: none */
 	const char *body_token; /* set by the caller; it may have any role */
 	uint64_t min_lsn;
+	uint64_t resume_lsn; /* set by the caller: a live query's Last-Event-ID, or 0 */
 	uint64_t timeout_ms; /* 0: not given */
 	bool integer_texts;
 	const char *own[LIVE_OWN_OPTIONS_MAX]; /* the decoded values of own_names, in their order; NULL: absent */

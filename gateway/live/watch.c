@@ -29,6 +29,7 @@
  * comparisons together then take about 2% of a core. The rounds of live.c make shorter pauses unnecessary. */
 #define PAUSE_MS_MIN 50
 #define PAUSE_MS_MAX 250
+#define RESUME_MS    700 /* in this time, a replica notices that it lags or has lost its master */
 
 struct watch {
 	struct live live;
@@ -175,6 +176,22 @@ static void start_run(struct watch *w)
 	}
 }
 
+/* Whether this node may still reach the LSN of a client that reconnects. If it has all that the master has, that LSN
+ * was lost, as in a restore. */
+static bool may_be_behind(const struct live *l, uint64_t now_ms)
+{
+	const struct role_functions *role = &l->worker->frontend->options.role;
+	uint64_t waited_ms = now_ms + l->timeout_ms - l->deadline_ms;
+	struct roles_view view;
+
+	role->get_view(role->roles, &view);
+	if (!view.ready || now_ms >= l->deadline_ms || waited_ms < RESUME_MS)
+		return true;
+	if (view.role == WIRE_ROLE_MASTER)
+		return clock_boot_us() >= view.lease_until_us;
+	return !view.lag_known || view.lag_ms > waited_ms / 2;
+}
+
 static void poll_watch(struct live *l)
 {
 	struct watch *w = watch_of(l);
@@ -186,6 +203,9 @@ static void poll_watch(struct live *l)
 		live_again(l); /* for the commits during the run */
 	} else if (l->has_begun && lsn == w->lsn) {
 		return;
+	} else if (!l->has_begun && lsn < w->lsn && may_be_behind(l, clock_mono_ms())) {
+		l->not_before_ms = clock_mono_ms() + PAUSE_MS_MIN;
+		live_again(l);
 	} else if (!l->has_begun || w->has_pragma || read_set_has_changed(&w->read_set, l->worker->conn->db)) {
 		start_run(w);
 	} else {
@@ -227,6 +247,7 @@ void watch_on_request(void *arg, struct http_request *http)
 	if (parsed_size_end(http, true, code, &w->error) == QUERY_OK) {
 		for (size_t i = 0; i < w->query->statement_count; i++)
 			w->has_pragma = w->has_pragma || strcasestr(w->query->statements[i].sql, "pragma") != NULL;
+		w->lsn = options.resume_lsn;
 		live_start(&w->live, &kind, http, &options);
 	} else {
 		http_reply_error(http, &w->error);

@@ -65,8 +65,10 @@ static enum query_code merge_options(struct query_request *query, struct live_op
 		return error->code;
 	if (query->interval_ms > INTERVAL_MS_MAX)
 		return query_error_set(error, QUERY_BAD_REQUEST, "\"interval_ms\" must be at most %d", INTERVAL_MS_MAX);
-	return live_option_number(&o->min_lsn, "Last-Event-ID", last_id != NULL && *last_id != '\0' ? last_id : NULL, 0,
-				  error);
+	if (last_id == NULL || *last_id == '\0')
+		return QUERY_OK;
+	o->min_lsn = 0;
+	return live_option_number(&o->resume_lsn, "Last-Event-ID", last_id, 0, error);
 }
 
 static enum query_code check_query(struct query_request *query, struct query_error *error)

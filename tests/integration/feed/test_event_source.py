@@ -23,6 +23,18 @@ class WebServer(Listener):
             s.sendall(b"HTTP/1.0 200 OK\r\nContent-Type: text/html\r\n\r\n" + self.page.encode())
 
 
+class Proxy(Relay):
+    is_down = True
+
+    def serve(self, near):
+        if not self.is_down:
+            super().serve(near)
+            return
+        with near:
+            near.recv(65536)
+            near.sendall(b"HTTP/1.0 502 Bad Gateway\r\nAccess-Control-Allow-Origin: *\r\n\r\n")
+
+
 def await_lines(c, b, name, condition):
     """Returns all lines of the named EventSource, once a line meets the condition."""
     c.wait(lambda: b.run("return %s.some(line => %s)" % (name, condition)), 20, condition, 0.1)
@@ -40,9 +52,11 @@ def browser_goes_on_after_a_failover_and_a_broken_snapshot(c):
     page = next(body for language, _, body in blocks(chapter(read_document(c, "docs/changes.md"), "Live queries"))
                 if language == "html")
     with contextlib.closing(WebServer()) as server, contextlib.closing(Relay(c.port)) as relay, \
-            Browser(c.environment(), 30 * c.ctx.patience) as b:
-        server.page = page.replace("127.0.0.1:8080", endpoint).replace("READ_TOKEN", token)
+            contextlib.closing(Proxy(c.port)) as proxy, Browser(c.environment(), 30 * c.ctx.patience) as b:
+        server.page = page.replace("127.0.0.1:8080", proxy.address).replace("READ_TOKEN", token)
         b.open("http://" + server.address)
+        b.wait_for("Reconnecting", "#problem")
+        proxy.is_down, proxy.then = False, "shutdown"
         b.wait_for("Ursa: 310 kg", "#bears")
         b.run(FOLLOW, "changes", "http://%s/changes?token=%s" % (endpoint, token))
         await_lines(c, b, "changes", "line.op === 'position'")

@@ -185,3 +185,14 @@ def a_live_query_goes_on_when_its_node_changes_its_role(c):
         c.stop()
         assert all([line["code"] for line in stream] == ["NO_MASTER"] for stream in streams)
         assert endless.recv(100).startswith(b"HTTP/1.1 503")
+
+
+@scenario(shared=True)
+def a_client_from_a_lost_history_gets_the_current_result(c):
+    c.ok("CREATE TABLE restored AS SELECT 0 n")
+    for n, node in enumerate(("node1", "node2")):
+        c.wait_converged()
+        with watch(c, "SELECT n FROM restored", node, headers={"Last-Event-ID": str(1 << 40)}) as stream:
+            assert next_line(stream)["rows"] == [[n]]
+            c.ok("UPDATE restored SET n = n + 1")
+            assert next_line(stream)["rows"] == [[n + 1]]
