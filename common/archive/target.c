@@ -2,11 +2,13 @@
 #include "common/archive/target.h"
 
 #include <errno.h>
+#include <inttypes.h>
 #include <stdlib.h>
 #include <sys/mman.h>
 #include <sys/stat.h>
 
 #include "common/archive/log_objects.h"
+#include "common/base/hex.h"
 #include "common/file/dirs.h"
 #include "common/file/spill.h"
 
@@ -35,6 +37,20 @@ enum db_err archive_target_check(const struct cluster_config *config, struct err
 		err = archive_target_open(&t, false, em);
 	archive_target_close(&t);
 	return err;
+}
+
+enum db_err archive_target_conflict(const struct cluster_config *config, struct wal_pos pos, struct errmsg *em)
+{
+	char id[33];
+
+	hex_format(id, config->cluster_id, sizeof(config->cluster_id));
+	return errmsg_set(em, DB_DIVERGED,
+			  "the archive holds another history: it has records of term %" PRIu64 " that this master "
+			  "lacks (LSN %" PRIu64 "). This cluster's disks were rolled back or copied, and an archive "
+			  "cannot hold two histories. To keep the archive's data, restore from it. To keep this "
+			  "cluster's data, set another %s, or stop the other copy and move the folder %s out of the "
+			  "archive",
+			  pos.term, pos.lsn, config->archive.dir[0] != '\0' ? "archive.dir" : "archive.url", id);
 }
 
 static enum db_err make_directory(const char *path, struct errmsg *em)

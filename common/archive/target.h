@@ -14,6 +14,8 @@
 struct bucket_options archive_bucket_options(const struct cluster_config *config);
 /* Checks the key file and the bucket's options, and sends no request. DB_INVALID: they are unusable. */
 enum db_err archive_target_check(const struct cluster_config *config, struct errmsg *em) MUST_CHECK;
+/* Returns DB_DIVERGED, with the message for an archive whose record at pos the master lacks. */
+enum db_err archive_target_conflict(const struct cluster_config *config, struct wal_pos pos, struct errmsg *em);
 
 /* The owner sets the first four fields and zeroes the others. */
 struct archive_target {

@@ -5,7 +5,9 @@
 #include <pthread.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 
+#include "common/archive/marks.h"
 #include "common/archive/target.h"
 #include "common/base/clock.h"
 #include "common/base/log.h"
@@ -22,6 +24,10 @@
 #define STOP_MS       2000u /* a stop waits so long for a bucket */
 #define BUCKET_NICE   10    /* compression gives way to writes */
 
+#define PAUSE_MS           2000u /* without a commit; a bucket is then listed before the next object */
+#define UNLISTED_FILES_MAX 100u  /* in a row, while there is no such pause */
+#define CONFLICT_SLOWDOWN  30u   /* of the retries, because each one lists the whole other history */
+
 struct archiver {
 	struct node_env *env;
 	struct archive_target target;
@@ -33,7 +39,12 @@ struct archiver {
 	uint64_t bytes_archived; /* as store_status.visible_log_bytes counts */
 	uint64_t not_before_ms;  /* of the next attempt after a failure, or of a replica's next listing */
 	uint64_t retry_ms;       /* the last pause after a failure; 0 after a success */
+	uint64_t listed_ms, listed_lsn; /* the time of the last listing, and the end that it found */
+	uint64_t written_ms;            /* of the last file in this term; 0: there is none */
+	unsigned unlisted_files;        /* written since the last listing */
 	/* Everybody's. */
+	atomic_uint_fast64_t listed_term;      /* in which a listing has last ended, even with an error */
+	atomic_bool has_conflict;              /* the archive has another history */
 	atomic_uint_fast64_t waiting_since_ms; /* 0: everything is archived */
 	atomic_uint_fast64_t urgent_lsn;       /* records up to here do not wait for the interval */
 	atomic_uint_fast64_t stop_at_ms;       /* 0: no stop was requested */
@@ -75,6 +86,8 @@ static void note_hole(struct archiver *a, uint64_t archived_lsn, uint64_t first_
 
 static void note_file(struct archiver *a, const struct archive_entry *entry)
 {
+	a->written_ms = clock_mono_ms();
+	a->unlisted_files++;
 	atomic_store(&a->env->archived_lsn, entry->last_lsn);
 	pthread_mutex_lock(&a->mutex);
 	a->status.error[0] = '\0';
@@ -108,24 +121,82 @@ static uint64_t expected_end(const struct archiver *a)
 {
 	const uint64_t known_lsn = atomic_load(&a->env->archived_lsn);
 
+	if (a->began)
+		return a->listed_lsn;
 	if (known_lsn != 0)
 		return known_lsn;
 	return a->env->config.durability == DURABILITY_ASYNC ? wal_first_lsn(store_wal(a->env->own.store))
 							     : store_visible_lsn(a->env->own.store);
 }
 
-/* Finds the end of the archive, and moves past a hole. */
+/* A full disk must not stop archiving, and no mark is better than an outdated one. */
+static void set_mark(const char *path, struct wal_pos pos)
+{
+	struct errmsg em = {0};
+
+	if (archive_mark_write(path, pos, &em) == DB_OK)
+		return;
+	log_warn("archive: %s", em.text);
+	if (archive_mark_write(path, (struct wal_pos){0}, &em) != DB_OK)
+		log_warn("archive: %s", em.text);
+}
+
+/* The mark does not cover what the masters of other hosts, or of earlier releases, have archived with "async". */
+static struct wal_pos find_discardable(const struct archiver *a, bool had_conflict)
+{
+	const struct wal_pos mark = archive_mark_read(ARCHIVE_MARK_DISCARDABLE);
+	struct members members;
+
+	if (a->env->config.durability != DURABILITY_ASYNC || had_conflict)
+		return mark;
+	roles_get_members(a->env->roles, &members);
+	if (mark.lsn == 0 || (members_name_hosts(&members) && mark.term + 1 != a->term))
+		return (struct wal_pos){.term = a->term};
+	return mark;
+}
+
+static enum db_err find_end(struct archiver *a, struct archive_end *end, struct errmsg *em)
+{
+	const struct wal_pos conflict = archive_mark_read(ARCHIVE_MARK_CONFLICT);
+	const struct archive_search search = {.target = &a->target,
+					      .store = a->env->own.store,
+					      .term = a->term,
+					      .expected_lsn = expected_end(a),
+					      .discardable = find_discardable(a, conflict.lsn != 0),
+					      .conflict_lsn = conflict.lsn};
+	enum db_err err = archive_target_open(&a->target, true, em);
+
+	if (err == DB_OK)
+		err = archive_end_find(&search, end, em);
+	if (err == DB_OK && conflict.lsn != 0)
+		set_mark(ARCHIVE_MARK_CONFLICT, (struct wal_pos){0});
+	/* A later term may also mean that this master is deposed. In that case, it does not try again. */
+	if (err == DB_DIVERGED && conflict.lsn == 0 && (end->conflict.term <= a->term || a->retry_ms != 0))
+		set_mark(ARCHIVE_MARK_CONFLICT, end->conflict);
+	if (err == DB_DIVERGED) {
+		a->began = false;
+		atomic_store(&a->env->archived_lsn, 0);
+	}
+	atomic_store(&a->has_conflict, err == DB_DIVERGED || (err != DB_OK && conflict.lsn != 0));
+	atomic_store(&a->listed_term, a->term);
+	return err;
+}
+
+/* Finds the end of the archive, and moves past a hole. If a bucket has lost its last objects, they are sent again. */
 static enum db_err begin(struct archiver *a, struct errmsg *em)
 {
 	struct store *store = a->env->own.store;
 	const uint64_t known_lsn = atomic_load(&a->env->archived_lsn);
-	uint64_t end_lsn, first_lsn;
-	enum db_err err = archive_target_open(&a->target, true, em);
+	struct archive_end end = {0};
+	const enum db_err err = find_end(a, &end, em);
+	uint64_t end_lsn = end.lsn, first_lsn;
 
-	if (err == DB_OK)
-		err = archive_end_find(&a->target, store, a->term, expected_end(a), &end_lsn, em);
 	if (err != DB_OK)
 		return err;
+	if (end_lsn == 0 && a->knows_end && !has_bucket(a)) /* the operator prunes a directory */
+		end_lsn = known_lsn;
+	if (end.discards || (a->began && end_lsn < known_lsn))
+		atomic_store(&a->urgent_lsn, store_visible_lsn(store));
 	first_lsn = wal_first_lsn(store_wal(store));
 	if (end_lsn + 1 < first_lsn) {
 		/* An empty archive begins with the log, unless the log was trimmed while the first file failed. */
@@ -137,21 +208,40 @@ static enum db_err begin(struct archiver *a, struct errmsg *em)
 		log_info("archive: goes on behind lsn=%" PRIu64 " in term %" PRIu64, end_lsn, a->term);
 	a->bytes_archived = end_lsn >= store_visible_lsn(store) ? store_visible_log_bytes(store) : 0;
 	a->began = a->knows_end = true;
+	a->listed_ms = clock_mono_ms();
+	a->listed_lsn = end_lsn;
+	a->unlisted_files = 0;
 	atomic_store(&a->env->archived_lsn, end_lsn);
 	return DB_OK;
 }
 
 static bool is_due(struct archiver *a, const struct store_status *store)
 {
-	return atomic_load(&a->urgent_lsn) > atomic_load(&a->env->archived_lsn) || a->retry_ms != 0 ||
+	return atomic_load(&a->urgent_lsn) > atomic_load(&a->env->archived_lsn) ||
 	       clock_mono_ms() - atomic_load(&a->waiting_since_ms) >= a->env->config.archive.interval_ms ||
 	       store->visible_log_bytes - a->bytes_archived >= archive_target_batch_bytes(&a->target);
+}
+
+/* A copy of the cluster can continue the archive only while this master adds nothing to it. So constant writes need
+ * few listings, which cost money in a bucket. */
+static bool must_list(struct archiver *a, bool writes)
+{
+	const uint64_t pause_ms = MIN(a->env->config.archive.interval_ms, PAUSE_MS);
+
+	if (!a->knows_end || clock_mono_ms() - a->listed_ms >= a->env->config.archive.backup_interval_ms)
+		return true;
+	return writes && (!has_bucket(a) || a->unlisted_files >= UNLISTED_FILES_MAX ||
+			  atomic_load(&a->waiting_since_ms) >= a->written_ms + pause_ms);
 }
 
 static enum db_err write_files(struct archiver *a, const struct store_status *store, struct errmsg *em)
 {
 	struct archive_entry entry = {.last_lsn = atomic_load(&a->env->archived_lsn)};
+	const struct wal_pos last = {.term = a->term, .lsn = store->visible_lsn};
 
+	if (a->env->config.durability == DURABILITY_ASYNC && entry.last_lsn < last.lsn &&
+	    wal_pos_cmp(last, archive_mark_read(ARCHIVE_MARK_DISCARDABLE)) > 0)
+		set_mark(ARCHIVE_MARK_DISCARDABLE, last);
 	while (entry.last_lsn < store->visible_lsn) {
 		enum db_err err;
 
@@ -175,7 +265,7 @@ static void pause_after_failure(struct archiver *a)
 	const uint64_t interval_ms = a->env->config.archive.interval_ms;
 	const uint64_t most_ms = has_bucket(a) && interval_ms < RETRY_MS_MAX ? interval_ms : RETRY_MS_MAX;
 
-	a->retry_ms = 2 * a->retry_ms < most_ms ? 2 * a->retry_ms : most_ms;
+	a->retry_ms = MIN(2 * a->retry_ms, most_ms * (atomic_load(&a->has_conflict) ? CONFLICT_SLOWDOWN : 1));
 	if (a->retry_ms < RETRY_MS_MIN || !has_bucket(a))
 		a->retry_ms = RETRY_MS_MIN;
 	a->not_before_ms = clock_mono_ms() + a->retry_ms;
@@ -188,17 +278,18 @@ static void work_as_master(struct archiver *a, bool last_time)
 	struct store_status store;
 	struct errmsg em = {0};
 	enum db_err err = DB_OK;
+	bool writes;
 
-	if (store_visible_lsn(a->env->own.store) > atomic_load(&a->env->archived_lsn) &&
-	    atomic_load(&a->waiting_since_ms) == 0)
+	store_get_status(a->env->own.store, &store);
+	writes = store.visible_lsn > atomic_load(&a->env->archived_lsn);
+	if (writes && atomic_load(&a->waiting_since_ms) == 0)
 		atomic_store(&a->waiting_since_ms, clock_mono_ms());
 	if (!last_time && clock_mono_ms() < a->not_before_ms)
 		return;
-	if (!a->knows_end)
+	writes = writes && (last_time || (a->began && is_due(a, &store)) || a->retry_ms != 0);
+	if (must_list(a, writes))
 		err = begin(a, &em);
-	store_get_status(a->env->own.store, &store);
-	if (err == DB_OK && (last_time || store.visible_lsn <= atomic_load(&a->env->archived_lsn) ||
-			     (atomic_load(&a->waiting_since_ms) != 0 && is_due(a, &store))))
+	if (err == DB_OK && (writes || store.visible_lsn <= atomic_load(&a->env->archived_lsn)))
 		err = write_files(a, &store, &em);
 	if (err == DB_OK)
 		return;
@@ -245,7 +336,7 @@ static void change_term(struct archiver *a, uint64_t term)
 {
 	a->term = term;
 	a->began = a->knows_end = false;
-	a->not_before_ms = a->retry_ms = 0;
+	a->not_before_ms = a->retry_ms = a->written_ms = 0;
 	atomic_store(&a->waiting_since_ms, 0);
 	note_error(a, "");
 	if (term != 0 && a->env->config.durability == DURABILITY_ASYNC)
@@ -294,6 +385,13 @@ void archiver_get_status(struct archiver *a, struct archiver_status *out)
 	pthread_mutex_unlock(&a->mutex);
 	out->archived_lsn = atomic_load(&a->env->archived_lsn);
 	out->lag_ms = since_ms == 0 ? 0 : clock_mono_ms() - since_ms;
+}
+
+enum archiver_history archiver_history(struct archiver *a, uint64_t term)
+{
+	if (a->status.on && atomic_load(&a->listed_term) != term)
+		return ARCHIVER_HISTORY_PENDING;
+	return atomic_load(&a->has_conflict) ? ARCHIVER_HISTORY_OTHER : ARCHIVER_HISTORY_OWN;
 }
 
 void archiver_on_backup(struct archiver *a, uint64_t lsn)

@@ -2,8 +2,8 @@
  * archiver.h - copies committed log to a directory or a bucket (common/archive/target.h), with bounded delay.
  *
  * The master archives. Every node knows how far the archive is, and keeps its log from there on (within log.max_bytes),
- * so that the next master can continue. A master lists the archive only at the start of its term and after a failure
- * (archive_end.h). Replicas never send a request to a bucket.
+ * so that the next master can continue. A master lists the archive (archive_end.h) at the start of its term, after a
+ * failure, and whenever a copy of the cluster may have written to it. Replicas never send a request to a bucket.
  *
  * If the log no longer reaches back to the end of the archive, there is a hole. The archiver reports it and continues
  * behind it. A backup taken after the hole makes it harmless.
@@ -30,6 +30,14 @@ void archiver_stop(struct archiver *a);
 void archiver_free(struct archiver *a); /* stops first; NULL is fine */
 /* A backup at this LSN has begun. Its proof needs the log up to there, so a bucket gets it at once. Any thread. */
 void archiver_on_backup(struct archiver *a, uint64_t lsn);
+
+enum archiver_history {
+	ARCHIVER_HISTORY_OWN,     /* or there is no archive, or it cannot be listed */
+	ARCHIVER_HISTORY_PENDING, /* the first listing of the term has not ended */
+	ARCHIVER_HISTORY_OTHER, /* the archive has records that this cluster lacks: a disk was rolled back or copied */
+};
+/* What this node knows as the master of term. Any thread. */
+enum archiver_history archiver_history(struct archiver *a, uint64_t term);
 
 struct archiver_status {
 	bool on; /* the log is archived */

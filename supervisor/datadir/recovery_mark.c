@@ -5,17 +5,24 @@
 #include <stdio.h>
 #include <unistd.h>
 
+#include "common/archive/marks.h"
 #include "common/config/seats.h"
 #include "common/file/textfile.h"
 #include "common/json/json.h"
 #include "common/base/log.h"
 #include "common/file/dirs.h"
+#include "supervisor/datadir/term_file.h"
 
 enum db_err recovery_mark_write(unsigned number, struct errmsg *em)
 {
 	struct buf text = {0};
-	enum db_err err;
+	struct coordinator_state state;
+	enum db_err err = coordinator_read(TERM_FILE_PATH, &state, em);
 
+	if (err == DB_OK)
+		err = archive_mark_write(ARCHIVE_MARK_DISCARDABLE, (struct wal_pos){state.term, WAL_LSN_MAX}, em);
+	if (err != DB_OK)
+		return err;
 	buf_printf(&text, "{\"node\": \"node%u\"}\n", number);
 	err = textfile_write(RECOVERY_MARK_PATH, &text, NULL, em);
 	buf_fini(&text);

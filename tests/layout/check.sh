@@ -93,7 +93,7 @@ sink                           common/api common/client common/wire
 supervisor
 supervisor/cluster             common/wal common/wire
 supervisor/process
-supervisor/datadir             common/auth common/wal common/wire supervisor/cluster supervisor/process
+supervisor/datadir             common/auth common/wal common/wire supervisor/cluster supervisor/process common/archive
 supervisor/etcd                common/client supervisor/cluster
 supervisor/net                 common/auth common/wire supervisor/cluster supervisor/process supervisor/datadir
 supervisor/net                 common/query/functions

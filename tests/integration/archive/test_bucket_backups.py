@@ -189,7 +189,7 @@ def backups_of_discarded_writes_are_not_used(ctx, expires):
     """The node returns with an older copy of its files, as after `recover` or an "async" failover."""
     s3 = S3Mock(ctx)
     a = Archive(ctx, s3)
-    c = a.started()
+    c = a.started(durability="async")
     insert(c, 0)
     c.stop()
     node, older = os.path.join(c.data_dir, "node1"), os.path.join(ctx.directory, "older")

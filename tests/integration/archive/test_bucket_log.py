@@ -138,7 +138,8 @@ def only_the_master_sends_and_a_hanging_store_delays_nothing(ctx):
     lsn = writer.lsn
     c.wait(lambda: all(archive_of(c, node)["archived_lsn"] >= lsn for node in c.replicas()), 20, "replicas to know")
     kinds = [kind for kind, _ in s3.requests[before:]]
-    assert set(kinds) == {"PUT"} and len(kinds) <= (c.node_status("node2")["uptime_ms"] - began_ms) / 50 + 1
+    assert set(kinds) == {"PUT", "LIST"}  # a listing follows each pause
+    assert len(kinds) <= (c.node_status("node2")["uptime_ms"] - began_ms) / 50 * 1.01 + 2
     objects = log_objects(s3)
     assert [o.first for o in objects] == [1] + [o.last + 1 for o in objects[:-1]]
     assert gzip.decompress(s3.objects[objects[-1].key]).startswith(b"GzA1")
@@ -173,10 +174,11 @@ def the_restore_follows_the_new_master_despite_lost_responses_and_late_objects(c
     c.wait(lambda: log_objects(s3)[-1].last == lsn, 20, "the rows to be archived")
     arrived, release = threading.Event(), threading.Event()
 
-    def delay_once(*_):
-        s3.hook = None
-        arrived.set()
-        release.wait()
+    def delay_once(_, kind, key):
+        if kind == "PUT":
+            s3.hook = None
+            arrived.set()
+            release.wait()
     s3.hook = delay_once
     late_lsn = c.ok("INSERT INTO t VALUES (200, 'it arrives late')")["lsn"]
     c.wait(arrived.is_set, 20, "the last PUT of the old master")

@@ -566,13 +566,23 @@ static void expect_replay(struct history *h, struct replay_goal goal, enum db_er
 #define TO_LSN(n)  ((struct replay_goal){.until = REPLAY_TO_LSN, .lsn = (n)})
 #define TO_TIME(t) ((struct replay_goal){.until = REPLAY_TO_TIME, .time_us = (t)})
 
+#define CONFLICT UINT64_MAX
+
+static uint64_t search(struct archive_search s)
+{
+	struct archive_end end;
+	struct errmsg em = {0};
+
+	if (archive_end_find(&s, &end, &em) == DB_OK)
+		return end.lsn;
+	UNIT_CONTAINS(em.text, "another history");
+	return CONFLICT;
+}
+
+/* As after an "async" failover. */
 static uint64_t find_end(struct history *h, struct history *master, uint64_t term, uint64_t expected_lsn)
 {
-	struct errmsg em = {0};
-	uint64_t end_lsn = UINT64_MAX;
-
-	UNIT_OK(archive_end_find(&h->target, master->f.s, term, expected_lsn, &end_lsn, &em), &em);
-	return end_lsn;
+	return search((struct archive_search){&h->target, master->f.s, term, expected_lsn, {term, 0}, 0});
 }
 
 static void insert(struct history *h, unsigned count)
@@ -625,11 +635,12 @@ UNIT_TEST(both_targets_list_find_their_end_and_replay_alike)
 		UNIT_OK(archive_target_get(&h.target, &list.entries[0], &em), &em);
 		CU_ASSERT(list.entries[0].term == 1 && list.entries[0].checksum == old.at[15].record_checksum);
 		archive_list_fini(&list);
+		UNIT_EQ(search((struct archive_search){&h.target, h.f.s, 9, 14, {1, 17}, 0}), CONFLICT);
 		UNIT_EQ(find_end(&h, &old, 1, 100000), 18);
 
 		UNIT_EQ(find_end(&h, &h, 2, 14), 6); /* a failover has discarded the records after LSN 8 */
 		target_put(&h, &h, 2, 7, 14, 5);
-		UNIT_EQ(find_end(&h, &h, 3, 14), 14);
+		UNIT_EQ(search((struct archive_search){&h.target, h.f.s, 3, 14, {0, 0}, 0}), 14);
 		for (uint64_t lsn = 3; lsn <= 14; lsn++)
 			expect_replay(&h, TO_LSN(lsn), DB_OK, lsn, "");
 		expect_replay(&h, TO_END, DB_OK, 14, "");
@@ -646,8 +657,6 @@ UNIT_TEST(both_targets_list_find_their_end_and_replay_alike)
 UNIT_TEST(a_higher_term_overrides_the_late_objects_of_a_deposed_master)
 {
 	struct history h, old;
-	struct errmsg em = {0};
-	uint64_t end_lsn;
 
 	histories_make(&h, &old, 2, true);
 	target_put(&h, &old, 1, 1, 6, 6);
@@ -655,7 +664,7 @@ UNIT_TEST(a_higher_term_overrides_the_late_objects_of_a_deposed_master)
 	target_put(&h, &old, 1, 2, 17, 16);
 	target_put(&h, &old, 1, 19, 20, 2);
 	expect_replay(&h, TO_END, DB_OK, 14, "");
-	UNIT_EQ(archive_end_find(&h.target, old.f.s, 1, 20, &end_lsn, &em), DB_STALE_TERM);
+	UNIT_EQ(find_end(&h, &old, 1, 20), CONFLICT);
 	/* If the old history wins a later election, it must override the objects of term 2. */
 	UNIT_EQ(find_end(&h, &old, 3, 1), 6);
 	target_put(&h, &old, 3, 7, 8, 2);
@@ -684,15 +693,12 @@ UNIT_TEST(an_object_of_a_lower_term_counts_only_if_it_continues_the_checksums)
 UNIT_TEST(two_histories_in_one_term_stop_the_archiver_and_the_replay)
 {
 	struct history h, copy;
-	struct errmsg em = {0};
-	uint64_t end_lsn;
 
 	histories_make(&h, &copy, 1, true);
 	target_put(&h, &h, 1, 1, 8, 4);
 	target_put(&h, &copy, 1, 9, 11, 3);
 	target_put(&h, &h, 1, 9, 14, 6);
-	UNIT_EQ(archive_end_find(&h.target, h.f.s, 1, 14, &end_lsn, &em), DB_STALE_TERM);
-	UNIT_CONTAINS(em.text, "two histories");
+	UNIT_EQ(find_end(&h, &h, 1, 14), CONFLICT);
 	expect_replay(&h, TO_LSN(8), DB_OK, 8, "");
 	expect_replay(&h, TO_TIME(h.at[7].time_us), DB_OK, 7, "");
 	expect_replay(&h, TO_LSN(9), DB_DIVERGED, 8, memory_bucket.objects[2].name);

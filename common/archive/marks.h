@@ -1,0 +1,20 @@
+/*
+ * marks.h - two files in the data directory, with which a master tells a failover from an old or copied disk.
+ *
+ * Each holds a position as JSON. They are copied and rolled back together with the nodes' files.
+ */
+#ifndef GRIZZLY_COMMON_ARCHIVE_MARKS_H
+#define GRIZZLY_COMMON_ARCHIVE_MARKS_H
+
+#include "common/wal/record.h"
+
+/* A master may override archived records up to here: this host sent them with "async", or `recover` gave them up. */
+#define ARCHIVE_MARK_DISCARDABLE "archive.discardable"
+/* The archive has another history here. The log shows that only until it is trimmed. */
+#define ARCHIVE_MARK_CONFLICT "archive.conflict"
+
+struct wal_pos archive_mark_read(const char *path); /* zero if the file is missing or unreadable */
+/* Durable. A zero position removes the file. */
+enum db_err archive_mark_write(const char *path, struct wal_pos pos, struct errmsg *em) MUST_CHECK;
+
+#endif
