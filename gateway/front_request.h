@@ -59,6 +59,7 @@ struct frontend {
 	atomic_bool stopping;
 	atomic_bool has_recovery; /* a worker runs partition/recovery.c */
 	atomic_uint in_doubt;     /* its count of prepared transactions whose decider does not answer */
+	struct partition_set partitions_away; /* those that did not answer its last probe; guarded by mutex */
 	atomic_uint live_counts[FRONT_LIVE_KINDS]; /* live/live.c */
 };
 

@@ -153,7 +153,7 @@ static void collect_timings(void *arg, struct timings *sum)
 
 static enum db_err start_http(struct node_env *env, struct errmsg *em)
 {
-	const struct reports_options reports = {env->options.id, &env->slow_log, collect_timings, env};
+	const struct reports_options reports = {env->options.id, &env->slow_log, collect_timings, env, env};
 	int own_listener;
 	enum db_err err = backups_create(&env->backups, env, em);
 

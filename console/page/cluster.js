@@ -1,6 +1,6 @@
 // cluster.js - the first page: the diagnosis, a picture of the nodes, and some figures.
 import {get} from './api.js';
-import {diagnose, diagnoseFailure, isSilent, nodeLevel, spareVoters} from './diagnosis.js';
+import {diagnose, diagnoseFailure} from './diagnosis.js';
 import {counted, duration, grouped, html, moment, note, size, svg, update, withCode} from './dom.js';
 
 const PATIENCE_MS = 2000;
@@ -13,11 +13,20 @@ const SHAPES = {
   bad: 'M1.5 1.5h13v13h-13zM5.5 5.5l5 5M10.5 5.5l-5 5',
 };
 
+const isSilent = node => ['down', 'hung', 'away'].includes(node.state);
+const nodeLevel = node => isSilent(node) ? 'bad' : node.keeps_up && !node.low_space ? 'good' : 'warn';
+
+// How many more voting nodes may fail; negative: the majority is gone.
+function spareVoters(cluster) {
+  const voters = cluster.nodes.filter(node => node.voting);
+  return voters.filter(node => !isSilent(node) && node.state !== 'diverged').length - Math.floor(voters.length / 2) - 1;
+}
+
 const icon = level =>
   svg('svg', {class: `icon ${level}`, viewBox: '0 0 16 16', 'aria-hidden': true}, svg('path', {d: SHAPES[level]}));
 
 function banner([first, ...others]) {
-  const item = ({text, advice = ''}) => html('li', {}, html('strong', {}, text), ' ', withCode(advice));
+  const item = ({text, advice = ''}) => html('li', {}, html('strong', {}, text), html('br'), withCode(advice));
   return html('div', {class: `banner ${first.level}`},
     html('h1', {}, icon(first.level), first.text),
     first.advice && html('p', {}, withCode(first.advice)),
@@ -69,6 +78,8 @@ function figures(cluster, node, events) {
   const [fullest] = cluster.nodes.filter(n => n.disk_free_bytes || n.low_space)
     .sort((a, b) => a.disk_free_bytes - b.disk_free_bytes);
   const spare = spareVoters(cluster);
+  const master = cluster.nodes.find(n => n.id === cluster.master);
+  const backupAgeS = master?.backup_age_s ?? null;
   return html('dl', {class: 'figures'},
     figure('Majority', spare < 0 ? `lacks ${counted(-spare, 'node')}` : `${spare ? counted(spare, 'node') : 'no node'} may fail`,
       `term ${cluster.term}, ${counted(cluster.failovers, 'failover')}`),
@@ -77,18 +88,20 @@ function figures(cluster, node, events) {
       last.outage_heard_ms > 0 && `\n${last.outage_heard_ms} ms from the last heartbeat`) :
       figure('Last failover', events ? 'none' : 'unknown', 'in this host’s recent events'),
     node && figure('Database', size(node.db_size_bytes), `and ${size(node.wal_size_bytes)} of log`),
-    fullest && figure('Disk', `${size(fullest.disk_free_bytes)} free`, `on the fullest disk, ${fullest.id}’s`));
+    fullest && figure('Disk', `${size(fullest.disk_free_bytes)} free`, `on the fullest disk, ${fullest.id}’s`),
+    cluster.archive?.startsWith('s3://') && figure('Last backup',
+      backupAgeS === null ? 'none known' : `${backupAgeS < 10 ? `${backupAgeS} s` : duration(backupAgeS * 1000)} ago`, cluster.archive),
+    master?.sinks?.map(sink => figure(`Sink ${sink.name}`,
+      sink.lag_events === undefined ? 'no position' : `${counted(sink.lag_events, 'event')} behind`, sink.state)));
 }
 
 // SHOW PARTITIONS asks the other partitions, which may take seconds.
 async function partitions(own) {
-  const {resultTable, runSql, valueText} = await import('./answer.js');
+  const {resultTable, runSql} = await import('./answer.js');
   const heading = html('h2', {}, `This cluster is partition ${own}`);
   try {
     const {results: [result]} = await runSql({sql: 'SHOW PARTITIONS'}, {timeoutMs: PARTITIONS_TIMEOUT_MS});
-    const away = result.rows.filter(row => row[2] === 'away').map(row => valueText(row[0]));
-    return [heading, away.length > 0 && html('p', {class: 'banner warn'},
-      `Partition ${away.join(', ')} does not answer. Requests that need its keys fail.`), resultTable('Partitions', result)];
+    return [heading, resultTable('Partitions', result)];
   } catch (error) {
     return [heading, note(`The other partitions are not known: ${error.message}`)];
   }

@@ -6,6 +6,8 @@
  * inquiry gets the outcome from the decider, and finishes the transaction here. Whatever fails is repeated.
  *
  * An outcome is dropped after a minute, unless another partition still has the transaction prepared, or may have.
+ *
+ * It also probes the other partitions, so that one that is away is reported even while no request needs it.
  */
 #include <inttypes.h>
 #include <stdlib.h>
@@ -23,6 +25,7 @@
 #define OLD_MS       100  /* the router is asked about a transaction of this age */
 #define STEP_MS      5000
 #define DROP_MS      1000
+#define PROBE_MS     2000 /* the pause between probes, and the timeout of each; a failover is shorter */
 #define OUTCOME_US   ((uint64_t)60000000)
 
 /* How long the router may be silent. To end an open transaction by mistake costs its client more. */
@@ -64,6 +67,8 @@ struct recovery {
 	struct inquiry *inquiries; /* in the order of _grizzly_transactions */
 	struct inquiry **cursor;
 	struct dropping dropping;
+	struct round probe;
+	uint64_t probe_due_ms;
 };
 
 /* ---- inquiries */
@@ -280,6 +285,38 @@ static void begin_dropping(struct recovery *r, uint64_t now_ms)
 	round_start_sql(&d->round, r->worker, PREPARED_SQL, NULL, 0);
 }
 
+/* ---- probes */
+
+static void set_away(struct recovery *r, struct partition_set away)
+{
+	struct frontend *f = r->worker->frontend;
+
+	pthread_mutex_lock(&f->mutex);
+	f->partitions_away = away;
+	pthread_mutex_unlock(&f->mutex);
+}
+
+static void on_probed(struct round *round)
+{
+	struct recovery *r = round->arg;
+	struct partition_set away = {0};
+
+	for (unsigned p = 0; (p = partition_set_next(round->to, p)) != 0;)
+		if (round->parts[p].error.code != QUERY_OK && round->parts[p].error.code != QUERY_OVERLOADED)
+			partition_set_add(&away, p);
+	set_away(r, away);
+	round_clear(round);
+	r->probe_due_ms = clock_mono_ms() + PROBE_MS;
+}
+
+static void begin_probe(struct recovery *r, uint64_t now_ms)
+{
+	r->probe = (struct round){r->catalog, r->catalog->members, .step.kind = STEP_KIND_DESCRIBE,
+				  .deadline_ms = now_ms + PROBE_MS, .done = on_probed, .arg = r};
+	partition_set_remove(&r->probe.to, r->catalog->self);
+	round_start(&r->probe, r->worker);
+}
+
 /* ---- life */
 
 bool frontend_get_lock_counters(struct http_request *http, struct lock_counters *out)
@@ -328,6 +365,10 @@ static void on_timer(evutil_socket_t fd, short what, void *arg)
 	look_at_holders(r, is_master, now_ms);
 	if (is_master && r->dropping.round.pending == 0 && now_ms >= r->dropping.due_ms)
 		begin_dropping(r, now_ms);
+	if (!is_master || !partition_set_has(r->catalog->members, r->catalog->self))
+		set_away(r, (struct partition_set){0});
+	else if (r->probe.pending == 0 && now_ms >= r->probe_due_ms)
+		begin_probe(r, now_ms);
 	if (is_master)
 		noted_index_look_after(r->worker);
 	schedule(r, is_master ? TICK_MS : IDLE_TICK_MS);

@@ -32,6 +32,7 @@ struct transfer {
 
 struct backups {
 	struct node_env *env;
+	atomic_uint_fast64_t sent_lsn;
 	pthread_mutex_t mutex; /* guards what follows */
 	pthread_cond_t ended;
 	unsigned running;
@@ -84,6 +85,8 @@ static void run_transfer(void *arg)
 		log_info("backup at lsn=%" PRIu64 " sent in %" PRIu64 " ms", lsn, clock_mono_ms() - started_ms);
 	else
 		log_warn("backup at lsn=%" PRIu64 " broken off: %s", lsn, error.message);
+	if (error.code == QUERY_OK && t->form.kind == BACKUP_PAGES)
+		atomic_store(&b->sent_lsn, lsn);
 	delist(t);
 	transfer_free(t);
 	give_place_back(b); /* before the client can ask again; http_server_free() waits for the stream */
@@ -91,6 +94,11 @@ static void run_transfer(void *arg)
 		http_stream_end(stream, true);
 	else
 		http_stream_error(stream, &error);
+}
+
+uint64_t backups_sent_lsn(struct backups *b)
+{
+	return atomic_load(&b->sent_lsn);
 }
 
 /* ---- the worker's thread */

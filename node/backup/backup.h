@@ -29,6 +29,8 @@ enum db_err backups_create(struct backups **out, struct node_env *env, struct er
 void backups_free(struct backups *b);
 /* Breaks off transfers of snapshots before keep_lsn. why, for the log: what they take too much of. Any thread. */
 void backups_cut(struct backups *b, uint64_t keep_lsn, const char *why);
+/* The LSN of the last backup that was sent completely; 0: none. Any thread. */
+uint64_t backups_sent_lsn(struct backups *b);
 /* Answers, at once or in time: OVERLOADED when enough run already. On the worker's thread. */
 void backups_on_request(struct backups *b, struct http_request *req);
 

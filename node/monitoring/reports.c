@@ -5,12 +5,14 @@
 #include <stdlib.h>
 #include <sys/queue.h>
 
+#include "common/api/problems.h"
 #include "common/base/clock.h"
 #include "common/base/container.h"
 #include "common/file/json_log.h"
 #include "common/base/log.h"
 #include "common/base/thread.h"
 #include "common/wire/link.h"
+#include "node/monitoring/facts.h"
 #include "node/monitoring/load_sample.h"
 
 #define EVENTS_PATH    "log/events.jsonl"
@@ -18,6 +20,7 @@
 #define SUPERVISOR_URL "ipc://run/supervisor.ctl"
 
 #define SAMPLE_US             UINT64_C(5000000)
+#define FACTS_US              (SAMPLE_US / 10)
 #define HISTORY_US            UINT64_C(3600000000)
 #define ENTRIES_DEFAULT       500
 #define ENTRIES_MAX           10000
@@ -58,6 +61,7 @@ static void put_without_statements(struct buf *out, const struct wire_text *stat
 {
 	struct json *document = json_parse(status->text, status->len, NULL);
 
+	problems_add(document, clock_wall_us());
 	if (json_get(document, "nodes") != NULL) {
 		buf_puts(out, "{\"status\":\"ok\"");
 		for (const struct json *v = json_first(document); v != NULL; v = json_next(v)) {
@@ -171,19 +175,25 @@ static struct job *take_job(struct reports *r)
 static void run(void *arg)
 {
 	struct reports *r = arg;
-	uint64_t interval = clock_wall_us() / SAMPLE_US;
+	uint64_t interval = clock_wall_us() / SAMPLE_US, facts_interval = 0;
+	struct facts facts;
 
+	facts_init(&facts, r->options.env);
 	for (;;) {
 		bool stopping = r->thread.stopping; /* read first: after it is set, enqueue() adds no job */
 		struct job *job = take_job(r);
 
+		if (!stopping && clock_wall_us() / FACTS_US != facts_interval) {
+			facts_publish(&facts);
+			facts_interval = clock_wall_us() / FACTS_US;
+		}
 		if (job != NULL) {
 			job->err = job->put(r, job);
 			http_worker_post(job->worker, &job->task);
 		} else if (stopping) {
 			break;
 		} else {
-			thread_wait(&r->thread, (SAMPLE_US - clock_wall_us() % SAMPLE_US) / 1000 + 1);
+			thread_wait(&r->thread, (FACTS_US - clock_wall_us() % FACTS_US) / 1000 + 1);
 		}
 		if (clock_wall_us() / SAMPLE_US != interval) {
 			record_load(r, interval * SAMPLE_US);
@@ -191,6 +201,7 @@ static void run(void *arg)
 		}
 	}
 	record_load(r, interval * SAMPLE_US);
+	facts_fini(&facts);
 }
 
 /* ---- on the HTTP workers */

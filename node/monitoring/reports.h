@@ -3,6 +3,7 @@
  *
  * A thread of its own reads the files and asks the supervisor, so that no HTTP worker waits. It also appends the node's
  * load to a file that the nodes of a host share, so the history outlives restarts and failovers. None of this needs a master.
+ * The same thread publishes the node's facts (facts.h).
  */
 #ifndef GRIZZLY_NODE_ROUTES_REPORTS_H
 #define GRIZZLY_NODE_ROUTES_REPORTS_H
@@ -11,6 +12,7 @@
 #include "common/http/server.h"
 #include "common/query/diagnostics/slow_log.h"
 
+struct node_env;
 struct reports;
 
 /* All is borrowed. */
@@ -19,6 +21,7 @@ struct reports_options {
 	const struct slow_log *slow_log;
 	void (*collect_timings)(void *arg, struct timings *sum); /* adds those of all the node's threads */
 	void *arg;
+	const struct node_env *env;
 };
 
 enum db_err reports_create(struct reports **out, const struct reports_options *options, struct errmsg *em);

@@ -1,8 +1,9 @@
 /*
  * check_config.c - `grizzly-supervisor check-config`: is a configuration right, and what does it come to?
  *
- * Reads the file as `run` would, then looks at what the file only names: token files, the archive, the ports, the disk,
- * the limit of open files. What stops a start is an error (exit code 2), what an operator should know a warning.
+ * Reads the file as `run` would, then looks at what the file only names: token files, the archive, the sinks, the ports,
+ * the disk, the limit of open files. What stops a start is an error (exit code 2),
+ * what an operator should know a warning.
  * Errors, warnings and the sources of the settings go to stderr, the effective values to stdout as JSON that is a
  * configuration itself. Changes nothing.
  */
@@ -10,11 +11,13 @@
 
 #include <errno.h>
 #include <inttypes.h>
+#include <libgen.h>
 #include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/resource.h>
+#include <sys/stat.h>
 #include <sys/statvfs.h>
 #include <unistd.h>
 
@@ -75,6 +78,26 @@ static void check_tokens(struct findings *f, const struct cluster_config *c, boo
 	}
 }
 
+static void warn_of_path(const char *subject, const char *path, const char *failure)
+{
+	const char *hint = path[0] == '~' ? "; \"~\" is not expanded" : "; a relative path starts at the data directory";
+
+	warn_of("%s \"%s\" %s: %s%s", subject, path, failure, strerror(errno), path[0] == '/' ? "" : hint);
+}
+
+/* The archiver creates the directory, but not its parents. */
+static void check_archive_dir(const char *dir, bool in_data_dir)
+{
+	char path[PATH_MAX];
+
+	snprintf(path, sizeof(path), "%s/", dir); /* the slash rejects a file */
+	if (strstr(dir, "://") != NULL)
+		warn_of("archive.dir is a URL, not a directory: set archive.url for a bucket");
+	else if ((in_data_dir || strchr(dir, '/') != NULL) && access(path, W_OK | X_OK) != 0 &&
+		 (errno != ENOENT || access(dirname(path), in_data_dir || dir[0] == '/' ? W_OK | X_OK : F_OK) != 0))
+		warn_of_path("archive.dir", dir, "cannot be written by this user");
+}
+
 static void check_archive(struct findings *f, const struct cluster_config *c, bool in_data_dir)
 {
 	const char *dir = c->archive.dir, *key_file = c->archive.key_file;
@@ -82,8 +105,63 @@ static void check_archive(struct findings *f, const struct cluster_config *c, bo
 
 	if ((in_data_dir || key_file[0] == '/') && archive_target_check(c, &em) != DB_OK)
 		error_of(f, em.text);
-	if (dir[0] != '\0' && (in_data_dir || dir[0] == '/') && access(dir, W_OK | X_OK) != 0 && errno != ENOENT)
-		warn_of("archive.dir \"%s\" cannot be written by this user: %s", dir, strerror(errno));
+	if (dir[0] != '\0')
+		check_archive_dir(dir, in_data_dir);
+}
+
+/* If not, errno says why. */
+static bool is_program(const char *path)
+{
+	struct stat st;
+
+	errno = EACCES;
+	return stat(path, &st) == 0 && S_ISREG(st.st_mode) && access(path, X_OK) == 0;
+}
+
+static bool is_on_path(const char *name)
+{
+	const char *dirs = getenv("PATH");
+	char path[PATH_MAX];
+
+	for (dirs = dirs != NULL ? dirs : "/bin:/usr/bin"; *dirs != '\0'; dirs += *dirs == ':') {
+		int len = (int)strcspn(dirs, ":");
+
+		snprintf(path, sizeof(path), "%.*s%s%s", len, dirs, len > 0 ? "/" : "", name);
+		if (is_program(path))
+			return true;
+		dirs += len;
+	}
+	return false;
+}
+
+static void check_sink(const struct json *sink)
+{
+	static const char *const files[] = {"token_file", "ca_file", "options_file"};
+	const char *program = json_as_string(json_first(json_get(sink, "command")));
+	char subject[CONFIG_SINK_NAME_MAX + 8];
+
+	snprintf(subject, sizeof(subject), "sink %s:", json_get_string(sink, "name"));
+	if (program != NULL && strchr(program, '/') == NULL && !is_on_path(program))
+		warn_of("%s \"%s\" is not found in PATH", subject, program);
+	else if (program != NULL && strchr(program, '/') != NULL && !is_program(program))
+		warn_of_path(subject, program, "cannot be run by this user");
+	for (size_t i = 0; i < sizeof(files) / sizeof(files[0]); i++) {
+		const char *path = json_get_string(sink, files[i]);
+
+		if (path != NULL && access(path, R_OK) != 0)
+			warn_of_path(subject, path, "cannot be read by this user");
+	}
+}
+
+static void check_sinks(struct findings *f, const struct cluster_config *c)
+{
+	struct json *sinks = config_sinks(c);
+
+	if (sinks == NULL)
+		error_of(f, "out of memory");
+	for (const struct json *sink = json_first(sinks); sink != NULL; sink = json_next(sink))
+		check_sink(sink);
+	json_free(sinks);
 }
 
 /* Only while nothing runs here: the cluster's own sockets are no discovery. */
@@ -176,6 +254,7 @@ static enum exit_code check(const struct cluster_config *c, bool in_data_dir)
 		error_of(&f, DATADIR_CONFIG " has no \"cluster\": 32 hex digits");
 	check_tokens(&f, c, in_data_dir);
 	check_archive(&f, c, in_data_dir);
+	check_sinks(&f, c);
 	if (!in_data_dir || datadir_lock_holder() == 0)
 		check_address(&f, c);
 	if (in_data_dir)

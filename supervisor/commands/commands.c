@@ -10,6 +10,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "common/api/problems.h"
 #include "common/file/audit.h"
 #include "common/base/buf.h"
 #include "common/config/address_book.h"
@@ -140,21 +141,30 @@ fini:
 	return code;
 }
 
+static enum db_err put_status_as(struct buf *b, const char *text, size_t len, bool as_json, struct errmsg *em)
+{
+	struct json *status = json_parse(text, len, NULL);
+	enum db_err err;
+
+	problems_add(status, clock_wall_us());
+	err = as_json ? DB_OK : status_text_put(b, status, em);
+	if (err == DB_OK)
+		status_partitions_put(b, status, as_json);
+	json_free(status);
+	return err;
+}
+
 static enum db_err put_status(struct buf *b, const char *json, size_t len, struct errmsg *em)
 {
-	enum db_err err = status_text_put(b, json, len, em);
-
-	if (err == DB_OK)
-		status_partitions_put(b, json, len, false);
-	return err;
+	return put_status_as(b, json, len, false, em);
 }
 
 static enum db_err put_status_json(struct buf *b, const char *json, size_t len, struct errmsg *em)
 {
-	(void)em;
-	status_partitions_put(b, json, len, true);
+	enum db_err err = put_status_as(b, json, len, true, em);
+
 	buf_puts(b, "\n");
-	return DB_OK;
+	return err;
 }
 
 static enum exit_code print_status(const char *data_dir, bool json, bool clear)

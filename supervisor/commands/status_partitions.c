@@ -72,9 +72,9 @@ static const char *find_node(const struct json *status)
 	return address;
 }
 
-void status_partitions_put(struct buf *b, const char *status, size_t len, bool as_json)
+void status_partitions_put(struct buf *b, struct json *json, bool as_json)
 {
-	struct json *json = json_parse(status, len, NULL), *node = NULL;
+	struct json *node = NULL;
 	struct cluster_config *config = malloc(sizeof(*config));
 	struct client_tls tls;
 	struct fetch f = {.address = find_node(json), .path = "/status", .tls = &tls, .timeout_ms = STATUS_MS};
@@ -92,14 +92,13 @@ void status_partitions_put(struct buf *b, const char *status, size_t len, bool a
 		json_add(json, "partitions", json_copy(json_get(node, "partitions")));
 		json_write(b, json);
 	} else if (as_json) {
-		buf_put(b, status, len);
+		json_write_indented(b, json);
 	} else if (json_get_int(node, "partition") > 0) {
 		put_group(b, f, json_get_int(node, "partition"));
 		if (json_get_string(node, "move") != NULL)
 			buf_printf(b, "move: %s\n", json_get_string(node, "move"));
 	}
 	json_free(node);
-	json_free(json);
 	free(token);
 	free(config);
 }

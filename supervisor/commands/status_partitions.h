@@ -4,11 +4,11 @@
 #ifndef GRIZZLY_SUPERVISOR_COMMANDS_STATUS_PARTITIONS_H
 #define GRIZZLY_SUPERVISOR_COMMANDS_STATUS_PARTITIONS_H
 
-#include "common/base/buf.h"
+#include "common/json/json.h"
 
 /* Appends the result of SHOW PARTITIONS as text. With as_json it asks no other partition, and appends the supervisor's
  * `status` with the members "partition" and "partitions" of a node's /status. The partitions are omitted for a plain
  * cluster, and if no node answers. The current directory is the data directory. */
-void status_partitions_put(struct buf *b, const char *status, size_t len, bool as_json);
+void status_partitions_put(struct buf *b, struct json *json, bool as_json);
 
 #endif

@@ -83,19 +83,6 @@ static void put_headline(struct buf *b, const struct json *json)
 	number_cell(failovers, json, "failovers", "");
 	buf_printf(b, "cluster %s  term %s  master %s  endpoint %s  failovers %s\n", string_of(json, "cluster", "-"),
 		   term, master == NULL ? "none" : master, string_of(json, "endpoint", "-"), failovers);
-	if (master == NULL)
-		buf_printf(b, "no master: %s\n", string_of(json, "reason", "no reason given"));
-	else if (json_get_bool(json, "stopping"))
-		buf_puts(b, "this host is stopping\n");
-}
-
-static void put_salvage(struct buf *b, const struct json *node)
-{
-	const struct json *path;
-
-	for (path = json_first(json_get(node, "salvage")); path != NULL; path = json_next(path))
-		buf_printf(b, "%s: had changes that the cluster lacks, kept in %s\n", string_of(node, "id", "-"),
-			   json_as_string(path));
 }
 
 static void put_catch_up(struct buf *b, const struct json *node)
@@ -138,42 +125,15 @@ static void put_round_trips(struct buf *b, const struct json *json)
 		buf_puts(b, "\n");
 }
 
-static void put_warnings(struct buf *b, const struct json *json)
+static void put_problems(struct buf *b, const struct json *json)
 {
-	const struct json *warning;
+	const struct json *v;
 
-	if (json_count(json_get(json, "hosts")) > 1)
-		buf_printf(b, "as seen from host %s\n", string_of(json, "host", "-"));
-	put_round_trips(b, json);
-	for (warning = json_first(json_get(json, "warnings")); warning != NULL; warning = json_next(warning))
-		buf_printf(b, "%s\n", json_as_string(warning));
-}
-
-static void put_refused(struct buf *b, const struct json *json)
-{
-	const struct json *entry;
-
-	for (entry = json_first(json_get(json, "refused_statements")); entry != NULL; entry = json_next(entry))
-		buf_printf(b, "%s crashed on a statement, which every node refuses for another %d s: %s\n",
-			   string_of(entry, "crashed", "-"), (int)(json_get_int(entry, "left_ms") / 1000 + 1),
-			   string_of(entry, "sql", "-"));
-}
-
-/* Prints the versions only if they differ, as in the middle of an upgrade. */
-static void put_versions(struct buf *b, const struct json *json)
-{
-	const char *ours = string_of(json, "version", "-");
-	const struct json *nodes = json_get(json, "nodes"), *node;
-	bool differ = false;
-
-	for (node = json_first(nodes); node != NULL; node = json_next(node))
-		differ = differ || strcmp(string_of(node, "version", ours), ours) != 0;
-	if (!differ)
-		return;
-	buf_printf(b, "versions differ: supervisor %s", ours);
-	for (node = json_first(nodes); node != NULL; node = json_next(node))
-		buf_printf(b, ", %s %s", string_of(node, "id", "-"), string_of(node, "version", "-"));
-	buf_puts(b, "\n");
+	for (v = json_first(json_get(json, "problems")); v != NULL; v = json_next(v))
+		buf_printf(b, "%s\n  [%s %s] %s\n", string_of(v, "message", "-"), string_of(v, "severity", "-"),
+			   string_of(v, "code", "-"), string_of(v, "remedy", "-"));
+	for (v = json_first(json_get(json, "refused_statements")); v != NULL; v = json_next(v))
+		buf_printf(b, "refused statement: %s\n", string_of(v, "sql", "-"));
 }
 
 static void fill_replica(char row[COLUMNS][CELL_MAX], const struct json *replica)
@@ -223,7 +183,7 @@ free_all:
 	return err;
 }
 
-enum db_err status_text_put(struct buf *b, const char *text, size_t len, struct errmsg *em)
+enum db_err status_text_put(struct buf *b, const struct json *json, struct errmsg *em)
 {
 	static const char *const titles[COLUMNS] = {"ID",       "ROLE",    "STATE",   "PID",       "HTTP",
 						    "TERM",     "DURABLE", "APPLIED", "COMMITTED", "LAG",
@@ -231,7 +191,6 @@ enum db_err status_text_put(struct buf *b, const char *text, size_t len, struct 
 	static const bool right[COLUMNS] = {
 	    [3] = true, [5] = true, [6] = true, [7] = true, [8] = true, [9] = true, [10] = true};
 	struct table *t = calloc(1, sizeof(*t));
-	struct json *json = json_parse(text, len, NULL);
 	const struct json *nodes = json_get(json, "nodes"), *node;
 	enum db_err err = DB_OK;
 	size_t i;
@@ -256,25 +215,13 @@ enum db_err status_text_put(struct buf *b, const char *text, size_t len, struct 
 	for (node = json_first(nodes); node != NULL; node = json_next(node))
 		fill_row(t->cells[t->rows++], node);
 	put_table(b, t, right);
-	put_change(b, json);
-	put_warnings(b, json);
-	put_versions(b, json);
-	put_refused(b, json);
-	for (node = json_first(nodes); node != NULL; node = json_next(node)) {
-		const char *why = string_of(node, "reason", NULL), *unfit = string_of(node, "unfit", NULL);
-		const char *archive_error = string_of(node, "archive_error", NULL);
-
-		if (why != NULL)
-			buf_printf(b, "%s: %s\n", string_of(node, "id", "-"), why);
-		if (unfit != NULL)
-			buf_printf(b, "%s: unfit to be master: %s\n", string_of(node, "id", "-"), unfit);
-		if (archive_error != NULL)
-			buf_printf(b, "%s: cannot archive: %s\n", string_of(node, "id", "-"), archive_error);
+	if (json_count(json_get(json, "hosts")) > 1)
+		buf_printf(b, "as seen from host %s\n", string_of(json, "host", "-"));
+	put_round_trips(b, json);
+	for (node = json_first(nodes); node != NULL; node = json_next(node))
 		put_catch_up(b, node);
-		put_salvage(b, node);
-	}
+	put_problems(b, json);
 free_all:
-	json_free(json);
 	free(t);
 	return err;
 }

@@ -11,9 +11,10 @@
 
 #include "common/base/buf.h"
 #include "common/base/err.h"
+#include "common/json/json.h"
 
-/* Each takes the JSON text as it came over the wire. DB_INVALID: it is no such text. DB_NOMEM. */
-enum db_err status_text_put(struct buf *b, const char *json, size_t len, struct errmsg *em);
+/* DB_INVALID: json is no such answer. DB_NOMEM. */
+enum db_err status_text_put(struct buf *b, const struct json *json, struct errmsg *em);
 enum db_err replicas_text_put(struct buf *b, const char *json, size_t len, struct errmsg *em);
 
 #endif

@@ -230,11 +230,19 @@ static void answer_replicas(struct answers *a, struct buf *reply)
 	replicas_json_put(reply, &s);
 }
 
-static void answer_status(struct answers *a, struct buf *reply)
+struct json *answers_status(const struct answers *a)
 {
 	const struct status_source s = source_of(a);
 
-	status_json_put(reply, &s);
+	return status_json_create(&s);
+}
+
+static void answer_status(struct answers *a, struct buf *reply)
+{
+	struct json *status = answers_status(a);
+
+	json_write_indented(reply, status);
+	json_free(status);
 }
 
 struct json *answers_own_nodes(const struct answers *a)

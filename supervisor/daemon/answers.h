@@ -57,6 +57,7 @@ struct answers {
 /* Fills reply; reply->failed when memory is short. arg: struct answers (it is a control_answer_fn). */
 void answers_command(void *arg, const char *text, size_t len, struct buf *reply);
 void answers_put_result(struct buf *reply, const char *status, const char *code, const char *message, uint64_t id);
+struct json *answers_status(const struct answers *a); /* for json_free() */
 /* See struct peers_options. */
 struct json *answers_own_nodes(const struct answers *a);
 /* The core's CLUSTER_SWITCHOVER_DONE. */

@@ -13,6 +13,7 @@
 #include "common/file/textfile.h"
 
 #define LOOK_MS  200  /* how soon the file follows what happens */
+#define COUNT_MS 500  /* how often the problems are counted while no event happens */
 #define WRITE_MS 5000 /* how often it is written at least */
 
 /* Outages: a failover takes tens of milliseconds, one that somebody should look at takes seconds. */
@@ -26,7 +27,8 @@ struct metrics {
 	bool changed; /* since the file was written */
 	bool failing; /* it could not be written, which was logged */
 	bool switching;
-	uint64_t written_ms;
+	uint64_t written_ms, counted_ms;
+	size_t problems;
 	struct histogram failover_outages, switchover_outages;
 	uint64_t kinds[TIMELINE_KIND_COUNT]; /* how often each event was noted */
 };
@@ -104,6 +106,7 @@ static void put_text(struct buf *out, const struct metrics *m, uint64_t now_ms)
 	cluster_view(m->options.cluster, &view);
 	metrics_one(&t, "supervisor_seen_timestamp_seconds", "gauge",
 		    "When the supervisor last wrote these figures, in seconds since 1970.", clock_wall_us() / 1000000);
+	metrics_one(&t, "problems", "gauge", "Problems that grizzly-supervisor status lists.", m->problems);
 	metrics_one(&t, "supervisor_has_master", "gauge", "1 while a master serves.", view.master != CLUSTER_NOBODY);
 	metrics_one(&t, "supervisor_term", "gauge", "The newest term that the supervisor has stored.", view.term);
 	metrics_one(&t, "supervisor_failovers_total", "counter", "Outages by the loss of a master, ever.",
@@ -129,6 +132,13 @@ static void on_timer(evutil_socket_t fd, short what, void *arg)
 
 	(void)fd;
 	(void)what;
+	if (m->changed || now_ms - m->counted_ms >= COUNT_MS) {
+		size_t problems = operators_count_problems(m->options.operators);
+
+		m->changed |= problems != m->problems;
+		m->problems = problems;
+		m->counted_ms = now_ms;
+	}
 	if (!m->changed && m->written_ms != 0 && now_ms - m->written_ms < WRITE_MS)
 		return;
 	put_text(&text, m, now_ms);

@@ -14,14 +14,16 @@
 #include "common/base/err.h"
 #include "supervisor/cluster/cluster.h"
 #include "supervisor/cluster/timeline_note.h"
+#include "supervisor/daemon/operators.h"
 
 #define METRICS_PATH "run/metrics"
 
 struct metrics; /* body in metrics.c */
 
 struct metrics_options {
-	struct event_base *base;       /* borrowed, like cluster */
+	struct event_base *base;       /* borrowed, like the rest */
 	const struct cluster *cluster; /* asked for its view */
+	const struct operators *operators;
 };
 
 enum db_err metrics_create(struct metrics **out, const struct metrics_options *options, struct errmsg *em);

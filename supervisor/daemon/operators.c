@@ -375,6 +375,15 @@ static enum db_err create_peers(struct operators *o, struct errmsg *em)
 	return peers_create(&o->answers.peers, &peers, em);
 }
 
+size_t operators_count_problems(const struct operators *o)
+{
+	struct json *status = answers_status(&o->answers);
+	size_t count = json_count(json_get(status, "problems"));
+
+	json_free(status);
+	return count;
+}
+
 void operators_members_changed(struct operators *o)
 {
 	peers_members_changed(o->answers.peers);

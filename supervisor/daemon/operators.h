@@ -41,6 +41,9 @@ enum db_err operators_listen(struct operators *o, struct nodes *nodes, struct er
 void operators_ready(struct operators *o);
 void operators_free(struct operators *o); /* NULL is fine */
 
+/* The number of problems that `status` shows now. After operators_listen(). */
+size_t operators_count_problems(const struct operators *o);
+
 /* A new version of the members was stored. */
 void operators_members_changed(struct operators *o);
 /* The results of the core: CLUSTER_SWITCHOVER_DONE, CLUSTER_CHANGE_DONE. */

@@ -9,6 +9,9 @@
 
 #include "config.h"
 
+#include "common/api/problems.h"
+#include "common/archive/round_state.h"
+#include "common/base/clock.h"
 #include "common/base/hex.h"
 #include "common/json/json.h"
 #include "common/query/crash_list.h"
@@ -88,6 +91,8 @@ static void add_disk(struct json *to, const struct cluster_node_view *v)
 	json_add_bool(to, "low_space", s->low_space);
 	add_text(to, "unfit", v->running ? s->unfit : "");
 	add_text(to, "archive_error", v->running ? s->archive.error : "");
+	if (v->running && s->archive.hole_lsn > 0)
+		add_number(to, "hole_before_lsn", s->archive.hole_lsn);
 	add_text(to, "last_end", v->ended);
 	add_text(to, "version", v->answered ? s->version : "");
 }
@@ -158,6 +163,35 @@ static const struct json *look_at(struct cluster_node_view *v, const struct stat
 	return told;
 }
 
+static void copy_facts(struct json *to, const struct json *from)
+{
+	static const char *const keys[] = {"certificate_expires_s", "backup_lsn", "backup_age_s", "backup_error",
+					   "sinks", "partitions_away", "in_doubt", "move"};
+
+	for (size_t i = 0; i < sizeof(keys) / sizeof(keys[0]); i++)
+		if (json_get(from, keys[i]) != NULL && json_get(to, keys[i]) == NULL)
+			json_add(to, keys[i], json_copy(json_get(from, keys[i])));
+}
+
+/* What only the node's own host knows: the backups in the bucket, and the node's facts (node/monitoring/facts.h). */
+static void add_own_facts(struct json *to, const struct cluster_node_view *v, const struct cluster_config *config)
+{
+	const char *id = json_get_string(to, "id");
+	struct json *facts = NULL;
+	struct round_state last;
+	char path[64];
+
+	if (v->status.role == WIRE_ROLE_MASTER && config->archive.url[0] != '\0' && round_state_read(&last)) {
+		add_known(to, "backup_lsn", last.backup_us > 0, last.lsn);
+		add_known(to, "backup_age_s", last.backup_us > 0, round_state_age_s(last.backup_us));
+		add_text(to, "backup_error", last.error);
+	}
+	snprintf(path, sizeof(path), PROBLEMS_FACTS_PATH, id != NULL ? id : "");
+	if (json_load(&facts, path, NULL) == DB_OK && json_get_int(facts, "pid") == (int64_t)v->status.pid)
+		copy_facts(to, facts);
+	json_free(facts);
+}
+
 static struct json *node_to_json(const struct status_source *s, unsigned n)
 {
 	struct json *to = json_new_object();
@@ -193,6 +227,10 @@ static struct json *node_to_json(const struct status_source *s, unsigned n)
 		add_salvage(to, cluster_number(s->cluster, n));
 	add_disk(to, &v);
 	add_links(to, &v);
+	if (v.running && v.local)
+		add_own_facts(to, &v, s->config);
+	else if (v.running)
+		copy_facts(to, told);
 	json_add_string(to, "host", v.local ? s->host : v.entry.host);
 	return to;
 }
@@ -302,7 +340,7 @@ static void add_refused(struct json *to)
 	json_add(to, "refused_statements", list);
 }
 
-void status_json_put(struct buf *b, const struct status_source *s)
+struct json *status_json_create(const struct status_source *s)
 {
 	struct json *v = json_new_object();
 
@@ -312,8 +350,8 @@ void status_json_put(struct buf *b, const struct status_source *s)
 	json_add_string(v, "version", PACKAGE_VERSION);
 	add_number(v, "uptime_ms", s->now_ms - s->started_ms);
 	add_refused(v);
-	json_write_indented(b, v);
-	json_free(v);
+	problems_add(v, clock_wall_us());
+	return v;
 }
 
 /* ---- the members */

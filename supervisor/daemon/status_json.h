@@ -24,8 +24,8 @@ struct status_source {
 	uint64_t started_ms, now_ms;
 };
 
-/* b->failed when memory is short. Loop thread. */
-void status_json_put(struct buf *b, const struct status_source *s);
+/* For json_free(). Loop thread. */
+struct json *status_json_create(const struct status_source *s);
 /* The nodes of this host by their ids, for the other hosts' status. For json_free(). */
 struct json *status_json_own_nodes(const struct status_source *s);
 

@@ -443,7 +443,7 @@ static enum db_err create_housekeeping(struct supervisor *s, struct errmsg *em)
 					       .endpoint_fd = s->endpoint_fd,
 					       .config = &s->config};
 
-	const struct metrics_options metrics = {.base = s->base, .cluster = s->cluster};
+	const struct metrics_options metrics = {.base = s->base, .cluster = s->cluster, .operators = s->operators};
 	enum db_err err = housekeeping_create(&s->housekeeping, &o, em);
 
 	return err == DB_OK ? metrics_create(&s->metrics, &metrics, em) : err;

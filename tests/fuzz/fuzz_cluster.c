@@ -14,6 +14,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/api/problems.h"
 #include "common/json/json.h"
 #include "common/wire/wire.h"
 #include "supervisor/daemon/answers.h"
@@ -310,6 +311,17 @@ static void check_nodes(const struct world *w)
 	}
 }
 
+static enum db_err put_status(struct buf *lines, const void *text, size_t len, struct errmsg *em)
+{
+	struct json *status = json_parse(text, len, NULL);
+	enum db_err err;
+
+	problems_add(status, 0);
+	err = status_text_put(lines, status, em);
+	json_free(status);
+	return err;
+}
+
 static void check_view(struct world *w)
 {
 	static const char request[] = "{\"command\":\"status\"}";
@@ -325,7 +337,7 @@ static void check_view(struct world *w)
 		return;
 	}
 	ask(w, request, strlen(request), &out);
-	FUZZ_CHECK(status_text_put(&lines, (const char *)out.data, out.len, &em) == DB_OK && lines.len > 0);
+	FUZZ_CHECK(put_status(&lines, out.data, out.len, &em) == DB_OK && lines.len > 0);
 	buf_fini(&out);
 	buf_fini(&lines);
 }
@@ -465,7 +477,7 @@ static void fuzz_texts(struct fuzz_in *in)
 
 	fuzz_peers(in);
 	begin(&w, &how, false);
-	if (status_text_put(&lines, (const char *)in->p, in->left, &em) != DB_OK)
+	if (put_status(&lines, in->p, in->left, &em) != DB_OK)
 		FUZZ_CHECK(em.text[0] != '\0');
 	buf_fini(&lines);
 	ask(&w, (const char *)in->p, in->left, &lines);

@@ -234,16 +234,15 @@ def lose_the_login(c, b):
 
 
 def diagnose_faults(c, b):
-    def said(changes, **more):
-        nodes = [dict(id="node%d" % i, host="h%d" % i, state="up", voting=True) | changes.get(i, {}) for i in (1, 2, 3)]
-        return b.run("return import('/console/diagnosis.js')"
-                     ".then(m => m.diagnose(arguments[0]).map(f => f.text).join(' '))",
-                     {"master": "node1", "nodes": nodes, **more}).removeprefix("node1 is the master. ")
-    down = {"state": "down"}
-    assert said({2: {"state": "catching-up", "lag_ms": 12000}}) == "node2 is 12 s behind."
-    assert said({2: down, 3: down}).startswith("It has no majority")
-    assert said({3: {"state": "away"}}, hosts=[{"host": "h3", "supervisor": "away"}]) == "Host h3 does not answer."
-    assert said({1: {"low_space": True, "disk_free_bytes": 2048}}) == "node1 has only 2 KiB of disk left."
+    c.ok("START FEED")
+    c.config["feed"] = {"sinks": [{"name": "crm", "command": ["./`" + MARKUP + "x" * 60]}]}
+    c.write_config()
+    assert c.command("reload").returncode == 0
+    b.press("Cluster")
+    b.wait_for("0 events behind", ".figures")
+    c.ok("INSERT INTO parent VALUES (3, 'three')")
+    assert "sink crm" in b.wait_for("`" + MARKUP, ".banner.warn h1")
+    check_page(c, b)
     assert (errors := [e for e in b.errors() if e["source"] != "network"]) == [], errors
 
 

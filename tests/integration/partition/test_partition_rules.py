@@ -124,7 +124,9 @@ def the_console_and_status_name_a_partition_that_is_away(ctx):
     with browser.Browser(g[1].environment(), 30 * ctx.patience) as b:
         b.sign_in("%s:%d" % (g[1].address, g[1].port), g[1].token)
         b.wait_for("This cluster is partition 1")
-        b.wait_for("Partition 2 does not answer")
+        b.wait_for("partition 2 does not answer", ".banner.bad h1")
+        g[2].start()
+        b.wait_for("is the master", ".banner.good h1")
 
 
 @scenario(start=False, timeout_s=120)

@@ -1,0 +1,327 @@
+/* problems.c - see problems.h. Scripts search the output of `status` for the messages, so keep their wording. */
+#include "common/api/problems.h"
+
+#include <assert.h>
+#include <inttypes.h>
+#include <stdarg.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <sys/param.h>
+
+#include "common/base/time_text.h"
+
+#define CERTIFICATE_NOTICE_S (14 * 86400)
+
+enum severity { CRITICAL, WARNING };
+
+struct kind {
+	const char *code;
+	enum severity severity;
+	const char *remedy; /* `this` is code */
+};
+
+static const struct kind kinds[] = {
+    {"no_master", CRITICAL,
+     "Bring a majority of the nodes back. If they are lost for good, run `grizzly-supervisor recover`."},
+    {"no_quorum", CRITICAL, "Bring the missing nodes back."},
+    {"standby", WARNING, "Wait until this host has joined a cluster, or add it to one."},
+    {"stopping", WARNING, "Wait until it has stopped, and start it again if it is needed."},
+    {"switchover", WARNING, "Wait for the new master."},
+    {"members_changing", WARNING, "Wait until the change is complete."},
+    {"versions_differ", WARNING, "Finish the upgrade on each host with `grizzly-supervisor restart all`."},
+    {"statement_refused", WARNING, "Stop sending the statement, which `grizzly-supervisor status` shows."},
+    {"host_away", WARNING, "Check the machine and its network, and that `grizzly-supervisor` runs there."},
+    {"host_not_redundant", WARNING, "Spread the voters evenly over at least three hosts."},
+    {"host_misconfigured", WARNING, "Correct the setup of the hosts as the message says."},
+    {"clock_skew", WARNING, "Run an NTP client on every host."},
+    {"node_down", WARNING, "Its supervisor restarts it. If it stays down, check its host and read its log in `log/`."},
+    {"node_starting", WARNING, "Wait. With a large database this takes minutes."},
+    {"node_diverged", WARNING, "Wait until it is rebuilt. If this happens again, check its disk."},
+    {"node_lagging", WARNING, "If the lag grows, check its disk, its network and its log in `log/`."},
+    {"node_degraded", WARNING, "Read the node's log in `log/` for the details."},
+    {"node_unfit", WARNING, "Remove the cause. Until then, other nodes are preferred as master."},
+    {"changes_salvaged", WARNING, "Review them with `grizzly-supervisor salvage`, then delete the files."},
+    {"disk_low", CRITICAL, "Free some space on its disk."},
+    {"certificate_expiring", WARNING, "Renew `tls.cert_file`, then run `grizzly-supervisor reload`."},
+    {"certificate_expired", CRITICAL, "Renew `tls.cert_file`, then run `grizzly-supervisor reload`."},
+    {"archive_failing", CRITICAL, "Fix the cause of the error. Until then, new writes cannot be restored."},
+    {"archive_gap", CRITICAL, "Take a new backup. With a bucket, the supervisor does that by itself."},
+    {"backup_failing", CRITICAL, "Fix the cause, then run `grizzly-supervisor archive backup` on the master's host."},
+    {"sink_failing", WARNING, "Fix the cause of the error. The sink retries by itself."},
+    {"sink_gone", CRITICAL,
+     "The receiver's copy is out of date. Give the sink `\"from\": \"snapshot\"`, reload, and run `REMOVE SINK`."},
+    {"sink_misconfigured", WARNING, "Correct its entry in `feed.sinks`, and reload."},
+    {"sink_unconfigured", WARNING, "List it in `feed.sinks` on every host, or forget it with `REMOVE SINK`."},
+    {"partition_away", CRITICAL, "Start that cluster, or check the network and its address in `SHOW PARTITIONS`."},
+    {"transactions_in_doubt", WARNING, "Bring back the partition that decides them."},
+    {"move_paused", WARNING, "Fix the cause of the error. The move continues by itself."},
+};
+
+/* The rules run once for each severity, which sorts the list. */
+struct pass {
+	const struct json *status, *nodes;
+	bool has_master;
+	int64_t now_s;
+	enum severity severity;
+	struct json *list;
+};
+
+static const char *text_of(const struct json *object, const char *key)
+{
+	return json_get_string(object, key) != NULL ? json_get_string(object, key) : "";
+}
+
+static bool is(const struct json *object, const char *key, const char *text)
+{
+	return strcmp(text_of(object, key), text) == 0;
+}
+
+/* Messages quote other programs, and a terminal obeys both C0 and C1 control characters. */
+static void replace_controls(char *text)
+{
+	for (unsigned char *c = (unsigned char *)text; *c != '\0'; c++) {
+		if (*c < ' ' || *c == 0x7f)
+			*c = '?';
+		else if (c[0] == 0xc2 && c[1] >= 0x80 && c[1] < 0xa0)
+			c[0] = c[1] = '?';
+	}
+}
+
+static void PRINTF_LIKE(3, 4) report(struct pass *p, const char *code, const char *format, ...)
+{
+	const struct kind *kind = kinds;
+	struct json *problem = NULL;
+	va_list arguments;
+	char *message;
+
+	while (strcmp(kind->code, code) != 0) {
+		kind++;
+		assert(kind < kinds + sizeof(kinds) / sizeof(kinds[0]));
+	}
+	if (kind->severity != p->severity)
+		return;
+	va_start(arguments, format);
+	if (vasprintf(&message, format, arguments) >= 0) {
+		replace_controls(message);
+		problem = json_new_object();
+		json_add_string(problem, "code", code);
+		json_add_string(problem, "severity", kind->severity == CRITICAL ? "critical" : "warning");
+		json_add_string(problem, "message", message);
+		json_add_string(problem, "remedy", kind->remedy);
+		free(message);
+	}
+	va_end(arguments);
+	json_add(p->list, NULL, problem);
+}
+
+/* ---- the cluster and its hosts */
+
+static bool is_silent(const struct json *node)
+{
+	return is(node, "state", "down") || is(node, "state", "hung") || is(node, "state", "away");
+}
+
+static void check_master(struct pass *p)
+{
+	unsigned voters = 0, able = 0;
+
+	for (const struct json *node = json_first(p->nodes); node != NULL; node = json_next(node)) {
+		voters += json_get_bool(node, "voting");
+		able += json_get_bool(node, "voting") && !is_silent(node) && !is(node, "state", "diverged");
+	}
+	if (json_get_bool(p->status, "standby"))
+		report(p, "standby", "%s", text_of(p->status, "reason"));
+	else if (!p->has_master)
+		report(p, json_get_bool(p->status, "switchover") ? "switchover" : "no_master", "no master: %s",
+		       text_of(p->status, "reason"));
+	else if (able <= voters / 2)
+		report(p, "no_quorum", "writes cannot be confirmed with %u of %u voters", able, voters);
+}
+
+static void check_versions(struct pass *p)
+{
+	const char *ours = text_of(p->status, "version");
+	struct buf versions = {0};
+	bool differ = false;
+
+	for (const struct json *node = json_first(p->nodes); node != NULL; node = json_next(node)) {
+		const char *version = json_get_string(node, "version");
+
+		differ |= version != NULL && strcmp(version, ours) != 0;
+		buf_printf(&versions, ", %s %s", text_of(node, "id"), version != NULL ? version : "-");
+	}
+	buf_put_u8(&versions, '\0');
+	if (differ)
+		report(p, "versions_differ", "versions differ: supervisor %s%s", ours,
+		       versions.failed ? "" : (const char *)versions.data);
+	buf_fini(&versions);
+}
+
+/* "warnings" has only sentences (supervisor/daemon/status_hosts.c). */
+static const char *code_of_warning(const char *warning)
+{
+	static const char *const phrases[][2] = {
+	    {"in a minority", "no_quorum"},         {" is away", "host_away"},
+	    {"stops writes", "host_not_redundant"}, {"the clock of", "clock_skew"},
+	    {"runs version", "versions_differ"},    {"libraries differ", "versions_differ"},
+	    {"cluster is new", "members_changing"}};
+
+	for (size_t i = 0; i < sizeof(phrases) / sizeof(phrases[0]); i++)
+		if (strstr(warning, phrases[i][0]) != NULL)
+			return phrases[i][1];
+	return "host_misconfigured";
+}
+
+static void check_cluster(struct pass *p)
+{
+	if (json_get_bool(p->status, "stopping"))
+		report(p, "stopping", "this host is stopping");
+	if (!is(p->status, "change", ""))
+		report(p, "members_changing", "members: %s", text_of(p->status, "change"));
+	for (const struct json *v = json_first(json_get(p->status, "warnings")); v != NULL; v = json_next(v))
+		if (json_as_string(v) != NULL)
+			report(p, code_of_warning(json_as_string(v)), "%s", json_as_string(v));
+	for (const struct json *v = json_first(json_get(p->status, "refused_statements")); v != NULL; v = json_next(v))
+		report(p, "statement_refused",
+		       "%s crashed on a statement, which every node refuses for another %" PRId64 " s",
+		       text_of(v, "crashed"), json_get_int(v, "left_ms") / 1000 + 1);
+}
+
+/* ---- a node */
+
+/* Returns NULL if the node's state is no problem. Without a master, no replica can keep up. */
+static const char *code_of_state(const struct pass *p, const struct json *node)
+{
+	if (is_silent(node))
+		return "node_down";
+	if (json_get_bool(node, "low_space"))
+		return "disk_low";
+	if (is(node, "state", "diverged"))
+		return "node_diverged";
+	if (is(node, "state", "starting"))
+		return "node_starting";
+	if (is(node, "state", "catching-up") && !json_get_bool(node, "keeps_up") && p->has_master)
+		return "node_lagging";
+	return is(node, "reason", "") ? NULL : "node_degraded";
+}
+
+static void check_node(struct pass *p, const struct json *node)
+{
+	const char *id = text_of(node, "id"), *state = text_of(node, "state"), *code = code_of_state(p, node);
+	int64_t lag_s = json_get_int(node, "lag_ms") / 1000;
+
+	if (code != NULL && !is(node, "reason", ""))
+		report(p, code, "%s: %s (the node is %s)", id, text_of(node, "reason"), state);
+	else if (code != NULL && is(node, "state", "catching-up") && lag_s > 0)
+		report(p, code, "%s is %" PRId64 " s behind", id, lag_s);
+	else if (code != NULL)
+		report(p, code, "%s is %s", id, state);
+	if (!is(node, "unfit", ""))
+		report(p, "node_unfit", "%s: unfit to be master: %s", id, text_of(node, "unfit"));
+	for (const struct json *v = json_first(json_get(node, "salvage")); v != NULL; v = json_next(v))
+		if (json_as_string(v) != NULL)
+			report(p, "changes_salvaged", "%s: had changes that the cluster lacks, kept in %s", id,
+			       json_as_string(v));
+}
+
+static void check_certificate(struct pass *p, const struct json *node)
+{
+	int64_t expires_s = json_get_int(node, "certificate_expires_s");
+	bool has_expired = expires_s < p->now_s;
+	char time[TIME_TEXT_MAX];
+
+	if (expires_s <= 0 || expires_s - p->now_s >= CERTIFICATE_NOTICE_S)
+		return;
+	/* The nodes of a host share their certificate. */
+	for (const struct json *other = json_first(p->nodes); other != node; other = json_next(other))
+		if (is(other, "host", text_of(node, "host")) &&
+		    json_get_int(other, "certificate_expires_s") == expires_s)
+			return;
+	time_text_put((uint64_t)expires_s * 1000000, time);
+	report(p, has_expired ? "certificate_expired" : "certificate_expiring",
+	       "the certificate of host %s %s at %.19sZ", text_of(node, "host"), has_expired ? "expired" : "expires",
+	       time);
+}
+
+static void check_archive(struct pass *p, const struct json *node)
+{
+	int64_t hole_lsn = json_get_int(node, "hole_before_lsn"), backup_lsn = 0;
+
+	if (!is(node, "archive_error", ""))
+		report(p, "archive_failing", "%s: cannot archive: %s", text_of(node, "id"),
+		       text_of(node, "archive_error"));
+	if (!is(node, "backup_error", ""))
+		report(p, "backup_failing", "backups are failing: %s", text_of(node, "backup_error"));
+	if (hole_lsn <= 0)
+		return;
+	for (const struct json *other = json_first(p->nodes); other != NULL; other = json_next(other))
+		backup_lsn = MAX(backup_lsn, json_get_int(other, "backup_lsn"));
+	if (backup_lsn < hole_lsn - 1)
+		report(p, "archive_gap", "the archive has a gap before LSN %" PRId64 ", and no backup follows it",
+		       hole_lsn);
+}
+
+/* ---- what only the master knows */
+
+static void check_sinks(struct pass *p, const struct json *master)
+{
+	for (const struct json *sink = json_first(json_get(master, "sinks")); sink != NULL; sink = json_next(sink)) {
+		const char *code = "sink_failing", *error = text_of(sink, "error");
+		int64_t events = json_get_int(sink, "lag_events");
+		char lag[48] = "";
+
+		if (is(sink, "state", "unconfigured")) {
+			code = "sink_unconfigured";
+			error = "the master's host does not list it";
+		} else if (is(sink, "state", "gone")) {
+			code = "sink_gone";
+		} else if (error[0] == '\0' && !is(sink, "state", "retrying")) {
+			continue;
+		} else if (is(sink, "state", "ok")) {
+			report(p, "sink_misconfigured", "sink %s: %s", text_of(sink, "name"), error);
+			continue;
+		}
+		if (json_get(sink, "lag_events") != NULL)
+			snprintf(lag, sizeof(lag), ", %" PRId64 " event%s behind", events, events == 1 ? "" : "s");
+		report(p, code, "sink %s is not delivering%s: %s", text_of(sink, "name"), lag, error);
+	}
+}
+
+static void check_group(struct pass *p, const struct json *master)
+{
+	for (const struct json *v = json_first(json_get(master, "partitions_away")); v != NULL; v = json_next(v))
+		report(p, "partition_away", "partition %" PRId64 " does not answer, so requests that need it fail",
+		       json_as_int(v));
+	if (json_get_int(master, "in_doubt") > 0)
+		report(p, "transactions_in_doubt", "transactions in doubt keep their keys locked: %" PRId64,
+		       json_get_int(master, "in_doubt"));
+	if (strncmp(text_of(master, "move"), "waiting:", strlen("waiting:")) == 0)
+		report(p, "move_paused", "the move of rows between partitions is %s", text_of(master, "move"));
+}
+
+void problems_add(struct json *status, uint64_t now_us)
+{
+	struct pass p = {.status = status,
+			 .nodes = json_get(status, "nodes"),
+			 .has_master = !is(status, "master", ""),
+			 .now_s = (int64_t)(now_us / 1000000)};
+
+	if (p.nodes == NULL || json_get(status, "problems") != NULL)
+		return;
+	p.list = json_new_array();
+	for (p.severity = CRITICAL; p.severity <= WARNING; p.severity++) {
+		check_master(&p);
+		check_cluster(&p);
+		for (const struct json *node = json_first(p.nodes); node != NULL; node = json_next(node)) {
+			check_node(&p, node);
+			check_certificate(&p, node);
+			check_archive(&p, node);
+			if (is(status, "master", text_of(node, "id"))) {
+				check_sinks(&p, node);
+				check_group(&p, node);
+			}
+		}
+		check_versions(&p);
+	}
+	json_add(status, "problems", p.list);
+}

@@ -1,0 +1,19 @@
+/*
+ * problems.h - decides what is wrong with a cluster, from the document of `status --json`. Pure.
+ *
+ * `status`, the console and the metric grizzly_problems all show this list, and docs/monitoring.md has its codes. A
+ * `read` token may see it, so no message quotes a client's SQL. Messages have no control characters.
+ */
+#ifndef GRIZZLY_COMMON_API_PROBLEMS_H
+#define GRIZZLY_COMMON_API_PROBLEMS_H
+
+#include "common/json/json.h"
+
+/* The file in which a node tells its supervisor what heartbeats do not carry (node/monitoring/facts.h). */
+#define PROBLEMS_FACTS_PATH "run/%s.facts"
+
+/* Adds the array "problems", critical ones first, unless status has it. Whoever receives a status calls this too,
+ * because the supervisor may be of a release without the list. Any key may be missing. now_us is the wall clock. */
+void problems_add(struct json *status, uint64_t now_us);
+
+#endif

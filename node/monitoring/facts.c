@@ -1,0 +1,113 @@
+/* facts.c - see facts.h. */
+#include "node/monitoring/facts.h"
+
+#include <stdlib.h>
+#include <sys/param.h>
+#include <unistd.h>
+
+#include "common/api/problems.h"
+#include "common/auth/tls.h"
+#include "common/base/log.h"
+#include "common/file/textfile.h"
+#include "gateway/destinations.h"
+#include "node/backup/backup.h"
+#include "node/env.h"
+#include "node/roles.h"
+#include "node/sinks/sinks.h"
+
+static void add_sinks(struct json *to, struct facts *f, struct errmsg *em)
+{
+	struct json *rows = NULL;
+
+	if (f->db != NULL || store_open_reader(f->env->own.store, &f->db, em) == DB_OK)
+		rows = sinks_describe(f->env->sinks, f->db, em);
+	if (json_first(rows) != NULL)
+		json_add(to, "sinks", rows);
+	else
+		json_free(rows);
+}
+
+static void add_group(struct json *to, struct frontend *frontend)
+{
+	unsigned in_doubt = atomic_load(&frontend->in_doubt);
+	struct mover_status mover;
+	struct partition_set away;
+
+	pthread_mutex_lock(&frontend->mutex);
+	away = frontend->partitions_away;
+	pthread_mutex_unlock(&frontend->mutex);
+	if (partition_set_count(away) > 0) {
+		struct json *numbers = json_new_array();
+
+		for (unsigned p = 0; (p = partition_set_next(away, p)) != 0;)
+			json_add_int(numbers, NULL, p);
+		json_add(to, "partitions_away", numbers);
+	}
+	if (in_doubt > 0)
+		json_add_int(to, "in_doubt", in_doubt);
+	mover_get_status(frontend->mover, &mover);
+	if (mover.progress[0] != '\0')
+		json_add_string(to, "move", mover.progress);
+}
+
+/* Returns the file's text, or NULL if memory is short. If some facts are missing, em says why. */
+static char *gather(struct facts *f, struct errmsg *em)
+{
+	const struct node_env *env = f->env;
+	uint64_t backup_lsn = MAX(f->backup_lsn, backups_sent_lsn(env->backups));
+	struct json *facts = json_new_object();
+	struct roles_view view;
+
+	json_add_int(facts, "pid", getpid());
+	if (env->tls != NULL)
+		json_add_int(facts, "certificate_expires_s", tls_server_expires_s(env->tls));
+	/* With a bucket, only the backups in it count, and the supervisor knows those. */
+	if (backup_lsn > 0 && env->config.archive.url[0] == '\0')
+		json_add_int(facts, "backup_lsn", (int64_t)backup_lsn);
+	roles_get_view(env->roles, &view);
+	if (view.role == WIRE_ROLE_MASTER && view.ready) {
+		add_sinks(facts, f, em);
+		add_group(facts, env->frontend);
+	} else {
+		sqlite3_close(f->db);
+		f->db = NULL;
+	}
+	return json_to_text(facts);
+}
+
+void facts_publish(struct facts *f)
+{
+	struct errmsg em = {0};
+	char *text = gather(f, &em);
+
+	if (text == NULL || f->written == NULL || strcmp(text, f->written) != 0) {
+		const struct buf content = {(uint8_t *)text, text != NULL ? strlen(text) : 0, .failed = text == NULL};
+
+		if (textfile_write(f->path, &content, &(struct textfile_options){.unsynced = true}, &em) != DB_OK) {
+			free(text);
+			text = NULL;
+		}
+	}
+	free(f->written);
+	f->written = text;
+	if (em.err != DB_OK && !f->is_failing)
+		log_warn("the list of problems may be out of date: %s", em.text);
+	f->is_failing = em.err != DB_OK;
+}
+
+void facts_init(struct facts *f, const struct node_env *env)
+{
+	struct json *former = NULL;
+
+	*f = (struct facts){.env = env};
+	snprintf(f->path, sizeof(f->path), PROBLEMS_FACTS_PATH, env->options.id);
+	if (json_load(&former, f->path, NULL) == DB_OK)
+		f->backup_lsn = (uint64_t)json_get_int(former, "backup_lsn");
+	json_free(former);
+}
+
+void facts_fini(struct facts *f)
+{
+	sqlite3_close(f->db);
+	free(f->written);
+}

@@ -1,0 +1,30 @@
+/*
+ * facts.h - tells the supervisor about this node's certificate, backups, sinks and group of partitions.
+ *
+ * The facts are a JSON object in run/nodeN.facts, which is replaced when they change. The supervisor adds them to the
+ * node in `status --json`, passes them to the other hosts, and derives problems from them (common/api/problems.h). It
+ * ignores a file whose "pid" is that of an earlier process. One thread.
+ */
+#ifndef GRIZZLY_NODE_MONITORING_FACTS_H
+#define GRIZZLY_NODE_MONITORING_FACTS_H
+
+#include <sqlite3.h>
+#include <stdbool.h>
+#include <stdint.h>
+
+struct node_env;
+
+struct facts {
+	const struct node_env *env;
+	char path[64];
+	sqlite3 *db;         /* open while the node is the master */
+	uint64_t backup_lsn; /* as an earlier process has left it */
+	char *written;       /* NULL: the file is not up to date */
+	bool is_failing;     /* which has been logged */
+};
+
+void facts_init(struct facts *f, const struct node_env *env);
+void facts_publish(struct facts *f);
+void facts_fini(struct facts *f);
+
+#endif
