@@ -30,6 +30,12 @@ groups:
         annotations:
           summary: "no supervisor runs on the host of {{ $labels.instance }}"
           description: "The nodes go on serving, but this host restarts no node and elects no master. Start the supervisor: it takes over the running nodes."
+      - alert: GrizzlyProblems
+        expr: max by (cluster) (grizzly_problems) > 0
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "the cluster has problems: grizzly-supervisor status lists them with their remedies"
       - alert: GrizzlyFailover
         expr: max by (cluster) (increase(grizzly_supervisor_failovers_total[15m])) > 0
         labels: {severity: warning}

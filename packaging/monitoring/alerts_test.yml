@@ -191,3 +191,13 @@ tests:
         exp_alerts:
           - exp_labels: {severity: warning, sink: crm}
             exp_annotations: {summary: "the sink crm is far behind, and may miss events when they are pruned"}
+  - interval: 1m
+    input_series: # a has a lasting problem; b restarts a node
+      - {series: 'grizzly_problems{cluster="a"}', values: "0 1x5 2x10"}
+      - {series: 'grizzly_problems{cluster="b"}', values: "0x12 1x3"}
+    alert_rule_test:
+      - eval_time: 15m
+        alertname: GrizzlyProblems
+        exp_alerts:
+          - exp_labels: {severity: warning, cluster: a}
+            exp_annotations: {summary: "the cluster has problems: grizzly-supervisor status lists them with their remedies"}

@@ -1,6 +1,7 @@
 """One list of problems is in status, /cluster and the metrics of every host, until the cause is fixed."""
 import json
 import pathlib
+import re
 
 from support import certs, tokens
 from support.harness import scenario
@@ -75,8 +76,7 @@ def a_failed_backup_is_listed_without_secrets(ctx):
     c.ok("START FEED")
     c.ok("CREATE TABLE t(n)")
     await_problems(c, backup_failing="403", sink_failing="./deliver")
-    token = tokens.add(c, "viewer", "read")
-    shown = c.wait(lambda: tokens.get(c, token, "/cluster").must(), 20, "the token").text
+    shown = tokens.get(c, tokens.add(c, "viewer", "read"), "/cluster").text
     assert "sink_failing" in shown and SECRET not in shown and "private-argument" not in shown
     store.heal()
     await_problems(c, sink_failing="./deliver")
@@ -90,6 +90,14 @@ def a_certificate_is_listed_until_it_is_renewed(ctx):
         certs.make_certs(ctx, certs.certs_of(c), "--renew", "--days", days)
         assert c.command("reload").returncode == 0
         await_problems(c, **expected)
+
+
+@scenario(start=False, no_asan="runs none of our programs")
+def every_code_is_documented(ctx):
+    source, page = (pathlib.Path(ctx.source_dir, name).read_text(encoding="utf-8").lower()
+                    for name in ("common/api/problems.c", "docs/monitoring.md"))
+    kinds = re.findall(r'{"(\w+)", (critical|warning),', source)
+    assert kinds and kinds == re.findall(r"^\| `(\w+)` \| (critical|warning) ", page, re.M)
 
 
 @scenario(start=False)
