@@ -6,6 +6,9 @@ hosts: 3
 # The number of clusters, each with that many hosts, over which partitioned tables are spread (docs/partitioning.md).
 partitions: 1
 
+# Lets an upgrade go ahead although hosts are down and restarting another pod would stop writes.
+allowQuorumLoss: false
+
 # An image that was built from packaging/Dockerfile.
 image: grizzly:local
 imagePullPolicy: ""
@@ -63,6 +66,7 @@ affinity: {}
 topologySpreadConstraints: []
 priorityClassName: ""
 
+# The Jobs' pods get these too.
 podAnnotations: {}
 podLabels: {}
 podSecurityContext:

@@ -99,12 +99,17 @@ def pods_are_restricted_and_only_settings_restart_them(ctx):
 def values_reach_the_objects_unchanged(ctx):
     text = 'a: "b"\n{{ c }} # $(d) \\'
     objects = render(ctx, tls={}, insecure=True, token={"secret": "null"}, podAnnotations={"note": text},
+                     podLabels={"mesh": "false", "app.kubernetes.io/component": "host"}, allowQuorumLoss=True,
                      storage={"class": "1e3"}, service={"annotations": {"note": text}},
                      settings={"http_port": 9000, "log": {"max_bytes": 1 << 40}, "logging": {"stderr": False},
                                "archive": {"dir": text}})
     assert settings_of(objects) == {"insecure": True, "drain_ms": 5000, "http_port": 9000, "archive": {"dir": text},
                                     "log": {"max_bytes": 1 << 40}, "logging": {"stderr": False}}
     assert pod_of(objects)["metadata"]["annotations"]["note"] == text
+    job = pod_of(objects, "Job", "db-shrink")
+    assert job["metadata"]["annotations"] == {"note": text}
+    assert job["metadata"]["labels"].items() >= {"mesh": "false", "app.kubernetes.io/component": "shrink"}.items()
+    assert {"name": "ALLOW_QUORUM_LOSS", "value": "true"} in job["spec"]["containers"][0]["env"]
     assert objects["Service", "db"]["metadata"]["annotations"] == {"note": text}
     assert objects["StatefulSet", "db"]["spec"]["volumeClaimTemplates"][0]["spec"]["storageClassName"] == "1e3"
     assert [v["secret"]["secretName"] for v in pod_of(objects)["spec"]["volumes"] if "secret" in v] == ["null"]

@@ -65,11 +65,11 @@ def haproxy_and_keepalived_follow_the_master(ctx):
         assert b"HTTP/1.1" not in read_to_end(connection)
 
 
-def shrink(hosts, count):
+def shrink(hosts, count, *variables):
     """Runs the script of the chart's Job, for an upgrade from all hosts to count."""
     peers = ["%s:%d" % (host.name, PORT) for host in hosts]
-    return hosts[1].run("env", "--chdir", hosts.ctx.directory, "PEERS=" + ",".join(peers), "HOSTS=%d" % count,
-                        "URLS=" + ",".join(peers[:count]), "SETTINGS={}",
+    return hosts[2].run("env", "--chdir", hosts.ctx.directory, "PEERS=" + ",".join(peers), "HOSTS=%d" % count,
+                        "URLS=" + ",".join(peers[:count]), "SETTINGS={}", *variables,
                         "TOKEN_FILE=" + os.path.join(hosts[1].data_dir, "token"),
                         "sh", "-c", packaged(hosts.ctx, "helm/grizzly/files/shrink.sh"))
 
@@ -100,6 +100,24 @@ def containers_form_a_cluster_that_shrinks_and_restarts(ctx):
     succeeds(shrink(hosts, 3), "no host has to be removed")
     start_all()
     rows.check()
+
+
+@scenario(start=False, timeout_s=180)
+def the_chart_refuses_a_rollout_without_a_spare_voter(ctx):
+    def await_result(code, text):
+        hosts.wait(lambda: (done := shrink(hosts, 3)).returncode == code and done.stdout.startswith(text), 30, text)
+
+    hosts = Hosts(ctx, names=["db-0", "db-1", "db-2"]).start()
+    hosts.move_master(hosts[2])
+    await_result(0, "no host has to be removed")
+    hosts[1].power_off()
+    await_result(1, "db-0 is away")
+    succeeds(shrink(hosts, 3, "ALLOW_QUORUM_LOSS=true"))
+    hosts[1].power_on()
+    hosts.wait_all_up()
+    hosts[3].power_off()  # as after a bad image, which a rollback must be able to replace
+    hosts.wait(lambda: hosts[2].node("node3")["state"] == "away", 20, "the last host to be away")
+    await_result(0, "no host has to be removed")
 
 
 @scenario(start=False, timeout_s=120)

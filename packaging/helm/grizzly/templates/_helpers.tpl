@@ -177,8 +177,11 @@ spec:
   template:
     metadata:
       labels:
-        {{- include "grizzly.labels" . | nindent 8 }}
-        app.kubernetes.io/component: {{ $.name }}
+        {{- $labels := set (include "grizzly.labels" . | fromYaml) "app.kubernetes.io/component" $.name }}
+        {{- merge $labels (.Values.podLabels | default dict) | toYaml | nindent 8 }}
+      {{- with .Values.podAnnotations }}
+      annotations: {{ toJson . }}
+      {{- end }}
     spec:
       {{- include "grizzly.pod" . | nindent 6 }}
       restartPolicy: Never

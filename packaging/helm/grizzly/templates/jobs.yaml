@@ -1,9 +1,10 @@
 {{- include "grizzly.each" (list . "grizzly.shrinkJob") }}
 {{- define "grizzly.shrinkJob" }}
 # The Job runs before Helm changes anything, so the ConfigMap still lists the hosts of the previous revision. If no host
-# leaves, the Job needs neither the cluster nor the Secrets.
+# leaves, the Job also succeeds without the cluster or the Secrets.
 {{- $peers := dict "configMapKeyRef" (dict "name" (print (include "grizzly.name" .) "-hosts") "key" "peers" "optional" true) }}
 {{- $env := list (dict "name" "PEERS" "valueFrom" $peers) (dict "name" "HOSTS" "value" (int .Values.hosts | toString)) }}
+{{- $env = append $env (dict "name" "ALLOW_QUORUM_LOSS" "value" (.Values.allowQuorumLoss | default false | toString)) }}
 {{ include "grizzly.job" (dict "context" . "name" "shrink" "hook" "pre-upgrade,pre-rollback" "script" "files/shrink.sh" "env" $env) }}
 {{- end }}
 
