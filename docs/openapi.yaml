@@ -1199,6 +1199,17 @@ components:
             max_bytes: {type: integer, format: int64}
         archive: {type: [string, "null"], description: The directory or the URL of the log archive.}
         nodes: {type: array, items: {$ref: "#/components/schemas/ClusterNode"}}
+        problems:
+          type: array
+          description: What is wrong, critical problems first. monitoring.md lists the codes.
+          items:
+            type: object
+            required: [code, severity, message, remedy]
+            properties:
+              code: {type: string}
+              severity: {type: string, enum: [critical, warning]}
+              message: {type: string}
+              remedy: {type: string}
         host: {type: string, description: The host that responds.}
         hosts:
           type: array
@@ -1265,6 +1276,15 @@ components:
         disk_free_bytes: *number
         low_space: {type: boolean}
         unfit: *text
+        hole_before_lsn: {type: integer, format: int64}
+        backup_lsn: {type: [integer, "null"], format: int64}
+        backup_age_s: {type: [integer, "null"]}
+        backup_error: {type: [string, "null"]}
+        certificate_expires_s: {type: integer, format: int64}
+        sinks: {type: array, items: {type: object}, description: The rows of SHOW SINKS.}
+        partitions_away: {type: array, items: {type: integer}}
+        in_doubt: {type: integer}
+        move: {type: string}
         archive_error: *text
         salvage:
           description: The files with changes that this node had and the cluster lacks.
