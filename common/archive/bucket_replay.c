@@ -8,6 +8,7 @@
 
 #include "common/archive/prefetch.h"
 #include "common/base/hex.h"
+#include "common/base/log.h"
 #include "common/file/spill.h"
 #include "common/file/write_all.h"
 
@@ -26,7 +27,7 @@ struct walk {
 	uint64_t checksum;    /* of that record */
 	uint64_t writer_term; /* of the object that had it */
 	uint64_t wanted_lsn;  /* the last record read that is not beyond the goal */
-	bool done;
+	bool done, has_warned;
 };
 
 static bool has_passed_goal(const struct walk *w)
@@ -39,6 +40,23 @@ static bool has_read_enough(const struct walk *w)
 	if (w->goal->until == REPLAY_TO_TIME)
 		return has_passed_goal(w) && w->goal->lsn != 0 && w->pos.lsn >= w->goal->lsn;
 	return w->goal->until == REPLAY_TO_LSN && w->pos.lsn >= w->goal->lsn;
+}
+
+/* No master of an earlier term can have had the record at pos, so an object of one that reaches it differs. */
+static void warn_of_overridden(struct walk *w, struct wal_pos pos)
+{
+	char name[OBJECT_NAME_MAX];
+
+	for (size_t i = 0; i < w->list->count && !w->has_warned; i++) {
+		if (w->list->entries[i].term >= pos.term || w->list->entries[i].last_lsn < pos.lsn)
+			continue;
+		log_object_name(w->log->cluster_id, &w->list->entries[i], name);
+		log_warn("the archive has two histories: term %" PRIu64
+			 " overrides writes in \"%s\". Unless an async failover "
+			 "or `recover` has discarded them, that term is from a copy of the cluster",
+			 pos.term, name);
+		w->has_warned = true;
+	}
 }
 
 /* ---- one object */
@@ -115,6 +133,8 @@ static enum db_err read_records(struct walk *w, struct archive_file f, uint64_t 
 		w->checksum = r.checksum;
 		if (w->goal->until != REPLAY_TO_TIME || r.time_us <= w->goal->time_us)
 			w->wanted_lsn = r.lsn;
+		if (r.type == WAL_TERM_START && !has_passed_goal(w))
+			warn_of_overridden(w, (struct wal_pos){r.term, r.lsn});
 	}
 	return DB_OK;
 }
@@ -206,6 +226,7 @@ static enum db_err walk_to(struct walk *w, const struct replay_goal *goal, struc
 	w->checksum = w->s->record_checksum;
 	w->wanted_lsn = w->pos.lsn;
 	w->done = has_read_enough(w);
+	warn_of_overridden(w, w->pos);
 	do
 		err = follow_plan(w, em);
 	while (err == DB_STALE_TERM);

@@ -50,6 +50,19 @@ struct catalog_backup *catalog_newest(const struct catalog *c)
 	return c->backups.count > 0 ? &c->backups.items[c->backups.count - 1] : NULL;
 }
 
+const struct catalog_origin *catalog_origin_of(const struct catalog *c)
+{
+	for (size_t i = c->backups.count; i-- > 0;)
+		if (c->backups.items[i].loaded)
+			return &c->backups.items[i].origin;
+	return NULL;
+}
+
+bool catalog_is_damage(enum db_err err)
+{
+	return err == DB_NOTFOUND || err == DB_CORRUPT || err == DB_TOO_LARGE || err == DB_GAP || err == DB_DIVERGED;
+}
+
 static bool append(struct catalog_backups *to, const struct catalog_backup *b)
 {
 	if (!ARRAY_RESERVE(to->items, to->capacity, to->count + 1))
@@ -105,6 +118,10 @@ struct json *catalog_origin_to_json(const struct catalog_origin *origin)
 	hex_format(cluster, origin->cluster_id, 16);
 	json_add_string(to, "cluster", cluster);
 	json_add_int(to, "lsn", (int64_t)origin->lsn);
+	if (origin->restored_lsn != 0) {
+		json_add_int(to, "restored_lsn", (int64_t)origin->restored_lsn);
+		json_add_int(to, "restored_us", (int64_t)origin->restored_us);
+	}
 	return to;
 }
 
@@ -114,6 +131,8 @@ bool catalog_origin_parse(struct catalog_origin *origin, const struct json *json
 	bool valid = cluster != NULL && hex_parse(origin->cluster_id, 16, cluster) && json_get_int(json, "lsn") > 0;
 
 	origin->lsn = valid ? (uint64_t)json_get_int(json, "lsn") : 0;
+	origin->restored_lsn = valid ? (uint64_t)json_get_int(json, "restored_lsn") : 0;
+	origin->restored_us = valid ? (uint64_t)json_get_int(json, "restored_us") : 0;
 	return valid;
 }
 
@@ -207,6 +226,17 @@ enum db_err catalog_load(const struct catalog *c, struct catalog_backup *b, stru
 	return err;
 }
 
+enum db_err catalog_load_intact(const struct catalog *c, bool all, struct errmsg *em)
+{
+	for (size_t i = c->backups.count; i-- > 0;) {
+		const enum db_err err = catalog_load(c, &c->backups.items[i], em);
+
+		if (err == DB_OK ? !all : !catalog_is_damage(err))
+			return err;
+	}
+	return DB_OK;
+}
+
 /* A log that begins at LSN 1 can be replayed on an empty database, so it needs no backup. */
 static enum db_err find_start(struct catalog *c, struct errmsg *em)
 {
@@ -255,12 +285,13 @@ static enum db_err measure(struct catalog *c, bool all, struct errmsg *em)
 	struct wal_pos end;
 	enum db_err err = log_objects_list(&log, c->bucket, c->cluster_id, all ? 0 : listing_start(&c->backups), em);
 
+	if (err == DB_OK)
+		err = catalog_load_intact(c, all, em);
 	for (size_t i = all || count == 0 ? 0 : count - 1; i < count && err == DB_OK; i++) {
 		struct catalog_backup *b = &c->backups.items[i];
 
-		err = catalog_load(c, b, em);
 		b->to_lsn = log_objects_reach(&log, b->info.pos).lsn;
-		b->superseded = log_objects_supersede(&log, b->info.pos);
+		b->superseded = b->loaded && log_objects_supersede(&log, b->info.pos);
 	}
 	end = find_end(c, &log);
 	c->last_lsn = c->to_lsn = end.lsn;

@@ -22,6 +22,8 @@
 struct catalog_origin {
 	uint8_t cluster_id[16];
 	uint64_t lsn; /* its last LSN in the bucket at the time of the restore; 0: there is no origin */
+	uint64_t restored_lsn; /* the two clusters have the same history up to here; 0: unknown */
+	uint64_t restored_us;  /* when the restore ran; 0: unknown */
 };
 
 struct catalog_backup {
@@ -66,6 +68,9 @@ enum db_err catalog_decode(struct catalog_backup *b, const struct buf *text, str
 struct json *catalog_origin_to_json(const struct catalog_origin *origin); /* an object or null, for json_free() */
 bool catalog_origin_parse(struct catalog_origin *origin, const struct json *json);
 struct catalog_backup *catalog_newest(const struct catalog *c); /* the one with the highest LSN, or NULL */
+const struct catalog_origin *catalog_origin_of(const struct catalog *c); /* of the newest loaded backup, or NULL */
+/* Whether an object is at fault, so that a retry would fail too. */
+bool catalog_is_damage(enum db_err err);
 void catalog_fini(struct catalog *c);
 
 /* ---- requests */
@@ -73,7 +78,9 @@ void catalog_fini(struct catalog *c);
 enum db_err catalog_list(struct catalog *c, struct errmsg *em) MUST_CHECK;
 /* Reads the description, unless b is loaded already. */
 enum db_err catalog_load(const struct catalog *c, struct catalog_backup *b, struct errmsg *em) MUST_CHECK;
-/* Lists the log, and loads the newest backup. Loads all of them if all is true, or if the newest is superseded. */
+/* Loads the newest description that is not damaged, or all of those. */
+enum db_err catalog_load_intact(const struct catalog *c, bool all, struct errmsg *em) MUST_CHECK;
+/* Lists the log, and calls catalog_load_intact(). That also loads all backups if the newest is superseded. */
 enum db_err catalog_measure(struct catalog *c, bool all, struct errmsg *em) MUST_CHECK;
 
 #endif

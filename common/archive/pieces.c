@@ -16,6 +16,7 @@
 
 #define RING        8u    /* pieces in memory at a time, each packed and unpacked */
 #define SLOW_MS     4000u /* an upload that takes longer lowers the number of parallel ones */
+#define LISTED_MAX  16000u /* pieces in one check */
 #define PIECE_PAGES (CATALOG_PIECE_BYTES / WAL_PAGE_SIZE)
 
 /* A piece belongs to its thread until that is joined. */
@@ -66,18 +67,25 @@ static enum db_err await_piece(struct piece *p, struct errmsg *em)
 	return p->em.err == DB_OK ? DB_OK : errmsg_set(em, p->em.err, "%s", p->em.text);
 }
 
+/* The first piece has the number 1. */
+static void name_piece(const struct backup_info *info, size_t number, char out[OBJECT_NAME_MAX])
+{
+	char ending[32];
+
+	snprintf(ending, sizeof(ending), "/%06zu.gz", number);
+	catalog_name(info, ending, out);
+}
+
 /* Starts the thread of the next piece, and waits until there is room for the one after it. The caller allocates the
  * buffers, because malloc would keep freed memory in each thread's arena. */
 static enum db_err start_piece(struct pieces *all, const char *thread_name, void (*run)(void *), struct errmsg *em)
 {
 	struct piece *p = &all->ring[all->started % RING];
-	char ending[32];
 	enum db_err err;
 
 	p->all = all;
 	p->index = all->started++;
-	snprintf(ending, sizeof(ending), "/%06zu.gz", p->index + 1);
-	catalog_name(&all->info, ending, p->name);
+	name_piece(&all->info, p->index + 1, p->name);
 	buf_clear(&p->object);
 	if (!buf_reserve(&p->object, OBJECT_SIZE_MAX(CATALOG_PIECE_BYTES)) ||
 	    !buf_reserve(&p->pages, CATALOG_PIECE_BYTES - p->pages.len))
@@ -213,5 +221,53 @@ enum db_err pieces_download(struct bucket *bucket, const struct object_keys *key
 	catalog_name(info, "/", folder);
 	if (err == DB_OK && !matches)
 		err = errmsg_set(em, DB_CORRUPT, "the objects in \"%s\" do not match the backup's checksum", folder);
+	return err;
+}
+
+/* ---- check */
+
+/* Sets *index to the first piece that this turn's listing lacks, if there is one. */
+static enum db_err find_missing(struct bucket *bucket, const struct backup_info *info, uint64_t turn, size_t *index,
+				struct errmsg *em)
+{
+	char folder[OBJECT_NAME_MAX], name[OBJECT_NAME_MAX];
+	const struct bucket_query query = {.prefix = folder, .start_after = name, .limit = LISTED_MAX};
+	size_t next = turn % howmany(catalog_pieces(info), LISTED_MAX) * LISTED_MAX;
+	const size_t end = MIN(next + LISTED_MAX, catalog_pieces(info));
+	struct bucket_listing listing = {0};
+	enum db_err err;
+
+	catalog_name(info, "/", folder);
+	name_piece(info, next, name);
+	err = bucket_list(bucket, &query, &listing, em);
+	for (size_t i = 0; i < listing.count; i++) {
+		name_piece(info, next + 1, name);
+		next += strcmp(listing.entries[i].name, name) == 0 && listing.entries[i].size > 0;
+	}
+	if (next < end)
+		*index = next;
+	bucket_listing_fini(&listing);
+	return err;
+}
+
+enum db_err pieces_check(struct bucket *bucket, const struct object_keys *keys, const struct backup_info *info,
+			 uint64_t turn, struct errmsg *em)
+{
+	struct pieces *all;
+	enum db_err err;
+
+	if (catalog_pieces(info) == 0)
+		return DB_OK;
+	all = pieces_create(bucket, keys, info);
+	if (all == NULL)
+		return errmsg_set(em, DB_NOMEM, "out of memory");
+	all->fd = -1;
+	all->started = turn % catalog_pieces(info);
+	err = find_missing(bucket, info, turn, &all->started, em);
+	if (err == DB_OK)
+		err = start_piece(all, "download", download_piece, em);
+	if (err == DB_OK)
+		err = await_piece(&all->ring[(all->started - 1) % RING], em);
+	pieces_free(all);
 	return err;
 }

@@ -23,5 +23,9 @@ void pieces_free(struct pieces *all); /* waits for the running requests; NULL is
  * the object. */
 enum db_err pieces_download(struct bucket *bucket, const struct object_keys *keys, const struct backup_info *info,
 			    int fd, struct errmsg *em) MUST_CHECK;
+/* Checks that the pieces exist, and that the keys open one of them, with at most 17 requests. turn selects that piece,
+ * and the 125 GiB that are listed of a larger database. The errors are those of pieces_download(). */
+enum db_err pieces_check(struct bucket *bucket, const struct object_keys *keys, const struct backup_info *info,
+			 uint64_t turn, struct errmsg *em) MUST_CHECK;
 
 #endif

@@ -40,11 +40,23 @@ bool plan_is_current(const struct catalog *clusters, size_t count, size_t index)
 
 	assert(index < count);
 	for (size_t i = 0; i < count; i++) {
-		const struct catalog_backup *b = catalog_newest(&clusters[i]);
+		const struct catalog_origin *origin = catalog_origin_of(&clusters[i]);
 
-		if (i != index && b != NULL && b->origin.lsn >= c->last_lsn &&
-		    memcmp(b->origin.cluster_id, c->cluster_id, sizeof(c->cluster_id)) == 0)
+		if (i != index && origin != NULL && origin->lsn >= c->last_lsn &&
+		    memcmp(origin->cluster_id, c->cluster_id, sizeof(c->cluster_id)) == 0)
 			return false;
 	}
 	return c->from_lsn > 0;
+}
+
+bool plan_goal_precedes(const struct catalog *c, const struct replay_goal *goal)
+{
+	const struct catalog_origin *origin = catalog_origin_of(c);
+
+	if (origin == NULL || origin->lsn == 0)
+		return false;
+	if (goal->until == REPLAY_TO_LSN)
+		return goal->lsn <= origin->restored_lsn;
+	return goal->until == REPLAY_TO_TIME &&
+	       goal->time_us < (origin->restored_us != 0 ? origin->restored_us : c->backups.items[0].info.time_us);
 }

@@ -7,6 +7,7 @@
 #define GRIZZLY_COMMON_ARCHIVE_PLAN_H
 
 #include "common/archive/catalog.h"
+#include "common/archive/replay.h"
 #include "common/archive/round_state.h"
 
 #define PLAN_LOG_BYTES_MIN ((uint64_t)1 << 30)
@@ -33,5 +34,8 @@ const struct catalog_backup *plan_oldest_kept(const struct catalog_backups *back
 /* Whether clusters[index] can be restored, and no cluster was restored from it after its last write. All catalogs are
  * measured. */
 bool plan_is_current(const struct catalog *clusters, size_t count, size_t index);
+/* Whether c was restored from another cluster after the goal. If the origin has no time, that of c's first
+ * backup counts, which must be loaded. */
+bool plan_goal_precedes(const struct catalog *c, const struct replay_goal *goal);
 
 #endif

@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "common/archive/log_objects.h"
+#include "common/archive/pieces.h"
 #include "common/archive/plan.h"
 #include "common/base/hex.h"
 
@@ -73,8 +74,8 @@ static enum db_err delete_log(struct retention *r, uint64_t lsn, struct errmsg *
 	return err;
 }
 
-enum db_err retention_apply(struct catalog *c, const struct catalog_backup *newest, uint64_t keep_ms, uint64_t now_us,
-			    size_t *deleted, struct errmsg *em)
+enum db_err retention_apply(struct catalog *c, const struct object_keys *keys, const struct catalog_backup *newest,
+			    uint64_t keep_ms, uint64_t now_us, size_t *deleted, struct errmsg *em)
 {
 	struct retention r = {.catalog = c, .term = newest->info.pos.term};
 	struct catalog_backup *backups = c->backups.items;
@@ -89,6 +90,10 @@ enum db_err retention_apply(struct catalog *c, const struct catalog_backup *newe
 		if ((err = catalog_load(c, &backups[i], em)) != DB_OK || backups[i].info.pos.term > r.term)
 			return err;
 	kept = plan_oldest_kept(&counted, keep_ms, now_us);
+	if (kept != NULL && catalog_is_damage(err = pieces_check(c->bucket, keys, &kept->info, 0, em))) {
+		kept = NULL; /* a restore needs the objects before it, until the next backup expires */
+		err = DB_OK;
+	}
 	for (size_t i = 0; kept != NULL && &backups[i] != kept && err == DB_OK; i++)
 		err = delete_backup(&r, &backups[i], UINT64_MAX, em);
 	for (size_t i = 0; i < c->leftovers.count && err == DB_OK; i++) {

@@ -16,6 +16,8 @@ bool round_state_read(struct round_state *s)
 				  .size_bytes = (uint64_t)json_get_int(json, "size_bytes"),
 				  .backup_us = (uint64_t)json_get_int(json, "backup_us"),
 				  .proved_us = (uint64_t)json_get_int(json, "proved_us"),
+				  .clusters_hash = (uint64_t)json_get_int(json, "clusters_hash"),
+				  .cut_hash = (uint64_t)json_get_int(json, "cut_hash"),
 				  .done = json_get_bool(json, "done")};
 	snprintf(s->error, sizeof(s->error), "%s", error != NULL ? error : "");
 	json_free(json);
@@ -32,6 +34,8 @@ enum db_err round_state_write(const struct round_state *s, struct errmsg *em)
 	json_add_int(json, "size_bytes", (int64_t)s->size_bytes);
 	json_add_int(json, "backup_us", (int64_t)s->backup_us);
 	json_add_int(json, "proved_us", (int64_t)s->proved_us);
+	json_add_int(json, "clusters_hash", (int64_t)s->clusters_hash);
+	json_add_int(json, "cut_hash", (int64_t)s->cut_hash);
 	json_add_bool(json, "done", s->done);
 	json_add_string(json, "error", s->error);
 	json_write(&text, json);

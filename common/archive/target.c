@@ -45,7 +45,8 @@ enum db_err archive_target_conflict(const struct cluster_config *config, struct 
 
 	hex_format(id, config->cluster_id, sizeof(config->cluster_id));
 	return errmsg_set(em, DB_DIVERGED,
-			  "the archive holds another history: it has records of term %" PRIu64 " that this master "
+			  ARCHIVE_CONFLICT
+			  ": it has records of term %" PRIu64 " that this master "
 			  "lacks (LSN %" PRIu64 "). This cluster's disks were rolled back or copied, and an archive "
 			  "cannot hold two histories. To keep the archive's data, restore from it. To keep this "
 			  "cluster's data, set another %s, or stop the other copy and move the folder %s out of the "

@@ -44,6 +44,7 @@ struct archiver {
 	unsigned unlisted_files;        /* written since the last listing */
 	/* Everybody's. */
 	atomic_uint_fast64_t listed_term;      /* in which a listing has last ended, even with an error */
+	atomic_bool listing_wanted; /* the verification of a backup needs the objects that a bucket has lost */
 	atomic_bool has_conflict;              /* the archive has another history */
 	atomic_uint_fast64_t waiting_since_ms; /* 0: everything is archived */
 	atomic_uint_fast64_t urgent_lsn;       /* records up to here do not wait for the interval */
@@ -228,10 +229,14 @@ static bool must_list(struct archiver *a, bool writes)
 {
 	const uint64_t pause_ms = MIN(a->env->config.archive.interval_ms, PAUSE_MS);
 
-	if (!a->knows_end || clock_mono_ms() - a->listed_ms >= a->env->config.archive.backup_interval_ms)
+	if (atomic_exchange(&a->listing_wanted, false) || !a->knows_end ||
+	    clock_mono_ms() - a->listed_ms >= a->env->config.archive.backup_interval_ms)
 		return true;
-	return writes && (!has_bucket(a) || a->unlisted_files >= UNLISTED_FILES_MAX ||
-			  atomic_load(&a->waiting_since_ms) >= a->written_ms + pause_ms);
+	if (!writes) /* once after constant writes */
+		return a->unlisted_files > 1 && atomic_load(&a->waiting_since_ms) == 0 &&
+		       clock_mono_ms() - a->written_ms >= 2 * a->env->config.archive.interval_ms;
+	return !has_bucket(a) || a->unlisted_files >= UNLISTED_FILES_MAX ||
+	       atomic_load(&a->waiting_since_ms) >= a->written_ms + pause_ms;
 }
 
 static enum db_err write_files(struct archiver *a, const struct store_status *store, struct errmsg *em)
@@ -399,6 +404,7 @@ void archiver_on_backup(struct archiver *a, uint64_t lsn)
 	if (!has_bucket(a))
 		return;
 	atomic_store(&a->urgent_lsn, lsn);
+	atomic_store(&a->listing_wanted, true);
 	thread_wake(&a->thread);
 }
 

@@ -83,6 +83,7 @@ static const char usage_text[] =
     "  archive backup  upload a backup to archive.url now, verify it, and delete what has expired\n"
     "      --if-needed     only if the bucket has no proved backup that its log continues\n"
     "  archive cut     in partition 1: record a moment to which the group can be restored from archive.url\n"
+    "      --if-needed     only if there were writes since the last cut from this host\n"
     "  scrub       check every page and the kept log of this host's nodes, and repair them; exit code 1: damage "
     "remains\n"
     "  stop        end the nodes and the supervisor of this host\n"
@@ -355,7 +356,7 @@ static const struct command {
     {"archive list", archive_list_command, NULL, {OPTION_FROM, OPTION_SETTINGS, OPTION_JSON}},
     {"archive verify", archive_verify_command, NULL, {OPTION_FROM, OPTION_SETTINGS}},
     {"archive backup", archive_backup_command, NULL, {OPTION_SETTINGS, OPTION_IF_NEEDED}},
-    {"archive cut", archive_cut_command, NULL, {OPTION_SETTINGS}},
+    {"archive cut", archive_cut_command, NULL, {OPTION_SETTINGS, OPTION_IF_NEEDED}},
     {"stop", stop_command, NULL, {OPTION_ALL}},
     {"restart", restart_command, NO_PART, {OPTION_NONE}},
     {"scrub", scrub_command, NULL, {OPTION_NONE}},

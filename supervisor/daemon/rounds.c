@@ -79,11 +79,14 @@ static void start_if_due(struct rounds *r, const struct cluster_config *config, 
 	}
 	facts.log_bytes = master->archive.bytes - r->base_bytes;
 	due = known && plan_backup_is_due(&r->last, &facts, config->archive.backup_interval_ms, clock_wall_us());
-	r->child_only_cuts = known && !due && r->last.done && r->checked_term == term;
+	r->child_only_cuts = known && !due && r->last.done && r->checked_term == term &&
+			     now_ms - r->checked_ms < config->archive.backup_interval_ms;
 	if (now_ms < r->retry_ms || (r->child_only_cuts && now_ms < r->cut_ms))
 		return;
 	r->child_term = term;
-	start(r, config, !due && !r->child_only_cuts, now_ms);
+	if (!r->child_only_cuts)
+		r->checked_ms = now_ms;
+	start(r, config, !due, now_ms);
 }
 
 void rounds_tick(struct rounds *r, const struct cluster *cluster, const struct cluster_config *config, uint64_t now_ms)

@@ -2,8 +2,8 @@
  * rounds.h - runs `archive backup` as a child process when a backup to the bucket is due (common/archive/plan.h).
  *
  * Only the supervisor of the master's host does so. It sends no request to the store itself. After a start or a
- * failover, a child with --if-needed finds out what the bucket holds. In between, `archive cut` runs once an hour. Loop
- * thread.
+ * failover, and once in each backup interval, a child with --if-needed checks the bucket. In between, `archive cut`
+ * runs once an hour. Loop thread.
  */
 #ifndef GRIZZLY_SUPERVISOR_DAEMON_ROUNDS_H
 #define GRIZZLY_SUPERVISOR_DAEMON_ROUNDS_H
@@ -20,6 +20,7 @@ struct rounds {
 	uint64_t checked_term; /* in this term, a child has left nothing to retry */
 	unsigned failures;     /* in a row */
 	uint64_t retry_ms;     /* no child starts before this time */
+	uint64_t checked_ms;   /* when the last `archive backup` began */
 	uint64_t cut_ms;       /* when `archive cut` is due */
 	bool child_only_cuts;
 	bool archiver_failed;

@@ -5,6 +5,7 @@
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <string.h>
 #include <unistd.h>
 
 #include "common/base/hex.h"
@@ -22,6 +23,7 @@
 static struct json *cluster_to_json(const struct catalog *c)
 {
 	const struct catalog_backup *newest = catalog_newest(c);
+	struct catalog_origin origin = newest != NULL ? newest->origin : (struct catalog_origin){0};
 	struct json *to = json_new_object(), *backups = json_new_array();
 	char id[33], time[TIME_TEXT_MAX];
 
@@ -29,7 +31,8 @@ static struct json *cluster_to_json(const struct catalog *c)
 	json_add_string(to, "cluster", id);
 	json_add_int(to, "from_lsn", (int64_t)c->from_lsn);
 	json_add_int(to, "to_lsn", (int64_t)c->to_lsn);
-	json_add(to, "origin", catalog_origin_to_json(newest != NULL ? &newest->origin : &(struct catalog_origin){0}));
+	origin.restored_lsn = 0; /* only a restore needs it */
+	json_add(to, "origin", catalog_origin_to_json(&origin));
 	for (size_t i = 0; i < c->backups.count; i++) {
 		const struct catalog_backup *b = &c->backups.items[i];
 		struct json *backup = json_new_object();
@@ -136,6 +139,9 @@ static enum db_err verify(struct bucket_source *s, const struct archive_options 
 	struct replay_state state;
 	enum db_err err;
 
+	s->strict = true;
+	if (o->data_dir != NULL && strcmp(s->url, s->config->archive.url) == 0)
+		bucket_source_select(s, s->config->cluster_id);
 	snprintf(path, sizeof(path), "%s/grizzly-verify-XXXXXX", scratch_dir(o));
 	state = (struct replay_state){.fd = mkostemp(path, O_CLOEXEC)};
 	if (state.fd < 0)

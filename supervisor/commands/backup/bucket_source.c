@@ -13,6 +13,7 @@
 #include "common/archive/plan.h"
 #include "common/archive/target.h"
 #include "common/base/array.h"
+#include "common/base/clock.h"
 #include "common/base/hex.h"
 #include "common/base/log.h"
 
@@ -96,13 +97,26 @@ void bucket_source_close(struct bucket_source *s)
 	bucket_close(s->bucket);
 }
 
+void bucket_source_select(struct bucket_source *s, const uint8_t cluster_id[16])
+{
+	const size_t count = s->count;
+
+	s->count = 0;
+	for (size_t i = 0; i < count; i++)
+		if (memcmp(s->clusters[i].cluster_id, cluster_id, 16) == 0)
+			s->clusters[s->count++] = s->clusters[i];
+}
+
 static enum db_err read_cluster(struct catalog *c, bool all, struct errmsg *em)
 {
 	enum db_err err = DB_NOTFOUND;
 
-	for (unsigned i = 0; i < ATTEMPTS && err == DB_NOTFOUND; i++)
+	for (unsigned i = 0; i < ATTEMPTS && err == DB_NOTFOUND; i++) {
 		if ((err = catalog_list(c, em)) == DB_OK)
 			err = catalog_measure(c, all, em);
+		for (size_t k = 0; all && k < c->backups.count && err == DB_OK; k++)
+			err = catalog_load(c, &c->backups.items[k], em);
+	}
 	return err;
 }
 
@@ -117,14 +131,27 @@ enum db_err bucket_source_read(struct bucket_source *s, bool all, struct errmsg 
 
 /* ---- restoring */
 
-enum db_err bucket_source_choose(struct bucket_source *s, struct catalog **out, struct errmsg *em)
+/* Returns the cluster from which c was restored if the goal precedes c, and otherwise c. */
+static struct catalog *step_to_origin(const struct bucket_source *s, struct catalog *c, const struct replay_goal *goal)
+{
+	for (size_t i = 0; i < s->count && plan_goal_precedes(c, goal); i++)
+		if (memcmp(s->clusters[i].cluster_id, catalog_origin_of(c)->cluster_id, sizeof(c->cluster_id)) == 0)
+			return &s->clusters[i];
+	return c;
+}
+
+enum db_err bucket_source_choose(struct bucket_source *s, const struct replay_goal *goal, struct catalog **out,
+				 struct errmsg *em)
 {
 	char id[33], list[ERRMSG_TEXT_MAX] = "";
-	size_t current = 0;
+	bool is_ambiguous = false;
 	enum db_err err = bucket_source_read(s, false, em);
 
+	for (size_t i = 0; i < s->count && s->count > 1 && goal->until == REPLAY_TO_TIME && err == DB_OK; i++)
+		err = catalog_load_intact(&s->clusters[i], true, em);
 	if (err != DB_OK)
 		return err;
+	*out = NULL;
 	for (size_t i = 0; i < s->count; i++) {
 		struct catalog *c = &s->clusters[i];
 		size_t len = strlen(list);
@@ -134,15 +161,23 @@ enum db_err bucket_source_choose(struct bucket_source *s, struct catalog **out, 
 			log_warn("cluster %s cannot be restored, because it has no complete backup", id);
 		if (!plan_is_current(s->clusters, s->count, i))
 			continue;
-		snprintf(list + len, sizeof(list) - len, "%s%s (to LSN %" PRIu64 ")", current++ > 0 ? ", " : "", id,
+		snprintf(list + len, sizeof(list) - len, "%s%s (to LSN %" PRIu64 ")", len > 0 ? ", " : "", id,
 			 c->to_lsn);
+		for (size_t steps = 1; steps < s->count; steps++)
+			c = step_to_origin(s, c, goal);
+		is_ambiguous |= *out != NULL && *out != c;
 		*out = c;
 	}
-	if (current == 0)
+	if (*out == NULL)
 		return errmsg_set(em, DB_NOTFOUND, "there is no backup in \"%s\"", s->url);
-	if (current > 1)
+	if (is_ambiguous)
 		return errmsg_set(em, DB_INVALID, "\"%s\" holds several clusters; append one to the URL: %s", s->url,
 				  list);
+	hex_format(id, (*out)->cluster_id, sizeof((*out)->cluster_id));
+	if (s->count > 1)
+		log_warn(
+		    "using cluster %s of the %zu that `archive list` shows; for another one, append its id to the URL",
+		    id, s->count);
 	return DB_OK;
 }
 
@@ -168,8 +203,10 @@ enum db_err bucket_source_fetch(const struct bucket_log *log, const struct catal
 {
 	enum db_err err = pieces_download(log->bucket, log->keys, &b->info, state->fd, em);
 
+	if (err != DB_OK)
+		return err;
 	*state = replay_state_of(&b->info, state->fd);
-	return err == DB_OK ? bucket_replay(state, log, goal, em) : err;
+	return bucket_replay(state, log, goal, em);
 }
 
 /* Restores from the newest of the first *count backups that fits, or else from the empty database. */
@@ -180,7 +217,7 @@ static enum db_err restore_from(const struct catalog *c, const struct bucket_log
 	enum db_err err = choose_backup(c, &goal, count, em);
 
 	state->pos.lsn = 0;
-	if (goal.until == REPLAY_TO_TIME && *count < c->backups.count)
+	if (goal.until == REPLAY_TO_TIME && goal.lsn == 0 && *count < c->backups.count)
 		goal.lsn = backups[*count].info.pos.lsn;
 	if (err == DB_OK && ftruncate(state->fd, 0) != 0)
 		err = errmsg_errno(em, errno, "cannot truncate the scratch copy");
@@ -197,20 +234,57 @@ bool bucket_source_was_discarded(const struct catalog_backup *b, uint64_t term, 
 	return err == DB_DIVERGED && b->info.pos.term < term && state->pos.lsn == b->info.pos.lsn;
 }
 
-static enum db_err restore_cluster(const struct catalog *c, const struct bucket_log *log,
-				   const struct replay_goal *goal, struct replay_state *state, struct errmsg *em)
+/* Steps back over discarded backups. *count ends with the last one that was tried. */
+static enum db_err restore_valid(const struct catalog *c, const struct bucket_log *log, const struct replay_goal *goal,
+				 size_t *count, struct replay_state *state, struct errmsg *em)
 {
+	enum db_err err;
+
+	do
+		err = restore_from(c, log, *goal, count, state, em);
+	while (*count > 0 && bucket_source_was_discarded(&c->backups.items[*count - 1], c->last_term, state, err) &&
+	       (--*count > 0 || c->from_lsn == 1));
+	return err;
+}
+
+enum db_err bucket_source_fall_back(const struct catalog *c, const struct bucket_log *log,
+				    const struct replay_goal *goal, size_t count, struct replay_state *state,
+				    struct errmsg *em)
+{
+	enum db_err err;
+
+	do
+		err = restore_valid(c, log, goal, &count, state, em);
+	while (catalog_is_damage(err) && state->pos.lsn == 0 && count-- > 0);
+	return err;
+}
+
+static enum db_err restore_cluster(const struct catalog *c, const struct bucket_log *log, struct replay_goal goal,
+				   bool strict, struct replay_state *state, struct errmsg *em)
+{
+	const struct catalog_backup *damaged;
+	struct errmsg second = {0};
 	size_t count = c->usable;
 	enum db_err err;
 
 	if (count > 0 && c->backups.items[count - 1].superseded)
 		log_warn(
 		    "a failover may have discarded the last writes in the newest backup, and no other one is usable");
-	do
-		err = restore_from(c, log, *goal, &count, state, em);
-	while (count > 0 && bucket_source_was_discarded(&c->backups.items[count - 1], c->last_term, state, err) &&
-	       (--count > 0 || c->from_lsn == 1));
-	return err;
+	err = restore_valid(c, log, &goal, &count, state, em);
+	if (strict || !catalog_is_damage(err) || state->pos.lsn != 0 || count == 0)
+		return err;
+	damaged = &c->backups.items[count - 1];
+	log_warn("the backup at LSN %" PRIu64 " is damaged, so the restore tries the previous one: %s",
+		 damaged->info.pos.lsn, em->text);
+	if (goal.until == REPLAY_TO_TIME)
+		goal.lsn = count < c->backups.count ? damaged[1].info.pos.lsn : UINT64_MAX;
+	if (bucket_source_fall_back(c, log, &goal, count - 1, state, &second) != DB_OK)
+		return catalog_is_damage(second.err) || second.err == DB_INVALID
+			   ? err
+			   : errmsg_set(em, second.err, "%s", second.text);
+	/* The log may end before the damaged backup. Only a time can precede that backup, if its description is lost. */
+	return state->pos.lsn >= damaged->info.pos.lsn || (goal.until == REPLAY_TO_TIME && !damaged->loaded) ? DB_OK
+													     : err;
 }
 
 /* Reads c again. Returns true if its oldest backup has been deleted since the last time. */
@@ -232,12 +306,14 @@ enum db_err bucket_source_restore(struct bucket_source *s, const struct replay_g
 	enum db_err err = object_keys_load(&keys, s->config->archive.key_file, em);
 
 	if (err == DB_OK)
-		err = bucket_source_choose(s, &c, em);
+		err = bucket_source_choose(s, goal, &c, em);
 	if (err != DB_OK)
 		return err;
 	log.cluster_id = memcpy(origin->cluster_id, c->cluster_id, sizeof(c->cluster_id));
 	for (unsigned attempt = 1;; attempt++) {
-		err = restore_cluster(c, &log, goal, state, em);
+		err = restore_cluster(c, &log, *goal, s->strict, state, em);
+		origin->restored_us = clock_wall_us();
+		origin->restored_lsn = state->pos.lsn;
 		origin->lsn = MAX(c->last_lsn, state->pos.lsn); /* the replay lists the log later than the catalog */
 		if ((err != DB_NOTFOUND && err != DB_GAP) || attempt == ATTEMPTS || !was_pruned(c))
 			return err;

@@ -15,6 +15,7 @@
 #include <sys/param.h>
 #include <sys/stat.h>
 #include <unistd.h>
+#include <xxhash.h>
 
 #include "common/archive/target.h"
 #include "common/base/clock.h"
@@ -249,15 +250,35 @@ enum db_err group_backup(const struct group_target *to, struct errmsg *em)
 
 /* ---- recording a cut that the archives contain */
 
+/* The bucket may have the partition's LSN from another history, so one of its nodes must confirm it. */
+static enum db_err ask_archiver(const struct transfer *t, bool *confirmed, struct errmsg *em)
+{
+	struct online nodes = {.token = t->group->nodes.token, .tls = t->group->nodes.tls};
+	struct online_source node = {0};
+
+	nodes.tls.cluster_id = t->part->cluster_id;
+	for (const char *next = t->part->addresses; *next != '\0' && !*confirmed;) {
+		const size_t len = strcspn(next, ",");
+
+		snprintf(node.address, sizeof(node.address), "%.*s", (int)len, next);
+		next += len + (next[len] == ',');
+		*confirmed = online_look(&nodes, &node, em) == DB_OK && node.archived_lsn >= t->part->lsn;
+		if (strstr(node.archive_error, ARCHIVE_CONFLICT) != NULL)
+			return errmsg_set(em, DB_DIVERGED, "partition %u: %s", t->part->number, node.archive_error);
+	}
+	return DB_OK;
+}
+
 static enum db_err await_archive(struct transfer *t, uint64_t deadline_ms, struct errmsg *em)
 {
 	const struct catalog *c = &t->catalog;
 	const uint64_t lsn = t->part->lsn;
+	bool confirmed = false;
 	enum db_err err;
 
-	while ((err = catalog_list(&t->catalog, em)) == DB_OK &&
+	while ((err = ask_archiver(t, &confirmed, em)) == DB_OK && (err = catalog_list(&t->catalog, em)) == DB_OK &&
 	       (err = catalog_measure(&t->catalog, false, em)) == DB_OK &&
-	       (c->from_lsn == 0 || c->from_lsn > lsn || c->to_lsn < lsn)) {
+	       (!confirmed || c->from_lsn == 0 || c->from_lsn > lsn || c->to_lsn < lsn)) {
 		if (c->from_lsn > lsn || clock_mono_ms() > deadline_ms)
 			return errmsg_set(em, DB_TIMEOUT,
 					  "partition %u has not archived LSN %" PRIu64 " in %s; check its archive.url",
@@ -290,9 +311,10 @@ static enum db_err record_cut(struct group *g, struct errmsg *em)
 	return err;
 }
 
-enum db_err group_record_cut(const struct cluster_config *config, struct errmsg *em)
+enum db_err group_record_cut(const struct cluster_config *config, uint64_t *last_hash, struct errmsg *em)
 {
 	struct group *g = calloc(1, sizeof(*g));
+	uint64_t hash = 0;
 	enum db_err err;
 
 	if (g == NULL)
@@ -301,8 +323,12 @@ enum db_err group_record_cut(const struct cluster_config *config, struct errmsg 
 	err = online_find(&g->nodes, config, NULL, em);
 	if (err == DB_OK && g->nodes.sources[0].partition == 1)
 		err = take_cut(g, em);
-	if (err == DB_OK && g->cut.count > 0 && g->cut.parts[0].addresses[0] != '\0')
+	for (unsigned i = 0; i < g->cut.count; i++)
+		hash = XXH3_64bits_withSeed(&g->cut.parts[i].lsn, sizeof(uint64_t), hash);
+	if (err == DB_OK && g->cut.count > 0 && g->cut.parts[0].addresses[0] != '\0' && hash != *last_hash)
 		err = record_cut(g, em);
+	if (err == DB_OK)
+		*last_hash = hash;
 	group_free(g);
 	return err;
 }

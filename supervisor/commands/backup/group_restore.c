@@ -56,7 +56,7 @@ enum db_err group_restore_find_archives(struct group_restore *g, struct bucket_s
 		err = group_store_get(from->bucket, from->clusters[i].cluster_id, time_us, &g->cut, em);
 	if (err == DB_OK && g->cut.count > 0 && from->count > 1) {
 		cut_record_fini(&g->cut);
-		if ((err = bucket_source_choose(from, &current, em)) == DB_OK)
+		if ((err = bucket_source_choose(from, goal, &current, em)) == DB_OK)
 			err = group_store_get(from->bucket, current->cluster_id, time_us, &g->cut, em);
 	}
 	snprintf(g->root, sizeof(g->root), "%s", bucket_url(from->bucket));

@@ -25,6 +25,7 @@ enum db_err online_look(const struct online *o, struct online_source *s, struct 
 	enum db_err err = fetch_text(&f, STATUS_BYTES_MAX, &text, em);
 	struct json *json = err == DB_OK ? json_parse(text.data, text.len, NULL) : NULL;
 	const char *role = json_get_string(json, "role"), *state = json_get_string(json, "state");
+	const char *error = json_get_string(json_get(json, "archive"), "error");
 
 	if (role != NULL && state != NULL && json_type_of(json_get(json, "committed_lsn")) == JSON_INTEGER) {
 		s->term = (uint64_t)json_get_int(json, "term");
@@ -36,6 +37,7 @@ enum db_err online_look(const struct online *o, struct online_source *s, struct 
 		s->term_start_lsn = (uint64_t)json_get_int(json_get(json, "archive"), "term_start_lsn");
 		s->archived_lsn = (uint64_t)json_get_int(json_get(json, "archive"), "archived_lsn");
 		s->hole_lsn = (uint64_t)json_get_int(json_get(json, "archive"), "hole_before_lsn");
+		snprintf(s->archive_error, sizeof(s->archive_error), "%s", error != NULL ? error : "");
 	} else if (err == DB_OK) {
 		err = errmsg_set(em, DB_INVALID, "the status of %s is not understood", s->id);
 	}

@@ -8,7 +8,6 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <inttypes.h>
-#include <poll.h>
 #include <signal.h>
 #include <stdio.h>
 #include <string.h>
@@ -28,6 +27,7 @@
 #include "common/config/config_overrides.h"
 #include "common/file/owner.h"
 #include "common/file/spill.h"
+#include "supervisor/commands/backup/bucket_check.h"
 #include "supervisor/commands/backup/bucket_source.h"
 #include "supervisor/commands/backup/bucket_upload.h"
 #include "supervisor/commands/backup/group_backup.h"
@@ -36,8 +36,6 @@
 #define LOCK_PATH       "run/backups.lock"
 #define NICENESS        10
 #define CUT_FAILED      "cannot record a cut of the group"
-#define POLL_MS         20
-#define ARCHIVE_WAIT_MS 60000u
 #define REPLAY_BYTES    ((uint64_t)64 << 20) /* the scratch space of bucket_replay() */
 
 struct round {
@@ -45,29 +43,29 @@ struct round {
 	struct object_keys keys;
 	struct catalog catalog;
 	struct online online;
-	struct online_source *master; /* in online; NULL: it was not needed yet */
+	struct bucket_check check;    /* has the master */
 	struct catalog_backup made;   /* the new backup, as the master's response describes it */
 	struct round_state state;
 };
 
 static enum db_err find_master(struct round *r, struct errmsg *em)
 {
-	enum db_err err = r->master != NULL ? DB_OK : online_find(&r->online, &r->config, NULL, em);
+	enum db_err err = online_find(&r->online, &r->config, NULL, em);
 
-	for (unsigned i = 0; i < r->online.count && r->master == NULL; i++)
+	for (unsigned i = 0; i < r->online.count && r->check.master == NULL; i++)
 		if (r->online.sources[i].whole && !r->online.sources[i].replica)
-			r->master = &r->online.sources[i];
-	return err == DB_OK && r->master == NULL ? errmsg_set(em, DB_UNAVAILABLE, "the cluster has no master") : err;
+			r->check =
+			    (struct bucket_check){&r->config, &r->keys, &r->catalog, &r->online, &r->online.sources[i]};
+	return err == DB_OK && r->check.master == NULL ? errmsg_set(em, DB_UNAVAILABLE, "the cluster has no master")
+						       : err;
 }
 
 /* ---- uploading */
 
 static enum db_err upload(struct round *r, struct errmsg *em)
 {
-	enum db_err err = find_master(r, em);
-
 	bucket_upload_read_origin(&r->made.origin);
-	return err == DB_OK ? bucket_upload(&r->catalog, &r->keys, &r->online, r->master, &r->made, em) : err;
+	return bucket_upload(&r->catalog, &r->keys, &r->online, r->check.master, &r->made, em);
 }
 
 /* Returns the new backup as the store lists it. NULL: the listing lacks it. */
@@ -83,27 +81,6 @@ static struct catalog_backup *find_made(const struct round *r)
 }
 
 /* ---- verifying */
-
-/* Whether an object is at fault, so that a retry would fail too. */
-static bool is_damage(enum db_err err)
-{
-	return err == DB_NOTFOUND || err == DB_CORRUPT || err == DB_GAP || err == DB_DIVERGED;
-}
-
-static enum db_err await_archive(struct round *r, uint64_t lsn, struct errmsg *em)
-{
-	uint64_t deadline_ms = clock_mono_ms() + r->config.archive.interval_ms + ARCHIVE_WAIT_MS;
-	enum db_err err = find_master(r, em);
-
-	while (err == DB_OK && (err = online_look(&r->online, r->master, em)) == DB_OK &&
-	       r->master->archived_lsn < lsn) {
-		if (clock_mono_ms() > deadline_ms)
-			return errmsg_set(em, DB_TIMEOUT, "%s has archived it only up to LSN %" PRIu64, r->master->id,
-					  r->master->archived_lsn);
-		poll(NULL, 0, POLL_MS);
-	}
-	return err;
-}
 
 /* The nodes stop accepting writes when less than store.low_space_bytes is free. */
 static enum db_err open_scratch(const struct round *r, uint64_t bytes, int *fd, struct errmsg *em)
@@ -127,16 +104,21 @@ static enum db_err verify_log(struct round *r, struct catalog_backup *before, co
 	const struct bucket_log log = {r->catalog.bucket, &r->keys, r->catalog.cluster_id, "."};
 	const struct replay_goal goal = {.until = REPLAY_TO_LSN, .lsn = b->info.pos.lsn};
 	struct replay_state state = {.fd = -1};
-	enum db_err err = await_archive(r, goal.lsn, em);
+	enum db_err err = bucket_check_await(&r->check, goal.lsn, em);
 
-	if (err == DB_OK && r->master->hole_lsn > before->info.pos.lsn + 1)
+	if (err == DB_OK && r->check.master->hole_lsn > before->info.pos.lsn + 1)
 		return DB_OK; /* the archiver has reported this gap, and b begins after it */
 	if (err == DB_OK)
 		err = catalog_load(&r->catalog, before, em);
-	if (err == DB_OK)
+	if (err == DB_OK || catalog_is_damage(err))
 		err = open_scratch(r, MAX(before->info.size_bytes, b->info.size_bytes), &state.fd, em);
 	if (err == DB_OK)
-		err = bucket_source_fetch(&log, before, &goal, &state, em);
+		err = before->loaded ? bucket_source_fetch(&log, before, &goal, &state, em) : em->err;
+	r->catalog.from_lsn = 1; /* the catalog is not measured, so the replay shows whether the log begins there */
+	if (catalog_is_damage(err) && state.pos.lsn == 0 &&
+	    bucket_source_fall_back(&r->catalog, &log, &goal, (size_t)(before - r->catalog.backups.items), &state,
+				    &(struct errmsg){0}) == DB_OK)
+		err = DB_OK; /* a restore does not need the damaged backup either */
 	if (err == DB_OK &&
 	    (state.db_checksum != b->info.db_checksum || state.record_checksum != b->info.record_checksum))
 		err = errmsg_set(em, DB_DIVERGED, "it leads to another database than the new backup");
@@ -160,7 +142,7 @@ static enum db_err verify(struct round *r, struct catalog_backup *b, struct errm
 
 	if (err == DB_OK && b != r->catalog.backups.items) {
 		err = verify_log(r, b - 1, b, em);
-		r->state.done = is_damage(err); /* only the next backup can be proved */
+		r->state.done = catalog_is_damage(err); /* only the next backup can be proved */
 	}
 	if (err != DB_OK)
 		return err;
@@ -174,28 +156,6 @@ static enum db_err verify(struct round *r, struct catalog_backup *b, struct errm
 }
 
 /* ---- the round */
-
-/* Sets *b to the backup that a restore would use, unless it is damaged or does not lead to the master's state. The
- * master may not have archived anything in its term yet, so the bucket does not show every gap or discarded record. */
-static enum db_err find_usable(struct round *r, struct catalog_backup **b, struct errmsg *em)
-{
-	struct catalog *c = &r->catalog;
-	struct catalog_backup *last;
-	enum db_err err = c->backups.count > 0 ? find_master(r, em) : DB_NOTFOUND;
-
-	if (err == DB_OK)
-		err = catalog_measure(c, false, em);
-	if (err != DB_OK || c->usable == 0 || c->has_gap || r->master->first_lsn > c->to_lsn + 1)
-		return is_damage(err) ? DB_OK : err;
-	last = &c->backups.items[c->usable - 1];
-	if (last->superseded ||
-	    (last->info.pos.term < r->master->term && last->info.pos.lsn >= r->master->term_start_lsn))
-		return DB_OK;
-	if (!last->proved && r->config.archive.verify)
-		err = pieces_download(c->bucket, &r->keys, &last->info, -1, em);
-	*b = err == DB_OK ? last : NULL;
-	return is_damage(err) ? DB_OK : err;
-}
 
 static void note_backup(struct round *r, const struct catalog_backup *b)
 {
@@ -218,8 +178,10 @@ static enum db_err work(struct round *r, bool if_needed, struct errmsg *em)
 	if (err == DB_OK && r->catalog.backups.count == 0) /* the state may be that of another archive.url */
 		r->state = (struct round_state){0};
 	r->state.done = false;
-	if (err == DB_OK && if_needed)
-		err = find_usable(r, &b, em);
+	if (err == DB_OK)
+		err = find_master(r, em);
+	if (err == DB_OK)
+		err = bucket_check_own(&r->check, if_needed ? &b : NULL, em);
 	if (b != NULL && (b->proved || !verifies)) {
 		if (!was_done || r->state.lsn != b->info.pos.lsn)
 			r->state.error[0] = '\0';
@@ -239,7 +201,8 @@ static enum db_err work(struct round *r, bool if_needed, struct errmsg *em)
 	err = verifies ? verify(r, b, em) : DB_OK;
 	note_backup(r, b);
 	if (err == DB_OK)
-		err = retention_apply(&r->catalog, b, r->config.archive.keep_ms, clock_wall_us(), &deleted, em);
+		err =
+		    retention_apply(&r->catalog, &r->keys, b, r->config.archive.keep_ms, clock_wall_us(), &deleted, em);
 	if (err != DB_OK)
 		return err;
 	r->state.error[0] = '\0';
@@ -267,12 +230,36 @@ static enum db_err prepare(struct round *r, const struct archive_options *o, int
 	return err;
 }
 
-static enum db_err record_cut(struct round *r, struct errmsg *em)
+static void clear_error(struct round *r, const char *start)
 {
-	enum db_err err = group_record_cut(&r->config, em);
-
-	if (strncmp(r->state.error, CUT_FAILED, strlen(CUT_FAILED)) == 0)
+	if (strncmp(r->state.error, start, strlen(start)) == 0)
 		r->state.error[0] = '\0';
+}
+
+/* Another cluster is reported, but does not fail the round. */
+static enum db_err check_rivals(struct round *r, struct errmsg *em)
+{
+	const enum db_err err =
+	    bucket_check_rivals(&r->config, catalog_origin_of(&r->catalog), &r->state.clusters_hash, em);
+
+	clear_error(r, BUCKET_CHECK_RIVAL);
+	r->state.done = err == DB_OK || err == DB_EXISTS;
+	if (err != DB_EXISTS)
+		return err;
+	log_warn("%s", em->text);
+	if (r->state.error[0] == '\0')
+		snprintf(r->state.error, sizeof(r->state.error), "%s", em->text);
+	return DB_OK;
+}
+
+static enum db_err record_cut(struct round *r, const struct archive_options *o, struct errmsg *em)
+{
+	enum db_err err;
+
+	if (!o->only_cut || !o->if_needed)
+		r->state.cut_hash = 0;
+	err = group_record_cut(&r->config, &r->state.cut_hash, em);
+	clear_error(r, CUT_FAILED);
 	if (err != DB_OK)
 		errmsg_context(em, CUT_FAILED);
 	return err;
@@ -288,11 +275,13 @@ static enum db_err run(struct round *r, const struct archive_options *o, struct 
 	memcpy(r->catalog.cluster_id, r->config.cluster_id, sizeof(r->config.cluster_id));
 	if (err == DB_OK)
 		err = bucket_open(&r->catalog.bucket, &options, em);
-	if (err == DB_OK && !o->only_cut)
-		err = work(r, o->if_needed, em);
+	r->state.done &= err == DB_OK;
+	if (err == DB_OK && !o->only_cut && (err = work(r, o->if_needed, em)) == DB_OK)
+		err = check_rivals(r, em);
 	if (err == DB_OK)
-		err = record_cut(r, em);
-	if (err != DB_OK)
+		err = record_cut(r, o, em);
+	/* The next cut clears its own error, so that one must not replace another. */
+	if (err != DB_OK && (!o->only_cut || r->state.error[0] == '\0'))
 		snprintf(r->state.error, sizeof(r->state.error), "%s", em->text);
 	if (round_state_write(&r->state, &write_em) != DB_OK && err == DB_OK)
 		err = errmsg_set(em, write_em.err, "%s", write_em.text);

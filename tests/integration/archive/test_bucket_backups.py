@@ -76,7 +76,8 @@ def bad_objects_are_named_and_nothing_is_deleted(ctx, encrypted):
         key = next(iter(damage))
         if damage[key] is None:
             del s3.objects[key]
-        output = a.refusal() if n % 2 == encrypted else a.run("archive", "verify", code=1)
+        restore = a.refusal if key == log else a.restore  # the previous backup replaces a damaged one
+        output = restore() if n % 2 == encrypted else a.run("archive", "verify", code=1)
         assert key[len("shop/"):] in output, (key, output)
         s3.objects.update(good)
     if encrypted:
@@ -107,12 +108,18 @@ def rounds_follow_the_writes_and_old_objects_expire(ctx):
     assert a.rows() == [0, 1, 2]
     before, last = len(s3.requests), last_round(c)
     c.wait(lambda: c.node_status("node1")["backup_age_s"] >= 2, 10, "two intervals without a write")
-    assert s3.requests[before:] == [] and last_round(c) == last
+    assert {kind for kind, _ in s3.requests[before:]} <= {"LIST", "GET"} and last_round(c) == last
+
+    c.stop()
+    del c.config["archive"]["backup_interval_ms"]  # so that no check meets the hook
+    c.write_config()
+    os.unlink(os.path.join(c.data_dir, "run", "backups.json"))
+    await_backup(c.start(), lsns[-1])
 
     def expire_meanwhile(_, kind, key):
         if kind == "GET" and key.endswith(".gz"):
             s3.hook = None
-            await_backup(c, insert(c, 3))
+            insert(c, 3)
             c.wait(lambda: a.back_up(c) and key not in s3.objects, 10, "the backup to be deleted")
     s3.hook = expire_meanwhile
     assert a.rows() == [0, 1, 2, 3]

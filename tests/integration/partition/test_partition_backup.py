@@ -141,6 +141,9 @@ def a_group_is_restored_from_a_bucket_to_a_recorded_cut(ctx):
         return lsn
 
     assert "cut of 2 partitions" in a.run("archive", "cut", "--data-dir", g[1].data_dir)
+    before = len(s3.requests)
+    a.run("archive", "cut", "--data-dir", g[1].data_dir, "--if-needed")
+    assert not [key for _, key in s3.requests[before:] if "/cuts/" in key] or len(s3.names("/cuts/")) > 1
     between, lsn = time.time(), add_one()
     assert "cut of 2 partitions" in a.back_up(g[1])
     a.run("backup", "--data-dir", second.data_dir, "--all-partitions", "--to", s3.url("elsewhere"))

@@ -86,7 +86,7 @@ UNIT_TEST(retention_keeps_the_window_and_the_newest_proved_backup)
 
 UNIT_TEST(a_cluster_is_current_until_it_has_a_successor)
 {
-	struct catalog_backup first = {0}, second = {.origin = {.cluster_id = {1}, .lsn = 50}};
+	struct catalog_backup first = {0}, second = {.loaded = true, .origin = {.cluster_id = {1}, .lsn = 50}};
 	struct catalog c[] = {{.cluster_id = {1}, .backups = {&first, 1, 1}, .from_lsn = 1, .last_lsn = 50},
 			      {.cluster_id = {2}, .backups = {&second, 1, 1}, .from_lsn = 31, .last_lsn = 40},
 			      {.cluster_id = {3}, .last_lsn = 99}};
