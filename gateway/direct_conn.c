@@ -257,7 +257,7 @@ static void take_status(struct direct_conn *c, const char *line, size_t len)
 {
 	if (len > 12 && strncmp(line, "HTTP/1.", 7) == 0 && strspn(line + 9, "0123456789") == 3)
 		c->status = atoi(line + 9);
-	c->frame.state = c->status >= 200 ? FRAME_HEAD : FRAME_BAD;
+	c->frame.state = c->status >= 100 ? FRAME_HEAD : FRAME_BAD;
 	c->frame.lines = 1;
 	c->frame.has_host = true;
 	c->frame.close = c->status >= 200 && line[7] == '0';
@@ -281,6 +281,10 @@ static enum db_err take_line(struct direct_conn *c)
 		take_status(c, line, len);
 	else
 		http_frame_feed(&c->frame, line, len);
+	if (c->status < 200 && c->frame.state == FRAME_COMPLETE) { /* an interim response, as from a proxy */
+		c->status = 0;
+		http_frame_reset(&c->frame);
+	}
 	if (c->frame.state == FRAME_BAD || (c->frame.state > FRAME_HEAD && !c->frame.has_length && !c->frame.chunked))
 		return fail(c, DB_IO, "the answer is not HTTP with a length or in chunks");
 	return DB_OK;

@@ -93,9 +93,14 @@ static void on_refusal(struct forward *f)
 	struct query_error error;
 
 	query_error_read(&error, f->body.data, f->body.len);
-	if (error.code == QUERY_OK || error.code == QUERY_NOT_FOUND || error.code == QUERY_UNAUTHORIZED) {
-		try_again(f, "the server at its address is not a node of this group, or has another token",
-			  f->status >= 500);
+	if (error.code == QUERY_OK) {
+		query_error_set(&error, QUERY_REMOTE_ERROR, "a proxy or another server at %s answers with status %d",
+				f->to.address, f->status);
+		try_again(f, error.message, f->status >= 500);
+		return;
+	}
+	if (error.code == QUERY_NOT_FOUND || error.code == QUERY_UNAUTHORIZED) {
+		try_again(f, "the server at its address is not a node of this group, or has another token", false);
 		return;
 	}
 	if (error.code == QUERY_NO_MASTER) {

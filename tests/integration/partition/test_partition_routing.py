@@ -1,10 +1,13 @@
 """Requests whose keys lie in one partition: any node sends them there, and they look as they do on one cluster."""
+import contextlib
+import http.client
 import json
 import os
 import shutil
 
 from support import tokens
 from support.client import read_to_end
+from support.fakes import Listener
 from support.group import Group
 from support.harness import scenario
 
@@ -165,3 +168,39 @@ def partitions_ask_each_other_over_tls(ctx):
     g.ok("INSERT INTO acct VALUES (?, 1), (?, 2)", [a, b])
     assert asked(g.ok("UPDATE acct SET n = 5 WHERE id = ?", [b])) == [address(g[2])]
     assert g.query("SELECT sum(n) FROM acct", at=2).value == 6
+
+
+class Proxy(Listener):
+    """Sends an interim response before each final one, and refuses requests that contain "large"."""
+
+    def __init__(self, c):
+        self.cluster = c
+        super().__init__()
+
+    def serve(self, s):
+        with s, s.makefile("rb") as requests:
+            while line := requests.readline():
+                headers = dict(http.client.parse_headers(requests))
+                body = requests.read(int(headers.get("Content-Length", 0)))
+                if b"large" in body:
+                    s.sendall(b"HTTP/1.1 413 Too Large\r\nContent-Length: 0\r\n\r\n")
+                    continue
+                with contextlib.closing(http.client.HTTPConnection(self.cluster.address, self.cluster.port)) as far:
+                    far.request(*line.decode().split()[:2], body, headers)
+                    answer = far.getresponse()
+                    body = answer.read()
+                s.sendall(b"HTTP/1.1 103 Early Hints\r\nLink: </a>\r\n\r\n"
+                          b"HTTP/1.1 %d X\r\nContent-Type: %s\r\nContent-Length: %d\r\n\r\n%s" %
+                          (answer.status, answer.getheader("Content-Type").encode(), len(body), body))
+
+
+@scenario(start=False)
+def a_partition_works_behind_a_proxy(ctx):
+    g = Group(ctx)
+    g.ok(SCHEMA)
+    key, = g.keys_of(2, "log", "acct")
+    with contextlib.closing(Proxy(g[2])) as proxy:
+        g.ok("ALTER PARTITION 2 ADDRESS " + proxy.address)
+        for _ in range(10):
+            g.ok("INSERT INTO log(acct, what) VALUES (?, 'small')", [key])
+        assert "status 413" in g.query("INSERT INTO log(acct, what) VALUES (?, 'large')", [key]).message
