@@ -127,6 +127,11 @@ static void on_close(struct evhttp_connection *evcon, void *arg)
 	(void)evcon;
 	if (c->ssl != NULL)
 		http_tls_shut_down(c);
+	/* evhttp calls shutdown() before close(), so the client would see an orderly end before the reset. Connecting
+	 * to AF_UNSPEC resets at once; if that fails, SO_LINGER remains. */
+	if (c->wrote_bad)
+		(void)connect(bufferevent_getfd(c->bev), &(struct sockaddr){.sa_family = AF_UNSPEC},
+			      sizeof(struct sockaddr));
 	evbuffer_remove_cb_entry(bufferevent_get_input(c->bev), c->input_cb);
 	if (c->output_cb != NULL)
 		evbuffer_remove_cb_entry(bufferevent_get_output(c->bev), c->output_cb);
@@ -141,12 +146,17 @@ static void on_close(struct evhttp_connection *evcon, void *arg)
 	http_worker_conn_closed(w);
 }
 
+void http_conn_set_reset(struct http_conn *c, bool on)
+{
+	const struct linger linger = {on, 0};
+
+	if (c->wrote_bad != on) /* a failure here leaves an ordinary close */
+		setsockopt(bufferevent_getfd(c->bev), SOL_SOCKET, SO_LINGER, &linger, sizeof(linger));
+	c->wrote_bad = on;
+}
+
 void http_conn_close(struct http_conn *c)
 {
-	const struct linger reset = {1, 0};
-
-	if (c->wrote_bad) /* a failure here leaves an ordinary close */
-		setsockopt(bufferevent_getfd(c->bev), SOL_SOCKET, SO_LINGER, &reset, sizeof(reset));
 	if (c->req != NULL)
 		evhttp_request_own(c->req->ereq); /* (1) */
 	evhttp_connection_free(c->evcon);
@@ -165,6 +175,11 @@ static void send_continue(struct http_conn *c)
 	query_error_set(&c->frame.error, QUERY_INTERNAL, "out of memory");
 	c->frame.error.statement = -1;
 	c->frame.state = FRAME_BAD;
+}
+
+static bool awaits_continue(const struct http_frame *f)
+{
+	return f->expect_continue && f->state > FRAME_HEAD && f->state < FRAME_COMPLETE;
 }
 
 static bool is_uploading(const struct http_conn *c)
@@ -253,7 +268,7 @@ static bool make_readable(struct http_conn *c)
 		http_conn_refuse(c, &c->frame.error);
 	else if (c->frame.rewrite && !count_body(c, evbuffer_get_length(bufferevent_get_input(c->bev))))
 		refuse_overload(c, no_room);
-	else if (!http_headers_take(c))
+	else if (!http_headers_take(c, bufferevent_get_input(c->bev)))
 		refuse_overload(c, "out of memory");
 	else if (c->frame.wants_websocket && c->worker->server->options.websocket_refusal != NULL)
 		http_conn_refuse_websocket(c);
@@ -292,9 +307,11 @@ static void take_input(struct http_conn *c, struct evbuffer *input, size_t added
 		c->since_ms = clock_mono_ms();
 	if (!is_uploading(c))
 		feed_added(c, input, added);
+	if (awaits_continue(f) || (is_uploading(c) && c->upload == NULL))
+		http_refuse_early(c, input);
 	if (is_uploading(c))
 		http_upload_take(c, input);
-	if (f->expect_continue && f->state != FRAME_COMPLETE && f->state != FRAME_BAD && f->state > FRAME_HEAD)
+	if (awaits_continue(f))
 		send_continue(c);
 	if (f->state == FRAME_BAD) {
 		http_conn_refuse(c, &f->error);

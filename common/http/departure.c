@@ -46,7 +46,8 @@ static void on_written(struct bufferevent *bev, void *arg)
 
 	if (c->state != CONN_WRITING || evbuffer_get_length(bufferevent_get_output(bev)) > 0)
 		return;
-	if (needs_lingering_close(c)) {
+	http_conn_set_reset(c, false);
+	if (c->has_unread_body || needs_lingering_close(c)) {
 		http_conn_end_output(c, false);
 		return;
 	}

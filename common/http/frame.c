@@ -645,3 +645,12 @@ size_t http_frame_feed(struct http_frame *f, const void *bytes, size_t len)
 	}
 	return used;
 }
+
+void http_frame_drop_body(struct http_frame *f)
+{
+	f->state = FRAME_COMPLETE;
+	f->wire_bytes = f->head_bytes;
+	f->content_length = 0;
+	f->chunked = false;
+	f->rewrite = true;
+}

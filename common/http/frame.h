@@ -92,6 +92,9 @@ size_t http_frame_feed(struct http_frame *f, const void *bytes, size_t len);
  * the next one must be seen. */
 size_t http_frame_skip(struct http_frame *f, size_t len);
 
+/* Completes a request whose head has come, as one without a body. */
+void http_frame_drop_body(struct http_frame *f);
+
 /* The part of a good request's target that names a resource here: "/path?query", "*", and "*" for what CONNECT names.
  */
 const uint8_t *http_target_path(const uint8_t *target, size_t *len);

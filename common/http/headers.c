@@ -28,9 +28,8 @@ bool http_header_is_for_evhttp(const void *name, size_t len)
 	return http_word_is(name, len, "Connection") || http_word_is(name, len, "Content-Length");
 }
 
-bool http_headers_take(struct http_conn *c)
+bool http_headers_take(struct http_conn *c, struct evbuffer *input)
 {
-	struct evbuffer *input = bufferevent_get_input(c->bev);
 	size_t len = c->frame.head_bytes, kept = 0;
 	char *head = (char *)evbuffer_pullup(input, (ev_ssize_t)len);
 	char *text, *line, *lf;

@@ -74,6 +74,7 @@ struct http_conn {
 	struct evbuffer *held; /* bytes of the next request, put back when evhttp is ready for it */
 	enum http_conn_state state;
 	bool wrote_bad;       /* our last words break off: close with a reset */
+	bool has_unread_body; /* see early_refusal.c */
 	size_t body_bytes;    /* of the request that is arriving, as counted in the server's body_bytes */
 	size_t lingered;      /* bytes thrown away since it was refused */
 	bool saw_eof;         /* the client has shut down its sending side, but may still be reading our last answer */
@@ -248,6 +249,7 @@ void http_accept_sync(struct http_server *s); /* accept_lock held: returns when 
 struct bufferevent *http_conn_create(struct event_base *base, void *worker); /* evhttp_set_bevcb() */
 void http_conn_settle_fresh(struct http_worker *w);
 void http_conn_run_held(struct http_worker *w);
+void http_conn_set_reset(struct http_conn *c, bool on); /* whether any close, even by a crash, sends a reset */
 void http_conn_close(struct http_conn *c);
 void http_conn_set_state(struct http_conn *c, enum http_conn_state state);
 void http_conn_hold(struct http_conn *c, bool on); /* keeps evhttp from its input */
@@ -270,7 +272,7 @@ bool http_conn_is_idle(const struct http_conn *c);
 
 /* headers.c */
 bool http_header_is_for_evhttp(const void *name, size_t len);
-bool http_headers_take(struct http_conn *c); /* of a whole request in the input; false: out of memory */
+bool http_headers_take(struct http_conn *c, struct evbuffer *input); /* of the head in input; false: out of memory */
 
 /* rewrite.c */
 bool http_rewrite(struct http_conn *c); /* false: frame.error says why it is refused */
@@ -302,6 +304,8 @@ uint64_t http_tls_written(const struct http_conn *c);
 void http_tls_shut_down(struct http_conn *c); /* TLS's own last words, as far as they go */
 
 /* request.c */
+const struct http_route *http_find_route(const struct http_server *s, const char *path);
+bool http_request_is_allowed(const struct http_request *req, const struct http_route *route); /* by its token */
 const char *http_worker_date(struct http_worker *w);                  /* now, as the header Date has it */
 void http_request_arrived(struct evhttp_request *ereq, void *worker); /* evhttp_set_gencb() */
 void http_request_client_gone(struct http_request *req);
@@ -317,6 +321,9 @@ const struct config_cors *http_cors_of(const struct http_server *s); /* NULL: no
 void http_cors_free(struct http_server *s);
 void http_cors_answer(struct http_request *req);                         /* adds the headers of an answer */
 void http_cors_preflight(struct http_request *req, const char *methods); /* replies */
+
+/* early_refusal.c. The input has the head of a request, whose body is still to come. */
+void http_refuse_early(struct http_conn *c, struct evbuffer *input);
 
 /* auth.c */
 void http_request_read_header(struct http_request *req); /* sets bearer, role, has_authorization */

@@ -69,7 +69,7 @@ static void on_last_event(struct bufferevent *bev, short what, void *arg)
 
 void http_conn_end_output(struct http_conn *c, bool reset)
 {
-	c->wrote_bad = reset;
+	http_conn_set_reset(c, reset);
 	c->req = NULL;
 	http_conn_set_state(c, CONN_REFUSED);
 	bufferevent_setcb(c->bev, on_last_read, on_last_written, on_last_event, c);

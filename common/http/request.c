@@ -295,7 +295,7 @@ static bool is_at(const struct http_route *route, const char *path)
 	return route->path[len - 1] == '*' ? strncmp(route->path, path, len - 1) == 0 : strcmp(route->path, path) == 0;
 }
 
-static const struct http_route *find_route(const struct http_server *s, const char *path)
+const struct http_route *http_find_route(const struct http_server *s, const char *path)
 {
 	const struct http_route *route;
 
@@ -395,10 +395,17 @@ static bool is_for_other_cluster(const struct http_request *req)
 	return text != NULL && (!hex_parse(id, sizeof(id), text) || memcmp(id, own, sizeof(id)) != 0);
 }
 
+bool http_request_is_allowed(const struct http_request *req, const struct http_route *route)
+{
+	if (route->access == HTTP_TOKEN)
+		return req->role != AUTH_NONE && req->role >= route->role;
+	return route->access == HTTP_OPEN || req->role != AUTH_NONE || !req->has_authorization;
+}
+
 static void dispatch(struct http_request *req)
 {
 	const struct http_server *s = req->worker->server;
-	const struct http_route *route = find_route(s, req->path);
+	const struct http_route *route = http_find_route(s, req->path);
 
 	/* This comes before the token is checked, because only NO_MASTER makes the forwarding node try again. */
 	if (is_for_other_cluster(req)) {
@@ -415,13 +422,11 @@ static void dispatch(struct http_request *req)
 		return;
 	}
 	http_request_read_header(req);
-	if (req->role == AUTH_NONE &&
-	    (route->access == HTTP_TOKEN || (route->access == HTTP_TOKEN_OR_BODY && req->has_authorization))) {
-		http_reply_unauthorized(req);
-		return;
-	}
-	if (route->access == HTTP_TOKEN && req->role < route->role) {
-		http_reply_forbidden(req, route->role);
+	if (!http_request_is_allowed(req, route) || req->conn->has_unread_body) {
+		if (req->role != AUTH_NONE && req->role < route->role)
+			http_reply_forbidden(req, route->role);
+		else
+			http_reply_unauthorized(req);
 		return;
 	}
 	if (read_text(req))

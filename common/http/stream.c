@@ -183,6 +183,7 @@ static void start(struct http_stream *st)
 
 	st->started = true;
 	st->chunked = !c->frame.version_1_0 && req->method != FRAME_HEAD_ONLY && !st->has_length;
+	http_conn_set_reset(c, c->frame.version_1_0); /* until the whole response is written */
 	if (c->frame.version_1_0) /* or evhttp would promise to keep the connection, and a Content-Length of 0 */
 		evhttp_remove_header(evhttp_request_get_input_headers(req->ereq), "Connection");
 	http_request_put_headers(req, st->status, st->content_type, &lent);

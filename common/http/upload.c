@@ -24,7 +24,7 @@
 
 struct http_upload {
 	struct evbuffer *head;
-	int fd;            /* -1: the body is discarded, or mapped */
+	int fd;            /* -1: the body is mapped */
 	uint64_t received; /* bytes of the body as it came */
 	uint64_t size;     /* of the file */
 	bool is_packed;
@@ -154,15 +154,12 @@ static void map(struct http_conn *c)
 
 /* ---- the request */
 
-/* Moves the head out of the input, and opens the file if the token allows it. False: memory is short. */
+/* Moves the head out of the input, and opens the file. False: memory is short. */
 static bool begin(struct http_conn *c, struct evbuffer *input)
 {
-	struct http_request probe = {.worker = c->worker, .conn = c};
 	struct http_frame *f = &c->frame;
 	struct http_upload *u = c->upload = calloc(1, sizeof(*u));
 	struct errmsg em = {0};
-	const uint8_t *head;
-	size_t behind;
 
 	if (u == NULL)
 		return false;
@@ -170,14 +167,9 @@ static bool begin(struct http_conn *c, struct evbuffer *input)
 	u->head = evbuffer_new();
 	evbuffer_drain(input, f->skipped);
 	f->skipped = 0;
-	behind = evbuffer_get_length(input) - f->head_bytes;
-	head = evbuffer_pullup(input, (ev_ssize_t)f->head_bytes);
-	if (u->head == NULL || head == NULL || evbuffer_add(u->head, head, f->head_bytes) != 0 || !http_headers_take(c))
+	if (u->head == NULL || evbuffer_remove_buffer(input, u->head, f->head_bytes) != (int)f->head_bytes)
 		return false;
-	evbuffer_drain(input, evbuffer_get_length(input) - behind);
-	probe.headers = c->headers;
-	http_request_read_header(&probe);
-	if (probe.role == AUTH_ADMIN && spill_open_unlinked(f->uploads->dir, &u->fd, &em) != DB_OK)
+	if (spill_open_unlinked(f->uploads->dir, &u->fd, &em) != DB_OK)
 		refuse(c, QUERY_INTERNAL, CANNOT_KEEP, em.text);
 	return true;
 }
@@ -195,7 +187,7 @@ static void take_piece(struct http_conn *c, struct evbuffer *input)
 	if (len == 0) {
 		lf = memchr(bytes, '\n', piece.iov_len);
 		len = http_frame_feed(&c->frame, bytes, lf != NULL ? (size_t)(lf + 1 - bytes) : piece.iov_len);
-	} else if (c->upload->fd >= 0) {
+	} else {
 		keep(c, bytes, len);
 	}
 	evbuffer_drain(input, len);
@@ -203,19 +195,13 @@ static void take_piece(struct http_conn *c, struct evbuffer *input)
 
 static void end(struct http_conn *c, struct evbuffer *input)
 {
-	struct http_frame *f = &c->frame;
-
-	if (c->upload->fd >= 0)
-		map(c);
+	http_frame_drop_body(&c->frame);
+	map(c);
 	/* on_input() must not count these bytes as new ones of the client. */
 	evbuffer_cb_clear_flags(input, c->input_cb, EVBUFFER_CB_ENABLED);
 	if (evbuffer_prepend_buffer(input, c->upload->head) != 0)
 		refuse_to_keep(c, ENOMEM);
 	evbuffer_cb_set_flags(input, c->input_cb, EVBUFFER_CB_ENABLED);
-	f->wire_bytes = f->head_bytes;
-	f->content_length = 0;
-	f->chunked = false;
-	f->rewrite = true;
 }
 
 void http_upload_take(struct http_conn *c, struct evbuffer *input)

@@ -3,7 +3,7 @@
  *
  * Such a body goes into an unlinked file while it arrives, and is unpacked on the way; so is a gzip file that comes
  * without Content-Encoding. It may take as long as it likes, if 64 KiB come in each http_options.request_timeout_ms.
- * Only an admin's body is kept: the others are discarded, and their requests refused by their route as usual.
+ * The routes of these paths must be HTTP_TOKEN. They refuse a token before the body is read (early_refusal.c).
  */
 #ifndef GRIZZLY_COMMON_HTTP_UPLOAD_H
 #define GRIZZLY_COMMON_HTTP_UPLOAD_H

@@ -15,7 +15,7 @@ import sqlite3
 import time
 import urllib.parse
 
-from support import certs
+from support import certs, tokens
 from support.group import Group
 from support.harness import scenario
 from support.hosts import Hosts
@@ -288,3 +288,35 @@ def a_slow_reader_behind_a_large_socket_buffer_is_not_idle(ctx, tls):
         body += s.read(1200000)
         s.pause_s = 0
         check_rows(body + s.read(length - len(body)), 20000)
+
+
+@scenario(start=False, cases=TRANSPORTS)
+def a_token_is_refused_before_the_body(ctx, tls):
+    c = start(ctx, tls)
+    for token, status in (("wrong", 401), (tokens.add(c, "reader", "read"), 403)):
+        for path, length, headers in (("/db/load?x", 200 << 20, EXPECT), ("/boot", 200 << 20, ""),
+                                      ("/partition", 200 << 20, EXPECT), ("http://x/db/execute", 1000, EXPECT)):
+            with Connection(c.client()) as s:
+                s.token = token
+                s.socket.sendall(s.head(path, length, headers) + s.head("/health", 0))
+                s.receive(status)
+                assert s.input.read() == b""
+
+
+@scenario(start=False, cases=TRANSPORTS)
+def an_aborted_http_1_0_response_ends_with_a_reset(ctx, tls):
+    def check_reset(s):
+        with contextlib.suppress(ConnectionResetError):
+            while os.read(s.socket.fileno(), 1 << 20):  # below TLS, which may hide a reset
+                pass
+            raise AssertionError("the response looks complete")
+
+    c = start(ctx, tls, replicas=1)
+    with Connection(c.client("node1")) as direct, Connection(c.client("node2")) as forwarded:
+        for s in (direct, forwarded):
+            s.send("/query", {"sql": ROWS_SQL % 200000, "consistency": "linearizable", "format": "ndjson"}, "", "1.0")
+            s.read_head()
+            s.socket.setblocking(True)
+        c.kill("node1")
+        check_reset(direct)
+        check_reset(forwarded)
