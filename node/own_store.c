@@ -189,7 +189,8 @@ enum db_err own_store_open(struct own_store *o, struct node_env *env, struct err
 	o->doubted = doubt != DOUBT_NONE;
 	err = env->members <= 1 ? open_own(o, em) : open_replicated_store(o, doubt, em);
 	if (err == DB_CORRUPT && env->members <= 1)
-		return errmsg_context(em, "no other node can repair it, so restore a backup");
+		return errmsg_context(em, "no other node can repair it, so restore a backup, or for a damaged log run "
+					  "recover --accept-loss");
 	return err == DB_OK && doubt == DOUBT_READABLE ? readable_settle(env->options.id, em) : err;
 }
 

@@ -11,6 +11,7 @@
 
 #include "common/query/dump/load.h"
 #include "common/store/checksum.h"
+#include "common/store/damaged_tables.h"
 #include "common/store/integrity.h"
 #include "node/backup/group_dump.h"
 #include "node/env.h"
@@ -30,6 +31,14 @@ static bool fail(struct body *b, const char *why)
 {
 	query_error_set(b->error, QUERY_INTERNAL, "%s", why);
 	return false;
+}
+
+static bool fail_as_damaged(struct body *b)
+{
+	struct errmsg em = {0};
+
+	damaged_tables_explain(b->env->own.store, http_stream_gone(b->stream), &em);
+	return fail(b, em.text);
 }
 
 /* ---- sending */
@@ -77,8 +86,14 @@ static bool send_pages(struct body *b)
 {
 	const struct snapshot_header *header = snapshot_source_header(b->source);
 	struct buf piece = {0};
+	struct store_damage damage;
 	uint64_t checksum = 0;
 
+	/* Known damage must fail before the first byte, because a later error cannot reach the client. */
+	store_get_damage(b->env->own.store, &damage);
+	for (uint32_t pgno = 1; damage.pages > 0 && pgno <= header->db_size_pages; pgno++)
+		if (snapshot_source_page(b->source, pgno) == NULL)
+			return fail_as_damaged(b);
 	for (uint32_t pgno = 1; pgno <= header->db_size_pages; pgno++) {
 		const uint8_t *page = snapshot_source_page(b->source, pgno);
 		bool is_last = pgno == header->db_size_pages;
@@ -92,7 +107,7 @@ static bool send_pages(struct body *b)
 		/* The sum over all catches what no page's own checksum did: these may be missing. */
 		if (page == NULL || (is_last && checksum != header->db_checksum)) {
 			buf_fini(&piece);
-			return fail(b, "a page is damaged, and no other node has sent a copy");
+			return fail_as_damaged(b);
 		}
 		if ((is_last || piece.len == PIECE_BYTES) && !send_more(b, &piece))
 			return false;
@@ -202,14 +217,17 @@ static bool send_contents(struct body *b)
 	struct errmsg em = {0};
 	struct query_conn *reader;
 	sqlite3 *db = NULL;
+	int damaged_pgno = 0;
 	bool ok;
 
 	if (store_open_reader(b->env->own.store, &db, &em) == DB_OK)
 		store_check_always(db);
 	reader = take_connection(b, db, &em);
 	ok = reader != NULL && (b->form->kind == BACKUP_SCRIPT ? send_script(b, reader) : send_compact(b, reader));
+	if (!ok && reader != NULL)
+		sqlite3_file_control(db, "main", SQLITE_FCNTL_LAST_ERRNO, &damaged_pgno);
 	query_conn_free(reader);
-	return ok;
+	return damaged_pgno > 0 ? fail_as_damaged(b) : ok;
 }
 
 enum query_code backup_body_send(struct node_env *env, const struct backup_form *form, struct snapshot_source *source,

@@ -104,7 +104,7 @@ static const char usage_text[] =
     "      --follow        print new events as they come\n"
     "  salvage     list changes that only a former master had, and that are not in the database\n"
     "      --json          as JSON\n"
-    "  recover     after the loss of too many nodes for good: show what survives and what may be missing\n"
+    "  recover     after the loss of too many nodes, or damage to the only one: show what survives\n"
     "      --accept-loss   start again with the best surviving node's database\n"
     "  token add NAME --role R    make a token and print it, once: R is read, write or admin\n"
     "      --expires T     until T: RFC 3339, seconds since 1970, or 90d, 12h, 30m from now (never)\n"

@@ -7,6 +7,8 @@
  * counted until they are rebuilt, and orders the next start to make the best surviving node the master of a new term
  * without an election (supervisor/datadir/recovery_mark.h). The nodes of all other hosts are removed.
  *
+ * A cluster's only node survives even with a damaged log, which is then replaced (log_rescue.h).
+ *
  * No process may run meanwhile. An interruption is harmless: until the order is written a start finds a cluster without
  * a quorum, as before, and the command can be given again.
  */
@@ -117,6 +119,20 @@ static enum db_err set_others_aside(const struct survey *s, struct errmsg *em)
 	return err;
 }
 
+static enum db_err replace_log(const struct survey *s, const char *dir, const struct cluster_config *config,
+			       struct errmsg *em)
+{
+	char stamp[32], aside[64];
+	enum db_err err;
+
+	clock_format(stamp, sizeof(stamp), clock_wall_us(), "%Y%m%dT%H%M%SZ");
+	snprintf(aside, sizeof(aside), "%s.lost-%s", dir, stamp);
+	err = log_rescue_run(&s->rescue, dir, config, aside, em);
+	if (err == DB_OK)
+		printf("the damaged log \"%s/wal\" is now \"%s\"\n", dir, aside);
+	return err;
+}
+
 /* No term that appears anywhere is used again. */
 static enum db_err raise_term(const struct survey *s, uint64_t *term, struct errmsg *em)
 {
@@ -183,11 +199,11 @@ static void note(const struct survey *s, uint64_t term)
 	    text, sizeof(text),
 	    "an operator accepted a loss: this node goes on alone, the others are made anew; the highest LSN known "
 	    "was %" PRIu64,
-	    seen_lsn);
+	    seen_lsn > s->rescue.highest_lsn ? seen_lsn : s->rescue.highest_lsn);
 	timeline_append(NULL, &note, members_number(&s->members, s->best), text);
 }
 
-static enum db_err accept_loss(const struct survey *s, struct errmsg *em)
+static enum db_err accept_loss(const struct survey *s, const struct cluster_config *config, struct errmsg *em)
 {
 	const struct ledger_book nothing = {.node_count = s->node_count};
 	uint64_t term = 0;
@@ -204,6 +220,8 @@ static enum db_err accept_loss(const struct survey *s, struct errmsg *em)
 		err = recovery_mark_write(members_number(&s->members, s->best), em);
 	if (err == DB_OK && members_name_hosts(&s->members))
 		err = remove_other_hosts(s, em);
+	if (err == DB_OK && s->rescue.is_needed)
+		err = replace_log(s, dir, config, em);
 	if (err != DB_OK)
 		return err;
 	note(s, term);
@@ -244,6 +262,8 @@ static enum db_err decide(const struct survey *s, const struct cluster_config *c
 		return errmsg_set(em, DB_INVALID,
 				  "enough nodes survive for an election that loses nothing: start the cluster with "
 				  "grizzly-supervisor run");
+	if (!accept && s->rescue.is_needed)
+		return errmsg_set(em, DB_INVALID, "to continue from that LSN: grizzly-supervisor recover --accept-loss");
 	if (!accept)
 		return errmsg_set(em, DB_INVALID,
 				  "too few nodes survive for an election. If the others will never come back, and you "
@@ -252,7 +272,7 @@ static enum db_err decide(const struct survey *s, const struct cluster_config *c
 	if (err != DB_OK)
 		return err;
 	*accepted = true;
-	err = accept_loss(s, em);
+	err = accept_loss(s, config, em);
 	audit_user(by, sizeof(by));
 	audit_write("recover", "recover", "--accept-loss", by, err == DB_OK ? "ok" : em->text);
 	return err;

@@ -140,6 +140,24 @@ static enum db_err take_members(struct survey *s, const struct cluster_config *c
 	return err;
 }
 
+/* With other members, a damaged node is repaired or rebuilt instead. */
+static enum db_err plan_rescue(struct survey *s, unsigned n, const char *dir, const struct cluster_config *config,
+			       struct errmsg *em)
+{
+	enum db_err err = DB_OK;
+
+	for (unsigned other = 0; other < s->node_count; other++)
+		if (other != n && s->nodes[other].state != SURVEY_REMOVED)
+			return DB_OK;
+	if (standing_look(dir) == STANDING_STORE_THERE)
+		err = log_rescue_plan(&s->rescue, dir, config, s->seen.nodes[n].last.lsn, em);
+	if (err != DB_OK || !s->rescue.is_needed)
+		return err;
+	s->best = n;
+	s->nodes[n] = (struct survey_node){.state = SURVEY_DAMAGED, .last = s->rescue.last};
+	return read_promise(&s->nodes[n], dir, em);
+}
+
 enum db_err survey_take(struct survey *s, const struct cluster_config *config, struct errmsg *em)
 {
 	enum db_err err;
@@ -162,6 +180,8 @@ enum db_err survey_take(struct survey *s, const struct cluster_config *config, s
 	for (n = 0; n < s->node_count && err == DB_OK; n++) {
 		snprintf(dir, sizeof(dir), "node%u", members_number(&s->members, n));
 		if (s->nodes[n].state < SURVEY_ELSEWHERE)
+			err = plan_rescue(s, n, dir, config, em);
+		if (err == DB_OK && s->nodes[n].state < SURVEY_DAMAGED)
 			err = look_at(&s->nodes[n], dir, config, em);
 		if (better(s, n))
 			s->best = n;
@@ -224,6 +244,22 @@ static void print_missing(const struct survey *s)
 		       seats_number(s->seen_best, seen->generation), seen->last.term, time);
 }
 
+static void print_rescue(const struct log_rescue *r)
+{
+	char time[40] = "";
+
+	if (r->time_us != 0)
+		clock_format(time, sizeof(time), r->time_us, ", written at %Y-%m-%d %H:%M:%S UTC");
+	printf("\nThe log is damaged. The database can be recovered up to LSN %" PRIu64 "%s.\n", r->last.lsn, time);
+	if (r->from_archive > 0)
+		printf("The archive supplies %" PRIu64 " of the records.\n", r->from_archive);
+	if (r->highest_lsn > r->last.lsn)
+		printf("Records %" PRIu64 " to %" PRIu64 " are lost, and any later ones.\n", r->last.lsn + 1,
+		       r->highest_lsn);
+	else
+		printf("No record is known to be lost.\n");
+}
+
 void survey_print(const struct survey *s)
 {
 	unsigned n;
@@ -231,7 +267,9 @@ void survey_print(const struct survey *s)
 	for (n = 0; n < s->node_count; n++)
 		if (s->nodes[n].state != SURVEY_REMOVED)
 			print_node(s, n);
-	if (s->best < s->node_count)
+	if (s->rescue.is_needed)
+		print_rescue(&s->rescue);
+	else if (s->best < s->node_count)
 		print_missing(s);
 	else
 		printf("\nNo node survives: restore a backup.\n");

@@ -13,6 +13,7 @@
 #include "common/base/err.h"
 #include "common/config/members.h"
 #include "common/wal/record.h"
+#include "supervisor/commands/log_rescue.h"
 #include "supervisor/datadir/positions_file.h"
 
 enum survey_state {
@@ -40,6 +41,7 @@ struct survey {
 	struct survey_node nodes[CONFIG_NODES_MAX];
 	struct ledger_book seen; /* the last known positions */
 	unsigned seen_best;      /* the node with the highest of them; node_count: none */
+	struct log_rescue rescue; /* of a cluster's only node, which is then `best` although it is damaged */
 };
 
 /* DB_BUSY: a node still has its store open. DB_IO, DB_NOMEM, DB_CORRUPT (of the supervisor's own files). */

@@ -21,6 +21,7 @@
 #include "common/base/clock.h"
 #include "common/base/log.h"
 #include "common/file/owner.h"
+#include "common/store/damaged_tables.h"
 #include "common/store/snapshot_copy.h"
 #include "common/store/store.h"
 #include "common/store/standing.h"
@@ -179,11 +180,13 @@ static enum db_err choose_store(char dir[BACKUP_NODE_MAX], struct errmsg *em)
 		}
 	}
 	if (err == DB_OK && dir[0] == '\0')
-		err = errmsg_set(em, DB_NOTFOUND, "no node has a store that can be relied on");
+		err = errmsg_set(em, DB_NOTFOUND,
+				 "no node has a store that can be relied on; if a single node's log is damaged, "
+				 "grizzly-supervisor recover --accept-loss keeps what precedes the damage");
 	return err;
 }
 
-static enum db_err copy_pages(struct copy *o, const struct snapshot_source *source, struct errmsg *em)
+static enum db_err copy_pages(struct copy *o, struct store *s, const struct snapshot_source *source, struct errmsg *em)
 {
 	const struct snapshot_header *header = snapshot_source_header(source);
 	uint64_t total = (uint64_t)header->db_size_pages * WAL_PAGE_SIZE;
@@ -199,10 +202,9 @@ static enum db_err copy_pages(struct copy *o, const struct snapshot_source *sour
 		const uint8_t *page = snapshot_source_page(source, pgno);
 
 		err = page != NULL ? backup_writer_put(o->writer, page, WAL_PAGE_SIZE, em)
-				   : errmsg_set(em, DB_CORRUPT,
-						"page %u of %s is damaged: start the cluster, which repairs it, or choose "
-						"another node with --node",
-						pgno, o->info.node);
+				   : damaged_tables_explain(s, &(atomic_bool){false}, em);
+		if (page == NULL)
+			errmsg_context(em, "start the cluster, which repairs pages, or choose another node with --node");
 		progress_show(o->progress, (uint64_t)pgno * WAL_PAGE_SIZE, total, pgno == header->db_size_pages);
 	}
 	progress_end(o->progress);
@@ -223,7 +225,7 @@ static enum db_err copy_store(struct copy *o, const char *dir, struct errmsg *em
 	snprintf(o->info.node, sizeof(o->info.node), "%s", dir);
 	err = snapshot_source_open(&source, s, em);
 	if (err == DB_OK) {
-		err = copy_pages(o, source, em);
+		err = copy_pages(o, s, source, em);
 		snapshot_source_close(source);
 	}
 	store_close(s);

@@ -160,6 +160,27 @@ static enum db_err on_body(void *arg, const struct http_transfer *t, const void 
 	return d->take(d->arg, bytes, len, em);
 }
 
+static enum db_err refuse_body(void *arg, const struct http_transfer *t, const void *bytes, size_t len,
+			       struct errmsg *em)
+{
+	(void)arg;
+	(void)t;
+	(void)bytes;
+	(void)len;
+	return errmsg_set(em, DB_CLOSED, "the node reports no damage");
+}
+
+/* A node that meets a damaged page can only close the connection, but it refuses the next request with the reason. */
+static void ask_for_damage(const struct online *o, struct online_source s, struct errmsg *em)
+{
+	const struct fetch f = {
+	    .address = s.address, .path = "/backup", .token = o->token, .tls = &o->tls, .on_body = refuse_body};
+	struct errmsg why = {0};
+
+	if (online_look(o, &s, &why) == DB_OK && fetch_get(&f, &why) == DB_INVALID && strstr(why.text, "damaged") != NULL)
+		errmsg_set(em, DB_CLOSED, "%s", why.text);
+}
+
 enum db_err online_fetch(const struct online *o, const struct online_source *s, struct backup_info *info,
 			 online_bytes_fn *take, void *arg, struct errmsg *em)
 {
@@ -167,8 +188,12 @@ enum db_err online_fetch(const struct online *o, const struct online_source *s, 
 	char path[sizeof("/backup?cut=") + sizeof(s->cut)];
 	const struct fetch f = {
 	    .address = s->address, .path = path, .token = o->token, .tls = &o->tls, .on_body = on_body, .arg = &d};
+	enum db_err err;
 
 	memset(info, 0, sizeof(*info));
 	snprintf(path, sizeof(path), "/backup%s%s", s->cut[0] != '\0' ? "?cut=" : "", s->cut);
-	return fetch_get(&f, em);
+	err = fetch_get(&f, em);
+	if (err == DB_CLOSED && d.has_info)
+		ask_for_damage(o, *s, em);
+	return err;
 }

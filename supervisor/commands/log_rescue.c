@@ -1,0 +1,259 @@
+/* log_rescue.c - see log_rescue.h. */
+#include "supervisor/commands/log_rescue.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <glob.h>
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <sys/param.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "common/archive/log_objects.h"
+#include "common/archive/target.h"
+#include "common/file/dirs.h"
+#include "common/store/meta.h"
+
+#define RECORD_ALIGNMENT 8
+#define READ_BYTES       65536
+
+struct chain {
+	const struct cluster_config *config;
+	char wal_dir[32];
+	struct meta meta;
+	struct log_rescue found;
+	uint64_t checksum; /* of found.last */
+	struct wal *out;   /* NULL: the records are only counted */
+};
+
+static enum db_err chain_init(struct chain *c, const char *dir, const struct cluster_config *config, struct errmsg *em)
+{
+	struct slotfile file = {.fd = -1};
+	char path[32];
+	enum db_err err;
+
+	*c = (struct chain){.config = config};
+	snprintf(c->wal_dir, sizeof(c->wal_dir), "%s/wal", dir);
+	snprintf(path, sizeof(path), "%s/store.meta", dir);
+	err = meta_open(&file, path, &c->meta, &(bool){false}, em);
+	slotfile_close(&file);
+	c->found = (struct log_rescue){.last = c->meta.checkpoint, .time_us = c->meta.time_us};
+	c->checksum = c->meta.record_checksum;
+	return err;
+}
+
+static enum db_err open_log(struct wal **out, const struct chain *c, const char *dir, struct errmsg *em)
+{
+	const struct wal_options options = {.dir = dir,
+					    .segment_size_bytes = c->config->store.segment_size_bytes,
+					    .base = c->meta.checkpoint,
+					    .base_checksum = c->meta.record_checksum,
+					    .known_lsn = c->found.last.lsn};
+
+	return wal_open(out, &options, em);
+}
+
+/* Takes the records up to last_lsn that continue the chain, whatever lies between them. */
+static enum db_err take_records(struct chain *c, const struct buf *b, uint64_t last_lsn, struct errmsg *em)
+{
+	enum db_err err = b->failed ? errmsg_set(em, DB_NOMEM, "out of memory") : DB_OK;
+	struct wal_record r;
+
+	for (size_t at = 0, len; err == DB_OK && at + WAL_RECORD_HEADER_SIZE <= b->len; at += len) {
+		len = RECORD_ALIGNMENT;
+		if (load_u32le(b->data + at) != WAL_RECORD_MAGIC)
+			continue;
+		if (wal_record_decode(&r, b->data + at, b->len - at, NULL) != DB_OK) {
+			if (r.lsn == c->found.last.lsn + 1 || r.prev_checksum == c->checksum)
+				c->found.highest_lsn = MAX(c->found.highest_lsn, c->found.last.lsn + 1);
+			continue;
+		}
+		if (r.lsn > last_lsn)
+			break;
+		len = WAL_RECORD_HEADER_SIZE + r.payload_len;
+		c->found.highest_lsn = MAX(c->found.highest_lsn, r.lsn);
+		if (r.lsn != c->found.last.lsn + 1 || r.prev_checksum != c->checksum)
+			continue;
+		c->found.last = (struct wal_pos){.term = r.term, .lsn = r.lsn};
+		c->found.time_us = r.time_us;
+		c->checksum = r.checksum;
+		if (c->out != NULL)
+			err = wal_append(c->out, &(struct iovec){b->data + at, len}, 1, &r, em);
+	}
+	return err;
+}
+
+/* ---- the node's segments */
+
+static enum db_err take_segment(struct chain *c, const char *path, struct errmsg *em)
+{
+	const int fd = open(path, O_RDONLY | O_CLOEXEC);
+	struct buf bytes = {0};
+	ssize_t got = 0;
+	enum db_err err;
+
+	if (fd < 0)
+		return errmsg_errno(em, errno, "cannot open \"%s\"", path);
+	while (buf_reserve(&bytes, READ_BYTES) && (got = read(fd, bytes.data + bytes.len, READ_BYTES)) > 0)
+		bytes.len += (size_t)got;
+	if (got < 0) { /* a bad sector is damage too */
+		fprintf(stderr, "grizzly-supervisor: cannot read all of \"%s\": %s\n", path, strerror(errno));
+		c->found.is_needed = true;
+	}
+	close(fd);
+	err = take_records(c, &bytes, UINT64_MAX, em);
+	buf_fini(&bytes);
+	return err;
+}
+
+static enum db_err take_segments(struct chain *c, struct errmsg *em)
+{
+	enum db_err err = DB_OK;
+	glob_t files = {0};
+	char pattern[64];
+	int rc;
+
+	snprintf(pattern, sizeof(pattern), "%s/[0-9]*.wal", c->wal_dir);
+	rc = glob(pattern, GLOB_ERR, NULL, &files);
+	if (rc != 0 && rc != GLOB_NOMATCH && errno != ENOENT)
+		err = errmsg_errno(em, errno, "cannot list \"%s\"", c->wal_dir);
+	for (size_t i = 0; i < files.gl_pathc && err == DB_OK; i++) {
+		const char *next = files.gl_pathv[i + 1]; /* its name is its first LSN */
+
+		if (next == NULL || strtoull(strrchr(next, '/') + 1, NULL, 10) > c->found.last.lsn + 1)
+			err = take_segment(c, files.gl_pathv[i], em);
+	}
+	globfree(&files);
+	return err;
+}
+
+/* ---- the archive */
+
+static enum db_err put_bytes(void *buf, const uint8_t *bytes, size_t len, struct errmsg *em)
+{
+	(void)em; /* take_records() reports a lack of memory */
+	buf_put(buf, bytes, len);
+	return DB_OK;
+}
+
+static enum db_err read_object(struct buf *out, const struct archive_target *t, const struct archive_entry *entry,
+			       struct errmsg *em)
+{
+	char name[OBJECT_NAME_MAX];
+	struct object_keys keys;
+	struct buf object = {0};
+	enum db_err err = object_keys_load(&keys, t->config->archive.key_file, em);
+
+	log_object_name(t->config->cluster_id, entry, name);
+	if (err == DB_OK)
+		err = bucket_get(t->bucket, name, entry->size, &object, em);
+	if (err == DB_OK)
+		err = object_unpack(&keys, name, object.data, object.len, WAL_RECORD_BYTES_MAX,
+				    (struct byte_sink){put_bytes, out}, em);
+	buf_fini(&object);
+	return err;
+}
+
+static enum db_err take_step(struct chain *c, const struct archive_target *t, const struct log_step *step,
+			     struct errmsg *em)
+{
+	const uint64_t before_lsn = c->found.last.lsn;
+	struct archive_file file;
+	struct buf bytes = {0};
+	enum db_err err;
+
+	if (t->bucket != NULL) {
+		err = read_object(&bytes, t, step->entry, em);
+	} else {
+		err = archive_file_open(&file, t->path, step->entry, t->config->cluster_id, em);
+		if (err == DB_OK)
+			buf_put(&bytes, file.bytes, file.header.bytes);
+		archive_file_close(&file);
+	}
+	if (err == DB_OK)
+		err = take_records(c, &bytes, step->last_lsn, em);
+	c->found.from_archive += c->found.last.lsn - before_lsn;
+	buf_fini(&bytes);
+	return err;
+}
+
+/* Continues with the archive, and then with the records that had not been archived yet. */
+static enum db_err take_archive(struct chain *c, struct errmsg *em)
+{
+	struct archive_target t = {.config = c->config};
+	struct archive_list list = {0};
+	struct log_plan plan = {0};
+	enum db_err err;
+
+	if (c->config->archive.url[0] == '\0' && c->config->archive.dir[0] == '\0')
+		return DB_OK;
+	err = archive_target_open(&t, false, em);
+	if (err == DB_OK)
+		err = archive_target_list(&t, c->found.last.lsn, &list, em);
+	if (list.count > 0 && !log_plan_make(&plan, &list, (struct wal_pos){.lsn = c->found.last.lsn}, UINT64_MAX))
+		err = errmsg_set(em, DB_NOMEM, "out of memory");
+	for (size_t i = 0; i < plan.count && err == DB_OK; i++)
+		err = take_step(c, &t, &plan.steps[i], em);
+	free(plan.steps);
+	archive_list_fini(&list);
+	archive_target_close(&t);
+	if (err != DB_OK)
+		return errmsg_context(em, "the archive may have the damaged records; make it readable, or remove it "
+					  "from the settings to recover without it");
+	return take_segments(c, em);
+}
+
+/* ---- the rescue */
+
+enum db_err log_rescue_plan(struct log_rescue *out, const char *dir, const struct cluster_config *config,
+			    uint64_t known_lsn, struct errmsg *em)
+{
+	struct wal *wal = NULL;
+	struct chain c;
+	enum db_err err = chain_init(&c, dir, config, em);
+
+	if (err != DB_OK)
+		return errmsg_context(em, "%s cannot be recovered, so restore a backup", dir);
+	c.found.highest_lsn = MAX(known_lsn, c.meta.intent_lsn);
+	if ((err = take_segments(&c, em)) != DB_OK)
+		return err;
+	/* wal_open() comes last, because it erases a damaged last record. The survey reports its other errors. */
+	c.found.is_needed = c.found.is_needed || c.found.highest_lsn > c.found.last.lsn ||
+			    open_log(&wal, &c, c.wal_dir, em) == DB_CORRUPT;
+	wal_close(wal);
+	if (c.found.is_needed)
+		err = take_archive(&c, em);
+	if (err == DB_OK && c.found.last.lsn < c.meta.intent_lsn)
+		return errmsg_set(em, DB_CORRUPT,
+				  "record %" PRIu64 " of %s is damaged, and an interrupted checkpoint has written a "
+				  "part of the later changes to main.db: restore a backup",
+				  c.found.last.lsn + 1, dir);
+	*out = c.found;
+	return err;
+}
+
+enum db_err log_rescue_run(const struct log_rescue *plan, const char *dir, const struct cluster_config *config,
+			   const char *aside, struct errmsg *em)
+{
+	struct chain c;
+	enum db_err err = chain_init(&c, dir, config, em);
+
+	if (err == DB_OK && mkdir(aside, 0700) != 0)
+		err = errmsg_errno(em, errno, "cannot create \"%s\"", aside);
+	if (err == DB_OK)
+		err = open_log(&c.out, &c, aside, em);
+	if (err == DB_OK)
+		err = take_segments(&c, em);
+	if (err == DB_OK && plan->from_archive > 0)
+		err = take_archive(&c, em);
+	if (err == DB_OK && c.found.last.lsn < plan->last.lsn)
+		err = errmsg_set(em, DB_IO, "record %" PRIu64 " cannot be read a second time", c.found.last.lsn + 1);
+	if (err == DB_OK)
+		err = wal_sync(c.out, NULL, em);
+	wal_close(c.out);
+	if (err == DB_OK)
+		err = dirs_exchange(aside, c.wal_dir, em);
+	return err == DB_OK ? dirs_sync(".", em) : err;
+}

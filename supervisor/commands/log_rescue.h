@@ -1,0 +1,30 @@
+/*
+ * log_rescue.h - replaces the damaged log of a cluster's only node by a new one with the records that can be saved.
+ *
+ * Those are the intact records that continue the checkpoint without a gap, from the node's segments or the archive.
+ * Only their chain of checksums counts, so damage to a segment's header, a frame or an older record loses nothing.
+ * No node may run.
+ */
+#ifndef GRIZZLY_SUPERVISOR_COMMANDS_LOG_RESCUE_H
+#define GRIZZLY_SUPERVISOR_COMMANDS_LOG_RESCUE_H
+
+#include "common/config/config.h"
+#include "common/wal/record.h"
+
+struct log_rescue {
+	bool is_needed;
+	struct wal_pos last;   /* the last record that can be saved */
+	uint64_t time_us;      /* in that record; 0: there is none */
+	uint64_t highest_lsn;  /* the log is known to have reached this LSN */
+	uint64_t from_archive; /* the number of records that the archive supplies */
+};
+
+/* Examines the node in dir, whose log has reached known_lsn. A damaged log is not changed. It fails if the archive
+ * cannot be read, or if the records that can be saved give no consistent database. */
+enum db_err log_rescue_plan(struct log_rescue *out, const char *dir, const struct cluster_config *config,
+			    uint64_t known_lsn, struct errmsg *em);
+/* Carries out the plan. The damaged log becomes the directory `aside`. */
+enum db_err log_rescue_run(const struct log_rescue *plan, const char *dir, const struct cluster_config *config,
+			   const char *aside, struct errmsg *em);
+
+#endif
