@@ -159,6 +159,7 @@ static enum db_err start_parts(struct master *m, struct errmsg *em)
 							   .age_max_ms = m->options.config->retries.age_max_ms,
 							   .bytes_max = m->options.config->retries.bytes_max},
 					      .feed = m->options.feed,
+					      .sinks = m->options.config->feed.sinks,
 					      .group = &group,
 					      .first_lsn = m->term_start_lsn,
 					      .on_sealed = on_sealed,

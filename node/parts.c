@@ -84,14 +84,25 @@ static enum db_err start_role(struct node_env *env, struct errmsg *em)
 	return err == DB_OK ? roles_create(&env->roles, env, em) : err;
 }
 
+static enum db_err check_history(void *arg, uint64_t term)
+{
+	const struct node_env *env = arg;
+	enum archiver_history history = archiver_history(env->archiver, term);
+
+	return history == ARCHIVER_HISTORY_OWN ? DB_OK : history == ARCHIVER_HISTORY_PENDING ? DB_BUSY : DB_CORRUPT;
+}
+
 static enum db_err start_sinks(struct node_env *env, struct errmsg *em)
 {
 	const struct sink_node node = {.store = env->own.store,
 				       .extensions = env->extensions,
 				       .snapshot_limit_ms = env->config.query.timeout_max_ms,
+				       .snapshot_log_bytes = env->config.log.max_bytes / 4,
 				       .roles = env->roles,
 				       .is_cut_off = roles_is_cut_off,
-				       .submit = roles_submit};
+				       .submit = roles_submit,
+				       .check_history = check_history,
+				       .arg = env};
 
 	return sinks_create(&env->sinks, &node, &env->config, em);
 }

@@ -33,6 +33,7 @@ static void set_feed_retention(struct node_env *env, const struct cluster_config
 {
 	atomic_store(&env->feed.keep_bytes, config->feed.keep_bytes);
 	atomic_store(&env->feed.keep_s, config->feed.keep_s);
+	atomic_store(&env->feed.has_kafka_sink, config_has_kafka_sink(config));
 }
 
 static void log_certificate(const struct node_env *env)

@@ -32,12 +32,12 @@ static struct envelope_part part_since(const struct buf *b, size_t at)
 	return (struct envelope_part){at, b->len - at};
 }
 
-static void add(struct translation *t, size_t topic_at, struct envelope_part key, struct envelope_part value)
+static void add(struct translation *t, struct envelope message)
 {
 	struct envelopes *out = t->out;
 
 	if (ARRAY_RESERVE(out->items, out->capacity, out->count + 1))
-		out->items[out->count++] = (struct envelope){topic_at, key, value};
+		out->items[out->count++] = message;
 	else
 		t->b->failed = true;
 }
@@ -98,10 +98,11 @@ static struct envelope_part put_key(struct translation *t, const struct line_fie
 }
 
 /* Ends the value that begins at the offset at. */
-static struct envelope_part put_source(struct translation *t, size_t at)
+static struct envelope_part put_source(struct translation *t, size_t at, const char *table_member)
 {
 	buf_printf(t->b, ",\"ts_ms\":%" PRIu64 ",\"source\":{\"connector\":\"grizzly\"", t->ts_ms);
-	put_member(t->b, ',', "table", line_find(&t->line.members, "table"));
+	buf_printf(t->b, ",\"ts_ms\":%" PRIu64 ",\"db\":\"%s\"", t->ts_ms, t->prefix);
+	put_member(t->b, ',', "table", line_find(&t->line.members, table_member));
 	put_member(t->b, ',', "lsn", line_find(&t->line.members, "lsn"));
 	put_member(t->b, ',', "seq", line_find(&t->line.members, "seq"));
 	buf_puts(t->b, "}}");
@@ -117,7 +118,12 @@ static struct envelope_part put_change(struct translation *t, char op)
 	buf_puts(t->b, ",\"after\":");
 	put_row(t->b, op != 'd' ? &t->line.new_row : NULL);
 	buf_printf(t->b, ",\"op\":\"%c\"", op);
-	return put_source(t, at);
+	return put_source(t, at, "table");
+}
+
+static void add_keyed(struct translation *t, size_t topic_at, struct envelope_part key, struct envelope_part value)
+{
+	add(t, (struct envelope){topic_at, ENVELOPE_BY_KEY, key, value});
 }
 
 static bool add_row_messages(struct translation *t, bool has_old, bool has_new)
@@ -132,29 +138,44 @@ static bool add_row_messages(struct translation *t, bool has_old, bool has_new)
 		return false;
 	topic_at = put_topic(t, table);
 	if (old_key.len == new_key.len && memcmp(t->b->data + old_key.at, t->b->data + new_key.at, new_key.len) == 0) {
-		add(t, topic_at, new_key, put_change(t, 'u'));
+		add_keyed(t, topic_at, new_key, put_change(t, 'u'));
 		return true;
 	}
 	if (has_new)
-		add(t, topic_at, new_key, put_change(t, line_find(&t->line.members, "seq") != NULL ? 'c' : 'r'));
+		add_keyed(t, topic_at, new_key, put_change(t, line_find(&t->line.members, "seq") != NULL ? 'c' : 'r'));
 	if (has_old) {
-		add(t, topic_at, old_key, null);
-		add(t, topic_at, old_key, put_change(t, 'd'));
+		add_keyed(t, topic_at, old_key, null);
+		add_keyed(t, topic_at, old_key, put_change(t, 'd'));
 	}
 	return true;
 }
 
 static void add_schema_message(struct translation *t)
 {
-	size_t topic_at = t->b->len, at;
+	struct envelope e = {.topic_at = t->b->len, .route = ENVELOPE_FIRST_PARTITION};
 
 	buf_put(t->b, t->prefix, strlen(t->prefix) + 1);
-	at = t->b->len;
+	e.key.at = t->b->len;
+	buf_printf(t->b, "{\"databaseName\":\"%s\"}", t->prefix);
+	e.key = part_since(t->b, e.key.at);
 	put_member(t->b, '{', "ddl", line_find(&t->line.members, "sql"));
-	add(t, topic_at, (struct envelope_part){0}, put_source(t, at));
+	e.value = put_source(t, e.key.at + e.key.len, "table");
+	add(t, e);
 }
 
-/* False: the line lacks a member. Lines of other kinds, such as position and snapshot, make no message. */
+static void add_truncate_message(struct translation *t, const char *table)
+{
+	struct envelope e = {.topic_at = put_topic(t, table), .route = ENVELOPE_USED_PARTITIONS};
+
+	e.key.at = t->b->len;
+	buf_puts(t->b, "{}"); /* no row has this key */
+	e.key = part_since(t->b, e.key.at);
+	buf_puts(t->b, "{\"before\":null,\"after\":null,\"op\":\"t\"");
+	e.value = put_source(t, e.key.at + e.key.len, "truncate");
+	add(t, e);
+}
+
+/* False: the line lacks a member. Lines of other kinds, such as position, make no message. */
 static bool translate_line(struct translation *t)
 {
 	const char *op = line_text(&t->line, "op"), *time = line_text(&t->line, "time");
@@ -164,6 +185,8 @@ static bool translate_line(struct translation *t)
 		return false;
 	if (strcmp(op, "insert") == 0 || strcmp(op, "update") == 0 || strcmp(op, "delete") == 0)
 		return add_row_messages(t, op[0] != 'i', op[0] != 'd');
+	if (line_text(&t->line, "truncate") != NULL)
+		add_truncate_message(t, line_text(&t->line, "truncate"));
 	if (strcmp(op, "schema") == 0)
 		add_schema_message(t);
 	if (strcmp(op, "commit") == 0) {

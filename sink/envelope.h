@@ -10,9 +10,16 @@ struct envelope_part {
 	size_t at, len; /* in envelopes.bytes; a length of 0 means null */
 };
 
+enum envelope_route {
+	ENVELOPE_BY_KEY,
+	ENVELOPE_FIRST_PARTITION,
+	ENVELOPE_USED_PARTITIONS, /* a copy goes to each partition that has messages */
+};
+
 struct envelope {
-	size_t topic_at;            /* of a string with a NUL */
-	struct envelope_part key;   /* null for a schema event */
+	size_t topic_at; /* of a string with a NUL */
+	enum envelope_route route;
+	struct envelope_part key;   /* never null, which a compacted topic would refuse */
 	struct envelope_part value; /* null for a tombstone */
 };
 

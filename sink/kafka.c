@@ -22,7 +22,8 @@
 /* clang-format off */
 #define FUNCTIONS(X) \
 	X(conf_new) X(conf_destroy) X(conf_set) X(conf_set_opaque) X(conf_set_dr_msg_cb) X(conf_set_error_cb) \
-	X(new) X(destroy) X(producev) X(flush) X(metadata) X(metadata_destroy) X(err2str) X(topic_name)
+	X(new) X(destroy) X(producev) X(flush) X(metadata) X(metadata_destroy) X(err2str) X(topic_name) \
+	X(query_watermark_offsets)
 /* clang-format on */
 
 struct kafka {
@@ -30,6 +31,7 @@ struct kafka {
 	FUNCTIONS(X)
 #undef X
 	rd_kafka_t *producer;
+	uint64_t deadline_ms;     /* of the batch */
 	struct errmsg failure;    /* of the first message that was not delivered */
 	struct errmsg last_error; /* the last error that librdkafka is trying to recover from */
 	bool was_down;            /* all brokers were down, and none has been probed since */
@@ -151,13 +153,10 @@ static enum db_err open_kafka(void *state, const struct sink_options *o, struct 
 	return err;
 }
 
-static void produce(struct kafka *k, uint8_t *bytes, const struct envelope *e)
+static void produce(struct kafka *k, uint8_t *bytes, const struct envelope *e, int32_t partition)
 {
 	const char *topic = (const char *)bytes + e->topic_at;
-	uint8_t *key = e->key.len > 0 ? bytes + e->key.at : NULL,
-		*value = e->value.len > 0 ? bytes + e->value.at : NULL;
-	/* Schema events have no key. They all go to the first partition, which keeps them in order. */
-	int32_t partition = key != NULL ? RD_KAFKA_PARTITION_UA : 0;
+	uint8_t *key = bytes + e->key.at, *value = e->value.len > 0 ? bytes + e->value.at : NULL;
 	rd_kafka_resp_err_t code = k->producev(k->producer, RD_KAFKA_V_TOPIC(topic), RD_KAFKA_V_PARTITION(partition),
 					       RD_KAFKA_V_KEY(key, e->key.len), RD_KAFKA_V_VALUE(value, e->value.len),
 					       RD_KAFKA_V_MSGFLAGS(RD_KAFKA_MSG_F_COPY), RD_KAFKA_V_END);
@@ -177,19 +176,13 @@ static bool probe(struct kafka *k, int timeout_ms)
 	return true;
 }
 
-static enum db_err deliver(void *state, const struct sink_options *o, const struct buf *batch, struct errmsg *em)
+static enum db_err flush(struct kafka *k, const struct sink_options *o, struct errmsg *em)
 {
-	uint64_t deadline_ms = clock_mono_ms() + o->timeout_ms;
-	struct envelopes messages = {0};
-	struct kafka *k = state;
-	enum db_err err = envelopes_translate(&messages, batch, o->url.path, clock_wall_us() / 1000, em);
+	enum db_err err = DB_OK;
 
-	for (size_t i = 0; i < messages.count && err == DB_OK && k->failure.err == DB_OK; i++)
-		produce(k, messages.bytes.data, &messages.items[i]);
-	envelopes_fini(&messages);
 	while (err == DB_OK && k->failure.err == DB_OK &&
 	       k->flush(k->producer, POLL_MS) != RD_KAFKA_RESP_ERR_NO_ERROR) {
-		int64_t left_ms = (int64_t)(deadline_ms - clock_mono_ms());
+		int64_t left_ms = (int64_t)(k->deadline_ms - clock_mono_ms());
 
 		if (left_ms > 0 && k->was_down && !probe(k, left_ms < PROBE_MS ? (int)left_ms : PROBE_MS))
 			err = errmsg_set(em, DB_UNAVAILABLE, "no Kafka broker can be reached%s", k->last_error.text);
@@ -200,6 +193,53 @@ static enum db_err deliver(void *state, const struct sink_options *o, const stru
 	if (k->failure.err != DB_OK)
 		return errmsg_set(em, DB_IO, "%s", k->failure.text);
 	return err;
+}
+
+/* Kafka orders only the messages of one partition, so each needs its own copy. Empty partitions get none, because some
+ * consumers reject a truncate. All topics are listed, because asking for one might create it. */
+static enum db_err produce_to_used(struct kafka *k, uint8_t *bytes, const struct envelope *e, struct errmsg *em)
+{
+	const char *name = (const char *)bytes + e->topic_at;
+	const struct rd_kafka_metadata *all = NULL;
+	rd_kafka_resp_err_t code = k->metadata(k->producer, 1, NULL, &all, PROBE_MS);
+
+	for (int i = 0; code == RD_KAFKA_RESP_ERR_NO_ERROR && i < all->topic_cnt; i++) {
+		if (strcmp(all->topics[i].topic, name) != 0)
+			continue;
+		code = all->topics[i].err;
+		for (int32_t p = 0; code == RD_KAFKA_RESP_ERR_NO_ERROR && p < all->topics[i].partition_cnt; p++) {
+			int64_t low, high;
+
+			code = k->query_watermark_offsets(k->producer, name, p, &low, &high, PROBE_MS);
+			if (code == RD_KAFKA_RESP_ERR_NO_ERROR && high > 0)
+				produce(k, bytes, e, p);
+		}
+	}
+	if (all != NULL)
+		k->metadata_destroy(all);
+	if (code == RD_KAFKA_RESP_ERR_NO_ERROR)
+		return DB_OK;
+	k->flush(k->producer, 0); /* only to run on_error() */
+	return errmsg_set(em, DB_IO, "cannot look up the topic %s: %s%s", name, k->err2str(code), k->last_error.text);
+}
+
+static enum db_err deliver(void *state, const struct sink_options *o, const struct buf *batch, struct errmsg *em)
+{
+	struct envelopes messages = {0};
+	struct kafka *k = state;
+	enum db_err err = envelopes_translate(&messages, batch, o->url.path, clock_wall_us() / 1000, em);
+
+	k->deadline_ms = clock_mono_ms() + o->timeout_ms;
+	for (size_t i = 0; i < messages.count && err == DB_OK && k->failure.err == DB_OK; i++) {
+		const struct envelope *e = &messages.items[i];
+
+		if (e->route != ENVELOPE_USED_PARTITIONS)
+			produce(k, messages.bytes.data, e, e->route == ENVELOPE_BY_KEY ? RD_KAFKA_PARTITION_UA : 0);
+		else if ((err = flush(k, o, em)) == DB_OK)
+			err = produce_to_used(k, messages.bytes.data, e, em);
+	}
+	envelopes_fini(&messages);
+	return err == DB_OK ? flush(k, o, em) : err;
 }
 
 static void close_kafka(void *state)

@@ -1,5 +1,9 @@
 /* webhook.c - sends each batch as one HTTP request. Errors name only the host, because the path may be a secret. */
+#include "config.h"
+
 #include <ctype.h>
+#include <stdlib.h>
+#include <time.h>
 
 #include "common/client/http_blocking.h"
 #include "common/file/textfile.h"
@@ -26,11 +30,34 @@ static enum db_err read_token(struct buf *token, const char *path, struct errmsg
 	return token->failed ? errmsg_set(em, DB_NOMEM, "out of memory") : DB_OK;
 }
 
+struct response {
+	size_t len;
+	long long retry_after_s;
+};
+
+/* The body is read only so that the connection can be used again. */
+static bool on_body(struct http_transfer *t, const void *bytes, size_t len)
+{
+	const char *retry_after = http_transfer_header(t, "Retry-After");
+	struct response *r = t->arg;
+	struct tm date = {0};
+
+	(void)bytes;
+	if (retry_after != NULL)
+		r->retry_after_s = strptime(retry_after, "%a, %d %b %Y %T GMT", &date) != NULL
+				       ? timegm(&date) - time(NULL)
+				       : strtoll(retry_after, NULL, 10);
+	r->len += len;
+	return r->len <= RESPONSE_BYTES_MAX;
+}
+
+/* The master finds the status and the delay in the error's text (node/sinks/sink_rules.c). */
 static enum db_err post(struct http_blocking *client, const struct sink_options *o, const char *token,
 			const struct buf *batch, struct errmsg *em)
 {
-	static const char *const headers[] = {"Content-Type: application/x-ndjson", NULL};
-	struct buf response = {0};
+	static const char *const headers[] = {"Content-Type: application/x-ndjson",
+					      "User-Agent: grizzly-sink/" PACKAGE_VERSION, NULL};
+	struct response response = {0};
 	struct http_transfer t = {.base_url = o->url.origin,
 				  .path = o->url.path,
 				  .bearer_token = token,
@@ -39,14 +66,15 @@ static enum db_err post(struct http_blocking *client, const struct sink_options 
 				  .body_len = batch->len,
 				  .tls = {.on = o->url.scheme == SINK_HTTPS, .ca_file = o->ca_file},
 				  .timeout_ms = o->timeout_ms,
-				  .response = &response,
-				  .response_max = RESPONSE_BYTES_MAX};
+				  .on_body = on_body,
+				  .arg = &response};
 
-	/* Only the status counts. The body is read so that the connection can be used again. */
-	http_blocking_run(client, &t, em);
-	buf_fini(&response);
+	http_blocking_run(client, &t, em); /* only the status counts */
 	if (t.status / 100 == 2)
 		return DB_OK;
+	if (t.status >= 400 && response.retry_after_s > 0)
+		return errmsg_set(em, DB_IO, "%s responded with status %ld and Retry-After: %lld", o->url.host,
+				  t.status, response.retry_after_s);
 	if (t.status >= 300)
 		return errmsg_set(em, DB_IO, "%s responded with status %ld%s", o->url.host, t.status,
 				  t.status / 100 == 3 ? ", and redirects are not followed" : "");

@@ -28,6 +28,7 @@ void config_hide_secrets(struct cluster_config *c);
 
 /* Returns "feed.sinks" as an array of valid objects, for json_free(). NULL: memory is short. */
 struct json *config_sinks(const struct cluster_config *c);
+bool config_has_kafka_sink(const struct cluster_config *c);
 
 /* Puts the names of the keys that differ, ", " in between; nothing: they are the same. */
 void config_put_differences(struct buf *out, const struct cluster_config *a, const struct cluster_config *b);

@@ -6,6 +6,7 @@
  */
 #include <string.h>
 
+#include "common/base/hex.h"
 #include "common/config/config_key.h"
 #include "common/config/sink_url.h"
 
@@ -28,6 +29,11 @@ static bool is_name(const char *text)
 
 static bool is_start(const char *text)
 {
+	size_t digits = strspn(text, "0123456789");
+
+	if (digits > 0) /* an id of the feed */
+		return digits <= 18 && text[digits] == '-' && strlen(text + digits + 1) == 8 &&
+		       hex_is_digits(text + digits + 1, 8);
 	return strcmp(text, "oldest") == 0 || strcmp(text, "now") == 0 || strcmp(text, "snapshot") == 0;
 }
 
@@ -41,7 +47,7 @@ static const struct sink_key {
     {"url", "a URL", NULL, false, NULL},
     {"command", "a list of words, such as [\"./sink.py\", \"-v\"]", NULL, true, NULL},
     {"tables", "a list of one or more table names", NULL, true, NULL},
-    {"from", "\"oldest\", \"now\" or \"snapshot\"", is_start, false, NULL},
+    {"from", "\"oldest\", \"now\" or \"snapshot\", or the id of an event", is_start, false, NULL},
     {"token_file", "a path", NULL, false, "http"},
     {"ca_file", "a path", NULL, false, "http"},
     {"ack_url", "a URL with nng+tcp:// or nng+ipc://", is_nng_url, false, "nng"},
@@ -148,6 +154,11 @@ static void read_sinks(struct cluster_config *c, const struct config_key *k, str
 struct json *config_sinks(const struct cluster_config *c)
 {
 	return c->feed.sinks[0] == '\0' ? json_new_array() : json_parse(c->feed.sinks, strlen(c->feed.sinks), NULL);
+}
+
+bool config_has_kafka_sink(const struct cluster_config *c)
+{
+	return strstr(c->feed.sinks, "\"url\":\"kafka:") != NULL; /* see config_hide_secrets() */
 }
 
 static void add_sinks(struct json *object, const struct cluster_config *c, const struct config_key *k)

@@ -156,6 +156,7 @@ bool feed_decoder_next(struct feed_decoder *d)
 
 	if (d->in.bad || d->in.left == 0)
 		return false;
+	d->omits_rows = d->op == FEED_TABLE && d->table.count > 0 && *d->in.p == FEED_SCHEMA;
 	d->op = rd_u8(&d->in);
 	body = rd_blob(&d->in, SIZE_MAX, &len);
 	if (d->in.bad)

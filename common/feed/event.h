@@ -11,7 +11,8 @@
  *	row     = rowid value*count        the rowid is NULL in a table WITHOUT ROWID
  *
  * Every field of a body is a value of typed_value.h. 'T' is not an event: it describes the table of the rows that
- * follow it in the same `data`. Pure; out->failed reports a lack of memory.
+ * follow it in the same `data`. Directly before an 'S', it describes a table that this statement drops or renames
+ * without events for its rows. Pure; out->failed reports a lack of memory.
  */
 #ifndef GRIZZLY_COMMON_FEED_EVENT_H
 #define GRIZZLY_COMMON_FEED_EVENT_H
@@ -66,6 +67,7 @@ struct feed_decoder {
 	enum feed_change change;
 	enum feed_object type;
 	struct query_value name, sql; /* of FEED_SCHEMA */
+	bool omits_rows;              /* of FEED_SCHEMA: it drops or renames `table`, whose rows made no events */
 	struct query_value request_id;
 
 	/* Private. */

@@ -5,6 +5,8 @@
 
 #include "common/base/array.h"
 #include "common/base/time_text.h"
+#include "common/feed/table.h"
+#include "common/sql/statement_head.h"
 
 /* The state of one call. The JSON that all rows of a table share is made once for each description. */
 struct output {
@@ -14,6 +16,7 @@ struct output {
 	bool is_selected;  /* the filter passes the described table */
 	struct buf shared; /* ,"table":…,"key":[…] and then "name": for each column; empty until the first row */
 	size_t *ends, end_capacity; /* where each of those pieces ends */
+	char gap_id[FEED_ID_MAX];   /* of a RENAME that the consumer cannot pass; else "" */
 	uint64_t time_us;
 	char time[TIME_TEXT_MAX]; /* of time_us, which all commits of a record share */
 };
@@ -38,6 +41,36 @@ bool feed_lines_selects(const struct feed_lines *l, const struct query_value *ta
 		if (feed_name_is(table, l->tables[i]))
 			return true;
 	return l->table_count == 0;
+}
+
+enum query_code feed_lines_check_tables(const struct feed_lines *l, sqlite3 *db, struct errmsg *note,
+					struct query_error *error)
+{
+	size_t without_events = 0;
+	int rc = SQLITE_OK;
+
+	note->text[0] = '\0';
+	for (size_t i = l->table_count; i-- > 0 && rc == SQLITE_OK;) {
+		const char *name = l->tables[i];
+		struct feed_table t;
+
+		rc = feed_table_read(&t, db, name);
+		if (t.name != NULL ? !t.makes_events : feed_name_is_internal(name)) {
+			without_events++;
+			errmsg_set(note, DB_INVALID,
+				   "\"tables\" names \"%.100s\", but views, virtual and internal tables make no events",
+				   name);
+		} else if (t.name == NULL && strpbrk(name, " .,*%\"'`[") != NULL) {
+			errmsg_set(note, DB_NOTFOUND, "\"tables\" names \"%.100s\", but no table has exactly this name",
+				   name);
+		}
+		feed_table_fini(&t);
+	}
+	if (rc != SQLITE_OK)
+		return query_error_set(error, QUERY_INTERNAL, "cannot read the schema: %s", sqlite3_errstr(rc));
+	if (without_events > 0 && without_events == l->table_count)
+		return query_error_set(error, QUERY_BAD_REQUEST, "%s", note->text);
+	return QUERY_OK;
 }
 
 /* A position whose seq is 0 gives a line without seq and id. */
@@ -71,12 +104,24 @@ static void end_line(const struct feed_lines *l, struct buf *out)
 void feed_lines_put_position(const struct feed_lines *l, struct buf *out)
 {
 	begin_line(l, out, "position", &l->position);
+	if (l->note != NULL) {
+		buf_puts(out, ",\"note\":");
+		json_put_string(out, l->note, strlen(l->note));
+	}
 	end_line(l, out);
 }
 
 void feed_lines_put_snapshot(const struct feed_lines *l, struct buf *out, uint64_t lsn)
 {
 	begin_line(l, out, "snapshot", &(struct feed_position){.lsn = lsn});
+	end_line(l, out);
+}
+
+void feed_lines_put_truncate(const struct feed_lines *l, struct buf *out, const struct query_value *table, uint64_t lsn)
+{
+	begin_line(l, out, "snapshot", &(struct feed_position){.lsn = lsn});
+	buf_puts(out, ",\"truncate\":");
+	json_put_value(out, table);
 	end_line(l, out);
 }
 
@@ -150,6 +195,24 @@ static void put_change(struct output *o, const struct feed_position *p)
 	put_row(o, ",\"new\":", e->new);
 }
 
+/* After a schema event that omits rows, the consumer's copy must still have the rows of exactly the selected names. */
+static void handle_omitted_rows(struct output *o, const struct feed_position *p)
+{
+	const char *sql = o->event.sql.data.bytes;
+	const struct statement_head head = statement_head_read(sql, sql + o->event.sql.data.len);
+	const struct feed_lines *l = o->lines;
+	bool selects_new = l->table_count == 0;
+
+	if (l->has_topics && o->is_selected)
+		put_member(o, ",\"truncate\":", &o->event.table.name);
+	if (head.verb != HEAD_RENAME_TABLE)
+		return;
+	for (size_t i = 0; i < l->table_count; i++)
+		selects_new |= sql_token_is_named(&head.new_name, l->tables[i]);
+	if (l->has_topics ? selects_new : selects_new != o->is_selected)
+		feed_id_format(p, o->gap_id);
+}
+
 static void put_event(struct output *o, const struct feed_position *p, uint64_t time_us)
 {
 	if (o->out->failed || !feed_decoder_load(&o->event))
@@ -157,6 +220,8 @@ static void put_event(struct output *o, const struct feed_position *p, uint64_t 
 	if (o->event.op == FEED_SCHEMA) {
 		begin_line(o->lines, o->out, "schema", p);
 		put_member(o, ",\"sql\":", &o->event.sql);
+		if (o->event.omits_rows)
+			handle_omitted_rows(o, p);
 	} else if (o->event.op == FEED_COMMIT) {
 		begin_line(o->lines, o->out, "commit", p);
 		if (o->time[0] == '\0' || o->time_us != time_us)
@@ -224,7 +289,7 @@ static bool put_stored_row(struct output *o, struct feed_lines *l, const struct 
 		    op == FEED_COMMIT ? l->owes_commit || l->table_count == 0 : op == FEED_SCHEMA || o->is_selected;
 		if (is_wanted)
 			put_event(o, &p, row->time_us);
-		if (o->out->failed || o->event.in.bad || (len > 0 && o->out->len > len_max)) {
+		if (o->out->failed || o->event.in.bad || o->gap_id[0] != '\0' || (len > 0 && o->out->len > len_max)) {
 			o->out->len = len;
 			return false;
 		}
@@ -267,6 +332,11 @@ enum query_code feed_lines_read(struct feed_lines *l, struct feed_reader *r, str
 	feed_reader_release(r);
 	if (code == QUERY_OK)
 		code = output_error(&o, error);
+	if (code == QUERY_OK && o.gap_id[0] != '\0' && out->len == 0)
+		code = query_error_set(error, QUERY_GONE,
+				       "event %s renames a table whose rows the change feed could not repeat under the "
+				       "new name; snapshot=1 starts from the current rows",
+				       o.gap_id);
 	output_fini(&o);
 	return code;
 }

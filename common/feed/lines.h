@@ -15,6 +15,8 @@ struct feed_lines {
 	size_t table_count;        /* 0 selects all tables */
 	bool integer_texts;
 	bool is_event_stream;
+	bool has_topics;    /* for Kafka, which executes no DDL: the member "truncate" names a table to empty */
+	const char *note;   /* borrowed; a member of `position` lines, or NULL */
 	size_t row_len_max; /* feed_lines_read() stops before a larger stored row; 0 means no limit */
 	uint64_t last_lsn;  /* feed_lines_read() ignores later log records; 0 means no limit */
 
@@ -28,12 +30,16 @@ struct feed_lines {
 /* position comes from feed_reader_find(). */
 void feed_lines_start(struct feed_lines *l, const struct feed_position *position);
 bool feed_lines_selects(const struct feed_lines *l, const struct query_value *table);
+/* Sets *note to a warning about the first name in the filter that gives no rows, or to "". Returns BAD_REQUEST if all
+ * names are objects without events. A plain name that does not exist gets no note: its table may come later. */
+enum query_code feed_lines_check_tables(const struct feed_lines *l, sqlite3 *db, struct errmsg *note,
+					struct query_error *error);
 
 /*
  * Appends the events after the position, and advances it. out grows to at most len_max bytes, unless it was empty and
  * one event is larger. A call also stops after it has scanned about len_max stored bytes, so it may append nothing
- * without being at the end. Errors are those of feed_reader_find(); the lines before an error stay in out. The reader
- * is released.
+ * without being at the end. Errors are those of feed_reader_find(), and GONE at a RENAME that omits rows which this
+ * consumer needs. The lines before an error stay in out. The reader is released.
  */
 enum query_code feed_lines_read(struct feed_lines *l, struct feed_reader *r, struct buf *out, size_t len_max,
 				struct query_error *error);
@@ -42,5 +48,7 @@ enum query_code feed_lines_put_data(const struct feed_lines *l, struct buf *out,
 				    uint64_t lsn, struct query_error *error);
 void feed_lines_put_position(const struct feed_lines *l, struct buf *out);
 void feed_lines_put_snapshot(const struct feed_lines *l, struct buf *out, uint64_t lsn);
+void feed_lines_put_truncate(const struct feed_lines *l, struct buf *out, const struct query_value *table,
+			     uint64_t lsn);
 
 #endif

@@ -15,6 +15,7 @@
 /* The settings, which a reload changes while the writer reads them. */
 struct feed_settings {
 	atomic_uint_fast64_t keep_bytes, keep_s;
+	atomic_bool has_kafka_sink;
 };
 
 struct feed_retention {

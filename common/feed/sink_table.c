@@ -3,11 +3,34 @@
 
 #include <string.h>
 
+#include "common/feed/reader.h"
 #include "common/sql/literal.h"
 
-#define SELECT_ROWS(newest)                                                                                            \
-	"SELECT name, state, position, error, max(0, (" newest ") - CAST(position AS INTEGER)) "                       \
-	"FROM main._grizzly_sinks WHERE typeof(name) = 'text' AND typeof(state) = 'text'"
+#define SELECT_ROWS(newest, tables)                                                                                    \
+	"SELECT name, state, position, error, max(0, (" newest ") - CAST(position AS INTEGER)), (" tables ") "         \
+	"FROM main._grizzly_sinks s WHERE typeof(name) = 'text' AND typeof(state) = 'text'"
+#define NEWEST "SELECT seq + count - 1 FROM main._grizzly_changes ORDER BY seq DESC LIMIT 1"
+#define FILTER "SELECT tables FROM main._grizzly_sink_filters WHERE name = s.name"
+#define TABLES                                                                                                         \
+	"SELECT name FROM main.sqlite_schema WHERE type = 'table' AND name NOT GLOB '_grizzly_*' AND "                 \
+	"name NOT GLOB 'sqlite_*'"
+
+/* Prepares the first statement whose tables exist. The list ends with NULL. */
+static int prepare_first(sqlite3 *db, const char *const *sqls, sqlite3_stmt **stmt)
+{
+	int rc = SQLITE_ERROR;
+
+	for (; *sqls != NULL && rc == SQLITE_ERROR; sqls++)
+		rc = sqlite3_prepare_v2(db, *sqls, -1, stmt, NULL);
+	return rc;
+}
+
+int sink_table_select_topics(sqlite3 *db, sqlite3_stmt **stmt)
+{
+	static const char *const sqls[] = {TABLES " UNION SELECT name FROM main._grizzly_sink_topics", TABLES, NULL};
+
+	return prepare_first(db, sqls, stmt);
+}
 
 static void add_stored_row(struct json *rows, sqlite3_stmt *stmt, const struct json *listed)
 {
@@ -22,38 +45,41 @@ static void add_stored_row(struct json *rows, sqlite3_stmt *stmt, const struct j
 	json_add_string(row, "state", is_listed ? (const char *)sqlite3_column_text(stmt, 1) : "unconfigured");
 	json_add_string(row, "position", (const char *)sqlite3_column_text(stmt, 2));
 	json_add_string(row, "error", is_listed ? (const char *)sqlite3_column_text(stmt, 3) : NULL);
+	json_add_string(row, "tables", (const char *)sqlite3_column_text(stmt, 5));
 	if (sqlite3_column_type(stmt, 4) == SQLITE_INTEGER)
 		json_add_int(row, "lag_events", sqlite3_column_int64(stmt, 4));
 	json_add(rows, NULL, row);
 }
 
-static void add_waiting_row(struct json *rows, const char *name)
+static void add_waiting_row(struct json *rows, sqlite3 *db, const char *name)
 {
+	struct feed_reader reader = {.db = db};
+	struct query_error error;
 	struct json *row = json_new_object();
 
 	json_add_string(row, "name", name);
 	json_add_string(row, "state", "waiting");
+	if (feed_reader_first(&reader, &(uint64_t){0}, &error) != QUERY_OK)
+		json_add_string(row, "error", error.message);
+	feed_reader_fini(&reader);
 	json_add(rows, NULL, row);
 }
 
 struct json *sink_table_read(sqlite3 *db, const struct json *listed, struct errmsg *em)
 {
+	static const char *const sqls[] = {SELECT_ROWS(NEWEST, FILTER), SELECT_ROWS(NEWEST, "NULL"),
+					   SELECT_ROWS("NULL", "NULL"), NULL};
 	struct json *rows = json_new_array();
 	struct buf text = {0};
 	sqlite3_stmt *stmt = NULL;
-	int rc = sqlite3_prepare_v2(
-	    db, SELECT_ROWS("SELECT seq + count - 1 FROM main._grizzly_changes ORDER BY seq DESC LIMIT 1"), -1, &stmt,
-	    NULL);
+	int rc = prepare_first(db, sqls, &stmt);
 
-	/* SQLITE_ERROR means that a table does not exist. */
-	if (rc == SQLITE_ERROR)
-		rc = sqlite3_prepare_v2(db, SELECT_ROWS("NULL"), -1, &stmt, NULL);
 	while (stmt != NULL && (rc = sqlite3_step(stmt)) == SQLITE_ROW)
 		add_stored_row(rows, stmt, listed);
 	sqlite3_finalize(stmt);
 	for (const struct json *entry = json_first(listed); entry != NULL; entry = json_next(entry))
 		if (sink_table_find(rows, json_get_string(entry, "name")) == NULL)
-			add_waiting_row(rows, json_get_string(entry, "name"));
+			add_waiting_row(rows, db, json_get_string(entry, "name"));
 	json_write(&text, rows); /* only this reveals a failed allocation */
 	if (text.failed || (rc != SQLITE_DONE && rc != SQLITE_ERROR)) {
 		errmsg_set(em, DB_IO, "cannot read _grizzly_sinks: %s",
@@ -96,9 +122,7 @@ void sink_table_put_row(struct buf *sql, const struct json *old, const char *nam
 	if (has_text(old, "state", state) && has_text(old, "position", position) && has_text(old, "error", error))
 		return;
 	if (old == NULL) {
-		buf_puts(sql, "CREATE TABLE IF NOT EXISTS _grizzly_sinks(name TEXT PRIMARY KEY, state TEXT, "
-			      "position TEXT, error TEXT) WITHOUT ROWID;");
-		put_text(sql, "INSERT OR IGNORE INTO _grizzly_sinks(name) VALUES (", name);
+		put_text(sql, SINK_TABLE_CREATE "INSERT OR IGNORE INTO _grizzly_sinks(name) VALUES (", name);
 		buf_puts(sql, ");");
 	}
 	put_text(sql, "UPDATE _grizzly_sinks SET state = ", state);
@@ -106,6 +130,22 @@ void sink_table_put_row(struct buf *sql, const struct json *old, const char *nam
 	put_text(sql, ", error = ", error);
 	put_text(sql, " WHERE name = ", name);
 	buf_puts(sql, ";");
+}
+
+void sink_table_put_filter(struct buf *sql, const struct json *old, const char *name, const char *tables)
+{
+	if (has_text(old, "tables", tables))
+		return;
+	buf_puts(sql, "CREATE TABLE IF NOT EXISTS _grizzly_sink_filters(name TEXT PRIMARY KEY, tables) WITHOUT ROWID;");
+	put_text(sql, "REPLACE INTO _grizzly_sink_filters VALUES (", name);
+	put_text(sql, ", ", tables);
+	buf_puts(sql, ");");
+}
+
+void sink_table_put_topics(struct buf *sql)
+{
+	buf_puts(sql, "CREATE TABLE IF NOT EXISTS _grizzly_sink_topics(name TEXT PRIMARY KEY) WITHOUT ROWID;"
+		      "INSERT OR IGNORE INTO _grizzly_sink_topics " TABLES ";");
 }
 
 void sink_table_put_removal(struct buf *sql, const char *name)

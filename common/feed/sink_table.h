@@ -2,7 +2,11 @@
  * sink_table.h - the table _grizzly_sinks(name, state, position, error), with a row for each sink.
  *
  * The master's sink thread writes it (node/sinks/sinks.h). `position` is the id up to which the receiver has confirmed
- * the feed, or NULL before the sink has begun.
+ * the feed, or NULL before the sink has begun. If it ends with SINK_STOPPED_TAG, only REMOVE SINK starts
+ * the sink again.
+ *
+ * _grizzly_sink_filters(name, tables) has the "tables" that belong to a sink's position, as JSON.
+ * _grizzly_sink_topics(name) lists the tables that may have rows in Kafka. Each table is created when it is needed.
  */
 #ifndef GRIZZLY_COMMON_FEED_SINK_TABLE_H
 #define GRIZZLY_COMMON_FEED_SINK_TABLE_H
@@ -11,13 +15,24 @@
 
 #include "common/json/json.h"
 
-/* Returns an array of objects with the columns of SHOW SINKS, for json_free(). db is outside a transaction. NULL: em
- * says why.
+#define SINK_STOPPED_TAG "-00000000"
+#define SINK_STOPPED_ADVICE                                                                                            \
+	", so the position is GONE and events may be lost; if the receiver belongs to this cluster, set \"from\": "    \
+	"\"snapshot\" and run REMOVE SINK"
+#define SINK_RESTORED_ERROR "the cluster was restored" SINK_STOPPED_ADVICE
+#define SINK_TABLE_CREATE                                                                                              \
+	"CREATE TABLE IF NOT EXISTS _grizzly_sinks(name TEXT PRIMARY KEY, state TEXT, position TEXT, error TEXT) "     \
+	"WITHOUT ROWID;"
+
+/* Returns an array of objects with the columns of SHOW SINKS and `tables`, for json_free(). db is outside a
+ * transaction. NULL: em says why.
  *
  * listed is "feed.sinks", or NULL for the rows as they are stored. A listed sink without a row is `waiting`. A sink
  * that is not listed is `unconfigured` if it has a position, and is otherwise left out. */
 struct json *sink_table_read(sqlite3 *db, const struct json *listed, struct errmsg *em);
 const struct json *sink_table_find(const struct json *rows, const char *name);
+/* Prepares a SELECT of the present and former tables that may have a topic. Returns an SQLite result code. */
+int sink_table_select_topics(sqlite3 *db, sqlite3_stmt **stmt);
 
 /* These append SQL statements. */
 
@@ -25,6 +40,8 @@ const struct json *sink_table_find(const struct json *rows, const char *name);
  * then stays removed. Empty texts become NULL. */
 void sink_table_put_row(struct buf *sql, const struct json *old, const char *name, const char *state,
 			const char *position, const char *error);
+void sink_table_put_filter(struct buf *sql, const struct json *old, const char *name, const char *tables);
+void sink_table_put_topics(struct buf *sql); /* adds the present tables */
 void sink_table_put_removal(struct buf *sql, const char *name);
 
 #endif

@@ -226,6 +226,7 @@ enum query_code capture_start(struct query_conn *c, capture_prune_fn *prune, voi
 	if ((cp = malloc(sizeof(*cp))) == NULL)
 		return conn_error(c, SQLITE_NOMEM, error);
 	*cp = (struct capture){.c = c, .prune = prune, .prune_arg = arg, .buffer.db = c->db};
+	cp->transaction_bytes_max = c->options.event_bytes_max;
 	set_capture(c, cp);
 	return QUERY_OK;
 }

@@ -21,6 +21,8 @@ bool capture_is_possible(void); /* whether this SQLite has the preupdate hook */
 enum query_code capture_start(struct query_conn *c, capture_prune_fn *prune, void *arg, struct query_error *error);
 void capture_stop(struct query_conn *c);
 bool capture_is_on(const struct query_conn *c);
+/* After capture_start(). While the borrowed flag is set, DROP TABLE makes a delete event for each row. */
+void capture_report_drops(struct query_conn *c, const atomic_bool *is_wanted);
 
 /* Sets or, with NULL, removes a second user of the connection's preupdate hook. Needs capture_is_possible(). */
 void capture_share_hook(struct query_conn *c, conn_row_hook *hook, void *arg);

@@ -2,7 +2,8 @@
  * capture_priv.h - the state of a capture, shared by its files.
  *
  * capture.c follows transactions and stores their events. capture_rows.c makes the events of rows, and capture_schema.c
- * those of the schema. capture_shadow.c removes those of a dump's shadow tables.
+ * those of the schema. capture_rename.c adds the rows of a renamed or dropped table, and capture_shadow.c removes those
+ * of a dump's shadow tables.
  *
  * A hook cannot fail its statement. So the first error is kept, and fails the statement when its step returns. It
  * remains until a rollback to an earlier savepoint, and until then the batch cannot commit.
@@ -31,10 +32,20 @@ struct capture_ddl {
 	int64_t version, last_rowid; /* of sqlite_schema, before it */
 };
 
+/* The table of a running RENAME TO or DROP TABLE; otherwise all zero. */
+struct capture_leaving {
+	struct feed_table table;
+	char *new_name;              /* NULL for a DROP */
+	bool is_emptied;             /* each of its rows has a delete event */
+	struct capture_offset start; /* of those events */
+};
+
 struct capture {
 	struct query_conn *c;
 	capture_prune_fn *prune;
 	void *prune_arg;
+	const atomic_bool *reports_drops; /* may be NULL */
+	uint64_t transaction_bytes_max;   /* the option event_bytes_max, even while a partition's commit lifts that */
 	sqlite3_stmt *join, *newest, *insert;
 	struct query_error error;
 
@@ -46,6 +57,7 @@ struct capture {
 	struct capture_mark *marks; /* by the savepoint's level */
 	size_t mark_capacity;
 	struct capture_ddl ddl;
+	struct capture_leaving leaving;
 
 	struct captured_table *tables; /* the most recently used one is first */
 	bool tables_are_stale;
@@ -73,8 +85,17 @@ bool capture_begin_event(struct capture *cp, const struct buf *description);
 /* capture_rows.c */
 
 void capture_finish_pending(struct capture *cp); /* selects the new row that the last event lacks, if any */
-void capture_all_rows(struct capture *cp, const char *table); /* adds an insert event for each row */
+/* Adds an insert or a delete event for each row. Returns false after an error, or if it stopped at bytes_max. */
+bool capture_all_rows(struct capture *cp, const char *table, enum feed_op op, uint64_t bytes_max);
 void capture_forget_tables(struct capture *cp);
+
+/* capture_rename.c */
+
+void capture_begin_leaving(struct capture *cp, const char *sql); /* before a client's CREATE, ALTER or DROP */
+/* Returns the description that must precede the statement's schema event, or NULL. */
+const struct buf *capture_omitted_table(const struct capture *cp);
+/* Follows that event. has_left is false if the statement has failed, or was about a temporary table. */
+void capture_end_leaving(struct capture *cp, bool has_left);
 
 /* capture_shadow.c */
 

@@ -169,20 +169,26 @@ void capture_finish_pending(struct capture *cp)
 		end_event(cp, &table->t, cp->pending_offset);
 }
 
-void capture_all_rows(struct capture *cp, const char *name)
+bool capture_all_rows(struct capture *cp, const char *name, enum feed_op op, uint64_t bytes_max)
 {
 	const struct captured_table *table = find_table(cp, name);
+	const uint64_t start = capture_buffer_end(&cp->buffer).bytes;
 	sqlite3_stmt *rows = NULL;
+	bool fits = true;
 
 	if (table == NULL || !prepare_select(cp, &table->t, false, &rows))
-		return;
-	while (sqlite3_step(rows) == SQLITE_ROW && capture_begin_event(cp, &table->t.description)) {
-		size_t offset = feed_entry_begin(&cp->buffer.tail, FEED_INSERT);
+		return false;
+	while (fits && sqlite3_step(rows) == SQLITE_ROW && (fits = bytes_max > 0) &&
+	       capture_begin_event(cp, &table->t.description)) {
+		size_t offset = feed_entry_begin(&cp->buffer.tail, op);
+		int rc = feed_table_put_row(&table->t, rows, &cp->buffer.tail);
 
-		capture_check(cp, feed_table_put_row(&table->t, rows, &cp->buffer.tail));
 		feed_entry_end(&cp->buffer.tail, offset);
+		fits = capture_buffer_end(&cp->buffer).bytes - start <= bytes_max && capture_check(cp, rc);
 	}
-	capture_check(cp, sqlite3_finalize(rows)); /* returns the step's error */
+	if (sqlite3_finalize(rows) != SQLITE_OK) /* returns the step's error */
+		capture_check(cp, sqlite3_extended_errcode(cp->c->db));
+	return fits && cp->error.code == QUERY_OK;
 }
 
 /* ---- the hook */
@@ -263,6 +269,8 @@ static void on_row(void *arg, sqlite3 *db, int op, const char *schema, const cha
 	capture_finish_pending(cp);
 	if (c->rebuilds.stand_in != NULL && strcmp(name, c->rebuilds.stand_in) == 0)
 		return;
+	if (cp->leaving.is_emptied && strcmp(name, cp->leaving.table.name) == 0)
+		return; /* SQLite deletes the rows of a parent table before it drops it */
 	/* SQLite reports sqlite3_blob_write() as a DELETE. Only extensions call it, for their own storage. */
 	if (cp->error.code != QUERY_OK || cp->ddl.hides_rows || strcmp(schema, "main") != 0 ||
 	    (op == SQLITE_DELETE && sqlite3_preupdate_blobwrite(db) >= 0) || (table = find_table(cp, name)) == NULL)

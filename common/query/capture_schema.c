@@ -98,12 +98,12 @@ static void add_event(struct capture *cp, const char *sql)
 	}
 	if (name == NULL || text == NULL)
 		capture_check(cp, SQLITE_NOMEM);
-	else if (!feed_name_is_internal(name) && capture_begin_event(cp, NULL))
+	else if (!feed_name_is_internal(name) && capture_begin_event(cp, capture_omitted_table(cp)))
 		feed_put_schema(&cp->buffer.tail, d.change, d.type, name, text);
 	/* The hook does not report the rows of CREATE TABLE ... AS SELECT. */
 	if (capture_check(cp, SQLITE_OK) && d.change == FEED_CREATE && d.type == FEED_OF_TABLE && !d.is_virtual &&
 	    first_number(cp, sqlite3_mprintf("SELECT 1 FROM main.\"%w\"", name)) != 0)
-		capture_all_rows(cp, name);
+		capture_all_rows(cp, name, FEED_INSERT, UINT64_MAX);
 	cp->has_dumped_tables |= d.is_virtual && cp->ddl.stmt == NULL;
 	sqlite3_free(name);
 	free(text);
@@ -152,6 +152,7 @@ static void end_ddl(struct capture *cp)
 	} else if (has_changed) {
 		add_event(cp, cp->ddl.sql);
 	}
+	capture_end_leaving(cp, has_changed);
 	cp->ddl = (struct capture_ddl){0};
 	capture_leave(cp, saved);
 }
@@ -231,6 +232,8 @@ int capture_before_step(struct query_conn *c, const struct statement *s)
 	} else if (s->writes && !s->dml) {
 		begin_ddl(cp, s->stmt, s->alters != NULL ? s->alters : sqlite3_sql(s->stmt));
 		cp->ddl.is_top_level = true;
+		if (cp->ddl.stmt != NULL)
+			capture_begin_leaving(cp, cp->ddl.sql);
 	} else {
 		return SQLITE_OK;
 	}
@@ -250,6 +253,8 @@ int capture_after_step(struct query_conn *c, int rc)
 		end_ddl(cp);
 	else if (rc == SQLITE_DONE || rc == SQLITE_ROW || rc == STEP_REFUSED)
 		capture_finish_pending(cp);
+	if (cp->ddl.stmt != NULL)
+		capture_end_leaving(cp, false);
 	cp->ddl = (struct capture_ddl){0};
 	return step_result(cp, rc);
 }

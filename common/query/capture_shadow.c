@@ -97,7 +97,7 @@ static int filter_schema_event(struct filter *f, const uint8_t *entry)
 	}
 	if (d->sql.data.len > strlen(virtual) && memcmp(d->sql.data.bytes, virtual, strlen(virtual)) == 0)
 		rc = drop_published(f, &d->name);
-	return rc == SQLITE_OK ? keep(f, entry, NULL) : rc;
+	return rc == SQLITE_OK ? keep(f, entry, d->omits_rows ? &f->description : NULL) : rc;
 }
 
 static int filter_row(void *arg, const void *data, size_t len, uint64_t events)

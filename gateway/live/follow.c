@@ -31,6 +31,7 @@ struct follower {
 	struct follow_options options;
 	struct piece_cache *cache;
 	struct feed_lines lines;
+	struct errmsg note;        /* about the option `tables`, for the first `position` line */
 	struct feed_reader reader; /* on the worker's connection */
 	enum { FINDING, COPYING, STREAMING } phase;
 	enum piece_permit permit;
@@ -150,6 +151,7 @@ static void send_position(struct live *l)
 	if (f->phase != STREAMING)
 		return; /* A client that resumed at this id would miss the rest of its snapshot. */
 	feed_lines_put_position(&f->lines, &line);
+	f->lines.note = NULL;
 	live_send(l, &line);
 }
 
@@ -186,6 +188,8 @@ static enum query_code find_position(struct follower *f, bool *is_ahead)
 	    feed_reader_row(&f->reader, UINT64_MAX, 0, &newest, &f->error) == QUERY_OK) {
 		feed_lines_start(&f->lines, &position);
 		f->lines.last_lsn = newest.lsn;
+		if (f->phase == FINDING && feed_lines_check_tables(&f->lines, c->db, &f->note, &f->error) == QUERY_OK)
+			f->lines.note = f->note.text[0] != '\0' ? f->note.text : NULL;
 	}
 	end_reading(c, &f->reader);
 	return f->error.code;
@@ -265,6 +269,7 @@ static void send_snapshot_text(struct follower *f)
 		return;
 	}
 	close_snapshot(f);
+	f->lines.note = NULL;
 	f->phase = STREAMING;
 	if (f->options.follows)
 		live_again(&f->live);

@@ -37,6 +37,7 @@ struct writer_options {
 	unsigned queue_max;              /* jobs waiting */
 	struct receipts_bounds receipts; /* how long answers are kept for repeats */
 	const struct feed_settings *feed; /* borrowed; NULL: the writer ignores the change feed */
+	const char *sinks;                /* borrowed; "feed.sinks" at the node's start, as JSON; "" or NULL: none */
 	const struct group_hooks *group; /* borrowed during writer_create(); NULL: none */
 	unsigned pipeline_depth;         /* batches under way at a time; 0: one, and nothing is executed meanwhile */
 	uint64_t first_lsn;              /* sealed before the writer existed (the term's first record), to be synced */

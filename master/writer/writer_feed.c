@@ -17,6 +17,7 @@
 #include "common/base/clock.h"
 #include "common/base/hex.h"
 #include "common/base/log.h"
+#include "common/feed/sink_table.h"
 #include "common/query/capture.h"
 #include "common/query/conn.h"
 #include "common/query/dump/load.h"
@@ -130,21 +131,57 @@ static enum query_code check_for_gap(struct writer *w, struct query_error *error
 	return feed_state_reset(w->conn, true, error);
 }
 
-/* A restored cluster reuses the seq numbers of the lost events. Receivers that have seen those would drop the new ones
- * as repeats. So the position of each sink loses its tag, which makes it GONE. */
+/* ---- the sinks of a restored cluster */
+
+static bool lists_sinks(const struct writer *w)
+{
+	return w->options.sinks != NULL && w->options.sinks[0] != '\0';
+}
+
+/* The cluster may be a copy that runs beside the original, and it reuses seq numbers that the receivers have seen. */
+static enum query_code stop_sinks(struct writer *w, struct query_error *error)
+{
+	int rc = conn_run(w->conn, SINK_TABLE_CREATE);
+
+	w->feed.ready_lsn = w->open_lsn;
+	if (rc != SQLITE_OK)
+		return conn_error(w->conn, rc, error);
+	return conn_ask(w->conn,
+			"REPLACE INTO _grizzly_sinks SELECT name, 'gone', "
+			"ifnull(max(CAST(position AS INTEGER)), 0) || '" SINK_STOPPED_TAG "', '" SINK_RESTORED_ERROR
+			"' "
+			"FROM (SELECT name, position FROM _grizzly_sinks UNION "
+			"SELECT value->>'name', NULL FROM json_each(?1)) GROUP BY name",
+			lists_sinks(w) ? w->options.sinks : "[]", &(int64_t){0}, error);
+}
+
 static enum query_code stop_restored_sinks(struct writer *w, struct query_error *error)
 {
-	int64_t has_any;
+	int64_t is_restored, has_rows;
 
-	if (ask_with_cluster(
-		w, "SELECT 1 FROM _grizzly_feed, sqlite_schema WHERE cluster <> ?1 AND name = '_grizzly_sinks'",
-		&has_any, error) != QUERY_OK)
+	if (ask_with_cluster(w, "SELECT cluster <> ?1 FROM _grizzly_feed", &is_restored, error) != QUERY_OK)
 		return error->code;
-	if (!has_any)
+	if (!is_restored)
 		return QUERY_OK;
-	w->feed.ready_lsn = w->open_lsn;
-	return conn_ask(w->conn, "UPDATE _grizzly_sinks SET position = CAST(position AS INTEGER) || '-00000000'", NULL,
-			&has_any, error);
+	if (conn_ask(w->conn, "SELECT 1 FROM sqlite_schema WHERE name = ?1", "_grizzly_sinks", &has_rows, error) !=
+		QUERY_OK ||
+	    ((has_rows || lists_sinks(w)) && stop_sinks(w, error) != QUERY_OK))
+		return error->code;
+	return sign(w, error);
+}
+
+/* A backup from before START FEED has no signature. But a restore starts the log's chain of checksums with the new
+ * cluster's id. A plain SQLite file, which is no cluster's backup, gets LSN 1. */
+static bool is_unwritten_restore(struct writer *w)
+{
+	struct wal *wal = store_wal(w->options.store);
+	const uint64_t lsn = writer_last_write(wal).lsn;
+	struct store_status status;
+	struct wal_record next;
+
+	store_get_status(w->options.store, &status);
+	return lsn > 1 && wal_read(wal, lsn + 1, &next, NULL) == DB_OK &&
+	       next.prev_checksum == load_u64le(status.cluster_id);
 }
 
 /* ---- pruning */
@@ -251,8 +288,10 @@ static enum query_code resume(struct writer *w, struct query_error *error)
 	if (feed_state_read(w->conn, &state, error) != QUERY_OK)
 		return error->code;
 	w->feed.has_backlog = state.has_tables;
+	if (!state.has_tables)
+		return lists_sinks(w) && is_unwritten_restore(w) ? writer_run_batch(w, stop_sinks, error) : QUERY_OK;
 	if (!state.is_on)
-		return QUERY_OK;
+		return writer_run_batch(w, stop_restored_sinks, error);
 	if (!capture_is_possible()) {
 		log_error("the change feed is stopped, because SQLite on this node lacks the preupdate hook");
 		return writer_run_batch(w, stop_feed, error);
@@ -260,7 +299,10 @@ static enum query_code resume(struct writer *w, struct query_error *error)
 	if (!w->feed.is_signed && writer_run_batch(w, take_over, error) != QUERY_OK)
 		return error->code;
 	w->feed.is_signed = true;
-	return capture_start(w->conn, prune_for_batch, w, error);
+	if (capture_start(w->conn, prune_for_batch, w, error) != QUERY_OK)
+		return error->code;
+	capture_report_drops(w->conn, &w->options.feed->has_kafka_sink);
+	return QUERY_OK;
 }
 
 bool writer_resume_feed(struct writer *w)

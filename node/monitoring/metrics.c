@@ -380,7 +380,7 @@ static void put_sinks(struct metrics_text *m, struct http_request *http)
 {
 	static const char *const families[][2] = {
 	    {"sink_lag_events", "Events of the change feed after a sink's stored position."},
-	    {"sink_failing", "1 when a sink is retrying, gone or unconfigured."}};
+	    {"sink_failing", "1 when a sink is retrying, gone or unconfigured, or the feed is off."}};
 	struct json *rows = frontend_read_sinks(http, NULL); /* the sinks' thread logs a failure */
 	char label[CONFIG_SINK_NAME_MAX + 8];
 
@@ -388,7 +388,8 @@ static void put_sinks(struct metrics_text *m, struct http_request *http)
 		metrics_family(m, families[i][0], "gauge", families[i][1]);
 		for (const struct json *row = json_first(rows); row != NULL; row = json_next(row)) {
 			const char *state = json_get_string(row, "state");
-			bool is_failing = strcmp(state, "ok") != 0 && strcmp(state, "waiting") != 0;
+			bool is_new = strcmp(state, "waiting") == 0 && json_get_string(row, "error") == NULL;
+			bool is_failing = strcmp(state, "ok") != 0 && !is_new;
 
 			snprintf(label, sizeof(label), "sink=\"%s\"", json_get_string(row, "name"));
 			metrics_sample(m, label, i == 0 ? (uint64_t)json_get_int(row, "lag_events") : is_failing);

@@ -1,32 +1,38 @@
 /* sink.c - see sink.h. */
 #include "node/sinks/sink.h"
 
+#include <ctype.h>
 #include <stdio.h>
 #include <stdlib.h>
 
 #include "common/base/clock.h"
 #include "common/base/log.h"
 #include "common/feed/sink_table.h"
-#include "common/feed/snapshot.h"
-#include "common/query/extensions.h"
 #include "common/store/store.h"
+#include "node/sinks/sink_snapshot.h"
 
-#define BATCH_BYTES_MAX  ((size_t)1 << 20)
 #define BATCH_TIMEOUT_MS 30000u
 #define URL_GRACE_MS     1000u /* grizzly-sink times out by itself, and its error says more than ours */
 #define COLLECT_MS       5u    /* a sink that has caught up waits this long, to batch several commits */
 #define RECHECK_MS       100u  /* the delay for a sink that is waiting or gone, or whose master has no lease */
 #define NO_LSN           UINT64_MAX
 #define SNAPSHOT_TIMEOUT "the snapshot took longer than query.timeout_max_ms"
+#define OTHER_HISTORY    "the archive has another history, as after a disk is rolled back or copied" SINK_STOPPED_ADVICE
 
 struct sink {
 	char *config_text;
 	struct json *config;
 	const char **tables; /* the names point into config */
+	char *sent_tables;   /* "tables" as of the position, in JSON; NULL: all, or unknown */
+	struct errmsg note;  /* about "tables", as of note_version of the schema */
+	int64_t note_version;
 	struct sink_status status;
+	struct sink_sizing sizing;
 	bool has_state; /* this master has set the status */
 
 	bool is_loaded, has_row; /* _grizzly_sinks has been read; it has a row for this sink */
+	bool is_stopped;         /* nothing is sent until that row is removed */
+	bool has_new_config;     /* sent_tables may be outdated */
 	uint64_t start_lsn;      /* where "from": "now" starts */
 	bool has_stored_id;      /* the row has a position */
 	char id[FEED_ID_MAX];    /* the confirmed position; "": there is none yet */
@@ -34,10 +40,9 @@ struct sink {
 	uint64_t idle_lsn;       /* there is nothing to do while this is the visible LSN */
 	uint64_t read_ms;        /* the feed is not read before this time */
 
-	sqlite3 *snapshot_db;
-	struct feed_snapshot *snapshot;
-	struct feed_lines after_snapshot;
-	uint64_t snapshot_deadline_ms;
+	struct sink_snapshot snapshot;
+	struct sink_snapshot_failures failures;
+	bool has_lost_snapshot; /* the sink is not `ok` until it has completed one */
 
 	struct buf batch;
 	struct feed_lines after_batch; /* position.seq is 0 in the middle of a snapshot */
@@ -57,6 +62,13 @@ static bool starts_from(const struct sink *s, const char *word)
 	return from != NULL && strcmp(from, word) == 0;
 }
 
+static bool has_scheme(const struct sink *s, const char *scheme)
+{
+	const char *url = json_get_string(s->config, "url");
+
+	return url != NULL && strncmp(url, scheme, strlen(scheme)) == 0;
+}
+
 /* ---- states */
 
 static void set_state(struct sink *s, enum sink_state state, const char *error)
@@ -70,17 +82,9 @@ static void set_state(struct sink *s, enum sink_state state, const char *error)
 		log_info("sink %s is %s", sink_name(s), sink_state_name(state));
 }
 
-static void end_snapshot(struct sink *s)
-{
-	feed_snapshot_free(s->snapshot);
-	sqlite3_close(s->snapshot_db);
-	s->snapshot = NULL;
-	s->snapshot_db = NULL;
-}
-
 static void end_batch(struct sink *s)
 {
-	if (s->batch.cap > 2 * BATCH_BYTES_MAX)
+	if (s->batch.cap > 2 * SINK_BATCH_BYTES_MAX)
 		buf_fini(&s->batch);
 	buf_clear(&s->batch);
 	s->deadline_ms = 0;
@@ -88,25 +92,59 @@ static void end_batch(struct sink *s)
 
 static void abandon_batch(struct sink *s)
 {
-	end_snapshot(s);
+	sink_snapshot_end(&s->snapshot);
 	end_batch(s);
 	s->idle_lsn = NO_LSN;
 }
 
-static void fail_batch(struct sink *s, const char *error)
+/* The sink starts again at its confirmed position, or at the start of a snapshot. */
+static void fail(struct sink *s, const char *error)
 {
+	s->has_lost_snapshot |= s->snapshot.has_progress;
 	abandon_batch(s);
 	set_state(s, SINK_RETRYING, error);
 }
 
+static void fail_batch(struct sink *s, enum sink_failure failure, const char *error)
+{
+	const bool is_one_line = memchr(s->batch.data, '\n', s->batch.len - 2) == NULL;
+	char id[FEED_ID_MAX], text[2 * SINK_LINE_MAX];
+
+	s->batch.data[s->batch.len - 1] = '\0';
+	if (is_one_line && failure != SINK_BUSY &&
+	    sscanf((char *)s->batch.data, "{\"op\":\"%*[a-z]\",\"seq\":%*[0-9],\"id\":\"%31[^\"]", id) == 1) {
+		snprintf(text, sizeof(text), "%.450s (at event %s)", error, id);
+		error = text;
+	}
+	if (failure != SINK_BUSY)
+		sink_sizing_on_failure(&s->sizing, s->batch.len);
+	end_batch(s);
+	s->idle_lsn = NO_LSN;
+	if (failure == SINK_TOO_LARGE && !is_one_line)
+		log_debug("sink %s halves its batch: %s", sink_name(s), error);
+	else if (!s->snapshot.has_progress || sink_snapshot_starts_over(&s->failures, failure))
+		fail(s, error);
+	else
+		set_state(s, SINK_RETRYING, error);
+}
+
 static void confirm_batch(struct sink *s)
 {
+	if (s->after_batch.position.seq != 0) {
+		sink_snapshot_end(&s->snapshot);
+		s->feed = s->after_batch;
+		feed_id_format(&s->feed.position, s->id);
+		s->failures.in_doubt = 0;
+		s->has_lost_snapshot = false;
+	} else {
+		sink_snapshot_confirm(&s->snapshot, s->batch.len - 1);
+	}
 	end_batch(s);
-	if (s->after_batch.position.seq == 0)
-		return;
-	s->feed = s->after_batch;
-	feed_id_format(&s->feed.position, s->id);
-	set_state(s, SINK_OK, "");
+	if (!s->after_batch.is_at_end)
+		sink_sizing_on_full_batch(&s->sizing);
+	s->status.backoff_ms = s->failures.in_a_row = 0;
+	if (!s->has_lost_snapshot)
+		set_state(s, SINK_OK, s->note.text);
 }
 
 /* ---- the program */
@@ -118,12 +156,20 @@ static void serve_program(struct sink *s, const struct pollfd fds[SINK_FD_COUNT]
 
 	if (reply == SINK_REPLY_OK) {
 		confirm_batch(s);
-	} else if (reply != SINK_REPLY_INCOMPLETE) {
-		fail_batch(s, error);
+	} else if (reply == SINK_REPLY_ERROR) {
+		fail_batch(s, has_scheme(s, "nng") ? SINK_IN_DOUBT : sink_classify(error, has_scheme(s, "http")),
+			   error);
+	} else if (reply == SINK_REPLY_BROKEN) {
+		fail_batch(s, SINK_IN_DOUBT, error);
+	} else if (s->snapshot.deadline_ms != 0 && clock_mono_ms() >= s->snapshot.deadline_ms) {
+		uint64_t retry_ms = s->status.retry_ms;
+
+		sink_process_kill(&s->process, NULL);
+		fail(s, SNAPSHOT_TIMEOUT);
+		s->read_ms = retry_ms; /* a Retry-After still holds */
 	} else if (s->deadline_ms != 0 && clock_mono_ms() >= s->deadline_ms) {
 		sink_process_kill(&s->process, NULL);
-		fail_batch(s, s->deadline_ms == s->snapshot_deadline_ms ? SNAPSHOT_TIMEOUT
-									: "the program did not reply within 30 s");
+		fail_batch(s, SINK_IN_DOUBT, "the program did not reply within 30 s");
 	}
 }
 
@@ -133,34 +179,35 @@ static void send_batch(struct sink *s)
 
 	buf_put_u8(&s->batch, '\n');
 	if (s->batch.failed || sink_process_send(&s->process, &s->batch, &em) != DB_OK) {
-		fail_batch(s, em.text);
+		fail(s, em.text);
 		return;
 	}
 	s->deadline_ms = clock_mono_ms() + BATCH_TIMEOUT_MS + (json_get(s->config, "url") != NULL ? URL_GRACE_MS : 0);
-	if (s->snapshot != NULL && s->snapshot_deadline_ms < s->deadline_ms)
-		s->deadline_ms = s->snapshot_deadline_ms;
 }
 
 /* ---- the feed */
 
-/* A new master must not resolve `now` again, so nothing is sent before that position is stored. */
+/* A new master must not resolve `now` again, or continue at a position whose copy a snapshot has discarded. So nothing
+ * is sent before such a change is stored. */
 static bool awaits_store(const struct sink *s)
 {
-	return s->id[0] != '\0' && !s->has_stored_id && starts_from(s, "now");
+	return s->id[0] == '\0' ? s->has_stored_id : !s->has_stored_id && starts_from(s, "now");
 }
 
 /* Finds the confirmed position. Without one, the sink begins as "from" says. */
 static enum query_code find_position(struct sink *s, struct feed_reader *reader, struct query_error *error)
 {
 	struct feed_after after = {starts_from(s, "now") ? FEED_AFTER_LSN : FEED_AFTER_OLDEST, s->start_lsn, 0};
+	const char *from = json_get_string(s->config, "from");
+	const char *id = s->id[0] == '\0' && from != NULL && isdigit((unsigned char)from[0]) ? from : s->id;
 	struct feed_position position;
 	enum query_code code;
 	bool is_ahead;
 
-	if (s->id[0] != '\0' && !feed_after_parse(&after, s->id))
+	if (id[0] != '\0' && !feed_after_parse(&after, id))
 		return query_error_set(error, QUERY_GONE, "the stored position is invalid");
 	code = feed_reader_find(reader, &after, &position, &is_ahead, error);
-	if (code == QUERY_GONE && s->id[0] == '\0') /* the feed was started after the sink */
+	if (code == QUERY_GONE && id[0] == '\0') /* the feed was started after the sink */
 		code = feed_reader_find(reader, &(struct feed_after){.kind = FEED_AFTER_OLDEST}, &position, &is_ahead,
 					error);
 	if (code == QUERY_OK) {
@@ -175,41 +222,39 @@ static enum query_code read_events(struct sink *s, struct feed_reader *reader, s
 	if (s->feed.position.seq == 0 && find_position(s, reader, error) != QUERY_OK)
 		return error->code;
 	s->after_batch = s->feed;
-	return awaits_store(s) ? QUERY_OK : feed_lines_read(&s->after_batch, reader, &s->batch, BATCH_BYTES_MAX, error);
-}
-
-/* The snapshot has its own connection, whose read transaction lasts over several batches. */
-static enum query_code begin_snapshot(struct sink *s, struct sink_node *node, struct query_error *error)
-{
-	struct errmsg em = {0};
-	uint64_t first;
-
-	if (feed_reader_first(&node->reader, &first, error) != QUERY_OK)
-		return error->code;
-	if (store_open_reader(node->store, &s->snapshot_db, &em) != DB_OK ||
-	    extensions_load(node->extensions, s->snapshot_db, &em) != DB_OK)
-		return query_error_set(error, QUERY_INTERNAL, "%s", em.text);
-	if (sqlite3_exec(s->snapshot_db, "BEGIN; PRAGMA schema_version", NULL, NULL, NULL) != SQLITE_OK)
-		return query_error_set(error, QUERY_INTERNAL, "%s", sqlite3_errmsg(s->snapshot_db));
-	s->snapshot_deadline_ms = clock_mono_ms() + node->snapshot_limit_ms;
-	s->after_snapshot = s->feed;
-	return feed_snapshot_create(&s->snapshot, s->snapshot_db, store_snapshot_lsn(s->snapshot_db),
-				    &s->after_snapshot, error);
+	if (awaits_store(s))
+		return QUERY_OK;
+	return feed_lines_read(&s->after_batch, reader, &s->batch, sink_sizing_bytes(&s->sizing), error);
 }
 
 static enum query_code read_snapshot(struct sink *s, struct sink_node *node, struct query_error *error)
 {
-	bool is_done = false;
+	bool is_last = false;
 
-	if (s->snapshot == NULL && begin_snapshot(s, node, error) != QUERY_OK)
+	if (feed_reader_first(&node->reader, &(uint64_t){0}, error) != QUERY_OK ||
+	    (s->snapshot.deadline_ms == 0 && sink_snapshot_begin(&s->snapshot, node, &s->feed, error) != QUERY_OK) ||
+	    sink_snapshot_read(&s->snapshot, &s->batch, sink_sizing_bytes(&s->sizing), &is_last, error) != QUERY_OK)
 		return error->code;
-	if (clock_mono_ms() >= s->snapshot_deadline_ms)
-		return query_error_set(error, QUERY_TIMEOUT, SNAPSHOT_TIMEOUT);
-	if (feed_snapshot_read(s->snapshot, &s->batch, BATCH_BYTES_MAX, &is_done, error) != QUERY_OK)
-		return error->code;
-	s->after_batch = is_done ? s->after_snapshot : (struct feed_lines){0};
-	if (is_done)
-		end_snapshot(s);
+	s->after_batch = is_last ? s->snapshot.after : (struct feed_lines){0};
+	return QUERY_OK;
+}
+
+/* A name without events does not stop the sink. */
+static enum query_code update_note(struct sink *s, sqlite3 *db, struct query_error *error)
+{
+	sqlite3_stmt *stmt = NULL;
+	int64_t version = 0;
+
+	if (s->feed.table_count == 0)
+		return QUERY_OK;
+	if (sqlite3_prepare_v2(db, "SELECT * FROM pragma_schema_version", -1, &stmt, NULL) == SQLITE_OK &&
+	    sqlite3_step(stmt) == SQLITE_ROW)
+		version = sqlite3_column_int64(stmt, 0);
+	if (sqlite3_finalize(stmt) != SQLITE_OK)
+		return query_error_set(error, QUERY_INTERNAL, "%s", sqlite3_errmsg(db));
+	if (version != s->note_version && feed_lines_check_tables(&s->feed, db, &s->note, error) == QUERY_INTERNAL)
+		return QUERY_INTERNAL;
+	s->note_version = version;
 	return QUERY_OK;
 }
 
@@ -220,6 +265,8 @@ static enum query_code read_batch(struct sink *s, struct sink_node *node, struct
 
 	if (sqlite3_exec(db, "BEGIN", NULL, NULL, NULL) != SQLITE_OK)
 		code = query_error_set(error, QUERY_INTERNAL, "%s", sqlite3_errmsg(db));
+	else if (update_note(s, db, error) != QUERY_OK)
+		code = error->code;
 	else if (s->id[0] == '\0' && starts_from(s, "snapshot"))
 		code = read_snapshot(s, node, error);
 	else
@@ -237,30 +284,80 @@ static void forget_position(struct sink *s)
 	s->feed.position.seq = 0;
 }
 
+/* Whether "tables" selects a table that `sent`, a list of names, lacks. */
+static bool adds_table(const struct sink *s, const struct json *sent)
+{
+	for (size_t i = 0; i < s->feed.table_count; i++) {
+		const struct json *name = json_first(sent);
+
+		while (name != NULL && sqlite3_stricmp(json_as_string(name), s->tables[i]) != 0)
+			name = json_next(name);
+		if (name == NULL)
+			return true;
+	}
+	return s->feed.table_count == 0;
+}
+
+/* Returns GONE if the sink needs a new snapshot. */
+static enum query_code apply_tables(struct sink *s, struct query_error *error)
+{
+	struct json *sent = s->sent_tables != NULL ? json_parse(s->sent_tables, strlen(s->sent_tables), NULL) : NULL;
+	bool lacks_rows = s->id[0] != '\0' && s->sent_tables != NULL && adds_table(s, sent);
+	char *text = NULL;
+
+	json_free(sent);
+	if (s->feed.table_count > 0 && (text = json_to_text(json_copy(json_get(s->config, "tables")))) == NULL)
+		return query_error_set_memory(error);
+	free(s->sent_tables);
+	s->sent_tables = text;
+	s->has_new_config = false;
+	if (lacks_rows && starts_from(s, "snapshot"))
+		return query_error_set(error, QUERY_GONE, "a table was added to \"tables\"");
+	if (lacks_rows)
+		log_warn("sink %s gets only the later events of the tables that were added to it", sink_name(s));
+	return QUERY_OK;
+}
+
+/* The sink looks again when lsn is no longer the visible LSN. */
+static void suspend(struct sink *s, enum sink_state state, const char *error, uint64_t lsn)
+{
+	sink_process_kill(&s->process, NULL);
+	abandon_batch(s);
+	set_state(s, state, error);
+	s->idle_lsn = lsn;
+	s->read_ms = clock_mono_ms() + RECHECK_MS;
+}
+
 static void next_batch(struct sink *s, struct sink_node *node)
 {
 	uint64_t lsn = store_visible_lsn(node->store);
 	struct query_error error = {.statement = -1};
-	enum query_code code = read_batch(s, node, &error);
+	enum query_code code = s->has_new_config ? apply_tables(s, &error) : QUERY_OK;
 
+	if (code == QUERY_OK)
+		code = read_batch(s, node, &error);
 	if (code == QUERY_GONE && starts_from(s, "snapshot")) {
-		log_warn("sink %s begins a new snapshot, because the feed no longer has its position", sink_name(s));
+		log_warn("sink %s begins a new snapshot: %.*s", sink_name(s), (int)strcspn(error.message, ";"),
+			 error.message);
 		forget_position(s);
-	} else if (code == QUERY_GONE || code == QUERY_CONFLICT) {
-		sink_process_kill(&s->process, NULL);
-		abandon_batch(s);
-		set_state(s, code == QUERY_GONE ? SINK_GONE : SINK_WAITING,
-			  code == QUERY_GONE ? "the feed no longer has this position (GONE); REMOVE SINK resets it"
-					     : "");
-		s->idle_lsn = lsn;
-		s->read_ms = clock_mono_ms() + RECHECK_MS;
+		s->has_state = true;
+	} else if (code == QUERY_GONE) {
+		char text[SINK_LINE_MAX];
+
+		snprintf(text, sizeof(text),
+			 "%.*s, so events are lost (GONE); \"from\": \"snapshot\" sends a new copy, and REMOVE SINK "
+			 "starts at \"from\" without them",
+			 (int)strcspn(error.message, ";"), error.message);
+		suspend(s, SINK_GONE, text, lsn);
+	} else if (code == QUERY_CONFLICT && s->snapshot.deadline_ms == 0) {
+		suspend(s, SINK_WAITING, error.message, lsn);
 	} else if (code != QUERY_OK) {
-		fail_batch(s, error.message);
+		fail(s, error.message);
 	} else {
 		s->idle_lsn = s->after_batch.is_at_end ? lsn : NO_LSN;
 		s->read_ms = s->after_batch.is_at_end ? clock_mono_ms() + COLLECT_MS : 0;
 		if (s->status.state != SINK_RETRYING)
-			set_state(s, SINK_OK, "");
+			set_state(s, SINK_OK, s->note.text);
 		if (s->batch.len > 0)
 			send_batch(s);
 		else
@@ -274,7 +371,7 @@ static uint64_t due_ms(const struct sink *s, uint64_t visible_lsn)
 {
 	if (s->deadline_ms != 0)
 		return s->deadline_ms;
-	if (!s->is_loaded || awaits_store(s) || s->idle_lsn == visible_lsn)
+	if (!s->is_loaded || s->is_stopped || awaits_store(s) || s->idle_lsn == visible_lsn)
 		return SINK_NEVER;
 	return s->read_ms > s->status.retry_ms ? s->read_ms : s->status.retry_ms;
 }
@@ -288,10 +385,16 @@ uint64_t sink_prepare_poll(const struct sink *s, struct pollfd fds[SINK_FD_COUNT
 void sink_run(struct sink *s, struct sink_node *node, const struct pollfd fds[SINK_FD_COUNT])
 {
 	serve_program(s, fds);
+	/* The receiver has seen the other history's seq numbers, so this lasts even when the archive is settled. */
+	if (node->history == DB_CORRUPT && s->is_loaded && !s->is_stopped) {
+		snprintf(s->id, sizeof(s->id), "%llu" SINK_STOPPED_TAG, strtoull(s->id, NULL, 10));
+		s->is_stopped = true;
+		suspend(s, SINK_GONE, OTHER_HISTORY, NO_LSN);
+	}
 	if (s->deadline_ms != 0 || due_ms(s, store_visible_lsn(node->store)) > clock_mono_ms())
 		return;
 	/* Without the lease there may be a new master, and an old batch must not follow its batches. */
-	if (node->is_cut_off(node->roles))
+	if (node->is_cut_off(node->roles) || node->history == DB_BUSY)
 		s->read_ms = clock_mono_ms() + RECHECK_MS;
 	else
 		next_batch(s, node);
@@ -300,18 +403,25 @@ void sink_run(struct sink *s, struct sink_node *node, const struct pollfd fds[SI
 void sink_on_row(struct sink *s, const struct json *row, uint64_t visible_lsn)
 {
 	const char *id = json_get_string(row, "position"), *state = json_get_string(row, "state");
-	const char *error = json_get_string(row, "error");
+	const char *error = json_get_string(row, "error"), *tables = json_get_string(row, "tables");
 
 	if (!s->is_loaded && state != NULL) {
+		if (tables != NULL && (s->sent_tables = strdup(tables)) == NULL)
+			return; /* the next call tries again */
 		snprintf(s->id, sizeof(s->id), "%s", id != NULL ? id : "");
-		if (strcmp(state, sink_state_name(SINK_RETRYING)) == 0) /* the next read recomputes other states */
+		s->is_stopped = strstr(s->id, SINK_STOPPED_TAG) != NULL;
+		if (s->is_stopped)
+			set_state(s, SINK_GONE, error != NULL ? error : SINK_RESTORED_ERROR);
+		else if (strcmp(state, sink_state_name(SINK_RETRYING)) == 0) /* a read recomputes other states */
 			sink_status_set(&s->status, SINK_RETRYING, error != NULL ? error : "", 0);
 	} else if (s->has_row && row == NULL) {
 		log_info("sink %s begins anew, because its position was removed", sink_name(s));
 		sink_process_kill(&s->process, NULL);
 		forget_position(s);
 		s->status = (struct sink_status){0};
-		s->has_state = false;
+		s->sizing = (struct sink_sizing){0};
+		s->has_state = s->is_stopped = false;
+		s->read_ms = 0;
 		s->start_lsn = visible_lsn;
 	}
 	s->is_loaded = true;
@@ -321,9 +431,15 @@ void sink_on_row(struct sink *s, const struct json *row, uint64_t visible_lsn)
 
 void sink_put_row(const struct sink *s, struct buf *sql, const struct json *row)
 {
+	const size_t len = sql->len;
+
 	/* No table is created before START FEED, and no state is stored before the feed has been read. */
-	if (s->has_state && (row != NULL || s->status.state != SINK_WAITING))
-		sink_table_put_row(sql, row, sink_name(s), sink_state_name(s->status.state), s->id, s->status.error);
+	if (!s->has_state || (row == NULL && s->status.state == SINK_WAITING))
+		return;
+	sink_table_put_row(sql, row, sink_name(s), sink_state_name(s->status.state), s->id, s->status.error);
+	sink_table_put_filter(sql, row, sink_name(s), s->sent_tables != NULL ? s->sent_tables : "");
+	if (s->feed.has_topics && sql->len > len)
+		sink_table_put_topics(sql);
 }
 
 static void drop_config(struct sink *s)
@@ -350,10 +466,13 @@ bool sink_configure(struct sink *s, const struct json *config)
 	s->tables = calloc(json_count(json_get(config, "tables")) + 1, sizeof(*s->tables));
 	if (s->config == NULL || s->tables == NULL)
 		return false;
-	s->feed = (struct feed_lines){.tables = s->tables};
+	s->feed = (struct feed_lines){.tables = s->tables, .has_topics = has_scheme(s, "kafka")};
 	for (const struct json *t = json_first(json_get(s->config, "tables")); t != NULL; t = json_next(t))
 		s->tables[s->feed.table_count++] = json_as_string(t);
-	s->status.backoff_ms = s->status.retry_ms = 0;
+	s->status.backoff_ms = s->status.retry_ms = s->read_ms = 0;
+	s->has_new_config = true;
+	s->note.text[0] = '\0';
+	s->note_version = -1;
 	return true;
 }
 
@@ -372,5 +491,6 @@ void sink_free(struct sink *s)
 		return;
 	drop_config(s);
 	buf_fini(&s->batch);
+	free(s->sent_tables);
 	free(s);
 }

@@ -2,8 +2,7 @@
  * sink.h - one sink: reads batches from the change feed for its program, and keeps its position and state.
  *
  * One batch is in flight at a time, and the position advances only when the program has confirmed it. A failed batch is
- * read again. A failed batch of a snapshot restarts the snapshot, because a receiver cannot recognise repeated lines
- * without a seq. No call waits for the program. One thread at a time.
+ * read again, in a smaller size. No call waits for the program. One thread at a time.
  */
 #ifndef GRIZZLY_NODE_SINKS_SINK_H
 #define GRIZZLY_NODE_SINKS_SINK_H
@@ -21,9 +20,15 @@ struct sink_node {
 	struct store *store;
 	const struct extensions *extensions;
 	uint64_t snapshot_limit_ms;
+	uint64_t snapshot_log_bytes; /* a snapshot gets more time until the log has grown by this much */
 	struct roles *roles;
 	bool (*is_cut_off)(struct roles *r);
 	enum db_err (*submit)(struct roles *r, struct write_job *job, struct errmsg *em);
+	/* Returns DB_BUSY until the archiver has compared the archive in this term, and DB_CORRUPT if that has another
+	 * history. */
+	enum db_err (*check_history)(void *arg, uint64_t term);
+	void *arg;
+	enum db_err history;       /* its last result */
 	struct feed_reader reader; /* zero at first; the sinks' thread opens it */
 };
 

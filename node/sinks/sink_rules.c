@@ -2,12 +2,27 @@
 #include "node/sinks/sink_rules.h"
 
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 
 #include "common/base/text.h"
 
-#define PAUSE_FIRST_MS 100u
-#define PAUSE_MAX_MS   10000u
+#define PAUSE_FIRST_MS    100u
+#define PAUSE_MAX_MS      10000u
+#define RETRY_AFTER       "Retry-After: "
+#define RETRY_AFTER_S_MAX 3600u
+#define PATIENCE_MAX      31u
+#define DOUBTS_MAX        2u /* a snapshot starts over for this many batches in doubt */
+#define FAILURES_MAX      8u /* in a row: the receiver may be refusing rows that it has already */
+
+/* Returns 0 if the text lacks the label. */
+static uint64_t number_after(const char *text, const char *label)
+{
+	const char *found = strstr(text, label);
+
+	return found != NULL ? strtoull(found + strlen(label), NULL, 10) : 0;
+}
 
 const char *sink_state_name(enum sink_state state)
 {
@@ -19,6 +34,7 @@ const char *sink_state_name(enum sink_state state)
 bool sink_status_set(struct sink_status *s, enum sink_state state, const char *error, uint64_t now_ms)
 {
 	char text[SINK_LINE_MAX];
+	uint64_t asked_s = state == SINK_RETRYING ? number_after(error, RETRY_AFTER) : 0;
 	bool changed;
 
 	sink_copy_text(text, error, strlen(error));
@@ -28,8 +44,48 @@ bool sink_status_set(struct sink_status *s, enum sink_state state, const char *e
 	s->backoff_ms = state != SINK_RETRYING ? 0 : s->backoff_ms == 0 ? PAUSE_FIRST_MS : 2 * s->backoff_ms;
 	if (s->backoff_ms > PAUSE_MAX_MS)
 		s->backoff_ms = PAUSE_MAX_MS;
-	s->retry_ms = now_ms + s->backoff_ms;
+	s->retry_ms = now_ms + MAX(s->backoff_ms, 1000 * MIN(asked_s, RETRY_AFTER_S_MAX));
 	return changed;
+}
+
+enum sink_failure sink_classify(const char *error, bool is_webhook)
+{
+	uint64_t status = number_after(error, "responded with status ");
+
+	if (status == 413)
+		return SINK_TOO_LARGE;
+	if (status == 429 || strstr(error, RETRY_AFTER) != NULL)
+		return SINK_BUSY;
+	return is_webhook && (status == 0 || status == 502 || status == 504) ? SINK_IN_DOUBT : SINK_REFUSED;
+}
+
+size_t sink_sizing_bytes(const struct sink_sizing *s)
+{
+	return s->bytes != 0 ? s->bytes : SINK_BATCH_BYTES_MAX;
+}
+
+void sink_sizing_on_failure(struct sink_sizing *s, size_t batch_len)
+{
+	*s = (struct sink_sizing){.bytes = MIN(sink_sizing_bytes(s), batch_len / 2 + 1),
+				  .patience = s->has_grown ? MIN(2 * s->patience + 1, PATIENCE_MAX) : s->patience};
+}
+
+void sink_sizing_on_full_batch(struct sink_sizing *s)
+{
+	if (s->has_grown)
+		s->patience = 0;
+	s->has_grown = s->bytes != 0 && ++s->successes > s->patience;
+	if (s->has_grown) {
+		s->bytes = 2 * s->bytes < SINK_BATCH_BYTES_MAX ? 2 * s->bytes : 0;
+		s->successes = 0;
+	}
+}
+
+bool sink_snapshot_starts_over(struct sink_snapshot_failures *f, enum sink_failure failure)
+{
+	if (failure == SINK_TOO_LARGE || failure == SINK_BUSY)
+		return false;
+	return (failure == SINK_IN_DOUBT && ++f->in_doubt <= DOUBTS_MAX) || ++f->in_a_row >= FAILURES_MAX;
 }
 
 enum sink_reply sink_parse_reply(const char *output, size_t len, bool has_read_batch, char error[SINK_LINE_MAX])

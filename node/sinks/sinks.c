@@ -2,11 +2,13 @@
 #include "node/sinks/sinks.h"
 
 #include <errno.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <unistd.h>
 
 #include "common/base/clock.h"
 #include "common/base/container.h"
+#include "common/base/hex.h"
 #include "common/base/log.h"
 #include "common/base/thread.h"
 #include "common/base/wake.h"
@@ -31,6 +33,7 @@ struct sinks {
 	struct sink_node node;
 	struct sink *sinks[CONFIG_SINKS_MAX];
 	size_t count;
+	bool owns_rows;                       /* they are not those of the cluster whose backup was restored */
 	uint64_t read_rows_ms, store_rows_ms; /* not before these times */
 	struct errmsg failure;                /* as last logged */
 
@@ -87,6 +90,28 @@ static void store_rows(struct sinks *s, const struct json *rows)
 	}
 }
 
+/* The writer stops a restored cluster's sinks, and signs the feed. That write may be late, as on a full disk. */
+static bool owns_rows(struct sinks *s, struct errmsg *em)
+{
+	struct store_status status;
+	char cluster[2 * sizeof(status.cluster_id) + 1], sql[128];
+	sqlite3_stmt *stmt = NULL;
+	int rc;
+
+	if (s->owns_rows)
+		return true;
+	store_get_status(s->node.store, &status);
+	hex_format(cluster, status.cluster_id, sizeof(status.cluster_id));
+	snprintf(sql, sizeof(sql), "SELECT 1 FROM _grizzly_feed WHERE cluster <> '%s'", cluster);
+	if ((rc = sqlite3_prepare_v2(s->node.reader.db, sql, -1, &stmt, NULL)) == SQLITE_OK)
+		rc = sqlite3_step(stmt);
+	sqlite3_finalize(stmt);
+	s->owns_rows = rc == SQLITE_DONE || rc == SQLITE_ERROR; /* the latter: the feed was never started */
+	if (!s->owns_rows)
+		errmsg_set(em, DB_BUSY, "no sink runs until the master has resumed the change feed");
+	return s->owns_rows;
+}
+
 /* Reads the rows whenever a change could be stored, and otherwise periodically. NULL: not due, or an error. */
 static struct json *read_rows(struct sinks *s)
 {
@@ -96,7 +121,8 @@ static struct json *read_rows(struct sinks *s)
 
 	if (atomic_load(&s->is_writing) || (now_ms < s->read_rows_ms && now_ms < s->store_rows_ms))
 		return NULL;
-	if (s->node.reader.db != NULL || store_open_reader(s->node.store, &s->node.reader.db, &em) == DB_OK)
+	if ((s->node.reader.db != NULL || store_open_reader(s->node.store, &s->node.reader.db, &em) == DB_OK) &&
+	    owns_rows(s, &em))
 		rows = sink_table_read(s->node.reader.db, NULL, &em);
 	if (rows == NULL)
 		log_failure(s, &em);
@@ -153,6 +179,7 @@ static void run(void *arg)
 	for (s->read_rows_ms = 0; !atomic_load(&s->thread.stopping); wait_for_work(s, fds)) {
 		struct json *rows = read_rows(s);
 
+		s->node.history = s->node.check_history(s->node.arg, s->term);
 		for (size_t i = 0; i < s->count; i++)
 			sink_run(s->sinks[i], &s->node, &fds[i * SINK_FD_COUNT]);
 		if (rows != NULL && clock_mono_ms() >= s->store_rows_ms)

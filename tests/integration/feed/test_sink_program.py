@@ -85,12 +85,16 @@ def a_webhook_gets_batches_and_only_2xx_counts(ctx):
                 (b"500 Oops\r\nContent-Length: 6\r\n\r\nsecret", hook.address + " responded with status 500"),
                 (b"307 Moved\r\nLocation: /there\r\nContent-Length: 0\r\n\r\n",
                  hook.address + " responded with status 307, and redirects are not followed"),
+                (b"429 Slow\r\nRetry-After: 60\r\nContent-Length: 0\r\n\r\n",
+                 hook.address + " responded with status 429 and Retry-After: 60"),
                 (b"200 Endless\r\n\r\n" + b"x" * 100_000, "ok")):
             hook.response = b"HTTP/1.1 " + response
             assert sink(insert(4)) == reply
         write(ctx, "token", "two\nlines: secret")
         assert sink(insert(4)) == "token_file: token must hold one line of ASCII without spaces"
-        assert len(hook.heads) == 5
+        assert len(hook.heads) == 6 and hook.heads[0][1]["User-Agent"].startswith("grizzly-sink/")
+    hook.response = b"HTTP/1.1 503 Later\r\nRetry-After: Fri, 31 Dec 2100 23:59:59 GMT\r\nContent-Length: 0\r\n\r\n"
+    assert int(once(ctx, "http://" + hook.address).split("Retry-After: ")[1]) > 10 ** 6
     hook.response = Webhook.OK
     assert once(ctx, "http://bear:secret@" + hook.address) == "ok"
     assert hook.heads[-1][1]["Authorization"] == "Basic YmVhcjpzZWNyZXQ="
@@ -177,9 +181,10 @@ def kafka_gets_envelopes_and_reports_failures(ctx):
         assert sink(insert(5, "x" * 1_500_000)) == "ok"
 
     def source(table, seq):
-        return {"ts_ms": 1798185600123, "source": {"connector": "grizzly", "table": table, "lsn": 7, "seq": seq}}
+        return {"ts_ms": 1798185600123, "source": {"connector": "grizzly", "ts_ms": 1798185600123, "db": "db",
+                                                   "table": table, "lsn": 7, "seq": seq}}
 
-    assert kafka.read("db") == [(0, None, {"ddl": "CREATE TABLE u(a)", **source(None, 1)})]
+    assert kafka.read("db") == [(0, {"databaseName": "db"}, {"ddl": "CREATE TABLE u(a)", **source(None, 1)})]
     messages = kafka.read("db.t")
     assert [value["op"] for _, key, value in messages if key == {"id": 9}] == ["r"]
     *values, large = [value for _, key, value in messages if key == {"id": 1}]

@@ -9,7 +9,8 @@
 #define BEAR(op, seq) "{'op':'" op "','seq':" #seq ",'id':'" #seq "-5be0c11d','lsn':78,'table':'bear',"
 #define COMMIT(time)  "{'op':'commit','seq':9,'id':'9-5be0c11d','lsn':78,'time':'1970-01-01T00:00:" time "Z'}\n"
 #define SOURCE(ts_ms, table, seq)                                                                                      \
-	",'ts_ms':" #ts_ms ",'source':{'connector':'grizzly','table':" table ",'lsn':78,'seq':" #seq "}}\n"
+	",'ts_ms':" #ts_ms ",'source':{'connector':'grizzly','ts_ms':" #ts_ms ",'db':'db','table':" table              \
+	",'lsn':78,'seq':" #seq "}}\n"
 
 static struct buf quoted(const char *text)
 {
@@ -88,9 +89,9 @@ UNIT_TEST(each_event_has_the_time_of_its_own_commit)
 	       "{'op':'schema','seq':3,'lsn':78,'sql':'B'}\n" COMMIT("02")
 	       "{'op':'schema','seq':5,'lsn':78,'sql':'C'}\n",
 	       "db.t {'rowid':1} {'before':null,'after':{'a':1},'op':'r'" SOURCE(7, "'t'", null)
-	       "db  {'ddl':'A'" SOURCE(1000, "null", 1)
-	       "db  {'ddl':'B'" SOURCE(2000, "null", 3)
-	       "db  {'ddl':'C'" SOURCE(7, "null", 5));
+	       "db {'databaseName':'db'} {'ddl':'A'" SOURCE(1000, "null", 1)
+	       "db {'databaseName':'db'} {'ddl':'B'" SOURCE(2000, "null", 3)
+	       "db {'databaseName':'db'} {'ddl':'C'" SOURCE(7, "null", 5));
 }
 /* clang-format on */
 

@@ -74,3 +74,53 @@ UNIT_TEST(an_endless_line_is_truncated)
 	UNIT_EQ(sink_parse_reply(output, sizeof(output), true, error), SINK_REPLY_BROKEN);
 	UNIT_EQ(strlen(error), SINK_LINE_MAX - 1);
 }
+
+UNIT_TEST(retry_after_lengthens_the_pause_up_to_an_hour)
+{
+	struct sink_status s = {0};
+
+	sink_status_set(&s, SINK_RETRYING, "h responded with status 503 and Retry-After: 60", 1);
+	UNIT_EQ(s.retry_ms, 60001);
+	UNIT_EQ(sink_classify(s.error, true), SINK_BUSY);
+	sink_status_set(&s, SINK_RETRYING, "Retry-After: 99999999999999999999999", 1);
+	UNIT_EQ(s.retry_ms, 3600001);
+}
+
+/* Returns the number of refused batches. */
+static unsigned send_full_batches(struct sink_sizing *s, unsigned count, size_t limit)
+{
+	unsigned refused = 0;
+
+	while (count-- > 0) {
+		refused += sink_sizing_bytes(s) > limit;
+		if (sink_sizing_bytes(s) > limit)
+			sink_sizing_on_failure(s, sink_sizing_bytes(s));
+		else
+			sink_sizing_on_full_batch(s);
+	}
+	return refused;
+}
+
+UNIT_TEST(the_batch_size_stays_near_a_limit_and_recovers)
+{
+	struct sink_sizing s = {0};
+
+	UNIT_LE(send_full_batches(&s, 1000, 100000), 40);
+	UNIT_LE(50000, sink_sizing_bytes(&s));
+	send_full_batches(&s, 100, 0);
+	send_full_batches(&s, 60, SIZE_MAX);
+	UNIT_EQ(sink_sizing_bytes(&s), SINK_BATCH_BYTES_MAX);
+}
+
+UNIT_TEST(a_snapshot_starts_over_for_the_first_doubts_and_for_a_lasting_refusal)
+{
+	struct sink_snapshot_failures f = {0};
+
+	for (unsigned i = 0; i < 100; i++) {
+		CU_ASSERT_FALSE(sink_snapshot_starts_over(&f, SINK_BUSY));
+		UNIT_EQ(sink_snapshot_starts_over(&f, SINK_IN_DOUBT), i < 2);
+		f.in_a_row = 0;
+	}
+	for (unsigned i = 1; i <= 8; i++)
+		UNIT_EQ(sink_snapshot_starts_over(&f, SINK_REFUSED), i == 8);
+}

@@ -1,0 +1,250 @@
+"""A consumer's copy stays right through migrations, refusals and restores, or the consumer is told that it does not."""
+import itertools
+import os
+import re
+import shutil
+
+from support import backups, feed, hrana
+from support.feed_copy import Copy
+from support.harness import scenario
+from support.metrics import metrics
+from support.receivers import MockKafka, Webhook, events_of
+
+SNAPSHOT = {"from": "snapshot"}
+CREATE = "CREATE TABLE %s(id INTEGER PRIMARY KEY, v)"
+FILL = ("INSERT INTO %s(v) WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n WHERE i < %d) "
+        "SELECT hex(randomblob(%d)) FROM n")
+COPY = "INSERT INTO %s SELECT id, v || '+' FROM %s ORDER BY id LIMIT -1 OFFSET 1"  # loses a row
+RENAME = "ALTER TABLE %s RENAME TO %s"
+MIGRATIONS = (
+    [CREATE % "new_t", COPY % ("new_t", "t"), "DROP TABLE T", RENAME % ('main."NEW_T"', "`t`")],
+    [RENAME % ("t", "old"), CREATE % "t", COPY % ("t", "old"), "DROP TABLE old"],
+    ["CREATE TABLE b AS SELECT * FROM t", "CREATE TABLE child(t REFERENCES t)", "DROP TABLE t", "DROP TABLE child",
+     CREATE % "t" + " WITHOUT ROWID", COPY % ("t", "b"), "DROP TABLE b"],
+    [RENAME % ("t", "x"), RENAME % ("u", "t"), RENAME % ("x", "u")],
+    [RENAME % ("t", "x"), "UPDATE x SET v = v || '!'", RENAME % ("x", "t")],
+    ["CREATE TEMP TABLE t(v); " + RENAME % ("t", "u") + "; DROP TABLE u"],
+)
+
+
+def start(ctx, sinks, replicas=0, **settings):
+    c = ctx.cluster(replicas=replicas, settings=dict(settings, feed={"sinks": sinks})).start()
+    c.ok("START FEED")
+    c.ok(";".join([CREATE % "t", CREATE % "u", FILL % ("t", 9, 2), FILL % ("u", 7, 2)]))
+    return c
+
+
+def sink(hook, name="hook", **more):
+    return dict(more, name=name, url="http://" + hook.address)
+
+
+def reload(c, *sinks):
+    c.config["feed"]["sinks"] = sinks
+    c.write_config()
+    assert c.command("reload").returncode == 0
+
+
+def show(c):
+    return c.ok("SHOW SINKS", format="objects")["rows"]
+
+
+def wait_state(c, state, error):
+    c.wait(lambda: {(s["state"], error in (s["error"] or "")) for s in show(c)} == {(state, True)}, 60,
+           "all sinks to be %s: %s" % (state, error))
+
+
+def wait_caught_up(c):
+    c.wait(lambda: {(s["state"], s["lag_events"]) for s in show(c)} == {("ok", 0)}, 60, "the sinks to catch up")
+
+
+def rows(c, table="t"):
+    return c.query("SELECT * FROM %s ORDER BY id" % table).rows
+
+
+def copy_of(lines, table="t"):
+    """The rows of a consumer that executes each line, and drops any seq that it has seen."""
+    copy, seen = Copy(), 0
+    for line in lines:
+        if line["op"] == "snapshot":
+            copy, seen = Copy(), 0
+        elif line["op"] != "position" and line.get("seq", seen + 1) > seen:
+            seen = line.get("seq", seen)
+            copy.apply({key: value for key, value in line.items() if key != "seq"})
+    return copy.rows("SELECT * FROM %s ORDER BY id" % table)
+
+
+def topic_of(kafka, table="t"):
+    """The rows in a topic, and whether it has a truncate."""
+    partitions, has_truncate = {}, False
+    for partition, key, value in kafka.read("db." + table):
+        if value and value["op"] == "t":
+            partitions[partition], has_truncate = {}, True
+        else:
+            partitions.setdefault(partition, {})[key["id"]] = value and value["after"]
+    return sorted(list(row.values()) for part in partitions.values() for row in part.values() if row), has_truncate
+
+
+def count_snapshots(hook):
+    return sum(batch.startswith(b'{"op":"snapshot"') for batch in list(hook.batches))
+
+
+def refusal(status):
+    return b"HTTP/1.1 %d No\r\nContent-Length: 0\r\n\r\n" % status
+
+
+@scenario(start=False, timeout_s=120)
+def every_consumer_has_the_rows_after_a_migration(ctx):
+    hook, kafka = Webhook(), MockKafka(ctx)
+    c = start(ctx, [sink(hook, tables=["t"]), {"name": "kafka", "url": "kafka://%s/db" % kafka.address}], replicas=1)
+    c.ok("CREATE TABLE child(t REFERENCES t); INSERT INTO child VALUES (1)")
+    stream = hrana.open_stream(c).run("BEGIN")
+    with hrana.fails("SQLITE_CONSTRAINT", "FOREIGN KEY"):
+        stream.run("DROP TABLE t")
+    stream.run("DELETE FROM child", "DROP TABLE t", "DROP TABLE child", CREATE % "t", FILL % ("t", 8, 2), "COMMIT")
+    for sqls in [[";".join(sqls)] for sqls in MIGRATIONS] + list(MIGRATIONS):
+        lsn = max(c.ok(sql)["lsn"] for sql in sqls)
+        lines = feed.events(c.client(c.replicas()[0]), after="oldest", tables="t", min_lsn=lsn)
+        assert copy_of(lines) == rows(c) != [] and copy_of(lines, "u") == [], sqls
+    for i in range(0, len(lines), 17):
+        assert feed.events(c.client(), after=lines[i]["id"], tables="t") == lines[i + 1:]
+    unfiltered = Copy()
+    for line in feed.changes(c.client(), after="oldest"):
+        unfiltered.apply(line)
+    unfiltered.compare(c.client())
+    wait_caught_up(c)
+    assert copy_of(events_of(hook.batches)) == rows(c)
+    assert [topic_of(kafka, name) for name in ("t", "u", "new_t")] == [(rows(c), False), (rows(c, "u"), False),
+                                                                       ([], False)]
+
+
+@scenario(start=False, timeout_s=120)
+def kafka_is_truncated_after_a_huge_rename_and_a_load(ctx):
+    kafka = MockKafka(ctx)
+    c = start(ctx, [dict(SNAPSHOT, name="kafka", url="kafka://%s/db" % kafka.address)],
+              store={"transaction_bytes_max": 256 << 10})
+    c.ok(CREATE % "big")
+    for _ in range(5):
+        c.ok(FILL % ("big", 6, 5000))
+    wait_caught_up(c)
+    assert topic_of(kafka) == (rows(c), False)
+    before = feed.newest(c.client())
+    c.ok("DROP TABLE t;" + RENAME % ("big", "t"))
+    *_, drop, error = feed.changes(c.client(), after=before, tables="t")
+    assert drop["sql"] == "DROP TABLE t" and error["code"] == "GONE" and "snapshot=1" in error["message"]
+    assert copy_of(feed.events(c.client(), after="oldest")) == rows(c)
+    assert feed.events(c.client(), after=before, tables="u")[-1]["op"] == "commit"
+    wait_caught_up(c)
+    assert topic_of(kafka) == (rows(c), True) and topic_of(kafka, "big") == ([], True)
+
+    c.ok("DROP TABLE t")
+    wait_caught_up(c)
+    assert topic_of(kafka) == ([], True)
+    with open(backups.file_in(c, "small.db", CREATE % "u", FILL % ("u", 2, 2)), "rb") as f:
+        assert c.client().request("POST", "/db/load", f.read()).json == {"results": []}
+    wait_caught_up(c)
+    assert topic_of(kafka, "u") == (rows(c, "u"), True)
+
+
+@scenario(start=False, timeout_s=120)
+def refusals_delay_a_sink_but_do_not_stop_it(ctx):
+    hook, statuses = Webhook(), itertools.cycle([0, 0, 0, 429, 0, 0, 0, 500])
+
+    def refuse_some(body):
+        status = 413 if len(body) > 100_000 else next(statuses)
+        if status == 500 and count_snapshots(hook) == 1:  # a proxy's timeout, after the batch was applied
+            hook.batches.append(body)
+            return refusal(504)
+        return refusal(status) if status else hook.OK
+
+    hook.response_to = refuse_some
+    c = start(ctx, [])
+    c.ok(FILL % ("t", 1200, 500))
+    reload(c, sink(hook, **SNAPSHOT))
+    wait_caught_up(c)
+    c.ok(FILL % ("t", 2000, 2))
+    expected = rows(c)
+    c.ok(FILL % ("u", 1, 60_000))
+    event = feed.events(c.client(), after="oldest", tables="u")[-2]
+    wait_state(c, "retrying", "status 413 (at event %s)" % event["id"])
+    assert copy_of(events_of(hook.batches)) == expected and count_snapshots(hook) == 2
+
+    reload(c, sink(hook, tables=["u"], **{"from": re.sub("-.*", "-00000001", event["id"])}))
+    c.wait(lambda: c.query("SELECT 1 FROM sqlite_schema WHERE name = '_grizzly_sink_filters'").rows, 60, "the reload")
+    c.ok("REMOVE SINK hook")
+    wait_state(c, "gone", 'lost (GONE); "from": "snapshot"')
+    reload(c, sink(hook, **{"from": event["id"]}))
+    wait_caught_up(c)
+    assert events_of(hook.batches[-1:])[0]["seq"] == event["seq"] + 1
+
+
+@scenario(start=False, timeout_s=120)
+def tables_that_are_added_or_have_no_events_are_noticed(ctx):
+    hook = Webhook()
+    c = start(ctx, [sink(hook, tables=["t", "later"], **SNAPSHOT)])
+    wait_caught_up(c)
+    assert show(c)[0]["error"] is None
+    c.ok("CREATE VIEW later AS SELECT 1; CREATE VIRTUAL TABLE words USING fts5(v)")
+    wait_state(c, "ok", '"later", but views')
+    c.client().request("GET", "/changes?tables=later,words,words_data").must_fail(400, "BAD_REQUEST")
+    for names, options in itertools.product(("t,later", "main.t", "*", "u, t"), ({}, {"snapshot": 1})):
+        notes = [line["note"] for line in feed.changes(c.client(), tables=names, **options) if "note" in line]
+        assert len(notes) == 1 and '"%s"' % names.split(",")[-1] in notes[0]
+    assert "note" not in feed.changes(c.client(), tables="T,u")[0]
+
+    reload(c, sink(hook, tables=["T"], **SNAPSHOT))
+    c.wait(lambda: show(c)[0]["error"] is None, 60, "the note to end")
+    assert count_snapshots(hook) == 1
+    c.stop()
+    c.config["feed"]["sinks"][0]["tables"] = ["t", "u"]
+    c.write_config()
+    c.start()
+    c.wait(lambda: copy_of(events_of(hook.batches), "u") == rows(c, "u"), 60, "the rows of the added table")
+    assert count_snapshots(hook) == 2
+
+
+@scenario(start=False, timeout_s=180)
+def a_restored_cluster_sends_nothing_until_remove_sink(ctx):
+    hook = Webhook()
+    c = ctx.cluster(replicas=0, settings={"feed": {"sinks": [sink(hook, tables=["u"], **SNAPSHOT)]}}).start()
+    paths = [os.path.join(ctx.directory, name) for name in ("never.db", "on.db", "off.db")]
+    for path, sql in zip(paths, (CREATE % "t", "START FEED", "STOP FEED")):
+        c.ok(sql)
+        if sql == "START FEED":
+            wait_caught_up(c)
+        else:
+            wait_state(c, "waiting", "START FEED")
+            assert list(metrics(c)["grizzly_sink_failing"].values()) == [1]
+        backups.back_up(c, path)
+    c.stop()
+    os.remove(paths[2] + ".json")
+    for path in paths:
+        hook = Webhook()
+        sinks = [sink(hook, **SNAPSHOT), sink(hook, "without_position")]
+        staging, _ = backups.restored(c, path, replicas=0, settings={"feed": {"sinks": sinks}})
+        for sql in ("STOP FEED", "START FEED", FILL % ("t", 1, 2)):
+            staging.ok(sql)
+        assert staging.command("restart", "node1").returncode == 0
+        staging.wait_writable()
+        wait_state(staging, "gone", "restored")
+        assert hook.heads == []
+        staging.ok("REMOVE SINK hook")
+        staging.wait(lambda: [s["state"] for s in show(staging)] == ["ok", "gone"] and hook.batches, 60, "a snapshot")
+        assert len(hook.batches) == 1 and copy_of(events_of(hook.batches)) == rows(staging)
+        staging.stop()
+
+
+@scenario(start=False, timeout_s=120)
+def a_rolled_back_disk_sends_nothing_if_the_archive_reveals_it(ctx):
+    hook, old = Webhook(), os.path.join(ctx.directory, "old")
+    c = start(ctx, [sink(hook, **SNAPSHOT)], archive={"dir": os.path.join(ctx.directory, "archive")})
+    c.stop()
+    shutil.copytree(c.data_dir, old, ignore=shutil.ignore_patterns("run"))
+    c.start().ok(FILL % ("t", 1, 2))
+    wait_caught_up(c)
+    c.stop()
+    shutil.rmtree(c.data_dir)
+    os.rename(old, c.data_dir)
+    sent = list(hook.batches)
+    c.start().ok(FILL % ("t", 5, 2))
+    wait_state(c, "gone", "another history")
+    assert hook.batches == sent
