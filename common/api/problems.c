@@ -49,10 +49,11 @@ static const struct kind kinds[] = {
     {"backup_failing", CRITICAL, "Fix the cause, then run `grizzly-supervisor archive backup` on the master's host."},
     {"sink_failing", WARNING, "Fix the cause of the error. The sink retries by itself."},
     {"sink_gone", CRITICAL,
-     "The receiver's copy is out of date. Give the sink `\"from\": \"snapshot\"`, reload, and run `REMOVE SINK`."},
+     "If this cluster should feed that receiver, set `\"from\": \"snapshot\"`, reload, and run `REMOVE SINK`."},
     {"sink_misconfigured", WARNING, "Correct its entry in `feed.sinks`, and reload."},
     {"sink_unconfigured", WARNING, "List it in `feed.sinks` on every host, or forget it with `REMOVE SINK`."},
-    {"partition_away", CRITICAL, "Start that cluster, or check the network and its address in `SHOW PARTITIONS`."},
+    {"partition_away", CRITICAL,
+     "Start it, or check its address in `SHOW PARTITIONS`. If it was abandoned, restore the group instead."},
     {"transactions_in_doubt", WARNING, "Bring back the partition that decides them."},
     {"move_paused", WARNING, "Fix the cause of the error. The move continues by itself."},
 };
@@ -207,15 +208,15 @@ static const char *code_of_state(const struct pass *p, const struct json *node)
 
 static void check_node(struct pass *p, const struct json *node)
 {
-	const char *id = text_of(node, "id"), *state = text_of(node, "state"), *code = code_of_state(p, node);
+	const char *id = text_of(node, "id"), *code = code_of_state(p, node);
 	int64_t lag_s = json_get_int(node, "lag_ms") / 1000;
 
 	if (code != NULL && !is(node, "reason", ""))
-		report(p, code, "%s: %s (the node is %s)", id, text_of(node, "reason"), state);
+		report(p, code, "%s: %s", id, text_of(node, "reason"));
 	else if (code != NULL && is(node, "state", "catching-up") && lag_s > 0)
 		report(p, code, "%s is %" PRId64 " s behind", id, lag_s);
 	else if (code != NULL)
-		report(p, code, "%s is %s", id, state);
+		report(p, code, "%s is %s", id, text_of(node, "state"));
 	if (!is(node, "unfit", ""))
 		report(p, "node_unfit", "%s: unfit to be master: %s", id, text_of(node, "unfit"));
 	for (const struct json *v = json_first(json_get(node, "salvage")); v != NULL; v = json_next(v))
@@ -251,7 +252,7 @@ static void check_archive(struct pass *p, const struct json *node)
 		report(p, "archive_failing", "%s: cannot archive: %s", text_of(node, "id"),
 		       text_of(node, "archive_error"));
 	if (!is(node, "backup_error", ""))
-		report(p, "backup_failing", "backups are failing: %s", text_of(node, "backup_error"));
+		report(p, "backup_failing", "backups: %s", text_of(node, "backup_error"));
 	if (hole_lsn <= 0)
 		return;
 	for (const struct json *other = json_first(p->nodes); other != NULL; other = json_next(other))

@@ -3,7 +3,7 @@
 // A finding is {level: 'good' | 'warn' | 'bad', text, advice, detail}; `this` in advice is code.
 
 // During an upgrade, the endpoint can pass to a node whose status has no list.
-const OLD_NODE = {message: 'the node that answers runs an older version', remedy: 'Reload this page.'};
+const OLD_NODE = {code: 'versions_differ', message: 'this node runs an older version', remedy: 'Reload this page.'};
 
 const finding = (level, text, advice, detail) => ({level, text, advice, detail});
 const sentence = text => text ? `${text.replace(/^(?!node\d)./, first => first.toUpperCase())}. ` : '';
@@ -11,8 +11,8 @@ const sentence = text => text ? `${text.replace(/^(?!node\d)./, first => first.t
 // The findings, worst first. The first also names the master.
 export function diagnose({master, nodes, problems = [OLD_NODE]}) {
   const allIsWell = finding('good', nodes.length === 1 ? 'It is the only node.' : `All ${nodes.length} nodes are up.`);
-  const [first = allIsWell, ...others] = problems.map(({severity, message, remedy}) => severity === 'critical' ?
-    finding('bad', `Critical: ${message}`, remedy) : finding('warn', `Warning: ${message}`, remedy));
+  const [first = allIsWell, ...others] = problems.map(({code, severity, message, remedy}) =>
+    finding(severity === 'critical' ? 'bad' : 'warn', `Problem (${code.replaceAll('_', ' ')}): ${message}`, remedy));
   return [master ? {...first, text: `${master} is the master. ${first.text}`} : first, ...others];
 }
 
