@@ -22,7 +22,7 @@ struct kind {
 
 static const struct kind kinds[] = {
     {"no_master", CRITICAL,
-     "Bring a majority of the nodes back. If they are lost for good, run `grizzly-supervisor recover`."},
+     "Make sure that a majority of the voters run and reach each other. See \"No master\" in troubleshooting.md."},
     {"no_quorum", CRITICAL, "Bring the missing nodes back."},
     {"standby", WARNING, "Wait until this host has joined a cluster, or add it to one."},
     {"stopping", WARNING, "Wait until it has stopped, and start it again if it is needed."},

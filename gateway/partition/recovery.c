@@ -311,8 +311,12 @@ static void on_probed(struct round *round)
 
 static void begin_probe(struct recovery *r, uint64_t now_ms)
 {
-	r->probe = (struct round){r->catalog, r->catalog->members, .step.kind = STEP_KIND_DESCRIBE,
-				  .deadline_ms = now_ms + PROBE_MS, .done = on_probed, .arg = r};
+	r->probe = (struct round){r->catalog,
+				  r->catalog->members,
+				  .step.kind = STEP_KIND_DESCRIBE,
+				  .deadline_ms = now_ms + PROBE_MS,
+				  .done = on_probed,
+				  .arg = r};
 	partition_set_remove(&r->probe.to, r->catalog->self);
 	round_start(&r->probe, r->worker);
 }
