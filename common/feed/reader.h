@@ -5,8 +5,8 @@
  *	_grizzly_changes(seq INTEGER PRIMARY KEY, count, lsn, time_us, tag, total, data)
  *
  * A row of _grizzly_changes holds the events from seq to seq + count - 1 (event.h). tag is random for each log record,
- * and total is the size of all `data` up to the end of that record. From floor on, lsn and time_us never decrease. The
- * oldest row serves only to verify the position at its end.
+ * and total is the size of all `data` up to the end of that record, less capture_uncounted_bytes(). From floor on, lsn
+ * and time_us never decrease. The oldest row serves only to verify the position at its end.
  *
  * A private feed records the changes for a move between partitions. For clients it is off.
  *

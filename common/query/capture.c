@@ -133,8 +133,8 @@ static int on_savepoint(sqlite3_vtab *table, int level)
 	capture_finish_pending(cp);
 	if (!ARRAY_RESERVE(cp->marks, cp->mark_capacity, (size_t)level + 1))
 		return SQLITE_NOMEM;
-	cp->marks[level] =
-	    (struct capture_mark){capture_buffer_end(&cp->buffer), cp->committed_bytes, cp->error.code != QUERY_OK};
+	cp->marks[level] = (struct capture_mark){capture_buffer_end(&cp->buffer), cp->committed_bytes,
+						 cp->repeated_bytes, cp->error.code != QUERY_OK};
 	return SQLITE_OK;
 }
 
@@ -150,6 +150,7 @@ static int on_rollback_to(sqlite3_vtab *table, int level)
 		mark = cp->marks[level];
 	capture_buffer_truncate(&cp->buffer, mark.end);
 	cp->committed_bytes = mark.committed_bytes;
+	cp->repeated_bytes = mark.repeated_bytes;
 	cp->pending = NULL;
 	cp->tables_are_stale |= cp->has_ddl;
 	if (!mark.has_failed)
@@ -315,7 +316,7 @@ static int insert_rows(struct capture *cp)
 			   options->next_lsn != NULL ? (int64_t)options->next_lsn(options->next_lsn_arg) : 0);
 	sqlite3_bind_int64(cp->insert, TIME_US, time_us);
 	sqlite3_bind_int64(cp->insert, TAG, tag);
-	sqlite3_bind_int64(cp->insert, TOTAL, total);
+	sqlite3_bind_int64(cp->insert, TOTAL, total - (int64_t)capture_uncounted_bytes(cp));
 	return capture_buffer_drain(&cp->buffer, insert_row, &(struct inserter){cp->insert, (uint64_t)seq});
 }
 

@@ -8,6 +8,7 @@
 #ifndef GRIZZLY_COMMON_QUERY_CAPTURE_H
 #define GRIZZLY_COMMON_QUERY_CAPTURE_H
 
+#include "common/feed/retention.h"
 #include "common/query/conn.h"
 
 /* Runs just before a batch inserts that many bytes of events. It must keep the authorizer's phase. Returns an SQLite
@@ -21,8 +22,8 @@ bool capture_is_possible(void); /* whether this SQLite has the preupdate hook */
 enum query_code capture_start(struct query_conn *c, capture_prune_fn *prune, void *arg, struct query_error *error);
 void capture_stop(struct query_conn *c);
 bool capture_is_on(const struct query_conn *c);
-/* After capture_start(). While the borrowed flag is set, DROP TABLE makes a delete event for each row. */
-void capture_report_drops(struct query_conn *c, const atomic_bool *is_wanted);
+/* After capture_start(). Borrows the settings, which affect the events of RENAME TO and DROP TABLE. */
+void capture_use_settings(struct query_conn *c, const struct feed_settings *settings);
 
 /* Sets or, with NULL, removes a second user of the connection's preupdate hook. Needs capture_is_possible(). */
 void capture_share_hook(struct query_conn *c, conn_row_hook *hook, void *arg);

@@ -18,7 +18,7 @@
 /* The state at a savepoint. */
 struct capture_mark {
 	struct capture_offset end;
-	uint64_t committed_bytes;
+	uint64_t committed_bytes, repeated_bytes;
 	bool has_failed;
 };
 
@@ -44,8 +44,8 @@ struct capture {
 	struct query_conn *c;
 	capture_prune_fn *prune;
 	void *prune_arg;
-	const atomic_bool *reports_drops; /* may be NULL */
-	uint64_t transaction_bytes_max;   /* the option event_bytes_max, even while a partition's commit lifts that */
+	const struct feed_settings *settings; /* may be NULL */
+	uint64_t transaction_bytes_max; /* the option event_bytes_max, even while a partition's commit lifts that */
 	sqlite3_stmt *join, *newest, *insert;
 	struct query_error error;
 
@@ -54,6 +54,7 @@ struct capture {
 	bool has_ddl, has_dumped_tables;
 	struct capture_buffer buffer;
 	uint64_t committed_bytes;   /* the end of the last commit event */
+	uint64_t repeated_bytes;    /* of the events that capture_rename.c has added */
 	struct capture_mark *marks; /* by the savepoint's level */
 	size_t mark_capacity;
 	struct capture_ddl ddl;
@@ -96,6 +97,8 @@ void capture_begin_leaving(struct capture *cp, const char *sql); /* before a cli
 const struct buf *capture_omitted_table(const struct capture *cp);
 /* Follows that event. has_left is false if the statement has failed, or was about a temporary table. */
 void capture_end_leaving(struct capture *cp, bool has_left);
+/* Returns how many of the batch's bytes do not count towards feed.keep_bytes. */
+uint64_t capture_uncounted_bytes(struct capture *cp);
 
 /* capture_shadow.c */
 

@@ -8,11 +8,15 @@
  */
 #include "common/query/capture_priv.h"
 
+#include <sys/param.h>
+
 #include "common/sql/statement_head.h"
 
-void capture_report_drops(struct query_conn *c, const atomic_bool *is_wanted)
+#define UNCOUNTED_FACTOR 3 /* a rebuild repeats a table up to three times */
+
+void capture_use_settings(struct query_conn *c, const struct feed_settings *settings)
 {
-	c->capture->reports_drops = is_wanted;
+	c->capture->settings = settings;
 }
 
 static void remove_deletes(struct capture *cp)
@@ -29,7 +33,7 @@ static uint64_t room_for_deletes(const struct capture *cp, bool is_rename)
 	uint64_t used = capture_buffer_end(&cp->buffer).bytes - cp->committed_bytes;
 	uint64_t half = (cp->transaction_bytes_max != 0 ? cp->transaction_bytes_max : UINT64_MAX) / 2;
 
-	if (used >= half || (!is_rename && (cp->reports_drops == NULL || !atomic_load(cp->reports_drops))))
+	if (used >= half || (!is_rename && (cp->settings == NULL || !atomic_load(&cp->settings->has_kafka_sink))))
 		return 0;
 	return is_rename ? (half - used) / 2 : half - used;
 }
@@ -72,8 +76,26 @@ void capture_end_leaving(struct capture *cp, bool has_left)
 		remove_deletes(cp);
 	else if (l->is_emptied && l->new_name != NULL)
 		capture_all_rows(cp, l->new_name, FEED_INSERT, UINT64_MAX);
+	if (l->is_emptied && has_left && cp->error.code == QUERY_OK)
+		cp->repeated_bytes += capture_buffer_end(&cp->buffer).bytes - l->start.bytes;
 	cp->buffer.description = NULL;
 	feed_table_fini(&l->table);
 	sqlite3_free(l->new_name);
 	*l = (struct capture_leaving){0};
+}
+
+/* Otherwise a rebuild would prune the events before it, which sinks and as_of may still need. A few repeated rows are
+ * not worth the scan that bounds the uncounted bytes. */
+uint64_t capture_uncounted_bytes(struct capture *cp)
+{
+	const uint64_t keep_bytes = cp->settings != NULL ? atomic_load(&cp->settings->keep_bytes) : UINT64_MAX;
+	const uint64_t bytes = MIN(cp->repeated_bytes, capture_buffer_end(&cp->buffer).bytes);
+	int64_t stored = 0;
+
+	if (bytes <= keep_bytes / 16)
+		return 0;
+	conn_ask(cp->c, "SELECT max(0, sum(length(data)) - (max(total) - min(total))) FROM main._grizzly_changes", NULL,
+		 &stored, &cp->error);
+	cp->c->authorizer.phase = AUTHORIZER_TRUSTED;
+	return (uint64_t)stored / UNCOUNTED_FACTOR < keep_bytes ? bytes : 0;
 }

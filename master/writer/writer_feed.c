@@ -301,7 +301,7 @@ static enum query_code resume(struct writer *w, struct query_error *error)
 	w->feed.is_signed = true;
 	if (capture_start(w->conn, prune_for_batch, w, error) != QUERY_OK)
 		return error->code;
-	capture_report_drops(w->conn, &w->options.feed->has_kafka_sink);
+	capture_use_settings(w->conn, w->options.feed);
 	return QUERY_OK;
 }
 

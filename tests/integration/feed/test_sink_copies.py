@@ -118,6 +118,20 @@ def every_consumer_has_the_rows_after_a_migration(ctx):
 
 
 @scenario(start=False, timeout_s=120)
+def a_rebuild_prunes_no_events_but_endless_renames_do(ctx):
+    c = ctx.cluster(replicas=0, settings={"feed": {"keep_bytes": 1 << 20}}).start()
+    c.ok(";".join([CREATE % "t", CREATE % "u", FILL % ("t", 70, 5000), FILL % ("u", 3, 2)]))
+    c.ok("START FEED")
+    before, deleted = feed.newest(c.client()), rows(c, "u")
+    for sql in ("DELETE FROM u", *MIGRATIONS[0], FILL % ("u", 1, 2)):
+        c.ok(sql)
+    assert c.query("SELECT * FROM u", as_of=before).rows == deleted
+    for sql in [RENAME % ("t", "x"), RENAME % ("x", "t")] * 3:
+        c.ok(sql)
+    feed.assert_gone(c, before)
+
+
+@scenario(start=False, timeout_s=120)
 def kafka_is_truncated_after_a_huge_rename_and_a_load(ctx):
     kafka = MockKafka(ctx)
     c = start(ctx, [dict(SNAPSHOT, name="kafka", url="kafka://%s/db" % kafka.address)],
