@@ -26,6 +26,10 @@ class WebServer(Listener):
 class Proxy(Relay):
     is_down = True
 
+    def pump_answers(self, far, near):
+        with contextlib.suppress(ConnectionResetError):  # the browser must see this end too
+            super().pump_answers(far, near)
+
     def serve(self, near):
         if not self.is_down:
             super().serve(near)
