@@ -485,6 +485,7 @@ paths:
       x-role: admin
       parameters:
         - {name: cut, in: query, schema: {type: string}, description: An id from `/backup/cut`; only the master has it.}
+        - {name: slow, in: query, schema: {type: string}, description: Lets the client pause for 5 minutes.}
       responses:
         "200":
           description: A consistent snapshot, as a SQLite database file.

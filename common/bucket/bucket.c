@@ -2,6 +2,7 @@
 #include "common/bucket/bucket.h"
 
 #include <poll.h>
+#include <stdatomic.h>
 #include <stdlib.h>
 
 #include "common/base/array.h"
@@ -28,6 +29,7 @@ struct bucket {
 	struct location location;
 	struct bucket_options options; /* only region, ca_file and credentials_file are set among the strings */
 	char *ca_file, *credentials_file;
+	atomic_bool is_working; /* the last request that ended did not run out of retries */
 
 	pthread_mutex_t credentials_lock; /* is held while new ones are obtained, so that only one thread asks */
 	struct credentials credentials;
@@ -53,6 +55,20 @@ struct request {
 static bool is_set(const char *text)
 {
 	return text != NULL && text[0] != '\0';
+}
+
+/* Other S3 clients obey these variables. Obeying them here would redirect existing archives. */
+static void warn_of_unused_variables(const struct bucket_options *options, const char *region)
+{
+	static const char *const endpoints[] = {"AWS_ENDPOINT_URL_S3", "AWS_ENDPOINT_URL"};
+	const char *other_region = credentials_variable("AWS_DEFAULT_REGION");
+
+	for (size_t i = 0; i < sizeof(endpoints) / sizeof(*endpoints); i++)
+		if (!is_set(options->endpoint) && credentials_variable(endpoints[i]) != NULL)
+			log_warn("%s is ignored, so requests for the bucket go to AWS; set archive.endpoint",
+				 endpoints[i]);
+	if (region == NULL && other_region != NULL && strcmp(other_region, "us-east-1") != 0)
+		log_warn("AWS_DEFAULT_REGION is ignored, so the region is us-east-1; set archive.region or AWS_REGION");
 }
 
 enum db_err bucket_open(struct bucket **out, const struct bucket_options *options, struct errmsg *em)
@@ -82,6 +98,8 @@ enum db_err bucket_open(struct bucket **out, const struct bucket_options *option
 					     .attempts = options->attempts > 0 ? options->attempts : BUCKET_ATTEMPTS,
 					     .cancelled = options->cancelled,
 					     .arg = options->arg};
+	b->options.retry_ms = options->retry_ms == 0 && options->attempts == 0 ? BUCKET_RETRY_MS : options->retry_ms;
+	warn_of_unused_variables(options, region);
 	*out = b;
 	return DB_OK;
 }
@@ -211,6 +229,7 @@ static void pause_before_retry(const struct bucket_options *options, uint64_t pa
 
 static enum db_err send_with_retries(struct bucket *b, struct request *rq, struct errmsg *em)
 {
+	const uint64_t until_ms = atomic_load(&b->is_working) ? clock_mono_ms() + b->options.retry_ms : 0;
 	uint64_t pause_ms = PAUSE_FIRST_MS;
 	unsigned failures = 0;
 
@@ -226,8 +245,15 @@ static enum db_err send_with_retries(struct bucket *b, struct request *rq, struc
 			rq->denied_version = rq->version;
 			continue;
 		}
-		if (err != DB_UNAVAILABLE || ++failures == b->options.attempts || rq->timeouts == TIMEOUTS_MAX)
+		if (err != DB_UNAVAILABLE || ((++failures >= b->options.attempts || rq->timeouts >= TIMEOUTS_MAX) &&
+					      clock_mono_ms() >= until_ms)) {
+			atomic_store(&b->is_working, err != DB_UNAVAILABLE);
 			return err;
+		}
+		if (failures == b->options.attempts) {
+			make_printable(em->text);
+			log_warn("still trying %s: %s", b->location.url, em->text);
+		}
 		pause_before_retry(&b->options, pause_ms);
 		if (pause_ms < PAUSE_MAX_MS)
 			pause_ms *= 2;

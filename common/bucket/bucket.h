@@ -2,8 +2,8 @@
  * bucket.h - a blocking client for the objects below one prefix of an S3 bucket.
  *
  * Several threads may use one struct bucket at the same time; each request then has its own connection. All names are
- * relative to the prefix, such as "CLUSTER/log/1.gz". A request is retried after a 5xx, a 429, a broken connection or a
- * stall of 20 s. After a 403, the client reads the credentials again and retries once.
+ * relative to the prefix, such as "CLUSTER/log/1.gz". A request is retried after a 5xx, a 409, a 429, a broken
+ * connection or a stall of 20 s. After a 403, the client reads the credentials again and retries once.
  *
  * The requests have these results. The message names the object, the HTTP status and S3's error code. It is printable
  * and contains no secret.
@@ -23,6 +23,7 @@
 #include "common/base/buf.h"
 
 #define BUCKET_ATTEMPTS 8 /* the pauses between them double from 0.1 s to 5 s, and add up to 15 s at most */
+#define BUCKET_RETRY_MS 180000u
 #define BUCKET_LIST_MAX ((size_t)10 * 1000 * 1000)
 
 struct bucket;
@@ -30,11 +31,14 @@ struct bucket;
 /* bucket_open() copies the strings. NULL and "" both select the default. */
 struct bucket_options {
 	const char *url;              /* "s3://BUCKET" or "s3://BUCKET/PREFIX" */
-	const char *endpoint;         /* "http(s)://HOST[:PORT]"; default: AWS */
+	const char *endpoint;         /* "http(s)://[{bucket}.]HOST[:PORT]"; default: AWS */
 	const char *region;           /* default: AWS_REGION, or else us-east-1 */
 	const char *ca_file;          /* default: the system's CAs */
 	const char *credentials_file; /* default: the AWS_ variables of the environment */
 	unsigned attempts;            /* for each request; 0: BUCKET_ATTEMPTS */
+	/* Retries also go on for this long, but only if the store has answered the previous request, so that a wrong
+	 * endpoint fails soon. 0: BUCKET_RETRY_MS, unless attempts is set. */
+	uint64_t retry_ms;
 	/* Every thread that waits in a request calls this at least every 50 ms. May be NULL. */
 	bool (*cancelled)(void *arg);
 	void *arg;

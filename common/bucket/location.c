@@ -9,6 +9,8 @@
 #define NAME       HOST_LABEL "ABCDEFGHIJKLMNOPQRSTUVWXYZ_."
 #define PAGE_KEYS  1000
 
+#define BUCKET_MARK "://{bucket}."
+
 static bool has_plain_segments(const char *path)
 {
 	for (;; path++) {
@@ -43,6 +45,17 @@ static bool set_endpoint(struct location *l, const char *endpoint)
 	return strlen(path) <= 1;
 }
 
+static bool set_virtual_host(struct location *l, const char *endpoint, const char *bucket)
+{
+	const char *mark = strstr(endpoint, BUCKET_MARK);
+	char url[sizeof(l->base_url) + 1]; /* set_endpoint() refuses a truncated one */
+
+	snprintf(url, sizeof(url), "%.*s://%s.%s", (int)(mark - endpoint), endpoint, bucket,
+		 mark + strlen(BUCKET_MARK));
+	l->root[0] = '\0';
+	return set_endpoint(l, url);
+}
+
 static void set_aws_endpoint(struct location *l, const char *bucket, const char *region)
 {
 	/* AWS's wildcard certificate covers only one label, so a bucket with a dot in its name stays in the path. */
@@ -73,7 +86,8 @@ enum db_err location_init(struct location *l, const char *url, const char *endpo
 		snprintf(l->prefix, sizeof(l->prefix), "%s/", parts.prefix);
 	if (endpoint[0] == '\0')
 		set_aws_endpoint(l, parts.bucket, region);
-	else if (!set_endpoint(l, endpoint))
+	else if (strstr(endpoint, BUCKET_MARK) != NULL ? !set_virtual_host(l, endpoint, parts.bucket)
+						       : !set_endpoint(l, endpoint))
 		return errmsg_set(em, DB_INVALID, "archive.endpoint must be http://HOST[:PORT] or https://HOST[:PORT]");
 	return DB_OK;
 }

@@ -75,7 +75,7 @@ enum db_err response_explain(struct response *r, long status, struct errmsg *em)
 	erase_if_secret(r, r->region);
 	erase_if_secret(r, message);
 	r->denied = status == 401 || status == 403;
-	if (status >= 500 || status == 429 || status == 408)
+	if (status >= 500 || status == 429 || status == 408 || status == 409)
 		err = DB_UNAVAILABLE;
 	else if (status == 404)
 		err = DB_NOTFOUND;

@@ -49,7 +49,7 @@ static bool is_bucket_url(const char *text)
 static bool is_endpoint(const char *text)
 {
 	size_t scheme = strncmp(text, "https://", 8) == 0 ? 8 : strncmp(text, "http://", 7) == 0 ? 7 : 0;
-	const char *host = text + scheme;
+	const char *host = text + scheme + (strncmp(text + scheme, "{bucket}.", 9) == 0 ? 9 : 0);
 	size_t len = strspn(host, NAME_CHARS ".:[]");
 	char address[CONFIG_REMOTE_ADDRESS_MAX + 8];
 

@@ -197,7 +197,8 @@ const struct config_key config_keys[] = {
      "The maximum delay before a commit is archived. This is the recovery point objective (RPO) if the whole cluster "
      "is lost."},
     {"archive", "endpoint", 0, OTHER(config_endpoint, archive.endpoint),
-     "The address of an S3-compatible store other than AWS. The bucket name is then sent in the request path."},
+     "The address of an S3-compatible store other than AWS. The bucket name is then sent in the request path, "
+     "or in the host name if the address has the form `https://{bucket}.HOST`."},
     {"archive", "region", 0, OTHER(config_region, archive.region),
      "The region of the bucket. If it is not set, the variable `AWS_REGION` is used, or else us-east-1."},
     {"archive", "ca_file", 0, OTHER(config_path, archive.ca_file),

@@ -64,11 +64,12 @@ static void pack(struct body *b, struct buf *piece, int flush)
 /* Takes the content of piece. */
 static bool send_piece(struct body *b, struct buf *piece, int flush)
 {
+	const uint64_t stall_ms = b->form->is_slow ? BACKUP_SLOW_MS : BACKUP_STALL_MS;
 	enum db_err err;
 
 	if (b->form->is_packed)
 		pack(b, piece, flush);
-	err = piece->failed ? DB_NOMEM : http_stream_write(b->stream, piece, BACKUP_STALL_MS);
+	err = piece->failed ? DB_NOMEM : http_stream_write(b->stream, piece, stall_ms);
 	buf_fini(piece);
 	if (err == DB_CLOSED || err == DB_TIMEOUT)
 		return fail(b, err == DB_CLOSED ? "the client has gone" : "the client reads nothing");

@@ -10,7 +10,8 @@
 #include "common/store/snapshot_copy.h"
 #include "node/backup/backup_form.h"
 
-#define BACKUP_STALL_MS 30000u /* a client that takes nothing for so long is cut off */
+#define BACKUP_STALL_MS 30000u  /* a client that takes nothing for so long is cut off */
+#define BACKUP_SLOW_MS  300000u /* the same with the option "slow"; more than BUCKET_RETRY_MS */
 
 struct node_env;
 

@@ -42,6 +42,7 @@ enum query_code backup_form_parse(struct backup_form *f, const char *path, const
 	bool failed = false, vacuums = rqlite_has_option(options, "vacuum");
 
 	*f = (struct backup_form){.kind = BACKUP_PAGES, .content_type = "application/vnd.sqlite3"};
+	f->is_slow = rqlite_has_option(options, "slow");
 	if (strcmp(path, "/backup") == 0)
 		return QUERY_OK;
 	f->is_packed = rqlite_has_option(options, "compress");

@@ -17,6 +17,7 @@ struct backup_form {
 	enum backup_kind kind;
 	const char *content_type;
 	bool is_packed; /* with gzip */
+	bool is_slow;   /* the client may pause for minutes, while it retries an upload */
 	/* Of a script: */
 	bool keeps_rowids;
 	char **tables; /* point into names */

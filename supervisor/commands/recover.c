@@ -263,7 +263,8 @@ static enum db_err decide(const struct survey *s, const struct cluster_config *c
 				  "enough nodes survive for an election that loses nothing: start the cluster with "
 				  "grizzly-supervisor run");
 	if (!accept && s->rescue.is_needed)
-		return errmsg_set(em, DB_INVALID, "to continue from that LSN: grizzly-supervisor recover --accept-loss");
+		return errmsg_set(em, DB_INVALID,
+				  "to continue from that LSN: grizzly-supervisor recover --accept-loss");
 	if (!accept)
 		return errmsg_set(em, DB_INVALID,
 				  "too few nodes survive for an election. If the others will never come back, and you "

@@ -204,7 +204,8 @@ static enum db_err copy_pages(struct copy *o, struct store *s, const struct snap
 		err = page != NULL ? backup_writer_put(o->writer, page, WAL_PAGE_SIZE, em)
 				   : damaged_tables_explain(s, &(atomic_bool){false}, em);
 		if (page == NULL)
-			errmsg_context(em, "start the cluster, which repairs pages, or choose another node with --node");
+			errmsg_context(em,
+				       "start the cluster, which repairs pages, or choose another node with --node");
 		progress_show(o->progress, (uint64_t)pgno * WAL_PAGE_SIZE, total, pgno == header->db_size_pages);
 	}
 	progress_end(o->progress);

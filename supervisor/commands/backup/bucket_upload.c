@@ -9,7 +9,7 @@
 #include "common/base/clock.h"
 #include "supervisor/datadir/datadir.h"
 
-#define STALL_MS 30000u /* a node aborts GET /backup if its client reads nothing for so long */
+#define STALL_MS 30000u /* a node may abort GET /backup if its client reads nothing for so long */
 
 struct upload {
 	const struct catalog *catalog;
@@ -81,8 +81,11 @@ enum db_err bucket_upload(struct catalog *c, const struct object_keys *keys, con
 {
 	struct upload u = {.catalog = c, .keys = keys, .from = from, .info = &made->info};
 	struct buf text = {0};
-	enum db_err err = online_fetch(nodes, from, &made->info, take_bytes, &u, em);
+	struct online_source source = *from;
+	enum db_err err;
 
+	source.is_read_slowly = true;
+	err = online_fetch(nodes, &source, &made->info, take_bytes, &u, em);
 	if (err == DB_CLOSED && u.stalled_ms >= STALL_MS)
 		errmsg_context(em, "the store is too slow: the master gave up while a piece took %" PRIu64 " s",
 			       u.stalled_ms / 1000);

@@ -177,7 +177,8 @@ static void ask_for_damage(const struct online *o, struct online_source s, struc
 	    .address = s.address, .path = "/backup", .token = o->token, .tls = &o->tls, .on_body = refuse_body};
 	struct errmsg why = {0};
 
-	if (online_look(o, &s, &why) == DB_OK && fetch_get(&f, &why) == DB_INVALID && strstr(why.text, "damaged") != NULL)
+	if (online_look(o, &s, &why) == DB_OK && fetch_get(&f, &why) == DB_INVALID &&
+	    strstr(why.text, "damaged") != NULL)
 		errmsg_set(em, DB_CLOSED, "%s", why.text);
 }
 
@@ -185,13 +186,14 @@ enum db_err online_fetch(const struct online *o, const struct online_source *s, 
 			 online_bytes_fn *take, void *arg, struct errmsg *em)
 {
 	struct download d = {.info = info, .take = take, .arg = arg};
-	char path[sizeof("/backup?cut=") + sizeof(s->cut)];
+	char path[sizeof("/backup?slow&cut=") + sizeof(s->cut)];
 	const struct fetch f = {
 	    .address = s->address, .path = path, .token = o->token, .tls = &o->tls, .on_body = on_body, .arg = &d};
 	enum db_err err;
 
 	memset(info, 0, sizeof(*info));
-	snprintf(path, sizeof(path), "/backup%s%s", s->cut[0] != '\0' ? "?cut=" : "", s->cut);
+	snprintf(path, sizeof(path), "/backup?%s%s%s", s->is_read_slowly ? "slow&" : "",
+		 s->cut[0] != '\0' ? "cut=" : "", s->cut);
 	err = fetch_get(&f, em);
 	if (err == DB_CLOSED && d.has_info)
 		ask_for_damage(o, *s, em);

@@ -5,6 +5,7 @@ import os
 import subprocess
 
 from support import certs
+from support.buckets import Archive, insert
 from support.harness import scenario
 from support.s3_mock import KEY_ID, SECRET, Refusal, S3Mock, write_credentials
 
@@ -79,7 +80,7 @@ def each_failure_names_its_cause(ctx):
 @scenario(start=False)
 def retries_are_bounded(ctx):
     flaky, failing, absent = S3Mock(ctx), S3Mock(ctx), S3Mock(ctx, address="127.0.0.3")
-    for fault in (503, 429, 403, "cut", "drop"):
+    for fault in (503, 409, 429, 403, "cut", "drop"):
         flaky.fail(fault, times=1)
     failing.fail(503)
     absent.close()
@@ -89,6 +90,28 @@ def retries_are_bounded(ctx):
     check_fails(results[1], "503 SlowDown")
     assert failing.counts == {"LIST": 8}
     check_fails(results[2], absent.endpoint, "unreachable")
+
+
+@scenario(start=False, timeout_s=120)
+def a_restore_outlasts_a_fault_of_a_store_that_has_answered(ctx):
+    s3 = S3Mock(ctx)
+    archive = Archive(ctx, s3)
+    c = archive.started()
+    lsn = insert(c, 1)
+    c.stop()
+    s3.fail(503, kind="GET", key="/log/%020d-" % lsn, times=8)
+    assert archive.rows() == [1]
+
+
+@scenario(start=False)
+def ignored_variables_cause_a_warning(ctx):
+    """check-config sends no request."""
+    variables = {"AWS_ENDPOINT_URL_S3": "http://127.0.0.1:1", "AWS_DEFAULT_REGION": "eu-west-1"}
+    for settings in ({}, {"endpoint": "http://{bucket}.localhost:1", "region": "eu-west-1"}):
+        c = ctx.cluster(replicas=0, settings={"archive": {"url": "s3://bucket/shop", **settings}})
+        c.environment = lambda: {**ctx.environment(), **KEYS, **variables}
+        done = c.command("check-config")
+        assert done.returncode == 0 and [name in done.stderr for name in variables] == [not settings] * 2, done
 
 
 @scenario(start=False)

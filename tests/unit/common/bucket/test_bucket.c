@@ -23,8 +23,9 @@ static void check_object_url(const char *url, const char *endpoint, const char *
 	buf_fini(&text);
 }
 
-UNIT_TEST(the_bucket_is_in_the_host_name_only_at_aws)
+UNIT_TEST(the_bucket_is_in_the_host_name_at_aws_or_on_request)
 {
+	check_object_url("s3://b/p", "https://{bucket}.h:443", "r", "https://b.h/p/a/b%3D%3A%2B%20%C3%A9");
 #define KEY "a/b%3D%3A%2B%20%C3%A9"
 	check_object_url("s3://b/p/q/", "", "eu-west-1", "https://b.s3.eu-west-1.amazonaws.com/p/q/" KEY);
 	check_object_url("s3://b", "", "cn-north-1", "https://b.s3.cn-north-1.amazonaws.com.cn/" KEY);
