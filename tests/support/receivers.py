@@ -59,10 +59,12 @@ class PullPeer(Listener):
         self.url, self.ack_url = "nng+tcp://" + self.address, "nng+tcp://" + self.ack_listener.address
 
     def serve(self, s):
-        peer, self.connection = sp.Peer.accepted(s, sp.PULL, timeout_s=None), s
-        self.acks = acks = self.ack_peers.get()
+        peer, acks = sp.Peer.accepted(s, sp.PULL, timeout_s=None), None
         while True:
             batch, acknowledges = peer.receive(), self.acknowledges
+            # After a disconnect, libnng may dial again without sending. That must not take the next sender's ack peer.
+            self.acks = acks = acks or self.ack_peers.get()
+            self.connection = s
             (self.batches if acknowledges else self.dropped).append(batch)
             ids = [event["id"] for event in events_of([batch]) if "id" in event]
             if ids and acknowledges:

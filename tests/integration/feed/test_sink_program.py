@@ -126,9 +126,9 @@ def nng_with_an_ack_url_waits_for_the_last_id(ctx):
         assert [sink(batch) for batch in batches] == ["ok"] * 3
         assert peer.batches == batches
         peer.acknowledges = False
+        peer.acks.send(b"3-5be0c11d")  # early, because libnng may hang if it closes a socket that is receiving
         sink.send(insert(4))
         wait_until(lambda: peer.dropped, 10 * ctx.patience, "the batch")
-        peer.acks.send(b"3-5be0c11d")
         peer.disconnect()
         assert sink.reply() == peer.address + " closed the connection"
         peer.acknowledges = True
