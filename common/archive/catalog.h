@@ -21,7 +21,7 @@
 /* The cluster from which another one was restored. */
 struct catalog_origin {
 	uint8_t cluster_id[16];
-	uint64_t lsn; /* its last LSN in the bucket at the time of the restore; 0: there is no origin */
+	uint64_t lsn;          /* its last LSN in the bucket at the time of the restore; 0: there is no origin */
 	uint64_t restored_lsn; /* the two clusters have the same history up to here; 0: unknown */
 	uint64_t restored_us;  /* when the restore ran; 0: unknown */
 };
@@ -67,7 +67,7 @@ void catalog_encode(struct buf *out, const struct catalog_backup *b);
 enum db_err catalog_decode(struct catalog_backup *b, const struct buf *text, struct errmsg *em) MUST_CHECK;
 struct json *catalog_origin_to_json(const struct catalog_origin *origin); /* an object or null, for json_free() */
 bool catalog_origin_parse(struct catalog_origin *origin, const struct json *json);
-struct catalog_backup *catalog_newest(const struct catalog *c); /* the one with the highest LSN, or NULL */
+struct catalog_backup *catalog_newest(const struct catalog *c);          /* the one with the highest LSN, or NULL */
 const struct catalog_origin *catalog_origin_of(const struct catalog *c); /* of the newest loaded backup, or NULL */
 /* Whether an object is at fault, so that a retry would fail too. */
 bool catalog_is_damage(enum db_err err);

@@ -14,8 +14,8 @@
 #include "common/file/write_all.h"
 #include "common/store/checksum.h"
 
-#define RING        8u    /* pieces in memory at a time, each packed and unpacked */
-#define SLOW_MS     4000u /* an upload that takes longer lowers the number of parallel ones */
+#define RING        8u     /* pieces in memory at a time, each packed and unpacked */
+#define SLOW_MS     4000u  /* an upload that takes longer lowers the number of parallel ones */
 #define LISTED_MAX  16000u /* pieces in one check */
 #define PIECE_PAGES (CATALOG_PIECE_BYTES / WAL_PAGE_SIZE)
 

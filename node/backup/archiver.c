@@ -234,7 +234,7 @@ static bool must_list(struct archiver *a, bool writes)
 		return true;
 	if (!writes) /* once after constant writes */
 		return a->unlisted_files > 1 && atomic_load(&a->waiting_since_ms) == 0 &&
-		       clock_mono_ms() - a->written_ms >= 2 * a->env->config.archive.interval_ms;
+		       clock_mono_ms() - a->written_ms >= MIN(2 * a->env->config.archive.interval_ms, PAUSE_MS);
 	return !has_bucket(a) || a->unlisted_files >= UNLISTED_FILES_MAX ||
 	       atomic_load(&a->waiting_since_ms) >= a->written_ms + pause_ms;
 }

@@ -282,7 +282,7 @@ static enum db_err restore_cluster(const struct catalog *c, const struct bucket_
 		return catalog_is_damage(second.err) || second.err == DB_INVALID
 			   ? err
 			   : errmsg_set(em, second.err, "%s", second.text);
-	/* The log may end before the damaged backup. Only a time can precede that backup, if its description is lost. */
+	/* The log may end before the damaged backup. A time may precede a backup without a description. */
 	return state->pos.lsn >= damaged->info.pos.lsn || (goal.until == REPLAY_TO_TIME && !damaged->loaded) ? DB_OK
 													     : err;
 }

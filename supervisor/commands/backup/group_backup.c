@@ -180,6 +180,9 @@ static enum db_err back_up_to_bucket(struct group *g, const struct group_target 
 {
 	enum db_err err = object_keys_load(&g->keys, g->config.archive.key_file, em);
 
+	for (unsigned i = 0; i < g->nodes.count && strcmp(to->root, g->config.archive.url) == 0; i++)
+		if (strstr(g->nodes.sources[i].archive_error, ARCHIVE_CONFLICT) != NULL)
+			return errmsg_set(em, DB_DIVERGED, "%s", g->nodes.sources[i].archive_error);
 	for (struct transfer *t = g->transfers; t < g->transfers + g->cut.count; t++)
 		if (memcmp(t->part->cluster_id, g->config.cluster_id, sizeof(g->config.cluster_id)) == 0)
 			bucket_upload_read_origin(&t->made.origin);

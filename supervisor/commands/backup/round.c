@@ -33,18 +33,18 @@
 #include "supervisor/commands/backup/group_backup.h"
 #include "supervisor/commands/commands.h"
 
-#define LOCK_PATH       "run/backups.lock"
-#define NICENESS        10
-#define CUT_FAILED      "cannot record a cut of the group"
-#define REPLAY_BYTES    ((uint64_t)64 << 20) /* the scratch space of bucket_replay() */
+#define LOCK_PATH    "run/backups.lock"
+#define NICENESS     10
+#define CUT_FAILED   "cannot record a cut of the group"
+#define REPLAY_BYTES ((uint64_t)64 << 20) /* the scratch space of bucket_replay() */
 
 struct round {
 	struct cluster_config config;
 	struct object_keys keys;
 	struct catalog catalog;
 	struct online online;
-	struct bucket_check check;    /* has the master */
-	struct catalog_backup made;   /* the new backup, as the master's response describes it */
+	struct bucket_check check;  /* has the master */
+	struct catalog_backup made; /* the new backup, as the master's response describes it */
 	struct round_state state;
 };
 

@@ -5,6 +5,7 @@ import time
 
 from support.backups import back_up, look_into
 from support.buckets import Archive, await_backup, insert, last_round
+from support.group import Group
 from support.harness import scenario
 from support.s3_mock import S3Mock
 
@@ -58,6 +59,7 @@ def an_old_disk_leaves_the_bucket_alone(ctx, durability):
     old.stop()
     await_refusal(old.start())
     assert CONFLICT in a.back_up(old, code=1, keep_ms=1000) and CONFLICT in old.node_status("node1")["backup_error"]
+    assert CONFLICT in a.run("backup", "--data-dir", old.data_dir, "--all-partitions", "--to", a.url, code=1)
     assert s3.objects == objects and a.rows() == [0, 1]
 
     with s3.lock:
@@ -92,6 +94,30 @@ def a_cluster_reports_a_copy_that_reached_the_bucket_first(ctx):
     assert CONFLICT in a.run("archive", "backup", "--data-dir", c.data_dir, "--if-needed", code=1)
     c.ok("INSERT INTO t VALUES (2, 2)")
     await_refusal(c)
+
+
+@scenario(start=False, timeout_s=120)
+def no_cut_includes_a_partition_with_an_old_disk(ctx):
+    a = Archive(ctx, S3Mock(ctx))
+    g = Group(ctx, partitions=1, settings={"archive": dict(a.settings)})
+    second = a.cluster()
+    shutil.copy(os.path.join(g[1].data_dir, "token"), second.data_dir)
+    with open(os.path.join(second.data_dir, "partition"), "w") as f:
+        print(2, file=f)
+    g.add(second.start())
+    g.wait_unlocked()
+    second.stop()
+    old = copy_of(second)
+    for _ in range(2):
+        a.back_up(second.start())
+        second.stop()
+    shutil.rmtree(second.data_dir)
+    shutil.copytree(old.data_dir, second.data_dir)
+    second.write_config()
+    await_refusal(second.start())
+    g[1].stop()
+    g[1].start()  # so that the cut is a new one
+    g[1].wait(lambda: "partition 2: the archive holds" in last_round(g[1]).get("error", ""), 60, "the cut to fail")
 
 
 @scenario(start=False, timeout_s=120)
