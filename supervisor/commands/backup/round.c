@@ -267,10 +267,11 @@ static enum db_err record_cut(struct round *r, const struct archive_options *o, 
 
 static enum db_err run(struct round *r, const struct archive_options *o, struct errmsg *em)
 {
-	const struct bucket_options options = archive_bucket_options(&r->config);
+	struct bucket_options options = archive_bucket_options(&r->config);
 	struct errmsg write_em = {0};
 	enum db_err err = object_keys_load(&r->keys, r->config.archive.key_file, em);
 
+	options.retry_ms = MIN(BUCKET_RETRY_MS, r->config.archive.backup_interval_ms); /* to report a failure in time */
 	round_state_read(&r->state);
 	memcpy(r->catalog.cluster_id, r->config.cluster_id, sizeof(r->config.cluster_id));
 	if (err == DB_OK)
