@@ -1,5 +1,6 @@
 #!/bin/sh
-# check.sh - the tests of the history checks, then short attacks on one host, on three, and on a group of partitions.
+# check.sh - the tests of the history checks, then short attacks on one host, on three, and on a group of partitions,
+# and the lifecycle test.
 # The last line is "N passed, N failed". CHAOS_SECONDS: how long the attack takes (20).
 # GRIZZLY_SKIP_INTEGRATION: left out (exit 77, automake's "skipped"), for callers that run it themselves.
 if [ -n "${GRIZZLY_SKIP_INTEGRATION:-}" ]; then
@@ -48,6 +49,8 @@ wait $!
 count $?
 python3 "$here/partitions.py" --build-dir "${top_builddir:-.}" --seconds $((${CHAOS_SECONDS:-20} / 2)) --partitions 3 \
 	--pause-ms 20
+count $?
+python3 "$here/lifecycle.py" --build-dir "${top_builddir:-.}" --seconds $((${CHAOS_SECONDS:-20} * 5))
 count $?
 echo "$passed passed, $failed failed"
 [ "$failed" -eq 0 ]

@@ -1,0 +1,319 @@
+#!/usr/bin/env python3
+"""A cluster's whole life, with TLS, tokens, the feed, a filtered sink, a live query and an encrypted bucket.
+
+Between clients' writes, an operator acts. A plain SQLite database is the model. Each action below checks that what it
+endangers equals the model or is reported as a problem, and applies the manual's remedy. Then Life.check() compares
+everything, and accepts no problem.
+
+The seed determines the actions and the writes, but not the timing. Exit codes: 0 no finding, 1 a finding.
+"""
+import argparse
+import contextlib
+import itertools
+import os
+import random
+import shutil
+import signal
+import sys
+import tempfile
+import time
+import traceback
+
+HERE = os.path.dirname(os.path.abspath(__file__))
+sys.dont_write_bytecode = True
+sys.path.insert(0, os.path.dirname(HERE))
+
+from breaker import Breaker  # noqa: E402
+from lifecycle_model import ARCHIVE_PROBLEMS, COLUMNS, TABLES, Life  # noqa: E402
+from schedule import Fault  # noqa: E402
+from support import tokens  # noqa: E402
+from support.buckets import await_backup  # noqa: E402
+from support.cluster import remove_directory  # noqa: E402
+from support.harness import Context, build_sanitizer  # noqa: E402
+
+STRAY_WRITE = "INSERT INTO item(v) VALUES ('not from production')"
+
+
+def start_from_bucket(life, c):
+    c.start_supervisor("--restore-from", life.archive.url)
+    c.wait_ready()
+    c.wait_all_up()
+
+
+@contextlib.contextmanager
+def second_cluster(life):
+    c = life.cluster()
+    yield c
+    c.stop()
+    life.erase(c)
+    c.ports.release()
+
+
+def await_problem(life, c, code):
+    life.wait(lambda: code in life.problems(c), "the problem " + code)
+
+
+def delete(life, names):
+    for name in names:
+        life.store.objects.pop(name, None)  # retention may have been faster
+
+
+# -- the actions
+
+def migration(life):
+    """Rebuilds a table as ORMs do. The past of the other table stays readable."""
+    table, other = life.dice.sample(TABLES, 2)
+    before = life.moments[-1]
+    life.write("CREATE TABLE new_%s(%s)" % (table, COLUMNS[table]),
+               "INSERT INTO new_{0} SELECT * FROM {0}".format(table),
+               "UPDATE new_%s SET v = upper(v)" % table, "DROP TABLE " + table,
+               "ALTER TABLE new_{0} RENAME TO {0}".format(table), role="admin")
+    life.work()
+    life.check()
+    past = life.query(life.client("read"), [other], as_of=before.lsn)
+    life.expect_now("as_of", past, {other: before.contents[other]})
+
+
+def load(life):
+    life.model.executescript("DELETE FROM note; DELETE FROM item WHERE id % 2; INSERT INTO item(v) VALUES ('loaded')")
+    with tempfile.NamedTemporaryFile(dir=life.path()) as f:
+        life.model.execute("VACUUM INTO ?", [f.name])
+        body = f.read()
+    life.wait(lambda: life.client().request("POST", "/db/load", body).json == {"results": []}, "the load")
+    life.record(life.admin("SELECT 1")["lsn"])
+
+
+def failover(life):
+    kind, target = life.dice.choice([("kill", "master"), ("kill", "nodes"), ("stop", "master"), ("power", "all")])
+    breaker = Breaker(life.c, [Fault(life.dice.random() / 50, kind, target, 0.5)], 0, False)
+    breaker.start()
+    life.work()
+    breaker.join()
+    assert not breaker.troubles, breaker.troubles
+    life.c.wait_all_up()
+
+
+def new_tokens(life):
+    old = life.client("write")
+    for role in life.tokens:
+        tokens.revoke(life.c, role)
+    life.add_tokens()
+    life.wait(lambda: old.query("SELECT 1").code == "UNAUTHORIZED", "the old token to be refused")
+
+
+def disaster(life):
+    """All disks are lost, and the cluster starts from its bucket."""
+    life.expect("a restore", life.restore)
+    life.c.stop()
+    life.erase(life.c)
+    os.mkdir(life.c.data_dir)
+    life.c.config["cluster"] = life.dice.randbytes(16).hex()
+    life.c.write_config()
+    start_from_bucket(life, life.c)
+    life.add_tokens()
+    life.work()
+    life.check_sink(unless={"sink_gone"})
+    life.admin("REMOVE SINK crm")
+
+
+def restore_drill(life):
+    """A second cluster starts from the bucket with production's settings, and changes its rows."""
+    life.expect("a restore", life.restore)
+    with second_cluster(life) as drill:
+        start_from_bucket(life, drill)
+        life.expect_now("the drill", life.query(drill.client()))
+        life.wait(lambda: drill.ok(STRAY_WRITE), "the drill's write")
+        drill_id = drill.config["cluster"]
+        life.wait(lambda: any(name.endswith(".json") for name in life.store.names(drill_id)), "the drill's backup")
+    if life.dice.randrange(2):
+        life.work()
+    life.check_sink()
+    life.expect("a restore", life.restore, unless=ARCHIVE_PROBLEMS)
+    life.expect("a restore by id", lambda: life.restore(url="%s/%s" % (life.archive.url, life.c.config["cluster"])))
+    delete(life, life.store.names(drill_id))
+
+
+def stop_and_copy(life):
+    life.c.stop()
+    shutil.copytree(life.c.data_dir, life.path("copy"), ignore=shutil.ignore_patterns("run", "log"))
+
+
+def go_on(life):
+    life.c.start()
+    life.work()
+    life.check()
+
+
+def install_copy(life, c):
+    shutil.rmtree(c.data_dir, ignore_errors=True)
+    os.rename(life.path("copy"), c.data_dir)
+    c.config["cluster"] = life.c.config["cluster"]
+    c.write_config()
+
+
+def start_old_disk(life, c):
+    """It starts once or twice, and may write. It must report that, and harm neither the bucket nor the receiver."""
+    install_copy(life, c)
+    for is_restart in range(life.dice.randint(1, 2)):
+        if is_restart:
+            c.stop()
+        c.start()
+        for _ in range(life.dice.choice([0, 1, 40])):
+            life.wait(lambda: c.ok(STRAY_WRITE), "a write to the old disk")
+    await_problem(life, c, "archive_failing")
+    life.expect_now("a restore", life.restore())
+    life.check_past()
+    life.check_sink()
+
+
+def rolled_back_disk(life):
+    stop_and_copy(life)
+    go_on(life)
+    life.c.stop()
+    life.erase(life.c)
+    start_old_disk(life, life.c)
+    disaster(life)
+
+
+def copied_directory(life):
+    stop_and_copy(life)
+    go_on(life)
+    with second_cluster(life) as twin:
+        start_old_disk(life, twin)
+
+
+def copy_starts_first(life):
+    """Such a copy looks like a cluster that has moved, so it is production that must report the other history."""
+    stop_and_copy(life)
+    with second_cluster(life) as twin:
+        install_copy(life, twin)
+        twin.start()
+        life.wait(lambda: twin.ok(STRAY_WRITE), "the copy's write")
+        life.wait(lambda: "not from production" in str(life.restore()), "the copy's write to be archived")
+    life.c.start()
+    life.work()
+    life.expect("a restore", life.restore, unless={"archive_failing"})
+    life.check_sink(unless={"sink_gone"})
+    delete(life, life.store.names(life.c.config["cluster"]))
+    life.c.stop()
+    life.c.start()
+    await_repair(life)
+    life.admin("REMOVE SINK crm")
+
+
+def await_archive(life):
+    """The bucket has every write. Mostly a backup has them too, so that no further one is due."""
+    life.check()
+    if life.dice.randrange(3):
+        life.wait(lambda: life.c.ok("SHOW SINKS")["rows"][0][3] == 0, "the sink's position to be stored")
+        await_backup(life.c, life.admin("SELECT 1")["lsn"])
+
+
+def await_repair(life):
+    """The bucket becomes restorable or is reported, also while the cluster is idle. The remedy is a new backup."""
+    def back_up():
+        life.write("INSERT INTO note(v) VALUES ('backup')")
+        process = life.archive.popen("archive", "backup", "--data-dir", life.c.data_dir)
+        output = process.communicate()[0]
+        if process.returncode != 0:
+            raise ValueError(output)
+        return True
+
+    if life.dice.randrange(2):
+        life.work()
+    life.expect("a restore", life.restore, unless=ARCHIVE_PROBLEMS)
+    life.wait(back_up, "a verified backup")
+    life.lost_before = time.time()
+
+
+def deleted_objects(life):
+    await_archive(life)
+    part, share = life.dice.choice(["", "/log/", "/backups/", "/000001.gz", ".json"]), life.dice.random()
+    names = [name for name in life.store.names(life.c.config["cluster"]) if part in name]
+    delete(life, life.dice.choice([life.store.names(part), names[-1:], names[int(share * len(names)):][:1]]))
+    await_repair(life)
+
+
+def rotated_key(life):
+    life.set_keys([life.dice.randbytes(32).hex()] + life.keys)
+    life.work()
+
+
+def replaced_key(life):
+    await_archive(life)
+    life.set_keys([life.dice.randbytes(32).hex()])
+    await_repair(life)
+
+
+def store_outage(life):
+    life.store.fail(403, kind="PUT")
+    life.work()
+    life.expect("a restore", life.restore, unless={"archive_failing"})
+    life.store.heal()
+
+
+def receiver_outage(life):
+    status = life.dice.choice([400, 401, 429, 500, 503])
+    life.receiver.refuses = lambda body: status
+    life.work()
+    life.check_sink(unless={"sink_failing"})
+    life.receiver.refuses = None
+
+
+def receiver_limits(life):
+    """The receiver limits the size and the rate of requests. Events and a snapshot get through without an admin."""
+    requests = itertools.count()
+    life.receiver.refuses = lambda body: 413 if len(body) > 20000 else 429 if next(requests) % 5 == 4 else None
+    life.work(rows=200)
+    if life.dice.randrange(2):
+        load(life)
+    life.check_sink()
+    life.receiver.refuses = None
+
+
+ACTIONS = {action.__name__: action for action in (
+    migration, load, failover, new_tokens, disaster, restore_drill, rolled_back_disk, copied_directory,
+    copy_starts_first, deleted_objects, rotated_key, replaced_key, store_outage, receiver_outage, receiver_limits)}
+
+
+def live(ctx, options):
+    """Each round has every action once, in a random order."""
+    life, started, names = Life(ctx, random.Random(options.seed)), time.monotonic(), []
+    life.check()
+    while time.monotonic() - started < options.seconds:
+        names = names or life.dice.sample(options.actions, len(options.actions))
+        print("%8.1f %s" % (time.monotonic() - started, names[-1]), flush=True)
+        life.work()
+        ACTIONS[names.pop()](life)
+        life.check()
+        life.counts["actions"] += 1
+    life.c.stop()
+    ctx.check_logs()
+    print("\t" + ", ".join("%s %d" % count for count in sorted(life.counts.items())))
+
+
+def main():
+    parser = argparse.ArgumentParser(description=__doc__.split("\n")[0])
+    parser.add_argument("--build-dir", type=os.path.abspath, default=os.environ.get("GRIZZLY_BUILD_DIR", "build"))
+    parser.add_argument("--seed", type=int, default=random.SystemRandom().randrange(1 << 31))
+    parser.add_argument("--seconds", type=float, default=60)
+    parser.add_argument("--actions", nargs="+", choices=ACTIONS, default=list(ACTIONS))
+    options = parser.parse_args()
+    signal.signal(signal.SIGTERM, lambda *_: sys.exit(143))
+    ctx = Context(options.build_dir, os.path.dirname(os.path.dirname(HERE)), tempfile.mkdtemp(prefix="gz-chaos-"),
+                  build_sanitizer(options.build_dir))
+    print("lifecycle, seed %d: %g s" % (options.seed, options.seconds), flush=True)
+    try:
+        live(ctx, options)
+    except Exception:
+        place = ctx.keep_logs("chaos-failures", "lifecycle-%d" % options.seed)
+        print("FAIL lifecycle, the logs are in %s\n%s0 passed, 1 failed" % (place, traceback.format_exc()))
+        return 1
+    finally:
+        remove_directory(ctx.directory)
+    print("1 passed, 0 failed")
+    return 0
+
+
+if __name__ == "__main__":
+    sys.exit(main())
