@@ -74,7 +74,7 @@ static enum db_err take_records(struct chain *c, const struct buf *b, uint64_t l
 			break;
 		len = WAL_RECORD_HEADER_SIZE + r.payload_len;
 		c->found.highest_lsn = MAX(c->found.highest_lsn, r.lsn);
-		if (r.lsn != c->found.last.lsn + 1 || r.prev_checksum != c->checksum)
+		if (r.lsn != c->found.last.lsn + 1 || r.prev_checksum != c->checksum || r.term < c->found.last.term)
 			continue;
 		c->found.last = (struct wal_pos){.term = r.term, .lsn = r.lsn};
 		c->found.time_us = r.time_us;
@@ -200,7 +200,7 @@ static enum db_err take_archive(struct chain *c, struct errmsg *em)
 	archive_list_fini(&list);
 	archive_target_close(&t);
 	if (err != DB_OK)
-		return errmsg_context(em, "the archive may have the damaged records; make it readable, or remove it "
+		return errmsg_context(em, "the archive may have further records; make it readable, or remove it "
 					  "from the settings to recover without it");
 	return take_segments(c, em);
 }
@@ -223,8 +223,13 @@ enum db_err log_rescue_plan(struct log_rescue *out, const char *dir, const struc
 	c.found.is_needed = c.found.is_needed || c.found.highest_lsn > c.found.last.lsn ||
 			    open_log(&wal, &c, c.wal_dir, em) == DB_CORRUPT;
 	wal_close(wal);
-	if (c.found.is_needed)
-		err = take_archive(&c, em);
+	/* A log that lacks its last segments looks intact, but the archive may continue it. */
+	err = take_archive(&c, em);
+	c.found.is_needed |= c.found.from_archive > 0;
+	if (err != DB_OK && !c.found.is_needed) {
+		fprintf(stderr, "grizzly-supervisor: %s\n", em->text);
+		err = DB_OK;
+	}
 	if (err == DB_OK && c.found.last.lsn < c.meta.intent_lsn)
 		return errmsg_set(em, DB_CORRUPT,
 				  "record %" PRIu64 " of %s is damaged, and an interrupted checkpoint has written a "

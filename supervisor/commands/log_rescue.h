@@ -19,8 +19,8 @@ struct log_rescue {
 	uint64_t from_archive; /* the number of records that the archive supplies */
 };
 
-/* Examines the node in dir, whose log has reached known_lsn. A damaged log is not changed. It fails if the archive
- * cannot be read, or if the records that can be saved give no consistent database. */
+/* Examines the node in dir, whose log has reached known_lsn. A damaged log is not changed. With one, it fails if the
+ * archive cannot be read, or if the records that can be saved give no consistent database. */
 enum db_err log_rescue_plan(struct log_rescue *out, const char *dir, const struct cluster_config *config,
 			    uint64_t known_lsn, struct errmsg *em);
 /* Carries out the plan. The damaged log becomes the directory `aside`. */

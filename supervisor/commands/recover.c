@@ -259,9 +259,9 @@ static enum db_err decide(const struct survey *s, const struct cluster_config *c
 	if (s->best == s->node_count)
 		return errmsg_set(em, DB_NOTFOUND, "no node can be the master");
 	if (has_quorum(s, config))
-		return errmsg_set(em, DB_INVALID,
-				  "enough nodes survive for an election that loses nothing: start the cluster with "
-				  "grizzly-supervisor run");
+		return errmsg_set(
+		    em, DB_INVALID,
+		    "enough nodes survive for an election: start the cluster with grizzly-supervisor run");
 	if (!accept && s->rescue.is_needed)
 		return errmsg_set(em, DB_INVALID,
 				  "to continue from that LSN: grizzly-supervisor recover --accept-loss");

@@ -250,14 +250,15 @@ static void print_rescue(const struct log_rescue *r)
 
 	if (r->time_us != 0)
 		clock_format(time, sizeof(time), r->time_us, ", written at %Y-%m-%d %H:%M:%S UTC");
-	printf("\nThe log is damaged. The database can be recovered up to LSN %" PRIu64 "%s.\n", r->last.lsn, time);
+	printf("\nThe log is %s up to LSN %" PRIu64 "%s.\n",
+	       r->is_needed ? "damaged. The database can be recovered" : "intact", r->last.lsn, time);
 	if (r->from_archive > 0)
 		printf("The archive supplies %" PRIu64 " of the records.\n", r->from_archive);
 	if (r->highest_lsn > r->last.lsn)
 		printf("Records %" PRIu64 " to %" PRIu64 " are lost, and any later ones.\n", r->last.lsn + 1,
 		       r->highest_lsn);
 	else
-		printf("No record is known to be lost.\n");
+		printf("If there were later records, they are lost: a deleted end of the log leaves no trace.\n");
 }
 
 void survey_print(const struct survey *s)
@@ -267,7 +268,8 @@ void survey_print(const struct survey *s)
 	for (n = 0; n < s->node_count; n++)
 		if (s->nodes[n].state != SURVEY_REMOVED)
 			print_node(s, n);
-	if (s->rescue.is_needed)
+	if (s->rescue.is_needed ||
+	    (s->rescue.last.lsn > 0 && s->best < s->node_count && s->nodes[s->best].state == SURVEY_WHOLE))
 		print_rescue(&s->rescue);
 	else if (s->best < s->node_count)
 		print_missing(s);

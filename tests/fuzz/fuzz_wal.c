@@ -6,7 +6,7 @@
  * of a few log directories, built by the log itself at start, is changed as the input says (bytes, lengths, whole
  * files, with or without right checksums) and opened. Either it is refused with a reason and no file is touched, or
  * every record is whole and joins the one before, a record that was written before is the same as then, and the log can
- * be appended to and opened again with the same end.
+ * be appended to and opened again with the same end. The rescue of a refused log yields one that passes these checks.
  */
 #include <dirent.h>
 #include <fcntl.h>
@@ -19,9 +19,11 @@
 #include <xxhash.h>
 
 #include "common/base/buf.h"
+#include "common/store/meta.h"
 #include "common/wal/page_delta.h"
 #include "common/wal/segment.h"
 #include "common/wal/wal.h"
+#include "supervisor/commands/log_rescue.h"
 #include "tests/fuzz/fuzz.h"
 
 #define TEMPLATES_MAX 4
@@ -559,6 +561,30 @@ static bool unique_names(const struct world *world)
 	return true;
 }
 
+static void check_rescue(const struct world *world, const struct template *t, const struct meta *meta)
+{
+	static const struct cluster_config config = {.store.segment_size_bytes = WAL_SEGMENT_SIZE_MIN};
+	const int home_fd = open(".", O_RDONLY | O_CLOEXEC);
+	struct log_rescue plan;
+	struct errmsg em = {0};
+	struct slotfile file;
+	struct wal *w;
+
+	FUZZ_CHECK(chdir(fuzz_scratch()) == 0);
+	fuzz_fresh_dir("node1");
+	write_world(world, "node1/wal");
+	FUZZ_CHECK(meta_open(&file, "node1/store.meta", &(struct meta){0}, &(bool){false}, &em) == DB_OK);
+	FUZZ_CHECK(meta_write(&file, meta, &em) == DB_OK);
+	slotfile_close(&file);
+	FUZZ_CHECK(log_rescue_plan(&plan, "node1", &config, 0, &em) == DB_OK && plan.is_needed);
+	FUZZ_CHECK(log_rescue_run(&plan, "node1", &config, "node1/lost", &em) == DB_OK);
+	FUZZ_CHECK(open_log(&w, "node1/wal", meta->checkpoint, meta->record_checksum, &em) == DB_OK);
+	FUZZ_CHECK(wal_last(w).lsn == plan.last.lsn);
+	check_history(w, world, t, meta->checkpoint);
+	check_goes_on(w, "node1/wal", meta->checkpoint, meta->record_checksum);
+	FUZZ_CHECK(fchdir(home_fd) == 0 && close(home_fd) == 0);
+}
+
 static void fuzz_recovery(struct fuzz_in *in)
 {
 	uint8_t which = in_u8(in);
@@ -592,10 +618,14 @@ static void fuzz_recovery(struct fuzz_in *in)
 		check_terms(w);
 		check_goes_on(w, dir, base, base_checksum);
 	} else {
+		const struct meta meta = {.checkpoint = base, .record_checksum = base_checksum, .intent_lsn = base.lsn};
+
 		FUZZ_CHECK(w == NULL && em.err == err && em.text[0] != '\0');
 		FUZZ_CHECK(err == DB_CORRUPT || err == DB_INVALID);
 		if (unique_names(&world))
 			check_untouched(&world, dir);
+		if (err == DB_CORRUPT)
+			check_rescue(&world, t, &meta);
 	}
 	free_world(&world);
 }

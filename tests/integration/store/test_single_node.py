@@ -49,7 +49,7 @@ def recover_keeps_what_precedes_the_damaged(ctx, row, damage, kept):
     lsns = write_rows(c)
     c.kill_all()
     damage(*locate(c, lsns[row]))
-    recover(c, kept, "Records %d to %d are lost" % (lsns[kept], lsns[-1]) if kept < ROWS else "No record")
+    recover(c, kept, "Records %d to %d are lost" % (lsns[kept], lsns[-1]) if kept < ROWS else "If there were")
     c.ok("INSERT INTO t VALUES (99, 0)")
 
 
@@ -59,13 +59,13 @@ def damage_before_the_checkpoint_loses_nothing(c):
     c.wait(lambda: c.node_status("node1")["checkpoint_lsn"] >= lsn, 20, "a checkpoint")
     write_rows(c)
     c.kill_all()
-    assert "loses nothing" in c.command("recover", "--accept-loss").stderr
+    assert "start the cluster" in c.command("recover", "--accept-loss").stderr
     flip(BODY)(*locate(c, lsn))
     assert "recover --accept-loss" in c.command("backup", "--offline", "--to", c.data_dir + ".db").stderr
     c.start_supervisor()
     c.wait(lambda: "recover --accept-loss" in c.command("status").stdout, 20, "the remedy")
     c.stop()
-    recover(c, ROWS, "No record")
+    recover(c, ROWS, "If there were")
 
 
 @scenario(start=False, cases={"bucket": (True,), "directory": (False,)})
@@ -87,6 +87,25 @@ def recover_takes_damaged_records_from_the(ctx, in_bucket):
     recover(c, 5, "The archive supplies 3 ")
     insert(c, 5)
     assert not in_bucket or archive.rows() == list(range(6))
+
+
+@scenario(start=False)
+def only_the_archive_reveals_a_deleted_last_segment(ctx):
+    s3 = S3Mock(ctx)
+    c = ctx.cluster(replicas=0, settings={"archive": dict(s3.settings("shop"), interval_ms=20),
+                                          "store": {"segment_size_bytes": 65536}}).start()
+    c.ok(TABLE)
+    write_rows(c)
+    lsn = insert(c, ROWS)
+    c.kill_all()
+    os.remove(locate(c, lsn)[0])
+    pathlib.Path(c.data_dir, "supervisor.positions").unlink(missing_ok=True)
+    s3.fail(403)
+    shown = c.command("recover")
+    assert "If there were later records" in shown.stdout and "the archive may have" in shown.stderr, shown
+    assert "loses nothing" not in shown.stderr
+    s3.heal()
+    recover(c, ROWS + 1, "The archive supplies")
 
 
 @scenario(replicas=0, settings={"store": {"checkpoint_bytes": 65536}}, cases={"leaf": (0,), "overflow": (20000,)})
