@@ -1282,6 +1282,8 @@ components:
         backup_age_s: {type: [integer, "null"]}
         backup_error: {type: [string, "null"]}
         certificate_expires_s: {type: integer, format: int64}
+        ca_expires_s: {type: integer, format: int64}
+        facts_missing: {type: boolean}
         sinks: {type: array, items: {type: object}, description: The rows of SHOW SINKS.}
         partitions_away: {type: array, items: {type: integer}}
         in_doubt: {type: integer}

@@ -33,6 +33,7 @@ static const struct kind kinds[] = {
     {"host_away", WARNING, "Check the machine and its network, and that `grizzly-supervisor` runs there."},
     {"host_not_redundant", WARNING, "Spread the voters evenly over at least three hosts."},
     {"host_misconfigured", WARNING, "Correct the setup of the hosts as the message says."},
+    {"host_warning", WARNING, "Check the hosts as the message says."},
     {"clock_skew", WARNING, "Run an NTP client on every host."},
     {"node_down", WARNING, "Its supervisor restarts it. If it stays down, check its host and read its log in `log/`."},
     {"node_starting", WARNING, "Wait. With a large database this takes minutes."},
@@ -42,8 +43,10 @@ static const struct kind kinds[] = {
     {"node_unfit", WARNING, "Remove the cause. Until then, other nodes are preferred as master."},
     {"changes_salvaged", WARNING, "Review them with `grizzly-supervisor salvage`, then delete the files."},
     {"disk_low", CRITICAL, "Free some space on its disk."},
-    {"certificate_expiring", WARNING, "Renew `tls.cert_file`, then run `grizzly-supervisor reload`."},
-    {"certificate_expired", CRITICAL, "Renew `tls.cert_file`, then run `grizzly-supervisor reload`."},
+    {"certificate_expiring", WARNING,
+     "Renew it in `tls.cert_file` or `tls.ca_file`, then run `grizzly-supervisor reload`."},
+    {"certificate_expired", CRITICAL,
+     "Renew it in `tls.cert_file` or `tls.ca_file`, then run `grizzly-supervisor reload`."},
     {"archive_failing", CRITICAL, "Fix the cause of the error. Until then, new writes cannot be restored."},
     {"archive_gap", CRITICAL, "Take a new backup. With a bucket, the supervisor does that by itself."},
     {"backup_failing", CRITICAL, "Fix the cause, then run `grizzly-supervisor archive backup` on the master's host."},
@@ -158,30 +161,19 @@ static void check_versions(struct pass *p)
 	buf_fini(&versions);
 }
 
-/* "warnings" has only sentences (supervisor/daemon/status_hosts.c). */
-static const char *code_of_warning(const char *warning)
+static void check_cluster(struct pass *p, const struct json *warning_codes)
 {
-	static const char *const phrases[][2] = {
-	    {"in a minority", "no_quorum"},         {" is away", "host_away"},
-	    {"stops writes", "host_not_redundant"}, {"the clock of", "clock_skew"},
-	    {"runs version", "versions_differ"},    {"libraries differ", "versions_differ"},
-	    {"cluster is new", "members_changing"}};
+	const struct json *code = json_first(warning_codes);
 
-	for (size_t i = 0; i < sizeof(phrases) / sizeof(phrases[0]); i++)
-		if (strstr(warning, phrases[i][0]) != NULL)
-			return phrases[i][1];
-	return "host_misconfigured";
-}
-
-static void check_cluster(struct pass *p)
-{
 	if (json_get_bool(p->status, "stopping"))
 		report(p, "stopping", "this host is stopping");
 	if (!is(p->status, "change", ""))
 		report(p, "members_changing", "members: %s", text_of(p->status, "change"));
-	for (const struct json *v = json_first(json_get(p->status, "warnings")); v != NULL; v = json_next(v))
+	for (const struct json *v = json_first(json_get(p->status, "warnings")); v != NULL; v = json_next(v)) {
 		if (json_as_string(v) != NULL)
-			report(p, code_of_warning(json_as_string(v)), "%s", json_as_string(v));
+			report(p, code != NULL ? json_as_string(code) : "host_warning", "%s", json_as_string(v));
+		code = code != NULL ? json_next(code) : NULL;
+	}
 	for (const struct json *v = json_first(json_get(p->status, "refused_statements")); v != NULL; v = json_next(v))
 		report(p, "statement_refused",
 		       "%s crashed on a statement, which every node refuses for another %" PRId64 " s",
@@ -217,6 +209,9 @@ static void check_node(struct pass *p, const struct json *node)
 		report(p, code, "%s is %" PRId64 " s behind", id, lag_s);
 	else if (code != NULL)
 		report(p, code, "%s is %s", id, text_of(node, "state"));
+	if (json_get_bool(node, "facts_missing"))
+		report(p, "node_degraded",
+		       "%s cannot write to run/, so problems of sinks, partitions and certificates are not listed", id);
 	if (!is(node, "unfit", ""))
 		report(p, "node_unfit", "%s: unfit to be master: %s", id, text_of(node, "unfit"));
 	for (const struct json *v = json_first(json_get(node, "salvage")); v != NULL; v = json_next(v))
@@ -225,9 +220,9 @@ static void check_node(struct pass *p, const struct json *node)
 			       json_as_string(v));
 }
 
-static void check_certificate(struct pass *p, const struct json *node)
+static void check_certificate(struct pass *p, const struct json *node, const char *key, const char *name)
 {
-	int64_t expires_s = json_get_int(node, "certificate_expires_s");
+	int64_t expires_s = json_get_int(node, key);
 	bool has_expired = expires_s < p->now_s;
 	char time[TIME_TEXT_MAX];
 
@@ -235,13 +230,11 @@ static void check_certificate(struct pass *p, const struct json *node)
 		return;
 	/* The nodes of a host share their certificate. */
 	for (const struct json *other = json_first(p->nodes); other != node; other = json_next(other))
-		if (is(other, "host", text_of(node, "host")) &&
-		    json_get_int(other, "certificate_expires_s") == expires_s)
+		if (is(other, "host", text_of(node, "host")) && json_get_int(other, key) == expires_s)
 			return;
 	time_text_put((uint64_t)expires_s * 1000000, time);
-	report(p, has_expired ? "certificate_expired" : "certificate_expiring",
-	       "the certificate of host %s %s at %.19sZ", text_of(node, "host"), has_expired ? "expired" : "expires",
-	       time);
+	report(p, has_expired ? "certificate_expired" : "certificate_expiring", "the %s of host %s %s at %.19sZ", name,
+	       text_of(node, "host"), has_expired ? "expired" : "expires", time);
 }
 
 static void check_archive(struct pass *p, const struct json *node)
@@ -300,7 +293,7 @@ static void check_group(struct pass *p, const struct json *master)
 		report(p, "move_paused", "the move of rows between partitions is %s", text_of(master, "move"));
 }
 
-void problems_add(struct json *status, uint64_t now_us)
+void problems_add(struct json *status, const struct json *warning_codes, uint64_t now_us)
 {
 	struct pass p = {.status = status,
 			 .nodes = json_get(status, "nodes"),
@@ -312,10 +305,11 @@ void problems_add(struct json *status, uint64_t now_us)
 	p.list = json_new_array();
 	for (p.severity = CRITICAL; p.severity <= WARNING; p.severity++) {
 		check_master(&p);
-		check_cluster(&p);
+		check_cluster(&p, warning_codes);
 		for (const struct json *node = json_first(p.nodes); node != NULL; node = json_next(node)) {
 			check_node(&p, node);
-			check_certificate(&p, node);
+			check_certificate(&p, node, "certificate_expires_s", "certificate");
+			check_certificate(&p, node, "ca_expires_s", "CA certificate");
 			check_archive(&p, node);
 			if (is(status, "master", text_of(node, "id"))) {
 				check_sinks(&p, node);

@@ -13,7 +13,8 @@
 #define PROBLEMS_FACTS_PATH "run/%s.facts"
 
 /* Adds the array "problems", critical ones first, unless status has it. Whoever receives a status calls this too,
- * because the supervisor may be of a release without the list. Any key may be missing. now_us is the wall clock. */
-void problems_add(struct json *status, uint64_t now_us);
+ * because the supervisor may be of a release without the list. Any key may be missing. now_us is the wall clock.
+ * warning_codes has the code of each of the "warnings"; only the supervisor knows them, and others pass NULL. */
+void problems_add(struct json *status, const struct json *warning_codes, uint64_t now_us);
 
 #endif

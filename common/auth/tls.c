@@ -26,6 +26,7 @@ struct tls_server {
 	SSL_CTX *ctx;
 	char text[TLS_TEXT_MAX];
 	int64_t expires_s;
+	_Atomic int64_t ca_expires_s;
 };
 
 /* What OpenSSL says last says most. */
@@ -200,6 +201,45 @@ static void describe(struct tls_server *t)
 	snprintf(t->text, TLS_TEXT_MAX, "CN=%s, valid until %s", name, date);
 }
 
+/* Of a CA that has several certificates, the one that lasts longest counts. */
+static X509 *find_issuer(STACK_OF(X509) * known, X509 *cert)
+{
+	X509 *best = NULL;
+
+	for (int i = 0; i < sk_X509_num(known); i++) {
+		X509 *ca = sk_X509_value(known, i);
+
+		if (X509_check_issued(ca, cert) == X509_V_OK &&
+		    (best == NULL || ASN1_TIME_compare(X509_get0_notAfter(ca), X509_get0_notAfter(best)) > 0))
+			best = ca;
+	}
+	return best;
+}
+
+/* An unusable tls.ca_file yields 0; tls_members.c reports it. */
+static int64_t find_ca_expiry(SSL_CTX *ctx, const char *ca_file)
+{
+	X509_STORE *store = X509_STORE_new();
+	X509 *cert = SSL_CTX_get0_certificate(ctx);
+	STACK_OF(X509) *known = NULL, *chain = NULL;
+	int64_t first_s = 0;
+	struct tm until;
+
+	SSL_CTX_get0_chain_certs(ctx, &chain);
+	if (store != NULL && (ca_file[0] == '\0' || X509_STORE_load_file(store, ca_file) == 1))
+		known = X509_STORE_get1_all_certs(store);
+	if (known == NULL || X509_add_certs(known, chain, X509_ADD_FLAG_UP_REF) != 1)
+		cert = NULL;
+	for (int depth = 0; cert != NULL && depth <= TLS_CHAIN_MAX && X509_self_signed(cert, 0) == 0; depth++)
+		if ((cert = find_issuer(known, cert)) != NULL &&
+		    ASN1_TIME_to_tm(X509_get0_notAfter(cert), &until) == 1 && (depth == 0 || timegm(&until) < first_s))
+			first_s = timegm(&until);
+	sk_X509_pop_free(known, X509_free);
+	X509_STORE_free(store);
+	ERR_clear_error();
+	return first_s;
+}
+
 static enum db_err create(struct tls_server **out, const struct cluster_config *config, bool late, struct errmsg *em)
 {
 	struct tls_server *t = calloc(1, sizeof(*t));
@@ -214,6 +254,7 @@ static enum db_err create(struct tls_server **out, const struct cluster_config *
 		return err;
 	}
 	describe(t);
+	t->ca_expires_s = find_ca_expiry(t->ctx, config->tls.ca_file);
 	pthread_mutex_init(&t->mutex, NULL);
 	*out = t;
 	return DB_OK;
@@ -245,6 +286,7 @@ enum db_err tls_server_reload(struct tls_server *t, const struct cluster_config 
 
 	if (err != DB_OK)
 		return err;
+	t->ca_expires_s = find_ca_expiry(fresh, config->tls.ca_file);
 	pthread_mutex_lock(&t->mutex);
 	old = t->ctx;
 	t->ctx = fresh;
@@ -274,6 +316,11 @@ int64_t tls_server_expires_s(struct tls_server *t)
 	expires_s = t->expires_s;
 	pthread_mutex_unlock(&t->mutex);
 	return expires_s;
+}
+
+int64_t tls_server_ca_expires_s(const struct tls_server *t)
+{
+	return t->ca_expires_s;
 }
 
 void tls_server_say_expired(struct tls_server *t, char *out, size_t size)

@@ -35,6 +35,8 @@ SSL *tls_server_accept(struct tls_server *t);
 
 /* When the certificate in use ends, in seconds since 1970. Any thread. */
 int64_t tls_server_expires_s(struct tls_server *t);
+/* The same for the first to end of the CAs above it, in tls.cert_file and tls.ca_file; 0: there is none. */
+int64_t tls_server_ca_expires_s(const struct tls_server *t);
 /* If the certificate has expired, says so and what helps; else out is "". Any thread. */
 void tls_server_say_expired(struct tls_server *t, char *out, size_t size);
 

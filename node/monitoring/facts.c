@@ -1,6 +1,7 @@
 /* facts.c - see facts.h. */
 #include "node/monitoring/facts.h"
 
+#include <fcntl.h>
 #include <stdlib.h>
 #include <sys/param.h>
 #include <unistd.h>
@@ -59,8 +60,10 @@ static char *gather(struct facts *f, struct errmsg *em)
 	struct roles_view view;
 
 	json_add_int(facts, "pid", getpid());
-	if (env->tls != NULL)
+	if (env->tls != NULL) {
 		json_add_int(facts, "certificate_expires_s", tls_server_expires_s(env->tls));
+		json_add_int(facts, "ca_expires_s", tls_server_ca_expires_s(env->tls));
+	}
 	/* With a bucket, only the backups in it count, and the supervisor knows those. */
 	if (backup_lsn > 0 && env->config.archive.url[0] == '\0')
 		json_add_int(facts, "backup_lsn", (int64_t)backup_lsn);
@@ -84,6 +87,10 @@ void facts_publish(struct facts *f)
 		const struct buf content = {(uint8_t *)text, text != NULL ? strlen(text) : 0, .failed = text == NULL};
 
 		if (textfile_write(f->path, &content, &(struct textfile_options){.unsynced = true}, &em) != DB_OK) {
+			const int fd = open(f->path, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
+
+			if (fd >= 0)
+				close(fd);
 			free(text);
 			text = NULL;
 		}

@@ -3,7 +3,8 @@
  *
  * The facts are a JSON object in run/nodeN.facts, which is replaced when they change. The supervisor adds them to the
  * node in `status --json`, passes them to the other hosts, and derives problems from them (common/api/problems.h). It
- * ignores a file whose "pid" is that of an earlier process. One thread.
+ * ignores a file whose "pid" is that of an earlier process. A node that cannot write the file empties it, which works on
+ * a full disk too, and the supervisor lists that as a problem. One thread.
  */
 #ifndef GRIZZLY_NODE_MONITORING_FACTS_H
 #define GRIZZLY_NODE_MONITORING_FACTS_H

@@ -42,10 +42,11 @@ struct job {
 
 struct reports {
 	struct reports_options options;
-	struct thread thread;
-	/* The thread's own. */
+	struct thread thread, sampler;
+	/* The sampler's own. */
 	struct timings sampled;
 	bool sampling_fails;
+	/* The thread's own. */
 	struct buf cluster; /* the supervisor's last answer; empty: there was none */
 	uint64_t cluster_ms;
 
@@ -61,7 +62,7 @@ static void put_without_statements(struct buf *out, const struct wire_text *stat
 {
 	struct json *document = json_parse(status->text, status->len, NULL);
 
-	problems_add(document, clock_wall_us());
+	problems_add(document, NULL, clock_wall_us());
 	if (json_get(document, "nodes") != NULL) {
 		buf_puts(out, "{\"status\":\"ok\"");
 		for (const struct json *v = json_first(document); v != NULL; v = json_next(v)) {
@@ -128,7 +129,7 @@ static enum db_err put_slow(struct reports *r, struct job *job)
 	return put_entries(job, SLOW_LOG_PATH, job->last, 0);
 }
 
-/* ---- the thread */
+/* ---- the threads */
 
 /* An idle node writes nothing. */
 static void record_load(struct reports *r, uint64_t begun_wall_us)
@@ -171,35 +172,40 @@ static struct job *take_job(struct reports *r)
 	return job;
 }
 
-/* Intervals go by the wall clock, so that those of all nodes begin together. */
 static void run(void *arg)
 {
 	struct reports *r = arg;
-	uint64_t interval = clock_wall_us() / SAMPLE_US, facts_interval = 0;
-	struct facts facts;
 
-	facts_init(&facts, r->options.env);
 	for (;;) {
 		bool stopping = r->thread.stopping; /* read first: after it is set, enqueue() adds no job */
 		struct job *job = take_job(r);
 
-		if (!stopping && clock_wall_us() / FACTS_US != facts_interval) {
-			facts_publish(&facts);
-			facts_interval = clock_wall_us() / FACTS_US;
-		}
 		if (job != NULL) {
 			job->err = job->put(r, job);
 			http_worker_post(job->worker, &job->task);
 		} else if (stopping) {
 			break;
 		} else {
-			thread_wait(&r->thread, (FACTS_US - clock_wall_us() % FACTS_US) / 1000 + 1);
+			thread_wait(&r->thread, THREAD_FOREVER);
 		}
+	}
+}
+
+/* Intervals go by the wall clock, so that those of all nodes begin together. */
+static void run_sampler(void *arg)
+{
+	struct reports *r = arg;
+	uint64_t interval = clock_wall_us() / SAMPLE_US;
+	struct facts facts;
+
+	facts_init(&facts, r->options.env);
+	do {
 		if (clock_wall_us() / SAMPLE_US != interval) {
 			record_load(r, interval * SAMPLE_US);
 			interval = clock_wall_us() / SAMPLE_US;
 		}
-	}
+		facts_publish(&facts);
+	} while (thread_wait(&r->sampler, (FACTS_US - clock_wall_us() % FACTS_US) / 1000 + 1));
 	record_load(r, interval * SAMPLE_US);
 	facts_fini(&facts);
 }
@@ -283,7 +289,9 @@ enum db_err reports_create(struct reports **out, const struct reports_options *o
 	r->options = *options;
 	STAILQ_INIT(&r->jobs);
 	pthread_mutex_init(&r->mutex, NULL);
-	if (thread_start(&r->thread, "reports", 0, run, r, em) != DB_OK) {
+	if (thread_start(&r->thread, "reports", 0, run, r, em) != DB_OK ||
+	    thread_start(&r->sampler, "sampler", 0, run_sampler, r, em) != DB_OK) {
+		reports_stop(r);
 		reports_free(r);
 		return DB_NOMEM;
 	}
@@ -293,8 +301,10 @@ enum db_err reports_create(struct reports **out, const struct reports_options *o
 
 void reports_stop(struct reports *r)
 {
-	if (r != NULL)
-		thread_stop(&r->thread);
+	if (r == NULL)
+		return;
+	thread_stop(&r->thread);
+	thread_stop(&r->sampler);
 }
 
 void reports_free(struct reports *r)

@@ -1,9 +1,9 @@
 /*
  * reports.h - what the console shows: GET /cluster, /events, /history and /slow (docs/monitoring.md).
  *
- * A thread of its own reads the files and asks the supervisor, so that no HTTP worker waits. It also appends the node's
- * load to a file that the nodes of a host share, so the history outlives restarts and failovers. None of this needs a master.
- * The same thread publishes the node's facts (facts.h).
+ * A thread of its own reads the files and asks the supervisor, so that no HTTP worker waits. A second thread does the
+ * writing, so that a hung disk does not stall /cluster. It publishes the node's facts (facts.h), and appends its load to
+ * a file that the nodes of a host share, so the history outlives restarts and failovers. None of this needs a master.
  */
 #ifndef GRIZZLY_NODE_ROUTES_REPORTS_H
 #define GRIZZLY_NODE_ROUTES_REPORTS_H

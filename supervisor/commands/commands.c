@@ -146,7 +146,7 @@ static enum db_err put_status_as(struct buf *b, const char *text, size_t len, bo
 	struct json *status = json_parse(text, len, NULL);
 	enum db_err err;
 
-	problems_add(status, clock_wall_us());
+	problems_add(status, NULL, clock_wall_us());
 	err = as_json ? DB_OK : status_text_put(b, status, em);
 	if (err == DB_OK)
 		status_partitions_put(b, status, as_json);

@@ -77,7 +77,9 @@ static void put_minority(struct buf *out, const struct status_source *s)
 	buf_puts(out, " Only if their hosts are gone for good: stop, then grizzly-supervisor recover");
 }
 
-static void put_peer_trouble(struct buf *out, const struct members *m, const char *host, const struct peer_view *peer)
+/* Returns the code of the problem. */
+static const char *put_peer_trouble(struct buf *out, const struct members *m, const char *host,
+				    const struct peer_view *peer)
 {
 	uint32_t there = members_on_host(m, host);
 
@@ -102,7 +104,9 @@ static void put_peer_trouble(struct buf *out, const struct members *m, const cha
 		buf_printf(out, "the supervisor of host %s is away", host);
 		if (peer->search != NULL)
 			buf_printf(out, ": %s", peer->search);
+		return "host_away";
 	}
+	return "host_misconfigured";
 }
 
 int64_t status_hosts_round_trip_ms(const struct status_source *s, uint32_t nodes)
@@ -143,8 +147,8 @@ static void put_distance(struct buf *out, const struct status_source *s)
 		   longest_ms, s->config->lease_ms, (3 * longest_ms + 499) / 500 * 500);
 }
 
-/* Adds text to the list unless it is empty, and empties it. */
-static void add_warning(struct json *list, struct buf *text)
+/* Adds text to the list unless it is empty, and empties it. The warnings that have no code yet get this one. */
+static void add_warning(struct json *list, struct json *codes, const char *code, struct buf *text)
 {
 	buf_put(text, "", 1);
 	if (text->failed)
@@ -152,6 +156,8 @@ static void add_warning(struct json *list, struct buf *text)
 	else if (text->len > 1)
 		json_add_string(list, NULL, (const char *)text->data);
 	buf_clear(text);
+	for (size_t i = json_count(codes); i < json_count(list); i++)
+		json_add_string(codes, NULL, code);
 }
 
 static struct json *host_to_json(const char *host, const struct peer_view *peer)
@@ -187,7 +193,7 @@ static void add_measurement(struct json *list, const char *host, const char *key
 	json_add(list, NULL, to);
 }
 
-void status_hosts_add(struct json *status, const struct status_source *s)
+void status_hosts_add(struct json *status, struct json *codes, const struct status_source *s)
 {
 	const struct members *m = cluster_members(s->cluster);
 	const uint32_t first_on_hosts = members_first_on_hosts(m, UINT32_MAX);
@@ -203,9 +209,10 @@ void status_hosts_add(struct json *status, const struct status_source *s)
 		buf_puts(&text,
 			 "another cluster calls this host as its member. If this data directory was emptied or is an "
 			 "older copy, stop this host and see `status` on the others; else stop the old hosts");
-	else
+	add_warning(warnings, codes, "host_misconfigured", &text);
+	if (json_count(warnings) == 0)
 		put_minority(&text, s);
-	add_warning(warnings, &text);
+	add_warning(warnings, codes, "no_quorum", &text);
 	for (n = 0; n < MEMBERS_MAX; n++) {
 		bool own = members_is_on(&m->entries[n], s->host);
 		const char *host = own ? s->host : m->entries[n].host;
@@ -220,28 +227,28 @@ void status_hosts_add(struct json *status, const struct status_source *s)
 			add_measurement(round_trips, host, "round_trip_ms", round_trip_ms);
 		if (peer.has_clock)
 			add_measurement(clocks, host, "clock_offset_ms", peer.clock_offset_ms);
-		put_peer_trouble(&text, m, host, &peer);
-		add_warning(warnings, &text);
+		add_warning(warnings, codes, put_peer_trouble(&text, m, host, &peer), &text);
 		if (peer.version != NULL && strcmp(peer.version, PACKAGE_VERSION) != 0)
 			buf_printf(&text, "the supervisor of host %s runs version %.60s", host, peer.version);
-		add_warning(warnings, &text);
+		add_warning(warnings, codes, "versions_differ", &text);
 		if (peer.libraries != NULL && strcmp(peer.libraries, functions_libraries().text) != 0)
 			buf_printf(&text, "libraries differ: host %s has %.100s, and this host has %s", host,
 				   peer.libraries, functions_libraries().text);
-		add_warning(warnings, &text);
+		add_warning(warnings, codes, "versions_differ", &text);
 		if (!own && peer.up)
 			put_other_extensions(&text, s->config, host, peer.extensions != NULL ? peer.extensions : "");
-		add_warning(warnings, &text);
+		add_warning(warnings, codes, "host_misconfigured", &text);
 	}
 	status_clocks_warn(warnings, clocks, s->host);
+	add_warning(warnings, codes, "clock_skew", &text);
 	if (m->awaited > 0)
 		buf_printf(&text, "this cluster is new, and serves once all %u hosts of --peers have joined",
 			   m->awaited);
-	add_warning(warnings, &text);
+	add_warning(warnings, codes, "members_changing", &text);
 	put_distance(&text, s);
-	add_warning(warnings, &text);
+	add_warning(warnings, codes, "host_misconfigured", &text);
 	status_hosts_put_risk(&text, m);
-	add_warning(warnings, &text);
+	add_warning(warnings, codes, "host_not_redundant", &text);
 	buf_fini(&text);
 	json_add_string(status, "host", s->host);
 	json_add(status, "hosts", hosts);

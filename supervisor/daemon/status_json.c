@@ -6,6 +6,7 @@
 #include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
+#include <sys/stat.h>
 
 #include "config.h"
 
@@ -165,8 +166,9 @@ static const struct json *look_at(struct cluster_node_view *v, const struct stat
 
 static void copy_facts(struct json *to, const struct json *from)
 {
-	static const char *const keys[] = {"certificate_expires_s", "backup_lsn", "backup_age_s", "backup_error",
-					   "sinks", "partitions_away", "in_doubt", "move"};
+	static const char *const keys[] = {
+	    "certificate_expires_s", "backup_lsn", "backup_age_s", "backup_error", "sinks",
+	    "partitions_away",       "in_doubt",   "move",         "ca_expires_s", "facts_missing"};
 
 	for (size_t i = 0; i < sizeof(keys) / sizeof(keys[0]); i++)
 		if (json_get(from, keys[i]) != NULL && json_get(to, keys[i]) == NULL)
@@ -179,6 +181,7 @@ static void add_own_facts(struct json *to, const struct cluster_node_view *v, co
 	const char *id = json_get_string(to, "id");
 	struct json *facts = NULL;
 	struct round_state last;
+	struct stat st;
 	char path[64];
 
 	if (v->status.role == WIRE_ROLE_MASTER && config->archive.url[0] != '\0' && round_state_read(&last)) {
@@ -189,6 +192,8 @@ static void add_own_facts(struct json *to, const struct cluster_node_view *v, co
 	snprintf(path, sizeof(path), PROBLEMS_FACTS_PATH, id != NULL ? id : "");
 	if (json_load(&facts, path, NULL) == DB_OK && json_get_int(facts, "pid") == (int64_t)v->status.pid)
 		copy_facts(to, facts);
+	else if (v->answered && stat(path, &st) == 0 && st.st_size == 0)
+		json_add_bool(to, "facts_missing", true);
 	json_free(facts);
 }
 
@@ -342,15 +347,16 @@ static void add_refused(struct json *to)
 
 struct json *status_json_create(const struct status_source *s)
 {
-	struct json *v = json_new_object();
+	struct json *v = json_new_object(), *warning_codes = json_new_array();
 
 	add_cluster(v, s->cluster, s->config, s->now_ms);
 	add_nodes(v, s);
-	status_hosts_add(v, s);
+	status_hosts_add(v, warning_codes, s);
 	json_add_string(v, "version", PACKAGE_VERSION);
 	add_number(v, "uptime_ms", s->now_ms - s->started_ms);
 	add_refused(v);
-	problems_add(v, clock_wall_us());
+	problems_add(v, warning_codes, clock_wall_us());
+	json_free(warning_codes);
 	return v;
 }
 

@@ -316,7 +316,7 @@ static enum db_err put_status(struct buf *lines, const void *text, size_t len, s
 	struct json *status = json_parse(text, len, NULL);
 	enum db_err err;
 
-	problems_add(status, 0);
+	problems_add(status, NULL, 0);
 	err = status_text_put(lines, status, em);
 	json_free(status);
 	return err;

@@ -14,7 +14,7 @@ def insert(c, value):
 @scenario(start=False, timeout_s=120)
 def a_host_with_a_wrong_clock_doubles_no_write_and_is_named(ctx):
     def named(host):
-        return [line for line in host.status()["warnings"] if "clock" in line]
+        return [p["message"] for p in host.status()["problems"] if p["code"] == "clock_skew"]
 
     faults, hosts = Faults(ctx), Hosts(ctx)
     wrong = faults.prepare(hosts[2])

@@ -1,9 +1,10 @@
 """One list of problems is in status, /cluster and the metrics of every host, until the cause is fixed."""
+import errno
 import json
 import pathlib
 import re
 
-from support import certs, tokens
+from support import certs, faults, tokens
 from support.harness import scenario
 from support.hosts import Hosts
 from support.metrics import metrics
@@ -90,6 +91,32 @@ def a_certificate_is_listed_until_it_is_renewed(ctx):
         certs.make_certs(ctx, certs.certs_of(c), "--renew", "--days", days)
         assert c.command("reload").returncode == 0
         await_problems(c, **expected)
+    ca = pathlib.Path(certs.certs_of(c), "ca.pem")
+    lasting = ca.read_text()
+    brief = certs.openssl("x509", "-in", ca, "-signkey", ca.with_suffix(".key"), "-days", "3")
+    for text, expected in (brief, {"certificate_expiring": "the CA certificate"}), (brief + lasting, {}):
+        ca.write_text(text)
+        assert c.command("reload").returncode == 0
+        await_problems(c, **expected)
+
+
+@scenario(start=False, timeout_s=120)
+def the_list_survives_a_hung_or_full_disk(ctx):
+    disk = faults.Faults(ctx)
+    c = disk.prepare(ctx.cluster(replicas=0)).start()
+    facts = faults.place(c, "run/node1.facts.new")
+    disk.hang("write", facts)
+    c.config["feed"] = {"sinks": [SINK]}
+    c.write_config()
+    assert c.command("reload").returncode == 0
+    disk.wait_hit("write")
+    c.wait(lambda: c.client().request("GET", "/cluster").http == 200, 30, "/cluster to answer")
+    disk.fail("write", facts, errno.ENOSPC)
+    c.ok("START FEED")
+    c.ok("CREATE TABLE t(n)")
+    await_problems(c, node_degraded="cannot write")
+    disk.off("write")
+    await_problems(c, sink_failing="./deliver")
 
 
 @scenario(start=False, no_asan="runs none of our programs")

@@ -16,7 +16,7 @@ static void check(const char *master, const char *replica, const char *cluster, 
 		if (text.data[i] == '\'')
 			text.data[i] = '"';
 	status = json_parse(text.data, text.len, NULL);
-	problems_add(status, 1000000000);
+	problems_add(status, NULL, 1000000000);
 	UNIT_EQ(json_type_of(json_get(status, "problems")), JSON_ARRAY);
 	for (const struct json *v = json_first(json_get(status, "problems")); v != NULL; v = json_next(v))
 		buf_printf(&values, "%s%s", values.len > 0 ? " " : "", json_get_string(v, key));
@@ -48,8 +48,7 @@ UNIT_TEST(the_cluster_and_its_group_have_problems_too)
 {
 	check(UP, UP ",'version':'2'", "'switchover':true,'stopping':true,'change':'a','version':'1'", "code",
 	      "switchover stopping members_changing versions_differ");
-	check(UP, UP, "'standby':true,'warnings':['the clock of host a','its death stops writes','a',1]", "code",
-	      "standby clock_skew host_not_redundant host_misconfigured");
+	check(UP, UP, "'standby':true,'warnings':['a',1]", "code", "standby host_warning");
 	check(UP ",'partitions_away':[2,3],'in_doubt':1,'move':'waiting: a','sinks':[{'state':'ok','error':'a'}]", UP,
 	      NULL, "code", "partition_away partition_away sink_misconfigured transactions_in_doubt move_paused");
 }
