@@ -15,21 +15,25 @@
 	"SELECT name FROM main.sqlite_schema WHERE type = 'table' AND name NOT GLOB '_grizzly_*' AND "                 \
 	"name NOT GLOB 'sqlite_*'"
 
-/* Prepares the first statement whose tables exist. The list ends with NULL. */
-static int prepare_first(sqlite3 *db, const char *const *sqls, sqlite3_stmt **stmt)
+/* Prepares the last statement whose tables exist. Each needs more tables than the one before, so a commit that creates
+ * them in between does no harm. The list ends with NULL, and *stmt is NULL at first. */
+static int prepare_last(sqlite3 *db, const char *const *sqls, sqlite3_stmt **stmt)
 {
-	int rc = SQLITE_ERROR;
+	sqlite3_stmt *next;
+	int rc = SQLITE_OK;
 
-	for (; *sqls != NULL && rc == SQLITE_ERROR; sqls++)
-		rc = sqlite3_prepare_v2(db, *sqls, -1, stmt, NULL);
-	return rc;
+	for (; *sqls != NULL && (rc = sqlite3_prepare_v2(db, *sqls, -1, &next, NULL)) == SQLITE_OK; sqls++) {
+		sqlite3_finalize(*stmt);
+		*stmt = next;
+	}
+	return rc == SQLITE_ERROR && *stmt != NULL ? SQLITE_OK : rc;
 }
 
 int sink_table_select_topics(sqlite3 *db, sqlite3_stmt **stmt)
 {
-	static const char *const sqls[] = {TABLES " UNION SELECT name FROM main._grizzly_sink_topics", TABLES, NULL};
+	static const char *const sqls[] = {TABLES, TABLES " UNION SELECT name FROM main._grizzly_sink_topics", NULL};
 
-	return prepare_first(db, sqls, stmt);
+	return prepare_last(db, sqls, stmt);
 }
 
 static void add_stored_row(struct json *rows, sqlite3_stmt *stmt, const struct json *listed)
@@ -67,14 +71,14 @@ static void add_waiting_row(struct json *rows, sqlite3 *db, const char *name)
 
 struct json *sink_table_read(sqlite3 *db, const struct json *listed, struct errmsg *em)
 {
-	static const char *const sqls[] = {SELECT_ROWS(NEWEST, FILTER), SELECT_ROWS(NEWEST, "NULL"),
-					   SELECT_ROWS("NULL", "NULL"), NULL};
+	static const char *const sqls[] = {SELECT_ROWS("NULL", "NULL"), SELECT_ROWS(NEWEST, "NULL"),
+					   SELECT_ROWS(NEWEST, FILTER), NULL};
 	struct json *rows = json_new_array();
 	struct buf text = {0};
 	sqlite3_stmt *stmt = NULL;
-	int rc = prepare_first(db, sqls, &stmt);
+	int rc = prepare_last(db, sqls, &stmt);
 
-	while (stmt != NULL && (rc = sqlite3_step(stmt)) == SQLITE_ROW)
+	while ((rc == SQLITE_OK || rc == SQLITE_ROW) && (rc = sqlite3_step(stmt)) == SQLITE_ROW)
 		add_stored_row(rows, stmt, listed);
 	sqlite3_finalize(stmt);
 	for (const struct json *entry = json_first(listed); entry != NULL; entry = json_next(entry))
