@@ -12,7 +12,7 @@
 
 #include "common/sql/statement_head.h"
 
-#define UNCOUNTED_FACTOR 3 /* a rebuild repeats a table up to three times */
+#define REBUILD_COPIES 3 /* a rebuild repeats a table up to three times */
 
 void capture_use_settings(struct query_conn *c, const struct feed_settings *settings)
 {
@@ -27,7 +27,8 @@ static void remove_deletes(struct capture *cp)
 	}
 }
 
-/* The deletes and the inserts may fill half of a transaction. The other half is for the migration's own pages. */
+/* The deletes and the inserts may fill half of a transaction. The other half is for the migration's own pages.
+ * The migration's copy of the table may still follow. */
 static uint64_t room_for_deletes(const struct capture *cp, bool is_rename)
 {
 	uint64_t used = capture_buffer_end(&cp->buffer).bytes - cp->committed_bytes;
@@ -35,7 +36,7 @@ static uint64_t room_for_deletes(const struct capture *cp, bool is_rename)
 
 	if (used >= half || (!is_rename && (cp->settings == NULL || !atomic_load(&cp->settings->has_kafka_sink))))
 		return 0;
-	return is_rename ? (half - used) / 2 : half - used;
+	return MIN((half - used) / (is_rename ? 2 : 1), half / REBUILD_COPIES);
 }
 
 void capture_begin_leaving(struct capture *cp, const char *sql)
@@ -97,5 +98,5 @@ uint64_t capture_uncounted_bytes(struct capture *cp)
 	conn_ask(cp->c, "SELECT max(0, sum(length(data)) - (max(total) - min(total))) FROM main._grizzly_changes", NULL,
 		 &stored, &cp->error);
 	cp->c->authorizer.phase = AUTHORIZER_TRUSTED;
-	return (uint64_t)stored / UNCOUNTED_FACTOR < keep_bytes ? bytes : 0;
+	return (uint64_t)stored / REBUILD_COPIES < keep_bytes ? bytes : 0;
 }

@@ -116,8 +116,7 @@ static void fail_batch(struct sink *s, enum sink_failure failure, const char *er
 		snprintf(text, sizeof(text), "%.450s (at event %s)", error, id);
 		error = text;
 	}
-	if (failure != SINK_BUSY)
-		sink_sizing_on_failure(&s->sizing, s->batch.len);
+	sink_sizing_on_failure(&s->sizing, failure, s->status.backoff_ms != 0, s->batch.len);
 	end_batch(s);
 	s->idle_lsn = NO_LSN;
 	if (failure == SINK_TOO_LARGE && !is_one_line)

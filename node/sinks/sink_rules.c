@@ -64,10 +64,13 @@ size_t sink_sizing_bytes(const struct sink_sizing *s)
 	return s->bytes != 0 ? s->bytes : SINK_BATCH_BYTES_MAX;
 }
 
-void sink_sizing_on_failure(struct sink_sizing *s, size_t batch_len)
+/* A receiver that fails now and then, whatever the size, must not end up with one line per batch. */
+void sink_sizing_on_failure(struct sink_sizing *s, enum sink_failure failure, bool is_retry, size_t batch_len)
 {
+	if (failure == SINK_BUSY || (failure != SINK_TOO_LARGE && !is_retry))
+		return;
 	*s = (struct sink_sizing){.bytes = MIN(sink_sizing_bytes(s), batch_len / 2 + 1),
-				  .patience = s->has_grown ? MIN(2 * s->patience + 1, PATIENCE_MAX) : s->patience};
+				  .patience = s->has_grown ? MIN(2 * s->patience + 1, PATIENCE_MAX) : 0};
 }
 
 void sink_sizing_on_full_batch(struct sink_sizing *s)

@@ -48,7 +48,7 @@ struct sink_sizing {
 };
 
 size_t sink_sizing_bytes(const struct sink_sizing *s);
-void sink_sizing_on_failure(struct sink_sizing *s, size_t batch_len);
+void sink_sizing_on_failure(struct sink_sizing *s, enum sink_failure failure, bool is_retry, size_t batch_len);
 void sink_sizing_on_full_batch(struct sink_sizing *s); /* it was confirmed, and more lines were waiting */
 
 /* Counts the failures in a snapshot and in its new attempts. All zero at first. */

@@ -132,6 +132,25 @@ def a_rebuild_prunes_no_events_but_endless_renames_do(ctx):
 
 
 @scenario(start=False, timeout_s=120)
+def repeated_rows_leave_room_for_the_rest_of_a_migration(ctx):
+    c = start(ctx, [], store={"transaction_bytes_max": 1 << 20})
+    c.ok(FILL % ("t", 1000, 110))
+    c.ok(";".join(MIGRATIONS[1] + ["CREATE INDEX by_v ON t(v)"]))
+
+
+@scenario(start=False, timeout_s=120)
+def occasional_failures_do_not_shrink_the_batches(ctx):
+    hook = Webhook()
+    responses = itertools.cycle([refusal(503), hook.OK])
+    hook.response_to = lambda body: next(responses)
+    c = start(ctx, [])
+    c.ok(FILL % ("t", 250, 5000))
+    reload(c, sink(hook))
+    c.wait(lambda: len(hook.batches) >= 2, 60, "two batches")
+    assert len(hook.batches[1]) > 1 << 19
+
+
+@scenario(start=False, timeout_s=120)
 def kafka_is_truncated_after_a_huge_rename_and_a_load(ctx):
     kafka = MockKafka(ctx)
     c = start(ctx, [dict(SNAPSHOT, name="kafka", url="kafka://%s/db" % kafka.address)],

@@ -94,7 +94,7 @@ static unsigned send_full_batches(struct sink_sizing *s, unsigned count, size_t 
 	while (count-- > 0) {
 		refused += sink_sizing_bytes(s) > limit;
 		if (sink_sizing_bytes(s) > limit)
-			sink_sizing_on_failure(s, sink_sizing_bytes(s));
+			sink_sizing_on_failure(s, SINK_REFUSED, true, sink_sizing_bytes(s));
 		else
 			sink_sizing_on_full_batch(s);
 	}
