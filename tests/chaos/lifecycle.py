@@ -38,6 +38,7 @@ def start_from_bucket(life, c):
     c.start_supervisor("--restore-from", life.archive.url)
     c.wait_ready()
     c.wait_all_up()
+    await_backup(c, 1)  # its own history is restorable from here on
 
 
 @contextlib.contextmanager
@@ -106,6 +107,7 @@ def disaster(life):
     life.expect("a restore", life.restore)
     life.c.stop()
     life.erase(life.c)
+    life.moments.pop()  # a restore to a time needs a later record of the same cluster
     os.mkdir(life.c.data_dir)
     life.c.config["cluster"] = life.dice.randbytes(16).hex()
     life.c.write_config()
@@ -123,14 +125,12 @@ def restore_drill(life):
         start_from_bucket(life, drill)
         life.expect_now("the drill", life.query(drill.client()))
         life.wait(lambda: drill.ok(STRAY_WRITE), "the drill's write")
-        drill_id = drill.config["cluster"]
-        life.wait(lambda: any(name.endswith(".json") for name in life.store.names(drill_id)), "the drill's backup")
     if life.dice.randrange(2):
         life.work()
     life.check_sink()
     life.expect("a restore", life.restore, unless=ARCHIVE_PROBLEMS)
-    life.expect("a restore by id", lambda: life.restore(url="%s/%s" % (life.archive.url, life.c.config["cluster"])))
-    delete(life, life.store.names(drill_id))
+    life.expect("a restore by id", life.restore_by_id)
+    delete(life, life.store.names(drill.config["cluster"]))
 
 
 def stop_and_copy(life):
@@ -210,7 +210,8 @@ def await_archive(life):
 
 
 def await_repair(life):
-    """The bucket becomes restorable or is reported, also while the cluster is idle. The remedy is a new backup."""
+    """The bucket becomes restorable or is reported, also while the cluster is idle. The remedy is a new backup. The
+    folders of earlier clusters are deleted, because a restore asks for an id if their descriptions are lost."""
     def back_up():
         life.write("INSERT INTO note(v) VALUES ('backup')")
         process = life.archive.popen("archive", "backup", "--data-dir", life.c.data_dir)
@@ -221,7 +222,8 @@ def await_repair(life):
 
     if life.dice.randrange(2):
         life.work()
-    life.expect("a restore", life.restore, unless=ARCHIVE_PROBLEMS)
+    life.expect("a restore by id", life.restore_by_id, unless=ARCHIVE_PROBLEMS)
+    delete(life, [name for name in life.store.names() if life.c.config["cluster"] not in name])
     life.wait(back_up, "a verified backup")
     life.lost_before = time.time()
 

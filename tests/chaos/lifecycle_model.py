@@ -117,7 +117,8 @@ class Life:
     # -- checks
 
     def problems(self, c=None):
-        return {problem["code"]: problem["message"] for problem in (c or self.c).status()["problems"]}
+        """Without the note on unacknowledged writes that any failover may leave."""
+        return {p["code"]: p["message"] for p in (c or self.c).status()["problems"] if p["code"] != "changes_salvaged"}
 
     def expect(self, what, read, tables=TABLES, unless=()):
         """Waits until read() equals the model, or until the cluster reports one of the problems in unless."""
@@ -153,6 +154,9 @@ class Life:
         if process.returncode != 0:
             return output
         return contents(sqlite3.connect(os.path.join(self.archive.directory, "node1", "main.db")), TABLES)
+
+    def restore_by_id(self):
+        return self.restore(url="%s/%s" % (self.archive.url, self.c.config["cluster"]))
 
     def check_past(self):
         moment, by_lsn = self.moments[int(self.dice.random() * (len(self.moments) - 1))], self.dice.randrange(2)
