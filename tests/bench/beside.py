@@ -11,6 +11,7 @@ import statistics
 import time
 
 from bench_cluster import BenchError, Cluster, cpu_seconds, memory_kib
+from bucket import S3Mock, wait_for, write_credentials
 from postgres import Postgres
 
 LARGE_ROWS = 1000000
@@ -22,7 +23,7 @@ OURS, OTHER = "this build", "other build"
 
 
 class Beside:
-    PARTS = ("memory", "reads", "writes", "scans", "failover")
+    PARTS = ("memory", "reads", "writes", "scans", "failover", "archived")
 
     def __init__(self, bench, bodies):
         self.bench, self.bodies = bench, bodies
@@ -105,6 +106,23 @@ class Beside:
                 self.show("durable INSERT, %d connections" % connections, runs, "rate", "%.0f/s")
                 self.show("  the master's CPU for each", runs, "cpu_us", "%.1f us")
                 self.show("  99th percentile at %d" % connections, runs, "p99_us", "%.0f us")
+
+    def archived(self):
+        with contextlib.closing(S3Mock()) as store:
+            store.checks_bodies = False
+            store.credentials_file = write_credentials(os.path.join(self.bench.work_dir, "credentials"))
+            for i, cluster in enumerate(self.clusters.values()):
+                cluster.stop()
+                cluster.data_dir += "-archived"
+                cluster.token_file = os.path.join(cluster.data_dir, "token")
+                cluster.settings = {"archive": store.settings(str(i), interval_ms=200)}  # several objects in each round
+                cluster.start()
+                self.bench.fill_tables(cluster)
+                cluster.client().query("START FEED")
+            wait_for(lambda: len(store.names(".proved")) >= 2, "the first backups")
+            for connections in (64, 1):
+                runs = self.alternate(lambda c, n=connections: self.load(c, self.bodies["write"], n))
+                self.show("INSERT, feed and bucket, %d connections" % connections, runs, "rate", "%.0f/s")
 
     def scans(self):
         for cluster in self.clusters.values():
