@@ -36,7 +36,7 @@ enum archiver_history {
 	ARCHIVER_HISTORY_PENDING, /* the first listing of the term has not ended */
 	ARCHIVER_HISTORY_OTHER, /* the archive has records that this cluster lacks: a disk was rolled back or copied */
 };
-/* What this node knows as the master of term. Any thread. */
+/* Returns whose history the archive holds, as this master has found in term. Any thread may call it. */
 enum archiver_history archiver_history(struct archiver *a, uint64_t term);
 
 struct archiver_status {

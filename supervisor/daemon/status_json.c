@@ -175,7 +175,7 @@ static void copy_facts(struct json *to, const struct json *from)
 			json_add(to, keys[i], json_copy(json_get(from, keys[i])));
 }
 
-/* What only the node's own host knows: the backups in the bucket, and the node's facts (node/monitoring/facts.h). */
+/* Adds the state of the backups and the node's facts (node/monitoring/facts.h). Only its own host has them. */
 static void add_own_facts(struct json *to, const struct cluster_node_view *v, const struct cluster_config *config)
 {
 	const char *id = json_get_string(to, "id");
