@@ -41,6 +41,7 @@ include common/feed/sources.am
 include common/partition/sources.am
 include common/query/sources.am
 include common/transaction/sources.am
+include common/hrana/sources.am
 include common/client/sources.am
 include common/bucket/sources.am
 include common/rows/sources.am
@@ -51,6 +52,7 @@ include replica/sources.am
 include gateway/sources.am
 include gateway/dialects/sources.am
 include gateway/live/sources.am
+include partition/sources.am
 include console/sources.am
 include node/sources.am
 include supervisor/sources.am

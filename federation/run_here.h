@@ -8,11 +8,11 @@
 #ifndef GRIZZLY_FEDERATION_RUN_HERE_H
 #define GRIZZLY_FEDERATION_RUN_HERE_H
 
-#include "federation/schema/ask.h"
-#include "federation/plan/federated_request.h"
-#include "federation/federation.h"
 #include "common/query/exec.h"
 #include "common/query/run.h"
+#include "federation/federation.h"
+#include "federation/plan/federated_request.h"
+#include "federation/remote/ask.h"
 
 /* As query_read() (common/query/exec.h), for a request with references that runs here, EXPLAIN FEDERATED too. An answer
  * has "remote". Errors of other nodes are REMOTE_ERROR (FORBIDDEN: a node that may not be asked) and name

@@ -12,8 +12,8 @@
 #include <string.h>
 
 #include "common/base/clock.h"
-#include "common/query/group.h"
-#include "common/query/past.h"
+#include "common/query/feed/past.h"
+#include "common/query/partition_rules/group.h"
 #include "gateway/destinations.h"
 #include "master/replication/lease.h"
 

@@ -16,12 +16,12 @@
 #include "common/client/between_nodes.h"
 #include "common/partition/lock_wait.h"
 #include "common/partition/step.h"
-#include "federation/partition/request_plan.h"
-#include "federation/plan/federated_request.h"
-#include "common/query/exec.h"
 #include "common/query/dump/load.h"
+#include "common/query/exec.h"
+#include "federation/plan/federated_request.h"
 #include "gateway/frontend.h"
 #include "gateway/route.h"
+#include "partition/plan/request_plan.h"
 
 /* Says that a node has forwarded the request already: it is not forwarded twice. */
 #define FORWARDED_HEADER "Grizzly-Forwarded"
@@ -51,13 +51,13 @@ struct frontend {
 	struct admin *admin;
 	struct mover *mover;
 	struct streams *streams;
-	struct kept_cuts *cuts; /* partition/kept_cuts.h */
+	struct kept_cuts *cuts; /* partition/snapshot/kept_cuts.h */
 	pthread_mutex_t mutex;  /* guards the two lists */
 	LIST_HEAD(, front_worker) workers;
 	LIST_HEAD(, group_txn) transactions; /* partition/transaction_list.c */
 	atomic_size_t transaction_bytes;     /* of their logs */
 	atomic_bool stopping;
-	atomic_bool has_recovery; /* a worker runs partition/recovery.c */
+	atomic_bool has_recovery; /* a worker runs partition/transaction/recovery.c */
 	atomic_uint in_doubt;     /* its count of prepared transactions whose decider does not answer */
 	struct partition_set partitions_away; /* those that did not answer its last probe; guarded by mutex */
 	atomic_uint live_counts[FRONT_LIVE_KINDS]; /* live/live.c */
@@ -104,9 +104,9 @@ struct front_worker {
 	struct locks locks;               /* on conn */
 	uint64_t unlocked_lsn;            /* the last snapshot that had no locks */
 	uint64_t reindexed_term;          /* wait_for_indexes.c: as its master, this node has finished rebuilding */
-	LIST_HEAD(, step_call) steps;     /* partition/send.c */
-	struct recovery *recovery;        /* partition/recovery.c; NULL on all workers but one */
-	uint64_t index_due_ms, no_index_lsn; /* partition/noted_index.c */
+	LIST_HEAD(, step_call) steps;     /* partition/router/send.c */
+	struct recovery *recovery;        /* partition/transaction/recovery.c; NULL on all workers but one */
+	uint64_t index_due_ms, no_index_lsn; /* partition/transaction/noted_index.c */
 	struct ship *ships;               /* federate.c */
 	struct live_group *live;          /* live/live.c; NULL until the first live response */
 	/* Set together with `live`. Called after a commit or a change of role, and finally with `stopping` set. */
@@ -149,7 +149,7 @@ struct front_request {
 	const struct partition_claim *awaited;
 	/* forward.c */
 	unsigned forward_breaks; /* how often the connection broke while the master had it */
-	/* partition/ship.c */
+	/* partition/router/ship.c */
 	unsigned ship_tries, ship_failures;
 	/* dispatch.c */
 	bool has_awaited_ddl;

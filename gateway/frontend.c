@@ -9,12 +9,12 @@
 #include "common/base/container.h"
 #include "common/base/log.h"
 #include "common/query/conn.h"
-#include "federation/federation.h"
 #include "common/store/integrity.h"
+#include "federation/federation.h"
 #include "gateway/admin.h"
 #include "gateway/destinations.h"
-#include "gateway/front_fetch.h"
-#include "gateway/streams.h"
+#include "gateway/forward/front_fetch.h"
+#include "gateway/hrana/streams.h"
 
 #define TICK_MS 10
 

@@ -11,15 +11,15 @@
 #ifndef GRIZZLY_GATEWAY_FRONTEND_H
 #define GRIZZLY_GATEWAY_FRONTEND_H
 
-#include "common/config/config.h"
 #include "common/base/timings.h"
 #include "common/client/remote_access.h"
 #include "common/client/remote_pool.h"
+#include "common/config/config.h"
 #include "common/http/server.h"
 #include "common/query/diagnostics/slow_log.h"
 #include "common/store/store.h"
 #include "gateway/role.h"
-#include "replica/lost_writes.h"
+#include "replica/salvage/lost_writes.h"
 
 struct catalog;
 struct frontend;
@@ -82,7 +82,7 @@ void frontend_on_step(struct http_request *http);
 void frontend_on_load(struct http_request *http, bool must_be_file);
 /* Appends the answer to such an upload, and returns its HTTP status. */
 int frontend_put_load_answer(struct buf *body, const struct query_load *load, const struct query_error *error);
-/* GET /backup/cut, behind a barrier (barrier.h); see cut_take_for_backup() in partition/cut.h. */
+/* GET /backup/cut, behind a barrier (barrier.h); see cut_take_for_backup() in partition/snapshot/cut.h. */
 void frontend_on_backup_cut(void *arg, struct http_request *http);
 
 /* Closes the streams and cuts that have expired, and those that hold a snapshot before keep_lsn. Any thread, several

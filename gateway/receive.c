@@ -5,9 +5,9 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "common/base/clock.h"
 #include "common/api/admin_sql.h"
-#include "common/query/past.h"
+#include "common/base/clock.h"
+#include "common/query/feed/past.h"
 #include "common/query/result_shape.h"
 #include "common/query/typed_rows.h"
 #include "gateway/front_request.h"

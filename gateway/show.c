@@ -5,8 +5,8 @@
 #include "common/base/time_text.h"
 #include "common/json/json.h"
 #include "common/query/conn.h"
-#include "common/query/feed_state.h"
-#include "common/query/group.h"
+#include "common/query/feed/feed_state.h"
+#include "common/query/partition_rules/group.h"
 #include "gateway/destinations.h"
 
 void show_rows(struct front_request *req, const char *select, const struct buf *json)

@@ -170,7 +170,7 @@ static enum db_err create_conn(struct query_conn **conn, struct slow_thread *t, 
 	return err;
 }
 
-/* A request with "as_of" needs a connection whose writes nobody else sees (common/query/past.h). */
+/* A request with "as_of" needs a connection whose writes nobody else sees (common/query/feed/past.h). */
 static enum query_outcome read_past(struct slow_thread *t, struct slow_job *job, const struct query_read_limits *limits,
 				    const struct query_sink *sink, struct buf *out, struct query_error *error)
 {

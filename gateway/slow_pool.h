@@ -10,15 +10,15 @@
 #include <stdbool.h>
 #include <stdint.h>
 
+#include "common/api/request.h"
 #include "common/base/err.h"
 #include "common/http/server.h"
-#include "common/query/exec.h"
-#include "common/api/request.h"
-#include "federation/plan/federated_request.h"
-#include "federation/federation.h"
-#include "federation/partition/request_plan.h"
-#include "common/store/store.h"
 #include "common/query/diagnostics/slow_log.h"
+#include "common/query/exec.h"
+#include "common/store/store.h"
+#include "federation/federation.h"
+#include "federation/plan/federated_request.h"
+#include "partition/plan/request_plan.h"
 
 struct slow_pool;
 

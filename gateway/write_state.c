@@ -17,9 +17,9 @@
 #include "common/base/container.h"
 #include "common/config/address_book.h"
 #include "common/json/json.h"
-#include "common/query/group.h"
+#include "common/query/partition_rules/group.h"
 #include "gateway/destinations.h"
-#include "gateway/front_fetch.h"
+#include "gateway/forward/front_fetch.h"
 
 #define ASK_MS       1000
 #define ASK_BODY_MAX 4096

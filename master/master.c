@@ -12,10 +12,10 @@
 #include "common/base/container.h"
 #include "common/base/log.h"
 #include "common/config/seats.h"
-#include "common/query/capture.h"
-#include "common/query/group.h"
-#include "master/replication/member_versions.h"
+#include "common/query/feed/capture.h"
+#include "common/query/partition_rules/group.h"
 #include "master/members_table.h"
+#include "master/replication/member_versions.h"
 
 struct master {
 	struct master_options options;

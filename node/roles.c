@@ -12,11 +12,11 @@
 #include "common/base/wake.h"
 #include "common/config/seats.h"
 #include "common/store/integrity.h"
-#include "federation/partition/plan.h"
 #include "node/health/disk_watch.h"
 #include "node/scrubber.h"
-#include "replica/lost_writes.h"
+#include "partition/plan/plan.h"
 #include "replica/promise.h"
+#include "replica/salvage/lost_writes.h"
 
 #define TELL_AGAIN_MS 1000u
 #define DRAIN_MS      5000u /* with several hosts a drain ends by itself: its supervisor may be cut off */

@@ -13,7 +13,7 @@
 #include "common/wire/pump.h"
 #include "replica/ack_watch.h"
 #include "replica/catch_up.h"
-#include "replica/salvage.h"
+#include "replica/salvage/salvage.h"
 
 /* A disk without space for what is to be salvaged shall not keep the node out for ever. */
 #define SALVAGE_PATIENCE_MS 30000u

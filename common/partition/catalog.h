@@ -16,7 +16,8 @@
 #include "common/partition/locks.h"
 
 /* _grizzly_layout is part of the catalog, and has at most one row. The other two are local to a partition: the progress
- * of the rows that it sends (gateway/partition/move.c), and its last `intake` step (master/partition/intake.c). */
+ * of the rows that it sends (partition/rebalance/move.c), and its last `intake` step (partition/participant/intake.c).
+ */
 #define CATALOG_MOVES_SQL                                                                                              \
 	"CREATE TABLE _grizzly_layout(targets, leaving, last_number);"                                                 \
 	"CREATE TABLE _grizzly_progress(epoch, event, receipt, position, scanned);"                                    \

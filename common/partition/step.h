@@ -13,18 +13,19 @@
 	"this write gives a copied table different rows in different partitions; make it depend only on copied tables"
 
 enum step_kind {
-	STEP_KIND_OPEN,    /* takes the locks, runs the statements, and rolls them back */
-	STEP_KIND_PREPARE, /* the same, and stores the step: from now on only the decider's outcome ends it */
-	STEP_KIND_DECIDE,  /* at the decider: runs and keeps the statements, and stores the outcome and the receipt */
-	STEP_KIND_FINISH,  /* runs and keeps the stored statements if `commits`, and frees the locks */
-	STEP_KIND_RESOLVE, /* at the decider: returns the outcome, and stores "aborted" if there is none */
-	STEP_KIND_INTAKE, /* outside a transaction: moves rows, or prepares a new partition (master/partition/intake.h) */
-	STEP_KIND_RUN,    /* outside a transaction: runs and keeps the statements, and raises the clock to `stamp` */
+	STEP_KIND_OPEN,     /* takes the locks, runs the statements, and rolls them back */
+	STEP_KIND_PREPARE,  /* the same, and stores the step: from now on only the decider's outcome ends it */
+	STEP_KIND_DECIDE,   /* at the decider: runs and keeps the statements, and stores the outcome and the receipt */
+	STEP_KIND_FINISH,   /* runs and keeps the stored statements if `commits`, and frees the locks */
+	STEP_KIND_RESOLVE,  /* at the decider: returns the outcome, and stores "aborted" if there is none */
+	STEP_KIND_INTAKE,   /* outside a transaction: moves rows, or prepares a new partition
+			       (partition/participant/intake.h) */
+	STEP_KIND_RUN,      /* outside a transaction: runs and keeps the statements, and raises the clock to `stamp` */
 	STEP_KIND_STATUS,   /* at the router: OK if it still runs the transaction, and otherwise ABORTED */
 	STEP_KIND_CLOCK,    /* begins the cut `id`, and returns the clock once these keys' prepared transactions end */
 	STEP_KIND_CUT,      /* moves that cut to the clock `stamp`, and learns the outcomes that these keys need */
 	STEP_KIND_READ,     /* runs `query` at that cut */
-	STEP_KIND_DESCRIBE, /* returns facts about the cluster (gateway/partition/describe.h) */
+	STEP_KIND_DESCRIBE, /* returns facts about the cluster (partition/router/describe.h) */
 	STEP_KIND_COUNT
 };
 

@@ -11,10 +11,10 @@
 #include <string.h>
 #include <strings.h>
 
-#include "common/query/built_index.h"
-#include "common/query/listings.h"
-#include "common/query/receipts.h"
+#include "common/query/ddl/built_index.h"
+#include "common/query/ddl/listings.h"
 #include "common/query/functions/sql_functions.h"
+#include "common/query/idempotency/receipts.h"
 
 static int deny(struct authorizer *a, const char *reason)
 {

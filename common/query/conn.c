@@ -10,12 +10,12 @@
 
 #include "common/base/clock.h"
 #include "common/base/log.h"
-#include "common/query/capture.h"
+#include "common/query/ddl/listings.h"
+#include "common/query/feed/capture.h"
 #include "common/query/functions/functions.h"
-#include "common/query/group_priv.h"
-#include "common/query/listings.h"
-#include "common/query/newer_sql.h"
 #include "common/query/functions/sql_functions.h"
+#include "common/query/newer_sql.h"
+#include "common/query/partition_rules/group_priv.h"
 #include "common/query/step.h"
 #include "common/query/typed_rows.h"
 

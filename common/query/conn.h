@@ -9,18 +9,18 @@
 
 #include "common/query/authorizer.h"
 #include "common/query/counters.h"
+#include "common/query/ddl/rebuild.h"
 #include "common/query/exec.h"
 #include "common/query/functions/guard.h"
-#include "common/query/generated_ids.h"
-#include "common/query/index_libraries.h"
-#include "common/query/pace.h"
 #include "common/query/functions/random_tape.h"
-#include "common/query/rebuild.h"
-#include "common/query/receipts.h"
-#include "common/query/script_scope.h"
-#include "common/query/stale_indexes.h"
-#include "common/query/statement_cache.h"
 #include "common/query/functions/vector_index.h"
+#include "common/query/idempotency/receipts.h"
+#include "common/query/pace.h"
+#include "common/query/partition_rules/generated_ids.h"
+#include "common/query/script_scope.h"
+#include "common/query/stale_indexes/index_libraries.h"
+#include "common/query/stale_indexes/stale_indexes.h"
+#include "common/query/statement_cache.h"
 
 #define CONN_ALONE_WITH_ID "VACUUM takes no request_id: it runs outside any transaction, and is harmless to repeat"
 
@@ -70,7 +70,7 @@ struct query_conn {
 	conn_row_hook *row_hook;         /* shares the preupdate hook with the capture; NULL: none */
 	void *row_hook_arg;
 	struct conn_group *group;        /* the catalog and the row check of a partition; NULL until it is needed */
-	struct planner *planner;         /* federation/partition/plan.h; NULL until it is needed */
+	struct planner *planner;         /* partition/plan/plan.h; NULL until it is needed */
 	void (*free_planner)(struct planner *p);
 	bool foreign_keys_failed;        /* the running write failed because of a foreign key */
 	bool in_batch; /* between query_batch_begin() and commit or rollback, even when SQLite lost the transaction */

@@ -3,7 +3,7 @@
 
 #include <stdlib.h>
 
-#include "common/query/receipts.h"
+#include "common/query/idempotency/receipts.h"
 
 #define MODULE RECEIPTS_PREFIX "nothing" /* so that no client may write to it */
 

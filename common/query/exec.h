@@ -13,9 +13,9 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#include "common/query/extensions.h"
-#include "common/query/receipts.h"
 #include "common/api/request.h"
+#include "common/query/extensions.h"
+#include "common/query/idempotency/receipts.h"
 
 #define QUERY_VALUE_BYTES_MAX (64 << 20) /* of one text, blob or row; larger: TOO_LARGE */
 

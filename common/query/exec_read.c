@@ -7,8 +7,8 @@
 #include "common/query/run.h"
 
 #include "common/base/clock.h"
-#include "common/query/group_priv.h"
-#include "common/query/past.h"
+#include "common/query/feed/past.h"
+#include "common/query/partition_rules/group_priv.h"
 #include "common/query/typed_rows.h"
 
 /* started_us may have come from another thread's clock reading; never negative. */

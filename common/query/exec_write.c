@@ -4,10 +4,10 @@
  * A batch is one SQLite transaction, each request a savepoint in it. SQLite itself may end the whole transaction when a
  * statement fails; conn_in_transaction() tells afterwards, and the caller is told by *batch_lost.
  */
-#include "common/query/built_index.h"
-#include "common/query/capture.h"
 #include "common/query/copies.h"
-#include "common/query/group_priv.h"
+#include "common/query/ddl/built_index.h"
+#include "common/query/feed/capture.h"
+#include "common/query/partition_rules/group_priv.h"
 #include "common/query/run.h"
 
 enum db_err query_batch_begin(struct query_conn *c, struct errmsg *em)

@@ -6,9 +6,9 @@
 
 #include "common/base/log.h"
 #include "common/query/conn.h"
-#include "common/query/dumped_tables.h"
-#include "common/query/group_priv.h"
-#include "common/query/rebuild_drop.h"
+#include "common/query/ddl/dumped_tables.h"
+#include "common/query/ddl/rebuild_drop.h"
+#include "common/query/partition_rules/group_priv.h"
 
 #define ONE_REQUEST                                                                                                    \
 	"a transaction cannot span requests to /query: send BEGIN, its statements and COMMIT together, or use a "      \

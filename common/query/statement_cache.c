@@ -17,14 +17,14 @@
 #include <xxhash.h>
 
 #include "common/base/memory.h"
-#include "common/query/alter_column.h"
 #include "common/query/crash_list.h"
-#include "common/query/dumped_tables.h"
+#include "common/query/ddl/alter_column.h"
+#include "common/query/ddl/dumped_tables.h"
+#include "common/query/ddl/listings.h"
 #include "common/query/exec.h"
 #include "common/query/functions/guard.h"
-#include "common/query/listings.h"
+#include "common/query/idempotency/receipts.h"
 #include "common/query/newer_sql.h"
-#include "common/query/receipts.h"
 #include "common/sql/partition_alter.h"
 #include "common/sql/statement_head.h"
 #include "common/sql/statement_kind.h"

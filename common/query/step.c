@@ -3,10 +3,10 @@
 
 #include <string.h>
 
-#include "common/query/alter_column.h"
-#include "common/query/capture.h"
-#include "common/query/group_priv.h"
-#include "common/query/rebuild_drop.h"
+#include "common/query/ddl/alter_column.h"
+#include "common/query/ddl/rebuild_drop.h"
+#include "common/query/feed/capture.h"
+#include "common/query/partition_rules/group_priv.h"
 #include "common/sql/statement_kind.h"
 
 /* Called when any statement begins to run and, for the change feed, when it has ended. */

@@ -3,7 +3,7 @@
  *
  * Both are bounded in size, so they are parsed when they have come whole. A write is asked for in our client's format,
  * and the text between the status and the LSN of its answer is passed on as it is. Nodes go on answering writes with
- * JSON: a receipt keeps that text, and whoever sends the write again gets it (common/query/receipts.h).
+ * JSON: a receipt keeps that text, and whoever sends the write again gets it (common/query/idempotency/receipts.h).
  */
 #include <stdio.h>
 #include <string.h>

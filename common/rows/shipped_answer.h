@@ -6,7 +6,7 @@
  * ends at whole rows, so that an answer that breaks off can be closed with an error. Memory is that of a piece of the
  * answer and a row, of a write all of its answer, which is bounded (rows_json.c).
  *
- * Used by gateway/federate.c. Pure; the bytes are hostile.
+ * Used by gateway/forward/federate.c. Pure; the bytes are hostile.
  */
 #ifndef GRIZZLY_COMMON_ROWS_SHIPPED_ANSWER_H
 #define GRIZZLY_COMMON_ROWS_SHIPPED_ANSWER_H

@@ -8,8 +8,8 @@
 #ifndef GRIZZLY_COMMON_TRANSACTION_EXECUTION_H
 #define GRIZZLY_COMMON_TRANSACTION_EXECUTION_H
 
+#include "common/hrana/step_answer.h"
 #include "common/query/conn.h"
-#include "common/transaction/step_answer.h"
 
 /* A connection, and what statements may do on it. */
 struct executor {

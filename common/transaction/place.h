@@ -16,7 +16,7 @@ enum place {
 	PLACE_BATCH,       /* the writer's, in the group commit: no transaction stays open */
 	PLACE_LOCK,        /* the writer's, with the write lock */
 	PLACE_QUERY,       /* as a request to /query (as_query.h) */
-	PLACE_GROUP,       /* in a group of partitions, where gateway/partition/stream.h decides */
+	PLACE_GROUP,       /* in a group of partitions, where partition/transaction/stream.h decides */
 	PLACE_DONE,        /* nowhere: the pipeline has run */
 	PLACE_FAILED,      /* nowhere: the request fails, and the stream is closed */
 };

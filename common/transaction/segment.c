@@ -5,8 +5,8 @@
 #include <string.h>
 
 #include "common/base/clock.h"
-#include "common/query/capture.h"
-#include "common/query/group_priv.h"
+#include "common/query/feed/capture.h"
+#include "common/query/partition_rules/group_priv.h"
 #include "common/sql/splitter.h"
 #include "common/sql/statement_kind.h"
 #include "common/transaction/as_query.h"

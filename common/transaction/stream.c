@@ -4,7 +4,7 @@
 #include <string.h>
 
 #include "common/base/memory.h"
-#include "common/query/dumped_tables.h"
+#include "common/query/ddl/dumped_tables.h"
 #include "common/transaction/segment.h"
 #include "common/transaction/temporaries.h"
 

@@ -15,9 +15,9 @@
 #ifndef GRIZZLY_COMMON_TRANSACTION_STREAM_H
 #define GRIZZLY_COMMON_TRANSACTION_STREAM_H
 
+#include "common/hrana/stored_sql.h"
 #include "common/store/holds.h"
 #include "common/transaction/place.h"
-#include "common/transaction/stored_sql.h"
 #include "common/transaction/txn_log.h"
 
 #define WORKER_ANSWER_BYTES_MAX ((size_t)256 << 10)

@@ -2,8 +2,8 @@
  * federated_request.h - a client's request that names tables of other nodes, and where it runs.
  *
  * Made by the gateway for each request whose SQL holds a host:port@table. Its plan says who takes it next:
- * gateway/federate.c sends it whole to the one node that has its tables, run_here() and fill_here() run it on this one.
- * Pure. What may fail: a misplaced reference, a request that no plan is for, and memory.
+ * gateway/forward/federate.c sends it whole to the one node that has its tables, run_here() and fill_here() run it on
+ * this one. Pure. What may fail: a misplaced reference, a request that no plan is for, and memory.
  */
 #ifndef GRIZZLY_FEDERATION_PLAN_FEDERATED_REQUEST_H
 #define GRIZZLY_FEDERATION_PLAN_FEDERATED_REQUEST_H

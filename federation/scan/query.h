@@ -10,9 +10,9 @@
 #ifndef GRIZZLY_FEDERATION_SCAN_QUERY_H
 #define GRIZZLY_FEDERATION_SCAN_QUERY_H
 
-#include "federation/schema/ask.h"
-#include "federation/schema/schema_cache.h"
 #include "common/rows/row_store.h"
+#include "federation/remote/ask.h"
+#include "federation/schema/schema_cache.h"
 
 /* Clauses that the statements may have and that SQLite does not tell a virtual table about. In doubt true. */
 struct remote_traits {

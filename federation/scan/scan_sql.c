@@ -5,7 +5,7 @@
 #include <sqlite3.h>
 
 #include "common/sql/literal.h"
-#include "federation/schema/ask.h"
+#include "federation/remote/ask.h"
 
 #define VARIABLES_MAX   30000 /* of one statement; SQLite's own limit is 32766 */
 #define KEYS_MAX        4000

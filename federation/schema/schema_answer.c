@@ -6,10 +6,10 @@
 #include <stdlib.h>
 #include <strings.h>
 
-#include "federation/schema/ask.h"
+#include "common/sql/lexer.h"
+#include "federation/remote/ask.h"
 #include "federation/schema/schema_ddl.h"
 #include "federation/schema/schema_shadow.h"
-#include "common/sql/lexer.h"
 
 #define ROWS_GUESS_QUERY 1000   /* nothing is known of what a subquery or view yields */
 #define COUNT_MAX        20000  /* rows counted one by one */

@@ -11,7 +11,7 @@
 #ifndef GRIZZLY_FEDERATION_SCHEMA_SCHEMA_CACHE_H
 #define GRIZZLY_FEDERATION_SCHEMA_SCHEMA_CACHE_H
 
-#include "federation/schema/ask.h"
+#include "federation/remote/ask.h"
 #include "federation/schema/schema.h"
 
 struct remote_schemas;

@@ -8,7 +8,7 @@
 #ifndef GRIZZLY_FEDERATION_SCHEMA_SCHEMA_FETCH_H
 #define GRIZZLY_FEDERATION_SCHEMA_SCHEMA_FETCH_H
 
-#include "federation/schema/ask.h"
+#include "federation/remote/ask.h"
 #include "federation/schema/schema.h"
 
 /* Fills a schema that was just created. table: its bare name, NULL for a subquery. *changed: the other node's schema

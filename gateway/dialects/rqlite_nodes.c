@@ -10,11 +10,11 @@
 #include "common/base/clock.h"
 #include "common/config/address_book.h"
 #include "common/config/bind.h"
+#include "common/json/indenter.h"
 #include "common/json/json.h"
 #include "gateway/dialects/handlers.h"
-#include "common/json/indenter.h"
 #include "gateway/dialects/rqlite_request.h"
-#include "gateway/front_fetch.h"
+#include "gateway/forward/front_fetch.h"
 #include "gateway/front_request.h"
 #include "master/members_table.h"
 

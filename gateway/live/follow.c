@@ -16,7 +16,7 @@
 #include "common/base/log.h"
 #include "common/feed/snapshot.h"
 #include "common/query/conn.h"
-#include "gateway/front_fetch.h"
+#include "gateway/forward/front_fetch.h"
 #include "gateway/live/follow_options.h"
 #include "gateway/live/live.h"
 #include "gateway/live/pieces.h"

@@ -16,7 +16,7 @@
 #include "common/base/clock.h"
 #include "common/base/container.h"
 #include "common/base/memory.h"
-#include "common/query/group.h"
+#include "common/query/partition_rules/group.h"
 #include "common/query/run.h"
 #include "common/store/read_set.h"
 #include "gateway/live/live.h"

@@ -1,8 +1,8 @@
 /*
  * index_build.h - builds an index beside other writes, in many short transactions.
  *
- *   1. The unfinished index appears in the schema, empty and used by nobody (common/query/built_index.h). From then on
- *      the changes of its table are noted: the old entries, and which rows.
+ *   1. The unfinished index appears in the schema, empty and used by nobody (common/query/ddl/built_index.h). From then
+ * on the changes of its table are noted: the old entries, and which rows.
  *   2. A thread sorts the rows of a snapshot that has it.
  *   3. Slices append the sorted entries.
  *   4. Slices take out what was noted and put in what those rows are now, until nothing is left.
@@ -21,7 +21,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#include "common/query/built_index.h"
+#include "common/query/ddl/built_index.h"
 #include "common/store/store.h"
 
 struct index_build;

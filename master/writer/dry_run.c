@@ -8,12 +8,12 @@
 #include "common/base/log.h"
 #include "common/base/memory.h"
 #include "common/base/thread.h"
-#include "common/query/capture.h"
-#include "common/query/feed_state.h"
+#include "common/query/feed/capture.h"
+#include "common/query/feed/feed_state.h"
 #include "common/rows/grizzly_rows.h"
 #include "common/transaction/stream.h"
-#include "master/partition/steps.h"
 #include "master/writer/time_slice.h"
+#include "partition/participant/steps.h"
 
 #define NICE    10 /* this work may be for nothing */
 #define THREADS 2  /* each may need as much memory and scratch space as the writer */

@@ -17,7 +17,7 @@
 
 #include "common/api/answer.h"
 #include "common/api/request.h"
-#include "master/partition/step_rules.h"
+#include "partition/participant/step_rules.h"
 
 enum job_state {
 	JOB_IDLE,           /* belongs to its submitter */

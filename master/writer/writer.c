@@ -10,7 +10,7 @@
 #include "common/base/clock.h"
 #include "common/base/log.h"
 #include "common/base/memory.h"
-#include "common/query/group.h"
+#include "common/query/partition_rules/group.h"
 #include "common/rows/grizzly_rows.h"
 
 #define BATCH_JOBS_MAX 512

@@ -19,7 +19,7 @@
 #include <stdint.h>
 
 #include "common/feed/retention.h"
-#include "common/query/receipts.h"
+#include "common/query/idempotency/receipts.h"
 #include "common/store/store.h"
 #include "master/writer/write_jobs.h"
 #include "master/writer/write_lock.h"

@@ -12,7 +12,7 @@
 
 #include "common/base/clock.h"
 #include "common/base/log.h"
-#include "common/query/group.h"
+#include "common/query/partition_rules/group.h"
 #include "common/sql/statement_kind.h"
 #include "master/index/index_texts.h"
 

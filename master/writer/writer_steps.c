@@ -1,5 +1,6 @@
 /*
- * writer_steps.c - the writer's part in transactions over several partitions (master/partition/steps.h, writer_priv.h).
+ * writer_steps.c - the writer's part in transactions over several partitions (partition/participant/steps.h,
+ * writer_priv.h).
  *
  * A job that meets a locked key becomes JOB_AWAITS_KEYS, and runs again when that key's holder ends. These jobs are
  * listed from the oldest. A new transaction does not take a key that an older one of them wants, because a job with
@@ -11,7 +12,7 @@
 
 #include "common/base/clock.h"
 #include "common/base/log.h"
-#include "master/partition/steps.h"
+#include "partition/participant/steps.h"
 
 /* A waiting job keeps new transactions from its keys until the holder that it waits for is this old. So it keeps its
  * place in a queue that moves, but does not block others behind a transaction in doubt. */

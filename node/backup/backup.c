@@ -15,10 +15,10 @@
 #include "common/partition/cut_record.h"
 #include "gateway/dialects/rqlite_request.h"
 #include "gateway/front_request.h"
-#include "gateway/partition/kept_cuts.h"
 #include "node/backup/archiver.h"
 #include "node/backup/backup_body.h"
 #include "node/env.h"
+#include "partition/snapshot/kept_cuts.h"
 
 struct transfer {
 	struct backups *owner;

@@ -2,9 +2,9 @@
 #include "node/backup/group_dump.h"
 
 #include "common/base/clock.h"
-#include "common/query/group.h"
+#include "common/query/partition_rules/group.h"
 #include "common/rows/rows_reader.h"
-#include "gateway/partition/cut.h"
+#include "partition/snapshot/cut.h"
 
 #define TABLE_MS_MAX (24 * 3600 * 1000) /* a dump has no time limit, but a read of other partitions needs one */
 

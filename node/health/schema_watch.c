@@ -8,8 +8,8 @@
 
 #include "common/base/log.h"
 #include "common/base/thread.h"
-#include "common/query/group.h"
-#include "common/query/stale_indexes.h"
+#include "common/query/partition_rules/group.h"
+#include "common/query/stale_indexes/stale_indexes.h"
 
 #define LOOK_MS 250
 

@@ -4,7 +4,7 @@
 #include <inttypes.h>
 #include <sys/param.h>
 
-#include "common/query/copy_steps.h"
+#include "common/sql/copy_steps.h"
 #include "common/sql/literal.h"
 #include "shell/import/read/notes.h"
 #include "shell/output/value_text.h"

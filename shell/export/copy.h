@@ -1,7 +1,7 @@
 /*
  * copy.h - copies tables with their schema, or a query's result, out of the cluster: as SQL text or into a SQLite file.
  *
- * One request reads the steps (common/query/copy_steps.h), a second one all rows, and so from one snapshot.
+ * One request reads the steps (common/sql/copy_steps.h), a second one all rows, and so from one snapshot.
  */
 #ifndef GRIZZLY_SHELL_EXPORT_COPY_H
 #define GRIZZLY_SHELL_EXPORT_COPY_H

@@ -3,7 +3,7 @@
 
 #include <sqlite3.h>
 
-#include "common/query/copy_steps.h"
+#include "common/sql/copy_steps.h"
 #include "shell/export/whole_file.h"
 #include "shell/output/value_text.h"
 #include "shell/transfer/remote.h"

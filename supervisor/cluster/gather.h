@@ -8,7 +8,7 @@
  * An answer can be outdated, and two hosts can have one name, so a second cluster may be founded all the same. It never
  * serves beside the first: the founder's members have `awaited`, which lasts until every listed host has a voter.
  *
- * Pure: supervisor/commands/roll_call.c or the simulator asks the hosts and carries out the decision.
+ * Pure: supervisor/join/roll_call.c or the simulator asks the hosts and carries out the decision.
  */
 #ifndef GRIZZLY_SUPERVISOR_CLUSTER_GATHER_H
 #define GRIZZLY_SUPERVISOR_CLUSTER_GATHER_H

@@ -9,14 +9,14 @@
 
 #include "common/base/clock.h"
 #include "common/config/bind.h"
-#include "common/json/json.h"
 #include "common/file/owner.h"
-#include "supervisor/commands/join_probe.h"
-#include "supervisor/commands/join_request.h"
-#include "supervisor/net/addresses.h"
-#include "supervisor/net/peer_list.h"
+#include "common/json/json.h"
 #include "supervisor/datadir/term_file.h"
 #include "supervisor/etcd/etcd_keys.h"
+#include "supervisor/join/join_probe.h"
+#include "supervisor/join/join_request.h"
+#include "supervisor/net/addresses.h"
+#include "supervisor/net/peer_list.h"
 
 #define POLL_MS     50
 #define PROGRESS_MS 5000u

@@ -20,18 +20,18 @@
 
 #include "common/archive/target.h"
 #include "common/auth/tls_members.h"
-#include "common/file/audit.h"
+#include "common/base/log.h"
 #include "common/config/bind.h"
 #include "common/config/config_overrides.h"
-#include "common/base/log.h"
+#include "common/file/audit.h"
 #include "common/file/owner.h"
 #include "supervisor/commands/join.h"
-#include "supervisor/commands/join_probe.h"
-#include "supervisor/commands/standby.h"
 #include "supervisor/daemon/supervisor.h"
 #include "supervisor/datadir/datadir.h"
 #include "supervisor/datadir/membership.h"
 #include "supervisor/datadir/timeline.h"
+#include "supervisor/join/join_probe.h"
+#include "supervisor/join/standby.h"
 
 #define REPORT_MAX 2048
 

@@ -13,7 +13,7 @@
 
 #include "common/json/json.h"
 
-#define HEADER_BYTES 4096u /* replica/salvage.h */
+#define HEADER_BYTES 4096u /* replica/salvage/salvage.h */
 #define SUFFIX       ".jsonl"
 
 static void directory_of(char out[32], unsigned number)

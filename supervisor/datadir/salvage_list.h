@@ -1,8 +1,8 @@
 /*
  * salvage_list.h - lists the salvaged tails in the data directory, for status, the salvage command and the timeline.
  *
- * A node that cuts its log keeps the tail in files (replica/salvage.h). They stay until the operator removes them.
- * Reads only directories and the files' header lines. Any thread.
+ * A node that cuts its log keeps the tail in files (replica/salvage/salvage.h). They stay until the operator removes
+ * them. Reads only directories and the files' header lines. Any thread.
  */
 #ifndef GRIZZLY_SUPERVISOR_DATADIR_SALVAGE_LIST_H
 #define GRIZZLY_SUPERVISOR_DATADIR_SALVAGE_LIST_H

@@ -7,10 +7,10 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "federation/partition/footprint.h"
-#include "federation/partition/split.h"
-#include "federation/partition/write_form.h"
 #include "federation/plan/federated_text.h"
+#include "partition/plan/footprint.h"
+#include "partition/plan/write_form.h"
+#include "partition/read/split.h"
 #include "tests/fuzz/fuzz.h"
 
 static void check_refs(const struct federated_text *f, size_t size)

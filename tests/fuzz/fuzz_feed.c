@@ -8,7 +8,7 @@
 
 #include "common/feed/lines.h"
 #include "common/query/conn.h"
-#include "master/partition/intake.h"
+#include "partition/participant/intake.h"
 #include "tests/fuzz/fuzz.h"
 
 static void fuzz_position(const uint8_t *data, size_t size)

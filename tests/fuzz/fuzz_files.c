@@ -18,6 +18,7 @@
 #include <unistd.h>
 #include <xxhash.h>
 
+#include "common/auth/token.h"
 #include "common/base/buf.h"
 #include "common/base/clock.h"
 #include "common/config/config_key.h"
@@ -25,12 +26,11 @@
 #include "common/file/host_memory.h"
 #include "common/file/slotfile.h"
 #include "common/file/textfile.h"
-#include "common/auth/token.h"
 #include "common/store/checksum.h"
 #include "common/store/snapshot_copy.h"
 #include "common/store/store.h"
 #include "node/sinks/sink_rules.h"
-#include "replica/salvage_diff.h"
+#include "replica/salvage/salvage_diff.h"
 #include "tests/fuzz/fuzz.h"
 #include "tests/unit/common/store/store_verify.h"
 

@@ -17,7 +17,7 @@
 
 #include "common/base/clock.h"
 #include "common/json/json.h"
-#include "common/query/capture.h"
+#include "common/query/feed/capture.h"
 #include "common/store/store.h"
 #include "tests/fuzz/fuzz.h"
 

@@ -19,7 +19,7 @@ from support.harness import scenario
 
 EXAMPLE_PAGES = ("protocol", "errors", "sql", "running", "monitoring")
 SOURCE_FOLDERS = ("common", "federation", "gateway", "master", "node", "replica", "supervisor", "shell", "sink",
-                  "console")
+                  "console", "partition")
 VOLATILE = ("lsn", "time_ms", "node", "bytes", "ms")
 
 

@@ -30,34 +30,45 @@ common/query                   common/partition
 common/query/diagnostics       common/sql common/api common/query
 common/query/dump              common/sql common/api common/partition common/query
 common/rows                    common/api common/partition common/query
-common/transaction             common/sql common/api common/store common/query common/rows
+common/hrana                   common/sql common/api common/query
+common/transaction             common/sql common/api common/store common/query common/rows common/hrana
 common/wire                    common/auth common/wal
 console                        common/http
 federation/plan                common/sql common/api
+federation/remote              common/api common/client common/partition common/rows federation/plan
 federation/schema              common/sql common/api common/client common/query/functions common/query common/rows
-federation/schema              common/partition federation/plan
-federation/scan                common/sql common/partition common/query common/rows federation/schema
+federation/schema              common/partition federation/plan federation/remote
+federation/scan                common/sql common/partition common/query common/rows federation/remote federation/schema
 federation                     common/sql common/api common/client common/query common/rows federation/plan
-federation                     federation/schema federation/scan
-federation/partition           common/auth common/sql common/api common/client common/partition common/query/functions
-federation/partition           common/query common/rows federation/plan federation/schema federation/scan federation
-master/partition               common/auth common/sql common/api common/store common/partition common/query/functions
-master/partition               common/query common/query/dump common/rows common/transaction
+federation                     federation/remote federation/schema federation/scan
+partition/plan                 common/sql common/api common/partition common/query common/query/functions
+partition/read                 common/sql common/api common/partition common/query federation/schema federation/scan
+partition/read                 federation partition/plan
+partition/write                common/sql common/api common/partition common/query common/rows federation/remote
+partition/write                partition/plan partition/read
+partition/participant          common/sql common/api common/partition common/query common/query/dump common/rows
+partition/participant          common/transaction
 master/snapshot                common/wire
 master/replication             common/wal common/store common/wire master/snapshot
 master/index                   common/sql common/store common/query
 master/writer                  common/sql common/api common/store common/query common/query/dump common/rows
 master/writer                  common/feed common/transaction master/index
-master/writer                  common/partition master/partition
-replica                        common/api common/wal common/store common/query/functions common/query common/wire
+master/writer                  common/partition partition/participant
+replica/salvage                common/api common/wal common/store common/query/functions common/query
+replica                        common/api common/wal common/store common/query common/wire replica/salvage
 gateway                        common/api common/store common/client common/http common/query common/query/diagnostics
 gateway                        common/query/dump common/rows common/transaction common/wire federation/plan federation
 gateway                        common/feed master/replication master/writer replica
-gateway                        common/partition federation/partition
-gateway/partition              common/auth common/sql common/api common/store common/client common/http common/feed
-gateway/partition              common/partition common/query common/rows common/transaction federation/plan
-gateway/partition              common/query/functions
-gateway/partition              federation/schema federation federation/partition master/partition master/writer gateway
+gateway                        common/partition partition/plan replica/salvage
+partition/router               common/sql common/api common/partition common/query partition/read gateway
+partition/snapshot             common/sql common/api common/partition common/query common/store common/query/functions
+partition/snapshot             common/rows federation/remote partition/read partition/participant gateway
+partition/snapshot             partition/router
+partition/transaction          common/sql common/api common/partition common/query common/http common/rows
+partition/transaction          common/transaction federation/remote partition/plan partition/write gateway
+partition/transaction          partition/router partition/snapshot
+partition/rebalance            common/sql common/api common/partition common/query common/feed partition/participant
+partition/rebalance            gateway partition/router partition/transaction
 master                         common/store common/query common/wire master/replication master/writer
 gateway/dialects               common/auth common/sql common/api common/http common/rows gateway master
 gateway/live                   common/auth common/api common/store common/http common/query common/feed gateway
@@ -67,9 +78,9 @@ node/sinks                     common/store common/feed common/query master/writ
 node                           common/auth common/api common/wal common/store common/client common/http
 node                           common/query/functions common/query/diagnostics common/wire master/replication replica
 node                           common/feed gateway master node/health node/sinks
-node                           federation/partition
+node                           partition/plan replica/salvage
 node/backup                    common/api common/store common/archive common/http common/query/dump gateway/dialects
-node/backup                    common/partition gateway gateway/partition common/query common/rows node
+node/backup                    common/partition gateway partition/snapshot common/query common/rows node
 node/monitoring                common/auth common/api common/client common/http common/query common/query/diagnostics
 node/monitoring                common/wire common/archive common/partition gateway node node/backup
 node/monitoring                node/sinks
@@ -102,13 +113,14 @@ supervisor/daemon              common/query/functions
 supervisor/daemon              common/auth common/api common/http common/query common/query/diagnostics common/wire
 supervisor/daemon              console supervisor/cluster supervisor/process supervisor/datadir supervisor/etcd
 supervisor/daemon              common/archive supervisor/net
+supervisor/join                common/api common/client supervisor/process supervisor/datadir supervisor/net
+supervisor/join                supervisor/daemon
 supervisor/commands            common/auth common/wal common/store common/archive common/client common/query common/wire
 supervisor/commands            supervisor/cluster supervisor/process supervisor/datadir supervisor/etcd supervisor/net
-supervisor/commands            common/api supervisor/daemon
-supervisor/commands/backup     common/auth common/store common/archive common/query/functions common/query
-supervisor/commands/backup     common/client supervisor/process supervisor/datadir supervisor/commands
-supervisor/commands            common/partition
-supervisor/commands/backup     common/bucket common/partition
+supervisor/commands            common/api common/partition supervisor/daemon supervisor/join
+supervisor/backup              common/auth common/store common/archive common/query/functions common/query
+supervisor/backup              common/client supervisor/process supervisor/datadir supervisor/commands
+supervisor/backup              common/bucket common/partition supervisor/join
 common/base/planted.h          tests/sim
 master/main.c                  node
 node/checkpointer.c            node/backup
@@ -122,12 +134,15 @@ supervisor/main.c              supervisor/commands
 core=supervisor/cluster
 core_system='assert.h inttypes.h limits.h signal.h stdarg.h stdbool.h stddef.h stdint.h stdio.h stdlib.h string.h'
 
-sources=$(find common federation master replica gateway node supervisor shell sink console -name '*.[ch]')
+sources=$(find common federation partition master replica gateway node supervisor shell sink console -name '*.[ch]')
 
 # shellcheck disable=SC2086 # words: names of files, without spaces
 grep '^#include' $sources | awk -F '["<>]' -v folders="$folders" -v core="$core" -v core_system="$core_system" '
 	function folder_of(path) {
 		sub(/\/[^\/]*$/, "", path)
+		# These subfolders and their parent include each other, so they count as one folder.
+		if (path ~ /^common\/query\/(ddl|feed|idempotency|partition_rules|stale_indexes)$|^gateway\/(forward|hrana)$/)
+			sub(/\/[^\/]*$/, "", path)
 		return path
 	}
 	function complain(text) {

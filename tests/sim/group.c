@@ -12,8 +12,8 @@
 #include <sys/param.h>
 
 #include "common/base/array.h"
-#include "federation/partition/commit.h"
-#include "master/partition/step_rules.h"
+#include "partition/participant/step_rules.h"
+#include "partition/transaction/commit.h"
 #include "tests/sim/group.h"
 #include "tests/sim/rng.h"
 
@@ -136,7 +136,7 @@ static struct db *visible(struct group *g, unsigned p)
 	return &g->parts[p].log.items[g->parts[p].committed - 1].db;
 }
 
-/* ---- the network, and gateway/partition/send.c */
+/* ---- the network, and partition/router/send.c */
 
 static void post(struct group *g, struct message m)
 {
@@ -164,7 +164,7 @@ static void send_step(struct group *g, struct call call)
 	send_copy(g, g->calls.count - 1);
 }
 
-/* ---- a partition's writer: master/writer/writer_steps.c and master/partition/steps.c */
+/* ---- a partition's writer: master/writer/writer_steps.c and partition/participant/steps.c */
 
 static void seal(struct group *g, struct part *part)
 {
@@ -285,7 +285,7 @@ static void commit(struct group *g, struct part *part)
 		post(g, r->replies[i]);
 }
 
-/* ---- routers: gateway/partition/transaction.c */
+/* ---- routers: partition/transaction/transaction.c */
 
 static void begin_attempt(struct group *g, struct write *w)
 {
@@ -350,7 +350,7 @@ static void add_write(struct group *g)
 	route_anew(g, w);
 }
 
-/* ---- gateway/partition/recovery.c */
+/* ---- partition/transaction/recovery.c */
 
 static void recover(struct group *g, unsigned p)
 {

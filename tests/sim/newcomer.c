@@ -1,5 +1,5 @@
 /*
- * newcomer.c - a supervisor with --peers that has no node yet: supervisor/commands/roll_call.c and the admission of a
+ * newcomer.c - a supervisor with --peers that has no node yet: supervisor/join/roll_call.c and the admission of a
  * host, re-created around the real supervisor/cluster/gather.
  *
  * A host answers at once, and its answer may then take long: that is the oldest that an answer can be.

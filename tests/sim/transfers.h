@@ -1,6 +1,6 @@
 /*
- * transfers.h - transactions that span requests: master/writer/writer_txn.c and gateway/streams.c re-created, around the real
- * master/writer/write_lock.c.
+ * transfers.h - transactions that span requests: master/writer/writer_txn.c and gateway/hrana/streams.c re-created,
+ * around the real master/writer/write_lock.c.
  *
  * In schedules from SIM_TRANSFER_SEEDS to SIM_DAMAGE_SEEDS, each record holds the balances of a small bank. A transfer
  * takes the write lock, reads two balances at the tip in a request each, and commits what it has computed from them.

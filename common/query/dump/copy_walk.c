@@ -1,7 +1,7 @@
 /* copy_walk.c - see copy_walk.h. */
 #include "common/query/dump/copy_walk.h"
 
-#include "common/query/copy_steps.h"
+#include "common/sql/copy_steps.h"
 
 enum query_code copy_walk_fail(struct copy_walk *w, int rc)
 {

@@ -3,9 +3,9 @@
 
 #include "common/api/typed_value.h"
 #include "common/base/container.h"
-#include "common/query/copy_steps.h"
 #include "common/query/dump/copy_walk.h"
-#include "common/query/group.h"
+#include "common/query/partition_rules/group.h"
+#include "common/sql/copy_steps.h"
 #include "common/sql/literal.h"
 
 struct script {

@@ -2,12 +2,12 @@
 #include "common/query/dump/load.h"
 
 #include "common/base/container.h"
-#include "common/query/copy_steps.h"
+#include "common/query/ddl/schema_edit.h"
 #include "common/query/dump/copy_walk.h"
-#include "common/query/feed_state.h"
-#include "common/query/group.h"
+#include "common/query/feed/feed_state.h"
+#include "common/query/partition_rules/group.h"
 #include "common/query/run.h"
-#include "common/query/schema_edit.h"
+#include "common/sql/copy_steps.h"
 
 /* Of SQLite's file format. */
 #define FILE_MAGIC       "SQLite format 3"

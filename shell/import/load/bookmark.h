@@ -9,7 +9,7 @@
 
 #include <limits.h>
 
-#include "common/query/copy_steps.h"
+#include "common/sql/copy_steps.h"
 #include "shell/transfer/remote.h"
 
 #define BOOKMARK_CREATE                                                                                                \

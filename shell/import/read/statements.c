@@ -3,9 +3,9 @@
 
 #include <sys/param.h>
 
-#include "common/query/alter_column.h"
+#include "common/query/ddl/alter_column.h"
+#include "common/sql/copy_steps.h"
 #include "common/sql/partition_alter.h"
-#include "common/query/copy_steps.h"
 #include "common/sql/splitter.h"
 
 #define PARSED_BYTES_MAX ((size_t)128 << 10) /* the parse tree of a longer statement would need too much memory */

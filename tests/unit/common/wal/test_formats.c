@@ -9,10 +9,10 @@
 #include "common/file/slotfile.h"
 #include "common/store/meta.h"
 #include "common/wal/segment.h"
-#include "replica/lost_writes.h"
+#include "replica/salvage/lost_writes.h"
 #include "supervisor/datadir/positions_file.h"
-#include "tests/unit/unit.h"
 #include "tests/unit/common/wal/wal_fixture.h"
+#include "tests/unit/unit.h"
 
 #define FILE_MAX ((size_t)1 << 20)
 

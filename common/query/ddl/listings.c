@@ -1,0 +1,224 @@
+/* listings.c - see listings.h. */
+#include "common/query/ddl/listings.h"
+
+#include <string.h>
+#include <strings.h>
+
+#include "common/query/ddl/built_index.h"
+#include "common/query/functions/table_function.h"
+#include "common/sql/copy_steps.h"
+#include "common/sql/statement_kind.h"
+
+#define PREFIX     "grizzly_listed_"
+#define PREFIX_LEN (sizeof(PREFIX) - 1)
+
+/* Whether the name in a column is that of a table or index of ours. */
+#define OURS(column)                                                                                                   \
+	"(substr(replace(lower(" column "), 'sqlite_autoindex_', ''), 1, 9) = '" RECEIPTS_PREFIX "' OR lower(" column  \
+	") IN ('" BOOKMARK_TABLE "', 'sqlite_autoindex_" BOOKMARK_TABLE "_1'))"
+
+#define PAGES "SELECT rowid, *, schema, aggregate FROM dbstat(ifnull(?11, 'main'), ifnull(?12, 0))"
+
+/* A join looks a name up for each row, so each case has its own short condition. */
+static char *complete_schema(sqlite3 *db, sqlite3_value *const *values, sqlite3_str *select)
+{
+	(void)db;
+	if (values[1] != NULL)
+		sqlite3_str_appendall(select, "name = ?2 COLLATE NOCASE");
+	else if (values[2] != NULL)
+		sqlite3_str_appendall(select, "tbl_name = ?3 COLLATE NOCASE AND name <> '" BUILT_INDEX_UNFINISHED "'");
+	else
+		sqlite3_str_appendall(select, "NOT " OURS("name") " AND NOT " OURS("tbl_name"));
+	return NULL;
+}
+
+/* Each has the name of the listing that it replaces, behind PREFIX. */
+static const struct table_function listings[] = {
+    {PREFIX "sqlite_master", "(type text, name text, tbl_name text, rootpage int, sql text)", 0, 0x6,
+     "SELECT rowid, * FROM main.sqlite_schema WHERE ", complete_schema},
+    {PREFIX "pragma_table_list",
+     "(schema, name, type, ncol, wr, strict, arg HIDDEN, PRIMARY KEY (schema, name)) WITHOUT ROWID", 0x40, 0x2,
+     "SELECT 0, *, ?7 FROM pragma_table_list(ifnull(?7, ?2)) WHERE ifnull(?7, ?2) NOT NULL OR NOT " OURS("name"), NULL},
+    {PREFIX "pragma_index_list", "(seq, name, \"unique\", origin, partial, arg HIDDEN, schema HIDDEN)", 0x60, 0,
+     "SELECT seq, *, ?6, ?7 FROM pragma_index_list(?6, ?7) WHERE name <> '" BUILT_INDEX_UNFINISHED "'", NULL},
+    {PREFIX "dbstat",
+     "(name TEXT, path TEXT, pageno INTEGER, pagetype TEXT, ncell INTEGER, payload INTEGER, unused INTEGER, "
+     "mx_payload INTEGER, pgoffset INTEGER, pgsize INTEGER, schema TEXT HIDDEN, aggregate BOOLEAN HIDDEN)",
+     0xC00, 0x1, PAGES " WHERE ?1 NOT NULL AND name = ?1 UNION ALL " PAGES " WHERE ?1 IS NULL AND NOT " OURS("name"),
+     NULL},
+};
+#define LISTINGS_END (listings + sizeof(listings) / sizeof(listings[0]))
+
+bool listings_hide(const char *table)
+{
+	return strncasecmp(table, RECEIPTS_PREFIX, strlen(RECEIPTS_PREFIX)) == 0 ||
+	       strcasecmp(table, BOOKMARK_TABLE) == 0;
+}
+
+unsigned listings_named(const char *name, bool is_pragma)
+{
+	for (const struct table_function *f = listings; f < LISTINGS_END; f++) {
+		const char *own = f->name + PREFIX_LEN;
+
+		if (is_pragma ? own[0] == 'p' && strcasecmp(name, own + strlen("pragma_")) == 0
+			      : strcasecmp(name, own) == 0)
+			return 1u << (f - listings);
+	}
+	return strcasecmp(name, "sqlite_schema") == 0;
+}
+
+int listings_install(sqlite3 *db)
+{
+	int rc = SQLITE_OK;
+
+	for (const struct table_function *f = listings; f < LISTINGS_END && rc == SQLITE_OK; f++)
+		rc = table_function_install(db, f);
+	return rc;
+}
+
+/* ---- the text */
+
+/* The function for the listing that t names; NULL: it names none. A user's own table may be called dbstat. */
+static const char *function_for(sqlite3 *db, unsigned read, const struct sql_token *t)
+{
+	char *name = sql_token_is_name(t) ? sql_token_name(t) : NULL;
+	unsigned bit = name != NULL ? listings_named(name, false) & read : 0;
+
+	if (bit > 1 && sqlite3_table_column_metadata(db, NULL, name, NULL, NULL, NULL, NULL, NULL, NULL) == SQLITE_OK)
+		bit = 0;
+	sqlite3_free(name);
+	return bit != 0 ? listings[__builtin_ctz(bit)].name : NULL;
+}
+
+/* In single quotes it is mostly a string. temp.sqlite_schema has nothing of ours. */
+static bool may_be_table(const struct sql_token *t, const struct sql_token before[2], const struct sql_token *next)
+{
+	if (sql_token_is_mark(&before[0], '.'))
+		return !sql_token_is_named(&before[1], "temp") || !sql_has_word(t->start, t->end, "sqlite_");
+	return *t->start != '\'' || sql_token_is_word(&before[0], "FROM") || sql_token_is_word(&before[0], "JOIN") ||
+	       sql_token_is_word(&before[0], "AS") || sql_token_is_mark(next, '.');
+}
+
+/* False: the statement names no listing itself. */
+static bool put_replaced(sqlite3_str *out, sqlite3 *db, unsigned read, struct sql_lexer l)
+{
+	struct sql_token before[2] = {0}, t = sql_token_take(&l), next;
+	const char *copied = t.start, *function;
+	bool replaced = false;
+
+	for (; t.kind != SQL_TOKEN_END && !sql_token_is_mark(&t, ';'); before[1] = before[0], before[0] = t, t = next) {
+		next = sql_token_take(&l);
+		if ((function = function_for(db, read, &t)) != NULL && may_be_table(&t, before, &next)) {
+			sqlite3_str_appendf(out, "%.*s\"%s\"", (int)(t.start - copied), copied, function);
+			copied = t.end;
+			replaced = true;
+		}
+	}
+	sqlite3_str_appendf(out, "%.*s", (int)(t.start - copied), copied);
+	return replaced;
+}
+
+static void put_string(sqlite3_str *out, const struct sql_token *t)
+{
+	char *name = t->kind != SQL_TOKEN_END ? sql_token_name(t) : NULL;
+
+	sqlite3_str_appendf(out, "%Q", name);
+	sqlite3_free(name);
+}
+
+/* PRAGMA [schema.]name[(argument)] as a SELECT. */
+static bool put_pragma(sqlite3_str *out, struct sql_lexer l)
+{
+	struct sql_token schema = {0}, name, t, argument = {0};
+	bool of_tables;
+
+	sql_token_take(&l);
+	name = sql_token_take(&l);
+	t = sql_token_take(&l);
+	if (sql_token_is_mark(&t, '.')) {
+		schema = name;
+		name = sql_token_take(&l);
+		t = sql_token_take(&l);
+	}
+	if (sql_token_is_mark(&t, '(') || sql_token_is_mark(&t, '='))
+		argument = sql_token_take(&l);
+	of_tables = sql_token_is_named(&name, "table_list");
+	sqlite3_str_appendf(out, "SELECT * FROM " PREFIX "pragma_%s_list(", of_tables ? "table" : "index");
+	put_string(out, &argument);
+	sqlite3_str_appendall(out, of_tables ? ") WHERE ifnull(schema = lower(" : ", ");
+	put_string(out, &schema);
+	sqlite3_str_appendall(out, of_tables ? "), 1)" : ")");
+	return true;
+}
+
+/* Of DDL only CREATE TABLE … AS has a SELECT that is run, and not stored. */
+static bool put_filtered(sqlite3_str *out, sqlite3 *db, unsigned read, const char *sql)
+{
+	struct sql_lexer l = {sql, sql + strlen(sql)};
+	enum sql_kind kind = sql_kind_of(l.p, l.end);
+	bool is_table = false;
+	struct sql_token t;
+
+	if (kind == SQL_PRAGMA)
+		return put_pragma(out, l);
+	if (!sql_may_change_schema(kind))
+		return put_replaced(out, db, read, l);
+	while (t = sql_token_take(&l), !sql_token_is_word(&t, "AS")) {
+		if (t.kind == SQL_TOKEN_END || sql_token_is_mark(&t, '(') || sql_token_is_word(&t, "ALTER"))
+			return false;
+		is_table = is_table || sql_token_is_word(&t, "TABLE");
+	}
+	sqlite3_str_appendf(out, "%.*s ", (int)(l.p - sql), sql);
+	return is_table && put_replaced(out, db, read, l);
+}
+
+/* ---- the statement */
+
+/* A column without an alias is named by its text, which has changed. Returns the SELECT that gives the old names; NULL:
+ * they are the same. */
+static char *with_names_of(sqlite3_stmt *original, sqlite3_stmt *filtered)
+{
+	sqlite3_str *sql = sqlite3_str_new(NULL);
+	int count = sqlite3_column_count(original);
+	bool differ = false;
+
+	sqlite3_str_appendall(sql, "WITH " PREFIX "rows(");
+	for (int i = 0; i < count; i++)
+		sqlite3_str_appendf(sql, "%sc%d", i > 0 ? "," : "", i);
+	sqlite3_str_appendf(sql, ") AS (%s\n) SELECT ", sqlite3_sql(filtered));
+	for (int i = 0; i < count; i++) {
+		const char *name = sqlite3_column_name(original, i);
+
+		sqlite3_str_appendf(sql, "%sc%d AS \"%w\"", i > 0 ? "," : "", i, name);
+		differ = differ || sqlite3_stricmp(name, sqlite3_column_name(filtered, i)) != 0;
+	}
+	sqlite3_str_appendall(sql, " FROM " PREFIX "rows");
+	if (!differ)
+		sqlite3_str_reset(sql);
+	return sqlite3_str_finish(sql);
+}
+
+int listings_filter(sqlite3 *db, unsigned read, sqlite3_stmt **stmt)
+{
+	sqlite3_str *text = sqlite3_str_new(NULL);
+	bool is_changed = put_filtered(text, db, read, sqlite3_sql(*stmt));
+	char *sql = sqlite3_str_finish(text), *renaming = NULL;
+	sqlite3_stmt *filtered = NULL;
+	int rc = !is_changed   ? SQLITE_OK
+		 : sql == NULL ? SQLITE_NOMEM
+			       : sqlite3_prepare_v2(db, sql, -1, &filtered, NULL);
+
+	if (filtered != NULL && sqlite3_stmt_readonly(filtered) &&
+	    (renaming = with_names_of(*stmt, filtered)) != NULL) {
+		sqlite3_finalize(filtered);
+		rc = sqlite3_prepare_v2(db, renaming, -1, &filtered, NULL);
+	}
+	if (filtered != NULL) {
+		sqlite3_finalize(*stmt);
+		*stmt = filtered;
+	}
+	sqlite3_free(sql);
+	sqlite3_free(renaming);
+	/* The name stood for something else, such as a column: the statement stays as it is. */
+	return rc == SQLITE_ERROR ? SQLITE_OK : rc;
+}

@@ -1,0 +1,299 @@
+/* rebuild.c - see rebuild.h. */
+#include "common/query/ddl/rebuild.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#include "common/base/array.h"
+#include "common/base/clock.h"
+#include "common/query/conn.h"
+#include "common/query/ddl/child_tables.h"
+#include "common/sql/table_names.h"
+
+/* ---- notes */
+
+void rebuild_fini(struct rebuild *r)
+{
+	sqlite3_free(r->copy);
+	sqlite3_free(r->former_name);
+}
+
+static void remove_note(struct table_notes *notes, size_t i)
+{
+	struct table_note *n = &notes->items[i];
+
+	free(n->table);
+	free(n->other);
+	sqlite3_free(n->keys);
+	rebuild_fini(&n->rebuild);
+	memmove(n, n + 1, (--notes->count - i) * sizeof(*n));
+}
+
+static void truncate_notes(struct table_notes *notes, size_t count)
+{
+	while (notes->count > count)
+		remove_note(notes, notes->count - 1);
+}
+
+void rebuilds_truncate(struct rebuilds *r, size_t count)
+{
+	truncate_notes(&r->notes, count);
+}
+
+void rebuilds_init(struct rebuilds *r)
+{
+	pthread_mutex_init(&r->own_recent.mutex, NULL);
+	r->recent = &r->own_recent;
+}
+
+void rebuilds_fini(struct rebuilds *r)
+{
+	truncate_notes(&r->notes, 0);
+	truncate_notes(&r->own_recent.notes, 0);
+	free(r->notes.items);
+	free(r->own_recent.notes.items);
+	pthread_mutex_destroy(&r->own_recent.mutex);
+}
+
+static struct table_note *add_note(struct table_notes *notes, enum note_kind kind, const char *table, const char *other,
+				   struct query_error *error)
+{
+	if (error->code != QUERY_OK)
+		return NULL;
+	if (ARRAY_RESERVE(notes->items, notes->capacity, notes->count + 1)) {
+		struct table_note *n = &notes->items[notes->count++];
+
+		*n = (struct table_note){kind, strdup(table), strdup(other), .time_ms = clock_mono_ms()};
+		if (n->table != NULL && n->other != NULL)
+			return n;
+		remove_note(notes, notes->count - 1);
+	}
+	query_error_set_memory(error);
+	return NULL;
+}
+
+struct table_note *rebuild_note(struct query_conn *c, enum note_kind kind, const char *table, const char *other,
+				struct query_error *error)
+{
+	return add_note(&c->rebuilds.notes, kind, table, other, error);
+}
+
+static bool is_about(const struct table_note *n, enum note_kind kind, const char *table)
+{
+	return n->kind == kind && sqlite3_stricmp(n->table, table) == 0;
+}
+
+const struct table_note *table_notes_find(const struct table_notes *notes, size_t from, enum note_kind kind,
+					  const char *table)
+{
+	for (size_t i = notes->count; i > from; i--)
+		if (is_about(&notes->items[i - 1], kind, table))
+			return &notes->items[i - 1];
+	return NULL;
+}
+
+static struct table_notes *lock_recent(struct recent_notes *recent)
+{
+	struct table_notes *notes = &recent->notes;
+
+	pthread_mutex_lock(&recent->mutex);
+	while (notes->count > REBUILD_RECENT_MAX ||
+	       (notes->count > 0 && clock_mono_ms() - notes->items[0].time_ms > REBUILD_RECENT_MS))
+		remove_note(notes, 0);
+	return notes;
+}
+
+static void remember(struct recent_notes *recent, const struct table_note *n, struct query_error *error)
+{
+	struct table_notes *notes;
+	struct table_note *added;
+
+	if (recent == NULL)
+		return;
+	notes = lock_recent(recent);
+	for (size_t i = notes->count; i-- > 0;)
+		if (is_about(&notes->items[i], n->kind, n->table) && strcmp(notes->items[i].other, n->other) == 0)
+			remove_note(notes, i);
+	if ((added = add_note(notes, n->kind, n->table, n->other, error)) != NULL)
+		added->position = n->position;
+	pthread_mutex_unlock(&recent->mutex);
+}
+
+/* ---- statements */
+
+/* A newer table has a higher position, and a RENAME keeps it. 0: the table is missing or virtual. */
+static int64_t table_position(struct query_conn *c, const char *table, struct query_error *error)
+{
+	int64_t position = 0;
+
+	if (error->code == QUERY_OK)
+		conn_ask(c,
+			 "SELECT rowid FROM main.sqlite_schema WHERE type = 'table' AND rootpage > 0 "
+			 "AND name = ?1 COLLATE NOCASE",
+			 table, &position, error);
+	return position;
+}
+
+/* The statement's notes begin at index `first`. */
+static void note_sources(struct query_conn *c, const char *sql, const char *target, size_t first,
+			 struct query_error *error)
+{
+	struct table_names names = {.lexer = {sql, sql + strlen(sql)}};
+	struct sql_token token;
+
+	while (c->rebuilds.notes.count - first < REBUILD_RECENT_MAX && table_names_next(&names, &token)) {
+		char *source = sql_token_name(&token);
+
+		names.outer.failed |= source == NULL;
+		if (source != NULL && table_notes_find(&c->rebuilds.notes, first, NOTE_COPIED, source) == NULL)
+			rebuild_note(c, NOTE_COPIED, source, target, error);
+		sqlite3_free(source);
+	}
+	if (names.outer.failed)
+		conn_error(c, SQLITE_NOMEM, error);
+	buf_fini(&names.outer);
+}
+
+/* The sources come from the text, because the authorizer is not asked about that of INSERT … SELECT * FROM t. */
+static void note_copy(struct query_conn *c, const char *sql, const char *target, struct query_error *error)
+{
+	const struct table_notes *notes = &c->rebuilds.notes;
+	const size_t first = notes->count;
+
+	note_sources(c, sql, target, first, error);
+	for (size_t i = first; i < notes->count; i++) {
+		char *view = NULL;
+
+		if (schema_has_table(c, "main", notes->items[i].table))
+			remember(c->rebuilds.recent, &notes->items[i], error);
+		else
+			view = schema_ask(
+			    c, error,
+			    "SELECT sql FROM main.sqlite_schema WHERE type = 'view' AND name = %Q COLLATE NOCASE",
+			    notes->items[i].table);
+		if (view != NULL)
+			note_sources(c, view, target, first, error);
+		sqlite3_free(view);
+	}
+}
+
+/* An empty table counts too, because Python's drivers commit the CREATE before they begin the transaction. */
+static bool is_new(struct query_conn *c, const char *schema, const char *table, struct query_error *error)
+{
+	bool is_empty;
+
+	if (table_notes_find(&c->rebuilds.notes, 0, NOTE_CREATED, table) != NULL)
+		return true;
+	is_empty =
+	    schema_has_table(c, schema, table) && !schema_has(c, error, "SELECT 1 FROM %s.\"%w\"", schema, table);
+	if (error->code != QUERY_SQL_ERROR)
+		return is_empty;
+	error->code = QUERY_OK; /* some virtual tables cannot be scanned */
+	return false;
+}
+
+static void note_rename(struct query_conn *c, const char *from, const struct sql_token *token,
+			struct query_error *error)
+{
+	char *to = sql_token_name(token), *child = children_find(c, from, CHILD_IS_OTHER, error);
+	struct table_note *n;
+
+	if (to == NULL)
+		conn_error(c, SQLITE_NOMEM, error);
+	rebuild_note(c, NOTE_RENAMED, to, from, error);
+	if (child != NULL && (n = rebuild_note(c, NOTE_SET_ASIDE, to, from, error)) != NULL) {
+		n->position = table_position(c, from, error);
+		remember(c->rebuilds.recent, n, error);
+	}
+	sqlite3_free(child);
+	sqlite3_free(to);
+}
+
+void rebuild_watch(struct query_conn *c, const struct statement_head *head, const char *table, const char *sql,
+		   struct query_error *error)
+{
+	if (head->verb == HEAD_CREATE_TABLE && !schema_has_table(c, head->schema, table)) {
+		rebuild_note(c, NOTE_CREATED, table, "", error);
+		note_copy(c, sql, table, error);
+	} else if (head->verb == HEAD_INSERT_SELECT && is_new(c, head->schema, table, error)) {
+		note_copy(c, sql, table, error);
+	} else if (head->verb == HEAD_RENAME_TABLE && strcmp(head->schema, "main") == 0) {
+		note_rename(c, table, &head->new_name, error);
+	}
+}
+
+/* ---- recognition */
+
+/* The copy of a table that refers to itself refers to the old table, too. It differs from a child in that the old table
+ * has the referring column, or refers to itself while the copy has as many columns or most of their names. */
+static bool is_child(struct query_conn *c, const char *target, const char *table, struct query_error *error)
+{
+	char *which = schema_ask(
+	    c, error, "SELECT format(%Q, %Q)",
+	    "child = %Q COLLATE NOCASE AND NOT EXISTS (SELECT 1 FROM pragma_table_info(parent) "
+	    "  WHERE name = \"from\" COLLATE NOCASE AND NOT pk AND name IS NOT \"to\" COLLATE NOCASE) "
+	    "AND NOT (parent COLLATE NOCASE IN (SELECT own.\"table\" FROM pragma_foreign_key_list(parent) own) AND "
+	    "  (SELECT count(*) FROM pragma_table_info(parent)) <= (SELECT max(count(*), 2 * count(old.name) - 1) "
+	    "  FROM pragma_table_info(child) LEFT JOIN pragma_table_info(parent) old USING (name)))",
+	    target);
+	char *child = children_find_filled(c, table, which, error);
+	const bool found = child != NULL;
+
+	sqlite3_free(child);
+	sqlite3_free(which);
+	return found;
+}
+
+static bool is_copy(struct query_conn *c, const char *target, const char *table, bool is_split,
+		    struct query_error *error)
+{
+	return (schema_has_table(c, "temp", target) ||
+		(table_position(c, target, error) > table_position(c, table, error) &&
+		 !is_child(c, target, table, error))) &&
+	       (!is_split || schema_has(c, error, "SELECT 1 FROM \"%w\"", target));
+}
+
+static char *copy_name(struct query_conn *c, const char *name, struct query_error *error)
+{
+	char *copy = sqlite3_mprintf("%s", name);
+
+	if (copy == NULL)
+		conn_error(c, SQLITE_NOMEM, error);
+	return copy;
+}
+
+static void find_copy(struct query_conn *c, const struct table_notes *notes, const char *table, struct rebuild *r,
+		      struct query_error *error)
+{
+	for (size_t i = notes->count; i > 0 && r->copy == NULL; i--) {
+		const struct table_note *n = &notes->items[i - 1];
+		const char *target = n->other;
+
+		if (!is_about(n, NOTE_COPIED, table) &&
+		    (r->former_name == NULL || !is_about(n, NOTE_COPIED, r->former_name)))
+			continue;
+		if (r->former_name != NULL && !schema_has_table(c, NULL, target))
+			target = r->former_name; /* the copy may have taken that name already */
+		r->is_split = notes != &c->rebuilds.notes;
+		if (is_copy(c, target, table, r->is_split, error))
+			r->copy = copy_name(c, target, error);
+	}
+}
+
+struct rebuild rebuild_recognise(struct query_conn *c, const char *table, struct query_error *error)
+{
+	const struct table_notes none = {0}, *own = &c->rebuilds.notes;
+	const struct table_notes *recent = c->rebuilds.recent != NULL ? lock_recent(c->rebuilds.recent) : &none;
+	const struct table_note *aside = table_notes_find(own, 0, NOTE_SET_ASIDE, table);
+	struct rebuild r = {0};
+
+	if (aside == NULL)
+		aside = table_notes_find(recent, 0, NOTE_SET_ASIDE, table);
+	if (aside != NULL && aside->position == table_position(c, table, error))
+		r.former_name = copy_name(c, aside->other, error);
+	find_copy(c, own, table, &r, error);
+	find_copy(c, recent, table, &r, error);
+	if (c->rebuilds.recent != NULL)
+		pthread_mutex_unlock(&c->rebuilds.recent->mutex);
+	return r;
+}

@@ -1,0 +1,86 @@
+/*
+ * rebuild.h - recognises table rebuilds, in which a tool copies a table's rows into a new table, drops the old table,
+ * and gives its name to a new one. rebuild_drop.h keeps such a DROP from changing other tables.
+ *
+ * The statements of a transaction leave notes. Copies and renames are also remembered for REBUILD_RECENT_MS, for tools
+ * that commit each statement. Those may have been rolled back since, so they are compared with the database.
+ *
+ * As in schema_edit.h, the functions do nothing while *error is set. On the connection's thread.
+ */
+#ifndef GRIZZLY_COMMON_QUERY_DDL_REBUILD_H
+#define GRIZZLY_COMMON_QUERY_DDL_REBUILD_H
+
+#include <pthread.h>
+
+#include "common/query/ddl/schema_edit.h"
+#include "common/sql/statement_head.h"
+
+#define REBUILD_RECENT_MS  (10 * 60 * 1000)
+#define REBUILD_RECENT_MAX 1000
+
+enum note_kind {
+	NOTE_CREATED,
+	NOTE_COPIED,    /* into the new table `other` */
+	NOTE_RENAMED,   /* from `other` */
+	NOTE_SET_ASIDE, /* likewise, and its children have followed it */
+	NOTE_DROPPED,   /* with foreign key actions; they have changed the child `other`, unless that is "" */
+	NOTE_POSTPONED, /* dropped without them in a rebuild; `other` is "" or a child in other partitions */
+};
+
+/* The result of rebuild_recognise(). */
+struct rebuild {
+	char *copy;        /* the table that has the rows; NULL: this is no rebuild */
+	char *former_name; /* if the table was set aside; else NULL */
+	bool is_split;     /* an earlier transaction has made the copy */
+};
+
+struct table_note {
+	enum note_kind kind;
+	char *table, *other;
+	uint64_t time_ms;
+	int64_t position; /* of NOTE_SET_ASIDE: see table_position() */
+
+	/* Of NOTE_POSTPONED. */
+	struct rebuild rebuild;
+	char *keys;      /* of children_save_keys() */
+	int64_t orphans; /* before the DROP */
+};
+
+struct table_notes {
+	struct table_note *items;
+	size_t count, capacity;
+};
+
+struct recent_notes {
+	pthread_mutex_t mutex;
+	struct table_notes notes;
+};
+
+/* A part of each connection. */
+struct rebuilds {
+	struct table_notes notes; /* of the open transaction */
+	struct recent_notes own_recent;
+	struct recent_notes *recent; /* own_recent, or in a dry run the writer's; NULL: only `notes` count */
+	const char *stand_in;        /* the change feed ignores the rows of this table: children_run_actions() */
+};
+
+void rebuilds_init(struct rebuilds *r);
+void rebuilds_fini(struct rebuilds *r);
+void rebuilds_truncate(struct rebuilds *r, size_t count); /* keeps the first notes of the transaction */
+
+/* The result is valid until the next note. NULL: an error. */
+struct table_note *rebuild_note(struct query_conn *c, enum note_kind kind, const char *table, const char *other,
+				struct query_error *error);
+/* The last such note from index `from` on, or NULL. */
+const struct table_note *table_notes_find(const struct table_notes *notes, size_t from, enum note_kind kind,
+					  const char *table);
+
+/* Notes a CREATE TABLE, INSERT … SELECT or RENAME of `table` that is about to run. */
+void rebuild_watch(struct query_conn *c, const struct statement_head *head, const char *table, const char *sql,
+		   struct query_error *error);
+
+/* Decides whether a DROP of this table of the main schema would be part of a rebuild. */
+struct rebuild rebuild_recognise(struct query_conn *c, const char *table, struct query_error *error);
+void rebuild_fini(struct rebuild *r);
+
+#endif

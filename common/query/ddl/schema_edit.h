@@ -1,0 +1,36 @@
+/*
+ * schema_edit.h - changes of sqlite_schema that SQL has no statement for: a dumped virtual table, a finished index.
+ *
+ * They happen inside a request's savepoint, so that a failure undoes them. Clients' own statements may not do this.
+ */
+#ifndef GRIZZLY_COMMON_QUERY_DDL_SCHEMA_EDIT_H
+#define GRIZZLY_COMMON_QUERY_DDL_SCHEMA_EDIT_H
+
+#include <stdarg.h>
+
+#include "common/api/answer.h"
+#include "common/query/authorizer.h"
+
+struct query_conn;
+
+/* Runs one statement of ours that may change sqlite_schema. name and sql are its first two parameters; NULL: it has
+ * none. */
+enum query_code schema_edit(struct query_conn *c, const char *statement, const char *name, const char *sql,
+			    struct query_error *error);
+
+/* Gives the schema a new version: every connection reads it again, c too. */
+enum query_code schema_renew(struct query_conn *c, struct query_error *error);
+
+/* By the schema that c has loaded. schema NULL: main or temp. */
+bool schema_has_table(struct query_conn *c, const char *schema, const char *table);
+
+/* These run a statement whose text is made by sqlite3_mprintf(), and do nothing while *error is set. The first two
+ * return the first value of its first row, for sqlite3_free(); NULL: there is none, or an error. */
+char *schema_vask(struct query_conn *c, enum authorizer_phase phase, struct query_error *error, const char *format,
+		  va_list ap);
+char *schema_ask(struct query_conn *c, struct query_error *error, const char *format, ...);
+bool schema_has(struct query_conn *c, struct query_error *error, const char *format, ...); /* whether there is one */
+/* If there is such a value, it becomes the message of a FORBIDDEN. */
+void schema_refuse(struct query_conn *c, struct query_error *error, const char *format, ...);
+
+#endif

@@ -1,0 +1,76 @@
+/*
+ * group_priv.h - the state of group.h, and the calls from the code that executes statements.
+ *
+ * group.c keeps the catalog and verifies claims. group_rows.c checks rows, group_ddl.c executes the two ALTERs and
+ * follows other DDL, and group_rules.c has the rules for the schema.
+ */
+#ifndef GRIZZLY_COMMON_QUERY_PARTITION_RULES_GROUP_PRIV_H
+#define GRIZZLY_COMMON_QUERY_PARTITION_RULES_GROUP_PRIV_H
+
+#include "common/feed/table.h"
+#include "common/query/partition_rules/group.h"
+
+#define GROUP_COLLATIONS "('BINARY', 'NOCASE', 'RTRIM')" /* those that key.h allows for */
+
+struct conn_group {
+	struct group_hooks hooks;
+
+	struct catalog *catalog;
+	struct feed_table *tables; /* the columns of catalog->tables, each read when it is needed; or NULL */
+	bool is_known;             /* the catalog has been read since c last changed it */
+	bool is_own;               /* c has changed it in a transaction that may not commit */
+	int64_t mark;              /* the result of one of the next two statements at that time */
+	sqlite3_stmt *version, *schema_version;
+	unsigned data_version; /* SQLite's, when the mark was last compared */
+	struct locks locks;
+	bool has_hook;
+	bool has_ddl; /* the schema's rules must be checked at the end */
+
+	/* Between group_begin() and group_end(). */
+	bool has_begun;
+	bool is_fresh; /* the catalog has been compared since the begin */
+	bool is_trusted;
+	bool is_checking; /* there is a catalog, and the statements are a client's */
+	const struct partition_claim *claim;
+	uint64_t copied_hash;
+	bool has_spoiled_copies; /* a cascade has changed rows that are moving here, so the move must restart */
+
+	/* During a step. */
+	bool is_stepping; /* rows are checked */
+	bool is_ddl;
+	int64_t schema_before;    /* the schema's version, if the DDL may be that of a temporary object; else -1 */
+	struct query_error error; /* the first one of the row check, which cannot fail a statement itself */
+};
+
+/* group.c */
+
+int group_install(struct query_conn *c); /* an SQLite result code */
+void group_free(struct query_conn *c);
+/* As group_begin(), and fails with QUERY_REASON_LOCKED if a transaction has locked the claim. allows_one: a group of
+ * one partition needs no claim, as for a stream whose transaction may have created the catalog. */
+enum query_code group_begin_write(struct query_conn *c, const struct partition_claim *claim, bool allows_one,
+				  struct query_error *error);
+/* Verifies a claim's version in the snapshot that c has read last, or in a later one. It runs no statement unless data
+ * has changed. Versions only rise, so a claim that holds before and after a read has held in its snapshot. */
+enum query_code group_confirm(struct query_conn *c, const struct partition_claim *claim, bool allows_one,
+			      struct query_error *error);
+/* Brings the catalog and the row check up to date after c has changed the catalog. */
+enum query_code group_resume(struct query_conn *c, struct query_error *error);
+bool group_has_catalog(struct query_conn *c); /* by the schema that c has loaded */
+
+/* group_rows.c */
+
+void group_check_row(struct query_conn *c, int op, const char *table, int64_t old_rowid, int64_t new_rowid);
+void group_forget_tables(struct conn_group *g);
+
+/* group_ddl.c */
+
+/* Call these around each step while is_checking. They return result codes of step.h; the second takes the step's. */
+int group_before_step(struct query_conn *c, const struct statement *s);
+int group_after_step(struct query_conn *c, const struct statement *s, int rc);
+/* Makes the catalog follow a change of the schema. sql is the statement. */
+enum query_code group_follow_ddl(struct query_conn *c, const char *sql, struct query_error *error);
+/* Executes a statement of partition_alter.h. After an error the caller must roll back to a savepoint from before. */
+enum query_code group_alter(struct query_conn *c, const char *sql, struct query_error *error);
+
+#endif

@@ -1,0 +1,79 @@
+/* copy_steps.c - see copy_steps.h. */
+#include "common/sql/copy_steps.h"
+
+#include <sqlite3.h>
+#include <stdbool.h>
+#include <string.h>
+
+/* Needs the tables wanted(name), spread(name, key) and settings(keep_rowids, at_once, is_whole, partitions). */
+static const char steps[] =
+    "kinds AS MATERIALIZED (SELECT name, type, wr FROM pragma_table_list WHERE schema = 'main'),"
+    "objects AS MATERIALIZED ("
+    "  SELECT s.rowid AS position, s.name, s.sql, k.wr,"
+    "    iif(s.type = 'table' AND s.rootpage = 0, 'virtual', s.type) AS type"
+    "  FROM sqlite_schema s LEFT JOIN kinds k ON k.name = s.name AND s.type = 'table'"
+    "  WHERE s.sql NOT NULL AND s.name NOT GLOB 'sqlite_*' AND s.name NOT GLOB '_grizzly_*'"
+    "    AND s.tbl_name <> '" BOOKMARK_TABLE "' AND (s.tbl_name COLLATE NOCASE IN wanted"
+    "      OR k.type = 'shadow' AND rtrim(s.name, replace(s.name, '_', '')) IN (SELECT name || '_' FROM wanted))),"
+    "alters AS (SELECT position + 0.5 AS position, g.* FROM objects o JOIN spread g ON g.name = o.name, settings"
+    "  WHERE type = 'table' AND partitions),"
+    /* An INTEGER PRIMARY KEY that is not the key can be chosen only with this PRAGMA. */
+    "ids AS (SELECT 1 FROM alters g, pragma_table_info(g.name) c WHERE c.pk AND g.key <> c.name COLLATE NOCASE"
+    "  AND 'pk' NOT IN (SELECT origin FROM pragma_index_list(g.name)) LIMIT 1),"
+    "tables AS ("
+    "  SELECT position, name,"
+    "    iif((keep_rowids OR 'virtual' IN (SELECT type FROM kinds)) AND NOT wr"
+    "      AND name COLLATE NOCASE NOT IN (SELECT name FROM spread WHERE key NOT NULL) AND NOT EXISTS ("
+    /*       a column that is the rowid, or hides it */
+    "        SELECT 1 FROM pragma_table_xinfo(o.name) c WHERE lower(c.name) = '_rowid_'"
+    "          OR c.pk AND 'pk' NOT IN (SELECT origin FROM pragma_index_list(o.name))), '_rowid_,', '')"
+    "    || (SELECT group_concat(printf('\"%w\"', c.name)) FROM pragma_table_xinfo(o.name) c WHERE NOT hidden) AS list"
+    "  FROM objects o, settings WHERE type = 'table'),"
+    "counters AS ("
+    "  SELECT position, 'FROM sqlite_sequence WHERE name = ' || quote(name) AS counter FROM objects"
+    "  WHERE type = 'table' AND sql LIKE '%autoincrement%' AND 'sqlite_sequence' IN (SELECT name FROM kinds)),"
+    "statistics AS (SELECT 1 FROM kinds, settings WHERE name = 'sqlite_stat1' AND at_once AND is_whole"
+    "  AND NOT partitions),"
+    "steps(stage, position, name, sql, list) AS ("
+    "  SELECT 1, position, name, sql, '' FROM objects WHERE type = 'table'"
+    "  UNION ALL SELECT 1, position, '', " COPY_ALTER ", '' FROM alters g"
+    "  UNION ALL SELECT column1, 0, '', 'PRAGMA ignore_check_constraints=' || column2, ''"
+    "    FROM ids, (VALUES (3, 'ON'), (4, 'OFF'))"
+    "  UNION ALL SELECT iif(at_once, 6, 2), position, name, sql, '' FROM objects, settings WHERE type = 'index'"
+    "  UNION ALL SELECT 3, position, name, printf('SELECT %s FROM \"%w\" NOT INDEXED', list, name), list FROM tables"
+    "  UNION ALL SELECT 4, position, '', 'DELETE ' || counter, '' FROM counters"
+    "  UNION ALL SELECT 5, position, 'sqlite_sequence', 'SELECT name, seq ' || counter, 'name,seq' FROM counters"
+    "  UNION ALL SELECT 6, position, name, sql, '' FROM objects WHERE type = 'view'"
+    "  UNION ALL SELECT 7, position, '', sql, '' FROM objects WHERE type = 'trigger'"
+    "  UNION ALL SELECT DISTINCT 8, 0, '', 'PRAGMA writable_schema=ON', '' FROM objects WHERE type = 'virtual'"
+    "  UNION ALL SELECT 9, position, name, printf('INSERT INTO sqlite_schema(type,name,tbl_name,rootpage,sql)"
+    " VALUES(''table'',%Q,%Q,0,%Q)', name, name, sql), '' FROM objects WHERE type = 'virtual'"
+    "  UNION ALL SELECT DISTINCT 10, 0, '', 'PRAGMA writable_schema=OFF', '' FROM objects WHERE type = 'virtual'"
+    "  UNION ALL SELECT 11, 0, '', 'PRAGMA user_version=' || user_version, '' FROM pragma_user_version, settings"
+    "    WHERE user_version AND is_whole"
+    "  UNION ALL SELECT 12, 0, '', 'PRAGMA application_id=' || application_id, '' FROM pragma_application_id, settings"
+    "    WHERE application_id AND at_once AND is_whole"
+    /* The first ANALYZE creates the table, the second one reads it. */
+    "  UNION ALL SELECT column1, 0, '', 'ANALYZE sqlite_schema', '' FROM statistics, (VALUES (13), (15))"
+    "  UNION ALL SELECT 14, 0, 'sqlite_stat1', 'SELECT tbl, idx, stat FROM sqlite_stat1"
+    " WHERE printf('' %s %s'', tbl, idx) NOT GLOB ''* _grizzly_*'' AND ''" BOOKMARK_TABLE "'' <> tbl',"
+    "    'tbl,idx,stat' FROM statistics)"
+    "SELECT name, sql, list FROM steps ORDER BY stage, position";
+
+char *copy_steps_query(char *const *tables, size_t count, unsigned options)
+{
+	sqlite3_str *sql = sqlite3_str_new(NULL);
+	bool at_once = (options & COPY_AT_ONCE) != 0;
+
+	sqlite3_str_appendf(sql, "WITH wanted AS (SELECT name FROM sqlite_schema WHERE %d", count == 0);
+	for (size_t i = 0; i < count; i++)
+		sqlite3_str_appendf(sql, " OR name %s %Q COLLATE NOCASE",
+				    !at_once && strchr(tables[i], '%') != NULL ? "LIKE" : "=", tables[i]);
+	sqlite3_str_appendf(
+	    sql,
+	    "), spread(name, key) AS (%s), "
+	    "settings(keep_rowids, at_once, is_whole, partitions) AS (VALUES (%d, %d, %d, %d)), %s",
+	    options & COPY_FROM_GROUP ? "SELECT name, key FROM _grizzly_tables" : "SELECT '', '' WHERE 0",
+	    (options & COPY_ROWIDS) != 0, at_once, count == 0, (options & COPY_PARTITIONING) != 0, steps);
+	return sqlite3_str_finish(sql);
+}

@@ -1,0 +1,627 @@
+/*
+ * ask.c - see ask.h.
+ *
+ * Invariant: a node is asked again only while nothing of its answer was handed out.
+ */
+#include "federation/remote/ask.h"
+
+#include <assert.h>
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+#include "common/base/clock.h"
+#include "common/client/between_nodes.h"
+
+#define TRIES_MAX      4u
+#define RETRY_MS       10 /* before a partition is asked again */
+#define CANCEL_LOOK_US 20000
+#define PIECE_BYTES    ((size_t)64 << 10)
+#define MARGIN_MS_MAX  50 /* the other node gets so much less time: its own TIMEOUT says more than ours */
+
+/* The request to one node. */
+struct source {
+	struct remote_ask *ask;
+	struct partition_tries at; /* with partition 0, the node is no partition and only the address counts */
+	uint64_t retry_ms;         /* without a fetch: when the partition is asked again */
+	struct remote_tally *tally;
+	struct remote_fetch *fetch;
+	struct rows_reader *reader;
+	bool has_token;
+	bool handed_out; /* an event was */
+	bool under_way;
+	unsigned tries;
+	char name[FEDERATED_NAME_MAX];
+};
+
+struct remote_ask {
+	TAILQ_ENTRY(remote_ask) link; /* of asker->under_way, while a source is under way */
+	struct remote_taker taker;
+	struct remote_asker *asker;
+	struct remote_group group;
+	struct buf statements;
+	size_t count, under_way; /* of sources */
+	size_t current;          /* the only source whose reader may have bytes left to read */
+	uint8_t piece[PIECE_BYTES];
+	struct source sources[];
+};
+
+/* ---- the tally */
+
+static struct remote_tally *find_tally(struct remote_asker *a, const char *address, unsigned partition)
+{
+	struct remote_tally *t;
+
+	STAILQ_FOREACH(t, &a->tallies, link)
+		if (t->partition == partition && (partition != 0 || strcmp(t->address, address) == 0))
+			return t;
+	t = calloc(1, sizeof(*t));
+	if (t == NULL)
+		return NULL;
+	snprintf(t->address, sizeof(t->address), "%s", address);
+	t->partition = partition;
+	STAILQ_INSERT_TAIL(&a->tallies, t, link);
+	return t;
+}
+
+bool remote_asker_mention(struct remote_asker *a, const char *address)
+{
+	return find_tally(a, address, 0) != NULL;
+}
+
+void remote_asker_count_step(struct remote_asker *a, const struct catalog *catalog, unsigned partition, uint64_t us)
+{
+	struct remote_tally *t = find_tally(a, "", partition);
+	const char *addresses = catalog->partitions[partition].addresses;
+
+	if (t == NULL)
+		return;
+	if (t->requests++ == 0)
+		snprintf(t->address, sizeof(t->address), "%.*s", (int)strcspn(addresses, ","), addresses);
+	t->us += us;
+}
+
+void remote_asker_init(struct remote_asker *a)
+{
+	STAILQ_INIT(&a->tallies);
+	TAILQ_INIT(&a->under_way);
+	pthread_mutex_init(&a->mutex, NULL);
+	pthread_cond_init(&a->changed, NULL);
+}
+
+void remote_asker_fini(struct remote_asker *a)
+{
+	struct remote_tally *t;
+
+	pthread_cond_destroy(&a->changed);
+	pthread_mutex_destroy(&a->mutex);
+	while ((t = STAILQ_FIRST(&a->tallies)) != NULL) {
+		STAILQ_REMOVE_HEAD(&a->tallies, link);
+		free(t);
+	}
+}
+
+void remote_asker_put(const struct remote_asker *a, struct buf *out)
+{
+	const struct remote_tally *t;
+	size_t count = 0;
+
+	buf_puts(out, ",\"remote\":[");
+	STAILQ_FOREACH(t, &a->tallies, link) {
+		if (t->is_own)
+			continue;
+		buf_puts(out, count++ == 0 ? "{\"node\":" : ",{\"node\":");
+		json_put_string(out, t->address, strlen(t->address));
+		buf_printf(out,
+			   ",\"requests\":%" PRIu64 ",\"rows\":%" PRIu64 ",\"bytes\":%" PRIu64 ",\"ms\":%" PRIu64
+			   ".%03" PRIu64 "}",
+			   t->requests, t->rows, t->bytes, t->us / 1000, t->us % 1000);
+	}
+	buf_puts(out, "]");
+}
+
+static void tally_begin(struct remote_tally *t)
+{
+	if (t->under_way++ == 0)
+		t->since_us = clock_mono_us();
+}
+
+static void tally_end(struct remote_tally *t)
+{
+	if (--t->under_way == 0)
+		t->us += clock_mono_us() - t->since_us;
+}
+
+/* ---- errors */
+
+static enum query_code fail(struct source *s, struct query_error *error, enum query_code code, const char *what,
+			    const char *why)
+{
+	size_t skip = strlen(s->at.address);
+
+	if (strncmp(why, s->at.address, skip) == 0 && strncmp(why + skip, ": ", 2) == 0)
+		why += skip + 2; /* it is in the name */
+	return query_error_set(error, code, "%s: %s%s%s", s->name, what, why[0] != '\0' ? ": " : "", why);
+}
+
+/* The request could not be sent, or its answer did not come whole. */
+static enum query_code fail_transport(struct source *s, struct query_error *error, enum db_err err,
+				      const struct errmsg *em)
+{
+	switch (err) {
+	case DB_NOMEM:
+		return fail(s, error, QUERY_INTERNAL, "out of memory for its answer", "");
+	case DB_UNAVAILABLE:
+	case DB_INVALID:
+		return fail(s, error, QUERY_REMOTE_ERROR, "that node cannot be reached", em->text);
+	case DB_TIMEOUT:
+		return fail(s, error, QUERY_REMOTE_ERROR, "that node did not answer in time", em->text);
+	case DB_CLOSED:
+		if (s->ask->asker->cancelled != NULL && atomic_load(s->ask->asker->cancelled))
+			return fail(s, error, QUERY_TIMEOUT, "the client has gone", "");
+		return fail(s, error, QUERY_NO_MASTER, "the node is stopping", "");
+	default:
+		return fail(s, error, QUERY_REMOTE_ERROR, "the connection to that node broke", em->text);
+	}
+}
+
+/* Whether a partition's error is one that a single cluster would give too, or one that makes the router try again. */
+static bool is_about_request(const struct query_error *e)
+{
+	return e->code == QUERY_SQL_ERROR || e->code == QUERY_TOO_LARGE || e->code == QUERY_CONFLICT;
+}
+
+static void fail_refused(struct source *s, struct query_error *error, const struct query_error *theirs)
+{
+	char what[64];
+
+	if (s->at.partition != 0 && is_about_request(theirs)) {
+		query_error_set(error, theirs->code, "%s", theirs->message);
+		error->reason = theirs->reason;
+		return;
+	}
+	if (s->at.partition != 0 && (theirs->code == QUERY_TIMEOUT || theirs->reason == QUERY_REASON_CUT_GONE)) {
+		fail(s, error, theirs->code, theirs->message, "");
+		error->reason = theirs->reason;
+		return;
+	}
+	if (theirs->code == QUERY_UNAUTHORIZED) {
+		fail(s, error, QUERY_REMOTE_ERROR,
+		     s->has_token ? "that node refused the token"
+				    : "that node asks for a token, and cluster.json has none for it in remote.nodes",
+		     "");
+		return;
+	}
+	if (strncmp(theirs->message, "no such table: main.", 20) == 0) {
+		fail(s, error, QUERY_REMOTE_ERROR, "that node has no such table", "");
+		return;
+	}
+	snprintf(what, sizeof(what), "that node answered %s", query_code_name(theirs->code));
+	fail(s, error, QUERY_REMOTE_ERROR, what, theirs->message);
+}
+
+/* ---- asking */
+
+void remote_put_statement(struct buf *out, const char *sql, size_t len)
+{
+	if (out->len > 0)
+		buf_put_u8(out, ',');
+	buf_puts(out, "{\"sql\":");
+	json_put_string(out, sql, len);
+	buf_put_u8(out, '}');
+}
+
+static void put_body(struct buf *body, const struct source *s, uint64_t timeout_ms)
+{
+	const struct query_request *r = s->ask->asker->request;
+	bool stale = s->at.partition == 0 && r->consistency == QUERY_STALE;
+
+	if (s->at.partition != 0)
+		s->ask->group.put_step(s->ask->group.arg, s->at.partition, body);
+	buf_puts(body, "{\"statements\":[");
+	buf_put(body, s->ask->statements.data, s->ask->statements.len);
+	buf_printf(body, "],\"consistency\":\"%s\",\"timeout_ms\":%" PRIu64, stale ? "stale" : "linearizable",
+		   timeout_ms);
+	if (stale && r->max_lag_ms != UINT64_MAX)
+		buf_printf(body, ",\"max_lag_ms\":%" PRIu64, r->max_lag_ms);
+	buf_puts(body, "}");
+}
+
+/* The pool's thread. */
+static void on_change(void *arg)
+{
+	struct remote_asker *a = arg;
+
+	pthread_mutex_lock(&a->mutex);
+	a->woken = true;
+	pthread_cond_signal(&a->changed);
+	pthread_mutex_unlock(&a->mutex);
+}
+
+static enum db_err start_fetch(struct source *s, const char *token, struct errmsg *em)
+{
+	struct remote_asker *a = s->ask->asker;
+	uint64_t now_ms = clock_mono_ms(), left_ms = a->deadline_ms > now_ms ? a->deadline_ms - now_ms : 0;
+	const char *trace_id = a->request != NULL ? a->request->trace_id : "";
+	char hops[64], trace[128];
+	const char *const headers[] = {ROLE_MAX_HEADER ": read",
+				       s->at.partition != 0 ? "Content-Type: application/octet-stream"
+							 : "Content-Type: application/json",
+				       ROWS_ACCEPT_HEADER,
+				       hops,
+				       trace_id[0] != '\0' ? trace : NULL,
+				       NULL};
+	struct remote_request request = {.address = s->at.address,
+					 .path = s->at.partition != 0 ? "/partition" : "/query",
+					 .token = token,
+					 .headers = headers + (s->at.partition != 0), /* a step has its own role */
+					 .deadline_ms = a->deadline_ms,
+					 .is_read = true,
+.at_once = s->at.partition != 0,
+					 .level = a->hops,
+					 .notify = on_change,
+					 .notify_arg = a};
+	struct buf body = {0};
+	enum db_err err;
+
+	left_ms -= left_ms / 10 < MARGIN_MS_MAX ? left_ms / 10 : MARGIN_MS_MAX;
+	put_body(&body, s, left_ms > 0 ? left_ms : 1);
+	snprintf(hops, sizeof(hops), HOPS_HEADER ": %u", a->hops + 1);
+	snprintf(trace, sizeof(trace), REQUEST_ID_HEADER ": %s", trace_id);
+	request.body = body.data;
+	request.body_len = body.len;
+	if (body.failed)
+		err = errmsg_set(em, DB_NOMEM, "out of memory");
+	else
+		err = remote_fetch_start(&s->fetch, a->pool, &request, em);
+	buf_fini(&body);
+	return err;
+}
+
+static enum query_code start(struct source *s, struct query_error *error)
+{
+	char token[REMOTE_TOKEN_MAX];
+	struct errmsg em = {0};
+	enum db_err err;
+
+	if (s->at.partition != 0) {
+		err = remote_access_partition(s->ask->asker->access, &s->at, token, &em);
+		memcpy(s->tally->address, s->at.address, sizeof(s->at.address));
+	} else {
+		err = remote_access_token(s->ask->asker->access, s->at.address, token, &em);
+	}
+	if (err == DB_INVALID)
+		return fail(s, error, QUERY_FORBIDDEN, "that node may not be asked", em.text);
+	if (err != DB_OK)
+		return fail(s, error, QUERY_REMOTE_ERROR, "its token cannot be used", em.text);
+	s->has_token = token[0] != '\0';
+	s->tries++;
+	s->tally->requests++;
+	err = start_fetch(s, token, &em);
+	explicit_bzero(token, sizeof(token));
+	return err == DB_OK ? QUERY_OK : fail_transport(s, error, err, &em);
+}
+
+static struct remote_ask *create_ask(struct remote_asker *a, size_t count, const char *statements, size_t len,
+				     struct remote_taker taker)
+{
+	struct remote_ask *ask = calloc(1, sizeof(*ask) + count * sizeof(ask->sources[0]));
+
+	if (ask == NULL)
+		return NULL;
+	ask->asker = a;
+	ask->taker = taker;
+	ask->count = count;
+	buf_put(&ask->statements, statements, len);
+	return ask;
+}
+
+/* Sends the request to all sources, which have their names. Takes ask; NULL: there was no memory for it. */
+static enum query_code start_all(struct remote_ask **out, struct remote_ask *ask, struct query_error *error)
+{
+	enum query_code code = QUERY_OK;
+
+	*out = NULL;
+	if (ask == NULL)
+		return query_error_set(error, QUERY_INTERNAL, "out of memory");
+	for (struct source *s = ask->sources; s < ask->sources + ask->count && code == QUERY_OK; s++) {
+		s->ask = ask;
+		s->tally = find_tally(ask->asker, s->at.address, s->at.partition);
+		if (s->tally == NULL || ask->statements.failed) {
+			code = query_error_set(error, QUERY_INTERNAL, "out of memory");
+			break;
+		}
+		s->tally->is_own = s->at.partition != 0 && s->at.partition == ask->group.catalog->self;
+		s->under_way = true;
+		if (ask->under_way++ == 0)
+			TAILQ_INSERT_TAIL(&ask->asker->under_way, ask, link);
+		tally_begin(s->tally);
+		code = start(s, error);
+	}
+	if (code == QUERY_OK)
+		*out = ask;
+	else
+		remote_ask_free(ask);
+	return code;
+}
+
+enum query_code remote_ask_start(struct remote_ask **out, struct remote_asker *a, const struct remote_name *name,
+				 const char *statements, size_t len, struct remote_taker taker,
+				 struct query_error *error)
+{
+	struct remote_ask *ask = create_ask(a, 1, statements, len, taker);
+
+	if (ask != NULL) {
+		snprintf(ask->sources[0].at.address, sizeof(ask->sources[0].at.address), "%s", name->address);
+		snprintf(ask->sources[0].name, sizeof(ask->sources[0].name), "%s", name->name);
+	}
+	return start_all(out, ask, error);
+}
+
+enum query_code remote_ask_partitions(struct remote_ask **out, struct remote_asker *a, const struct remote_group *group,
+				      struct partition_set partitions, const char *statements, size_t len,
+				      struct remote_taker taker, struct query_error *error)
+{
+	struct remote_ask *ask = create_ask(a, partition_set_count(partitions), statements, len, taker);
+
+	assert(partition_set_count(partitions) > 0);
+	for (unsigned p = 0, i = 0; ask != NULL && (p = partition_set_next(partitions, p)) != 0; i++) {
+		ask->group = *group;
+		ask->sources[i].at =
+		    (struct partition_tries){.partition = p, .addresses = group->catalog->partitions[p].addresses};
+		snprintf(ask->sources[i].name, sizeof(ask->sources[i].name), "partition %u", p);
+	}
+	return start_all(out, ask, error);
+}
+
+static void end_source(struct source *s)
+{
+	if (!s->under_way)
+		return;
+	s->under_way = false;
+	if (--s->ask->under_way == 0)
+		TAILQ_REMOVE(&s->ask->asker->under_way, s->ask, link);
+	remote_fetch_free(s->fetch);
+	s->fetch = NULL;
+	tally_end(s->tally);
+}
+
+static void end(struct remote_ask *ask)
+{
+	for (size_t i = 0; i < ask->count; i++)
+		end_source(&ask->sources[i]);
+}
+
+void remote_ask_free(struct remote_ask *ask)
+{
+	if (ask == NULL)
+		return;
+	end(ask);
+	for (size_t i = 0; i < ask->count; i++)
+		rows_reader_free(ask->sources[i].reader);
+	buf_fini(&ask->statements);
+	free(ask);
+}
+
+void remote_ask_count_row(struct remote_ask *ask)
+{
+	ask->sources[ask->current].tally->rows++;
+}
+
+const struct rows_reader *remote_ask_reader(const struct remote_ask *ask)
+{
+	return ask->sources[ask->current].reader;
+}
+
+unsigned remote_ask_partition(const struct remote_ask *ask)
+{
+	return ask->sources[ask->current].at.partition;
+}
+
+/* ---- the answer */
+
+static bool may_try_again(struct source *s, enum db_err err)
+{
+	uint64_t now_ms = clock_mono_ms();
+
+	if (s->at.partition != 0 && err == DB_TIMEOUT) /* The next request goes to another host. */
+		remote_access_partition_failed(s->ask->asker->access, &s->at, now_ms);
+	if (s->handed_out || now_ms >= s->ask->asker->deadline_ms)
+		return false;
+	if (s->at.partition == 0)
+		return err == DB_IO && s->tries < TRIES_MAX;
+	return (err == DB_IO || err == DB_UNAVAILABLE) &&
+	       remote_access_partition_failed(s->ask->asker->access, &s->at, now_ms);
+}
+
+/* The fetch broke. QUERY_OK: it is asked again. */
+static enum query_code broken(struct source *s, enum db_err err, const struct errmsg *em,
+			      struct query_error *error)
+{
+	if (!may_try_again(s, err))
+		return fail_transport(s, error, err, em);
+	remote_fetch_free(s->fetch);
+	s->fetch = NULL;
+	rows_reader_free(s->reader);
+	s->reader = NULL;
+	s->retry_ms = clock_mono_ms() + RETRY_MS;
+	return s->at.partition != 0 ? QUERY_OK : start(s, error);
+}
+
+/* The answer's head. DB_BUSY: it is not there. */
+static enum db_err take_head(struct source *s, enum query_code *code, struct query_error *error)
+{
+	const char *content_type;
+	struct errmsg em = {0};
+	char what[80];
+	enum db_err err;
+	int status;
+
+	if (s->fetch == NULL) {
+		if (clock_mono_ms() < s->retry_ms)
+			return DB_BUSY;
+		*code = start(s, error);
+		return DB_OK;
+	}
+	err = remote_fetch_try_head(s->fetch, &status, &content_type, &em);
+	if (err == DB_BUSY)
+		return err;
+	if (err != DB_OK) {
+		*code = broken(s, err, &em, error);
+		return DB_OK;
+	}
+	if (s->at.partition != 0)
+		remote_access_partition_answered(s->ask->asker->access, &s->at);
+	err = rows_reader_create(&s->reader, status, content_type, NULL, &em);
+	if (err == DB_NOMEM) {
+		*code = fail(s, error, QUERY_INTERNAL, "out of memory for its answer", "");
+	} else if (err != DB_OK) {
+		snprintf(what, sizeof(what), "the server there (HTTP %d) is not a Grizzly node", status);
+		*code = fail(s, error, QUERY_REMOTE_ERROR, what, "");
+	}
+	return DB_OK;
+}
+
+/* Feeds the reader. DB_BUSY: nothing has come. */
+static enum db_err take_piece(struct source *s, enum query_code *code, struct query_error *error)
+{
+	struct errmsg em = {0};
+	size_t got;
+	enum db_err err;
+
+	err = remote_fetch_try_read(s->fetch, s->ask->piece, sizeof(s->ask->piece), &got, &em);
+	if (err == DB_BUSY)
+		return err;
+	if (err != DB_OK) {
+		*code = broken(s, err, &em, error);
+	} else if (got == 0) {
+		rows_reader_finish(s->reader);
+	} else {
+		s->tally->bytes += got;
+		if (rows_reader_feed(s->reader, s->ask->piece, got) != DB_OK)
+			*code = fail(s, error, QUERY_INTERNAL, "out of memory for its answer", "");
+	}
+	return DB_OK;
+}
+
+static bool is_cancelled(const struct remote_ask *ask)
+{
+	return ask->asker->cancelled != NULL && atomic_load(ask->asker->cancelled);
+}
+
+/* Until something comes for any request, or a moment has passed. */
+static void wait_a_moment(struct remote_asker *a)
+{
+	uint64_t until_us = clock_mono_us() + CANCEL_LOOK_US;
+
+	pthread_mutex_lock(&a->mutex);
+	while (!a->woken && clock_wait(&a->changed, &a->mutex, until_us))
+		;
+	a->woken = false;
+	pthread_mutex_unlock(&a->mutex);
+}
+
+/* Has what came for the other requests taken. Returns what remote_taker.take() does. */
+static int take_others(const struct remote_ask *waited_for)
+{
+	struct remote_ask *ask, *next;
+	int taken = 0, now;
+
+	for (ask = TAILQ_FIRST(&waited_for->asker->under_way); ask != NULL; ask = next) {
+		next = TAILQ_NEXT(ask, link); /* this one may end */
+		if (ask == waited_for || ask->taker.take == NULL)
+			continue;
+		now = ask->taker.take(ask->taker.arg);
+		if (now < 0)
+			return -1;
+		taken |= now;
+	}
+	return taken;
+}
+
+/* Takes what has come for one source, which becomes the current one. The sources take turns, so that none is left
+ * waiting until its node gives up. False: nothing has come. */
+static bool take_any(struct remote_ask *ask, enum query_code *code, struct query_error *error)
+{
+	for (size_t i = 1; i <= ask->count; i++) {
+		size_t at = (ask->current + i) % ask->count;
+		struct source *s = &ask->sources[at];
+
+		if (s->under_way &&
+		    (s->reader == NULL ? take_head(s, code, error) : take_piece(s, code, error)) != DB_BUSY) {
+			ask->current = at;
+			return true;
+		}
+	}
+	return false;
+}
+
+/* More of an answer: its head, or bytes. *busy: there is nothing, and wait was false. */
+static enum query_code get_more(struct remote_ask *ask, bool wait, bool *busy, struct query_error *error)
+{
+	struct source *s = &ask->sources[ask->current];
+	enum query_code code = QUERY_OK;
+	int taken;
+
+	*busy = false;
+	while (!take_any(ask, &code, error)) {
+		if (!wait) {
+			*busy = true;
+			return QUERY_OK;
+		}
+		taken = take_others(ask);
+		if (taken < 0)
+			return fail(s, error, QUERY_REMOTE_ERROR, "another request failed", "");
+		if (is_cancelled(ask))
+			return fail(s, error, QUERY_TIMEOUT, "the client has gone", "");
+		if (taken == 0)
+			wait_a_moment(ask->asker);
+	}
+	return code;
+}
+
+static enum remote_event failed(struct remote_ask *ask)
+{
+	end(ask);
+	return REMOTE_FAILED;
+}
+
+enum remote_event remote_ask_next(struct remote_ask *ask, bool wait, struct query_error *error,
+				  struct query_error *refused)
+{
+	struct query_error theirs = {.statement = -1};
+	bool busy;
+
+	if (refused != NULL)
+		refused->code = QUERY_OK;
+	for (;;) {
+		struct source *s = &ask->sources[ask->current];
+
+		switch (s->reader != NULL ? rows_reader_next(s->reader, &theirs) : ROWS_MORE) {
+		case ROWS_DONE:
+			end_source(s);
+			if (ask->under_way == 0)
+				return REMOTE_DONE;
+			/* fall through */
+		case ROWS_MORE:
+			if (get_more(ask, wait, &busy, error) != QUERY_OK)
+				return failed(ask);
+			if (busy)
+				return REMOTE_BUSY;
+			break;
+		case ROWS_RESULT:
+			s->handed_out = true;
+			return REMOTE_RESULT;
+		case ROWS_ROW:
+			return REMOTE_ROW;
+		case ROWS_REFUSED:
+			fail_refused(s, error, &theirs);
+			if (refused != NULL)
+				*refused = theirs;
+			return failed(ask);
+		case ROWS_BROKEN:
+			fail(s, error, theirs.code, theirs.message, "");
+			return failed(ask);
+		}
+	}
+}

@@ -1,0 +1,122 @@
+/*
+ * ask.h - one request of several reads to another node or to some partitions, and the rows that they answer with.
+ *
+ * The lowest step of a federated query: schema_fetch.c asks for schemas with it, table.c for rows. A remote_asker is
+ * what all requests of one query share: where they go through, how long, on whose behalf, and the tally of what each
+ * node was asked. On the query's thread, which blocks for the answers; several requests may be under way meanwhile. A
+ * read whose connection breaks before a first row came is asked again a few times.
+ *
+ * Every failure is a query error whose message begins with "host:port@table: ": REMOTE_ERROR for all that is wrong with
+ * the other node, FORBIDDEN for an address that may not be asked, TIMEOUT when the client has gone, INTERNAL for
+ * memory. For a partition it begins with "partition N: ". But a partition's SQL_ERROR, TOO_LARGE and CONFLICT are
+ * passed on unchanged.
+ */
+#ifndef GRIZZLY_FEDERATION_REMOTE_ASK_H
+#define GRIZZLY_FEDERATION_REMOTE_ASK_H
+
+#include <pthread.h>
+#include <sys/queue.h>
+
+#include "common/client/remote_access.h"
+#include "common/client/remote_pool.h"
+#include "common/partition/catalog.h"
+#include "federation/plan/federated_ref.h"
+#include "common/api/request.h"
+#include "common/rows/rows_reader.h"
+
+/* What one node was asked in the course of a query. */
+struct remote_tally {
+	STAILQ_ENTRY(remote_tally) link;
+	uint64_t requests, rows, bytes,
+	    us; /* us: from the first request's start to the last one's end, pauses left out */
+	uint64_t under_way, since_us;
+	unsigned partition; /* 0: the node is not asked as a partition */
+	bool is_own;        /* this node's partition, which "remote" omits */
+	char address[FEDERATED_ADDRESS_MAX];
+};
+
+struct remote_ask;
+
+struct remote_asker {
+	struct remote_pool *pool;
+	struct remote_access *access;        /* both borrowed */
+	const struct query_request *request; /* the client's: its consistency; borrowed */
+	uint64_t deadline_ms;                /* clock_mono_ms() */
+	const atomic_bool *cancelled;        /* NULL: never */
+	unsigned hops;                       /* nodes that have passed the client's request on, before this one */
+	STAILQ_HEAD(, remote_tally) tallies; /* in the order of first mention */
+	TAILQ_HEAD(, remote_ask) under_way;
+	pthread_mutex_t mutex; /* guards woken */
+	pthread_cond_t changed;
+	bool woken; /* something came for one of the requests */
+};
+
+/* The rest of *a is set by the caller. */
+void remote_asker_init(struct remote_asker *a);
+/* Frees the tallies; no request is under way any more. */
+void remote_asker_fini(struct remote_asker *a);
+/* Appends ,"remote":[…]. */
+void remote_asker_put(const struct remote_asker *a, struct buf *out);
+/* Makes room for the address, so that it is listed in this place. False: no memory. */
+bool remote_asker_mention(struct remote_asker *a, const char *address);
+
+/* Counts a step that another partition has answered. "remote" omits it if memory is short. */
+void remote_asker_count_step(struct remote_asker *a, const struct catalog *catalog, unsigned partition, uint64_t us);
+
+/* Who is asked, and what errors name. */
+struct remote_name {
+	const char *address; /* "host:port" */
+	const char *name;    /* "host:port@table" */
+};
+
+/* While the thread waits for one request's answer, take() reads the rows that have come for its other requests.
+ * Otherwise the other node's threads may all be busy sending those, and none is left for the answer that is waited for.
+ * take() returns 1 when it read rows, 0 when none had come, -1 when it failed; its owner then has the reason. */
+struct remote_taker {
+	int (*take)(void *arg); /* NULL: nobody; no other request is waited for meanwhile */
+	void *arg;
+};
+
+/* Appends a statement's JSON, {"sql":…}, with a comma before it when out has content. */
+void remote_put_statement(struct buf *out, const char *sql, size_t len);
+/* Sends statements, the content of a JSON array [{"sql":…},…] without its brackets. name is copied. QUERY_OK: *out is
+ * the caller's; nothing has come yet. */
+enum query_code remote_ask_start(struct remote_ask **out, struct remote_asker *a, const struct remote_name *name,
+				 const char *statements, size_t len, struct remote_taker taker,
+				 struct query_error *error);
+
+/* How the partitions of a group are asked. */
+struct remote_group {
+	const struct catalog *catalog; /* borrowed */
+	/* Appends the encoded step (step.h) that precedes the /query body in a POST /partition to that partition. */
+	void (*put_step)(void *arg, unsigned partition, struct buf *out);
+	void *arg;
+};
+
+/* The same for one or more partitions, which all get the statements at once. group is copied. Their events are
+ * interleaved, and REMOTE_DONE follows the last. If one partition fails, the whole request does. */
+enum query_code remote_ask_partitions(struct remote_ask **out, struct remote_asker *a, const struct remote_group *group,
+				      struct partition_set partitions, const char *statements, size_t len,
+				      struct remote_taker taker, struct query_error *error);
+/* Gives up what has not come. NULL is fine. */
+void remote_ask_free(struct remote_ask *ask);
+
+enum remote_event {
+	REMOTE_RESULT, /* of the next statement: remote_ask_reader() knows its columns */
+	REMOTE_ROW,    /* of that result */
+	REMOTE_DONE,   /* all has come, and is good */
+	REMOTE_BUSY,   /* nothing yet, and it was not to be waited for */
+	REMOTE_FAILED, /* *error says why; *refused, if given, what the other node itself said (code OK: nothing) */
+};
+
+/* The next; wait: blocks for it. */
+enum remote_event remote_ask_next(struct remote_ask *ask, bool wait, struct query_error *error,
+				  struct query_error *refused);
+/* The row that came last is one of the data: the tally has it. */
+void remote_ask_count_row(struct remote_ask *ask);
+/* For columns and values. NULL before the first event. */
+const struct rows_reader *remote_ask_reader(const struct remote_ask *ask);
+/* The partition that the last event came from. */
+unsigned remote_ask_partition(const struct remote_ask *ask);
+
+#endif

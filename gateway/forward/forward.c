@@ -1,0 +1,435 @@
+/*
+ * forward.c - asking the master on behalf of a client of this node.
+ *
+ * The request goes on as it came, with the client's own token, the time it has left, and a header against loops; the
+ * master's answer comes back as it is: a small one in one piece, a longer one as a stream, no faster than the client
+ * reads (the fetch is paused meanwhile), so that memory stays flat.
+ *
+ * A request that the master certainly did not execute is parked and tried again, for a new master may be there in a
+ * moment. A read whose connection broke before anything of its answer came is asked again a few times. A write whose
+ * answer was lost is sent again if it has a request_id, and ends as REMOTE_ERROR if it has none: its outcome is
+ * unknown. An answer that breaks off reaches the client as one that breaks off. What may be repeated and waits for a
+ * master that has been replaced is given up and asked again at once. Another write is not: a master that handed over
+ * answers it still (a dead one's connection breaks), and its answer is the only way to know its outcome. A master
+ * that was replaced because its host fell silent will not answer, so all that were sent to it count as broken connections.
+ *
+ * The pool of the process, whose connections it takes, makes no pauses for it after failures (at_once): who is master
+ * we hear from the cluster, and a new one is asked without delay.
+ */
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "common/base/buf.h"
+#include "common/base/clock.h"
+#include "common/base/hex.h"
+#include "common/base/log.h"
+#include "common/json/number.h"
+#include "common/query/typed_rows.h"
+#include "gateway/destinations.h"
+#include "gateway/forward/forward.h"
+#include "gateway/forward/front_fetch.h"
+#include "gateway/hrana/hrana.h"
+#include "gateway/script_body.h"
+
+#define WHOLE_BYTES_MAX ((size_t)64 << 10) /* an answer up to this goes back in one piece */
+#define BREAKS_MAX      3                  /* so often a read is asked again after its connection broke */
+#define STALL_MS        30000              /* a client that takes nothing of a stream for so long is cut off */
+#define MARGIN_MS_MAX   50                 /* the master gets so much less time: its own TIMEOUT says more than ours */
+#define GRACE_MS_MAX    500                /* and is waited for so much longer, for it may be busy */
+
+/* ---- the answer comes */
+
+static void on_head(void *arg, int status, const char *content_type)
+{
+	struct forward *f = arg;
+	size_t len = strlen(content_type);
+
+	f->status = status;
+	if (len > 0 && len < sizeof(f->content_type))
+		memcpy(f->content_type, content_type, len + 1);
+}
+
+/* The client takes again, or has gone. */
+static void on_wakeup(void *arg)
+{
+	struct forward *f = arg;
+
+	if (atomic_load(http_stream_gone(f->stream)))
+		front_fetch_cancel(f->fetch);
+	else
+		front_fetch_resume(f->fetch);
+}
+
+/* A JSON string cannot contain the pattern, because its quotes would be escaped. */
+void forward_count_rows(struct forward *f, size_t len)
+{
+	static const char key[] = "],\"row_count\":";
+	const uint8_t *p = f->body.data, *end = p + f->body.len;
+
+	while ((p = memmem(p, (size_t)(end - p), key, sizeof(key) - 1)) != NULL && p < f->body.data + len) {
+		uint64_t rows = 0;
+
+		for (p += sizeof(key) - 1; p < end && *p >= '0' && *p <= '9'; p++)
+			rows = rows * 10 + (uint64_t)(*p - '0');
+		f->rows += rows;
+	}
+}
+
+/* Writes f->body to the stream, except for its last `kept` bytes. */
+static enum db_err write_body(struct forward *f, size_t kept)
+{
+	size_t len = f->body.len > kept ? f->body.len - kept : 0;
+	enum db_err err = f->body.failed ? DB_NOMEM : http_stream_try_write(f->stream, f->body.data, len);
+
+	if (err != DB_OK || len == 0)
+		return err;
+	if (kept > 0)
+		forward_count_rows(f, len);
+	memmove(f->body.data, f->body.data + len, f->body.len -= len);
+	return DB_OK;
+}
+
+/* After an error f->stream tells whether the stream exists. */
+static enum db_err start_stream(struct forward *f)
+{
+	enum db_err err = f->body.failed ? DB_NOMEM : DB_OK;
+
+	if (err == DB_OK)
+		err = http_stream_create(&f->stream, f->req->http, f->status, f->content_type);
+	if (err != DB_OK)
+		return err;
+	http_stream_set_wakeup(f->stream, on_wakeup, f);
+	return DB_OK;
+}
+
+static bool on_body(void *arg, const void *bytes, size_t len)
+{
+	struct forward *f = arg;
+	enum db_err err = DB_OK;
+
+	buf_put(&f->body, bytes, len);
+	if (f->stream == NULL && (f->body.len > WHOLE_BYTES_MAX || f->body.failed))
+		err = start_stream(f);
+	if (err == DB_OK && f->stream != NULL)
+		err = write_body(f, f->on_end != NULL ? FORWARD_TAIL_BYTES : 0);
+	if (err == DB_BUSY) {
+		f->body.len -= len;
+		return false; /* on_wakeup() goes on */
+	}
+	f->bytes += len;
+	if (err != DB_OK)
+		front_fetch_cancel(f->fetch); /* that was on_end() */
+	return true;
+}
+
+/* ---- it has come, or not */
+
+bool forward_is_read(struct front_request *req)
+{
+	struct query_error error;
+	enum query_kind kind;
+
+	if (req->kind == REQUEST_STEP)
+		return !step_is_write(req->step->kind);
+	if (req->kind == REQUEST_STREAM)
+		return !pipeline_may_commit(&req->hrana->pipeline, &req->hrana->baton);
+	if (req->kind == REQUEST_SQL)
+		return query_classify_briefly(req->worker->conn, req->query, &kind, &error) == QUERY_ANSWERED &&
+		       kind == QUERY_KIND_READ;
+	return req->kind == REQUEST_LONG_READ || req->kind == REQUEST_JOIN || req->kind == REQUEST_SHOW_REPLICAS ||
+	       req->kind == REQUEST_SHOW_FEED || req->kind == REQUEST_SHOW_SINKS || req->kind == REQUEST_WRITE_STATE;
+}
+
+/* Whether it may be sent anywhere again though it may have been executed. */
+static bool is_repeatable(struct front_request *req)
+{
+	return forward_is_read(req) || req->query->request_id != NULL || req->step != NULL;
+}
+
+static void end_stream(struct forward *f, enum db_err err, const struct errmsg *em)
+{
+	if (err == DB_IO || err == DB_TIMEOUT)
+		log_warn("forward: an answer breaks off: %s", em->text);
+	if (f->body.len > 0 && http_stream_put(f->stream, &f->body) == DB_NOMEM)
+		err = DB_NOMEM;
+	http_stream_end(f->stream, err == DB_OK);
+	if (err == DB_OK && f->status == 200)
+		front_request_note(f->req, TIMING_FORWARD_WHOLE);
+	front_request_free(f->req);
+}
+
+/* The answer broke off while it was small. What the master said so far may tell why. */
+static void relay_broken(struct forward *f, enum db_err err, const struct errmsg *em)
+{
+	if (start_stream(f) == DB_OK || f->stream != NULL)
+		end_stream(f, err, em);
+	else
+		front_request_fail(f->req, QUERY_INTERNAL, "out of memory");
+}
+
+void forward_relay(struct forward *f, enum db_err err, const struct errmsg *em)
+{
+	if (f->stream != NULL) {
+		end_stream(f, err, em);
+		return;
+	}
+	http_reply(f->req->http, f->status, f->content_type, &f->body);
+	if (f->status == 200)
+		front_request_note(f->req, TIMING_FORWARD_WHOLE);
+	front_request_free(f->req);
+}
+
+bool forward_resends_locked(struct forward *f, const struct query_error *error)
+{
+	if (front_request_is_passed_on(f->req) || !lock_wait_note(&f->req->lock_wait, error, clock_mono_ms()))
+		return false;
+	if (!front_request_is_over(f->req))
+		front_request_dispatch(f->req);
+	return true;
+}
+
+/* NO_MASTER means that the node is not the master any more, so the request waits for the next one. */
+static void relay(struct forward *f)
+{
+	if (f->status != 200) {
+		struct query_error error;
+
+		query_error_read(&error, f->body.data, f->body.len);
+		if (forward_resends_locked(f, &error))
+			return;
+		if (error.code == QUERY_NO_MASTER && (f->req->step == NULL || !error.outcome_unknown)) {
+			f->req->in_doubt = f->req->in_doubt || error.outcome_unknown;
+			park_request(f->req);
+			return;
+		}
+		if (f->req->in_doubt && !front_status_settles(f->status)) {
+			front_request_fail(f->req, QUERY_NO_QUORUM, "");
+			return;
+		}
+		error.outcome_unknown =
+		    error.outcome_unknown && !forward_is_read(f->req); /* a table name may have the words */
+		if (error.code == QUERY_STREAM_EXPIRED && hrana_report_loss(f->req->hrana, &error))
+			return; /* The master runs an older release. */
+		answer_upgrade_error(&f->body, &error);
+	}
+	forward_relay(f, DB_OK, NULL);
+}
+
+/* The master may have crashed on it (common/query/crash_list.h): then no other node is to try. */
+static bool is_refused(const struct front_request *req, struct query_error *why)
+{
+	enum query_kind kind;
+
+	return req->kind == REQUEST_SQL &&
+	       query_classify_briefly(req->worker->conn, req->query, &kind, why) == QUERY_FAILED &&
+	       why->code == QUERY_FORBIDDEN;
+}
+
+/* No whole answer came, and the master may have executed the request. */
+static void end_unanswered(struct forward *f, enum db_err err, const struct errmsg *em)
+{
+	struct front_request *req = f->req;
+	struct query_error why = {.statement = -1};
+	bool reads;
+
+	if (is_refused(req, &why)) {
+		if (req->in_doubt)
+			front_request_fail(req, why.code, why.message);
+		else
+			front_request_fail_with(req, &why);
+		return;
+	}
+	reads = forward_is_read(req);
+	if (req->step != NULL && !reads) { /* its sender must learn that this copy may have run */
+		front_request_fail_unknown(req, QUERY_NO_MASTER, "the master was lost before it answered the step");
+		return;
+	}
+	if (!reads && err != DB_TIMEOUT && is_repeatable(req)) {
+		req->in_doubt = true;
+		park_request(req);
+		return;
+	}
+	if (err == DB_TIMEOUT && reads)
+		front_request_fail(req, QUERY_TIMEOUT, "the master did not answer in time");
+	else if (err == DB_TIMEOUT)
+		front_request_fail_unknown(req, QUERY_TIMEOUT,
+					   "the master did not answer in time; a write may have been committed");
+	else if (!reads)
+		front_request_fail_unknown(req, QUERY_REMOTE_ERROR,
+					   "the connection to the master broke; the write may have been committed");
+	else if (f->body.len > 0 && req->hrana == NULL)
+		relay_broken(f, err, em);
+	else if (err == DB_CLOSED || req->forward_breaks++ < BREAKS_MAX)
+		park_request(req);
+	else
+		front_request_fail(req, QUERY_REMOTE_ERROR,
+				   "the connection to the master broke again and again before it answered the read");
+}
+
+static void on_end(void *arg, enum db_err err, const struct errmsg *em)
+{
+	struct forward *f = arg;
+
+	front_request_speaks(f->req);
+	LIST_REMOVE(f, listed);
+	if (f->on_end != NULL)
+		f->on_end(f, err, em);
+	else if (f->stream != NULL)
+		end_stream(f, err, em);
+	else if (err == DB_OK)
+		relay(f);
+	else if (err == DB_UNAVAILABLE)
+		park_request(f->req);
+	else
+		end_unanswered(f, err, em);
+	buf_fini(&f->body);
+	free(f);
+}
+
+/* ---- asking */
+
+/* Nothing was sent. */
+static void end_unasked(struct front_request *req, enum db_err err, const struct errmsg *em)
+{
+	if (err == DB_TIMEOUT || err == DB_CLOSED)
+		park_request(req); /* which says what became of it */
+	else
+		front_request_fail(req, QUERY_INTERNAL, em->text);
+}
+
+static bool cancels_on_close(const struct front_request *req)
+{
+	return http_request_header(req->http, CANCEL_HEADER) != NULL;
+}
+
+static void put_number(char *header, const char *name, uint64_t number)
+{
+	header = stpcpy(header, name);
+	header[number_put_uint(header, number)] = '\0';
+}
+
+enum db_err forward_send(struct forward *f, const char *token, struct errmsg *em)
+{
+	const bool to_master = f->on_end == NULL;
+	struct front_request *req = f->req;
+	uint64_t now_ms = clock_mono_ms(), left_ms = req->deadline_ms > now_ms ? req->deadline_ms - now_ms : 0;
+	bool typed = req->query != NULL && req->query->typed;
+	char timeout[64], hops[64], role_max[64], trace[128], wait[LOCK_WAIT_HEADER_SIZE], path[SCRIPT_PATH_SIZE];
+	char version[64] = PARTITION_HEADER ":", cluster[64] = CLUSTER_HEADER ":";
+	const char *const headers[] = {is_script_body(req->http) ? "Content-Type: " SCRIPT_TYPE
+								 : "Content-Type: application/json",
+				       to_master ? FORWARDED_HEADER ": 1" : FORWARDED_HEADER ":",
+				       version,
+				       cluster,
+				       timeout,
+				       hops,
+				       role_max,
+				       trace,
+				       wait,
+				       cancels_on_close(req) ? CANCEL_HEADER ": 1" : CANCEL_HEADER ":", /* not sent */
+				       typed ? "Accept: " TYPED_ROWS_TYPE : NULL,
+				       NULL};
+	struct remote_request request = {
+	    .address = f->to.address,
+	    .path = req->query != NULL && req->hrana == NULL && req->load == NULL && req->step == NULL
+			? path
+			: http_request_path(req->http),
+	    .token = token,
+	    .headers = headers,
+	    .deadline_ms = req->deadline_ms + (left_ms / 2 < GRACE_MS_MAX ? left_ms / 2 : GRACE_MS_MAX),
+	    .member = to_master,
+	    .to_partition = !to_master,
+	    .at_once = true,
+	    .level = req->step != NULL ? step_level(req->step->kind) : to_master ? 0 : front_request_hops(req)};
+	const struct http_call_handler handler = {.on_head = on_head, .on_body = on_body, .on_end = on_end, .arg = f};
+	enum db_err err;
+
+	left_ms -= left_ms / 10 < MARGIN_MS_MAX ? left_ms / 10 : MARGIN_MS_MAX;
+	put_number(timeout, FORWARDED_TIMEOUT_HEADER ": ", left_ms > 0 ? left_ms : 1);
+	snprintf(trace, sizeof(trace), REQUEST_ID_HEADER ": %s", http_request_id(req->http));
+	put_number(hops, HOPS_HEADER ": ", front_request_hops(req) + !to_master);
+	if (!to_master || req->sender_version != 0)
+		put_number(version, PARTITION_HEADER ": ",
+			   to_master ? req->sender_version : req->plan->catalog->version);
+	if (!to_master)
+		hex_format(stpcpy(cluster, CLUSTER_HEADER ": "),
+			   req->plan->catalog->partitions[f->to.partition].cluster_id, CATALOG_CLUSTER_ID_SIZE);
+	strcpy(stpcpy(role_max, ROLE_MAX_HEADER ": "),
+	       auth_role_name(req->query != NULL ? req->query->role : http_request_role(req->http)));
+	front_request_is_passed_on(req);
+	lock_wait_put_header(&req->lock_wait, now_ms + 1, wait);
+	query_body_path(req->http, path);
+	request.body = http_request_upload(req->http, &request.body_len);
+	request.body_is_mapped = request.body != NULL;
+	if (!request.body_is_mapped && req->query != NULL)
+		request.body = http_request_body(req->http, &request.body_len);
+	strcpy(f->content_type, "application/json");
+	if ((err = front_fetch_start(&f->fetch, req->worker, &request, &handler, em)) != DB_OK)
+		return err;
+	LIST_INSERT_HEAD(&req->worker->forwards, f, listed);
+	front_count(&req->worker->counts.forwarded);
+	front_worker_arm_tick(req->worker);
+	return DB_OK;
+}
+
+void forward_start(struct front_request *req, const char *master_http)
+{
+	struct forward *f;
+	struct errmsg em = {0};
+	enum db_err err;
+
+	f = calloc(1, sizeof(*f));
+	if (f == NULL) {
+		front_request_fail(req, QUERY_INTERNAL, "out of memory");
+		return;
+	}
+	f->req = req;
+	snprintf(f->to.address, sizeof(f->to.address), "%s", master_http);
+	err = forward_send(f, http_request_bearer(req->http), &em);
+	if (err != DB_OK) {
+		free(f);
+		end_unasked(req, err, &em);
+		return;
+	}
+	log_debug("forwards to the master, %s", master_http);
+}
+
+/* ---- looking after those under way */
+
+static bool client_has_gone(struct forward *f)
+{
+	if (f->stream != NULL)
+		return http_stream_stalled_ms(f->stream) >= STALL_MS;
+	return atomic_load(http_request_gone(f->req->http)) && (forward_is_read(f->req) || cancels_on_close(f->req));
+}
+
+static void leave_former_master(struct forward *f, bool was_lost)
+{
+	bool has_stream_there = f->req->hrana != NULL && f->req->hrana->baton.id != NULL;
+
+	if (was_lost)
+		front_fetch_withdraw(f->fetch);
+	else if (f->stream == NULL && f->body.len == 0 && !has_stream_there && is_repeatable(f->req))
+		front_fetch_cancel(f->fetch);
+}
+
+void forward_look_after(struct front_worker *w)
+{
+	const struct role_functions *role = &frontend_get_options(w->frontend)->role;
+	struct forward *f, *next;
+	struct roles_view view;
+
+	if (LIST_EMPTY(&w->forwards))
+		return;
+	role->get_view(role->roles, &view);
+	for (f = LIST_FIRST(&w->forwards); f != NULL; f = next) {
+		next = LIST_NEXT(f, listed);
+		if (client_has_gone(f))
+			front_fetch_cancel(f->fetch);
+		else if (f->on_end != NULL)
+			front_fetch_check_alive(f->fetch, &f->to);
+		else if (strcmp(f->to.address, view.master_http) != 0)
+			leave_former_master(f, view.former_master_lost);
+	}
+}

@@ -1,0 +1,268 @@
+/*
+ * front_fetch.c - see front_fetch.h.
+ *
+ * Freed when it has ended, pump() is not on the stack and its task is not on its way to the worker.
+ */
+#include "gateway/forward/front_fetch.h"
+
+#include <stdlib.h>
+
+#include "common/base/clock.h"
+#include "common/base/container.h"
+#include "gateway/forward/direct_conn.h"
+#include "gateway/front_request.h"
+
+#define PIECE_BYTES ((size_t)32 << 10)
+#define PIECES_MAX  16  /* in one turn of the worker's loop */
+#define LATE_MS     400 /* after so long without a response, the address is probed */
+
+struct front_fetch {
+	LIST_ENTRY(front_fetch) listed; /* worker's list */
+	struct front_worker *worker;
+	struct remote_fetch *fetch; /* it has one of these two until it ends */
+	struct direct_conn *direct;
+	char *direct_address; /* gets a direct connection once it has answered the pool; or NULL */
+	bool has_ended;
+	struct http_call_handler handler;
+	struct http_task task;
+	atomic_bool posted; /* task is on its way */
+	bool pumping;
+	bool has_head;
+	bool paused;      /* on_body did not take piece */
+	struct buf piece; /* to be offered again; empty: none */
+	struct front_fetch *probe;
+	uint64_t alive_ms; /* when the address last showed that it lives; 0: never checked */
+	bool is_silent;
+};
+
+static void release(struct front_fetch *f)
+{
+	if (f->pumping || atomic_load(&f->posted))
+		return;
+	buf_fini(&f->piece);
+	free(f->direct_address);
+	free(f);
+}
+
+static void end(struct front_fetch *f, enum db_err err, const struct errmsg *em)
+{
+	LIST_REMOVE(f, listed);
+	remote_fetch_free(f->fetch); /* posts no more */
+	if (f->direct != NULL)
+		direct_conn_release(f->direct);
+	f->fetch = NULL;
+	f->has_ended = true;
+	if (f->probe != NULL)
+		front_fetch_cancel(f->probe);
+	f->handler.on_end(f->handler.arg, err, f->is_silent ? &(struct errmsg){err, "it does not answer"} : em);
+	release(f);
+}
+
+/* True: taken, or the fetch has ended. */
+static bool offer(struct front_fetch *f, const void *bytes, size_t len)
+{
+	return f->handler.on_body(f->handler.arg, bytes, len) || f->has_ended;
+}
+
+static enum db_err take_head(struct front_fetch *f, struct errmsg *em)
+{
+	const char *content_type;
+	int status;
+	enum db_err err = f->direct != NULL ? direct_conn_try_head(f->direct, &status, &content_type, em)
+					    : remote_fetch_try_head(f->fetch, &status, &content_type, em);
+
+	if (err != DB_OK)
+		return err;
+	f->has_head = true;
+	if (f->direct_address != NULL && status == 200)
+		direct_conn_open(f->worker, f->direct_address);
+	if (f->handler.on_head != NULL)
+		f->handler.on_head(f->handler.arg, status, content_type);
+	return DB_OK;
+}
+
+/* DB_BUSY: paused, or nothing is there. *whole: all of it has come. */
+static enum db_err take_body(struct front_fetch *f, bool *whole, struct errmsg *em)
+{
+	char bytes[PIECE_BYTES];
+	size_t got;
+	enum db_err err;
+
+	if (f->piece.len > 0) {
+		f->paused = !offer(f, f->piece.data, f->piece.len);
+		if (f->paused)
+			return DB_BUSY;
+		buf_clear(&f->piece);
+		return DB_OK;
+	}
+	err = f->direct != NULL ? direct_conn_try_read(f->direct, bytes, sizeof(bytes), &got, em)
+				: remote_fetch_try_read(f->fetch, bytes, sizeof(bytes), &got, em);
+	*whole = err == DB_OK && got == 0;
+	if (err != DB_OK || *whole || offer(f, bytes, got))
+		return err;
+	f->paused = true;
+	buf_put(&f->piece, bytes, got);
+	return f->piece.failed ? errmsg_set(em, DB_NOMEM, "out of memory") : DB_BUSY;
+}
+
+static void post(struct front_fetch *f)
+{
+	if (!atomic_exchange(&f->posted, true))
+		http_worker_post(f->worker->worker, &f->task);
+}
+
+static void pump(struct front_fetch *f)
+{
+	struct errmsg em = {0};
+	enum db_err err = DB_OK;
+	bool whole = false;
+	int i;
+
+	f->pumping = true;
+	for (i = 0; i < PIECES_MAX && err == DB_OK && !whole && !f->has_ended; i++)
+		err = f->has_head ? take_body(f, &whole, &em) : take_head(f, &em);
+	f->pumping = false;
+	if (f->has_ended)
+		release(f);
+	else if (whole || (err != DB_OK && err != DB_BUSY))
+		end(f, err, &em);
+	else if (err == DB_OK)
+		post(f);
+}
+
+static void on_task(struct http_task *task)
+{
+	struct front_fetch *f = CONTAINER_OF(task, struct front_fetch, task);
+
+	atomic_store(&f->posted, false);
+	if (f->has_ended)
+		release(f);
+	else if (!f->paused)
+		pump(f);
+}
+
+/* The pool's thread. */
+static void on_notify(void *arg)
+{
+	post(arg);
+}
+
+static void on_direct_notify(void *arg)
+{
+	pump(arg);
+}
+
+static enum db_err start_in_pool(struct front_fetch *f, struct remote_request *request, struct errmsg *em)
+{
+	const char *content_type;
+	int status;
+	enum db_err err;
+
+	request->notify = on_notify;
+	err = remote_fetch_start(&f->fetch, frontend_get_options(f->worker->frontend)->pool, request, em);
+	if (err == DB_OK && request->to_partition && request->body_len <= DIRECT_BODY_BYTES_MAX)
+		f->direct_address = strdup(request->address);
+	if (err == DB_OK && remote_fetch_try_head(f->fetch, &status, &content_type, NULL) != DB_BUSY)
+		post(f); /* so soon: nobody notifies */
+	return err;
+}
+
+enum db_err front_fetch_start(struct front_fetch **out, struct front_worker *w, const struct remote_request *request,
+			      const struct http_call_handler *handler, struct errmsg *em)
+{
+	struct front_fetch *f = calloc(1, sizeof(*f));
+	struct remote_request notified = *request;
+	enum db_err err;
+
+	*out = NULL;
+	if (f == NULL)
+		return errmsg_set(em, DB_NOMEM, "%s: request: out of memory", request->address);
+	f->worker = w;
+	f->handler = *handler;
+	f->task.run = on_task;
+	notified.notify = on_direct_notify;
+	notified.notify_arg = f;
+	if (request->to_partition && request->body_len <= DIRECT_BODY_BYTES_MAX)
+		f->direct = direct_conn_send(w, &notified);
+	if (f->direct == NULL && (err = start_in_pool(f, &notified, em)) != DB_OK) {
+		free(f);
+		return err;
+	}
+	LIST_INSERT_HEAD(&w->fetches, f, listed);
+	*out = f;
+	return DB_OK;
+}
+
+bool front_fetch_was_resent(const struct front_fetch *f)
+{
+	return f->fetch != NULL && remote_fetch_was_resent(f->fetch);
+}
+
+void front_fetch_resume(struct front_fetch *f)
+{
+	f->paused = false;
+	post(f);
+}
+
+void front_fetch_cancel(struct front_fetch *f)
+{
+	const struct errmsg em = {DB_CLOSED, "the request was cancelled"};
+
+	end(f, DB_CLOSED, &em);
+}
+
+void front_fetch_withdraw(struct front_fetch *f)
+{
+	if (f->direct != NULL)
+		direct_conn_withdraw(f->direct);
+	else
+		remote_fetch_withdraw(f->fetch);
+}
+
+static bool skip_body(void *arg, const void *bytes, size_t len)
+{
+	(void)arg, (void)bytes, (void)len;
+	return true;
+}
+
+static void on_probe_end(void *arg, enum db_err err, const struct errmsg *em)
+{
+	struct front_fetch *f = arg;
+
+	(void)em;
+	f->probe = NULL;
+	f->alive_ms = clock_mono_ms();
+	if (f->has_ended || f->has_head || (err != DB_TIMEOUT && err != DB_UNAVAILABLE))
+		return;
+	f->is_silent = true;
+	front_fetch_withdraw(f);
+}
+
+/* The probe of a partition's only address is more patient, because its failure fails the request. */
+void front_fetch_check_alive(struct front_fetch *f, const struct partition_tries *to)
+{
+	const uint64_t now_ms = clock_mono_ms();
+	const uint64_t silent_ms = strchr(to->addresses, ',') != NULL ? LATE_MS : REMOTE_PATIENCE_MS;
+	const struct remote_request request = {.address = to->address,
+					       .path = "/health",
+					       .deadline_ms = now_ms + silent_ms,
+					       .at_once = true,
+					       .level = REMOTE_LEVEL_MAX};
+	const struct http_call_handler handler = {.on_body = skip_body, .on_end = on_probe_end, .arg = f};
+
+	if (f->alive_ms == 0 || (f->probe == NULL && !f->has_head && now_ms >= f->alive_ms + LATE_MS &&
+				 front_fetch_start(&f->probe, f->worker, &request, &handler, NULL) != DB_OK))
+		f->alive_ms = now_ms;
+}
+
+bool front_fetch_was_silent(const struct front_fetch *f)
+{
+	return f->is_silent;
+}
+
+void front_fetch_stop(struct front_worker *w)
+{
+	while (!LIST_EMPTY(&w->fetches))
+		front_fetch_cancel(LIST_FIRST(&w->fetches));
+	direct_conn_close_idle(w, NULL);
+}

@@ -1,0 +1,206 @@
+/* hrana_places.c - see hrana.h: takes a run to the thread and the connection of its next segment, and back. */
+#include "gateway/hrana/hrana.h"
+
+#include <stdlib.h>
+
+#include "common/base/container.h"
+#include "common/base/log.h"
+
+/* A segment on another thread. */
+struct trip {
+	struct hrana *hrana;
+	struct http_task task;
+	union {
+		struct write_job job;
+		struct slow_fill fill;
+	};
+	const struct query_sink *sink; /* the slow-query thread's */
+};
+
+/* NULL: the request has failed. */
+static struct trip *trip_create(struct hrana *h, void (*on_return)(struct http_task *task))
+{
+	struct trip *t = calloc(1, sizeof(*t));
+
+	if (t == NULL) {
+		hrana_fail(h, QUERY_INTERNAL, "out of memory");
+		return NULL;
+	}
+	t->hrana = h;
+	t->task.run = on_return;
+	return t;
+}
+
+static void trip_return(struct trip *t)
+{
+	http_worker_post(t->hrana->req->worker->worker, &t->task);
+}
+
+/* ---- the writer */
+
+static void on_written(struct http_task *task)
+{
+	struct trip *t = CONTAINER_OF(task, struct trip, task);
+	struct hrana *h = t->hrana;
+	const struct write_job *job = &t->job;
+	bool is_committed = job->outcome == WRITE_DONE && job->lsn != 0; /* else its transaction may still be open */
+
+	log_set_request_id(job->trace_id);
+	if (job->outcome == WRITE_MOVED) {
+		hrana_fail(h, QUERY_STREAM_EXPIRED, HRANA_MASTER_CHANGED);
+	} else if (is_committed && write_outlasted_lease(h->req)) {
+		hrana_fail_with(h, &(struct query_error){
+				       .code = QUERY_NO_QUORUM, .outcome_unknown = true, .message = WRITE_LEASE_LOST});
+	} else if (job->outcome == WRITE_DONE || job->error.code == QUERY_CONSTRAINT) { /* see stream_run_write() */
+		h->has_written = h->has_written || is_committed;
+		if (h->run.met_conflict)
+			front_count(&h->req->worker->counts.conflicts);
+		hrana_go_on(h);
+	} else {
+		hrana_fail_with(h, &job->error);
+	}
+	free(t);
+}
+
+static void on_job_done(struct write_job *job)
+{
+	trip_return(CONTAINER_OF(job, struct trip, job));
+}
+
+static void go_to_writer(struct hrana *h)
+{
+	const struct role_functions *role = &frontend_get_options(h->req->worker->frontend)->role;
+	struct trip *t = trip_create(h, on_written);
+	struct errmsg em = {0};
+	enum db_err err;
+
+	if (t == NULL)
+		return;
+	t->job.request = h->req->query;
+	t->job.stream = &h->run;
+	t->job.lock_holder = h->run.next == PLACE_LOCK ? h->stream->number : 0;
+	t->job.has_lock = h->stream->stream.state.txn == TXN_LOCK;
+	t->job.trace_id = h->req->query->trace_id;
+	t->job.deadline_ms = h->req->deadline_ms;
+	t->job.done = on_job_done;
+	h->timing = TIMING_WRITE_WHOLE;
+	err = role->submit(role->roles, &t->job, &em);
+	if (err == DB_OK)
+		return;
+	free(t);
+	if (err == DB_BUSY)
+		hrana_fail(h, QUERY_OVERLOADED, "too many writes are waiting; try again later");
+	else if (err == DB_FULL && !pipeline_only_ends(&h->pipeline))
+		hrana_fail(h, QUERY_INTERNAL, em.text);
+	else
+		hrana_fail(h, QUERY_STREAM_EXPIRED, HRANA_MASTER_CHANGED);
+}
+
+/* ---- a slow-query thread */
+
+static bool send_piece(void *arg, struct buf *out)
+{
+	struct trip *t = arg;
+
+	return hrana_prepare_piece(t->hrana) && t->sink->flush(t->sink->arg, out);
+}
+
+static bool read_on_thread(struct slow_fill *fill, struct query_conn *c, const struct query_sink *sink)
+{
+	struct trip *t = CONTAINER_OF(fill, struct trip, fill);
+	struct stream_run *run = &t->hrana->run;
+	const struct query_sink with_baton = {send_piece, t, sink->chunk_bytes};
+
+	t->sink = sink;
+	stream_run_read(run, c, &with_baton, http_stream_gone(fill->stream));
+	return run->next != PLACE_SLOW_READER;
+}
+
+static void on_read(struct http_task *task)
+{
+	struct trip *t = CONTAINER_OF(task, struct trip, task);
+	struct hrana *h = t->hrana;
+
+	log_set_request_id(h->req->query->trace_id);
+	/* Programs drop a cursor when they have seen enough of it, and go on with its baton. */
+	if (pipeline_is_cursor(&h->pipeline) && h->has_sent && atomic_load(http_stream_gone(h->reply)))
+		stream_run_cut_short(&h->run);
+	if (t->fill.error.code == QUERY_OK)
+		hrana_go_on(h);
+	else
+		hrana_fail_with(h, &t->fill.error);
+	free(t);
+}
+
+static void on_fill_done(struct slow_fill *fill)
+{
+	trip_return(CONTAINER_OF(fill, struct trip, fill));
+}
+
+static void go_to_slow_reader(struct hrana *h)
+{
+	struct front_worker *w = h->req->worker;
+	struct trip *t = trip_create(h, on_read);
+	enum db_err err = DB_NOMEM;
+
+	if (t == NULL)
+		return;
+	if (h->timing == TIMING_READ_WHOLE)
+		h->timing = TIMING_SLOW_WHOLE;
+	if (hrana_open_reply(h)) {
+		t->fill = (struct slow_fill){.request = h->req->query,
+					     .read = read_on_thread,
+					     .stream = h->reply,
+					     .deadline_ms = h->req->deadline_ms,
+					     .done = on_fill_done};
+		err = slow_pool_submit_fill(w->frontend->slow_pool, &t->fill);
+	}
+	if (err == DB_OK) {
+		front_worker_arm_tick(w);
+		return;
+	}
+	free(t);
+	if (err == DB_BUSY)
+		hrana_fail(h, QUERY_OVERLOADED, "too many long queries are running; try again later");
+	else
+		hrana_fail(h, QUERY_INTERNAL, "out of memory");
+}
+
+/* ---- the worker */
+
+static void run_on_worker(struct front_worker *w, struct stream_run *run)
+{
+	struct errmsg em = {0};
+
+	if (run->next == PLACE_READER) {
+		stream_run_read(run, w->conn, NULL, NULL);
+	} else if (w->private_conn != NULL || front_worker_open_private(w, &em) == DB_OK) {
+		stream_run_read(run, w->private_conn, NULL, NULL);
+	} else {
+		query_error_set(&run->error, QUERY_INTERNAL, "%s", em.text);
+		run->next = PLACE_FAILED;
+	}
+}
+
+void hrana_go_on(struct hrana *h)
+{
+	struct stream_run *run = &h->run;
+
+	for (stream_run_go_on(run); run->next == PLACE_READER || run->next == PLACE_PRIVATE || run->next == PLACE_GROUP;
+	     stream_run_go_on(run)) {
+		if (run->next != PLACE_GROUP)
+			run_on_worker(h->req->worker, run);
+		else if (!hrana_run_in_group(h))
+			return;
+	}
+	if (run->next == PLACE_DONE)
+		hrana_finish(h);
+	else if (run->next == PLACE_FAILED)
+		hrana_fail_with(h, &run->error);
+	else if (run->next == PLACE_SLOW_READER)
+		go_to_slow_reader(h);
+	else if (run->next == PLACE_QUERY)
+		hrana_ask_query(h);
+	else
+		go_to_writer(h);
+}

@@ -1,0 +1,93 @@
+/*
+ * hrana_query.c - see hrana.h: a segment that runs as a subrequest to /query (common/transaction/as_query.h). A long
+ * answer goes on to the client piece by piece, and the subrequest is paused while the client is slow.
+ */
+#include "gateway/hrana/hrana.h"
+
+#include <stdlib.h>
+
+#include "common/base/container.h"
+#include "common/transaction/as_query.h"
+
+#define PIECE_BYTES ((size_t)64 << 10)
+
+struct subquery {
+	struct hrana *hrana;
+	struct as_query steps;
+	struct http_task task;
+};
+
+static void on_room(void *arg)
+{
+	const struct hrana *h = arg;
+
+	if (h->subrequest != NULL)
+		http_subrequest_pause(h->subrequest, false);
+}
+
+static void on_body(void *arg, const void *bytes, size_t len)
+{
+	struct subquery *q = arg;
+	struct hrana *h = q->hrana;
+	struct step_answer *a = &h->run.answer;
+	enum db_err err = DB_NOMEM;
+
+	answer_reader_feed(&q->steps.reader, bytes, len);
+	if (a->out.len < PIECE_BYTES)
+		return;
+	a->sent_bytes += a->out.len;
+	if (hrana_open_reply(h) && hrana_prepare_piece(h)) {
+		http_stream_set_wakeup(h->reply, on_room, h);
+		err = http_stream_put(h->reply, &a->out);
+	}
+	if (err == DB_BUSY)
+		http_subrequest_pause(h->subrequest, true);
+	else if (err != DB_OK)
+		http_subrequest_cancel(h->subrequest);
+}
+
+static void on_task(struct http_task *task)
+{
+	struct subquery *q = CONTAINER_OF(task, struct subquery, task);
+	struct hrana *h = q->hrana;
+
+	free(q);
+	hrana_go_on(h);
+}
+
+/* The run goes on from the worker's loop: answers that come at once would nest without bound. */
+static void on_end(void *arg, bool whole)
+{
+	struct subquery *q = arg;
+	struct hrana *h = q->hrana;
+
+	h->subrequest = NULL;
+	as_query_end(&q->steps, whole);
+	h->has_written = h->has_written || (q->steps.may_write && h->run.next != PLACE_FAILED);
+	if (h->run.next == PLACE_FAILED)
+		on_task(&q->task); /* perhaps because the worker stops */
+	else
+		http_worker_post(h->req->worker->worker, &q->task);
+}
+
+void hrana_ask_query(struct hrana *h)
+{
+	struct front_request *req = h->req;
+	struct subquery *q = calloc(1, sizeof(*q));
+	const struct http_subrequest_handler handler = {on_body, on_end, q};
+
+	if (q == NULL) {
+		hrana_fail(h, QUERY_INTERNAL, "out of memory");
+		return;
+	}
+	q->hrana = h;
+	q->task.run = on_task;
+	as_query_begin(&q->steps, &h->run, req->worker->conn, req->deadline_ms - req->started_us / 1000);
+	if (!q->steps.body.failed)
+		h->subrequest =
+		    http_subrequest_create(req->http, q->steps.body.data, q->steps.body.len, q->steps.role, &handler);
+	if (h->subrequest != NULL)
+		frontend_on_query(h->subrequest);
+	else
+		on_end(q, false);
+}

@@ -1,0 +1,265 @@
+/* streams.c - see streams.h. The mutex is never held while the role is asked for anything. */
+#include "gateway/hrana/streams.h"
+
+#include <malloc.h>
+#include <openssl/rand.h>
+#include <pthread.h>
+#include <stdlib.h>
+#include <string.h>
+#include <xxhash.h>
+
+#include "common/base/clock.h"
+#include "common/base/hex.h"
+#include "common/base/memory.h"
+
+#define BUCKETS    4096
+#define TRIM_AFTER 256 /* streams swept */
+
+LIST_HEAD(stream_chain, client_stream);
+TAILQ_HEAD(stream_list, client_stream);
+
+struct streams {
+	const struct frontend_options *options;
+	struct store_holds *holds;
+	atomic_uint_fast64_t last_number;
+	atomic_size_t swept; /* since memory was given back */
+
+	pthread_mutex_t mutex; /* guards what follows */
+	struct stream_chain buckets[BUCKETS];
+	struct stream_list idle;
+	size_t count, idle_bytes;
+	unsigned char random[32 * STREAM_ID_LEN]; /* for the next ids: a call of RAND_bytes() costs microseconds */
+	size_t random_left;
+};
+
+/* ---- the table; mutex held */
+
+static struct stream_chain *chain_of(struct streams *t, const char *id)
+{
+	return &t->buckets[XXH3_64bits(id, strlen(id)) % BUCKETS];
+}
+
+static struct client_stream *find(struct streams *t, const char *id)
+{
+	struct client_stream *s = LIST_FIRST(chain_of(t, id));
+
+	while (s != NULL && !auth_same_token(s->id, id))
+		s = LIST_NEXT(s, chained);
+	return s;
+}
+
+static void take_out(struct streams *t, struct client_stream *s)
+{
+	if (s->is_idle) {
+		TAILQ_REMOVE(&t->idle, s, idle);
+		t->options->gate->open -= s->stream.state.txn != TXN_NONE;
+		t->idle_bytes -= stream_bytes(&s->stream);
+	}
+	LIST_REMOVE(s, chained);
+	t->count--;
+	s->is_idle = false;
+	s->id[0] = '\0';
+}
+
+/* ---- a stream */
+
+struct client_stream *streams_open(struct streams *t, const char *token, uint64_t term,
+				   const struct stream_state *state)
+{
+	size_t token_size = strlen(token) + 1;
+	struct client_stream *s = malloc(sizeof(*s) + token_size);
+
+	if (s == NULL)
+		return NULL;
+	*s = (struct client_stream){
+	    .stream = {.holds = t->holds, .state = *state}, .number = ++t->last_number, .term = term};
+	memcpy(s->token, token, token_size);
+	return s;
+}
+
+enum db_err streams_take(struct streams *t, const char *id, const char *token, uint64_t term,
+			 struct client_stream **out)
+{
+	enum db_err err = DB_NOTFOUND;
+	struct client_stream *s;
+
+	pthread_mutex_lock(&t->mutex);
+	s = find(t, id);
+	if (s != NULL && s->term == term && auth_same_token(s->token, token))
+		err = s->is_idle ? DB_OK : DB_BUSY;
+	if (err == DB_OK)
+		take_out(t, s);
+	pthread_mutex_unlock(&t->mutex);
+	*out = err == DB_OK ? s : NULL;
+	return err;
+}
+
+/* Mutex held. */
+static bool draw_id(struct streams *t, char id[STREAM_ID_LEN + 1])
+{
+	if (t->random_left == 0) {
+		if (RAND_bytes(t->random, sizeof(t->random)) != 1)
+			return false;
+		t->random_left = sizeof(t->random);
+	}
+	t->random_left -= STREAM_ID_LEN / 2;
+	hex_format(id, t->random + t->random_left, STREAM_ID_LEN / 2);
+	return true;
+}
+
+bool streams_give_id(struct streams *t, struct client_stream *s)
+{
+	size_t count_max = t->options->config->query.streams_max;
+	bool fits;
+
+	pthread_mutex_lock(&t->mutex);
+	fits = t->count < count_max && t->idle_bytes + stream_bytes(&s->stream) <= memory_get_limits()->held_bytes &&
+	       draw_id(t, s->id);
+	if (fits) {
+		LIST_INSERT_HEAD(chain_of(t, s->id), s, chained);
+		t->count++;
+	}
+	pthread_mutex_unlock(&t->mutex);
+	return fits;
+}
+
+void streams_keep(struct streams *t, struct client_stream *s)
+{
+	stored_sql_free_closed(&s->stream.stored);
+	pthread_mutex_lock(&t->mutex);
+	s->is_idle = true;
+	s->idle_since_ms = clock_mono_ms();
+	TAILQ_INSERT_TAIL(&t->idle, s, idle);
+	t->options->gate->open += s->stream.state.txn != TXN_NONE;
+	t->idle_bytes += stream_bytes(&s->stream);
+	pthread_mutex_unlock(&t->mutex);
+}
+
+void streams_close(struct streams *t, struct client_stream *s)
+{
+	const struct role_functions *role = &t->options->role;
+
+	if (s == NULL)
+		return;
+	if (s->id[0] != '\0') {
+		pthread_mutex_lock(&t->mutex);
+		take_out(t, s);
+		pthread_mutex_unlock(&t->mutex);
+	}
+	if (s->stream.state.txn == TXN_LOCK)
+		role->abandon_lock(role->roles, s->number);
+	stream_txn_free(s->in_group, NULL);
+	stream_fini(&s->stream);
+	explicit_bzero(s->token, strlen(s->token));
+	free(s);
+}
+
+void streams_close_id(struct streams *t, const char *id)
+{
+	struct client_stream *s;
+
+	pthread_mutex_lock(&t->mutex);
+	s = find(t, id);
+	if (s != NULL && s->is_idle)
+		take_out(t, s);
+	else
+		s = NULL;
+	pthread_mutex_unlock(&t->mutex);
+	streams_close(t, s);
+}
+
+/* ---- all streams */
+
+/* What a stream needs to stay. */
+struct sweep {
+	uint64_t term, keep_lsn, idle_max_ms;
+};
+
+static bool is_over(struct streams *t, const struct client_stream *s, const struct sweep *sweep, uint64_t now_ms)
+{
+	const struct store_hold *hold = &s->stream.snapshot;
+	struct auth_memo memo = {0};
+	char name[TOKEN_NAME_MAX + 1];
+
+	if (s->term < sweep->term || now_ms - s->idle_since_ms >= sweep->idle_max_ms ||
+	    (hold->is_held && hold->snapshot.lsn < sweep->keep_lsn))
+		return true;
+	return (s->stream.state.txn == TXN_LOCK || s->stream.state.txn == TXN_GROUP) &&
+	       auth_check(t->options->auth, &memo, s->token, strlen(s->token), true, name) != AUTH_OK;
+}
+
+static void sweep_list(struct streams *t, const struct sweep *sweep)
+{
+	struct stream_list over = TAILQ_HEAD_INITIALIZER(over);
+	struct client_stream *s, *next;
+	uint64_t now_ms;
+
+	pthread_mutex_lock(&t->mutex);
+	now_ms = clock_mono_ms();
+	for (s = TAILQ_FIRST(&t->idle); s != NULL; s = next) {
+		next = TAILQ_NEXT(s, idle);
+		if (is_over(t, s, sweep, now_ms)) {
+			take_out(t, s);
+			TAILQ_INSERT_TAIL(&over, s, idle);
+		}
+	}
+	pthread_mutex_unlock(&t->mutex);
+	for (s = TAILQ_FIRST(&over); s != NULL; s = next) {
+		next = TAILQ_NEXT(s, idle);
+		streams_close(t, s);
+		t->swept++;
+	}
+}
+
+void streams_sweep(struct streams *t, uint64_t keep_lsn)
+{
+	const struct role_functions *role = &t->options->role;
+	struct sweep sweep = {.keep_lsn = keep_lsn, .idle_max_ms = t->options->config->query.stream_idle_ms};
+	struct roles_view view;
+
+	if (streams_count(t) == 0)
+		return;
+	role->get_view(role->roles, &view);
+	sweep.term = view.term;
+	sweep_list(t, &sweep);
+	if (t->swept >= TRIM_AFTER && t->swept >= streams_count(t)) {
+		t->swept = 0;
+		malloc_trim(0); /* small blocks do not go back to the system by themselves */
+	}
+}
+
+size_t streams_count(struct streams *t)
+{
+	size_t count;
+
+	pthread_mutex_lock(&t->mutex);
+	count = t->count;
+	pthread_mutex_unlock(&t->mutex);
+	return count;
+}
+
+struct streams *streams_create(const struct frontend_options *options)
+{
+	struct streams *t = calloc(1, sizeof(*t));
+
+	if (t == NULL || (t->holds = store_holds_create(options->store)) == NULL) {
+		free(t);
+		return NULL;
+	}
+	t->options = options;
+	pthread_mutex_init(&t->mutex, NULL);
+	TAILQ_INIT(&t->idle);
+	return t;
+}
+
+void streams_free(struct streams *t)
+{
+	const struct sweep all = {.term = UINT64_MAX};
+
+	if (t == NULL)
+		return;
+	sweep_list(t, &all);
+	store_holds_free(t->holds);
+	pthread_mutex_destroy(&t->mutex);
+	free(t);
+}

@@ -1,0 +1,185 @@
+/* step_statements.c - see step_statements.h. */
+#include "partition/participant/step_statements.h"
+
+#include "common/query/bind.h"
+#include "common/query/feed/capture.h"
+#include "common/query/partition_rules/group.h"
+#include "common/query/typed_rows.h"
+#include "common/sql/statement_kind.h"
+#include "common/transaction/execution.h"
+
+/* ---- the node's own statements */
+
+static int step_trusted(struct query_conn *c, sqlite3_stmt *stmt)
+{
+	int rc = sqlite3_step(stmt);
+
+	return c->capture != NULL ? capture_after_step(c, rc) : rc;
+}
+
+/* Returns SQLITE_DONE, or the error. */
+static int run_prepared(struct query_conn *c, sqlite3_stmt *stmt, const struct query_statement *s, struct buf *rows)
+{
+	size_t columns = (size_t)sqlite3_column_count(stmt), count = 0;
+	int rc = SQLITE_OK;
+
+	for (int i = 0; i < sqlite3_bind_parameter_count(stmt) && (size_t)i < s->param_count && rc == SQLITE_OK; i++)
+		rc = bind_value(stmt, i + 1, &s->params[i].value);
+	if (rc != SQLITE_OK)
+		return rc;
+	if (columns > 0 && !typed_rows_put_columns(rows, stmt, false))
+		return SQLITE_NOMEM;
+	for (; (rc = step_trusted(c, stmt)) == SQLITE_ROW; count++)
+		if (columns > 0 && (rc = typed_rows_put_row(rows, stmt, columns)) != SQLITE_OK)
+			return rc;
+	if (columns > 0)
+		typed_rows_put_result_end(rows, count);
+	return rc;
+}
+
+static enum statements_end run_trusted(struct query_conn *c, const struct query_statement *s, struct buf *rows,
+				       struct query_error *error)
+{
+	const char *sql = s->sql, *end = sql + s->sql_len;
+	int rc = SQLITE_OK;
+
+	group_trust(c, true);
+	while ((sql = sql_skip_blank(sql, end)) < end && (rc == SQLITE_OK || rc == SQLITE_DONE)) {
+		enum sql_kind kind = sql_kind_of(sql, end);
+		sqlite3_stmt *stmt = NULL;
+
+		if (kind == SQL_PRAGMA || kind > SQL_ALTER) { /* such as COMMIT or ATTACH */
+			query_error_set(error, QUERY_FORBIDDEN, "a step may only read and change tables");
+			rc = SQLITE_AUTH;
+			break;
+		}
+		authorizer_enter(&c->authorizer, AUTHORIZER_TRUSTED);
+		rc = sqlite3_prepare_v2(c->db, sql, -1, &stmt, &sql);
+		if (stmt != NULL)
+			rc = run_prepared(c, stmt, s, rows);
+		if (rc != SQLITE_OK && rc != SQLITE_DONE)
+			conn_error(c, rc, error);
+		sqlite3_finalize(stmt); /* repeats the step's error */
+	}
+	c->authorizer.phase = AUTHORIZER_STEP;
+	group_trust(c, false);
+	if (rc == SQLITE_OK || rc == SQLITE_DONE)
+		return STATEMENTS_DONE;
+	return execution_code_of(error->code) != NULL ? STATEMENTS_FAILED : STATEMENTS_STOPPED;
+}
+
+/* ---- the client's statements */
+
+/* rows is NULL in a replay. */
+static enum statements_end run_clients(struct query_conn *c, const struct step *step, const struct step_statement *s,
+				       struct step_result *result, struct buf *rows, struct query_error *error)
+{
+	const struct executor on = {.conn = c,
+				    .role = step->role,
+				    .pace = rows != NULL ? c->write_pace : QUERY_PROVEN,
+				    .may_write = true,
+				    .may_spend = true,
+				    .is_request = true};
+	struct random_tape random = {.is_seeded = true, .seed = {s->seed, s->time_us}};
+	struct execution x = {.statement = &s->statement,
+			      .wants_rows = rows != NULL,
+			      .rows = s->wants_result ? rows : NULL,
+			      .qualifies_columns = step->qualifies_columns,
+			      .random = &random,
+			      .time_us = s->time_us,
+			      .hides_rowids = rows != NULL,
+			      .error = error};
+	enum execution_end end;
+
+	counters_set(&c->counters, &(struct counter_values){s->last_rowid, s->changes, s->total_changes, true});
+	counters_begin_statement(&c->counters);
+	end = execution_run(&on, &x);
+	result->writes = x.has_effect;
+	result->shown = x.shown;
+	result->total_changes = counters_get(&c->counters).total_changes - s->total_changes;
+	if (x.is_dml) {
+		result->changes = sqlite3_changes64(c->db);
+		result->inserts_zero = sqlite3_last_insert_rowid(c->db) == 0;
+		result->last_rowid = counters_end_statement(&c->counters);
+	}
+	if (end != EXECUTION_DONE && end != EXECUTION_FAILED)
+		return STATEMENTS_STOPPED;
+	if (!conn_in_transaction(c)) /* OR ROLLBACK */
+		return STATEMENTS_FAILED;
+	if (rows != NULL && ((s->shown != 0 && s->shown != x.shown) || (s->must_fail && end == EXECUTION_DONE)))
+		return STATEMENTS_CHANGED;
+	if (end == EXECUTION_FAILED && rows != NULL)
+		buf_clear(rows);
+	return end == EXECUTION_DONE || s->must_fail ? STATEMENTS_DONE : STATEMENTS_FAILED;
+}
+
+/* A function of an extension may write even in a SELECT. */
+static bool only_reads(const struct query_conn *c, const struct query_statement *s)
+{
+	return c->options.extensions == NULL && sql_kind_of(s->sql, s->sql + s->sql_len) == SQL_READ;
+}
+
+static enum statements_end check_size(const struct query_conn *c, const struct buf *results, struct query_error *error)
+{
+	if (results->failed)
+		query_error_set(error, QUERY_INTERNAL, "out of memory");
+	else if (results->len > c->options.result_bytes_max)
+		query_error_set(error, QUERY_TOO_LARGE,
+				"the answer is larger than %zu bytes, the most a request that writes may return",
+				c->options.result_bytes_max);
+	else
+		return STATEMENTS_DONE;
+	return STATEMENTS_STOPPED;
+}
+
+enum statements_end step_statements_run(struct query_conn *c, const struct step *step, struct buf *results,
+					struct query_error *error)
+{
+	enum statements_end end = STATEMENTS_DONE;
+	struct buf rows = {0};
+
+	for (size_t i = 0; i < step->statement_count && end == STATEMENTS_DONE; i++) {
+		const struct step_statement *s = &step->statements[i];
+		struct step_result result = {.index = s->index, .piece = s->piece, .is_everywhere = s->is_everywhere};
+
+		buf_clear(&rows);
+		if (s->is_trusted)
+			end = run_trusted(c, &s->statement, &rows, error);
+		else if (results != NULL || !only_reads(c, &s->statement))
+			end = run_clients(c, step, s, &result, results != NULL ? &rows : NULL, error);
+		if (results != NULL && (end == STATEMENTS_FAILED || (end == STATEMENTS_DONE && s->wants_result))) {
+			result.rows = rows.data;
+			result.rows_len = rows.len;
+			step_result_encode(results, &result);
+			results->failed |= rows.failed;
+			if (check_size(c, results, error) != STATEMENTS_DONE)
+				end = STATEMENTS_STOPPED;
+		}
+		if (end == STATEMENTS_FAILED)
+			error->statement = (int)s->index;
+	}
+	buf_fini(&rows);
+	return end;
+}
+
+enum query_code step_statements_query(struct query_conn *c, const struct query_request *query, struct buf *out,
+				      struct query_error *error)
+{
+	const struct executor on = {.conn = c, .role = AUTH_READ, .pace = c->write_pace, .may_spend = true};
+
+	typed_rows_put_magic(out);
+	for (size_t i = 0; i < query->statement_count; i++) {
+		struct execution x = {
+		    .statement = &query->statements[i], .wants_rows = true, .rows = out, .error = error};
+		enum execution_end end = execution_run(&on, &x);
+
+		if (end == EXECUTION_WRITES)
+			return query_error_set(
+			    error, QUERY_FORBIDDEN,
+			    "a function of an extension cannot write in a read of several partitions");
+		if (end != EXECUTION_DONE)
+			return error->code;
+	}
+	typed_rows_put_end(out, query->statement_count, 0);
+	return check_size(c, out, error) == STATEMENTS_DONE ? QUERY_OK : error->code;
+}

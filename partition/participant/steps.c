@@ -1,0 +1,345 @@
+/* steps.c - see steps.h. */
+#include "partition/participant/steps.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+
+#include "common/base/memory.h"
+#include "common/query/feed/capture.h"
+#include "common/query/partition_rules/group.h"
+#include "common/rows/results.h"
+#include "common/transaction/txn_log.h"
+#include "partition/participant/intake.h"
+#include "partition/participant/step_statements.h"
+
+#define STORED_RESULTS_MAX ((size_t)64 << 10) /* bytes that an outcome keeps for a `decide` whose reply is lost */
+
+struct work {
+	struct step_run *run;
+	struct query_conn *c;
+	const struct step *step;
+	struct query_request request; /* stands for the client's, for the receipt */
+	struct step_facts facts;
+	struct step_verdict verdict;
+	struct step_reply reply;
+	struct buf results, answer;
+	struct partition_set participants;
+};
+
+/* Takes the result of a function of locks.h, which has run with a trusting authorizer. */
+static enum query_code check(struct query_conn *c, int rc, struct query_error *error)
+{
+	c->authorizer.phase = AUTHORIZER_STEP;
+	if (rc != SQLITE_OK && conn_error(c, rc, error) != QUERY_TOO_LARGE)
+		error->code = QUERY_INTERNAL;
+	return rc == SQLITE_OK ? QUERY_OK : error->code;
+}
+
+/* ---- statements */
+
+/* What query_write() does at the end of a request. */
+static enum query_code end_request(struct query_conn *c, const struct step *step, struct query_error *error)
+{
+	if (scope_finish(c, true, error) != QUERY_OK || scope_check_deferred(c, error) != QUERY_OK ||
+	    group_check_schema(c, error) != QUERY_OK || scope_drop_temporary(c, error) != QUERY_OK)
+		return error->code;
+	return c->capture != NULL ? capture_end_transaction(c, step->request_id, error) : QUERY_OK;
+}
+
+/* Ends the savepoint of the statements. An error means that the batch is lost. */
+static enum query_code close_savepoint(struct query_conn *c, bool keeps, struct query_error *error)
+{
+	enum query_code code = conn_in_transaction(c) ? query_savepoint_close(c, keeps, error) : QUERY_INTERNAL;
+
+	conn_state_reset(c);
+	return code;
+}
+
+/* The statements have succeeded once and nobody could touch their keys since, so no limit may stop them now. */
+static enum query_code replay_step(struct query_conn *c, struct step *body, struct query_error *error)
+{
+	uint64_t event_bytes_max = c->options.event_bytes_max;
+	struct recent_notes *recent = c->rebuilds.recent;
+	const struct catalog *catalog;
+	enum query_code code;
+
+	if (group_catalog(c, &catalog, error) != QUERY_OK || query_savepoint_open(c, error) != QUERY_OK)
+		return error->code;
+	body->claim.version = catalog->version;
+	c->options.event_bytes_max = 0;
+	c->rebuilds.recent = NULL;
+	guard_arm(&c->guard, 0, 0, NULL);
+	memory_meter_stop();
+	if (group_begin(c, &body->claim, error) != QUERY_OK ||
+	    step_statements_run(c, body, NULL, error) != STATEMENTS_DONE)
+		code = error->code;
+	else
+		code = end_request(c, body, error);
+	guard_disarm(&c->guard);
+	group_end(c);
+	c->options.event_bytes_max = event_bytes_max;
+	c->rebuilds.recent = recent;
+	return close_savepoint(c, code == QUERY_OK, error) == QUERY_OK ? code : error->code;
+}
+
+static enum query_code replay(struct query_conn *c, struct locks *locks, struct txn_id id,
+			      struct partition_set *participants, struct query_error *error)
+{
+	struct step *body = NULL;
+	struct buf bytes = {0};
+	enum query_code code;
+
+	authorizer_enter(&c->authorizer, AUTHORIZER_TRUSTED);
+	code = check(c, locks_read_body(locks, id, &bytes), error);
+	if (code == QUERY_OK)
+		code = step_decode(&body, bytes.data, bytes.len, error);
+	buf_fini(&bytes);
+	if (code == QUERY_OK) {
+		*participants = body->participants;
+		code = replay_step(c, body, error);
+	}
+	free(body);
+	return code;
+}
+
+enum query_code steps_replay(struct query_conn *c, struct locks *locks, struct txn_id id, struct query_error *error)
+{
+	return replay(c, locks, id, &(struct partition_set){0}, error);
+}
+
+static enum query_code keep_receipt(struct work *w, struct query_error *error)
+{
+	struct buf encoded = {0}, response = {0};
+	struct step_reply own = {0};
+	enum query_code code;
+
+	step_reply_encode_head(&encoded, &own);
+	buf_put(&encoded, w->results.data, w->results.len);
+	if (encoded.failed || !step_reply_decode(&own, encoded.data, encoded.len))
+		code = query_error_set(error, QUERY_INTERNAL, "out of memory");
+	else
+		code = results_put_response(&response, w->step->other_results, w->step->other_results_len, own.results,
+					    own.result_count, error);
+	if (code == QUERY_OK)
+		code = receipts_keep(w->c, &w->request, response.data, response.len, error);
+	step_reply_fini(&own);
+	buf_fini(&encoded);
+	buf_fini(&response);
+	return code;
+}
+
+/* Runs the step's own statements and all checks after them. The status is OK unless an error is returned. */
+static enum query_code run_checked(struct work *w, enum step_status *status, struct query_error *error)
+{
+	const struct step *step = w->step;
+	struct query_conn *c = w->c;
+	enum statements_end end = step_statements_run(c, step, &w->results, error);
+
+	*status = end == STATEMENTS_CHANGED ? STEP_STATUS_CHANGED : STEP_STATUS_FAILED;
+	w->reply.can_go_on = end == STATEMENTS_FAILED && step->kind == STEP_KIND_OPEN;
+	if (end == STATEMENTS_CHANGED)
+		return query_error_set(error, QUERY_CONFLICT, "the result of an earlier statement has changed");
+	if (end != STATEMENTS_DONE)
+		return error->code;
+	if (step->kind == STEP_KIND_OPEN)
+		return step->query != NULL ? step_statements_query(c, w->run->query, w->run->out, error) : QUERY_OK;
+	if (end_request(c, step, error) != QUERY_OK)
+		return error->code;
+	w->reply.copied_hash = group_end(c);
+	if (step->kind != STEP_KIND_DECIDE)
+		return QUERY_OK;
+	if (step->has_copied_hash && step->copied_hash != w->reply.copied_hash)
+		return query_error_set(error, QUERY_FORBIDDEN, "%s", STEP_COPIES_DIFFER);
+	guard_disarm(&c->guard);
+	return step->request_id != NULL ? keep_receipt(w, error) : QUERY_OK;
+}
+
+/* SQLite also counts the copies of moving rows as children of a copied row, although their owner may have deleted
+ * them. */
+static void explain_foreign_key(struct query_conn *c, struct query_error *error)
+{
+	const struct catalog *catalog = group_last_catalog(c);
+	size_t len = strlen(error->message);
+
+	if (c->foreign_keys_failed && catalog != NULL && catalog->partitions[catalog->self].is_moving &&
+	    group_end(c) != 0)
+		snprintf(error->message + len, sizeof(error->message) - len,
+			 "; while rows move between partitions their old copies count too, so try again afterwards");
+}
+
+/* An error that is the request's fault becomes the reply, and changes the verdict. */
+static enum query_code run_statements(struct work *w, struct query_error *error)
+{
+	struct query_conn *c = w->c;
+	enum step_status status;
+	enum query_code code;
+
+	if (query_savepoint_open(c, error) != QUERY_OK)
+		return error->code;
+	guard_arm(&c->guard, 0, w->run->deadline_ms, w->run->query != NULL ? w->run->query->cancelled : NULL);
+	code = run_checked(w, &status, error);
+	guard_disarm(&c->guard);
+	if (close_savepoint(c, code == QUERY_OK && w->verdict.keeps, error) != QUERY_OK)
+		return error->code;
+	if (code == QUERY_OK || w->step->query != NULL || (execution_code_of(code) == NULL && code != QUERY_CONFLICT))
+		return code;
+	if (code == QUERY_CONSTRAINT)
+		explain_foreign_key(c, error);
+	w->reply.error = *error;
+	w->verdict =
+	    step_refuse(w->step, &w->facts, error->reason == QUERY_REASON_STALE_CATALOG ? STEP_STATUS_STALE : status);
+	return QUERY_OK;
+}
+
+/* ---- facts and rows */
+
+static enum query_code gather_facts(struct work *w, struct query_error *error)
+{
+	const struct step *step = w->step;
+	bool has_claim = step->kind != STEP_KIND_FINISH && step->kind != STEP_KIND_RESOLVE;
+	bool is_unchecked = step->kind == STEP_KIND_RUN && step->claim.version == 0;
+	struct step_facts *facts = &w->facts;
+	struct lock_holder holder = {0};
+	int rc;
+
+	if (has_claim && group_begin(w->c, &step->claim, &w->reply.error) != QUERY_OK) {
+		facts->is_stale = w->reply.error.reason == QUERY_REASON_STALE_CATALOG;
+		if (!facts->is_stale)
+			return (*error = w->reply.error).code;
+	}
+	if (is_unchecked)
+		return QUERY_OK;
+	authorizer_enter(&w->c->authorizer, AUTHORIZER_TRUSTED);
+	rc = locks_read_facts(w->run->locks, step->id, &facts->txn);
+	if (rc == SQLITE_OK && has_claim)
+		rc = locks_find_conflict(w->run->locks, &step->claim, &step->id, &holder, &facts->is_locked);
+	if (check(w->c, rc, error) != QUERY_OK)
+		return error->code;
+	facts->is_wanted = w->run->is_wanted;
+	if (step->request_id == NULL || step->kind == STEP_KIND_FINISH)
+		return QUERY_OK;
+	return receipts_find(w->c, &w->request, &w->answer, &facts->has_receipt, &w->reply.lsn, error);
+}
+
+static int store_verdict(struct work *w)
+{
+	const struct step_verdict *v = &w->verdict;
+	const struct step *step = w->step;
+	struct locks *locks = w->run->locks;
+	bool keeps_results = v->status == STEP_STATUS_COMMITTED && w->results.len <= STORED_RESULTS_MAX;
+	int rc = SQLITE_OK;
+
+	if (v->stores == STORED_OPEN || v->stores == STORED_PREPARED) {
+		const struct lock_holder holder = {step->id, step->router, step->decider, w->run->wall_us,
+						   v->stores == STORED_PREPARED ? v->stamp : 0};
+
+		return locks_take(locks, &holder, &step->claim, step->message, step->message_len);
+	}
+	w->run->has_released = w->facts.txn.stored != STORED_NOTHING;
+	if (w->run->has_released)
+		rc = locks_release(locks, step->id);
+	if (rc != SQLITE_OK)
+		return rc;
+	if (v->stores == STORED_ABORTED)
+		return locks_store_outcome(locks, step->id, 0, (struct partition_set){0}, NULL);
+	return locks_store_outcome(locks, step->id, v->stamp, w->participants, keeps_results ? &w->results : NULL);
+}
+
+/* These rows have no savepoint of their own, so a failure costs the batch. */
+static enum query_code update_rows(struct work *w, struct query_error *error)
+{
+	bool has_results = true;
+	int rc = SQLITE_OK;
+
+	authorizer_enter(&w->c->authorizer, AUTHORIZER_TRUSTED);
+	if (w->verdict.stores != STORED_NOTHING)
+		rc = store_verdict(w);
+	else if (w->verdict.status == STEP_STATUS_COMMITTED)
+		rc = locks_read_results(w->run->locks, w->step->id, &w->results, &has_results);
+	w->reply.lacks_results = !has_results;
+	if (check(w->c, rc, error) == QUERY_OK)
+		return QUERY_OK;
+	conn_rollback(w->c);
+	return error->code;
+}
+
+/* ---- the step */
+
+static enum query_code put_reply(struct work *w, struct query_error *error)
+{
+	struct step_reply *reply = &w->reply;
+	struct buf *out = w->run->out;
+
+	reply->status = w->verdict.status;
+	reply->stamp = w->verdict.stamp;
+	reply->horizon_us = w->facts.txn.horizon_us;
+	reply->answer = w->answer.data;
+	reply->answer_len = w->answer.len;
+	step_reply_encode_head(out, reply);
+	buf_put(out, w->results.data, w->results.len);
+	if (!out->failed)
+		return QUERY_OK;
+	conn_rollback(w->c);
+	return query_error_set(error, QUERY_INTERNAL, "out of memory");
+}
+
+static enum query_code refuse_query(const struct work *w, struct query_error *error)
+{
+	if (w->verdict.status == STEP_STATUS_STALE)
+		return (*error = w->reply.error).code;
+	return query_error_set(error, QUERY_CONFLICT, "the transaction has lost its locks in this partition");
+}
+
+static enum query_code execute(struct work *w, struct query_error *error)
+{
+	const struct step *step = w->step;
+	enum query_code code = gather_facts(w, error);
+
+	if (code != QUERY_OK)
+		return code;
+	w->verdict = step_judge(step, &w->facts);
+	if (w->verdict.waits)
+		return locks_refuse(error);
+	if (step->query != NULL && !w->verdict.runs)
+		return refuse_query(w, error);
+	if (w->verdict.runs && step->kind == STEP_KIND_FINISH)
+		code = replay(w->c, w->run->locks, step->id, &w->participants, error);
+	else if (w->verdict.runs)
+		code = run_statements(w, error);
+	if (code == QUERY_OK)
+		code = update_rows(w, error);
+	return code == QUERY_OK && step->query == NULL ? put_reply(w, error) : code;
+}
+
+static enum query_code execute_intake(struct work *w, struct query_error *error)
+{
+	enum query_code code = query_savepoint_open(w->c, error);
+
+	if (code != QUERY_OK)
+		return code;
+	code = intake_run(w->c, w->step, &w->answer, error);
+	if (close_savepoint(w->c, code == QUERY_OK, error) != QUERY_OK)
+		return error->code;
+	return code == QUERY_OK ? put_reply(w, error) : code;
+}
+
+enum query_code steps_execute(struct step_run *run, struct query_error *error, bool *batch_lost)
+{
+	const struct step *step = run->step;
+	struct work w = {.run = run,
+			 .c = run->conn,
+			 .step = step,
+			 .request = {.request_id = step->request_id, .fingerprint = step->fingerprint},
+			 .reply.error.statement = -1,
+			 .participants = step->participants};
+	enum query_code code;
+
+	w.c->pace.outgrown = false;
+	code = step->kind == STEP_KIND_INTAKE ? execute_intake(&w, error) : execute(&w, error);
+	group_end(w.c);
+	run->clock = code == QUERY_OK ? w.verdict.clock : (struct step_clock){0};
+	*batch_lost = !conn_in_transaction(w.c);
+	buf_fini(&w.results);
+	buf_fini(&w.answer);
+	return code;
+}

@@ -1,0 +1,304 @@
+/* footprint.c - see footprint.h. */
+#include "partition/plan/footprint.h"
+
+#include "common/sql/statement_kind.h"
+
+static enum query_code out_of_memory(struct query_error *error)
+{
+	return query_error_set(error, QUERY_INTERNAL, "out of memory");
+}
+
+static bool is_partitioned(const struct footprint *f)
+{
+	return f->table != NULL && f->table->kind == TABLE_PARTITIONED;
+}
+
+struct probe_slot footprint_value_at(const struct footprint *f, struct sql_lexer list, int position)
+{
+	struct sql_lexer item = {list.end, list.end};
+
+	for (int i = 0; i <= position; i++)
+		if (!write_form_take_item(&list, &item))
+			item.p = item.end;
+	return probe_text_original(&f->text, item);
+}
+
+/* ---- the SELECTs that stand for a write */
+
+static void put_clause(struct footprint *f, const char *before, struct sql_lexer clause, const char *after)
+{
+	if (clause_is_empty(clause))
+		return;
+	buf_puts(&f->select, before);
+	buf_put(&f->select, clause.p, (size_t)(clause.end - clause.p));
+	buf_puts(&f->select, after);
+}
+
+static void begin_select(struct footprint *f)
+{
+	buf_clear(&f->select);
+	put_clause(f, "", f->form.with, " ");
+	buf_puts(&f->select, "SELECT 0");
+}
+
+/* In a SELECT, a common table expression would hide a target of the same name. */
+static void put_target(struct footprint *f, bool as_root, const struct sql_token *alias)
+{
+	const struct sql_token *name = &f->form.table;
+
+	if (as_root && is_partitioned(f))
+		probe_put_root(&f->select, f->table);
+	else
+		put_clause(f, f->table != NULL ? "main." : "", (struct sql_lexer){name->start, name->end}, "");
+	put_clause(f, " AS ", (struct sql_lexer){alias->start, alias->end}, "");
+}
+
+/* Takes `column =` or `(column, …) =`, and sets *columns to the names. */
+static void take_assigned(struct sql_lexer *assignment, struct sql_lexer *columns)
+{
+	*columns = *assignment;
+	if (sql_take_parentheses(assignment))
+		sql_take_mark(columns, '(');
+	else
+		sql_token_take(assignment);
+	columns->end = assignment->p - (columns->p < assignment->p && assignment->p[-1] == ')');
+	sql_take_mark(assignment, '=');
+	sql_take_mark(assignment, '=');
+}
+
+/* The columns become zeros, because their names may be ambiguous in a SELECT. */
+static void put_assignments(struct footprint *f, struct sql_lexer list)
+{
+	struct sql_lexer value, columns, column;
+
+	while (write_form_take_item(&list, &value)) {
+		take_assigned(&value, &columns);
+		buf_puts(&f->select, ",(");
+		for (int i = 0; write_form_take_item(&columns, &column); i++)
+			buf_puts(&f->select, i > 0 ? ",0" : "0");
+		put_clause(f, ")=(", value, ")");
+	}
+}
+
+static const struct probe_result *probe_write(struct footprint *f, bool as_root)
+{
+	const struct write_form *w = &f->form;
+
+	if (w->verb == WRITE_INSERT || w->verb == WRITE_CREATE) {
+		begin_select(f);
+		put_clause(f, ",* FROM (", w->source, ")");
+		return probe_select(f->probe, &f->select);
+	}
+	begin_select(f);
+	put_assignments(f, w->source);
+	buf_puts(&f->select, " FROM ");
+	put_clause(f, "", w->from, ","); /* first, so that no outer join extends to the target */
+	put_target(f, as_root, &w->alias);
+	put_clause(f, " WHERE ", w->where, "");
+	put_clause(f, " ", w->limit, "");
+	return probe_select(f->probe, &f->select);
+}
+
+/* ---- refusals */
+
+static enum query_code refuse_rowid(struct query_error *error)
+{
+	return query_error_set(error, QUERY_FORBIDDEN,
+			       "the rowid of a partitioned table cannot be used unless it is a column, because each "
+			       "partition numbers its own rows; use the primary key");
+}
+
+/* Whether a name in a list of the target's columns means the rowid. */
+static bool is_rowid(const struct footprint *f, sqlite3 *db, const struct sql_token *name)
+{
+	char *column = f->text.names_rowid && token_names_rowid(name) ? sql_token_name(name) : NULL;
+	sqlite3_stmt *stmt = NULL;
+	bool found =
+	    column != NULL &&
+	    sqlite3_prepare_v2(db, "SELECT 1 FROM pragma_table_xinfo(?1, 'main') WHERE name = ?2 COLLATE NOCASE", -1,
+			       &stmt, NULL) == SQLITE_OK &&
+	    sqlite3_bind_text(stmt, 1, f->table->name, -1, SQLITE_STATIC) == SQLITE_OK &&
+	    sqlite3_bind_text(stmt, 2, column, -1, SQLITE_STATIC) == SQLITE_OK && sqlite3_step(stmt) == SQLITE_DONE;
+
+	sqlite3_finalize(stmt); /* after an error the row check still guards the key */
+	sqlite3_free(column);
+	return found;
+}
+
+/* `key = excluded.key` is harmless, because a row conflicts only with rows of its own key. */
+static bool keeps_key(const struct footprint *f, struct sql_lexer value)
+{
+	return f->form.verb == WRITE_INSERT && sql_take(&value, "excluded") && sql_take_mark(&value, '.') &&
+	       sql_take_name(&value, f->table->key) && clause_is_empty(value);
+}
+
+static enum query_code check_assignments(const struct footprint *f, sqlite3 *db, struct sql_lexer list,
+					 struct query_error *error)
+{
+	const struct catalog_table *t = f->table;
+	struct sql_lexer value, columns, column;
+
+	while (is_partitioned(f) && write_form_take_item(&list, &value)) {
+		for (take_assigned(&value, &columns); write_form_take_item(&columns, &column);) {
+			struct sql_token name = sql_token_take(&column);
+			bool is_key = sql_token_is_named(&name, t->key), means_rowid = is_rowid(f, db, &name);
+
+			if (means_rowid && t->id == NULL)
+				return refuse_rowid(error);
+			if (is_key ? !keeps_key(f, value)
+				   : means_rowid || (t->id != NULL && sql_token_is_named(&name, t->id)))
+				return query_error_set(
+				    error, QUERY_FORBIDDEN,
+				    "%s.%s cannot be changed, because it is the %s of a partitioned table; "
+				    "DELETE the row and INSERT a new one",
+				    t->name, is_key ? t->key : t->id,
+				    is_key || t->id_cid == t->key_cid ? "key" : "generated id");
+		}
+	}
+	return QUERY_OK;
+}
+
+/* Probes f->select, which has the expressions of RETURNING or ON CONFLICT. Such a clause runs where the row is. */
+static enum query_code check_late_clause(struct footprint *f, const char *clause, struct query_error *error)
+{
+	const struct probe_result *r = probe_select(f->probe, &f->select);
+
+	if (r == NULL)
+		return out_of_memory(error);
+	if (r->reads_rowid)
+		return refuse_rowid(error);
+	if (f->text.has_subquery && (r->reads_partitioned || (r->reads_ordinary && f->table != NULL)))
+		return query_error_set(error, QUERY_FORBIDDEN,
+				       "a subquery of %s cannot read %s table here, because its rows may be in another "
+				       "partition; use a separate SELECT",
+				       clause, r->reads_partitioned ? "a partitioned" : "an ordinary");
+	return QUERY_OK;
+}
+
+/* Takes all up to the next of two reserved words outside parentheses. */
+static struct sql_lexer take_until(struct sql_lexer *l, const char *word, const char *other)
+{
+	struct sql_lexer taken = *l, ahead = *l;
+	struct sql_token t;
+
+	while (sql_take_parentheses(&ahead) ||
+	       (sql_token_next(&ahead, &t) && !sql_token_is_word(&t, word) && !sql_token_is_word(&t, other)))
+		*l = ahead;
+	taken.end = l->p;
+	return taken;
+}
+
+/* The join lets a column without a table's name mean the target's, as in the statement. */
+static enum query_code check_upserts(struct footprint *f, sqlite3 *db, bool probes, struct query_error *error)
+{
+	static const struct sql_token excluded = {SQL_TOKEN_WORD, "excluded", &"excluded"[8], NULL, NULL};
+	struct sql_lexer l = f->form.upsert;
+
+	for (take_until(&l, "SET", "SET"); sql_take(&l, "SET"); take_until(&l, "SET", "SET")) {
+		struct sql_lexer list = take_until(&l, "WHERE", "ON");
+
+		if (check_assignments(f, db, list, error) != QUERY_OK)
+			return error->code;
+		if (!probes)
+			continue;
+		begin_select(f);
+		put_assignments(f, list);
+		if (sql_take(&l, "WHERE"))
+			put_clause(f, ",", take_until(&l, "ON", "ON"), "");
+		buf_puts(&f->select, " FROM ");
+		put_target(f, true, &f->form.alias);
+		buf_puts(&f->select, " NATURAL JOIN ");
+		put_target(f, true, &excluded);
+		if (check_late_clause(f, "ON CONFLICT", error) != QUERY_OK)
+			return error->code;
+	}
+	return QUERY_OK;
+}
+
+static enum query_code check_write(struct footprint *f, sqlite3 *db, struct query_error *error)
+{
+	bool probes = f->text.has_subquery || f->text.names_rowid;
+	struct sql_lexer columns = f->form.columns, column, returning = f->form.returning;
+
+	while (f->text.names_rowid && is_partitioned(f) && f->table->id == NULL &&
+	       write_form_take_item(&columns, &column)) {
+		struct sql_token name = sql_token_take(&column);
+
+		if (is_rowid(f, db, &name))
+			return refuse_rowid(error);
+	}
+	if ((f->form.verb == WRITE_UPDATE && check_assignments(f, db, f->form.source, error) != QUERY_OK) ||
+	    (!clause_is_empty(f->form.upsert) && check_upserts(f, db, probes, error) != QUERY_OK))
+		return error->code;
+	if (!probes || !sql_take(&returning, "RETURNING"))
+		return QUERY_OK;
+	begin_select(f);
+	put_clause(f, ",", returning, " FROM ");
+	put_target(f, true, &f->form.table);
+	return check_late_clause(f, "RETURNING", error);
+}
+
+/* ---- a statement */
+
+static enum query_code read_write(struct footprint *f, sqlite3 *db, struct query_error *error)
+{
+	static const struct probe_result nothing;
+	bool inserts = f->form.verb == WRITE_INSERT;
+
+	if ((f->target = sql_token_name(&f->form.table)) == NULL)
+		return out_of_memory(error);
+	f->table = f->form.verb != WRITE_CREATE ? catalog_find_table(f->catalog, f->target) : NULL;
+	if (check_write(f, db, error) != QUERY_OK)
+		return error->code;
+	if (inserts && is_partitioned(f)) {
+		if ((f->scans = probe_insert(f->probe, &f->form, f->table)) == NULL)
+			return out_of_memory(error);
+		f->key_position = f->scans->key_position;
+		f->id_position = f->scans->id_position;
+	}
+	f->scans = inserts && !f->text.has_subquery ? &nothing : probe_write(f, false);
+	return QUERY_OK;
+}
+
+static bool make_text(struct footprint *f, enum probe_text_mode mode, const char *sql, size_t len, sqlite3_stmt *stmt)
+{
+	const struct buf *text = &f->text.text;
+
+	probe_text_make(&f->text, mode, sql, len, stmt);
+	f->is_write = !text->failed && text->len > 0 && sql_kind_of(sql, sql + len) != SQL_READ &&
+		      write_form_read(&f->form, (const char *)text->data, text->len);
+	return !text->failed;
+}
+
+enum query_code footprint_read(struct footprint *f, sqlite3 *db, enum probe_text_mode mode, const char *sql, size_t len,
+			       sqlite3_stmt *stmt, struct query_error *error)
+{
+	sqlite3_free(f->target);
+	f->target = NULL;
+	f->table = NULL;
+	if (!make_text(f, mode, sql, len, stmt))
+		return out_of_memory(error);
+	if (!f->is_write)
+		f->scans = probe_select(f->probe, &f->text.text);
+	else if (read_write(f, db, error) != QUERY_OK)
+		return error->code;
+	if (f->scans == NULL)
+		return out_of_memory(error);
+	return f->scans->reads_rowid ? refuse_rowid(error) : QUERY_OK;
+}
+
+bool footprint_follows_root(struct footprint *f, const char *sql, size_t len)
+{
+	if (!make_text(f, PROBE_TEXT_JOINS, sql, len, NULL))
+		return false;
+	f->scans = f->is_write ? probe_write(f, true) : probe_select(f->probe, &f->text.text);
+	return f->scans != NULL && !f->scans->reads_ordinary && !f->scans->reads_all_keys && f->scans->pin_count == 0;
+}
+
+void footprint_fini(struct footprint *f)
+{
+	probe_text_fini(&f->text);
+	buf_fini(&f->select);
+	sqlite3_free(f->target);
+	f->target = NULL;
+}

@@ -1,0 +1,295 @@
+/* plan.c - see plan.h: divides a request into statements, prepares each, and plans it by its kind. */
+#include "partition/plan/planner.h"
+
+#include <stdlib.h>
+
+#include "common/query/ddl/schema_edit.h"
+#include "common/query/partition_rules/group.h"
+#include "common/query/run.h"
+#include "common/sql/splitter.h"
+
+struct owned_plan {
+	struct statement_plan plan;
+	struct query_param *params; /* the named values, by position */
+	char *target;
+	struct buf owned; /* the statement during a move */
+	char text[];      /* unless the statement ends with its request's text */
+};
+
+void statement_plan_free(struct statement_plan *plan)
+{
+	struct owned_plan *o = (struct owned_plan *)plan;
+
+	if (plan == NULL)
+		return;
+	claim_fini(&plan->claim);
+	free(plan->with_id);
+	free(o->params);
+	buf_fini(&o->owned);
+	sqlite3_free(o->target);
+	free(o);
+}
+
+static bool has_temporary(const struct planner *p)
+{
+	return p->conn->scope.temporary;
+}
+
+static enum query_code refuse_temporary(struct query_error *error)
+{
+	return query_error_set(error, QUERY_FORBIDDEN,
+			       "a request with temporary tables cannot use partitioned tables, because temporary ones "
+			       "exist only in partition 1; use WITH, or an ordinary table");
+}
+
+/* Whether a DROP or ALTER names a temporary object. */
+static enum query_code names_temporary(struct planner *p, const struct query_statement *s, int64_t *found,
+				       struct query_error *error)
+{
+	struct sql_lexer l = {s->sql, s->sql + s->sql_len};
+	struct sql_token name;
+	enum query_code code;
+	char *text;
+
+	if (!sql_take(&l, "DROP") && !sql_take(&l, "ALTER"))
+		return QUERY_OK;
+	sql_token_take(&l);
+	sql_take(&l, "IF EXISTS");
+	name = sql_token_take(&l);
+	if (sql_take_mark(&l, '.')) {
+		*found = sql_token_is_named(&name, "temp");
+		return QUERY_OK;
+	}
+	if ((text = sql_token_name(&name)) == NULL)
+		return query_error_set(error, QUERY_INTERNAL, "out of memory");
+	code = conn_ask(p->conn, "SELECT 1 FROM temp.sqlite_schema WHERE name = ?1 COLLATE NOCASE", text, found, error);
+	sqlite3_free(text);
+	return code;
+}
+
+static enum query_code read_footprint(struct planner *p, const struct statement_plan *plan, sqlite3_stmt *stmt,
+				      struct query_error *error)
+{
+	struct footprint *f = &p->footprint;
+
+	if (planner_need_probe(p, error) != QUERY_OK ||
+	    footprint_read(f, p->conn->db, PROBE_TEXT_KEYS, plan->statement.sql, plan->statement.sql_len, stmt,
+			   error) != QUERY_OK)
+		return p->conn->guard.stop != GUARD_GO ? conn_error(p->conn, SQLITE_INTERRUPT, error) : error->code;
+	if (has_temporary(p) &&
+	    (f->scans->reads_partitioned || (f->table != NULL && f->table->kind == TABLE_PARTITIONED)))
+		return refuse_temporary(error);
+	return QUERY_OK;
+}
+
+/* Temporary objects exist only where the ordinary tables are. CREATE TABLE … AS makes an ordinary table, so only one
+ * partition may fill it. */
+static enum query_code plan_ddl(struct planner *p, struct statement_plan *plan, const struct statement *s,
+				struct query_error *error)
+{
+	int64_t is_temporary = s->makes_temporary;
+	struct write_form form;
+
+	plan->changes_schema = plan->kind != SQL_PRAGMA;
+	if (!is_temporary && has_temporary(p) && names_temporary(p, &plan->statement, &is_temporary, error) != QUERY_OK)
+		return error->code;
+	plan->action = is_temporary ? PLAN_ONE : PLAN_EVERY;
+	plan->claim.ordinary = is_temporary;
+	plan->claim.all = !is_temporary;
+	error->code = QUERY_OK;
+	if (is_temporary)
+		return group_find_kinds(p->conn, plan->statement.sql, error).named[TABLE_PARTITIONED][0] != '\0'
+			   ? refuse_temporary(error)
+			   : error->code;
+	if (plan->kind != SQL_DDL || !write_form_read(&form, plan->statement.sql, plan->statement.sql_len))
+		return QUERY_OK;
+	if (partition_set_count(p->catalog->members) > 1)
+		plan->action = PLAN_REWRITE;
+	return read_footprint(p, plan, s->stmt, error);
+}
+
+/* Without the role admin, CREATE … IF NOT EXISTS only looks for its object, which one partition can do. */
+static void plan_lookup(struct statement_plan *plan)
+{
+	plan->action = PLAN_ONE;
+	plan->claim.ordinary = true;
+}
+
+/* During a move, two partitions may have the same row. */
+static enum query_code keep_to_owners(struct owned_plan *o, const struct catalog_table *table,
+				      struct query_error *error)
+{
+	struct query_statement *s = &o->plan.statement;
+	struct write_form form;
+
+	if (write_form_read(&form, s->sql, s->sql_len))
+		write_form_put_owned(&form, table, &o->owned);
+	if (o->owned.len == 0 || o->owned.failed)
+		return query_error_set(error, QUERY_INTERNAL, "out of memory");
+	s->sql = (const char *)o->owned.data;
+	s->sql_len = o->owned.len - 1;
+	return QUERY_OK;
+}
+
+static enum query_code plan_rows(struct planner *p, struct owned_plan *o, const struct statement *s,
+				 const char *request_id, struct query_error *error)
+{
+	struct footprint *f = &p->footprint;
+	const struct catalog_table *table;
+
+	if (read_footprint(p, &o->plan, s->stmt, error) != QUERY_OK)
+		return error->code;
+	o->plan.target = o->target = f->target;
+	f->target = NULL;
+	o->plan.uses_counters = f->text.uses_counters;
+	/* A function of an extension may use that extension's own tables. */
+	o->plan.claim.ordinary = s->calls_extension && f->table == NULL && !f->scans->reads_partitioned;
+	table = f->table;
+	if (plan_keys(p, &o->plan, s->stmt, request_id, error) != QUERY_OK)
+		return error->code;
+	return o->plan.action == PLAN_EACH && catalog_is_moving(p->catalog) ? keep_to_owners(o, table, error)
+									    : QUERY_OK;
+}
+
+/* VACUUM runs in one partition, and gives new rowids to the rows of a table that has no key or index. */
+static enum query_code plan_vacuum(struct planner *p, struct statement_plan *plan, struct query_error *error)
+{
+	plan->action = PLAN_ANYWHERE;
+	error->code = QUERY_OK;
+	if (partition_set_count(p->catalog->members) > 1)
+		schema_refuse(p->conn, error,
+			      "SELECT format('VACUUM would renumber the rows of the copied table \"%%s\" in this "
+			      "partition alone; create an index on that table first', name) FROM _grizzly_tables t "
+			      "WHERE kind = 'copied' AND NOT EXISTS (SELECT 1 FROM pragma_index_list(t.name)) "
+			      "AND NOT EXISTS (SELECT 1 FROM pragma_table_info(t.name) WHERE pk)");
+	return error->code;
+}
+
+static enum query_code plan_statement(struct planner *p, struct owned_plan *o, const struct statement *s,
+				      const struct query_request *request, struct query_error *error)
+{
+	struct statement_plan *plan = &o->plan;
+	enum query_code code = QUERY_OK;
+
+	plan->kind = sql_kind_of(plan->statement.sql, plan->statement.sql + plan->statement.sql_len);
+	plan->writes = s->writes;
+	plan->claim.version = p->version;
+	if (s->control != CONTROL_NONE && s->control != CONTROL_DUMPED_TABLE)
+		plan->action = PLAN_CONTROL;
+	else if (s->alone)
+		code = plan_vacuum(p, plan, error);
+	else if (sqlite3_stmt_isexplain(s->stmt) != 0 || (plan->kind == SQL_PRAGMA && !s->writes))
+		plan->action = PLAN_ANYWHERE;
+	else if (s->dml || plan->kind == SQL_READ || plan->kind == SQL_WITH)
+		code = plan_rows(p, o, s, request->request_id, error);
+	else if (s->has_head && request->role < AUTH_ADMIN)
+		plan_lookup(plan);
+	else
+		code = plan_ddl(p, plan, s, error);
+	plan->partitions = catalog_partitions_of(p->catalog, &plan->claim);
+	return code;
+}
+
+/* ---- the walk */
+
+/* Binding checks the parameters in the words of a plain cluster. */
+static enum query_code take_params(struct query_conn *c, struct binder *b, const struct statement *s, bool is_last,
+				   struct owned_plan *o, struct query_error *error)
+{
+	size_t count = (size_t)sqlite3_bind_parameter_count(s->stmt), taken = b->taken;
+	enum query_code code = binder_bind(b, c, &(struct statement){.stmt = s->stmt, .last = is_last}, error);
+
+	sqlite3_clear_bindings(s->stmt);
+	if (code != QUERY_OK || count == 0)
+		return code;
+	o->plan.statement.param_count = count;
+	o->plan.statement.params = b->params + taken;
+	if (b->params[0].name == NULL)
+		return QUERY_OK;
+	if ((o->plan.statement.params = o->params = calloc(count, sizeof(*o->params))) == NULL)
+		return query_error_set(error, QUERY_INTERNAL, "out of memory");
+	for (size_t i = 0; i < count; i++)
+		o->params[i].value = binder_find(b, sqlite3_bind_parameter_name(s->stmt, (int)i + 1))->value;
+	return QUERY_OK;
+}
+
+static enum query_code check_place(const struct plan_walk *walk, const struct statement *s, bool is_last,
+				   struct query_error *error)
+{
+	const struct query_request *r = walk->request;
+
+	if ((walk->index == 0 && run_check_format(r, s, error) != QUERY_OK) || run_check_role(r, s, error) != QUERY_OK)
+		return error->code;
+	if (r->from_statements && !is_last)
+		return query_error_set(error, QUERY_BAD_REQUEST, RUN_ONE_IN_EACH);
+	if (s->alone && (walk->index > 0 || !is_last || r->statement_count > 1))
+		return query_error_set(error, QUERY_BAD_REQUEST, RUN_VACUUM_ALONE);
+	return QUERY_OK;
+}
+
+/* The first statement of a text is looked up by the whole text, so that it shares the cache entry of its execution. */
+static enum query_code prepare_and_plan(struct planner *p, struct plan_walk *walk, const char *start, bool is_last,
+					struct owned_plan *o, struct query_error *error)
+{
+	const struct query_statement *entry = &walk->request->statements[walk->entry];
+	const struct query_statement *text = walk->offset == 0 ? entry : &o->plan.statement;
+	struct query_conn *c = p->conn;
+	struct script_walk script;
+	enum query_code code;
+	struct statement *s;
+	int rc;
+
+	authorizer_enter(&c->authorizer, AUTHORIZER_STEP);
+	if ((rc = script_walk_begin(&script, c->cache, text->sql, text->sql_len)) != SQLITE_OK)
+		return conn_error(c, rc, error);
+	if ((rc = script_walk_next(&script, &s)) != SQLITE_OK) {
+		code = conn_error(c, rc, error);
+		if (script.error_position != 0 && walk->request->document != NULL)
+			error->position = script.error_position + (text == entry ? 0 : (unsigned)(start - entry->sql));
+	} else if ((code = check_place(walk, s, is_last, error)) == QUERY_OK &&
+		   (code = take_params(c, &walk->binder, s, is_last, o, error)) == QUERY_OK) {
+		code = plan_statement(p, o, s, walk->request, error);
+	}
+	script_walk_end(&script);
+	return code;
+}
+
+enum query_code plan_next(struct planner *p, struct plan_walk *walk, struct statement_plan **out,
+			  struct query_error *error)
+{
+	const struct query_request *r = walk->request;
+	const char *start = NULL, *end = NULL, *text_end = NULL;
+	const struct query_statement *entry = NULL;
+	struct owned_plan *o;
+	bool is_last;
+
+	*out = NULL;
+	if (catalog_check_member(planner_catalog(p), error) != QUERY_OK)
+		return error->code;
+	for (; walk->entry < r->statement_count; walk->entry++, walk->offset = 0) {
+		entry = &r->statements[walk->entry];
+		text_end = entry->sql + entry->sql_len;
+		if ((start = sql_skip_blank(entry->sql + walk->offset, text_end)) < text_end)
+			break;
+	}
+	if (walk->entry == r->statement_count)
+		return QUERY_OK;
+	if (walk->offset == 0)
+		binder_init(&walk->binder, entry);
+	end = memchr(start, ';', (size_t)(text_end - start)) != NULL ? sql_statement_end(start, text_end) : text_end;
+	is_last = sql_skip_blank(end, text_end) == text_end;
+	if ((o = calloc(1, sizeof(*o) + (end < text_end ? (size_t)(end - start) + 1 : 0))) == NULL)
+		return query_error_set(error, QUERY_INTERNAL, "out of memory");
+	o->plan.statement.sql_len = (size_t)(end - start);
+	o->plan.statement.sql = end < text_end ? memcpy(o->text, start, (size_t)(end - start)) : start;
+	o->plan.index = walk->index;
+	if (prepare_and_plan(p, walk, start, is_last, o, error) != QUERY_OK) {
+		error->statement = walk->index > 0 || !is_last || r->statement_count > 1 ? (int)walk->index : -1;
+		statement_plan_free(&o->plan);
+		return error->code;
+	}
+	walk->offset = (size_t)(end - entry->sql);
+	walk->index++;
+	*out = &o->plan;
+	return QUERY_OK;
+}

@@ -1,0 +1,255 @@
+/* planner.c - see plan.h: keeps a planner up to date with its connection, and makes forks. */
+#include "partition/plan/planner.h"
+
+#include <stdlib.h>
+
+#include "common/query/partition_rules/group.h"
+#include "common/query/step.h"
+#include "common/sql/splitter.h"
+
+static enum query_code out_of_memory(struct query_error *error)
+{
+	return query_error_set(error, QUERY_INTERNAL, "out of memory");
+}
+
+/* A cached statement may name a table that is gone, and would fail only when it runs. */
+static void take_catalog(struct planner *p, const struct catalog *catalog)
+{
+	struct catalog *earlier = p->catalog;
+
+	probe_free(p->footprint.probe);
+	p->footprint.probe = NULL;
+	for (size_t i = 0; i < KEYED_TEXTS; i++)
+		buf_fini(&p->keyed[i].sql);
+	p->footprint.catalog = p->catalog = catalog != NULL ? catalog_ref(catalog) : NULL;
+	catalog_unref(earlier);
+	if (earlier != NULL && catalog != NULL)
+		statement_cache_clear(p->conn->cache);
+}
+
+static void free_planner(struct planner *p)
+{
+	take_catalog(p, NULL);
+	footprint_fini(&p->footprint);
+	query_conn_free(p->spare);
+	free(p);
+}
+
+enum query_code planner_get(struct query_conn *c, struct planner **out, struct query_error *error)
+{
+	const struct catalog *catalog;
+
+	*out = NULL;
+	if (group_catalog(c, &catalog, error) != QUERY_OK)
+		return error->code;
+	if (catalog == NULL)
+		return QUERY_OK;
+	if (c->planner == NULL && (c->planner = calloc(1, sizeof(*c->planner))) == NULL)
+		return out_of_memory(error);
+	c->free_planner = free_planner;
+	*out = c->planner;
+	(*out)->conn = c;
+	(*out)->version = catalog->version;
+	if ((*out)->catalog != catalog)
+		take_catalog(*out, catalog);
+	return QUERY_OK;
+}
+
+struct planner *planner_get_last(const struct query_conn *c)
+{
+	return c->planner != NULL && c->planner->catalog == group_last_catalog(c) ? c->planner : NULL;
+}
+
+const struct catalog *planner_catalog(const struct planner *p)
+{
+	return p->catalog;
+}
+
+struct query_conn *planner_conn(const struct planner *p)
+{
+	return p->conn;
+}
+
+enum query_code planner_need_probe(struct planner *p, struct query_error *error)
+{
+	struct query_conn *c = p->conn;
+	const bool is_armed = c->guard.armed;
+	int rc;
+
+	if (p->footprint.probe != NULL)
+		return QUERY_OK;
+	c->guard.armed = false; /* or a small budget would never suffice for a large schema */
+	rc = probe_create(&p->footprint.probe, c->db, p->catalog);
+	c->guard.armed = is_armed;
+	return rc == SQLITE_OK
+		   ? QUERY_OK
+		   : query_error_set(error, QUERY_INTERNAL, "cannot plan for partitions: %s", sqlite3_errstr(rc));
+}
+
+/* ---- forks */
+
+/* Tables come first, and a virtual table creates its own shadow tables. SQLite lets nobody create its own tables. */
+#define SCHEMA_SQL                                                                                                     \
+	"SELECT CASE name WHEN 'sqlite_stat1' THEN 'ANALYZE sqlite_schema' WHEN 'sqlite_sequence' THEN "               \
+	"'CREATE TABLE _grizzly_x(x INTEGER PRIMARY KEY AUTOINCREMENT); DROP TABLE _grizzly_x' ELSE sql END, name "    \
+	"FROM main.sqlite_schema WHERE sql NOT NULL AND name NOT GLOB 'sqlite_stat[234]' AND tbl_name NOT IN "         \
+	"(SELECT name FROM pragma_table_list WHERE type = 'shadow') ORDER BY type <> 'table', rowid"
+
+/* One INSERT for each row of the catalog. */
+#define ROWS_SQL                                                                                                       \
+	"SELECT group_concat(format('SELECT ''INSERT INTO %s VALUES ('' || %s || '')'', NULL FROM %s', name, "         \
+	"(SELECT group_concat(format('quote(\"%w\")', c.name), ' || '','' || ') FROM pragma_table_info(t.name) c), "   \
+	"name), ' UNION ALL '), NULL FROM main.sqlite_schema t "                                                       \
+	"WHERE name IN ('_grizzly_group', '_grizzly_partitions', '_grizzly_tables', '_grizzly_layout')"
+
+/* Runs each text that the SELECT gives on the origin: on the fork, unless the table that the second column names exists
+ * there, or with `is_nested` as another such SELECT. */
+static enum query_code copy(struct query_conn *from, struct query_conn *to, const char *select, bool is_nested,
+			    struct query_error *error)
+{
+	enum query_code code = QUERY_OK;
+	sqlite3_stmt *rows;
+	int rc = sqlite3_prepare_v2(from->db, select, -1, &rows, NULL);
+
+	while (rc == SQLITE_OK && code == QUERY_OK && (rc = sqlite3_step(rows)) == SQLITE_ROW) {
+		const char *sql = (const char *)sqlite3_column_text(rows, 0),
+			   *name = (const char *)sqlite3_column_text(rows, 1);
+
+		if (sql == NULL)
+			code = out_of_memory(error);
+		else if (is_nested)
+			code = copy(from, to, sql, false, error);
+		else if ((name == NULL || sqlite3_table_column_metadata(to->db, "main", name, NULL, NULL, NULL, NULL,
+									NULL, NULL) != SQLITE_OK) &&
+			 (rc = conn_run(to, sql)) != SQLITE_OK)
+			code = conn_error(to, rc, error);
+		rc = SQLITE_OK;
+	}
+	if (code == QUERY_OK && rc != SQLITE_DONE)
+		code = conn_error(from, rc, error);
+	sqlite3_finalize(rows); /* repeats the step's error */
+	return code;
+}
+
+static enum query_code follow_fork(struct planner *fork, struct query_error *error)
+{
+	const struct catalog *catalog;
+
+	group_forget_catalog(fork->conn);
+	if (group_catalog(fork->conn, &catalog, error) != QUERY_OK)
+		return error->code;
+	take_catalog(fork, catalog);
+	return catalog != NULL ? QUERY_OK : query_error_set(error, QUERY_INTERNAL, "the fork has lost its catalog");
+}
+
+/* The fork stays in one transaction, as the statements of a request do. */
+static enum query_code fill_fork(struct planner *fork, struct query_conn *from, struct query_error *error)
+{
+	struct query_conn *c = fork->conn;
+	int rc = conn_control(c, CONN_BEGIN);
+
+	if (rc != SQLITE_OK)
+		return conn_error(c, rc, error);
+	if (copy(from, c, SCHEMA_SQL, false, error) != QUERY_OK || copy(from, c, ROWS_SQL, true, error) != QUERY_OK ||
+	    follow_fork(fork, error) != QUERY_OK)
+		return error->code;
+	fork->all = (struct partition_claim){.version = fork->catalog->version, .all = true};
+	return group_begin(c, &fork->all, error);
+}
+
+enum query_code planner_fork(const struct planner *p, struct planner **out, struct query_error *error)
+{
+	const struct query_conn_options options = {.node_id = p->conn->options.node_id,
+						   .extensions = p->conn->options.extensions};
+	struct errmsg em = {DB_NOMEM, "out of memory"};
+	struct planner *fork = calloc(1, sizeof(*fork));
+	sqlite3 *db = NULL;
+
+	*out = NULL;
+	if (fork == NULL || sqlite3_open(":memory:", &db) != SQLITE_OK ||
+	    query_conn_create(&fork->conn, db, &options, &em) != DB_OK) {
+		sqlite3_close(db);
+		free(fork);
+		return query_error_set(error, QUERY_INTERNAL, "%s", em.text);
+	}
+	fork->version = p->version;
+	if (fill_fork(fork, p->conn, error) != QUERY_OK) {
+		planner_free(fork);
+		return error->code;
+	}
+	*out = fork;
+	return QUERY_OK;
+}
+
+void planner_free(struct planner *fork)
+{
+	struct query_conn *c = fork != NULL ? fork->conn : NULL;
+
+	if (fork == NULL)
+		return;
+	group_end(c);
+	scope_reset(c);
+	free_planner(fork);
+	query_conn_free(c);
+}
+
+/* CREATE TABLE … AS only needs its columns here. Returns the text to execute, for sqlite3_free(). */
+static char *without_rows(const struct query_statement *ddl)
+{
+	struct sql_lexer l = {ddl->sql, ddl->sql + ddl->sql_len};
+	struct sql_token t = {0};
+
+	if (sql_take(&l, "CREATE TABLE") || sql_take(&l, "CREATE TEMP TABLE") || sql_take(&l, "CREATE TEMPORARY TABLE"))
+		while (sql_token_next(&l, &t) && !sql_token_is_word(&t, "AS") && !sql_token_is_mark(&t, '('))
+			continue;
+	if (!sql_token_is_word(&t, "AS"))
+		return sqlite3_mprintf("%s", ddl->sql);
+	return sqlite3_mprintf("%.*s SELECT * FROM (%.*s\n) LIMIT 0", (int)(l.p - ddl->sql), ddl->sql,
+			       (int)(sql_statement_end(l.p, l.end) - l.p), l.p);
+}
+
+/* The fork passes over the virtual tables of a dump, which would not open without their rows. It may also have been
+ * made after the savepoint that a statement ends, and then has nothing to undo. */
+static enum query_code execute(struct query_conn *c, struct statement *s, struct query_error *error)
+{
+	const struct query_request admin = {.role = AUTH_ADMIN};
+	bool ends = s->control == CONTROL_COMMIT || s->control == CONTROL_ROLLBACK || s->control == CONTROL_RELEASE ||
+		    s->control == CONTROL_ROLLBACK_TO;
+	enum query_code code;
+	int rc;
+
+	if (s->control == CONTROL_DUMPED_TABLE || s->control == CONTROL_DUMPED_OWN || (ends && c->scope.depth == 0))
+		return QUERY_OK;
+	if (s->control != CONTROL_NONE)
+		return scope_run(c, &admin, s, error);
+	authorizer_enter(&c->authorizer, AUTHORIZER_STEP);
+	c->authorizer.pragma_writes_allowed = s->pragma_writes;
+	while ((rc = step_statement(c, s, AUTH_ADMIN, true)) == SQLITE_ROW)
+		continue;
+	code = rc == SQLITE_DONE ? QUERY_OK : conn_error(c, rc, error);
+	sqlite3_reset(s->stmt); /* repeats the step's error */
+	scope_note(c, s);
+	return code;
+}
+
+enum query_code planner_apply(struct planner *fork, const struct query_statement *ddl, struct query_error *error)
+{
+	struct query_conn *c = fork->conn;
+	char *sql = without_rows(ddl);
+	struct statement *s = NULL;
+	struct script_walk walk;
+	enum query_code code = QUERY_OK;
+	int rc;
+
+	if (sql == NULL || script_walk_begin(&walk, c->cache, sql, strlen(sql)) != SQLITE_OK) {
+		sqlite3_free(sql);
+		return out_of_memory(error);
+	}
+	if ((rc = script_walk_next(&walk, &s)) != SQLITE_OK)
+		code = conn_error(c, rc, error);
+	else if (s != NULL)
+		code = execute(c, s, error);
+	script_walk_end(&walk);
+	sqlite3_free(sql);
+	return code == QUERY_OK ? follow_fork(fork, error) : code;
+}

@@ -1,0 +1,220 @@
+/*
+ * triggers.c - planner_check_triggers() of plan.h.
+ *
+ * A trigger runs in the partition of its row, under the lock of that row's key. So each of its scans of a partitioned
+ * table must be pinned to NEW's or OLD's key, or follow such a scan, and each row that it inserts must have that key.
+ */
+#include "common/query/ddl/schema_edit.h"
+#include "common/sql/splitter.h"
+#include "common/sql/statement_kind.h"
+#include "partition/plan/planner.h"
+
+struct proof {
+	struct footprint f;
+	struct query_conn *c;
+	const char *name;                  /* of the trigger */
+	const struct catalog_table *table; /* that it belongs to */
+	struct query_error *error;
+};
+
+static enum query_code refuse(const struct proof *p, const char *why)
+{
+	return query_error_set(
+	    p->error, QUERY_FORBIDDEN,
+	    "trigger \"%.60s\" must stay on its row's partition key, but %s; use NEW.%.60s or OLD.%.60s "
+	    "as the key of each partitioned table in it, with the same type",
+	    p->name, why, p->table->key, p->table->key);
+}
+
+/* Takes NEW.column or OLD.column. */
+static bool take_row_column(struct sql_lexer *l, struct sql_token *column)
+{
+	if (!(sql_take(l, "NEW") || sql_take(l, "OLD")) || !sql_take_mark(l, '.'))
+		return false;
+	*column = sql_token_take(l);
+	return true;
+}
+
+static bool is_own_key(const struct proof *p, struct probe_slot slot, enum sql_affinity affinity)
+{
+	struct sql_token column;
+
+	return affinity == p->table->affinity && take_row_column(&slot.text, &column) &&
+	       sql_token_is_named(&column, p->table->key) && clause_is_empty(slot.text);
+}
+
+/* Whether a name means the rowid of the trigger's table. A declared column may be called "oid". */
+static bool is_rowid(const struct proof *p, const struct sql_token *name)
+{
+	if (p->table->id != NULL && sql_token_is_named(name, p->table->id))
+		return true;
+	return token_names_rowid(name) &&
+	       !schema_has(
+		   p->c, p->error,
+		   "SELECT 1 FROM pragma_table_xinfo(%Q, 'main') WHERE name = trim(%.*Q, '\"''`[]') COLLATE NOCASE",
+		   p->table->name, (int)(name->end - name->start), name->start);
+}
+
+/* An id is unique in the group. So an UPDATE or DELETE of the trigger's table whose WHERE begins with `id = NEW.id`
+ * stays on the key. Returns that beginning, or NULL. */
+static const char *find_own_row(const struct proof *p, const char *sql, const char *end)
+{
+	struct sql_token left, right;
+	struct write_form form;
+	struct sql_lexer l;
+
+	if (p->table->id == NULL || !write_form_read(&form, sql, (size_t)(end - sql)) || !clause_is_empty(form.from) ||
+	    !sql_token_is_named(&form.table, p->table->name))
+		return NULL;
+	l = form.where;
+	left = sql_token_take(&l);
+	if (!sql_take_mark(&l, '=') || !take_row_column(&l, &right) || !(clause_is_empty(l) || sql_take(&l, "AND")))
+		return NULL;
+	return is_rowid(p, &left) && is_rowid(p, &right) ? left.start : NULL;
+}
+
+/* A table or alias named NEW or OLD would give NEW.x another meaning. An INSERT that scans nothing is safe, and so are
+ * the names of its columns, and those that SET assigns. */
+static bool may_hide_row(const struct footprint *f)
+{
+	struct sql_lexer l = {(const char *)f->text.text.data, (const char *)f->text.text.data + f->text.text.len};
+	struct sql_token t;
+
+	if (f->is_write && f->form.verb == WRITE_INSERT)
+		l = f->text.has_subquery ? f->form.source : (struct sql_lexer){l.p, l.p};
+	while (sql_token_next(&l, &t))
+		if (sql_token_is_name(&t) && (sql_token_is_named(&t, "NEW") || sql_token_is_named(&t, "OLD")) &&
+		    !sql_take_mark(&l, '='))
+			return true;
+	return false;
+}
+
+/* The values of an INSERT's SELECT, unless it is compound or has a star. */
+static bool find_selected(struct sql_lexer source, struct sql_lexer *list)
+{
+	struct sql_lexer item;
+	struct sql_token t;
+
+	if (!sql_take(&source, "SELECT"))
+		return false;
+	sql_take(&source, "DISTINCT");
+	*list = source;
+	for (sql_take_parentheses(&source); sql_token_next(&source, &t); sql_take_parentheses(&source)) {
+		if (sql_token_is_word(&t, "UNION") || sql_token_is_word(&t, "INTERSECT") ||
+		    sql_token_is_word(&t, "EXCEPT"))
+			return false;
+		if (list->end == source.end && (sql_token_is_word(&t, "FROM") || sql_token_is_word(&t, "WHERE")))
+			list->end = t.start;
+	}
+	for (source = *list; write_form_take_item(&source, &item);)
+		if (item.end[-1] == '*')
+			return false;
+	return true;
+}
+
+static bool inserts_own_key(const struct proof *p)
+{
+	const struct footprint *f = &p->f;
+	struct sql_lexer source = f->form.source, row;
+
+	if (f->key_position < 0)
+		return false;
+	if (find_selected(source, &row))
+		return is_own_key(p, footprint_value_at(f, row, f->key_position), f->table->affinity);
+	while (write_form_take_row(&source, &row))
+		if (!is_own_key(p, footprint_value_at(f, row, f->key_position), f->table->affinity))
+			return false;
+	return clause_is_empty(source);
+}
+
+static enum query_code check_footprint(struct proof *p)
+{
+	const struct footprint *f = &p->f;
+	bool stays = !f->scans->reads_all_keys;
+	struct sql_token column;
+
+	for (const struct probe_pin *pin = f->scans->pins; stays && pin < f->scans->pins + f->scans->pin_count; pin++)
+		stays = !pin->names_index && is_own_key(p, f->text.slots[pin->slot], pin->affinity);
+	if (!stays)
+		return refuse(p, "it may read or change rows with other keys");
+	for (size_t i = 0; p->table->id == NULL && i < f->text.slot_count; i++)
+		if (take_row_column(&(struct sql_lexer){f->text.slots[i].text.p, f->text.slots[i].text.end}, &column) &&
+		    is_rowid(p, &column))
+			return refuse(p, "it uses the rowid, which changes when the row moves");
+	if (f->table != NULL && f->table->kind == TABLE_PARTITIONED && f->form.verb == WRITE_INSERT) {
+		if (!inserts_own_key(p))
+			return refuse(p, "it may insert rows with other keys");
+		if (f->table->id != NULL && f->table->id_cid != f->table->key_cid)
+			return query_error_set(
+			    p->error, QUERY_FORBIDDEN,
+			    "trigger \"%.60s\" cannot generate a unique \"%.60s\" for the partitioned "
+			    "table \"%.60s\"; give that table a PRIMARY KEY that contains its key",
+			    p->name, f->table->id, f->table->name);
+	}
+	return may_hide_row(f) ? refuse(p, "it has a table or column named NEW or OLD") : p->error->code;
+}
+
+/* Checks the text from sql to end, with `before` in front of it. */
+static void check_statement(struct proof *p, const char *before, const char *sql, const char *end)
+{
+	const char *own_row = find_own_row(p, sql, end);
+	char *text = own_row == NULL ? sqlite3_mprintf("%s %.*s", before, (int)(end - sql), sql)
+				     : sqlite3_mprintf("%.*s \"%w\" = NEW.\"%w\" AND %.*s", (int)(own_row - sql), sql,
+						       p->table->key, p->table->key, (int)(end - own_row), own_row);
+
+	if (text == NULL)
+		query_error_set(p->error, QUERY_INTERNAL, "out of memory");
+	else if (footprint_read(&p->f, p->c->db, PROBE_TEXT_TRIGGER, text, strlen(text), NULL, p->error) == QUERY_OK)
+		check_footprint(p);
+	sqlite3_free(text);
+}
+
+/* BEGIN may also be a name, so the body is known by the verb after it. */
+static void check_trigger(struct proof *p, const char *sql)
+{
+	struct sql_lexer l = {sql, sql + strlen(sql)};
+	const char *when = NULL, *end;
+	bool has_table = false;
+	struct sql_token t;
+
+	while (sql_token_next(&l, &t)) {
+		const enum sql_kind next = sql_token_is_word(&t, "BEGIN") ? sql_kind_of(l.p, l.end) : SQL_OTHER;
+
+		if (has_table && (next == SQL_READ || next == SQL_DML || next == SQL_WITH))
+			break;
+		has_table = has_table || sql_token_is_word(&t, "ON");
+		when = when == NULL && sql_token_is_word(&t, "WHEN") ? t.end : when;
+	}
+	if (when != NULL)
+		check_statement(p, "SELECT", when, t.start);
+	for (; p->error->code == QUERY_OK && (end = sql_statement_end(l.p, l.end)) < l.end; l.p = end + 1)
+		check_statement(p, "", l.p, end);
+}
+
+enum query_code planner_check_triggers(struct query_conn *c, const struct catalog *catalog, struct query_error *error)
+{
+	static const char triggers[] = "SELECT s.name, t.name, sql FROM main.sqlite_schema s JOIN _grizzly_tables t "
+				       "ON t.name = tbl_name WHERE type = 'trigger' AND kind = 'partitioned'";
+	struct proof p = {.f.catalog = catalog, .c = c, .error = error};
+	sqlite3_stmt *rows = NULL;
+	int rc = probe_create(&p.f.probe, c->db, catalog);
+
+	error->code = QUERY_OK;
+	if (rc == SQLITE_OK)
+		rc = sqlite3_prepare_v2(c->db, triggers, -1, &rows, NULL);
+	while (rc == SQLITE_OK && error->code == QUERY_OK && (rc = sqlite3_step(rows)) == SQLITE_ROW) {
+		const char *table = (const char *)sqlite3_column_text(rows, 1),
+			   *sql = (const char *)sqlite3_column_text(rows, 2);
+
+		p.name = (const char *)sqlite3_column_text(rows, 0);
+		rc = p.name != NULL && table != NULL && sql != NULL ? SQLITE_OK : SQLITE_NOMEM;
+		if (rc == SQLITE_OK && (p.table = catalog_find_table(catalog, table)) != NULL)
+			check_trigger(&p, sql);
+	}
+	if (error->code == QUERY_OK && rc != SQLITE_DONE)
+		conn_error(c, rc, error);
+	sqlite3_finalize(rows); /* repeats the step's error */
+	probe_free(p.f.probe);
+	footprint_fini(&p.f);
+	return error->code;
+}

@@ -1,0 +1,352 @@
+/* general.c - see general.h. */
+#include "partition/read/general.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <strings.h>
+
+#include "common/base/array.h"
+#include "common/query/ddl/listings.h"
+#include "common/sql/lexer.h"
+#include "common/sql/literal.h"
+#include "federation/rewrite.h"
+#include "partition/plan/parameters.h"
+#include "partition/read/table_schema.h"
+
+#define ROWS_COUNTED  5000   /* of a table in this partition; the size of a larger one is estimated */
+#define ROWS_PER_PAGE 100    /* at most, in that estimate */
+#define ROWS_GUESSED  200000 /* in the place of the largest rowid */
+#define VIEW_BEGIN    "CREATE VIEW "
+
+struct general_view {
+	char *name, *sql;
+	enum { VIEW_UNUSED, VIEW_WANTED, VIEW_CREATED } state;
+};
+
+static enum query_code no_memory(const struct general *g)
+{
+	return query_error_set(g->error, QUERY_INTERNAL, "out of memory");
+}
+
+/* ---- tables */
+
+struct partition_set general_choose(const struct general *g, unsigned preferred)
+{
+	return partition_set_of(partition_set_has(g->partitions, preferred) ? preferred
+									    : partition_set_next(g->partitions, 0));
+}
+
+struct remote_table *general_add_table(struct remote_query *q, const char *name, struct remote_schema *schema,
+				       struct partition_set partitions)
+{
+	struct remote_table *table = remote_table_add(q, name, "", name, NULL);
+
+	if (table == NULL) {
+		remote_schema_release(schema);
+		return NULL;
+	}
+	schema->in_group = true;
+	snprintf(schema->encoding, sizeof(schema->encoding), "%s", q->encoding);
+	table->schema = schema;
+	table->confirmed = true;
+	table->partitions = partitions;
+	return table;
+}
+
+/* The rows in this partition stand for those in each of the others. Without any, the size stays unknown. */
+static enum query_code estimate_rows(struct general *g, struct remote_table *table)
+{
+	struct remote_schema *schema = table->schema;
+	enum query_code code;
+	struct buf sql = {0};
+	int64_t rows = 0;
+
+	buf_printf(&sql, "SELECT iif(n < %d, n, max(n, min((SELECT page_count * %d FROM pragma_page_count), ",
+		   ROWS_COUNTED, ROWS_PER_PAGE);
+	if (schema->rowid_name != NULL)
+		buf_printf(&sql, "(SELECT max(%s) FROM %s)", schema->rowid_name, schema->source);
+	else
+		buf_printf(&sql, "%d", ROWS_GUESSED);
+	buf_printf(&sql, "))) FROM (SELECT count(*) AS n FROM (SELECT 1 FROM %s LIMIT %d))", schema->source,
+		   ROWS_COUNTED);
+	buf_put_u8(&sql, '\0');
+	code = sql.failed ? no_memory(g) : conn_ask(g->schema, (const char *)sql.data, NULL, &rows, g->error);
+	buf_fini(&sql);
+	if (rows > 0)
+		atomic_store(&schema->rows, (uint64_t)rows * partition_set_count(table->partitions));
+	return code;
+}
+
+/* Adds the table or table-valued function `name` as `module`, unless it has no columns. */
+static enum query_code add_table(struct general *g, const char *name, const char *module)
+{
+	const struct catalog *catalog = g->q->group->catalog;
+	const struct catalog_table *known = catalog_find_table(catalog, name);
+	struct remote_schema *schema;
+	struct remote_table *table;
+	struct buf filter = {0};
+	int rc;
+
+	authorizer_enter(&g->schema->authorizer, AUTHORIZER_TRUSTED);
+	rc = table_schema_read(g->schema->db, catalog, name, &schema);
+	g->schema->authorizer.phase = AUTHORIZER_STEP;
+	if (rc != SQLITE_OK || schema == NULL) {
+		remote_schema_release(schema);
+		/* If the statement really read a table that SQLite cannot open, it would not have been planned. */
+		return rc == SQLITE_OK || rc == SQLITE_ERROR ? QUERY_OK : conn_error(g->schema, rc, g->error);
+	}
+	table = general_add_table(g->q, module, schema, general_choose(g, known != NULL ? catalog->self : 1));
+	if (table == NULL)
+		return no_memory(g);
+	g->has_added = true;
+	if (strcasecmp(name, "pragma_table_list") == 0)
+		schema->rowid_name = NULL; /* listings.c has none */
+	if (known != NULL && known->kind == TABLE_PARTITIONED) {
+		table->partitions = g->partitions;
+		table->key_column = known->key_cid;
+		if (table_put_owned(&filter, catalog, known, "t", 1)) {
+			buf_put_u8(&filter, '\0');
+			if ((schema->filter = (char *)buf_take(&filter, &(size_t){0})) == NULL)
+				return no_memory(g);
+		}
+	}
+	return schema->is_virtual ? QUERY_OK : estimate_rows(g, table);
+}
+
+/* Whether it is a table, or a table-valued function that reads the database. The others work on g->here. */
+static bool is_table(const struct general *g, const char *name)
+{
+	return strncasecmp(name, "pragma_", 7) == 0 || strcasecmp(name, "dbstat") == 0 ||
+	       strcasecmp(name, "vector_top_k") == 0 ||
+	       sqlite3_table_column_metadata(g->schema->db, "main", name, NULL, NULL, NULL, NULL, NULL, NULL) ==
+		   SQLITE_OK;
+}
+
+/* ---- views */
+
+static int take_view(void *arg, int count, char **values, char **names)
+{
+	struct general *g = arg;
+	struct general_view *view;
+
+	(void)count;
+	(void)names;
+	if (!ARRAY_RESERVE(g->views, g->view_capacity, g->view_count + 1))
+		return 1;
+	view = &g->views[g->view_count++];
+	*view = (struct general_view){strdup(values[0]), strdup(values[1]), VIEW_UNUSED};
+	return view->name == NULL || view->sql == NULL;
+}
+
+static enum query_code read_views(struct general *g)
+{
+	int rc = sqlite3_exec(g->schema->db,
+			      "SELECT name, sql FROM sqlite_schema WHERE type = 'view' AND sql LIKE '" VIEW_BEGIN "%' "
+			      "ORDER BY name COLLATE NOCASE",
+			      take_view, g, NULL);
+
+	g->has_views = true;
+	return rc == SQLITE_OK ? QUERY_OK : conn_error(g->schema, rc == SQLITE_ABORT ? SQLITE_NOMEM : rc, g->error);
+}
+
+static int compare_view(const void *name, const void *view)
+{
+	return sqlite3_stricmp(name, ((const struct general_view *)view)->name);
+}
+
+void general_fini(struct general *g)
+{
+	for (size_t i = 0; i < g->view_count; i++) {
+		free(g->views[i].name);
+		free(g->views[i].sql);
+	}
+	free(g->views);
+}
+
+/* ---- the text */
+
+struct text {
+	struct sql_lexer lexer;
+	const char *copied;               /* the text before it is in out */
+	const struct query_param *params; /* by index */
+	struct buf *out;
+	bool expects_table; /* the previous token is FROM or JOIN */
+};
+
+/* Omits the text from `start` to the lexer's position. */
+static void omit(struct text *x, const char *start)
+{
+	buf_put(x->out, x->copied, (size_t)(start - x->copied));
+	buf_put_u8(x->out, ' ');
+	x->copied = x->lexer.p;
+}
+
+/* Adds the table or view that the token may name, and sets *table if it is a table. */
+static enum query_code take_name(struct general *g, struct text *x, const struct sql_token *t,
+				 struct remote_table **table)
+{
+	char *name = sql_token_name(t), listing[32];
+	enum query_code code = QUERY_OK;
+	struct general_view *view;
+	const char *module = name;
+
+	if (name == NULL)
+		return no_memory(g);
+	view = g->view_count > 0 ? bsearch(name, g->views, g->view_count, sizeof(*view), compare_view) : NULL;
+	/* Under its own name, a listing such as sqlite_schema would be that of g->here. */
+	if (view == NULL && listings_named(name, false) != 0 &&
+	    (x->expects_table || (*t->start != '\'' && (g->reads_listing || strncasecmp(name, "sqlite_", 7) == 0)))) {
+		snprintf(listing, sizeof(listing), "_grizzly_listing_%u", listings_named(name, false));
+		module = listing;
+		omit(x, t->start);
+		buf_printf(x->out, "%s ", listing);
+	}
+	if (view != NULL && view->state == VIEW_UNUSED)
+		view->state = VIEW_WANTED;
+	else if (view == NULL && remote_table_find(g->q, module) == NULL && is_table(g, name))
+		code = add_table(g, name, module);
+	*table = remote_table_find(g->q, module);
+	sqlite3_free(name);
+	return code;
+}
+
+static void put_literal(struct buf *out, const struct query_value *v)
+{
+	if (v->type == QUERY_INTEGER)
+		buf_printf(out, "%" PRId64, v->integer);
+	else if (v->type == QUERY_REAL)
+		sql_put_real(out, v->real, NULL);
+	else if (v->type == QUERY_TEXT)
+		sql_put_text(out, v->data.bytes, v->data.len, 'x');
+	else if (v->type == QUERY_BLOB)
+		sql_put_blob(out, v->data.bytes, v->data.len, 'x');
+	else
+		buf_puts(out, "NULL");
+}
+
+/* Appends the text with the values of its parameters in their places, and a NUL. */
+static void put_with_values(struct buf *out, struct sql_lexer l, const struct query_param *params)
+{
+	const char *copied = l.p;
+	struct sql_token t;
+
+	while (sql_token_next(&l, &t)) {
+		if (t.kind != SQL_TOKEN_VARIABLE)
+			continue;
+		buf_printf(out, "%.*s(", (int)(t.start - copied), copied);
+		put_literal(out, &params[strtoul(t.start + 1, NULL, 10) - 1].value);
+		buf_put_u8(out, ')');
+		copied = t.end;
+	}
+	buf_put(out, copied, (size_t)(l.end - copied));
+	buf_put_u8(out, '\0');
+}
+
+static bool is_search_function(const struct sql_token *t)
+{
+	static const char *const names[] = {"bm25", "highlight", "snippet", "offsets", "matchinfo", "fts5_get_locale"};
+
+	for (size_t i = 0; i < sizeof(names) / sizeof(names[0]); i++)
+		if (sql_token_is_named(t, names[i]))
+			return true;
+	return false;
+}
+
+/* A function such as bm25() works only beside the full-text search itself. So its call becomes a hidden column, which
+ * the partition computes. The first argument is the column that has the table's name. */
+static enum query_code take_search_call(struct general *g, struct text *x, const struct sql_token *function)
+{
+	struct sql_lexer arguments = x->lexer, behind = x->lexer;
+	struct sql_token first, column;
+	struct remote_table *table = NULL;
+	struct remote_column *added;
+	struct buf call = {0};
+	char name[40];
+
+	if (!sql_take_parentheses(&behind) || !sql_take_mark(&arguments, '('))
+		return QUERY_OK;
+	column = first = sql_token_take(&arguments);
+	while (sql_take_mark(&arguments, '.'))
+		column = sql_token_take(&arguments);
+	if (sql_token_is_name(&column) && take_name(g, x, &column, &table) != QUERY_OK)
+		return g->error->code;
+	if (table == NULL || !table->schema->is_virtual)
+		return QUERY_OK;
+	snprintf(name, sizeof(name), "_grizzly_call_%zu", table->schema->column_count);
+	if (!table_schema_add(table->schema, name, NULL))
+		return no_memory(g);
+	buf_printf(&call, "%.*s(t.", (int)(function->end - function->start), function->start);
+	put_with_values(&call, (struct sql_lexer){column.start, behind.p}, x->params);
+	added = &table->schema->columns[table->schema->column_count - 1];
+	added->hidden = true;
+	added->expression = (char *)buf_take(&call, &(size_t){0});
+	x->lexer = behind;
+	omit(x, function->start);
+	buf_printf(x->out, "%.*s%s ", (int)(column.start - first.start), first.start, name);
+	return added->expression != NULL ? QUERY_OK : no_memory(g);
+}
+
+static enum query_code put_text(struct general *g, const char *sql, size_t len, const struct query_param *params,
+				struct buf *out)
+{
+	struct text x = {{sql, sql + len}, sql, params, out, false};
+	enum query_code code = QUERY_OK;
+	struct remote_table *table;
+	struct sql_token t;
+
+	remote_note_traits(&g->q->traits, sql, len);
+	while (code == QUERY_OK && sql_token_next(&x.lexer, &t)) {
+		if (sql_token_is_word(&t, "INDEXED") && sql_take(&x.lexer, "BY")) { /* a virtual table has no indexes */
+			sql_token_take(&x.lexer);
+			omit(&x, t.start);
+		} else if (sql_token_is_name(&t)) {
+			code = take_name(g, &x, &t, &table);
+			if (code == QUERY_OK && is_search_function(&t))
+				code = take_search_call(g, &x, &t);
+		}
+		x.expects_table = sql_token_is_word(&t, "FROM") || sql_token_is_word(&t, "JOIN");
+	}
+	buf_put(out, x.copied, (size_t)(sql + len - x.copied));
+	return code;
+}
+
+/* It exists already if the request has begun again. */
+static enum query_code create_view(struct general *g, struct general_view *view)
+{
+	const char *rest = view->sql + strlen(VIEW_BEGIN);
+	enum query_code code;
+	struct buf sql = {0};
+	int64_t nothing;
+
+	view->state = VIEW_CREATED;
+	g->has_added = true;
+	buf_puts(&sql, VIEW_BEGIN "IF NOT EXISTS ");
+	code = put_text(g, rest, strlen(rest), NULL, &sql);
+	buf_put_u8(&sql, '\0');
+	if (code == QUERY_OK)
+		code = sql.failed ? no_memory(g) : conn_ask(g->here, (const char *)sql.data, NULL, &nothing, g->error);
+	buf_fini(&sql);
+	return code;
+}
+
+enum query_code general_add(struct general *g, const struct query_statement *select, sqlite3_stmt *stmt,
+			    struct buf *out)
+{
+	enum query_code code = g->has_views ? QUERY_OK : read_views(g);
+	struct buf numbered = {0};
+
+	parameters_number(&numbered, stmt, select->sql, select->sql_len);
+	if (code == QUERY_OK)
+		code = numbered.failed
+			   ? no_memory(g)
+			   : put_text(g, (const char *)numbered.data, numbered.len - 1, select->params, out);
+	buf_fini(&numbered);
+	for (size_t i = 0; i < g->view_count && code == QUERY_OK;) {
+		if (g->views[i++].state != VIEW_WANTED)
+			continue;
+		code = create_view(g, &g->views[i - 1]);
+		i = 0; /* it may want others */
+	}
+	return code;
+}

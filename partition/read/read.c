@@ -1,0 +1,406 @@
+/*
+ * read.c - see read.h.
+ *
+ * The whole request runs on a connection in memory, as one federated query. A statement for one partition, and the
+ * partial SELECT of a split one, are sent as they are, and their rows are a virtual table there. The column names and
+ * types of each result are those of the client's statement on the planner's connection.
+ */
+#include "partition/read/read.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+
+#include "common/base/array.h"
+#include "common/base/memory.h"
+#include "federation/rewrite.h"
+#include "federation/run_here.h"
+#include "federation/run_passes.h"
+#include "federation/scan/scan.h"
+#include "federation/scan/scan_sql.h"
+#include "federation/scan/scan_study.h"
+#include "federation/scan/virtual_table.h"
+#include "partition/plan/parameters.h"
+#include "partition/plan/planner.h"
+#include "partition/read/general.h"
+#include "partition/read/split.h"
+
+enum way {
+	WAY_CONTROL, /* a statement without a result, such as BEGIN */
+	WAY_ONE,
+	WAY_SPLIT,
+	WAY_GENERAL,
+};
+
+struct read_statement {
+	struct statement_plan *plan;
+	sqlite3_stmt *stmt; /* on the planner's connection; it never runs */
+	enum way way;
+	struct split *split; /* of WAY_SPLIT */
+	char gathered[40];   /* the name of the table that has the partitions' rows */
+};
+
+struct reading {
+	struct planner *planner;
+	struct remote_group group;
+	struct partition_set partitions;
+	struct query_request request; /* the client's */
+	struct read_statement *statements;
+	size_t count, capacity;
+	struct query_conn *here;
+	bool reads_listing;
+	bool here_is_changed; /* it has had tables or views of the group, so it cannot serve another read */
+};
+
+static enum query_code no_memory(struct query_error *error)
+{
+	return query_error_set(error, QUERY_INTERNAL, "out of memory");
+}
+
+/* ---- the way of each statement */
+
+/* Whether each row of the SELECT comes from rows with one key, that of the root. */
+static bool follows_root(struct planner *p, const struct query_statement *select, const struct split *split)
+{
+	const struct select_table *root = &split->root;
+	const char *rest = root->alias.start == root->name.start ? root->name.start : root->name.end;
+	struct buf text = {0};
+	bool follows;
+
+	buf_put(&text, select->sql, (size_t)(root->start - select->sql));
+	probe_put_root(&text, split->root_table);
+	buf_puts(&text, rest == root->name.start ? "AS " : "");
+	buf_put(&text, rest, (size_t)(select->sql + select->sql_len - rest));
+	follows = !text.failed && footprint_follows_root(&p->footprint, (const char *)text.data, text.len);
+	buf_fini(&text);
+	return follows;
+}
+
+static void try_split(struct reading *r, struct read_statement *s)
+{
+	const struct query_statement *select = &s->plan->statement;
+	struct authorizer *authorizer = &planner_conn(r->planner)->authorizer;
+	struct split *split = s->split = malloc(sizeof(*s->split));
+	bool is_split;
+
+	authorizer_enter(authorizer, AUTHORIZER_TRUSTED);
+	is_split =
+	    split != NULL && split_select(split, select->sql, select->sql_len, s->stmt, r->group.catalog, s->gathered);
+	authorizer->phase = AUTHORIZER_STEP;
+	if (is_split && follows_root(r->planner, select, split))
+		s->way = WAY_SPLIT;
+}
+
+/* A SELECT runs here if it needs no table, or calls a function such as changes(), which only this thread knows. */
+static enum way way_of(const struct statement_plan *plan, const struct statement *s)
+{
+	bool is_select = plan->kind != SQL_PRAGMA && sqlite3_stmt_isexplain(s->stmt) == 0;
+
+	if (s->control != CONTROL_NONE || sqlite3_column_count(s->stmt) == 0)
+		return WAY_CONTROL;
+	return is_select && (plan->action == PLAN_READ || plan->uses_counters || (!s->reads && !s->calls_extension))
+		   ? WAY_GENERAL
+		   : WAY_ONE;
+}
+
+static enum query_code choose_way(struct reading *r, struct read_statement *s, struct query_error *error)
+{
+	struct query_conn *c = planner_conn(r->planner);
+	enum query_code code = QUERY_OK;
+	struct statement *prepared = NULL;
+	struct script_walk walk;
+	int rc;
+
+	if (s->plan->writes && s->plan->action != PLAN_CONTROL)
+		return query_error_set(error, QUERY_INTERNAL, "a read over partitions cannot run a write statement");
+	if (script_walk_begin(&walk, c->cache, s->plan->statement.sql, s->plan->statement.sql_len) != SQLITE_OK)
+		return no_memory(error);
+	rc = script_walk_next(&walk, &prepared);
+	if (prepared != NULL && (s->way = way_of(s->plan, prepared)) != WAY_CONTROL) {
+		r->reads_listing = r->reads_listing || prepared->lists != 0;
+		authorizer_enter(&c->authorizer, AUTHORIZER_TRUSTED);
+		rc = sqlite3_prepare_v2(c->db, sqlite3_sql(prepared->stmt), -1, &s->stmt, NULL);
+		c->authorizer.phase = AUTHORIZER_STEP;
+	}
+	if (rc != SQLITE_OK)
+		code = conn_error(c, rc, error);
+	script_walk_end(&walk);
+	if (code == QUERY_OK && s->way == WAY_GENERAL && s->plan->action == PLAN_READ && !s->plan->uses_counters)
+		try_split(r, s);
+	return code;
+}
+
+/* The connection has the planner's VFS, so that large sorts go to the data directory. */
+static enum query_code open_here(struct reading *r, struct query_error *error)
+{
+	struct query_conn *c = planner_conn(r->planner);
+	const struct query_conn_options options = {.node_id = c->options.node_id,
+						   .extensions = c->options.extensions,
+						   .yields = c->options.yields,
+						   .yields_arg = c->options.yields_arg};
+	struct errmsg em = {0};
+	sqlite3_vfs *vfs = NULL;
+	sqlite3 *db = NULL;
+
+	r->here = r->planner->spare;
+	r->planner->spare = NULL;
+	if (r->here != NULL)
+		return QUERY_OK;
+	sqlite3_file_control(c->db, "main", SQLITE_FCNTL_VFS_POINTER, &vfs);
+	if (sqlite3_open_v2(":memory:", &db, SQLITE_OPEN_READWRITE | SQLITE_OPEN_NOMUTEX,
+			    vfs != NULL ? vfs->zName : NULL) != SQLITE_OK ||
+	    query_conn_create(&r->here, db, &options, &em) != DB_OK) {
+		sqlite3_close(db);
+		return query_error_set(error, QUERY_INTERNAL, "%s", em.text[0] != '\0' ? em.text : "out of memory");
+	}
+	return QUERY_OK;
+}
+
+static enum query_code begin_reading(struct reading *r, struct query_error *error)
+{
+	struct plan_walk walk = {.request = &r->request};
+	struct statement_plan *plan;
+	struct read_statement *s;
+	enum query_code code;
+
+	r->group.catalog = catalog_ref(planner_catalog(r->planner));
+	while ((code = plan_next(r->planner, &walk, &plan, error)) == QUERY_OK && plan != NULL) {
+		if (!ARRAY_RESERVE(r->statements, r->capacity, r->count + 1)) {
+			statement_plan_free(plan);
+			return no_memory(error);
+		}
+		s = &r->statements[r->count++];
+		*s = (struct read_statement){.plan = plan};
+		snprintf(s->gathered, sizeof(s->gathered), "_grizzly_gathered_%u", plan->index);
+		if (choose_way(r, s, error) != QUERY_OK)
+			return error->code;
+	}
+	return code == QUERY_OK ? open_here(r, error) : code;
+}
+
+static void end_reading(struct reading *r)
+{
+	if (r->here != NULL && !r->here_is_changed && !query_conn_is_spent(r->here))
+		r->planner->spare = r->here;
+	else
+		query_conn_free(r->here);
+	for (struct read_statement *s = r->statements; r->count > 0; s++, r->count--) {
+		if (s->split != NULL)
+			split_fini(s->split);
+		free(s->split);
+		sqlite3_finalize(s->stmt);
+		statement_plan_free(s->plan);
+	}
+	free(r->statements);
+	catalog_unref((struct catalog *)r->group.catalog);
+}
+
+/* ---- the statements that run here */
+
+/* Adds the table whose rows the partitions return for `sent`. Takes schema; NULL: memory was short. */
+static enum query_code add_gathered(struct general *g, const struct read_statement *s, struct remote_schema *schema,
+				    const struct query_statement *sent)
+{
+	bool is_anywhere = s->plan->action == PLAN_ANYWHERE || partition_set_count(s->plan->partitions) == 0;
+	struct partition_set asked = is_anywhere ? general_choose(g, g->q->group->catalog->self) : s->plan->partitions;
+	struct remote_table *table = schema != NULL ? general_add_table(g->q, s->gathered, schema, asked) : NULL;
+
+	if (table == NULL)
+		return no_memory(g->error);
+	buf_puts(&table->statement, "{\"sql\":");
+	json_put_string(&table->statement, sent->sql, sent->sql_len);
+	for (size_t i = 0; i < sent->param_count; i++) {
+		buf_puts(&table->statement, i == 0 ? ",\"params\":[" : ",");
+		json_put_value(&table->statement, &sent->params[i].value);
+	}
+	buf_puts(&table->statement, sent->param_count > 0 ? "]}" : "}");
+	return table->statement.failed ? no_memory(g->error) : QUERY_OK;
+}
+
+/* NULL: memory is short. */
+static struct remote_schema *create_untyped(int columns)
+{
+	struct remote_schema *schema = remote_schema_create("", "");
+	char name[16];
+
+	for (int i = 0; schema != NULL && i < columns; i++) {
+		snprintf(name, sizeof(name), "c%d", i);
+		if (!table_schema_add(schema, name, NULL)) {
+			remote_schema_release(schema);
+			return NULL;
+		}
+	}
+	return schema;
+}
+
+static enum query_code rewrite_statement(struct general *g, const struct read_statement *s, struct query_statement *out)
+{
+	struct query_statement sent = s->plan->statement;
+	enum query_code code = QUERY_OK;
+	struct buf sql = {0};
+
+	*out = sent;
+	if (s->way == WAY_CONTROL) {
+		buf_put(&sql, sent.sql, sent.sql_len);
+	} else if (s->way == WAY_ONE) {
+		buf_printf(&sql, "SELECT * FROM %s", s->gathered);
+		out->param_count = 0;
+		code = add_gathered(g, s, create_untyped(sqlite3_column_count(s->stmt)), &sent);
+	} else if (s->way == WAY_SPLIT) {
+		buf_put(&sql, s->split->final.data, s->split->final.len);
+		out->param_count = s->split->final_params;
+		sent = (struct query_statement){(const char *)s->split->partial.data, s->split->partial.len,
+						sent.params, s->split->partial_params};
+		code = add_gathered(g, s, remote_schema_hold(s->split->gathered), &sent);
+	} else {
+		code = general_add(g, &sent, s->stmt, &sql);
+		out->param_count = parameters_finish(&sql);
+	}
+	out->sql_len = sql.len;
+	buf_put_u8(&sql, '\0');
+	out->sql = (const char *)buf_take(&sql, &(size_t){0});
+	return code == QUERY_OK && out->sql == NULL ? no_memory(g->error) : code;
+}
+
+/* This replaces remote_rewrite(): it makes the statements that run here, and their virtual tables. */
+static enum query_code rewrite(void *arg, struct remote_query *q, struct query_request *out, struct query_error *error)
+{
+	struct reading *r = arg;
+	struct general g = {q, planner_conn(r->planner), r->here, r->partitions, r->reads_listing, .error = error};
+	enum query_code code = QUERY_OK;
+
+	q->group = &r->group;
+	*out = r->request;
+	out->document = NULL;
+	out->claim = NULL;
+	out->from_statements = out->from_statements || r->count > 1;
+	out->statement_count = r->count;
+	out->statements = calloc(r->count + 1, sizeof(*out->statements));
+	if (out->statements == NULL)
+		return no_memory(error);
+	for (size_t i = 0; i < r->count && code == QUERY_OK; i++)
+		code = rewrite_statement(&g, &r->statements[i], &out->statements[i]);
+	r->here_is_changed = r->here_is_changed || g.has_added;
+	general_fini(&g);
+	return code;
+}
+
+/* The LSN in the response is this node's, because no LSN describes several partitions. */
+static enum query_code find_lsn(struct query_conn *c, uint64_t *lsn, struct query_error *error)
+{
+	enum query_code code = conn_ask(c, "SELECT 1 FROM sqlite_schema", NULL, &(int64_t){0}, error);
+
+	*lsn = conn_snapshot_lsn(c);
+	return code;
+}
+
+static enum query_outcome run_reading(struct reading *r, struct remote_job *job, struct run *fresh)
+{
+	const struct counter_values counters = counters_get(&planner_conn(r->planner)->counters);
+	sqlite3_stmt **described = calloc(r->count + 1, sizeof(*described));
+	enum query_outcome outcome = QUERY_FAILED;
+
+	counters_set(&r->here->counters, &counters);
+	fresh->c = r->here;
+	fresh->described = described;
+	for (size_t i = 0; described != NULL && i < r->count; i++)
+		described[i] = r->statements[i].stmt;
+	if (described == NULL)
+		no_memory(fresh->error);
+	else if (find_lsn(planner_conn(r->planner), &job->lsn, fresh->error) == QUERY_OK)
+		outcome = remote_job_run(job, fresh);
+	free(described);
+	return outcome;
+}
+
+enum query_outcome group_read(const struct group_reader *reader, const struct query_request *request,
+			      const struct query_read_limits *limits, const struct query_sink *sink,
+			      uint64_t started_us, struct buf *out, struct query_error *error)
+{
+	struct reading r = {.planner = reader->planner,
+			    .group = {.put_step = reader->put_step, .arg = reader->arg},
+			    .partitions = reader->partitions,
+			    .request = *request};
+	struct remote_job job = {.asker = reader->asker,
+				 .federation = reader->federation,
+				 .limits = limits,
+				 .sink = sink,
+				 .started_us = started_us,
+				 .rewrite = rewrite,
+				 .arg = &r};
+	struct run fresh = {.error = error,
+			    .out = out,
+			    .bytes_max = limits->bytes_max,
+			    .result_rows_max = limits->result_rows_max,
+			    .result_bytes_max = limits->result_bytes_max,
+			    .reading = true,
+			    .typed = request->typed && request->format == QUERY_ROWS,
+			    .start = out->len,
+			    .whole = out->len};
+	enum query_outcome outcome = QUERY_FAILED;
+
+	memory_meter_start(NULL); /* all statements stay prepared until the end */
+	if (begin_reading(&r, error) == QUERY_OK) {
+		if (reader->asks_once != NULL)
+			*reader->asks_once = r.count == 1 && r.statements[0].way != WAY_GENERAL;
+		outcome = run_reading(&r, &job, &fresh);
+	}
+	end_reading(&r);
+	if (outcome == QUERY_FAILED && memory_meter_excess() != MEMORY_WITHIN_LIMITS)
+		query_error_set_memory(error);
+	memory_meter_stop();
+	return outcome;
+}
+
+/* ---- EXPLAIN PARTITIONS */
+
+/* Prepares the statement here, which makes SQLite choose its scans. */
+static enum query_code explain_scans(struct reading *r, group_step_fn *step, void *arg, struct query_error *error)
+{
+	struct remote_query q = {.encoding = "UTF-8"};
+	struct query_request rewritten = {0};
+	enum query_code code = rewrite(r, &q, &rewritten, error);
+	struct buf sql = {0};
+
+	if (code == QUERY_OK && remote_vtab_register(&q, r->here->db) != SQLITE_OK)
+		code = no_memory(error);
+	if (code == QUERY_OK)
+		code = remote_study(&q, r->here, &rewritten, &(struct remote_roots){.count = 0}, error);
+	for (size_t i = 0; i < q.scan_count && code == QUERY_OK; i++) {
+		const struct remote_scan *scan = q.scans[i];
+
+		buf_clear(&sql);
+		remote_sql_put_text(&sql, &scan->shape, scan->in_loop && scan->keyed);
+		if (sql.failed)
+			code = no_memory(error);
+		else if (scan->chosen)
+			step(arg, "general", scan->table->partitions, (const char *)sql.data, sql.len);
+	}
+	buf_fini(&sql);
+	query_conn_free(r->here); /* before its virtual tables */
+	r->here = NULL;
+	remote_rewrite_fini(&rewritten);
+	remote_scans_free(&q);
+	remote_tables_free(&q);
+	return code;
+}
+
+enum query_code group_explain(struct planner *planner, const struct statement_plan *plan, group_step_fn *step,
+			      void *arg, struct query_error *error)
+{
+	struct query_statement select = plan->statement;
+	struct reading r = {.planner = planner,
+			    .partitions = plan->partitions,
+			    .request = {.role = AUTH_READ, .statements = &select, .statement_count = 1}};
+	enum query_code code = begin_reading(&r, error);
+	const struct split *split = code == QUERY_OK && r.statements[0].way == WAY_SPLIT ? r.statements[0].split : NULL;
+	struct partition_set self = partition_set_of(r.group.catalog->self);
+
+	if (split != NULL) {
+		step(arg, "split", plan->partitions, (const char *)split->partial.data, split->partial.len);
+		step(arg, "split", self, (const char *)split->final.data, split->final.len);
+	} else if (code == QUERY_OK && (code = explain_scans(&r, step, arg, error)) == QUERY_OK) {
+		step(arg, "general", self, select.sql, select.sql_len);
+	}
+	end_reading(&r);
+	return code;
+}

@@ -1,0 +1,43 @@
+/*
+ * read.h - runs SELECTs over several partitions, with the results that one SQLite database with all rows would return.
+ *
+ * It runs on a federated slow-query thread, which blocks for the partitions' responses. The caller decides which state
+ * the partitions show: a cut, or an open transaction.
+ */
+#ifndef GRIZZLY_PARTITION_READ_READ_H
+#define GRIZZLY_PARTITION_READ_READ_H
+
+#include "federation/federation.h"
+#include "partition/plan/plan.h"
+
+struct remote_asker;
+
+struct group_reader {
+	const struct federation *federation;
+	struct planner *planner;
+	struct remote_asker *asker; /* has the deadline, and counts the requests for "remote" */
+	/* The partitions that may be asked: those of the statements' plans, or at least one. Copied tables are read from
+	 * this partition if it is among them. */
+	struct partition_set partitions;
+	/* Appends the encoded step (step.h) that precedes the /query body in each POST /partition to that partition. */
+	void (*put_step)(void *arg, unsigned partition, struct buf *out);
+	void *arg;
+	bool *asks_once;       /* unless NULL, is set before any request to whether each partition gets one at most */
+	struct id_stock **ids; /* only for rewrite_write.h */
+};
+
+/* As query_read(), for a request whose statements only read. With request->typed, out gets typed rows. If a partition
+ * refuses with QUERY_REASON_STALE_CATALOG or QUERY_REASON_CUT_GONE, *error keeps that reason. */
+enum query_outcome group_read(const struct group_reader *reader, const struct query_request *request,
+			      const struct query_read_limits *limits, const struct query_sink *sink,
+			      uint64_t started_us, struct buf *out, struct query_error *error);
+
+/* Takes one step of a plan. sql is borrowed, and need not end with a NUL. */
+typedef void group_step_fn(void *arg, const char *way, struct partition_set partitions, const char *sql, size_t len);
+
+/* For EXPLAIN PARTITIONS of a statement with PLAN_READ: passes each SELECT that the partitions would get to `step`, and
+ * then the one that this partition would run on their rows. It asks no partition. */
+enum query_code group_explain(struct planner *planner, const struct statement_plan *plan, group_step_fn *step,
+			      void *arg, struct query_error *error);
+
+#endif

@@ -1,0 +1,25 @@
+/*
+ * table_schema.h - describes a table of the group for federation's scans. All partitions have the same schema, so it is
+ * read from a connection of this node.
+ */
+#ifndef GRIZZLY_PARTITION_READ_TABLE_SCHEMA_H
+#define GRIZZLY_PARTITION_READ_TABLE_SCHEMA_H
+
+#include "common/partition/catalog.h"
+#include "federation/schema/schema.h"
+
+/* name is a table or a table-valued function; *out is NULL if it has no columns. The authorizer of db must allow
+ * PRAGMAs. A column's type is only its affinity. The rowids of a partitioned table repeat, so it is described as
+ * WITHOUT ROWID unless its rowid is a column. Returns an SQLite result code; release *out also after an error. */
+int table_schema_read(sqlite3 *db, const struct catalog *catalog, const char *name, struct remote_schema **out);
+
+/* Appends a column that compares as `like` does, or as an untyped one if `like` is NULL. It borrows the collation.
+ * False: memory is short. */
+bool table_schema_add(struct remote_schema *schema, const char *name, const struct remote_column *like);
+
+/* While buckets move, a partition may have rows that it does not own. Then this appends the condition that excludes
+ * them from the table with that alias, and returns true. */
+bool table_put_owned(struct buf *out, const struct catalog *catalog, const struct catalog_table *table,
+		     const char *alias, size_t alias_len);
+
+#endif

@@ -1,0 +1,433 @@
+/*
+ * copy.c - see mover.h: sends rows to other partitions in slices, and changes the catalog when they have arrived.
+ *
+ * A slice comes from one snapshot. It has the changes that the feed has recorded since the last slice, and then the
+ * next rows of a scan. A row replaces all that conflict with it. A replaced row has a later event, because the source
+ * never had both at once; so the copy converges, also if slices are sent again from an earlier position.
+ */
+#include "partition/rebalance/mover.h"
+
+#include <inttypes.h>
+#include <sys/param.h>
+
+#include "common/base/clock.h"
+#include "common/base/hex.h"
+#include "common/base/log.h"
+#include "common/feed/reader.h"
+#include "common/partition/moved_rows.h"
+#include "common/query/partition_rules/group.h"
+#include "common/sql/literal.h"
+
+/* The number of rows in a slice adapts, so that a target's writer needs about APPLY_US for them. */
+#define APPLY_US    6000
+#define ROWS_MIN    32
+#define ROWS_FIRST  256
+#define ROWS_MAX    8192
+#define SLICE_BYTES ((size_t)512 << 10)
+#define SCAN_US     30000
+#define STORE_MS    500 /* between two writes of the progress */
+#define LOG_MS      10000
+
+/* Writes wait for the mover's first locks while it waits for the others, so its first attempt is brief. */
+#define LOCK_FIRST_MS 80
+#define LOCK_LAST_MS  5120
+#define HOLD_MS       400 /* it starts no further slice when it has held the locks for so long */
+
+struct slice {
+	struct mover *m;
+	struct copy *copy;
+	struct moved_tables tables;
+	const struct moved_table *described[PARTITIONS_MAX + 1]; /* last, in each target's slice */
+	size_t rows_max, entries, bytes;
+	uint64_t rows, began_us;
+	bool has_more_receipts, has_more_events;
+	bool is_last;
+};
+
+/* ---- slices */
+
+static bool has_room(const struct slice *s)
+{
+	return s->entries < s->rows_max && s->bytes < SLICE_BYTES;
+}
+
+static void add_row(struct slice *s, enum feed_op op, const struct moved_table *table, const struct query_value *row)
+{
+	const struct catalog *catalog = s->copy->catalog;
+	unsigned bucket = table->key != 0 ? moved_row_bucket(table, row) : 0;
+	unsigned target = table->key != 0 ? catalog->targets[bucket] : partition_set_next(s->copy->targets, 0);
+	struct buf *out = &s->copy->slices[target];
+	size_t offset;
+
+	if (target == catalog->self || (table->key != 0 && catalog->owners[bucket] != catalog->self))
+		return;
+	if (s->described[target] != table)
+		buf_put(out, table->t.description.data, table->t.description.len);
+	s->described[target] = table;
+	offset = feed_entry_begin(out, op);
+	moved_row_put(out, table, row, op == FEED_DELETE);
+	feed_entry_end(out, offset);
+	s->rows += op == FEED_INSERT;
+	s->entries++;
+	s->bytes += out->len - offset;
+}
+
+/* A receipt does not say which keys its request had, so every target gets all. */
+static enum query_code add_receipts(struct slice *s)
+{
+	static const char sql[] = "SELECT seq, request_id, fingerprint, answer FROM _grizzly_receipts WHERE seq > ?";
+	sqlite3 *db = s->tables.db;
+	sqlite3_stmt *stmt = NULL;
+	struct buf receipts = {0};
+	int rc = SQLITE_OK;
+
+	if (s->copy->kind == TABLE_PARTITIONED &&
+	    sqlite3_table_column_metadata(db, "main", "_grizzly_receipts", NULL, NULL, NULL, NULL, NULL, NULL) ==
+		SQLITE_OK &&
+	    (rc = sqlite3_prepare_v2(db, sql, -1, &stmt, NULL)) == SQLITE_OK) {
+		sqlite3_bind_int64(stmt, 1, s->copy->receipt);
+		for (; !(s->has_more_receipts = !has_room(s)) && sqlite3_step(stmt) == SQLITE_ROW; s->entries++) {
+			s->copy->receipt = sqlite3_column_int64(stmt, 0);
+			for (int i = 1; i <= 3; i++) {
+				const void *bytes =
+				    i == 1 ? sqlite3_column_text(stmt, i) : sqlite3_column_blob(stmt, i);
+
+				receipts.failed |= bytes == NULL;
+				buf_put_blob(&receipts, bytes, (size_t)sqlite3_column_bytes(stmt, i) + (i == 1));
+			}
+			s->bytes = receipts.len;
+		}
+		rc = sqlite3_finalize(stmt); /* returns the step's error */
+	}
+	for (unsigned p = 0; (p = partition_set_next(s->copy->targets, p)) != 0;) {
+		buf_clear(&s->copy->slices[p]);
+		buf_put_blob(&s->copy->slices[p], receipts.data, receipts.len);
+		buf_put_u8(&s->copy->slices[p], FEED_VERSION);
+	}
+	rc = receipts.failed ? SQLITE_NOMEM : rc;
+	buf_fini(&receipts);
+	return mover_check(s->m, rc);
+}
+
+static enum query_code add_events(struct slice *s, const struct feed_row *row)
+{
+	struct feed_decoder d = {0};
+	struct moved_table *table = NULL;
+	enum query_code code;
+	int rc = SQLITE_OK;
+
+	for (feed_decoder_start(&d, row->data, row->len); rc == SQLITE_OK && feed_decoder_next(&d);) {
+		if (d.op == FEED_TABLE) {
+			rc = moved_tables_find(&s->tables, &d.table, &table);
+		} else if (table != NULL && feed_decoder_load(&d)) {
+			if (d.old != NULL)
+				add_row(s, FEED_DELETE, table, d.old);
+			if (d.new != NULL)
+				add_row(s, FEED_INSERT, table, d.new);
+		}
+	}
+	code = rc != SQLITE_OK ? mover_check(s->m, rc) : feed_decoder_error(&d, &s->m->error);
+	feed_decoder_fini(&d);
+	return code;
+}
+
+static enum query_code add_feed(struct slice *s)
+{
+	struct feed_reader reader = {.db = s->tables.db, .accepts_private = true};
+	struct query_error *error = &s->m->error;
+	uint64_t first = 0;
+	enum query_code code = feed_reader_first(&reader, &first, error);
+	struct feed_row row;
+
+	if (code == QUERY_CONFLICT || (code == QUERY_OK && s->copy->event <= first))
+		code = query_error_set(error, QUERY_GONE,
+				       "the change feed was stopped, or has dropped changes that the new partition "
+				       "needs; raise feed.keep_bytes if this happens again");
+	while (code == QUERY_OK &&
+	       (code = feed_reader_row(&reader, s->copy->event, SIZE_MAX, &row, error)) == QUERY_OK &&
+	       row.seq == s->copy->event && has_room(s)) {
+		code = add_events(s, &row);
+		s->copy->event += row.count;
+	}
+	s->has_more_events = code == QUERY_OK && row.seq == s->copy->event;
+	feed_reader_fini(&reader);
+	return code;
+}
+
+static int add_scanned(void *arg, struct moved_table *table, const struct query_value *row)
+{
+	struct slice *s = arg;
+
+	add_row(s, FEED_INSERT, table, row);
+	/* On an overloaded host the time is up before the scan begins, and one row for each slice is too slow. */
+	if (++s->copy->scanned % ROWS_MIN == 0 && clock_mono_us() - s->began_us >= SCAN_US)
+		return SQLITE_ROW;
+	return has_room(s) ? SQLITE_OK : SQLITE_ROW;
+}
+
+/* Receipts and events each have a budget, so that neither starves; the scan gets what the events leave. */
+static enum query_code read_slice(struct slice *s)
+{
+	struct mover *m = s->m;
+	const struct catalog *current;
+	int rc;
+
+	if (group_catalog(m->conn, &current, &m->error) != QUERY_OK)
+		return m->error.code;
+	if (current == NULL || current->version != s->copy->catalog->version)
+		return query_error_set(&m->error, QUERY_CONFLICT,
+				       "the schema or the partitions have changed meanwhile");
+	authorizer_enter(&m->conn->authorizer, AUTHORIZER_TRUSTED);
+	if (add_receipts(s) != QUERY_OK)
+		return m->error.code;
+	s->entries = s->bytes = 0;
+	if (add_feed(s) != QUERY_OK)
+		return m->error.code;
+	if (s->has_more_receipts || s->has_more_events)
+		return QUERY_OK;
+	rc = moved_tables_scan(&s->tables, &s->copy->position, false, add_scanned, s);
+	s->is_last = rc == SQLITE_DONE;
+	return rc == SQLITE_ROW || s->is_last ? QUERY_OK : mover_check(m, rc);
+}
+
+static void adapt(struct copy *copy, const struct round *round, size_t rows)
+{
+	uint64_t took_us = 1;
+
+	for (unsigned p = 0; (p = partition_set_next(round->to, p)) != 0;)
+		if (round->parts[p].answer.len == sizeof(uint32_t))
+			took_us = MAX(took_us, load_u32le(round->parts[p].answer.data));
+	if (took_us > APPLY_US)
+		copy->rows_max = MAX(ROWS_MIN, copy->rows_max * 3 / 4);
+	else if (rows >= copy->rows_max)
+		copy->rows_max = MIN(ROWS_MAX, copy->rows_max * 5 / 4);
+}
+
+/* Every target gets a slice, even an empty one, so that it refuses those of an earlier master from now on. */
+static enum query_code send_slice(struct mover *m, struct copy *copy, size_t rows_max, struct slice *s)
+{
+	enum query_code code = mover_check(m, conn_control(m->conn, CONN_BEGIN));
+
+	*s = (struct slice){
+	    m, copy, {m->conn->db, copy->catalog, copy->kind, NULL}, .rows_max = rows_max, .began_us = clock_mono_us()};
+	if (code == QUERY_OK)
+		code = read_slice(s);
+	moved_tables_fini(&s->tables);
+	conn_rollback(m->conn);
+	if (code != QUERY_OK || mover_send(m, copy->catalog, copy->targets, INTAKE_ROWS, copy->slices) != QUERY_OK)
+		return m->error.code;
+	mover_report(m, s->rows, 0, "sending %s: %" PRIu64 "%%", copy->kind == TABLE_COPIED ? "copied tables" : "rows",
+		     MIN(99, 100 * copy->scanned / (copy->total + 1)));
+	return QUERY_OK;
+}
+
+/* ---- a whole copy */
+
+static enum query_code count_rows(struct mover *m, struct copy *copy)
+{
+	const struct catalog_table *tables = copy->catalog->tables;
+	enum query_code code = QUERY_OK;
+
+	guard_arm(&m->conn->guard, 0, 0, &m->f->stopping);
+	for (const struct catalog_table *t = tables; t < tables + copy->catalog->table_count && code == QUERY_OK; t++) {
+		char *sql = sqlite3_mprintf("SELECT count(*) FROM main.\"%w\"", t->name);
+		int64_t rows = 0;
+
+		if (t->kind == copy->kind)
+			code =
+			    sql != NULL ? conn_ask(m->conn, sql, NULL, &rows, &m->error) : mover_check(m, SQLITE_NOMEM);
+		copy->total += (uint64_t)rows;
+		sqlite3_free(sql);
+	}
+	guard_disarm(&m->conn->guard);
+	return code;
+}
+
+/* Sets *count to the number of events that have yet to be sent. */
+static enum query_code count_backlog(struct mover *m, const struct copy *copy, uint64_t *count)
+{
+	int64_t next = 0;
+	enum query_code code =
+	    conn_ask(m->conn, "SELECT seq + count FROM _grizzly_changes ORDER BY seq DESC", NULL, &next, &m->error);
+
+	*count = (uint64_t)next - copy->event;
+	return code;
+}
+
+enum query_code copy_begin(struct mover *m, struct copy *copy)
+{
+	copy->rows_max = ROWS_FIRST;
+	copy->stored_ms = clock_mono_ms();
+	if (mover_write(m, NULL, FEED_SWITCH_PRIVATE_ON) != QUERY_OK ||
+	    (copy->event == 0 && count_backlog(m, copy, &copy->event) != QUERY_OK)) /* all events so far are skipped */
+		return m->error.code;
+	return count_rows(m, copy);
+}
+
+void copy_fini(struct copy *copy)
+{
+	for (unsigned p = 0; (p = partition_set_next(copy->targets, p)) != 0;)
+		buf_fini(&copy->slices[p]);
+	buf_fini(&copy->position);
+}
+
+static enum query_code store_progress(struct mover *m, struct copy *copy)
+{
+	uint64_t now_ms = clock_mono_ms();
+	struct buf sql = {0};
+	enum query_code code;
+
+	if (now_ms / LOG_MS != copy->stored_ms / LOG_MS)
+		log_info("partitions: %" PRIu64 " of about %" PRIu64 " rows are scanned", copy->scanned, copy->total);
+	copy->stored_ms = now_ms;
+	if (copy->kind == TABLE_COPIED) /* an ADD ends with its master */
+		return QUERY_OK;
+	buf_printf(
+	    &sql,
+	    "DELETE FROM _grizzly_progress; INSERT INTO _grizzly_progress(epoch, event, receipt, scanned, position) "
+	    "VALUES (%" PRId64 ", %" PRIu64 ", %" PRId64 ", %" PRIu64 ", x'",
+	    intake_epoch(copy->catalog, copy->catalog->self), copy->event, copy->receipt, copy->scanned);
+	hex_put(&sql, copy->position.data, copy->position.len);
+	buf_put(&sql, "')", sizeof("')"));
+	code = sql.failed ? mover_check(m, SQLITE_NOMEM) : mover_write(m, (const char *)sql.data, FEED_SWITCH_NONE);
+	buf_fini(&sql);
+	return code;
+}
+
+/* Sends slices until the rest is small, or until the backlog has not shrunk for STORE_MS, so that only the locks can
+ * keep the clients from outrunning the copy. */
+static enum query_code catch_up(struct mover *m, struct copy *copy)
+{
+	for (;;) {
+		uint64_t began_ms = clock_mono_ms(), earlier = copy->backlog;
+		struct slice s;
+
+		if (began_ms >= copy->stored_ms + STORE_MS) {
+			if (store_progress(m, copy) != QUERY_OK || count_backlog(m, copy, &copy->backlog) != QUERY_OK)
+				return m->error.code;
+			copy->is_outrun |= earlier > 0 && copy->backlog >= earlier;
+			began_ms = clock_mono_ms();
+		}
+		if (send_slice(m, copy, copy->rows_max, &s) != QUERY_OK)
+			return m->error.code;
+		adapt(copy, &m->round, s.entries);
+		if ((s.is_last || s.has_more_events ? mover_pause(m, 0) : mover_pace(m, began_ms)) != QUERY_OK)
+			return m->error.code;
+		if (!s.has_more_events)
+			copy->backlog = copy->is_outrun = false;
+		if (s.is_last || copy->is_outrun)
+			return QUERY_OK;
+	}
+}
+
+enum query_code copy_put_script(struct mover *m, struct buf *script, const char *select)
+{
+	sqlite3_stmt *stmt;
+	int rc;
+
+	authorizer_enter(&m->conn->authorizer, AUTHORIZER_TRUSTED);
+	rc = sqlite3_prepare_v2(m->conn->db, select, -1, &stmt, NULL);
+	while (rc == SQLITE_OK && sqlite3_step(stmt) == SQLITE_ROW && sqlite3_column_text(stmt, 0) != NULL)
+		sql_put_statement(script, (const char *)sqlite3_column_text(stmt, 0));
+	return mover_check(m, rc == SQLITE_OK ? sqlite3_finalize(stmt) : rc); /* it returns the step's error */
+}
+
+/* Gives a new partition the values whose changes make no events. */
+static enum query_code send_counters(struct mover *m, struct copy *copy)
+{
+	static const char header[] =
+	    "SELECT format('UPDATE _grizzly_group SET ids = %d; PRAGMA user_version = %d; PRAGMA application_id = %d', "
+	    "ids, user_version, application_id) FROM _grizzly_group, pragma_user_version, pragma_application_id";
+	static const char sequences[] =
+	    "SELECT format('DELETE FROM sqlite_sequence WHERE name = %Q; INSERT INTO sqlite_sequence VALUES (%Q, %s)', "
+	    "name, name, quote(seq)) FROM sqlite_sequence JOIN _grizzly_tables t USING (name) WHERE kind = 'copied'";
+	struct buf *script = &copy->slices[partition_set_next(copy->targets, 0)];
+
+	buf_clear(script);
+	if (copy_put_script(m, script, header) != QUERY_OK ||
+	    (sqlite3_table_column_metadata(m->conn->db, "main", "sqlite_sequence", NULL, NULL, NULL, NULL, NULL,
+					   NULL) == SQLITE_OK &&
+	     copy_put_script(m, script, sequences) != QUERY_OK))
+		return m->error.code;
+	buf_put_u8(script, '\0');
+	return mover_send(m, copy->catalog, copy->targets, INTAKE_SCRIPT, copy->slices);
+}
+
+/* Clients wait meanwhile, so the slices are as large as possible: usually one has all that is left. */
+static enum query_code send_under_locks(struct mover *m, struct copy *copy, bool *is_complete)
+{
+	const uint64_t end_ms = clock_mono_ms() + HOLD_MS;
+	struct slice s;
+
+	do {
+		if (send_slice(m, copy, ROWS_MAX, &s) != QUERY_OK)
+			return m->error.code;
+	} while (!s.is_last && clock_mono_ms() < end_ms);
+	*is_complete = s.is_last;
+	return s.is_last && copy->kind == TABLE_COPIED ? send_counters(m, copy) : QUERY_OK;
+}
+
+/* ---- changes of the catalog */
+
+void change_put_sql(struct buf *out, const struct catalog *catalog)
+{
+	buf_printf(out, "UPDATE _grizzly_group SET version = %" PRIu64 ", owners = ", catalog->version);
+	sql_put_blob(out, catalog->owners, sizeof(catalog->owners), 'x');
+	buf_printf(out, ";\nREPLACE INTO _grizzly_layout(rowid, leaving, last_number, targets) VALUES (1, %u, %u, ",
+		   catalog->leaving, catalog->last_number);
+	sql_put_blob(out, catalog->targets, sizeof(catalog->targets), 'x');
+	buf_puts(out, ");\nINSERT INTO _grizzly_partitions(number, moving, addresses, cluster_id) VALUES ");
+	for (unsigned p = 0; (p = partition_set_next(catalog->members, p)) != 0;) {
+		const struct catalog_partition *partition = &catalog->partitions[p];
+
+		buf_printf(out, "%s(%u, %d, ", p > 1 ? ", " : "", p, partition->is_moving);
+		sql_put_quoted(out, partition->addresses, strlen(partition->addresses), '\'');
+		buf_puts(out, ", ");
+		sql_put_blob(out, partition->cluster_id, sizeof(partition->cluster_id), 'x');
+		buf_puts(out, ")");
+	}
+	/* ALTER PARTITION may have changed the addresses since the catalog was read. */
+	buf_puts(out, " ON CONFLICT DO UPDATE SET moving = excluded.moving, cluster_id = excluded.cluster_id, "
+		      "addresses = iif(addresses = '', excluded.addresses, addresses);\n"
+		      "DELETE FROM _grizzly_partitions WHERE number NOT IN (0");
+	for (unsigned p = 0; (p = partition_set_next(catalog->members, p)) != 0;)
+		buf_printf(out, ", %u", p);
+	buf_put(out, ")", sizeof(")"));
+}
+
+static enum query_code lock_when_ready(struct mover *m, const struct catalog *catalog, struct copy *copy)
+{
+	for (uint64_t wait_ms = LOCK_FIRST_MS;; wait_ms *= 2) {
+		/* No partition is locked in vain while another is away. */
+		if (mover_greet(m, catalog, catalog->members) != QUERY_OK ||
+		    (copy != NULL && catch_up(m, copy) != QUERY_OK))
+			return m->error.code;
+		if (mover_lock(m, catalog, wait_ms) == QUERY_OK)
+			return QUERY_OK;
+		if (m->error.code == QUERY_CONFLICT || wait_ms >= LOCK_LAST_MS || mover_pause(m, wait_ms) != QUERY_OK)
+			return m->error.code;
+	}
+}
+
+enum query_code change_commit(struct mover *m, const struct catalog *catalog, struct catalog *next, struct copy *copy)
+{
+	enum query_code code = QUERY_OK;
+	bool is_complete = copy == NULL;
+	struct buf sql = {0};
+
+	next->version = catalog->version + 1;
+	change_put_sql(&sql, next);
+	while (code == QUERY_OK && (code = lock_when_ready(m, catalog, copy)) == QUERY_OK) {
+		if (copy != NULL)
+			code = send_under_locks(m, copy, &is_complete);
+		if (code == QUERY_OK && is_complete) {
+			code = mover_unlock(m, catalog, &sql);
+			break;
+		}
+		mover_unlock(m, catalog, NULL); /* an abort cannot fail */
+	}
+	buf_fini(&sql);
+	if (code == QUERY_OK) /* This wakes the other movers. One that misses it finds the change a second later. */
+		mover_greet(m, catalog, catalog->members);
+	return code;
+}

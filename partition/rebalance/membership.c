@@ -1,0 +1,340 @@
+/*
+ * membership.c - see mover.h: ADD, ALTER and REMOVE PARTITION, and REBALANCE PARTITIONS.
+ *
+ * Every partition has the schema and the copied tables, so the master that was asked executes the statement.
+ */
+#include "partition/rebalance/mover.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+
+#include "common/base/hex.h"
+#include "common/base/log.h"
+#include "common/feed/table.h"
+#include "common/json/json.h"
+#include "common/partition/shares.h"
+#include "common/sql/literal.h"
+#include "partition/router/describe.h"
+
+#define ATTEMPTS_MAX 4 /* when the schema or the partitions change meanwhile */
+
+/* A statement that is being executed. */
+struct change {
+	struct mover *m;
+	enum admin_kind kind;
+	unsigned number;
+	const char *addresses;
+	struct catalog *catalog; /* its own copy; for a plain cluster, that of the group that it would found */
+	bool is_plain;
+	char *message;
+};
+
+/* ---- the catalog */
+
+static enum query_code set_addresses(struct change *c, unsigned number, const char *addresses)
+{
+	char *copy = addresses != NULL ? strdup(addresses) : NULL;
+
+	if (copy == NULL)
+		return mover_check(c->m, SQLITE_NOMEM);
+	free(c->catalog->partitions[number].addresses);
+	c->catalog->partitions[number].addresses = copy;
+	partition_set_add(&c->catalog->members, number);
+	return QUERY_OK;
+}
+
+/* A partition that has always been alone has recorded neither its addresses nor its cluster id. */
+static enum query_code read_catalog(struct change *c)
+{
+	struct mover *m = c->m;
+	struct buf own = {0};
+	enum query_code code;
+
+	if (mover_read_catalog(m, &c->catalog) != QUERY_OK)
+		return m->error.code;
+	c->is_plain = c->catalog == NULL;
+	if (c->is_plain && (c->catalog = describe_plain_catalog()) == NULL)
+		return mover_check(m, SQLITE_NOMEM);
+	if (catalog_check_member(c->catalog, &m->error) != QUERY_OK)
+		return m->error.code;
+	if (partition_set_count(c->catalog->members) > 1)
+		return QUERY_OK;
+	memcpy(c->catalog->partitions[1].cluster_id, m->f->options.config->cluster_id, CATALOG_CLUSTER_ID_SIZE);
+	if (c->catalog->partitions[1].addresses[0] != '\0')
+		return QUERY_OK;
+	describe_put_own_addresses(&own, m->f, c->kind == ADMIN_ADD_PARTITION ? c->addresses : NULL);
+	code = set_addresses(c, 1, own.failed ? NULL : (const char *)own.data);
+	buf_fini(&own);
+	return code;
+}
+
+static enum query_code check_no_move(struct change *c)
+{
+	if (!catalog_is_moving(c->catalog))
+		return QUERY_OK;
+	query_error_set(&c->m->error, QUERY_CONFLICT,
+			"buckets are moving; wait until SHOW PARTITIONS shows every partition as up");
+	c->m->error.reason = QUERY_REASON_CHANGE_IN_PROGRESS;
+	return QUERY_CONFLICT;
+}
+
+static enum query_code check_number(struct change *c)
+{
+	if (c->number <= PARTITIONS_MAX && partition_set_has(c->catalog->members, c->number))
+		return QUERY_OK;
+	return query_error_set(&c->m->error, QUERY_NOT_FOUND, "there is no partition %u; see SHOW PARTITIONS",
+			       c->number);
+}
+
+/* The group's token is sent to these addresses. */
+static enum query_code check_allowed(struct change *c)
+{
+	char address[ADMIN_ADDRESS_MAX], token[REMOTE_TOKEN_MAX];
+	struct errmsg em = {0};
+
+	for (const char *p = c->addresses; *p != '\0'; p += *p == ',') {
+		enum db_err err;
+
+		p += snprintf(address, sizeof(address), "%.*s", (int)strcspn(p, ","), p);
+		err = remote_access_token(c->m->f->options.access, address, token, &em);
+		explicit_bzero(token, sizeof(token));
+		if (err != DB_OK)
+			return query_error_set(&c->m->error, QUERY_FORBIDDEN, "a partition cannot have the address %s",
+					       em.text);
+	}
+	return QUERY_OK;
+}
+
+/* ---- ADD PARTITION */
+
+/* Says which cluster m->error is about. */
+static enum query_code refuse_cluster(struct change *c)
+{
+	struct query_error why = c->m->error;
+
+	if (strstr(why.message, "a valid token is needed") != NULL)
+		query_error_set(&why, QUERY_REMOTE_ERROR,
+				"it has another first token; start it with --token-file and this cluster's token");
+	else if (strstr(why.message, "no such path") != NULL)
+		query_error_set(&why, QUERY_REMOTE_ERROR, "it runs an older release; upgrade it first");
+	return query_error_set(&c->m->error, why.code, "%.150s cannot become a partition: %.330s", c->addresses,
+			       why.message);
+}
+
+/* Enters the new cluster in c->catalog, with its cluster id. */
+static enum query_code identify(struct change *c)
+{
+	struct mover *m = c->m;
+	uint8_t *id = c->catalog->partitions[c->number].cluster_id;
+	struct json *description;
+	bool is_valid;
+
+	if (set_addresses(c, c->number, c->addresses) != QUERY_OK ||
+	    mover_greet(m, c->catalog, partition_set_of(c->number)) != QUERY_OK)
+		return m->error.code;
+	description = round_description(&m->round, c->number);
+	is_valid = json_get_string(description, "cluster_id") != NULL &&
+		   hex_parse(id, CATALOG_CLUSTER_ID_SIZE, json_get_string(description, "cluster_id"));
+	json_free(description);
+	if (!is_valid)
+		return query_error_set(&m->error, QUERY_REMOTE_ERROR, "its response is not that of a Grizzly cluster");
+	for (unsigned p = 0; (p = partition_set_next(c->catalog->members, p)) != c->number;)
+		if (memcmp(id, c->catalog->partitions[p].cluster_id, CATALOG_CLUSTER_ID_SIZE) == 0)
+			return query_error_set(&m->error, QUERY_FORBIDDEN, "it is %spartition %u of this group",
+					       p == c->catalog->self ? "this cluster itself, " : "already ", p);
+	return QUERY_OK;
+}
+
+/* Gives the new cluster the schema, and the catalog in which it is not a member yet. */
+static enum query_code send_schema(struct change *c, struct copy *copy)
+{
+	static const char schema[] =
+	    "SELECT sql FROM sqlite_schema WHERE sql NOT NULL AND name NOT GLOB 'sqlite_*' AND name NOT GLOB "
+	    "'_grizzly_*' "
+	    "AND tbl_name NOT IN (" FEED_SHADOW_TABLES ") ORDER BY instr('table index view trigger', type), rowid";
+	static const char tables[] =
+	    "SELECT format('INSERT INTO _grizzly_tables(name, kind, key) VALUES (%Q, %Q, %Q)', name, kind, key) "
+	    "FROM _grizzly_tables UNION ALL SELECT format('INSERT INTO _grizzly_indexes VALUES (%Q)', sql) "
+	    "FROM _grizzly_indexes";
+	struct buf *script = &copy->slices[c->number];
+	struct catalog others = *c->catalog;
+	enum query_code code = mover_check(c->m, conn_control(c->m->conn, CONN_BEGIN));
+
+	buf_clear(script);
+	if (code == QUERY_OK)
+		code = copy_put_script(c->m, script, schema);
+	if (code == QUERY_OK && !c->is_plain)
+		code = copy_put_script(c->m, script, tables);
+	conn_rollback(c->m->conn);
+	if (code != QUERY_OK)
+		return code;
+	partition_set_remove(&others.members, c->number);
+	change_put_sql(script, &others);
+	return mover_send(c->m, c->catalog, copy->targets, INTAKE_SCRIPT, copy->slices);
+}
+
+static enum query_code check_way_back(struct change *c, struct partition_set joining)
+{
+	const struct step step = {.kind = STEP_KIND_DESCRIBE, .op = DESCRIBE_ASKS_OTHERS};
+	struct query_error why;
+
+	if (mover_ask(c->m, c->catalog, joining, &step) == QUERY_OK)
+		return QUERY_OK;
+	why = c->m->error;
+	return query_error_set(&c->m->error, QUERY_REMOTE_ERROR,
+			       "it cannot reach every partition (if an address is wrong, run ALTER PARTITION n "
+			       "ADDRESS): %.220s",
+			       why.message);
+}
+
+/* A plain cluster gets its catalog only after all checks. Until then its DDL raises no version, so it starts again. */
+static enum query_code take_in(struct change *c, struct copy *copy)
+{
+	struct mover *m = c->m;
+	struct catalog next = *c->catalog;
+
+	if (send_schema(c, copy) != QUERY_OK || check_way_back(c, copy->targets) != QUERY_OK)
+		return refuse_cluster(c);
+	if (c->is_plain)
+		return mover_send(m, c->catalog, partition_set_of(1), INTAKE_FOUND, NULL) != QUERY_OK
+			   ? m->error.code
+			   : query_error_set(&m->error, QUERY_CONFLICT, "the cluster has only just become a partition");
+	next.last_number = c->number;
+	return copy_begin(m, copy) == QUERY_OK ? change_commit(m, c->catalog, &next, copy) : m->error.code;
+}
+
+static enum query_code add(struct change *c)
+{
+	struct mover *m = c->m;
+	struct copy copy = {.catalog = c->catalog, .kind = TABLE_COPIED};
+	const uint64_t term = m->term;
+	enum query_code code;
+
+	c->number = c->catalog->last_number + 1;
+	if (c->number > PARTITIONS_MAX)
+		return query_error_set(
+		    &m->error, QUERY_FORBIDDEN,
+		    "a group can have %d partitions, including removed ones; dump it, and import the "
+		    "dump into a new group",
+		    PARTITIONS_MAX);
+	if (m->f->options.config->durability == DURABILITY_ASYNC)
+		return query_error_set(
+		    &m->error, QUERY_FORBIDDEN,
+		    "a cluster with \"durability\": \"async\" cannot have partitions, because a failover "
+		    "may lose its part of a transaction; choose another durability");
+	if (check_no_move(c) != QUERY_OK)
+		return m->error.code;
+	if (identify(c) != QUERY_OK)
+		return refuse_cluster(c);
+	copy.targets = partition_set_of(c->number);
+	buf_put_u8(&copy.slices[c->number], (uint8_t)c->number);
+	sqlite3_randomness(sizeof(m->term), &m->term); /* tells this attempt from every other */
+	m->term &= INT64_MAX;
+	if (mover_send(m, c->catalog, copy.targets, INTAKE_JOIN, copy.slices) != QUERY_OK) {
+		code = refuse_cluster(c);
+	} else if ((code = take_in(c, &copy)) != QUERY_OK && !m->error.outcome_unknown) {
+		const struct query_error why = m->error;
+
+		if (mover_send(m, c->catalog, copy.targets, INTAKE_LEAVE, NULL) != QUERY_OK)
+			log_warn("partitions: %s serves no clients until ADD PARTITION is repeated: %s", c->addresses,
+				 m->error.message);
+		m->error = why;
+	}
+	m->term = term;
+	copy_fini(&copy);
+	snprintf(c->message, ERRMSG_TEXT_MAX, "partition %u was added; run REBALANCE PARTITIONS to give it rows",
+		 c->number);
+	return code;
+}
+
+/* ---- ALTER PARTITION */
+
+/* This is no transaction: one that is in doubt may keep its locks until the new addresses are known. */
+static enum query_code alter(struct change *c)
+{
+	struct mover *m = c->m;
+	static const char sql[] =
+	    "UPDATE _grizzly_partitions SET addresses = ?1, cluster_id = iif(?2 = 1, ?3, cluster_id) WHERE number = ?2;"
+	    "UPDATE _grizzly_group SET revision = revision + 1";
+	const struct query_param params[] = {
+	    {.value = {QUERY_TEXT, .data = {c->addresses, strlen(c->addresses)}}},
+	    {.value = {QUERY_INTEGER, .integer = c->number}},
+	    {.value = {QUERY_BLOB,
+		       .data = {(const char *)c->catalog->partitions[1].cluster_id, CATALOG_CLUSTER_ID_SIZE}}}};
+	const struct step_statement update = {{sql, sizeof(sql) - 1, params, 3}, .is_trusted = true};
+	struct query_error why;
+
+	if (check_number(c) != QUERY_OK || set_addresses(c, c->number, c->addresses) != QUERY_OK ||
+	    mover_greet(m, c->catalog, partition_set_of(c->number)) != QUERY_OK ||
+	    (c->is_plain && mover_send(m, c->catalog, c->catalog->members, INTAKE_FOUND, NULL) != QUERY_OK))
+		return m->error.code;
+	snprintf(c->message, ERRMSG_TEXT_MAX, "partition %u is at %s", c->number, c->addresses);
+	if (mover_ask(m, c->catalog, c->catalog->members,
+		      &(struct step){.kind = STEP_KIND_RUN, .statements = &update, .statement_count = 1}) == QUERY_OK)
+		return QUERY_OK;
+	why = m->error;
+	return query_error_set(
+	    &m->error, QUERY_REMOTE_ERROR,
+	    "only the partitions that answer have the new addresses; repeat the statement later: %.300s", why.message);
+}
+
+/* ---- REBALANCE PARTITIONS and REMOVE PARTITION */
+
+static enum query_code rebalance(struct change *c)
+{
+	struct mover *m = c->m;
+	struct catalog next = *c->catalog;
+	struct partition_set staying = next.members, changed;
+	unsigned buckets = 0;
+
+	if (c->kind == ADMIN_REMOVE_PARTITION && c->number == 1)
+		return query_error_set(&m->error, QUERY_FORBIDDEN,
+				       "partition 1 cannot be removed, because it has the ordinary tables");
+	if (c->kind == ADMIN_REMOVE_PARTITION && check_number(c) != QUERY_OK)
+		return m->error.code;
+	snprintf(c->message, ERRMSG_TEXT_MAX, "buckets are already moving; see SHOW PARTITIONS");
+	if (catalog_is_moving(&next))
+		return c->number == 0 || c->number == next.leaving ? QUERY_OK : check_no_move(c);
+	partition_set_remove(&staying, c->number);
+	changed = shares_equalize(next.targets, staying);
+	for (unsigned p = 0; (p = partition_set_next(changed, p)) != 0;)
+		next.partitions[p].is_moving = true;
+	for (unsigned bucket = 0; bucket < PARTITION_BUCKETS; bucket++)
+		buckets += next.owners[bucket] != next.targets[bucket];
+	snprintf(c->message, ERRMSG_TEXT_MAX, "moving %u buckets; see SHOW PARTITIONS", buckets);
+	if (partition_set_has(changed, c->number)) {
+		next.leaving = c->number;
+	} else if (c->number != 0) {
+		/* It has no rows of its own, so it can go at once, even if it is lost. */
+		next.members = staying;
+		if (mover_greet(m, c->catalog, partition_set_of(c->number)) != QUERY_OK) {
+			free(c->catalog->partitions[c->number].addresses);
+			c->catalog->partitions[c->number].addresses = NULL;
+			c->catalog->members = staying;
+		}
+		snprintf(c->message, ERRMSG_TEXT_MAX, "partition %u was removed; moving %u buckets", c->number,
+			 buckets);
+	} else if (buckets == 0) {
+		snprintf(c->message, ERRMSG_TEXT_MAX, "the buckets are already evenly distributed");
+		return QUERY_OK;
+	}
+	return change_commit(m, c->catalog, &next, NULL);
+}
+
+enum query_code membership_execute(struct mover *m, enum admin_kind kind, unsigned number, const char *addresses,
+				   char message[ERRMSG_TEXT_MAX])
+{
+	struct change c = {.m = m, .kind = kind, .number = number, .addresses = addresses, .message = message};
+	enum query_code code = check_allowed(&c) == QUERY_OK ? QUERY_CONFLICT : m->error.code;
+
+	for (unsigned attempt = 0; attempt < ATTEMPTS_MAX && (code == QUERY_CONFLICT || code == QUERY_GONE);
+	     attempt++) {
+		code = read_catalog(&c);
+		if (code == QUERY_OK)
+			code = kind == ADMIN_ADD_PARTITION     ? add(&c)
+			       : kind == ADMIN_ALTER_PARTITION ? alter(&c)
+							       : rebalance(&c);
+		catalog_unref(c.catalog);
+	}
+	return code;
+}

@@ -1,0 +1,115 @@
+/*
+ * mover.h - the mover's internal functions. They all run on the mover's thread, and block it.
+ *
+ * mover.c has the thread, and does I/O for the others. copy.c sends rows, and changes the catalog when they have
+ * arrived. move.c moves this partition's buckets, and membership.c executes the statements. A function that fails
+ * sets m->error.
+ */
+#ifndef GRIZZLY_PARTITION_REBALANCE_MOVER_H
+#define GRIZZLY_PARTITION_REBALANCE_MOVER_H
+
+#include "common/base/thread.h"
+#include "common/query/conn.h"
+#include "gateway/destinations.h"
+#include "partition/participant/intake.h"
+#include "partition/router/round.h"
+#include "partition/transaction/transaction.h"
+
+struct mover {
+	struct frontend *f;
+	struct thread thread;
+	pthread_mutex_t mutex;       /* guards jobs and status */
+	LIST_HEAD(, admin_job) jobs; /* those that wait; the newest is first */
+	struct mover_status status;
+
+	struct query_conn *conn; /* reads this node's database; NULL while the mover is idle */
+	struct query_error error;
+	uint64_t term, seq;    /* the id of the last step `intake` */
+	uint64_t paced_lsn;    /* the visible LSN at the last pause */
+	bool has_statement;    /* a statement is being executed */
+	struct admin_job *job; /* its job, until that is answered */
+
+	/* The operation that the thread waits for. */
+	sem_t done;
+	struct http_task task;
+	struct front_worker *worker;
+	struct round round;
+	struct group_call call;
+	struct group_txn *txn;
+	struct write_job write;
+};
+
+/* ---- mover.c */
+
+/* Maps a result code of SQLite on m->conn. */
+enum query_code mover_check(struct mover *m, int rc);
+/* Sets *out to a copy of the catalog that the caller may change; NULL for a plain cluster. */
+enum query_code mover_read_catalog(struct mover *m, struct catalog **out);
+/* Runs the node's own SQL on this master's writer; or, if sql is NULL, switches the change feed. */
+enum query_code mover_write(struct mover *m, const char *sql, enum feed_switch feed);
+/* Sends a step to those partitions. The answers stay in m->round until the next round. */
+enum query_code mover_ask(struct mover *m, const struct catalog *catalog, struct partition_set to,
+			  const struct step *step);
+/* The same for the step `describe`, which succeeds if they all answer. */
+enum query_code mover_greet(struct mover *m, const struct catalog *catalog, struct partition_set to);
+/* The same for the step `intake`. payloads is indexed by partition; NULL: they are empty. */
+enum query_code mover_send(struct mover *m, const struct catalog *catalog, struct partition_set to, enum intake_op op,
+			   const struct buf *payloads);
+/* Begins m->txn, which locks all members of the catalog. */
+enum query_code mover_lock(struct mover *m, const struct catalog *catalog, uint64_t wait_ms);
+/* Ends it. It commits the SQL, which ends with a NUL; with NULL it aborts. */
+enum query_code mover_unlock(struct mover *m, const struct catalog *catalog, const struct buf *sql);
+/* Sleeps, but still serves and expires jobs. It fails if this node is no longer the master. */
+enum query_code mover_pause(struct mover *m, uint64_t ms);
+/* The same after a slice of work: if clients write, it sleeps for a multiple of the time that the slice took. */
+enum query_code mover_pace(struct mover *m, uint64_t began_ms);
+void mover_report(struct mover *m, uint64_t rows_sent, uint64_t rows_deleted, const char *format, ...)
+    PRINTF_LIKE(4, 5);
+
+/* ---- copy.c */
+
+/* Brings other partitions' copies of rows up to date. The caller zeroes it, and sets the first three members. */
+struct copy {
+	const struct catalog *catalog;
+	enum table_kind kind; /* all copied rows, or the rows and receipts of the buckets that move */
+	struct partition_set targets;
+
+	/* The progress: the next event of the feed, the last receipt, and the scan of the tables. */
+	uint64_t event;
+	int64_t receipt;
+	struct buf position;
+	uint64_t scanned;
+
+	/* Private. */
+	uint64_t total, stored_ms;
+	uint64_t backlog; /* the unsent events at stored_ms; 0 if a slice has had all of them since */
+	bool is_outrun;   /* clients write faster than the slices are sent */
+	size_t rows_max;
+	struct buf slices[PARTITIONS_MAX + 1];
+};
+
+/* Starts the change feed, which the copy needs. */
+enum query_code copy_begin(struct mover *m, struct copy *copy);
+void copy_fini(struct copy *copy);
+
+/* Appends the statements that store the version and the layout of a catalog, and a NUL. */
+void change_put_sql(struct buf *out, const struct catalog *catalog);
+/* Replaces the layout by that of `next` in all members of the catalog, and raises the version. It first completes
+ * copy, unless that is NULL. CONFLICT: the catalog is no longer current. GONE: the copy must begin again. */
+enum query_code change_commit(struct mover *m, const struct catalog *catalog, struct catalog *next, struct copy *copy);
+
+/* Appends the text in each row of the SELECT as a statement. */
+enum query_code copy_put_script(struct mover *m, struct buf *script, const char *select);
+
+/* ---- move.c */
+
+/* Does the next part of a move, if it is this partition's turn. */
+enum query_code move_advance(struct mover *m, const struct catalog *catalog, bool *has_advanced);
+
+/* ---- membership.c */
+
+/* number and addresses are the statement's arguments. message tells the client what was done. */
+enum query_code membership_execute(struct mover *m, enum admin_kind kind, unsigned number, const char *addresses,
+				   char message[ERRMSG_TEXT_MAX]);
+
+#endif

@@ -1,0 +1,22 @@
+/*
+ * describe.h - a partition's description of itself, for SHOW PARTITIONS and for the movers.
+ *
+ * The answer to the step `describe` is a JSON object: cluster_id, prepared, moving and sender_is_removed. A
+ * plain cluster answers too. gateway/destinations.h declares the entry points.
+ */
+#ifndef GRIZZLY_PARTITION_ROUTER_DESCRIBE_H
+#define GRIZZLY_PARTITION_ROUTER_DESCRIBE_H
+
+#include "common/partition/catalog.h"
+#include "gateway/front_request.h"
+
+#define DESCRIBE_ASKS_OTHERS 1 /* as the step's op: it fails unless the receiver reaches all members of its catalog */
+
+/* The catalog that a plain cluster would have as a group of one, for catalog_unref(). NULL: memory is short. */
+struct catalog *describe_plain_catalog(void);
+
+/* Appends this cluster's endpoints as "host:port,host:port", and a NUL. If it listens on all addresses and has no name,
+ * it is the address at which the first of `peers` reaches it; that may ask DNS. peers is such a list, or NULL. */
+void describe_put_own_addresses(struct buf *out, struct frontend *f, const char *peers);
+
+#endif

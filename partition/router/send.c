@@ -1,0 +1,531 @@
+/*
+ * send.c - see send.h.
+ *
+ * A call is in the writer, or has a fetch, or waits for its timer or a bundle. During a fetch, the timer checks that
+ * the address is alive.
+ */
+#include "partition/router/send.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <sys/param.h>
+
+#include "common/base/clock.h"
+#include "common/base/container.h"
+#include "common/base/log.h"
+#include "gateway/destinations.h"
+#include "gateway/forward/front_fetch.h"
+
+#define PAUSE_MS 5
+#define CHECK_MS 100
+#define GRACE_MS 250 /* a partition is awaited so much longer than the deadline, because its own error says more */
+#define DAY_MS   86400000
+
+#define BUNDLE_MS         500 /* a bundle's time, which bounds what a long step in it costs the others */
+#define BUNDLED_BYTES_MAX 4096
+
+struct step_call {
+	LIST_ENTRY(step_call) listed; /* in the worker's list */
+	struct step_sending sending;  /* without its pointers to the catalog, the step and the trace_id */
+	bool is_own;                  /* it is for this cluster */
+	enum step_kind kind;
+	unsigned level; /* as in struct remote_request */
+	struct buf message;
+	struct query_request request; /* has the trace_id, and stands for the client's in the writer */
+	struct event *timer;          /* NULL until it is needed */
+	struct lock_wait wait;
+	struct query_error error; /* of the last try */
+	bool has_failed;          /* for good: the timer reports it */
+	bool may_have_run;
+
+	/* In this node's writer. */
+	struct step *step;
+	struct write_job job;
+	struct http_task task;
+
+	/* Over HTTP. */
+	uint8_t cluster_id[CATALOG_CLUSTER_ID_SIZE];
+	enum { ALONE, QUEUED, BUNDLED } company;
+	bool may_wait;
+	struct partition_tries tries;
+	struct front_fetch *fetch;
+	bool is_silent; /* the last fetch was withdrawn, because its address did not answer */
+	int status;
+	struct buf body;
+};
+
+static void try_step(struct step_call *call);
+
+static const struct frontend_options *options_of(const struct step_call *call)
+{
+	return frontend_get_options(call->sending.worker->frontend);
+}
+
+/* ---- ends and pauses */
+
+static void call_free(struct step_call *call)
+{
+	if (call->timer != NULL)
+		event_free(call->timer);
+	buf_fini(&call->message);
+	buf_fini(&call->job.answer);
+	buf_fini(&call->body);
+	free(call->step);
+	free((char *)(uintptr_t)call->tries.addresses);
+	free(call);
+}
+
+static void deliver(struct step_call *call, struct step_reply *reply)
+{
+	const struct step_sending sending = call->sending;
+
+	reply->error.outcome_unknown = call->may_have_run;
+	log_set_request_id(call->request.trace_id[0] != '\0' ? call->request.trace_id : NULL);
+	LIST_REMOVE(call, listed);
+	call_free(call);
+	if (sending.done != NULL)
+		sending.done(sending.arg, sending.partition, reply);
+	else
+		step_reply_fini(reply);
+}
+
+/* The client's fault keeps its code and words. Anything else is a fault of the partition. */
+static void deliver_error(struct step_call *call)
+{
+	const struct query_error *why = &call->error;
+	struct step_reply reply = {.status = STEP_STATUS_FAILED, .error = *why};
+	bool keeps_code = why->code == QUERY_TIMEOUT || why->code == QUERY_OVERLOADED || call->step != NULL;
+
+	if (!front_status_settles(query_code_http_status(why->code)) || why->code == QUERY_NOT_FOUND)
+		query_error_set(&reply.error, keeps_code ? why->code : QUERY_REMOTE_ERROR, "partition %u: %s",
+				call->sending.partition, why->message);
+	deliver(call, &reply);
+}
+
+static void deliver_bytes(struct step_call *call, const struct buf *bytes)
+{
+	struct step_reply reply;
+
+	if (!bytes->failed && step_reply_decode(&reply, bytes->data, bytes->len)) {
+		deliver(call, &reply);
+		return;
+	}
+	call->may_have_run = true;
+	query_error_set(&call->error, QUERY_REMOTE_ERROR, "its reply cannot be read");
+	deliver_error(call);
+}
+
+static void on_timer(evutil_socket_t fd, short what, void *arg);
+
+static void start_timer(struct step_call *call, unsigned ms)
+{
+	const struct timeval after = {ms / 1000, ms % 1000 * 1000};
+
+	if (call->timer == NULL)
+		call->timer = evtimer_new(http_worker_base(call->sending.worker->worker), on_timer, call);
+	if (call->timer == NULL || evtimer_add(call->timer, &after) != 0)
+		log_error("cannot add a timer: a step for partition %u may wait too long", call->sending.partition);
+}
+
+/* call->error says why the last try has failed. */
+static void try_later(struct step_call *call, bool is_worthwhile)
+{
+	call->has_failed = !is_worthwhile || clock_mono_ms() + PAUSE_MS >= call->sending.deadline_ms;
+	start_timer(call, call->has_failed ? 0 : PAUSE_MS);
+}
+
+/* ---- this node's writer */
+
+enum query_code step_submit(struct front_worker *w, struct write_job *job, struct query_error *error)
+{
+	const struct role_functions *role = &frontend_get_options(w->frontend)->role;
+	struct errmsg em = {0};
+	enum db_err err;
+
+	if (job->step->kind == STEP_KIND_FINISH)
+		job->deadline_ms += DAY_MS; /* it must succeed, even if its sender stops waiting */
+	err = role->submit(role->roles, job, &em);
+	if (err == DB_OK)
+		return QUERY_OK;
+	if (err == DB_BUSY)
+		return query_error_set(error, QUERY_OVERLOADED, "too many writes are waiting; try again later");
+	return query_error_set(error, err == DB_FULL ? QUERY_INTERNAL : QUERY_NO_MASTER, "%s", em.text);
+}
+
+static void on_written(struct http_task *task)
+{
+	struct step_call *call = CONTAINER_OF(task, struct step_call, task);
+	struct write_job *job = &call->job;
+
+	if (job->outcome == WRITE_DONE) {
+		step_reply_set_lsn(&job->answer, job->lsn);
+		deliver_bytes(call, &job->answer);
+		return;
+	}
+	call->may_have_run |= job->error.outcome_unknown;
+	call->error = job->error;
+	if (job->outcome == WRITE_MOVED)
+		try_step(call);
+	else
+		deliver_error(call);
+}
+
+static void on_job_done(struct write_job *job)
+{
+	struct step_call *call = CONTAINER_OF(job, struct step_call, job);
+
+	http_worker_post(call->sending.worker->worker, &call->task);
+}
+
+static void write_locally(struct step_call *call, const struct roles_view *view)
+{
+	const struct role_functions *role = &options_of(call)->role;
+
+	if (call->step == NULL && step_decode(&call->step, call->message.data, call->message.len, &call->error)) {
+		try_later(call, false);
+		return;
+	}
+	if (!view->ready || clock_boot_us() >= view->lease_until_us) {
+		query_error_set(&call->error, QUERY_NO_QUORUM, "its master does not reach a majority of the voters");
+		role->renew_lease(role->roles);
+		try_later(call, true);
+		return;
+	}
+	buf_fini(&call->job.answer);
+	call->request.request_id = call->step->request_id;
+	call->request.cancelled = call->sending.cancelled;
+	call->task.run = on_written;
+	call->job = (struct write_job){.request = &call->request,
+				       .trace_id = call->request.trace_id[0] != '\0' ? call->request.trace_id : NULL,
+				       .step = call->step,
+				       .deadline_ms = call->sending.deadline_ms,
+				       .done = on_job_done};
+	if (step_submit(call->sending.worker, &call->job, &call->error) != QUERY_OK)
+		try_later(call, call->error.code == QUERY_NO_MASTER);
+}
+
+/* ---- HTTP */
+
+static bool has_several_addresses(const struct step_call *call)
+{
+	return strchr(call->tries.addresses, ',') != NULL;
+}
+
+/* A try that the deadline has cut short says less than the failure before it. */
+static void note_failure(struct step_call *call, enum db_err err, const struct errmsg *em)
+{
+	if (err != DB_TIMEOUT || call->tries.failures == 0 || call->error.code == QUERY_CONFLICT)
+		query_error_set(&call->error, QUERY_REMOTE_ERROR, "%s", em->text);
+}
+
+static void on_head(void *arg, int status, const char *content_type)
+{
+	struct step_call *call = arg;
+
+	(void)content_type;
+	call->status = status;
+}
+
+static bool on_body(void *arg, const void *bytes, size_t len)
+{
+	buf_put(&((struct step_call *)arg)->body, bytes, len);
+	return true;
+}
+
+/* A single address is tried again for a failover. But a router that fails has lost its transactions anyway. */
+static void try_elsewhere(struct step_call *call)
+{
+	bool goes_on = remote_access_partition_failed(options_of(call)->access, &call->tries, clock_mono_ms());
+
+	try_later(call,
+		  goes_on && (has_several_addresses(call) || (call->kind != STEP_KIND_STATUS && !call->is_silent)));
+}
+
+static void on_refusal(struct step_call *call)
+{
+	struct query_error *error = &call->error;
+
+	query_error_read(error, call->body.data, call->body.len);
+	if (error->code == QUERY_OK) {
+		query_error_set(error, QUERY_REMOTE_ERROR, "%s answers with status %d", call->tries.address,
+				call->status);
+		error->outcome_unknown = true;
+	}
+	call->may_have_run |= error->outcome_unknown;
+	if (error->code == QUERY_NO_MASTER || error->code == QUERY_NO_QUORUM || error->code == QUERY_REMOTE_ERROR ||
+	    error->code == QUERY_NOT_FOUND) {
+		try_elsewhere(call);
+		return;
+	}
+	remote_access_partition_answered(options_of(call)->access, &call->tries);
+	if (lock_wait_note(&call->wait, error, clock_mono_ms()))
+		try_step(call);
+	else
+		deliver_error(call);
+}
+
+static bool is_cancelled(const struct step_call *call)
+{
+	return call->sending.cancelled != NULL && atomic_load(call->sending.cancelled);
+}
+
+static void on_end(void *arg, enum db_err err, const struct errmsg *em)
+{
+	struct step_call *call = arg;
+
+	call->is_silent = front_fetch_was_silent(call->fetch);
+	call->fetch = NULL;
+	if (call->timer != NULL)
+		evtimer_del(call->timer);
+	if (err != DB_OK) {
+		call->may_have_run |= err != DB_UNAVAILABLE && err != DB_INVALID;
+		note_failure(call, err, em);
+		if (is_cancelled(call))
+			try_later(call, false);
+		else
+			try_elsewhere(call);
+	} else if (call->status != 200) {
+		on_refusal(call);
+	} else {
+		remote_access_partition_answered(options_of(call)->access, &call->tries);
+		deliver_bytes(call, &call->body);
+	}
+}
+
+static void post(struct step_call *call, uint64_t now_ms)
+{
+	uint64_t deadline_ms = MAX(call->sending.deadline_ms, now_ms + 1);
+	char token[REMOTE_TOKEN_MAX], timeout[64], wait[LOCK_WAIT_HEADER_SIZE], trace[128];
+	const char *cancels = call->sending.cancelled != NULL ? CANCEL_HEADER ": 1" : NULL;
+	const char *const headers[] = {"Content-Type: " STEP_TYPE, "Accept:", timeout, wait, trace, cancels, NULL};
+	const struct remote_request request = {.address = call->tries.address,
+					       .path = STEP_PATH,
+					       .token = token,
+					       .headers = headers,
+					       .body = call->message.data,
+					       .body_len = call->message.len,
+					       .deadline_ms = deadline_ms + (step_is_write(call->kind) ? GRACE_MS : 0),
+					       .to_partition = true,
+					       .at_once = true,
+					       .level = call->level};
+	const struct http_call_handler handler = {on_head, on_body, on_end, call};
+	struct errmsg em = {0};
+	enum db_err err = remote_access_partition(options_of(call)->access, &call->tries, token, &em);
+
+	snprintf(timeout, sizeof(timeout), FORWARDED_TIMEOUT_HEADER ": %" PRIu64, deadline_ms - now_ms);
+	snprintf(trace, sizeof(trace), REQUEST_ID_HEADER ": %s", call->request.trace_id);
+	lock_wait_put_header(&call->wait, now_ms, wait);
+	buf_clear(&call->body);
+	call->is_silent = false;
+	if (err == DB_OK)
+		err = front_fetch_start(&call->fetch, call->sending.worker, &request, &handler, &em);
+	explicit_bzero(token, sizeof(token));
+	if (err != DB_OK) {
+		note_failure(call, err, &em);
+		try_later(call, false);
+	} else {
+		start_timer(call, CHECK_MS);
+	}
+}
+
+/* ---- a call */
+
+static void try_step(struct step_call *call)
+{
+	const struct role_functions *role = &options_of(call)->role;
+	struct roles_view view = {.role = WIRE_ROLE_REPLICA};
+
+	if (call->is_own && step_is_write(call->kind))
+		role->get_view(role->roles, &view);
+	if (view.role == WIRE_ROLE_MASTER) {
+		write_locally(call, &view);
+	} else if (call->tries.addresses[0] != '\0') {
+		post(call, clock_mono_ms());
+	} else {
+		query_error_set(&call->error, QUERY_NO_MASTER, "this node is no longer its master");
+		try_later(call, false);
+	}
+}
+
+static void on_timer(evutil_socket_t fd, short what, void *arg)
+{
+	struct step_call *call = arg;
+
+	(void)fd;
+	(void)what;
+	if (call->fetch != NULL && is_cancelled(call)) {
+		front_fetch_cancel(call->fetch);
+	} else if (call->fetch != NULL) {
+		front_fetch_check_alive(call->fetch, &call->tries);
+		start_timer(call, CHECK_MS);
+	} else if (call->has_failed) {
+		deliver_error(call);
+	} else {
+		try_step(call);
+	}
+}
+
+/* NULL: memory is short. */
+static struct step_call *call_create(const struct step_sending *sending, const char *addresses,
+				     const uint8_t *cluster_id)
+{
+	struct step_call *call = calloc(1, sizeof(*call));
+	struct step step = *sending->step;
+	unsigned lowest = partition_set_next(step.participants, 0);
+
+	if (call == NULL)
+		return NULL;
+	call->sending = *sending;
+	call->kind = step.kind;
+	/* A transaction that may hold locks in a lower partition must not queue behind those that hold none. */
+	call->level = MAX(step_level(step.kind), lowest != 0 && lowest < sending->partition ? 2u : 1u);
+	call->may_wait = step.may_wait;
+	call->tries = (struct partition_tries){.partition = sending->partition, .addresses = strdup(addresses)};
+	if (sending->trace_id != NULL)
+		snprintf(call->request.trace_id, sizeof(call->request.trace_id), "%s", sending->trace_id);
+	memcpy(call->cluster_id, cluster_id, sizeof(call->cluster_id));
+	memcpy(step.cluster_id, cluster_id, sizeof(step.cluster_id));
+	step_encode(&call->message, &step);
+	if (call->message.failed || call->tries.addresses == NULL) {
+		call_free(call);
+		return NULL;
+	}
+	LIST_INSERT_HEAD(&sending->worker->steps, call, listed);
+	return call;
+}
+
+/* ---- bundles. A worker has at most one under way to each partition; meanwhile the next steps are queued. */
+
+struct bundle {
+	struct front_worker *worker;
+	struct step_call *calls[STEP_BUNDLE_MAX];
+	unsigned count;
+};
+
+static void send_bundle(struct front_worker *w, unsigned partition);
+
+static void unbundle(struct step_call *call, struct rd *answer)
+{
+	bool may_have_run = rd_u8(answer);
+	struct step_reply reply;
+	size_t len = 0;
+	const uint8_t *bytes = rd_blob(answer, SIZE_MAX, &len);
+
+	call->company = ALONE;
+	call->may_have_run |= may_have_run;
+	if (bytes == NULL || !step_reply_decode(&reply, bytes, len)) {
+		call->may_have_run |= len > 0;
+		try_step(call);
+	} else if (reply.status == STEP_STATUS_LOCKED && call->may_wait) {
+		step_reply_fini(&reply);
+		try_step(call);
+	} else {
+		deliver(call, &reply);
+	}
+}
+
+static void on_bundle(void *arg, unsigned partition, struct step_reply *reply)
+{
+	struct bundle *b = arg;
+	struct rd answer;
+
+	rd_init(&answer, reply->answer, reply->answer_len);
+	for (unsigned i = 0; i < b->count && !b->worker->stopping; i++) {
+		b->calls[i]->may_have_run |= reply->error.outcome_unknown;
+		unbundle(b->calls[i], &answer);
+	}
+	if (!b->worker->stopping)
+		send_bundle(b->worker, partition);
+	step_reply_fini(reply);
+	free(b);
+}
+
+/* Sends the oldest of the queued steps, unless a bundle is under way. */
+static void send_bundle(struct front_worker *w, unsigned partition)
+{
+	struct step_sending sending = {w, .partition = partition, .done = on_bundle};
+	struct step_call *call, *carrier = NULL, *oldest[STEP_BUNDLE_MAX];
+	struct bundle found = {.worker = w};
+	struct buf steps = {0};
+	unsigned queued = 0;
+
+	LIST_FOREACH(call, &w->steps, listed) {
+		if (call->sending.partition == partition && call->company == BUNDLED)
+			return;
+		if (call->sending.partition == partition && call->company == QUEUED)
+			oldest[queued++ % STEP_BUNDLE_MAX] = call;
+	}
+	if ((found.count = MIN(queued, STEP_BUNDLE_MAX)) == 0)
+		return;
+	for (unsigned i = 0; i < found.count; i++) { /* a `finish` must precede the next step for its keys */
+		found.calls[i] = oldest[(queued - 1 - i) % STEP_BUNDLE_MAX];
+		found.calls[i]->company = BUNDLED;
+		buf_put_blob(&steps, found.calls[i]->message.data, found.calls[i]->message.len);
+	}
+	sending.step = &(struct step){STEP_KIND_RUN, .op = STEP_OP_BUNDLE, .other_results = steps.data,
+				      .other_results_len = steps.len};
+	sending.deadline_ms = clock_mono_ms() + BUNDLE_MS;
+	if (!steps.failed && (sending.arg = malloc(sizeof(found))) != NULL)
+		carrier = call_create(&sending, found.calls[0]->tries.addresses, found.calls[0]->cluster_id);
+	buf_fini(&steps);
+	if (carrier != NULL) {
+		*(struct bundle *)sending.arg = found;
+		carrier->level = step_level(STEP_KIND_FINISH);
+		try_step(carrier);
+		return;
+	}
+	free(sending.arg);
+	LIST_FOREACH(call, &w->steps, listed)
+		if (call->sending.partition == partition && call->company != ALONE)
+			unbundle(call, &(struct rd){0});
+}
+
+/* A `decide` that meets a lock and may not wait aborts its transaction, so one that may wait goes alone. */
+static bool should_bundle(const struct step_call *call, const struct step *step)
+{
+	const struct step_call *other;
+
+	if (call->is_own || step->kind == STEP_KIND_OPEN || step->kind > STEP_KIND_FINISH || step->claim.all ||
+	    (step->kind == STEP_KIND_DECIDE && step->may_wait) || call->message.len > BUNDLED_BYTES_MAX ||
+	    call->sending.cancelled != NULL || call->sending.deadline_ms < clock_coarse_ms() + 4 * BUNDLE_MS)
+		return false;
+	LIST_FOREACH(other, &call->sending.worker->steps, listed)
+		if (other != call && other->sending.partition == call->sending.partition)
+			return true;
+	return false;
+}
+
+/* ---- sending */
+
+enum query_code step_send(const struct step_sending *sending, struct query_error *error)
+{
+	const struct catalog_partition *partition = &sending->catalog->partitions[sending->partition];
+	struct step_call *call;
+
+	if (sending->worker->stopping)
+		return query_error_set(error, QUERY_NO_MASTER, "the node is stopping");
+	if (partition->addresses == NULL)
+		return query_error_set(error, QUERY_REMOTE_ERROR, "partition %u is not in the group",
+				       sending->partition);
+	if ((call = call_create(sending, partition->addresses, partition->cluster_id)) == NULL)
+		return query_error_set(error, QUERY_INTERNAL, "out of memory");
+	call->is_own = sending->partition == sending->catalog->self;
+	call->company = should_bundle(call, sending->step) ? QUEUED : ALONE;
+	if (call->company == QUEUED)
+		send_bundle(sending->worker, sending->partition);
+	else
+		try_step(call);
+	return QUERY_OK;
+}
+
+void step_calls_stop(struct front_worker *w)
+{
+	while (!LIST_EMPTY(&w->steps)) {
+		struct step_call *call = LIST_FIRST(&w->steps);
+
+		call->may_have_run |= call->company == BUNDLED;
+		query_error_set(&call->error, QUERY_NO_MASTER, "the node is stopping");
+		deliver_error(call);
+	}
+}

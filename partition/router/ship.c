@@ -1,0 +1,159 @@
+/*
+ * ship.c - sends a request whole to the partition that owns its keys.
+ *
+ * The body goes as the client wrote it, with the group's token and the client's role. The receiver plans it again, so
+ * a stale catalog here costs only a hop. The response comes back unchanged but for "remote". A request that was
+ * certainly not executed, or may be repeated, is dispatched again while the partition fails over.
+ */
+#include <stdlib.h>
+
+#include "common/base/clock.h"
+#include "gateway/destinations.h"
+#include "gateway/forward/forward.h"
+#include "gateway/forward/front_fetch.h"
+
+#define RETRY_MS 20 /* a try needs at least so much time, including its pause */
+
+static struct remote_access *access_of(const struct front_request *req)
+{
+	return frontend_get_options(req->worker->frontend)->access;
+}
+
+static bool ends_with(const struct buf *b, size_t len, const char *text)
+{
+	return len >= strlen(text) && memcmp(b->data + len - strlen(text), text, strlen(text)) == 0;
+}
+
+static void put_number(struct buf *b, const char *before, uint64_t number)
+{
+	buf_puts(b, before);
+	json_put_int(b, (int64_t)number);
+}
+
+/* The response ends with its trailer, which may have "remote" already, and a long one then with its status. */
+static void put_remote(struct forward *f)
+{
+	static const char status_last[] = ",\"status\":\"ok\"}\n";
+	const char *end = ends_with(&f->body, f->body.len, status_last) ? status_last : "}\n";
+	uint64_t us = clock_mono_us() - f->req->started_us;
+	struct buf *body = &f->body;
+	bool has_list;
+
+	if (strcmp(f->content_type, "application/json") != 0 || !ends_with(body, body->len, end))
+		return;
+	forward_count_rows(f, body->len);
+	body->len -= strlen(end);
+	has_list = ends_with(body, body->len, "}]");
+	body->len -= has_list;
+	buf_puts(body, has_list ? ",{\"node\":" : ",\"remote\":[{\"node\":");
+	json_put_string(body, f->to.address, strlen(f->to.address));
+	put_number(body, ",\"requests\":", f->req->ship_tries);
+	put_number(body, ",\"rows\":", f->rows);
+	put_number(body, ",\"bytes\":", f->bytes);
+	put_number(body, ",\"ms\":", us / 1000);
+	put_number(body, ".", us / 100 % 10);
+	put_number(body, "", us / 10 % 10);
+	put_number(body, "", us % 10);
+	buf_puts(body, "}]");
+	buf_puts(body, end);
+}
+
+static void fail(struct front_request *req, const char *why, bool outcome_unknown)
+{
+	struct query_error error;
+
+	outcome_unknown = outcome_unknown || req->in_doubt;
+	query_error_set(&error, QUERY_REMOTE_ERROR, "partition %u is not available%s: %s", req->plan->partition,
+			outcome_unknown ? ", and the write may have been committed" : "", why);
+	error.outcome_unknown = outcome_unknown;
+	http_reply_error(req->http, &error);
+	front_request_free(req);
+}
+
+/* The try has failed. If it may have been executed, only a read or a write with a request_id is sent again. */
+static void try_again(struct forward *f, const char *why, bool may_have_run)
+{
+	struct front_request *req = f->req;
+	uint64_t now_ms = clock_mono_ms();
+	bool goes_on = remote_access_partition_failed(access_of(req), &f->to, now_ms);
+
+	goes_on = goes_on && !(front_fetch_was_silent(f->fetch) && strchr(f->to.addresses, ',') == NULL);
+	req->ship_failures = f->to.failures;
+	req->in_doubt = req->in_doubt || (may_have_run && !forward_is_read(req));
+	if (goes_on && now_ms + RETRY_MS < req->deadline_ms && (!req->in_doubt || req->query->request_id != NULL))
+		park_request(req);
+	else
+		fail(req, why, false);
+}
+
+/* Errors of the statement, and limits that it has met, look as they do on one cluster. */
+static void on_refusal(struct forward *f)
+{
+	struct front_request *req = f->req;
+	struct query_error error;
+
+	query_error_read(&error, f->body.data, f->body.len);
+	if (error.code == QUERY_OK) {
+		query_error_set(&error, QUERY_REMOTE_ERROR, "a proxy or another server at %s answers with status %d",
+				f->to.address, f->status);
+		try_again(f, error.message, f->status >= 500);
+		return;
+	}
+	if (error.code == QUERY_NOT_FOUND || error.code == QUERY_UNAUTHORIZED) {
+		try_again(f, "the server at its address is not a node of this group, or has another token", false);
+		return;
+	}
+	if (error.code == QUERY_NO_MASTER) {
+		try_again(f, error.message, error.outcome_unknown);
+		return;
+	}
+	remote_access_partition_answered(access_of(req), &f->to);
+	if (forward_resends_locked(f, &error))
+		return;
+	if (error.code == QUERY_NO_QUORUM || error.code == QUERY_INTERNAL ||
+	    (req->in_doubt && !front_status_settles(f->status)))
+		fail(req, error.message, error.outcome_unknown);
+	else
+		forward_relay(f, DB_OK, NULL);
+}
+
+static void on_end(struct forward *f, enum db_err err, const struct errmsg *em)
+{
+	if (err == DB_OK && f->status == 200) {
+		remote_access_partition_answered(access_of(f->req), &f->to);
+		put_remote(f);
+	}
+	if (f->stream != NULL || (err == DB_OK && f->status == 200))
+		forward_relay(f, err, em);
+	else if (err == DB_OK)
+		on_refusal(f);
+	else if (err == DB_CLOSED && (f->req->worker->stopping || atomic_load(http_request_gone(f->req->http))))
+		fail(f->req, "this node has stopped waiting for it", !forward_is_read(f->req));
+	else
+		try_again(f, em->text, err != DB_UNAVAILABLE && err != DB_INVALID);
+}
+
+void ship_to_partition(struct front_request *req)
+{
+	const unsigned number = req->plan->partition;
+	struct errmsg em = {DB_NOMEM, "out of memory"};
+	struct forward *f = calloc(1, sizeof(*f));
+	char token[REMOTE_TOKEN_MAX];
+	enum db_err err = DB_NOMEM;
+
+	if (f != NULL) {
+		f->req = req;
+		f->to = (struct partition_tries){number, req->plan->catalog->partitions[number].addresses,
+						 req->ship_failures, ""};
+		f->on_end = on_end;
+		req->ship_tries++;
+		err = remote_access_partition(access_of(req), &f->to, token, &em);
+	}
+	if (err == DB_OK)
+		err = forward_send(f, token, &em);
+	explicit_bzero(token, sizeof(token));
+	if (err == DB_OK)
+		return;
+	free(f);
+	fail(req, em.text, false);
+}

@@ -1,0 +1,460 @@
+/*
+ * cut.c - see cut.h.
+ *
+ * `clock` goes to all partitions of the cut, and the largest clock becomes its stamp. `cut` then goes to those that are
+ * below the stamp or have prepared transactions, so an idle group needs no second round.
+ */
+#include "partition/snapshot/cut.h"
+
+#include <poll.h>
+#include <stdlib.h>
+#include <sys/param.h>
+
+#include "common/base/clock.h"
+#include "common/base/container.h"
+#include "common/base/memory.h"
+#include "common/partition/cut_record.h"
+#include "common/query/partition_rules/group.h"
+#include "federation/remote/ask.h"
+#include "gateway/destinations.h"
+#include "partition/read/read.h"
+#include "partition/snapshot/kept_cuts.h"
+
+#define OPTIONAL_WAIT_MS 1000 /* for a partition that the request does not need */
+#define HOST_WAIT_MS     2000 /* for one of a partition's several hosts */
+#define BACKUP_KEEP_MS   30000
+#define PAUSE_MAX_MS     20
+#define BREAKS_MAX       2                        /* retries of a read whose connection has broken */
+#define NO_STATEMENT     "{\"sql\":\"SELECT 1\"}" /* the query of `clock` and `cut`, which is not run */
+
+struct cut {
+	struct frontend *frontend;
+	bool is_single;
+	struct catalog *catalog; /* NULL: the cut is not taken */
+	struct txn_id id;
+	uint64_t stamp, keep_ms, renewed_ms;
+	struct partition_set holders;       /* may keep a snapshot */
+	struct partition_set members;       /* keep their snapshot of the cut */
+	struct partition_set with_prepared; /* may have prepared transactions in that snapshot */
+	bool is_whole, was_read;
+	struct slow_fill release;
+};
+
+/* One request's use of a cut. */
+struct reading {
+	struct cut *cut;
+	struct remote_asker asker;
+	struct partition_claim claim;
+	struct partition_set needed;
+	unsigned retries;
+	bool asks_once;      /* see group_reader */
+	enum step_kind kind; /* of the steps that are being sent */
+	uint64_t rows[PARTITIONS_MAX + 1][CUT_COLUMNS];
+	struct query_error *error;
+};
+
+static void reading_init(struct reading *r, struct cut *cut, const struct query_request *request,
+			 const struct query_read_limits *limits, struct query_error *error)
+{
+	static const struct query_request own = {.role = AUTH_READ};
+	const struct frontend_options *options = frontend_get_options(cut->frontend);
+
+	*r = (struct reading){.cut = cut, .error = error};
+	r->asker = (struct remote_asker){.pool = options->pool,
+					 .access = options->access,
+					 .request = request != NULL ? request : &own,
+					 .deadline_ms = limits->deadline_ms,
+					 .cancelled = limits->cancelled};
+	remote_asker_init(&r->asker);
+}
+
+static void reading_fini(struct reading *r)
+{
+	claim_fini(&r->claim);
+	remote_asker_fini(&r->asker);
+}
+
+/* ---- rounds of steps */
+
+static void put_step(void *arg, unsigned partition, struct buf *out)
+{
+	const struct reading *r = arg;
+	struct cut *cut = r->cut;
+	struct step step = {.kind = r->kind,
+			    .id = cut->id,
+			    .router = cut->catalog->self,
+			    .claim.version = cut->catalog->version,
+			    .role = r->asker.request->role,
+			    .stamp = cut->stamp,
+			    .keep_ms = cut->keep_ms,
+			    .is_whole = cut->is_whole};
+
+	if (r->kind == STEP_KIND_READ && r->asks_once && cut->is_single && r->retries == 0) {
+		step.keep_ms = 0; /* This saves the round that releases the snapshots. */
+		partition_set_remove(&cut->holders, partition);
+	}
+	memcpy(step.cluster_id, cut->catalog->partitions[partition].cluster_id, sizeof(step.cluster_id));
+	if (r->kind != STEP_KIND_READ && !catalog_add_part(cut->catalog, &r->claim, partition, &step.claim))
+		out->failed = true;
+	step_encode(out, &step);
+	claim_fini(&step.claim);
+}
+
+/* The step `clock` or `cut` for one partition. */
+struct call {
+	unsigned partition;
+	struct remote_ask *ask; /* NULL: it could not be sent */
+	uint64_t deadline_ms, try_deadline_ms;
+};
+
+/* A host that has died closes no connection, so a try ends early if the partition has other hosts. */
+static enum query_code send_step(struct reading *r, struct call *call, struct query_error *error)
+{
+	const struct remote_group group = {r->cut->catalog, put_step, r};
+	const uint64_t early_ms = clock_mono_ms() + HOST_WAIT_MS;
+	const bool has_hosts = strchr(group.catalog->partitions[call->partition].addresses, ',') != NULL;
+
+	call->try_deadline_ms = has_hosts && early_ms + HOST_WAIT_MS < call->deadline_ms ? early_ms : call->deadline_ms;
+	r->asker.deadline_ms = call->try_deadline_ms;
+	return remote_ask_partitions(&call->ask, &r->asker, &group, partition_set_of(call->partition), NO_STATEMENT,
+				     strlen(NO_STATEMENT), (struct remote_taker){0}, error);
+}
+
+static enum query_code receive_row(struct remote_ask *ask, uint64_t row[CUT_COLUMNS], struct query_error *error)
+{
+	enum remote_event event;
+	bool has_row = false;
+
+	while ((event = remote_ask_next(ask, true, error, NULL)) != REMOTE_DONE) {
+		if (event == REMOTE_FAILED)
+			return error->code;
+		has_row = event == REMOTE_ROW && rows_reader_column_count(remote_ask_reader(ask)) >= CUT_COLUMNS;
+		for (size_t i = 0; has_row && i < CUT_COLUMNS; i++)
+			row[i] = (uint64_t)rows_reader_values(remote_ask_reader(ask))[i].integer;
+	}
+	return has_row ? QUERY_OK : query_error_set(error, QUERY_REMOTE_ERROR, "a partition did not send its clock");
+}
+
+/* A partition waits only briefly for a prepared transaction, so that it keeps no connection from that transaction. */
+static bool must_send_again(const struct call *call, const struct query_error *error)
+{
+	return error->reason == QUERY_REASON_LOCKED ||
+	       (call->try_deadline_ms < call->deadline_ms &&
+		clock_mono_ms() + HOST_WAIT_MS / 10 >= call->try_deadline_ms && error->reason == QUERY_REASON_NONE);
+}
+
+static enum query_code await_step(struct reading *r, struct call *call, struct query_error *error)
+{
+	uint64_t *row = r->rows[call->partition];
+
+	r->asker.deadline_ms = call->try_deadline_ms;
+	while (receive_row(call->ask, row, error) != QUERY_OK) {
+		if (!must_send_again(call, error))
+			return error->code;
+		remote_ask_free(call->ask);
+		if (send_step(r, call, error) != QUERY_OK)
+			return error->code;
+	}
+	if (!row[CUT_HAS_PREPARED])
+		partition_set_remove(&r->cut->with_prepared, call->partition);
+	/* A partition that is only late has the transaction prepared which has raised the version. */
+	if (r->kind == STEP_KIND_CLOCK && row[CUT_VERSION] < r->cut->catalog->version && !row[CUT_HAS_PREPARED])
+		return query_error_set(error, QUERY_REMOTE_ERROR, "an old copy of partition %u answers at its address",
+				       call->partition);
+	return QUERY_OK;
+}
+
+/* A partition that fails leaves the cut, which is an error only if it is needed. */
+static enum query_code give_up_partition(struct reading *r, unsigned partition, const struct query_error *error)
+{
+	if (partition_set_has(r->needed, partition)) {
+		*r->error = *error;
+		return error->code;
+	}
+	partition_set_remove(&r->cut->members, partition);
+	return QUERY_OK;
+}
+
+/* Sends a step to some partitions at once, and waits for their rows. */
+static enum query_code run_round(struct reading *r, enum step_kind kind, struct partition_set to)
+{
+	const uint64_t deadline_ms = r->asker.deadline_ms;
+	const uint64_t optional_ms = MIN(deadline_ms, clock_mono_ms() + OPTIONAL_WAIT_MS);
+	struct call calls[PARTITIONS_MAX], *end = calls;
+	enum query_code code = QUERY_OK;
+	struct query_error error;
+
+	r->kind = kind;
+	for (unsigned p = 0; code == QUERY_OK && (p = partition_set_next(to, p)) != 0; end++) {
+		*end = (struct call){p, .deadline_ms = partition_set_has(r->needed, p) ? deadline_ms : optional_ms};
+		if (send_step(r, end, &error) != QUERY_OK)
+			code = give_up_partition(r, p, &error);
+	}
+	for (struct call *call = calls; call < end; call++) {
+		if (code == QUERY_OK && call->ask != NULL && await_step(r, call, &error) != QUERY_OK)
+			code = give_up_partition(r, call->partition, &error);
+		remote_ask_free(call->ask);
+	}
+	r->asker.deadline_ms = deadline_ms;
+	return code;
+}
+
+/* ---- taking a cut, and giving it up */
+
+static enum query_code take(struct reading *r, const struct catalog *catalog, uint64_t keep_ms)
+{
+	struct cut *cut = r->cut;
+
+	cut->catalog = catalog_ref(catalog);
+	cut->id.time_us = clock_wall_us();
+	cut->keep_ms = keep_ms;
+	cut->renewed_ms = clock_mono_ms();
+	sqlite3_randomness(sizeof(cut->id.random), &cut->id.random);
+	cut->holders = cut->members = cut->is_single ? r->needed : catalog->members;
+	if (run_round(r, STEP_KIND_CLOCK, cut->members) != QUERY_OK)
+		return r->error->code;
+	cut->is_whole = partition_set_count(cut->members) == partition_set_count(catalog->members);
+	for (unsigned p = 0; (p = partition_set_next(cut->members, p)) != 0;)
+		cut->stamp = MAX(cut->stamp, r->rows[p][CUT_CLOCK]);
+	for (unsigned p = 0; (p = partition_set_next(cut->members, p)) != 0;)
+		if (r->rows[p][CUT_CLOCK] < cut->stamp || r->rows[p][CUT_HAS_PREPARED])
+			partition_set_add(&cut->with_prepared, p);
+	return run_round(r, STEP_KIND_CUT, cut->with_prepared); /* It removes those that have none. */
+}
+
+static enum query_code fail_gone(struct query_error *error, const char *why)
+{
+	query_error_set(error, QUERY_CONFLICT, "%s; begin again", why);
+	error->reason = QUERY_REASON_CUT_GONE;
+	return error->code;
+}
+
+/* A later request may need the outcomes for other keys. Now and then it also renews the snapshots that it does not
+ * read. */
+static enum query_code resume(struct reading *r, const struct catalog *catalog)
+{
+	struct cut *cut = r->cut;
+	const bool renews = clock_mono_ms() - cut->renewed_ms >= cut->keep_ms / 4;
+	struct partition_set to = renews ? cut->members : (struct partition_set){0};
+
+	if (catalog->version != cut->catalog->version)
+		return fail_gone(r->error, "the schema or the partitions have changed since the first read");
+	for (unsigned p = 0; (p = partition_set_next(r->needed, p)) != 0;) {
+		if (!partition_set_has(cut->members, p))
+			return query_error_set(r->error, QUERY_REMOTE_ERROR,
+					       "partition %u did not answer during an earlier read, so the snapshot "
+					       "lacks it; begin again",
+					       p);
+		if (partition_set_has(cut->with_prepared, p))
+			partition_set_add(&to, p);
+	}
+	if (renews)
+		cut->renewed_ms = clock_mono_ms();
+	return run_round(r, STEP_KIND_CUT, to);
+}
+
+static bool send_releases(struct slow_fill *fill, struct query_conn *c, const struct query_sink *sink)
+{
+	struct cut *cut = CONTAINER_OF(fill, struct cut, release);
+	struct reading r;
+
+	(void)c;
+	(void)sink;
+	cut->keep_ms = 0;
+	reading_init(&r, cut, NULL, &(struct query_read_limits){.deadline_ms = UINT64_MAX}, &fill->error);
+	run_round(&r, STEP_KIND_CUT, cut->holders); /* It cannot fail, because no partition is needed. */
+	reading_fini(&r);
+	return true;
+}
+
+static void on_released(struct slow_fill *fill)
+{
+	struct cut *cut = CONTAINER_OF(fill, struct cut, release);
+
+	catalog_unref(cut->catalog);
+	free(cut);
+}
+
+/* If this cannot tell the partitions, they release the snapshots after keep_ms. */
+static void give_up(struct cut *cut)
+{
+	struct frontend *f = cut->frontend;
+	struct cut *copy =
+	    partition_set_count(cut->holders) > 0 && !atomic_load(&f->stopping) ? malloc(sizeof(*copy)) : NULL;
+
+	if (copy == NULL) {
+		catalog_unref(cut->catalog);
+	} else {
+		*copy = *cut;
+		copy->release = (struct slow_fill){
+		    .read = send_releases, .done = on_released, .deadline_ms = clock_mono_ms() + cut->keep_ms};
+		if (slow_pool_submit_fill(f->federated_pool, &copy->release) != DB_OK)
+			on_released(&copy->release);
+	}
+	*cut = (struct cut){.frontend = f, .is_single = cut->is_single};
+}
+
+/* Returns whether to take another cut after an error. This node may first have to learn of a new catalog. A partition
+ * that failed in the middle of its rows may have a new master; if not, the next `clock` fails. */
+static bool pause_for_retry(struct reading *r, uint64_t until_ms)
+{
+	const bool is_outdated =
+	    r->error->reason == QUERY_REASON_STALE_CATALOG || r->error->reason == QUERY_REASON_CUT_GONE;
+	const bool has_broken =
+	    r->error->code == QUERY_REMOTE_ERROR && r->kind == STEP_KIND_READ && r->retries < BREAKS_MAX;
+
+	give_up(r->cut);
+	if ((is_outdated || has_broken) && clock_mono_ms() + 2 * PAUSE_MAX_MS < until_ms) {
+		poll(NULL, 0, (int)MIN(r->retries, PAUSE_MAX_MS));
+		*r->error = (struct query_error){.statement = -1};
+		r->retries++;
+		return true;
+	}
+	if (is_outdated && r->cut->is_single)
+		query_error_set(
+		    r->error, QUERY_TIMEOUT,
+		    "the time ran out before this node and the partitions agreed on a schema and a snapshot");
+	return false;
+}
+
+/* ---- reads */
+
+static enum query_code plan_request(struct reading *r, struct planner *planner, const struct query_request *request)
+{
+	struct plan_walk walk = {.request = request};
+	struct statement_plan *plan;
+	enum query_code code;
+
+	claim_fini(&r->claim);
+	r->needed = (struct partition_set){0};
+	while ((code = plan_next(planner, &walk, &plan, r->error)) == QUERY_OK && plan != NULL) {
+		const bool ok = claim_add(&r->claim, &plan->claim);
+
+		r->needed = partition_set_union(r->needed, plan->partitions);
+		statement_plan_free(plan);
+		if (!ok)
+			return query_error_set(r->error, QUERY_INTERNAL, "out of memory");
+	}
+	if (partition_set_count(r->needed) == 0)
+		partition_set_add(&r->needed, planner_catalog(planner)->self);
+	return code;
+}
+
+static enum query_code prepare_read(struct reading *r, struct query_conn *c, struct group_reader *reader)
+{
+	const uint64_t now_ms = clock_mono_ms(), deadline_ms = MAX(r->asker.deadline_ms, now_ms + 1);
+	const uint64_t keep_ms = r->cut->is_single
+				     ? deadline_ms - now_ms
+				     : frontend_get_options(r->cut->frontend)->config->query.timeout_max_ms;
+	const struct catalog *catalog;
+	enum query_code code;
+
+	if (planner_get(c, &reader->planner, r->error) != QUERY_OK)
+		return r->error->code;
+	if (reader->planner == NULL)
+		return query_error_set(r->error, QUERY_INTERNAL, "this cluster is not a partition");
+	memory_meter_start(NULL);
+	code = plan_request(r, reader->planner, r->asker.request);
+	if (memory_meter_excess() != MEMORY_WITHIN_LIMITS)
+		code = query_error_set_memory(r->error);
+	memory_meter_stop();
+	if (code != QUERY_OK)
+		return code;
+	reader->partitions = r->needed;
+	catalog = planner_catalog(reader->planner);
+	return r->cut->was_read ? resume(r, catalog) : take(r, catalog, keep_ms);
+}
+
+enum query_outcome cut_read(struct cut *cut, struct query_conn *c, const struct query_request *request,
+			    const struct query_read_limits *limits, const struct query_sink *sink, uint64_t started_us,
+			    struct buf *out, struct query_error *error)
+{
+	/* The caller of a longer cut may hold c at an old schema. */
+	const uint64_t until_ms = cut->is_single ? limits->deadline_ms : clock_mono_ms() + OPTIONAL_WAIT_MS;
+	struct reading r;
+	struct group_reader reader = {.federation = cut->frontend->federation,
+				      .asker = &r.asker,
+				      .put_step = put_step,
+				      .arg = &r,
+				      .asks_once = &r.asks_once};
+	enum query_outcome outcome;
+
+	reading_init(&r, cut, request, limits, error);
+	do {
+		outcome = QUERY_FAILED;
+		if (prepare_read(&r, c, &reader) == QUERY_OK) {
+			r.kind = STEP_KIND_READ;
+			outcome = group_read(&reader, request, limits, sink, started_us, out, error);
+		}
+	} while (outcome == QUERY_FAILED && !cut->was_read && pause_for_retry(&r, until_ms));
+	cut->was_read = cut->catalog != NULL;
+	if (outcome == QUERY_FAILED && (error->reason == QUERY_REASON_STALE_CATALOG ||
+					(error->reason == QUERY_REASON_CUT_GONE && error->code != QUERY_CONFLICT)))
+		fail_gone(error, "a partition has changed its master or its schema since the first read");
+	reading_fini(&r);
+	return outcome;
+}
+
+/* ---- backups */
+
+/* The snapshots are not replayed. A transaction that changes the catalog must therefore be in all of them or in none,
+ * or it would store old addresses after a restore. */
+static enum query_code take_whole(struct reading *r, const struct catalog *catalog, struct cut_record *record)
+{
+	r->needed = catalog->members;
+	if (take(r, catalog, BACKUP_KEEP_MS) != QUERY_OK)
+		return r->error->code;
+	*record = (struct cut_record){.id = r->cut->id, .time_us = clock_wall_us(), .version = catalog->version};
+	for (unsigned p = 0; (p = partition_set_next(r->needed, p)) != 0;) {
+		struct cut_part *part = &record->parts[record->count++];
+
+		if (r->rows[p][CUT_VERSION] != catalog->version)
+			return fail_gone(r->error, "the schema has changed");
+		*part = (struct cut_part){p, catalog->partitions[p].addresses, .lsn = r->rows[p][CUT_LSN],
+					  .folder = r->rows[p][CUT_FOLDER] > 1 ? (unsigned)r->rows[p][CUT_FOLDER] : p};
+		memcpy(part->cluster_id, catalog->partitions[p].cluster_id, sizeof(part->cluster_id));
+	}
+	return QUERY_OK;
+}
+
+enum query_code cut_take_for_backup(struct frontend *f, struct query_conn *c, const struct query_read_limits *limits,
+				    struct buf *out, struct query_error *error)
+{
+	struct cut_record record = {.time_us = clock_wall_us(), .count = 1, .parts = {{1, (char[]){""}}}};
+	struct cut cut = {.frontend = f, .is_single = true};
+	const struct catalog *catalog;
+	enum query_code code;
+	struct reading r;
+
+	memcpy(record.parts[0].cluster_id, frontend_get_options(f)->config->cluster_id, CATALOG_CLUSTER_ID_SIZE);
+	reading_init(&r, &cut, NULL, limits, error);
+	do {
+		code = group_catalog(c, &catalog, error);
+		if (code == QUERY_OK && catalog != NULL &&
+		    catalog->partitions[partition_set_next(catalog->members, 0)].addresses[0] != '\0')
+			code = take_whole(&r, catalog, &record);
+	} while (code != QUERY_OK && pause_for_retry(&r, limits->deadline_ms));
+	if (code == QUERY_OK)
+		cut_record_put(out, &record);
+	catalog_unref(cut.catalog);
+	reading_fini(&r);
+	return error->code;
+}
+
+/* ---- life */
+
+struct cut *cut_create(struct frontend *f, bool is_single)
+{
+	struct cut *cut = malloc(sizeof(*cut));
+
+	if (cut != NULL)
+		*cut = (struct cut){.frontend = f, .is_single = is_single};
+	return cut;
+}
+
+void cut_free(struct cut *cut)
+{
+	if (cut != NULL)
+		give_up(cut);
+	free(cut);
+}

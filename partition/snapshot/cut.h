@@ -1,0 +1,40 @@
+/*
+ * cut.h - the router's side of a read over several partitions.
+ *
+ * A cut is one snapshot in each partition, chosen so that together they show every transaction entirely or not at all,
+ * and every write that was acknowledged before the cut began. The partitions keep these snapshots (kept_cuts.h) until
+ * the cut is freed. Any node may take a cut. One thread at a time uses it, and blocks for the partitions' responses, so
+ * it must be a thread of the federated pool or one of the caller's own.
+ */
+#ifndef GRIZZLY_PARTITION_SNAPSHOT_CUT_H
+#define GRIZZLY_PARTITION_SNAPSHOT_CUT_H
+
+#include "common/query/exec.h"
+
+struct cut;
+struct frontend;
+
+/* Sends nothing: the first cut_read() takes the snapshots. A single cut serves one request, and covers only the
+ * partitions that it needs. Any other covers all that are not away. Any thread. NULL: memory is short. */
+struct cut *cut_create(struct frontend *f, bool is_single);
+/* Lets the partitions release their snapshots, without waiting for them. Any thread. NULL is fine. */
+void cut_free(struct cut *cut);
+
+/*
+ * As query_read(), for any request that only reads, even if one partition has all its rows. The request is planned on
+ * c, a reader of this node; limits->deadline_ms must be set. With request->typed, out gets typed rows.
+ *
+ * A later read fails with CONFLICT and QUERY_REASON_CUT_GONE if a partition that it needs has lost its snapshot (by a
+ * failover, or after query.timeout_max_ms without a read), or if c shows another schema than at the first read.
+ * store_read_at() on c prevents the latter.
+ */
+enum query_outcome cut_read(struct cut *cut, struct query_conn *c, const struct query_request *request,
+			    const struct query_read_limits *limits, const struct query_sink *sink, uint64_t started_us,
+			    struct buf *out, struct query_error *error);
+
+/* For a backup: takes a cut whose snapshots all have one catalog, and describes it. The partitions keep it for some
+ * seconds, for GET /backup. A cluster that has never had a second partition takes no snapshot. */
+enum query_code cut_take_for_backup(struct frontend *f, struct query_conn *c, const struct query_read_limits *limits,
+				    struct buf *record, struct query_error *error);
+
+#endif

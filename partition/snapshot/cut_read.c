@@ -1,0 +1,94 @@
+/* cut_read.c - the requests for which a federated slow-query thread takes a cut of its own (cut.h). */
+#include <stdlib.h>
+
+#include "common/base/container.h"
+#include "gateway/destinations.h"
+#include "partition/snapshot/cut.h"
+
+/* ---- a client's read */
+
+struct single_read {
+	struct slow_reader reader;
+	struct cut *cut;
+};
+
+static enum query_outcome run_read(struct slow_reader *reader, const struct slow_read *job)
+{
+	return cut_read(CONTAINER_OF(reader, struct single_read, reader)->cut, job->conn, job->request, job->limits,
+			job->sink, job->started_us, job->out, job->error);
+}
+
+static void free_read(struct slow_reader *reader)
+{
+	struct single_read *r = CONTAINER_OF(reader, struct single_read, reader);
+
+	cut_free(r->cut);
+	free(r);
+}
+
+void read_at_cut(struct front_request *req)
+{
+	struct single_read *r = malloc(sizeof(*r));
+
+	if (r == NULL || (r->cut = cut_create(req->worker->frontend, true)) == NULL) {
+		free(r);
+		front_request_fail(req, QUERY_INTERNAL, "out of memory");
+		return;
+	}
+	r->reader = (struct slow_reader){.read = run_read, .free = free_read, .asks_others = true};
+	read_slowly_with(req, &r->reader);
+}
+
+/* ---- GET /backup/cut */
+
+struct backup_cut {
+	struct slow_fill fill;
+	struct frontend *frontend;
+};
+
+static bool take_backup_cut(struct slow_fill *fill, struct query_conn *c, const struct query_sink *sink)
+{
+	const struct backup_cut *b = CONTAINER_OF(fill, struct backup_cut, fill);
+	const struct query_read_limits limits = {.deadline_ms = fill->deadline_ms,
+						 .cancelled = http_stream_gone(fill->stream)};
+	struct buf record = {0};
+
+	if (cut_take_for_backup(b->frontend, c, &limits, &record, &fill->error) == QUERY_OK &&
+	    (record.failed || !sink->flush(sink->arg, &record)))
+		query_error_set(&fill->error, QUERY_INTERNAL, "cannot send the description of the cut");
+	buf_fini(&record);
+	return true;
+}
+
+static void end_backup_cut(struct slow_fill *fill)
+{
+	if (fill->error.code == QUERY_OK)
+		http_stream_end(fill->stream, true);
+	else
+		http_stream_error(fill->stream, &fill->error);
+	free(CONTAINER_OF(fill, struct backup_cut, fill));
+}
+
+void frontend_on_backup_cut(void *arg, struct http_request *http)
+{
+	struct backup_cut *b = calloc(1, sizeof(*b));
+	struct front_request req = {0};
+
+	(void)arg;
+	front_request_init(&req, http, 0);
+	if (b == NULL || http_stream_create(&b->fill.stream, http, 200, "application/json") != DB_OK) {
+		free(b);
+		http_reply_errorf(http, QUERY_INTERNAL, "out of memory");
+		return;
+	}
+	b->frontend = req.worker->frontend;
+	b->fill.read = take_backup_cut;
+	b->fill.done = end_backup_cut;
+	b->fill.deadline_ms = req.deadline_ms;
+	if (slow_pool_submit_fill(b->frontend->federated_pool, &b->fill) == DB_OK) {
+		front_worker_arm_tick(req.worker);
+		return;
+	}
+	query_error_set(&b->fill.error, QUERY_OVERLOADED, "too many long queries are running; try again later");
+	end_backup_cut(&b->fill);
+}

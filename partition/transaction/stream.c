@@ -1,0 +1,268 @@
+/* stream.c - see stream.h: where a statement runs, and the statements that run on the HTTP worker. */
+#include "partition/transaction/stream.h"
+
+#include <stdlib.h>
+
+#include "common/base/array.h"
+#include "common/query/partition_rules/group.h"
+#include "common/transaction/as_query.h"
+#include "common/transaction/segment.h"
+
+#define NO_TEMPORARIES "a stream in a group of partitions keeps temporary tables only until its transaction ends"
+
+/* ---- the transaction */
+
+void stream_txn_free(struct stream_txn *t, struct front_worker *worker)
+{
+	if (t == NULL)
+		return;
+	if (worker != NULL)
+		group_txn_abort(t->txn, worker);
+	else
+		group_txn_free(t->txn);
+	cut_free(t->cut);
+	for (size_t i = 0; i < t->read_count; i++)
+		query_request_free(t->reads[i].request);
+	free(t->reads);
+	free(t->levels);
+	free(t);
+}
+
+void stream_end_txn(struct hrana *h, enum txn_state after)
+{
+	struct stream_state *state = &h->run.at.state;
+	struct stream_txn *t = h->stream->in_group;
+
+	if (after == TXN_FAILED)
+		state->conn = t->before;
+	state->conn.switched[SWITCH_FOREIGN_KEYS] = t->before.switched[SWITCH_FOREIGN_KEYS];
+	state->conn.switched[SWITCH_DEFER_FOREIGN_KEYS] = false;
+	state->txn = after;
+	stream_txn_free(t, h->req->worker);
+	h->stream->in_group = NULL;
+}
+
+/* ---- on the worker. These functions return false if they have taken the request. */
+
+static bool fail_statement(struct stream_run *run, const char *code, const char *message, const char *argument)
+{
+	query_error_set(&run->error, QUERY_SQL_ERROR, "%s%s", message, argument);
+	if (!run_fail_statement(run, code, &run->error))
+		run->next = PLACE_FAILED;
+	return true;
+}
+
+static bool pass(struct stream_run *run)
+{
+	run_pass_without_rows(run);
+	return true;
+}
+
+static bool call(struct hrana *h, enum stream_call_kind kind)
+{
+	stream_call(h, kind);
+	return false;
+}
+
+static bool ask_query(struct hrana *h)
+{
+	hrana_ask_query(h);
+	return false;
+}
+
+/* Describes the statement, or executes one that reads no rows. Returns false if it must run elsewhere after all. */
+static bool try_on_worker(struct hrana *h, const struct query_statement *statement)
+{
+	struct stream_run *run = &h->run;
+	const struct pipeline_step *step = run_current(run);
+	const struct stream_txn *t = h->stream->in_group;
+	struct conn_state *state = &run->at.state.conn;
+	struct query_read_limits limits = run->options.limits;
+	struct query_conn *c = h->req->worker->conn;
+	struct executor on = {.conn = c, .role = run->options.role, .pace = QUERY_BRISK, .limits = &limits};
+	struct execution x = {.statement = statement,
+			      .wants_rows = step->kind != STEP_SEQUENCE && !step->omits_rows,
+			      .answer = step->kind != STEP_SEQUENCE ? &run->answer : NULL,
+			      .step = run->at.step,
+			      .error = &run->error};
+	enum execution_end end = EXECUTION_FATAL;
+
+	limits.bytes_max = WORKER_ANSWER_BYTES_MAX;
+	if (step->kind == STEP_DESCRIBE && t != NULL && t->txn != NULL)
+		on.conn = group_txn_schema(t->txn, c);
+	guard_arm(&on.conn->guard, limits.ops_max, limits.deadline_ms, limits.cancelled);
+	on.conn->guard.allocations_max = step->kind == STEP_DESCRIBE ? GUARD_MOST_ALLOCATIONS : GUARD_BRIEF_ALLOCATIONS;
+	if (step->kind == STEP_DESCRIBE) {
+		end = execution_describe(&on, &x);
+	} else if (group_begin(c, &group_unchecked, &run->error) == QUERY_OK &&
+		   conn_state_set(c, state, &run->error) == QUERY_OK &&
+		   (end = execution_run(&on, &x)) == EXECUTION_DONE) {
+		*state = conn_state_get(c);
+		state->switched[SWITCH_FOREIGN_KEYS] |= t != NULL && t->before.switched[SWITCH_FOREIGN_KEYS];
+	}
+	guard_disarm(&on.conn->guard);
+	group_end(c);
+	conn_state_reset(c);
+
+	if ((end == EXECUTION_OVER_BUDGET || end == EXECUTION_WRITES) && step->kind != STEP_DESCRIBE &&
+	    run_go_back(run, &run->at))
+		return false;
+	if (end == EXECUTION_DONE)
+		run_pass_statement(run);
+	else if (end != EXECUTION_FAILED || !run_fail_statement(run, x.code, &run->error))
+		run->next = PLACE_FAILED;
+	return true;
+}
+
+/* ---- BEGIN, COMMIT and savepoints */
+
+static bool open_level(struct hrana *h, const char *name)
+{
+	struct stream_txn *t = h->stream->in_group;
+
+	if (t == NULL && (t = h->stream->in_group = calloc(1, sizeof(*t))) != NULL)
+		t->before = h->run.at.state.conn;
+	if (t == NULL || !ARRAY_RESERVE(t->levels, t->level_capacity, t->depth + 1)) {
+		hrana_fail(h, QUERY_INTERNAL, "out of memory");
+		return false;
+	}
+	t->levels[t->depth] =
+	    (struct stream_level){.is_begin = name == NULL, .mark = t->txn != NULL ? group_txn_mark(t->txn) : 0};
+	memcpy(t->levels[t->depth].switched, t->switched, sizeof(t->switched));
+	snprintf(t->levels[t->depth++].name, sizeof(t->levels->name), "%s", name != NULL ? name : "");
+	h->run.at.state.txn = TXN_GROUP;
+	return true;
+}
+
+static bool begin(struct hrana *h, struct sql_lexer text)
+{
+	struct stream_run *run = &h->run;
+
+	if (h->stream->in_group != NULL)
+		return fail_statement(run, "SQLITE_ERROR", "cannot start a transaction within a transaction", "");
+	if (as_query_takes_transaction(run))
+		return ask_query(h);
+	if (!open_level(h, NULL))
+		return false;
+	return run->at.state.begin == BEGIN_IMMEDIATE && sql_take(&text, "BEGIN EXCLUSIVE") ? call(h, STREAM_LOCK_ALL)
+											    : pass(run);
+}
+
+static bool end(struct hrana *h, bool commits)
+{
+	if (h->stream->in_group == NULL)
+		return fail_statement(&h->run, "SQLITE_ERROR", commits ? "cannot commit" : "cannot rollback",
+				      " - no transaction is active");
+	if (commits && h->stream->in_group->txn != NULL)
+		return call(h, STREAM_COMMIT);
+	stream_end_txn(h, TXN_NONE);
+	return pass(&h->run);
+}
+
+static bool end_savepoint(struct hrana *h, const char *name, bool keeps)
+{
+	struct stream_txn *t = h->stream->in_group;
+	size_t depth = t != NULL ? t->depth : 0;
+
+	while (depth > 0 && (t->levels[depth - 1].is_begin || sqlite3_stricmp(t->levels[depth - 1].name, name) != 0))
+		depth--;
+	if (depth == 0)
+		return fail_statement(&h->run, "SQLITE_ERROR", "no such savepoint: ", name);
+	if (keeps && depth == 1)
+		return end(h, true);
+	t->depth = depth - keeps;
+	if (!keeps && t->txn != NULL) {
+		group_txn_cut(t->txn, t->levels[depth - 1].mark);
+		memcpy(t->switched, t->levels[depth - 1].switched, sizeof(t->switched));
+	}
+	return pass(&h->run);
+}
+
+/* Returns CONTROL_NONE if SQLite cannot prepare the statement. */
+static enum script_control read_control(struct query_conn *c, const struct query_statement *statement,
+					char name[CONTROL_ARGUMENT_MAX])
+{
+	enum script_control control = CONTROL_NONE;
+	struct script_walk walk;
+	struct statement *s;
+
+	if (script_walk_begin(&walk, c->cache, statement->sql, statement->sql_len) != SQLITE_OK)
+		return CONTROL_NONE;
+	if (script_walk_next(&walk, &s) == SQLITE_OK && s != NULL && s->last) {
+		control = s->control;
+		snprintf(name, CONTROL_ARGUMENT_MAX, "%s", s->argument != NULL ? s->argument : "");
+	}
+	script_walk_end(&walk);
+	return control;
+}
+
+static bool run_control(struct hrana *h, const struct query_statement *statement, const struct statement_text *text)
+{
+	bool is_ours = text->kind == SQL_BEGIN && text->begin >= BEGIN_CONCURRENT; /* SQLite lacks these kinds */
+	char name[CONTROL_ARGUMENT_MAX];
+	enum script_control control = is_ours ? CONTROL_BEGIN : read_control(h->req->worker->conn, statement, name);
+
+	if (control == CONTROL_BEGIN)
+		return begin(h, (struct sql_lexer){statement->sql, statement->sql + statement->sql_len});
+	if (control == CONTROL_COMMIT || control == CONTROL_ROLLBACK)
+		return end(h, control == CONTROL_COMMIT);
+	if (control == CONTROL_SAVEPOINT)
+		return open_level(h, name) && pass(&h->run);
+	if (control == CONTROL_RELEASE || control == CONTROL_ROLLBACK_TO)
+		return end_savepoint(h, name, control == CONTROL_RELEASE);
+	return try_on_worker(h, statement) || fail_statement(&h->run, "SQLITE_TOOBIG", "the statement is too long", "");
+}
+
+/* ---- other statements */
+
+static bool run_alone(struct hrana *h, struct sql_lexer text, bool writes)
+{
+	if (sql_take(&text, "CREATE TEMP") || sql_take(&text, "CREATE TEMPORARY"))
+		return fail_statement(&h->run, "SQLITE_AUTH", NO_TEMPORARIES, ": send BEGIN first");
+	if (!as_query_needs_counters(&h->run, text.p, text.end))
+		return ask_query(h);
+	return call(h, writes ? STREAM_WRITE : STREAM_READ);
+}
+
+static bool run_in_transaction(struct hrana *h, bool writes)
+{
+	const struct stream_run *run = &h->run;
+
+	if (writes && run->options.role < AUTH_WRITE) /* Reading it takes no lock, and gives the usual refusal. */
+		return call(h, STREAM_READ);
+	if (writes && run->at.state.begin == BEGIN_READONLY)
+		return fail_statement(&h->run, "SQLITE_READONLY", "attempt to write in a READONLY transaction", "");
+	return call(h, writes || h->stream->in_group->txn != NULL || run->at.state.begin == BEGIN_IMMEDIATE
+			   ? STREAM_EXECUTE
+			   : STREAM_READ);
+}
+
+bool hrana_run_in_group(struct hrana *h)
+{
+	struct stream_run *run = &h->run;
+	const struct query_statement statement = run_statement(run);
+	const struct statement_text text = statement_text_read(statement.sql, statement.sql_len);
+	const struct sql_lexer l = {sql_skip_blank(statement.sql, statement.sql + statement.sql_len),
+				    statement.sql + statement.sql_len};
+	const enum statement_need need = statement_need_of(&statement);
+	const bool explains = sql_take(&(struct sql_lexer){l.p, l.end}, "EXPLAIN PARTITIONS");
+
+	run->next = PLACE_READER;
+	if (run->stream->temporaries.len > 0) {
+		hrana_fail(h, QUERY_STREAM_EXPIRED, "this cluster has become a partition, and " NO_TEMPORARIES);
+		return false;
+	}
+	if (run->at.state.txn == TXN_NONE && (text.is_federated || sql_runs_alone(text.kind)) &&
+	    as_query_is_needed(run, &text, false))
+		return ask_query(h);
+	if (run_current(run)->kind == STEP_DESCRIBE)
+		return explains ? pass(run) : try_on_worker(h, &statement);
+	if (explains)
+		return ask_query(h);
+	if (sql_is_control(text.kind))
+		return run_control(h, &statement, &text);
+	if (need == NEEDS_NO_ROWS && try_on_worker(h, &statement))
+		return true;
+	return run->at.state.txn == TXN_NONE ? run_alone(h, l, need == NEEDS_TO_WRITE)
+					     : run_in_transaction(h, need == NEEDS_TO_WRITE);
+}

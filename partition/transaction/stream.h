@@ -1,0 +1,54 @@
+/*
+ * stream.h - the statements of a stream in a group of partitions (PLACE_GROUP).
+ *
+ * stream.c decides where each statement runs. It executes those that need no rows itself, on the HTTP worker, and sends
+ * most others outside a transaction to /query. stream_call.c runs the rest, at a cut or in a group_txn.
+ *
+ * Until its first write, a deferred transaction reads one cut, and remembers a hash of each result. Then it repeats
+ * these reads in a group_txn, under locks, and goes on there if no result has changed.
+ */
+#ifndef GRIZZLY_PARTITION_TRANSACTION_STREAM_H
+#define GRIZZLY_PARTITION_TRANSACTION_STREAM_H
+
+#include "gateway/hrana/hrana.h"
+#include "partition/snapshot/cut.h"
+#include "partition/transaction/transaction.h"
+
+/* The open transaction. */
+struct stream_txn {
+	struct group_txn *txn; /* NULL until it needs locks */
+	struct cut *cut;       /* NULL before the first read, and once there is a txn */
+	struct conn_state before;
+	bool switched[SWITCH_COUNT]; /* as the PRAGMAs in txn have left them */
+
+	struct stream_level {
+		char name[CONTROL_ARGUMENT_MAX]; /* of a savepoint */
+		bool is_begin;
+		size_t mark; /* of txn */
+		bool switched[SWITCH_COUNT];
+	} * levels;
+	size_t depth, level_capacity;
+
+	struct stream_read {
+		struct query_request *request;
+		struct counter_values counters;
+		uint64_t hash;
+	} * reads; /* at the cut */
+	size_t read_count, read_capacity, verified_count;
+};
+
+enum stream_call_kind {
+	STREAM_READ,     /* at the transaction's cut, or outside a transaction at one of its own */
+	STREAM_WRITE,    /* outside a transaction */
+	STREAM_EXECUTE,  /* under the transaction's locks */
+	STREAM_LOCK_ALL, /* BEGIN EXCLUSIVE */
+	STREAM_COMMIT,
+};
+
+/* stream_call.c: runs the current statement, and then calls hrana_go_on(). It takes the request. */
+void stream_call(struct hrana *h, enum stream_call_kind kind);
+
+/* stream.c: aborts the transaction unless it was committed. after is TXN_NONE or TXN_FAILED. */
+void stream_end_txn(struct hrana *h, enum txn_state after);
+
+#endif

@@ -1,0 +1,428 @@
+/*
+ * stream_call.c - see stream.h: a statement that runs at a cut or in a group_txn.
+ *
+ * Either gives a response in the form of /query, which as_query.h turns into the step's result.
+ */
+#include "partition/transaction/stream.h"
+
+#include <stdlib.h>
+#include <xxhash.h>
+
+#include "common/base/array.h"
+#include "common/base/container.h"
+#include "common/base/log.h"
+#include "common/rows/results.h"
+#include "common/transaction/as_query.h"
+#include "common/transaction/segment.h"
+
+struct stream_call {
+	struct hrana *h;
+	struct stream_txn *t; /* NULL: no transaction is open */
+	enum stream_call_kind kind;
+	struct as_query step;
+	struct query_request *request; /* the statement */
+	struct buf response;
+	struct http_task task;
+
+	/* In a group_txn. */
+	struct group_call call;
+	void (*then)(struct stream_call *c); /* after an operation has succeeded */
+	struct group_txn *own;               /* of STREAM_WRITE */
+	struct query_request *pragma;
+	enum pragma_switch which; /* that it sets */
+
+	/* At a cut. */
+	struct slow_fill fill;
+	const struct query_sink *sink;
+
+	/* The hash of a read's rows. */
+	struct answer_reader hasher;
+	bool is_ordered;
+	uint64_t hash;
+};
+
+/* ---- the end */
+
+static void free_call(struct stream_call *c)
+{
+	group_txn_abort(c->own, c->h->req->worker);
+	query_request_free(c->request);
+	query_request_free(c->pragma);
+	answer_reader_fini(&c->hasher);
+	buf_fini(&c->response);
+	free(c);
+}
+
+/* Answers with c->response, or with the error. ends: the transaction is over. */
+static void finish(struct stream_call *c, const struct query_error *error, bool ends)
+{
+	struct hrana *h = c->h;
+
+	if (error != NULL)
+		c->step.reader.error = *error;
+	else
+		answer_reader_feed(&c->step.reader, c->response.data, c->response.len);
+	as_query_end(&c->step, !c->response.failed);
+	if (error == NULL && c->kind == STREAM_EXECUTE)
+		h->run.at.state.conn.counters = *group_txn_counters(c->t->txn);
+	if (ends && c->t != NULL)
+		stream_end_txn(h, error != NULL ? TXN_FAILED : TXN_NONE);
+	if (pipeline_is_cursor(&h->pipeline) && h->has_sent && atomic_load(http_stream_gone(h->reply)))
+		stream_run_cut_short(&h->run);
+	free_call(c);
+	hrana_go_on(h);
+}
+
+static void fail(struct stream_call *c, enum query_code code, const char *message)
+{
+	struct query_error error;
+
+	query_error_set(&error, code, "%s", message);
+	finish(c, &error, true);
+}
+
+/* ---- hashes */
+
+/* Without ORDER BY, the order of rows depends on which partition answers first. */
+static void hash_row(void *arg, const struct answer_result *result, struct span row)
+{
+	struct stream_call *c = arg;
+
+	c->hash += XXH3_64bits_withSeed(row.p, span_len(row), c->is_ordered ? result->row_count : 0);
+}
+
+static void begin_hash(struct stream_call *c, const struct query_request *request)
+{
+	static const struct answer_handler handler = {hash_row, NULL};
+	const struct query_statement *s = request->statements;
+
+	answer_reader_fini(&c->hasher);
+	answer_reader_init(&c->hasher, &handler, c);
+	c->is_ordered = sql_has_token(s->sql, s->sql + s->sql_len, "ORDER");
+	c->hash = 0;
+}
+
+/* ---- at a cut */
+
+static void take_piece(struct stream_call *c, struct buf *piece)
+{
+	answer_reader_feed(&c->step.reader, piece->data, piece->len);
+	answer_reader_feed(&c->hasher, piece->data, piece->len);
+	buf_clear(piece);
+}
+
+static bool send_piece(void *arg, struct buf *piece)
+{
+	struct stream_call *c = arg;
+	struct step_answer *a = &c->h->run.answer;
+
+	take_piece(c, piece);
+	if (a->out.len < c->sink->chunk_bytes)
+		return true;
+	a->sent_bytes += a->out.len;
+	return hrana_prepare_piece(c->h) && c->sink->flush(c->sink->arg, &a->out);
+}
+
+/* From the first read on, the stream holds a snapshot of this node, so that later reads are planned with its schema. */
+static bool read_on_thread(struct slow_fill *fill, struct query_conn *conn, const struct query_sink *sink)
+{
+	struct stream_call *c = CONTAINER_OF(fill, struct stream_call, fill);
+	struct stream_run *run = &c->h->run;
+	struct stream *stream = run->stream;
+	struct query_read_limits limits = run->options.limits;
+	struct frontend *f = c->h->req->worker->frontend;
+	struct cut *cut = c->t != NULL && c->t->cut != NULL ? c->t->cut : cut_create(f, c->t == NULL);
+	enum query_outcome outcome = QUERY_FAILED;
+
+	c->sink = sink;
+	limits.ops_max = 0;
+	limits.cancelled = http_stream_gone(fill->stream);
+	store_read_at(conn->db, stream->snapshot.is_held ? &stream->snapshot : NULL);
+	counters_set(&conn->counters, &run->at.state.conn.counters);
+	query_error_set(&fill->error, QUERY_INTERNAL, "out of memory");
+	if (cut != NULL)
+		outcome =
+		    cut_read(cut, conn, c->request, &limits, &(struct query_sink){send_piece, c, sink->chunk_bytes}, 0,
+			     &c->response, &fill->error);
+	counters_set(&conn->counters, &(struct counter_values){0});
+	store_read_at(conn->db, NULL);
+	if (outcome == QUERY_ANSWERED)
+		fill->error.code = QUERY_OK;
+	else if (outcome == QUERY_ABANDONED)
+		query_error_set(&fill->error, QUERY_TIMEOUT, "the client has gone");
+	take_piece(c, &c->response);
+	if (c->t == NULL)
+		cut_free(cut);
+	else
+		c->t->cut = cut;
+	if (c->t != NULL && outcome == QUERY_ANSWERED && !stream->snapshot.is_held)
+		store_hold(stream->holds, &stream->snapshot);
+	return true;
+}
+
+/* A transaction that cannot remember a read cannot write afterwards. */
+static void remember_read(struct stream_call *c)
+{
+	struct txn_log_mark *log = &c->h->run.stream->log.end;
+	struct stream_txn *t = c->t;
+
+	if (log->bytes + c->step.body.len > TXN_LOG_BYTES_MAX ||
+	    !ARRAY_RESERVE(t->reads, t->read_capacity, t->read_count + 1)) {
+		log->has_gap = true;
+		return;
+	}
+	log->bytes += c->step.body.len;
+	t->reads[t->read_count++] = (struct stream_read){c->request, c->h->run.at.state.conn.counters, c->hash};
+	c->request = NULL;
+}
+
+static void on_read(struct http_task *task)
+{
+	struct stream_call *c = CONTAINER_OF(task, struct stream_call, task);
+	const struct query_error *error = &c->fill.error;
+
+	log_set_request_id(c->h->req->query->trace_id);
+	if (error->code == QUERY_OK && c->t != NULL && c->h->run.at.state.begin != BEGIN_READONLY)
+		remember_read(c);
+	finish(c, error->code != QUERY_OK ? error : NULL, error->code == QUERY_CONFLICT);
+}
+
+static void on_thread_done(struct slow_fill *fill)
+{
+	struct stream_call *c = CONTAINER_OF(fill, struct stream_call, fill);
+
+	http_worker_post(c->h->req->worker->worker, &c->task);
+}
+
+static void start_read(struct stream_call *c)
+{
+	struct hrana *h = c->h;
+	struct front_worker *w = h->req->worker;
+
+	if (!hrana_open_reply(h)) {
+		fail(c, QUERY_INTERNAL, "out of memory");
+		return;
+	}
+	begin_hash(c, c->request);
+	c->task.run = on_read;
+	c->fill = (struct slow_fill){.request = h->req->query,
+				     .read = read_on_thread,
+				     .must_stay = true,
+				     .stream = h->reply,
+				     .deadline_ms = h->req->deadline_ms,
+				     .done = on_thread_done};
+	if (h->timing == TIMING_READ_WHOLE)
+		h->timing = TIMING_SLOW_WHOLE;
+	if (slow_pool_submit_fill(w->frontend->federated_pool, &c->fill) == DB_OK)
+		front_worker_arm_tick(w);
+	else
+		fail(c, QUERY_OVERLOADED, "too many long queries are running; try again later");
+}
+
+/* ---- in a group_txn */
+
+static void conflict(struct stream_call *c)
+{
+	front_count(&c->h->req->worker->counts.conflicts);
+	fail(c, QUERY_CONFLICT, STREAM_CONFLICT);
+}
+
+static void on_operation(struct http_task *task)
+{
+	struct stream_call *c = CONTAINER_OF(task, struct stream_call, task);
+	struct query_error *error = &c->call.error;
+	bool verifies = c->t != NULL && c->t->verified_count < c->t->read_count;
+
+	log_set_request_id(c->h->req->query->trace_id);
+	if (c->call.end == GROUP_DONE) {
+		c->then(c);
+	} else if (c->call.end == GROUP_CONFLICT || (c->call.end == GROUP_STATEMENT_FAILED && verifies)) {
+		conflict(c);
+	} else if (c->call.end == GROUP_NOT_MASTER && !error->outcome_unknown) {
+		fail(c, QUERY_STREAM_EXPIRED, HRANA_MASTER_CHANGED);
+	} else if (c->kind == STREAM_COMMIT && error->code == QUERY_CONSTRAINT && !error->outcome_unknown) {
+		group_txn_reopen(c->t->txn); /* A deferred foreign key is violated. */
+		finish(c, error, false);
+	} else {
+		finish(c, error, c->call.end != GROUP_STATEMENT_FAILED);
+	}
+}
+
+/* The call goes on from the worker's loop, because operations that end at once would nest without bound. */
+static void on_operation_done(struct group_call *call)
+{
+	struct stream_call *c = CONTAINER_OF(call, struct stream_call, call);
+
+	c->task.run = on_operation;
+	if (call->worker->stopping)
+		on_operation(&c->task);
+	else
+		http_worker_post(call->worker->worker, &c->task);
+}
+
+/* Puts the result of group_txn_execute() into c->response. */
+static bool take_result(struct stream_call *c)
+{
+	struct query_error error;
+	struct buf list = {0};
+	bool ok;
+
+	c->call.result.index = 0;
+	results_begin(&list, c->request);
+	results_add(&list, &c->call.result);
+	buf_clear(&c->response);
+	ok = !list.failed && results_put_response(&c->response, list.data, list.len, NULL, 0, &error) == QUERY_OK;
+	buf_puts(&c->response, "}");
+	buf_fini(&list);
+	if (!ok)
+		fail(c, QUERY_INTERNAL, "out of memory");
+	return ok;
+}
+
+static void execute_next(struct stream_call *c);
+
+static void on_verified(struct stream_call *c)
+{
+	struct stream_txn *t = c->t;
+	const struct stream_read *read = &t->reads[t->verified_count++];
+
+	if (!take_result(c))
+		return;
+	begin_hash(c, read->request);
+	answer_reader_feed(&c->hasher, c->response.data, c->response.len);
+	for (size_t i = 0; i < t->depth; i++) /* No ROLLBACK TO may forget the read. */
+		t->levels[i].mark = group_txn_mark(t->txn);
+	if (c->hash == read->hash)
+		execute_next(c);
+	else
+		conflict(c);
+}
+
+static void on_switched(struct stream_call *c)
+{
+	c->t->switched[c->which] ^= true;
+	execute_next(c);
+}
+
+static void on_executed(struct stream_call *c)
+{
+	if (take_result(c))
+		finish(c, NULL, false);
+}
+
+static void execute(struct stream_call *c, const struct query_request *request, const struct counter_values *counters,
+		    void (*then)(struct stream_call *c))
+{
+	c->then = then;
+	*group_txn_counters(c->t->txn) = *counters;
+	group_txn_execute(c->t->txn, &c->call, request);
+}
+
+static enum query_code parse(struct stream_call *c, struct query_request **out, const struct buf *body,
+			     struct query_error *error)
+{
+	if (body->failed)
+		return query_error_set(error, QUERY_INTERNAL, "out of memory");
+	if (query_request_parse(out, body->data, body->len, &(struct query_request_limits){0}, error) != QUERY_OK)
+		return error->code;
+	(*out)->role = c->h->run.options.role;
+	memcpy((*out)->trace_id, c->h->req->query->trace_id, sizeof((*out)->trace_id));
+	return QUERY_OK;
+}
+
+static void send_switch(struct stream_call *c, const struct conn_state *state)
+{
+	struct query_error error;
+	struct buf body = {0};
+	enum query_code code;
+
+	query_request_free(c->pragma);
+	c->pragma = NULL;
+	as_query_put_switch(&body, c->which, state->switched[c->which]);
+	code = parse(c, &c->pragma, &body, &error);
+	buf_fini(&body);
+	if (code == QUERY_OK)
+		execute(c, c->pragma, &state->counters, on_switched);
+	else
+		finish(c, &error, true);
+}
+
+/* The statement follows the reads of the cut, and the PRAGMAs that the stream has executed by itself. */
+static void execute_next(struct stream_call *c)
+{
+	const struct conn_state *state = &c->h->run.at.state.conn;
+	struct stream_txn *t = c->t;
+
+	if (t->verified_count < t->read_count) {
+		execute(c, t->reads[t->verified_count].request, &t->reads[t->verified_count].counters, on_verified);
+		return;
+	}
+	for (c->which = 0; c->which < SWITCH_COUNT; c->which++) {
+		if (t->switched[c->which] != state->switched[c->which]) {
+			send_switch(c, state);
+			return;
+		}
+	}
+	execute(c, c->request, &state->counters, on_executed);
+}
+
+static void on_control(struct stream_call *c)
+{
+	buf_puts(&c->response, c->kind == STREAM_WRITE ? "}" : "{\"status\":\"ok\"}");
+	c->h->has_written |= c->kind != STREAM_LOCK_ALL;
+	finish(c, NULL, c->kind == STREAM_COMMIT);
+}
+
+static void start_operation(struct stream_call *c)
+{
+	struct hrana *h = c->h;
+	struct stream *stream = h->run.stream;
+	struct group_txn **txn = c->t != NULL ? &c->t->txn : &c->own;
+
+	c->call = (struct group_call){.worker = h->req->worker,
+				      .deadline_ms = h->req->deadline_ms,
+				      .cancelled = h->req->query->cancelled,
+				      .done = on_operation_done};
+	c->then = on_control;
+	h->timing = TIMING_WRITE_WHOLE;
+	if (c->t != NULL) {
+		cut_free(c->t->cut);
+		c->t->cut = NULL;
+		store_release(stream->holds, &stream->snapshot);
+		stream->log.end.bytes += c->step.body.len;
+	}
+	if (stream->log.end.has_gap) {
+		conflict(c);
+	} else if (*txn == NULL &&
+		   (*txn = group_txn_create(h->req->worker->frontend, h->run.options.role, NULL)) == NULL) {
+		fail(c, QUERY_INTERNAL, "out of memory");
+	} else if (c->kind == STREAM_EXECUTE) {
+		execute_next(c);
+	} else if (c->kind == STREAM_WRITE) {
+		*group_txn_counters(*txn) = h->run.at.state.conn.counters;
+		group_txn_write(*txn, &c->call, c->request, &c->response);
+	} else if (c->kind == STREAM_LOCK_ALL) {
+		group_txn_lock_all(*txn, &c->call);
+	} else {
+		group_txn_commit(*txn, &c->call, 0);
+	}
+}
+
+void stream_call(struct hrana *h, enum stream_call_kind kind)
+{
+	struct stream_call *c = calloc(1, sizeof(*c));
+	struct query_error error;
+
+	if (c == NULL) {
+		hrana_fail(h, QUERY_INTERNAL, "out of memory");
+		return;
+	}
+	*c = (struct stream_call){.h = h, .t = h->stream->in_group, .kind = kind};
+	as_query_begin(&c->step, &h->run, h->req->worker->conn, h->req->deadline_ms - h->req->started_us / 1000);
+	if (parse(c, &c->request, &c->step.body, &error) != QUERY_OK)
+		finish(c, &error, kind >= STREAM_LOCK_ALL);
+	else if (kind == STREAM_READ)
+		start_read(c);
+	else
+		start_operation(c);
+}

@@ -1,0 +1,250 @@
+/* transaction_log.c - the statements and claims of a group_txn, and what its steps take from them. */
+#include <stdlib.h>
+
+#include "common/base/array.h"
+#include "common/base/clock.h"
+#include "common/base/memory.h"
+#include "common/rows/results.h"
+#include "common/transaction/txn_log.h"
+#include "partition/transaction/transaction_priv.h"
+
+/* SplitMix64. */
+uint64_t txn_random(struct group_txn *t)
+{
+	uint64_t z = t->random += 0x9E3779B97F4A7C15;
+
+	z = (z ^ z >> 30) * 0xBF58476D1CE4E5B9;
+	z = (z ^ z >> 27) * 0x94D049BB133111EB;
+	return z ^ z >> 31;
+}
+
+/* A log gets half of each limit, because its steps copy it. */
+static bool has_room(struct group_txn *t, size_t bytes)
+{
+	const struct memory_limits *limits = memory_get_limits();
+
+	if (t->log_bytes + bytes > (size_t)limits->bulk_bytes / 2)
+		t->log_refusal = QUERY_TOO_LARGE;
+	else if (t->log_bytes + bytes > MEMORY_SMALL_BYTES &&
+		 t->frontend->transaction_bytes + bytes > (size_t)limits->total_bytes / 2)
+		t->log_refusal = QUERY_OVERLOADED;
+	return t->log_refusal == QUERY_OK;
+}
+
+struct log_entry *txn_append(struct group_txn *t, const struct query_statement *statement, bool shares)
+{
+	size_t size = shares ? 0 : statement_copy_size(statement);
+	struct log_entry *e;
+
+	if (!has_room(t, sizeof(*e) + size) || !ARRAY_RESERVE(t->entries, t->capacity, t->count + 1))
+		return NULL;
+	e = &t->entries[t->count];
+	*e = (struct log_entry){.s = {.index = t->index, .time_us = clock_wall_us(), .seed = txn_random(t)}};
+	if (shares) {
+		e->s.statement = e[-1].s.statement;
+	} else {
+		e->memory = malloc(size);
+		if (e->memory == NULL)
+			return NULL;
+		e->s.statement = statement_copy(e->memory, statement);
+	}
+	e->bytes = sizeof(*e) + size;
+	t->log_bytes += e->bytes;
+	t->frontend->transaction_bytes += e->bytes;
+	t->count++;
+	return e;
+}
+
+void txn_assign(struct log_entry *e, unsigned partition)
+{
+	e->reporter = partition;
+	partition_set_add(&e->partitions, partition);
+	partition_set_add(&e->unrun, partition);
+}
+
+bool group_txn_add_trusted(struct group_txn *t, struct partition_set partitions,
+			   const struct query_statement *statement)
+{
+	struct log_entry *e = txn_append(t, statement, false);
+
+	if (e == NULL)
+		return false;
+	e->s.is_trusted = true;
+	e->partitions = e->unrun = partitions;
+	e->reporter = partition_set_next(partitions, 0);
+	t->parts = partition_set_union(t->parts, partitions);
+	return true;
+}
+
+size_t group_txn_mark(const struct group_txn *t)
+{
+	return t->count;
+}
+
+void group_txn_cut(struct group_txn *t, size_t mark)
+{
+	while (t->count > mark) {
+		struct log_entry *e = &t->entries[--t->count];
+
+		t->log_bytes -= e->bytes;
+		t->frontend->transaction_bytes -= e->bytes;
+		free(e->memory);
+	}
+	if (t->settled > mark)
+		t->settled = mark;
+	if (t->verified > mark)
+		t->verified = mark;
+	if (t->applied > mark) {
+		planner_free(t->fork);
+		t->fork = NULL;
+		t->applied = 0;
+	}
+}
+
+struct counter_values *group_txn_counters(struct group_txn *t)
+{
+	return &t->counters;
+}
+
+/* ---- partitions */
+
+bool txn_claim(struct group_txn *t, struct partition_set partitions, const struct partition_claim *claim)
+{
+	for (unsigned p = 0; (p = partition_set_next(partitions, p)) != 0;) {
+		struct partition_claim *part = &t->claims[p], before = *part;
+
+		partition_set_add(&t->parts, p);
+		if (!catalog_add_part(t->catalog, claim, p, part))
+			return false;
+		if (part->count != before.count || part->all != before.all || part->ordinary != before.ordinary)
+			partition_set_remove(&t->locked, p);
+	}
+	return true;
+}
+
+unsigned txn_any_partition(const struct group_txn *t)
+{
+	unsigned lowest = partition_set_next(t->parts, 0);
+
+	return lowest == 0 || partition_set_has(t->parts, t->catalog->self) ? t->catalog->self : lowest;
+}
+
+struct partition_set txn_pending(struct group_txn *t, unsigned any)
+{
+	struct partition_set pending = {0};
+
+	for (struct log_entry *e = t->entries + t->settled; e < t->entries + t->count; e++) {
+		if (e->reporter == 0 && !e->is_source)
+			txn_assign(e, any);
+		pending = partition_set_union(pending, e->unrun);
+		t->settled += partition_set_count(pending) == 0;
+	}
+	t->parts = partition_set_union(t->parts, pending);
+	return pending;
+}
+
+/* ---- steps */
+
+/* Rows with different keys do not affect each other. So if the statements that a partition has yet to run touch only
+ * one key, it need not repeat those on other keys, from *from on. Returns that key, or NULL. */
+static uint64_t *find_only_key(struct group_txn *t, unsigned partition, size_t *from)
+{
+	uint64_t *key = NULL;
+
+	for (*from = t->count; *from > 0; --*from) {
+		struct log_entry *e = &t->entries[*from - 1];
+		bool is_unrun = partition_set_has(e->unrun, partition);
+
+		if (is_unrun && (e->key == 0 || (key != NULL && *key != e->key)))
+			return NULL;
+		if (is_unrun)
+			key = &e->key;
+		else if (e->key == 0 && partition_set_has(e->partitions, partition))
+			break;
+	}
+	return key;
+}
+
+bool txn_fill_step(struct group_txn *t, unsigned partition, size_t count, struct step *step)
+{
+	bool may_skip = step->kind == STEP_KIND_OPEN && count == t->count && t->plan == NULL &&
+			partition_set_has(t->replayed, partition);
+	size_t from = 0;
+	uint64_t *key = may_skip ? find_only_key(t, partition, &from) : NULL;
+
+	step->router = t->catalog->self;
+	step->role = t->role;
+	step->claim = t->claims[partition];
+	if (key != NULL && from == 0 && !step->claim.all) /* The partition keeps the earlier locks. */
+		step->claim = (struct partition_claim){.keys = key, .count = 1};
+	step->claim.version = t->catalog->version;
+	step->qualifies_columns = t->request != NULL && t->request->qualifies_columns;
+	step->statement_count = 0;
+	for (const struct log_entry *e = t->entries; e < t->entries + count; e++) {
+		struct step_statement *s;
+
+		if (!e->is_control && !partition_set_has(e->partitions, partition))
+			continue;
+		if (key != NULL && e >= t->entries + from && !e->is_control && e->key != *key)
+			continue;
+		if (!ARRAY_RESERVE(t->scratch, t->scratch_capacity, step->statement_count + 1))
+			return false;
+		s = &t->scratch[step->statement_count++];
+		*s = e->s;
+		if (e->reporter != partition) {
+			s->wants_result = false;
+			s->shown = 0;
+		}
+	}
+	step->statements = t->scratch;
+	return true;
+}
+
+bool txn_take_reply(struct group_txn *t, unsigned partition, const struct step_reply *reply)
+{
+	const struct step_result *r = reply->results, *end = r + reply->result_count;
+	bool failed = reply->status == STEP_STATUS_FAILED;
+
+	for (struct log_entry *e = t->entries + t->settled; e < t->entries + t->count; e++) {
+		if (failed && (int)e->s.index >= reply->error.statement)
+			break;
+		partition_set_remove(&e->unrun, partition);
+		if (failed || e->reporter != partition || !e->s.wants_result)
+			continue;
+		if (r == end || r->index != e->s.index)
+			return false;
+		e->s.wants_result = false;
+		e->s.shown = r->shown;
+		e->result = (struct counter_values){r->last_rowid, r->changes, r->total_changes, false};
+		e->has_inserted = r->last_rowid != 0 || r->inserts_zero;
+		results_add(&t->results, r++);
+	}
+	if (!failed) {
+		partition_set_add(&t->locked, partition);
+		partition_set_add(&t->replayed, partition);
+	}
+	return true;
+}
+
+void txn_count(struct group_txn *t, size_t count)
+{
+	struct counter_values *c = &t->running;
+	const struct log_entry *previous = NULL;
+	unsigned last_piece = 0;
+
+	for (; t->counted < count; t->counted++) {
+		const struct log_entry *e = &t->entries[t->counted];
+
+		if (previous == NULL || previous->s.index != e->s.index) {
+			c->changes = e->is_dml ? 0 : c->changes;
+			last_piece = 0;
+		}
+		c->changes += e->result.changes;
+		c->total_changes += e->result.total_changes;
+		if (e->has_inserted && e->s.piece >= last_piece) {
+			c->last_rowid = e->result.last_rowid;
+			last_piece = e->s.piece;
+		}
+		previous = e;
+	}
+}

@@ -1,0 +1,481 @@
+/*
+ * transaction_plan.c - turns the statements of a request into entries of a group_txn's log.
+ *
+ * Planning begins on the HTTP worker, and moves to a federated slow-query thread if it may take long or must read rows.
+ * It stops whenever a statement needs locks or results that only a round of `open` steps can provide.
+ */
+#include <inttypes.h>
+#include <stdio.h>
+
+#include "common/base/clock.h"
+#include "common/query/conn.h"
+#include "common/query/ddl/schema_edit.h"
+#include "common/query/typed_rows.h"
+#include "common/rows/results.h"
+#include "partition/transaction/transaction_priv.h"
+#include "partition/write/rewrite_write.h"
+
+#define WORKER_SQL_BYTES_MAX 8192 /* a longer request is planned on a slow-query thread */
+
+/* The virtual generated columns of a table that a text may name. A quote in a name may be doubled in the text. */
+#define GENERATED_COLUMN_SQL                                                                                           \
+	"SELECT 1 FROM pragma_table_xinfo(%Q, 'main') "                                                                \
+	"WHERE hidden = 2 AND (instr(lower(%Q), lower(name)) OR name GLOB '*[\"''`]*')"
+
+static enum query_code out_of_memory(struct group_txn *t)
+{
+	return query_error_set(&t->error, QUERY_INTERNAL, "out of memory");
+}
+
+static enum txn_need fail_for_memory(struct group_txn *t)
+{
+	out_of_memory(t);
+	return TXN_NEEDS_TO_FAIL;
+}
+
+/* Sets *out to a planner that knows the DDL among the first `count` entries. Each entry is looked at once. */
+static enum query_code planner_at(struct group_txn *t, struct planner *own, size_t count, struct planner **out)
+{
+	if (t->applied > count) {
+		planner_free(t->fork);
+		t->fork = NULL;
+		t->applied = 0;
+	}
+	while (t->applied < count) {
+		const struct log_entry *e = &t->entries[t->applied++];
+
+		if (t->fork == NULL && e->needs_fork) {
+			t->applied = 0; /* The fork also needs the savepoints that were opened before. */
+			if (planner_fork(own, &t->fork, &t->error) != QUERY_OK)
+				return t->error.code;
+		} else if (t->fork != NULL && (e->needs_fork || e->is_control) &&
+			   planner_apply(t->fork, &e->s.statement, &t->error) != QUERY_OK) {
+			t->error.statement = (int)e->s.index;
+			return t->error.code;
+		}
+	}
+	*out = t->fork != NULL ? t->fork : own;
+	return QUERY_OK;
+}
+
+/* After an error, preparing a statement on c reports what is missing. */
+struct query_conn *group_txn_schema(struct group_txn *t, struct query_conn *c)
+{
+	struct planner *p = NULL;
+
+	if (!t->has_ddl || planner_get(c, &p, &t->error) != QUERY_OK || p == NULL ||
+	    planner_at(t, p, t->count, &p) != QUERY_OK)
+		return c;
+	return planner_conn(p);
+}
+
+static void note_home(struct group_txn *t, const struct partition_claim *claim)
+{
+	if (t->home == 0 && (claim->count > 0 || claim->ordinary))
+		t->home = claim->count > 0 ? catalog_owner(t->catalog, claim->keys[0]) : 1;
+}
+
+static uint64_t only_key(const struct partition_claim *claim)
+{
+	return claim->count == 1 && !claim->ordinary ? claim->keys[0] : 0;
+}
+
+/* ---- statements that the router reads or rewrites */
+
+struct source {
+	struct group_txn *t;
+	size_t at;      /* its entry, which sees the entries before it */
+	bool is_replay; /* only the hash is wanted */
+	uint64_t hash;
+};
+
+static void put_step(void *arg, unsigned partition, struct buf *out)
+{
+	struct source *source = arg;
+	struct group_txn *t = source->t;
+	uint64_t now_ms = clock_mono_ms();
+	struct step step = {.kind = STEP_KIND_OPEN,
+			    .id = t->commit.id,
+			    .timeout_ms = t->call->deadline_ms > now_ms ? t->call->deadline_ms - now_ms : 1};
+
+	memcpy(step.cluster_id, t->catalog->partitions[partition].cluster_id, sizeof(step.cluster_id));
+	partition_set_add(&t->parts, partition);
+	txn_commit_add_holder(&t->commit, partition);
+	if (txn_fill_step(t, partition, source->at, &step))
+		step_encode(out, &step);
+	else
+		out->failed = true;
+}
+
+static bool emit(void *arg, unsigned partition, const struct step_statement *s, const struct partition_claim *claim,
+		 bool keys_are_fixed)
+{
+	struct source *source = arg;
+	struct group_txn *t = source->t;
+	const struct log_entry *origin;
+	struct log_entry *e;
+
+	if (!txn_claim(t, partition_set_of(partition), claim) || (e = txn_append(t, &s->statement, false)) == NULL)
+		return false;
+	if (keys_are_fixed)
+		note_home(t, claim);
+	origin = &t->entries[source->at];
+	e->s = (struct step_statement){.statement = e->s.statement,
+				       .index = origin->s.index,
+				       .piece = s->piece,
+				       .is_everywhere = s->is_everywhere,
+				       .is_trusted = s->is_trusted,
+				       .wants_result = s->wants_result,
+				       .time_us = origin->s.time_us,
+				       .seed = s->is_everywhere ? origin->s.seed + s->piece : e->s.seed,
+				       .last_rowid = origin->s.last_rowid,
+				       .changes = origin->s.changes,
+				       .total_changes = origin->s.total_changes};
+	/* One partition's result stands for all, also in the counters. */
+	if (s->is_everywhere && partition != partition_set_next(t->catalog->members, 0))
+		e->s.wants_result = false;
+	e->key = only_key(claim);
+	txn_assign(e, partition);
+	return true;
+}
+
+static enum query_code read_rows(struct source *source, const struct group_reader *reader,
+				 const struct statement_plan *plan, const struct query_read_limits *limits)
+{
+	struct group_txn *t = source->t;
+	struct query_statement statement = plan->statement;
+	const struct query_request request = {.role = t->role,
+					      .statements = &statement,
+					      .statement_count = 1,
+					      .typed = true,
+					      .qualifies_columns = t->request != NULL && t->request->qualifies_columns};
+	struct step_result result = {.index = t->index};
+	enum query_outcome outcome;
+
+	buf_clear(&t->rows);
+	outcome = group_read(reader, &request, limits, NULL, 0, &t->rows, &t->error);
+	if (outcome == QUERY_OVER_BUDGET)
+		return query_error_set(&t->error, QUERY_TOO_LARGE, TXN_TOO_LARGE);
+	if (outcome == QUERY_ABANDONED)
+		return query_error_set(&t->error, QUERY_TIMEOUT, TXN_CLIENT_LEFT);
+	if (outcome != QUERY_ANSWERED)
+		return t->error.code;
+	result.rows = t->rows.data + TYPED_ROWS_MAGIC_LEN;
+	result.rows_len = t->rows.len - TYPED_ROWS_MAGIC_LEN;
+	if (!t->commits || source->is_replay)
+		source->hash =
+		    results_hash(&result, sql_has_word(statement.sql, statement.sql + statement.sql_len, "ORDER"));
+	if (!source->is_replay)
+		results_add(&t->results, &result);
+	return QUERY_OK;
+}
+
+/* Runs the statement of a source entry with that entry's time and counters. */
+static enum query_code run_source(struct source *source, struct planner *planner, const struct statement_plan *plan)
+{
+	struct group_txn *t = source->t;
+	const struct step_statement *s = &t->entries[source->at].s;
+	const struct query_read_limits limits = {
+	    .bytes_max = TXN_RESULTS_BYTES_MAX, .deadline_ms = t->call->deadline_ms, .cancelled = t->call->cancelled};
+	struct group_reader reader = {.federation = t->frontend->federation,
+				      .planner = planner,
+				      .asker = &t->asker,
+				      .partitions = plan->partitions,
+				      .put_step = put_step,
+				      .arg = source,
+				      .ids = &t->ids};
+	struct counters *counters = &planner_conn(planner)->counters;
+	enum query_code code;
+
+	if (partition_set_count(reader.partitions) == 0)
+		partition_set_add(&reader.partitions, txn_any_partition(t));
+	counters_set(counters, &(struct counter_values){s->last_rowid, s->changes, s->total_changes, false});
+	store_stop_clock(s->time_us);
+	if (plan->action == PLAN_READ)
+		code = read_rows(source, &reader, plan, &limits);
+	else
+		code = rewrite_write(&reader, plan, t->role, &limits, source->is_replay ? NULL : emit, source,
+				     &source->hash, &t->error);
+	store_stop_clock(0);
+	counters_set(counters, &(struct counter_values){0});
+	return code;
+}
+
+/* After the locks were lost, partitions verify what they have returned, but only the router can verify what it has
+ * computed from their rows. */
+static enum txn_need replay_sources(struct group_txn *t, struct planner *own, bool is_slow)
+{
+	for (; t->verified < t->start; t->verified++) {
+		struct log_entry *e = &t->entries[t->verified];
+		const struct query_request request = {
+		    .role = t->role, .statements = &e->s.statement, .statement_count = 1};
+		struct source source = {.t = t, .at = t->verified, .is_replay = true};
+		struct statement_plan *plan = NULL;
+		struct planner *planner = NULL;
+		enum query_code code;
+
+		if (e->read_hash == 0)
+			continue;
+		if (partition_set_count(t->locked) < partition_set_count(t->parts))
+			return TXN_NEEDS_OPEN;
+		if (!is_slow)
+			return TXN_NEEDS_THREAD;
+		code = planner_at(t, own, source.at, &planner);
+		if (code == QUERY_OK)
+			code = plan_next(planner, &(struct plan_walk){.request = &request}, &plan, &t->error);
+		if (code == QUERY_OK)
+			code = run_source(&source, planner, plan);
+		statement_plan_free(plan);
+		if (code != QUERY_OK) {
+			t->error.statement = (int)e->s.index;
+			return TXN_NEEDS_TO_FAIL;
+		}
+		if (source.hash != e->read_hash)
+			return TXN_NEEDS_CONFLICT;
+	}
+	return TXN_NEEDS_NOTHING;
+}
+
+/* ---- one statement */
+
+static bool is_source(const struct statement_plan *plan)
+{
+	return plan->action == PLAN_READ || plan->action == PLAN_REWRITE;
+}
+
+/* An UPDATE or DELETE has an entry for each partition, because each has its own result. */
+static enum query_code add_each(struct group_txn *t, const struct statement_plan *plan, unsigned first)
+{
+	for (unsigned p = first; (p = partition_set_next(plan->partitions, p)) != 0;) {
+		struct log_entry *e = txn_append(t, &plan->statement, true);
+		uint64_t seed;
+
+		if (e == NULL)
+			return out_of_memory(t);
+		seed = e->s.seed;
+		e->s = e[-1].s;
+		e->s.seed = seed;
+		e->s.piece = p;
+		txn_assign(e, p);
+	}
+	return QUERY_OK;
+}
+
+static enum query_code add_statement(struct group_txn *t, struct planner *planner, const struct statement_plan *plan)
+{
+	struct source source = {.t = t, .at = t->count};
+	unsigned first = partition_set_next(plan->partitions, 0);
+	struct log_entry *e = txn_append(t, &plan->statement, false);
+
+	if (e == NULL)
+		return out_of_memory(t);
+	e->is_dml = plan->target != NULL;
+	e->is_control = plan->action == PLAN_CONTROL;
+	e->is_source = is_source(plan);
+	e->needs_fork = plan->changes_schema || (e->is_control && plan->kind == SQL_PRAGMA);
+	e->s.wants_result = !e->is_source;
+	e->s.is_everywhere = plan->action == PLAN_EVERY;
+	t->has_ddl |= e->needs_fork;
+	if (plan->changes_schema)
+		id_stock_free(&t->ids);
+	t->has_begin |= plan->kind == SQL_BEGIN;
+	if (plan->uses_counters) {
+		txn_count(t, source.at);
+		e->s.last_rowid = t->running.last_rowid;
+		e->s.changes = t->running.changes;
+		e->s.total_changes = t->running.total_changes;
+	}
+	if (e->is_source) {
+		if (run_source(&source, planner, plan) != QUERY_OK)
+			return t->error.code;
+		t->entries[source.at].read_hash = source.hash;
+	} else if (plan->action == PLAN_EVERY) {
+		e->partitions = e->unrun = plan->partitions;
+		e->reporter = first;
+	} else if (plan->action == PLAN_ONE || plan->action == PLAN_EACH) {
+		e->key = plan->changes_schema ? 0 : only_key(&plan->claim);
+		txn_assign(e, first);
+		return add_each(t, plan, first);
+	}
+	return QUERY_OK;
+}
+
+/* Whether this is a CREATE INDEX that no row can make fail: it is not UNIQUE, and calls no function, not even through
+ * a generated column. If the schema cannot be read, the answer is no. */
+static bool is_harmless_index(struct query_conn *c, const struct query_statement *s)
+{
+	struct sql_lexer l = {s->sql, s->sql + s->sql_len};
+	struct sql_token token, previous = {0}, table = {0};
+	struct query_error error = {0};
+	unsigned calls = 0;
+	bool is_harmless;
+	char *name;
+
+	if (!sql_take(&l, "CREATE INDEX"))
+		return false;
+	for (; sql_token_next(&l, &token); previous = token) {
+		table = calls == 0 ? previous : table;
+		calls += sql_token_is_mark(&token, '(') && sql_token_is_name(&previous) &&
+			 !sql_token_is_word(&previous, "IN") && !sql_token_is_word(&previous, "WHERE") &&
+			 !sql_token_is_word(&previous, "AND") && !sql_token_is_word(&previous, "OR");
+		calls += sql_token_is_mark(&token, '>') && sql_token_is_mark(&previous, '-');
+		calls += sql_token_is_mark(&token, '|');
+		calls += sql_token_is_word(&token, "LIKE") || sql_token_is_word(&token, "GLOB") ||
+			 sql_token_is_word(&token, "REGEXP") || sql_token_is_word(&token, "MATCH");
+	}
+	name = calls == 1 ? sql_token_name(&table) : NULL; /* The table's name and its columns look like a call. */
+	is_harmless = name != NULL && !schema_has(c, &error, GENERATED_COLUMN_SQL, name, s->sql);
+	sqlite3_free(name);
+	return is_harmless && error.code == QUERY_OK;
+}
+
+/* The transaction only notes the index (noted_index.c). DDL that does nothing takes the statement's place, so that the
+ * rules for DDL apply and the catalog's version rises. */
+static enum query_code note_index(struct group_txn *t, struct planner *planner, const struct statement_plan *plan)
+{
+	static const char note[] = "INSERT INTO _grizzly_indexes VALUES (?1)";
+	const struct query_param text = {
+	    .value = {.type = QUERY_TEXT, .data = {plan->statement.sql, plan->statement.sql_len}}};
+	struct statement_plan stand_in = *plan;
+	char sql[64];
+
+	snprintf(sql, sizeof(sql), "DROP INDEX IF EXISTS i%016" PRIx64, txn_random(t));
+	stand_in.statement = (struct query_statement){.sql = sql, .sql_len = strlen(sql)};
+	t->call->notes_index = true;
+	if (add_statement(t, planner, &stand_in) != QUERY_OK)
+		return t->error.code;
+	return group_txn_add_trusted(t, plan->partitions, &(struct query_statement){note, strlen(note), &text, 1})
+		   ? QUERY_OK
+		   : out_of_memory(t);
+}
+
+static bool is_at_end(const struct plan_walk *walk)
+{
+	const struct query_statement *s = &walk->request->statements[walk->entry];
+	size_t left = walk->request->statement_count - walk->entry;
+
+	return left == 0 || (left == 1 && walk->offset > 0 &&
+			     sql_skip_blank(s->sql + walk->offset, s->sql + s->sql_len) == s->sql + s->sql_len);
+}
+
+static enum query_code add_plan(struct group_txn *t, struct planner *planner, const struct statement_plan *plan)
+{
+	if (plan->kind == SQL_INDEX && plan->changes_schema && t->response != NULL && t->index == 0 &&
+	    is_at_end(&t->walk) && is_harmless_index(planner_conn(planner), &plan->statement))
+		return note_index(t, planner, plan);
+	return add_statement(t, planner, plan);
+}
+
+/* An INSERT that probably reads nothing needs no round. If it does read, that request takes the locks, without
+ * waiting. */
+static bool needs_open(struct group_txn *t, const struct statement_plan *plan)
+{
+	bool reads = is_source(plan) && ((partition_set_count(plan->partitions) > 0 && plan->with_id == NULL) ||
+					 (t->commit.is_ordered && partition_set_count(t->commit.held) == 0));
+
+	return (reads && partition_set_count(t->locked) < partition_set_count(t->parts)) ||
+	       ((reads || plan->uses_counters) && partition_set_count(txn_pending(t, txn_any_partition(t))) > 0);
+}
+
+/* ---- a request */
+
+static bool is_long(const struct query_request *request)
+{
+	size_t bytes = 0;
+
+	for (size_t i = 0; i < request->statement_count && bytes <= WORKER_SQL_BYTES_MAX; i++)
+		bytes += request->statements[i].sql_len;
+	return bytes > WORKER_SQL_BYTES_MAX;
+}
+
+/* Sets t->plan. Even a short statement may take long to prepare. */
+static enum txn_need plan_guarded(struct group_txn *t, struct planner *planner, bool is_slow)
+{
+	struct guard *guard = &planner_conn(planner)->guard;
+	struct plan_walk walk = t->walk;
+	enum query_code code;
+	bool is_over_budget;
+
+	guard_arm(guard, 0, t->call->deadline_ms, t->call->cancelled);
+	guard->allocations_max = is_slow ? GUARD_MOST_ALLOCATIONS : GUARD_BRIEF_ALLOCATIONS;
+	code = plan_next(planner, &walk, &t->plan, &t->error);
+	is_over_budget = guard->stop == GUARD_OVER_BUDGET;
+	guard_disarm(guard);
+	if (code != QUERY_OK)
+		return is_over_budget && !is_slow ? TXN_NEEDS_THREAD : TXN_NEEDS_TO_FAIL;
+	t->walk = walk;
+	if (t->plan == NULL)
+		return TXN_NEEDS_NOTHING;
+	note_home(t, &t->plan->claim);
+	return txn_claim(t, t->plan->partitions, &t->plan->claim) ? TXN_NEEDS_NOTHING : fail_for_memory(t);
+}
+
+static enum txn_need plan_statements(struct group_txn *t, struct planner *own, bool is_slow)
+{
+	for (; t->plan != NULL || !is_at_end(&t->walk); t->index++) {
+		struct planner *planner = NULL;
+		enum txn_need need;
+
+		if (!is_slow && (t->has_ddl || is_long(t->request)))
+			return TXN_NEEDS_THREAD;
+		if (planner_at(t, own, t->count, &planner) != QUERY_OK)
+			return TXN_NEEDS_TO_FAIL;
+		need = t->plan == NULL ? plan_guarded(t, planner, is_slow) : TXN_NEEDS_NOTHING;
+		t->error.statement = (int)t->index;
+		if (need != TXN_NEEDS_NOTHING || t->plan == NULL)
+			return need;
+		if (needs_open(t, t->plan))
+			return TXN_NEEDS_OPEN;
+		if (is_source(t->plan) && !is_slow)
+			return TXN_NEEDS_THREAD;
+		if (add_plan(t, planner, t->plan) != QUERY_OK) {
+			t->error.statement = (int)t->index;
+			return TXN_NEEDS_TO_FAIL;
+		}
+		statement_plan_free(t->plan);
+		t->plan = NULL;
+	}
+	return TXN_NEEDS_NOTHING;
+}
+
+/* Runs the statements with foreign keys off, and then fails if any row lacks its parent (see exec_write.c). */
+static enum txn_need plan_dump(struct group_txn *t, struct planner *own, bool is_slow)
+{
+	static const char off[] = "PRAGMA foreign_keys = OFF",
+			  check[] = "SELECT json('an orphan') FROM pragma_foreign_key_check";
+	enum txn_need need;
+
+	if (t->count == 0) {
+		struct log_entry *e = txn_append(t, &(struct query_statement){off, strlen(off), NULL, 0}, false);
+
+		if (e == NULL)
+			return fail_for_memory(t);
+		e->is_control = e->needs_fork = true;
+	}
+	need = plan_statements(t, own, is_slow);
+	if (need == TXN_NEEDS_NOTHING &&
+	    !group_txn_add_trusted(t, t->parts, &(struct query_statement){check, strlen(check), NULL, 0}))
+		return fail_for_memory(t);
+	return need;
+}
+
+enum txn_need txn_plan(struct group_txn *t, struct query_conn *c, bool is_slow)
+{
+	struct planner *own = NULL;
+	enum txn_need need;
+
+	if (!t->has_own_catalog && planner_get(c, &own, &t->error) != QUERY_OK)
+		return TXN_NEEDS_TO_FAIL;
+	if (!t->has_own_catalog && own == NULL)
+		return TXN_NEEDS_OTHER_NODE;
+	if (t->catalog == NULL)
+		t->catalog = catalog_ref(planner_catalog(own));
+	if (own != NULL && planner_catalog(own)->version != t->catalog->version)
+		return planner_catalog(own)->version < t->catalog->version ? TXN_NEEDS_TIME : TXN_NEEDS_CATALOG;
+	if (t->locks_all && !txn_claim(t, t->catalog->members, &(struct partition_claim){.all = true}))
+		return fail_for_memory(t);
+	if (t->dump_error.code != QUERY_OK)
+		return plan_dump(t, own, is_slow);
+	need = replay_sources(t, own, is_slow);
+	return need == TXN_NEEDS_NOTHING && t->request != NULL ? plan_statements(t, own, is_slow) : need;
+}

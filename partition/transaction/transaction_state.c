@@ -1,0 +1,92 @@
+/* transaction_state.c - creates and frees a group_txn, and lists its attempt for partitions that ask about it. */
+#include <stdlib.h>
+
+#include "common/base/clock.h"
+#include "partition/transaction/transaction_priv.h"
+#include "partition/write/rewrite_write.h"
+
+void txn_begin_attempt(struct group_txn *t)
+{
+	txn_commit_begin(&t->commit, clock_wall_us(), txn_random(t));
+	t->locked = t->replayed = (struct partition_set){0};
+	t->verified = 0;
+	id_stock_free(&t->ids); /* their reservation may have been lost with the locks */
+	pthread_mutex_lock(&t->frontend->mutex);
+	if (t->listed_id.time_us == 0)
+		LIST_INSERT_HEAD(&t->frontend->transactions, t, listed);
+	t->listed_id = t->commit.id;
+	pthread_mutex_unlock(&t->frontend->mutex);
+}
+
+struct group_txn *group_txn_create(struct frontend *f, enum auth_role role, const struct catalog *catalog)
+{
+	struct group_txn *t = calloc(1, sizeof(*t));
+
+	if (t == NULL)
+		return NULL;
+	t->frontend = f;
+	t->role = role;
+	t->has_own_catalog = catalog != NULL;
+	t->catalog = catalog != NULL ? catalog_ref(catalog) : NULL;
+	t->asker = (struct remote_asker){.pool = f->options.pool, .access = f->options.access};
+	remote_asker_init(&t->asker);
+	sqlite3_randomness(sizeof(t->random), &t->random);
+	txn_begin_attempt(t);
+	return t;
+}
+
+void group_txn_reopen(struct group_txn *t)
+{
+	t->commits = false;
+	txn_begin_attempt(t);
+}
+
+void txn_forget_catalog(struct group_txn *t)
+{
+	for (unsigned p = 0; (p = partition_set_next(t->parts, p)) != 0;)
+		claim_fini(&t->claims[p]);
+	t->parts = (struct partition_set){0};
+	t->home = 0;
+	id_stock_free(&t->ids);
+	catalog_unref(t->catalog);
+	t->catalog = NULL;
+}
+
+void group_txn_free(struct group_txn *t)
+{
+	if (t == NULL)
+		return;
+	pthread_mutex_lock(&t->frontend->mutex);
+	LIST_REMOVE(t, listed);
+	pthread_mutex_unlock(&t->frontend->mutex);
+	group_txn_cut(t, 0);
+	planner_free(t->fork);
+	txn_forget_catalog(t);
+	remote_asker_fini(&t->asker);
+	buf_fini(&t->results);
+	buf_fini(&t->rows);
+	free(t->entries);
+	free(t->scratch);
+	free(t);
+}
+
+const struct catalog *group_txn_catalog(const struct group_txn *t)
+{
+	return t->catalog;
+}
+
+void group_txn_put_remote(const struct group_txn *t, struct buf *out)
+{
+	remote_asker_put(&t->asker, out);
+}
+
+bool group_txn_is_running(struct frontend *f, struct txn_id id)
+{
+	const struct group_txn *t;
+
+	pthread_mutex_lock(&f->mutex);
+	for (t = LIST_FIRST(&f->transactions); t != NULL && t->listed_id.random != id.random;)
+		t = LIST_NEXT(t, listed);
+	pthread_mutex_unlock(&f->mutex);
+	return t != NULL;
+}

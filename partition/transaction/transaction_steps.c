@@ -1,0 +1,209 @@
+/* transaction_steps.c - sends the steps of a group_txn, as commit.h orders them, and takes their replies. */
+#include <sys/param.h>
+
+#include "common/base/clock.h"
+#include "common/base/log.h"
+#include "common/query/partition_rules/generated_ids.h"
+#include "partition/router/send.h"
+#include "partition/transaction/transaction_priv.h"
+
+#define ENDING_MS 2000 /* for `resolve` and `finish`, also beyond the operation's deadline */
+
+static const char *request_id_of(const struct group_txn *t)
+{
+	return t->response != NULL ? t->request->request_id : NULL;
+}
+
+static enum query_code send_step(struct group_txn *t, struct step_sending *sending, struct step *step,
+				 struct query_error *error)
+{
+	uint64_t now_us = clock_mono_us(), least_ms = now_us / 1000 + ENDING_MS;
+
+	step->request_id = step->kind != STEP_KIND_FINISH ? request_id_of(t) : NULL;
+	if (step->request_id != NULL)
+		query_request_fingerprint(t->request, step->fingerprint);
+	sending->catalog = t->catalog;
+	sending->step = step;
+	sending->arg = t;
+	sending->trace_id = t->request != NULL ? t->request->trace_id : NULL;
+	sending->cancelled = step->kind <= STEP_KIND_DECIDE ? t->call->cancelled : NULL;
+	if (sending->cancelled != NULL && atomic_load(sending->cancelled))
+		return query_error_set(error, QUERY_TIMEOUT, TXN_CLIENT_LEFT);
+	if (step->kind == STEP_KIND_FINISH && (!step->commits || sending->done == NULL))
+		sending->deadline_ms = least_ms;
+	else
+		sending->deadline_ms = MAX(t->call->deadline_ms, step->kind > STEP_KIND_DECIDE ? least_ms : 0);
+	t->round_us = now_us;
+	return step_send(sending, error);
+}
+
+/* Sends the `finish` steps without waiting for them. A partition that misses its own asks the decider. */
+static void finish_in_background(struct group_txn *t, struct front_worker *worker)
+{
+	struct step step = {0};
+	struct query_error error;
+	unsigned p;
+
+	while ((p = txn_commit_next(&t->commit, &step)) != 0) {
+		if (send_step(t, &(struct step_sending){.worker = worker, .partition = p}, &step, &error) != QUERY_OK)
+			log_debug("a transaction was not finished in partition %u: %s", p, error.message);
+		txn_commit_on_reply(&t->commit, p, &(struct step_reply){0});
+	}
+}
+
+void group_txn_abort(struct group_txn *t, struct front_worker *worker)
+{
+	if (t != NULL && t->commit.outcome == ATTEMPT_OPEN) {
+		txn_commit_abort(&t->commit);
+		finish_in_background(t, worker);
+	}
+	group_txn_free(t);
+}
+
+/* Any reply may carry the response from a receipt. */
+static void note_reply(struct group_txn *t, unsigned partition, struct step_reply *reply)
+{
+	if (partition != t->catalog->self)
+		remote_asker_count_step(&t->asker, t->catalog, partition, clock_mono_us() - t->round_us);
+	if (reply->answer_len > 0 && t->response != NULL && !t->has_receipt) {
+		buf_put(t->response, reply->answer, reply->answer_len);
+		t->has_receipt = true;
+		t->call->lsn = reply->lsn;
+	}
+}
+
+/* ---- rounds */
+
+static void on_reply(void *arg, unsigned partition, struct step_reply *reply)
+{
+	struct group_txn *t = arg;
+	enum txn_round round = t->commit.phase;
+	bool ran = round == ROUND_OPENING || (round == ROUND_PREPARING && partition != t->commit.decider);
+
+	note_reply(t, partition, reply);
+	if (round != ROUND_FINISHING && reply->status == STEP_STATUS_COMMITTED) {
+		t->call->lsn = reply->lsn;
+		t->lacks_results = !txn_take_reply(t, partition, reply);
+	} else if ((ran || round == ROUND_DECIDING) && reply->status == STEP_STATUS_FAILED) {
+		t->is_broken |= !reply->can_go_on;
+		txn_take_reply(t, partition, reply);
+	} else if (ran && reply->status == STEP_STATUS_OK) {
+		if (!txn_take_reply(t, partition, reply) || t->results.failed)
+			query_error_set(&reply->error, QUERY_INTERNAL, "the results of partition %u are lost",
+					partition);
+		else if (t->results.len > TXN_RESULTS_BYTES_MAX)
+			query_error_set(&reply->error, QUERY_TOO_LARGE, TXN_TOO_LARGE);
+		if (reply->error.code != QUERY_OK)
+			reply->status = STEP_STATUS_FAILED;
+	}
+	txn_commit_on_reply(&t->commit, partition, reply);
+	step_reply_fini(reply);
+	txn_run_round(t);
+}
+
+static enum query_code send_next(struct group_txn *t, unsigned partition, struct step *step, struct query_error *error)
+{
+	bool only_locks = t->commit.phase == ROUND_PREPARING && step->kind == STEP_KIND_OPEN;
+
+	if (step->kind <= STEP_KIND_DECIDE && !txn_fill_step(t, partition, only_locks ? 0 : t->count, step))
+		return query_error_set(error, QUERY_INTERNAL, "out of memory");
+	if (step->kind == STEP_KIND_DECIDE && request_id_of(t) != NULL) {
+		step->other_results = t->results.data;
+		step->other_results_len = t->results.len;
+	}
+	return send_step(t, &(struct step_sending){.worker = t->call->worker, .partition = partition, .done = on_reply},
+			 step, error);
+}
+
+void txn_run_round(struct group_txn *t)
+{
+	for (;;) {
+		struct step_reply unsent = {.status = STEP_STATUS_FAILED};
+		struct step step = {0};
+		unsigned p;
+
+		/* After DDL the client's next request must find the new schema in every partition. */
+		if (t->commit.outcome == ATTEMPT_COMMITTED && !t->has_ddl && !t->has_own_catalog)
+			finish_in_background(t, t->call->worker);
+		p = txn_commit_next(&t->commit, &step);
+		if (p == 0)
+			break;
+		if (send_next(t, p, &step, &unsent.error) != QUERY_OK)
+			txn_commit_on_reply(&t->commit, p, &unsent);
+	}
+	if (txn_commit_is_idle(&t->commit))
+		txn_on_round_end(t);
+}
+
+bool txn_start_opening(struct group_txn *t)
+{
+	struct partition_set pending = txn_pending(t, txn_any_partition(t));
+
+	for (unsigned p = 0; (p = partition_set_next(t->parts, p)) != 0;)
+		if (!partition_set_has(t->locked, p))
+			partition_set_add(&pending, p);
+	txn_commit_open(&t->commit, pending);
+	return !txn_commit_is_idle(&t->commit);
+}
+
+/* A repeat of the request must have the same decider, which keeps the receipt. */
+bool txn_start_deciding(struct group_txn *t)
+{
+	unsigned decider = t->decider != 0 ? t->decider : t->home;
+
+	if (t->count == 0 && partition_set_count(t->parts) == 0)
+		return false;
+	if (decider == 0)
+		decider = request_id_of(t) != NULL ? generated_id_partition(t->catalog, request_id_of(t))
+						   : txn_any_partition(t);
+	txn_pending(t, decider);
+	partition_set_add(&t->parts, decider);
+	txn_commit_decide(&t->commit, t->parts, decider);
+	return true;
+}
+
+/* ---- receipts */
+
+static void on_lookup(void *arg, unsigned partition, struct step_reply *reply)
+{
+	struct group_txn *t = arg;
+
+	note_reply(t, partition, reply);
+	if (reply->status == STEP_STATUS_FAILED && is_sql_error(&reply->error)) {
+		t->error = reply->error;
+		t->error.outcome_unknown = false;
+	} else if (reply->status == STEP_STATUS_FAILED && is_sql_error(&t->error)) {
+		const struct query_error own = t->error;
+
+		query_error_set(&t->error, reply->error.code,
+				"the request fails now (%s), but its request_id could not be looked up: %s",
+				own.message, reply->error.message);
+	}
+	step_reply_fini(reply);
+	if (--t->lookups == 0)
+		txn_report_failure(t);
+}
+
+/* The request may fail just because it was executed before. Its receipt is then in a partition that takes part; which
+ * those are is known only if all statements were planned. */
+void txn_look_for_receipt(struct group_txn *t)
+{
+	struct partition_set where = {0};
+	struct query_error error;
+
+	if (request_id_of(t) != NULL && t->catalog != NULL && !t->has_receipt && t->end == GROUP_FAILED &&
+	    !t->error.outcome_unknown && t->error.code != QUERY_TIMEOUT && t->role >= query_text_role(t->request))
+		where = t->is_planned ? t->parts : t->catalog->members;
+	if (t->commit.cause == STEP_STATUS_FAILED && t->commit.culprit != 0 && !is_sql_error(&t->commit.error))
+		partition_set_remove(&where, t->commit.culprit);
+	for (unsigned p = 0; (p = partition_set_next(where, p)) != 0;) {
+		struct step_sending sending = {.worker = t->call->worker, .partition = p, .done = on_lookup};
+
+		if (send_step(t, &sending, &(struct step){.kind = STEP_KIND_RESOLVE}, &error) == QUERY_OK)
+			t->lookups++;
+		else
+			t->error = error;
+	}
+	if (t->lookups == 0)
+		txn_report_failure(t);
+}

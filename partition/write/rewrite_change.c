@@ -1,0 +1,203 @@
+/*
+ * rewrite_change.c - see rewrite_priv.h: an UPDATE or DELETE that reads other partitions.
+ *
+ *	UPDATE t SET a = f(x) FROM u WHERE w
+ *	SELECT t.key, t.pk, (f(x)) FROM main.t AS t, u WHERE w
+ *	UPDATE t SET a = (c2) FROM grizzly_rows(?) WHERE (t.pk) = (c1)
+ */
+#include "partition/write/rewrite_priv.h"
+
+#include "common/query/typed_rows.h"
+#include "common/sql/literal.h"
+
+/* The columns that identify a row, with their collations: the primary key if it cannot be NULL, or else the rowid. A
+ * view has none. */
+#define IDENTITY_SQL                                                                                                   \
+	"WITH pk AS (SELECT x.name, x.coll, ?2 OR c.\"notnull\" AS is_set FROM pragma_index_list(?1, 'main') l, "      \
+	"pragma_index_xinfo(l.name, 'main') x, pragma_table_xinfo(?1, 'main') c "                                      \
+	"WHERE l.origin = 'pk' AND x.key AND c.cid = x.cid), usable(yes) AS (SELECT ifnull(min(is_set), 0) FROM pk) "  \
+	"SELECT name, coll FROM pk, usable WHERE yes UNION ALL SELECT * FROM (SELECT column1, 'BINARY' "               \
+	"FROM (VALUES (?3), ('rowid'), ('oid'), ('_rowid_')), usable WHERE NOT yes AND column1 NOT NULL AND "          \
+	"(column1 = ?3 OR column1 NOT IN (SELECT lower(name) FROM pragma_table_xinfo(?1, 'main'))) AND "               \
+	"EXISTS (SELECT 1 FROM pragma_table_list(?1) WHERE schema = 'main' AND type <> 'view') LIMIT 1)"
+
+struct change {
+	struct draft select;
+	struct buf identity, given; /* the two sides of the condition that finds a row again */
+};
+
+static void put_column(struct buf *out, const struct rewrite *r, const char *name)
+{
+	buf_put(out, r->form.alias.start, (size_t)(r->form.alias.end - r->form.alias.start));
+	buf_puts(out, ".");
+	sql_put_identifier(out, name, strlen(name));
+}
+
+static bool find_identity(struct rewrite *r, struct change *c)
+{
+	sqlite3_stmt *stmt = NULL;
+	int rc = SQLITE_OK;
+	bool ok =
+	    rewrite_prepare(r, IDENTITY_SQL, &stmt) &&
+	    rewrite_check(r, sqlite3_bind_int(stmt, 2, rewrite_is_partitioned(r))) &&
+	    rewrite_check(r, sqlite3_bind_text(stmt, 3, r->table != NULL ? r->table->id : NULL, -1, SQLITE_STATIC));
+
+	while (ok && (rc = sqlite3_step(stmt)) == SQLITE_ROW) {
+		const char *name = (const char *)sqlite3_column_text(stmt, 0);
+		const char *collation = (const char *)sqlite3_column_text(stmt, 1);
+		const char *comma = c->given.len > 0 ? "," : "";
+
+		if (name == NULL || collation == NULL) {
+			rc = SQLITE_NOMEM;
+			break;
+		}
+		buf_puts(&c->identity, comma);
+		put_column(&c->identity, r, name);
+		buf_printf(&c->given, "%sgrizzly_rows.c%zu COLLATE ", comma, r->width++);
+		sql_put_identifier(&c->given, collation, strlen(collation));
+	}
+	ok = ok && rewrite_check(r, c->identity.failed || c->given.failed ? SQLITE_NOMEM : rc);
+	sqlite3_finalize(stmt); /* repeats the step's error */
+	if (ok && c->given.len == 0)
+		query_error_set(
+		    r->error, QUERY_FORBIDDEN,
+		    "an UPDATE or DELETE of %s cannot read tables of other partitions, because its rows have "
+		    "no key: change a table that has a primary key instead",
+		    r->name);
+	return ok && c->given.len > 0;
+}
+
+static void put_numbered(struct buf *out, const char *prefix, size_t first, size_t count)
+{
+	for (size_t i = 0; i < count; i++)
+		buf_printf(out, "%s%sc%zu", i > 0 ? "," : "", prefix, first + i);
+}
+
+/* The value of `(a, b) = value`. A subquery is evaluated once, so that all values come from the same row. */
+static void select_row_value(struct rewrite *r, struct draft *select, struct sql_lexer value, size_t count)
+{
+	struct sql_lexer rest = value, inside;
+	struct sql_token first;
+
+	while (write_form_take_inside(&rest, &inside) && sql_skip_space(rest.p, rest.end) == rest.end)
+		value = rest = inside;
+	sql_token_peek(value, &first, NULL);
+	if (!sql_token_is_word(&first, "SELECT") && !sql_token_is_word(&first, "WITH") &&
+	    !sql_token_is_word(&first, "VALUES")) {
+		draft_put(select, r, value);
+		for (size_t i = 0; i < count; i++)
+			buf_put_u16le(&r->packed, 0);
+		return;
+	}
+	buf_puts(&select->sql, "(WITH grizzly_row(");
+	put_numbered(&select->sql, "", 0, count);
+	buf_puts(&select->sql, ") AS (");
+	draft_put(select, r, value);
+	buf_puts(&select->sql, ") SELECT " TYPED_ROWS_PACK_FUNCTION "(");
+	put_numbered(&select->sql, "", 0, count);
+	buf_puts(&select->sql, ") FROM grizzly_row)");
+	buf_put_u16le(&r->packed, (uint16_t)count);
+}
+
+/* Puts the assignment's value into the SELECT, and its columns into the UPDATE. */
+static void split_assignment(struct rewrite *r, struct draft *select, struct sql_lexer assignment)
+{
+	struct sql_lexer columns = assignment, list, item;
+	size_t count = 0;
+
+	if (!write_form_take_inside(&assignment, &list))
+		list = (struct sql_lexer){columns.p, sql_token_take(&assignment).end};
+	columns.end = assignment.p;
+	while (write_form_take_item(&list, &item))
+		count++;
+	while (sql_take_mark(&assignment, '='))
+		continue;
+	draft_put(&r->write, r, columns);
+	buf_puts(&r->write.sql, " = (");
+	put_numbered(&r->write.sql, "grizzly_rows.", r->width, count);
+	buf_puts(&r->write.sql, ")");
+	r->width += count;
+	buf_puts(&select->sql, ",");
+	if (count > 1) {
+		select_row_value(r, select, assignment, count);
+		return;
+	}
+	draft_put(select, r, assignment);
+	buf_put_u16le(&r->packed, 0);
+}
+
+/* SQLite joins the tables of UPDATE's FROM before it adds the target, which matters for some joins. */
+static void select_from(const struct rewrite *r, struct draft *select)
+{
+	const struct write_form *f = &r->form;
+	struct sql_lexer l = f->from;
+	struct sql_token t = {0};
+	bool nests = false;
+
+	buf_puts(&select->sql, " FROM main.");
+	buf_put(&select->sql, f->table.start, (size_t)(f->target.end - f->table.start));
+	while (!clause_is_empty(l) && (sql_take_parentheses(&l) || sql_token_next(&l, &t)))
+		nests = nests || sql_token_is_word(&t, "NATURAL") || sql_token_is_word(&t, "USING") ||
+			sql_token_is_word(&t, "RIGHT") || sql_token_is_word(&t, "FULL");
+	buf_puts(&select->sql, clause_is_empty(f->from) ? "" : nests ? ", (" : ",");
+	draft_put(select, r, f->from);
+	buf_puts(&select->sql, nests ? ")" : "");
+	buf_puts(&select->sql, clause_is_empty(f->where) ? "" : " WHERE");
+	draft_put(select, r, f->where);
+	draft_put(select, r, f->limit);
+}
+
+static void write_statements(struct rewrite *r, struct change *c)
+{
+	struct sql_lexer assignments = r->form.source, assignment;
+	struct buf *write = &r->write.sql;
+
+	draft_put(&c->select, r, r->form.with);
+	buf_puts(&c->select.sql, " SELECT ");
+	if (rewrite_is_partitioned(r)) {
+		put_column(&c->select.sql, r, r->table->key);
+		buf_puts(&c->select.sql, ",");
+	}
+	buf_put(&c->select.sql, c->identity.data, c->identity.len);
+	for (size_t i = 0; i < r->width; i++)
+		buf_put_u16le(&r->packed, 0);
+	draft_put_head(r);
+	for (const char *before = " SET"; write_form_take_item(&assignments, &assignment); before = ",") {
+		buf_puts(write, before);
+		split_assignment(r, &c->select, assignment);
+	}
+	select_from(r, &c->select);
+	c->select.sql.failed |= r->packed.failed;
+
+	if (r->form.verb == WRITE_UPDATE)
+		draft_put_rows(r);
+	buf_puts(write, " WHERE (");
+	buf_put(write, c->identity.data, c->identity.len);
+	buf_puts(write, r->form.verb == WRITE_UPDATE ? ") = (" : ") IN (SELECT ");
+	buf_put(write, c->given.data, c->given.len);
+	if (r->form.verb == WRITE_DELETE)
+		draft_put_rows(r);
+	buf_puts(write, ")");
+	draft_put_tail(r);
+}
+
+bool rewrite_change(struct rewrite *r)
+{
+	struct change c = {0};
+	bool ok;
+
+	r->width = rewrite_is_partitioned(r); /* the key comes first */
+	ok = find_identity(r, &c);
+	if (ok) {
+		write_statements(r, &c);
+		ok = selection_read(&r->selected, r, &c.select);
+	}
+	for (size_t i = 0; ok && rewrite_is_partitioned(r) && i < r->selected.count; i++) {
+		struct query_value key = selection_value(&r->selected, r->selected.rows[i].values, 0);
+
+		ok = rewrite_place(r, &r->selected.rows[i], &key);
+	}
+	buf_fini(&c.identity);
+	buf_fini(&c.given);
+	return ok;
+}

@@ -1,0 +1,366 @@
+/* rewrite_insert.c - see rewrite_priv.h: an INSERT, with the defaults of its keys and its generated ids. */
+#include "partition/write/rewrite_priv.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <sys/param.h>
+
+#include "common/query/conn.h"
+#include "common/query/typed_rows.h"
+#include "common/sql/literal.h"
+#include "federation/remote/ask.h"
+
+/* If conflicts may skip rows, last_insert_id is exact provided that one of this many last rows is inserted. */
+#define ORDERED_ROWS 1000
+
+#define KEY_SQL                                                                                                        \
+	"SELECT dflt_value, \"notnull\", "                                                                             \
+	"EXISTS (SELECT 1 FROM pragma_foreign_key_list(?1, 'main') WHERE \"table\" = ?1 COLLATE NOCASE) "              \
+	"FROM pragma_table_xinfo(?1, 'main') WHERE cid = ?2"
+
+struct insert {
+	struct buf key_default; /* an expression; empty: the key has none */
+	bool key_is_not_null, has_own_parents;
+	size_t id_counts[PARTITIONS_MAX + 1];
+	unsigned generator; /* of ids that are keys */
+	int64_t largest_id; /* that the client has chosen, below GENERATED_IDS_JUMP_MAX */
+};
+
+static bool id_is_key(const struct rewrite *r)
+{
+	return r->table->id_cid == r->table->key_cid;
+}
+
+/* In `DEFAULT abc`, the name is a string. */
+static void put_default(struct buf *out, const char *text)
+{
+	struct sql_lexer l = {text, text + strlen(text)};
+	struct sql_token t = sql_token_take(&l);
+	char *name;
+
+	if (!clause_is_empty(l) || !sql_token_is_name(&t) || sql_token_is_word(&t, "NULL") ||
+	    sql_token_is_word(&t, "TRUE") || sql_token_is_word(&t, "FALSE") || sql_token_is_word(&t, "CURRENT_DATE") ||
+	    sql_token_is_word(&t, "CURRENT_TIME") || sql_token_is_word(&t, "CURRENT_TIMESTAMP")) {
+		buf_printf(out, "(%s\n)", text);
+		return;
+	}
+	name = sql_token_name(&t);
+	if (name != NULL)
+		sql_put_quoted(out, name, strlen(name), '\'');
+	out->failed |= name == NULL;
+	sqlite3_free(name);
+}
+
+/* Whether conflicts may keep rows from being inserted. */
+static bool may_skip(const struct write_form *f)
+{
+	return f->conflict == WRITE_OR_IGNORE || !clause_is_empty(f->upsert);
+}
+
+/* Runs KEY_SQL only if the INSERT needs its facts, because it takes as long as the rest of a short INSERT. */
+static bool describe_key(struct rewrite *r, struct insert *in)
+{
+	const struct write_form *f = &r->form;
+	bool may_default = !id_is_key(r) && (r->key < 0 || f->conflict == WRITE_OR_REPLACE);
+	sqlite3_stmt *stmt = NULL;
+	bool ok;
+
+	if (!may_default && (r->selected.count < 2 || (clause_is_empty(f->returning) && !may_skip(f))))
+		return true;
+	ok = rewrite_prepare(r, KEY_SQL, &stmt) && rewrite_check(r, sqlite3_bind_int(stmt, 2, r->table->key_cid)) &&
+	     rewrite_check(r, sqlite3_step(stmt));
+	if (ok && may_default && sqlite3_column_text(stmt, 0) != NULL)
+		put_default(&in->key_default, (const char *)sqlite3_column_text(stmt, 0));
+	in->key_is_not_null = ok && sqlite3_column_int(stmt, 1);
+	in->has_own_parents = ok && sqlite3_column_int(stmt, 2);
+	sqlite3_finalize(stmt); /* repeats the step's error */
+	return ok && rewrite_check(r, in->key_default.failed ? SQLITE_NOMEM : SQLITE_OK);
+}
+
+static void put_repeated(struct buf *sql, const struct buf *expression, size_t count)
+{
+	buf_printf(sql, "WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n WHERE i < %zu) SELECT ", count);
+	buf_put(sql, expression->data, expression->len);
+	buf_puts(sql, " FROM n");
+	sql->failed |= expression->failed;
+}
+
+/* ---- keys */
+
+static bool takes_default(const struct rewrite *r, const struct insert *in, const struct selected_row *row)
+{
+	return in->key_default.len > 0 &&
+	       (r->key < 0 || (r->form.conflict == WRITE_OR_REPLACE && in->key_is_not_null &&
+			       selection_value(&r->selected, row->values, r->key).type == QUERY_NULL));
+}
+
+static bool evaluate_defaults(struct rewrite *r, const struct insert *in)
+{
+	struct selection *s = &r->selected;
+	struct draft select = {0};
+	size_t count = 0;
+
+	for (size_t i = 0; i < s->count; i++)
+		count += takes_default(r, in, &s->rows[i]);
+	if (count == 0)
+		return true;
+	put_repeated(&select.sql, &in->key_default, count);
+	if (!selection_read(&r->defaults, r, &select))
+		return false;
+	for (size_t i = 0, next = 0; i < s->count && next < r->defaults.count; i++)
+		if (takes_default(r, in, &s->rows[i]))
+			s->rows[i].default_key = r->defaults.rows[next++].values;
+	return true;
+}
+
+static bool note_chosen_id(struct rewrite *r, struct insert *in, const struct query_value *id)
+{
+	double number = id->type == QUERY_INTEGER ? (double)id->integer : id->type == QUERY_REAL ? id->real : 0;
+	char text[64];
+
+	if (id->type == QUERY_TEXT && id->data.len < sizeof(text)) {
+		snprintf(text, sizeof(text), "%.*s", (int)id->data.len, id->data.bytes);
+		number = strtod(text, NULL);
+	}
+	if (number > (double)in->largest_id && number < GENERATED_IDS_JUMP_MAX)
+		in->largest_id = (int64_t)number;
+	if (id_is_key(r) || r->conn->scope.switched[SWITCH_IGNORE_CHECKS]) /* a dump sets it */
+		return true;
+	query_error_set(r->error, QUERY_FORBIDDEN,
+			"%s.%s is not the partition key, so only generated values are unique: omit the column, or "
+			"partition the table by it",
+			r->table->name, r->table->id);
+	return false;
+}
+
+static bool place_rows(struct rewrite *r, struct insert *in)
+{
+	for (size_t i = 0; i < r->selected.count; i++) {
+		struct selected_row *row = &r->selected.rows[i];
+		struct query_value id = selection_value(&r->selected, row->values, r->id);
+		struct query_value key = row->default_key != NULL ? selection_value(&r->defaults, row->default_key, 0)
+								  : selection_value(&r->selected, row->values, r->key);
+
+		row->needs_id = r->table->id != NULL && id.type == QUERY_NULL;
+		if ((id.type != QUERY_NULL && !note_chosen_id(r, in, &id)) || !rewrite_place(r, row, &key))
+			return false;
+		if (row->needs_id && id_is_key(r))
+			row->partition = in->generator;
+		in->id_counts[row->partition] += row->needs_id;
+	}
+	return true;
+}
+
+/* ---- generated ids */
+
+struct id_stock {
+	struct id_stock *next;
+	struct id_list {
+		struct buf ids; /* of int64_t */
+		size_t taken;
+	} lists[PARTITIONS_MAX + 1];
+	char table[];
+};
+
+void id_stock_free(struct id_stock **ids)
+{
+	for (struct id_stock *stock; (stock = *ids) != NULL; free(stock)) {
+		*ids = stock->next;
+		for (unsigned p = 0; p <= PARTITIONS_MAX; p++)
+			buf_fini(&stock->lists[p].ids);
+	}
+}
+
+static struct id_stock *find_stock(struct rewrite *r)
+{
+	struct id_stock **at = r->reader->ids;
+
+	while (*at != NULL && strcmp((*at)->table, r->table->name) != 0)
+		at = &(*at)->next;
+	if (*at == NULL && (*at = calloc(1, sizeof(**at) + strlen(r->table->name) + 1)) != NULL)
+		memcpy((*at)->table, r->table->name, strlen(r->table->name));
+	return *at;
+}
+
+static bool ask_for_ids(struct rewrite *r, const struct insert *in, struct id_stock *stock, struct remote_ask **ask)
+{
+	const struct remote_group group = {r->catalog, r->reader->put_step, r->reader->arg};
+	struct buf call = {0}, sql = {0}, statements = {0};
+	struct partition_set partitions = {0};
+	size_t most = 1;
+	bool ok;
+
+	for (unsigned p = 0; (p = partition_set_next(r->catalog->members, p)) != 0;) {
+		struct id_list *list = &stock->lists[p];
+
+		if (in->largest_id > 0) /* The client may have chosen one of those in stock. */
+			list->ids.len = list->taken = 0;
+		if (list->taken + in->id_counts[p] > list->ids.len / sizeof(int64_t)) {
+			partition_set_add(&partitions, p);
+			most = MAX(most, in->id_counts[p] + list->taken);
+		}
+	}
+	if (partition_set_count(partitions) == 0)
+		return true;
+	buf_puts(&call, GENERATED_ID_FUNCTION "(");
+	sql_put_quoted(&call, r->table->name, strlen(r->table->name), '\'');
+	buf_printf(&call, ", %" PRId64 ")", in->largest_id);
+	put_repeated(&sql, &call, most);
+	remote_put_statement(&statements, (const char *)sql.data, sql.len);
+	ok = rewrite_check(r, sql.failed || statements.failed ? SQLITE_NOMEM : SQLITE_OK) &&
+	     remote_ask_partitions(ask, r->reader->asker, &group, partitions, (const char *)statements.data,
+				   statements.len, (struct remote_taker){0}, r->error) == QUERY_OK;
+	buf_fini(&call);
+	buf_fini(&sql);
+	buf_fini(&statements);
+	return ok;
+}
+
+/* Gives each row an id from the writer of its partition. */
+static bool assign_ids(struct rewrite *r, const struct insert *in)
+{
+	struct selection *s = &r->selected;
+	struct id_stock *stock = find_stock(r);
+	enum remote_event event = REMOTE_DONE;
+	struct remote_ask *ask = NULL;
+
+	if (stock == NULL)
+		return rewrite_check(r, SQLITE_NOMEM);
+	if (!ask_for_ids(r, in, stock, &ask))
+		return false;
+	while (ask != NULL && (event = remote_ask_next(ask, true, r->error, NULL)) <= REMOTE_ROW)
+		if (event == REMOTE_ROW)
+			buf_put(&stock->lists[remote_ask_partition(ask)].ids,
+				&rows_reader_values(remote_ask_reader(ask))->integer, sizeof(int64_t));
+	remote_ask_free(ask);
+	for (size_t i = 0; i < s->count && event == REMOTE_DONE; i++) {
+		struct id_list *list = &stock->lists[s->rows[i].partition];
+
+		if (s->rows[i].needs_id && list->taken == list->ids.len / sizeof(int64_t))
+			return rewrite_check(r, SQLITE_NOMEM);
+		if (s->rows[i].needs_id)
+			s->rows[i].id = ((const int64_t *)list->ids.data)[list->taken++];
+	}
+	return event == REMOTE_DONE;
+}
+
+/* Makes every partition count beyond the chosen ids that are not keys. This needs no request of its own, so that the
+ * many INSERTs of a dump take linear time. */
+static bool skip_chosen_ids(struct rewrite *r, const struct insert *in)
+{
+	bool ok = true;
+
+	for (unsigned p = 0; ok && (p = partition_set_next(r->catalog->members, p)) != 0;) {
+		struct draft pass = {0};
+
+		draft_put_param(&pass, "SELECT " GENERATED_ID_FUNCTION "(NULL, ?)",
+				(struct query_value){.type = QUERY_INTEGER, .integer = in->largest_id});
+		ok = rewrite_emit_silent(r, p, &pass, &(struct partition_claim){0});
+	}
+	return ok;
+}
+
+/* Ids that are keys are not locked yet, so a client may choose one of them before the INSERT runs. This statement
+ * precedes it under the same locks, and makes the router begin again in that case. */
+static bool guard_ids(struct rewrite *r, const struct insert *in)
+{
+	struct partition_claim claim = {0};
+	struct draft guard = {0};
+	struct buf ids = {0};
+	bool ok;
+
+	rewrite_begin_rows(&ids, 1);
+	for (size_t i = 0; i < r->selected.count; i++) {
+		struct selected_row *row = &r->selected.rows[i];
+		const struct query_value id = {.type = QUERY_INTEGER, .integer = row->id};
+
+		if (!row->needs_id)
+			continue;
+		row->hash = key_hash(&id);
+		ids.failed |= !claim_add_key(&claim, row->hash);
+		buf_put_u8(&ids, TYPED_ROWS_ROW);
+		typed_value_put(&ids, &id);
+	}
+	rewrite_end_rows(&ids, in->id_counts[in->generator]);
+	draft_put_param(&guard, "SELECT " GENERATED_ID_TAKEN_FUNCTION "() FROM grizzly_rows(?) r CROSS JOIN main.",
+			(struct query_value){.type = QUERY_BLOB, .data = {(char *)ids.data, ids.len}});
+	sql_put_identifier(&guard.sql, r->table->name, strlen(r->table->name));
+	buf_puts(&guard.sql, " t ON r.c0 = t.");
+	sql_put_identifier(&guard.sql, r->table->id, strlen(r->table->id));
+	guard.sql.failed |= ids.failed;
+	ok = rewrite_emit_silent(r, in->generator, &guard, &claim);
+	claim_fini(&claim);
+	buf_fini(&ids);
+	return ok;
+}
+
+/* ---- the statement */
+
+/* Rows can be ordered only by sending them in several statements. A foreign key into the table itself rules that out,
+ * because a row may precede its parent. */
+static void choose_order(struct rewrite *r, const struct insert *in)
+{
+	size_t count = r->selected.count;
+
+	if (in->has_own_parents)
+		return;
+	if (!clause_is_empty(r->form.returning))
+		r->ordered_from = 0;
+	else if (r->table->id != NULL && may_skip(&r->form))
+		r->ordered_from = count > ORDERED_ROWS ? count - ORDERED_ROWS : 0;
+}
+
+static bool complete_rows(struct rewrite *r)
+{
+	struct insert in = {.generator = generated_id_partition(r->catalog, NULL)};
+	bool ok;
+
+	r->key = r->plan->key_position;
+	r->id = r->plan->id_position;
+	ok = describe_key(r, &in) && evaluate_defaults(r, &in) && place_rows(r, &in) &&
+	     (r->table->id == NULL || assign_ids(r, &in)) &&
+	     (!id_is_key(r) || in.id_counts[in.generator] == 0 || guard_ids(r, &in)) &&
+	     (id_is_key(r) || in.largest_id == 0 || skip_chosen_ids(r, &in));
+	r->keys_are_fixed &= r->defaults.count == 0;
+	choose_order(r, &in);
+	buf_fini(&in.key_default);
+	return ok;
+}
+
+static int append_column(struct rewrite *r, const char *name)
+{
+	buf_puts(&r->write.sql, r->width > 0 ? "," : "");
+	sql_put_identifier(&r->write.sql, name, strlen(name));
+	return (int)r->width++;
+}
+
+bool rewrite_insert(struct rewrite *r)
+{
+	const struct write_form *f = &r->form;
+	bool has_source = !clause_is_empty(f->source);
+	struct draft one_row = {0};
+
+	if (!has_source)
+		buf_puts(&one_row.sql, "SELECT NULL");
+	if (!(has_source ? selection_read_source(r) : selection_read(&r->selected, r, &one_row)))
+		return false;
+	if (r->emit == NULL)
+		return true;
+	r->width = r->selected.width = has_source ? r->selected.width : 0;
+	if (rewrite_is_partitioned(r) && !complete_rows(r))
+		return false;
+	draft_put_head(r);
+	if (!has_source || !clause_is_empty(f->columns)) {
+		buf_puts(&r->write.sql, " (");
+		draft_put(&r->write, r, f->columns);
+		if (rewrite_is_partitioned(r) && r->table->id != NULL && r->id < 0)
+			r->id = append_column(r, r->table->id);
+		if (rewrite_is_partitioned(r) && !id_is_key(r) && r->key < 0)
+			r->key = append_column(r, r->table->key);
+		buf_puts(&r->write.sql, "\n)");
+	}
+	draft_put_select(r);
+	draft_put_tail(r);
+	return true;
+}

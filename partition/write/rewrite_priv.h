@@ -1,0 +1,100 @@
+/*
+ * rewrite_priv.h - the state of rewrite_write(), for its three files.
+ *
+ * rewrite_insert.c and rewrite_change.c write the SELECT and the partitions' statement. rewrite_write.c reads the rows,
+ * and sends each to its partition. Functions that return false have set r->error.
+ */
+#ifndef GRIZZLY_PARTITION_WRITE_REWRITE_PRIV_H
+#define GRIZZLY_PARTITION_WRITE_REWRITE_PRIV_H
+
+#include "partition/plan/write_form.h"
+#include "partition/write/rewrite_write.h"
+
+/* A statement that is being written. Zero-initialise it. */
+struct draft {
+	struct buf sql;
+	struct buf params; /* of struct query_param */
+};
+
+/* The result of a SELECT. Zero-initialise it. */
+struct selection {
+	struct buf answer; /* in typed rows */
+	size_t width;
+	struct selected_row {
+		const uint8_t *values;      /* in answer */
+		const uint8_t *default_key; /* replaces the key among them; NULL: nothing does */
+		int64_t id;                 /* replaces the id among them; 0: nothing does */
+		uint64_t hash;              /* of the key */
+		unsigned partition;         /* 0: all */
+		bool needs_id;
+	} * rows;
+	size_t count, capacity;
+	uint64_t hash; /* of the rows, in any order */
+};
+
+struct rewrite {
+	const struct group_reader *reader;
+	const struct statement_plan *plan;
+	enum auth_role role;
+	const struct query_read_limits *limits;
+	rewritten_fn *emit;
+	void *arg;
+	struct query_error *error;
+
+	struct write_form form;
+	struct query_conn *conn; /* has the schema */
+	const struct catalog *catalog;
+	char *name;                        /* of the target */
+	const struct catalog_table *table; /* NULL: it is ordinary */
+	struct buf variables;              /* of struct variable, in the order of the text */
+
+	struct selection selected, defaults; /* the second has default values of the key */
+	struct buf packed;   /* for each selected column a uint16_t: how many values it packs (typed_rows.h), or 0 */
+	struct draft write;  /* for the partitions */
+	size_t rows_param;   /* which of its parameters takes the rows */
+	size_t width;        /* of these rows; an INSERT may append the key and the id to the selected values */
+	int key, id;         /* their positions; -1: none */
+	size_t ordered_from; /* the results of the rows from here on are merged in the order of the selection */
+	bool keys_are_fixed;
+	bool has_asked; /* a SELECT has asked a partition */
+};
+
+static inline bool rewrite_is_partitioned(const struct rewrite *r)
+{
+	return r->table != NULL && r->table->kind == TABLE_PARTITIONED;
+}
+
+bool rewrite_check(struct rewrite *r, int rc); /* whether an SQLite result code of r->conn is a success */
+/* Prepares a query of the schema. ?1 is the target's name. */
+bool rewrite_prepare(struct rewrite *r, const char *sql, sqlite3_stmt **stmt);
+
+/* Appends a space and a part of the client's statement. Each parameter in it becomes a new one. */
+void draft_put(struct draft *d, const struct rewrite *r, struct sql_lexer clause);
+void draft_put_param(struct draft *d, const char *sql, struct query_value value); /* sql has one parameter */
+/* These two append FROM grizzly_rows(), or a SELECT of all its columns, to r->write. */
+void draft_put_rows(struct rewrite *r);
+void draft_put_select(struct rewrite *r);
+/* Begins r->write with the statement's head, and ends it with its upsert and RETURNING. */
+void draft_put_head(struct rewrite *r);
+void draft_put_tail(struct rewrite *r);
+
+/* Runs the SELECT over the group, and frees the draft. */
+bool selection_read(struct selection *s, struct rewrite *r, struct draft *select);
+bool selection_read_source(struct rewrite *r); /* of an INSERT or CREATE TABLE … AS, into r->selected */
+/* One of a row's values; NULL if the position is not within them. */
+struct query_value selection_value(const struct selection *s, const uint8_t *values, int position);
+
+/* Sets the row's hash and partition. */
+bool rewrite_place(struct rewrite *r, struct selected_row *row, const struct query_value *key);
+
+/* Frames the rows that the caller appends between them, for grizzly_rows(). */
+void rewrite_begin_rows(struct buf *out, size_t width);
+void rewrite_end_rows(struct buf *out, size_t count);
+/* Emits a statement whose result the client does not get, and frees the draft. Partition 0 means all. */
+bool rewrite_emit_silent(struct rewrite *r, unsigned partition, struct draft *d, const struct partition_claim *claim);
+
+/* Each of these fills r->selected and r->write. */
+bool rewrite_insert(struct rewrite *r);
+bool rewrite_change(struct rewrite *r); /* an UPDATE or DELETE */
+
+#endif

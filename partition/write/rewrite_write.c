@@ -1,0 +1,549 @@
+/* rewrite_write.c - see rewrite_write.h and rewrite_priv.h. */
+#include "partition/write/rewrite_priv.h"
+
+#include <stdlib.h>
+#include <sys/param.h>
+#include <xxhash.h>
+
+#include "common/base/array.h"
+#include "common/base/memory.h"
+#include "common/query/bind.h"
+#include "common/query/typed_rows.h"
+#include "common/rows/grizzly_rows.h"
+#include "common/sql/table_names.h"
+
+#define ROWS_MAX        5000000
+#define ROWS_BYTES_MAX  ((size_t)256 << 20)
+#define SHARE_BYTES_MAX ((size_t)32 << 20) /* A share is one parameter, and a value may have 64 MiB. */
+
+bool rewrite_check(struct rewrite *r, int rc)
+{
+	if (rc == SQLITE_OK || rc == SQLITE_ROW || rc == SQLITE_DONE)
+		return true;
+	conn_error(r->conn, rc, r->error);
+	return false;
+}
+
+bool rewrite_prepare(struct rewrite *r, const char *sql, sqlite3_stmt **stmt)
+{
+	authorizer_enter(&r->conn->authorizer, AUTHORIZER_STEP);
+	return rewrite_check(r, sqlite3_prepare_v2(r->conn->db, sql, -1, stmt, NULL)) &&
+	       rewrite_check(r, sqlite3_bind_text(*stmt, 1, r->name, -1, SQLITE_STATIC));
+}
+
+/* ---- statements */
+
+struct variable {
+	const char *start, *end;
+	size_t index; /* SQLite's, from 1 */
+};
+
+static size_t index_of_name(const struct buf *named, const struct sql_token *t)
+{
+	const struct variable *v = (const struct variable *)named->data;
+
+	for (size_t i = 0; i < named->len / sizeof(*v); i++)
+		if (v[i].end - v[i].start == t->end - t->start &&
+		    memcmp(v[i].start, t->start, (size_t)(t->end - t->start)) == 0)
+			return v[i].index;
+	return 0;
+}
+
+/* Numbers the parameters as SQLite does. */
+static bool find_variables(struct rewrite *r)
+{
+	const struct query_statement *s = &r->plan->statement;
+	struct sql_lexer l = {s->sql, s->sql + s->sql_len};
+	struct buf named = {0};
+	struct sql_token t;
+	size_t largest = 0;
+	bool ok;
+
+	while (s->param_count > 0 && sql_token_next(&l, &t)) {
+		struct variable v = {t.start, t.end, 0};
+
+		if (t.kind != SQL_TOKEN_VARIABLE)
+			continue;
+		v.index = *t.start == '?' ? strtoul(t.start + 1, NULL, 10) * (t.end - t.start > 1)
+					  : index_of_name(&named, &t);
+		if (v.index == 0) {
+			v.index = largest + 1;
+			buf_put(&named, &v, *t.start != '?' ? sizeof(v) : 0);
+		}
+		largest = MAX(largest, v.index);
+		buf_put(&r->variables, &v, sizeof(v));
+	}
+	ok = !named.failed && !r->variables.failed && largest <= s->param_count;
+	buf_fini(&named);
+	return ok || rewrite_check(r, SQLITE_NOMEM);
+}
+
+void draft_put(struct draft *d, const struct rewrite *r, struct sql_lexer clause)
+{
+	const struct variable *v = (const struct variable *)r->variables.data;
+
+	if (clause_is_empty(clause))
+		return;
+	buf_puts(&d->sql, " ");
+	for (size_t i = 0; i < r->variables.len / sizeof(*v) && v[i].start < clause.end; i++) {
+		if (v[i].start < clause.p)
+			continue;
+		buf_put(&d->sql, clause.p, (size_t)(v[i].start - clause.p));
+		draft_put_param(d, "?", r->plan->statement.params[v[i].index - 1].value);
+		clause.p = v[i].end;
+	}
+	buf_put(&d->sql, clause.p, (size_t)(clause.end - clause.p));
+}
+
+void draft_put_param(struct draft *d, const char *sql, struct query_value value)
+{
+	buf_puts(&d->sql, sql);
+	buf_put(&d->params, &(struct query_param){.value = value}, sizeof(struct query_param));
+}
+
+void draft_put_rows(struct rewrite *r)
+{
+	r->rows_param = r->write.params.len / sizeof(struct query_param);
+	buf_puts(&r->write.sql, r->width > GRIZZLY_ROWS_COLUMNS_MAX ? " FROM grizzly_wide_rows" : " FROM grizzly_rows");
+	draft_put_param(&r->write, "(?) AS grizzly_rows", (struct query_value){0});
+}
+
+/* Names the source tables without reading them, so that the receivers can recognise a rebuild (rebuild.h). */
+static void mention_sources(struct rewrite *r)
+{
+	const struct query_statement *s = &r->plan->statement;
+	struct table_names names = {.lexer = {s->sql, s->sql + s->sql_len}};
+	struct sql_token token;
+
+	while (table_names_next(&names, &token)) {
+		char *name = sql_token_name(&token);
+
+		names.outer.failed |= name == NULL;
+		if (name != NULL && schema_has_table(r->conn, "main", name))
+			buf_printf(&r->write.sql, " OR EXISTS (SELECT 1 FROM main.%.*s)",
+				   (int)(token.end - token.start), token.start);
+		sqlite3_free(name);
+	}
+	r->write.sql.failed |= names.outer.failed;
+	buf_fini(&names.outer);
+}
+
+void draft_put_select(struct rewrite *r)
+{
+	for (size_t i = 0; i < r->width; i++)
+		buf_printf(&r->write.sql, "%sc%zu", i > 0 ? "," : " SELECT ", i);
+	draft_put_rows(r);
+	buf_puts(&r->write.sql, " WHERE 1"); /* without it, SQLite would take an upsert for the ON of a join */
+	if (r->role == AUTH_ADMIN && !sql_take(&(struct sql_lexer){r->form.source.p, r->form.source.end}, "VALUES"))
+		mention_sources(r);
+}
+
+static bool may_read_table(struct sql_lexer clause)
+{
+	return !clause_is_empty(clause) &&
+	       (sql_has_token(clause.p, clause.end, "FROM") || sql_has_token(clause.p, clause.end, "IN"));
+}
+
+void draft_put_head(struct rewrite *r)
+{
+	if (may_read_table(r->form.upsert) || may_read_table(r->form.returning))
+		draft_put(&r->write, r, r->form.with);
+	draft_put(&r->write, r, r->form.head);
+}
+
+void draft_put_tail(struct rewrite *r)
+{
+	draft_put(&r->write, r, r->form.upsert);
+	draft_put(&r->write, r, r->form.returning);
+}
+
+static void draft_fini(struct draft *d)
+{
+	buf_fini(&d->sql);
+	buf_fini(&d->params);
+}
+
+static bool draft_end(struct rewrite *r, struct draft *d, struct query_statement *s)
+{
+	buf_put_u8(&d->sql, '\0');
+	*s = (struct query_statement){(const char *)d->sql.data, d->sql.len - 1,
+				      (const struct query_param *)d->params.data, d->params.len / sizeof(*s->params)};
+	return (!d->sql.failed && !d->params.failed) || rewrite_check(r, SQLITE_NOMEM);
+}
+
+/* ---- reading the rows */
+
+static bool refuse_size(struct rewrite *r)
+{
+	query_error_set(r->error, QUERY_TOO_LARGE,
+			"this write would send more than %d rows or %zu MiB to the partitions: split it", ROWS_MAX,
+			ROWS_BYTES_MAX >> 20);
+	return false;
+}
+
+static bool find_rows(struct selection *s, struct rewrite *r)
+{
+	struct query_value ignored;
+	struct rd in;
+
+	rd_init(&in, s->answer.data, s->answer.len);
+	rd_bytes(&in, TYPED_ROWS_MAGIC_LEN);
+	s->width = typed_rows_skip_columns(&in);
+	while (rd_u8(&in) == TYPED_ROWS_ROW) {
+		const uint8_t *values = in.p;
+
+		if (s->count == ROWS_MAX)
+			return refuse_size(r);
+		if (!ARRAY_RESERVE(s->rows, s->capacity, s->count + 1))
+			return rewrite_check(r, SQLITE_NOMEM);
+		s->rows[s->count++] = (struct selected_row){.values = values, .partition = r->table == NULL};
+		for (size_t i = 0; i < s->width; i++)
+			typed_value_read(&in, &ignored);
+		s->hash += XXH3_64bits(values, (size_t)(in.p - values));
+	}
+	return !in.bad || rewrite_check(r, SQLITE_INTERNAL);
+}
+
+/* Whether the SELECT can read no table, and has no LIKE or GLOB, which need the limits of pace.h. */
+static bool is_plain(const struct query_statement *select)
+{
+	struct sql_lexer l = {select->sql, select->sql + select->sql_len};
+	struct sql_token t;
+
+	while (sql_token_next(&l, &t))
+		if (t.kind == SQL_TOKEN_WORD && (sql_token_is_word(&t, "FROM") || sql_token_is_word(&t, "IN") ||
+						 sql_token_is_word(&t, "LIKE") || sql_token_is_word(&t, "GLOB")))
+			return false;
+	return true;
+}
+
+/* Runs a SELECT without tables, usually VALUES. group_read() would plan it, and prepare it three times. */
+static enum query_outcome read_plain(struct rewrite *r, const struct query_statement *select, struct buf *out)
+{
+	struct query_conn *c = r->conn;
+	sqlite3_stmt *stmt = NULL;
+	int rc;
+
+	authorizer_enter(&c->authorizer, AUTHORIZER_STEP);
+	guard_arm(&c->guard, 0, r->limits->deadline_ms, r->limits->cancelled);
+	memory_meter_allow_bulk();
+	rc = sqlite3_prepare_v2(c->db, select->sql, -1, &stmt, NULL);
+	for (size_t i = 0; rc == SQLITE_OK && i < select->param_count; i++)
+		rc = bind_value(stmt, (int)i + 1, &select->params[i].value);
+	if (rc == SQLITE_OK)
+		rewrite_begin_rows(out, (size_t)sqlite3_column_count(stmt));
+	while (rc == SQLITE_OK && out->len <= ROWS_BYTES_MAX && (rc = sqlite3_step(stmt)) == SQLITE_ROW)
+		rc = typed_rows_put_row(out, stmt, (size_t)sqlite3_column_count(stmt));
+	rewrite_end_rows(out, 0); /* find_rows() counts them */
+	if (out->failed)
+		rc = SQLITE_NOMEM;
+	rewrite_check(r, rc);
+	sqlite3_finalize(stmt); /* repeats the step's error */
+	guard_disarm(&c->guard);
+	return rc == SQLITE_DONE ? QUERY_ANSWERED : rc == SQLITE_OK ? QUERY_OVER_BUDGET : QUERY_FAILED;
+}
+
+static void put_step(void *arg, unsigned partition, struct buf *out)
+{
+	struct rewrite *r = arg;
+
+	r->has_asked = true;
+	r->reader->put_step(r->reader->arg, partition, out);
+}
+
+bool selection_read(struct selection *s, struct rewrite *r, struct draft *select)
+{
+	struct group_reader reader = *r->reader;
+	const struct query_read_limits limits = {
+	    .bytes_max = ROWS_BYTES_MAX, .deadline_ms = r->limits->deadline_ms, .cancelled = r->limits->cancelled};
+	struct query_statement statement;
+	const struct query_request request = {
+	    .role = r->role, .statements = &statement, .statement_count = 1, .typed = true};
+	enum query_outcome outcome = QUERY_FAILED;
+
+	reader.put_step = put_step;
+	reader.arg = r;
+	if (draft_end(r, select, &statement))
+		outcome = is_plain(&statement) ? read_plain(r, &statement, &s->answer)
+					       : group_read(&reader, &request, &limits, NULL, 0, &s->answer, r->error);
+	draft_fini(select);
+	if (outcome == QUERY_OVER_BUDGET)
+		refuse_size(r);
+	else if (outcome == QUERY_ABANDONED)
+		query_error_set(r->error, QUERY_TIMEOUT, "the client has gone");
+	r->error->position = 0; /* it would refer to the SELECT */
+	return outcome == QUERY_ANSWERED && find_rows(s, r);
+}
+
+/* The text stays as it is, because a long VALUES may repeat a parameter more often than SQLite allows parameters. */
+bool selection_read_source(struct rewrite *r)
+{
+	const struct write_form *f = &r->form;
+	bool nests = !clause_is_empty(f->with) && sql_take(&(struct sql_lexer){f->source.p, f->source.end}, "WITH");
+	const struct variable *v = (const struct variable *)r->variables.data;
+	struct draft select = {0};
+	size_t count = 0;
+
+	for (size_t i = 0; i < r->variables.len / sizeof(*v) && v[i].start < f->source.end; i++)
+		count = MAX(count, v[i].index);
+	buf_put(&select.params, r->plan->statement.params, count * sizeof(struct query_param));
+	buf_put(&select.sql, f->with.p, (size_t)(f->with.end - f->with.p));
+	buf_puts(&select.sql, nests ? " SELECT * FROM (" : " ");
+	buf_put(&select.sql, f->source.p, (size_t)(f->source.end - f->source.p));
+	buf_puts(&select.sql, nests ? ")" : "");
+	return selection_read(&r->selected, r, &select);
+}
+
+static void selection_fini(struct selection *s)
+{
+	buf_fini(&s->answer);
+	free(s->rows);
+}
+
+struct query_value selection_value(const struct selection *s, const uint8_t *values, int position)
+{
+	struct query_value v = {.type = QUERY_NULL};
+	struct rd in = {values, SIZE_MAX, false}; /* find_rows() has checked them */
+
+	for (int i = 0; i <= position && (size_t)position < s->width; i++)
+		typed_value_read(&in, &v);
+	return v;
+}
+
+bool rewrite_place(struct rewrite *r, struct selected_row *row, const struct query_value *key)
+{
+	if (!rewrite_check(r, key_hash_as(r->conn->db, key, r->table->affinity, &row->hash)))
+		return false;
+	row->partition = catalog_owner(r->catalog, row->hash);
+	return true;
+}
+
+/* ---- sending the rows */
+
+void rewrite_begin_rows(struct buf *out, size_t width)
+{
+	typed_rows_put_magic(out);
+	buf_put_u8(out, TYPED_ROWS_COLUMNS);
+	typed_rows_put_number(out, width);
+	for (size_t i = 0; i < 2 * width; i++)
+		typed_rows_put_number(out, 0);
+}
+
+void rewrite_end_rows(struct buf *out, size_t count)
+{
+	typed_rows_put_result_end(out, count);
+	typed_rows_put_end(out, 1, 0);
+}
+
+static bool emit_to(struct rewrite *r, unsigned partition, struct step_statement *s,
+		    const struct partition_claim *claim)
+{
+	const struct partition_claim all = {.all = true};
+	bool ok = true;
+
+	s->is_everywhere = partition == 0;
+	if (partition != 0)
+		ok = r->emit(r->arg, partition, s, claim, r->keys_are_fixed);
+	for (unsigned p = 0; ok && partition == 0 && (p = partition_set_next(r->catalog->members, p)) != 0;)
+		ok = r->emit(r->arg, p, s, &all, true);
+	return ok || rewrite_check(r, SQLITE_NOMEM);
+}
+
+bool rewrite_emit_silent(struct rewrite *r, unsigned partition, struct draft *d, const struct partition_claim *claim)
+{
+	struct step_statement s = {0};
+	bool ok = draft_end(r, d, &s.statement) && emit_to(r, partition, &s, claim);
+
+	draft_fini(d);
+	return ok;
+}
+
+/* One partition's rows that have not been sent yet. */
+struct share {
+	struct buf rows;
+	size_t count, last; /* last: the position of the last one in the selection, plus 1 */
+	struct partition_claim claim;
+};
+
+/* A value that the SELECT has packed (typed_rows.h) stands for several. */
+static void put_row(struct buf *out, const struct rewrite *r, const struct selected_row *row)
+{
+	struct rd in = {row->values, SIZE_MAX, false};
+
+	buf_put_u8(out, TYPED_ROWS_ROW);
+	for (size_t i = 0, selected = 0; i < r->width; selected++) {
+		size_t packed = 2 * selected < r->packed.len ? load_u16le(r->packed.data + 2 * selected) : 0;
+		struct query_value v = {.type = QUERY_NULL};
+
+		if (selected < r->selected.width)
+			typed_value_read(&in, &v);
+		if ((int)i == r->id && row->id != 0)
+			v = (struct query_value){.type = QUERY_INTEGER, .integer = row->id};
+		else if ((int)i == r->key && row->default_key != NULL)
+			typed_value_read(&(struct rd){row->default_key, SIZE_MAX, false}, &v);
+		if (packed > 0 && v.type == QUERY_BLOB)
+			buf_put(out, v.data.bytes, v.data.len);
+		else
+			for (size_t j = 0; j == 0 || j < packed; j++)
+				typed_value_put(out, &v);
+		i += packed > 0 ? packed : 1;
+	}
+}
+
+static bool send_share(struct rewrite *r, const struct query_statement *write, struct share *share, unsigned partition)
+{
+	struct step_statement s = {
+	    .statement = *write, .piece = (unsigned)share->last, .wants_result = r->form.verb != WRITE_CREATE};
+	bool ok;
+
+	if (share->count == 0)
+		rewrite_begin_rows(&share->rows, r->width);
+	rewrite_end_rows(&share->rows, share->count);
+	((struct query_param *)r->write.params.data)[r->rows_param].value =
+	    (struct query_value){.type = QUERY_BLOB, .data = {(const char *)share->rows.data, share->rows.len}};
+	share->claim.ordinary = r->table == NULL;
+	ok = share->rows.failed ? rewrite_check(r, SQLITE_NOMEM) : emit_to(r, partition, &s, &share->claim);
+	buf_clear(&share->rows);
+	claim_fini(&share->claim);
+	share->count = 0;
+	return ok;
+}
+
+static bool send_shares(struct rewrite *r, const struct query_statement *write, struct share *shares)
+{
+	for (unsigned p = 0; p <= PARTITIONS_MAX; p++)
+		if (shares[p].count > 0 && !send_share(r, write, &shares[p], p))
+			return false;
+	return true;
+}
+
+/* Results are merged by the position of their last rows. So from ordered_from on, all shares are sent whenever a row
+ * has another partition than the one before it. */
+static bool send_rows(struct rewrite *r, const struct query_statement *write, struct share *shares)
+{
+	const struct selected_row *rows = r->selected.rows;
+	unsigned any = rewrite_is_partitioned(r) ? partition_set_next(r->reader->partitions, 0) : r->table == NULL;
+
+	for (size_t i = 0; i < r->selected.count; i++) {
+		struct share *share = &shares[rows[i].partition];
+
+		if (i > r->ordered_from && rows[i].partition != rows[i - 1].partition && !send_shares(r, write, shares))
+			return false;
+		if (share->count++ == 0)
+			rewrite_begin_rows(&share->rows, r->width);
+		put_row(&share->rows, r, &rows[i]);
+		share->last = i + 1;
+		if (rewrite_is_partitioned(r) && !claim_add_key(&share->claim, rows[i].hash))
+			return rewrite_check(r, SQLITE_NOMEM);
+		if (share->rows.len > SHARE_BYTES_MAX && !send_share(r, write, share, rows[i].partition))
+			return false;
+	}
+	if (r->selected.count > 0)
+		return send_shares(r, write, shares);
+	if (any == 0 && rewrite_is_partitioned(r))
+		any = r->catalog->self;
+	return send_share(r, write, shares, any); /* for the columns of RETURNING */
+}
+
+static bool send_write(struct rewrite *r)
+{
+	struct share shares[PARTITIONS_MAX + 1] = {0};
+	struct query_statement write;
+	bool ok;
+
+	if (r->width > GRIZZLY_WIDE_ROWS_COLUMNS_MAX) {
+		query_error_set(r->error, QUERY_TOO_LARGE,
+				"a write whose rows are sent to partitions may have %d columns, but this one has %zu: "
+				"write one row at a time",
+				GRIZZLY_WIDE_ROWS_COLUMNS_MAX, r->width);
+		return false;
+	}
+	ok = draft_end(r, &r->write, &write) && send_rows(r, &write, shares);
+	for (unsigned p = 0; p <= PARTITIONS_MAX; p++) {
+		buf_fini(&shares[p].rows);
+		claim_fini(&shares[p].claim);
+	}
+	return ok;
+}
+
+/* ---- the statement */
+
+/* The new table is ordinary: every partition creates it, and partition 1 gets the rows. */
+static bool rewrite_create(struct rewrite *r)
+{
+	struct step_statement create = {.wants_result = true};
+	struct draft d = {0};
+	int64_t exists = 0;
+	bool ok;
+
+	if (r->form.if_not_exists && conn_ask(r->conn, "SELECT 1 FROM pragma_table_list(?1) WHERE schema = 'main'",
+					      r->name, &exists, r->error) != QUERY_OK)
+		return false;
+	if (exists == 0 && !selection_read_source(r))
+		return false;
+	if (r->emit == NULL)
+		return true;
+	draft_put(&d, r, r->form.head);
+	buf_puts(&d.sql, " AS SELECT * FROM (");
+	draft_put(&d, r, r->form.source);
+	buf_puts(&d.sql, ") LIMIT 0");
+	ok = draft_end(r, &d, &create.statement) && emit_to(r, 0, &create, NULL);
+	draft_fini(&d);
+
+	r->width = r->selected.width;
+	buf_puts(&r->write.sql, "INSERT INTO");
+	draft_put(&r->write, r, r->form.target);
+	draft_put_select(r);
+	return ok && (r->selected.count == 0 || send_write(r));
+}
+
+static bool rewrite(struct rewrite *r)
+{
+	if (!write_form_read(&r->form, r->plan->statement.sql, r->plan->statement.sql_len)) {
+		query_error_set(r->error, QUERY_FORBIDDEN,
+				"this write cannot read tables of other partitions: read them with a SELECT first");
+		return false;
+	}
+	r->name = sql_token_name(&r->form.table);
+	if (r->name == NULL)
+		return rewrite_check(r, SQLITE_NOMEM);
+	if (!find_variables(r))
+		return false;
+	if (r->form.verb == WRITE_CREATE)
+		return rewrite_create(r);
+	r->table = catalog_find_table(r->catalog, r->name);
+	r->keys_are_fixed = !rewrite_is_partitioned(r) || r->plan->has_fixed_keys;
+	return (r->form.verb == WRITE_INSERT ? rewrite_insert(r) : rewrite_change(r)) &&
+	       (r->emit == NULL || send_write(r));
+}
+
+enum query_code rewrite_write(const struct group_reader *reader, const struct statement_plan *plan, enum auth_role role,
+			      const struct query_read_limits *limits, rewritten_fn *emit, void *arg,
+			      uint64_t *read_hash, struct query_error *error)
+{
+	struct catalog *catalog = catalog_ref(planner_catalog(reader->planner));
+	struct rewrite r = {.reader = reader,
+			    .plan = plan,
+			    .role = role,
+			    .limits = limits,
+			    .emit = emit,
+			    .arg = arg,
+			    .error = error,
+			    .conn = planner_conn(reader->planner),
+			    .catalog = catalog,
+			    .key = -1,
+			    .id = -1,
+			    .ordered_from = SIZE_MAX,
+			    .keys_are_fixed = true};
+	bool ok = rewrite(&r);
+
+	*read_hash = r.has_asked ? r.selected.hash | 1 : 0;
+	selection_fini(&r.selected);
+	selection_fini(&r.defaults);
+	draft_fini(&r.write);
+	buf_fini(&r.variables);
+	buf_fini(&r.packed);
+	sqlite3_free(r.name);
+	catalog_unref(catalog);
+	return ok ? QUERY_OK : error->code;
+}

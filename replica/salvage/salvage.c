@@ -1,0 +1,372 @@
+/* salvage.c - see salvage.h. */
+#include "replica/salvage/salvage.h"
+
+#include <dirent.h>
+#include <errno.h>
+#include <fcntl.h>
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "common/base/clock.h"
+#include "common/base/hex.h"
+#include "common/base/log.h"
+#include "common/file/dirs.h"
+#include "common/file/write_all.h"
+#include "common/json/json.h"
+#include "common/query/functions/functions.h"
+#include "common/wal/wal.h"
+#include "replica/salvage/salvage_diff.h"
+
+#define PATH_SIZE       640
+#define WRITE_BYTES_MAX ((size_t)1 << 20)
+/* Synced at a time: a node whose thread waits for one sync for some seconds counts as hung, and is killed. */
+#define SYNC_BYTES ((uint64_t)32 << 20)
+
+#define RECORDS    ".wal"
+#define CHANGES    ".jsonl"
+#define UNFINISHED ".new" /* end of a file's name until all of the salvage is written */
+
+/* The records to be kept, at a glance. */
+struct tail {
+	struct wal_record first, last;
+	uint64_t bytes;
+	uint64_t records;
+	uint64_t changing; /* records that hold pages */
+	uint32_t pgno_max;
+	uint8_t *changed; /* a bit for each page; owned */
+};
+
+/* ---- the tail */
+
+static enum db_err read_tail(const struct salvage *s, uint64_t last_lsn, struct tail *t, struct errmsg *em)
+{
+	struct wal *wal = store_wal(s->store);
+	struct wal_record r;
+	enum db_err err = DB_OK;
+	uint64_t lsn;
+	size_t len;
+
+	memset(t, 0, sizeof(*t));
+	for (lsn = s->keep_lsn + 1; lsn <= last_lsn; lsn++) {
+		err = wal_read(wal, lsn, &r, em);
+		if (err != DB_OK)
+			return err;
+		wal_record_bytes(&r, &len);
+		t->first = t->records == 0 ? r : t->first;
+		t->last = r;
+		t->bytes += len;
+		t->records++;
+		t->changing += r.page_count > 0;
+		if (r.page_count > 0 && wal_record_pgno(&r, r.page_count - 1) > t->pgno_max)
+			t->pgno_max = wal_record_pgno(&r, r.page_count - 1);
+	}
+	return DB_OK;
+}
+
+static enum db_err mark_changed(const struct salvage *s, struct tail *t, struct errmsg *em)
+{
+	struct wal_record r;
+	enum db_err err = DB_OK;
+	uint64_t lsn;
+	uint32_t i, pgno;
+
+	t->changed = calloc((size_t)t->pgno_max / 8 + 1, 1);
+	if (t->changed == NULL)
+		return errmsg_set(em, DB_NOMEM, "no memory for a page map");
+	for (lsn = t->first.lsn; lsn <= t->last.lsn && err == DB_OK; lsn++) {
+		err = wal_read(store_wal(s->store), lsn, &r, em);
+		for (i = 0; err == DB_OK && i < r.page_count; i++) {
+			pgno = wal_record_pgno(&r, i);
+			t->changed[pgno / 8] |= (uint8_t)(1u << pgno % 8);
+		}
+	}
+	return err;
+}
+
+/* ---- files */
+
+struct out_file {
+	int fd;
+	uint64_t unsynced_bytes;
+};
+
+static enum db_err put(void *arg, const void *bytes, size_t len, struct errmsg *em)
+{
+	struct out_file *f = arg;
+	const uint8_t *at = bytes;
+
+	for (size_t n; len > 0; at += n, len -= n) {
+		n = len < WRITE_BYTES_MAX ? len : WRITE_BYTES_MAX;
+		if (!write_all(f->fd, at, n))
+			return errmsg_errno(em, errno, "cannot write a salvage file");
+		f->unsynced_bytes += n;
+		if (f->unsynced_bytes < SYNC_BYTES)
+			continue;
+		if (fdatasync(f->fd) != 0)
+			return errmsg_errno(em, errno, "cannot sync a salvage file");
+		f->unsynced_bytes = 0;
+	}
+	return DB_OK;
+}
+
+static enum db_err create(const char *stem, const char *ending, struct out_file *f, struct errmsg *em)
+{
+	char path[PATH_SIZE];
+
+	snprintf(path, sizeof(path), "%.600s%s" UNFINISHED, stem, ending);
+	f->unsynced_bytes = 0;
+	f->fd = open(path, O_RDWR | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
+	return f->fd < 0 ? errmsg_errno(em, errno, "cannot create \"%s\"", path) : DB_OK;
+}
+
+static enum db_err finish(const struct out_file *f, enum db_err err, struct errmsg *em)
+{
+	if (f->fd < 0)
+		return err;
+	if (err == DB_OK && fsync(f->fd) != 0)
+		err = errmsg_errno(em, errno, "cannot sync a salvage file");
+	close(f->fd);
+	return err;
+}
+
+static enum db_err give_name(const char *stem, const char *ending, struct errmsg *em)
+{
+	char path[PATH_SIZE], unfinished[PATH_SIZE];
+
+	snprintf(path, sizeof(path), "%.600s%s", stem, ending);
+	snprintf(unfinished, sizeof(unfinished), "%.600s%s" UNFINISHED, stem, ending);
+	return rename(unfinished, path) != 0 ? errmsg_errno(em, errno, "cannot rename \"%s\"", unfinished) : DB_OK;
+}
+
+static enum db_err write_raw(const struct salvage *s, const struct tail *t, const char *stem, struct errmsg *em)
+{
+	struct wal_record r;
+	const uint8_t *bytes;
+	uint64_t lsn;
+	size_t len;
+	struct out_file f;
+	enum db_err err = create(stem, RECORDS, &f, em);
+
+	for (lsn = t->first.lsn; err == DB_OK && lsn <= t->last.lsn; lsn++) {
+		err = wal_read(store_wal(s->store), lsn, &r, em);
+		if (err != DB_OK)
+			break;
+		bytes = wal_record_bytes(&r, &len);
+		err = put(&f, bytes, len, em);
+	}
+	return finish(&f, err, em);
+}
+
+/* ---- the readable form */
+
+static void add_time(struct json *to, const char *key, uint64_t wall_us)
+{
+	char text[32];
+
+	clock_format(text, sizeof(text), wall_us, "%Y-%m-%dT%H:%M:%SZ");
+	json_add_string(to, key, text);
+}
+
+static struct json *header_json(const struct salvage *s, const struct tail *t, const struct salvage_diff *d,
+				const char *why_incomplete)
+{
+	struct json *to = json_new_object();
+	char cluster[33], checksum[17];
+
+	hex_format(cluster, s->cluster_id, 16);
+	snprintf(checksum, sizeof(checksum), "%016" PRIx64, t->last.checksum);
+	json_add_int(to, "salvage", 1);
+	json_add_string(to, "cluster", cluster);
+	json_add_string(to, "node", s->node_id);
+	add_time(to, "time", clock_wall_us());
+	json_add_string(to, "reason", s->reason);
+	json_add_bool(to, "certain", s->certain);
+	json_add_int(to, "kept_lsn", (int64_t)s->keep_lsn);
+	json_add_int(to, "first_lsn", (int64_t)t->first.lsn);
+	json_add_int(to, "last_lsn", (int64_t)t->last.lsn);
+	json_add_int(to, "first_term", (int64_t)t->first.term);
+	json_add_int(to, "last_term", (int64_t)t->last.term);
+	json_add_int(to, "record_bytes", (int64_t)t->bytes);
+	json_add_string(to, "last_checksum", checksum);
+	add_time(to, "written_from", t->first.time_us);
+	add_time(to, "written_to", t->last.time_us);
+	json_add_bool(to, "complete", why_incomplete[0] == '\0');
+	json_add_string(to, "incomplete_why", why_incomplete);
+	json_add_int(to, "schema_changes", (int64_t)d->schema_changes);
+	json_add_int(to, "inserts", (int64_t)d->inserts);
+	json_add_int(to, "updates", (int64_t)d->updates);
+	json_add_int(to, "deletes", (int64_t)d->deletes);
+	return to;
+}
+
+static enum db_err write_header(int fd, const struct salvage *s, const struct tail *t, const struct salvage_diff *d,
+				const char *why_incomplete, struct errmsg *em)
+{
+	char line[SALVAGE_HEADER_BYTES];
+	char *text = json_to_text(header_json(s, t, d, why_incomplete));
+	size_t len = text == NULL ? 0 : strlen(text);
+	enum db_err err = DB_OK;
+
+	if (len == 0 || len >= sizeof(line)) {
+		err = errmsg_set(em, DB_NOMEM, "no memory for a salvage header");
+	} else {
+		memset(line, ' ', sizeof(line));
+		memcpy(line, text, len);
+		line[sizeof(line) - 1] = '\n';
+		if (!write_all_at(fd, line, sizeof(line), 0))
+			err = errmsg_errno(em, errno, "cannot write a salvage header");
+	}
+	free(text);
+	return err;
+}
+
+static enum db_err compare(const struct salvage *s, struct tail *t, struct salvage_diff *d, struct errmsg *em)
+{
+	enum db_err err = mark_changed(s, t, em);
+
+	d->changed = t->changed;
+	d->changed_max = t->pgno_max;
+	if (err == DB_OK)
+		err = store_open_reader_at(s->store, s->keep_lsn, &d->before, em);
+	if (err == DB_OK)
+		err = store_open_reader_at(s->store, t->last.lsn, &d->after, em);
+	/* for generated columns */
+	if (err == DB_OK && (functions_install(d->before, NULL, NULL) != SQLITE_OK ||
+			     functions_install(d->after, NULL, NULL) != SQLITE_OK))
+		err = errmsg_set(em, DB_NOMEM, "out of memory");
+	if (err == DB_OK)
+		err = salvage_diff(d, em);
+	sqlite3_close(d->after);
+	sqlite3_close(d->before);
+	return err;
+}
+
+/* What cannot be made readable is no error: the records are kept already. What cannot be written is. */
+static enum db_err write_readable(const struct salvage *s, struct tail *t, const char *stem, struct errmsg *em)
+{
+	struct salvage_diff d = {
+	    .deadline_ms = clock_mono_ms() + SALVAGE_MS_MAX, .bytes_max = SALVAGE_TEXT_BYTES_MAX, .write = put};
+	struct errmsg why = {0};
+	struct out_file f;
+	enum db_err err = create(stem, CHANGES, &f, em);
+
+	d.arg = &f;
+	if (err == DB_OK)
+		err = write_header(f.fd, s, t, &d, "broken off", em);
+	if (err == DB_OK && lseek(f.fd, SALVAGE_HEADER_BYTES, SEEK_SET) < 0)
+		err = errmsg_errno(em, errno, "cannot write a salvage file");
+	if (err == DB_OK && compare(s, t, &d, &why) != DB_OK)
+		log_warn("salvage: records %" PRIu64 "..%" PRIu64 " are kept, but not all of them readable: %s",
+			 t->first.lsn, t->last.lsn, why.text);
+	if (err == DB_OK)
+		err = write_header(f.fd, s, t, &d, why.text, em);
+	return finish(&f, err, em);
+}
+
+/* ---- what is there */
+
+static bool ends_with(const char *text, const char *end)
+{
+	size_t len = strlen(text), end_len = strlen(end);
+
+	return len >= end_len && strcmp(text + len - end_len, end) == 0;
+}
+
+static bool holds_checksum(const char *dir, const char *name, uint64_t checksum)
+{
+	char path[PATH_SIZE], wanted[64], header[SALVAGE_HEADER_BYTES + 1];
+	int fd;
+	ssize_t n;
+
+	snprintf(path, sizeof(path), "%.300s/%.255s", dir, name);
+	snprintf(wanted, sizeof(wanted), "\"last_checksum\":\"%016" PRIx64 "\"", checksum);
+	fd = open(path, O_RDONLY | O_CLOEXEC);
+	if (fd < 0)
+		return false;
+	n = read(fd, header, SALVAGE_HEADER_BYTES);
+	close(fd);
+	header[n > 0 ? n : 0] = '\0';
+	return strstr(header, wanted) != NULL;
+}
+
+/* Was this very tail kept before a crash, or before a cut that failed? */
+static bool is_kept(const char *dir, const struct tail *t)
+{
+	struct dirent *entry;
+	char end[64];
+	bool found = false;
+	DIR *d = opendir(dir);
+
+	snprintf(end, sizeof(end), "-%" PRIu64 "-%" PRIu64 CHANGES, t->first.lsn, t->last.lsn);
+	while (d != NULL && !found && (entry = readdir(d)) != NULL)
+		found = ends_with(entry->d_name, end) && holds_checksum(dir, entry->d_name, t->last.checksum);
+	if (d != NULL)
+		closedir(d);
+	return found;
+}
+
+/* Removes files that a failed or interrupted salvage has left. They may be as large as the log, and each salvage writes
+ * its own. */
+static void remove_unfinished(const char *dir)
+{
+	struct dirent *entry;
+	DIR *d = opendir(dir);
+
+	while (d != NULL && (entry = readdir(d)) != NULL)
+		if (ends_with(entry->d_name, UNFINISHED) && unlinkat(dirfd(d), entry->d_name, 0) != 0)
+			log_warn("\"%s/%s\" cannot be removed: %s", dir, entry->d_name, strerror(errno));
+	if (d != NULL)
+		closedir(d);
+}
+
+static enum db_err keep_tail(const struct salvage *s, struct tail *t, const char *dir, struct errmsg *em)
+{
+	char stem[PATH_SIZE], now[32];
+	enum db_err err;
+
+	if (mkdir(dir, 0700) != 0 && errno != EEXIST)
+		return errmsg_errno(em, errno, "cannot create \"%s\"", dir);
+	remove_unfinished(dir);
+	clock_format(now, sizeof(now), clock_wall_us(), "%Y%m%dT%H%M%SZ");
+	snprintf(stem, sizeof(stem), "%.500s/%s-%" PRIu64 "-%" PRIu64, dir, now, t->first.lsn, t->last.lsn);
+	err = write_raw(s, t, stem, em);
+	if (err == DB_OK)
+		err = write_readable(s, t, stem, em);
+	if (err == DB_OK)
+		err = give_name(stem, RECORDS, em);
+	if (err == DB_OK)
+		err = give_name(stem, CHANGES, em);
+	if (err != DB_OK)
+		remove_unfinished(dir);
+	if (err == DB_OK)
+		err = dirs_sync(dir, em);
+	if (err == DB_OK)
+		err = dirs_sync_parent(dir, em);
+	if (err == DB_OK)
+		log_warn("salvage: records %" PRIu64 "..%" PRIu64 ", which only this node has, are kept as %s" CHANGES,
+			 t->first.lsn, t->last.lsn, stem);
+	return err;
+}
+
+enum db_err salvage_keep(const struct salvage *s, bool *kept, struct errmsg *em)
+{
+	uint64_t last_lsn = store_tip_lsn(s->store);
+	char dir[PATH_SIZE];
+	struct tail t;
+	enum db_err err;
+
+	*kept = false;
+	err = read_tail(s, last_lsn, &t, em);
+	if (err != DB_OK || t.changing == 0)
+		return err;
+	snprintf(dir, sizeof(dir), "%.500s" SALVAGE_SUFFIX, s->dir);
+	*kept = true;
+	if (!is_kept(dir, &t))
+		err = keep_tail(s, &t, dir, em);
+	free(t.changed);
+	return err;
+}

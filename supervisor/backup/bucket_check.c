@@ -1,0 +1,199 @@
+/* bucket_check.c - see bucket_check.h. */
+#include "supervisor/backup/bucket_check.h"
+
+#include <inttypes.h>
+#include <poll.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/param.h>
+#include <xxhash.h>
+
+#include "common/archive/pieces.h"
+#include "common/archive/target.h"
+#include "common/base/clock.h"
+#include "common/base/hex.h"
+#include "common/base/log.h"
+#include "supervisor/backup/bucket_source.h"
+
+#define POLL_MS         20
+#define ARCHIVE_WAIT_MS 60000u /* in addition to archive.interval_ms */
+
+enum db_err bucket_check_await(const struct bucket_check *k, uint64_t lsn, struct errmsg *em)
+{
+	const uint64_t deadline_ms = clock_mono_ms() + k->config->archive.interval_ms + ARCHIVE_WAIT_MS;
+	struct online_source *m = k->master;
+	enum db_err err;
+
+	while ((err = online_look(k->nodes, m, em)) == DB_OK && m->archived_lsn < lsn) {
+		if (strstr(m->archive_error, ARCHIVE_CONFLICT) != NULL)
+			return errmsg_set(em, DB_UNAVAILABLE, "%s", m->archive_error);
+		if (clock_mono_ms() > deadline_ms)
+			return errmsg_set(em, DB_TIMEOUT, "%s has archived the log only up to LSN %" PRIu64, m->id,
+					  m->archived_lsn);
+		poll(NULL, 0, POLL_MS);
+	}
+	return err;
+}
+
+/* ---- the cluster's own objects */
+
+/* Finds the newest backup that the master's log may contain. *out stays NULL if its description is damaged. */
+static enum db_err find_backup(const struct bucket_check *k, struct catalog_backup **out, struct errmsg *em)
+{
+	for (size_t i = k->catalog->backups.count; i-- > 0 && *out == NULL;) {
+		struct catalog_backup *b = &k->catalog->backups.items[i];
+		const enum db_err err = catalog_load(k->catalog, b, em);
+
+		if (err != DB_OK)
+			return catalog_is_damage(err) ? DB_OK : err;
+		if (b->info.pos.lsn <= k->master->committed_lsn &&
+		    (b->info.pos.term >= k->master->term || b->info.pos.lsn < k->master->term_start_lsn))
+			*out = b;
+	}
+	return DB_OK;
+}
+
+/* Only the archiver can compare the objects with the log. It has accepted the last one once it reports that LSN, or
+ * has overridden it in a later term. */
+static enum db_err check_history(const struct bucket_check *k, const struct archive_list *log, struct errmsg *em)
+{
+	struct online_source *m = k->master;
+	struct wal_pos end = {0};
+	const enum db_err err = online_look(k->nodes, m, em); /* the term may have changed before the listing */
+
+	if (err != DB_OK)
+		return err;
+	for (size_t i = 0; i < log->count; i++) {
+		const struct wal_pos pos = {log->entries[i].term, log->entries[i].last_lsn};
+
+		if (wal_pos_cmp(pos, end) > 0)
+			end = pos;
+	}
+	if (end.term > m->term)
+		return archive_target_conflict(k->config, end, em);
+	return bucket_check_await(k, end.term < m->term ? MIN(end.lsn, m->term_start_lsn) : end.lsn, em);
+}
+
+static enum db_err drop_bytes(void *arg, const uint8_t *bytes, size_t len, struct errmsg *em)
+{
+	(void)arg, (void)bytes, (void)len, (void)em;
+	return DB_OK;
+}
+
+static enum db_err open_object(const struct bucket_check *k, const struct archive_entry *entry, struct errmsg *em)
+{
+	char name[OBJECT_NAME_MAX];
+	struct buf object = {0};
+	enum db_err err;
+
+	log_object_name(k->catalog->cluster_id, entry, name);
+	err = bucket_get(k->catalog->bucket, name, OBJECT_SIZE_MAX(entry->size), &object, em);
+	if (err == DB_OK)
+		err = object_unpack(k->keys, name, object.data, object.len, WAL_RECORD_BYTES_MAX,
+				    (struct byte_sink){drop_bytes, NULL}, em);
+	buf_fini(&object);
+	return err;
+}
+
+/* Opens the first and the last object after pos, because they may have other keys than the backup. */
+static enum db_err check_continues(const struct bucket_check *k, const struct archive_list *log, struct wal_pos pos,
+				   uint64_t goal_lsn, struct errmsg *em)
+{
+	const struct wal_pos end = log_objects_reach(log, pos);
+	struct log_plan plan = {0};
+	enum db_err err = DB_OK;
+
+	if (end.lsn < goal_lsn || log_objects_after_hole(log, end) != NULL || log_objects_supersede(log, pos))
+		return errmsg_set(em, DB_GAP, "the log does not continue the backup at LSN %" PRIu64, pos.lsn);
+	if (!log_plan_make(&plan, log, pos, end.lsn))
+		err = errmsg_set(em, DB_NOMEM, "out of memory");
+	if (err == DB_OK && plan.count > 0)
+		err = open_object(k, plan.steps[0].entry, em);
+	if (err == DB_OK && plan.count > 1)
+		err = open_object(k, plan.steps[plan.count - 1].entry, em);
+	free(plan.steps);
+	return err;
+}
+
+/* A backup that still needs its verification is read completely. */
+static enum db_err check_pieces(const struct bucket_check *k, const struct catalog_backup *b, struct errmsg *em)
+{
+	const uint64_t turn = clock_wall_us() / 1000 / k->config->archive.backup_interval_ms;
+
+	return b->proved || !k->config->archive.verify ? pieces_check(k->catalog->bucket, k->keys, &b->info, turn, em)
+						       : pieces_download(k->catalog->bucket, k->keys, &b->info, -1, em);
+}
+
+enum db_err bucket_check_own(const struct bucket_check *k, struct catalog_backup **usable, struct errmsg *em)
+{
+	/* The master will not send the records up to here again. */
+	const uint64_t sent_lsn = MAX(k->master->archived_lsn + 1, k->master->first_lsn) - 1;
+	struct catalog_backup *b = NULL;
+	struct archive_list log = {0};
+	enum db_err err = find_backup(k, &b, em);
+
+	if (err == DB_OK)
+		err = log_objects_list(&log, k->catalog->bucket, k->catalog->cluster_id,
+				       b != NULL ? b->info.pos.lsn - 1 : 0, em);
+	if (err == DB_OK)
+		err = check_history(k, &log, em);
+	if (err == DB_OK && b != NULL && usable != NULL) {
+		if ((err = check_continues(k, &log, b->info.pos, sent_lsn, em)) == DB_OK &&
+		    (err = check_pieces(k, b, em)) == DB_OK)
+			*usable = b;
+		if (catalog_is_damage(err)) {
+			log_warn("a new backup is needed: %s", em->text);
+			err = DB_OK;
+		}
+	}
+	archive_list_fini(&log);
+	return err;
+}
+
+/* ---- other clusters */
+
+static enum db_err check_rival(const struct cluster_config *config, const struct catalog_origin *own,
+			       const struct catalog *other, struct errmsg *em)
+{
+	const struct catalog_origin *origin = catalog_origin_of(other);
+	char id[33];
+	bool is_successor;
+
+	if (origin == NULL || origin->lsn == 0)
+		return DB_OK;
+	is_successor = memcmp(origin->cluster_id, config->cluster_id, sizeof(origin->cluster_id)) == 0;
+	if (!is_successor && memcmp(origin->cluster_id, own->cluster_id, sizeof(origin->cluster_id)) != 0)
+		return DB_OK;
+	hex_format(id, other->cluster_id, sizeof(other->cluster_id));
+	return errmsg_set(
+	    em, DB_EXISTS,
+	    BUCKET_CHECK_RIVAL
+	    ": cluster %s was restored from %s, so a restore chooses it or asks for an id. "
+	    "If it was a test, stop it and delete %s/%s/. Otherwise, give one of the two another archive.url",
+	    id, is_successor ? "this one" : "the same cluster as this one", bucket_url(other->bucket), id);
+}
+
+enum db_err bucket_check_rivals(const struct cluster_config *config, const struct catalog_origin *origin,
+				uint64_t *harmless, struct errmsg *em)
+{
+	struct bucket_source s = {.config = config, .url = config->archive.url};
+	uint64_t hash = 0;
+	bool is_final = true; /* a cluster shows its origin only with its first backup */
+	enum db_err err = bucket_source_open(&s, em);
+
+	for (size_t i = 0; i < s.count; i++)
+		hash = XXH3_64bits_withSeed(s.clusters[i].cluster_id, sizeof(config->cluster_id), hash);
+	for (size_t i = 0; i < s.count && hash != *harmless && err == DB_OK; i++) {
+		struct catalog *c = &s.clusters[i];
+
+		if (memcmp(c->cluster_id, config->cluster_id, sizeof(c->cluster_id)) == 0)
+			continue;
+		if ((err = catalog_list(c, em)) == DB_OK && (err = catalog_load_intact(c, false, em)) == DB_OK)
+			err = check_rival(config, origin, c, em);
+		is_final &= catalog_origin_of(c) != NULL;
+	}
+	if (err == DB_OK && is_final)
+		*harmless = hash;
+	bucket_source_close(&s);
+	return err;
+}

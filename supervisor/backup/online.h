@@ -1,0 +1,49 @@
+/*
+ * online.h - finds the running nodes of the cluster in the current data directory, and fetches a backup from one.
+ *
+ * It needs only the files of the data directory, and no supervisor. One thread calls these functions.
+ */
+#ifndef GRIZZLY_SUPERVISOR_BACKUP_ONLINE_H
+#define GRIZZLY_SUPERVISOR_BACKUP_ONLINE_H
+
+#include "common/archive/backup_file.h"
+#include "common/client/client_tls.h"
+#include "common/config/members.h"
+#include "common/partition/cut_record.h"
+
+struct online_source {
+	char id[BACKUP_NODE_MAX];
+	char address[CONFIG_ADDRESS_MAX];
+	char host[MEMBERS_HOST_MAX]; /* "": the members name no hosts */
+	char cut[CUT_ID_TEXT_MAX];   /* of a group's backup; "": the node sends what it shows now */
+	bool is_read_slowly;         /* online_fetch() may pause for minutes */
+	bool near;                   /* on this host */
+	bool replica;
+	unsigned partition; /* 0: the cluster has no catalog of partitions */
+	bool whole;         /* the master, or a replica with every record of its master */
+	uint64_t term, first_lsn, committed_lsn, archived_lsn, hole_lsn, term_start_lsn; /* from its /status */
+	char archive_error[ERRMSG_TEXT_MAX];
+};
+
+/* Zero-initialise it. */
+struct online {
+	char *token;
+	struct client_tls tls; /* borrows from the settings */
+	struct online_source sources[CONFIG_NODES_MAX];
+	unsigned count;
+};
+
+/* Collects the nodes that respond, or only the one with that id, with the best source of a backup first. DB_INVALID:
+ * there is no such node. DB_UNAVAILABLE: none responds. */
+enum db_err online_find(struct online *o, const struct cluster_config *config, const char *only, struct errmsg *em);
+/* Updates s from the node's /status. DB_UNAVAILABLE. */
+enum db_err online_look(const struct online *o, struct online_source *s, struct errmsg *em);
+void online_fini(struct online *o);
+
+typedef enum db_err online_bytes_fn(void *arg, const void *bytes, size_t len, struct errmsg *em);
+/* Fills *info from the headers of GET /backup, and then calls take() at least once with the bytes of the database. The
+ * errors are those of take() and fetch_get(). */
+enum db_err online_fetch(const struct online *o, const struct online_source *s, struct backup_info *info,
+			 online_bytes_fn *take, void *arg, struct errmsg *em);
+
+#endif

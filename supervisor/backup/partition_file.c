@@ -1,0 +1,130 @@
+/* partition_file.c - see partition_file.h. SQLite works on a mapping of the file, because it can open only names. */
+#include "supervisor/backup/partition_file.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <sqlite3.h>
+#include <stdio.h>
+#include <sys/mman.h>
+#include <unistd.h>
+
+#define GROWTH_BYTES (2 * CUT_RECORD_BYTES_MAX) /* room for longer addresses */
+
+#define CATALOG_SQL                                                                                                    \
+	"SELECT self, version, max(number != self), max(addresses != '') FROM _grizzly_group, _grizzly_partitions"
+/* ?4: the other rows get this address too, with ids that no cluster has. */
+#define REWRITE_SQL                                                                                                    \
+	"UPDATE _grizzly_partitions SET addresses = ?1, cluster_id = iif(number = ?3, ?2, randomblob(16)) WHERE "      \
+	"number = ?3 OR ?4"
+#define MARK_SQL "UPDATE _grizzly_group SET restored = version"
+
+struct mapped {
+	sqlite3 *db;
+	void *bytes;
+	size_t size;
+};
+
+static enum db_err fail(const struct mapped *m, struct errmsg *em)
+{
+	return errmsg_set(em, DB_CORRUPT, "cannot use the database's catalog of partitions: %s", sqlite3_errmsg(m->db));
+}
+
+/* The database may be changed only if growth is not 0. Call unmap() also after an error. */
+static enum db_err map(struct mapped *m, int fd, size_t growth, struct errmsg *em)
+{
+	const off_t size = lseek(fd, 0, SEEK_END);
+
+	*m = (struct mapped){.bytes = MAP_FAILED, .size = (size_t)size + growth};
+	if (size >= 0 && (growth == 0 || (errno = posix_fallocate(fd, size, (off_t)growth)) == 0))
+		m->bytes = mmap(NULL, m->size, growth > 0 ? PROT_READ | PROT_WRITE : PROT_READ, MAP_SHARED, fd, 0);
+	if (m->bytes == MAP_FAILED)
+		return errmsg_errno(em, errno, "cannot map the database");
+	/* With writable_schema, SQLite skips the definitions that only a newer release understands. */
+	if (sqlite3_open(":memory:", &m->db) != SQLITE_OK ||
+	    sqlite3_deserialize(m->db, "main", m->bytes, size, (sqlite3_int64)m->size,
+				growth > 0 ? 0 : SQLITE_DESERIALIZE_READONLY) != SQLITE_OK ||
+	    sqlite3_exec(m->db, "PRAGMA writable_schema = ON", NULL, NULL, NULL) != SQLITE_OK)
+		return fail(m, em);
+	return DB_OK;
+}
+
+static void unmap(struct mapped *m)
+{
+	sqlite3_close(m->db);
+	if (m->bytes != MAP_FAILED)
+		munmap(m->bytes, m->size);
+}
+
+static enum db_err read_catalog(struct partition_file *out, const struct mapped *m, struct errmsg *em)
+{
+	sqlite3_stmt *row = NULL;
+	int rc = sqlite3_prepare_v2(m->db, "SELECT 1 FROM sqlite_schema WHERE name = '_grizzly_group'", -1, &row, NULL);
+	enum db_err err;
+
+	if (rc == SQLITE_OK && (rc = sqlite3_step(row)) == SQLITE_ROW) {
+		sqlite3_finalize(row);
+		rc = sqlite3_prepare_v2(m->db, CATALOG_SQL, -1, &row, NULL);
+	}
+	if (rc == SQLITE_OK && (rc = sqlite3_step(row)) == SQLITE_ROW)
+		*out = (struct partition_file){.self = (unsigned)sqlite3_column_int(row, 0),
+					       .version = (uint64_t)sqlite3_column_int64(row, 1),
+					       .has_others = sqlite3_column_int(row, 2),
+					       .has_addresses = sqlite3_column_int(row, 3)};
+	err = rc == SQLITE_ROW || rc == SQLITE_DONE ? DB_OK : fail(m, em);
+	sqlite3_finalize(row);
+	return err;
+}
+
+enum db_err partition_file_read(struct partition_file *out, int fd, struct errmsg *em)
+{
+	struct mapped m;
+	enum db_err err;
+
+	*out = (struct partition_file){0};
+	if (lseek(fd, 0, SEEK_END) == 0)
+		return DB_OK;
+	err = map(&m, fd, 0, em);
+	if (err == DB_OK)
+		err = read_catalog(out, &m, em);
+	unmap(&m);
+	return err;
+}
+
+void partition_file_warn(int fd, const char *advice)
+{
+	struct partition_file file;
+
+	if (partition_file_read(&file, fd, NULL) == DB_OK && file.has_others)
+		fprintf(stderr, "grizzly-supervisor: this database is only partition %u of a group; %s\n", file.self,
+			advice);
+}
+
+static bool rewrite_rows(sqlite3 *db, const struct cut_record *layout)
+{
+	sqlite3_stmt *update = NULL;
+	bool ok = sqlite3_prepare_v2(db, REWRITE_SQL, -1, &update, NULL) == SQLITE_OK;
+
+	for (const struct cut_part *p = layout->parts; ok && p < layout->parts + layout->count; p++)
+		ok = sqlite3_bind_text(update, 1, p->addresses, -1, SQLITE_STATIC) == SQLITE_OK &&
+		     sqlite3_bind_blob(update, 2, p->cluster_id, sizeof(p->cluster_id), SQLITE_STATIC) == SQLITE_OK &&
+		     sqlite3_bind_int(update, 3, (int)p->number) == SQLITE_OK &&
+		     sqlite3_bind_int(update, 4, p == layout->parts) == SQLITE_OK &&
+		     sqlite3_step(update) == SQLITE_DONE && sqlite3_reset(update) == SQLITE_OK;
+	sqlite3_finalize(update);
+	return ok && (layout->count == 1 || sqlite3_exec(db, MARK_SQL, NULL, NULL, NULL) == SQLITE_OK);
+}
+
+enum db_err partition_file_rewrite(int fd, const struct cut_record *layout, struct errmsg *em)
+{
+	sqlite3_int64 size = 0;
+	struct mapped m;
+	enum db_err err = map(&m, fd, GROWTH_BYTES, em);
+
+	if (err == DB_OK &&
+	    (!rewrite_rows(m.db, layout) || sqlite3_serialize(m.db, "main", &size, SQLITE_SERIALIZE_NOCOPY) == NULL))
+		err = fail(&m, em);
+	unmap(&m);
+	if (err == DB_OK && ftruncate(fd, size) != 0)
+		err = errmsg_errno(em, errno, "cannot truncate the copy of the database");
+	return err;
+}

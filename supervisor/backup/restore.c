@@ -1,0 +1,456 @@
+/*
+ * restore.c - `grizzly-supervisor restore`: a data directory for a new cluster, from a backup, any SQLite file or a
+ * bucket, moved forward to a chosen point by archived log if that is wanted.
+ *
+ * Everything is made in "<D>.restoring" and renamed to D as the last step: D is a whole data directory or not there.
+ * Where D cannot be replaced (a mount point, the service's own directory) everything is made in "D/restoring" and moved
+ * up: until that has ended no cluster starts in D. The other partitions of a group are made in subdirectories of that
+ * working directory, so they appear together with the first.
+ */
+#include <dirent.h>
+#include <errno.h>
+#include <fcntl.h>
+#include <inttypes.h>
+#include <signal.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/file.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "common/base/hex.h"
+#include "common/base/log.h"
+#include "common/base/time_text.h"
+#include "common/config/config_overrides.h"
+#include "common/file/dirs.h"
+#include "common/file/owner.h"
+#include "common/file/textfile.h"
+#include "supervisor/backup/group_restore.h"
+#include "supervisor/backup/restore_nodes.h"
+#include "supervisor/commands/commands.h"
+#include "supervisor/process/procfs.h"
+
+struct restore {
+	const struct restore_options *options;
+	struct restore_source source;
+	char archive[PATH_MAX];
+	char dir[PATH_MAX];     /* D */
+	char working[PATH_MAX]; /* <D>.restoring, or D/restoring */
+	bool inside;
+	int dir_fd; /* of working, locked */
+	int original_dir;
+	char original_path[PATH_MAX];
+	struct cluster_config config;
+	struct group_restore group;
+	struct buf results; /* the lines to print at the end */
+};
+
+/* ---- the directory */
+
+/* Entries of a data directory that counts as empty: the package's link to its logs, and what mkfs makes. */
+static bool is_furniture(const char *name)
+{
+	return strcmp(name, ".") == 0 || strcmp(name, "..") == 0 || strcmp(name, "log") == 0 ||
+	       strcmp(name, "lost+found") == 0;
+}
+
+/* "partition", with or without a number. */
+static bool is_of_partition(const char *name)
+{
+	const size_t len = strlen(CONFIG_PARTITION_PATH);
+
+	return strncmp(name, CONFIG_PARTITION_PATH, len) == 0 && name[len + strspn(name + len, "0123456789")] == '\0';
+}
+
+/* Entries that may be removed: the run/ of a cluster that ended, and, if a restore was interrupted, what it had moved
+ * up. */
+static bool is_left_over(const char *name, bool interrupted)
+{
+	return strcmp(name, DATADIR_RUN) == 0 ||
+	       (interrupted && (strncmp(name, "node", 4) == 0 || strcmp(name, DATADIR_TERM) == 0 ||
+				strcmp(name, DATADIR_ORIGIN) == 0 || strcmp(name, DATADIR_TOKEN) == 0 ||
+				is_of_partition(name)));
+}
+
+/* Whether a directory beside D can be renamed to D: not if D is a mount point or a link, nor if we may not write to the
+ * directory that D is in. */
+static bool can_be_replaced(const char *path)
+{
+	char parent[PATH_MAX];
+	struct stat here, above;
+
+	snprintf(parent, sizeof(parent), "%.*s/..", PATH_MAX - 8, path);
+	return lstat(path, &here) == 0 && S_ISDIR(here.st_mode) && stat(parent, &above) == 0 &&
+	       here.st_dev == above.st_dev && eaccess(parent, W_OK) == 0;
+}
+
+/* If D exists, enters it as its owner, checks that it is empty, and decides whether to work beside it or inside. */
+static enum db_err look_at_place(struct restore *r, struct errmsg *em)
+{
+	DIR *dir = opendir(r->dir);
+	struct dirent *entry;
+	enum db_err err;
+	bool interrupted;
+
+	if (dir == NULL)
+		return errno == ENOENT ? DB_OK : errmsg_errno(em, errno, "cannot look into \"%s\"", r->dir);
+	err = datadir_enter(r->dir, false, em);
+	if (err == DB_OK)
+		err = owner_act(DATADIR_ROSTER, em);
+	interrupted = access(DATADIR_RESTORING, F_OK) == 0 && access(DATADIR_CONFIG, F_OK) != 0;
+	r->inside = interrupted || !can_be_replaced(r->dir);
+	while (err == DB_OK && (entry = readdir(dir)) != NULL) {
+		r->inside = r->inside || entry->d_name[0] != '.';
+		if (!is_furniture(entry->d_name) && strcmp(entry->d_name, DATADIR_RESTORING) != 0 &&
+		    !is_left_over(entry->d_name, interrupted))
+			err = errmsg_set(em, DB_EXISTS, "\"%s\" is not empty: a restore makes a new data directory",
+					 r->dir);
+	}
+	closedir(dir);
+	if (err == DB_OK && (datadir_lock_holder() > 0 || resident_any_node()))
+		err = errmsg_set(em, DB_BUSY, "a cluster runs in \"%s\"", r->dir);
+	if (r->inside)
+		snprintf(r->working, sizeof(r->working), "%.*s/" DATADIR_RESTORING, PATH_MAX - 16, r->dir);
+	return err;
+}
+
+static enum db_err lock_working(struct restore *r, struct errmsg *em)
+{
+	r->dir_fd = open(r->working, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+	if (r->dir_fd < 0)
+		return errmsg_errno(em, errno, "cannot open \"%s\"", r->working);
+	if (flock(r->dir_fd, LOCK_EX | LOCK_NB) == 0)
+		return DB_OK;
+	close(r->dir_fd);
+	r->dir_fd = -1;
+	return errmsg_set(em, DB_BUSY, "another restore works in \"%s\"", r->working);
+}
+
+/* Removes what an interrupted restore has left; the working directory last, as it shows that there was one. */
+static enum db_err remove_left_over(const struct restore *r, struct errmsg *em)
+{
+	DIR *dir = r->inside ? opendir(r->dir) : NULL;
+	struct dirent *entry;
+	enum db_err err = DB_OK;
+	char path[PATH_MAX];
+
+	while (dir != NULL && err == DB_OK && (entry = readdir(dir)) != NULL)
+		if (is_left_over(entry->d_name, true)) {
+			snprintf(path, sizeof(path), "%.*s/%s", PATH_MAX - 260, r->dir, entry->d_name);
+			err = dirs_remove(path, em);
+		}
+	if (dir != NULL)
+		closedir(dir);
+	return err == DB_OK ? dirs_remove(r->working, em) : err;
+}
+
+static enum db_err make_working(struct restore *r, struct errmsg *em)
+{
+	enum db_err err = access(r->working, F_OK) == 0 ? lock_working(r, em) : DB_OK;
+
+	if (err == DB_OK)
+		err = remove_left_over(r, em);
+	if (r->dir_fd >= 0)
+		close(r->dir_fd);
+	r->dir_fd = -1;
+	if (err == DB_OK)
+		err = datadir_enter(r->working, true, em);
+	if (err == DB_OK)
+		err = lock_working(r, em);
+	return err;
+}
+
+static enum db_err resolve(struct restore *r, struct errmsg *em)
+{
+	size_t len;
+	enum db_err err = datadir_absolute(r->source.path, r->options->from, em);
+
+	if (err == DB_OK && r->options->archive != NULL)
+		err = datadir_absolute(r->archive, r->options->archive, em);
+	if (err == DB_OK)
+		err = datadir_absolute(r->original_path, ".", em);
+	if (err == DB_OK)
+		err = datadir_absolute(r->dir, r->options->data_dir, em);
+	if (err != DB_OK)
+		return err;
+	for (len = strlen(r->dir); len > 1 && r->dir[len - 1] == '/'; len--)
+		r->dir[len - 1] = '\0';
+	if (snprintf(r->working, sizeof(r->working), "%.*s.restoring", PATH_MAX - 16, r->dir) >= PATH_MAX - 1)
+		return errmsg_set(em, DB_INVALID, "\"%s\" is too long", r->dir);
+	return DB_OK;
+}
+
+/* Everything goes from D/restoring to D; cluster.json last, for until then a start is refused. */
+static enum db_err move_up(const struct restore *r, struct errmsg *em)
+{
+	DIR *dir = opendir(".");
+	struct dirent *entry;
+	enum db_err err = dir == NULL ? errmsg_errno(em, errno, "cannot look into \"%s\"", r->working) : DB_OK;
+	char to[NAME_MAX + 4];
+
+	while (err == DB_OK && (entry = readdir(dir)) != NULL) {
+		snprintf(to, sizeof(to), "../%s", entry->d_name);
+		if (is_left_over(entry->d_name, true) && rename(entry->d_name, to) != 0)
+			err = errmsg_errno(em, errno, "cannot move \"%s\" to \"%s\"", entry->d_name, r->dir);
+	}
+	if (dir != NULL)
+		closedir(dir);
+	if (err == DB_OK)
+		err = dirs_sync("..", em);
+	if (err == DB_OK && (rename(DATADIR_CONFIG, "../" DATADIR_CONFIG) != 0 || rmdir(r->working) != 0))
+		err = errmsg_errno(em, errno, "cannot move \"" DATADIR_CONFIG "\" to \"%s\"", r->dir);
+	return err == DB_OK ? dirs_sync("..", em) : err;
+}
+
+static enum db_err put_in_place(struct restore *r, struct errmsg *em)
+{
+	if (fsync(r->dir_fd) != 0)
+		return errmsg_errno(em, errno, "cannot sync \"%s\"", r->working);
+	if (r->inside)
+		return move_up(r, em);
+	if (rename(r->working, r->dir) != 0) /* over an empty directory, or to where nothing is */
+		return errmsg_errno(em, errno, "cannot rename \"%s\" to \"%s\"", r->working, r->dir);
+	return dirs_sync_parent(r->dir, em);
+}
+
+/* ---- one cluster */
+
+static enum db_err read_file(struct restore *r, struct errmsg *em)
+{
+	enum db_err err = restore_source_open(&r->source, em);
+
+	if (err == DB_OK && r->options->archive != NULL)
+		err = restore_source_replay(&r->source, r->archive, &r->options->goal, em);
+	return err;
+}
+
+/* The current directory is a new one, so a relative path in the settings begins where the command was given. */
+static enum db_err resolve_setting(const struct restore *r, char path[CONFIG_PATH_MAX], struct errmsg *em)
+{
+	char relative[CONFIG_PATH_MAX];
+
+	memcpy(relative, path, sizeof(relative));
+	if (path[0] == '\0' || path[0] == '/' ||
+	    snprintf(path, CONFIG_PATH_MAX, "%s/%s", r->original_path, relative) < CONFIG_PATH_MAX)
+		return DB_OK;
+	return errmsg_set(em, DB_INVALID, "the absolute path of \"%s\" is too long", relative);
+}
+
+/* Finds the cut of a group if goal is NULL, and otherwise downloads the database. */
+static enum db_err read_bucket(struct restore *r, const char *url, const struct replay_goal *goal, struct errmsg *em)
+{
+	struct cluster_config config = r->config;
+	struct bucket_source from = {.config = &config, .url = url};
+	enum db_err err = resolve_setting(r, config.archive.key_file, em);
+
+	if (err == DB_OK)
+		err = resolve_setting(r, config.archive.credentials_file, em);
+	if (err == DB_OK)
+		err = resolve_setting(r, config.archive.ca_file, em);
+	if (err == DB_OK)
+		err = bucket_source_open(&from, em);
+	if (err == DB_OK)
+		err = goal != NULL ? restore_source_download(&r->source, &from, goal, em)
+				   : group_restore_find_archives(&r->group, &from, &r->options->goal, em);
+	bucket_source_close(&from);
+	return err;
+}
+
+/* Makes the nodes in the current directory from r->source. folder: where that directory will be below D. */
+static enum db_err write_cluster(struct restore *r, const char *folder, struct errmsg *em)
+{
+	const unsigned nodes = config_node_count(&r->config);
+	char time[TIME_TEXT_MAX];
+	enum db_err err = owner_act(DATADIR_ROSTER, em);
+
+	if (err == DB_OK)
+		err = restore_nodes(&r->source, &r->config, em);
+	time_text_put(r->source.info.time_us, time);
+	buf_printf(&r->results, "restored lsn=%" PRIu64 " time=%s (%" PRIu64 " bytes) for %u node%s in %s%s\n",
+		   r->source.info.pos.lsn, time, (uint64_t)r->source.db_size_pages * WAL_PAGE_SIZE, nodes,
+		   nodes == 1 ? "" : "s", r->dir, folder);
+	return err == DB_OK ? restore_source_close(&r->source, em) : err;
+}
+
+static enum db_err restore_whole(struct restore *r, struct errmsg *em)
+{
+	const struct restore_options *o = r->options;
+	enum db_err err;
+
+	if (r->group.cut.count == 1 && !o->from_bucket)
+		group_store_place(r->source.path, r->group.root, r->group.cut.parts);
+	err = o->from_bucket ? read_bucket(r, o->from, &o->goal, em) : read_file(r, em);
+	if (err == DB_OK)
+		err = group_restore_adopt_whole(&r->source, &r->config, em);
+	if (err == DB_OK && o->partitions_at != NULL)
+		return errmsg_set(em, DB_INVALID, "--partitions-at needs the backup of a group of several partitions");
+	return err == DB_OK ? write_cluster(r, "", em) : err;
+}
+
+/* ---- a group of partitions */
+
+static enum db_err restore_partition(struct restore *r, unsigned index, const char *folder, struct errmsg *em)
+{
+	const struct cut_part *part = &r->group.cut.parts[index];
+	const struct replay_goal goal = {.until = REPLAY_TO_LSN, .lsn = part->lsn};
+	char *path = r->source.path, cluster[33];
+	struct buf number = {0};
+	enum db_err err;
+
+	buf_printf(&number, "%u\n", part->folder);
+	err = part->number > 1 ? textfile_write(CONFIG_PARTITION_PATH, &number, NULL, em) : DB_OK;
+	buf_fini(&number);
+	owner_return();
+	r->source = (struct restore_source){.fd = -1, .extensions = &r->config.sql.extensions};
+	group_store_place(path, r->group.root, part);
+	hex_format(cluster, part->cluster_id, sizeof(part->cluster_id));
+	if (r->options->from_bucket)
+		snprintf(path + strlen(path), PATH_MAX - strlen(path), "/%s", cluster);
+	if (err == DB_OK)
+		err = r->options->from_bucket ? read_bucket(r, path, &goal, em) : read_file(r, em);
+	if (err == DB_OK)
+		err = group_restore_adopt(&r->group, index, &r->source, em);
+	if (err == DB_OK)
+		err = write_cluster(r, folder, em);
+	if (err != DB_OK)
+		errmsg_context(em, "partition %u", part->number);
+	return err;
+}
+
+static enum db_err restore_beside_first(struct restore *r, unsigned index, struct errmsg *em)
+{
+	const struct cut_part *part = &r->group.layout.parts[index];
+	char folder[32];
+	enum db_err err;
+
+	snprintf(folder, sizeof(folder), "/partition%u", part->number);
+	memcpy(r->config.cluster_id, part->cluster_id, sizeof(r->config.cluster_id));
+	err = datadir_enter(folder + 1, true, em);
+	if (err == DB_OK)
+		err = group_restore_copy_settings(part, r->config.http_port, em);
+	if (err == DB_OK)
+		err = restore_partition(r, index, folder, em);
+	if (err == DB_OK)
+		err = dirs_sync(".", em);
+	return err == DB_OK ? datadir_enter("..", false, em) : err;
+}
+
+static enum db_err restore_side_by_side(struct restore *r, struct errmsg *em)
+{
+	enum db_err err = group_restore_place_here(&r->group, &r->config, em);
+
+	if (err == DB_OK)
+		err = datadir_token(&r->config, &r->options->config, em);
+	if (err == DB_OK)
+		err = restore_partition(r, 0, "", em);
+	for (unsigned i = 1; i < r->group.cut.count && err == DB_OK; i++)
+		err = restore_beside_first(r, i, em);
+	return err;
+}
+
+/* The settings were needed to find the cut, and are now written again with the id that follows from it. */
+static enum db_err restore_one_of_group(struct restore *r, struct datadir_options *options, struct errmsg *em)
+{
+	const struct cut_part *part = r->group.layout.parts;
+	enum db_err err = group_restore_place_at(&r->group, r->options->partitions_at, em);
+
+	if (err != DB_OK)
+		return err;
+	while (part->number != r->options->partition)
+		if (++part == r->group.layout.parts + r->group.layout.count)
+			return errmsg_set(em, DB_INVALID, "the backup has no partition %u", r->options->partition);
+	buf_puts(&r->results, "restore all of them with the same --partitions-at and token\n");
+	options->cluster_id = part->cluster_id;
+	if (!options->has_http_port && options->config_path == NULL) {
+		options->has_http_port = true;
+		options->http_port = (unsigned)strtoul(strrchr(part->addresses, ':') + 1, NULL, 10);
+	}
+	err = dirs_remove(DATADIR_CONFIG, em);
+	if (err == DB_OK)
+		err = datadir_config(&r->config, options, r->original_dir, em);
+	return err == DB_OK ? restore_partition(r, (unsigned)(part - r->group.layout.parts), "", em) : err;
+}
+
+static enum db_err restore_group(struct restore *r, struct datadir_options *options, struct errmsg *em)
+{
+	char time[TIME_TEXT_MAX];
+	enum db_err err = owner_act(DATADIR_ROSTER, em);
+
+	if (err != DB_OK)
+		return err;
+	if (r->options->archive != NULL)
+		return errmsg_set(em, DB_INVALID,
+				  "a group of partitions is restored only to the moment of a backup, because each "
+				  "partition's archive ends at another one; leave out --archive");
+	time_text_put(r->group.cut.time_us, time);
+	buf_printf(&r->results, "the backup has %u partitions, as of time=%s\n", r->group.cut.count, time);
+	return r->options->partitions_at != NULL ? restore_one_of_group(r, options, em) : restore_side_by_side(r, em);
+}
+
+/* ---- the command */
+
+static enum db_err make_datadir(struct restore *r, struct errmsg *em)
+{
+	struct datadir_options options = r->options->config;
+	enum db_err err;
+
+	options.new_cluster = true;
+	err = look_at_place(r, em);
+	if (err == DB_OK)
+		err = make_working(r, em);
+	if (err == DB_OK)
+		err = datadir_config(&r->config, &options, r->original_dir, em);
+	if (err == DB_OK && options.token_file[0] != '\0')
+		err = datadir_renew_token(&options, em);
+	owner_return(); /* what it is made from may be root's */
+	r->source.extensions = &r->config.sql.extensions;
+	if (err == DB_OK)
+		err = r->options->from_bucket ? read_bucket(r, r->options->from, NULL, em)
+					      : group_restore_find_files(&r->group, r->source.path, em);
+	if (err == DB_OK)
+		err = r->group.cut.count > 1 ? restore_group(r, &options, em) : restore_whole(r, em);
+	return err == DB_OK ? put_in_place(r, em) : err;
+}
+
+static void clean_up(struct restore *r, bool made)
+{
+	struct errmsg em = {0};
+
+	if (r->source.fd >= 0)
+		close(r->source.fd);
+	if (r->dir_fd >= 0 && !made && dirs_remove(r->working, &em) != DB_OK)
+		fprintf(stderr, "grizzly-supervisor: %s\n", em.text);
+	if (r->dir_fd >= 0)
+		close(r->dir_fd);
+	if (r->original_dir >= 0)
+		close(r->original_dir);
+}
+
+enum exit_code command_restore(const struct restore_options *options)
+{
+	struct restore *r = calloc(1, sizeof(*r));
+	struct errmsg em = {0};
+	enum db_err err;
+
+	signal(SIGPIPE, SIG_IGN);
+	log_init("restore", LOG_LEVEL_WARN);
+	if (r == NULL) {
+		fprintf(stderr, "grizzly-supervisor: out of memory\n");
+		return EXIT_FAILED;
+	}
+	r->options = options;
+	r->source.fd = r->dir_fd = -1;
+	r->original_dir = open(".", O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+	err = r->original_dir < 0 ? errmsg_errno(&em, errno, "cannot open the current directory") : resolve(r, &em);
+	if (err == DB_OK)
+		err = make_datadir(r, &em);
+	clean_up(r, err == DB_OK);
+	if (err == DB_OK && !r->results.failed)
+		fwrite(r->results.data, 1, r->results.len, stdout);
+	buf_fini(&r->results);
+	cut_record_fini(&r->group.cut);
+	cut_record_fini(&r->group.layout);
+	free(r);
+	return command_report(err, &em);
+}

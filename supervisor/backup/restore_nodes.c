@@ -1,0 +1,106 @@
+/* restore_nodes.c - see restore_nodes.h. */
+#include "supervisor/backup/restore_nodes.h"
+
+#include <fcntl.h>
+#include <stdio.h>
+#include <sys/param.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "common/base/clock.h"
+#include "common/file/textfile.h"
+#include "common/store/snapshot_copy.h"
+#include "common/store/standing.h"
+#include "supervisor/datadir/datadir.h"
+#include "supervisor/datadir/term_file.h"
+
+#define FIRST_TERM 1u
+
+static enum db_err put_piece(void *arg, uint32_t first_pgno, const uint8_t *pages, uint32_t count, struct errmsg *em)
+{
+	return snapshot_target_write(arg, first_pgno, pages, (size_t)count * WAL_PAGE_SIZE, em);
+}
+
+static enum db_err accept_piece(void *arg, uint32_t first_pgno, const uint8_t *pages, uint32_t count, struct errmsg *em)
+{
+	(void)em;
+	snapshot_target_accept(arg, first_pgno, pages, count);
+	return DB_OK;
+}
+
+/* The file that was downloaded becomes the first node's database, which saves time and disk space. Returns false if the
+ * file system cannot give it a name; then it is copied like any other. */
+static bool adopt_download(const struct restore_source *source)
+{
+	char path[32];
+
+	snprintf(path, sizeof(path), "/proc/self/fd/%d", source->fd);
+	return source->origin.lsn > 0 && mkdir("node1.incoming", 0700) == 0 &&
+	       linkat(AT_FDCWD, path, AT_FDCWD, "node1.incoming/main.db", AT_SYMLINK_FOLLOW) == 0;
+}
+
+static enum db_err make_node(const struct restore_source *source, const uint8_t cluster_id[16], unsigned node,
+			     struct errmsg *em)
+{
+	/* The chain of the new cluster's log begins with a number that no other one has. */
+	const struct snapshot_header header = {.pos = source->info.pos,
+					       .time_us = source->info.time_us,
+					       .db_size_pages = source->db_size_pages,
+					       .db_checksum = source->db_checksum,
+					       .record_checksum = load_u64le(cluster_id)};
+	const bool adopted = node == 1 && adopt_download(source);
+	struct snapshot_target *target;
+	char name[16];
+	enum db_err err;
+
+	snprintf(name, sizeof(name), "node%u", node);
+	err = snapshot_target_create(&target, name, &header, cluster_id, NULL, em);
+	if (err != DB_OK)
+		return err;
+	err = restore_source_pages(source, adopted ? accept_piece : put_piece, target, em);
+	if (err == DB_OK)
+		err = snapshot_target_finish(target, em);
+	snapshot_target_free(target);
+	return err == DB_OK ? standing_write(name, STANDING_WHOLE, em) : err;
+}
+
+static enum db_err write_origin(const struct catalog_origin *origin, struct errmsg *em)
+{
+	struct json *json = catalog_origin_to_json(origin);
+	struct buf text = {0};
+	enum db_err err;
+
+	json_write(&text, json);
+	json_free(json);
+	err = textfile_write(DATADIR_ORIGIN, &text, NULL, em);
+	buf_fini(&text);
+	return err;
+}
+
+/* The term is used up, so that the first election takes the next one. */
+static enum db_err write_term(const struct cluster_config *config, struct errmsg *em)
+{
+	struct coordinator_state state;
+	struct coordinator k;
+	enum db_err err = coordinator_open(&k, DATADIR_TERM, &state, em);
+
+	if (err != DB_OK)
+		return err;
+	state.term = FIRST_TERM;
+	state.nodes = config_node_count(config);
+	err = coordinator_store(&k, &state, em);
+	coordinator_close(&k);
+	return err;
+}
+
+enum db_err restore_nodes(struct restore_source *source, const struct cluster_config *config, struct errmsg *em)
+{
+	uint64_t now_us = clock_wall_us();
+	enum db_err err = source->origin.lsn > 0 ? write_origin(&source->origin, em) : DB_OK;
+
+	source->info.pos = (struct wal_pos){.term = FIRST_TERM, .lsn = MAX(source->info.pos.lsn, 1)};
+	source->info.time_us = MIN(source->info.time_us, now_us); /* the clock may have been ahead */
+	for (unsigned node = 1; node <= config_node_count(config) && err == DB_OK; node++)
+		err = make_node(source, config->cluster_id, node, em);
+	return err == DB_OK ? write_term(config, em) : err;
+}

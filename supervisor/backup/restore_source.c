@@ -1,0 +1,274 @@
+/* restore_source.c - see restore_source.h. */
+#include "supervisor/backup/restore_source.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <inttypes.h>
+#include <sqlite3.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "common/file/dirs.h"
+#include "common/file/owner.h"
+#include "common/file/spill.h"
+#include "common/file/write_all.h"
+#include "common/store/checksum.h"
+#include "supervisor/backup/sqlite_check.h"
+#include "supervisor/backup/sqlite_copy.h"
+
+#define WORK_FILE      "restoring.db" /* a copy that is converted or moved forward */
+#define WORK_DIR       "source"       /* the file with its journal, for SQLite to roll back */
+#define PIECE_PAGES    256u
+#define DB_HEADER_SIZE 100
+
+static enum db_err read_pages(int fd, uint8_t *pages, uint32_t first_pgno, uint32_t count, struct errmsg *em)
+{
+	size_t want = (size_t)count * WAL_PAGE_SIZE, done = 0;
+	ssize_t n;
+
+	while (done < want) {
+		n = pread(fd, pages + done, want - done, (off_t)(first_pgno - 1) * WAL_PAGE_SIZE + (off_t)done);
+		if (n < 0 && errno == EINTR)
+			continue;
+		if (n <= 0)
+			return errmsg_errno(em, n < 0 ? errno : EIO, "cannot read page %" PRIu32 " of the database",
+					    first_pgno);
+		done += (size_t)n;
+	}
+	return DB_OK;
+}
+
+enum db_err restore_source_pages(const struct restore_source *s, restore_pages_fn use, void *arg, struct errmsg *em)
+{
+	uint8_t *pages = malloc((size_t)PIECE_PAGES * WAL_PAGE_SIZE);
+	enum db_err err = pages == NULL ? errmsg_set(em, DB_NOMEM, "out of memory") : DB_OK;
+	uint32_t pgno, count;
+
+	for (pgno = 1; pgno <= s->db_size_pages && err == DB_OK; pgno += count) {
+		count = s->db_size_pages - pgno + 1 < PIECE_PAGES ? s->db_size_pages - pgno + 1 : PIECE_PAGES;
+		err = read_pages(s->fd, pages, pgno, count, em);
+		if (err == DB_OK)
+			err = use(arg, pgno, pages, count, em);
+	}
+	free(pages);
+	return err;
+}
+
+static enum db_err add_checksum(void *arg, uint32_t first_pgno, const uint8_t *pages, uint32_t count, struct errmsg *em)
+{
+	uint64_t *checksum = arg;
+
+	(void)em;
+	*checksum ^= checksum_pages(first_pgno, pages, count);
+	return DB_OK;
+}
+
+/* *fits: the store can take the file as it is. */
+static enum db_err look_at_form(const struct restore_source *s, bool *fits, struct errmsg *em)
+{
+	uint8_t header[DB_HEADER_SIZE];
+	char real[PATH_MAX];
+	struct stat st;
+	ssize_t n;
+
+	if (fstat(s->fd, &st) != 0)
+		return errmsg_errno(em, errno, "cannot stat \"%s\"", s->path);
+	n = pread(s->fd, header, sizeof(header), 0);
+	if (n < 0)
+		return errmsg_errno(em, errno, "cannot read \"%s\"", s->path);
+	if (n != (ssize_t)sizeof(header) || memcmp(header, "SQLite format 3", 16) != 0)
+		return errmsg_set(em, DB_INVALID, "\"%s\" is not a SQLite database", s->path);
+	*fits = (header[16] << 8 | header[17]) == WAL_PAGE_SIZE && header[18] == 1 && header[19] == 1 &&
+		header[20] == 0 && st.st_size % WAL_PAGE_SIZE == 0 && realpath(s->path, real) != NULL &&
+		!sqlite_copy_has_companion(real);
+	return DB_OK;
+}
+
+static enum db_err run_sql(sqlite3 *db, const char *sql, struct errmsg *em)
+{
+	return sqlite3_exec(db, sql, NULL, NULL, NULL) == SQLITE_OK
+		   ? DB_OK
+		   : errmsg_set(em, DB_CORRUPT, "SQLite: %s", sqlite3_errmsg(db));
+}
+
+/* Finds the path at which SQLite can read the file: a copy if a transaction has to be finished first. *copied: it may
+ * be written. */
+static enum db_err find_readable(const struct restore_source *s, char path[PATH_MAX], bool *copied, struct errmsg *em)
+{
+	uint8_t header[DB_HEADER_SIZE] = {0};
+	char real[PATH_MAX];
+	enum db_err err;
+
+	*copied = false;
+	if (realpath(s->path, real) == NULL || pread(s->fd, header, sizeof(header), 0) < 0)
+		return errmsg_errno(em, errno, "cannot read \"%s\"", s->path);
+	memcpy(path, real, sizeof(real));
+	if (!sqlite_copy_has_companion(real) && header[18] == 1) /* 2: SQLite writes beside it even to read it */
+		return DB_OK;
+	err = sqlite_copy_make(real, s->fd, WORK_DIR, copied, em);
+	if (err == DB_OK && *copied && snprintf(path, PATH_MAX, WORK_DIR "%s", strrchr(real, '/')) >= PATH_MAX)
+		err = errmsg_set(em, DB_INVALID, "\"%s\" is too long", real);
+	return err;
+}
+
+/* Has SQLite check the file, and rewrite it if its form does not fit: s->fd is then that of the new file. */
+static enum db_err take_foreign(struct restore_source *s, bool fits, struct errmsg *em)
+{
+	char path[PATH_MAX];
+	struct sqlite_file file = {0};
+	bool copied = false;
+	enum db_err err = find_readable(s, path, &copied, em);
+
+	if (err == DB_OK)
+		err = sqlite_file_open(&file, path, copied, s->extensions, em);
+	if (err == DB_OK)
+		err = sqlite_check(file.db, false, em);
+	if (err == DB_OK && !fits) { /* without the collations that stood in for the check */
+		sqlite_file_close(&file);
+		err = sqlite_file_open(&file, path, copied, s->extensions, em);
+	}
+	if (err == DB_OK && !fits)
+		err = run_sql(file.db, "PRAGMA page_size=4096; VACUUM INTO '" WORK_FILE "'", em);
+	sqlite_file_close(&file);
+	if (err == DB_OK && copied)
+		err = dirs_remove(WORK_DIR, em);
+	if (err != DB_OK)
+		return errmsg_context(em, "cannot restore \"%s\"", s->path);
+	if (fits)
+		return DB_OK;
+	fprintf(stderr, "grizzly-supervisor: \"%s\" is rewritten with pages of %u bytes\n", s->path, WAL_PAGE_SIZE);
+	close(s->fd);
+	s->fd = open(WORK_FILE, O_RDWR | O_CLOEXEC);
+	return s->fd >= 0 ? DB_OK : errmsg_errno(em, errno, "cannot open \"%s\"", WORK_FILE);
+}
+
+enum db_err restore_source_measure(struct restore_source *s, struct errmsg *em)
+{
+	struct stat st;
+
+	if (fstat(s->fd, &st) != 0)
+		return errmsg_errno(em, errno, "cannot stat \"%s\"", s->path);
+	if (st.st_size % WAL_PAGE_SIZE != 0 || (uint64_t)st.st_size / WAL_PAGE_SIZE > UINT32_MAX)
+		return errmsg_set(em, DB_CORRUPT, "\"%s\" has %lld bytes, which is not a whole number of pages",
+				  s->path, (long long)st.st_size);
+	s->db_size_pages = (uint32_t)((uint64_t)st.st_size / WAL_PAGE_SIZE);
+	s->db_checksum = 0;
+	return restore_source_pages(s, add_checksum, &s->db_checksum, em);
+}
+
+static enum db_err check_backup(const struct restore_source *s, struct errmsg *em)
+{
+	if ((uint64_t)s->db_size_pages * WAL_PAGE_SIZE == s->info.size_bytes && s->db_checksum == s->info.db_checksum)
+		return DB_OK;
+	return errmsg_set(
+	    em, DB_CORRUPT,
+	    "\"%s\" is not the database that \"%s.json\" describes: it is damaged, or was changed. To restore "
+	    "it nevertheless, as an ordinary file, move the .json away",
+	    s->path, s->path);
+}
+
+enum db_err restore_source_open(struct restore_source *s, struct errmsg *em)
+{
+	bool fits = true;
+	enum db_err err = backup_info_load(&s->info, s->path, em);
+
+	if (err != DB_OK && err != DB_NOTFOUND)
+		return err;
+	s->is_backup = err == DB_OK;
+	s->fd = open(s->path, O_RDONLY | O_CLOEXEC);
+	if (s->fd < 0)
+		return errmsg_errno(em, errno, "cannot open \"%s\"", s->path);
+	err = s->is_backup ? DB_OK : look_at_form(s, &fits, em);
+	if (err == DB_OK && !s->is_backup)
+		err = take_foreign(s, fits, em);
+	if (err == DB_OK)
+		err = restore_source_measure(s, em);
+	if (err == DB_OK && s->is_backup)
+		err = check_backup(s, em);
+	return err;
+}
+
+/* ---- archived log */
+
+static enum db_err copy_piece(void *arg, uint32_t first_pgno, const uint8_t *pages, uint32_t count, struct errmsg *em)
+{
+	const int *fd = arg;
+
+	if (!write_all_at(*fd, pages, (size_t)count * WAL_PAGE_SIZE, (off_t)(first_pgno - 1) * WAL_PAGE_SIZE))
+		return errmsg_errno(em, errno, "cannot write the copy");
+	return DB_OK;
+}
+
+enum db_err restore_source_make_writable(struct restore_source *s, struct errmsg *em)
+{
+	enum db_err err;
+	int fd;
+
+	if ((fcntl(s->fd, F_GETFL) & O_ACCMODE) == O_RDWR)
+		return DB_OK;
+	fd = open(WORK_FILE, O_RDWR | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
+	if (fd < 0)
+		return errmsg_errno(em, errno, "cannot create a copy of \"%s\"", s->path);
+	err = restore_source_pages(s, copy_piece, &fd, em);
+	close(s->fd);
+	s->fd = fd;
+	return err;
+}
+
+static void take_state(struct restore_source *s, const struct replay_state *state)
+{
+	s->db_checksum = state->db_checksum;
+	s->db_size_pages = state->db_size_pages;
+	s->info.pos = state->pos;
+	s->info.time_us = state->time_us;
+}
+
+enum db_err restore_source_replay(struct restore_source *s, const char *archive, const struct replay_goal *goal,
+				  struct errmsg *em)
+{
+	struct replay_state state;
+	char *path;
+	enum db_err err;
+
+	if (!s->is_backup)
+		return errmsg_set(em, DB_INVALID, "\"%s.json\" is missing: it says which archived records come next",
+				  s->path);
+	err = restore_source_make_writable(s, em);
+	if (err != DB_OK)
+		return err;
+	state = replay_state_of(&s->info, s->fd);
+	path = archive_path(archive, s->info.cluster_id);
+	if (path == NULL)
+		return errmsg_set(em, DB_NOMEM, "out of memory");
+	err = archive_replay(&state, path, s->info.cluster_id, goal, NULL, NULL, em);
+	free(path);
+	take_state(s, &state);
+	return err;
+}
+
+enum db_err restore_source_download(struct restore_source *s, struct bucket_source *from,
+				    const struct replay_goal *goal, struct errmsg *em)
+{
+	struct replay_state state = {0};
+	enum db_err err = spill_open_unlinked(".", &s->fd, em);
+
+	state.fd = s->fd;
+	if (err == DB_OK && !owner_give(s->fd, "."))
+		err = errmsg_errno(em, errno, "cannot give the download to the owner of the data directory");
+	if (err == DB_OK)
+		err = bucket_source_restore(from, goal, ".", &state, &s->origin, em);
+	take_state(s, &state);
+	return err;
+}
+
+enum db_err restore_source_close(struct restore_source *s, struct errmsg *em)
+{
+	if (s->fd >= 0)
+		close(s->fd);
+	s->fd = -1;
+	return unlink(WORK_FILE) == 0 || errno == ENOENT ? DB_OK
+							 : errmsg_errno(em, errno, "cannot remove \"%s\"", WORK_FILE);
+}

@@ -1,0 +1,52 @@
+/*
+ * restore_source.h - the database that a restore begins with: a backup, any SQLite file, or the content of a bucket.
+ *
+ * A backup has FILE.json beside it (common/archive/backup_file.h), which it must match. Any other file is checked
+ * by SQLite, and rewritten by it when its form is not the one that the store wants: another page size, WAL mode, a
+ * journal beside it. Copies are made in the current directory; the file itself is never changed.
+ */
+#ifndef GRIZZLY_SUPERVISOR_BACKUP_RESTORE_SOURCE_H
+#define GRIZZLY_SUPERVISOR_BACKUP_RESTORE_SOURCE_H
+
+#include <limits.h>
+#include <stdbool.h>
+#include <stdint.h>
+
+#include "supervisor/backup/bucket_source.h"
+
+struct restore_source {
+	char path[PATH_MAX]; /* absolute */
+	int fd;              /* of the pages: the file, or a copy; -1: not open */
+	const struct config_extensions *extensions; /* of the new cluster */
+	bool is_backup;
+	struct backup_info info; /* zero where it is no backup */
+	uint32_t db_size_pages;
+	uint64_t db_checksum;
+	struct catalog_origin origin; /* if it comes from a bucket */
+};
+
+/* Opens s->path. DB_INVALID, DB_CORRUPT: it is no database, or another one than its .json describes. DB_IO,
+ * DB_NOMEM. */
+enum db_err restore_source_open(struct restore_source *s, struct errmsg *em);
+/* Moves a backup forward to goal by the log archived in the directory archive. DB_INVALID: it is no backup; others as
+ * archive_replay(). */
+enum db_err restore_source_replay(struct restore_source *s, const char *archive, const struct replay_goal *goal,
+				  struct errmsg *em);
+/* Instead of both: downloads the database at the goal. The errors are those of bucket_source_restore(). */
+enum db_err restore_source_download(struct restore_source *s, struct bucket_source *from,
+				    const struct replay_goal *goal, struct errmsg *em);
+
+/* Replaces the original file by a copy. After a change to s->fd, the second function updates the size and checksum. */
+enum db_err restore_source_make_writable(struct restore_source *s, struct errmsg *em);
+enum db_err restore_source_measure(struct restore_source *s, struct errmsg *em);
+
+/* Pages first_pgno to first_pgno + count - 1. */
+typedef enum db_err (*restore_pages_fn)(void *arg, uint32_t first_pgno, const uint8_t *pages, uint32_t count,
+					struct errmsg *em);
+/* Calls use() for the whole database, piece by piece, until it fails. */
+enum db_err restore_source_pages(const struct restore_source *s, restore_pages_fn use, void *arg, struct errmsg *em);
+
+/* Removes the copy, if one was made. */
+enum db_err restore_source_close(struct restore_source *s, struct errmsg *em);
+
+#endif
