@@ -6,11 +6,10 @@
 #ifndef GRIZZLY_GATEWAY_DESTINATIONS_H
 #define GRIZZLY_GATEWAY_DESTINATIONS_H
 
-#include "common/partition/catalog.h"
-#include "gateway/admin.h"
 #include "gateway/forward/federate.h" /* sends a request to another cluster: ROUTE_OTHER_CLUSTER */
 #include "gateway/front_request.h"
 #include "gateway/slow_pool.h"
+#include "partition/entry_points.h" /* the destinations in a group of partitions */
 
 /* read_here.c: reads on the worker's own connection, under a budget of operations; beyond it goes on as
  * read_slowly(). */
@@ -26,28 +25,12 @@ void fill_and_write(struct front_request *req);
 void write_state_answer(struct front_request *req);
 /* show.c: answers SHOW FEED, SHOW SINKS or SHOW PARTITIONS. */
 void show_here(struct front_request *req);
-/* partition/router/describe.c: answer SHOW PARTITIONS, and the step `describe`. */
-void show_partitions(struct front_request *req);
-void describe_step(struct front_request *req);
-/* partition/transaction/abandon.c: executes ABANDON PARTITION, and answers with its rows. */
-void abandon_partition(struct front_request *req);
 /* hrana.c: runs a pipeline or a cursor on its stream, on the master of that term. */
 void hrana_start(struct front_request *req, uint64_t term);
 /* ask_supervisor.c: asks the supervisor. */
 void ask_supervisor(struct front_request *req);
 /* forward.c: asks the master, at its HTTP address. */
 void forward_start(struct front_request *req, const char *master_http);
-/* partition/snapshot/cut_read.c: a federated slow-query thread reads several partitions at one cut, and streams the
- * answer. */
-void read_at_cut(struct front_request *req);
-/* partition/transaction/group_write.c: this master runs it as a transaction over the partitions that it needs. */
-void group_write(struct front_request *req);
-/* partition/snapshot/cut_step.c: this master answers a step `clock`, `cut` or `read`. */
-void cut_step(struct front_request *req);
-/* partition/router/ship.c: sends it whole to the partition of its plan. */
-void ship_to_partition(struct front_request *req);
-/* partition/router/explain.c: answers EXPLAIN PARTITIONS. */
-void explain_partitions(struct front_request *req);
 /* park.c: until the role changes, a moment passes, or its deadline. */
 void park_request(struct front_request *req);
 /* park.c: until this master has its lease or steps down; for commit_timeout_ms at most. */
@@ -60,20 +43,11 @@ void wait_for_lsn(struct front_request *req);
 bool wait_for_locks(struct front_request *req, const struct partition_claim *claim);
 /* wait_for_indexes.c. False: no index awaits a rebuild with this node's libraries, and the request is not taken. */
 bool wait_for_indexes(struct front_request *req);
-/* partition/transaction/receive_step.c: executes a step on this master. */
-void step_here(struct front_request *req);
 
 /* ---- looking after those that are there */
 
 /* After a commit, or with each tick: dispatches the reads whose transactions have ended. */
 void wait_for_locks_look_after(struct front_worker *w, bool is_tick);
-/* partition/router/send.c: fails the steps that a stopping worker still has, once their fetches have ended. */
-void step_calls_stop(struct front_worker *w);
-/* partition/transaction/recovery.c: one worker ends the transactions that have lost their routers. False: memory is
- * short. */
-bool recovery_start(struct front_worker *w);
-void recovery_on_role_change(struct front_worker *w);
-void recovery_free(struct recovery *r); /* after step_calls_stop(); NULL is fine */
 
 /* Dispatches all that are parked, all that wait for an LSN, and of these those whose time or LSN has come. */
 void park_dispatch_all(struct front_worker *w);
@@ -83,48 +57,8 @@ void wait_for_lsn_dispatch_due(struct front_worker *w);
 void wait_for_lsn_on_visible(struct front_worker *w);
 /* Now and then, and when the master changes: gives up requests whose client has gone or whose master was replaced. */
 void forward_look_after(struct front_worker *w);
-/* partition/snapshot/kept_cuts.c. The sweep releases the cuts that have expired, and those before keep_lsn; any thread.
- */
-struct kept_cuts *kept_cuts_create(struct store *store); /* NULL: memory is short */
-void kept_cuts_sweep(struct kept_cuts *k, uint64_t keep_lsn);
-void kept_cuts_free(struct kept_cuts *k); /* NULL is fine */
-
-/* partition/transaction/noted_index.c: now and then, on one worker of a partition's master. */
-void noted_index_look_after(struct front_worker *w);
-/* ---- partition/rebalance/mover.c: the thread of a master that executes the statements which change its group, and
- * that sends the rows of its buckets when they move. The catalog says what is to be moved, so a new master goes on by
- * itself. */
-
-/* f is borrowed. Call mover_free() also after an error. */
-enum db_err mover_create(struct mover **out, struct frontend *f, struct errmsg *em);
-/* Ends the thread and answers the remaining jobs, while the HTTP workers still run. NULL is fine in both. */
-void mover_stop(struct mover *m);
-void mover_free(struct mover *m);
-/* The rest is for any thread. */
-void mover_submit(struct mover *m, struct admin_job *job);
-void mover_wake(struct mover *m); /* the role or the catalog may have changed */
-
-struct mover_status {
-	char progress[320]; /* for people; "": it has nothing to do */
-	uint64_t rows_sent, rows_deleted;
-};
-void mover_get_status(struct mover *m, struct mover_status *out);
 
 /* ---- what destinations use of each other */
-
-/* partition/router/search.c: runs a SELECT of the node's own in the masters of all partitions, to find one with such a
- * row. */
-struct partition_search {
-	void (*done)(struct partition_search *s); /* on the worker's thread, possibly at once */
-	unsigned found;                           /* a partition that has returned a row; 0: none */
-	int64_t value;                            /* the first column of that row */
-	struct query_error error;                 /* set if a partition could not be searched */
-};
-
-/* text is the parameter ?1. A partition that lacks the table has no row. Only s must outlive the call. */
-void partition_search(struct partition_search *s, const struct front_request *req, const struct catalog *catalog,
-		      const char *select, const char *text);
-bool explain_partitions_is_asked(const struct query_request *request);
 
 /* write.c: with `async` no quorum confirms a write, so a long write must not be acknowledged after the lease has
  * ended. */

@@ -76,14 +76,10 @@ void frontend_on_query(struct http_request *http);
 void frontend_on_writes(struct http_request *http);
 /* The same for pipelines and cursors of libSQL's protocol. */
 void frontend_on_hrana(struct http_request *http);
-/* The same for POST /partition. */
-void frontend_on_step(struct http_request *http);
 /* The same for an upload (common/http/upload.h) of a script or a SQLite file. */
 void frontend_on_load(struct http_request *http, bool must_be_file);
 /* Appends the answer to such an upload, and returns its HTTP status. */
 int frontend_put_load_answer(struct buf *body, const struct query_load *load, const struct query_error *error);
-/* GET /backup/cut, behind a barrier (barrier.h); see cut_take_for_backup() in partition/snapshot/cut.h. */
-void frontend_on_backup_cut(void *arg, struct http_request *http);
 
 /* Closes the streams and cuts that have expired, and those that hold a snapshot before keep_lsn. Any thread, several
  * times a second. */
@@ -101,11 +97,6 @@ bool frontend_get_feed_bytes(struct http_request *http, uint64_t *bytes);
 /* Likewise. NULL: this is a plain cluster, or its database cannot be read. Valid until the worker's next request. */
 const struct catalog *frontend_get_catalog(struct http_request *http);
 struct json *frontend_read_sinks(struct http_request *http, struct errmsg *em); /* likewise; see sink_table_read() */
-
-struct lock_counters {
-	uint64_t locks, prepared, in_doubt;
-};
-bool frontend_get_lock_counters(struct http_request *http, struct lock_counters *out); /* likewise; of a partition */
 
 /* Adds what the workers have counted. */
 void frontend_collect_timings(struct frontend *f, struct timings *sum);

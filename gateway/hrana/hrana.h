@@ -60,7 +60,4 @@ void hrana_fail_with(struct hrana *h, const struct query_error *cause);
 void hrana_go_on(struct hrana *h); /* the last segment stands */
 void hrana_ask_query(struct hrana *h);
 
-/* partition/transaction/stream.c: runs one statement in PLACE_GROUP. Returns false if it has taken the request. */
-bool hrana_run_in_group(struct hrana *h);
-
 #endif

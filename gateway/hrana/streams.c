@@ -11,6 +11,7 @@
 #include "common/base/clock.h"
 #include "common/base/hex.h"
 #include "common/base/memory.h"
+#include "partition/entry_points.h"
 
 #define BUCKETS    4096
 #define TRIM_AFTER 256 /* streams swept */

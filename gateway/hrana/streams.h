@@ -29,10 +29,6 @@ struct client_stream {
 	char token[];
 };
 
-/* partition/transaction/stream.c: aborts the transaction. Without a worker, the partitions learn that later. NULL is
- * fine. */
-void stream_txn_free(struct stream_txn *t, struct front_worker *worker);
-
 struct streams *streams_create(const struct frontend_options *options); /* borrows them; NULL: out of memory */
 void streams_free(struct streams *t);                                   /* no request has a stream; NULL is fine */
 

@@ -10,11 +10,11 @@
 #include "common/auth/tls.h"
 #include "common/base/log.h"
 #include "common/file/textfile.h"
-#include "gateway/destinations.h"
 #include "node/backup/backup.h"
 #include "node/env.h"
 #include "node/roles.h"
 #include "node/sinks/sinks.h"
+#include "partition/entry_points.h"
 
 static void add_sinks(struct json *to, struct facts *f, struct errmsg *em)
 {

@@ -26,6 +26,7 @@
 #include "node/roles.h"
 #include "node/scrubber.h"
 #include "node/tokens.h"
+#include "partition/entry_points.h"
 
 #ifdef HAVE_CONFIG_H
 #include "config.h"

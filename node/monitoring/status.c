@@ -14,11 +14,11 @@
 #include "common/archive/round_state.h"
 #include "common/partition/catalog.h"
 #include "common/partition/shares.h"
-#include "gateway/destinations.h"
 #include "node/backup/archiver.h"
 #include "config.h"
 #include "node/env.h"
 #include "node/roles.h"
+#include "partition/entry_points.h"
 
 static const char *role_name(enum wire_role role)
 {

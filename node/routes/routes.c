@@ -20,6 +20,7 @@
 #include "node/monitoring/status.h"
 #include "node/token_sync.h"
 #include "node/tokens.h"
+#include "partition/entry_points.h"
 
 static void on_query(void *arg, struct http_request *req)
 {

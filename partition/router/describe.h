@@ -2,7 +2,7 @@
  * describe.h - a partition's description of itself, for SHOW PARTITIONS and for the movers.
  *
  * The answer to the step `describe` is a JSON object: cluster_id, prepared, moving and sender_is_removed. A
- * plain cluster answers too. gateway/destinations.h declares the entry points.
+ * plain cluster answers too. partition/entry_points.h declares the entry points.
  */
 #ifndef GRIZZLY_PARTITION_ROUTER_DESCRIBE_H
 #define GRIZZLY_PARTITION_ROUTER_DESCRIBE_H

@@ -12,7 +12,7 @@
 #include "common/query/exec.h"
 #include "common/store/holds.h"
 
-struct kept_cuts; /* gateway/destinations.h creates, sweeps and frees it */
+struct kept_cuts; /* partition/entry_points.h creates, sweeps and frees it */
 
 /* The columns of the row that answers `clock` and `cut`. */
 enum cut_column { CUT_CLOCK, CUT_LSN, CUT_VERSION, CUT_HAS_PREPARED, CUT_FOLDER, CUT_COLUMNS };

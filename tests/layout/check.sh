@@ -60,6 +60,7 @@ gateway                        common/api common/store common/client common/http
 gateway                        common/query/dump common/rows common/transaction common/wire federation/plan federation
 gateway                        common/feed master/replication master/writer replica
 gateway                        common/partition partition/plan replica/salvage
+partition                      common/partition gateway
 partition/router               common/sql common/api common/partition common/query partition/read gateway
 partition/snapshot             common/sql common/api common/partition common/query common/store common/query/functions
 partition/snapshot             common/rows federation/remote partition/read partition/participant gateway
@@ -83,9 +84,9 @@ node/backup                    common/api common/store common/archive common/htt
 node/backup                    common/partition gateway partition/snapshot common/query common/rows node
 node/monitoring                common/auth common/api common/client common/http common/query common/query/diagnostics
 node/monitoring                common/wire common/archive common/partition gateway node node/backup
-node/monitoring                node/sinks
+node/monitoring                node/sinks partition
 node/routes                    common/http common/wire console gateway gateway/dialects node/health node node/backup
-node/routes                    node/monitoring gateway/live
+node/routes                    node/monitoring gateway/live partition
 shell/base                     common/api
 shell/client                   common/auth common/sql common/client common/rows shell/base
 shell/transfer                 shell/client
@@ -122,6 +123,8 @@ supervisor/backup              common/auth common/store common/archive common/qu
 supervisor/backup              common/client supervisor/process supervisor/datadir supervisor/commands
 supervisor/backup              common/bucket common/partition supervisor/join
 common/base/planted.h          tests/sim
+gateway/destinations.h         partition
+gateway/hrana/streams.c        partition
 master/main.c                  node
 node/checkpointer.c            node/backup
 node/control.c                 node/backup

@@ -1,0 +1,101 @@
+/*
+ * entry_points.h - where the gateway and the node enter the parts of partitioning that are built on the gateway.
+ *
+ * router/, snapshot/, transaction/ and rebalance/ use the gateway's workers and requests, and the gateway dispatches to
+ * them. All its calls in that direction are declared here; tests/layout/check.sh lists them as an exception.
+ * A function that gets a front_request takes it, as those of gateway/destinations.h do, unless the request is const.
+ */
+#ifndef GRIZZLY_PARTITION_ENTRY_POINTS_H
+#define GRIZZLY_PARTITION_ENTRY_POINTS_H
+
+#include "common/partition/catalog.h"
+#include "gateway/admin.h"
+#include "gateway/front_request.h"
+
+struct hrana;
+struct stream_txn;
+
+/* ---- router/ */
+
+/* describe.c: answer SHOW PARTITIONS, and the step `describe`. */
+void show_partitions(struct front_request *req);
+void describe_step(struct front_request *req);
+/* explain.c: answers EXPLAIN PARTITIONS. */
+void explain_partitions(struct front_request *req);
+bool explain_partitions_is_asked(const struct query_request *request);
+/* ship.c: sends the request whole to the partition of its plan. */
+void ship_to_partition(struct front_request *req);
+/* send.c: fails the steps that a stopping worker still has, once their fetches have ended. */
+void step_calls_stop(struct front_worker *w);
+
+/* search.c: runs a SELECT of the node's own in the masters of all partitions, to find one with such a row. */
+struct partition_search {
+	void (*done)(struct partition_search *s); /* on the worker's thread, possibly at once */
+	unsigned found;                           /* a partition that has returned a row; 0: none */
+	int64_t value;                            /* the first column of that row */
+	struct query_error error;                 /* set if a partition could not be searched */
+};
+
+/* text is the parameter ?1. A partition that lacks the table has no row. Only s must outlive the call. */
+void partition_search(struct partition_search *s, const struct front_request *req, const struct catalog *catalog,
+		      const char *select, const char *text);
+
+/* ---- snapshot/ */
+
+/* cut_read.c: a federated slow-query thread reads several partitions at one cut, and streams the answer. */
+void read_at_cut(struct front_request *req);
+/* cut_read.c: GET /backup/cut, behind a barrier (gateway/barrier.h); see cut_take_for_backup(). */
+void frontend_on_backup_cut(void *arg, struct http_request *http);
+/* cut_step.c: this master answers a step `clock`, `cut` or `read`. */
+void cut_step(struct front_request *req);
+/* kept_cuts.c. The sweep releases the cuts that have expired, and those before keep_lsn; any thread. */
+struct kept_cuts *kept_cuts_create(struct store *store); /* NULL: memory is short */
+void kept_cuts_sweep(struct kept_cuts *k, uint64_t keep_lsn);
+void kept_cuts_free(struct kept_cuts *k); /* NULL is fine */
+
+/* ---- transaction/ */
+
+/* group_write.c: this master runs the request as a transaction over the partitions that it needs. */
+void group_write(struct front_request *req);
+/* receive_step.c: the handler of POST /partition, and the execution of its step on this master. */
+void frontend_on_step(struct http_request *http);
+void step_here(struct front_request *req);
+/* abandon.c: executes ABANDON PARTITION, and answers with its rows. */
+void abandon_partition(struct front_request *req);
+/* stream.c: runs one statement in PLACE_GROUP. Returns false if it has taken the request. */
+bool hrana_run_in_group(struct hrana *h);
+/* stream.c: aborts the transaction. Without a worker, the partitions learn that later. NULL is fine. */
+void stream_txn_free(struct stream_txn *t, struct front_worker *worker);
+/* noted_index.c: now and then, on one worker of a partition's master. */
+void noted_index_look_after(struct front_worker *w);
+/* recovery.c: one worker ends the transactions that have lost their routers. False: memory is short. */
+bool recovery_start(struct front_worker *w);
+void recovery_on_role_change(struct front_worker *w);
+void recovery_free(struct recovery *r); /* after step_calls_stop(); NULL is fine */
+
+struct lock_counters {
+	uint64_t locks, prepared, in_doubt;
+};
+/* recovery.c: reads a partition's counters on the worker of the request. False: they cannot be read. */
+bool frontend_get_lock_counters(struct http_request *http, struct lock_counters *out);
+
+/* ---- rebalance/mover.c: the thread of a master that executes the statements which change its group, and
+ * that sends the rows of its buckets when they move. The catalog says what is to be moved, so a new master goes on by
+ * itself. */
+
+/* f is borrowed. Call mover_free() also after an error. */
+enum db_err mover_create(struct mover **out, struct frontend *f, struct errmsg *em);
+/* Ends the thread and answers the remaining jobs, while the HTTP workers still run. NULL is fine in both. */
+void mover_stop(struct mover *m);
+void mover_free(struct mover *m);
+/* The rest is for any thread. */
+void mover_submit(struct mover *m, struct admin_job *job);
+void mover_wake(struct mover *m); /* the role or the catalog may have changed */
+
+struct mover_status {
+	char progress[320]; /* for people; "": it has nothing to do */
+	uint64_t rows_sent, rows_deleted;
+};
+void mover_get_status(struct mover *m, struct mover_status *out);
+
+#endif
