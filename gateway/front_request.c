@@ -4,6 +4,7 @@
 #include <stdlib.h>
 
 #include "common/base/clock.h"
+#include "common/base/integer.h"
 #include "common/base/log.h"
 #include "common/query/typed_rows.h"
 #include "gateway/hrana/hrana.h"
@@ -17,21 +18,19 @@ void front_request_init(struct front_request *req, struct http_request *http, ui
 {
 	struct front_worker *w = http_worker_data(http_request_worker(http));
 	const struct cluster_config *config = frontend_get_options(w->frontend)->config;
-	const char *left, *version = http_request_header(http, PARTITION_HEADER);
-	uint64_t left_ms;
+	uint64_t left_ms = 0;
 
 	req->http = http;
 	req->worker = w;
 	req->started_us = http_request_started_us(http);
 	req->is_forwarded = http_request_header(http, FORWARDED_HEADER) != NULL;
-	req->sender_version = version != NULL ? strtoull(version, NULL, 10) : 0;
+	req->sender_version = integer_or_zero(http_request_header(http, PARTITION_HEADER), UINT64_MAX);
 	if (timeout_ms == 0)
 		timeout_ms = config->query.timeout_ms;
 	if (timeout_ms > config->query.timeout_max_ms)
 		timeout_ms = config->query.timeout_max_ms;
-	left = req->is_forwarded || req->sender_version != 0 ? http_request_header(http, FORWARDED_TIMEOUT_HEADER)
-								: NULL;
-	left_ms = left != NULL ? strtoull(left, NULL, 10) : 0;
+	if (req->is_forwarded || req->sender_version != 0)
+		left_ms = integer_or_zero(http_request_header(http, FORWARDED_TIMEOUT_HEADER), UINT64_MAX);
 	if (left_ms > 0 && left_ms < timeout_ms)
 		timeout_ms = left_ms;
 	req->deadline_ms = req->started_us / 1000 + timeout_ms;

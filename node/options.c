@@ -1,8 +1,6 @@
 /* options.c - see options.h. */
 #include "node/options.h"
 
-#include <ctype.h>
-#include <errno.h>
 #include <getopt.h>
 #include <stdbool.h>
 #include <stdio.h>
@@ -11,6 +9,7 @@
 
 #include "config.h"
 
+#include "common/base/integer.h"
 #include "common/config/seats.h"
 
 #define EXIT_USAGE 2
@@ -50,49 +49,21 @@ static void print_usage(FILE *out, enum node_program program)
 
 static bool parse_ports(const char *text, unsigned ports[3])
 {
-	const char *p = text;
-	char *end;
-	int i;
+	uint64_t port;
 
-	for (i = 0; i < 3; i++) {
-		unsigned long v = p[0] >= '0' && p[0] <= '9' ? strtoul(p, &end, 10) : 0;
-
-		if (v < 1 || v > 65535 || *end != (i < 2 ? ',' : '\0'))
+	for (int i = 0; i < 3; i++) {
+		text = integer_take(text, 1, UINT16_MAX, &port);
+		if (text == NULL || *text++ != (i < 2 ? ',' : '\0'))
 			return false;
-		ports[i] = (unsigned)v;
-		p = end + 1;
+		ports[i] = (unsigned)port;
 	}
 	return true;
 }
 
-static bool parse_members(const char *text, unsigned *members)
-{
-	char *end;
-	unsigned long v = text[0] >= '1' && text[0] <= '9' ? strtoul(text, &end, 10) : 0;
-
-	*members = (unsigned)v;
-	return v >= 1 && v <= CONFIG_NODES_MAX && *end == '\0';
-}
-
-static bool parse_term(const char *text, uint64_t *term)
-{
-	char *end;
-
-	errno = 0;
-	*term = strtoull(text, &end, 10);
-	return text[0] >= '1' && text[0] <= '9' && *end == '\0' && errno == 0 && *term < UINT64_MAX;
-}
-
 static bool parse_floor(const char *text, struct floor *floor)
 {
-	char *end;
-
-	errno = 0;
-	floor->promised_term = strtoull(text, &end, 10);
-	if (!isdigit((unsigned char)text[0]) || end[0] != ',' || !isdigit((unsigned char)end[1]))
-		return false;
-	floor->lsn = strtoull(end + 1, &end, 10);
-	return *end == '\0' && errno == 0;
+	text = integer_take(text, 0, UINT64_MAX, &floor->promised_term);
+	return text != NULL && *text == ',' && integer_parse(text + 1, 0, UINT64_MAX, &floor->lsn);
 }
 
 static int usage_error(enum node_program program, const char *what, const char *value)
@@ -149,14 +120,15 @@ int node_options_parse(struct node_options *out, enum node_program program, int 
 			if (!parse_ports(optarg, out->ports))
 				return usage_error(program, "--ports expects three ports like 8081,8181,8281", optarg);
 		} else if (c == 'm') {
-			if (!parse_members(optarg, &out->members))
+			out->members = (unsigned)integer_or_zero(optarg, CONFIG_NODES_MAX);
+			if (out->members == 0)
 				return usage_error(program, "--members expects a number from 1", optarg);
 		} else if (c == 'f') {
 			out->has_floor = true;
 			if (!parse_floor(optarg, &out->floor))
 				return usage_error(program, "--floor expects a term and an LSN like 33,1200", optarg);
 		} else if (c == 'T' && program == NODE_PROGRAM_MASTER) {
-			if (!parse_term(optarg, &out->term))
+			if (!integer_parse(optarg, 1, UINT64_MAX - 1, &out->term))
 				return usage_error(program, "--term expects a number from 1", optarg);
 		} else if (c == 'h') {
 			print_usage(stdout, program);

@@ -6,10 +6,11 @@
 #include <stdlib.h>
 #include <unistd.h>
 
-#include "common/config/bind.h"
-#include "common/wire/fdpass.h"
+#include "common/base/integer.h"
 #include "common/base/log.h"
+#include "common/config/bind.h"
 #include "common/http/server.h"
+#include "common/wire/fdpass.h"
 #include "common/wire/link.h"
 #include "common/wire/mesh.h"
 #include "node/env.h"
@@ -21,9 +22,8 @@
 
 void sockets_inherit(struct node_env *env)
 {
-	const char *pid = getenv("LISTEN_PID"), *count = getenv("LISTEN_FDS");
-
-	if (pid == NULL || count == NULL || strtol(pid, NULL, 10) != (long)getpid() || strtol(count, NULL, 10) < 1)
+	if ((pid_t)integer_or_zero(getenv("LISTEN_PID"), INT32_MAX) != getpid() ||
+	    !integer_parse(getenv("LISTEN_FDS"), 1, INT32_MAX, NULL))
 		return;
 	unsetenv("LISTEN_PID");
 	unsetenv("LISTEN_FDS");

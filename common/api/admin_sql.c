@@ -2,9 +2,9 @@
 #include "common/api/admin_sql.h"
 
 #include <stdio.h>
-#include <stdlib.h>
 #include <string.h>
 
+#include "common/base/integer.h"
 #include "common/sql/statement_kind.h"
 
 #define LIST_MAX   32 /* addresses of one partition */
@@ -70,7 +70,7 @@ static bool is_host_and_port(const char *address)
 
 	if (len <= is_ipv6 || (is_ipv6 && address[len] != ']') || *port++ != ':')
 		return false;
-	return port[strspn(port, DIGITS)] == '\0' && *port > '0' && strtoul(port, NULL, 10) <= UINT16_MAX;
+	return *port != '0' && integer_parse(port, 1, UINT16_MAX, NULL);
 }
 
 /* Appends the addresses to joined, unless that is NULL. */
@@ -98,10 +98,11 @@ void admin_sql_put_addresses(struct buf *out, const struct admin_statement *s)
 static bool take_arguments(struct sql_lexer *l, struct admin_statement *out)
 {
 	if (strncmp(syntax[out->kind].arguments, " number", strlen(" number")) == 0) {
-		if (!take_address(l, out) || out->address[strspn(out->address, DIGITS)] != '\0' ||
-		    strlen(out->address) > 9)
+		uint64_t number;
+
+		if (!take_address(l, out) || !integer_parse(out->address, 0, INT32_MAX, &number))
 			return false;
-		out->partition = (unsigned)strtoul(out->address, NULL, 10);
+		out->partition = (unsigned)number;
 		out->is_confirmed = out->kind == ADMIN_ABANDON_PARTITION && sql_take(l, "CONFIRM");
 		if (out->kind != ADMIN_ALTER_PARTITION || !sql_take(l, "ADDRESS"))
 			return out->kind != ADMIN_ALTER_PARTITION;

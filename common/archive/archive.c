@@ -1,7 +1,6 @@
 /* archive.c - see archive.h: names, lists and reading. write.c writes. */
 #include "common/archive/archive.h"
 
-#include <ctype.h>
 #include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
@@ -17,6 +16,7 @@
 #include "common/base/array.h"
 #include "common/base/buf.h"
 #include "common/base/hex.h"
+#include "common/base/integer.h"
 
 #define MAGIC      0x31417a47u /* "GzA1" read little-endian */
 #define LSN_DIGITS 20
@@ -68,18 +68,12 @@ void archive_name(uint64_t first_lsn, uint64_t last_lsn, char out[ARCHIVE_NAME_M
 
 bool archive_name_parse(const char *name, uint64_t *first_lsn, uint64_t *last_lsn)
 {
-	size_t i;
+	const char *dash = integer_take(name, 1, UINT64_MAX, first_lsn), *suffix;
 
-	if (strlen(name) != 2 * LSN_DIGITS + 1 + sizeof(SUFFIX) - 1 || name[LSN_DIGITS] != '-' ||
-	    strcmp(name + 2 * LSN_DIGITS + 1, SUFFIX) != 0)
+	if (dash == NULL || dash - name != LSN_DIGITS || *dash != '-')
 		return false;
-	for (i = 0; i < 2 * LSN_DIGITS + 1; i++)
-		if (i != LSN_DIGITS && !isdigit((unsigned char)name[i]))
-			return false;
-	errno = 0;
-	*first_lsn = strtoull(name, NULL, 10);
-	*last_lsn = strtoull(name + LSN_DIGITS + 1, NULL, 10);
-	return errno == 0 && *first_lsn > 0 && *first_lsn <= *last_lsn;
+	suffix = integer_take(dash + 1, *first_lsn, UINT64_MAX, last_lsn);
+	return suffix != NULL && suffix - dash == 1 + LSN_DIGITS && strcmp(suffix, SUFFIX) == 0;
 }
 
 char *archive_path(const char *dir, const uint8_t cluster_id[16])

@@ -14,10 +14,11 @@
 #include <unistd.h>
 #include <xxhash.h>
 
+#include "common/auth/token.h"
 #include "common/base/array.h"
 #include "common/base/hex.h"
+#include "common/base/integer.h"
 #include "common/base/text.h"
-#include "common/auth/token.h"
 #include "common/file/textfile.h"
 
 #define MAGIC          "grizzly-tokens"
@@ -27,13 +28,7 @@
 
 static bool parse_u64(const char *text, uint64_t *out)
 {
-	char *end;
-
-	if (text[0] < '0' || text[0] > '9' || (text[0] == '0' && text[1] != '\0'))
-		return false;
-	errno = 0;
-	*out = strtoull(text, &end, 10);
-	return *end == '\0' && errno == 0;
+	return integer_parse(text, 0, UINT64_MAX, out) && (text[0] != '0' || text[1] == '\0');
 }
 
 static bool name_ok(const char *name)

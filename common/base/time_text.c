@@ -8,6 +8,7 @@
 #include <time.h>
 
 #include "common/base/clock.h"
+#include "common/base/integer.h"
 
 #define SECONDS_MAX 253402300799u /* the end of the year 9999 */
 
@@ -93,16 +94,10 @@ static bool parse_date(const char *at, uint64_t *time_us)
 
 static bool parse_seconds(const char *at, uint64_t *time_us)
 {
-	uint64_t seconds = 0, us;
+	uint64_t seconds, us;
 
-	if (!isdigit((unsigned char)*at))
-		return false;
-	for (; isdigit((unsigned char)*at); at++) {
-		seconds = seconds * 10 + (uint64_t)(*at - '0');
-		if (seconds > SECONDS_MAX)
-			return false;
-	}
-	if (!take_fraction(&at, &us) || *at != '\0')
+	at = integer_take(at, 0, SECONDS_MAX, &seconds);
+	if (at == NULL || !take_fraction(&at, &us) || *at != '\0')
 		return false;
 	*time_us = seconds * 1000000 + us;
 	return true;

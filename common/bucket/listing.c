@@ -4,6 +4,7 @@
 #include <stdlib.h>
 
 #include "common/base/array.h"
+#include "common/base/integer.h"
 #include "common/base/time_text.h"
 #include "common/bucket/location.h"
 
@@ -39,10 +40,8 @@ static bool read_object(struct xml element, struct bucket_entry *entry)
 {
 	char size[20], time[TIME_TEXT_MAX];
 
-	if (!xml_text(element, "Size", size, sizeof(size)) || size[strspn(size, "0123456789")] != '\0')
-		return false;
-	entry->size = strtoull(size, NULL, 10);
-	return xml_text(element, "LastModified", time, sizeof(time)) && time_text_parse(time, &entry->modified_us);
+	return xml_text(element, "Size", size, sizeof(size)) && integer_parse(size, 0, UINT64_MAX, &entry->size) &&
+	       xml_text(element, "LastModified", time, sizeof(time)) && time_text_parse(time, &entry->modified_us);
 }
 
 static enum db_err add_all(struct listing *l, struct xml rest, bool folders, struct errmsg *em)

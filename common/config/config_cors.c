@@ -5,6 +5,7 @@
 #include <string.h>
 #include <strings.h>
 
+#include "common/base/integer.h"
 #include "common/config/config_key.h"
 
 /* Says why the text is no origin, which is scheme://host[:port], as browsers send it; NULL: it is one. */
@@ -12,7 +13,7 @@ static const char *fault_of(const char *origin)
 {
 	size_t scheme = strspn(origin, "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789+-.");
 	const char *host = origin + scheme + 3, *port;
-	size_t len, digits;
+	size_t len;
 
 	if (strcmp(origin, "null") == 0)
 		return "\"null\" is what any sandboxed page sends, and cannot be allowed";
@@ -31,8 +32,7 @@ static const char *fault_of(const char *origin)
 			return "its host is not a name; wildcards are not supported";
 	}
 	port = host + len;
-	digits = port[0] == ':' ? strspn(port + 1, "0123456789") : 0;
-	if (port[0] != '\0' && (digits == 0 || digits > 5 || port[1 + digits] != '\0' || atoi(port + 1) > 65535))
+	if (port[0] != '\0' && (port[0] != ':' || !integer_parse(port + 1, 0, UINT16_MAX, NULL)))
 		return "its port is not a number up to 65535";
 	return NULL;
 }

@@ -5,15 +5,14 @@
  * Here the shape of the entries is checked, so that a mistake shows when a process starts;
  * common/client/remote_access.h uses them.
  */
-#include <stdlib.h>
 #include <string.h>
 
+#include "common/base/integer.h"
 #include "common/config/config_key.h"
 
 bool config_is_address(const char *text)
 {
 	const char *colon = strrchr(text, ':');
-	char *end;
 
 	if (colon == NULL || colon == text || strlen(text) >= CONFIG_REMOTE_ADDRESS_MAX)
 		return false;
@@ -21,10 +20,7 @@ bool config_is_address(const char *text)
 		return false;
 	if (text[0] == '[' ? colon[-1] != ']' : memchr(text, ':', (size_t)(colon - text)) != NULL)
 		return false;
-	if (strcmp(colon, ":*") == 0)
-		return true;
-	return strspn(colon + 1, "0123456789") == strlen(colon + 1) && strtoul(colon + 1, &end, 10) > 0 &&
-	       strtoul(colon + 1, &end, 10) <= 65535;
+	return strcmp(colon, ":*") == 0 || integer_parse(colon + 1, 1, UINT16_MAX, NULL);
 }
 
 /* Addresses are compared in lower case. */

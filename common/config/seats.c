@@ -1,8 +1,9 @@
 /* seats.c - see seats.h. */
 #include "common/config/seats.h"
 
-#include <stdlib.h>
 #include <string.h>
+
+#include "common/base/integer.h"
 
 unsigned seats_number(unsigned seat, uint32_t generation)
 {
@@ -16,13 +17,10 @@ uint32_t seats_generation(unsigned number)
 
 unsigned seats_parse_id(const char *text, const char *suffix)
 {
-	unsigned long number;
-	char *end;
+	uint64_t number;
+	const char *rest = strncmp(text, "node", 4) == 0 ? integer_take(text + 4, 1, SEATS_NUMBER_MAX, &number) : NULL;
 
-	if (strncmp(text, "node", 4) != 0 || text[4] < '1' || text[4] > '9')
-		return 0;
-	number = strtoul(text + 4, &end, 10);
-	return number <= SEATS_NUMBER_MAX && strcmp(end, suffix) == 0 ? (unsigned)number : 0;
+	return rest != NULL && text[4] != '0' && strcmp(rest, suffix) == 0 ? (unsigned)number : 0;
 }
 
 const struct members_entry *seats_find(const struct members *m, unsigned number)

@@ -17,6 +17,7 @@
 #include <sanitizer/lsan_interface.h>
 #endif
 
+#include "common/base/integer.h"
 #include "common/wire/link_priv.h"
 
 #define LINK_IPC_PATH_MAX 107 /* sun_path of a struct sockaddr_un, without its NUL */
@@ -61,13 +62,6 @@ enum db_err link_error(struct errmsg *em, int rv, const char *doing, const char 
 
 /* ---- addresses */
 
-static bool port_is_valid(const char *port)
-{
-	size_t len = strlen(port);
-
-	return len >= 1 && len <= 5 && strspn(port, "0123456789") == len && strtoul(port, NULL, 10) <= 65535;
-}
-
 /* A host name, an IPv4 address, or an IPv6 address in brackets; who it is decides the resolver. */
 static bool host_is_valid(const char *host, size_t len)
 {
@@ -92,7 +86,8 @@ enum db_err link_tcp_url(char out[LINK_URL_MAX], const char *address, struct err
 	const char *colon = strrchr(address, ':');
 	int n;
 
-	if (colon == NULL || !host_is_valid(address, (size_t)(colon - address)) || !port_is_valid(colon + 1))
+	if (colon == NULL || !host_is_valid(address, (size_t)(colon - address)) ||
+	    !integer_parse(colon + 1, 0, UINT16_MAX, NULL))
 		return errmsg_set(em, DB_INVALID, "\"%s\" is not an address: host:port expected", address);
 	n = snprintf(out, LINK_URL_MAX, "tcp://%s", address);
 	if (n < 0 || n >= LINK_URL_MAX)

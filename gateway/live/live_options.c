@@ -4,8 +4,8 @@
 #include <assert.h>
 #include <inttypes.h>
 #include <stdio.h>
-#include <stdlib.h>
 
+#include "common/base/integer.h"
 #include "gateway/dialects/rqlite_request.h"
 
 enum { TOKEN, MIN_LSN, TIMEOUT_MS, INTEGERS, SHARED_COUNT, NAMES_MAX = SHARED_COUNT + LIVE_OWN_OPTIONS_MAX };
@@ -13,12 +13,7 @@ enum { TOKEN, MIN_LSN, TIMEOUT_MS, INTEGERS, SHARED_COUNT, NAMES_MAX = SHARED_CO
 enum query_code live_option_number(uint64_t *out, const char *name, const char *value, uint64_t min,
 				   struct query_error *error)
 {
-	char *end;
-
-	if (value == NULL)
-		return QUERY_OK;
-	*out = strtoull(value, &end, 10);
-	if (value[0] < '0' || value[0] > '9' || *end != '\0' || *out < min || *out > INT64_MAX)
+	if (value != NULL && !integer_parse(value, min, INT64_MAX, out))
 		return query_error_set(error, QUERY_BAD_REQUEST, "\"%s\" must be an integer, %" PRIu64 " or more", name,
 				       min);
 	return QUERY_OK;

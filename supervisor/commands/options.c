@@ -1,16 +1,16 @@
 /* options.c - see options.h. */
 #include "supervisor/commands/options.h"
 
-#include <errno.h>
 #include <getopt.h>
 #include <limits.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
-#include "common/config/bind.h"
 #include "common/base/clock.h"
+#include "common/base/integer.h"
 #include "common/base/time_text.h"
+#include "common/config/bind.h"
 #include "common/partition/claim.h"
 
 #define PORT_MAX     65535
@@ -84,14 +84,9 @@ enum exit_code options_error(const char *why, const char *what)
 
 static bool parse_number(const char *text, unsigned min, unsigned max, unsigned *out)
 {
-	unsigned long v;
-	char *end;
+	uint64_t v;
 
-	if (text[0] < '0' || text[0] > '9')
-		return false;
-	errno = 0;
-	v = strtoul(text, &end, 10);
-	if (errno != 0 || *end != '\0' || v < min || v > max)
+	if (!integer_parse(text, min, max, &v))
 		return false;
 	*out = (unsigned)v;
 	return true;
@@ -108,15 +103,6 @@ static bool parse_path(const char *text, char out[PATH_MAX])
 	return text[0] != '\0' && datadir_absolute(out, text, NULL) == DB_OK;
 }
 
-static bool parse_lsn(const char *text, uint64_t *out)
-{
-	char *end;
-
-	errno = 0;
-	*out = strtoull(text, &end, 10);
-	return text[0] >= '0' && text[0] <= '9' && *end == '\0' && errno == 0 && *out > 0;
-}
-
 /* A time, or how long from now. */
 static bool parse_expiry(const char *text, uint64_t *out)
 {
@@ -124,17 +110,14 @@ static bool parse_expiry(const char *text, uint64_t *out)
 		const char *unit;
 		uint64_t seconds;
 	} units[] = {{"s", 1}, {"m", 60}, {"h", 3600}, {"d", 86400}};
-	unsigned long count;
-	char *end;
-	size_t i;
+	uint64_t count;
+	const char *end = integer_take(text, 1, UINT64_MAX, &count);
 
-	errno = 0;
-	count = text[0] >= '0' && text[0] <= '9' ? strtoul(text, &end, 10) : 0;
-	for (i = 0; count > 0 && i < sizeof(units) / sizeof(units[0]); i++) {
+	for (size_t i = 0; end != NULL && i < sizeof(units) / sizeof(units[0]); i++) {
 		if (strcmp(end, units[i].unit) != 0)
 			continue;
 		*out = clock_wall_us() + count * units[i].seconds * 1000000;
-		return errno == 0 && count <= DAYS_MAX * 86400 / units[i].seconds;
+		return count <= DAYS_MAX * 86400 / units[i].seconds;
 	}
 	return time_text_parse(text, out) && *out > 0;
 }
@@ -199,7 +182,7 @@ static bool take_value(struct arguments *a, enum option_id id, const char *value
 	case OPTION_TO:
 		return parse_text(value, &a->to);
 	case OPTION_TO_LSN:
-		return take_goal(a, REPLAY_TO_LSN) && parse_lsn(value, &a->goal.lsn);
+		return take_goal(a, REPLAY_TO_LSN) && integer_parse(value, 1, UINT64_MAX, &a->goal.lsn);
 	case OPTION_TO_TIME:
 		return take_goal(a, REPLAY_TO_TIME) && time_text_parse(value, &a->goal.time_us);
 	case OPTION_TOKEN_FILE:

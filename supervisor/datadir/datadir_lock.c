@@ -12,6 +12,7 @@
 #include <unistd.h>
 
 #include "common/base/clock.h"
+#include "common/base/integer.h"
 #include "common/json/json.h"
 #include "common/wire/drain_mark.h"
 #include "common/wire/link.h"
@@ -27,15 +28,10 @@
 
 static pid_t read_pid(int fd)
 {
-	char text[32];
-	ssize_t n = pread(fd, text, sizeof(text) - 1, 0);
-	long pid;
+	char text[32] = "";
+	uint64_t pid;
 
-	if (n <= 0)
-		return 0;
-	text[n] = '\0';
-	pid = strtol(text, NULL, 10);
-	return pid > 0 && pid <= INT_MAX ? (pid_t)pid : 0;
+	return pread(fd, text, sizeof(text) - 1, 0) > 0 && integer_take(text, 1, INT_MAX, &pid) ? (pid_t)pid : 0;
 }
 
 /* True: the supervisor that took the lock was killed. A process that it was just starting has the lock, too, until it

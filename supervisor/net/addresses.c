@@ -12,8 +12,9 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-#include "common/config/bind.h"
+#include "common/base/integer.h"
 #include "common/base/log.h"
+#include "common/config/bind.h"
 #include "common/config/seats.h"
 #include "supervisor/process/procfs.h"
 
@@ -28,12 +29,9 @@ enum db_err addresses_split(const char *text, char host[ADDRESSES_NAME_MAX], uns
 {
 	const char *colon = strrchr(text, ':');
 	size_t len = colon == NULL ? 0 : (size_t)(colon - text);
-	unsigned long v = 0;
-	char *end = NULL;
+	uint64_t v;
 
-	if (colon != NULL && colon[1] >= '0' && colon[1] <= '9' && strlen(colon + 1) <= 5)
-		v = strtoul(colon + 1, &end, 10);
-	if (end == NULL || *end != '\0' || v < 1 || v > 65535 || len == 0 || len >= ADDRESSES_NAME_MAX)
+	if (len == 0 || !integer_parse(colon + 1, 1, UINT16_MAX, &v) || len >= ADDRESSES_NAME_MAX)
 		return errmsg_set(em, DB_INVALID, "\"%.100s\" is not an address like host:port", text);
 	if (text[0] == '[' && text[len - 1] == ']') {
 		text++;

@@ -19,6 +19,7 @@
 #include <unistd.h>
 
 #include "common/base/buf.h"
+#include "common/base/integer.h"
 
 #define LISTEN_FD         3  /* first descriptor of the LISTEN_FDS convention */
 #define FIRST_SAFE_FD     10 /* descriptors below are rearranged in the child */
@@ -227,9 +228,8 @@ static enum db_err read_start_ticks(pid_t pid, uint64_t *ticks, struct errmsg *e
 		p = strchr(p, ' ');
 		p = p == NULL ? NULL : p + 1;
 	}
-	if (p == NULL)
+	if (integer_take(p, 0, UINT64_MAX, ticks) == NULL)
 		return errmsg_set(em, DB_IO, "\"%s\" is not understood", path);
-	*ticks = strtoull(p, NULL, 10);
 	return DB_OK;
 }
 

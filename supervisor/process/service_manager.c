@@ -12,6 +12,7 @@
 #include <unistd.h>
 
 #include "common/base/clock.h"
+#include "common/base/integer.h"
 #include "common/base/log.h"
 
 #define STATUS_EVERY_US  2000000u /* how often the status line is checked */
@@ -82,12 +83,11 @@ static void on_timer(evutil_socket_t fd, short what, void *arg)
 /* $WATCHDOG_USEC, if it is meant for this process; 0: there is no watchdog. */
 static uint64_t watchdog_us(void)
 {
-	const char *period = getenv("WATCHDOG_USEC");
 	const char *pid = getenv("WATCHDOG_PID");
 
-	if (period == NULL || (pid != NULL && strtol(pid, NULL, 10) != (long)getpid()))
+	if (pid != NULL && (pid_t)integer_or_zero(pid, INT32_MAX) != getpid())
 		return 0;
-	return strtoull(period, NULL, 10);
+	return integer_or_zero(getenv("WATCHDOG_USEC"), UINT64_MAX);
 }
 
 /* "@name" is a socket without a file. */
