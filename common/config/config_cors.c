@@ -32,7 +32,7 @@ static const char *fault_of(const char *origin)
 			return "its host is not a name; wildcards are not supported";
 	}
 	port = host + len;
-	if (port[0] != '\0' && (port[0] != ':' || !integer_parse(port + 1, 0, UINT16_MAX, NULL)))
+	if (port[0] != '\0' && (port[0] != ':' || strlen(port + 1) > 5 || !integer_parse(port + 1, 0, UINT16_MAX, NULL)))
 		return "its port is not a number up to 65535";
 	return NULL;
 }

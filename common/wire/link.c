@@ -86,7 +86,7 @@ enum db_err link_tcp_url(char out[LINK_URL_MAX], const char *address, struct err
 	const char *colon = strrchr(address, ':');
 	int n;
 
-	if (colon == NULL || !host_is_valid(address, (size_t)(colon - address)) ||
+	if (colon == NULL || !host_is_valid(address, (size_t)(colon - address)) || strlen(colon + 1) > 5 ||
 	    !integer_parse(colon + 1, 0, UINT16_MAX, NULL))
 		return errmsg_set(em, DB_INVALID, "\"%s\" is not an address: host:port expected", address);
 	n = snprintf(out, LINK_URL_MAX, "tcp://%s", address);

@@ -31,7 +31,7 @@ enum db_err addresses_split(const char *text, char host[ADDRESSES_NAME_MAX], uns
 	size_t len = colon == NULL ? 0 : (size_t)(colon - text);
 	uint64_t v;
 
-	if (len == 0 || !integer_parse(colon + 1, 1, UINT16_MAX, &v) || len >= ADDRESSES_NAME_MAX)
+	if (len == 0 || len >= ADDRESSES_NAME_MAX || strlen(colon + 1) > 5 || !integer_parse(colon + 1, 1, 65535, &v))
 		return errmsg_set(em, DB_INVALID, "\"%.100s\" is not an address like host:port", text);
 	if (text[0] == '[' && text[len - 1] == ']') {
 		text++;
