@@ -1,9 +1,31 @@
 /*
  * transaction.c - see transaction.h: runs an operation, by alternating planning and rounds of steps.
  *
- * The functions that continue an operation are called last, because the operation may end in them, and its caller may
- * then free the transaction. After a lost lock or a stale catalog the operation is planned again from its beginning.
+ * A partition keeps only locks between steps, and may lose them. So the router's log is the transaction, and an attempt
+ * is one try to lock and run it. The usual paths through the states of router_state.h are:
+ *
+ *   a statement   IDLE -> PLANNING -> OPENING -> PLANNING -> IDLE
+ *   a commit      IDLE -> PLANNING -> COMMITTING -> COMMITTED
+ *   a retry       ... -> ABORTING_TO_RETRY -> PAUSED -> PLANNING -> ...
+ *   a failure     ... -> ABORTING_TO_FAIL -> FINDING_RECEIPT -> FAILED
+ *
+ * A retry plans the operation again, because its entries may depend on rows that were read under the lost locks. The
+ * client has seen the results of earlier operations, so their entries are only replayed, and another result is a
+ * conflict. So is a new catalog, because the old one has chosen their partitions.
+ *
+ * Invariants, all asserted:
+ * (1) The state changes only when no reply is due, so no callback finds the transaction freed or in another attempt.
+ *     Hence nothing interrupts a wait. A deadline, a client that leaves or a node that stops makes the steps fail, or
+ *     proceed() notices it.
+ * (2) No attempt follows one that may have committed, or the write could run twice.
+ * (3) The attempt ends before a failure is reported, so that the client's next request does not meet its locks.
+ * (4) The log does not change during a round, because results are matched to its entries by their order.
+ * (5) An operation removes only its own entries.
+ *
+ * A function that continues the operation must be called last: the operation may end in it, and done() may free the
+ * transaction. A new kind of wait needs a state, its moves in router_state.c, and a case in txn_resume().
  */
+#include <assert.h>
 #include <stdio.h>
 
 #include "common/base/clock.h"
@@ -13,23 +35,22 @@
 
 #define PAUSE_MS_MAX 50
 
-static void proceed(struct group_txn *t);
-
 /* ---- the end of an operation */
 
-static void end_call(struct group_txn *t, enum group_end end)
+static void end_operation(struct group_txn *t, enum router_state state, enum group_end end)
 {
-	struct group_call *call = t->call;
+	struct group_call *call = t->op.call;
 
+	txn_move(t, state);
 	call->end = end;
 	if (end == GROUP_DONE)
-		query_error_set(&t->error, QUERY_OK, "%s", "");
-	call->error = t->error;
-	statement_plan_free(t->plan);
-	t->plan = NULL;
-	t->call = NULL;
-	t->request = NULL;
-	t->response = NULL;
+		query_error_set(&t->op.error, QUERY_OK, "%s", "");
+	call->error = t->op.error;
+	statement_plan_free(t->op.plan);
+	t->op.plan = NULL;
+	t->op.call = NULL;
+	t->op.request = NULL;
+	t->op.response = NULL;
 	call->done(call);
 }
 
@@ -42,41 +63,31 @@ static bool is_master(const struct group_txn *t)
 	return view.role == WIRE_ROLE_MASTER;
 }
 
-void txn_report_failure(struct group_txn *t)
+static void report_failure(struct group_txn *t)
 {
-	if (t->has_receipt)
-		end_call(t, GROUP_DONE);
+	if (t->op.results_at == RESULTS_IN_RECEIPT)
+		end_operation(t, ROUTER_COMMITTED, GROUP_DONE);
+	else if (t->op.end == GROUP_FAILED && !is_sql_error(&t->op.error) && !is_master(t))
+		end_operation(t, ROUTER_FAILED, GROUP_NOT_MASTER);
 	else
-		end_call(t, t->end == GROUP_FAILED && !is_sql_error(&t->error) && !is_master(t) ? GROUP_NOT_MASTER
-												: t->end);
+		end_operation(t, ROUTER_FAILED, t->op.end);
 }
 
-static void abort_then(struct group_txn *t, void (*then)(struct group_txn *t))
-{
-	if (t->commit.outcome != ATTEMPT_OPEN) {
-		then(t);
-		return;
-	}
-	t->then = then;
-	txn_commit_abort(&t->commit);
-	txn_run_round(t);
-}
-
-/* Ends the transaction with t->error. */
+/* Ends the transaction with op.error, unless the request turns out to have been executed before. */
 static void fail(struct group_txn *t, enum group_end end)
 {
 	if (t->log_refusal != QUERY_OK)
 		query_error_set(
-		    &t->error, t->log_refusal,
+		    &t->op.error, t->log_refusal,
 		    "writes over several partitions need too much memory (query.memory_bytes_max): split this one");
-	t->end = end;
-	t->error.outcome_unknown = t->commit.outcome == ATTEMPT_UNKNOWN;
-	abort_then(t, txn_look_for_receipt);
+	t->op.end = end;
+	t->op.error.outcome_unknown = t->commit.outcome == ATTEMPT_UNKNOWN;
+	txn_abort(t, ROUTER_ABORTING_TO_FAIL);
 }
 
 static void conflict(struct group_txn *t)
 {
-	query_error_set(&t->error, QUERY_CONFLICT,
+	query_error_set(&t->op.error, QUERY_CONFLICT,
 			"another transaction has changed what this one has read, or the schema or the partitions have "
 			"changed; it was rolled back");
 	fail(t, GROUP_CONFLICT);
@@ -86,80 +97,81 @@ static void succeed(struct group_txn *t)
 {
 	enum query_code code = QUERY_OK;
 
-	if (t->response != NULL && !t->has_receipt && t->lacks_results)
-		code = query_error_set(&t->error, QUERY_REMOTE_ERROR,
+	if (t->op.kind == TXN_OP_WRITE && t->op.results_at == RESULTS_LOST)
+		code = query_error_set(&t->op.error, QUERY_REMOTE_ERROR,
 				       "the write was committed, but the rows that partition %u returned were lost",
 				       t->commit.decider);
-	else if (t->response != NULL && !t->has_receipt)
-		code = results_put_response(t->response, t->results.data, t->results.len, NULL, 0, &t->error);
-	else if (t->response == NULL && t->request != NULL)
-		code = results_merge(&t->call->result, &t->rows, t->results.data, t->results.len, &t->error);
-	if (code != QUERY_OK && !t->commits) {
+	else if (t->op.kind == TXN_OP_WRITE && t->op.results_at == RESULTS_IN_LIST)
+		code =
+		    results_put_response(t->op.response, t->op.results.data, t->op.results.len, NULL, 0, &t->op.error);
+	else if (t->op.kind == TXN_OP_EXECUTE)
+		code = results_merge(&t->op.call->result, &t->op.rows, t->op.results.data, t->op.results.len,
+				     &t->op.error);
+	if (code != QUERY_OK && !txn_commits(t)) {
 		fail(t, GROUP_FAILED);
 		return;
 	}
-	t->error.outcome_unknown = true; /* A client must not take a committed write for one that has failed. */
+	t->op.error.outcome_unknown = true; /* A client must not take a committed write for one that has failed. */
 	txn_count(t, t->count);
-	t->counters = t->running;
-	t->next_index = t->index;
+	t->counters = t->op.running;
+	t->next_index = t->op.index;
 	t->verified = t->count;
-	t->has_history = true;
-	end_call(t, code == QUERY_OK ? GROUP_DONE : GROUP_FAILED);
+	end_operation(t, txn_commits(t) ? ROUTER_COMMITTED : ROUTER_IDLE, code == QUERY_OK ? GROUP_DONE : GROUP_FAILED);
 }
 
 /* ---- trying again */
 
-static void rewind_call(struct group_txn *t)
+static void rewind_operation(struct group_txn *t)
 {
-	group_txn_cut(t, t->start);
-	statement_plan_free(t->plan);
-	t->plan = NULL;
-	t->walk = (struct plan_walk){.request = t->request};
-	t->index = t->next_index;
-	t->running = t->counters;
-	t->counted = t->start;
-	t->is_planned = t->is_broken = false;
-	t->first_error.code = QUERY_OK;
-	buf_clear(&t->results);
-	if (t->request != NULL)
-		results_begin(&t->results, t->request);
+	group_txn_cut(t, t->op.start);
+	statement_plan_free(t->op.plan);
+	t->op.plan = NULL;
+	t->op.walk = (struct plan_walk){.request = t->op.request};
+	t->op.index = t->next_index;
+	t->op.running = t->counters;
+	t->op.counted = t->op.start;
+	t->op.is_planned = t->op.is_broken = false;
+	buf_clear(&t->op.results);
+	if (t->op.request != NULL)
+		results_begin(&t->op.results, t->op.request);
 }
 
 static void on_pause_end(evutil_socket_t fd, short what, void *arg)
 {
 	(void)fd;
 	(void)what;
-	proceed(arg);
+	txn_resume(arg);
 }
 
 /* The first new attempts follow at once: they wait for their locks in the partitions. */
 static void pause_and_proceed(struct group_txn *t)
 {
-	struct timeval pause = {0, 1000 * (t->tries < PAUSE_MS_MAX ? t->tries : PAUSE_MS_MAX)};
+	struct timeval pause = {0, 1000 * (t->op.tries < PAUSE_MS_MAX ? t->op.tries : PAUSE_MS_MAX)};
 
-	if (t->tries++ < 2 || t->call->worker->stopping ||
-	    event_base_once(http_worker_base(t->call->worker->worker), -1, EV_TIMEOUT, on_pause_end, t, &pause) != 0)
-		proceed(t);
+	txn_move(t, ROUTER_PAUSED);
+	if (t->op.tries++ < 2 || t->op.call->worker->stopping ||
+	    event_base_once(http_worker_base(t->op.call->worker->worker), -1, EV_TIMEOUT, on_pause_end, t, &pause) != 0)
+		txn_resume(t);
 }
 
 static void restart(struct group_txn *t)
 {
-	if (t->has_own_catalog && t->has_history) {
+	if (t->has_own_catalog && t->op.kind == TXN_OP_COMMIT) {
 		conflict(t);
 		return;
 	}
-	front_count(&t->call->worker->counts.group_retries);
+	front_count(&t->op.call->worker->counts.group_retries);
 	if (t->commit.cause != STEP_STATUS_OK)
-		snprintf(t->refusal, sizeof(t->refusal), "partition %u answered \"%.100s\"", t->commit.culprit,
+		snprintf(t->op.refusal, sizeof(t->op.refusal), "partition %u answered \"%.100s\"", t->commit.culprit,
 			 t->commit.error.code != QUERY_OK ? t->commit.error.message : "locked");
 	txn_begin_attempt(t);
-	rewind_call(t);
+	rewind_operation(t);
 	pause_and_proceed(t);
 }
 
 static void restart_with_new_catalog(struct group_txn *t)
 {
-	if (t->start > 0 || t->has_own_catalog) {
+	if (t->op.start > 0 || t->has_own_catalog) {
 		conflict(t);
 		return;
 	}
@@ -172,16 +184,17 @@ static void restart_with_new_catalog(struct group_txn *t)
 /* A dump from Python may fill a table before it creates the table's parent. One cluster runs such a script again. */
 static void fail_request(struct group_txn *t)
 {
-	bool lacks_parent = strcmp(t->error.message, "FOREIGN KEY constraint failed") == 0 ||
-			    strstr(t->error.message, "no such table: main.") == t->error.message;
+	bool lacks_parent = strcmp(t->op.error.message, "FOREIGN KEY constraint failed") == 0 ||
+			    strstr(t->op.error.message, "no such table: main.") == t->op.error.message;
 
-	if (t->dump_error.code == QUERY_OK && t->has_ddl && t->has_begin && lacks_parent) {
-		t->dump_error = t->error;
-		abort_then(t, restart);
+	if (t->op.dump_error.code == QUERY_OK && t->has_ddl && t->op.has_begin && lacks_parent) {
+		t->op.dump_error = t->op.error;
+		txn_abort(t, ROUTER_ABORTING_TO_RETRY);
 		return;
 	}
-	if (t->dump_error.code != QUERY_OK && (t->error.code == QUERY_CONSTRAINT || t->error.code == QUERY_SQL_ERROR))
-		t->error = t->dump_error;
+	if (t->op.dump_error.code != QUERY_OK &&
+	    (t->op.error.code == QUERY_CONSTRAINT || t->op.error.code == QUERY_SQL_ERROR))
+		t->op.error = t->op.dump_error;
 	fail(t, GROUP_FAILED);
 }
 
@@ -189,14 +202,14 @@ static void fail_request(struct group_txn *t)
  * not run yet, and an error of theirs replaces this one. */
 static void on_request_error(struct group_txn *t)
 {
-	int failed = t->error.statement;
+	int failed = t->op.error.statement;
 	struct partition_set pending = {0};
 	size_t count = t->count;
 
-	if (t->first_error.code != QUERY_OK && (failed < 0 || !is_sql_error(&t->error))) {
-		t->error = t->first_error;
-	} else if (t->error.code != QUERY_TIMEOUT &&
-		   (failed > 0 || (t->error.code == QUERY_CONSTRAINT && t->index > 1))) {
+	if (t->state == ROUTER_FINDING_FIRST_ERROR && (failed < 0 || !is_sql_error(&t->op.error))) {
+		t->op.error = t->op.first_error;
+	} else if (t->op.error.code != QUERY_TIMEOUT &&
+		   (failed > 0 || (t->op.error.code == QUERY_CONSTRAINT && t->op.index > 1))) {
 		while (failed >= 0 && count > 0 && (int)t->entries[count - 1].s.index >= failed)
 			count--;
 		group_txn_cut(t, count);
@@ -206,153 +219,112 @@ static void on_request_error(struct group_txn *t)
 		fail_request(t);
 		return;
 	}
-	t->first_error = t->error;
+	t->op.first_error = t->op.error;
 	if (t->commit.outcome != ATTEMPT_OPEN)
 		txn_begin_attempt(t);
-	txn_commit_open(&t->commit, pending);
-	txn_run_round(t);
+	txn_open(t, ROUTER_FINDING_FIRST_ERROR, pending);
 }
 
 /* A constraint's error shows what the database holds, and OR FAIL keeps some rows. So such a statement stays in the log
  * if one partition has run all of it. */
 static void on_statement_error(struct group_txn *t)
 {
-	struct log_entry *e = &t->entries[t->start];
-	bool stays = t->count == t->start + 1 && !e->is_source && !e->needs_fork && !e->is_control &&
-		     partition_set_count(e->partitions) == 1 && t->error.code == QUERY_CONSTRAINT;
+	struct log_entry *e = &t->entries[t->op.start];
+	bool stays = t->count == t->op.start + 1 && !e->is_source && !e->needs_fork && !e->is_control &&
+		     partition_set_count(e->partitions) == 1 && t->op.error.code == QUERY_CONSTRAINT;
 
 	if (stays) {
 		e->s.must_fail = true;
 		e->s.wants_result = false;
 		e->unrun = (struct partition_set){0};
 	}
-	group_txn_cut(t, t->start + stays);
+	group_txn_cut(t, t->op.start + stays);
 	t->next_index++;
-	t->error.statement = -1;
-	end_call(t, GROUP_STATEMENT_FAILED);
+	t->op.error.statement = -1;
+	end_operation(t, ROUTER_IDLE, GROUP_STATEMENT_FAILED);
 }
 
 static void on_error(struct group_txn *t)
 {
-	bool is_statements = is_sql_error(&t->error) && t->error.statement >= 0 && !t->has_own_catalog;
+	bool is_statements = is_sql_error(&t->op.error) && t->op.error.statement >= 0 && !t->has_own_catalog;
 
-	if (t->error.reason == QUERY_REASON_STALE_CATALOG)
-		abort_then(t, restart_with_new_catalog);
-	else if (t->error.code == QUERY_CONFLICT)
-		abort_then(t, restart);
-	else if (t->response != NULL)
+	if (t->op.error.reason == QUERY_REASON_STALE_CATALOG)
+		txn_abort(t, ROUTER_ABORTING_FOR_CATALOG);
+	else if (t->op.error.code == QUERY_CONFLICT)
+		txn_abort(t, ROUTER_ABORTING_TO_RETRY);
+	else if (t->op.kind == TXN_OP_WRITE)
 		on_request_error(t);
-	else if (is_statements && (unsigned)t->error.statement < t->next_index)
+	else if (is_statements && (unsigned)t->op.error.statement < t->next_index)
 		conflict(t);
-	else if (is_statements && t->commit.outcome == ATTEMPT_OPEN && !t->is_broken)
+	else if (is_statements && t->op.kind == TXN_OP_EXECUTE && t->commit.outcome == ATTEMPT_OPEN && !t->op.is_broken)
 		on_statement_error(t);
 	else
 		fail(t, GROUP_FAILED);
 }
 
-/* ---- rounds */
-
-static void on_unknown(struct group_txn *t)
-{
-	front_count(&t->call->worker->counts.group_unknown);
-	query_error_set(&t->error, QUERY_REMOTE_ERROR,
-			"partition %u did not report the outcome of this transaction; the write may have been "
-			"committed: %s",
-			t->commit.decider, t->commit.error.message);
-	fail(t, GROUP_FAILED);
-}
-
-void txn_on_round_end(struct group_txn *t)
-{
-	const struct txn_commit *c = &t->commit;
-	void (*then)(struct group_txn * t) = t->then;
-
-	t->then = NULL;
-	if (then != NULL) {
-		then(t);
-	} else if (c->outcome == ATTEMPT_COMMITTED) {
-		front_count(&t->call->worker->counts.group_commits);
-		succeed(t);
-	} else if (t->has_receipt) {
-		fail(t, GROUP_FAILED);
-	} else if (c->outcome == ATTEMPT_UNKNOWN) {
-		on_unknown(t);
-	} else if (c->cause == STEP_STATUS_OK && c->outcome == ATTEMPT_OPEN) {
-		proceed(t);
-	} else if (c->cause == STEP_STATUS_STALE) {
-		restart_with_new_catalog(t);
-	} else if (c->cause == STEP_STATUS_CHANGED && t->start > 0) {
-		conflict(t);
-	} else if (c->cause != STEP_STATUS_FAILED || c->outcome == ATTEMPT_RETRY) {
-		restart(t);
-	} else {
-		t->error = c->error;
-		on_error(t);
-	}
-}
-
 /* ---- planning */
-
-static void on_planned(struct group_txn *t, enum txn_need need);
 
 static bool plan_slowly(struct slow_fill *fill, struct query_conn *c, const struct query_sink *sink)
 {
-	struct group_txn *t = CONTAINER_OF(fill, struct group_txn, fill);
+	struct group_txn *t = CONTAINER_OF(fill, struct group_txn, op.fill);
 
 	(void)sink;
-	t->need = txn_plan(t, c, true);
+	t->op.need = txn_plan(t, c);
 	return true;
 }
 
 static void on_thread_done(struct slow_fill *fill)
 {
-	struct group_txn *t = CONTAINER_OF(fill, struct group_txn, fill);
+	struct group_txn *t = CONTAINER_OF(fill, struct group_txn, op.fill);
 
-	http_worker_post(t->call->worker->worker, &t->task);
+	http_worker_post(t->op.call->worker->worker, &t->op.task);
 }
 
 static void on_task(struct http_task *task)
 {
-	struct group_txn *t = CONTAINER_OF(task, struct group_txn, task);
-
-	if (t->fill.error.code != QUERY_OK)
-		t->error = t->fill.error;
-	if (t->need == TXN_NEEDS_TO_FAIL && t->refusal[0] != '\0' && clock_mono_ms() >= t->call->deadline_ms)
-		proceed(t); /* reports why the earlier attempts have failed */
-	else
-		on_planned(t, t->need);
+	txn_resume(CONTAINER_OF(task, struct group_txn, op.task));
 }
 
 static void start_thread(struct group_txn *t)
 {
-	t->fill = (struct slow_fill){.request = t->request,
-				     .deadline_ms = t->call->deadline_ms,
-				     .read = plan_slowly,
-				     .must_stay = true,
-				     .done = on_thread_done};
-	t->task.run = on_task;
-	t->need = TXN_NEEDS_TO_FAIL;
-	if (slow_pool_submit_fill(t->frontend->federated_pool, &t->fill) == DB_OK) {
-		front_worker_arm_tick(t->call->worker);
+	txn_move(t, ROUTER_PLANNING_SLOWLY);
+	t->op.fill = (struct slow_fill){.request = t->op.request,
+					.deadline_ms = t->op.call->deadline_ms,
+					.read = plan_slowly,
+					.must_stay = true,
+					.done = on_thread_done};
+	t->op.task.run = on_task;
+	t->op.need = TXN_NEEDS_TO_FAIL;
+	if (slow_pool_submit_fill(t->frontend->federated_pool, &t->op.fill) == DB_OK) {
+		front_worker_arm_tick(t->op.call->worker);
 		return;
 	}
-	query_error_set(&t->error, QUERY_OVERLOADED, "too many long queries are running; try again later");
+	query_error_set(&t->op.error, QUERY_OVERLOADED, "too many long queries are running; try again later");
 	fail(t, GROUP_FAILED);
+}
+
+/* All statements are in the log. A commit needs no `open` steps, because its own steps lock and run what is left. */
+static void run_log(struct group_txn *t)
+{
+	struct partition_set unopened = txn_commits(t) ? (struct partition_set){0} : txn_unopened(t);
+
+	t->op.is_planned = true;
+	if (partition_set_count(unopened) > 0)
+		txn_open(t, ROUTER_OPENING, unopened);
+	else if (txn_commits(t) && (t->count > 0 || partition_set_count(t->parts) > 0))
+		txn_decide(t);
+	else
+		succeed(t);
 }
 
 static void on_planned(struct group_txn *t, enum txn_need need)
 {
 	switch (need) {
 	case TXN_NEEDS_NOTHING:
-		t->is_planned = true;
-		if (t->commits ? txn_start_deciding(t) : txn_start_opening(t))
-			txn_run_round(t);
-		else
-			succeed(t);
+		run_log(t);
 		break;
 	case TXN_NEEDS_OPEN:
-		txn_start_opening(t);
-		txn_run_round(t);
+		txn_open(t, ROUTER_OPENING, txn_unopened(t));
 		break;
 	case TXN_NEEDS_THREAD:
 		start_thread(t);
@@ -361,10 +333,10 @@ static void on_planned(struct group_txn *t, enum txn_need need)
 		pause_and_proceed(t);
 		break;
 	case TXN_NEEDS_CATALOG:
-		abort_then(t, restart_with_new_catalog);
+		txn_abort(t, ROUTER_ABORTING_FOR_CATALOG);
 		break;
 	case TXN_NEEDS_OTHER_NODE:
-		query_error_set(&t->error, QUERY_NO_MASTER, "this cluster is no longer a partition of a group");
+		query_error_set(&t->op.error, QUERY_NO_MASTER, "this cluster is no longer a partition of a group");
 		fail(t, GROUP_NOT_MASTER);
 		break;
 	case TXN_NEEDS_CONFLICT:
@@ -378,70 +350,147 @@ static void on_planned(struct group_txn *t, enum txn_need need)
 
 static void proceed(struct group_txn *t)
 {
-	const struct group_call *call = t->call;
+	const struct group_call *call = t->op.call;
 
-	if (t->first_error.code != QUERY_OK) {
-		t->error = t->first_error;
-		fail_request(t);
-		return;
-	}
+	txn_move(t, ROUTER_PLANNING);
 	if (call->worker->stopping || atomic_load(&t->frontend->stopping)) {
-		query_error_set(&t->error, QUERY_NO_MASTER, FRONT_STOPPING);
+		query_error_set(&t->op.error, QUERY_NO_MASTER, FRONT_STOPPING);
 	} else if (call->cancelled != NULL && atomic_load(call->cancelled)) {
-		query_error_set(&t->error, QUERY_TIMEOUT, TXN_CLIENT_LEFT);
+		query_error_set(&t->op.error, QUERY_TIMEOUT, TXN_CLIENT_LEFT);
 	} else if (clock_mono_ms() >= call->deadline_ms) {
-		query_error_set(&t->error, QUERY_TIMEOUT, "the time ran out, and the write was not executed%s%s",
-				t->refusal[0] != '\0' ? ": " : "", t->refusal);
-	} else if (t->tries > 0 && !is_master(t)) {
-		query_error_set(&t->error, QUERY_NO_MASTER,
+		query_error_set(&t->op.error, QUERY_TIMEOUT, "the time ran out, and the write was not executed%s%s",
+				t->op.refusal[0] != '\0' ? ": " : "", t->op.refusal);
+	} else if (t->op.tries > 0 && !is_master(t)) {
+		query_error_set(&t->op.error, QUERY_NO_MASTER,
 				"this node is not the master; the request was not executed");
 	} else {
-		on_planned(t, txn_plan(t, call->worker->conn, false));
+		on_planned(t, txn_plan(t, call->worker->conn));
 		return;
 	}
 	fail(t, GROUP_FAILED);
 }
 
+/* ---- after a wait */
+
+static void on_planned_slowly(struct group_txn *t)
+{
+	if (t->op.fill.error.code != QUERY_OK)
+		t->op.error = t->op.fill.error;
+	if (t->op.need == TXN_NEEDS_TO_FAIL && t->op.refusal[0] != '\0' && clock_mono_ms() >= t->op.call->deadline_ms) {
+		proceed(t); /* reports why the earlier attempts have failed */
+		return;
+	}
+	txn_move(t, ROUTER_PLANNING);
+	on_planned(t, t->op.need);
+}
+
+static void on_unknown(struct group_txn *t)
+{
+	front_count(&t->op.call->worker->counts.group_unknown);
+	query_error_set(&t->op.error, QUERY_REMOTE_ERROR,
+			"partition %u did not report the outcome of this transaction; the write may have been "
+			"committed: %s",
+			t->commit.decider, t->commit.error.message);
+	fail(t, GROUP_FAILED);
+}
+
+static void on_round_end(struct group_txn *t)
+{
+	const struct txn_commit *c = &t->commit;
+	bool all_ran = c->cause == STEP_STATUS_OK && c->outcome == ATTEMPT_OPEN;
+
+	if (c->outcome == ATTEMPT_COMMITTED) {
+		front_count(&t->op.call->worker->counts.group_commits);
+		succeed(t);
+	} else if (t->op.results_at == RESULTS_IN_RECEIPT) {
+		fail(t, GROUP_FAILED); /* undoes this execution, and reports the earlier one */
+	} else if (c->outcome == ATTEMPT_UNKNOWN) {
+		on_unknown(t);
+	} else if (all_ran && t->state == ROUTER_FINDING_FIRST_ERROR) {
+		t->op.error = t->op.first_error;
+		fail_request(t);
+	} else if (all_ran) {
+		proceed(t);
+	} else if (c->cause == STEP_STATUS_STALE) {
+		txn_abort(t, ROUTER_ABORTING_FOR_CATALOG);
+	} else if (c->cause == STEP_STATUS_CHANGED && t->op.start > 0) {
+		conflict(t);
+	} else if (c->cause != STEP_STATUS_FAILED || c->outcome == ATTEMPT_RETRY) {
+		txn_abort(t, ROUTER_ABORTING_TO_RETRY);
+	} else {
+		t->op.error = c->error;
+		on_error(t);
+	}
+}
+
+void txn_resume(struct group_txn *t)
+{
+	switch (t->state) {
+	case ROUTER_PLANNING_SLOWLY:
+		on_planned_slowly(t);
+		break;
+	case ROUTER_PAUSED:
+		proceed(t);
+		break;
+	case ROUTER_OPENING:
+	case ROUTER_COMMITTING:
+	case ROUTER_FINDING_FIRST_ERROR:
+		on_round_end(t);
+		break;
+	case ROUTER_ABORTING_TO_RETRY:
+		restart(t);
+		break;
+	case ROUTER_ABORTING_FOR_CATALOG:
+		restart_with_new_catalog(t);
+		break;
+	case ROUTER_ABORTING_TO_FAIL:
+		txn_find_receipt(t);
+		break;
+	case ROUTER_FINDING_RECEIPT:
+		report_failure(t);
+		break;
+	default:
+		assert(!"the transaction does not wait");
+	}
+}
+
 /* ---- operations */
 
-static void start(struct group_txn *t, struct group_call *call, const struct query_request *request)
+static void start(struct group_txn *t, struct txn_operation op)
 {
 	static const struct query_request no_request;
 
-	t->call = call;
-	t->request = request;
-	t->start = t->count;
-	t->tries = 0;
-	t->refusal[0] = '\0';
-	t->asker.request = request != NULL ? request : &no_request;
-	t->asker.deadline_ms = call->deadline_ms;
-	t->asker.cancelled = call->cancelled;
-	rewind_call(t);
+	assert(t->state == ROUTER_IDLE);
+	assert(op.request == NULL || !t->has_own_catalog); /* There is no planner for such a catalog. */
+	op.start = t->count;
+	op.results = t->op.results; /* Both buffers keep their memory. */
+	op.rows = t->op.rows;
+	t->op = op;
+	t->asker.request = op.request != NULL ? op.request : &no_request;
+	t->asker.deadline_ms = op.call->deadline_ms;
+	t->asker.cancelled = op.call->cancelled;
+	rewind_operation(t);
 	proceed(t);
 }
 
 void group_txn_execute(struct group_txn *t, struct group_call *call, const struct query_request *request)
 {
-	start(t, call, request);
+	start(t, (struct txn_operation){.kind = TXN_OP_EXECUTE, .call = call, .request = request});
 }
 
 void group_txn_lock_all(struct group_txn *t, struct group_call *call)
 {
 	t->locks_all = true;
-	start(t, call, NULL);
+	start(t, (struct txn_operation){.kind = TXN_OP_LOCK_ALL, .call = call});
 }
 
 void group_txn_commit(struct group_txn *t, struct group_call *call, unsigned decider)
 {
-	t->commits = true;
-	t->decider = decider;
-	start(t, call, NULL);
+	start(t, (struct txn_operation){.kind = TXN_OP_COMMIT, .call = call, .decider = decider});
 }
 
 void group_txn_write(struct group_txn *t, struct group_call *call, const struct query_request *request,
 		     struct buf *response)
 {
-	t->commits = true;
-	t->response = response;
-	start(t, call, request);
+	start(t, (struct txn_operation){.kind = TXN_OP_WRITE, .call = call, .request = request, .response = response});
 }

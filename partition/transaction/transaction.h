@@ -40,8 +40,8 @@ struct group_call {
 	bool notes_index; /* after group_txn_write(): the partitions have yet to build the request's index */
 };
 
-/* NULL: memory is short. With catalog NULL the transaction uses this node's. A caller that supplies a catalog gets
- * GROUP_CONFLICT instead of a replay if an earlier operation's locks were lost. */
+/* NULL: memory is short. With catalog NULL the transaction uses this node's. A caller that supplies a catalog may
+ * only lock all and commit, and gets GROUP_CONFLICT instead of a replay if the locks were lost in between. */
 struct group_txn *group_txn_create(struct frontend *f, enum auth_role role, const struct catalog *catalog);
 /* Any thread, between operations. Partitions free the remaining locks when they next ask for the transaction. */
 void group_txn_free(struct group_txn *t); /* NULL is fine */

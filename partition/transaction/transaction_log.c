@@ -1,4 +1,5 @@
 /* transaction_log.c - the statements and claims of a group_txn, and what its steps take from them. */
+#include <assert.h>
 #include <stdlib.h>
 
 #include "common/base/array.h"
@@ -36,10 +37,11 @@ struct log_entry *txn_append(struct group_txn *t, const struct query_statement *
 	size_t size = shares ? 0 : statement_copy_size(statement);
 	struct log_entry *e;
 
+	assert(txn_commit_is_idle(&t->commit)); /* transaction.c (4) */
 	if (!has_room(t, sizeof(*e) + size) || !ARRAY_RESERVE(t->entries, t->capacity, t->count + 1))
 		return NULL;
 	e = &t->entries[t->count];
-	*e = (struct log_entry){.s = {.index = t->index, .time_us = clock_wall_us(), .seed = txn_random(t)}};
+	*e = (struct log_entry){.s = {.index = t->op.index, .time_us = clock_wall_us(), .seed = txn_random(t)}};
 	if (shares) {
 		e->s.statement = e[-1].s.statement;
 	} else {
@@ -83,6 +85,8 @@ size_t group_txn_mark(const struct group_txn *t)
 
 void group_txn_cut(struct group_txn *t, size_t mark)
 {
+	assert(txn_commit_is_idle(&t->commit));            /* transaction.c (4) */
+	assert(t->op.call == NULL || mark >= t->op.start); /* transaction.c (5) */
 	while (t->count > mark) {
 		struct log_entry *e = &t->entries[--t->count];
 
@@ -143,6 +147,16 @@ struct partition_set txn_pending(struct group_txn *t, unsigned any)
 	return pending;
 }
 
+struct partition_set txn_unopened(struct group_txn *t)
+{
+	struct partition_set unopened = txn_pending(t, txn_any_partition(t));
+
+	for (unsigned p = 0; (p = partition_set_next(t->parts, p)) != 0;)
+		if (!partition_set_has(t->locked, p))
+			partition_set_add(&unopened, p);
+	return unopened;
+}
+
 /* ---- steps */
 
 /* Rows with different keys do not affect each other. So if the statements that a partition has yet to run touch only
@@ -167,7 +181,7 @@ static uint64_t *find_only_key(struct group_txn *t, unsigned partition, size_t *
 
 bool txn_fill_step(struct group_txn *t, unsigned partition, size_t count, struct step *step)
 {
-	bool may_skip = step->kind == STEP_KIND_OPEN && count == t->count && t->plan == NULL &&
+	bool may_skip = step->kind == STEP_KIND_OPEN && count == t->count && t->op.plan == NULL &&
 			partition_set_has(t->replayed, partition);
 	size_t from = 0;
 	uint64_t *key = may_skip ? find_only_key(t, partition, &from) : NULL;
@@ -178,7 +192,7 @@ bool txn_fill_step(struct group_txn *t, unsigned partition, size_t count, struct
 	if (key != NULL && from == 0 && !step->claim.all) /* The partition keeps the earlier locks. */
 		step->claim = (struct partition_claim){.keys = key, .count = 1};
 	step->claim.version = t->catalog->version;
-	step->qualifies_columns = t->request != NULL && t->request->qualifies_columns;
+	step->qualifies_columns = t->op.request != NULL && t->op.request->qualifies_columns;
 	step->statement_count = 0;
 	for (const struct log_entry *e = t->entries; e < t->entries + count; e++) {
 		struct step_statement *s;
@@ -217,7 +231,7 @@ bool txn_take_reply(struct group_txn *t, unsigned partition, const struct step_r
 		e->s.shown = r->shown;
 		e->result = (struct counter_values){r->last_rowid, r->changes, r->total_changes, false};
 		e->has_inserted = r->last_rowid != 0 || r->inserts_zero;
-		results_add(&t->results, r++);
+		results_add(&t->op.results, r++);
 	}
 	if (!failed) {
 		partition_set_add(&t->locked, partition);
@@ -228,12 +242,12 @@ bool txn_take_reply(struct group_txn *t, unsigned partition, const struct step_r
 
 void txn_count(struct group_txn *t, size_t count)
 {
-	struct counter_values *c = &t->running;
+	struct counter_values *c = &t->op.running;
 	const struct log_entry *previous = NULL;
 	unsigned last_piece = 0;
 
-	for (; t->counted < count; t->counted++) {
-		const struct log_entry *e = &t->entries[t->counted];
+	for (; t->op.counted < count; t->op.counted++) {
+		const struct log_entry *e = &t->entries[t->op.counted];
 
 		if (previous == NULL || previous->s.index != e->s.index) {
 			c->changes = e->is_dml ? 0 : c->changes;

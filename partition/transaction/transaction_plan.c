@@ -22,9 +22,14 @@
 	"SELECT 1 FROM pragma_table_xinfo(%Q, 'main') "                                                                \
 	"WHERE hidden = 2 AND (instr(lower(%Q), lower(name)) OR name GLOB '*[\"''`]*')"
 
+static bool is_slow(const struct group_txn *t)
+{
+	return t->state == ROUTER_PLANNING_SLOWLY;
+}
+
 static enum query_code out_of_memory(struct group_txn *t)
 {
-	return query_error_set(&t->error, QUERY_INTERNAL, "out of memory");
+	return query_error_set(&t->op.error, QUERY_INTERNAL, "out of memory");
 }
 
 static enum txn_need fail_for_memory(struct group_txn *t)
@@ -46,12 +51,12 @@ static enum query_code planner_at(struct group_txn *t, struct planner *own, size
 
 		if (t->fork == NULL && e->needs_fork) {
 			t->applied = 0; /* The fork also needs the savepoints that were opened before. */
-			if (planner_fork(own, &t->fork, &t->error) != QUERY_OK)
-				return t->error.code;
+			if (planner_fork(own, &t->fork, &t->op.error) != QUERY_OK)
+				return t->op.error.code;
 		} else if (t->fork != NULL && (e->needs_fork || e->is_control) &&
-			   planner_apply(t->fork, &e->s.statement, &t->error) != QUERY_OK) {
-			t->error.statement = (int)e->s.index;
-			return t->error.code;
+			   planner_apply(t->fork, &e->s.statement, &t->op.error) != QUERY_OK) {
+			t->op.error.statement = (int)e->s.index;
+			return t->op.error.code;
 		}
 	}
 	*out = t->fork != NULL ? t->fork : own;
@@ -63,7 +68,7 @@ struct query_conn *group_txn_schema(struct group_txn *t, struct query_conn *c)
 {
 	struct planner *p = NULL;
 
-	if (!t->has_ddl || planner_get(c, &p, &t->error) != QUERY_OK || p == NULL ||
+	if (!t->has_ddl || planner_get(c, &p, &t->op.error) != QUERY_OK || p == NULL ||
 	    planner_at(t, p, t->count, &p) != QUERY_OK)
 		return c;
 	return planner_conn(p);
@@ -96,7 +101,7 @@ static void put_step(void *arg, unsigned partition, struct buf *out)
 	uint64_t now_ms = clock_mono_ms();
 	struct step step = {.kind = STEP_KIND_OPEN,
 			    .id = t->commit.id,
-			    .timeout_ms = t->call->deadline_ms > now_ms ? t->call->deadline_ms - now_ms : 1};
+			    .timeout_ms = t->op.call->deadline_ms > now_ms ? t->op.call->deadline_ms - now_ms : 1};
 
 	memcpy(step.cluster_id, t->catalog->partitions[partition].cluster_id, sizeof(step.cluster_id));
 	partition_set_add(&t->parts, partition);
@@ -148,25 +153,26 @@ static enum query_code read_rows(struct source *source, const struct group_reade
 					      .statements = &statement,
 					      .statement_count = 1,
 					      .typed = true,
-					      .qualifies_columns = t->request != NULL && t->request->qualifies_columns};
-	struct step_result result = {.index = t->index};
+					      .qualifies_columns =
+						  t->op.request != NULL && t->op.request->qualifies_columns};
+	struct step_result result = {.index = t->op.index};
 	enum query_outcome outcome;
 
-	buf_clear(&t->rows);
-	outcome = group_read(reader, &request, limits, NULL, 0, &t->rows, &t->error);
+	buf_clear(&t->op.rows);
+	outcome = group_read(reader, &request, limits, NULL, 0, &t->op.rows, &t->op.error);
 	if (outcome == QUERY_OVER_BUDGET)
-		return query_error_set(&t->error, QUERY_TOO_LARGE, TXN_TOO_LARGE);
+		return query_error_set(&t->op.error, QUERY_TOO_LARGE, TXN_TOO_LARGE);
 	if (outcome == QUERY_ABANDONED)
-		return query_error_set(&t->error, QUERY_TIMEOUT, TXN_CLIENT_LEFT);
+		return query_error_set(&t->op.error, QUERY_TIMEOUT, TXN_CLIENT_LEFT);
 	if (outcome != QUERY_ANSWERED)
-		return t->error.code;
-	result.rows = t->rows.data + TYPED_ROWS_MAGIC_LEN;
-	result.rows_len = t->rows.len - TYPED_ROWS_MAGIC_LEN;
-	if (!t->commits || source->is_replay)
+		return t->op.error.code;
+	result.rows = t->op.rows.data + TYPED_ROWS_MAGIC_LEN;
+	result.rows_len = t->op.rows.len - TYPED_ROWS_MAGIC_LEN;
+	if (!txn_commits(t) || source->is_replay)
 		source->hash =
 		    results_hash(&result, sql_has_word(statement.sql, statement.sql + statement.sql_len, "ORDER"));
 	if (!source->is_replay)
-		results_add(&t->results, &result);
+		results_add(&t->op.results, &result);
 	return QUERY_OK;
 }
 
@@ -175,8 +181,9 @@ static enum query_code run_source(struct source *source, struct planner *planner
 {
 	struct group_txn *t = source->t;
 	const struct step_statement *s = &t->entries[source->at].s;
-	const struct query_read_limits limits = {
-	    .bytes_max = TXN_RESULTS_BYTES_MAX, .deadline_ms = t->call->deadline_ms, .cancelled = t->call->cancelled};
+	const struct query_read_limits limits = {.bytes_max = TXN_RESULTS_BYTES_MAX,
+						 .deadline_ms = t->op.call->deadline_ms,
+						 .cancelled = t->op.call->cancelled};
 	struct group_reader reader = {.federation = t->frontend->federation,
 				      .planner = planner,
 				      .asker = &t->asker,
@@ -195,7 +202,7 @@ static enum query_code run_source(struct source *source, struct planner *planner
 		code = read_rows(source, &reader, plan, &limits);
 	else
 		code = rewrite_write(&reader, plan, t->role, &limits, source->is_replay ? NULL : emit, source,
-				     &source->hash, &t->error);
+				     &source->hash, &t->op.error);
 	store_stop_clock(0);
 	counters_set(counters, &(struct counter_values){0});
 	return code;
@@ -203,9 +210,9 @@ static enum query_code run_source(struct source *source, struct planner *planner
 
 /* After the locks were lost, partitions verify what they have returned, but only the router can verify what it has
  * computed from their rows. */
-static enum txn_need replay_sources(struct group_txn *t, struct planner *own, bool is_slow)
+static enum txn_need replay_sources(struct group_txn *t, struct planner *own)
 {
-	for (; t->verified < t->start; t->verified++) {
+	for (; t->verified < t->op.start; t->verified++) {
 		struct log_entry *e = &t->entries[t->verified];
 		const struct query_request request = {
 		    .role = t->role, .statements = &e->s.statement, .statement_count = 1};
@@ -218,16 +225,16 @@ static enum txn_need replay_sources(struct group_txn *t, struct planner *own, bo
 			continue;
 		if (partition_set_count(t->locked) < partition_set_count(t->parts))
 			return TXN_NEEDS_OPEN;
-		if (!is_slow)
+		if (!is_slow(t))
 			return TXN_NEEDS_THREAD;
 		code = planner_at(t, own, source.at, &planner);
 		if (code == QUERY_OK)
-			code = plan_next(planner, &(struct plan_walk){.request = &request}, &plan, &t->error);
+			code = plan_next(planner, &(struct plan_walk){.request = &request}, &plan, &t->op.error);
 		if (code == QUERY_OK)
 			code = run_source(&source, planner, plan);
 		statement_plan_free(plan);
 		if (code != QUERY_OK) {
-			t->error.statement = (int)e->s.index;
+			t->op.error.statement = (int)e->s.index;
 			return TXN_NEEDS_TO_FAIL;
 		}
 		if (source.hash != e->read_hash)
@@ -278,16 +285,16 @@ static enum query_code add_statement(struct group_txn *t, struct planner *planne
 	t->has_ddl |= e->needs_fork;
 	if (plan->changes_schema)
 		id_stock_free(&t->ids);
-	t->has_begin |= plan->kind == SQL_BEGIN;
+	t->op.has_begin |= plan->kind == SQL_BEGIN;
 	if (plan->uses_counters) {
 		txn_count(t, source.at);
-		e->s.last_rowid = t->running.last_rowid;
-		e->s.changes = t->running.changes;
-		e->s.total_changes = t->running.total_changes;
+		e->s.last_rowid = t->op.running.last_rowid;
+		e->s.changes = t->op.running.changes;
+		e->s.total_changes = t->op.running.total_changes;
 	}
 	if (e->is_source) {
 		if (run_source(&source, planner, plan) != QUERY_OK)
-			return t->error.code;
+			return t->op.error.code;
 		t->entries[source.at].read_hash = source.hash;
 	} else if (plan->action == PLAN_EVERY) {
 		e->partitions = e->unrun = plan->partitions;
@@ -341,9 +348,9 @@ static enum query_code note_index(struct group_txn *t, struct planner *planner, 
 
 	snprintf(sql, sizeof(sql), "DROP INDEX IF EXISTS i%016" PRIx64, txn_random(t));
 	stand_in.statement = (struct query_statement){.sql = sql, .sql_len = strlen(sql)};
-	t->call->notes_index = true;
+	t->op.call->notes_index = true;
 	if (add_statement(t, planner, &stand_in) != QUERY_OK)
-		return t->error.code;
+		return t->op.error.code;
 	return group_txn_add_trusted(t, plan->partitions, &(struct query_statement){note, strlen(note), &text, 1})
 		   ? QUERY_OK
 		   : out_of_memory(t);
@@ -360,8 +367,8 @@ static bool is_at_end(const struct plan_walk *walk)
 
 static enum query_code add_plan(struct group_txn *t, struct planner *planner, const struct statement_plan *plan)
 {
-	if (plan->kind == SQL_INDEX && plan->changes_schema && t->response != NULL && t->index == 0 &&
-	    is_at_end(&t->walk) && is_harmless_index(planner_conn(planner), &plan->statement))
+	if (plan->kind == SQL_INDEX && plan->changes_schema && t->op.kind == TXN_OP_WRITE && t->op.index == 0 &&
+	    is_at_end(&t->op.walk) && is_harmless_index(planner_conn(planner), &plan->statement))
 		return note_index(t, planner, plan);
 	return add_statement(t, planner, plan);
 }
@@ -388,58 +395,58 @@ static bool is_long(const struct query_request *request)
 	return bytes > WORKER_SQL_BYTES_MAX;
 }
 
-/* Sets t->plan. Even a short statement may take long to prepare. */
-static enum txn_need plan_guarded(struct group_txn *t, struct planner *planner, bool is_slow)
+/* Sets t->op.plan. Even a short statement may take long to prepare. */
+static enum txn_need plan_guarded(struct group_txn *t, struct planner *planner)
 {
 	struct guard *guard = &planner_conn(planner)->guard;
-	struct plan_walk walk = t->walk;
+	struct plan_walk walk = t->op.walk;
 	enum query_code code;
 	bool is_over_budget;
 
-	guard_arm(guard, 0, t->call->deadline_ms, t->call->cancelled);
-	guard->allocations_max = is_slow ? GUARD_MOST_ALLOCATIONS : GUARD_BRIEF_ALLOCATIONS;
-	code = plan_next(planner, &walk, &t->plan, &t->error);
+	guard_arm(guard, 0, t->op.call->deadline_ms, t->op.call->cancelled);
+	guard->allocations_max = is_slow(t) ? GUARD_MOST_ALLOCATIONS : GUARD_BRIEF_ALLOCATIONS;
+	code = plan_next(planner, &walk, &t->op.plan, &t->op.error);
 	is_over_budget = guard->stop == GUARD_OVER_BUDGET;
 	guard_disarm(guard);
 	if (code != QUERY_OK)
-		return is_over_budget && !is_slow ? TXN_NEEDS_THREAD : TXN_NEEDS_TO_FAIL;
-	t->walk = walk;
-	if (t->plan == NULL)
+		return is_over_budget && !is_slow(t) ? TXN_NEEDS_THREAD : TXN_NEEDS_TO_FAIL;
+	t->op.walk = walk;
+	if (t->op.plan == NULL)
 		return TXN_NEEDS_NOTHING;
-	note_home(t, &t->plan->claim);
-	return txn_claim(t, t->plan->partitions, &t->plan->claim) ? TXN_NEEDS_NOTHING : fail_for_memory(t);
+	note_home(t, &t->op.plan->claim);
+	return txn_claim(t, t->op.plan->partitions, &t->op.plan->claim) ? TXN_NEEDS_NOTHING : fail_for_memory(t);
 }
 
-static enum txn_need plan_statements(struct group_txn *t, struct planner *own, bool is_slow)
+static enum txn_need plan_statements(struct group_txn *t, struct planner *own)
 {
-	for (; t->plan != NULL || !is_at_end(&t->walk); t->index++) {
+	for (; t->op.plan != NULL || !is_at_end(&t->op.walk); t->op.index++) {
 		struct planner *planner = NULL;
 		enum txn_need need;
 
-		if (!is_slow && (t->has_ddl || is_long(t->request)))
+		if (!is_slow(t) && (t->has_ddl || is_long(t->op.request)))
 			return TXN_NEEDS_THREAD;
 		if (planner_at(t, own, t->count, &planner) != QUERY_OK)
 			return TXN_NEEDS_TO_FAIL;
-		need = t->plan == NULL ? plan_guarded(t, planner, is_slow) : TXN_NEEDS_NOTHING;
-		t->error.statement = (int)t->index;
-		if (need != TXN_NEEDS_NOTHING || t->plan == NULL)
+		need = t->op.plan == NULL ? plan_guarded(t, planner) : TXN_NEEDS_NOTHING;
+		t->op.error.statement = (int)t->op.index;
+		if (need != TXN_NEEDS_NOTHING || t->op.plan == NULL)
 			return need;
-		if (needs_open(t, t->plan))
+		if (needs_open(t, t->op.plan))
 			return TXN_NEEDS_OPEN;
-		if (is_source(t->plan) && !is_slow)
+		if (is_source(t->op.plan) && !is_slow(t))
 			return TXN_NEEDS_THREAD;
-		if (add_plan(t, planner, t->plan) != QUERY_OK) {
-			t->error.statement = (int)t->index;
+		if (add_plan(t, planner, t->op.plan) != QUERY_OK) {
+			t->op.error.statement = (int)t->op.index;
 			return TXN_NEEDS_TO_FAIL;
 		}
-		statement_plan_free(t->plan);
-		t->plan = NULL;
+		statement_plan_free(t->op.plan);
+		t->op.plan = NULL;
 	}
 	return TXN_NEEDS_NOTHING;
 }
 
 /* Runs the statements with foreign keys off, and then fails if any row lacks its parent (see exec_write.c). */
-static enum txn_need plan_dump(struct group_txn *t, struct planner *own, bool is_slow)
+static enum txn_need plan_dump(struct group_txn *t, struct planner *own)
 {
 	static const char off[] = "PRAGMA foreign_keys = OFF",
 			  check[] = "SELECT json('an orphan') FROM pragma_foreign_key_check";
@@ -452,19 +459,19 @@ static enum txn_need plan_dump(struct group_txn *t, struct planner *own, bool is
 			return fail_for_memory(t);
 		e->is_control = e->needs_fork = true;
 	}
-	need = plan_statements(t, own, is_slow);
+	need = plan_statements(t, own);
 	if (need == TXN_NEEDS_NOTHING &&
 	    !group_txn_add_trusted(t, t->parts, &(struct query_statement){check, strlen(check), NULL, 0}))
 		return fail_for_memory(t);
 	return need;
 }
 
-enum txn_need txn_plan(struct group_txn *t, struct query_conn *c, bool is_slow)
+enum txn_need txn_plan(struct group_txn *t, struct query_conn *c)
 {
 	struct planner *own = NULL;
 	enum txn_need need;
 
-	if (!t->has_own_catalog && planner_get(c, &own, &t->error) != QUERY_OK)
+	if (!t->has_own_catalog && planner_get(c, &own, &t->op.error) != QUERY_OK)
 		return TXN_NEEDS_TO_FAIL;
 	if (!t->has_own_catalog && own == NULL)
 		return TXN_NEEDS_OTHER_NODE;
@@ -474,8 +481,8 @@ enum txn_need txn_plan(struct group_txn *t, struct query_conn *c, bool is_slow)
 		return planner_catalog(own)->version < t->catalog->version ? TXN_NEEDS_TIME : TXN_NEEDS_CATALOG;
 	if (t->locks_all && !txn_claim(t, t->catalog->members, &(struct partition_claim){.all = true}))
 		return fail_for_memory(t);
-	if (t->dump_error.code != QUERY_OK)
-		return plan_dump(t, own, is_slow);
-	need = replay_sources(t, own, is_slow);
-	return need == TXN_NEEDS_NOTHING && t->request != NULL ? plan_statements(t, own, is_slow) : need;
+	if (t->op.dump_error.code != QUERY_OK)
+		return plan_dump(t, own);
+	need = replay_sources(t, own);
+	return need == TXN_NEEDS_NOTHING && t->op.request != NULL ? plan_statements(t, own) : need;
 }

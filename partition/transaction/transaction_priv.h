@@ -1,7 +1,7 @@
 /*
  * transaction_priv.h - the private state of a group_txn. transaction_log.c keeps its statements and claims,
  * transaction_plan.c fills that log from a request, transaction_steps.c sends it to the partitions, and transaction.c
- * decides what happens next.
+ * decides what happens next. Read the comment at the top of transaction.c first.
  */
 #ifndef GRIZZLY_PARTITION_TRANSACTION_TRANSACTION_PRIV_H
 #define GRIZZLY_PARTITION_TRANSACTION_TRANSACTION_PRIV_H
@@ -10,7 +10,7 @@
 #include "federation/remote/ask.h"
 #include "gateway/slow_pool.h"
 #include "partition/plan/plan.h"
-#include "partition/transaction/commit.h"
+#include "partition/transaction/router_state.h"
 #include "partition/transaction/transaction.h"
 
 #define TXN_RESULTS_BYTES_MAX ((size_t)64 << 20) /* as for a write on one cluster */
@@ -25,7 +25,7 @@ enum txn_need {
 	TXN_NEEDS_CATALOG,    /* it sees a newer one */
 	TXN_NEEDS_OTHER_NODE, /* it sees none */
 	TXN_NEEDS_CONFLICT,
-	TXN_NEEDS_TO_FAIL, /* t->error says why */
+	TXN_NEEDS_TO_FAIL, /* op.error says why */
 };
 
 struct log_entry {
@@ -43,69 +43,92 @@ struct log_entry {
 	size_t bytes; /* with its memory */
 };
 
+/* One call of transaction.h, from its start until done(). The next operation overwrites it. */
+struct txn_operation {
+	enum { TXN_OP_EXECUTE, TXN_OP_LOCK_ALL, TXN_OP_COMMIT, TXN_OP_WRITE } kind;
+	struct group_call *call;             /* NULL once it has ended */
+	const struct query_request *request; /* NULL: it has no statements, or has ended */
+	struct buf *response;                /* of TXN_OP_WRITE */
+	unsigned decider;                    /* of TXN_OP_COMMIT; 0: any */
+	size_t start;                        /* its first entry in the log */
+
+	/* Its progress, which rewind_operation() resets for a new attempt. */
+	struct plan_walk walk;
+	struct statement_plan *plan;   /* waits for its locks, or for a slow-query thread */
+	unsigned index;                /* of the statement that is planned */
+	bool is_planned;               /* all its statements have entered the log */
+	bool is_broken;                /* a statement's error has ended the transaction in a partition */
+	struct counter_values running; /* after the entries before `counted` */
+	size_t counted;
+	struct buf results, rows; /* a list of results.h; the rows of one statement */
+
+	/* What it keeps from earlier attempts. */
+	unsigned tries;
+	char refusal[128];             /* why the last one was given up */
+	bool has_begin;                /* the request has a BEGIN, as a dump does */
+	struct query_error dump_error; /* while a dump runs again, with foreign keys checked at its end */
+
+	/* Its result. */
+	enum group_end end;
+	struct query_error error;
+	enum {
+		RESULTS_IN_LIST,    /* in `results` */
+		RESULTS_IN_RECEIPT, /* a partition has sent the idempotency record, so `response` is complete */
+		RESULTS_LOST,       /* the decider has committed, but its reply was lost */
+	} results_at;
+
+	/* While it waits. */
+	uint64_t round_us;              /* when the last step was sent */
+	struct query_error first_error; /* ROUTER_FINDING_FIRST_ERROR: the earliest so far */
+	unsigned lookups;               /* ROUTER_FINDING_RECEIPT: the replies that are due */
+	struct slow_fill fill;          /* ROUTER_PLANNING_SLOWLY: the thread's job, */
+	enum txn_need need;             /* its result, */
+	struct http_task task;          /* and the return to the worker */
+};
+
 struct group_txn {
-	size_t log_bytes;
-	enum query_code log_refusal;  /* TOO_LARGE or OVERLOADED: a memory limit has refused an entry */
-	LIST_ENTRY(group_txn) listed; /* frontend's mutex guards the list and listed_id */
-	struct txn_id listed_id;
+	enum router_state state; /* only txn_move() changes it */
+	struct txn_operation op;
 	struct frontend *frontend;
 	enum auth_role role;
-	struct catalog *catalog; /* NULL until the first operation */
-	bool has_own_catalog;
-	bool has_history; /* an operation has succeeded */
-	bool locks_all, has_ddl, has_begin;
-	struct txn_commit commit;
 	struct remote_asker asker;
 	uint64_t random; /* the state of the generator for seeds and ids */
 
-	/* The log. */
+	/* The log, which outlasts attempts. */
 	struct log_entry *entries;
-	size_t count, capacity;
+	size_t count, capacity, log_bytes;
+	enum query_code log_refusal;    /* TOO_LARGE or OVERLOADED: a memory limit has refused an entry */
 	size_t settled;                 /* the entries before this one have run in all their partitions */
-	size_t verified;                /* the sources before this one have run in this attempt */
-	struct partition_set parts;     /* the partitions that take part */
-	struct partition_set locked;    /* those that have granted their whole claim to this attempt */
-	struct partition_set replayed;  /* those that have run their part of the log in this attempt */
-	unsigned home;                  /* the owner of the first key that the request names; 0: none */
 	struct counter_values counters; /* before the operation */
 	unsigned next_index;            /* likewise */
+	bool has_ddl;                   /* an entry has needed the fork */
 	struct planner *fork;           /* has the effect of the entries before `applied` */
 	size_t applied;
-	struct id_stock *ids;
-	struct step_statement *scratch;
+	struct step_statement *scratch; /* for txn_fill_step() */
 	size_t scratch_capacity;
 
-	/* The operation. */
-	struct group_call *call;
-	const struct query_request *request; /* NULL: it has no statements */
-	struct buf *response;                /* of group_txn_write(); else NULL */
-	bool commits;
-	unsigned decider;
-	size_t start; /* its first entry */
-	struct plan_walk walk;
-	struct statement_plan *plan; /* waits for its locks, or for a slow-query thread */
-	unsigned index;              /* of the statement that is planned */
-	bool is_planned;
-	struct counter_values running; /* after the entries before `counted` */
-	size_t counted;
-	struct buf results, rows;
-	struct query_error error;
-	struct query_error first_error; /* while earlier statements run, to see whether one of them fails too */
-	struct query_error dump_error;  /* while a dump runs again, with foreign keys checked at its end */
-	enum group_end end;
-	bool has_receipt;   /* `response` is complete */
-	bool lacks_results; /* the decider has committed, but its reply was lost */
-	bool is_broken;     /* a statement's error has ended the transaction */
-	unsigned tries, lookups;
-	char refusal[128];                 /* why the last attempt was given up */
-	uint64_t round_us;                 /* when the last step was sent */
-	void (*then)(struct group_txn *t); /* follows an abort */
-	struct slow_fill fill;
-	struct http_task task;
-	enum txn_need need; /* from the slow-query thread */
+	/* The attempt, which txn_begin_attempt() replaces. */
+	struct txn_commit commit;
+	struct partition_set locked;   /* the partitions that have granted their whole claim */
+	struct partition_set replayed; /* those that have run their part of the log */
+	size_t verified;               /* the sources before this entry have run */
+	struct id_stock *ids;
+	LIST_ENTRY(group_txn) listed; /* frontend's mutex guards the list and listed_id */
+	struct txn_id listed_id;
 
+	/* The locks that the log needs under this catalog. */
+	struct catalog *catalog;    /* NULL until the first operation */
+	bool has_own_catalog;       /* the caller has supplied it */
+	bool locks_all;             /* since TXN_OP_LOCK_ALL, also under a newer catalog */
+	struct partition_set parts; /* the partitions that take part */
+	unsigned home;              /* the owner of the first key that the request names; 0: none */
 	struct partition_claim claims[PARTITIONS_MAX + 1];
 };
+
+static inline bool txn_commits(const struct group_txn *t)
+{
+	return t->op.kind == TXN_OP_COMMIT || t->op.kind == TXN_OP_WRITE;
+}
 
 static inline bool is_sql_error(const struct query_error *error)
 {
@@ -123,6 +146,8 @@ bool txn_claim(struct group_txn *t, struct partition_set partitions, const struc
 unsigned txn_any_partition(const struct group_txn *t);
 /* Gives the entries that may run anywhere to `any`. Returns the partitions that have entries to run. */
 struct partition_set txn_pending(struct group_txn *t, unsigned any);
+/* Likewise, but also returns the partitions that have yet to grant their claim. */
+struct partition_set txn_unopened(struct group_txn *t);
 /* Completes a step for one partition with the first `count` entries. It borrows from t until the next call. */
 bool txn_fill_step(struct group_txn *t, unsigned partition, size_t count, struct step *step);
 /* Notes what a partition has answered to a step with its statements. False: the results do not match them. */
@@ -132,25 +157,25 @@ void txn_count(struct group_txn *t, size_t count);
 
 /* ---- transaction_state.c */
 
+void txn_move(struct group_txn *t, enum router_state to);
 void txn_begin_attempt(struct group_txn *t);  /* with a new id, and without locks */
 void txn_forget_catalog(struct group_txn *t); /* and the claims that depend on it */
 
-/* ---- transaction_steps.c */
+/* ---- transaction_steps.c: each moves to a state that waits, and sends its steps. txn_resume() follows the last
+ * reply, or at once if no step is needed. */
 
-/* These two prepare a round, and return false if no partition needs a step. */
-bool txn_start_opening(struct group_txn *t);
-bool txn_start_deciding(struct group_txn *t);
-void txn_run_round(struct group_txn *t);        /* and then calls txn_on_round_end() */
-void txn_look_for_receipt(struct group_txn *t); /* and then calls txn_report_failure() */
+void txn_open(struct group_txn *t, enum router_state state, struct partition_set partitions);
+void txn_decide(struct group_txn *t);
+void txn_abort(struct group_txn *t, enum router_state state);
+void txn_find_receipt(struct group_txn *t);
 
 /* ---- transaction.c */
 
-void txn_on_round_end(struct group_txn *t);
-void txn_report_failure(struct group_txn *t);
+void txn_resume(struct group_txn *t); /* the wait of the current state is over */
 
 /* ---- transaction_plan.c */
 
-/* Plans as far as it can. is_slow: c belongs to a federated slow-query thread. */
-enum txn_need txn_plan(struct group_txn *t, struct query_conn *c, bool is_slow);
+/* Plans as far as it can, with the connection of the calling thread. */
+enum txn_need txn_plan(struct group_txn *t, struct query_conn *c);
 
 #endif

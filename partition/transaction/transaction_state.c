@@ -1,12 +1,21 @@
-/* transaction_state.c - creates and frees a group_txn, and lists its attempt for partitions that ask about it. */
+/* transaction_state.c - creates, moves and frees a group_txn, and lists its attempt for partitions that ask. */
+#include <assert.h>
 #include <stdlib.h>
 
 #include "common/base/clock.h"
 #include "partition/transaction/transaction_priv.h"
 #include "partition/write/rewrite_write.h"
 
+void txn_move(struct group_txn *t, enum router_state to)
+{
+	assert(router_may_move(t->state, to, t->commit.outcome));
+	assert(txn_commit_is_idle(&t->commit) && t->op.lookups == 0); /* transaction.c (1) */
+	t->state = to;
+}
+
 void txn_begin_attempt(struct group_txn *t)
 {
+	assert(t->commit.outcome != ATTEMPT_COMMITTED && t->commit.outcome != ATTEMPT_UNKNOWN); /* transaction.c (2) */
 	txn_commit_begin(&t->commit, clock_wall_us(), txn_random(t));
 	t->locked = t->replayed = (struct partition_set){0};
 	t->verified = 0;
@@ -37,8 +46,8 @@ struct group_txn *group_txn_create(struct frontend *f, enum auth_role role, cons
 
 void group_txn_reopen(struct group_txn *t)
 {
-	t->commits = false;
 	txn_begin_attempt(t);
+	txn_move(t, ROUTER_IDLE);
 }
 
 void txn_forget_catalog(struct group_txn *t)
@@ -56,6 +65,7 @@ void group_txn_free(struct group_txn *t)
 {
 	if (t == NULL)
 		return;
+	assert(t->op.call == NULL);
 	pthread_mutex_lock(&t->frontend->mutex);
 	LIST_REMOVE(t, listed);
 	pthread_mutex_unlock(&t->frontend->mutex);
@@ -63,8 +73,8 @@ void group_txn_free(struct group_txn *t)
 	planner_free(t->fork);
 	txn_forget_catalog(t);
 	remote_asker_fini(&t->asker);
-	buf_fini(&t->results);
-	buf_fini(&t->rows);
+	buf_fini(&t->op.results);
+	buf_fini(&t->op.rows);
 	free(t->entries);
 	free(t->scratch);
 	free(t);

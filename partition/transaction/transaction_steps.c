@@ -11,7 +11,7 @@
 
 static const char *request_id_of(const struct group_txn *t)
 {
-	return t->response != NULL ? t->request->request_id : NULL;
+	return t->op.kind == TXN_OP_WRITE ? t->op.request->request_id : NULL;
 }
 
 static enum query_code send_step(struct group_txn *t, struct step_sending *sending, struct step *step,
@@ -21,19 +21,19 @@ static enum query_code send_step(struct group_txn *t, struct step_sending *sendi
 
 	step->request_id = step->kind != STEP_KIND_FINISH ? request_id_of(t) : NULL;
 	if (step->request_id != NULL)
-		query_request_fingerprint(t->request, step->fingerprint);
+		query_request_fingerprint(t->op.request, step->fingerprint);
 	sending->catalog = t->catalog;
 	sending->step = step;
 	sending->arg = t;
-	sending->trace_id = t->request != NULL ? t->request->trace_id : NULL;
-	sending->cancelled = step->kind <= STEP_KIND_DECIDE ? t->call->cancelled : NULL;
+	sending->trace_id = t->op.request != NULL ? t->op.request->trace_id : NULL;
+	sending->cancelled = step->kind <= STEP_KIND_DECIDE ? t->op.call->cancelled : NULL;
 	if (sending->cancelled != NULL && atomic_load(sending->cancelled))
 		return query_error_set(error, QUERY_TIMEOUT, TXN_CLIENT_LEFT);
 	if (step->kind == STEP_KIND_FINISH && (!step->commits || sending->done == NULL))
 		sending->deadline_ms = least_ms;
 	else
-		sending->deadline_ms = MAX(t->call->deadline_ms, step->kind > STEP_KIND_DECIDE ? least_ms : 0);
-	t->round_us = now_us;
+		sending->deadline_ms = MAX(t->op.call->deadline_ms, step->kind > STEP_KIND_DECIDE ? least_ms : 0);
+	t->op.round_us = now_us;
 	return step_send(sending, error);
 }
 
@@ -64,15 +64,17 @@ void group_txn_abort(struct group_txn *t, struct front_worker *worker)
 static void note_reply(struct group_txn *t, unsigned partition, struct step_reply *reply)
 {
 	if (partition != t->catalog->self)
-		remote_asker_count_step(&t->asker, t->catalog, partition, clock_mono_us() - t->round_us);
-	if (reply->answer_len > 0 && t->response != NULL && !t->has_receipt) {
-		buf_put(t->response, reply->answer, reply->answer_len);
-		t->has_receipt = true;
-		t->call->lsn = reply->lsn;
+		remote_asker_count_step(&t->asker, t->catalog, partition, clock_mono_us() - t->op.round_us);
+	if (reply->answer_len > 0 && t->op.kind == TXN_OP_WRITE && t->op.results_at != RESULTS_IN_RECEIPT) {
+		buf_put(t->op.response, reply->answer, reply->answer_len);
+		t->op.results_at = RESULTS_IN_RECEIPT;
+		t->op.call->lsn = reply->lsn;
 	}
 }
 
 /* ---- rounds */
+
+static void run_round(struct group_txn *t);
 
 static void on_reply(void *arg, unsigned partition, struct step_reply *reply)
 {
@@ -82,23 +84,24 @@ static void on_reply(void *arg, unsigned partition, struct step_reply *reply)
 
 	note_reply(t, partition, reply);
 	if (round != ROUND_FINISHING && reply->status == STEP_STATUS_COMMITTED) {
-		t->call->lsn = reply->lsn;
-		t->lacks_results = !txn_take_reply(t, partition, reply);
+		t->op.call->lsn = reply->lsn;
+		if (!txn_take_reply(t, partition, reply) && t->op.results_at == RESULTS_IN_LIST)
+			t->op.results_at = RESULTS_LOST;
 	} else if ((ran || round == ROUND_DECIDING) && reply->status == STEP_STATUS_FAILED) {
-		t->is_broken |= !reply->can_go_on;
+		t->op.is_broken |= !reply->can_go_on;
 		txn_take_reply(t, partition, reply);
 	} else if (ran && reply->status == STEP_STATUS_OK) {
-		if (!txn_take_reply(t, partition, reply) || t->results.failed)
+		if (!txn_take_reply(t, partition, reply) || t->op.results.failed)
 			query_error_set(&reply->error, QUERY_INTERNAL, "the results of partition %u are lost",
 					partition);
-		else if (t->results.len > TXN_RESULTS_BYTES_MAX)
+		else if (t->op.results.len > TXN_RESULTS_BYTES_MAX)
 			query_error_set(&reply->error, QUERY_TOO_LARGE, TXN_TOO_LARGE);
 		if (reply->error.code != QUERY_OK)
 			reply->status = STEP_STATUS_FAILED;
 	}
 	txn_commit_on_reply(&t->commit, partition, reply);
 	step_reply_fini(reply);
-	txn_run_round(t);
+	run_round(t);
 }
 
 static enum query_code send_next(struct group_txn *t, unsigned partition, struct step *step, struct query_error *error)
@@ -108,14 +111,15 @@ static enum query_code send_next(struct group_txn *t, unsigned partition, struct
 	if (step->kind <= STEP_KIND_DECIDE && !txn_fill_step(t, partition, only_locks ? 0 : t->count, step))
 		return query_error_set(error, QUERY_INTERNAL, "out of memory");
 	if (step->kind == STEP_KIND_DECIDE && request_id_of(t) != NULL) {
-		step->other_results = t->results.data;
-		step->other_results_len = t->results.len;
+		step->other_results = t->op.results.data;
+		step->other_results_len = t->op.results.len;
 	}
-	return send_step(t, &(struct step_sending){.worker = t->call->worker, .partition = partition, .done = on_reply},
+	return send_step(t,
+			 &(struct step_sending){.worker = t->op.call->worker, .partition = partition, .done = on_reply},
 			 step, error);
 }
 
-void txn_run_round(struct group_txn *t)
+static void run_round(struct group_txn *t)
 {
 	for (;;) {
 		struct step_reply unsent = {.status = STEP_STATUS_FAILED};
@@ -124,7 +128,7 @@ void txn_run_round(struct group_txn *t)
 
 		/* After DDL the client's next request must find the new schema in every partition. */
 		if (t->commit.outcome == ATTEMPT_COMMITTED && !t->has_ddl && !t->has_own_catalog)
-			finish_in_background(t, t->call->worker);
+			finish_in_background(t, t->op.call->worker);
 		p = txn_commit_next(&t->commit, &step);
 		if (p == 0)
 			break;
@@ -132,34 +136,38 @@ void txn_run_round(struct group_txn *t)
 			txn_commit_on_reply(&t->commit, p, &unsent);
 	}
 	if (txn_commit_is_idle(&t->commit))
-		txn_on_round_end(t);
+		txn_resume(t);
 }
 
-bool txn_start_opening(struct group_txn *t)
+void txn_open(struct group_txn *t, enum router_state state, struct partition_set partitions)
 {
-	struct partition_set pending = txn_pending(t, txn_any_partition(t));
+	txn_move(t, state);
+	txn_commit_open(&t->commit, partitions);
+	run_round(t);
+}
 
-	for (unsigned p = 0; (p = partition_set_next(t->parts, p)) != 0;)
-		if (!partition_set_has(t->locked, p))
-			partition_set_add(&pending, p);
-	txn_commit_open(&t->commit, pending);
-	return !txn_commit_is_idle(&t->commit);
+/* After most refusals, commit.c has aborted the attempt already. */
+void txn_abort(struct group_txn *t, enum router_state state)
+{
+	txn_move(t, state);
+	if (t->commit.outcome == ATTEMPT_OPEN)
+		txn_commit_abort(&t->commit);
+	run_round(t);
 }
 
 /* A repeat of the request must have the same decider, which keeps the receipt. */
-bool txn_start_deciding(struct group_txn *t)
+void txn_decide(struct group_txn *t)
 {
-	unsigned decider = t->decider != 0 ? t->decider : t->home;
+	unsigned decider = t->op.decider != 0 ? t->op.decider : t->home;
 
-	if (t->count == 0 && partition_set_count(t->parts) == 0)
-		return false;
+	txn_move(t, ROUTER_COMMITTING);
 	if (decider == 0)
 		decider = request_id_of(t) != NULL ? generated_id_partition(t->catalog, request_id_of(t))
 						   : txn_any_partition(t);
 	txn_pending(t, decider);
 	partition_set_add(&t->parts, decider);
 	txn_commit_decide(&t->commit, t->parts, decider);
-	return true;
+	run_round(t);
 }
 
 /* ---- receipts */
@@ -170,40 +178,42 @@ static void on_lookup(void *arg, unsigned partition, struct step_reply *reply)
 
 	note_reply(t, partition, reply);
 	if (reply->status == STEP_STATUS_FAILED && is_sql_error(&reply->error)) {
-		t->error = reply->error;
-		t->error.outcome_unknown = false;
-	} else if (reply->status == STEP_STATUS_FAILED && is_sql_error(&t->error)) {
-		const struct query_error own = t->error;
+		t->op.error = reply->error;
+		t->op.error.outcome_unknown = false;
+	} else if (reply->status == STEP_STATUS_FAILED && is_sql_error(&t->op.error)) {
+		const struct query_error own = t->op.error;
 
-		query_error_set(&t->error, reply->error.code,
+		query_error_set(&t->op.error, reply->error.code,
 				"the request fails now (%s), but its request_id could not be looked up: %s",
 				own.message, reply->error.message);
 	}
 	step_reply_fini(reply);
-	if (--t->lookups == 0)
-		txn_report_failure(t);
+	if (--t->op.lookups == 0)
+		txn_resume(t);
 }
 
 /* The request may fail just because it was executed before. Its receipt is then in a partition that takes part; which
  * those are is known only if all statements were planned. */
-void txn_look_for_receipt(struct group_txn *t)
+void txn_find_receipt(struct group_txn *t)
 {
 	struct partition_set where = {0};
 	struct query_error error;
 
-	if (request_id_of(t) != NULL && t->catalog != NULL && !t->has_receipt && t->end == GROUP_FAILED &&
-	    !t->error.outcome_unknown && t->error.code != QUERY_TIMEOUT && t->role >= query_text_role(t->request))
-		where = t->is_planned ? t->parts : t->catalog->members;
+	txn_move(t, ROUTER_FINDING_RECEIPT);
+	if (request_id_of(t) != NULL && t->catalog != NULL && t->op.results_at != RESULTS_IN_RECEIPT &&
+	    t->op.end == GROUP_FAILED && !t->op.error.outcome_unknown && t->op.error.code != QUERY_TIMEOUT &&
+	    t->role >= query_text_role(t->op.request))
+		where = t->op.is_planned ? t->parts : t->catalog->members;
 	if (t->commit.cause == STEP_STATUS_FAILED && t->commit.culprit != 0 && !is_sql_error(&t->commit.error))
 		partition_set_remove(&where, t->commit.culprit);
 	for (unsigned p = 0; (p = partition_set_next(where, p)) != 0;) {
-		struct step_sending sending = {.worker = t->call->worker, .partition = p, .done = on_lookup};
+		struct step_sending sending = {.worker = t->op.call->worker, .partition = p, .done = on_lookup};
 
 		if (send_step(t, &sending, &(struct step){.kind = STEP_KIND_RESOLVE}, &error) == QUERY_OK)
-			t->lookups++;
+			t->op.lookups++;
 		else
-			t->error = error;
+			t->op.error = error;
 	}
-	if (t->lookups == 0)
-		txn_report_failure(t);
+	if (t->op.lookups == 0)
+		txn_resume(t);
 }
