@@ -1,320 +1,316 @@
 /*
- * wire.c - see wire.h. Each body is a put_/get_ pair side by side, so that they cannot drift apart unseen.
+ * wire.c - see wire.h. One code_*() function describes each body, and both encodes and decodes it.
  *
  * A pure codec, any thread. Invariants: (1) the decoder is total: it reads through struct rd only, every number that
  * sizes or indexes something is checked before it is used, and every byte of the message is accounted for. (2) what
  * wire_encode() writes from a legal message, wire_decode() accepts and yields the same fields. (3) borrowed bytes are
  * the last field of their body (wire_encode_split()). A format change bumps WIRE_VERSION or WIRE_MINOR; the golden
  * bytes in the unit test fail otherwise. (4) of a message of our own or an older minor version every byte is accounted
- * for; of a newer one its additions alone are not.
+ * for; of a newer one its additions alone are not. (5) encoding never writes to the message.
  */
 #include "common/wire/wire.h"
 
 #include <assert.h>
 #include <string.h>
 
+struct codec {
+	struct buf *out;  /* NULL: it decodes */
+	const void *tail; /* the borrowed bytes that belong after `out` (3) */
+	size_t tail_len;
+
+	struct rd in;
+	uint8_t minor;  /* the sender's */
+	bool is_absent; /* the sender's minor version lacks the remaining fields */
+};
+
+/* The fields that follow were added in this minor version. From an older sender they are decoded as zero. */
+static void since(struct codec *c, unsigned minor)
+{
+	c->is_absent = c->minor < minor;
+}
+
+/* The decoder refuses the message unless this holds. The encoder does not check it. */
+static void require(struct codec *c, bool holds)
+{
+	c->in.bad |= !holds;
+}
+
+/* Likewise, but the encoder asserts it. Returns whether the size may be used (1). */
+static bool require_size(struct codec *c, bool holds)
+{
+	assert(holds || c->out == NULL);
+	require(c, holds);
+	return holds;
+}
+
 /* ---- fields */
 
-static void put_str(struct buf *b, const char *s, size_t size)
+static void code_u8(struct codec *c, uint8_t *v)
 {
-	size_t len = strnlen(s, size - 1);
-	size_t i;
+	if (c->out != NULL)
+		buf_put_u8(c->out, *v);
+	else
+		*v = c->is_absent ? 0 : rd_u8(&c->in);
+}
 
-	buf_put_u32le(b, (uint32_t)len);
-	for (i = 0; i < len; i++) {
-		uint8_t c = (uint8_t)s[i];
+static void code_u32(struct codec *c, uint32_t *v)
+{
+	if (c->out != NULL)
+		buf_put_u32le(c->out, *v);
+	else
+		*v = c->is_absent ? 0 : rd_u32le(&c->in);
+}
 
-		buf_put_u8(b, c < 0x20 || c == 0x7f ? '?' : c);
+static void code_u64(struct codec *c, uint64_t *v)
+{
+	if (c->out != NULL)
+		buf_put_u64le(c->out, *v);
+	else
+		*v = c->is_absent ? 0 : rd_u64le(&c->in);
+}
+
+/* One byte. For GCC and Clang, an enum without negative values is compatible with unsigned. */
+static void code_enum(struct codec *c, unsigned *v, unsigned min, unsigned max)
+{
+	if (c->out != NULL)
+		buf_put_u8(c->out, (uint8_t)*v);
+	else
+		*v = c->is_absent ? 0 : rd_u8(&c->in);
+	require(c, c->is_absent || (*v >= min && *v <= max));
+}
+
+static void code_bool(struct codec *c, bool *v)
+{
+	unsigned byte = c->out != NULL && *v;
+
+	code_enum(c, &byte, 0, 1);
+	if (c->out == NULL)
+		*v = byte == 1;
+}
+
+static void code_size(struct codec *c, size_t *v)
+{
+	if (c->out != NULL)
+		buf_put_u32le(c->out, (uint32_t)*v);
+	else
+		*v = c->is_absent ? 0 : rd_u32le(&c->in);
+}
+
+static bool is_control(char c)
+{
+	return (uint8_t)c < 0x20 || c == 0x7f;
+}
+
+static void code_str(struct codec *c, char *s, size_t size)
+{
+	if (c->out != NULL) {
+		size_t len = strnlen(s, size - 1);
+
+		code_size(c, &len);
+		for (size_t i = 0; i < len; i++)
+			buf_put_u8(c->out, is_control(s[i]) ? '?' : (uint8_t)s[i]);
+	} else if (c->is_absent) {
+		s[0] = '\0';
+	} else {
+		rd_str(&c->in, s, size);
+		for (; *s != '\0'; s++)
+			require(c, !is_control(*s));
 	}
 }
 
-static void get_str(struct rd *r, char *out, size_t size)
+/* The first len bytes of an array. The decoder zeroes the rest. */
+static void code_array(struct codec *c, uint8_t *array, size_t len, size_t size)
 {
-	const char *c;
+	if (c->out != NULL) {
+		buf_put(c->out, array, len);
+	} else {
+		const uint8_t *bytes = c->is_absent ? NULL : rd_bytes(&c->in, len);
 
-	rd_str(r, out, size);
-	for (c = out; *c != '\0'; c++)
-		if ((uint8_t)*c < 0x20 || *c == 0x7f)
-			r->bad = true;
+		memset(array, 0, size);
+		if (bytes != NULL)
+			memcpy(array, bytes, len);
+	}
 }
 
-static bool get_bool(struct rd *r)
+/* Borrowed bytes after their length (3). */
+static void code_tail(struct codec *c, const uint8_t **bytes, size_t *len)
 {
-	uint8_t v = rd_u8(r);
-
-	if (v > 1)
-		r->bad = true;
-	return v == 1;
+	code_size(c, len);
+	if (c->out == NULL)
+		*bytes = rd_bytes(&c->in, *len);
+	c->tail = *bytes;
+	c->tail_len = *len;
 }
 
-static void put_pos(struct buf *b, struct wal_pos pos)
+static void code_pos(struct codec *c, struct wal_pos *pos)
 {
-	buf_put_u64le(b, pos.term);
-	buf_put_u64le(b, pos.lsn);
+	code_u64(c, &pos->term);
+	code_u64(c, &pos->lsn);
 }
 
-static struct wal_pos get_pos(struct rd *r)
+static void code_members(struct codec *c, struct members *members)
 {
-	struct wal_pos pos;
-
-	pos.term = rd_u64le(r);
-	pos.lsn = rd_u64le(r);
-	return pos;
-}
-
-static void put_head(struct buf *b, const struct wire_head *h)
-{
-	buf_put_u32le(b, WIRE_MAGIC);
-	buf_put_u8(b, WIRE_VERSION);
-	buf_put_u8(b, WIRE_MINOR);
-	buf_put_u16le(b, (uint16_t)h->type);
-	buf_put(b, h->cluster_id, sizeof(h->cluster_id));
-	buf_put_u64le(b, h->term);
-	put_str(b, h->sender, sizeof(h->sender));
+	if (c->out != NULL)
+		members_put(c->out, members);
+	else if (c->is_absent)
+		memset(members, 0, sizeof(*members));
+	else
+		members_get(&c->in, members);
 }
 
 /* ---- master -> replica */
 
-static void put_hello(struct buf *b, const struct wire_hello *m)
+static void code_hello(struct codec *c, struct wire_msg *msg)
 {
-	buf_put_u64le(b, m->stream_id);
-	put_str(b, m->ack_address, sizeof(m->ack_address));
-	put_str(b, m->http_address, sizeof(m->http_address));
-	buf_put_u64le(b, m->last_lsn);
-	buf_put_u64le(b, m->members_version);
+	struct wire_hello *m = &msg->body.hello;
+
+	code_u64(c, &m->stream_id);
+	code_str(c, m->ack_address, sizeof(m->ack_address));
+	code_str(c, m->http_address, sizeof(m->http_address));
+	code_u64(c, &m->last_lsn);
+	since(c, WIRE_MINOR_UNFIT);
+	code_u64(c, &m->members_version);
 }
 
-static void get_hello(struct rd *r, struct wire_hello *m, uint8_t minor)
+static void code_start(struct codec *c, struct wire_msg *msg)
 {
-	m->stream_id = rd_u64le(r);
-	get_str(r, m->ack_address, sizeof(m->ack_address));
-	get_str(r, m->http_address, sizeof(m->http_address));
-	m->last_lsn = rd_u64le(r);
-	m->members_version = minor >= WIRE_MINOR_UNFIT ? rd_u64le(r) : 0;
+	struct wire_start *m = &msg->body.start;
+
+	code_u64(c, &m->stream_id);
+	code_pos(c, &m->prev);
+	code_u64(c, &m->prev_checksum);
 }
 
-static void put_start(struct buf *b, const struct wire_start *m)
+static void code_records(struct codec *c, struct wire_msg *msg)
 {
-	buf_put_u64le(b, m->stream_id);
-	put_pos(b, m->prev);
-	buf_put_u64le(b, m->prev_checksum);
+	struct wire_records *m = &msg->body.records;
+
+	code_u64(c, &m->stream_id);
+	code_u64(c, &m->committed_lsn);
+	code_u64(c, &m->last_lsn);
+	code_u64(c, &m->first_lsn);
+	code_u64(c, &m->offset);
+	code_tail(c, &m->bytes, &m->len);
+	require_size(c, m->len >= 1 && m->len <= WIRE_CHUNK_MAX);
+	require(c, m->first_lsn != 0 && m->offset <= WAL_RECORD_BYTES_MAX);
 }
 
-static void get_start(struct rd *r, struct wire_start *m)
+static void code_commit(struct codec *c, struct wire_msg *msg)
 {
-	m->stream_id = rd_u64le(r);
-	m->prev = get_pos(r);
-	m->prev_checksum = rd_u64le(r);
+	struct wire_commit *m = &msg->body.commit;
+
+	code_u64(c, &m->stream_id);
+	code_u64(c, &m->committed_lsn);
+	code_u64(c, &m->last_lsn);
+	since(c, WIRE_MINOR_BUCKET);
+	code_u64(c, &m->archived_lsn);
 }
 
-static void put_records(struct buf *b, const struct wire_records *m)
+static void code_snapshot_begin(struct codec *c, struct wire_msg *msg)
 {
-	assert(m->len >= 1 && m->len <= WIRE_CHUNK_MAX);
-	buf_put_u64le(b, m->stream_id);
-	buf_put_u64le(b, m->committed_lsn);
-	buf_put_u64le(b, m->last_lsn);
-	buf_put_u64le(b, m->first_lsn);
-	buf_put_u64le(b, m->offset);
-	buf_put_u32le(b, (uint32_t)m->len); /* the bytes follow: (3) */
+	struct wire_snapshot_begin *m = &msg->body.snapshot_begin;
+
+	code_u64(c, &m->stream_id);
+	code_pos(c, &m->pos);
+	code_u64(c, &m->record_checksum);
+	code_u64(c, &m->db_checksum);
+	code_u32(c, &m->db_size_pages);
+	since(c, 2);
+	code_u32(c, &m->stale_pages);
 }
 
-static void get_records(struct rd *r, struct wire_records *m)
+static void code_snapshot_pages(struct codec *c, struct wire_msg *msg)
 {
-	m->stream_id = rd_u64le(r);
-	m->committed_lsn = rd_u64le(r);
-	m->last_lsn = rd_u64le(r);
-	m->first_lsn = rd_u64le(r);
-	m->offset = rd_u64le(r);
-	m->bytes = rd_blob(r, WIRE_CHUNK_MAX, &m->len);
-	if (m->len == 0 || m->first_lsn == 0 || m->offset > WAL_RECORD_BYTES_MAX)
-		r->bad = true;
+	struct wire_snapshot_pages *m = &msg->body.snapshot_pages;
+
+	code_u64(c, &m->stream_id);
+	code_u32(c, &m->first_pgno);
+	code_tail(c, &m->bytes, &m->len);
+	require_size(c, m->len >= WAL_PAGE_SIZE && m->len <= WIRE_CHUNK_MAX && m->len % WAL_PAGE_SIZE == 0);
+	require(c, m->first_pgno != 0 && m->first_pgno <= UINT32_MAX - m->len / WAL_PAGE_SIZE); /* no wrap-around */
 }
 
-static void put_commit(struct buf *b, const struct wire_commit *m)
+static void code_snapshot_end(struct codec *c, struct wire_msg *msg)
 {
-	buf_put_u64le(b, m->stream_id);
-	buf_put_u64le(b, m->committed_lsn);
-	buf_put_u64le(b, m->last_lsn);
-	buf_put_u64le(b, m->archived_lsn);
+	code_u64(c, &msg->body.snapshot_end.stream_id);
 }
 
-static void get_commit(struct rd *r, struct wire_commit *m, uint8_t minor)
+static void code_snapshot_hashes(struct codec *c, struct wire_msg *msg)
 {
-	m->stream_id = rd_u64le(r);
-	m->committed_lsn = rd_u64le(r);
-	m->last_lsn = rd_u64le(r);
-	m->archived_lsn = minor >= WIRE_MINOR_BUCKET ? rd_u64le(r) : 0;
-}
+	struct wire_snapshot_hashes *m = &msg->body.snapshot_hashes;
+	size_t len = c->out != NULL ? (size_t)m->count * 8 : 0;
 
-static void put_snapshot_begin(struct buf *b, const struct wire_snapshot_begin *m)
-{
-	buf_put_u64le(b, m->stream_id);
-	put_pos(b, m->pos);
-	buf_put_u64le(b, m->record_checksum);
-	buf_put_u64le(b, m->db_checksum);
-	buf_put_u32le(b, m->db_size_pages);
-	buf_put_u32le(b, m->stale_pages);
-}
-
-static void get_snapshot_begin(struct rd *r, struct wire_snapshot_begin *m, uint8_t minor)
-{
-	m->stream_id = rd_u64le(r);
-	m->pos = get_pos(r);
-	m->record_checksum = rd_u64le(r);
-	m->db_checksum = rd_u64le(r);
-	m->db_size_pages = rd_u32le(r);
-	m->stale_pages = minor >= 2 ? rd_u32le(r) : 0;
-}
-
-static void put_snapshot_pages(struct buf *b, const struct wire_snapshot_pages *m)
-{
-	assert(m->len >= WAL_PAGE_SIZE && m->len <= WIRE_CHUNK_MAX && m->len % WAL_PAGE_SIZE == 0);
-	buf_put_u64le(b, m->stream_id);
-	buf_put_u32le(b, m->first_pgno);
-	buf_put_u32le(b, (uint32_t)m->len); /* the bytes follow: (3) */
-}
-
-static void get_snapshot_pages(struct rd *r, struct wire_snapshot_pages *m)
-{
-	m->stream_id = rd_u64le(r);
-	m->first_pgno = rd_u32le(r);
-	m->bytes = rd_blob(r, WIRE_CHUNK_MAX, &m->len);
-	if (m->len == 0 || m->len % WAL_PAGE_SIZE != 0 || m->first_pgno == 0 ||
-	    m->first_pgno > UINT32_MAX - m->len / WAL_PAGE_SIZE)
-		r->bad = true; /* so that first_pgno + pages cannot wrap around */
-}
-
-static void put_snapshot_hashes(struct buf *b, const struct wire_snapshot_hashes *m)
-{
-	assert(m->count >= 1 && m->count <= WIRE_WINDOW_PAGES);
-	buf_put_u64le(b, m->stream_id);
-	buf_put_u32le(b, m->first_pgno);
-	buf_put_u32le(b, m->count * 8); /* the bytes follow: (3) */
-}
-
-static void get_snapshot_hashes(struct rd *r, struct wire_snapshot_hashes *m)
-{
-	size_t len;
-
-	m->stream_id = rd_u64le(r);
-	m->first_pgno = rd_u32le(r);
-	m->bytes = rd_blob(r, WIRE_WINDOW_PAGES * 8, &len);
-	m->count = (uint32_t)(len / 8);
-	if (len == 0 || len % 8 != 0 || m->first_pgno == 0 || m->first_pgno > UINT32_MAX - m->count)
-		r->bad = true;
+	code_u64(c, &m->stream_id);
+	code_u32(c, &m->first_pgno);
+	code_tail(c, &m->bytes, &len);
+	if (c->out == NULL)
+		m->count = (uint32_t)(len / 8);
+	require_size(c, m->count >= 1 && m->count <= WIRE_WINDOW_PAGES && len % 8 == 0);
+	require(c, m->first_pgno != 0 && m->first_pgno <= UINT32_MAX - m->count);
 }
 
 /* ---- replica -> master */
 
-static void put_snapshot_want(struct buf *b, const struct wire_snapshot_want *m)
+static void code_snapshot_want(struct codec *c, struct wire_msg *msg)
 {
-	assert(m->count >= 1 && m->count <= WIRE_WINDOW_PAGES);
-	buf_put_u64le(b, m->stream_id);
-	buf_put_u32le(b, m->first_pgno);
-	buf_put_u32le(b, m->count);
-	buf_put(b, m->bits, (m->count + 7) / 8);
-}
+	struct wire_snapshot_want *m = &msg->body.snapshot_want;
 
-static void get_snapshot_want(struct rd *r, struct wire_snapshot_want *m)
-{
-	const uint8_t *bits;
-	size_t len;
-
-	m->stream_id = rd_u64le(r);
-	m->first_pgno = rd_u32le(r);
-	m->count = rd_u32le(r);
-	if (m->count == 0 || m->count > WIRE_WINDOW_PAGES)
-		r->bad = true;
-	len = r->bad ? 0 : (m->count + 7) / 8;
-	bits = rd_bytes(r, len);
-	if (r->bad)
+	code_u64(c, &m->stream_id);
+	code_u32(c, &m->first_pgno);
+	code_u32(c, &m->count);
+	if (!require_size(c, m->count >= 1 && m->count <= WIRE_WINDOW_PAGES))
 		return;
-	memset(m->bits, 0, sizeof(m->bits));
-	memcpy(m->bits, bits, len);
-	if (m->count % 8 != 0 && bits[len - 1] >> (m->count % 8) != 0)
-		r->bad = true;
+	code_array(c, m->bits, (m->count + 7) / 8, sizeof(m->bits));
+	require(c, m->count % 8 == 0 || m->bits[m->count / 8] >> (m->count % 8) == 0);
 }
 
-static void put_position(struct buf *b, const struct wire_position *m)
+static void code_position(struct codec *c, struct wire_msg *msg)
 {
-	size_t i;
+	struct wire_position *m = &msg->body.position;
 
-	assert(m->term_count <= WIRE_TERMS_MAX);
-	buf_put_u64le(b, m->stream_id);
-	put_pos(b, m->last);
-	buf_put_u64le(b, m->last_checksum);
-	buf_put_u64le(b, m->visible_lsn);
-	buf_put_u8(b, m->needs_snapshot);
-	buf_put_u32le(b, (uint32_t)m->term_count);
-	for (i = 0; i < m->term_count; i++)
-		put_pos(b, m->terms[i]);
+	code_u64(c, &m->stream_id);
+	code_pos(c, &m->last);
+	code_u64(c, &m->last_checksum);
+	code_u64(c, &m->visible_lsn);
+	code_bool(c, &m->needs_snapshot);
+	code_size(c, &m->term_count);
+	if (!require_size(c, m->term_count <= WIRE_TERMS_MAX))
+		return;
+	for (size_t i = 0; i < m->term_count; i++)
+		code_pos(c, &m->terms[i]);
+	for (size_t i = 1; i < m->term_count; i++) /* a term history only ever grows in both */
+		require(c, m->terms[i].term > m->terms[i - 1].term && m->terms[i].lsn > m->terms[i - 1].lsn);
 }
 
-static void get_position(struct rd *r, struct wire_position *m)
+static void code_ack(struct codec *c, struct wire_msg *msg)
 {
-	size_t i;
+	struct wire_ack *m = &msg->body.ack;
 
-	m->stream_id = rd_u64le(r);
-	m->last = get_pos(r);
-	m->last_checksum = rd_u64le(r);
-	m->visible_lsn = rd_u64le(r);
-	m->needs_snapshot = get_bool(r);
-	m->term_count = rd_u32le(r);
-	if (m->term_count > WIRE_TERMS_MAX)
-		r->bad = true;
-	for (i = 0; i < m->term_count && !r->bad; i++) {
-		m->terms[i] = get_pos(r);
-		if (i > 0 && (m->terms[i].term <= m->terms[i - 1].term || m->terms[i].lsn <= m->terms[i - 1].lsn))
-			r->bad = true; /* a term history only ever grows in both */
-	}
-}
-
-static void put_ack(struct buf *b, const struct wire_ack *m)
-{
-	buf_put_u64le(b, m->stream_id);
-	buf_put_u64le(b, m->durable_lsn);
-	buf_put_u64le(b, m->applied_lsn);
-	buf_put_u64le(b, m->db_checksum);
-}
-
-static void get_ack(struct rd *r, struct wire_ack *m)
-{
-	m->stream_id = rd_u64le(r);
-	m->durable_lsn = rd_u64le(r);
-	m->applied_lsn = rd_u64le(r);
-	m->db_checksum = rd_u64le(r);
+	code_u64(c, &m->stream_id);
+	code_u64(c, &m->durable_lsn);
+	code_u64(c, &m->applied_lsn);
+	code_u64(c, &m->db_checksum);
 }
 
 /* ---- the lease */
 
-static void put_echo(struct buf *b, const struct wire_clock *m)
+static void code_echo(struct codec *c, struct wire_msg *msg)
 {
-	buf_put_u8(b, m->node);
-	buf_put_u64le(b, m->clock_us);
+	struct wire_clock *m = &msg->body.clock;
+
+	code_u8(c, &m->node);
+	code_u64(c, &m->clock_us);
+	require(c, m->node < MEMBERS_MAX);
 }
 
-static void get_echo(struct rd *r, struct wire_clock *m)
+static void code_clock(struct codec *c, struct wire_msg *msg)
 {
-	m->node = rd_u8(r);
-	m->clock_us = rd_u64le(r);
-	if (m->node >= MEMBERS_MAX)
-		r->bad = true;
-}
+	struct wire_clock *m = &msg->body.clock;
 
-static void put_clock(struct buf *b, const struct wire_clock *m)
-{
-	put_echo(b, m);
-	buf_put_u32le(b, m->redials);
-	members_put(b, &m->members);
-}
-
-static void get_clock(struct rd *r, struct wire_clock *m)
-{
-	get_echo(r, m);
-	m->redials = rd_u32le(r);
-	members_get(r, &m->members);
-	if (r->bad || !members_name_hosts(&m->members) || !members_present(m->members.entries[m->node].state))
-		r->bad = true;
+	code_echo(c, msg);
+	code_u32(c, &m->redials);
+	code_members(c, &m->members);
+	require(c, !c->in.bad && members_name_hosts(&m->members) && members_present(m->members.entries[m->node].state));
 }
 
 bool wire_is_for_lease(const void *bytes, size_t len)
@@ -330,285 +326,182 @@ bool wire_is_for_lease(const void *bytes, size_t len)
 
 /* ---- control */
 
-static void put_ask(struct buf *b, const struct wire_ask *m)
+static void code_ask(struct codec *c, struct wire_msg *msg)
 {
-	buf_put_u8(b, m->hosts);
-	buf_put_u64le(b, m->released_term);
-	buf_put_u64le(b, m->failovers);
-	buf_put_u64le(b, m->blocked_lsn);
-	buf_put_u64le(b, m->round_trip_ms);
-	buf_put_u64le(b, m->members_version);
+	struct wire_ask *m = &msg->body.ask;
+
+	since(c, WIRE_MINOR_HOSTS);
+	code_bool(c, &m->hosts);
+	code_u64(c, &m->released_term);
+	code_u64(c, &m->failovers);
+	since(c, WIRE_MINOR_UNFIT);
+	code_u64(c, &m->blocked_lsn);
+	code_u64(c, &m->round_trip_ms);
+	code_u64(c, &m->members_version);
 }
 
-static void get_ask(struct rd *r, struct wire_ask *m, uint8_t minor)
+static void code_new_members(struct codec *c, struct wire_msg *msg)
 {
-	memset(m, 0, sizeof(*m));
-	if (minor < WIRE_MINOR_HOSTS)
-		return;
-	m->hosts = get_bool(r);
-	m->released_term = rd_u64le(r);
-	m->failovers = rd_u64le(r);
-	if (minor < WIRE_MINOR_UNFIT)
-		return;
-	m->blocked_lsn = rd_u64le(r);
-	m->round_trip_ms = rd_u64le(r);
-	m->members_version = rd_u64le(r);
+	code_members(c, &msg->body.members);
+	require(c, members_count(&msg->body.members) > 0);
 }
 
-static void put_status(struct buf *b, const struct wire_node_status *m)
+static void code_status(struct codec *c, struct wire_msg *msg)
 {
-	buf_put_u8(b, (uint8_t)m->role);
-	buf_put_u8(b, (uint8_t)m->state);
-	buf_put_u8(b, m->accepted);
-	buf_put_u8(b, m->ready);
-	buf_put_u8(b, m->draining);
-	buf_put_u32le(b, m->pid);
-	buf_put_u64le(b, m->promised_term);
-	put_pos(b, m->last);
-	buf_put_u64le(b, m->durable_lsn);
-	buf_put_u64le(b, m->applied_lsn);
-	buf_put_u64le(b, m->committed_lsn);
-	buf_put_u64le(b, m->db_checksum);
-	buf_put_u64le(b, m->lag_ms);
-	buf_put_u64le(b, m->disk_age_ms);
-	buf_put_u64le(b, m->disk_busy_ms);
-	buf_put_u64le(b, m->stuck_ms);
-	buf_put_u64le(b, m->disk_free_bytes);
-	buf_put_u8(b, m->low_space);
-	members_put(b, &m->members);
-	put_str(b, m->http_address, sizeof(m->http_address));
-	put_str(b, m->replication_address, sizeof(m->replication_address));
-	put_str(b, m->reason, sizeof(m->reason));
-	put_str(b, m->version, sizeof(m->version));
-	buf_put_u8(b, (uint8_t)m->catch_up.by);
-	buf_put_u64le(b, m->catch_up.done);
-	buf_put_u64le(b, m->catch_up.total);
-	buf_put_u64le(b, m->catch_up.left_ms);
-	buf_put_u64le(b, m->lease_left_ms);
-	buf_put_u64le(b, m->failovers);
-	members_put(b, &m->log_members);
-	put_str(b, m->unfit, sizeof(m->unfit));
-	buf_put_u8(b, m->starved);
-	buf_put_u8(b, m->records_by_libnng);
-	buf_put_u8(b, m->control_by_libnng);
-	buf_put_u64le(b, m->archive.archived_lsn);
-	buf_put_u64le(b, m->archive.hole_lsn);
-	buf_put_u64le(b, m->archive.bytes);
-	put_str(b, m->archive.error, sizeof(m->archive.error));
+	struct wire_node_status *m = &msg->body.status;
+
+	if (c->out == NULL)
+		m->minor = c->minor;
+	code_enum(c, &m->role, WIRE_ROLE_REPLICA, WIRE_ROLE_MASTER);
+	code_enum(c, &m->state, WIRE_STATE_STARTING, WIRE_STATE_FAILED);
+	code_bool(c, &m->accepted);
+	code_bool(c, &m->ready);
+	code_bool(c, &m->draining);
+	code_u32(c, &m->pid);
+	code_u64(c, &m->promised_term);
+	code_pos(c, &m->last);
+	code_u64(c, &m->durable_lsn);
+	code_u64(c, &m->applied_lsn);
+	code_u64(c, &m->committed_lsn);
+	code_u64(c, &m->db_checksum);
+	code_u64(c, &m->lag_ms);
+	code_u64(c, &m->disk_age_ms);
+	code_u64(c, &m->disk_busy_ms);
+	code_u64(c, &m->stuck_ms);
+	code_u64(c, &m->disk_free_bytes);
+	code_bool(c, &m->low_space);
+	code_members(c, &m->members);
+	code_str(c, m->http_address, sizeof(m->http_address));
+	code_str(c, m->replication_address, sizeof(m->replication_address));
+	code_str(c, m->reason, sizeof(m->reason));
+	since(c, 1);
+	code_str(c, m->version, sizeof(m->version));
+	since(c, 2);
+	code_enum(c, &m->catch_up.by, WIRE_CATCH_UP_NONE, WIRE_CATCH_UP_LOG);
+	code_u64(c, &m->catch_up.done);
+	code_u64(c, &m->catch_up.total);
+	code_u64(c, &m->catch_up.left_ms);
+	since(c, WIRE_MINOR_HOSTS);
+	code_u64(c, &m->lease_left_ms);
+	code_u64(c, &m->failovers);
+	code_members(c, &m->log_members);
+	since(c, WIRE_MINOR_UNFIT);
+	code_str(c, m->unfit, sizeof(m->unfit));
+	code_bool(c, &m->starved);
+	code_bool(c, &m->records_by_libnng);
+	code_bool(c, &m->control_by_libnng);
+	since(c, WIRE_MINOR_BUCKET);
+	code_u64(c, &m->archive.archived_lsn);
+	code_u64(c, &m->archive.hole_lsn);
+	code_u64(c, &m->archive.bytes);
+	code_str(c, m->archive.error, sizeof(m->archive.error));
 }
 
-static void get_catch_up(struct rd *r, struct wire_catch_up *m)
+static void code_text(struct codec *c, struct wire_msg *msg)
 {
-	uint8_t by = rd_u8(r);
+	struct wire_text *m = &msg->body.text;
 
-	r->bad = r->bad || by > WIRE_CATCH_UP_LOG;
-	m->by = (enum wire_catch_up_by)by;
-	m->done = rd_u64le(r);
-	m->total = rd_u64le(r);
-	m->left_ms = rd_u64le(r);
-}
-
-static void get_status(struct rd *r, struct wire_node_status *m, uint8_t minor)
-{
-	uint8_t role = rd_u8(r);
-	uint8_t state = rd_u8(r);
-
-	if (role < WIRE_ROLE_REPLICA || role > WIRE_ROLE_MASTER || state < WIRE_STATE_STARTING ||
-	    state > WIRE_STATE_FAILED)
-		r->bad = true;
-	m->role = (enum wire_role)role;
-	m->state = (enum wire_node_state)state;
-	m->accepted = get_bool(r);
-	m->ready = get_bool(r);
-	m->draining = get_bool(r);
-	m->pid = rd_u32le(r);
-	m->promised_term = rd_u64le(r);
-	m->last = get_pos(r);
-	m->durable_lsn = rd_u64le(r);
-	m->applied_lsn = rd_u64le(r);
-	m->committed_lsn = rd_u64le(r);
-	m->db_checksum = rd_u64le(r);
-	m->lag_ms = rd_u64le(r);
-	m->disk_age_ms = rd_u64le(r);
-	m->disk_busy_ms = rd_u64le(r);
-	m->stuck_ms = rd_u64le(r);
-	m->disk_free_bytes = rd_u64le(r);
-	m->low_space = get_bool(r);
-	members_get(r, &m->members);
-	get_str(r, m->http_address, sizeof(m->http_address));
-	get_str(r, m->replication_address, sizeof(m->replication_address));
-	get_str(r, m->reason, sizeof(m->reason));
-	m->version[0] = '\0';
-	if (minor >= 1)
-		get_str(r, m->version, sizeof(m->version));
-	memset(&m->catch_up, 0, sizeof(m->catch_up));
-	if (minor >= 2)
-		get_catch_up(r, &m->catch_up);
-	m->minor = minor;
-	m->lease_left_ms = minor >= WIRE_MINOR_HOSTS ? rd_u64le(r) : 0;
-	m->failovers = minor >= WIRE_MINOR_HOSTS ? rd_u64le(r) : 0;
-	if (minor >= WIRE_MINOR_HOSTS)
-		members_get(r, &m->log_members);
-	else
-		memset(&m->log_members, 0, sizeof(m->log_members));
-	m->unfit[0] = '\0';
-	m->starved = m->records_by_libnng = m->control_by_libnng = false;
-	memset(&m->archive, 0, sizeof(m->archive));
-	if (minor < WIRE_MINOR_UNFIT)
-		return;
-	get_str(r, m->unfit, sizeof(m->unfit));
-	m->starved = get_bool(r);
-	m->records_by_libnng = get_bool(r);
-	m->control_by_libnng = get_bool(r);
-	if (minor < WIRE_MINOR_BUCKET)
-		return;
-	m->archive.archived_lsn = rd_u64le(r);
-	m->archive.hole_lsn = rd_u64le(r);
-	m->archive.bytes = rd_u64le(r);
-	get_str(r, m->archive.error, sizeof(m->archive.error));
-}
-
-static void put_text(struct buf *b, const struct wire_text *m)
-{
-	if (m->len > WIRE_CHUNK_MAX)
-		b->failed = true;           /* what a user typed may be that long; it is not ours to assert */
-	buf_put_u32le(b, (uint32_t)m->len); /* the bytes follow: (3) */
-}
-
-static void get_text(struct rd *r, struct wire_text *m)
-{
-	m->text = (const char *)rd_blob(r, WIRE_CHUNK_MAX, &m->len);
+	code_tail(c, (const uint8_t **)&m->text, &m->len);
+	require(c, m->len <= WIRE_CHUNK_MAX);
+	if (c->out != NULL && m->len > WIRE_CHUNK_MAX)
+		c->out->failed = true; /* what a user typed may be that long; it is not ours to assert */
 }
 
 /* ---- repairs */
 
-static void put_copy_request(struct buf *b, const struct copy_request *m)
+static void code_copy_request(struct codec *c, struct wire_msg *msg)
 {
-	buf_put_u8(b, (uint8_t)m->kind);
-	buf_put_u64le(b, m->number);
-	buf_put_u64le(b, m->detail);
+	struct copy_request *m = &msg->body.copy_request;
+
+	code_enum(c, &m->kind, 0, UINT8_MAX); /* a kind that is not known gets an empty reply */
+	code_u64(c, &m->number);
+	code_u64(c, &m->detail);
 }
 
-static void get_copy_request(struct rd *r, struct copy_request *m)
+static void code_copy(struct codec *c, struct wire_msg *msg)
 {
-	m->kind = (enum copy_kind)rd_u8(r); /* a kind that is not known gets an empty reply */
-	m->number = rd_u64le(r);
-	m->detail = rd_u64le(r);
-}
+	struct wire_copy *m = &msg->body.copy;
 
-static void put_copy(struct buf *b, const struct wire_copy *m)
-{
-	buf_put_u8(b, m->later);
-	buf_put_blob(b, m->bytes, m->len);
-}
-
-static void get_copy(struct rd *r, struct wire_copy *m)
-{
-	m->later = get_bool(r);
-	m->bytes = rd_blob(r, COPY_BYTES_MAX, &m->len);
+	code_bool(c, &m->later);
+	if (c->out != NULL)
+		buf_put_blob(c->out, m->bytes, m->len);
+	else
+		m->bytes = rd_blob(&c->in, COPY_BYTES_MAX, &m->len);
 }
 
 /* ---- whole messages */
 
-static void put_body(struct buf *b, const struct wire_msg *msg, const void **tail, size_t *tail_len)
+static const struct {
+	const char *name;                                    /* NULL: there is no such type */
+	void (*code)(struct codec *c, struct wire_msg *msg); /* NULL: it has no body */
+} types[] = {
+    [WIRE_HELLO] = {"hello", code_hello},
+    [WIRE_START] = {"start", code_start},
+    [WIRE_RECORDS] = {"records", code_records},
+    [WIRE_COMMIT] = {"commit", code_commit},
+    [WIRE_SNAPSHOT_BEGIN] = {"snapshot-begin", code_snapshot_begin},
+    [WIRE_SNAPSHOT_PAGES] = {"snapshot-pages", code_snapshot_pages},
+    [WIRE_SNAPSHOT_END] = {"snapshot-end", code_snapshot_end},
+    [WIRE_SNAPSHOT_HASHES] = {"snapshot-hashes", code_snapshot_hashes},
+    [WIRE_SNAPSHOT_WANT] = {"snapshot-want", code_snapshot_want},
+    [WIRE_POSITION] = {"position", code_position},
+    [WIRE_CLOCK] = {"clock", code_clock},
+    [WIRE_ECHO] = {"echo", code_echo},
+    [WIRE_ACK] = {"ack", code_ack},
+    [WIRE_HEARTBEAT] = {"heartbeat", code_ask},
+    [WIRE_SET_TERM] = {"set-term", code_ask},
+    [WIRE_PROMOTE] = {"promote", code_new_members},
+    [WIRE_DRAIN] = {"drain", NULL},
+    [WIRE_RESUME] = {"resume", NULL},
+    [WIRE_MEMBERS] = {"members", code_new_members},
+    [WIRE_COPY_REQUEST] = {"copy-request", code_copy_request},
+    [WIRE_COPY_REPLY] = {"copy-reply", code_copy},
+    [WIRE_NODE_STATUS] = {"node-status", code_status},
+    [WIRE_CLI_REQUEST] = {"cli-request", code_text},
+    [WIRE_CLI_REPLY] = {"cli-reply", code_text},
+};
+
+static bool is_known(enum wire_type type)
 {
-	switch (msg->head.type) {
-	case WIRE_HELLO:
-		put_hello(b, &msg->body.hello);
-		return;
-	case WIRE_START:
-		put_start(b, &msg->body.start);
-		return;
-	case WIRE_RECORDS:
-		put_records(b, &msg->body.records);
-		*tail = msg->body.records.bytes;
-		*tail_len = msg->body.records.len;
-		return;
-	case WIRE_COMMIT:
-		put_commit(b, &msg->body.commit);
-		return;
-	case WIRE_SNAPSHOT_BEGIN:
-		put_snapshot_begin(b, &msg->body.snapshot_begin);
-		return;
-	case WIRE_SNAPSHOT_PAGES:
-		put_snapshot_pages(b, &msg->body.snapshot_pages);
-		*tail = msg->body.snapshot_pages.bytes;
-		*tail_len = msg->body.snapshot_pages.len;
-		return;
-	case WIRE_SNAPSHOT_END:
-		buf_put_u64le(b, msg->body.snapshot_end.stream_id);
-		return;
-	case WIRE_SNAPSHOT_HASHES:
-		put_snapshot_hashes(b, &msg->body.snapshot_hashes);
-		*tail = msg->body.snapshot_hashes.bytes;
-		*tail_len = (size_t)msg->body.snapshot_hashes.count * 8;
-		return;
-	case WIRE_SNAPSHOT_WANT:
-		put_snapshot_want(b, &msg->body.snapshot_want);
-		return;
-	case WIRE_POSITION:
-		put_position(b, &msg->body.position);
-		return;
-	case WIRE_CLOCK:
-		put_clock(b, &msg->body.clock);
-		return;
-	case WIRE_ECHO:
-		put_echo(b, &msg->body.clock);
-		return;
-	case WIRE_ACK:
-		put_ack(b, &msg->body.ack);
-		return;
-	case WIRE_PROMOTE:
-	case WIRE_MEMBERS:
-		members_put(b, &msg->body.members);
-		return;
-	case WIRE_HEARTBEAT:
-	case WIRE_SET_TERM:
-		put_ask(b, &msg->body.ask);
-		return;
-	case WIRE_DRAIN:
-	case WIRE_RESUME:
-		return; /* the head says it all */
-	case WIRE_COPY_REQUEST:
-		put_copy_request(b, &msg->body.copy_request);
-		return;
-	case WIRE_COPY_REPLY:
-		put_copy(b, &msg->body.copy);
-		return;
-	case WIRE_NODE_STATUS:
-		put_status(b, &msg->body.status);
-		return;
-	case WIRE_CLI_REQUEST:
-	case WIRE_CLI_REPLY:
-		put_text(b, &msg->body.text);
-		*tail = msg->body.text.text;
-		*tail_len = msg->body.text.len;
-		return;
+	return type < sizeof(types) / sizeof(types[0]) && types[type].name != NULL;
+}
+
+/* The part of the head that follows the type. */
+static void code_sender(struct codec *c, struct wire_head *h)
+{
+	code_array(c, h->cluster_id, sizeof(h->cluster_id), sizeof(h->cluster_id));
+	code_u64(c, &h->term);
+	code_str(c, h->sender, sizeof(h->sender));
+}
+
+static void code_body(struct codec *c, struct wire_msg *msg)
+{
+	assert(is_known(msg->head.type));
+	if (types[msg->head.type].code != NULL)
+		types[msg->head.type].code(c, msg);
+#if WIRE_MINOR > 7 /* A test builds this successor, which adds a field to each body that may get one. */
+	if (c->minor > 7 && (c->out != NULL ? c->tail == NULL : c->in.left > 0)) {
+		uint64_t added = WIRE_MINOR;
+
+		code_u64(c, &added);
+		require(c, added == WIRE_MINOR);
 	}
-	assert(!"a message type of our own that has no encoding");
+#endif
 }
 
 void wire_encode_split(struct buf *b, const struct wire_msg *msg, const void **tail, size_t *tail_len)
 {
-	*tail = NULL;
-	*tail_len = 0;
-	put_head(b, &msg->head);
-	put_body(b, msg, tail, tail_len);
-#if WIRE_MINOR > 7 /* what a successor may add: that we can do with it is tried before there is one */
-	if (*tail == NULL)
-		buf_put_u64le(b, WIRE_MINOR);
-#endif
-}
+	struct codec c = {.out = b, .minor = WIRE_MINOR};
+	struct wire_msg *fields = (struct wire_msg *)msg; /* (5) */
 
-static void get_additions(struct rd *r, const struct wire_msg *msg)
-{
-#if WIRE_MINOR > 7
-	if (msg->head.minor > 7 && r->left > 0)
-		r->bad = rd_u64le(r) != WIRE_MINOR || r->bad;
-#else
-	(void)r;
-	(void)msg;
-#endif
+	buf_put_u32le(b, WIRE_MAGIC);
+	buf_put_u8(b, WIRE_VERSION);
+	buf_put_u8(b, WIRE_MINOR);
+	buf_put_u16le(b, (uint16_t)msg->head.type);
+	code_sender(&c, &fields->head);
+	code_body(&c, fields);
+	*tail = c.tail;
+	*tail_len = c.tail_len;
 }
 
 void wire_encode(struct buf *b, const struct wire_msg *msg)
@@ -620,82 +513,9 @@ void wire_encode(struct buf *b, const struct wire_msg *msg)
 	buf_put(b, tail, tail_len);
 }
 
-/* False: no such type. Sets r->bad for a body that is not well-formed. */
-static bool get_body(struct rd *r, struct wire_msg *msg)
+static enum db_err get_head(struct codec *c, struct wire_head *h, const uint8_t *cluster_id, struct errmsg *em)
 {
-	switch (msg->head.type) {
-	case WIRE_HELLO:
-		get_hello(r, &msg->body.hello, msg->head.minor);
-		return true;
-	case WIRE_START:
-		get_start(r, &msg->body.start);
-		return true;
-	case WIRE_RECORDS:
-		get_records(r, &msg->body.records);
-		return true;
-	case WIRE_COMMIT:
-		get_commit(r, &msg->body.commit, msg->head.minor);
-		return true;
-	case WIRE_SNAPSHOT_BEGIN:
-		get_snapshot_begin(r, &msg->body.snapshot_begin, msg->head.minor);
-		return true;
-	case WIRE_SNAPSHOT_PAGES:
-		get_snapshot_pages(r, &msg->body.snapshot_pages);
-		return true;
-	case WIRE_SNAPSHOT_END:
-		msg->body.snapshot_end.stream_id = rd_u64le(r);
-		return true;
-	case WIRE_SNAPSHOT_HASHES:
-		get_snapshot_hashes(r, &msg->body.snapshot_hashes);
-		return true;
-	case WIRE_SNAPSHOT_WANT:
-		get_snapshot_want(r, &msg->body.snapshot_want);
-		return true;
-	case WIRE_POSITION:
-		get_position(r, &msg->body.position);
-		return true;
-	case WIRE_CLOCK:
-		get_clock(r, &msg->body.clock);
-		return true;
-	case WIRE_ECHO:
-		get_echo(r, &msg->body.clock);
-		return true;
-	case WIRE_ACK:
-		get_ack(r, &msg->body.ack);
-		return true;
-	case WIRE_PROMOTE:
-	case WIRE_MEMBERS:
-		members_get(r, &msg->body.members);
-		if (members_count(&msg->body.members) == 0)
-			r->bad = true;
-		return true;
-	case WIRE_HEARTBEAT:
-	case WIRE_SET_TERM:
-		get_ask(r, &msg->body.ask, msg->head.minor);
-		return true;
-	case WIRE_DRAIN:
-	case WIRE_RESUME:
-		return true;
-	case WIRE_COPY_REQUEST:
-		get_copy_request(r, &msg->body.copy_request);
-		return true;
-	case WIRE_COPY_REPLY:
-		get_copy(r, &msg->body.copy);
-		return true;
-	case WIRE_NODE_STATUS:
-		get_status(r, &msg->body.status, msg->head.minor);
-		return true;
-	case WIRE_CLI_REQUEST:
-	case WIRE_CLI_REPLY:
-		get_text(r, &msg->body.text);
-		return true;
-	}
-	return false;
-}
-
-static enum db_err get_head(struct rd *r, struct wire_head *h, const uint8_t *cluster_id, struct errmsg *em)
-{
-	const uint8_t *id;
+	struct rd *r = &c->in;
 	uint32_t magic = rd_u32le(r);
 	uint8_t version = rd_u8(r);
 
@@ -707,15 +527,12 @@ static enum db_err get_head(struct rd *r, struct wire_head *h, const uint8_t *cl
 		    "the peer speaks protocol version %u, we speak %u: nodes and supervisor must be of one "
 		    "version",
 		    version, WIRE_VERSION);
-	h->minor = rd_u8(r);
+	h->minor = c->minor = rd_u8(r);
 	h->type = (enum wire_type)rd_u16le(r);
-	id = rd_bytes(r, sizeof(h->cluster_id));
-	h->term = rd_u64le(r);
-	get_str(r, h->sender, sizeof(h->sender));
-	if (r->bad || id == NULL)
+	code_sender(c, h);
+	if (r->bad)
 		return errmsg_set(em, DB_INVALID, "malformed head of a message");
-	memcpy(h->cluster_id, id, sizeof(h->cluster_id));
-	if (cluster_id != NULL && memcmp(id, cluster_id, sizeof(h->cluster_id)) != 0)
+	if (cluster_id != NULL && memcmp(h->cluster_id, cluster_id, sizeof(h->cluster_id)) != 0)
 		return errmsg_set(em, DB_INVALID, "\"%s\" belongs to another cluster", h->sender);
 	return DB_OK;
 }
@@ -723,18 +540,18 @@ static enum db_err get_head(struct rd *r, struct wire_head *h, const uint8_t *cl
 enum db_err wire_decode(struct wire_msg *msg, const void *bytes, size_t len, const uint8_t *cluster_id,
 			struct errmsg *em)
 {
-	struct rd r;
+	struct codec c = {0};
 	enum db_err err;
 
-	rd_init(&r, bytes, len);
-	err = get_head(&r, &msg->head, cluster_id, em);
+	rd_init(&c.in, bytes, len);
+	err = get_head(&c, &msg->head, cluster_id, em);
 	if (err != DB_OK)
 		return err;
-	if (!get_body(&r, msg))
+	if (!is_known(msg->head.type))
 		return errmsg_set(em, DB_INVALID, "message of unknown type %d from \"%s\"", (int)msg->head.type,
 				  msg->head.sender);
-	get_additions(&r, msg);
-	if (r.bad || (r.left != 0 && msg->head.minor <= WIRE_MINOR)) /* (4) */
+	code_body(&c, msg);
+	if (c.in.bad || (c.in.left != 0 && msg->head.minor <= WIRE_MINOR)) /* (4) */
 		return errmsg_set(em, DB_INVALID, "malformed %s message of %zu bytes from \"%s\"",
 				  wire_type_name(msg->head.type), len, msg->head.sender);
 	return DB_OK;
@@ -747,57 +564,7 @@ bool wire_term_is_credible(uint64_t term, uint64_t ours)
 
 const char *wire_type_name(enum wire_type type)
 {
-	switch (type) {
-	case WIRE_HELLO:
-		return "hello";
-	case WIRE_START:
-		return "start";
-	case WIRE_RECORDS:
-		return "records";
-	case WIRE_COMMIT:
-		return "commit";
-	case WIRE_SNAPSHOT_BEGIN:
-		return "snapshot-begin";
-	case WIRE_SNAPSHOT_PAGES:
-		return "snapshot-pages";
-	case WIRE_SNAPSHOT_END:
-		return "snapshot-end";
-	case WIRE_SNAPSHOT_HASHES:
-		return "snapshot-hashes";
-	case WIRE_SNAPSHOT_WANT:
-		return "snapshot-want";
-	case WIRE_POSITION:
-		return "position";
-	case WIRE_CLOCK:
-		return "clock";
-	case WIRE_ECHO:
-		return "echo";
-	case WIRE_ACK:
-		return "ack";
-	case WIRE_HEARTBEAT:
-		return "heartbeat";
-	case WIRE_SET_TERM:
-		return "set-term";
-	case WIRE_PROMOTE:
-		return "promote";
-	case WIRE_DRAIN:
-		return "drain";
-	case WIRE_RESUME:
-		return "resume";
-	case WIRE_MEMBERS:
-		return "members";
-	case WIRE_COPY_REQUEST:
-		return "copy-request";
-	case WIRE_COPY_REPLY:
-		return "copy-reply";
-	case WIRE_NODE_STATUS:
-		return "node-status";
-	case WIRE_CLI_REQUEST:
-		return "cli-request";
-	case WIRE_CLI_REPLY:
-		return "cli-reply";
-	}
-	return "unknown";
+	return is_known(type) ? types[type].name : "unknown";
 }
 
 const char *wire_state_name(enum wire_node_state state)
