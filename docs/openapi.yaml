@@ -482,6 +482,7 @@ paths:
       tags: [Backup]
       summary: Download this node's copy of the database
       description: A download that is shorter than its `Content-Length` has failed, and is not a valid backup.
+        In a group, the file has only this partition's rows.
       x-role: admin
       parameters:
         - {name: cut, in: query, schema: {type: string}, description: An id from `/backup/cut`; only the master has it.}
@@ -510,12 +511,12 @@ paths:
     get:
       operationId: takeBackupCut
       tags: [Backup]
-      summary: Choose one moment for a backup of all partitions
-      description: Each partition's master keeps its snapshot for 30 seconds, or until `/backup?cut=` asks for it.
+      summary: Take a consistent snapshot of all partitions for a backup
+      description: Each partition's master keeps its snapshot for 30 seconds, or until `/backup?cut=` fetches it.
       x-role: admin
       responses:
         "200":
-          description: The cut. Without `addresses`, the cluster has no other partitions and keeps no snapshot.
+          description: The snapshot's id and LSNs. Without `addresses`, there is one partition, and nothing is kept.
           content:
             application/json:
               schema:
@@ -579,18 +580,18 @@ paths:
     post:
       operationId: executeStep
       tags: [Internal]
-      summary: Execute one step of a transaction or read over several partitions
-      description: The nodes of a group use this route. Any node forwards the step to its master.
+      summary: Execute one message of a transaction or read over several partitions
+      description: The nodes of a group use this route. Any node forwards the message to its master.
       x-role: admin
       requestBody:
         required: true
-        description: The step, in a binary format that may change between releases.
+        description: The message, in a binary format that may change between releases.
         content:
           application/vnd.grizzly.step+v1:
             schema: {type: string, format: binary}
       responses:
         "200":
-          description: The reply, or typed rows if the step has a query.
+          description: The reply, or typed rows if the message has a query.
           content:
             application/vnd.grizzly.step+v1:
               schema: {type: string, format: binary}
@@ -875,7 +876,8 @@ components:
     Consistency:
       description: |
         How recent the data of a read must be.
-        - `linearizable`: the master executes the read, which sees every acknowledged write.
+        - `linearizable`: the master executes the read, which sees every acknowledged write. A read over several
+          partitions may see only the later of two writes that commit while it starts.
         - `session`: the receiving node executes the read when it has reached `min_lsn`.
         - `stale`: the receiving node executes the read, unless it lags by more than `max_lag_ms`.
 
@@ -925,7 +927,7 @@ components:
       default: plain
     RequestId:
       description: |
-        The idempotency key: a write with this key is executed only once, however often it is sent. It has 1 to 64
+        The idempotency key: a write with this key is executed only once, until its record expires. It has 1 to 64
         bytes of UTF-8 and no control characters.
       type: string
       minLength: 1
@@ -1062,7 +1064,7 @@ components:
         total_lsn: {$ref: "#/components/schemas/Lsn"}
         done_bytes: {type: integer, format: int64}
         total_bytes: {type: integer, format: int64}
-        left_ms: {type: [integer, "null"], description: "The estimated remaining time, if there is an estimate."}
+        left_ms: {type: [integer, "null"], description: "The estimated remaining time, if the replica is gaining."}
     NodeStatus:
       type: object
       required: [id, role, state, ready, term, last_term, durable_lsn, applied_lsn, committed_lsn, checkpoint_lsn,
@@ -1106,7 +1108,7 @@ components:
             properties:
               partition: {type: integer}
               address: {type: string}
-              buckets: {type: integer}
+              buckets: {type: integer, description: The number of its hash buckets.}
               moving: {type: boolean}
         members:
           description: With several hosts, the members of the cluster.
@@ -1144,7 +1146,7 @@ components:
         proved_age_s: {type: integer, format: int64, description: The age of the newest verified backup in the bucket.}
         backup_error: {type: string, description: Why the last backup to the bucket failed.}
         remote:
-          description: The addresses to which this node has sent requests in the last ten minutes.
+          description: Up to 64 addresses to which this node has sent requests in the last ten minutes.
           type: array
           items:
             type: object
@@ -1189,7 +1191,7 @@ components:
         master: {type: [string, "null"], description: "The id of the master, if there is one."}
         reason: {type: [string, "null"], description: Why there is no master.}
         endpoint: {type: string}
-        failovers: {type: integer}
+        failovers: {type: integer, description: Outages by a lost master; repeated losses in one outage count once.}
         switchover: {type: boolean, description: A switchover is in progress.}
         stopping: {type: boolean}
         change: {type: [string, "null"], description: The membership change that is in progress.}
@@ -1233,7 +1235,7 @@ components:
             properties:
               host: {type: string}
               clock_offset_ms: {type: integer, format: int64, description: How far its clock is ahead of this host's.}
-        warnings: {type: array, items: {type: string}}
+        warnings: {type: array, items: {type: string}, description: Warnings about the hosts.}
         refused_statements: {type: integer, description: The number of statements refused after they crashed a node.}
         supervisor_pid: {type: integer}
         version: {type: string, description: The version of the supervisor.}
@@ -1278,17 +1280,22 @@ components:
         low_space: {type: boolean}
         unfit: *text
         hole_before_lsn: {type: integer, format: int64}
-        backup_lsn: {type: [integer, "null"], format: int64}
+        backup_lsn:
+          type: [integer, "null"]
+          format: int64
+          description: The LSN of the newest backup in the bucket or, without a bucket, of the last one from this node.
         backup_age_s: {type: [integer, "null"]}
         backup_error: {type: [string, "null"]}
         certificate_expires_s: {type: integer, format: int64}
-        ca_expires_s: {type: integer, format: int64}
-        facts_missing: {type: boolean}
-        sinks: {type: array, items: {type: object}, description: The rows of SHOW SINKS.}
-        partitions_away: {type: array, items: {type: integer}}
-        in_doubt: {type: integer}
+        ca_expires_s: {type: integer, format: int64, description: "When the first of the node's CAs expires, or 0."}
+        facts_missing:
+          type: boolean
+          description: The node cannot write to `run/`, where it reports its sinks, partitions and certificates.
+        sinks: {type: array, items: {type: object}, description: The master's rows of SHOW SINKS.}
+        partitions_away: {type: array, items: {type: integer}, description: Partitions that the master cannot reach.}
+        in_doubt: {type: integer, description: The number of transactions in doubt on the master.}
         move: {type: string}
-        archive_error: *text
+        archive_error: {type: [string, "null"], description: Why the node cannot write the archive.}
         salvage:
           description: The files with changes that this node had and the cluster lacks.
           type: [array, "null"]

@@ -216,8 +216,8 @@ const struct config_key config_keys[] = {
      "How far back a restore from the bucket can go, at least 1000. Older backups and log are deleted. With 0, "
      "nothing is ever deleted."},
     {"archive", "verify", CONFIG_RELOAD, FLAG(archive.verify, true),
-     "Whether each backup to the bucket is followed by a trial restore into a temporary file. The trial downloads one "
-     "backup and the log since that backup."},
+     "Whether each backup to the bucket is followed by a test restore into a temporary file. The test downloads "
+     "the last two backups and the log between them."},
     {"retries", "count_max", CONFIG_MAY_DIFFER, NUMBER(retries.count_max, 1, 10000000, 100000),
      "The maximum number of idempotency records, which make it safe to retry a write with a `request_id`. The oldest "
      "are discarded first. 100000 records take about 15 MB, or more with large responses."},

@@ -160,7 +160,8 @@ def links_between_pages_lead_somewhere(ctx):
     c = ctx.cluster()  # never started
     files = os.listdir(os.path.join(ctx.source_dir, "docs"))
     pages = ["README.md"] + sorted("docs/" + f for f in files if f.endswith(".md"))
-    texts = {page: read_document(c, page) for page in pages + ["CONTRIBUTING.md", "tests/README.md"]}
+    others = ["CHANGELOG.md", "CONTRIBUTING.md"] + glob.glob("tests/*.md", root_dir=ctx.source_dir)
+    texts = {page: read_document(c, page) for page in pages + others}
     links, broken = 0, []
     for page, text in texts.items():
         for target, anchor in re.findall(r"\]\(([^)#\s]*)#?([^)\s]*)\)", FENCE.sub("", text)):
@@ -356,7 +357,7 @@ def test_is_there(c, room, name):
 @scenario(start=False, no_asan="runs none of our programs")
 def tests_named_on_the_pages_exist(ctx):
     c, named = ctx.cluster(), {}  # never started
-    for page, least in (("docs/guarantees", 80), ("tests/known-failures", 60), ("docs/security", 12)):
+    for page, least in (("tests/guarantees", 92), ("tests/known-failures", 60)):
         text = read_document(c, page + ".md")
         named[page] = re.findall(r"`([a-z]\w+|test_\w+\.c)/(\w+)`", text)
         assert len(named[page]) >= least, (page, len(named[page]))
