@@ -110,19 +110,11 @@ static void doubt_schemas(struct remote_query *q)
 /* How this node's database keeps its texts, which is how it orders them. */
 static enum query_code find_encoding(struct remote_query *q, struct query_conn *c, struct query_error *error)
 {
-	sqlite3_stmt *stmt = NULL;
-	int rc;
+	struct sql_cursor row = conn_open_cursor(c, "PRAGMA encoding");
 
-	authorizer_enter(&c->authorizer, AUTHORIZER_TRUSTED);
-	rc = sqlite3_prepare_v2(c->db, "PRAGMA encoding", -1, &stmt, NULL);
-	if (rc == SQLITE_OK && sqlite3_step(stmt) == SQLITE_ROW)
-		snprintf(q->encoding, sizeof(q->encoding), "%s", (const char *)sqlite3_column_text(stmt, 0));
-	rc = sqlite3_finalize(stmt) != SQLITE_OK ? sqlite3_errcode(c->db) : rc;
-	c->authorizer.phase = AUTHORIZER_STEP;
-	if (rc == SQLITE_OK)
-		return QUERY_OK;
-	conn_error(c, rc, error);
-	return error->code;
+	if (sql_next(&row))
+		snprintf(q->encoding, sizeof(q->encoding), "%s", sql_text(&row, 0));
+	return conn_close_cursor(c, &row, error);
 }
 
 /* From the schemas to the end of the answer. *again: another node's schema turned out to have changed, or LIKE and GLOB

@@ -2,6 +2,7 @@
 #include "federation/run_passes.h"
 
 #include "common/base/memory.h"
+#include "common/query/ddl/schema_edit.h"
 #include "federation/explain_federated.h"
 #include "federation/scan/scan_keys.h"
 #include "federation/scan/scan_result.h"
@@ -134,26 +135,12 @@ static enum query_outcome run_passes(struct remote_query *q, struct run *r, cons
 /* A table or view of that very name would hide ours. */
 static enum query_code check_names(struct remote_query *q, struct query_conn *c, struct query_error *error)
 {
-	sqlite3_stmt *stmt = NULL;
-	size_t i;
-	int rc;
-
-	authorizer_enter(&c->authorizer, AUTHORIZER_TRUSTED);
-	rc = sqlite3_prepare_v2(c->db, "SELECT 1 FROM sqlite_schema WHERE name = ? COLLATE NOCASE", -1, &stmt, NULL);
-	for (i = 0; i < q->table_count && rc == SQLITE_OK; i++) {
-		sqlite3_bind_text(stmt, 1, q->tables[i]->module, -1, SQLITE_STATIC);
-		if (sqlite3_step(stmt) == SQLITE_ROW) {
+	for (size_t i = 0; i < q->table_count; i++)
+		if (schema_has(c, error, "SELECT 1 FROM sqlite_schema WHERE name = %Q COLLATE NOCASE",
+			       q->tables[i]->module))
 			query_error_set(error, QUERY_SQL_ERROR,
 					"%s: this node has a table of the same name, which hides the other node's",
 					q->tables[i]->module);
-			break;
-		}
-		rc = sqlite3_reset(stmt);
-	}
-	if (rc != SQLITE_OK)
-		conn_error(c, rc, error);
-	sqlite3_finalize(stmt);
-	c->authorizer.phase = AUTHORIZER_STEP;
 	return error->code;
 }
 

@@ -9,6 +9,7 @@
 #include "common/base/hex.h"
 #include "common/base/log.h"
 #include "common/config/seats.h"
+#include "common/sql/cursor.h"
 
 #define TABLE        "_grizzly_members"
 #define COLUMNS      "node, state, http_port, replication_port, ack_port, version"
@@ -88,14 +89,21 @@ static bool take_row(struct members *m, sqlite3_stmt *stmt)
 	       take_port(stmt, 3, &e->replication_port) && take_port(stmt, 4, &e->ack_port) && take_host(e, stmt);
 }
 
-static enum db_err take_rows(struct members *out, sqlite3 *db, sqlite3_stmt *stmt, struct errmsg *em)
+static bool has_column(sqlite3 *db, const char *name)
 {
-	bool sane = true;
-	int rc;
+	return sqlite3_table_column_metadata(db, "main", TABLE, name, NULL, NULL, NULL, NULL, NULL) == SQLITE_OK;
+}
 
-	while ((rc = sqlite3_step(stmt)) == SQLITE_ROW)
-		sane = sane && take_row(out, stmt);
-	if (rc != SQLITE_DONE)
+static enum db_err take_rows(struct members *out, sqlite3 *db, const char *cluster, struct errmsg *em)
+{
+	struct sql_cursor q = sql_open(db, "SELECT " COLUMNS "%s, %s FROM " TABLE " WHERE cluster = %Q",
+				       has_column(db, "host") ? HOST_COLUMNS : ", NULL, NULL",
+				       has_column(db, "awaited") ? "awaited" : "0", cluster);
+	bool sane = true;
+
+	while (sql_next(&q))
+		sane = sane && take_row(out, q.stmt);
+	if (sql_close(&q) != SQLITE_OK)
 		return errmsg_set(em, DB_IO, "cannot read " TABLE ": %s", sqlite3_errmsg(db));
 	if (sane && members_valid(out))
 		return DB_OK;
@@ -104,32 +112,16 @@ static enum db_err take_rows(struct members *out, sqlite3 *db, sqlite3_stmt *stm
 	return DB_OK;
 }
 
-static bool has_column(sqlite3 *db, const char *name)
-{
-	return sqlite3_table_column_metadata(db, "main", TABLE, name, NULL, NULL, NULL, NULL, NULL) == SQLITE_OK;
-}
-
 static enum db_err read_and_close(struct members *out, sqlite3 *db, const uint8_t cluster_id[16], struct errmsg *em)
 {
-	sqlite3_stmt *stmt = NULL;
-	char cluster[33], sql[256];
+	char cluster[33];
 	enum db_err err = DB_OK;
 
-	if (!has_column(db, "cluster")) { /* the members never changed, unless the schema cannot be read */
-		if ((sqlite3_errcode(db) & 0xFF) == SQLITE_IOERR)
-			err = errmsg_set(em, DB_IO, "cannot read " TABLE ": %s", sqlite3_errmsg(db));
-		goto close_db;
-	}
-	snprintf(sql, sizeof(sql), "SELECT " COLUMNS "%s, %s FROM " TABLE " WHERE cluster = ?1",
-		 has_column(db, "host") ? HOST_COLUMNS : ", NULL, NULL", has_column(db, "awaited") ? "awaited" : "0");
 	hex_format(cluster, cluster_id, 16);
-	if (sqlite3_prepare_v2(db, sql, -1, &stmt, NULL) != SQLITE_OK ||
-	    sqlite3_bind_text(stmt, 1, cluster, -1, SQLITE_STATIC) != SQLITE_OK)
+	if (has_column(db, "cluster"))
+		err = take_rows(out, db, cluster, em);
+	else if ((sqlite3_errcode(db) & 0xFF) == SQLITE_IOERR) /* otherwise the members never changed */
 		err = errmsg_set(em, DB_IO, "cannot read " TABLE ": %s", sqlite3_errmsg(db));
-	else
-		err = take_rows(out, db, stmt, em);
-	sqlite3_finalize(stmt); /* says again what was said before */
-close_db:
 	sqlite3_close(db);
 	return err;
 }

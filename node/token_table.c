@@ -5,6 +5,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/sql/cursor.h"
+
 #define TABLE "_grizzly_tokens"
 
 void token_table_fini(struct token_table *t)
@@ -38,21 +40,15 @@ enum db_err token_table_look(struct token_table *t, bool *changed, struct errmsg
 {
 	uint64_t lsn = store_visible_lsn(t->store);
 	enum db_err err = t->db == NULL ? store_open_reader(t->store, &t->db, em) : DB_OK;
-	sqlite3_stmt *stmt = NULL;
-	int rc;
+	struct sql_cursor q;
 
 	if (err != DB_OK || lsn == t->lsn)
 		return err;
-	rc = sqlite3_prepare_v2(t->db, "SELECT sealed FROM " TABLE, -1, &stmt, NULL);
-	if (rc == SQLITE_OK)
-		rc = sqlite3_step(stmt);
-	else if (rc == SQLITE_ERROR)
-		rc = SQLITE_DONE; /* no such table yet */
-	if (rc == SQLITE_ROW)
-		err = take_row(t, stmt, changed, em);
-	else if (rc != SQLITE_DONE)
+	q = sql_open(t->db, "SELECT sealed FROM " TABLE);
+	if (sql_next(&q))
+		err = take_row(t, q.stmt, changed, em);
+	if (sql_close(&q) != SQLITE_OK && q.rc != SQLITE_ERROR) /* the latter: no such table yet */
 		err = errmsg_set(em, DB_IO, "cannot read " TABLE ": %s", sqlite3_errmsg(t->db));
-	sqlite3_finalize(stmt);
 	if (err == DB_OK)
 		t->lsn = lsn;
 	return err;

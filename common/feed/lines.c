@@ -52,10 +52,10 @@ enum query_code feed_lines_check_tables(const struct feed_lines *l, sqlite3 *db,
 	note->text[0] = '\0';
 	for (size_t i = l->table_count; i-- > 0 && rc == SQLITE_OK;) {
 		const char *name = l->tables[i];
-		struct feed_table t;
+		struct sql_table t;
 
-		rc = feed_table_read(&t, db, name);
-		if (t.name != NULL ? !t.makes_events : feed_name_is_internal(name)) {
+		rc = sql_table_read(&t, db, name);
+		if (t.name != NULL ? !t.is_user_table : sql_name_is_internal(name)) {
 			without_events++;
 			errmsg_set(note, DB_INVALID,
 				   "\"tables\" names \"%.100s\", but views, virtual and internal tables make no events",
@@ -64,7 +64,7 @@ enum query_code feed_lines_check_tables(const struct feed_lines *l, sqlite3 *db,
 			errmsg_set(note, DB_NOTFOUND, "\"tables\" names \"%.100s\", but no table has exactly this name",
 				   name);
 		}
-		feed_table_fini(&t);
+		sql_table_fini(&t);
 	}
 	if (rc != SQLITE_OK)
 		return query_error_set(error, QUERY_INTERNAL, "cannot read the schema: %s", sqlite3_errstr(rc));

@@ -7,6 +7,7 @@
 #include "common/base/hex.h"
 #include "common/base/time_text.h"
 #include "common/json/number.h"
+#include "common/sql/cursor.h"
 
 #define TAG_DIGITS 8
 
@@ -54,11 +55,6 @@ void feed_reader_fini(struct feed_reader *r)
 	r->state = r->row = NULL;
 }
 
-int feed_prepare_once(sqlite3 *db, sqlite3_stmt **stmt, const char *sql)
-{
-	return *stmt != NULL ? SQLITE_OK : sqlite3_prepare_v3(db, sql, -1, SQLITE_PREPARE_PERSISTENT, stmt, NULL);
-}
-
 static enum query_code fail(int rc, struct query_error *error)
 {
 	return query_error_set(error, QUERY_INTERNAL, "cannot read the change feed: %s", sqlite3_errstr(rc));
@@ -66,51 +62,51 @@ static enum query_code fail(int rc, struct query_error *error)
 
 enum query_code feed_reader_first(struct feed_reader *r, uint64_t *first, struct query_error *error)
 {
-	int rc = feed_prepare_once(
+	struct sql_cursor q = sql_open_cached(
 	    r->db, &r->state,
 	    "SELECT max(floor, (SELECT min(seq) FROM main._grizzly_changes)), state = 'private' "
 	    "FROM main._grizzly_feed WHERE state <> 'off' AND EXISTS (SELECT 1 FROM main._grizzly_changes)");
+	bool is_on = sql_next(&q);
 
-	if (rc == SQLITE_OK && (rc = sqlite3_step(r->state)) == SQLITE_ROW) {
-		*first = (uint64_t)sqlite3_column_int64(r->state, 0);
-		r->is_private = sqlite3_column_int(r->state, 1) != 0;
-		rc = r->is_private && !r->accepts_private ? SQLITE_DONE : rc;
+	if (is_on) {
+		*first = (uint64_t)sql_int(&q, 0);
+		r->is_private = sql_int(&q, 1) != 0;
 	}
-	sqlite3_reset(r->state);
-	if (rc == SQLITE_DONE || rc == SQLITE_ERROR) /* the latter means that the tables do not exist */
+	if (sql_close(&q) != SQLITE_OK && q.rc != SQLITE_ERROR) /* the latter means that the tables do not exist */
+		return fail(q.rc, error);
+	if (!is_on || (r->is_private && !r->accepts_private))
 		return query_error_set(error, QUERY_CONFLICT,
 				       "the change feed is off; an admin starts it with START FEED");
-	return rc == SQLITE_ROW ? QUERY_OK : fail(rc, error);
+	return QUERY_OK;
 }
 
 enum query_code feed_reader_row(struct feed_reader *r, uint64_t seq, size_t len_max, struct feed_row *row,
 				struct query_error *error)
 {
-	int rc =
-	    feed_prepare_once(r->db, &r->row,
-			      "SELECT seq, count, lsn, time_us, total, tag, length(data), CASE WHEN length(data) <= ?2 "
-			      "THEN data END FROM main._grizzly_changes WHERE seq <= ?1 ORDER BY seq DESC LIMIT 1");
+	struct sql_cursor q =
+	    sql_open_cached(r->db, &r->row,
+			    "SELECT seq, count, lsn, time_us, total, tag, length(data), CASE WHEN length(data) <= ?2 "
+			    "THEN data END FROM main._grizzly_changes WHERE seq <= ?1 ORDER BY seq DESC LIMIT 1");
+	bool has_row;
 	int limit;
 
 	*row = (struct feed_row){0};
-	if (rc != SQLITE_OK)
-		return fail(rc, error);
 	feed_reader_release(r);
-	sqlite3_bind_int64(r->row, 1, seq < INT64_MAX ? (int64_t)seq : INT64_MAX);
-	sqlite3_bind_int64(r->row, 2, len_max < INT64_MAX ? (int64_t)len_max : INT64_MAX);
+	sql_bind_int(&q, seq < INT64_MAX ? (int64_t)seq : INT64_MAX);
+	sql_bind_int(&q, len_max < INT64_MAX ? (int64_t)len_max : INT64_MAX);
 	limit = sqlite3_limit(r->db, SQLITE_LIMIT_LENGTH, INT_MAX); /* an update holds two rows of the maximum size */
-	rc = sqlite3_step(r->row);
+	has_row = sql_next(&q);
 	sqlite3_limit(r->db, SQLITE_LIMIT_LENGTH, limit);
-	if (rc != SQLITE_ROW)
-		return rc == SQLITE_DONE ? QUERY_OK : fail(rc, error);
+	if (!has_row)
+		return q.rc == SQLITE_OK ? QUERY_OK : fail(q.rc, error);
 	*row = (struct feed_row){
-	    .seq = (uint64_t)sqlite3_column_int64(r->row, 0),
-	    .count = (uint64_t)sqlite3_column_int64(r->row, 1),
-	    .lsn = (uint64_t)sqlite3_column_int64(r->row, 2),
-	    .time_us = (uint64_t)sqlite3_column_int64(r->row, 3),
-	    .total = (uint64_t)sqlite3_column_int64(r->row, 4),
-	    .tag = (uint32_t)sqlite3_column_int64(r->row, 5),
-	    .len = (size_t)sqlite3_column_int64(r->row, 6),
+	    .seq = (uint64_t)sql_int(&q, 0),
+	    .count = (uint64_t)sql_int(&q, 1),
+	    .lsn = (uint64_t)sql_int(&q, 2),
+	    .time_us = (uint64_t)sql_int(&q, 3),
+	    .total = (uint64_t)sql_int(&q, 4),
+	    .tag = (uint32_t)sql_int(&q, 5),
+	    .len = (size_t)sql_int(&q, 6),
 	    .data = sqlite3_column_blob(r->row, 7),
 	};
 	return QUERY_OK;

@@ -55,9 +55,6 @@ static inline struct feed_position feed_row_end(const struct feed_row *row)
 	return (struct feed_position){row->seq + row->count - 1, row->tag, row->lsn};
 }
 
-/* Prepares a statement that is kept, unless *stmt is set already. Returns an SQLite result code. */
-int feed_prepare_once(sqlite3 *db, sqlite3_stmt **stmt, const char *sql);
-
 /* Set db, and zero the rest. */
 struct feed_reader {
 	sqlite3 *db;

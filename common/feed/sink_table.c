@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "common/feed/reader.h"
+#include "common/sql/cursor.h"
 #include "common/sql/literal.h"
 
 #define SELECT_ROWS(newest, tables)                                                                                    \
@@ -19,14 +20,13 @@
  * them in between does no harm. The list ends with NULL, and *stmt is NULL at first. */
 static int prepare_last(sqlite3 *db, const char *const *sqls, sqlite3_stmt **stmt)
 {
-	sqlite3_stmt *next;
-	int rc = SQLITE_OK;
+	struct sql_cursor next = {0};
 
-	for (; *sqls != NULL && (rc = sqlite3_prepare_v2(db, *sqls, -1, &next, NULL)) == SQLITE_OK; sqls++) {
+	for (; *sqls != NULL && (next = sql_open(db, "%s", *sqls)).rc == SQLITE_OK; sqls++) {
 		sqlite3_finalize(*stmt);
-		*stmt = next;
+		*stmt = next.stmt;
 	}
-	return rc == SQLITE_ERROR && *stmt != NULL ? SQLITE_OK : rc;
+	return next.rc == SQLITE_ERROR && *stmt != NULL ? SQLITE_OK : next.rc;
 }
 
 int sink_table_select_topics(sqlite3 *db, sqlite3_stmt **stmt)

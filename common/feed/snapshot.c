@@ -14,7 +14,7 @@
 static const char steps_sql[] =
     "WITH objects AS MATERIALIZED (SELECT rowid AS position, type, name, sql FROM main.sqlite_schema"
     "  WHERE sql NOT NULL AND tbl_name NOT LIKE 'sqlite!_%' ESCAPE '!' AND tbl_name NOT LIKE '!_grizzly!_%' ESCAPE '!'"
-    "    AND tbl_name COLLATE NOCASE NOT IN (" FEED_SHADOW_TABLES "))"
+    "    AND tbl_name COLLATE NOCASE NOT IN (" SQL_SHADOW_TABLES "))"
     "SELECT sql, name, CASE type WHEN 'table' THEN 1 WHEN 'trigger' THEN 4 ELSE 2 END AS stage, position FROM objects "
     "UNION ALL SELECT NULL, name, 3, position FROM objects WHERE type = 'table' ORDER BY stage, position";
 
@@ -24,7 +24,7 @@ struct feed_snapshot {
 	const struct feed_lines *lines;
 	sqlite3_stmt *steps;
 	sqlite3_stmt *rows; /* of `table`; NULL between tables */
-	struct feed_table table;
+	struct sql_table table;
 	struct buf data;     /* the next chunk of lines, in the stored format */
 	size_t repeated_len; /* the size of the table's description, which each line repeats */
 	bool has_begun, has_row;
@@ -36,7 +36,7 @@ void feed_snapshot_free(struct feed_snapshot *s)
 		return;
 	sqlite3_finalize(s->steps);
 	sqlite3_finalize(s->rows);
-	feed_table_fini(&s->table);
+	sql_table_fini(&s->table);
 	buf_fini(&s->data);
 	free(s);
 }
@@ -51,26 +51,19 @@ enum query_code feed_snapshot_create(struct feed_snapshot **out, sqlite3 *db, ui
 {
 	struct feed_reader reader = {.db = db};
 	struct feed_position position;
-	sqlite3_stmt *steps;
 	bool is_ahead;
 	enum query_code code =
 	    feed_reader_find(&reader, &(struct feed_after){.kind = FEED_AFTER_NOW}, &position, &is_ahead, error);
-	int rc;
 
 	*out = NULL;
 	feed_reader_fini(&reader);
 	if (code != QUERY_OK)
 		return code;
 	feed_lines_start(lines, &position);
-	rc = sqlite3_prepare_v2(db, steps_sql, -1, &steps, NULL);
-	if (rc != SQLITE_OK)
-		return fail(rc, error);
 	*out = malloc(sizeof(**out));
-	if (*out == NULL) {
-		sqlite3_finalize(steps);
+	if (*out == NULL)
 		return fail(SQLITE_NOMEM, error);
-	}
-	**out = (struct feed_snapshot){.db = db, .lsn = lsn, .lines = lines, .steps = steps};
+	**out = (struct feed_snapshot){.db = db, .lsn = lsn, .lines = lines};
 	return QUERY_OK;
 }
 
@@ -82,7 +75,7 @@ static int put_rows(struct feed_snapshot *s)
 	size_t first;
 	int rc = SQLITE_ROW;
 
-	buf_put(data, s->table.description.data, s->table.description.len);
+	feed_table_describe(&s->table, data);
 	for (first = data->len; !data->failed && (s->has_row || (rc = sqlite3_step(s->rows)) == SQLITE_ROW);) {
 		size_t offset = feed_entry_begin(data, FEED_INSERT);
 
@@ -105,11 +98,12 @@ static int put_rows(struct feed_snapshot *s)
 
 static int take_step(struct feed_snapshot *s, struct buf *data)
 {
-	int rc = sqlite3_step(s->steps);
+	struct sql_cursor q = sql_open_cached(s->db, &s->steps, steps_sql);
 	struct query_value name;
+	int rc;
 
-	if (rc != SQLITE_ROW)
-		return rc;
+	if (!sql_next(&q))
+		return q.rc == SQLITE_OK ? SQLITE_DONE : q.rc;
 	if (!query_value_from_sqlite(&name, sqlite3_column_value(s->steps, 1)))
 		return SQLITE_NOMEM;
 	if (sqlite3_column_type(s->steps, 0) != SQLITE_NULL) {
@@ -119,9 +113,9 @@ static int take_step(struct feed_snapshot *s, struct buf *data)
 	}
 	if (!feed_lines_selects(s->lines, &name))
 		return SQLITE_OK;
-	feed_table_fini(&s->table);
-	rc = feed_table_read(&s->table, s->db, (const char *)sqlite3_column_text(s->steps, 1));
-	return rc == SQLITE_OK && s->table.makes_events ? feed_table_select(&s->table, s->db, false, &s->rows) : rc;
+	sql_table_fini(&s->table);
+	rc = sql_table_read(&s->table, s->db, (const char *)sqlite3_column_text(s->steps, 1));
+	return rc == SQLITE_OK && s->table.is_user_table ? feed_table_select(&s->table, s->db, false, &s->rows) : rc;
 }
 
 enum query_code feed_snapshot_read(struct feed_snapshot *s, struct buf *out, size_t len_max, bool *is_done,
@@ -148,7 +142,7 @@ enum query_code feed_snapshot_read(struct feed_snapshot *s, struct buf *out, siz
 	*is_done = rc == SQLITE_DONE;
 	if (*is_done)
 		feed_lines_put_position(s->lines, out);
-	if (rc == SQLITE_ERROR && s->table.makes_events && s->table.has_rowid && s->table.rowid_name == NULL)
+	if (rc == SQLITE_ERROR && s->table.is_user_table && s->table.has_rowid && s->table.rowid_name == NULL)
 		return query_error_set(
 		    error, QUERY_CONFLICT,
 		    "a snapshot cannot read the table \"%s\"; rename one of its columns rowid, oid and "

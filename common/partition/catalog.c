@@ -4,6 +4,7 @@
 #include <stdlib.h>
 
 #include "common/base/array.h"
+#include "common/sql/cursor.h"
 
 /* Release 0.3.0 made no column "format". The name then refers to the outer query. */
 #define FORMAT_SQL "SELECT (SELECT format FROM _grizzly_group) FROM (SELECT 1 AS format)"
@@ -37,12 +38,6 @@ static bool copy_blob(uint8_t *out, size_t size, sqlite3_stmt *row, int column)
 		return false;
 	memcpy(out, blob, size);
 	return true;
-}
-
-static int check_format(struct catalog *c, sqlite3_stmt *row)
-{
-	(void)c;
-	return sqlite3_column_int64(row, 0) <= CATALOG_FORMAT ? SQLITE_OK : SQLITE_FORMAT;
 }
 
 static int take_group(struct catalog *c, sqlite3_stmt *row)
@@ -92,20 +87,11 @@ static int take_table(struct catalog *c, sqlite3_stmt *row)
 
 static int read_rows(struct catalog *c, sqlite3 *db, const char *sql, int (*take)(struct catalog *, sqlite3_stmt *))
 {
-	sqlite3_stmt *stmt;
-	int rc = sqlite3_prepare_v2(db, sql, -1, &stmt, NULL);
+	struct sql_cursor q = sql_open(db, "%s", sql);
 
-	while (rc == SQLITE_OK && (rc = sqlite3_step(stmt)) == SQLITE_ROW)
-		rc = take(c, stmt);
-	sqlite3_finalize(stmt); /* repeats the step's error */
-	return rc == SQLITE_DONE ? SQLITE_OK : rc;
-}
-
-static int count_row(struct catalog *c, sqlite3_stmt *row)
-{
-	(void)row;
-	c->references++;
-	return SQLITE_OK;
+	while (sql_next(&q))
+		sql_check(&q, take(c, q.stmt));
+	return sql_close(&q);
 }
 
 static bool is_consistent(const struct catalog *c)
@@ -120,17 +106,17 @@ static bool is_consistent(const struct catalog *c)
 
 int catalog_read(sqlite3 *db, struct catalog **out)
 {
-	struct catalog *c = calloc(1, sizeof(*c));
-	int rc = c != NULL
-		     ? read_rows(c, db, "SELECT 1 FROM main.sqlite_schema WHERE name = '_grizzly_group'", count_row)
-		     : SQLITE_NOMEM;
+	struct catalog *c;
+	int rc = SQLITE_OK;
 
 	*out = NULL;
-	if (rc != SQLITE_OK || c->references == 0) {
-		free(c);
+	if (!sql_query_int(db, &rc, "SELECT 1 FROM main.sqlite_schema WHERE name = '_grizzly_group'"))
 		return rc;
-	}
-	rc = read_rows(c, db, FORMAT_SQL, check_format);
+	if (sql_query_int(db, &rc, FORMAT_SQL) > CATALOG_FORMAT)
+		return SQLITE_FORMAT;
+	if ((c = calloc(1, sizeof(*c))) == NULL)
+		return SQLITE_NOMEM;
+	c->references = 1;
 	if (rc == SQLITE_OK)
 		rc = read_rows(c, db, GROUP_SQL, take_group);
 	if (rc == SQLITE_OK)

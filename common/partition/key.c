@@ -4,6 +4,7 @@
 #define XXH_STATIC_LINKING_ONLY /* for a state on the stack */
 #include <xxhash.h>
 
+#include "common/api/sql_value.h"
 #include "common/api/typed_value.h"
 
 #define PIECE_BYTES 256
@@ -90,22 +91,15 @@ int key_hash_value_as(sqlite3_value *value, enum sql_affinity affinity, uint64_t
 
 int key_hash_as(sqlite3 *db, const struct query_value *v, enum sql_affinity affinity, uint64_t *hash)
 {
-	sqlite3_stmt *stmt;
-	int rc;
+	struct sql_cursor q;
 
 	if (!is_converted(v, affinity)) {
 		*hash = key_hash(v);
 		return SQLITE_OK;
 	}
-	rc = sqlite3_prepare_v2(db, "SELECT ?", -1, &stmt, NULL);
-	if (rc == SQLITE_OK && v->type == QUERY_TEXT)
-		rc = sqlite3_bind_text64(stmt, 1, v->data.len > 0 ? v->data.bytes : "", v->data.len, SQLITE_STATIC,
-					 SQLITE_UTF8);
-	else if (rc == SQLITE_OK)
-		rc = v->type == QUERY_REAL ? sqlite3_bind_double(stmt, 1, v->real)
-					   : sqlite3_bind_int64(stmt, 1, v->integer);
-	if (rc == SQLITE_OK && (rc = sqlite3_step(stmt)) == SQLITE_ROW)
-		rc = key_hash_value_as(sqlite3_column_value(stmt, 0), affinity, hash);
-	sqlite3_finalize(stmt); /* repeats the step's error */
-	return rc;
+	q = sql_open(db, "SELECT ?");
+	sql_bind_values(&q, v, 1);
+	if (sql_next(&q))
+		sql_check(&q, key_hash_value_as(sqlite3_column_value(q.stmt, 0), affinity, hash));
+	return sql_close(&q);
 }

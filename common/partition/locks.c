@@ -4,6 +4,8 @@
 #include <assert.h>
 #include <limits.h>
 
+#include "common/sql/cursor.h"
+
 /* A key whose hash equals one of these is only locked more widely than it needs. */
 #define KEY_ALL      ((uint64_t)INT64_MIN)
 #define KEY_ORDINARY (KEY_ALL + 1)
@@ -46,52 +48,33 @@ void locks_fini(struct locks *l)
 /* The first parameters of a statement. */
 #define NUMBERS(...) (const uint64_t[]){__VA_ARGS__}, sizeof((const uint64_t[]){__VA_ARGS__}) / sizeof(uint64_t)
 
-static int bind_numbers(struct locks *l, enum which which, const uint64_t *numbers, size_t count)
+static struct sql_cursor open_with(struct locks *l, enum which which, const uint64_t *numbers, size_t count)
 {
-	sqlite3_stmt **stmt = &l->statements[which];
-	int rc = SQLITE_OK;
+	struct sql_cursor q = sql_open_cached(l->db, &l->statements[which], statement_sql[which]);
 
-	if (*stmt == NULL)
-		rc = sqlite3_prepare_v3(l->db, statement_sql[which], -1, SQLITE_PREPARE_PERSISTENT, stmt, NULL);
-	for (size_t i = 0; i < count && rc == SQLITE_OK; i++)
-		rc = sqlite3_bind_int64(*stmt, (int)i + 1, (int64_t)numbers[i]);
-	return rc;
-}
-
-/* Steps the statement once, unless rc is an error. end() must follow. */
-static int step(struct locks *l, enum which which, int rc)
-{
-	return rc == SQLITE_OK ? sqlite3_step(l->statements[which]) : rc;
-}
-
-static int end(struct locks *l, enum which which, int rc)
-{
-	sqlite3_reset(l->statements[which]); /* repeats the step's error */
-	return rc == SQLITE_ROW || rc == SQLITE_DONE ? SQLITE_OK : rc;
+	for (size_t i = 0; i < count; i++)
+		sql_bind_int(&q, (int64_t)numbers[i]);
+	return q;
 }
 
 static int run(struct locks *l, enum which which, const uint64_t *numbers, size_t count)
 {
-	return end(l, which, step(l, which, bind_numbers(l, which, numbers, count)));
-}
+	struct sql_cursor q = open_with(l, which, numbers, count);
 
-static uint64_t number_at(sqlite3_stmt *row, int column)
-{
-	return (uint64_t)sqlite3_column_int64(row, column);
+	return sql_run(&q);
 }
 
 static int read_blob(struct locks *l, enum which which, struct txn_id id, struct buf *out, bool *has_any)
 {
-	int rc = step(l, which, bind_numbers(l, which, NUMBERS(id.time_us, id.random)));
-	sqlite3_stmt *row = l->statements[which];
+	struct sql_cursor q = open_with(l, which, NUMBERS(id.time_us, id.random));
 
-	*has_any = rc == SQLITE_ROW && sqlite3_column_type(row, 0) != SQLITE_NULL;
+	*has_any = sql_next(&q) && sqlite3_column_type(q.stmt, 0) != SQLITE_NULL;
 	if (*has_any) {
-		const void *blob = sqlite3_column_blob(row, 0);
+		const void *blob = sqlite3_column_blob(q.stmt, 0);
 
-		buf_put(out, blob, blob != NULL ? (size_t)sqlite3_column_bytes(row, 0) : 0);
+		buf_put(out, blob, blob != NULL ? (size_t)sqlite3_column_bytes(q.stmt, 0) : 0);
 	}
-	return end(l, which, out->failed ? SQLITE_NOMEM : rc);
+	return sql_close(&q) == SQLITE_OK && out->failed ? SQLITE_NOMEM : q.rc;
 }
 
 /* ---- reading */
@@ -102,45 +85,36 @@ struct visitor {
 	bool has_stopped;
 };
 
-static int visit_rows(struct locks *l, enum which which, int rc, struct visitor *v)
+static int visit_rows(struct sql_cursor q, struct visitor *v)
 {
-	sqlite3_stmt *row = l->statements[which];
+	while (!v->has_stopped && sql_next(&q)) {
+		const struct lock_holder holder = {{sql_int(&q, 0), sql_int(&q, 1)},
+						   (unsigned)sql_int(&q, 2),
+						   (unsigned)sql_int(&q, 3),
+						   sql_int(&q, 4),
+						   sql_int(&q, 5)};
 
-	for (rc = step(l, which, rc); rc == SQLITE_ROW; rc = sqlite3_step(row)) {
-		const struct lock_holder holder = {{number_at(row, 0), number_at(row, 1)},
-						   (unsigned)number_at(row, 2),
-						   (unsigned)number_at(row, 3),
-						   number_at(row, 4),
-						   number_at(row, 5)};
-
-		if ((v->has_stopped = !v->visit(v->arg, &holder)))
-			break;
+		v->has_stopped = !v->visit(v->arg, &holder);
 	}
-	return end(l, which, rc);
-}
-
-static int visit_key(struct locks *l, uint64_t key, struct visitor *v)
-{
-	return v->has_stopped ? SQLITE_OK : visit_rows(l, HOLDER_OF, bind_numbers(l, HOLDER_OF, NUMBERS(key)), v);
+	return sql_close(&q);
 }
 
 int locks_each_conflict(struct locks *l, const struct partition_claim *claim,
 			bool (*visit)(void *arg, const struct lock_holder *holder), void *arg)
 {
 	struct visitor v = {visit, arg, false};
-	int rc = bind_numbers(l, ALL_HOLDERS, NULL, 0);
+	struct sql_cursor all = open_with(l, ALL_HOLDERS, NULL, 0);
 
 	if (claim->all)
-		return visit_rows(l, ALL_HOLDERS, rc, &v);
-	rc = step(l, ALL_HOLDERS, rc);
-	if (rc != SQLITE_ROW)
-		return end(l, ALL_HOLDERS, rc);
-	rc = visit_key(l, KEY_ALL, &v); /* the statement that is still open keeps the snapshot */
-	if (rc == SQLITE_OK && claim->ordinary)
-		rc = visit_key(l, KEY_ORDINARY, &v);
-	for (size_t i = 0; i < claim->count && rc == SQLITE_OK; i++)
-		rc = visit_key(l, claim->keys[i], &v);
-	return end(l, ALL_HOLDERS, rc);
+		return visit_rows(all, &v);
+	if (!sql_next(&all))
+		return sql_close(&all);
+	all.rc = visit_rows(open_with(l, HOLDER_OF, NUMBERS(KEY_ALL)), &v); /* `all` keeps the snapshot */
+	if (all.rc == SQLITE_OK && claim->ordinary)
+		all.rc = visit_rows(open_with(l, HOLDER_OF, NUMBERS(KEY_ORDINARY)), &v);
+	for (size_t i = 0; i < claim->count && all.rc == SQLITE_OK && !v.has_stopped; i++)
+		all.rc = visit_rows(open_with(l, HOLDER_OF, NUMBERS(claim->keys[i])), &v);
+	return sql_close(&all);
 }
 
 struct search {
@@ -177,19 +151,18 @@ enum query_code locks_refuse(struct query_error *error)
 
 int locks_read_facts(struct locks *l, struct txn_id id, struct txn_facts *facts)
 {
-	int rc = step(l, FACTS, bind_numbers(l, FACTS, NUMBERS(id.time_us, id.random)));
-	sqlite3_stmt *row = l->statements[FACTS];
+	struct sql_cursor q = open_with(l, FACTS, NUMBERS(id.time_us, id.random));
 
-	if (rc != SQLITE_ROW)
-		return end(l, FACTS, rc == SQLITE_DONE ? SQLITE_CORRUPT : rc);
-	*facts = (struct txn_facts){.clock = number_at(row, 2), .horizon_us = number_at(row, 3)};
-	if (sqlite3_column_type(row, 0) != SQLITE_NULL) {
-		facts->stored = number_at(row, 0) != 0 ? STORED_PREPARED : STORED_OPEN;
-	} else if (sqlite3_column_type(row, 1) != SQLITE_NULL) {
-		facts->stamp = number_at(row, 1);
+	if (!sql_next(&q))
+		return sql_close(&q) == SQLITE_OK ? SQLITE_CORRUPT : q.rc;
+	*facts = (struct txn_facts){.clock = sql_int(&q, 2), .horizon_us = sql_int(&q, 3)};
+	if (sqlite3_column_type(q.stmt, 0) != SQLITE_NULL) {
+		facts->stored = sql_int(&q, 0) != 0 ? STORED_PREPARED : STORED_OPEN;
+	} else if (sqlite3_column_type(q.stmt, 1) != SQLITE_NULL) {
+		facts->stamp = sql_int(&q, 1);
 		facts->stored = facts->stamp != 0 ? STORED_COMMITTED : STORED_ABORTED;
 	}
-	return end(l, FACTS, rc);
+	return sql_close(&q);
 }
 
 int locks_read_body(struct locks *l, struct txn_id id, struct buf *out)
@@ -222,17 +195,14 @@ static int take_key(struct locks *l, uint64_t key, struct txn_id id, struct buf 
 static int hold(struct locks *l, const struct lock_holder *h, const struct buf *keys, const void *body, size_t len)
 {
 	int limit = sqlite3_limit(l->db, SQLITE_LIMIT_LENGTH, INT_MAX); /* as in locks_read_body() */
-	int rc = bind_numbers(l, HOLD,
-			      NUMBERS(h->id.time_us, h->id.random, h->router, h->decider, h->began_us, h->prepared));
+	struct sql_cursor q =
+	    open_with(l, HOLD, NUMBERS(h->id.time_us, h->id.random, h->router, h->decider, h->began_us, h->prepared));
 
-	if (rc == SQLITE_OK)
-		rc = sqlite3_bind_blob64(l->statements[HOLD], 7, keys->len > 0 ? keys->data : (const void *)"",
-					 keys->len, SQLITE_STATIC);
-	if (rc == SQLITE_OK)
-		rc = sqlite3_bind_blob64(l->statements[HOLD], 8, h->prepared != 0 ? body : NULL, len, SQLITE_STATIC);
-	rc = end(l, HOLD, step(l, HOLD, rc));
+	sql_bind_blob(&q, keys->len > 0 ? keys->data : (const void *)"", keys->len);
+	sql_bind_blob(&q, h->prepared != 0 ? body : NULL, len);
+	sql_run(&q);
 	sqlite3_limit(l->db, SQLITE_LIMIT_LENGTH, limit);
-	return rc;
+	return q.rc;
 }
 
 int locks_take(struct locks *l, const struct lock_holder *holder, const struct partition_claim *claim, const void *body,
@@ -268,13 +238,11 @@ int locks_store_outcome(struct locks *l, struct txn_id id, uint64_t stamp, struc
 			const struct buf *results)
 {
 	const void *bytes = results == NULL ? NULL : results->len > 0 ? results->data : (const void *)"";
-	int rc =
-	    bind_numbers(l, END, NUMBERS(id.time_us, id.random, stamp, participants.bits[0] | participants.bits[1]));
+	struct sql_cursor q =
+	    open_with(l, END, NUMBERS(id.time_us, id.random, stamp, participants.bits[0] | participants.bits[1]));
 
-	if (rc == SQLITE_OK)
-		rc = sqlite3_bind_blob64(l->statements[END], 5, bytes, results != NULL ? results->len : 0,
-					 SQLITE_STATIC);
-	return end(l, END, step(l, END, rc));
+	sql_bind_blob(&q, bytes, results != NULL ? results->len : 0);
+	return sql_run(&q);
 }
 
 int locks_correct_stamp(struct locks *l, struct txn_id id, uint64_t stamp)

@@ -6,17 +6,11 @@
 
 #include <stdlib.h>
 
-#include "common/base/array.h"
-
-struct identity_column {
-	size_t index;    /* in a row */
-	char *collation; /* that of the primary key's index, which may differ from the column's */
-	bool is_descending;
-};
+#include "common/api/sql_value.h"
 
 /* ---- tables */
 
-static size_t index_of(const struct feed_table *t, int cid)
+static size_t index_of(const struct sql_table *t, int cid)
 {
 	for (size_t i = 0; i < t->count; i++)
 		if (t->columns[i].cid == cid)
@@ -24,42 +18,21 @@ static size_t index_of(const struct feed_table *t, int cid)
 	return 0;
 }
 
-static const char *name_of(const struct moved_table *table, size_t index)
+static const char *name_of(const struct moved_table *table, int cid)
 {
-	return index > 0 ? table->t.columns[index - 1].name : table->t.rowid_name;
+	return cid >= 0 ? table->t.all[cid].name : table->t.rowid_name;
 }
 
-static int read_identity(struct moved_table *table, sqlite3 *db)
+/* The columns of the primary key's index; else the INTEGER PRIMARY KEY; else the rowid. */
+static int choose_identity(struct moved_table *table)
 {
-	/* The columns of the primary key's index; else the INTEGER PRIMARY KEY; else, as -1, the rowid. */
-	static const char sql[] =
-	    "WITH pk AS (SELECT name FROM pragma_index_list(?1, 'main') WHERE origin = 'pk') "
-	    "SELECT cid, coll, desc, seqno FROM pk, pragma_index_xinfo(pk.name, 'main') WHERE key AND NOT ?2 UNION ALL "
-	    "SELECT ifnull((SELECT cid FROM pragma_table_xinfo(?1, 'main') WHERE pk AND NOT EXISTS (SELECT 1 FROM "
-	    "pk)), -1), "
-	    "'BINARY', 0, 0 WHERE ?2 OR NOT EXISTS (SELECT 1 FROM pk) ORDER BY 4";
-	sqlite3_stmt *stmt;
-	int rc = sqlite3_prepare_v2(db, sql, -1, &stmt, NULL);
+	const struct sql_table *t = &table->t;
+	const bool by_rowid = t->key.count == 0 || (table->entry->kind == TABLE_COPIED && t->has_rowid);
 
-	sqlite3_bind_text(stmt, 1, table->t.name, -1, SQLITE_STATIC);
-	sqlite3_bind_int(stmt, 2, table->entry->kind == TABLE_COPIED && table->t.has_rowid);
-	while (rc == SQLITE_OK && (rc = sqlite3_step(stmt)) == SQLITE_ROW) {
-		struct identity_column *column;
-
-		if (!ARRAY_RESERVE(table->identity, table->identity_capacity, table->identity_count + 1)) {
-			rc = SQLITE_NOMEM;
-			break;
-		}
-		column = &table->identity[table->identity_count++];
-		*column = (struct identity_column){index_of(&table->t, sqlite3_column_int(stmt, 0)),
-						   sqlite3_mprintf("%s", sqlite3_column_text(stmt, 1)),
-						   sqlite3_column_int(stmt, 2) != 0};
-		rc = column->collation == NULL               ? SQLITE_NOMEM
-		     : name_of(table, column->index) == NULL ? SQLITE_MISMATCH
-							     : SQLITE_OK;
-	}
-	sqlite3_finalize(stmt); /* repeats the step's error */
-	return rc == SQLITE_DONE ? SQLITE_OK : rc;
+	table->rowid = (struct sql_index_column){.cid = t->rowid_cid, .collation = (char *)"BINARY"};
+	table->identity = by_rowid ? &table->rowid : t->key.columns;
+	table->identity_count = by_rowid ? 1 : t->key.count;
+	return name_of(table, table->identity->cid) != NULL ? SQLITE_OK : SQLITE_MISMATCH;
 }
 
 /* After an error, m is of no further use. */
@@ -77,12 +50,12 @@ static int describe(struct moved_tables *m, size_t index, struct moved_table **o
 	if (table->entry != NULL)
 		return SQLITE_OK;
 	table->entry = &m->catalog->tables[index];
-	rc = feed_table_read(&table->t, m->db, table->entry->name);
-	if (rc != SQLITE_OK || !table->t.makes_events)
+	rc = sql_table_read(&table->t, m->db, table->entry->name);
+	if (rc != SQLITE_OK || !table->t.is_user_table)
 		return rc != SQLITE_OK ? rc : SQLITE_MISMATCH;
 	table->key = m->kind == TABLE_PARTITIONED ? index_of(&table->t, table->entry->key_cid) : 0;
 	table->row = calloc(table->t.count + 1, sizeof(*table->row));
-	return table->row != NULL ? read_identity(table, m->db) : SQLITE_NOMEM;
+	return table->row != NULL ? choose_identity(table) : SQLITE_NOMEM;
 }
 
 int moved_tables_find(struct moved_tables *m, const struct feed_description *d, struct moved_table **out)
@@ -103,14 +76,11 @@ void moved_tables_fini(struct moved_tables *m)
 	for (size_t i = 0; m->tables != NULL && i < m->catalog->table_count; i++) {
 		struct moved_table *table = &m->tables[i];
 
-		while (table->identity_count > 0)
-			sqlite3_free(table->identity[--table->identity_count].collation);
-		free(table->identity);
 		free(table->row);
 		sqlite3_finalize(table->insert);
 		sqlite3_finalize(table->delete);
 		sqlite3_finalize(table->find);
-		feed_table_fini(&table->t);
+		sql_table_fini(&table->t);
 	}
 	free(m->tables);
 	m->tables = NULL;
@@ -123,7 +93,7 @@ static bool is_needed(const struct moved_table *table, size_t index, bool keys_o
 	if (index > 0 && (!keys_only || index == table->key))
 		return true;
 	for (size_t i = 0; i < table->identity_count; i++)
-		if (table->identity[i].index == index)
+		if (table->identity[i].cid == (index > 0 ? table->t.columns[index - 1].cid : -1))
 			return true;
 	return false;
 }
@@ -138,7 +108,7 @@ static void append_list(sqlite3_str *sql, const struct moved_table *table, bool 
 		if (as_parameters)
 			sqlite3_str_appendf(sql, "?%d", (int)i + 1);
 		else
-			sqlite3_str_appendf(sql, "\"%w\"", name_of(table, i));
+			sqlite3_str_appendf(sql, "\"%w\"", i > 0 ? table->t.columns[i - 1].name : table->t.rowid_name);
 	}
 }
 
@@ -147,51 +117,23 @@ static void append_from(sqlite3_str *sql, const struct moved_table *table, size_
 {
 	sqlite3_str_appendf(sql, " FROM main.\"%w\"", table->t.name);
 	for (size_t i = 0; i < depth; i++) {
-		const struct identity_column *column = &table->identity[i];
+		const struct sql_index_column *column = &table->identity[i];
 		char comparison = column->is_descending ? '<' : '>';
 
 		sqlite3_str_appendf(sql, " %s \"%w\" %c ?%d COLLATE \"%w\"", i == 0 ? "WHERE" : "AND",
-				    name_of(table, column->index), follows && i + 1 == depth ? comparison : '=',
-				    (int)column->index + 1, column->collation);
+				    name_of(table, column->cid), follows && i + 1 == depth ? comparison : '=',
+				    (int)index_of(&table->t, column->cid) + 1, column->collation);
 	}
-}
-
-/* Frees sql. */
-static int prepare(sqlite3 *db, sqlite3_str *sql, sqlite3_stmt **stmt)
-{
-	char *text = sqlite3_str_finish(sql);
-	int rc = text != NULL ? sqlite3_prepare_v2(db, text, -1, stmt, NULL) : SQLITE_NOMEM;
-
-	sqlite3_free(text);
-	return rc;
-}
-
-static int bind_row(sqlite3_stmt *stmt, const struct query_value *row, sqlite3_destructor_type lifetime)
-{
-	int rc = SQLITE_OK;
-
-	for (int i = sqlite3_bind_parameter_count(stmt); i > 0 && rc == SQLITE_OK; i--) {
-		const struct query_value *v = &row[i - 1];
-		const char *bytes = v->type >= QUERY_TEXT && v->data.len > 0 ? v->data.bytes : "";
-
-		rc = v->type == QUERY_INTEGER ? sqlite3_bind_int64(stmt, i, v->integer)
-		     : v->type == QUERY_REAL  ? sqlite3_bind_double(stmt, i, v->real)
-		     : v->type == QUERY_TEXT  ? sqlite3_bind_text64(stmt, i, bytes, v->data.len, lifetime, SQLITE_UTF8)
-		     : v->type == QUERY_BLOB  ? sqlite3_bind_blob64(stmt, i, bytes, v->data.len, lifetime)
-					      : sqlite3_bind_null(stmt, i);
-	}
-	return rc;
 }
 
 /* SQLITE_ROW: the statement has returned a row. */
 static int run(sqlite3_stmt *stmt, const struct query_value *row)
 {
-	int rc = bind_row(stmt, row, SQLITE_STATIC);
+	struct sql_cursor q = {.stmt = stmt};
 
-	if (rc == SQLITE_OK)
-		rc = sqlite3_step(stmt);
-	sqlite3_reset(stmt); /* repeats the step's error */
-	return rc == SQLITE_DONE ? SQLITE_OK : rc;
+	sql_bind_values(&q, row, (size_t)sqlite3_bind_parameter_count(stmt));
+	sql_check(&q, sql_next(&q) ? SQLITE_ROW : SQLITE_OK);
+	return sql_close(&q);
 }
 
 /* ---- rows */
@@ -220,7 +162,7 @@ static int prepare_match(struct moved_tables *m, const struct moved_table *table
 	append_from(sql, table, table->identity_count, false);
 	if (has_separate_id(table))
 		sqlite3_str_appendf(sql, " AND \"%w\" %s ?%d", table->entry->key, key_is, (int)table->key + 1);
-	return prepare(m->db, sql, stmt);
+	return sql_prepare(m->db, stmt, sqlite3_str_finish(sql));
 }
 
 int moved_row_delete(struct moved_tables *m, struct moved_table *table, const struct query_value *row)
@@ -242,7 +184,7 @@ int moved_row_insert(struct moved_tables *m, struct moved_table *table, const st
 		sqlite3_str_appendall(sql, ") VALUES (");
 		append_list(sql, table, false, true);
 		sqlite3_str_appendall(sql, ")");
-		rc = prepare(m->db, sql, &table->insert);
+		rc = sql_prepare(m->db, &table->insert, sqlite3_str_finish(sql));
 		if (rc == SQLITE_OK && has_separate_id(table))
 			rc = prepare_match(m, table, "SELECT 1", "IS NOT", &table->find);
 	}
@@ -261,16 +203,18 @@ struct scan {
 	void *arg;
 };
 
-/* Sets table->row to the keys in the position. False: they are malformed. */
-static bool read_position(const struct scan *s, struct moved_table *table)
+/* Binds the keys in the position. They are borrowed from a copy, because each visit overwrites the position. */
+static void bind_position(const struct scan *s, struct moved_table *table, struct buf *copy, struct sql_cursor *q)
 {
 	struct rd in;
 
-	rd_init(&in, s->position->data, s->position->len);
+	buf_put(copy, s->position->data, s->position->len);
+	rd_init(&in, copy->data, copy->len);
 	rd_u32le(&in);
 	for (size_t i = 0; i <= table->t.count; i++)
 		typed_value_read(&in, &table->row[i]);
-	return !in.bad && !s->position->failed;
+	sql_check(q, copy->failed || s->position->failed ? SQLITE_NOMEM : in.bad ? SQLITE_MISMATCH : SQLITE_OK);
+	sql_bind_values(q, table->row, (size_t)sqlite3_bind_parameter_count(q->stmt));
 }
 
 static int visit_row(const struct scan *s, struct moved_table *table, sqlite3_stmt *stmt)
@@ -291,24 +235,25 @@ static int visit_row(const struct scan *s, struct moved_table *table, sqlite3_st
 static int scan_depth(const struct scan *s, struct moved_table *table, size_t depth)
 {
 	sqlite3_str *sql = sqlite3_str_new(NULL);
-	sqlite3_stmt *stmt = NULL;
+	struct sql_cursor q = {.owns_stmt = true};
 	size_t first = depth > 0 ? depth - 1 : 0;
-	int rc;
+	struct buf start = {0};
 
 	sqlite3_str_appendall(sql, "SELECT ");
 	append_list(sql, table, s->keys_only, false);
 	append_from(sql, table, depth, true);
 	for (size_t i = first; i < table->identity_count; i++)
 		sqlite3_str_appendf(sql, "%s \"%w\" COLLATE \"%w\" %s", i == first ? " ORDER BY" : ",",
-				    name_of(table, table->identity[i].index), table->identity[i].collation,
+				    name_of(table, table->identity[i].cid), table->identity[i].collation,
 				    table->identity[i].is_descending ? "DESC" : "");
-	rc = prepare(s->m->db, sql, &stmt);
-	if (rc == SQLITE_OK && depth > 0)
-		rc = read_position(s, table) ? bind_row(stmt, table->row, SQLITE_TRANSIENT) : SQLITE_MISMATCH;
-	while (rc == SQLITE_OK && (rc = sqlite3_step(stmt)) == SQLITE_ROW)
-		rc = visit_row(s, table, stmt);
-	sqlite3_finalize(stmt); /* repeats the step's error */
-	return rc;
+	q.rc = sql_prepare(s->m->db, &q.stmt, sqlite3_str_finish(sql));
+	if (depth > 0)
+		bind_position(s, table, &start, &q);
+	while (sql_next(&q))
+		sql_check(&q, visit_row(s, table, q.stmt));
+	sql_close(&q);
+	buf_fini(&start);
+	return q.rc == SQLITE_OK ? SQLITE_DONE : q.rc;
 }
 
 int moved_tables_scan(struct moved_tables *m, struct buf *position, bool keys_only, moved_row_fn *visit, void *arg)

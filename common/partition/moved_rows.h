@@ -15,12 +15,13 @@
 
 struct moved_table {
 	const struct catalog_table *entry;
-	struct feed_table t;
+	struct sql_table t;
 	size_t key; /* the partition key's index in a row; 0 in a copied table */
 
 	/* Private. */
-	struct identity_column *identity;
-	size_t identity_count, identity_capacity;
+	const struct sql_index_column *identity; /* t.key's columns, or `rowid` */
+	size_t identity_count;
+	struct sql_index_column rowid;
 	struct query_value *row;
 	sqlite3_stmt *insert, *delete, *find;
 };

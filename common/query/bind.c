@@ -14,23 +14,6 @@ void binder_init(struct binder *b, const struct query_statement *from)
 		memset(b->used, 0, sizeof(b->used));
 }
 
-int bind_value(sqlite3_stmt *stmt, int index, const struct query_value *v)
-{
-	switch (v->type) {
-	case QUERY_INTEGER:
-		return sqlite3_bind_int64(stmt, index, v->integer);
-	case QUERY_REAL:
-		return sqlite3_bind_double(stmt, index, v->real);
-	case QUERY_TEXT:
-		return sqlite3_bind_text64(stmt, index, v->data.bytes, v->data.len, SQLITE_STATIC, SQLITE_UTF8);
-	case QUERY_BLOB:
-		return sqlite3_bind_blob64(stmt, index, v->data.bytes, v->data.len, SQLITE_STATIC);
-	case QUERY_NULL:
-		break;
-	}
-	return sqlite3_bind_null(stmt, index);
-}
-
 static enum query_code bind_at(struct query_conn *c, sqlite3_stmt *stmt, int index, const struct query_value *v,
 			       struct query_error *error)
 {

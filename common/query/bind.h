@@ -8,6 +8,7 @@
 #ifndef GRIZZLY_COMMON_QUERY_BIND_H
 #define GRIZZLY_COMMON_QUERY_BIND_H
 
+#include "common/api/sql_value.h"
 #include "common/query/conn.h"
 
 struct binder {
@@ -25,8 +26,5 @@ enum query_code binder_bind(struct binder *b, struct query_conn *c, const struct
 
 /* The named value for a variable such as ":a"; NULL: there is none. */
 const struct query_param *binder_find(const struct binder *b, const char *variable);
-
-/* One value, in place. An SQLite result code. */
-int bind_value(sqlite3_stmt *stmt, int index, const struct query_value *v);
 
 #endif

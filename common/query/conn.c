@@ -151,7 +151,7 @@ enum db_err query_conn_create(struct query_conn **out, sqlite3 *db, const struct
 	if (rc == SQLITE_OK)
 		rc = random_tape_install(db, &c->random);
 	for (i = 0; i < CONN_CONTROL_COUNT && rc == SQLITE_OK; i++)
-		rc = sqlite3_prepare_v3(db, control_sql[i], -1, SQLITE_PREPARE_PERSISTENT, &c->control[i], NULL);
+		rc = sql_open_cached(db, &c->control[i], control_sql[i]).rc;
 	if (rc == SQLITE_OK)
 		c->cache = statement_cache_create(db, &c->authorizer, c->options.statement_cache_max);
 	err = c->cache != NULL
@@ -203,10 +203,9 @@ int conn_control(struct query_conn *c, enum conn_control which)
 
 	/* Trusted also while it runs: SQLite may prepare it anew, and asks again then. */
 	authorizer_enter(&c->authorizer, AUTHORIZER_TRUSTED);
-	rc = sqlite3_step(c->control[which]);
-	sqlite3_reset(c->control[which]); /* returns rc again */
+	rc = sql_run(&(struct sql_cursor){.stmt = c->control[which]});
 	c->authorizer.phase = AUTHORIZER_STEP;
-	return rc == SQLITE_DONE ? SQLITE_OK : rc;
+	return rc;
 }
 
 int conn_run(struct query_conn *c, const char *sql)
@@ -219,26 +218,39 @@ int conn_run(struct query_conn *c, const char *sql)
 	return rc;
 }
 
+struct sql_cursor conn_open_cursor(struct query_conn *c, const char *format, ...)
+{
+	struct sql_cursor q;
+	va_list ap;
+
+	authorizer_enter(&c->authorizer, AUTHORIZER_TRUSTED);
+	va_start(ap, format);
+	q = sql_vopen(c->db, format, ap);
+	va_end(ap);
+	return q;
+}
+
+enum query_code conn_close_cursor(struct query_conn *c, struct sql_cursor *q, struct query_error *error)
+{
+	/* Closing would clear the message of an error that another statement has passed to sql_check(). */
+	enum query_code code = q->rc == SQLITE_OK ? QUERY_OK : conn_error(c, q->rc, error);
+
+	if (sql_close(q) != SQLITE_OK && code == QUERY_OK)
+		code = conn_error(c, q->rc, error);
+	c->authorizer.phase = AUTHORIZER_STEP;
+	return code;
+}
+
 enum query_code conn_ask(struct query_conn *c, const char *sql, const char *text, int64_t *answer,
 			 struct query_error *error)
 {
-	enum query_code code = QUERY_OK;
-	sqlite3_stmt *stmt = NULL;
-	int rc;
+	struct sql_cursor q = conn_open_cursor(c, "%s", sql);
 
-	authorizer_enter(&c->authorizer, AUTHORIZER_TRUSTED);
-	rc = sqlite3_prepare_v2(c->db, sql, -1, &stmt, NULL);
-	if (rc == SQLITE_OK && text != NULL)
-		rc = sqlite3_bind_text(stmt, 1, text, -1, SQLITE_STATIC);
-	if (rc == SQLITE_OK && answer != NULL)
-		rc = sqlite3_step(stmt);
-	if (rc != SQLITE_OK && rc != SQLITE_ROW && rc != SQLITE_DONE)
-		code = conn_error(c, rc, error);
-	else if (answer != NULL)
-		*answer = rc == SQLITE_ROW ? sqlite3_column_int64(stmt, 0) : 0;
-	sqlite3_finalize(stmt); /* returns rc again */
-	c->authorizer.phase = AUTHORIZER_STEP;
-	return code;
+	if (text != NULL)
+		sql_bind_text(&q, text);
+	if (answer != NULL)
+		*answer = sql_next(&q) ? sql_int(&q, 0) : 0;
+	return conn_close_cursor(c, &q, error);
 }
 
 int conn_open_schema(struct query_conn *c, bool open)

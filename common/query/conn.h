@@ -21,6 +21,7 @@
 #include "common/query/stale_indexes/index_libraries.h"
 #include "common/query/stale_indexes/stale_indexes.h"
 #include "common/query/statement_cache.h"
+#include "common/sql/table.h"
 
 #define CONN_ALONE_WITH_ID "VACUUM takes no request_id: it runs outside any transaction, and is harmless to repeat"
 
@@ -80,6 +81,9 @@ struct query_conn {
 int conn_control(struct query_conn *c, enum conn_control which);
 /* Runs SQL of the node's own, for which no rule for clients holds. An SQLite result code. */
 int conn_run(struct query_conn *c, const char *sql);
+/* Like sql_open() and sql_close(). No rule for clients holds between the two. */
+struct sql_cursor conn_open_cursor(struct query_conn *c, const char *format, ...);
+enum query_code conn_close_cursor(struct query_conn *c, struct sql_cursor *q, struct query_error *error);
 /* The number that one statement of the node's own yields, 0 when it yields no row. text: its parameter ?1, NULL when it
  * has none. answer NULL: the statement is only prepared, for the error that this may give. */
 enum query_code conn_ask(struct query_conn *c, const char *sql, const char *text, int64_t *answer,

@@ -6,21 +6,16 @@ static enum query_code run(struct query_conn *c, const struct query_copies *copi
 			   struct query_error *error)
 {
 	enum query_code code = QUERY_OK;
-	sqlite3_stmt *stmt;
-	int rc = SQLITE_OK;
 
-	authorizer_enter(&c->authorizer, AUTHORIZER_TRUSTED);
-	while (rc == SQLITE_OK && *sql != '\0') {
-		rc = sqlite3_prepare_v2(c->db, sql, -1, &stmt, &sql);
-		if (rc == SQLITE_OK && sqlite3_bind_parameter_count(stmt) > 0)
-			rc = sqlite3_bind_blob64(stmt, 1, copies->rows, copies->rows_len, SQLITE_STATIC);
-		if (rc == SQLITE_OK)
-			sqlite3_step(stmt);
-		rc = sqlite3_finalize(stmt); /* the error of whichever failed */
+	while (code == QUERY_OK && *sql != '\0') {
+		struct sql_cursor q = conn_open_cursor(c, "%s", sql);
+
+		sql += strlen(q.stmt != NULL ? sqlite3_sql(q.stmt) : sql);
+		if (sqlite3_bind_parameter_count(q.stmt) > 0)
+			sql_bind_blob(&q, copies->rows, copies->rows_len);
+		sql_next(&q);
+		code = conn_close_cursor(c, &q, error);
 	}
-	if (rc != SQLITE_OK)
-		code = conn_error(c, rc, error);
-	c->authorizer.phase = AUTHORIZER_STEP;
 	return code;
 }
 

@@ -4,6 +4,7 @@
 #include <stdlib.h>
 
 #include "common/query/idempotency/receipts.h"
+#include "common/sql/cursor.h"
 
 #define MODULE RECEIPTS_PREFIX "nothing" /* so that no client may write to it */
 
@@ -185,17 +186,10 @@ void counters_fini(struct counters *c)
 /* Leaves changes() at 0. */
 static int change_nothing(struct counters *c)
 {
-	int rc = SQLITE_OK;
+	int rc = c->change_nothing == NULL ? sqlite3_create_module(c->db, MODULE, &nothing, NULL) : SQLITE_OK;
+	struct sql_cursor q = sql_open_cached(c->db, &c->change_nothing, "DELETE FROM " MODULE);
 
-	if (c->change_nothing == NULL)
-		rc = sqlite3_create_module(c->db, MODULE, &nothing, NULL);
-	if (rc == SQLITE_OK && c->change_nothing == NULL)
-		rc = sqlite3_prepare_v3(c->db, "DELETE FROM " MODULE, -1, SQLITE_PREPARE_PERSISTENT, &c->change_nothing,
-					NULL);
-	if (rc != SQLITE_OK)
-		return rc;
-	sqlite3_step(c->change_nothing); /* resetting returns its error */
-	return sqlite3_reset(c->change_nothing);
+	return rc == SQLITE_OK ? sql_run(&q) : rc;
 }
 
 int counters_begin_request(struct counters *c)

@@ -250,32 +250,22 @@ static enum query_code run_named(struct query_conn *c, const struct statement *s
 /* Drops one of them; *left: there may be more. Triggers first, for they may belong to a table. */
 static int drop_one(struct query_conn *c, bool *left)
 {
-	static const char next[] = "SELECT name = 'sqlite_sequence', format('DROP %s temp.\"%w\"', type, name) "
-				   "FROM sqlite_temp_schema WHERE type <> 'index' "
-				   "ORDER BY 1, type = 'table', type = 'view' LIMIT 1";
+	static const char next[] =
+	    "SELECT iif(name = 'sqlite_sequence', %Q, format('DROP %%s temp.\"%%w\"', type, name)) "
+	    "FROM sqlite_temp_schema WHERE type <> 'index' "
+	    "ORDER BY name = 'sqlite_sequence', type = 'table', type = 'view' LIMIT 1";
 	/* AUTOINCREMENT makes it, and it would hide the database's own. SQLite drops no table of that name. */
 	static const char drop_sequence[] =
 	    "UPDATE temp.sqlite_schema SET name = 'x', tbl_name = 'x', sql = 'CREATE TABLE x(name,seq)';"
 	    "PRAGMA writable_schema = RESET; DROP TABLE temp.x";
-	sqlite3_stmt *stmt = NULL;
-	char *drop = NULL;
-	int rc;
+	struct sql_cursor q = conn_open_cursor(c, next, drop_sequence);
+	char *drop = sql_next_text(&q);
+	int rc = sql_close(&q) == SQLITE_OK && drop != NULL ? conn_run(c, drop) : q.rc;
 
-	authorizer_enter(&c->authorizer, AUTHORIZER_TRUSTED);
-	rc = sqlite3_prepare_v2(c->db, next, -1, &stmt, NULL);
-	if (rc == SQLITE_OK)
-		rc = sqlite3_step(stmt);
-	*left = rc == SQLITE_ROW;
-	if (*left)
-		drop = sqlite3_mprintf("%s", sqlite3_column_int(stmt, 0) != 0
-						 ? drop_sequence
-						 : (const char *)sqlite3_column_text(stmt, 1));
-	sqlite3_finalize(stmt); /* returns rc again */
 	c->authorizer.phase = AUTHORIZER_STEP;
-	if (*left)
-		rc = drop != NULL ? conn_run(c, drop) : SQLITE_NOMEM;
+	*left = drop != NULL;
 	sqlite3_free(drop);
-	return rc == SQLITE_DONE ? SQLITE_OK : rc;
+	return rc;
 }
 
 enum query_code scope_drop_temporary(struct query_conn *c, struct query_error *error)

@@ -25,6 +25,7 @@
 #include "common/query/functions/guard.h"
 #include "common/query/idempotency/receipts.h"
 #include "common/query/newer_sql.h"
+#include "common/sql/cursor.h"
 #include "common/sql/partition_alter.h"
 #include "common/sql/statement_head.h"
 #include "common/sql/statement_kind.h"
@@ -338,15 +339,10 @@ static int examine(struct statement_cache *c, struct statement *s, const char *s
 int statement_cache_forget_old_schema(struct statement_cache *c)
 {
 	enum authorizer_phase phase = c->authorizer->phase;
-	sqlite3_stmt *stmt;
 	int rc;
 
 	c->authorizer->phase = AUTHORIZER_TRUSTED;
-	rc = sqlite3_prepare_v2(c->db, "SELECT 1 FROM sqlite_schema LIMIT 1", -1, &stmt, NULL);
-	if (rc == SQLITE_OK) {
-		sqlite3_step(stmt); /* finalizing returns its error */
-		rc = sqlite3_finalize(stmt);
-	}
+	rc = sql_exec(c->db, "SELECT 1 FROM sqlite_schema LIMIT 1");
 	c->authorizer->phase = phase;
 	return rc;
 }

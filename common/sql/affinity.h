@@ -2,6 +2,7 @@
 #ifndef GRIZZLY_COMMON_SQL_AFFINITY_H
 #define GRIZZLY_COMMON_SQL_AFFINITY_H
 
+#include <stdbool.h>
 #include <string.h>
 
 enum sql_affinity {
@@ -23,6 +24,17 @@ static inline enum sql_affinity sql_affinity(const char *type)
 	if (strcasestr(type, "REAL") != NULL || strcasestr(type, "FLOA") != NULL || strcasestr(type, "DOUB") != NULL)
 		return SQL_AFFINITY_REAL;
 	return SQL_AFFINITY_NUMERIC;
+}
+
+static inline enum sql_affinity sql_column_affinity(const char *type, bool is_strict)
+{
+	return is_strict && strcasecmp(type, "ANY") == 0 ? SQL_AFFINITY_BLOB : sql_affinity(type);
+}
+
+/* A type that has the affinity. */
+static inline const char *sql_affinity_type(enum sql_affinity affinity)
+{
+	return (const char *const[]){"INT", "TEXT", "BLOB", "REAL", "NUM"}[affinity];
 }
 
 #endif

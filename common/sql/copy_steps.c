@@ -1,9 +1,11 @@
 /* copy_steps.c - see copy_steps.h. */
 #include "common/sql/copy_steps.h"
 
-#include <sqlite3.h>
-#include <stdbool.h>
 #include <string.h>
+
+#include "common/sql/table.h"
+
+#define ROWID_NAME SQL_ROWID_NAME("o.name")
 
 /* Needs the tables wanted(name), spread(name, key) and settings(keep_rowids, at_once, is_whole, partitions). */
 static const char steps[] =
@@ -20,22 +22,26 @@ static const char steps[] =
     /* An INTEGER PRIMARY KEY that is not the key can be chosen only with this PRAGMA. */
     "ids AS (SELECT 1 FROM alters g, pragma_table_info(g.name) c WHERE c.pk AND g.key <> c.name COLLATE NOCASE"
     "  AND 'pk' NOT IN (SELECT origin FROM pragma_index_list(g.name)) LIMIT 1),"
-    "tables AS ("
+    /* rowid_item is '' if the rowid need not be listed, and NULL if it cannot be. */
+    "rowids AS MATERIALIZED ("
     "  SELECT position, name,"
     "    iif((keep_rowids OR 'virtual' IN (SELECT type FROM kinds)) AND NOT wr"
     "      AND name COLLATE NOCASE NOT IN (SELECT name FROM spread WHERE key NOT NULL) AND NOT EXISTS ("
-    /*       a column that is the rowid, or hides it */
-    "        SELECT 1 FROM pragma_table_xinfo(o.name) c WHERE lower(c.name) = '_rowid_'"
-    "          OR c.pk AND 'pk' NOT IN (SELECT origin FROM pragma_index_list(o.name))), '_rowid_,', '')"
-    "    || (SELECT group_concat(printf('\"%w\"', c.name)) FROM pragma_table_xinfo(o.name) c WHERE NOT hidden) AS list"
+    "        SELECT 1 FROM pragma_table_info(o.name) c" /* a column that is the rowid */
+    "        WHERE c.pk AND 'pk' NOT IN (SELECT origin FROM pragma_index_list(o.name))),"
+    "      " ROWID_NAME " || ',', '') AS rowid_item"
     "  FROM objects o, settings WHERE type = 'table'),"
+    "tables AS (SELECT position, name, ifnull(rowid_item, '')"
+    "  || (SELECT group_concat(printf('\"%w\"', c.name)) FROM pragma_table_info(o.name) c) AS list FROM rowids o),"
     "counters AS ("
     "  SELECT position, 'FROM sqlite_sequence WHERE name = ' || quote(name) AS counter FROM objects"
     "  WHERE type = 'table' AND sql LIKE '%autoincrement%' AND 'sqlite_sequence' IN (SELECT name FROM kinds)),"
     "statistics AS (SELECT 1 FROM kinds, settings WHERE name = 'sqlite_stat1' AND at_once AND is_whole"
     "  AND NOT partitions),"
     "steps(stage, position, name, sql, list) AS ("
-    "  SELECT 1, position, name, sql, '' FROM objects WHERE type = 'table'"
+    "  SELECT 0, position, '', '" COPY_WARNING "the rowids of table ' || json_quote(name) || ' cannot be copied,"
+    " because it has columns named rowid, _rowid_ and oid; rename one of them', '' FROM rowids WHERE rowid_item IS NULL"
+    "  UNION ALL SELECT 1, position, name, sql, '' FROM objects WHERE type = 'table'"
     "  UNION ALL SELECT 1, position, '', " COPY_ALTER ", '' FROM alters g"
     "  UNION ALL SELECT column1, 0, '', 'PRAGMA ignore_check_constraints=' || column2, ''"
     "    FROM ids, (VALUES (3, 'ON'), (4, 'OFF'))"
@@ -76,4 +82,26 @@ char *copy_steps_query(char *const *tables, size_t count, unsigned options)
 	    options & COPY_FROM_GROUP ? "SELECT name, key FROM _grizzly_tables" : "SELECT '', '' WHERE 0",
 	    (options & COPY_ROWIDS) != 0, at_once, count == 0, (options & COPY_PARTITIONING) != 0, steps);
 	return sqlite3_str_finish(sql);
+}
+
+const char *copy_step_warning(const char *sql)
+{
+	return strncmp(sql, COPY_WARNING, strlen(COPY_WARNING)) == 0 ? sql + strlen(COPY_WARNING) : NULL;
+}
+
+char *copy_step_into(const char *table, const char *columns)
+{
+	bool has_rowid = columns[0] != '"' && strchr(columns, '"') != NULL; /* a user's columns are quoted */
+
+	return sqlite3_mprintf(has_rowid ? "\"%w\"(%s) VALUES(" : "\"%w\" VALUES(", table, columns);
+}
+
+int copy_prepare_insert(sqlite3 *db, sqlite3_stmt **stmt, const char *verb, const char *into, size_t count)
+{
+	sqlite3_str *sql = sqlite3_str_new(NULL);
+
+	sqlite3_str_appendf(sql, "%s INTO %s", verb, into);
+	while (count-- > 0)
+		sqlite3_str_appendall(sql, count > 0 ? "?," : "?)");
+	return sql_prepare(db, stmt, sqlite3_str_finish(sql));
 }

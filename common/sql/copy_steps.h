@@ -8,6 +8,7 @@
 #ifndef GRIZZLY_COMMON_SQL_COPY_STEPS_H
 #define GRIZZLY_COMMON_SQL_COPY_STEPS_H
 
+#include <sqlite3.h>
 #include <stddef.h>
 
 #define BOOKMARK_TABLE "grizzly_import" /* shell/import/load/bookmark.h; it is not copied */
@@ -19,6 +20,9 @@
 	"'ALTER TABLE ' || " COPY_NAME("g.name") " || iif(g.key IS NULL, ' COPY TO ALL PARTITIONS', "                  \
 						 "' PARTITION BY (' || " COPY_NAME("g.key") " || ')')"
 #define COPY_FIND_CATALOG "SELECT 1 FROM sqlite_schema WHERE name = '_grizzly_group'"
+
+/* A step whose SQL begins with this is a comment, which says what the copy loses. Such steps come first. */
+#define COPY_WARNING "-- "
 
 /* The columns of the result; all are text. */
 enum copy_step_column {
@@ -40,5 +44,11 @@ enum copy_option {
 /* tables: their names, or LIKE patterns with a %; none: the whole database. options: of enum copy_option, or-ed. For
  * sqlite3_free(); NULL when memory is short. */
 char *copy_steps_query(char *const *tables, size_t count, unsigned options);
+/* The message of a step that is a warning, or NULL. */
+const char *copy_step_warning(const char *sql);
+/* Returns `"table" VALUES(`, for sqlite3_free(). It includes the step's columns only if one of them is the rowid. */
+char *copy_step_into(const char *table, const char *columns);
+/* Replaces *stmt by an INSERT with that text and `count` parameters. Returns an SQLite result code. */
+int copy_prepare_insert(sqlite3 *db, sqlite3_stmt **stmt, const char *verb, const char *into, size_t count);
 
 #endif

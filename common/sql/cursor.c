@@ -74,7 +74,7 @@ void sql_bind_columns(struct sql_cursor *q, sqlite3_stmt *row, int first, int co
 
 bool sql_next(struct sql_cursor *q)
 {
-	int rc = q->rc == SQLITE_OK ? sqlite3_step(q->stmt) : SQLITE_DONE;
+	int rc = q->rc == SQLITE_OK && q->stmt != NULL ? sqlite3_step(q->stmt) : SQLITE_DONE;
 
 	if (rc != SQLITE_ROW && rc != SQLITE_DONE)
 		q->rc = rc;
@@ -93,6 +93,16 @@ const char *sql_text(struct sql_cursor *q, int column)
 	if (text == NULL && sqlite3_errcode(sqlite3_db_handle(q->stmt)) == SQLITE_NOMEM)
 		sql_check(q, SQLITE_NOMEM);
 	return text != NULL ? text : "";
+}
+
+char *sql_next_text(struct sql_cursor *q)
+{
+	const char *text = sql_next(q) && sqlite3_column_type(q->stmt, 0) != SQLITE_NULL ? sql_text(q, 0) : NULL;
+	char *copy = NULL;
+
+	if (text != NULL && q->rc == SQLITE_OK && (copy = sqlite3_mprintf("%s", text)) == NULL)
+		q->rc = SQLITE_NOMEM;
+	return copy;
 }
 
 int sql_close(struct sql_cursor *q)
@@ -116,13 +126,10 @@ static void query_value(sqlite3 *db, int *rc, int64_t *number, char **text, cons
 	if (rc != NULL && *rc != SQLITE_OK)
 		return;
 	q = sql_vopen(db, format, ap);
-	if (sql_next(&q) && sqlite3_column_type(q.stmt, 0) != SQLITE_NULL) {
-		if (number != NULL)
-			*number = sql_int(&q, 0);
-		else if (sqlite3_column_text(q.stmt, 0) == NULL ||
-			 (*text = sqlite3_mprintf("%s", sql_text(&q, 0))) == NULL)
-			q.rc = SQLITE_NOMEM;
-	}
+	if (text != NULL)
+		*text = sql_next_text(&q);
+	else if (sql_next(&q))
+		*number = sql_int(&q, 0);
 	if (sql_close(&q) != SQLITE_OK && rc != NULL)
 		*rc = q.rc;
 }

@@ -18,7 +18,7 @@
 #include <stddef.h>
 #include <stdint.h>
 
-/* `{.stmt = stmt}` is a cursor on a statement that the caller has prepared, and keeps. */
+/* `{.stmt = stmt}` is a cursor on a statement that the caller has prepared, and keeps. `{0}` has no rows. */
 struct sql_cursor {
 	sqlite3_stmt *stmt;
 	int rc;
@@ -45,6 +45,8 @@ bool sql_next(struct sql_cursor *q);
 int64_t sql_int(const struct sql_cursor *q, int column);
 /* Valid until the next row. Returns "" for NULL, and when the cursor fails for lack of memory. */
 const char *sql_text(struct sql_cursor *q, int column);
+/* Steps, and copies the row's first value for sqlite3_free(). Returns NULL if there is none, and after an error. */
+char *sql_next_text(struct sql_cursor *q);
 
 /* Finalizes or resets the statement. Returns the first error, or SQLITE_OK. */
 int sql_close(struct sql_cursor *q);

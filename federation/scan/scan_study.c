@@ -5,7 +5,6 @@
 #include <string.h>
 
 #include "common/base/array.h"
-#include "common/sql/literal.h"
 #include "federation/scan/scan.h"
 
 #define SMALL_SHARE 5 /* a table is small beside one that has so many times its rows */
@@ -123,8 +122,7 @@ static enum query_code study_statement(struct remote_query *q, struct query_conn
 {
 	const char *sql = sqlite3_sql(s->stmt);
 	struct program program = {0};
-	sqlite3_stmt *explain = NULL;
-	struct buf text = {0};
+	struct sql_cursor explain;
 	bool ok = true;
 
 	if (s->writes)
@@ -133,19 +131,15 @@ static enum query_code study_statement(struct remote_query *q, struct query_conn
 				       "change this node's tables: send those as another request");
 	if (sql == NULL || sqlite3_stmt_isexplain(s->stmt) != 0)
 		return QUERY_OK;
-	buf_puts(&text, "EXPLAIN ");
-	buf_puts(&text, sql);
-	buf_put_u8(&text, '\0');
 	authorizer_enter(&c->authorizer, AUTHORIZER_PREPARE);
-	if (!text.failed && sqlite3_prepare_v2(c->db, (const char *)text.data, -1, &explain, NULL) == SQLITE_OK)
-		while (ok && sqlite3_step(explain) == SQLITE_ROW)
-			ok = add_step(&program, explain);
+	explain = sql_open(c->db, "EXPLAIN %s", sql);
+	while (ok && sql_next(&explain))
+		ok = add_step(&program, explain.stmt);
 	c->authorizer.phase = AUTHORIZER_STEP;
 	if (ok)
 		judge(q, &program, roots);
-	sqlite3_finalize(explain); /* what is wrong with it the statement itself will say */
+	sql_close(&explain); /* what is wrong with it the statement itself will say */
 	free(program.steps);
-	buf_fini(&text);
 	return ok ? QUERY_OK : query_error_set(error, QUERY_INTERNAL, "out of memory");
 }
 
@@ -160,46 +154,17 @@ void remote_study_forget(struct remote_query *q)
 	q->has_keyed = false;
 }
 
-/* One value of one of our own statements; -1: none. */
-static int64_t ask_int(struct query_conn *c, const char *sql, int64_t bound)
-{
-	sqlite3_stmt *stmt = NULL;
-	int64_t value = -1;
-
-	if (sqlite3_prepare_v2(c->db, sql, -1, &stmt, NULL) == SQLITE_OK) {
-		sqlite3_bind_int64(stmt, 1, bound);
-		if (sqlite3_step(stmt) == SQLITE_ROW && sqlite3_column_type(stmt, 0) == SQLITE_INTEGER)
-			value = sqlite3_column_int64(stmt, 0);
-	}
-	sqlite3_finalize(stmt); /* what is not known does not matter */
-	return value;
-}
-
 /* How many rows the table with that root page has, at most; -1: it is no table. */
 static int64_t count_rows(struct query_conn *c, int root, int64_t at_most)
 {
-	sqlite3_stmt *stmt = NULL;
-	struct buf sql = {0};
-	int64_t rows = -1;
+	char *name =
+	    sql_query_text(c->db, NULL, "SELECT name FROM sqlite_schema WHERE rootpage = %d AND type = 'table'", root);
+	int rc = name != NULL ? SQLITE_OK : SQLITE_NOTFOUND;
+	int64_t rows = sql_query_int(c->db, &rc, "SELECT count(*) FROM (SELECT 1 FROM main.\"%w\" LIMIT %lld)", name,
+				     (long long)at_most);
 
-	if (sqlite3_prepare_v2(c->db, "SELECT name FROM sqlite_schema WHERE rootpage = ? AND type = 'table'", -1, &stmt,
-			       NULL) == SQLITE_OK) {
-		sqlite3_bind_int(stmt, 1, root);
-		if (sqlite3_step(stmt) == SQLITE_ROW) {
-			const char *name = (const char *)sqlite3_column_text(stmt, 0);
-
-			buf_puts(&sql, "SELECT count(*) FROM (SELECT 1 FROM main.");
-			if (name != NULL)
-				sql_put_identifier(&sql, name, strlen(name));
-			buf_puts(&sql, " LIMIT ?)");
-			buf_put_u8(&sql, '\0');
-		}
-	}
-	sqlite3_finalize(stmt);
-	if (sql.len > 0 && !sql.failed)
-		rows = ask_int(c, (const char *)sql.data, at_most);
-	buf_fini(&sql);
-	return rows;
+	sqlite3_free(name);
+	return rc == SQLITE_OK ? rows : -1;
 }
 
 /* The largest table that comes over whole; 0: none. */

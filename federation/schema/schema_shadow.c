@@ -3,6 +3,7 @@
 
 #include <stdlib.h>
 
+#include "common/sql/cursor.h"
 #include "federation/schema/schema_ddl.h"
 #include "common/query/authorizer.h"
 #include "common/query/functions/functions.h"
@@ -80,27 +81,28 @@ void remote_shadow_free(struct remote_shadow *s)
 	free(s);
 }
 
-/* The first statement of a text; NULL: it is none that may run here. */
-static sqlite3_stmt *prepare(struct remote_shadow *s, const void *sql, size_t len)
+/* Like sql_open(), with the rules for a client's statement. */
+static struct sql_cursor prepare(struct remote_shadow *s, const char *format, ...)
 {
-	sqlite3_stmt *stmt = NULL;
+	struct sql_cursor q;
+	va_list ap;
 
 	authorizer_enter(&s->authorizer, AUTHORIZER_PREPARE);
-	if (len > VALUE_BYTES_MAX || sqlite3_prepare_v2(s->db, sql, (int)len, &stmt, NULL) != SQLITE_OK)
-		stmt = NULL;
+	va_start(ap, format);
+	q = sql_vopen(s->db, format, ap);
+	va_end(ap);
 	s->authorizer.phase = AUTHORIZER_STEP;
-	return stmt;
+	return q;
 }
 
 static bool run(struct remote_shadow *s, const void *sql, size_t len)
 {
-	sqlite3_stmt *stmt = prepare(s, sql, len);
+	struct sql_cursor q;
 
-	if (stmt == NULL)
+	if (len > VALUE_BYTES_MAX)
 		return false;
-	while (sqlite3_step(stmt) == SQLITE_ROW)
-		;
-	return sqlite3_finalize(stmt) == SQLITE_OK;
+	q = prepare(s, "%.*s", (int)len, sql);
+	return sql_run(&q) == SQLITE_OK;
 }
 
 /* ---- the tables and views that are read */
@@ -197,34 +199,18 @@ bool remote_shadow_take(struct remote_shadow *s, const struct query_value *v, si
 
 /* ---- how columns compare */
 
-static sqlite3_stmt *prepare_printed(struct remote_shadow *s, const char *before, const char *source, const char *after)
-{
-	struct buf sql = {0};
-	sqlite3_stmt *stmt = NULL;
-
-	buf_printf(&sql, "%s%s%s", before, source, after);
-	if (!sql.failed)
-		stmt = prepare(s, sql.data, sql.len);
-	buf_fini(&sql);
-	return stmt;
-}
-
 /* Sets each column's type; an expression that has no affinity of its own is told from a column that has none. */
 static bool judge_types(struct remote_shadow *s, struct remote_schema *schema)
 {
-	sqlite3_stmt *create, *of_source, *of_result = NULL;
-	size_t i;
-	bool ok;
+	struct sql_cursor create =
+	    prepare(s, "CREATE TABLE main." RESULT " AS SELECT * FROM %s LIMIT 0", schema->source);
+	bool ok = sql_run(&create) == SQLITE_OK;
+	sqlite3_stmt *of_source = ok ? prepare(s, "SELECT * FROM %s LIMIT 0", schema->source).stmt : NULL;
+	sqlite3_stmt *of_result = prepare(s, "SELECT * FROM main." RESULT).stmt;
 
-	create = prepare_printed(s, "CREATE TABLE main." RESULT " AS SELECT * FROM ", schema->source, " LIMIT 0");
-	ok = create != NULL && sqlite3_step(create) == SQLITE_DONE;
-	ok = sqlite3_finalize(create) == SQLITE_OK && ok;
-	of_source = ok ? prepare_printed(s, "SELECT * FROM ", schema->source, " LIMIT 0") : NULL;
-	if (of_source != NULL)
-		of_result = prepare_printed(s, "SELECT * FROM main." RESULT, "", " LIMIT 0");
-	ok = of_result != NULL && sqlite3_column_count(of_source) == (int)schema->column_count &&
+	ok = ok && sqlite3_column_count(of_source) == (int)schema->column_count &&
 	     sqlite3_column_count(of_result) == (int)schema->column_count;
-	for (i = 0; ok && i < schema->column_count; i++) {
+	for (size_t i = 0; ok && i < schema->column_count; i++) {
 		struct remote_column *c = &schema->columns[i];
 		const char *type = sqlite3_column_decltype(of_result, (int)i);
 
@@ -254,20 +240,12 @@ static void guess_types(struct remote_schema *schema)
 /* Whether the column finds the two values equal. */
 static bool finds_equal(struct remote_shadow *s, size_t column, const char *values)
 {
-	struct buf sql = {0};
-	sqlite3_stmt *stmt = NULL;
-	bool equal;
+	struct sql_cursor q = prepare(
+	    s, "SELECT count(*) FROM (SELECT c%d FROM main." NAMED " WHERE 0 UNION SELECT column1 FROM (VALUES %s))",
+	    (int)column, values);
+	bool equal = sql_next(&q) && sql_int(&q, 0) == 1;
 
-	buf_printf(&sql,
-		   "SELECT count(*) FROM (SELECT c%zu FROM main." NAMED
-		   " WHERE 0 UNION SELECT column1 FROM (VALUES %s))",
-		   column, values);
-	if (!sql.failed)
-		stmt = prepare(s, sql.data, sql.len);
-	equal = stmt != NULL && sqlite3_step(stmt) == SQLITE_ROW && sqlite3_column_int(stmt, 0) == 1;
-	sqlite3_finalize(stmt);
-	buf_fini(&sql);
-	return equal;
+	return sql_close(&q) == SQLITE_OK && equal;
 }
 
 static void judge_collations(struct remote_shadow *s, struct remote_schema *schema)

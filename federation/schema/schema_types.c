@@ -18,9 +18,7 @@ enum remote_affinity remote_type_affinity(const char *type)
 
 const char *remote_plain_type(const char *type, bool strict)
 {
-	static const char *const names[] = {"INT", "TEXT", "BLOB", "REAL", "NUM"}; /* by enum sql_affinity */
-
-	return strict && strcasecmp(type, "ANY") == 0 ? "BLOB" : names[sql_affinity(type)];
+	return sql_affinity_type(sql_column_affinity(type, strict));
 }
 
 const char *remote_known_collation(const char *name)

@@ -6,9 +6,13 @@
 
 #include "common/base/clock.h"
 #include "common/base/log.h"
+#include "common/sql/cursor.h"
 #include "master/index/index_changes.h"
 #include "master/index/index_sort.h"
 #include "master/index/index_texts.h"
+
+#define OF_UNFINISHED "FROM sqlite_schema WHERE name = '" BUILT_INDEX_UNFINISHED "'"
+#define TABLE_TEXT    "SELECT sql FROM sqlite_schema WHERE type = 'table' AND name = %Q"
 
 #define ROWS_PER_LOOK    64 /* at the clock */
 #define CATCH_UP_DOUBLES 16 /* so many slices of catching up, then they become twice as long */
@@ -47,63 +51,29 @@ static enum db_err failed(sqlite3 *db, const char *what, struct errmsg *em)
 
 /* ---- the schema */
 
-static int64_t ask(sqlite3 *db, const char *sql)
-{
-	sqlite3_stmt *stmt = NULL;
-	int64_t value = -1;
-
-	if (sqlite3_prepare_v2(db, sql, -1, &stmt, NULL) == SQLITE_OK && sqlite3_step(stmt) == SQLITE_ROW)
-		value = sqlite3_column_int64(stmt, 0);
-	sqlite3_finalize(stmt);
-	return value;
-}
-
-/* The first row's text, for sqlite3_free(); NULL: there is none. name: the question's parameter. */
-static char *ask_text(sqlite3 *db, const char *sql, const char *name)
-{
-	sqlite3_stmt *stmt = NULL;
-	char *value = NULL;
-
-	if (sqlite3_prepare_v2(db, sql, -1, &stmt, NULL) == SQLITE_OK &&
-	    sqlite3_bind_text(stmt, 1, name, -1, SQLITE_STATIC) == SQLITE_OK && sqlite3_step(stmt) == SQLITE_ROW)
-		value = sqlite3_mprintf("%s", sqlite3_column_text(stmt, 0));
-	sqlite3_finalize(stmt);
-	return value;
-}
-
-static int run(sqlite3 *db, const char *sql)
-{
-	return sqlite3_exec(db, sql, NULL, NULL, NULL);
-}
-
 /* Creates an empty table WITHOUT ROWID, for its b-tree, and makes it the unfinished index by editing the schema. */
 static int make_unfinished(struct index_build *b)
 {
-	char *update = sqlite3_mprintf("UPDATE sqlite_schema SET type = 'index', tbl_name = %Q, sql = %Q "
-				       "WHERE name = '" BUILT_INDEX_UNFINISHED "'",
-				       b->texts.table, b->texts.unfinished);
-	char *renew = sqlite3_mprintf("PRAGMA schema_version = %d", (int)(ask(b->db, "PRAGMA schema_version") + 2));
-	int rc = update == NULL || renew == NULL ? SQLITE_NOMEM : SQLITE_OK;
+	int rc = SQLITE_OK;
+	int64_t version = sql_query_int(b->db, &rc, "PRAGMA schema_version");
 
 	if (rc == SQLITE_OK)
-		rc = run(b->db, "CREATE TABLE " BUILT_INDEX_UNFINISHED "(r PRIMARY KEY) WITHOUT ROWID");
-	if (rc == SQLITE_OK)
-		rc = run(b->db, "PRAGMA writable_schema = ON");
-	if (rc == SQLITE_OK)
-		rc = run(b->db, update);
-	if (rc == SQLITE_OK)
-		rc = run(b->db, renew);
-	run(b->db, "PRAGMA writable_schema = OFF"); /* cannot fail */
-	sqlite3_free(update);
-	sqlite3_free(renew);
+		rc = sql_exec(b->db,
+			      "CREATE TABLE " BUILT_INDEX_UNFINISHED "(r PRIMARY KEY) WITHOUT ROWID;"
+			      "PRAGMA writable_schema = ON;"
+			      "UPDATE sqlite_schema SET type = 'index', tbl_name = %Q, sql = %Q WHERE name = %Q;"
+			      "PRAGMA schema_version = %d",
+			      b->texts.table, b->texts.unfinished, BUILT_INDEX_UNFINISHED, (int)(version + 2));
+	sql_exec(b->db, "PRAGMA writable_schema = OFF"); /* cannot fail */
 	return rc;
 }
 
 /* Whether SQLite takes the unfinished index for a partial one. */
 static bool is_well_made(struct index_build *b)
 {
-	return ask(b->db, "SELECT i.partial FROM sqlite_schema AS s, pragma_index_list(s.tbl_name) AS i "
-			  "WHERE s.name = '" BUILT_INDEX_UNFINISHED "' AND i.name = s.name") == 1 &&
+	return sql_query_int(b->db, NULL,
+			     "SELECT i.partial FROM sqlite_schema AS s, pragma_index_list(s.tbl_name) AS i "
+			     "WHERE s.name = '" BUILT_INDEX_UNFINISHED "' AND i.name = s.name") == 1 &&
 	       index_texts_describe(&b->texts, b->db);
 }
 
@@ -119,11 +89,6 @@ static void forget_statements(struct index_build *b)
 	b->schema_version = -1;
 }
 
-static int prepare(struct index_build *b, const char *sql, sqlite3_stmt **out)
-{
-	return sqlite3_prepare_v3(b->db, sql, -1, SQLITE_PREPARE_PERSISTENT, out, NULL);
-}
-
 /* Without them CREATE TABLE would make a real table. */
 static bool has_imposters(void)
 {
@@ -133,16 +98,16 @@ static bool has_imposters(void)
 /* Makes db know the index's b-tree as a table. */
 static int make_imposter(struct index_build *b)
 {
-	int64_t root = ask(b->db, "SELECT rootpage FROM sqlite_schema WHERE name = '" BUILT_INDEX_UNFINISHED "'");
+	int64_t root = sql_query_int(b->db, NULL, "SELECT rootpage " OF_UNFINISHED);
 	int rc;
 
 	if (root <= 0)
 		return SQLITE_CORRUPT;
 	sqlite3_test_control(SQLITE_TESTCTRL_IMPOSTER, b->db, "main", 0, 1); /* forgets an earlier one */
-	if (ask(b->db, "SELECT count(*) FROM sqlite_schema LIMIT 1") < 0)    /* reads the schema again */
+	if (sql_exec(b->db, "SELECT count(*) FROM sqlite_schema") != SQLITE_OK) /* reads the schema again */
 		return SQLITE_CORRUPT;
 	sqlite3_test_control(SQLITE_TESTCTRL_IMPOSTER, b->db, "main", 1, (int)root);
-	rc = run(b->db, b->texts.entries);
+	rc = sql_exec(b->db, "%s", b->texts.entries);
 	sqlite3_test_control(SQLITE_TESTCTRL_IMPOSTER, b->db, "main", 0, 0);
 	return rc;
 }
@@ -151,9 +116,8 @@ static int make_imposter(struct index_build *b)
  * unfinished index. */
 static bool is_unchanged(struct index_build *b)
 {
-	char *table =
-	    ask_text(b->db, "SELECT sql FROM sqlite_schema WHERE type = 'table' AND name = ?1", b->texts.table);
-	char *index = ask_text(b->db, "SELECT sql FROM sqlite_schema WHERE name = ?1", BUILT_INDEX_UNFINISHED);
+	char *table = sql_query_text(b->db, NULL, TABLE_TEXT, b->texts.table);
+	char *index = sql_query_text(b->db, NULL, "SELECT sql " OF_UNFINISHED);
 	bool same = table != NULL && index != NULL && strcmp(table, b->schema_of_table) == 0 &&
 		    strcmp(index, b->texts.unfinished) == 0;
 
@@ -162,41 +126,18 @@ static bool is_unchanged(struct index_build *b)
 	return same;
 }
 
-static int prepare_building(struct index_build *b)
-{
-	int rc = prepare(b, b->texts.insert, &b->insert);
-
-	if (rc == SQLITE_OK)
-		rc = prepare(b, b->texts.refresh, &b->refresh);
-	if (rc == SQLITE_OK)
-		rc = prepare(b, b->texts.equal, &b->equal);
-	if (rc == SQLITE_OK)
-		rc = prepare(b, b->texts.equal_to_row, &b->equal_to_row);
-	return rc;
-}
-
 /* The statements on entries hold until the schema changes: then SQLite forgets the imposter. */
-static enum db_err prepare_statements(struct index_build *b, struct errmsg *em)
+static enum db_err open_entries(struct index_build *b, struct errmsg *em)
 {
-	int64_t version = -1;
-	int rc = SQLITE_OK;
+	struct sql_cursor q = sql_open_cached(b->db, &b->get_version, "PRAGMA main.schema_version");
+	int64_t version = sql_next(&q) ? sql_int(&q, 0) : -1;
 
-	if (sqlite3_step(b->get_version) == SQLITE_ROW)
-		version = sqlite3_column_int64(b->get_version, 0);
-	sqlite3_reset(b->get_version);
-	if (version >= 0 && version == b->schema_version)
+	if (sql_close(&q) == SQLITE_OK && version >= 0 && version == b->schema_version)
 		return DB_OK;
 	forget_statements(b);
 	if (b->phase != PHASE_CLEARING && !is_unchanged(b))
 		return errmsg_set(em, DB_INVALID, "the table was altered meanwhile");
-	rc = make_imposter(b);
-	if (rc == SQLITE_OK)
-		rc = prepare(b, b->texts.remove, &b->remove);
-	if (rc == SQLITE_OK && b->phase == PHASE_CLEARING)
-		rc = prepare(b, "SELECT * FROM " INDEX_ENTRIES " LIMIT 1", &b->first);
-	else if (rc == SQLITE_OK)
-		rc = prepare_building(b);
-	if (rc != SQLITE_OK)
+	if (make_imposter(b) != SQLITE_OK)
 		return failed(b->db, "the unfinished index cannot be opened", em);
 	b->schema_version = version;
 	return DB_OK;
@@ -204,38 +145,20 @@ static enum db_err prepare_statements(struct index_build *b, struct errmsg *em)
 
 /* ---- slices */
 
-/* Runs a statement that asks whether something is there. */
-static int look(sqlite3_stmt *stmt, bool *found)
-{
-	int rc = sqlite3_step(stmt);
-
-	*found = rc == SQLITE_ROW;
-	sqlite3_reset(stmt); /* returns rc again */
-	return rc == SQLITE_ROW || rc == SQLITE_DONE ? SQLITE_OK : rc;
-}
-
-/* Whether the row that was sorted last has the key of the one before. */
-static int check_sorted_row(struct index_build *b)
-{
-	unsigned i;
-	int rc = SQLITE_OK;
-
-	for (i = 0; i < b->texts.column_count && rc == SQLITE_OK; i++)
-		rc = sqlite3_bind_value(b->equal, (int)i + 1, sqlite3_column_value(b->sort.rows, (int)i));
-	return rc == SQLITE_OK ? look(b->equal, &b->violated) : rc;
-}
-
 static int insert_row(struct index_build *b)
 {
-	unsigned i;
-	int rc = b->texts.unique ? check_sorted_row(b) : SQLITE_OK;
+	struct sql_cursor q;
 
-	for (i = 0; i <= b->texts.column_count && rc == SQLITE_OK; i++)
-		rc = sqlite3_bind_value(b->insert, (int)i + 1, sqlite3_column_value(b->sort.rows, (int)i));
-	if (rc == SQLITE_OK)
-		rc = sqlite3_step(b->insert);
-	sqlite3_reset(b->insert); /* returns rc again */
-	return rc == SQLITE_DONE ? SQLITE_OK : rc;
+	if (b->texts.unique) { /* whether the row has the key of the one before */
+		q = sql_open_cached(b->db, &b->equal, b->texts.equal);
+		sql_bind_columns(&q, b->sort.rows, 0, (int)b->texts.column_count);
+		b->violated = sql_next(&q);
+		if (sql_close(&q) != SQLITE_OK)
+			return q.rc;
+	}
+	q = sql_open_cached(b->db, &b->insert, b->texts.insert);
+	sql_bind_columns(&q, b->sort.rows, 0, (int)b->texts.column_count + 1);
+	return sql_run(&q);
 }
 
 static enum db_err fill(struct index_build *b, uint64_t until_us, struct errmsg *em)
@@ -261,25 +184,21 @@ static enum db_err fill(struct index_build *b, uint64_t until_us, struct errmsg 
 /* Removes the entry that the current row of `from` holds, from column `first` on. */
 static int remove_entry(struct index_build *b, sqlite3_stmt *from, int first)
 {
-	unsigned i;
-	int rc = SQLITE_OK;
+	struct sql_cursor q = sql_open_cached(b->db, &b->remove, b->texts.remove);
 
-	for (i = 0; i <= b->texts.column_count && rc == SQLITE_OK; i++)
-		rc = sqlite3_bind_value(b->remove, (int)i + 1, sqlite3_column_value(from, first + (int)i));
-	if (rc == SQLITE_OK)
-		rc = sqlite3_step(b->remove);
-	sqlite3_reset(b->remove); /* returns rc again */
-	return rc == SQLITE_DONE ? SQLITE_OK : rc;
+	sql_bind_columns(&q, from, first, (int)b->texts.column_count + 1);
+	return sql_run(&q);
 }
 
-static int run_on_row(sqlite3_stmt *stmt, sqlite3_int64 rowid)
+/* Sets *found if the statement returns a row. found is NULL for a write. */
+static int run_on_row(struct index_build *b, sqlite3_stmt **stmt, const char *sql, int64_t rowid, bool *found)
 {
-	int rc = sqlite3_bind_int64(stmt, 1, rowid);
+	struct sql_cursor q = sql_open_cached(b->db, stmt, sql);
 
-	if (rc == SQLITE_OK)
-		rc = sqlite3_step(stmt);
-	sqlite3_reset(stmt); /* returns rc again */
-	return rc == SQLITE_DONE ? SQLITE_OK : rc;
+	sql_bind_int(&q, rowid);
+	if (sql_next(&q) && found != NULL)
+		*found = true;
+	return sql_close(&q);
 }
 
 /* Makes the entry of a row anew. If another row has the same key, that entry may be out of date: it is looked at again
@@ -287,55 +206,40 @@ static int run_on_row(sqlite3_stmt *stmt, sqlite3_int64 rowid)
 static int refresh_row(struct index_build *b, sqlite3_int64 rowid)
 {
 	bool found = false;
-	int rc = run_on_row(b->refresh, rowid);
+	int rc = run_on_row(b, &b->refresh, b->texts.refresh, rowid, NULL);
 
-	if (rc != SQLITE_OK || !b->texts.unique)
-		return rc;
-	rc = sqlite3_bind_int64(b->equal_to_row, 1, rowid);
-	if (rc == SQLITE_OK)
-		rc = look(b->equal_to_row, &found);
-	return rc == SQLITE_OK && found ? run_on_row(b->suspect, rowid) : rc;
+	if (rc == SQLITE_OK && b->texts.unique)
+		rc = run_on_row(b, &b->equal_to_row, b->texts.equal_to_row, rowid, &found);
+	return found ? run_on_row(b, &b->suspect, "INSERT OR IGNORE INTO temp.suspects VALUES(?1)", rowid, NULL) : rc;
 }
 
 /* Looks again at the rows that seemed to have another row's key, now that every entry is up to date. */
 static int check_suspects(struct index_build *b)
 {
-	int rc = SQLITE_DONE, looked = SQLITE_OK;
+	struct sql_cursor q = sql_open_cached(b->db, &b->suspects, "SELECT r FROM temp.suspects");
 
-	while (looked == SQLITE_OK && !b->violated && (rc = sqlite3_step(b->suspects)) == SQLITE_ROW) {
-		looked = sqlite3_bind_int64(b->equal_to_row, 1, sqlite3_column_int64(b->suspects, 0));
-		if (looked == SQLITE_OK)
-			looked = look(b->equal_to_row, &b->violated);
-	}
-	sqlite3_reset(b->suspects); /* returns rc again */
-	return looked != SQLITE_OK || b->violated || rc == SQLITE_DONE ? looked : rc;
+	while (!b->violated && sql_next(&q))
+		q.rc = run_on_row(b, &b->equal_to_row, b->texts.equal_to_row, sql_int(&q, 0), &b->violated);
+	return sql_close(&q);
 }
 
 static enum db_err catch_up(struct index_build *b, uint64_t until_us, struct errmsg *em)
 {
-	int last = (int)b->texts.column_count + 1;
-	sqlite3_int64 done = 0;
-	unsigned n = 0;
-	int rc, changed = SQLITE_OK;
+	struct sql_cursor q = sql_open_cached(b->db, &b->changes, "SELECT * FROM temp.changes ORDER BY id");
+	bool has_time = true;
+	int64_t done = 0;
 
-	while ((rc = sqlite3_step(b->changes)) == SQLITE_ROW) {
-		changed = remove_entry(b, b->changes, 1);
-		if (changed == SQLITE_OK)
-			changed = refresh_row(b, sqlite3_column_int64(b->changes, last));
-		done = sqlite3_column_int64(b->changes, 0);
-		if (changed != SQLITE_OK || (++n % ROWS_PER_LOOK == 0 && clock_mono_us() >= until_us))
-			break;
+	for (unsigned n = 1; has_time && sql_next(&q); n++) {
+		if (sql_check(&q, remove_entry(b, q.stmt, 1)))
+			q.rc = refresh_row(b, sql_int(&q, (int)b->texts.column_count + 1));
+		done = sql_int(&q, 0);
+		has_time = n % ROWS_PER_LOOK != 0 || clock_mono_us() < until_us;
 	}
-	sqlite3_reset(b->changes); /* returns rc again */
-	if (changed == SQLITE_OK && (rc == SQLITE_ROW || rc == SQLITE_DONE)) {
-		changed = sqlite3_bind_int64(b->forget, 1, done);
-		if (changed == SQLITE_OK)
-			changed = sqlite3_step(b->forget);
-		sqlite3_reset(b->forget); /* returns its error again */
-	}
-	if (changed != SQLITE_DONE || (rc == SQLITE_DONE && check_suspects(b) != SQLITE_OK))
+	if (sql_close(&q) != SQLITE_OK ||
+	    run_on_row(b, &b->forget, "DELETE FROM temp.changes WHERE id <= ?1", done, NULL) != SQLITE_OK ||
+	    (has_time && check_suspects(b) != SQLITE_OK))
 		return failed(b->db, "changes that were made meanwhile cannot be added to the index", em);
-	if (rc == SQLITE_DONE)
+	if (has_time)
 		b->phase = PHASE_COMPLETE;
 	b->catch_up++;
 	return DB_OK;
@@ -344,18 +248,16 @@ static enum db_err catch_up(struct index_build *b, uint64_t until_us, struct err
 static enum db_err clear(struct index_build *b, uint64_t until_us, struct errmsg *em)
 {
 	unsigned n = 0;
-	int rc, removed;
+	struct sql_cursor q = sql_open_cached(b->db, &b->first, "SELECT * FROM " INDEX_ENTRIES " LIMIT 1");
 
-	while ((rc = sqlite3_step(b->first)) == SQLITE_ROW) {
-		removed = remove_entry(b, b->first, 0);
-		sqlite3_reset(b->first);
-		if (removed != SQLITE_OK)
+	while (sql_next(&q)) {
+		q.rc = remove_entry(b, q.stmt, 0);
+		if (!sql_check(&q, sqlite3_reset(q.stmt)))
 			return failed(b->db, "an unfinished index cannot be emptied", em);
 		if (++n % ROWS_PER_LOOK == 0 && clock_mono_us() >= until_us)
 			return DB_OK;
 	}
-	sqlite3_reset(b->first); /* returns rc again */
-	if (rc != SQLITE_DONE || run(b->db, "DROP INDEX " BUILT_INDEX_UNFINISHED) != SQLITE_OK)
+	if (sql_close(&q) != SQLITE_OK || sql_exec(b->db, "DROP INDEX " BUILT_INDEX_UNFINISHED) != SQLITE_OK)
 		return failed(b->db, "an unfinished index cannot be removed", em);
 	b->phase = PHASE_GONE;
 	return DB_OK;
@@ -367,14 +269,14 @@ static enum db_err run_slice(struct index_build *b,
 			     struct errmsg *em)
 {
 	enum phase before = b->phase;
-	enum db_err err = prepare_statements(b, em);
+	enum db_err err = open_entries(b, em);
 
 	if (err != DB_OK)
 		return err;
-	if (run(b->db, "BEGIN IMMEDIATE") != SQLITE_OK)
+	if (sql_exec(b->db, "BEGIN IMMEDIATE") != SQLITE_OK)
 		return failed(b->db, "an index cannot be written", em);
 	err = work(b, clock_mono_us() + slice_us, em);
-	if (err == DB_OK && run(b->db, "COMMIT") != SQLITE_OK) {
+	if (err == DB_OK && sql_exec(b->db, "COMMIT") != SQLITE_OK) {
 		err = store_last_error(b->options.store, em);
 		if (err == DB_OK)
 			err = failed(b->db, "an index cannot be written", em);
@@ -382,7 +284,7 @@ static enum db_err run_slice(struct index_build *b,
 	if (err == DB_OK)
 		return DB_OK;
 	if (!sqlite3_get_autocommit(b->db))
-		run(b->db, "ROLLBACK"); /* ends it whatever it returns */
+		sql_exec(b->db, "ROLLBACK"); /* ends it whatever it returns */
 	b->phase = before;
 	return err;
 }
@@ -390,9 +292,7 @@ static enum db_err run_slice(struct index_build *b,
 /* Sets the phase by whether there is an unfinished index: DROP TABLE removes it, too. */
 static void find_unfinished(struct index_build *b)
 {
-	b->phase = ask(b->db, "SELECT count(*) FROM sqlite_schema WHERE name = '" BUILT_INDEX_UNFINISHED "'") == 0
-		       ? PHASE_GONE
-		       : PHASE_CLEARING;
+	b->phase = sql_query_int(b->db, NULL, "SELECT count(*) = 0 " OF_UNFINISHED) ? PHASE_GONE : PHASE_CLEARING;
 }
 
 /* If the entries cannot be opened, the index is dropped in one piece. */
@@ -407,7 +307,7 @@ static enum db_err remove_slice(struct index_build *b, uint64_t slice_us, struct
 		err = run_slice(b, clear, slice_us, em);
 	if (err == DB_OK || err == DB_FULL || err == DB_TOO_LARGE)
 		return err;
-	if (run(b->db, "DROP INDEX " BUILT_INDEX_UNFINISHED) != SQLITE_OK)
+	if (sql_exec(b->db, "DROP INDEX " BUILT_INDEX_UNFINISHED) != SQLITE_OK)
 		return failed(b->db, "an unfinished index cannot be removed", em);
 	b->phase = PHASE_GONE;
 	return DB_OK;
@@ -497,8 +397,6 @@ static enum db_err create(struct index_build **out, const struct index_build_opt
 	b->options = *options;
 	b->schema_version = -1;
 	err = store_open_helper(options->store, &b->db, em);
-	if (err == DB_OK && prepare(b, "PRAGMA main.schema_version", &b->get_version) != SQLITE_OK)
-		err = failed(b->db, "the schema cannot be read", em);
 	if (err == DB_OK)
 		*out = b;
 	else
@@ -527,22 +425,17 @@ void index_build_free(struct index_build *b)
 /* Puts the unfinished index into the schema and starts to note changes. False: that failed, and nothing was changed. */
 static bool put_unfinished(struct index_build *b)
 {
-	bool ok = run(b->db, "BEGIN IMMEDIATE") == SQLITE_OK && make_unfinished(b) == SQLITE_OK && is_well_made(b);
+	bool ok = sql_exec(b->db, "BEGIN IMMEDIATE") == SQLITE_OK && make_unfinished(b) == SQLITE_OK && is_well_made(b);
 
-	b->schema_of_table =
-	    ask_text(b->db, "SELECT sql FROM sqlite_schema WHERE type = 'table' AND name = ?1", b->texts.table);
-	ok = ok && b->schema_of_table != NULL && run(b->db, b->texts.changes) == SQLITE_OK &&
-	     prepare(b, "SELECT * FROM temp.changes ORDER BY id", &b->changes) == SQLITE_OK &&
-	     prepare(b, "DELETE FROM temp.changes WHERE id <= ?1", &b->forget) == SQLITE_OK &&
-	     prepare(b, "INSERT OR IGNORE INTO temp.suspects VALUES(?1)", &b->suspect) == SQLITE_OK &&
-	     prepare(b, "SELECT r FROM temp.suspects", &b->suspects) == SQLITE_OK &&
+	b->schema_of_table = sql_query_text(b->db, NULL, TABLE_TEXT, b->texts.table);
+	ok = ok && b->schema_of_table != NULL && sql_exec(b->db, "%s", b->texts.changes) == SQLITE_OK &&
 	     index_changes_follow(&b->following, &b->texts, b->options.writer, b->db) == SQLITE_OK;
-	if (ok && run(b->db, "COMMIT") == SQLITE_OK) {
+	if (ok && sql_exec(b->db, "COMMIT") == SQLITE_OK) {
 		b->begun_lsn = store_tip_lsn(b->options.store);
 		return true;
 	}
 	if (!sqlite3_get_autocommit(b->db))
-		run(b->db, "ROLLBACK");
+		sql_exec(b->db, "ROLLBACK");
 	return false;
 }
 
@@ -577,12 +470,11 @@ enum db_err index_build_clear(struct index_build **out, const struct index_build
 		return err;
 	b = *out;
 	b->phase = PHASE_CLEARING;
-	b->texts.table = ask_text(b->db, "SELECT tbl_name FROM sqlite_schema WHERE name = ?1", BUILT_INDEX_UNFINISHED);
+	b->texts.table = sql_query_text(b->db, NULL, "SELECT tbl_name " OF_UNFINISHED);
 	b->texts.condition = sqlite3_mprintf("1");
 	b->texts.result.from = sqlite3_mprintf("%s", BUILT_INDEX_UNFINISHED);
-	b->texts.unfinished = ask_text(b->db, "SELECT sql FROM sqlite_schema WHERE name = ?1", BUILT_INDEX_UNFINISHED);
-	b->schema_of_table =
-	    ask_text(b->db, "SELECT sql FROM sqlite_schema WHERE type = 'table' AND name = ?1", b->texts.table);
+	b->texts.unfinished = sql_query_text(b->db, NULL, "SELECT sql " OF_UNFINISHED);
+	b->schema_of_table = sql_query_text(b->db, NULL, TABLE_TEXT, b->texts.table);
 	if (b->texts.table != NULL && b->texts.condition != NULL && b->texts.result.from != NULL &&
 	    b->texts.unfinished != NULL && b->schema_of_table != NULL && index_texts_describe(&b->texts, b->db))
 		return DB_OK;

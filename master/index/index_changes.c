@@ -4,6 +4,8 @@
 
 #include <string.h>
 
+#include "common/sql/cursor.h"
+
 /* An SQLite that was built without it has none of them. */
 #pragma weak sqlite3_preupdate_old
 #pragma weak sqlite3_preupdate_new
@@ -44,23 +46,15 @@ static bool keeps_entry(const struct index_changes *c, sqlite3 *db)
 /* db: has the old row; NULL: there was none, so that its entry cannot be in the index. */
 static void note(struct index_changes *c, sqlite3 *db, sqlite3_int64 rowid)
 {
+	struct sql_cursor q = {.stmt = c->note, .bound = (int)c->texts->column_count};
 	sqlite3_value *old;
-	int rc = SQLITE_OK;
-	unsigned i;
 
-	for (i = 0; db != NULL && i < c->texts->column_count && rc == SQLITE_OK; i++) {
-		rc = sqlite3_preupdate_old(db, c->texts->columns[i], &old);
-		if (rc == SQLITE_OK)
-			rc = sqlite3_bind_value(c->note, (int)i + 1, old);
-	}
-	if (rc == SQLITE_OK)
-		rc = sqlite3_bind_int64(c->note, (int)c->texts->column_count + 1, rowid);
-	if (rc == SQLITE_OK)
-		rc = sqlite3_step(c->note);
-	sqlite3_reset(c->note); /* returns rc again */
+	for (int i = 0; db != NULL && i < q.bound; i++)
+		if (sql_check(&q, sqlite3_preupdate_old(db, c->texts->columns[i], &old)))
+			q.rc = sqlite3_bind_value(c->note, i + 1, old);
+	sql_bind_int(&q, rowid);
+	c->failed |= sql_run(&q) != SQLITE_OK;
 	sqlite3_clear_bindings(c->note);
-	if (rc != SQLITE_DONE)
-		c->failed = true;
 }
 
 /* Before each change of a row. */
@@ -82,7 +76,7 @@ static void on_change(void *arg, sqlite3 *db, int op, const char *schema, const 
 int index_changes_follow(struct index_changes *c, const struct index_texts *texts, struct query_conn *writer,
 			 sqlite3 *builder)
 {
-	int rc = sqlite3_prepare_v3(builder, texts->note, -1, SQLITE_PREPARE_PERSISTENT, &c->note, NULL);
+	int rc = sql_open_cached(builder, &c->note, texts->note).rc;
 
 	if (rc != SQLITE_OK)
 		return rc;

@@ -1,6 +1,7 @@
 /* index_sort.c - see index_sort.h. */
 #include "master/index/index_sort.h"
 
+#include "common/sql/cursor.h"
 #include "common/store/integrity.h"
 
 #define CACHE "PRAGMA cache_size = -65536" /* KiB: how much is sorted at a time in memory */
@@ -19,7 +20,7 @@ static void sort(void *arg)
 
 	s->rc = sqlite3_exec(s->reader, CACHE, NULL, NULL, NULL);
 	if (s->rc == SQLITE_OK)
-		s->rc = sqlite3_prepare_v2(s->reader, s->sql, -1, &s->rows, NULL);
+		s->rc = sql_open_cached(s->reader, &s->rows, s->sql).rc;
 	if (s->rc == SQLITE_OK)
 		s->rc = sqlite3_step(s->rows);
 	atomic_store(&s->done, true);

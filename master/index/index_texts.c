@@ -2,9 +2,10 @@
 #include "master/index/index_texts.h"
 
 #include <string.h>
-#include <strings.h>
 
+#include "common/sql/affinity.h"
 #include "common/sql/splitter.h"
+#include "common/sql/table.h"
 
 /* Never true, and in no query: SQLite uses a partial index only for queries that contain its condition. */
 #define NO_ROW "\nWHERE 'this index is being built' IS NULL"
@@ -120,21 +121,6 @@ bool index_texts_parse(struct index_texts *t, sqlite3 *db, const char *sql, size
 	return is_parsed(t);
 }
 
-/* The text of the index called t->result.from, for sqlite3_free(); NULL: it has none, as that of a UNIQUE column. */
-static char *text_of_index(const struct index_texts *t, sqlite3 *db)
-{
-	sqlite3_stmt *stmt = NULL;
-	char *text = NULL;
-
-	if (sqlite3_prepare_v2(db, "SELECT sql FROM sqlite_schema WHERE type = 'index' AND name = ?1 AND sql <> ''", -1,
-			       &stmt, NULL) == SQLITE_OK &&
-	    sqlite3_bind_text(stmt, 1, t->result.from, -1, SQLITE_STATIC) == SQLITE_OK &&
-	    sqlite3_step(stmt) == SQLITE_ROW)
-		text = sqlite3_mprintf("%s", sqlite3_column_text(stmt, 0));
-	sqlite3_finalize(stmt);
-	return text;
-}
-
 bool index_texts_parse_drop(struct index_texts *t, sqlite3 *db, const char *sql, size_t len)
 {
 	struct sql_lexer l = {sql_skip_blank(sql, sql + len), sql + len};
@@ -146,7 +132,9 @@ bool index_texts_parse_drop(struct index_texts *t, sqlite3 *db, const char *sql,
 		return false;
 	t->result.from = t->result.name;
 	t->result.name = sqlite3_mprintf("%s", BUILT_INDEX_UNFINISHED);
-	text = text_of_index(t, db);
+	/* The index of a UNIQUE column has no text. */
+	text = sql_query_text(db, NULL, "SELECT sql FROM sqlite_schema WHERE type = 'index' AND name = %Q",
+			      t->result.from);
 	if (text != NULL)
 		l = (struct sql_lexer){text, text + strlen(text)};
 	ok = text != NULL && take_verb(&l, &unique) && take_columns(t, &l, t->result.from);
@@ -162,144 +150,64 @@ bool index_texts_parse_drop(struct index_texts *t, sqlite3 *db, const char *sql,
 
 /* ---- the SQL to build it */
 
-/* The column's affinity, by SQLite's rules, as a type that has it. */
-static const char *type_of(const char *declared, bool strict)
-{
-	static const struct {
-		const char *part, *type;
-	} rules[] = {{"INT", "INTEGER"}, {"CHAR", "TEXT"}, {"CLOB", "TEXT"}, {"TEXT", "TEXT"},
-		     {"BLOB", "BLOB"},   {"REAL", "REAL"}, {"FLOA", "REAL"}, {"DOUB", "REAL"}};
-	size_t i;
-
-	if (declared == NULL || *declared == '\0' || (strict && strcasecmp(declared, "ANY") == 0))
-		return "BLOB";
-	for (i = 0; i < sizeof(rules) / sizeof(rules[0]); i++)
-		if (strcasestr(declared, rules[i].part) != NULL)
-			return rules[i].type;
-	return "NUMERIC";
-}
-
-/* The first row of a question about t->table, as an integer; -1: there is none. */
-static int ask(const struct index_texts *t, sqlite3 *db, const char *sql)
-{
-	sqlite3_stmt *stmt = NULL;
-	int value = -1;
-
-	if (sqlite3_prepare_v2(db, sql, -1, &stmt, NULL) == SQLITE_OK &&
-	    sqlite3_bind_text(stmt, 1, t->table, -1, SQLITE_STATIC) == SQLITE_OK && sqlite3_step(stmt) == SQLITE_ROW)
-		value = sqlite3_column_int(stmt, 0);
-	sqlite3_finalize(stmt);
-	return value;
-}
-
-/* A name of the rowid that no column has taken; NULL: there is none, or the table is not one with rowids and plain
- * columns. */
-static const char *find_rowid(const struct index_texts *t, sqlite3 *db)
-{
-	static const char *const questions[][2] = {
-	    {"rowid", "SELECT count(*) FROM pragma_table_xinfo(?1) WHERE name = 'rowid' COLLATE NOCASE"},
-	    {"_rowid_", "SELECT count(*) FROM pragma_table_xinfo(?1) WHERE name = '_rowid_' COLLATE NOCASE"},
-	    {"oid", "SELECT count(*) FROM pragma_table_xinfo(?1) WHERE name = 'oid' COLLATE NOCASE"}};
-	size_t i;
-
-	if (ask(t, db, "SELECT type = 'table' AND NOT wr FROM pragma_table_list(?1) WHERE schema = 'main'") != 1 ||
-	    ask(t, db, "SELECT count(*) FROM pragma_table_xinfo(?1) WHERE hidden <> 0") != 0)
-		return NULL;
-	for (i = 0; i < sizeof(questions) / sizeof(questions[0]); i++)
-		if (ask(t, db, questions[i][1]) == 0)
-			return questions[i][0];
-	return NULL;
-}
-
-/* The texts while they grow, column by column. */
-struct lists {
-	sqlite3_str *declared; /* k0 TEXT COLLATE "BINARY", */
-	sqlite3_str *key;      /* k0 COLLATE "BINARY" DESC, */
-	sqlite3_str *names;    /* "name", */
-	sqlite3_str *order;    /* "name" COLLATE "BINARY" DESC, */
-	sqlite3_str *same;     /* k0 IS ?1 AND */
-	sqlite3_str *equal;    /* k0 = ?1 AND: never true of NULL */
-	sqlite3_str *values;   /* ?1, */
-	sqlite3_str *plain;    /* k0, */
-	sqlite3_str *full;     /* table.name, */
+/* The parts of the texts that grow column by column. */
+enum list {
+	DECLARED, /* k0 TEXT COLLATE "BINARY", */
+	KEY,      /* k0 COLLATE "BINARY" DESC, */
+	NAMES,    /* "name", */
+	ORDER,    /* "name" COLLATE "BINARY" DESC, */
+	SAME,     /* k0 IS ?1 AND */
+	EQUAL,    /* k0 = ?1 AND: never true of NULL */
+	VALUES,   /* ?1, */
+	PLAIN,    /* k0, */
+	FULL,     /* table.name, */
+	LIST_COUNT,
 };
 
-/* Another column: row is one of COLUMNS. */
-static void add_column(struct index_texts *t, struct lists *l, sqlite3_stmt *row, bool strict)
+static void add_column(struct index_texts *t, sqlite3_str *const *l, const struct sql_table *table,
+		       const struct sql_index_column *key)
 {
-	const char *name = (const char *)sqlite3_column_text(row, 1),
-		   *collation = (const char *)sqlite3_column_text(row, 2);
-	const char *direction = sqlite3_column_int(row, 3) ? "DESC" : "ASC";
-	const char *type = type_of((const char *)sqlite3_column_text(row, 4), strict);
+	const char *name = table->all[key->cid].name, *collation = key->collation;
+	const char *direction = key->is_descending ? "DESC" : "ASC";
+	const char *type = sql_affinity_type(sql_column_affinity(table->all[key->cid].type, table->is_strict));
 	unsigned i = t->column_count++;
 
-	t->columns[i] = sqlite3_column_int(row, 0);
-	sqlite3_str_appendf(l->declared, "k%u %s COLLATE \"%w\", ", i, type, collation);
-	sqlite3_str_appendf(l->key, "k%u COLLATE \"%w\" %s, ", i, collation, direction);
-	sqlite3_str_appendf(l->names, "\"%w\", ", name);
-	sqlite3_str_appendf(l->order, "\"%w\" COLLATE \"%w\" %s, ", name, collation, direction);
-	sqlite3_str_appendf(l->same, "k%u IS ?%u AND ", i, i + 1);
-	sqlite3_str_appendf(l->equal, "k%u = ?%u AND ", i, i + 1);
-	sqlite3_str_appendf(l->values, "?%u, ", i + 1);
-	sqlite3_str_appendf(l->plain, "k%u, ", i);
-	sqlite3_str_appendf(l->full, "%s%s.%s", i > 0 ? ", " : "", t->table, name);
+	t->columns[i] = key->cid;
+	sqlite3_str_appendf(l[DECLARED], "k%u %s COLLATE \"%w\", ", i, type, collation);
+	sqlite3_str_appendf(l[KEY], "k%u COLLATE \"%w\" %s, ", i, collation, direction);
+	sqlite3_str_appendf(l[NAMES], "\"%w\", ", name);
+	sqlite3_str_appendf(l[ORDER], "\"%w\" COLLATE \"%w\" %s, ", name, collation, direction);
+	sqlite3_str_appendf(l[SAME], "k%u IS ?%u AND ", i, i + 1);
+	sqlite3_str_appendf(l[EQUAL], "k%u = ?%u AND ", i, i + 1);
+	sqlite3_str_appendf(l[VALUES], "?%u, ", i + 1);
+	sqlite3_str_appendf(l[PLAIN], "k%u, ", i);
+	sqlite3_str_appendf(l[FULL], "%s%s.%s", i > 0 ? ", " : "", t->table, name);
 }
 
-#define COLUMNS                                                                                                        \
-	"SELECT i.cid, t.name, i.coll, i.\"desc\", t.type FROM pragma_index_xinfo(?2) AS i "                           \
-	"LEFT JOIN pragma_table_xinfo(?1) AS t ON t.cid = i.cid WHERE i.key ORDER BY i.seqno"
-
-/* False: a column is an expression, or there are too many of them. */
-static bool add_columns(struct index_texts *t, struct lists *l, sqlite3 *db)
-{
-	bool strict = ask(t, db, "SELECT strict FROM pragma_table_list(?1) WHERE schema = 'main'") == 1;
-	sqlite3_stmt *rows = NULL;
-	bool ok;
-	int rc;
-
-	ok = sqlite3_prepare_v2(db, COLUMNS, -1, &rows, NULL) == SQLITE_OK &&
-	     sqlite3_bind_text(rows, 1, t->table, -1, SQLITE_STATIC) == SQLITE_OK &&
-	     sqlite3_bind_text(rows, 2, t->result.from, -1, SQLITE_STATIC) == SQLITE_OK;
-	t->column_count = 0;
-	rc = ok ? sqlite3_step(rows) : SQLITE_ERROR;
-	for (; rc == SQLITE_ROW && ok; rc = ok ? sqlite3_step(rows) : rc) {
-		ok = sqlite3_column_int(rows, 0) >= 0 && t->column_count < INDEX_COLUMNS_MAX &&
-		     sqlite3_column_type(rows, 1) == SQLITE_TEXT && sqlite3_column_type(rows, 2) == SQLITE_TEXT;
-		if (ok)
-			add_column(t, l, rows, strict);
-	}
-	sqlite3_finalize(rows);
-	return ok && rc == SQLITE_DONE && t->column_count > 0;
-}
-
-/* The lists as texts; NULL: no memory. */
-struct list_texts {
-	char *declared, *key, *names, *order, *same, *equal, *values, *plain;
-};
-
-static void write_texts(struct index_texts *t, const struct list_texts *l, const char *rowid)
+static void write_texts(struct index_texts *t, char *const *l, const char *rowid)
 {
 	unsigned last = t->column_count + 1;
-	int keys = (int)strlen(l->plain) - 2, names = (int)strlen(l->names) - 2; /* without the last comma */
+	int keys = (int)strlen(l[PLAIN]) - 2, names = (int)strlen(l[NAMES]) - 2; /* without the last comma */
 
 	t->entries = sqlite3_mprintf("CREATE TABLE " INDEX_ENTRIES "(%sr INTEGER, PRIMARY KEY(%sr)) WITHOUT ROWID",
-				     l->declared, l->key);
-	t->sorted = sqlite3_mprintf("SELECT %s%s FROM main.\"%w\" NOT INDEXED WHERE %s ORDER BY %s%s", l->names, rowid,
-				    t->table, t->condition, l->order, rowid);
-	t->insert = sqlite3_mprintf("INSERT INTO " INDEX_ENTRIES " VALUES(%s?%u)", l->values, last);
-	t->remove = sqlite3_mprintf("DELETE FROM " INDEX_ENTRIES " WHERE %sr = ?%u", l->same, last);
+				     l[DECLARED], l[KEY]);
+	t->sorted = sqlite3_mprintf("SELECT %s%s FROM main.\"%w\" NOT INDEXED WHERE %s ORDER BY %s%s", l[NAMES], rowid,
+				    t->table, t->condition, l[ORDER], rowid);
+	t->insert = sqlite3_mprintf("INSERT INTO " INDEX_ENTRIES " VALUES(%s?%u)", l[VALUES], last);
+	t->remove = sqlite3_mprintf("DELETE FROM " INDEX_ENTRIES " WHERE %sr = ?%u", l[SAME], last);
 	t->refresh =
 	    sqlite3_mprintf("INSERT OR IGNORE INTO " INDEX_ENTRIES " SELECT %s%s FROM main.\"%w\" WHERE %s = ?1 AND %s",
-			    l->names, rowid, t->table, rowid, t->condition);
-	t->equal = sqlite3_mprintf("SELECT 1 FROM " INDEX_ENTRIES " WHERE %s1 LIMIT 1", l->equal);
+			    l[NAMES], rowid, t->table, rowid, t->condition);
+	t->equal = sqlite3_mprintf("SELECT 1 FROM " INDEX_ENTRIES " WHERE %s1 LIMIT 1", l[EQUAL]);
 	t->equal_to_row = sqlite3_mprintf("SELECT 1 FROM " INDEX_ENTRIES
 					  " WHERE (%.*s) = (SELECT %.*s FROM main.\"%w\" WHERE %s = ?1 AND %s) "
 					  "AND r <> ?1 LIMIT 1",
-					  keys, l->plain, names, l->names, t->table, rowid, t->condition);
+					  keys, l[PLAIN], names, l[NAMES], t->table, rowid, t->condition);
 	t->changes = sqlite3_mprintf("CREATE TEMP TABLE changes(id INTEGER PRIMARY KEY, %sr); "
 				     "CREATE TEMP TABLE suspects(r INTEGER PRIMARY KEY)",
-				     l->plain);
-	t->note = sqlite3_mprintf("INSERT INTO temp.changes VALUES(NULL, %s?%u)", l->values, last);
+				     l[PLAIN]);
+	t->note = sqlite3_mprintf("INSERT INTO temp.changes VALUES(NULL, %s?%u)", l[VALUES], last);
+	t->violation = sqlite3_mprintf("UNIQUE constraint failed: %s", l[FULL]);
 }
 
 static bool is_written(const struct index_texts *t)
@@ -309,40 +217,30 @@ static bool is_written(const struct index_texts *t)
 	       t->note != NULL && t->violation != NULL;
 }
 
+/* The table must have a named rowid and no generated columns, and the index must have no expressions. */
 bool index_texts_describe(struct index_texts *t, sqlite3 *db)
 {
-	struct lists l = {.declared = sqlite3_str_new(db), /* cannot be NULL: an error shows at the end */
-			  .key = sqlite3_str_new(db),
-			  .names = sqlite3_str_new(db),
-			  .order = sqlite3_str_new(db),
-			  .same = sqlite3_str_new(db),
-			  .equal = sqlite3_str_new(db),
-			  .values = sqlite3_str_new(db),
-			  .plain = sqlite3_str_new(db),
-			  .full = sqlite3_str_new(db)};
-	const char *rowid = find_rowid(t, db);
-	bool ok = add_columns(t, &l, db) && rowid != NULL;
-	struct list_texts texts = {.declared = sqlite3_str_finish(l.declared),
-				   .key = sqlite3_str_finish(l.key),
-				   .names = sqlite3_str_finish(l.names),
-				   .order = sqlite3_str_finish(l.order),
-				   .same = sqlite3_str_finish(l.same),
-				   .equal = sqlite3_str_finish(l.equal),
-				   .values = sqlite3_str_finish(l.values),
-				   .plain = sqlite3_str_finish(l.plain)};
-	char *const all[] = {texts.declared, texts.key,   texts.names,  texts.order,
-			     texts.same,     texts.equal, texts.values, texts.plain};
-	char *columns = sqlite3_str_finish(l.full);
-	size_t i;
+	sqlite3_str *lists[LIST_COUNT];
+	char *texts[LIST_COUNT];
+	struct sql_index index = {0};
+	struct sql_table table;
+	bool ok = sql_table_read(&table, db, t->table) == SQLITE_OK && table.rowid_name != NULL &&
+		  table.count == table.all_count && sql_index_read(&index, db, "main", t->result.from) == SQLITE_OK &&
+		  index.count > 0 && index.count <= INDEX_COLUMNS_MAX;
 
-	for (i = 0; i < sizeof(all) / sizeof(all[0]); i++)
-		ok = ok && all[i] != NULL;
-	if (ok) {
-		write_texts(t, &texts, rowid);
-		t->violation = sqlite3_mprintf("UNIQUE constraint failed: %s", columns);
-	}
-	for (i = 0; i < sizeof(all) / sizeof(all[0]); i++)
-		sqlite3_free(all[i]);
-	sqlite3_free(columns);
+	for (enum list i = 0; i < LIST_COUNT; i++)
+		lists[i] = sqlite3_str_new(db); /* cannot be NULL: an error shows at the end */
+	t->column_count = 0;
+	for (size_t i = 0; ok && i < index.count; i++)
+		if ((ok = index.columns[i].cid >= 0))
+			add_column(t, lists, &table, &index.columns[i]);
+	for (enum list i = 0; i < LIST_COUNT; i++)
+		ok &= (texts[i] = sqlite3_str_finish(lists[i])) != NULL;
+	if (ok)
+		write_texts(t, texts, table.rowid_name);
+	for (enum list i = 0; i < LIST_COUNT; i++)
+		sqlite3_free(texts[i]);
+	sql_index_fini(&index);
+	sql_table_fini(&table);
 	return ok && is_written(t);
 }

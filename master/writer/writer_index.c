@@ -13,6 +13,7 @@
 #include "common/base/clock.h"
 #include "common/base/log.h"
 #include "common/query/partition_rules/group.h"
+#include "common/sql/cursor.h"
 #include "common/sql/statement_kind.h"
 #include "master/index/index_texts.h"
 
@@ -357,14 +358,8 @@ void writer_find_left_index(struct writer *w)
 	const struct index_build_options options = options_of(w);
 	struct index_build *build = NULL;
 	struct errmsg em = {0};
-	sqlite3_stmt *find = NULL;
-	bool found;
 
-	found = sqlite3_prepare_v2(w->db, "SELECT 1 FROM sqlite_schema WHERE name = '" BUILT_INDEX_UNFINISHED "'", -1,
-				   &find, NULL) == SQLITE_OK &&
-		sqlite3_step(find) == SQLITE_ROW;
-	sqlite3_finalize(find);
-	if (!found)
+	if (!sql_query_int(w->db, NULL, "SELECT 1 FROM sqlite_schema WHERE name = %Q", BUILT_INDEX_UNFINISHED))
 		return;
 	if (index_build_clear(&build, &options, &em) != DB_OK)
 		log_warn("writer: an unfinished index cannot be removed: %s", em.text);

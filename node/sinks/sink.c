@@ -8,6 +8,7 @@
 #include "common/base/clock.h"
 #include "common/base/log.h"
 #include "common/feed/sink_table.h"
+#include "common/sql/cursor.h"
 #include "common/store/store.h"
 #include "node/sinks/sink_snapshot.h"
 
@@ -241,15 +242,13 @@ static enum query_code read_snapshot(struct sink *s, struct sink_node *node, str
 /* A name without events does not stop the sink. */
 static enum query_code update_note(struct sink *s, sqlite3 *db, struct query_error *error)
 {
-	sqlite3_stmt *stmt = NULL;
-	int64_t version = 0;
+	int rc = SQLITE_OK;
+	int64_t version;
 
 	if (s->feed.table_count == 0)
 		return QUERY_OK;
-	if (sqlite3_prepare_v2(db, "SELECT * FROM pragma_schema_version", -1, &stmt, NULL) == SQLITE_OK &&
-	    sqlite3_step(stmt) == SQLITE_ROW)
-		version = sqlite3_column_int64(stmt, 0);
-	if (sqlite3_finalize(stmt) != SQLITE_OK)
+	version = sql_query_int(db, &rc, "SELECT * FROM pragma_schema_version");
+	if (rc != SQLITE_OK)
 		return query_error_set(error, QUERY_INTERNAL, "%s", sqlite3_errmsg(db));
 	if (version != s->note_version && feed_lines_check_tables(&s->feed, db, &s->note, error) == QUERY_INTERNAL)
 		return QUERY_INTERNAL;

@@ -14,6 +14,7 @@
 #include "common/base/wake.h"
 #include "common/config/config_show.h"
 #include "common/feed/sink_table.h"
+#include "common/sql/cursor.h"
 #include "common/store/store.h"
 #include "master/writer/write_jobs.h"
 
@@ -94,19 +95,16 @@ static void store_rows(struct sinks *s, const struct json *rows)
 static bool owns_rows(struct sinks *s, struct errmsg *em)
 {
 	struct store_status status;
-	char cluster[2 * sizeof(status.cluster_id) + 1], sql[128];
-	sqlite3_stmt *stmt = NULL;
-	int rc;
+	char cluster[2 * sizeof(status.cluster_id) + 1];
+	int rc = SQLITE_OK;
 
 	if (s->owns_rows)
 		return true;
 	store_get_status(s->node.store, &status);
 	hex_format(cluster, status.cluster_id, sizeof(status.cluster_id));
-	snprintf(sql, sizeof(sql), "SELECT 1 FROM _grizzly_feed WHERE cluster <> '%s'", cluster);
-	if ((rc = sqlite3_prepare_v2(s->node.reader.db, sql, -1, &stmt, NULL)) == SQLITE_OK)
-		rc = sqlite3_step(stmt);
-	sqlite3_finalize(stmt);
-	s->owns_rows = rc == SQLITE_DONE || rc == SQLITE_ERROR; /* the latter: the feed was never started */
+	s->owns_rows =
+	    !sql_query_int(s->node.reader.db, &rc, "SELECT 1 FROM _grizzly_feed WHERE cluster <> %Q", cluster) &&
+	    (rc == SQLITE_OK || rc == SQLITE_ERROR); /* the latter: the feed was never started */
 	if (!s->owns_rows)
 		errmsg_set(em, DB_BUSY, "no sink runs until the master has resumed the change feed");
 	return s->owns_rows;

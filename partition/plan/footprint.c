@@ -1,6 +1,7 @@
 /* footprint.c - see footprint.h. */
 #include "partition/plan/footprint.h"
 
+#include "common/sql/cursor.h"
 #include "common/sql/statement_kind.h"
 
 static enum query_code out_of_memory(struct query_error *error)
@@ -112,15 +113,12 @@ static enum query_code refuse_rowid(struct query_error *error)
 static bool is_rowid(const struct footprint *f, sqlite3 *db, const struct sql_token *name)
 {
 	char *column = f->text.names_rowid && token_names_rowid(name) ? sql_token_name(name) : NULL;
-	sqlite3_stmt *stmt = NULL;
+	/* After an error the row check still guards the key. */
 	bool found =
 	    column != NULL &&
-	    sqlite3_prepare_v2(db, "SELECT 1 FROM pragma_table_xinfo(?1, 'main') WHERE name = ?2 COLLATE NOCASE", -1,
-			       &stmt, NULL) == SQLITE_OK &&
-	    sqlite3_bind_text(stmt, 1, f->table->name, -1, SQLITE_STATIC) == SQLITE_OK &&
-	    sqlite3_bind_text(stmt, 2, column, -1, SQLITE_STATIC) == SQLITE_OK && sqlite3_step(stmt) == SQLITE_DONE;
+	    sql_query_int(db, NULL, "SELECT lower(%Q) NOT IN (SELECT lower(name) FROM pragma_table_xinfo(%Q, 'main'))",
+			  column, f->table->name);
 
-	sqlite3_finalize(stmt); /* after an error the row check still guards the key */
 	sqlite3_free(column);
 	return found;
 }

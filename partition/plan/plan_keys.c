@@ -43,15 +43,11 @@ static bool read_plain(struct sql_lexer literal, struct query_value *v)
 
 static int hash_literal(sqlite3 *db, struct sql_lexer literal, enum sql_affinity affinity, uint64_t *hash)
 {
-	char *sql = sqlite3_mprintf("SELECT %.*s", (int)(literal.end - literal.p), literal.p);
-	sqlite3_stmt *stmt = NULL;
-	int rc = sql != NULL ? sqlite3_prepare_v2(db, sql, -1, &stmt, NULL) : SQLITE_NOMEM;
+	struct sql_cursor q = sql_open(db, "SELECT %.*s", (int)(literal.end - literal.p), literal.p);
 
-	if (rc == SQLITE_OK && (rc = sqlite3_step(stmt)) == SQLITE_ROW)
-		rc = key_hash_value_as(sqlite3_column_value(stmt, 0), affinity, hash);
-	sqlite3_finalize(stmt); /* repeats the step's error */
-	sqlite3_free(sql);
-	return rc;
+	if (sql_next(&q))
+		q.rc = key_hash_value_as(sqlite3_column_value(q.stmt, 0), affinity, hash);
+	return sql_close(&q);
 }
 
 /* Takes the slot's next constant. *v is a REAL for a literal that only SQLite can read. False: none comes next. */

@@ -108,27 +108,22 @@ static enum query_code copy(struct query_conn *from, struct query_conn *to, cons
 			    struct query_error *error)
 {
 	enum query_code code = QUERY_OK;
-	sqlite3_stmt *rows;
-	int rc = sqlite3_prepare_v2(from->db, select, -1, &rows, NULL);
+	struct sql_cursor q = sql_open(from->db, "%s", select);
+	int rc;
 
-	while (rc == SQLITE_OK && code == QUERY_OK && (rc = sqlite3_step(rows)) == SQLITE_ROW) {
-		const char *sql = (const char *)sqlite3_column_text(rows, 0),
-			   *name = (const char *)sqlite3_column_text(rows, 1);
+	while (code == QUERY_OK && sql_next(&q)) {
+		const char *sql = (const char *)sqlite3_column_text(q.stmt, 0),
+			   *name = (const char *)sqlite3_column_text(q.stmt, 1);
 
 		if (sql == NULL)
 			code = out_of_memory(error);
 		else if (is_nested)
 			code = copy(from, to, sql, false, error);
-		else if ((name == NULL || sqlite3_table_column_metadata(to->db, "main", name, NULL, NULL, NULL, NULL,
-									NULL, NULL) != SQLITE_OK) &&
+		else if ((name == NULL || !sql_table_exists(to->db, "main", name)) &&
 			 (rc = conn_run(to, sql)) != SQLITE_OK)
 			code = conn_error(to, rc, error);
-		rc = SQLITE_OK;
 	}
-	if (code == QUERY_OK && rc != SQLITE_DONE)
-		code = conn_error(from, rc, error);
-	sqlite3_finalize(rows); /* repeats the step's error */
-	return code;
+	return sql_close(&q) == SQLITE_OK ? code : conn_error(from, q.rc, error);
 }
 
 static enum query_code follow_fork(struct planner *fork, struct query_error *error)

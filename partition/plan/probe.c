@@ -8,6 +8,7 @@
 #include "common/base/array.h"
 #include "common/base/log.h"
 #include "common/query/functions/guard.h"
+#include "common/sql/cursor.h"
 #include "partition/plan/probe_tables.h"
 
 #define CACHE_SETS     256 /* of two entries each */
@@ -94,17 +95,13 @@ static void mark_target(struct program *p, int address)
 
 static int read_program(struct probe *probe, const struct buf *select, struct program *p)
 {
-	char *sql = sqlite3_mprintf("EXPLAIN %.*s", (int)select->len, select->data);
-	sqlite3_stmt *stmt = NULL;
-	int rc;
+	struct sql_cursor q;
 
 	guard_set_preparing(true);
-	rc = sql != NULL ? sqlite3_prepare_v2(probe->db, sql, -1, &stmt, NULL) : SQLITE_NOMEM;
+	q = sql_open(probe->db, "EXPLAIN %.*s", (int)select->len, select->data);
 	guard_set_preparing(false);
-	while (rc == SQLITE_OK && (rc = sqlite3_step(stmt)) == SQLITE_ROW)
-		rc = add_instruction(p, stmt);
-	sqlite3_finalize(stmt); /* repeats the step's error */
-	sqlite3_free(sql);
+	while (sql_next(&q))
+		q.rc = add_instruction(p, q.stmt);
 	for (size_t i = 0; i < p->count; i++) {
 		if (p->at[i].may_jump)
 			mark_target(p, p->at[i].p2);
@@ -113,7 +110,7 @@ static int read_program(struct probe *probe, const struct buf *select, struct pr
 			mark_target(p, p->at[i].p3);
 		}
 	}
-	return rc == SQLITE_DONE ? SQLITE_OK : rc;
+	return sql_close(&q);
 }
 
 /* ---- the proof */

@@ -8,6 +8,7 @@
 
 #include <stdlib.h>
 
+#include "common/sql/table.h"
 #include "partition/plan/probe.h"
 #include "partition/plan/probe_text.h"
 
@@ -23,53 +24,39 @@ struct stand_in {
 
 /* ---- the virtual table */
 
-/* The names are in lower case, so that the authorizer's "ROWID" always means the rowid. */
+/* A column named ROWID is declared in lower case, so that the authorizer's "ROWID" always means the rowid. */
 static int declare_columns(const struct stand_in *s, sqlite3_str *out)
 {
-	static const char *const types[] = {[SQL_AFFINITY_INTEGER] = "INTEGER",
-					    [SQL_AFFINITY_TEXT] = "TEXT",
-					    [SQL_AFFINITY_BLOB] = "BLOB",
-					    [SQL_AFFINITY_REAL] = "REAL",
-					    [SQL_AFFINITY_NUMERIC] = "NUMERIC"};
-	sqlite3_stmt *rows;
-	int rc = sqlite3_prepare_v2(s->source, "SELECT lower(name), type, hidden = 1 FROM pragma_table_xinfo(?1, ?2)",
-				    -1, &rows, NULL);
+	const char *schema = s->schema != NULL ? s->schema : "main";
+	struct sql_table t;
+	int rc = sql_table_read_columns(&t, s->source, schema, s->name);
 
-	if (rc != SQLITE_OK)
-		return rc;
-	sqlite3_bind_text(rows, 1, s->name, -1, SQLITE_STATIC); /* a static text needs no memory */
-	sqlite3_bind_text(rows, 2, s->schema, -1, SQLITE_STATIC);
-	for (int i = 0; rc == SQLITE_OK && sqlite3_step(rows) == SQLITE_ROW; i++) {
-		const char *name = (const char *)sqlite3_column_text(rows, 0), *collation = NULL;
-		const char *type = (const char *)sqlite3_column_text(rows, 1);
+	for (size_t i = 0; rc == SQLITE_OK && i < t.all_count; i++) {
+		const struct sql_column *c = &t.all[i];
+		bool is_key = s->table != NULL && c->cid == s->table->key_cid;
 
-		if (name == NULL || type == NULL)
-			rc = SQLITE_NOMEM;
-		else if (s->schema != NULL)
-			rc = sqlite3_table_column_metadata(s->source, s->schema, s->name, name, NULL, &collation, NULL,
-							   NULL, NULL);
-		if (rc == SQLITE_OK)
-			sqlite3_str_appendf(
-			    out, "%s\"%w\" %s%s COLLATE \"%w\"", i > 0 ? "," : "", name,
-			    types[s->table != NULL && i == s->table->key_cid ? s->table->affinity : sql_affinity(type)],
-			    sqlite3_column_int(rows, 2) ? " HIDDEN" : "", collation != NULL ? collation : "BINARY");
+		sqlite3_str_appendf(out, "%s\"%w\" %s%s COLLATE \"%w\"", i > 0 ? "," : "",
+				    strcmp(c->name, "ROWID") == 0 ? "rowid" : c->name,
+				    sql_affinity_type(is_key ? s->table->affinity : sql_affinity(c->type)),
+				    c->is_hidden ? " HIDDEN" : "",
+				    sql_column_collation(s->source, schema, s->name, c->name));
 	}
-	return sqlite3_finalize(rows) != SQLITE_OK ? sqlite3_errcode(s->source) : rc;
+	sqlite3_str_appendall(
+	    out, t.has_rowid || s->schema == NULL ? ")" : ", \"grizzly key\" HIDDEN PRIMARY KEY) WITHOUT ROWID");
+	sql_table_fini(&t);
+	return rc;
 }
 
 static int connect_table(sqlite3 *db, void *arg, int argc, const char *const *argv, sqlite3_vtab **out, char **message)
 {
 	struct stand_in *s = arg;
 	sqlite3_str *text = sqlite3_str_new(NULL);
-	bool has_rowid = s->schema == NULL || sqlite3_table_column_metadata(s->source, s->schema, s->name, "_rowid_",
-									    NULL, NULL, NULL, NULL, NULL) == SQLITE_OK;
 	char *declaration;
 	int rc;
 
 	(void)argc, (void)argv, (void)message;
 	sqlite3_str_appendall(text, "CREATE TABLE x(");
 	rc = declare_columns(s, text);
-	sqlite3_str_appendall(text, has_rowid ? ")" : ", \"grizzly key\" HIDDEN PRIMARY KEY) WITHOUT ROWID");
 	declaration = sqlite3_str_finish(text);
 	if (rc == SQLITE_OK)
 		rc = declaration != NULL ? sqlite3_declare_vtab(db, declaration) : SQLITE_NOMEM;
@@ -124,14 +111,6 @@ struct installer {
 	const struct catalog *catalog;
 };
 
-static int run(sqlite3 *db, char *sql)
-{
-	int rc = sql != NULL ? sqlite3_exec(db, sql, NULL, NULL, NULL) : SQLITE_NOMEM;
-
-	sqlite3_free(sql);
-	return rc;
-}
-
 static int add_module(const struct installer *in, const char *prefix, const char *schema, const char *name, char kind)
 {
 	/* Nothing is ever executed, so the module has no cursors. */
@@ -173,8 +152,8 @@ static int add_view(const struct installer *in, const char *sql, bool is_tempora
 
 	probe_text_make(&t, PROBE_TEXT_VIEW, sql, strlen(sql), NULL);
 	if (!t.text.failed && t.text.len > skip)
-		rc = run(in->db, sqlite3_mprintf("CREATE%s%.*s", is_temporary ? " TEMP" : "", (int)(t.text.len - skip),
-						 t.text.data + skip));
+		rc = sql_exec(in->db, "CREATE%s%.*s", is_temporary ? " TEMP" : "", (int)(t.text.len - skip),
+			      t.text.data + skip);
 	probe_text_fini(&t);
 	return rc;
 }
@@ -193,8 +172,7 @@ static int add_table(const struct installer *in, sqlite3_stmt *row, const char *
 		rc = add_module(in, "grizzly temp ", "temp", name, PROBE_SCAN_ORDINARY);
 		return rc != SQLITE_OK
 			   ? rc
-			   : run(in->db, sqlite3_mprintf("CREATE VIRTUAL TABLE temp.\"%w\" USING \"grizzly temp %w\"",
-							 name, name));
+			   : sql_exec(in->db, "CREATE VIRTUAL TABLE temp.\"%w\" USING \"grizzly temp %w\"", name, name);
 	}
 	if (table == NULL)
 		return add_module(in, "", "main", name,
@@ -261,16 +239,11 @@ int probe_tables_install(sqlite3 *db, sqlite3 *source, const struct catalog *cat
 	int rc = SQLITE_OK;
 
 	for (size_t i = 0; i < count && rc == SQLITE_OK; i++) {
-		sqlite3_stmt *rows;
+		struct sql_cursor q = sql_open(source, "%s", lists[i].sql);
 
-		rc = sqlite3_prepare_v2(source, lists[i].sql, -1, &rows, NULL);
-		while (rc == SQLITE_OK && (rc = sqlite3_step(rows)) == SQLITE_ROW) {
-			const char *name = (const char *)sqlite3_column_text(rows, 0);
-
-			rc = name != NULL ? lists[i].add(&in, rows, name) : SQLITE_NOMEM;
-		}
-		sqlite3_finalize(rows); /* repeats the step's error */
-		rc = rc == SQLITE_DONE ? SQLITE_OK : rc;
+		while (sql_next(&q))
+			sql_check(&q, lists[i].add(&in, q.stmt, sql_text(&q, 0)));
+		rc = sql_close(&q);
 	}
 	return rc;
 }

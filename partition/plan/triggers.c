@@ -196,24 +196,19 @@ enum query_code planner_check_triggers(struct query_conn *c, const struct catalo
 	static const char triggers[] = "SELECT s.name, t.name, sql FROM main.sqlite_schema s JOIN _grizzly_tables t "
 				       "ON t.name = tbl_name WHERE type = 'trigger' AND kind = 'partitioned'";
 	struct proof p = {.f.catalog = catalog, .c = c, .error = error};
-	sqlite3_stmt *rows = NULL;
-	int rc = probe_create(&p.f.probe, c->db, catalog);
+	struct sql_cursor q = sql_open(c->db, "%s", triggers);
 
 	error->code = QUERY_OK;
-	if (rc == SQLITE_OK)
-		rc = sqlite3_prepare_v2(c->db, triggers, -1, &rows, NULL);
-	while (rc == SQLITE_OK && error->code == QUERY_OK && (rc = sqlite3_step(rows)) == SQLITE_ROW) {
-		const char *table = (const char *)sqlite3_column_text(rows, 1),
-			   *sql = (const char *)sqlite3_column_text(rows, 2);
+	sql_check(&q, probe_create(&p.f.probe, c->db, catalog));
+	while (error->code == QUERY_OK && sql_next(&q)) {
+		const char *sql = sql_text(&q, 2);
 
-		p.name = (const char *)sqlite3_column_text(rows, 0);
-		rc = p.name != NULL && table != NULL && sql != NULL ? SQLITE_OK : SQLITE_NOMEM;
-		if (rc == SQLITE_OK && (p.table = catalog_find_table(catalog, table)) != NULL)
+		p.name = sql_text(&q, 0);
+		if ((p.table = catalog_find_table(catalog, sql_text(&q, 1))) != NULL && q.rc == SQLITE_OK)
 			check_trigger(&p, sql);
 	}
-	if (error->code == QUERY_OK && rc != SQLITE_DONE)
-		conn_error(c, rc, error);
-	sqlite3_finalize(rows); /* repeats the step's error */
+	if (sql_close(&q) != SQLITE_OK)
+		conn_error(c, q.rc, error);
 	probe_free(p.f.probe);
 	footprint_fini(&p.f);
 	return error->code;

@@ -4,6 +4,7 @@
 #include "common/query/partition_rules/generated_ids.h"
 #include "common/sql/literal.h"
 #include "common/sql/statement_kind.h"
+#include "common/sql/cursor.h"
 
 /* ---- reading */
 
@@ -190,8 +191,7 @@ int write_form_find_columns(const struct write_form *f, sqlite3 *db, const struc
 	static const char sql[] = "SELECT name, cid FROM pragma_table_xinfo(?1, 'main') WHERE hidden = 0 UNION ALL "
 				  "SELECT column1, ?2 FROM (VALUES ('rowid'), ('oid'), ('_rowid_')) WHERE ?2 >= 0 AND "
 				  "column1 NOT IN (SELECT lower(name) FROM pragma_table_xinfo(?1, 'main'))";
-	sqlite3_stmt *stmt = NULL;
-	int rc;
+	struct sql_cursor q;
 
 	*key = position_of(f->columns, table->key, table->key_cid == table->id_cid);
 	*id = table->id != NULL ? position_of(f->columns, table->id, true) : -1;
@@ -199,24 +199,18 @@ int write_form_find_columns(const struct write_form *f, sqlite3 *db, const struc
 	    (!clause_is_empty(f->columns) && position_of(f->columns, "rowid", true) < 0 &&
 	     position_of(f->columns, "oid", true) < 0 && position_of(f->columns, "_rowid_", true) < 0))
 		return SQLITE_OK;
-	rc = sqlite3_prepare_v2(db, sql, -1, &stmt, NULL);
-	if (rc == SQLITE_OK)
-		rc = sqlite3_bind_text(stmt, 1, table->name, -1, SQLITE_STATIC);
-	if (rc == SQLITE_OK)
-		rc = sqlite3_bind_int(stmt, 2, clause_is_empty(f->columns) ? -1 : table->id_cid);
-	for (int i = 0; rc == SQLITE_OK && (rc = sqlite3_step(stmt)) == SQLITE_ROW; i++) {
-		const char *name = (const char *)sqlite3_column_text(stmt, 0);
-		int cid = sqlite3_column_int(stmt, 1);
-		int position = clause_is_empty(f->columns) || name == NULL
-				   ? i
-				   : position_of(f->columns, name, cid == table->id_cid);
+	q = sql_open(db, "%s", sql);
+	sql_bind_text(&q, table->name);
+	sql_bind_int(&q, clause_is_empty(f->columns) ? -1 : table->id_cid);
+	for (int i = 0; sql_next(&q); i++) {
+		const char *name = sql_text(&q, 0);
+		int64_t cid = sql_int(&q, 1);
+		int position = clause_is_empty(f->columns) ? i : position_of(f->columns, name, cid == table->id_cid);
 
 		*key = cid == table->key_cid && position > *key ? position : *key;
 		*id = cid == table->id_cid && position > *id ? position : *id;
-		rc = name != NULL ? SQLITE_OK : SQLITE_NOMEM;
 	}
-	sqlite3_finalize(stmt); /* repeats the step's error */
-	return rc == SQLITE_DONE ? SQLITE_OK : rc;
+	return sql_close(&q);
 }
 
 /* ---- changing */

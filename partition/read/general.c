@@ -6,6 +6,7 @@
 #include <stdlib.h>
 #include <strings.h>
 
+#include "common/api/sql_value.h"
 #include "common/base/array.h"
 #include "common/query/ddl/listings.h"
 #include "common/sql/lexer.h"
@@ -58,24 +59,17 @@ struct remote_table *general_add_table(struct remote_query *q, const char *name,
 static enum query_code estimate_rows(struct general *g, struct remote_table *table)
 {
 	struct remote_schema *schema = table->schema;
-	enum query_code code;
-	struct buf sql = {0};
-	int64_t rows = 0;
+	struct sql_cursor q = conn_open_cursor(
+	    g->schema,
+	    "SELECT iif(n < %d, n, max(n, min((SELECT page_count * %d FROM pragma_page_count), "
+	    "iif(%d, (SELECT max(%s) FROM %s), %d)))) FROM (SELECT count(*) AS n FROM (SELECT 1 FROM %s LIMIT %d))",
+	    ROWS_COUNTED, ROWS_PER_PAGE, schema->rowid_name != NULL,
+	    schema->rowid_name != NULL ? schema->rowid_name : "0", schema->source, ROWS_GUESSED, schema->source,
+	    ROWS_COUNTED);
 
-	buf_printf(&sql, "SELECT iif(n < %d, n, max(n, min((SELECT page_count * %d FROM pragma_page_count), ",
-		   ROWS_COUNTED, ROWS_PER_PAGE);
-	if (schema->rowid_name != NULL)
-		buf_printf(&sql, "(SELECT max(%s) FROM %s)", schema->rowid_name, schema->source);
-	else
-		buf_printf(&sql, "%d", ROWS_GUESSED);
-	buf_printf(&sql, "))) FROM (SELECT count(*) AS n FROM (SELECT 1 FROM %s LIMIT %d))", schema->source,
-		   ROWS_COUNTED);
-	buf_put_u8(&sql, '\0');
-	code = sql.failed ? no_memory(g) : conn_ask(g->schema, (const char *)sql.data, NULL, &rows, g->error);
-	buf_fini(&sql);
-	if (rows > 0)
-		atomic_store(&schema->rows, (uint64_t)rows * partition_set_count(table->partitions));
-	return code;
+	if (sql_next(&q) && sql_int(&q, 0) > 0)
+		atomic_store(&schema->rows, (uint64_t)sql_int(&q, 0) * partition_set_count(table->partitions));
+	return conn_close_cursor(g->schema, &q, g->error);
 }
 
 /* Adds the table or table-valued function `name` as `module`, unless it has no columns. */
@@ -118,9 +112,7 @@ static enum query_code add_table(struct general *g, const char *name, const char
 static bool is_table(const struct general *g, const char *name)
 {
 	return strncasecmp(name, "pragma_", 7) == 0 || strcasecmp(name, "dbstat") == 0 ||
-	       strcasecmp(name, "vector_top_k") == 0 ||
-	       sqlite3_table_column_metadata(g->schema->db, "main", name, NULL, NULL, NULL, NULL, NULL, NULL) ==
-		   SQLITE_OK;
+	       strcasecmp(name, "vector_top_k") == 0 || sql_table_exists(g->schema->db, "main", name);
 }
 
 /* ---- views */
@@ -211,20 +203,6 @@ static enum query_code take_name(struct general *g, struct text *x, const struct
 	return code;
 }
 
-static void put_literal(struct buf *out, const struct query_value *v)
-{
-	if (v->type == QUERY_INTEGER)
-		buf_printf(out, "%" PRId64, v->integer);
-	else if (v->type == QUERY_REAL)
-		sql_put_real(out, v->real, NULL);
-	else if (v->type == QUERY_TEXT)
-		sql_put_text(out, v->data.bytes, v->data.len, 'x');
-	else if (v->type == QUERY_BLOB)
-		sql_put_blob(out, v->data.bytes, v->data.len, 'x');
-	else
-		buf_puts(out, "NULL");
-}
-
 /* Appends the text with the values of its parameters in their places, and a NUL. */
 static void put_with_values(struct buf *out, struct sql_lexer l, const struct query_param *params)
 {
@@ -235,7 +213,7 @@ static void put_with_values(struct buf *out, struct sql_lexer l, const struct qu
 		if (t.kind != SQL_TOKEN_VARIABLE)
 			continue;
 		buf_printf(out, "%.*s(", (int)(t.start - copied), copied);
-		put_literal(out, &params[strtoul(t.start + 1, NULL, 10) - 1].value);
+		sql_put_value(out, &params[strtoul(t.start + 1, NULL, 10) - 1].value, 'x', NULL);
 		buf_put_u8(out, ')');
 		copied = t.end;
 	}

@@ -9,6 +9,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "common/sql/cursor.h"
 #include "common/sql/literal.h"
 #include "partition/plan/parameters.h"
 #include "partition/plan/probe_text.h"
@@ -579,7 +580,6 @@ static bool has_random_subquery(const struct splitting *s)
 {
 	const struct select_form *f = &s->f;
 	const struct token_range all = {1, f->count};
-	sqlite3_stmt *views = NULL;
 	bool found = false;
 
 	if (!select_has_subquery(f, all))
@@ -587,10 +587,7 @@ static bool has_random_subquery(const struct splitting *s)
 	for (size_t i = all.from; i < all.to && !found; i++)
 		found = sql_token_is_named(select_token(f, i), "random") ||
 			sql_token_is_named(select_token(f, i), "randomblob");
-	found = found || sqlite3_prepare_v2(s->db, RANDOM_SQL, -1, &views, NULL) != SQLITE_OK ||
-		sqlite3_step(views) != SQLITE_DONE;
-	sqlite3_finalize(views);
-	return found;
+	return found || !sql_query_int(s->db, NULL, "SELECT NOT EXISTS (%s)", RANDOM_SQL);
 }
 
 static bool read_tables(struct splitting *s, const struct catalog *catalog)

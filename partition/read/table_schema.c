@@ -1,32 +1,16 @@
 /* table_schema.c - see table_schema.h. */
 #include "partition/read/table_schema.h"
 
-#include <strings.h>
-
 #include "common/sql/literal.h"
+#include "common/sql/table.h"
 #include "federation/scan/scan_shape.h"
 #include "federation/schema/schema_answer.h"
 #include "federation/schema/schema_ddl.h"
 
-#define COLUMNS_SQL                                                                                                    \
-	"SELECT name, type, pk, hidden = 1, (SELECT sql FROM sqlite_schema WHERE type = 'table' AND name = ?1 "        \
-	"COLLATE NOCASE) FROM pragma_table_xinfo(?1, 'main')"
-#define INDEXES_SQL                                                                                                    \
-	"SELECT i.cid, l.origin = 'pk' AND i.\"key\", l.origin = 'pk', i.seqno = 0 AND NOT l.partial, i.coll "         \
-	"FROM pragma_index_list(?1, 'main') AS l, pragma_index_xinfo(l.name, 'main') AS i"
-
-struct reading {
-	struct remote_schema *schema;
-	const char *name;
-	bool has_key_index, key_index_has_rowid;
-};
-
-static const char *text_of(sqlite3_stmt *row, int column)
-{
-	const char *text = (const char *)sqlite3_column_text(row, column);
-
-	return text != NULL ? text : "";
-}
+#define TEXT_SQL "SELECT sql FROM sqlite_schema WHERE type = 'table' AND name = %Q COLLATE NOCASE"
+#define INDEXED_SQL                                                                                                    \
+	"SELECT cid FROM pragma_index_list(%Q, 'main') AS l, pragma_index_info(l.name, 'main') "                       \
+	"WHERE seqno = 0 AND cid >= 0 AND NOT partial"
 
 bool table_schema_add(struct remote_schema *schema, const char *name, const struct remote_column *like)
 {
@@ -39,70 +23,33 @@ bool table_schema_add(struct remote_schema *schema, const char *name, const stru
 	return true;
 }
 
-static bool take_column(struct reading *r, sqlite3_stmt *row)
+static bool take_column(struct remote_schema *schema, const struct sql_column *from, const char *collation,
+			const char *sql)
 {
-	const char *sql = text_of(row, 4), *collation = NULL;
-	struct remote_schema *schema = r->schema;
-	bool is_any = strcasecmp(text_of(row, 1), "ANY") == 0 && remote_ddl_is_strict(sql, strlen(sql));
-	struct remote_column *c =
-	    remote_schema_add_column(schema, text_of(row, 0), remote_plain_type(text_of(row, 1), is_any));
+	bool is_any = strcasecmp(from->type, "ANY") == 0 && sql != NULL && remote_ddl_is_strict(sql, strlen(sql));
+	struct remote_column *c = remote_schema_add_column(schema, from->name, remote_plain_type(from->type, is_any));
 
 	if (c == NULL)
 		return false;
-	schema->is_virtual = sql[0] == '\0' || strncasecmp(sql, "CREATE VIRTUAL", 14) == 0;
-	c->hidden = sqlite3_column_int(row, 3) != 0;
-	if (sqlite3_column_int(row, 2) > 0) {
+	c->hidden = from->is_hidden;
+	if (from->key_position > 0)
 		c->key_place = ++schema->key_count;
-		schema->rowid_column = (int)schema->column_count - 1;
-	}
-	/* This fails for a table-valued function, whose columns are BINARY. */
-	sqlite3_table_column_metadata(sqlite3_db_handle(row), "main", r->name, c->name, NULL, &collation, NULL, NULL,
-				      NULL);
-	c->collation = collation != NULL ? remote_known_collation(collation) : "BINARY";
+	c->collation = remote_known_collation(collation);
 	if (c->collation == NULL)
 		c->collation = c->other_collation = sqlite3_mprintf("\"%w\"", collation);
 	return c->collation != NULL;
 }
 
-static bool take_index_column(struct reading *r, sqlite3_stmt *row)
+static bool settle(struct remote_schema *schema, const struct sql_table *t, bool is_partitioned)
 {
-	int cid = sqlite3_column_int(row, 0);
+	struct remote_draft draft = {.schema = schema, .info_count = schema->column_count};
 
-	if (sqlite3_column_int(row, 2) != 0) {
-		r->has_key_index = true;
-		r->key_index_has_rowid = r->key_index_has_rowid || cid == REMOTE_ROWID;
-	}
-	if (cid < 0 || (size_t)cid >= r->schema->column_count)
-		return true;
-	if (sqlite3_column_int(row, 1) != 0)
-		r->schema->columns[cid].key_collation = remote_known_collation(text_of(row, 4));
-	if (sqlite3_column_int(row, 3) != 0)
-		r->schema->columns[cid].indexed = true;
-	return true;
-}
-
-static int take_rows(struct reading *r, sqlite3 *db, const char *sql, bool (*take)(struct reading *, sqlite3_stmt *))
-{
-	sqlite3_stmt *row;
-	int rc = sqlite3_prepare_v2(db, sql, -1, &row, NULL);
-
-	if (rc == SQLITE_OK)
-		rc = sqlite3_bind_text(row, 1, r->name, -1, SQLITE_STATIC);
-	while (rc == SQLITE_OK && (rc = sqlite3_step(row)) == SQLITE_ROW)
-		rc = take(r, row) ? SQLITE_OK : SQLITE_NOMEM;
-	sqlite3_finalize(row); /* returns a failed step's error again */
-	return rc == SQLITE_DONE ? SQLITE_OK : rc;
-}
-
-static bool settle(struct reading *r, bool is_partitioned)
-{
-	struct remote_draft draft = {.schema = r->schema, .info_count = r->schema->column_count};
-	struct remote_schema *schema = r->schema;
-
-	if (r->has_key_index || schema->is_virtual)
-		schema->rowid_column = -1;
-	schema->without_rowid = r->has_key_index && (is_partitioned || !r->key_index_has_rowid);
-	schema->rowid_name = schema->without_rowid ? NULL : "rowid";
+	for (size_t i = 0; i < t->key.count; i++)
+		schema->columns[t->key.columns[i].cid].key_collation =
+		    remote_known_collation(t->key.columns[i].collation);
+	schema->rowid_column = schema->is_virtual ? -1 : t->rowid_cid;
+	schema->without_rowid = !t->has_rowid || (is_partitioned && t->key.count > 0);
+	schema->rowid_name = schema->without_rowid ? NULL : t->rowid_name;
 	if (!remote_draft_settle(&draft))
 		return false;
 	for (struct remote_column *c = schema->columns; c < schema->columns + schema->column_count; c++)
@@ -111,25 +58,39 @@ static bool settle(struct reading *r, bool is_partitioned)
 	return true;
 }
 
+static int take_columns(struct remote_schema *schema, sqlite3 *db, const struct sql_table *t)
+{
+	struct sql_cursor indexed = sql_open(db, INDEXED_SQL, t->name);
+	char *sql = sql_query_text(db, &indexed.rc, TEXT_SQL, t->name);
+
+	schema->is_virtual = sql == NULL || strncasecmp(sql, "CREATE VIRTUAL", 14) == 0;
+	for (size_t i = 0; i < t->all_count && indexed.rc == SQLITE_OK; i++)
+		if (!take_column(schema, &t->all[i], sql_column_collation(db, "main", t->name, t->all[i].name), sql))
+			indexed.rc = SQLITE_NOMEM;
+	sqlite3_free(sql);
+	while (sql_next(&indexed))
+		if ((size_t)sql_int(&indexed, 0) < schema->column_count)
+			schema->columns[sql_int(&indexed, 0)].indexed = true;
+	return sql_close(&indexed);
+}
+
 int table_schema_read(sqlite3 *db, const struct catalog *catalog, const char *name, struct remote_schema **out)
 {
 	const struct catalog_table *table = catalog_find_table(catalog, name);
 	char *source = sqlite3_mprintf("main.\"%w\"", name);
-	struct reading r = {.schema = source != NULL ? remote_schema_create("", source) : NULL, .name = name};
-	int rc = r.schema != NULL ? take_rows(&r, db, COLUMNS_SQL, take_column) : SQLITE_NOMEM;
+	struct sql_table t;
+	int rc = sql_table_read_columns(&t, db, "main", name);
 
-	sqlite3_free(source);
-	*out = r.schema;
-	if (rc == SQLITE_OK && r.schema->column_count == 0) {
-		remote_schema_release(r.schema);
-		*out = NULL;
-		return SQLITE_OK;
+	*out = NULL;
+	if (rc == SQLITE_OK && t.name != NULL) {
+		*out = source != NULL ? remote_schema_create("", source) : NULL;
+		rc = *out != NULL ? take_columns(*out, db, &t) : SQLITE_NOMEM;
+		if (rc == SQLITE_OK && !settle(*out, &t, table != NULL && table->kind == TABLE_PARTITIONED))
+			rc = SQLITE_NOMEM;
 	}
-	if (rc == SQLITE_OK)
-		rc = take_rows(&r, db, INDEXES_SQL, take_index_column);
-	if (rc != SQLITE_OK)
-		return rc;
-	return settle(&r, table != NULL && table->kind == TABLE_PARTITIONED) ? SQLITE_OK : SQLITE_NOMEM;
+	sql_table_fini(&t);
+	sqlite3_free(source);
+	return rc;
 }
 
 bool table_put_owned(struct buf *out, const struct catalog *catalog, const struct catalog_table *table,

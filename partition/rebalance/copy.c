@@ -62,7 +62,7 @@ static void add_row(struct slice *s, enum feed_op op, const struct moved_table *
 	if (target == catalog->self || (table->key != 0 && catalog->owners[bucket] != catalog->self))
 		return;
 	if (s->described[target] != table)
-		buf_put(out, table->t.description.data, table->t.description.len);
+		feed_table_describe(&table->t, out);
 	s->described[target] = table;
 	offset = feed_entry_begin(out, op);
 	moved_row_put(out, table, row, op == FEED_DELETE);
@@ -77,36 +77,32 @@ static enum query_code add_receipts(struct slice *s)
 {
 	static const char sql[] = "SELECT seq, request_id, fingerprint, answer FROM _grizzly_receipts WHERE seq > ?";
 	sqlite3 *db = s->tables.db;
-	sqlite3_stmt *stmt = NULL;
+	struct sql_cursor q = {0};
 	struct buf receipts = {0};
-	int rc = SQLITE_OK;
 
-	if (s->copy->kind == TABLE_PARTITIONED &&
-	    sqlite3_table_column_metadata(db, "main", "_grizzly_receipts", NULL, NULL, NULL, NULL, NULL, NULL) ==
-		SQLITE_OK &&
-	    (rc = sqlite3_prepare_v2(db, sql, -1, &stmt, NULL)) == SQLITE_OK) {
-		sqlite3_bind_int64(stmt, 1, s->copy->receipt);
-		for (; !(s->has_more_receipts = !has_room(s)) && sqlite3_step(stmt) == SQLITE_ROW; s->entries++) {
-			s->copy->receipt = sqlite3_column_int64(stmt, 0);
+	if (s->copy->kind == TABLE_PARTITIONED && sql_table_exists(db, "main", "_grizzly_receipts")) {
+		q = sql_open(db, "%s", sql);
+		sql_bind_int(&q, s->copy->receipt);
+		for (; !(s->has_more_receipts = !has_room(s)) && sql_next(&q); s->entries++) {
+			s->copy->receipt = sql_int(&q, 0);
 			for (int i = 1; i <= 3; i++) {
 				const void *bytes =
-				    i == 1 ? sqlite3_column_text(stmt, i) : sqlite3_column_blob(stmt, i);
+				    i == 1 ? sqlite3_column_text(q.stmt, i) : sqlite3_column_blob(q.stmt, i);
 
 				receipts.failed |= bytes == NULL;
-				buf_put_blob(&receipts, bytes, (size_t)sqlite3_column_bytes(stmt, i) + (i == 1));
+				buf_put_blob(&receipts, bytes, (size_t)sqlite3_column_bytes(q.stmt, i) + (i == 1));
 			}
 			s->bytes = receipts.len;
 		}
-		rc = sqlite3_finalize(stmt); /* returns the step's error */
 	}
 	for (unsigned p = 0; (p = partition_set_next(s->copy->targets, p)) != 0;) {
 		buf_clear(&s->copy->slices[p]);
 		buf_put_blob(&s->copy->slices[p], receipts.data, receipts.len);
 		buf_put_u8(&s->copy->slices[p], FEED_VERSION);
 	}
-	rc = receipts.failed ? SQLITE_NOMEM : rc;
+	sql_check(&q, receipts.failed ? SQLITE_NOMEM : SQLITE_OK);
 	buf_fini(&receipts);
-	return mover_check(s->m, rc);
+	return mover_check(s->m, sql_close(&q));
 }
 
 static enum query_code add_events(struct slice *s, const struct feed_row *row)
@@ -226,19 +222,14 @@ static enum query_code send_slice(struct mover *m, struct copy *copy, size_t row
 static enum query_code count_rows(struct mover *m, struct copy *copy)
 {
 	const struct catalog_table *tables = copy->catalog->tables;
-	enum query_code code = QUERY_OK;
+	enum query_code code;
+	int rc = SQLITE_OK;
 
 	guard_arm(&m->conn->guard, 0, 0, &m->f->stopping);
-	for (const struct catalog_table *t = tables; t < tables + copy->catalog->table_count && code == QUERY_OK; t++) {
-		char *sql = sqlite3_mprintf("SELECT count(*) FROM main.\"%w\"", t->name);
-		int64_t rows = 0;
-
+	for (const struct catalog_table *t = tables; t < tables + copy->catalog->table_count; t++)
 		if (t->kind == copy->kind)
-			code =
-			    sql != NULL ? conn_ask(m->conn, sql, NULL, &rows, &m->error) : mover_check(m, SQLITE_NOMEM);
-		copy->total += (uint64_t)rows;
-		sqlite3_free(sql);
-	}
+			copy->total += sql_query_int(m->conn->db, &rc, "SELECT count(*) FROM main.\"%w\"", t->name);
+	code = mover_check(m, rc);
 	guard_disarm(&m->conn->guard);
 	return code;
 }
@@ -322,14 +313,11 @@ static enum query_code catch_up(struct mover *m, struct copy *copy)
 
 enum query_code copy_put_script(struct mover *m, struct buf *script, const char *select)
 {
-	sqlite3_stmt *stmt;
-	int rc;
+	struct sql_cursor q = conn_open_cursor(m->conn, "%s", select);
 
-	authorizer_enter(&m->conn->authorizer, AUTHORIZER_TRUSTED);
-	rc = sqlite3_prepare_v2(m->conn->db, select, -1, &stmt, NULL);
-	while (rc == SQLITE_OK && sqlite3_step(stmt) == SQLITE_ROW && sqlite3_column_text(stmt, 0) != NULL)
-		sql_put_statement(script, (const char *)sqlite3_column_text(stmt, 0));
-	return mover_check(m, rc == SQLITE_OK ? sqlite3_finalize(stmt) : rc); /* it returns the step's error */
+	while (sql_next(&q) && sql_text(&q, 0)[0] != '\0')
+		sql_put_statement(script, sql_text(&q, 0));
+	return mover_check(m, sql_close(&q));
 }
 
 /* Gives a new partition the values whose changes make no events. */
@@ -345,8 +333,7 @@ static enum query_code send_counters(struct mover *m, struct copy *copy)
 
 	buf_clear(script);
 	if (copy_put_script(m, script, header) != QUERY_OK ||
-	    (sqlite3_table_column_metadata(m->conn->db, "main", "sqlite_sequence", NULL, NULL, NULL, NULL, NULL,
-					   NULL) == SQLITE_OK &&
+	    (sql_table_exists(m->conn->db, "main", "sqlite_sequence") &&
 	     copy_put_script(m, script, sequences) != QUERY_OK))
 		return m->error.code;
 	buf_put_u8(script, '\0');

@@ -151,7 +151,7 @@ static enum query_code send_schema(struct change *c, struct copy *copy)
 	static const char schema[] =
 	    "SELECT sql FROM sqlite_schema WHERE sql NOT NULL AND name NOT GLOB 'sqlite_*' AND name NOT GLOB "
 	    "'_grizzly_*' "
-	    "AND tbl_name NOT IN (" FEED_SHADOW_TABLES ") ORDER BY instr('table index view trigger', type), rowid";
+	    "AND tbl_name NOT IN (" SQL_SHADOW_TABLES ") ORDER BY instr('table index view trigger', type), rowid";
 	static const char tables[] =
 	    "SELECT format('INSERT INTO _grizzly_tables(name, kind, key) VALUES (%Q, %Q, %Q)', name, kind, key) "
 	    "FROM _grizzly_tables UNION ALL SELECT format('INSERT INTO _grizzly_indexes VALUES (%Q)', sql) "

@@ -56,23 +56,19 @@ static enum query_code sweep(struct mover *m, const struct catalog *catalog, uns
 
 static enum query_code read_progress(struct mover *m, struct copy *copy)
 {
-	sqlite3_stmt *stmt;
-	int rc = sqlite3_prepare_v2(m->conn->db,
-				    "SELECT event, receipt, scanned, position FROM _grizzly_progress WHERE epoch = ?",
-				    -1, &stmt, NULL);
+	struct sql_cursor q =
+	    sql_open(m->conn->db, "SELECT event, receipt, scanned, position FROM _grizzly_progress WHERE epoch = ?");
 
-	if (rc != SQLITE_OK)
-		return mover_check(m, rc);
-	sqlite3_bind_int64(stmt, 1, intake_epoch(copy->catalog, copy->catalog->self));
-	if (sqlite3_step(stmt) == SQLITE_ROW) {
-		const void *position = sqlite3_column_blob(stmt, 3);
+	sql_bind_int(&q, intake_epoch(copy->catalog, copy->catalog->self));
+	if (sql_next(&q)) {
+		const void *position = sqlite3_column_blob(q.stmt, 3);
 
-		copy->event = (uint64_t)sqlite3_column_int64(stmt, 0);
-		copy->receipt = sqlite3_column_int64(stmt, 1);
-		copy->scanned = (uint64_t)sqlite3_column_int64(stmt, 2);
-		buf_put(&copy->position, position, position != NULL ? (size_t)sqlite3_column_bytes(stmt, 3) : 0);
+		copy->event = (uint64_t)sql_int(&q, 0);
+		copy->receipt = sql_int(&q, 1);
+		copy->scanned = (uint64_t)sql_int(&q, 2);
+		buf_put(&copy->position, position, position != NULL ? (size_t)sqlite3_column_bytes(q.stmt, 3) : 0);
 	}
-	return mover_check(m, sqlite3_finalize(stmt)); /* it returns the step's error */
+	return mover_check(m, sql_close(&q));
 }
 
 /* Continues from the stored progress. Without it, the targets first delete the rows of any earlier attempt, because

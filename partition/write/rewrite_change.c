@@ -10,17 +10,6 @@
 #include "common/query/typed_rows.h"
 #include "common/sql/literal.h"
 
-/* The columns that identify a row, with their collations: the primary key if it cannot be NULL, or else the rowid. A
- * view has none. */
-#define IDENTITY_SQL                                                                                                   \
-	"WITH pk AS (SELECT x.name, x.coll, ?2 OR c.\"notnull\" AS is_set FROM pragma_index_list(?1, 'main') l, "      \
-	"pragma_index_xinfo(l.name, 'main') x, pragma_table_xinfo(?1, 'main') c "                                      \
-	"WHERE l.origin = 'pk' AND x.key AND c.cid = x.cid), usable(yes) AS (SELECT ifnull(min(is_set), 0) FROM pk) "  \
-	"SELECT name, coll FROM pk, usable WHERE yes UNION ALL SELECT * FROM (SELECT column1, 'BINARY' "               \
-	"FROM (VALUES (?3), ('rowid'), ('oid'), ('_rowid_')), usable WHERE NOT yes AND column1 NOT NULL AND "          \
-	"(column1 = ?3 OR column1 NOT IN (SELECT lower(name) FROM pragma_table_xinfo(?1, 'main'))) AND "               \
-	"EXISTS (SELECT 1 FROM pragma_table_list(?1) WHERE schema = 'main' AND type <> 'view') LIMIT 1)"
-
 struct change {
 	struct draft select;
 	struct buf identity, given; /* the two sides of the condition that finds a row again */
@@ -33,31 +22,33 @@ static void put_column(struct buf *out, const struct rewrite *r, const char *nam
 	sql_put_identifier(out, name, strlen(name));
 }
 
+static void add_identity(struct rewrite *r, struct change *c, const char *name, const char *collation)
+{
+	const char *comma = c->given.len > 0 ? "," : "";
+
+	buf_puts(&c->identity, comma);
+	put_column(&c->identity, r, name);
+	buf_printf(&c->given, "%sgrizzly_rows.c%zu COLLATE ", comma, r->width++);
+	sql_put_identifier(&c->given, collation, strlen(collation));
+}
+
+/* A row is identified by the primary key if that cannot be NULL, or else by the rowid. A view has neither. */
 static bool find_identity(struct rewrite *r, struct change *c)
 {
-	sqlite3_stmt *stmt = NULL;
-	int rc = SQLITE_OK;
-	bool ok =
-	    rewrite_prepare(r, IDENTITY_SQL, &stmt) &&
-	    rewrite_check(r, sqlite3_bind_int(stmt, 2, rewrite_is_partitioned(r))) &&
-	    rewrite_check(r, sqlite3_bind_text(stmt, 3, r->table != NULL ? r->table->id : NULL, -1, SQLITE_STATIC));
+	struct sql_table t;
+	bool ok, by_key;
 
-	while (ok && (rc = sqlite3_step(stmt)) == SQLITE_ROW) {
-		const char *name = (const char *)sqlite3_column_text(stmt, 0);
-		const char *collation = (const char *)sqlite3_column_text(stmt, 1);
-		const char *comma = c->given.len > 0 ? "," : "";
-
-		if (name == NULL || collation == NULL) {
-			rc = SQLITE_NOMEM;
-			break;
-		}
-		buf_puts(&c->identity, comma);
-		put_column(&c->identity, r, name);
-		buf_printf(&c->given, "%sgrizzly_rows.c%zu COLLATE ", comma, r->width++);
-		sql_put_identifier(&c->given, collation, strlen(collation));
-	}
-	ok = ok && rewrite_check(r, c->identity.failed || c->given.failed ? SQLITE_NOMEM : rc);
-	sqlite3_finalize(stmt); /* repeats the step's error */
+	authorizer_enter(&r->conn->authorizer, AUTHORIZER_STEP);
+	ok = rewrite_check(r, sql_table_read_columns(&t, r->conn->db, "main", r->name));
+	by_key = ok && t.key.count > 0;
+	for (size_t i = 0; by_key && i < t.key.count; i++)
+		by_key = rewrite_is_partitioned(r) || t.all[t.key.columns[i].cid].is_not_null;
+	for (size_t i = 0; by_key && i < t.key.count; i++)
+		add_identity(r, c, t.all[t.key.columns[i].cid].name, t.key.columns[i].collation);
+	if (ok && !by_key && sql_table_rowid(&t) != NULL && sql_table_exists(r->conn->db, "main", r->name))
+		add_identity(r, c, sql_table_rowid(&t), "BINARY");
+	sql_table_fini(&t);
+	ok = ok && rewrite_check(r, c->identity.failed || c->given.failed ? SQLITE_NOMEM : SQLITE_OK);
 	if (ok && c->given.len == 0)
 		query_error_set(
 		    r->error, QUERY_FORBIDDEN,

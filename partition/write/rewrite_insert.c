@@ -63,19 +63,20 @@ static bool describe_key(struct rewrite *r, struct insert *in)
 {
 	const struct write_form *f = &r->form;
 	bool may_default = !id_is_key(r) && (r->key < 0 || f->conflict == WRITE_OR_REPLACE);
-	sqlite3_stmt *stmt = NULL;
-	bool ok;
+	struct sql_cursor q;
 
 	if (!may_default && (r->selected.count < 2 || (clause_is_empty(f->returning) && !may_skip(f))))
 		return true;
-	ok = rewrite_prepare(r, KEY_SQL, &stmt) && rewrite_check(r, sqlite3_bind_int(stmt, 2, r->table->key_cid)) &&
-	     rewrite_check(r, sqlite3_step(stmt));
-	if (ok && may_default && sqlite3_column_text(stmt, 0) != NULL)
-		put_default(&in->key_default, (const char *)sqlite3_column_text(stmt, 0));
-	in->key_is_not_null = ok && sqlite3_column_int(stmt, 1);
-	in->has_own_parents = ok && sqlite3_column_int(stmt, 2);
-	sqlite3_finalize(stmt); /* repeats the step's error */
-	return ok && rewrite_check(r, in->key_default.failed ? SQLITE_NOMEM : SQLITE_OK);
+	authorizer_enter(&r->conn->authorizer, AUTHORIZER_STEP);
+	q = sql_open(r->conn->db, KEY_SQL);
+	sql_bind_text(&q, r->name);
+	sql_bind_int(&q, r->table->key_cid);
+	if (sql_next(&q) && may_default && sql_text(&q, 0)[0] != '\0')
+		put_default(&in->key_default, sql_text(&q, 0));
+	in->key_is_not_null = q.rc == SQLITE_OK && sql_int(&q, 1);
+	in->has_own_parents = q.rc == SQLITE_OK && sql_int(&q, 2);
+	sql_check(&q, in->key_default.failed ? SQLITE_NOMEM : SQLITE_OK);
+	return conn_close_cursor(r->conn, &q, r->error) == QUERY_OK;
 }
 
 static void put_repeated(struct buf *sql, const struct buf *expression, size_t count)

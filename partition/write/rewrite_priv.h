@@ -65,8 +65,6 @@ static inline bool rewrite_is_partitioned(const struct rewrite *r)
 }
 
 bool rewrite_check(struct rewrite *r, int rc); /* whether an SQLite result code of r->conn is a success */
-/* Prepares a query of the schema. ?1 is the target's name. */
-bool rewrite_prepare(struct rewrite *r, const char *sql, sqlite3_stmt **stmt);
 
 /* Appends a space and a part of the client's statement. Each parameter in it becomes a new one. */
 void draft_put(struct draft *d, const struct rewrite *r, struct sql_lexer clause);

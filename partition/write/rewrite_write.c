@@ -24,13 +24,6 @@ bool rewrite_check(struct rewrite *r, int rc)
 	return false;
 }
 
-bool rewrite_prepare(struct rewrite *r, const char *sql, sqlite3_stmt **stmt)
-{
-	authorizer_enter(&r->conn->authorizer, AUTHORIZER_STEP);
-	return rewrite_check(r, sqlite3_prepare_v2(r->conn->db, sql, -1, stmt, NULL)) &&
-	       rewrite_check(r, sqlite3_bind_text(*stmt, 1, r->name, -1, SQLITE_STATIC));
-}
-
 /* ---- statements */
 
 struct variable {
@@ -119,7 +112,7 @@ static void mention_sources(struct rewrite *r)
 		char *name = sql_token_name(&token);
 
 		names.outer.failed |= name == NULL;
-		if (name != NULL && schema_has_table(r->conn, "main", name))
+		if (name != NULL && sql_table_exists(r->conn->db, "main", name))
 			buf_printf(&r->write.sql, " OR EXISTS (SELECT 1 FROM main.%.*s)",
 				   (int)(token.end - token.start), token.start);
 		sqlite3_free(name);

@@ -364,7 +364,7 @@ static uint64_t value_bytes(uint64_t type)
 	return type < 12 ? fixed[type] : (type - 12) / 2;
 }
 
-static int bind_value(const struct changed_rows *c, sqlite3_stmt *stmt, int i, uint64_t type, const uint8_t *bytes)
+static int bind_field(const struct changed_rows *c, sqlite3_stmt *stmt, int i, uint64_t type, const uint8_t *bytes)
 {
 	uint64_t len = value_bytes(type), number = len > 0 && bytes[0] >= 0x80 ? UINT64_MAX : 0;
 	double real;
@@ -422,7 +422,7 @@ enum db_err changed_rows_bind_key(struct changed_rows *c, sqlite3_stmt *stmt, in
 	types = record + (at - c->cell.bytes);
 	for (i = 0, end = header_len; i < key_count && rc == SQLITE_OK; i++, end += value_bytes(type)) {
 		get_varint(&types, record + header_len, &type); /* it was read before */
-		rc = bind_value(c, stmt, i + 1, type, record + end);
+		rc = bind_field(c, stmt, i + 1, type, record + end);
 	}
 	return rc == SQLITE_OK ? DB_OK : errmsg_set(em, DB_NOMEM, "no memory for a key");
 }

@@ -4,10 +4,10 @@
 #include <inttypes.h>
 #include <sys/param.h>
 
+#include "common/api/sql_value.h"
 #include "common/sql/copy_steps.h"
 #include "common/sql/literal.h"
 #include "shell/import/read/notes.h"
-#include "shell/output/value_text.h"
 #include "shell/transfer/file_format.h"
 #include "shell/transfer/local_schema.h"
 
@@ -63,50 +63,21 @@ static bool put_statement(struct copy *c, const char *sql)
 	return put_text(c, &text);
 }
 
-static bool end_sql(struct copy *c, const char *ending)
-{
-	buf_put(&c->sql, ending, strlen(ending) + 1);
-	if (c->sql.failed)
-		errmsg_set(c->em, DB_NOMEM, "out of memory");
-	return !c->sql.failed;
-}
-
-static void begin_sql(struct copy *c, const char *verb)
-{
-	buf_clear(&c->sql);
-	buf_puts(&c->sql, verb);
-	sql_put_identifier(&c->sql, c->table, strlen(c->table));
-}
-
-/* columns: a list for INSERT; NULL: all. */
+/* columns: those of a step, or "". */
 static bool begin_rows(struct copy *c, const char *columns, size_t count)
 {
-	begin_sql(c, "INSERT INTO ");
-	if (columns != NULL)
-		buf_printf(&c->sql, "(%s)", columns);
-	buf_puts(&c->sql, " VALUES(");
-	c->insert_len = c->sql.len;
-	if (c->db == NULL)
-		return true;
-	for (size_t i = 1; i < count; i++)
-		buf_puts(&c->sql, "?,");
-	sqlite3_finalize(c->insert);
-	c->insert = NULL;
-	return end_sql(c, "?)") && check_written(c, sqlite3_prepare_v2(c->db, (const char *)c->sql.data, -1, &c->insert,
-								       NULL) == SQLITE_OK);
-}
+	char *into = copy_step_into(c->table, columns);
 
-static int bind_value(sqlite3_stmt *stmt, int index, const struct query_value *v)
-{
-	if (v->type == QUERY_TEXT)
-		return sqlite3_bind_text(stmt, index, v->data.len > 0 ? v->data.bytes : "", (int)v->data.len,
-					 SQLITE_STATIC);
-	if (v->type == QUERY_BLOB)
-		return sqlite3_bind_blob(stmt, index, v->data.len > 0 ? v->data.bytes : "", (int)v->data.len,
-					 SQLITE_STATIC);
-	if (v->type == QUERY_REAL)
-		return sqlite3_bind_double(stmt, index, v->real);
-	return v->type == QUERY_INTEGER ? sqlite3_bind_int64(stmt, index, v->integer) : sqlite3_bind_null(stmt, index);
+	buf_clear(&c->sql);
+	if (into == NULL)
+		errmsg_set(c->em, DB_NOMEM, "out of memory");
+	else if (c->db != NULL)
+		check_written(c, copy_prepare_insert(c->db, &c->insert, "INSERT", into, count) == SQLITE_OK);
+	else
+		buf_printf(&c->sql, "INSERT INTO %s", into);
+	c->insert_len = c->sql.len;
+	sqlite3_free(into);
+	return c->em->err == DB_OK;
 }
 
 /* Writes a long value into the table of pieces, behind *number pieces, and puts the expression that joins them again. */
@@ -146,7 +117,7 @@ static bool put_insert(struct copy *c, const struct query_value *values, size_t 
 		if (is_large && remote_bytes(&values[i], 1) > INLINE_BYTES_MAX)
 			put_pieces(c, &values[i], pieces, &number);
 		else
-			value_put_sql(&c->sql, &values[i], c->read_real);
+			sql_put_value(&c->sql, &values[i], 'x', c->read_real);
 		buf_puts(&c->sql, i + 1 < count ? "," : ");\n");
 	}
 	if (is_large)
@@ -158,22 +129,20 @@ static bool put_row(void *arg, const struct query_value *values, size_t count)
 {
 	struct copy *c = arg;
 	size_t bytes = remote_bytes(values, count);
-	int rc;
+	struct sql_cursor insert = {.stmt = c->insert};
 
 	c->rows += strcmp(c->table, "sqlite_sequence") != 0;
 	if (c->db == NULL)
 		return put_insert(c, values, count, bytes > PLAIN_ROW_BYTES_MAX);
 	c->large_rows += bytes > ROW_BYTES_MAX;
-	rc = sqlite3_reset(c->insert);
-	for (size_t i = 0; i < count && rc == SQLITE_OK; i++)
-		rc = bind_value(c->insert, (int)i + 1, &values[i]);
-	return check_written(c, rc == SQLITE_OK && sqlite3_step(c->insert) == SQLITE_DONE);
+	sql_bind_values(&insert, values, count);
+	return check_written(c, sql_run(&insert) == SQLITE_OK);
 }
 
 static bool begin(struct copy *c)
 {
 	if (sqlite3_open(":memory:", &c->scratch) != SQLITE_OK ||
-	    sqlite3_prepare_v2(c->scratch, SQL_READ_REAL, -1, &c->read_real, NULL) != SQLITE_OK) {
+	    sql_open_cached(c->scratch, &c->read_real, SQL_READ_REAL).rc != SQLITE_OK) {
 		errmsg_set(c->em, DB_NOMEM, "out of memory");
 		return false;
 	}
@@ -228,9 +197,11 @@ static bool run_to_rows(struct copy *c, size_t column_count)
 
 		if (columns[0] != '\0') {
 			c->table = step[STEP_NAME];
-			return begin_rows(c, strstr(columns, "_rowid_,") == columns ? columns : NULL, column_count);
+			return begin_rows(c, columns, column_count);
 		}
-		if (!put_statement(c, step[STEP_SQL]))
+		if (copy_step_warning(step[STEP_SQL]) != NULL)
+			notes_add(&(struct notes){.to = stderr}, NULL, NULL, "%s", copy_step_warning(step[STEP_SQL]));
+		else if (!put_statement(c, step[STEP_SQL]))
 			break;
 	}
 	return false;
@@ -302,7 +273,9 @@ static bool on_query_columns(void *arg, const char *const *names, size_t count)
 {
 	struct copy *c = arg;
 
-	begin_sql(c, "CREATE TABLE IF NOT EXISTS ");
+	buf_clear(&c->sql);
+	buf_puts(&c->sql, "CREATE TABLE IF NOT EXISTS ");
+	sql_put_identifier(&c->sql, c->table, strlen(c->table));
 	for (size_t i = 0; i < count; i++) {
 		for (size_t earlier = 0; earlier < i; earlier++)
 			if (strcasecmp(names[earlier], names[i]) == 0)
@@ -311,8 +284,11 @@ static bool on_query_columns(void *arg, const char *const *names, size_t count)
 		buf_puts(&c->sql, i == 0 ? "(" : ", ");
 		sql_put_identifier(&c->sql, names[i], strlen(names[i]));
 	}
-	return c->em->err == DB_OK && end_sql(c, ")") && begin(c) && put_statement(c, (const char *)c->sql.data) &&
-	       begin_rows(c, NULL, count);
+	buf_put(&c->sql, ")", sizeof(")"));
+	if (c->sql.failed)
+		errmsg_set(c->em, DB_NOMEM, "out of memory");
+	return c->em->err == DB_OK && begin(c) && put_statement(c, (const char *)c->sql.data) &&
+	       begin_rows(c, "", count);
 }
 
 enum db_err copy_query(struct copy *c, const char *query, const char *table)

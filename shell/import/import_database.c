@@ -6,6 +6,8 @@
  */
 #include <inttypes.h>
 
+#include "common/api/typed_value.h"
+#include "common/sql/cursor.h"
 #include "shell/import/job.h"
 #include "shell/transfer/local_schema.h"
 
@@ -28,28 +30,14 @@ static enum db_err fail_reading(const struct database_job *d, struct errmsg *em)
 /* Returns NULL, or why a request cannot carry the value. */
 static const char *put_value(struct buf *out, sqlite3_stmt *row, int column)
 {
-	int type = sqlite3_column_type(row, column);
-	const void *bytes;
-	size_t len;
+	struct query_value v;
 
-	if (type == SQLITE_NULL)
-		buf_puts(out, "null");
-	else if (type == SQLITE_INTEGER)
-		json_put_int(out, sqlite3_column_int64(row, column));
-	else if (type == SQLITE_FLOAT)
-		json_put_real(out, sqlite3_column_double(row, column));
-	if (type != SQLITE_TEXT && type != SQLITE_BLOB)
-		return NULL;
-	bytes = type == SQLITE_TEXT ? sqlite3_column_text(row, column) : sqlite3_column_blob(row, column);
-	len = sqlite3_column_bytes(row, column);
-	if (len > 2 * ROW_BYTES_MAX)
+	if (!query_value_from_sqlite(&v, sqlite3_column_value(row, column)) ||
+	    (v.type >= QUERY_TEXT && v.data.len > 2 * ROW_BYTES_MAX))
 		return TOO_LARGE;
-	if (type == SQLITE_BLOB)
-		json_put_blob(out, len > 0 ? bytes : "", len);
-	else if (bytes != NULL && text_stream_valid_len(bytes, len) == len)
-		json_put_string(out, bytes, len);
-	else
+	if (v.type == QUERY_TEXT && text_stream_valid_len(v.data.bytes, v.data.len) != v.data.len)
 		return "has text that is not UTF-8";
+	json_put_value(out, &v);
 	return NULL;
 }
 
@@ -73,43 +61,26 @@ static enum db_err encode_row(struct database_job *d, sqlite3_stmt *row, const c
 	return DB_OK;
 }
 
-static enum db_err begin_rows(struct database_job *d, const struct row_target *target, struct errmsg *em)
-{
-	sqlite3_stmt *count = NULL;
-
-	if (sqlite3_prepare_v2(d->file, "SELECT count(*) FROM pragma_index_list(?)", -1, &count, NULL) != SQLITE_OK ||
-	    sqlite3_bind_text(count, 1, target->table, -1, SQLITE_STATIC) != SQLITE_OK ||
-	    sqlite3_step(count) != SQLITE_ROW)
-		fail_reading(d, em);
-	else
-		loader_begin_rows(&d->job->loader, target, sqlite3_column_int(count, 0), em);
-	sqlite3_finalize(count);
-	return em->err;
-}
-
 static void copy_rows(struct database_job *d, const char *table, const char *select, const char *columns,
 		      struct errmsg *em)
 {
 	struct loader *loader = &d->job->loader;
-	sqlite3_stmt *rows = NULL;
-	int rc = sqlite3_prepare_v2(d->file, select, -1, &rows, NULL);
-	struct row_target target = {table, columns, sqlite3_column_count(rows), CONFLICT_STOP};
+	struct sql_cursor rows = sql_open(d->file, "%s", select);
+	struct row_target target = {table, columns, sqlite3_column_count(rows.stmt), CONFLICT_STOP};
+	int indexes = (int)sql_query_int(d->file, &rows.rc, "SELECT count(*) FROM pragma_index_list(%Q)", table);
 
-	if (rc != SQLITE_OK)
-		fail_reading(d, em);
-	for (uint64_t number = 1; em->err == DB_OK && (rc = sqlite3_step(rows)) == SQLITE_ROW; number++) {
-		if (encode_row(d, rows, table, number, em) != DB_OK)
+	for (uint64_t number = 1; em->err == DB_OK && sql_next(&rows); number++) {
+		if (encode_row(d, rows.stmt, table, number, em) != DB_OK)
 			break;
 		if (d->is_checking) {
 			loader->total += strcmp(table, "sqlite_sequence") != 0;
 			job_checked(d->job, loader->total, em);
-		} else if (number > 1 || begin_rows(d, &target, em) == DB_OK) {
+		} else if (number > 1 || loader_begin_rows(loader, &target, indexes, em) == DB_OK) {
 			loader_row(loader, &d->row, number, em);
 		}
 	}
-	if (em->err == DB_OK && rc != SQLITE_DONE)
+	if (sql_close(&rows) != SQLITE_OK)
 		fail_reading(d, em);
-	sqlite3_finalize(rows);
 }
 
 /* Executes the first statement alone: SQLite ignores what follows it in a schema, and the server will refuse it. */
@@ -156,9 +127,12 @@ static enum db_err walk(struct database_job *d, struct errmsg *em)
 			errmsg_set(em, DB_CORRUPT, "its schema is damaged");
 		else if (columns[0] != '\0')
 			copy_rows(d, name, sql, columns, em);
+		else if (d->is_checking && copy_step_warning(sql) != NULL)
+			notes_add(&d->job->notes, NULL, NULL, "%s", copy_step_warning(sql));
 		else if (d->is_checking)
 			check_statement(d, name, sql, em);
-		else if (name[0] == '\0' || loader_expect(&d->job->loader, name, false, em) == DB_OK)
+		else if (copy_step_warning(sql) == NULL &&
+			 (name[0] == '\0' || loader_expect(&d->job->loader, name, false, em) == DB_OK))
 			loader_statement(&d->job->loader, sql, strlen(sql), 0, em);
 	}
 	if (em->err == DB_OK && rc != SQLITE_DONE)
@@ -192,7 +166,7 @@ enum db_err import_database(struct job *job, struct errmsg *em)
 	job->loader.sender.line_word = "row";
 	if (query == NULL || sqlite3_open(":memory:", &d.trial) != SQLITE_OK)
 		errmsg_set(em, DB_NOMEM, "out of memory");
-	else if (sqlite3_prepare_v2(d.file, query, -1, &d.steps, NULL) != SQLITE_OK)
+	else if (sql_open_cached(d.file, &d.steps, query).rc != SQLITE_OK)
 		fail_reading(&d, em);
 	else if (restart_if_dropped(&d, em) == DB_OK && walk(&d, em) == DB_OK && d.step_count == 0)
 		errmsg_set(em, DB_NOTFOUND, "the file has no table %s", table != NULL ? table : "at all");

@@ -4,6 +4,7 @@
 #include <errno.h>
 #include <stdlib.h>
 
+#include "common/api/sql_value.h"
 #include "common/sql/literal.h"
 #include "shell/base/screen_text.h"
 #include "shell/output/grid.h"
@@ -149,7 +150,7 @@ static void put_list(struct output *o, const struct query_value *values)
 			continue;
 		buf_puts(&o->text, count++ > 0 ? "," : "");
 		if (values != NULL)
-			value_put_sql(&o->text, &values[i], o->read_real);
+			sql_put_value(&o->text, &values[i], 'x', o->read_real);
 		else
 			sql_put_identifier(&o->text, o->names[i], strlen(o->names[i]));
 	}
@@ -202,7 +203,7 @@ static bool on_columns(void *arg, const char *const *names, size_t count)
 		put_separated_header(o);
 	else if (o->db == NULL)
 		check(o, sqlite3_open(":memory:", &o->db) == SQLITE_OK &&
-			     sqlite3_prepare_v2(o->db, SQL_READ_REAL, -1, &o->read_real, NULL) == SQLITE_OK);
+			     sql_open_cached(o->db, &o->read_real, SQL_READ_REAL).rc == SQLITE_OK);
 	return write_text(o);
 }
 

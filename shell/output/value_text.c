@@ -49,16 +49,6 @@ void value_put_field(struct buf *out, const struct query_value *v, char separato
 		value_put_plain(out, v, null_text);
 }
 
-void value_put_sql(struct buf *out, const struct query_value *v, sqlite3_stmt *read_real)
-{
-	if (v->type == QUERY_REAL)
-		sql_put_real(out, v->real, read_real);
-	else if (v->type == QUERY_TEXT)
-		sql_put_text(out, v->data.bytes, v->data.len, 'x');
-	else
-		value_put_plain(out, v, "NULL");
-}
-
 struct query_value value_of_string(const char *text)
 {
 	if (text == NULL)

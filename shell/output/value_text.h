@@ -11,8 +11,6 @@
 void value_put_plain(struct buf *out, const struct query_value *v, const char *null_text);
 /* A field of RFC 4180. Text is quoted also if it is empty, equals null_text, or has a blank at either end. */
 void value_put_field(struct buf *out, const struct query_value *v, char separator, const char *null_text);
-/* An SQL expression that gives the same value and type. read_real: as for sql_put_real(). */
-void value_put_sql(struct buf *out, const struct query_value *v, sqlite3_stmt *read_real);
 
 struct query_value value_of_string(const char *text); /* borrows text; NULL gives NULL */
 

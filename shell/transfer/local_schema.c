@@ -3,13 +3,13 @@
 
 #include <stdio.h>
 
+#include "common/sql/cursor.h"
+
 bool local_schema_run(sqlite3 *db, const char *sql)
 {
-	sqlite3_stmt *stmt = NULL;
-	bool ok = sqlite3_prepare_v2(db, sql, -1, &stmt, NULL) == SQLITE_OK && sqlite3_step(stmt) == SQLITE_DONE;
+	struct sql_cursor q = sql_open(db, "%s", sql);
 
-	sqlite3_finalize(stmt);
-	return ok;
+	return sql_run(&q) == SQLITE_OK;
 }
 
 bool local_schema_lacks_function(sqlite3 *db, char name[LOCAL_SCHEMA_NAME_SIZE])

@@ -8,6 +8,8 @@
 #include <sys/mman.h>
 #include <unistd.h>
 
+#include "common/sql/cursor.h"
+
 #define GROWTH_BYTES (2 * CUT_RECORD_BYTES_MAX) /* room for longer addresses */
 
 #define CATALOG_SQL                                                                                                    \
@@ -57,22 +59,16 @@ static void unmap(struct mapped *m)
 
 static enum db_err read_catalog(struct partition_file *out, const struct mapped *m, struct errmsg *em)
 {
-	sqlite3_stmt *row = NULL;
-	int rc = sqlite3_prepare_v2(m->db, "SELECT 1 FROM sqlite_schema WHERE name = '_grizzly_group'", -1, &row, NULL);
-	enum db_err err;
+	struct sql_cursor q = {0};
 
-	if (rc == SQLITE_OK && (rc = sqlite3_step(row)) == SQLITE_ROW) {
-		sqlite3_finalize(row);
-		rc = sqlite3_prepare_v2(m->db, CATALOG_SQL, -1, &row, NULL);
-	}
-	if (rc == SQLITE_OK && (rc = sqlite3_step(row)) == SQLITE_ROW)
-		*out = (struct partition_file){.self = (unsigned)sqlite3_column_int(row, 0),
-					       .version = (uint64_t)sqlite3_column_int64(row, 1),
-					       .has_others = sqlite3_column_int(row, 2),
-					       .has_addresses = sqlite3_column_int(row, 3)};
-	err = rc == SQLITE_ROW || rc == SQLITE_DONE ? DB_OK : fail(m, em);
-	sqlite3_finalize(row);
-	return err;
+	if (sql_query_int(m->db, &q.rc, "SELECT 1 FROM sqlite_schema WHERE name = '_grizzly_group'"))
+		q = sql_open(m->db, "%s", CATALOG_SQL);
+	if (sql_next(&q))
+		*out = (struct partition_file){.self = (unsigned)sql_int(&q, 0),
+					       .version = (uint64_t)sql_int(&q, 1),
+					       .has_others = sql_int(&q, 2),
+					       .has_addresses = sql_int(&q, 3)};
+	return sql_close(&q) == SQLITE_OK ? DB_OK : fail(m, em);
 }
 
 enum db_err partition_file_read(struct partition_file *out, int fd, struct errmsg *em)
@@ -101,17 +97,17 @@ void partition_file_warn(int fd, const char *advice)
 
 static bool rewrite_rows(sqlite3 *db, const struct cut_record *layout)
 {
-	sqlite3_stmt *update = NULL;
-	bool ok = sqlite3_prepare_v2(db, REWRITE_SQL, -1, &update, NULL) == SQLITE_OK;
+	for (const struct cut_part *p = layout->parts; p < layout->parts + layout->count; p++) {
+		struct sql_cursor q = sql_open(db, "%s", REWRITE_SQL);
 
-	for (const struct cut_part *p = layout->parts; ok && p < layout->parts + layout->count; p++)
-		ok = sqlite3_bind_text(update, 1, p->addresses, -1, SQLITE_STATIC) == SQLITE_OK &&
-		     sqlite3_bind_blob(update, 2, p->cluster_id, sizeof(p->cluster_id), SQLITE_STATIC) == SQLITE_OK &&
-		     sqlite3_bind_int(update, 3, (int)p->number) == SQLITE_OK &&
-		     sqlite3_bind_int(update, 4, p == layout->parts) == SQLITE_OK &&
-		     sqlite3_step(update) == SQLITE_DONE && sqlite3_reset(update) == SQLITE_OK;
-	sqlite3_finalize(update);
-	return ok && (layout->count == 1 || sqlite3_exec(db, MARK_SQL, NULL, NULL, NULL) == SQLITE_OK);
+		sql_bind_text(&q, p->addresses);
+		sql_bind_blob(&q, p->cluster_id, sizeof(p->cluster_id));
+		sql_bind_int(&q, p->number);
+		sql_bind_int(&q, p == layout->parts);
+		if (sql_run(&q) != SQLITE_OK)
+			return false;
+	}
+	return layout->count == 1 || sql_exec(db, "%s", MARK_SQL) == SQLITE_OK;
 }
 
 enum db_err partition_file_rewrite(int fd, const struct cut_record *layout, struct errmsg *em)

@@ -6,6 +6,7 @@
 
 #include "common/query/functions/functions.h"
 #include "common/query/stale_indexes/computed_indexes.h"
+#include "common/sql/cursor.h"
 
 enum db_err sqlite_file_open(struct sqlite_file *f, const char *path, bool writes,
 			     const struct config_extensions *names, struct errmsg *em)
@@ -46,15 +47,9 @@ static void stand_in(void *arg, sqlite3 *db, int encoding, const char *collation
 /* SQLite 3.40 reports NULLs that a table WITHOUT ROWID does not have. It checks all pages before any row. */
 static bool is_false_alarm(sqlite3 *db, const char *verdict)
 {
-	static const char sql[] =
-	    "SELECT 1 FROM pragma_table_list WHERE wr AND instr(?, 'NULL value in ' || name || '.') = 1";
-	sqlite3_stmt *statement = NULL;
-	bool found = sqlite3_prepare_v2(db, sql, -1, &statement, NULL) == SQLITE_OK &&
-		     sqlite3_bind_text(statement, 1, verdict, -1, SQLITE_STATIC) == SQLITE_OK &&
-		     sqlite3_step(statement) == SQLITE_ROW;
-
-	sqlite3_finalize(statement);
-	return found;
+	return sql_query_int(
+	    db, NULL, "SELECT 1 FROM pragma_table_list WHERE wr AND instr(%Q, 'NULL value in ' || name || '.') = 1",
+	    verdict);
 }
 
 /* An index that other libraries have computed is not damaged. The master of a restored cluster rebuilds it. */
@@ -75,21 +70,14 @@ static bool names_stale_index(sqlite3 *db, const char *verdict)
 
 enum db_err sqlite_check(sqlite3 *db, bool full, struct errmsg *em)
 {
-	sqlite3_stmt *statement = NULL;
+	int rc = sqlite3_collation_needed(db, NULL, stand_in);
+	char *verdict = sql_query_text(db, &rc, "PRAGMA %s_check(1)", full ? "integrity" : "quick");
 	enum db_err err = DB_OK;
-	const char *text;
 
-	if (sqlite3_collation_needed(db, NULL, stand_in) != SQLITE_OK ||
-	    sqlite3_prepare_v2(db, full ? "PRAGMA integrity_check(1)" : "PRAGMA quick_check(1)", -1, &statement,
-			       NULL) != SQLITE_OK ||
-	    sqlite3_step(statement) != SQLITE_ROW) {
+	if (verdict == NULL)
 		err = errmsg_set(em, DB_CORRUPT, "SQLite: %s", sqlite3_errmsg(db));
-	} else {
-		text = (const char *)sqlite3_column_text(statement, 0);
-		if (text == NULL ||
-		    (strcmp(text, "ok") != 0 && !is_false_alarm(db, text) && !names_stale_index(db, text)))
-			err = errmsg_set(em, DB_CORRUPT, "it is damaged: %.300s", text == NULL ? "?" : text);
-	}
-	sqlite3_finalize(statement);
+	else if (strcmp(verdict, "ok") != 0 && !is_false_alarm(db, verdict) && !names_stale_index(db, verdict))
+		err = errmsg_set(em, DB_CORRUPT, "it is damaged: %.300s", verdict);
+	sqlite3_free(verdict);
 	return err;
 }

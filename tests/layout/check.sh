@@ -54,7 +54,7 @@ master/index                   common/sql common/store common/query
 master/writer                  common/sql common/api common/store common/query common/query/dump common/rows
 master/writer                  common/feed common/transaction master/index
 master/writer                  common/partition partition/participant
-replica/salvage                common/api common/wal common/store common/query/functions common/query
+replica/salvage                common/sql common/api common/wal common/store common/query/functions common/query
 replica                        common/api common/wal common/store common/query common/wire replica/salvage
 gateway                        common/api common/store common/client common/http common/query common/query/diagnostics
 gateway                        common/query/dump common/rows common/transaction common/wire federation/plan federation
@@ -70,16 +70,16 @@ partition/transaction          common/transaction federation/remote partition/pl
 partition/transaction          partition/router partition/snapshot
 partition/rebalance            common/sql common/api common/partition common/query common/feed partition/participant
 partition/rebalance            gateway partition/router partition/transaction
-master                         common/store common/query common/wire master/replication master/writer
+master                         common/sql common/store common/query common/wire master/replication master/writer
 gateway/dialects               common/auth common/sql common/api common/http common/rows gateway master
 gateway/live                   common/auth common/api common/store common/http common/query common/feed gateway
 gateway/live                   gateway/dialects federation/plan
 node/health                    common/store common/query common/wire
-node/sinks                     common/store common/feed common/query master/writer
+node/sinks                     common/sql common/store common/feed common/query master/writer
 node                           common/auth common/api common/wal common/store common/client common/http
 node                           common/query/functions common/query/diagnostics common/wire master/replication replica
 node                           common/feed gateway master node/health node/sinks
-node                           partition/plan replica/salvage
+node                           common/sql partition/plan replica/salvage
 node/backup                    common/api common/store common/archive common/http common/query/dump gateway/dialects
 node/backup                    common/partition gateway partition/snapshot common/query common/rows node
 node/monitoring                common/auth common/api common/client common/http common/query common/query/diagnostics
@@ -89,18 +89,18 @@ node/routes                    common/http common/wire console gateway gateway/d
 node/routes                    node/monitoring gateway/live partition
 shell/base                     common/api
 shell/client                   common/auth common/sql common/client common/rows shell/base
-shell/transfer                 shell/client
+shell/transfer                 common/sql shell/client
 shell/import/read              common/sql common/query/functions common/query shell/base shell/transfer
 shell/output                   common/sql common/api shell/base
 shell/export                   common/sql common/query/functions common/query shell/base shell/client shell/transfer
-shell/export                   shell/import/read shell/output
+shell/export                   common/api shell/import/read shell/output
 shell/session                  common/sql common/query shell/base shell/client shell/transfer shell/output shell/export
 shell                          shell/client shell/session
 shell/import/types             common/api shell/base shell/import/read
 shell/import/load              common/sql common/api common/query shell/transfer shell/import/read
 shell/import/load              shell/import/types
 shell/import                   common/sql shell/base shell/client shell/transfer shell/import/read shell/import/types
-shell/import                   shell/import/load
+shell/import                   common/api shell/import/load
 shell/prompt                   common/sql shell/base shell/client shell/output shell/session
 sink                           common/api common/client common/wire
 supervisor
@@ -121,7 +121,7 @@ supervisor/commands            supervisor/cluster supervisor/process supervisor/
 supervisor/commands            common/api common/partition supervisor/daemon supervisor/join
 supervisor/backup              common/auth common/store common/archive common/query/functions common/query
 supervisor/backup              common/client supervisor/process supervisor/datadir supervisor/commands
-supervisor/backup              common/bucket common/partition supervisor/join
+supervisor/backup              common/sql common/bucket common/partition supervisor/join
 common/base/planted.h          tests/sim
 gateway/destinations.h         partition
 gateway/hrana/streams.c        partition
@@ -191,11 +191,12 @@ grep '^#include' $sources | awk -F '["<>]' -v folders="$folders" -v core="$core"
 		exit bad
 	}'
 
-# only_in CALLS PLACE HELPER: each mechanism exists once, so only the files below PLACE may make these calls.
+# only_in CALLS PLACE HELPER [EXCEPTIONS]: each mechanism exists once, so only the files below PLACE may make these
+# calls, and those whose names, without .c, match EXCEPTIONS.
 only_in() {
 	# shellcheck disable=SC2086 # words: names of files, without spaces
-	grep -nE "\\b($1)\(" $sources | awk -F : -v place="$2" -v helper="$3" '
-		index($1, place) != 1 {
+	grep -nE "\\b($1)\(" $sources | awk -F : -v place="$2" -v helper="$3" -v exceptions="/(${4:-none})[.]c$" '
+		index($1, place) != 1 && $1 !~ exceptions {
 			print $1 ":" $2 ": only " place " may make this call; use " helper
 			bad = 1
 		}
@@ -204,6 +205,9 @@ only_in() {
 only_in pthread_create common/base/thread.c 'thread_start() of common/base/thread.h'
 only_in 'realloc|reallocarray' common/base/array.c 'ARRAY_RESERVE() of common/base/array.h'
 only_in curl_easy_init common/client/ 'common/client/http_blocking.h or http_client.h'
+# These files prepare a client's statement. The store, with damaged_tables.c, does not depend on common/sql.
+for_clients='statement_cache|dumped_tables|listings|as_query|execution|index_texts|(step_)?statements|read|split'
+only_in 'sqlite3_prepare_v[23]' common/sql/cursor.c common/sql/cursor.h "$for_clients|rewrite_write|damaged_tables"
 
 # A header that its own .c includes first has been compiled alone already.
 for header in $sources; do

@@ -252,9 +252,9 @@ static void check_foreign_keys(struct change *x)
 static void replace_text(struct change *x)
 {
 	static const char update[] =
-	    "UPDATE main.sqlite_schema SET sql = ?2 WHERE type = 'table' AND name = ?1 COLLATE NOCASE";
-	bool has_rowids = sqlite3_table_column_metadata(x->c->db, "main", x->table, "_rowid_", NULL, NULL, NULL, NULL,
-							NULL) == SQLITE_OK;
+	    "UPDATE main.sqlite_schema SET sql = %Q WHERE type = 'table' AND name = %Q COLLATE NOCASE";
+	bool has_rowids =
+	    !schema_has(x->c, x->error, "SELECT 1 FROM pragma_table_list(%Q) WHERE schema = 'main' AND wr", x->table);
 	bool is_reordered = differs(x, TYPE) || differs(x, COLLATION);
 
 	if (differs(x, TYPE))
@@ -262,7 +262,7 @@ static void replace_text(struct change *x)
 	/* A row from before ADD COLUMN does not hold the column, and shows whatever default the text has. */
 	if (differs(x, DEFAULT_VALUE) || (differs(x, TYPE) && x->old[DEFAULT_VALUE] != NULL))
 		store_again(x);
-	if (x->error->code != QUERY_OK || schema_edit(x->c, update, x->table, x->new_text, x->error) != QUERY_OK ||
+	if (x->error->code != QUERY_OK || schema_edit(x->c, x->error, update, x->new_text, x->table) != QUERY_OK ||
 	    schema_renew(x->c, x->error) != QUERY_OK)
 		return;
 	if (is_reordered)

@@ -24,19 +24,14 @@ static enum query_code forget_statistics(struct query_conn *c, const char *name,
 
 	if (code != QUERY_OK || found == 0)
 		return code;
-	return schema_edit(c, "DELETE FROM sqlite_stat1 WHERE idx = ?1", name, NULL, error);
+	return schema_edit(c, error, "DELETE FROM sqlite_stat1 WHERE idx = %Q", name);
 }
 
 static enum query_code rename_index(struct query_conn *c, const struct built_index *index, struct query_error *error)
 {
-	char *update = sqlite3_mprintf(
-	    "UPDATE sqlite_schema SET name = ?1, sql = ?2 WHERE type = 'index' AND name = %Q", index->from);
-	enum query_code code = QUERY_OK;
+	static const char update[] = "UPDATE sqlite_schema SET name = %Q, sql = %Q WHERE type = 'index' AND name = %Q";
+	enum query_code code = schema_edit(c, error, update, index->name, index->sql, index->from);
 
-	if (update == NULL)
-		return query_error_set(error, QUERY_INTERNAL, "out of memory");
-	code = schema_edit(c, update, index->name, index->sql, error);
-	sqlite3_free(update);
 	if (code == QUERY_OK)
 		code = forget_statistics(c, index->from, error);
 	return code == QUERY_OK ? schema_renew(c, error) : code;

@@ -147,10 +147,7 @@ static enum query_code add_row(struct query_conn *c, sqlite3_stmt *row, struct q
 	c->scope.dumped = added;
 	if (c->capture != NULL && capture_edited_schema(c, sql, error) != QUERY_OK)
 		return error->code;
-	return schema_edit(c,
-			   "INSERT INTO sqlite_schema(type, name, tbl_name, rootpage, sql) "
-			   "VALUES('table', ?1, ?1, 0, ?2)",
-			   name, sql, error);
+	return schema_edit(c, error, "INSERT INTO sqlite_schema VALUES('table', %Q, %Q, 0, %Q)", name, name, sql);
 }
 
 enum query_code dumped_table_add(struct query_conn *c, sqlite3_stmt *values, struct query_error *error)
@@ -175,16 +172,14 @@ enum query_code dumped_table_add(struct query_conn *c, sqlite3_stmt *values, str
 /* Connects the table to its module, by preparing a statement that names it. */
 static enum query_code open_table(struct query_conn *c, const char *name, struct query_error *error)
 {
-	char *sql = sqlite3_mprintf("SELECT * FROM \"%w\" LIMIT 0", name);
-	enum query_code code = QUERY_OK;
-	int rc = sql != NULL ? conn_run(c, sql) : SQLITE_NOMEM;
+	struct sql_cursor q = conn_open_cursor(c, "SELECT * FROM \"%w\" LIMIT 0", name);
+	enum query_code code;
 
-	if ((rc & 0xFF) == SQLITE_CORRUPT) /* the dump is, not the database */
+	sql_next(&q);
+	code = conn_close_cursor(c, &q, error);
+	if ((q.rc & 0xFF) == SQLITE_CORRUPT) /* the dump is, not the database */
 		code = query_error_set(error, QUERY_SQL_ERROR, "the dump's virtual table \"%s\" cannot be opened: %s",
 				       name, sqlite3_errmsg(c->db));
-	else if (rc != SQLITE_OK)
-		code = conn_error(c, rc, error);
-	sqlite3_free(sql);
 	return code;
 }
 
@@ -205,8 +200,7 @@ static enum query_code recreate_if_empty(struct query_conn *c, const char *name,
 				    "(SELECT sql FROM sqlite_schema WHERE type = 'table' AND name = %Q) " SHADOWS,
 				    name, name);
 	if (script != NULL &&
-	    schema_edit(c, "DELETE FROM sqlite_schema WHERE type = 'table' AND name = ?1", name, NULL, error) ==
-		QUERY_OK &&
+	    schema_edit(c, error, "DELETE FROM sqlite_schema WHERE type = 'table' AND name = %Q", name) == QUERY_OK &&
 	    schema_renew(c, error) == QUERY_OK &&
 	    ((rc = statement_cache_forget_old_schema(c->cache)) != SQLITE_OK ||
 	     (rc = conn_run(c, script)) != SQLITE_OK))

@@ -8,6 +8,7 @@
 #include "common/query/functions/table_function.h"
 #include "common/sql/copy_steps.h"
 #include "common/sql/statement_kind.h"
+#include "common/sql/table.h"
 
 #define PREFIX     "grizzly_listed_"
 #define PREFIX_LEN (sizeof(PREFIX) - 1)
@@ -84,7 +85,7 @@ static const char *function_for(sqlite3 *db, unsigned read, const struct sql_tok
 	char *name = sql_token_is_name(t) ? sql_token_name(t) : NULL;
 	unsigned bit = name != NULL ? listings_named(name, false) & read : 0;
 
-	if (bit > 1 && sqlite3_table_column_metadata(db, NULL, name, NULL, NULL, NULL, NULL, NULL, NULL) == SQLITE_OK)
+	if (bit > 1 && sql_table_exists(db, NULL, name))
 		bit = 0;
 	sqlite3_free(name);
 	return bit != 0 ? listings[__builtin_ctz(bit)].name : NULL;

@@ -164,7 +164,7 @@ static void note_copy(struct query_conn *c, const char *sql, const char *target,
 	for (size_t i = first; i < notes->count; i++) {
 		char *view = NULL;
 
-		if (schema_has_table(c, "main", notes->items[i].table))
+		if (sql_table_exists(c->db, "main", notes->items[i].table))
 			remember(c->rebuilds.recent, &notes->items[i], error);
 		else
 			view = schema_ask(
@@ -185,7 +185,7 @@ static bool is_new(struct query_conn *c, const char *schema, const char *table, 
 	if (table_notes_find(&c->rebuilds.notes, 0, NOTE_CREATED, table) != NULL)
 		return true;
 	is_empty =
-	    schema_has_table(c, schema, table) && !schema_has(c, error, "SELECT 1 FROM %s.\"%w\"", schema, table);
+	    sql_table_exists(c->db, schema, table) && !schema_has(c, error, "SELECT 1 FROM %s.\"%w\"", schema, table);
 	if (error->code != QUERY_SQL_ERROR)
 		return is_empty;
 	error->code = QUERY_OK; /* some virtual tables cannot be scanned */
@@ -212,7 +212,7 @@ static void note_rename(struct query_conn *c, const char *from, const struct sql
 void rebuild_watch(struct query_conn *c, const struct statement_head *head, const char *table, const char *sql,
 		   struct query_error *error)
 {
-	if (head->verb == HEAD_CREATE_TABLE && !schema_has_table(c, head->schema, table)) {
+	if (head->verb == HEAD_CREATE_TABLE && !sql_table_exists(c->db, head->schema, table)) {
 		rebuild_note(c, NOTE_CREATED, table, "", error);
 		note_copy(c, sql, table, error);
 	} else if (head->verb == HEAD_INSERT_SELECT && is_new(c, head->schema, table, error)) {
@@ -247,7 +247,7 @@ static bool is_child(struct query_conn *c, const char *target, const char *table
 static bool is_copy(struct query_conn *c, const char *target, const char *table, bool is_split,
 		    struct query_error *error)
 {
-	return (schema_has_table(c, "temp", target) ||
+	return (sql_table_exists(c->db, "temp", target) ||
 		(table_position(c, target, error) > table_position(c, table, error) &&
 		 !is_child(c, target, table, error))) &&
 	       (!is_split || schema_has(c, error, "SELECT 1 FROM \"%w\"", target));
@@ -272,7 +272,7 @@ static void find_copy(struct query_conn *c, const struct table_notes *notes, con
 		if (!is_about(n, NOTE_COPIED, table) &&
 		    (r->former_name == NULL || !is_about(n, NOTE_COPIED, r->former_name)))
 			continue;
-		if (r->former_name != NULL && !schema_has_table(c, NULL, target))
+		if (r->former_name != NULL && !sql_table_exists(c->db, NULL, target))
 			target = r->former_name; /* the copy may have taken that name already */
 		r->is_split = notes != &c->rebuilds.notes;
 		if (is_copy(c, target, table, r->is_split, error))

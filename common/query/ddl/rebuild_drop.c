@@ -105,10 +105,10 @@ static void before_step(struct query_conn *c, const struct statement *s, struct 
 		return;
 	}
 	if (head.schema == NULL)
-		head.schema = c->scope.temporary && schema_has_table(c, "temp", table) ? "temp" : "main";
+		head.schema = c->scope.temporary && sql_table_exists(c->db, "temp", table) ? "temp" : "main";
 	if (head.verb != HEAD_DROP_TABLE) {
 		rebuild_watch(c, &head, table, sql, error);
-	} else if (strcmp(head.schema, "main") == 0 && schema_has_table(c, "main", table)) {
+	} else if (strcmp(head.schema, "main") == 0 && sql_table_exists(c->db, "main", table)) {
 		if (!c->scope.switched[SWITCH_FOREIGN_KEYS] && has_children(c, table, error))
 			before_drop(c, table, error);
 		else
@@ -124,7 +124,7 @@ static void redirect_children(struct query_conn *c, struct query_error *error)
 		const struct table_note *n = &c->rebuilds.notes.items[i];
 		const char *to = n->rebuild.former_name;
 
-		if (to != NULL && !schema_has_table(c, "main", n->table) && schema_has_table(c, "main", to) &&
+		if (to != NULL && !sql_table_exists(c->db, "main", n->table) && sql_table_exists(c->db, "main", to) &&
 		    has_children(c, n->table, error)) {
 			scope_enforce(c, true);
 			children_redirect(c, n->table, to, error);
@@ -160,12 +160,12 @@ static void finish_postponed(struct query_conn *c, const struct table_note *n, s
 {
 	const struct rebuild *r = &n->rebuild;
 	const char *successor =
-	    r->former_name == NULL || schema_has_table(c, "main", n->table) ? n->table : r->former_name;
+	    r->former_name == NULL || sql_table_exists(c->db, "main", n->table) ? n->table : r->former_name;
 	char *child = NULL;
 
-	if (!schema_has_table(c, "main", successor)) {
+	if (!sql_table_exists(c->db, "main", successor)) {
 		child = children_find_filled(c, n->table, "1", error);
-		if (child != NULL && r->is_split && schema_has_table(c, NULL, r->copy))
+		if (child != NULL && r->is_split && sql_table_exists(c->db, NULL, r->copy))
 			refuse(n->table, child, NEEDS_TRANSACTION, error);
 		else if (child != NULL)
 			children_run_actions(c, n->table, number, n->keys, error);
@@ -187,7 +187,7 @@ static bool was_unnoticed_rebuild(struct query_conn *c, const struct table_note 
 	return n->kind == NOTE_DROPPED && n->other[0] != '\0' &&
 	       table_notes_find(notes, number, NOTE_RENAMED, n->table) != NULL &&
 	       table_notes_find(notes, number, NOTE_DROPPED, n->other) == NULL &&
-	       schema_has_table(c, "main", n->table) && schema_has(c, error, "SELECT 1 FROM main.\"%w\"", n->table);
+	       sql_table_exists(c->db, "main", n->table) && schema_has(c, error, "SELECT 1 FROM main.\"%w\"", n->table);
 }
 
 static enum query_code finish_drops(struct query_conn *c, struct query_error *error)

@@ -3,70 +3,43 @@
 
 #include "common/query/conn.h"
 
-enum query_code schema_edit(struct query_conn *c, const char *statement, const char *name, const char *sql,
-			    struct query_error *error)
+enum query_code schema_edit(struct query_conn *c, struct query_error *error, const char *format, ...)
 {
-	enum query_code code = QUERY_OK;
-	sqlite3_stmt *stmt = NULL;
-	int rc = conn_open_schema(c, true);
+	va_list ap;
 
-	authorizer_enter(&c->authorizer, AUTHORIZER_TRUSTED);
-	if (rc == SQLITE_OK)
-		rc = sqlite3_prepare_v2(c->db, statement, -1, &stmt, NULL);
-	if (rc == SQLITE_OK && name != NULL)
-		rc = sqlite3_bind_text(stmt, 1, name, -1, SQLITE_STATIC);
-	if (rc == SQLITE_OK && sql != NULL)
-		rc = sqlite3_bind_text(stmt, 2, sql, -1, SQLITE_STATIC);
-	if (rc == SQLITE_OK)
-		rc = sqlite3_step(stmt);
-	if (rc != SQLITE_OK && rc != SQLITE_DONE)
-		code = conn_error(c, rc, error);
-	sqlite3_finalize(stmt); /* returns rc again */
-	c->authorizer.phase = AUTHORIZER_STEP;
-	conn_open_schema(c, false); /* as it was */
-	return code;
+	error->code = QUERY_OK;
+	conn_open_schema(c, true); /* if it failed, so would the statement */
+	va_start(ap, format);
+	sqlite3_free(schema_vask(c, AUTHORIZER_TRUSTED, error, format, ap));
+	va_end(ap);
+	conn_open_schema(c, false);
+	return error->code;
 }
 
 enum query_code schema_renew(struct query_conn *c, struct query_error *error)
 {
 	int64_t version;
-	char set[64];
 
 	if (conn_ask(c, "PRAGMA schema_version", NULL, &version, error) != QUERY_OK)
 		return error->code;
-	sqlite3_snprintf(sizeof(set), set, "PRAGMA schema_version=%d", (int)((unsigned)version + 1));
-	return schema_edit(c, set, NULL, NULL, error);
-}
-
-bool schema_has_table(struct query_conn *c, const char *schema, const char *table)
-{
-	return sqlite3_table_column_metadata(c->db, schema, table, NULL, NULL, NULL, NULL, NULL, NULL) == SQLITE_OK;
+	return schema_edit(c, error, "PRAGMA schema_version=%d", (int)((unsigned)version + 1));
 }
 
 char *schema_vask(struct query_conn *c, enum authorizer_phase phase, struct query_error *error, const char *format,
 		  va_list ap)
 {
-	sqlite3_stmt *stmt = NULL;
-	char *sql, *value = NULL;
-	int rc, length_max;
+	struct sql_cursor q;
+	char *value;
+	int length_max;
 
 	if (error->code != QUERY_OK)
 		return NULL;
-	sql = sqlite3_vmprintf(format, ap);
 	length_max = sqlite3_limit(c->db, SQLITE_LIMIT_LENGTH, QUERY_VALUE_BYTES_MAX); /* pace.h may have lowered it */
 	authorizer_enter(&c->authorizer, phase);
-	rc = sql != NULL ? sqlite3_prepare_v2(c->db, sql, -1, &stmt, NULL) : SQLITE_NOMEM;
-	if (rc == SQLITE_OK)
-		rc = sqlite3_step(stmt);
-	if (rc == SQLITE_ROW && sqlite3_column_type(stmt, 0) != SQLITE_NULL &&
-	    (value = sqlite3_mprintf("%s", sqlite3_column_text(stmt, 0))) == NULL)
-		rc = SQLITE_NOMEM;
-	if (rc != SQLITE_ROW && rc != SQLITE_DONE)
-		conn_error(c, rc, error);
-	sqlite3_finalize(stmt); /* returns rc again */
-	c->authorizer.phase = AUTHORIZER_STEP;
+	q = sql_vopen(c->db, format, ap);
+	value = sql_next_text(&q);
+	conn_close_cursor(c, &q, error);
 	sqlite3_limit(c->db, SQLITE_LIMIT_LENGTH, length_max);
-	sqlite3_free(sql);
 	return value;
 }
 

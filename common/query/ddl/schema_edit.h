@@ -13,16 +13,11 @@
 
 struct query_conn;
 
-/* Runs one statement of ours that may change sqlite_schema. name and sql are its first two parameters; NULL: it has
- * none. */
-enum query_code schema_edit(struct query_conn *c, const char *statement, const char *name, const char *sql,
-			    struct query_error *error);
+/* Runs one statement of ours that may change sqlite_schema. The format is that of sqlite3_mprintf(). */
+enum query_code schema_edit(struct query_conn *c, struct query_error *error, const char *format, ...);
 
 /* Gives the schema a new version: every connection reads it again, c too. */
 enum query_code schema_renew(struct query_conn *c, struct query_error *error);
-
-/* By the schema that c has loaded. schema NULL: main or temp. */
-bool schema_has_table(struct query_conn *c, const char *schema, const char *table);
 
 /* These run a statement whose text is made by sqlite3_mprintf(), and do nothing while *error is set. The first two
  * return the first value of its first row, for sqlite3_free(); NULL: there is none, or an error. */

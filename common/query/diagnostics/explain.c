@@ -68,36 +68,27 @@ static void put_step(struct buf *out, sqlite3_stmt *stmt, bool *first)
 /* One statement; *tail is set behind it. False: it cannot be explained, which has been put. */
 static bool put_plan_of(struct buf *out, struct query_conn *c, const char *sql, const char **tail, bool *first)
 {
-	struct buf text = {0};
-	sqlite3_stmt *stmt = NULL;
-	const char *behind = NULL;
+	struct sql_cursor q = {.rc = SQLITE_NOMEM};
 	struct query_error refused;
 	struct crash_mark mark;
-	int rc = SQLITE_NOMEM;
 
-	buf_puts(&text, PREFIX);
-	buf_put(&text, sql, strlen(sql) + 1);
 	authorizer_enter(&c->authorizer, AUTHORIZER_PREPARE);
-	if (!text.failed && crash_list_enter(&mark, CRASH_PREPARING, sql, NULL, &refused) == QUERY_OK) {
+	if (crash_list_enter(&mark, CRASH_PREPARING, sql, NULL, &refused) == QUERY_OK) {
 		guard_arm(&c->guard, 0, 0, NULL); /* preparing may be what took long, and others wait for this thread */
 		c->guard.allocations_max = GUARD_BRIEF_ALLOCATIONS;
 		guard_set_preparing(true);
-		rc = sqlite3_prepare_v2(c->db, (const char *)text.data, -1, &stmt, &behind);
+		q = sql_open(c->db, PREFIX "%s", sql);
 		guard_disarm(&c->guard);
 		crash_list_leave(&mark);
 	}
 	authorizer_enter(&c->authorizer, AUTHORIZER_STEP);
-	while (rc == SQLITE_OK && stmt != NULL && (rc = sqlite3_step(stmt)) == SQLITE_ROW) {
-		put_step(out, stmt, first);
-		rc = SQLITE_OK;
-	}
-	if (rc != SQLITE_OK && rc != SQLITE_DONE)
+	*tail = q.stmt == NULL ? "" : sql + strlen(sqlite3_sql(q.stmt)) - strlen(PREFIX);
+	while (sql_next(&q))
+		put_step(out, q.stmt, first);
+	if (sql_close(&q) != SQLITE_OK)
 		buf_printf(out, "%sno plan: %s", *first ? "" : "; ",
-			   rc == SQLITE_NOMEM ? "the statement is too complex" : sqlite3_errstr(rc));
-	*tail = behind == NULL ? "" : sql + (behind - (const char *)text.data) - strlen(PREFIX);
-	sqlite3_finalize(stmt);
-	buf_fini(&text);
-	return rc == SQLITE_OK || rc == SQLITE_DONE;
+			   q.rc == SQLITE_NOMEM ? "the statement is too complex" : sqlite3_errstr(q.rc));
+	return q.rc == SQLITE_OK;
 }
 
 void query_put_plan(struct buf *out, struct query_conn *c, const struct query_request *request)

@@ -13,24 +13,18 @@ enum query_code copy_walk_fail(struct copy_walk *w, int rc)
 
 static enum query_code walk_rows(struct copy_walk *w, const char *table, const char *select, const char *columns)
 {
-	bool has_rowid = strstr(columns, "_rowid_,") == columns;
-	char *into = sqlite3_mprintf(has_rowid ? "\"%w\"(%s) VALUES(" : "\"%w\" VALUES(", table, columns);
+	char *into = copy_step_into(table, columns);
+	struct sql_cursor rows = {.rc = into != NULL ? SQLITE_OK : SQLITE_NOMEM};
 	enum query_code code = QUERY_OK;
-	sqlite3_stmt *rows = NULL;
-	int rc = into != NULL ? SQLITE_DONE : SQLITE_NOMEM;
 
 	if (into != NULL && w->on_table != NULL)
 		code = w->on_table(w, into, select);
 	else if (into != NULL)
-		rc = sqlite3_prepare_v2(w->source->db, select, -1, &rows, NULL);
-	for (bool is_first = true; rows != NULL && code == QUERY_OK && (rc = sqlite3_step(rows)) == SQLITE_ROW;
-	     is_first = false)
-		code = w->on_row(w, into, rows, is_first);
-	if (code == QUERY_OK && rc != SQLITE_DONE)
-		code = copy_walk_fail(w, rc);
-	sqlite3_finalize(rows); /* returns rc again */
+		rows = sql_open(w->source->db, "%s", select);
+	for (bool is_first = true; code == QUERY_OK && sql_next(&rows); is_first = false)
+		code = w->on_row(w, into, rows.stmt, is_first);
 	sqlite3_free(into);
-	return code;
+	return sql_close(&rows) == SQLITE_OK ? code : copy_walk_fail(w, rows.rc);
 }
 
 static enum query_code walk_step(struct copy_walk *w, sqlite3_stmt *step)
@@ -48,19 +42,13 @@ static enum query_code walk_step(struct copy_walk *w, sqlite3_stmt *step)
 /* The query of the steps holds the read transaction until its last row is done. */
 enum query_code copy_walk(struct copy_walk *w, char *const *tables, size_t count, unsigned options)
 {
-	char *query = copy_steps_query(tables, count, options | COPY_AT_ONCE);
+	struct sql_cursor steps = {.owns_stmt = true};
 	enum query_code code = QUERY_OK;
-	sqlite3_stmt *steps = NULL;
-	int rc;
 
 	authorizer_enter(&w->source->authorizer, AUTHORIZER_TRUSTED);
-	rc = query != NULL ? sqlite3_prepare_v2(w->source->db, query, -1, &steps, NULL) : SQLITE_NOMEM;
-	while (steps != NULL && code == QUERY_OK && (rc = sqlite3_step(steps)) == SQLITE_ROW)
-		code = walk_step(w, steps);
-	if (code == QUERY_OK && rc != SQLITE_DONE)
-		code = copy_walk_fail(w, rc);
-	sqlite3_finalize(steps); /* returns rc again */
-	sqlite3_free(query);
+	steps.rc = sql_prepare(w->source->db, &steps.stmt, copy_steps_query(tables, count, options | COPY_AT_ONCE));
+	while (code == QUERY_OK && sql_next(&steps))
+		code = walk_step(w, steps.stmt);
 	w->source->authorizer.phase = AUTHORIZER_STEP;
-	return code;
+	return sql_close(&steps) == SQLITE_OK ? code : copy_walk_fail(w, steps.rc);
 }

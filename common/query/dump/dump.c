@@ -1,6 +1,7 @@
 /* dump.c - see dump.h. */
 #include "common/query/dump/dump.h"
 
+#include "common/api/sql_value.h"
 #include "common/api/typed_value.h"
 #include "common/base/container.h"
 #include "common/query/dump/copy_walk.h"
@@ -15,24 +16,6 @@ struct script {
 	struct buf out;
 	sqlite3_stmt *read_real; /* what SQLite makes of a number's text */
 };
-
-/* ---- values */
-
-static void put_value(struct script *s, const struct query_value *v)
-{
-	if (v->type == QUERY_NULL)
-		buf_puts(&s->out, "NULL");
-	else if (v->type == QUERY_INTEGER)
-		json_put_int(&s->out, v->integer);
-	else if (v->type == QUERY_REAL)
-		sql_put_real(&s->out, v->real, s->read_real);
-	else if (v->type == QUERY_TEXT)
-		sql_put_text(&s->out, v->data.len > 0 ? v->data.bytes : "", v->data.len, 'X');
-	else
-		sql_put_blob(&s->out, v->data.bytes, v->data.len, 'X');
-}
-
-/* ---- statements */
 
 static enum query_code flush(struct script *s, size_t least)
 {
@@ -54,7 +37,7 @@ static enum query_code on_row(struct copy_walk *w, const char *into, sqlite3_stm
 	buf_puts(&s->out, into);
 	for (int i = 0; i < count; i++) {
 		if (query_value_from_sqlite(&v, sqlite3_column_value(row, i)))
-			put_value(s, &v);
+			sql_put_value(&s->out, &v, 'X', s->read_real);
 		else
 			s->out.failed = true;
 		buf_puts(&s->out, i + 1 < count ? "," : ");\n");
@@ -68,7 +51,7 @@ static bool take_row(void *arg, const struct query_value *values, size_t count)
 
 	buf_printf(&s->out, "INSERT INTO %s", s->into);
 	for (size_t i = 0; i < count; i++) {
-		put_value(s, &values[i]);
+		sql_put_value(&s->out, &values[i], 'X', s->read_real);
 		buf_puts(&s->out, i + 1 < count ? "," : ");\n");
 	}
 	return flush(s, s->dump->sink.chunk_bytes) == QUERY_OK;
@@ -86,6 +69,8 @@ static enum query_code on_statement(struct copy_walk *w, const char *sql)
 {
 	struct script *s = CONTAINER_OF(w, struct script, walk);
 
+	if (copy_step_warning(sql) != NULL && s->dump->keeps_rowids)
+		return query_error_set(w->error, QUERY_CONFLICT, "%s", copy_step_warning(sql));
 	sql_put_statement(&s->out, sql);
 	return flush(s, s->dump->sink.chunk_bytes);
 }
@@ -96,7 +81,7 @@ enum query_code query_dump(struct query_conn *c, const struct query_dump *dump, 
 			   .dump = dump};
 	unsigned options = dump->keeps_rowids ? COPY_ROWIDS : 0;
 	const struct catalog *catalog = NULL;
-	int rc = sqlite3_prepare_v2(c->db, SQL_READ_REAL, -1, &s.read_real, NULL);
+	int rc = sql_open_cached(c->db, &s.read_real, SQL_READ_REAL).rc;
 	enum query_code code = rc == SQLITE_OK ? QUERY_OK : conn_error(c, rc, error);
 
 	/* The catalog must be of the walk's snapshot. */

@@ -2,6 +2,7 @@
 #include "common/query/dump/load.h"
 
 #include "common/base/container.h"
+#include "common/base/log.h"
 #include "common/query/ddl/schema_edit.h"
 #include "common/query/dump/copy_walk.h"
 #include "common/query/feed/feed_state.h"
@@ -106,6 +107,10 @@ static enum query_code on_statement(struct copy_walk *w, const char *sql)
 	struct run run = {.c = c, .request = &request, .error = w->error, .out = &out, .wrote = true};
 	enum query_outcome outcome;
 
+	if (copy_step_warning(sql) != NULL) {
+		log_warn("%s", copy_step_warning(sql));
+		return QUERY_OK;
+	}
 	run.flushed = true; /* so that no pace holds: the statement cannot run again */
 	outcome = run_request(&run);
 	buf_fini(&out);
@@ -114,46 +119,29 @@ static enum query_code on_statement(struct copy_walk *w, const char *sql)
 	return outcome == QUERY_ANSWERED ? QUERY_OK : explain(w->error, "", sql);
 }
 
-/* OR FAIL: no conflict clause of the table may drop a row. */
-static int prepare_insert(struct copy *copy, const char *into, int count)
-{
-	struct buf sql = {0};
-	int rc = SQLITE_NOMEM;
-
-	buf_printf(&sql, "INSERT OR FAIL INTO %s", into);
-	while (count-- > 0)
-		buf_puts(&sql, count > 0 ? "?," : "?)");
-	sqlite3_finalize(copy->insert);
-	copy->insert = NULL;
-	authorizer_enter(&copy->c->authorizer, AUTHORIZER_PREPARE);
-	if (!sql.failed)
-		rc = sqlite3_prepare_v2(copy->c->db, (const char *)sql.data, (int)sql.len, &copy->insert, NULL);
-	copy->c->authorizer.phase = AUTHORIZER_STEP;
-	buf_fini(&sql);
-	return rc;
-}
-
 static enum query_code on_row(struct copy_walk *w, const char *into, sqlite3_stmt *row, bool is_first)
 {
 	struct copy *copy = CONTAINER_OF(w, struct copy, walk);
 	int count = sqlite3_column_count(row);
-	int rc = is_first ? prepare_insert(copy, into, count) : SQLITE_OK;
+	struct sql_cursor insert = {0};
 
-	for (int i = 0; i < count && rc == SQLITE_OK; i++)
-		rc = sqlite3_bind_value(copy->insert, i + 1, sqlite3_column_value(row, i));
-	if (rc == SQLITE_OK) {
-		sqlite3_step(copy->insert);
-		rc = sqlite3_reset(copy->insert); /* returns the step's error */
+	if (is_first) {
+		authorizer_enter(&copy->c->authorizer, AUTHORIZER_PREPARE);
+		/* OR FAIL: no conflict clause of the table may drop a row. */
+		insert.rc = copy_prepare_insert(copy->c->db, &copy->insert, "INSERT OR FAIL", into, count);
+		copy->c->authorizer.phase = AUTHORIZER_STEP;
 	}
-	if (rc == SQLITE_OK)
+	insert.stmt = copy->insert;
+	sql_bind_columns(&insert, row, 0, count);
+	if (sql_run(&insert) == SQLITE_OK)
 		return QUERY_OK;
-	conn_error(copy->c, rc, w->error);
+	conn_error(copy->c, insert.rc, w->error);
 	return explain(w->error, "INSERT INTO ", into);
 }
 
 static enum query_code edit_schema(struct query_conn *c, const char *sql, struct query_error *error)
 {
-	return schema_edit(c, sql, NULL, NULL, error) == QUERY_OK ? schema_renew(c, error) : error->code;
+	return schema_edit(c, error, "%s", sql) == QUERY_OK ? schema_renew(c, error) : error->code;
 }
 
 /* SQLite drops no table while a SELECT runs, so that only makes the script. */
@@ -163,21 +151,13 @@ static enum query_code drop_tables(struct query_conn *c, struct query_error *err
 	    "SELECT format('PRAGMA user_version=0; PRAGMA application_id=0;%s', "
 	    "  group_concat(format('DROP TABLE \"%w\";', name), '')) FROM sqlite_schema "
 	    "WHERE type = 'table' AND name <> 'sqlite_sequence' AND name NOT GLOB '" RECEIPTS_PREFIX "*'";
-	sqlite3_stmt *stmt = NULL;
-	char *drops = NULL;
-	int rc;
+	struct sql_cursor q = conn_open_cursor(c, "%s", list);
+	char *drops = sql_next_text(&q);
 
-	authorizer_enter(&c->authorizer, AUTHORIZER_TRUSTED);
-	rc = sqlite3_prepare_v2(c->db, list, -1, &stmt, NULL);
-	if (rc == SQLITE_OK && sqlite3_step(stmt) == SQLITE_ROW && sqlite3_column_text(stmt, 0) != NULL)
-		drops = sqlite3_mprintf("%s", sqlite3_column_text(stmt, 0));
-	if (rc == SQLITE_OK)
-		rc = sqlite3_finalize(stmt); /* returns the step's error */
-	c->authorizer.phase = AUTHORIZER_STEP;
-	if (rc == SQLITE_OK)
-		rc = drops != NULL ? conn_run(c, drops) : SQLITE_NOMEM;
+	if (sql_close(&q) == SQLITE_OK)
+		q.rc = drops != NULL ? conn_run(c, drops) : SQLITE_NOMEM;
 	sqlite3_free(drops);
-	return rc == SQLITE_OK ? QUERY_OK : conn_error(c, rc, error);
+	return conn_close_cursor(c, &q, error);
 }
 
 /* Triggers, views and virtual tables have no pages, and are deleted from the schema: DROP would need the module of a
@@ -271,22 +251,13 @@ static enum query_code open_file(struct query_conn **out, const struct query_con
  * WITHOUT ROWID does not have; a real one fails the copy. */
 static enum query_code check_file(struct copy_walk *w)
 {
+	struct sql_cursor q = conn_open_cursor(w->source, "PRAGMA quick_check(1)");
+	const char *verdict = sql_next(&q) ? sql_text(&q, 0) : "";
 	enum query_code code = QUERY_OK;
-	sqlite3_stmt *check = NULL;
-	const char *verdict;
-	int rc;
 
-	authorizer_enter(&w->source->authorizer, AUTHORIZER_TRUSTED);
-	rc = sqlite3_prepare_v2(w->source->db, "PRAGMA quick_check(1)", -1, &check, NULL);
-	if (rc == SQLITE_OK)
-		rc = sqlite3_step(check);
-	verdict = rc == SQLITE_ROW ? (const char *)sqlite3_column_text(check, 0) : NULL;
-	if (verdict == NULL)
-		code = copy_walk_fail(w, rc);
-	else if (strcmp(verdict, "ok") != 0 && sqlite3_strglob("NULL value in *", verdict) != 0)
+	if (strcmp(verdict, "ok") != 0 && sqlite3_strglob("NULL value in *", verdict) != 0)
 		code = query_error_set(w->error, QUERY_BAD_REQUEST, "the file is damaged: %s", verdict);
-	sqlite3_finalize(check); /* returns rc again */
-	return code;
+	return sql_close(&q) == SQLITE_OK ? code : copy_walk_fail(w, q.rc);
 }
 
 enum query_code query_load(struct query_conn *c, struct query_load *load, uint64_t deadline_ms,

@@ -187,12 +187,9 @@ int capture_begin_batch(struct query_conn *c)
 {
 	struct capture *cp = c->capture;
 	const struct capture_saved saved = capture_enter(cp);
-	int rc = feed_prepare_once(cp->c->db, &cp->join, "INSERT INTO main." MODULE " VALUES (0)");
+	struct sql_cursor q = sql_open_cached(c->db, &cp->join, "INSERT INTO main." MODULE " VALUES (0)");
+	int rc = sql_run(&q);
 
-	if (rc == SQLITE_OK) {
-		sqlite3_step(cp->join);
-		rc = sqlite3_reset(cp->join); /* returns the step's error */
-	}
 	capture_leave(cp, saved);
 	cp->error.code = QUERY_OK;
 	cp->has_joined = rc == SQLITE_OK;
@@ -266,58 +263,51 @@ enum query_code capture_end_transaction(struct query_conn *c, const char *reques
 	return capture_result(cp, error);
 }
 
-enum { SEQ = 1, COUNT, LSN, TIME_US, TAG, TOTAL, DATA }; /* the parameters of the INSERT */
-
+/* The values for the next row of _grizzly_changes. */
 struct inserter {
-	sqlite3_stmt *stmt;
-	uint64_t seq;
+	struct capture *cp;
+	int64_t seq, lsn, time_us, total;
+	uint32_t tag;
 };
 
 static int insert_row(void *arg, const void *data, size_t len, uint64_t events)
 {
 	struct inserter *in = arg;
-	int rc = sqlite3_bind_blob64(in->stmt, DATA, data, len, SQLITE_STATIC);
+	struct sql_cursor q = sql_open_cached(in->cp->c->db, &in->cp->insert,
+					      "INSERT INTO main._grizzly_changes VALUES (?, ?, ?, ?, ?, ?, ?)");
 
-	if (rc != SQLITE_OK)
-		return rc;
-	sqlite3_bind_int64(in->stmt, SEQ, (int64_t)in->seq);
-	sqlite3_bind_int64(in->stmt, COUNT, (int64_t)events);
-	in->seq += events;
-	sqlite3_step(in->stmt);
-	return sqlite3_reset(in->stmt); /* returns the step's error */
+	sql_bind_int(&q, in->seq);
+	sql_bind_int(&q, (int64_t)events);
+	sql_bind_int(&q, in->lsn);
+	sql_bind_int(&q, in->time_us);
+	sql_bind_int(&q, in->tag);
+	sql_bind_int(&q, in->total);
+	sql_bind_blob(&q, data, len);
+	in->seq += (int64_t)events;
+	return sql_run(&q);
 }
 
 /* Continues the numbers of the newest stored row. */
 static int insert_rows(struct capture *cp)
 {
 	const struct query_conn_options *options = &cp->c->options;
-	int64_t seq = 1, total = (int64_t)capture_buffer_end(&cp->buffer).bytes, time_us = (int64_t)clock_wall_us();
-	uint32_t tag;
-	int rc = feed_prepare_once(cp->c->db, &cp->newest,
-				   "SELECT seq + count, total, time_us FROM main._grizzly_changes ORDER BY seq DESC");
+	const uint64_t bytes = capture_buffer_end(&cp->buffer).bytes;
+	struct inserter in = {.cp = cp, .seq = 1, .time_us = (int64_t)clock_wall_us()};
+	struct sql_cursor q = sql_open_cached(
+	    cp->c->db, &cp->newest, "SELECT seq + count, total, time_us FROM main._grizzly_changes ORDER BY seq DESC");
 
-	if (rc == SQLITE_OK && sqlite3_step(cp->newest) == SQLITE_ROW) {
-		seq = sqlite3_column_int64(cp->newest, 0);
-		total += sqlite3_column_int64(cp->newest, 1);
-		if (time_us < sqlite3_column_int64(cp->newest, 2)) /* readers search the times by bisection */
-			time_us = sqlite3_column_int64(cp->newest, 2);
+	if (sql_next(&q)) {
+		in.seq = sql_int(&q, 0);
+		in.total = sql_int(&q, 1);
+		if (in.time_us < sql_int(&q, 2)) /* readers search the times by bisection */
+			in.time_us = sql_int(&q, 2);
 	}
-	if (rc == SQLITE_OK)
-		rc = sqlite3_reset(cp->newest); /* returns the step's error */
-	if (rc == SQLITE_OK)
-		rc = feed_prepare_once(cp->c->db, &cp->insert,
-				       "INSERT INTO main._grizzly_changes VALUES (?, ?, ?, ?, ?, ?, ?)");
-	if (rc == SQLITE_OK && cp->prune != NULL)
-		rc = cp->prune(cp->prune_arg, capture_buffer_end(&cp->buffer).bytes);
-	if (rc != SQLITE_OK)
-		return rc;
-	sqlite3_randomness(sizeof(tag), &tag);
-	sqlite3_bind_int64(cp->insert, LSN,
-			   options->next_lsn != NULL ? (int64_t)options->next_lsn(options->next_lsn_arg) : 0);
-	sqlite3_bind_int64(cp->insert, TIME_US, time_us);
-	sqlite3_bind_int64(cp->insert, TAG, tag);
-	sqlite3_bind_int64(cp->insert, TOTAL, total - (int64_t)capture_uncounted_bytes(cp));
-	return capture_buffer_drain(&cp->buffer, insert_row, &(struct inserter){cp->insert, (uint64_t)seq});
+	if (sql_close(&q) != SQLITE_OK || (cp->prune != NULL && !sql_check(&q, cp->prune(cp->prune_arg, bytes))))
+		return q.rc;
+	sqlite3_randomness(sizeof(in.tag), &in.tag);
+	in.lsn = options->next_lsn != NULL ? (int64_t)options->next_lsn(options->next_lsn_arg) : 0;
+	in.total += (int64_t)bytes - (int64_t)capture_uncounted_bytes(cp);
+	return capture_buffer_drain(&cp->buffer, insert_row, &in);
 }
 
 enum db_err capture_store(struct query_conn *c, struct errmsg *em)

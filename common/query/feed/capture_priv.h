@@ -34,7 +34,8 @@ struct capture_ddl {
 
 /* The table of a running RENAME TO or DROP TABLE; otherwise all zero. */
 struct capture_leaving {
-	struct feed_table table;
+	struct sql_table table;
+	struct buf description;      /* its 'T' entry, if the events omit its rows */
 	char *new_name;              /* NULL for a DROP */
 	bool is_emptied;             /* each of its rows has a delete event */
 	struct capture_offset start; /* of those events */

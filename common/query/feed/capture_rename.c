@@ -54,11 +54,13 @@ void capture_begin_leaving(struct capture *cp, const char *sql)
 	l->start = capture_buffer_end(&cp->buffer);
 	if (name == NULL || (is_rename && (l->new_name = sql_token_name(&head.new_name)) == NULL)) {
 		capture_check(cp, SQLITE_NOMEM);
-	} else if (capture_check(cp, feed_table_read(&l->table, cp->c->db, name)) && l->table.makes_events) {
+	} else if (capture_check(cp, sql_table_read(&l->table, cp->c->db, name)) && l->table.is_user_table) {
 		l->is_emptied = (!l->table.has_rowid || l->table.rowid_name != NULL) &&
 				capture_all_rows(cp, l->table.name, FEED_DELETE, room_for_deletes(cp, is_rename));
-		if (!l->is_emptied)
+		if (!l->is_emptied) {
 			remove_deletes(cp);
+			capture_check(cp, feed_table_describe(&l->table, &l->description));
+		}
 	}
 	sqlite3_free(name);
 	capture_leave(cp, saved);
@@ -66,7 +68,7 @@ void capture_begin_leaving(struct capture *cp, const char *sql)
 
 const struct buf *capture_omitted_table(const struct capture *cp)
 {
-	return cp->leaving.table.makes_events && !cp->leaving.is_emptied ? &cp->leaving.table.description : NULL;
+	return cp->leaving.description.len > 0 ? &cp->leaving.description : NULL;
 }
 
 void capture_end_leaving(struct capture *cp, bool has_left)
@@ -80,7 +82,8 @@ void capture_end_leaving(struct capture *cp, bool has_left)
 	if (l->is_emptied && has_left && cp->error.code == QUERY_OK)
 		cp->repeated_bytes += capture_buffer_end(&cp->buffer).bytes - l->start.bytes;
 	cp->buffer.description = NULL;
-	feed_table_fini(&l->table);
+	sql_table_fini(&l->table);
+	buf_fini(&l->description);
 	sqlite3_free(l->new_name);
 	*l = (struct capture_leaving){0};
 }

@@ -24,12 +24,13 @@ typedef int value_getter(sqlite3 *db, int cid, sqlite3_value **value);
 
 struct captured_table {
 	struct captured_table *next;
-	struct feed_table t;
+	struct sql_table t;
+	struct buf description; /* its 'T' entry */
 	sqlite3_stmt *by_key; /* NULL until it is needed */
 	char name[];
 };
 
-static void refuse(struct capture *cp, const struct feed_table *t, const char *why)
+static void refuse(struct capture *cp, const struct sql_table *t, const char *why)
 {
 	if (cp->error.code == QUERY_OK)
 		query_error_set(&cp->error, QUERY_FORBIDDEN,
@@ -43,7 +44,8 @@ void capture_forget_tables(struct capture *cp)
 	for (struct captured_table *table; (table = cp->tables) != NULL; free(table)) {
 		cp->tables = table->next;
 		sqlite3_finalize(table->by_key);
-		feed_table_fini(&table->t);
+		sql_table_fini(&table->t);
+		buf_fini(&table->description);
 	}
 	cp->buffer.description = NULL;
 	cp->tables_are_stale = false;
@@ -60,11 +62,13 @@ static struct captured_table *describe(struct capture *cp, const char *name)
 	}
 	memcpy(table->name, name, strlen(name) + 1);
 	saved = capture_enter(cp);
-	capture_check(cp, feed_table_read(&table->t, cp->c->db, name));
+	if (capture_check(cp, sql_table_read(&table->t, cp->c->db, name)) && table->t.is_user_table)
+		capture_check(cp, feed_table_describe(&table->t, &table->description));
 	capture_leave(cp, saved);
 	if (cp->error.code == QUERY_OK)
 		return table;
-	feed_table_fini(&table->t);
+	sql_table_fini(&table->t);
+	buf_fini(&table->description);
 	free(table);
 	return NULL;
 }
@@ -80,16 +84,16 @@ static struct captured_table *find_table(struct capture *cp, const char *name)
 		link = &(*link)->next;
 	if ((table = *link) != NULL)
 		*link = table->next;
-	else if (feed_name_is_internal(name) || (table = describe(cp, name)) == NULL)
+	else if (sql_name_is_internal(name) || (table = describe(cp, name)) == NULL)
 		return NULL;
 	table->next = cp->tables;
 	cp->tables = table;
-	return table->t.makes_events ? table : NULL;
+	return table->t.is_user_table ? table : NULL;
 }
 
 /* ---- rows that are selected */
 
-static bool prepare_select(struct capture *cp, const struct feed_table *t, bool by_key, sqlite3_stmt **stmt)
+static bool prepare_select(struct capture *cp, const struct sql_table *t, bool by_key, sqlite3_stmt **stmt)
 {
 	const struct capture_saved saved = capture_enter(cp);
 
@@ -102,7 +106,7 @@ static bool prepare_select(struct capture *cp, const struct feed_table *t, bool 
 }
 
 /* Whether the hook may have rounded an integer of an old key, by giving it the affinity of another column. */
-static bool may_be_rounded(const struct feed_column *column, sqlite3_value *value)
+static bool may_be_rounded(const struct sql_column *column, sqlite3_value *value)
 {
 	double size = sqlite3_value_type(value) == SQLITE_FLOAT ? fabs(sqlite3_value_double(value)) : 0;
 
@@ -111,7 +115,7 @@ static bool may_be_rounded(const struct feed_column *column, sqlite3_value *valu
 
 static bool bind_key(struct capture *cp, struct captured_table *table, value_getter *get, int64_t rowid)
 {
-	const struct feed_table *t = &table->t;
+	const struct sql_table *t = &table->t;
 	sqlite3_value *value;
 	int parameter = 0;
 
@@ -119,7 +123,7 @@ static bool bind_key(struct capture *cp, struct captured_table *table, value_get
 		return false;
 	if (t->has_rowid)
 		return capture_check(cp, sqlite3_bind_int64(table->by_key, 1, rowid));
-	for (const struct feed_column *column = t->columns; column < t->columns + t->count; column++) {
+	for (const struct sql_column *column = t->columns; column < t->columns + t->count; column++) {
 		if (column->key_position == 0)
 			continue;
 		if (column->position != column->cid)
@@ -150,7 +154,7 @@ static bool put_selected_row(struct capture *cp, const struct captured_table *ta
 	return cp->error.code == QUERY_OK;
 }
 
-static void end_event(struct capture *cp, const struct feed_table *t, size_t offset)
+static void end_event(struct capture *cp, const struct sql_table *t, size_t offset)
 {
 	struct buf *out = &cp->buffer.tail;
 
@@ -179,7 +183,7 @@ bool capture_all_rows(struct capture *cp, const char *name, enum feed_op op, uin
 	if (table == NULL || !prepare_select(cp, &table->t, false, &rows))
 		return false;
 	while (fits && sqlite3_step(rows) == SQLITE_ROW && (fits = bytes_max > 0) &&
-	       capture_begin_event(cp, &table->t.description)) {
+	       capture_begin_event(cp, &table->description)) {
 		size_t offset = feed_entry_begin(&cp->buffer.tail, op);
 		int rc = feed_table_put_row(&table->t, rows, &cp->buffer.tail);
 
@@ -206,7 +210,7 @@ static bool convert(struct query_value *v, sqlite3_value *value)
 
 /* Appends the row with the hook's values. Returns false if they may be wrong, and after an error. is_stored: they come
  * from a record, which may lack the last columns. */
-static bool put_reported_row(struct capture *cp, const struct feed_table *t, value_getter *get, int64_t rowid,
+static bool put_reported_row(struct capture *cp, const struct sql_table *t, value_getter *get, int64_t rowid,
 			     bool is_stored)
 {
 	struct buf *out = &cp->buffer.tail;
@@ -217,7 +221,7 @@ static bool put_reported_row(struct capture *cp, const struct feed_table *t, val
 	if (!t->has_rowid || t->virtual_columns > 0)
 		return false;
 	feed_put_integer(out, rowid);
-	for (const struct feed_column *column = t->columns; column < t->columns + t->count; column++) {
+	for (const struct sql_column *column = t->columns; column < t->columns + t->count; column++) {
 		int rc = get(cp->c->db, column->cid, &value);
 
 		if (rc != SQLITE_OK || !convert(&v, value))
@@ -236,10 +240,10 @@ static bool put_reported_row(struct capture *cp, const struct feed_table *t, val
 static void add_event(struct capture *cp, struct captured_table *table, enum feed_op op, int64_t old_rowid,
 		      int64_t new_rowid)
 {
-	const struct feed_table *t = &table->t;
+	const struct sql_table *t = &table->t;
 	size_t offset;
 
-	if (!capture_begin_event(cp, &t->description))
+	if (!capture_begin_event(cp, &table->description))
 		return;
 	offset = feed_entry_begin(&cp->buffer.tail, op);
 	if (op != FEED_INSERT && !put_reported_row(cp, t, sqlite3_preupdate_old, old_rowid, true) &&

@@ -6,28 +6,12 @@
 #include "common/query/step.h"
 #include "common/sql/partition_alter.h"
 
-/* Prepares a statement, and returns it for sqlite3_finalize() at its first row. Returns NULL if there is no row, and
- * after an error. Frees sql, which is NULL if memory ran out. */
-static sqlite3_stmt *first_row(struct capture *cp, char *sql)
+/* Returns the first value of the first row, or 0. Closes the cursor. */
+static int64_t first_number(struct capture *cp, struct sql_cursor q)
 {
-	sqlite3_stmt *stmt = NULL;
-	int rc = sql != NULL ? sqlite3_prepare_v2(cp->c->db, sql, -1, &stmt, NULL) : SQLITE_NOMEM;
+	int64_t number = sql_next(&q) ? sql_int(&q, 0) : 0;
 
-	sqlite3_free(sql);
-	if (rc == SQLITE_OK && (rc = sqlite3_step(stmt)) == SQLITE_ROW)
-		return stmt;
-	capture_check(cp, rc == SQLITE_DONE ? SQLITE_OK : rc);
-	sqlite3_finalize(stmt);
-	return NULL;
-}
-
-/* Likewise returns the row's first value, or 0. */
-static int64_t first_number(struct capture *cp, char *sql)
-{
-	sqlite3_stmt *stmt = first_row(cp, sql);
-	int64_t number = stmt != NULL ? sqlite3_column_int64(stmt, 0) : 0;
-
-	sqlite3_finalize(stmt);
+	capture_check(cp, sql_close(&q));
 	return number;
 }
 
@@ -98,11 +82,11 @@ static void add_event(struct capture *cp, const char *sql)
 	}
 	if (name == NULL || text == NULL)
 		capture_check(cp, SQLITE_NOMEM);
-	else if (!feed_name_is_internal(name) && capture_begin_event(cp, capture_omitted_table(cp)))
+	else if (!sql_name_is_internal(name) && capture_begin_event(cp, capture_omitted_table(cp)))
 		feed_put_schema(&cp->buffer.tail, d.change, d.type, name, text);
 	/* The hook does not report the rows of CREATE TABLE ... AS SELECT. */
 	if (capture_check(cp, SQLITE_OK) && d.change == FEED_CREATE && d.type == FEED_OF_TABLE && !d.is_virtual &&
-	    first_number(cp, sqlite3_mprintf("SELECT 1 FROM main.\"%w\"", name)) != 0)
+	    first_number(cp, sql_open(cp->c->db, "SELECT 1 FROM main.\"%w\"", name)) != 0)
 		capture_all_rows(cp, name, FEED_INSERT, UINT64_MAX);
 	cp->has_dumped_tables |= d.is_virtual && cp->ddl.stmt == NULL;
 	sqlite3_free(name);
@@ -111,7 +95,7 @@ static void add_event(struct capture *cp, const char *sql)
 
 static int64_t schema_version(struct capture *cp)
 {
-	return first_number(cp, sqlite3_mprintf("PRAGMA main.schema_version"));
+	return first_number(cp, sql_open(cp->c->db, "PRAGMA main.schema_version"));
 }
 
 static void begin_ddl(struct capture *cp, sqlite3_stmt *stmt, const char *sql)
@@ -130,7 +114,7 @@ static void begin_ddl(struct capture *cp, sqlite3_stmt *stmt, const char *sql)
 				       .creates = d.change == FEED_CREATE,
 				       .hides_rows = d.change == FEED_ALTER || d.is_virtual};
 	cp->ddl.version = schema_version(cp);
-	cp->ddl.last_rowid = first_number(cp, sqlite3_mprintf("SELECT max(rowid) FROM main.sqlite_schema"));
+	cp->ddl.last_rowid = first_number(cp, sql_open(cp->c->db, "SELECT max(rowid) FROM main.sqlite_schema"));
 	capture_leave(cp, saved);
 }
 
@@ -142,13 +126,13 @@ static void end_ddl(struct capture *cp)
 	capture_finish_pending(cp);
 	has_changed = schema_version(cp) != cp->ddl.version;
 	if (has_changed && cp->ddl.creates) { /* its own row comes before those of its indexes or shadow tables */
-		sqlite3_stmt *row = first_row(
-		    cp, sqlite3_mprintf("SELECT sql FROM main.sqlite_schema WHERE rowid > %lld ORDER BY rowid",
-					(long long)cp->ddl.last_rowid));
+		struct sql_cursor q =
+		    sql_open(cp->c->db, "SELECT sql FROM main.sqlite_schema WHERE rowid > %lld ORDER BY rowid",
+			     (long long)cp->ddl.last_rowid);
 
-		if (row != NULL)
-			add_event(cp, (const char *)sqlite3_column_text(row, 0));
-		sqlite3_finalize(row);
+		if (sql_next(&q))
+			add_event(cp, sql_text(&q, 0));
+		capture_check(cp, sql_close(&q));
 	} else if (has_changed) {
 		add_event(cp, cp->ddl.sql);
 	}
@@ -177,37 +161,33 @@ enum query_code capture_edited_schema(struct query_conn *c, const char *sql, str
 
 static bool has_rowid_gaps(struct capture *cp, const char *name)
 {
-	struct feed_table t;
-	bool has_gaps = capture_check(cp, feed_table_read(&t, cp->c->db, name)) && t.makes_events &&
-			(t.rowid_name == NULL ||
-			 first_number(cp, sqlite3_mprintf("SELECT min(%s) <> 1 OR max(%s) <> count(*) FROM main.\"%w\"",
-							  t.rowid_name, t.rowid_name, name)));
+	struct sql_table t;
+	bool has_gaps =
+	    capture_check(cp, sql_table_read(&t, cp->c->db, name)) && t.is_user_table &&
+	    (t.rowid_name == NULL ||
+	     first_number(cp, sql_open(cp->c->db, "SELECT min(%s) <> 1 OR max(%s) <> count(*) FROM main.\"%w\"",
+				       t.rowid_name, t.rowid_name, name)));
 
-	feed_table_fini(&t);
+	sql_table_fini(&t);
 	return has_gaps;
 }
 
 /* VACUUM numbers the rows of a table without a key or an index from 1, and calls no hook. */
 static void check_vacuum(struct capture *cp)
 {
-	sqlite3_stmt *tables =
-	    first_row(cp, sqlite3_mprintf("SELECT name FROM main.sqlite_schema s WHERE type = 'table' AND rootpage > 0 "
-					  "AND NOT EXISTS (SELECT 1 FROM pragma_index_list(s.name)) "
-					  "AND NOT EXISTS (SELECT 1 FROM pragma_table_info(s.name) WHERE pk)"));
+	struct sql_cursor q =
+	    sql_open(cp->c->db, "SELECT name FROM main.sqlite_schema s WHERE type = 'table' AND rootpage > 0 "
+				"AND NOT EXISTS (SELECT 1 FROM pragma_index_list(s.name)) "
+				"AND NOT EXISTS (SELECT 1 FROM pragma_table_info(s.name) WHERE pk)");
 
-	for (bool more = tables != NULL; more; more = sqlite3_step(tables) == SQLITE_ROW) {
-		const char *name = (const char *)sqlite3_column_text(tables, 0);
-
-		if (!capture_check(cp, name != NULL ? SQLITE_OK : SQLITE_NOMEM))
-			break;
-		if (has_rowid_gaps(cp, name))
+	while (cp->error.code == QUERY_OK && sql_next(&q))
+		if (has_rowid_gaps(cp, sql_text(&q, 0)))
 			query_error_set(
 			    &cp->error, QUERY_CONFLICT,
 			    "VACUUM would change the rowids of table \"%.100s\", which the change feed cannot "
 			    "report; create an index on any of its columns first, so that it keeps them",
-			    name);
-	}
-	capture_check(cp, sqlite3_finalize(tables)); /* returns the step's error */
+			    sql_text(&q, 0));
+	capture_check(cp, sql_close(&q));
 }
 
 /* ---- steps */

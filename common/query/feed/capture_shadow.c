@@ -6,6 +6,8 @@
  */
 #include "common/query/feed/capture_priv.h"
 
+#include "common/api/sql_value.h"
+
 struct filter {
 	struct buf shadows; /* their names, each followed by a NUL */
 	struct buf created; /* likewise those that this batch has created so far */
@@ -17,17 +19,11 @@ struct filter {
 
 static int list_shadows(struct buf *names, sqlite3 *db)
 {
-	sqlite3_stmt *stmt = NULL;
-	int rc = sqlite3_prepare_v2(db, FEED_SHADOW_TABLES, -1, &stmt, NULL);
+	struct sql_cursor q = sql_open(db, SQL_SHADOW_TABLES);
 
-	while (rc == SQLITE_OK && sqlite3_step(stmt) == SQLITE_ROW) {
-		const char *name = (const char *)sqlite3_column_text(stmt, 0);
-
-		if (name != NULL)
-			buf_put(names, name, strlen(name) + 1);
-		rc = name == NULL || names->failed ? SQLITE_NOMEM : SQLITE_OK;
-	}
-	return sqlite3_finalize(stmt) != SQLITE_OK ? sqlite3_extended_errcode(db) : rc;
+	while (sql_next(&q))
+		buf_put(names, sql_text(&q, 0), strlen(sql_text(&q, 0)) + 1);
+	return sql_close(&q) == SQLITE_OK && names->failed ? SQLITE_NOMEM : q.rc;
 }
 
 static bool is_listed(const struct buf *list, const struct query_value *name)
@@ -58,20 +54,17 @@ static int drop_published(struct filter *f, const struct query_value *table)
 	    "SELECT name, substr(name, length(?1) + 2) AS suffix FROM main.sqlite_schema "
 	    "WHERE rowid < (SELECT rowid FROM main.sqlite_schema WHERE type = 'table' AND name = ?1) "
 	    "AND name = ?1 || '_' || suffix COLLATE NOCASE AND "
-	    "(suffix NOT GLOB '*_*' OR '_' || suffix GLOB substr('" FEED_UNDECLARED_SHADOW "', 2))";
-	sqlite3_stmt *stmt = NULL;
+	    "(suffix NOT GLOB '*_*' OR '_' || suffix GLOB substr('" SQL_UNDECLARED_SHADOW "', 2))";
+	struct sql_cursor q = sql_open(f->kept.db, "%s", older_tables);
 	struct query_value name;
-	int rc = sqlite3_prepare_v2(f->kept.db, older_tables, -1, &stmt, NULL);
 
-	if (rc == SQLITE_OK)
-		rc = sqlite3_bind_text(stmt, 1, table->data.bytes, (int)table->data.len, SQLITE_STATIC);
-	while (rc == SQLITE_OK && sqlite3_step(stmt) == SQLITE_ROW) {
-		if (!query_value_from_sqlite(&name, sqlite3_column_value(stmt, 0)))
-			rc = SQLITE_NOMEM;
+	sql_bind_values(&q, table, 1);
+	while (sql_next(&q))
+		if (!query_value_from_sqlite(&name, sqlite3_column_value(q.stmt, 0)))
+			q.rc = SQLITE_NOMEM;
 		else if (is_listed(&f->shadows, &name) && !is_listed(&f->created, &name))
-			rc = put_drop(f, name.data.bytes);
-	}
-	return sqlite3_finalize(stmt) != SQLITE_OK ? sqlite3_extended_errcode(f->kept.db) : rc;
+			q.rc = put_drop(f, name.data.bytes);
+	return sql_close(&q);
 }
 
 /* Copies the decoder's current event, which begins at entry and ends at the decoder's position. */

@@ -77,18 +77,13 @@ int feed_state_prune(struct query_conn *c, struct feed_pruning *pass)
 	static const char list[] = "SELECT seq, time_us, total, length(data), (SELECT floor FROM _grizzly_feed), "
 				   "(SELECT total " NEWEST ") FROM _grizzly_changes ORDER BY seq";
 	const enum authorizer_phase phase = c->authorizer.phase; /* the INSERTs of the batch may follow */
-	sqlite3_stmt *rows = NULL;
-	char sql[80];
-	int rc = sqlite3_prepare_v2(c->db, list, -1, &rows, NULL);
+	struct sql_cursor q = conn_open_cursor(c, "%s", list);
 
 	pass->now_us = clock_wall_us();
-	for (bool goes_on = rc == SQLITE_OK; goes_on;)
-		goes_on = sqlite3_step(rows) == SQLITE_ROW && take_row(pass, rows);
-	if (rc == SQLITE_OK)
-		rc = sqlite3_finalize(rows); /* returns the step's error */
-	snprintf(sql, sizeof(sql), "DELETE FROM _grizzly_changes WHERE seq < %" PRIu64, pass->keep_seq);
-	if (rc == SQLITE_OK && pass->freed_bytes > 0)
-		rc = conn_run(c, sql);
+	while (sql_next(&q) && take_row(pass, q.stmt))
+		continue;
+	if (sql_close(&q) == SQLITE_OK && pass->freed_bytes > 0)
+		q.rc = sql_exec(c->db, "DELETE FROM _grizzly_changes WHERE seq < %lld", (long long)pass->keep_seq);
 	c->authorizer.phase = phase;
-	return rc;
+	return q.rc;
 }

@@ -27,7 +27,7 @@
 /* A name that the request reads, directly or through a view. */
 struct source {
 	char *name;
-	struct feed_table table;
+	struct sql_table table;
 	sqlite3_stmt *delete, *insert; /* NULL until an event needs them */
 };
 
@@ -51,21 +51,6 @@ struct past {
 static enum query_code check(struct past *p, int rc)
 {
 	return rc == SQLITE_OK ? QUERY_OK : conn_error(p->c, rc, p->error);
-}
-
-/* *text is the first value that sql returns, or NULL. The caller frees it with sqlite3_free(). */
-static enum query_code select_text(struct past *p, const char *sql, const char *param, char **text)
-{
-	sqlite3_stmt *stmt = NULL;
-	int rc = sqlite3_prepare_v2(p->c->db, sql, -1, &stmt, NULL);
-
-	*text = NULL;
-	if (rc == SQLITE_OK)
-		rc = sqlite3_bind_text(stmt, 1, param, -1, SQLITE_STATIC);
-	if (rc == SQLITE_OK && (rc = sqlite3_step(stmt)) == SQLITE_ROW)
-		rc = (*text = sqlite3_mprintf("%s", sqlite3_column_text(stmt, 0))) != NULL ? SQLITE_DONE : SQLITE_NOMEM;
-	sqlite3_finalize(stmt); /* returns the step's error again */
-	return check(p, rc == SQLITE_DONE ? SQLITE_OK : rc);
 }
 
 /* ---- the tables that the request reads */
@@ -119,22 +104,24 @@ static enum query_code add_sources(struct past *p, const char *sql, const char *
 /* Adds the names in a view. Of the table-valued functions, it allows those that read only their arguments. */
 static enum query_code examine_source(struct past *p, size_t index)
 {
-	static const char view_sql[] = "SELECT sql FROM sqlite_schema WHERE type = 'view' AND name = ?1 COLLATE NOCASE";
+	static const char view_sql[] = "SELECT sql FROM sqlite_schema WHERE type = 'view' AND name = %Q COLLATE NOCASE";
 	static const char function_sql[] =
-	    "SELECT 1 WHERE lower(?1) GLOB 'pragma_*' OR lower(?1) IN (SELECT lower(name) FROM pragma_module_list "
+	    "SELECT 1 WHERE lower(%Q) GLOB 'pragma_*' OR lower(%Q) IN (SELECT lower(name) FROM pragma_module_list "
 	    "WHERE name NOT GLOB 'json*' AND name <> 'generate_series')";
 	const char *name = p->sources[index].name;
-	struct feed_table *table = &p->sources[index].table;
-	enum query_code code = check(p, feed_table_read(table, p->c->db, name));
+	struct sql_table *table = &p->sources[index].table;
+	int rc = sql_table_read(table, p->c->db, name);
 	bool exists = table->name != NULL;
-	char *found = NULL;
+	enum query_code code;
+	char *found;
 
-	if (code != QUERY_OK || table->makes_events)
-		return code;
-	code = select_text(p, exists ? view_sql : function_sql, name, &found);
+	if (table->is_user_table)
+		return check(p, rc);
+	found = sql_query_text(p->c->db, &rc, exists ? view_sql : function_sql, name, name);
+	code = check(p, rc);
 	if (code == QUERY_OK && exists && found != NULL)
 		code = add_sources(p, found, found + strlen(found));
-	else if (code == QUERY_OK && (exists || found != NULL || feed_name_is_internal(name)))
+	else if (code == QUERY_OK && (exists || found != NULL || sql_name_is_internal(name)))
 		code = query_error_set(p->error, QUERY_CONFLICT,
 				       "\"as_of\" cannot read \"%.100s\": virtual and internal tables make no events",
 				       name);
@@ -145,7 +132,7 @@ static enum query_code examine_source(struct past *p, size_t index)
 /* ---- undoing */
 
 /* OR FAIL overrides the table's ON CONFLICT clauses, and needs no statement journal. */
-static void append_insert(sqlite3_str *sql, const struct feed_table *t)
+static void append_insert(sqlite3_str *sql, const struct sql_table *t)
 {
 	sqlite3_str_appendf(sql, "INSERT OR FAIL INTO \"%w\" (%s", t->name, t->has_rowid ? t->rowid_name : "");
 	for (size_t i = 0; i < t->count; i++)
@@ -156,10 +143,9 @@ static void append_insert(sqlite3_str *sql, const struct feed_table *t)
 	sqlite3_str_appendall(sql, ")");
 }
 
-static enum query_code prepare_undo(struct past *p, const struct feed_table *t, bool inserts, sqlite3_stmt **stmt)
+static enum query_code prepare_undo(struct past *p, const struct sql_table *t, bool inserts, sqlite3_stmt **stmt)
 {
 	sqlite3_str *sql;
-	int rc = SQLITE_OK;
 
 	if (t->has_rowid && t->rowid_name == NULL)
 		return query_error_set(p->error, QUERY_CONFLICT,
@@ -169,33 +155,27 @@ static enum query_code prepare_undo(struct past *p, const struct feed_table *t, 
 		append_insert(sql, t);
 	} else {
 		sqlite3_str_appendf(sql, "DELETE FROM \"%w\"", t->name);
-		rc = feed_table_append_key(t, p->c->db, sql);
+		feed_table_append_key(t, sql);
 	}
-	if (rc == SQLITE_OK && (rc = sqlite3_str_errcode(sql)) == SQLITE_OK)
-		rc = sqlite3_prepare_v2(p->c->db, sqlite3_str_value(sql), -1, stmt, NULL);
-	sqlite3_free(sqlite3_str_finish(sql));
-	return check(p, rc);
+	return check(p, sql_prepare(p->c->db, stmt, sqlite3_str_finish(sql)));
 }
 
 static enum query_code run_undo(struct past *p, const struct undo *undo)
 {
 	const struct query_value *row = (const struct query_value *)p->values.data + undo->first_value;
-	sqlite3_stmt **prepared = undo->inserts ? &undo->source->insert : &undo->source->delete, *stmt;
-	const struct feed_table *t = &undo->source->table;
-	int rc = SQLITE_OK, bound = 0;
+	sqlite3_stmt **prepared = undo->inserts ? &undo->source->insert : &undo->source->delete;
+	const struct sql_table *t = &undo->source->table;
+	struct sql_cursor q;
+	int rc;
 
 	if (*prepared == NULL && prepare_undo(p, t, undo->inserts, prepared) != QUERY_OK)
 		return p->error->code;
-	stmt = *prepared;
-	if (t->has_rowid)
-		rc = bind_value(stmt, ++bound, &row[0]);
-	for (size_t i = 0; rc == SQLITE_OK && i < t->count; i++)
+	q = (struct sql_cursor){.stmt = *prepared};
+	sql_bind_values(&q, row, t->has_rowid ? 1 : 0);
+	for (size_t i = 0; i < t->count; i++)
 		if (undo->inserts || (!t->has_rowid && t->columns[i].key_position > 0))
-			rc = bind_value(stmt, ++bound, &row[i + 1]);
-	if (rc == SQLITE_OK) {
-		sqlite3_step(stmt); /* the reset returns its error */
-		rc = sqlite3_reset(stmt);
-	}
+			sql_bind_values(&q, &row[i + 1], 1);
+	rc = sql_run(&q);
 	if ((rc & 0xFF) == SQLITE_CONSTRAINT || rc == SQLITE_ERROR)
 		return query_error_set(p->error, QUERY_CONFLICT,
 				       "an index that was created after \"as_of\" forbids an old row: %s",
@@ -341,7 +321,7 @@ static void past_fini(struct past *p)
 {
 	for (struct source *s = p->sources; p->source_count > 0; p->source_count--, s++) {
 		sqlite3_free(s->name);
-		feed_table_fini(&s->table);
+		sql_table_fini(&s->table);
 		sqlite3_finalize(s->delete); /* run_undo() has seen their errors */
 		sqlite3_finalize(s->insert);
 	}

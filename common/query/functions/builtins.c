@@ -3,25 +3,25 @@
 
 #include <stddef.h>
 
+#include "common/sql/cursor.h"
+
 static sqlite3_stmt *prepare(struct builtins *b, const char *name, int argc)
 {
-	sqlite3_str *text = sqlite3_str_new(NULL);
 	sqlite3_stmt *stmt = NULL;
-	char *sql;
+	sqlite3_str *text;
 
-	sqlite3_str_appendf(text, "SELECT %s(?", name);
-	while (--argc > 0)
-		sqlite3_str_appendall(text, ",?");
-	sqlite3_str_appendall(text, ")");
-	sql = sqlite3_str_finish(text);
 	if (b->db == NULL &&
 	    sqlite3_open_v2(":memory:", &b->db, SQLITE_OPEN_READWRITE | SQLITE_OPEN_NOMUTEX, NULL) != SQLITE_OK) {
 		sqlite3_close(b->db);
 		b->db = NULL;
+		return NULL;
 	}
-	if (b->db != NULL && sql != NULL)
-		sqlite3_prepare_v3(b->db, sql, -1, SQLITE_PREPARE_PERSISTENT, &stmt, NULL); /* fails for memory only */
-	sqlite3_free(sql);
+	text = sqlite3_str_new(NULL);
+	sqlite3_str_appendf(text, "SELECT %s(?", name);
+	while (--argc > 0)
+		sqlite3_str_appendall(text, ",?");
+	sqlite3_str_appendall(text, ")");
+	sql_prepare(b->db, &stmt, sqlite3_str_finish(text)); /* fails for memory only */
 	return stmt;
 }
 

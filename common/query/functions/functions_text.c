@@ -7,6 +7,8 @@
 
 #include <string.h>
 
+#include "common/sql/cursor.h"
+
 /* Bytes searched before the guard is asked again: few at first, for the next place may be near, then ever more. */
 #define SEARCH_BLOCK_MIN ((size_t)1 << 12)
 #define SEARCH_BLOCK_MAX ((size_t)1 << 20)
@@ -413,15 +415,10 @@ static void unhex(sqlite3_context *context, int argc, sqlite3_value **argv)
 /* Asks SQLite's own replace(), which is still installed. */
 static int replace_keeps_type(sqlite3 *db, bool *keeps)
 {
-	sqlite3_stmt *stmt;
-	int rc = sqlite3_prepare_v2(db, "SELECT typeof(replace(1, '', '')) = 'integer'", -1, &stmt, NULL);
+	int rc = SQLITE_OK;
 
-	if (rc != SQLITE_OK)
-		return rc;
-	rc = sqlite3_step(stmt);
-	*keeps = rc == SQLITE_ROW && sqlite3_column_int(stmt, 0) != 0;
-	sqlite3_finalize(stmt); /* a failed step's error, which rc is */
-	return rc == SQLITE_ROW ? SQLITE_OK : rc;
+	*keeps = sql_query_int(db, &rc, "SELECT typeof(replace(1, '', '')) = 'integer'");
+	return rc;
 }
 
 int functions_install_text(sqlite3 *db, struct guard *guard)

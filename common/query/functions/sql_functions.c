@@ -7,6 +7,7 @@
 #include <strings.h>
 
 #include "common/base/buf.h"
+#include "common/sql/cursor.h"
 
 /* In the order of strcasecmp(). */
 static const char *const allowed[] = {
@@ -221,26 +222,18 @@ static void refuse(sqlite3_context *context, int argc, sqlite3_value **argv)
 static int list_refused(sqlite3 *db, struct buf *out)
 {
 	enum { NAME = 0, ARGUMENTS = 4 }; /* columns */
-	sqlite3_stmt *stmt;
-	int rc = sqlite3_prepare_v2(db, "PRAGMA function_list", -1, &stmt, NULL);
+	struct sql_cursor q = sql_open(db, "PRAGMA function_list");
 
-	if (rc != SQLITE_OK)
-		return rc;
-	while ((rc = sqlite3_step(stmt)) == SQLITE_ROW) {
-		const char *name = (const char *)sqlite3_column_text(stmt, NAME);
-		int arguments = sqlite3_column_int(stmt, ARGUMENTS);
+	while (sql_next(&q)) {
+		const char *name = sql_text(&q, NAME);
+		int arguments = (int)sql_int(&q, ARGUMENTS);
 
-		if (name == NULL) {
-			out->failed = true; /* there was no memory for it */
-		} else if (!sql_function_allowed(name)) {
+		if (!sql_function_allowed(name)) {
 			buf_put(out, &arguments, sizeof(arguments));
 			buf_put(out, name, strlen(name) + 1);
 		}
 	}
-	sqlite3_finalize(stmt); /* a failed step's error, which rc is */
-	if (rc != SQLITE_DONE)
-		return rc;
-	return out->failed ? SQLITE_NOMEM : SQLITE_OK;
+	return sql_close(&q) == SQLITE_OK && out->failed ? SQLITE_NOMEM : q.rc;
 }
 
 int sql_functions_restrict(sqlite3 *db)

@@ -4,6 +4,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/sql/cursor.h"
+
 #define MARK "/* table function */ "
 
 struct table {
@@ -109,20 +111,16 @@ static int prepare(struct cursor *c, sqlite3_value *const *values)
 {
 	const struct table *t = (struct table *)c->base.pVtab;
 	sqlite3_str *select = sqlite3_str_new(NULL);
-	char *message, *sql;
-	int rc = SQLITE_OK;
+	char *message;
+	int rc = SQLITE_ERROR;
 
 	sqlite3_reset(c->rows);
 	sqlite3_str_appendf(select, MARK "%s", t->f->select);
 	message = t->f->complete != NULL ? t->f->complete(t->db, values, select) : NULL;
-	sql = sqlite3_str_finish(select);
-	if (message != NULL || sql == NULL) {
-		rc = message != NULL ? SQLITE_ERROR : SQLITE_NOMEM;
-	} else if (c->rows == NULL || strcmp(sql, sqlite3_sql(c->rows)) != 0) {
-		sqlite3_finalize(c->rows);
-		rc = sqlite3_prepare_v2(t->db, sql, -1, &c->rows, NULL);
-	}
-	sqlite3_free(sql);
+	if (message == NULL)
+		rc = sql_prepare(t->db, &c->rows, sqlite3_str_finish(select));
+	else
+		sqlite3_free(sqlite3_str_finish(select));
 	return rc == SQLITE_OK ? rc : fail(&c->base, rc, message);
 }
 

@@ -10,6 +10,7 @@
 #include "common/sql/lexer.h"
 #include "common/query/functions/table_function.h"
 #include "common/query/functions/vector.h"
+#include "common/sql/table.h"
 
 #define INDEXES                                                                                                        \
 	"SELECT name, tbl_name, sql FROM main.sqlite_schema WHERE type = 'index' AND instr(lower(sql), "               \
@@ -144,23 +145,17 @@ static int prepare_check(sqlite3 *db, struct vector_check *check)
 {
 	sqlite3_str *text = sqlite3_str_new(NULL);
 	struct vector_index x;
-	sqlite3_stmt *rows;
-	int rc = sqlite3_prepare_v2(db, INDEXES, -1, &rows, NULL);
-	char *sql;
+	struct sql_cursor q = sql_open(db, "%s", INDEXES);
 
 	sqlite3_str_appendall(text, "SELECT CASE WHEN 0 THEN 0");
-	while (rc == SQLITE_OK && sqlite3_step(rows) == SQLITE_ROW)
-		if (parse(&x, rows))
+	while (sql_next(&q))
+		if (parse(&x, q.stmt))
 			put_case(text, db, &x);
 	sqlite3_str_appendall(text, " END FROM main.sqlite_schema LIMIT 1");
-	sql = sqlite3_str_finish(text);
-	if (rc == SQLITE_OK)
-		rc = sqlite3_finalize(rows);
-	if (rc == SQLITE_OK)
-		rc = sql != NULL ? sqlite3_prepare_v3(db, sql, -1, SQLITE_PREPARE_PERSISTENT, &check->stmt, NULL)
-				 : SQLITE_NOMEM;
-	sqlite3_free(sql);
-	return rc;
+	if (sql_close(&q) == SQLITE_OK)
+		return sql_prepare(db, &check->stmt, sqlite3_str_finish(text));
+	sqlite3_free(sqlite3_str_finish(text));
+	return q.rc;
 }
 
 int vector_index_check(sqlite3 *db, struct vector_check *check, struct query_error *error)
@@ -186,10 +181,13 @@ int vector_index_check(sqlite3 *db, struct vector_check *check, struct query_err
 
 /* ---- vector_top_k() */
 
-/* The rowid, or the primary key of a table WITHOUT ROWID. */
-#define KEY                                                                                                            \
-	"iif((SELECT wr FROM pragma_table_list(tbl_name) WHERE schema = 'main'), "                                     \
-	"(SELECT iif(count(*) = 1, k.name, NULL) FROM pragma_table_info(tbl_name, 'main') k WHERE pk), '_rowid_')"
+/* The rowid, or the primary key of a table WITHOUT ROWID. Returns NULL if it has no name. */
+static const char *key_of(const struct sql_table *t)
+{
+	if (!t->has_rowid)
+		return t->key.count == 1 ? t->all[t->key.columns[0].cid].name : NULL;
+	return sql_table_rowid(t);
+}
 
 /* SQLite's sorter keeps only k rows. Vectors of zeros have no cosine, and come last. */
 static void put_search(sqlite3_str *select, const struct vector_index *x, const char *key)
@@ -206,8 +204,9 @@ static void put_search(sqlite3_str *select, const struct vector_index *x, const 
 static char *complete_search(sqlite3 *db, sqlite3_value *const *values, sqlite3_str *select)
 {
 	static const char find[] =
-	    "SELECT *, " KEY " FROM (" INDEXES ") i WHERE ?1 COLLATE NOCASE IN (i.name, 'main.' || i.name)";
-	sqlite3_stmt *row = NULL;
+	    "SELECT * FROM (" INDEXES ") i WHERE ?1 COLLATE NOCASE IN (i.name, 'main.' || i.name)";
+	struct sql_table t = {0};
+	struct sql_cursor q;
 	struct vector_index x;
 	char *message = NULL;
 
@@ -215,17 +214,22 @@ static char *complete_search(sqlite3 *db, sqlite3_value *const *values, sqlite3_
 		return sqlite3_mprintf("vector_top_k() takes the name of an index, a vector and k");
 	if (sqlite3_value_numeric_type(values[2]) > SQLITE_FLOAT || sqlite3_value_double(values[2]) < 0)
 		return sqlite3_mprintf("vector_top_k(): k must be a non-negative integer");
-	if (sqlite3_prepare_v2(db, find, -1, &row, NULL) != SQLITE_OK ||
-	    sqlite3_bind_value(row, 1, values[0]) != SQLITE_OK ||
-	    (sqlite3_step(row) != SQLITE_ROW && sqlite3_reset(row) != SQLITE_OK))
+	q = sql_open(db, "%s", find);
+	sql_bind_text(&q, (const char *)sqlite3_value_text(values[0]));
+	if (sql_next(&q) && parse(&x, q.stmt) && x.fault == NULL)
+		q.rc = sql_table_read_columns(&t, db, "main", x.table);
+	if (q.rc != SQLITE_OK)
 		message = sqlite3_mprintf("%s", sqlite3_errmsg(db));
-	else if (sqlite3_data_count(row) == 0 || !parse(&x, row) || x.fault != NULL)
+	else if (t.name == NULL)
 		message = sqlite3_mprintf("vector_top_k(): no such vector index: %s", sqlite3_value_text(values[0]));
-	else if (sqlite3_column_type(row, 3) == SQLITE_NULL)
+	else if (key_of(&t) == NULL && t.has_rowid)
+		message = sqlite3_mprintf("vector_top_k(): columns hide all three names of the rowid; rename one");
+	else if (key_of(&t) == NULL)
 		message = sqlite3_mprintf("vector_top_k(): a table WITHOUT ROWID needs a primary key of one column");
 	else
-		put_search(select, &x, (const char *)sqlite3_column_text(row, 3));
-	sqlite3_finalize(row);
+		put_search(select, &x, key_of(&t));
+	sql_table_fini(&t);
+	sql_close(&q);
 	return message;
 }
 

@@ -64,94 +64,45 @@ void receipts_fini(struct receipts *r)
 	}
 }
 
-static int step(struct query_conn *c, enum receipts_statement which)
+/* The statement stays trusted until finish(), because SQLite may prepare it anew in a step. */
+static struct sql_cursor open_statement(struct query_conn *c, enum receipts_statement which)
 {
-	authorizer_enter(&c->authorizer, AUTHORIZER_TRUSTED); /* SQLite may prepare it anew */
-	return sqlite3_step(c->receipts.statements[which]);
-}
-
-/* Returns rc, or what resetting says, which is the same for a failed step. */
-static int finish(struct query_conn *c, enum receipts_statement which, int rc)
-{
-	sqlite3_stmt *stmt = c->receipts.statements[which];
-
-	sqlite3_reset(stmt); /* a failed step's error, which rc is */
-	sqlite3_clear_bindings(stmt);
-	c->authorizer.phase = AUTHORIZER_STEP;
-	return rc == SQLITE_DONE || rc == SQLITE_ROW ? SQLITE_OK : rc;
-}
-
-static int table_exists(sqlite3 *db, bool *exists)
-{
-	sqlite3_stmt *stmt;
-	int rc = sqlite3_prepare_v2(db, "SELECT 1 FROM sqlite_schema WHERE type = 'table' AND name = '" TABLE "'", -1,
-				    &stmt, NULL);
-
-	*exists = false;
-	if (rc != SQLITE_OK)
-		return rc;
-	rc = sqlite3_step(stmt);
-	*exists = rc == SQLITE_ROW;
-	sqlite3_finalize(stmt); /* a failed step's error, which rc is */
-	return rc == SQLITE_ROW || rc == SQLITE_DONE ? SQLITE_OK : rc;
-}
-
-static int prepare_all(struct query_conn *c)
-{
-	int rc = SQLITE_OK;
-	size_t i;
-
-	for (i = 0; i < RECEIPTS_STATEMENT_COUNT && rc == SQLITE_OK; i++)
-		if (c->receipts.statements[i] == NULL)
-			rc = sqlite3_prepare_v3(c->db, statement_sql[i], -1, SQLITE_PREPARE_PERSISTENT,
-						&c->receipts.statements[i], NULL);
-	return rc;
-}
-
-/* Prepares what is not prepared. *exists: there is a table, which is made when create is set. */
-static int open_table(struct query_conn *c, bool create, bool *exists)
-{
-	int rc = SQLITE_OK;
-
-	*exists = c->receipts.statements[RECEIPTS_STATEMENT_COUNT - 1] != NULL;
-	if (*exists)
-		return SQLITE_OK;
 	authorizer_enter(&c->authorizer, AUTHORIZER_TRUSTED);
-	rc = table_exists(c->db, exists);
-	if (rc == SQLITE_OK && !*exists && create) {
-		rc = sqlite3_exec(c->db, create_sql, NULL, NULL, NULL);
-		*exists = rc == SQLITE_OK;
-	}
-	if (rc == SQLITE_OK && *exists)
-		rc = prepare_all(c);
+	return sql_open_cached(c->db, &c->receipts.statements[which], statement_sql[which]);
+}
+
+static enum query_code finish(struct query_conn *c, int rc, struct query_error *error)
+{
 	c->authorizer.phase = AUTHORIZER_STEP;
-	return rc;
+	return rc == SQLITE_OK ? QUERY_OK : failed(c, rc, error);
+}
+
+/* The first receipt creates the table. Returns false after an error, too. */
+static bool has_table(sqlite3 *db, int *rc)
+{
+	return sql_query_int(db, rc, "SELECT 1 FROM sqlite_schema WHERE type = 'table' AND name = '" TABLE "'");
 }
 
 /* ---- finding */
 
-/* SQLITE_ROW: the FIND statement stands on the receipt and must be finished. SQLITE_DONE: there is none. */
-static int seek(struct query_conn *c, const char *id)
+/* Opens a cursor, and returns whether it stands on the receipt. */
+static bool seek(struct query_conn *c, const char *id, struct sql_cursor *q)
 {
-	bool exists, again;
-	int rc;
+	int rc = SQLITE_OK;
 
-	do {
-		rc = open_table(c, false, &exists);
-		if (rc != SQLITE_OK || !exists)
-			return rc == SQLITE_OK ? SQLITE_DONE : rc;
-		rc = sqlite3_bind_text(c->receipts.statements[RECEIPTS_FIND], 1, id, -1, SQLITE_STATIC);
-		if (rc == SQLITE_OK)
-			rc = step(c, RECEIPTS_FIND);
-		if (rc == SQLITE_ROW)
-			return rc;
-		finish(c, RECEIPTS_FIND, rc);
-		/* The table may have gone with the transaction that made it; then the statements go, too. */
-		again = rc == SQLITE_ERROR && table_exists(c->db, &exists) == SQLITE_OK && !exists;
-		if (again)
-			receipts_fini(&c->receipts);
-	} while (again);
-	return rc;
+	authorizer_enter(&c->authorizer, AUTHORIZER_TRUSTED);
+	if (c->receipts.statements[RECEIPTS_FIND] != NULL || has_table(c->db, &rc)) {
+		*q = open_statement(c, RECEIPTS_FIND);
+		sql_bind_text(q, id);
+		if (sql_next(q))
+			return true;
+		if (sql_close(q) != SQLITE_ERROR || has_table(c->db, &rc))
+			return false;
+	}
+	/* The table may have gone with the transaction that made it; then the statements go, too. */
+	receipts_fini(&c->receipts);
+	*q = (struct sql_cursor){.rc = rc};
+	return false;
 }
 
 static enum query_code take_answer(struct query_conn *c, const struct query_request *request, struct buf *out,
@@ -180,79 +131,46 @@ static enum query_code take_answer(struct query_conn *c, const struct query_requ
 enum query_code receipts_find(struct query_conn *c, const struct query_request *request, struct buf *out, bool *found,
 			      uint64_t *lsn, struct query_error *error)
 {
-	int rc = seek(c, request->request_id);
-	enum query_code code;
+	enum query_code code = QUERY_OK;
+	struct sql_cursor q;
 
-	*found = rc == SQLITE_ROW;
-	if (rc == SQLITE_DONE)
-		return QUERY_OK;
-	if (rc != SQLITE_ROW)
-		return failed(c, rc, error);
-	code = take_answer(c, request, out, lsn, error);
-	finish(c, RECEIPTS_FIND, rc);
-	return code;
+	if ((*found = seek(c, request->request_id, &q)))
+		code = take_answer(c, request, out, lsn, error);
+	return finish(c, sql_close(&q), error) == QUERY_OK ? code : error->code;
 }
 
 enum query_code query_find_write(struct query_conn *c, const char *request_id, bool *found, uint64_t *lsn,
 				 struct query_error *error)
 {
-	int rc = seek(c, request_id);
+	struct sql_cursor q;
 
-	*found = rc == SQLITE_ROW;
-	if (rc == SQLITE_DONE)
-		return QUERY_OK;
-	if (rc != SQLITE_ROW)
-		return failed(c, rc, error);
-	*lsn = (uint64_t)sqlite3_column_int64(c->receipts.statements[RECEIPTS_FIND], 0);
-	finish(c, RECEIPTS_FIND, rc);
-	return QUERY_OK;
+	if ((*found = seek(c, request_id, &q)))
+		*lsn = (uint64_t)sql_int(&q, 0);
+	return finish(c, sql_close(&q), error);
 }
 
 /* ---- keeping */
 
-static int read_last(struct query_conn *c, struct ends *e)
-{
-	sqlite3_stmt *stmt = c->receipts.statements[RECEIPTS_LAST];
-	int rc = step(c, RECEIPTS_LAST);
-
-	memset(e, 0, sizeof(*e));
-	if (rc == SQLITE_ROW) {
-		e->last_seq = sqlite3_column_int64(stmt, 0);
-		e->bytes_end = sqlite3_column_int64(stmt, 1);
-	}
-	return finish(c, RECEIPTS_LAST, rc);
-}
-
 static int insert(struct query_conn *c, const struct query_request *request, const void *answer, size_t len,
 		  int64_t bytes, struct ends *e)
 {
-	sqlite3_stmt *stmt = c->receipts.statements[RECEIPTS_INSERT];
+	struct sql_cursor q = open_statement(c, RECEIPTS_INSERT);
 	uint64_t lsn = c->options.next_lsn != NULL ? c->options.next_lsn(c->options.next_lsn_arg) : 0;
 	uint8_t fingerprint[QUERY_FINGERPRINT_SIZE];
-	int rc;
 
 	query_request_fingerprint(request, fingerprint);
 	e->last_seq++;
 	e->bytes_end += bytes;
 	receipt_ages_note(&c->receipts.ages, e->last_seq, clock_mono_ms());
-	rc = sqlite3_bind_int64(stmt, 1, e->last_seq);
-	if (rc == SQLITE_OK)
-		rc = sqlite3_bind_text(stmt, 2, request->request_id, -1, SQLITE_STATIC);
-	if (rc == SQLITE_OK)
-		rc = sqlite3_bind_int64(stmt, 3, (int64_t)lsn);
-	if (rc == SQLITE_OK)
-		rc = sqlite3_bind_int64(stmt, 4, (int64_t)(clock_wall_us() / 1000));
-	if (rc == SQLITE_OK)
-		rc = sqlite3_bind_int64(stmt, 5, bytes);
-	if (rc == SQLITE_OK)
-		rc = sqlite3_bind_int64(stmt, 6, e->bytes_end);
-	if (rc == SQLITE_OK)
-		rc = sqlite3_bind_blob(stmt, 7, fingerprint, sizeof(fingerprint), SQLITE_STATIC);
-	if (rc == SQLITE_OK)
-		rc = sqlite3_bind_blob64(stmt, 8, answer, len, SQLITE_STATIC);
-	if (rc == SQLITE_OK)
-		rc = step(c, RECEIPTS_INSERT);
-	return finish(c, RECEIPTS_INSERT, rc);
+	sql_bind_int(&q, e->last_seq);
+	sql_bind_text(&q, request->request_id);
+	sql_bind_int(&q, (int64_t)lsn);
+	sql_bind_int(&q, (int64_t)(clock_wall_us() / 1000));
+	sql_bind_int(&q, bytes);
+	sql_bind_int(&q, e->bytes_end);
+	sql_bind_blob(&q, fingerprint, sizeof(fingerprint));
+	sql_bind_blob(&q, answer, len);
+	return sql_run(&q);
 }
 
 /* Whether the oldest receipt, of which seq and the bytes before it are given, has to go. */
@@ -266,35 +184,21 @@ static bool is_over(const struct query_conn *c, const struct ends *e, int64_t se
 	       (uint64_t)(e->bytes_end - bytes_before) > bounds->bytes_max || seq <= c->receipts.ages.expired_seq;
 }
 
-/* Removes the oldest receipt if it has to go. */
-static int prune_one(struct query_conn *c, const struct ends *e, bool *pruned)
-{
-	sqlite3_stmt *oldest = c->receipts.statements[RECEIPTS_OLDEST];
-	int64_t seq = 0;
-	int rc = step(c, RECEIPTS_OLDEST);
-
-	*pruned = false;
-	if (rc == SQLITE_ROW) {
-		seq = sqlite3_column_int64(oldest, 0);
-		*pruned = is_over(c, e, seq, sqlite3_column_int64(oldest, 1));
-	}
-	rc = finish(c, RECEIPTS_OLDEST, rc);
-	if (rc != SQLITE_OK || !*pruned)
-		return rc;
-	rc = sqlite3_bind_int64(c->receipts.statements[RECEIPTS_DELETE], 1, seq);
-	if (rc == SQLITE_OK)
-		rc = step(c, RECEIPTS_DELETE);
-	return finish(c, RECEIPTS_DELETE, rc);
-}
-
 static int prune(struct query_conn *c, const struct ends *e, int64_t bytes)
 {
 	int64_t left = PRUNE_ROWS_MIN + bytes / RECEIPTS_ROW_BYTES; /* no row counts for less than RECEIPTS_ROW_BYTES */
-	bool pruned = true;
 	int rc = SQLITE_OK;
 
-	while (rc == SQLITE_OK && pruned && left-- > 0)
-		rc = prune_one(c, e, &pruned);
+	while (rc == SQLITE_OK && left-- > 0) {
+		struct sql_cursor q = open_statement(c, RECEIPTS_OLDEST);
+		int64_t seq = sql_next(&q) && is_over(c, e, sql_int(&q, 0), sql_int(&q, 1)) ? sql_int(&q, 0) : 0;
+
+		if (sql_close(&q) != SQLITE_OK || seq == 0)
+			return q.rc;
+		q = open_statement(c, RECEIPTS_DELETE);
+		sql_bind_int(&q, seq);
+		rc = sql_run(&q);
+	}
 	return rc;
 }
 
@@ -303,13 +207,18 @@ static int append(struct query_conn *c, const struct query_request *request, con
 		  bool prunes)
 {
 	int64_t bytes = (int64_t)(RECEIPTS_ROW_BYTES + strlen(request->request_id) + len);
-	struct ends ends;
-	bool exists;
-	int rc = open_table(c, true, &exists);
+	struct sql_cursor last;
+	struct ends ends = {0};
+	int rc = SQLITE_OK;
 
-	if (rc == SQLITE_OK)
-		rc = read_last(c, &ends);
-	if (rc == SQLITE_OK)
+	if (c->receipts.statements[RECEIPTS_LAST] == NULL && !has_table(c->db, &rc) && rc == SQLITE_OK)
+		rc = conn_run(c, create_sql);
+	if (rc != SQLITE_OK)
+		return rc;
+	last = open_statement(c, RECEIPTS_LAST);
+	if (sql_next(&last))
+		ends = (struct ends){sql_int(&last, 0), sql_int(&last, 1)};
+	if ((rc = sql_close(&last)) == SQLITE_OK)
 		rc = insert(c, request, answer, len, bytes, &ends);
 	return rc == SQLITE_OK && prunes ? prune(c, &ends, bytes) : rc;
 }
@@ -317,20 +226,15 @@ static int append(struct query_conn *c, const struct query_request *request, con
 enum query_code receipts_adopt(struct query_conn *c, const struct query_request *request, const void *answer,
 			       size_t len, struct query_error *error)
 {
-	int rc = seek(c, request->request_id);
+	struct sql_cursor q;
+	bool found = seek(c, request->request_id, &q);
 
-	if (rc == SQLITE_ROW)
-		rc = finish(c, RECEIPTS_FIND, rc);
-	else if (rc == SQLITE_DONE)
-		rc = append(c, request, answer, len, false);
-	return rc == SQLITE_OK ? QUERY_OK : failed(c, rc, error);
+	return finish(c, sql_close(&q) != SQLITE_OK || found ? q.rc : append(c, request, answer, len, false), error);
 }
 
 enum query_code receipts_keep(struct query_conn *c, const struct query_request *request, const void *answer, size_t len,
 			      struct query_error *error)
 {
-	int rc;
-
 	if (len > RECEIPTS_ANSWER_MAX) {
 		query_error_set(error, QUERY_TOO_LARGE,
 				"the answer has %zu bytes; with a request_id it may have %zu: return less with "
@@ -339,8 +243,7 @@ enum query_code receipts_keep(struct query_conn *c, const struct query_request *
 		error->reason = QUERY_REASON_REQUEST_ID;
 		return error->code;
 	}
-	rc = append(c, request, answer, len, true);
-	return rc == SQLITE_OK ? QUERY_OK : failed(c, rc, error);
+	return finish(c, append(c, request, answer, len, true), error);
 }
 
 /* ---- before a cut */
@@ -348,22 +251,13 @@ enum query_code receipts_keep(struct query_conn *c, const struct query_request *
 enum db_err receipts_after(sqlite3 *db, uint64_t lsn, void (*each)(void *arg, const char *id, size_t len, uint64_t lsn),
 			   void *arg, struct errmsg *em)
 {
-	sqlite3_stmt *stmt = NULL;
-	bool exists;
-	int rc = table_exists(db, &exists);
+	struct sql_cursor q = {0};
 
-	if (rc == SQLITE_OK && exists)
-		rc = sqlite3_prepare_v2(db, "SELECT lsn, request_id FROM " TABLE " ORDER BY seq DESC", -1, &stmt, NULL);
-	while (stmt != NULL && (rc = sqlite3_step(stmt)) == SQLITE_ROW) {
-		const char *id = (const char *)sqlite3_column_text(stmt, 1);
-		uint64_t at = (uint64_t)sqlite3_column_int64(stmt, 0);
-
-		if (at <= lsn || id == NULL)
-			break; /* LSNs ascend with seq */
-		each(arg, id, (size_t)sqlite3_column_bytes(stmt, 1), at);
-	}
-	sqlite3_finalize(stmt); /* a failed step's error, which rc is */
-	if (rc == SQLITE_OK || rc == SQLITE_DONE || rc == SQLITE_ROW)
+	if (has_table(db, &q.rc))
+		q = sql_open(db, "SELECT lsn, request_id FROM " TABLE " ORDER BY seq DESC");
+	while (sql_next(&q) && (uint64_t)sql_int(&q, 0) > lsn) /* LSNs ascend with seq */
+		each(arg, sql_text(&q, 1), strlen(sql_text(&q, 1)), (uint64_t)sql_int(&q, 0));
+	if (sql_close(&q) == SQLITE_OK)
 		return DB_OK;
-	return errmsg_set(em, DB_IO, "cannot read the receipts of the records to be cut: SQLite error %d", rc);
+	return errmsg_set(em, DB_IO, "cannot read the receipts of the records to be cut: SQLite error %d", q.rc);
 }

@@ -27,18 +27,6 @@ unsigned generated_id_partition(const struct catalog *catalog, const char *reque
 
 /* ---- the count */
 
-/* Unlike conn_ask(), it may run inside a client's statement. */
-static int read_integer(struct query_conn *c, const char *sql, int64_t *answer)
-{
-	sqlite3_stmt *stmt = NULL;
-	int rc = sql != NULL ? sqlite3_prepare_v2(c->db, sql, -1, &stmt, NULL) : SQLITE_NOMEM;
-
-	if (rc == SQLITE_OK && (rc = sqlite3_step(stmt)) == SQLITE_ROW)
-		*answer = sqlite3_column_int64(stmt, 0);
-	sqlite3_finalize(stmt); /* repeats the step's error */
-	return rc == SQLITE_ROW || rc == SQLITE_DONE ? SQLITE_OK : rc;
-}
-
 static void skip_past(struct generated_ids *ids, int64_t id)
 {
 	if (id < GENERATED_IDS_JUMP_MAX && id / IDS_OF_A_COUNT >= ids->next)
@@ -49,10 +37,12 @@ static void skip_past(struct generated_ids *ids, int64_t id)
 static int begin_counting(struct query_conn *c, const struct catalog *catalog)
 {
 	struct generated_ids *ids = &c->ids;
-	int rc = ids->self == catalog->self ? SQLITE_OK
-					    : read_integer(c, "SELECT max(ids, 1) FROM _grizzly_group", &ids->next);
+	int rc = SQLITE_OK;
+	int64_t next = ids->self == catalog->self ? ids->next
+						  : sql_query_int(c->db, &rc, "SELECT max(ids, 1) FROM _grizzly_group");
 
 	if (rc == SQLITE_OK) {
+		ids->next = next;
 		ids->self = catalog->self;
 		ids->is_unstored = true;
 	}
@@ -89,61 +79,42 @@ int generated_ids_pass_old(struct query_conn *c, const struct catalog *catalog)
 	for (size_t i = 0; rc == SQLITE_OK && partition_set_count(catalog->members) == 1 && i < catalog->table_count;
 	     i++) {
 		const struct catalog_table *t = &catalog->tables[i];
-		int64_t largest = 0;
-		char *sql;
+		struct sql_cursor q = {.owns_stmt = true};
 
 		/* An id that is the key can only collide in its own partition, where generate() sees it. */
 		if (t->id == NULL || (t->id_cid == t->key_cid && !has_autoincrement(c, t)))
 			continue;
-		sql = largest_sql(c, t, false);
-		if ((rc = begin_counting(c, catalog)) == SQLITE_OK &&
-		    (rc = read_integer(c, sql, &largest)) == SQLITE_OK)
-			skip_past(&c->ids, largest);
-		sqlite3_free(sql);
+		if (sql_check(&q, begin_counting(c, catalog)) &&
+		    sql_check(&q, sql_prepare(c->db, &q.stmt, largest_sql(c, t, false))) && sql_next(&q))
+			skip_past(&c->ids, sql_int(&q, 0));
+		rc = sql_close(&q);
 	}
 	return rc;
 }
 
 int generated_ids_store(struct query_conn *c)
 {
-	struct generated_ids *ids = &c->ids;
-	int rc = SQLITE_OK;
+	struct sql_cursor q = {0};
 
 	/* The request that made this cluster a partition may have failed. */
-	if (sqlite3_table_column_metadata(c->db, "main", "_grizzly_group", NULL, NULL, NULL, NULL, NULL, NULL) ==
-	    SQLITE_OK) {
+	if (sql_table_exists(c->db, "main", "_grizzly_group")) {
 		authorizer_enter(&c->authorizer, AUTHORIZER_TRUSTED);
-		rc = feed_prepare_once(c->db, &ids->store, STORE_SQL);
-		if (rc == SQLITE_OK && (rc = sqlite3_bind_int64(ids->store, 1, ids->next)) == SQLITE_OK) {
-			sqlite3_step(ids->store);
-			rc = sqlite3_reset(ids->store); /* returns the step's error */
-		}
+		q = sql_open_cached(c->db, &c->ids.store, STORE_SQL);
+		sql_bind_int(&q, c->ids.next);
+		sql_run(&q);
 		c->authorizer.phase = AUTHORIZER_STEP;
 	}
-	ids->is_unstored = false;
-	return rc;
+	c->ids.is_unstored = false;
+	return q.rc;
 }
 
 /* ---- the functions */
-
-static int prepare_find(struct query_conn *c, const struct catalog_table *t)
-{
-	char *sql = largest_sql(c, t, true);
-	int rc = sql != NULL ? SQLITE_OK : SQLITE_NOMEM;
-
-	if (sql != NULL && (c->ids.find == NULL || strcmp(sqlite3_sql(c->ids.find), sql) != 0)) {
-		sqlite3_finalize(c->ids.find); /* repeats an old step's error */
-		rc = sqlite3_prepare_v2(c->db, sql, -1, &c->ids.find, NULL);
-	}
-	sqlite3_free(sql);
-	return rc;
-}
 
 /* SQLITE_DONE: *id is set. SQLITE_FULL: no count is left. */
 static int generate(struct query_conn *c, const struct catalog *catalog, const struct catalog_table *t, int64_t *id)
 {
 	struct generated_ids *ids = &c->ids;
-	int rc = prepare_find(c, t);
+	int rc = sql_prepare(c->db, &ids->find, largest_sql(c, t, true));
 
 	while (rc == SQLITE_OK && ids->next < COUNTS_MAX) {
 		uint64_t hash = 0;

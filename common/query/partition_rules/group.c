@@ -11,44 +11,35 @@ const struct partition_claim group_unchecked = {0};
 
 /* ---- the catalog */
 
-/* The statement keeps its snapshot until the caller resets it. */
-static int step_mark(struct query_conn *c, sqlite3_stmt **stmt, const char *sql, int64_t *mark)
-{
-	int rc = feed_prepare_once(c->db, stmt, sql);
-
-	if (rc == SQLITE_OK && (rc = sqlite3_step(*stmt)) == SQLITE_ROW)
-		*mark = sqlite3_column_int64(*stmt, 0);
-	return rc == SQLITE_ROW ? SQLITE_OK : rc;
-}
-
 /* A plain cluster gets a catalog only with a change of its schema. After an error the catalog is read again. */
 static bool is_current(struct query_conn *c)
 {
 	struct conn_group *g = c->group;
-	sqlite3_stmt **stmt = g->catalog != NULL ? &g->version : &g->schema_version;
-	int64_t mark = 0;
-	int rc = step_mark(c, stmt,
-			   g->catalog != NULL ? "SELECT (revision << 40) + version FROM _grizzly_group"
-					      : "PRAGMA schema_version",
-			   &mark);
+	struct sql_cursor q =
+	    g->catalog != NULL
+		? sql_open_cached(c->db, &g->version, "SELECT (revision << 40) + version FROM _grizzly_group")
+		: sql_open_cached(c->db, &g->schema_version, "PRAGMA schema_version");
+	bool is_same = sql_next(&q) && sql_int(&q, 0) == g->mark;
 
-	sqlite3_reset(*stmt); /* returns rc again */
 	/* If c's own change was rolled back, another transaction may have given the same version another content. */
-	return rc == SQLITE_OK && mark == g->mark && (!g->is_own || conn_data_version(c) == g->data_version);
+	return sql_close(&q) == SQLITE_OK && is_same && (!g->is_own || conn_data_version(c) == g->data_version);
 }
 
 static int load(struct query_conn *c)
 {
 	struct conn_group *g = c->group;
 	struct catalog *catalog = NULL;
-	int rc = step_mark(c, &g->schema_version, "PRAGMA schema_version", &g->mark);
+	struct sql_cursor q = sql_open_cached(c->db, &g->schema_version, "PRAGMA schema_version");
 
-	if (rc == SQLITE_OK)
-		rc = catalog_read(c->db, &catalog);
-	sqlite3_reset(g->schema_version); /* returns rc again */
-	g->is_known = rc == SQLITE_OK;
-	if (rc != SQLITE_OK)
-		return rc;
+	if (sql_next(&q)) { /* the open cursor keeps the snapshot */
+		g->mark = sql_int(&q, 0);
+		q.rc = catalog_read(c->db, &catalog);
+	}
+	g->is_known = sql_close(&q) == SQLITE_OK;
+	if (!g->is_known) {
+		catalog_unref(catalog);
+		return q.rc;
+	}
 	group_forget_tables(g);
 	catalog_unref(g->catalog);
 	g->catalog = catalog;
@@ -103,8 +94,7 @@ void group_forget_catalog(struct query_conn *c)
 
 bool group_has_catalog(struct query_conn *c)
 {
-	return sqlite3_table_column_metadata(c->db, "main", "_grizzly_group", NULL, NULL, NULL, NULL, NULL, NULL) ==
-	       SQLITE_OK;
+	return sql_table_exists(c->db, "main", "_grizzly_group");
 }
 
 enum query_code group_create(struct query_conn *c, struct query_error *error)

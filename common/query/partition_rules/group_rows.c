@@ -19,7 +19,7 @@ struct row {
 	struct query_conn *c;
 	int op;
 	const struct catalog_table *table;
-	const struct feed_table *columns;
+	const struct sql_table *columns;
 	int64_t rowid;
 	bool is_old;
 };
@@ -27,7 +27,7 @@ struct row {
 void group_forget_tables(struct conn_group *g)
 {
 	for (size_t i = 0; g->tables != NULL && i < g->catalog->table_count; i++)
-		feed_table_fini(&g->tables[i]);
+		sql_table_fini(&g->tables[i]);
 	free(g->tables);
 	g->tables = NULL;
 }
@@ -39,11 +39,11 @@ static bool check(struct query_conn *c, int rc)
 	return rc == SQLITE_OK;
 }
 
-static const struct feed_table *describe(struct query_conn *c, const struct catalog_table *table)
+static const struct sql_table *describe(struct query_conn *c, const struct catalog_table *table)
 {
 	struct conn_group *g = c->group;
 	const enum authorizer_phase phase = c->authorizer.phase;
-	struct feed_table *t;
+	struct sql_table *t;
 
 	if (g->tables == NULL && (g->tables = calloc(g->catalog->table_count, sizeof(*t))) == NULL) {
 		check(c, SQLITE_NOMEM);
@@ -51,14 +51,14 @@ static const struct feed_table *describe(struct query_conn *c, const struct cata
 	}
 	t = &g->tables[table - g->catalog->tables];
 	c->authorizer.phase = AUTHORIZER_TRUSTED;
-	if (t->name == NULL && !check(c, feed_table_read(t, c->db, table->name)))
-		feed_table_fini(t);
+	if (t->name == NULL && !check(c, sql_table_read(t, c->db, table->name)))
+		sql_table_fini(t);
 	c->authorizer.phase = phase;
 	return t->name != NULL ? t : NULL;
 }
 
 /* Returns false if the hook may have a wrong value, and after an error. */
-static bool get(const struct row *r, const struct feed_column *column, struct query_value *v)
+static bool get(const struct row *r, const struct sql_column *column, struct query_value *v)
 {
 	const bool is_stored = r->is_old || r->op == SQLITE_INSERT;
 	int index = column->cid;
@@ -86,7 +86,7 @@ static void add_to_hash(struct row *r)
 	uint64_t hash = XXH3_64bits_withSeed(r->table->name, strlen(r->table->name), (uint64_t)r->op);
 	struct query_value v;
 
-	for (const struct feed_column *column = r->columns->columns; column < r->columns->columns + r->columns->count;
+	for (const struct sql_column *column = r->columns->columns; column < r->columns->columns + r->columns->count;
 	     column++) {
 		if ((r->is_old && column->key_position == 0) || !get(r, column, &v))
 			continue;
@@ -123,7 +123,7 @@ static bool changes_primary_key(const struct row *r)
 	struct query_value a, b;
 
 	old.is_old = true;
-	for (const struct feed_column *c = r->columns->columns; c < r->columns->columns + r->columns->count; c++)
+	for (const struct sql_column *c = r->columns->columns; c < r->columns->columns + r->columns->count; c++)
 		if (c->key_position > 0 && get(r, c, &a) && get(&old, c, &b) &&
 		    (key_hash(&a) != key_hash(&b) ||
 		     (a.type == QUERY_TEXT && b.type == QUERY_TEXT &&
@@ -145,7 +145,7 @@ static bool may_reach_copies(const struct row *r)
 	return true;
 }
 
-static void check_key(const struct row *r, const struct feed_column *column, int64_t old_rowid)
+static void check_key(const struct row *r, const struct sql_column *column, int64_t old_rowid)
 {
 	struct conn_group *g = r->c->group;
 	struct row old = *r;
@@ -168,12 +168,12 @@ static void check_key(const struct row *r, const struct feed_column *column, int
 static void check_partitioned(const struct row *r, int64_t old_rowid)
 {
 	struct conn_group *g = r->c->group;
-	const struct feed_table *t = r->columns;
+	const struct sql_table *t = r->columns;
 	struct query_value v;
 
 	if (r->op == SQLITE_UPDATE && r->table->id != NULL && r->rowid != old_rowid)
 		refuse_change(r, r->table->id_cid == r->table->key_cid ? r->table->key : r->table->id);
-	for (const struct feed_column *column = t->columns; column < t->columns + t->count && g->error.code == QUERY_OK;
+	for (const struct sql_column *column = t->columns; column < t->columns + t->count && g->error.code == QUERY_OK;
 	     column++) {
 		if (column->key_position > 0 && t->has_rowid && !r->is_old && get(r, column, &v) &&
 		    v.type == QUERY_NULL)
@@ -198,7 +198,7 @@ void group_check_row(struct query_conn *c, int op, const char *table, int64_t ol
 		return;
 	if (r.table == NULL) { /* DDL fills the tables of a new virtual table in every partition */
 		if (!g->is_ddl && (g->catalog->self != 1 || !(has_all || g->claim->ordinary)) &&
-		    !feed_name_is_internal(table))
+		    !sql_name_is_internal(table))
 			fail_misplaced(g, table);
 	} else if (r.table->kind == TABLE_COPIED && !has_all) {
 		fail_misplaced(g, table);

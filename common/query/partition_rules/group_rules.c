@@ -44,10 +44,9 @@ static void add_name(struct uses *u, const struct sql_token *token, bool writes)
 	char *name = sql_token_name(token);
 
 	u->views.failed |= name == NULL;
-	if (name == NULL || feed_name_is_internal(name)) {
+	if (name == NULL || sql_name_is_internal(name)) {
 		/* Every partition has it. */
-	} else if (sqlite3_table_column_metadata(u->c->db, "main", name, NULL, NULL, NULL, NULL, NULL, NULL) !=
-		   SQLITE_OK) {
+	} else if (!sql_table_exists(u->c->db, "main", name)) {
 		add_view(u, name);
 	} else {
 		const enum table_kind kind = kind_of(u->c, name);
@@ -149,26 +148,16 @@ static void check_rows(struct query_conn *c, const char *sql,
 		       void (*check)(struct query_conn *, const char *const *, struct query_error *),
 		       struct query_error *error)
 {
-	sqlite3_stmt *stmt = NULL;
-	int rc;
+	struct sql_cursor q = conn_open_cursor(c, "%s", sql);
 
-	authorizer_enter(&c->authorizer, AUTHORIZER_TRUSTED);
-	rc = sqlite3_prepare_v2(c->db, sql, -1, &stmt, NULL);
-	while (rc == SQLITE_OK && error->code == QUERY_OK && (rc = sqlite3_step(stmt)) == SQLITE_ROW) {
-		const char *row[3];
+	while (error->code == QUERY_OK && sql_next(&q)) {
+		const char *row[] = {sql_text(&q, 0), sql_text(&q, 1), sql_text(&q, 2)};
 
-		rc = SQLITE_OK;
-		for (int i = 0; i < 3; i++)
-			if ((row[i] = (const char *)sqlite3_column_text(stmt, i)) == NULL)
-				rc = SQLITE_NOMEM;
-		if (rc == SQLITE_OK)
+		if (q.rc == SQLITE_OK)
 			check(c, row, error);
 		c->authorizer.phase = AUTHORIZER_TRUSTED;
 	}
-	if (rc != SQLITE_OK && rc != SQLITE_DONE)
-		conn_error(c, rc, error);
-	sqlite3_finalize(stmt); /* returns rc again */
-	c->authorizer.phase = AUTHORIZER_STEP;
+	conn_close_cursor(c, &q, error);
 }
 
 static void check_unique(struct query_conn *c, struct query_error *error)

@@ -1,7 +1,6 @@
 /* stale_indexes.c - see stale_indexes.h. */
 #include "common/query/stale_indexes/stale_indexes.h"
 
-#include "common/feed/reader.h"
 #include "common/query/functions/functions.h"
 #include "common/query/step.h"
 
@@ -10,30 +9,29 @@ int stale_indexes_refresh(struct query_conn *c)
 	struct stale_indexes *x = &c->indexes;
 	const enum authorizer_phase phase = c->authorizer.phase;
 	const bool is_armed = c->guard.armed;
-	int rc;
+	struct sql_cursor q;
 
 	c->authorizer.phase = AUTHORIZER_TRUSTED;
 	c->guard.armed = false; /* or a small budget would never let a large schema be read */
-	rc = feed_prepare_once(c->db, &x->version_stmt, "PRAGMA schema_version");
-	if (rc == SQLITE_OK && (rc = sqlite3_step(x->version_stmt)) == SQLITE_ROW) {
-		int version = sqlite3_column_int(x->version_stmt, 0);
+	q = sql_open_cached(c->db, &x->version_stmt, "PRAGMA schema_version");
+	if (sql_next(&q)) {
+		int version = (int)sql_int(&q, 0);
 
-		rc = SQLITE_OK;
 		if (!x->is_cached || version != x->schema_version) {
 			int length_max = sqlite3_limit(c->db, SQLITE_LIMIT_LENGTH, QUERY_VALUE_BYTES_MAX); /* pace.h */
 
-			rc = computed_indexes_read(&x->list, c->db);
+			q.rc = computed_indexes_read(&x->list, c->db);
 			sqlite3_limit(c->db, SQLITE_LIMIT_LENGTH, length_max);
 			/* After a rollback, the same version may stand for another schema. */
-			x->is_cached = rc == SQLITE_OK && sqlite3_txn_state(c->db, "main") != SQLITE_TXN_WRITE;
+			x->is_cached = q.rc == SQLITE_OK && sqlite3_txn_state(c->db, "main") != SQLITE_TXN_WRITE;
 		}
 		x->schema_version = version;
 		x->data_version = conn_data_version(c);
 	}
-	sqlite3_reset(x->version_stmt);
+	sql_close(&q);
 	c->guard.armed = is_armed;
 	c->authorizer.phase = phase;
-	return rc;
+	return q.rc;
 }
 
 static void describe(const struct computed_index *x, struct query_error *error)
@@ -86,19 +84,14 @@ static const struct computed_index *opened_by(const struct stale_indexes *indexe
 
 static int check_program(struct query_conn *c, const char *sql, bool is_dml)
 {
-	char *explain = sql != NULL ? sqlite3_mprintf("EXPLAIN %s", sql) : NULL;
+	struct sql_cursor q =
+	    sql != NULL ? sql_open(c->db, "EXPLAIN %s", sql) : (struct sql_cursor){.rc = SQLITE_NOMEM};
 	const struct computed_index *x = NULL;
-	sqlite3_stmt *rows = NULL;
-	int rc = explain != NULL ? sqlite3_prepare_v2(c->db, explain, -1, &rows, NULL) : SQLITE_NOMEM;
 
-	sqlite3_free(explain);
-	if (rc != SQLITE_OK)
-		return rc;
-	while (x == NULL && sqlite3_step(rows) == SQLITE_ROW)
-		x = opened_by(&c->indexes, rows, is_dml);
-	rc = sqlite3_finalize(rows);
-	if (x == NULL)
-		return rc;
+	while (x == NULL && sql_next(&q))
+		x = opened_by(&c->indexes, q.stmt, is_dml);
+	if (sql_close(&q) != SQLITE_OK || x == NULL)
+		return q.rc;
 	describe(x, &c->refusal);
 	return STEP_REFUSED;
 }

@@ -30,7 +30,7 @@ static void store(struct rig *r, int n, const char *events)
 
 	buf_put_u8(&data, FEED_VERSION);
 	for (const char *e = events; *e != '\0'; e++, r->next_seq++) {
-		struct feed_table table;
+		struct sql_table table;
 		size_t offset;
 
 		if (*e == '.' || *e == 'S') {
@@ -38,15 +38,15 @@ static void store(struct rig *r, int n, const char *events)
 				  : feed_put_schema(&data, FEED_DROP, FEED_OF_VIEW, "v", "DROP");
 			continue;
 		}
-		UNIT_EQ(feed_table_read(&table, r->reader.db, (char[]){*e, '\0'}), SQLITE_OK);
+		UNIT_EQ(sql_table_read(&table, r->reader.db, (char[]){*e, '\0'}), SQLITE_OK);
 		UNIT_EQ(feed_table_select(&table, r->reader.db, false, &stmt), SQLITE_OK);
 		UNIT_EQ(sqlite3_step(stmt), SQLITE_ROW);
-		buf_put(&data, table.description.data, table.description.len);
+		feed_table_describe(&table, &data);
 		offset = feed_entry_begin(&data, FEED_INSERT);
 		UNIT_EQ(feed_table_put_row(&table, stmt, &data), SQLITE_OK);
 		feed_entry_end(&data, offset);
 		sqlite3_finalize(stmt);
-		feed_table_fini(&table);
+		sql_table_fini(&table);
 	}
 	sqlite3_prepare_v2(r->reader.db, sql, -1, &stmt, NULL);
 	sqlite3_bind_blob(stmt, 1, data.data, (int)data.len, SQLITE_STATIC);

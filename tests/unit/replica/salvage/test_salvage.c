@@ -474,12 +474,28 @@ static void a_state_that_is_not_there_cannot_be_read(void)
 	end(&k);
 }
 
+static void rows_are_found_by_the_real_key(void)
+{
+	struct kept k;
+
+	begin(&k);
+	SQL(k.f.w, "CREATE TABLE t(k COLLATE NOCASE, PRIMARY KEY (k COLLATE BINARY)) WITHOUT ROWID;"
+		   "CREATE TABLE u(rowid, oid INTEGER PRIMARY KEY, _rowid_); INSERT INTO t VALUES ('A')");
+	mark(&k);
+	SQL(k.f.w, "INSERT INTO t VALUES ('a'); INSERT INTO u VALUES (1, 2, 3)");
+	CU_ASSERT(keep(&k));
+	CU_ASSERT(has(&k, "{\"op\":\"insert\",\"table\":\"t\",\"new\":{\"k\":\"a\"}}"));
+	UNIT_EQ(number(&k, "inserts"), 2);
+	end(&k);
+}
+
 int main(void)
 {
 	static const struct unit_test tests[] = {
 	    {"every_kind_of_change_is_kept", every_kind_of_change_is_kept},
 	    {"a_tail_may_be_all_there_is", a_tail_may_be_all_there_is},
 	    {"tables_without_a_rowid_are_compared_by_their_key", tables_without_a_rowid_are_compared_by_their_key},
+	    {"rows_are_found_by_the_real_key", rows_are_found_by_the_real_key},
 	    {"long_values_and_strange_names", long_values_and_strange_names},
 	    {"only_changed_pages_are_read_and_every_change_is_found",
 	     only_changed_pages_are_read_and_every_change_is_found},

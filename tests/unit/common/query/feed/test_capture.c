@@ -6,6 +6,7 @@
  */
 #include <stdarg.h>
 
+#include "common/api/sql_value.h"
 #include "common/feed/table.h"
 #include "common/query/feed/capture.h"
 #include "tests/unit/common/query/query_fixture.h"
@@ -71,20 +72,8 @@ static void rig_fini(struct rig *r)
 
 /* ---- the copy */
 
-static void bind_value(sqlite3_stmt *stmt, int i, const struct query_value *v)
-{
-	if (v->type == QUERY_INTEGER)
-		sqlite3_bind_int64(stmt, i, v->integer);
-	else if (v->type == QUERY_REAL)
-		sqlite3_bind_double(stmt, i, v->real);
-	else if (v->type == QUERY_TEXT)
-		sqlite3_bind_text(stmt, i, v->data.bytes, (int)v->data.len, SQLITE_STATIC);
-	else if (v->type == QUERY_BLOB)
-		sqlite3_bind_blob(stmt, i, v->data.bytes, (int)v->data.len, SQLITE_STATIC);
-}
-
 /* Asserts that the copy has the row with exactly these values and types. */
-static void expect_row(struct rig *r, const struct feed_table *t, const struct query_value *row)
+static void expect_row(struct rig *r, const struct sql_table *t, const struct query_value *row)
 {
 	struct buf wanted = {0}, found = {0};
 	sqlite3_stmt *stmt;
@@ -104,7 +93,7 @@ static void expect_row(struct rig *r, const struct feed_table *t, const struct q
 	buf_fini(&found);
 }
 
-static void apply_row(struct rig *r, const struct feed_table *t, const struct query_value *row, bool inserts)
+static void apply_row(struct rig *r, const struct sql_table *t, const struct query_value *row, bool inserts)
 {
 	sqlite3_str *names = sqlite3_str_new(NULL), *values = sqlite3_str_new(NULL);
 	const size_t first = t->has_rowid ? 0 : 1;
@@ -134,21 +123,21 @@ static void apply_event(struct rig *r, const struct feed_decoder *d)
 					 : d->op == FEED_COMMIT ? &d->request_id
 								: &d->table.name;
 	char *copied = text->type == QUERY_TEXT ? strndup(text->data.bytes, text->data.len) : strdup("");
-	struct feed_table t = {0};
+	struct sql_table t = {0};
 
 	buf_printf(&r->events, "%s%c(%s)", r->events.len > 0 ? " " : "", d->op, copied);
 	if (d->op == FEED_SCHEMA)
 		finish(prepare(r->copy, "%s", copied));
 	if (d->old != NULL || d->new != NULL) {
-		UNIT_EQ(feed_table_read(&t, r->copy, copied), SQLITE_OK);
+		UNIT_EQ(sql_table_read(&t, r->copy, copied), SQLITE_OK);
 		CU_ASSERT_EQUAL_FATAL(t.count, d->table.count);
-		CU_ASSERT_FATAL(t.description.len > 0);
+		CU_ASSERT_FATAL(t.is_user_table);
 	}
 	if (d->old != NULL)
 		apply_row(r, &t, d->old, false);
 	if (d->new != NULL)
 		apply_row(r, &t, d->new, true);
-	feed_table_fini(&t);
+	sql_table_fini(&t);
 	free(copied);
 }
 
@@ -158,19 +147,19 @@ static void put_database(struct buf *out, sqlite3 *db)
 	sqlite3_stmt *rows,
 	    *objects = prepare(db, "SELECT name, sql FROM sqlite_schema WHERE name NOT GLOB 'sqlite_*' "
 				   "AND name NOT GLOB '_grizzly_*' AND name NOT GLOB 'fts_*' ORDER BY 1");
-	struct feed_table t, any = {0};
+	struct sql_table t, any = {0};
 
 	while (sqlite3_step(objects) == SQLITE_ROW) {
 		feed_table_put_row(&any, objects, out);
-		UNIT_EQ(feed_table_read(&t, db, (const char *)sqlite3_column_text(objects, 0)), SQLITE_OK);
-		if (t.makes_events) {
+		UNIT_EQ(sql_table_read(&t, db, (const char *)sqlite3_column_text(objects, 0)), SQLITE_OK);
+		if (t.is_user_table) {
 			rows = prepare(db, "SELECT %s, * FROM \"%w\" ORDER BY 1", t.has_rowid ? t.rowid_name : "NULL",
 				       t.name);
 			while (sqlite3_step(rows) == SQLITE_ROW)
 				feed_table_put_row(&any, rows, out);
 			UNIT_EQ(sqlite3_finalize(rows), SQLITE_OK);
 		}
-		feed_table_fini(&t);
+		sql_table_fini(&t);
 	}
 	UNIT_EQ(sqlite3_finalize(objects), SQLITE_OK);
 }
