@@ -18,6 +18,7 @@
 #include "node/scrubber.h"
 
 #define LOOK_MS        50   /* how often to look whether something is due */
+#define IDLE_LOOK_MS   500  /* the same without commits, when only streams and snapshots can expire */
 #define RETRY_AFTER_MS 2000 /* after a failure */
 
 struct checkpointer {
@@ -116,7 +117,13 @@ static void run(void *arg)
 
 	do
 		ok = do_what_is_due(c);
-	while (thread_wait(&c->thread, ok ? LOOK_MS : RETRY_AFTER_MS));
+	while (ok ? thread_poll(&c->thread, LOOK_MS, IDLE_LOOK_MS) : thread_wait(&c->thread, RETRY_AFTER_MS));
+}
+
+void checkpointer_on_visible(struct checkpointer *c)
+{
+	if (c != NULL)
+		thread_note_work(&c->thread);
 }
 
 enum db_err checkpointer_create(struct checkpointer **out, struct node_env *env, struct errmsg *em)

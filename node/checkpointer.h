@@ -12,6 +12,7 @@ struct checkpointer;
 struct node_env;
 
 enum db_err checkpointer_create(struct checkpointer **out, struct node_env *env, struct errmsg *em);
+void checkpointer_on_visible(struct checkpointer *c); /* any thread; NULL is fine */
 void checkpointer_free(struct checkpointer *c); /* waits for a checkpoint under way; NULL is fine */
 
 #endif

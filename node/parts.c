@@ -113,6 +113,7 @@ static void on_visible(void *arg)
 
 	frontend_on_visible(env->frontend);
 	sinks_on_visible(env->sinks);
+	checkpointer_on_visible(env->checkpointer);
 }
 
 static enum db_err start_gateway(struct node_env *env, struct errmsg *em)

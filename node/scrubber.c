@@ -220,6 +220,11 @@ static void retry_own_files(struct scrubber *s)
 	}
 }
 
+static bool has_step_soon(const struct scrubber *s)
+{
+	return s->env->config.store.scrub_interval_ms > 0 && s->step_due_us < clock_mono_us() + RETRY_MS * 1000;
+}
+
 static void run(void *arg)
 {
 	struct scrubber *s = arg;
@@ -234,7 +239,7 @@ static void run(void *arg)
 			tend_sums(s);
 			repair_pages(s);
 			retry_log(s);
-			retry_ms = clock_mono_ms() + RETRY_MS;
+			retry_ms = (clock_mono_ms() / RETRY_MS + 1) * RETRY_MS;
 		}
 		if (s->asked > s->done)
 			scrub_at_once(s);
@@ -242,7 +247,7 @@ static void run(void *arg)
 			scrub_log(s);
 		if (s->env->config.store.scrub_interval_ms > 0)
 			scrub_in_background(s);
-	} while (thread_wait(&s->thread, TICK_MS));
+	} while (thread_tick(&s->thread, has_step_soon(s) ? TICK_MS : RETRY_MS));
 }
 
 void scrubber_ask(struct scrubber *s)

@@ -246,7 +246,7 @@ static void run(void *arg)
 		t->merge_due |= !is_empty(&t->offers);
 		pthread_mutex_unlock(&t->mutex);
 		look(t);
-	} while (thread_wait(&t->thread, LOOK_MS));
+	} while (t->merged ? thread_tick(&t->thread, LOOK_MS) : thread_poll(&t->thread, LOOK_MS, TOKENS_LOOK_MS));
 }
 
 enum db_err token_sync_create(struct token_sync **out, struct node_env *env, struct errmsg *em)

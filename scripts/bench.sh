@@ -24,7 +24,7 @@ print_help() {
 	                   peers, bucket, feed, partitions, vectors (needs npm); may be repeated
 	  --beside REVISION
 	                   build that git revision, and compare it with this tree in alternating rounds (9, or --rounds):
-	                   memory, reads, writes, scans, failover and archived (writes with the feed and a bucket),
+	                   memory, reads, writes, scans, failover, idle and archived (writes with the feed and a bucket),
 	                   or those of them that --only names
 	  --size-gb N      large, bucket: size of the database (1); needs four to seven times that on the disk
 	  --part NAME      large: measure only this: the rest of a name tests/bench/large_NAME.py; may be repeated

@@ -62,6 +62,7 @@ enum db_err thread_start(struct thread *t, const char *name, int nice, void (*ru
 	assert(!t->started && strlen(name) < THREAD_NAME_SIZE && nice >= 0);
 	sem_init(&t->wakeups, 0, 0);
 	atomic_store(&t->stopping, false);
+	atomic_store(&t->polls_left, THREAD_BUSY_POLLS);
 	t->started = true; /* before the thread runs, because it may hand its owner to other threads */
 	if (launch != NULL) {
 		*launch = (struct launch){.nice = nice, .run = run, .arg = arg};
@@ -96,6 +97,22 @@ bool thread_wait(struct thread *t, uint64_t timeout_ms)
 void thread_wake(struct thread *t)
 {
 	sem_post(&t->wakeups); /* if the counter is full, the thread will wake anyway */
+}
+
+bool thread_tick(struct thread *t, uint64_t interval_ms)
+{
+	return thread_wait(t, interval_ms - clock_mono_ms() % interval_ms);
+}
+
+bool thread_poll(struct thread *t, uint64_t busy_ms, uint64_t idle_ms)
+{
+	return t->polls_left-- > 0 ? thread_wait(t, busy_ms) : thread_tick(t, idle_ms);
+}
+
+void thread_note_work(struct thread *t)
+{
+	if (t->polls_left != THREAD_BUSY_POLLS && atomic_exchange(&t->polls_left, THREAD_BUSY_POLLS) < 0)
+		thread_wake(t);
 }
 
 void thread_request_stop(struct thread *t)

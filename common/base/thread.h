@@ -24,8 +24,9 @@
 
 #include "common/base/err.h"
 
-#define THREAD_NAME_SIZE 16 /* Linux's limit, with the NUL */
-#define THREAD_FOREVER   UINT64_MAX
+#define THREAD_NAME_SIZE  16 /* Linux's limit, with the NUL */
+#define THREAD_FOREVER    UINT64_MAX
+#define THREAD_BUSY_POLLS 40
 
 /* All zero before the first start. It holds nothing that must be freed, and can be started again after a join. */
 struct thread {
@@ -33,6 +34,7 @@ struct thread {
 	bool started;         /* and not yet joined or detached; only the owner reads it */
 	atomic_bool stopping; /* a stop was requested; any thread may read it */
 	sem_t wakeups;
+	_Atomic int64_t polls_left; /* of thread_poll(); negative while the thread is idle */
 };
 
 /* Calls run(arg) on a new thread, whose priority is nice steps lower than the caller's. If t is NULL, the thread is
@@ -46,6 +48,13 @@ bool thread_wait(struct thread *t, uint64_t timeout_ms);
 /* Ends the current or the next thread_wait(). Any thread may call it after the start, also after the join. It takes no
  * lock and never blocks. */
 void thread_wake(struct thread *t);
+/* thread_wait() until the clock's next multiple of interval_ms. The host's periodic work then falls together, which
+ * costs less CPU time than waking a core for each thread. */
+bool thread_tick(struct thread *t, uint64_t interval_ms);
+/* For work that arrives too often to wake the thread each time. thread_poll() waits for busy_ms in the first
+ * THREAD_BUSY_POLLS calls after thread_note_work(), and then for idle_ms. thread_note_work() ends only an idle wait. */
+bool thread_poll(struct thread *t, uint64_t busy_ms, uint64_t idle_ms);
+void thread_note_work(struct thread *t);
 
 /* The owner calls these. They do nothing if the thread is not started. */
 void thread_request_stop(struct thread *t); /* sets t->stopping and wakes the thread */

@@ -455,6 +455,7 @@ struct bufferevent *http_conn_create(struct event_base *base, void *worker)
 	struct http_conn *c = calloc(1, sizeof(*c));
 
 	http_accept_pause(w);
+	http_worker_set_idle(w, false);
 	w->accepted = true;
 	if (c != NULL) {
 		if (options->tls != NULL)

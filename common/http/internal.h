@@ -140,6 +140,7 @@ struct http_worker {
 	bool draining;
 	void *data;
 	uint64_t now_ms;  /* of the last sweep */
+	bool is_idle;     /* it has no connections, and sweeps rarely */
 	uint64_t date_ms; /* of date; a Date header is made once a second */
 	char date[40];
 	uint64_t trace_count; /* requests that were named here */
@@ -233,6 +234,7 @@ static inline void http_uncount(atomic_uint_fast64_t *counter)
 enum db_err http_worker_start(struct http_worker *w, struct http_server *s, unsigned index, struct errmsg *em);
 void http_worker_join(struct http_worker *w); /* after quit_task was posted */
 bool http_worker_is_self(const struct http_worker *w);
+void http_worker_set_idle(struct http_worker *w, bool is_idle);
 void http_worker_conn_closed(struct http_worker *w);
 
 /* accept.c */

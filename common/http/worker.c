@@ -18,6 +18,7 @@
 
 #define SWEEP_MS_MIN 10u
 #define SWEEP_MS_MAX 250u
+#define SWEEP_MS_IDLE 1000u /* without connections */
 
 bool http_worker_is_self(const struct http_worker *w)
 {
@@ -99,6 +100,27 @@ static void on_flush(evutil_socket_t fd, short what, void *arg)
 	http_conn_flush_all(arg);
 }
 
+static uint64_t sweep_interval_ms(const struct http_options *options)
+{
+	uint64_t shortest = options->request_timeout_ms < options->idle_timeout_ms ? options->request_timeout_ms
+										   : options->idle_timeout_ms;
+
+	if (shortest / 4 < SWEEP_MS_MIN)
+		return SWEEP_MS_MIN;
+	return shortest / 4 > SWEEP_MS_MAX ? SWEEP_MS_MAX : shortest / 4;
+}
+
+void http_worker_set_idle(struct http_worker *w, bool is_idle)
+{
+	uint64_t ms = is_idle ? SWEEP_MS_IDLE : sweep_interval_ms(&w->server->options);
+
+	if (is_idle == w->is_idle)
+		return;
+	w->now_ms = clock_mono_ms();
+	if (event_add(w->sweep_event, &(struct timeval){(time_t)(ms / 1000), (suseconds_t)(ms % 1000 * 1000)}) == 0)
+		w->is_idle = is_idle; /* otherwise the next sweep tries again */
+}
+
 static void on_sweep(evutil_socket_t fd, short what, void *arg)
 {
 	struct http_worker *w = arg;
@@ -109,6 +131,7 @@ static void on_sweep(evutil_socket_t fd, short what, void *arg)
 	http_conn_sweep(w);
 	http_accept_make_room(w);
 	http_accept_show(w); /* a listener whose accept() failed tries again */
+	http_worker_set_idle(w, TAILQ_EMPTY(&w->conns) && SLIST_EMPTY(&w->fresh));
 }
 
 static void run_drain(struct http_task *task)
@@ -133,16 +156,6 @@ static void run_quit(struct http_task *task)
 	struct http_worker *w = CONTAINER_OF(task, struct http_worker, quit_task);
 
 	event_base_loopbreak(w->base);
-}
-
-static uint64_t sweep_interval_ms(const struct http_options *options)
-{
-	uint64_t shortest = options->request_timeout_ms < options->idle_timeout_ms ? options->request_timeout_ms
-										   : options->idle_timeout_ms;
-
-	if (shortest / 4 < SWEEP_MS_MIN)
-		return SWEEP_MS_MIN;
-	return shortest / 4 > SWEEP_MS_MAX ? SWEEP_MS_MAX : shortest / 4;
 }
 
 static enum db_err create_events(struct http_worker *w, struct errmsg *em)

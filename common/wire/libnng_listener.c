@@ -18,7 +18,8 @@
 #include "common/base/thread.h"
 #include "common/wire/link_priv.h"
 
-#define CHECK_MS      50
+#define CHECK_MS      50 /* after a connection has begun or ended, as in a failover */
+#define IDLE_CHECK_MS 1000
 #define CHECKS_IN_ROW 3 /* the counters are not read at one instant */
 
 struct libnng_listener {
@@ -94,9 +95,19 @@ static void watch(void *arg)
 {
 	struct libnng_listener *l = arg;
 
-	while (thread_wait(&l->watcher, CHECK_MS))
+	while (thread_poll(&l->watcher, CHECK_MS, IDLE_CHECK_MS)) {
 		if (may_be_deaf(l))
 			replace(l);
+		if (l->doubts > 0)
+			thread_note_work(&l->watcher);
+	}
+}
+
+static void on_pipe_event(nng_pipe pipe, nng_pipe_ev event, void *watcher)
+{
+	(void)pipe;
+	(void)event;
+	thread_note_work(watcher);
 }
 
 enum db_err libnng_listener_create(struct libnng_listener **out, int (*open_socket)(nng_socket *), const char *url,
@@ -115,6 +126,8 @@ enum db_err libnng_listener_create(struct libnng_listener **out, int (*open_sock
 	rv = open_socket(&l->sock);
 	if (rv == 0)
 		rv = nng_socket_set_size(l->sock, NNG_OPT_RECVMAXSZ, LINK_MESSAGE_MAX);
+	for (int event = 0; event < NNG_PIPE_EV_NUM && rv == 0; event++)
+		rv = nng_pipe_notify(l->sock, (nng_pipe_ev)event, on_pipe_event, &l->watcher);
 	if (rv == 0)
 		rv = listen_at(l->sock, l->url, &l->listener);
 	if (rv != 0) {
@@ -151,5 +164,5 @@ void libnng_listener_free(struct libnng_listener *l)
 		return;
 	thread_stop(&l->watcher);
 	unlink(link_url_path(l->url)); /* else the next listener removes it */
-	free(l);
+	/* The socket stays open and still reports pipe events, so it keeps l. */
 }

@@ -297,7 +297,10 @@ static void run_ticker(void *arg)
 		seen_lsn = r->announced_lsn;
 		r->ticker_idle = quiet > TICKS_QUIET;
 		pthread_mutex_unlock(&r->mutex);
-		thread_wait(&r->ticker, quiet > TICKS_QUIET ? WALSENDER_KEEPALIVE_MS : WALSENDER_NOTICE_MS);
+		if (quiet > TICKS_QUIET + THREAD_BUSY_POLLS)
+			thread_tick(&r->ticker, WALSENDER_IDLE_KEEPALIVE_MS);
+		else
+			thread_wait(&r->ticker, quiet > TICKS_QUIET ? WALSENDER_KEEPALIVE_MS : WALSENDER_NOTICE_MS);
 		pthread_mutex_lock(&r->mutex);
 		r->ticker_idle = false;
 		write_load_look(&r->load, store_visible_log_bytes(r->store), clock_mono_us());

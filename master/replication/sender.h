@@ -62,8 +62,8 @@ bool sender_reads_deltas(const struct sender *s);
 enum db_err sender_check_minor(const struct sender *s, uint8_t wanted);
 /* A POSITION, WANT or ACK of our term. True: an ACK that counts. After anything else sender_kick() is due. */
 bool sender_on_message(struct sender *s, const struct wire_msg *msg);
-/* At least every WALSENDER_KEEPALIVE_MS. True: every WALSENDER_NOTICE_MS, for it sends a snapshot and rests in between.
- */
+/* At least every WALSENDER_IDLE_KEEPALIVE_MS. True: every WALSENDER_NOTICE_MS, for it sends a snapshot and rests in
+ * between. */
 bool sender_on_tick(struct sender *s);
 /* Takes the log from a replica that holds it from before keep_lsn on. */
 void sender_cut(struct sender *s, uint64_t keep_lsn);

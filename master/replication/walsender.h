@@ -29,6 +29,8 @@
 
 /* How often a silent link carries a COMMIT, and how long a HELLO may stay unanswered. */
 #define WALSENDER_KEEPALIVE_MS 50u
+/* The same in an idle cluster. Replicas of all releases report lag after 250 ms of silence. */
+#define WALSENDER_IDLE_KEEPALIVE_MS 100u
 /* Nothing was sent for so long: a commit is worth a message of its own, for no record will carry it. */
 #define WALSENDER_NOTICE_MS      1u
 #define WALSENDER_HELLO_RETRY_MS 500u

@@ -20,6 +20,7 @@
 #define PATIENCE_US 3000
 #define EARLY_JOBS  16 /* so many are executed while the batch still waits for more */
 #define SWEEP_MS    20 /* how often waiting jobs are checked against their deadlines */
+#define IDLE_SWEEP_MS 1000
 
 /* ---- the threads */
 
@@ -228,7 +229,7 @@ static void run_timeouts(void *arg)
 
 	do
 		writer_sweep(w);
-	while (thread_wait(&w->timeout_thread, SWEEP_MS));
+	while (thread_poll(&w->timeout_thread, SWEEP_MS, IDLE_SWEEP_MS));
 }
 
 /* ---- life */
@@ -257,6 +258,7 @@ static uint64_t sql_hash(const struct write_job *job)
 /* True: the writer thread must be woken. Mutex held. */
 static bool enqueue(struct writer *w, struct write_job *job)
 {
+	thread_note_work(&w->timeout_thread);
 	if (job->lock_holder != 0) {
 		job_move(&w->jobs, job, job->has_lock ? JOB_HOLDS_LOCK : JOB_AWAITS_LOCK);
 		return job->has_lock || writer_count(w, JOB_AWAITS_LOCK) == 1;

@@ -152,7 +152,7 @@ static void run(void *arg)
 			log_debug("%s", em.text); /* the probe will say what is wrong */
 		if (disk_pulse_age_ms(&w->pulse, clock_mono_ms()) >= w->probe_ms || atomic_load(&w->probe_full))
 			probe(w);
-	} while (thread_wait(&w->thread, LOOK_MS));
+	} while (thread_tick(&w->thread, LOOK_MS));
 	pthread_mutex_lock(&w->mutex);
 	w->ended = true;
 	pthread_cond_signal(&w->has_ended);

@@ -71,7 +71,7 @@ static void run(void *arg)
 
 	do
 		look(w);
-	while (thread_wait(&w->thread, LOOK_MS));
+	while (thread_tick(&w->thread, LOOK_MS));
 	look(w); /* an older program may be started next */
 }
 

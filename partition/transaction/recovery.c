@@ -69,6 +69,8 @@ struct recovery {
 	struct dropping dropping;
 	struct round probe;
 	uint64_t probe_due_ms;
+	uint64_t seen_lsn;
+	bool is_idle; /* no transaction holds locks at seen_lsn */
 };
 
 /* ---- inquiries */
@@ -174,6 +176,7 @@ static bool note_holder(void *arg, const struct lock_holder *holder)
 	struct recovery *r = arg;
 	struct inquiry *q;
 
+	r->is_idle = false;
 	if (clock_wall_us() - holder->began_us < OLD_MS * 1000)
 		return true;
 	pass_inquiries(r, holder);
@@ -191,12 +194,19 @@ static bool note_holder(void *arg, const struct lock_holder *holder)
 
 static void look_at_holders(struct recovery *r, bool is_master, uint64_t now_ms)
 {
+	const uint64_t lsn = store_visible_lsn(frontend_get_options(r->worker->frontend)->store);
 	unsigned in_doubt = 0;
 
+	if (r->is_idle && lsn == r->seen_lsn)
+		return;
+	r->is_idle = is_master && lsn == r->seen_lsn && r->inquiries == NULL;
+	r->seen_lsn = lsn;
 	r->cursor = &r->inquiries;
-	if (is_master &&
-	    locks_each_conflict(&r->worker->locks, &(struct partition_claim){.all = true}, note_holder, r) != SQLITE_OK)
+	if (is_master && locks_each_conflict(&r->worker->locks, &(struct partition_claim){.all = true}, note_holder,
+					     r) != SQLITE_OK) {
+		r->is_idle = false;
 		return; /* the requests that read this database report its errors */
+	}
 	pass_inquiries(r, NULL);
 	for (struct inquiry *q = r->inquiries; q != NULL; q = q->next) {
 		if (!q->is_busy && now_ms >= q->due_ms)
@@ -375,7 +385,8 @@ static void on_timer(evutil_socket_t fd, short what, void *arg)
 		begin_probe(r, now_ms);
 	if (is_master)
 		noted_index_look_after(r->worker);
-	schedule(r, is_master ? TICK_MS : IDLE_TICK_MS);
+	/* An idle master is not late for a new transaction, because that must first reach OLD_MS. */
+	schedule(r, !is_master ? IDLE_TICK_MS : r->is_idle ? OLD_MS : TICK_MS);
 }
 
 bool recovery_start(struct front_worker *w)

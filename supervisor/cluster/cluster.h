@@ -274,6 +274,7 @@ void cluster_view(const struct cluster *c, struct cluster_view *out);
 /* Why there is no master, and what each node lacks for it at now_ms; empty when there is one. At most size - 1
  * bytes. */
 void cluster_reason(const struct cluster *c, uint64_t now_ms, char *out, size_t size);
+bool cluster_node_is_present(const struct cluster *c, unsigned node); /* `present` of its view, which costs more */
 void cluster_node_view(const struct cluster *c, unsigned node, uint64_t now_ms, struct cluster_node_view *out);
 
 #endif

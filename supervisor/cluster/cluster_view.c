@@ -54,6 +54,11 @@ static const char *state_of(const struct cluster *c, const struct member *m, uin
 	return m->status.role == 0 ? "starting" : wire_state_name(m->status.state);
 }
 
+bool cluster_node_is_present(const struct cluster *c, unsigned n)
+{
+	return member_present(c, n) || c->members[n].phase != MEMBER_ABSENT;
+}
+
 void cluster_node_view(const struct cluster *c, unsigned n, uint64_t now_ms, struct cluster_node_view *out)
 {
 	const struct member *m;
@@ -65,7 +70,7 @@ void cluster_node_view(const struct cluster *c, unsigned n, uint64_t now_ms, str
 	out->entry = c->membership.entries[n].state != MEMBERS_NONE ? c->membership.entries[n] : *cluster_entry(c, n);
 	out->local = members_is_on(&out->entry, c->opt.host);
 	out->membership = out->entry.state;
-	out->present = member_present(c, n) || m->phase != MEMBER_ABSENT;
+	out->present = cluster_node_is_present(c, n);
 	out->voting = member_votes(c, n);
 	out->forgot = m->forgot;
 	out->running = m->local ? member_has_process(m) : member_runs(m) && !member_silent(c, m, now_ms);

@@ -115,6 +115,8 @@ static void watch_salvage(struct housekeeping *h)
 		if (h->numbers[n] != cluster_number(h->options.cluster, n))
 			h->noted[n][0] = '\0';
 		h->numbers[n] = cluster_number(h->options.cluster, n);
+		if (!cluster_node_is_present(h->options.cluster, n))
+			continue;
 		stamp = salvage_stamp(h->numbers[n]);
 		if (stamp == h->stamps[n])
 			continue;
@@ -148,6 +150,8 @@ static void note_positions(struct housekeeping *h, uint64_t now_ms)
 	unsigned n;
 
 	for (n = 0; n < h->options.node_count && h->ledger != NULL; n++) {
+		if (!cluster_node_is_present(h->options.cluster, n))
+			continue;
 		cluster_node_view(h->options.cluster, n, now_ms, &view);
 		if (view.answered)
 			ledger_note(h->ledger, n,

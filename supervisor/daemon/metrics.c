@@ -13,7 +13,7 @@
 #include "common/file/textfile.h"
 
 #define LOOK_MS  200  /* how soon the file follows what happens */
-#define COUNT_MS 500  /* how often the problems are counted while no event happens */
+#define COUNT_MS 1000 /* how often the problems are counted while no event happens */
 #define WRITE_MS 5000 /* how often it is written at least */
 
 /* Outages: a failover takes tens of milliseconds, one that somebody should look at takes seconds. */

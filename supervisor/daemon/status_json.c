@@ -265,15 +265,12 @@ static void sort_seats(unsigned seats[CLUSTER_NODES_MAX], const struct cluster *
 static void add_nodes(struct json *to, const struct status_source *s)
 {
 	struct json *nodes = json_new_array();
-	struct cluster_node_view node;
 	unsigned seats[CLUSTER_NODES_MAX], i;
 
 	sort_seats(seats, s->cluster);
-	for (i = 0; i < CLUSTER_NODES_MAX; i++) {
-		cluster_node_view(s->cluster, seats[i], s->now_ms, &node);
-		if (node.present)
+	for (i = 0; i < CLUSTER_NODES_MAX; i++)
+		if (cluster_node_is_present(s->cluster, seats[i]))
 			json_add(nodes, NULL, node_to_json(s, seats[i]));
-	}
 	json_add(to, "nodes", nodes);
 }
 

@@ -732,7 +732,8 @@ def main():
     parser = argparse.ArgumentParser(description=__doc__.split("\n", maxsplit=1)[0])
     parser.add_argument("--build-dir", required=True)
     parser.add_argument("--quick", action="store_true", help="short runs: a smoke test, not a measurement")
-    parser.add_argument("--only", action="append", choices=Bench.STANDALONE + Bench.CLUSTERED + ("scans", "archived"))
+    parser.add_argument("--only", action="append",
+                        choices=Bench.STANDALONE + Bench.CLUSTERED + ("scans", "idle", "archived"))
     parser.add_argument("--beside", metavar="BUILD", type=os.path.abspath, help="compare with this other build")
     parser.add_argument("--rounds", type=int, help="of --beside")
     parser.add_argument("--postgres", action="store_true", help="writes, federation, feed: compare with PostgreSQL")
@@ -744,8 +745,8 @@ def main():
     parser.add_argument("--part", action="append", choices=large.part_names(), help="large: measure only this")
     parser.add_argument("--keep", action="store_true", help="keep the databases and logs")
     args = parser.parse_args()
-    if {"scans", "archived"} & set(args.only or ()) and not args.beside:
-        parser.error("--only scans and --only archived need --beside")
+    if {"scans", "idle", "archived"} & set(args.only or ()) and not args.beside:
+        parser.error("--only scans, idle and archived need --beside")
     bench = Bench(args)
     print("%s, %d CPUs, load average %.1f" % (os.uname().release, os.cpu_count(), os.getloadavg()[0]))
     failed = bench.run()

@@ -23,7 +23,7 @@ OURS, OTHER = "this build", "other build"
 
 
 class Beside:
-    PARTS = ("memory", "reads", "writes", "scans", "failover", "archived")
+    PARTS = ("memory", "reads", "writes", "scans", "failover", "idle", "archived")
 
     def __init__(self, bench, bodies):
         self.bench, self.bodies = bench, bodies
@@ -106,6 +106,19 @@ class Beside:
                 self.show("durable INSERT, %d connections" % connections, runs, "rate", "%.0f/s")
                 self.show("  the master's CPU for each", runs, "cpu_us", "%.1f us")
                 self.show("  99th percentile at %d" % connections, runs, "p99_us", "%.0f us")
+
+    def idle(self):
+        def rest(cluster):
+            clocks = [~pid << 3 | 2 for pid in cluster.pids().values()]  # as clock_getcpuclockid(3) returns them
+            before = sum(map(time.clock_gettime, clocks))
+            time.sleep(2)
+            return {"ms": (sum(map(time.clock_gettime, clocks)) - before) * 1000 / 2}
+
+        for name, sql in (("cluster", "CREATE TABLE idle(k)"), ("partition", "ALTER TABLE idle PARTITION BY (k)")):
+            for cluster in self.clusters.values():
+                cluster.client().query(sql)
+            time.sleep(3)
+            self.show("CPU of an idle " + name, self.alternate(rest), "ms", "%.1f ms/s")
 
     def archived(self):
         with contextlib.closing(S3Mock()) as store:

@@ -103,3 +103,27 @@ UNIT_TEST(a_stop_ends_a_wait_and_the_thread_can_start_again)
 	AWAIT(p.rounds >= 4); /* by time-outs alone */
 	thread_stop(&p.thread);
 }
+
+static void poll_for_work(void *arg)
+{
+	struct probe *p = arg;
+
+	do
+		p->seen = p->posted;
+	while (thread_poll(&p->thread, 0, UINT32_MAX));
+}
+
+UNIT_TEST(a_polling_thread_becomes_idle_and_new_work_wakes_it)
+{
+	struct probe p = {0};
+
+	start(&p.thread, 0, poll_for_work, &p);
+	for (unsigned i = 0; i < 20; i++) {
+		if (i % 2 == 0)
+			AWAIT(p.thread.polls_left < 0);
+		p.posted++;
+		thread_note_work(&p.thread);
+		AWAIT(p.seen == p.posted);
+	}
+	thread_stop(&p.thread);
+}
