@@ -19,7 +19,7 @@ void read_slowly(struct front_request *req);
 void read_slowly_with(struct front_request *req, struct slow_reader *reader); /* also takes reader */
 /* write.c: the writer of this master executes it. alone: outside any transaction. */
 void write_here(struct front_request *req, bool alone);
-/* fill.c: a slow-query thread reads the other clusters' rows; then the writer executes it. */
+/* write.c: a slow-query thread reads the other clusters' rows; then the writer executes it. */
 void fill_and_write(struct front_request *req);
 /* write_state.c: answers what became of a write. */
 void write_state_answer(struct front_request *req);
@@ -68,8 +68,9 @@ bool write_outlasted_lease(const struct front_request *req);
 /* show.c: answers with the rows that `select` makes of the JSON text in its parameter ?1. So they have the shape of any
  * read, in every format. */
 void show_rows(struct front_request *req, const char *select, const struct buf *json);
-/* write.c: as write_here(), with the rows of other clusters, which are taken out of *rows. */
-void write_filled(struct front_request *req, struct slow_fill *rows);
+/* slow_step.c: submits the fill, whose deadline this worker then watches. False: fill->error says why the pool has
+ * refused it, and done() is not called. */
+bool slow_step_submit(struct front_worker *w, struct slow_pool *pool, struct slow_fill *fill);
 /* slow_step.c: a slow-query thread does the part of the request that takes long, then the worker calls then(), which
  * takes the request. federated NULL: finds out what the request does; otherwise it reads the other clusters' rows for a
  * write. */

@@ -31,7 +31,7 @@ void read_slowly_with(struct front_request *req, struct slow_reader *reader)
 	front_count(&w->counts.reads_slow);
 	if (slow_pool_submit(pool, req->query, req->federated, reader, stream, req->started_us, req->deadline_ms) !=
 	    DB_OK) {
-		query_error_set(&error, QUERY_OVERLOADED, "too many long queries are running; try again later");
+		query_error_set(&error, QUERY_OVERLOADED, SLOW_POOL_FULL);
 		http_stream_error(stream, &error);
 	} else {
 		req->query = NULL; /* the pool's now */

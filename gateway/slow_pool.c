@@ -15,6 +15,7 @@
 #include <sys/queue.h>
 
 #include "common/base/clock.h"
+#include "common/base/container.h"
 #include "common/base/log.h"
 #include "common/base/thread.h"
 #include "common/base/timings.h"
@@ -249,9 +250,20 @@ static bool run_read(struct slow_thread *t, struct slow_job *job)
 	return true;
 }
 
+static void call_done(struct http_task *task)
+{
+	struct slow_fill *fill = CONTAINER_OF(task, struct slow_fill, task);
+
+	fill->done(fill);
+}
+
 static void end_fill(struct slow_pool *p, struct slow_job *job)
 {
-	job->fill->done(job->fill);
+	job->fill->task.run = call_done;
+	if (job->fill->worker != NULL)
+		http_worker_post(job->fill->worker, &job->fill->task);
+	else
+		job->fill->done(job->fill);
 	free_job(p, job);
 	pthread_mutex_lock(&p->mutex);
 	if (--p->fills == 0)

@@ -20,6 +20,8 @@
 #include "federation/plan/federated_request.h"
 #include "partition/plan/request_plan.h"
 
+#define SLOW_POOL_FULL "too many long queries are running; try again later"
+
 struct slow_pool;
 
 struct slow_pool_options {
@@ -72,7 +74,9 @@ struct slow_fill {
 	enum query_kind kind;                      /* what it is, unless error.code says why that is not known */
 	struct request_plan *plan;                 /* likewise, in a group; the owner's to free */
 	uint64_t deadline_ms;
-	void (*done)(struct slow_fill *f); /* any thread, no lock held; the pool's last access */
+	void (*done)(struct slow_fill *f); /* no lock held; the pool's last access */
+	struct http_worker *worker;        /* calls done(); NULL: any thread does */
+	struct http_task task;
 	/* Not NULL: it is called instead, with a sink that writes to stream, which stays the owner's to end. False: it
 	 * has given way to other reads, and is to be called again. */
 	bool (*read)(struct slow_fill *f, struct query_conn *c, const struct query_sink *sink);
@@ -85,7 +89,7 @@ struct slow_fill {
 
 /* DB_OK: done() follows. DB_BUSY: the queue is full; DB_NOMEM. */
 enum db_err slow_pool_submit_fill(struct slow_pool *p, struct slow_fill *fill);
-/* Takes no more fills, ends those there are, and returns when the last done() has. */
+/* Takes no more fills, ends those there are, and returns when the last done() has, or is posted to its worker. */
 void slow_pool_stop_fills(struct slow_pool *p);
 
 /* Whether jobs are under way, each of which may wait for a thread. While they are, slow_pool_expire() is to be called

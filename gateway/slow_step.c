@@ -11,7 +11,6 @@ struct slow_step {
 	struct slow_fill fill;
 	struct front_request *req;
 	void (*then)(struct front_request *req, struct slow_fill *result);
-	struct http_task task;
 };
 
 static void step_free(struct slow_step *s)
@@ -23,20 +22,26 @@ static void step_free(struct slow_step *s)
 }
 
 /* Back on the worker's thread. */
-static void on_task(struct http_task *task)
+static void on_done(struct slow_fill *fill)
 {
-	struct slow_step *s = CONTAINER_OF(task, struct slow_step, task);
+	struct slow_step *s = CONTAINER_OF(fill, struct slow_step, fill);
 
 	front_request_speaks(s->req);
 	s->then(s->req, &s->fill);
 	step_free(s);
 }
 
-static void on_done(struct slow_fill *fill)
+bool slow_step_submit(struct front_worker *w, struct slow_pool *pool, struct slow_fill *fill)
 {
-	struct slow_step *s = CONTAINER_OF(fill, struct slow_step, fill);
+	enum db_err err = slow_pool_submit_fill(pool, fill);
 
-	http_worker_post(s->req->worker->worker, &s->task);
+	if (err == DB_OK)
+		front_worker_arm_tick(w);
+	else if (err == DB_BUSY)
+		query_error_set(&fill->error, QUERY_OVERLOADED, SLOW_POOL_FULL);
+	else
+		query_error_set(&fill->error, QUERY_INTERNAL, "out of memory");
+	return err == DB_OK;
 }
 
 void slow_step(struct front_request *req, const struct federated_request *federated,
@@ -44,24 +49,20 @@ void slow_step(struct front_request *req, const struct federated_request *federa
 {
 	struct frontend *f = req->worker->frontend;
 	struct slow_pool *pool = federated != NULL ? f->federated_pool : f->slow_pool;
-	struct slow_step *s = calloc(1, sizeof(*s));
-	enum db_err err = DB_NOMEM;
+	struct slow_step *s = malloc(sizeof(*s));
 
-	if (s != NULL) {
-		s->fill = (struct slow_fill){
-		    .federated = federated, .request = req->query, .deadline_ms = req->deadline_ms, .done = on_done};
-		s->req = req;
-		s->then = then;
-		s->task.run = on_task;
-		err = slow_pool_submit_fill(pool, &s->fill);
-	}
-	if (err == DB_OK) {
-		front_worker_arm_tick(req->worker);
+	if (s == NULL) {
+		front_request_fail(req, QUERY_INTERNAL, "out of memory");
 		return;
 	}
-	free(s);
-	if (err == DB_BUSY)
-		front_request_fail(req, QUERY_OVERLOADED, "too many long queries are running; try again later");
-	else
-		front_request_fail(req, QUERY_INTERNAL, "out of memory");
+	*s = (struct slow_step){.req = req, .then = then};
+	s->fill = (struct slow_fill){.federated = federated,
+				     .request = req->query,
+				     .deadline_ms = req->deadline_ms,
+				     .worker = req->worker->worker,
+				     .done = on_done};
+	if (!slow_step_submit(req->worker, pool, &s->fill)) {
+		front_request_fail_with(req, &s->fill.error);
+		free(s);
+	}
 }

@@ -197,10 +197,16 @@ void write_here(struct front_request *req, bool alone)
 	submit(w);
 }
 
-void write_filled(struct front_request *req, struct slow_fill *rows)
+/* Takes the rows of other clusters out of *rows. */
+static void write_filled(struct front_request *req, struct slow_fill *rows)
 {
-	struct write *w = write_create(req);
+	struct write *w;
 
+	if (rows->filled == NULL) {
+		front_request_fail_with(req, &rows->error);
+		return;
+	}
+	w = write_create(req);
 	if (w == NULL)
 		return;
 	w->filled = rows->filled;
@@ -209,4 +215,9 @@ void write_filled(struct front_request *req, struct slow_fill *rows)
 	rows->filled = NULL;
 	rows->remote = (struct buf){0};
 	submit(w);
+}
+
+void fill_and_write(struct front_request *req)
+{
+	slow_step(req, req->federated, write_filled);
 }

@@ -18,7 +18,7 @@ struct trip {
 };
 
 /* NULL: the request has failed. */
-static struct trip *trip_create(struct hrana *h, void (*on_return)(struct http_task *task))
+static struct trip *trip_create(struct hrana *h)
 {
 	struct trip *t = calloc(1, sizeof(*t));
 
@@ -27,13 +27,7 @@ static struct trip *trip_create(struct hrana *h, void (*on_return)(struct http_t
 		return NULL;
 	}
 	t->hrana = h;
-	t->task.run = on_return;
 	return t;
-}
-
-static void trip_return(struct trip *t)
-{
-	http_worker_post(t->hrana->req->worker->worker, &t->task);
 }
 
 /* ---- the writer */
@@ -64,13 +58,16 @@ static void on_written(struct http_task *task)
 
 static void on_job_done(struct write_job *job)
 {
-	trip_return(CONTAINER_OF(job, struct trip, job));
+	struct trip *t = CONTAINER_OF(job, struct trip, job);
+
+	t->task.run = on_written;
+	http_worker_post(t->hrana->req->worker->worker, &t->task);
 }
 
 static void go_to_writer(struct hrana *h)
 {
 	const struct role_functions *role = &frontend_get_options(h->req->worker->frontend)->role;
-	struct trip *t = trip_create(h, on_written);
+	struct trip *t = trip_create(h);
 	struct errmsg em = {0};
 	enum db_err err;
 
@@ -116,9 +113,9 @@ static bool read_on_thread(struct slow_fill *fill, struct query_conn *c, const s
 	return run->next != PLACE_SLOW_READER;
 }
 
-static void on_read(struct http_task *task)
+static void on_read(struct slow_fill *fill)
 {
-	struct trip *t = CONTAINER_OF(task, struct trip, task);
+	struct trip *t = CONTAINER_OF(fill, struct trip, fill);
 	struct hrana *h = t->hrana;
 
 	log_set_request_id(h->req->query->trace_id);
@@ -132,16 +129,10 @@ static void on_read(struct http_task *task)
 	free(t);
 }
 
-static void on_fill_done(struct slow_fill *fill)
-{
-	trip_return(CONTAINER_OF(fill, struct trip, fill));
-}
-
 static void go_to_slow_reader(struct hrana *h)
 {
 	struct front_worker *w = h->req->worker;
-	struct trip *t = trip_create(h, on_read);
-	enum db_err err = DB_NOMEM;
+	struct trip *t = trip_create(h);
 
 	if (t == NULL)
 		return;
@@ -152,18 +143,15 @@ static void go_to_slow_reader(struct hrana *h)
 					     .read = read_on_thread,
 					     .stream = h->reply,
 					     .deadline_ms = h->req->deadline_ms,
-					     .done = on_fill_done};
-		err = slow_pool_submit_fill(w->frontend->slow_pool, &t->fill);
-	}
-	if (err == DB_OK) {
-		front_worker_arm_tick(w);
-		return;
+					     .worker = w->worker,
+					     .done = on_read};
+		if (slow_step_submit(w, w->frontend->slow_pool, &t->fill))
+			return;
+		hrana_fail_with(h, &t->fill.error);
+	} else {
+		hrana_fail(h, QUERY_INTERNAL, "out of memory");
 	}
 	free(t);
-	if (err == DB_BUSY)
-		hrana_fail(h, QUERY_OVERLOADED, "too many long queries are running; try again later");
-	else
-		hrana_fail(h, QUERY_INTERNAL, "out of memory");
 }
 
 /* ---- the worker */

@@ -181,16 +181,9 @@ static bool on_thread(struct slow_fill *fill, struct query_conn *c, const struct
 	return l->has_run;
 }
 
-static void on_thread_done(struct slow_fill *fill)
+static void on_back_from_thread(struct slow_fill *fill)
 {
 	struct live *l = CONTAINER_OF(fill, struct live, fill);
-
-	http_worker_post(l->worker->worker, &l->fill_task);
-}
-
-static void on_back_from_thread(struct http_task *task)
-{
-	struct live *l = CONTAINER_OF(task, struct live, fill_task);
 
 	l->is_on_thread = false;
 	l->wants_thread = !l->has_run; /* The pool drops its jobs when the node stops. */
@@ -437,8 +430,8 @@ void live_start(struct live *l, const struct live_kind *kind, struct http_reques
 	l->deadline_ms = timing.deadline_ms;
 	l->timeout_ms = timing.deadline_ms - timing.started_us / 1000;
 	l->wants_poll = true;
-	l->fill = (struct slow_fill){.deadline_ms = UINT64_MAX, .read = on_thread, .done = on_thread_done};
-	l->fill_task.run = on_back_from_thread;
+	l->fill = (struct slow_fill){
+	    .deadline_ms = UINT64_MAX, .read = on_thread, .worker = l->worker->worker, .done = on_back_from_thread};
 	l->token = strdup(token);
 	l->group = group_of(l->worker);
 	l->timer = evtimer_new(http_worker_base(l->worker->worker), on_timer, l);

@@ -53,7 +53,6 @@ struct live {
 	TAILQ_ENTRY(live) listed, queued;
 	struct event *timer;
 	struct slow_fill fill;
-	struct http_task fill_task;
 	uint64_t min_lsn, sent_ms;
 	bool is_event_source; /* is_sse with a token in the URL, as a browser's EventSource sends it */
 	bool is_admitted;     /* the node has been ready, and has reached min_lsn */

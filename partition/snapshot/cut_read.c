@@ -85,10 +85,6 @@ void frontend_on_backup_cut(void *arg, struct http_request *http)
 	b->fill.read = take_backup_cut;
 	b->fill.done = end_backup_cut;
 	b->fill.deadline_ms = req.deadline_ms;
-	if (slow_pool_submit_fill(b->frontend->federated_pool, &b->fill) == DB_OK) {
-		front_worker_arm_tick(req.worker);
-		return;
-	}
-	query_error_set(&b->fill.error, QUERY_OVERLOADED, "too many long queries are running; try again later");
-	end_backup_cut(&b->fill);
+	if (!slow_step_submit(req.worker, b->frontend->federated_pool, &b->fill))
+		end_backup_cut(&b->fill);
 }

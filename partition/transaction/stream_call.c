@@ -176,22 +176,15 @@ static void remember_read(struct stream_call *c)
 	c->request = NULL;
 }
 
-static void on_read(struct http_task *task)
+static void on_read(struct slow_fill *fill)
 {
-	struct stream_call *c = CONTAINER_OF(task, struct stream_call, task);
+	struct stream_call *c = CONTAINER_OF(fill, struct stream_call, fill);
 	const struct query_error *error = &c->fill.error;
 
 	log_set_request_id(c->h->req->query->trace_id);
 	if (error->code == QUERY_OK && c->t != NULL && c->h->run.at.state.begin != BEGIN_READONLY)
 		remember_read(c);
 	finish(c, error->code != QUERY_OK ? error : NULL, error->code == QUERY_CONFLICT);
-}
-
-static void on_thread_done(struct slow_fill *fill)
-{
-	struct stream_call *c = CONTAINER_OF(fill, struct stream_call, fill);
-
-	http_worker_post(c->h->req->worker->worker, &c->task);
 }
 
 static void start_read(struct stream_call *c)
@@ -204,19 +197,17 @@ static void start_read(struct stream_call *c)
 		return;
 	}
 	begin_hash(c, c->request);
-	c->task.run = on_read;
 	c->fill = (struct slow_fill){.request = h->req->query,
 				     .read = read_on_thread,
 				     .must_stay = true,
 				     .stream = h->reply,
 				     .deadline_ms = h->req->deadline_ms,
-				     .done = on_thread_done};
+				     .worker = w->worker,
+				     .done = on_read};
 	if (h->timing == TIMING_READ_WHOLE)
 		h->timing = TIMING_SLOW_WHOLE;
-	if (slow_pool_submit_fill(w->frontend->federated_pool, &c->fill) == DB_OK)
-		front_worker_arm_tick(w);
-	else
-		fail(c, QUERY_OVERLOADED, "too many long queries are running; try again later");
+	if (!slow_step_submit(w, w->frontend->federated_pool, &c->fill))
+		finish(c, &c->fill.error, true);
 }
 
 /* ---- in a group_txn */

@@ -31,6 +31,7 @@
 #include "common/base/clock.h"
 #include "common/base/container.h"
 #include "common/rows/results.h"
+#include "gateway/destinations.h"
 #include "partition/transaction/transaction_priv.h"
 
 #define PAUSE_MS_MAX 50
@@ -275,14 +276,7 @@ static bool plan_slowly(struct slow_fill *fill, struct query_conn *c, const stru
 
 static void on_thread_done(struct slow_fill *fill)
 {
-	struct group_txn *t = CONTAINER_OF(fill, struct group_txn, op.fill);
-
-	http_worker_post(t->op.call->worker->worker, &t->op.task);
-}
-
-static void on_task(struct http_task *task)
-{
-	txn_resume(CONTAINER_OF(task, struct group_txn, op.task));
+	txn_resume(CONTAINER_OF(fill, struct group_txn, op.fill));
 }
 
 static void start_thread(struct group_txn *t)
@@ -292,14 +286,12 @@ static void start_thread(struct group_txn *t)
 					.deadline_ms = t->op.call->deadline_ms,
 					.read = plan_slowly,
 					.must_stay = true,
+					.worker = t->op.call->worker->worker,
 					.done = on_thread_done};
-	t->op.task.run = on_task;
 	t->op.need = TXN_NEEDS_TO_FAIL;
-	if (slow_pool_submit_fill(t->frontend->federated_pool, &t->op.fill) == DB_OK) {
-		front_worker_arm_tick(t->op.call->worker);
+	if (slow_step_submit(t->op.call->worker, t->frontend->federated_pool, &t->op.fill))
 		return;
-	}
-	query_error_set(&t->op.error, QUERY_OVERLOADED, "too many long queries are running; try again later");
+	t->op.error = t->op.fill.error;
 	fail(t, GROUP_FAILED);
 }
 

@@ -82,8 +82,7 @@ struct txn_operation {
 	struct query_error first_error; /* ROUTER_FINDING_FIRST_ERROR: the earliest so far */
 	unsigned lookups;               /* ROUTER_FINDING_RECEIPT: the replies that are due */
 	struct slow_fill fill;          /* ROUTER_PLANNING_SLOWLY: the thread's job, */
-	enum txn_need need;             /* its result, */
-	struct http_task task;          /* and the return to the worker */
+	enum txn_need need;             /* and its result */
 };
 
 struct group_txn {
