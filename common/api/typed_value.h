@@ -35,6 +35,30 @@ enum typed_value_tag {
 #define TYPED_SHORT_INTEGER_MAX 127
 #define TYPED_NUMBER_BYTES_MAX  10
 
+/* Makes v the result of a function or a column. Unless it is lasting, SQLite copies its text or blob. */
+static inline void query_value_to_result(sqlite3_context *context, const struct query_value *v, bool lasting)
+{
+	switch (v->type) {
+	case QUERY_INTEGER:
+		sqlite3_result_int64(context, v->integer);
+		break;
+	case QUERY_REAL:
+		sqlite3_result_double(context, v->real);
+		break;
+	case QUERY_TEXT:
+		sqlite3_result_text64(context, v->data.len > 0 ? v->data.bytes : "", v->data.len,
+				      lasting ? SQLITE_STATIC : SQLITE_TRANSIENT, SQLITE_UTF8);
+		break;
+	case QUERY_BLOB:
+		sqlite3_result_blob64(context, v->data.len > 0 ? v->data.bytes : "", v->data.len,
+				      lasting ? SQLITE_STATIC : SQLITE_TRANSIENT);
+		break;
+	case QUERY_NULL:
+		sqlite3_result_null(context);
+		break;
+	}
+}
+
 /* Converts SQLite's value, and borrows its text or blob. Returns false if SQLite had no memory for it. */
 static inline bool query_value_from_sqlite(struct query_value *v, sqlite3_value *from)
 {

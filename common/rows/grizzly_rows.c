@@ -3,6 +3,7 @@
 
 #include <stdlib.h>
 
+#include "common/api/typed_value.h"
 #include "common/base/buf.h"
 #include "common/base/container.h"
 #include "common/query/typed_rows.h"
@@ -164,24 +165,11 @@ static int rows_eof(sqlite3_vtab_cursor *base)
 static int rows_column(sqlite3_vtab_cursor *base, sqlite3_context *context, int column)
 {
 	struct rows_cursor *c = cursor_of(base);
-	const struct query_value *v;
 
-	if (column < 0 || (size_t)column >= rows_reader_column_count(c->reader)) {
+	if (column < 0 || (size_t)column >= rows_reader_column_count(c->reader))
 		sqlite3_result_null(context);
-		return SQLITE_OK;
-	}
-	v = &rows_reader_values(c->reader)[column];
-	if (v->type == QUERY_INTEGER)
-		sqlite3_result_int64(context, v->integer);
-	else if (v->type == QUERY_REAL)
-		sqlite3_result_double(context, v->real);
-	else if (v->type == QUERY_TEXT)
-		sqlite3_result_text64(context, v->data.len > 0 ? v->data.bytes : "", v->data.len, SQLITE_TRANSIENT,
-				      SQLITE_UTF8);
-	else if (v->type == QUERY_BLOB)
-		sqlite3_result_blob64(context, v->data.len > 0 ? v->data.bytes : "", v->data.len, SQLITE_TRANSIENT);
 	else
-		sqlite3_result_null(context);
+		query_value_to_result(context, &rows_reader_values(c->reader)[column], false);
 	return SQLITE_OK;
 }
 

@@ -6,6 +6,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/api/typed_value.h"
 #include "common/base/array.h"
 #include "common/base/container.h"
 #include "federation/scan/scan_choose.h"
@@ -106,32 +107,6 @@ static int step_result(sqlite3_vtab_cursor *base, enum query_code code)
 	return SQLITE_ERROR;
 }
 
-static void get_value(sqlite3_value *from, struct query_value *to)
-{
-	switch (sqlite3_value_type(from)) {
-	case SQLITE_INTEGER:
-		to->type = QUERY_INTEGER;
-		to->integer = sqlite3_value_int64(from);
-		break;
-	case SQLITE_FLOAT:
-		to->type = QUERY_REAL;
-		to->real = sqlite3_value_double(from);
-		break;
-	case SQLITE_TEXT:
-		to->type = QUERY_TEXT;
-		to->data.bytes = (const char *)sqlite3_value_text(from);
-		to->data.len = (size_t)sqlite3_value_bytes(from);
-		break;
-	case SQLITE_BLOB:
-		to->type = QUERY_BLOB;
-		to->data.bytes = sqlite3_value_blob(from);
-		to->data.len = (size_t)sqlite3_value_bytes(from);
-		break;
-	default:
-		to->type = QUERY_NULL;
-	}
-}
-
 /* A text that is compared with a numeric column is compared as the number it looks like: SQLite itself says which. */
 static void make_numeric(sqlite3_value *from, struct query_value *to)
 {
@@ -139,18 +114,8 @@ static void make_numeric(sqlite3_value *from, struct query_value *to)
 
 	if (copy == NULL)
 		return;
-	switch (sqlite3_value_numeric_type(copy)) {
-	case SQLITE_INTEGER:
-		to->type = QUERY_INTEGER;
-		to->integer = sqlite3_value_int64(copy);
-		break;
-	case SQLITE_FLOAT:
-		to->type = QUERY_REAL;
-		to->real = sqlite3_value_double(copy);
-		break;
-	default:
-		break;
-	}
+	if (sqlite3_value_numeric_type(copy) != SQLITE_TEXT)
+		query_value_from_sqlite(to, copy); /* a number needs no memory */
 	sqlite3_value_free(copy);
 }
 
@@ -168,7 +133,10 @@ static int take_list(struct remote_scan *scan, const struct remote_condition *co
 		struct query_value v = {.type = QUERY_NULL};
 		char *copy;
 
-		get_value(item, &v);
+		if (!query_value_from_sqlite(&v, item)) {
+			rc = SQLITE_NOMEM;
+			break;
+		}
 		if (v.type == QUERY_NULL)
 			continue;
 		if (!remote_condition_may_push(&scan->shape, condition, &v) ||
@@ -243,7 +211,8 @@ static int take_arguments(struct remote_scan *scan, sqlite3_value **argv, struct
 		}
 		if (remote_condition_is_unary(condition))
 			continue;
-		get_value(argv[i], &a->value);
+		if (!query_value_from_sqlite(&a->value, argv[i]))
+			return SQLITE_NOMEM;
 		if ((a->value.type == QUERY_TEXT || a->value.type == QUERY_BLOB) && a->value.data.bytes == NULL)
 			a->value.data.bytes = "";
 		if (a->value.type == QUERY_TEXT && numeric && condition->op != SQLITE_INDEX_CONSTRAINT_LIKE &&
@@ -301,29 +270,6 @@ static int cursor_eof(sqlite3_vtab_cursor *base)
 	return cursor_of(base)->at.eof;
 }
 
-static void put_result(sqlite3_context *context, const struct query_value *v, bool lasting)
-{
-	switch (v->type) {
-	case QUERY_INTEGER:
-		sqlite3_result_int64(context, v->integer);
-		break;
-	case QUERY_REAL:
-		sqlite3_result_double(context, v->real);
-		break;
-	case QUERY_TEXT:
-		sqlite3_result_text64(context, v->data.len > 0 ? v->data.bytes : "", v->data.len,
-				      lasting ? SQLITE_STATIC : SQLITE_TRANSIENT, SQLITE_UTF8);
-		break;
-	case QUERY_BLOB:
-		sqlite3_result_blob64(context, v->data.len > 0 ? v->data.bytes : "", v->data.len,
-				      lasting ? SQLITE_STATIC : SQLITE_TRANSIENT);
-		break;
-	case QUERY_NULL:
-		sqlite3_result_null(context);
-		break;
-	}
-}
-
 static int cursor_column(sqlite3_vtab_cursor *base, sqlite3_context *context, int column)
 {
 	struct remote_cursor *c = &cursor_of(base)->at;
@@ -333,7 +279,7 @@ static int cursor_column(sqlite3_vtab_cursor *base, sqlite3_context *context, in
 		     : -1;
 
 	if (at >= 0)
-		put_result(context, &values[at], c->lasting);
+		query_value_to_result(context, &values[at], c->lasting);
 	else
 		sqlite3_result_null(context);
 	return SQLITE_OK;
