@@ -54,13 +54,6 @@ enum db_err archive_target_conflict(const struct cluster_config *config, struct 
 			  pos.term, pos.lsn, config->archive.dir[0] != '\0' ? "archive.dir" : "archive.url", id);
 }
 
-static enum db_err make_directory(const char *path, struct errmsg *em)
-{
-	if (mkdir(path, 0700) == 0)
-		return dirs_sync_parent(path, em);
-	return errno == EEXIST ? DB_OK : errmsg_errno(em, errno, "cannot create \"%s\"", path);
-}
-
 enum db_err archive_target_open(struct archive_target *t, bool creates, struct errmsg *em)
 {
 	struct bucket_options options = archive_bucket_options(t->config);
@@ -74,8 +67,8 @@ enum db_err archive_target_open(struct archive_target *t, bool creates, struct e
 		return t->bucket != NULL ? DB_OK : bucket_open(&t->bucket, &options, em);
 	if (t->path == NULL && (t->path = archive_path(dir, t->config->cluster_id)) == NULL)
 		return errmsg_set(em, DB_NOMEM, "out of memory");
-	err = creates ? make_directory(dir, em) : DB_OK;
-	return creates && err == DB_OK ? make_directory(t->path, em) : err;
+	err = creates ? dirs_create(dir, em) : DB_OK;
+	return creates && err == DB_OK ? dirs_create(t->path, em) : err;
 }
 
 void archive_target_close(struct archive_target *t)

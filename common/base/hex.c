@@ -23,19 +23,12 @@ void hex_put(struct buf *out, const uint8_t *bytes, size_t len)
 	out->len += 2 * len;
 }
 
-static int hex_value(char c)
-{
-	if (c >= '0' && c <= '9')
-		return c - '0';
-	return c >= 'a' && c <= 'f' ? c - 'a' + 10 : -1;
-}
-
 bool hex_is_digits(const char *text, size_t len)
 {
 	size_t i;
 
 	for (i = 0; i < len; i++)
-		if (hex_value(text[i]) < 0)
+		if (hex_digit(text[i]) < 0 || isupper((unsigned char)text[i]))
 			return false;
 	return true;
 }
@@ -47,13 +40,11 @@ bool hex_parse(uint8_t *out, size_t size, const char *text)
 	if (strlen(text) != 2 * size || !hex_is_digits(text, 2 * size))
 		return false;
 	for (i = 0; i < size; i++)
-		out[i] = (uint8_t)(hex_value(text[2 * i]) << 4 | hex_value(text[2 * i + 1]));
+		out[i] = (uint8_t)hex_byte(text + 2 * i);
 	return true;
 }
 
 int hex_byte(const char *p)
 {
-	if (!isxdigit((unsigned char)p[0]) || !isxdigit((unsigned char)p[1]))
-		return -1;
-	return (int)(hex_value((char)(p[0] | 0x20)) << 4 | hex_value((char)(p[1] | 0x20)));
+	return hex_digit(p[0]) < 0 || hex_digit(p[1]) < 0 ? -1 : hex_digit(p[0]) << 4 | hex_digit(p[1]);
 }

@@ -13,4 +13,13 @@ bool hex_parse(uint8_t *out, size_t size, const char *text);
 /* The byte that two digits of either case stand for; -1: they are none. */
 int hex_byte(const char *p);
 
+/* The value of one digit of either case; -1: it is none. Safe in a signal handler. */
+static inline int hex_digit(int c)
+{
+	if (c >= '0' && c <= '9')
+		return c - '0';
+	c |= 0x20;
+	return c >= 'a' && c <= 'f' ? c - 'a' + 10 : -1;
+}
+
 #endif

@@ -166,3 +166,10 @@ enum db_err dirs_finish_exchange(const char *fresh, const char *dir, struct errm
 	free(outgoing);
 	return err;
 }
+
+enum db_err dirs_create(const char *path, struct errmsg *em)
+{
+	if (mkdir(path, 0700) == 0)
+		return dirs_sync_parent(path, em);
+	return errno == EEXIST ? DB_OK : errmsg_errno(em, errno, "cannot create \"%s\"", path);
+}

@@ -9,6 +9,8 @@
 
 #include "common/base/err.h"
 
+/* Creates a directory durably, for its owner alone; DB_OK also when it exists. */
+enum db_err dirs_create(const char *path, struct errmsg *em);
 /* Removes path with everything below it; DB_OK also when there is none. */
 enum db_err dirs_remove(const char *path, struct errmsg *em);
 /* Makes the names in path durable; dirs_sync_parent(): those beside it. */

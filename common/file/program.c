@@ -1,6 +1,7 @@
 /* program.c - see program.h. */
 #include "common/file/program.h"
 
+#include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -11,6 +12,7 @@ bool program_exists(const char *path)
 {
 	struct stat st;
 
+	errno = EACCES;
 	return stat(path, &st) == 0 && S_ISREG(st.st_mode) && access(path, X_OK) == 0;
 }
 

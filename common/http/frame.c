@@ -11,6 +11,8 @@
 #include <string.h>
 #include <strings.h>
 
+#include "common/base/hex.h"
+
 #define FRAME_SKIPPED_MAX 64u
 #define TLS_HANDSHAKE     0x16 /* the first byte of a TLS connection: its next line end might never come */
 
@@ -456,14 +458,6 @@ static void end_head(struct http_frame *f)
 }
 
 /* ---- chunks */
-
-static int hex_digit(uint8_t c)
-{
-	if (c >= '0' && c <= '9')
-		return c - '0';
-	c |= 0x20;
-	return c >= 'a' && c <= 'f' ? c - 'a' + 10 : -1;
-}
 
 /* The size, perhaps with an extension (";name=value"), which is ignored: RFC 9112 7.1.1. */
 static void chunk_size_line(struct http_frame *f, const uint8_t *line, size_t len)

@@ -16,6 +16,7 @@
 #include <string.h>
 
 #include "common/base/array.h"
+#include "common/base/hex.h"
 #include "common/base/text.h"
 
 struct json_key {
@@ -124,16 +125,11 @@ static inline char *find_special(char *p, const char *end)
 static uint32_t hex4(const char *p)
 {
 	uint32_t v = 0;
-	int i, c;
 
-	for (i = 0; i < 4; i++) {
-		c = p[i] | 0x20; /* a to f for A to F; digits stay */
-		if (p[i] >= '0' && p[i] <= '9')
-			v = v << 4 | (uint32_t)(p[i] - '0');
-		else if (c >= 'a' && c <= 'f')
-			v = v << 4 | (uint32_t)(c - 'a' + 10);
-		else
+	for (int i = 0; i < 4; i++) {
+		if (hex_digit(p[i]) < 0)
 			return UINT32_MAX; /* before a NUL's successor is looked at: (1) */
+		v = v << 4 | (uint32_t)hex_digit(p[i]);
 	}
 	return v;
 }

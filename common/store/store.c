@@ -53,13 +53,6 @@ static char *path_join(const char *dir, const char *name)
 	return asprintf(&path, "%s/%s", dir, name) < 0 ? NULL : path;
 }
 
-static enum db_err make_dir(const char *dir, struct errmsg *em)
-{
-	if (mkdir(dir, 0700) != 0)
-		return errno == EEXIST ? DB_OK : errmsg_errno(em, errno, "cannot create \"%s\"", dir);
-	return dirs_sync_parent(dir, em);
-}
-
 /* Removes what a crash left in the directory of scratch files. */
 static enum db_err empty_dir(const char *dir, struct errmsg *em)
 {
@@ -165,11 +158,11 @@ static enum db_err open_files(struct store *s, const struct store_options *optio
 
 	if (base == NULL || meta == NULL || wal == NULL)
 		goto out;
-	err = make_dir(s->dir, em);
+	err = dirs_create(s->dir, em);
 	if (err == DB_OK)
-		err = make_dir(wal, em);
+		err = dirs_create(wal, em);
 	if (err == DB_OK)
-		err = make_dir(s->tmp_dir, em);
+		err = dirs_create(s->tmp_dir, em);
 	if (err == DB_OK)
 		err = base_file_open(&s->base, base, em); /* and its lock: from here on the directory is ours */
 	if (err == DB_OK)

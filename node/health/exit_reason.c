@@ -10,6 +10,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "common/base/hex.h"
 #include "common/wire/exit_code.h"
 #include "common/base/log.h"
 #include "common/query/crash_list.h"
@@ -70,14 +71,9 @@ static uint64_t parse_hex(const char **p)
 {
 	uint64_t n = 0;
 
-	for (;; (*p)++) {
-		if (**p >= '0' && **p <= '9')
-			n = n * 16 + (uint64_t)(**p - '0');
-		else if (**p >= 'a' && **p <= 'f')
-			n = n * 16 + (uint64_t)(**p - 'a' + 10);
-		else
-			return n;
-	}
+	for (; hex_digit(**p) >= 0; (*p)++)
+		n = n * 16 + (uint64_t)hex_digit(**p);
+	return n;
 }
 
 /* A line of /proc/self/maps: "start-end perms offset dev inode   /path". The path when address lies in it, else

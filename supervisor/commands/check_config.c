@@ -27,6 +27,7 @@
 #include "common/config/config_overrides.h"
 #include "common/config/config_show.h"
 #include "common/auth/token.h"
+#include "common/file/program.h"
 
 #define NODE_DESCRIPTORS 512u /* of a node beside its clients: about what the default settings need */
 
@@ -109,15 +110,6 @@ static void check_archive(struct findings *f, const struct cluster_config *c, bo
 		check_archive_dir(dir, in_data_dir);
 }
 
-/* If not, errno says why. */
-static bool is_program(const char *path)
-{
-	struct stat st;
-
-	errno = EACCES;
-	return stat(path, &st) == 0 && S_ISREG(st.st_mode) && access(path, X_OK) == 0;
-}
-
 static bool is_on_path(const char *name)
 {
 	const char *dirs = getenv("PATH");
@@ -127,7 +119,7 @@ static bool is_on_path(const char *name)
 		int len = (int)strcspn(dirs, ":");
 
 		snprintf(path, sizeof(path), "%.*s%s%s", len, dirs, len > 0 ? "/" : "", name);
-		if (is_program(path))
+		if (program_exists(path))
 			return true;
 		dirs += len;
 	}
@@ -143,7 +135,7 @@ static void check_sink(const struct json *sink)
 	snprintf(subject, sizeof(subject), "sink %s:", json_get_string(sink, "name"));
 	if (program != NULL && strchr(program, '/') == NULL && !is_on_path(program))
 		warn_of("%s \"%s\" is not found in PATH", subject, program);
-	else if (program != NULL && strchr(program, '/') != NULL && !is_program(program))
+	else if (program != NULL && strchr(program, '/') != NULL && !program_exists(program))
 		warn_of_path(subject, program, "cannot be run by this user");
 	for (size_t i = 0; i < sizeof(files) / sizeof(files[0]); i++) {
 		const char *path = json_get_string(sink, files[i]);
