@@ -53,7 +53,7 @@ static void code_u8(struct codec *c, uint8_t *v)
 		*v = c->is_absent ? 0 : rd_u8(&c->in);
 }
 
-static void code_u32(struct codec *c, uint32_t *v)
+static inline void code_u32(struct codec *c, uint32_t *v)
 {
 	if (c->out != NULL)
 		buf_put_u32le(c->out, *v);
@@ -61,7 +61,7 @@ static void code_u32(struct codec *c, uint32_t *v)
 		*v = c->is_absent ? 0 : rd_u32le(&c->in);
 }
 
-static void code_u64(struct codec *c, uint64_t *v)
+static inline void code_u64(struct codec *c, uint64_t *v)
 {
 	if (c->out != NULL)
 		buf_put_u64le(c->out, *v);
@@ -106,9 +106,10 @@ static void code_str(struct codec *c, char *s, size_t size)
 	if (c->out != NULL) {
 		size_t len = strnlen(s, size - 1);
 
-		code_size(c, &len);
-		for (size_t i = 0; i < len; i++)
-			buf_put_u8(c->out, is_control(s[i]) ? '?' : (uint8_t)s[i]);
+		buf_put_blob(c->out, s, len);
+		for (size_t i = 0; i < len && !c->out->failed; i++)
+			if (is_control(s[i]))
+				c->out->data[c->out->len - len + i] = '?';
 	} else if (c->is_absent) {
 		s[0] = '\0';
 	} else {
@@ -119,7 +120,7 @@ static void code_str(struct codec *c, char *s, size_t size)
 }
 
 /* The first len bytes of an array. The decoder zeroes the rest. */
-static void code_array(struct codec *c, uint8_t *array, size_t len, size_t size)
+static inline void code_array(struct codec *c, uint8_t *array, size_t len, size_t size)
 {
 	if (c->out != NULL) {
 		buf_put(c->out, array, len);
