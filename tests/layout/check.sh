@@ -38,7 +38,8 @@ federation/plan                common/sql common/api
 federation/remote              common/api common/client common/partition common/rows federation/plan
 federation/schema              common/sql common/api common/client common/query/functions common/query common/rows
 federation/schema              common/partition federation/plan federation/remote
-federation/scan                common/sql common/partition common/query common/rows federation/remote federation/schema
+federation/scan                common/sql common/api common/partition common/query common/rows federation/remote
+federation/scan                federation/schema
 federation                     common/sql common/api common/client common/query common/rows federation/plan
 federation                     federation/remote federation/schema federation/scan
 partition/plan                 common/sql common/api common/partition common/query common/query/functions
