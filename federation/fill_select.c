@@ -5,73 +5,26 @@
 #include <string.h>
 
 #include "common/rows/grizzly_rows.h"
-#include "common/sql/lexer.h"
+#include "common/sql/outline.h"
 #include "common/query/typed_rows.h"
 #include "common/rows/rows_reader.h"
 
 /* ---- the parts of the statement */
 
-/* A walk over the tokens of the statement. */
-struct split {
-	const char *sql;
-	struct remote_fill_parts *parts;
-	size_t depth;
-	bool seen_insert, seen_select, in_tail, params_in_tail;
-	struct sql_token before;
-	size_t before_start;
-};
-
-static bool begins_select(const struct sql_token *t)
-{
-	return sql_token_is_word(t, "SELECT") || sql_token_is_word(t, "WITH") || sql_token_is_word(t, "VALUES");
-}
-
-static void step(struct split *s, const struct sql_token *t)
-{
-	size_t at = (size_t)(t->start - s->sql);
-
-	if (sql_token_is_mark(t, '('))
-		s->depth++;
-	else if (sql_token_is_mark(t, ')') && s->depth > 0)
-		s->depth--;
-	if (s->in_tail && t->kind == SQL_TOKEN_VARIABLE)
-		s->params_in_tail = true;
-	if (s->depth > 0 || s->in_tail)
-		return;
-	if (!s->seen_insert) {
-		s->seen_insert = sql_token_is_word(t, "INSERT") || sql_token_is_word(t, "REPLACE");
-	} else if (!s->seen_select && begins_select(t)) {
-		s->seen_select = true;
-		s->parts->select = at;
-	} else if (s->seen_select && sql_token_is_word(t, "CONFLICT") && sql_token_is_word(&s->before, "ON")) {
-		s->in_tail = true;
-		s->parts->select_end = s->before_start;
-	} else if (s->seen_select && sql_token_is_word(t, "RETURNING")) {
-		s->in_tail = true;
-		s->parts->select_end = at;
-	}
-}
-
 bool remote_fill_split(const struct federated_text *text, const char *sql, struct remote_fill_parts *parts)
 {
-	const struct federated_statement *statement = &text->statements[0];
-	struct sql_lexer lexer = {sql + statement->start, sql + statement->end};
-	struct split s = {.sql = sql, .parts = parts};
+	const struct federated_statement *s = &text->statements[0];
+	struct sql_outline o;
 	struct sql_token t;
-	size_t i;
 
-	*parts = (struct remote_fill_parts){statement->start, 0, statement->end, statement->end};
-	while (sql_token_next(&lexer, &t)) {
-		if (!s.seen_insert && !sql_token_is_word(&t, "INSERT") && !sql_token_is_word(&t, "REPLACE"))
+	if (!sql_outline_write(&o, sql + s->start, s->end - s->start) || o.verb != VERB_INSERT ||
+	    !clause_is_empty(o.with) || !sql_begins_select(o.source))
+		return false;
+	*parts = (struct remote_fill_parts){s->start, (size_t)(o.source.p - sql), (size_t)(o.upsert.p - sql), s->end};
+	for (struct sql_lexer tail = {o.upsert.p, sql + s->end}; sql_token_next(&tail, &t);)
+		if (t.kind == SQL_TOKEN_VARIABLE || t.kind == SQL_TOKEN_REF)
 			return false;
-		step(&s, &t);
-		s.before = t;
-		s.before_start = (size_t)(t.start - sql);
-	}
-	for (i = 0; i < text->ref_count; i++)
-		if (text->refs[i].start < parts->select || text->refs[i].end > parts->select_end)
-			return false;
-	return t.kind == SQL_TOKEN_END && s.seen_select && !s.params_in_tail;
+	return text->refs[0].start >= parts->select;
 }
 
 /* ---- the statement for the writer */

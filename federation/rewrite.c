@@ -23,14 +23,14 @@ struct rewrite {
 
 /* ---- tables */
 
-static bool has_word(const char *text, size_t len, const char *word)
+/* Whether one of the words, which are separated by spaces, occurs anywhere, even in quotes. */
+static bool has_word(const char *text, size_t len, const char *words)
 {
-	size_t n = strlen(word), i;
-
-	for (i = 0; i + n <= len; i++)
-		if (strncasecmp(text + i, word, n) == 0 && (i == 0 || !isalnum((unsigned char)text[i - 1])) &&
-		    (i + n == len || !isalnum((unsigned char)text[i + n])))
-			return true;
+	for (size_t n; (n = strcspn(words, " ")) > 0; words += n + (words[n] == ' '))
+		for (size_t i = 0; i + n <= len; i++)
+			if (strncasecmp(text + i, words, n) == 0 && (i == 0 || !isalnum((unsigned char)text[i - 1])) &&
+			    (i + n == len || !isalnum((unsigned char)text[i + n])))
+				return true;
 	return false;
 }
 
@@ -182,7 +182,6 @@ static void put_table(void *arg, struct buf *out, const struct federated_ref *re
 static bool is_worth_sending(const struct remote_query *q, const struct federated_text *text,
 			     const struct federated_query *query, const char *sql)
 {
-	static const char *const words[] = {"GROUP", "DISTINCT", "LIMIT", "UNION", "EXCEPT", "INTERSECT", "HAVING"};
 	const char *body = sql + query->start;
 	size_t len = query->end - query->start, i, at = query->start;
 
@@ -197,24 +196,17 @@ static bool is_worth_sending(const struct remote_query *q, const struct federate
 		return false;
 	if (q->for_writer) /* fewer rows come than of its tables; but only this node knows what the request has written
 			    */
-		return !has_word(body, len, "LAST_INSERT_ROWID") && !has_word(body, len, "CHANGES");
-	for (i = 0; i < sizeof(words) / sizeof(words[0]); i++)
-		if (has_word(body, len, words[i]))
-			return true;
-	return query->ref_count > 1 || memchr(body, '(', len) != NULL;
+		return !has_word(body, len, "LAST_INSERT_ROWID CHANGES");
+	return has_word(body, len, "GROUP DISTINCT LIMIT UNION EXCEPT INTERSECT HAVING") || query->ref_count > 1 ||
+	       memchr(body, '(', len) != NULL;
 }
 
 /* Whether the result may depend on the database's encoding: on which of two texts is the smaller one, or on their
  * bytes. */
 static bool depends_on_encoding(const char *text, size_t len)
 {
-	static const char *const words[] = {"ORDER", "MIN", "MAX", "BETWEEN", "OVER", "CAST", "HEX", "OCTET_LENGTH"};
-	size_t i;
-
-	for (i = 0; i < sizeof(words) / sizeof(words[0]); i++)
-		if (has_word(text, len, words[i]))
-			return true;
-	return memchr(text, '<', len) != NULL || memchr(text, '>', len) != NULL;
+	return has_word(text, len, "ORDER MIN MAX BETWEEN OVER CAST HEX OCTET_LENGTH") ||
+	       memchr(text, '<', len) != NULL || memchr(text, '>', len) != NULL;
 }
 
 /* False: it is to be taken apart (or w->code is an error). */
@@ -315,7 +307,7 @@ void remote_note_traits(struct remote_traits *traits, const char *sql, size_t le
 	traits->collates = traits->collates || has_word(sql, len, "COLLATE");
 	traits->left_joins = traits->left_joins || has_word(sql, len, "LEFT");
 	traits->where = traits->where || has_word(sql, len, "WHERE");
-	traits->outer_joins = traits->outer_joins || has_word(sql, len, "RIGHT") || has_word(sql, len, "FULL");
+	traits->outer_joins = traits->outer_joins || has_word(sql, len, "RIGHT FULL");
 }
 
 static enum query_code rewrite_text(struct rewrite *w, size_t len)

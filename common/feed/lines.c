@@ -6,7 +6,7 @@
 #include "common/base/array.h"
 #include "common/base/time_text.h"
 #include "common/feed/table.h"
-#include "common/sql/statement_head.h"
+#include "common/sql/outline.h"
 
 /* The state of one call. The JSON that all rows of a table share is made once for each description. */
 struct output {
@@ -199,13 +199,13 @@ static void put_change(struct output *o, const struct feed_position *p)
 static void handle_omitted_rows(struct output *o, const struct feed_position *p)
 {
 	const char *sql = o->event.sql.data.bytes;
-	const struct statement_head head = statement_head_read(sql, sql + o->event.sql.data.len);
+	const struct sql_outline head = sql_outline_head(sql, sql + o->event.sql.data.len);
 	const struct feed_lines *l = o->lines;
 	bool selects_new = l->table_count == 0;
 
 	if (l->has_topics && o->is_selected)
 		put_member(o, ",\"truncate\":", &o->event.table.name);
-	if (head.verb != HEAD_RENAME_TABLE)
+	if (head.verb != VERB_RENAME_TABLE)
 		return;
 	for (size_t i = 0; i < l->table_count; i++)
 		selects_new |= sql_token_is_named(&head.new_name, l->tables[i]);

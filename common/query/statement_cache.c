@@ -26,8 +26,8 @@
 #include "common/query/idempotency/receipts.h"
 #include "common/query/newer_sql.h"
 #include "common/sql/cursor.h"
+#include "common/sql/outline.h"
 #include "common/sql/partition_alter.h"
-#include "common/sql/statement_head.h"
 #include "common/sql/statement_kind.h"
 
 /* A short text can compile to a huge program, so a cache is limited in bytes too. */
@@ -324,9 +324,9 @@ static int examine(struct statement_cache *c, struct statement *s, const char *s
 	s->makes_temporary = c->authorizer->makes_temporary;
 	s->needs = needed_role(s, kind);
 	if (s->writes && s->alters == NULL) {
-		const struct statement_head head = statement_head_read(sql, end);
+		const struct sql_outline head = sql_outline_head(sql, end);
 
-		s->has_head = head.verb != HEAD_OTHER;
+		s->has_head = head.verb >= VERB_CREATE_TABLE || head.selects;
 		if (head.if_not_exists) /* step_statement() executes it only for an admin */
 			s->needs = AUTH_WRITE;
 	}
@@ -421,7 +421,7 @@ static int compile_text(struct statement_cache *c, struct statement *s, const ch
 		authorizer_enter(c->authorizer, AUTHORIZER_PREPARE);
 		rc = sqlite3_prepare_v3(c->db, sql, (int)(end - sql) + 1, flags, &s->stmt, tail);
 	}
-	if (rc == SQLITE_ERROR && statement_head_read(sql, end).verb == HEAD_DROP_TABLE)
+	if (rc == SQLITE_ERROR && sql_outline_head(sql, end).verb == VERB_DROP_TABLE)
 		rc = prepare_without_actions(c->db, sql, &s->stmt, tail);
 	if (rc == SQLITE_OK && s->stmt == NULL)
 		rc = SQLITE_MISUSE; /* sql_skip_blank() says there is a statement and SQLite says there is none */

@@ -33,7 +33,7 @@ struct statement {
 	size_t bytes;         /* of its program, with the literals of its triggers, views and defaults */
 	bool writes;
 	bool dml;                    /* INSERT, UPDATE, DELETE: counts rows */
-	bool has_head;               /* its verb in statement_head.h is not HEAD_OTHER */
+	bool has_head;               /* it creates an object, or fills, renames or drops a table */
 	bool alone;                  /* VACUUM: outside any transaction */
 	bool patterns, snippets;     /* for the pace: it has LIKE or GLOB in it; snippet() */
 	bool pragma_writes;          /* for the authorizer, while it runs */

@@ -128,7 +128,7 @@ static int step_checked(struct query_conn *c, const struct statement *s, enum au
 static int require_existing(struct query_conn *c, const struct statement *s, enum auth_role role)
 {
 	const char *sql = sqlite3_sql(s->stmt);
-	const struct statement_head head = statement_head_read(sql, sql + strlen(sql));
+	const struct sql_outline head = sql_outline_head(sql, sql + strlen(sql));
 	char *name = sql_token_name(&head.name);
 
 	if (name == NULL)
@@ -136,7 +136,7 @@ static int require_existing(struct query_conn *c, const struct statement *s, enu
 	c->refusal.code = QUERY_OK;
 	if (!schema_has(c, &c->refusal,
 			"SELECT 1 FROM main.sqlite_schema WHERE name = %Q COLLATE NOCASE AND (type = 'trigger') = %d",
-			name, head.verb == HEAD_CREATE_TRIGGER) &&
+			name, head.verb == VERB_CREATE_TRIGGER) &&
 	    c->refusal.code == QUERY_OK)
 		query_error_set_role(&c->refusal, "this statement", AUTH_ADMIN, role);
 	sqlite3_free(name);

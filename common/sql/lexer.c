@@ -5,8 +5,6 @@
 #include <assert.h>
 #include <ctype.h>
 #include <sqlite3.h>
-#include <string.h>
-#include <strings.h>
 
 /* ---- characters */
 
@@ -75,7 +73,17 @@ const char *sql_skip_blank(const char *p, const char *end)
 	return p;
 }
 
-/* ---- quotes and parameters */
+/* ---- literals, quotes and parameters */
+
+/* p is after the first byte. As in SQLite, letters after a number belong to it, and make it invalid. */
+static const char *skip_decimal(const char *p, const char *end)
+{
+	while (p < end && (is_name_byte(*p) || *p == '.'))
+		p++;
+	if ((p[-1] | 0x20) == 'e' && end - p > 1 && (*p == '-' || *p == '+') && is_digit(p[1]))
+		return sql_skip_word(p + 1, end);
+	return p;
+}
 
 /* The position after the closing quote; NULL if there is none. A doubled quote is content, except in […]. */
 static const char *find_closed(const char *p, const char *end)
@@ -215,6 +223,10 @@ enum db_err sql_token_read(struct sql_lexer *l, struct sql_token *t, struct errm
 		t->kind = SQL_TOKEN_QUOTED;
 		if ((t->end = find_closed(p, end)) == NULL)
 			t->end = end;
+	} else if ((*p | 0x20) == 'x' && p + 1 < end && p[1] == '\'') {
+		t->kind = SQL_TOKEN_BLOB;
+		if ((t->end = sql_find_closer(p + 2, end, "'")) == NULL)
+			t->end = end;
 	} else if (is_alpha(*p)) {
 		t->kind = SQL_TOKEN_WORD;
 		t->end = sql_skip_word(p, end);
@@ -224,8 +236,7 @@ enum db_err sql_token_read(struct sql_lexer *l, struct sql_token *t, struct errm
 			t->end++;
 	} else if (is_digit(*p) || (*p == '.' && p + 1 < end && is_digit(p[1]))) {
 		t->kind = SQL_TOKEN_NUMBER;
-		while (t->end < end && (is_name_byte(*t->end) || *t->end == '.'))
-			t->end++;
+		t->end = skip_decimal(t->end, end);
 	} else if (*p == '?') {
 		t->kind = SQL_TOKEN_VARIABLE;
 		while (t->end < end && is_digit(*t->end))
@@ -244,6 +255,17 @@ bool sql_token_next(struct sql_lexer *l, struct sql_token *t)
 	return sql_token_read(l, t, NULL) == DB_OK && t->kind != SQL_TOKEN_END;
 }
 
+bool sql_token_next_outer(struct sql_lexer *l, struct sql_token *t)
+{
+	struct sql_token inner;
+
+	if (!sql_token_next(l, t))
+		return false;
+	for (ptrdiff_t depth = sql_token_is_mark(t, '('); depth > 0 && sql_token_next(l, &inner);)
+		depth += sql_token_is_mark(&inner, '(') - sql_token_is_mark(&inner, ')');
+	return true;
+}
+
 struct sql_token sql_token_take(struct sql_lexer *l)
 {
 	struct sql_token t;
@@ -252,25 +274,24 @@ struct sql_token sql_token_take(struct sql_lexer *l)
 	return t;
 }
 
-void sql_token_peek(struct sql_lexer ahead, struct sql_token *next, struct sql_token *after)
-{
-	*next = sql_token_take(&ahead);
-	if (after != NULL)
-		*after = sql_token_take(&ahead);
-}
-
 /* ---- comparing */
 
-bool sql_token_is_word(const struct sql_token *t, const char *keyword)
+bool sql_token_is_any(const struct sql_token *t, const char *keywords)
 {
 	size_t len = (size_t)(t->end - t->start);
 
-	return t->kind == SQL_TOKEN_WORD && strlen(keyword) == len && strncasecmp(t->start, keyword, len) == 0;
+	for (const char *p = keywords, *end; t->kind == SQL_TOKEN_WORD && *p != '\0'; p = end + (*end == ' ')) {
+		end = strchrnul(p, ' ');
+		if ((size_t)(end - p) == len && strncasecmp(t->start, p, len) == 0)
+			return true;
+	}
+	return false;
 }
 
-bool sql_token_is_mark(const struct sql_token *t, char mark)
+bool sql_token_is_literal(const struct sql_token *t)
 {
-	return t->kind == SQL_TOKEN_MARK && *t->start == mark;
+	return t->kind == SQL_TOKEN_QUOTED ? *t->start == '\''
+					   : t->kind == SQL_TOKEN_NUMBER || t->kind == SQL_TOKEN_BLOB;
 }
 
 bool sql_token_is_name(const struct sql_token *t)
@@ -346,10 +367,10 @@ char *sql_token_name(const struct sql_token *t)
 /* ---- matching */
 
 /* Most calls fail at the first letter, so that is tested before the name is read. */
-static inline bool take_name(struct sql_lexer *l, const char *name, char separator)
+static inline bool take_name(struct sql_lexer *l, const char *name, char separator, bool allows_quotes)
 {
 	const char *p = sql_skip_space(l->p, l->end), *end;
-	bool is_quoted = p < l->end && sql_is_quote(*p);
+	bool is_quoted = allows_quotes && p < l->end && sql_is_quote(*p);
 
 	if (p == l->end || (!is_quoted && lower(*p) != lower(*name)))
 		return false;
@@ -362,20 +383,35 @@ static inline bool take_name(struct sql_lexer *l, const char *name, char separat
 
 bool sql_take_name(struct sql_lexer *l, const char *name)
 {
-	return take_name(l, name, '\0');
+	return take_name(l, name, '\0', true);
 }
 
-bool sql_take(struct sql_lexer *l, const char *words)
+static inline bool take_words(struct sql_lexer *l, const char *words, bool allows_quotes)
 {
 	struct sql_lexer ahead = *l;
 
-	for (; take_name(&ahead, words, ' '); words++) {
+	for (; take_name(&ahead, words, ' ', allows_quotes); words++) {
 		if ((words = strchr(words, ' ')) == NULL) {
 			*l = ahead;
 			return true;
 		}
 	}
 	return false;
+}
+
+bool sql_take(struct sql_lexer *l, const char *words)
+{
+	return take_words(l, words, true);
+}
+
+bool sql_take_keyword(struct sql_lexer *l, const char *words)
+{
+	return take_words(l, words, false);
+}
+
+bool sql_comes_next(struct sql_lexer l, const char *words)
+{
+	return sql_take_keyword(&l, words);
 }
 
 bool sql_take_mark(struct sql_lexer *l, char mark)
@@ -390,24 +426,30 @@ bool sql_take_mark(struct sql_lexer *l, char mark)
 
 bool sql_take_parentheses(struct sql_lexer *l)
 {
+	struct sql_lexer ahead = *l;
 	struct sql_token t;
 
-	if (!sql_take_mark(l, '('))
-		return false;
-	for (ptrdiff_t depth = 1; depth > 0 && sql_token_next(l, &t);)
-		depth += sql_token_is_mark(&t, '(') - sql_token_is_mark(&t, ')');
-	return true;
+	return sql_take_mark(&ahead, '(') && sql_token_next_outer(l, &t);
+}
+
+struct sql_token sql_take_qualified(struct sql_lexer *l, struct sql_token *schema)
+{
+	const struct sql_token first = sql_token_take(l);
+	const bool has_schema = sql_take_mark(l, '.');
+
+	*schema = has_schema ? first : (struct sql_token){0};
+	return has_schema ? sql_token_take(l) : first;
 }
 
 /* ---- whole texts */
 
-bool sql_has_token(const char *sql, const char *end, const char *keyword)
+bool sql_has_token(const char *sql, const char *end, const char *keywords)
 {
 	struct sql_lexer l = {sql, end};
 	struct sql_token t;
 
 	while (sql_token_next(&l, &t))
-		if (sql_token_is_word(&t, keyword))
+		if (sql_token_is_any(&t, keywords))
 			return true;
 	return false;
 }

@@ -1,7 +1,7 @@
 /*
  * lexer.h - reads SQL text as tokens, for code that must understand a statement without preparing it.
  *
- * White space, comments, strings, quoted names and parameters begin and end exactly where they do for SQLite. Kinds of
+ * White space, comments, literals, quoted names and parameters begin and end exactly where they do for SQLite. Kinds of
  * numbers and operators are not distinguished. One token is Grizzly's own: host:port@table, a reference to a table of
  * another cluster. A malformed reference is the only error.
  *
@@ -12,6 +12,8 @@
 
 #include <stdbool.h>
 #include <stddef.h>
+#include <string.h>
+#include <strings.h>
 
 #include "common/base/err.h"
 
@@ -22,6 +24,7 @@ enum sql_token_kind {
 	SQL_TOKEN_WORD,   /* a name or keyword without quotes */
 	SQL_TOKEN_QUOTED, /* "…", `…`, […] or '…' */
 	SQL_TOKEN_NUMBER,
+	SQL_TOKEN_BLOB,     /* x'…' */
 	SQL_TOKEN_VARIABLE, /* a bind parameter */
 	SQL_TOKEN_REF,      /* host:port@table */
 	SQL_TOKEN_MARK,     /* one byte of anything else: ( ) , ; . and operators */
@@ -82,13 +85,28 @@ const char *sql_skip_blank(const char *p, const char *end); /* those, and semico
 enum db_err sql_token_read(struct sql_lexer *l, struct sql_token *t, struct errmsg *em);
 /* The same for loops. Returns false at the end of the text and at a malformed reference. */
 bool sql_token_next(struct sql_lexer *l, struct sql_token *t);
-/* The same for callers that treat a malformed reference like a valid one. */
+/* The same, but after an opening parenthesis the lexer moves on past the matching one. */
+bool sql_token_next_outer(struct sql_lexer *l, struct sql_token *t);
+/* The next token, for callers that treat a malformed reference like a valid one. */
 struct sql_token sql_token_take(struct sql_lexer *l);
-/* The next token and the one after it. after may be NULL. */
-void sql_token_peek(struct sql_lexer ahead, struct sql_token *next, struct sql_token *after);
 
-bool sql_token_is_word(const struct sql_token *t, const char *keyword); /* ignores case */
-bool sql_token_is_mark(const struct sql_token *t, char mark);
+/* Ignores case. Most calls fail at the first letter. */
+static inline bool sql_token_is_word(const struct sql_token *t, const char *keyword)
+{
+	size_t len = (size_t)(t->end - t->start);
+
+	return t->kind == SQL_TOKEN_WORD && (*t->start | 0x20) == (*keyword | 0x20) && strlen(keyword) == len &&
+	       strncasecmp(t->start, keyword, len) == 0;
+}
+
+static inline bool sql_token_is_mark(const struct sql_token *t, char mark)
+{
+	return t->kind == SQL_TOKEN_MARK && *t->start == mark;
+}
+
+/* Whether it is one of the keywords, which are separated by single spaces. */
+bool sql_token_is_any(const struct sql_token *t, const char *keywords);
+bool sql_token_is_literal(const struct sql_token *t); /* a number, a string or a blob */
 bool sql_token_is_name(const struct sql_token *t); /* SQL_TOKEN_WORD or SQL_TOKEN_QUOTED */
 /* These two ignore quotes and case, as SQL does when it compares names. */
 bool sql_token_is_named(const struct sql_token *t, const char *name);
@@ -103,18 +121,23 @@ char *sql_token_name(const struct sql_token *t);
 
 /* words are separated by single spaces, as in "IF NOT EXISTS". Each is compared as by sql_token_is_named(). */
 bool sql_take(struct sql_lexer *l, const char *words);
+/* The same where a name may stand too: a word in quotes does not match. */
+bool sql_take_keyword(struct sql_lexer *l, const char *words);
+bool sql_comes_next(struct sql_lexer l, const char *words); /* whether sql_take_keyword() would match */
 bool sql_take_name(struct sql_lexer *l, const char *name); /* one name, which may contain spaces */
 bool sql_take_mark(struct sql_lexer *l, char mark);
 /* Takes an opening parenthesis and all up to the matching one, or up to the end of the text if that is missing. */
 bool sql_take_parentheses(struct sql_lexer *l);
+/* Takes [schema.]name, whatever the tokens are, and returns the name. A missing schema is SQL_TOKEN_END. */
+struct sql_token sql_take_qualified(struct sql_lexer *l, struct sql_token *schema);
 
 /* ---- whole texts */
 
 /* Whether a word that begins with prefix (ASCII, in any case) occurs anywhere, even in quotes or comments. SQL has no
  * escapes in names, so a text cannot hide such a name from this search. */
 bool sql_has_word(const char *sql, const char *end, const char *prefix);
-/* Whether the keyword is one of the text's tokens. */
-bool sql_has_token(const char *sql, const char *end, const char *keyword);
+/* Whether sql_token_is_any() holds for one of the text's tokens. */
+bool sql_has_token(const char *sql, const char *end, const char *keywords);
 /* Whether the text has a host:port@table, valid or malformed. */
 bool sql_has_ref(const char *sql, const char *end);
 /* How many bytes of a piece of SQL an error message quotes, for "%.*s". */

@@ -5,16 +5,9 @@
 
 bool sql_take_alter_table(struct sql_lexer *l, struct sql_token *schema, struct sql_token *table)
 {
-	struct sql_token t;
-
-	if (!sql_take(l, "ALTER") || (t = sql_token_take(l), !sql_token_is_word(&t, "TABLE")))
+	if (!sql_take_keyword(l, "ALTER TABLE"))
 		return false;
-	*schema = (struct sql_token){0};
-	*table = sql_token_take(l);
-	if (sql_take_mark(l, '.')) {
-		*schema = *table;
-		*table = sql_token_take(l);
-	}
+	*table = sql_take_qualified(l, schema);
 	return sql_token_is_name(table);
 }
 

@@ -54,32 +54,35 @@ enum sql_kind sql_kind_of(const char *sql, const char *end)
 	case SQL_FEED:
 		return sql_take(&l, "FEED") ? kind : SQL_OTHER;
 	case SQL_VACUUM: /* VACUUM [schema] [INTO file]: whatever follows the schema counts as INTO */
-		sql_token_peek(l, &first, &second);
+		first = sql_token_take(&l);
+		second = sql_token_take(&l);
 		return ends_statement(&first) || (ends_statement(&second) && !sql_token_is_word(&first, "INTO"))
 			   ? kind
 			   : SQL_VACUUM_INTO;
 	case SQL_ROLLBACK: /* ROLLBACK [TRANSACTION [name]] [TO savepoint] */
 		sql_take(&l, "TRANSACTION");
-		sql_token_peek(l, &first, &second);
-		return sql_token_is_word(&first, "TO") || sql_token_is_word(&second, "TO") ? SQL_ROLLBACK_TO : kind;
+		first = sql_token_take(&l);
+		return sql_token_is_word(&first, "TO") || sql_comes_next(l, "TO") ? SQL_ROLLBACK_TO : kind;
 	default:
 		return kind;
 	}
 }
 
-/* The main statement begins with the first word other than AS that follows a closing parenthesis. */
+/* The main statement follows the first parentheses that have neither AS nor a comma after them. */
 void sql_take_with(struct sql_lexer *l)
 {
 	struct sql_token t;
 
-	for (bool goes_on = sql_take(l, "WITH"); goes_on;) {
-		if (sql_take_parentheses(l)) {
-			sql_token_peek(*l, &t, NULL);
-			goes_on = t.kind != SQL_TOKEN_WORD || sql_token_is_word(&t, "AS");
-		} else {
-			goes_on = sql_token_next(l, &t);
-		}
-	}
+	for (bool goes_on = sql_take(l, "WITH"); goes_on && sql_token_next_outer(l, &t);)
+		goes_on = !sql_token_is_mark(&t, '(') || sql_take_keyword(l, "AS") || sql_take_mark(l, ',');
+}
+
+enum sql_kind sql_main_kind_of(const char *sql, const char *end)
+{
+	struct sql_lexer l = {sql_skip_blank(sql, end), end};
+
+	sql_take_with(&l);
+	return sql_kind_of(l.p, end);
 }
 
 /* ---- statements of interactive transactions */

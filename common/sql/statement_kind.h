@@ -11,7 +11,7 @@
 /* The functions below depend on this order. */
 enum sql_kind {
 	SQL_READ,   /* SELECT, VALUES, EXPLAIN */
-	SQL_WITH,   /* a read or DML; see sql_take_with() */
+	SQL_WITH,   /* a read or DML; see sql_main_kind_of() */
 	SQL_PRAGMA, /* reads, writes or changes a setting */
 	SQL_DML,    /* INSERT, REPLACE, UPDATE, DELETE */
 
@@ -36,6 +36,7 @@ enum sql_kind {
 
 /* The kind of the first statement in the text. */
 enum sql_kind sql_kind_of(const char *sql, const char *end);
+enum sql_kind sql_main_kind_of(const char *sql, const char *end); /* the same after any WITH clause */
 /* Takes WITH and its common table expressions, if they come next. The lexer is then before the main statement. */
 void sql_take_with(struct sql_lexer *l);
 

@@ -20,12 +20,10 @@ static bool is_one_statement(const struct query_statement *s)
 /* l is after PRAGMA. */
 static enum statement_need need_of_pragma(struct sql_lexer l)
 {
-	struct sql_token name = sql_token_take(&l);
+	struct sql_token schema, name = sql_take_qualified(&l, &schema);
 	const struct pragma *pragma;
 	char text[CONTROL_ARGUMENT_MAX] = "";
 
-	if (sql_take_mark(&l, '.'))
-		name = sql_token_take(&l);
 	if (sql_token_is_name(&name) && name.end - name.start < CONTROL_ARGUMENT_MAX)
 		sql_unquote(text, name.start, name.end);
 	pragma = pragma_find(text);
@@ -36,15 +34,6 @@ static enum statement_need need_of_pragma(struct sql_lexer l)
 		   : NEEDS_TO_READ;
 }
 
-/* The kind of the statement behind its WITH. */
-static enum sql_kind main_kind_of(const struct query_statement *s)
-{
-	struct sql_lexer l = {sql_skip_blank(s->sql, s->sql + s->sql_len), s->sql + s->sql_len};
-
-	sql_take_with(&l);
-	return sql_kind_of(l.p, l.end);
-}
-
 enum statement_need statement_need_of(const struct query_statement *s)
 {
 	struct sql_lexer l = {sql_skip_blank(s->sql, s->sql + s->sql_len), s->sql + s->sql_len};
@@ -53,9 +42,9 @@ enum statement_need statement_need_of(const struct query_statement *s)
 		return NEEDS_NO_ROWS;
 	if (sql_take(&l, "PRAGMA"))
 		return need_of_pragma(l);
-	if (main_kind_of(s) != SQL_READ)
+	if (sql_main_kind_of(l.p, l.end) != SQL_READ)
 		return NEEDS_TO_WRITE;
-	return sql_has_token(l.p, l.end, "FROM") || sql_has_token(l.p, l.end, "IN") ? NEEDS_TO_READ : NEEDS_NO_ROWS;
+	return sql_has_token(l.p, l.end, "FROM IN") ? NEEDS_TO_READ : NEEDS_NO_ROWS;
 }
 
 bool as_query_needs_counters(const struct stream_run *run, const char *sql, const char *end)
@@ -171,7 +160,7 @@ static void put_with_switches(struct as_query *q, const struct query_statement *
 	const struct stream_state *state = &q->run->at.state;
 
 	for (int which = 0; state->is_in_group && state->txn == TXN_NONE && which < SWITCH_COUNT; which++) {
-		if (!state->conn.switched[which] || !sql_surely_writes(main_kind_of(s)))
+		if (!state->conn.switched[which] || !sql_surely_writes(sql_main_kind_of(s->sql, s->sql + s->sql_len)))
 			continue;
 		buf_puts(&q->body, q->switches_left++ > 0 ? "" : "\"statements\":[");
 		as_query_put_switch(&q->body, which, true);
@@ -204,14 +193,10 @@ static void put_transaction(struct as_query *q)
 /* Whether the statement can stand in a FROM clause. */
 static bool is_select(const struct pipeline_step *step)
 {
-	struct sql_lexer l = {step->statement.sql, step->statement.sql + step->statement.sql_len};
-	struct sql_token t;
+	const struct query_statement *s = &step->statement;
+	const struct sql_lexer l = {sql_skip_blank(s->sql, s->sql + s->sql_len), s->sql + s->sql_len};
 
-	while (sql_token_next(&l, &t))
-		if (sql_token_is_word(&t, "INTO") || sql_token_is_word(&t, "UPDATE") ||
-		    sql_token_is_word(&t, "DELETE") || sql_token_is_word(&t, "EXPLAIN"))
-			return false;
-	return step->text.kind == SQL_READ || step->text.kind == SQL_WITH;
+	return sql_main_kind_of(l.p, l.end) == SQL_READ && !sql_comes_next(l, "EXPLAIN");
 }
 
 /* SQLite cannot prepare the statement here. Its columns are those of a read of it without rows; its parameters are
@@ -269,7 +254,8 @@ static void learn_types(struct as_query *q)
 	buf_clear(&q->types);
 	if (!q->run->at.state.is_in_group || run_current(q->run)->kind == STEP_SEQUENCE ||
 	    s->sql_len > SCRIPT_BYTES_KEPT ||
-	    (main_kind_of(s) != SQL_READ && !sql_has_word(s->sql, s->sql + s->sql_len, "RETURNING")) ||
+	    (sql_main_kind_of(s->sql, s->sql + s->sql_len) != SQL_READ &&
+	     !sql_has_word(s->sql, s->sql + s->sql_len, "RETURNING")) ||
 	    script_walk_begin(&walk, q->conn->cache, s->sql, s->sql_len) != SQLITE_OK)
 		return;
 	guard_arm(&q->conn->guard, 0, 0, NULL);
@@ -388,7 +374,8 @@ static void on_result(void *arg, const struct answer_result *result)
 		return;
 	q->results_left--;
 	statement = run_statement(run);
-	if (run->at.state.is_in_group && statement.sql != NULL && main_kind_of(&statement) == SQL_DML) {
+	if (run->at.state.is_in_group && statement.sql != NULL &&
+	    sql_main_kind_of(statement.sql, statement.sql + statement.sql_len) == SQL_DML) {
 		counters->changes = result->rows_affected;
 		counters->total_changes += result->rows_affected;
 	}

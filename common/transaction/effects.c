@@ -13,17 +13,12 @@ struct walk {
 
 static bool is_valid_begin(struct sql_lexer l)
 {
-	static const char *const kinds[] = {"DEFERRED", "IMMEDIATE", "EXCLUSIVE", "CONCURRENT"};
 	struct sql_token t;
 
 	sql_token_take(&l);
 	t = sql_token_take(&l);
-	for (size_t i = 0; i < sizeof(kinds) / sizeof(kinds[0]); i++) {
-		if (sql_token_is_word(&t, kinds[i])) {
-			t = sql_token_take(&l);
-			break;
-		}
-	}
+	if (sql_token_is_any(&t, "DEFERRED IMMEDIATE EXCLUSIVE CONCURRENT"))
+		t = sql_token_take(&l);
 	return sql_skip_blank(sql_token_is_word(&t, "TRANSACTION") ? t.end : t.start, l.end) == l.end;
 }
 
@@ -33,10 +28,8 @@ static bool may_write(struct sql_lexer l, enum sql_kind kind)
 	struct sql_token t;
 	char name[32];
 
-	if (kind == SQL_WITH) {
-		sql_take_with(&l);
-		return sql_kind_of(l.p, l.end) != SQL_READ;
-	}
+	if (kind == SQL_WITH)
+		return sql_main_kind_of(l.p, l.end) != SQL_READ;
 	if (!sql_take(&l, "PRAGMA"))
 		return sql_may_write(kind) && kind != SQL_SHOW;
 	t = sql_token_take(&l);

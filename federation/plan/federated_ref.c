@@ -5,13 +5,14 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 
 #include "common/sql/literal.h"
 
 #define PORT_MAX            65535u
 #define ARGUMENTS_BYTES_MAX 10000 /* of a table-valued function; an alias behind longer ones is not seen */
 
-/* ---- what the token says */
+/* ---- reading */
 
 static enum query_code bad_host(const struct sql_token *t, struct query_error *error)
 {
@@ -62,93 +63,48 @@ static enum query_code put_port(char out[FEDERATED_ADDRESS_MAX], const struct sq
 	return QUERY_OK;
 }
 
-enum query_code federated_ref_create(struct federated_ref *ref, const struct sql_token *t, const char *sql,
+/* Reads the arguments, the alias and the hint. The arguments are limited, because each reference in them does the same. */
+static void read_suffix(struct federated_ref *ref, struct sql_lexer l, const char *sql)
+{
+	struct sql_lexer arguments = {l.p, l.p + MIN(l.end - l.p, ARGUMENTS_BYTES_MAX)};
+	struct sql_token alias;
+	const char *hint;
+	bool has_as;
+
+	ref->has_arguments = !ref->written && sql_take_parentheses(&arguments);
+	l.p = arguments.p;
+	has_as = sql_comes_next(l, "AS");
+	ref->has_alias = sql_take_alias(&l, &alias);
+	ref->has_bare_alias = ref->has_alias && !has_as;
+	hint = sql_skip_space(l.p, l.end);
+	if (sql_take_hint(&l)) {
+		ref->hint = (size_t)(hint - sql);
+		ref->hint_end = (size_t)(l.p - sql);
+	}
+}
+
+enum query_code federated_ref_create(struct federated_ref *ref, const struct table_walk *w, const char *sql,
 				     struct query_error *error)
 {
-	enum query_code code;
+	struct sql_lexer l = {w->token.start, w->lexer.end};
+	struct sql_token t;
+	struct errmsg em;
 
-	*ref = (struct federated_ref){.start = (size_t)(t->start - sql), .end = (size_t)(t->end - sql)};
-	code = put_host(ref->address, t, error);
-	if (code == QUERY_OK)
-		code = put_port(ref->address, t, error);
-	if (code != QUERY_OK)
-		return code;
-	ref->table = malloc((size_t)(t->end - t->table_start) + 1);
+	if (sql_token_read(&l, &t, &em) != DB_OK)
+		return query_error_set(error, QUERY_SQL_ERROR, "%s", em.text);
+	*ref = (struct federated_ref){.start = (size_t)(t.start - sql),
+				      .end = (size_t)(t.end - sql),
+				      .is_operand = w->use == USE_IN,
+				      .written = w->use == USE_WRITE};
+	if (put_host(ref->address, &t, error) != QUERY_OK || put_port(ref->address, &t, error) != QUERY_OK)
+		return error->code;
+	ref->table = malloc((size_t)(t.end - t.table_start) + 1);
 	if (ref->table == NULL)
 		return query_error_set(error, QUERY_INTERNAL, "out of memory");
-	ref->table_len = sql_unquote(ref->table, t->table_start, t->end);
+	ref->table_len = sql_unquote(ref->table, t.table_start, t.end);
+	if (!ref->is_operand)
+		read_suffix(ref, l, sql);
 	return QUERY_OK;
-}
-
-/* ---- what stands behind it */
-
-/* Words that go on after a table; any other one is its alias. */
-static bool follows_table(const struct sql_token *t)
-{
-	static const char *const words[] = {
-	    "ON",        "USING",  "WHERE", "GROUP",     "HAVING",  "ORDER",   "LIMIT",  "UNION", "EXCEPT",
-	    "INTERSECT", "JOIN",   "LEFT",  "RIGHT",     "FULL",    "OUTER",   "INNER",  "CROSS", "NATURAL",
-	    "SET",       "VALUES", "NOT",   "RETURNING", "INDEXED", "DEFAULT", "SELECT",
-	};
-	size_t i;
-
-	for (i = 0; i < sizeof(words) / sizeof(words[0]); i++)
-		if (sql_token_is_word(t, words[i]))
-			return true;
-	return false;
-}
-
-/* WINDOW is a name unless it is WINDOW name AS; WITH is one unless it follows INSERT INTO t. */
-static bool is_alias(struct sql_lexer ahead, const struct sql_token *next, bool written)
-{
-	struct sql_token name, after;
-
-	if (sql_token_is_word(next, "WINDOW")) {
-		ahead.p = next->end;
-		sql_token_peek(ahead, &name, &after);
-		return !sql_token_is_name(&name) || !sql_token_is_word(&after, "AS");
-	}
-	if (sql_token_is_word(next, "WITH"))
-		return !written;
-	return sql_token_is_word(next, "AS") || (sql_token_is_name(next) && !follows_table(next));
-}
-
-/* Moves behind the parenthesis that closes the one at ahead->p. Gives up after ARGUMENTS_BYTES_MAX, for this is done
- * for every reference of a query. */
-static void skip_parentheses(struct sql_lexer *ahead)
-{
-	const char *end = ahead->end;
-
-	if (end - ahead->p > ARGUMENTS_BYTES_MAX)
-		ahead->end = ahead->p + ARGUMENTS_BYTES_MAX;
-	sql_take_parentheses(ahead);
-	ahead->end = end;
-}
-
-void federated_ref_look_behind(struct sql_lexer ahead, const char *sql, struct federated_ref *ref)
-{
-	struct sql_token next, after;
-
-	sql_token_peek(ahead, &next, &after);
-	if (sql_token_is_mark(&next, '(') && !ref->written) {
-		ref->has_arguments = true;
-		skip_parentheses(&ahead);
-		sql_token_peek(ahead, &next, &after);
-	}
-	ref->has_alias = is_alias(ahead, &next, ref->written);
-	if (ref->has_alias) {
-		ref->has_bare_alias = !sql_token_is_word(&next, "AS");
-		ahead.p = ref->has_bare_alias ? next.end : after.end;
-		sql_token_peek(ahead, &next, &after);
-	}
-	if (sql_token_is_word(&next, "INDEXED") && sql_token_is_word(&after, "BY")) {
-		ahead.p = after.end;
-		sql_token_peek(ahead, &after, NULL);
-	} else if (!sql_token_is_word(&next, "NOT") || !sql_token_is_word(&after, "INDEXED")) {
-		return;
-	}
-	ref->hint = (size_t)(next.start - sql);
-	ref->hint_end = (size_t)(after.end - sql);
 }
 
 /* ---- written again */

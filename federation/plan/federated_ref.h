@@ -8,7 +8,7 @@
 #define GRIZZLY_FEDERATION_PLAN_FEDERATED_REF_H
 
 #include "common/api/answer.h"
-#include "common/sql/lexer.h"
+#include "common/sql/table_walk.h"
 
 #define FEDERATED_ADDRESS_MAX 272  /* 253 of a name, its port, and the NUL */
 #define FEDERATED_NAME_MAX    384  /* of federated_ref_name() */
@@ -28,12 +28,10 @@ struct federated_ref {
 	bool written;          /* it is what an INSERT, UPDATE or DELETE changes */
 };
 
-/* Fills address, table and span from a SQL_TOKEN_REF; sql is the text's beginning. QUERY_OK: ref->table is to be freed.
- * SQL_ERROR: no such host or port can be. INTERNAL: out of memory. */
-enum query_code federated_ref_create(struct federated_ref *ref, const struct sql_token *t, const char *sql,
+/* Reads the SQL_TOKEN_REF at which the walk stands; sql is the text's beginning. QUERY_OK: ref->table is to be freed.
+ * SQL_ERROR: it is malformed, or no such host or port can be. INTERNAL: out of memory. */
+enum query_code federated_ref_create(struct federated_ref *ref, const struct table_walk *w, const char *sql,
 				     struct query_error *error);
-/* Sets what the text behind it says: arguments, alias, hint. ahead stands there; ref->written is set. */
-void federated_ref_look_behind(struct sql_lexer ahead, const char *sql, struct federated_ref *ref);
 
 /* Writes what stands for a reference, without the alias. */
 typedef void (*federated_ref_put_fn)(void *arg, struct buf *out, const struct federated_ref *ref);

@@ -6,8 +6,8 @@
  */
 #include "gateway/dialects/entries.h"
 
+#include "common/sql/outline.h"
 #include "common/sql/splitter.h"
-#include "common/sql/statement_head.h"
 #include "common/sql/statement_kind.h"
 
 #define BLANK_STAND_IN "SELECT 1 WHERE 0"
@@ -89,7 +89,7 @@ static void add(struct entries *e, const char *sql, size_t len, const struct buf
 		e->share_state = e->share_state || shares_state(kind, p, behind);
 		if (may_write(kind, p, behind))
 			entry.kind = ENTRY_MAY_WRITE;
-		entry.drops_table |= kind == SQL_DDL && statement_head_read(p, behind).verb == HEAD_DROP_TABLE;
+		entry.drops_table |= kind == SQL_DDL && sql_outline_head(p, behind).verb == VERB_DROP_TABLE;
 		entry.last_statement = e->statement_count++;
 		p = sql_skip_blank(behind, end);
 	}

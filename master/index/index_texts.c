@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "common/sql/affinity.h"
+#include "common/sql/outline.h"
 #include "common/sql/splitter.h"
 #include "common/sql/table.h"
 
@@ -57,17 +58,13 @@ static bool find_names(struct index_texts *t, sqlite3 *db, const char *sql, cons
 /* Advances to the name in CREATE INDEX. False: the statement is another one. */
 static bool take_verb(struct sql_lexer *l, bool *unique)
 {
-	struct sql_lexer ahead;
+	const struct sql_outline head = sql_outline_head(l->p, l->end);
 
 	*unique = sql_take(l, "CREATE UNIQUE INDEX");
 	if (!*unique && !sql_take(l, "CREATE INDEX"))
 		return false;
-	sql_take(l, "IF NOT EXISTS");
-	ahead = *l;
-	if (sql_take(&ahead, "main") && sql_take_mark(&ahead, '.'))
-		*l = ahead;
-	l->p = sql_skip_space(l->p, l->end);
-	return true;
+	l->p = head.name.start;
+	return strcmp(head.schema, "main") == 0;
 }
 
 /* Takes the condition of a partial index, which follows the columns. */

@@ -19,7 +19,7 @@ struct probe_slot footprint_value_at(const struct footprint *f, struct sql_lexer
 	struct sql_lexer item = {list.end, list.end};
 
 	for (int i = 0; i <= position; i++)
-		if (!write_form_take_item(&list, &item))
+		if (!sql_take_item(&list, &item))
 			item.p = item.end;
 	return probe_text_original(&f->text, item);
 }
@@ -31,6 +31,7 @@ static void put_clause(struct footprint *f, const char *before, struct sql_lexer
 	if (clause_is_empty(clause))
 		return;
 	buf_puts(&f->select, before);
+	write_form_quote_with(&f->select, &clause);
 	buf_put(&f->select, clause.p, (size_t)(clause.end - clause.p));
 	buf_puts(&f->select, after);
 }
@@ -45,7 +46,7 @@ static void begin_select(struct footprint *f)
 /* In a SELECT, a common table expression would hide a target of the same name. */
 static void put_target(struct footprint *f, bool as_root, const struct sql_token *alias)
 {
-	const struct sql_token *name = &f->form.table;
+	const struct sql_token *name = &f->form.name;
 
 	if (as_root && is_partitioned(f))
 		probe_put_root(&f->select, f->table);
@@ -54,28 +55,15 @@ static void put_target(struct footprint *f, bool as_root, const struct sql_token
 	put_clause(f, " AS ", (struct sql_lexer){alias->start, alias->end}, "");
 }
 
-/* Takes `column =` or `(column, …) =`, and sets *columns to the names. */
-static void take_assigned(struct sql_lexer *assignment, struct sql_lexer *columns)
-{
-	*columns = *assignment;
-	if (sql_take_parentheses(assignment))
-		sql_take_mark(columns, '(');
-	else
-		sql_token_take(assignment);
-	columns->end = assignment->p - (columns->p < assignment->p && assignment->p[-1] == ')');
-	sql_take_mark(assignment, '=');
-	sql_take_mark(assignment, '=');
-}
-
 /* The columns become zeros, because their names may be ambiguous in a SELECT. */
 static void put_assignments(struct footprint *f, struct sql_lexer list)
 {
 	struct sql_lexer value, columns, column;
 
-	while (write_form_take_item(&list, &value)) {
-		take_assigned(&value, &columns);
+	while (sql_take_item(&list, &value)) {
+		columns = sql_take_assigned(&value);
 		buf_puts(&f->select, ",(");
-		for (int i = 0; write_form_take_item(&columns, &column); i++)
+		for (int i = 0; sql_take_item(&columns, &column); i++)
 			buf_puts(&f->select, i > 0 ? ",0" : "0");
 		put_clause(f, ")=(", value, ")");
 	}
@@ -83,9 +71,9 @@ static void put_assignments(struct footprint *f, struct sql_lexer list)
 
 static const struct probe_result *probe_write(struct footprint *f, bool as_root)
 {
-	const struct write_form *w = &f->form;
+	const struct sql_outline *w = &f->form;
 
-	if (w->verb == WRITE_INSERT || w->verb == WRITE_CREATE) {
+	if (w->verb == VERB_INSERT || w->verb == VERB_CREATE_TABLE) {
 		begin_select(f);
 		put_clause(f, ",* FROM (", w->source, ")");
 		return probe_select(f->probe, &f->select);
@@ -126,7 +114,7 @@ static bool is_rowid(const struct footprint *f, sqlite3 *db, const struct sql_to
 /* `key = excluded.key` is harmless, because a row conflicts only with rows of its own key. */
 static bool keeps_key(const struct footprint *f, struct sql_lexer value)
 {
-	return f->form.verb == WRITE_INSERT && sql_take(&value, "excluded") && sql_take_mark(&value, '.') &&
+	return f->form.verb == VERB_INSERT && sql_take(&value, "excluded") && sql_take_mark(&value, '.') &&
 	       sql_take_name(&value, f->table->key) && clause_is_empty(value);
 }
 
@@ -136,8 +124,8 @@ static enum query_code check_assignments(const struct footprint *f, sqlite3 *db,
 	const struct catalog_table *t = f->table;
 	struct sql_lexer value, columns, column;
 
-	while (is_partitioned(f) && write_form_take_item(&list, &value)) {
-		for (take_assigned(&value, &columns); write_form_take_item(&columns, &column);) {
+	while (is_partitioned(f) && sql_take_item(&list, &value)) {
+		for (columns = sql_take_assigned(&value); sql_take_item(&columns, &column);) {
 			struct sql_token name = sql_token_take(&column);
 			bool is_key = sql_token_is_named(&name, t->key), means_rowid = is_rowid(f, db, &name);
 
@@ -173,27 +161,14 @@ static enum query_code check_late_clause(struct footprint *f, const char *clause
 	return QUERY_OK;
 }
 
-/* Takes all up to the next of two reserved words outside parentheses. */
-static struct sql_lexer take_until(struct sql_lexer *l, const char *word, const char *other)
-{
-	struct sql_lexer taken = *l, ahead = *l;
-	struct sql_token t;
-
-	while (sql_take_parentheses(&ahead) ||
-	       (sql_token_next(&ahead, &t) && !sql_token_is_word(&t, word) && !sql_token_is_word(&t, other)))
-		*l = ahead;
-	taken.end = l->p;
-	return taken;
-}
-
 /* The join lets a column without a table's name mean the target's, as in the statement. */
 static enum query_code check_upserts(struct footprint *f, sqlite3 *db, bool probes, struct query_error *error)
 {
 	static const struct sql_token excluded = {SQL_TOKEN_WORD, "excluded", &"excluded"[8], NULL, NULL};
 	struct sql_lexer l = f->form.upsert;
 
-	for (take_until(&l, "SET", "SET"); sql_take(&l, "SET"); take_until(&l, "SET", "SET")) {
-		struct sql_lexer list = take_until(&l, "WHERE", "ON");
+	for (sql_take_until(&l, STOP_AT(CLAUSE_SET)); sql_take(&l, "SET"); sql_take_until(&l, STOP_AT(CLAUSE_SET))) {
+		struct sql_lexer list = sql_take_until(&l, STOP_AT_ANY_CLAUSE);
 
 		if (check_assignments(f, db, list, error) != QUERY_OK)
 			return error->code;
@@ -201,8 +176,7 @@ static enum query_code check_upserts(struct footprint *f, sqlite3 *db, bool prob
 			continue;
 		begin_select(f);
 		put_assignments(f, list);
-		if (sql_take(&l, "WHERE"))
-			put_clause(f, ",", take_until(&l, "ON", "ON"), "");
+		put_clause(f, ",", sql_take_clause(&l, "WHERE", STOP_AT_ANY_CLAUSE), "");
 		buf_puts(&f->select, " FROM ");
 		put_target(f, true, &f->form.alias);
 		buf_puts(&f->select, " NATURAL JOIN ");
@@ -218,21 +192,20 @@ static enum query_code check_write(struct footprint *f, sqlite3 *db, struct quer
 	bool probes = f->text.has_subquery || f->text.names_rowid;
 	struct sql_lexer columns = f->form.columns, column, returning = f->form.returning;
 
-	while (f->text.names_rowid && is_partitioned(f) && f->table->id == NULL &&
-	       write_form_take_item(&columns, &column)) {
+	while (f->text.names_rowid && is_partitioned(f) && f->table->id == NULL && sql_take_item(&columns, &column)) {
 		struct sql_token name = sql_token_take(&column);
 
 		if (is_rowid(f, db, &name))
 			return refuse_rowid(error);
 	}
-	if ((f->form.verb == WRITE_UPDATE && check_assignments(f, db, f->form.source, error) != QUERY_OK) ||
+	if ((f->form.verb == VERB_UPDATE && check_assignments(f, db, f->form.source, error) != QUERY_OK) ||
 	    (!clause_is_empty(f->form.upsert) && check_upserts(f, db, probes, error) != QUERY_OK))
 		return error->code;
 	if (!probes || !sql_take(&returning, "RETURNING"))
 		return QUERY_OK;
 	begin_select(f);
 	put_clause(f, ",", returning, " FROM ");
-	put_target(f, true, &f->form.table);
+	put_target(f, true, &f->form.name);
 	return check_late_clause(f, "RETURNING", error);
 }
 
@@ -241,11 +214,11 @@ static enum query_code check_write(struct footprint *f, sqlite3 *db, struct quer
 static enum query_code read_write(struct footprint *f, sqlite3 *db, struct query_error *error)
 {
 	static const struct probe_result nothing;
-	bool inserts = f->form.verb == WRITE_INSERT;
+	bool inserts = f->form.verb == VERB_INSERT;
 
-	if ((f->target = sql_token_name(&f->form.table)) == NULL)
+	if ((f->target = sql_token_name(&f->form.name)) == NULL)
 		return out_of_memory(error);
-	f->table = f->form.verb != WRITE_CREATE ? catalog_find_table(f->catalog, f->target) : NULL;
+	f->table = f->form.verb != VERB_CREATE_TABLE ? catalog_find_table(f->catalog, f->target) : NULL;
 	if (check_write(f, db, error) != QUERY_OK)
 		return error->code;
 	if (inserts && is_partitioned(f)) {
@@ -264,7 +237,7 @@ static bool make_text(struct footprint *f, enum probe_text_mode mode, const char
 
 	probe_text_make(&f->text, mode, sql, len, stmt);
 	f->is_write = !text->failed && text->len > 0 && sql_kind_of(sql, sql + len) != SQL_READ &&
-		      write_form_read(&f->form, (const char *)text->data, text->len);
+		      sql_outline_write(&f->form, (const char *)text->data, text->len);
 	return !text->failed;
 }
 

@@ -19,7 +19,7 @@ struct footprint {
 	/* The results of footprint_read(). */
 	struct probe_text text;
 	bool is_write;
-	struct write_form form;            /* of `text` */
+	struct sql_outline form;           /* of `text` */
 	char *target;                      /* the name of the table that it writes, for sqlite3_free() */
 	const struct catalog_table *table; /* the same; NULL for an ordinary table or a view */
 	int key_position, id_position;     /* in the rows of an INSERT into a partitioned table */

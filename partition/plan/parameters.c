@@ -40,7 +40,7 @@ void parameters_number(struct buf *out, sqlite3_stmt *stmt, const char *sql, siz
 
 size_t parameters_finish(struct buf *sql)
 {
-	size_t highest = 0, index;
+	int highest = 0;
 	struct sql_lexer l;
 	struct sql_token t;
 	bool keeps_numbers;
@@ -53,13 +53,8 @@ size_t parameters_finish(struct buf *sql)
 	keeps_numbers = sql_has_word(l.p, l.end, "ORDER") &&
 			(sql_has_word(l.p, l.end, "UNION") || sql_has_word(l.p, l.end, "EXCEPT") ||
 			 sql_has_word(l.p, l.end, "INTERSECT"));
-	while (sql_token_next(&l, &t)) {
-		if (t.kind != SQL_TOKEN_VARIABLE)
-			continue;
-		index = strtoul(t.start + 1, NULL, 10);
-		if (index == highest + 1 && !keeps_numbers)
+	for (int next = 1; sql_token_next(&l, &t); next = highest + 1)
+		if (t.kind == SQL_TOKEN_VARIABLE && parameters_index(&t, NULL, &highest) == next && !keeps_numbers)
 			memset(sql->data + (t.start + 1 - (char *)sql->data), ' ', (size_t)(t.end - t.start - 1));
-		highest = index > highest ? index : highest;
-	}
-	return highest;
+	return (size_t)highest;
 }

@@ -42,25 +42,21 @@ static enum query_code refuse_temporary(struct query_error *error)
 			       "exist only in partition 1; use WITH, or an ordinary table");
 }
 
-/* Whether a DROP or ALTER names a temporary object. */
+/* Whether DDL names a temporary object. */
 static enum query_code names_temporary(struct planner *p, const struct query_statement *s, int64_t *found,
 				       struct query_error *error)
 {
-	struct sql_lexer l = {s->sql, s->sql + s->sql_len};
-	struct sql_token name;
+	const struct sql_outline head = sql_outline_head(s->sql, s->sql + s->sql_len);
 	enum query_code code;
 	char *text;
 
-	if (!sql_take(&l, "DROP") && !sql_take(&l, "ALTER"))
+	if (head.verb <= VERB_DELETE)
 		return QUERY_OK;
-	sql_token_take(&l);
-	sql_take(&l, "IF EXISTS");
-	name = sql_token_take(&l);
-	if (sql_take_mark(&l, '.')) {
-		*found = sql_token_is_named(&name, "temp");
+	if (head.schema != NULL) {
+		*found = strcmp(head.schema, "temp") == 0;
 		return QUERY_OK;
 	}
-	if ((text = sql_token_name(&name)) == NULL)
+	if ((text = sql_token_name(&head.name)) == NULL)
 		return query_error_set(error, QUERY_INTERNAL, "out of memory");
 	code = conn_ask(p->conn, "SELECT 1 FROM temp.sqlite_schema WHERE name = ?1 COLLATE NOCASE", text, found, error);
 	sqlite3_free(text);
@@ -88,7 +84,7 @@ static enum query_code plan_ddl(struct planner *p, struct statement_plan *plan, 
 				struct query_error *error)
 {
 	int64_t is_temporary = s->makes_temporary;
-	struct write_form form;
+	struct sql_outline form;
 
 	plan->changes_schema = plan->kind != SQL_PRAGMA;
 	if (!is_temporary && has_temporary(p) && names_temporary(p, &plan->statement, &is_temporary, error) != QUERY_OK)
@@ -101,7 +97,7 @@ static enum query_code plan_ddl(struct planner *p, struct statement_plan *plan, 
 		return group_find_kinds(p->conn, plan->statement.sql, error).named[TABLE_PARTITIONED][0] != '\0'
 			   ? refuse_temporary(error)
 			   : error->code;
-	if (plan->kind != SQL_DDL || !write_form_read(&form, plan->statement.sql, plan->statement.sql_len))
+	if (plan->kind != SQL_DDL || !sql_outline_write(&form, plan->statement.sql, plan->statement.sql_len))
 		return QUERY_OK;
 	if (partition_set_count(p->catalog->members) > 1)
 		plan->action = PLAN_REWRITE;
@@ -120,9 +116,9 @@ static enum query_code keep_to_owners(struct owned_plan *o, const struct catalog
 				      struct query_error *error)
 {
 	struct query_statement *s = &o->plan.statement;
-	struct write_form form;
+	struct sql_outline form;
 
-	if (write_form_read(&form, s->sql, s->sql_len))
+	if (sql_outline_write(&form, s->sql, s->sql_len))
 		write_form_put_owned(&form, table, &o->owned);
 	if (o->owned.len == 0 || o->owned.failed)
 		return query_error_set(error, QUERY_INTERNAL, "out of memory");

@@ -186,7 +186,7 @@ static void read_rows(struct keying *k, struct new_rows *rows)
 	rows->are_known = f->key_position >= 0 || f->table->id_cid == f->table->key_cid;
 	rows->need_ids = f->table->id != NULL && f->id_position < 0;
 	rows->count = clause_is_empty(source);
-	for (; write_form_take_row(&source, &row); rows->count++)
+	for (; sql_take_row(&source, &row); rows->count++)
 		add_row(k, rows, row);
 	if (!clause_is_empty(source)) {
 		rows->count = SIZE_MAX;
@@ -197,12 +197,12 @@ static void read_rows(struct keying *k, struct new_rows *rows)
 static void offer_with_id(struct keying *k, const struct new_rows *rows, const char *request_id)
 {
 	struct statement_plan *plan = k->plan;
-	struct write_form original;
+	struct sql_outline original;
 	struct buf text = {0};
 
 	if (rows->keys.count == 0)
 		partition_set_add(&plan->receivers, generated_id_partition(k->p->catalog, request_id));
-	if (write_form_read(&original, plan->statement.sql, plan->statement.sql_len))
+	if (sql_outline_write(&original, plan->statement.sql, plan->statement.sql_len))
 		write_form_put_with_id(&original, k->f->table, k->f->id_position, &text);
 	plan->with_id = (char *)buf_take(&text, &(size_t){0});
 	buf_fini(&text);
@@ -242,7 +242,7 @@ static enum plan_action plan_insert(struct keying *k, const char *request_id)
 static enum plan_action plan_change(struct keying *k)
 {
 	struct statement_plan *plan = k->plan;
-	const struct write_form *form = &k->f->form;
+	const struct sql_outline *form = &k->f->form;
 	bool has_several_keys = plan->claim.all || plan->claim.count > 1;
 
 	if (has_several_keys && !clause_is_empty(form->limit))
@@ -267,7 +267,7 @@ static enum plan_action plan_write(struct keying *k, const char *request_id)
 	    f->scans->reads_partitioned || (f->scans->reads_ordinary && (!is_sqlites || f->text.has_subquery));
 
 	if (f->table != NULL && f->table->kind == TABLE_PARTITIONED)
-		return f->form.verb == WRITE_INSERT ? plan_insert(k, request_id) : plan_change(k);
+		return f->form.verb == VERB_INSERT ? plan_insert(k, request_id) : plan_change(k);
 	if (f->table != NULL || is_sqlites)
 		claim_set_all(&plan->claim);
 	else

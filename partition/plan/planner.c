@@ -5,6 +5,7 @@
 
 #include "common/query/partition_rules/group.h"
 #include "common/query/step.h"
+#include "common/sql/outline.h"
 #include "common/sql/splitter.h"
 
 static enum query_code out_of_memory(struct query_error *error)
@@ -191,13 +192,10 @@ void planner_free(struct planner *fork)
 /* CREATE TABLE … AS only needs its columns here. Returns the text to execute, for sqlite3_free(). */
 static char *without_rows(const struct query_statement *ddl)
 {
-	struct sql_lexer l = {ddl->sql, ddl->sql + ddl->sql_len};
-	struct sql_token t = {0};
+	const struct sql_outline head = sql_outline_head(ddl->sql, ddl->sql + ddl->sql_len);
+	const struct sql_lexer l = head.source;
 
-	if (sql_take(&l, "CREATE TABLE") || sql_take(&l, "CREATE TEMP TABLE") || sql_take(&l, "CREATE TEMPORARY TABLE"))
-		while (sql_token_next(&l, &t) && !sql_token_is_word(&t, "AS") && !sql_token_is_mark(&t, '('))
-			continue;
-	if (!sql_token_is_word(&t, "AS"))
+	if (head.verb != VERB_CREATE_TABLE || !head.selects)
 		return sqlite3_mprintf("%s", ddl->sql);
 	return sqlite3_mprintf("%.*s SELECT * FROM (%.*s\n) LIMIT 0", (int)(l.p - ddl->sql), ddl->sql,
 			       (int)(sql_statement_end(l.p, l.end) - l.p), l.p);

@@ -261,7 +261,7 @@ const struct probe_result *probe_select(struct probe *p, const struct buf *selec
 	return e != NULL && prove(p, select, &e->result) == SQLITE_OK ? keep(e, select->data, select->len) : NULL;
 }
 
-const struct probe_result *probe_insert(struct probe *p, const struct write_form *f, const struct catalog_table *table)
+const struct probe_result *probe_insert(struct probe *p, const struct sql_outline *f, const struct catalog_table *table)
 {
 	size_t len = (size_t)((clause_is_empty(f->source) ? f->upsert.p : f->source.p) - f->head.p);
 	struct entry *e = find_entry(p, f->head.p, len);

@@ -46,7 +46,8 @@ void probe_free(struct probe *p); /* NULL is fine */
 /* select has the form of probe_text.h. */
 const struct probe_result *probe_select(struct probe *p, const struct buf *select);
 /* Caches write_form_find_columns(). */
-const struct probe_result *probe_insert(struct probe *p, const struct write_form *f, const struct catalog_table *table);
+const struct probe_result *probe_insert(struct probe *p, const struct sql_outline *f,
+					const struct catalog_table *table);
 
 /* Appends the name of a table's root, in quotes and between spaces. */
 void probe_put_root(struct buf *out, const struct catalog_table *table);

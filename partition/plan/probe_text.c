@@ -6,6 +6,7 @@
 
 #include "common/api/answer.h"
 #include "common/base/array.h"
+#include "common/sql/outline.h"
 #include "partition/plan/parameters.h"
 
 /* ---- constants */
@@ -13,20 +14,6 @@
 static bool is_sign(const struct sql_token *t)
 {
 	return t->kind == SQL_TOKEN_MARK && (*t->start == '-' || *t->start == '+');
-}
-
-/* If t begins a number, string or blob, takes its rest: the lexer divides 1e-5 and x'00' into several tokens. */
-static bool take_rest_of_literal(const struct sql_token *t, struct sql_lexer *l)
-{
-	bool is_blob = t->kind == SQL_TOKEN_WORD && t->end - t->start == 1 && (*t->start | 0x20) == 'x' &&
-		       l->p < l->end && *l->p == '\'';
-
-	if (is_blob)
-		sql_token_take(l);
-	else if (t->kind == SQL_TOKEN_NUMBER && (t->end[-1] | 0x20) == 'e' && (t->start[1] | 0x20) != 'x' &&
-		 l->p < l->end && (*l->p == '-' || *l->p == '+'))
-		l->p = sql_skip_word(l->p + 1, l->end);
-	return is_blob || t->kind == SQL_TOKEN_NUMBER || (t->kind == SQL_TOKEN_QUOTED && *t->start == '\'');
 }
 
 bool probe_slot_take(struct probe_slot *slot, sqlite3_stmt *stmt, int *param, struct sql_lexer *literal)
@@ -38,7 +25,7 @@ bool probe_slot_take(struct probe_slot *slot, sqlite3_stmt *stmt, int *param, st
 	*param = t.kind == SQL_TOKEN_VARIABLE ? parameters_index(&t, stmt, &slot->last_param) : 0;
 	if (is_sign(&t) && (t = sql_token_take(&l)).kind != SQL_TOKEN_NUMBER)
 		return false;
-	if (*param == 0 && !take_rest_of_literal(&t, &l) && !sql_token_is_word(&t, "NULL"))
+	if (*param == 0 && !sql_token_is_literal(&t) && !sql_token_is_word(&t, "NULL"))
 		return false;
 	literal->end = l.p;
 	if (!sql_take_mark(&l, ',') && (t = sql_token_take(&(struct sql_lexer){l.p, l.end})).kind != SQL_TOKEN_END &&
@@ -72,11 +59,12 @@ enum role {
 	ROLE_OTHER,
 	ROLE_OPERAND,  /* a + or - after it is a binary operator */
 	ROLE_OPERATOR, /* an operand follows */
+	ROLE_LIKE,     /* an operator or a column; see is_operator() */
 	ROLE_DOT,
 	ROLE_IN,
 	ROLE_INDEXED,
 	ROLE_SELECT,
-	ROLE_ROWID,
+	ROLE_ROWID, /* this one and the following may be columns */
 	ROLE_COUNTER,
 	ROLE_ROW, /* NEW or OLD */
 	ROLE_RAISE,
@@ -90,8 +78,8 @@ static enum role role_of_word(const char *word, size_t len)
 		enum role role;
 	} words[] = {{"select", ROLE_SELECT},    {"in", ROLE_IN},
 		     {"and", ROLE_OPERATOR},     {"limit", ROLE_OPERATOR},
-		     {"offset", ROLE_OPERATOR},  {"like", ROLE_OPERATOR},
-		     {"between", ROLE_OPERATOR}, {"match", ROLE_OPERATOR},
+		     {"offset", ROLE_LIKE},      {"like", ROLE_LIKE},
+		     {"between", ROLE_OPERATOR}, {"match", ROLE_LIKE},
 		     {"by", ROLE_OTHER},         {"indexed", ROLE_INDEXED},
 		     {"rowid", ROLE_ROWID},      {"oid", ROLE_ROWID},
 		     {"_rowid_", ROLE_ROWID},    {"last_insert_rowid", ROLE_COUNTER},
@@ -144,6 +132,12 @@ static char peek(const struct rewriter *r)
 	return p < r->l.end ? *p : '\0';
 }
 
+/* LIKE, MATCH and OFFSET may be columns. In `offset - 1`, the sign must not become a part of the constant. */
+static bool is_operator(const struct rewriter *r)
+{
+	return (r->before == ROLE_OPERAND || r->before >= ROLE_ROWID) && peek(r) != '-' && peek(r) != '+';
+}
+
 static void put_slot(struct rewriter *r, const char *start, const char *end)
 {
 	struct probe_text *t = r->out;
@@ -191,7 +185,7 @@ static bool put_constant(struct rewriter *r, const struct sql_token *t)
 		parameters_index(t, r->stmt, &r->last_param);
 		return true;
 	}
-	if ((is_sign(t) && last.kind != SQL_TOKEN_NUMBER) || !take_rest_of_literal(&last, &l))
+	if ((is_sign(t) && last.kind != SQL_TOKEN_NUMBER) || !sql_token_is_literal(&last))
 		return false;
 	r->l = l;
 	next = peek(r);
@@ -217,8 +211,10 @@ static bool put_trigger_part(struct rewriter *r, const struct sql_token *t, enum
 
 static bool put_replaced(struct rewriter *r, const struct sql_token *t, enum role role)
 {
-	if (role == ROLE_INDEXED && sql_take(&r->l, "BY")) {
-		sql_token_take(&r->l);
+	struct sql_lexer hint = {t->start, r->l.end};
+
+	if (role == ROLE_INDEXED && sql_take_hint(&hint)) {
+		r->l = hint;
 		return true;
 	}
 	if (r->mode == PROBE_TEXT_VIEW)
@@ -239,6 +235,8 @@ void probe_text_make(struct probe_text *t, enum probe_text_mode mode, const char
 	for (const char *end = sql; sql_token_next(&r.l, &token) && !sql_token_is_mark(&token, ';'); end = r.l.p) {
 		enum role role = role_of(&token, r.before);
 
+		if (role == ROLE_LIKE)
+			role = is_operator(&r) ? ROLE_OPERATOR : ROLE_OPERAND;
 		t->has_subquery = t->has_subquery || role == ROLE_SELECT || (role == ROLE_IN && peek(&r) != '(');
 		t->names_rowid = t->names_rowid || role == ROLE_ROWID;
 		t->uses_counters = t->uses_counters || (role == ROLE_COUNTER && peek(&r) == '(');

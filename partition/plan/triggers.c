@@ -60,11 +60,11 @@ static bool is_rowid(const struct proof *p, const struct sql_token *name)
 static const char *find_own_row(const struct proof *p, const char *sql, const char *end)
 {
 	struct sql_token left, right;
-	struct write_form form;
+	struct sql_outline form;
 	struct sql_lexer l;
 
-	if (p->table->id == NULL || !write_form_read(&form, sql, (size_t)(end - sql)) || !clause_is_empty(form.from) ||
-	    !sql_token_is_named(&form.table, p->table->name))
+	if (p->table->id == NULL || !sql_outline_write(&form, sql, (size_t)(end - sql)) ||
+	    !clause_is_empty(form.from) || !sql_token_is_named(&form.name, p->table->name))
 		return NULL;
 	l = form.where;
 	left = sql_token_take(&l);
@@ -80,7 +80,7 @@ static bool may_hide_row(const struct footprint *f)
 	struct sql_lexer l = {(const char *)f->text.text.data, (const char *)f->text.text.data + f->text.text.len};
 	struct sql_token t;
 
-	if (f->is_write && f->form.verb == WRITE_INSERT)
+	if (f->is_write && f->form.verb == VERB_INSERT)
 		l = f->text.has_subquery ? f->form.source : (struct sql_lexer){l.p, l.p};
 	while (sql_token_next(&l, &t))
 		if (sql_token_is_name(&t) && (sql_token_is_named(&t, "NEW") || sql_token_is_named(&t, "OLD")) &&
@@ -93,20 +93,15 @@ static bool may_hide_row(const struct footprint *f)
 static bool find_selected(struct sql_lexer source, struct sql_lexer *list)
 {
 	struct sql_lexer item;
-	struct sql_token t;
 
 	if (!sql_take(&source, "SELECT"))
 		return false;
-	sql_take(&source, "DISTINCT");
-	*list = source;
-	for (sql_take_parentheses(&source); sql_token_next(&source, &t); sql_take_parentheses(&source)) {
-		if (sql_token_is_word(&t, "UNION") || sql_token_is_word(&t, "INTERSECT") ||
-		    sql_token_is_word(&t, "EXCEPT"))
-			return false;
-		if (list->end == source.end && (sql_token_is_word(&t, "FROM") || sql_token_is_word(&t, "WHERE")))
-			list->end = t.start;
-	}
-	for (source = *list; write_form_take_item(&source, &item);)
+	sql_take_keyword(&source, "DISTINCT");
+	*list = sql_take_until(&source, STOP_AT_ANY_CLAUSE);
+	sql_take_until(&source, STOP_AT(CLAUSE_COMPOUND));
+	if (!clause_is_empty(source))
+		return false;
+	for (source = *list; sql_take_item(&source, &item);)
 		if (item.end[-1] == '*')
 			return false;
 	return true;
@@ -121,7 +116,7 @@ static bool inserts_own_key(const struct proof *p)
 		return false;
 	if (find_selected(source, &row))
 		return is_own_key(p, footprint_value_at(f, row, f->key_position), f->table->affinity);
-	while (write_form_take_row(&source, &row))
+	while (sql_take_row(&source, &row))
 		if (!is_own_key(p, footprint_value_at(f, row, f->key_position), f->table->affinity))
 			return false;
 	return clause_is_empty(source);
@@ -141,7 +136,7 @@ static enum query_code check_footprint(struct proof *p)
 		if (take_row_column(&(struct sql_lexer){f->text.slots[i].text.p, f->text.slots[i].text.end}, &column) &&
 		    is_rowid(p, &column))
 			return refuse(p, "it uses the rowid, which changes when the row moves");
-	if (f->table != NULL && f->table->kind == TABLE_PARTITIONED && f->form.verb == WRITE_INSERT) {
+	if (f->table != NULL && f->table->kind == TABLE_PARTITIONED && f->form.verb == VERB_INSERT) {
 		if (!inserts_own_key(p))
 			return refuse(p, "it may insert rows with other keys");
 		if (f->table->id != NULL && f->table->id_cid != f->table->key_cid)

@@ -9,8 +9,8 @@
 #include "common/api/sql_value.h"
 #include "common/base/array.h"
 #include "common/query/ddl/listings.h"
-#include "common/sql/lexer.h"
 #include "common/sql/literal.h"
+#include "common/sql/outline.h"
 #include "federation/rewrite.h"
 #include "partition/plan/parameters.h"
 #include "partition/read/table_schema.h"
@@ -213,7 +213,7 @@ static void put_with_values(struct buf *out, struct sql_lexer l, const struct qu
 		if (t.kind != SQL_TOKEN_VARIABLE)
 			continue;
 		buf_printf(out, "%.*s(", (int)(t.start - copied), copied);
-		sql_put_value(out, &params[strtoul(t.start + 1, NULL, 10) - 1].value, 'x', NULL);
+		sql_put_value(out, &params[parameters_index(&t, NULL, &(int){0}) - 1].value, 'x', NULL);
 		buf_put_u8(out, ')');
 		copied = t.end;
 	}
@@ -271,19 +271,21 @@ static enum query_code put_text(struct general *g, const char *sql, size_t len, 
 	struct text x = {{sql, sql + len}, sql, params, out, false};
 	enum query_code code = QUERY_OK;
 	struct remote_table *table;
-	struct sql_token t;
 
 	remote_note_traits(&g->q->traits, sql, len);
-	while (code == QUERY_OK && sql_token_next(&x.lexer, &t)) {
-		if (sql_token_is_word(&t, "INDEXED") && sql_take(&x.lexer, "BY")) { /* a virtual table has no indexes */
-			sql_token_take(&x.lexer);
+	for (struct sql_token before = {0}, t; code == QUERY_OK && sql_token_next(&x.lexer, &t); before = t) {
+		struct sql_lexer hint = {t.start, x.lexer.end};
+
+		if (sql_token_is_word(&t, "INDEXED") && sql_take_hint(&hint)) { /* a virtual table has no indexes */
+			x.lexer = hint;
 			omit(&x, t.start);
 		} else if (sql_token_is_name(&t)) {
 			code = take_name(g, &x, &t, &table);
 			if (code == QUERY_OK && is_search_function(&t))
 				code = take_search_call(g, &x, &t);
 		}
-		x.expects_table = sql_token_is_word(&t, "FROM") || sql_token_is_word(&t, "JOIN");
+		x.expects_table =
+		    sql_clause_at(&before, &t, x.lexer.end) == CLAUSE_FROM || sql_token_is_word(&t, "JOIN");
 	}
 	buf_put(out, x.copied, (size_t)(sql + len - x.copied));
 	return code;

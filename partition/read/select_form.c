@@ -18,13 +18,6 @@ bool select_is_mark(const struct select_form *f, size_t i, char mark)
 	return sql_token_is_mark(select_token(f, i), mark);
 }
 
-static bool is_any_word(const struct select_form *f, size_t i, const char *const *words)
-{
-	while (*words != NULL && !select_is_word(f, i, *words))
-		words++;
-	return *words != NULL;
-}
-
 bool select_has_word(const struct select_form *f, struct token_range r, const char *word)
 {
 	while (r.from < r.to && !select_is_word(f, r.from, word))
@@ -69,9 +62,6 @@ static bool read_tokens(struct select_form *f, struct sql_lexer l)
 
 		if (f->count == SELECT_TOKENS_MAX || !ARRAY_RESERVE(f->tokens, f->capacity, f->count + 1))
 			return false;
-		if (sql_token_is_word(&t, "x") && l.p < l.end && *l.p == '\'')
-			t = (struct sql_token){
-			    .kind = SQL_TOKEN_NUMBER, .start = t.start, .end = sql_token_take(&l).end};
 		if (sql_token_is_mark(&t, ';'))
 			t.kind = SQL_TOKEN_END;
 		f->tokens[f->count] = (struct select_token){t, f->count + 1};
@@ -92,86 +82,54 @@ static bool read_tokens(struct select_form *f, struct sql_lexer l)
 	}
 }
 
-/* SELECT_RESULT: none begins at token i. */
-static enum select_clause clause_at(const struct select_form *f, size_t i)
-{
-	static const char *const words[SELECT_CLAUSES] = {"",       "FROM",   "WHERE", "GROUP",
-							  "HAVING", "WINDOW", "ORDER", "LIMIT"};
-	enum select_clause c = SELECT_LIMIT;
-
-	while (c > SELECT_RESULT && !select_is_word(f, i, words[c]))
-		c--;
-	if (c == SELECT_FROM && select_is_word(f, i - 1, "DISTINCT")) /* IS DISTINCT FROM */
-		return SELECT_RESULT;
-	if (c == SELECT_WINDOW && !(select_is_word(f, i + 2, "AS") && select_is_mark(f, i + 3, '('))) /* a name */
-		return SELECT_RESULT;
-	return c;
-}
-
 static bool read_clauses(struct select_form *f)
 {
-	static const char *const compounds[] = {"UNION", "EXCEPT", "INTERSECT", NULL};
-	enum select_clause current = SELECT_RESULT, c;
+	const char *end = select_token(f, f->count)->start;
+	enum sql_clause current = CLAUSE_SELECT, c;
 
 	f->is_distinct = select_is_word(f, 1, "DISTINCT");
 	f->clauses[current].from = f->is_distinct || select_is_word(f, 1, "ALL") ? 2 : 1;
 	for (size_t i = f->clauses[current].from; i < f->count; i = f->tokens[i].next) {
-		if (is_any_word(f, i, compounds))
-			return false;
-		if ((c = clause_at(f, i)) == SELECT_RESULT)
+		if ((c = sql_clause_at(select_token(f, i - 1), select_token(f, i), end)) == CLAUSE_NONE)
 			continue;
-		if (c <= current || ((c == SELECT_GROUP || c == SELECT_ORDER) && !select_is_word(f, ++i, "BY")))
+		if (c <= current || c > CLAUSE_LIMIT ||
+		    ((c == CLAUSE_GROUP || c == CLAUSE_ORDER) && !select_is_word(f, ++i, "BY")))
 			return false;
-		f->clauses[current].to = i - (c == SELECT_GROUP || c == SELECT_ORDER);
+		f->clauses[current].to = i - (c == CLAUSE_GROUP || c == CLAUSE_ORDER);
 		f->clauses[current = c].from = i + 1;
 	}
 	f->clauses[current].to = f->count;
-	for (c = SELECT_RESULT; c < SELECT_CLAUSES; c++)
-		if (c != SELECT_FROM && c != SELECT_WHERE && select_has_subquery(f, f->clauses[c]))
+	for (c = CLAUSE_SELECT; c < SELECT_CLAUSES; c++)
+		if (c != CLAUSE_FROM && c != CLAUSE_WHERE && select_has_subquery(f, f->clauses[c]))
 			return false;
-	return f->clauses[SELECT_RESULT].from < f->clauses[SELECT_RESULT].to;
+	return f->clauses[CLAUSE_SELECT].from < f->clauses[CLAUSE_SELECT].to;
 }
 
-/* Reads [main.]name [[AS] alias] at *at. */
-static bool read_table(struct select_form *f, size_t *at, struct select_table *table)
+/* Takes [main.]name [[AS] alias]. */
+static bool take_table(struct sql_lexer *l, struct select_table *table)
 {
-	static const char *const no_alias[] = {"JOIN",    "INNER", "CROSS", "LEFT",    "RIGHT", "FULL", "OUTER",
-					       "NATURAL", "ON",    "USING", "INDEXED", "NOT",   NULL};
-	size_t i = *at;
+	struct sql_token schema;
 
-	table->start = select_token(f, i)->start;
-	if (select_is_mark(f, i + 1, '.') && sql_token_is_named(select_token(f, i), "main"))
-		i += 2;
-	table->alias = table->name = *select_token(f, i++);
-	if (!sql_token_is_name(&table->name) || select_is_mark(f, i, '(') || select_is_mark(f, i, '.'))
+	table->start = sql_skip_space(l->p, l->end);
+	table->alias = table->name = sql_take_qualified(l, &schema);
+	if (!sql_token_is_name(&table->name) || sql_take_mark(l, '('))
 		return false;
-	if (select_is_word(f, i, "AS") ||
-	    (i < f->clauses[SELECT_FROM].to && sql_token_is_name(select_token(f, i)) && !is_any_word(f, i, no_alias))) {
-		i += select_is_word(f, i, "AS");
-		table->alias = *select_token(f, i++);
-	}
-	*at = i;
-	return true;
+	sql_take_alias(l, &table->alias);
+	return schema.kind == SQL_TOKEN_END || sql_token_is_named(&schema, "main");
 }
 
 static bool read_tables(struct select_form *f)
 {
-	static const char *const refused[] = {"RIGHT", "FULL", "NATURAL", "USING", NULL};
-	const struct token_range from = f->clauses[SELECT_FROM];
-	bool is_outer = false;
+	const struct token_range from = f->clauses[CLAUSE_FROM];
+	struct sql_lexer l = {select_token(f, from.from)->start, select_token(f, from.to)->start};
+	unsigned joins = 0;
 
-	for (size_t i = from.from; i < from.to; i++) {
-		if (f->table_count == SELECT_TABLES_MAX || !read_table(f, &i, &f->tables[f->table_count]))
+	for (; !clause_is_empty(l); joins |= sql_take_join(&l)) {
+		if (f->table_count == SELECT_TABLES_MAX || !take_table(&l, &f->tables[f->table_count]))
 			return false;
-		f->tables[f->table_count++].is_outer = is_outer;
-		for (; i < from.to && !select_is_mark(f, i, ',') && !select_is_word(f, i, "JOIN");
-		     i = f->tokens[i].next) {
-			if (is_any_word(f, i, refused))
-				return false;
-			is_outer = is_outer || select_is_word(f, i, "LEFT");
-		}
+		f->tables[f->table_count++].is_outer = (joins & JOIN_LEFT) != 0;
 	}
-	return f->table_count > 0;
+	return f->table_count > 0 && (joins & (JOIN_RIGHT | JOIN_BY_NAME)) == 0;
 }
 
 bool select_form_read(struct select_form *f, const char *sql, size_t len)

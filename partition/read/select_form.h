@@ -7,23 +7,11 @@
 #define GRIZZLY_PARTITION_READ_SELECT_FORM_H
 
 #include "common/base/buf.h"
-#include "common/sql/lexer.h"
+#include "common/sql/outline.h"
 
 #define SELECT_TABLES_MAX 64     /* SQLite's limit for a join */
 #define SELECT_TOKENS_MAX 200000 /* bounds the memory */
-
-/* In the order of the text. */
-enum select_clause {
-	SELECT_RESULT,
-	SELECT_FROM,
-	SELECT_WHERE,
-	SELECT_GROUP,
-	SELECT_HAVING,
-	SELECT_WINDOW,
-	SELECT_ORDER,
-	SELECT_LIMIT,
-	SELECT_CLAUSES
-};
+#define SELECT_CLAUSES    (CLAUSE_LIMIT + 1)
 
 /* The tokens from `from` up to, but without, `to`. */
 struct token_range {
@@ -39,7 +27,7 @@ struct select_table {
 
 struct select_form {
 	struct select_token {
-		struct sql_token t; /* a blob literal is one SQL_TOKEN_NUMBER */
+		struct sql_token t;
 		size_t next; /* the following token; after an opening parenthesis, the one after the closing one */
 	} * tokens;          /* SQL_TOKEN_END follows the last */
 	size_t count, capacity;

@@ -68,8 +68,7 @@ static bool is_empty(struct token_range r)
 
 static bool is_current_time(const struct sql_token *t)
 {
-	return sql_token_is_word(t, "CURRENT_DATE") || sql_token_is_word(t, "CURRENT_TIME") ||
-	       sql_token_is_word(t, "CURRENT_TIMESTAMP");
+	return sql_token_is_any(t, "CURRENT_DATE CURRENT_TIME CURRENT_TIMESTAMP");
 }
 
 /* A name in single quotes is a string unless it is qualified, and a few keywords never name a column. */
@@ -122,8 +121,7 @@ static struct token_range without_alias(const struct select_form *f, struct toke
 {
 	const struct sql_token *last = select_token(f, term.to - 1), *before = select_token(f, term.to - 2);
 
-	if (term.to < term.from + 2 || !sql_token_is_name(last) || sql_token_is_word(last, "ISNULL") ||
-	    sql_token_is_word(last, "NOTNULL"))
+	if (term.to < term.from + 2 || !sql_token_is_name(last) || sql_token_is_any(last, "ISNULL NOTNULL"))
 		return term;
 	if (sql_token_is_word(before, "AS"))
 		term.to -= 2;
@@ -360,8 +358,8 @@ static void put_gathered(struct splitting *s, struct buf *out, struct token_rang
 	}
 }
 
-static const char *const keywords[SELECT_CLAUSES] = {"",         " FROM ",   " WHERE ",    " GROUP BY ",
-						     " HAVING ", " WINDOW ", " ORDER BY ", " LIMIT "};
+static const char *const keywords[SELECT_CLAUSES] = {
+    [CLAUSE_FROM] = " FROM ", " WHERE ", " GROUP BY ", " HAVING ", " WINDOW ", " ORDER BY ", " LIMIT "};
 
 static void put_final(struct splitting *s, const char *gathered_name)
 {
@@ -370,13 +368,13 @@ static void put_final(struct splitting *s, const char *gathered_name)
 
 	/* The last min() or max() chooses the row of the other columns. SQLite visits ORDER BY before HAVING, and the
 	 * partial SELECT must have its aggregates in that order too. */
-	put_gathered(s, out, clauses[SELECT_RESULT]);
-	put_gathered(s, out, clauses[SELECT_ORDER]);
+	put_gathered(s, out, clauses[CLAUSE_SELECT]);
+	put_gathered(s, out, clauses[CLAUSE_ORDER]);
 	out->len = 0;
 	buf_puts(out, s->f.is_distinct ? "SELECT DISTINCT " : "SELECT ");
-	put_gathered(s, out, clauses[SELECT_RESULT]);
+	put_gathered(s, out, clauses[CLAUSE_SELECT]);
 	buf_printf(out, " FROM %s AS " GATHERED, gathered_name);
-	for (enum select_clause c = SELECT_GROUP; c < SELECT_CLAUSES; c++) {
+	for (enum sql_clause c = CLAUSE_GROUP; c < SELECT_CLAUSES; c++) {
 		buf_puts(out, is_empty(clauses[c]) ? "" : keywords[c]);
 		put_gathered(s, out, clauses[c]);
 	}
@@ -384,11 +382,11 @@ static void put_final(struct splitting *s, const char *gathered_name)
 
 /* ---- the partial SELECT */
 
-static bool is_sent(const struct splitting *s, enum select_clause c)
+static bool is_sent(const struct splitting *s, enum sql_clause c)
 {
 	return !is_empty(s->f.clauses[c]) &&
-	       (c == SELECT_FROM || c == SELECT_WHERE || (c == SELECT_GROUP && s->mode == MODE_GROUPS) ||
-		(c == SELECT_HAVING && s->sends_having) || (c == SELECT_ORDER && s->sends_limit));
+	       (c == CLAUSE_FROM || c == CLAUSE_WHERE || (c == CLAUSE_GROUP && s->mode == MODE_GROUPS) ||
+		(c == CLAUSE_HAVING && s->sends_having) || (c == CLAUSE_ORDER && s->sends_limit));
 }
 
 /* The number of the result column that a term of GROUP BY or ORDER BY may mean, or 0. It errs towards a number. */
@@ -417,14 +415,14 @@ static bool is_named(struct splitting *s, struct token_range term, size_t number
 	bool is_hidden = alias != NULL && find_column(s, NULL, alias, &(struct column_ref){0});
 	struct token_range list, item;
 
-	for (enum select_clause c = SELECT_FROM; c <= SELECT_ORDER; c++) {
+	for (enum sql_clause c = CLAUSE_FROM; c <= CLAUSE_ORDER; c++) {
 		if (!is_sent(s, c))
 			continue;
 		list = f->clauses[c];
-		for (size_t i = list.from; alias != NULL && (!is_hidden || c == SELECT_ORDER) && i < list.to; i++)
+		for (size_t i = list.from; alias != NULL && (!is_hidden || c == CLAUSE_ORDER) && i < list.to; i++)
 			if (may_be_column(select_token(f, i)) && sql_token_same_name(select_token(f, i), alias))
 				return true;
-		while ((c == SELECT_GROUP || c == SELECT_ORDER) && select_take_term(f, &list, &item))
+		while ((c == CLAUSE_GROUP || c == CLAUSE_ORDER) && select_take_term(f, &list, &item))
 			if (ordinal_of(s, item) == number)
 				return true;
 	}
@@ -433,7 +431,7 @@ static bool is_named(struct splitting *s, struct token_range term, size_t number
 
 static void put_named_results(struct splitting *s)
 {
-	struct token_range list = s->f.clauses[SELECT_RESULT], term;
+	struct token_range list = s->f.clauses[CLAUSE_SELECT], term;
 
 	for (size_t number = 1; s->ok && select_take_term(&s->f, &list, &term); number++) {
 		if (!s->groups_for_distinct && !is_named(s, term, number))
@@ -452,12 +450,12 @@ static void put_named_results(struct splitting *s)
 /* A partition needs LIMIT + OFFSET rows. The CAST keeps a sum that overflows an integer. */
 static void put_limit(const struct select_form *f, struct buf *out)
 {
-	struct token_range limit = f->clauses[SELECT_LIMIT], offset = limit;
+	struct token_range limit = f->clauses[CLAUSE_LIMIT], offset = limit;
 	size_t i = limit.from;
 
 	while (i < limit.to && !select_is_mark(f, i, ',') && !select_is_word(f, i, "OFFSET"))
 		i = f->tokens[i].next;
-	buf_puts(out, keywords[SELECT_LIMIT]);
+	buf_puts(out, keywords[CLAUSE_LIMIT]);
 	if (i < limit.to) {
 		*(select_is_mark(f, i, ',') ? &limit.from : &offset.from) = i + 1;
 		*(select_is_mark(f, i, ',') ? &offset.to : &limit.to) = i;
@@ -466,10 +464,10 @@ static void put_limit(const struct select_form *f, struct buf *out)
 		buf_puts(out, ")) AS INT)) FROM (SELECT 0 + (");
 	}
 	select_put(out, f, limit);
-	buf_puts(out, i < f->clauses[SELECT_LIMIT].to ? ") AS n))" : "");
+	buf_puts(out, i < f->clauses[CLAUSE_LIMIT].to ? ") AS n))" : "");
 }
 
-static void put_clause(const struct splitting *s, enum select_clause c)
+static void put_clause(const struct splitting *s, enum sql_clause c)
 {
 	if (!is_sent(s, c))
 		return;
@@ -483,13 +481,13 @@ static void put_where(const struct splitting *s, const struct catalog *catalog)
 	struct buf *out = &s->out->partial;
 	size_t start = out->len;
 
-	buf_puts(out, keywords[SELECT_WHERE]);
+	buf_puts(out, keywords[CLAUSE_WHERE]);
 	if (!table_put_owned(out, catalog, s->out->root_table, alias->start, (size_t)(alias->end - alias->start))) {
 		out->len = start;
-		put_clause(s, SELECT_WHERE);
-	} else if (is_sent(s, SELECT_WHERE)) {
+		put_clause(s, CLAUSE_WHERE);
+	} else if (is_sent(s, CLAUSE_WHERE)) {
 		buf_puts(out, " AND (");
-		select_put(out, &s->f, s->f.clauses[SELECT_WHERE]);
+		select_put(out, &s->f, s->f.clauses[CLAUSE_WHERE]);
 		buf_put_u8(out, ')');
 	}
 }
@@ -501,10 +499,10 @@ static void put_partial(struct splitting *s, const struct catalog *catalog)
 	buf_puts(out,
 		 s->f.is_distinct && s->mode == MODE_PLAIN && !s->groups_for_distinct ? "SELECT DISTINCT" : "SELECT");
 	buf_put(out, s->list.data + 1, s->list.len - 1);
-	put_clause(s, SELECT_FROM);
+	put_clause(s, CLAUSE_FROM);
 	put_where(s, catalog);
-	put_clause(s, SELECT_GROUP);
-	if (is_sent(s, SELECT_GROUP)) {
+	put_clause(s, CLAUSE_GROUP);
+	if (is_sent(s, CLAUSE_GROUP)) {
 		buf_put(out, s->groups.data, s->groups.len);
 	} else if (s->groups.len > 0) {
 		buf_puts(out, " GROUP BY");
@@ -512,8 +510,8 @@ static void put_partial(struct splitting *s, const struct catalog *catalog)
 	} else if (s->mode == MODE_GROUPS && s->has_columns) {
 		buf_puts(out, " HAVING count(*) > 0"); /* the columns of an empty partition's row would be NULL */
 	}
-	put_clause(s, SELECT_HAVING);
-	put_clause(s, SELECT_ORDER);
+	put_clause(s, CLAUSE_HAVING);
+	put_clause(s, CLAUSE_ORDER);
 	if (s->sends_limit)
 		put_limit(&s->f, out);
 }
@@ -523,7 +521,7 @@ static void put_partial(struct splitting *s, const struct catalog *catalog)
 /* Whether a term of GROUP BY is the root's key, or the number of a result column that is. */
 static bool is_root_key(struct splitting *s, struct token_range term)
 {
-	struct token_range list = s->f.clauses[SELECT_RESULT], result;
+	struct token_range list = s->f.clauses[CLAUSE_SELECT], result;
 	const struct sql_token *t = select_token(&s->f, term.from);
 	struct column_ref ref;
 
@@ -536,29 +534,29 @@ static bool is_root_key(struct splitting *s, struct token_range term)
 /* The router computes each group's terms again, at a later time. That must not move a partition's group to another. */
 static bool may_group_by_time(struct splitting *s)
 {
-	struct token_range list = s->f.clauses[SELECT_RESULT], term;
+	struct token_range list = s->f.clauses[CLAUSE_SELECT], term;
 
-	while ((s->f.is_distinct || !is_empty(s->f.clauses[SELECT_GROUP])) && select_take_term(&s->f, &list, &term))
+	while ((s->f.is_distinct || !is_empty(s->f.clauses[CLAUSE_GROUP])) && select_take_term(&s->f, &list, &term))
 		if (may_read_clock(&s->f, term) && mode_of(s, term) == MODE_PLAIN)
 			return true;
-	return may_read_clock(&s->f, s->f.clauses[SELECT_GROUP]);
+	return may_read_clock(&s->f, s->f.clauses[CLAUSE_GROUP]);
 }
 
 static void choose(struct splitting *s)
 {
 	const struct select_form *f = &s->f;
-	struct token_range list = f->clauses[SELECT_GROUP], term;
+	struct token_range list = f->clauses[CLAUSE_GROUP], term;
 	struct call call;
 
 	s->mode = may_group_by_time(s) ? MODE_ROWS : is_empty(list) ? MODE_PLAIN : MODE_GROUPS;
-	for (enum select_clause c = SELECT_RESULT; c < SELECT_CLAUSES; c = c == SELECT_RESULT ? SELECT_GROUP : c + 1) {
+	for (enum sql_clause c = CLAUSE_SELECT; c < SELECT_CLAUSES; c = c == CLAUSE_SELECT ? CLAUSE_GROUP : c + 1) {
 		enum mode mode = mode_of(s, f->clauses[c]);
 
 		s->mode = mode > s->mode ? mode : s->mode;
 	}
 	for (size_t i = 0; s->mode == MODE_GROUPS && i < f->count; i++) {
-		if (i == f->clauses[SELECT_FROM].from)
-			i = f->clauses[is_empty(f->clauses[SELECT_WHERE]) ? SELECT_FROM : SELECT_WHERE].to;
+		if (i == f->clauses[CLAUSE_FROM].from)
+			i = f->clauses[is_empty(f->clauses[CLAUSE_WHERE]) ? CLAUSE_FROM : CLAUSE_WHERE].to;
 		if (call_at(f, i, &call) && call.aggregate != NO_AGGREGATE && call.is_distinct) {
 			buf_puts(&s->groups, ", ");
 			select_put(&s->groups, f, call.arguments);
@@ -567,9 +565,9 @@ static void choose(struct splitting *s)
 	while (s->mode == MODE_GROUPS && s->groups.len == 0 && select_take_term(f, &list, &term))
 		s->sends_having = s->sends_having || is_root_key(s, term);
 	s->sends_limit =
-	    !is_empty(f->clauses[SELECT_LIMIT]) && !f->is_distinct && (s->mode == MODE_PLAIN || s->sends_having);
+	    !is_empty(f->clauses[CLAUSE_LIMIT]) && !f->is_distinct && (s->mode == MODE_PLAIN || s->sends_having);
 	/* DISTINCT over the base columns would lose a row that only an expression tells apart, such as hex(name). */
-	list = f->clauses[SELECT_RESULT];
+	list = f->clauses[CLAUSE_SELECT];
 	while (f->is_distinct && s->mode == MODE_PLAIN && select_take_term(f, &list, &term))
 		s->groups_for_distinct =
 		    s->groups_for_distinct || !is_column(s, without_alias(f, term), &(struct column_ref){0});
@@ -612,7 +610,7 @@ static bool read_tables(struct splitting *s, const struct catalog *catalog)
 static void put_expanded(const struct splitting *s, struct buf *out)
 {
 	const struct select_form *f = &s->f;
-	struct token_range list = f->clauses[SELECT_RESULT], term;
+	struct token_range list = f->clauses[CLAUSE_SELECT], term;
 	const char *before = " ";
 
 	select_put(out, f, (struct token_range){0, list.from});

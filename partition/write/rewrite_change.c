@@ -3,7 +3,7 @@
  *
  *	UPDATE t SET a = f(x) FROM u WHERE w
  *	SELECT t.key, t.pk, (f(x)) FROM main.t AS t, u WHERE w
- *	UPDATE t SET a = (c2) FROM grizzly_rows(?) WHERE (t.pk) = (c1)
+ *	UPDATE t SET (a) = (c2) FROM grizzly_rows(?) WHERE (t.pk) = (c1)
  */
 #include "partition/write/rewrite_priv.h"
 
@@ -17,7 +17,10 @@ struct change {
 
 static void put_column(struct buf *out, const struct rewrite *r, const char *name)
 {
-	buf_put(out, r->form.alias.start, (size_t)(r->form.alias.end - r->form.alias.start));
+	struct sql_lexer alias = {r->form.alias.start, r->form.alias.end};
+
+	write_form_quote_with(out, &alias);
+	buf_put(out, alias.p, (size_t)(alias.end - alias.p));
 	buf_puts(out, ".");
 	sql_put_identifier(out, name, strlen(name));
 }
@@ -68,13 +71,10 @@ static void put_numbered(struct buf *out, const char *prefix, size_t first, size
 static void select_row_value(struct rewrite *r, struct draft *select, struct sql_lexer value, size_t count)
 {
 	struct sql_lexer rest = value, inside;
-	struct sql_token first;
 
-	while (write_form_take_inside(&rest, &inside) && sql_skip_space(rest.p, rest.end) == rest.end)
+	while (sql_take_inside(&rest, &inside) && sql_skip_space(rest.p, rest.end) == rest.end)
 		value = rest = inside;
-	sql_token_peek(value, &first, NULL);
-	if (!sql_token_is_word(&first, "SELECT") && !sql_token_is_word(&first, "WITH") &&
-	    !sql_token_is_word(&first, "VALUES")) {
+	if (!sql_begins_select(value)) {
 		draft_put(select, r, value);
 		for (size_t i = 0; i < count; i++)
 			buf_put_u16le(&r->packed, 0);
@@ -93,18 +93,14 @@ static void select_row_value(struct rewrite *r, struct draft *select, struct sql
 /* Puts the assignment's value into the SELECT, and its columns into the UPDATE. */
 static void split_assignment(struct rewrite *r, struct draft *select, struct sql_lexer assignment)
 {
-	struct sql_lexer columns = assignment, list, item;
+	struct sql_lexer columns = sql_take_assigned(&assignment), item;
 	size_t count = 0;
 
-	if (!write_form_take_inside(&assignment, &list))
-		list = (struct sql_lexer){columns.p, sql_token_take(&assignment).end};
-	columns.end = assignment.p;
-	while (write_form_take_item(&list, &item))
-		count++;
-	while (sql_take_mark(&assignment, '='))
-		continue;
+	buf_puts(&r->write.sql, " (");
 	draft_put(&r->write, r, columns);
-	buf_puts(&r->write.sql, " = (");
+	while (sql_take_item(&columns, &item))
+		count++;
+	buf_puts(&r->write.sql, ") = (");
 	put_numbered(&r->write.sql, "grizzly_rows.", r->width, count);
 	buf_puts(&r->write.sql, ")");
 	r->width += count;
@@ -120,16 +116,13 @@ static void split_assignment(struct rewrite *r, struct draft *select, struct sql
 /* SQLite joins the tables of UPDATE's FROM before it adds the target, which matters for some joins. */
 static void select_from(const struct rewrite *r, struct draft *select)
 {
-	const struct write_form *f = &r->form;
-	struct sql_lexer l = f->from;
-	struct sql_token t = {0};
+	const struct sql_outline *f = &r->form;
 	bool nests = false;
 
 	buf_puts(&select->sql, " FROM main.");
-	buf_put(&select->sql, f->table.start, (size_t)(f->target.end - f->table.start));
-	while (!clause_is_empty(l) && (sql_take_parentheses(&l) || sql_token_next(&l, &t)))
-		nests = nests || sql_token_is_word(&t, "NATURAL") || sql_token_is_word(&t, "USING") ||
-			sql_token_is_word(&t, "RIGHT") || sql_token_is_word(&t, "FULL");
+	buf_put(&select->sql, f->name.start, (size_t)(f->head.end - f->name.start));
+	for (struct sql_lexer l = f->from; !nests && !clause_is_empty(l);)
+		nests = (sql_take_join(&l) & (JOIN_RIGHT | JOIN_BY_NAME)) != 0;
 	buf_puts(&select->sql, clause_is_empty(f->from) ? "" : nests ? ", (" : ",");
 	draft_put(select, r, f->from);
 	buf_puts(&select->sql, nests ? ")" : "");
@@ -153,20 +146,20 @@ static void write_statements(struct rewrite *r, struct change *c)
 	for (size_t i = 0; i < r->width; i++)
 		buf_put_u16le(&r->packed, 0);
 	draft_put_head(r);
-	for (const char *before = " SET"; write_form_take_item(&assignments, &assignment); before = ",") {
+	for (const char *before = " SET"; sql_take_item(&assignments, &assignment); before = ",") {
 		buf_puts(write, before);
 		split_assignment(r, &c->select, assignment);
 	}
 	select_from(r, &c->select);
 	c->select.sql.failed |= r->packed.failed;
 
-	if (r->form.verb == WRITE_UPDATE)
+	if (r->form.verb == VERB_UPDATE)
 		draft_put_rows(r);
 	buf_puts(write, " WHERE (");
 	buf_put(write, c->identity.data, c->identity.len);
-	buf_puts(write, r->form.verb == WRITE_UPDATE ? ") = (" : ") IN (SELECT ");
+	buf_puts(write, r->form.verb == VERB_UPDATE ? ") = (" : ") IN (SELECT ");
 	buf_put(write, c->given.data, c->given.len);
-	if (r->form.verb == WRITE_DELETE)
+	if (r->form.verb == VERB_DELETE)
 		draft_put_rows(r);
 	buf_puts(write, ")");
 	draft_put_tail(r);

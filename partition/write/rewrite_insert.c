@@ -39,9 +39,8 @@ static void put_default(struct buf *out, const char *text)
 	struct sql_token t = sql_token_take(&l);
 	char *name;
 
-	if (!clause_is_empty(l) || !sql_token_is_name(&t) || sql_token_is_word(&t, "NULL") ||
-	    sql_token_is_word(&t, "TRUE") || sql_token_is_word(&t, "FALSE") || sql_token_is_word(&t, "CURRENT_DATE") ||
-	    sql_token_is_word(&t, "CURRENT_TIME") || sql_token_is_word(&t, "CURRENT_TIMESTAMP")) {
+	if (!clause_is_empty(l) || !sql_token_is_name(&t) ||
+	    sql_token_is_any(&t, "NULL TRUE FALSE CURRENT_DATE CURRENT_TIME CURRENT_TIMESTAMP")) {
 		buf_printf(out, "(%s\n)", text);
 		return;
 	}
@@ -53,7 +52,7 @@ static void put_default(struct buf *out, const char *text)
 }
 
 /* Whether conflicts may keep rows from being inserted. */
-static bool may_skip(const struct write_form *f)
+static bool may_skip(const struct sql_outline *f)
 {
 	return f->conflict == WRITE_OR_IGNORE || !clause_is_empty(f->upsert);
 }
@@ -61,7 +60,7 @@ static bool may_skip(const struct write_form *f)
 /* Runs KEY_SQL only if the INSERT needs its facts, because it takes as long as the rest of a short INSERT. */
 static bool describe_key(struct rewrite *r, struct insert *in)
 {
-	const struct write_form *f = &r->form;
+	const struct sql_outline *f = &r->form;
 	bool may_default = !id_is_key(r) && (r->key < 0 || f->conflict == WRITE_OR_REPLACE);
 	struct sql_cursor q;
 
@@ -338,7 +337,7 @@ static int append_column(struct rewrite *r, const char *name)
 
 bool rewrite_insert(struct rewrite *r)
 {
-	const struct write_form *f = &r->form;
+	const struct sql_outline *f = &r->form;
 	bool has_source = !clause_is_empty(f->source);
 	struct draft one_row = {0};
 

@@ -41,7 +41,7 @@ struct rewrite {
 	void *arg;
 	struct query_error *error;
 
-	struct write_form form;
+	struct sql_outline form;
 	struct query_conn *conn; /* has the schema */
 	const struct catalog *catalog;
 	char *name;                        /* of the target */

@@ -10,7 +10,8 @@
 #include "common/query/bind.h"
 #include "common/query/typed_rows.h"
 #include "common/rows/grizzly_rows.h"
-#include "common/sql/table_names.h"
+#include "common/sql/table_walk.h"
+#include "partition/plan/parameters.h"
 
 #define ROWS_MAX        5000000
 #define ROWS_BYTES_MAX  ((size_t)256 << 20)
@@ -49,7 +50,7 @@ static bool find_variables(struct rewrite *r)
 	struct sql_lexer l = {s->sql, s->sql + s->sql_len};
 	struct buf named = {0};
 	struct sql_token t;
-	size_t largest = 0;
+	int largest = 0;
 	bool ok;
 
 	while (s->param_count > 0 && sql_token_next(&l, &t)) {
@@ -57,16 +58,14 @@ static bool find_variables(struct rewrite *r)
 
 		if (t.kind != SQL_TOKEN_VARIABLE)
 			continue;
-		v.index = *t.start == '?' ? strtoul(t.start + 1, NULL, 10) * (t.end - t.start > 1)
-					  : index_of_name(&named, &t);
+		v.index = *t.start == '?' ? (size_t)parameters_index(&t, NULL, &largest) : index_of_name(&named, &t);
 		if (v.index == 0) {
-			v.index = largest + 1;
-			buf_put(&named, &v, *t.start != '?' ? sizeof(v) : 0);
+			v.index = (size_t)++largest;
+			buf_put(&named, &v, sizeof(v));
 		}
-		largest = MAX(largest, v.index);
 		buf_put(&r->variables, &v, sizeof(v));
 	}
-	ok = !named.failed && !r->variables.failed && largest <= s->param_count;
+	ok = !named.failed && !r->variables.failed && (size_t)largest <= s->param_count;
 	buf_fini(&named);
 	return ok || rewrite_check(r, SQLITE_NOMEM);
 }
@@ -78,6 +77,7 @@ void draft_put(struct draft *d, const struct rewrite *r, struct sql_lexer clause
 	if (clause_is_empty(clause))
 		return;
 	buf_puts(&d->sql, " ");
+	write_form_quote_with(&d->sql, &clause);
 	for (size_t i = 0; i < r->variables.len / sizeof(*v) && v[i].start < clause.end; i++) {
 		if (v[i].start < clause.p)
 			continue;
@@ -105,10 +105,10 @@ void draft_put_rows(struct rewrite *r)
 static void mention_sources(struct rewrite *r)
 {
 	const struct query_statement *s = &r->plan->statement;
-	struct table_names names = {.lexer = {s->sql, s->sql + s->sql_len}};
+	struct table_walk names = {.lexer = {s->sql, s->sql + s->sql_len}};
 	struct sql_token token;
 
-	while (table_names_next(&names, &token)) {
+	while (table_walk_next(&names, USE_READ, &token)) {
 		char *name = sql_token_name(&token);
 
 		names.outer.failed |= name == NULL;
@@ -127,14 +127,13 @@ void draft_put_select(struct rewrite *r)
 		buf_printf(&r->write.sql, "%sc%zu", i > 0 ? "," : " SELECT ", i);
 	draft_put_rows(r);
 	buf_puts(&r->write.sql, " WHERE 1"); /* without it, SQLite would take an upsert for the ON of a join */
-	if (r->role == AUTH_ADMIN && !sql_take(&(struct sql_lexer){r->form.source.p, r->form.source.end}, "VALUES"))
+	if (r->role == AUTH_ADMIN && !sql_comes_next(r->form.source, "VALUES"))
 		mention_sources(r);
 }
 
 static bool may_read_table(struct sql_lexer clause)
 {
-	return !clause_is_empty(clause) &&
-	       (sql_has_token(clause.p, clause.end, "FROM") || sql_has_token(clause.p, clause.end, "IN"));
+	return !clause_is_empty(clause) && sql_has_token(clause.p, clause.end, "FROM IN");
 }
 
 void draft_put_head(struct rewrite *r)
@@ -200,14 +199,7 @@ static bool find_rows(struct selection *s, struct rewrite *r)
 /* Whether the SELECT can read no table, and has no LIKE or GLOB, which need the limits of pace.h. */
 static bool is_plain(const struct query_statement *select)
 {
-	struct sql_lexer l = {select->sql, select->sql + select->sql_len};
-	struct sql_token t;
-
-	while (sql_token_next(&l, &t))
-		if (t.kind == SQL_TOKEN_WORD && (sql_token_is_word(&t, "FROM") || sql_token_is_word(&t, "IN") ||
-						 sql_token_is_word(&t, "LIKE") || sql_token_is_word(&t, "GLOB")))
-			return false;
-	return true;
+	return !sql_has_token(select->sql, select->sql + select->sql_len, "FROM IN LIKE GLOB");
 }
 
 /* Runs a SELECT without tables, usually VALUES. group_read() would plan it, and prepare it three times. */
@@ -271,8 +263,8 @@ bool selection_read(struct selection *s, struct rewrite *r, struct draft *select
 /* The text stays as it is, because a long VALUES may repeat a parameter more often than SQLite allows parameters. */
 bool selection_read_source(struct rewrite *r)
 {
-	const struct write_form *f = &r->form;
-	bool nests = !clause_is_empty(f->with) && sql_take(&(struct sql_lexer){f->source.p, f->source.end}, "WITH");
+	const struct sql_outline *f = &r->form;
+	bool nests = !clause_is_empty(f->with) && sql_comes_next(f->source, "WITH");
 	const struct variable *v = (const struct variable *)r->variables.data;
 	struct draft select = {0};
 	size_t count = 0;
@@ -386,7 +378,7 @@ static void put_row(struct buf *out, const struct rewrite *r, const struct selec
 static bool send_share(struct rewrite *r, const struct query_statement *write, struct share *share, unsigned partition)
 {
 	struct step_statement s = {
-	    .statement = *write, .piece = (unsigned)share->last, .wants_result = r->form.verb != WRITE_CREATE};
+	    .statement = *write, .piece = (unsigned)share->last, .wants_result = r->form.verb != VERB_CREATE_TABLE};
 	bool ok;
 
 	if (share->count == 0)
@@ -484,29 +476,29 @@ static bool rewrite_create(struct rewrite *r)
 	draft_fini(&d);
 
 	r->width = r->selected.width;
-	buf_puts(&r->write.sql, "INSERT INTO");
-	draft_put(&r->write, r, r->form.target);
+	buf_puts(&r->write.sql, "INSERT INTO main.");
+	draft_put(&r->write, r, (struct sql_lexer){r->form.name.start, r->form.head.end});
 	draft_put_select(r);
 	return ok && (r->selected.count == 0 || send_write(r));
 }
 
 static bool rewrite(struct rewrite *r)
 {
-	if (!write_form_read(&r->form, r->plan->statement.sql, r->plan->statement.sql_len)) {
+	if (!sql_outline_write(&r->form, r->plan->statement.sql, r->plan->statement.sql_len)) {
 		query_error_set(r->error, QUERY_FORBIDDEN,
 				"this write cannot read tables of other partitions: read them with a SELECT first");
 		return false;
 	}
-	r->name = sql_token_name(&r->form.table);
+	r->name = sql_token_name(&r->form.name);
 	if (r->name == NULL)
 		return rewrite_check(r, SQLITE_NOMEM);
 	if (!find_variables(r))
 		return false;
-	if (r->form.verb == WRITE_CREATE)
+	if (r->form.verb == VERB_CREATE_TABLE)
 		return rewrite_create(r);
 	r->table = catalog_find_table(r->catalog, r->name);
 	r->keys_are_fixed = !rewrite_is_partitioned(r) || r->plan->has_fixed_keys;
-	return (r->form.verb == WRITE_INSERT ? rewrite_insert(r) : rewrite_change(r)) &&
+	return (r->form.verb == VERB_INSERT ? rewrite_insert(r) : rewrite_change(r)) &&
 	       (r->emit == NULL || send_write(r));
 }
 

@@ -136,10 +136,7 @@ static const char *usage_error(const struct export_job *e)
 
 static bool is_one_read(const char *sql, const char *end)
 {
-	struct sql_lexer l = {sql, end};
-
-	sql_take_with(&l);
-	return sql_kind_of(l.p, end) == SQL_READ && !sql_looks_several(sql, end);
+	return sql_main_kind_of(sql, end) == SQL_READ && !sql_looks_several(sql, end);
 }
 
 /* Decides whether the subject is a table or a query, and sets e->query. */

@@ -151,12 +151,7 @@ static void offer_keywords(struct completion *c)
 
 static bool precedes_table(const struct sql_token *t)
 {
-	static const char *const words[] = {"FROM", "JOIN", "INTO", "UPDATE", "TABLE", "VIEW", "REFERENCES"};
-
-	for (size_t i = 0; i < sizeof(words) / sizeof(words[0]); i++)
-		if (sql_token_is_word(t, words[i]))
-			return true;
-	return false;
+	return sql_token_is_any(t, "FROM JOIN INTO UPDATE TABLE VIEW REFERENCES");
 }
 
 static void complete_sql(struct completion *c, struct client *client, const char *text)

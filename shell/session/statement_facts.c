@@ -13,11 +13,8 @@ static void read_pragma(struct statement_facts *facts, struct sql_lexer *lexer)
 /* Only the tokens outside parentheses matter. */
 static void read_clauses(struct statement_facts *facts, struct sql_lexer *lexer)
 {
-	for (struct sql_token t; sql_token_next(lexer, &t);) {
-		if (sql_token_is_mark(&t, '(')) {
-			lexer->p = t.start;
-			sql_take_parentheses(lexer);
-		} else if (sql_token_is_word(&t, "WHERE")) {
+	for (struct sql_token t; sql_token_next_outer(lexer, &t);) {
+		if (sql_token_is_word(&t, "WHERE")) {
 			facts->danger = NULL;
 		} else if (sql_token_is_word(&t, "RETURNING")) {
 			facts->returns_rows = true;

@@ -97,7 +97,7 @@ static void check_split(const char *sql, size_t size)
 	sqlite3 *db;
 
 	free(form.tokens);
-	if (!is_select && !write_form_read(&(struct write_form){0}, sql, size))
+	if (!is_select && !sql_outline_write(&(struct sql_outline){0}, sql, size))
 		return;
 	FUZZ_CHECK(sqlite3_open(":memory:", &db) == SQLITE_OK &&
 		   sqlite3_exec(db, schema, NULL, NULL, NULL) == SQLITE_OK);
@@ -118,16 +118,16 @@ static void check_write_form(const char *sql, size_t size)
 	const struct catalog_table table = {.name = (char[]){"t"}, .key = (char[]){"k"}, .id = (char[]){"id"}};
 	struct sql_lexer source, row, item;
 	struct buf out = {0};
-	struct write_form f;
+	struct sql_outline f;
 
-	if (!write_form_read(&f, sql, size))
+	if (!sql_outline_write(&f, sql, size))
 		return;
-	for (source = f.source; write_form_take_row(&source, &row);)
-		while (write_form_take_item(&row, &item))
+	for (source = f.source; sql_take_row(&source, &row);)
+		while (sql_take_item(&row, &item))
 			FUZZ_CHECK(f.source.p < item.p && item.p < item.end && item.end < f.source.end);
-	if (f.verb == WRITE_INSERT)
+	if (f.verb == VERB_INSERT)
 		write_form_put_with_id(&f, &table, (int)(size % 4) - 1, &out);
-	else if (f.verb != WRITE_CREATE)
+	else if (f.verb != VERB_CREATE_TABLE)
 		write_form_put_owned(&f, &table, &out);
 	FUZZ_CHECK(!out.failed && out.len < 2 * size + 64);
 	buf_fini(&out);

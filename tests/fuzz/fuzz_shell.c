@@ -7,10 +7,10 @@
 #include <stdlib.h>
 
 #include "shell/base/screen_text.h"
+#include "common/sql/outline.h"
 #include "common/sql/splitter.h"
 #include "common/sql/statement_kind.h"
-#include "common/sql/statement_head.h"
-#include "common/sql/table_names.h"
+#include "common/sql/table_walk.h"
 #include "shell/client/json_answer.h"
 #include "shell/output/output.h"
 #include "shell/session/hints.h"
@@ -52,12 +52,12 @@ static void split(const char *text, size_t len)
 
 static void find_tables(const char *text, size_t len)
 {
-	struct table_names names = {.lexer = {text, text + len}};
-	const struct statement_head head = statement_head_read(text, text + len);
+	struct table_walk names = {.lexer = {text, text + len}};
+	const struct sql_outline head = sql_outline_head(text, text + len);
 	struct sql_token name;
 
-	FUZZ_CHECK(head.verb == HEAD_OTHER || (text <= head.name.start && head.name.end <= text + len));
-	while (table_names_next(&names, &name))
+	FUZZ_CHECK(head.verb == VERB_OTHER || (text <= head.name.start && head.name.end <= text + len));
+	while (table_walk_next(&names, USE_READ, &name))
 		FUZZ_CHECK(text <= name.start && name.start < name.end && name.end <= text + len);
 	buf_fini(&names.outer);
 }

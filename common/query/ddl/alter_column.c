@@ -13,6 +13,7 @@
 #include "common/query/conn.h"
 #include "common/query/ddl/schema_edit.h"
 #include "common/query/partition_rules/group_priv.h"
+#include "common/sql/outline.h"
 #include "common/sql/partition_alter.h"
 #include "common/sql/splitter.h"
 
@@ -31,13 +32,10 @@ static bool parse(struct parsed *p, const char *sql, const char *end)
 	struct sql_token t;
 
 	*p = (struct parsed){0};
-	if (!sql_take_alter_table(&l, &p->schema, &p->table))
+	if (!sql_take_alter_table(&l, &p->schema, &p->table) || !sql_take_keyword(&l, "ALTER"))
 		return false;
-	if (t = sql_token_take(&l), !sql_token_is_word(&t, "ALTER"))
-		return false;
+	sql_take_keyword(&l, "COLUMN");
 	p->column = sql_token_take(&l);
-	if (sql_token_is_word(&p->column, "COLUMN"))
-		p->column = sql_token_take(&l);
 	t = sql_token_take(&l);
 	p->new_name = sql_token_take(&l);
 	p->end = sql_statement_end(sql, end);
@@ -51,38 +49,21 @@ const char *alter_column_end(const char *sql, const char *end)
 	return parse(&p, sql, end) ? p.end : NULL;
 }
 
-/* Moves l over one definition in a list. Returns the end of its last token; *behind is the token after that. */
-static const char *skip_definition(struct sql_lexer *l, struct sql_token *behind)
-{
-	const char *end = l->p;
-	int depth = 0;
-
-	for (; *behind = sql_token_take(l), behind->kind != SQL_TOKEN_END; end = behind->end) {
-		depth += sql_token_is_mark(behind, '(') - sql_token_is_mark(behind, ')');
-		if (depth < 0 || (depth == 0 && sql_token_is_mark(behind, ',')))
-			break;
-	}
-	return end;
-}
-
 /* The table's text with the new definition; NULL: that is more than one, or there is no memory. */
 static char *edit_text(const char *old, const struct parsed *p)
 {
-	struct sql_lexer l = {old, old + strlen(old)}, given = {p->new_name.start, p->end};
-	struct sql_token t, name = {0};
-	const char *end = skip_definition(&given, &t), *old_end;
+	struct sql_lexer list = sql_table_definitions(old, old + strlen(old)), given = {p->new_name.start, p->end},
+			 item;
+	const char *start = p->new_name.end, *end = sql_take_until(&given, STOP_AT_COMMA).end;
+	struct sql_token name;
 
-	if (t.kind != SQL_TOKEN_END)
+	if (sql_skip_space(given.p, given.end) != given.end)
 		return NULL;
-	do
-		t = sql_token_take(&l);
-	while (t.kind != SQL_TOKEN_END && !sql_token_is_mark(&t, '('));
-	do { /* columns stand before the table's constraints */
-		name = sql_token_take(&l);
-		old_end = skip_definition(&l, &t);
-	} while (!sql_token_same_name(&name, &p->column) && t.kind != SQL_TOKEN_END);
-	return sqlite3_mprintf("%.*s%.*s%s", (int)(name.end - old), old, (int)(end - p->new_name.end), p->new_name.end,
-			       old_end);
+	while (sql_take_item(&list, &item) && sql_token_next(&item, &name)) /* columns precede the constraints */
+		if (sql_token_same_name(&name, &p->column))
+			return sqlite3_mprintf("%.*s%.*s%s", (int)(name.end - old), old, (int)(end - start), start,
+					       item.end);
+	return NULL;
 }
 
 /* ---- the database */

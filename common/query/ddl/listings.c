@@ -7,6 +7,7 @@
 #include "common/query/ddl/built_index.h"
 #include "common/query/functions/table_function.h"
 #include "common/sql/copy_steps.h"
+#include "common/sql/outline.h"
 #include "common/sql/statement_kind.h"
 #include "common/sql/table.h"
 
@@ -96,8 +97,8 @@ static bool may_be_table(const struct sql_token *t, const struct sql_token befor
 {
 	if (sql_token_is_mark(&before[0], '.'))
 		return !sql_token_is_named(&before[1], "temp") || !sql_has_word(t->start, t->end, "sqlite_");
-	return *t->start != '\'' || sql_token_is_word(&before[0], "FROM") || sql_token_is_word(&before[0], "JOIN") ||
-	       sql_token_is_word(&before[0], "AS") || sql_token_is_mark(next, '.');
+	return *t->start != '\'' || sql_clause_at(&before[1], &before[0], t->end) == CLAUSE_FROM ||
+	       sql_token_is_any(&before[0], "JOIN AS") || sql_token_is_mark(next, '.');
 }
 
 /* False: the statement names no listing itself. */
@@ -130,18 +131,12 @@ static void put_string(sqlite3_str *out, const struct sql_token *t)
 /* PRAGMA [schema.]name[(argument)] as a SELECT. */
 static bool put_pragma(sqlite3_str *out, struct sql_lexer l)
 {
-	struct sql_token schema = {0}, name, t, argument = {0};
+	struct sql_token schema, name, argument = {0};
 	bool of_tables;
 
 	sql_token_take(&l);
-	name = sql_token_take(&l);
-	t = sql_token_take(&l);
-	if (sql_token_is_mark(&t, '.')) {
-		schema = name;
-		name = sql_token_take(&l);
-		t = sql_token_take(&l);
-	}
-	if (sql_token_is_mark(&t, '(') || sql_token_is_mark(&t, '='))
+	name = sql_take_qualified(&l, &schema);
+	if (sql_take_mark(&l, '(') || sql_take_mark(&l, '='))
 		argument = sql_token_take(&l);
 	of_tables = sql_token_is_named(&name, "table_list");
 	sqlite3_str_appendf(out, "SELECT * FROM " PREFIX "pragma_%s_list(", of_tables ? "table" : "index");
@@ -157,20 +152,17 @@ static bool put_filtered(sqlite3_str *out, sqlite3 *db, unsigned read, const cha
 {
 	struct sql_lexer l = {sql, sql + strlen(sql)};
 	enum sql_kind kind = sql_kind_of(l.p, l.end);
-	bool is_table = false;
-	struct sql_token t;
+	struct sql_outline head;
 
 	if (kind == SQL_PRAGMA)
 		return put_pragma(out, l);
 	if (!sql_may_change_schema(kind))
 		return put_replaced(out, db, read, l);
-	while (t = sql_token_take(&l), !sql_token_is_word(&t, "AS")) {
-		if (t.kind == SQL_TOKEN_END || sql_token_is_mark(&t, '(') || sql_token_is_word(&t, "ALTER"))
-			return false;
-		is_table = is_table || sql_token_is_word(&t, "TABLE");
-	}
-	sqlite3_str_appendf(out, "%.*s ", (int)(l.p - sql), sql);
-	return is_table && put_replaced(out, db, read, l);
+	head = sql_outline_head(l.p, l.end);
+	if (!head.selects)
+		return false;
+	sqlite3_str_appendf(out, "%.*s ", (int)(head.source.p - sql), sql);
+	return put_replaced(out, db, read, head.source);
 }
 
 /* ---- the statement */

@@ -8,7 +8,7 @@
 #include "common/base/clock.h"
 #include "common/query/conn.h"
 #include "common/query/ddl/child_tables.h"
-#include "common/sql/table_names.h"
+#include "common/sql/table_walk.h"
 
 /* ---- notes */
 
@@ -138,10 +138,10 @@ static int64_t table_position(struct query_conn *c, const char *table, struct qu
 static void note_sources(struct query_conn *c, const char *sql, const char *target, size_t first,
 			 struct query_error *error)
 {
-	struct table_names names = {.lexer = {sql, sql + strlen(sql)}};
+	struct table_walk names = {.lexer = {sql, sql + strlen(sql)}};
 	struct sql_token token;
 
-	while (c->rebuilds.notes.count - first < REBUILD_RECENT_MAX && table_names_next(&names, &token)) {
+	while (c->rebuilds.notes.count - first < REBUILD_RECENT_MAX && table_walk_next(&names, USE_READ, &token)) {
 		char *source = sql_token_name(&token);
 
 		names.outer.failed |= source == NULL;
@@ -209,15 +209,15 @@ static void note_rename(struct query_conn *c, const char *from, const struct sql
 	sqlite3_free(to);
 }
 
-void rebuild_watch(struct query_conn *c, const struct statement_head *head, const char *table, const char *sql,
+void rebuild_watch(struct query_conn *c, const struct sql_outline *head, const char *table, const char *sql,
 		   struct query_error *error)
 {
-	if (head->verb == HEAD_CREATE_TABLE && !sql_table_exists(c->db, head->schema, table)) {
+	if (head->verb == VERB_CREATE_TABLE && !sql_table_exists(c->db, head->schema, table)) {
 		rebuild_note(c, NOTE_CREATED, table, "", error);
 		note_copy(c, sql, table, error);
-	} else if (head->verb == HEAD_INSERT_SELECT && is_new(c, head->schema, table, error)) {
+	} else if (head->verb == VERB_INSERT && head->selects && is_new(c, head->schema, table, error)) {
 		note_copy(c, sql, table, error);
-	} else if (head->verb == HEAD_RENAME_TABLE && strcmp(head->schema, "main") == 0) {
+	} else if (head->verb == VERB_RENAME_TABLE && strcmp(head->schema, "main") == 0) {
 		note_rename(c, table, &head->new_name, error);
 	}
 }

@@ -13,7 +13,7 @@
 #include <pthread.h>
 
 #include "common/query/ddl/schema_edit.h"
-#include "common/sql/statement_head.h"
+#include "common/sql/outline.h"
 
 #define REBUILD_RECENT_MS  (10 * 60 * 1000)
 #define REBUILD_RECENT_MAX 1000
@@ -76,7 +76,7 @@ const struct table_note *table_notes_find(const struct table_notes *notes, size_
 					  const char *table);
 
 /* Notes a CREATE TABLE, INSERT … SELECT or RENAME of `table` that is about to run. */
-void rebuild_watch(struct query_conn *c, const struct statement_head *head, const char *table, const char *sql,
+void rebuild_watch(struct query_conn *c, const struct sql_outline *head, const char *table, const char *sql,
 		   struct query_error *error);
 
 /* Decides whether a DROP of this table of the main schema would be part of a rebuild. */

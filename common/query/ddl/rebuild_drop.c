@@ -97,7 +97,7 @@ static bool has_children(struct query_conn *c, const char *table, struct query_e
 static void before_step(struct query_conn *c, const struct statement *s, struct query_error *error)
 {
 	const char *sql = sqlite3_sql(s->stmt);
-	struct statement_head head = statement_head_read(sql, sql + strlen(sql));
+	struct sql_outline head = sql_outline_head(sql, sql + strlen(sql));
 	char *table = sql_token_name(&head.name);
 
 	if (table == NULL) {
@@ -106,7 +106,7 @@ static void before_step(struct query_conn *c, const struct statement *s, struct 
 	}
 	if (head.schema == NULL)
 		head.schema = c->scope.temporary && sql_table_exists(c->db, "temp", table) ? "temp" : "main";
-	if (head.verb != HEAD_DROP_TABLE) {
+	if (head.verb != VERB_DROP_TABLE) {
 		rebuild_watch(c, &head, table, sql, error);
 	} else if (strcmp(head.schema, "main") == 0 && sql_table_exists(c->db, "main", table)) {
 		if (!c->scope.switched[SWITCH_FOREIGN_KEYS] && has_children(c, table, error))

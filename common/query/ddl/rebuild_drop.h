@@ -12,7 +12,7 @@
 
 typedef int rebuild_step_fn(struct query_conn *c, const struct statement *s, enum auth_role role, bool may_write);
 
-/* Wraps the first step of an admin's statement that has a head (statement_head.h). Returns a code of step.h. */
+/* Wraps the first step of an admin's statement whose has_head is set. Returns a code of step.h. */
 int rebuild_step(struct query_conn *c, const struct statement *s, rebuild_step_fn *step);
 
 /* Call it before a client's transaction commits. After an error nothing has changed, so the client can go on. */

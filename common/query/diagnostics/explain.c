@@ -12,11 +12,6 @@
 
 /* ---- the text */
 
-static bool is_literal(const struct sql_token *t)
-{
-	return t->kind == SQL_TOKEN_NUMBER || (t->kind == SQL_TOKEN_QUOTED && *t->start == '\'');
-}
-
 /* False: there is no room for more. */
 static bool put_script(struct buf *out, const struct query_statement *script, size_t end)
 {
@@ -29,7 +24,7 @@ static bool put_script(struct buf *out, const struct query_statement *script, si
 			return false;
 		if (behind != NULL && t.start > behind)
 			buf_puts(out, " ");
-		if (is_literal(&t))
+		if (sql_token_is_literal(&t))
 			buf_puts(out, "?");
 		else
 			buf_put(out, t.start, (size_t)(t.end - t.start));

@@ -10,7 +10,7 @@
 
 #include <sys/param.h>
 
-#include "common/sql/statement_head.h"
+#include "common/sql/outline.h"
 
 #define REBUILD_COPIES 3 /* a rebuild repeats a table up to three times */
 
@@ -41,13 +41,13 @@ static uint64_t room_for_deletes(const struct capture *cp, bool is_rename)
 
 void capture_begin_leaving(struct capture *cp, const char *sql)
 {
-	const struct statement_head head = statement_head_read(sql, sql + strlen(sql));
-	const bool is_rename = head.verb == HEAD_RENAME_TABLE;
+	const struct sql_outline head = sql_outline_head(sql, sql + strlen(sql));
+	const bool is_rename = head.verb == VERB_RENAME_TABLE;
 	struct capture_leaving *l = &cp->leaving;
 	struct capture_saved saved;
 	char *name;
 
-	if (!is_rename && head.verb != HEAD_DROP_TABLE)
+	if (!is_rename && head.verb != VERB_DROP_TABLE)
 		return;
 	saved = capture_enter(cp);
 	name = sql_token_name(&head.name);

@@ -4,6 +4,7 @@
 #include <stdlib.h>
 
 #include "common/query/step.h"
+#include "common/sql/outline.h"
 #include "common/sql/partition_alter.h"
 
 /* Returns the first value of the first row, or 0. Closes the cursor. */
@@ -51,22 +52,17 @@ static bool parse_ddl(struct ddl_text *d, const char *sql)
 	d->is_virtual = !sql_take(&l, "UNIQUE") && sql_take(&l, "VIRTUAL");
 	if ((d->type = take_one(&l, types, FEED_OF_TRIGGER + 1)) > FEED_OF_TRIGGER)
 		return false;
-	sql_take(&l, d->change == FEED_CREATE ? "IF NOT EXISTS" : "IF EXISTS");
-	d->name = sql_token_take(&l);
-	if (sql_take_mark(&l, '.'))
-		d->name = sql_token_take(&l);
+	d->name = sql_outline_head(sql, end).name;
 	return true;
 }
 
 /* Copies the first statement, without the comments around it and its semicolon. */
 static char *copy_statement(const char *sql)
 {
-	struct sql_lexer l = {sql, sql + strlen(sql)};
-	const char *start = l.p = sql_skip_blank(l.p, l.end), *end = start;
+	const char *end = sql + strlen(sql);
+	const struct sql_lexer first = sql_take_until(&(struct sql_lexer){sql_skip_blank(sql, end), end}, 0);
 
-	for (struct sql_token t; t = sql_token_take(&l), t.kind != SQL_TOKEN_END && !sql_token_is_mark(&t, ';');)
-		end = t.end;
-	return strndup(start, (size_t)(end - start));
+	return strndup(first.p, (size_t)(first.end - first.p));
 }
 
 /* sql is a CREATE as sqlite_schema has it, a client's ALTER or DROP, or NULL if memory ran out. */

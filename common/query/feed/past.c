@@ -16,10 +16,10 @@
 #include "common/query/bind.h"
 #include "common/query/conn.h"
 #include "common/query/feed/feed_state.h"
+#include "common/sql/outline.h"
 #include "common/sql/splitter.h"
-#include "common/sql/statement_head.h"
 #include "common/sql/statement_kind.h"
-#include "common/sql/table_names.h"
+#include "common/sql/table_walk.h"
 
 #define SOURCES_MAX   2000    /* names of tables and views in one request */
 #define CLOCK_SKEW_US 1000000 /* a client's clock may be this far ahead */
@@ -86,14 +86,14 @@ static enum query_code add_source(struct past *p, const struct sql_token *token)
 
 static enum query_code add_sources(struct past *p, const char *sql, const char *end)
 {
-	struct table_names names = {.lexer = {sql, end}};
+	struct table_walk names = {.lexer = {sql, end}};
 	enum query_code code = QUERY_OK;
 	struct sql_token name;
 
 	for (; (sql = sql_skip_blank(sql, end)) < end; sql = sql_statement_end(sql, end))
 		if (sql_kind_of(sql, end) == SQL_PRAGMA)
 			return query_error_set(p->error, QUERY_CONFLICT, "a PRAGMA cannot read the past");
-	while (code == QUERY_OK && table_names_next(&names, &name))
+	while (code == QUERY_OK && table_walk_next(&names, USE_READ, &name))
 		code = guard_spend(&p->c->guard, 1) ? add_source(p, &name) : check(p, SQLITE_INTERRUPT);
 	if (names.outer.failed)
 		code = check(p, SQLITE_NOMEM);
@@ -200,9 +200,9 @@ static enum query_code check_schema_event(struct past *p)
 {
 	const struct feed_decoder *d = &p->decoder;
 	bool is_read = (d->type == FEED_OF_TABLE || d->type == FEED_OF_VIEW) && find_source(p, &d->name) != NULL;
-	const struct statement_head head = statement_head_read(d->sql.data.bytes, d->sql.data.bytes + d->sql.data.len);
+	const struct sql_outline head = sql_outline_head(d->sql.data.bytes, d->sql.data.bytes + d->sql.data.len);
 
-	if (!is_read && !(head.verb == HEAD_RENAME_TABLE && has_source(p, &head.new_name)))
+	if (!is_read && !(head.verb == VERB_RENAME_TABLE && has_source(p, &head.new_name)))
 		return QUERY_OK;
 	return query_error_set(p->error, QUERY_CONFLICT, "\"as_of\" cannot go back beyond this schema change: %.*s",
 			       (int)(d->sql.data.len < 200 ? d->sql.data.len : 200), d->sql.data.bytes);

@@ -126,7 +126,7 @@ enum query_code group_alter(struct query_conn *c, const char *sql, struct query_
 /* l is after RENAME. The new name is the statement's last token. */
 static void follow_rename(struct query_conn *c, struct sql_lexer l, struct query_error *error)
 {
-	const bool is_table = sql_take(&l, "TO");
+	const bool is_table = sql_take_keyword(&l, "TO");
 	struct sql_token t, last = {0};
 	char *name;
 

@@ -1,12 +1,12 @@
 /*
  * group_rules.c - the rules that keep rows with different keys from constraining each other (see group_priv.h).
  *
- * The tables that a trigger or a statement uses are found in its text and in that of its views (table_names.h).
+ * The tables that a trigger or a statement uses are found in its text and in that of its views (table_walk.h).
  */
 #include "common/query/partition_rules/group_priv.h"
 
 #include "common/query/ddl/schema_edit.h"
-#include "common/sql/table_names.h"
+#include "common/sql/table_walk.h"
 
 static const char *const kind_names[TABLE_KINDS] = {
     [TABLE_ORDINARY] = "ordinary", [TABLE_PARTITIONED] = "partitioned", [TABLE_COPIED] = "copied"};
@@ -58,38 +58,13 @@ static void add_name(struct uses *u, const struct sql_token *token, bool writes)
 	sqlite3_free(name);
 }
 
-/* Adds the tables that statements write, and the one that a trigger is on. */
-static void add_targets(struct uses *u, struct sql_lexer l)
+static void add_tables(struct uses *u, const char *sql, unsigned uses)
 {
-	bool expects_on = false;
-	struct sql_token t;
-
-	while (sql_token_next(&l, &t)) {
-		const bool is_on = expects_on && sql_token_is_word(&t, "ON");
-		struct sql_lexer ahead = l;
-		struct sql_token name;
-
-		expects_on = !is_on && (expects_on || sql_token_is_word(&t, "TRIGGER"));
-		if (!is_on && !sql_token_is_word(&t, "INTO") && !(sql_token_is_word(&t, "UPDATE") && !expects_on) &&
-		    !(sql_token_is_word(&t, "DELETE") && sql_take(&ahead, "FROM")))
-			continue;
-		if (sql_take(&ahead, "OR"))
-			sql_token_take(&ahead);
-		name = sql_token_take(&ahead);
-		if (sql_take_mark(&ahead, '.'))
-			name = sql_token_take(&ahead);
-		if (sql_token_is_name(&name))
-			add_name(u, &name, !is_on);
-	}
-}
-
-static void add_sources(struct uses *u, const char *sql)
-{
-	struct table_names names = {.lexer = {sql, sql + strlen(sql)}};
+	struct table_walk names = {.lexer = {sql, sql + strlen(sql)}};
 	struct sql_token name;
 
-	while (u->error->code == QUERY_OK && table_names_next(&names, &name))
-		add_name(u, &name, false);
+	while (u->error->code == QUERY_OK && table_walk_next(&names, uses, &name))
+		add_name(u, &name, names.use == USE_WRITE);
 	u->views.failed |= names.outer.failed;
 	buf_fini(&names.outer);
 }
@@ -99,13 +74,13 @@ struct table_kinds group_find_kinds(struct query_conn *c, const char *sql, struc
 	struct table_kinds kinds = {0};
 	struct uses u = {.c = c, .error = error, .out = &kinds};
 
-	add_targets(&u, (struct sql_lexer){sql, sql + strlen(sql)});
-	add_sources(&u, sql);
+	add_tables(&u, sql, USE_WRITE | USE_TRIGGER);
+	add_tables(&u, sql, USE_READ);
 	for (size_t at = 0; at < u.views.len && !u.views.failed; at += strlen((char *)u.views.data + at) + 1) {
 		char *view = sqlite3_mprintf("%s", u.views.data + at); /* the buffer may move */
 
 		u.views.failed = view == NULL;
-		add_sources(&u, view != NULL ? view : "");
+		add_tables(&u, view != NULL ? view : "", USE_READ);
 		sqlite3_free(view);
 	}
 	if (u.views.failed)

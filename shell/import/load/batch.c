@@ -56,12 +56,11 @@ static void put_statement(struct buf *out, const char *sql, size_t len)
 	while (may_have_blobs && sql_token_next(&l, &t)) {
 		size_t before = params.len;
 
-		if (!sql_token_is_word(&t, "x") || l.p == l.end || *l.p != '\'' || !sql_token_next(&l, &t) ||
-		    (size_t)(t.end - t.start) < LITERAL_BYTES_MAX)
+		if (t.kind != SQL_TOKEN_BLOB || (size_t)(t.end - t.start) <= LITERAL_BYTES_MAX)
 			continue;
 		buf_puts(&params, before == 0 ? ",\"params\":[" : ",");
-		if (convert_hex_blob(&params, t.start - 1, t.end - t.start + 1)) {
-			buf_put(&text, sql, t.start - 1 - sql);
+		if (convert_hex_blob(&params, t.start, t.end - t.start)) {
+			buf_put(&text, sql, t.start - sql);
 			buf_puts(&text, "? ");
 			sql = t.end;
 		} else {

@@ -5,7 +5,7 @@
 #include "common/sql/literal.h"
 #include "common/sql/splitter.h"
 #include "common/sql/statement_kind.h"
-#include "common/sql/table_names.h"
+#include "common/sql/table_walk.h"
 #include "tests/unit/unit.h"
 
 #define COUNT(array) (sizeof(array) / sizeof((array)[0]))
@@ -230,11 +230,11 @@ UNIT_TEST(every_name_of_a_table_is_found)
 	};
 
 	for (size_t i = 0; i < COUNT(cases); i++) {
-		struct table_names names = {.lexer = lexer_of(cases[i][0])};
+		struct table_walk names = {.lexer = lexer_of(cases[i][0])};
 		struct buf found = {0};
 		struct sql_token name;
 
-		while (table_names_next(&names, &name))
+		while (table_walk_next(&names, USE_READ, &name))
 			buf_printf(&found, "%.*s ", (int)(name.end - name.start), name.start);
 		buf_put_u8(&found, '\0');
 		CU_ASSERT_STRING_EQUAL(found.data, cases[i][1]);

@@ -5,11 +5,11 @@
 static const struct catalog_table table = {
     .name = (char[]){"it's"}, .key = (char[]){"k"}, .key_cid = 2, .id = (char[]){"id"}, .id_cid = 3};
 
-static struct write_form form_of(const char *sql)
+static struct sql_outline form_of(const char *sql)
 {
-	struct write_form f;
+	struct sql_outline f;
 
-	UNIT_EQ(write_form_read(&f, sql, strlen(sql)), true);
+	UNIT_EQ(sql_outline_write(&f, sql, strlen(sql)), true);
 	return f;
 }
 
@@ -22,7 +22,7 @@ static void check_text(struct buf *out, const char *expected)
 /* expected has the columns, source, FROM, WHERE, upsert, RETURNING and LIMIT. */
 static void check_clauses(const char *sql, const char *expected)
 {
-	const struct write_form f = form_of(sql);
+	const struct sql_outline f = form_of(sql);
 	const struct sql_lexer clauses[] = {f.columns, f.source, f.from, f.where, f.upsert, f.returning, f.limit};
 	struct buf out = {0};
 
@@ -44,12 +44,12 @@ UNIT_TEST(keywords_end_a_clause_only_where_they_begin_the_next)
 		      "ORDER BY a LIMIT 1; SELECT 1",
 		      "|a = b IS DISTINCT FROM (SELECT 1 FROM x WHERE 2)|y|3|||ORDER BY a LIMIT 1|");
 	check_clauses("CREATE TABLE IF NOT EXISTS t AS SELECT 1 WHERE 2;", "|SELECT 1 WHERE 2||||||");
-	UNIT_EQ(write_form_read(&(struct write_form){0}, "CREATE TABLE t(a)", 17), false);
+	UNIT_EQ(sql_outline_write(&(struct sql_outline){0}, "CREATE TABLE t(a)", 17), false);
 }
 
 static void check_with_id(sqlite3 *db, const char *sql, int key_position, const char *expected)
 {
-	const struct write_form f = form_of(sql);
+	const struct sql_outline f = form_of(sql);
 	struct buf out = {0};
 	int key, id;
 
@@ -79,7 +79,7 @@ UNIT_TEST(a_row_gets_a_generated_id)
 
 static void check_owned(const char *sql, const char *expected)
 {
-	const struct write_form f = form_of(sql);
+	const struct sql_outline f = form_of(sql);
 	struct buf out = {0};
 
 	write_form_put_owned(&f, &table, &out);
@@ -89,6 +89,7 @@ static void check_owned(const char *sql, const char *expected)
 UNIT_TEST(a_change_ignores_the_rows_of_other_owners)
 {
 	check_owned("DELETE FROM t -- all", "DELETE FROM t WHERE grizzly_owns(t.\"k\") -- all");
+	check_owned("DELETE FROM t WHERE with", "DELETE FROM t WHERE ([with]) AND grizzly_owns(t.\"k\")");
 	check_owned("UPDATE t AS u SET a = 1 WHERE b OR c RETURNING a",
 		    "UPDATE t AS u SET a = 1 WHERE (b OR c) AND grizzly_owns(u.\"k\") RETURNING a");
 }

@@ -1,0 +1,127 @@
+/*
+ * outline.h - the structure of an SQL statement: its verb, its object, its clauses, and the lists and joins in them.
+ *
+ * SQLite accepts many keywords as names, among them CONFLICT, WINDOW, WITH and LEFT. This module decides where such a
+ * word is a keyword, so that no other has to. table_walk.h builds on it to find the tables at any depth.
+ *
+ * This is no full parser. A clause or an expression is a span of the text, so nothing is allocated, and time is linear.
+ * The results are meaningful only for a statement that SQLite accepts, but any text is safe. Pure; cannot fail.
+ */
+#ifndef GRIZZLY_COMMON_SQL_OUTLINE_H
+#define GRIZZLY_COMMON_SQL_OUTLINE_H
+
+#include "common/sql/lexer.h"
+
+/* ---- clauses */
+
+/* Those from SELECT to LIMIT are in the order of a simple SELECT. */
+enum sql_clause {
+	CLAUSE_NONE,
+	CLAUSE_SELECT, /* the result columns */
+	CLAUSE_FROM,
+	CLAUSE_WHERE,
+	CLAUSE_GROUP,
+	CLAUSE_HAVING,
+	CLAUSE_WINDOW,
+	CLAUSE_ORDER,
+	CLAUSE_LIMIT,
+	CLAUSE_COMPOUND, /* UNION, EXCEPT or INTERSECT */
+	CLAUSE_WITH,
+	CLAUSE_VALUES,
+	CLAUSE_SET,
+	CLAUSE_UPSERT, /* ON CONFLICT */
+	CLAUSE_RETURNING,
+};
+
+/* The clause that begins with t. before is the previous token, or NULL outside an expression; end is the text's. */
+enum sql_clause sql_clause_at(const struct sql_token *before, const struct sql_token *t, const char *end);
+/* Whether a SELECT comes next. It may begin with WITH or VALUES. */
+bool sql_begins_select(struct sql_lexer l);
+/* Whether the definition of a common table expression (CTE) or of a window comes next. Sets *name. */
+bool sql_begins_definition(struct sql_lexer l, struct sql_token *name);
+
+#define STOP_AT(clause)    (1u << (clause))
+#define STOP_AT_COMMA      STOP_AT(CLAUSE_NONE)
+#define STOP_AT_ANY_CLAUSE (~STOP_AT_COMMA)
+
+/* Takes all before the first of the stops outside parentheses, a semicolon, or an unmatched closing parenthesis. The
+ * span ends with a token, so that no comment can swallow what is appended to it. */
+struct sql_lexer sql_take_until(struct sql_lexer *l, unsigned stops);
+/* The same after a keyword. The span is empty if that keyword does not come next. */
+struct sql_lexer sql_take_clause(struct sql_lexer *l, const char *keyword, unsigned stops);
+
+static inline bool clause_is_empty(struct sql_lexer span)
+{
+	return span.p == span.end;
+}
+
+/* ---- lists */
+
+/* Takes parentheses, if they come next, and sets *inside to their content. */
+bool sql_take_inside(struct sql_lexer *l, struct sql_lexer *inside);
+/* Takes the next item of a list, and its comma. False: the list has ended. */
+bool sql_take_item(struct sql_lexer *list, struct sql_lexer *item);
+/* Takes the next row of `VALUES (…), (…)`, and sets *row to the list of its values. False: no row follows; *source is
+ * then empty unless it is more than a list of rows. */
+bool sql_take_row(struct sql_lexer *source, struct sql_lexer *row);
+/* Takes `column =` or `(column, …) =` from an item of SET, and returns the list of the columns. */
+struct sql_lexer sql_take_assigned(struct sql_lexer *assignment);
+/* The text of a CREATE TABLE from its first column on, for sql_take_item(). */
+struct sql_lexer sql_table_definitions(const char *sql, const char *end);
+
+/* ---- what follows a table's name, in this order */
+
+bool sql_take_alias(struct sql_lexer *l, struct sql_token *alias); /* [AS] alias. False: *alias is unchanged */
+bool sql_take_hint(struct sql_lexer *l);                           /* INDEXED BY name, or NOT INDEXED */
+
+enum { JOIN_LEFT = 1, JOIN_RIGHT = 2 /* or FULL */, JOIN_BY_NAME = 4 /* NATURAL or USING */ };
+
+/* Takes all up to the next table of a FROM clause, and returns the JOIN_ flags of what it has taken. */
+unsigned sql_take_join(struct sql_lexer *from);
+
+/* ---- statements */
+
+enum sql_verb {
+	VERB_OTHER,
+	VERB_INSERT, /* or REPLACE */
+	VERB_UPDATE,
+	VERB_DELETE,
+	VERB_ALTER_OTHER,
+	VERB_DROP_OTHER,
+	/* The following create an object, or take a table's name away. */
+	VERB_CREATE_TABLE,
+	VERB_CREATE_TRIGGER,
+	VERB_CREATE_OTHER, /* an index, a view or a virtual table */
+	VERB_RENAME_TABLE,
+	VERB_DROP_TABLE,
+};
+
+enum write_conflict { WRITE_OR_OTHER, WRITE_OR_REPLACE, WRITE_OR_IGNORE, WRITE_OR_FAIL };
+
+struct sql_outline {
+	enum sql_verb verb;
+	enum write_conflict conflict;
+	const char *schema;           /* "main" or "temp"; NULL if SQLite searches both */
+	struct sql_token name, alias; /* of the object; the alias is the name if the statement has none */
+	struct sql_token new_name;    /* of VERB_RENAME_TABLE */
+	bool if_not_exists;           /* it is a CREATE … IF NOT EXISTS, and not of a temporary object */
+	bool selects;                 /* it is an INSERT … SELECT or a CREATE TABLE … AS */
+
+	/* In the order of the text. A span is empty if the statement lacks it. */
+	struct sql_lexer with;    /* WITH and its tables */
+	struct sql_lexer head;    /* from the verb to the alias */
+	struct sql_lexer columns; /* of an INSERT, without the parentheses */
+	struct sql_lexer source;  /* VALUES or SELECT; empty for DEFAULT VALUES. Of an UPDATE, what follows SET */
+	struct sql_lexer from;    /* of an UPDATE, without the keyword */
+	struct sql_lexer where;   /* of an UPDATE or DELETE, without the keyword */
+	struct sql_lexer upsert, returning; /* with their keywords */
+	struct sql_lexer limit;             /* ORDER BY and LIMIT of an UPDATE or DELETE, with their keywords */
+};
+
+/* Reads the first statement only as far as `columns`. `source` is all the rest of the text. */
+struct sql_outline sql_outline_head(const char *sql, const char *end);
+/* Reads all of an INSERT, UPDATE, DELETE or CREATE TABLE … AS. False: it is another statement, or creates a temporary
+ * table. */
+bool sql_outline_write(struct sql_outline *o, const char *sql, size_t len);
+
+#endif
