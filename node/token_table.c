@@ -47,7 +47,7 @@ enum db_err token_table_look(struct token_table *t, bool *changed, struct errmsg
 	q = sql_open(t->db, "SELECT sealed FROM " TABLE);
 	if (sql_next(&q))
 		err = take_row(t, q.stmt, changed, em);
-	if (sql_close(&q) != SQLITE_OK && q.rc != SQLITE_ERROR) /* the latter: no such table yet */
+	if (sql_close(&q) != SQLITE_OK && q.rc != SQLITE_ERROR) /* SQLITE_ERROR: no such table yet */
 		err = errmsg_set(em, DB_IO, "cannot read " TABLE ": %s", sqlite3_errmsg(t->db));
 	if (err == DB_OK)
 		t->lsn = lsn;

@@ -72,7 +72,7 @@ enum query_code feed_reader_first(struct feed_reader *r, uint64_t *first, struct
 		*first = (uint64_t)sql_int(&q, 0);
 		r->is_private = sql_int(&q, 1) != 0;
 	}
-	if (sql_close(&q) != SQLITE_OK && q.rc != SQLITE_ERROR) /* the latter means that the tables do not exist */
+	if (sql_close(&q) != SQLITE_OK && q.rc != SQLITE_ERROR) /* SQLITE_ERROR means that the tables do not exist */
 		return fail(q.rc, error);
 	if (!is_on || (r->is_private && !r->accepts_private))
 		return query_error_set(error, QUERY_CONFLICT,

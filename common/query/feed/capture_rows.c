@@ -26,7 +26,7 @@ struct captured_table {
 	struct captured_table *next;
 	struct sql_table t;
 	struct buf description; /* its 'T' entry */
-	sqlite3_stmt *by_key; /* NULL until it is needed */
+	sqlite3_stmt *by_key;   /* NULL until it is needed */
 	char name[];
 };
 

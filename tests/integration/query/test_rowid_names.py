@@ -94,6 +94,10 @@ def partitions_find_the_rowid(ctx):
     g.add(*g.start_empty())
     g.rebalance()
     check(lambda sql: g.query(sql, at=2).rows)
+    path = os.path.join(ctx.directory, "copy.db")
+    grizzly(g[2], "dump", "-o", path)
+    with contextlib.closing(sqlite3.connect(path)) as db:
+        check(db.execute)
     assert g.query("SELECT sum(rowid), sum(_rowid_), sum(oid) FROM p").rows == [[80, 160, 240]]
     for name, _, rowid in [*TABLES, KEYED]:
         g.ok(f"DELETE FROM {name} WHERE k IN (SELECT k FROM p)")
