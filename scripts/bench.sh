@@ -21,11 +21,11 @@ print_help() {
 	  --quick          short runs: a smoke test, not a measurement
 	  --only NAME      one of disk, store, pipeline, catchup, snapshot, memory, reads, writes, bulk, import, lag, tools,
 	                   failover, restart, add-replica, federation, flood, greedy, guarded, hosts, clients, large,
-	                   peers, bucket, feed, partitions, vectors (needs npm); may be repeated
+	                   peers, bucket, feed, partitions, hops, vectors (needs npm); may be repeated
 	  --beside REVISION
 	                   build that git revision, and compare it with this tree in alternating rounds (9, or --rounds):
 	                   memory, reads, writes, scans, failover, idle and archived (writes with the feed and a bucket),
-	                   or those of them that --only names
+	                   or those of them that --only names; also hops, if --only names it
 	  --size-gb N      large, bucket: size of the database (1); needs four to seven times that on the disk
 	  --part NAME      large: measure only this: the rest of a name tests/bench/large_NAME.py; may be repeated
 	  --postgres       compare with scratch servers of PostgreSQL 15, which is installed for it: writes with two standbys

@@ -35,6 +35,7 @@ import tools  # noqa: E402
 from beside import Beside  # noqa: E402
 from bench_cluster import BenchError, Client, Cluster, cpu_seconds, memory_kib  # noqa: E402
 from feed import Feed  # noqa: E402
+from hops import measure_hops  # noqa: E402
 from partitions import Partitions  # noqa: E402
 from postgres import Postgres  # noqa: E402
 
@@ -591,9 +592,12 @@ class Bench:
     def partitions(self):
         Partitions(self).run()
 
+    def hops(self):
+        measure_hops(self)
+
     # -- all of it
 
-    STANDALONE = ("disk", "store", "pipeline", "catchup", "snapshot", "add-replica", "federation", "flood",
+    STANDALONE = ("disk", "store", "pipeline", "catchup", "snapshot", "add-replica", "federation", "flood", "hops",
                   "tools", "clients", "greedy", "guarded", "hosts", "peers", "large", "bucket", "feed", "partitions")
     CLUSTERED = ("memory", "reads", "writes", "bulk", "lag", "failover", "restart", "import", "vectors")
 
