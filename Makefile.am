@@ -21,8 +21,8 @@ base_libs = libauth.a libconfig.a libfile.a libjson.a libbase.a
 # These five are listed twice, because single files use the one before them (see tests/layout/check.sh).
 sql_libs = libquery.a libpartition.a libfeed.a libapi.a libsql.a
 query_libs = librows.a libclient.a $(sql_libs) $(sql_libs)
-node_libs = libnode.a libconsole.a libgateway.a libmaster.a libreplica.a libhttp.a libtransaction.a libfederation.a \
-	libgzarchive.a libbucket.a $(query_libs) libstore.a libwal.a libwire.a $(base_libs) \
+node_libs = libnode.a libconsole.a libgateway.a libmaster.a libreplica.a libtransaction.a libfederation.a \
+	libgzarchive.a libbucket.a libclient.a libhttp.a $(query_libs) libstore.a libwal.a libwire.a $(base_libs) \
 	$(EVENT_OPENSSL_LIBS) $(EVENT_LIBS) $(EVENT_PTHREADS_LIBS) $(CJSON_LIBS) $(SQLITE_LIBS) $(CURL_LIBS) $(XXHASH_LIBS) \
 	$(SSL_LIBS) $(CRYPTO_LIBS) $(ZLIB_LIBS) $(ISAL_LIBS) $(NNG_LIBS)
 

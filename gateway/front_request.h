@@ -23,11 +23,6 @@
 #include "gateway/route.h"
 #include "partition/plan/request_plan.h"
 
-/* Says that a node has forwarded the request already: it is not forwarded twice. */
-#define FORWARDED_HEADER "Grizzly-Forwarded"
-/* With it: how much of the request's time is left. */
-#define FORWARDED_TIMEOUT_HEADER "Grizzly-Timeout-Ms"
-
 /* Asks a node for what it knows of a write by itself, whatever its role. */
 #define LOCAL_HEADER "Grizzly-Local"
 
@@ -98,7 +93,7 @@ struct front_worker {
 	struct request_list parked;       /* park.c; oldest first */
 	struct request_list waiting;      /* wait_for_lsn.c; oldest first */
 	LIST_HEAD(, front_fetch) fetches; /* front_fetch.c */
-	LIST_HEAD(, direct_conn) direct_conns; /* direct_conn.c */
+	struct http_client *client;       /* front_fetch.c; NULL until it is needed */
 	LIST_HEAD(, forward) forwards;    /* forward.c */
 	struct request_list locked;       /* wait_for_locks.c, as are the next two */
 	struct locks locks;               /* on conn */

@@ -150,13 +150,13 @@ static enum db_err start_fetch(struct ask *a, struct errmsg *em)
 {
 	const struct frontend_options *options = frontend_get_options(a->req->worker->frontend);
 	const struct members_entry *e = &a->members.entries[a->node - 1];
-	char trace[128];
-	const char *const headers[] = {LOCAL_HEADER ": 1", trace, NULL};
+	const char *const headers[] = {LOCAL_HEADER ": 1", NULL};
 	const struct http_call_handler handler = {.on_head = on_head, .on_body = on_body, .on_end = on_end, .arg = a};
 	char address[CONFIG_ADDRESS_MAX];
 	struct remote_request request = {.address = address,
 					 .path = http_request_path(a->req->http),
 					 .token = http_request_bearer(a->req->http),
+					 .trace_id = http_request_id(a->req->http),
 					 .headers = headers,
 					 .deadline_ms = clock_mono_ms() + ASK_MS,
 					 .is_read = true,
@@ -167,7 +167,6 @@ static enum db_err start_fetch(struct ask *a, struct errmsg *em)
 	if (request.deadline_ms > a->req->deadline_ms)
 		request.deadline_ms = a->req->deadline_ms;
 	address_book_dial(e, options->config, e->http_port, address);
-	snprintf(trace, sizeof(trace), REQUEST_ID_HEADER ": %s", http_request_id(a->req->http));
 	buf_clear(&a->body);
 	a->status = 0;
 	return front_fetch_start(&started, a->req->worker, &request, &handler, em);

@@ -19,6 +19,11 @@
  */
 #define ROLE_MAX_HEADER "Grizzly-Role-Max"
 
+/* Says that a node has forwarded the request already: it is not forwarded twice. */
+#define FORWARDED_HEADER "Grizzly-Forwarded"
+/* With it: how much of the request's time is left. */
+#define FORWARDED_TIMEOUT_HEADER "Grizzly-Timeout-Ms"
+
 /* A write that is still executing when its connection closes is undone. Without it only reads end then. */
 #define CANCEL_HEADER "Grizzly-Cancel-On-Close"
 

@@ -10,6 +10,7 @@
 #ifndef GRIZZLY_COMMON_CLIENT_CLIENT_TLS_H
 #define GRIZZLY_COMMON_CLIENT_CLIENT_TLS_H
 
+#include <openssl/types.h>
 #include <stdbool.h>
 
 #include "common/config/config.h"
@@ -30,5 +31,11 @@ struct client_tls {
 
 /* Towards members of the cluster. */
 void client_tls_own(struct client_tls *out, const struct cluster_config *config);
+/* Adds the checks that replace that of the name with any_name. False: out of memory. */
+bool client_tls_expect_member(const struct client_tls *tls, SSL_CTX *ctx);
+/* Prepares the handshake on a connected socket. The caller frees *out, also after an error. */
+enum db_err client_tls_start(SSL **out, const struct client_tls *tls, int fd, const char *host, struct errmsg *em);
+/* Without any_name, this must follow the handshake. */
+enum db_err client_tls_check_name(const SSL *ssl, const char *host, struct errmsg *em);
 
 #endif

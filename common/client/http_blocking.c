@@ -2,16 +2,21 @@
 #include "common/client/http_blocking.h"
 
 #include <assert.h>
+#include <stdlib.h>
 #include <sys/socket.h>
 #include <unistd.h>
 
-#include "common/client/curl_setup.h"
+#include "common/base/hex.h"
+#include "common/client/remote_request.h"
+#include "common/client/resolver.h"
 
-#define RECEIVE_BUFFER_BYTES (256L * 1024L)
+#define RECEIVE_BUFFER_BYTES     (256L * 1024L)
+#define SET(easy, option, value) (curl_easy_setopt(easy, option, value) == CURLE_OK)
 
 struct run {
 	struct http_transfer *t;
-	struct curl_setup setup;
+	struct curl_slist *headers;
+	char error[CURL_ERROR_SIZE];
 	bool has_body;
 	enum db_err stopped; /* why this side ended the transfer; DB_OK: it did not */
 };
@@ -58,7 +63,91 @@ static curl_socket_t open_socket(void *arg, curlsocktype purpose, struct curl_so
 	return CURL_SOCKET_BAD;
 }
 
-static bool set_options(struct run *r, const struct http_call_request *request)
+static bool add_header(struct curl_slist **headers, const char *line)
+{
+	struct curl_slist *longer = curl_slist_append(*headers, line);
+
+	if (longer != NULL)
+		*headers = longer;
+	return longer != NULL;
+}
+
+static bool add_headers(struct curl_slist **headers, const struct http_transfer *t)
+{
+	const char *const *header;
+	bool has_type = false;
+	char *line;
+	bool ok;
+
+	for (header = t->headers; header != NULL && *header != NULL; header++) {
+		has_type = has_type || strncasecmp(*header, "Content-Type:", 13) == 0;
+		if (!add_header(headers, *header))
+			return false;
+	}
+	if (t->body != NULL && !has_type && !add_header(headers, "Content-Type: application/json"))
+		return false;
+	if (!t->expects_continue && !add_header(headers, "Expect:")) /* removes libcurl's header */
+		return false;
+	if (t->bearer_token == NULL)
+		return true;
+	if (asprintf(&line, "Authorization: Bearer %s", t->bearer_token) < 0)
+		return false;
+	ok = add_header(headers, line);
+	free(line);
+	return ok;
+}
+
+static bool add_cluster_header(struct curl_slist **headers, const uint8_t id[16])
+{
+	char line[sizeof(CLUSTER_HEADER ": ") + 32] = CLUSTER_HEADER ": ";
+
+	hex_format(line + strlen(line), id, 16);
+	return add_header(headers, line);
+}
+
+static bool set_url(CURL *easy, const struct http_transfer *t)
+{
+	const char *base = t->base_url != NULL ? t->base_url : t->address;
+	const char *scheme = strstr(base, "://") != NULL ? "" : t->tls.on ? "https://" : "http://";
+	char *url;
+	bool ok;
+
+	if (asprintf(&url, "%s%s%s", scheme, base, t->path) < 0)
+		return false;
+	ok = SET(easy, CURLOPT_URL, url);
+	free(url);
+	return ok;
+}
+
+static bool set_body(CURL *easy, const struct http_transfer *t)
+{
+	return t->body == NULL || (SET(easy, CURLOPT_POSTFIELDSIZE_LARGE, (curl_off_t)t->body_len) &&
+				   SET(easy, CURLOPT_POSTFIELDS, t->body));
+}
+
+static CURLcode prepare_context(CURL *easy, void *ctx, void *tls)
+{
+	(void)easy;
+	return client_tls_expect_member(tls, ctx) ? CURLE_OK : CURLE_OUT_OF_MEMORY;
+}
+
+static bool set_tls(CURL *easy, struct client_tls *tls)
+{
+	const char *ca_file = tls->loaded != NULL ? tls->holder_file : tls->ca_file;
+	bool ok = SET(easy, CURLOPT_SSLVERSION, (long)CURL_SSLVERSION_TLSv1_2) &&
+		  SET(easy, CURLOPT_SSL_VERIFYPEER, 1L) && SET(easy, CURLOPT_SSL_VERIFYHOST, tls->any_name ? 0L : 2L) &&
+		  SET(easy, CURLOPT_CA_CACHE_TIMEOUT, 0L); /* the CA file may have been replaced */
+
+	if (tls->ca_file != NULL)
+		ok = ok && SET(easy, CURLOPT_CAINFO, ca_file) && SET(easy, CURLOPT_CAPATH, NULL);
+	if (tls->any_name)
+		ok = ok && SET(easy, CURLOPT_SSL_CTX_FUNCTION, prepare_context) && SET(easy, CURLOPT_SSL_CTX_DATA, tls);
+	if (tls->cert_file != NULL && tls->loaded == NULL)
+		ok = ok && SET(easy, CURLOPT_SSLCERT, tls->cert_file) && SET(easy, CURLOPT_SSLKEY, tls->key_file);
+	return ok;
+}
+
+static bool set_options(struct run *r)
 {
 	struct http_transfer *t = r->t;
 	CURL *easy = t->easy;
@@ -75,8 +164,15 @@ static bool set_options(struct run *r, const struct http_call_request *request)
 	curl_easy_setopt(easy, CURLOPT_PREREQDATA, t);
 	curl_easy_setopt(easy, CURLOPT_WRITEFUNCTION, on_bytes);
 	curl_easy_setopt(easy, CURLOPT_WRITEDATA, r);
-	return curl_easy_setopt(easy, CURLOPT_CUSTOMREQUEST, t->method) == CURLE_OK &&
-	       curl_setup_apply(&r->setup, easy, request, &t->tls, t->connect_timeout_ms);
+	return SET(easy, CURLOPT_CUSTOMREQUEST, t->method) && SET(easy, CURLOPT_ERRORBUFFER, r->error) &&
+	       SET(easy, CURLOPT_NOSIGNAL, 1L) && SET(easy, CURLOPT_PROTOCOLS_STR, "http,https") &&
+	       SET(easy, CURLOPT_HTTP_VERSION, (long)CURL_HTTP_VERSION_1_1) && SET(easy, CURLOPT_PROXY, "") &&
+	       SET(easy, CURLOPT_TCP_KEEPALIVE, 1L) &&
+	       SET(easy, CURLOPT_CONNECTTIMEOUT_MS, (long)t->connect_timeout_ms) && resolver_apply(easy) &&
+	       set_url(easy, t) && (!t->tls.on || set_tls(easy, &t->tls)) && set_body(easy, t) &&
+	       add_headers(&r->headers, t) &&
+	       (t->tls.cluster_id == NULL || add_cluster_header(&r->headers, t->tls.cluster_id)) &&
+	       SET(easy, CURLOPT_HTTPHEADER, r->headers);
 }
 
 static CURLcode drive(CURLM *multi, struct run *r)
@@ -110,38 +206,33 @@ static enum db_err explain(const struct run *r, CURLcode code, struct errmsg *em
 	if (err == DB_TOO_LARGE)
 		return errmsg_set(em, err, "the answer is longer than %zu bytes", t->response_max);
 	/* The details of a refused connection would only repeat the address. */
-	return errmsg_set(em, err, "%s", code == CURLE_COULDNT_CONNECT ? t->cause : curl_setup_error(&r->setup, code));
+	return errmsg_set(em, err, "%s", code == CURLE_COULDNT_CONNECT || r->error[0] == '\0' ? t->cause : r->error);
 }
 
 enum db_err http_blocking_run(struct http_blocking *c, struct http_transfer *t, struct errmsg *em)
 {
-	const struct http_call_request request = {.address = t->base_url != NULL ? t->base_url : t->address,
-						  .path = t->path,
-						  .bearer_token = t->bearer_token,
-						  .headers = t->headers,
-						  .body = t->body,
-						  .body_len = t->body_len,
-						  .borrows_body = true,
-						  .expects_continue = t->expects_continue};
+	const struct remote_request request = {.address = t->base_url != NULL ? t->base_url : t->address,
+					       .path = t->path,
+					       .token = t->bearer_token,
+					       .headers = t->headers};
 	CURLcode code = CURLE_OUT_OF_MEMORY;
 	struct run r = {.t = t};
 	enum db_err err;
 
 	assert(t->easy == NULL && (t->on_body == NULL) != (t->response == NULL));
 	assert((t->address == NULL) != (t->base_url == NULL));
-	err = curl_setup_check(&request, em);
-	if (err == DB_OK && t->address != NULL)
-		err = curl_setup_check_address(t->address, em);
+	err = remote_request_check(&request, t->base_url != NULL, em);
 	t->status = 0;
 	t->sent = t->unreachable = t->timed_out = t->untrusted = false;
 	t->cause = db_err_text(err);
 	if (err != DB_OK)
 		return err;
-	if (c->multi == NULL)
-		c->multi = curl_setup_multi();
+	/* The initialisation is thread-safe since libcurl 7.84, and repeating it only increments a counter. */
+	if (c->multi == NULL && curl_global_init(CURL_GLOBAL_DEFAULT) == CURLE_OK)
+		c->multi = curl_multi_init();
 	if (c->multi != NULL)
 		t->easy = curl_easy_init();
-	if (t->easy != NULL && set_options(&r, &request) && curl_multi_add_handle(c->multi, t->easy) == CURLM_OK) {
+	if (t->easy != NULL && set_options(&r) && curl_multi_add_handle(c->multi, t->easy) == CURLM_OK) {
 		code = drive(c->multi, &r);
 		curl_easy_getinfo(t->easy, CURLINFO_RESPONSE_CODE, &t->status);
 		if (code == CURLE_OK && !r.has_body && (r.stopped = deliver(t, "", 0)) != DB_OK)
@@ -150,7 +241,7 @@ enum db_err http_blocking_run(struct http_blocking *c, struct http_transfer *t, 
 	}
 	curl_easy_cleanup(t->easy);
 	t->easy = NULL;
-	curl_slist_free_all(r.setup.headers);
+	curl_slist_free_all(r.headers);
 	return code == CURLE_OK ? DB_OK : explain(&r, code, em);
 }
 

@@ -1,6 +1,6 @@
 /*
  * http_blocking.h - the blocking HTTP client, for the shell, the commands and background threads. An event loop uses
- * http_client.h instead; curl_setup.h has the options that both share.
+ * http_client.h instead. Both use HTTP/1.1, follow no redirect and ignore the proxy variables of the environment.
  *
  * A client keeps its connections open between requests, and belongs to one thread at a time. Its sockets are closed
  * on exec.

@@ -358,14 +358,24 @@ static bool copy_recent_token(struct remote_access *a, char token[REMOTE_TOKEN_M
 	return is_recent;
 }
 
+static bool needs_system_cas(const struct remote_access *a, const char *address)
+{
+	const struct config_remote_node *nodes = a->config->remote.nodes;
+	size_t i = find_node(a, address);
+
+	return i < a->config->remote.node_count && nodes[i].tls && nodes[i].ca_file[0] == '\0';
+}
+
 enum db_err remote_access_partition(struct remote_access *a, struct partition_tries *tries,
 				    char token[REMOTE_TOKEN_MAX], struct errmsg *em)
 {
 	const struct known_partition *p;
 
 	pthread_mutex_lock(&a->known->mutex);
-	if ((p = note_partition(a->known, tries)) != NULL)
+	if ((p = note_partition(a->known, tries)) != NULL) {
 		get_address(p, p->current, tries->address);
+		tries->may_skip_pool = p->first_failure_ms == 0 && !needs_system_cas(a, tries->address);
+	}
 	pthread_mutex_unlock(&a->known->mutex);
 	if (p == NULL)
 		return errmsg_set(em, DB_NOMEM, "out of memory");

@@ -49,6 +49,8 @@ struct partition_tries {
 	const char *addresses; /* as in the catalog */
 	unsigned failures;
 	char address[REMOTE_ADDRESS_MAX]; /* of the current try */
+	/* For remote_request. The pool logs and reports failures, and has the time to load the system's CAs. */
+	bool may_skip_pool;
 };
 
 /* Sets tries->address to the address that answered last, or to the one after a failed one, and gives the cluster's own

@@ -17,44 +17,12 @@
 
 /* ---- life */
 
-static char **copy_headers(const char *const *headers)
-{
-	char **copy;
-	size_t count = 0, i;
-
-	while (headers != NULL && headers[count] != NULL)
-		count++;
-	copy = calloc(count + 1, sizeof(*copy));
-	for (i = 0; copy != NULL && i < count; i++) {
-		copy[i] = strdup(headers[i]);
-		if (copy[i] == NULL) {
-			while (i > 0)
-				free(copy[--i]);
-			free(copy);
-			return NULL;
-		}
-	}
-	return copy;
-}
-
-static void free_headers(char **headers)
-{
-	size_t i;
-
-	for (i = 0; headers != NULL && headers[i] != NULL; i++)
-		free(headers[i]);
-	free(headers);
-}
-
 static void fetch_destroy(struct remote_fetch *f)
 {
-	if (f->token != NULL)
-		explicit_bzero(f->token, strlen(f->token));
-	free(f->address);
-	free(f->path);
-	free(f->token);
-	free_headers(f->headers);
-	free(f->body);
+	if (f->head.data != NULL)
+		explicit_bzero(f->head.data, f->head.len); /* it has the token */
+	buf_fini(&f->head);
+	buf_fini(&f->body);
 	spill_close(&f->mapped_body);
 	free(f->content_type);
 	buf_fini(&f->in);
@@ -71,49 +39,28 @@ void remote_fetch_unref(struct remote_fetch *f)
 	if (atomic_fetch_sub(&f->refs, 1) > 1)
 		return;
 	fetch_destroy(f);
-	remote_pool_on_fetch(p, false);
-}
-
-void remote_fetch_forget_body(struct remote_fetch *f)
-{
-	free(f->body);
-	f->body = NULL;
+	p->fetches--;
 }
 
 static bool copy_request(struct remote_fetch *f, const struct remote_request *r)
 {
-	f->address = strdup(r->address);
-	f->path = strdup(r->path);
-	f->headers = copy_headers(r->headers);
-	if (f->address == NULL || f->path == NULL || f->headers == NULL)
-		return false;
-	if (r->token != NULL && r->token[0] != '\0') {
-		f->token = strdup(r->token);
-		if (f->token == NULL)
-			return false;
-	}
-	f->is_get = r->body == NULL;
-	f->body_len = r->body_len;
+	f->request = *r;
+	f->request.address = strcpy(f->address, r->address);
+	f->request.level = r->level < REMOTE_LEVEL_MAX ? r->level : REMOTE_LEVEL_MAX;
+	f->request.head = &f->head;
+	remote_request_put_head(&f->head, r);
 	if (r->body_is_mapped) {
 		void *again = mremap((void *)(uintptr_t)r->body, 0, r->body_len + 1, MREMAP_MAYMOVE);
 
 		if (again == MAP_FAILED)
 			return false;
 		f->mapped_body = (struct spill){again, r->body_len + 1};
-	} else if (!f->is_get) {
-		f->body = malloc(r->body_len + 1); /* of no bytes is still a POST */
-		if (f->body == NULL)
-			return false;
-		memcpy(f->body, r->body, r->body_len);
+		f->request.body = again;
+	} else if (r->body != NULL) {
+		buf_put(&f->body, r->body, r->body_len);
+		f->request.body = r->body_len > 0 ? (const void *)f->body.data : "";
 	}
-	f->is_read = r->is_read;
-	f->member = r->member;
-	f->at_once = r->at_once;
-	f->level = r->level < REMOTE_LEVEL_MAX ? r->level : REMOTE_LEVEL_MAX;
-	f->deadline_ms = r->deadline_ms;
-	f->notify = r->notify;
-	f->notify_arg = r->notify_arg;
-	return true;
+	return !f->head.failed && !f->body.failed;
 }
 
 enum db_err remote_fetch_start(struct remote_fetch **out, struct remote_pool *p, const struct remote_request *r,
@@ -122,8 +69,8 @@ enum db_err remote_fetch_start(struct remote_fetch **out, struct remote_pool *p,
 	struct remote_fetch *f;
 
 	*out = NULL;
-	if (strlen(r->address) >= REMOTE_ADDRESS_MAX)
-		return errmsg_set(em, DB_INVALID, "an address of %zu characters", strlen(r->address));
+	if (remote_request_check(r, false, em) != DB_OK)
+		return DB_INVALID;
 	if (r->deadline_ms <= clock_mono_ms())
 		return errmsg_set(em, DB_TIMEOUT, "%s: no time left for a request", r->address);
 	f = calloc(1, sizeof(*f));
@@ -137,7 +84,7 @@ enum db_err remote_fetch_start(struct remote_fetch **out, struct remote_pool *p,
 		fetch_destroy(f);
 		return errmsg_set(em, DB_NOMEM, "%s: request: out of memory", r->address);
 	}
-	remote_pool_on_fetch(p, true);
+	p->fetches++;
 	remote_pool_post(p, f, REMOTE_POST_START);
 	*out = f;
 	return DB_OK;
@@ -211,11 +158,11 @@ void remote_fetch_on_end(struct remote_fetch *f, enum db_err err, const struct e
 void remote_fetch_flush(struct remote_fetch *f)
 {
 	pthread_mutex_lock(&f->mutex);
-	if (f->wants && f->notify != NULL) {
+	if (f->wants && f->request.notify != NULL) {
 		f->wants = false;
 		f->notifying = true;
 		pthread_mutex_unlock(&f->mutex);
-		f->notify(f->notify_arg);
+		f->request.notify(f->request.notify_arg);
 		pthread_mutex_lock(&f->mutex);
 		f->notifying = false;
 		pthread_cond_broadcast(&f->changed);

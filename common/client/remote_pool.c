@@ -39,14 +39,6 @@ void remote_pool_post(struct remote_pool *p, struct remote_fetch *f, enum remote
 		wake_up(p->wake_fd);
 }
 
-void remote_pool_on_fetch(struct remote_pool *p, bool created)
-{
-	if (created)
-		atomic_fetch_add(&p->fetches, 1);
-	else
-		atomic_fetch_sub(&p->fetches, 1);
-}
-
 /* ---- telling readers */
 
 void remote_pool_mark_dirty(struct remote_fetch *f)
@@ -136,15 +128,20 @@ static void run(void *arg)
 
 /* ---- life */
 
+struct http_client_options remote_pool_client_options(const struct remote_pool *p)
+{
+	return (struct http_client_options){.connect_timeout_ms = p->options.connect_timeout_ms,
+					    .idle_timeout_ms = p->options.idle_timeout_ms,
+					    .tls_of = p->options.access != NULL ? remote_access_tls : NULL,
+					    .tls_arg = p->options.access};
+}
+
 static enum db_err create_loop(struct remote_pool *p, struct errmsg *em)
 {
-	const struct http_client_options client = {.connect_timeout_ms = p->options.connect_timeout_ms,
-						   .idle_timeout_ms = p->options.idle_timeout_ms,
-						   .tls_of = p->options.access != NULL ? remote_access_tls : NULL,
-						   .tls_arg = p->options.access,
-						   .on_connection = remote_on_connection,
-						   .arg = p};
+	struct http_client_options client = remote_pool_client_options(p);
 
+	client.on_connection = remote_on_connection;
+	client.arg = p;
 	p->wake_fd = wake_create();
 	if (p->wake_fd == -1)
 		return errmsg_errno(em, errno, "eventfd");
@@ -175,7 +172,7 @@ enum db_err remote_pool_create(struct remote_pool **out, const struct remote_poo
 	STAILQ_INIT(&p->dirty);
 	TAILQ_INIT(&p->addresses);
 	err = create_loop(p, em);
-	if (err == DB_OK) /* resolver.c counts threads by name */
+	if (err == DB_OK)
 		err = thread_start(&p->thread, "remote-pool", 0, run, p, em);
 	if (err != DB_OK) {
 		remote_pool_free(p);
@@ -218,17 +215,16 @@ void remote_pool_free(struct remote_pool *p)
 
 void remote_pool_get_counters(const struct remote_pool *p, struct remote_pool_counters *out)
 {
-	struct http_client_counters client;
+	const struct http_client_counters *client = http_client_counters(p->client);
 
-	http_client_get_counters(p->client, &client);
 	out->requests_total = atomic_load(&p->requests);
 	out->failures_total = atomic_load(&p->failures);
-	out->retries_total = client.resent_total;
+	out->retries_total = client->resent_total;
 	out->backoff_refusals_total = atomic_load(&p->refusals);
 	out->waited_total = atomic_load(&p->waited);
-	out->connections_opened_total = client.connections_opened_total;
-	out->reused_total = client.reused_total;
-	out->connections_open = client.connections_open;
+	out->connections_opened_total = client->connections_opened_total;
+	out->reused_total = client->reused_total;
+	out->connections_open = client->connections_open;
 	out->in_flight = atomic_load(&p->in_flight);
 	out->queued = atomic_load(&p->queued);
 }

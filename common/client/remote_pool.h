@@ -18,17 +18,13 @@
 #ifndef GRIZZLY_COMMON_CLIENT_REMOTE_POOL_H
 #define GRIZZLY_COMMON_CLIENT_REMOTE_POOL_H
 
-#include <stdbool.h>
-#include <stddef.h>
-#include <stdint.h>
+#include "common/client/remote_request.h"
 
-#include "common/base/err.h"
-
+struct http_client_options;
 struct remote_access;
 
 #define REMOTE_FETCH_BUFFER ((size_t)256 << 10)
 #define REMOTE_PATIENCE_MS  2000
-#define REMOTE_ADDRESS_MAX  272 /* "host:port" and the NUL; a longer one is DB_INVALID */
 #define REMOTE_LISTED_MAX   64  /* addresses that remote_pool_get_addresses() tells of */
 
 struct remote_pool;
@@ -37,7 +33,7 @@ struct remote_fetch;
 struct remote_pool_options {
 	unsigned max_connections;           /* per address; 0: 10 */
 	uint64_t connect_timeout_ms;        /* 0: 1000 */
-	uint64_t idle_timeout_ms;           /* an unused connection is closed; 0: 60000 */
+	uint64_t idle_timeout_ms;           /* an unused connection is closed; 0: 45000 */
 	const struct remote_access *access; /* borrowed, outlives the pool: who is asked with TLS; NULL: nobody */
 };
 
@@ -45,6 +41,8 @@ struct remote_pool_options {
 enum db_err remote_pool_create(struct remote_pool **out, const struct remote_pool_options *options, struct errmsg *em);
 /* Every fetch has been freed before. NULL is fine. */
 void remote_pool_free(struct remote_pool *p);
+/* The options for a client that connects as the pool does. Any thread. */
+struct http_client_options remote_pool_client_options(const struct remote_pool *p);
 
 struct remote_pool_counters {
 	uint64_t requests_total; /* fetches started */
@@ -72,44 +70,14 @@ struct remote_pool_address {
 /* Any thread. Returns how many, at most max. */
 size_t remote_pool_get_addresses(struct remote_pool *p, struct remote_pool_address *out, size_t max);
 
-#define REMOTE_LEVEL_MAX 3u /* higher ones count as this */
-
-struct remote_request {
-	const char *address;        /* "host:port"; all of it is copied */
-	const char *path;           /* "/query" */
-	const char *token;          /* NULL or "": none; never logged */
-	const char *const *headers; /* "Name: value", NULL-terminated (Accept, Grizzly-Hops); NULL: none */
-	const void *body;           /* NULL: a GET; otherwise a POST */
-	size_t body_len;
-	/* body begins a shared mapping of more than body_len bytes, which is mapped again instead of being copied. */
-	bool body_is_mapped;
-	uint64_t deadline_ms; /* clock_mono_ms(); covers waiting, too */
-	bool member;          /* address is one of this cluster's own, whatever remote.nodes says */
-	bool to_partition;    /* a POST with a token to another partition, which an HTTP worker may send itself */
-	bool is_read;         /* may be sent again when a kept connection turns out to have been closed */
-	/* Goes whatever became of others before: the caller knows from elsewhere that the address is the one to ask,
-	 * and makes its own pauses. */
-	bool at_once;
-	/* How many nodes have passed on the client's request to this one; 0: it is the client's own. Each level may
-	 * have one connection more than the one before: nodes that ask each other in a circle would otherwise hold all
-	 * of them while they wait for one. */
-	unsigned level;
-	/* Is called once after a try_ function has returned DB_BUSY, when the head, bytes or the end have arrived. It
-	 * runs on the pool's thread with nothing locked, must neither block nor call the fetch, and never runs after
-	 * remote_fetch_free() has returned. May be NULL. */
-	void (*notify)(void *arg);
-	void *notify_arg;
-};
-
 /* Returns at once; what goes wrong later is the reader's to hear. Errors: DB_TIMEOUT (no time is left), DB_NOMEM,
- * DB_INVALID. */
+ * DB_INVALID (address, token or header malformed). */
 enum db_err remote_fetch_start(struct remote_fetch **out, struct remote_pool *p, const struct remote_request *r,
 			       struct errmsg *em);
 /*
  * Returns the head of the response. content_type is "" when absent and lives as long as the fetch. Errors: DB_BUSY (not
  * yet; notify will be called), DB_UNAVAILABLE (not sent: refused, unresolved, or left alone after failures), DB_IO
- * (broke later: the outcome is unknown), DB_TIMEOUT, DB_CLOSED (withdrawn), DB_NOMEM, DB_INVALID (address, token or
- * header malformed).
+ * (broke later: the outcome is unknown), DB_TIMEOUT, DB_CLOSED (withdrawn), DB_NOMEM.
  */
 enum db_err remote_fetch_try_head(struct remote_fetch *f, int *status, const char **content_type, struct errmsg *em);
 /* After the head: whether it answers a second copy of the request, because a kept connection broke. */

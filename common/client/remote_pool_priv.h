@@ -32,16 +32,10 @@ struct remote_fetch {
 	atomic_uint refs;
 
 	/* The request; not changed after the start. */
-	char *address, *path, *token; /* token NULL: none */
-	char **headers;               /* NULL-terminated */
-	void *body;                   /* the pool's thread frees it when it has been handed on */
-	size_t body_len;
-	struct spill mapped_body; /* in the place of body, for as long as the fetch lives */
-	bool is_get, is_read, at_once, member;
-	unsigned level;
-	uint64_t deadline_ms;
-	void (*notify)(void *arg);
-	void *notify_arg;
+	struct remote_request request; /* its address, head and body point to these copies */
+	char address[REMOTE_ADDRESS_MAX];
+	struct buf head, body;
+	struct spill mapped_body; /* in the place of body */
 
 	/* Under the pool's mutex. */
 	STAILQ_ENTRY(remote_fetch) in_inbox;
@@ -124,14 +118,12 @@ enum db_err remote_fetch_on_head(struct remote_fetch *f, int status, const char 
 enum db_err remote_fetch_on_body(struct remote_fetch *f, const void *bytes, size_t len);
 void remote_fetch_on_end(struct remote_fetch *f, enum db_err err, const struct errmsg *em);
 void remote_fetch_flush(struct remote_fetch *f); /* tells the reader that something came */
-void remote_fetch_forget_body(struct remote_fetch *f);
 void remote_fetch_unref(struct remote_fetch *f);
 
 /* ---- remote_pool.c, for any thread */
 
 /* Passes a request to the pool's thread. */
 void remote_pool_post(struct remote_pool *p, struct remote_fetch *f, enum remote_post what);
-void remote_pool_on_fetch(struct remote_pool *p, bool created); /* counts those that exist */
 
 /* ---- remote_pool.c, for remote_queue.c */
 

@@ -132,7 +132,7 @@ static void note_failed(struct remote_address *a, const char *why)
 static void fetch_end(struct remote_fetch *f, enum db_err err, const struct errmsg *em)
 {
 	struct remote_pool *p = f->pool;
-	bool unsent = f->withdrawn_unsent || (f->member && f->place == FETCH_NEW && err == DB_TIMEOUT);
+	bool unsent = f->withdrawn_unsent || (f->request.member && f->place == FETCH_NEW && err == DB_TIMEOUT);
 
 	assert(f->place != FETCH_ENDED);
 	f->place = FETCH_ENDED;
@@ -226,30 +226,12 @@ static void on_end(void *arg, enum db_err err, const struct errmsg *em)
 
 /* ---- going, waiting */
 
-static enum db_err start_call(struct remote_fetch *f, struct errmsg *em)
-{
-	const struct http_call_request request = {.address = f->address,
-						  .path = f->path,
-						  .bearer_token = f->token,
-						  .headers = (const char *const *)f->headers,
-						  .body = f->body != NULL ? f->body : f->mapped_body.data,
-						  .body_len = f->body_len,
-						  .borrows_body = f->body == NULL,
-						  .deadline_ms = f->deadline_ms,
-						  .repeatable = f->is_read,
-						  .member = f->member};
-	const struct http_call_handler handler = {.on_head = on_head, .on_body = on_body, .on_end = on_end, .arg = f};
-	enum db_err err = http_call_start(&f->call, f->pool->client, &request, &handler, em);
-
-	remote_fetch_forget_body(f);
-	return err;
-}
-
 /* It may go now; it is in no queue. */
 static void fetch_go(struct remote_fetch *f)
 {
+	const struct http_call_handler handler = {.on_head = on_head, .on_body = on_body, .on_end = on_end, .arg = f};
 	struct errmsg em = {0};
-	enum db_err err = start_call(f, &em);
+	enum db_err err = http_call_start(&f->call, f->pool->client, &f->request, &handler, &em);
 
 	if (err != DB_OK) {
 		if (f->is_probe)
@@ -284,11 +266,11 @@ static void refuse_impatient(struct remote_address *a, uint64_t now_ms)
 
 	for (f = TAILQ_FIRST(&a->queue); f != NULL; f = next) {
 		next = TAILQ_NEXT(f, listed);
-		if (f->at_once)
+		if (f->request.at_once)
 			continue;
 		if (f->patient_till_ms == 0)
 			f->patient_till_ms = now_ms + REMOTE_PATIENCE_MS;
-		if (!a->backoff.probing && (next_ms > f->patient_till_ms || next_ms >= f->deadline_ms))
+		if (!a->backoff.probing && (next_ms > f->patient_till_ms || next_ms >= f->request.deadline_ms))
 			fetch_refuse(f);
 	}
 }
@@ -303,7 +285,7 @@ static void arm(struct event *timer, uint64_t now_ms, uint64_t at_ms)
 
 static bool has_room(const struct remote_address *a, const struct remote_fetch *f)
 {
-	return a->in_flight < a->pool->options.max_connections + f->level; /* (2) */
+	return a->in_flight < a->pool->options.max_connections + f->request.level; /* (2) */
 }
 
 /* The address fails, and some do not mind. */
@@ -313,7 +295,7 @@ static void let_bold_go(struct remote_address *a)
 
 	for (f = TAILQ_FIRST(&a->queue); f != NULL && has_room(a, f); f = next) {
 		next = TAILQ_NEXT(f, listed);
-		if (!f->at_once)
+		if (!f->request.at_once)
 			continue;
 		leave_queue(f);
 		fetch_go(f);
@@ -356,7 +338,7 @@ static void on_deadline(evutil_socket_t fd, short what, void *arg)
 
 	(void)fd;
 	(void)what;
-	if (backoff_is_failing(&f->at->backoff) && !f->at_once) {
+	if (backoff_is_failing(&f->at->backoff) && !f->request.at_once) {
 		fetch_refuse(f);
 		return;
 	}
@@ -369,7 +351,7 @@ static void insert_in_queue(struct remote_address *a, struct remote_fetch *f)
 {
 	struct remote_fetch *at = TAILQ_LAST(&a->queue, fetch_list);
 
-	while (at != NULL && at->level < f->level)
+	while (at != NULL && at->request.level < f->request.level)
 		at = TAILQ_PREV(at, fetch_list, listed);
 	if (at != NULL)
 		TAILQ_INSERT_AFTER(&a->queue, at, f, listed);
@@ -387,7 +369,7 @@ static void enqueue(struct remote_fetch *f)
 		fetch_end_with(f, DB_NOMEM, "request: out of memory");
 		return;
 	}
-	arm(f->timer, now_ms, f->deadline_ms);
+	arm(f->timer, now_ms, f->request.deadline_ms);
 	f->place = FETCH_QUEUED;
 	insert_in_queue(a, f);
 	a->queued++;
@@ -412,10 +394,10 @@ void remote_fetch_begin(struct remote_fetch *f)
 	a->requests++;
 	a->asked_ms = clock_mono_ms();
 	first = TAILQ_FIRST(&a->queue);
-	if (f->deadline_ms <= a->asked_ms)
+	if (f->request.deadline_ms <= a->asked_ms)
 		fetch_end_with(f, DB_TIMEOUT, "no time left for a request");
-	else if (has_room(a, f) && (first == NULL || first->level < f->level) &&
-		 (f->at_once || !backoff_is_failing(&a->backoff)))
+	else if (has_room(a, f) && (first == NULL || first->request.level < f->request.level) &&
+		 (f->request.at_once || !backoff_is_failing(&a->backoff)))
 		fetch_go(f);
 	else
 		enqueue(f);

@@ -56,15 +56,10 @@ static size_t count_threads_with_own_name(void)
 	return count;
 }
 
-bool resolver_may_start(CURL *easy, size_t transfers)
-{
-	return !needs_lookup(easy) || count_threads_with_own_name() < RESOLVER_ABANDONED_MAX + transfers;
-}
-
 static int on_start(void *state, void *reserved, void *easy)
 {
 	(void)state, (void)reserved;
-	return !resolver_may_start(easy, 1);
+	return needs_lookup(easy) && count_threads_with_own_name() > RESOLVER_ABANDONED_MAX;
 }
 
 bool resolver_apply(CURL *easy)

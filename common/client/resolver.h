@@ -15,7 +15,5 @@
 
 /* Sets up easy for a thread that runs one transfer at a time. False: libcurl lacks an option. */
 bool resolver_apply(CURL *easy);
-/* For the CURLOPT_RESOLVER_START_FUNCTION of a thread that runs several transfers; each may have a lookup. */
-bool resolver_may_start(CURL *easy, size_t transfers);
 
 #endif

@@ -28,7 +28,8 @@
 #include "common/query/typed_rows.h"
 
 /* A header of requests that read, whose answer a rows_reader takes. */
-#define ROWS_ACCEPT_HEADER "Accept: " TYPED_ROWS_TYPE ", application/json;q=0.5"
+#define ROWS_ACCEPT        TYPED_ROWS_TYPE ", application/json;q=0.5"
+#define ROWS_ACCEPT_HEADER "Accept: " ROWS_ACCEPT
 
 struct rows_reader;
 

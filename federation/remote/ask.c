@@ -11,13 +11,11 @@
 #include <stdlib.h>
 
 #include "common/base/clock.h"
-#include "common/client/between_nodes.h"
 
 #define TRIES_MAX      4u
 #define RETRY_MS       10 /* before a partition is asked again */
 #define CANCEL_LOOK_US 20000
 #define PIECE_BYTES    ((size_t)64 << 10)
-#define MARGIN_MS_MAX  50 /* the other node gets so much less time: its own TIMEOUT says more than ours */
 
 /* The request to one node. */
 struct source {
@@ -241,33 +239,24 @@ static void on_change(void *arg)
 static enum db_err start_fetch(struct source *s, const char *token, struct errmsg *em)
 {
 	struct remote_asker *a = s->ask->asker;
-	uint64_t now_ms = clock_mono_ms(), left_ms = a->deadline_ms > now_ms ? a->deadline_ms - now_ms : 0;
-	const char *trace_id = a->request != NULL ? a->request->trace_id : "";
-	char hops[64], trace[128];
-	const char *const headers[] = {ROLE_MAX_HEADER ": read",
-				       s->at.partition != 0 ? "Content-Type: application/octet-stream"
-							 : "Content-Type: application/json",
-				       ROWS_ACCEPT_HEADER,
-				       hops,
-				       trace_id[0] != '\0' ? trace : NULL,
-				       NULL};
 	struct remote_request request = {.address = s->at.address,
 					 .path = s->at.partition != 0 ? "/partition" : "/query",
 					 .token = token,
-					 .headers = headers + (s->at.partition != 0), /* a step has its own role */
+					 .content_type = s->at.partition != 0 ? "application/octet-stream" : NULL,
+					 .accept = ROWS_ACCEPT,
+					 .role_max = s->at.partition != 0 ? NULL : "read", /* a step has its own */
+					 .trace_id = a->request != NULL ? a->request->trace_id : NULL,
+					 .hops = a->hops + 1,
 					 .deadline_ms = a->deadline_ms,
 					 .is_read = true,
-.at_once = s->at.partition != 0,
+					 .at_once = s->at.partition != 0,
 					 .level = a->hops,
 					 .notify = on_change,
 					 .notify_arg = a};
 	struct buf body = {0};
 	enum db_err err;
 
-	left_ms -= left_ms / 10 < MARGIN_MS_MAX ? left_ms / 10 : MARGIN_MS_MAX;
-	put_body(&body, s, left_ms > 0 ? left_ms : 1);
-	snprintf(hops, sizeof(hops), HOPS_HEADER ": %u", a->hops + 1);
-	snprintf(trace, sizeof(trace), REQUEST_ID_HEADER ": %s", trace_id);
+	put_body(&body, s, remote_request_timeout_ms(a->deadline_ms, clock_mono_ms()));
 	request.body = body.data;
 	request.body_len = body.len;
 	if (body.failed)

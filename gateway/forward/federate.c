@@ -30,7 +30,6 @@
 #define PIECE_BYTES   ((size_t)64 << 10) /* of a stream; a shorter answer goes back in one piece */
 #define TRIES_MAX     4u
 #define STALL_MS      30000 /* a client that takes nothing of a stream for so long is cut off */
-#define MARGIN_MS_MAX 50    /* the other node gets so much less time: its own TIMEOUT says more than ours */
 
 struct ship {
 	struct ship *next; /* worker's list */
@@ -105,32 +104,23 @@ static enum query_format format_there(const struct ship *s)
 static enum db_err start_fetch(struct ship *s, const char *token, struct errmsg *em)
 {
 	struct front_request *req = s->req;
-	uint64_t now_ms = clock_mono_ms(), left_ms = req->deadline_ms > now_ms ? req->deadline_ms - now_ms : 0;
-	char hops[sizeof(HOPS_HEADER) + 16], role_max[sizeof(ROLE_MAX_HEADER) + 16], trace[128];
-	const char *const headers[] = {"Content-Type: application/json",
-				       s->writes ? "Accept: application/json" : ROWS_ACCEPT_HEADER,
-				       hops,
-				       role_max,
-				       trace,
-				       NULL};
 	const struct http_call_handler handler = {.on_head = on_head, .on_body = on_body, .on_end = on_end, .arg = s};
 	struct remote_request request = {.address = s->ref->address,
 					 .path = "/query",
 					 .token = token,
-					 .headers = headers,
+					 .accept = s->writes ? "application/json" : ROWS_ACCEPT,
+					 .role_max = auth_role_name(req->query->role),
+					 .trace_id = req->query->trace_id,
+					 .hops = req->federated->hops + 1,
 					 .deadline_ms = req->deadline_ms,
 					 .is_read = !s->writes || req->query->request_id != NULL,
 					 .level = req->federated->hops};
 	struct buf body = {0};
 	enum db_err err;
 
-	left_ms -= left_ms / 10 < MARGIN_MS_MAX ? left_ms / 10 : MARGIN_MS_MAX;
 	/* The answer to a write is passed on as it comes; rows are written here. */
 	ship_request_put(&body, req->federated, format_there(s), s->writes && req->query->integer_texts,
-			 left_ms > 0 ? left_ms : 1);
-	snprintf(hops, sizeof(hops), HOPS_HEADER ": %u", req->federated->hops + 1);
-	snprintf(role_max, sizeof(role_max), ROLE_MAX_HEADER ": %s", auth_role_name(req->query->role));
-	snprintf(trace, sizeof(trace), REQUEST_ID_HEADER ": %s", req->query->trace_id);
+			 remote_request_timeout_ms(req->deadline_ms, clock_mono_ms()));
 	request.body = body.data;
 	request.body_len = body.len;
 	if (body.failed)

@@ -22,9 +22,7 @@
 
 #include "common/base/buf.h"
 #include "common/base/clock.h"
-#include "common/base/hex.h"
 #include "common/base/log.h"
-#include "common/json/number.h"
 #include "common/query/typed_rows.h"
 #include "gateway/destinations.h"
 #include "gateway/forward/forward.h"
@@ -35,8 +33,7 @@
 #define WHOLE_BYTES_MAX ((size_t)64 << 10) /* an answer up to this goes back in one piece */
 #define BREAKS_MAX      3                  /* so often a read is asked again after its connection broke */
 #define STALL_MS        30000              /* a client that takes nothing of a stream for so long is cut off */
-#define MARGIN_MS_MAX   50                 /* the master gets so much less time: its own TIMEOUT says more than ours */
-#define GRACE_MS_MAX    500                /* and is waited for so much longer, for it may be busy */
+#define GRACE_MS_MAX    500                /* the master is waited for so much longer, for it may be busy */
 
 /* ---- the answer comes */
 
@@ -303,60 +300,38 @@ static bool cancels_on_close(const struct front_request *req)
 	return http_request_header(req->http, CANCEL_HEADER) != NULL;
 }
 
-static void put_number(char *header, const char *name, uint64_t number)
-{
-	header = stpcpy(header, name);
-	header[number_put_uint(header, number)] = '\0';
-}
-
 enum db_err forward_send(struct forward *f, const char *token, struct errmsg *em)
 {
 	const bool to_master = f->on_end == NULL;
 	struct front_request *req = f->req;
 	uint64_t now_ms = clock_mono_ms(), left_ms = req->deadline_ms > now_ms ? req->deadline_ms - now_ms : 0;
-	bool typed = req->query != NULL && req->query->typed;
-	char timeout[64], hops[64], role_max[64], trace[128], wait[LOCK_WAIT_HEADER_SIZE], path[SCRIPT_PATH_SIZE];
-	char version[64] = PARTITION_HEADER ":", cluster[64] = CLUSTER_HEADER ":";
-	const char *const headers[] = {is_script_body(req->http) ? "Content-Type: " SCRIPT_TYPE
-								 : "Content-Type: application/json",
-				       to_master ? FORWARDED_HEADER ": 1" : FORWARDED_HEADER ":",
-				       version,
-				       cluster,
-				       timeout,
-				       hops,
-				       role_max,
-				       trace,
-				       wait,
-				       cancels_on_close(req) ? CANCEL_HEADER ": 1" : CANCEL_HEADER ":", /* not sent */
-				       typed ? "Accept: " TYPED_ROWS_TYPE : NULL,
-				       NULL};
+	char wait[LOCK_WAIT_HEADER_SIZE], path[SCRIPT_PATH_SIZE];
+	const char *const headers[] = {wait, NULL};
 	struct remote_request request = {
 	    .address = f->to.address,
 	    .path = req->query != NULL && req->hrana == NULL && req->load == NULL && req->step == NULL
 			? path
 			: http_request_path(req->http),
 	    .token = token,
+	    .content_type = is_script_body(req->http) ? SCRIPT_TYPE : NULL,
+	    .accept = req->query != NULL && req->query->typed ? TYPED_ROWS_TYPE : NULL,
+	    .role_max = auth_role_name(req->query != NULL ? req->query->role : http_request_role(req->http)),
+	    .trace_id = http_request_id(req->http),
+	    .cluster_id = to_master ? NULL : req->plan->catalog->partitions[f->to.partition].cluster_id,
+	    .hops = front_request_hops(req) + !to_master,
+	    .timeout_ms = remote_request_timeout_ms(req->deadline_ms, now_ms),
+	    .catalog_version = to_master ? req->sender_version : req->plan->catalog->version,
+	    .is_forwarded = to_master,
+	    .cancels_on_close = cancels_on_close(req),
 	    .headers = headers,
 	    .deadline_ms = req->deadline_ms + (left_ms / 2 < GRACE_MS_MAX ? left_ms / 2 : GRACE_MS_MAX),
 	    .member = to_master,
-	    .to_partition = !to_master,
+	    .may_skip_pool = f->to.may_skip_pool,
 	    .at_once = true,
 	    .level = req->step != NULL ? step_level(req->step->kind) : to_master ? 0 : front_request_hops(req)};
 	const struct http_call_handler handler = {.on_head = on_head, .on_body = on_body, .on_end = on_end, .arg = f};
 	enum db_err err;
 
-	left_ms -= left_ms / 10 < MARGIN_MS_MAX ? left_ms / 10 : MARGIN_MS_MAX;
-	put_number(timeout, FORWARDED_TIMEOUT_HEADER ": ", left_ms > 0 ? left_ms : 1);
-	snprintf(trace, sizeof(trace), REQUEST_ID_HEADER ": %s", http_request_id(req->http));
-	put_number(hops, HOPS_HEADER ": ", front_request_hops(req) + !to_master);
-	if (!to_master || req->sender_version != 0)
-		put_number(version, PARTITION_HEADER ": ",
-			   to_master ? req->sender_version : req->plan->catalog->version);
-	if (!to_master)
-		hex_format(stpcpy(cluster, CLUSTER_HEADER ": "),
-			   req->plan->catalog->partitions[f->to.partition].cluster_id, CATALOG_CLUSTER_ID_SIZE);
-	strcpy(stpcpy(role_max, ROLE_MAX_HEADER ": "),
-	       auth_role_name(req->query != NULL ? req->query->role : http_request_role(req->http)));
 	front_request_is_passed_on(req);
 	lock_wait_put_header(&req->lock_wait, now_ms + 1, wait);
 	query_body_path(req->http, path);

@@ -6,22 +6,27 @@
 #include "gateway/forward/front_fetch.h"
 
 #include <stdlib.h>
+#include <sys/resource.h>
 
 #include "common/base/clock.h"
 #include "common/base/container.h"
-#include "gateway/forward/direct_conn.h"
 #include "gateway/front_request.h"
 
 #define PIECE_BYTES ((size_t)32 << 10)
 #define PIECES_MAX  16  /* in one turn of the worker's loop */
 #define LATE_MS     400 /* after so long without a response, the address is probed */
 
+/* The worker's own client. */
+#define DIRECT_BODY_BYTES_MAX 12288
+#define DIRECT_IDLE_MS        10000
+#define POOL_FACTOR           4  /* it has at most so many times remote.max_connections to an address */
+#define DESCRIPTOR_SHARE      32 /* all workers together use at most one in so many of the process's descriptors */
+
 struct front_fetch {
 	LIST_ENTRY(front_fetch) listed; /* worker's list */
 	struct front_worker *worker;
 	struct remote_fetch *fetch; /* it has one of these two until it ends */
-	struct direct_conn *direct;
-	char *direct_address; /* gets a direct connection once it has answered the pool; or NULL */
+	struct http_call *direct;
 	bool has_ended;
 	struct http_call_handler handler;
 	struct http_task task;
@@ -40,16 +45,15 @@ static void release(struct front_fetch *f)
 	if (f->pumping || atomic_load(&f->posted))
 		return;
 	buf_fini(&f->piece);
-	free(f->direct_address);
 	free(f);
 }
 
-static void end(struct front_fetch *f, enum db_err err, const struct errmsg *em)
+static void end(void *arg, enum db_err err, const struct errmsg *em)
 {
+	struct front_fetch *f = arg;
+
 	LIST_REMOVE(f, listed);
 	remote_fetch_free(f->fetch); /* posts no more */
-	if (f->direct != NULL)
-		direct_conn_release(f->direct);
 	f->fetch = NULL;
 	f->has_ended = true;
 	if (f->probe != NULL)
@@ -64,21 +68,24 @@ static bool offer(struct front_fetch *f, const void *bytes, size_t len)
 	return f->handler.on_body(f->handler.arg, bytes, len) || f->has_ended;
 }
 
+static void on_head(void *arg, int status, const char *content_type)
+{
+	struct front_fetch *f = arg;
+
+	f->has_head = true;
+	if (f->handler.on_head != NULL)
+		f->handler.on_head(f->handler.arg, status, content_type);
+}
+
 static enum db_err take_head(struct front_fetch *f, struct errmsg *em)
 {
 	const char *content_type;
 	int status;
-	enum db_err err = f->direct != NULL ? direct_conn_try_head(f->direct, &status, &content_type, em)
-					    : remote_fetch_try_head(f->fetch, &status, &content_type, em);
+	enum db_err err = remote_fetch_try_head(f->fetch, &status, &content_type, em);
 
-	if (err != DB_OK)
-		return err;
-	f->has_head = true;
-	if (f->direct_address != NULL && status == 200)
-		direct_conn_open(f->worker, f->direct_address);
-	if (f->handler.on_head != NULL)
-		f->handler.on_head(f->handler.arg, status, content_type);
-	return DB_OK;
+	if (err == DB_OK)
+		on_head(f, status, content_type);
+	return err;
 }
 
 /* DB_BUSY: paused, or nothing is there. *whole: all of it has come. */
@@ -95,8 +102,7 @@ static enum db_err take_body(struct front_fetch *f, bool *whole, struct errmsg *
 		buf_clear(&f->piece);
 		return DB_OK;
 	}
-	err = f->direct != NULL ? direct_conn_try_read(f->direct, bytes, sizeof(bytes), &got, em)
-				: remote_fetch_try_read(f->fetch, bytes, sizeof(bytes), &got, em);
+	err = remote_fetch_try_read(f->fetch, bytes, sizeof(bytes), &got, em);
 	*whole = err == DB_OK && got == 0;
 	if (err != DB_OK || *whole || offer(f, bytes, got))
 		return err;
@@ -147,21 +153,48 @@ static void on_notify(void *arg)
 	post(arg);
 }
 
-static void on_direct_notify(void *arg)
+static bool on_direct_body(void *arg, const void *bytes, size_t len)
 {
-	pump(arg);
+	const struct front_fetch *f = arg;
+
+	return f->handler.on_body(f->handler.arg, bytes, len);
 }
 
-static enum db_err start_in_pool(struct front_fetch *f, struct remote_request *request, struct errmsg *em)
+static bool create_client(struct front_worker *w)
 {
+	const struct frontend_options *o = frontend_get_options(w->frontend);
+	struct http_client_options client = remote_pool_client_options(o->pool);
+	struct rlimit limit;
+
+	if (w->stopping || getrlimit(RLIMIT_NOFILE, &limit) != 0)
+		return false;
+	client.idle_timeout_ms = DIRECT_IDLE_MS;
+	client.per_address_max = POOL_FACTOR * o->config->remote.max_connections;
+	client.connections_max = limit.rlim_cur / DESCRIPTOR_SHARE / o->config->http.workers;
+	client.has_fixed_tls = true;
+	return http_client_create(&w->client, http_worker_base(w->worker), &client, NULL) == DB_OK;
+}
+
+/* False: the request is left to the pool, which also reports what is wrong with it. */
+static bool start_directly(struct front_fetch *f, const struct remote_request *request)
+{
+	const struct http_call_handler handler = {on_head, on_direct_body, end, f};
+
+	return request->may_skip_pool && request->body_len <= DIRECT_BODY_BYTES_MAX &&
+	       (f->worker->client != NULL || create_client(f->worker)) &&
+	       http_call_start(&f->direct, f->worker->client, request, &handler, NULL) == DB_OK;
+}
+
+static enum db_err start_in_pool(struct front_fetch *f, const struct remote_request *request, struct errmsg *em)
+{
+	struct remote_request notified = *request;
 	const char *content_type;
 	int status;
 	enum db_err err;
 
-	request->notify = on_notify;
-	err = remote_fetch_start(&f->fetch, frontend_get_options(f->worker->frontend)->pool, request, em);
-	if (err == DB_OK && request->to_partition && request->body_len <= DIRECT_BODY_BYTES_MAX)
-		f->direct_address = strdup(request->address);
+	notified.notify = on_notify;
+	notified.notify_arg = f;
+	err = remote_fetch_start(&f->fetch, frontend_get_options(f->worker->frontend)->pool, &notified, em);
 	if (err == DB_OK && remote_fetch_try_head(f->fetch, &status, &content_type, NULL) != DB_BUSY)
 		post(f); /* so soon: nobody notifies */
 	return err;
@@ -171,7 +204,6 @@ enum db_err front_fetch_start(struct front_fetch **out, struct front_worker *w, 
 			      const struct http_call_handler *handler, struct errmsg *em)
 {
 	struct front_fetch *f = calloc(1, sizeof(*f));
-	struct remote_request notified = *request;
 	enum db_err err;
 
 	*out = NULL;
@@ -180,11 +212,7 @@ enum db_err front_fetch_start(struct front_fetch **out, struct front_worker *w, 
 	f->worker = w;
 	f->handler = *handler;
 	f->task.run = on_task;
-	notified.notify = on_direct_notify;
-	notified.notify_arg = f;
-	if (request->to_partition && request->body_len <= DIRECT_BODY_BYTES_MAX)
-		f->direct = direct_conn_send(w, &notified);
-	if (f->direct == NULL && (err = start_in_pool(f, &notified, em)) != DB_OK) {
+	if (!start_directly(f, request) && (err = start_in_pool(f, request, em)) != DB_OK) {
 		free(f);
 		return err;
 	}
@@ -201,20 +229,26 @@ bool front_fetch_was_resent(const struct front_fetch *f)
 void front_fetch_resume(struct front_fetch *f)
 {
 	f->paused = false;
-	post(f);
+	if (f->direct != NULL)
+		http_call_resume(f->direct);
+	else
+		post(f);
 }
 
 void front_fetch_cancel(struct front_fetch *f)
 {
 	const struct errmsg em = {DB_CLOSED, "the request was cancelled"};
 
-	end(f, DB_CLOSED, &em);
+	if (f->direct != NULL)
+		http_call_cancel(f->direct);
+	else
+		end(f, DB_CLOSED, &em);
 }
 
 void front_fetch_withdraw(struct front_fetch *f)
 {
 	if (f->direct != NULL)
-		direct_conn_withdraw(f->direct);
+		http_call_withdraw(f->direct);
 	else
 		remote_fetch_withdraw(f->fetch);
 }
@@ -264,5 +298,6 @@ void front_fetch_stop(struct front_worker *w)
 {
 	while (!LIST_EMPTY(&w->fetches))
 		front_fetch_cancel(LIST_FIRST(&w->fetches));
-	direct_conn_close_idle(w, NULL);
+	http_client_free(w->client);
+	w->client = NULL;
 }

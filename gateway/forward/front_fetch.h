@@ -3,8 +3,8 @@
  * with the handlers of http_client.h called on the worker's own thread and from its loop.
  *
  * The pool's thread only posts a task when something has come; the worker then takes what there is, a bounded amount at
- * a turn. A request to a partition may take a connection of direct_conn.h instead. Everything here is used on the
- * worker's thread.
+ * a turn. Those two thread switches cost more than a read by key, so a short request to a partition goes through the
+ * worker's own client instead, while that has room. Everything here is used on the worker's thread.
  */
 #ifndef GRIZZLY_GATEWAY_FORWARD_FRONT_FETCH_H
 #define GRIZZLY_GATEWAY_FORWARD_FRONT_FETCH_H

@@ -310,12 +310,11 @@ static void on_master_end(void *arg, enum db_err err, const struct errmsg *em)
 static void ask_master(struct follower *f, const char *address)
 {
 	const struct http_call_handler handler = {.on_head = on_master_head, .on_end = on_master_end, .arg = f};
-	const char *const headers[] = {FORWARDED_HEADER ": 1", NULL};
 	char id[FEED_ID_MAX], path[FEED_ID_MAX + 64];
 	const struct remote_request request = {.address = address,
 					       .path = path,
 					       .token = f->live.token,
-					       .headers = headers,
+					       .is_forwarded = true,
 					       .deadline_ms = clock_mono_ms() + ASK_TIMEOUT_MS,
 					       .member = true,
 					       .is_read = true};

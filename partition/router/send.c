@@ -6,7 +6,6 @@
  */
 #include "partition/router/send.h"
 
-#include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/param.h>
@@ -296,25 +295,26 @@ static void on_end(void *arg, enum db_err err, const struct errmsg *em)
 static void post(struct step_call *call, uint64_t now_ms)
 {
 	uint64_t deadline_ms = MAX(call->sending.deadline_ms, now_ms + 1);
-	char token[REMOTE_TOKEN_MAX], timeout[64], wait[LOCK_WAIT_HEADER_SIZE], trace[128];
-	const char *cancels = call->sending.cancelled != NULL ? CANCEL_HEADER ": 1" : NULL;
-	const char *const headers[] = {"Content-Type: " STEP_TYPE, "Accept:", timeout, wait, trace, cancels, NULL};
+	char token[REMOTE_TOKEN_MAX], wait[LOCK_WAIT_HEADER_SIZE];
+	const char *const headers[] = {wait, NULL};
+	struct errmsg em = {0};
+	enum db_err err = remote_access_partition(options_of(call)->access, &call->tries, token, &em);
 	const struct remote_request request = {.address = call->tries.address,
 					       .path = STEP_PATH,
 					       .token = token,
+					       .content_type = STEP_TYPE,
+					       .trace_id = call->request.trace_id,
+					       .timeout_ms = deadline_ms - now_ms,
+					       .cancels_on_close = call->sending.cancelled != NULL,
 					       .headers = headers,
 					       .body = call->message.data,
 					       .body_len = call->message.len,
 					       .deadline_ms = deadline_ms + (step_is_write(call->kind) ? GRACE_MS : 0),
-					       .to_partition = true,
+					       .may_skip_pool = call->tries.may_skip_pool,
 					       .at_once = true,
 					       .level = call->level};
 	const struct http_call_handler handler = {on_head, on_body, on_end, call};
-	struct errmsg em = {0};
-	enum db_err err = remote_access_partition(options_of(call)->access, &call->tries, token, &em);
 
-	snprintf(timeout, sizeof(timeout), FORWARDED_TIMEOUT_HEADER ": %" PRIu64, deadline_ms - now_ms);
-	snprintf(trace, sizeof(trace), REQUEST_ID_HEADER ": %s", call->request.trace_id);
 	lock_wait_put_header(&call->wait, now_ms, wait);
 	buf_clear(&call->body);
 	call->is_silent = false;
@@ -395,7 +395,8 @@ static struct step_call *call_create(const struct step_sending *sending, const c
 	return call;
 }
 
-/* ---- bundles. A worker has at most one under way to each partition; meanwhile the next steps are queued. */
+/* ---- bundles. A worker has at most one under way to each partition; meanwhile the next steps are queued. Without
+ * bundles, transfers between two partitions took 1.3 times the CPU time at 32 connections. */
 
 struct bundle {
 	struct front_worker *worker;

@@ -144,7 +144,7 @@ void ship_to_partition(struct front_request *req)
 	if (f != NULL) {
 		f->req = req;
 		f->to = (struct partition_tries){number, req->plan->catalog->partitions[number].addresses,
-						 req->ship_failures, ""};
+						 .failures = req->ship_failures};
 		f->on_end = on_end;
 		req->ship_tries++;
 		err = remote_access_partition(access_of(req), &f->to, token, &em);

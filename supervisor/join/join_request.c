@@ -104,11 +104,11 @@ static void on_due(evutil_socket_t fd, short what, void *arg)
 	struct join_request *j = arg;
 	const struct http_call_handler handler = {.on_head = on_head, .on_body = on_body, .on_end = on_end, .arg = j};
 	char body[CONFIG_ADDRESS_MAX + 32];
-	struct http_call_request request = {.address = j->endpoints[j->turn],
-					    .path = "/query",
-					    .bearer_token = j->options.token,
-					    .body = body,
-					    .deadline_ms = clock_mono_ms() + CALL_TIMEOUT_MS};
+	struct remote_request request = {.address = j->endpoints[j->turn],
+					 .path = "/query",
+					 .token = j->options.token,
+					 .body = body,
+					 .deadline_ms = clock_mono_ms() + CALL_TIMEOUT_MS};
 	struct errmsg em = {0};
 	struct http_call *call;
 

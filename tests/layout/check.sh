@@ -18,10 +18,10 @@ common/sql
 common/api                     common/auth common/sql
 common/wal
 common/store                   common/wal
-common/client                  common/auth
+common/http                    common/auth common/api
+common/client                  common/auth common/http
 common/bucket                  common/client
 common/archive                 common/wal common/store common/bucket
-common/http                    common/auth common/api
 common/feed                    common/sql common/api
 common/partition               common/auth common/sql common/api common/feed
 common/query/functions         common/sql common/api

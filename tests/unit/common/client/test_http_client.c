@@ -264,7 +264,7 @@ static void on_end(void *arg, enum db_err err, const struct errmsg *em)
 
 static const struct http_call_handler handler = {on_head, on_body, on_end, NULL};
 
-static void start_request(struct result *r, const struct http_call_request *request)
+static void start_request(struct result *r, const struct remote_request *request)
 {
 	struct http_call_handler h = handler;
 	struct errmsg em = {0};
@@ -275,7 +275,7 @@ static void start_request(struct result *r, const struct http_call_request *requ
 
 static void start(struct result *r, const char *path, const char *body, uint64_t timeout_ms)
 {
-	struct http_call_request request = {.address = r->address,
+	struct remote_request request = {.address = r->address,
 					    .path = path,
 					    .body = body,
 					    .body_len = body == NULL ? 0 : strlen(body),
@@ -324,17 +324,9 @@ static void result_init(struct result *r, const struct rig *rig)
 	r->address = rig->site.address;
 }
 
-static struct http_client_counters counters_of(const struct rig *rig)
-{
-	struct http_client_counters counters;
-
-	http_client_get_counters(rig->client, &counters);
-	return counters;
-}
-
 static void test_calls_reuse_one_connection(void)
 {
-	struct http_client_counters counters;
+	const struct http_client_counters *counters;
 	struct result r;
 	struct rig rig;
 	int i;
@@ -349,19 +341,17 @@ static void test_calls_reuse_one_connection(void)
 		CU_ASSERT(r.body.len == 5 && memcmp(r.body.data, "hello", 5) == 0);
 		buf_fini(&r.body);
 	}
-	counters = counters_of(&rig);
-	CU_ASSERT_EQUAL(counters.requests_total, 50);
-	CU_ASSERT_EQUAL(counters.connections_opened_total, 1);
-	CU_ASSERT_EQUAL(counters.reused_total, 49);
-	CU_ASSERT_EQUAL(counters.connections_open, 1);
-	CU_ASSERT_EQUAL(counters.in_flight + counters.failures_total, 0);
+	counters = http_client_counters(rig.client);
+	CU_ASSERT_EQUAL(counters->connections_opened_total, 1);
+	CU_ASSERT_EQUAL(counters->reused_total, 49);
+	CU_ASSERT_EQUAL(counters->connections_open, 1);
 	rig_close(&rig);
 }
 
 static void test_headers_and_token_are_sent(void)
 {
 	static const char *const headers[] = {"X-Hop: 3", NULL};
-	struct http_call_request request = {.path = "/secret", .bearer_token = TOKEN, .headers = headers};
+	struct remote_request request = {.path = "/secret", .token = TOKEN, .headers = headers};
 	struct result r;
 	struct rig rig;
 
@@ -375,7 +365,7 @@ static void test_headers_and_token_are_sent(void)
 	CU_ASSERT(r.body.len == 5 && memcmp(r.body.data, "hop 3", 5) == 0);
 	buf_fini(&r.body);
 	result_init(&r, &rig);
-	request.bearer_token = "wrong";
+	request.token = "wrong";
 	start_request(&r, &request);
 	run_until_end(&r);
 	CU_ASSERT(r.err == DB_OK && r.status == 401); /* an answer is an answer */
@@ -394,7 +384,6 @@ static void test_deadline_covers_waiting_for_an_answer(void)
 	run_until_end(&r);
 	CU_ASSERT_EQUAL(r.err, DB_TIMEOUT);
 	CU_ASSERT_PTR_NOT_NULL(strstr(r.text, rig.site.address));
-	CU_ASSERT_EQUAL(counters_of(&rig).failures_total, 1);
 	rig_close(&rig);
 }
 
@@ -403,7 +392,7 @@ static void test_deadline_before_a_member_accepts_is_safe_to_try_again(void)
 {
 	char address[64];
 	int fd = listen_somewhere(address), filler = socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
-	struct http_call_request request = {.address = address, .path = "/", .member = true};
+	struct remote_request request = {.address = address, .path = "/", .member = true};
 	struct sockaddr_in sin;
 	socklen_t len = sizeof(sin);
 	struct result r;
@@ -441,14 +430,14 @@ static void test_refused_and_unresolved_are_safe_to_try_again(void)
 	start(&r, "/echo", "x", WAIT_MS);
 	run_until_end(&r);
 	CU_ASSERT_EQUAL(r.err, DB_UNAVAILABLE);
-	CU_ASSERT_EQUAL(counters_of(&rig).connections_open, 0);
+	CU_ASSERT_EQUAL(http_client_counters(rig.client)->connections_open, 0);
 	rig_close(&rig);
 }
 
 static void test_bad_requests_are_not_started(void)
 {
 	static const char *const split[] = {"X: a\r\nY: b", NULL};
-	struct http_call_request request = {.address = "x:1", .path = "/"};
+	struct remote_request request = {.address = "x:1", .path = "/"};
 	struct http_call_handler h = handler;
 	struct http_call *call;
 	struct rig rig;
@@ -466,12 +455,11 @@ static void test_bad_requests_are_not_started(void)
 	request.address = "host";
 	CU_ASSERT_EQUAL(http_call_start(&call, rig.client, &request, &h, NULL), DB_INVALID);
 	request.address = "host:1";
-	request.bearer_token = "a\r\nX: y";
+	request.token = "a\r\nX: y";
 	CU_ASSERT_EQUAL(http_call_start(&call, rig.client, &request, &h, NULL), DB_INVALID);
-	request.bearer_token = NULL;
+	request.token = NULL;
 	request.headers = split;
 	CU_ASSERT_EQUAL(http_call_start(&call, rig.client, &request, &h, NULL), DB_INVALID);
-	CU_ASSERT_EQUAL(counters_of(&rig).requests_total, 0);
 	rig_close(&rig);
 }
 
@@ -565,8 +553,7 @@ static void test_answer_that_breaks_off_is_an_error(void)
 
 static void test_write_on_a_dying_connection_is_never_sent_twice(void)
 {
-	/* The second request on the kept connection is read, and the connection closed without an answer: libcurl by
-	 * itself would send it again on a new one. */
+	/* The second request on the kept connection is read, and the connection closed without an answer. */
 	struct rogue g = {.replies = {"HTTP/1.1 200 OK\r\nContent-Length: 2\r\n\r\nok", NULL},
 			  .connections_max = 3,
 			  .requests_max = 2};
@@ -665,7 +652,6 @@ static void test_cancel_ends_at_once_wherever_the_call_is(void)
 	start(&running, "/echo", "x", WAIT_MS);
 	run_until_end(&running);
 	CU_ASSERT_EQUAL(running.err, DB_OK);
-	CU_ASSERT_EQUAL(counters_of(&rig).in_flight, 0);
 	buf_fini(&running.body);
 	rig_close(&rig);
 }
@@ -718,10 +704,10 @@ static void test_unused_connections_are_closed(void)
 	result_init(&r, &rig);
 	start(&r, "/echo", "x", WAIT_MS);
 	run_until_end(&r);
-	CU_ASSERT_EQUAL(counters_of(&rig).connections_open, 1);
-	while (counters_of(&rig).connections_open > 0 && clock_mono_ms() < until_ms)
+	CU_ASSERT_EQUAL(http_client_counters(rig.client)->connections_open, 1);
+	while (http_client_counters(rig.client)->connections_open > 0 && clock_mono_ms() < until_ms)
 		event_base_loop(rig.base, EVLOOP_ONCE);
-	CU_ASSERT_EQUAL(counters_of(&rig).connections_open, 0);
+	CU_ASSERT_EQUAL(http_client_counters(rig.client)->connections_open, 0);
 	buf_fini(&r.body);
 	result_init(&r, &rig);
 	start(&r, "/echo", "x", WAIT_MS);

@@ -586,17 +586,14 @@ static void test_malformed_requests_are_refused(void)
 	char address[REMOTE_ADDRESS_MAX + 1];
 	struct errmsg em = {0};
 	struct remote_fetch *f;
-	struct buf body = {0};
 	struct rig rig;
 
 	rig_open(&rig, (struct remote_pool_options){0});
 	request.deadline_ms = clock_mono_ms() + WAIT_MS;
-	UNIT_OK(remote_fetch_start(&f, rig.pool, &request, &em), &em);
-	CU_ASSERT_EQUAL(finish(f, &body, &em), DB_INVALID);
+	CU_ASSERT_EQUAL(remote_fetch_start(&f, rig.pool, &request, &em), DB_INVALID);
 	request.address = rig.stub.address;
 	request.token = "a\r\nb: c";
-	UNIT_OK(remote_fetch_start(&f, rig.pool, &request, &em), &em);
-	CU_ASSERT_EQUAL(finish(f, &body, &em), DB_INVALID);
+	CU_ASSERT_EQUAL(remote_fetch_start(&f, rig.pool, &request, &em), DB_INVALID);
 	memset(address, 'a', sizeof(address));
 	address[REMOTE_ADDRESS_MAX] = '\0';
 	request.address = address;
@@ -775,7 +772,6 @@ static void test_cancel_anywhere(void)
 	rig_close(&rig);
 }
 
-/* libcurl closes such sockets without telling. */
 static void test_attempts_that_are_given_up_are_not_counted_for_ever(void)
 {
 	struct rig rig;

@@ -1,0 +1,39 @@
+/*
+ * transport.h - an outgoing TCP connection, with or without TLS. No function blocks; the caller's loop waits.
+ *
+ * Some error texts begin as libcurl's do, so that both clients report the same fault in the same words.
+ */
+#ifndef GRIZZLY_COMMON_CLIENT_TRANSPORT_H
+#define GRIZZLY_COMMON_CLIENT_TRANSPORT_H
+
+#include <event2/event.h>
+
+#include "common/client/client_tls.h"
+#include "common/client/lookup.h"
+
+/* The caller sets the first three fields, sets fd to -1, and zeroes the rest. */
+struct transport {
+	struct client_tls tls;
+	struct lookup *lookup; /* is released when the connection is made or closed */
+	uint64_t deadline_ms;  /* for the lookup, all addresses and the handshake together */
+	int fd;
+	SSL *ssl;
+	unsigned tried; /* addresses */
+};
+
+struct transport_wait {
+	int fd;
+	short what; /* EV_READ or EV_WRITE */
+	uint64_t ms;
+};
+
+/* Goes on connecting. DB_BUSY: wait as *wait says, and call it again. Any other error is final. */
+enum db_err transport_connect(struct transport *t, bool timed_out, struct transport_wait *wait, struct errmsg *em);
+/* These two add the number of bytes to *count. Errors: DB_BUSY (try later), DB_CLOSED (an orderly end), DB_IO. */
+enum db_err transport_read(struct transport *t, void *bytes, size_t len, size_t *count, struct errmsg *em);
+enum db_err transport_write(struct transport *t, const void *bytes, size_t len, size_t *count);
+/* Whether the peer has neither closed the connection nor sent anything. The loop may not have seen that yet. */
+bool transport_is_quiet(const struct transport *t);
+void transport_close(struct transport *t);
+
+#endif
