@@ -31,7 +31,6 @@ struct front_fetch;
 struct front_request;
 struct hrana;
 struct live_group;
-struct ship;
 
 enum front_live { FRONT_FOLLOWERS, FRONT_WATCHES, FRONT_LIVE_KINDS };
 
@@ -102,7 +101,7 @@ struct front_worker {
 	LIST_HEAD(, step_call) steps;     /* partition/router/send.c */
 	struct recovery *recovery;        /* partition/transaction/recovery.c; NULL on all workers but one */
 	uint64_t index_due_ms, no_index_lsn; /* partition/transaction/noted_index.c */
-	struct ship *ships;               /* federate.c */
+	LIST_HEAD(, ship) ships;          /* federate.c */
 	struct live_group *live;          /* live/live.c; NULL until the first live response */
 	/* Set together with `live`. Called after a commit or a change of role, and finally with `stopping` set. */
 	void (*look_after_live)(struct front_worker *w);

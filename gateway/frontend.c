@@ -25,7 +25,7 @@ static bool has_work(const struct front_worker *w)
 	const struct frontend *f = w->frontend;
 
 	return !TAILQ_EMPTY(&w->parked) || !TAILQ_EMPTY(&w->waiting) || !TAILQ_EMPTY(&w->locked) ||
-	       !LIST_EMPTY(&w->forwards) || w->ships != NULL || slow_pool_has_jobs(f->slow_pool) ||
+	       !LIST_EMPTY(&w->forwards) || !LIST_EMPTY(&w->ships) || slow_pool_has_jobs(f->slow_pool) ||
 	       slow_pool_has_jobs(f->federated_pool);
 }
 

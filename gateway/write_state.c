@@ -14,6 +14,7 @@
 #include <string.h>
 
 #include "common/base/clock.h"
+#include "common/base/hex.h"
 #include "common/base/container.h"
 #include "common/config/address_book.h"
 #include "common/json/json.h"
@@ -37,15 +38,6 @@ struct ask {
 
 /* ---- the id */
 
-static int hex_value(char c)
-{
-	if (c >= '0' && c <= '9')
-		return c - '0';
-	if (c >= 'a' && c <= 'f')
-		return c - 'a' + 10;
-	return c >= 'A' && c <= 'F' ? c - 'A' + 10 : -1;
-}
-
 /* The id in the path, with %XX undone; false when that is malformed or what it says is no request_id. */
 static bool decode_id(char out[QUERY_REQUEST_ID_MAX + 1], const struct http_request *http)
 {
@@ -57,9 +49,9 @@ static bool decode_id(char out[QUERY_REQUEST_ID_MAX + 1], const struct http_requ
 			out[len++] = *text;
 			continue;
 		}
-		if (hex_value(text[1]) < 0 || hex_value(text[2]) < 0)
+		if (hex_byte(text + 1) < 0)
 			return false;
-		out[len++] = (char)(hex_value(text[1]) << 4 | hex_value(text[2]));
+		out[len++] = (char)hex_byte(text + 1);
 		text += 2;
 	}
 	out[len] = '\0';
@@ -98,25 +90,6 @@ static void ask_end(struct ask *a, const char *state, uint64_t lsn)
 	free(a);
 }
 
-static void on_head(void *arg, int status, const char *content_type)
-{
-	struct ask *a = arg;
-
-	(void)content_type;
-	a->status = status;
-}
-
-static bool on_body(void *arg, const void *bytes, size_t len)
-{
-	struct ask *a = arg;
-
-	if (a->body.len + len <= ASK_BODY_MAX)
-		buf_put(&a->body, bytes, len);
-	else
-		a->body.failed = true;
-	return true;
-}
-
 /* Whether the node says `lost`, and of which LSN. Whatever else it says counts for nothing. */
 static bool says_lost(const struct ask *a, uint64_t *lsn)
 {
@@ -151,7 +124,8 @@ static enum db_err start_fetch(struct ask *a, struct errmsg *em)
 	const struct frontend_options *options = frontend_get_options(a->req->worker->frontend);
 	const struct members_entry *e = &a->members.entries[a->node - 1];
 	const char *const headers[] = {LOCAL_HEADER ": 1", NULL};
-	const struct http_call_handler handler = {.on_head = on_head, .on_body = on_body, .on_end = on_end, .arg = a};
+	const struct http_call_handler handler = {
+	    .on_end = on_end, .arg = a, .status = &a->status, .body = &a->body, .body_max = ASK_BODY_MAX};
 	char address[CONFIG_ADDRESS_MAX];
 	struct remote_request request = {.address = address,
 					 .path = http_request_path(a->req->http),

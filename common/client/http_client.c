@@ -19,7 +19,7 @@
 #include "common/http/response.h"
 
 #define COPIED_BYTES_MAX 16384 /* a body up to this size is written together with the head */
-#define READS_MAX        8     /* of one connection in one turn of the loop */
+#define TURN_CALLS_MAX   8     /* reads or writes of one connection in one turn of the loop */
 
 struct exchange {
 	struct http_call_handler handler; /* without on_end, the connection is idle or closed */
@@ -164,7 +164,7 @@ static void on_writable(evutil_socket_t fd, short what, void *arg)
 	x->sent = true; /* (2) */
 	while (err == DB_OK && x->written < first)
 		err = transport_write(&call->transport, call->out.data + x->written, first - x->written, &x->written);
-	if (err == DB_OK && x->written < all)
+	for (int writes = 0; err == DB_OK && x->written < all && writes < TURN_CALLS_MAX; writes++)
 		err = transport_write(&call->transport, x->body + (x->written - first), all - x->written, &x->written);
 	if (x->written < all && ((err != DB_OK && err != DB_BUSY) || event_add(&call->output, NULL) != 0))
 		shutdown(fd, SHUT_RD);
@@ -208,6 +208,25 @@ static void connect_soon(struct http_call *call)
 
 /* ---- reading */
 
+void http_handler_head(const struct http_call_handler *h, int status, const char *content_type)
+{
+	if (h->status != NULL)
+		*h->status = status;
+	if (h->on_head != NULL)
+		h->on_head(h->arg, status, content_type);
+}
+
+bool http_handler_body(const struct http_call_handler *h, const void *bytes, size_t len)
+{
+	if (h->on_body != NULL)
+		return h->on_body(h->arg, bytes, len);
+	if (h->body != NULL) {
+		h->body->failed |= len > h->body_max - h->body->len;
+		buf_put(h->body, bytes, len);
+	}
+	return true;
+}
+
 /* Calls on_body if there is a piece, and otherwise on_head. False: the handler has paused or cancelled the call. */
 static bool deliver(struct http_call *call)
 {
@@ -216,9 +235,9 @@ static bool deliver(struct http_call *call)
 
 	call->in_handler = true;
 	if (x->piece > 0)
-		taken = x->handler.on_body(x->handler.arg, call->in + x->start, x->piece);
-	else if (x->handler.on_head != NULL)
-		x->handler.on_head(x->handler.arg, x->response.status, x->response.content_type);
+		taken = http_handler_body(&x->handler, call->in + x->start, x->piece);
+	else
+		http_handler_head(&x->handler, x->response.status, x->response.content_type);
 	call->in_handler = false;
 	if (!is_running(call)) {
 		free(call);
@@ -303,7 +322,7 @@ static void on_input(evutil_socket_t fd, short what, void *arg)
 	}
 	event_del(&call->resumed);
 	for (int reads = 0; parse(call); reads++)
-		if ((reads >= READS_MAX && arm(&call->resumed, 0)) || !receive(call))
+		if ((reads >= TURN_CALLS_MAX && arm(&call->resumed, 0)) || !receive(call))
 			return;
 }
 

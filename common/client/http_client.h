@@ -1,8 +1,8 @@
 /*
  * http_client.h - the asynchronous HTTP client, for requests to other nodes. http_blocking.h is the blocking one.
  *
- * It runs on the libevent loop of the thread that created it, callbacks included, and keeps its connections open. A call
- * starts at once; remote_pool.h adds queues. The pool's thread has a client, and so has each HTTP worker.
+ * It runs on the libevent loop of the thread that created it, callbacks included, and keeps its connections open. A
+ * call starts at once; remote_pool.h adds queues. The pool's thread has a client, and so has each HTTP worker.
  */
 #ifndef GRIZZLY_COMMON_CLIENT_HTTP_CLIENT_H
 #define GRIZZLY_COMMON_CLIENT_HTTP_CLIENT_H
@@ -53,7 +53,14 @@ struct http_call_handler {
 	 * DB_TIMEOUT (DB_UNAVAILABLE if nothing was sent to a member), DB_CLOSED. The call is gone afterwards. */
 	void (*on_end)(void *arg, enum db_err err, const struct errmsg *em);
 	void *arg;
+	int *status;      /* receives the status, unless it is NULL */
+	struct buf *body; /* without on_body, it collects the body, and fails beyond body_max; NULL: that is dropped */
+	size_t body_max;
 };
+
+/* These two pass a part of a response to a handler. */
+void http_handler_head(const struct http_call_handler *h, int status, const char *content_type);
+bool http_handler_body(const struct http_call_handler *h, const void *bytes, size_t len);
 
 /* DB_OK: *call lives until on_end has been called. Otherwise nothing was started and on_end is not called. DB_BUSY:
  * the limits allow no further connection. */

@@ -22,9 +22,8 @@ static void fetch_destroy(struct remote_fetch *f)
 	if (f->head.data != NULL)
 		explicit_bzero(f->head.data, f->head.len); /* it has the token */
 	buf_fini(&f->head);
-	buf_fini(&f->body);
+	free(f->body);
 	spill_close(&f->mapped_body);
-	free(f->content_type);
 	buf_fini(&f->in);
 	buf_fini(&f->out);
 	pthread_cond_destroy(&f->changed);
@@ -57,10 +56,11 @@ static bool copy_request(struct remote_fetch *f, const struct remote_request *r)
 		f->mapped_body = (struct spill){again, r->body_len + 1};
 		f->request.body = again;
 	} else if (r->body != NULL) {
-		buf_put(&f->body, r->body, r->body_len);
-		f->request.body = r->body_len > 0 ? (const void *)f->body.data : "";
+		if ((f->body = malloc(r->body_len + 1)) == NULL) /* of no bytes is still a POST */
+			return false;
+		f->request.body = memcpy(f->body, r->body, r->body_len);
 	}
-	return !f->head.failed && !f->body.failed;
+	return !f->head.failed;
 }
 
 enum db_err remote_fetch_start(struct remote_fetch **out, struct remote_pool *p, const struct remote_request *r,
@@ -114,34 +114,26 @@ void remote_fetch_free(struct remote_fetch *f)
 
 /* ---- the pool's thread */
 
-enum db_err remote_fetch_on_head(struct remote_fetch *f, int status, const char *content_type)
+void remote_fetch_on_head(struct remote_fetch *f, int status, const char *content_type)
 {
-	char *copy = strdup(content_type);
-
-	if (copy == NULL)
-		return DB_NOMEM;
 	pthread_mutex_lock(&f->mutex);
 	f->status = status;
-	f->content_type = copy;
+	strcpy(f->content_type, content_type);
 	f->head_known = true;
 	pthread_mutex_unlock(&f->mutex);
-	return DB_OK;
 }
 
-enum db_err remote_fetch_on_body(struct remote_fetch *f, const void *bytes, size_t len)
+bool remote_fetch_on_body(struct remote_fetch *f, const void *bytes, size_t len)
 {
-	enum db_err err = DB_OK;
+	bool taken;
 
 	pthread_mutex_lock(&f->mutex);
-	if (f->in.len > 0 && f->in.len + len > HALF_BYTES) {
-		f->paused = true;
-		err = DB_BUSY;
-	} else {
+	taken = (f->in.len == 0 || f->in.len + len <= HALF_BYTES) && buf_reserve(&f->in, len);
+	if (taken)
 		buf_put(&f->in, bytes, len);
-		err = f->in.failed ? DB_NOMEM : DB_OK;
-	}
+	f->paused = !taken;
 	pthread_mutex_unlock(&f->mutex);
-	return err;
+	return taken;
 }
 
 void remote_fetch_on_end(struct remote_fetch *f, enum db_err err, const struct errmsg *em)
@@ -172,28 +164,13 @@ void remote_fetch_flush(struct remote_fetch *f)
 
 /* ---- the reader */
 
-/* mutex held. There is something, or DB_BUSY and the reader will be notified. */
-static enum db_err ask(struct remote_fetch *f, bool arrived)
+/* mutex held; there is nothing to read. Returns how the fetch has ended, or DB_BUSY and the reader will be notified. */
+static enum db_err end_or_wait(struct remote_fetch *f, struct errmsg *em)
 {
-	if (arrived || f->ended)
-		return DB_OK;
-	f->wants = true;
-	return DB_BUSY;
-}
-
-/* mutex held; it has ended. */
-static enum db_err say_end(const struct remote_fetch *f, struct errmsg *em)
-{
+	f->wants = !f->ended;
+	if (f->wants)
+		return DB_BUSY;
 	return f->err == DB_OK ? DB_OK : errmsg_set(em, f->err, "%s", f->why.text);
-}
-
-static enum db_err take_head(struct remote_fetch *f, int *status, const char **content_type, struct errmsg *em)
-{
-	if (!f->head_known)
-		return say_end(f, em);
-	*status = f->status;
-	*content_type = f->content_type;
-	return DB_OK;
 }
 
 bool remote_fetch_was_resent(const struct remote_fetch *f)
@@ -206,9 +183,9 @@ enum db_err remote_fetch_try_head(struct remote_fetch *f, int *status, const cha
 	enum db_err err;
 
 	pthread_mutex_lock(&f->mutex);
-	err = ask(f, f->head_known);
-	if (err == DB_OK)
-		err = take_head(f, status, content_type, em);
+	err = f->head_known ? DB_OK : end_or_wait(f, em);
+	*status = f->status;
+	*content_type = f->content_type;
 	pthread_mutex_unlock(&f->mutex);
 	return err;
 }
@@ -236,15 +213,6 @@ static size_t copy_out(struct remote_fetch *f, void *bytes, size_t max)
 	return n;
 }
 
-/* mutex held; bytes have come, or the end. */
-static enum db_err refill(struct remote_fetch *f, bool *resume, struct errmsg *em)
-{
-	if (f->in.len == 0)
-		return say_end(f, em);
-	*resume = exchange(f);
-	return DB_OK;
-}
-
 enum db_err remote_fetch_try_read(struct remote_fetch *f, void *bytes, size_t max, size_t *got, struct errmsg *em)
 {
 	enum db_err err = DB_OK;
@@ -253,9 +221,12 @@ enum db_err remote_fetch_try_read(struct remote_fetch *f, void *bytes, size_t ma
 	*got = 0;
 	if (f->out_at == f->out.len) {
 		pthread_mutex_lock(&f->mutex);
-		err = ask(f, f->in.len > 0);
-		if (err == DB_OK)
-			err = refill(f, &resume, em);
+		if (f->in.failed)
+			err = errmsg_set(em, DB_NOMEM, "%s: out of memory for the answer", f->address);
+		else if (f->in.len > 0)
+			resume = exchange(f);
+		else
+			err = end_or_wait(f, em);
 		pthread_mutex_unlock(&f->mutex);
 	}
 	if (resume)
@@ -263,4 +234,10 @@ enum db_err remote_fetch_try_read(struct remote_fetch *f, void *bytes, size_t ma
 	if (err == DB_OK && f->out_at < f->out.len)
 		*got = copy_out(f, bytes, max);
 	return err;
+}
+
+void remote_fetch_unread(struct remote_fetch *f, size_t len)
+{
+	assert(len <= f->out_at);
+	f->out_at -= len;
 }

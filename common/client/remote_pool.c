@@ -50,7 +50,7 @@ void remote_pool_mark_dirty(struct remote_fetch *f)
 	f->is_dirty = true;
 	atomic_fetch_add(&f->refs, 1);
 	STAILQ_INSERT_TAIL(&p->dirty, f, in_dirty);
-	event_active(p->flush, EV_TIMEOUT, 0);
+	event_active(&p->flush, EV_TIMEOUT, 0);
 }
 
 static void flush_dirty(struct remote_pool *p)
@@ -148,9 +148,9 @@ static enum db_err create_loop(struct remote_pool *p, struct errmsg *em)
 	p->base = event_base_new();
 	if (p->base == NULL)
 		return errmsg_set(em, DB_NOMEM, "remote pool: out of memory");
-	p->wake = event_new(p->base, p->wake_fd, EV_READ | EV_PERSIST, on_wake, p);
-	p->flush = event_new(p->base, -1, 0, on_flush, p);
-	if (p->wake == NULL || p->flush == NULL || event_add(p->wake, NULL) != 0)
+	event_assign(&p->wake, p->base, p->wake_fd, EV_READ | EV_PERSIST, on_wake, p);
+	event_assign(&p->flush, p->base, -1, 0, on_flush, p);
+	if (event_add(&p->wake, NULL) != 0)
 		return errmsg_set(em, DB_NOMEM, "remote pool: out of memory");
 	return http_client_create(&p->client, p->base, &client, em);
 }
@@ -199,12 +199,8 @@ void remote_pool_free(struct remote_pool *p)
 	http_client_free(p->client); /* closes connections, which are counted in their addresses */
 	while ((a = TAILQ_FIRST(&p->addresses)) != NULL)
 		remote_address_free(p, a);
-	if (p->flush != NULL)
-		event_free(p->flush);
-	if (p->wake != NULL)
-		event_free(p->wake);
 	if (p->base != NULL)
-		event_base_free(p->base);
+		event_base_free(p->base); /* which deletes the events */
 	if (p->wake_fd != -1)
 		close(p->wake_fd);
 	pthread_mutex_destroy(&p->mutex);

@@ -84,6 +84,7 @@ enum db_err remote_fetch_try_head(struct remote_fetch *f, int *status, const cha
 bool remote_fetch_was_resent(const struct remote_fetch *f);
 /* *got is 0 when the response is complete. The errors are the same, and follow all the bytes that came before them. */
 enum db_err remote_fetch_try_read(struct remote_fetch *f, void *bytes, size_t max, size_t *got, struct errmsg *em);
+void remote_fetch_unread(struct remote_fetch *f, size_t len); /* gives back the bytes of the last read */
 /* Ends it soon, and lets the reader know whether it was sent: DB_UNAVAILABLE if not, else DB_CLOSED. */
 void remote_fetch_withdraw(struct remote_fetch *f);
 /* Gives up what is under way, without waiting for it. Not from notify. NULL is fine. */

@@ -8,7 +8,7 @@
 #ifndef GRIZZLY_COMMON_CLIENT_REMOTE_POOL_PRIV_H
 #define GRIZZLY_COMMON_CLIENT_REMOTE_POOL_PRIV_H
 
-#include <event2/event.h>
+#include <event2/event_struct.h>
 #include <pthread.h>
 #include <stdatomic.h>
 #include <sys/queue.h>
@@ -19,6 +19,7 @@
 #include "common/client/backoff.h"
 #include "common/client/http_client.h"
 #include "common/client/remote_pool.h"
+#include "common/http/response.h"
 
 /* What a reader asks of the pool; or-ed when several wait. */
 enum remote_post { REMOTE_POST_START = 1, REMOTE_POST_RESUME = 2, REMOTE_POST_CANCEL = 4, REMOTE_POST_WITHDRAW = 8 };
@@ -34,7 +35,8 @@ struct remote_fetch {
 	/* The request; not changed after the start. */
 	struct remote_request request; /* its address, head and body point to these copies */
 	char address[REMOTE_ADDRESS_MAX];
-	struct buf head, body;
+	struct buf head;
+	void *body;
 	struct spill mapped_body; /* in the place of body */
 
 	/* Under the pool's mutex. */
@@ -48,20 +50,18 @@ struct remote_fetch {
 	STAILQ_ENTRY(remote_fetch) in_dirty;
 	bool is_dirty;            /* the reader is to be told */
 	struct http_call *call;   /* FETCH_RUNNING */
-	struct event *timer;      /* FETCH_QUEUED: its deadline */
+	struct event timer;       /* FETCH_QUEUED: its deadline */
 	uint64_t patient_till_ms; /* an address that fails is waited for so long; 0: it has not waited yet */
 	bool is_probe;            /* it went to look whether its address still fails */
-	bool head_told;
 	bool was_resent; /* set before head_known, after which the reader may read it */
 	bool withdrawn_unsent;
-	bool out_of_memory; /* why it was cancelled */
 
 	/* Under mutex: from the pool's thread to the reader. */
 	pthread_mutex_t mutex;
 	pthread_cond_t changed; /* notify has returned */
-	bool head_known, ended;
+	bool head_known, ended; /* the pool's thread reads them without the mutex */
 	int status;
-	char *content_type; /* not changed once head_known */
+	char content_type[RESPONSE_TYPE_SIZE]; /* not changed once head_known */
 	struct buf in;      /* what came and the reader has not taken */
 	bool paused;        /* in is full: the connection waits for REMOTE_POST_RESUME */
 	enum db_err err;    /* once ended */
@@ -82,7 +82,7 @@ struct remote_address {
 	struct remote_pool *pool;
 	struct fetch_list queue;
 	struct backoff backoff;
-	struct event *timer; /* the queue may go on: the next look, or at once */
+	struct event timer;  /* the queue may go on: the next look, or at once */
 	/* Changed on the pool's thread, read by any. */
 	atomic_uint_fast64_t connections, in_flight, queued, requests, failures;
 	atomic_uint_fast64_t asked_ms, failing_since_ms; /* clock_mono_ms(); 0: it does not fail */
@@ -99,7 +99,7 @@ struct remote_pool {
 
 	/* The pool's thread. */
 	struct event_base *base;
-	struct event *wake, *flush;
+	struct event wake, flush;
 	struct http_client *client;
 	TAILQ_HEAD(, remote_address) addresses;
 	unsigned address_count;
@@ -112,10 +112,10 @@ struct remote_pool {
 
 /* ---- remote_fetch.c, for the pool's thread */
 
-/* The reader is not told yet: remote_fetch_flush(). DB_NOMEM. */
-enum db_err remote_fetch_on_head(struct remote_fetch *f, int status, const char *content_type);
-/* DB_BUSY: the buffer is full, nothing was taken. DB_NOMEM. */
-enum db_err remote_fetch_on_body(struct remote_fetch *f, const void *bytes, size_t len);
+/* The reader is not told yet: remote_fetch_flush(). */
+void remote_fetch_on_head(struct remote_fetch *f, int status, const char *content_type);
+/* False: nothing was taken, because the buffer is full or memory is short. */
+bool remote_fetch_on_body(struct remote_fetch *f, const void *bytes, size_t len);
 void remote_fetch_on_end(struct remote_fetch *f, enum db_err err, const struct errmsg *em);
 void remote_fetch_flush(struct remote_fetch *f); /* tells the reader that something came */
 void remote_fetch_unref(struct remote_fetch *f);

@@ -38,7 +38,7 @@ void remote_address_free(struct remote_pool *p, struct remote_address *a)
 	TAILQ_REMOVE(&p->addresses, a, listed);
 	pthread_mutex_unlock(&p->mutex);
 	p->address_count--;
-	event_free(a->timer);
+	event_del(&a->timer);
 	free(a);
 }
 
@@ -69,11 +69,7 @@ static struct remote_address *address_get(struct remote_pool *p, const char *nam
 	a->pool = p;
 	TAILQ_INIT(&a->queue);
 	memcpy(a->name, name, strlen(name) + 1); /* remote_fetch_start() has checked its length */
-	a->timer = evtimer_new(p->base, on_address_timer, a);
-	if (a->timer == NULL) {
-		free(a);
-		return NULL;
-	}
+	evtimer_assign(&a->timer, p->base, on_address_timer, a);
 	pthread_mutex_lock(&p->mutex);
 	TAILQ_INSERT_TAIL(&p->addresses, a, listed);
 	pthread_mutex_unlock(&p->mutex);
@@ -95,7 +91,7 @@ void remote_on_connection(void *arg, const char *address, bool opened)
 /* The queue goes on in the loop's next turn. */
 static void advance_soon(struct remote_address *a)
 {
-	event_active(a->timer, EV_TIMEOUT, 0);
+	event_active(&a->timer, EV_TIMEOUT, 0);
 }
 
 static void note_answered(struct remote_address *a)
@@ -159,8 +155,7 @@ static void leave_queue(struct remote_fetch *f)
 	TAILQ_REMOVE(&f->at->queue, f, listed);
 	f->at->queued--;
 	f->pool->queued--;
-	event_free(f->timer);
-	f->timer = NULL;
+	event_del(&f->timer);
 }
 
 /* ---- what the client tells */
@@ -169,37 +164,22 @@ static void on_head(void *arg, int status, const char *content_type)
 {
 	struct remote_fetch *f = arg;
 
-	f->head_told = true;
 	f->was_resent = http_call_was_resent(f->call);
 	note_answered(f->at);
-	if (remote_fetch_on_head(f, status, content_type) != DB_OK) {
-		f->out_of_memory = true;
-		http_call_cancel(f->call); /* that was on_end() */
-		return;
-	}
+	remote_fetch_on_head(f, status, content_type);
 	remote_pool_mark_dirty(f);
 }
 
 static bool on_body(void *arg, const void *bytes, size_t len)
 {
-	struct remote_fetch *f = arg;
-	enum db_err err = remote_fetch_on_body(f, bytes, len);
-
-	if (err == DB_BUSY)
-		return false; /* REMOTE_POST_RESUME */
-	if (err == DB_OK) {
-		remote_pool_mark_dirty(f);
-	} else {
-		f->out_of_memory = true;
-		http_call_cancel(f->call);
-	}
-	return true;
+	remote_pool_mark_dirty(arg);
+	return remote_fetch_on_body(arg, bytes, len); /* after false, REMOTE_POST_RESUME goes on */
 }
 
 /* Notes whether the address answered, from how a call to it ended. */
 static void judge(struct remote_fetch *f, enum db_err err, const struct errmsg *em)
 {
-	if (f->head_told)
+	if (f->head_known)
 		return; /* it answered */
 	if (err == DB_UNAVAILABLE || err == DB_IO)
 		note_failed(f->at, em->text);
@@ -216,10 +196,7 @@ static void on_end(void *arg, enum db_err err, const struct errmsg *em)
 	a->in_flight--;
 	f->pool->in_flight--;
 	judge(f, err, em);
-	if (f->out_of_memory)
-		fetch_end_with(f, DB_NOMEM, "out of memory for the answer");
-	else
-		fetch_end(f, err, em);
+	fetch_end(f, err, em);
 	if (!TAILQ_EMPTY(&a->queue))
 		advance_soon(a);
 }
@@ -322,7 +299,7 @@ static void address_advance(struct remote_address *a)
 	let_bold_go(a);
 	refuse_impatient(a, now_ms);
 	if (!TAILQ_EMPTY(&a->queue))
-		arm(a->timer, now_ms, backoff_next_ms(&a->backoff));
+		arm(&a->timer, now_ms, backoff_next_ms(&a->backoff));
 }
 
 static void on_address_timer(evutil_socket_t fd, short what, void *arg)
@@ -364,12 +341,8 @@ static void enqueue(struct remote_fetch *f)
 	struct remote_address *a = f->at;
 	uint64_t now_ms = clock_mono_ms();
 
-	f->timer = evtimer_new(f->pool->base, on_deadline, f);
-	if (f->timer == NULL) {
-		fetch_end_with(f, DB_NOMEM, "request: out of memory");
-		return;
-	}
-	arm(f->timer, now_ms, f->request.deadline_ms);
+	evtimer_assign(&f->timer, f->pool->base, on_deadline, f);
+	arm(&f->timer, now_ms, f->request.deadline_ms);
 	f->place = FETCH_QUEUED;
 	insert_in_queue(a, f);
 	a->queued++;

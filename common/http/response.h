@@ -5,11 +5,12 @@
 #include "common/http/frame.h"
 
 #define RESPONSE_HEAD_BYTES_MAX ((size_t)64 << 10)
+#define RESPONSE_TYPE_SIZE      128
 
 /* Zero-initialise it for each response. It holds no memory, because the frame is given only whole lines. */
 struct http_response {
 	int status; /* 0 until the status line has come */
-	char content_type[128];
+	char content_type[RESPONSE_TYPE_SIZE];
 	bool ends_at_close; /* the body has no length, and is complete when the server closes the connection */
 	struct http_frame frame;
 };

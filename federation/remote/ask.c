@@ -11,8 +11,8 @@
 #include <stdlib.h>
 
 #include "common/base/clock.h"
+#include "common/client/retry.h"
 
-#define TRIES_MAX      4u
 #define RETRY_MS       10 /* before a partition is asked again */
 #define CANCEL_LOOK_US 20000
 #define PIECE_BYTES    ((size_t)64 << 10)
@@ -99,6 +99,24 @@ void remote_asker_fini(struct remote_asker *a)
 	}
 }
 
+static void put_number(struct buf *b, const char *before, uint64_t number)
+{
+	buf_puts(b, before);
+	json_put_int(b, (int64_t)number);
+}
+
+void remote_tally_put(const struct remote_tally *t, const char *address, struct buf *out)
+{
+	buf_puts(out, "{\"node\":");
+	json_put_string(out, address, strlen(address));
+	put_number(out, ",\"requests\":", t->requests);
+	put_number(out, ",\"rows\":", t->rows);
+	put_number(out, ",\"bytes\":", t->bytes);
+	put_number(out, ",\"ms\":", t->us / 1000);
+	put_number(out, t->us % 1000 < 10 ? ".00" : t->us % 1000 < 100 ? ".0" : ".", t->us % 1000);
+	buf_puts(out, "}");
+}
+
 void remote_asker_put(const struct remote_asker *a, struct buf *out)
 {
 	const struct remote_tally *t;
@@ -108,12 +126,8 @@ void remote_asker_put(const struct remote_asker *a, struct buf *out)
 	STAILQ_FOREACH(t, &a->tallies, link) {
 		if (t->is_own)
 			continue;
-		buf_puts(out, count++ == 0 ? "{\"node\":" : ",{\"node\":");
-		json_put_string(out, t->address, strlen(t->address));
-		buf_printf(out,
-			   ",\"requests\":%" PRIu64 ",\"rows\":%" PRIu64 ",\"bytes\":%" PRIu64 ",\"ms\":%" PRIu64
-			   ".%03" PRIu64 "}",
-			   t->requests, t->rows, t->bytes, t->us / 1000, t->us % 1000);
+		buf_puts(out, count++ == 0 ? "" : ",");
+		remote_tally_put(t, t->address, out);
 	}
 	buf_puts(out, "]");
 }
@@ -132,13 +146,30 @@ static void tally_end(struct remote_tally *t)
 
 /* ---- errors */
 
+const char *remote_failure_text(enum db_err err)
+{
+	if (err == DB_UNAVAILABLE || err == DB_INVALID)
+		return "that node cannot be reached";
+	return err == DB_TIMEOUT ? "that node did not answer in time" : "the connection to that node broke";
+}
+
+const char *remote_token_text(bool has_token)
+{
+	return has_token ? "that node refused the token"
+			 : "that node asks for a token, and cluster.json has none for it in remote.nodes";
+}
+
+const char *remote_without_address(const char *why, const char *address)
+{
+	size_t len = strlen(address);
+
+	return strncmp(why, address, len) == 0 && strncmp(why + len, ": ", 2) == 0 ? why + len + 2 : why;
+}
+
 static enum query_code fail(struct source *s, struct query_error *error, enum query_code code, const char *what,
 			    const char *why)
 {
-	size_t skip = strlen(s->at.address);
-
-	if (strncmp(why, s->at.address, skip) == 0 && strncmp(why + skip, ": ", 2) == 0)
-		why += skip + 2; /* it is in the name */
+	why = remote_without_address(why, s->at.address); /* it is in the name */
 	return query_error_set(error, code, "%s: %s%s%s", s->name, what, why[0] != '\0' ? ": " : "", why);
 }
 
@@ -146,21 +177,9 @@ static enum query_code fail(struct source *s, struct query_error *error, enum qu
 static enum query_code fail_transport(struct source *s, struct query_error *error, enum db_err err,
 				      const struct errmsg *em)
 {
-	switch (err) {
-	case DB_NOMEM:
+	if (err == DB_NOMEM)
 		return fail(s, error, QUERY_INTERNAL, "out of memory for its answer", "");
-	case DB_UNAVAILABLE:
-	case DB_INVALID:
-		return fail(s, error, QUERY_REMOTE_ERROR, "that node cannot be reached", em->text);
-	case DB_TIMEOUT:
-		return fail(s, error, QUERY_REMOTE_ERROR, "that node did not answer in time", em->text);
-	case DB_CLOSED:
-		if (s->ask->asker->cancelled != NULL && atomic_load(s->ask->asker->cancelled))
-			return fail(s, error, QUERY_TIMEOUT, "the client has gone", "");
-		return fail(s, error, QUERY_NO_MASTER, "the node is stopping", "");
-	default:
-		return fail(s, error, QUERY_REMOTE_ERROR, "the connection to that node broke", em->text);
-	}
+	return fail(s, error, QUERY_REMOTE_ERROR, remote_failure_text(err), em->text);
 }
 
 /* Whether a partition's error is one that a single cluster would give too, or one that makes the router try again. */
@@ -184,10 +203,7 @@ static void fail_refused(struct source *s, struct query_error *error, const stru
 		return;
 	}
 	if (theirs->code == QUERY_UNAUTHORIZED) {
-		fail(s, error, QUERY_REMOTE_ERROR,
-		     s->has_token ? "that node refused the token"
-				    : "that node asks for a token, and cluster.json has none for it in remote.nodes",
-		     "");
+		fail(s, error, QUERY_REMOTE_ERROR, remote_token_text(s->has_token), "");
 		return;
 	}
 	if (strncmp(theirs->message, "no such table: main.", 20) == 0) {
@@ -412,15 +428,13 @@ unsigned remote_ask_partition(const struct remote_ask *ask)
 static bool may_try_again(struct source *s, enum db_err err)
 {
 	uint64_t now_ms = clock_mono_ms();
+	struct failed_try try = {s->at.partition != 0 ? RETRY_PARTITION : RETRY_CLUSTER, err, .is_repeatable = true,
+				 .tries = s->tries};
 
-	if (s->at.partition != 0 && err == DB_TIMEOUT) /* The next request goes to another host. */
-		remote_access_partition_failed(s->ask->asker->access, &s->at, now_ms);
-	if (s->handed_out || now_ms >= s->ask->asker->deadline_ms)
-		return false;
-	if (s->at.partition == 0)
-		return err == DB_IO && s->tries < TRIES_MAX;
-	return (err == DB_IO || err == DB_UNAVAILABLE) &&
-	       remote_access_partition_failed(s->ask->asker->access, &s->at, now_ms);
+	try.is_final = s->handed_out || now_ms >= s->ask->asker->deadline_ms || err == DB_TIMEOUT || err == DB_NOMEM;
+	if (s->at.partition != 0 && (!try.is_final || err == DB_TIMEOUT)) /* The next request goes to another host. */
+		try.may_recover = remote_access_partition_failed(s->ask->asker->access, &s->at, now_ms);
+	return retry_is_due(&try);
 }
 
 /* The fetch broke. QUERY_OK: it is asked again. */

@@ -35,6 +35,14 @@ struct remote_tally {
 	char address[FEDERATED_ADDRESS_MAX];
 };
 
+/* Appends one element of "remote". */
+void remote_tally_put(const struct remote_tally *t, const char *address, struct buf *out);
+
+/* The words of a failure, which a request that is sent whole shares. */
+const char *remote_failure_text(enum db_err err); /* for the error of a fetch */
+const char *remote_token_text(bool has_token);    /* for UNAUTHORIZED */
+const char *remote_without_address(const char *why, const char *address);
+
 struct remote_ask;
 
 struct remote_asker {

@@ -150,15 +150,6 @@ static void on_head(void *arg, int status, const char *content_type)
 	p->is_ready = status == 200;
 }
 
-static bool on_body(void *arg, const void *bytes, size_t len)
-{
-	struct probe *p = arg;
-
-	if (p->body.len + len <= PROBE_BODY_MAX)
-		buf_put(&p->body, bytes, len);
-	return true;
-}
-
 static void on_end(void *arg, enum db_err err, const struct errmsg *em)
 {
 	struct probe *p = arg;
@@ -182,7 +173,8 @@ static void start_probe(struct survey *s, struct front_worker *w, unsigned index
 {
 	struct probe *p = &s->probes[index];
 	char address[CONFIG_ADDRESS_MAX];
-	const struct http_call_handler handler = {.on_head = on_head, .on_body = on_body, .on_end = on_end, .arg = p};
+	const struct http_call_handler handler = {
+	    .on_head = on_head, .on_end = on_end, .arg = p, .body = &p->body, .body_max = PROBE_BODY_MAX};
 	const struct remote_request request = {.address = address,
 					       .path = "/ready?version",
 					       .token = http_request_bearer(s->http),

@@ -16,23 +16,23 @@
 #include "gateway/forward/federate.h"
 
 #include <assert.h>
-#include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "common/base/clock.h"
 #include "common/base/log.h"
+#include "common/client/retry.h"
 #include "common/rows/shipped_answer.h"
 #include "federation/plan/ship_request.h"
+#include "federation/remote/ask.h"
 #include "gateway/forward/front_fetch.h"
 
 #define PIECE_BYTES   ((size_t)64 << 10) /* of a stream; a shorter answer goes back in one piece */
-#define TRIES_MAX     4u
 #define STALL_MS      30000 /* a client that takes nothing of a stream for so long is cut off */
 
 struct ship {
-	struct ship *next; /* worker's list */
+	LIST_ENTRY(ship) listed; /* worker's list */
 	struct front_request *req;
 	const struct federated_ref *ref; /* the first one: its node, and a name for messages */
 	bool writes;
@@ -44,8 +44,7 @@ struct ship {
 	uint64_t bytes; /* that came */
 
 	struct front_fetch *fetch; /* NULL: it has ended, */
-	enum db_err fetched;       /* with this */
-	struct errmsg fetched_why;
+	struct errmsg fetched;     /* with this */
 	struct shipped_answer answer;
 	struct http_stream *stream; /* has req's HTTP request; NULL: nothing was sent yet */
 	bool closing;               /* what waits to be sent is the end of the stream, */
@@ -84,8 +83,7 @@ void federate_start(struct front_request *req)
 	s->writes = req->kind == REQUEST_SHIP_WRITE;
 	s->statements = count_statements(req->federated);
 	s->ref = federated_request_first_ref(req->federated);
-	s->next = w->ships;
-	w->ships = s;
+	LIST_INSERT_HEAD(&w->ships, s, listed);
 	front_worker_arm_tick(w);
 	ask(s);
 }
@@ -236,11 +234,7 @@ static bool on_body(void *arg, const void *bytes, size_t len)
 /* Its stream or its HTTP request has been answered. */
 static void ship_free(struct ship *s)
 {
-	struct ship **at = &s->req->worker->ships;
-
-	while (*at != s)
-		at = &(*at)->next;
-	*at = s->next;
+	LIST_REMOVE(s, listed);
 	shipped_answer_fini(&s->answer);
 	front_request_free(s->req);
 	free(s);
@@ -264,13 +258,14 @@ static void close_stream(struct ship *s)
 
 static void put_remote(struct buf *out, const struct ship *s)
 {
-	uint64_t us = clock_mono_us() - s->req->started_us;
+	const struct remote_tally tally = {.requests = s->tries,
+					   .rows = rows_reader_rows(s->answer.reader),
+					   .bytes = s->bytes,
+					   .us = clock_mono_us() - s->req->started_us};
 
-	buf_puts(out, ",\"remote\":[{\"node\":");
-	json_put_string(out, s->ref->address, strlen(s->ref->address));
-	buf_printf(out,
-		   ",\"requests\":%u,\"rows\":%" PRIu64 ",\"bytes\":%" PRIu64 ",\"ms\":%" PRIu64 ".%03" PRIu64 "}]",
-		   s->tries, rows_reader_rows(s->answer.reader), s->bytes, us / 1000, us % 1000);
+	buf_puts(out, ",\"remote\":[");
+	remote_tally_put(&tally, s->ref->address, out);
+	buf_puts(out, "]");
 }
 
 /* All of the answer was sent, or is there to be. */
@@ -314,11 +309,9 @@ static void fail(struct ship *s, enum query_code code, const char *what, const c
 {
 	struct query_error error = {.statement = -1};
 	char name[FEDERATED_NAME_MAX];
-	size_t skip = strlen(s->ref->address);
 
 	federated_ref_name(name, sizeof(name), s->ref);
-	if (strncmp(why, s->ref->address, skip) == 0 && strncmp(why + skip, ": ", 2) == 0)
-		why += skip + 2; /* it is in the name */
+	why = remote_without_address(why, s->ref->address); /* it is in the name */
 	query_error_set(&error, code, "%s: %s%s%s%s", name, what,
 			s->in_doubt ? "; the write may have been committed" : "", why[0] != '\0' ? ": " : "", why);
 	error.outcome_unknown = s->in_doubt || (s->writes && s->answer.error.outcome_unknown);
@@ -366,10 +359,7 @@ static void relay_error(struct ship *s)
 		s->ref = unknown;
 		fail(s, QUERY_REMOTE_ERROR, "that node has no such table", "");
 	} else if (theirs->code == QUERY_UNAUTHORIZED) {
-		fail(s, QUERY_REMOTE_ERROR,
-		     s->has_token ? "that node refused the token"
-				  : "that node asks for a token, and cluster.json has none for it in remote.nodes",
-		     "");
+		fail(s, QUERY_REMOTE_ERROR, remote_token_text(s->has_token), "");
 	} else if (is_statements_fault(theirs->code) || (s->writes && theirs->code == QUERY_NO_QUORUM)) {
 		federated_ref_name(name, sizeof(name), s->ref);
 		query_error_set(&error, theirs->code, "%s: %s", name, theirs->message);
@@ -383,35 +373,24 @@ static void relay_error(struct ship *s)
 	}
 }
 
-static bool may_ask_again(const struct ship *s)
-{
-	bool broke = s->fetched == DB_IO || (s->fetched == DB_UNAVAILABLE && s->tries > 1);
-
-	return broke && s->stream == NULL && s->tries < TRIES_MAX &&
-	       (!s->writes || s->req->query->request_id != NULL) && clock_mono_ms() < s->req->deadline_ms;
-}
-
 /* The fetch ended before the answer did. */
 static void end_unanswered(struct ship *s)
 {
-	const char *why = s->fetched_why.text;
+	const struct failed_try try = {RETRY_CLUSTER, s->fetched.err,
+				       .is_final = s->stream != NULL || clock_mono_ms() >= s->req->deadline_ms,
+				       .is_repeatable = !s->writes || s->req->query->request_id != NULL,
+				       .tries = s->tries};
 
 	if (s->req->worker->stopping)
 		fail(s, s->in_doubt ? QUERY_REMOTE_ERROR : QUERY_NO_MASTER, "the node is stopping", "");
-	else if (may_ask_again(s))
+	else if (retry_is_due(&try))
 		ask(s); /* after a pause, which is the pool's to make */
-	else if (s->fetched == DB_NOMEM)
+	else if (s->fetched.err == DB_NOMEM)
 		fail(s, QUERY_INTERNAL, "out of memory for its answer", "");
-	else if (s->fetched == DB_UNAVAILABLE)
-		fail(s, QUERY_REMOTE_ERROR, "that node cannot be reached", why);
-	else if (s->fetched == DB_TIMEOUT)
-		fail(s, QUERY_REMOTE_ERROR, "that node did not answer in time", why);
-	else if (s->fetched == DB_INVALID)
-		fail(s, QUERY_REMOTE_ERROR, "that node cannot be asked", why);
-	else if (s->fetched == DB_CLOSED)
+	else if (s->fetched.err == DB_CLOSED)
 		fail(s, QUERY_TIMEOUT, "the client has gone", ""); /* nobody reads it */
 	else
-		fail(s, QUERY_REMOTE_ERROR, "the connection to that node broke", why);
+		fail(s, QUERY_REMOTE_ERROR, remote_failure_text(s->fetched.err), s->fetched.text);
 }
 
 /* The fetch has ended: passes on the rest of what came, then the end. */
@@ -443,9 +422,8 @@ static void on_end(void *arg, enum db_err err, const struct errmsg *em)
 	struct ship *s = arg;
 
 	s->fetch = NULL;
-	s->fetched = err;
-	s->fetched_why = *em;
-	s->in_doubt = s->in_doubt || (s->writes && err != DB_UNAVAILABLE && err != DB_INVALID);
+	s->fetched = *em;
+	s->in_doubt = s->in_doubt || (s->writes && retry_may_have_run(err));
 	log_set_request_id(s->req->query->trace_id);
 	if (err == DB_OK)
 		rows_reader_finish(s->answer.reader);
@@ -480,8 +458,8 @@ void federate_look_after(struct front_worker *w)
 	struct ship *s, *next;
 	bool useless;
 
-	for (s = w->ships; s != NULL; s = next) {
-		next = s->next;
+	for (s = LIST_FIRST(&w->ships); s != NULL; s = next) {
+		next = LIST_NEXT(s, listed);
 		if (s->stream != NULL)
 			useless = http_stream_stalled_ms(s->stream) >= STALL_MS;
 		else
@@ -501,7 +479,7 @@ void federate_stop(struct front_worker *w)
 {
 	struct ship *s;
 
-	while ((s = w->ships) != NULL) {
+	while ((s = LIST_FIRST(&w->ships)) != NULL) {
 		assert(s->fetch == NULL && s->stream != NULL);
 		http_stream_end(s->stream, false);
 		ship_free(s);

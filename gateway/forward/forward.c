@@ -23,6 +23,7 @@
 #include "common/base/buf.h"
 #include "common/base/clock.h"
 #include "common/base/log.h"
+#include "common/client/retry.h"
 #include "common/query/typed_rows.h"
 #include "gateway/destinations.h"
 #include "gateway/forward/forward.h"
@@ -31,7 +32,6 @@
 #include "gateway/script_body.h"
 
 #define WHOLE_BYTES_MAX ((size_t)64 << 10) /* an answer up to this goes back in one piece */
-#define BREAKS_MAX      3                  /* so often a read is asked again after its connection broke */
 #define STALL_MS        30000              /* a client that takes nothing of a stream for so long is cut off */
 #define GRACE_MS_MAX    500                /* the master is waited for so much longer, for it may be busy */
 
@@ -223,31 +223,35 @@ static bool is_refused(const struct front_request *req, struct query_error *why)
 	       why->code == QUERY_FORBIDDEN;
 }
 
-/* No whole answer came, and the master may have executed the request. */
+/* No whole answer came. */
 static void end_unanswered(struct forward *f, enum db_err err, const struct errmsg *em)
 {
 	struct front_request *req = f->req;
 	struct query_error why = {.statement = -1};
+	struct failed_try try = {RETRY_MASTER, .err = err};
+	const bool may_have_run = retry_may_have_run(err);
 	bool reads;
 
-	if (is_refused(req, &why)) {
+	if (may_have_run && is_refused(req, &why)) {
 		if (req->in_doubt)
 			front_request_fail(req, why.code, why.message);
 		else
 			front_request_fail_with(req, &why);
 		return;
 	}
-	reads = forward_is_read(req);
-	if (req->step != NULL && !reads) { /* its sender must learn that this copy may have run */
-		front_request_fail_unknown(req, QUERY_NO_MASTER, "the master was lost before it answered the step");
-		return;
-	}
-	if (!reads && err != DB_TIMEOUT && is_repeatable(req)) {
-		req->in_doubt = true;
+	reads = may_have_run && forward_is_read(req);
+	/* The sender of a step must learn that this copy may have run. */
+	try.is_repeatable = reads || (may_have_run && req->step == NULL && is_repeatable(req));
+	try.is_final = reads && f->body.len > 0 && req->hrana == NULL;
+	try.tries = reads && err != DB_CLOSED ? ++req->forward_breaks : 0;
+	if (retry_is_due(&try)) {
+		req->in_doubt = req->in_doubt || (may_have_run && !reads);
 		park_request(req);
 		return;
 	}
-	if (err == DB_TIMEOUT && reads)
+	if (req->step != NULL && !reads)
+		front_request_fail_unknown(req, QUERY_NO_MASTER, "the master was lost before it answered the step");
+	else if (err == DB_TIMEOUT && reads)
 		front_request_fail(req, QUERY_TIMEOUT, "the master did not answer in time");
 	else if (err == DB_TIMEOUT)
 		front_request_fail_unknown(req, QUERY_TIMEOUT,
@@ -255,10 +259,8 @@ static void end_unanswered(struct forward *f, enum db_err err, const struct errm
 	else if (!reads)
 		front_request_fail_unknown(req, QUERY_REMOTE_ERROR,
 					   "the connection to the master broke; the write may have been committed");
-	else if (f->body.len > 0 && req->hrana == NULL)
+	else if (try.is_final)
 		relay_broken(f, err, em);
-	else if (err == DB_CLOSED || req->forward_breaks++ < BREAKS_MAX)
-		park_request(req);
 	else
 		front_request_fail(req, QUERY_REMOTE_ERROR,
 				   "the connection to the master broke again and again before it answered the read");
@@ -276,8 +278,6 @@ static void on_end(void *arg, enum db_err err, const struct errmsg *em)
 		end_stream(f, err, em);
 	else if (err == DB_OK)
 		relay(f);
-	else if (err == DB_UNAVAILABLE)
-		park_request(f->req);
 	else
 		end_unanswered(f, err, em);
 	buf_fini(&f->body);

@@ -33,8 +33,7 @@ struct front_fetch {
 	atomic_bool posted; /* task is on its way */
 	bool pumping;
 	bool has_head;
-	bool paused;      /* on_body did not take piece */
-	struct buf piece; /* to be offered again; empty: none */
+	bool paused; /* on_body did not take a piece */
 	struct front_fetch *probe;
 	uint64_t alive_ms; /* when the address last showed that it lives; 0: never checked */
 	bool is_silent;
@@ -42,10 +41,8 @@ struct front_fetch {
 
 static void release(struct front_fetch *f)
 {
-	if (f->pumping || atomic_load(&f->posted))
-		return;
-	buf_fini(&f->piece);
-	free(f);
+	if (!f->pumping && !atomic_load(&f->posted))
+		free(f);
 }
 
 static void end(void *arg, enum db_err err, const struct errmsg *em)
@@ -62,19 +59,12 @@ static void end(void *arg, enum db_err err, const struct errmsg *em)
 	release(f);
 }
 
-/* True: taken, or the fetch has ended. */
-static bool offer(struct front_fetch *f, const void *bytes, size_t len)
-{
-	return f->handler.on_body(f->handler.arg, bytes, len) || f->has_ended;
-}
-
 static void on_head(void *arg, int status, const char *content_type)
 {
 	struct front_fetch *f = arg;
 
 	f->has_head = true;
-	if (f->handler.on_head != NULL)
-		f->handler.on_head(f->handler.arg, status, content_type);
+	http_handler_head(&f->handler, status, content_type);
 }
 
 static enum db_err take_head(struct front_fetch *f, struct errmsg *em)
@@ -93,22 +83,14 @@ static enum db_err take_body(struct front_fetch *f, bool *whole, struct errmsg *
 {
 	char bytes[PIECE_BYTES];
 	size_t got;
-	enum db_err err;
+	enum db_err err = remote_fetch_try_read(f->fetch, bytes, sizeof(bytes), &got, em);
 
-	if (f->piece.len > 0) {
-		f->paused = !offer(f, f->piece.data, f->piece.len);
-		if (f->paused)
-			return DB_BUSY;
-		buf_clear(&f->piece);
-		return DB_OK;
-	}
-	err = remote_fetch_try_read(f->fetch, bytes, sizeof(bytes), &got, em);
 	*whole = err == DB_OK && got == 0;
-	if (err != DB_OK || *whole || offer(f, bytes, got))
+	if (err != DB_OK || *whole || http_handler_body(&f->handler, bytes, got) || f->has_ended)
 		return err;
 	f->paused = true;
-	buf_put(&f->piece, bytes, got);
-	return f->piece.failed ? errmsg_set(em, DB_NOMEM, "out of memory") : DB_BUSY;
+	remote_fetch_unread(f->fetch, got);
+	return DB_BUSY;
 }
 
 static void post(struct front_fetch *f)
@@ -157,7 +139,7 @@ static bool on_direct_body(void *arg, const void *bytes, size_t len)
 {
 	const struct front_fetch *f = arg;
 
-	return f->handler.on_body(f->handler.arg, bytes, len);
+	return http_handler_body(&f->handler, bytes, len);
 }
 
 static bool create_client(struct front_worker *w)
@@ -178,7 +160,7 @@ static bool create_client(struct front_worker *w)
 /* False: the request is left to the pool, which also reports what is wrong with it. */
 static bool start_directly(struct front_fetch *f, const struct remote_request *request)
 {
-	const struct http_call_handler handler = {on_head, on_direct_body, end, f};
+	const struct http_call_handler handler = {on_head, on_direct_body, end, .arg = f};
 
 	return request->may_skip_pool && request->body_len <= DIRECT_BODY_BYTES_MAX &&
 	       (f->worker->client != NULL || create_client(f->worker)) &&
@@ -253,12 +235,6 @@ void front_fetch_withdraw(struct front_fetch *f)
 		remote_fetch_withdraw(f->fetch);
 }
 
-static bool skip_body(void *arg, const void *bytes, size_t len)
-{
-	(void)arg, (void)bytes, (void)len;
-	return true;
-}
-
 static void on_probe_end(void *arg, enum db_err err, const struct errmsg *em)
 {
 	struct front_fetch *f = arg;
@@ -282,7 +258,7 @@ void front_fetch_check_alive(struct front_fetch *f, const struct partition_tries
 					       .deadline_ms = now_ms + silent_ms,
 					       .at_once = true,
 					       .level = REMOTE_LEVEL_MAX};
-	const struct http_call_handler handler = {.on_body = skip_body, .on_end = on_probe_end, .arg = f};
+	const struct http_call_handler handler = {.on_end = on_probe_end, .arg = f};
 
 	if (f->alive_ms == 0 || (f->probe == NULL && !f->has_head && now_ms >= f->alive_ms + LATE_MS &&
 				 front_fetch_start(&f->probe, f->worker, &request, &handler, NULL) != DB_OK))

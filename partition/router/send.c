@@ -13,6 +13,7 @@
 #include "common/base/clock.h"
 #include "common/base/container.h"
 #include "common/base/log.h"
+#include "common/client/retry.h"
 #include "gateway/destinations.h"
 #include "gateway/forward/front_fetch.h"
 
@@ -206,11 +207,6 @@ static void write_locally(struct step_call *call, const struct roles_view *view)
 
 /* ---- HTTP */
 
-static bool has_several_addresses(const struct step_call *call)
-{
-	return strchr(call->tries.addresses, ',') != NULL;
-}
-
 /* A try that the deadline has cut short says less than the failure before it. */
 static void note_failure(struct step_call *call, enum db_err err, const struct errmsg *em)
 {
@@ -218,27 +214,14 @@ static void note_failure(struct step_call *call, enum db_err err, const struct e
 		query_error_set(&call->error, QUERY_REMOTE_ERROR, "%s", em->text);
 }
 
-static void on_head(void *arg, int status, const char *content_type)
-{
-	struct step_call *call = arg;
-
-	(void)content_type;
-	call->status = status;
-}
-
-static bool on_body(void *arg, const void *bytes, size_t len)
-{
-	buf_put(&((struct step_call *)arg)->body, bytes, len);
-	return true;
-}
-
 /* A single address is tried again for a failover. But a router that fails has lost its transactions anyway. */
 static void try_elsewhere(struct step_call *call)
 {
-	bool goes_on = remote_access_partition_failed(options_of(call)->access, &call->tries, clock_mono_ms());
+	struct failed_try try = {RETRY_PARTITION, .is_repeatable = true, .addresses = call->tries.addresses};
 
-	try_later(call,
-		  goes_on && (has_several_addresses(call) || (call->kind != STEP_KIND_STATUS && !call->is_silent)));
+	try.is_gone = call->is_silent || call->kind == STEP_KIND_STATUS;
+	try.may_recover = remote_access_partition_failed(options_of(call)->access, &call->tries, clock_mono_ms());
+	try_later(call, retry_is_due(&try));
 }
 
 static void on_refusal(struct step_call *call)
@@ -278,7 +261,7 @@ static void on_end(void *arg, enum db_err err, const struct errmsg *em)
 	if (call->timer != NULL)
 		evtimer_del(call->timer);
 	if (err != DB_OK) {
-		call->may_have_run |= err != DB_UNAVAILABLE && err != DB_INVALID;
+		call->may_have_run |= retry_may_have_run(err);
 		note_failure(call, err, em);
 		if (is_cancelled(call))
 			try_later(call, false);
@@ -313,11 +296,11 @@ static void post(struct step_call *call, uint64_t now_ms)
 					       .may_skip_pool = call->tries.may_skip_pool,
 					       .at_once = true,
 					       .level = call->level};
-	const struct http_call_handler handler = {on_head, on_body, on_end, call};
+	const struct http_call_handler handler = {
+	    .on_end = on_end, .arg = call, .status = &call->status, .body = &call->body, .body_max = SIZE_MAX};
 
 	lock_wait_put_header(&call->wait, now_ms, wait);
 	buf_clear(&call->body);
-	call->is_silent = false;
 	if (err == DB_OK)
 		err = front_fetch_start(&call->fetch, call->sending.worker, &request, &handler, &em);
 	explicit_bzero(token, sizeof(token));

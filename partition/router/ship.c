@@ -8,6 +8,8 @@
 #include <stdlib.h>
 
 #include "common/base/clock.h"
+#include "common/client/retry.h"
+#include "federation/remote/ask.h"
 #include "gateway/destinations.h"
 #include "gateway/forward/forward.h"
 #include "gateway/forward/front_fetch.h"
@@ -24,18 +26,12 @@ static bool ends_with(const struct buf *b, size_t len, const char *text)
 	return len >= strlen(text) && memcmp(b->data + len - strlen(text), text, strlen(text)) == 0;
 }
 
-static void put_number(struct buf *b, const char *before, uint64_t number)
-{
-	buf_puts(b, before);
-	json_put_int(b, (int64_t)number);
-}
-
 /* The response ends with its trailer, which may have "remote" already, and a long one then with its status. */
 static void put_remote(struct forward *f)
 {
 	static const char status_last[] = ",\"status\":\"ok\"}\n";
 	const char *end = ends_with(&f->body, f->body.len, status_last) ? status_last : "}\n";
-	uint64_t us = clock_mono_us() - f->req->started_us;
+	struct remote_tally tally = {.requests = f->req->ship_tries, .bytes = f->bytes};
 	struct buf *body = &f->body;
 	bool has_list;
 
@@ -45,16 +41,11 @@ static void put_remote(struct forward *f)
 	body->len -= strlen(end);
 	has_list = ends_with(body, body->len, "}]");
 	body->len -= has_list;
-	buf_puts(body, has_list ? ",{\"node\":" : ",\"remote\":[{\"node\":");
-	json_put_string(body, f->to.address, strlen(f->to.address));
-	put_number(body, ",\"requests\":", f->req->ship_tries);
-	put_number(body, ",\"rows\":", f->rows);
-	put_number(body, ",\"bytes\":", f->bytes);
-	put_number(body, ",\"ms\":", us / 1000);
-	put_number(body, ".", us / 100 % 10);
-	put_number(body, "", us / 10 % 10);
-	put_number(body, "", us % 10);
-	buf_puts(body, "}]");
+	tally.rows = f->rows;
+	tally.us = clock_mono_us() - f->req->started_us;
+	buf_puts(body, has_list ? "," : ",\"remote\":[");
+	remote_tally_put(&tally, f->to.address, body);
+	buf_puts(body, "]");
 	buf_puts(body, end);
 }
 
@@ -75,12 +66,15 @@ static void try_again(struct forward *f, const char *why, bool may_have_run)
 {
 	struct front_request *req = f->req;
 	uint64_t now_ms = clock_mono_ms();
-	bool goes_on = remote_access_partition_failed(access_of(req), &f->to, now_ms);
+	struct failed_try try = {RETRY_PARTITION, may_have_run || req->in_doubt ? DB_IO : DB_UNAVAILABLE,
+				 .is_gone = front_fetch_was_silent(f->fetch), .addresses = f->to.addresses};
 
-	goes_on = goes_on && !(front_fetch_was_silent(f->fetch) && strchr(f->to.addresses, ',') == NULL);
+	try.may_recover = remote_access_partition_failed(access_of(req), &f->to, now_ms);
 	req->ship_failures = f->to.failures;
 	req->in_doubt = req->in_doubt || (may_have_run && !forward_is_read(req));
-	if (goes_on && now_ms + RETRY_MS < req->deadline_ms && (!req->in_doubt || req->query->request_id != NULL))
+	try.is_repeatable = !req->in_doubt || req->query->request_id != NULL;
+	try.is_final = now_ms + RETRY_MS >= req->deadline_ms;
+	if (retry_is_due(&try))
 		park_request(req);
 	else
 		fail(req, why, false);
@@ -130,7 +124,7 @@ static void on_end(struct forward *f, enum db_err err, const struct errmsg *em)
 	else if (err == DB_CLOSED && (f->req->worker->stopping || atomic_load(http_request_gone(f->req->http))))
 		fail(f->req, "this node has stopped waiting for it", !forward_is_read(f->req));
 	else
-		try_again(f, em->text, err != DB_UNAVAILABLE && err != DB_INVALID);
+		try_again(f, em->text, retry_may_have_run(err));
 }
 
 void ship_to_partition(struct front_request *req)

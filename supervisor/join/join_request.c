@@ -33,23 +33,6 @@ struct join_request {
 	struct errmsg logged; /* the last reason to ask again */
 };
 
-static void on_head(void *arg, int status, const char *content_type)
-{
-	struct join_request *j = arg;
-
-	(void)content_type;
-	j->status = status;
-}
-
-static bool on_body(void *arg, const void *bytes, size_t len)
-{
-	struct join_request *j = arg;
-
-	if (j->answer.len + len <= ANSWER_BYTES_MAX)
-		buf_put(&j->answer, bytes, len);
-	return true;
-}
-
 /* DB_INVALID: asking again would not help. DB_BUSY: it is another node's turn. */
 static enum db_err judge_answer(const struct join_request *j, struct errmsg *em)
 {
@@ -102,7 +85,8 @@ static void on_end(void *arg, enum db_err err, const struct errmsg *failure)
 static void on_due(evutil_socket_t fd, short what, void *arg)
 {
 	struct join_request *j = arg;
-	const struct http_call_handler handler = {.on_head = on_head, .on_body = on_body, .on_end = on_end, .arg = j};
+	const struct http_call_handler handler = {
+	    .on_end = on_end, .arg = j, .status = &j->status, .body = &j->answer, .body_max = ANSWER_BYTES_MAX};
 	char body[CONFIG_ADDRESS_MAX + 32];
 	struct remote_request request = {.address = j->endpoints[j->turn],
 					 .path = "/query",

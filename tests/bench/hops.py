@@ -59,10 +59,13 @@ class Group:
                 print(key, file=f)
 
     def cpu_us(self, body: str, owner: int) -> float:
-        tls = ["--ca-file", self.first.ca_file] if self.first.ca_file else []
+        def load(duration_ms: int) -> Any:
+            tls = ["--ca-file", self.first.ca_file] if self.first.ca_file else []
+            return self.bench.load(self.first.endpoint, body, 32, "--keys", "%s/keys%d" % (self.dir, owner),
+                                   "--warmup-ms", 0, *tls, duration_ms=duration_ms, token_file=self.first.token_file)
+        load(200)  # opens the connections between the partitions
         before = sum(cpu_seconds(self.pids).values())
-        result = self.bench.load(self.first.endpoint, body, 32, "--keys", "%s/keys%d" % (self.dir, owner),
-                                 "--warmup-ms", 0, *tls, duration_ms=1000, token_file=self.first.token_file)
+        result = load(1500)
         return float((sum(cpu_seconds(self.pids).values()) - before) * 1e6 / result["sent"])
 
 

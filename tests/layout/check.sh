@@ -60,9 +60,10 @@ replica                        common/api common/wal common/store common/query c
 gateway                        common/api common/store common/client common/http common/query common/query/diagnostics
 gateway                        common/query/dump common/rows common/transaction common/wire federation/plan federation
 gateway                        common/feed master/replication master/writer replica
-gateway                        common/partition partition/plan replica/salvage
+gateway                        common/partition partition/plan replica/salvage federation/remote
 partition                      common/partition gateway
 partition/router               common/sql common/api common/partition common/query partition/read gateway
+partition/router               common/client federation/remote
 partition/snapshot             common/sql common/api common/partition common/query common/store common/query/functions
 partition/snapshot             common/rows federation/remote partition/read partition/participant gateway
 partition/snapshot             partition/router

@@ -2,7 +2,7 @@
  * tsan_epoll.h - what ThreadSanitizer is to overlook in programs whose threads open sockets beside libevent's.
  *
  * libevent may still name a descriptor that is closed and that another thread was just given by accept(): its
- * changelist does when a connection ends, and libcurl tells of a socket after closing it when it gives up connecting.
+ * changelist does when a connection ends.
  * The EPOLL_CTL_DEL then fails with EBADF or ENOENT, for it is not in that epoll set, and libevent ignores it.
  *
  * For one file of a program.

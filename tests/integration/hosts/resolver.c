@@ -3,6 +3,7 @@
  *
  * A name that ends in ".test" is 127.0.0.1. If it begins with "slow", the lookup first appends a byte to the file
  * $GRIZZLY_RESOLVER and waits until that file is removed. Of other hosts only IP addresses are resolved.
+ * "moving.test" becomes 127.0.0.2 when the file is removed.
  */
 #include <dlfcn.h>
 #include <fcntl.h>
@@ -32,7 +33,8 @@ int getaddrinfo(const char *name, const char *service, const struct addrinfo *hi
 	if (name != NULL && !(numeric.ai_flags & AI_NUMERICHOST) && fnmatch("*.test", name, 0) == 0) {
 		if (fnmatch("slow*", name, 0) == 0)
 			wait_for_removal(getenv("GRIZZLY_RESOLVER"));
-		name = "127.0.0.1";
+		name = fnmatch("moving.*", name, 0) == 0 && access(getenv("GRIZZLY_RESOLVER"), F_OK) != 0 ? "127.0.0.2"
+													  : "127.0.0.1";
 	}
 	numeric.ai_flags |= AI_NUMERICHOST;
 	return real(name, service, &numeric, out);

@@ -2,9 +2,11 @@
 import os
 import pathlib
 import signal
+import socket
 import subprocess
 
 from support.fakes import FakeNode
+from support.federation import rows_answer
 from support.harness import build_preloaded, scenario
 
 ABANDONED_MAX = 32  # RESOLVER_ABANDONED_MAX
@@ -55,6 +57,18 @@ def a_node_keeps_forwarding_and_limits_its_lookups(ctx):
     other.requests.clear()
     c.wait(lambda: ask(next(names), 500).code and other.requests, 20, "a request to a name")
     c.stop()
+
+
+@scenario(start=False, no_asan="preloads a library")
+def a_new_connection_follows_a_name_to_its_new_address(ctx):
+    c = ctx.cluster(replicas=0, settings={"remote": {"allow": ["*.test:*"]}})
+    resolver = Resolver(c)
+    old = FakeNode(lambda number, s: not rows_answer(["a"], [[1]])(number, s))  # closes each connection
+    FakeNode(rows_answer(["a"], [[2]]), socket.create_server(("127.0.0.2", old.port)))
+    sql = "SELECT a FROM moving.test:%d@t" % old.port
+    c.start().wait(lambda: '"rows":[[1]]' in c.query(sql).text, 20, "the old address")
+    resolver.release()
+    c.wait(lambda: '"rows":[[2]]' in c.query(sql).text, 20, "the new address")
 
 
 @scenario(start=False, no_asan="preloads a library")

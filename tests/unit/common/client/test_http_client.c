@@ -262,7 +262,7 @@ static void on_end(void *arg, enum db_err err, const struct errmsg *em)
 		event_base_loopbreak(r->base);
 }
 
-static const struct http_call_handler handler = {on_head, on_body, on_end, NULL};
+static const struct http_call_handler handler = {on_head, on_body, on_end, .arg = NULL};
 
 static void start_request(struct result *r, const struct remote_request *request)
 {
@@ -577,6 +577,86 @@ static void test_write_on_a_dying_connection_is_never_sent_twice(void)
 	rig.client = NULL;
 	rogue_close(&g);
 	CU_ASSERT_EQUAL(g.requests, 2);
+	rig_close(&rig);
+}
+
+#define EMPTY_RESPONSE "HTTP/1.1 204 No Content\r\n\r\n"
+
+static void start_at(struct result *r, const struct rig *rig, const char *address, const char *body)
+{
+	result_init(r, rig);
+	r->address = address;
+	start(r, "/never", body, WAIT_MS);
+}
+
+UNIT_TEST(a_request_whose_second_copy_is_refused_still_counts_as_sent)
+{
+	struct rogue g = {.replies = {EMPTY_RESPONSE, NULL}, .connections_max = 1, .requests_max = 2};
+	struct result r;
+	struct rig rig;
+
+	rig_open(&rig, (struct http_client_options){0});
+	rogue_open(&g);
+	start_at(&r, &rig, g.address, NULL);
+	run_until_end(&r);
+	UNIT_EQ(r.err, DB_OK);
+	start_at(&r, &rig, g.address, NULL);
+	rogue_close(&g);
+	run_until_end(&r);
+	UNIT_EQ(r.err, DB_IO);
+	UNIT_EQ(http_client_counters(rig.client)->resent_total, 1);
+	rig_close(&rig);
+}
+
+UNIT_TEST(a_body_without_a_length_ends_with_its_connection)
+{
+	struct rogue g = {
+	    .replies = {"HTTP/1.0 502 X\ncontent-type:a/b \n\nall"}, .connections_max = 1, .requests_max = 1};
+	struct result r;
+	struct rig rig;
+
+	rig_open(&rig, (struct http_client_options){0});
+	rogue_open(&g);
+	start_at(&r, &rig, g.address, NULL);
+	run_until_end(&r);
+	CU_ASSERT(r.err == DB_OK && r.status == 502 && r.body.len == 3);
+	UNIT_STR_EQ(r.content_type, "a/b");
+	buf_fini(&r.body);
+	rogue_close(&g);
+	rig_close(&rig);
+}
+
+UNIT_TEST(a_withdrawn_call_is_unsent_only_before_its_first_byte)
+{
+	struct result r;
+	struct rig rig;
+
+	rig_open(&rig, (struct http_client_options){0});
+	for (int is_sent = 0; is_sent < 2; is_sent++) {
+		start_at(&r, &rig, rig.site.address, "x");
+		while (is_sent && !http_call_was_sent(r.call))
+			event_base_loop(rig.base, EVLOOP_ONCE);
+		http_call_withdraw(r.call);
+		run_until_end(&r);
+		UNIT_EQ(r.err, is_sent ? DB_CLOSED : DB_UNAVAILABLE);
+	}
+	rig_close(&rig);
+}
+
+/* The loop never runs, so nothing is connected. */
+UNIT_TEST(connections_are_limited_for_each_address_and_in_all)
+{
+	struct remote_request request = {.address = "127.0.0.1:1", .path = "/", .deadline_ms = UINT64_MAX};
+	struct http_call *call;
+	struct result r[2];
+	struct rig rig;
+
+	rig_open(&rig, (struct http_client_options){.per_address_max = 1, .connections_max = 2});
+	start_at(&r[0], &rig, request.address, "x");
+	UNIT_EQ(http_call_start(&call, rig.client, &request, &handler, NULL), DB_BUSY);
+	start_at(&r[1], &rig, "127.0.0.1:2", "x");
+	request.address = "127.0.0.1:3";
+	UNIT_EQ(http_call_start(&call, rig.client, &request, &handler, NULL), DB_BUSY);
 	rig_close(&rig);
 }
 
