@@ -57,6 +57,8 @@ static void find_tables(const char *text, size_t len)
 	struct sql_token name;
 
 	FUZZ_CHECK(head.verb == VERB_OTHER || (text <= head.name.start && head.name.end <= text + len));
+	for (struct sql_lexer list = sql_table_definitions(text, text + len), item; sql_take_item(&list, &item);)
+		FUZZ_CHECK(text < item.p && item.end <= text + len);
 	while (table_walk_next(&names, USE_READ, &name))
 		FUZZ_CHECK(text <= name.start && name.start < name.end && name.end <= text + len);
 	buf_fini(&names.outer);
