@@ -12,7 +12,9 @@
 #include "common/base/wake.h"
 #include "common/client/resolver.h"
 
-#define SHARED_MS 1000
+#define SHARED_MS  1000
+#define CACHED_MS  60000
+#define CACHED_MAX 64 /* each holds a descriptor */
 
 void lookup_release(struct lookup *l)
 {
@@ -57,32 +59,47 @@ static void run(void *arg)
 	lookup_release(l);
 }
 
-/* Returns a recent lookup of the same name in place of `fresh`, or starts the thread of `fresh`. */
+static void start_thread(struct lookup *l, unsigned abandoned)
+{
+	l->refs++;
+	if (abandoned >= RESOLVER_ABANDONED_MAX || (l->done_fd = wake_create()) == -1 ||
+	    thread_start(NULL, "dns-lookup", 0, run, l, NULL) != DB_OK) {
+		l->refs--;
+		l->is_done = true;
+	}
+}
+
+/* Takes `fresh`, and starts it unless its name has a recent lookup. Returns the name's newest result, if there is one. */
 static struct lookup *share_or_start(struct lookups *list, struct lookup *fresh)
 {
-	unsigned abandoned = 0;
+	struct lookup *cached = NULL, *recent = NULL, *shared;
+	unsigned abandoned = 0, results = 0;
 
 	for (struct lookup *l = LIST_FIRST(list), *next; l != NULL; l = next) {
-		bool is_recent = fresh->started_ms < l->started_ms + SHARED_MS;
+		const bool is_done = l->is_done;
+		const bool is_same = strcmp(l->host, fresh->host) == 0 && strcmp(l->port, fresh->port) == 0;
+		const uint64_t age_ms = fresh->started_ms - l->started_ms;
 
 		next = LIST_NEXT(l, listed);
-		abandoned += !l->is_done && l->refs == 2;
-		if (l->is_done && (!is_recent || l->found == NULL)) {
+		abandoned += !is_done && l->refs == 2;
+		if (is_done && (l->found == NULL || age_ms >= CACHED_MS || (is_same && cached != NULL) ||
+				++results > CACHED_MAX)) {
 			forget(l);
-		} else if (is_recent && strcmp(l->host, fresh->host) == 0 && strcmp(l->port, fresh->port) == 0) {
-			lookup_release(fresh);
-			l->refs++;
-			return l;
+		} else if (is_same) {
+			cached = is_done ? l : cached;
+			recent = age_ms < SHARED_MS ? l : recent;
 		}
 	}
-	LIST_INSERT_HEAD(list, fresh, listed);
-	fresh->refs += 2;
-	if (abandoned >= RESOLVER_ABANDONED_MAX || (fresh->done_fd = wake_create()) == -1 ||
-	    thread_start(NULL, "dns-lookup", 0, run, fresh, NULL) != DB_OK) {
-		fresh->refs--;
-		fresh->is_done = true;
+	if (recent == NULL) {
+		recent = fresh;
+		LIST_INSERT_HEAD(list, fresh, listed);
+		start_thread(fresh, abandoned);
+	} else {
+		lookup_release(fresh);
 	}
-	return fresh;
+	shared = cached != NULL ? cached : recent;
+	shared->refs++;
+	return shared;
 }
 
 struct lookup *lookup_start(struct lookups *list, const char *address)

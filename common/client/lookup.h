@@ -1,9 +1,10 @@
 /*
  * lookup.h - finds a host's addresses without blocking an event loop.
  *
- * getaddrinfo() runs on a thread of its own, so that names mean what they mean to the rest of the system. Connections
- * that start within a second share one lookup. IP addresses need no thread, and neither does "localhost": the access
- * rules allow that name, so it always means the loopback addresses.
+ * getaddrinfo() runs on a thread of its own, so that names mean what they mean to the rest of the system. A result is
+ * used for up to a minute, so a short outage of DNS fails nothing. Using one that is over a second old renews it in the
+ * background. IP addresses need no thread, and neither does "localhost": the access rules allow that name, so it always
+ * means the loopback addresses.
  */
 #ifndef GRIZZLY_COMMON_CLIENT_LOOKUP_H
 #define GRIZZLY_COMMON_CLIENT_LOOKUP_H

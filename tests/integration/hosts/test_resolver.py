@@ -72,6 +72,20 @@ def a_new_connection_follows_a_name_to_its_new_address(ctx):
 
 
 @scenario(start=False, no_asan="preloads a library")
+def a_known_name_survives_an_outage_of_dns(ctx):
+    c = ctx.cluster(replicas=0, settings={"remote": {"allow": ["*.test:*"]}})
+    resolver = Resolver(c)
+    remote = FakeNode(lambda number, s: not rows_answer(["a"], [[1]])(number, s))  # closes each connection
+    sql = "SELECT a FROM slow.test:%d@t" % remote.port
+    resolver.release()
+    c.start().wait(lambda: '"rows":[[1]]' in c.query(sql).text, 20, "the first lookup")
+    resolver.path.touch()
+    while resolver.lookups() == 0:  # until a lookup hangs
+        assert '"rows":[[1]]' in c.query(sql).text
+    assert '"rows":[[1]]' in c.query(sql).text
+
+
+@scenario(start=False, no_asan="preloads a library")
 def a_supervisor_asks_the_next_member_of_etcd_and_stops(ctx):
     second = FakeNode(lambda number, s: False)
     urls = ["http://slow.test:%d" % second.port, "http://second.test:%d" % second.port]
