@@ -110,14 +110,16 @@ static bool do_what_is_due(struct checkpointer *c)
 	return ok;
 }
 
+/* An idle node keeps the short interval if the long one would let streams outlive their limit by more than 5%. */
 static void run(void *arg)
 {
 	struct checkpointer *c = arg;
+	const uint64_t idle_ms = c->env->config.query.stream_idle_ms < 20 * IDLE_LOOK_MS ? LOOK_MS : IDLE_LOOK_MS;
 	bool ok;
 
 	do
 		ok = do_what_is_due(c);
-	while (ok ? thread_poll(&c->thread, LOOK_MS, IDLE_LOOK_MS) : thread_wait(&c->thread, RETRY_AFTER_MS));
+	while (ok ? thread_poll(&c->thread, LOOK_MS, idle_ms) : thread_wait(&c->thread, RETRY_AFTER_MS));
 }
 
 void checkpointer_on_visible(struct checkpointer *c)
