@@ -69,8 +69,6 @@ static enum query_code on_statement(struct copy_walk *w, const char *sql)
 {
 	struct script *s = CONTAINER_OF(w, struct script, walk);
 
-	if (copy_step_warning(sql) != NULL && s->dump->keeps_rowids)
-		return query_error_set(w->error, QUERY_CONFLICT, "%s", copy_step_warning(sql));
 	sql_put_statement(&s->out, sql);
 	return flush(s, s->dump->sink.chunk_bytes);
 }

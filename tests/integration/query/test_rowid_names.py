@@ -39,8 +39,8 @@ def copies_keep_rowids_or_say_that_they_cannot(c):
         check(db.execute)
 
     c.ok(HIDDEN)
-    refusal = c.client().request("GET", "/dump?preserve_row_ids=true")
-    assert refusal.http == 409 and "cannot be copied" in refusal.text
+    dump = c.client().request("GET", "/dump?preserve_row_ids=true").text
+    assert "-- " + WARNING in dump and dump.endswith("COMMIT;\n")
     assert WARNING not in c.client().request("GET", "/dump").text
     path = os.path.join(c.ctx.directory, "copy.db")
     grizzly(c, "dump", "-o", path, says=[WARNING])
