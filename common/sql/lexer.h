@@ -107,7 +107,7 @@ static inline bool sql_token_is_mark(const struct sql_token *t, char mark)
 /* Whether it is one of the keywords, which are separated by single spaces. */
 bool sql_token_is_any(const struct sql_token *t, const char *keywords);
 bool sql_token_is_literal(const struct sql_token *t); /* a number, a string or a blob */
-bool sql_token_is_name(const struct sql_token *t); /* SQL_TOKEN_WORD or SQL_TOKEN_QUOTED */
+bool sql_token_is_name(const struct sql_token *t);    /* SQL_TOKEN_WORD or SQL_TOKEN_QUOTED */
 /* These two ignore quotes and case, as SQL does when it compares names. */
 bool sql_token_is_named(const struct sql_token *t, const char *name);
 bool sql_token_same_name(const struct sql_token *a, const struct sql_token *b);
@@ -124,7 +124,7 @@ bool sql_take(struct sql_lexer *l, const char *words);
 /* The same where a name may stand too: a word in quotes does not match. */
 bool sql_take_keyword(struct sql_lexer *l, const char *words);
 bool sql_comes_next(struct sql_lexer l, const char *words); /* whether sql_take_keyword() would match */
-bool sql_take_name(struct sql_lexer *l, const char *name); /* one name, which may contain spaces */
+bool sql_take_name(struct sql_lexer *l, const char *name);  /* one name, which may contain spaces */
 bool sql_take_mark(struct sql_lexer *l, char mark);
 /* Takes an opening parenthesis and all up to the matching one, or up to the end of the text if that is missing. */
 bool sql_take_parentheses(struct sql_lexer *l);

@@ -158,11 +158,11 @@ void libnng_listener_dismiss_peers(struct libnng_listener *l)
 		log_warn("link: cannot touch %s: %s", l->url, strerror(errno));
 }
 
+/* l stays allocated, because the open socket still reports its pipe events there. */
 void libnng_listener_free(struct libnng_listener *l)
 {
 	if (l == NULL)
 		return;
 	thread_stop(&l->watcher);
 	unlink(link_url_path(l->url)); /* else the next listener removes it */
-	/* The socket stays open and still reports pipe events, so it keeps l. */
 }

@@ -298,8 +298,10 @@ static void start_thread(struct group_txn *t)
 /* All statements are in the log. A commit needs no `open` steps, because its own steps lock and run what is left. */
 static void run_log(struct group_txn *t)
 {
-	struct partition_set unopened = txn_commits(t) ? (struct partition_set){0} : txn_unopened(t);
+	struct partition_set unopened = {0};
 
+	if (!txn_commits(t))
+		unopened = txn_unopened(t);
 	t->op.is_planned = true;
 	if (partition_set_count(unopened) > 0)
 		txn_open(t, ROUTER_OPENING, unopened);

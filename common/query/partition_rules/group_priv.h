@@ -16,10 +16,10 @@ struct conn_group {
 	struct group_hooks hooks;
 
 	struct catalog *catalog;
-	struct sql_table *tables;  /* the columns of catalog->tables, each read when it is needed; or NULL */
-	bool is_known;             /* the catalog has been read since c last changed it */
-	bool is_own;               /* c has changed it in a transaction that may not commit */
-	int64_t mark;              /* the result of one of the next two statements at that time */
+	struct sql_table *tables; /* the columns of catalog->tables, each read when it is needed; or NULL */
+	bool is_known;            /* the catalog has been read since c last changed it */
+	bool is_own;              /* c has changed it in a transaction that may not commit */
+	int64_t mark;             /* the result of one of the next two statements at that time */
 	sqlite3_stmt *version, *schema_version;
 	unsigned data_version; /* SQLite's, when the mark was last compared */
 	struct locks locks;
