@@ -17,7 +17,7 @@ from bench_cluster import Cluster, cpu_seconds
 from bucket import wait_for
 from partitions import INSERT, NUMBERS, PARTITIONING, READ, SCHEMA, node_pids
 
-ACCOUNTS = 4000
+ACCOUNTS, CONNECTIONS = 4000, 32
 MAKE_CERTS = os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "..", "scripts", "make-certs.sh")
 PLAIN = "plain hop"
 # The group of each case, and the partition that owns its keys. Requests go to partition 1.
@@ -59,14 +59,15 @@ class Group:
                 print(key, file=f)
 
     def cpu_us(self, body: str, owner: int) -> float:
-        def load(duration_ms: int) -> Any:
+        def load(requests: int) -> float:
             tls = ["--ca-file", self.first.ca_file] if self.first.ca_file else []
-            return self.bench.load(self.first.endpoint, body, 32, "--keys", "%s/keys%d" % (self.dir, owner),
-                                   "--warmup-ms", 0, *tls, duration_ms=duration_ms, token_file=self.first.token_file)
-        load(200)  # opens the connections between the partitions
-        before = sum(cpu_seconds(self.pids).values())
-        result = load(1500)
-        return float((sum(cpu_seconds(self.pids).values()) - before) * 1e6 / result["sent"])
+            before = sum(cpu_seconds(self.pids).values())
+            self.bench.load(self.first.endpoint, body, CONNECTIONS, "--keys", "%s/keys%d" % (self.dir, owner), *tls,
+                            "--requests", requests, duration_ms=60000, token_file=self.first.token_file)
+            return float(sum(cpu_seconds(self.pids).values()) - before)
+        load(1000)  # opens the connections between the partitions
+        count = 15000 if body == READ else 7000
+        return (load(CONNECTIONS + count) - load(CONNECTIONS)) * 1e6 / count  # without the client's handshakes
 
 
 def show(bench: Any, title: str, ours: list[float], baseline: list[float]) -> None:
