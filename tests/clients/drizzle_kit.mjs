@@ -1,6 +1,7 @@
 // drizzle-kit's push, generate and migrate over a changing schema.
 import assert from "node:assert/strict";
-import { execFileSync } from "node:child_process";
+import { spawn } from "node:child_process";
+import { once } from "node:events";
 import { writeFileSync } from "node:fs";
 import { test } from "node:test";
 import { createClient } from "@libsql/client";
@@ -13,7 +14,8 @@ const versions = [
   `name: text().notNull().default("nobody"), age: integer(), ${created}`,
 ];
 
-function kit(columns, ...commands) {
+// The event loop must keep running, or fetch() would reuse a connection that the server has closed as idle.
+async function kit(columns, ...commands) {
   writeFileSync("schema.mjs", `
     import { sql } from "drizzle-orm";
     import { index, integer, sqliteTable, text } from "drizzle-orm/sqlite-core";
@@ -23,16 +25,17 @@ function kit(columns, ...commands) {
   const config = { dialect: "turso", schema: "schema.mjs", out: "generated", dbCredentials: { url, authToken } };
   writeFileSync("drizzle.config.json", JSON.stringify(config));
   for (const command of commands) {
-    execFileSync("../node_modules/.bin/drizzle-kit", command.split(" "), { stdio: ["ignore", "inherit", "inherit"] });
+    const child = spawn("../node_modules/.bin/drizzle-kit", command.split(" "), { stdio: ["ignore", "inherit", "inherit"] });
+    assert.deepEqual(await once(child, "exit"), [0, null]);
   }
 }
 
 for (const commands of [["push --force"], ["generate", "migrate"]]) {
   test(`${commands.join(" and ")} create tables and change their columns`, async () => {
     await db.executeMultiple("DROP TABLE IF EXISTS person; DROP TABLE IF EXISTS team");
-    kit(versions[0], ...commands);
+    await kit(versions[0], ...commands);
     await db.execute("INSERT INTO person(name, age) VALUES ('Ursa', '7')");
-    kit(versions[1], ...commands);
+    await kit(versions[1], ...commands);
     await db.execute("INSERT INTO person DEFAULT VALUES");
     const { rows } = await db.execute("SELECT name, age, abs(created / 1000 - unixepoch()) < 600 FROM person");
     assert.deepEqual(rows.map((row) => Array.from(row)), [["Ursa", 7, 1], ["nobody", null, 1]]);
