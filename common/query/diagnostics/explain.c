@@ -25,7 +25,7 @@ static bool put_script(struct buf *out, const struct query_statement *script, si
 		if (behind != NULL && t.start > behind)
 			buf_puts(out, " ");
 		if (sql_token_is_literal(&t))
-			buf_puts(out, "?");
+			buf_puts(out, *t.start == 'x' ? "x?" : *t.start == 'X' ? "X?" : "?");
 		else
 			buf_put(out, t.start, (size_t)(t.end - t.start));
 		behind = t.end;

@@ -138,7 +138,7 @@ static void test_a_shape_shows_no_value(void)
 {
 	expect_shape(
 	    "{\"sql\":\"SELECT  a,'it''s me', 1.5e3 FROM t -- 'remark'\\n WHERE \\\"b c\\\"=x'00' OR d IN(1,-2)\"}",
-	    500, "SELECT a,?, ? FROM t WHERE \"b c\"=? OR d IN(?,-?)");
+	    500, "SELECT a,?, ? FROM t WHERE \"b c\"=x? OR d IN(?,-?)");
 	expect_shape("{\"statements\":[{\"sql\":\"DELETE FROM t\"},{\"sql\":\"INSERT INTO t VALUES(?,:a)\","
 		     "\"params\":[1,2]}]}",
 		     500, "DELETE FROM t; INSERT INTO t VALUES(?,:a)");
