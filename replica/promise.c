@@ -37,7 +37,7 @@ enum db_err promise_check_term(const struct promise *p, uint64_t term, const str
 
 void promise_set_term(struct promise *p, uint64_t term)
 {
-	if (term != p->term)
+	if (term != p->term && p->term != 0)
 		p->bound_until_us = 0;
 	p->term = term;
 }

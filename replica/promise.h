@@ -31,7 +31,8 @@ uint64_t promise_bound_ms(const struct promise *p, uint64_t now_us); /* for how 
 /* Whether SET_TERM may be carried out. DB_BUSY: the node is bound. */
 enum db_err promise_check_term(const struct promise *p, uint64_t term, const struct wire_ask *ask, uint64_t now_us,
 			       struct errmsg *em);
-/* The node promises term, for SET_TERM or a HELLO. Another term than before unbinds it. */
+/* The node promises term, for SET_TERM or a HELLO. Another term than before unbinds it, except its first: a new node
+ * can become a voter before the first clock arrives, and must not help to depose its master meanwhile. */
 void promise_set_term(struct promise *p, uint64_t term);
 /* The node becomes master. A master is not bound: it ends its own lease when it promises. */
 void promise_on_promoted(struct promise *p);

@@ -131,6 +131,10 @@ static void replica_is_bound_by_its_start_and_its_master(void)
 	promise_set_term(&p, 66);
 	CU_ASSERT_EQUAL(promise_on_clock(&p, 33, 8, MS(2002)), 0);
 	CU_ASSERT_TRUE(promises(&p, 67, 0, 2003));
+	promise_init(&p, 0, 500, MS(3000)); /* a new node, whose first HELLO comes before the first clock */
+	promise_set_term(&p, 1);
+	CU_ASSERT_FALSE(promises(&p, 2, 0, 3499));
+	CU_ASSERT_TRUE(promises(&p, 2, 0, 3500));
 }
 
 static void term_is_begun_once_by_the_process_that_voted(void)
