@@ -114,7 +114,8 @@ class Beside:
             time.sleep(2)
             return {"ms": (sum(map(time.clock_gettime, clocks)) - before) * 1000 / 2}
 
-        for name, sql in (("cluster", "CREATE TABLE idle(k)"), ("partition", "ALTER TABLE idle PARTITION BY (k)")):
+        for name, sql in (("cluster", "CREATE TABLE idle(k PRIMARY KEY)"),
+                          ("partition", "ALTER TABLE idle PARTITION BY (k)")):
             for cluster in self.clusters.values():
                 cluster.client().query(sql)
             time.sleep(3)
