@@ -35,8 +35,8 @@ void member_heard(struct member *m, uint64_t now_ms)
 	m->seen_working = false;
 }
 
-/* A heartbeat is sent one interval after the last answer, so with less than two intervals every node would count as
- * silent. */
+/* A heartbeat is sent up to one interval after the last answer, so with less than two intervals every node would count
+ * as silent. */
 static uint64_t budget_ms(const struct cluster *c)
 {
 	return c->opt.interval_ms * (c->opt.misses < 2 ? 2 : c->opt.misses);

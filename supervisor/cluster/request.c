@@ -87,7 +87,9 @@ static uint64_t poll_ms(const struct cluster *c, unsigned n, uint64_t now_ms)
 
 	if ((promoting || switchover_polls(c, n) || change_polls(c, n, now_ms)) && CLUSTER_POLL_MS < c->opt.interval_ms)
 		return CLUSTER_POLL_MS;
-	return c->hosts ? watch_poll_ms(c, &c->members[n], now_ms) : c->opt.interval_ms;
+	if (c->hosts)
+		return watch_poll_ms(c, &c->members[n], now_ms);
+	return c->opt.interval_ms - now_ms % c->opt.interval_ms; /* all heartbeats share one wake-up */
 }
 
 /* Notes a new role, and whether and why the node can or cannot be relied on. Catching up is not noted. */

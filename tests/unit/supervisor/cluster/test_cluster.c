@@ -643,6 +643,7 @@ static void a_short_silence_is_forgiven(void)
 	struct rig r;
 
 	rig_serve(&r, 3);
+	rig_run(&r, 110 - r.now_ms % 100); /* until just after a heartbeat */
 	r.nodes[0].hung = true;
 	rig_run(&r, 250);
 	r.nodes[0].hung = false;

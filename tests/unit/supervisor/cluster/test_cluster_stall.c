@@ -73,9 +73,10 @@ static void a_disk_that_hangs_below_all_of_them_ends_nobody(void)
 	struct rig r;
 
 	rig_serve(&r, 3);
-	disk_hangs(&r, 0, 3500);
-	disk_hangs(&r, 1, 2500); /* not found out yet, but no better */
-	disk_hangs(&r, 2, 2500);
+	for (unsigned n = 0; n < 3; n++)
+		disk_hangs(&r, n, 2500);
+	rig_run(&r, 150);
+	disk_hangs(&r, 0, 3500); /* the others are not found out yet, but no better */
 	rig_run(&r, 300);
 	CU_ASSERT_EQUAL(r.nodes[0].killed, 0);
 	CU_ASSERT_EQUAL(rig_master(&r), 0);
