@@ -73,7 +73,7 @@ int sql_index_read(struct sql_index *x, sqlite3 *db, const char *schema, const c
 void sql_table_fini(struct sql_table *t);
 void sql_index_fini(struct sql_index *x);
 
-/* What selects the rowid, once quoted: the INTEGER PRIMARY KEY, or else rowid_name. */
+/* Returns the unquoted name of the rowid: the INTEGER PRIMARY KEY, or else rowid_name. */
 const char *sql_table_rowid(const struct sql_table *t);
 
 #endif

@@ -62,7 +62,7 @@ struct txn_operation {
 	size_t counted;
 	struct buf results, rows; /* a list of results.h; the rows of one statement */
 
-	/* What it keeps from earlier attempts. */
+	/* The operation keeps these fields across attempts. */
 	unsigned tries;
 	char refusal[128];             /* why the last one was given up */
 	bool has_begin;                /* the request has a BEGIN, as a dump does */
