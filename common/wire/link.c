@@ -164,11 +164,17 @@ nng_msg *link_msg_encode(const struct wire_msg *msg)
 	return out;
 }
 
+void link_msg_may_leak(const nng_msg *msg)
+{
+	(void)msg;
+#ifdef __SANITIZE_ADDRESS__
+	__lsan_ignore_object(msg);
+#endif
+}
+
 int link_msg_send(nng_socket sock, nng_msg *msg, int flags)
 {
-#ifdef __SANITIZE_ADDRESS__
-	__lsan_ignore_object(msg); /* NNG loses a message that it hands to a pipe which is just being closed */
-#endif
+	link_msg_may_leak(msg);
 	return nng_sendmsg(sock, msg, flags);
 }
 

@@ -31,6 +31,8 @@ bool link_url_is_nng(const char *url);
 const char *link_url_path(const char *url); /* of an ipc:// or nng:// address */
 
 int link_msg_send(nng_socket sock, nng_msg *msg, int flags); /* nng_sendmsg() */
+/* NNG 1.5 leaks a message that it hands to a pipe which is just being closed. This hides msg from LeakSanitizer. */
+void link_msg_may_leak(const nng_msg *msg);
 
 /* Options that every socket of ours has: message limit, reconnect times. */
 enum db_err link_socket_options(nng_socket sock, const char *url, struct errmsg *em);

@@ -43,7 +43,8 @@ struct link_call {
 	nng_socket sock; /* that it was begun on */
 	nng_ctx ctx;
 	nng_aio *aio;
-	bool sent; /* handed to a connection; now the reply is awaited */
+	const nng_msg *request; /* only its address is used */
+	bool sent;              /* handed to a connection; now the reply is awaited */
 	uint64_t deadline_ms;
 	link_reply_fn on_reply;
 	void *arg;
@@ -195,6 +196,7 @@ static bool call_receive(struct link_call *call, enum db_err *err)
 
 	pthread_mutex_lock(&r->lock);
 	call->sent = true;
+	link_msg_may_leak(call->request);
 	if (r->closing) {
 		*err = DB_CLOSED;
 	} else if (now_ms >= call->deadline_ms) {
@@ -247,6 +249,7 @@ static enum db_err call_create(struct link_call **out, struct link_req *r, const
 	if (rv != 0)
 		goto close_ctx;
 	nng_aio_set_msg(call->aio, msg);
+	call->request = msg;
 	*out = call;
 	return DB_OK;
 close_ctx:
