@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """Real processes under attack: clients that remember, faults that a seed decides, and a judgement of what was told.
 
-    chaos.py --build-dir B [--seed N] [--seconds S] [--workload register|append|bank|insert|all] [--runs R] [--keep DIR]
+    chaos.py --build-dir B [--seed N] [--seconds S] [--workload NAME|all] [--runs R] [--keep DIR]
              [--links FORM] [--hosts] [--lease-ms N] [--pause-ms N]
     chaos.py --check HISTORY       judges a register's history once more
 
@@ -10,7 +10,8 @@ record every request and answer; the faults of schedule.py, printed before they 
 must come up and take writes again, and the history is judged: registers must be linearizable (linear.py), lists, bank
 and single rows must hold what was acknowledged once and in order (checks.py), LSNs must never go back, and all nodes
 must end with the same checksum and pass SQLite's integrity check and a scrub. A plain SQLite that has applied the
-change feed must end with the same rows. The seed decides faults and requests, but not the processes' own timing.
+change feed must end with the same rows. Random transactions must be serializable (serial.py).
+The seed decides faults and requests, but not the processes' own timing.
 SIGKILL of everything stands for a power cut as far as processes go: the kernel keeps what was written and not synced,
 so what fdatasync is worth is tests/sim's and the log's own tests' to show.
 
@@ -206,7 +207,7 @@ class Run:
             return c.ok(sql, timeout_ms=30000)["rows"]
         ops = history.load(self.history_path)
         self.operations = len(ops)
-        bad += checks.check_errors(ops) + checks.check_lsns(ops)
+        bad += checks.check_errors(ops) + checks.check_conflicts(ops) + checks.check_lsns(ops)
         for w in chosen:
             started = time.monotonic()
             bad += w.check(ops, query)

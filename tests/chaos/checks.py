@@ -51,6 +51,12 @@ def check_errors(ops):
     return ["an answer that no fault excuses: %r" % op for op in ops if op.result.get("wrong")]
 
 
+def check_conflicts(ops):
+    """On one cluster, only deferred and concurrent transactions may fail with a conflict."""
+    return ["%s failed with a conflict: %r" % (op.mode, op) for op in ops if op.result.get("err") == "SQLITE_BUSY"
+            and op.mode not in ("BEGIN", "BEGIN DEFERRED", "BEGIN CONCURRENT")]
+
+
 def check_register(ops, initial=0):
     by_key, bad = collections.defaultdict(list), []
     for op in ops:

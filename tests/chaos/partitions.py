@@ -4,7 +4,8 @@
 Clients at every endpoint transfer money (with a request_id, without one, and in interactive transactions), read sums,
 write a copied table, insert rows with generated ids, and change the schema. Every sum must be right, and every
 acknowledged write must be visible at once at another endpoint. At the end, each balance must follow from the ledger,
-each row must be in exactly one partition, the copies must be equal, and no transaction may be left prepared.
+each row must be in exactly one partition, the copies must be equal, and no transaction may be left prepared. Other
+clients run the random transactions of transactions.py, which must be serializable.
 
 The seed determines the faults and the requests, but not the timing. Exit codes: 0 no violation, 1 violations.
 """
@@ -26,6 +27,8 @@ HERE = os.path.dirname(os.path.abspath(__file__))
 sys.dont_write_bytecode = True
 sys.path.insert(0, os.path.dirname(HERE))
 
+import history  # noqa: E402
+import transactions  # noqa: E402
 from support.cluster import NOT_YET, alive, remove_directory  # noqa: E402
 from support.group import Group  # noqa: E402
 from support.harness import Context, build_sanitizer  # noqa: E402
@@ -61,6 +64,8 @@ class Run:
         self.counts, self.violations = collections.Counter(), []
         self.outcomes, self.ids = {}, {}  # of each write's name: True, False or None for unknown; its generated ids
         self.local = threading.local()
+        self.source, self.history_path = transactions.Source(), os.path.join(directory, "history.out")
+        self.history = history.History(self.history_path)
 
     # -- clients
 
@@ -137,6 +142,15 @@ class Run:
             stream.pipeline(CLOSE)
         except (HranaError, *BROKEN):
             pass
+
+    def random_transaction(self, dice, _):
+        transaction, client = self.source.make(dice), self.client(dice)
+        n = self.history.invoke(0, f=transaction.f, v=transaction.steps, mode=transaction.mode)
+        outcome, what = transaction.run(lambda: client, 5000 * self.ctx.slow)
+        self.history.complete(n, outcome, **what)
+        self.counts["random transactions"] += outcome == "ok"
+        if "message" in what:
+            self.check_error(what["err"], what["message"])
 
     def read_sum(self, dice, _):
         sql = dice.choice(SUMS)
@@ -234,11 +248,11 @@ class Run:
     def attack(self):
         o, self.members = self.options, threading.Lock()
         self.group = Group(self.ctx, o.partitions, replicas=2, settings={"commit_timeout_ms": 2000 * self.ctx.slow})
-        self.group.ok(SCHEMA)
+        self.group.ok(";".join([SCHEMA, *transactions.TABLES, *transactions.PARTITIONING]))
         pause_s = o.pause_ms / 1000
         actions = [(self.transfer, pause_s)] * 4 + [(self.read_sum, pause_s)] * 2 + [
             (self.interactive_transfer, pause_s), (self.other_write, pause_s), (self.fault, self.ctx.slow),
-            (self.move, max(1, o.seconds / 60))]
+            (self.move, max(1, o.seconds / 60))] + [(self.random_transaction, pause_s)] * 4
         threads = [threading.Thread(target=self.repeat, args=(i, *a), daemon=True) for i, a in enumerate(actions)]
         for thread in threads:
             thread.start()
@@ -254,6 +268,9 @@ class Run:
         g = self.group
         g.wait_balanced(120)
         g.wait_unlocked(60)
+        self.history.close()
+        self.violations += self.source.check(history.load(self.history_path),
+                                             lambda sql: g.ok(sql, timeout_ms=120000)["rows"], is_group=True)
         ledger = g.ok("SELECT name, source, target, amount FROM ledger", timeout_ms=120000)["rows"]
         balances, notes = dict.fromkeys(range(1, ACCOUNTS + 1), BALANCE), collections.defaultdict(list)
         for _, source, target, amount in ledger:

@@ -12,6 +12,7 @@ sys.path.insert(0, os.path.dirname(os.path.abspath(__file__)))
 import checks  # noqa: E402
 import history  # noqa: E402
 import schedule  # noqa: E402
+import serial  # noqa: E402
 from history import Op  # noqa: E402
 
 
@@ -144,6 +145,64 @@ class File(unittest.TestCase):
             self.assertLess(a.start, a.end)
             with open(f.name) as lines:
                 self.assertEqual(3, len([json.loads(line) for line in lines]))
+
+
+def reads(key, elements=""):
+    return ("read", [key], None), [(key, elements)]
+
+
+def appends(key, element):
+    return ("append", key, element), []
+
+
+def inserts(rowid, element):
+    return ("insert", "t", element), [(rowid,)]
+
+
+class Serial(unittest.TestCase):
+    def violations(self, transactions, lists, rows=None, outcome="ok", apart_s=0, is_group=False):
+        made = Made()
+        for i, transaction in enumerate(transactions):
+            steps, results = zip(*transaction)
+            made.add(i * apart_s, "transaction", outcome, value=steps, v=results if outcome == "ok" else None)
+        return "\n".join(serial.check(made.ops, lists, rows or {}, is_group))
+
+    def test_lost_update(self):
+        first, lists = [reads(1), appends(1, "a")], {1: ["a", "b"]}
+        self.assertEqual("", self.violations([first, [reads(1, "a"), appends(1, "b"), reads(1, "a b")]], lists))
+        self.assertIn("not serializable", self.violations([first, [reads(1), appends(1, "b")]], lists))
+
+    def test_write_skew(self):
+        skewed = [[reads(1), appends(2, "a")], [reads(2), appends(1, "b")]]
+        self.assertIn("not serializable", self.violations(skewed, {1: ["b"], 2: ["a"]}, is_group=True))
+
+    def test_torn_and_stale_reads(self):
+        writer, lists = [appends(1, "a"), appends(2, "b")], {1: ["a"], 2: ["b"]}
+        self.assertEqual("", self.violations([writer, [reads(1), reads(2)]], lists))
+        self.assertIn("torn", self.violations([writer, [reads(1, "a"), reads(2)]], lists, is_group=True))
+        self.assertIn("stale", self.violations([writer, [reads(1), reads(2)]], lists, apart_s=2))
+
+    def test_savepoints_and_own_writes(self):
+        steps = [appends(1, "a"), (("savepoint", None, None), []), appends(1, "b"), (("rollback", None, None), [])]
+        self.assertEqual("", self.violations([steps + [reads(1, "a")]], {1: ["a"]}))
+        self.assertIn("'b' is there", self.violations([steps], {1: ["a", "b"]}))
+        for wrong in "", "a b", "a a":
+            self.assertIn("never was", self.violations([steps + [reads(1, wrong)]], {1: ["a"]}))
+
+    def test_unknown_outcome_is_all_or_nothing(self):
+        unknown = [[appends(1, "a"), inserts(7, "b")]]
+        self.assertEqual("", self.violations(unknown, {}, outcome="info"))
+        self.assertEqual("", self.violations(unknown, {1: ["a"]}, {("t", 9): "b"}, outcome="info"))
+        self.assertIn("0 times", self.violations(unknown, {1: ["a"]}, outcome="info"))
+
+    def test_each_id_has_its_own_row(self):
+        self.assertIn("belongs to b", self.violations([[inserts(7, "a")], [inserts(7, "b")]], {}, {("t", 7): "b"}))
+        self.assertIn("belongs to None", self.violations([[inserts(7, "a")]], {}, {("t", 8): "a"}))
+
+    def test_immediate_has_no_conflicts(self):
+        for mode, count in ("BEGIN CONCURRENT", 0), ("BEGIN IMMEDIATE", 1):
+            made = Made().add(0, "transaction", "fail", mode=mode, err="SQLITE_BUSY")
+            self.assertEqual(count, len(checks.check_conflicts(made.ops)))
 
 
 class Schedule(unittest.TestCase):

@@ -1,4 +1,4 @@
-"""Clients and what they ask for: registers, lists, a bank, single rows.
+"""Clients and what they ask for: registers, lists, a bank, single rows, random transactions.
 
 Each Worker is a thread with a connection of its own to the endpoint or to some node's port. It draws its requests from
 a generator seeded with the run's seed and its number, records them in the history and never repeats a write, unless it
@@ -11,6 +11,7 @@ import threading
 import time
 
 import checks
+import transactions
 from support.hrana import CLOSE, HranaError, Stream
 
 WRITES = ("write", "cas", "append", "transfer", "insert")
@@ -83,7 +84,8 @@ class Worker(threading.Thread):
         while not self.run_state.stopping.is_set():
             time.sleep(self.run_state.options.pause_ms / 1000)
             request = self.workload.make(self)
-            retry = self.transact(request) if isinstance(request, Transaction) else self.attempt(request)
+            send = {Request: self.attempt, Transaction: self.transact, transactions.RandomTransaction: self.run_random}
+            retry = send[type(request)](request)
             while retry and not self.run_state.stopping.is_set():
                 time.sleep(0.01)
                 retry = self.attempt(request)
@@ -145,6 +147,16 @@ class Worker(threading.Thread):
             with contextlib.suppress(HranaError, OSError, http.client.HTTPException):  # then the stream expires
                 stream.pipeline(CLOSE)
         return self.finish(n, transaction, "info" if unknown and "COMMIT" in sent else "fail", **what)
+
+    def run_random(self, transaction):
+        run = self.run_state
+        n = run.history.invoke(self.process, f=transaction.f, v=transaction.steps, mode=transaction.mode)
+        outcome, what = transaction.run(lambda: self.client(run.choose_node(self.dice, "linearizable")),
+                                        4000 * run.slow)
+        if "message" in what and what["err"] not in EXCUSED:
+            what["wrong"] = True
+        self.oks += outcome == "ok"
+        return self.finish(n, transaction, outcome, **what)
 
     def finish(self, n, request, outcome, **what):
         run = self.run_state
@@ -333,4 +345,25 @@ class Insert(Workload):
         return checks.check_insert([op for op in ops if op.f in ("insert", "count")], rows)
 
 
-BY_NAME = {w.name: w for w in (Register, Append, Bank, Insert)}
+class Serial(Workload):
+    """The random transactions of transactions.py."""
+    name, workers = "serial", 8
+
+    def __init__(self, seed):
+        super().__init__(seed)
+        self.source = transactions.Source()
+
+    def tables(self):
+        return transactions.TABLES
+
+    def make(self, worker):
+        return self.source.make(worker.dice)
+
+    def final(self, worker):
+        pass
+
+    def check(self, ops, query):
+        return self.source.check(ops, query)
+
+
+BY_NAME = {w.name: w for w in (Register, Append, Bank, Insert, Serial)}
