@@ -83,7 +83,7 @@ static enum query_code read_table(void *arg, const char *select, dump_row_fn *ta
 
 enum query_code group_dump(struct frontend *f, struct query_conn *c, struct query_dump dump, struct query_error *error)
 {
-	struct reading r = {.cut = cut_create(f, false), .c = c, .dump = &dump};
+	struct reading r = {.cut = cut_create(f, 0), .c = c, .dump = &dump};
 	enum query_code code;
 
 	if (r.cut == NULL)

@@ -33,6 +33,7 @@ static void free_planner(struct planner *p)
 	take_catalog(p, NULL);
 	footprint_fini(&p->footprint);
 	query_conn_free(p->spare);
+	locks_fini(&p->locks);
 	free(p);
 }
 
@@ -50,6 +51,7 @@ enum query_code planner_get(struct query_conn *c, struct planner **out, struct q
 	c->free_planner = free_planner;
 	*out = c->planner;
 	(*out)->conn = c;
+	(*out)->locks.db = c->db;
 	(*out)->version = catalog->version;
 	if ((*out)->catalog != catalog)
 		take_catalog(*out, catalog);

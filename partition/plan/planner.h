@@ -2,6 +2,7 @@
 #ifndef GRIZZLY_PARTITION_PLAN_PLANNER_H
 #define GRIZZLY_PARTITION_PLAN_PLANNER_H
 
+#include "common/partition/locks.h"
 #include "partition/plan/footprint.h"
 #include "partition/plan/plan.h"
 
@@ -22,6 +23,7 @@ struct planner {
 	struct footprint footprint;           /* its probe is NULL until it is needed */
 	struct partition_claim all;           /* of a fork, for its DDL */
 	struct query_conn *spare;             /* an empty connection in memory that read.c keeps; may be NULL */
+	struct locks locks;                   /* on conn, for cut.c */
 	struct keyed_text keyed[KEYED_TEXTS]; /* by the hash of the text */
 	uint64_t checked_ms;                  /* when request_plan.c last brought the planner up to date */
 };

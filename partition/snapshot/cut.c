@@ -17,6 +17,7 @@
 #include "common/query/partition_rules/group.h"
 #include "federation/remote/ask.h"
 #include "gateway/destinations.h"
+#include "partition/plan/planner.h"
 #include "partition/read/read.h"
 #include "partition/snapshot/kept_cuts.h"
 
@@ -29,7 +30,7 @@
 
 struct cut {
 	struct frontend *frontend;
-	bool is_single;
+	bool is_single, is_on_master;
 	struct catalog *catalog; /* NULL: the cut is not taken */
 	struct txn_id id;
 	uint64_t stamp, keep_ms, renewed_ms;
@@ -46,6 +47,8 @@ struct reading {
 	struct remote_asker asker;
 	struct partition_claim claim;
 	struct partition_set needed;
+	struct planner *here; /* not NULL: its connection may execute this partition's `clock` and `cut` */
+	bool needs_router;    /* no partition can run the request as it is */
 	unsigned retries;
 	bool asks_once;      /* see group_reader */
 	enum step_kind kind; /* of the steps that are being sent */
@@ -76,28 +79,50 @@ static void reading_fini(struct reading *r)
 
 /* ---- rounds of steps */
 
+/* The caller frees step->claim. False: memory is short. */
+static bool fill_step(const struct reading *r, unsigned partition, struct step *step)
+{
+	const struct cut *cut = r->cut;
+
+	*step = (struct step){.kind = r->kind,
+			      .id = cut->id,
+			      .router = cut->catalog->self,
+			      .claim.version = cut->catalog->version,
+			      .role = r->asker.request->role,
+			      .stamp = cut->stamp,
+			      .keep_ms = cut->keep_ms,
+			      .is_whole = cut->is_whole};
+	memcpy(step->cluster_id, cut->catalog->partitions[partition].cluster_id, sizeof(step->cluster_id));
+	return r->kind == STEP_KIND_READ || catalog_add_part(cut->catalog, &r->claim, partition, &step->claim);
+}
+
 static void put_step(void *arg, unsigned partition, struct buf *out)
 {
 	const struct reading *r = arg;
-	struct cut *cut = r->cut;
-	struct step step = {.kind = r->kind,
-			    .id = cut->id,
-			    .router = cut->catalog->self,
-			    .claim.version = cut->catalog->version,
-			    .role = r->asker.request->role,
-			    .stamp = cut->stamp,
-			    .keep_ms = cut->keep_ms,
-			    .is_whole = cut->is_whole};
+	struct step step;
 
-	if (r->kind == STEP_KIND_READ && r->asks_once && cut->is_single && r->retries == 0) {
+	out->failed |= !fill_step(r, partition, &step);
+	if (r->kind == STEP_KIND_READ && r->asks_once && r->cut->is_single && r->retries == 0) {
 		step.keep_ms = 0; /* This saves the round that releases the snapshots. */
-		partition_set_remove(&cut->holders, partition);
+		partition_set_remove(&r->cut->holders, partition);
 	}
-	memcpy(step.cluster_id, cut->catalog->partitions[partition].cluster_id, sizeof(step.cluster_id));
-	if (r->kind != STEP_KIND_READ && !catalog_add_part(cut->catalog, &r->claim, partition, &step.claim))
-		out->failed = true;
 	step_encode(out, &step);
 	claim_fini(&step.claim);
+}
+
+/* False: the step must wait or has failed. It may be repeated, so a message then does the waiting or gets the error. */
+static bool advance_here(struct reading *r, unsigned self)
+{
+	struct query_error error;
+	struct step step;
+	bool is_ready =
+	    fill_step(r, self, &step) && kept_cuts_advance(r->cut->frontend->cuts, r->here->conn, &r->here->locks,
+							   &step, r->rows[self], &error) == CUT_READY;
+
+	claim_fini(&step.claim);
+	if (is_ready && !r->rows[self][CUT_HAS_PREPARED])
+		partition_set_remove(&r->cut->with_prepared, self);
+	return is_ready;
 }
 
 /* The step `clock` or `cut` for one partition. */
@@ -180,11 +205,14 @@ static enum query_code run_round(struct reading *r, enum step_kind kind, struct 
 {
 	const uint64_t deadline_ms = r->asker.deadline_ms;
 	const uint64_t optional_ms = MIN(deadline_ms, clock_mono_ms() + OPTIONAL_WAIT_MS);
+	const unsigned self = r->cut->catalog->self;
 	struct call calls[PARTITIONS_MAX], *end = calls;
 	enum query_code code = QUERY_OK;
 	struct query_error error;
 
 	r->kind = kind;
+	if (r->here != NULL && partition_set_has(to, self) && advance_here(r, self))
+		partition_set_remove(&to, self);
 	for (unsigned p = 0; code == QUERY_OK && (p = partition_set_next(to, p)) != 0; end++) {
 		*end = (struct call){p, .deadline_ms = partition_set_has(r->needed, p) ? deadline_ms : optional_ms};
 		if (send_step(r, end, &error) != QUERY_OK)
@@ -279,9 +307,11 @@ static void on_released(struct slow_fill *fill)
 static void give_up(struct cut *cut)
 {
 	struct frontend *f = cut->frontend;
-	struct cut *copy =
-	    partition_set_count(cut->holders) > 0 && !atomic_load(&f->stopping) ? malloc(sizeof(*copy)) : NULL;
+	struct cut *copy;
 
+	if (cut->catalog != NULL && kept_cuts_release(f->cuts, cut->id))
+		partition_set_remove(&cut->holders, cut->catalog->self);
+	copy = partition_set_count(cut->holders) > 0 && !atomic_load(&f->stopping) ? malloc(sizeof(*copy)) : NULL;
 	if (copy == NULL) {
 		catalog_unref(cut->catalog);
 	} else {
@@ -291,7 +321,7 @@ static void give_up(struct cut *cut)
 		if (slow_pool_submit_fill(f->federated_pool, &copy->release) != DB_OK)
 			on_released(&copy->release);
 	}
-	*cut = (struct cut){.frontend = f, .is_single = cut->is_single};
+	*cut = (struct cut){.frontend = f, .is_single = cut->is_single, .is_on_master = cut->is_on_master};
 }
 
 /* Returns whether to take another cut after an error. This node may first have to learn of a new catalog. A partition
@@ -331,6 +361,7 @@ static enum query_code plan_request(struct reading *r, struct planner *planner, 
 		const bool ok = claim_add(&r->claim, &plan->claim);
 
 		r->needed = partition_set_union(r->needed, plan->partitions);
+		r->needs_router |= plan->action > PLAN_ONE || plan->writes || plan->uses_counters;
 		statement_plan_free(plan);
 		if (!ok)
 			return query_error_set(r->error, QUERY_INTERNAL, "out of memory");
@@ -362,7 +393,22 @@ static enum query_code prepare_read(struct reading *r, struct query_conn *c, str
 		return code;
 	reader->partitions = r->needed;
 	catalog = planner_catalog(reader->planner);
-	return r->cut->was_read ? resume(r, catalog) : take(r, catalog, keep_ms);
+	if (r->cut->was_read)
+		return resume(r, catalog);
+	r->here = r->cut->is_on_master ? reader->planner : NULL;
+	return take(r, catalog, keep_ms);
+}
+
+/* Whether this partition's snapshot alone answers the request. Call kept_cuts_return() in any case. */
+static bool borrow_here(const struct reading *r, struct cut_view *view)
+{
+	const struct cut *cut = r->cut;
+	struct query_error error; /* the message `read` then gets it */
+
+	return cut->is_on_master && !r->needs_router && partition_set_count(r->needed) == 1 &&
+	       partition_set_has(r->needed, cut->catalog->self) &&
+	       kept_cuts_borrow(cut->frontend->cuts, cut->id, cut->keep_ms, view, &error) == QUERY_OK &&
+	       view->replay_count == 0;
 }
 
 enum query_outcome cut_read(struct cut *cut, struct query_conn *c, const struct query_request *request,
@@ -381,11 +427,23 @@ enum query_outcome cut_read(struct cut *cut, struct query_conn *c, const struct 
 
 	reading_init(&r, cut, request, limits, error);
 	do {
+		struct cut_view view = {0};
+
 		outcome = QUERY_FAILED;
-		if (prepare_read(&r, c, &reader) == QUERY_OK) {
-			r.kind = STEP_KIND_READ;
+		if (prepare_read(&r, c, &reader) != QUERY_OK)
+			continue;
+		r.kind = STEP_KIND_READ;
+		if (borrow_here(&r, &view)) {
+			struct query_request claimed = *request;
+
+			claimed.claim = &(struct partition_claim){.version = cut->catalog->version};
+			store_read_at(c->db, &view.hold);
+			outcome = query_read(c, &claimed, limits, sink, started_us, out, error);
+			store_read_at(c->db, NULL);
+		} else {
 			outcome = group_read(&reader, request, limits, sink, started_us, out, error);
 		}
+		kept_cuts_return(cut->frontend->cuts, &view);
 	} while (outcome == QUERY_FAILED && !cut->was_read && pause_for_retry(&r, until_ms));
 	cut->was_read = cut->catalog != NULL;
 	if (outcome == QUERY_FAILED && (error->reason == QUERY_REASON_STALE_CATALOG ||
@@ -443,12 +501,13 @@ enum query_code cut_take_for_backup(struct frontend *f, struct query_conn *c, co
 
 /* ---- life */
 
-struct cut *cut_create(struct frontend *f, bool is_single)
+struct cut *cut_create(struct frontend *f, unsigned flags)
 {
 	struct cut *cut = malloc(sizeof(*cut));
 
 	if (cut != NULL)
-		*cut = (struct cut){.frontend = f, .is_single = is_single};
+		*cut =
+		    (struct cut){.frontend = f, .is_single = flags & CUT_SINGLE, .is_on_master = flags & CUT_ON_MASTER};
 	return cut;
 }
 

@@ -14,9 +14,13 @@
 struct cut;
 struct frontend;
 
-/* Sends nothing: the first cut_read() takes the snapshots. A single cut serves one request, and covers only the
- * partitions that it needs. Any other covers all that are not away. Any thread. NULL: memory is short. */
-struct cut *cut_create(struct frontend *f, bool is_single);
+enum cut_flag {
+	CUT_SINGLE = 1,    /* serves one request, and covers only its partitions instead of all that are not away */
+	CUT_ON_MASTER = 2, /* this node had the lease when each request came, so it need not send messages to itself */
+};
+
+/* Sends nothing: the first cut_read() takes the snapshots. Any thread. NULL: memory is short. */
+struct cut *cut_create(struct frontend *f, unsigned flags);
 /* Lets the partitions release their snapshots, without waiting for them. Any thread. NULL is fine. */
 void cut_free(struct cut *cut);
 

@@ -30,7 +30,7 @@ void read_at_cut(struct front_request *req)
 {
 	struct single_read *r = malloc(sizeof(*r));
 
-	if (r == NULL || (r->cut = cut_create(req->worker->frontend, true)) == NULL) {
+	if (r == NULL || (r->cut = cut_create(req->worker->frontend, CUT_SINGLE)) == NULL) {
 		free(r);
 		front_request_fail(req, QUERY_INTERNAL, "out of memory");
 		return;

@@ -279,6 +279,18 @@ static enum cut_progress advance(struct advance *a, uint64_t row[CUT_COLUMNS])
 	return progress == CUT_READY && !describe(a, row) ? CUT_FAILED : progress;
 }
 
+bool kept_cuts_release(struct kept_cuts *k, struct txn_id id)
+{
+	struct kept_cut *cut;
+	bool is_kept;
+
+	pthread_mutex_lock(&k->mutex);
+	if ((is_kept = (cut = find(k, id)) != NULL))
+		drop(k, cut);
+	pthread_mutex_unlock(&k->mutex);
+	return is_kept;
+}
+
 enum cut_progress kept_cuts_advance(struct kept_cuts *k, struct query_conn *c, struct locks *locks,
 				    const struct step *step, uint64_t row[CUT_COLUMNS], struct query_error *error)
 {

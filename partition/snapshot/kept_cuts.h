@@ -28,6 +28,8 @@ enum cut_progress {
 enum cut_progress kept_cuts_advance(struct kept_cuts *k, struct query_conn *c, struct locks *locks,
 				    const struct step *step, uint64_t row[CUT_COLUMNS], struct query_error *error);
 
+bool kept_cuts_release(struct kept_cuts *k, struct txn_id id); /* false: this node does not keep it */
+
 /* A cut for one reader, which stays valid even if the cut is released. Zero-initialise it. */
 struct cut_view {
 	struct store_hold hold;

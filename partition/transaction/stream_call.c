@@ -131,7 +131,9 @@ static bool read_on_thread(struct slow_fill *fill, struct query_conn *conn, cons
 	struct stream *stream = run->stream;
 	struct query_read_limits limits = run->options.limits;
 	struct frontend *f = c->h->req->worker->frontend;
-	struct cut *cut = c->t != NULL && c->t->cut != NULL ? c->t->cut : cut_create(f, c->t == NULL);
+	struct cut *cut = c->t != NULL && c->t->cut != NULL
+			      ? c->t->cut
+			      : cut_create(f, CUT_ON_MASTER | (c->t == NULL ? CUT_SINGLE : 0));
 	enum query_outcome outcome = QUERY_FAILED;
 
 	c->sink = sink;
