@@ -45,6 +45,7 @@ struct frontend {
 	struct admin *admin;
 	struct mover *mover;
 	struct streams *streams;
+	struct conn_pool *conns; /* common/transaction/conn_pool.h */
 	struct kept_cuts *cuts; /* partition/snapshot/kept_cuts.h */
 	pthread_mutex_t mutex;  /* guards the two lists */
 	LIST_HEAD(, front_worker) workers;
@@ -81,7 +82,6 @@ struct front_worker {
 	struct frontend *frontend;
 	struct http_worker *worker;
 	struct query_conn *conn;
-	struct query_conn *private_conn; /* for BEGIN CONCURRENT; NULL until that is used */
 	uint64_t catalog_read_us;        /* dispatch.c: when conn last looked for a catalog */
 	struct buf answer;               /* reused by every read that is answered at once */
 	bool stopping;                   /* nothing is parked or sent any more */
@@ -213,7 +213,6 @@ void front_dispatch_list(struct request_list *list);
 /* ---- frontend.c */
 
 void front_worker_arm_tick(struct front_worker *w); /* there is something to look after */
-enum db_err front_worker_open_private(struct front_worker *w, struct errmsg *em);
 /* Sets *out to the pool for long live queries, whose threads the first call starts. Any worker's thread. */
 enum db_err frontend_watch_pool(struct frontend *f, struct slow_pool **out, struct errmsg *em);
 

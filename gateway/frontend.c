@@ -6,6 +6,7 @@
 
 #include <stdlib.h>
 
+#include "common/base/clock.h"
 #include "common/base/container.h"
 #include "common/base/log.h"
 #include "common/query/conn.h"
@@ -115,6 +116,7 @@ void frontend_on_role_change(struct frontend *f)
 void frontend_sweep_streams(struct frontend *f, uint64_t keep_lsn)
 {
 	streams_sweep(f->streams, keep_lsn);
+	conn_pool_sweep(f->conns, keep_lsn, clock_mono_ms());
 	kept_cuts_sweep(f->cuts, keep_lsn);
 }
 
@@ -132,11 +134,15 @@ void frontend_collect_timings(struct frontend *f, struct timings *sum)
 
 void frontend_get_counters(struct frontend *f, struct frontend_counters *out)
 {
+	const struct conn_pool_counters conns = conn_pool_get_counters(f->conns);
 	struct mover_status mover;
 	struct front_worker *w;
 
 	mover_get_status(f->mover, &mover);
 	*out = (struct frontend_counters){.streams = streams_count(f->streams),
+					  .kept_conns = conns.kept,
+					  .replays = conns.replays,
+					  .evictions = conns.evictions,
 					  .rows_sent = mover.rows_sent,
 					  .rows_deleted = mover.rows_deleted,
 					  .followers = atomic_load(&f->live_counts[FRONT_FOLLOWERS]),
@@ -158,31 +164,28 @@ void frontend_get_counters(struct frontend *f, struct frontend_counters *out)
 
 /* ---- life */
 
-static enum db_err open_conn(struct front_worker *w, bool is_private, struct errmsg *em)
+static struct query_conn_options conn_options_of(const struct frontend_options *options)
 {
-	const struct frontend_options *options = &w->frontend->options;
-	const struct query_conn_options conn_options = {.node_id = options->node_id,
-							.extensions = options->extensions,
-							.snapshot_lsn = store_snapshot_lsn,
-							.checks_indexes = true,
-							.watch_reads = store_watch_reads};
+	return (struct query_conn_options){.node_id = options->node_id,
+					   .extensions = options->extensions,
+					   .snapshot_lsn = store_snapshot_lsn,
+					   .checks_indexes = true,
+					   .watch_reads = store_watch_reads};
+}
+
+static enum db_err open_conn(struct front_worker *w, struct errmsg *em)
+{
+	const struct query_conn_options conn_options = conn_options_of(&w->frontend->options);
 	sqlite3 *db = NULL;
-	enum db_err err =
-	    is_private ? store_open_trial(options->store, &db, em) : store_open_reader(options->store, &db, em);
+	enum db_err err = store_open_reader(w->frontend->options.store, &db, em);
 
 	if (err != DB_OK)
 		return err;
-	if (!is_private)
-		store_check_once_a_round(db, http_worker_round(w->worker));
-	err = query_conn_create(is_private ? &w->private_conn : &w->conn, db, &conn_options, em);
+	store_check_once_a_round(db, http_worker_round(w->worker));
+	err = query_conn_create(&w->conn, db, &conn_options, em);
 	if (err != DB_OK)
 		sqlite3_close(db);
 	return err;
-}
-
-enum db_err front_worker_open_private(struct front_worker *w, struct errmsg *em)
-{
-	return open_conn(w, true, em);
 }
 
 /* It is on no list. */
@@ -193,7 +196,6 @@ static void worker_free(struct front_worker *w)
 	recovery_free(w->recovery);
 	locks_fini(&w->locks);
 	query_conn_free(w->conn);
-	query_conn_free(w->private_conn);
 	buf_fini(&w->answer);
 	free(w);
 }
@@ -214,7 +216,7 @@ enum db_err front_worker_create(struct front_worker **out, struct frontend *f, s
 	TAILQ_INIT(&w->parked);
 	TAILQ_INIT(&w->waiting);
 	TAILQ_INIT(&w->locked);
-	err = open_conn(w, false, em);
+	err = open_conn(w, em);
 	if (err == DB_OK && (w->tick = evtimer_new(http_worker_base(worker), on_tick, w)) == NULL)
 		err = errmsg_set(em, DB_NOMEM, "out of memory");
 	if (err == DB_OK && !atomic_exchange(&f->has_recovery, true) && !recovery_start(w))
@@ -308,6 +310,7 @@ static enum db_err start_threads(struct frontend *f, struct errmsg *em)
 
 enum db_err frontend_create(struct frontend **out, const struct frontend_options *options, struct errmsg *em)
 {
+	const struct query_conn_options conn_options = conn_options_of(options);
 	struct frontend *f = calloc(1, sizeof(*f));
 	enum db_err err;
 
@@ -316,7 +319,8 @@ enum db_err frontend_create(struct frontend **out, const struct frontend_options
 		return errmsg_set(em, DB_NOMEM, "out of memory");
 	f->options = *options;
 	pthread_mutex_init(&f->mutex, NULL);
-	f->streams = streams_create(&f->options);
+	f->conns = conn_pool_create(options->store, &conn_options, options->config->query.transaction_connections);
+	f->streams = f->conns != NULL ? streams_create(&f->options, f->conns) : NULL;
 	f->cuts = kept_cuts_create(options->store);
 	err = f->streams != NULL && f->cuts != NULL ? start_threads(f, em) : errmsg_set(em, DB_NOMEM, "out of memory");
 	if (err != DB_OK) {
@@ -357,6 +361,7 @@ void frontend_free(struct frontend *f)
 	slow_pool_free(f->watch_pool);
 	federation_free(f->federation);
 	streams_free(f->streams);
+	conn_pool_free(f->conns);
 	kept_cuts_free(f->cuts);
 	mover_free(f->mover);
 	pthread_mutex_destroy(&f->mutex);

@@ -156,6 +156,7 @@ struct cluster_config {
 		uint64_t turn_ms;
 		uint64_t stream_idle_ms;
 		unsigned streams_max;
+		unsigned transaction_connections;
 	} query;
 	struct {
 		struct config_extensions extensions;

@@ -159,6 +159,9 @@ const struct config_key config_keys[] = {
      "stored SQL."},
     {"query", "streams_max", 0, NUMBER(query.streams_max, 1, 100000, 16384),
      "The maximum number of streams with a transaction, temporary tables or stored SQL. Further ones get OVERLOADED."},
+    {"query", "transaction_connections", 0, NUMBER(query.transaction_connections, 0, 256, 128),
+     "How many interactive transactions keep a SQLite connection between their requests. Further ones replay their "
+     "writes with each request."},
     {"sql", "extensions", 0, OTHER(config_extension_files, sql.extensions),
      "The SQLite extensions that every node loads, such as `[\"mod_spatialite\", \"lib/vec0.so\"]`. Paths are "
      "relative to the data directory, and a bare name is also searched for in the system's libraries. A node does "

@@ -553,6 +553,11 @@ int script_walk_next(struct script_walk *w, struct statement **out)
 	return SQLITE_OK;
 }
 
+size_t statement_cache_bytes(const struct statement_cache *c)
+{
+	return c->bytes;
+}
+
 static size_t count_bytes(struct statement_cache *c, struct script *script)
 {
 	c->bytes -= script->bytes;

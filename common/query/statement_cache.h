@@ -46,6 +46,8 @@ struct statement {
 	const struct pragma *pragma; /* of CONTROL_PRAGMA */
 	char *argument;              /* a PRAGMA's value, a savepoint's name */
 	char *inserts_into;          /* the table of an INSERT; else NULL */
+	int rowid_checked;           /* hidden_rowid.c: for which compilation of stmt, from 1, the next is known */
+	bool rowid_is_hidden;
 	char *alters;                /* the text of an ALTER COLUMN, which stmt does not execute; else NULL */
 	struct result_shape shape;
 };
@@ -63,6 +65,7 @@ struct script_walk {
 struct statement_cache *statement_cache_create(sqlite3 *db, struct authorizer *authorizer, size_t statements_max);
 void statement_cache_free(struct statement_cache *c); /* NULL is fine */
 void statement_cache_clear(struct statement_cache *c); /* not during a walk */
+size_t statement_cache_bytes(const struct statement_cache *c);
 
 /* Makes SQLite compare the schema that the connection knows with the database's, and forget one that is out of date. It
  * does so itself whenever a statement runs, but not while one is prepared. An SQLite result code: whether the schema

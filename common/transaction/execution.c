@@ -300,7 +300,7 @@ static enum execution_end run_control(const struct executor *on, struct executio
 	return EXECUTION_DONE;
 }
 
-static enum execution_end end_result(const struct executor *on, struct execution *x, const struct statement *s)
+static enum execution_end end_result(const struct executor *on, struct execution *x, struct statement *s)
 {
 	struct query_conn *c = on->conn;
 	struct counter_values counters = counters_get(&c->counters);
@@ -310,7 +310,7 @@ static enum execution_end end_result(const struct executor *on, struct execution
 	if (!x->hides_rowids)
 		c->counters.rowid_is_hidden = false;
 	else if (changes > 0 && s->inserts_into != NULL)
-		c->counters.rowid_is_hidden = rowid_is_hidden(c, s->inserts_into);
+		c->counters.rowid_is_hidden = rowid_is_hidden(c, s);
 	if (c->counters.rowid_is_hidden)
 		last_rowid = NULL;
 	else

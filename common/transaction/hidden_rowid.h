@@ -10,8 +10,8 @@
 
 #include "common/query/conn.h"
 
-/* Whether the table has a primary key other than its rowid. False when that cannot be found out: a rowid that is shown
- * costs a conflict at most. */
-bool rowid_is_hidden(struct query_conn *c, const char *table);
+/* Whether the table of an INSERT that has just run has a primary key other than its rowid. False when that cannot be
+ * found out: a rowid that is shown costs a conflict at most. */
+bool rowid_is_hidden(struct query_conn *c, struct statement *s);
 
 #endif

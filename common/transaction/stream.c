@@ -10,6 +10,8 @@
 
 void stream_fini(struct stream *s)
 {
+	if (s->state.txn == TXN_PRIVATE)
+		conn_pool_drop(s->conns, s->number);
 	stored_sql_fini(&s->stored);
 	txn_log_clear(&s->log);
 	store_release(s->holds, &s->snapshot);
@@ -62,6 +64,8 @@ void stream_run_go_on(struct stream_run *run)
 {
 	struct stream *stream = run->stream;
 
+	if (stream->state.txn == TXN_PRIVATE && run->at.state.txn != TXN_PRIVATE)
+		conn_pool_drop(stream->conns, stream->number);
 	stream->state = run->at.state;
 	if (stream->state.txn != TXN_OPEN && stream->state.txn != TXN_PRIVATE && stream->state.txn != TXN_GROUP) {
 		txn_log_clear(&stream->log);
@@ -137,7 +141,6 @@ void stream_run_read(struct stream_run *run, struct query_conn *c, const struct 
 			    .place = run->next,
 			    .on = {.conn = c,
 				   .pace = sink != NULL ? QUERY_PATIENT : QUERY_BRISK,
-				   .may_write = run->next == PLACE_PRIVATE,
 				   .may_spend = sink != NULL,
 				   .sink = sink},
 			    .log = &run->stream->log};
@@ -147,15 +150,6 @@ void stream_run_read(struct stream_run *run, struct query_conn *c, const struct 
 	limits.ops_max = sink != NULL ? 0 : limits.ops_max;
 	limits.bytes_max = WORKER_ANSWER_BYTES_MAX;
 	limits.cancelled = cancelled;
-	if (g.place == PLACE_PRIVATE) {
-		int rc = conn_control(c, CONN_BEGIN); /* so that no RELEASE of the client's commits */
-
-		if (rc != SQLITE_OK) {
-			conn_error(c, rc, &run->error);
-			run->next = PLACE_FAILED;
-			return;
-		}
-	}
 	run_guarded(&g, &limits);
 	conn_rollback(c);
 	if (g.has_entered)
@@ -165,6 +159,33 @@ void stream_run_read(struct stream_run *run, struct query_conn *c, const struct 
 	if (g.is_over_budget)
 		statement_cache_forget_old_schema(c->cache); /* the budget may have ended while the schema was read */
 	redirect(&g, &before);
+}
+
+void stream_run_private(struct stream_run *run)
+{
+	struct stream *s = run->stream;
+	const struct txn_log_mark before = s->log.end;
+	struct pooled_conn *p =
+	    conn_pool_take(s->conns, s->number, s->state.txn == TXN_PRIVATE ? before.count : 0, &run->error);
+	struct segment g = {.run = run, .place = PLACE_PRIVATE, .log = &s->log};
+	struct query_read_limits limits = run->options.limits;
+
+	if (p == NULL) {
+		run->next = PLACE_FAILED;
+		return;
+	}
+	g.on = (struct executor){.conn = p->conn, .pace = QUERY_BRISK, .may_write = true};
+	g.has_entered = p->is_resumed;
+	limits.bytes_max = WORKER_ANSWER_BYTES_MAX;
+	limits.cancelled = NULL;
+	run_guarded(&g, &limits);
+	if (g.is_over_budget)
+		statement_cache_forget_old_schema(p->conn->cache);
+	redirect(&g, &before);
+	if (run->next == PLACE_DONE && run->at.state.txn == TXN_PRIVATE)
+		conn_pool_keep(s->conns, p, s->log.end.count);
+	else
+		conn_pool_release(s->conns, p);
 }
 
 /* ---- on the writer's connection */

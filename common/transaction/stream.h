@@ -16,7 +16,7 @@
 #define GRIZZLY_COMMON_TRANSACTION_STREAM_H
 
 #include "common/hrana/stored_sql.h"
-#include "common/store/holds.h"
+#include "common/transaction/conn_pool.h"
 #include "common/transaction/place.h"
 #include "common/transaction/txn_log.h"
 
@@ -45,9 +45,11 @@ struct stream_state {
 	bool began_by_savepoint, began_unenforced; /* the open transaction; the latter: with foreign keys off */
 };
 
-/* All zero at first, but for holds. */
+/* All zero at first, except for the first three fields. */
 struct stream {
 	struct store_holds *holds; /* borrowed */
+	struct conn_pool *conns;   /* borrowed */
+	uint64_t number;           /* names it to the pool and to the writer */
 	struct stream_state state;
 	struct stored_sql stored;
 	struct txn_log log;
@@ -112,9 +114,10 @@ bool stream_run_needs_stream(const struct stream_run *run);
  * and its transaction can go on reading. */
 void stream_run_cut_short(struct stream_run *run);
 
-/* A segment in PLACE_READER, PLACE_PRIVATE, or with a sink and a flag in PLACE_SLOW_READER. */
+/* A segment in PLACE_READER, or with a sink and a flag in PLACE_SLOW_READER. */
 void stream_run_read(struct stream_run *run, struct query_conn *c, const struct query_sink *sink,
 		     const atomic_bool *cancelled);
+void stream_run_private(struct stream_run *run); /* a segment in PLACE_PRIVATE */
 
 /* A segment in PLACE_BATCH; as query_write(). If run->next is not PLACE_FAILED the segment stands in spite of an error:
  * that is a statement's, which has rolled back the batch. */

@@ -75,7 +75,7 @@ static void go_to_writer(struct hrana *h)
 		return;
 	t->job.request = h->req->query;
 	t->job.stream = &h->run;
-	t->job.lock_holder = h->run.next == PLACE_LOCK ? h->stream->number : 0;
+	t->job.lock_holder = h->run.next == PLACE_LOCK ? h->stream->stream.number : 0;
 	t->job.has_lock = h->stream->stream.state.txn == TXN_LOCK;
 	t->job.trace_id = h->req->query->trace_id;
 	t->job.deadline_ms = h->req->deadline_ms;
@@ -156,28 +156,16 @@ static void go_to_slow_reader(struct hrana *h)
 
 /* ---- the worker */
 
-static void run_on_worker(struct front_worker *w, struct stream_run *run)
-{
-	struct errmsg em = {0};
-
-	if (run->next == PLACE_READER) {
-		stream_run_read(run, w->conn, NULL, NULL);
-	} else if (w->private_conn != NULL || front_worker_open_private(w, &em) == DB_OK) {
-		stream_run_read(run, w->private_conn, NULL, NULL);
-	} else {
-		query_error_set(&run->error, QUERY_INTERNAL, "%s", em.text);
-		run->next = PLACE_FAILED;
-	}
-}
-
 void hrana_go_on(struct hrana *h)
 {
 	struct stream_run *run = &h->run;
 
 	for (stream_run_go_on(run); run->next == PLACE_READER || run->next == PLACE_PRIVATE || run->next == PLACE_GROUP;
 	     stream_run_go_on(run)) {
-		if (run->next != PLACE_GROUP)
-			run_on_worker(h->req->worker, run);
+		if (run->next == PLACE_READER)
+			stream_run_read(run, h->req->worker->conn, NULL, NULL);
+		else if (run->next == PLACE_PRIVATE)
+			stream_run_private(run);
 		else if (!hrana_run_in_group(h))
 			return;
 	}

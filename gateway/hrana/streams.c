@@ -22,6 +22,7 @@ TAILQ_HEAD(stream_list, client_stream);
 struct streams {
 	const struct frontend_options *options;
 	struct store_holds *holds;
+	struct conn_pool *conns;
 	atomic_uint_fast64_t last_number;
 	atomic_size_t swept; /* since memory was given back */
 
@@ -73,7 +74,7 @@ struct client_stream *streams_open(struct streams *t, const char *token, uint64_
 	if (s == NULL)
 		return NULL;
 	*s = (struct client_stream){
-	    .stream = {.holds = t->holds, .state = *state}, .number = ++t->last_number, .term = term};
+	    .stream = {.holds = t->holds, .conns = t->conns, .number = ++t->last_number, .state = *state}, .term = term};
 	memcpy(s->token, token, token_size);
 	return s;
 }
@@ -148,7 +149,7 @@ void streams_close(struct streams *t, struct client_stream *s)
 		pthread_mutex_unlock(&t->mutex);
 	}
 	if (s->stream.state.txn == TXN_LOCK)
-		role->abandon_lock(role->roles, s->number);
+		role->abandon_lock(role->roles, s->stream.number);
 	stream_txn_free(s->in_group, NULL);
 	stream_fini(&s->stream);
 	explicit_bzero(s->token, strlen(s->token));
@@ -239,7 +240,7 @@ size_t streams_count(struct streams *t)
 	return count;
 }
 
-struct streams *streams_create(const struct frontend_options *options)
+struct streams *streams_create(const struct frontend_options *options, struct conn_pool *conns)
 {
 	struct streams *t = calloc(1, sizeof(*t));
 
@@ -248,6 +249,7 @@ struct streams *streams_create(const struct frontend_options *options)
 		return NULL;
 	}
 	t->options = options;
+	t->conns = conns;
 	pthread_mutex_init(&t->mutex, NULL);
 	TAILQ_INIT(&t->idle);
 	return t;

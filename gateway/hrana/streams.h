@@ -18,7 +18,6 @@ struct streams;
 struct client_stream {
 	struct stream stream;
 	struct stream_txn *in_group; /* its open transaction in a group of partitions; else NULL */
-	uint64_t number;             /* names it to the writer */
 	char id[STREAM_ID_LEN + 1];  /* "": it has none */
 
 	/* Private. */
@@ -29,8 +28,9 @@ struct client_stream {
 	char token[];
 };
 
-struct streams *streams_create(const struct frontend_options *options); /* borrows them; NULL: out of memory */
-void streams_free(struct streams *t);                                   /* no request has a stream; NULL is fine */
+/* Borrows both. NULL: out of memory. */
+struct streams *streams_create(const struct frontend_options *options, struct conn_pool *conns);
+void streams_free(struct streams *t); /* no request has a stream; NULL is fine */
 
 /* NULL: out of memory. */
 struct client_stream *streams_open(struct streams *t, const char *token, uint64_t term,

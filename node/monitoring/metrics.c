@@ -88,6 +88,12 @@ static void put_transactions(struct metrics_text *m, const struct frontend_count
 		    front->rows_deleted);
 	metrics_one(m, "transaction_conflicts_total", "counter", "Transactions refused with SQLITE_BUSY.",
 		    front->conflicts);
+	metrics_one(m, "transaction_connections", "gauge", "Connections that are kept for open transactions.",
+		    front->kept_conns);
+	metrics_one(m, "transaction_evictions_total", "counter", "Times that an open transaction lost its connection.",
+		    front->evictions);
+	metrics_one(m, "transaction_replays_total", "counter", "Replays of open transactions on another connection.",
+		    front->replays);
 	metrics_family(m, "partition_attempts_total", "counter",
 		       "Attempts of transactions over partitions that this node has routed, by how they ended.");
 	metrics_sample(m, "end=\"committed\"", front->group_commits);

@@ -20,7 +20,8 @@
 
 static struct store *store;
 static struct store_holds *holds;
-static struct query_conn *reader, *private, *writer;
+static struct conn_pool *conns;
+static struct query_conn *reader, *writer;
 static struct txn_log lock_log;
 static bool is_exclusive;
 
@@ -38,7 +39,7 @@ static struct query_conn *open_conn(enum db_err (*open_db)(struct store *, sqlit
 static void close_all(void)
 {
 	query_conn_free(reader);
-	query_conn_free(private);
+	conn_pool_free(conns);
 	query_conn_free(writer);
 	store_holds_free(holds);
 	store_close(store);
@@ -59,9 +60,9 @@ static void open_all(void)
 	FUZZ_CHECK(store_sync(store, NULL, &em) == DB_OK);
 	store_set_committed(store, store_tip_lsn(store));
 	reader = open_conn(store_open_reader);
-	private = open_conn(store_open_trial);
+	conns = conn_pool_create(store, &reader->options, 1);
 	holds = store_holds_create(store);
-	FUZZ_CHECK(holds != NULL && atexit(close_all) == 0);
+	FUZZ_CHECK(conns != NULL && holds != NULL && atexit(close_all) == 0);
 }
 
 static void check_clean(const struct query_conn *c)
@@ -124,11 +125,11 @@ static void run_to_end(struct stream_run *run)
 			run_as_query(run);
 		else if (run->next == PLACE_GROUP) /* It needs the gateway. */
 			run->next = PLACE_FAILED;
+		else if (run->next == PLACE_PRIVATE)
+			stream_run_private(run);
 		else
-			stream_run_read(run, run->next == PLACE_PRIVATE ? private : reader,
-					run->next == PLACE_SLOW_READER ? &never_full : NULL, NULL);
+			stream_run_read(run, reader, run->next == PLACE_SLOW_READER ? &never_full : NULL, NULL);
 		check_clean(reader);
-		check_clean(private);
 		stream_run_go_on(run);
 	}
 }
@@ -225,7 +226,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 
 	if (store == NULL)
 		open_all();
-	stream.holds = holds;
+	stream.holds = holds, .conns = conns;
 	while (size > 0 && (line_end = memchr(p, '\n', size)) != NULL && run_line(&stream, p, line_end)) {
 		size -= (size_t)(line_end + 1 - p);
 		p = line_end + 1;

@@ -1,0 +1,248 @@
+/* conn_pool.c - see conn_pool.h. SQLite is never called under the mutex. */
+#include "common/transaction/conn_pool.h"
+
+#include <pthread.h>
+#include <stdlib.h>
+#include <sys/param.h>
+
+#include "common/base/clock.h"
+#include "common/base/memory.h"
+#include "common/transaction/txn_log.h"
+
+#define KEPT_BYTES_MAX ((size_t)48 << 20)
+#define CONN_BYTES     ((size_t)128 << 10) /* what SQLite's counters leave out */
+#define ACTIVE_MS      500                 /* a transaction that is idle for longer makes room for any other */
+#define MEASURE_MS     1000                /* measuring a schema walks all of it */
+
+TAILQ_HEAD(conn_list, pooled_conn);
+
+struct conn_pool {
+	struct store *store;
+	struct query_conn_options options;
+	size_t kept_max, bytes_max;
+
+	pthread_mutex_t mutex;        /* guards what follows */
+	struct conn_list kept, spare; /* least recently used first */
+	size_t kept_bytes;
+	struct conn_pool_counters counters;
+};
+
+/* ---- a connection */
+
+static void close_conn(struct pooled_conn *p)
+{
+	conn_rollback(p->conn);
+	conn_state_reset(p->conn);
+	query_conn_free(p->conn);
+	free(p);
+}
+
+/* Changed pages stay in the page cache, where measure() sees them. */
+static struct pooled_conn *open_conn(struct conn_pool *pool, struct query_error *error)
+{
+	struct pooled_conn *p = calloc(1, sizeof(*p));
+	struct errmsg em = {.text = "out of memory"};
+	sqlite3 *db = NULL;
+
+	if (p != NULL && store_open_trial(pool->store, &db, &em) == DB_OK &&
+	    sqlite3_exec(db, "PRAGMA cache_size=-1000; PRAGMA cache_spill=off", NULL, NULL, NULL) == SQLITE_OK &&
+	    query_conn_create(&p->conn, db, &pool->options, &em) == DB_OK)
+		return p;
+	query_error_set(error, QUERY_INTERNAL, "%s", em.text);
+	sqlite3_close(db);
+	free(p);
+	return NULL;
+}
+
+static size_t bytes_used(const struct pooled_conn *p, int counter)
+{
+	int bytes = 0, highest;
+
+	sqlite3_db_status(p->conn->db, counter, &bytes, &highest, false); /* fails only for an unknown counter */
+	return (size_t)bytes;
+}
+
+/* Pages count twice, because of the journals. */
+static size_t measure(struct pooled_conn *p)
+{
+	if (p->used_ms - p->measured_ms >= MEASURE_MS) {
+		p->schema_bytes = bytes_used(p, SQLITE_DBSTATUS_SCHEMA_USED);
+		p->measured_ms = p->used_ms;
+	}
+	return CONN_BYTES + p->schema_bytes + statement_cache_bytes(p->conn->cache) +
+	       2 * bytes_used(p, SQLITE_DBSTATUS_CACHE_USED);
+}
+
+/* ---- the lists; mutex held */
+
+static struct pooled_conn *remove_kept(struct conn_pool *pool, struct pooled_conn *p)
+{
+	TAILQ_REMOVE(&pool->kept, p, listed);
+	pool->kept_bytes -= p->bytes;
+	pool->counters.kept--;
+	return p;
+}
+
+/* With more active transactions than connections, LRU would evict each just before its next request. So an active one
+ * yields only to one that costs twice as much to replay. */
+static struct pooled_conn *victim_for(struct conn_pool *pool, struct pooled_conn *newcomer)
+{
+	struct pooled_conn *p;
+
+	TAILQ_FOREACH(p, &pool->kept, listed)
+		if (newcomer->bytes <= pool->bytes_max &&
+		    (p->used_ms + ACTIVE_MS <= newcomer->used_ms || 2 * p->position < newcomer->position))
+			return p;
+	return newcomer;
+}
+
+/* ---- the pool */
+
+static struct pooled_conn *take_kept(struct conn_pool *pool, uint64_t owner)
+{
+	struct pooled_conn *p;
+
+	pthread_mutex_lock(&pool->mutex);
+	p = TAILQ_FIRST(&pool->kept);
+	while (p != NULL && p->owner != owner)
+		p = TAILQ_NEXT(p, listed);
+	if (p != NULL)
+		remove_kept(pool, p);
+	pthread_mutex_unlock(&pool->mutex);
+	return p;
+}
+
+struct pooled_conn *conn_pool_take(struct conn_pool *pool, uint64_t owner, uint64_t position, struct query_error *error)
+{
+	struct pooled_conn *p = take_kept(pool, owner);
+	int rc;
+
+	if (p != NULL && p->position == position)
+		return p;
+	if (p != NULL)
+		conn_pool_release(pool, p);
+	pthread_mutex_lock(&pool->mutex);
+	pool->counters.replays += position > 0;
+	if ((p = TAILQ_LAST(&pool->spare, conn_list)) != NULL)
+		TAILQ_REMOVE(&pool->spare, p, listed);
+	pthread_mutex_unlock(&pool->mutex);
+	if (p == NULL && (p = open_conn(pool, error)) == NULL)
+		return NULL;
+	p->is_resumed = false;
+	p->owner = owner;
+	p->begun_lsn = store_visible_lsn(pool->store);
+	rc = conn_control(p->conn, CONN_BEGIN); /* so that no RELEASE of the client's commits */
+	if (rc == SQLITE_OK)
+		return p;
+	conn_error(p->conn, rc, error);
+	close_conn(p);
+	return NULL;
+}
+
+void conn_pool_keep(struct conn_pool *pool, struct pooled_conn *p, uint64_t position)
+{
+	struct conn_list evicted = TAILQ_HEAD_INITIALIZER(evicted);
+
+	p->is_resumed = true;
+	p->position = position;
+	p->used_ms = clock_mono_ms();
+	p->bytes = measure(p);
+	pthread_mutex_lock(&pool->mutex);
+	TAILQ_INSERT_TAIL(&pool->kept, p, listed);
+	pool->kept_bytes += p->bytes;
+	pool->counters.kept++;
+	while (pool->counters.kept > pool->kept_max || pool->kept_bytes > pool->bytes_max) {
+		struct pooled_conn *victim = remove_kept(pool, victim_for(pool, p));
+
+		TAILQ_INSERT_TAIL(&evicted, victim, listed);
+		pool->counters.evictions++;
+	}
+	pthread_mutex_unlock(&pool->mutex);
+	while ((p = TAILQ_FIRST(&evicted)) != NULL) {
+		TAILQ_REMOVE(&evicted, p, listed);
+		conn_pool_release(pool, p);
+	}
+}
+
+void conn_pool_release(struct conn_pool *pool, struct pooled_conn *p)
+{
+	if (query_conn_is_spent(p->conn)) {
+		close_conn(p);
+		return;
+	}
+	conn_rollback(p->conn);
+	conn_state_reset(p->conn);
+	store_read_at(p->conn->db, NULL);
+	p->used_ms = clock_mono_ms();
+	pthread_mutex_lock(&pool->mutex);
+	TAILQ_INSERT_TAIL(&pool->spare, p, listed);
+	pthread_mutex_unlock(&pool->mutex);
+}
+
+void conn_pool_drop(struct conn_pool *pool, uint64_t owner)
+{
+	struct pooled_conn *p = take_kept(pool, owner);
+
+	if (p != NULL)
+		conn_pool_release(pool, p);
+}
+
+static struct pooled_conn *take_expired(struct conn_pool *pool, uint64_t keep_lsn, uint64_t now_ms)
+{
+	struct pooled_conn *p, *spare;
+
+	pthread_mutex_lock(&pool->mutex);
+	p = TAILQ_FIRST(&pool->kept);
+	while (p != NULL && p->used_ms + CONN_POOL_IDLE_MS > now_ms && p->begun_lsn >= keep_lsn)
+		p = TAILQ_NEXT(p, listed);
+	if (p != NULL) {
+		remove_kept(pool, p);
+		pool->counters.evictions++;
+	} else if ((spare = TAILQ_FIRST(&pool->spare)) != NULL && spare->used_ms + CONN_POOL_IDLE_MS <= now_ms) {
+		TAILQ_REMOVE(&pool->spare, spare, listed);
+		p = spare;
+	}
+	pthread_mutex_unlock(&pool->mutex);
+	return p;
+}
+
+void conn_pool_sweep(struct conn_pool *pool, uint64_t keep_lsn, uint64_t now_ms)
+{
+	struct pooled_conn *p;
+
+	while ((p = take_expired(pool, keep_lsn, now_ms)) != NULL)
+		close_conn(p);
+}
+
+struct conn_pool_counters conn_pool_get_counters(struct conn_pool *pool)
+{
+	struct conn_pool_counters counters;
+
+	pthread_mutex_lock(&pool->mutex);
+	counters = pool->counters;
+	pthread_mutex_unlock(&pool->mutex);
+	return counters;
+}
+
+struct conn_pool *conn_pool_create(struct store *store, const struct query_conn_options *options, size_t kept_max)
+{
+	struct conn_pool *pool = malloc(sizeof(*pool));
+
+	if (pool == NULL)
+		return NULL;
+	*pool = (struct conn_pool){.store = store, .options = *options, .kept_max = kept_max};
+	pool->bytes_max = MIN(KEPT_BYTES_MAX, memory_get_limits()->held_bytes);
+	pthread_mutex_init(&pool->mutex, NULL);
+	TAILQ_INIT(&pool->kept);
+	TAILQ_INIT(&pool->spare);
+	return pool;
+}
+
+void conn_pool_free(struct conn_pool *pool)
+{
+	if (pool == NULL)
+		return;
+	conn_pool_sweep(pool, 0, UINT64_MAX);
+	pthread_mutex_destroy(&pool->mutex);
+	free(pool);
+}
