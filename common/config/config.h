@@ -157,6 +157,7 @@ struct cluster_config {
 		uint64_t stream_idle_ms;
 		unsigned streams_max;
 		unsigned transaction_connections;
+		bool reserve_rowids;
 	} query;
 	struct {
 		struct config_extensions extensions;

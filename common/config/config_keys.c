@@ -162,6 +162,9 @@ const struct config_key config_keys[] = {
     {"query", "transaction_connections", 0, NUMBER(query.transaction_connections, 0, 256, 128),
      "How many interactive transactions keep a SQLite connection between their requests. Further ones replay their "
      "writes with each request."},
+    {"query", "reserve_rowids", 0, FLAG(query.reserve_rowids, false),
+     "Takes generated keys from a counter on the master, so that concurrent transactions do not conflict over them. "
+     "The keys then have gaps, and may not ascend in commit order."},
     {"sql", "extensions", 0, OTHER(config_extension_files, sql.extensions),
      "The SQLite extensions that every node loads, such as `[\"mod_spatialite\", \"lib/vec0.so\"]`. Paths are "
      "relative to the data directory, and a bare name is also searched for in the system's libraries. A node does "
