@@ -127,12 +127,29 @@ static enum query_code keep_to_owners(struct owned_plan *o, const struct catalog
 	return QUERY_OK;
 }
 
+static enum query_code recall(struct owned_plan *o, const struct known_plan *known, uint64_t key_hash,
+			      struct query_error *error)
+{
+	const bool has_key = known->key.number != 0, has_target = known->text.len > known->sql_len;
+
+	o->plan.action = has_key || known->is_ordinary ? PLAN_ONE : PLAN_ANYWHERE;
+	o->plan.claim.ordinary = known->is_ordinary;
+	o->plan.target = o->target = has_target ? sqlite3_mprintf("%s", known->text.data + known->sql_len) : NULL;
+	if ((has_target && o->target == NULL) || (has_key && !claim_add_key(&o->plan.claim, key_hash)))
+		return query_error_set(error, QUERY_INTERNAL, "out of memory");
+	return error->code = QUERY_OK;
+}
+
 static enum query_code plan_rows(struct planner *p, struct owned_plan *o, const struct statement *s,
 				 const char *request_id, struct query_error *error)
 {
 	struct footprint *f = &p->footprint;
 	const struct catalog_table *table;
+	uint64_t key_hash = 0;
+	const struct known_plan *known = known_plans_find(p, &o->plan.statement, &key_hash);
 
+	if (known != NULL && !s->calls_extension)
+		return recall(o, known, key_hash, error);
 	if (read_footprint(p, &o->plan, s->stmt, error) != QUERY_OK)
 		return error->code;
 	o->plan.target = o->target = f->target;

@@ -21,11 +21,6 @@ enum plan_action {
 	PLAN_CONTROL,  /* BEGIN, COMMIT, a savepoint, or a PRAGMA that holds for the request */
 };
 
-struct key_param {
-	int number; /* from 1; 0: there is none */
-	enum sql_affinity affinity;
-};
-
 struct statement_plan {
 	struct query_statement
 	    statement;  /* this statement alone, with its parameters by position; the text ends with a NUL */
@@ -46,7 +41,6 @@ struct statement_plan {
 	/* Of such an INSERT that has one row and lacks only its id: the text with which its one receiver can run it. The
 	 * claim then has the row's key, unless that is the id. Otherwise NULL. */
 	char *with_id;
-	struct key_param only_key; /* the parameter that is its key, if planning has looked at no other value */
 };
 
 struct planner;

@@ -15,6 +15,7 @@ struct keying {
 	sqlite3_stmt *stmt;
 	struct query_error *error; /* its code is QUERY_OK until something fails */
 	size_t value_count;        /* of the values that were taken */
+	struct key_param key;      /* the last of them */
 };
 
 static void check_memory(struct keying *k, bool ok)
@@ -60,7 +61,8 @@ static bool take_value(struct keying *k, struct probe_slot *slot, struct query_v
 	check_memory(k, param >= 0 && (size_t)param <= k->plan->statement.param_count);
 	if (k->error->code != QUERY_OK)
 		return false;
-	k->plan->only_key.number = k->value_count++ == 0 ? param : 0;
+	k->value_count++;
+	k->key.number = param;
 	if (param > 0)
 		*v = k->plan->statement.params[param - 1].value;
 	if (param > 0 || read_plain(*literal, v))
@@ -77,7 +79,7 @@ static void add_key(struct keying *k, struct partition_claim *claim, const struc
 	uint64_t hash = 0;
 	int rc;
 
-	k->plan->only_key.affinity = affinity;
+	k->key.affinity = affinity;
 	if (claim->all)
 		return;
 	rc = literal.p != NULL ? hash_literal(db, literal, affinity, &hash) : key_hash_as(db, v, affinity, &hash);
@@ -280,21 +282,23 @@ static enum plan_action plan_write(struct keying *k, const char *request_id)
 enum query_code plan_keys(struct planner *p, struct statement_plan *plan, sqlite3_stmt *stmt, const char *request_id,
 			  struct query_error *error)
 {
-	struct keying k = {p, &p->footprint, plan, stmt, error, 0};
+	struct keying k = {p, &p->footprint, plan, stmt, .error = error};
 	unsigned count;
 
 	error->code = QUERY_OK;
 	add_scans(&k);
-	if (error->code == QUERY_OK && k.f->is_write) {
-		plan->action = plan_write(&k, request_id);
+	if (error->code != QUERY_OK)
 		return error->code;
-	}
 	count = count_partitions(&k);
 	plan->action = count == 0 ? PLAN_ANYWHERE : count == 1 ? PLAN_ONE : PLAN_READ;
-	if (error->code == QUERY_OK && plan->writes && k.f->scans->reads_partitioned)
+	if (k.f->is_write)
+		plan->action = plan_write(&k, request_id);
+	else if (plan->writes && k.f->scans->reads_partitioned)
 		query_error_set(
 		    error, QUERY_FORBIDDEN,
 		    "a SELECT that writes cannot read partitioned tables, because it runs only in partition 1; "
 		    "use a separate SELECT");
+	if (error->code == QUERY_OK && k.value_count == (k.key.number != 0))
+		known_plans_add(p, plan, k.key);
 	return error->code;
 }

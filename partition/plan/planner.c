@@ -20,8 +20,10 @@ static void take_catalog(struct planner *p, const struct catalog *catalog)
 
 	probe_free(p->footprint.probe);
 	p->footprint.probe = NULL;
-	for (size_t i = 0; i < KEYED_TEXTS; i++)
-		buf_fini(&p->keyed[i].sql);
+	for (size_t i = 0; i < KNOWN_PLANS; i++) {
+		buf_fini(&p->known[i].text);
+		p->known[i].sql_len = 0;
+	}
 	p->footprint.catalog = p->catalog = catalog != NULL ? catalog_ref(catalog) : NULL;
 	catalog_unref(earlier);
 	if (earlier != NULL && catalog != NULL)

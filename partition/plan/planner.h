@@ -6,14 +6,19 @@
 #include "partition/plan/footprint.h"
 #include "partition/plan/plan.h"
 
-#define KEYED_TEXTS 64
+#define KNOWN_PLANS 256
 
-/* A text of one statement that runs unchanged at the owner of one of its parameters. request_plan.c remembers these,
- * because lexing a read by key again would cost a good part of running it. */
-struct keyed_text {
-	struct buf sql;
-	size_t param_count;
+struct key_param {
+	int number; /* from 1; 0: there is none */
+	enum sql_affinity affinity;
+};
+
+/* A statement that one partition runs unchanged. Lexing it again would cost a good part of running it. */
+struct known_plan {
+	struct buf text; /* the statement, and then its target with a NUL, if it has one */
+	size_t sql_len, param_count;
 	struct key_param key;
+	bool is_ordinary;
 };
 
 struct planner {
@@ -24,7 +29,7 @@ struct planner {
 	struct partition_claim all;           /* of a fork, for its DDL */
 	struct query_conn *spare;             /* an empty connection in memory that read.c keeps; may be NULL */
 	struct locks locks;                   /* on conn, for cut.c */
-	struct keyed_text keyed[KEYED_TEXTS]; /* by the hash of the text */
+	struct known_plan known[KNOWN_PLANS]; /* by the hash of the text */
 	uint64_t checked_ms;                  /* when request_plan.c last brought the planner up to date */
 };
 
@@ -35,5 +40,10 @@ enum query_code planner_need_probe(struct planner *p, struct query_error *error)
  * has read the statement, and stmt is that statement prepared. */
 enum query_code plan_keys(struct planner *p, struct statement_plan *plan, sqlite3_stmt *stmt, const char *request_id,
 			  struct query_error *error);
+
+/* known_plans.c. Planning must have looked at no value but `key`. */
+void known_plans_add(struct planner *p, const struct statement_plan *plan, struct key_param key);
+/* NULL: the statement must be planned. Sets *key_hash if the plan has a key. */
+const struct known_plan *known_plans_find(struct planner *p, const struct query_statement *s, uint64_t *key_hash);
 
 #endif

@@ -2,14 +2,11 @@
 #include "partition/plan/request_plan.h"
 
 #include <stdlib.h>
-#include <xxhash.h>
 
 #include "common/base/clock.h"
 #include "common/query/partition_rules/group.h"
 #include "common/sql/splitter.h"
 #include "partition/plan/planner.h"
-
-#define KEYED_BYTES_MAX 4096
 
 void request_plan_free(struct request_plan *plan)
 {
@@ -71,52 +68,19 @@ static bool splice(struct splice *s, struct request_plan *plan, const struct pla
 	return true;
 }
 
-/* ---- texts whose key is a parameter */
+/* ---- planning */
 
-/* NULL: the request is not a single text with positional parameters. */
-static struct keyed_text *place_of(struct planner *p, const struct query_request *r)
+/* A known statement with a key need not even be prepared. */
+static bool recall(struct planner *p, const struct query_request *r, struct request_plan *plan)
 {
-	const struct query_statement *s = r->statements;
+	uint64_t hash = 0;
+	const struct known_plan *known = r->statement_count == 1 ? known_plans_find(p, r->statements, &hash) : NULL;
 
-	if (r->statement_count != 1 || s->param_count == 0 || s->params[0].name != NULL || s->sql_len > KEYED_BYTES_MAX)
-		return NULL;
-	return &p->keyed[XXH3_64bits(s->sql, s->sql_len) % KEYED_TEXTS];
-}
-
-/* The walk has planned s, its first statement. */
-static void remember(struct keyed_text *known, const struct plan_walk *walk, const struct statement_plan *s)
-{
-	const struct query_statement *text = walk->request->statements;
-	const char *end = text->sql + text->sql_len;
-
-	if (s->action != PLAN_ONE || s->changes_schema || s->only_key.number == 0 || s->claim.count != 1 ||
-	    s->claim.ordinary || sql_skip_blank(text->sql + walk->offset, end) != end)
-		return;
-	buf_clear(&known->sql);
-	buf_put(&known->sql, text->sql, text->sql_len);
-	known->param_count = text->param_count;
-	known->key = s->only_key;
-}
-
-/* False: the text must be planned. A key that is NULL may ask for a generated id. */
-static bool recall(struct planner *p, const struct keyed_text *known, const struct query_statement *text,
-		   struct request_plan *plan)
-{
-	const struct query_value *key;
-	uint64_t hash;
-
-	if (known->sql.len == 0 || known->sql.len != text->sql_len || known->param_count != text->param_count ||
-	    memcmp(known->sql.data, text->sql, text->sql_len) != 0)
-		return false;
-	key = &text->params[known->key.number - 1].value;
-	if (key->type == QUERY_NULL || key_hash_as(p->conn->db, key, known->key.affinity, &hash) != SQLITE_OK ||
-	    !claim_add_key(&plan->claim, hash))
+	if (known == NULL || known->key.number == 0 || !claim_add_key(&plan->claim, hash))
 		return false;
 	plan->partition = catalog_owner(plan->catalog, hash);
 	return true;
 }
-
-/* ---- planning */
 
 static bool runs_as_it_is(const struct statement_plan *s)
 {
@@ -129,7 +93,6 @@ static bool runs_as_it_is(const struct statement_plan *s)
 static enum query_code plan_statements(struct planner *p, const struct query_request *r, struct request_plan *plan,
 				       struct query_error *error)
 {
-	struct keyed_text *known = place_of(p, r);
 	struct plan_walk walk = {.request = r};
 	struct partition_set needed = {0};
 	struct statement_plan *s;
@@ -137,11 +100,9 @@ static enum query_code plan_statements(struct planner *p, const struct query_req
 	bool is_whole = true, has_owner = true, ok = true;
 	enum query_code code;
 
-	if (known != NULL && recall(p, known, r->statements, plan))
+	if (recall(p, r, plan))
 		return QUERY_OK;
 	while ((code = plan_next(p, &walk, &s, error)) == QUERY_OK && s != NULL) {
-		if (known != NULL && s->index == 0)
-			remember(known, &walk, s);
 		needed = partition_set_union(needed, partition_set_union(s->partitions, s->receivers));
 		is_whole = is_whole && runs_as_it_is(s) && partition_set_count(needed) <= 1;
 		has_owner = is_whole || (!s->changes_schema && partition_set_count(needed) == 1 &&

@@ -138,6 +138,23 @@ static void check_all(const struct planned *cases, size_t count)
 	query_conn_free(c);
 }
 
+UNIT_TEST(a_cached_plan_follows_its_parameters)
+{
+	static const char insert[] = "INSERT INTO cust(id) VALUES (?)", two[] = "DELETE FROM ord WHERE cid IN (?, ?)";
+	static const char near[] = "SELECT * FROM vector_top_k(?, '[1,2]', 1)";
+	struct query_conn *c = open_group();
+
+	check_script(c, (struct planned){insert, PLAN_ONE, "1"}, "[1]", NULL);
+	check_script(c, (struct planned){insert, PLAN_ONE, "2"}, "[\"2\"]", NULL);
+	check_script(c, (struct planned){insert, PLAN_REWRITE, ""}, "[null]", NULL);
+	check_script(c, (struct planned){.sql = insert}, "[]", "expected");
+	check_script(c, (struct planned){two, PLAN_ONE, "1"}, "[1, 1]", NULL);
+	check_script(c, (struct planned){two, ANY, "1, 2"}, "[1, 2]", NULL);
+	check_script(c, (struct planned){near, ANY, "o"}, "[\"near_land\"]", NULL);
+	check_script(c, (struct planned){.sql = near}, "[\"near\"]", "vector_top_k");
+	query_conn_free(c);
+}
+
 UNIT_TEST(a_read_is_pinned_to_the_keys_that_sqlite_compares)
 {
 	static const struct planned cases[] = {
