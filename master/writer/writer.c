@@ -57,13 +57,22 @@ static bool may_execute(const struct writer *w)
 	       !must_wait(w);
 }
 
+/* An `open` step that does more than lock seldom needs a commit that it could share. */
+static bool is_urgent(const struct write_job *job)
+{
+	const struct step *step = job->step;
+
+	return job->retry != RETRY_NONE || job->alone ||
+	       (step != NULL && step->kind == STEP_KIND_OPEN && (step->statement_count > 0 || step->query != NULL));
+}
+
 /* Whether to execute jobs now: some wait, and no more are expected, or they are enough to be worth a wake-up. */
 static bool may_run(const struct writer *w, uint64_t now_us)
 {
 	if (!may_execute(w) || !writer_has_ready(w))
 		return false;
 	return is_long_next(w, now_us) || !expects_more(w, now_us) || writer_count(w, JOB_QUEUED) >= EARLY_JOBS ||
-	       w->jobs.in[JOB_QUEUED].head->retry != RETRY_NONE || w->jobs.in[JOB_QUEUED].head->alone;
+	       is_urgent(w->jobs.in[JOB_QUEUED].head);
 }
 
 /* A batch goes out beside another one only when it is worth a batch's costs. */

@@ -472,8 +472,23 @@ static bool must_seal_before(const struct writer *w, const struct write_job *job
 	       (job->retry == RETRY_NONE && w->jobs.in[JOB_EXECUTED].tail->retry == RETRY_TOGETHER);
 }
 
+/* SQLite would commit the pages that a rollback to a savepoint has restored. So an empty batch takes this one's place.
+ * It writes a log record only if it must reserve generated ids. */
+static void seal_empty(struct writer *w)
+{
+	struct errmsg em = {0};
+
+	query_batch_rollback(w->conn);
+	if (query_batch_begin(w->conn, &em) == DB_OK)
+		commit_batch(w);
+	else
+		writer_fail_batch(w, QUERY_INTERNAL, em.text);
+}
+
 void writer_run_job(struct writer *w, struct write_job *job)
 {
+	bool is_first;
+
 	timings_add(w->options.timings, TIMING_WRITE_WAIT, clock_mono_us() - job->submitted_us);
 	writer_suspend_txn(w);
 	if (!begin_slice(w, job))
@@ -484,7 +499,10 @@ void writer_run_job(struct writer *w, struct write_job *job)
 		run_alone(w, job);
 		return;
 	}
+	is_first = !w->open;
 	writer_run_in_batch(w, job);
-	if (writer_has(w, JOB_EXECUTED) && w->jobs.in[JOB_EXECUTED].head->retry == RETRY_APART)
+	if (is_first && writer_has(w, JOB_EXECUTED) && w->jobs.in[JOB_EXECUTED].head->keeps_nothing)
+		seal_empty(w);
+	else if (writer_has(w, JOB_EXECUTED) && w->jobs.in[JOB_EXECUTED].head->retry == RETRY_APART)
 		writer_seal(w);
 }

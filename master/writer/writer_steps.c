@@ -65,6 +65,7 @@ enum query_code writer_execute_step(struct writer *w, struct write_job *job, boo
 		store_lift_limit(w->options.store, true);
 	code = steps_execute(&run, &job->error, batch_lost);
 	job->clock = run.clock;
+	job->keeps_nothing = job->step->kind == STEP_KIND_OPEN && !run.has_stored;
 	if (run.has_released)
 		wake(w, job->step->id);
 	return code;

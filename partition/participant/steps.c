@@ -248,6 +248,7 @@ static int store_verdict(struct work *w)
 /* These rows have no savepoint of their own, so a failure costs the batch. */
 static enum query_code update_rows(struct work *w, struct query_error *error)
 {
+	int64_t changes = sqlite3_total_changes64(w->c->db);
 	bool has_results = true;
 	int rc = SQLITE_OK;
 
@@ -257,6 +258,7 @@ static enum query_code update_rows(struct work *w, struct query_error *error)
 	else if (w->verdict.status == STEP_STATUS_COMMITTED)
 		rc = locks_read_results(w->run->locks, w->step->id, &w->results, &has_results);
 	w->reply.lacks_results = !has_results;
+	w->run->has_stored = sqlite3_total_changes64(w->c->db) != changes;
 	if (check(w->c, rc, error) == QUERY_OK)
 		return QUERY_OK;
 	conn_rollback(w->c);

@@ -21,6 +21,7 @@ struct step_run {
 	/* Found. */
 	struct step_clock clock;
 	bool has_released; /* the transaction's locks */
+	bool has_stored;   /* a lock or an outcome that is new */
 };
 
 /* A step that is refused, or whose statement fails, has a reply and gives QUERY_OK. After an error nothing has changed;

@@ -503,6 +503,18 @@ enum query_code step_send(const struct step_sending *sending, struct query_error
 	return QUERY_OK;
 }
 
+bool step_pause(const struct step_sending *sending, unsigned ms)
+{
+	struct step_call *call = sending->worker->stopping ? NULL : malloc(sizeof(*call));
+
+	if (call == NULL)
+		return false;
+	*call = (struct step_call){.sending = *sending, .has_failed = true};
+	LIST_INSERT_HEAD(&sending->worker->steps, call, listed);
+	start_timer(call, ms);
+	return true;
+}
+
 void step_calls_stop(struct front_worker *w)
 {
 	while (!LIST_EMPTY(&w->steps)) {

@@ -39,6 +39,9 @@ struct step_sending {
 /* After an error, such as a worker that is stopping, nothing was sent and done() is not called. */
 enum query_code step_send(const struct step_sending *sending, struct query_error *error);
 
+/* Sends nothing, and calls done() after the pause, or when the worker stops. False: it will not be called. */
+bool step_pause(const struct step_sending *sending, unsigned ms);
+
 /* Hands the job of a step to this node's writer. NO_MASTER: there is none now. */
 enum query_code step_submit(struct front_worker *w, struct write_job *job, struct query_error *error);
 

@@ -27,11 +27,13 @@
  */
 #include <assert.h>
 #include <stdio.h>
+#include <sys/param.h>
 
 #include "common/base/clock.h"
 #include "common/base/container.h"
 #include "common/rows/results.h"
 #include "gateway/destinations.h"
+#include "partition/router/send.h"
 #include "partition/transaction/transaction_priv.h"
 
 #define PAUSE_MS_MAX 50
@@ -137,21 +139,20 @@ static void rewind_operation(struct group_txn *t)
 		results_begin(&t->op.results, t->op.request);
 }
 
-static void on_pause_end(evutil_socket_t fd, short what, void *arg)
+static void on_pause_end(void *arg, unsigned partition, struct step_reply *reply)
 {
-	(void)fd;
-	(void)what;
+	(void)partition;
+	(void)reply;
 	txn_resume(arg);
 }
 
 /* The first new attempts follow at once: they wait for their locks in the partitions. */
 static void pause_and_proceed(struct group_txn *t)
 {
-	struct timeval pause = {0, 1000 * (t->op.tries < PAUSE_MS_MAX ? t->op.tries : PAUSE_MS_MAX)};
+	const struct step_sending pause = {t->op.call->worker, .done = on_pause_end, .arg = t};
 
 	txn_move(t, ROUTER_PAUSED);
-	if (t->op.tries++ < 2 || t->op.call->worker->stopping ||
-	    event_base_once(http_worker_base(t->op.call->worker->worker), -1, EV_TIMEOUT, on_pause_end, t, &pause) != 0)
+	if (++t->op.tries <= 2 || !step_pause(&pause, MIN(t->op.tries - 1, PAUSE_MS_MAX)))
 		txn_resume(t);
 }
 
