@@ -1,7 +1,10 @@
 """This build beside another one: bench.py --beside BUILD.
 
 Two clusters of three nodes run at the same time, with the same rows. They and the yardsticks are measured in short
-rounds, in an order that rotates. A figure is the median of the rounds; a ratio is the median of the rounds' ratios.
+rounds. A figure is the median of the rounds; a ratio is the median of the rounds' ratios.
+
+A measurement inherits unfinished disk work from the one before it. So the clusters swap places after each round, and
+the number of rounds is even: otherwise the median would come from the order that occurs once more.
 """
 import contextlib
 import json
@@ -28,7 +31,7 @@ class Beside:
     def __init__(self, bench, bodies):
         self.bench, self.bodies = bench, bodies
         args = bench.args
-        self.rounds = args.rounds or (1 if args.quick else 9)
+        self.rounds = args.rounds or (1 if args.quick else 10)
         self.clusters = {name: Cluster(build, os.path.join(bench.work_dir, "beside%d" % i), args.http_port + 400 * i)
                          for i, (name, build) in enumerate(((OURS, args.build_dir), (OTHER, args.beside)))}
         self.results = bench.results["beside"] = {}
@@ -53,9 +56,10 @@ class Beside:
         """The results of all rounds by side. measure takes a cluster; the yardsticks take nothing."""
         sides = [(name, lambda c=c: measure(c)) for name, c in self.clusters.items()] + list((yardsticks or {}).items())
         runs = {name: [] for name, _ in sides}
-        for i in range(self.rounds):
-            for name, side in sides[i % len(sides):] + sides[:i % len(sides)]:
+        for _ in range(self.rounds):
+            for name, side in sides:
                 runs[name].append(side())
+            sides[0], sides[1] = sides[1], sides[0]
         return runs
 
     def show(self, title, runs, key, form):
