@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # bench.sh - builds, then measures a cluster of real processes on this machine beside yardsticks of the same run.
-# Exit codes: 0 everything was measured, 1 something failed and was named, 2 bad options.
+# Exit codes: 0 everything was measured, 1 something failed and was named, 2 bad options, 128 + N signal N.
 set -euo pipefail
 # shellcheck source=scripts/lib.sh
 . "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
@@ -14,23 +14,24 @@ print_help() {
 	cat <<-END
 	Usage: scripts/bench.sh [--quick] [--only NAME]… [--json FILE] [--build-dir DIR] [--work-dir DIR] [--http-port PORT]
 	                        [--workers N] [--postgres] [--size-gb N] [--part NAME]… [--keep]
-	                        [--beside REVISION [--rounds N]]
+	                        [--beside REVISION] [--rounds N]
 
 	Prints a table: what was measured, the baseline measured in the same run, the ratio of both, p50 and p99.
 
 	  --quick          short runs: a smoke test, not a measurement
 	  --only NAME      one of disk, store, pipeline, catchup, snapshot, memory, reads, writes, bulk, import, lag, tools,
 	                   failover, restart, add-replica, federation, flood, greedy, guarded, hosts, clients, large,
-	                   peers, bucket, feed, partitions, hops, vectors (needs npm); may be repeated
+	                   peers, bucket, feed, partitions, hops, workloads, vectors (needs npm); may be repeated
 	  --beside REVISION
-	                   build that git revision, and compare it with this tree in alternating rounds (9, or --rounds):
+	                   build that git revision, and compare it with this tree in alternating rounds (10, or --rounds):
 	                   memory, reads, writes, scans, failover, idle and archived (writes with the feed and a bucket),
 	                   or those of them that --only names; also hops, if --only names it
+	  --rounds N       how many rounds --beside, partitions, hops and workloads take
 	  --size-gb N      large, bucket: size of the database (1); needs four to seven times that on the disk
 	  --part NAME      large: measure only this: the rest of a name tests/bench/large_NAME.py; may be repeated
-	  --postgres       compare with scratch servers of PostgreSQL 15, which is installed for it: writes with two standbys
-	                   of which one must confirm, federation with postgres_fdw between two servers, feed with
-	                   wal2json; clients uses it whenever it is installed
+	  --postgres       compare with scratch servers of PostgreSQL 15, which is installed for it: writes and workloads
+	                   with two standbys of which one must confirm, federation with postgres_fdw between two servers,
+	                   feed with wal2json; clients uses it whenever it is installed
 	  --json FILE      write every figure there
 	  --build-dir DIR  where to build (build/)
 	  --work-dir DIR   where databases are written (\$TMPDIR or /tmp): its disk is the one that is measured

@@ -11,12 +11,10 @@ import contextlib
 import json
 import keyword
 import os
-import shutil
 import signal
 import statistics
 import subprocess
 import sys
-import tempfile
 import threading
 import time
 
@@ -34,10 +32,12 @@ import large  # noqa: E402
 import tools  # noqa: E402
 from beside import Beside  # noqa: E402
 from bench_cluster import BenchError, Client, Cluster, cpu_seconds, memory_kib  # noqa: E402
+from cleanup import guarded_work_dir  # noqa: E402
 from feed import Feed  # noqa: E402
 from hops import measure_hops  # noqa: E402
 from partitions import Partitions  # noqa: E402
 from postgres import Postgres  # noqa: E402
+from workloads.measure import Workloads  # noqa: E402
 
 ROWS = 100000
 CONNECTIONS = (1, 16, 64)
@@ -47,10 +47,10 @@ SYNC_BYTES = 8192
 
 
 class Bench:
-    def __init__(self, args):
+    def __init__(self, args, work_dir):
         self.args = args
         self.programs = os.path.join(args.build_dir, "tests", "bench")
-        self.work_dir = tempfile.mkdtemp(prefix="grizzly-bench-", dir=args.work_dir)
+        self.work_dir = work_dir
         self.cluster = Cluster(args.build_dir, os.path.join(self.work_dir, "cluster"), args.http_port, 2)
         self.duration_ms = 1000 if args.quick else 3000
         self.rounds = 1 if args.quick else 3
@@ -595,10 +595,14 @@ class Bench:
     def hops(self):
         measure_hops(self)
 
+    def workloads(self):
+        Workloads(self).run()
+
     # -- all of it
 
     STANDALONE = ("disk", "store", "pipeline", "catchup", "snapshot", "add-replica", "federation", "flood", "hops",
-                  "tools", "clients", "greedy", "guarded", "hosts", "peers", "large", "bucket", "feed", "partitions")
+                  "tools", "clients", "greedy", "guarded", "hosts", "peers", "large", "bucket", "feed", "partitions",
+                  "workloads")
     CLUSTERED = ("memory", "reads", "writes", "bulk", "lag", "failover", "restart", "import", "vectors")
 
     def run(self):
@@ -630,10 +634,6 @@ class Bench:
                         break
         finally:
             self.cluster.stop()
-            if self.args.keep:
-                print("\nkept: " + self.work_dir)
-            else:
-                shutil.rmtree(self.work_dir, ignore_errors=True)
         return failed
 
     def run_one(self, name, failed):
@@ -739,8 +739,8 @@ def main():
     parser.add_argument("--only", action="append",
                         choices=Bench.STANDALONE + Bench.CLUSTERED + ("scans", "idle", "archived"))
     parser.add_argument("--beside", metavar="BUILD", type=os.path.abspath, help="compare with this other build")
-    parser.add_argument("--rounds", type=int, help="of --beside")
-    parser.add_argument("--postgres", action="store_true", help="writes, federation, feed: compare with PostgreSQL")
+    parser.add_argument("--rounds", type=int, help="of --beside, partitions, hops and workloads")
+    parser.add_argument("--postgres", action="store_true", help="compare with PostgreSQL where a section can")
     parser.add_argument("--json", metavar="FILE", help="write everything measured there")
     parser.add_argument("--http-port", type=int, default=18480)
     parser.add_argument("--workers", type=int, default=2, help="threads of the bare evhttp server")
@@ -751,7 +751,7 @@ def main():
     args = parser.parse_args()
     if {"scans", "idle", "archived"} & set(args.only or ()) and not args.beside:
         parser.error("--only scans, idle and archived need --beside")
-    bench = Bench(args)
+    bench = Bench(args, guarded_work_dir(args.work_dir, args.keep))
     print("%s, %d CPUs, load average %.1f" % (os.uname().release, os.cpu_count(), os.getloadavg()[0]))
     failed = bench.run()
     if bench.args.json:

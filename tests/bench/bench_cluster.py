@@ -43,28 +43,27 @@ class Client:
             head = "%s %s HTTP/1.1\r\nHost: %s:%d\r\nAuthorization: Bearer %s\r\nContent-Length: %d\r\n\r\n" % (
                 method, path, *self.address, self.token, len(body))
             self.sock.sendall(head.encode() + body)
-            return self._read_answer()
+            return self.read_answer()
         except OSError:
             self.close()
             raise
 
-    def _read_answer(self):
+    def read_answer(self):
         data = b""
         while b"\r\n\r\n" not in data:
             data += self._receive()
         head, data = data.split(b"\r\n\r\n", 1)
-        lines = head.decode("latin-1").split("\r\n")
-        headers = {k.strip().lower(): v.strip() for k, v in (line.split(":", 1) for line in lines[1:])}
-        if headers.get("transfer-encoding", "").lower() == "chunked":
+        head = head.lower()
+        if b"\ntransfer-encoding: chunked" in head:
             body = self._read_chunks(data)
         else:
-            want = int(headers.get("content-length", "0"))
+            want = int(head.partition(b"\ncontent-length:")[2].partition(b"\r")[0] or 0)
             while len(data) < want:
                 data += self._receive()
             body = data
-        if headers.get("connection", "").lower() == "close":
+        if b"\nconnection: close" in head:
             self.close()
-        return int(lines[0].split()[1]), body
+        return int(head.split(None, 2)[1]), body
 
     def _read_chunks(self, data):
         body = b""

@@ -107,9 +107,9 @@ class Postgres:
             raise BenchError("psql timed %d queries instead of %d" % (len(took), runs + 1))
         return statistics.median(took[1:])
 
-    def replicate(self, first_port):
+    def replicate(self, first_port, settings=()):
         """A primary at first_port and two standbys behind it, one of which has to have a commit on its disk, too."""
-        self.start(first_port)
+        self.start(first_port, settings)
         for i in (1, 2):
             self.start_standby(first_port + i, first_port, "s%d" % i)
         self.psql(first_port, "ALTER SYSTEM SET synchronous_standby_names = 'ANY 1 (s1, s2)';")

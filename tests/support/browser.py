@@ -20,7 +20,8 @@ def is_installed():
 class Browser:
     def __init__(self, environment, timeout_s):
         self.timeout_s = timeout_s
-        self.home = tempfile.mkdtemp(prefix="grizzly-browser-", dir="/tmp")  # short: Chromium puts a socket there
+        is_short = len(tempfile.gettempdir()) < 32  # Chromium puts a socket there
+        self.home = tempfile.mkdtemp(prefix="grizzly-browser-", dir=None if is_short else "/tmp")
         environment = {**environment, "HOME": self.home, "TMPDIR": self.home, "LD_PRELOAD": ""}
         self.driver = subprocess.Popen(["chromedriver", "--port=0"], stdin=subprocess.DEVNULL, stdout=subprocess.PIPE,
                                        stderr=subprocess.DEVNULL, text=True, env=environment)
