@@ -168,6 +168,7 @@ static struct query_conn_options conn_options_of(const struct frontend_options *
 {
 	return (struct query_conn_options){.node_id = options->node_id,
 					   .extensions = options->extensions,
+					   .rowids = options->rowids,
 					   .snapshot_lsn = store_snapshot_lsn,
 					   .checks_indexes = true,
 					   .watch_reads = store_watch_reads};

@@ -39,6 +39,7 @@ struct frontend_options {
 	const struct cluster_config *config;
 	const char *node_id;
 	const struct extensions *extensions; /* borrowed */
+	struct rowid_counters *rowids;       /* borrowed; may be NULL */
 	unsigned node;           /* from 1 */
 	struct timings *timings; /* of the gateway's threads but the HTTP workers, who have their own */
 	struct slow_log *slow_log;

@@ -29,6 +29,7 @@ struct master_options {
 	struct mesh *mesh;                   /* likewise */
 	const char *node_id;                 /* borrowed */
 	const struct extensions *extensions; /* borrowed */
+	struct rowid_counters *rowids;       /* borrowed; may be NULL */
 	const struct feed_settings *feed;    /* borrowed */
 	/* As in group_hooks. */
 	enum query_code (*check_triggers)(struct query_conn *c, const struct catalog *catalog,

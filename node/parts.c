@@ -15,6 +15,7 @@
 #include "common/client/remote_access.h"
 #include "common/client/remote_pool.h"
 #include "common/query/functions/guard.h"
+#include "common/query/functions/rowid_counters.h"
 #include "common/wire/link.h"
 #include "common/wire/mesh.h"
 #include "gateway/frontend.h"
@@ -54,6 +55,8 @@ static enum db_err start_store(struct node_env *env, struct errmsg *em)
 						: errmsg_set(em, DB_INVALID, "SQLite is in use already");
 	if (err == DB_OK)
 		err = extensions_open(&env->extensions, &env->config.sql.extensions, em);
+	if (err == DB_OK && env->config.query.reserve_rowids && (env->rowids = rowid_counters_create()) == NULL)
+		err = errmsg_set(em, DB_NOMEM, "out of memory");
 	if (err == DB_OK)
 		err = peer_copies_create(&env->copies, env, em);
 	if (err == DB_OK)
@@ -126,6 +129,7 @@ static enum db_err start_gateway(struct node_env *env, struct errmsg *em)
 					   .auth = tokens_auth(env->tokens),
 					   .lost_writes = env->lost_writes,
 					   .extensions = env->extensions,
+					   .rowids = env->rowids,
 					   .config = &env->config,
 					   .node_id = env->options.id,
 					   .node = env->options.node,
@@ -298,6 +302,7 @@ void parts_stop(struct node_env *env, bool failed, uint64_t grace_ms)
 	peer_copies_free(env->copies);
 	own_store_close(&env->own);
 	extensions_free(env->extensions);
+	rowid_counters_free(env->rowids);
 	disk_watch_free(env->disk);
 	close_fd(env->fdpass_fd);
 	close_fd(env->http_fd);

@@ -140,6 +140,7 @@ static enum db_err start_master(struct roles *r, uint64_t term, const struct mem
 					       .check_triggers = planner_check_triggers,
 					       .config = &r->env->config,
 					       .extensions = r->env->extensions,
+					       .rowids = r->env->rowids,
 					       .mesh = r->env->mesh,
 					       .node_id = r->env->options.id,
 					       .node = r->env->options.node,

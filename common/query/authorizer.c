@@ -220,6 +220,8 @@ static int authorize(void *arg, int action, const char *name, const char *detail
 	case SQLITE_INSERT:
 		if (name != NULL && trigger == NULL && a->inserts_into[0] == '\0')
 			sqlite3_snprintf(sizeof(a->inserts_into), a->inserts_into, "%s", name);
+		if (name != NULL && strcmp(name, a->inserts_into) == 0)
+			a->needs_sqlite_rowids |= trigger != NULL || sqlite3_stricmp(schema, "main") != 0;
 		if (name != NULL && strcasecmp(name, "sqlite_temp_master") == 0)
 			a->makes_temporary = true; /* nothing else shows of CREATE TRIGGER temp.x */
 		return check_table(a, name);
@@ -276,5 +278,6 @@ void authorizer_enter(struct authorizer *a, enum authorizer_phase phase)
 	a->needed_version = 0;
 	a->pragma_writes_allowed = false;
 	a->inserts_into[0] = '\0';
+	a->needs_sqlite_rowids = false;
 	a->reason[0] = '\0';
 }

@@ -62,6 +62,7 @@ struct authorizer {
 	bool function_writes;       /* seen while preparing: the statement calls a function that changes the database */
 	bool pragma_writes_allowed; /* in phase STEP: the running statement is such a PRAGMA itself */
 	char inserts_into[128];     /* seen while preparing: the table of its own INSERT, cut if long; "": none */
+	bool needs_sqlite_rowids;   /* seen while preparing: that table is temporary, or a trigger inserts into it */
 	char reason[192];           /* of the last denial, for the client */
 };
 

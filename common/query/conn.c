@@ -84,6 +84,7 @@ static void release(struct query_conn *c)
 	stale_indexes_fini(&c->indexes);
 	group_free(c);
 	generated_ids_fini(&c->ids);
+	reserved_rowids_fini(&c->rowids);
 	rebuilds_fini(&c->rebuilds);
 	receipts_fini(&c->receipts);
 	counters_fini(&c->counters);
@@ -144,6 +145,8 @@ enum db_err query_conn_create(struct query_conn **out, sqlite3 *db, const struct
 		rc = group_install(c);
 	if (rc == SQLITE_OK)
 		rc = generated_ids_install(c);
+	if (rc == SQLITE_OK)
+		rc = reserved_rowids_install(c);
 	if (rc == SQLITE_OK)
 		rc = typed_rows_install(db);
 	if (rc == SQLITE_OK)

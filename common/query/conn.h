@@ -17,6 +17,7 @@
 #include "common/query/idempotency/receipts.h"
 #include "common/query/pace.h"
 #include "common/query/partition_rules/generated_ids.h"
+#include "common/query/reserved_rowids.h"
 #include "common/query/script_scope.h"
 #include "common/query/stale_indexes/index_libraries.h"
 #include "common/query/stale_indexes/stale_indexes.h"
@@ -54,6 +55,7 @@ struct query_conn {
 	enum query_pace write_pace; /* see query_set_write_pace() */
 	struct counters counters;
 	struct generated_ids ids;
+	struct reserved_rowids rowids;
 	struct random_tape *random; /* of the running statement; NULL: it has none */
 	struct statement_cache *cache;
 	sqlite3_stmt *control[CONN_CONTROL_COUNT];

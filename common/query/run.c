@@ -371,6 +371,7 @@ static enum query_outcome run_next(struct run *r, const struct query_statement *
 	enum query_outcome outcome = r->index == 0 ? begin_answer(r, s) : QUERY_ANSWERED;
 	struct crash_mark mark;
 	enum query_code code;
+	int rc;
 
 	if (outcome == QUERY_ANSWERED)
 		outcome = check_statement(r, s);
@@ -379,11 +380,13 @@ static enum query_outcome run_next(struct run *r, const struct query_statement *
 	code = crash_list_enter(&mark, CRASH_RUNNING, sqlite3_sql(s->stmt), script, r->error);
 	if (code != QUERY_OK)
 		return fail(r, code);
-	code = binder_bind(b, r->c, s, r->error);
-	if (code != QUERY_OK)
+	if (s->writes && (rc = reserved_rowids_begin(r->c, &s)) != SQLITE_OK)
+		outcome = step_failed(r, rc);
+	else if ((code = binder_bind(b, r->c, s, r->error)) != QUERY_OK)
 		outcome = fail(r, code);
 	else
 		outcome = s->control == CONTROL_NONE ? run_statement(r, s) : run_control(r, s);
+	reserved_rowids_end(r->c);
 	crash_list_leave(&mark);
 	sqlite3_clear_bindings(s->stmt); /* always SQLITE_OK */
 	r->index++;

@@ -79,8 +79,42 @@ struct statement_cache *statement_cache_create(sqlite3 *db, struct authorizer *a
 	return c;
 }
 
+static void free_rewritten(struct statement *s)
+{
+	if (s->rewritten == NULL)
+		return;
+	s->bytes -= s->rewritten->bytes;
+	sqlite3_finalize(s->rewritten->stmt);
+	result_shape_fini(&s->rewritten->shape);
+	free(s->rewritten);
+	s->rewritten = NULL;
+}
+
+int statement_rewrite(struct statement_cache *c, struct statement *s, const char *sql)
+{
+	struct statement *r;
+	int rc;
+
+	free_rewritten(s);
+	if (sql == NULL || (r = malloc(sizeof(*r))) == NULL)
+		return sql == NULL ? SQLITE_OK : SQLITE_NOMEM;
+	*r = *s; /* It borrows the texts. */
+	r->shape = (struct result_shape){0};
+	r->rowid_checked = 0;
+	r->original_sql = sqlite3_sql(s->stmt);
+	s->rewritten = r;
+	s->bytes += r->bytes;
+	authorizer_enter(c->authorizer, AUTHORIZER_PREPARE);
+	guard_set_preparing(true);
+	rc = sqlite3_prepare_v3(c->db, sql, -1, SQLITE_PREPARE_PERSISTENT, &r->stmt, NULL);
+	guard_set_preparing(false);
+	c->authorizer->phase = AUTHORIZER_STEP;
+	return rc;
+}
+
 static void statement_fini(struct statement *s)
 {
+	free_rewritten(s);
 	/* Returns the error of the last step again, which its caller has seen. */
 	sqlite3_finalize(s->stmt);
 	result_shape_fini(&s->shape);
@@ -327,6 +361,8 @@ static int examine(struct statement_cache *c, struct statement *s, const char *s
 		const struct sql_outline head = sql_outline_head(sql, end);
 
 		s->has_head = head.verb >= VERB_CREATE_TABLE || head.selects;
+		s->resets_rowids = s->dml ? sql_token_is_named(&head.name, "sqlite_sequence")
+					  : head.verb == VERB_CREATE_TABLE || head.verb == VERB_RENAME_TABLE;
 		if (head.if_not_exists) /* step_statement() executes it only for an admin */
 			s->needs = AUTH_WRITE;
 	}

@@ -50,6 +50,13 @@ struct statement {
 	bool rowid_is_hidden;
 	char *alters;                /* the text of an ALTER COLUMN, which stmt does not execute; else NULL */
 	struct result_shape shape;
+
+	/* For reserved_rowids.h. */
+	bool resets_rowids;          /* it creates or renames a table, or changes sqlite_sequence */
+	struct statement *rewritten; /* the form that runs in its place, or NULL */
+	uint64_t rewritten_for;      /* which description of the table */
+	size_t rewritten_rows;       /* see insert_key_put() */
+	const char *original_sql;    /* in the rewritten form; else NULL */
 };
 
 struct script_walk {
@@ -71,6 +78,9 @@ size_t statement_cache_bytes(const struct statement_cache *c);
  * does so itself whenever a statement runs, but not while one is prepared. An SQLite result code: whether the schema
  * can be read. */
 int statement_cache_forget_old_schema(struct statement_cache *c);
+
+/* Replaces s->rewritten by an INSERT that does the same as s, or by none if sql is NULL. An SQLite result code. */
+int statement_rewrite(struct statement_cache *c, struct statement *s, const char *sql);
 
 /* Starts a walk over sql, which outlives it and has a NUL behind its len bytes. SQLITE_OK or SQLITE_NOMEM; on SQLITE_OK
  * script_walk_end() must follow. */

@@ -316,6 +316,7 @@ static enum execution_end end_result(const struct executor *on, struct execution
 	else
 		show(x, last_rowid, sizeof(*last_rowid));
 	show(x, &changes, sizeof(changes));
+	x->inserted_rowid = last_rowid != NULL && changes > 0 && s->inserts_into != NULL ? *last_rowid : 0;
 	if (x->answer == NULL)
 		return EXECUTION_DONE;
 	step_answer_end_result(x->answer, x->step, changes, last_rowid);
@@ -330,6 +331,7 @@ static enum execution_end run_prepared(const struct executor *on, struct executi
 	enum execution_end end;
 	struct crash_mark mark;
 	struct binder binder;
+	int rc;
 
 	if (run_check_role(&request, s, x->error) != QUERY_OK)
 		return failed(x);
@@ -342,7 +344,9 @@ static enum execution_end run_prepared(const struct executor *on, struct executi
 	pace_begin(&c->pace, on->pace, &request);
 	binder_init(&binder, x->statement);
 	binder.allows_unused = true;
-	if (binder_bind(&binder, c, s, x->error) != QUERY_OK)
+	if (s->writes && (rc = reserved_rowids_begin(c, &s)) != SQLITE_OK)
+		end = sqlite_failed(c, x, rc);
+	else if (binder_bind(&binder, c, s, x->error) != QUERY_OK)
 		end = failed(x);
 	else if (s->control != CONTROL_NONE)
 		end = run_control(on, x, &request, s);
@@ -350,6 +354,7 @@ static enum execution_end run_prepared(const struct executor *on, struct executi
 		end = run_unclaimed(on, x, s);
 	else
 		end = s->writes || s->calls_extension ? run_write(on, x, s) : run_plain(on, x, s);
+	reserved_rowids_end(c);
 	pace_end(&c->pace);
 	crash_list_leave(&mark);
 	sqlite3_clear_bindings(s->stmt);

@@ -49,6 +49,7 @@ struct execution {
 	bool is_dml;      /* it is an INSERT, UPDATE or DELETE */
 	bool is_conflict; /* it failed, and its conflict clause decides what remains of it */
 	const char *code; /* of EXECUTION_FAILED: "SQLITE_CONSTRAINT", … */
+	int64_t inserted_rowid; /* the last one, if the client is shown it; else 0 */
 	struct query_error *error;
 };
 

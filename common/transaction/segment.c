@@ -233,18 +233,18 @@ static void use_snapshot(struct segment *g, const struct statement_text *text)
 		store_read_at(g->on.conn->db, &stream->snapshot);
 }
 
-static void conflict(struct segment *g)
+static void conflict(struct segment *g, bool is_over_key)
 {
 	g->run->met_conflict = true;
 	fail_transaction(g);
-	fail_step(g->run, "SQLITE_BUSY", STREAM_CONFLICT);
+	fail_step(g->run, "SQLITE_BUSY", is_over_key ? STREAM_CONFLICT STREAM_KEY_HINT : STREAM_CONFLICT);
 }
 
 /* The cluster has turned out to be a partition. A transaction that began earlier holds none of a partition's locks. */
 static void join_group(struct segment *g)
 {
 	if (g->run->at.state.txn != TXN_NONE) {
-		conflict(g);
+		conflict(g, false);
 		return;
 	}
 	g->run->at.state.is_in_group = true;
@@ -282,7 +282,7 @@ static bool enter(struct segment *g)
 	else if (conn_state_set(c, &run->at.state.conn, &run->error) == QUERY_OK)
 		end = EXECUTION_DONE;
 	if (end == EXECUTION_FAILED)
-		conflict(g);
+		conflict(g, run->error.code == QUERY_CONFLICT);
 	else if (end != EXECUTION_DONE)
 		break_off(g, end);
 	return end == EXECUTION_DONE;
@@ -346,7 +346,7 @@ static void execute(struct segment *g, const struct query_statement *statement, 
 	struct stream_run *run = g->run;
 	const struct query_conn *c = g->on.conn;
 	bool has_result = run_current(run)->kind != STEP_SEQUENCE;
-	struct random_tape random = {0};
+	struct random_tape random = {.may_reserve = true};
 	struct execution x = {.statement = statement,
 			      .wants_rows = has_result && !run_current(run)->omits_rows,
 			      .answer = has_result ? &run->answer : NULL,

@@ -13,6 +13,7 @@ struct txn_entry {
 	struct query_statement statement;
 	bool wants_rows, hides_rowids;
 	uint64_t time_us, shown;
+	int64_t inserted_rowid;
 	struct random_tape random;
 	struct query_param params[];
 };
@@ -94,8 +95,10 @@ static void fill_entry(struct txn_entry *e, const struct execution *x, size_t si
 
 	*e = (struct txn_entry){.wants_rows = x->wants_rows, .time_us = x->time_us, .shown = x->shown};
 	e->hides_rowids = x->hides_rowids;
+	e->inserted_rowid = x->inserted_rowid;
 	e->statement = statement_copy(e->params, x->statement);
 	e->random.is_replayed = true;
+	e->random.first_rowid = x->random->first_rowid;
 	e->random.bytes.len = x->random->bytes.len;
 	e->random.bytes.data = (uint8_t *)keep(&room, x->random->bytes.data, x->random->bytes.len);
 }
@@ -166,6 +169,8 @@ static enum execution_end replay_entry(const struct txn_entry *e, const struct e
 
 	if (end == EXECUTION_OVER_BUDGET || end == EXECUTION_FATAL)
 		return end;
+	if (x.inserted_rowid != e->inserted_rowid && x.inserted_rowid != 0 && e->inserted_rowid != 0)
+		query_error_set(error, QUERY_CONFLICT, "a generated key has changed");
 	return x.shown == e->shown && !random.ran_out && conn_in_transaction(on->conn) ? EXECUTION_DONE
 										       : EXECUTION_FAILED;
 }
@@ -178,6 +183,7 @@ enum execution_end txn_log_replay(const struct txn_log *log, const struct execut
 	struct executor as_before = *on;
 
 	as_before.role = log->role;
+	error->code = QUERY_OK;
 	if (conn_state_set(on->conn, &log->before, error) != QUERY_OK)
 		return EXECUTION_FATAL;
 	if (scope == REPLAY_ALL && log->end.has_gap)

@@ -63,7 +63,8 @@ enum replay_scope {
 	REPLAY_ALL,
 };
 
-/* Runs the statements, and leaves their transaction open. EXECUTION_FAILED: one shows something else now. */
+/* Runs the statements, and leaves their transaction open. EXECUTION_FAILED: one shows something else now. The
+ * error is then QUERY_CONFLICT if that is a generated key. */
 enum execution_end txn_log_replay(const struct txn_log *log, const struct executor *on, enum replay_scope scope,
 				  struct query_error *error);
 

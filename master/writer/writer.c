@@ -385,6 +385,7 @@ enum db_err writer_create(struct writer **out, const struct writer_options *opti
 	struct writer *w = calloc(1, sizeof(*w));
 	const struct query_conn_options conn_options = {.node_id = options->node_id,
 							.extensions = options->extensions,
+							.rowids = options->rowids,
 							.yields = writer_must_preempt,
 							.yields_arg = w,
 							.receipts = options->receipts,

@@ -32,6 +32,7 @@ struct writer_options {
 	struct store *store;
 	const char *node_id;             /* borrowed */
 	const struct extensions *extensions; /* borrowed */
+	struct rowid_counters *rowids;       /* borrowed; may be NULL */
 	uint64_t commit_timeout_ms;      /* how long a write may wait for its quorum */
 	uint64_t lock_wait_ms;           /* how long the write lock may keep others waiting */
 	unsigned queue_max;              /* jobs waiting */

@@ -2,6 +2,7 @@
 #include "partition/plan/write_form.h"
 
 #include "common/query/partition_rules/generated_ids.h"
+#include "common/sql/insert_key.h"
 #include "common/sql/literal.h"
 #include "common/sql/cursor.h"
 
@@ -60,46 +61,15 @@ void write_form_quote_with(struct buf *out, struct sql_lexer *span)
 		buf_printf(out, "[%.4s]", sql_token_take(span).start);
 }
 
-static void put_new_id(struct buf *out, const struct catalog_table *table)
-{
-	buf_puts(out, GENERATED_ID_FUNCTION "(");
-	sql_put_quoted(out, table->name, strlen(table->name), '\'');
-	buf_puts(out, ")");
-}
-
 void write_form_put_with_id(const struct sql_outline *f, const struct catalog_table *table, int position,
 			    struct buf *out)
 {
-	struct sql_lexer source = f->source, row, value = {0};
-	bool has_row = sql_take_row(&source, &row);
-	const char *rest = has_row ? row.end : f->upsert.p;
+	char *after = sqlite3_mprintf("," GENERATED_ID_FUNCTION "(%Q))", table->name);
 
-	if (has_row && position >= 0) {
-		for (value = row; position >= 0 && sql_take_item(&row, &value);)
-			position--;
-		put_text(out, f->with.p, value.p);
-		buf_puts(out, "ifnull(");
-		put_text(out, value.p, rest = value.end);
-		buf_puts(out, ",");
-		put_new_id(out, table);
-		buf_puts(out, ")");
-	} else if (has_row && !clause_is_empty(f->columns)) {
-		put_text(out, f->with.p, f->columns.end);
-		buf_puts(out, ",");
-		sql_put_identifier(out, table->id, strlen(table->id));
-		put_text(out, f->columns.end, row.end);
-		buf_puts(out, ",");
-		put_new_id(out, table);
-	} else {
-		put_text(out, f->with.p, f->head.end);
-		buf_puts(out, "(");
-		sql_put_identifier(out, table->id, strlen(table->id));
-		buf_puts(out, ") VALUES (");
-		put_new_id(out, table);
-		buf_puts(out, ") ");
-	}
-	put_text(out, rest, f->limit.end);
-	buf_put_u8(out, '\0');
+	out->failed |= after == NULL;
+	if (after != NULL)
+		insert_key_put(out, f, &(struct insert_key){table->id, position, "ifnull(", after, NULL});
+	sqlite3_free(after);
 }
 
 void write_form_put_owned(const struct sql_outline *f, const struct catalog_table *table, struct buf *out)

@@ -129,7 +129,7 @@ static void check_write_form(const char *sql, size_t size)
 		write_form_put_with_id(&f, &table, (int)(size % 4) - 1, &out);
 	else if (f.verb != VERB_CREATE_TABLE)
 		write_form_put_owned(&f, &table, &out);
-	FUZZ_CHECK(!out.failed && out.len < 2 * size + 64);
+	FUZZ_CHECK(!out.failed && out.len < 16 * size + 256);
 	buf_fini(&out);
 }
 

@@ -96,7 +96,7 @@ static bool has_children(struct query_conn *c, const char *table, struct query_e
 
 static void before_step(struct query_conn *c, const struct statement *s, struct query_error *error)
 {
-	const char *sql = sqlite3_sql(s->stmt);
+	const char *sql = s->original_sql != NULL ? s->original_sql : sqlite3_sql(s->stmt);
 	struct sql_outline head = sql_outline_head(sql, sql + strlen(sql));
 	char *table = sql_token_name(&head.name);
 

@@ -19,6 +19,8 @@ struct random_tape {
 	bool ran_out;     /* bytes were given out that are not on it */
 	bool is_seeded;   /* all bytes are computed from the seed instead, and `read` counts blocks of them */
 	uint64_t seed[2];
+	bool may_reserve;    /* rowids (reserved_rowids.h): the caller keeps first_rowid for any replay */
+	int64_t first_rowid; /* 0: the statement has reserved none */
 };
 
 /* *tape is looked at with each call, and may be NULL. An SQLite result code. */

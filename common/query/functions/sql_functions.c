@@ -69,6 +69,7 @@ static const char *const allowed[] = {
     "grizzly_id_taken",
     "grizzly_owns",
     "grizzly_pack",
+    "grizzly_rowid",
     "group_concat",
     "hex",
     "highlight",

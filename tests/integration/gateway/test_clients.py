@@ -43,6 +43,11 @@ def master_is_killed_under_the_clients(c):
     c.wait_converged()
 
 
+@scenario(timeout_s=120, replicas=0, settings={"query": {"reserve_rowids": True}})
+def generated_keys_of_orms_do_not_conflict(c):
+    run_program(c, "concurrent")
+
+
 @scenario(timeout_s=180, replicas=0, settings=SHARED["settings"])
 def drizzle_kit_pushes_and_migrates(c):
     c.ok("CREATE TABLE gone(a); DROP TABLE gone", request_id="once")

@@ -69,11 +69,11 @@ UNIT_TEST(a_row_gets_a_generated_id)
 	check_with_id(db, "INSERT INTO t VALUES (f(1, 2), ?, ?);", 1,
 		      "INSERT INTO t VALUES (f(1, 2), ?, ifnull(?,grizzly_id('it''s')))");
 	check_with_id(db, "INSERT INTO t(K, oid) VALUES (1, 2) RETURNING *", 0,
-		      "INSERT INTO t(K, oid,\"id\") VALUES (1, 2,grizzly_id('it''s')) RETURNING *");
+		      "INSERT INTO t(K,oid,\"id\") VALUES (1, 2,ifnull(NULL,grizzly_id('it''s'))) RETURNING *");
 	check_with_id(db, "INSERT INTO t(rowid) VALUES (NULL)", -1,
 		      "INSERT INTO t(rowid) VALUES (ifnull(NULL,grizzly_id('it''s')))");
 	check_with_id(db, "REPLACE INTO t DEFAULT VALUES RETURNING id", -1,
-		      "REPLACE INTO t(\"id\") VALUES (grizzly_id('it''s')) RETURNING id");
+		      "REPLACE INTO t(\"id\") VALUES (ifnull(NULL,grizzly_id('it''s'))) RETURNING id");
 	sqlite3_close(db);
 }
 

@@ -1,0 +1,274 @@
+/* reserved_rowids.c - see reserved_rowids.h. */
+#include "common/query/reserved_rowids.h"
+
+#include <stdlib.h>
+#include <sys/param.h>
+
+#include "common/base/array.h"
+#include "common/query/partition_rules/group.h"
+#include "common/query/functions/rowid_counters.h"
+#include "common/query/step.h"
+#include "common/sql/insert_key.h"
+
+#define TABLES_MAX     128
+#define SQL_BYTES_MAX  ((size_t)1 << 20)        /* a longer INSERT is not worth compiling twice */
+#define ROWS_OF_SELECT 1000                     /* are reserved at a time, and the unused ones are returned */
+#define ROWID_MAX      (INT64_MAX - UINT32_MAX) /* beyond it SQLite generates them, with its rules for the last one */
+
+struct rowid_table {
+	struct sql_table columns;
+	uint64_t serial;     /* of this description */
+	sqlite3_stmt *probe; /* SQLite compiles it again if the schema has changed, which outdates the description */
+};
+
+/* ---- tables */
+
+static bool shows_rowid(const struct sql_table *t)
+{
+	return t->is_user_table && t->key.count == 0 && sql_table_rowid(t) != NULL;
+}
+
+/* Finds whether the table has this rowid or, for 0, the largest one that it has or AUTOINCREMENT remembers. */
+static int probe(const struct rowid_table *t, int64_t rowid, int64_t *result)
+{
+	struct sql_cursor q = {.stmt = t->probe};
+
+	sql_bind_int(&q, rowid);
+	*result = sql_next(&q) ? sql_int(&q, 0) : 0;
+	return sql_close(&q);
+}
+
+static char *probe_sql(sqlite3 *db, const struct sql_table *t)
+{
+	const char *key = sql_table_rowid(t);
+	int has_sequence = 0;
+
+	if (!shows_rowid(t))
+		return sqlite3_mprintf("SELECT ? FROM main.sqlite_schema WHERE 0");
+	if (sqlite3_table_column_metadata(db, "main", t->name, key, NULL, NULL, NULL, NULL, &has_sequence) != SQLITE_OK)
+		return NULL;
+	return sqlite3_mprintf("SELECT iif(?1, EXISTS (SELECT 1 FROM main.\"%w\" WHERE \"%w\" = ?1), "
+			       "max(ifnull((SELECT max(\"%w\") FROM main.\"%w\"), 0), ifnull((SELECT %s = %Q), 0)))",
+			       t->name, key, key, t->name,
+			       has_sequence ? "seq + 0 FROM main.sqlite_sequence WHERE name" : "NULL", t->name);
+}
+
+static void forget_table(struct reserved_rowids *r, struct rowid_table *t)
+{
+	sqlite3_finalize(t->probe); /* repeats an old step's error */
+	sql_table_fini(&t->columns);
+	*t = r->tables[--r->count];
+}
+
+/* Sets *out to a current description, or to NULL if the main database has no such table. */
+static int find_table(struct query_conn *c, const char *name, struct rowid_table **out, int64_t *largest)
+{
+	struct reserved_rowids *r = &c->rowids;
+	struct rowid_table *t = NULL;
+	int rc = SQLITE_OK;
+
+	for (size_t i = 0; i < r->count && t == NULL; i++)
+		if (sqlite3_stricmp(r->tables[i].columns.name, name) == 0)
+			rc = probe(*out = t = &r->tables[i], 0, largest);
+	if (t != NULL && rc != SQLITE_ERROR &&
+	    (rc != SQLITE_OK || sqlite3_stmt_status(t->probe, SQLITE_STMTSTATUS_REPREPARE, false) == 0))
+		return rc;
+	if (t != NULL || r->count == TABLES_MAX)
+		forget_table(r, t != NULL ? t : &r->tables[r->last_serial % TABLES_MAX]);
+	if (!ARRAY_RESERVE(r->tables, r->capacity, r->count + 1))
+		return SQLITE_NOMEM;
+	*out = t = &r->tables[r->count++];
+	*t = (struct rowid_table){.serial = ++r->last_serial};
+	if ((rc = statement_cache_forget_old_schema(c->cache)) == SQLITE_OK &&
+	    (rc = sql_table_read(&t->columns, c->db, name)) == SQLITE_OK && t->columns.name != NULL &&
+	    (rc = sql_prepare(c->db, &t->probe, probe_sql(c->db, &t->columns))) == SQLITE_OK)
+		return probe(t, 0, largest);
+	forget_table(r, t);
+	*out = NULL;
+	return rc;
+}
+
+/* ---- statements */
+
+static int rewrite(struct query_conn *c, struct statement *s, const struct sql_table *t)
+{
+	struct insert_key key = {sql_table_rowid(t), -1, "grizzly_rowid(", ")", t};
+	const char *sql = sqlite3_sql(s->stmt);
+	struct buf text = {0};
+	struct sql_outline f;
+	int rc;
+
+	if (strlen(sql) <= SQL_BYTES_MAX && sql_outline_write(&f, sql, strlen(sql)) && f.verb == VERB_INSERT &&
+	    sql_token_is_named(&f.name, t->name)) {
+		key.position = insert_key_position(&f, t);
+		s->rewritten_rows = insert_key_put(&text, &f, &key);
+	}
+	rc = text.failed ? SQLITE_NOMEM : statement_rewrite(c->cache, s, (const char *)text.data);
+	buf_fini(&text);
+	/* If a change of the schema has made the statement invalid, the original reports that. */
+	if (rc == SQLITE_ERROR || (rc == SQLITE_OK && c->authorizer.needs_sqlite_rowids))
+		return statement_rewrite(c->cache, s, NULL);
+	return rc;
+}
+
+/* A new table counts from the start, and a client that changes sqlite_sequence expects that to take effect. */
+static int reset_counters(struct query_conn *c, const char *sql)
+{
+	const struct sql_outline f = sql_outline_head(sql, sql + strlen(sql));
+	char *name = sql_token_name(f.verb == VERB_RENAME_TABLE ? &f.new_name : &f.name);
+
+	if (name == NULL)
+		return SQLITE_NOMEM;
+	if (f.verb <= VERB_DELETE || !sql_table_exists(c->db, "main", name))
+		rowid_counters_reset(c->options.rowids, f.verb <= VERB_DELETE ? NULL : name);
+	sqlite3_free(name);
+	return SQLITE_OK;
+}
+
+/* A replay must get its rowids even where the setting is off. */
+static bool needs_rewrite(const struct query_conn *c, const char *table)
+{
+	struct rowid_counters *counters = c->options.rowids;
+	bool has_reserved;
+
+	if (c->random != NULL)
+		return c->random->first_rowid != 0 || (c->random->may_reserve && counters != NULL);
+	if (counters == NULL)
+		return false;
+	has_reserved = rowid_counters_lock(counters, table)->reserved > 0;
+	rowid_counters_unlock(counters);
+	return has_reserved;
+}
+
+int reserved_rowids_begin(struct query_conn *c, struct statement **s)
+{
+	struct statement *original = *s;
+	const struct catalog *catalog;
+	struct rowid_table *t = NULL;
+	int64_t largest = 0;
+	int rc;
+
+	if (original->resets_rowids && c->options.rowids != NULL)
+		return reset_counters(c, sqlite3_sql(original->stmt));
+	if (original->inserts_into == NULL || !needs_rewrite(c, original->inserts_into))
+		return SQLITE_OK;
+	if (group_catalog(c, &catalog, &c->refusal) != QUERY_OK)
+		return STEP_REFUSED;
+	if (catalog != NULL && catalog_find_table(catalog, original->inserts_into) != NULL)
+		return SQLITE_OK;
+	authorizer_enter(&c->authorizer, AUTHORIZER_TRUSTED);
+	rc = find_table(c, original->inserts_into, &t, &largest);
+	c->authorizer.phase = AUTHORIZER_STEP;
+	if (rc != SQLITE_OK || t == NULL || !shows_rowid(&t->columns))
+		return rc;
+	if (original->rewritten_for != t->serial && (rc = rewrite(c, original, &t->columns)) != SQLITE_OK)
+		return rc;
+	original->rewritten_for = t->serial;
+	if (original->rewritten != NULL) {
+		c->rowids.insert = (struct running_insert){t, original->rewritten_rows, largest, 0, 0};
+		*s = original->rewritten;
+	}
+	return SQLITE_OK;
+}
+
+/* ---- rowids */
+
+static int64_t *own_count(const struct query_conn *c, struct rowid_counter *n)
+{
+	return c->random != NULL ? &n->reserved : &n->used;
+}
+
+/* Moves in->last to just before the next rowid, and raises the counter for the rows that may follow. */
+static void reserve(struct query_conn *c, struct running_insert *in)
+{
+	struct rowid_counter *n = rowid_counters_lock(c->options.rowids, in->table->columns.name);
+
+	if (in->end == 0)
+		in->last = MAX(MAX(in->last, in->largest), MAX(n->reserved, c->random != NULL ? n->used : 0));
+	if (in->last < ROWID_MAX) {
+		in->end = in->last + (in->rows > 0 ? (int64_t)in->rows : ROWS_OF_SELECT);
+		*own_count(c, n) = MAX(*own_count(c, n), in->end);
+	}
+	rowid_counters_unlock(c->options.rowids);
+}
+
+void reserved_rowids_end(struct query_conn *c)
+{
+	struct running_insert *in = &c->rowids.insert;
+
+	if (in->table != NULL && in->last < in->end && in->end != INT64_MAX) {
+		int64_t *count = own_count(c, rowid_counters_lock(c->options.rowids, in->table->columns.name));
+
+		*count = *count == in->end ? in->last : *count;
+		rowid_counters_unlock(c->options.rowids);
+	}
+	in->table = NULL;
+}
+
+/* Leaves *rowid at 0 if SQLite is to generate it. */
+static int generate(struct query_conn *c, struct running_insert *in, int64_t *rowid)
+{
+	struct random_tape *tape = c->random;
+	int64_t is_taken = 0;
+	int rc;
+
+	if (in->end == 0 && tape != NULL && tape->first_rowid != 0) {
+		in->last = MAX(in->last, MAX(tape->first_rowid, 1) - 1);
+		in->end = INT64_MAX;
+	} else if (in->end != 0 && in->rows == 1) {
+		in->last--; /* SQLite has evaluated the key once already, for a BEFORE trigger */
+	} else if (in->last >= in->end && in->last < ROWID_MAX) {
+		reserve(c, in);
+	}
+	if (in->last >= ROWID_MAX)
+		return SQLITE_OK;
+	*rowid = ++in->last;
+	if (tape != NULL && tape->first_rowid == 0)
+		tape->first_rowid = *rowid;
+	rc = *rowid <= in->largest ? probe(in->table, *rowid, &is_taken) : SQLITE_OK;
+	if (is_taken)
+		query_error_set(&c->refusal, QUERY_SQL_ERROR, "another transaction has taken a reserved rowid");
+	return is_taken ? STEP_REFUSED : rc;
+}
+
+static void on_key(sqlite3_context *context, int argc, sqlite3_value **argv)
+{
+	struct query_conn *c = sqlite3_user_data(context);
+	struct running_insert *in = &c->rowids.insert;
+	int64_t rowid = 0;
+	int rc;
+
+	(void)argc;
+	sqlite3_result_value(context, argv[0]);
+	if (in->table == NULL || sqlite3_value_numeric_type(argv[0]) != SQLITE_NULL)
+		in->last = MAX(in->last, sqlite3_value_int64(argv[0]));
+	else if ((rc = generate(c, in, &rowid)) != SQLITE_OK)
+		sqlite3_result_error_code(context, rc);
+	else if (rowid != 0)
+		sqlite3_result_int64(context, rowid);
+}
+
+static void on_row(void *counters, int op, const char *schema, const char *table, sqlite3_int64 rowid)
+{
+	if (op == SQLITE_INSERT && rowid < GENERATED_IDS_JUMP_MAX && strcmp(schema, "main") == 0) {
+		struct rowid_counter *n = rowid_counters_lock(counters, table);
+
+		n->used = MAX(n->used, rowid);
+		rowid_counters_unlock(counters);
+	}
+}
+
+int reserved_rowids_install(struct query_conn *c)
+{
+	if (c->options.rowids != NULL)
+		sqlite3_update_hook(c->db, on_row, c->options.rowids);
+	return sqlite3_create_function(c->db, "grizzly_rowid", 1, SQLITE_UTF8 | SQLITE_DIRECTONLY, c, on_key, NULL,
+				       NULL);
+}
+
+void reserved_rowids_fini(struct reserved_rowids *r)
+{
+	while (r->count > 0)
+		forget_table(r, r->tables);
+	free(r->tables);
+}
