@@ -3,6 +3,7 @@
 
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 
 #include "common/base/array.h"
 
@@ -76,6 +77,28 @@ void claim_fini(struct partition_claim *c)
 {
 	free(c->keys);
 	*c = (struct partition_claim){0};
+}
+
+void claim_note_change(struct claim_changes *changes, const struct partition_claim *c, uint64_t lsn)
+{
+	changes->any = lsn;
+	if (c == NULL || c->all || c->version == 0) {
+		changes->all = lsn;
+		return;
+	}
+	if (c->ordinary)
+		changes->ordinary = lsn;
+	for (size_t i = 0; i < c->count; i++)
+		changes->keys[c->keys[i] % CLAIM_CHANGE_SLOTS] = lsn;
+}
+
+uint64_t claim_last_change(const struct claim_changes *changes, const struct partition_claim *c)
+{
+	uint64_t lsn = c->all ? changes->any : MAX(changes->all, c->ordinary ? changes->ordinary : 0);
+
+	for (size_t i = 0; i < c->count; i++)
+		lsn = MAX(lsn, changes->keys[c->keys[i] % CLAIM_CHANGE_SLOTS]);
+	return lsn;
 }
 
 unsigned partition_set_next(struct partition_set s, unsigned after)

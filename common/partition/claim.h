@@ -33,6 +33,18 @@ bool claims_conflict(const struct partition_claim *a, const struct partition_cla
 void claim_set_all(struct partition_claim *c);
 void claim_fini(struct partition_claim *c); /* leaves it empty */
 
+#define CLAIM_CHANGE_SLOTS 65536
+
+/* The LSNs of the last writes to each key. Keys share slots, so an LSN may be too high, but never too low. */
+struct claim_changes {
+	uint64_t any, all, ordinary, keys[CLAIM_CHANGE_SLOTS];
+};
+
+/* Notes a write with that claim. LSNs must not decrease. NULL, or an unchecked claim, stands for `all`. */
+void claim_note_change(struct claim_changes *changes, const struct partition_claim *c, uint64_t lsn);
+/* The LSN of the last write that conflicts with the claim. */
+uint64_t claim_last_change(const struct claim_changes *changes, const struct partition_claim *c);
+
 /* Zero-initialise it. */
 struct partition_set {
 	uint64_t bits[2];

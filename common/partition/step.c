@@ -275,7 +275,7 @@ unsigned step_level(enum step_kind kind)
 {
 	if (kind == STEP_KIND_FINISH || kind == STEP_KIND_RESOLVE || kind == STEP_KIND_STATUS)
 		return 3;
-	return kind == STEP_KIND_DECIDE ? 2 : 1;
+	return kind == STEP_KIND_DECIDE || kind == STEP_KIND_EXECUTE ? 2 : 1;
 }
 
 /* ---- results */

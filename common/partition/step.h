@@ -26,7 +26,15 @@ enum step_kind {
 	STEP_KIND_CUT,      /* moves that cut to the clock `stamp`, and learns the outcomes that these keys need */
 	STEP_KIND_READ,     /* runs `query` at that cut */
 	STEP_KIND_DESCRIBE, /* returns facts about the cluster (partition/router/describe.h) */
+	STEP_KIND_EXECUTE,  /* runs the statements on a private connection (partition/router/execute_step.c) */
 	STEP_KIND_COUNT
+};
+
+/* The bits of `op` in `open` and `execute`. Release 0.3.0 ignores them, and refuses `execute`. */
+enum {
+	STEP_OP_LOCKLESS = 1, /* the transaction takes no locks before it commits */
+	STEP_OP_LONG = 2,     /* `execute` needs a slow-query thread */
+	STEP_OP_RELEASE = 4,  /* `execute` only releases the connection */
 };
 
 /* One statement, for one partition. */
@@ -59,12 +67,18 @@ struct step {
 	bool commits;           /* of `finish` */
 	bool qualifies_columns; /* as in struct query_request */
 	bool has_copied_hash;   /* `decide` fails with STEP_COPIES_DIFFER unless its own hash is copied_hash */
-	uint64_t copied_hash;
+	union {
+		uint64_t copied_hash;
+		uint64_t connection; /* of `execute`: from the last reply; 0: none */
+	};
 	uint64_t stamp;
 	uint64_t timeout_ms;
-	uint64_t keep_ms; /* of `clock`, `cut` and `read`: for how long the partition keeps the cut; 0 releases it */
-	bool is_whole;    /* of `cut`: it covers all partitions */
-	unsigned op;      /* of `intake` and `describe`. The payload of `intake` is in other_results */
+	union {
+		uint64_t keep_ms;  /* of `clock`, `cut` and `read`: for how long the cut is kept; 0 releases it */
+		uint64_t position; /* of `execute`: the number of statements that the connection has run */
+	};
+	bool is_whole; /* of `cut`: it covers all partitions. Of `execute`: it begins again, on a new snapshot */
+	unsigned op;   /* depends on the kind. The payload of `intake` is in other_results */
 	const struct step_statement *statements;
 	size_t statement_count;
 
@@ -97,6 +111,12 @@ static inline bool step_is_write(enum step_kind kind)
 	return kind <= STEP_KIND_RUN;
 }
 
+/* Whether step_submit() takes steps of this kind. */
+static inline bool step_is_job(enum step_kind kind)
+{
+	return step_is_write(kind) || kind == STEP_KIND_EXECUTE;
+}
+
 /* For remote_request.level, so that the steps which free locks never queue behind those that wait for locks. */
 unsigned step_level(enum step_kind kind);
 
@@ -125,6 +145,8 @@ enum step_status {
 	STEP_STATUS_ABORTED,   /* likewise */
 	STEP_STATUS_FORGOTTEN, /* the id is older than `horizon_us` */
 	STEP_STATUS_REPEATED,  /* the request_id has a receipt, whose response is `answer` */
+	STEP_STATUS_EVICTED,   /* of `execute`: the connection is gone */
+	STEP_STATUS_TOO_LONG,  /* likewise, because the step needs STEP_OP_LONG */
 	STEP_STATUS_COUNT
 };
 
@@ -138,8 +160,11 @@ struct step_reply {
 	    lacks_results; /* of COMMITTED: an earlier copy of `decide` has run, and its results were too large to store */
 	uint64_t stamp;    /* the partition's clock; of a committed transaction, its stamp */
 	uint64_t horizon_us;
-	uint64_t lsn;
-	uint64_t copied_hash; /* of the rows that the statements changed in copied tables */
+	uint64_t lsn; /* of `open`: no later record has changed its keys. Of a whole `execute`: its snapshot has this */
+	union {
+		uint64_t copied_hash; /* of the rows that the statements changed in copied tables */
+		uint64_t connection;  /* of `execute`; 0: none was kept */
+	};
 	const struct step_result *results;
 	size_t result_count;
 	const void *answer;

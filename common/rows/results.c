@@ -180,14 +180,19 @@ static enum query_code merge(struct step_result *merged, struct buf *rows, const
 	return rows->failed ? out_of_memory(error) : QUERY_OK;
 }
 
-enum query_code results_merge(struct step_result *merged, struct buf *rows, const void *list, size_t len,
-			      struct query_error *error)
+enum query_code results_each(const struct buf *list, bool (*take)(void *arg, const struct step_result *merged),
+			     void *arg, struct query_error *error)
 {
 	struct sorted s = {0};
-	enum query_code code = sort(&s, list, len, NULL, 0, error);
+	enum query_code code = list->failed ? out_of_memory(error) : sort(&s, list->data, list->len, NULL, 0, error);
+	struct step_result merged;
+	struct buf rows = {0};
 
-	if (code == QUERY_OK)
-		code = merge(merged, rows, &s, &(size_t){0}, error);
+	for (size_t at = 0, index = 0; code == QUERY_OK && at < s.count; index++)
+		if ((code = merge(&merged, &rows, &s, &at, error)) == QUERY_OK &&
+		    (merged.index != index || !take(arg, &merged)))
+			code = malformed(error);
+	buf_fini(&rows);
 	free(s.items);
 	return code;
 }
@@ -204,20 +209,29 @@ static const char *column_type(const void *reader, size_t i)
 	return rows_reader_column_type(reader, i);
 }
 
+struct rows_reader *results_open(const struct step_result *r, struct query_error *error)
+{
+	struct rows_reader *reader = NULL;
+
+	if (rows_reader_create(&reader, 200, TYPED_ROWS_TYPE, NULL, NULL) == DB_OK &&
+	    rows_reader_feed(reader, TYPED_ROWS_MAGIC, TYPED_ROWS_MAGIC_LEN) == DB_OK &&
+	    rows_reader_feed(reader, r->rows, r->rows_len) == DB_OK && rows_reader_next(reader, error) == ROWS_RESULT)
+		return reader;
+	rows_reader_free(reader);
+	return NULL;
+}
+
 static enum query_code put_rows(struct buf *out, const struct step_result *r, unsigned form, struct query_error *error)
 {
 	enum query_format format = form & FORM_OBJECTS ? QUERY_OBJECTS : QUERY_ROWS;
 	struct result_shape shape = {.integer_texts = form & FORM_INTEGER_TEXTS};
 	enum rows_event event = ROWS_BROKEN;
-	struct rows_reader *reader = NULL;
+	struct rows_reader *reader = results_open(r, error);
 	uint64_t rows = 0;
 
-	if (rows_reader_create(&reader, 200, TYPED_ROWS_TYPE, NULL, NULL) == DB_OK &&
-	    rows_reader_feed(reader, TYPED_ROWS_MAGIC, TYPED_ROWS_MAGIC_LEN) == DB_OK &&
-	    rows_reader_feed(reader, r->rows, r->rows_len) == DB_OK && rows_reader_next(reader, error) == ROWS_RESULT &&
-	    result_shape_make(
-		&shape, format,
-		&(struct result_columns){rows_reader_column_count(reader), column_name, column_type, reader})) {
+	if (reader != NULL && result_shape_make(&shape, format,
+						&(struct result_columns){rows_reader_column_count(reader), column_name,
+									 column_type, reader})) {
 		buf_put(out, shape.head.data, shape.head.len);
 		while ((event = rows_reader_next(reader, error)) == ROWS_ROW)
 			result_put_values(out, &shape, format, rows++, rows_reader_values(reader));

@@ -18,9 +18,12 @@ void results_add(struct buf *list, const struct step_result *result);
 enum query_code results_put_response(struct buf *out, const void *list, size_t len, const struct step_result *more,
 				     size_t count, struct query_error *error);
 
-/* Merges all results of one statement. merged->rows points into `rows`, which is cleared first. */
-enum query_code results_merge(struct step_result *merged, struct buf *rows, const void *list, size_t len,
-			      struct query_error *error);
+/* Merges the results of each statement, and passes them to take() in order. It returns false if one is malformed. */
+enum query_code results_each(const struct buf *list, bool (*take)(void *arg, const struct step_result *merged),
+			     void *arg, struct query_error *error);
+
+/* A reader that stands before the first row of a result with columns. NULL: it is malformed, or memory is short. */
+struct rows_reader *results_open(const struct step_result *result, struct query_error *error);
 
 /* A hash of a result's rows, which is never 0. Their order counts only if is_ordered. */
 uint64_t results_hash(const struct step_result *result, bool is_ordered);

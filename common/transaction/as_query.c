@@ -2,10 +2,14 @@
 #include "common/transaction/as_query.h"
 
 #include <inttypes.h>
+#include <stdlib.h>
 #include <string.h>
 
+#include "common/base/array.h"
 #include "common/base/memory.h"
 #include "common/json/json.h"
+#include "common/rows/results.h"
+#include "common/rows/rows_reader.h"
 #include "common/sql/splitter.h"
 #include "common/sql/statement_kind.h"
 #include "common/transaction/segment.h"
@@ -190,6 +194,57 @@ static void put_transaction(struct as_query *q)
 	run_pass_without_rows(q->run);
 }
 
+static bool copy_used(struct query_statement *copy, const struct query_statement *s)
+{
+	struct query_param *params = s->sql != NULL ? malloc(statement_copy_size(s)) : NULL;
+
+	if (params == NULL)
+		return false;
+	*copy = statement_copy(params, s);
+	copy->param_count = 0;
+	for (size_t i = 0; i < s->param_count; i++)
+		if (params[i].name == NULL || is_used(s, params[i].name))
+			params[copy->param_count++] = params[i];
+	return true;
+}
+
+/* Whether s, which is at run->at, is a plain read or write of tables. */
+static bool fits_batch(const struct stream_run *run, const struct query_statement *s)
+{
+	const struct pipeline_step *step = run_current(run);
+	struct statement_text text;
+
+	if (s->sql == NULL || step->refusal != NULL || !(step_executes(step) || step->kind == STEP_SEQUENCE) ||
+	    !pipeline_step_is_due(run->pipeline, run->at.step, false))
+		return false;
+	text = step->kind == STEP_SEQUENCE ? statement_text_read(s->sql, s->sql_len) : step->text;
+	return text.kind <= SQL_DML && text.kind != SQL_PRAGMA && !text.is_federated &&
+	       statement_need_of(s) != NEEDS_NO_ROWS &&
+	       !sql_comes_next((struct sql_lexer){sql_skip_blank(s->sql, s->sql + s->sql_len), s->sql + s->sql_len},
+			       "EXPLAIN");
+}
+
+bool as_query_copy_batch(struct stream_run *run, size_t most, struct query_request *request)
+{
+	const struct run_point start = run->at;
+	size_t capacity = 0, *count = &request->statement_count;
+	bool ok = true;
+
+	while (ok && *count < most && run->at.step < run->pipeline->step_count &&
+	       run_current(run)->statement.sql != NULL) {
+		const struct query_statement s = run_statement(run);
+
+		if (*count > 0 && !fits_batch(run, &s))
+			break;
+		ok = ARRAY_RESERVE(request->statements, capacity, *count + 1) &&
+		     copy_used(&request->statements[*count], &s);
+		*count += ok;
+		run_pass_statement(run);
+	}
+	run->at = start;
+	return ok;
+}
+
 /* Whether the statement can stand in a FROM clause. */
 static bool is_select(const struct pipeline_step *step)
 {
@@ -242,6 +297,7 @@ static void put_probe(struct as_query *q, struct query_conn *c, const struct que
 struct column_lists {
 	struct json *names, *types;
 	const struct buf *spellings; /* see as_query.types */
+	struct rows_reader *typed;   /* has them instead, unless it is NULL */
 };
 
 /* /query reports types in lower case, and a stream as they were declared. */
@@ -280,15 +336,18 @@ static const char *string_at(const struct json *array, size_t i)
 	return json_as_string(v);
 }
 
-static const char *name_at(const void *lists, size_t i)
+static const char *name_at(const void *arg, size_t i)
 {
-	return string_at(((const struct column_lists *)lists)->names, i);
+	const struct column_lists *lists = arg;
+
+	return lists->typed != NULL ? rows_reader_column_name(lists->typed, i) : string_at(lists->names, i);
 }
 
-static const char *type_at(const void *lists, size_t i)
+static const char *type_at(const void *arg, size_t i)
 {
-	const char *type = string_at(((const struct column_lists *)lists)->types, i);
-	const struct buf *spellings = ((const struct column_lists *)lists)->spellings;
+	const struct column_lists *lists = arg;
+	const char *type = lists->typed != NULL ? rows_reader_column_type(lists->typed, i) : string_at(lists->types, i);
+	const struct buf *spellings = lists->spellings;
 
 	for (size_t at = 0; type != NULL && at < spellings->len; at += strlen((const char *)spellings->data + at) + 1)
 		if (sqlite3_stricmp((const char *)spellings->data + at, type) == 0)
@@ -300,7 +359,7 @@ static void put_columns(struct as_query *q, const struct answer_result *result)
 {
 	struct stream_run *run = q->run;
 	struct column_lists lists = {json_parse(result->columns.data, result->columns.len, NULL),
-				     json_parse(result->types.data, result->types.len, NULL), &q->types};
+				     json_parse(result->types.data, result->types.len, NULL), &q->types, NULL};
 	struct description d = {.columns = {json_count(lists.names), name_at, type_at, &lists}};
 
 	if (result->columns.len > 0 && lists.names == NULL)
@@ -388,6 +447,57 @@ static void on_result(void *arg, const struct answer_result *result)
 	run_pass_statement(run);
 	if (q->results_left > 0)
 		learn_types(q);
+}
+
+static bool put_typed_rows(struct as_query *q, const struct step_result *result)
+{
+	struct stream_run *run = q->run;
+	struct column_lists lists = {.spellings = &q->types, .typed = results_open(result, &run->error)};
+	enum rows_event event = ROWS_MORE;
+	size_t count;
+
+	if (lists.typed == NULL)
+		return false;
+	count = rows_reader_column_count(lists.typed);
+	learn_types(q);
+	step_answer_begin_result(&run->answer, run->at.step, &(struct result_columns){count, name_at, type_at, &lists});
+	while (wants_rows(run_current(run)) && (event = rows_reader_next(lists.typed, &run->error)) == ROWS_ROW) {
+		step_answer_begin_row(&run->answer, rows_reader_rows(lists.typed) == 1);
+		for (size_t i = 0; i < count; i++)
+			step_answer_put_value(&run->answer, &rows_reader_values(lists.typed)[i], i == 0);
+		step_answer_end_row(&run->answer);
+	}
+	rows_reader_free(lists.typed);
+	return event == ROWS_MORE;
+}
+
+static bool put_typed(void *arg, const struct step_result *result)
+{
+	struct stream_run *run = ((struct as_query *)arg)->run;
+	int64_t *last_rowid = &run->at.state.conn.counters.last_rowid;
+
+	*last_rowid = result->last_rowid != 0 ? result->last_rowid : *last_rowid;
+	if (run_statement(run).sql == NULL)
+		return false;
+	if (run_current(run)->kind != STEP_SEQUENCE) {
+		if (result->rows == NULL)
+			step_answer_begin_result(&run->answer, run->at.step, &(struct result_columns){0});
+		else if (!put_typed_rows(arg, result))
+			return false;
+		step_answer_end_result(&run->answer, run->at.step, result->changes, last_rowid);
+	}
+	run_pass_statement(run);
+	return true;
+}
+
+enum query_code as_query_put_results(struct stream_run *run, struct query_conn *c, const struct buf *list,
+				     struct query_error *error)
+{
+	struct as_query q = {.run = run, .conn = c};
+	enum query_code code = results_each(list, put_typed, &q, error);
+
+	buf_fini(&q.types);
+	return code;
 }
 
 void as_query_begin(struct as_query *q, struct stream_run *run, struct query_conn *c, uint64_t timeout_ms)

@@ -7,6 +7,7 @@
 
 #include "common/base/clock.h"
 #include "common/base/memory.h"
+#include "common/rows/grizzly_rows.h"
 #include "common/transaction/txn_log.h"
 
 #define KEPT_BYTES_MAX ((size_t)48 << 20)
@@ -46,8 +47,12 @@ static struct pooled_conn *open_conn(struct conn_pool *pool, struct query_error 
 
 	if (p != NULL && store_open_trial(pool->store, &db, &em) == DB_OK &&
 	    sqlite3_exec(db, "PRAGMA cache_size=-1000; PRAGMA cache_spill=off", NULL, NULL, NULL) == SQLITE_OK &&
-	    query_conn_create(&p->conn, db, &pool->options, &em) == DB_OK)
-		return p;
+	    query_conn_create(&p->conn, db, &pool->options, &em) == DB_OK) {
+		if (grizzly_rows_register(db) == SQLITE_OK)
+			return p;
+		query_conn_free(p->conn);
+		db = NULL;
+	}
 	query_error_set(error, QUERY_INTERNAL, "%s", em.text);
 	sqlite3_close(db);
 	free(p);

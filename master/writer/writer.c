@@ -404,6 +404,7 @@ enum db_err writer_create(struct writer **out, const struct writer_options *opti
 	dry_run.jobs = &w->jobs;
 	dry_run.mutex = &w->mutex;
 	w->sealed_lsn = options->first_lsn;
+	claim_note_change(&w->changes, NULL, store_tip_lsn(options->store));
 	w->feed.is_current = options->feed == NULL;
 	w->txn.lock.limit_us = options->lock_wait_ms * 1000;
 	STAILQ_INIT(&w->batches);

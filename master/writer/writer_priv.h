@@ -94,6 +94,7 @@ struct writer {
 	struct writer_reindex reindex;
 	uint64_t index_waits_us, index_due_us; /* since when, and until when, a built index waits for transactions */
 	struct locks locks; /* of a partition */
+	struct claim_changes changes;
 
 	pthread_mutex_t mutex; /* guards everything below */
 	pthread_cond_t work;   /* wakes the writer thread */
@@ -214,6 +215,8 @@ void writer_maintain_feed(struct writer *w);
 /* writer_steps.c; on the writer thread */
 
 enum query_code writer_execute_step(struct writer *w, struct write_job *job, bool *batch_lost);
+/* Notes the keys of an executed job that is no step. key_count: that of the generated ids when it began. */
+void writer_note_change(struct writer *w, const struct write_job *job, uint64_t key_count);
 /* Makes the executing job, which has failed with QUERY_REASON_LOCKED, wait. False: it has another error now. */
 bool writer_await_keys(struct writer *w, struct write_job *job, bool *batch_lost);
 /* Stores the clock that the open batch's steps need, and puts it into their replies. An error rolls the batch back. */

@@ -300,6 +300,7 @@ static bool was_preempted(struct writer *w, const struct write_job *job)
 static void execute(struct writer *w, struct write_job *job, bool *batch_lost)
 {
 	const struct query_request *request = w->stand_in != NULL ? w->stand_in : job->request;
+	uint64_t key_count = w->conn->ids.key_count;
 	uint32_t yielded_pgno;
 	enum query_code code;
 
@@ -339,6 +340,8 @@ static void execute(struct writer *w, struct write_job *job, bool *batch_lost)
 					? query_repeated_lsn(w->conn)
 					: 0;
 	}
+	if (job->step == NULL)
+		writer_note_change(w, job, key_count);
 	if (w->slice.yielded_pgno == 0)
 		end_slice(w, job);
 	timings_add(w->options.timings, TIMING_WRITE_EXECUTE, clock_mono_us() - w->slice.began_us);

@@ -58,7 +58,9 @@ enum query_code writer_execute_step(struct writer *w, struct write_job *job, boo
 			       .deadline_ms = job->deadline_ms,
 			       .wall_us = clock_wall_us(),
 			       .is_wanted = is_wanted(w, job),
-			       .out = &job->answer};
+			       .out = &job->answer,
+			       .changes = &w->changes,
+			       .lsn = w->open_lsn};
 	enum query_code code;
 
 	if (job->step->kind == STEP_KIND_FINISH)
@@ -69,6 +71,17 @@ enum query_code writer_execute_step(struct writer *w, struct write_job *job, boo
 	if (run.has_released)
 		wake(w, job->step->id);
 	return code;
+}
+
+/* No claim names the generated ids that are keys. */
+void writer_note_change(struct writer *w, const struct write_job *job, uint64_t key_count)
+{
+	struct generated_ids *ids = &w->conn->ids;
+	const struct partition_claim generated = {1, .all = ids->key_count > key_count + 1, .keys = &ids->last_key,
+						  .count = ids->key_count > key_count};
+
+	claim_note_change(&w->changes, job->request->claim, w->open_lsn);
+	claim_note_change(&w->changes, &generated, w->open_lsn);
 }
 
 /* ---- waiting */

@@ -57,6 +57,8 @@ static struct step_verdict judge_statements(const struct step *step, const struc
 
 	if (facts->is_stale)
 		return step_refuse(step, facts, STEP_STATUS_STALE);
+	if (step->kind == STEP_KIND_OPEN && step->op & STEP_OP_LOCKLESS) /* It only asks for generated ids. */
+		return v;
 	if ((facts->is_locked && !(step->kind == STEP_KIND_DECIDE && PLANTED(BUG_STEP_DECIDE_IGNORES_LOCKS))) ||
 	    (facts->is_wanted && takes_locks && txn->stored == STORED_NOTHING)) {
 		if (step->may_wait)

@@ -82,20 +82,32 @@ static enum query_code replay_step(struct query_conn *c, struct step *body, stru
 	return close_savepoint(c, code == QUERY_OK, error) == QUERY_OK ? code : error->code;
 }
 
-static enum query_code replay(struct query_conn *c, struct locks *locks, struct txn_id id,
-			      struct partition_set *participants, struct query_error *error)
+static void note_change(const struct step_run *run, const struct step *step)
 {
+	bool is_checked = step->kind != STEP_KIND_INTAKE;
+
+	for (size_t i = 0; i < step->statement_count; i++)
+		is_checked &= !step->statements[i].is_trusted;
+	if (run->changes != NULL && (step->statement_count > 0 || !is_checked))
+		claim_note_change(run->changes, is_checked ? &step->claim : NULL, run->lsn);
+}
+
+static enum query_code replay(const struct step_run *run, struct txn_id id, struct partition_set *participants,
+			      struct query_error *error)
+{
+	struct query_conn *c = run->conn;
 	struct step *body = NULL;
 	struct buf bytes = {0};
 	enum query_code code;
 
 	authorizer_enter(&c->authorizer, AUTHORIZER_TRUSTED);
-	code = check(c, locks_read_body(locks, id, &bytes), error);
+	code = check(c, locks_read_body(run->locks, id, &bytes), error);
 	if (code == QUERY_OK)
 		code = step_decode(&body, bytes.data, bytes.len, error);
 	buf_fini(&bytes);
 	if (code == QUERY_OK) {
 		*participants = body->participants;
+		note_change(run, body);
 		code = replay_step(c, body, error);
 	}
 	free(body);
@@ -104,7 +116,7 @@ static enum query_code replay(struct query_conn *c, struct locks *locks, struct 
 
 enum query_code steps_replay(struct query_conn *c, struct locks *locks, struct txn_id id, struct query_error *error)
 {
-	return replay(c, locks, id, &(struct partition_set){0}, error);
+	return replay(&(struct step_run){.conn = c, .locks = locks}, id, &(struct partition_set){0}, error);
 }
 
 static enum query_code keep_receipt(struct work *w, struct query_error *error)
@@ -275,6 +287,8 @@ static enum query_code put_reply(struct work *w, struct query_error *error)
 	reply->status = w->verdict.status;
 	reply->stamp = w->verdict.stamp;
 	reply->horizon_us = w->facts.txn.horizon_us;
+	if (w->step->kind == STEP_KIND_OPEN && reply->status == STEP_STATUS_OK && w->run->changes != NULL)
+		reply->lsn = claim_last_change(w->run->changes, &w->step->claim);
 	reply->answer = w->answer.data;
 	reply->answer_len = w->answer.len;
 	step_reply_encode_head(out, reply);
@@ -305,7 +319,7 @@ static enum query_code execute(struct work *w, struct query_error *error)
 	if (step->query != NULL && !w->verdict.runs)
 		return refuse_query(w, error);
 	if (w->verdict.runs && step->kind == STEP_KIND_FINISH)
-		code = replay(w->c, w->run->locks, step->id, &w->participants, error);
+		code = replay(w->run, step->id, &w->participants, error);
 	else if (w->verdict.runs)
 		code = run_statements(w, error);
 	if (code == QUERY_OK)
@@ -339,6 +353,8 @@ enum query_code steps_execute(struct step_run *run, struct query_error *error, b
 	w.c->pace.outgrown = false;
 	code = step->kind == STEP_KIND_INTAKE ? execute_intake(&w, error) : execute(&w, error);
 	group_end(w.c);
+	if (w.verdict.keeps || step->kind == STEP_KIND_INTAKE)
+		note_change(run, step);
 	run->clock = code == QUERY_OK ? w.verdict.clock : (struct step_clock){0};
 	*batch_lost = !conn_in_transaction(w.c);
 	buf_fini(&w.results);

@@ -17,6 +17,8 @@ struct step_run {
 	uint64_t deadline_ms, wall_us;
 	bool is_wanted;  /* as in struct step_facts */
 	struct buf *out; /* is empty, and gets the encoded reply, or the response to the query */
+	struct claim_changes *changes; /* gets the step's writes, with that LSN; NULL in a dry run */
+	uint64_t lsn;
 
 	/* Found. */
 	struct step_clock clock;

@@ -143,6 +143,8 @@ enum query_code step_submit(struct front_worker *w, struct write_job *job, struc
 	struct errmsg em = {0};
 	enum db_err err;
 
+	if (job->step->kind == STEP_KIND_EXECUTE)
+		return execute_step(w, job, error);
 	if (job->step->kind == STEP_KIND_FINISH)
 		job->deadline_ms += DAY_MS; /* it must succeed, even if its sender stops waiting */
 	err = role->submit(role->roles, job, &em);
@@ -292,7 +294,7 @@ static void post(struct step_call *call, uint64_t now_ms)
 					       .headers = headers,
 					       .body = call->message.data,
 					       .body_len = call->message.len,
-					       .deadline_ms = deadline_ms + (step_is_write(call->kind) ? GRACE_MS : 0),
+					       .deadline_ms = deadline_ms + (step_is_job(call->kind) ? GRACE_MS : 0),
 					       .may_skip_pool = call->tries.may_skip_pool,
 					       .at_once = true,
 					       .level = call->level};
@@ -319,7 +321,7 @@ static void try_step(struct step_call *call)
 	const struct role_functions *role = &options_of(call)->role;
 	struct roles_view view = {.role = WIRE_ROLE_REPLICA};
 
-	if (call->is_own && step_is_write(call->kind))
+	if (call->is_own && step_is_job(call->kind))
 		role->get_view(role->roles, &view);
 	if (view.role == WIRE_ROLE_MASTER) {
 		write_locally(call, &view);

@@ -42,7 +42,8 @@ enum query_code step_send(const struct step_sending *sending, struct query_error
 /* Sends nothing, and calls done() after the pause, or when the worker stops. False: it will not be called. */
 bool step_pause(const struct step_sending *sending, unsigned ms);
 
-/* Hands the job of a step to this node's writer. NO_MASTER: there is none now. */
+/* Hands the job of a step to this node's writer, or to execute_step(). NO_MASTER: there is no writer now. */
 enum query_code step_submit(struct front_worker *w, struct write_job *job, struct query_error *error);
+enum query_code execute_step(struct front_worker *w, struct write_job *job, struct query_error *error);
 
 #endif

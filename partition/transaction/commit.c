@@ -50,7 +50,7 @@ static void give_up(struct txn_commit *c)
 	bool retries = c->cause == STEP_STATUS_LOCKED || c->cause == STEP_STATUS_ABORTED ||
 		       c->cause == STEP_STATUS_FORGOTTEN || (c->cause == STEP_STATUS_FAILED && c->in_doubt);
 
-	c->is_ordered |= retries;
+	c->is_ordered |= retries && !c->is_lockless;
 	finish(c, retries ? ATTEMPT_RETRY : ATTEMPT_ABORTED);
 }
 
@@ -71,6 +71,7 @@ void txn_commit_decide(struct txn_commit *c, struct partition_set partitions, un
 {
 	assert(partition_set_has(partitions, decider));
 	begin_round(c);
+	c->is_lockless = false;
 	c->decider = decider;
 	c->participants = partitions = partition_set_union(partitions, c->held);
 	if (!c->is_sequential || partition_set_next(partitions, decider) == 0)
@@ -181,7 +182,7 @@ static void on_locked(struct txn_commit *c, unsigned partition, const struct ste
 	bool took_nothing = reply->status == STEP_STATUS_LOCKED || reply->status == STEP_STATUS_STALE ||
 			    (reply->status == STEP_STATUS_FAILED && reply->error.code == QUERY_REMOTE_ERROR);
 
-	if (!took_nothing || reply->error.outcome_unknown)
+	if (!c->is_lockless && (!took_nothing || reply->error.outcome_unknown))
 		partition_set_add(&c->held, partition);
 	if (reply->status != STEP_STATUS_OK) {
 		note_refusal(c, partition, reply->status, &reply->error);

@@ -176,7 +176,7 @@ void step_here(struct front_request *req)
 {
 	if (req->step->kind == STEP_KIND_RUN && req->step->op == STEP_OP_BUNDLE)
 		write_bundle(req);
-	else if (step_is_write(req->step->kind))
+	else if (step_is_job(req->step->kind))
 		write_step(req);
 	else if (req->step->kind == STEP_KIND_DESCRIBE)
 		describe_step(req);

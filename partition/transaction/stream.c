@@ -126,9 +126,7 @@ static bool open_level(struct hrana *h, const char *name)
 		hrana_fail(h, QUERY_INTERNAL, "out of memory");
 		return false;
 	}
-	t->levels[t->depth] =
-	    (struct stream_level){.is_begin = name == NULL, .mark = t->txn != NULL ? group_txn_mark(t->txn) : 0};
-	memcpy(t->levels[t->depth].switched, t->switched, sizeof(t->switched));
+	t->levels[t->depth].is_begin = name == NULL;
 	snprintf(t->levels[t->depth++].name, sizeof(t->levels->name), "%s", name != NULL ? name : "");
 	h->run.at.state.txn = TXN_GROUP;
 	return true;
@@ -144,6 +142,8 @@ static bool begin(struct hrana *h, struct sql_lexer text)
 		return ask_query(h);
 	if (!open_level(h, NULL))
 		return false;
+	/* As on one cluster, a transaction that ends in the same request does not risk a conflict. */
+	h->stream->in_group->is_lockless = run->at.state.begin == BEGIN_CONCURRENT && run->at.step >= run->last_end;
 	return run->at.state.begin == BEGIN_IMMEDIATE && sql_take(&text, "BEGIN EXCLUSIVE") ? call(h, STREAM_LOCK_ALL)
 											    : pass(run);
 }
@@ -153,7 +153,7 @@ static bool end(struct hrana *h, bool commits)
 	if (h->stream->in_group == NULL)
 		return fail_statement(&h->run, "SQLITE_ERROR", commits ? "cannot commit" : "cannot rollback",
 				      " - no transaction is active");
-	if (commits && h->stream->in_group->txn != NULL)
+	if (commits && h->stream->in_group->txn != NULL && h->stream->in_group->cut == NULL)
 		return call(h, STREAM_COMMIT);
 	stream_end_txn(h, TXN_NONE);
 	return pass(&h->run);
@@ -171,11 +171,13 @@ static bool end_savepoint(struct hrana *h, const char *name, bool keeps)
 	if (keeps && depth == 1)
 		return end(h, true);
 	t->depth = depth - keeps;
-	if (!keeps && t->txn != NULL) {
-		group_txn_cut(t->txn, t->levels[depth - 1].mark);
-		memcpy(t->switched, t->levels[depth - 1].switched, sizeof(t->switched));
-	}
-	return pass(&h->run);
+	if (depth > t->logged_depth)
+		return pass(&h->run);
+	t->logged_depth = t->depth;
+	if (group_txn_savepoint(t->txn, keeps ? "RELEASE" : "ROLLBACK TO", depth - 1))
+		return pass(&h->run);
+	hrana_fail(h, QUERY_INTERNAL, "out of memory");
+	return false;
 }
 
 /* Returns CONTROL_NONE if SQLite cannot prepare the statement. */
@@ -227,14 +229,15 @@ static bool run_alone(struct hrana *h, struct sql_lexer text, bool writes)
 static bool run_in_transaction(struct hrana *h, bool writes)
 {
 	const struct stream_run *run = &h->run;
+	const struct stream_txn *t = h->stream->in_group;
+	bool has_limits = run->options.limits.result_rows_max != 0 || run->options.limits.result_bytes_max != 0;
+	bool reads_in_txn = t->txn != NULL || run->at.state.begin == BEGIN_IMMEDIATE || (t->is_lockless && !has_limits);
 
 	if (writes && run->options.role < AUTH_WRITE) /* Reading it takes no lock, and gives the usual refusal. */
 		return call(h, STREAM_READ);
 	if (writes && run->at.state.begin == BEGIN_READONLY)
 		return fail_statement(&h->run, "SQLITE_READONLY", "attempt to write in a READONLY transaction", "");
-	return call(h, writes || h->stream->in_group->txn != NULL || run->at.state.begin == BEGIN_IMMEDIATE
-			   ? STREAM_EXECUTE
-			   : STREAM_READ);
+	return call(h, writes || (reads_in_txn && t->cut == NULL) ? STREAM_EXECUTE : STREAM_READ);
 }
 
 bool hrana_run_in_group(struct hrana *h)

@@ -5,7 +5,8 @@
  * most others outside a transaction to /query. stream_call.c runs the rest, at a cut or in a group_txn.
  *
  * Until its first write, a deferred transaction reads one cut, and remembers a hash of each result. Then it repeats
- * these reads in a group_txn, under locks, and goes on there if no result has changed.
+ * these reads in a group_txn, under locks, and goes on there if no result has changed. A concurrent one begins in a
+ * lockless group_txn, and takes a cut only if it reads a second partition before it writes.
  */
 #ifndef GRIZZLY_PARTITION_TRANSACTION_STREAM_H
 #define GRIZZLY_PARTITION_TRANSACTION_STREAM_H
@@ -16,18 +17,18 @@
 
 /* The open transaction. */
 struct stream_txn {
-	struct group_txn *txn; /* NULL until it needs locks */
-	struct cut *cut;       /* NULL before the first read, and once there is a txn */
+	struct group_txn *txn; /* NULL until it is needed */
+	struct cut *cut;       /* NULL before the first read, and from the first write on */
+	bool is_lockless;
 	struct conn_state before;
 	bool switched[SWITCH_COUNT]; /* as the PRAGMAs in txn have left them */
 
 	struct stream_level {
 		char name[CONTROL_ARGUMENT_MAX]; /* of a savepoint */
 		bool is_begin;
-		size_t mark; /* of txn */
-		bool switched[SWITCH_COUNT];
 	} * levels;
 	size_t depth, level_capacity;
+	size_t logged_depth; /* txn has a savepoint for each level below it */
 
 	struct stream_read {
 		struct query_request *request;
@@ -40,7 +41,7 @@ struct stream_txn {
 enum stream_call_kind {
 	STREAM_READ,     /* at the transaction's cut, or outside a transaction at one of its own */
 	STREAM_WRITE,    /* outside a transaction */
-	STREAM_EXECUTE,  /* under the transaction's locks */
+	STREAM_EXECUTE,  /* in the group_txn, perhaps with the statements that follow */
 	STREAM_LOCK_ALL, /* BEGIN EXCLUSIVE */
 	STREAM_COMMIT,
 };

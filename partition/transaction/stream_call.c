@@ -1,7 +1,7 @@
 /*
  * stream_call.c - see stream.h: a statement that runs at a cut or in a group_txn.
  *
- * Either gives a response in the form of /query, which as_query.h turns into the step's result.
+ * as_query.h turns its response, which has the form of /query or of results.h, into the step's result.
  */
 #include "partition/transaction/stream.h"
 
@@ -28,6 +28,7 @@ struct stream_call {
 	struct group_call call;
 	void (*then)(struct stream_call *c); /* after an operation has succeeded */
 	struct group_txn *own;               /* of STREAM_WRITE */
+	struct query_request batch; /* of STREAM_EXECUTE, which has no `request`, and a `step` only for an error */
 	struct query_request *pragma;
 	enum pragma_switch which; /* that it sets */
 
@@ -46,6 +47,9 @@ struct stream_call {
 static void free_call(struct stream_call *c)
 {
 	group_txn_abort(c->own, c->h->req->worker);
+	for (size_t i = 0; i < c->batch.statement_count; i++)
+		free((void *)(uintptr_t)c->batch.statements[i].params);
+	free(c->batch.statements);
 	query_request_free(c->request);
 	query_request_free(c->pragma);
 	answer_reader_fini(&c->hasher);
@@ -58,13 +62,13 @@ static void finish(struct stream_call *c, const struct query_error *error, bool 
 {
 	struct hrana *h = c->h;
 
+	if (c->kind == STREAM_EXECUTE)
+		as_query_begin(&c->step, &h->run, h->req->worker->conn, 0);
 	if (error != NULL)
 		c->step.reader.error = *error;
 	else
 		answer_reader_feed(&c->step.reader, c->response.data, c->response.len);
 	as_query_end(&c->step, !c->response.failed);
-	if (error == NULL && c->kind == STREAM_EXECUTE)
-		h->run.at.state.conn.counters = *group_txn_counters(c->t->txn);
 	if (ends && c->t != NULL)
 		stream_end_txn(h, error != NULL ? TXN_FAILED : TXN_NONE);
 	if (pipeline_is_cursor(&h->pipeline) && h->has_sent && atomic_load(http_stream_gone(h->reply)))
@@ -139,6 +143,12 @@ static bool read_on_thread(struct slow_fill *fill, struct query_conn *conn, cons
 	c->sink = sink;
 	limits.ops_max = 0;
 	limits.cancelled = http_stream_gone(fill->stream);
+	if (cut != NULL && c->t != NULL && c->t->cut == NULL && c->t->txn != NULL &&
+	    !group_txn_holds_at(c->t->txn, cut, conn, &limits)) {
+		query_error_set(&fill->error, QUERY_CONFLICT, STREAM_CONFLICT);
+		cut_free(cut);
+		return true;
+	}
 	store_read_at(conn->db, stream->snapshot.is_held ? &stream->snapshot : NULL);
 	counters_set(&conn->counters, &run->at.state.conn.counters);
 	query_error_set(&fill->error, QUERY_INTERNAL, "out of memory");
@@ -229,6 +239,11 @@ static void on_operation(struct http_task *task)
 	log_set_request_id(c->h->req->query->trace_id);
 	if (c->call.end == GROUP_DONE) {
 		c->then(c);
+	} else if (c->call.end == GROUP_NEEDS_CUT) {
+		struct hrana *h = c->h;
+
+		free_call(c);
+		stream_call(h, STREAM_READ);
 	} else if (c->call.end == GROUP_CONFLICT || (c->call.end == GROUP_STATEMENT_FAILED && verifies)) {
 		conflict(c);
 	} else if (c->call.end == GROUP_NOT_MASTER && !error->outcome_unknown) {
@@ -253,38 +268,22 @@ static void on_operation_done(struct group_call *call)
 		http_worker_post(call->worker->worker, &c->task);
 }
 
-/* Puts the result of group_txn_execute() into c->response. */
-static bool take_result(struct stream_call *c)
-{
-	struct query_error error;
-	struct buf list = {0};
-	bool ok;
-
-	c->call.result.index = 0;
-	results_begin(&list, c->request);
-	results_add(&list, &c->call.result);
-	buf_clear(&c->response);
-	ok = !list.failed && results_put_response(&c->response, list.data, list.len, NULL, 0, &error) == QUERY_OK;
-	buf_puts(&c->response, "}");
-	buf_fini(&list);
-	if (!ok)
-		fail(c, QUERY_INTERNAL, "out of memory");
-	return ok;
-}
-
 static void execute_next(struct stream_call *c);
 
 static void on_verified(struct stream_call *c)
 {
 	struct stream_txn *t = c->t;
 	const struct stream_read *read = &t->reads[t->verified_count++];
+	const struct buf *list = c->call.results;
 
-	if (!take_result(c))
+	buf_clear(&c->response);
+	if (results_put_response(&c->response, list->data, list->len, NULL, 0, &c->call.error) != QUERY_OK) {
+		finish(c, &c->call.error, true);
 		return;
+	}
+	buf_puts(&c->response, "}");
 	begin_hash(c, read->request);
 	answer_reader_feed(&c->hasher, c->response.data, c->response.len);
-	for (size_t i = 0; i < t->depth; i++) /* No ROLLBACK TO may forget the read. */
-		t->levels[i].mark = group_txn_mark(t->txn);
 	if (c->hash == read->hash)
 		execute_next(c);
 	else
@@ -299,8 +298,15 @@ static void on_switched(struct stream_call *c)
 
 static void on_executed(struct stream_call *c)
 {
-	if (take_result(c))
-		finish(c, NULL, false);
+	struct hrana *h = c->h;
+
+	if (as_query_put_results(&h->run, h->req->worker->conn, c->call.results, &h->run.error) != QUERY_OK)
+		h->run.next = PLACE_FAILED;
+	h->run.at.state.conn.counters = *group_txn_counters(c->t->txn);
+	for (size_t i = 0; i < c->batch.statement_count; i++)
+		h->run.stream->log.end.bytes += statement_copy_size(&c->batch.statements[i]);
+	free_call(c);
+	hrana_go_on(h);
 }
 
 static void execute(struct stream_call *c, const struct query_request *request, const struct counter_values *counters,
@@ -340,7 +346,32 @@ static void send_switch(struct stream_call *c, const struct conn_state *state)
 		finish(c, &error, true);
 }
 
-/* The statement follows the reads of the cut, and the PRAGMAs that the stream has executed by itself. */
+/* A partition turns foreign keys on inside a savepoint only if it has turned them off there. */
+static bool log_savepoints(struct stream_txn *t, const struct conn_state *state)
+{
+	if (t->depth == 1 && t->levels->is_begin &&
+	    state->switched[SWITCH_FOREIGN_KEYS] == t->before.switched[SWITCH_FOREIGN_KEYS])
+		return true;
+	while (t->logged_depth < t->depth && group_txn_savepoint(t->txn, "SAVEPOINT", t->logged_depth))
+		t->logged_depth++;
+	return t->logged_depth == t->depth;
+}
+
+static void execute_batch(struct stream_call *c)
+{
+	struct stream_run *run = &c->h->run;
+
+	c->call.may_read_cut = c->t->is_lockless;
+	c->batch.role = run->options.role;
+	c->batch.document = c; /* so that an error has its position in the text */
+	memcpy(c->batch.trace_id, c->h->req->query->trace_id, sizeof(c->batch.trace_id));
+	if (as_query_copy_batch(run, group_txn_batch_max(c->t->txn), &c->batch))
+		execute(c, &c->batch, &run->at.state.conn.counters, on_executed);
+	else
+		fail(c, QUERY_INTERNAL, "out of memory");
+}
+
+/* The statement follows the reads of the cut, and the savepoints and PRAGMAs that the stream has executed by itself. */
 static void execute_next(struct stream_call *c)
 {
 	const struct conn_state *state = &c->h->run.at.state.conn;
@@ -350,13 +381,17 @@ static void execute_next(struct stream_call *c)
 		execute(c, t->reads[t->verified_count].request, &t->reads[t->verified_count].counters, on_verified);
 		return;
 	}
+	if (!log_savepoints(t, state)) {
+		fail(c, QUERY_INTERNAL, "out of memory");
+		return;
+	}
 	for (c->which = 0; c->which < SWITCH_COUNT; c->which++) {
 		if (t->switched[c->which] != state->switched[c->which]) {
 			send_switch(c, state);
 			return;
 		}
 	}
-	execute(c, c->request, &state->counters, on_executed);
+	execute_batch(c);
 }
 
 static void on_control(struct stream_call *c)
@@ -382,12 +417,13 @@ static void start_operation(struct stream_call *c)
 		cut_free(c->t->cut);
 		c->t->cut = NULL;
 		store_release(stream->holds, &stream->snapshot);
-		stream->log.end.bytes += c->step.body.len;
 	}
+	if (*txn == NULL && (*txn = group_txn_create(h->req->worker->frontend, h->run.options.role, NULL)) != NULL &&
+	    c->t != NULL)
+		group_txn_set_mode(*txn, c->t->is_lockless ? GROUP_LOCKLESS : GROUP_PRIVATE);
 	if (stream->log.end.has_gap) {
 		conflict(c);
-	} else if (*txn == NULL &&
-		   (*txn = group_txn_create(h->req->worker->frontend, h->run.options.role, NULL)) == NULL) {
+	} else if (*txn == NULL) {
 		fail(c, QUERY_INTERNAL, "out of memory");
 	} else if (c->kind == STREAM_EXECUTE) {
 		execute_next(c);
@@ -411,6 +447,10 @@ void stream_call(struct hrana *h, enum stream_call_kind kind)
 		return;
 	}
 	*c = (struct stream_call){.h = h, .t = h->stream->in_group, .kind = kind};
+	if (kind == STREAM_EXECUTE) {
+		start_operation(c);
+		return;
+	}
 	as_query_begin(&c->step, &h->run, h->req->worker->conn, h->req->deadline_ms - h->req->started_us / 1000);
 	if (parse(c, &c->request, &c->step.body, &error) != QUERY_OK)
 		finish(c, &error, kind >= STREAM_LOCK_ALL);

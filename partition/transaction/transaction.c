@@ -107,13 +107,7 @@ static void succeed(struct group_txn *t)
 	else if (t->op.kind == TXN_OP_WRITE && t->op.results_at == RESULTS_IN_LIST)
 		code =
 		    results_put_response(t->op.response, t->op.results.data, t->op.results.len, NULL, 0, &t->op.error);
-	else if (t->op.kind == TXN_OP_EXECUTE)
-		code = results_merge(&t->op.call->result, &t->op.rows, t->op.results.data, t->op.results.len,
-				     &t->op.error);
-	if (code != QUERY_OK && !txn_commits(t)) {
-		fail(t, GROUP_FAILED);
-		return;
-	}
+	t->op.call->results = &t->op.results;
 	t->op.error.outcome_unknown = true; /* A client must not take a committed write for one that has failed. */
 	txn_count(t, t->count);
 	t->counters = t->op.running;
@@ -126,7 +120,7 @@ static void succeed(struct group_txn *t)
 
 static void rewind_operation(struct group_txn *t)
 {
-	group_txn_cut(t, t->op.start);
+	txn_cut(t, t->op.start);
 	statement_plan_free(t->op.plan);
 	t->op.plan = NULL;
 	t->op.walk = (struct plan_walk){.request = t->op.request};
@@ -173,7 +167,7 @@ static void restart(struct group_txn *t)
 
 static void restart_with_new_catalog(struct group_txn *t)
 {
-	if (t->op.start > 0 || t->has_own_catalog) {
+	if ((t->op.start > 0 && t->next_index > 0) || t->has_own_catalog) {
 		conflict(t);
 		return;
 	}
@@ -214,7 +208,7 @@ static void on_request_error(struct group_txn *t)
 		   (failed > 0 || (t->op.error.code == QUERY_CONSTRAINT && t->op.index > 1))) {
 		while (failed >= 0 && count > 0 && (int)t->entries[count - 1].s.index >= failed)
 			count--;
-		group_txn_cut(t, count);
+		txn_cut(t, count);
 		pending = txn_pending(t, txn_any_partition(t));
 	}
 	if (partition_set_count(pending) == 0) {
@@ -227,23 +221,67 @@ static void on_request_error(struct group_txn *t)
 	txn_open(t, ROUTER_FINDING_FIRST_ERROR, pending);
 }
 
-/* A constraint's error shows what the database holds, and OR FAIL keeps some rows. So such a statement stays in the log
- * if one partition has run all of it. */
+/* Whether one partition has all entries of the operation, and only the last one can fail. */
+static bool is_one_piece(const struct group_txn *t)
+{
+	const struct log_entry *last = &t->entries[t->count - 1];
+
+	for (const struct log_entry *e = t->entries + t->op.start; e < last; e++)
+		if (!e->is_source && (e->s.wants_result || e->s.shown != 0 || e->reporter != last->reporter))
+			return false;
+	return last->s.wants_result && !last->needs_fork && !last->is_control &&
+	       partition_set_count(last->partitions) == 1;
+}
+
+/* An error shows what the database holds, and OR FAIL keeps some rows. So the statement stays in the log if one
+ * partition has run all of it. Otherwise only locks protect what it has shown. */
 static void on_statement_error(struct group_txn *t)
 {
-	struct log_entry *e = &t->entries[t->op.start];
-	bool stays = t->count == t->op.start + 1 && !e->is_source && !e->needs_fork && !e->is_control &&
-		     partition_set_count(e->partitions) == 1 && t->op.error.code == QUERY_CONSTRAINT;
+	bool has_run = t->state == ROUTER_OPENING && t->count > t->op.start;
 
-	if (stays) {
-		e->s.must_fail = true;
-		e->s.wants_result = false;
-		e->unrun = (struct partition_set){0};
+	if (has_run && is_one_piece(t) &&
+	    (t->op.error.code == QUERY_CONSTRAINT || t->op.error.code == QUERY_SQL_ERROR)) {
+		struct step_statement *s = &t->entries[t->count - 1].s;
+
+		s->must_fail = true;
+		s->wants_result = false;
+		s->shown = t->op.error_hash;
+		for (size_t i = t->op.start; i < t->count; i++)
+			t->entries[i].unrun = (struct partition_set){0};
+	} else if (has_run && t->commit.is_lockless) {
+		t->mode = MIN(t->mode, GROUP_PRIVATE);
+		txn_abort(t, ROUTER_ABORTING_TO_RETRY);
+		return;
+	} else {
+		txn_cut(t, t->op.start);
 	}
-	group_txn_cut(t, t->op.start + stays);
 	t->next_index++;
 	t->op.error.statement = -1;
 	end_operation(t, ROUTER_IDLE, GROUP_STATEMENT_FAILED);
+}
+
+static void proceed(struct group_txn *t);
+
+/* Runs the operation again, without the statement of that index and the later ones, but with the first. */
+static void shorten_batch(struct group_txn *t, int index)
+{
+	t->op.batch.statement_count =
+	    (size_t)MAX(1, MIN(index - (int)t->next_index, (int)t->op.batch.statement_count - 1));
+	if (t->commit.outcome != ATTEMPT_OPEN) {
+		txn_abort(t, ROUTER_ABORTING_TO_RETRY);
+		return;
+	}
+	rewind_operation(t);
+	if (t->state == ROUTER_PLANNING)
+		txn_move(t, ROUTER_PAUSED);
+	proceed(t);
+}
+
+/* The partitions must now replay the log. Batches shrink, so that many errors do not take quadratic time. */
+static void on_batch_error(struct group_txn *t)
+{
+	t->batch_max = (t->batch_max + 3) / 4;
+	shorten_batch(t, t->op.error.statement);
 }
 
 static void on_error(struct group_txn *t)
@@ -258,6 +296,8 @@ static void on_error(struct group_txn *t)
 		on_request_error(t);
 	else if (is_statements && (unsigned)t->op.error.statement < t->next_index)
 		conflict(t);
+	else if (is_sql_error(&t->op.error) && t->op.batch.statement_count > 1 && t->log_refusal == QUERY_OK)
+		on_batch_error(t);
 	else if (is_statements && t->op.kind == TXN_OP_EXECUTE && t->commit.outcome == ATTEMPT_OPEN && !t->op.is_broken)
 		on_statement_error(t);
 	else
@@ -296,7 +336,8 @@ static void start_thread(struct group_txn *t)
 	fail(t, GROUP_FAILED);
 }
 
-/* All statements are in the log. A commit needs no `open` steps, because its own steps lock and run what is left. */
+/* All statements are in the log. A commit needs no `open` steps, because its own steps lock and run what is left.
+ * A lockless transaction that has only read has read one snapshot, and needs no commit. */
 static void run_log(struct group_txn *t)
 {
 	struct partition_set unopened = {0};
@@ -306,10 +347,22 @@ static void run_log(struct group_txn *t)
 	t->op.is_planned = true;
 	if (partition_set_count(unopened) > 0)
 		txn_open(t, ROUTER_OPENING, unopened);
-	else if (txn_commits(t) && (t->count > 0 || partition_set_count(t->parts) > 0))
+	else if (txn_commits(t) && (t->count > 0 || partition_set_count(t->parts) > 0) &&
+		 (t->has_written || !t->commit.is_lockless))
 		txn_decide(t);
 	else
 		succeed(t);
+}
+
+/* A later write will repeat the reads of the cut, so it needs a newer snapshot. */
+static void leave_to_cut(struct group_txn *t)
+{
+	if (t->op.index > t->next_index) {
+		shorten_batch(t, (int)t->op.index);
+		return;
+	}
+	txn_release_connections(t, t->op.call->worker);
+	end_operation(t, ROUTER_IDLE, GROUP_NEEDS_CUT);
 }
 
 static void on_planned(struct group_txn *t, enum txn_need need)
@@ -323,6 +376,12 @@ static void on_planned(struct group_txn *t, enum txn_need need)
 		break;
 	case TXN_NEEDS_THREAD:
 		start_thread(t);
+		break;
+	case TXN_NEEDS_LOCKS:
+		txn_abort(t, ROUTER_ABORTING_TO_RETRY);
+		break;
+	case TXN_NEEDS_CUT:
+		leave_to_cut(t);
 		break;
 	case TXN_NEEDS_TIME:
 		pause_and_proceed(t);
@@ -359,7 +418,7 @@ static void proceed(struct group_txn *t)
 		query_error_set(&t->op.error, QUERY_NO_MASTER,
 				"this node is not the master; the request was not executed");
 	} else {
-		on_planned(t, txn_plan(t, call->worker->conn));
+		on_planned(t, t->op.is_planned ? TXN_NEEDS_NOTHING : txn_plan(t, call->worker->conn));
 		return;
 	}
 	fail(t, GROUP_FAILED);
@@ -470,7 +529,8 @@ static void start(struct group_txn *t, struct txn_operation op)
 
 void group_txn_execute(struct group_txn *t, struct group_call *call, const struct query_request *request)
 {
-	start(t, (struct txn_operation){.kind = TXN_OP_EXECUTE, .call = call, .request = request});
+	start(t,
+	      (struct txn_operation){.kind = TXN_OP_EXECUTE, .call = call, .request = &t->op.batch, .batch = *request});
 }
 
 void group_txn_lock_all(struct group_txn *t, struct group_call *call)

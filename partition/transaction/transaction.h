@@ -1,8 +1,8 @@
 /*
  * transaction.h - a transaction over several partitions, at its router.
  *
- * A group_txn has a log of statements for single partitions, and the locks that they need. Each step sends a partition
- * its whole part of the log. If the locks are lost, the transaction takes them again and replays the log.
+ * A group_txn has a log of statements for single partitions, and the locks that they need. The commit sends each
+ * partition its whole part of the log. If the locks are lost, the transaction takes them again and replays the log.
  *
  * Between operations it is plain data, which any one thread may use. An operation starts on an HTTP worker of the
  * master, and calls done() there exactly once, possibly before it returns.
@@ -14,11 +14,20 @@
 #include "common/query/counters.h"
 #include "gateway/front_request.h"
 
+struct cut;
 struct group_txn;
+
+/* Where statements run before the commit. A transaction changes to an earlier mode if a statement needs that. */
+enum group_mode {
+	GROUP_ON_WRITERS, /* under locks; each step repeats the earlier statements */
+	GROUP_PRIVATE,    /* under locks, on a private connection in each partition */
+	GROUP_LOCKLESS,   /* likewise, but only the commit takes locks */
+};
 
 enum group_end {
 	GROUP_DONE,
 	GROUP_STATEMENT_FAILED, /* the statement was undone, and the transaction goes on */
+	GROUP_NEEDS_CUT,        /* see may_read_cut */
 	/* After each of the following the transaction is over, and its locks are free. */
 	GROUP_CONFLICT,   /* it lost its locks, and the catalog or the result of an earlier operation has changed */
 	GROUP_NOT_MASTER, /* this node is no longer the master of a partition */
@@ -31,11 +40,12 @@ struct group_call {
 	uint64_t deadline_ms;
 	const atomic_bool *cancelled; /* the client has left; NULL: never */
 	void (*done)(struct group_call *call);
+	bool
+	    may_read_cut; /* before the first write, a read that needs locks or a second partition is left to the caller */
 
 	enum group_end end;
 	struct query_error error;
-	/* After group_txn_execute(); its rows are valid until the transaction is next used. */
-	struct step_result result;
+	const struct buf *results; /* after group_txn_execute(): a list of results.h, until the next operation */
 	uint64_t lsn;     /* after a commit: the decider's */
 	bool notes_index; /* after group_txn_write(): the partitions have yet to build the request's index */
 };
@@ -48,7 +58,8 @@ void group_txn_free(struct group_txn *t); /* NULL is fine */
 
 /* ---- operations */
 
-/* Runs the only statement of the request under its locks. BEGIN, COMMIT and savepoints are left to the caller. */
+/* Runs the first statement of the request, and as many more as succeed with it. Any error is that of the first. BEGIN,
+ * COMMIT and savepoints are left to the caller. */
 void group_txn_execute(struct group_txn *t, struct group_call *call, const struct query_request *request);
 /* Takes the lock "all" in every partition. */
 void group_txn_lock_all(struct group_txn *t, struct group_call *call);
@@ -63,9 +74,16 @@ void group_txn_abort(struct group_txn *t, struct front_worker *worker);
 
 /* ---- between operations */
 
-/* For savepoints. A cut removes the later statements, and keeps their locks. */
-size_t group_txn_mark(const struct group_txn *t);
-void group_txn_cut(struct group_txn *t, size_t mark);
+void group_txn_set_mode(struct group_txn *t, enum group_mode mode); /* before the first operation */
+size_t group_txn_batch_max(const struct group_txn *t);              /* the most statements for group_txn_execute() */
+
+/* Appends SAVEPOINT, RELEASE or ROLLBACK TO for a level. Level 0 lasts until the commit, which also verifies the results
+ * of the statements that were rolled back. False: no memory. */
+bool group_txn_savepoint(struct group_txn *t, const char *verb, size_t level);
+
+/* After GROUP_NEEDS_CUT: whether the earlier reads have the same results at the cut. It blocks as cut_read() does. */
+bool group_txn_holds_at(struct group_txn *t, struct cut *cut, struct query_conn *c,
+			const struct query_read_limits *limits);
 
 /* After a commit has failed for certain, lets the transaction go on. It takes its locks again when it is next used. */
 void group_txn_reopen(struct group_txn *t);

@@ -1,5 +1,6 @@
 /* transaction_log.c - the statements and claims of a group_txn, and what its steps take from them. */
 #include <assert.h>
+#include <stdio.h>
 #include <stdlib.h>
 
 #include "common/base/array.h"
@@ -78,12 +79,23 @@ bool group_txn_add_trusted(struct group_txn *t, struct partition_set partitions,
 	return true;
 }
 
-size_t group_txn_mark(const struct group_txn *t)
+/* Partitions get it with their next step. A rollback needs one at once, because the router may read there next. */
+bool group_txn_savepoint(struct group_txn *t, const char *verb, size_t level)
 {
-	return t->count;
+	char sql[48];
+	size_t len = (size_t)snprintf(sql, sizeof(sql), "%s s%zu", verb, level);
+	struct log_entry *e = txn_append(t, &(struct query_statement){.sql = sql, .sql_len = len}, false);
+
+	if (e == NULL)
+		return false;
+	e->s.index = t->next_index;
+	e->is_control = t->has_savepoints = true;
+	if (strcmp(verb, "ROLLBACK TO") == 0)
+		e->unrun = t->parts;
+	return true;
 }
 
-void group_txn_cut(struct group_txn *t, size_t mark)
+void txn_cut(struct group_txn *t, size_t mark)
 {
 	assert(txn_commit_is_idle(&t->commit));            /* transaction.c (4) */
 	assert(t->op.call == NULL || mark >= t->op.start); /* transaction.c (5) */
@@ -94,6 +106,8 @@ void group_txn_cut(struct group_txn *t, size_t mark)
 		t->frontend->transaction_bytes -= e->bytes;
 		free(e->memory);
 	}
+	for (unsigned p = 0; t->in != NULL && (p = partition_set_next(t->parts, p)) != 0;)
+		t->in[p].is_current &= t->in[p].sent <= mark;
 	if (t->settled > mark)
 		t->settled = mark;
 	if (t->verified > mark)
@@ -115,10 +129,11 @@ struct counter_values *group_txn_counters(struct group_txn *t)
 bool txn_claim(struct group_txn *t, struct partition_set partitions, const struct partition_claim *claim)
 {
 	for (unsigned p = 0; (p = partition_set_next(partitions, p)) != 0;) {
-		struct partition_claim *part = &t->claims[p], before = *part;
+		struct partition_claim *part = &t->in[p].claim, before = *part;
 
 		partition_set_add(&t->parts, p);
-		if (!catalog_add_part(t->catalog, claim, p, part))
+		if (!catalog_add_part(t->catalog, claim, p, part) ||
+		    (t->mode != GROUP_ON_WRITERS && !catalog_add_part(t->catalog, claim, p, &t->in[p].recent)))
 			return false;
 		if (part->count != before.count || part->all != before.all || part->ordinary != before.ordinary)
 			partition_set_remove(&t->locked, p);
@@ -138,7 +153,7 @@ struct partition_set txn_pending(struct group_txn *t, unsigned any)
 	struct partition_set pending = {0};
 
 	for (struct log_entry *e = t->entries + t->settled; e < t->entries + t->count; e++) {
-		if (e->reporter == 0 && !e->is_source)
+		if (e->reporter == 0 && e->s.wants_result)
 			txn_assign(e, any);
 		pending = partition_set_union(pending, e->unrun);
 		t->settled += partition_set_count(pending) == 0;
@@ -181,23 +196,25 @@ static uint64_t *find_only_key(struct group_txn *t, unsigned partition, size_t *
 
 bool txn_fill_step(struct group_txn *t, unsigned partition, size_t count, struct step *step)
 {
-	bool may_skip = step->kind == STEP_KIND_OPEN && count == t->count && t->op.plan == NULL &&
-			partition_set_has(t->replayed, partition);
+	bool is_verified = step->kind == STEP_KIND_OPEN && partition_set_has(t->replayed, partition);
+	bool may_skip = is_verified && t->mode == GROUP_ON_WRITERS && count == t->count && t->op.plan == NULL;
+	size_t first = step->kind == STEP_KIND_EXECUTE && !step->is_whole ? t->in[partition].sent : 0;
 	size_t from = 0;
 	uint64_t *key = may_skip ? find_only_key(t, partition, &from) : NULL;
 
 	step->router = t->catalog->self;
 	step->role = t->role;
-	step->claim = t->claims[partition];
+	step->claim = t->in[partition].claim;
 	if (key != NULL && from == 0 && !step->claim.all) /* The partition keeps the earlier locks. */
 		step->claim = (struct partition_claim){.keys = key, .count = 1};
 	step->claim.version = t->catalog->version;
 	step->qualifies_columns = t->op.request != NULL && t->op.request->qualifies_columns;
 	step->statement_count = 0;
-	for (const struct log_entry *e = t->entries; e < t->entries + count; e++) {
+	for (const struct log_entry *e = t->entries + first; e < t->entries + count; e++) {
 		struct step_statement *s;
 
-		if (!e->is_control && !partition_set_has(e->partitions, partition))
+		if ((!e->is_control && !partition_set_has(e->partitions, partition)) ||
+		    (is_verified && e->has_only_read))
 			continue;
 		if (key != NULL && e >= t->entries + from && !e->is_control && e->key != *key)
 			continue;
@@ -214,6 +231,25 @@ bool txn_fill_step(struct group_txn *t, unsigned partition, size_t count, struct
 	return true;
 }
 
+static void take_result(struct group_txn *t, struct log_entry *e, struct step_result r)
+{
+	e->s.wants_result = false;
+	e->s.shown = r.shown;
+	e->result = (struct counter_values){r.last_rowid, r.changes, r.total_changes, false};
+	e->has_inserted = r.last_rowid != 0 || r.inserts_zero;
+	e->has_only_read = !r.writes && !e->is_control && !e->s.is_everywhere;
+	t->has_written |= r.writes && !e->is_control; /* A function of an extension may write in a SELECT. */
+	if (!t->has_written)
+		e->rows_hash = txn_hash_rows(&e->s.statement, &r);
+	r.index -= t->next_index;
+	results_add(&t->op.results, &r);
+}
+
+uint64_t txn_hash_rows(const struct query_statement *s, const struct step_result *r)
+{
+	return results_hash(r, sql_has_word(s->sql, s->sql + s->sql_len, "ORDER"));
+}
+
 bool txn_take_reply(struct group_txn *t, unsigned partition, const struct step_reply *reply)
 {
 	const struct step_result *r = reply->results, *end = r + reply->result_count;
@@ -227,11 +263,7 @@ bool txn_take_reply(struct group_txn *t, unsigned partition, const struct step_r
 			continue;
 		if (r == end || r->index != e->s.index)
 			return false;
-		e->s.wants_result = false;
-		e->s.shown = r->shown;
-		e->result = (struct counter_values){r->last_rowid, r->changes, r->total_changes, false};
-		e->has_inserted = r->last_rowid != 0 || r->inserts_zero;
-		results_add(&t->op.results, r++);
+		take_result(t, e, *r++);
 	}
 	if (!failed) {
 		partition_set_add(&t->locked, partition);

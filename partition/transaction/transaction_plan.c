@@ -6,12 +6,15 @@
  */
 #include <inttypes.h>
 #include <stdio.h>
+#include <stdlib.h>
+#include <sys/param.h>
 
 #include "common/base/clock.h"
 #include "common/query/conn.h"
 #include "common/query/ddl/schema_edit.h"
 #include "common/query/typed_rows.h"
 #include "common/rows/results.h"
+#include "partition/snapshot/cut.h"
 #include "partition/transaction/transaction_priv.h"
 #include "partition/write/rewrite_write.h"
 
@@ -91,6 +94,7 @@ struct source {
 	struct group_txn *t;
 	size_t at;      /* its entry, which sees the entries before it */
 	bool is_replay; /* only the hash is wanted */
+	bool is_private; /* it reads on the transaction's private connections */
 	uint64_t hash;
 };
 
@@ -105,8 +109,17 @@ static void put_step(void *arg, unsigned partition, struct buf *out)
 
 	memcpy(step.cluster_id, t->catalog->partitions[partition].cluster_id, sizeof(step.cluster_id));
 	partition_set_add(&t->parts, partition);
-	txn_commit_add_holder(&t->commit, partition);
-	if (txn_fill_step(t, partition, source->at, &step))
+	if (t->commit.is_lockless)
+		step.op = STEP_OP_LOCKLESS;
+	else
+		txn_commit_add_holder(&t->commit, partition);
+	if (source->is_private && t->in[partition].is_current) {
+		step.kind = STEP_KIND_EXECUTE;
+		step.op = STEP_OP_LONG;
+		step.connection = t->in[partition].connection;
+		step.position = t->in[partition].position;
+	}
+	if (txn_fill_step(t, partition, step.kind == STEP_KIND_OPEN ? source->at : 0, &step))
 		step_encode(out, &step);
 	else
 		out->failed = true;
@@ -155,7 +168,7 @@ static enum query_code read_rows(struct source *source, const struct group_reade
 					      .typed = true,
 					      .qualifies_columns =
 						  t->op.request != NULL && t->op.request->qualifies_columns};
-	struct step_result result = {.index = t->op.index};
+	struct step_result result = {.index = t->op.index - t->next_index};
 	enum query_outcome outcome;
 
 	buf_clear(&t->op.rows);
@@ -169,8 +182,7 @@ static enum query_code read_rows(struct source *source, const struct group_reade
 	result.rows = t->op.rows.data + TYPED_ROWS_MAGIC_LEN;
 	result.rows_len = t->op.rows.len - TYPED_ROWS_MAGIC_LEN;
 	if (!txn_commits(t) || source->is_replay)
-		source->hash =
-		    results_hash(&result, sql_has_word(statement.sql, statement.sql + statement.sql_len, "ORDER"));
+		source->hash = txn_hash_rows(&statement, &result);
 	if (!source->is_replay)
 		results_add(&t->op.results, &result);
 	return QUERY_OK;
@@ -243,11 +255,59 @@ static enum txn_need replay_sources(struct group_txn *t, struct planner *own)
 	return TXN_NEEDS_NOTHING;
 }
 
+bool group_txn_holds_at(struct group_txn *t, struct cut *cut, struct query_conn *c,
+			const struct query_read_limits *limits)
+{
+	struct buf *rows = &t->op.rows;
+	bool holds = true;
+
+	for (struct log_entry *e = t->entries; holds && e < t->entries + t->count; e++) {
+		const struct query_request request = {
+		    .role = t->role, .statements = &e->s.statement, .statement_count = 1, .typed = true};
+
+		if (e->is_control)
+			continue;
+		buf_clear(rows);
+		counters_set(&c->counters,
+			     &(struct counter_values){e->s.last_rowid, e->s.changes, e->s.total_changes, false});
+		if (cut_read(cut, c, &request, limits, NULL, 0, rows, &t->op.error) != QUERY_ANSWERED)
+			holds = e->s.must_fail;
+		else
+			holds = (e->is_source ? e->read_hash : e->rows_hash) ==
+				txn_hash_rows(&e->s.statement,
+					      &(struct step_result){.rows = rows->data + TYPED_ROWS_MAGIC_LEN,
+								    .rows_len = rows->len - TYPED_ROWS_MAGIC_LEN});
+	}
+	counters_set(&c->counters, &(struct counter_values){0});
+	return holds;
+}
+
 /* ---- one statement */
 
 static bool is_source(const struct statement_plan *plan)
 {
 	return plan->action == PLAN_READ || plan->action == PLAN_REWRITE;
+}
+
+static bool surely_reads(const struct statement_plan *plan)
+{
+	return is_source(plan) && partition_set_count(plan->partitions) > 0 && plan->with_id == NULL;
+}
+
+/* A private connection may be gone, and generates no ids. So after any error the writers run the statement. */
+static enum query_code add_source(struct source *source, struct planner *planner, const struct statement_plan *plan)
+{
+	struct group_txn *t = source->t;
+
+	source->is_private = t->mode == GROUP_PRIVATE && surely_reads(plan);
+	if (source->is_private) {
+		if (run_source(source, planner, plan) == QUERY_OK)
+			return QUERY_OK;
+		txn_cut(t, source->at + 1);
+		t->locked = (struct partition_set){0}; /* so that the next round restores the connections */
+		source->is_private = false;
+	}
+	return run_source(source, planner, plan);
 }
 
 /* An UPDATE or DELETE has an entry for each partition, because each has its own result. */
@@ -293,9 +353,11 @@ static enum query_code add_statement(struct group_txn *t, struct planner *planne
 		e->s.total_changes = t->op.running.total_changes;
 	}
 	if (e->is_source) {
-		if (run_source(&source, planner, plan) != QUERY_OK)
+		if (add_source(&source, planner, plan) != QUERY_OK)
 			return t->op.error.code;
 		t->entries[source.at].read_hash = source.hash;
+		if (source.hash != 0)
+			t->mode = MIN(t->mode, GROUP_PRIVATE);
 	} else if (plan->action == PLAN_EVERY) {
 		e->partitions = e->unrun = plan->partitions;
 		e->reporter = first;
@@ -377,8 +439,9 @@ static enum query_code add_plan(struct group_txn *t, struct planner *planner, co
  * waiting. */
 static bool needs_open(struct group_txn *t, const struct statement_plan *plan)
 {
-	bool reads = is_source(plan) && ((partition_set_count(plan->partitions) > 0 && plan->with_id == NULL) ||
-					 (t->commit.is_ordered && partition_set_count(t->commit.held) == 0));
+	bool is_retry =
+	    t->commit.is_ordered && partition_set_count(partition_set_union(t->commit.held, t->replayed)) == 0;
+	bool reads = surely_reads(plan) || (is_source(plan) && is_retry);
 
 	return (reads && partition_set_count(t->locked) < partition_set_count(t->parts)) ||
 	       ((reads || plan->uses_counters) && partition_set_count(txn_pending(t, txn_any_partition(t))) > 0);
@@ -393,6 +456,30 @@ static bool is_long(const struct query_request *request)
 	for (size_t i = 0; i < request->statement_count && bytes <= WORKER_SQL_BYTES_MAX; i++)
 		bytes += request->statements[i].sql_len;
 	return bytes > WORKER_SQL_BYTES_MAX;
+}
+
+/* Private connections in two partitions have snapshots of different moments. */
+static bool needs_cut(const struct group_txn *t, const struct statement_plan *plan)
+{
+	return t->op.call->may_read_cut && !t->has_written && !plan->writes &&
+	       (t->mode != GROUP_LOCKLESS || partition_set_count(partition_set_union(t->parts, plan->partitions)) > 1);
+}
+
+/* No commit verifies what the router reads, so that needs locks. Only a writer checks a schema, and skips a dump's ids. */
+static enum group_mode mode_for(const struct statement_plan *plan)
+{
+	const char *sql = plan->statement.sql;
+
+	if (plan->changes_schema ||
+	    (plan->kind == SQL_PRAGMA && (plan->writes || strstr(sql, "ignore_check_constraints") != NULL ||
+					  strstr(sql, "writable_schema") != NULL)))
+		return GROUP_ON_WRITERS;
+	return surely_reads(plan) ? GROUP_PRIVATE : GROUP_LOCKLESS;
+}
+
+static bool lacks_locks(const struct group_txn *t)
+{
+	return t->commit.is_lockless && t->mode != GROUP_LOCKLESS;
 }
 
 /* Sets t->op.plan. Even a short statement may take long to prepare. */
@@ -413,6 +500,12 @@ static enum txn_need plan_guarded(struct group_txn *t, struct planner *planner)
 	t->op.walk = walk;
 	if (t->op.plan == NULL)
 		return TXN_NEEDS_NOTHING;
+	if (needs_cut(t, t->op.plan))
+		return TXN_NEEDS_CUT;
+	t->has_written |= t->op.plan->writes;
+	t->mode = MIN(t->mode, mode_for(t->op.plan));
+	if (lacks_locks(t))
+		return TXN_NEEDS_LOCKS;
 	note_home(t, &t->op.plan->claim);
 	return txn_claim(t, t->op.plan->partitions, &t->op.plan->claim) ? TXN_NEEDS_NOTHING : fail_for_memory(t);
 }
@@ -442,7 +535,7 @@ static enum txn_need plan_statements(struct group_txn *t, struct planner *own)
 		statement_plan_free(t->op.plan);
 		t->op.plan = NULL;
 	}
-	return TXN_NEEDS_NOTHING;
+	return lacks_locks(t) ? TXN_NEEDS_LOCKS : TXN_NEEDS_NOTHING;
 }
 
 /* Runs the statements with foreign keys off, and then fails if any row lacks its parent (see exec_write.c). */
@@ -466,6 +559,17 @@ static enum txn_need plan_dump(struct group_txn *t, struct planner *own)
 	return need;
 }
 
+static bool create_parts(struct group_txn *t)
+{
+	unsigned last = t->catalog->self;
+
+	for (unsigned p = last; (p = partition_set_next(t->catalog->members, p)) != 0;)
+		last = p;
+	/* A caller with its own catalog may also name a cluster that is no member yet. */
+	t->in = calloc((t->has_own_catalog ? PARTITIONS_MAX : last) + 1, sizeof(*t->in));
+	return t->in != NULL;
+}
+
 enum txn_need txn_plan(struct group_txn *t, struct query_conn *c)
 {
 	struct planner *own = NULL;
@@ -477,9 +581,14 @@ enum txn_need txn_plan(struct group_txn *t, struct query_conn *c)
 		return TXN_NEEDS_OTHER_NODE;
 	if (t->catalog == NULL)
 		t->catalog = catalog_ref(planner_catalog(own));
+	if (t->in == NULL && !create_parts(t))
+		return fail_for_memory(t);
 	if (own != NULL && planner_catalog(own)->version != t->catalog->version)
 		return planner_catalog(own)->version < t->catalog->version ? TXN_NEEDS_TIME : TXN_NEEDS_CATALOG;
 	if (t->locks_all && !txn_claim(t, t->catalog->members, &(struct partition_claim){.all = true}))
+		return fail_for_memory(t);
+	if (t->op.kind == TXN_OP_COMMIT && t->has_savepoints && t->count == t->op.start &&
+	    !group_txn_savepoint(t, "RELEASE", 0))
 		return fail_for_memory(t);
 	if (t->op.dump_error.code != QUERY_OK)
 		return plan_dump(t, own);

@@ -15,12 +15,15 @@
 
 #define TXN_RESULTS_BYTES_MAX ((size_t)64 << 20) /* as for a write on one cluster */
 #define TXN_TOO_LARGE         "the answer is larger than 64 MiB, the most a request that writes may return"
+#define TXN_BATCH_MAX         8192
 #define TXN_CLIENT_LEFT       "the client has left; its write was undone"
 
 enum txn_need {
 	TXN_NEEDS_NOTHING, /* all statements are in the log */
 	TXN_NEEDS_OPEN,    /* the next one needs its locks, or the earlier results */
 	TXN_NEEDS_THREAD,
+	TXN_NEEDS_LOCKS, /* the mode has changed, so the lockless attempt must end */
+	TXN_NEEDS_CUT,
 	TXN_NEEDS_TIME,       /* the connection does not see the transaction's catalog yet */
 	TXN_NEEDS_CATALOG,    /* it sees a newer one */
 	TXN_NEEDS_OTHER_NODE, /* it sees none */
@@ -36,11 +39,25 @@ struct log_entry {
 	bool is_control;   /* it runs in every partition that takes part */
 	bool is_source;    /* the router runs it itself, through read.h or rewrite_write.h */
 	bool needs_fork;   /* later statements are planned on a private schema */
-	bool is_dml, has_inserted;
+	bool is_dml, has_inserted, has_only_read;
+	uint64_t rows_hash; /* of a read before the first write, for group_txn_holds_at() */
 	uint64_t key;       /* the hash of the only key that it touches; 0: it may touch other rows */
 	uint64_t read_hash; /* of what a source has made of the rows that it read; 0: it has read none */
 	struct counter_values result;
 	size_t bytes; /* with its memory */
+};
+
+/* The transaction in one partition. */
+struct txn_part {
+	struct partition_claim claim;
+	enum { PART_IDLE, PART_LOCKING, PART_EXECUTING } state; /* while a step of transaction_execute.c is under way */
+
+	/* Its private connection; see struct step. */
+	uint64_t connection, position, snapshot_lsn, stamp;
+	bool is_long;
+	bool is_current; /* it has run the entries before `sent`, and its snapshot is new enough for their locks */
+	size_t sent;
+	struct partition_claim recent; /* what was claimed since then */
 };
 
 /* One call of transaction.h, from its start until done(). The next operation overwrites it. */
@@ -58,11 +75,13 @@ struct txn_operation {
 	unsigned index;                /* of the statement that is planned */
 	bool is_planned;               /* all its statements have entered the log */
 	bool is_broken;                /* a statement's error has ended the transaction in a partition */
+	uint64_t error_hash;           /* `shown` of the statement that has failed */
 	struct counter_values running; /* after the entries before `counted` */
 	size_t counted;
 	struct buf results, rows; /* a list of results.h; the rows of one statement */
 
 	/* The operation keeps these fields across attempts. */
+	struct query_request batch; /* of TXN_OP_EXECUTE: `request`, which may lose its last statements */
 	unsigned tries;
 	char refusal[128];             /* why the last one was given up */
 	bool has_begin;                /* the request has a BEGIN, as a dump does */
@@ -90,6 +109,8 @@ struct group_txn {
 	struct txn_operation op;
 	struct frontend *frontend;
 	enum auth_role role;
+	enum group_mode mode;
+	size_t batch_max;
 	struct remote_asker asker;
 	uint64_t random; /* the state of the generator for seeds and ids */
 
@@ -100,6 +121,7 @@ struct group_txn {
 	size_t settled;                 /* the entries before this one have run in all their partitions */
 	struct counter_values counters; /* before the operation */
 	unsigned next_index;            /* likewise */
+	bool has_written, has_savepoints;
 	bool has_ddl;                   /* an entry has needed the fork */
 	struct planner *fork;           /* has the effect of the entries before `applied` */
 	size_t applied;
@@ -121,7 +143,7 @@ struct group_txn {
 	bool locks_all;             /* since TXN_OP_LOCK_ALL, also under a newer catalog */
 	struct partition_set parts; /* the partitions that take part */
 	unsigned home;              /* the owner of the first key that the request names; 0: none */
-	struct partition_claim claims[PARTITIONS_MAX + 1];
+	struct txn_part *in;        /* by the number of any member; NULL before the first planning */
 };
 
 static inline bool txn_commits(const struct group_txn *t)
@@ -139,6 +161,7 @@ static inline bool is_sql_error(const struct query_error *error)
 uint64_t txn_random(struct group_txn *t);
 /* Appends an entry with a copy of the statement, or with that of the previous entry. It lasts until the next call. */
 struct log_entry *txn_append(struct group_txn *t, const struct query_statement *statement, bool shares);
+void txn_cut(struct group_txn *t, size_t count); /* removes the later entries, and keeps their locks */
 void txn_assign(struct log_entry *e, unsigned partition);
 bool txn_claim(struct group_txn *t, struct partition_set partitions, const struct partition_claim *claim);
 /* A partition that takes part already, or else this one. */
@@ -151,8 +174,18 @@ struct partition_set txn_unopened(struct group_txn *t);
 bool txn_fill_step(struct group_txn *t, unsigned partition, size_t count, struct step *step);
 /* Notes what a partition has answered to a step with its statements. False: the results do not match them. */
 bool txn_take_reply(struct group_txn *t, unsigned partition, const struct step_reply *reply);
+uint64_t txn_hash_rows(const struct query_statement *s, const struct step_result *r); /* never 0 */
 /* Adds the results of the first `count` entries, which have all arrived, to `running`. */
 void txn_count(struct group_txn *t, size_t count);
+
+/* ---- transaction_execute.c */
+
+/* Turns an `open` of commit.h into the next step for that partition. False: memory is short. */
+bool txn_fill_execute(struct group_txn *t, unsigned partition, struct step *step);
+/* Takes the reply to such a step. True: another must follow. Otherwise the reply stands for that to the `open`. */
+bool txn_take_execute(struct group_txn *t, unsigned partition, struct step_reply *reply);
+/* Without a worker, other partitions keep theirs until they expire. */
+void txn_release_connections(struct group_txn *t, struct front_worker *worker);
 
 /* ---- transaction_state.c */
 

@@ -17,6 +17,9 @@ void txn_begin_attempt(struct group_txn *t)
 {
 	assert(t->commit.outcome != ATTEMPT_COMMITTED && t->commit.outcome != ATTEMPT_UNKNOWN); /* transaction.c (2) */
 	txn_commit_begin(&t->commit, clock_wall_us(), txn_random(t));
+	t->commit.is_lockless = t->mode == GROUP_LOCKLESS;
+	for (unsigned p = 0; (p = partition_set_next(t->parts, p)) != 0;)
+		t->in[p].is_current = false;
 	t->locked = t->replayed = (struct partition_set){0};
 	t->verified = 0;
 	id_stock_free(&t->ids); /* their reservation may have been lost with the locks */
@@ -35,6 +38,7 @@ struct group_txn *group_txn_create(struct frontend *f, enum auth_role role, cons
 		return NULL;
 	t->frontend = f;
 	t->role = role;
+	t->batch_max = TXN_BATCH_MAX;
 	t->has_own_catalog = catalog != NULL;
 	t->catalog = catalog != NULL ? catalog_ref(catalog) : NULL;
 	t->asker = (struct remote_asker){.pool = f->options.pool, .access = f->options.access};
@@ -44,16 +48,33 @@ struct group_txn *group_txn_create(struct frontend *f, enum auth_role role, cons
 	return t;
 }
 
+void group_txn_set_mode(struct group_txn *t, enum group_mode mode)
+{
+	t->mode = mode;
+	t->commit.is_lockless = mode == GROUP_LOCKLESS;
+}
+
+size_t group_txn_batch_max(const struct group_txn *t)
+{
+	return t->batch_max;
+}
+
 void group_txn_reopen(struct group_txn *t)
 {
+	txn_cut(t, t->op.start);
 	txn_begin_attempt(t);
 	txn_move(t, ROUTER_IDLE);
 }
 
 void txn_forget_catalog(struct group_txn *t)
 {
-	for (unsigned p = 0; (p = partition_set_next(t->parts, p)) != 0;)
-		claim_fini(&t->claims[p]);
+	txn_release_connections(t, NULL);
+	for (unsigned p = 0; t->in != NULL && (p = partition_set_next(t->parts, p)) != 0;) {
+		claim_fini(&t->in[p].claim);
+		claim_fini(&t->in[p].recent);
+	}
+	free(t->in);
+	t->in = NULL;
 	t->parts = (struct partition_set){0};
 	t->home = 0;
 	id_stock_free(&t->ids);
@@ -69,7 +90,7 @@ void group_txn_free(struct group_txn *t)
 	pthread_mutex_lock(&t->frontend->mutex);
 	LIST_REMOVE(t, listed);
 	pthread_mutex_unlock(&t->frontend->mutex);
-	group_txn_cut(t, 0);
+	txn_cut(t, 0);
 	planner_free(t->fork);
 	txn_forget_catalog(t);
 	remote_asker_fini(&t->asker);

@@ -18,6 +18,7 @@ static enum query_code send_step(struct group_txn *t, struct step_sending *sendi
 				 struct query_error *error)
 {
 	uint64_t now_us = clock_mono_us(), least_ms = now_us / 1000 + ENDING_MS;
+	bool is_ending = step->kind == STEP_KIND_FINISH || step->kind == STEP_KIND_RESOLVE;
 
 	step->request_id = step->kind != STEP_KIND_FINISH ? request_id_of(t) : NULL;
 	if (step->request_id != NULL)
@@ -26,13 +27,13 @@ static enum query_code send_step(struct group_txn *t, struct step_sending *sendi
 	sending->step = step;
 	sending->arg = t;
 	sending->trace_id = t->op.request != NULL ? t->op.request->trace_id : NULL;
-	sending->cancelled = step->kind <= STEP_KIND_DECIDE ? t->op.call->cancelled : NULL;
+	sending->cancelled = is_ending ? NULL : t->op.call->cancelled;
 	if (sending->cancelled != NULL && atomic_load(sending->cancelled))
 		return query_error_set(error, QUERY_TIMEOUT, TXN_CLIENT_LEFT);
 	if (step->kind == STEP_KIND_FINISH && (!step->commits || sending->done == NULL))
 		sending->deadline_ms = least_ms;
 	else
-		sending->deadline_ms = MAX(t->op.call->deadline_ms, step->kind > STEP_KIND_DECIDE ? least_ms : 0);
+		sending->deadline_ms = MAX(t->op.call->deadline_ms, is_ending ? least_ms : 0);
 	t->op.round_us = now_us;
 	return step_send(sending, error);
 }
@@ -53,6 +54,8 @@ static void finish_in_background(struct group_txn *t, struct front_worker *worke
 
 void group_txn_abort(struct group_txn *t, struct front_worker *worker)
 {
+	if (t != NULL)
+		txn_release_connections(t, worker);
 	if (t != NULL && t->commit.outcome == ATTEMPT_OPEN) {
 		txn_commit_abort(&t->commit);
 		finish_in_background(t, worker);
@@ -75,6 +78,7 @@ static void note_reply(struct group_txn *t, unsigned partition, struct step_repl
 /* ---- rounds */
 
 static void run_round(struct group_txn *t);
+static void send_next(struct group_txn *t, unsigned partition, struct step *step);
 
 static void on_reply(void *arg, unsigned partition, struct step_reply *reply)
 {
@@ -83,12 +87,20 @@ static void on_reply(void *arg, unsigned partition, struct step_reply *reply)
 	bool ran = round == ROUND_OPENING || (round == ROUND_PREPARING && partition != t->commit.decider);
 
 	note_reply(t, partition, reply);
+	if (txn_take_execute(t, partition, reply)) {
+		step_reply_fini(reply);
+		send_next(t, partition, &(struct step){STEP_KIND_OPEN, .id = t->commit.id});
+		run_round(t);
+		return;
+	}
+	t->in[partition].state = PART_IDLE;
 	if (round != ROUND_FINISHING && reply->status == STEP_STATUS_COMMITTED) {
 		t->op.call->lsn = reply->lsn;
 		if (!txn_take_reply(t, partition, reply) && t->op.results_at == RESULTS_IN_LIST)
 			t->op.results_at = RESULTS_LOST;
 	} else if ((ran || round == ROUND_DECIDING) && reply->status == STEP_STATUS_FAILED) {
 		t->op.is_broken |= !reply->can_go_on;
+		t->op.error_hash = reply->result_count > 0 ? reply->results[reply->result_count - 1].shown : 0;
 		txn_take_reply(t, partition, reply);
 	} else if (ran && reply->status == STEP_STATUS_OK) {
 		if (!txn_take_reply(t, partition, reply) || t->op.results.failed)
@@ -104,25 +116,36 @@ static void on_reply(void *arg, unsigned partition, struct step_reply *reply)
 	run_round(t);
 }
 
-static enum query_code send_next(struct group_txn *t, unsigned partition, struct step *step, struct query_error *error)
+static bool fill_step(struct group_txn *t, unsigned partition, struct step *step)
 {
 	bool only_locks = t->commit.phase == ROUND_PREPARING && step->kind == STEP_KIND_OPEN;
 
-	if (step->kind <= STEP_KIND_DECIDE && !txn_fill_step(t, partition, only_locks ? 0 : t->count, step))
-		return query_error_set(error, QUERY_INTERNAL, "out of memory");
+	if (t->commit.phase == ROUND_OPENING && (t->mode != GROUP_ON_WRITERS || t->commit.is_lockless))
+		return txn_fill_execute(t, partition, step);
+	t->in[partition].state = PART_IDLE;
 	if (step->kind == STEP_KIND_DECIDE && request_id_of(t) != NULL) {
 		step->other_results = t->op.results.data;
 		step->other_results_len = t->op.results.len;
 	}
-	return send_step(t,
-			 &(struct step_sending){.worker = t->op.call->worker, .partition = partition, .done = on_reply},
-			 step, error);
+	return step->kind > STEP_KIND_DECIDE || txn_fill_step(t, partition, only_locks ? 0 : t->count, step);
+}
+
+static void send_next(struct group_txn *t, unsigned partition, struct step *step)
+{
+	struct step_sending sending = {.worker = t->op.call->worker, .partition = partition, .done = on_reply};
+	struct step_reply unsent = {.status = STEP_STATUS_FAILED};
+
+	if (!fill_step(t, partition, step))
+		query_error_set(&unsent.error, QUERY_INTERNAL, "out of memory");
+	else if (send_step(t, &sending, step, &unsent.error) == QUERY_OK)
+		return;
+	t->in[partition].state = PART_IDLE;
+	txn_commit_on_reply(&t->commit, partition, &unsent);
 }
 
 static void run_round(struct group_txn *t)
 {
 	for (;;) {
-		struct step_reply unsent = {.status = STEP_STATUS_FAILED};
 		struct step step = {0};
 		unsigned p;
 
@@ -132,8 +155,7 @@ static void run_round(struct group_txn *t)
 		p = txn_commit_next(&t->commit, &step);
 		if (p == 0)
 			break;
-		if (send_next(t, p, &step, &unsent.error) != QUERY_OK)
-			txn_commit_on_reply(&t->commit, p, &unsent);
+		send_next(t, p, &step);
 	}
 	if (txn_commit_is_idle(&t->commit))
 		txn_resume(t);
@@ -161,6 +183,7 @@ void txn_decide(struct group_txn *t)
 	unsigned decider = t->op.decider != 0 ? t->op.decider : t->home;
 
 	txn_move(t, ROUTER_COMMITTING);
+	txn_release_connections(t, t->op.call->worker);
 	if (decider == 0)
 		decider = request_id_of(t) != NULL ? generated_id_partition(t->catalog, request_id_of(t))
 						   : txn_any_partition(t);

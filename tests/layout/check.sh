@@ -63,7 +63,7 @@ gateway                        common/feed master/replication master/writer repl
 gateway                        common/partition partition/plan replica/salvage federation/remote
 partition                      common/partition gateway
 partition/router               common/sql common/api common/partition common/query partition/read gateway
-partition/router               common/client federation/remote
+partition/router               common/client common/transaction federation/remote partition/participant
 partition/snapshot             common/sql common/api common/partition common/query common/store common/query/functions
 partition/snapshot             common/rows federation/remote partition/read partition/participant gateway
 partition/snapshot             partition/router

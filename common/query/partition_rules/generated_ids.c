@@ -125,6 +125,7 @@ static int generate(struct query_conn *c, const struct catalog *catalog, const s
 			if (catalog_owner(catalog, hash) != catalog->self)
 				continue;
 			ids->last_key = hash;
+			ids->key_count++;
 		}
 		sqlite3_bind_int64(ids->find, 1, *id); /* neither can fail */
 		sqlite3_bind_int64(ids->find, 2, (int64_t)hash);

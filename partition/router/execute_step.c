@@ -1,0 +1,183 @@
+/*
+ * execute_step.c - a master runs the step `execute`: statements of an open transaction, on its private connection.
+ *
+ * The step stores nothing, and the commit runs the statements again and compares their results. So a step that is lost,
+ * late or repeated costs at most a replay. Each new snapshot gets a random name, which only its own reply has.
+ */
+#include <stdlib.h>
+
+#include "common/base/container.h"
+#include "common/query/partition_rules/group_priv.h"
+#include "common/transaction/conn_pool.h"
+#include "gateway/destinations.h"
+#include "partition/participant/step_statements.h"
+#include "partition/router/send.h"
+
+#define WORKER_STATEMENTS_MAX 100
+
+struct execute {
+	struct frontend *frontend;
+	struct write_job *job;
+	uint64_t ops_max; /* 0 on a slow-query thread */
+	struct step_reply reply;
+	struct buf results;
+	struct slow_fill fill;
+};
+
+static bool note_holder(void *arg, const struct lock_holder *holder)
+{
+	struct step_reply *reply = arg;
+
+	if (holder->prepared != 0 && holder->prepared <= reply->stamp)
+		reply->status = STEP_STATUS_LOCKED;
+	return reply->status == STEP_STATUS_OK;
+}
+
+/* A prepared transaction may have been acknowledged, so a snapshot that lacks its changes is too old. Those that were
+ * prepared after the first step do not count, or a busy key could never be read. Returns an SQLite result code. */
+static int look_for_prepared(struct query_conn *c, const struct step *step, struct step_reply *reply)
+{
+	struct txn_facts facts = {.clock = step->stamp};
+	int rc = step->stamp == 0 ? locks_read_facts(&c->group->locks, step->id, &facts) : SQLITE_OK;
+
+	reply->stamp = facts.clock;
+	return rc == SQLITE_OK ? locks_each_conflict(&c->group->locks, &step->claim, note_holder, reply) : rc;
+}
+
+static bool is_stopping(void *frontend)
+{
+	return atomic_load(&((struct frontend *)frontend)->stopping);
+}
+
+static enum step_status run_statements(struct execute *x, struct query_conn *c)
+{
+	struct write_job *job = x->job;
+	struct query_error *error = &x->reply.error;
+	enum statements_end end;
+	bool is_too_long;
+
+	query_set_write_pace(c, x->ops_max != 0 ? QUERY_BRISK : QUERY_PATIENT);
+	guard_arm(&c->guard, x->ops_max, job->deadline_ms, job->request->cancelled);
+	c->guard.allocations_max = x->ops_max != 0 ? GUARD_BRIEF_ALLOCATIONS : GUARD_MOST_ALLOCATIONS;
+	c->guard.yields = is_stopping;
+	c->guard.yields_arg = x->frontend;
+	end = step_statements_run(c, job->step, &x->results, error);
+	if (end == STATEMENTS_DONE && job->step->query != NULL &&
+	    step_statements_query(c, job->request, &job->answer, error) != QUERY_OK)
+		end = STATEMENTS_STOPPED;
+	is_too_long = c->guard.stop == GUARD_OVER_BUDGET || c->pace.outgrown;
+	c->guard.yields = NULL;
+	guard_disarm(&c->guard);
+	x->reply.can_go_on = end == STATEMENTS_FAILED && conn_in_transaction(c);
+	if (end == STATEMENTS_DONE || end == STATEMENTS_CHANGED)
+		return end == STATEMENTS_DONE ? STEP_STATUS_OK : STEP_STATUS_CHANGED;
+	return is_too_long && !x->reply.can_go_on ? STEP_STATUS_TOO_LONG : STEP_STATUS_FAILED;
+}
+
+static enum step_status run_checked(struct execute *x, struct query_conn *c)
+{
+	const struct step *step = x->job->step;
+	struct step_reply *reply = &x->reply;
+	int rc;
+
+	authorizer_enter(&c->authorizer, AUTHORIZER_STEP);
+	if (step->op & STEP_OP_LOCKLESS && (rc = look_for_prepared(c, step, reply)) != SQLITE_OK) {
+		conn_error(c, rc, &reply->error);
+		return STEP_STATUS_FAILED;
+	}
+	if (reply->status != STEP_STATUS_OK)
+		return reply->status;
+	if (group_begin(c, &step->claim, &reply->error) != QUERY_OK)
+		return reply->error.reason == QUERY_REASON_STALE_CATALOG ? STEP_STATUS_STALE : STEP_STATUS_FAILED;
+	return run_statements(x, c);
+}
+
+static void run(struct execute *x)
+{
+	const struct step *step = x->job->step;
+	struct conn_pool *pool = x->frontend->conns;
+	struct step_reply *reply = &x->reply;
+	uint64_t name = step->connection;
+	struct pooled_conn *p;
+
+	if (step->is_whole)
+		sqlite3_randomness(sizeof(name), &name);
+	name |= CONN_OWNER_GROUP;
+	reply->lsn = store_visible_lsn(x->frontend->options.store);
+	if ((p = conn_pool_take(pool, name, step->position, &reply->error)) == NULL) {
+		reply->status = STEP_STATUS_FAILED;
+		return;
+	}
+	reply->status = p->is_resumed || step->is_whole ? run_checked(x, p->conn) : STEP_STATUS_EVICTED;
+	group_end(p->conn);
+	if (reply->status == STEP_STATUS_OK || reply->can_go_on) {
+		reply->connection = name;
+		conn_pool_keep(pool, p, (step->is_whole ? 0 : step->position) + step->statement_count);
+	} else {
+		conn_pool_release(pool, p);
+	}
+}
+
+/* After any error of a query, the router sends it to the writer. */
+static void finish(struct slow_fill *fill)
+{
+	struct execute *x = CONTAINER_OF(fill, struct execute, fill);
+	struct write_job *job = x->job;
+
+	if (x->reply.status != STEP_STATUS_FAILED)
+		x->reply.error = (struct query_error){.statement = -1};
+	if (job->step->query == NULL) {
+		step_reply_encode_head(&job->answer, &x->reply);
+		buf_put(&job->answer, x->results.data, x->results.len);
+	}
+	if (fill->error.code != QUERY_OK)
+		job->error = fill->error;
+	else if (job->answer.failed || x->results.failed)
+		query_error_set(&job->error, QUERY_INTERNAL, "out of memory");
+	else if (job->step->query != NULL && x->reply.status != STEP_STATUS_OK)
+		query_error_set(&job->error, QUERY_CONFLICT, "the transaction's connection cannot run the query");
+	job->outcome = job->error.code == QUERY_OK ? WRITE_DONE : WRITE_ERROR;
+	buf_fini(&x->results);
+	free(x);
+	job->done(job);
+}
+
+static bool run_on_thread(struct slow_fill *fill, struct query_conn *c, const struct query_sink *sink)
+{
+	(void)c;
+	(void)sink;
+	run(CONTAINER_OF(fill, struct execute, fill));
+	return true;
+}
+
+enum query_code execute_step(struct front_worker *w, struct write_job *job, struct query_error *error)
+{
+	const struct step *step = job->step;
+	struct txn_facts facts = {.stored = STORED_OPEN};
+	struct execute *x;
+	int rc;
+
+	if (step->connection != 0 && (step->is_whole || step->op & STEP_OP_RELEASE))
+		conn_pool_drop(w->frontend->conns, step->connection | CONN_OWNER_GROUP);
+	if (!(step->op & (STEP_OP_LOCKLESS | STEP_OP_RELEASE)) &&
+	    (rc = locks_read_facts(&w->locks, step->id, &facts)) != SQLITE_OK)
+		return conn_error(w->conn, rc, error);
+	if ((x = malloc(sizeof(*x))) == NULL)
+		return query_error_set(error, QUERY_INTERNAL, "out of memory");
+	*x = (struct execute){w->frontend, job,
+			      .fill = {.request = job->request,
+				       .deadline_ms = job->deadline_ms,
+				       .read = run_on_thread,
+				       .must_stay = true,
+				       .done = finish}};
+	if (facts.stored != STORED_OPEN || step->op & STEP_OP_RELEASE) {
+		x->reply.status = STEP_STATUS_ABORTED;
+	} else if (!(step->op & STEP_OP_LONG) && step->statement_count <= WORKER_STATEMENTS_MAX) {
+		x->ops_max = w->frontend->options.config->query.inline_ops;
+		run(x);
+	} else if (slow_step_submit(w, w->frontend->slow_pool, &x->fill)) {
+		return QUERY_OK;
+	}
+	finish(&x->fill);
+	return QUERY_OK;
+}

@@ -1,0 +1,105 @@
+/*
+ * transaction_execute.c - runs the statements of a group_txn on its private connections in the partitions.
+ *
+ * One `open` of commit.h becomes several steps. An `open` without statements takes the new locks, if there are any.
+ * Then `execute` has the statements that the connection has not run yet. It has the whole log instead, for a new
+ * snapshot, if the connection is gone, or if a newly locked key has changed since its snapshot.
+ */
+#include "common/base/clock.h"
+#include "common/base/log.h"
+#include "common/transaction/conn_pool.h"
+#include "partition/router/send.h"
+#include "partition/transaction/transaction_priv.h"
+
+bool txn_fill_execute(struct group_txn *t, unsigned partition, struct step *step)
+{
+	struct txn_part *part = &t->in[partition];
+	bool is_lockless = t->commit.is_lockless;
+	bool locks = part->state == PART_IDLE && !is_lockless && !partition_set_has(t->locked, partition);
+
+	part->state = locks ? PART_LOCKING : PART_EXECUTING;
+	if (!locks)
+		*step = (struct step){STEP_KIND_EXECUTE,
+				      .id = step->id,
+				      .connection = part->connection,
+				      .position = part->position,
+				      .stamp = part->stamp,
+				      .is_whole = !part->is_current,
+				      .op = (is_lockless ? STEP_OP_LOCKLESS : 0) | (part->is_long ? STEP_OP_LONG : 0)};
+	if (!txn_fill_step(t, partition, locks ? 0 : t->count, step))
+		return false;
+	if (part->is_current && !part->claim.all) {
+		step->claim = part->recent;
+		step->claim.version = t->catalog->version;
+	}
+	if (!locks)
+		part->position = (step->is_whole ? 0 : part->position) + step->statement_count;
+	return true;
+}
+
+/* A node of release 0.3.0 does not know the step, and a private connection has less room than the writer. */
+static bool needs_writer(const struct txn_part *part, const struct step_reply *reply)
+{
+	enum query_code code = reply->error.code;
+
+	return (reply->status == STEP_STATUS_TOO_LONG && part->is_long) || code == QUERY_TOO_LARGE ||
+	       code == QUERY_OVERLOADED || code == QUERY_INTERNAL || (code == QUERY_BAD_REQUEST && !reply->can_go_on);
+}
+
+static bool on_executed(struct group_txn *t, unsigned partition, struct step_reply *reply)
+{
+	struct txn_part *part = &t->in[partition];
+
+	if (!part->is_current)
+		part->snapshot_lsn = reply->lsn;
+	if (part->stamp == 0)
+		part->stamp = reply->stamp;
+	if ((part->is_current = reply->connection != 0))
+		part->connection = reply->connection;
+	part->sent = t->count;
+	if (reply->status == STEP_STATUS_OK && t->op.plan == NULL) /* A plan that waits has made its claim already. */
+		claim_fini(&part->recent);
+	if (reply->status == STEP_STATUS_EVICTED) /* The partition has counted this replay. */
+		part->position = 0;
+	if (needs_writer(part, reply)) {
+		txn_commit_add_holder(&t->commit, partition); /* It may have ignored STEP_OP_LOCKLESS. */
+		t->mode = GROUP_ON_WRITERS;
+		reply->status = STEP_STATUS_ABORTED;
+		return !t->commit.is_lockless;
+	}
+	part->is_long |= reply->status == STEP_STATUS_TOO_LONG;
+	return reply->status == STEP_STATUS_EVICTED || reply->status == STEP_STATUS_TOO_LONG;
+}
+
+bool txn_take_execute(struct group_txn *t, unsigned partition, struct step_reply *reply)
+{
+	struct txn_part *part = &t->in[partition];
+
+	if (part->state == PART_EXECUTING)
+		return on_executed(t, partition, reply);
+	if (part->state == PART_IDLE || reply->status != STEP_STATUS_OK)
+		return false;
+	txn_commit_add_holder(&t->commit, partition);
+	part->is_current &= reply->lsn <= part->snapshot_lsn;
+	return true;
+}
+
+void txn_release_connections(struct group_txn *t, struct front_worker *worker)
+{
+	for (unsigned p = 0; t->in != NULL && (p = partition_set_next(t->parts, p)) != 0;) {
+		struct txn_part *part = &t->in[p];
+		const struct step step = {STEP_KIND_EXECUTE, .op = STEP_OP_RELEASE, .connection = part->connection};
+		const struct step_sending sending = {worker, t->catalog, p, &step,
+						     .deadline_ms = clock_coarse_ms() + CONN_POOL_IDLE_MS};
+		struct query_error error;
+
+		part->is_current = false;
+		if (part->connection == 0)
+			continue;
+		if (p == t->catalog->self)
+			conn_pool_drop(t->frontend->conns, part->connection);
+		else if (worker != NULL && step_send(&sending, &error) != QUERY_OK)
+			log_debug("a connection was not released in partition %u: %s", p, error.message);
+		part->connection = 0;
+	}
+}
