@@ -33,6 +33,8 @@
 #include "common/store/store_internal.h"
 
 #define CHANGE_COUNTER_OFFSET 24 /* in page 1; what SQLite compares to learn whether its cache is current */
+/* A trial's cache is empty after each commit. It copies its first pages from the mapping, without a system call. */
+#define TRIAL_MAPPED_PAGES 256
 
 /* Whether what f commits becomes a record. */
 static bool writes_tip(const struct db_file *f)
@@ -110,9 +112,9 @@ static int read_page(struct db_file *f, uint32_t pgno, size_t offset, size_t len
 
 	if (f->read_set != NULL)
 		read_set_add(f, pgno);
-	if (page == NULL && len == WAL_PAGE_SIZE)
+	if (page == NULL && len == WAL_PAGE_SIZE && (f->kind != DB_TRIAL || f->fetches++ >= TRIAL_MAPPED_PAGES))
 		return read_stored(f, pgno, out);
-	if (page == NULL) /* a part of the header, which every transaction begins with */
+	if (page == NULL) /* such a trial's page, or a part of the header, which every transaction begins with */
 		page = f->round != NULL ? fetch_checked(f, pgno)
 					: store_checked_page(f->store, pgno, lsn_seen(f), CHECK_UNNOTED);
 	if (page == NULL) {

@@ -13,6 +13,7 @@
 #define KEPT_BYTES_MAX ((size_t)48 << 20)
 #define CONN_BYTES     ((size_t)128 << 10) /* what SQLite's counters leave out */
 #define ACTIVE_MS      500                 /* a transaction that is idle for longer makes room for any other */
+#define SPARE_MS       60000               /* a new connection has to read the schema and prepare its statements */
 #define MEASURE_MS     1000                /* measuring a schema walks all of it */
 
 TAILQ_HEAD(conn_list, pooled_conn);
@@ -203,7 +204,7 @@ static struct pooled_conn *take_expired(struct conn_pool *pool, uint64_t keep_ls
 	if (p != NULL) {
 		remove_kept(pool, p);
 		pool->counters.evictions++;
-	} else if ((spare = TAILQ_FIRST(&pool->spare)) != NULL && spare->used_ms + CONN_POOL_IDLE_MS <= now_ms) {
+	} else if ((spare = TAILQ_FIRST(&pool->spare)) != NULL && spare->used_ms + SPARE_MS <= now_ms) {
 		TAILQ_REMOVE(&pool->spare, spare, listed);
 		p = spare;
 	}

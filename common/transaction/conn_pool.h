@@ -45,7 +45,7 @@ void conn_pool_release(struct conn_pool *pool, struct pooled_conn *p);
 
 void conn_pool_drop(struct conn_pool *pool, uint64_t owner); /* rolls back its transaction, if it is kept */
 
-/* Closes the connections that were idle for CONN_POOL_IDLE_MS, or whose transaction began before keep_lsn. */
+/* Evicts transactions that were idle for CONN_POOL_IDLE_MS or began before keep_lsn, and closes unused connections. */
 void conn_pool_sweep(struct conn_pool *pool, uint64_t keep_lsn, uint64_t now_ms);
 
 struct conn_pool_counters conn_pool_get_counters(struct conn_pool *pool);

@@ -19,7 +19,7 @@ static enum place outside_transaction(const struct place_facts *f)
 /* A transaction that cannot end in this request. */
 static enum place for_lasting_write(const struct place_facts *f)
 {
-	return f->begin == BEGIN_CONCURRENT && f->log_is_short ? PLACE_PRIVATE : PLACE_LOCK;
+	return f->begin == BEGIN_CONCURRENT && f->may_stay_private ? PLACE_PRIVATE : PLACE_LOCK;
 }
 
 enum place place_of(const struct place_facts *f)

@@ -2,7 +2,7 @@
  * place.h - where the next statement of a stream runs.
  *
  * The whole decision, and pure. A stream owns no connection: its statements run in segments, each on a connection that
- * belongs to a thread of the node.
+ * belongs to a thread of the node or to the pool.
  */
 #ifndef GRIZZLY_COMMON_TRANSACTION_PLACE_H
 #define GRIZZLY_COMMON_TRANSACTION_PLACE_H
@@ -12,7 +12,7 @@
 enum place {
 	PLACE_READER,      /* an HTTP worker's connection, under a budget */
 	PLACE_SLOW_READER, /* a slow-query thread's, which can send rows as they come */
-	PLACE_PRIVATE,     /* an HTTP worker's connection for writes that nobody else sees, and that are undone */
+	PLACE_PRIVATE,     /* a connection of conn_pool.h, on an HTTP worker: nobody else sees its writes */
 	PLACE_BATCH,       /* the writer's, in the group commit: no transaction stays open */
 	PLACE_LOCK,        /* the writer's, with the write lock */
 	PLACE_QUERY,       /* as a request to /query (as_query.h) */
@@ -24,7 +24,7 @@ enum place {
 enum txn_state {
 	TXN_NONE,
 	TXN_OPEN,    /* between segments it has only read, on a snapshot that the stream holds */
-	TXN_PRIVATE, /* BEGIN CONCURRENT has written, which only its log knows */
+	TXN_PRIVATE, /* BEGIN CONCURRENT has written, in its log and perhaps on a kept connection */
 	TXN_LOCK,    /* it has the write lock, and the writer has its log */
 	TXN_GROUP,   /* it is in a group of partitions, and the gateway has its state */
 	TXN_FAILED,  /* undone: every statement but ROLLBACK fails */
@@ -35,7 +35,7 @@ struct place_facts {
 	enum txn_state txn;
 	enum begin_kind begin; /* of the open transaction, or of the statement that opens one */
 	bool has_temporaries;
-	bool log_is_short;
+	bool may_stay_private; /* see txn_log.h */
 
 	/* The statement, and what follows it in the request. */
 	enum sql_kind kind;

@@ -12,6 +12,8 @@
 #include "common/transaction/as_query.h"
 #include "common/transaction/temporaries.h"
 
+#define READER_EFFECTS_MAX 1000 /* a reader replays them with each request */
+
 /* ---- moving through the steps */
 
 bool run_go_back(struct stream_run *run, const struct run_point *point)
@@ -206,7 +208,7 @@ static bool moves_on(struct segment *g, const struct statement_text *text, bool 
 					  .txn = state->txn,
 					  .begin = state->begin,
 					  .has_temporaries = has_temporaries,
-					  .log_is_short = txn_log_is_short(g->log),
+					  .may_stay_private = txn_log_may_stay_private(g->log),
 					  .kind = text->kind,
 					  .writes = writes && run->options.role >= AUTH_WRITE && !is_readonly(state),
 					  .is_for_query = state->txn == TXN_NONE &&
@@ -306,7 +308,7 @@ static void log_statement(struct segment *g, const struct execution *x, enum sql
 	}
 	if (kind == SQL_PRAGMA || (x->has_effect && sql_may_change_schema(kind)))
 		log->end.has_schema_sql = true;
-	if (!txn_log_add(log, x, ops) && !g->on.may_write)
+	if ((!txn_log_add(log, x, ops) || log->end.effect_count > READER_EFFECTS_MAX) && !g->on.may_write)
 		fail_request(g, QUERY_TOO_LARGE, "a transaction that only reads has too many savepoints and PRAGMAs");
 }
 
@@ -475,6 +477,12 @@ static void place_and_run(struct segment *g, struct query_statement statement, s
 	}
 	if (moves_on(g, &text, sql_surely_writes(text.kind)))
 		return;
+	/* A long replay could move to the write lock and meet a conflict there. */
+	if (text.kind == SQL_ROLLBACK && g->place == PLACE_PRIVATE && !g->has_entered && !txn_log_is_short(g->log)) {
+		end_transaction(g, TXN_NONE);
+		run_pass_without_rows(run);
+		return;
+	}
 	use_snapshot(g, &text);
 	/* A transaction that has itself made the cluster a partition goes on; its COMMIT checks the schema's rules. */
 	if ((!g->has_entered || run->at.state.txn == TXN_NONE) && finds_group(g, &text)) {

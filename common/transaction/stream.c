@@ -8,6 +8,9 @@
 #include "common/transaction/segment.h"
 #include "common/transaction/temporaries.h"
 
+/* Times a reader's budget, because a private segment that exceeds it takes the write lock. */
+#define PRIVATE_BUDGETS 5
+
 void stream_fini(struct stream *s)
 {
 	if (s->state.txn == TXN_PRIVATE)
@@ -121,8 +124,11 @@ static void run_guarded(struct segment *g, const struct query_read_limits *limit
 static void redirect(struct segment *g, const struct txn_log_mark *before)
 {
 	struct stream_run *run = g->run;
-	bool is_long = run->next != PLACE_FAILED && run->at.state.txn == TXN_PRIVATE && !txn_log_is_short(g->log);
+	bool is_long =
+	    run->next != PLACE_FAILED && run->at.state.txn == TXN_PRIVATE && !txn_log_may_stay_private(g->log);
 
+	if (g->is_over_budget) /* the budget may have ended while the schema was read */
+		statement_cache_forget_old_schema(g->on.conn->cache);
 	if (g->place == PLACE_PRIVATE && (g->is_over_budget || is_long)) {
 		txn_log_cut(g->log, before);
 		run_go_back(run, &run->start);
@@ -156,8 +162,6 @@ void stream_run_read(struct stream_run *run, struct query_conn *c, const struct 
 		conn_state_reset(c);
 	if (run->stream->snapshot.is_held)
 		store_read_at(c->db, NULL);
-	if (g.is_over_budget)
-		statement_cache_forget_old_schema(c->cache); /* the budget may have ended while the schema was read */
 	redirect(&g, &before);
 }
 
@@ -176,11 +180,11 @@ void stream_run_private(struct stream_run *run)
 	}
 	g.on = (struct executor){.conn = p->conn, .pace = QUERY_BRISK, .may_write = true};
 	g.has_entered = p->is_resumed;
+	if (!p->is_resumed)
+		s->log.end.replayed += before.effect_count;
+	limits.ops_max *= PRIVATE_BUDGETS;
 	limits.bytes_max = WORKER_ANSWER_BYTES_MAX;
-	limits.cancelled = NULL;
 	run_guarded(&g, &limits);
-	if (g.is_over_budget)
-		statement_cache_forget_old_schema(p->conn->cache);
 	redirect(&g, &before);
 	if (run->next == PLACE_DONE && run->at.state.txn == TXN_PRIVATE)
 		conn_pool_keep(s->conns, p, s->log.end.count);

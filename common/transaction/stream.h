@@ -3,7 +3,8 @@
  *
  * A stream is only data. A run executes the pipeline in segments, each at one place (place.h): the segment puts the
  * stream's settings on the place's connection, replays the open transaction (txn_log.h), runs steps until one belongs
- * elsewhere, and leaves the connection clean. The caller then takes the run to run->next.
+ * elsewhere, and leaves the connection clean. The caller then takes the run to run->next. In PLACE_PRIVATE and
+ * PLACE_LOCK the transaction stays open on the connection instead, so the next segment usually needs no replay.
  *
  * One thread at a time. Invariants:
  * (1) A segment in PLACE_BATCH may be repeated, as the writer does with any request, until stream_run_go_on().

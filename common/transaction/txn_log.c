@@ -7,6 +7,11 @@
 /* A write that makes a short log take longer than this counts as one that changes what it shows. */
 #define CHECK_OPS_MAX (10 * TXN_LOG_SHORT_OPS)
 
+/* The replay at COMMIT should fit into the writer's time slice, and evictions must not make the time quadratic. */
+#define PRIVATE_OPS_MAX      500000
+#define PRIVATE_BYTES_MAX    ((size_t)2 << 20)
+#define PRIVATE_REPLAYED_MAX 10000
+
 /* One allocation: behind params lie the bytes that the pointers lead to. */
 struct txn_entry {
 	struct txn_entry *next, *next_effect;
@@ -107,8 +112,7 @@ bool txn_log_add(struct txn_log *log, const struct execution *x, uint64_t ops)
 {
 	struct txn_log_mark *end = &log->end;
 	size_t size = entry_size(x), most = TXN_LOG_BYTES_MAX + (x->has_effect ? TXN_LOG_SHORT_BYTES : 0);
-	bool fits = !x->random->ran_out && end->bytes + size <= most &&
-		    !(x->has_effect && end->effect_count == TXN_LOG_EFFECTS_MAX);
+	bool fits = !x->random->ran_out && end->bytes + size <= most;
 	struct txn_entry *e = fits ? malloc(size) : NULL;
 
 	if (e == NULL) {
@@ -152,6 +156,14 @@ bool txn_log_is_short(const struct txn_log *log)
 
 	return !end->has_gap && !end->has_schema_sql && end->count <= TXN_LOG_SHORT_COUNT &&
 	       end->ops <= TXN_LOG_SHORT_OPS && end->bytes <= TXN_LOG_SHORT_BYTES;
+}
+
+bool txn_log_may_stay_private(const struct txn_log *log)
+{
+	const struct txn_log_mark *end = &log->end;
+
+	return !end->has_gap && !end->has_schema_sql && end->ops <= PRIVATE_OPS_MAX &&
+	       end->bytes <= PRIVATE_BYTES_MAX && end->replayed <= PRIVATE_REPLAYED_MAX;
 }
 
 /* ---- replays */

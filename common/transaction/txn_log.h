@@ -10,13 +10,12 @@
 
 #include "common/transaction/execution.h"
 
-/* Up to here a log is short: cheap enough to replay with every request, in about a millisecond. */
+/* Up to here a log is short: cheap enough to replay after each batch of other writes, in about a millisecond. */
 #define TXN_LOG_SHORT_COUNT 64
 #define TXN_LOG_SHORT_OPS   20000
 #define TXN_LOG_SHORT_BYTES ((size_t)256 << 10)
 
-#define TXN_LOG_BYTES_MAX   ((size_t)16 << 20) /* beyond it reads are not logged, and the log has a gap */
-#define TXN_LOG_EFFECTS_MAX 1000
+#define TXN_LOG_BYTES_MAX ((size_t)16 << 20) /* beyond it reads are not logged, and the log has a gap */
 
 /* What SQLite keeps in a connection from statement to statement. A stream takes it along. */
 struct conn_state {
@@ -39,6 +38,7 @@ struct txn_log_mark {
 	struct txn_entry *last, *last_effect;
 	size_t count, effect_count, bytes;
 	uint64_t ops;
+	size_t replayed;     /* statements that were repeated on private connections */
 	bool has_gap;        /* something was shown that is not logged: no replay can prove it unchanged */
 	bool has_schema_sql; /* DDL or a PRAGMA, which make a connection prepare its statements anew */
 };
@@ -57,6 +57,8 @@ bool txn_log_add(struct txn_log *log, const struct execution *x, uint64_t ops);
 void txn_log_cut(struct txn_log *log, const struct txn_log_mark *mark);
 void txn_log_clear(struct txn_log *log);
 bool txn_log_is_short(const struct txn_log *log);
+/* Whether a concurrent transaction may continue without the write lock. */
+bool txn_log_may_stay_private(const struct txn_log *log);
 
 enum replay_scope {
 	REPLAY_EFFECTS, /* on the snapshot that the statements had: reads need not be repeated */

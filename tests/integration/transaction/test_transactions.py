@@ -143,7 +143,11 @@ def concurrent_transactions_wait_for_nobody_and_conflict_at_commit(c):
     second.run("ROLLBACK")
     assert blind.run("COMMIT").rows("SELECT n FROM a") == [(2,), (1,)] and turns(c, "finished") == before
     first.run("BEGIN CONCURRENT", *[RAISE] * 70, "COMMIT")
-    assert c.query(READ).value == 72 and turns(c, "finished") == before + 1, "a long one takes the turn"
+    assert c.query(READ).value == 72 and turns(c, "finished") == before
+    first.run("BEGIN CONCURRENT")
+    for _ in range(25):
+        first.pipeline(*[execute(RAISE)] * 400)
+    assert first.run("COMMIT").value(READ) == 10072 and turns(c, "finished") == before + 1, "a long one takes the lock"
 
 
 @scenario(shared=True)
