@@ -76,3 +76,16 @@ def repeated_replays_end_at_the_write_lock(c):
     assert 0 < metric(c, None, "transaction_replays_total") < 30
     assert s.run("COMMIT").value(COUNT, 1) == 440
     assert begin(c, 1, 400).run("ROLLBACK").value(COUNT, 1) == 440
+
+
+@scenario(replicas=1)
+def a_former_master_releases_its_connections(c):
+    c.ok(TABLE)
+    c.wait_all_up()
+    former, s = c.master(), begin(c, 1)
+    assert c.command("switchover").returncode == 0
+    c.wait_writable()
+    c.wait(lambda: metric(c, former, "transaction_connections") == 0, 20, "the connection to be released")
+    with fails("STREAM_EXPIRED"):
+        s.run("COMMIT")
+    assert begin(c, 1).run("COMMIT").value(COUNT, 1) == 1

@@ -119,7 +119,9 @@ def a_guarded_turn_stops_only_writes_that_change_what_it_was_shown(c):
 def a_long_transaction_has_the_turn_exclusively(c):
     fresh(c)
     s = open_stream(c).run("BEGIN IMMEDIATE")
-    for _ in range(100):
+    s.pipeline(*[execute(RAISE)] * 60)
+    c.ok("UPDATE a SET n = 0 WHERE id = 2")  # the transaction is still small
+    for _ in range(94):
         s.pipeline(*[execute(RAISE)] * 10)
     other = waiting(c, c.ok, ELSEWHERE)
     s.run("SAVEPOINT s", "DROP TABLE a", "ROLLBACK TO s", "ALTER TABLE a ADD more")
