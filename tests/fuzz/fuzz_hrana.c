@@ -226,12 +226,14 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 
 	if (store == NULL)
 		open_all();
-	stream.holds = holds, .conns = conns;
+	stream.holds = holds;
+	stream.conns = conns;
 	while (size > 0 && (line_end = memchr(p, '\n', size)) != NULL && run_line(&stream, p, line_end)) {
 		size -= (size_t)(line_end + 1 - p);
 		p = line_end + 1;
 	}
 	leave_lock(false);
 	stream_fini(&stream);
+	FUZZ_CHECK(conn_pool_get_counters(conns).kept == 0);
 	return 0;
 }
