@@ -2,7 +2,7 @@
 """Real processes under attack: clients that remember, faults that a seed decides, and a judgement of what was told.
 
     chaos.py --build-dir B [--seed N] [--seconds S] [--workload NAME|all] [--runs R] [--keep DIR]
-             [--links FORM] [--hosts] [--lease-ms N] [--pause-ms N]
+             [--links FORM] [--hosts] [--lease-ms N] [--pause-ms N] [--pool tiny|default] [--reserve-rowids on|off]
     chaos.py --check HISTORY       judges a register's history once more
 
 A run: a cluster of three nodes, its data on a small file system of its own where mounting is permitted; clients that
@@ -41,6 +41,7 @@ from support import certs  # noqa: E402
 import checks  # noqa: E402
 import history  # noqa: E402
 import schedule  # noqa: E402
+import transactions  # noqa: E402
 import workloads  # noqa: E402
 from support.cluster import ClusterError, Skip, remove_directory  # noqa: E402
 from breaker import Breaker  # noqa: E402
@@ -100,6 +101,7 @@ class Run:
             print("\n".join(schedule.describe(faults)))
         sys.stdout.flush()
         settings = dict(SETTINGS, durability=self.options.durability,
+                        query=SETTINGS["query"] | transactions.query_settings(self.options, self.seed),
                         replication={"local": "ipc" if links == "ipc" else "tcp"})
         try:
             return self.attack(self.set_up(settings, links, faults))
@@ -184,6 +186,8 @@ class Run:
             c.wait(lambda: all(w.oks > n or not w.is_alive() for w, n in zip(workers, before)), 40,
                    "every client to be served again")
             c.wait_all_up(60)
+            if "serial" in self.options.workloads:
+                transactions.await_evictions(self.ctx.clusters)
         except ClusterError as e:
             return ["does not recover: %s" % e]
         return []
@@ -342,6 +346,7 @@ def main():
     parser.add_argument("--keep", metavar="DIR", help="where failed runs leave their files (BUILD-DIR/chaos-failures)")
     parser.add_argument("--verbose", action="store_true", help="print the schedule and what was done")
     parser.add_argument("--check", metavar="HISTORY", help="judge a recorded history of registers, run nothing")
+    transactions.add_options(parser)
     options = parser.parse_args()
     if options.check:
         return check_again(options.check)

@@ -42,8 +42,8 @@ count() {
 }
 
 # Both at once: the attack over hosts mostly waits for leases.
-attack --hosts --pause-ms 10 &
-attack
+attack --hosts --pause-ms 10 --pool default &
+attack --pool tiny
 count $?
 wait $!
 count $?

@@ -23,6 +23,7 @@ HERE = os.path.dirname(os.path.abspath(__file__))
 sys.dont_write_bytecode = True
 sys.path.insert(0, os.path.dirname(HERE))
 
+import transactions  # noqa: E402
 from breaker import Breaker  # noqa: E402
 from lifecycle_model import ARCHIVE_PROBLEMS, COLUMNS, TABLES, Life  # noqa: E402
 from schedule import Fault  # noqa: E402
@@ -280,11 +281,13 @@ ACTIONS = {action.__name__: action for action in (
 
 def live(ctx, options):
     """Each round has every action once, in a random order."""
-    life, started, names = Life(ctx, random.Random(options.seed)), time.monotonic(), []
+    life = Life(ctx, random.Random(options.seed), transactions.query_settings(options, options.seed))
+    started, names = time.monotonic(), []
     life.check()
     while time.monotonic() - started < options.seconds:
         names = names or life.dice.sample(options.actions, len(options.actions))
         print("%8.1f %s" % (time.monotonic() - started, names[-1]), flush=True)
+        life.overlap_transactions()
         life.work()
         ACTIONS[names.pop()](life)
         life.check()
@@ -300,6 +303,7 @@ def main():
     parser.add_argument("--seed", type=int, default=random.SystemRandom().randrange(1 << 31))
     parser.add_argument("--seconds", type=float, default=60)
     parser.add_argument("--actions", nargs="+", choices=ACTIONS, default=list(ACTIONS))
+    transactions.add_options(parser)
     options = parser.parse_args()
     signal.signal(signal.SIGTERM, lambda *_: sys.exit(143))
     ctx = Context(options.build_dir, os.path.dirname(os.path.dirname(HERE)), tempfile.mkdtemp(prefix="gz-chaos-"),

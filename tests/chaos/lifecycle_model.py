@@ -10,7 +10,10 @@ import uuid
 from lifecycle_consumers import Consumer, LiveQuery, Receiver, contents
 from support import certs, tokens
 from support.buckets import Archive
+from support.hrana import HranaError, Stream
 from support.s3_mock import S3Mock
+from transactions import BROKEN
+from workloads import EXCUSED
 
 TABLES = ["item", "note"]
 COLUMNS = {"item": "id INTEGER PRIMARY KEY, v TEXT",
@@ -34,7 +37,8 @@ def difference(got, wanted):
 
 
 class Life:
-    def __init__(self, ctx, dice):
+    def __init__(self, ctx, dice, query_settings):
+        self.query_settings = query_settings
         self.ctx, self.dice, self.counts = ctx, dice, collections.Counter()
         self.model = sqlite3.connect(":memory:", isolation_level=None)
         self.moments = []
@@ -59,7 +63,8 @@ class Life:
         sink = {"name": "crm", "url": "https://%s/" % self.receiver.address, "ca_file": self.path("certs", "ca.pem"),
                 "tables": ["item"], "from": "snapshot"}
         c = self.ctx.cluster(settings={"tls": {key: self.path(name) for key, name in certs.FILES.items()},
-                                       "archive": self.archive.settings, "feed": {"sinks": [sink]}})
+                                       "archive": self.archive.settings, "feed": {"sinks": [sink]},
+                                       "query": self.query_settings})
         c.tls = certs.trusting(self.certs)
         return c
 
@@ -112,7 +117,28 @@ class Life:
             self.write(self.dice.choice(["UPDATE item SET v = %s WHERE %s" % (text, some),
                                          "DELETE FROM item WHERE " + some,
                                          "INSERT INTO note(v, item) SELECT v, id FROM item ORDER BY id DESC LIMIT 5"]),
-                       "INSERT INTO item(v) VALUES " + ", ".join(["(%s)" % text] * rows))
+                       "INSERT INTO item VALUES " + ", ".join("(%s, %s)" % (i, text) for i in self.new_ids(rows)))
+
+    def new_ids(self, count):
+        """The model cannot predict the gaps that reserved rowids leave."""
+        first, = self.model.execute("SELECT coalesce(max(id), 0) + 1 FROM item").fetchone()
+        return range(first, first + count) if self.query_settings["reserve_rowids"] else ["NULL"] * count
+
+    def overlap_transactions(self):
+        """Three transactions take turns. They leave connections and reserved rowids for the next action to outdate."""
+        insert = "INSERT OR REPLACE INTO item(v) VALUES (hex(randomblob(8))) RETURNING id, v"
+        inserted = {Stream(self.client("write")): [] for _ in range(3)}
+        for sql in "BEGIN CONCURRENT", insert, insert, "COMMIT":
+            for stream in self.dice.sample(list(inserted), len(inserted)):
+                try:
+                    inserted[stream] += stream.rows(sql)
+                except (HranaError, *BROKEN) as e:
+                    assert isinstance(e, BROKEN) or e.code in EXCUSED, e
+                    is_unknown = sql == "COMMIT" and (isinstance(e, BROKEN) or e.outcome == "unknown")
+                    if not is_unknown or list(inserted[stream][0]) not in self.query(self.client())["item"]:
+                        del inserted[stream]
+        self.model.executemany("INSERT INTO item VALUES (?, ?)", sum(inserted.values(), []))
+        self.counts["interactive transactions"] += len(inserted)
 
     # -- checks
 

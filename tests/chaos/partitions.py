@@ -247,7 +247,8 @@ class Run:
 
     def attack(self):
         o, self.members = self.options, threading.Lock()
-        self.group = Group(self.ctx, o.partitions, replicas=2, settings={"commit_timeout_ms": 2000 * self.ctx.slow})
+        settings = {"commit_timeout_ms": 2000 * self.ctx.slow, "query": transactions.query_settings(o, o.seed)}
+        self.group = Group(self.ctx, o.partitions, replicas=2, settings=settings)
         self.group.ok(";".join([SCHEMA, *transactions.TABLES, *transactions.PARTITIONING]))
         pause_s = o.pause_ms / 1000
         actions = [(self.transfer, pause_s)] * 4 + [(self.read_sum, pause_s)] * 2 + [
@@ -259,6 +260,9 @@ class Run:
         end = time.monotonic() + o.seconds
         while time.monotonic() < end and not self.violations:
             time.sleep(0.1)
+        if not self.violations:
+            with self.members:  # holds up further faults
+                transactions.await_evictions(list(self.group.clusters.values()))
         self.stopping.set()
         for thread in threads:
             thread.join(30 if self.violations else 700 * self.ctx.slow)
@@ -309,6 +313,7 @@ def main():
     parser.add_argument("--seconds", type=float, default=20)
     parser.add_argument("--partitions", type=int, default=4, help="at least 3 (4)")
     parser.add_argument("--pause-ms", type=float, default=5, help="of each client between two requests, on average (5)")
+    transactions.add_options(parser)
     options = parser.parse_args()
     signal.signal(signal.SIGTERM, lambda *_: sys.exit(143))
     run = Run(options, tempfile.mkdtemp(prefix="gz-chaos-"))
