@@ -94,7 +94,10 @@ static void put_statement(struct buf *out, const struct step_statement *s, const
 	put_text(out, repeats ? NULL : s->statement.sql);
 	put_number(out, s->index);
 	put_number(out, s->piece);
-	buf_put_u8(out, (uint8_t)(s->is_everywhere | s->is_trusted << 1 | s->wants_result << 2 | s->must_fail << 3));
+	buf_put_u8(out, (uint8_t)(s->is_everywhere | s->is_trusted << 1 | s->wants_result << 2 | s->must_fail << 3 |
+				  s->may_reserve << 4 | (s->first_rowid != 0) << 5));
+	if (s->first_rowid != 0)
+		put_number(out, (uint64_t)s->first_rowid);
 	buf_put_u64le(out, s->time_us);
 	buf_put_u64le(out, s->seed);
 	put_number(out, s->shown);
@@ -129,6 +132,8 @@ static void read_statement(struct rd *in, struct step_statement *s, const struct
 	s->is_trusted = flags & 2;
 	s->wants_result = flags & 4;
 	s->must_fail = flags & 8;
+	s->may_reserve = flags & 16;
+	s->first_rowid = flags & 32 ? (int64_t)read_number(in, INT64_MAX) : 0;
 	s->time_us = rd_u64le(in);
 	s->seed = rd_u64le(in);
 	s->shown = typed_number_read(in);
@@ -284,7 +289,10 @@ void step_result_encode(struct buf *out, const struct step_result *result)
 {
 	put_number(out, result->index);
 	put_number(out, result->piece);
-	buf_put_u8(out, (uint8_t)(result->is_everywhere | result->writes << 1 | result->inserts_zero << 2));
+	buf_put_u8(out, (uint8_t)(result->is_everywhere | result->writes << 1 | result->inserts_zero << 2 |
+				  (result->first_rowid != 0) << 3));
+	if (result->first_rowid != 0)
+		put_number(out, (uint64_t)result->first_rowid);
 	put_number(out, result->shown);
 	put_number(out, (uint64_t)result->changes);
 	put_number(out, (uint64_t)result->last_rowid);
@@ -302,6 +310,7 @@ void step_result_decode(struct rd *in, struct step_result *result)
 	result->is_everywhere = flags & 1;
 	result->writes = flags & 2;
 	result->inserts_zero = flags & 4;
+	result->first_rowid = flags & 8 ? (int64_t)read_number(in, INT64_MAX) : 0;
 	result->shown = typed_number_read(in);
 	result->changes = (int64_t)typed_number_read(in);
 	result->last_rowid = (int64_t)typed_number_read(in);

@@ -51,6 +51,8 @@ struct step_statement {
 	uint64_t time_us, seed; /* for the SQL functions of time, and for random() */
 	uint64_t shown;         /* the hash of the result that it had before and must have again; 0: none */
 	int64_t last_rowid, changes, total_changes; /* the counters before it */
+	bool may_reserve;    /* rowids (reserved_rowids.h): the router reads first_rowid in the result */
+	int64_t first_rowid; /* from that result; 0: none */
 };
 
 struct step {
@@ -128,6 +130,7 @@ struct step_result {
 	uint64_t shown;
 	int64_t changes, last_rowid; /* as in a response: 0 unless this statement has changed or inserted rows */
 	int64_t total_changes;       /* by this statement, with its triggers */
+	int64_t first_rowid;         /* that it has reserved, if may_reserve; else 0 */
 	const void *rows;            /* one `result` of typed_rows.h; NULL: the statement has no columns */
 	size_t rows_len;
 };

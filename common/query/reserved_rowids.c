@@ -143,6 +143,7 @@ static bool needs_rewrite(const struct query_conn *c, const char *table)
 int reserved_rowids_begin(struct query_conn *c, struct statement **s)
 {
 	struct statement *original = *s;
+	const struct catalog_table *listed;
 	const struct catalog *catalog;
 	struct rowid_table *t = NULL;
 	int64_t largest = 0;
@@ -154,7 +155,8 @@ int reserved_rowids_begin(struct query_conn *c, struct statement **s)
 		return SQLITE_OK;
 	if (group_catalog(c, &catalog, &c->refusal) != QUERY_OK)
 		return STEP_REFUSED;
-	if (catalog != NULL && catalog_find_table(catalog, original->inserts_into) != NULL)
+	if (catalog != NULL && (listed = catalog_find_table(catalog, original->inserts_into)) != NULL &&
+	    listed->key != NULL)
 		return SQLITE_OK;
 	authorizer_enter(&c->authorizer, AUTHORIZER_TRUSTED);
 	rc = find_table(c, original->inserts_into, &t, &largest);
@@ -213,7 +215,7 @@ static int generate(struct query_conn *c, struct running_insert *in, int64_t *ro
 	int rc;
 
 	if (in->end == 0 && tape != NULL && tape->first_rowid != 0) {
-		in->last = MAX(in->last, MAX(tape->first_rowid, 1) - 1);
+		in->last = MAX(in->last, tape->first_rowid - 1);
 		in->end = INT64_MAX;
 	} else if (in->end != 0 && in->rows == 1) {
 		in->last--; /* SQLite has evaluated the key once already, for a BEFORE trigger */

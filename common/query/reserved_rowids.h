@@ -14,6 +14,8 @@
 
 #include "common/query/statement_cache.h"
 
+#define RESERVED_ROWIDS_HINT " (if both have generated the same key, see the setting query.reserve_rowids)"
+
 struct query_conn;
 
 struct reserved_rowids {

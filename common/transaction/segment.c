@@ -239,7 +239,7 @@ static void conflict(struct segment *g, bool is_over_key)
 {
 	g->run->met_conflict = true;
 	fail_transaction(g);
-	fail_step(g->run, "SQLITE_BUSY", is_over_key ? STREAM_CONFLICT STREAM_KEY_HINT : STREAM_CONFLICT);
+	fail_step(g->run, "SQLITE_BUSY", is_over_key ? STREAM_CONFLICT RESERVED_ROWIDS_HINT : STREAM_CONFLICT);
 }
 
 /* The cluster has turned out to be a partition. A transaction that began earlier holds none of a partition's locks. */

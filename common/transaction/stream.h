@@ -25,7 +25,6 @@
 
 #define STREAM_CONFLICT                                                                                                \
 	"database is locked: another transaction has changed what this one has read; roll it back and try again"
-#define STREAM_KEY_HINT " (both generated the same key: see the setting query.reserve_rowids)"
 
 /* What a stream has lost with the master's part of its state. The values are part of a baton. */
 enum stream_loss {

@@ -80,7 +80,12 @@ static enum statements_end run_clients(struct query_conn *c, const struct step *
 				    .may_write = true,
 				    .may_spend = true,
 				    .is_request = true};
-	struct random_tape random = {.is_seeded = true, .seed = {s->seed, s->time_us}};
+	/* A `prepare` is replayed from its own message, which could not hold new rowids. */
+	struct random_tape random = {.is_seeded = true,
+				     .seed = {s->seed, s->time_us},
+				     .may_reserve =
+					 s->may_reserve && s->wants_result && step->kind != STEP_KIND_PREPARE,
+				     .first_rowid = s->first_rowid};
 	struct execution x = {.statement = &s->statement,
 			      .wants_rows = rows != NULL,
 			      .rows = s->wants_result ? rows : NULL,
@@ -96,6 +101,7 @@ static enum statements_end run_clients(struct query_conn *c, const struct step *
 	end = execution_run(&on, &x);
 	result->writes = x.has_effect;
 	result->shown = x.shown;
+	result->first_rowid = random.first_rowid;
 	result->total_changes = counters_get(&c->counters).total_changes - s->total_changes;
 	if (x.is_dml) {
 		result->changes = sqlite3_changes64(c->db);
@@ -106,8 +112,11 @@ static enum statements_end run_clients(struct query_conn *c, const struct step *
 		return STATEMENTS_STOPPED;
 	if (!conn_in_transaction(c)) /* OR ROLLBACK */
 		return STATEMENTS_FAILED;
-	if (rows != NULL && ((s->shown != 0 && s->shown != x.shown) || (s->must_fail && end == EXECUTION_DONE)))
+	if (rows != NULL && ((s->shown != 0 && s->shown != x.shown) || (s->must_fail && end == EXECUTION_DONE))) {
+		query_error_set(error, QUERY_CONFLICT, "the result of an earlier statement has changed%s",
+				result->last_rowid != 0 && !s->must_fail ? RESERVED_ROWIDS_HINT : "");
 		return STATEMENTS_CHANGED;
+	}
 	if (end == EXECUTION_FAILED && rows != NULL)
 		buf_clear(rows);
 	return end == EXECUTION_DONE || s->must_fail ? STATEMENTS_DONE : STATEMENTS_FAILED;

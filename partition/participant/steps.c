@@ -149,8 +149,6 @@ static enum query_code run_checked(struct work *w, enum step_status *status, str
 
 	*status = end == STATEMENTS_CHANGED ? STEP_STATUS_CHANGED : STEP_STATUS_FAILED;
 	w->reply.can_go_on = end == STATEMENTS_FAILED && step->kind == STEP_KIND_OPEN;
-	if (end == STATEMENTS_CHANGED)
-		return query_error_set(error, QUERY_CONFLICT, "the result of an earlier statement has changed");
 	if (end != STATEMENTS_DONE)
 		return error->code;
 	if (step->kind == STEP_KIND_OPEN)

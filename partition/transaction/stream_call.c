@@ -227,7 +227,7 @@ static void start_read(struct stream_call *c)
 static void conflict(struct stream_call *c)
 {
 	front_count(&c->h->req->worker->counts.conflicts);
-	fail(c, QUERY_CONFLICT, STREAM_CONFLICT);
+	fail(c, QUERY_CONFLICT, c->call.is_key_conflict ? STREAM_CONFLICT RESERVED_ROWIDS_HINT : STREAM_CONFLICT);
 }
 
 static void on_operation(struct http_task *task)

@@ -246,6 +246,7 @@ static void on_statement_error(struct group_txn *t)
 		s->must_fail = true;
 		s->wants_result = false;
 		s->shown = t->op.error_hash;
+		s->first_rowid = t->op.error_rowid;
 		for (size_t i = t->op.start; i < t->count; i++)
 			t->entries[i].unrun = (struct partition_set){0};
 	} else if (has_run && t->commit.is_lockless) {
@@ -342,7 +343,7 @@ static void run_log(struct group_txn *t)
 {
 	struct partition_set unopened = {0};
 
-	if (!txn_commits(t))
+	if (!txn_commits(t) || txn_awaits_rowids(t))
 		unopened = txn_unopened(t);
 	t->op.is_planned = true;
 	if (partition_set_count(unopened) > 0)
@@ -468,6 +469,7 @@ static void on_round_end(struct group_txn *t)
 	} else if (c->cause == STEP_STATUS_STALE) {
 		txn_abort(t, ROUTER_ABORTING_FOR_CATALOG);
 	} else if (c->cause == STEP_STATUS_CHANGED && t->op.start > 0) {
+		t->op.call->is_key_conflict = strstr(c->error.message, RESERVED_ROWIDS_HINT) != NULL;
 		conflict(t);
 	} else if (c->cause != STEP_STATUS_FAILED || c->outcome == ATTEMPT_RETRY) {
 		txn_abort(t, ROUTER_ABORTING_TO_RETRY);

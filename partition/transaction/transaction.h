@@ -48,6 +48,7 @@ struct group_call {
 	const struct buf *results; /* after group_txn_execute(): a list of results.h, until the next operation */
 	uint64_t lsn;     /* after a commit: the decider's */
 	bool notes_index; /* after group_txn_write(): the partitions have yet to build the request's index */
+	bool is_key_conflict; /* of GROUP_CONFLICT: the result of an INSERT has changed */
 };
 
 /* NULL: memory is short. With catalog NULL the transaction uses this node's. A caller that supplies a catalog may

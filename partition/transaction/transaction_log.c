@@ -165,11 +165,20 @@ struct partition_set txn_pending(struct group_txn *t, unsigned any)
 struct partition_set txn_unopened(struct group_txn *t)
 {
 	struct partition_set unopened = txn_pending(t, txn_any_partition(t));
+	unsigned first = partition_set_next(t->catalog->members, 0);
 
+	if (t->op.reserves && partition_set_has(unopened, first)) /* It chooses the rowids of copied tables. */
+		return partition_set_of(first);
 	for (unsigned p = 0; (p = partition_set_next(t->parts, p)) != 0;)
 		if (!partition_set_has(t->locked, p))
 			partition_set_add(&unopened, p);
 	return unopened;
+}
+
+bool txn_awaits_rowids(struct group_txn *t)
+{
+	t->op.reserves = t->op.reserves && partition_set_count(txn_pending(t, txn_any_partition(t))) > 0;
+	return t->op.reserves;
 }
 
 /* ---- steps */
@@ -235,6 +244,8 @@ static void take_result(struct group_txn *t, struct log_entry *e, struct step_re
 {
 	e->s.wants_result = false;
 	e->s.shown = r.shown;
+	e->s.first_rowid = r.first_rowid;
+	r.first_rowid = 0; /* The results may go to a decider of release 0.3.0. */
 	e->result = (struct counter_values){r.last_rowid, r.changes, r.total_changes, false};
 	e->has_inserted = r.last_rowid != 0 || r.inserts_zero;
 	e->has_only_read = !r.writes && !e->is_control && !e->s.is_everywhere;

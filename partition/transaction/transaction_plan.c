@@ -144,6 +144,7 @@ static bool emit(void *arg, unsigned partition, const struct step_statement *s, 
 				       .is_everywhere = s->is_everywhere,
 				       .is_trusted = s->is_trusted,
 				       .wants_result = s->wants_result,
+				       .may_reserve = origin->s.may_reserve && !s->is_everywhere,
 				       .time_us = origin->s.time_us,
 				       .seed = s->is_everywhere ? origin->s.seed + s->piece : e->s.seed,
 				       .last_rowid = origin->s.last_rowid,
@@ -328,6 +329,16 @@ static enum query_code add_each(struct group_txn *t, const struct statement_plan
 	return QUERY_OK;
 }
 
+/* The partitions of a copied table get the same rowids only if they share one entry. */
+static bool may_reserve(const struct group_txn *t, const struct statement_plan *plan)
+{
+	const struct query_statement *s = &plan->statement;
+
+	return t->frontend->options.rowids != NULL && plan->target != NULL &&
+	       (plan->action == PLAN_EVERY || catalog_find_table(t->catalog, plan->target) == NULL) &&
+	       sql_outline_head(s->sql, s->sql + s->sql_len).verb == VERB_INSERT;
+}
+
 static enum query_code add_statement(struct group_txn *t, struct planner *planner, const struct statement_plan *plan)
 {
 	struct source source = {.t = t, .at = t->count};
@@ -342,6 +353,8 @@ static enum query_code add_statement(struct group_txn *t, struct planner *planne
 	e->needs_fork = plan->changes_schema || (e->is_control && plan->kind == SQL_PRAGMA);
 	e->s.wants_result = !e->is_source;
 	e->s.is_everywhere = plan->action == PLAN_EVERY;
+	e->s.may_reserve = may_reserve(t, plan);
+	t->op.reserves |= e->s.may_reserve;
 	t->has_ddl |= e->needs_fork;
 	if (plan->changes_schema)
 		id_stock_free(&t->ids);
@@ -444,6 +457,7 @@ static bool needs_open(struct group_txn *t, const struct statement_plan *plan)
 	bool reads = surely_reads(plan) || (is_source(plan) && is_retry);
 
 	return (reads && partition_set_count(t->locked) < partition_set_count(t->parts)) ||
+	       (is_source(plan) && txn_awaits_rowids(t)) ||
 	       ((reads || plan->uses_counters) && partition_set_count(txn_pending(t, txn_any_partition(t))) > 0);
 }
 

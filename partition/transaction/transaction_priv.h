@@ -76,6 +76,8 @@ struct txn_operation {
 	bool is_planned;               /* all its statements have entered the log */
 	bool is_broken;                /* a statement's error has ended the transaction in a partition */
 	uint64_t error_hash;           /* `shown` of the statement that has failed */
+	int64_t error_rowid;           /* and its first_rowid */
+	bool reserves;                 /* one of its statements may reserve rowids */
 	struct counter_values running; /* after the entries before `counted` */
 	size_t counted;
 	struct buf results, rows; /* a list of results.h; the rows of one statement */
@@ -170,6 +172,8 @@ unsigned txn_any_partition(const struct group_txn *t);
 struct partition_set txn_pending(struct group_txn *t, unsigned any);
 /* Likewise, but also returns the partitions that have yet to grant their claim. */
 struct partition_set txn_unopened(struct group_txn *t);
+/* Whether a statement has yet to reserve its rowids. That must precede any step whose results the log cannot take. */
+bool txn_awaits_rowids(struct group_txn *t);
 /* Completes a step for one partition with the first `count` entries. It borrows from t until the next call. */
 bool txn_fill_step(struct group_txn *t, unsigned partition, size_t count, struct step *step);
 /* Notes what a partition has answered to a step with its statements. False: the results do not match them. */

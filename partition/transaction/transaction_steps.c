@@ -101,6 +101,7 @@ static void on_reply(void *arg, unsigned partition, struct step_reply *reply)
 	} else if ((ran || round == ROUND_DECIDING) && reply->status == STEP_STATUS_FAILED) {
 		t->op.is_broken |= !reply->can_go_on;
 		t->op.error_hash = reply->result_count > 0 ? reply->results[reply->result_count - 1].shown : 0;
+		t->op.error_rowid = reply->result_count > 0 ? reply->results[reply->result_count - 1].first_rowid : 0;
 		txn_take_reply(t, partition, reply);
 	} else if (ran && reply->status == STEP_STATUS_OK) {
 		if (!txn_take_reply(t, partition, reply) || t->op.results.failed)

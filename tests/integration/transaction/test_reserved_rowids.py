@@ -1,6 +1,7 @@
 """query.reserve_rowids: generated keys come from a counter, so that concurrent transactions get different ones."""
 import sqlite3
 
+from support.group import Group
 from support.harness import scenario
 from support.hrana import execute, fails, open_stream, rows_of, transaction
 
@@ -121,10 +122,34 @@ def keys_survive_replays_and_a_failover(c):
     assert c.query("SELECT max(id) FROM t").value == 4 and committed(c) == [5]
 
 
+@scenario(start=False, timeout_s=90)
+def tables_of_a_group_do_not_conflict(ctx):
+    g = Group(ctx, settings=RESERVES)
+    check_forms(g[2])
+    check_taken(g[2])
+    g.ok("CREATE TABLE p%s; ALTER TABLE p PARTITION BY (v); DELETE FROM t" % PLAIN)
+    into_p = "INSERT INTO p(v) VALUES (%d)" % g.keys_of(2, "p", "v")[0]
+    streams = [begin(g[number]).run(INSERT, into_p) for number in (1, 2, 2)]
+    g.ok(into_p + ";" + INSERT, at=2)
+    for s in reversed(streams):
+        with fails("SQLITE_CONSTRAINT"):
+            s.run("INSERT OR FAIL INTO t(id) VALUES (NULL), (%d)" % s.value(INSERT))
+        s.run("COMMIT")
+    assert g.query("SELECT count(*), (SELECT count(*) FROM p) FROM t").rows == [[10, 4]]
+    g.ok("DROP TABLE t; CREATE TABLE t%s; ALTER TABLE t COPY TO ALL PARTITIONS" % SEQUENCE)
+    s = begin(g[2])
+    keys = [s.value(INSERT), g.query(INSERT, at=2).value, *committed(g[1]), s.value(INSERT)]
+    s.run("COMMIT")
+    for number in (1, 2):
+        assert g.query("SELECT id FROM t", at=number).rows == [[key] for key in keys]
+
+
 @scenario(replicas=0)
 def without_the_setting_a_conflict_names_it(c):
     fresh(c)
-    s = begin(c).run(INSERT)
-    c.ok(INSERT)
-    with fails("SQLITE_BUSY", "query.reserve_rowids"):
-        s.run("COMMIT")
+    for change in ("CREATE TABLE p" + PLAIN, "ALTER TABLE p PARTITION BY (id)"):
+        c.ok(change)
+        s = begin(c).run(INSERT)
+        c.ok(INSERT)
+        with fails("SQLITE_BUSY", "query.reserve_rowids"):
+            s.run("COMMIT")
