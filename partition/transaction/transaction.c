@@ -36,6 +36,7 @@
 #include "partition/router/send.h"
 #include "partition/transaction/transaction_priv.h"
 
+#define PROMPT_TRIES 2
 #define PAUSE_MS_MAX 50
 
 /* ---- the end of an operation */
@@ -146,7 +147,7 @@ static void pause_and_proceed(struct group_txn *t)
 	const struct step_sending pause = {t->op.call->worker, .done = on_pause_end, .arg = t};
 
 	txn_move(t, ROUTER_PAUSED);
-	if (++t->op.tries <= 2 || !step_pause(&pause, MIN(t->op.tries - 1, PAUSE_MS_MAX)))
+	if (++t->op.tries <= PROMPT_TRIES || !step_pause(&pause, MIN(t->op.tries - 1, PAUSE_MS_MAX)))
 		txn_resume(t);
 }
 
@@ -160,6 +161,8 @@ static void restart(struct group_txn *t)
 	if (t->commit.cause != STEP_STATUS_OK)
 		snprintf(t->op.refusal, sizeof(t->op.refusal), "partition %u answered \"%.100s\"", t->commit.culprit,
 			 t->commit.error.code != QUERY_OK ? t->commit.error.message : "locked");
+	if (t->commit.is_lockless && t->commit.cause == STEP_STATUS_LOCKED) /* Its steps cannot wait. */
+		t->op.tries = MAX(t->op.tries, PROMPT_TRIES);
 	txn_begin_attempt(t);
 	rewind_operation(t);
 	pause_and_proceed(t);

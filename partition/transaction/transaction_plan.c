@@ -586,10 +586,12 @@ static bool create_parts(struct group_txn *t)
 
 enum txn_need txn_plan(struct group_txn *t, struct query_conn *c)
 {
-	struct planner *own = NULL;
+	/* A private connection has the transaction's catalog anyway, and a writer refuses an old one. */
+	struct planner *own = t->mode != GROUP_ON_WRITERS && !is_slow(t) ? planner_get_last(c) : NULL;
+	bool is_current = own != NULL && t->catalog != NULL && planner_catalog(own)->version == t->catalog->version;
 	enum txn_need need;
 
-	if (!t->has_own_catalog && planner_get(c, &own, &t->op.error) != QUERY_OK)
+	if (!t->has_own_catalog && !is_current && planner_get(c, &own, &t->op.error) != QUERY_OK)
 		return TXN_NEEDS_TO_FAIL;
 	if (!t->has_own_catalog && own == NULL)
 		return TXN_NEEDS_OTHER_NODE;

@@ -297,6 +297,7 @@ static void begin_attempt(struct group *g, struct write *w)
 	g->attempts[g->attempt_count].id = w->commit.id;
 	g->attempts[g->attempt_count].write = (unsigned)(w - g->writes);
 	w->has_opened = !w->is_stream;
+	w->commit.is_lockless = w->is_stream && rng_once_in(&g->rng, 3);
 }
 
 static void go_on(struct group *g, struct write *w)
@@ -321,6 +322,7 @@ static void go_on(struct group *g, struct write *w)
 		w->has_opened = true;
 	}
 	while ((call.partition = txn_commit_next(c, &call.step)) != 0) {
+		call.step.op = c->is_lockless ? STEP_OP_LOCKLESS : 0;
 		call.keys = call.step.kind <= STEP_KIND_DECIDE ? w->keys[call.partition] : 0;
 		if (c->phase == ROUND_OPENING && !c->is_ordered)
 			call.keys &= -call.keys; /* a stream learns its other keys later */

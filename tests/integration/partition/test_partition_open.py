@@ -1,0 +1,133 @@
+"""Open transactions in a group: how many log records and replays they cost, and what they may see."""
+from support.group import Group
+from support.harness import scenario
+from support.hrana import execute, fails, open_stream, rows_of, transaction
+from support.metrics import metrics
+
+SCHEMA = """
+CREATE TABLE a(k INT, i INT, n INT CHECK (n >= 0), PRIMARY KEY (k, i)); ALTER TABLE a PARTITION BY (k);
+CREATE TABLE generated(id INTEGER PRIMARY KEY, k INT); ALTER TABLE generated PARTITION BY (k);
+CREATE TABLE parent(id INTEGER PRIMARY KEY);
+CREATE TABLE child(id INT REFERENCES parent DEFERRABLE INITIALLY DEFERRED)
+"""
+READ, ADD = "SELECT n FROM a WHERE k = %d AND i = 0", "UPDATE a SET n = n + 1 WHERE k = %d AND i = 0"
+LONG = "WITH RECURSIVE c(x) AS (SELECT 1 UNION ALL SELECT x + 1 FROM c LIMIT 9000) SELECT count(*) FROM c"
+
+
+def start(ctx, **query):
+    """The group, two keys of partition 1, and one of partition 2."""
+    g = Group(ctx, 2, settings={"query": {"turn_ms": 60000, **query}})
+    g.ok(SCHEMA)
+    keys = g.keys_of(1, "a", "k", 2) + g.keys_of(2, "a", "k")
+    for key in keys:
+        g.ok("INSERT INTO a VALUES (?, 0, 0)", [key])
+    return (g, *keys)
+
+
+def check_cost(g, at, sqls, records, replays=0):
+    """Counts in partition 1. A stalled machine may lose a lock or a connection, so the best of some tries counts."""
+    def counts():
+        g.wait_unlocked()
+        return g.ok("SELECT 1")["lsn"], sum(metrics(g[1])["grizzly_transaction_replays_total"].values())
+
+    for _ in range(4):
+        before, s = counts(), open_stream(g[at])
+        for sql in sqls:
+            s.pipeline(execute(sql) if isinstance(sql, str) else sql)
+        s.run("COMMIT")
+        cost = [b - a for a, b in zip(before, counts())]
+        if cost[0] <= records and cost[1] <= replays:
+            return
+    raise AssertionError("%s records and replays for %.200s" % (cost, sqls))
+
+
+def chain(*sqls):
+    """A batch that stops at the first error."""
+    return {"type": "batch", "batch": {"steps": transaction(*sqls[1:], begin=sqls[0])["batch"]["steps"][:-2]}}
+
+
+@scenario(start=False, timeout_s=180)
+def only_locks_and_the_commit_are_replicated(ctx):
+    g, key, other, _ = start(ctx)
+    mixed = [READ % key, ADD % key, "SAVEPOINT s", ADD % key, "INSERT INTO a VALUES (%d, 0, 0)" % key,
+             "ROLLBACK TO s", "RELEASE s"] * 3
+    for at in (1, 2):
+        for kind, records in [("IMMEDIATE", 2), ("DEFERRED", 3), ("CONCURRENT", 1), ("EXCLUSIVE", 3)]:
+            check_cost(g, at, ["BEGIN " + kind] + mixed, records)
+    check_cost(g, 2, ["BEGIN CONCURRENT", READ % key, READ % other], 0)
+    check_cost(g, 2, ["BEGIN IMMEDIATE", ADD % key, ADD % other, ADD % key], 3)
+    check_cost(g, 1, ["BEGIN IMMEDIATE"] + ["INSERT INTO parent VALUES (NULL)"] * 9, 2)
+    check_cost(g, 2, ["BEGIN CONCURRENT"] + ["INSERT INTO generated(k) VALUES (%d)" % key] * 9, 2)
+    check_cost(g, 1, ["BEGIN EXCLUSIVE"] + [ADD % key, "SELECT sum(n) FROM a"] * 4, 2)
+    check_cost(g, 1, ["BEGIN IMMEDIATE"] + [ADD % key, LONG] * 3, 2, replays=1)
+    check_cost(g, 1, ["BEGIN", "CREATE TABLE IF NOT EXISTS new(x)"] + ["INSERT INTO new VALUES (1)"] * 9, 2)
+    many = ["REPLACE INTO a VALUES (%d, 1, 0)" % k for k in range(300)]
+    for request in (chain(*many), {"type": "sequence", "sql": ";".join(many)}):
+        check_cost(g, 2, ["BEGIN IMMEDIATE", request], 3)
+    assert g.query("SELECT count(*) FROM a WHERE i = 1").value == 300
+
+
+def check_new_locks(g, key, other, far):
+    """A key that is locked later shows the writes that are newer than the transaction's snapshot."""
+    for write in (ADD % other, ADD % far + ";" + ADD % other, ADD % other + ";" + ADD % far):
+        s = open_stream(g[2]).run("BEGIN IMMEDIATE", ADD % key)
+        g.ok(write)
+        assert g.query(READ % other).value == s.value(READ % other)
+        assert s.value("SELECT sum(n) FROM a") == g.query("SELECT sum(n) FROM a").value + 1
+        s.run("COMMIT")
+
+
+def check_concurrent(g, key, far):
+    def begin(*sqls):
+        return open_stream(g[2]).run("BEGIN CONCURRENT", *sqls)
+
+    n = g.query(READ % key).value
+    for s in [begin(ADD % key, ADD % far, "INSERT INTO generated(k) VALUES (%d)" % key) for _ in range(3)]:
+        s.run("COMMIT")
+    assert begin().value(READ % key) == n + 3 and g.query("SELECT count(DISTINCT id) FROM generated").value == 3
+
+    # What the client has seen counts, even if it was undone or was an error.
+    undone, failed = begin(ADD % far, "SAVEPOINT s", READ % key, "ROLLBACK TO s"), begin(ADD % far)
+    with fails("SQLITE_CONSTRAINT"):
+        failed.run("UPDATE a SET n = n - %d WHERE k = %d" % (n + 4, key))
+    half, whole = begin(READ % key), begin(READ % key, READ % far)
+    g.ok(ADD % key + ";" + ADD % far)
+    for s, sql in [(undone, "COMMIT"), (failed, "COMMIT"), (half, READ % far)]:
+        with fails("SQLITE_BUSY"):
+            s.run(sql)
+    assert whole.value(READ % key) == n + 3
+    whole.run("COMMIT")
+    begin(READ % key, READ % far, ADD % key, "SELECT sum(n) FROM a", "COMMIT")
+
+
+def check_errors(g, key, far, kind):
+    s = open_stream(g[2]).run("BEGIN " + kind)
+    n = s.value(READ % far)
+    sqls = [ADD % far, "INSERT INTO a VALUES (%d, 0, 0)" % key, ADD % far, "DELETE FROM none", "UPDATE a SET n = -n",
+            READ % far]
+    results = s.pipeline(*map(execute, sqls))
+    assert [r["type"] for r in results] == ["ok", "error", "ok", "error", "error", "ok"], results
+    assert rows_of(results[-1]["response"]["result"]) == [(n + 2,)]
+    assert [r is not None for r in s.ask(chain(*sqls))["result"]["step_results"]] == [True] + [False] * 5
+    s.run("PRAGMA foreign_keys=OFF", ADD % key, "SAVEPOINT s", "PRAGMA foreign_keys=ON", "INSERT INTO child VALUES (1)")
+    with fails("SQLITE_CONSTRAINT"):
+        s.run("COMMIT")
+    s.run("ROLLBACK TO s", "COMMIT")
+    assert g.query(READ % far).value == n + 3
+
+
+def check_results(g, key, other, far):
+    check_new_locks(g, key, other, far)
+    check_concurrent(g, key, far)
+    for kind in ("IMMEDIATE", "CONCURRENT"):
+        check_errors(g, key, far, kind)
+
+
+@scenario(start=False, timeout_s=120)
+def kept_connections_give_serializable_results(ctx):
+    check_results(*start(ctx))
+
+
+@scenario(start=False, timeout_s=120)
+def evictions_change_no_result(ctx):
+    check_results(*start(ctx, transaction_connections=0))
