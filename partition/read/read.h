@@ -24,6 +24,7 @@ struct group_reader {
 	void *arg;
 	bool *asks_once;       /* unless NULL, is set before any request to whether each partition gets one at most */
 	struct id_stock **ids; /* only for rewrite_write.h */
+	size_t later_count;    /* likewise: the statements that follow in a stream's batch */
 };
 
 /* As query_read(), for a request whose statements only read. With request->typed, out gets typed rows. If a partition

@@ -27,6 +27,7 @@
  */
 #include <assert.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <sys/param.h>
 
 #include "common/base/clock.h"
@@ -52,6 +53,9 @@ static void end_operation(struct group_txn *t, enum router_state state, enum gro
 	call->error = t->op.error;
 	statement_plan_free(t->op.plan);
 	t->op.plan = NULL;
+	free(t->scratch);
+	t->scratch = NULL;
+	t->scratch_capacity = 0;
 	t->op.call = NULL;
 	t->op.request = NULL;
 	t->op.response = NULL;

@@ -207,6 +207,8 @@ static enum query_code run_source(struct source *source, struct planner *planner
 	struct counters *counters = &planner_conn(planner)->counters;
 	enum query_code code;
 
+	if (t->op.kind == TXN_OP_EXECUTE)
+		reader.later_count = t->op.batch.statement_count - t->op.walk.index;
 	if (partition_set_count(reader.partitions) == 0)
 		partition_set_add(&reader.partitions, txn_any_partition(t));
 	counters_set(counters, &(struct counter_values){s->last_rowid, s->changes, s->total_changes, false});
@@ -260,7 +262,7 @@ bool group_txn_holds_at(struct group_txn *t, struct cut *cut, struct query_conn 
 			const struct query_read_limits *limits)
 {
 	struct buf *rows = &t->op.rows;
-	bool holds = true;
+	bool holds = !t->has_written;
 
 	for (struct log_entry *e = t->entries; holds && e < t->entries + t->count; e++) {
 		const struct query_request request = {
@@ -479,6 +481,18 @@ static bool needs_cut(const struct group_txn *t, const struct statement_plan *pl
 	       (t->mode != GROUP_LOCKLESS || partition_set_count(partition_set_union(t->parts, plan->partitions)) > 1);
 }
 
+/* Whether a read may depend on the time or on random numbers, which a cut cannot repeat. */
+static bool has_volatile_read(const struct group_txn *t)
+{
+	static const char *const words[] = {"random", "'now'", "current_time", "time()", "unixepoch()"};
+
+	for (const struct log_entry *e = t->entries; e < t->entries + t->count; e++)
+		for (size_t i = 0; i < sizeof(words) / sizeof(*words); i++)
+			if (strcasestr(e->s.statement.sql, words[i]) != NULL)
+				return true;
+	return false;
+}
+
 /* No commit verifies what the router reads, so that needs locks. Only a writer checks a schema, and skips a dump's ids. */
 static enum group_mode mode_for(const struct statement_plan *plan)
 {
@@ -514,8 +528,12 @@ static enum txn_need plan_guarded(struct group_txn *t, struct planner *planner)
 	t->op.walk = walk;
 	if (t->op.plan == NULL)
 		return TXN_NEEDS_NOTHING;
-	if (needs_cut(t, t->op.plan))
-		return TXN_NEEDS_CUT;
+	if (needs_cut(t, t->op.plan)) {
+		if (!has_volatile_read(t))
+			return TXN_NEEDS_CUT;
+		t->has_written = true;
+		t->mode = MIN(t->mode, GROUP_PRIVATE);
+	}
 	t->has_written |= t->op.plan->writes;
 	t->mode = MIN(t->mode, mode_for(t->op.plan));
 	if (lacks_locks(t))

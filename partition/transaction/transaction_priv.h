@@ -100,9 +100,11 @@ struct txn_operation {
 
 	/* While it waits. */
 	uint64_t round_us;              /* when the last step was sent */
-	struct query_error first_error; /* ROUTER_FINDING_FIRST_ERROR: the earliest so far */
 	unsigned lookups;               /* ROUTER_FINDING_RECEIPT: the replies that are due */
-	struct slow_fill fill;          /* ROUTER_PLANNING_SLOWLY: the thread's job, */
+	union {
+		struct query_error first_error; /* ROUTER_FINDING_FIRST_ERROR: the earliest so far */
+		struct slow_fill fill;          /* ROUTER_PLANNING_SLOWLY: the thread's job, */
+	};
 	enum txn_need need;             /* and its result */
 };
 
@@ -123,7 +125,8 @@ struct group_txn {
 	size_t settled;                 /* the entries before this one have run in all their partitions */
 	struct counter_values counters; /* before the operation */
 	unsigned next_index;            /* likewise */
-	bool has_written, has_savepoints;
+	bool has_written;               /* or cannot move to a cut for another reason */
+	bool has_savepoints;
 	bool has_ddl;                   /* an entry has needed the fork */
 	struct planner *fork;           /* has the effect of the entries before `applied` */
 	size_t applied;

@@ -97,7 +97,6 @@ void group_txn_free(struct group_txn *t)
 	buf_fini(&t->op.results);
 	buf_fini(&t->op.rows);
 	free(t->entries);
-	free(t->scratch);
 	free(t);
 }
 

@@ -14,6 +14,9 @@
 /* If conflicts may skip rows, last_insert_id is exact provided that one of this many last rows is inserted. */
 #define ORDERED_ROWS 1000
 
+/* After this many ids for one table, the rest of a batch probably needs them too. */
+#define BULK_IDS 16
+
 #define KEY_SQL                                                                                                        \
 	"SELECT dflt_value, \"notnull\", "                                                                             \
 	"EXISTS (SELECT 1 FROM pragma_foreign_key_list(?1, 'main') WHERE \"table\" = ?1 COLLATE NOCASE) "              \
@@ -199,6 +202,8 @@ static bool ask_for_ids(struct rewrite *r, const struct insert *in, struct id_st
 		if (list->taken + in->id_counts[p] > list->ids.len / sizeof(int64_t)) {
 			partition_set_add(&partitions, p);
 			most = MAX(most, in->id_counts[p] + list->taken);
+			if (list->taken >= BULK_IDS)
+				most = MAX(most, in->id_counts[p] + r->reader->later_count);
 		}
 	}
 	if (partition_set_count(partitions) == 0)

@@ -98,6 +98,7 @@ def check_concurrent(g, key, far):
     assert whole.value(READ % key) == n + 3
     whole.run("COMMIT")
     begin(READ % key, READ % far, ADD % key, "SELECT sum(n) FROM a", "COMMIT")
+    begin("SELECT random() FROM a WHERE k = %d" % key, READ % far, "COMMIT")
 
 
 def check_errors(g, key, far, kind):
