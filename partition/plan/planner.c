@@ -75,6 +75,11 @@ struct query_conn *planner_conn(const struct planner *p)
 	return p->conn;
 }
 
+struct locks *planner_locks(struct planner *p)
+{
+	return &p->locks;
+}
+
 enum query_code planner_need_probe(struct planner *p, struct query_error *error)
 {
 	struct query_conn *c = p->conn;

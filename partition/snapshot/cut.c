@@ -17,7 +17,6 @@
 #include "common/query/partition_rules/group.h"
 #include "federation/remote/ask.h"
 #include "gateway/destinations.h"
-#include "partition/plan/planner.h"
 #include "partition/read/read.h"
 #include "partition/snapshot/kept_cuts.h"
 
@@ -115,9 +114,9 @@ static bool advance_here(struct reading *r, unsigned self)
 {
 	struct query_error error;
 	struct step step;
-	bool is_ready =
-	    fill_step(r, self, &step) && kept_cuts_advance(r->cut->frontend->cuts, r->here->conn, &r->here->locks,
-							   &step, r->rows[self], &error) == CUT_READY;
+	bool is_ready = fill_step(r, self, &step) &&
+			kept_cuts_advance(r->cut->frontend->cuts, planner_conn(r->here), planner_locks(r->here), &step,
+					  r->rows[self], &error) == CUT_READY;
 
 	claim_fini(&step.claim);
 	if (is_ready && !r->rows[self][CUT_HAS_PREPARED])
