@@ -92,7 +92,7 @@ static struct remote_scan *create_scan(struct remote_query *q, struct remote_tab
 	scan->shape = *shape;
 	scan->in_loop = true; /* until it is known better */
 	TAILQ_INIT(&scan->results);
-	scan->keyed = is_keyed(shape);
+	scan->keyed = is_keyed(shape) && !table->schema->is_partial;
 	snprintf(scan->label, sizeof(scan->label), "#%zu", scan->id);
 	if (ARRAY_RESERVE(q->scans, q->scan_room, q->scan_count + 1) && fill_positions(scan)) {
 		q->scans[q->scan_count++] = scan;

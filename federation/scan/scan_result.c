@@ -199,7 +199,7 @@ struct remote_result *remote_result_start(struct remote_scan *scan, const struct
 /* Whether its rows may be needed again. */
 static bool must_keep(const struct remote_scan *scan)
 {
-	return scan->query->has_keyed || scan->in_loop || scan->table->numbered;
+	return scan->query->has_keyed || scan->in_loop || scan->table->numbered || scan->table->schema->keeps_rows;
 }
 
 struct remote_result *remote_result_get(struct remote_scan *scan, const struct remote_argument *arguments,
@@ -254,7 +254,7 @@ enum query_code remote_results_prefetch(struct remote_query *q)
 
 		/* A client's statement waits for its turn, so that an error is reported for the right one. */
 		if (!scan->chosen || !TAILQ_EMPTY(&scan->results) || has_values(&scan->shape) ||
-		    scan->table->statement.len > 0)
+		    scan->table->statement.len > 0 || scan->table->schema->is_partial)
 			continue;
 		none = calloc(scan->shape.condition_count + 1, sizeof(*none));
 		if (none == NULL)

@@ -236,6 +236,7 @@ void remote_sql_put_scan(struct buf *out, const struct remote_shape *shape, cons
 	buf_puts(&sql, shape->distinct ? "SELECT DISTINCT " : "SELECT ");
 	put_columns(&sql, shape);
 	buf_printf(&sql, " FROM %s AS t", shape->schema->from);
+	buf_put(&params, shape->schema->params.data, shape->schema->params.len);
 	before = put_filter(&sql, shape->schema);
 	for (i = 0; i < shape->condition_count; i++) {
 		if (arguments[i].skip)

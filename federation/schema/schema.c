@@ -49,6 +49,7 @@ void remote_schema_release(struct remote_schema *schema)
 	free(schema->columns);
 	free(schema->key_columns);
 	buf_fini(&schema->index_names);
+	buf_fini(&schema->params);
 	free(schema->source);
 	free(schema->from);
 	free(schema->filter);

@@ -25,6 +25,7 @@ struct remote_column {
 	const char *collation;     /* "BINARY", "NOCASE", "RTRIM" */
 	char *other_collation; /* for sqlite3_free(): the quoted name of an extension's, which `collation` is then */
 	bool hidden;               /* a virtual table's, which * leaves out */
+	bool lacks_affinity;       /* in a group: a subquery's expression, which is read as +column */
 	bool indexed;              /* an index over all rows begins with it, in its collation; or it is the rowid */
 	bool unique;               /* no two rows have the same */
 	uint64_t key_place;        /* in the primary key, from 1; 0: it is not in it */
@@ -52,6 +53,10 @@ struct remote_schema {
 	/* It is a table of this node's group of partitions. The partitions check the schema's version themselves. */
 	bool in_group;
 	char *filter; /* a condition on t that every scan has; NULL: none */
+	/* In a group, `from` may be the partial SELECT of a subquery. It is sent only when needed, and never with keys. */
+	bool is_partial;
+	bool keeps_rows;   /* so that each use adds the partial sums in the same order */
+	struct buf params; /* the JSON values of the parameters in `from`, with commas between them */
 	size_t *key_columns;
 	size_t key_count;
 	bool has_stat;                  /* it has been analysed */

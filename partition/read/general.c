@@ -2,6 +2,7 @@
 #include "partition/read/general.h"
 
 #include <inttypes.h>
+#include <limits.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <strings.h>
@@ -13,7 +14,7 @@
 #include "common/sql/outline.h"
 #include "federation/rewrite.h"
 #include "partition/plan/parameters.h"
-#include "partition/read/table_schema.h"
+#include "partition/read/subqueries.h"
 
 #define ROWS_COUNTED  5000   /* of a table in this partition; the size of a larger one is estimated */
 #define ROWS_PER_PAGE 100    /* at most, in that estimate */
@@ -51,6 +52,8 @@ struct remote_table *general_add_table(struct remote_query *q, const char *name,
 	snprintf(schema->encoding, sizeof(schema->encoding), "%s", q->encoding);
 	table->schema = schema;
 	table->confirmed = true;
+	table->key_column = INT_MAX; /* none */
+	table->numbered = schema->is_partial && q->number_rows;
 	table->partitions = partitions;
 	return table;
 }
@@ -291,6 +294,17 @@ static enum query_code put_text(struct general *g, const char *sql, size_t len, 
 	return code;
 }
 
+static enum query_code put_select(struct general *g, const struct query_statement *text, bool is_view, struct buf *out)
+{
+	struct buf pushed = {0};
+	enum query_code code;
+
+	subqueries_push_down(&pushed, g, text, is_view);
+	code = pushed.failed ? no_memory(g) : put_text(g, (const char *)pushed.data, pushed.len, text->params, out);
+	buf_fini(&pushed);
+	return code;
+}
+
 /* It exists already if the request has begun again. */
 static enum query_code create_view(struct general *g, struct general_view *view)
 {
@@ -302,7 +316,7 @@ static enum query_code create_view(struct general *g, struct general_view *view)
 	view->state = VIEW_CREATED;
 	g->has_added = true;
 	buf_puts(&sql, VIEW_BEGIN "IF NOT EXISTS ");
-	code = put_text(g, rest, strlen(rest), NULL, &sql);
+	code = put_select(g, &(struct query_statement){rest, strlen(rest), NULL, 0}, true, &sql);
 	buf_put_u8(&sql, '\0');
 	if (code == QUERY_OK)
 		code = sql.failed ? no_memory(g) : conn_ask(g->here, (const char *)sql.data, NULL, &nothing, g->error);
@@ -310,18 +324,12 @@ static enum query_code create_view(struct general *g, struct general_view *view)
 	return code;
 }
 
-enum query_code general_add(struct general *g, const struct query_statement *select, sqlite3_stmt *stmt,
-			    struct buf *out)
+enum query_code general_add(struct general *g, const struct query_statement *select, struct buf *out)
 {
 	enum query_code code = g->has_views ? QUERY_OK : read_views(g);
-	struct buf numbered = {0};
 
-	parameters_number(&numbered, stmt, select->sql, select->sql_len);
 	if (code == QUERY_OK)
-		code = numbered.failed
-			   ? no_memory(g)
-			   : put_text(g, (const char *)numbered.data, numbered.len - 1, select->params, out);
-	buf_fini(&numbered);
+		code = put_select(g, select, false, out);
 	for (size_t i = 0; i < g->view_count && code == QUERY_OK;) {
 		if (g->views[i++].state != VIEW_WANTED)
 			continue;

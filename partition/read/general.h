@@ -1,6 +1,7 @@
 /*
  * general.h - the way `general`: any SELECT runs on a connection in memory, where each table of the group is one of
- * federation's virtual tables, under its own name. The views are created there too, so the text hardly changes.
+ * federation's virtual tables, under its own name. The views are created there too.
+ * subqueries.h first replaces the parts of a text that the partitions can run.
  *
  * Only the tables and views whose names occur in the text are added. Used by read.c, on its thread.
  */
@@ -10,7 +11,7 @@
 #include "common/query/conn.h"
 #include "federation/scan/table.h"
 
-/* Set the fields up to `error`, and zero the rest. */
+/* Set the fields up to `planner`, and zero the rest. */
 struct general {
 	struct remote_query *q;
 	struct query_conn *schema;       /* has the group's schema */
@@ -18,16 +19,17 @@ struct general {
 	struct partition_set partitions; /* that may be asked */
 	bool reads_listing;              /* such as sqlite_schema (listings.h); else dbstat may be a column */
 	struct query_error *error;
-	bool has_added; /* a table or a view */
+	struct planner *planner;
+	bool keeps_text; /* no subquery is pushed down */
+	bool has_added;  /* a table or a view */
 	bool has_views;
 	struct general_view *views; /* all of the schema, sorted by name */
 	size_t view_count, view_capacity;
 };
 
-/* Adds what a SELECT needs to g->q and g->here, and appends the text that runs there, for parameters_finish(). stmt is
- * the statement as prepared on g->schema. */
-enum query_code general_add(struct general *g, const struct query_statement *select, sqlite3_stmt *stmt,
-			    struct buf *out);
+/* Adds what a SELECT needs to g->q and g->here, and appends the text that runs there, for parameters_finish(). The
+ * SELECT has numbered parameters. */
+enum query_code general_add(struct general *g, const struct query_statement *select, struct buf *out);
 void general_fini(struct general *g);
 
 /* Adds a table to q that takes over schema, and whose rows these partitions have. NULL: memory is short, and schema was

@@ -21,8 +21,7 @@
 #include "federation/scan/virtual_table.h"
 #include "partition/plan/parameters.h"
 #include "partition/plan/planner.h"
-#include "partition/read/general.h"
-#include "partition/read/split.h"
+#include "partition/read/subqueries.h"
 
 enum way {
 	WAY_CONTROL, /* a statement without a result, such as BEGIN */
@@ -35,8 +34,9 @@ struct read_statement {
 	struct statement_plan *plan;
 	sqlite3_stmt *stmt; /* on the planner's connection; it never runs */
 	enum way way;
-	struct split *split; /* of WAY_SPLIT */
-	char gathered[40];   /* the name of the table that has the partitions' rows */
+	struct query_statement numbered; /* with ?N for each parameter; owns its text */
+	struct split split;              /* of WAY_SPLIT */
+	char gathered[40];               /* the name of the table that has the partitions' rows */
 };
 
 struct reading {
@@ -58,36 +58,21 @@ static enum query_code no_memory(struct query_error *error)
 
 /* ---- the way of each statement */
 
-/* Whether each row of the SELECT comes from rows with one key, that of the root. */
-static bool follows_root(struct planner *p, const struct query_statement *select, const struct split *split)
+static enum query_code try_split(struct reading *r, struct read_statement *s, struct query_error *error)
 {
-	const struct select_table *root = &split->root;
-	const char *rest = root->alias.start == root->name.start ? root->name.start : root->name.end;
-	struct buf text = {0};
-	bool follows;
+	struct buf sql = {0};
 
-	buf_put(&text, select->sql, (size_t)(root->start - select->sql));
-	probe_put_root(&text, split->root_table);
-	buf_puts(&text, rest == root->name.start ? "AS " : "");
-	buf_put(&text, rest, (size_t)(select->sql + select->sql_len - rest));
-	follows = !text.failed && footprint_follows_root(&p->footprint, (const char *)text.data, text.len);
-	buf_fini(&text);
-	return follows;
-}
-
-static void try_split(struct reading *r, struct read_statement *s)
-{
-	const struct query_statement *select = &s->plan->statement;
-	struct authorizer *authorizer = &planner_conn(r->planner)->authorizer;
-	struct split *split = s->split = malloc(sizeof(*s->split));
-	bool is_split;
-
-	authorizer_enter(authorizer, AUTHORIZER_TRUSTED);
-	is_split =
-	    split != NULL && split_select(split, select->sql, select->sql_len, s->stmt, r->group.catalog, s->gathered);
-	authorizer->phase = AUTHORIZER_STEP;
-	if (is_split && follows_root(r->planner, select, split))
+	s->numbered = s->plan->statement;
+	parameters_number(&sql, s->stmt, s->numbered.sql, s->numbered.sql_len);
+	s->numbered.sql_len = sql.len - 1;
+	s->numbered.sql = (const char *)buf_take(&sql, &(size_t){0});
+	buf_fini(&sql);
+	if (s->numbered.sql == NULL)
+		return no_memory(error);
+	if (s->plan->action == PLAN_READ && !s->plan->uses_counters &&
+	    subqueries_split_whole(&s->split, r->planner, &s->numbered, s->gathered))
 		s->way = WAY_SPLIT;
+	return QUERY_OK;
 }
 
 /* A SELECT runs here if it needs no table, or calls a function such as changes(), which only this thread knows. */
@@ -124,9 +109,7 @@ static enum query_code choose_way(struct reading *r, struct read_statement *s, s
 	if (rc != SQLITE_OK)
 		code = conn_error(c, rc, error);
 	script_walk_end(&walk);
-	if (code == QUERY_OK && s->way == WAY_GENERAL && s->plan->action == PLAN_READ && !s->plan->uses_counters)
-		try_split(r, s);
-	return code;
+	return code == QUERY_OK && s->way == WAY_GENERAL ? try_split(r, s, error) : code;
 }
 
 /* The connection has the planner's VFS, so that large sorts go to the data directory. */
@@ -184,9 +167,8 @@ static void end_reading(struct reading *r)
 	else
 		query_conn_free(r->here);
 	for (struct read_statement *s = r->statements; r->count > 0; s++, r->count--) {
-		if (s->split != NULL)
-			split_fini(s->split);
-		free(s->split);
+		split_fini(&s->split);
+		free((char *)s->numbered.sql);
 		sqlite3_finalize(s->stmt);
 		statement_plan_free(s->plan);
 	}
@@ -246,13 +228,13 @@ static enum query_code rewrite_statement(struct general *g, const struct read_st
 		out->param_count = 0;
 		code = add_gathered(g, s, create_untyped(sqlite3_column_count(s->stmt)), &sent);
 	} else if (s->way == WAY_SPLIT) {
-		buf_put(&sql, s->split->final.data, s->split->final.len);
-		out->param_count = s->split->final_params;
-		sent = (struct query_statement){(const char *)s->split->partial.data, s->split->partial.len,
-						sent.params, s->split->partial_params};
-		code = add_gathered(g, s, remote_schema_hold(s->split->gathered), &sent);
+		buf_put(&sql, s->split.final.data, s->split.final.len);
+		out->param_count = parameters_finish(&sql);
+		sent = (struct query_statement){(const char *)s->split.partial.data, s->split.partial.len, sent.params,
+						s->split.partial_params};
+		code = add_gathered(g, s, remote_schema_hold(s->split.gathered), &sent);
 	} else {
-		code = general_add(g, &sent, s->stmt, &sql);
+		code = general_add(g, &s->numbered, &sql);
 		out->param_count = parameters_finish(&sql);
 	}
 	out->sql_len = sql.len;
@@ -265,7 +247,8 @@ static enum query_code rewrite_statement(struct general *g, const struct read_st
 static enum query_code rewrite(void *arg, struct remote_query *q, struct query_request *out, struct query_error *error)
 {
 	struct reading *r = arg;
-	struct general g = {q, planner_conn(r->planner), r->here, r->partitions, r->reads_listing, .error = error};
+	struct general g = {q,     planner_conn(r->planner), r->here, r->partitions, r->reads_listing,
+			    error, .planner = r->planner};
 	enum query_code code = QUERY_OK;
 
 	q->group = &r->group;
@@ -392,7 +375,8 @@ enum query_code group_explain(struct planner *planner, const struct statement_pl
 			    .partitions = plan->partitions,
 			    .request = {.role = AUTH_READ, .statements = &select, .statement_count = 1}};
 	enum query_code code = begin_reading(&r, error);
-	const struct split *split = code == QUERY_OK && r.statements[0].way == WAY_SPLIT ? r.statements[0].split : NULL;
+	const struct split *split =
+	    code == QUERY_OK && r.statements[0].way == WAY_SPLIT ? &r.statements[0].split : NULL;
 	struct partition_set self = partition_set_of(r.group.catalog->self);
 
 	if (split != NULL) {

@@ -3,6 +3,8 @@
 
 #include "common/base/array.h"
 
+#define TRANSPARENT "CAST likely unlikely likelihood" /* these may pass on an affinity or a collation */
+
 const struct sql_token *select_token(const struct select_form *f, size_t i)
 {
 	return &f->tokens[i < f->count ? i : f->count].t;
@@ -45,11 +47,89 @@ bool select_take_term(const struct select_form *f, struct token_range *list, str
 	return term->from < list->to;
 }
 
+struct sql_lexer select_span(const struct select_form *f, struct token_range r)
+{
+	const char *start = select_token(f, r.from)->start;
+
+	return (struct sql_lexer){start, range_is_empty(r) ? start : select_token(f, r.to - 1)->end};
+}
+
 void select_put(struct buf *out, const struct select_form *f, struct token_range r)
 {
-	if (r.from < r.to)
-		buf_put(out, select_token(f, r.from)->start,
-			(size_t)(select_token(f, r.to - 1)->end - select_token(f, r.from)->start));
+	const struct sql_lexer span = select_span(f, r);
+
+	buf_put(out, span.p, (size_t)(span.end - span.p));
+}
+
+bool select_subquery_at(const struct select_form *f, size_t i)
+{
+	return select_is_mark(f, i, '(') && sql_begins_select(select_span(f, (struct token_range){i + 1, f->count}));
+}
+
+bool select_may_use_json(struct sql_lexer l)
+{
+	return sql_has_word(l.p, l.end, "json") || memmem(l.p, (size_t)(l.end - l.p), "->", 2) != NULL;
+}
+
+static bool is_current_time(const struct sql_token *t)
+{
+	return sql_token_is_any(t, "CURRENT_DATE CURRENT_TIME CURRENT_TIMESTAMP");
+}
+
+/* A name in single quotes is a string unless it is qualified, and a few keywords never name a column. */
+bool select_may_be_column(const struct sql_token *t)
+{
+	return sql_token_is_name(t) && *t->start != '\'' && !sql_token_is_word(t, "NULL") && !is_current_time(t);
+}
+
+struct token_range select_without_alias(const struct select_form *f, struct token_range term)
+{
+	const struct sql_token *last = select_token(f, term.to - 1), *before = select_token(f, term.to - 2);
+
+	if (term.to < term.from + 2 || !sql_token_is_name(last) || sql_token_is_any(last, "ISNULL NOTNULL"))
+		return term;
+	if (sql_token_is_word(before, "AS"))
+		term.to -= 2;
+	else if (before->kind != SQL_TOKEN_MARK || sql_token_is_mark(before, ')'))
+		term.to--;
+	return term;
+}
+
+/* The functions of time read the clock for 'now', and also if they get no time: date(), strftime('%s'). */
+bool select_may_read_clock(const struct select_form *f, struct token_range r)
+{
+	for (size_t i = r.from; i < r.to; i++)
+		if (is_current_time(select_token(f, i)) || sql_token_is_named(select_token(f, i), "now") ||
+		    (select_is_mark(f, i, '(') && select_is_mark(f, i + 1 + select_is_word(f, i - 1, "strftime"), ')')))
+			return true;
+	return false;
+}
+
+/* A scalar subquery has the affinity of its result column, so that must begin with a function call. */
+static bool returns_call(const struct select_form *f, struct token_range r)
+{
+	for (size_t i = r.from; i < r.to; i = f->tokens[i].next)
+		if (sql_token_is_any(select_token(f, i), "UNION EXCEPT INTERSECT"))
+			return false;
+	return select_is_word(f, r.from, "SELECT") && select_token(f, r.from + 1)->kind == SQL_TOKEN_WORD &&
+	       select_is_mark(f, r.from + 2, '(') &&
+	       !sql_token_is_any(select_token(f, r.from + 1), "DISTINCT ALL " TRANSPARENT);
+}
+
+bool select_is_computed(const struct select_form *f, struct token_range r)
+{
+	const struct sql_token *first = select_token(f, r.from);
+	size_t last = r.from;
+
+	if (select_has_word(f, r, "COLLATE") || sql_token_is_mark(first, '+'))
+		return false;
+	if (sql_token_is_mark(first, '(') && f->tokens[r.from].next == r.to)
+		return returns_call(f, (struct token_range){r.from + 1, r.to - 1});
+	if (select_is_mark(f, r.from + 1, '(') && f->tokens[r.from + 1].next == r.to)
+		return first->kind != SQL_TOKEN_QUOTED && !sql_token_is_any(first, TRANSPARENT);
+	while (select_is_mark(f, last + 1, '.'))
+		last += 2;
+	return last + 1 < r.to || (last == r.from && !select_may_be_column(first));
 }
 
 /* While a parenthesis is open, its `next` is the one that encloses it. The first token is none. */
@@ -99,22 +179,25 @@ static bool read_clauses(struct select_form *f)
 		f->clauses[current = c].from = i + 1;
 	}
 	f->clauses[current].to = f->count;
-	for (c = CLAUSE_SELECT; c < SELECT_CLAUSES; c++)
-		if (c != CLAUSE_FROM && c != CLAUSE_WHERE && select_has_subquery(f, f->clauses[c]))
-			return false;
-	return f->clauses[CLAUSE_SELECT].from < f->clauses[CLAUSE_SELECT].to;
+	return !range_is_empty(f->clauses[CLAUSE_SELECT]) && !select_has_subquery(f, f->clauses[CLAUSE_LIMIT]);
 }
 
-/* Takes [main.]name [[AS] alias]. */
+/* Takes [main.]name or (subquery), and any alias, index and USING. */
 static bool take_table(struct sql_lexer *l, struct select_table *table)
 {
-	struct sql_token schema;
+	struct sql_token schema = {0};
 
-	table->start = sql_skip_space(l->p, l->end);
-	table->alias = table->name = sql_take_qualified(l, &schema);
-	if (!sql_token_is_name(&table->name) || sql_take_mark(l, '('))
-		return false;
+	table->start = table->alias.start = table->alias.end = sql_skip_space(l->p, l->end);
+	if (!sql_take_inside(l, &table->subquery)) {
+		table->alias = table->name = sql_take_qualified(l, &schema);
+		if (!sql_token_is_name(&table->name) || sql_take_mark(l, '('))
+			return false;
+	}
 	sql_take_alias(l, &table->alias);
+	sql_take_hint(l);
+	if (sql_take_keyword(l, "USING"))
+		sql_take_inside(l, &table->using);
+	table->end = l->p;
 	return schema.kind == SQL_TOKEN_END || sql_token_is_named(&schema, "main");
 }
 
@@ -124,12 +207,13 @@ static bool read_tables(struct select_form *f)
 	struct sql_lexer l = {select_token(f, from.from)->start, select_token(f, from.to)->start};
 	unsigned joins = 0;
 
-	for (; !clause_is_empty(l); joins |= sql_take_join(&l)) {
+	for (; !clause_is_empty(l); joins = (joins & ~(unsigned)JOIN_BY_NAME) | sql_take_join(&l)) {
 		if (f->table_count == SELECT_TABLES_MAX || !take_table(&l, &f->tables[f->table_count]))
 			return false;
+		f->tables[f->table_count].is_natural = (joins & JOIN_BY_NAME) != 0;
 		f->tables[f->table_count++].is_outer = (joins & JOIN_LEFT) != 0;
 	}
-	return f->table_count > 0 && (joins & (JOIN_RIGHT | JOIN_BY_NAME)) == 0;
+	return f->table_count > 0 && (joins & JOIN_RIGHT) == 0;
 }
 
 bool select_form_read(struct select_form *f, const char *sql, size_t len)

@@ -18,11 +18,24 @@ struct token_range {
 	size_t from, to;
 };
 
+static inline bool range_is_empty(struct token_range r)
+{
+	return r.from >= r.to;
+}
+
+static inline struct sql_lexer select_span_of(const struct buf *text)
+{
+	return (struct sql_lexer){(const char *)text->data, (const char *)text->data + text->len};
+}
+
 struct select_table {
 	const char *start; /* of its name, including any "main." */
+	const char *end;   /* before any ON */
 	struct sql_token name;
-	struct sql_token alias; /* its name, if it has no alias */
-	bool is_outer;          /* it is the right side of a LEFT JOIN, or comes after one */
+	struct sql_token alias;           /* its name, if it has no alias; else SQL_TOKEN_END */
+	struct sql_lexer subquery, using; /* without their parentheses; empty: there is none */
+	bool is_natural;
+	bool is_outer; /* it is the right side of a LEFT JOIN, or comes after one */
 };
 
 struct select_form {
@@ -37,8 +50,8 @@ struct select_form {
 	size_t table_count;
 };
 
-/* False: memory is short, or the text has another form: a compound, WITH, no FROM, anything but names in FROM, NATURAL,
- * USING, RIGHT or FULL JOIN, or a subquery outside FROM and WHERE. f borrows the text; free f->tokens in any case. */
+/* False: memory is short, or the text has another form: a compound, WITH, no FROM, a table-valued function, RIGHT or
+ * FULL JOIN, or a subquery in LIMIT. f borrows the text; free f->tokens in any case. */
 bool select_form_read(struct select_form *f, const char *sql, size_t len);
 
 /* SQL_TOKEN_END for any index after the last token. */
@@ -48,11 +61,20 @@ bool select_is_mark(const struct select_form *f, size_t i, char mark);
 /* Whether the word occurs in the range, at any depth. */
 bool select_has_word(const struct select_form *f, struct token_range r, const char *word);
 bool select_has_subquery(const struct select_form *f, struct token_range r);
+bool select_subquery_at(const struct select_form *f, size_t i); /* i is its parenthesis */
+bool select_may_be_column(const struct sql_token *t);
+bool select_may_read_clock(const struct select_form *f, struct token_range r);
+bool select_may_use_json(struct sql_lexer text);
+/* Whether an expression certainly has no affinity and no collation, unlike a column, a CAST or a COLLATE. */
+bool select_is_computed(const struct select_form *f, struct token_range r);
 
+/* The expression of a result column. If it is shorter than the term, the term's last token may be an alias. */
+struct token_range select_without_alias(const struct select_form *f, struct token_range term);
 /* Takes the first term of a list from it, and the comma after the term. False: the list is empty. */
 bool select_take_term(const struct select_form *f, struct token_range *list, struct token_range *term);
 
-/* Appends the text of a range. */
+/* These return or append the text of a range. */
+struct sql_lexer select_span(const struct select_form *f, struct token_range r);
 void select_put(struct buf *out, const struct select_form *f, struct token_range r);
 
 #endif

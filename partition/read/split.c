@@ -12,9 +12,10 @@
 #include "common/sql/cursor.h"
 #include "common/sql/literal.h"
 #include "partition/plan/parameters.h"
+#include "partition/plan/probe.h"
 #include "partition/plan/probe_text.h"
 
-#define GATHERED    "gathered" /* its alias in the final SELECT, where no other table exists */
+#define GATHERED    "gathered" /* its alias in the final SELECT */
 #define OWN_PREFIX  "_grizzly_"
 #define COLUMNS_MAX 2000 /* SQLite's limit for a result */
 #define SPECIAL_SQL "SELECT DISTINCT name FROM pragma_function_list WHERE type <> 's' OR flags & 2048 = 0"
@@ -28,9 +29,8 @@ enum mode {
 
 struct splitting {
 	struct split *out;
-	struct select_form f;
-	sqlite3 *db;
-	size_t root;
+	struct select_scope scope;
+	enum split_subqueries subqueries;
 	enum mode mode;
 	bool ok;
 	bool has_columns;  /* a base column is shipped */
@@ -44,11 +44,6 @@ struct splitting {
 	    shipped[COLUMNS_MAX]; /* each gathered column's bytes in the list; empty: it is the client's */
 };
 
-struct column_ref {
-	size_t table, to; /* to: the token after it */
-	const struct remote_column *column;
-};
-
 enum aggregate { NO_AGGREGATE, COUNT, SUM, TOTAL, AVG, MIN, MAX };
 static const char *const aggregate_names[] = {"", "count", "sum", "total", "avg", "min", "max"};
 
@@ -58,77 +53,6 @@ struct call {
 	struct token_range arguments; /* without DISTINCT */
 	struct token_range rest;      /* from the opening parenthesis to the end of any FILTER */
 };
-
-static bool is_empty(struct token_range r)
-{
-	return r.from >= r.to;
-}
-
-/* ---- names */
-
-static bool is_current_time(const struct sql_token *t)
-{
-	return sql_token_is_any(t, "CURRENT_DATE CURRENT_TIME CURRENT_TIMESTAMP");
-}
-
-/* A name in single quotes is a string unless it is qualified, and a few keywords never name a column. */
-static bool may_be_column(const struct sql_token *t)
-{
-	return sql_token_is_name(t) && *t->start != '\'' && !sql_token_is_word(t, "NULL") && !is_current_time(t);
-}
-
-/* The first table that has the column. alias may be NULL. */
-static bool find_column(const struct splitting *s, const struct sql_token *alias, const struct sql_token *name,
-			struct column_ref *ref)
-{
-	for (ref->table = 0; ref->table < s->f.table_count; ref->table++) {
-		const struct remote_schema *schema = s->out->tables[ref->table];
-
-		if (alias != NULL && !sql_token_same_name(alias, &s->f.tables[ref->table].alias))
-			continue;
-		for (ref->column = schema->columns; ref->column < schema->columns + schema->column_count; ref->column++)
-			if (sql_token_is_named(name, ref->column->name))
-				return true;
-	}
-	return false;
-}
-
-/* Whether a column begins at token i. A keyword or an alias that has a column's name may be taken for that column; such
- * a word stays as it is, so this only ships a column that nobody reads. */
-static bool column_at(const struct splitting *s, size_t i, struct column_ref *ref)
-{
-	const struct select_form *f = &s->f;
-	size_t last = i;
-
-	if (select_is_mark(f, i - 1, '.') || select_is_word(f, i - 1, "AS") || !sql_token_is_name(select_token(f, i)))
-		return false;
-	while (select_is_mark(f, last + 1, '.'))
-		last += 2;
-	ref->to = last + 1;
-	if (last > i)
-		return find_column(s, select_token(f, last - 2), select_token(f, last), ref);
-	return may_be_column(select_token(f, i)) && !select_is_mark(f, i + 1, '(') &&
-	       find_column(s, NULL, select_token(f, i), ref);
-}
-
-static bool is_column(const struct splitting *s, struct token_range r, struct column_ref *ref)
-{
-	return column_at(s, r.from, ref) && ref->to == r.to;
-}
-
-/* The expression of a result column. If it is shorter than the term, the term's last token may be an alias. */
-static struct token_range without_alias(const struct select_form *f, struct token_range term)
-{
-	const struct sql_token *last = select_token(f, term.to - 1), *before = select_token(f, term.to - 2);
-
-	if (term.to < term.from + 2 || !sql_token_is_name(last) || sql_token_is_any(last, "ISNULL NOTNULL"))
-		return term;
-	if (sql_token_is_word(before, "AS"))
-		term.to -= 2;
-	else if (before->kind != SQL_TOKEN_MARK || sql_token_is_mark(before, ')'))
-		term.to--;
-	return term;
-}
 
 /* ---- calls */
 
@@ -147,7 +71,8 @@ static bool call_at(const struct select_form *f, size_t i, struct call *call)
 	while (call->aggregate != NO_AGGREGATE &&
 	       !sql_token_is_named(select_token(f, i), aggregate_names[call->aggregate]))
 		call->aggregate--;
-	if (select_take_term(f, &list, &first) && !is_empty(list) && !select_has_word(f, call->arguments, "ORDER"))
+	if (select_take_term(f, &list, &first) && !range_is_empty(list) &&
+	    !select_has_word(f, call->arguments, "ORDER"))
 		call->aggregate = NO_AGGREGATE; /* min(a, b) */
 	return true;
 }
@@ -166,7 +91,8 @@ static bool is_special(struct splitting *s, const struct sql_token *name)
 	if (sql_token_is_named(name, "min") || sql_token_is_named(name, "max"))
 		return false;
 	if (s->special.len == 0 &&
-	    (sqlite3_exec(s->db, SPECIAL_SQL, take_special, &s->special, NULL) != SQLITE_OK || s->special.failed))
+	    (sqlite3_exec(s->scope.context.db, SPECIAL_SQL, take_special, &s->special, NULL) != SQLITE_OK ||
+	     s->special.failed))
 		s->ok = false;
 	for (size_t at = 0; s->ok && at < s->special.len; at += strlen((const char *)s->special.data + at) + 1)
 		if (sql_token_is_named(name, (const char *)s->special.data + at))
@@ -174,25 +100,15 @@ static bool is_special(struct splitting *s, const struct sql_token *name)
 	return false;
 }
 
-/* The functions of time read the clock for 'now', and also if they get no time: date(), strftime('%s'). */
-static bool may_read_clock(const struct select_form *f, struct token_range r)
-{
-	for (size_t i = r.from; i < r.to; i++)
-		if (is_current_time(select_token(f, i)) || sql_token_is_named(select_token(f, i), "now") ||
-		    (select_is_mark(f, i, '(') && select_is_mark(f, i + 1 + select_is_word(f, i - 1, "strftime"), ')')))
-			return true;
-	return false;
-}
-
 static bool has_partial_form(const struct splitting *s, const struct call *call)
 {
-	const struct select_form *f = &s->f;
+	const struct select_form *f = &s->scope.f;
 	size_t first = call->arguments.from;
 	bool has_column = false;
 	struct column_ref ref;
 
 	for (size_t i = first; i < call->rest.to; i++) {
-		if (column_at(s, i, &ref)) {
+		if (scope_column_at(&s->scope, i, &ref)) {
 			has_column = true;
 			i = ref.to - 1;
 		} else if (*select_token(f, i)->start == '"' || select_is_word(f, i, "COLLATE") ||
@@ -202,7 +118,7 @@ static bool has_partial_form(const struct splitting *s, const struct call *call)
 	}
 	if (call->is_distinct)
 		return has_column && call->aggregate < MIN && call->rest.to == call->arguments.to + 1 &&
-		       !may_read_clock(f, call->arguments);
+		       !select_may_read_clock(f, call->arguments);
 	/* These forms keep the collation of a column. */
 	return call->aggregate < MIN || !(select_is_mark(f, first, '+') || select_is_mark(f, first, '(') ||
 					  select_is_word(f, first, "CAST") || select_is_word(f, first, "ALL"));
@@ -215,10 +131,12 @@ static enum mode mode_of(struct splitting *s, struct token_range r)
 	struct call call;
 
 	for (size_t i = r.from; i < r.to; i++) {
-		if (!call_at(&s->f, i, &call))
+		if (select_subquery_at(&s->scope.f, i))
+			i = s->scope.f.tokens[i].next - 1;
+		if (!call_at(&s->scope.f, i, &call))
 			continue;
-		if (select_is_word(&s->f, call.rest.to, "OVER") ||
-		    (call.aggregate == NO_AGGREGATE ? is_special(s, select_token(&s->f, i))
+		if (select_is_word(&s->scope.f, call.rest.to, "OVER") ||
+		    (call.aggregate == NO_AGGREGATE ? is_special(s, select_token(&s->scope.f, i))
 						    : !has_partial_form(s, &call)))
 			return MODE_ROWS;
 		if (call.aggregate != NO_AGGREGATE)
@@ -260,23 +178,16 @@ static const char *ship(struct splitting *s, size_t start, const char *name, con
 	return gathered->columns[i].name;
 }
 
-static void put_qualified(struct buf *out, const struct select_table *table, const struct remote_column *column)
-{
-	buf_put(out, table->alias.start, (size_t)(table->alias.end - table->alias.start));
-	buf_put_u8(out, '.');
-	sql_put_identifier(out, column->name, strlen(column->name));
-}
-
 /* A column keeps its name if that name alone means this column. */
 static const char *ship_column(struct splitting *s, const struct column_ref *ref)
 {
 	size_t start = s->list.len;
 	struct column_ref first;
 
-	find_column(s, NULL, select_token(&s->f, ref->to - 1), &first);
+	scope_find_column(&s->scope, NULL, select_token(&s->scope.f, ref->to - 1), &first);
 	s->has_columns = true;
 	buf_puts(&s->list, ", ");
-	put_qualified(&s->list, &s->f.tables[ref->table], ref->column);
+	scope_put_column(&s->list, &s->scope, ref);
 	return ship(s, start, first.column == ref->column ? ref->column->name : NULL, ref->column);
 }
 
@@ -289,13 +200,15 @@ static const char *ship_aggregate(struct splitting *s, const struct call *call, 
 	struct column_ref ref;
 
 	buf_printf(&s->list, ", %s", aggregate_names[aggregate]);
-	if (is_column(s, call->arguments, &ref)) {
+	if (scope_is_column(&s->scope, call->arguments, &ref)) {
 		buf_put_u8(&s->list, '(');
-		put_qualified(&s->list, &s->f.tables[ref.table], ref.column);
+		scope_put_column(&s->list, &s->scope, &ref);
 		rest.from = ref.to;
 		like.collation = ref.column->collation;
 	}
-	select_put(&s->list, &s->f, rest);
+	if (aggregate >= MIN && s->scope.context.depth > 0 && select_may_use_json(select_span(&s->scope.f, rest)))
+		s->scope.has_json = true;
+	select_put(&s->list, &s->scope.f, rest);
 	return ship(s, start, NULL, &like);
 }
 
@@ -324,58 +237,128 @@ static void put_merged(struct splitting *s, struct buf *out, const struct call *
 static bool is_unknown_name(const struct select_form *f, size_t i)
 {
 	return select_is_mark(f, i, '.') ||
-	       (may_be_column(select_token(f, i)) && token_names_rowid(select_token(f, i)));
+	       (select_may_be_column(select_token(f, i)) && token_names_rowid(select_token(f, i)));
+}
+
+/* The partitions compute a scalar subquery or an EXISTS for each row. coalesce() hides the column's affinity. An aggregate
+ * without GROUP BY might have no row to take the value from. */
+static void put_sent_subquery(struct splitting *s, struct buf *out, struct token_range r)
+{
+	size_t start = s->list.len;
+
+	s->ok = select_is_computed(&s->scope.f, r) && !select_is_word(&s->scope.f, r.from - 1, "IN") &&
+		(s->mode == MODE_PLAIN || !range_is_empty(s->scope.f.clauses[CLAUSE_GROUP]));
+	s->scope.has_json = s->scope.has_json || select_may_use_json(select_span(&s->scope.f, r));
+	buf_puts(&s->list, ", ");
+	select_put(&s->list, &s->scope.f, r);
+	buf_printf(out, " coalesce(%s, NULL)", ship(s, start, NULL, NULL));
+}
+
+/* Whether token i of a subquery may give one of its tables the alias of an outer table. */
+static bool may_shadow(const struct select_form *f, size_t i)
+{
+	struct sql_lexer rest = select_span(f, (struct token_range){i + 1, f->count});
+	const struct sql_token *t = select_token(f, i);
+	bool is_taken = sql_token_is_named(t, GATHERED);
+
+	for (size_t j = 0; sql_token_is_name(t) && j < f->table_count; j++)
+		is_taken = is_taken || sql_token_same_name(t, &f->tables[j].alias);
+	return is_taken && !sql_take_mark(&rest, '.') && !sql_take_alias(&rest, &(struct sql_token){0});
+}
+
+/* Appends the column or the other token at i, and returns the next token. An unqualified name stays as it is, so if it
+ * means something else, this only ships a column that nobody reads. */
+static size_t put_token(struct splitting *s, struct buf *out, size_t i, bool in_subquery)
+{
+	const struct select_form *f = &s->scope.f;
+	struct column_ref ref;
+	const char *name = scope_column_at(&s->scope, i, &ref) ? ship_column(s, &ref) : NULL;
+
+	if ((name == NULL && is_unknown_name(f, i) && !(in_subquery && select_is_mark(f, i, '.'))) ||
+	    (in_subquery ? may_shadow(f, i) : select_is_word(f, i, "IN") && !select_is_mark(f, i + 1, '(')))
+		s->ok = false;
+	if (name == NULL || ref.to == i + 1) {
+		select_put(out, f, (struct token_range){i, i + 1});
+		return i + 1;
+	}
+	/* Outside a comparison it might be a result column of the subquery, whose name must not change. */
+	if (in_subquery && strcmp(name, ref.column->name) != 0)
+		s->ok = s->ok && (select_is_mark(f, i - 1, '=') || select_is_mark(f, ref.to, '='));
+	buf_puts(out, " " GATHERED ".");
+	sql_put_identifier(out, name, strlen(name));
+	buf_put_u8(out, ' ');
+	return ref.to;
 }
 
 /* Appends a clause as it reads the gathered table, and ships what it needs. */
 static void put_gathered(struct splitting *s, struct buf *out, struct token_range r)
 {
-	const struct select_form *f = &s->f;
-	const char *copied = select_token(f, r.from)->start, *name;
-	struct column_ref ref;
+	const struct select_form *f = &s->scope.f;
+	const char *copied = select_token(f, r.from)->start;
 	struct call call;
 
-	for (size_t i = r.from, next; i < r.to && s->ok; i = next) {
+	for (size_t i = r.from, next, subquery_to = 0; i < r.to && s->ok; i = next) {
+		const size_t open = i + select_is_word(f, i, "EXISTS");
+		const bool begins_subquery = i >= subquery_to && select_subquery_at(f, open);
+
 		buf_put(out, copied, (size_t)(select_token(f, i)->start - copied));
-		next = i + 1;
-		if (s->mode == MODE_GROUPS && call_at(f, i, &call) && call.aggregate != NO_AGGREGATE &&
-		    !call.is_distinct) {
+		if (begins_subquery)
+			subquery_to = f->tokens[open].next;
+		if (begins_subquery && s->subqueries == SPLIT_SEND_SUBQUERIES) {
+			put_sent_subquery(s, out, (struct token_range){i, next = subquery_to});
+		} else if (begins_subquery &&
+			   scope_is_uncorrelated(&s->scope,
+						 select_span(f, (struct token_range){open + 1, subquery_to - 1}))) {
+			select_put(out, f, (struct token_range){i, next = subquery_to});
+		} else if (i >= subquery_to && s->mode == MODE_GROUPS && call_at(f, i, &call) &&
+			   call.aggregate != NO_AGGREGATE && !call.is_distinct) {
 			buf_put_u8(out, ' ');
 			put_merged(s, out, &call);
 			next = call.rest.to;
-		} else if (!column_at(s, i, &ref)) {
-			s->ok = !is_unknown_name(f, i);
-			select_put(out, f, (struct token_range){i, next});
-		} else if (name = ship_column(s, &ref), ref.to == next) {
-			select_put(out, f, (struct token_range){i, next});
 		} else {
-			buf_puts(out, " " GATHERED ".");
-			sql_put_identifier(out, name, strlen(name));
-			buf_put_u8(out, ' ');
-			next = ref.to;
+			next = put_token(s, out, i, i < subquery_to);
 		}
 		copied = select_token(f, next - 1)->end;
 	}
 }
 
+/* A plus takes away the affinity that every column of a virtual table has. */
+static void put_gathered_table(struct buf *out, const struct remote_schema *gathered)
+{
+	const struct remote_column *c = gathered->columns;
+	bool needs_plus = false;
+
+	for (size_t i = 0; i < gathered->column_count; i++)
+		needs_plus = needs_plus || c[i].lacks_affinity;
+	for (size_t i = 0; needs_plus && i < gathered->column_count; i++) {
+		buf_printf(out, "%s%s", i == 0 ? " FROM (SELECT " : ", ", c[i].lacks_affinity ? "+" : "");
+		sql_put_identifier(out, c[i].name, strlen(c[i].name));
+		buf_put_u8(out, ' ');
+		sql_put_identifier(out, c[i].name, strlen(c[i].name));
+	}
+	buf_printf(out, " FROM %s%s AS " GATHERED, gathered->source, needs_plus ? ")" : "");
+}
+
 static const char *const keywords[SELECT_CLAUSES] = {
     [CLAUSE_FROM] = " FROM ", " WHERE ", " GROUP BY ", " HAVING ", " WINDOW ", " ORDER BY ", " LIMIT "};
 
-static void put_final(struct splitting *s, const char *gathered_name)
+static void put_final(struct splitting *s)
 {
-	const struct token_range *clauses = s->f.clauses;
+	const struct token_range *clauses = s->scope.f.clauses;
 	struct buf *out = &s->out->final;
 
 	/* The last min() or max() chooses the row of the other columns. SQLite visits ORDER BY before HAVING, and the
 	 * partial SELECT must have its aggregates in that order too. */
 	put_gathered(s, out, clauses[CLAUSE_SELECT]);
 	put_gathered(s, out, clauses[CLAUSE_ORDER]);
+	for (enum sql_clause c = CLAUSE_GROUP; c < CLAUSE_ORDER; c++)
+		put_gathered(s, out, clauses[c]);
 	out->len = 0;
-	buf_puts(out, s->f.is_distinct ? "SELECT DISTINCT " : "SELECT ");
+	buf_puts(out, s->scope.f.is_distinct ? "SELECT DISTINCT " : "SELECT ");
 	put_gathered(s, out, clauses[CLAUSE_SELECT]);
-	buf_printf(out, " FROM %s AS " GATHERED, gathered_name);
+	put_gathered_table(out, s->out->gathered);
 	for (enum sql_clause c = CLAUSE_GROUP; c < SELECT_CLAUSES; c++) {
-		buf_puts(out, is_empty(clauses[c]) ? "" : keywords[c]);
+		buf_puts(out, range_is_empty(clauses[c]) ? "" : keywords[c]);
 		put_gathered(s, out, clauses[c]);
 	}
 }
@@ -384,7 +367,7 @@ static void put_final(struct splitting *s, const char *gathered_name)
 
 static bool is_sent(const struct splitting *s, enum sql_clause c)
 {
-	return !is_empty(s->f.clauses[c]) &&
+	return !range_is_empty(s->scope.f.clauses[c]) &&
 	       (c == CLAUSE_FROM || c == CLAUSE_WHERE || (c == CLAUSE_GROUP && s->mode == MODE_GROUPS) ||
 		(c == CLAUSE_HAVING && s->sends_having) || (c == CLAUSE_ORDER && s->sends_limit));
 }
@@ -392,7 +375,7 @@ static bool is_sent(const struct splitting *s, enum sql_clause c)
 /* The number of the result column that a term of GROUP BY or ORDER BY may mean, or 0. It errs towards a number. */
 static size_t ordinal_of(struct splitting *s, struct token_range term)
 {
-	const struct select_form *f = &s->f;
+	const struct select_form *f = &s->scope.f;
 	const struct sql_token *t;
 	size_t i = term.from;
 
@@ -410,9 +393,10 @@ static size_t ordinal_of(struct splitting *s, struct token_range term)
  * alias, except in ORDER BY. */
 static bool is_named(struct splitting *s, struct token_range term, size_t number)
 {
-	const struct select_form *f = &s->f;
-	const struct sql_token *alias = without_alias(f, term).to < term.to ? select_token(f, term.to - 1) : NULL;
-	bool is_hidden = alias != NULL && find_column(s, NULL, alias, &(struct column_ref){0});
+	const struct select_form *f = &s->scope.f;
+	const struct sql_token *alias =
+	    select_without_alias(f, term).to < term.to ? select_token(f, term.to - 1) : NULL;
+	bool is_hidden = alias != NULL && scope_find_column(&s->scope, NULL, alias, &(struct column_ref){0});
 	struct token_range list, item;
 
 	for (enum sql_clause c = CLAUSE_FROM; c <= CLAUSE_ORDER; c++) {
@@ -420,7 +404,7 @@ static bool is_named(struct splitting *s, struct token_range term, size_t number
 			continue;
 		list = f->clauses[c];
 		for (size_t i = list.from; alias != NULL && (!is_hidden || c == CLAUSE_ORDER) && i < list.to; i++)
-			if (may_be_column(select_token(f, i)) && sql_token_same_name(select_token(f, i), alias))
+			if (select_may_be_column(select_token(f, i)) && sql_token_same_name(select_token(f, i), alias))
 				return true;
 		while ((c == CLAUSE_GROUP || c == CLAUSE_ORDER) && select_take_term(f, &list, &item))
 			if (ordinal_of(s, item) == number)
@@ -431,9 +415,9 @@ static bool is_named(struct splitting *s, struct token_range term, size_t number
 
 static void put_named_results(struct splitting *s)
 {
-	struct token_range list = s->f.clauses[CLAUSE_SELECT], term;
+	struct token_range list = s->scope.f.clauses[CLAUSE_SELECT], term;
 
-	for (size_t number = 1; s->ok && select_take_term(&s->f, &list, &term); number++) {
+	for (size_t number = 1; s->ok && select_take_term(&s->scope.f, &list, &term); number++) {
 		if (!s->groups_for_distinct && !is_named(s, term, number))
 			continue;
 		s->ok = s->ok && (s->mode != MODE_ROWS || mode_of(s, term) == MODE_PLAIN);
@@ -441,7 +425,7 @@ static void put_named_results(struct splitting *s)
 			add_gathered(s, NULL, NULL);
 			buf_puts(&s->list, s->out->gathered->column_count < number ? ", NULL" : ", ");
 		}
-		select_put(&s->list, &s->f, term);
+		select_put(&s->list, &s->scope.f, term);
 		if (s->groups_for_distinct)
 			buf_printf(&s->groups, ", %zu", number);
 	}
@@ -467,41 +451,57 @@ static void put_limit(const struct select_form *f, struct buf *out)
 	buf_puts(out, i < f->clauses[CLAUSE_LIMIT].to ? ") AS n))" : "");
 }
 
-static void put_clause(const struct splitting *s, enum sql_clause c)
+static void put_clause(const struct splitting *s, struct buf *out, enum sql_clause c)
 {
+	struct column_ref ref;
+
 	if (!is_sent(s, c))
 		return;
-	buf_puts(&s->out->partial, keywords[c]);
-	select_put(&s->out->partial, &s->f, s->f.clauses[c]);
-}
-
-static void put_where(const struct splitting *s, const struct catalog *catalog)
-{
-	const struct sql_token *alias = &s->f.tables[s->root].alias;
-	struct buf *out = &s->out->partial;
-	size_t start = out->len;
-
-	buf_puts(out, keywords[CLAUSE_WHERE]);
-	if (!table_put_owned(out, catalog, s->out->root_table, alias->start, (size_t)(alias->end - alias->start))) {
-		out->len = start;
-		put_clause(s, CLAUSE_WHERE);
-	} else if (is_sent(s, CLAUSE_WHERE)) {
-		buf_puts(out, " AND (");
-		select_put(out, &s->f, s->f.clauses[CLAUSE_WHERE]);
-		buf_put_u8(out, ')');
+	buf_puts(out, keywords[c]);
+	/* To save a sort, SQLite would filter the whole table in the order of an index, with a lookup for each row. */
+	if (c == CLAUSE_GROUP && s->scope.context.depth > 0 && !s->sends_having && is_sent(s, CLAUSE_WHERE) &&
+	    scope_column_at(&s->scope, s->scope.f.clauses[c].from, &ref) && ref.column->indexed &&
+	    ref.to == s->scope.f.clauses[c].to) {
+		buf_put_u8(out, '+');
+		select_put(out, &s->scope.f, s->scope.f.clauses[c]);
+		buf_puts(out, ", ");
 	}
+	select_put(out, &s->scope.f, s->scope.f.clauses[c]);
 }
 
-static void put_partial(struct splitting *s, const struct catalog *catalog)
+/* Appends FROM and WHERE. The probe gets its names for the roots. During a move, the root's own WHERE excludes the rows
+ * that the partition does not own. */
+static void put_source(const struct select_scope *scope, struct buf *out, bool for_probe)
 {
-	struct buf *out = &s->out->partial;
+	const struct select_root *root = scope->roots;
+	const char *copied = scope->source.p;
 
-	buf_puts(out,
-		 s->f.is_distinct && s->mode == MODE_PLAIN && !s->groups_for_distinct ? "SELECT DISTINCT" : "SELECT");
+	buf_puts(out, keywords[CLAUSE_FROM]);
+	for (; for_probe && root < scope->roots + scope->root_count; root++) {
+		buf_put(out, copied, (size_t)(root->at.start - copied));
+		probe_put_root(out, root->table);
+		buf_puts(out, "AS ");
+		copied = root->at.alias.start;
+	}
+	if (!for_probe && scope->root_count > 0 && catalog_is_moving(scope->context.catalog)) {
+		buf_printf(out, "%.*s %s", (int)(root->where.p - copied), copied,
+			   clause_is_empty(root->where) ? "WHERE " : "");
+		table_put_owned(out, scope->context.catalog, root->table, root->at.alias.start,
+				(size_t)(root->at.alias.end - root->at.alias.start));
+		if (!clause_is_empty(root->where))
+			buf_printf(out, " AND (%.*s)", (int)(root->where.end - root->where.p), root->where.p);
+		copied = root->where.end;
+	}
+	buf_put(out, copied, (size_t)(scope->source.end - copied));
+}
+
+static void put_partial(const struct splitting *s, struct buf *out, bool for_probe)
+{
+	buf_puts(out, s->scope.f.is_distinct && s->mode == MODE_PLAIN && !s->groups_for_distinct ? "SELECT DISTINCT"
+												 : "SELECT");
 	buf_put(out, s->list.data + 1, s->list.len - 1);
-	put_clause(s, CLAUSE_FROM);
-	put_where(s, catalog);
-	put_clause(s, CLAUSE_GROUP);
+	put_source(&s->scope, out, for_probe);
+	put_clause(s, out, CLAUSE_GROUP);
 	if (is_sent(s, CLAUSE_GROUP)) {
 		buf_put(out, s->groups.data, s->groups.len);
 	} else if (s->groups.len > 0) {
@@ -510,45 +510,38 @@ static void put_partial(struct splitting *s, const struct catalog *catalog)
 	} else if (s->mode == MODE_GROUPS && s->has_columns) {
 		buf_puts(out, " HAVING count(*) > 0"); /* the columns of an empty partition's row would be NULL */
 	}
-	put_clause(s, CLAUSE_HAVING);
-	put_clause(s, CLAUSE_ORDER);
+	put_clause(s, out, CLAUSE_HAVING);
+	put_clause(s, out, CLAUSE_ORDER);
 	if (s->sends_limit)
-		put_limit(&s->f, out);
+		put_limit(&s->scope.f, out);
 }
 
 /* ---- choosing what the partitions do */
 
-/* Whether a term of GROUP BY is the root's key, or the number of a result column that is. */
-static bool is_root_key(struct splitting *s, struct token_range term)
-{
-	struct token_range list = s->f.clauses[CLAUSE_SELECT], result;
-	const struct sql_token *t = select_token(&s->f, term.from);
-	struct column_ref ref;
-
-	if (term.to == term.from + 1 && t->start + strspn(t->start, "0123456789") == t->end)
-		for (size_t n = ordinal_of(s, term); n > 0 && select_take_term(&s->f, &list, &result); n--)
-			term = without_alias(&s->f, result);
-	return is_column(s, term, &ref) && ref.column == &s->out->tables[s->root]->columns[s->out->root_table->key_cid];
-}
-
 /* The router computes each group's terms again, at a later time. That must not move a partition's group to another. */
 static bool may_group_by_time(struct splitting *s)
 {
-	struct token_range list = s->f.clauses[CLAUSE_SELECT], term;
+	struct token_range list = s->scope.f.clauses[CLAUSE_SELECT], term;
 
-	while ((s->f.is_distinct || !is_empty(s->f.clauses[CLAUSE_GROUP])) && select_take_term(&s->f, &list, &term))
-		if (may_read_clock(&s->f, term) && mode_of(s, term) == MODE_PLAIN)
+	while ((s->scope.f.is_distinct || !range_is_empty(s->scope.f.clauses[CLAUSE_GROUP])) &&
+	       select_take_term(&s->scope.f, &list, &term))
+		if (select_may_read_clock(&s->scope.f, term) && mode_of(s, term) == MODE_PLAIN)
 			return true;
-	return may_read_clock(&s->f, s->f.clauses[CLAUSE_GROUP]);
+	return select_may_read_clock(&s->scope.f, s->scope.f.clauses[CLAUSE_GROUP]);
+}
+
+static bool keeps_subquery(const struct splitting *s, enum sql_clause c)
+{
+	return s->subqueries == SPLIT_KEEP_SUBQUERIES && select_has_subquery(&s->scope.f, s->scope.f.clauses[c]);
 }
 
 static void choose(struct splitting *s)
 {
-	const struct select_form *f = &s->f;
+	const struct select_form *f = &s->scope.f;
 	struct token_range list = f->clauses[CLAUSE_GROUP], term;
 	struct call call;
 
-	s->mode = may_group_by_time(s) ? MODE_ROWS : is_empty(list) ? MODE_PLAIN : MODE_GROUPS;
+	s->mode = may_group_by_time(s) ? MODE_ROWS : range_is_empty(list) ? MODE_PLAIN : MODE_GROUPS;
 	for (enum sql_clause c = CLAUSE_SELECT; c < SELECT_CLAUSES; c = c == CLAUSE_SELECT ? CLAUSE_GROUP : c + 1) {
 		enum mode mode = mode_of(s, f->clauses[c]);
 
@@ -556,154 +549,123 @@ static void choose(struct splitting *s)
 	}
 	for (size_t i = 0; s->mode == MODE_GROUPS && i < f->count; i++) {
 		if (i == f->clauses[CLAUSE_FROM].from)
-			i = f->clauses[is_empty(f->clauses[CLAUSE_WHERE]) ? CLAUSE_FROM : CLAUSE_WHERE].to;
+			i = f->clauses[range_is_empty(f->clauses[CLAUSE_WHERE]) ? CLAUSE_FROM : CLAUSE_WHERE].to;
+		if (select_subquery_at(f, i))
+			i = f->tokens[i].next - 1;
 		if (call_at(f, i, &call) && call.aggregate != NO_AGGREGATE && call.is_distinct) {
 			buf_puts(&s->groups, ", ");
 			select_put(&s->groups, f, call.arguments);
 		}
 	}
-	while (s->mode == MODE_GROUPS && s->groups.len == 0 && select_take_term(f, &list, &term))
-		s->sends_having = s->sends_having || is_root_key(s, term);
-	s->sends_limit =
-	    !is_empty(f->clauses[CLAUSE_LIMIT]) && !f->is_distinct && (s->mode == MODE_PLAIN || s->sends_having);
+	s->sends_having = s->mode == MODE_GROUPS && s->groups.len == 0 && scope_groups_by_key(&s->scope) &&
+			  !keeps_subquery(s, CLAUSE_HAVING);
+	s->sends_limit = scope_has_limit(&s->scope) && !f->is_distinct && (s->mode == MODE_PLAIN || s->sends_having) &&
+			 !keeps_subquery(s, CLAUSE_ORDER);
 	/* DISTINCT over the base columns would lose a row that only an expression tells apart, such as hex(name). */
 	list = f->clauses[CLAUSE_SELECT];
 	while (f->is_distinct && s->mode == MODE_PLAIN && select_take_term(f, &list, &term))
 		s->groups_for_distinct =
-		    s->groups_for_distinct || !is_column(s, without_alias(f, term), &(struct column_ref){0});
+		    s->groups_for_distinct ||
+		    !scope_is_column(&s->scope, select_without_alias(f, term), &(struct column_ref){0});
 }
 
 /* A subquery runs once in each partition, so it must give the same rows in all of them. */
 static bool has_random_subquery(const struct splitting *s)
 {
-	const struct select_form *f = &s->f;
+	const struct select_form *f = &s->scope.f;
 	const struct token_range all = {1, f->count};
 	bool found = false;
 
-	if (!select_has_subquery(f, all))
+	if (s->scope.context.depth == 0 && !select_has_subquery(f, all))
 		return false;
 	for (size_t i = all.from; i < all.to && !found; i++)
 		found = sql_token_is_named(select_token(f, i), "random") ||
 			sql_token_is_named(select_token(f, i), "randomblob");
-	return found || !sql_query_int(s->db, NULL, "SELECT NOT EXISTS (%s)", RANDOM_SQL);
+	return found || !sql_query_int(s->scope.context.db, NULL, "SELECT NOT EXISTS (%s)", RANDOM_SQL);
 }
 
-static bool read_tables(struct splitting *s, const struct catalog *catalog)
+/* Whether each subquery outside FROM and WHERE depends only on one row. A partition would compute it for all rows, even
+ * for those where CASE or iif() avoids its error. */
+static bool has_movable_subqueries(const struct splitting *s)
 {
-	for (size_t i = 0; i < s->f.table_count && s->ok; i++) {
-		char *name = sql_token_name(&s->f.tables[i].name);
-		const struct catalog_table *table = name != NULL ? catalog_find_table(catalog, name) : NULL;
+	const struct select_form *f = &s->scope.f;
+	bool ok = true, is_conditional = false;
+	struct buf list = {0};
+	size_t count = 0;
 
-		s->ok = table != NULL && table_schema_read(s->db, catalog, name, &s->out->tables[i]) == SQLITE_OK &&
-			s->out->tables[i] != NULL && !s->out->tables[i]->is_virtual;
-		sqlite3_free(name);
-		if (s->ok && s->out->root_table == NULL && table->kind == TABLE_PARTITIONED) {
-			s->root = i;
-			s->out->root_table = table;
-			s->out->root = s->f.tables[i];
-		}
-	}
-	return s->ok && s->out->root_table != NULL && !s->out->root.is_outer;
-}
-
-/* Appends the text with the columns in the place of each *. SQLite treats their names as aliases. */
-static void put_expanded(const struct splitting *s, struct buf *out)
-{
-	const struct select_form *f = &s->f;
-	struct token_range list = f->clauses[CLAUSE_SELECT], term;
-	const char *before = " ";
-
-	select_put(out, f, (struct token_range){0, list.from});
-	while (select_take_term(f, &list, &term)) {
-		bool is_star = select_is_mark(f, term.to - 1, '*');
-
-		for (size_t i = 0; is_star && i < f->table_count; i++) {
-			const struct remote_schema *schema = s->out->tables[i];
-
-			if (term.to > term.from + 1 &&
-			    !sql_token_same_name(select_token(f, term.from), &f->tables[i].alias))
+	for (enum sql_clause c = CLAUSE_SELECT; c < SELECT_CLAUSES; c = c == CLAUSE_SELECT ? CLAUSE_GROUP : c + 1) {
+		for (size_t i = f->clauses[c].from; i < f->clauses[c].to; i++) {
+			is_conditional = is_conditional || sql_token_is_any(select_token(f, i), "THEN iif");
+			if (!select_subquery_at(f, i))
 				continue;
-			for (size_t j = 0; j < schema->column_count; j++, before = ", ") {
-				buf_puts(out, before);
-				put_qualified(out, &f->tables[i], &schema->columns[j]);
-				buf_puts(out, " AS ");
-				sql_put_identifier(out, schema->columns[j].name, strlen(schema->columns[j].name));
-			}
-		}
-		if (!is_star) {
-			buf_puts(out, before);
-			select_put(out, f, term);
-			before = ", ";
+			ok = !is_conditional || s->subqueries == SPLIT_KEEP_SUBQUERIES;
+			buf_puts(&list, count++ > 0 ? ", EXISTS" : "EXISTS");
+			select_put(&list, f, (struct token_range){i, f->tokens[i].next});
+			i = f->tokens[i].next - 1;
 		}
 	}
-	buf_put_u8(out, ' ');
-	select_put(out, f, (struct token_range){list.to, f->count});
+	ok = ok && !list.failed && (count == 0 || scope_is_per_row(&s->scope, select_span_of(&list), count));
+	buf_fini(&list);
+	return ok;
 }
 
-/* Replaces s->f by the form of *text, which is the SELECT without * and with numbered parameters. */
-static bool normalize(struct splitting *s, sqlite3_stmt *stmt, struct buf *text)
+/* Whether the result may depend on what gathering loses: the order of a subquery's rows, or the JSON subtype. */
+static bool is_lossy(const struct splitting *s)
 {
-	struct buf expanded = {0};
-
-	put_expanded(s, &expanded);
-	if (!expanded.failed)
-		parameters_number(text, stmt, (const char *)expanded.data, expanded.len);
-	s->ok = !expanded.failed && !text->failed;
-	buf_fini(&expanded);
-	if (!s->ok || strcasestr((const char *)text->data, OWN_PREFIX) != NULL)
-		return false;
-	free(s->f.tokens);
-	return select_form_read(&s->f, (const char *)text->data, text->len - 1);
+	return (s->scope.has_order && (s->mode != MODE_GROUPS || s->has_columns)) ||
+	       (s->scope.has_json &&
+		(s->scope.context.depth > 0 || select_may_use_json(select_span_of(&s->out->final))));
 }
 
-static bool compose(struct splitting *s, const struct catalog *catalog, const char *gathered_name)
+static bool compose(struct splitting *s)
 {
 	struct split *out = s->out;
 	sqlite3_stmt *partial = NULL;
 
 	choose(s);
 	put_named_results(s);
-	put_final(s, gathered_name);
+	put_final(s);
 	if (out->gathered->column_count == 0) {
 		buf_puts(&s->list, ", NULL");
 		add_gathered(s, NULL, NULL);
 	}
-	if (!s->ok || s->list.failed || s->groups.failed)
+	if (!s->ok || s->list.failed || s->groups.failed || out->final.failed || is_lossy(s))
 		return false;
-	put_partial(s, catalog);
+	put_partial(s, &out->partial, false);
+	put_partial(s, &out->probed, true);
 	out->partial_params = parameters_finish(&out->partial);
-	out->final_params = parameters_finish(&out->final);
+	out->has_root = s->scope.root_count > 0;
+	out->reduces = s->mode == MODE_GROUPS || s->sends_limit || (s->mode == MODE_PLAIN && s->scope.f.is_distinct);
 	/* This fails if an aggregate names an alias, or if there are too many columns. */
-	s->ok = !out->partial.failed && !out->final.failed &&
-		sqlite3_prepare_v2(s->db, (const char *)out->partial.data, -1, &partial, NULL) == SQLITE_OK;
+	s->ok =
+	    !out->partial.failed && !out->probed.failed &&
+	    sqlite3_prepare_v2(s->scope.context.db, (const char *)out->partial.data, -1, &partial, NULL) == SQLITE_OK;
 	sqlite3_finalize(partial);
 	return s->ok;
 }
 
-bool split_select(struct split *out, const char *sql, size_t len, sqlite3_stmt *stmt, const struct catalog *catalog,
-		  const char *gathered_name)
+bool split_select(struct split *out, const struct select_context *context, struct sql_lexer select,
+		  const char *gathered_name, enum split_subqueries subqueries)
 {
-	struct splitting s = {.out = out, .db = sqlite3_db_handle(stmt), .ok = true};
-	struct buf text = {0};
+	struct splitting s = {.out = out, .subqueries = subqueries, .ok = true};
 	bool is_split;
 
 	*out = (struct split){.gathered = remote_schema_create("", gathered_name)};
-	is_split = out->gathered != NULL && select_form_read(&s.f, sql, len) && read_tables(&s, catalog) &&
-		   !has_random_subquery(&s) && normalize(&s, stmt, &text) && compose(&s, catalog, gathered_name);
-	free(s.f.tokens);
+	is_split = out->gathered != NULL && scope_read(&s.scope, context, select) &&
+		   strcasestr((const char *)s.scope.text.data, OWN_PREFIX) == NULL && !has_random_subquery(&s) &&
+		   has_movable_subqueries(&s) && compose(&s);
+	scope_fini(&s.scope);
 	buf_fini(&s.special);
 	buf_fini(&s.groups);
 	buf_fini(&s.list);
-	buf_fini(&text);
 	return is_split;
 }
 
 void split_fini(struct split *split)
 {
 	buf_fini(&split->partial);
+	buf_fini(&split->probed);
 	buf_fini(&split->final);
 	remote_schema_release(split->gathered);
-	for (size_t i = 0; i < SELECT_TABLES_MAX; i++)
-		remote_schema_release(split->tables[i]);
 	*split = (struct split){0};
 }

@@ -11,22 +11,25 @@
 #ifndef GRIZZLY_PARTITION_READ_SPLIT_H
 #define GRIZZLY_PARTITION_READ_SPLIT_H
 
-#include "partition/read/select_form.h"
-#include "partition/read/table_schema.h"
+#include "partition/read/select_scope.h"
+
+/* Who runs the subqueries outside FROM and WHERE: the partitions, or the router in the final SELECT. */
+enum split_subqueries { SPLIT_SEND_SUBQUERIES, SPLIT_KEEP_SUBQUERIES };
 
 struct split {
-	struct buf partial, final;           /* each with a NUL after it */
-	size_t partial_params, final_params; /* each takes so many of the SELECT's first parameters */
-	struct remote_schema *gathered;      /* the columns of the partial SELECT */
-	struct select_table root;            /* in the text of the SELECT */
-	const struct catalog_table *root_table;
-	struct remote_schema *tables[SELECT_TABLES_MAX];
+	struct buf partial;             /* with a NUL after it */
+	size_t partial_params;          /* it takes so many of the SELECT's first parameters */
+	struct buf probed;              /* the same for footprint_follows_root() */
+	struct buf final;               /* for parameters_finish() */
+	struct remote_schema *gathered; /* the columns of the partial SELECT */
+	bool has_root;                  /* else all tables are copied, and only one partition must run it */
+	bool reduces;                   /* the partitions aggregate, or apply DISTINCT or LIMIT */
 };
 
-/* stmt is the SELECT at sql, prepared on a connection whose authorizer allows PRAGMAs. The final SELECT reads the table
- * `gathered_name`. False: it is not split, perhaps because memory is short. Call split_fini() in any case. */
-bool split_select(struct split *out, const char *sql, size_t len, sqlite3_stmt *stmt, const struct catalog *catalog,
-		  const char *gathered_name);
+/* The SELECT is valid, and has numbered parameters. The final SELECT reads the table `gathered_name`. False: it is not
+ * split, perhaps because memory is short. Call split_fini() in any case. */
+bool split_select(struct split *out, const struct select_context *context, struct sql_lexer select,
+		  const char *gathered_name, enum split_subqueries subqueries);
 void split_fini(struct split *split);
 
 #endif

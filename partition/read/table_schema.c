@@ -19,8 +19,13 @@ bool table_schema_add(struct remote_schema *schema, const char *name, const stru
 	if (c == NULL)
 		return false;
 	c->plain_type = remote_plain_type(c->type, false);
-	c->collation = like != NULL ? like->collation : "BINARY";
-	return true;
+	if (like == NULL)
+		return true;
+	c->affinity = like->affinity;
+	c->lacks_affinity = like->lacks_affinity;
+	if ((c->collation = remote_known_collation(like->collation)) == NULL)
+		c->collation = c->other_collation = sqlite3_mprintf("%s", like->collation);
+	return c->collation != NULL;
 }
 
 static bool take_column(struct remote_schema *schema, const struct sql_column *from, const char *collation,

@@ -13,8 +13,8 @@
  * WITHOUT ROWID unless its rowid is a column. Returns an SQLite result code; release *out also after an error. */
 int table_schema_read(sqlite3 *db, const struct catalog *catalog, const char *name, struct remote_schema **out);
 
-/* Appends a column that compares as `like` does, or as an untyped one if `like` is NULL. It borrows the collation.
- * False: memory is short. */
+/* Appends a column that compares as `like` does, or as an untyped one if `like` is NULL. False: memory is
+ * short. */
 bool table_schema_add(struct remote_schema *schema, const char *name, const struct remote_column *like);
 
 /* While buckets move, a partition may have rows that it does not own. Then this appends the condition that excludes

@@ -10,6 +10,7 @@
 #include "federation/plan/federated_text.h"
 #include "partition/plan/footprint.h"
 #include "partition/plan/write_form.h"
+#include "partition/plan/parameters.h"
 #include "partition/read/split.h"
 #include "tests/fuzz/fuzz.h"
 
@@ -50,8 +51,9 @@ static void check_statements(const struct federated_text *f, size_t size)
 	}
 }
 
-static void check_final(sqlite3 *db, const struct split *split, int columns)
+static void check_final(sqlite3 *db, struct split *split, int columns)
 {
+	size_t params = parameters_finish(&split->final);
 	struct buf create = {0};
 	sqlite3_stmt *final;
 
@@ -59,8 +61,9 @@ static void check_final(sqlite3 *db, const struct split *split, int columns)
 	FUZZ_CHECK(sqlite3_exec(db, (const char *)create.data, NULL, NULL, NULL) == SQLITE_OK);
 	FUZZ_CHECK(sqlite3_prepare_v2(db, (const char *)split->final.data, -1, &final, NULL) == SQLITE_OK);
 	FUZZ_CHECK(sqlite3_column_count(final) == columns);
-	FUZZ_CHECK((size_t)sqlite3_bind_parameter_count(final) == split->final_params);
+	FUZZ_CHECK((size_t)sqlite3_bind_parameter_count(final) == params);
 	sqlite3_finalize(final);
+	FUZZ_CHECK(sqlite3_exec(db, "DROP TABLE x", NULL, NULL, NULL) == SQLITE_OK);
 	buf_fini(&create);
 }
 
@@ -91,7 +94,7 @@ static void check_split(const char *sql, size_t size)
 	    "INSERT INTO _grizzly_tables(name, kind, key) VALUES ('a', 'partitioned', 'k'), ('b', 'partitioned', 'k')";
 	struct select_form form;
 	bool is_select = select_form_read(&form, sql, size);
-	struct split split = {0};
+	struct buf numbered = {0};
 	struct catalog *catalog;
 	sqlite3_stmt *stmt;
 	sqlite3 *db;
@@ -103,10 +106,19 @@ static void check_split(const char *sql, size_t size)
 		   sqlite3_exec(db, schema, NULL, NULL, NULL) == SQLITE_OK);
 	FUZZ_CHECK(catalog_read(db, &catalog) == SQLITE_OK);
 	check_footprint(db, catalog, sql, size);
-	if (sqlite3_prepare_v2(db, sql, -1, &stmt, NULL) == SQLITE_OK && is_select &&
-	    split_select(&split, sql, size, stmt, catalog, "x"))
-		check_final(db, &split, sqlite3_column_count(stmt));
-	split_fini(&split);
+	if (sqlite3_prepare_v2(db, sql, -1, &stmt, NULL) == SQLITE_OK && is_select)
+		parameters_number(&numbered, stmt, sql, size);
+	for (unsigned i = 0; i < 4 && numbered.len > 0 && !numbered.failed; i++) {
+		const struct select_context context = {db, catalog, NULL, i / 2};
+		struct sql_lexer text = select_span_of(&numbered);
+		struct split split;
+
+		text.end--;
+		if (split_select(&split, &context, text, "x", i % 2 ? SPLIT_KEEP_SUBQUERIES : SPLIT_SEND_SUBQUERIES))
+			check_final(db, &split, sqlite3_column_count(stmt));
+		split_fini(&split);
+	}
+	buf_fini(&numbered);
 	catalog_unref(catalog);
 	sqlite3_finalize(stmt);
 	sqlite3_close(db);

@@ -3,7 +3,7 @@
 The SELECTs are those of federation_generator.py, with a bias towards keys, so that many are pinned to one partition or
 split. The writes have results that do not depend on the order of rows.
 """
-from support.federation_data import CITIES, ITEMS, NAMES, NASTY, Table, quote, text
+from support.federation_data import CITIES, ITEMS, NAMES, NASTY, Column, Table, quote, text
 from support.federation_generator import Generator, Source
 from support.federation_queries import Query
 
@@ -78,7 +78,70 @@ class PartitionGenerator(Generator):
     def key_of(self, source):
         return next(((ref, c) for ref, c in source.columns if c in self.key_columns), None)
 
+    def source(self, label=None):
+        return self.derived() if self.aliases < 4 and self.chance(20) else super().source(label)
+
+    def derived(self):
+        """A subquery or CTE that computes columns, groups, or takes a page."""
+        self.aliases += 1
+        alias = "d%d" % self.aliases
+        found, clause = self.sources()
+        if self.chance(40):
+            clause += " WHERE " + self.condition(found, 1)
+        wild, number = Column("", "wild", True), Column("", "int")
+        outputs = [self.key_of(found[0]) or self.column(found), self.column(found)]
+        numbers = [(ref, c) for s in found for ref, c in s.columns if c.kind in ("key", "int")]
+        verb, unique = "SELECT", []
+        if numbers and self.chance(40):
+            group = outputs[0] if outputs[0] in numbers and self.chance(60) else self.pick(numbers)
+            calls = ["count(%s)", "count(DISTINCT %s)", "max(%s)", "min(%s) + 1"]
+            outputs, unique = [group, (self.pick(calls) % self.pick(numbers)[0], number)], [0]
+            if self.chance(15):
+                verb, outputs = "SELECT DISTINCT", outputs[:1]
+            elif self.chance(20):
+                outputs = outputs[1:]
+            else:
+                clause += " GROUP BY " + self.pick([group[0], "1"]) + self.pick(["", " HAVING count(*) > 1"])
+                clause += self.pick(["", "", " ORDER BY 2, 1 LIMIT 5"])
+        else:
+            outputs.append((self.expression(found).replace("NUMERIC", "INT"), wild))
+            if all(s.key for s in found) and self.chance(40):
+                clause += " ORDER BY %s LIMIT %s OFFSET %s" % (
+                    ", ".join(k for s in found for k in s.key), self.bound([-1, -1, 9]), self.bound([0, 0, 3]))
+        names = ["x%d" % i for i in range(len(outputs))]
+        body = "(%s %s FROM %s)" % (verb, ", ".join("%s AS %s" % (o[0], n) for o, n in zip(outputs, names)), clause)
+        if self.chance(30):
+            body = "(SELECT * FROM %s WHERE x0 %s (%s))" % (
+                body, self.pick(["=", "IN", "<", "IS"]), self.bound([1, 2, "3", 5.0, None]))
+        if self.chance(35):
+            head = self.pick([" AS", " AS", " AS MATERIALIZED", "(%s) AS" % ", ".join(names)])
+            self.ctes.append("w%s%s %s" % (alias, head, body))
+            body = "w" + alias
+        columns = [("%s.%s" % (alias, n), o[1]) for o, n in zip(outputs, names)]
+        return Source("%s %s" % (body, alias), columns, [columns[i][0] for i in unique], alias)
+
+    def bound(self, values):
+        self.params.append(self.pick(values))
+        return "⟦%d⟧" % (len(self.params) - 1)
+
+    def joined_by_name(self):
+        labels, key = self.pick([(["ord", "line", "big", "tot"], "cid"), (["tag", "note", "odd"], "k"),
+                                 (["cust", "item"], "id")])
+        a, b = (Generator.source(self, self.pick(labels)) for _ in range(2))
+        form = self.pick(["{} {} {} USING (%s)" % key, "{} NATURAL {} {}"])
+        return [a, b], form.format(a.sql, self.pick(["JOIN", "LEFT JOIN"]), b.sql)
+
+    def outputs(self, sources, subqueries):
+        found = super().outputs(sources, subqueries)
+        if self.chance(20):
+            inner = super().source()
+            found += ", %s FROM %s WHERE %s) AS sub" % (
+                self.pick(["(SELECT count(*)", "EXISTS (SELECT 1"]), inner.sql, self.link(sources, inner))
+        return found
+
     def sources(self):
+        if self.chance(10):
+            return self.joined_by_name()
         if self.chance(40):
             source = self.source()
             return [source], source.sql
@@ -93,6 +156,10 @@ class PartitionGenerator(Generator):
         if not key or not self.chance(35):
             return super().condition(sources, depth)
         ref, column = key
+        if depth < 2 and self.chance(25):
+            clause, inner = self.inner(sources, depth)
+            return "%s %s (SELECT %s FROM %s)" % (
+                ref, self.pick(["IN", "NOT IN"]), (self.key_of(inner) or self.column([inner]))[0], clause)
         values = [self.constant(column) for _ in range(3)]
         return self.pick(["{0} = {1}", "{0} = {1}", "{1} = {0}", "{0} IN ({1}, {2}, {3})", "{0} IS {1}", "{0} = -{1}",
                           "({0} = {1} OR {0} = {2})", "{0} = coalesce({1}, {2})", "{0} = {1} + 1",

@@ -41,6 +41,8 @@ INSERT INTO notes VALUES ('ordinary');
 INSERT INTO kinds(rowid, name) VALUES (1, 'polar');
 INSERT INTO bears SELECT id, 'polar' FROM users WHERE id <= 20;
 """
+COUNTS = ["SELECT count(*) FROM users", "SELECT count(*) FROM (SELECT id FROM users WHERE id > 9 OR id <= 9)",
+          "SELECT (SELECT count(*) FROM (SELECT id FROM users GROUP BY id))"]
 PARTITIONING = """
 ALTER TABLE kinds COPY TO ALL PARTITIONS; ALTER TABLE users PARTITION BY (id);
 ALTER TABLE seats PARTITION BY (user); ALTER TABLE visits PARTITION BY (user); ALTER TABLE bears PARTITION BY (user);
@@ -99,7 +101,7 @@ class Writer:
                 sql = self.queued.pop() if self.queued else self.pick.choice(WRITES)
                 self.write(sql.format(self.pick.randint(1, self.users)))
                 if len(self.sent) % 10 == 0:
-                    assert self.ask("SELECT count(*) FROM users").value == self.users
+                    assert self.ask(COUNTS[len(self.sent) // 10 % len(COUNTS)]).value == self.users
         except AssertionError as error:
             self.error = error
 

@@ -14,6 +14,8 @@ CREATE INDEX ord_item ON ord(item);
 CREATE VIRTUAL TABLE note USING fts5(body);
 CREATE VIEW head AS SELECT cid, no FROM ord ORDER BY no, cid LIMIT 5;
 CREATE VIEW best AS SELECT h.cid, c.name FROM head h JOIN cust c ON c.id = h.cid + 1;
+CREATE VIEW sold AS SELECT item, sum(q) AS s FROM ord GROUP BY item;
+CREATE VIEW spent AS SELECT cid, sum(q) AS s FROM ord GROUP BY cid;
 CREATE VIEW found AS SELECT rowid AS id, bm25(note) AS weight FROM note WHERE note MATCH 'bear';
 """
 SPREAD = """
@@ -52,7 +54,7 @@ SELECTS = [
     ("general", "SELECT rowid, main.cust.name FROM cust ORDER BY 1 LIMIT 2"),
     ("general", "SELECT * FROM (SELECT no FROM ord ORDER BY q DESC LIMIT 4 OFFSET 3) ORDER BY 1"),
     ("general", "SELECT count(*) FROM (SELECT DISTINCT item FROM ord ORDER BY item)"),
-    ("general", "SELECT count(*) FROM (SELECT * FROM ord INDEXED BY ord_item WHERE item = 1 OR cid = 7)"),
+    ("general", "SELECT count(*) FROM ord INDEXED BY ord_item, place WHERE item = 1 OR cid = 7"),
     ("general", "SELECT count(*), count(id), count(no) FROM cust FULL JOIN ord ON id = q"),
     ("general", "SELECT sum((SELECT count(*) FROM ord b WHERE b.q < a.q)) FROM ord a"),
     ("general", "WITH RECURSIVE up(n) AS (SELECT 1 UNION SELECT no FROM up, ord WHERE no BETWEEN n AND n + 1) "
@@ -66,13 +68,53 @@ SELECTS = [
     ("general", "SELECT s.name, k FROM sqlite_schema s, tag WHERE length(s.name) = n + 2 ORDER BY 1"),
     (None, "SELECT p.name, k FROM tag JOIN pragma_table_info('cust') p ON p.cid = n ORDER BY 1"),
     ("general", "SELECT count(*) FROM 'sqlite_master', lone WHERE type = 'view'"),
-    ("general", "SELECT dbstat FROM (SELECT * FROM lone) WHERE dbstat > 1"),
+    ("general", "SELECT dbstat FROM lone, place WHERE dbstat > 1"),
     ("general", "SELECT count(*) FROM cust WHERE city IN (SELECT upper(city) COLLATE NOCASE FROM cust)"),
-    ("general", "SELECT count(*) FROM (SELECT 1 FROM cust WHERE city = 'CITY1' COLLATE NOCASE OR "
+    ("general", "SELECT count(*) FROM (SELECT 1 FROM cust, place WHERE city = 'CITY1' COLLATE NOCASE OR "
                 "city = 'CITY2' COLLATE NOCASE)"),
     ("split", "SELECT sum(9223372036854775807 / 59 + id * 0) FROM cust"),
     ("split", "SELECT id FROM cust WHERE json(name) > 0"),
     ("general", "SELECT * FROM (SELECT json(name) FROM cust)"),
+    ("general", "WITH cust AS (SELECT no AS id FROM ord) SELECT (SELECT max(id) FROM cust), count(*) FROM best"),
+    ("general", 'SELECT id, (SELECT count(*) FROM ord WHERE q < "score") FROM cust ORDER BY 1'),
+    ("general", "SELECT (SELECT max(c.id) FROM item c WHERE c.id < score), (SELECT max(q) FROM ord) FROM cust c "
+                "ORDER BY id LIMIT 9"),
+    ("general", 'SELECT "(SELECT max(q) FROM ord)" FROM (SELECT (SELECT max(q) FROM ord))'),
+    ("general", "SELECT count(*) FROM ord UNION SELECT count(*) FROM cust ORDER BY count(*)"),
+    ("general", "SELECT iif(k = 1, 0, (SELECT max(json(name)) FROM cust)) FROM lone"),
+    ("general", "WITH r AS (SELECT random() AS x FROM cust) SELECT count(*) FROM r a JOIN r b USING (x)"),
+    ("general", "SELECT count(*) FROM cust WHERE 0 BETWEEN 0 AND id IN (SELECT cid FROM ord)"),
+    ("general", "SELECT count(*) FROM cust WHERE id IN (SELECT k FROM tag)"),
+    ("general", "SELECT count(*) FROM cust JOIN spent ON id = cid OR id = 1"),
+    ("general", "SELECT " + ", ".join("(SELECT count(*) FROM ord WHERE q > %d)" % n for n in range(110))),
+    *((None, "SELECT * FROM (" * n + "SELECT avg(q) FROM ord" + ")" * n) for n in range(8, 15)),
+]
+# The most rows that another partition may send for each statement, and its parameters.
+PUSHED_DOWN = [
+    (1, "SELECT * FROM (SELECT count(*), sum(q) FROM ord)"),
+    (1, "SELECT count(*) FROM ord a JOIN ord b USING (cid)"),
+    (1, "WITH big AS (SELECT q * 2 AS x FROM ord WHERE q > ?) SELECT sum(x) FROM big", 5),
+    (1, "SELECT max(s) FROM spent JOIN cust ON id = cid"),
+    (1, "SELECT count(*) FROM cust WHERE id NOT IN (SELECT cid FROM ord GROUP BY cid HAVING sum(q) > 9999)"),
+    (1, "SELECT ?, s FROM sold WHERE item = ?", "x", 3),
+    (1, "SELECT * FROM (SELECT item, sum(q + ?) FROM ord WHERE q > ? GROUP BY item) WHERE item = ?", 1, 2, 3),
+    (5, "SELECT * FROM sold WHERE s = (SELECT max(s) FROM sold)"),
+    (2, "SELECT count(*) FROM ord UNION ALL SELECT count(*) FROM cust WHERE id > ? ORDER BY 1", 7),
+    (6, "SELECT item FROM ord GROUP BY item HAVING avg(q) > (SELECT avg(q) FROM ord)"),
+    # Prisma's count(), aggregate() and findMany() with _count
+    (1, "SELECT COUNT(*) FROM (SELECT `main`.`ord`.`no` FROM `main`.`ord` WHERE 1=1 LIMIT ? OFFSET ?) AS sub", -1, "0"),
+    (1, "SELECT SUM(q) FROM (SELECT main.ord.q FROM main.ord ORDER BY main.ord.q ASC LIMIT ? OFFSET ?) sub", -1.0, 0),
+    (1, "SELECT COUNT(*) FROM (SELECT main.cust.id FROM main.cust WHERE EXISTS(SELECT t0.cid FROM main.ord AS t0 "
+        "WHERE (t0.q > ? AND (main.cust.id) = (t0.cid))) LIMIT ? OFFSET ?) AS sub", 990, -1, "0"),
+    (3, "SELECT main.cust.id, COALESCE(a.n, 0) FROM main.cust LEFT JOIN (SELECT main.ord.cid, COUNT(*) AS n "
+        "FROM main.ord WHERE 1=1 GROUP BY main.ord.cid) AS a ON (main.cust.id = a.cid) WHERE 1=1 "
+        "ORDER BY main.cust.id ASC LIMIT ? OFFSET ?", "2", "1"),
+    # drizzle's findMany() with a relation by the key, and by another column
+    (2, 'select "id", (select coalesce(json_group_array(json_array("no", "q")), json_array()) as "data" from "ord" '
+        '"cust_ord" where "cust_ord"."cid" = "cust"."id") as "ord" from "cust" "cust" order by "cust"."id" limit ?', 2),
+    *((most, 'select "no", (select json_array("id", "name") as "data" from (select * from "cust" "ord_cust" where '
+             '"ord_cust"."id" = "ord"."%s" limit ?) "ord_cust") as "cust" from "ord" "ord" where "ord"."q" > ? '
+             'order by "ord"."q" desc limit ? offset ?' % by, 1, 3, 2, 4) for most, by in [(6, "cid"), (10, "item")]),
 ]
 REQUESTS = [
     {"sql": "SELECT id + :n FROM cust UNION SELECT 1 ORDER BY id + :n LIMIT 2", "params": {"n": 1}},
@@ -109,6 +151,14 @@ def selects_answer_as_one_cluster_does(ctx):
         assert essence(g.query(at=i % 3 + 1, **request)) == essence(plain.query(**request)), request
     for way, sql in SELECTS:
         assert way in (None, g.explain(sql)[0][0]), sql
+
+    for most, sql, *params in PUSHED_DOWN:
+        answer = g.query(sql, params)
+        assert essence(answer) == essence(plain.query(sql, params)), sql
+        assert max(rows_sent(answer.json)) <= most, (sql, answer)
+
+    script = "UPDATE ord SET q = q + no; SELECT * FROM sold ORDER BY 1; SELECT max(s) FROM spent"
+    assert g.ok(script)["results"][1:] == plain.ok(script)["results"][1:]
 
     assert g.explain("SELECT count(*) FROM ord") == [("split", "1,2,3"), ("split", "1")]
     assert rows_sent(g.ok("SELECT item, avg(q) FROM ord GROUP BY item")) == [5, 5]

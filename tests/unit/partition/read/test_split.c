@@ -2,6 +2,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "partition/plan/parameters.h"
 #include "partition/read/split.h"
 #include "tests/unit/unit.h"
 
@@ -92,13 +93,18 @@ static int compare(const char *sql)
 	sqlite3 *whole = open_with(schema), *router;
 	sqlite3_stmt *stmt = prepare(whole, sql);
 	struct catalog *catalog;
-	struct buf create = {0};
+	struct buf create = {0}, numbered = {0};
 	struct split split;
 	char *expected, *got;
 	int rows = -1;
 
 	UNIT_EQ(catalog_read(whole, &catalog), SQLITE_OK);
-	if (split_select(&split, sql, strlen(sql), stmt, catalog, "x")) {
+	parameters_number(&numbered, stmt, sql, strlen(sql));
+	numbered.len--;
+	if (split_select(&split, &(struct select_context){.db = whole, .catalog = catalog}, select_span_of(&numbered),
+			 "x", SPLIT_SEND_SUBQUERIES) &&
+	    split.has_root) {
+		parameters_finish(&split.final);
 		remote_schema_put_create(&create, split.gathered, split.gathered->column_count);
 		router = open_with((const char *)create.data);
 		rows = 0;
@@ -116,6 +122,7 @@ static int compare(const char *sql)
 	split_fini(&split);
 	catalog_unref(catalog);
 	buf_fini(&create);
+	buf_fini(&numbered);
 	sqlite3_finalize(stmt);
 	sqlite3_close(whole);
 	return rows;
@@ -189,16 +196,42 @@ UNIT_TEST(the_router_computes_what_has_no_partial_form)
 	SENDS(6, "SELECT no + 1 AS b FROM ord GROUP BY b HAVING sum(\"b\") > 6");
 }
 
+UNIT_TEST(joins_by_name_have_each_common_column_once)
+{
+	SENDS(2, "SELECT * FROM cust JOIN item USING (id) ORDER BY 1");
+	SENDS(6, "SELECT *, item.*, id FROM cust NATURAL LEFT JOIN item ORDER BY 1");
+}
+
+UNIT_TEST(a_partition_wise_subquery_is_a_table)
+{
+	SENDS(3, "SELECT count(*) FROM (SELECT main.cust.id FROM cust ORDER BY name LIMIT -1 OFFSET 0)");
+	SENDS(3, "SELECT max(n) FROM (SELECT count(DISTINCT item) n FROM (SELECT * FROM ord) GROUP BY cid)");
+	SENDS(6, "SELECT a = 'ANN', b = 'ANN', c = 7, city = d, e = '1' FROM (SELECT id, city, (name) a, name || '' b, "
+		 "CAST(id + 2 AS TEXT) c, id + 2 d, CAST(v AS INT) e FROM cust) ORDER BY id");
+	SENDS(2, "SELECT id, (SELECT count(*) FROM ord WHERE cid = id) FROM cust ORDER BY 2, 1 LIMIT 1");
+}
+
+UNIT_TEST(other_subqueries_are_not_sent)
+{
+	NOT_SPLIT("SELECT * FROM (SELECT id FROM cust ORDER BY name)");
+	NOT_SPLIT("SELECT count(*) FROM (SELECT id FROM cust LIMIT -1 OFFSET 1)");
+	NOT_SPLIT("SELECT count(*) FROM (SELECT DISTINCT city FROM cust)");
+	NOT_SPLIT("SELECT * FROM (SELECT group_concat(id) FROM cust)");
+	NOT_SPLIT("SELECT * FROM (SELECT rank() OVER (ORDER BY id) FROM cust)");
+	NOT_SPLIT("SELECT * FROM item LEFT JOIN (SELECT * FROM ord) ON item = id");
+	NOT_SPLIT("SELECT json_array(j) FROM (SELECT json_array(id) j FROM cust)");
+	NOT_SPLIT("SELECT (SELECT max(r)) FROM cust");
+	NOT_SPLIT("SELECT count(*), (SELECT count(*) FROM item) FROM cust WHERE r = 77");
+	NOT_SPLIT("SELECT iif(json_valid(city), (SELECT count(json(city) || cat) FROM item), 0) FROM cust");
+}
+
 UNIT_TEST(other_forms_are_not_split)
 {
 	NOT_SPLIT("SELECT id FROM cust UNION SELECT cid FROM ord");
 	NOT_SPLIT("WITH c AS (SELECT 1) SELECT id FROM cust");
-	NOT_SPLIT("SELECT * FROM cust JOIN item USING (id)");
 	NOT_SPLIT("SELECT * FROM cust RIGHT JOIN ord ON cid = id");
 	NOT_SPLIT("SELECT * FROM item LEFT JOIN ord ON item = id");
-	NOT_SPLIT("SELECT (SELECT count(*) FROM ord WHERE cid = id) FROM cust");
 	NOT_SPLIT("SELECT id IN plain FROM cust");
-	NOT_SPLIT("SELECT * FROM (SELECT * FROM cust)");
 	NOT_SPLIT("SELECT * FROM cust, json_each(city)");
 	NOT_SPLIT("SELECT * FROM cust, plain");
 	NOT_SPLIT("SELECT * FROM item");

@@ -1,0 +1,466 @@
+/* select_scope.c - see select_scope.h. */
+#include "partition/read/select_scope.h"
+
+#include <stdlib.h>
+
+#include "common/sql/literal.h"
+#include "partition/plan/parameters.h"
+
+/* ---- columns */
+
+bool scope_find_column(const struct select_scope *s, const struct sql_token *alias, const struct sql_token *name,
+		       struct column_ref *ref)
+{
+	for (ref->table = 0; ref->table < s->f.table_count && s->tables[ref->table] != NULL; ref->table++) {
+		const struct remote_schema *schema = s->tables[ref->table];
+
+		if (alias != NULL && !sql_token_same_name(alias, &s->f.tables[ref->table].alias))
+			continue;
+		for (ref->column = schema->columns; ref->column < schema->columns + schema->column_count; ref->column++)
+			if (sql_token_is_named(name, ref->column->name))
+				return true;
+	}
+	return false;
+}
+
+bool scope_column_at(const struct select_scope *s, size_t i, struct column_ref *ref)
+{
+	const struct select_form *f = &s->f;
+	size_t last = i;
+
+	if (select_is_mark(f, i - 1, '.') || select_is_word(f, i - 1, "AS") || !sql_token_is_name(select_token(f, i)))
+		return false;
+	while (select_is_mark(f, last + 1, '.'))
+		last += 2;
+	ref->to = last + 1;
+	if (last > i)
+		return scope_find_column(s, select_token(f, last - 2), select_token(f, last), ref);
+	return select_may_be_column(select_token(f, i)) && !select_is_mark(f, i + 1, '(') &&
+	       scope_find_column(s, NULL, select_token(f, i), ref);
+}
+
+bool scope_is_column(const struct select_scope *s, struct token_range r, struct column_ref *ref)
+{
+	return scope_column_at(s, r.from, ref) && ref->to == r.to;
+}
+
+void scope_put_column(struct buf *out, const struct select_scope *s, const struct column_ref *ref)
+{
+	const struct sql_token *alias = &s->f.tables[ref->table].alias;
+
+	if (alias->kind != SQL_TOKEN_END)
+		buf_printf(out, "%.*s.", (int)(alias->end - alias->start), alias->start);
+	sql_put_identifier(out, ref->column->name, strlen(ref->column->name));
+}
+
+static bool has_column(const struct remote_schema *schema, const char *name)
+{
+	return remote_schema_find_column(schema, &(struct query_value){QUERY_TEXT, .data = {name, strlen(name)}}) >= 0;
+}
+
+static bool is_in_earlier_table(const struct select_scope *s, const struct column_ref *ref)
+{
+	for (size_t i = 0; i < ref->table; i++)
+		if (has_column(s->tables[i], ref->column->name))
+			return true;
+	return false;
+}
+
+/* Whether USING or NATURAL joins it with a column of an earlier table. */
+static bool is_joined(const struct select_scope *s, const struct column_ref *ref)
+{
+	for (struct sql_lexer list = s->f.tables[ref->table].using, item; sql_take_item(&list, &item);)
+		if (sql_take_name(&item, ref->column->name))
+			return true;
+	return s->f.tables[ref->table].is_natural && is_in_earlier_table(s, ref);
+}
+
+bool scope_groups_by_key(const struct select_scope *s)
+{
+	struct column_ref ref;
+
+	for (struct token_range groups = s->f.clauses[CLAUSE_GROUP], term; select_take_term(&s->f, &groups, &term);) {
+		struct token_range list = s->f.clauses[CLAUSE_SELECT], result;
+		const struct sql_token *t = select_token(&s->f, term.from);
+
+		if (term.to == term.from + 1 && t->start + strspn(t->start, "0123456789") == t->end)
+			for (size_t n = strtoul(t->start, NULL, 10); n > 0 && select_take_term(&s->f, &list, &result);
+			     n--)
+				term = select_without_alias(&s->f, result);
+		if (scope_is_column(s, term, &ref) && ref.column == s->key)
+			return true;
+	}
+	return false;
+}
+
+/* ---- asking SQLite */
+
+/* NULL: it fails. With is_strict, an unknown name in double quotes is an error instead of a string. */
+static sqlite3_stmt *prepare(const struct select_scope *s, struct sql_lexer l, bool is_strict)
+{
+	sqlite3_stmt *stmt = NULL;
+	const char *copied = l.p;
+	struct buf sql = {0};
+
+	for (struct sql_token t; is_strict && sql_token_next(&l, &t);) {
+		if (*t.start != '"' || t.end - t.start < 2)
+			continue;
+		buf_printf(&sql, "%.*s ", (int)(t.start - copied), copied);
+		sql_put_quoted(&sql, t.start + 1, (size_t)(t.end - t.start - 2), '`');
+		buf_put_u8(&sql, ' ');
+		copied = t.end;
+	}
+	buf_put(&sql, copied, (size_t)(l.end - copied));
+	parameters_finish(&sql);
+	if (!sql.failed)
+		sqlite3_prepare_v2(s->context.db, (const char *)sql.data, -1, &stmt, NULL);
+	buf_fini(&sql);
+	return stmt;
+}
+
+bool scope_is_uncorrelated(const struct select_scope *s, struct sql_lexer select)
+{
+	sqlite3_stmt *stmt = prepare(s, select, true);
+
+	return stmt != NULL && sqlite3_finalize(stmt) == SQLITE_OK;
+}
+
+/* SQLite refuses to group by an aggregate, even by one inside a subquery, as in (SELECT max(outer_column)). */
+bool scope_is_per_row(const struct select_scope *s, struct sql_lexer list, size_t count)
+{
+	struct buf sql = {0};
+	bool is_valid;
+
+	buf_printf(&sql, "SELECT %.*s FROM ", (int)(list.end - list.p), list.p);
+	select_put(&sql, &s->f, s->f.clauses[CLAUSE_FROM]);
+	for (size_t i = 1; i <= count; i++)
+		buf_printf(&sql, "%s %zu", i == 1 ? " GROUP BY" : ",", i);
+	is_valid = !sql.failed && scope_is_uncorrelated(s, select_span_of(&sql));
+	buf_fini(&sql);
+	return is_valid;
+}
+
+/* ---- partition-wise subqueries */
+
+/* Takes the number, or a parameter that has it as its value. */
+static bool take_number(const struct select_scope *s, struct sql_lexer *l, int number, const char *text)
+{
+	const char *start = sql_skip_space(l->p, l->end);
+	struct query_value v = {QUERY_TEXT, .data = {start, 0}};
+	struct sql_token t;
+
+	sql_take_mark(l, '-');
+	t = sql_token_take(l);
+	v.data.len = (size_t)(l->p - start);
+	if (t.kind == SQL_TOKEN_VARIABLE && t.start == start && s->context.params != NULL)
+		v = s->context.params[parameters_index(&t, NULL, &(int){0}) - 1].value;
+	if (v.type == QUERY_TEXT)
+		return v.data.len == strlen(text) && memcmp(v.data.bytes, text, v.data.len) == 0;
+	return v.type == QUERY_INTEGER ? v.integer == number : v.type == QUERY_REAL && v.real == number;
+}
+
+bool scope_has_limit(const struct select_scope *s)
+{
+	struct sql_lexer l = select_span(&s->f, s->f.clauses[CLAUSE_LIMIT]);
+
+	return !clause_is_empty(l) && !(take_number(s, &l, -1, "-1") &&
+					(!sql_take(&l, "OFFSET") || take_number(s, &l, 0, "0")) && clause_is_empty(l));
+}
+
+static bool is_partition_wise(const struct select_scope *s, size_t columns)
+{
+	const struct select_form *f = &s->f;
+	const struct token_range results = f->clauses[CLAUSE_SELECT];
+
+	if (f->is_distinct || scope_has_limit(s) || select_has_word(f, results, "OVER") ||
+	    select_may_read_clock(f, results))
+		return false;
+	return range_is_empty(f->clauses[CLAUSE_GROUP]) ? scope_is_per_row(s, select_span(f, results), columns)
+							: scope_groups_by_key(s);
+}
+
+/* Finds the affinity and collation of a result column. False: they are not certain. */
+static bool describe(struct select_scope *s, struct token_range r, struct remote_column *like)
+{
+	const struct select_form *f = &s->f;
+	const char *type = NULL;
+	struct column_ref ref;
+
+	*like = (struct remote_column){.plain_type = "BLOB", .collation = "BINARY", .lacks_affinity = true};
+	while (select_is_mark(f, r.from, '(') && f->tokens[r.from].next == r.to && !select_subquery_at(f, r.from))
+		r = (struct token_range){r.from + 1, r.to - 1};
+	if (select_is_word(f, r.from, "CAST") && f->tokens[r.from + 1].next == r.to &&
+	    select_is_word(f, r.to - 3, "AS")) {
+		type = select_is_word(f, r.to - 2, "TEXT")   ? "TEXT"
+		       : select_is_word(f, r.to - 2, "REAL") ? "REAL"
+							     : "INT";
+		if (!sql_token_is_any(select_token(f, r.to - 2), "TEXT REAL INT INTEGER"))
+			return false;
+		r = (struct token_range){r.from + 2, r.to - 3};
+	}
+	if (scope_is_column(s, r, &ref))
+		*like = *ref.column;
+	else if (!select_is_computed(f, r))
+		return false;
+	else
+		s->has_json = s->has_json || select_may_use_json(select_span(f, r));
+	if (type != NULL)
+		*like = (struct remote_column){.plain_type = type, .collation = like->collation};
+	return true;
+}
+
+/* Adds the result columns to the schema, and sets *key to the index of the first that is the root's key. */
+static bool describe_results(struct select_scope *s, struct remote_schema *schema, int *key)
+{
+	struct token_range list = s->f.clauses[CLAUSE_SELECT], term;
+	bool ok = true;
+
+	while (ok && select_take_term(&s->f, &list, &term)) {
+		char *name = sql_token_name(select_token(&s->f, term.to - 1));
+		struct remote_column like;
+		struct column_ref ref;
+
+		term = select_without_alias(&s->f, term);
+		if (*key < 0 && scope_is_column(s, term, &ref) && ref.column == s->key)
+			*key = (int)schema->column_count;
+		ok = name != NULL && describe(s, term, &like) && table_schema_add(schema, name, &like);
+		sqlite3_free(name);
+	}
+	return ok;
+}
+
+/* Describes a partition-wise subquery as a table, and appends its roots to those of s. NULL: it is not one. */
+static struct remote_schema *read_subquery(struct select_scope *s, struct sql_lexer select, int *key)
+{
+	struct remote_schema *schema = remote_schema_create("", "");
+	struct select_scope *inner = calloc(1, sizeof(*inner));
+	struct select_context context = s->context;
+
+	if (schema != NULL && inner != NULL && ++context.depth <= SCOPE_DEPTH_MAX &&
+	    scope_read(inner, &context, select) && describe_results(inner, schema, key) &&
+	    is_partition_wise(inner, schema->column_count)) {
+		for (size_t i = 0; i < inner->root_count && s->root_count < SCOPE_ROOTS_MAX; i++)
+			s->roots[s->root_count++] = inner->roots[i];
+		s->has_order = s->has_order || inner->has_order || !range_is_empty(inner->f.clauses[CLAUSE_ORDER]);
+		s->has_json = s->has_json || inner->has_json;
+	} else {
+		remote_schema_release(schema);
+		schema = NULL;
+	}
+	if (inner != NULL)
+		scope_fini(inner);
+	free(inner);
+	return schema;
+}
+
+/* Whether there is a root at that index, whose key is a column that compares with s->key without any conversion. */
+static bool matches_root(const struct select_scope *s, size_t index, int key)
+{
+	return index < s->root_count && key >= 0 && s->key != NULL &&
+	       s->roots[index].table->affinity == s->roots[0].table->affinity;
+}
+
+/* In `key [NOT] IN (SELECT key …)`, only rows of the same partition can match, and no key is NULL. So the subquery may
+ * have a root of its own. */
+static void read_semijoins(struct select_scope *s)
+{
+	const struct select_form *f = &s->f;
+	const struct token_range where = f->clauses[CLAUSE_WHERE];
+	size_t betweens = 0, operand = where.from; /* the AND of a BETWEEN begins no condition */
+	struct column_ref ref;
+
+	for (size_t i = where.from; i < where.to && s->root_count < SCOPE_ROOTS_MAX; i++) {
+		const size_t roots = s->root_count;
+		int key = -1;
+
+		betweens += select_is_word(f, i, "BETWEEN");
+		if (select_is_word(f, i, "AND") && betweens > 0)
+			betweens--;
+		else if (select_is_word(f, i, "AND") || select_is_word(f, i, "OR"))
+			operand = i + 1;
+		if (select_is_word(f, i, "CASE"))
+			return;
+		if (!select_is_mark(f, i, '('))
+			continue;
+		if (operand == i && !select_subquery_at(f, i)) {
+			operand++;
+			continue;
+		}
+		if (select_is_word(f, i - 1, "IN") &&
+		    scope_is_column(s, (struct token_range){operand, i - 1 - select_is_word(f, i - 2, "NOT")}, &ref) &&
+		    ref.column == s->key && select_subquery_at(f, i))
+			remote_schema_release(
+			    read_subquery(s, select_span(f, (struct token_range){i + 1, f->tokens[i].next - 1}), &key));
+		if (!matches_root(s, roots, key))
+			s->root_count = roots;
+		i = f->tokens[i].next - 1;
+	}
+}
+
+/* Whether the table is joined by USING, or by an ON that is only `a = b`, on this column and the root's key. */
+static bool joins_root(const struct select_scope *s, const struct column_ref *key)
+{
+	const struct select_form *f = &s->f;
+	size_t i = f->clauses[CLAUSE_FROM].from;
+	struct column_ref a, b;
+	bool is_enclosed;
+
+	if (is_joined(s, key))
+		return key->table == 1 && sqlite3_stricmp(key->column->name, s->key->name) == 0;
+	while (i < f->count && select_token(f, i)->start < f->tables[key->table].end)
+		i = f->tokens[i].next;
+	is_enclosed = select_is_mark(f, i + 1, '(');
+	if (!select_is_word(f, i, "ON") || !scope_column_at(s, i + 1 + is_enclosed, &a) ||
+	    !select_is_mark(f, a.to, '=') || !scope_column_at(s, a.to + 1, &b) ||
+	    is_enclosed != select_is_mark(f, b.to, ')'))
+		return false;
+	i = b.to + is_enclosed;
+	return (i == f->clauses[CLAUSE_FROM].to || sql_token_is_any(select_token(f, i), "JOIN LEFT INNER CROSS")) &&
+	       ((a.column == s->key && b.column == key->column) || (b.column == s->key && a.column == key->column));
+}
+
+/* ---- reading */
+
+static bool read_table(struct select_scope *s, size_t i, struct sql_lexer where)
+{
+	const struct select_table *at = &s->f.tables[i];
+	const size_t roots = s->root_count;
+	int key = -1, rc = SQLITE_OK;
+
+	if (at->subquery.p != NULL) {
+		s->tables[i] = read_subquery(s, at->subquery, &key);
+	} else {
+		char *name = sql_token_name(&at->name);
+		const struct catalog_table *table = name != NULL ? catalog_find_table(s->context.catalog, name) : NULL;
+
+		if (table != NULL)
+			rc = table_schema_read(s->context.db, s->context.catalog, name, &s->tables[i]);
+		sqlite3_free(name);
+		if (table != NULL && table->kind == TABLE_PARTITIONED && roots < SCOPE_ROOTS_MAX) {
+			s->roots[s->root_count++] = (struct select_root){*at, table, where};
+			key = table->key_cid;
+		}
+	}
+	if (rc != SQLITE_OK || s->tables[i] == NULL || s->tables[i]->is_virtual)
+		return false;
+	/* The probe cannot follow a key through GROUP BY, so a table that joins the root by its key is a root too. */
+	if (roots > 0 &&
+	    !(matches_root(s, roots, key) && joins_root(s, &(struct column_ref){i, 0, &s->tables[i]->columns[key]})))
+		s->root_count = roots;
+	if (roots == 0 && key >= 0)
+		s->key = &s->tables[i]->columns[key];
+	return roots > 0 || s->root_count == 0 || !at->is_outer;
+}
+
+static void put_alias(struct buf *out, const char *name)
+{
+	buf_puts(out, " AS ");
+	sql_put_identifier(out, name, strlen(name));
+}
+
+/* Appends the columns of * or t.*, and counts them. SQLite treats their names as aliases. */
+static bool put_star(struct select_scope *s, struct token_range term, int *count)
+{
+	const bool is_qualified = term.to > term.from + 1;
+
+	for (struct column_ref ref = {0}; ref.table < s->f.table_count; ref.table++) {
+		const struct sql_token *alias = &s->f.tables[ref.table].alias;
+		const struct remote_schema *schema = s->tables[ref.table];
+
+		for (ref.column = schema->columns; ref.column < schema->columns + schema->column_count; ref.column++) {
+			if (is_qualified ? !sql_token_same_name(select_token(&s->f, term.from), alias)
+					 : is_joined(s, &ref))
+				continue;
+			if (alias->kind == SQL_TOKEN_END && is_in_earlier_table(s, &ref))
+				return false;
+			buf_puts(&s->text, (*count)++ > 0 ? ", " : " ");
+			scope_put_column(&s->text, s, &ref);
+			put_alias(&s->text, ref.column->name);
+		}
+	}
+	return true;
+}
+
+/* Makes a result column end with its name. False: a subquery would name it otherwise, or ORDER BY could mistake the
+ * new alias for the other column of a USING. */
+static bool put_name(struct select_scope *s, struct token_range term, const char *name)
+{
+	struct column_ref ref;
+
+	if (sql_token_is_named(select_token(&s->f, term.to - 1), name) && !select_is_mark(&s->f, term.to - 2, '.'))
+		return true;
+	put_alias(&s->text, name);
+	return scope_is_column(s, term, &ref) ? !is_joined(s, &ref) : select_is_computed(&s->f, term);
+}
+
+/* SQLite renames the columns of a subquery whose names repeat, or are TRUE or FALSE. */
+static bool keeps_names(sqlite3_stmt *stmt)
+{
+	struct remote_schema *seen = remote_schema_create("", "");
+	bool ok = seen != NULL && table_schema_add(seen, "true", NULL) && table_schema_add(seen, "false", NULL);
+
+	for (int i = 0; ok && i < sqlite3_column_count(stmt); i++) {
+		const char *name = sqlite3_column_name(stmt, i);
+
+		ok = name != NULL && !has_column(seen, name) && table_schema_add(seen, name, NULL);
+	}
+	remote_schema_release(seen);
+	return ok;
+}
+
+/* Makes s->text. */
+static bool expand(struct select_scope *s, struct sql_lexer select)
+{
+	sqlite3_stmt *stmt = s->context.depth > 0 ? prepare(s, select, false) : NULL;
+	bool ok = s->context.depth == 0 || (stmt != NULL && keeps_names(stmt));
+	struct token_range list = s->f.clauses[CLAUSE_SELECT], term;
+	int count = 0;
+
+	select_put(&s->text, &s->f, (struct token_range){0, list.from});
+	while (ok && select_take_term(&s->f, &list, &term)) {
+		if (select_is_mark(&s->f, term.to - 1, '*')) {
+			ok = put_star(s, term, &count);
+			continue;
+		}
+		buf_puts(&s->text, count++ > 0 ? ", " : " ");
+		select_put(&s->text, &s->f, term);
+		ok = stmt == NULL ||
+		     (count <= sqlite3_column_count(stmt) && put_name(s, term, sqlite3_column_name(stmt, count - 1)));
+	}
+	sqlite3_finalize(stmt);
+	buf_put_u8(&s->text, ' ');
+	select_put(&s->text, &s->f, (struct token_range){list.to, s->f.count});
+	buf_put_u8(&s->text, '\0');
+	return ok && !s->text.failed;
+}
+
+bool scope_read(struct select_scope *s, const struct select_context *context, struct sql_lexer select)
+{
+	struct sql_lexer where;
+
+	*s = (struct select_scope){.context = *context};
+	if (!select_form_read(&s->f, select.p, (size_t)(select.end - select.p)) ||
+	    (context->depth > 0 && !scope_is_uncorrelated(s, select)))
+		return false;
+	s->source = select_span(&s->f, s->f.clauses[CLAUSE_FROM]);
+	where = select_span(&s->f, s->f.clauses[CLAUSE_WHERE]);
+	if (clause_is_empty(where))
+		where.p = where.end = s->source.end;
+	s->source.end = where.end;
+	for (size_t i = 0; i < s->f.table_count; i++)
+		if (!read_table(s, i, where))
+			return false;
+	read_semijoins(s);
+	if (!expand(s, select))
+		return false;
+	free(s->f.tokens);
+	return select_form_read(&s->f, (const char *)s->text.data, s->text.len - 1);
+}
+
+void scope_fini(struct select_scope *s)
+{
+	free(s->f.tokens);
+	buf_fini(&s->text);
+	for (size_t i = 0; i < SELECT_TABLES_MAX; i++)
+		remote_schema_release(s->tables[i]);
+}

@@ -1,0 +1,291 @@
+/* subqueries.c - see subqueries.h. */
+#include "partition/read/subqueries.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+#include <xxhash.h>
+
+#include "common/sql/literal.h"
+#include "common/sql/table_walk.h"
+#include "partition/plan/parameters.h"
+#include "partition/plan/planner.h"
+
+#define SELECTS_MAX      100 /* that are tried in one text */
+#define INLINED_MAX      64  /* views and CTEs, in one SELECT */
+#define INLINED_SIZE_MAX ((size_t)1 << 20)
+#define VIEW_SQL         "SELECT substr(sql, 13) FROM sqlite_schema WHERE type = 'view' AND name = %Q COLLATE NOCASE"
+
+struct pushdown {
+	struct planner *planner;
+	struct select_context context;
+	struct general *g;
+	const char *whole; /* where the statement's own SELECT begins; NULL in a view */
+	size_t id;         /* tells its tables from those of other texts */
+	unsigned tried, inlined;
+	size_t cte_count;
+	struct cte {
+		struct sql_token name;
+		struct sql_lexer rest; /* of the text, after the name */
+	} ctes[TABLE_WALK_CTES_MAX];
+};
+
+/* ---- inlining */
+
+static const struct cte *find_cte(const struct pushdown *p, const struct sql_token *name)
+{
+	for (size_t i = 0; i < p->cte_count; i++)
+		if (sql_token_same_name(&p->ctes[i].name, name))
+			return &p->ctes[i];
+	return NULL;
+}
+
+/* False: a CTE has the name of a table or of another CTE, so moving a text could change what it reads. */
+static bool read_ctes(struct pushdown *p, struct sql_lexer l)
+{
+	for (struct sql_token t, name; sql_token_next(&l, &t);) {
+		struct sql_cursor table;
+
+		if (!(sql_token_is_mark(&t, ',') || sql_token_is_any(&t, "WITH RECURSIVE")) ||
+		    !sql_begins_definition(l, &name))
+			continue;
+		table = sql_open(p->context.db, "SELECT 1 FROM %.*s", (int)(name.end - name.start), name.start);
+		if (sql_close(&table) != SQLITE_ERROR ||
+		    strstr(sqlite3_errmsg(p->context.db), "no such table") == NULL || find_cte(p, &name) != NULL ||
+		    p->cte_count == TABLE_WALK_CTES_MAX)
+			return false;
+		p->ctes[p->cte_count++] = (struct cte){name, {name.end, l.end}};
+	}
+	return true;
+}
+
+/* Finds the SELECT of a CTE or a view, unless that names its columns or is MATERIALIZED. *view is for sqlite3_free(). */
+static bool find_body(const struct pushdown *p, const struct sql_token *name, struct sql_lexer *body, char **view)
+{
+	const struct cte *cte = find_cte(p, name);
+	struct sql_lexer l;
+	char *text;
+
+	if (cte != NULL) {
+		l = cte->rest;
+		return (sql_take(&l, "AS NOT MATERIALIZED") || sql_take(&l, "AS")) && sql_take_inside(&l, body);
+	}
+	if ((text = sql_token_name(name)) != NULL && catalog_find_table(p->context.catalog, text) == NULL)
+		*view = sql_query_text(p->context.db, NULL, VIEW_SQL, text);
+	sqlite3_free(text);
+	if (*view == NULL)
+		return false;
+	*body = (struct sql_lexer){*view, *view + strlen(*view)};
+	sql_token_take(body);
+	return sql_take(body, "AS");
+}
+
+/* False: the text grows too much, as that of a recursive CTE does. */
+static bool put_inlined(struct buf *out, struct pushdown *p, struct sql_lexer select, unsigned depth)
+{
+	struct table_walk w = {.lexer = select};
+	bool ok = depth <= SCOPE_DEPTH_MAX;
+	struct sql_token name;
+
+	while (ok && table_walk_next(&w, USE_FROM, &name)) {
+		struct sql_lexer body;
+		char *view = NULL;
+
+		if (find_body(p, &name, &body, &view)) {
+			buf_printf(out, "%.*s(", (int)(w.token.start - select.p), select.p);
+			ok = ++p->inlined <= INLINED_MAX && out->len < INLINED_SIZE_MAX &&
+			     put_inlined(out, p, sql_take_until(&body, 0), depth + 1);
+			sql_take_alias(&w.lexer, &name);
+			buf_puts(out, ") AS ");
+			select.p = name.start;
+		}
+		sqlite3_free(view);
+	}
+	buf_put(out, select.p, (size_t)(select.end - select.p));
+	ok = ok && !w.outer.failed && !out->failed;
+	buf_fini(&w.outer);
+	return ok;
+}
+
+/* ---- one SELECT */
+
+/* Whether SQLite's parser, whose stack is small, takes the text after `before`. The appended parenthesis is a syntax
+ * error, which stops SQLite before it resolves any name. */
+static bool fits_parser(sqlite3 *db, const char *before, const struct buf *text)
+{
+	struct sql_cursor q = {0};
+	struct buf sql = {0};
+
+	buf_printf(&sql, "%s%.*s (", before, (int)text->len, text->data);
+	parameters_finish(&sql);
+	if (!sql.failed)
+		q = sql_open(db, "%s", sql.data);
+	buf_fini(&sql);
+	return sql_close(&q) == SQLITE_ERROR && strstr(sqlite3_errmsg(db), "stack overflow") == NULL;
+}
+
+static bool try_split(struct split *out, struct pushdown *p, struct sql_lexer select, const char *gathered_name,
+		      enum split_subqueries subqueries)
+{
+	struct footprint *f = &p->planner->footprint;
+	struct buf text = {0};
+	bool is_split;
+
+	p->inlined = 0;
+	split_fini(out);
+	is_split = put_inlined(&text, p, select, 0) &&
+		   split_select(out, &p->context, select_span_of(&text), gathered_name, subqueries) &&
+		   footprint_follows_root(f, (const char *)out->probed.data, out->probed.len) && !f->text.uses_counters;
+	buf_fini(&text);
+	return is_split;
+}
+
+bool subqueries_split_whole(struct split *out, struct planner *planner, const struct query_statement *select,
+			    const char *gathered_name)
+{
+	struct query_conn *c = planner_conn(planner);
+	struct pushdown p = {.planner = planner, .context = {c->db, planner_catalog(planner), select->params, 0}};
+	struct sql_lexer all = {select->sql, select->sql + select->sql_len}, l = all;
+	bool is_split;
+
+	sql_take_with(&l);
+	authorizer_enter(&c->authorizer, AUTHORIZER_TRUSTED);
+	is_split = read_ctes(&p, all) && try_split(out, &p, l, gathered_name, SPLIT_SEND_SUBQUERIES) && out->has_root &&
+		   fits_parser(c->db, "SELECT (", &out->final);
+	c->authorizer.phase = AUTHORIZER_STEP;
+	return is_split;
+}
+
+/* Scans read from the partial SELECT, so an outer query's conditions on the groups still reach the partitions. */
+static bool add_gathered(struct pushdown *p, const struct split *split, const char *name)
+{
+	struct remote_schema *schema = split->gathered;
+	struct general *g = p->g;
+	struct buf from = {0};
+
+	for (size_t i = 0; i < schema->column_count; i++) {
+		buf_puts(&from, i == 0 ? "(WITH _grizzly_partial(" : ", ");
+		sql_put_identifier(&from, schema->columns[i].name, strlen(schema->columns[i].name));
+	}
+	buf_printf(&from, ") AS (%s) SELECT * FROM _grizzly_partial)%c", split->partial.data, '\0');
+	for (size_t i = 0; i < split->partial_params; i++) {
+		buf_puts(&schema->params, i > 0 ? "," : "");
+		json_put_value(&schema->params, &p->context.params[i].value);
+	}
+	if (!schema->params.failed && fits_parser(p->context.db, "EXPLAIN SELECT * FROM ", &from))
+		schema->from = (char *)buf_take(&from, &(size_t){0});
+	buf_fini(&from);
+	schema->is_partial = true;
+	schema->keeps_rows = split->reduces;
+	return schema->from != NULL &&
+	       general_add_table(g->q, name, remote_schema_hold(schema),
+				 split->has_root ? g->partitions : general_choose(g, p->context.catalog->self)) != NULL;
+}
+
+/* ---- a text */
+
+static void put_pushed(struct buf *out, struct pushdown *p, struct sql_lexer text);
+
+/* Equal SELECTs get one name, and so share their rows: `sum = (SELECT max(sum) …)` needs equal rounding. */
+static uint64_t hash_select(const struct pushdown *p, struct sql_lexer l)
+{
+	uint64_t hash = p->context.depth;
+
+	for (struct sql_token t; sql_token_next(&l, &t);)
+		hash = XXH3_64bits_withSeed(t.start, (size_t)(t.end - t.start), hash);
+	return hash;
+}
+
+/* Appends the final SELECT, if there is one. A plain selection is replaced only if is_read_whole, because elsewhere
+ * SQLite merges it with the outer query, and may need few of its rows. */
+static bool put_final(struct buf *out, struct pushdown *p, struct sql_lexer select, bool is_read_whole)
+{
+	const bool is_nested = p->context.depth > 0;
+	struct split split = {0};
+	bool is_split;
+	char name[64];
+
+	snprintf(name, sizeof(name), "_grizzly_subquery_%zu_%" PRIx64, p->id, hash_select(p, select));
+	is_split = (is_nested && try_split(&split, p, select, name, SPLIT_SEND_SUBQUERIES)) ||
+		   (sql_has_token(select.p + 1, select.end, "SELECT") &&
+		    try_split(&split, p, select, name, SPLIT_KEEP_SUBQUERIES));
+	is_split = is_split && (is_read_whole || split.reduces) &&
+		   (remote_table_find(p->g->q, name) != NULL || add_gathered(p, &split, name));
+	if (is_split)
+		put_pushed(out, p, select_span_of(&split.final));
+	split_fini(&split);
+	return is_split;
+}
+
+/* Takes the simple SELECT that comes next. The ORDER BY and LIMIT of a compound are no part of its last operand. False:
+ * that ORDER BY may repeat an expression of this operand, which must therefore stay as it is. */
+static bool take_select(struct sql_lexer *l, bool follows_operator, struct sql_lexer *select)
+{
+	const unsigned tail = STOP_AT(CLAUSE_ORDER) | STOP_AT(CLAUSE_LIMIT);
+	struct sql_lexer rest, order;
+
+	*select = sql_take_until(l, STOP_AT(CLAUSE_COMPOUND) | (follows_operator ? tail : 0));
+	rest = *l;
+	sql_take_until(&rest, tail);
+	order = sql_take_clause(&rest, "ORDER", tail);
+	while (order.p < order.end && *order.p != '(' && *order.p != '.')
+		order.p++;
+	return clause_is_empty(order);
+}
+
+static void put_pushed(struct buf *out, struct pushdown *p, struct sql_lexer text)
+{
+	const bool is_statement = p->whole != NULL && p->tried == 0;
+	struct sql_token earlier = {0}, before = {0}, t;
+	struct sql_lexer l = text, select;
+	int depth = 0;
+
+	if (p->tried > 0)
+		sql_token_take(&l); /* it is a final SELECT */
+	for (; p->tried < SELECTS_MAX && sql_token_next(&l, &t); earlier = before, before = t) {
+		struct sql_lexer rest = {t.start, l.end};
+
+		depth += sql_token_is_mark(&t, '(') - sql_token_is_mark(&t, ')');
+		if (!sql_token_is_word(&t, "SELECT"))
+			continue;
+		p->tried++;
+		if (!take_select(&rest, sql_token_is_any(&before, "UNION ALL EXCEPT INTERSECT"), &select))
+			continue;
+		buf_put(out, text.p, (size_t)(t.start - text.p));
+		text.p = t.start;
+		p->context.depth = t.start != p->whole || sql_skip_blank(rest.p, rest.end) < rest.end;
+		if (put_final(out, p, select, (is_statement && depth == 0) || sql_token_is_word(&earlier, "IN"))) {
+			buf_put_u8(out, ' ');
+			text.p = l.p = select.end;
+		}
+	}
+	buf_put(out, text.p, (size_t)(text.end - text.p));
+}
+
+/* A column without an alias is named by its text, which changes if a subquery in it is replaced. */
+static bool names_subquery(struct sql_lexer l)
+{
+	for (struct sql_token t; sql_token_next(&l, &t);)
+		if (t.kind == SQL_TOKEN_QUOTED && *t.start != '\'' && sql_has_token(t.start + 1, t.end, "SELECT") &&
+		    sql_has_token(t.start + 1, t.end, "FROM"))
+			return true;
+	return false;
+}
+
+void subqueries_push_down(struct buf *out, struct general *g, const struct query_statement *text, bool is_view)
+{
+	struct pushdown p = {g->planner, {g->schema->db, planner_catalog(g->planner), text->params, 0}, .g = g};
+	struct sql_lexer all = {text->sql, text->sql + text->sql_len}, l = all;
+
+	sql_take_with(&l);
+	p.id = g->q->table_count;
+	p.whole = is_view ? NULL : sql_skip_space(l.p, l.end);
+	g->keeps_text = g->keeps_text || names_subquery(all);
+	authorizer_enter(&g->schema->authorizer, AUTHORIZER_TRUSTED);
+	if (!g->keeps_text && read_ctes(&p, all))
+		put_pushed(out, &p, all);
+	if (out->len == 0 || !fits_parser(p.context.db, is_view ? "CREATE VIEW " : "SELECT (", out)) {
+		out->len = 0;
+		buf_put(out, text->sql, text->sql_len);
+	}
+	g->schema->authorizer.phase = AUTHORIZER_STEP;
+}
