@@ -153,6 +153,9 @@ void conn_pool_keep(struct conn_pool *pool, struct pooled_conn *p, uint64_t posi
 	p->position = position;
 	p->used_ms = clock_mono_ms();
 	p->bytes = measure(p);
+	/* A partition has no write lock that could take over a large transaction, so one may exceed the limit. */
+	if (p->owner & CONN_OWNER_GROUP && p->bytes / 2 <= memory_get_limits()->held_bytes)
+		p->bytes = MIN(p->bytes, pool->bytes_max * 2 / 3);
 	pthread_mutex_lock(&pool->mutex);
 	TAILQ_INSERT_TAIL(&pool->kept, p, listed);
 	pool->kept_bytes += p->bytes;

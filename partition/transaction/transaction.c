@@ -163,8 +163,8 @@ static void restart(struct group_txn *t)
 	}
 	front_count(&t->op.call->worker->counts.group_retries);
 	if (t->commit.cause != STEP_STATUS_OK)
-		snprintf(t->op.refusal, sizeof(t->op.refusal), "partition %u answered \"%.100s\"", t->commit.culprit,
-			 t->commit.error.code != QUERY_OK ? t->commit.error.message : "locked");
+		snprintf(t->op.call->refusal, sizeof(t->op.call->refusal), "partition %u answered \"%.100s\"",
+			 t->commit.culprit, t->commit.error.code != QUERY_OK ? t->commit.error.message : "locked");
 	if (t->commit.is_lockless && t->commit.cause == STEP_STATUS_LOCKED) /* Its steps cannot wait. */
 		t->op.tries = MAX(t->op.tries, PROMPT_TRIES);
 	txn_begin_attempt(t);
@@ -190,14 +190,14 @@ static void fail_request(struct group_txn *t)
 	bool lacks_parent = strcmp(t->op.error.message, "FOREIGN KEY constraint failed") == 0 ||
 			    strstr(t->op.error.message, "no such table: main.") == t->op.error.message;
 
-	if (t->op.dump_error.code == QUERY_OK && t->has_ddl && t->op.has_begin && lacks_parent) {
-		t->op.dump_error = t->op.error;
+	if (t->op.call->dump_error.code == QUERY_OK && t->has_ddl && t->op.has_begin && lacks_parent) {
+		t->op.call->dump_error = t->op.error;
 		txn_abort(t, ROUTER_ABORTING_TO_RETRY);
 		return;
 	}
-	if (t->op.dump_error.code != QUERY_OK &&
+	if (t->op.call->dump_error.code != QUERY_OK &&
 	    (t->op.error.code == QUERY_CONSTRAINT || t->op.error.code == QUERY_SQL_ERROR))
-		t->op.error = t->op.dump_error;
+		t->op.error = t->op.call->dump_error;
 	fail(t, GROUP_FAILED);
 }
 
@@ -210,7 +210,7 @@ static void on_request_error(struct group_txn *t)
 	size_t count = t->count;
 
 	if (t->state == ROUTER_FINDING_FIRST_ERROR && (failed < 0 || !is_sql_error(&t->op.error))) {
-		t->op.error = t->op.first_error;
+		t->op.error = t->op.call->first_error;
 	} else if (t->op.error.code != QUERY_TIMEOUT &&
 		   (failed > 0 || (t->op.error.code == QUERY_CONSTRAINT && t->op.index > 1))) {
 		while (failed >= 0 && count > 0 && (int)t->entries[count - 1].s.index >= failed)
@@ -222,7 +222,7 @@ static void on_request_error(struct group_txn *t)
 		fail_request(t);
 		return;
 	}
-	t->op.first_error = t->op.error;
+	t->op.call->first_error = t->op.error;
 	if (t->commit.outcome != ATTEMPT_OPEN)
 		txn_begin_attempt(t);
 	txn_open(t, ROUTER_FINDING_FIRST_ERROR, pending);
@@ -273,8 +273,8 @@ static void proceed(struct group_txn *t);
 /* Runs the operation again, without the statement of that index and the later ones, but with the first. */
 static void shorten_batch(struct group_txn *t, int index)
 {
-	t->op.batch.statement_count =
-	    (size_t)MAX(1, MIN(index - (int)t->next_index, (int)t->op.batch.statement_count - 1));
+	t->op.call->batch.statement_count =
+	    (size_t)MAX(1, MIN(index - (int)t->next_index, (int)t->op.call->batch.statement_count - 1));
 	if (t->commit.outcome != ATTEMPT_OPEN) {
 		txn_abort(t, ROUTER_ABORTING_TO_RETRY);
 		return;
@@ -304,7 +304,8 @@ static void on_error(struct group_txn *t)
 		on_request_error(t);
 	else if (is_statements && (unsigned)t->op.error.statement < t->next_index)
 		conflict(t);
-	else if (is_sql_error(&t->op.error) && t->op.batch.statement_count > 1 && t->log_refusal == QUERY_OK)
+	else if (is_sql_error(&t->op.error) && t->op.kind == TXN_OP_EXECUTE && t->op.call->batch.statement_count > 1 &&
+		 t->log_refusal == QUERY_OK)
 		on_batch_error(t);
 	else if (is_statements && t->op.kind == TXN_OP_EXECUTE && t->commit.outcome == ATTEMPT_OPEN && !t->op.is_broken)
 		on_statement_error(t);
@@ -316,7 +317,7 @@ static void on_error(struct group_txn *t)
 
 static bool plan_slowly(struct slow_fill *fill, struct query_conn *c, const struct query_sink *sink)
 {
-	struct group_txn *t = CONTAINER_OF(fill, struct group_txn, op.fill);
+	struct group_txn *t = CONTAINER_OF(fill, struct group_call, fill)->txn;
 
 	(void)sink;
 	t->op.need = txn_plan(t, c);
@@ -325,22 +326,22 @@ static bool plan_slowly(struct slow_fill *fill, struct query_conn *c, const stru
 
 static void on_thread_done(struct slow_fill *fill)
 {
-	txn_resume(CONTAINER_OF(fill, struct group_txn, op.fill));
+	txn_resume(CONTAINER_OF(fill, struct group_call, fill)->txn);
 }
 
 static void start_thread(struct group_txn *t)
 {
 	txn_move(t, ROUTER_PLANNING_SLOWLY);
-	t->op.fill = (struct slow_fill){.request = t->op.request,
-					.deadline_ms = t->op.call->deadline_ms,
-					.read = plan_slowly,
-					.must_stay = true,
-					.worker = t->op.call->worker->worker,
-					.done = on_thread_done};
+	t->op.call->fill = (struct slow_fill){.request = t->op.request,
+					      .deadline_ms = t->op.call->deadline_ms,
+					      .read = plan_slowly,
+					      .must_stay = true,
+					      .worker = t->op.call->worker->worker,
+					      .done = on_thread_done};
 	t->op.need = TXN_NEEDS_TO_FAIL;
-	if (slow_step_submit(t->op.call->worker, t->frontend->federated_pool, &t->op.fill))
+	if (slow_step_submit(t->op.call->worker, t->frontend->federated_pool, &t->op.call->fill))
 		return;
-	t->op.error = t->op.fill.error;
+	t->op.error = t->op.call->fill.error;
 	fail(t, GROUP_FAILED);
 }
 
@@ -421,7 +422,7 @@ static void proceed(struct group_txn *t)
 		query_error_set(&t->op.error, QUERY_TIMEOUT, TXN_CLIENT_LEFT);
 	} else if (clock_mono_ms() >= call->deadline_ms) {
 		query_error_set(&t->op.error, QUERY_TIMEOUT, "the time ran out, and the write was not executed%s%s",
-				t->op.refusal[0] != '\0' ? ": " : "", t->op.refusal);
+				t->op.call->refusal[0] != '\0' ? ": " : "", t->op.call->refusal);
 	} else if (t->op.tries > 0 && !is_master(t)) {
 		query_error_set(&t->op.error, QUERY_NO_MASTER,
 				"this node is not the master; the request was not executed");
@@ -436,9 +437,10 @@ static void proceed(struct group_txn *t)
 
 static void on_planned_slowly(struct group_txn *t)
 {
-	if (t->op.fill.error.code != QUERY_OK)
-		t->op.error = t->op.fill.error;
-	if (t->op.need == TXN_NEEDS_TO_FAIL && t->op.refusal[0] != '\0' && clock_mono_ms() >= t->op.call->deadline_ms) {
+	if (t->op.call->fill.error.code != QUERY_OK)
+		t->op.error = t->op.call->fill.error;
+	if (t->op.need == TXN_NEEDS_TO_FAIL && t->op.call->refusal[0] != '\0' &&
+	    clock_mono_ms() >= t->op.call->deadline_ms) {
 		proceed(t); /* reports why the earlier attempts have failed */
 		return;
 	}
@@ -469,7 +471,7 @@ static void on_round_end(struct group_txn *t)
 	} else if (c->outcome == ATTEMPT_UNKNOWN) {
 		on_unknown(t);
 	} else if (all_ran && t->state == ROUTER_FINDING_FIRST_ERROR) {
-		t->op.error = t->op.first_error;
+		t->op.error = t->op.call->first_error;
 		fail_request(t);
 	} else if (all_ran) {
 		proceed(t);
@@ -525,6 +527,9 @@ static void start(struct group_txn *t, struct txn_operation op)
 
 	assert(t->state == ROUTER_IDLE);
 	assert(op.request == NULL || !t->has_own_catalog); /* There is no planner for such a catalog. */
+	op.call->txn = t;
+	op.call->refusal[0] = '\0';
+	op.call->dump_error.code = QUERY_OK;
 	op.start = t->count;
 	op.results = t->op.results; /* Both buffers keep their memory. */
 	op.rows = t->op.rows;
@@ -538,8 +543,8 @@ static void start(struct group_txn *t, struct txn_operation op)
 
 void group_txn_execute(struct group_txn *t, struct group_call *call, const struct query_request *request)
 {
-	start(t,
-	      (struct txn_operation){.kind = TXN_OP_EXECUTE, .call = call, .request = &t->op.batch, .batch = *request});
+	call->batch = *request;
+	start(t, (struct txn_operation){.kind = TXN_OP_EXECUTE, .call = call, .request = &call->batch});
 }
 
 void group_txn_lock_all(struct group_txn *t, struct group_call *call)

@@ -13,6 +13,7 @@
 #include "common/partition/step.h"
 #include "common/query/counters.h"
 #include "gateway/front_request.h"
+#include "gateway/slow_pool.h"
 
 struct cut;
 struct group_txn;
@@ -48,6 +49,14 @@ struct group_call {
 	const struct buf *results; /* after group_txn_execute(): a list of results.h, until the next operation */
 	uint64_t lsn;     /* after a commit: the decider's */
 	bool notes_index; /* after group_txn_write(): the partitions have yet to build the request's index */
+
+	/* Private: the large fields of struct txn_operation, which an idle transaction does not need. */
+	struct group_txn *txn;
+	struct query_request batch;     /* the request of group_txn_execute(), which may lose its last statements */
+	char refusal[128];              /* why the last attempt was given up */
+	struct query_error dump_error;  /* while a dump runs again, with foreign keys checked at its end */
+	struct query_error first_error; /* ROUTER_FINDING_FIRST_ERROR: the earliest so far */
+	struct slow_fill fill;          /* ROUTER_PLANNING_SLOWLY: the thread's job */
 	bool is_key_conflict; /* of GROUP_CONFLICT: the result of an INSERT has changed */
 };
 

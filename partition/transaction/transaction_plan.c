@@ -208,7 +208,7 @@ static enum query_code run_source(struct source *source, struct planner *planner
 	enum query_code code;
 
 	if (t->op.kind == TXN_OP_EXECUTE)
-		reader.later_count = t->op.batch.statement_count - t->op.walk.index;
+		reader.later_count = t->op.call->batch.statement_count - t->op.walk.index;
 	if (partition_set_count(reader.partitions) == 0)
 		partition_set_add(&reader.partitions, txn_any_partition(t));
 	counters_set(counters, &(struct counter_values){s->last_rowid, s->changes, s->total_changes, false});
@@ -624,7 +624,7 @@ enum txn_need txn_plan(struct group_txn *t, struct query_conn *c)
 	if (t->op.kind == TXN_OP_COMMIT && t->has_savepoints && t->count == t->op.start &&
 	    !group_txn_savepoint(t, "RELEASE", 0))
 		return fail_for_memory(t);
-	if (t->op.dump_error.code != QUERY_OK)
+	if (t->op.call->dump_error.code != QUERY_OK)
 		return plan_dump(t, own);
 	need = replay_sources(t, own);
 	return need == TXN_NEEDS_NOTHING && t->op.request != NULL ? plan_statements(t, own) : need;

@@ -8,7 +8,6 @@
 
 #include "common/transaction/execution.h"
 #include "federation/remote/ask.h"
-#include "gateway/slow_pool.h"
 #include "partition/plan/plan.h"
 #include "partition/transaction/router_state.h"
 #include "partition/transaction/transaction.h"
@@ -83,11 +82,8 @@ struct txn_operation {
 	struct buf results, rows; /* a list of results.h; the rows of one statement */
 
 	/* The operation keeps these fields across attempts. */
-	struct query_request batch; /* of TXN_OP_EXECUTE: `request`, which may lose its last statements */
 	unsigned tries;
-	char refusal[128];             /* why the last one was given up */
-	bool has_begin;                /* the request has a BEGIN, as a dump does */
-	struct query_error dump_error; /* while a dump runs again, with foreign keys checked at its end */
+	bool has_begin; /* the request has a BEGIN, as a dump does */
 
 	/* Its result. */
 	enum group_end end;
@@ -101,11 +97,7 @@ struct txn_operation {
 	/* While it waits. */
 	uint64_t round_us;              /* when the last step was sent */
 	unsigned lookups;               /* ROUTER_FINDING_RECEIPT: the replies that are due */
-	union {
-		struct query_error first_error; /* ROUTER_FINDING_FIRST_ERROR: the earliest so far */
-		struct slow_fill fill;          /* ROUTER_PLANNING_SLOWLY: the thread's job, */
-	};
-	enum txn_need need;             /* and its result */
+	enum txn_need need;             /* ROUTER_PLANNING_SLOWLY: the thread's result */
 };
 
 struct group_txn {

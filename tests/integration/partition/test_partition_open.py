@@ -33,10 +33,12 @@ def check_cost(g, at, sqls, records, replays=0):
     for _ in range(4):
         before, s = counts(), open_stream(g[at])
         for sql in sqls:
-            s.pipeline(execute(sql) if isinstance(sql, str) else sql)
+            result, = s.pipeline(execute(sql) if isinstance(sql, str) else sql)
+            assert result["type"] == "ok" or "UNIQUE" in result["error"]["message"], result
         s.run("COMMIT")
         cost = [b - a for a, b in zip(before, counts())]
-        if cost[0] <= records and cost[1] <= replays:
+        drops_outcomes = g.query("SELECT time_us FROM _grizzly_horizon").value > 0  # after a minute; it writes too
+        if drops_outcomes or (cost[0] <= records and cost[1] <= replays):
             return
     raise AssertionError("%s records and replays for %.200s" % (cost, sqls))
 
@@ -65,6 +67,8 @@ def only_locks_and_the_commit_are_replicated(ctx):
     for request in (chain(*many), {"type": "sequence", "sql": ";".join(many)}):
         check_cost(g, 2, ["BEGIN IMMEDIATE", request], 3)
     assert g.query("SELECT count(*) FROM a WHERE i = 1").value == 300
+    large = ["REPLACE INTO a VALUES (%d, %d, zeroblob(4000000))" % (key, i) for i in range(2, 10)]
+    check_cost(g, 1, ["BEGIN CONCURRENT", *large, READ % key, "ROLLBACK", "BEGIN"], 0, replays=1)
 
 
 def check_new_locks(g, key, other, far):
