@@ -260,8 +260,10 @@ class Run:
         end = time.monotonic() + o.seconds
         while time.monotonic() < end and not self.violations:
             time.sleep(0.1)
-        if not self.violations:
-            with self.members:  # holds up further faults
+        with self.members:  # holds up further faults
+            self.group[1].wait(lambda: self.violations or all(
+                self.counts[work] for work in ("transfers", "sums", "random transactions")), 60, "clients to be served")
+            if not self.violations:
                 transactions.await_evictions(list(self.group.clusters.values()))
         self.stopping.set()
         for thread in threads:
@@ -302,7 +304,6 @@ class Run:
             copies.add(tuple(db.execute("SELECT * FROM branches")))
             db.close()
         assert stored == len(ledger) and len(copies) == 1, (stored, len(ledger), copies)
-        assert self.counts["transfers"] and self.counts["sums"], "the clients were not served"
         self.ctx.check_logs()
 
 
