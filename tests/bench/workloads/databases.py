@@ -1,0 +1,109 @@
+"""The databases that measure.py compares: a cluster, a group of partitions, and PostgreSQL with two standbys."""
+from __future__ import annotations
+
+import abc
+import contextlib
+import itertools
+import os
+import shutil
+import tempfile
+import time
+from collections.abc import Iterable
+from typing import Any
+
+from bench_cluster import Cluster
+from bucket import wait_for
+from cleanup import children_of
+from postgres import Postgres
+from workloads.sessions import TIMEOUT_S, HranaSession, PostgresSession, Rows, Session
+
+COPIED = "COPY TO ALL PARTITIONS"
+
+
+class Database(abc.ABC):
+    GENERATED_KEY: str
+    BEGIN_READ: str
+    ANALYZE: str
+    parents: list[int]  # these processes and their children are the servers
+    is_group = False
+
+    @abc.abstractmethod
+    def query(self, sql: str) -> Rows:
+        """Runs one statement outside a measurement."""
+
+    @abc.abstractmethod
+    def session(self, home: str) -> Session:
+        """In a group, the session goes to the partition of `home`, which is a table's name and a WHERE clause."""
+
+    def create(self, table: str, columns: str, placement: str = "") -> None:
+        self.query("CREATE TABLE %s(%s)" % (table, columns))
+        if self.is_group and placement:
+            self.query("ALTER TABLE %s %s" % (table, placement))
+
+    def insert(self, table: str, rows: Iterable[Iterable[int | str | None]]) -> None:
+        """The texts must not contain quotes or backslashes."""
+        values = ("(%s)" % ",".join("NULL" if value is None else repr(value) for value in row) for row in rows)
+        while some := ",".join(itertools.islice(values, 1000)):
+            self.query("INSERT INTO %s VALUES %s" % (table, some))
+
+    def cpu_seconds(self) -> float:
+        """Includes processes that have ended, such as PostgreSQL's autovacuum workers."""
+        total = 0.0
+        for pid in (*self.parents, *children_of(self.parents)):
+            with contextlib.suppress(OSError), open("/proc/%d/stat" % pid) as f:  # it may have ended
+                fields = f.read().rsplit(")", 1)[1].split()
+                total += (int(fields[13]) + int(fields[14])) / os.sysconf("SC_CLK_TCK")
+                total += time.clock_gettime(~pid << 3 | 2)  # the clock that clock_getcpuclockid(3) returns
+        return total
+
+
+class Grizzly(Database):
+    GENERATED_KEY, BEGIN_READ, ANALYZE = "INTEGER PRIMARY KEY AUTOINCREMENT", "BEGIN READONLY", "ANALYZE"
+
+    def __init__(self, stack: contextlib.ExitStack, bench: Any, port: int, partitions: int = 1, **query: Any) -> None:
+        """`query` has the settings of that section."""
+        settings = {"query": query, "heartbeat": {"misses": 100}}  # a busy machine must not cause a failover
+        self.is_group = partitions > 1
+        self.clusters = [Cluster(bench.args.build_dir, tempfile.mkdtemp(dir=bench.work_dir), port + 10 * i, 2, settings)
+                         for i in range(partitions)]
+        for cluster in self.clusters:
+            stack.callback(cluster.stop)
+        self.clusters[0].start()
+        for cluster in self.clusters[1:]:
+            shutil.copy(self.clusters[0].token_file, cluster.data_dir)
+            cluster.start()
+            cluster.client().query("DROP TABLE started")
+            self.query("ADD PARTITION " + cluster.endpoint)
+        if self.is_group:
+            self.query("REBALANCE PARTITIONS")
+            wait_for(lambda: all(row["state"] == "up" and row["buckets"] > 0
+                                 for row in self.response("SHOW PARTITIONS", format="objects")["rows"]), "the move")
+        self.parents = [cluster.pids()["supervisor"] for cluster in self.clusters]
+
+    def response(self, sql: str, **options: Any) -> Any:
+        with contextlib.closing(self.clusters[0].client(TIMEOUT_S)) as client:
+            return client.query(sql, timeout_ms=1000 * TIMEOUT_S, **options)
+
+    def query(self, sql: str) -> Rows:
+        return list(self.response(sql).get("rows", ()))
+
+    def session(self, home: str) -> HranaSession:
+        partition = int(self.query("EXPLAIN PARTITIONS SELECT * FROM " + home)[0][1]) if self.is_group else 1
+        return HranaSession(self.clusters[partition - 1].client())
+
+
+class PostgreSQL(Database):
+    GENERATED_KEY, ANALYZE = "BIGSERIAL PRIMARY KEY", "VACUUM ANALYZE"
+    BEGIN_READ = "BEGIN ISOLATION LEVEL REPEATABLE READ, READ ONLY"
+
+    def __init__(self, stack: contextlib.ExitStack, port: int) -> None:
+        postgres = stack.enter_context(Postgres())
+        postgres.replicate(port, ["shared_buffers = 256MB", "max_wal_size = 4GB", "wal_keep_size = 1GB", "jit = off"])
+        self.port, self.parents = port, [server.pid for server in postgres.servers]
+
+    def query(self, sql: str) -> Rows:
+        with contextlib.closing(PostgresSession(self.port)) as session:
+            return session.execute(sql)
+
+    def session(self, home: str) -> Session:
+        return PostgresSession(self.port)

@@ -1,0 +1,257 @@
+"""Clients of Grizzly and PostgreSQL with one interface, and the loop that runs many of them in one thread.
+
+The clients share the processors with the servers, so both cache the encoded form of each SQL text. The loop is not
+asyncio's, which costs more for each request, and rounds a delay up to whole milliseconds.
+"""
+from __future__ import annotations
+
+import abc
+import collections
+import functools
+import json
+import select
+import socket
+import struct
+import time
+import types
+from collections.abc import Coroutine, Generator, Iterable, Sequence
+from typing import Any, TypeVar
+
+from bench_cluster import BenchError, Client
+
+T = TypeVar("T")
+Rows = list[list[Any]]
+Statement = tuple[str, tuple[int | str, ...], Rows]  # SQL, arguments, and the list that receives its rows
+Task = Coroutine["Session", None, None]
+TIMEOUT_S = 120
+
+
+class Conflict(BenchError):
+    """The client must roll back, and may run the transaction again."""
+
+
+class Session(abc.ABC):
+    sock: socket.socket
+
+    def __init__(self) -> None:
+        self.is_batched = False
+        self.queued: list[Statement] = []
+        self.request = b""
+
+    @abc.abstractmethod
+    def encode(self, statements: list[Statement]) -> bytes:
+        """Returns the request for one round trip."""
+
+    @abc.abstractmethod
+    def receive(self, statements: list[Statement]) -> None:
+        """Reads the response, and fills in each statement's rows."""
+
+    def close(self) -> None:
+        self.sock.close()
+
+    def add(self, sql: str, *args: int | str) -> Rows:
+        """Queues a statement. The returned list has its rows after flush()."""
+        rows: Rows = []
+        self.queued.append((sql, args, rows))
+        return rows
+
+    @types.coroutine
+    def flush(self) -> Generator[Session, None, None]:
+        """Takes one round trip if is_batched, or else one for each statement. BEGIN travels with the next one."""
+        queued, self.queued = self.queued, []
+        while queued:
+            count = len(queued) if self.is_batched else 1 + queued[0][0].startswith("BEGIN")
+            sent, queued = queued[:count], queued[count:]
+            self.request = self.encode(sent)
+            yield self
+            self.receive(sent)
+
+    async def fetch(self, sql: str, *args: int | str) -> Rows:
+        rows = self.add(sql, *args)
+        await self.flush()
+        return rows
+
+    async def roll_back(self) -> None:
+        await self.fetch("ROLLBACK")
+
+    def execute(self, sql: str, *args: int | str) -> Rows:
+        """Like fetch(), outside run_tasks()."""
+        rows = self.add(sql, *args)
+        for _ in self.flush():
+            self.sock.sendall(self.request)
+        return rows
+
+    def batches(self, items: Sequence[T]) -> list[Sequence[T]]:
+        """Divides independent pieces of work as this client sends them: all together, or one by one."""
+        return [items] if self.is_batched else [[item] for item in items]
+
+
+def run_tasks(tasks: Iterable[Task], delay_s: float) -> None:
+    """Runs the tasks until all have ended, and delays each of their requests."""
+    runnable = collections.deque(tasks)
+    delayed: collections.deque[tuple[float, Session, Task]] = collections.deque()
+    sent: dict[int, Task] = {}
+    while runnable or delayed or sent:
+        now = time.monotonic()
+        if delayed and delayed[0][0] <= now:
+            _, session, task = delayed.popleft()
+            session.sock.sendall(session.request)
+            sent[session.sock.fileno()] = task
+        elif runnable:
+            task = runnable.popleft()
+            try:
+                session = task.send(None)
+            except StopIteration:
+                continue
+            delayed.append((time.monotonic() + delay_s, session, task))
+        else:
+            readable, _, _ = select.select(sent, (), (), delayed[0][0] - now if delayed else TIMEOUT_S)
+            runnable.extend(map(sent.pop, readable))
+            if not runnable and not delayed:
+                raise BenchError("no response within %d s" % TIMEOUT_S)
+
+
+def connect(port: int) -> socket.socket:
+    """The kernel keeps the timeout, because Python's would add a poll() to each call."""
+    sock = socket.create_connection(("127.0.0.1", port))
+    sock.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+    sock.setsockopt(socket.SOL_SOCKET, socket.SO_RCVTIMEO, struct.pack("ll", TIMEOUT_S, 0))
+    return sock
+
+
+# -- Grizzly
+
+@functools.cache
+def hrana_prefix(sql: str) -> str:
+    return '{"sql":%s,"args":[' % json.dumps(sql.replace(" FOR UPDATE", ""))
+
+
+def hrana_statement(sql: str, args: Iterable[int | str]) -> str:
+    return hrana_prefix(sql) + ",".join([f'{{"type":"integer","value":"{arg}"}}' if isinstance(arg, int) else
+                                         f'{{"type":"text","value":{json.dumps(arg)}}}' for arg in args]) + "]}"
+
+
+class HranaSession(Session):
+    """Closes its stream after each transaction, as libSQL's drivers do."""
+
+    def __init__(self, client: Client) -> None:
+        super().__init__()
+        self.client, self.baton = client, "null"  # as JSON
+        self.sock = client.sock = connect(client.address[1])
+        self.head = "POST /v2/pipeline HTTP/1.1\r\nHost: 127.0.0.1\r\nAuthorization: Bearer " + client.token
+
+    def pipeline(self, requests: list[str]) -> bytes:
+        body = f'{{"baton":{self.baton},"requests":[{",".join(requests)}]}}'
+        return f"{self.head}\r\nContent-Length: {len(body)}\r\n\r\n{body}".encode()
+
+    def results(self) -> Any:
+        status, body = self.client.read_answer()
+        if status != 200:
+            raise BenchError("%d: %s" % (status, body[:300].decode()))
+        response = json.loads(body.decode())
+        self.baton = '"%s"' % response["baton"] if response["baton"] else "null"
+        return response["results"]
+
+    def encode(self, statements: list[Statement]) -> bytes:
+        requests = [f'{{"type":"execute","stmt":{hrana_statement(sql, args)}}}' for sql, args, _ in statements]
+        return self.pipeline(requests + ['{"type":"close"}'] * (statements[-1][0] in ("COMMIT", "ROLLBACK")))
+
+    def receive(self, statements: list[Statement]) -> None:
+        for (sql, _, rows), result in zip(statements, self.results()):
+            if error := result.get("error"):
+                is_conflict = error["code"] in ("SQLITE_BUSY", "STREAM_EXPIRED")
+                raise (Conflict if is_conflict else BenchError)("%s: %s" % (sql, error))
+            for row in result["response"]["result"]["rows"]:
+                rows.append([int(cell["value"]) if cell["type"] == "integer" else cell.get("value") for cell in row])
+
+    async def roll_back(self) -> None:
+        if self.baton != "null":  # a failed COMMIT has closed the stream
+            await super().roll_back()
+
+    def batch(self, sql: str, arguments: Iterable[Iterable[int | str]]) -> None:
+        """Sends one `batch` request, with a step for each list of arguments."""
+        steps = ",".join('{"stmt":%s}' % hrana_statement(sql, args) for args in arguments)
+        self.sock.sendall(self.pipeline(['{"type":"batch","batch":{"steps":[%s]}}' % steps]))
+        result, = self.results()
+        if "error" in result or any(result["response"]["result"]["step_errors"]):
+            raise BenchError("a batch failed: %.300s" % result)
+
+
+# -- PostgreSQL
+
+INT16, INT32 = struct.Struct(">h"), struct.Struct(">i")
+INTEGER_TYPES = {20, 21, 23, 1700}  # int8, int2, int4, and numeric, which is the sum of int8
+SERIALIZATION_FAILURE, DEADLOCK = b"C40001", b"C40P01"
+
+
+def frame(tag: bytes, payload: bytes = b"") -> bytes:
+    return tag + INT32.pack(INT32.size + len(payload)) + payload
+
+
+EXECUTE, SYNC = frame(b"E", bytes(5)), frame(b"S")
+
+
+class PostgresSession(Session):
+    """Uses the extended query protocol. A statement is prepared at its first use, without the simulated delay."""
+
+    def __init__(self, port: int) -> None:
+        super().__init__()
+        self.sock = connect(port)
+        self.binds: dict[str, bytes] = {}  # how each statement's Bind message begins
+        self.converters: dict[str, list[Any]] = {}  # for each column of its rows
+        self.sock.sendall(frame(b"", b"\0\3\0\0user\0bench\0database\0postgres\0\0"))
+        self.messages()
+
+    def messages(self) -> list[tuple[bytes, bytes]]:
+        """Reads up to ReadyForQuery."""
+        data, at, found, error = b"", 0, [], None
+        while True:
+            while len(data) < at + 5 or len(data) < (end := at + 1 + INT32.unpack_from(data, at + 1)[0]):
+                if not (more := self.sock.recv(1 << 16)):
+                    raise BenchError("PostgreSQL closed the connection: %s" % error)
+                data, at = data[at:] + more, 0
+            tag, payload, at = data[at:at + 1], data[at + 5:end], end
+            if tag == b"Z":
+                break
+            if tag == b"E":
+                error = payload.split(b"\0")
+            found.append((tag, payload))
+        if error:
+            raise (Conflict if SERIALIZATION_FAILURE in error or DEADLOCK in error else BenchError)(error)
+        return found
+
+    def prepare(self, sql: str) -> bytes:
+        name, (first, *rest) = b"%d\0" % len(self.binds), sql.split("?")
+        text = first + "".join("$%d%s" % numbered for numbered in enumerate(rest, 1))
+        self.sock.sendall(frame(b"P", name + text.encode() + bytes(3)) + frame(b"D", b"S" + name) + SYNC)
+        columns = dict(self.messages()).get(b"T", b"")[INT16.size:]
+        self.converters[sql] = []
+        while columns:  # a name and 18 bytes, with the type at offset 6
+            columns = columns.split(b"\0", 1)[1]
+            self.converters[sql].append(int if INT32.unpack_from(columns, 6)[0] in INTEGER_TYPES else bytes.decode)
+            columns = columns[18:]
+        self.binds[sql] = b"\0" + name + INT16.pack(0) + INT16.pack(len(rest))
+        return self.binds[sql]
+
+    def encode(self, statements: list[Statement]) -> bytes:
+        request = b""
+        for sql, args, _ in statements:
+            bind = self.binds.get(sql) or self.prepare(sql)
+            for arg in args:
+                text = str(arg).encode()
+                bind += INT32.pack(len(text)) + text
+            request += frame(b"B", bind + b"\0\0") + EXECUTE
+        return request + SYNC
+
+    def receive(self, statements: list[Statement]) -> None:
+        completed = 0
+        for tag, payload in self.messages():
+            if tag == b"C":
+                completed += 1
+            elif tag == b"D":
+                (sql, _, rows), row, end = statements[completed], [], INT16.size
+                for convert in self.converters[sql]:
+                    size, start = INT32.unpack_from(payload, end)[0], end + INT32.size
+                    end = start + max(size, 0)
+                    row.append(convert(payload[start:end]) if size >= 0 else None)
+                rows.append(row)
