@@ -11,6 +11,7 @@
 
 #include "common/base/clock.h"
 #include "common/json/json.h"
+#include "common/query/functions/rowid_counters.h"
 #include "common/transaction/as_query.h"
 #include "common/transaction/effects.h"
 #include "tests/fuzz/fuzz.h"
@@ -21,13 +22,14 @@
 static struct store *store;
 static struct store_holds *holds;
 static struct conn_pool *conns;
+static struct rowid_counters *rowids;
 static struct query_conn *reader, *writer;
 static struct txn_log lock_log;
 static bool is_exclusive;
 
 static struct query_conn *open_conn(enum db_err (*open_db)(struct store *, sqlite3 **, struct errmsg *))
 {
-	const struct query_conn_options options = {.node_id = "node1", .result_bytes_max = 1 << 20};
+	const struct query_conn_options options = {.node_id = "node1", .result_bytes_max = 1 << 20, .rowids = rowids};
 	struct errmsg em = {0};
 	struct query_conn *c;
 	sqlite3 *db;
@@ -41,6 +43,7 @@ static void close_all(void)
 	query_conn_free(reader);
 	conn_pool_free(conns);
 	query_conn_free(writer);
+	rowid_counters_free(rowids);
 	store_holds_free(holds);
 	store_close(store);
 }
@@ -54,6 +57,7 @@ static void open_all(void)
 	fuzz_path(dir, "store");
 	FUZZ_CHECK(store_init_sqlite(&em) == DB_OK && store_open(&store, &options, &em) == DB_OK);
 	store_set_term(store, 1);
+	FUZZ_CHECK((rowids = rowid_counters_create()) != NULL);
 	writer = open_conn(store_open_writer);
 	FUZZ_CHECK(conn_run(writer, "CREATE TABLE t(a INTEGER PRIMARY KEY, b UNIQUE); INSERT INTO t VALUES (1, 1);"
 				    "CREATE TABLE u(a REFERENCES t DEFERRABLE INITIALLY DEFERRED)") == SQLITE_OK);
@@ -226,6 +230,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 
 	if (store == NULL)
 		open_all();
+	rowid_counters_reset(rowids, NULL);
 	stream.holds = holds;
 	stream.conns = conns;
 	while (size > 0 && (line_end = memchr(p, '\n', size)) != NULL && run_line(&stream, p, line_end)) {
