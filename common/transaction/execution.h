@@ -44,11 +44,11 @@ struct execution {
 	bool hides_rowids; /* see hidden_rowid.h */
 
 	/* Found. */
-	uint64_t shown;   /* with `random`: the hash of all that the client learns of it */
-	bool has_effect;  /* later statements of the transaction may depend on it */
-	bool is_dml;      /* it is an INSERT, UPDATE or DELETE */
-	bool is_conflict; /* it failed, and its conflict clause decides what remains of it */
-	const char *code; /* of EXECUTION_FAILED: "SQLITE_CONSTRAINT", … */
+	uint64_t shown;         /* with `random`: the hash of all that the client learns of it */
+	bool has_effect;        /* later statements of the transaction may depend on it */
+	bool is_dml;            /* it is an INSERT, UPDATE or DELETE */
+	bool is_conflict;       /* it failed, and its conflict clause decides what remains of it */
+	const char *code;       /* of EXECUTION_FAILED: "SQLITE_CONSTRAINT", … */
 	int64_t inserted_rowid; /* the last one, if the client is shown it; else 0 */
 	struct query_error *error;
 };

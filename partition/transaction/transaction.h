@@ -47,8 +47,8 @@ struct group_call {
 	enum group_end end;
 	struct query_error error;
 	const struct buf *results; /* after group_txn_execute(): a list of results.h, until the next operation */
-	uint64_t lsn;     /* after a commit: the decider's */
-	bool notes_index; /* after group_txn_write(): the partitions have yet to build the request's index */
+	uint64_t lsn;              /* after a commit: the decider's */
+	bool notes_index;          /* after group_txn_write(): the partitions have yet to build the request's index */
 
 	/* Private: the large fields of struct txn_operation, which an idle transaction does not need. */
 	struct group_txn *txn;
