@@ -32,9 +32,10 @@ enum step_kind {
 
 /* The bits of `op` in `open` and `execute`. Release 0.3.0 ignores them, and refuses `execute`. */
 enum {
-	STEP_OP_LOCKLESS = 1, /* the transaction takes no locks before it commits */
-	STEP_OP_LONG = 2,     /* `execute` needs a slow-query thread */
-	STEP_OP_RELEASE = 4,  /* `execute` only releases the connection */
+	STEP_OP_LOCKLESS = 1,  /* the transaction takes no locks before it commits */
+	STEP_OP_LONG = 2,      /* `execute` needs a slow-query thread */
+	STEP_OP_RELEASE = 4,   /* `execute` only releases the connection */
+	STEP_OP_SAME_KEYS = 8, /* the connection's earlier steps have claimed all keys of this one */
 };
 
 /* One statement, for one partition. */

@@ -224,7 +224,16 @@ static bool fits_batch(const struct stream_run *run, const struct query_statemen
 			       "EXPLAIN");
 }
 
-bool as_query_copy_batch(struct stream_run *run, size_t most, struct query_request *request)
+static bool is_plain_commit(const struct stream_run *run)
+{
+	const struct pipeline_step *step = run_current(run);
+
+	return step_executes(step) && step->refusal == NULL && step->statement.param_count == 0 &&
+	       sqlite3_stricmp(step->statement.sql, "COMMIT") == 0 &&
+	       pipeline_step_is_due(run->pipeline, run->at.step, false);
+}
+
+bool as_query_copy_batch(struct stream_run *run, size_t most, struct query_request *request, bool *commits)
 {
 	const struct run_point start = run->at;
 	size_t capacity = 0, *count = &request->statement_count;
@@ -241,6 +250,7 @@ bool as_query_copy_batch(struct stream_run *run, size_t most, struct query_reque
 		*count += ok;
 		run_pass_statement(run);
 	}
+	*commits = run->at.step < run->pipeline->step_count && is_plain_commit(run);
 	run->at = start;
 	return ok;
 }

@@ -47,8 +47,8 @@ enum statement_need { NEEDS_NO_ROWS, NEEDS_TO_READ, NEEDS_TO_WRITE };
 enum statement_need statement_need_of(const struct query_statement *s);
 
 /* Copies the statement at run->at, and the reads and writes that follow it if each succeeds, up to `most` in all. The
- * caller frees the `params` of each, and request->statements. False: memory is short. */
-bool as_query_copy_batch(struct stream_run *run, size_t most, struct query_request *request);
+ * caller frees the `params` of each, and request->statements. *commits: a COMMIT comes next. False: no memory. */
+bool as_query_copy_batch(struct stream_run *run, size_t most, struct query_request *request, bool *commits);
 /* Answers the statements from run->at on with a list of results.h. c is a connection of this thread. */
 enum query_code as_query_put_results(struct stream_run *run, struct query_conn *c, const struct buf *list,
 				     struct query_error *error);

@@ -81,7 +81,8 @@ static enum step_status run_checked(struct execute *x, struct query_conn *c)
 	int rc;
 
 	authorizer_enter(&c->authorizer, AUTHORIZER_STEP);
-	if (step->op & STEP_OP_LOCKLESS && (rc = look_for_prepared(c, step, reply)) != SQLITE_OK) {
+	if (step->op & STEP_OP_LOCKLESS && !(step->op & STEP_OP_SAME_KEYS) &&
+	    (rc = look_for_prepared(c, step, reply)) != SQLITE_OK) {
 		conn_error(c, rc, &reply->error);
 		return STEP_STATUS_FAILED;
 	}

@@ -248,6 +248,12 @@ static void on_operation(struct http_task *task)
 		conflict(c);
 	} else if (c->call.end == GROUP_NOT_MASTER && !error->outcome_unknown) {
 		fail(c, QUERY_STREAM_EXPIRED, HRANA_MASTER_CHANGED);
+	} else if (c->call.commits && error->outcome_unknown) { /* No single statement may say that it was undone. */
+		struct hrana *h = c->h;
+
+		h->run.error = *error;
+		free_call(c);
+		hrana_fail_with(h, &h->run.error);
 	} else if (c->kind == STREAM_COMMIT && error->code == QUERY_CONSTRAINT && !error->outcome_unknown) {
 		group_txn_reopen(c->t->txn); /* A deferred foreign key is violated. */
 		finish(c, error, false);
@@ -305,6 +311,11 @@ static void on_executed(struct stream_call *c)
 	h->run.at.state.conn.counters = *group_txn_counters(c->t->txn);
 	for (size_t i = 0; i < c->batch.statement_count; i++)
 		h->run.stream->log.end.bytes += statement_copy_size(&c->batch.statements[i]);
+	h->has_written |= c->call.commits;
+	if (c->call.commits && h->run.next != PLACE_FAILED) {
+		stream_end_txn(h, TXN_NONE);
+		run_pass_without_rows(&h->run);
+	}
 	free_call(c);
 	hrana_go_on(h);
 }
@@ -365,7 +376,7 @@ static void execute_batch(struct stream_call *c)
 	c->batch.role = run->options.role;
 	c->batch.document = c; /* so that an error has its position in the text */
 	memcpy(c->batch.trace_id, c->h->req->query->trace_id, sizeof(c->batch.trace_id));
-	if (as_query_copy_batch(run, group_txn_batch_max(c->t->txn), &c->batch))
+	if (as_query_copy_batch(run, group_txn_batch_max(c->t->txn), &c->batch, &c->call.commits))
 		execute(c, &c->batch, &run->at.state.conn.counters, on_executed);
 	else
 		fail(c, QUERY_INTERNAL, "out of memory");

@@ -105,7 +105,7 @@ static void succeed(struct group_txn *t)
 {
 	enum query_code code = QUERY_OK;
 
-	if (t->op.kind == TXN_OP_WRITE && t->op.results_at == RESULTS_LOST)
+	if (t->op.request != NULL && t->op.results_at == RESULTS_LOST)
 		code = query_error_set(&t->op.error, QUERY_REMOTE_ERROR,
 				       "the write was committed, but the rows that partition %u returned were lost",
 				       t->commit.decider);
@@ -273,6 +273,7 @@ static void proceed(struct group_txn *t);
 /* Runs the operation again, without the statement of that index and the later ones, but with the first. */
 static void shorten_batch(struct group_txn *t, int index)
 {
+	t->op.call->commits = false;
 	t->op.call->batch.statement_count =
 	    (size_t)MAX(1, MIN(index - (int)t->next_index, (int)t->op.call->batch.statement_count - 1));
 	if (t->commit.outcome != ATTEMPT_OPEN) {
@@ -295,10 +296,12 @@ static void on_batch_error(struct group_txn *t)
 static void on_error(struct group_txn *t)
 {
 	bool is_statements = is_sql_error(&t->op.error) && t->op.error.statement >= 0 && !t->has_own_catalog;
+	bool was_committing = t->op.call->commits && t->state == ROUTER_COMMITTING;
 
+	t->op.call->commits = false;
 	if (t->op.error.reason == QUERY_REASON_STALE_CATALOG)
 		txn_abort(t, ROUTER_ABORTING_FOR_CATALOG);
-	else if (t->op.error.code == QUERY_CONFLICT)
+	else if (t->op.error.code == QUERY_CONFLICT || (was_committing && is_sql_error(&t->op.error)))
 		txn_abort(t, ROUTER_ABORTING_TO_RETRY);
 	else if (t->op.kind == TXN_OP_WRITE)
 		on_request_error(t);
@@ -351,9 +354,11 @@ static void run_log(struct group_txn *t)
 {
 	struct partition_set unopened = {0};
 
+	/* A statement that fails in the commit ends the attempt, which is harmless only without locks. */
+	t->op.call->commits &= t->commit.is_lockless && t->has_written && !t->has_savepoints;
+	t->op.is_planned = true;
 	if (!txn_commits(t) || txn_awaits_rowids(t))
 		unopened = txn_unopened(t);
-	t->op.is_planned = true;
 	if (partition_set_count(unopened) > 0)
 		txn_open(t, ROUTER_OPENING, unopened);
 	else if (txn_commits(t) && (t->count > 0 || partition_set_count(t->parts) > 0) &&

@@ -41,8 +41,8 @@ struct group_call {
 	uint64_t deadline_ms;
 	const atomic_bool *cancelled; /* the client has left; NULL: never */
 	void (*done)(struct group_call *call);
-	bool
-	    may_read_cut; /* before the first write, a read that needs locks or a second partition is left to the caller */
+	bool may_read_cut; /* before the first write, the caller runs a read that needs locks or a second partition */
+	bool commits;      /* group_txn_execute() may also commit; it clears this if it does not */
 
 	enum group_end end;
 	struct query_error error;

@@ -26,6 +26,8 @@ bool txn_fill_execute(struct group_txn *t, unsigned partition, struct step *step
 				      .stamp = part->stamp,
 				      .is_whole = !part->is_current,
 				      .op = (is_lockless ? STEP_OP_LOCKLESS : 0) | (part->is_long ? STEP_OP_LONG : 0)};
+	if (part->is_current && partition_set_has(t->locked, partition))
+		step->op |= STEP_OP_SAME_KEYS;
 	if (!txn_fill_step(t, partition, locks ? 0 : t->count, step))
 		return false;
 	if (part->is_current && !part->claim.all) {

@@ -145,7 +145,7 @@ struct group_txn {
 
 static inline bool txn_commits(const struct group_txn *t)
 {
-	return t->op.kind == TXN_OP_COMMIT || t->op.kind == TXN_OP_WRITE;
+	return t->op.kind == TXN_OP_COMMIT || t->op.kind == TXN_OP_WRITE || (t->op.is_planned && t->op.call->commits);
 }
 
 static inline bool is_sql_error(const struct query_error *error)

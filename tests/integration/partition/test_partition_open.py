@@ -121,7 +121,25 @@ def check_errors(g, key, far, kind):
     assert g.query(READ % far).value == n + 3
 
 
+def check_last_request(g, key, far):
+    """Statements and COMMIT in one request have the results that they would have alone."""
+    def end(*sqls, meanwhile="SELECT 1"):
+        s = open_stream(g[2]).run("BEGIN CONCURRENT", READ % key)
+        g.ok(meanwhile)
+        *results, state = s.pipeline(*map(execute, [ADD % far, *sqls, "COMMIT"]), {"type": "get_autocommit"})
+        return [r["error"]["code"] if "error" in r else rows_of(r["response"]["result"]) for r in results] + [
+            state["response"]["is_autocommit"], g.query(READ % far).value - n]
+
+    n = g.query(READ % far).value
+    assert end(ADD % key, READ % far) == [[], [], [(n + 1,)], [], True, 1]
+    assert end("INSERT INTO a VALUES (%d, 0, 0)" % key, ADD % far) == [[], "SQLITE_CONSTRAINT", [], [], True, 3]
+    assert end("DELETE FROM none") == [[], "SQLITE_ERROR", [], True, 4]
+    assert end("INSERT INTO child VALUES (7)") == [[], [], "SQLITE_CONSTRAINT", False, 4]
+    assert end(meanwhile=ADD % key) == ["SQLITE_BUSY", "SQLITE_ABORT", True, 4]
+
+
 def check_results(g, key, other, far):
+    check_last_request(g, key, far)
     check_new_locks(g, key, other, far)
     check_concurrent(g, key, far)
     for kind in ("IMMEDIATE", "CONCURRENT"):
