@@ -261,6 +261,8 @@ static bool may_shadow(const struct select_form *f, size_t i)
 	const struct sql_token *t = select_token(f, i);
 	bool is_taken = sql_token_is_named(t, GATHERED);
 
+	if (select_is_mark(f, i - 1, '.') && !sql_token_is_named(select_token(f, i - 2), "main"))
+		return false;
 	for (size_t j = 0; sql_token_is_name(t) && j < f->table_count; j++)
 		is_taken = is_taken || sql_token_same_name(t, &f->tables[j].alias);
 	return is_taken && !sql_take_mark(&rest, '.') && !sql_take_alias(&rest, &(struct sql_token){0});
@@ -275,7 +277,7 @@ static size_t put_token(struct splitting *s, struct buf *out, size_t i, bool in_
 	const char *name = scope_column_at(&s->scope, i, &ref) ? ship_column(s, &ref) : NULL;
 
 	if ((name == NULL && is_unknown_name(f, i) && !(in_subquery && select_is_mark(f, i, '.'))) ||
-	    (in_subquery ? may_shadow(f, i) : select_is_word(f, i, "IN") && !select_is_mark(f, i + 1, '(')))
+	    (!in_subquery && select_is_word(f, i, "IN") && !select_is_mark(f, i + 1, '(')))
 		s->ok = false;
 	if (name == NULL || ref.to == i + 1) {
 		select_put(out, f, (struct token_range){i, i + 1});
@@ -295,6 +297,7 @@ static void put_gathered(struct splitting *s, struct buf *out, struct token_rang
 {
 	const struct select_form *f = &s->scope.f;
 	const char *copied = select_token(f, r.from)->start;
+	bool follows_from = false; /* within a subquery */
 	struct call call;
 
 	for (size_t i = r.from, next, subquery_to = 0; i < r.to && s->ok; i = next) {
@@ -316,6 +319,8 @@ static void put_gathered(struct splitting *s, struct buf *out, struct token_rang
 			put_merged(s, out, &call);
 			next = call.rest.to;
 		} else {
+			follows_from = i < subquery_to && (follows_from || select_is_word(f, i, "FROM"));
+			s->ok = !follows_from || !may_shadow(f, i);
 			next = put_token(s, out, i, i < subquery_to);
 		}
 		copied = select_token(f, next - 1)->end;

@@ -101,6 +101,7 @@ PUSHED_DOWN = [
     (5, "SELECT * FROM sold WHERE s = (SELECT max(s) FROM sold)"),
     (2, "SELECT count(*) FROM ord UNION ALL SELECT count(*) FROM cust WHERE id > ? ORDER BY 1", 7),
     (6, "SELECT item FROM ord GROUP BY item HAVING avg(q) > (SELECT avg(q) FROM ord)"),
+    (10, "SELECT (SELECT sum(q) FROM ord WHERE ord.q = q.id) FROM cust q ORDER BY id DESC LIMIT 2"),
     # Prisma's count(), aggregate() and findMany() with _count
     (1, "SELECT COUNT(*) FROM (SELECT `main`.`ord`.`no` FROM `main`.`ord` WHERE 1=1 LIMIT ? OFFSET ?) AS sub", -1, "0"),
     (1, "SELECT SUM(q) FROM (SELECT main.ord.q FROM main.ord ORDER BY main.ord.q ASC LIMIT ? OFFSET ?) sub", -1.0, 0),
