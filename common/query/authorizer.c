@@ -226,6 +226,9 @@ static int authorize(void *arg, int action, const char *name, const char *detail
 			a->makes_temporary = true; /* nothing else shows of CREATE TRIGGER temp.x */
 		return check_table(a, name);
 	case SQLITE_UPDATE:
+		if (a->rowid_name != NULL && sqlite3_stricmp(name, a->inserts_into) == 0)
+			a->needs_sqlite_rowids |= strcmp(detail, a->rowid_name) == 0 || strcmp(detail, "ROWID") == 0;
+		return check_table(a, name);
 	case SQLITE_DELETE:
 	case SQLITE_DROP_TABLE:
 		return check_table(a, name);

@@ -62,7 +62,8 @@ struct authorizer {
 	bool function_writes;       /* seen while preparing: the statement calls a function that changes the database */
 	bool pragma_writes_allowed; /* in phase STEP: the running statement is such a PRAGMA itself */
 	char inserts_into[128];     /* seen while preparing: the table of its own INSERT, cut if long; "": none */
-	bool needs_sqlite_rowids;   /* seen while preparing: that table is temporary, or a trigger inserts into it */
+	bool needs_sqlite_rowids;   /* seen while preparing: that table is temporary, or gets keys in another way */
+	const char *rowid_name;     /* of that table, for finding an UPDATE of it; may be NULL */
 	char reason[192];           /* of the last denial, for the client */
 };
 

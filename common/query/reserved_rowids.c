@@ -103,7 +103,9 @@ static int rewrite(struct query_conn *c, struct statement *s, const struct sql_t
 		key.position = insert_key_position(&f, t);
 		s->rewritten_rows = insert_key_put(&text, &f, &key);
 	}
+	c->authorizer.rowid_name = key.name;
 	rc = text.failed ? SQLITE_NOMEM : statement_rewrite(c->cache, s, (const char *)text.data);
+	c->authorizer.rowid_name = NULL;
 	buf_fini(&text);
 	/* If a change of the schema has made the statement invalid, the original reports that. */
 	if (rc == SQLITE_ERROR || (rc == SQLITE_OK && c->authorizer.needs_sqlite_rowids))

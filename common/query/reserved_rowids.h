@@ -6,8 +6,9 @@
  * ORMs compute them from the last. So a replay needs only the first, which the statement's random_tape keeps.
  *
  * Triggers and explicit keys can take a reserved rowid. The replay then fails before it touches that row. SQLite still
- * generates the rowids of temporary and virtual tables, of those with another primary key, and of those whose triggers
- * insert into the table itself. Partitioned tables have generated_ids.h. On the connection's thread.
+ * generates the rowids of temporary and virtual tables, of those with another primary key, and of an INSERT whose
+ * triggers or upsert add or change keys of its table. Partitioned tables have generated_ids.h.
+ * On the connection's thread.
  */
 #ifndef GRIZZLY_COMMON_QUERY_RESERVED_ROWIDS_H
 #define GRIZZLY_COMMON_QUERY_RESERVED_ROWIDS_H

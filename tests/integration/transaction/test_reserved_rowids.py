@@ -83,6 +83,16 @@ def a_replay_never_touches_a_row_that_has_taken_its_key(c):
 
 
 @scenario(shared=True)
+def an_insert_that_updates_a_key_does_not_generate_that_key(c):
+    for key in ("ID", "oid"):
+        fresh(c, PLAIN + "; CREATE TRIGGER moves AFTER INSERT ON t WHEN new.v BEGIN UPDATE t SET %s = 2; END" % key)
+        committed(c, "REPLACE INTO t(v) VALUES (1), (0)")
+        c.ok("DROP TRIGGER moves")
+        committed(c, "INSERT INTO t VALUES (3, 0), (NULL, 0) ON CONFLICT DO UPDATE SET %s = 4" % key)
+        assert c.query("SELECT * FROM t").rows == [[2, 1], [4, 0], [5, 0]]
+
+
+@scenario(shared=True)
 def other_writes_share_the_counter(c):
     fresh(c)
     s = begin(c).run("SELECT 1 FROM t WHERE id = 0")
