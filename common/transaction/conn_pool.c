@@ -8,6 +8,7 @@
 #include "common/base/clock.h"
 #include "common/base/memory.h"
 #include "common/rows/grizzly_rows.h"
+#include "common/store/overlay.h"
 #include "common/transaction/txn_log.h"
 
 #define KEPT_BYTES_MAX ((size_t)48 << 20)
@@ -39,7 +40,7 @@ static void close_conn(struct pooled_conn *p)
 	free(p);
 }
 
-/* Changed pages stay in the page cache, where measure() sees them. */
+/* Beyond 750 pages, changes spill to the overlay, which has a scratch file and enforces the limit of a transaction. */
 static struct pooled_conn *open_conn(struct conn_pool *pool, struct query_error *error)
 {
 	struct pooled_conn *p = calloc(1, sizeof(*p));
@@ -47,7 +48,7 @@ static struct pooled_conn *open_conn(struct conn_pool *pool, struct query_error 
 	sqlite3 *db = NULL;
 
 	if (p != NULL && store_open_trial(pool->store, &db, &em) == DB_OK &&
-	    sqlite3_exec(db, "PRAGMA cache_size=-1000; PRAGMA cache_spill=off", NULL, NULL, NULL) == SQLITE_OK &&
+	    sqlite3_exec(db, "PRAGMA cache_size=-1000; PRAGMA cache_spill=750", NULL, NULL, NULL) == SQLITE_OK &&
 	    query_conn_create(&p->conn, db, &pool->options, &em) == DB_OK) {
 		if (grizzly_rows_register(db) == SQLITE_OK)
 			return p;
@@ -60,23 +61,24 @@ static struct pooled_conn *open_conn(struct conn_pool *pool, struct query_error 
 	return NULL;
 }
 
-static size_t bytes_used(const struct pooled_conn *p, int counter)
+static size_t db_status(const struct pooled_conn *p, int counter)
 {
-	int bytes = 0, highest;
+	int value = 0, highest;
 
-	sqlite3_db_status(p->conn->db, counter, &bytes, &highest, false); /* fails only for an unknown counter */
-	return (size_t)bytes;
+	sqlite3_db_status(p->conn->db, counter, &value, &highest, false); /* fails only for an unknown counter */
+	return (size_t)value;
 }
 
 /* Pages count twice, because of the journals. */
 static size_t measure(struct pooled_conn *p)
 {
 	if (p->used_ms - p->measured_ms >= MEASURE_MS) {
-		p->schema_bytes = bytes_used(p, SQLITE_DBSTATUS_SCHEMA_USED);
+		p->schema_bytes = db_status(p, SQLITE_DBSTATUS_SCHEMA_USED);
 		p->measured_ms = p->used_ms;
 	}
 	return CONN_BYTES + p->schema_bytes + statement_cache_bytes(p->conn->cache) +
-	       2 * bytes_used(p, SQLITE_DBSTATUS_CACHE_USED);
+	       2 * db_status(p, SQLITE_DBSTATUS_CACHE_USED) +
+	       MIN(db_status(p, SQLITE_DBSTATUS_CACHE_SPILL) * WAL_PAGE_SIZE, OVERLAY_MEMORY_MAX);
 }
 
 /* ---- the lists; mutex held */
@@ -175,7 +177,7 @@ void conn_pool_keep(struct conn_pool *pool, struct pooled_conn *p, uint64_t posi
 
 void conn_pool_release(struct conn_pool *pool, struct pooled_conn *p)
 {
-	if (query_conn_is_spent(p->conn)) {
+	if (query_conn_is_spent(p->conn) || db_status(p, SQLITE_DBSTATUS_CACHE_SPILL) > 0) { /* frees the overlay */
 		close_conn(p);
 		return;
 	}

@@ -17,8 +17,7 @@ struct conn_pool;
 
 struct pooled_conn {
 	struct query_conn *conn;
-	bool is_resumed;   /* it is as the owner left it; otherwise it has only run BEGIN */
-	uint64_t state[4]; /* for the owner; valid if is_resumed */
+	bool is_resumed; /* it is as the owner left it; otherwise it has only run BEGIN */
 
 	/* Private. */
 	TAILQ_ENTRY(pooled_conn) listed;

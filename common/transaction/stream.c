@@ -185,6 +185,8 @@ void stream_run_private(struct stream_run *run)
 	limits.ops_max *= PRIVATE_BUDGETS;
 	limits.bytes_max = WORKER_ANSWER_BYTES_MAX;
 	run_guarded(&g, &limits);
+	if (run->next == PLACE_FAILED && store_trial_error(p->conn->db, &(struct errmsg){0}) != DB_OK)
+		g.is_over_budget = true; /* The writer reports why the store refuses its pages. */
 	redirect(&g, &before);
 	if (run->next == PLACE_DONE && run->at.state.txn == TXN_PRIVATE)
 		conn_pool_keep(s->conns, p, s->log.end.count);

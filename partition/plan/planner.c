@@ -172,6 +172,7 @@ enum query_code planner_fork(const struct planner *p, struct planner **out, stru
 
 	*out = NULL;
 	if (fork == NULL || sqlite3_open(":memory:", &db) != SQLITE_OK ||
+	    sqlite3_exec(db, "PRAGMA temp_store=memory", NULL, NULL, NULL) != SQLITE_OK ||
 	    query_conn_create(&fork->conn, db, &options, &em) != DB_OK) {
 		sqlite3_close(db);
 		free(fork);

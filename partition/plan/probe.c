@@ -290,7 +290,7 @@ static int open_probe(struct probe **out, sqlite3 *source, const struct catalog 
 	struct probe *p = calloc(1, sizeof(*p));
 	int rc = p != NULL ? sqlite3_open(":memory:", &p->db) : SQLITE_NOMEM;
 
-	if (rc == SQLITE_OK) {
+	if (rc == SQLITE_OK && (rc = sqlite3_exec(p->db, "PRAGMA temp_store=memory", NULL, NULL, NULL)) == SQLITE_OK) {
 		p->source = source;
 		p->catalog = catalog;
 		p->is_trusted = is_trusted;

@@ -1,4 +1,5 @@
 """Concurrent transactions keep their connections between requests, and give the same results after an eviction."""
+import os
 from concurrent.futures import ThreadPoolExecutor
 
 from support.harness import scenario
@@ -89,3 +90,21 @@ def a_former_master_releases_its_connections(c):
     with fails("STREAM_EXPIRED"):
         s.run("COMMIT")
     assert begin(c, 1).run("COMMIT").value(COUNT, 1) == 1
+
+
+@scenario(replicas=0, settings={"store": {"transaction_bytes_max": 65536}})
+def a_transaction_that_spills_too_much_names_the_limit(c):
+    c.ok(TABLE)
+    with fails("TOO_LARGE", "store.transaction_bytes_max", http=413):
+        begin(c, 1).run(*["INSERT INTO t VALUES (random(), zeroblob(50000))"] * 80, "COMMIT")
+
+
+@scenario(start=False)
+def planning_with_temporary_tables_writes_no_journal_to_tmpdir(ctx):
+    c, directory = ctx.cluster(replicas=0), os.path.join(ctx.directory, "tmpdir")
+    os.mkdir(directory)
+    os.utime(directory, (0, 0))
+    c.environment = lambda: dict(ctx.environment(), SQLITE_TMPDIR=directory)
+    c.start().ok(TABLE + "; ALTER TABLE t PARTITION BY (id)")
+    open_stream(c).run("BEGIN", "CREATE TEMP TABLE x(a)", "INSERT INTO x VALUES (1)", "COMMIT")
+    assert os.stat(directory).st_mtime == 0

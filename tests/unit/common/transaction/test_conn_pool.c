@@ -4,12 +4,12 @@
 #include "common/base/clock.h"
 #include "tests/unit/common/store/store_fixture.h"
 
-static struct conn_pool *open_pool(struct fixture *f)
+static struct conn_pool *open_pool(struct fixture *f, size_t kept_max)
 {
 	fixture_new(f);
 	SQL(f->w, "CREATE TABLE t(v)");
 	fixture_commit(f);
-	return conn_pool_create(f->s, &(struct query_conn_options){.node_id = "node1"}, 2);
+	return conn_pool_create(f->s, &(struct query_conn_options){.node_id = "node1"}, kept_max);
 }
 
 /* Inserts a row. Returns how many rows the connection had before. */
@@ -30,7 +30,7 @@ static int64_t insert(struct conn_pool *pool, uint64_t owner, uint64_t position)
 UNIT_TEST(only_the_owner_resumes_and_only_at_its_position)
 {
 	struct fixture f;
-	struct conn_pool *pool = open_pool(&f);
+	struct conn_pool *pool = open_pool(&f, 2);
 
 	insert(pool, 1, 0);
 	CU_ASSERT_EQUAL(insert(pool, 2, 1), 0);
@@ -46,7 +46,7 @@ UNIT_TEST(only_the_owner_resumes_and_only_at_its_position)
 UNIT_TEST(a_full_pool_does_not_thrash_and_prefers_long_transactions)
 {
 	struct fixture f;
-	struct conn_pool *pool = open_pool(&f);
+	struct conn_pool *pool = open_pool(&f, 2);
 
 	for (uint64_t i = 0; i < 300; i++)
 		insert(pool, i % 3, i / 3);
@@ -58,16 +58,12 @@ UNIT_TEST(a_full_pool_does_not_thrash_and_prefers_long_transactions)
 	fixture_close(&f);
 }
 
-UNIT_TEST(idle_old_and_huge_transactions_are_evicted)
+UNIT_TEST(idle_and_old_transactions_are_evicted)
 {
 	struct fixture f;
-	struct conn_pool *pool = open_pool(&f);
-	struct query_error error;
-	struct pooled_conn *huge = conn_pool_take(pool, 2, 0, &error);
+	struct conn_pool *pool = open_pool(&f, 2);
 
 	insert(pool, 1, 0);
-	CU_ASSERT_EQUAL(conn_run(huge->conn, "INSERT INTO t VALUES (zeroblob(14e6)), (zeroblob(14e6))"), SQLITE_OK);
-	conn_pool_keep(pool, huge, 1000);
 	conn_pool_sweep(pool, store_visible_lsn(f.s), 0);
 	CU_ASSERT_EQUAL(conn_pool_get_counters(pool).kept, 1);
 	CU_ASSERT_EQUAL(insert(pool, 1, 1), 1);
@@ -82,4 +78,22 @@ UNIT_TEST(idle_old_and_huge_transactions_are_evicted)
 int main(void)
 {
 	return store_init_sqlite(NULL) == DB_OK ? unit_run("conn_pool", NULL) : 1;
+}
+
+UNIT_TEST(large_transactions_spill_and_are_kept_within_the_memory_limit)
+{
+	struct fixture f;
+	struct conn_pool *pool = open_pool(&f, 3);
+	struct query_error error;
+
+	for (uint64_t owner = 1; owner <= 3; owner++) {
+		struct pooled_conn *p = conn_pool_take(pool, owner, 0, &error);
+
+		SQL(p->conn->db, "INSERT INTO t VALUES (zeroblob(14e6)), (zeroblob(14e6))");
+		conn_pool_keep(pool, p, 1);
+		CU_ASSERT(owner == 3 || insert(pool, owner, 1) == 2);
+	}
+	CU_ASSERT_EQUAL(conn_pool_get_counters(pool).kept, 2);
+	conn_pool_free(pool);
+	fixture_close(&f);
 }
