@@ -3,6 +3,7 @@
 
 #include <stdlib.h>
 
+#include "common/sql/cursor.h"
 #include "common/sql/literal.h"
 #include "partition/plan/parameters.h"
 
@@ -95,10 +96,10 @@ bool scope_groups_by_key(const struct select_scope *s)
 
 /* ---- asking SQLite */
 
-/* NULL: it fails. With is_strict, an unknown name in double quotes is an error instead of a string. */
-static sqlite3_stmt *prepare(const struct select_scope *s, struct sql_lexer l, bool is_strict)
+/* With is_strict, an unknown name in double quotes is an error instead of a string. */
+static struct sql_cursor prepare(const struct select_scope *s, struct sql_lexer l, bool is_strict)
 {
-	sqlite3_stmt *stmt = NULL;
+	struct sql_cursor q = {.rc = SQLITE_NOMEM};
 	const char *copied = l.p;
 	struct buf sql = {0};
 
@@ -113,16 +114,16 @@ static sqlite3_stmt *prepare(const struct select_scope *s, struct sql_lexer l, b
 	buf_put(&sql, copied, (size_t)(l.end - copied));
 	parameters_finish(&sql);
 	if (!sql.failed)
-		sqlite3_prepare_v2(s->context.db, (const char *)sql.data, -1, &stmt, NULL);
+		q = sql_open(s->context.db, "%s", sql.data);
 	buf_fini(&sql);
-	return stmt;
+	return q;
 }
 
 bool scope_is_uncorrelated(const struct select_scope *s, struct sql_lexer select)
 {
-	sqlite3_stmt *stmt = prepare(s, select, true);
+	struct sql_cursor q = prepare(s, select, true);
 
-	return stmt != NULL && sqlite3_finalize(stmt) == SQLITE_OK;
+	return sql_close(&q) == SQLITE_OK;
 }
 
 /* SQLite refuses to group by an aggregate, even by one inside a subquery, as in (SELECT max(outer_column)). */
@@ -411,7 +412,8 @@ static bool keeps_names(sqlite3_stmt *stmt)
 /* Makes s->text. */
 static bool expand(struct select_scope *s, struct sql_lexer select)
 {
-	sqlite3_stmt *stmt = s->context.depth > 0 ? prepare(s, select, false) : NULL;
+	struct sql_cursor q = s->context.depth > 0 ? prepare(s, select, false) : (struct sql_cursor){0};
+	sqlite3_stmt *stmt = q.stmt;
 	bool ok = s->context.depth == 0 || (stmt != NULL && keeps_names(stmt));
 	struct token_range list = s->f.clauses[CLAUSE_SELECT], term;
 	int count = 0;
@@ -427,11 +429,10 @@ static bool expand(struct select_scope *s, struct sql_lexer select)
 		ok = stmt == NULL ||
 		     (count <= sqlite3_column_count(stmt) && put_name(s, term, sqlite3_column_name(stmt, count - 1)));
 	}
-	sqlite3_finalize(stmt);
 	buf_put_u8(&s->text, ' ');
 	select_put(&s->text, &s->f, (struct token_range){list.to, s->f.count});
 	buf_put_u8(&s->text, '\0');
-	return ok && !s->text.failed;
+	return sql_close(&q) == SQLITE_OK && ok && !s->text.failed;
 }
 
 bool scope_read(struct select_scope *s, const struct select_context *context, struct sql_lexer select)
