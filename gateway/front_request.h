@@ -46,7 +46,7 @@ struct frontend {
 	struct mover *mover;
 	struct streams *streams;
 	struct conn_pool *conns; /* common/transaction/conn_pool.h */
-	struct kept_cuts *cuts; /* partition/snapshot/kept_cuts.h */
+	struct kept_cuts *cuts; /* partition/router/kept_cuts.h */
 	pthread_mutex_t mutex;  /* guards the two lists */
 	LIST_HEAD(, front_worker) workers;
 	LIST_HEAD(, group_txn) transactions; /* partition/transaction_list.c */

@@ -23,6 +23,10 @@ void describe_step(struct front_request *req);
 /* explain.c: answers EXPLAIN PARTITIONS. */
 void explain_partitions(struct front_request *req);
 bool explain_partitions_is_asked(const struct query_request *request);
+/* kept_cuts.c. The sweep releases the cuts that have expired, and those before keep_lsn; any thread. */
+struct kept_cuts *kept_cuts_create(struct store *store); /* NULL: memory is short */
+void kept_cuts_sweep(struct kept_cuts *k, uint64_t keep_lsn);
+void kept_cuts_free(struct kept_cuts *k); /* NULL is fine */
 /* ship.c: sends the request whole to the partition of its plan. */
 void ship_to_partition(struct front_request *req);
 /* send.c: fails the steps that a stopping worker still has, once their fetches have ended. */
@@ -48,10 +52,6 @@ void read_at_cut(struct front_request *req);
 void frontend_on_backup_cut(void *arg, struct http_request *http);
 /* cut_step.c: this master answers a step `clock`, `cut` or `read`. */
 void cut_step(struct front_request *req);
-/* kept_cuts.c. The sweep releases the cuts that have expired, and those before keep_lsn; any thread. */
-struct kept_cuts *kept_cuts_create(struct store *store); /* NULL: memory is short */
-void kept_cuts_sweep(struct kept_cuts *k, uint64_t keep_lsn);
-void kept_cuts_free(struct kept_cuts *k); /* NULL is fine */
 
 /* ---- transaction/ */
 

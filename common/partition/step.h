@@ -36,6 +36,7 @@ enum {
 	STEP_OP_LONG = 2,      /* `execute` needs a slow-query thread */
 	STEP_OP_RELEASE = 4,   /* `execute` only releases the connection */
 	STEP_OP_SAME_KEYS = 8, /* the connection's earlier steps have claimed all keys of this one */
+	STEP_OP_PINNED = 16,   /* the partition keeps the snapshot of `execute` under `id`, for replays */
 };
 
 /* One statement, for one partition. */

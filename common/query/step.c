@@ -82,6 +82,15 @@ static int alter(struct query_conn *c, const char *sql)
 	return c->guard.stop != GUARD_GO ? SQLITE_INTERRUPT : STEP_REFUSED;
 }
 
+/* SQLite loads new statistics only into the connection that has made them, and keeps them after a rollback. Others
+ * would use other plans, and a replay there would return rows in another order. */
+static bool may_analyze(const char *sql)
+{
+	struct sql_lexer l = {sql_skip_blank(sql, sql + strlen(sql)), sql + strlen(sql)};
+
+	return sql_take(&l, "ANALYZE") || (sql_take(&l, "PRAGMA") && strcasestr(l.p, "optimize") != NULL);
+}
+
 static int step(struct query_conn *c, const struct statement *s, enum auth_role role, bool may_write)
 {
 	int rc;
@@ -99,6 +108,8 @@ static int step(struct query_conn *c, const struct statement *s, enum auth_role 
 	}
 	if (rc != SQLITE_DONE || !s->writes)
 		return rc;
+	if (!s->dml && may_analyze(sqlite3_sql(s->stmt)) && schema_renew(c, &c->refusal) != QUERY_OK)
+		return c->guard.stop != GUARD_GO ? SQLITE_INTERRUPT : STEP_REFUSED;
 	return c->vectors.is_due || (!s->dml && strcasestr(sqlite3_sql(s->stmt), VECTOR_INDEX_FUNCTION) != NULL)
 		   ? check_vectors(c)
 		   : rc;

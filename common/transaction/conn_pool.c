@@ -16,6 +16,8 @@
 #define ACTIVE_MS      500                 /* a transaction that is idle for longer makes room for any other */
 #define SPARE_MS       60000               /* a new connection has to read the schema and prepare its statements */
 #define MEASURE_MS     1000                /* measuring a schema walks all of it */
+#define SHORT_LENGTH   2                   /* statements */
+#define SHORT_KEPT_MAX 32
 
 TAILQ_HEAD(conn_list, pooled_conn);
 
@@ -37,6 +39,7 @@ static void close_conn(struct pooled_conn *p)
 	conn_rollback(p->conn);
 	conn_state_reset(p->conn);
 	query_conn_free(p->conn);
+	store_release(p->holds, &p->hold);
 	free(p);
 }
 
@@ -104,6 +107,18 @@ static struct pooled_conn *victim_for(struct conn_pool *pool, struct pooled_conn
 	return newcomer;
 }
 
+/* Transactions that have only begun are cheap to replay, so a flood of them does not fill the pool of each partition. */
+static struct pooled_conn *surplus_short(struct conn_pool *pool)
+{
+	struct pooled_conn *p;
+	size_t count = 0;
+
+	TAILQ_FOREACH_REVERSE(p, &pool->kept, conn_list, listed)
+		if (p->owner & CONN_OWNER_GROUP && p->position <= SHORT_LENGTH && ++count > SHORT_KEPT_MAX)
+			break;
+	return p;
+}
+
 /* ---- the pool */
 
 static struct pooled_conn *take_kept(struct conn_pool *pool, uint64_t owner)
@@ -150,9 +165,11 @@ struct pooled_conn *conn_pool_take(struct conn_pool *pool, uint64_t owner, uint6
 void conn_pool_keep(struct conn_pool *pool, struct pooled_conn *p, uint64_t position)
 {
 	struct conn_list evicted = TAILQ_HEAD_INITIALIZER(evicted);
+	struct pooled_conn *victim;
 
 	p->is_resumed = true;
 	p->position = position;
+	p->begun_lsn = p->hold.is_held ? p->hold.snapshot.lsn : p->begun_lsn;
 	p->used_ms = clock_mono_ms();
 	p->bytes = measure(p);
 	/* A partition has no write lock that could take over a large transaction, so one may exceed the limit. */
@@ -162,9 +179,9 @@ void conn_pool_keep(struct conn_pool *pool, struct pooled_conn *p, uint64_t posi
 	TAILQ_INSERT_TAIL(&pool->kept, p, listed);
 	pool->kept_bytes += p->bytes;
 	pool->counters.kept++;
-	while (pool->counters.kept > pool->kept_max || pool->kept_bytes > pool->bytes_max) {
-		struct pooled_conn *victim = remove_kept(pool, victim_for(pool, p));
-
+	while ((victim = surplus_short(pool)) != NULL || pool->counters.kept > pool->kept_max ||
+	       pool->kept_bytes > pool->bytes_max) {
+		victim = remove_kept(pool, victim != NULL ? victim : victim_for(pool, p));
 		TAILQ_INSERT_TAIL(&evicted, victim, listed);
 		pool->counters.evictions++;
 	}
@@ -184,6 +201,7 @@ void conn_pool_release(struct conn_pool *pool, struct pooled_conn *p)
 	conn_rollback(p->conn);
 	conn_state_reset(p->conn);
 	store_read_at(p->conn->db, NULL);
+	store_release(p->holds, &p->hold);
 	p->used_ms = clock_mono_ms();
 	pthread_mutex_lock(&pool->mutex);
 	TAILQ_INSERT_TAIL(&pool->spare, p, listed);

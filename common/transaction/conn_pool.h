@@ -19,6 +19,10 @@ struct pooled_conn {
 	struct query_conn *conn;
 	bool is_resumed; /* it is as the owner left it; otherwise it has only run BEGIN */
 
+	/* An older snapshot that the owner makes it read. The pool releases it after the rollback. */
+	struct store_holds *holds;
+	struct store_hold hold;
+
 	/* Private. */
 	TAILQ_ENTRY(pooled_conn) listed;
 	uint64_t owner, position, begun_lsn, used_ms, measured_ms;

@@ -18,7 +18,7 @@
 #include "node/backup/archiver.h"
 #include "node/backup/backup_body.h"
 #include "node/env.h"
-#include "partition/snapshot/kept_cuts.h"
+#include "partition/router/kept_cuts.h"
 
 struct transfer {
 	struct backups *owner;

@@ -11,6 +11,7 @@
 #include "common/transaction/conn_pool.h"
 #include "gateway/destinations.h"
 #include "partition/participant/step_statements.h"
+#include "partition/router/kept_cuts.h"
 #include "partition/router/send.h"
 
 #define WORKER_STATEMENTS_MAX 100
@@ -34,14 +35,18 @@ static bool note_holder(void *arg, const struct lock_holder *holder)
 }
 
 /* A prepared transaction may have been acknowledged, so a snapshot that lacks its changes is too old. Those that were
- * prepared after the first step do not count, or a busy key could never be read. Returns an SQLite result code. */
+ * prepared after the first refusal do not count, or a busy key could never be read. Returns an SQLite code. */
 static int look_for_prepared(struct query_conn *c, const struct step *step, struct step_reply *reply)
 {
 	struct txn_facts facts = {.clock = step->stamp};
-	int rc = step->stamp == 0 ? locks_read_facts(&c->group->locks, step->id, &facts) : SQLITE_OK;
+	int rc;
 
+	reply->stamp = step->stamp != 0 ? step->stamp : UINT64_MAX;
+	rc = locks_each_conflict(&c->group->locks, &step->claim, note_holder, reply);
+	if (rc == SQLITE_OK && reply->status == STEP_STATUS_LOCKED && step->stamp == 0)
+		rc = locks_read_facts(&c->group->locks, step->id, &facts);
 	reply->stamp = facts.clock;
-	return rc == SQLITE_OK ? locks_each_conflict(&c->group->locks, &step->claim, note_holder, reply) : rc;
+	return rc;
 }
 
 static bool is_stopping(void *frontend)
@@ -88,9 +93,25 @@ static enum step_status run_checked(struct execute *x, struct query_conn *c)
 	}
 	if (reply->status != STEP_STATUS_OK)
 		return reply->status;
-	if (group_begin(c, &step->claim, &reply->error) != QUERY_OK)
-		return reply->error.reason == QUERY_REASON_STALE_CATALOG ? STEP_STATUS_STALE : STEP_STATUS_FAILED;
-	return run_statements(x, c);
+	c->group->hooks.is_async = x->frontend->options.config->durability == DURABILITY_ASYNC;
+	if (group_begin(c, &step->claim, &reply->error) == QUERY_OK)
+		return run_statements(x, c);
+	if (reply->error.reason != QUERY_REASON_STALE_CATALOG)
+		return STEP_STATUS_FAILED;
+	reply->error.code = QUERY_OK;
+	return step->is_whole ? STEP_STATUS_STALE : run_statements(x, c); /* after the transaction's own DDL */
+}
+
+/* A transaction that has only read keeps its snapshot without a connection, or a replay could end in a conflict. */
+static void pin_snapshot(struct frontend *f, const struct step *step, struct pooled_conn *p)
+{
+	struct store_holds *holds =
+	    kept_cuts_pin(f->cuts, step->id, f->options.config->query.stream_idle_ms, step->is_whole ? &p->hold : NULL);
+
+	if (holds != NULL) {
+		p->holds = holds;
+		store_read_at(p->conn->db, &p->hold);
+	}
 }
 
 static void run(struct execute *x)
@@ -109,6 +130,8 @@ static void run(struct execute *x)
 		reply->status = STEP_STATUS_FAILED;
 		return;
 	}
+	if (step->op & STEP_OP_PINNED)
+		pin_snapshot(x->frontend, step, p);
 	reply->status = p->is_resumed || step->is_whole ? run_checked(x, p->conn) : STEP_STATUS_EVICTED;
 	group_end(p->conn);
 	if (reply->status == STEP_STATUS_OK || reply->can_go_on) {
@@ -160,6 +183,8 @@ enum query_code execute_step(struct front_worker *w, struct write_job *job, stru
 
 	if (step->connection != 0 && (step->is_whole || step->op & STEP_OP_RELEASE))
 		conn_pool_drop(w->frontend->conns, step->connection | CONN_OWNER_GROUP);
+	if (step->op == (STEP_OP_RELEASE | STEP_OP_PINNED))
+		kept_cuts_release(w->frontend->cuts, step->id);
 	if (!(step->op & (STEP_OP_LOCKLESS | STEP_OP_RELEASE)) &&
 	    (rc = locks_read_facts(&w->locks, step->id, &facts)) != SQLITE_OK)
 		return conn_error(w->conn, rc, error);

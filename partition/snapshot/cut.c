@@ -18,7 +18,7 @@
 #include "federation/remote/ask.h"
 #include "gateway/destinations.h"
 #include "partition/read/read.h"
-#include "partition/snapshot/kept_cuts.h"
+#include "partition/router/kept_cuts.h"
 
 #define OPTIONAL_WAIT_MS 1000 /* for a partition that the request does not need */
 #define HOST_WAIT_MS     2000 /* for one of a partition's several hosts */

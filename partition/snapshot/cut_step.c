@@ -13,8 +13,8 @@
 #include "common/rows/grizzly_rows.h"
 #include "gateway/destinations.h"
 #include "partition/participant/steps.h"
+#include "partition/router/kept_cuts.h"
 #include "partition/router/send.h"
-#include "partition/snapshot/kept_cuts.h"
 
 /* ---- `read` */
 

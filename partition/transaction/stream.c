@@ -122,6 +122,8 @@ static bool open_level(struct hrana *h, const char *name)
 
 	if (t == NULL && (t = h->stream->in_group = calloc(1, sizeof(*t))) != NULL)
 		t->before = h->run.at.state.conn;
+	if (t != NULL && t->levels == NULL && (t->levels = malloc(sizeof(*t->levels))) != NULL) /* Most need one. */
+		t->level_capacity = 1;
 	if (t == NULL || !ARRAY_RESERVE(t->levels, t->level_capacity, t->depth + 1)) {
 		hrana_fail(h, QUERY_INTERNAL, "out of memory");
 		return false;
@@ -230,8 +232,10 @@ static bool run_in_transaction(struct hrana *h, bool writes)
 {
 	const struct stream_run *run = &h->run;
 	const struct stream_txn *t = h->stream->in_group;
-	bool has_limits = run->options.limits.result_rows_max != 0 || run->options.limits.result_bytes_max != 0;
-	bool reads_in_txn = t->txn != NULL || run->at.state.begin == BEGIN_IMMEDIATE || (t->is_lockless && !has_limits);
+	bool prefers_cut = run->options.limits.result_rows_max != 0 || run->options.limits.result_bytes_max != 0 ||
+			   run->options.role < AUTH_WRITE || pipeline_is_cursor(run->pipeline);
+	bool reads_in_txn =
+	    t->txn != NULL || run->at.state.begin == BEGIN_IMMEDIATE || (t->is_lockless && !prefers_cut);
 
 	if (writes && run->options.role < AUTH_WRITE) /* Reading it takes no lock, and gives the usual refusal. */
 		return call(h, STREAM_READ);

@@ -53,6 +53,7 @@ static void free_call(struct stream_call *c)
 	query_request_free(c->request);
 	query_request_free(c->pragma);
 	answer_reader_fini(&c->hasher);
+	buf_fini(&c->call.results);
 	buf_fini(&c->response);
 	free(c);
 }
@@ -280,7 +281,7 @@ static void on_verified(struct stream_call *c)
 {
 	struct stream_txn *t = c->t;
 	const struct stream_read *read = &t->reads[t->verified_count++];
-	const struct buf *list = c->call.results;
+	const struct buf *list = &c->call.results;
 
 	buf_clear(&c->response);
 	if (results_put_response(&c->response, list->data, list->len, NULL, 0, &c->call.error) != QUERY_OK) {
@@ -306,7 +307,7 @@ static void on_executed(struct stream_call *c)
 {
 	struct hrana *h = c->h;
 
-	if (as_query_put_results(&h->run, h->req->worker->conn, c->call.results, &h->run.error) != QUERY_OK)
+	if (as_query_put_results(&h->run, h->req->worker->conn, &c->call.results, &h->run.error) != QUERY_OK)
 		h->run.next = PLACE_FAILED;
 	h->run.at.state.conn.counters = *group_txn_counters(c->t->txn);
 	for (size_t i = 0; i < c->batch.statement_count; i++)

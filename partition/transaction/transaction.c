@@ -53,6 +53,8 @@ static void end_operation(struct group_txn *t, enum router_state state, enum gro
 	call->error = t->op.error;
 	statement_plan_free(t->op.plan);
 	t->op.plan = NULL;
+	buf_fini(&t->op.results);
+	buf_fini(&t->op.rows);
 	free(t->scratch);
 	t->scratch = NULL;
 	t->scratch_capacity = 0;
@@ -112,7 +114,11 @@ static void succeed(struct group_txn *t)
 	else if (t->op.kind == TXN_OP_WRITE && t->op.results_at == RESULTS_IN_LIST)
 		code =
 		    results_put_response(t->op.response, t->op.results.data, t->op.results.len, NULL, 0, &t->op.error);
-	t->op.call->results = &t->op.results;
+	if (t->op.kind == TXN_OP_EXECUTE) {
+		buf_fini(&t->op.call->results);
+		t->op.call->results = t->op.results;
+		t->op.results = (struct buf){0};
+	}
 	t->op.error.outcome_unknown = true; /* A client must not take a committed write for one that has failed. */
 	txn_count(t, t->count);
 	t->counters = t->op.running;
@@ -178,6 +184,7 @@ static void restart_with_new_catalog(struct group_txn *t)
 		conflict(t);
 		return;
 	}
+	txn_release_connections(t, t->op.call->worker);
 	txn_forget_catalog(t);
 	restart(t);
 }
@@ -270,12 +277,22 @@ static void on_statement_error(struct group_txn *t)
 
 static void proceed(struct group_txn *t);
 
-/* Runs the operation again, without the statement of that index and the later ones, but with the first. */
-static void shorten_batch(struct group_txn *t, int index)
+/* A request for generated ids also runs the earlier statements, and reports an error of theirs as REMOTE_ERROR. */
+static bool is_batch_error(const struct group_txn *t)
 {
-	t->op.call->commits = false;
-	t->op.call->batch.statement_count =
-	    (size_t)MAX(1, MIN(index - (int)t->next_index, (int)t->op.call->batch.statement_count - 1));
+	return t->op.kind == TXN_OP_EXECUTE && t->op.call->batch.statement_count > 1 && t->log_refusal == QUERY_OK &&
+	       (is_sql_error(&t->op.error) ||
+		(t->op.error.code == QUERY_REMOTE_ERROR && t->op.error.statement > (int)t->next_index));
+}
+
+/* Runs the operation again, without the failed statement and the later ones, but with the first. The partitions must
+ * replay the log for that. Batches shrink, so that many errors do not take quadratic time. */
+static void on_batch_error(struct group_txn *t)
+{
+	size_t *count = &t->op.call->batch.statement_count;
+
+	t->batch_max = (t->batch_max + 3) / 4;
+	*count = (size_t)MAX(1, MIN(t->op.error.statement - (int)t->next_index, (int)*count - 1));
 	if (t->commit.outcome != ATTEMPT_OPEN) {
 		txn_abort(t, ROUTER_ABORTING_TO_RETRY);
 		return;
@@ -284,13 +301,6 @@ static void shorten_batch(struct group_txn *t, int index)
 	if (t->state == ROUTER_PLANNING)
 		txn_move(t, ROUTER_PAUSED);
 	proceed(t);
-}
-
-/* The partitions must now replay the log. Batches shrink, so that many errors do not take quadratic time. */
-static void on_batch_error(struct group_txn *t)
-{
-	t->batch_max = (t->batch_max + 3) / 4;
-	shorten_batch(t, t->op.error.statement);
 }
 
 static void on_error(struct group_txn *t)
@@ -307,8 +317,7 @@ static void on_error(struct group_txn *t)
 		on_request_error(t);
 	else if (is_statements && (unsigned)t->op.error.statement < t->next_index)
 		conflict(t);
-	else if (is_sql_error(&t->op.error) && t->op.kind == TXN_OP_EXECUTE && t->op.call->batch.statement_count > 1 &&
-		 t->log_refusal == QUERY_OK)
+	else if (is_batch_error(t))
 		on_batch_error(t);
 	else if (is_statements && t->op.kind == TXN_OP_EXECUTE && t->commit.outcome == ATTEMPT_OPEN && !t->op.is_broken)
 		on_statement_error(t);
@@ -371,10 +380,7 @@ static void run_log(struct group_txn *t)
 /* A later write will repeat the reads of the cut, so it needs a newer snapshot. */
 static void leave_to_cut(struct group_txn *t)
 {
-	if (t->op.index > t->next_index) {
-		shorten_batch(t, (int)t->op.index);
-		return;
-	}
+	txn_cut(t, t->op.start);
 	txn_release_connections(t, t->op.call->worker);
 	end_operation(t, ROUTER_IDLE, GROUP_NEEDS_CUT);
 }
@@ -536,8 +542,6 @@ static void start(struct group_txn *t, struct txn_operation op)
 	op.call->refusal[0] = '\0';
 	op.call->dump_error.code = QUERY_OK;
 	op.start = t->count;
-	op.results = t->op.results; /* Both buffers keep their memory. */
-	op.rows = t->op.rows;
 	t->op = op;
 	t->asker.request = op.request != NULL ? op.request : &no_request;
 	t->asker.deadline_ms = op.call->deadline_ms;

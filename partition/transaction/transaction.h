@@ -41,12 +41,12 @@ struct group_call {
 	uint64_t deadline_ms;
 	const atomic_bool *cancelled; /* the client has left; NULL: never */
 	void (*done)(struct group_call *call);
-	bool may_read_cut; /* before the first write, the caller runs a read that needs locks or a second partition */
+	bool may_read_cut; /* before the first write, a read that needs a group snapshot is left to the caller */
 	bool commits;      /* group_txn_execute() may also commit; it clears this if it does not */
 
 	enum group_end end;
 	struct query_error error;
-	const struct buf *results; /* after group_txn_execute(): a list of results.h, until the next operation */
+	struct buf results; /* after group_txn_execute(): a list of results.h, which the caller frees */
 	uint64_t lsn;              /* after a commit: the decider's */
 	bool notes_index;          /* after group_txn_write(): the partitions have yet to build the request's index */
 

@@ -8,6 +8,7 @@
 #include "common/base/clock.h"
 #include "common/base/log.h"
 #include "common/transaction/conn_pool.h"
+#include "partition/router/kept_cuts.h"
 #include "partition/router/send.h"
 #include "partition/transaction/transaction_priv.h"
 
@@ -28,6 +29,11 @@ bool txn_fill_execute(struct group_txn *t, unsigned partition, struct step *step
 				      .op = (is_lockless ? STEP_OP_LOCKLESS : 0) | (part->is_long ? STEP_OP_LONG : 0)};
 	if (part->is_current && partition_set_has(t->locked, partition))
 		step->op |= STEP_OP_SAME_KEYS;
+	if (is_lockless && !t->has_written) {
+		part->pin = part->pin != 0 ? part->pin : txn_random(t);
+		step->id = (struct txn_id){.random = part->pin};
+		step->op |= STEP_OP_PINNED;
+	}
 	if (!txn_fill_step(t, partition, locks ? 0 : t->count, step))
 		return false;
 	if (part->is_current && !part->claim.all) {
@@ -39,12 +45,14 @@ bool txn_fill_execute(struct group_txn *t, unsigned partition, struct step *step
 	return true;
 }
 
-/* A node of release 0.3.0 does not know the step, and a private connection has less room than the writer. */
-static bool needs_writer(const struct txn_part *part, const struct step_reply *reply)
+/* A node of release 0.3.0 does not know the step, and a private connection has less room than the writer. Under
+ * locks, a changed result may be one that depends on the connection. */
+static bool needs_writer(const struct group_txn *t, const struct txn_part *part, const struct step_reply *reply)
 {
 	enum query_code code = reply->error.code;
 
-	return (reply->status == STEP_STATUS_TOO_LONG && part->is_long) || code == QUERY_TOO_LARGE ||
+	return (reply->status == STEP_STATUS_TOO_LONG && part->is_long) ||
+	       (reply->status == STEP_STATUS_CHANGED && !t->commit.is_lockless) || code == QUERY_TOO_LARGE ||
 	       code == QUERY_OVERLOADED || code == QUERY_INTERNAL || (code == QUERY_BAD_REQUEST && !reply->can_go_on);
 }
 
@@ -63,7 +71,7 @@ static bool on_executed(struct group_txn *t, unsigned partition, struct step_rep
 		claim_fini(&part->recent);
 	if (reply->status == STEP_STATUS_EVICTED) /* The partition has counted this replay. */
 		part->position = 0;
-	if (needs_writer(part, reply)) {
+	if (needs_writer(t, part, reply)) {
 		txn_commit_add_holder(&t->commit, partition); /* It may have ignored STEP_OP_LOCKLESS. */
 		t->mode = GROUP_ON_WRITERS;
 		reply->status = STEP_STATUS_ABORTED;
@@ -90,18 +98,21 @@ void txn_release_connections(struct group_txn *t, struct front_worker *worker)
 {
 	for (unsigned p = 0; t->in != NULL && (p = partition_set_next(t->parts, p)) != 0;) {
 		struct txn_part *part = &t->in[p];
-		const struct step step = {STEP_KIND_EXECUTE, .op = STEP_OP_RELEASE, .connection = part->connection};
+		const struct step step = {STEP_KIND_EXECUTE, .id.random = part->pin, .connection = part->connection,
+					  .op = STEP_OP_RELEASE | (part->pin != 0 ? STEP_OP_PINNED : 0)};
 		const struct step_sending sending = {worker, t->catalog, p, &step,
 						     .deadline_ms = clock_coarse_ms() + CONN_POOL_IDLE_MS};
 		struct query_error error;
 
 		part->is_current = false;
-		if (part->connection == 0)
+		if (part->connection == 0 && part->pin == 0)
 			continue;
+		if (p == t->catalog->self && part->pin != 0)
+			kept_cuts_release(t->frontend->cuts, step.id);
 		if (p == t->catalog->self)
-			conn_pool_drop(t->frontend->conns, part->connection);
+			conn_pool_drop(t->frontend->conns, part->connection | CONN_OWNER_GROUP);
 		else if (worker != NULL && step_send(&sending, &error) != QUERY_OK)
 			log_debug("a connection was not released in partition %u: %s", p, error.message);
-		part->connection = 0;
+		part->connection = part->pin = 0;
 	}
 }

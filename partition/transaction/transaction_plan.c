@@ -282,6 +282,7 @@ bool group_txn_holds_at(struct group_txn *t, struct cut *cut, struct query_conn 
 								    .rows_len = rows->len - TYPED_ROWS_MAGIC_LEN});
 	}
 	counters_set(&c->counters, &(struct counter_values){0});
+	buf_fini(rows);
 	return holds;
 }
 
@@ -474,11 +475,15 @@ static bool is_long(const struct query_request *request)
 	return bytes > WORKER_SQL_BYTES_MAX;
 }
 
-/* Private connections in two partitions have snapshots of different moments. */
-static bool needs_cut(const struct group_txn *t, const struct statement_plan *plan)
+/* Private connections in two partitions have snapshots of different moments. So have two keys in one partition, once
+ * it ignores newer prepared transactions. */
+static bool needs_cut(const struct group_txn *t)
 {
-	return t->op.call->may_read_cut && !t->has_written && !plan->writes &&
-	       (t->mode != GROUP_LOCKLESS || partition_set_count(partition_set_union(t->parts, plan->partitions)) > 1);
+	const struct txn_part *part = &t->in[partition_set_next(t->parts, 0)];
+
+	return t->op.call->may_read_cut && !t->has_written &&
+	       (t->mode != GROUP_LOCKLESS || partition_set_count(t->parts) > 1 ||
+		(part->stamp != 0 && (part->claim.all || part->claim.count + part->claim.ordinary > 1)));
 }
 
 /* Whether a read may depend on the time or on random numbers, which a cut cannot repeat. */
@@ -486,23 +491,33 @@ static bool has_volatile_read(const struct group_txn *t)
 {
 	static const char *const words[] = {"random", "'now'", "current_time", "time()", "unixepoch()"};
 
-	for (const struct log_entry *e = t->entries; e < t->entries + t->count; e++)
+	for (const struct log_entry *e = t->entries; e < t->entries + t->op.start; e++)
 		for (size_t i = 0; i < sizeof(words) / sizeof(*words); i++)
 			if (strcasestr(e->s.statement.sql, words[i]) != NULL)
 				return true;
 	return false;
 }
 
-/* No commit verifies what the router reads, so that needs locks. Only a writer checks a schema, and skips a dump's ids. */
+/* No commit verifies what the router reads, so that needs locks. Only a writer skips a dump's ids. */
 static enum group_mode mode_for(const struct statement_plan *plan)
 {
 	const char *sql = plan->statement.sql;
 
-	if (plan->changes_schema ||
-	    (plan->kind == SQL_PRAGMA && (plan->writes || strstr(sql, "ignore_check_constraints") != NULL ||
-					  strstr(sql, "writable_schema") != NULL)))
+	if (plan->kind == SQL_PRAGMA &&
+	    (strstr(sql, "ignore_check_constraints") != NULL || strstr(sql, "writable_schema") != NULL))
 		return GROUP_ON_WRITERS;
-	return surely_reads(plan) ? GROUP_PRIVATE : GROUP_LOCKLESS;
+	return surely_reads(plan) || plan->changes_schema || (plan->kind == SQL_PRAGMA && plan->writes)
+		   ? GROUP_PRIVATE
+		   : GROUP_LOCKLESS;
+}
+
+/* Whether the result may depend on the connection, so that the commit would get another. */
+static bool prefers_writer(const struct statement_plan *plan)
+{
+	const char *sql = plan->statement.sql, *end = sql + plan->statement.sql_len;
+
+	return plan->changes_schema || (plan->kind == SQL_PRAGMA && plan->action != PLAN_CONTROL) ||
+	       sql_comes_next((struct sql_lexer){sql_skip_blank(sql, end), end}, "EXPLAIN");
 }
 
 static bool lacks_locks(const struct group_txn *t)
@@ -528,18 +543,19 @@ static enum txn_need plan_guarded(struct group_txn *t, struct planner *planner)
 	t->op.walk = walk;
 	if (t->op.plan == NULL)
 		return TXN_NEEDS_NOTHING;
-	if (needs_cut(t, t->op.plan)) {
+	if (!txn_claim(t, t->op.plan->partitions, &t->op.plan->claim))
+		return fail_for_memory(t);
+	t->has_written |= t->op.plan->writes;
+	if (needs_cut(t)) {
 		if (!has_volatile_read(t))
 			return TXN_NEEDS_CUT;
 		t->has_written = true;
 		t->mode = MIN(t->mode, GROUP_PRIVATE);
 	}
-	t->has_written |= t->op.plan->writes;
 	t->mode = MIN(t->mode, mode_for(t->op.plan));
-	if (lacks_locks(t))
-		return TXN_NEEDS_LOCKS;
+	t->op.on_writers |= prefers_writer(t->op.plan);
 	note_home(t, &t->op.plan->claim);
-	return txn_claim(t, t->op.plan->partitions, &t->op.plan->claim) ? TXN_NEEDS_NOTHING : fail_for_memory(t);
+	return lacks_locks(t) ? TXN_NEEDS_LOCKS : TXN_NEEDS_NOTHING;
 }
 
 static enum txn_need plan_statements(struct group_txn *t, struct planner *own)

@@ -53,6 +53,7 @@ struct txn_part {
 
 	/* Its private connection; see struct step. */
 	uint64_t connection, position, snapshot_lsn, stamp;
+	uint64_t pin; /* the id of the snapshot that the partition keeps; 0: none */
 	bool is_long;
 	bool is_current; /* it has run the entries before `sent`, and its snapshot is new enough for their locks */
 	size_t sent;
@@ -83,7 +84,8 @@ struct txn_operation {
 
 	/* The operation keeps these fields across attempts. */
 	unsigned tries;
-	bool has_begin; /* the request has a BEGIN, as a dump does */
+	bool has_begin;  /* the request has a BEGIN, as a dump does */
+	bool on_writers; /* it runs as in GROUP_ON_WRITERS, whatever the mode */
 
 	/* Its result. */
 	enum group_end end;

@@ -18,8 +18,7 @@ void txn_begin_attempt(struct group_txn *t)
 	assert(t->commit.outcome != ATTEMPT_COMMITTED && t->commit.outcome != ATTEMPT_UNKNOWN); /* transaction.c (2) */
 	txn_commit_begin(&t->commit, clock_wall_us(), txn_random(t));
 	t->commit.is_lockless = t->mode == GROUP_LOCKLESS;
-	for (unsigned p = 0; (p = partition_set_next(t->parts, p)) != 0;)
-		t->in[p].is_current = false;
+	txn_release_connections(t, t->op.call != NULL ? t->op.call->worker : NULL);
 	t->locked = t->replayed = (struct partition_set){0};
 	t->verified = 0;
 	id_stock_free(&t->ids); /* their reservation may have been lost with the locks */
@@ -94,8 +93,6 @@ void group_txn_free(struct group_txn *t)
 	planner_free(t->fork);
 	txn_forget_catalog(t);
 	remote_asker_fini(&t->asker);
-	buf_fini(&t->op.results);
-	buf_fini(&t->op.rows);
 	free(t->entries);
 	free(t);
 }

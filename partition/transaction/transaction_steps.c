@@ -66,7 +66,7 @@ void group_txn_abort(struct group_txn *t, struct front_worker *worker)
 /* Any reply may carry the response from a receipt. */
 static void note_reply(struct group_txn *t, unsigned partition, struct step_reply *reply)
 {
-	if (partition != t->catalog->self)
+	if (partition != t->catalog->self && t->op.kind != TXN_OP_EXECUTE)
 		remote_asker_count_step(&t->asker, t->catalog, partition, clock_mono_us() - t->op.round_us);
 	if (reply->answer_len > 0 && t->op.kind == TXN_OP_WRITE && t->op.results_at != RESULTS_IN_RECEIPT) {
 		buf_put(t->op.response, reply->answer, reply->answer_len);
@@ -121,9 +121,11 @@ static bool fill_step(struct group_txn *t, unsigned partition, struct step *step
 {
 	bool only_locks = t->commit.phase == ROUND_PREPARING && step->kind == STEP_KIND_OPEN;
 
-	if (t->commit.phase == ROUND_OPENING && (t->mode != GROUP_ON_WRITERS || t->commit.is_lockless))
+	if (t->commit.phase == ROUND_OPENING &&
+	    ((t->mode != GROUP_ON_WRITERS && !t->op.on_writers) || t->commit.is_lockless))
 		return txn_fill_execute(t, partition, step);
 	t->in[partition].state = PART_IDLE;
+	t->in[partition].is_current = false;
 	if (step->kind == STEP_KIND_DECIDE && request_id_of(t) != NULL) {
 		step->other_results = t->op.results.data;
 		step->other_results_len = t->op.results.len;

@@ -63,7 +63,7 @@ gateway                        common/feed master/replication master/writer repl
 gateway                        common/partition partition/plan replica/salvage federation/remote
 partition                      common/partition gateway
 partition/router               common/sql common/api common/partition common/query partition/read gateway
-partition/router               common/client common/transaction federation/remote partition/participant
+partition/router               common/client common/store common/transaction federation/remote partition/participant
 partition/snapshot             common/sql common/api common/partition common/query common/store common/query/functions
 partition/snapshot             common/rows federation/remote partition/read partition/participant gateway
 partition/snapshot             partition/router
@@ -83,7 +83,7 @@ node                           common/query/functions common/query/diagnostics c
 node                           common/feed gateway master node/health node/sinks
 node                           common/sql partition/plan replica/salvage
 node/backup                    common/api common/store common/archive common/http common/query/dump gateway/dialects
-node/backup                    common/partition gateway partition/snapshot common/query common/rows node
+node/backup                    common/partition gateway partition/router partition/snapshot common/query common/rows node
 node/monitoring                common/auth common/api common/client common/http common/query common/query/diagnostics
 node/monitoring                common/wire common/archive common/partition gateway node node/backup
 node/monitoring                node/sinks partition

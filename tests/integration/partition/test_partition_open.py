@@ -24,6 +24,10 @@ def start(ctx, **query):
     return (g, *keys)
 
 
+def kept(g):
+    return sum(metrics(g[1])["grizzly_transaction_connections"].values())
+
+
 def check_cost(g, at, sqls, records, replays=0):
     """Counts in partition 1. A stalled machine may lose a lock or a connection, so the best of some tries counts."""
     def counts():
@@ -63,12 +67,19 @@ def only_locks_and_the_commit_are_replicated(ctx):
     check_cost(g, 1, ["BEGIN EXCLUSIVE"] + [ADD % key, "SELECT sum(n) FROM a"] * 4, 2)
     check_cost(g, 1, ["BEGIN IMMEDIATE"] + [ADD % key, LONG] * 3, 2, replays=1)
     check_cost(g, 1, ["BEGIN", "CREATE TABLE IF NOT EXISTS new(x)"] + ["INSERT INTO new VALUES (1)"] * 9, 2)
+    s = open_stream(g[2]).run("BEGIN", "ALTER TABLE new ADD y", "CREATE TEMP TABLE t(x)")
+    g[1].wait(lambda: kept(g) == 0, 30, "the earlier transactions to leave the pool")
+    g[1].wait(lambda: s.run("INSERT INTO t SELECT y FROM new") and kept(g) == 1, 30, "a private connection after DDL")
+    s.run("INSERT INTO new VALUES (1, 2)", "COMMIT")
     many = ["REPLACE INTO a VALUES (%d, 1, 0)" % k for k in range(300)]
     for request in (chain(*many), {"type": "sequence", "sql": ";".join(many)}):
         check_cost(g, 2, ["BEGIN IMMEDIATE", request], 3)
     assert g.query("SELECT count(*) FROM a WHERE i = 1").value == 300
     large = ["REPLACE INTO a VALUES (%d, %d, zeroblob(4000000))" % (key, i) for i in range(2, 10)]
     check_cost(g, 1, ["BEGIN CONCURRENT", *large, READ % key, "ROLLBACK", "BEGIN"], 0, replays=1)
+    for _ in range(40):
+        open_stream(g[1]).run("BEGIN CONCURRENT", ADD % key)
+    assert kept(g) <= 32
 
 
 def check_new_locks(g, key, other, far):
@@ -89,6 +100,14 @@ def check_concurrent(g, key, far):
     for s in [begin(ADD % key, ADD % far, "INSERT INTO generated(k) VALUES (%d)" % key) for _ in range(3)]:
         s.run("COMMIT")
     assert begin().value(READ % key) == n + 3 and g.query("SELECT count(DISTINCT id) FROM generated").value == 3
+
+    # A reader keeps its snapshot, also when an eviction or a long statement costs it its connection.
+    for k in (key, far):
+        s, old = begin(READ % k), g.query(READ % k).value
+        g.ok(ADD % k)
+        assert s.run(LONG).value(READ % k) == old
+        s.run("COMMIT")
+        g.ok("UPDATE a SET n = n - 1 WHERE k = %d AND i = 0" % k)
 
     # What the client has seen counts, even if it was undone or was an error.
     undone, failed = begin(ADD % far, "SAVEPOINT s", READ % key, "ROLLBACK TO s"), begin(ADD % far)
@@ -114,6 +133,8 @@ def check_errors(g, key, far, kind):
     assert [r["type"] for r in results] == ["ok", "error", "ok", "error", "error", "ok"], results
     assert rows_of(results[-1]["response"]["result"]) == [(n + 2,)]
     assert [r is not None for r in s.ask(chain(*sqls))["result"]["step_results"]] == [True] + [False] * 5
+    results = s.pipeline(execute(sqls[1]), execute("INSERT INTO generated(k) VALUES (%d)" % key))
+    assert results[0]["error"]["code"] == "SQLITE_CONSTRAINT" and results[1]["type"] == "ok", results
     s.run("PRAGMA foreign_keys=OFF", ADD % key, "SAVEPOINT s", "PRAGMA foreign_keys=ON", "INSERT INTO child VALUES (1)")
     with fails("SQLITE_CONSTRAINT"):
         s.run("COMMIT")
@@ -138,7 +159,18 @@ def check_last_request(g, key, far):
     assert end(meanwhile=ADD % key) == ["SQLITE_BUSY", "SQLITE_ABORT", True, 4]
 
 
+def check_same_plans(g):
+    """The private connection and the writer must agree, or COMMIT would report a conflict."""
+    g.ok("CREATE TABLE p(a, b, n); CREATE INDEX pa ON p(a, n); CREATE INDEX pb ON p(b, n DESC); ANALYZE")
+    g.ok("INSERT INTO p VALUES (1, 1, 1), " + ", ".join("(%d, 1, 2)" % a for a in range(1, 300)))
+    s, unordered = open_stream(g[1]), "SELECT * FROM p WHERE a = 1 AND b = 1"
+    for before in ([], ["BEGIN", "ANALYZE", "ROLLBACK"], ["ANALYZE"]):
+        s.run(*before, "BEGIN IMMEDIATE", unordered, "COMMIT")
+    s.run("BEGIN IMMEDIATE", unordered, "PRAGMA data_version", unordered, "COMMIT")
+
+
 def check_results(g, key, other, far):
+    check_same_plans(g)
     check_last_request(g, key, far)
     check_new_locks(g, key, other, far)
     check_concurrent(g, key, far)

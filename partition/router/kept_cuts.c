@@ -1,5 +1,5 @@
 /* kept_cuts.c - see kept_cuts.h. The static functions are called with the mutex held. */
-#include "partition/snapshot/kept_cuts.h"
+#include "partition/router/kept_cuts.h"
 
 #include <stdlib.h>
 
@@ -337,6 +337,27 @@ void kept_cuts_return(struct kept_cuts *k, struct cut_view *view)
 {
 	store_release(k->holds, &view->hold);
 	free(view->replays);
+}
+
+struct store_holds *kept_cuts_pin(struct kept_cuts *k, struct txn_id id, uint64_t keep_ms, struct store_hold *hold)
+{
+	struct kept_cut *cut;
+	bool is_held;
+
+	pthread_mutex_lock(&k->mutex);
+	cut = find(k, id);
+	if (cut == NULL && hold != NULL && k->count < CUTS_MAX / 2 && (cut = calloc(1, sizeof(*cut))) != NULL) {
+		cut->id = id;
+		store_hold(k->holds, &cut->hold);
+		LIST_INSERT_HEAD(&k->cuts, cut, listed);
+		k->count++;
+	}
+	if (cut != NULL)
+		cut->expires_ms = clock_mono_ms() + keep_ms;
+	is_held =
+	    cut != NULL && hold != NULL && cut->hold.is_held && store_hold_at(k->holds, hold, cut->hold.snapshot.lsn);
+	pthread_mutex_unlock(&k->mutex);
+	return is_held ? k->holds : NULL;
 }
 
 /* ---- life */

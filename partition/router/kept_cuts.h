@@ -5,8 +5,8 @@
  * hold forward past every record that raises the clock to at most the cut's stamp. So the writer does nothing for
  * readers, and there is one hold for each cut, whatever the rate of transactions. Any thread may call these functions.
  */
-#ifndef GRIZZLY_PARTITION_SNAPSHOT_KEPT_CUTS_H
-#define GRIZZLY_PARTITION_SNAPSHOT_KEPT_CUTS_H
+#ifndef GRIZZLY_PARTITION_ROUTER_KEPT_CUTS_H
+#define GRIZZLY_PARTITION_ROUTER_KEPT_CUTS_H
 
 #include "common/partition/step.h"
 #include "common/query/exec.h"
@@ -41,5 +41,9 @@ struct cut_view {
 enum query_code kept_cuts_borrow(struct kept_cuts *k, struct txn_id id, uint64_t keep_ms, struct cut_view *view,
 				 struct query_error *error);
 void kept_cuts_return(struct kept_cuts *k, struct cut_view *view);
+
+/* Keeps the visible snapshot under that id, or the one kept already, for keep_ms from now on. Returns the list in which
+ * `hold` then holds it too; NULL if hold is NULL, or if there is no room. */
+struct store_holds *kept_cuts_pin(struct kept_cuts *k, struct txn_id id, uint64_t keep_ms, struct store_hold *hold);
 
 #endif
