@@ -18,6 +18,7 @@
 #define MEASURE_MS     1000                /* measuring a schema walks all of it */
 #define SHORT_LENGTH   2                   /* statements */
 #define SHORT_KEPT_MAX 32
+#define CACHED_MAX     80 /* statements for each connection; texts with literals would fill a larger cache */
 
 TAILQ_HEAD(conn_list, pooled_conn);
 
@@ -260,6 +261,7 @@ struct conn_pool *conn_pool_create(struct store *store, const struct query_conn_
 	if (pool == NULL)
 		return NULL;
 	*pool = (struct conn_pool){.store = store, .options = *options, .kept_max = kept_max};
+	pool->options.statement_cache_max = CACHED_MAX;
 	pool->bytes_max = MIN(KEPT_BYTES_MAX, memory_get_limits()->held_bytes);
 	pthread_mutex_init(&pool->mutex, NULL);
 	TAILQ_INIT(&pool->kept);

@@ -8,6 +8,7 @@ from support.backups import ACCOUNTS, EACH, Transfers, back_up, look_into, open_
 from support.buckets import Archive, await_backup
 from support.group import Group
 from support.harness import scenario
+from support.hrana import open_stream
 from support.s3_mock import S3Mock
 
 TOTAL = "SELECT sum(balance), count(*) FROM bank"
@@ -62,6 +63,8 @@ def a_backup_under_transfers_runs_beside_the_group(ctx):
     for c in start_restored(first):
         assert c.query(TOTAL).rows == [[ACCOUNTS * EACH, ACCOUNTS]]
         c.ok("UPDATE bank SET pad = NULL")
+        for kind in ("IMMEDIATE", "CONCURRENT"):
+            open_stream(c).run("BEGIN " + kind, "SELECT * FROM bank WHERE id = 1", "UPDATE bank SET pad = 1", "COMMIT")
     addresses = [row[1] for row in first.query("SHOW PARTITIONS").rows]
     assert addresses == ["127.0.0.1:%d" % (first.port + n) for n in (0, 10)]
     assert g.query(TOTAL).rows == [[None, 0]]
