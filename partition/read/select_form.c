@@ -100,7 +100,8 @@ bool select_may_read_clock(const struct select_form *f, struct token_range r)
 {
 	for (size_t i = r.from; i < r.to; i++)
 		if (is_current_time(select_token(f, i)) || sql_token_is_named(select_token(f, i), "now") ||
-		    (select_is_mark(f, i, '(') && select_is_mark(f, i + 1 + select_is_word(f, i - 1, "strftime"), ')')))
+		    (select_is_mark(f, i, '(') && !select_is_word(f, i - 1, "count") &&
+		     select_is_mark(f, i + 1 + select_is_word(f, i - 1, "strftime"), ')')))
 			return true;
 	return false;
 }

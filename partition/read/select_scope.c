@@ -173,8 +173,7 @@ static bool is_partition_wise(const struct select_scope *s, size_t columns)
 	const struct select_form *f = &s->f;
 	const struct token_range results = f->clauses[CLAUSE_SELECT];
 
-	if (f->is_distinct || scope_has_limit(s) || select_has_word(f, results, "OVER") ||
-	    select_may_read_clock(f, results))
+	if (f->is_distinct || scope_has_limit(s) || select_has_word(f, results, "OVER"))
 		return false;
 	return range_is_empty(f->clauses[CLAUSE_GROUP]) ? scope_is_per_row(s, select_span(f, results), columns)
 							: scope_groups_by_key(s);
@@ -243,6 +242,8 @@ static struct remote_schema *read_subquery(struct select_scope *s, struct sql_le
 		for (size_t i = 0; i < inner->root_count && s->root_count < SCOPE_ROOTS_MAX; i++)
 			s->roots[s->root_count++] = inner->roots[i];
 		s->has_order = s->has_order || inner->has_order || !range_is_empty(inner->f.clauses[CLAUSE_ORDER]);
+		if (s->tables[0] == NULL)
+			s->has_group_order = inner->has_group_order || !range_is_empty(inner->f.clauses[CLAUSE_GROUP]);
 		s->has_json = s->has_json || inner->has_json;
 	} else {
 		remote_schema_release(schema);
@@ -441,7 +442,8 @@ bool scope_read(struct select_scope *s, const struct select_context *context, st
 
 	*s = (struct select_scope){.context = *context};
 	if (!select_form_read(&s->f, select.p, (size_t)(select.end - select.p)) ||
-	    (context->depth > 0 && !scope_is_uncorrelated(s, select)))
+	    (context->depth > 0 &&
+	     (select_may_read_clock(&s->f, s->f.clauses[CLAUSE_SELECT]) || !scope_is_uncorrelated(s, select))))
 		return false;
 	s->source = select_span(&s->f, s->f.clauses[CLAUSE_FROM]);
 	where = select_span(&s->f, s->f.clauses[CLAUSE_WHERE]);

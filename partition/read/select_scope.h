@@ -39,6 +39,7 @@ struct select_scope {
 	size_t root_count;
 	const struct remote_column *key; /* has the root's key; may be NULL */
 	bool has_order;                  /* a subquery in FROM has ORDER BY */
+	bool has_group_order;            /* the first table is a subquery that its GROUP BY sorts */
 	bool has_json;                   /* a computed column may have the JSON subtype, which a sent value loses */
 };
 
@@ -47,8 +48,8 @@ struct column_ref {
 	const struct remote_column *column;
 };
 
-/* The SELECT has numbered parameters. False: it has another form, is correlated, or memory is short. Call scope_fini()
- * in any case. */
+/* The SELECT has numbered parameters. False: it has another form, is a subquery that is correlated or returns the
+ * time, or memory is short. Call scope_fini() in any case. */
 bool scope_read(struct select_scope *s, const struct select_context *context, struct sql_lexer select);
 void scope_fini(struct select_scope *s);
 

@@ -185,6 +185,9 @@ static const char *ship_column(struct splitting *s, const struct column_ref *ref
 	struct column_ref first;
 
 	scope_find_column(&s->scope, NULL, select_token(&s->scope.f, ref->to - 1), &first);
+	/* Beside an aggregate of no rows, a subquery's expression need not be NULL. */
+	if (ref->column->lacks_affinity && s->mode == MODE_GROUPS && s->groups.len == 0)
+		s->ok = s->ok && !range_is_empty(s->scope.f.clauses[CLAUSE_GROUP]);
 	s->has_columns = true;
 	buf_puts(&s->list, ", ");
 	scope_put_column(&s->list, &s->scope, ref);
@@ -614,12 +617,18 @@ static bool has_movable_subqueries(const struct splitting *s)
 	return ok;
 }
 
-/* Whether the result may depend on what gathering loses: the order of a subquery's rows, or the JSON subtype. */
+/* Whether the result may depend on what gathering loses: the order of a subquery's rows, the JSON subtype, or that CASE
+ * skips a column whose JSON is malformed. */
 static bool is_lossy(const struct splitting *s)
 {
+	const struct sql_lexer final = select_span_of(&s->out->final);
+
 	return (s->scope.has_order && (s->mode != MODE_GROUPS || s->has_columns)) ||
-	       (s->scope.has_json &&
-		(s->scope.context.depth > 0 || select_may_use_json(select_span_of(&s->out->final))));
+	       (s->scope.has_group_order && s->mode != MODE_GROUPS &&
+		(s->mode == MODE_ROWS || range_is_empty(s->scope.f.clauses[CLAUSE_ORDER]))) ||
+	       (s->scope.has_json && (s->scope.context.depth > 0 || select_may_use_json(final) ||
+				      sql_has_token(final.p, final.end, "THEN") ||
+				      (s->mode != MODE_GROUPS && sql_has_token(final.p, final.end, "iif"))));
 }
 
 static bool compose(struct splitting *s)

@@ -10,10 +10,10 @@
 #include "partition/plan/parameters.h"
 #include "partition/plan/planner.h"
 
-#define SELECTS_MAX      100 /* that are tried in one text */
-#define INLINED_MAX      64  /* views and CTEs, in one SELECT */
-#define INLINED_SIZE_MAX ((size_t)1 << 20)
-#define VIEW_SQL         "SELECT substr(sql, 13) FROM sqlite_schema WHERE type = 'view' AND name = %Q COLLATE NOCASE"
+#define SELECTS_MAX     100    /* that are tried in one text */
+#define INLINED_MAX     64     /* views and CTEs, in one SELECT */
+#define TRIED_BYTES_MAX 262144 /* of all those SELECTs, after inlining */
+#define VIEW_SQL        "SELECT substr(sql, 13) FROM sqlite_schema WHERE type = 'view' AND name = %Q COLLATE NOCASE"
 
 struct pushdown {
 	struct planner *planner;
@@ -22,7 +22,7 @@ struct pushdown {
 	const char *whole; /* where the statement's own SELECT begins; NULL in a view */
 	size_t id;         /* tells its tables from those of other texts */
 	unsigned tried, inlined;
-	size_t cte_count;
+	size_t tried_bytes, cte_count;
 	struct cte {
 		struct sql_token name;
 		struct sql_lexer rest; /* of the text, after the name */
@@ -92,7 +92,7 @@ static bool put_inlined(struct buf *out, struct pushdown *p, struct sql_lexer se
 
 		if (find_body(p, &name, &body, &view)) {
 			buf_printf(out, "%.*s(", (int)(w.token.start - select.p), select.p);
-			ok = ++p->inlined <= INLINED_MAX && out->len < INLINED_SIZE_MAX &&
+			ok = ++p->inlined <= INLINED_MAX && out->len < TRIED_BYTES_MAX &&
 			     put_inlined(out, p, sql_take_until(&body, 0), depth + 1);
 			sql_take_alias(&w.lexer, &name);
 			buf_puts(out, ") AS ");
@@ -132,9 +132,10 @@ static bool try_split(struct split *out, struct pushdown *p, struct sql_lexer se
 
 	p->inlined = 0;
 	split_fini(out);
-	is_split = put_inlined(&text, p, select, 0) &&
+	is_split = p->tried_bytes < TRIED_BYTES_MAX && put_inlined(&text, p, select, 0) &&
 		   split_select(out, &p->context, select_span_of(&text), gathered_name, subqueries) &&
 		   footprint_follows_root(f, (const char *)out->probed.data, out->probed.len) && !f->text.uses_counters;
+	p->tried_bytes += text.len;
 	buf_fini(&text);
 	return is_split;
 }
@@ -155,10 +156,22 @@ bool subqueries_split_whole(struct split *out, struct planner *planner, const st
 	return is_split;
 }
 
+/* Equal SELECTs get one name, and so share their rows: `sum = (SELECT max(sum) …)` needs equal rounding. */
+static uint64_t hash_tokens(const char *text, size_t len)
+{
+	struct sql_lexer l = {text, text + len};
+	uint64_t hash = 0;
+
+	for (struct sql_token t; sql_token_next(&l, &t);)
+		hash = XXH3_64bits_withSeed(t.start, (size_t)(t.end - t.start), hash);
+	return hash;
+}
+
 /* Scans read from the partial SELECT, so an outer query's conditions on the groups still reach the partitions. */
 static bool add_gathered(struct pushdown *p, const struct split *split, const char *name)
 {
 	struct remote_schema *schema = split->gathered;
+	const struct remote_table *same = remote_table_find(p->g->q, name);
 	struct general *g = p->g;
 	struct buf from = {0};
 
@@ -174,6 +187,9 @@ static bool add_gathered(struct pushdown *p, const struct split *split, const ch
 	if (!schema->params.failed && fits_parser(p->context.db, "EXPLAIN SELECT * FROM ", &from))
 		schema->from = (char *)buf_take(&from, &(size_t){0});
 	buf_fini(&from);
+	if (same != NULL && schema->from != NULL) /* other spacing can give it other columns */
+		return hash_tokens(schema->from, strlen(schema->from)) ==
+		       hash_tokens(same->schema->from, strlen(same->schema->from));
 	schema->is_partial = true;
 	schema->keeps_rows = split->reduces;
 	return schema->from != NULL &&
@@ -185,31 +201,20 @@ static bool add_gathered(struct pushdown *p, const struct split *split, const ch
 
 static void put_pushed(struct buf *out, struct pushdown *p, struct sql_lexer text);
 
-/* Equal SELECTs get one name, and so share their rows: `sum = (SELECT max(sum) …)` needs equal rounding. */
-static uint64_t hash_select(const struct pushdown *p, struct sql_lexer l)
-{
-	uint64_t hash = p->context.depth;
-
-	for (struct sql_token t; sql_token_next(&l, &t);)
-		hash = XXH3_64bits_withSeed(t.start, (size_t)(t.end - t.start), hash);
-	return hash;
-}
-
 /* Appends the final SELECT, if there is one. A plain selection is replaced only if is_read_whole, because elsewhere
  * SQLite merges it with the outer query, and may need few of its rows. */
 static bool put_final(struct buf *out, struct pushdown *p, struct sql_lexer select, bool is_read_whole)
 {
-	const bool is_nested = p->context.depth > 0;
 	struct split split = {0};
 	bool is_split;
 	char name[64];
 
-	snprintf(name, sizeof(name), "_grizzly_subquery_%zu_%" PRIx64, p->id, hash_select(p, select));
-	is_split = (is_nested && try_split(&split, p, select, name, SPLIT_SEND_SUBQUERIES)) ||
+	snprintf(name, sizeof(name), "_grizzly_subquery_%zu_%" PRIx64, p->id,
+		 hash_tokens(select.p, (size_t)(select.end - select.p)));
+	is_split = (p->context.depth > 0 && try_split(&split, p, select, name, SPLIT_SEND_SUBQUERIES)) ||
 		   (sql_has_token(select.p + 1, select.end, "SELECT") &&
 		    try_split(&split, p, select, name, SPLIT_KEEP_SUBQUERIES));
-	is_split = is_split && (is_read_whole || split.reduces) &&
-		   (remote_table_find(p->g->q, name) != NULL || add_gathered(p, &split, name));
+	is_split = is_split && (is_read_whole || split.reduces) && add_gathered(p, &split, name);
 	if (is_split)
 		put_pushed(out, p, select_span_of(&split.final));
 	split_fini(&split);

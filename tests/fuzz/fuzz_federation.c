@@ -11,7 +11,8 @@
 #include "partition/plan/footprint.h"
 #include "partition/plan/write_form.h"
 #include "partition/plan/parameters.h"
-#include "partition/read/split.h"
+#include "partition/plan/planner.h"
+#include "partition/read/subqueries.h"
 #include "tests/fuzz/fuzz.h"
 
 static void check_refs(const struct federated_text *f, size_t size)
@@ -86,14 +87,54 @@ static void check_footprint(sqlite3 *db, const struct catalog *catalog, const ch
 	footprint_fini(&f);
 }
 
+/* With its subqueries replaced, a SELECT is still valid, and has as many columns. */
+static void check_push_down(sqlite3 *db, struct catalog *catalog, const struct buf *numbered, sqlite3_stmt *stmt)
+{
+	struct query_param *params = calloc((size_t)sqlite3_bind_parameter_count(stmt) + 1, sizeof(*params));
+	const struct query_statement select = {(const char *)numbered->data, numbered->len - 1, params, 0};
+	struct query_conn conn = {.db = db};
+	struct planner planner = {.conn = &conn, .catalog = catalog, .footprint.catalog = catalog};
+	struct remote_query q = {0};
+	struct general g = {.q = &q, .schema = &conn, .partitions = partition_set_of(1), .planner = &planner};
+	struct split split = {0};
+	struct buf out = {0};
+	sqlite3_stmt *pushed;
+
+	FUZZ_CHECK(params != NULL && probe_create(&planner.footprint.probe, db, catalog) == SQLITE_OK);
+	if (subqueries_split_whole(&split, &planner, &select, "x"))
+		check_final(db, &split, sqlite3_column_count(stmt));
+	subqueries_push_down(&out, &g, &select, false);
+	parameters_finish(&out);
+	for (size_t i = 0; i < q.table_count; i++) {
+		struct buf create = {0};
+
+		remote_schema_put_create(&create, q.tables[i]->schema, q.tables[i]->schema->column_count);
+		FUZZ_CHECK(sqlite3_exec(db, (const char *)create.data, NULL, NULL, NULL) == SQLITE_OK);
+		buf_clear(&create);
+		buf_printf(&create, "ALTER TABLE x RENAME TO %s%c", q.tables[i]->name, '\0');
+		FUZZ_CHECK(sqlite3_exec(db, (const char *)create.data, NULL, NULL, NULL) == SQLITE_OK);
+		buf_fini(&create);
+	}
+	FUZZ_CHECK(sqlite3_prepare_v2(db, (const char *)out.data, -1, &pushed, NULL) == SQLITE_OK);
+	FUZZ_CHECK(sqlite3_column_count(pushed) == sqlite3_column_count(stmt));
+	sqlite3_finalize(pushed);
+	buf_fini(&out);
+	split_fini(&split);
+	remote_tables_free(&q);
+	probe_free(planner.footprint.probe);
+	footprint_fini(&planner.footprint);
+	free(params);
+}
+
 static void check_split(const char *sql, size_t size)
 {
 	static const char schema[] =
 	    "CREATE TABLE a(k INTEGER PRIMARY KEY, n TEXT COLLATE NOCASE, v);"
+	    "CREATE VIEW w AS SELECT k, sum(q) AS s FROM b GROUP BY k;"
 	    "CREATE TABLE b(k INT, \"end\" REAL, q, PRIMARY KEY(k, q));" CATALOG_CREATE_SQL
 	    "INSERT INTO _grizzly_tables(name, kind, key) VALUES ('a', 'partitioned', 'k'), ('b', 'partitioned', 'k')";
 	struct select_form form;
-	bool is_select = select_form_read(&form, sql, size);
+	bool is_select = select_form_read(&form, sql, size) || sql_begins_select((struct sql_lexer){sql, sql + size});
 	struct buf numbered = {0};
 	struct catalog *catalog;
 	sqlite3_stmt *stmt;
@@ -106,7 +147,7 @@ static void check_split(const char *sql, size_t size)
 		   sqlite3_exec(db, schema, NULL, NULL, NULL) == SQLITE_OK);
 	FUZZ_CHECK(catalog_read(db, &catalog) == SQLITE_OK);
 	check_footprint(db, catalog, sql, size);
-	if (sqlite3_prepare_v2(db, sql, -1, &stmt, NULL) == SQLITE_OK && is_select)
+	if (sqlite3_prepare_v2(db, sql, -1, &stmt, NULL) == SQLITE_OK && is_select && sqlite3_stmt_readonly(stmt))
 		parameters_number(&numbered, stmt, sql, size);
 	for (unsigned i = 0; i < 4 && numbered.len > 0 && !numbered.failed; i++) {
 		const struct select_context context = {db, catalog, NULL, i / 2};
@@ -118,6 +159,8 @@ static void check_split(const char *sql, size_t size)
 			check_final(db, &split, sqlite3_column_count(stmt));
 		split_fini(&split);
 	}
+	if (numbered.len > 0 && !numbered.failed && strchr(sql, ';') == NULL)
+		check_push_down(db, catalog, &numbered, stmt);
 	buf_fini(&numbered);
 	catalog_unref(catalog);
 	sqlite3_finalize(stmt);

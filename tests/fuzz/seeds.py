@@ -148,6 +148,8 @@ def federation():
         b"SELECT k, max(\"end\") FILTER (WHERE q), sum(q) s FROM b GROUP BY k HAVING s ORDER BY s LIMIT 1 OFFSET 2",
         b"SELECT b.*, rank() OVER w, CASE WHEN v THEN x'00' END FROM a LEFT JOIN b WINDOW w AS (ORDER BY n)",
         b"SELECT *, (SELECT max(q) FROM b WHERE q = a.v) FROM a JOIN (SELECT k, sum(q) s FROM b GROUP BY 1) USING (k)",
+        b"WITH c AS (SELECT * FROM w WHERE s > ?) SELECT max(s) FROM c UNION SELECT v FROM a, c d ORDER BY 1",
+        b"SELECT n, (SELECT avg(s) FROM w) FROM a WHERE v IN (SELECT q FROM b) GROUP BY n",
         b"SELECT min(x) FROM (SELECT CAST(n AS INT) x FROM a WHERE k IN (SELECT k FROM b) LIMIT -1 OFFSET 0) t",
     )
     for i, sql in enumerate(texts):

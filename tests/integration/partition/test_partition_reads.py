@@ -86,12 +86,19 @@ SELECTS = [
     ("general", "SELECT count(*) FROM cust WHERE 0 BETWEEN 0 AND id IN (SELECT cid FROM ord)"),
     ("general", "SELECT count(*) FROM cust WHERE id IN (SELECT k FROM tag)"),
     ("general", "SELECT count(*) FROM cust JOIN spent ON id = cid OR id = 1"),
+    ("general", "SELECT * FROM spent LIMIT 3"),
+    ("general", "SELECT json_group_array(s) FROM (SELECT * FROM spent)"),
+    ("general", "SELECT count(*), x FROM (SELECT 5 AS x FROM ord WHERE q < 0)"),
+    ("general", "SELECT CASE WHEN ok THEN j END FROM (SELECT json_valid(name) ok, name ->> 'a' j FROM cust)"),
+    ("general", "SELECT julianday('now') = (SELECT max(julianday('now')) FROM ord)"),
+    ("general", "SELECT (SELECT sum(q+1) + sum(q+1) + max(no) FROM ord), "
+                "(SELECT sum(q+1) + sum(q + 1) + max(no) FROM ord)"),
     ("general", "SELECT " + ", ".join("(SELECT count(*) FROM ord WHERE q > %d)" % n for n in range(110))),
     *((None, "SELECT * FROM (" * n + "SELECT avg(q) FROM ord" + ")" * n) for n in range(8, 15)),
 ]
 # The most rows that another partition may send for each statement, and its parameters.
 PUSHED_DOWN = [
-    (1, "SELECT * FROM (SELECT count(*), sum(q) FROM ord)"),
+    (1, "SELECT * FROM (SELECT count(), sum(q) FROM ord)"),
     (1, "SELECT count(*) FROM ord a JOIN ord b USING (cid)"),
     (1, "WITH big AS (SELECT q * 2 AS x FROM ord WHERE q > ?) SELECT sum(x) FROM big", 5),
     (1, "SELECT max(s) FROM spent JOIN cust ON id = cid"),
