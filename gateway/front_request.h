@@ -47,10 +47,10 @@ struct frontend {
 	struct streams *streams;
 	struct conn_pool *conns; /* common/transaction/conn_pool.h */
 	struct kept_cuts *cuts; /* partition/router/kept_cuts.h */
-	pthread_mutex_t mutex;  /* guards the two lists */
+	pthread_mutex_t mutex;  /* guards the lists */
 	LIST_HEAD(, front_worker) workers;
-	LIST_HEAD(, group_txn) transactions; /* partition/transaction_list.c */
-	atomic_size_t transaction_bytes;     /* of their logs */
+	LIST_HEAD(, group_txn) transactions[256]; /* by the lowest byte of their random id */
+	atomic_size_t transaction_bytes;          /* of their logs */
 	atomic_bool stopping;
 	atomic_bool has_recovery; /* a worker runs partition/transaction/recovery.c */
 	atomic_uint in_doubt;     /* its count of prepared transactions whose decider does not answer */

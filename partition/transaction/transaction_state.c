@@ -23,8 +23,9 @@ void txn_begin_attempt(struct group_txn *t)
 	t->verified = 0;
 	id_stock_free(&t->ids); /* their reservation may have been lost with the locks */
 	pthread_mutex_lock(&t->frontend->mutex);
-	if (t->listed_id.time_us == 0)
-		LIST_INSERT_HEAD(&t->frontend->transactions, t, listed);
+	if (t->listed_id.time_us != 0)
+		LIST_REMOVE(t, listed);
+	LIST_INSERT_HEAD(&t->frontend->transactions[(uint8_t)t->commit.id.random], t, listed);
 	t->listed_id = t->commit.id;
 	pthread_mutex_unlock(&t->frontend->mutex);
 }
@@ -112,7 +113,7 @@ bool group_txn_is_running(struct frontend *f, struct txn_id id)
 	const struct group_txn *t;
 
 	pthread_mutex_lock(&f->mutex);
-	for (t = LIST_FIRST(&f->transactions); t != NULL && t->listed_id.random != id.random;)
+	for (t = LIST_FIRST(&f->transactions[(uint8_t)id.random]); t != NULL && t->listed_id.random != id.random;)
 		t = LIST_NEXT(t, listed);
 	pthread_mutex_unlock(&f->mutex);
 	return t != NULL;
