@@ -74,7 +74,8 @@ struct client_stream *streams_open(struct streams *t, const char *token, uint64_
 	if (s == NULL)
 		return NULL;
 	*s = (struct client_stream){
-	    .stream = {.holds = t->holds, .conns = t->conns, .number = ++t->last_number, .state = *state}, .term = term};
+	    .stream = {.holds = t->holds, .conns = t->conns, .number = ++t->last_number, .state = *state},
+	    .term = term};
 	memcpy(s->token, token, token_size);
 	return s;
 }

@@ -15,8 +15,8 @@ struct step_run {
 	const struct step *step;
 	const struct query_request *query; /* has the step's trailing query, if any, and cancels the statements */
 	uint64_t deadline_ms, wall_us;
-	bool is_wanted;  /* as in struct step_facts */
-	struct buf *out; /* is empty, and gets the encoded reply, or the response to the query */
+	bool is_wanted;                /* as in struct step_facts */
+	struct buf *out;               /* is empty, and gets the encoded reply, or the response to the query */
 	struct claim_changes *changes; /* gets the step's writes, with that LSN; NULL in a dry run */
 	uint64_t lsn;
 

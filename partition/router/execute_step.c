@@ -94,12 +94,11 @@ static enum step_status run_checked(struct execute *x, struct query_conn *c)
 	if (reply->status != STEP_STATUS_OK)
 		return reply->status;
 	c->group->hooks.is_async = x->frontend->options.config->durability == DURABILITY_ASYNC;
-	if (group_begin(c, &step->claim, &reply->error) == QUERY_OK)
-		return run_statements(x, c);
-	if (reply->error.reason != QUERY_REASON_STALE_CATALOG)
-		return STEP_STATUS_FAILED;
-	reply->error.code = QUERY_OK;
-	return step->is_whole ? STEP_STATUS_STALE : run_statements(x, c); /* after the transaction's own DDL */
+	if (!step->is_whole)
+		group_continue(c, &step->claim);
+	else if (group_begin(c, &step->claim, &reply->error) != QUERY_OK)
+		return reply->error.reason == QUERY_REASON_STALE_CATALOG ? STEP_STATUS_STALE : STEP_STATUS_FAILED;
+	return run_statements(x, c);
 }
 
 /* A transaction that has only read keeps its snapshot without a connection, or a replay could end in a conflict. */

@@ -35,10 +35,10 @@ struct txn_commit {
 	struct partition_set participants;
 	struct partition_set held;            /* may have locks of this attempt */
 	struct partition_set unsent, awaited; /* the steps of this phase */
-	bool is_lockless; /* the rounds of `open` take no locks; the caller sets it before the first */
-	bool is_ordered;                      /* an earlier attempt met a lock */
-	bool is_sequential;                   /* the phase sends one step at a time, in ascending order */
-	bool in_doubt;                        /* a copy of `decide` may have run unseen */
+	bool is_lockless;   /* the rounds of `open` take no locks; the caller sets it before the first */
+	bool is_ordered;    /* an earlier attempt met a lock */
+	bool is_sequential; /* the phase sends one step at a time, in ascending order */
+	bool in_doubt;      /* a copy of `decide` may have run unseen */
 	bool has_copied_hash;
 	uint64_t copied_hash, stamp, horizon_us;
 };

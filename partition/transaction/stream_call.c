@@ -263,13 +263,13 @@ static void on_operation(struct http_task *task)
 	}
 }
 
-/* The call goes on from the worker's loop, because operations that end at once would nest without bound. */
+/* Operations that end at once would nest without bound, so their calls go on from the worker's loop. */
 static void on_operation_done(struct group_call *call)
 {
 	struct stream_call *c = CONTAINER_OF(call, struct stream_call, call);
 
 	c->task.run = on_operation;
-	if (call->worker->stopping)
+	if (call->worker->stopping || call->has_waited)
 		on_operation(&c->task);
 	else
 		http_worker_post(call->worker->worker, &c->task);

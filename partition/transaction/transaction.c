@@ -539,6 +539,7 @@ static void start(struct group_txn *t, struct txn_operation op)
 	assert(t->state == ROUTER_IDLE);
 	assert(op.request == NULL || !t->has_own_catalog); /* There is no planner for such a catalog. */
 	op.call->txn = t;
+	op.call->has_waited = false;
 	op.call->refusal[0] = '\0';
 	op.call->dump_error.code = QUERY_OK;
 	op.start = t->count;

@@ -45,10 +45,11 @@ struct group_call {
 	bool commits;      /* group_txn_execute() may also commit; it clears this if it does not */
 
 	enum group_end end;
+	bool has_waited; /* for an `execute` step, so the caller is not on the stack */
 	struct query_error error;
 	struct buf results; /* after group_txn_execute(): a list of results.h, which the caller frees */
-	uint64_t lsn;              /* after a commit: the decider's */
-	bool notes_index;          /* after group_txn_write(): the partitions have yet to build the request's index */
+	uint64_t lsn;       /* after a commit: the decider's */
+	bool notes_index;   /* after group_txn_write(): the partitions have yet to build the request's index */
 
 	/* Private: the large fields of struct txn_operation, which an idle transaction does not need. */
 	struct group_txn *txn;
@@ -57,7 +58,7 @@ struct group_call {
 	struct query_error dump_error;  /* while a dump runs again, with foreign keys checked at its end */
 	struct query_error first_error; /* ROUTER_FINDING_FIRST_ERROR: the earliest so far */
 	struct slow_fill fill;          /* ROUTER_PLANNING_SLOWLY: the thread's job */
-	bool is_key_conflict; /* of GROUP_CONFLICT: the result of an INSERT has changed */
+	bool is_key_conflict;           /* of GROUP_CONFLICT: the result of an INSERT has changed */
 };
 
 /* NULL: memory is short. With catalog NULL the transaction uses this node's. A caller that supplies a catalog may

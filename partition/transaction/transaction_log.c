@@ -38,7 +38,7 @@ struct log_entry *txn_append(struct group_txn *t, const struct query_statement *
 	size_t size = shares ? 0 : statement_copy_size(statement);
 	struct log_entry *e;
 
-	assert(txn_commit_is_idle(&t->commit)); /* transaction.c (4) */
+	assert(txn_commit_is_idle(&t->commit));                              /* transaction.c (4) */
 	if (t->entries == NULL && (t->entries = malloc(sizeof(*e))) != NULL) /* Many may be abandoned this early. */
 		t->capacity = 1;
 	if (!has_room(t, sizeof(*e) + size) || !ARRAY_RESERVE(t->entries, t->capacity, t->count + 1))

@@ -92,8 +92,8 @@ static uint64_t only_key(const struct partition_claim *claim)
 
 struct source {
 	struct group_txn *t;
-	size_t at;      /* its entry, which sees the entries before it */
-	bool is_replay; /* only the hash is wanted */
+	size_t at;       /* its entry, which sees the entries before it */
+	bool is_replay;  /* only the hash is wanted */
 	bool is_private; /* it reads on the transaction's private connections */
 	uint64_t hash;
 };

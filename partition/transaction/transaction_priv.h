@@ -97,9 +97,9 @@ struct txn_operation {
 	} results_at;
 
 	/* While it waits. */
-	uint64_t round_us;              /* when the last step was sent */
-	unsigned lookups;               /* ROUTER_FINDING_RECEIPT: the replies that are due */
-	enum txn_need need;             /* ROUTER_PLANNING_SLOWLY: the thread's result */
+	uint64_t round_us;  /* when the last step was sent */
+	unsigned lookups;   /* ROUTER_FINDING_RECEIPT: the replies that are due */
+	enum txn_need need; /* ROUTER_PLANNING_SLOWLY: the thread's result */
 };
 
 struct group_txn {
@@ -121,8 +121,8 @@ struct group_txn {
 	unsigned next_index;            /* likewise */
 	bool has_written;               /* or cannot move to a cut for another reason */
 	bool has_savepoints;
-	bool has_ddl;                   /* an entry has needed the fork */
-	struct planner *fork;           /* has the effect of the entries before `applied` */
+	bool has_ddl;         /* an entry has needed the fork */
+	struct planner *fork; /* has the effect of the entries before `applied` */
 	size_t applied;
 	struct step_statement *scratch; /* for txn_fill_step() */
 	size_t scratch_capacity;

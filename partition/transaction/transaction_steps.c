@@ -86,6 +86,7 @@ static void on_reply(void *arg, unsigned partition, struct step_reply *reply)
 	enum txn_round round = t->commit.phase;
 	bool ran = round == ROUND_OPENING || (round == ROUND_PREPARING && partition != t->commit.decider);
 
+	t->op.call->has_waited = t->in[partition].state == PART_EXECUTING;
 	note_reply(t, partition, reply);
 	if (txn_take_execute(t, partition, reply)) {
 		step_reply_fini(reply);

@@ -25,10 +25,10 @@ struct query_conn;
 
 /* Zero-initialise it. */
 struct generated_ids {
-	unsigned self;     /* the partition's number when the stored count was read; 0: it was not */
-	int64_t next;      /* the next count */
-	bool is_unstored;  /* the count has risen since the last commit */
-	uint64_t last_key; /* if is_unstored: the hash of the last id that is a key. No claim could name it */
+	unsigned self;      /* the partition's number when the stored count was read; 0: it was not */
+	int64_t next;       /* the next count */
+	bool is_unstored;   /* the count has risen since the last commit */
+	uint64_t last_key;  /* if is_unstored: the hash of the last id that is a key. No claim could name it */
 	uint64_t key_count; /* of such ids, since the connection was opened */
 	sqlite3_stmt *find, *store;
 };

@@ -179,6 +179,12 @@ enum query_code group_begin(struct query_conn *c, const struct partition_claim *
 	return fits(g->catalog, claim, true) ? QUERY_OK : group_fail_stale(error);
 }
 
+void group_continue(struct query_conn *c, const struct partition_claim *claim)
+{
+	c->group->has_begun = c->group->is_checking = true;
+	c->group->claim = claim;
+}
+
 enum query_code group_begin_write(struct query_conn *c, const struct partition_claim *claim, bool allows_one,
 				  struct query_error *error)
 {

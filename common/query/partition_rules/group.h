@@ -68,6 +68,8 @@ struct table_kinds group_find_kinds(struct query_conn *c, const char *sql, struc
 /* Verifies the claim's version in c's transaction, and checks the rows that clients' statements change until
  * group_end(). It does not look for locks. claim is borrowed; NULL is allowed only without other partitions. */
 enum query_code group_begin(struct query_conn *c, const struct partition_claim *claim, struct query_error *error);
+/* Likewise, in an open transaction whose version group_begin() has verified already. */
+void group_continue(struct query_conn *c, const struct partition_claim *claim);
 /* Suspends or resumes all checks, for statements of the node's own between those two calls. */
 void group_trust(struct query_conn *c, bool trusts);
 /* Call it after the last statement. It applies the schema's rules after DDL, and stores has_spoiled_copies. */
