@@ -28,6 +28,10 @@
 #define PROBE_MS     2000 /* the pause between probes, and the timeout of each; a failover is shorter */
 #define OUTCOME_US   ((uint64_t)60000000)
 
+/* Thousands of abandoned transactions must not keep the worker busy. */
+#define SCANNED_PER_MS      20
+#define MS_PER_OPEN_INQUIRY 2
+
 /* How long the router may be silent. To end an open transaction by mistake costs its client more. */
 #define SILENCE_MS(prepared) ((prepared) ? 200 : 1000)
 
@@ -66,6 +70,7 @@ struct recovery {
 	struct catalog *catalog;   /* as of the last tick */
 	struct inquiry *inquiries; /* in the order of _grizzly_transactions */
 	struct inquiry **cursor;
+	uint64_t holder_count, scanned_ms; /* of the last scan */
 	struct dropping dropping;
 	struct round probe;
 	uint64_t probe_due_ms;
@@ -80,9 +85,10 @@ static void on_reply(void *arg, unsigned partition, struct step_reply *reply);
 static void rest(struct inquiry *q)
 {
 	uint64_t age_ms = (clock_wall_us() - q->holder.began_us) / 1000;
+	uint64_t open_ms = MAX(MIN(age_ms / 4, 1000), q->recovery->holder_count * MS_PER_OPEN_INQUIRY);
 
 	q->is_busy = false;
-	q->due_ms = clock_mono_ms() + MIN(age_ms / 4, q->holder.prepared != 0 ? 250 : 1000);
+	q->due_ms = clock_mono_ms() + (q->holder.prepared != 0 ? MIN(age_ms / 4, 250) : open_ms);
 }
 
 static void ask(struct inquiry *q, unsigned partition, enum step_kind kind, uint64_t stamp)
@@ -177,6 +183,7 @@ static bool note_holder(void *arg, const struct lock_holder *holder)
 	struct inquiry *q;
 
 	r->is_idle = false;
+	r->holder_count++;
 	if (clock_wall_us() - holder->began_us < OLD_MS * 1000)
 		return true;
 	pass_inquiries(r, holder);
@@ -186,6 +193,8 @@ static bool note_holder(void *arg, const struct lock_holder *holder)
 		*q = (struct inquiry){.next = *r->cursor, .recovery = r};
 		*r->cursor = q;
 	}
+	if (q->holder.prepared != holder->prepared)
+		q->due_ms = MIN(q->due_ms, r->scanned_ms + OLD_MS);
 	if (!q->is_busy)
 		q->holder = *holder;
 	r->cursor = &q->next;
@@ -197,8 +206,10 @@ static void look_at_holders(struct recovery *r, bool is_master, uint64_t now_ms)
 	const uint64_t lsn = store_visible_lsn(frontend_get_options(r->worker->frontend)->store);
 	unsigned in_doubt = 0;
 
-	if (r->is_idle && lsn == r->seen_lsn)
+	if ((r->is_idle && lsn == r->seen_lsn) || now_ms < r->scanned_ms + r->holder_count / SCANNED_PER_MS)
 		return;
+	r->scanned_ms = now_ms;
+	r->holder_count = 0;
 	r->is_idle = is_master && lsn == r->seen_lsn && r->inquiries == NULL;
 	r->seen_lsn = lsn;
 	r->cursor = &r->inquiries;
