@@ -36,6 +36,7 @@ struct cut {
 	struct partition_set holders;       /* may keep a snapshot */
 	struct partition_set members;       /* keep their snapshot of the cut */
 	struct partition_set with_prepared; /* may have prepared transactions in that snapshot */
+	struct partition_claim resolved;    /* the members have the outcomes for these keys; never `all` */
 	bool is_whole, was_read;
 	struct slow_fill release;
 };
@@ -256,6 +257,15 @@ static enum query_code fail_gone(struct query_error *error, const char *why)
 	return error->code;
 }
 
+static bool has_new_keys(const struct reading *r)
+{
+	bool has_any = r->claim.all || (r->claim.ordinary && !r->cut->resolved.ordinary);
+
+	for (size_t i = 0; !has_any && i < r->claim.count; i++)
+		has_any = !claim_has_key(&r->cut->resolved, r->claim.keys[i]);
+	return has_any;
+}
+
 /* A later request may need the outcomes for other keys. Now and then it also renews the snapshots that it does not
  * read. */
 static enum query_code resume(struct reading *r, const struct catalog *catalog)
@@ -272,7 +282,7 @@ static enum query_code resume(struct reading *r, const struct catalog *catalog)
 					       "partition %u did not answer during an earlier read, so the snapshot "
 					       "lacks it; begin again",
 					       p);
-		if (partition_set_has(cut->with_prepared, p))
+		if (partition_set_has(cut->with_prepared, p) && has_new_keys(r))
 			partition_set_add(&to, p);
 	}
 	if (renews)
@@ -308,6 +318,7 @@ static void give_up(struct cut *cut)
 	struct frontend *f = cut->frontend;
 	struct cut *copy;
 
+	claim_fini(&cut->resolved);
 	if (cut->catalog != NULL && kept_cuts_release(f->cuts, cut->id))
 		partition_set_remove(&cut->holders, cut->catalog->self);
 	copy = partition_set_count(cut->holders) > 0 && !atomic_load(&f->stopping) ? malloc(sizeof(*copy)) : NULL;
@@ -392,10 +403,11 @@ static enum query_code prepare_read(struct reading *r, struct query_conn *c, str
 		return code;
 	reader->partitions = r->needed;
 	catalog = planner_catalog(reader->planner);
-	if (r->cut->was_read)
-		return resume(r, catalog);
-	r->here = r->cut->is_on_master ? reader->planner : NULL;
-	return take(r, catalog, keep_ms);
+	r->here = r->cut->is_on_master && !r->cut->was_read ? reader->planner : NULL;
+	code = r->cut->was_read ? resume(r, catalog) : take(r, catalog, keep_ms);
+	if (code != QUERY_OK || r->cut->is_single || !claim_add(&r->cut->resolved, &r->claim) || r->cut->resolved.all)
+		claim_fini(&r->cut->resolved);
+	return code;
 }
 
 /* Whether this partition's snapshot alone answers the request. Call kept_cuts_return() in any case. */

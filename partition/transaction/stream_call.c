@@ -15,6 +15,8 @@
 #include "common/transaction/as_query.h"
 #include "common/transaction/segment.h"
 
+#define DEFERRED_READS_MIN 3 /* fewer reads are cheaper at a cut, one by one */
+
 struct stream_call {
 	struct hrana *h;
 	struct stream_txn *t; /* NULL: no transaction is open */
@@ -231,6 +233,60 @@ static void conflict(struct stream_call *c)
 	fail(c, QUERY_CONFLICT, c->call.is_key_conflict ? STREAM_CONFLICT RESERVED_ROWIDS_HINT : STREAM_CONFLICT);
 }
 
+static void read_at_cut_instead(struct stream_call *c)
+{
+	struct hrana *h = c->h;
+
+	group_txn_leave_to_cut(c->t->txn, h->req->worker, true);
+	free_call(c);
+	stream_call(h, STREAM_READ);
+}
+
+static bool confirm_on_thread(struct slow_fill *fill, struct query_conn *conn, const struct query_sink *sink)
+{
+	struct stream_call *c = CONTAINER_OF(fill, struct stream_call, fill);
+	struct cut *cut = cut_create(c->h->req->worker->frontend, CUT_ON_MASTER);
+	const struct query_read_limits limits = {.deadline_ms = fill->deadline_ms, .cancelled = c->call.cancelled};
+
+	(void)sink;
+	if (cut != NULL && group_txn_holds_at(c->t->txn, cut, conn, &limits)) {
+		c->t->cut = cut;
+		store_hold(c->h->run.stream->holds, &c->h->run.stream->snapshot);
+	} else {
+		cut_free(cut);
+	}
+	return true;
+}
+
+/* The reads run again after any failure, and then report their own errors. */
+static void on_confirmed(struct slow_fill *fill)
+{
+	struct stream_call *c = CONTAINER_OF(fill, struct stream_call, fill);
+
+	log_set_request_id(c->h->req->query->trace_id);
+	if (c->t->cut == NULL) {
+		read_at_cut_instead(c);
+		return;
+	}
+	group_txn_leave_to_cut(c->t->txn, c->h->req->worker, false);
+	c->then(c);
+}
+
+/* A batch has read snapshots of different moments. Its results stand if a cut has the same. */
+static void confirm_at_cut(struct stream_call *c)
+{
+	struct front_worker *w = c->h->req->worker;
+
+	c->fill = (struct slow_fill){.request = c->h->req->query,
+				     .read = confirm_on_thread,
+				     .must_stay = true,
+				     .deadline_ms = c->h->req->deadline_ms,
+				     .worker = w->worker,
+				     .done = on_confirmed};
+	if (!slow_step_submit(w, w->frontend->federated_pool, &c->fill))
+		read_at_cut_instead(c);
+}
+
 static void on_operation(struct http_task *task)
 {
 	struct stream_call *c = CONTAINER_OF(task, struct stream_call, task);
@@ -238,13 +294,12 @@ static void on_operation(struct http_task *task)
 	bool verifies = c->t != NULL && c->t->verified_count < c->t->read_count;
 
 	log_set_request_id(c->h->req->query->trace_id);
-	if (c->call.end == GROUP_DONE) {
+	if (c->call.end == GROUP_DONE && c->call.has_deferred_cut) {
+		confirm_at_cut(c);
+	} else if (c->call.end == GROUP_DONE) {
 		c->then(c);
 	} else if (c->call.end == GROUP_NEEDS_CUT) {
-		struct hrana *h = c->h;
-
-		free_call(c);
-		stream_call(h, STREAM_READ);
+		read_at_cut_instead(c);
 	} else if (c->call.end == GROUP_CONFLICT || (c->call.end == GROUP_STATEMENT_FAILED && verifies)) {
 		conflict(c);
 	} else if (c->call.end == GROUP_NOT_MASTER && !error->outcome_unknown) {
@@ -325,6 +380,7 @@ static void execute(struct stream_call *c, const struct query_request *request, 
 		    void (*then)(struct stream_call *c))
 {
 	c->then = then;
+	c->call.may_defer_cut = request->statement_count >= DEFERRED_READS_MIN;
 	*group_txn_counters(c->t->txn) = *counters;
 	group_txn_execute(c->t->txn, &c->call, request);
 }

@@ -138,6 +138,7 @@ static void rewind_operation(struct group_txn *t)
 	t->op.index = t->next_index;
 	t->op.running = t->counters;
 	t->op.counted = t->op.start;
+	t->op.call->has_deferred_cut = false;
 	t->op.is_planned = t->op.is_broken = false;
 	buf_clear(&t->op.results);
 	if (t->op.request != NULL)
@@ -306,12 +307,12 @@ static void on_batch_error(struct group_txn *t)
 static void on_error(struct group_txn *t)
 {
 	bool is_statements = is_sql_error(&t->op.error) && t->op.error.statement >= 0 && !t->has_own_catalog;
-	bool was_committing = t->op.call->commits && t->state == ROUTER_COMMITTING;
+	bool took_shortcut = t->op.call->has_deferred_cut || (t->op.call->commits && t->state == ROUTER_COMMITTING);
 
-	t->op.call->commits = false;
+	t->op.call->commits = t->op.call->may_defer_cut = false;
 	if (t->op.error.reason == QUERY_REASON_STALE_CATALOG)
 		txn_abort(t, ROUTER_ABORTING_FOR_CATALOG);
-	else if (t->op.error.code == QUERY_CONFLICT || (was_committing && is_sql_error(&t->op.error)))
+	else if (t->op.error.code == QUERY_CONFLICT || (took_shortcut && is_sql_error(&t->op.error)))
 		txn_abort(t, ROUTER_ABORTING_TO_RETRY);
 	else if (t->op.kind == TXN_OP_WRITE)
 		on_request_error(t);
@@ -378,11 +379,11 @@ static void run_log(struct group_txn *t)
 }
 
 /* A later write will repeat the reads of the cut, so it needs a newer snapshot. */
-static void leave_to_cut(struct group_txn *t)
+void group_txn_leave_to_cut(struct group_txn *t, struct front_worker *worker, bool undoes)
 {
-	txn_cut(t, t->op.start);
-	txn_release_connections(t, t->op.call->worker);
-	end_operation(t, ROUTER_IDLE, GROUP_NEEDS_CUT);
+	if (undoes)
+		txn_cut(t, t->op.start);
+	txn_release_connections(t, worker);
 }
 
 static void on_planned(struct group_txn *t, enum txn_need need)
@@ -401,7 +402,7 @@ static void on_planned(struct group_txn *t, enum txn_need need)
 		txn_abort(t, ROUTER_ABORTING_TO_RETRY);
 		break;
 	case TXN_NEEDS_CUT:
-		leave_to_cut(t);
+		end_operation(t, ROUTER_IDLE, GROUP_NEEDS_CUT);
 		break;
 	case TXN_NEEDS_TIME:
 		pause_and_proceed(t);

@@ -41,11 +41,13 @@ struct group_call {
 	uint64_t deadline_ms;
 	const atomic_bool *cancelled; /* the client has left; NULL: never */
 	void (*done)(struct group_call *call);
-	bool may_read_cut; /* before the first write, a read that needs a group snapshot is left to the caller */
-	bool commits;      /* group_txn_execute() may also commit; it clears this if it does not */
+	bool may_read_cut;  /* before the first write, a read that needs a group snapshot is left to the caller */
+	bool may_defer_cut; /* such reads may run all the same, if the request has only plain reads */
+	bool commits;       /* group_txn_execute() may also commit; it clears this if it does not */
 
 	enum group_end end;
-	bool has_waited; /* for an `execute` step, so the caller is not on the stack */
+	bool has_deferred_cut; /* the results count only after group_txn_holds_at() */
+	bool has_waited;       /* for an `execute` step, so the caller is not on the stack */
 	struct query_error error;
 	struct buf results; /* after group_txn_execute(): a list of results.h, which the caller frees */
 	uint64_t lsn;       /* after a commit: the decider's */
@@ -92,7 +94,9 @@ size_t group_txn_batch_max(const struct group_txn *t);              /* the most 
  * of the statements that were rolled back. False: no memory. */
 bool group_txn_savepoint(struct group_txn *t, const char *verb, size_t level);
 
-/* After GROUP_NEEDS_CUT: whether the earlier reads have the same results at the cut. It blocks as cut_read() does. */
+/* Releases the private connections, because the caller reads at a cut now. It may also undo the last operation. */
+void group_txn_leave_to_cut(struct group_txn *t, struct front_worker *worker, bool undoes);
+/* Whether the reads so far have the same results at the cut. It blocks as cut_read() does. */
 bool group_txn_holds_at(struct group_txn *t, struct cut *cut, struct query_conn *c,
 			const struct query_read_limits *limits);
 

@@ -531,7 +531,7 @@ static enum txn_need plan_guarded(struct group_txn *t, struct planner *planner)
 	struct guard *guard = &planner_conn(planner)->guard;
 	struct plan_walk walk = t->op.walk;
 	enum query_code code;
-	bool is_over_budget;
+	bool is_over_budget, may_defer;
 
 	guard_arm(guard, 0, t->op.call->deadline_ms, t->op.call->cancelled);
 	guard->allocations_max = is_slow(t) ? GUARD_MOST_ALLOCATIONS : GUARD_BRIEF_ALLOCATIONS;
@@ -545,10 +545,14 @@ static enum txn_need plan_guarded(struct group_txn *t, struct planner *planner)
 		return TXN_NEEDS_NOTHING;
 	if (!txn_claim(t, t->op.plan->partitions, &t->op.plan->claim))
 		return fail_for_memory(t);
-	t->has_written |= t->op.plan->writes;
-	if (needs_cut(t)) {
-		if (!has_volatile_read(t))
+	may_defer = t->op.call->may_defer_cut && t->mode == GROUP_LOCKLESS && !t->op.plan->writes &&
+		    t->op.plan->action <= PLAN_ONE;
+	t->has_written |= t->op.plan->writes && !t->op.call->has_deferred_cut;
+	if (t->op.call->has_deferred_cut || (needs_cut(t) && !has_volatile_read(t))) {
+		if (!may_defer)
 			return TXN_NEEDS_CUT;
+		t->op.call->has_deferred_cut = true;
+	} else if (needs_cut(t)) {
 		t->has_written = true;
 		t->mode = MIN(t->mode, GROUP_PRIVATE);
 	}

@@ -169,7 +169,24 @@ def check_same_plans(g):
     s.run("BEGIN IMMEDIATE", unordered, "PRAGMA data_version", unordered, "COMMIT")
 
 
+def check_batched_reads(g, key, other, far):
+    """Reads of two partitions in one request show one moment, also if the transaction's first snapshot is older."""
+    reads, both = [READ % key, READ % far, READ % key], ADD % key + ";" + ADD % far
+    for meanwhile in ("SELECT 1", both):
+        for last in (READ % far, ADD % other, "SELECT json('{' || n) FROM a WHERE k = %d" % far):
+            s = open_stream(g[2]).run("BEGIN CONCURRENT", READ % other)
+            g.ok(meanwhile)
+            *results, end = s.pipeline(*map(execute, reads + [last]))
+            values = [rows_of(r["response"]["result"])[0][0] for r in results]
+            assert values == [g.query(sql).value for sql in reads] and ("error" in end) == ("json" in last)
+            g.ok(both)
+            assert last == ADD % other or [s.value(sql) for sql in reads] == values
+            with fails("SQLITE_BUSY"):
+                s.run(ADD % other, "COMMIT")
+
+
 def check_results(g, key, other, far):
+    check_batched_reads(g, key, other, far)
     check_same_plans(g)
     check_last_request(g, key, far)
     check_new_locks(g, key, other, far)
