@@ -78,7 +78,7 @@ class Comparison:
 @scenario(start=False, timeout_s=120, cases=SEEDS)
 def selects_give_what_one_sqlite_gives(ctx, seed):
     c, ways = Comparison(ctx, seed), collections.Counter()
-    for _ in c.rounds(400):
+    for _ in c.rounds(max(500, 160 * ctx.slow)):  # fewer than 160 queries may miss a strategy
         query = c.generator.query()
         if c.read(query):
             plan = c.askers[0].client.query(**{**body_of(query), "sql": "EXPLAIN PARTITIONS " + query.put(quote)})
