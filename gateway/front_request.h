@@ -94,8 +94,7 @@ struct front_worker {
 	LIST_HEAD(, front_fetch) fetches; /* front_fetch.c */
 	struct http_client *client;       /* front_fetch.c; NULL until it is needed */
 	LIST_HEAD(, forward) forwards;    /* forward.c */
-	struct request_list locked;       /* wait_for_locks.c, as are the next two */
-	struct locks locks;               /* on conn */
+	struct request_list locked;       /* wait_for_locks.c, as is the next */
 	uint64_t unlocked_lsn;            /* the last snapshot that had no locks */
 	uint64_t reindexed_term;          /* wait_for_indexes.c: as its master, this node has finished rebuilding */
 	LIST_HEAD(, step_call) steps;     /* partition/router/send.c */

@@ -195,7 +195,6 @@ static void worker_free(struct front_worker *w)
 	if (w->tick != NULL)
 		event_free(w->tick);
 	recovery_free(w->recovery);
-	locks_fini(&w->locks);
 	query_conn_free(w->conn);
 	buf_fini(&w->answer);
 	free(w);
@@ -226,7 +225,6 @@ enum db_err front_worker_create(struct front_worker **out, struct frontend *f, s
 		worker_free(w);
 		return err;
 	}
-	w->locks.db = w->conn->db;
 	pthread_mutex_lock(&f->mutex);
 	LIST_INSERT_HEAD(&f->workers, w, listed);
 	pthread_mutex_unlock(&f->mutex);

@@ -6,6 +6,7 @@
  */
 #include "common/base/clock.h"
 #include "common/query/conn.h"
+#include "common/query/partition_rules/group.h"
 #include "gateway/destinations.h"
 
 #define EAGER_MS 50 /* a read that has waited longer is checked with each tick, instead of after each commit */
@@ -43,11 +44,12 @@ static int search(struct front_request *req, struct search *s)
 	*s = (struct search){.clock = req->lock_wait.clock};
 	if (lsn == w->unlocked_lsn)
 		return SQLITE_OK;
-	rc = locks_find_conflict(&w->locks, &(struct partition_claim){.all = true}, NULL, &(struct lock_holder){0},
-				 &has_any);
+	rc = locks_find_conflict(group_locks(w->conn), &(struct partition_claim){.all = true}, NULL,
+				 &(struct lock_holder){0}, &has_any);
 	if (rc == SQLITE_OK && !has_any && lsn == visible_lsn(w))
 		w->unlocked_lsn = lsn;
-	return rc == SQLITE_OK && has_any ? locks_each_conflict(&w->locks, req->awaited, note_holder, s) : rc;
+	return rc == SQLITE_OK && has_any ? locks_each_conflict(group_locks(w->conn), req->awaited, note_holder, s)
+					  : rc;
 }
 
 bool front_request_is_passed_on(struct front_request *req)

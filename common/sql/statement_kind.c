@@ -104,6 +104,11 @@ static enum begin_kind read_begin(struct sql_lexer l)
 	return sql_take(&l, "READONLY") && is_finished(l) ? BEGIN_READONLY : BEGIN_DEFERRED;
 }
 
+bool sql_is_explain(const char *p, const char *end)
+{
+	return sql_comes_next((struct sql_lexer){sql_skip_blank(p, end), end}, "EXPLAIN");
+}
+
 struct statement_text statement_text_read(const char *sql, size_t len)
 {
 	struct sql_lexer l = {sql_skip_blank(sql, sql + len), sql + len};

@@ -67,6 +67,8 @@ static inline bool sql_may_write(enum sql_kind kind)
 	return kind != SQL_READ && !sql_is_control(kind);
 }
 
+bool sql_is_explain(const char *p, const char *end);
+
 /* ---- statements of interactive transactions */
 
 enum begin_kind { BEGIN_DEFERRED, BEGIN_IMMEDIATE, BEGIN_CONCURRENT, BEGIN_READONLY };

@@ -219,9 +219,7 @@ static bool fits_batch(const struct stream_run *run, const struct query_statemen
 		return false;
 	text = step->kind == STEP_SEQUENCE ? statement_text_read(s->sql, s->sql_len) : step->text;
 	return text.kind <= SQL_DML && text.kind != SQL_PRAGMA && !text.is_federated &&
-	       statement_need_of(s) != NEEDS_NO_ROWS &&
-	       !sql_comes_next((struct sql_lexer){sql_skip_blank(s->sql, s->sql + s->sql_len), s->sql + s->sql_len},
-			       "EXPLAIN");
+	       statement_need_of(s) != NEEDS_NO_ROWS && !sql_is_explain(s->sql, s->sql + s->sql_len);
 }
 
 static bool is_plain_commit(const struct stream_run *run)

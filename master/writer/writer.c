@@ -414,7 +414,6 @@ enum db_err writer_create(struct writer **out, const struct writer_options *opti
 	pthread_cond_init(&w->sealed, NULL);
 	err = store_open_writer(options->store, &w->db, em);
 	if (err == DB_OK) {
-		w->locks.db = w->db;
 		err = query_conn_create(&w->conn, w->db, &conn_options, em);
 		if (err != DB_OK)
 			sqlite3_close(w->db);
@@ -480,7 +479,6 @@ void writer_free(struct writer *w)
 		return;
 	assert(w->stopping && !writer_has(w, JOB_QUEUED) && w->in_flight == 0);
 	dry_runs_free(w->dry_runs);
-	locks_fini(&w->locks);
 	query_conn_free(w->conn);
 	pthread_cond_destroy(&w->work);
 	pthread_cond_destroy(&w->sealed);

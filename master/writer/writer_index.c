@@ -255,8 +255,8 @@ static bool awaits_transactions(struct writer *w)
 	bool found = false;
 
 	if (group_last_catalog(w->conn) == NULL ||
-	    (locks_each_conflict(&w->locks, &(struct partition_claim){.all = true}, until_prepared, &found) ==
-		 SQLITE_OK &&
+	    (locks_each_conflict(group_locks(w->conn), &(struct partition_claim){.all = true}, until_prepared,
+				 &found) == SQLITE_OK &&
 	     !found))
 		return false;
 	if (w->index_waits_us == 0)

@@ -93,7 +93,6 @@ struct writer {
 	struct writer_feed feed;
 	struct writer_reindex reindex;
 	uint64_t index_waits_us, index_due_us; /* since when, and until when, a built index waits for transactions */
-	struct locks locks; /* of a partition */
 	struct claim_changes changes;
 
 	pthread_mutex_t mutex; /* guards everything below */

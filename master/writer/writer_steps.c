@@ -12,6 +12,7 @@
 
 #include "common/base/clock.h"
 #include "common/base/log.h"
+#include "common/query/partition_rules/group.h"
 #include "partition/participant/steps.h"
 
 /* A waiting job keeps new transactions from its keys until the holder that it waits for is this old. So it keeps its
@@ -52,7 +53,7 @@ static void wake(struct writer *w, struct txn_id id)
 enum query_code writer_execute_step(struct writer *w, struct write_job *job, bool *batch_lost)
 {
 	struct step_run run = {.conn = w->conn,
-			       .locks = &w->locks,
+			       .locks = group_locks(w->conn),
 			       .step = job->step,
 			       .query = job->request,
 			       .deadline_ms = job->deadline_ms,
@@ -91,7 +92,7 @@ static enum query_code abort_holder(struct writer *w, struct txn_id id, struct q
 {
 	const struct step resolve = {.kind = STEP_KIND_RESOLVE, .id = id};
 	struct buf reply = {0};
-	struct step_run run = {.conn = w->conn, .locks = &w->locks, .step = &resolve, .out = &reply};
+	struct step_run run = {.conn = w->conn, .locks = group_locks(w->conn), .step = &resolve, .out = &reply};
 	enum query_code code = steps_execute(&run, error, batch_lost);
 
 	log_info("writer: an open transaction over partitions is undone why=%s", lock_end_name(LOCK_EXPIRED));
@@ -104,8 +105,8 @@ bool writer_await_keys(struct writer *w, struct write_job *job, bool *batch_lost
 	struct lock_holder holder = {0};
 	uint64_t now_ms = clock_mono_ms(), held_ms = 0, left_ms = 0, turn_ms = w->options.lock_wait_ms;
 	bool is_held;
-	int rc =
-	    locks_find_conflict(&w->locks, claim_of(job), job->step != NULL ? &job->step->id : NULL, &holder, &is_held);
+	int rc = locks_find_conflict(group_locks(w->conn), claim_of(job), job->step != NULL ? &job->step->id : NULL,
+				     &holder, &is_held);
 
 	if (rc != SQLITE_OK) {
 		conn_error(w->conn, rc, &job->error);
@@ -142,12 +143,12 @@ enum db_err writer_store_clock(struct writer *w, struct errmsg *em)
 	if (clock == 0)
 		return DB_OK;
 	authorizer_enter(&w->conn->authorizer, AUTHORIZER_TRUSTED);
-	rc = locks_raise_clock(&w->locks, clock);
+	rc = locks_raise_clock(group_locks(w->conn), clock);
 	for (job = first; job != NULL && rc == SQLITE_OK; job = job->next) {
 		if (job->clock.is_stamp)
 			step_reply_set_stamp(&job->answer, clock);
 		if (job->clock.is_outcome && job->clock.at_least != clock)
-			rc = locks_correct_stamp(&w->locks, job->step->id, clock);
+			rc = locks_correct_stamp(group_locks(w->conn), job->step->id, clock);
 	}
 	w->conn->authorizer.phase = AUTHORIZER_STEP;
 	if (rc != SQLITE_OK) {

@@ -57,7 +57,6 @@ const struct catalog *planner_catalog(const struct planner *p);
 
 /* The connection that has the planner's schema. */
 struct query_conn *planner_conn(const struct planner *p);
-struct locks *planner_locks(struct planner *p); /* on that connection; not for a fork */
 
 /* Makes a planner with its own connection in memory, which has the schema and the catalog but no rows. It serves the
  * statements that follow DDL in a transaction, on any thread, and planner_apply() executes that DDL on it. It also

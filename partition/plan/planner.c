@@ -35,7 +35,6 @@ static void free_planner(struct planner *p)
 	take_catalog(p, NULL);
 	footprint_fini(&p->footprint);
 	query_conn_free(p->spare);
-	locks_fini(&p->locks);
 	free(p);
 }
 
@@ -53,7 +52,6 @@ enum query_code planner_get(struct query_conn *c, struct planner **out, struct q
 	c->free_planner = free_planner;
 	*out = c->planner;
 	(*out)->conn = c;
-	(*out)->locks.db = c->db;
 	(*out)->version = catalog->version;
 	if ((*out)->catalog != catalog)
 		take_catalog(*out, catalog);
@@ -73,11 +71,6 @@ const struct catalog *planner_catalog(const struct planner *p)
 struct query_conn *planner_conn(const struct planner *p)
 {
 	return p->conn;
-}
-
-struct locks *planner_locks(struct planner *p)
-{
-	return &p->locks;
 }
 
 enum query_code planner_need_probe(struct planner *p, struct query_error *error)

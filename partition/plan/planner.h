@@ -2,7 +2,6 @@
 #ifndef GRIZZLY_PARTITION_PLAN_PLANNER_H
 #define GRIZZLY_PARTITION_PLAN_PLANNER_H
 
-#include "common/partition/locks.h"
 #include "partition/plan/footprint.h"
 #include "partition/plan/plan.h"
 
@@ -28,7 +27,6 @@ struct planner {
 	struct footprint footprint;           /* its probe is NULL until it is needed */
 	struct partition_claim all;           /* of a fork, for its DDL */
 	struct query_conn *spare;             /* an empty connection in memory that read.c keeps; may be NULL */
-	struct locks locks;                   /* on conn */
 	struct known_plan known[KNOWN_PLANS]; /* by the hash of the text */
 	uint64_t checked_ms;                  /* when request_plan.c last brought the planner up to date */
 };

@@ -13,7 +13,7 @@
 
 #include "partition/read/select_scope.h"
 
-/* Who runs the subqueries outside FROM and WHERE: the partitions, or the router in the final SELECT. */
+/* Subqueries outside FROM and WHERE run either in the partitions or in the router's final SELECT. */
 enum split_subqueries { SPLIT_SEND_SUBQUERIES, SPLIT_KEEP_SUBQUERIES };
 
 struct split {

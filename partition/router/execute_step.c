@@ -7,7 +7,7 @@
 #include <stdlib.h>
 
 #include "common/base/container.h"
-#include "common/query/partition_rules/group_priv.h"
+#include "common/query/partition_rules/group.h"
 #include "common/transaction/conn_pool.h"
 #include "gateway/destinations.h"
 #include "partition/participant/step_statements.h"
@@ -42,9 +42,9 @@ static int look_for_prepared(struct query_conn *c, const struct step *step, stru
 	int rc;
 
 	reply->stamp = step->stamp != 0 ? step->stamp : UINT64_MAX;
-	rc = locks_each_conflict(&c->group->locks, &step->claim, note_holder, reply);
+	rc = locks_each_conflict(group_locks(c), &step->claim, note_holder, reply);
 	if (rc == SQLITE_OK && reply->status == STEP_STATUS_LOCKED && step->stamp == 0)
-		rc = locks_read_facts(&c->group->locks, step->id, &facts);
+		rc = locks_read_facts(group_locks(c), step->id, &facts);
 	reply->stamp = facts.clock;
 	return rc;
 }
@@ -93,7 +93,8 @@ static enum step_status run_checked(struct execute *x, struct query_conn *c)
 	}
 	if (reply->status != STEP_STATUS_OK)
 		return reply->status;
-	c->group->hooks.is_async = x->frontend->options.config->durability == DURABILITY_ASYNC;
+	group_set_hooks(c,
+			&(struct group_hooks){.is_async = x->frontend->options.config->durability == DURABILITY_ASYNC});
 	if (!step->is_whole)
 		group_continue(c, &step->claim);
 	else if (group_begin(c, &step->claim, &reply->error) != QUERY_OK)
@@ -185,7 +186,7 @@ enum query_code execute_step(struct front_worker *w, struct write_job *job, stru
 	if (step->op == (STEP_OP_RELEASE | STEP_OP_PINNED))
 		kept_cuts_release(w->frontend->cuts, step->id);
 	if (!(step->op & (STEP_OP_LOCKLESS | STEP_OP_RELEASE)) &&
-	    (rc = locks_read_facts(&w->locks, step->id, &facts)) != SQLITE_OK)
+	    (rc = locks_read_facts(group_locks(w->conn), step->id, &facts)) != SQLITE_OK)
 		return conn_error(w->conn, rc, error);
 	if ((x = malloc(sizeof(*x))) == NULL)
 		return query_error_set(error, QUERY_INTERNAL, "out of memory");

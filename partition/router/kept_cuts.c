@@ -41,7 +41,6 @@ struct advance {
 	struct kept_cut *cut;
 	const struct step *step;
 	struct query_conn *c;
-	struct locks *locks;
 	struct query_error *error;
 	uint64_t prepared_max; /* of the holders that find_prepared() accepts */
 	bool has_prepared;
@@ -87,14 +86,14 @@ static bool check(struct advance *a, int rc)
 static bool read_facts(struct advance *a, const struct store_hold *at, struct txn_id id, struct txn_facts *facts)
 {
 	store_read_at(a->c->db, at);
-	return check(a, locks_read_facts(a->locks, id, facts));
+	return check(a, locks_read_facts(group_locks(a->c), id, facts));
 }
 
 static bool visit_holders(struct advance *a, const struct partition_claim *claim,
 			  bool (*visit)(void *arg, const struct lock_holder *holder))
 {
 	store_read_at(a->c->db, &a->cut->hold);
-	return check(a, locks_each_conflict(a->locks, claim, visit, a));
+	return check(a, locks_each_conflict(group_locks(a->c), claim, visit, a));
 }
 
 static bool note_prepared(void *arg, const struct lock_holder *holder)
@@ -291,19 +290,20 @@ bool kept_cuts_release(struct kept_cuts *k, struct txn_id id)
 	return is_kept;
 }
 
-enum cut_progress kept_cuts_advance(struct kept_cuts *k, struct query_conn *c, struct locks *locks,
-				    const struct step *step, uint64_t row[CUT_COLUMNS], struct query_error *error)
+enum cut_progress kept_cuts_advance(struct kept_cuts *k, struct query_conn *c, const struct step *step,
+				    uint64_t row[CUT_COLUMNS], struct query_error *error)
 {
-	struct advance a = {.kept = k, .step = step, .c = c, .locks = locks, .error = error};
-	enum cut_progress progress = CUT_READY;
+	struct advance a = {.kept = k, .step = step, .c = c, .error = error};
+	enum cut_progress progress;
 
 	error->code = QUERY_OK;
+	if (step->keep_ms == 0) {
+		kept_cuts_release(k, step->id);
+		return CUT_READY;
+	}
 	pthread_mutex_lock(&k->mutex);
 	a.cut = find(k, step->id);
-	if (step->keep_ms > 0)
-		progress = advance(&a, row);
-	else if (a.cut != NULL)
-		drop(k, a.cut);
+	progress = advance(&a, row);
 	pthread_mutex_unlock(&k->mutex);
 	return progress;
 }

@@ -24,9 +24,9 @@ enum cut_progress {
 	CUT_FAILED,
 };
 
-/* Executes `clock` or `cut` as far as it can; either may be repeated. locks is on c, a reader outside a transaction. */
-enum cut_progress kept_cuts_advance(struct kept_cuts *k, struct query_conn *c, struct locks *locks,
-				    const struct step *step, uint64_t row[CUT_COLUMNS], struct query_error *error);
+/* Executes `clock` or `cut` as far as it can; either may be repeated. c is a reader outside a transaction. */
+enum cut_progress kept_cuts_advance(struct kept_cuts *k, struct query_conn *c, const struct step *step,
+				    uint64_t row[CUT_COLUMNS], struct query_error *error);
 
 bool kept_cuts_release(struct kept_cuts *k, struct txn_id id); /* false: this node does not keep it */
 

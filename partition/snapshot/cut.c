@@ -47,8 +47,8 @@ struct reading {
 	struct remote_asker asker;
 	struct partition_claim claim;
 	struct partition_set needed;
-	struct planner *here; /* not NULL: its connection may execute this partition's `clock` and `cut` */
-	bool needs_router;    /* no partition can run the request as it is */
+	struct query_conn *here; /* not NULL: this connection may execute this partition's `clock` and `cut` */
+	bool needs_router;       /* no partition can run the request as it is */
 	unsigned retries;
 	bool asks_once;      /* see group_reader */
 	enum step_kind kind; /* of the steps that are being sent */
@@ -116,8 +116,7 @@ static bool advance_here(struct reading *r, unsigned self)
 	struct query_error error;
 	struct step step;
 	bool is_ready = fill_step(r, self, &step) &&
-			kept_cuts_advance(r->cut->frontend->cuts, planner_conn(r->here), planner_locks(r->here), &step,
-					  r->rows[self], &error) == CUT_READY;
+			kept_cuts_advance(r->cut->frontend->cuts, r->here, &step, r->rows[self], &error) == CUT_READY;
 
 	claim_fini(&step.claim);
 	if (is_ready && !r->rows[self][CUT_HAS_PREPARED])
@@ -403,7 +402,7 @@ static enum query_code prepare_read(struct reading *r, struct query_conn *c, str
 		return code;
 	reader->partitions = r->needed;
 	catalog = planner_catalog(reader->planner);
-	r->here = r->cut->is_on_master && !r->cut->was_read ? reader->planner : NULL;
+	r->here = r->cut->is_on_master && !r->cut->was_read ? c : NULL;
 	code = r->cut->was_read ? resume(r, catalog) : take(r, catalog, keep_ms);
 	if (code != QUERY_OK || r->cut->is_single || !claim_add(&r->cut->resolved, &r->claim) || r->cut->resolved.all)
 		claim_fini(&r->cut->resolved);

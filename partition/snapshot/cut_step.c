@@ -30,15 +30,15 @@ struct cut_reader {
 static enum query_code replay(struct query_conn **out, const struct cut_reader *r, const struct query_conn *like,
 			      struct query_error *error)
 {
-	struct locks locks = {0};
+	sqlite3 *db = NULL;
 	struct errmsg em = {0};
 	struct query_conn *c;
 	enum query_code code;
 	int rc;
 
-	if (store_open_trial(frontend_get_options(r->frontend)->store, &locks.db, &em) != DB_OK ||
-	    query_conn_create(out, locks.db, &like->options, &em) != DB_OK) {
-		sqlite3_close(locks.db);
+	if (store_open_trial(frontend_get_options(r->frontend)->store, &db, &em) != DB_OK ||
+	    query_conn_create(out, db, &like->options, &em) != DB_OK) {
+		sqlite3_close(db);
 		return query_error_set(error, QUERY_INTERNAL, "%s", em.text);
 	}
 	c = *out;
@@ -49,8 +49,7 @@ static enum query_code replay(struct query_conn **out, const struct cut_reader *
 		rc = conn_control(c, CONN_BEGIN);
 	code = rc == SQLITE_OK ? QUERY_OK : conn_error(c, rc, error);
 	for (size_t i = 0; i < r->view.replay_count && code == QUERY_OK; i++)
-		code = steps_replay(c, &locks, r->view.replays[i], error);
-	locks_fini(&locks);
+		code = steps_replay(c, group_locks(c), r->view.replays[i], error);
 	c->guard.yields = like->guard.yields;
 	/* Otherwise a long LIKE pattern would roll the transaction back, and run the read again without it (pace.h). */
 	if (code == QUERY_OK && (rc = functions_install_patterns(c->db, &c->guard)) != SQLITE_OK)
@@ -174,7 +173,7 @@ void cut_step(struct front_request *req)
 		start_read(req);
 		return;
 	}
-	switch (kept_cuts_advance(w->frontend->cuts, w->conn, &w->locks, req->step, row, &error)) {
+	switch (kept_cuts_advance(w->frontend->cuts, w->conn, req->step, row, &error)) {
 	case CUT_READY:
 		answer_row(req, row);
 		break;

@@ -213,8 +213,8 @@ static void look_at_holders(struct recovery *r, bool is_master, uint64_t now_ms)
 	r->is_idle = is_master && lsn == r->seen_lsn && r->inquiries == NULL;
 	r->seen_lsn = lsn;
 	r->cursor = &r->inquiries;
-	if (is_master && locks_each_conflict(&r->worker->locks, &(struct partition_claim){.all = true}, note_holder,
-					     r) != SQLITE_OK) {
+	if (is_master && locks_each_conflict(group_locks(r->worker->conn), &(struct partition_claim){.all = true},
+					     note_holder, r) != SQLITE_OK) {
 		r->is_idle = false;
 		return; /* the requests that read this database report its errors */
 	}

@@ -267,6 +267,11 @@ int group_install(struct query_conn *c)
 	return sqlite3_create_function(c->db, "grizzly_owns", 1, SQLITE_UTF8 | SQLITE_DIRECTONLY, c, owns, NULL, NULL);
 }
 
+struct locks *group_locks(struct query_conn *c)
+{
+	return &c->group->locks;
+}
+
 void group_set_hooks(struct query_conn *c, const struct group_hooks *hooks)
 {
 	c->group->hooks = *hooks;

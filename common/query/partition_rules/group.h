@@ -20,7 +20,7 @@
  * with `all` or `ordinary` still waits for locks. */
 extern const struct partition_claim group_unchecked;
 
-/* Only the writer's connection has these. Each function may be NULL. */
+/* Only connections that write have these. Each function may be NULL. */
 struct group_hooks {
 	/* Proves that each trigger of a partitioned table stays on its row's key. */
 	enum query_code (*check_triggers)(struct query_conn *c, const struct catalog *catalog,
@@ -32,6 +32,9 @@ struct group_hooks {
 };
 
 void group_set_hooks(struct query_conn *c, const struct group_hooks *hooks);
+
+/* The connection's prepared statements for common/partition/locks.h. */
+struct locks *group_locks(struct query_conn *c);
 
 /* ---- the catalog; NULL means a plain cluster. It is valid until the next call on c; see catalog_ref(). */
 

@@ -109,7 +109,7 @@ def check_concurrent(g, key, far):
         s.run("COMMIT")
         g.ok("UPDATE a SET n = n - 1 WHERE k = %d AND i = 0" % k)
 
-    # What the client has seen counts, even if it was undone or was an error.
+    # COMMIT also verifies the results of statements that failed or were rolled back.
     undone, failed = begin(ADD % far, "SAVEPOINT s", READ % key, "ROLLBACK TO s"), begin(ADD % far)
     with fails("SQLITE_CONSTRAINT"):
         failed.run("UPDATE a SET n = n - %d WHERE k = %d" % (n + 4, key))
