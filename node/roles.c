@@ -376,7 +376,7 @@ enum db_err roles_submit(struct roles *r, struct write_job *job, struct errmsg *
 
 	pthread_rwlock_rdlock(&r->lock);
 	if (r->master != NULL)
-		err = disk_watch_is_low(r->env->disk) ? DB_FULL : master_submit(r->master, job);
+		err = disk_watch_is_low(r->env->disk) && !job->uses_reserve ? DB_FULL : master_submit(r->master, job);
 	pthread_rwlock_unlock(&r->lock);
 	if (err == DB_FULL) {
 		disk_watch_get_report(r->env->disk, &disk);

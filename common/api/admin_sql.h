@@ -4,7 +4,7 @@
  *   ADD REPLICA host:port [READONLY | NONVOTING]      REMOVE REPLICA host:port | nodeN      SHOW REPLICAS
  *   START FEED      STOP FEED      SHOW FEED      SHOW SINKS      REMOVE SINK name
  *   ADD PARTITION host:port[, host:port]...      ALTER PARTITION n ADDRESS host:port[, host:port]...
- *   REMOVE PARTITION n      REBALANCE PARTITIONS      SHOW PARTITIONS      ABANDON PARTITION n [CONFIRM]
+ *   REMOVE PARTITION n      REBALANCE PARTITIONS      STOP REBALANCE      SHOW PARTITIONS      ABANDON PARTITION n [CONFIRM]
  *
  * In any case, with comments and semicolons around, the address bare or in quotes. Each is a request of its own,
  * without parameters. Pure.
@@ -32,6 +32,7 @@ enum admin_kind {
 	ADMIN_ALTER_PARTITION,
 	ADMIN_REMOVE_PARTITION,
 	ADMIN_REBALANCE_PARTITIONS,
+	ADMIN_STOP_REBALANCE,
 	ADMIN_SHOW_PARTITIONS,
 	ADMIN_ABANDON_PARTITION,
 	ADMIN_KIND_COUNT

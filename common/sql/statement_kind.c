@@ -52,7 +52,7 @@ enum sql_kind sql_kind_of(const char *sql, const char *end)
 	case SQL_ALTER:
 		return sql_take(&l, "PARTITION") ? SQL_MEMBERSHIP : kind;
 	case SQL_FEED:
-		return sql_take(&l, "FEED") ? kind : SQL_OTHER;
+		return sql_take(&l, "FEED") ? kind : sql_take(&l, "REBALANCE") ? SQL_MEMBERSHIP : SQL_OTHER;
 	case SQL_VACUUM: /* VACUUM [schema] [INTO file]: whatever follows the schema counts as INTO */
 		first = sql_token_take(&l);
 		second = sql_token_take(&l);

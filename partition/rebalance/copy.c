@@ -403,6 +403,10 @@ enum query_code change_commit(struct mover *m, const struct catalog *catalog, st
 	struct buf sql = {0};
 
 	next->version = catalog->version + 1;
+	if (copy ==
+	    NULL) /* A copy under way restarts with the new version, and its targets must first delete its rows. */
+		buf_printf(&sql, "UPDATE _grizzly_intake SET filled = %" PRIu64 " WHERE abs(filled) = %" PRIu64 ";",
+			   next->version, catalog->version);
 	change_put_sql(&sql, next);
 	while (code == QUERY_OK && (code = lock_when_ready(m, catalog, copy)) == QUERY_OK) {
 		if (copy != NULL)

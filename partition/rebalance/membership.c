@@ -72,8 +72,9 @@ static enum query_code check_no_move(struct change *c)
 {
 	if (!catalog_is_moving(c->catalog))
 		return QUERY_OK;
-	query_error_set(&c->m->error, QUERY_CONFLICT,
-			"buckets are moving; wait until SHOW PARTITIONS shows every partition as up");
+	query_error_set(
+	    &c->m->error, QUERY_CONFLICT,
+	    "buckets are moving; wait until SHOW PARTITIONS shows every partition as up, or run STOP REBALANCE");
 	c->m->error.reason = QUERY_REASON_CHANGE_IN_PROGRESS;
 	return QUERY_CONFLICT;
 }
@@ -278,13 +279,25 @@ static enum query_code alter(struct change *c)
 	    "only the partitions that answer have the new addresses; repeat the statement later: %.300s", why.message);
 }
 
-/* ---- REBALANCE PARTITIONS and REMOVE PARTITION */
+/* ---- REBALANCE PARTITIONS, REMOVE PARTITION and STOP REBALANCE */
+
+/* Cancels the moves to one partition, or with 0 to all. The partitions stay marked as moving, so each one still has its
+ * turn, in which it deletes the rows that it does not own. */
+static void cancel_moves(struct catalog *next, unsigned target)
+{
+	for (unsigned bucket = 0; bucket < PARTITION_BUCKETS; bucket++)
+		if (target == 0 || next->targets[bucket] == target)
+			next->targets[bucket] = next->owners[bucket];
+	if (next->leaving == target || shares_count(next->targets, next->leaving) > 0)
+		next->leaving = 0;
+}
 
 static enum query_code rebalance(struct change *c)
 {
 	struct mover *m = c->m;
 	struct catalog next = *c->catalog;
-	struct partition_set staying = next.members, changed;
+	struct partition_set staying = next.members;
+	const bool is_empty = c->number != 0 && shares_count(next.owners, c->number) == 0;
 	unsigned buckets = 0;
 
 	if (c->kind == ADMIN_REMOVE_PARTITION && c->number == 1)
@@ -292,19 +305,23 @@ static enum query_code rebalance(struct change *c)
 				       "partition 1 cannot be removed, because it has the ordinary tables");
 	if (c->kind == ADMIN_REMOVE_PARTITION && check_number(c) != QUERY_OK)
 		return m->error.code;
-	snprintf(c->message, ERRMSG_TEXT_MAX, "buckets are already moving; see SHOW PARTITIONS");
-	if (catalog_is_moving(&next))
-		return c->number == 0 || c->number == next.leaving ? QUERY_OK : check_no_move(c);
 	partition_set_remove(&staying, c->number);
-	changed = shares_equalize(next.targets, staying);
-	for (unsigned p = 0; (p = partition_set_next(changed, p)) != 0;)
-		next.partitions[p].is_moving = true;
+	if (c->kind == ADMIN_STOP_REBALANCE || (is_empty && catalog_is_moving(&next))) {
+		cancel_moves(&next, c->number);
+	} else if (catalog_is_moving(&next)) {
+		snprintf(c->message, ERRMSG_TEXT_MAX, "buckets are already moving; see SHOW PARTITIONS");
+		return c->number == 0 || c->number == next.leaving ? QUERY_OK : check_no_move(c);
+	} else {
+		const struct partition_set changed = shares_equalize(next.targets, staying);
+
+		for (unsigned p = 0; (p = partition_set_next(changed, p)) != 0;)
+			next.partitions[p].is_moving = true;
+		next.leaving = is_empty ? 0 : c->number;
+	}
 	for (unsigned bucket = 0; bucket < PARTITION_BUCKETS; bucket++)
 		buckets += next.owners[bucket] != next.targets[bucket];
 	snprintf(c->message, ERRMSG_TEXT_MAX, "moving %u buckets; see SHOW PARTITIONS", buckets);
-	if (partition_set_has(changed, c->number)) {
-		next.leaving = c->number;
-	} else if (c->number != 0) {
+	if (is_empty) {
 		/* It has no rows of its own, so it can go at once, even if it is lost. */
 		next.members = staying;
 		if (mover_greet(m, c->catalog, partition_set_of(c->number)) != QUERY_OK) {
@@ -315,8 +332,11 @@ static enum query_code rebalance(struct change *c)
 		snprintf(c->message, ERRMSG_TEXT_MAX, "partition %u was removed; moving %u buckets", c->number,
 			 buckets);
 	} else if (buckets == 0) {
-		snprintf(c->message, ERRMSG_TEXT_MAX, "the buckets are already evenly distributed");
-		return QUERY_OK;
+		snprintf(c->message, ERRMSG_TEXT_MAX, "%s",
+			 c->kind == ADMIN_STOP_REBALANCE ? "no further buckets will move; see SHOW PARTITIONS"
+							 : "the buckets are already evenly distributed");
+		if (memcmp(next.targets, c->catalog->targets, sizeof(next.targets)) == 0)
+			return QUERY_OK;
 	}
 	return change_commit(m, c->catalog, &next, NULL);
 }

@@ -269,6 +269,7 @@ static void run_job(struct mover *m)
 	static const char *const actions[ADMIN_KIND_COUNT] = {[ADMIN_ADD_PARTITION] = "add partition",
 							      [ADMIN_ALTER_PARTITION] = "alter partition",
 							      [ADMIN_REMOVE_PARTITION] = "remove partition",
+							      [ADMIN_STOP_REBALANCE] = "stop rebalance",
 							      [ADMIN_REBALANCE_PARTITIONS] = "rebalance partitions"};
 	const struct admin_statement s = *m->job->statement; /* the job may be answered and freed before it ends */
 	char message[ERRMSG_TEXT_MAX] = "", detail[ERRMSG_TEXT_MAX], by[AUDIT_BY_MAX];

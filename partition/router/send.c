@@ -16,6 +16,7 @@
 #include "common/client/retry.h"
 #include "gateway/destinations.h"
 #include "gateway/forward/front_fetch.h"
+#include "partition/participant/intake.h"
 
 #define PAUSE_MS 5
 #define CHECK_MS 100
@@ -137,6 +138,17 @@ static void try_later(struct step_call *call, bool is_worthwhile)
 
 /* ---- this node's writer */
 
+/* Steps that add no client's rows may use the disk's reserve: reads need the clock and the end of prepared
+ * transactions, and an admin may stop the move that fills the disk. */
+static bool may_use_reserve(const struct step *step)
+{
+	bool is_own = step->kind != STEP_KIND_INTAKE || step->op == INTAKE_SWEEP;
+
+	for (size_t i = 0; is_own && i < step->statement_count; i++)
+		is_own = step->statements[i].is_trusted;
+	return is_own;
+}
+
 enum query_code step_submit(struct front_worker *w, struct write_job *job, struct query_error *error)
 {
 	const struct role_functions *role = &frontend_get_options(w->frontend)->role;
@@ -147,6 +159,7 @@ enum query_code step_submit(struct front_worker *w, struct write_job *job, struc
 		return execute_step(w, job, error);
 	if (job->step->kind == STEP_KIND_FINISH)
 		job->deadline_ms += DAY_MS; /* it must succeed, even if its sender stops waiting */
+	job->uses_reserve = may_use_reserve(job->step);
 	err = role->submit(role->roles, job, &em);
 	if (err == DB_OK)
 		return QUERY_OK;

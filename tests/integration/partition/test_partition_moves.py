@@ -263,3 +263,53 @@ def statements_are_checked_and_audited(ctx):
     assert [(p["address"], p["buckets"]) for p in g.show(at=2)] == [(address(first), 2048), (address(second), 2048)]
     third = ctx.cluster(replicas=0, data_dir=third.data_dir, settings={"cluster": third.config["cluster"]}).start()
     third.wait(lambda: not third.query("SELECT * FROM sqlite_schema").ok, 10, "partition 3 to learn that it has left")
+
+
+def set_full(c, is_full):
+    c.stop()
+    c.config["store"]["low_space_bytes"] = is_full << 40
+    c.write_config()
+    c.start()
+    c.wait(lambda: c.node_status("node1")["low_space"] == is_full, 10, "the node to check its disk")
+
+
+@scenario(start=False, cases={"by_removing_a_lost_target": (True,), "by_stop_rebalance": (False,)})
+def a_move_is_cancelled(ctx, is_lost):
+    """Partition 3's full disk blocks the move, after partition 2 has got the first rows."""
+    g = Group(ctx, 1)
+    g.ok("CREATE TABLE t(id INTEGER PRIMARY KEY); ALTER TABLE t PARTITION BY (id);"
+         "INSERT INTO t SELECT key + 1 FROM json_each(?)", [json.dumps([0] * 200)])
+    for c in g.start_empty(2):
+        g.add(c)
+    set_full(g[3], True)
+    g.ok("REBALANCE PARTITIONS")
+    g[2].wait(lambda: stored(g[2], "SELECT count(*) FROM t"), 30, "copies in partition 2")
+    g[3].stop()
+    g.ok("DELETE FROM t WHERE id IN %s" % (tuple(range(101)),))
+    if not is_lost:
+        g[3].start()
+    g.ok("REMOVE PARTITION 3" if is_lost else "STOP REBALANCE")
+    g[1].wait(lambda: all(p["state"] == "up" for p in g.show()), 30, "the move to end")
+    assert [p["buckets"] for p in g.show()] == ([2731, 1365] if is_lost else [4096, 0, 0])
+    assert g.query("SELECT count(*), min(id) FROM t", at=2).rows == [[100, 101]]
+    assert sum(stored(g[n], "SELECT count(*) FROM t") for n in (1, 2)) == 100
+    if not is_lost:
+        set_full(g[3], False)
+    g.ok("ALTER TABLE t ADD v")
+    g.rebalance()
+    assert g.query("SELECT count(*) FROM t").value == 100
+
+
+@scenario(start=False)
+def a_full_disk_stops_no_read(ctx):
+    g = Group(ctx, 3)
+    g.ok("CREATE TABLE t(id INTEGER PRIMARY KEY, n); ALTER TABLE t PARTITION BY (id)")
+    keys = {n: g.keys_of(n, "t", "id")[0] for n in g.clusters}
+    g.ok("INSERT INTO t VALUES (?, 1), (?, 1), (?, 1)", list(keys.values()))
+    set_full(g[2], True)
+    for source, target in (2, 1), (1, 2), (1, 3), (3, 1):
+        answer = g.query("UPDATE t SET n = n - 1 WHERE id = %d; UPDATE t SET n = n + 1 WHERE id = %d"
+                         % (keys[source], keys[target]))
+        assert "no space left" in answer.message if 2 in (source, target) else answer.ok, answer
+        assert g.query("SELECT sum(n) FROM t", at=source).value == 3
+    assert g[2].client().request("GET", "/dump").text.count("INSERT") > 0
