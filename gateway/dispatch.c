@@ -90,6 +90,8 @@ static void add_group(struct route_facts *f, const struct front_request *req)
 	if (catalog == NULL)
 		return;
 	f->place = ROWS_UNPLANNED;
+	if (f->min_lsn != 0 && http_is_subrequest(req->http)) /* barrier.c waits for an LSN of this partition. */
+		return;
 	f->min_lsn = 0;
 	if (f->consistency == QUERY_SESSION)
 		f->consistency = QUERY_LINEARIZABLE;

@@ -210,5 +210,6 @@ struct http_request *http_subrequest_create(struct http_request *parent, const v
 void http_subrequest_pause(struct http_request *sub, bool paused);
 /* As if its client had gone: no more on_body; on_end follows, but not within this call. */
 void http_subrequest_cancel(struct http_request *sub);
+bool http_is_subrequest(const struct http_request *req);
 
 #endif

@@ -55,3 +55,8 @@ void http_subrequest_end(struct http_request *sub, bool whole)
 	free(sub);
 	handler.on_end(handler.arg, whole);
 }
+
+bool http_is_subrequest(const struct http_request *req)
+{
+	return req->parent != NULL;
+}

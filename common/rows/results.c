@@ -16,7 +16,7 @@
 #include "common/rows/rows_reader.h"
 
 enum { FORM_OBJECTS = 1, FORM_INTEGER_TEXTS = 2, FORM_STATEMENTS = 4 };
-enum { RESULT_EVERYWHERE = 1, RESULT_WRITES = 2 };
+enum { RESULT_EVERYWHERE = 1, RESULT_WRITES = 2, RESULT_HIDES_ROWID = 4 };
 
 void results_begin(struct buf *list, const struct query_request *request)
 {
@@ -30,7 +30,8 @@ void results_add(struct buf *list, const struct step_result *r)
 {
 	const uint64_t numbers[] = {r->index,
 				    r->piece,
-				    (r->is_everywhere ? RESULT_EVERYWHERE : 0) | (r->writes ? RESULT_WRITES : 0),
+				    (r->is_everywhere ? RESULT_EVERYWHERE : 0) | (r->writes ? RESULT_WRITES : 0) |
+					(r->hides_rowid ? RESULT_HIDES_ROWID : 0),
 				    (uint64_t)r->changes,
 				    (uint64_t)r->last_rowid,
 				    (uint64_t)r->total_changes,
@@ -50,6 +51,7 @@ static void read_result(struct rd *in, struct step_result *r)
 	flags = typed_number_read(in);
 	r->is_everywhere = flags & RESULT_EVERYWHERE;
 	r->writes = flags & RESULT_WRITES;
+	r->hides_rowid = flags & RESULT_HIDES_ROWID;
 	r->changes = (int64_t)typed_number_read(in);
 	r->last_rowid = (int64_t)typed_number_read(in);
 	r->total_changes = (int64_t)typed_number_read(in);
@@ -165,6 +167,7 @@ static enum query_code merge(struct step_result *merged, struct buf *rows, const
 		merged->is_everywhere = piece->is_everywhere;
 		merged->piece = piece->piece;
 		merged->writes |= piece->writes;
+		merged->hides_rowid |= piece->hides_rowid;
 		merged->changes = (int64_t)((uint64_t)merged->changes + (uint64_t)piece->changes);
 		merged->total_changes = (int64_t)((uint64_t)merged->total_changes + (uint64_t)piece->total_changes);
 		if (piece->last_rowid != 0)

@@ -482,9 +482,12 @@ static bool put_typed_rows(struct as_query *q, const struct step_result *result)
 static bool put_typed(void *arg, const struct step_result *result)
 {
 	struct stream_run *run = ((struct as_query *)arg)->run;
-	int64_t *last_rowid = &run->at.state.conn.counters.last_rowid;
+	struct counter_values *counters = &run->at.state.conn.counters;
 
-	*last_rowid = result->last_rowid != 0 ? result->last_rowid : *last_rowid;
+	if (result->last_rowid != 0) {
+		counters->last_rowid = result->last_rowid;
+		counters->rowid_is_hidden = result->hides_rowid && run->at.state.begin == BEGIN_CONCURRENT;
+	}
 	if (run_statement(run).sql == NULL)
 		return false;
 	if (run_current(run)->kind != STEP_SEQUENCE) {
@@ -492,7 +495,8 @@ static bool put_typed(void *arg, const struct step_result *result)
 			step_answer_begin_result(&run->answer, run->at.step, &(struct result_columns){0});
 		else if (!put_typed_rows(arg, result))
 			return false;
-		step_answer_end_result(&run->answer, run->at.step, result->changes, last_rowid);
+		step_answer_end_result(&run->answer, run->at.step, result->changes,
+				       counters->rowid_is_hidden ? NULL : &counters->last_rowid);
 	}
 	run_pass_statement(run);
 	return true;

@@ -248,6 +248,10 @@ void watch_on_request(void *arg, struct http_request *http)
 		for (size_t i = 0; i < w->query->statement_count; i++)
 			w->has_pragma = w->has_pragma || strcasestr(w->query->statements[i].sql, "pragma") != NULL;
 		w->lsn = options.resume_lsn;
+		if (options.min_lsn != 0 && frontend_get_catalog(http) != NULL) {
+			w->lsn = options.min_lsn; /* It may be another partition's, which this node never reaches. */
+			options.min_lsn = 0;
+		}
 		live_start(&w->live, &kind, http, &options);
 	} else {
 		http_reply_error(http, &w->error);

@@ -95,6 +95,7 @@ static enum statements_end run_clients(struct query_conn *c, const struct step *
 			      .hides_rowids = rows != NULL,
 			      .error = error};
 	enum execution_end end;
+	bool is_same;
 
 	counters_set(&c->counters, &(struct counter_values){s->last_rowid, s->changes, s->total_changes, true});
 	counters_begin_statement(&c->counters);
@@ -107,12 +108,14 @@ static enum statements_end run_clients(struct query_conn *c, const struct step *
 		result->changes = sqlite3_changes64(c->db);
 		result->inserts_zero = sqlite3_last_insert_rowid(c->db) == 0;
 		result->last_rowid = counters_end_statement(&c->counters);
+		result->hides_rowid = result->last_rowid != 0 && c->counters.rowid_is_hidden;
 	}
 	if (end != EXECUTION_DONE && end != EXECUTION_FAILED)
 		return STATEMENTS_STOPPED;
 	if (!conn_in_transaction(c)) /* OR ROLLBACK */
 		return STATEMENTS_FAILED;
-	if (rows != NULL && ((s->shown != 0 && s->shown != x.shown) || (s->must_fail && end == EXECUTION_DONE))) {
+	is_same = s->shown == 0 || s->shown == x.shown || s->shown == (x.shown ^ (uint64_t)result->last_rowid);
+	if (rows != NULL && (!is_same || (s->must_fail && end == EXECUTION_DONE))) {
 		query_error_set(error, QUERY_CONFLICT, "the result of an earlier statement has changed%s",
 				result->last_rowid != 0 && !s->must_fail ? RESERVED_ROWIDS_HINT : "");
 		return STATEMENTS_CHANGED;

@@ -237,6 +237,8 @@ static enum query_code check_place(const struct plan_walk *walk, const struct st
 		return query_error_set(error, QUERY_BAD_REQUEST, RUN_ONE_IN_EACH);
 	if (s->alone && (walk->index > 0 || !is_last || r->statement_count > 1))
 		return query_error_set(error, QUERY_BAD_REQUEST, RUN_VACUUM_ALONE);
+	if (s->alone && r->request_id != NULL)
+		return query_error_set(error, QUERY_BAD_REQUEST, CONN_ALONE_WITH_ID);
 	return QUERY_OK;
 }
 

@@ -255,6 +255,8 @@ static enum plan_action plan_change(struct keying *k)
 	plan->claim.ordinary = plan->claim.ordinary || count_partitions(k) == 0;
 	if (count_partitions(k) == 1)
 		return PLAN_ONE;
+	if (write_form_repeats_alias(form))
+		return PLAN_REWRITE;
 	return footprint_follows_root(&k->p->footprint, plan->statement.sql, plan->statement.sql_len) ? PLAN_EACH
 												      : PLAN_REWRITE;
 }

@@ -94,7 +94,8 @@ enum query_code planner_need_probe(struct planner *p, struct query_error *error)
 /* Tables come first, and a virtual table creates its own shadow tables. SQLite lets nobody create its own tables. */
 #define SCHEMA_SQL                                                                                                     \
 	"SELECT CASE name WHEN 'sqlite_stat1' THEN 'ANALYZE sqlite_schema' WHEN 'sqlite_sequence' THEN "               \
-	"'CREATE TABLE _grizzly_x(x INTEGER PRIMARY KEY AUTOINCREMENT); DROP TABLE _grizzly_x' ELSE sql END, name "    \
+	"'CREATE TABLE _grizzly_x(x INTEGER PRIMARY KEY AUTOINCREMENT); DROP TABLE _grizzly_x' ELSE sql END, "         \
+	"iif(type = 'table', name, NULL) "                                                                             \
 	"FROM main.sqlite_schema WHERE sql NOT NULL AND name NOT GLOB 'sqlite_stat[234]' AND tbl_name NOT IN "         \
 	"(SELECT name FROM pragma_table_list WHERE type = 'shadow') ORDER BY type <> 'table', rowid"
 

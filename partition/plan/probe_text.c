@@ -51,6 +51,32 @@ bool token_names_rowid(const struct sql_token *t)
 	return sql_token_is_named(t, "rowid") || sql_token_is_named(t, "oid") || sql_token_is_named(t, "_rowid_");
 }
 
+bool token_is_current_time(const struct sql_token *t)
+{
+	return sql_token_is_any(t, "CURRENT_DATE CURRENT_TIME CURRENT_TIMESTAMP");
+}
+
+/* The functions of time read the clock for 'now', and also if they get no time: date(), strftime('%s'). */
+bool text_may_read_clock(struct sql_lexer l)
+{
+	struct sql_token t;
+
+	while (sql_token_next(&l, &t)) {
+		struct sql_lexer rest = l;
+
+		if (token_is_current_time(&t) || sql_token_is_named(&t, "now") || sql_token_is_named(&t, "subsec"))
+			return true;
+		if (sql_token_is_any(&t, "count last_insert_rowid changes total_changes OVER IN") ||
+		    !sql_take_mark(&rest, '('))
+			continue;
+		if (sql_token_is_named(&t, "strftime"))
+			sql_token_take(&rest);
+		if (sql_take_mark(&rest, ')') && !sql_take(&rest, "OVER"))
+			return true;
+	}
+	return false;
+}
+
 /* ---- rewriting */
 
 /* The part that a token plays for the literal after it. A literal is replaced only where it is certainly an operand.

@@ -49,5 +49,7 @@ bool probe_slot_take(struct probe_slot *slot, sqlite3_stmt *stmt, int *param, st
 
 /* Whether the token is one of the rowid's three names. */
 bool token_names_rowid(const struct sql_token *t);
+bool token_is_current_time(const struct sql_token *t);
+bool text_may_read_clock(struct sql_lexer l);
 
 #endif

@@ -48,6 +48,22 @@ int write_form_find_columns(const struct sql_outline *f, sqlite3 *db, const stru
 	return sql_close(&q);
 }
 
+bool write_form_repeats_alias(const struct sql_outline *f)
+{
+	for (struct sql_lexer l = f->from; !clause_is_empty(l); sql_take_join(&l)) {
+		struct sql_token schema, alias = {0};
+
+		if (!sql_take_parentheses(&l)) {
+			alias = sql_take_qualified(&l, &schema);
+			sql_take_parentheses(&l);
+		}
+		sql_take_alias(&l, &alias);
+		if (sql_token_is_name(&alias) && sql_token_same_name(&alias, &f->alias))
+			return true;
+	}
+	return false;
+}
+
 /* ---- changing */
 
 static void put_text(struct buf *out, const char *start, const char *end)

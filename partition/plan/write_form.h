@@ -15,6 +15,9 @@
 int write_form_find_columns(const struct sql_outline *f, sqlite3 *db, const struct catalog_table *table, int *key,
 			    int *id);
 
+/* Whether a table in the FROM clause of an UPDATE has the target's alias, which then cannot qualify a column. */
+bool write_form_repeats_alias(const struct sql_outline *f);
+
 /* After an opening parenthesis, SQLite takes the name "with" for the keyword. If the span begins with that name, this
  * takes it and appends it in quotes. */
 void write_form_quote_with(struct buf *out, struct sql_lexer *span);

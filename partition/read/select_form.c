@@ -2,6 +2,7 @@
 #include "partition/read/select_form.h"
 
 #include "common/base/array.h"
+#include "partition/plan/probe_text.h"
 
 #define TRANSPARENT "CAST likely unlikely likelihood" /* these may pass on an affinity or a collation */
 
@@ -71,15 +72,10 @@ bool select_may_use_json(struct sql_lexer l)
 	return sql_has_word(l.p, l.end, "json") || memmem(l.p, (size_t)(l.end - l.p), "->", 2) != NULL;
 }
 
-static bool is_current_time(const struct sql_token *t)
-{
-	return sql_token_is_any(t, "CURRENT_DATE CURRENT_TIME CURRENT_TIMESTAMP");
-}
-
 /* A name in single quotes is a string unless it is qualified, and a few keywords never name a column. */
 bool select_may_be_column(const struct sql_token *t)
 {
-	return sql_token_is_name(t) && *t->start != '\'' && !sql_token_is_word(t, "NULL") && !is_current_time(t);
+	return sql_token_is_name(t) && *t->start != '\'' && !sql_token_is_word(t, "NULL") && !token_is_current_time(t);
 }
 
 struct token_range select_without_alias(const struct select_form *f, struct token_range term)
@@ -93,17 +89,6 @@ struct token_range select_without_alias(const struct select_form *f, struct toke
 	else if (before->kind != SQL_TOKEN_MARK || sql_token_is_mark(before, ')'))
 		term.to--;
 	return term;
-}
-
-/* The functions of time read the clock for 'now', and also if they get no time: date(), strftime('%s'). */
-bool select_may_read_clock(const struct select_form *f, struct token_range r)
-{
-	for (size_t i = r.from; i < r.to; i++)
-		if (is_current_time(select_token(f, i)) || sql_token_is_named(select_token(f, i), "now") ||
-		    (select_is_mark(f, i, '(') && !select_is_word(f, i - 1, "count") &&
-		     select_is_mark(f, i + 1 + select_is_word(f, i - 1, "strftime"), ')')))
-			return true;
-	return false;
 }
 
 /* A scalar subquery has the affinity of its result column, so that must begin with a function call. */

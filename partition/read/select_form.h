@@ -63,7 +63,6 @@ bool select_has_word(const struct select_form *f, struct token_range r, const ch
 bool select_has_subquery(const struct select_form *f, struct token_range r);
 bool select_subquery_at(const struct select_form *f, size_t i); /* i is its parenthesis */
 bool select_may_be_column(const struct sql_token *t);
-bool select_may_read_clock(const struct select_form *f, struct token_range r);
 bool select_may_use_json(struct sql_lexer text);
 /* Whether an expression certainly has no affinity and no collation, unlike a column, a CAST or a COLLATE. */
 bool select_is_computed(const struct select_form *f, struct token_range r);

@@ -6,6 +6,7 @@
 #include "common/sql/cursor.h"
 #include "common/sql/literal.h"
 #include "partition/plan/parameters.h"
+#include "partition/plan/probe_text.h"
 
 /* ---- columns */
 
@@ -442,8 +443,8 @@ bool scope_read(struct select_scope *s, const struct select_context *context, st
 
 	*s = (struct select_scope){.context = *context};
 	if (!select_form_read(&s->f, select.p, (size_t)(select.end - select.p)) ||
-	    (context->depth > 0 &&
-	     (select_may_read_clock(&s->f, s->f.clauses[CLAUSE_SELECT]) || !scope_is_uncorrelated(s, select))))
+	    (context->depth > 0 && (text_may_read_clock(select_span(&s->f, s->f.clauses[CLAUSE_SELECT])) ||
+				    !scope_is_uncorrelated(s, select))))
 		return false;
 	s->source = select_span(&s->f, s->f.clauses[CLAUSE_FROM]);
 	where = select_span(&s->f, s->f.clauses[CLAUSE_WHERE]);

@@ -100,6 +100,18 @@ static bool is_special(struct splitting *s, const struct sql_token *name)
 	return false;
 }
 
+/* min() and max() pass on the JSON subtype, which an enclosing JSON function would miss in a gathered column. */
+static bool passes_json(const struct select_form *f, const struct call *call)
+{
+	if (call->aggregate < MIN || !select_may_use_json(select_span(f, call->arguments)))
+		return false;
+	for (size_t i = 1; i < call->arguments.from; i++)
+		if (f->tokens[i].next > call->arguments.to &&
+		    select_may_use_json(select_span(f, (struct token_range){i - 1, i})))
+			return true;
+	return false;
+}
+
 static bool has_partial_form(const struct splitting *s, const struct call *call)
 {
 	const struct select_form *f = &s->scope.f;
@@ -116,9 +128,11 @@ static bool has_partial_form(const struct splitting *s, const struct call *call)
 			return false; /* an alias in double quotes would silently become a string in the partial SELECT */
 		}
 	}
+	if (passes_json(f, call))
+		return false;
 	if (call->is_distinct)
 		return has_column && call->aggregate < MIN && call->rest.to == call->arguments.to + 1 &&
-		       !select_may_read_clock(f, call->arguments);
+		       !text_may_read_clock(select_span(f, call->arguments));
 	/* These forms keep the collation of a column. */
 	return call->aggregate < MIN || !(select_is_mark(f, first, '+') || select_is_mark(f, first, '(') ||
 					  select_is_word(f, first, "CAST") || select_is_word(f, first, "ALL"));
@@ -533,9 +547,9 @@ static bool may_group_by_time(struct splitting *s)
 
 	while ((s->scope.f.is_distinct || !range_is_empty(s->scope.f.clauses[CLAUSE_GROUP])) &&
 	       select_take_term(&s->scope.f, &list, &term))
-		if (select_may_read_clock(&s->scope.f, term) && mode_of(s, term) == MODE_PLAIN)
+		if (text_may_read_clock(select_span(&s->scope.f, term)) && mode_of(s, term) == MODE_PLAIN)
 			return true;
-	return select_may_read_clock(&s->scope.f, s->scope.f.clauses[CLAUSE_GROUP]);
+	return text_may_read_clock(select_span(&s->scope.f, s->scope.f.clauses[CLAUSE_GROUP]));
 }
 
 static bool keeps_subquery(const struct splitting *s, enum sql_clause c)

@@ -37,6 +37,7 @@ void stream_end_txn(struct hrana *h, enum txn_state after)
 		state->conn = t->before;
 	state->conn.switched[SWITCH_FOREIGN_KEYS] = t->before.switched[SWITCH_FOREIGN_KEYS];
 	state->conn.switched[SWITCH_DEFER_FOREIGN_KEYS] = false;
+	state->conn.counters.rowid_is_hidden = false;
 	state->txn = after;
 	stream_txn_free(t, h->req->worker);
 	h->stream->in_group = NULL;
@@ -84,6 +85,7 @@ static bool try_on_worker(struct hrana *h, const struct query_statement *stateme
 			      .wants_rows = step->kind != STEP_SEQUENCE && !step->omits_rows,
 			      .answer = step->kind != STEP_SEQUENCE ? &run->answer : NULL,
 			      .step = run->at.step,
+			      .hides_rowids = t != NULL,
 			      .error = &run->error};
 	enum execution_end end = EXECUTION_FATAL;
 
@@ -253,6 +255,8 @@ bool hrana_run_in_group(struct hrana *h)
 				    statement.sql + statement.sql_len};
 	const enum statement_need need = statement_need_of(&statement);
 	const bool explains = sql_take(&(struct sql_lexer){l.p, l.end}, "EXPLAIN PARTITIONS");
+	const bool reveals_rowid =
+	    run->at.state.conn.counters.rowid_is_hidden && sql_has_word(l.p, l.end, "last_insert_rowid");
 
 	run->next = PLACE_READER;
 	if (run->stream->temporaries.len > 0) {
@@ -268,7 +272,7 @@ bool hrana_run_in_group(struct hrana *h)
 		return ask_query(h);
 	if (sql_is_control(text.kind))
 		return run_control(h, &statement, &text);
-	if (need == NEEDS_NO_ROWS && try_on_worker(h, &statement))
+	if (need == NEEDS_NO_ROWS && !reveals_rowid && try_on_worker(h, &statement))
 		return true;
 	return run->at.state.txn == TXN_NONE ? run_alone(h, l, need == NEEDS_TO_WRITE)
 					     : run_in_transaction(h, need == NEEDS_TO_WRITE);

@@ -364,6 +364,7 @@ static void on_executed(struct stream_call *c)
 
 	if (as_query_put_results(&h->run, h->req->worker->conn, &c->call.results, &h->run.error) != QUERY_OK)
 		h->run.next = PLACE_FAILED;
+	group_txn_counters(c->t->txn)->rowid_is_hidden = h->run.at.state.conn.counters.rowid_is_hidden;
 	h->run.at.state.conn.counters = *group_txn_counters(c->t->txn);
 	for (size_t i = 0; i < c->batch.statement_count; i++)
 		h->run.stream->log.end.bytes += statement_copy_size(&c->batch.statements[i]);

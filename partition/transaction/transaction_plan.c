@@ -14,6 +14,7 @@
 #include "common/query/ddl/schema_edit.h"
 #include "common/query/typed_rows.h"
 #include "common/rows/results.h"
+#include "partition/plan/probe_text.h"
 #include "partition/snapshot/cut.h"
 #include "partition/transaction/transaction_priv.h"
 #include "partition/write/rewrite_write.h"
@@ -342,6 +343,18 @@ static bool may_reserve(const struct group_txn *t, const struct statement_plan *
 	       sql_outline_head(s->sql, s->sql + s->sql_len).verb == VERB_INSERT;
 }
 
+/* Once last_insert_rowid() has revealed a hidden rowid, the commit must get the same (see step_result.hides_rowid). */
+static void reveal_rowid(struct group_txn *t)
+{
+	for (struct log_entry *e = t->entries + t->count; e > t->entries;) {
+		if (!(--e)->has_inserted || e->result.last_rowid != t->op.running.last_rowid)
+			continue;
+		e->s.shown ^= e->result.rowid_is_hidden ? (uint64_t)e->result.last_rowid : 0;
+		e->result.rowid_is_hidden = false;
+		return;
+	}
+}
+
 static enum query_code add_statement(struct group_txn *t, struct planner *planner, const struct statement_plan *plan)
 {
 	struct source source = {.t = t, .at = t->count};
@@ -364,6 +377,8 @@ static enum query_code add_statement(struct group_txn *t, struct planner *planne
 	t->op.has_begin |= plan->kind == SQL_BEGIN;
 	if (plan->uses_counters) {
 		txn_count(t, source.at);
+		if (t->commit.is_lockless && strcasestr(plan->statement.sql, "last_insert_rowid") != NULL)
+			reveal_rowid(t);
 		e->s.last_rowid = t->op.running.last_rowid;
 		e->s.changes = t->op.running.changes;
 		e->s.total_changes = t->op.running.total_changes;
@@ -489,12 +504,12 @@ static bool needs_cut(const struct group_txn *t)
 /* Whether a read may depend on the time or on random numbers, which a cut cannot repeat. */
 static bool has_volatile_read(const struct group_txn *t)
 {
-	static const char *const words[] = {"random", "'now'", "current_time", "time()", "unixepoch()"};
+	for (const struct log_entry *e = t->entries; e < t->entries + t->op.start; e++) {
+		const struct sql_lexer l = {e->s.statement.sql, e->s.statement.sql + e->s.statement.sql_len};
 
-	for (const struct log_entry *e = t->entries; e < t->entries + t->op.start; e++)
-		for (size_t i = 0; i < sizeof(words) / sizeof(*words); i++)
-			if (strcasestr(e->s.statement.sql, words[i]) != NULL)
-				return true;
+		if (sql_has_word(l.p, l.end, "random") || text_may_read_clock(l))
+			return true;
+	}
 	return false;
 }
 

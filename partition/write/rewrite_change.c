@@ -13,6 +13,9 @@
 struct change {
 	struct draft select;
 	struct buf identity, given; /* the two sides of the condition that finds a row again */
+	/* If FROM repeats the target's alias, the SELECT reads the target in a subquery with these further columns. */
+	bool renames;
+	struct buf renamed;
 };
 
 static void put_column(struct buf *out, const struct rewrite *r, const char *name)
@@ -25,14 +28,27 @@ static void put_column(struct buf *out, const struct rewrite *r, const char *nam
 	sql_put_identifier(out, name, strlen(name));
 }
 
+static void select_column(struct rewrite *r, struct change *c, const char *name)
+{
+	buf_puts(&c->select.sql, r->width > 0 ? "," : " SELECT ");
+	put_column(c->renames ? &c->renamed : &c->select.sql, r, name);
+	if (c->renames) {
+		buf_printf(&c->renamed, " AS grizzly_c%zu,", r->width);
+		buf_printf(&c->select.sql, "grizzly_c%zu", r->width);
+	}
+	buf_put_u16le(&r->packed, 0);
+	r->width++;
+}
+
 static void add_identity(struct rewrite *r, struct change *c, const char *name, const char *collation)
 {
 	const char *comma = c->given.len > 0 ? "," : "";
 
 	buf_puts(&c->identity, comma);
 	put_column(&c->identity, r, name);
-	buf_printf(&c->given, "%sgrizzly_rows.c%zu COLLATE ", comma, r->width++);
+	buf_printf(&c->given, "%sgrizzly_rows.c%zu COLLATE ", comma, r->width);
 	sql_put_identifier(&c->given, collation, strlen(collation));
+	select_column(r, c, name);
 }
 
 /* A row is identified by the primary key if that cannot be NULL, or else by the rowid. A view has neither. */
@@ -51,7 +67,8 @@ static bool find_identity(struct rewrite *r, struct change *c)
 	if (ok && !by_key && sql_table_rowid(&t) != NULL && sql_table_exists(r->conn->db, "main", r->name))
 		add_identity(r, c, sql_table_rowid(&t), "BINARY");
 	sql_table_fini(&t);
-	ok = ok && rewrite_check(r, c->identity.failed || c->given.failed ? SQLITE_NOMEM : SQLITE_OK);
+	ok = ok &&
+	     rewrite_check(r, c->identity.failed || c->given.failed || c->renamed.failed ? SQLITE_NOMEM : SQLITE_OK);
 	if (ok && c->given.len == 0)
 		query_error_set(
 		    r->error, QUERY_FORBIDDEN,
@@ -114,13 +131,18 @@ static void split_assignment(struct rewrite *r, struct draft *select, struct sql
 }
 
 /* SQLite joins the tables of UPDATE's FROM before it adds the target, which matters for some joins. */
-static void select_from(const struct rewrite *r, struct draft *select)
+static void select_from(const struct rewrite *r, struct change *c)
 {
+	struct draft *select = &c->select;
 	const struct sql_outline *f = &r->form;
 	bool nests = false;
 
+	if (c->renames)
+		buf_printf(&select->sql, " FROM (SELECT %.*s *", (int)c->renamed.len, c->renamed.data);
 	buf_puts(&select->sql, " FROM main.");
 	buf_put(&select->sql, f->name.start, (size_t)(f->head.end - f->name.start));
+	if (c->renames)
+		buf_printf(&select->sql, "\n) AS %.*s", (int)(f->alias.end - f->alias.start), f->alias.start);
 	for (struct sql_lexer l = f->from; !nests && !clause_is_empty(l);)
 		nests = (sql_take_join(&l) & (JOIN_RIGHT | JOIN_BY_NAME)) != 0;
 	buf_puts(&select->sql, clause_is_empty(f->from) ? "" : nests ? ", (" : ",");
@@ -136,21 +158,12 @@ static void write_statements(struct rewrite *r, struct change *c)
 	struct sql_lexer assignments = r->form.source, assignment;
 	struct buf *write = &r->write.sql;
 
-	draft_put(&c->select, r, r->form.with);
-	buf_puts(&c->select.sql, " SELECT ");
-	if (rewrite_is_partitioned(r)) {
-		put_column(&c->select.sql, r, r->table->key);
-		buf_puts(&c->select.sql, ",");
-	}
-	buf_put(&c->select.sql, c->identity.data, c->identity.len);
-	for (size_t i = 0; i < r->width; i++)
-		buf_put_u16le(&r->packed, 0);
 	draft_put_head(r);
 	for (const char *before = " SET"; sql_take_item(&assignments, &assignment); before = ",") {
 		buf_puts(write, before);
 		split_assignment(r, &c->select, assignment);
 	}
-	select_from(r, &c->select);
+	select_from(r, c);
 	c->select.sql.failed |= r->packed.failed;
 
 	if (r->form.verb == VERB_UPDATE)
@@ -167,10 +180,12 @@ static void write_statements(struct rewrite *r, struct change *c)
 
 bool rewrite_change(struct rewrite *r)
 {
-	struct change c = {0};
+	struct change c = {.renames = write_form_repeats_alias(&r->form)};
 	bool ok;
 
-	r->width = rewrite_is_partitioned(r); /* the key comes first */
+	draft_put(&c.select, r, r->form.with);
+	if (rewrite_is_partitioned(r))
+		select_column(r, &c, r->table->key);
 	ok = find_identity(r, &c);
 	if (ok) {
 		write_statements(r, &c);
@@ -181,7 +196,9 @@ bool rewrite_change(struct rewrite *r)
 
 		ok = rewrite_place(r, &r->selected.rows[i], &key);
 	}
+	draft_fini(&c.select);
 	buf_fini(&c.identity);
 	buf_fini(&c.given);
+	buf_fini(&c.renamed);
 	return ok;
 }

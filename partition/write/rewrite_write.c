@@ -149,7 +149,7 @@ void draft_put_tail(struct rewrite *r)
 	draft_put(&r->write, r, r->form.returning);
 }
 
-static void draft_fini(struct draft *d)
+void draft_fini(struct draft *d)
 {
 	buf_fini(&d->sql);
 	buf_fini(&d->params);

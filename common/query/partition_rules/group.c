@@ -32,8 +32,11 @@ static int load(struct query_conn *c)
 	struct sql_cursor q = sql_open_cached(c->db, &g->schema_version, "PRAGMA schema_version");
 
 	if (sql_next(&q)) { /* the open cursor keeps the snapshot */
+		int length_max = sqlite3_limit(c->db, SQLITE_LIMIT_LENGTH, QUERY_VALUE_BYTES_MAX); /* pace.h */
+
 		g->mark = sql_int(&q, 0);
 		q.rc = catalog_read(c->db, &catalog);
+		sqlite3_limit(c->db, SQLITE_LIMIT_LENGTH, length_max);
 	}
 	g->is_known = sql_close(&q) == SQLITE_OK;
 	if (!g->is_known) {

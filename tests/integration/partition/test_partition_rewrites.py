@@ -45,6 +45,9 @@ WRITES = [
     ("UPDATE a SET (v, w) = (SELECT k, twice FROM b WHERE n = a.id + 1 ORDER BY k), "
      "oid = 1 IS DISTINCT FROM 2 WHERE id < 30", None),
     ("UPDATE a SET (v, w) = (p.x, c.y) FROM plain p LEFT JOIN copied c USING (x) WHERE a.id = p.x + 40", None),
+    ("UPDATE a AS b SET w = b.n + b.id FROM b WHERE n = id AND k > 'k'", None),
+    ("UPDATE a SET w = a.z FROM copied JOIN (SELECT 1 AS id, ? AS z) AS a WHERE x = v", ["same alias"]),
+    ("UPDATE copied SET y = z FROM (SELECT id AS x, id AS z FROM a WHERE id = 7) copied", None),
     ("WITH a AS (SELECT 50 AS id) DELETE FROM a WHERE id IN (SELECT id FROM a UNION SELECT x + 50 FROM plain)", None),
     ("DELETE FROM b WHERE n NOT IN (SELECT id FROM large WHERE id % 2) AND k > 'k'", None),
     ("UPDATE plain SET y = (SELECT count(*) FROM a WHERE id > x)", None),
