@@ -11,7 +11,7 @@ export function status() {
 }
 
 export function nodeUrl(id) {
-  return `http://127.0.0.1:${Number(new URL(url).port) + Number(id.slice("node".length))}`;
+  return `http://${new URL(url).hostname}:${Number(new URL(url).port) + Number(id.slice("node".length))}`;
 }
 
 export function replicaUrl() {

@@ -28,5 +28,5 @@ test("a transaction commits, or is undone by an exception", async () => {
     throw new Error("stung");
   });
   await assert.rejects(undone, /stung/);
-  assert.deepEqual(await db.selectFrom("hive").selectAll().execute(), [{ id: 1, jars: 2 }]);
+  assert.deepEqual(await db.selectFrom("hive").select("jars").execute(), [{ jars: 2 }]);
 });

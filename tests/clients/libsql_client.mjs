@@ -76,19 +76,19 @@ everywhere("a deferred transaction keeps its snapshot and loses no update", asyn
 });
 
 everywhere("transactions that raise one counter all commit", async (db) => {
-  await db.execute(insert("Bo"));
+  await db.batch(["CREATE TABLE cub(id INTEGER PRIMARY KEY, kg)", "INSERT INTO cub VALUES (2, 0)"]);
   const raise = async () => {
     const tx = await db.transaction("write");
-    const { rows } = await tx.execute("SELECT kg FROM bear");
-    await tx.execute({ sql: "UPDATE bear SET kg = ?", args: [rows[0].kg + 1n] });
+    const { rows } = await tx.execute("SELECT kg FROM cub WHERE id = 2");
+    await tx.execute({ sql: "UPDATE cub SET kg = ? WHERE id = 2", args: [rows[0].kg + 1n] });
     await tx.commit();
   };
   await Promise.all(Array.from({ length: 10 }, raise));
-  assert.equal((await db.execute("SELECT kg FROM bear")).rows[0].kg, 10n);
+  assert.equal((await db.execute("SELECT kg FROM cub WHERE id = 2")).rows[0].kg, 10n);
 });
 
 everywhere("tables of another cluster work outside transactions", async (db) => {
-  const far = `${new URL(url).host}@bear`;
+  const far = `127.0.0.1:${new URL(url).port}@bear`;
   const written = await db.execute({ sql: `INSERT INTO ${far}(id, name) VALUES (?, ?)`, args: [BIG, "Bo"] });
   assert.equal(written.lastInsertRowid, BIG);
   const join = `SELECT f.id FROM bear JOIN ${far} f USING (name)`;

@@ -46,10 +46,17 @@ asserts.install()
 
 from support.cluster import Skip, kill_tagged, remove_directory  # noqa: E402
 from support.harness import Context, build_preloaded, build_sanitizer  # noqa: E402
+from support.parity import tables_for  # noqa: E402
 
 
 def matches(file_name, spec, patterns):
     return any(fnmatch.fnmatch("%s/%s" % (file_name, spec["name"]), "*" + p + "*") for p in patterns)
+
+
+def with_group_runs(file_name, specs):
+    """Adds NAME@group for each scenario that support/parity.py selects."""
+    return specs + [dict(s, name=s["name"] + "@group", tables=tables, marks=s["marks"] & {"no_asan"})
+                    for s in specs if (tables := tables_for("%s/%s" % (file_name, s["name"])))]
 
 
 def find_scenarios(patterns, excluded, marked, unmarked):
@@ -60,7 +67,7 @@ def find_scenarios(patterns, excluded, marked, unmarked):
         if not any("/" not in p or fnmatch.fnmatch(name, "*" + p.split("/")[0]) for p in patterns or [""]):
             continue  # Importing all files takes two seconds.
         module = importlib.import_module("integration." + path[:-3].replace("/", "."))
-        wanted = [s for s in getattr(module, "SCENARIOS", [])
+        wanted = [s for s in with_group_runs(name, getattr(module, "SCENARIOS", []))
                   if (not marked or marked in s["marks"]) and unmarked not in s["marks"] and
                   matches(name, s, patterns or [""]) and not matches(name, s, excluded)]
         if wanted:
@@ -172,10 +179,9 @@ def split_files(files):
     batches = []
     for name, module, wanted in files:
         numbered = list(enumerate(wanted))
-        sharing = [item for item in numbered if item[1]["shared"]]
         batches += [(name, module, [item]) for item in numbered if not item[1]["shared"]]
-        if sharing:
-            batches.append((name, module, sharing))
+        for tables in dict.fromkeys(spec["tables"] for spec in wanted if spec["shared"]):
+            batches.append((name, module, [(i, s) for i, s in numbered if s["shared"] and s["tables"] == tables]))
     batches.sort(key=lambda batch: sum(spec["timeout_s"] for _, spec in batch[2]), reverse=True)
     return batches
 
@@ -187,12 +193,12 @@ def run_batch(name, module, numbered, root, options, out):
         full_name = "%s/%s" % (name, spec["name"])
         directory = os.path.join(root, "%s.%d" % (name, index))
         os.makedirs(directory)
-        ctx = Context(options.build_dir, options.source_dir, directory, options.sanitizer)
+        ctx = Context(options.build_dir, options.source_dir, directory, options.sanitizer, spec["tables"])
         try:
             if spec["shared"] and shared is None:
-                shared_dir = os.path.join(root, name + ".shared")
+                shared_dir = os.path.join(root, "%s.%s" % (name, spec["tables"] or "shared"))
                 os.makedirs(shared_dir)
-                shared_ctx = Context(options.build_dir, options.source_dir, shared_dir, options.sanitizer)
+                shared_ctx = Context(options.build_dir, options.source_dir, shared_dir, options.sanitizer, spec["tables"])
                 shared = shared_ctx.cluster(**getattr(module, "SHARED", {}))
                 shared.start()
             report = run_scenario(spec, ctx, shared, options.failures_dir, full_name)
@@ -305,7 +311,8 @@ def run_batches(batches, root, options):
                 os._exit(0)
             os.close(write_fd)
             spec = numbered[0][1]
-            name += "/" + ("(shared cluster)" if spec["shared"] else spec["name"])
+            sharing = "(shared group, %s tables)" % spec["tables"] if spec["tables"] else "(shared cluster)"
+            name += "/" + (sharing if spec["shared"] else spec["name"])
             running[read_fd] = {"pid": pid, "left": len(numbered), "data": b"", "name": name}
         for fd in select.select(list(running), [], [], 0.1)[0]:
             batch = running[fd]

@@ -368,6 +368,10 @@ class Cluster:
     def node_address(self, node_id):
         return self.address
 
+    def program_address(self):
+        """The address at which client programs reach the endpoint and the nodes."""
+        return self.address
+
     def log_bytes(self, node_id):
         """How large the files of a node's log are together; it may remove some meanwhile."""
         directory, total = os.path.join(self.data_dir, node_id, "wal"), 0

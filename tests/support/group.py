@@ -10,8 +10,9 @@ BUCKETS = 4096
 class Group:
     """g[1] is the Cluster of partition 1. Requests go there, unless `at` names another partition."""
 
-    def __init__(self, ctx, partitions=2, replicas=0, settings=None, tls=False):
-        first = certs.serve(ctx, replicas) if tls else ctx.cluster(replicas=replicas, settings=settings).start()
+    def __init__(self, ctx, partitions=2, replicas=0, settings=None, tls=False, first=None):
+        if first is None:
+            first = certs.serve(ctx, replicas) if tls else ctx.cluster(replicas=replicas, settings=settings).start()
         self.ctx, self.replicas, self.settings = ctx, replicas, {"tls": certs.FILES} if tls else settings
         self.clusters = {1: first}
         for c in self.start_empty(partitions - 1):

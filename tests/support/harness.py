@@ -6,6 +6,7 @@ import shutil
 import subprocess
 
 from support.cluster import TAG, Cluster, Skip
+from support.group_cluster import GroupCluster
 
 SANITIZER_MARKS = ("ERROR: AddressSanitizer", "ERROR: LeakSanitizer", "runtime error:", "WARNING: ThreadSanitizer",
                    "AddressSanitizer:DEADLYSIGNAL", "Assertion `", "*** stack smashing", "double free or corruption",
@@ -31,7 +32,7 @@ def scenario(timeout_s=60, shared=False, start=True, replicas=2, settings=None, 
                      if value is True or suffix[1:] in (value or ())}
             listing.append({"name": function.__name__ + suffix, "function": function, "arguments": arguments,
                             "timeout_s": timeout_s, "shared": shared, "start": start, "replicas": replicas,
-                            "settings": settings, "marks": marks})
+                            "settings": settings, "marks": marks, "tables": None})
         return function
     return register
 
@@ -48,11 +49,12 @@ def build_preloaded(source, library):
 class Context:
     """Where one scenario runs and how patient it must be."""
 
-    def __init__(self, build_dir, source_dir, directory, sanitizer):
+    def __init__(self, build_dir, source_dir, directory, sanitizer, tables=None):
         self.build_dir = build_dir
         self.source_dir = source_dir    # top of the source tree
         self.directory = directory      # scratch, removed afterwards; the tag of every process
         self.sanitizer = sanitizer      # "", "asan" or "tsan"
+        self.tables = tables            # None, or the first cluster is in a group and prefers this kind of table
         self.slow = {"": 1, "asan": 3, "tsan": 6}[sanitizer]
         self.patience = 3 * self.slow   # for what is awaited: it costs time only when something fails
         # With the default size, three nodes write 144 MB of zeros when they start, and more at each failover.
@@ -61,7 +63,7 @@ class Context:
         self.notes = []
 
     def cluster(self, **options):
-        c = Cluster(self, **options)
+        c = (GroupCluster if self.tables and not self.clusters else Cluster)(self, **options)
         self.clusters.append(c)
         return c
 

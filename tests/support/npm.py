@@ -17,7 +17,8 @@ def need(ctx, program):
 
 def client_environment(c, node=None):
     """For a program that uses tests/clients/cluster.mjs. It outlives the cluster's hosts."""
-    url = "%s://%s:%d" % ("https" if c.tls else "http", c.address, c.node_port(node) if node else c.port)
+    port = c.node_port(node) if node else c.port
+    url = "%s://%s:%d" % ("https" if c.tls else "http", c.program_address(), port)
     kept = {name: value for name, value in c.ctx.environment().items()
             if name != "LD_PRELOAD" and not name.lower().endswith("_proxy")}
     return dict(kept, GRIZZLY_URL=url, GRIZZLY_TOKEN=c.token, DATA_DIR=c.data_dir)

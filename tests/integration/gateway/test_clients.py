@@ -50,7 +50,7 @@ def generated_keys_of_orms_do_not_conflict(c):
 
 @scenario(timeout_s=180, replicas=0, settings=SHARED["settings"])
 def drizzle_kit_pushes_and_migrates(c):
-    c.ok("CREATE TABLE gone(a); DROP TABLE gone", request_id="once")
+    c.ok("CREATE TABLE gone(a); DROP TABLE gone", request_id="only")  # an id that partition 2 of a group stores
     c.ok("ADD REPLICA 127.0.0.1:%d" % c.node_port("node2"))
     assert c.query("SELECT count(*) FROM _grizzly_members, _grizzly_receipts").value == 2
     run_program(c, "drizzle_kit")

@@ -10,7 +10,7 @@ from support.cluster import alive, wait_until
 from support.harness import scenario
 
 SHARED = {"replicas": 2}
-VARYING = ("time_ms", "node", "repeated")
+VARYING = ("remote", "time_ms", "node", "repeated")
 
 
 def same(first, again):

@@ -89,13 +89,13 @@ def a_deferred_transaction_goes_on_unless_what_it_read_has_changed(c):
     c.ok(ELSEWHERE)
     s.run(RAISE, "COMMIT", "BEGIN DEFERRED", READ)
     c.ok(RAISE + "; ALTER TABLE a ADD more")
-    assert s.rows("SELECT * FROM a") == [(1, 1), (2, 1)]
+    assert s.rows("SELECT * FROM a ORDER BY id") == [(1, 1), (2, 1)]
     before = metric(c, None, "transaction_conflicts_total")
     with fails("SQLITE_BUSY", "database is locked"):
         s.run(RAISE)
     with fails("SQLITE_ABORT"):
         s.run("COMMIT")
-    assert s.run("ROLLBACK").rows("SELECT * FROM a") == [(1, 2, None), (2, 1, None)]
+    assert s.run("ROLLBACK").rows("SELECT * FROM a ORDER BY id") == [(1, 2, None), (2, 1, None)]
     assert metric(c, None, "transaction_conflicts_total") == before + 1
 
 

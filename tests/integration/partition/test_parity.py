@@ -1,0 +1,88 @@
+"""The group runs of other scenarios (support/parity.py), and differences from one cluster that none of those shows."""
+import os
+import re
+import subprocess
+import sys
+from concurrent.futures import ThreadPoolExecutor
+
+from support import feed, parity
+from support.documents import chapter
+from support.harness import scenario
+from support.hrana import execute, fails, open_stream
+
+TABLE = "CREATE TABLE a(id INTEGER PRIMARY KEY, n); INSERT INTO a VALUES (1, '[1]'), (2, '[2]')"
+
+
+def start_group(ctx, replicas=0):
+    ctx.tables = "partitioned"
+    c = ctx.cluster(replicas=replicas).start()
+    c.ok(TABLE + "; CREATE TABLE keyless(n)")
+    return c
+
+
+@scenario(start=False)
+def the_manual_lists_the_same_differences(ctx):
+    with open(os.path.join(ctx.source_dir, "docs", "partitioning.md"), encoding="utf-8") as f:
+        section = chapter(f.read(), "Differences from one cluster")
+    assert re.findall(r"^- (?:\*\*(.*?)\.\*\*)?", section, re.M) == list(parity.DIFFERENCES)
+
+
+@scenario(start=False)
+def every_pattern_names_a_scenario(ctx):
+    runner = os.path.join(ctx.source_dir, "tests", "integration", "run.py")
+    names = subprocess.check_output([sys.executable, runner, "--list"], text=True).split()
+    lists = [parity.SELECTED, *(patterns for kind in parity.DIFFERENCES.values() for patterns in kind.values())]
+    assert not [p for p in " ".join(lists).split() if not any(parity.matches(name, p.lstrip("-")) for name in names)]
+
+
+@scenario(start=False)
+def the_harness_spreads_rows_and_enters_at_partition_2(ctx):
+    c = start_group(ctx)
+    assert c.query("SELECT self FROM _grizzly_group").value == 2
+    assert dict(c.query("SELECT name, kind FROM _grizzly_tables").rows) == {"a": "partitioned", "keyless": "copied"}
+    answers = [c.ok("SELECT n FROM a WHERE id = ?", [key]) for key in (1, 2)]
+    assert [(a["rows"], "remote" in a) for a in answers] == [([["[1]"]], False), ([["[2]"]], True)]
+
+
+@scenario(start=False)
+def statements_give_what_one_cluster_gives(ctx):
+    c = start_group(ctx)
+    assert c.query("SELECT json_array(min(json(n)), max(n -> '$')) FROM a").value == "[[1],[2]]"
+    c.ok("CREATE TRIGGER a AFTER INSERT ON a BEGIN SELECT 1; END")
+    c.ok("CREATE VIEW v AS SELECT 1; DROP TRIGGER a")
+    for now in ("julianday()", "strftime('%J')"):
+        s = open_stream(c).run("BEGIN CONCURRENT")
+        then = s.value("SELECT %s FROM a WHERE id = 1" % now)
+        c.wait(lambda: c.query("SELECT " + now).value != then, 10, "the clock to advance")
+        s.run("SELECT n FROM a WHERE id = 2", "COMMIT")
+    with feed.Stream(c.client(), "/watch", sql="SELECT 7 FROM keyless", min_lsn=1 << 40) as stream:
+        assert next(iter(stream))["rows"] == []
+    c.ok("CREATE TABLE long(v DEFAULT '%s'); INSERT INTO keyless VALUES (1)" % ("x" * 1200000))
+
+
+@scenario(start=False)
+def a_concurrent_transaction_hides_a_rowid_or_verifies_it(ctx):
+    c = start_group(ctx)
+    c.ok("CREATE TABLE named(id TEXT PRIMARY KEY, other UNIQUE)")
+    first, blind, reading, storing = streams = [open_stream(c).run("BEGIN CONCURRENT") for _ in range(4)]
+    for i, s in enumerate(streams):
+        for sql in ("INSERT INTO named(id) VALUES (%d)" % i, "SELECT 1"):
+            assert s.ask(execute(sql))["result"]["last_insert_rowid"] is None
+    assert [s.value("SELECT last_insert_rowid()") for s in (first, first, reading)] == [1] * 3
+    storing.run("INSERT INTO a VALUES (3, last_insert_rowid())")
+    first.run("COMMIT")
+    blind.run("COMMIT")
+    for s in (reading, storing):
+        with fails("SQLITE_BUSY"):
+            s.run("COMMIT")
+
+
+@scenario(start=False)
+def a_replica_waits_for_its_master_before_a_dump(ctx):
+    c = start_group(ctx, replicas=2)
+    replica = c.replicas()[0]
+    with ThreadPoolExecutor(1) as pool:
+        writes = pool.submit(lambda: [c.ok("UPDATE a SET n = ? WHERE id = 1", [i]) for i in range(300)])
+        while not writes.done():
+            assert c.client(replica).request("GET", "/dump").http == 200
+        writes.result()

@@ -1,0 +1,51 @@
+"""The rule: what works on a cluster works on a group, or is refused with an alternative. This file lists the scenarios
+that also run against a group, and the exceptions. A pattern is the beginning of FILE/SCENARIO@group, and may contain *.
+"""
+import fnmatch
+
+# The scenarios of routes, commands and clients. A minus omits those about one cluster's internals or resources.
+SELECTED = """
+    query/ scripts/ -scripts/a_dump sql_additions/ -sql_additions/a_long -sql_additions/*own_tables
+    vectors/ typed_rows/ like_sqlite/ -like_sqlite/restored
+    rowid_names/[cq] streaming/streams_
+    retries/ -retries/*receipts -retries/*oldest -retries/*deposed -retries/*forwarded
+    dialects/ -dialects/*memory dump_and_load/ openapi/ read_port/ tracing/each_answer http/*_answer_40 http/pipelined
+    clients/ -clients/documented_example_in_java@ applications/work_through
+    hrana/ -hrana/constraint_errors lost_streams/a_commit lost_streams/batons lost_streams/only reserved_rowids/[aeo]
+    transactions/a_deferred transactions/concurrent_inserts transactions/errors transactions/*temporary
+    transactions/all_kinds
+    shell/ -shell/a_local -shell/frozen import_export/ -import_export/a_large_row
+    watch/ -watch/endless -watch/*lost_history
+"""
+
+# docs/partitioning.md explains each. A scenario that meets one uses the given kind of table; with None it is omitted.
+DIFFERENCES = {
+    "Refusals": {
+        None: "dump_and_load/ vectors/the_nearest rowid_names/ transactions/*temporary watch/random",
+        "reference": "watch/ typed_rows/everything_else sql_additions/alter_column",
+        "ordinary": """*/*vacuum dialects/*stand_alone shell/transaction_of_a_script like_sqlite/same_texts
+                       applications/ scripts/a_migration"""},
+    "Generated ids": {
+        None: "reserved_rowids/other_writes",
+        "reference": "query/write_answers query/returning query/*result_each reserved_rowids/ lost_streams/a_commit"},
+    "Row order": {"reference": "import_export/a_refused_row"},
+    "Isolation": {None: "transactions/all_kinds transactions/concurrent_inserts"},
+    "LSNs": {None: "openapi/ read_port/ retries/retries_while", "reference": "typed_rows/reads_are_answered"},
+    "Failed statements": {
+        None: """hrana/random_pipelines hrana/cursors hrana/*are_limited transactions/errors lost_streams/only
+                 dialects/rqlite_options*endpoint"""},
+    "Functions": {"ordinary": "like_sqlite/requests"},
+    "Administration": {None: "shell/commands_show"},
+}
+
+
+def matches(name, patterns):
+    return any(fnmatch.fnmatchcase(name + "@group", pattern + "*") for pattern in patterns.split())
+
+
+def tables_for(name):
+    """The kind of table that a scenario prefers in a group, or None if it does not run there."""
+    if not matches(name, SELECTED) or matches("-" + name, SELECTED):
+        return None
+    return next((tables for exceptions in DIFFERENCES.values() for tables, patterns in exceptions.items()
+                 if matches(name, patterns)), "partitioned")
