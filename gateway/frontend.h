@@ -48,6 +48,8 @@ struct frontend_options {
 	void *is_ready_arg;
 	struct sinks *sinks; /* with describe_sinks(), which returns the rows of SHOW SINKS on any thread */
 	struct json *(*describe_sinks)(struct sinks *s, sqlite3 *db, struct errmsg *em);
+	struct token_group *token_group; /* with share_tokens(), which waits until the partitions have the tokens */
+	void (*share_tokens)(struct token_group *g);
 };
 
 struct frontend_counters {

@@ -65,6 +65,7 @@ struct node_env {
 	struct backups *backups;
 	struct archiver *archiver;
 	struct token_sync *token_sync;
+	struct token_group *token_group;
 	struct reports *reports;
 	struct http_server *server;
 	struct checkpointer *checkpointer;

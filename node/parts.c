@@ -35,6 +35,7 @@
 #include "node/scrubber.h"
 #include "node/sinks/sinks.h"
 #include "node/sockets.h"
+#include "node/token_group.h"
 #include "node/token_sync.h"
 #include "node/tokens.h"
 #include "replica/salvage/lost_writes.h"
@@ -138,7 +139,8 @@ static enum db_err start_gateway(struct node_env *env, struct errmsg *em)
 					   .is_ready = readiness_is_current,
 					   .is_ready_arg = env,
 					   .sinks = env->sinks,
-					   .describe_sinks = sinks_describe};
+					   .describe_sinks = sinks_describe,
+					   .share_tokens = token_group_await};
 	struct remote_pool_options pool = {.max_connections = env->config.remote.max_connections};
 	enum db_err err = remote_access_create(&env->access, &env->config, env->options.token_path, em);
 
@@ -150,6 +152,9 @@ static enum db_err start_gateway(struct node_env *env, struct errmsg *em)
 		remote_access_set_tls(env->access, mesh_tls(env->mesh));
 		err = remote_pool_create(&env->pool, &pool, em);
 	}
+	if (err == DB_OK)
+		err = token_group_create(&env->token_group, env, em);
+	options.token_group = env->token_group;
 	options.access = env->access;
 	options.pool = env->pool;
 	if (err == DB_OK)
@@ -269,6 +274,7 @@ void parts_stop(struct node_env *env, bool failed, uint64_t grace_ms)
 	control_free(env->control);
 	if (!failed)
 		leave_clients(env, grace_ms / 3);
+	token_group_stop(env->token_group);
 	token_sync_stop(env->token_sync);
 	sinks_set_term(env->sinks, 0);
 	frontend_stop(env->frontend);
@@ -290,6 +296,7 @@ void parts_stop(struct node_env *env, bool failed, uint64_t grace_ms)
 	reports_free(env->reports);
 	backups_free(env->backups);
 	frontend_free(env->frontend);
+	token_group_free(env->token_group);
 	piece_cache_free(env->feed_pieces);
 	remote_pool_free(env->pool);
 	remote_access_free(env->access);

@@ -49,6 +49,14 @@ static bool is_empty(const struct token_set *set)
 	return set->first[0] == '\0';
 }
 
+static bool needs_row(const struct token_sync *t)
+{
+	struct members members;
+
+	roles_get_members(t->env->roles, &members);
+	return members_name_hosts(&members);
+}
+
 /* ---- from the log into the files */
 
 /* With the directory locked. Fills host and logged. Offers are dropped on an error: their senders repeat them. */
@@ -215,7 +223,7 @@ static enum db_err synchronize(struct token_sync *t, struct errmsg *em)
 	t->file_changes = counters.changes_total;
 	if (err == DB_OK && t->merge_due)
 		err = merge(t, em);
-	if (err == DB_OK && !token_set_equal(&t->host.set, &t->logged))
+	if (err == DB_OK && !token_set_equal(&t->host.set, &t->logged) && needs_row(t))
 		err = publish(t, em);
 	return err;
 }
@@ -310,7 +318,8 @@ static void reply_state(struct http_request *req, const char *state)
 {
 	struct buf body = {0};
 
-	buf_printf(&body, "{\"status\":\"ok\",\"state\":\"%s\",\"" TOKEN_SHORT_KEY "\":true}\n", state);
+	buf_printf(&body, "{\"status\":\"ok\",\"state\":\"%s\",\"%s\":true,\"%s\":true}\n", state, TOKEN_SHORT_KEY,
+		   TOKEN_GROUP_KEY);
 	http_reply(req, 200, "application/json", &body);
 }
 
@@ -335,11 +344,11 @@ void token_sync_on_state(void *arg, struct http_request *req)
 	const struct node_env *env = arg;
 	struct token_sync *t = env->token_sync;
 	const char *id = strrchr(http_request_path(req), '/') + 1;
-	bool accepted, agreed;
+	bool accepted, agreed, has_row = needs_row(t);
 
 	pthread_mutex_lock(&t->mutex);
 	accepted = token_file_has_id(&t->host.set.file, id);
-	agreed = !is_empty(&t->logged) && accepted == token_file_has_id(&t->logged.file, id);
+	agreed = has_row ? !is_empty(&t->logged) && accepted == token_file_has_id(&t->logged.file, id) : t->merged;
 	pthread_mutex_unlock(&t->mutex);
 	reply_state(req, !agreed ? "pending" : accepted ? "valid" : "none");
 }

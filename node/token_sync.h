@@ -6,7 +6,7 @@
  * change that the row lacks, a master writes the row, and a replica sends its set to the master; again every second
  * until the row has it. Merging loses no change and may be repeated, so failovers and lost messages need no handling.
  *
- * Without D/tokens.shared, that is on a single host, the thread touches neither files nor database.
+ * Without D/tokens.shared the thread touches neither files nor database. A partition on a single host writes no row.
  */
 #ifndef GRIZZLY_NODE_TOKEN_SYNC_H
 #define GRIZZLY_NODE_TOKEN_SYNC_H

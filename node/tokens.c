@@ -42,7 +42,7 @@ static enum db_err load_file(struct tokens *t, struct errmsg *em)
 {
 	struct token_file f;
 	enum db_err err = token_file_load(&f, TOKENS_PATH, t->cluster_id, em);
-	size_t count = f.count;
+	size_t count = f.count - token_file_count_partitions(&f);
 
 	t->changes_total++;
 	if (err != DB_OK && err != DB_NOTFOUND)

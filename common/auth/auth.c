@@ -24,6 +24,7 @@ struct auth {
 	atomic_uint_fast64_t generation;
 	pthread_mutex_t mutex;  /* guards what follows */
 	struct token_file file; /* entries sorted by id */
+	struct buf members;
 	bool has_first;
 	bool first_well_known;
 	uint8_t first_salt[TOKEN_SALT_SIZE];
@@ -54,6 +55,7 @@ void auth_free(struct auth *a)
 		return;
 	pthread_mutex_destroy(&a->mutex);
 	token_file_fini(&a->file);
+	buf_fini(&a->members);
 	explicit_bzero(a, sizeof(*a));
 	free(a);
 }
@@ -96,6 +98,15 @@ void auth_set_file(struct auth *a, struct token_file *f)
 	*f = (struct token_file){0};
 }
 
+void auth_set_members(struct auth *a, struct buf *ids)
+{
+	pthread_mutex_lock(&a->mutex);
+	buf_fini(&a->members);
+	a->members = *ids;
+	atomic_fetch_add(&a->generation, 1);
+	pthread_mutex_unlock(&a->mutex);
+}
+
 uint64_t auth_file_checksum(struct auth *a)
 {
 	uint64_t checksum;
@@ -111,7 +122,7 @@ size_t auth_token_count(struct auth *a)
 	size_t count;
 
 	pthread_mutex_lock(&a->mutex);
-	count = a->file.count;
+	count = a->file.count - token_file_count_partitions(&a->file);
 	pthread_mutex_unlock(&a->mutex);
 	return count;
 }
@@ -140,41 +151,51 @@ enum auth_role auth_remembered(struct auth *a, const struct auth_memo *memo, con
 	return differs != 0 || is_over(memo->expires_us) ? AUTH_NONE : memo->role;
 }
 
-static const struct token_entry *find(const struct auth *a, const char *token, size_t len)
-{
-	struct token_entry key;
-
-	if (a->file.count == 0 || !token_id(key.id, a->cluster_id, token, len))
-		return NULL;
-	return bsearch(&key, a->file.entries, a->file.count, sizeof(key), by_id);
-}
-
-static bool fits(const struct auth *a, const uint8_t salt[TOKEN_SALT_SIZE], const uint8_t hash[TOKEN_HASH_SIZE],
+static bool fits(const uint8_t issuer[16], const uint8_t salt[TOKEN_SALT_SIZE], const uint8_t hash[TOKEN_HASH_SIZE],
 		 const char *token, size_t len)
 {
 	uint8_t theirs[TOKEN_HASH_SIZE];
 
-	return token_hash(theirs, salt, a->cluster_id, token, len) == DB_OK &&
+	return token_hash(theirs, salt, issuer, token, len) == DB_OK &&
 	       CRYPTO_memcmp(theirs, hash, sizeof(theirs)) == 0;
+}
+
+/* The line of a token that the cluster with this id has issued, or NULL. */
+static const struct token_entry *find(const struct auth *a, const uint8_t issuer[16], const char *token, size_t len)
+{
+	struct token_entry key, *e = NULL;
+
+	if (a->file.count > 0 && token_id(key.id, issuer, token, len))
+		e = bsearch(&key, a->file.entries, a->file.count, sizeof(key), by_id);
+	if (e == NULL || !fits(issuer, e->salt, e->hash, token, len))
+		return NULL;
+	for (size_t at = 0; at < a->members.len; at += sizeof(a->cluster_id))
+		if (memcmp(a->members.data + at, issuer, sizeof(a->cluster_id)) == 0)
+			return e;
+	return token_is_partition(e) ? NULL : e;
 }
 
 /* With the mutex held. On AUTH_OK memo has role and expiry. */
 static enum auth_verdict judge(const struct auth *a, struct auth_memo *memo, const char *token, size_t len,
 			       bool from_loopback, char name[TOKEN_NAME_MAX + 1])
 {
-	const struct token_entry *e = find(a, token, len);
+	const struct token_entry *e = find(a, a->cluster_id, token, len);
+	const bool is_first = e == NULL && a->has_first && fits(a->cluster_id, a->first_salt, a->first_hash, token, len);
 
-	if (e != NULL && fits(a, e->salt, e->hash, token, len)) {
+	for (size_t i = 0; e == NULL && !is_first && i < a->file.count; i++)
+		if (token_is_partition(&a->file.entries[i]))
+			e = find(a, a->file.entries[i].salt, token, len);
+	if (e != NULL) {
 		if (is_over(e->expires_us)) {
 			memcpy(name, e->name, sizeof(e->name));
 			return AUTH_EXPIRED;
 		}
 		memo->role = e->role;
 		memo->expires_us = e->expires_us;
-		memcpy(memo->name, e->name, sizeof(memo->name));
+		strcpy(memo->name, token_is_partition(e) ? "" : e->name);
 		return AUTH_OK;
 	}
-	if (!a->has_first || !fits(a, a->first_salt, a->first_hash, token, len))
+	if (!is_first)
 		return AUTH_UNKNOWN;
 	if (a->first_well_known && !from_loopback)
 		return AUTH_NOT_HERE;

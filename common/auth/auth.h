@@ -34,7 +34,7 @@ struct auth_memo {
 	uint64_t generation; /* of the tokens it was checked against; 0: none */
 	uint64_t expires_us; /* 0: never */
 	enum auth_role role;
-	char name[TOKEN_NAME_MAX + 1]; /* "": the first token's, which has none */
+	char name[TOKEN_NAME_MAX + 1]; /* "": the first token's, or a partition token's */
 };
 
 /* What the check of a token came to. */
@@ -53,9 +53,11 @@ void auth_free(struct auth *a); /* NULL is fine */
 enum db_err auth_set_first(struct auth *a, const char *token, struct errmsg *em);
 /* Takes the entries of f, which is empty afterwards. */
 void auth_set_file(struct auth *a, struct token_file *f);
+/* Takes the cluster ids of the group's members, one after the other. No other partition token is accepted. */
+void auth_set_members(struct auth *a, struct buf *ids);
 /* The checksum of the tokens file that was set last; 0: none, or an empty one that never was a file. */
 uint64_t auth_file_checksum(struct auth *a);
-size_t auth_token_count(struct auth *a); /* of the tokens file */
+size_t auth_token_count(struct auth *a); /* of the tokens file, without partition tokens */
 
 /* Whether memo is of this very token and still good; the role, or AUTH_NONE: ask auth_check(). Any thread. */
 enum auth_role auth_remembered(struct auth *a, const struct auth_memo *memo, const char *token, size_t len);

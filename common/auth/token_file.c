@@ -95,6 +95,22 @@ bool token_file_has_id(const struct token_file *f, const char *id)
 	return false;
 }
 
+bool token_is_partition(const struct token_entry *e)
+{
+	const size_t len = strlen(TOKEN_PARTITION);
+
+	return strncmp(e->name, TOKEN_PARTITION, len) == 0 && strcmp(e->name + len, e->id) == 0;
+}
+
+size_t token_file_count_partitions(const struct token_file *f)
+{
+	size_t count = 0;
+
+	for (size_t i = 0; i < f->count; i++)
+		count += token_is_partition(&f->entries[i]);
+	return count;
+}
+
 bool token_file_same_ids(const struct token_file *a, const struct token_file *b)
 {
 	size_t i;
@@ -154,7 +170,7 @@ enum db_err token_file_add(struct token_file *f, const struct token_entry *like,
 				  like->name, TOKEN_NAME_MAX);
 	if (token_file_find(f, like->name) != NULL)
 		return errmsg_set(em, DB_EXISTS, "there is a token \"%s\" already: revoke it first", like->name);
-	if (f->count >= TOKEN_FILE_MAX)
+	if (f->count + (token_file_count_partitions(f) > 0) >= TOKEN_FILE_MAX)
 		return errmsg_set(em, DB_FULL, "there are %d tokens already, which is the limit: revoke some",
 				  TOKEN_FILE_MAX);
 	do
@@ -171,10 +187,10 @@ enum db_err token_file_remove(struct token_file *f, const char *name, struct err
 {
 	struct token_entry *e = token_file_find(f, name);
 
-	if (e == NULL)
+	if (e == NULL || token_is_partition(e))
 		return errmsg_set(em, DB_NOTFOUND, "there is no token \"%.80s\"", name);
-	f->count--;
-	memmove(e, e + 1, (size_t)(f->entries + f->count - e) * sizeof(*e));
+	for (; e != NULL; e = token_file_find(f, name))
+		memmove(e, e + 1, (size_t)(f->entries + --f->count - e) * sizeof(*e));
 	return DB_OK;
 }
 
@@ -195,12 +211,17 @@ void token_file_put(struct buf *out, struct token_file *f, const uint8_t cluster
 	hex_put(out, cluster_id, CLUSTER_SIZE);
 	buf_puts(out, "\n");
 	for (e = f->entries; e < f->entries + f->count; e++) {
+		const struct token_entry *first = token_file_find(f, e->name);
+
 		buf_printf(out, "%s %s %" PRIu64 " %" PRIu64 " ", e->id, auth_role_name(e->role), e->created_us,
 			   e->expires_us);
 		hex_put(out, e->salt, sizeof(e->salt));
 		buf_puts(out, " ");
 		hex_put(out, e->hash, sizeof(e->hash));
-		buf_printf(out, " %s\n", e->name);
+		if (first == e)
+			buf_printf(out, " %s\n", e->name);
+		else
+			buf_printf(out, " %s.%s\n", e->id, first->id);
 	}
 	if (out->failed)
 		return;
@@ -275,6 +296,9 @@ static enum db_err parse_entry(struct parser *p, struct token_file *f, char **at
 	snprintf(e.name, sizeof(e.name), "%s", words[6]);
 	if (token_file_has_id(f, e.id) || token_file_find(f, e.name) != NULL)
 		return damaged(p, "a token is in it twice");
+	for (size_t i = 0; strncmp(e.name, e.id, TOKEN_ID_LEN) == 0 && i < f->count; i++)
+		if (strcmp(e.name + TOKEN_ID_LEN + 1, f->entries[i].id) == 0)
+			memcpy(e.name, f->entries[i].name, sizeof(e.name));
 	if (f->count >= TOKEN_FILE_MAX)
 		return damaged(p, "too many tokens");
 	return append(f, &e) ? DB_OK : errmsg_set(p->em, DB_NOMEM, "out of memory for the tokens");

@@ -13,6 +13,11 @@
  * anything. The file is of one cluster: its id is hashed along with every token, so lines copied into another
  * cluster's file fit no token.
  *
+ * In a group, the file also has the lines of the other partitions, and for each cluster a partition token, with which
+ * that cluster authenticates to the others. Its NAME is "partition.ID" and its SALT the cluster's id, so these lines
+ * list the ids that a hash may include. A NAME that an earlier line has is written as "ID.THAT_LINE'S_ID". Release
+ * 0.3.0 reads and keeps all these lines, but accepts only its own cluster's.
+ *
  * A token has 256 secret random bits, in one of two forms. The short form is that of common/auth/token.h; its ID is the
  * beginning of its hash with a salt of zeros. The long form, which alone nodes up to release 0.2.0 accept, is
  * gz_ID_SECRET with 12 and 64 hex digits.
@@ -43,9 +48,11 @@
 #define TOKEN_TEXT_LEN     (3 + TOKEN_ID_LEN + 1 + TOKEN_SECRET_LEN) /* of the long form */
 #define TOKEN_SALT_SIZE    16
 #define TOKEN_HASH_SIZE    32
+#define TOKEN_PARTITION    "partition."
 
 /* A node that accepts the short form says so with this member in its answers to `grizzly-supervisor token`. */
 #define TOKEN_SHORT_KEY "short_tokens"
+#define TOKEN_GROUP_KEY "group_tokens" /* likewise, if it accepts the tokens of other partitions */
 
 enum token_form { TOKEN_SHORT, TOKEN_LONG };
 
@@ -69,6 +76,8 @@ struct token_file {
 void token_file_fini(struct token_file *f);
 struct token_entry *token_file_find(const struct token_file *f, const char *name); /* NULL: there is none */
 bool token_file_has_id(const struct token_file *f, const char *id);
+bool token_is_partition(const struct token_entry *e);
+size_t token_file_count_partitions(const struct token_file *f);
 bool token_file_same_ids(const struct token_file *a, const struct token_file *b); /* in the same order */
 
 /* Pure. DB_CORRUPT: damaged; DB_INVALID: of a newer format or of another cluster. The message names path and line. On
@@ -93,7 +102,7 @@ enum db_err token_file_lock(int *fd, bool wait, struct errmsg *em);
  * taken; DB_INVALID: a bad name; DB_FULL: TOKEN_FILE_MAX. */
 enum db_err token_file_add(struct token_file *f, const struct token_entry *like, enum token_form form,
 			   const uint8_t cluster_id[16], char token[TOKEN_TEXT_LEN + 1], struct errmsg *em);
-enum db_err token_file_remove(struct token_file *f, const char *name, struct errmsg *em); /* DB_NOTFOUND */
+enum db_err token_file_remove(struct token_file *f, const char *name, struct errmsg *em); /* all; DB_NOTFOUND */
 
 /* The ID of the token's line. False: the token has neither form, or libcrypto failed. */
 bool token_id(char id[TOKEN_ID_LEN + 1], const uint8_t cluster_id[16], const char *token, size_t len);

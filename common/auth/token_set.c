@@ -71,14 +71,19 @@ static void add_revoked(struct token_set *s, const char *id, uint64_t created_us
 /* Adds the lists of from to sum, which has room, but no token that other has revoked: (1). */
 static void add_lists(struct token_set *sum, const struct token_set *from, const struct token_set *other)
 {
+	bool is_new = false;
 	size_t i;
 
+	for (i = 0; i < from->file.count; i++)
+		is_new |= token_is_partition(&from->file.entries[i]) &&
+			  !token_file_has_id(&other->file, from->file.entries[i].id);
 	for (i = 0; i < from->revoked_count; i++)
 		add_revoked(sum, from->revoked[i].id, from->revoked[i].created_us);
 	for (i = 0; i < from->file.count; i++) {
 		const struct token_entry *e = &from->file.entries[i];
+		const bool is_revoked = is_new ? lists_as_revoked(other, e->id) : has_revoked(other, e);
 
-		if (!has_revoked(other, e) && !token_file_has_id(&sum->file, e->id))
+		if (!is_revoked && !token_file_has_id(&sum->file, e->id))
 			sum->file.entries[sum->file.count++] = *e;
 	}
 }
@@ -86,6 +91,7 @@ static void add_lists(struct token_set *sum, const struct token_set *from, const
 /* Sorts both lists, and applies (2) and (3). */
 static void sort_and_limit(struct token_set *s)
 {
+	const bool is_group = token_file_count_partitions(&s->file) > 0;
 	size_t count = s->file.count, i;
 
 	qsort(s->file.entries, count, sizeof(*s->file.entries), oldest_first);
@@ -93,7 +99,7 @@ static void sort_and_limit(struct token_set *s)
 	for (i = 0; i < count; i++) {
 		const struct token_entry e = s->file.entries[i];
 
-		if (s->file.count == TOKEN_FILE_MAX || token_file_find(&s->file, e.name) != NULL)
+		if (s->file.count == TOKEN_FILE_MAX || (!is_group && token_file_find(&s->file, e.name) != NULL))
 			add_revoked(s, e.id, e.created_us);
 		else
 			s->file.entries[s->file.count++] = e;

@@ -6,8 +6,8 @@
  *
  * (1) A token that one set has revoked stays revoked.
  * (2) A set lists only the TOKEN_SET_REVOKED_MAX youngest revoked tokens. With a full list, every older token that the
- *     set lacks counts as revoked.
- * (3) Of two tokens with one name the younger is revoked, and so are the youngest beyond TOKEN_FILE_MAX.
+ *     set lacks counts as revoked, unless it comes with a partition that is new to the set.
+ * (3) Of two tokens with one name the younger is revoked, except in a group. So are the youngest beyond TOKEN_FILE_MAX.
  * (4) The first token that was set last wins.
  */
 #ifndef GRIZZLY_COMMON_AUTH_TOKEN_SET_H

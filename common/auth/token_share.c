@@ -20,7 +20,7 @@
 void token_share_fini(struct token_share *s)
 {
 	token_set_fini(&s->set);
-	explicit_bzero(&s->key, sizeof(s->key));
+	explicit_bzero(s, sizeof(*s));
 }
 
 /* ---- reading */
@@ -222,5 +222,47 @@ enum db_err token_share_import(const char *text, const uint8_t cluster_id[16], s
 	if (err == DB_OK)
 		err = store_share(&s, em);
 	token_share_fini(&s);
+	return err;
+}
+
+/* ---- groups */
+
+/* The token is derived from the key, so all hosts of the cluster know it. */
+static enum db_err add_partition_token(struct token_set *to, struct token_share *s, struct errmsg *em)
+{
+	struct token_entry e = {.role = AUTH_ADMIN};
+	uint8_t secret[TOKEN_HASH_SIZE];
+
+	memcpy(e.salt, s->key.cluster_id, sizeof(e.salt));
+	if (token_hash(secret, e.salt, e.salt, (const char *)s->key.secret, TOKEN_KEY_SIZE) != DB_OK)
+		return errmsg_set(em, DB_NOMEM, "the token cannot be hashed");
+	hex_format(e.id, secret, TOKEN_ID_LEN / 2);
+	snprintf(e.name, sizeof(e.name), TOKEN_PARTITION "%s", e.id);
+	hex_format(s->partition_token + sprintf(s->partition_token, TOKEN_PREFIX "%s_", e.id), secret, sizeof(secret));
+	explicit_bzero(secret, sizeof(secret));
+	if (token_hash(e.hash, e.salt, e.salt, s->partition_token, TOKEN_TEXT_LEN) != DB_OK)
+		return errmsg_set(em, DB_NOMEM, "the token cannot be hashed");
+	return token_set_merge(to, &(struct token_set){.file = {&e, 1}}, em);
+}
+
+enum db_err token_share_merge_group(struct token_share *s, const uint8_t cluster_id[16], const struct token_set *other,
+				    struct errmsg *em)
+{
+	struct token_set sum = {0};
+	int lock;
+	enum db_err err = token_file_lock(&lock, false, em);
+
+	*s = (struct token_share){0};
+	if (err != DB_OK)
+		return err;
+	if ((err = token_share_load(s, cluster_id, em)) == DB_NOTFOUND)
+		err = create_share(s, cluster_id, em);
+	if (err == DB_OK && (err = add_partition_token(&sum, s, em)) == DB_OK &&
+	    (err = token_set_merge(&sum, &s->set, em)) == DB_OK && (err = token_set_merge(&sum, other, em)) == DB_OK)
+		err = sum.file.count < TOKEN_FILE_MAX
+			  ? token_share_update(s, &sum, em)
+			  : errmsg_set(em, DB_FULL, "the partitions have too many tokens together: revoke some");
+	token_set_fini(&sum);
+	close(lock);
 	return err;
 }

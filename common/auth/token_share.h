@@ -1,9 +1,9 @@
 /*
  * token_share.h - D/tokens.shared: this host's token set (token_set.h), and the key that seals it (token_seal.h).
  *
- * The file exists once a cluster has admitted a second host. It is the key in hex, followed by the sealed set. D/token
- * and D/tokens still decide what nodes accept, and operators change only these: where they differ from the set, that is
- * a change made on this host. So they are written before the set, and D/token with first_us as its time of
+ * The file exists once a cluster has admitted a second host or partition. It is the key in hex and the sealed set.
+ * D/token and D/tokens still decide what nodes accept, and operators change only these: where they differ from the set,
+ * that is a change made on this host. So they are written before the set, and D/token with first_us as its time of
  * modification: after a crash in between, the difference is the very change that was being stored.
  *
  * All paths are relative to the data directory, the current one.
@@ -20,6 +20,7 @@
 struct token_share {
 	struct token_key key;
 	struct token_set set;
+	char partition_token[TOKEN_TEXT_LEN + 1]; /* set by token_share_merge_group() */
 };
 
 void token_share_fini(struct token_share *s);
@@ -31,6 +32,11 @@ enum db_err token_share_load(struct token_share *out, const uint8_t cluster_id[1
 enum db_err token_share_update(struct token_share *s, const struct token_set *others, struct errmsg *em);
 /* Locks, loads and updates with no other set. DB_OK also if there is no such file. */
 enum db_err token_share_repair(const uint8_t cluster_id[16], struct errmsg *em);
+
+/* Loads s, or creates the file. Then merges this cluster's partition token, and the set of another partition, into the
+ * files. DB_BUSY: the directory is locked. DB_FULL: tokens would be lost. The caller always finishes s. */
+enum db_err token_share_merge_group(struct token_share *s, const uint8_t cluster_id[16], const struct token_set *other,
+				    struct errmsg *em);
 
 /* For a host that joins: the content of the file, NUL-terminated. It is as secret as the first token. create: makes the
  * file, with a new key, if there is none. */

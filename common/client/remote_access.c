@@ -31,6 +31,7 @@ struct known_partition {
 	char *addresses; /* NULL: it has not been asked */
 	size_t count, current;
 	uint64_t first_failure_ms, last_failure_ms; /* since it last answered; 0: none */
+	bool takes_partition_token;
 };
 
 struct known_members {
@@ -38,6 +39,7 @@ struct known_members {
 	struct members members;
 	struct known_partition *partitions; /* by number */
 	size_t partition_count, partition_capacity;
+	char partition_token[REMOTE_TOKEN_MAX]; /* "": none yet */
 };
 
 struct remote_access {
@@ -375,6 +377,8 @@ enum db_err remote_access_partition(struct remote_access *a, struct partition_tr
 	if ((p = note_partition(a->known, tries)) != NULL) {
 		get_address(p, p->current, tries->address);
 		tries->may_skip_pool = p->first_failure_ms == 0 && !needs_system_cas(a, tries->address);
+		if ((tries->has_partition_token = p->takes_partition_token))
+			strcpy(token, a->known->partition_token);
 	}
 	pthread_mutex_unlock(&a->known->mutex);
 	if (p == NULL)
@@ -382,9 +386,30 @@ enum db_err remote_access_partition(struct remote_access *a, struct partition_tr
 	if (tries->addresses[0] == '\0') /* the only partition of a group has none */
 		snprintf(tries->address, sizeof(tries->address), "%s:%u", config_local_host(a->config),
 			 a->config->http_port);
-	if (copy_recent_token(a, token))
+	if (tries->has_partition_token || copy_recent_token(a, token))
 		return DB_OK;
 	return token_from(a, &a->own_cache, a->own_token_path, tries->address, token, em);
+}
+
+void remote_access_set_partition_token(struct remote_access *a, const char *token, unsigned known_to)
+{
+	pthread_mutex_lock(&a->known->mutex);
+	snprintf(a->known->partition_token, REMOTE_TOKEN_MAX, "%s", token);
+	if (known_to < a->known->partition_count)
+		a->known->partitions[known_to].takes_partition_token = true;
+	pthread_mutex_unlock(&a->known->mutex);
+}
+
+bool remote_access_partition_refused(struct remote_access *a, struct partition_tries *tries)
+{
+	bool switches;
+
+	pthread_mutex_lock(&a->known->mutex);
+	if ((switches = !tries->was_refused && a->known->partition_token[0] != '\0'))
+		a->known->partitions[tries->partition].takes_partition_token = !tries->has_partition_token;
+	pthread_mutex_unlock(&a->known->mutex);
+	tries->was_refused = true;
+	return switches;
 }
 
 void remote_access_partition_answered(struct remote_access *a, const struct partition_tries *tries)

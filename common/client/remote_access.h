@@ -51,6 +51,7 @@ struct partition_tries {
 	char address[REMOTE_ADDRESS_MAX]; /* of the current try */
 	/* For remote_request. The pool logs and reports failures, and has the time to load the system's CAs. */
 	bool may_skip_pool;
+	bool has_partition_token, was_refused;
 };
 
 /* Sets tries->address to the address that answered last, or to the one after a failed one, and gives the cluster's own
@@ -61,6 +62,11 @@ enum db_err remote_access_partition(struct remote_access *a, struct partition_tr
  * address is still untried, or the partition has failed for less than REMOTE_PATIENCE_MS, as in a failover. */
 void remote_access_partition_answered(struct remote_access *a, const struct partition_tries *tries);
 bool remote_access_partition_failed(struct remote_access *a, struct partition_tries *tries, uint64_t now_ms);
+/* Call this after status 401. It switches between the first token and the partition token (common/auth/token_file.h),
+ * and returns true if another try should follow. */
+bool remote_access_partition_refused(struct remote_access *a, struct partition_tries *tries);
+/* Sets this cluster's partition token. It is tried first from now on for the partition `known_to`, unless that is 0. */
+void remote_access_set_partition_token(struct remote_access *a, const char *token, unsigned known_to);
 
 /* Fills *tls, how to ask address: member, or an address of this cluster or of one of its partitions, as its members ask
  * each other; one that remote.nodes names as that says; any other without TLS. For http_client_options.tls_of. Any

@@ -475,6 +475,11 @@ static enum db_err take_head(struct source *s, enum query_code *code, struct que
 	}
 	if (s->at.partition != 0)
 		remote_access_partition_answered(s->ask->asker->access, &s->at);
+	if (s->at.partition != 0 && status == 401 && remote_access_partition_refused(s->ask->asker->access, &s->at)) {
+		remote_fetch_free(s->fetch);
+		s->fetch = NULL;
+		return DB_OK;
+	}
 	err = rows_reader_create(&s->reader, status, content_type, NULL, &em);
 	if (err == DB_NOMEM) {
 		*code = fail(s, error, QUERY_INTERNAL, "out of memory for its answer", "");

@@ -18,6 +18,7 @@
 #include "node/roles.h"
 #include "node/routes/readiness.h"
 #include "node/monitoring/status.h"
+#include "node/token_group.h"
 #include "node/token_sync.h"
 #include "node/tokens.h"
 #include "partition/entry_points.h"
@@ -232,6 +233,7 @@ enum db_err endpoints_create_server(struct http_server **out, struct node_env *e
 	    {"/boot", HTTP_POST, HTTP_TOKEN, AUTH_ADMIN, on_load},
 	    {"/partition", HTTP_POST, HTTP_TOKEN, AUTH_ADMIN, on_step},
 	    {"/tokens", HTTP_POST, HTTP_TOKEN, AUTH_ADMIN, token_sync_on_offer},
+	    {"/tokens/group", HTTP_POST, HTTP_TOKEN, AUTH_ADMIN, token_group_on_exchange},
 	    {"/tokens/*", HTTP_GET, HTTP_TOKEN, AUTH_ADMIN, token_sync_on_state},
 	    {"/metrics", HTTP_GET | HTTP_HEAD, HTTP_TOKEN, AUTH_READ, on_metrics},
 	    {NULL, 0, HTTP_OPEN, AUTH_NONE, NULL},

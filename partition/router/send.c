@@ -256,7 +256,8 @@ static void on_refusal(struct step_call *call)
 		return;
 	}
 	remote_access_partition_answered(options_of(call)->access, &call->tries);
-	if (lock_wait_note(&call->wait, error, clock_mono_ms()))
+	if (call->status == 401 ? remote_access_partition_refused(options_of(call)->access, &call->tries)
+				: lock_wait_note(&call->wait, error, clock_mono_ms()))
 		try_step(call);
 	else
 		deliver_error(call);

@@ -93,6 +93,11 @@ static void on_refusal(struct forward *f)
 		try_again(f, error.message, f->status >= 500);
 		return;
 	}
+	if (error.code == QUERY_UNAUTHORIZED && remote_access_partition_refused(access_of(req), &f->to) &&
+	    req->ship_tries == 1) {
+		park_request(req);
+		return;
+	}
 	if (error.code == QUERY_NOT_FOUND || error.code == QUERY_UNAUTHORIZED) {
 		try_again(f, "the server at its address is not a node of this group, or has another token", false);
 		return;

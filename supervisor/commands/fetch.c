@@ -66,3 +66,12 @@ enum db_err fetch_text(const struct fetch *f, size_t max, struct buf *out, struc
 {
 	return run(f, &(struct http_transfer){.response = out, .response_max = max}, out, em);
 }
+
+struct json *fetch_json(const struct fetch *f, struct errmsg *em)
+{
+	struct buf text = {0};
+	struct json *json = fetch_text(f, 1 << 20, &text, em) == DB_OK ? json_parse(text.data, text.len, NULL) : NULL;
+
+	buf_fini(&text);
+	return json;
+}

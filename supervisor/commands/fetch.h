@@ -5,6 +5,7 @@
 #define GRIZZLY_SUPERVISOR_COMMANDS_FETCH_H
 
 #include "common/client/http_blocking.h"
+#include "common/json/json.h"
 
 struct fetch {
 	const char *address; /* "host:port" */
@@ -24,5 +25,7 @@ struct fetch {
 enum db_err fetch_get(const struct fetch *f, struct errmsg *em);
 /* Like fetch_get(), but appends the body to out instead of calling on_body. DB_TOO_LARGE: it exceeds max bytes. */
 enum db_err fetch_text(const struct fetch *f, size_t max, struct buf *out, struct errmsg *em);
+/* Parses a body of up to 1 MiB. NULL after an error. */
+struct json *fetch_json(const struct fetch *f, struct errmsg *em);
 
 #endif

@@ -10,6 +10,7 @@
 #include "common/json/json.h"
 #include "common/wire/link.h"
 #include "supervisor/commands/commands.h"
+#include "supervisor/commands/other_partitions.h"
 #include "supervisor/datadir/datadir.h"
 
 #define CALL_MS 5000u
@@ -75,6 +76,7 @@ enum exit_code command_scrub(const char *data_dir)
 	}
 	for (; (node = datadir_next_node(node, "")) != 0; count++)
 		intact = scrub_node(node) && intact;
+	other_partitions_print("was not scrubbed; run scrub in its own data directory");
 	if (count == 0)
 		fprintf(stderr, "grizzly-supervisor: \"%s\" has no node\n", data_dir);
 	return intact && count > 0 ? EXIT_OK : EXIT_FAILED;

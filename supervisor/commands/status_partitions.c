@@ -13,19 +13,8 @@
 #include "supervisor/commands/fetch.h"
 #include "supervisor/datadir/datadir.h"
 
-#define STATUS_MS        500 /* the rest of the status must not wait long for a node that hangs */
-#define SHOW_MS          6000
-#define ANSWER_BYTES_MAX ((size_t)1 << 20)
-
-static struct json *fetch_json(const struct fetch *f, struct errmsg *em)
-{
-	struct buf text = {0};
-	struct json *json =
-	    fetch_text(f, ANSWER_BYTES_MAX, &text, em) == DB_OK ? json_parse(text.data, text.len, NULL) : NULL;
-
-	buf_fini(&text);
-	return json;
-}
+#define STATUS_MS 500 /* the rest of the status must not wait long for a node that hangs */
+#define SHOW_MS   6000
 
 static const char *text_of(const struct json *object, const char *key)
 {

@@ -16,6 +16,7 @@
 #include "common/wire/drain_mark.h"
 #include "supervisor/commands/commands.h"
 #include "supervisor/commands/other_hosts.h"
+#include "supervisor/commands/other_partitions.h"
 #include "supervisor/datadir/adopt.h"
 #include "supervisor/process/procfs.h"
 
@@ -245,6 +246,7 @@ enum exit_code command_stop(const char *data_dir, bool all_hosts)
 	resident_plain_path(path, data_dir);
 	if (!all_hosts || datadir_enter(path, false, NULL) != DB_OK)
 		return stop_this_host(data_dir, all_hosts);
+	other_partitions_print("still runs; stop it in its own data directory");
 	others = other_hosts_stop();
 	own = stop_this_host(path, true);
 	return own != EXIT_OK ? own : others;

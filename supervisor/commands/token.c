@@ -21,6 +21,7 @@
 #include "common/wire/link.h"
 #include "supervisor/datadir/adopt.h"
 #include "supervisor/commands/commands.h"
+#include "supervisor/commands/other_partitions.h"
 #include "supervisor/process/launcher.h"
 #include "common/base/time_text.h"
 #include "supervisor/commands/token_hosts.h"
@@ -298,12 +299,14 @@ static enum db_err store(struct token_file *f, const struct cluster_config *conf
 static bool put_in_force(const struct token_file *f, const struct cluster_config *config, const char *id, int *lock)
 {
 	struct members members;
+	const bool has_hosts = token_hosts_load(&members), valid = token_file_has_id(f, id);
+	bool ok = has_hosts || tell_nodes(f->checksum);
 
-	if (!token_hosts_load(&members))
-		return tell_nodes(f->checksum);
 	close(*lock); /* the nodes need it to merge the change */
 	*lock = -1;
-	return token_hosts_await(&members, config, id, token_file_has_id(f, id));
+	if (has_hosts)
+		ok = token_hosts_await(&members, config, id, valid);
+	return (token_file_count_partitions(f) == 0 || other_partitions_await_token(id, valid)) && ok;
 }
 
 static void close_tokens(struct token_file *f, int lock)
@@ -460,8 +463,11 @@ enum exit_code command_token_list(const char *data_dir, bool json)
 	struct errmsg em = {0};
 	struct token_file f;
 	enum db_err err = open_tokens(data_dir, &config, &f, NULL, &em);
-	size_t i;
+	size_t i, count = f.count;
 
+	for (i = f.count = 0; i < count; i++)
+		if (!token_is_partition(&f.entries[i]))
+			f.entries[f.count++] = f.entries[i];
 	if (err == DB_OK && json)
 		err = print_json(&f, now_us, &em);
 	else if (err == DB_OK && f.count == 0)
