@@ -63,6 +63,8 @@ static enum db_err merge(struct node_env *env, struct buf *sealed, const struct 
 	err = token_unseal(&theirs, sealed->failed ? "" : (const char *)sealed->data, key, em);
 	if (err == DB_OK)
 		err = token_share_merge_group(&share, env->config.cluster_id, &theirs, em);
+	if (err == DB_OK)
+		remote_access_set_partition_token(env->access, share.partition_token, 0);
 	if (err == DB_OK && reply != NULL)
 		err = token_seal(reply, &share.set, key, em);
 	tokens_look(env->tokens);
@@ -138,7 +140,8 @@ static enum db_err exchange(struct token_group *g, struct partition_tries *to, s
 		else if (t.status == 409 || (t.status == 401 && remote_access_partition_refused(access, to)))
 			err = DB_BUSY;
 		else
-			err = errmsg_set(em, DB_INVALID, "%.*s", (int)response.len, (const char *)response.data);
+			err = errmsg_set(em, DB_INVALID, "status %ld %.*s", t.status, (int)response.len,
+					 response.len > 0 ? (const char *)response.data : "");
 	}
 	explicit_bzero(token, sizeof(token));
 	http_blocking_fini(&client);

@@ -87,6 +87,7 @@ enum db_err tokens_reload(struct tokens *t, uint64_t *checksum, struct errmsg *e
 		note_failure(t, &t->file, err, em);
 	*checksum = auth_file_checksum(t->auth);
 	pthread_mutex_unlock(&t->mutex);
+	tokens_look(t); /* the command goes on with the first token, which may be new */
 	return err;
 }
 

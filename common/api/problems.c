@@ -50,6 +50,7 @@ static const struct kind kinds[] = {
     {"archive_failing", CRITICAL, "Fix the cause of the error. Until then, new writes cannot be restored."},
     {"archive_gap", CRITICAL, "Take a new backup. With a bucket, the supervisor does that by itself."},
     {"backup_failing", CRITICAL, "Fix the cause, then run `grizzly-supervisor archive backup` on the master's host."},
+    {"backup_partial", WARNING, "Back up the group with `grizzly-supervisor backup --all-partitions`."},
     {"sink_failing", WARNING, "Fix the cause of the error. The sink retries by itself."},
     {"sink_gone", CRITICAL,
      "If this cluster should feed that receiver, set `\"from\": \"snapshot\"`, reload, and run `REMOVE SINK`."},
@@ -237,20 +238,25 @@ static void check_certificate(struct pass *p, const struct json *node, const cha
 	       text_of(node, "host"), has_expired ? "expired" : "expires", time);
 }
 
+static int64_t largest_of_nodes(const struct pass *p, const char *key)
+{
+	int64_t largest = 0;
+
+	for (const struct json *node = json_first(p->nodes); node != NULL; node = json_next(node))
+		largest = MAX(largest, json_get_int(node, key));
+	return largest;
+}
+
 static void check_archive(struct pass *p, const struct json *node)
 {
-	int64_t hole_lsn = json_get_int(node, "hole_before_lsn"), backup_lsn = 0;
+	int64_t hole_lsn = json_get_int(node, "hole_before_lsn");
 
 	if (!is(node, "archive_error", ""))
 		report(p, "archive_failing", "%s: cannot archive: %s", text_of(node, "id"),
 		       text_of(node, "archive_error"));
 	if (!is(node, "backup_error", ""))
 		report(p, "backup_failing", "backups: %s", text_of(node, "backup_error"));
-	if (hole_lsn <= 0)
-		return;
-	for (const struct json *other = json_first(p->nodes); other != NULL; other = json_next(other))
-		backup_lsn = MAX(backup_lsn, json_get_int(other, "backup_lsn"));
-	if (backup_lsn < hole_lsn - 1)
+	if (hole_lsn > 0 && largest_of_nodes(p, "backup_lsn") < hole_lsn - 1)
 		report(p, "archive_gap", "the archive has a gap before LSN %" PRId64 ", and no backup follows it",
 		       hole_lsn);
 }
@@ -317,6 +323,8 @@ void problems_add(struct json *status, const struct json *warning_codes, uint64_
 			}
 		}
 		check_versions(&p);
+		if (largest_of_nodes(&p, "partial_backup_us") > largest_of_nodes(&p, "group_backup_us"))
+			report(&p, "backup_partial", "the newest backup has only this partition's rows");
 	}
 	json_add(status, "problems", p.list);
 }

@@ -96,6 +96,12 @@ static inline unsigned catalog_owner(const struct catalog *c, uint64_t hash)
 	return c->owners[key_bucket(hash)];
 }
 
+/* Whether other clusters have some of the rows. c may be NULL. */
+static inline bool catalog_has_others(const struct catalog *c)
+{
+	return c != NULL && partition_set_count(c->members) > partition_set_has(c->members, c->self);
+}
+
 /* Whether an ADD PARTITION of this cluster has begun, and has not finished. */
 static inline bool catalog_is_joining(const struct catalog *c)
 {

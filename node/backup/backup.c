@@ -18,6 +18,7 @@
 #include "node/backup/archiver.h"
 #include "node/backup/backup_body.h"
 #include "node/env.h"
+#include "partition/entry_points.h"
 #include "partition/router/kept_cuts.h"
 
 struct transfer {
@@ -27,12 +28,13 @@ struct transfer {
 	struct snapshot_source *source;
 	struct http_stream *stream;
 	struct backup_form form;
+	bool is_partition, is_partial;
 	char request_id[LOG_REQUEST_ID_MAX + 1];
 };
 
 struct backups {
 	struct node_env *env;
-	atomic_uint_fast64_t sent_lsn;
+	atomic_uint_fast64_t sent_lsn, sent_us[2];
 	pthread_mutex_t mutex; /* guards what follows */
 	pthread_cond_t ended;
 	unsigned running;
@@ -87,6 +89,8 @@ static void run_transfer(void *arg)
 		log_warn("backup at lsn=%" PRIu64 " broken off: %s", lsn, error.message);
 	if (error.code == QUERY_OK && t->form.kind == BACKUP_PAGES)
 		atomic_store(&b->sent_lsn, lsn);
+	if (error.code == QUERY_OK && t->is_partition && t->form.table_count == 0)
+		atomic_store(&b->sent_us[t->is_partial], clock_wall_us());
 	delist(t);
 	transfer_free(t);
 	give_place_back(b); /* before the client can ask again; http_server_free() waits for the stream */
@@ -99,6 +103,11 @@ static void run_transfer(void *arg)
 uint64_t backups_sent_lsn(struct backups *b)
 {
 	return atomic_load(&b->sent_lsn);
+}
+
+uint64_t backups_sent_us(struct backups *b, bool is_partial)
+{
+	return atomic_load(&b->sent_us[is_partial]);
 }
 
 /* ---- the worker's thread */
@@ -169,15 +178,23 @@ static enum query_code go_to_cut(struct transfer *t, const struct http_request *
 /* All but the thread. */
 static enum query_code prepare(struct transfer *t, struct http_request *req, struct query_error *error)
 {
+	const struct catalog *catalog = frontend_get_catalog(req);
+	const bool has_others = catalog_has_others(catalog);
 	struct errmsg em = {0};
 
 	snprintf(t->request_id, sizeof(t->request_id), "%s", http_request_id(req));
 	if (snapshot_source_open(&t->source, t->owner->env->own.store, &em) != DB_OK)
 		return query_error_set(error, QUERY_INTERNAL, "%s", em.text);
 	if (backup_form_parse(&t->form, http_request_path(req), http_request_options(req),
-			      snapshot_source_header(t->source)->db_size_pages == 0, error) != QUERY_OK ||
+			      has_others || snapshot_source_header(t->source)->db_size_pages == 0, error) != QUERY_OK ||
 	    go_to_cut(t, req, error) != QUERY_OK)
 		return error->code;
+	t->is_partition = catalog != NULL;
+	t->form.partitions = has_others ? partition_set_count(catalog->members) : 1;
+	if (t->form.kind == BACKUP_PAGES && has_others) {
+		t->is_partial = !rqlite_has_option(http_request_options(req), "cut");
+		add_number(req, "Grizzly-Partition", catalog->self);
+	}
 	if (t->form.kind == BACKUP_PAGES)
 		add_headers(t->owner, req, t);
 	if (http_stream_create(&t->stream, req, 200, t->form.content_type) != DB_OK)

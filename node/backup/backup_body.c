@@ -9,7 +9,6 @@
 #include <unistd.h>
 #include <zlib.h>
 
-#include "common/query/dump/load.h"
 #include "common/store/checksum.h"
 #include "common/store/damaged_tables.h"
 #include "common/store/integrity.h"
@@ -133,6 +132,7 @@ static struct query_conn *take_connection(struct body *b, sqlite3 *db, struct er
 
 static bool copy_into(struct body *b, struct query_conn *reader, const char *path)
 {
+	const struct query_dump dump = {.cancelled = http_stream_gone(b->stream), .sink.chunk_bytes = PIECE_BYTES};
 	struct errmsg em = {0};
 	struct query_conn *copy;
 	sqlite3 *db = NULL;
@@ -142,7 +142,7 @@ static bool copy_into(struct body *b, struct query_conn *reader, const char *pat
 	    sqlite3_exec(db, "PRAGMA journal_mode=OFF; PRAGMA synchronous=OFF", NULL, NULL, NULL) != SQLITE_OK)
 		errmsg_set(&em, DB_IO, "cannot open a scratch file: %s", sqlite3_errmsg(db));
 	copy = take_connection(b, db, &em);
-	ok = copy != NULL && query_load_from(copy, reader, http_stream_gone(b->stream), b->error) == QUERY_OK;
+	ok = copy != NULL && group_dump(b->env->frontend, reader, dump, copy, b->error) == QUERY_OK;
 	query_conn_free(copy);
 	return ok;
 }
@@ -171,7 +171,7 @@ static bool has_space(const struct body *b, int fd)
 	struct statvfs fs;
 
 	return fstatvfs(fd, &fs) != 0 ||
-	       (uint64_t)fs.f_bavail * fs.f_frsize >= bytes + b->env->config.store.low_space_bytes;
+	       (uint64_t)fs.f_bavail * fs.f_frsize >= bytes * b->form->partitions + b->env->config.store.low_space_bytes;
 }
 
 /* The file is made in the store's directory for scratch files, which a start empties. */
@@ -206,7 +206,7 @@ static bool send_script(struct body *b, struct query_conn *reader)
 					.sink = {.flush = send_more, .arg = b, .chunk_bytes = PIECE_BYTES}};
 	struct query_error error;
 
-	if (group_dump(b->env->frontend, reader, dump, &error) == QUERY_OK)
+	if (group_dump(b->env->frontend, reader, dump, NULL, &error) == QUERY_OK)
 		return true;
 	if (b->error->code == QUERY_OK) /* else send_more() has said why */
 		*b->error = error;

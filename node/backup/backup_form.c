@@ -36,7 +36,7 @@ static bool take_tables(struct backup_form *f, const char *options)
 	return f->tables != NULL;
 }
 
-enum query_code backup_form_parse(struct backup_form *f, const char *path, const char *options, bool is_empty,
+enum query_code backup_form_parse(struct backup_form *f, const char *path, const char *options, bool needs_copy,
 				  struct query_error *error)
 {
 	bool failed = false, vacuums = rqlite_has_option(options, "vacuum");
@@ -54,7 +54,7 @@ enum query_code backup_form_parse(struct backup_form *f, const char *path, const
 		f->keeps_rowids = option_is(options, "preserve_row_ids", "true", &failed);
 		failed = !take_tables(f, options) || failed;
 	} else { /* a file of no bytes would not be known as one when it is loaded */
-		f->kind = vacuums || is_empty ? BACKUP_COMPACT : BACKUP_PAGES;
+		f->kind = vacuums || needs_copy ? BACKUP_COMPACT : BACKUP_PAGES;
 		f->content_type = "application/octet-stream";
 	}
 	return failed ? query_error_set(error, QUERY_INTERNAL, "out of memory") : QUERY_OK;

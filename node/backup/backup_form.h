@@ -18,6 +18,7 @@ struct backup_form {
 	const char *content_type;
 	bool is_packed; /* with gzip */
 	bool is_slow;   /* the client may pause for minutes, while it retries an upload */
+	unsigned partitions; /* how many have the rows; the caller sets it */
 	/* Of a script: */
 	bool keeps_rowids;
 	char **tables; /* point into names */
@@ -25,8 +26,8 @@ struct backup_form {
 	struct buf names;
 };
 
-/* is_empty: the database has no page. *f is the caller's for backup_form_fini(), also after an error. */
-enum query_code backup_form_parse(struct backup_form *f, const char *path, const char *options, bool is_empty,
+/* needs_copy: the database has no page, or other partitions. The caller always finishes *f. */
+enum query_code backup_form_parse(struct backup_form *f, const char *path, const char *options, bool needs_copy,
 				  struct query_error *error);
 void backup_form_fini(struct backup_form *f);
 

@@ -81,7 +81,8 @@ static enum query_code read_table(void *arg, const char *select, dump_row_fn *ta
 	return code == QUERY_OK ? read_rows(r, select, take, take_arg, error) : code;
 }
 
-enum query_code group_dump(struct frontend *f, struct query_conn *c, struct query_dump dump, struct query_error *error)
+enum query_code group_dump(struct frontend *f, struct query_conn *c, struct query_dump dump, struct query_conn *copy,
+			   struct query_error *error)
 {
 	struct reading r = {.cut = cut_create(f, 0), .c = c, .dump = &dump};
 	enum query_code code;
@@ -90,7 +91,7 @@ enum query_code group_dump(struct frontend *f, struct query_conn *c, struct quer
 		return query_error_set(error, QUERY_INTERNAL, "out of memory");
 	dump.read_group = read_table;
 	dump.read_arg = &r;
-	code = query_dump(c, &dump, error);
+	code = copy != NULL ? query_load_from(copy, c, &dump, error) : query_dump(c, &dump, error);
 	cut_free(r.cut);
 	return code;
 }

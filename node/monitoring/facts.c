@@ -51,11 +51,19 @@ static void add_group(struct json *to, struct frontend *frontend)
 		json_add_string(to, "move", mover.progress);
 }
 
+/* With a bucket, only the backups in it count, and the supervisor knows those. */
+static void add_backup(struct json *to, const struct facts *f, const char *key, uint64_t own)
+{
+	const int64_t newest = MAX((int64_t)own, json_get_int(f->former, key));
+
+	if (newest > 0 && f->env->config.archive.url[0] == '\0')
+		json_add_int(to, key, newest);
+}
+
 /* Returns the file's text, or NULL if memory is short. If some facts are missing, em says why. */
 static char *gather(struct facts *f, struct errmsg *em)
 {
 	const struct node_env *env = f->env;
-	uint64_t backup_lsn = MAX(f->backup_lsn, backups_sent_lsn(env->backups));
 	struct json *facts = json_new_object();
 	struct roles_view view;
 
@@ -64,9 +72,9 @@ static char *gather(struct facts *f, struct errmsg *em)
 		json_add_int(facts, "certificate_expires_s", tls_server_expires_s(env->tls));
 		json_add_int(facts, "ca_expires_s", tls_server_ca_expires_s(env->tls));
 	}
-	/* With a bucket, only the backups in it count, and the supervisor knows those. */
-	if (backup_lsn > 0 && env->config.archive.url[0] == '\0')
-		json_add_int(facts, "backup_lsn", (int64_t)backup_lsn);
+	add_backup(facts, f, "backup_lsn", backups_sent_lsn(env->backups));
+	add_backup(facts, f, "group_backup_us", backups_sent_us(env->backups, false));
+	add_backup(facts, f, "partial_backup_us", backups_sent_us(env->backups, true));
 	roles_get_view(env->roles, &view);
 	if (view.role == WIRE_ROLE_MASTER && view.ready) {
 		add_sinks(facts, f, em);
@@ -104,17 +112,15 @@ void facts_publish(struct facts *f)
 
 void facts_init(struct facts *f, const struct node_env *env)
 {
-	struct json *former = NULL;
-
 	*f = (struct facts){.env = env};
 	snprintf(f->path, sizeof(f->path), PROBLEMS_FACTS_PATH, env->options.id);
-	if (json_load(&former, f->path, NULL) == DB_OK)
-		f->backup_lsn = (uint64_t)json_get_int(former, "backup_lsn");
-	json_free(former);
+	if (json_load(&f->former, f->path, NULL) != DB_OK)
+		f->former = NULL;
 }
 
 void facts_fini(struct facts *f)
 {
 	sqlite3_close(f->db);
+	json_free(f->former);
 	free(f->written);
 }

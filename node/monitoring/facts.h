@@ -19,7 +19,7 @@ struct facts {
 	const struct node_env *env;
 	char path[64];
 	sqlite3 *db;         /* open while the node is the master */
-	uint64_t backup_lsn; /* as an earlier process has left it */
+	struct json *former; /* the facts of an earlier process */
 	char *written;       /* NULL: the file is not up to date */
 	bool is_failing;     /* which has been logged */
 };

@@ -7,6 +7,7 @@
 #include "common/query/partition_rules/group.h"
 #include "common/query/run.h"
 #include "common/sql/splitter.h"
+#include "partition/read/checks.h"
 
 struct owned_plan {
 	struct statement_plan plan;
@@ -178,6 +179,14 @@ static enum query_code plan_vacuum(struct planner *p, struct statement_plan *pla
 	return error->code;
 }
 
+static void plan_pragma(const struct planner *p, struct statement_plan *plan)
+{
+	struct sql_token argument;
+
+	plan->claim.all = catalog_has_others(p->catalog) && checks_of_pragma(&plan->statement, &argument) != CHECK_NONE;
+	plan->action = plan->claim.all ? PLAN_READ : PLAN_ANYWHERE;
+}
+
 static enum query_code plan_statement(struct planner *p, struct owned_plan *o, const struct statement *s,
 				      const struct query_request *request, struct query_error *error)
 {
@@ -191,7 +200,9 @@ static enum query_code plan_statement(struct planner *p, struct owned_plan *o, c
 		plan->action = PLAN_CONTROL;
 	else if (s->alone)
 		code = plan_vacuum(p, plan, error);
-	else if (sqlite3_stmt_isexplain(s->stmt) != 0 || (plan->kind == SQL_PRAGMA && !s->writes))
+	else if (plan->kind == SQL_PRAGMA && !s->writes)
+		plan_pragma(p, plan);
+	else if (sqlite3_stmt_isexplain(s->stmt) != 0)
 		plan->action = PLAN_ANYWHERE;
 	else if (s->dml || plan->kind == SQL_READ || plan->kind == SQL_WITH)
 		code = plan_rows(p, o, s, request->request_id, error);

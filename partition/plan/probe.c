@@ -10,6 +10,7 @@
 #include "common/query/functions/guard.h"
 #include "common/sql/cursor.h"
 #include "partition/plan/probe_tables.h"
+#include "partition/read/checks.h"
 
 #define CACHE_SETS     256 /* of two entries each */
 #define CACHE_TEXT_MAX ((size_t)16 << 10)
@@ -24,7 +25,7 @@ struct probe {
 	sqlite3 *db, *source;
 	const struct catalog *catalog;
 	bool is_trusted;
-	bool reads_rowid; /* set by the authorizer */
+	bool reads_rowid, reads_check; /* set by the authorizer */
 	struct entry *cache[CACHE_SETS][2];
 };
 
@@ -195,14 +196,14 @@ static int prove(struct probe *probe, const struct buf *select, struct probe_res
 	struct program p = {0};
 	int rc;
 
-	probe->reads_rowid = false;
+	probe->reads_rowid = probe->reads_check = false;
 	rc = read_program(probe, select, &p);
 	for (size_t i = 0; i < p.count && rc == SQLITE_OK; i++)
 		if (p.at[i].op == OP_FILTER)
 			rc = add_scan(probe->catalog, &p, &p.at[i], r);
 	free(p.at);
 	r->reads_rowid = probe->reads_rowid;
-	if (rc != SQLITE_OK || !probe->is_trusted)
+	if (rc != SQLITE_OK || !probe->is_trusted || (probe->reads_check && catalog_has_others(probe->catalog)))
 		r->reads_ordinary = r->reads_partitioned = r->reads_all_keys = true;
 	if (rc == SQLITE_ERROR)
 		log_debug("the probe cannot prepare a statement: %s", sqlite3_errmsg(probe->db));
@@ -215,6 +216,7 @@ static int authorize(void *arg, int action, const char *name, const char *column
 	const struct catalog_table *table;
 
 	(void)schema, (void)view;
+	p->reads_check |= action == SQLITE_READ && name != NULL && checks_of_function(name) != CHECK_NONE;
 	if (action != SQLITE_READ || name == NULL || column == NULL || strcmp(column, "ROWID") != 0)
 		return SQLITE_OK;
 	table = catalog_find_table(

@@ -14,6 +14,7 @@
 #include "common/sql/outline.h"
 #include "federation/rewrite.h"
 #include "partition/plan/parameters.h"
+#include "partition/read/checks.h"
 #include "partition/read/subqueries.h"
 
 #define ROWS_COUNTED  5000   /* of a table in this partition; the size of a larger one is estimated */
@@ -99,6 +100,14 @@ static enum query_code add_table(struct general *g, const char *name, const char
 	g->has_added = true;
 	if (strcasecmp(name, "pragma_table_list") == 0)
 		schema->rowid_name = NULL; /* listings.c has none */
+	if (checks_of_function(name) != CHECK_NONE) {
+		enum query_code code = checks_put_filter(&filter, g->schema, catalog, name, g->error);
+
+		table->partitions = g->partitions;
+		schema->rowid_name = NULL;
+		schema->filter = (char *)filter.data;
+		return code;
+	}
 	if (known != NULL && known->kind == TABLE_PARTITIONED) {
 		table->partitions = g->partitions;
 		table->key_column = known->key_cid;
@@ -167,6 +176,7 @@ struct text {
 	const struct query_param *params; /* by index */
 	struct buf *out;
 	bool expects_table; /* the previous token is FROM or JOIN */
+	const char *start;
 };
 
 /* Omits the text from `start` to the lexer's position. */
@@ -175,6 +185,27 @@ static void omit(struct text *x, const char *start)
 	buf_put(x->out, x->copied, (size_t)(start - x->copied));
 	buf_put_u8(x->out, ' ');
 	x->copied = x->lexer.p;
+}
+
+/* Replaces an integrity check by a subquery that drops partition 1's "ok" if there are findings. A subquery has no
+ * hidden columns, and cannot take its arguments from a joined table. */
+static void take_check(struct text *x, const struct sql_token *t, const char *name)
+{
+	struct sql_lexer behind = x->lexer, arguments = x->lexer;
+	struct sql_token argument;
+
+	arguments.end = sql_take_parentheses(&behind) ? behind.p : arguments.p;
+	while (sql_token_next(&arguments, &argument))
+		if (sql_token_is_name(&argument) && !sql_token_is_literal(&argument))
+			return;
+	if (sql_has_token(x->start, x->lexer.end, "ARG SCHEMA") ||
+	    memmem(x->start, (size_t)(x->lexer.end - x->start), "_check.", strlen("_check.")) != NULL)
+		return;
+	x->lexer.p = arguments.end;
+	omit(x, t->start);
+	buf_put_u8(x->out, '(');
+	checks_put_verdict(x->out, name + strlen("pragma_"), t->start, (size_t)(arguments.end - t->start), 0);
+	buf_put_u8(x->out, ')');
 }
 
 /* Adds the table or view that the token may name, and sets *table if it is a table. */
@@ -197,6 +228,8 @@ static enum query_code take_name(struct general *g, struct text *x, const struct
 		omit(x, t->start);
 		buf_printf(x->out, "%s ", listing);
 	}
+	if (x->expects_table && checks_of_function(name) == CHECK_INTEGRITY)
+		take_check(x, t, name);
 	if (view != NULL && view->state == VIEW_UNUSED)
 		view->state = VIEW_WANTED;
 	else if (view == NULL && remote_table_find(g->q, module) == NULL && is_table(g, name))
@@ -271,7 +304,7 @@ static enum query_code take_search_call(struct general *g, struct text *x, const
 static enum query_code put_text(struct general *g, const char *sql, size_t len, const struct query_param *params,
 				struct buf *out)
 {
-	struct text x = {{sql, sql + len}, sql, params, out, false};
+	struct text x = {{sql, sql + len}, sql, params, out, false, sql};
 	enum query_code code = QUERY_OK;
 	struct remote_table *table;
 

@@ -12,6 +12,7 @@
 
 #include "common/base/array.h"
 #include "common/base/memory.h"
+#include "common/sql/literal.h"
 #include "federation/rewrite.h"
 #include "federation/run_here.h"
 #include "federation/run_passes.h"
@@ -21,6 +22,7 @@
 #include "federation/scan/virtual_table.h"
 #include "partition/plan/parameters.h"
 #include "partition/plan/planner.h"
+#include "partition/read/checks.h"
 #include "partition/read/subqueries.h"
 
 enum way {
@@ -214,6 +216,35 @@ static struct remote_schema *create_untyped(int columns)
 	return schema;
 }
 
+static enum query_code add_check(struct general *g, const struct read_statement *s, struct buf *sql)
+{
+	struct query_statement sent = s->plan->statement;
+	struct sql_token argument;
+	struct buf select = {0};
+	enum query_code code;
+	char *table;
+
+	if (checks_of_pragma(&sent, &argument) == CHECK_INTEGRITY) {
+		checks_put_verdict(sql, "c0", s->gathered, strlen(s->gathered),
+				   sql_token_is_literal(&argument) ? strtol(argument.start, NULL, 10) : 0);
+		return add_gathered(g, s, create_untyped(1), &sent);
+	}
+	buf_printf(sql, "SELECT * FROM %s", s->gathered);
+	buf_puts(&select, "SELECT * FROM pragma_foreign_key_check(");
+	table = sql_token_is_name(&argument) ? sql_token_name(&argument) : NULL;
+	if (table != NULL)
+		sql_put_quoted(&select, table, strlen(table), '\'');
+	select.failed |= table == NULL && sql_token_is_name(&argument);
+	buf_puts(&select, ") t WHERE ");
+	code = checks_put_filter(&select, g->schema, g->q->group->catalog, "pragma_foreign_key_check", g->error);
+	sent = (struct query_statement){.sql = (const char *)select.data, .sql_len = select.len - 1};
+	if (code == QUERY_OK)
+		code = add_gathered(g, s, create_untyped(sqlite3_column_count(s->stmt)), &sent);
+	sqlite3_free(table);
+	buf_fini(&select);
+	return code;
+}
+
 static enum query_code rewrite_statement(struct general *g, const struct read_statement *s, struct query_statement *out)
 {
 	struct query_statement sent = s->plan->statement;
@@ -223,6 +254,8 @@ static enum query_code rewrite_statement(struct general *g, const struct read_st
 	*out = sent;
 	if (s->way == WAY_CONTROL) {
 		buf_put(&sql, sent.sql, sent.sql_len);
+	} else if (s->plan->kind == SQL_PRAGMA && s->plan->action == PLAN_READ) {
+		code = add_check(g, s, &sql);
 	} else if (s->way == WAY_ONE) {
 		buf_printf(&sql, "SELECT * FROM %s", s->gathered);
 		out->param_count = 0;

@@ -167,6 +167,7 @@ static const struct json *look_at(struct cluster_node_view *v, const struct stat
 static void copy_facts(struct json *to, const struct json *from)
 {
 	static const char *const keys[] = {
+	    "group_backup_us",       "partial_backup_us",
 	    "certificate_expires_s", "backup_lsn", "backup_age_s", "backup_error", "sinks",
 	    "partitions_away",       "in_doubt",   "move",         "ca_expires_s", "facts_missing"};
 

@@ -88,7 +88,7 @@ enum query_code query_dump(struct query_conn *c, const struct query_dump *dump, 
 								       : conn_error(c, rc, error);
 	if (catalog != NULL)
 		options |= COPY_FROM_GROUP | COPY_PARTITIONING;
-	if (catalog != NULL && partition_set_count(catalog->members) > 1)
+	if (catalog_has_others(catalog))
 		s.walk.on_table = on_table;
 	buf_puts(&s.out, "PRAGMA foreign_keys=OFF;\nBEGIN TRANSACTION;\n");
 	guard_arm(&c->guard, 0, 0, dump->cancelled);

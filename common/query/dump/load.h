@@ -8,7 +8,7 @@
 #ifndef GRIZZLY_COMMON_QUERY_DUMP_LOAD_H
 #define GRIZZLY_COMMON_QUERY_DUMP_LOAD_H
 
-#include "common/query/exec.h"
+#include "common/query/dump/dump.h"
 
 struct query_load {
 	uint8_t *bytes; /* borrowed, with a NUL behind them; the header of a file is changed */
@@ -22,8 +22,8 @@ bool query_load_is_file(const struct query_load *load);
 /* On a connection that writes, outside a batch. Commits; after an error nothing has changed. */
 enum query_code query_load(struct query_conn *c, struct query_load *load, uint64_t deadline_ms,
 			   struct query_error *error);
-/* The same with what source sees in the place of a file. */
-enum query_code query_load_from(struct query_conn *c, struct query_conn *source, const atomic_bool *cancelled,
+/* The same with what source sees in the place of a file. Of dump, it uses `cancelled` and read_group(). */
+enum query_code query_load_from(struct query_conn *c, struct query_conn *source, const struct query_dump *dump,
 				struct query_error *error);
 /* Drops everything but the cluster's own tables, in a batch without foreign keys. */
 enum query_code query_drop_all(struct query_conn *c, struct query_error *error);

@@ -1,0 +1,24 @@
+/*
+ * checks.h - integrity_check, quick_check and foreign_key_check, as PRAGMAs and as table-valued functions. Every
+ * partition runs them, and the router concatenates the rows.
+ */
+#ifndef GRIZZLY_PARTITION_READ_CHECKS_H
+#define GRIZZLY_PARTITION_READ_CHECKS_H
+
+#include "common/partition/catalog.h"
+#include "common/query/conn.h"
+#include "common/sql/lexer.h"
+
+enum check { CHECK_NONE, CHECK_INTEGRITY, CHECK_FOREIGN_KEYS };
+
+enum check checks_of_function(const char *name);
+/* Sets *argument to the PRAGMA's, or to a token that is no name or number. */
+enum check checks_of_pragma(const struct query_statement *pragma, struct sql_token *argument);
+
+/* Appends the condition that a row `t` of that function must meet in a partition, and a NUL. c has the schema. */
+enum query_code checks_put_filter(struct buf *out, struct query_conn *c, const struct catalog *catalog,
+				  const char *function, struct query_error *error);
+/* Appends a SELECT of the findings of an integrity check in `source`, or of the one row "ok". */
+void checks_put_verdict(struct buf *out, const char *column, const char *source, size_t source_len, long limit);
+
+#endif

@@ -1,0 +1,88 @@
+"""Checks and backups cover all partitions, or say that they do not."""
+import contextlib
+import os
+import sqlite3
+import urllib.request
+
+from support.group import Group
+from support.harness import scenario
+from support.hrana import open_stream
+
+SCHEMA = """
+CREATE TABLE a(id INTEGER PRIMARY KEY AUTOINCREMENT, n CHECK (n > 0));
+CREATE TABLE b(k INT REFERENCES a, j, PRIMARY KEY (k, j));
+CREATE TABLE w(k INT PRIMARY KEY REFERENCES a) WITHOUT ROWID;
+CREATE TABLE c(id INTEGER PRIMARY KEY, up REFERENCES c);
+CREATE VIRTUAL TABLE f USING fts5(x);
+ALTER TABLE a PARTITION BY (id); ALTER TABLE b PARTITION BY (k); ALTER TABLE w PARTITION BY (k);
+ALTER TABLE c COPY TO ALL PARTITIONS;
+WITH RECURSIVE s(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM s LIMIT 3000) INSERT INTO a SELECT i, 1 FROM s;
+INSERT INTO b SELECT id, 0.1 FROM a; INSERT INTO w SELECT id FROM a; INSERT INTO f VALUES ('word');
+"""
+INTEGRITY = ["PRAGMA integrity_check", "pragma main.QUICK_CHECK(5);", "PRAGMA quick_check = 'a'",
+             "SELECT * FROM pragma_integrity_check", "SELECT q.quick_check FROM pragma_quick_check('a') q"]
+ORPHANS = ["PRAGMA foreign_key_check", "SELECT * FROM pragma_foreign_key_check()",
+           "SELECT k.* FROM sqlite_schema s, pragma_foreign_key_check(s.name) k WHERE s.type = 'table'"]
+
+
+@scenario(start=False)
+def checks_cover_all_partitions(ctx):
+    def check(findings, orphans, at):
+        for sql in INTEGRITY:
+            assert g.ok(sql, at=at)["rows"] == findings, sql
+        for sql in ORPHANS:
+            assert sorted(row[0] for row in g.ok(sql, at=at)["rows"]) == orphans, sql
+
+    def has_moved():
+        assert g.ok("PRAGMA foreign_key_check")["rows"] == []
+        return all(p["state"] == "up" for p in g.show())
+
+    g = Group(ctx, partitions=1)
+    g.ok(SCHEMA)
+    g.add(g.start_empty()[0])
+    g.ok("REBALANCE PARTITIONS")
+    g[1].wait(has_moved, 60, "the move", interval_s=0.001)
+    g.wait_balanced()
+    check([["ok"]], [], 2)
+    key, other = g.keys_of(2, "a", "id", 2)
+    migration = g.ok("PRAGMA foreign_keys=OFF; CREATE TABLE x(y); DELETE FROM a WHERE id = %d; "
+                     "INSERT INTO c VALUES (1, 9); PRAGMA foreign_key_check(w)" % key)
+    assert migration["results"][-1]["rows"] == [["w", None, "a", 0]]
+    g.ok("PRAGMA ignore_check_constraints=ON; UPDATE a SET n = 0 WHERE id = %d" % other)
+    for at in 1, 2:
+        check([["CHECK constraint failed in a"]], ["b", "c", "w"], at)
+    stream = open_stream(g[1])
+    stream.run("BEGIN")
+    stream.run("DELETE FROM b WHERE k = %d" % key)
+    assert len(stream.rows("PRAGMA foreign_key_check")) == 2
+    stream.run("COMMIT")
+    assert g.ok("SELECT count(*) FROM pragma_foreign_key_check")["rows"] == [[2]]
+    assert "partition 2 at" in g[1].command("scrub").stdout
+
+
+@scenario(start=False)
+def a_backup_has_all_rows_or_names_its_partition(ctx):
+    def download(path):
+        request = urllib.request.Request("http://%s:%d%s" % (g[2].address, g[2].port, path),
+                                         headers={"Authorization": "Bearer " + g[2].token})
+        with urllib.request.build_opener(urllib.request.ProxyHandler({})).open(request) as r, open(file, "wb") as f:
+            f.write(r.read())
+            return r.headers["Grizzly-Partition"]
+
+    def is_partial():
+        return "backup_partial" in [p["code"] for p in g[2].status()["problems"]]
+
+    g = Group(ctx)
+    g.ok(SCHEMA)
+    g.ok("ANALYZE")
+    file = os.path.join(ctx.directory, "backup.db")
+    assert download("/db/backup") is None
+    with contextlib.closing(sqlite3.connect(file)) as db:
+        assert db.execute("SELECT count(*), max(j), x FROM f('word'), a JOIN b ON k = id JOIN w USING (k)"
+                          ).fetchall() == [(3000, 0.1, "word")]
+    assert download("/backup") == "2"
+    g[2].wait(is_partial, 20, "the problem")
+    assert g[1].command("backup", "--all-partitions", "--to", file + "s").returncode == 0
+    g[2].wait(lambda: not is_partial(), 20, "the end of the problem")
+    g[1].stop()
+    assert "partition 1" in g[2].client().request("GET", "/db/backup").message

@@ -1,0 +1,70 @@
+"""A group has one set of tokens."""
+import json
+import os
+
+from support import tokens
+from support.group import Group
+from support.harness import scenario
+
+COUNT = "SELECT count(*) FROM a"
+
+
+def accepts(c, token, node=None):
+    return tokens.get(c, token, "/status", node).http == 200
+
+
+def replace_first(c, token):
+    path = os.path.join(c.data_dir, "token")
+    with open(os.open(path + ".new", os.O_WRONLY | os.O_CREAT, 0o600), "w", encoding="ascii") as f:
+        f.write(token)
+    os.rename(path + ".new", path)
+
+
+@scenario(start=False)
+def tokens_hold_in_all_partitions(ctx):
+    g = Group(ctx, partitions=1, replicas=1)
+    g.ok("CREATE TABLE a(id INTEGER PRIMARY KEY); ALTER TABLE a PARTITION BY (id); INSERT INTO a VALUES (1), (2)")
+    second, = g.start_empty()
+    namesakes = [tokens.add(c, "app", "read") for c in (g[1], second)]
+    g.add(second)
+    g.rebalance()
+    for c, token in zip((g[2], g[1]), namesakes):
+        c.wait(lambda: accepts(c, token), 20, "the other partition's token")
+        assert tokens.ask(c, token, COUNT).rows == [[2]]
+        tokens.ask(c, token, "DELETE FROM a").must_fail(403, "FORBIDDEN")
+        assert [t["name"] for t in json.loads(tokens.token_command(c, "list", "--json").stdout)] == ["app", "app"]
+    nodes = [(c, node) for c in (g[1], g[2]) for node in ("node1", "node2")]
+    assert "in force in partition 1" in tokens.revoke(g[2], "app").stderr
+    assert not any(accepts(c, token, node) for c, node in nodes for token in namesakes)
+    admin = tokens.add(g[2], "admin", "admin")
+    assert all(accepts(c, admin, node) for c, node in nodes)
+    for token, message in (admin, "only the partitions"), (g[1].token, "damaged"):
+        assert message in g[1].client().request("POST", "/tokens/group", "00" * 99, token=token).message
+
+    replace_first(g[2], "the-second-first-token")
+    g[1].wait(lambda: all(tokens.ask(c, admin, COUNT).must() and accepts(c, "the-second-first-token", node)
+                          for c, node in nodes), 20, "the new first token")
+    g.ok("REMOVE PARTITION 2")
+    g[1].wait(lambda: len(g.show()) == 1, 30, "the removal")
+    assert accepts(g[1], admin)
+    tokens.revoke(g[1], "admin")
+
+
+@scenario(start=False)
+def a_partition_that_was_down_gets_the_changes(ctx):
+    g = Group(ctx)
+    old = [g[1].token, tokens.add(g[1], "app", "write")]
+    assert "partition 1 at" in g[2].command("stop", "--all").stdout
+    g[2].supervisor.wait()
+    done = tokens.token_command(g[1], "revoke", "app")
+    assert done.returncode == 1 and "partition 2 has not confirmed" in done.stderr, done
+    replace_first(g[1], "the-second-first-token")
+    g[1].wait(lambda: accepts(g[1], g[1].token), 20, "the new first token")
+    assert g[1].command("stop", "--all").stdout == "stopped\n"
+    g[1].supervisor.wait()
+    added = tokens.add(g[2], "offline", "admin")
+    g[1].start()
+    g[2].start()
+    g[1].wait(lambda: accepts(g[1], added) and accepts(g[2], g[1].token), 20, "the exchange")
+    assert not any(accepts(g[2], token) for token in old)
+    g[1].wait(lambda: g.query("CREATE TABLE IF NOT EXISTS t(x)", at=2).ok, 20, "a write in both partitions")
