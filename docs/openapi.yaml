@@ -497,6 +497,7 @@ paths:
             Grizzly-Record-Checksum: {description: Its checksum., schema: {type: string}}
             Grizzly-Db-Checksum: {description: The checksum of all pages., schema: {type: string}}
             Grizzly-Cluster: {description: The id of the cluster., schema: {type: string}}
+            Grizzly-Partition: {description: The partition whose rows it has; only in a group., schema: {type: integer}}
             Grizzly-Node: {description: The node that sent the backup., schema: {type: string}}
           content:
             application/vnd.sqlite3:
@@ -620,6 +621,25 @@ paths:
         "403": {$ref: "#/components/responses/Forbidden"}
         default: {$ref: "#/components/responses/OtherError"}
 
+  /tokens/group:
+    post:
+      operationId: exchangeTokens
+      tags: [Internal]
+      summary: Exchange tokens with another partition of the group
+      description: Of the admin tokens, only the first token and partition tokens are accepted.
+      x-role: admin
+      requestBody:
+        required: true
+        description: The sender's set of tokens, encrypted.
+        content:
+          text/plain:
+            schema: {type: string}
+      responses:
+        "200": {description: The merged set in the same form.}
+        "401": {$ref: "#/components/responses/Unauthorized"}
+        "403": {$ref: "#/components/responses/Forbidden"}
+        default: {$ref: "#/components/responses/OtherError"}
+
   /tokens/{id}:
     parameters:
       - {name: id, in: path, required: true, description: The id of the token., schema: {type: string}}
@@ -707,6 +727,7 @@ components:
             properties:
               status: {type: string, const: ok}
               state: {type: string, enum: [valid, none, pending]}
+              group_tokens: {type: boolean, description: The node accepts the tokens of other partitions.}
               short_tokens: {type: boolean, description: The node accepts the short form of tokens.}
     BadRequest:
       description: The request is malformed (BAD_REQUEST), or a statement failed (SQL_ERROR).
@@ -1284,6 +1305,8 @@ components:
           type: [integer, "null"]
           format: int64
           description: The LSN of the newest backup in the bucket or, without a bucket, of the last one from this node.
+        group_backup_us: {type: integer, format: int64, description: When the node last served a backup of the group.}
+        partial_backup_us: {type: integer, format: int64, description: Likewise for one of its partition alone.}
         backup_age_s: {type: [integer, "null"]}
         backup_error: {type: [string, "null"]}
         certificate_expires_s: {type: integer, format: int64}

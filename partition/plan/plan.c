@@ -94,6 +94,9 @@ static enum query_code plan_ddl(struct planner *p, struct statement_plan *plan, 
 	plan->claim.ordinary = is_temporary;
 	plan->claim.all = !is_temporary;
 	error->code = QUERY_OK;
+	if (is_temporary && catalog_has_others(p->catalog) &&
+	    sql_has_token(plan->statement.sql, plan->statement.sql + plan->statement.sql_len, CHECKS_FUNCTIONS))
+		return refuse_temporary(error);
 	if (is_temporary)
 		return group_find_kinds(p->conn, plan->statement.sql, error).named[TABLE_PARTITIONED][0] != '\0'
 			   ? refuse_temporary(error)

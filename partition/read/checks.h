@@ -9,6 +9,8 @@
 #include "common/query/conn.h"
 #include "common/sql/lexer.h"
 
+#define CHECKS_FUNCTIONS "PRAGMA_INTEGRITY_CHECK PRAGMA_QUICK_CHECK PRAGMA_FOREIGN_KEY_CHECK"
+
 enum check { CHECK_NONE, CHECK_INTEGRITY, CHECK_FOREIGN_KEYS };
 
 enum check checks_of_function(const char *name);

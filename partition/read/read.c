@@ -415,6 +415,8 @@ enum query_code group_explain(struct planner *planner, const struct statement_pl
 	if (split != NULL) {
 		step(arg, "split", plan->partitions, (const char *)split->partial.data, split->partial.len);
 		step(arg, "split", self, (const char *)split->final.data, split->final.len);
+	} else if (plan->kind == SQL_PRAGMA) {
+		step(arg, "split", plan->partitions, select.sql, select.sql_len);
 	} else if (code == QUERY_OK && (code = explain_scans(&r, step, arg, error)) == QUERY_OK) {
 		step(arg, "general", self, select.sql, select.sql_len);
 	}

@@ -118,7 +118,7 @@ def document_is_valid_and_matches_the_routes_and_responses(c):
     call(413, "/watch", body='{"sql":"SELECT zeroblob(2000000)"}')
     call(400, "/partition", body="no step")
     for path in document["paths"]:
-        if path not in ("/query", "/changes", "/watch", "/tokens", "/partition"):
+        if path not in ("/query", "/changes", "/watch", "/tokens", "/tokens/group", "/partition"):
             call(200, path, path.format(request_id="order-1749", file="main.js", id="0"))
     call(200, "/ready", "/ready?version=true")
     call(200, "/status", node=replica)
@@ -126,5 +126,6 @@ def document_is_valid_and_matches_the_routes_and_responses(c):
     call(503, "/master", node=replica)
     call(400, "/events", "/events?last=0")
     call(400, "/tokens", body="a single host shares no tokens")
-    assert succeeded == set(document["paths"]) - {"/tokens", "/partition", "/watch"}  # a live query does not end
+    call(403, "/tokens/group", body="nor does a plain cluster")
+    assert succeeded == set(document["paths"]) - {"/tokens", "/tokens/group", "/partition", "/watch"}
     validate(c, samples)

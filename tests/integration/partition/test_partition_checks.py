@@ -28,8 +28,8 @@ ORPHANS = ["PRAGMA foreign_key_check", "SELECT * FROM pragma_foreign_key_check()
 @scenario(start=False)
 def checks_cover_all_partitions(ctx):
     def check(findings, orphans, at):
-        for sql in INTEGRITY:
-            assert g.ok(sql, at=at)["rows"] == findings, sql
+        for sql in INTEGRITY:  # SQLite tests CHECK constraints only on a connection that may write
+            assert g.ok("DELETE FROM a WHERE id < 0;" + sql, at=at)["results"][1]["rows"] == findings, sql
         for sql in ORPHANS:
             assert sorted(row[0] for row in g.ok(sql, at=at)["rows"]) == orphans, sql
 
@@ -43,6 +43,7 @@ def checks_cover_all_partitions(ctx):
     g.ok("REBALANCE PARTITIONS")
     g[1].wait(has_moved, 60, "the move", interval_s=0.001)
     g.wait_balanced()
+    assert all(g.ok(sql, at=2)["rows"] == [["ok"]] for sql in INTEGRITY)
     check([["ok"]], [], 2)
     key, other = g.keys_of(2, "a", "id", 2)
     migration = g.ok("PRAGMA foreign_keys=OFF; CREATE TABLE x(y); DELETE FROM a WHERE id = %d; "
@@ -57,6 +58,8 @@ def checks_cover_all_partitions(ctx):
     assert len(stream.rows("PRAGMA foreign_key_check")) == 2
     stream.run("COMMIT")
     assert g.ok("SELECT count(*) FROM pragma_foreign_key_check")["rows"] == [[2]]
+    g.query("CREATE TEMP TABLE t AS %s; SELECT * FROM t" % ORPHANS[1]).must_fail(403, "FORBIDDEN")
+    assert g.explain(ORPHANS[0]) == [("split", "1,2")]
     assert "partition 2 at" in g[1].command("scrub").stdout
 
 

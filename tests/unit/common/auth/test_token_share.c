@@ -5,6 +5,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "common/auth/auth.h"
 #include "common/auth/token_share.h"
 #include "common/base/hex.h"
 #include "common/file/textfile.h"
@@ -232,6 +233,46 @@ static void a_crash_between_the_files_invents_no_change(void)
 	buf_fini(&before);
 }
 
+static void a_new_partition_keeps_its_old_tokens(void)
+{
+	struct token_entry line = {.id = "0123456789ab", .name = TOKEN_PARTITION "0123456789ab"};
+	struct token_set busy = {0}, joining = {0};
+
+	toggle(&joining, "app", 1);
+	merge(&joining, &(struct token_set){.file = {&line, 1}});
+	toggle(&busy, "app", 2);
+	free(busy.revoked);
+	busy.revoked = calloc(TOKEN_SET_REVOKED_MAX, sizeof(*busy.revoked));
+	for (; busy.revoked_count < TOKEN_SET_REVOKED_MAX; busy.revoked_count++)
+		busy.revoked[busy.revoked_count].created_us = 9;
+	merge(&busy, &joining);
+	CU_ASSERT_EQUAL(busy.file.count, 3);
+	token_set_fini(&busy);
+	token_set_fini(&joining);
+}
+
+static void a_partition_token_is_valid_only_for_a_member(void)
+{
+	char name[TOKEN_NAME_MAX + 1];
+	struct token_share share;
+	struct auth_memo memo;
+	struct buf ids = {0};
+	struct auth *other;
+
+	join();
+	UNIT_OK(token_share_merge_group(&share, key.cluster_id, &(struct token_set){0}, &em), &em);
+	UNIT_OK(auth_create(&other, (uint8_t[16]){8}, &em), &em);
+	auth_set_file(other, &share.set.file);
+	buf_put(&ids, key.cluster_id, sizeof(key.cluster_id));
+	auth_set_members(other, &ids);
+	CU_ASSERT_EQUAL(auth_check(other, &memo, share.partition_token, TOKEN_TEXT_LEN, false, name), AUTH_OK);
+	auth_set_members(other, &(struct buf){0});
+	CU_ASSERT_EQUAL(auth_remembered(other, &memo, share.partition_token, TOKEN_TEXT_LEN), AUTH_NONE);
+	CU_ASSERT_EQUAL(auth_check(other, &memo, share.partition_token, TOKEN_TEXT_LEN, false, name), AUTH_UNKNOWN);
+	auth_free(other);
+	token_share_fini(&share);
+}
+
 int main(void)
 {
 	static const struct unit_test tests[] = {
@@ -241,6 +282,8 @@ int main(void)
 	    {"sealed text hides the token and shows all damage", sealed_text_hides_the_token_and_shows_all_damage},
 	    {"lost files are restored and revoke nothing", lost_files_are_restored_and_revoke_nothing},
 	    {"a crash between the files invents no change", a_crash_between_the_files_invents_no_change},
+	    {"a new partition keeps its old tokens", a_new_partition_keeps_its_old_tokens},
+	    {"a partition token is valid only for a member", a_partition_token_is_valid_only_for_a_member},
 	    {NULL, NULL},
 	};
 
