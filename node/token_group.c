@@ -11,8 +11,8 @@
 #include "common/client/http_blocking.h"
 #include "common/file/stamp.h"
 #include "common/query/partition_rules/group.h"
+#include "gateway/frontend.h"
 #include "node/tokens.h"
-#include "partition/entry_points.h"
 
 #define LOOK_MS    100
 #define BUSY_MS    20
@@ -181,6 +181,8 @@ static void share_with(struct token_group *g, unsigned p)
 		if (err == DB_OK)
 			err = exchange(g, &to, &em);
 	}
+	if (err == DB_UNAVAILABLE && to.address[0] == '\0')
+		return; /* this cluster may be a copy, and must not send yet */
 	if (err == DB_OK)
 		remote_access_set_partition_token(g->env->access, g->share.partition_token, p);
 	else if (err != DB_BUSY && err != DB_UNAVAILABLE && err != g->logged[p])

@@ -180,7 +180,7 @@ static enum auth_verdict judge(const struct auth *a, struct auth_memo *memo, con
 			       bool from_loopback, char name[TOKEN_NAME_MAX + 1])
 {
 	const struct token_entry *e = find(a, a->cluster_id, token, len);
-	const bool is_first = e == NULL && a->has_first && fits(a->cluster_id, a->first_salt, a->first_hash, token, len);
+	bool is_first = e == NULL && a->has_first && fits(a->cluster_id, a->first_salt, a->first_hash, token, len);
 
 	for (size_t i = 0; e == NULL && !is_first && i < a->file.count; i++)
 		if (token_is_partition(&a->file.entries[i]))

@@ -18,7 +18,6 @@
 #include "node/backup/archiver.h"
 #include "node/backup/backup_body.h"
 #include "node/env.h"
-#include "partition/entry_points.h"
 #include "partition/router/kept_cuts.h"
 
 struct transfer {

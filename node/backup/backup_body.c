@@ -170,8 +170,8 @@ static bool has_space(const struct body *b, int fd)
 	uint64_t bytes = (uint64_t)snapshot_source_header(b->source)->db_size_pages * WAL_PAGE_SIZE;
 	struct statvfs fs;
 
-	return fstatvfs(fd, &fs) != 0 ||
-	       (uint64_t)fs.f_bavail * fs.f_frsize >= bytes * b->form->partitions + b->env->config.store.low_space_bytes;
+	return fstatvfs(fd, &fs) != 0 || (uint64_t)fs.f_bavail * fs.f_frsize >=
+					     bytes * b->form->partitions + b->env->config.store.low_space_bytes;
 }
 
 /* The file is made in the store's directory for scratch files, which a start empties. */

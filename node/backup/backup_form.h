@@ -16,8 +16,8 @@ enum backup_kind {
 struct backup_form {
 	enum backup_kind kind;
 	const char *content_type;
-	bool is_packed; /* with gzip */
-	bool is_slow;   /* the client may pause for minutes, while it retries an upload */
+	bool is_packed;      /* with gzip */
+	bool is_slow;        /* the client may pause for minutes, while it retries an upload */
 	unsigned partitions; /* how many have the rows; the caller sets it */
 	/* Of a script: */
 	bool keeps_rowids;

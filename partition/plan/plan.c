@@ -7,7 +7,7 @@
 #include "common/query/partition_rules/group.h"
 #include "common/query/run.h"
 #include "common/sql/splitter.h"
-#include "partition/read/checks.h"
+#include "partition/plan/checks.h"
 
 struct owned_plan {
 	struct statement_plan plan;

@@ -10,7 +10,7 @@
 #include "common/query/functions/guard.h"
 #include "common/sql/cursor.h"
 #include "partition/plan/probe_tables.h"
-#include "partition/read/checks.h"
+#include "partition/plan/checks.h"
 
 #define CACHE_SETS     256 /* of two entries each */
 #define CACHE_TEXT_MAX ((size_t)16 << 10)

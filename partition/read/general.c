@@ -14,7 +14,7 @@
 #include "common/sql/outline.h"
 #include "federation/rewrite.h"
 #include "partition/plan/parameters.h"
-#include "partition/read/checks.h"
+#include "partition/plan/checks.h"
 #include "partition/read/subqueries.h"
 
 #define ROWS_COUNTED  5000   /* of a table in this partition; the size of a larger one is estimated */

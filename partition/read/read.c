@@ -22,7 +22,7 @@
 #include "federation/scan/virtual_table.h"
 #include "partition/plan/parameters.h"
 #include "partition/plan/planner.h"
-#include "partition/read/checks.h"
+#include "partition/plan/checks.h"
 #include "partition/read/subqueries.h"
 
 enum way {

@@ -131,8 +131,10 @@ master/main.c                  node
 node/checkpointer.c            node/backup
 node/control.c                 node/backup
 node/parts.c                   node/backup node/monitoring node/routes gateway/live
+node/token_group.c             common/query
 replica/main.c                 node
 shell/main.c                   shell/export shell/import shell/prompt shell/session
+supervisor/commands/other_partitions.c supervisor/backup
 supervisor/main.c              supervisor/commands
 '
 # The core only decides and does no I/O, so it may include only these system headers.

@@ -2,8 +2,8 @@
  * checks.h - integrity_check, quick_check and foreign_key_check, as PRAGMAs and as table-valued functions. Every
  * partition runs them, and the router concatenates the rows.
  */
-#ifndef GRIZZLY_PARTITION_READ_CHECKS_H
-#define GRIZZLY_PARTITION_READ_CHECKS_H
+#ifndef GRIZZLY_PARTITION_PLAN_CHECKS_H
+#define GRIZZLY_PARTITION_PLAN_CHECKS_H
 
 #include "common/partition/catalog.h"
 #include "common/query/conn.h"

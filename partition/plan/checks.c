@@ -1,5 +1,5 @@
 /* checks.c - see checks.h. */
-#include "partition/read/checks.h"
+#include "partition/plan/checks.h"
 
 #include <strings.h>
 
