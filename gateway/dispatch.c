@@ -319,6 +319,8 @@ static void dispatch(struct front_request *req, struct prepared *p)
 	struct route_facts facts;
 	enum route route;
 
+	if (fence_takes(req))
+		return;
 	role->get_view(role->roles, &view);
 	get_facts(&facts, req, &view);
 	if (is_about_rows(req))

@@ -34,6 +34,19 @@ struct live_group;
 
 enum front_live { FRONT_FOLLOWERS, FRONT_WATCHES, FRONT_LIVE_KINDS };
 
+/* partition/router/fence.c and heartbeat.c. Any thread. */
+struct fence {
+	uint64_t process, began_ms; /* a random number, and clock_mono_ms() at the start */
+	_Atomic enum { FENCE_STARTING, FENCE_ASKING, FENCE_VERIFIED } phase;
+	atomic_bool is_at_address;        /* the partition's recorded address leads to it */
+	_Atomic uint64_t displaced_below; /* it did not in the catalog's revisions below this one */
+	_Atomic uint64_t located_from;    /* the revision in which it did after that */
+	_Atomic uint64_t written_lsn;     /* of the last write of a client */
+	/* These change together, under the frontend's mutex. */
+	_Atomic uint64_t revision, lost_generation;
+	atomic_uint self, witness; /* as in the catalog, or about to be stored there */
+};
+
 struct frontend {
 	struct frontend_options options;
 	struct federation *federation;
@@ -54,7 +67,8 @@ struct frontend {
 	atomic_bool stopping;
 	atomic_bool has_recovery; /* a worker runs partition/transaction/recovery.c */
 	atomic_uint in_doubt;     /* its count of prepared transactions whose decider does not answer */
-	struct partition_set partitions_away; /* those that did not answer its last probe; guarded by mutex */
+	struct partition_set partitions_away, partitions_outdated; /* at the last heartbeats; guarded by mutex */
+	struct fence fence;
 	atomic_uint live_counts[FRONT_LIVE_KINDS]; /* live/live.c */
 };
 
@@ -98,6 +112,7 @@ struct front_worker {
 	uint64_t unlocked_lsn;            /* the last snapshot that had no locks */
 	uint64_t reindexed_term;          /* wait_for_indexes.c: as its master, this node has finished rebuilding */
 	LIST_HEAD(, step_call) steps;     /* partition/router/send.c */
+	struct mark heard[PARTITIONS_MAX + 1]; /* likewise: from the replies to its steps */
 	struct recovery *recovery;        /* partition/transaction/recovery.c; NULL on all workers but one */
 	uint64_t index_due_ms, no_index_lsn; /* partition/transaction/noted_index.c */
 	LIST_HEAD(, ship) ships;          /* federate.c */

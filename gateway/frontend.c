@@ -318,6 +318,8 @@ enum db_err frontend_create(struct frontend **out, const struct frontend_options
 		return errmsg_set(em, DB_NOMEM, "out of memory");
 	f->options = *options;
 	pthread_mutex_init(&f->mutex, NULL);
+	sqlite3_randomness(sizeof(f->fence.process), &f->fence.process);
+	f->fence.began_ms = clock_mono_ms();
 	f->conns = conn_pool_create(options->store, &conn_options, options->config->query.transaction_connections);
 	f->streams = f->conns != NULL ? streams_create(&f->options, f->conns) : NULL;
 	f->cuts = kept_cuts_create(options->store);

@@ -88,6 +88,7 @@ static void on_written(struct http_task *task)
 		audit(w, "remove sink", w->sink);
 	switch (w->job.outcome) {
 	case WRITE_DONE:
+		fence_note_write(req->worker->frontend, &w->job);
 		if (write_outlasted_lease(req))
 			front_request_fail_unknown(req, QUERY_NO_QUORUM, WRITE_LEASE_LOST);
 		else

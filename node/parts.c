@@ -37,6 +37,7 @@
 #include "node/sockets.h"
 #include "node/token_group.h"
 #include "node/token_sync.h"
+#include "partition/entry_points.h"
 #include "node/tokens.h"
 #include "replica/salvage/lost_writes.h"
 
@@ -93,6 +94,8 @@ static enum db_err check_history(void *arg, uint64_t term)
 	const struct node_env *env = arg;
 	enum archiver_history history = archiver_history(env->archiver, term);
 
+	if (fence_check(env->frontend, &(struct query_error){0}) != QUERY_OK)
+		return DB_BUSY;
 	return history == ARCHIVER_HISTORY_OWN ? DB_OK : history == ARCHIVER_HISTORY_PENDING ? DB_BUSY : DB_CORRUPT;
 }
 

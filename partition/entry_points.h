@@ -23,6 +23,15 @@ void describe_step(struct front_request *req);
 /* explain.c: answers EXPLAIN PARTITIONS. */
 void explain_partitions(struct front_request *req);
 bool explain_partitions_is_asked(const struct query_request *request);
+/* fence.c. REMOTE_ERROR: this partition is outdated. NO_MASTER: that is not known yet. Any thread, as are the next. */
+enum query_code fence_check(struct frontend *f, struct query_error *error);
+const char *fence_state(const struct frontend *f); /* "outdated", "displaced" or NULL */
+void fence_set_at_address(struct frontend *f);
+void fence_note_write(struct frontend *f, const struct write_job *job); /* it is committed */
+/* True: it has taken the request, to refuse it or to let it wait. */
+bool fence_takes(struct front_request *req);
+/* Updates the fence from the catalog, and returns that as frontend_get_catalog() does. */
+const struct catalog *fence_refresh(struct front_worker *w, struct roles_view *view);
 /* kept_cuts.c. The sweep releases the cuts that have expired, and those before keep_lsn; any thread. */
 struct kept_cuts *kept_cuts_create(struct store *store); /* NULL: memory is short */
 void kept_cuts_sweep(struct kept_cuts *k, uint64_t keep_lsn);

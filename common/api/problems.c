@@ -58,6 +58,11 @@ static const struct kind kinds[] = {
     {"sink_unconfigured", WARNING, "List it in `feed.sinks` on every host, or forget it with `REMOVE SINK`."},
     {"partition_away", CRITICAL,
      "Start it, or check its address in `SHOW PARTITIONS`. If it was abandoned, restore the group instead."},
+    {"partition_outdated", CRITICAL,
+     "Start it from its current disk, restore the group, or accept the loss with `ALTER PARTITION n ADDRESS host:port "
+     "CONFIRM`."},
+    {"partition_displaced", CRITICAL,
+     "Copy a group with `restore`, or run `ALTER PARTITION n ADDRESS` here for every partition."},
     {"transactions_in_doubt", WARNING, "Bring back the partition that decides them."},
     {"move_paused", WARNING, "Fix the cause of the error. The move continues by itself."},
 };
@@ -292,6 +297,13 @@ static void check_group(struct pass *p, const struct json *master)
 	for (const struct json *v = json_first(json_get(master, "partitions_away")); v != NULL; v = json_next(v))
 		report(p, "partition_away", "partition %" PRId64 " does not answer, so requests that need it fail",
 		       json_as_int(v));
+	for (const struct json *v = json_first(json_get(master, "partitions_outdated")); v != NULL; v = json_next(v))
+		report(p, "partition_outdated", "partition %" PRId64 " is an old copy that lacks writes, so it serves nothing",
+		       json_as_int(v));
+	if (json_get(master, "partition_displaced") != NULL)
+		report(p, "partition_displaced",
+		       "partition %" PRId64 " is not at its recorded address, so it sends nothing to the others",
+		       json_get_int(master, "partition_displaced"));
 	if (json_get_int(master, "in_doubt") > 0)
 		report(p, "transactions_in_doubt", "transactions in doubt keep their keys locked: %" PRId64,
 		       json_get_int(master, "in_doubt"));

@@ -49,6 +49,7 @@ struct remote_access {
 	char (*own)[CONFIG_ADDRESS_MAX]; /* the endpoint and the members */
 	size_t own_count;
 	struct known_members *known;
+	_Atomic bool allows_partitions;
 	pthread_mutex_t mutex; /* guards what follows */
 	struct token_cache cache[CONFIG_REMOTE_NODES_MAX];
 	struct token_cache own_cache;
@@ -368,11 +369,18 @@ static bool needs_system_cas(const struct remote_access *a, const char *address)
 	return i < a->config->remote.node_count && nodes[i].tls && nodes[i].ca_file[0] == '\0';
 }
 
+void remote_access_allow_partitions(struct remote_access *a)
+{
+	a->allows_partitions = true;
+}
+
 enum db_err remote_access_partition(struct remote_access *a, struct partition_tries *tries,
 				    char token[REMOTE_TOKEN_MAX], struct errmsg *em)
 {
 	const struct known_partition *p;
 
+	if (!a->allows_partitions && !tries->is_repair)
+		return errmsg_set(em, DB_UNAVAILABLE, "%s", REMOTE_DISPLACED);
 	pthread_mutex_lock(&a->known->mutex);
 	if ((p = note_partition(a->known, tries)) != NULL) {
 		get_address(p, p->current, tries->address);

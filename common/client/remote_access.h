@@ -52,7 +52,15 @@ struct partition_tries {
 	/* For remote_request. The pool logs and reports failures, and has the time to load the system's CAs. */
 	bool may_skip_pool;
 	bool has_partition_token, was_refused;
+	bool is_repair; /* set by the caller: it needs no remote_access_allow_partitions() */
 };
+
+#define REMOTE_DISPLACED                                                                                               \
+	"this partition's recorded address does not lead to it, so it sends nothing to the others. Copy a group with " \
+	"`restore`, or run ALTER PARTITION n ADDRESS here for every partition"
+
+/* Until this call, remote_access_partition() fails with REMOTE_DISPLACED: the node may be a copy. Any thread. */
+void remote_access_allow_partitions(struct remote_access *a);
 
 /* Sets tries->address to the address that answered last, or to the one after a failed one, and gives the cluster's own
  * token. The catalog's addresses are always allowed. Send the request with remote_request.at_once. Any thread. */

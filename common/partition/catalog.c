@@ -11,6 +11,7 @@
 #define GROUP_SQL                                                                                                      \
 	"SELECT version, self, owners, revision, ifnull(targets, owners), leaving, ifnull(last_number, 1), "           \
 	"restored IS version FROM _grizzly_group LEFT JOIN _grizzly_layout"
+#define STARTS_SQL     "SELECT max(generation), min(generation), max(witness) FROM _grizzly_starts"
 #define PARTITIONS_SQL "SELECT number, addresses, cluster_id, moving FROM _grizzly_partitions"
 /* A primary key without an index is the rowid. */
 #define TABLES_SQL                                                                                                     \
@@ -50,6 +51,14 @@ static int take_group(struct catalog *c, sqlite3_stmt *row)
 	c->is_as_restored = sqlite3_column_int(row, 7) != 0;
 	if (!copy_blob(c->owners, sizeof(c->owners), row, 2) || !copy_blob(c->targets, sizeof(c->targets), row, 4))
 		return SQLITE_CORRUPT;
+	return SQLITE_OK;
+}
+
+static int take_starts(struct catalog *c, sqlite3_stmt *row)
+{
+	c->generation = (uint64_t)sqlite3_column_int64(row, 0);
+	c->first_generation = (uint64_t)sqlite3_column_int64(row, 1);
+	c->witness = (unsigned)sqlite3_column_int(row, 2);
 	return SQLITE_OK;
 }
 
@@ -123,6 +132,8 @@ int catalog_read(sqlite3 *db, struct catalog **out)
 		rc = read_rows(c, db, PARTITIONS_SQL, take_partition);
 	if (rc == SQLITE_OK)
 		rc = read_rows(c, db, TABLES_SQL, take_table);
+	if (sql_query_int(db, &rc, "SELECT 1 FROM main.sqlite_schema WHERE name = '_grizzly_starts'"))
+		rc = read_rows(c, db, STARTS_SQL, take_starts);
 	if (rc == SQLITE_OK && !is_consistent(c))
 		rc = SQLITE_CORRUPT;
 	if (rc == SQLITE_OK)

@@ -26,6 +26,9 @@
 /* The newest _grizzly_group.format that catalog_read() accepts; it returns SQLITE_FORMAT for a later one. */
 #define CATALOG_FORMAT 1
 
+/* The tables that release 0.3.0 lacks and ignores. A master adds them to an older catalog; the SQL is idempotent. */
+#define CATALOG_ADDITIONS_SQL MARKS_TABLES_SQL
+
 /* owners has the number of a partition for each bucket. addresses is "host:port,host:port…". kind is 'partitioned' or
  * 'copied'; ordinary tables have no row. _grizzly_indexes has the CREATE INDEX that this partition has yet to run. */
 #define CATALOG_TABLES_SQL                                                                                             \
@@ -42,7 +45,7 @@
 	CATALOG_TABLES_SQL                                                                                             \
 	"INSERT INTO _grizzly_group(version, self, clock, owners) "                                                    \
 	"VALUES (1, 1, 0, CAST(replace(hex(zeroblob(2048)), '0', char(1)) AS BLOB));"                                  \
-	"INSERT INTO _grizzly_partitions(number, addresses, cluster_id) VALUES (1, '', zeroblob(16));"
+	"INSERT INTO _grizzly_partitions(number, addresses, cluster_id) VALUES (1, '', zeroblob(16));" CATALOG_ADDITIONS_SQL
 
 #define CATALOG_CLUSTER_ID_SIZE 16
 
@@ -70,6 +73,8 @@ struct catalog {
 	uint64_t version;
 	uint64_t revision;   /* this partition's count of changes outside a transaction, such as new addresses */
 	bool is_as_restored; /* `restore` has stored the version in `restored`, and it has not been raised since */
+	uint64_t generation, first_generation; /* marks.h; 0: it lacks CATALOG_ADDITIONS_SQL */
+	unsigned witness;                      /* marks.h; 0: this partition is not known to be outdated */
 	unsigned self;
 	struct partition_set members;
 	struct catalog_partition partitions[PARTITIONS_MAX + 1]; /* by number */

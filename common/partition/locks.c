@@ -12,7 +12,10 @@
 
 #define HOLDER "SELECT t.time_us, t.id, router, decider, began_us, prepared FROM main._grizzly_transactions t"
 
-enum which { ALL_HOLDERS, HOLDER_OF, FACTS, BODY, RESULTS, KEYS, LOCK, UNLOCK, HOLD, DROP, END, STAMP, CLOCK, COUNT };
+enum which {
+	ALL_HOLDERS, HOLDER_OF, FACTS, BODY, RESULTS, KEYS, LOCK, UNLOCK, HOLD, DROP, END, STAMP, CLOCK, MARK, PRUNE,
+	COUNT
+};
 
 static const char *const statement_sql[COUNT] = {
     [ALL_HOLDERS] = HOLDER,
@@ -31,6 +34,8 @@ static const char *const statement_sql[COUNT] = {
     [END] = "INSERT INTO main._grizzly_outcomes VALUES (?1, ?2, ?3, ?4, ?5)",
     [STAMP] = "UPDATE main._grizzly_outcomes SET stamp = ?3 WHERE time_us = ?1 AND id = ?2",
     [CLOCK] = "UPDATE main._grizzly_group SET clock = ?1 WHERE clock < ?1",
+    [MARK] = "INSERT INTO main._grizzly_marks VALUES (?1, ?2, ?3) ON CONFLICT DO UPDATE SET lsn = ?3 WHERE lsn < ?3",
+    [PRUNE] = "DELETE FROM main._grizzly_marks WHERE number = ?1 AND generation < ?2",
 };
 
 static_assert(COUNT <= sizeof(((struct locks *)NULL)->statements) / sizeof(sqlite3_stmt *), "too many statements");
@@ -253,4 +258,11 @@ int locks_correct_stamp(struct locks *l, struct txn_id id, uint64_t stamp)
 int locks_raise_clock(struct locks *l, uint64_t to)
 {
 	return run(l, CLOCK, NUMBERS(to));
+}
+
+int locks_raise_mark(struct locks *l, unsigned partition, struct mark to, bool is_verified)
+{
+	int rc = run(l, MARK, NUMBERS(partition, to.generation, to.lsn));
+
+	return rc == SQLITE_OK && is_verified ? run(l, PRUNE, NUMBERS(partition, to.generation)) : rc;
 }

@@ -10,7 +10,7 @@
 #include <sqlite3.h>
 
 #include "common/api/answer.h"
-#include "common/partition/claim.h"
+#include "common/partition/marks.h"
 
 /* `id` is the random part of a txn_id. A transaction's `keys` lists its locks, and `prepared` is above the clock of
  * every snapshot before its `prepare` (0: it is open). An outcome's stamp is 0 for "aborted", and `participants` has
@@ -83,5 +83,7 @@ int locks_store_outcome(struct locks *l, struct txn_id id, uint64_t stamp, struc
 			const struct buf *results);
 int locks_correct_stamp(struct locks *l, struct txn_id id, uint64_t stamp);
 int locks_raise_clock(struct locks *l, uint64_t to);
+/* A mark that its partition has verified replaces those of older generations. */
+int locks_raise_mark(struct locks *l, unsigned partition, struct mark to, bool is_verified);
 
 #endif

@@ -4,6 +4,9 @@
  * Each message begins with a magic whose last byte is the format's version. Numbers and values are those of
  * typed_value.h, except that hashes and the fields which are filled in later have eight bytes. Backups contain stored
  * steps, so a later format must keep the decoder for this one.
+ *
+ * Marks are where release 0.3.0 ignores them: in the parameter of a last, empty statement, and in the error message of
+ * a reply without an error.
  */
 #include "common/partition/step.h"
 
@@ -11,6 +14,7 @@
 #include <stdlib.h>
 
 #include "common/api/typed_value.h"
+#include "common/base/hex.h"
 
 #define STEP_MAGIC   "GzStep\0\1"
 #define REPLY_MAGIC  "GzDone\0\1"
@@ -152,12 +156,13 @@ static void read_statement(struct rd *in, struct step_statement *s, const struct
 
 void step_encode(struct buf *out, const struct step *step)
 {
-	size_t param_count = 0;
+	const bool has_marks = step->marks.left > 0;
+	size_t param_count = has_marks;
 
 	for (size_t i = 0; i < step->statement_count; i++)
 		param_count += step->statements[i].statement.param_count;
 	buf_put(out, STEP_MAGIC, MAGIC_LEN);
-	put_number(out, step->statement_count);
+	put_number(out, step->statement_count + has_marks);
 	put_number(out, param_count);
 	put_number(out, step->claim.count);
 	put_number(out, step->kind);
@@ -186,6 +191,11 @@ void step_encode(struct buf *out, const struct step *step)
 		buf_put_u64le(out, step->claim.keys[i]);
 	for (size_t i = 0; i < step->statement_count; i++)
 		put_statement(out, &step->statements[i], i > 0 ? &step->statements[i - 1].statement : NULL);
+	if (has_marks) {
+		struct query_param marks = {.value = {QUERY_BLOB, .data = {(const char *)step->marks.p, step->marks.left}}};
+
+		put_statement(out, &(struct step_statement){{"", 0, &marks, 1}, .is_trusted = true}, NULL);
+	}
 	buf_put(out, step->query, step->query_len);
 }
 
@@ -223,6 +233,17 @@ static void read_head(struct rd *in, struct step *step)
 	}
 	step->other_results = read_bytes(in, &step->other_results_len);
 	in->bad |= step->kind == STEP_KIND_FINISH && step->commits && step->stamp == 0;
+}
+
+static void take_marks(struct step *step, const struct step_statement *last)
+{
+	const struct query_statement *s = &last->statement;
+
+	if (last->is_trusted && s->sql_len == 0 && s->param_count == 1 && s->params->value.type == QUERY_BLOB &&
+	    s->params->value.data.len > 0) {
+		rd_init(&step->marks, s->params->value.data.bytes, s->params->value.data.len);
+		step->statement_count--;
+	}
 }
 
 /* The block has the step, then its statements, their parameters, its keys, and the message. */
@@ -270,6 +291,8 @@ enum query_code step_decode(struct step **out, const void *bytes, size_t len, st
 		free(step);
 		return query_error_set(error, QUERY_BAD_REQUEST, "the step is malformed");
 	}
+	if (statement_count > 0)
+		take_marks(step, &statements[statement_count - 1]);
 	step->query = in.left > 0 ? (const char *)in.p : NULL;
 	step->query_len = in.left;
 	*out = step;
@@ -325,6 +348,11 @@ _Static_assert(QUERY_REASON_CUT_GONE == 6 && QUERY_INTERNAL == 17, "older releas
 
 void step_reply_encode_head(struct buf *out, const struct step_reply *reply)
 {
+	char generation[17];
+	uint8_t bytes[8];
+
+	store_u64le(bytes, reply->generation);
+	hex_format(generation, bytes, sizeof(bytes));
 	buf_put(out, REPLY_MAGIC, MAGIC_LEN);
 	buf_put_u64le(out, reply->stamp);
 	buf_put_u64le(out, reply->lsn);
@@ -336,7 +364,7 @@ void step_reply_encode_head(struct buf *out, const struct step_reply *reply)
 	put_number(out, reply->error.reason <= QUERY_REASON_CUT_GONE ? reply->error.reason : QUERY_REASON_NONE);
 	put_number(out, (uint64_t)reply->error.statement + 1);
 	put_number(out, reply->error.position);
-	put_text(out, reply->error.message);
+	put_text(out, reply->generation != 0 ? generation : reply->error.message);
 	put_bytes(out, reply->answer, reply->answer_len);
 }
 
@@ -355,7 +383,7 @@ static void read_reply_head(struct rd *in, struct step_reply *reply)
 {
 	struct query_error *error = &reply->error;
 	const char *message;
-	uint8_t flags;
+	uint8_t flags, generation[8];
 
 	read_magic(in, REPLY_MAGIC);
 	reply->stamp = rd_u64le(in);
@@ -374,7 +402,9 @@ static void read_reply_head(struct rd *in, struct step_reply *reply)
 	message = read_text(in);
 	in->bad |= message == NULL || strlen(message) >= sizeof(error->message);
 	in->bad |= reply->status == STEP_STATUS_FAILED && error->code == QUERY_OK;
-	if (!in->bad)
+	if (!in->bad && error->code == QUERY_OK && hex_parse(generation, sizeof(generation), message))
+		reply->generation = load_u64le(generation);
+	else if (!in->bad)
 		strcpy(error->message, message);
 	reply->answer = read_bytes(in, &reply->answer_len);
 }

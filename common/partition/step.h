@@ -39,6 +39,9 @@ enum {
 	STEP_OP_PINNED = 16,   /* the partition keeps the snapshot of `execute` under `id`, for replays */
 };
 
+/* Values of `op` in `run` and `describe`. Even an outdated or displaced partition sends and executes these steps. */
+enum { STEP_OP_REPAIR = 2, STEP_OP_HEARTBEAT = 3 };
+
 /* One statement, for one partition. */
 struct step_statement {
 	struct query_statement statement; /* a single statement, with its own parameters */
@@ -85,6 +88,7 @@ struct step {
 	unsigned op;   /* depends on the kind. The payload of `intake` is in other_results */
 	const struct step_statement *statements;
 	size_t statement_count;
+	struct rd marks; /* a list (marks.h), which the record of the step stores. step_send() fills it in */
 
 	/* If the request has an id: what the receipt needs. A `resolve` with an id of zeros only looks for the receipt. */
 	const char *request_id;
@@ -119,6 +123,17 @@ static inline bool step_is_write(enum step_kind kind)
 static inline bool step_is_job(enum step_kind kind)
 {
 	return step_is_write(kind) || kind == STEP_KIND_EXECUTE;
+}
+
+static inline bool step_is_repair(const struct step *step)
+{
+	return (step->kind == STEP_KIND_RUN || step->kind == STEP_KIND_DESCRIBE) &&
+	       (step->op == STEP_OP_REPAIR || step->op == STEP_OP_HEARTBEAT);
+}
+
+static inline bool step_passes_fence(const struct step *step)
+{
+	return step->kind == STEP_KIND_DESCRIBE || step_is_repair(step);
 }
 
 /* For remote_request.level, so that the steps which free locks never queue behind those that wait for locks. */
@@ -166,6 +181,7 @@ struct step_reply {
 	    lacks_results; /* of COMMITTED: an earlier copy of `decide` has run, and its results were too large to store */
 	uint64_t stamp;    /* the partition's clock; of a committed transaction, its stamp */
 	uint64_t horizon_us;
+	uint64_t generation; /* with lsn, a mark of the partition; 0: none */
 	uint64_t lsn; /* of `open`: no later record has changed its keys. Of a whole `execute`: its snapshot has this */
 	union {
 		uint64_t copied_hash; /* of the rows that the statements changed in copied tables */

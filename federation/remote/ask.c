@@ -298,7 +298,8 @@ static enum query_code start(struct source *s, struct query_error *error)
 	if (err == DB_INVALID)
 		return fail(s, error, QUERY_FORBIDDEN, "that node may not be asked", em.text);
 	if (err != DB_OK)
-		return fail(s, error, QUERY_REMOTE_ERROR, "its token cannot be used", em.text);
+		return fail(s, error, QUERY_REMOTE_ERROR,
+			    err == DB_UNAVAILABLE ? "it was not asked" : "its token cannot be used", em.text);
 	s->has_token = token[0] != '\0';
 	s->tries++;
 	s->tally->requests++;

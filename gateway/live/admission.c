@@ -1,6 +1,8 @@
 /* admission.c - see admission.h. */
 #include "gateway/live/admission.h"
 
+#include "gateway/destinations.h"
+
 #define NOT_READY_MS 5000
 
 const char *admission_authorize(struct http_request *http, const struct live_options *o)
@@ -57,6 +59,8 @@ enum query_code admission_check(const struct live *l, const struct admission_rea
 
 	if (!http_request_authenticate(l->http, l->token))
 		return query_error_set(error, QUERY_UNAUTHORIZED, "the token was revoked or has expired");
+	if (fence_check(l->worker->frontend, error) == QUERY_REMOTE_ERROR)
+		return error->code;
 	if (l->has_begun && r->not_ready_ms != 0 && now_ms - r->not_ready_ms >= NOT_READY_MS)
 		return query_error_set(error, QUERY_NO_MASTER, "this node has not been ready for %d s: %s",
 				       NOT_READY_MS / 1000, r->reason);

@@ -13,6 +13,7 @@
 #include "common/base/clock.h"
 #include "common/base/log.h"
 #include "common/query/partition_rules/group.h"
+#include "common/sql/table.h"
 #include "partition/participant/steps.h"
 
 /* A waiting job keeps new transactions from its keys until the holder that it waits for is this old. So it keeps its
@@ -131,19 +132,48 @@ bool writer_await_keys(struct writer *w, struct write_job *job, bool *batch_lost
 
 /* ---- sealing */
 
+static int store_marks(struct writer *w)
+{
+	struct partition_set found = {0}, verified = {0};
+	struct mark newest[PARTITIONS_MAX + 1] = {0}, mark;
+	int rc = SQLITE_OK;
+	unsigned p;
+
+	if (!sql_table_exists(w->conn->db, "main", "_grizzly_marks"))
+		return SQLITE_OK;
+	for (const struct write_job *job = w->jobs.in[JOB_EXECUTED].head; job != NULL; job = job->next) {
+		struct rd marks = job->step != NULL && job->error.code == QUERY_OK ? job->step->marks : (struct rd){0};
+
+		while ((p = mark_read(&marks, &mark)) != 0) {
+			mark_raise(&newest[p], mark);
+			partition_set_add(&found, p);
+			if (step_is_repair(job->step))
+				partition_set_add(&verified, p);
+		}
+	}
+	for (p = 0; rc == SQLITE_OK && (p = partition_set_next(found, p)) != 0;)
+		rc = locks_raise_mark(group_locks(w->conn), p, newest[p], partition_set_has(verified, p));
+	return rc;
+}
+
 enum db_err writer_store_clock(struct writer *w, struct errmsg *em)
 {
 	struct write_job *first = w->jobs.in[JOB_EXECUTED].head, *job;
 	enum db_err err = DB_OK;
 	uint64_t clock = 0;
+	bool has_marks = false;
 	int rc;
 
-	for (job = first; job != NULL; job = job->next)
+	for (job = first; job != NULL; job = job->next) {
 		clock = MAX(clock, job->clock.at_least);
-	if (clock == 0)
+		has_marks |= job->step != NULL && job->step->marks.left > 0;
+	}
+	if (clock == 0 && !has_marks)
 		return DB_OK;
 	authorizer_enter(&w->conn->authorizer, AUTHORIZER_TRUSTED);
-	rc = locks_raise_clock(group_locks(w->conn), clock);
+	rc = has_marks ? store_marks(w) : SQLITE_OK;
+	if (rc == SQLITE_OK && clock != 0)
+		rc = locks_raise_clock(group_locks(w->conn), clock);
 	for (job = first; job != NULL && rc == SQLITE_OK; job = job->next) {
 		if (job->clock.is_stamp)
 			step_reply_set_stamp(&job->answer, clock);

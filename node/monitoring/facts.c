@@ -28,22 +28,33 @@ static void add_sinks(struct json *to, struct facts *f, struct errmsg *em)
 		json_free(rows);
 }
 
+static void add_partitions(struct json *to, const char *name, struct partition_set set)
+{
+	if (partition_set_count(set) > 0) {
+		struct json *numbers = json_new_array();
+
+		for (unsigned p = 0; (p = partition_set_next(set, p)) != 0;)
+			json_add_int(numbers, NULL, p);
+		json_add(to, name, numbers);
+	}
+}
+
 static void add_group(struct json *to, struct frontend *frontend)
 {
 	unsigned in_doubt = atomic_load(&frontend->in_doubt);
 	struct mover_status mover;
-	struct partition_set away;
+	struct partition_set away, outdated;
 
 	pthread_mutex_lock(&frontend->mutex);
 	away = frontend->partitions_away;
+	outdated = frontend->partitions_outdated;
 	pthread_mutex_unlock(&frontend->mutex);
-	if (partition_set_count(away) > 0) {
-		struct json *numbers = json_new_array();
-
-		for (unsigned p = 0; (p = partition_set_next(away, p)) != 0;)
-			json_add_int(numbers, NULL, p);
-		json_add(to, "partitions_away", numbers);
-	}
+	if (frontend->fence.witness != 0)
+		partition_set_add(&outdated, frontend->fence.self);
+	else if (fence_state(frontend) != NULL)
+		json_add_int(to, "partition_displaced", frontend->fence.self);
+	add_partitions(to, "partitions_away", away);
+	add_partitions(to, "partitions_outdated", outdated);
 	if (in_doubt > 0)
 		json_add_int(to, "in_doubt", in_doubt);
 	mover_get_status(frontend->mover, &mover);

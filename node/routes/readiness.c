@@ -12,6 +12,7 @@
 #include "node/env.h"
 #include "node/health/schema_watch.h"
 #include "node/roles.h"
+#include "partition/entry_points.h"
 
 #define NO_MAJORITY "this master does not reach a majority of the voters"
 
@@ -70,11 +71,14 @@ static enum query_code check_ready(struct node_env *env, const struct roles_view
 				   size_t size)
 {
 	const char *why = why_not_serving(env, view);
+	struct query_error fenced;
 
 	if (!schema_watch_is_readable(env->schema, reason, size))
 		return QUERY_INTERNAL;
 	if (atomic_load(&env->host_drains))
 		snprintf(reason, size, "%s", DRAIN_MARK_TEXT);
+	else if (fence_check(env->frontend, &fenced) == QUERY_REMOTE_ERROR) /* a balancer must pass the heartbeats */
+		snprintf(reason, size, "%s", fenced.message);
 	else if (why != NULL)
 		no_master_reason(reason, size, why);
 	else if (settled && (why = why_not_settled(env, view)) != NULL)
@@ -88,12 +92,13 @@ bool readiness_is_current(void *arg, char *reason, size_t size)
 {
 	struct node_env *env = arg;
 	struct roles_view view;
+	struct query_error fenced;
 	const char *why;
 
 	roles_get_view(env->roles, &view);
 	if (check_ready(env, &view, false, reason, size) != QUERY_OK)
 		return false;
-	why = why_not_caught_up(&view);
+	why = fence_check(env->frontend, &fenced) != QUERY_OK ? fenced.message : why_not_caught_up(&view);
 	if (why != NULL)
 		snprintf(reason, size, "%s", why);
 	return why == NULL;

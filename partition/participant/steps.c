@@ -277,12 +277,30 @@ static enum query_code update_rows(struct work *w, struct query_error *error)
 
 /* ---- the step */
 
+/* For the replies on which a later step depends (marks_needed()). Steps with a claim have just read the catalog. */
+static enum query_code note_generation(struct work *w, struct query_error *error)
+{
+	const struct catalog *catalog = group_last_catalog(w->c);
+	const enum step_kind kind = w->step->kind;
+
+	if (kind == STEP_KIND_OPEN || kind == STEP_KIND_FINISH || step_is_repair(w->step))
+		return QUERY_OK;
+	if (kind > STEP_KIND_DECIDE && group_catalog(w->c, &catalog, error) != QUERY_OK)
+		return error->code;
+	w->reply.generation = catalog != NULL ? catalog->generation : 0;
+	return QUERY_OK;
+}
+
 static enum query_code put_reply(struct work *w, struct query_error *error)
 {
 	struct step_reply *reply = &w->reply;
 	struct buf *out = w->run->out;
 
 	reply->status = w->verdict.status;
+	if (reply->status == STEP_STATUS_OK || reply->status == STEP_STATUS_COMMITTED)
+		reply->error.code = QUERY_OK; /* a repeated step may have met a newer catalog */
+	else
+		reply->generation = 0;
 	reply->stamp = w->verdict.stamp;
 	reply->horizon_us = w->facts.txn.horizon_us;
 	if (w->step->kind == STEP_KIND_OPEN && reply->status == STEP_STATUS_OK && w->run->changes != NULL)
@@ -309,7 +327,7 @@ static enum query_code execute(struct work *w, struct query_error *error)
 	const struct step *step = w->step;
 	enum query_code code = gather_facts(w, error);
 
-	if (code != QUERY_OK)
+	if (code != QUERY_OK || (code = note_generation(w, error)) != QUERY_OK)
 		return code;
 	w->verdict = step_judge(step, &w->facts);
 	if (w->verdict.waits)

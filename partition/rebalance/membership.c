@@ -350,7 +350,10 @@ enum query_code membership_execute(struct mover *m, enum admin_kind kind, unsign
 	for (unsigned attempt = 0; attempt < ATTEMPTS_MAX && (code == QUERY_CONFLICT || code == QUERY_GONE);
 	     attempt++) {
 		code = read_catalog(&c);
-		if (code == QUERY_OK)
+		if (code == QUERY_OK && kind == ADMIN_ALTER_PARTITION && !m->f->fence.is_at_address)
+			code = check_number(&c) == QUERY_OK ? relocate(m, c.catalog, number, addresses, message)
+							    : m->error.code;
+		else if (code == QUERY_OK)
 			code = kind == ADMIN_ADD_PARTITION     ? add(&c)
 			       : kind == ADMIN_ALTER_PARTITION ? alter(&c)
 							       : rebalance(&c);

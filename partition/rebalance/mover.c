@@ -385,11 +385,12 @@ static enum query_code notice_removal(struct mover *m, const struct catalog *cat
 {
 	static const char leave[] = "DELETE FROM _grizzly_partitions WHERE number = (SELECT self FROM _grizzly_group);"
 				    "UPDATE _grizzly_group SET revision = revision + 1";
+	static const struct step question = {STEP_KIND_DESCRIBE, .op = STEP_OP_REPAIR}; /* also from a new address */
 	struct json *description;
 	bool is_removed;
 
 	if (shares_count(catalog->owners, catalog->self) > 0 || !partition_set_has(catalog->members, catalog->self) ||
-	    mover_greet(m, catalog, partition_set_of(1)) != QUERY_OK)
+	    mover_ask(m, catalog, partition_set_of(1), &question) != QUERY_OK)
 		return QUERY_OK;
 	description = round_description(&m->round, 1);
 	is_removed = json_get_bool(description, "sender_is_removed");
@@ -431,7 +432,7 @@ static void run(void *arg)
 	uint64_t wait_ms = THREAD_FOREVER;
 
 	while (thread_wait(&m->thread, wait_ms)) {
-		bool may_move = is_master(m, &view);
+		bool may_move = is_master(m, &view) && fence_check(m->f, &m->error) == QUERY_OK;
 
 		m->term = view.term;
 		run_jobs(m);
@@ -502,5 +503,7 @@ void mover_free(struct mover *m)
 	query_conn_free(m->conn);
 	sem_destroy(&m->done);
 	pthread_mutex_destroy(&m->mutex);
+	for (unsigned p = 1; p <= PARTITIONS_MAX; p++)
+		sqlite3_free(m->named[p]);
 	free(m);
 }

@@ -28,6 +28,7 @@ struct mover {
 	uint64_t paced_lsn;    /* the visible LSN at the last pause */
 	bool has_statement;    /* a statement is being executed */
 	struct admin_job *job; /* its job, until that is answered */
+	char *named[PARTITIONS_MAX + 1]; /* relocate.c: the addresses so far, for sqlite3_free() */
 
 	/* The operation that the thread waits for. */
 	sem_t done;
@@ -111,5 +112,11 @@ enum query_code move_advance(struct mover *m, const struct catalog *catalog, boo
 /* number and addresses are the statement's arguments. message tells the client what was done. */
 enum query_code membership_execute(struct mover *m, enum admin_kind kind, unsigned number, const char *addresses,
 				   char message[ERRMSG_TEXT_MAX]);
+
+/* ---- relocate.c */
+
+/* Executes ALTER PARTITION for a member, while this partition is not at its recorded address. */
+enum query_code relocate(struct mover *m, const struct catalog *catalog, unsigned number, const char *addresses,
+			 char message[ERRMSG_TEXT_MAX]);
 
 #endif

@@ -78,6 +78,7 @@ static enum query_code describe(struct front_worker *w, unsigned sender, struct 
 {
 	static const char count[] = "SELECT count(*) FROM _grizzly_transactions WHERE prepared";
 	char id[2 * CATALOG_CLUSTER_ID_SIZE + 1];
+	const char *state = fence_state(w->frontend);
 	const struct catalog *c;
 	int64_t prepared = 0;
 
@@ -88,6 +89,8 @@ static enum query_code describe(struct front_worker *w, unsigned sender, struct 
 	*out = json_new_object();
 	json_add_string(*out, "cluster_id", id);
 	json_add_int(*out, "prepared", prepared);
+	if (state != NULL)
+		json_add_string(*out, "state", state);
 	json_add_bool(*out, "moving", c != NULL && c->partitions[c->self].is_moving);
 	json_add_bool(*out, "sender_is_removed",
 		      c != NULL && sender <= c->last_number && !partition_set_has(c->members, sender));
@@ -166,6 +169,8 @@ void describe_step(struct front_request *req)
 	if (describe(req->worker, req->step->router, &description, &error) == QUERY_OK)
 		json_write(&answer, description);
 	json_free(description);
+	if (req->step->op != STEP_OP_REPAIR)
+		fence_check(req->worker->frontend, &error);
 	mover_wake(req->worker->frontend->mover);
 	reply(req, &error, &answer);
 	buf_fini(&answer);
@@ -185,7 +190,8 @@ static struct json *make_row(const struct survey *s, unsigned p, struct json *de
 		describe_put_own_addresses(&own, s->req->worker->frontend, NULL);
 	json_add_int(row, "partition", p);
 	json_add_string(row, "address", own.len > 0 && !own.failed ? (const char *)own.data : partition->addresses);
-	json_add_string(row, "state", description != NULL ? state : "away");
+	if (json_get(row, "state") == NULL)
+		json_add_string(row, "state", description != NULL ? state : "away");
 	json_add_int(row, "buckets", shares_count(s->catalog->owners, p));
 	buf_fini(&own);
 	return row;

@@ -82,6 +82,8 @@ static void deliver(struct step_call *call, struct step_reply *reply)
 	const struct step_sending sending = call->sending;
 
 	reply->error.outcome_unknown = call->may_have_run;
+	if (step_is_write(call->kind))
+		mark_raise(&sending.worker->heard[sending.partition], (struct mark){reply->generation, reply->lsn});
 	log_set_request_id(call->request.trace_id[0] != '\0' ? call->request.trace_id : NULL);
 	LIST_REMOVE(call, listed);
 	call_free(call);
@@ -174,6 +176,7 @@ static void on_written(struct http_task *task)
 	struct write_job *job = &call->job;
 
 	if (job->outcome == WRITE_DONE) {
+		fence_note_write(call->sending.worker->frontend, job);
 		step_reply_set_lsn(&job->answer, job->lsn);
 		deliver_bytes(call, &job->answer);
 		return;
@@ -233,9 +236,14 @@ static void note_failure(struct step_call *call, enum db_err err, const struct e
 static void try_elsewhere(struct step_call *call)
 {
 	struct failed_try try = {RETRY_PARTITION, .is_repeatable = true, .addresses = call->tries.addresses};
+	struct frontend *f = call->sending.worker->frontend;
 
-	try.is_gone = call->is_silent || call->kind == STEP_KIND_STATUS;
+	try.is_gone = call->is_silent || call->kind == STEP_KIND_STATUS || call->sending.addresses != NULL;
 	try.may_recover = remote_access_partition_failed(options_of(call)->access, &call->tries, clock_mono_ms());
+	pthread_mutex_lock(&f->mutex);
+	try.is_final = call->status == query_code_http_status(QUERY_REMOTE_ERROR) &&
+		       partition_set_has(f->partitions_outdated, call->sending.partition);
+	pthread_mutex_unlock(&f->mutex);
 	try_later(call, retry_is_due(&try));
 }
 
@@ -365,6 +373,25 @@ static void on_timer(evutil_socket_t fd, short what, void *arg)
 	}
 }
 
+/* The replies on which a step depends have come to the same worker. But a mover reads its rows without a step. */
+static void put_marks(struct buf *out, const struct step_sending *sending)
+{
+	struct partition_set needed = marks_needed(sending->step, sending->catalog->members);
+	struct front_worker *w = sending->worker;
+
+	if (sending->step->kind == STEP_KIND_INTAKE) {
+		uint64_t lsn = store_visible_lsn(w->frontend->options.store);
+		struct roles_view view;
+		const struct catalog *c = fence_refresh(w, &view);
+
+		if (c != NULL && view.role == WIRE_ROLE_MASTER)
+			mark_raise(&w->heard[c->self], (struct mark){c->generation, lsn});
+	}
+	for (unsigned p = 0; (p = partition_set_next(needed, p)) != 0;)
+		if (p != sending->partition)
+			mark_put(out, p, w->heard[p]);
+}
+
 /* NULL: memory is short. */
 static struct step_call *call_create(const struct step_sending *sending, const char *addresses,
 				     const uint8_t *cluster_id)
@@ -372,6 +399,7 @@ static struct step_call *call_create(const struct step_sending *sending, const c
 	struct step_call *call = calloc(1, sizeof(*call));
 	struct step step = *sending->step;
 	unsigned lowest = partition_set_next(step.participants, 0);
+	struct buf marks = {0};
 
 	if (call == NULL)
 		return NULL;
@@ -385,7 +413,14 @@ static struct step_call *call_create(const struct step_sending *sending, const c
 		snprintf(call->request.trace_id, sizeof(call->request.trace_id), "%s", sending->trace_id);
 	memcpy(call->cluster_id, cluster_id, sizeof(call->cluster_id));
 	memcpy(step.cluster_id, cluster_id, sizeof(step.cluster_id));
+	call->tries.is_repair = step_is_repair(&step);
+	if (step.marks.left == 0 && sending->catalog != NULL) {
+		put_marks(&marks, sending);
+		rd_init(&step.marks, marks.data, marks.len);
+	}
 	step_encode(&call->message, &step);
+	call->message.failed |= marks.failed;
+	buf_fini(&marks);
 	if (call->message.failed || call->tries.addresses == NULL) {
 		call_free(call);
 		return NULL;
@@ -501,14 +536,20 @@ static bool should_bundle(const struct step_call *call, const struct step *step)
 enum query_code step_send(const struct step_sending *sending, struct query_error *error)
 {
 	const struct catalog_partition *partition = &sending->catalog->partitions[sending->partition];
+	const char *addresses = sending->addresses != NULL ? sending->addresses : partition->addresses;
+	struct frontend *f = sending->worker->frontend;
 	struct step_call *call;
 
 	if (sending->worker->stopping)
 		return query_error_set(error, QUERY_NO_MASTER, "the node is stopping");
-	if (partition->addresses == NULL)
+	if (!step_passes_fence(sending->step) && fence_check(f, error) != QUERY_OK)
+		return error->code;
+	if (sending->catalog->revision < f->fence.located_from && !step_is_repair(sending->step))
+		return query_error_set(error, QUERY_REMOTE_ERROR, "the partitions have new addresses; try again");
+	if (addresses == NULL)
 		return query_error_set(error, QUERY_REMOTE_ERROR, "partition %u is not in the group",
 				       sending->partition);
-	if ((call = call_create(sending, partition->addresses, partition->cluster_id)) == NULL)
+	if ((call = call_create(sending, addresses, partition->cluster_id)) == NULL)
 		return query_error_set(error, QUERY_INTERNAL, "out of memory");
 	call->is_own = sending->partition == sending->catalog->self;
 	call->company = should_bundle(call, sending->step) ? QUEUED : ALONE;

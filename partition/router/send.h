@@ -24,6 +24,7 @@ struct step_sending {
 	unsigned partition;
 	const struct step *step;      /* its cluster_id is filled in */
 	uint64_t deadline_ms;         /* clock_mono_ms() */
+	const char *addresses;        /* NULL: the catalog's. Others are tried once. "": this node's writer */
 	const char *trace_id;         /* for logs; may be NULL */
 	const atomic_bool *cancelled; /* stops the step's statements; it must last until done(), or be NULL */
 	/*

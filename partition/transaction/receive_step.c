@@ -11,7 +11,7 @@
 #include "common/http/upload.h"
 #include "common/query/partition_rules/group.h"
 #include "gateway/destinations.h"
-#include "partition/router/send.h"
+#include "partition/router/heartbeat.h"
 #include "partition/transaction/transaction.h"
 
 struct received {
@@ -33,6 +33,7 @@ static void on_written(struct http_task *task)
 
 	front_request_speaks(req);
 	if (r->job.outcome == WRITE_DONE) {
+		fence_note_write(req->worker->frontend, &r->job);
 		if (req->step->query == NULL)
 			step_reply_set_lsn(&r->job.answer, r->job.lsn);
 		send_response(req, &r->job.answer);
@@ -178,6 +179,8 @@ void step_here(struct front_request *req)
 		write_bundle(req);
 	else if (step_is_job(req->step->kind))
 		write_step(req);
+	else if (req->step->kind == STEP_KIND_DESCRIBE && req->step->op == STEP_OP_HEARTBEAT)
+		heartbeat_answer(req);
 	else if (req->step->kind == STEP_KIND_DESCRIBE)
 		describe_step(req);
 	else if (req->step->kind == STEP_KIND_STATUS)

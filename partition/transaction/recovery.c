@@ -7,7 +7,7 @@
  *
  * An outcome is dropped after a minute, unless another partition still has the transaction prepared, or may have.
  *
- * It also probes the other partitions, so that one that is away is reported even while no request needs it.
+ * Its timer also drives the heartbeats.
  */
 #include <inttypes.h>
 #include <stdlib.h>
@@ -17,15 +17,14 @@
 #include "common/base/log.h"
 #include "common/query/partition_rules/group.h"
 #include "gateway/destinations.h"
+#include "partition/router/heartbeat.h"
 #include "partition/router/round.h"
 #include "partition/transaction/transaction.h"
 
 #define TICK_MS      25
-#define IDLE_TICK_MS 1000 /* of a node that is not a partition's master */
 #define OLD_MS       100  /* the router is asked about a transaction of this age */
 #define STEP_MS      5000
 #define DROP_MS      1000
-#define PROBE_MS     2000 /* the pause between probes, and the timeout of each; a failover is shorter */
 #define OUTCOME_US   ((uint64_t)60000000)
 
 /* Thousands of abandoned transactions must not keep the worker busy. */
@@ -72,8 +71,7 @@ struct recovery {
 	struct inquiry **cursor;
 	uint64_t holder_count, scanned_ms; /* of the last scan */
 	struct dropping dropping;
-	struct round probe;
-	uint64_t probe_due_ms;
+	struct heartbeat heartbeat;
 	uint64_t seen_lsn;
 	bool is_idle; /* no transaction holds locks at seen_lsn */
 };
@@ -93,7 +91,8 @@ static void rest(struct inquiry *q)
 
 static void ask(struct inquiry *q, unsigned partition, enum step_kind kind, uint64_t stamp)
 {
-	const struct step step = {.kind = kind, .id = q->holder.id, .commits = stamp != 0, .stamp = stamp};
+	const struct step step = {
+	    .kind = kind, .id = q->holder.id, .decider = q->holder.decider, .commits = stamp != 0, .stamp = stamp};
 	const struct step_sending sending = {
 	    .worker = q->recovery->worker,
 	    .catalog = q->recovery->catalog,
@@ -306,42 +305,6 @@ static void begin_dropping(struct recovery *r, uint64_t now_ms)
 	round_start_sql(&d->round, r->worker, PREPARED_SQL, NULL, 0);
 }
 
-/* ---- probes */
-
-static void set_away(struct recovery *r, struct partition_set away)
-{
-	struct frontend *f = r->worker->frontend;
-
-	pthread_mutex_lock(&f->mutex);
-	f->partitions_away = away;
-	pthread_mutex_unlock(&f->mutex);
-}
-
-static void on_probed(struct round *round)
-{
-	struct recovery *r = round->arg;
-	struct partition_set away = {0};
-
-	for (unsigned p = 0; (p = partition_set_next(round->to, p)) != 0;)
-		if (round->parts[p].error.code != QUERY_OK && round->parts[p].error.code != QUERY_OVERLOADED)
-			partition_set_add(&away, p);
-	set_away(r, away);
-	round_clear(round);
-	r->probe_due_ms = clock_mono_ms() + PROBE_MS;
-}
-
-static void begin_probe(struct recovery *r, uint64_t now_ms)
-{
-	r->probe = (struct round){r->catalog,
-				  r->catalog->members,
-				  .step.kind = STEP_KIND_DESCRIBE,
-				  .deadline_ms = now_ms + PROBE_MS,
-				  .done = on_probed,
-				  .arg = r};
-	partition_set_remove(&r->probe.to, r->catalog->self);
-	round_start(&r->probe, r->worker);
-}
-
 /* ---- life */
 
 bool frontend_get_lock_counters(struct http_request *http, struct lock_counters *out)
@@ -362,7 +325,7 @@ static bool is_in_charge(struct recovery *r)
 	struct roles_view view;
 
 	role->get_view(role->roles, &view);
-	if (view.role != WIRE_ROLE_MASTER || !view.ready ||
+	if (view.role != WIRE_ROLE_MASTER || !view.ready || fence_check(r->worker->frontend, &error) != QUERY_OK ||
 	    group_catalog(r->worker->conn, &catalog, &error) != QUERY_OK || catalog == NULL)
 		return false;
 	catalog_unref(r->catalog);
@@ -382,22 +345,21 @@ static void on_timer(evutil_socket_t fd, short what, void *arg)
 {
 	struct recovery *r = arg;
 	uint64_t now_ms = clock_mono_ms();
-	bool is_master = is_in_charge(r);
+	unsigned pause_ms;
+	bool is_master;
 
 	(void)fd;
 	(void)what;
 	log_set_request_id(NULL);
+	pause_ms = heartbeat_tick(&r->heartbeat);
+	is_master = is_in_charge(r);
 	look_at_holders(r, is_master, now_ms);
 	if (is_master && r->dropping.round.pending == 0 && now_ms >= r->dropping.due_ms)
 		begin_dropping(r, now_ms);
-	if (!is_master || !partition_set_has(r->catalog->members, r->catalog->self))
-		set_away(r, (struct partition_set){0});
-	else if (r->probe.pending == 0 && now_ms >= r->probe_due_ms)
-		begin_probe(r, now_ms);
 	if (is_master)
 		noted_index_look_after(r->worker);
 	/* An idle master is not late for a new transaction, because that must first reach OLD_MS. */
-	schedule(r, !is_master ? IDLE_TICK_MS : r->is_idle ? OLD_MS : TICK_MS);
+	schedule(r, is_master ? MIN(pause_ms, r->is_idle ? OLD_MS : TICK_MS) : pause_ms);
 }
 
 bool recovery_start(struct front_worker *w)
@@ -408,7 +370,7 @@ bool recovery_start(struct front_worker *w)
 		free(r);
 		return false;
 	}
-	r->worker = w;
+	r->worker = r->heartbeat.worker = w;
 	w->recovery = r;
 	schedule(r, TICK_MS);
 	return true;

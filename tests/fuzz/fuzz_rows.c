@@ -224,6 +224,8 @@ static void fuzz_step(const uint8_t *data, size_t size)
 		FUZZ_CHECK(step_decode(&again, once.data, once.len, &error) == QUERY_OK);
 		step_encode(&twice, again);
 		FUZZ_CHECK(same(&once, &twice));
+		for (unsigned p; (p = mark_read(&step->marks, &(struct mark){0})) != 0;)
+			FUZZ_CHECK(p <= PARTITIONS_MAX);
 		free(step);
 		free(again);
 	}

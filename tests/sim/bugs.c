@@ -63,6 +63,10 @@ static const struct {
     [BUG_STEP_RESOLVE_STORES_NOTHING] = {"resolve-forgets", "resolve replies aborted without storing it"},
     [BUG_STEP_FINISH_NO_STAMP] = {"finish-no-stamp", "finish does not raise the clock to the transaction's stamp"},
     [BUG_STEP_EARLY_STAMP] = {"early-stamp", "a step replies with the clock before its record is sealed"},
+    [BUG_MARK_NOT_IN_DECIDE] = {"decide-no-marks", "decide stores no marks of the prepared partitions"},
+    [BUG_MARK_NOT_IN_FINISH] = {"finish-no-mark", "finish stores no mark of the decider"},
+    [BUG_MARK_NOT_IN_DROP] = {"drop-no-marks", "an outcome is dropped without marks of the other partitions"},
+    [BUG_MARK_NO_GENERATION] = {"no-generation", "a mark from after a restart is compared with the LSN before it"},
 };
 
 bool bug_planted(enum bug bug)

@@ -1,5 +1,5 @@
 /*
- * group.c - schedules for a group of partitions: the product's commit.c and step_rules.c, in a model of all else.
+ * group.c - schedules for a group of partitions: the product's commit.c, step_rules.c and marks.c, in a model.
  *
  * A partition is a series of records, and a failover loses some that are not committed. A row is the list of the writes
  * that have changed it. Messages come late, twice or never. Routers fail, and their clients send the request again.
@@ -43,6 +43,7 @@ struct db {
 	} txns[ATTEMPTS];
 	uint64_t clock, horizon_us;
 	unsigned receipts;
+	struct mark marks[PARTS + 1], start; /* the latter of its own generation */
 };
 
 /* A step that was sent. Several copies of it may be under way. */
@@ -50,6 +51,7 @@ struct call {
 	unsigned partition, keys;
 	unsigned asker; /* the partition that recovers the transaction; 0: its router sends it, or a reader */
 	struct step step;
+	struct mark marks[PARTS + 1];
 	bool is_answered, may_have_run;
 };
 
@@ -59,12 +61,14 @@ struct message {
 	size_t call;
 	struct step_verdict verdict;
 	uint64_t horizon_us;
+	struct mark mark;
 };
 
 struct record {
 	struct db db;
 	struct message replies[JOBS];
 	unsigned count;
+	uint64_t time;
 };
 
 struct part {
@@ -72,6 +76,7 @@ struct part {
 	size_t committed;
 	bool is_open;
 	LIST_OF(size_t) waiting; /* calls */
+	struct mark heard[PARTS + 1];
 };
 
 struct write {
@@ -158,8 +163,22 @@ static void send_copy(struct group *g, size_t call)
 		post(g, (struct message){BREAK, .call = call});
 }
 
+static void add_marks(struct mark *to, const struct step *step, const struct mark *heard)
+{
+	const struct partition_set needed = marks_needed(step, (struct partition_set){{(2u << PARTS) - 2}});
+
+	for (unsigned p = 0; (p = partition_set_next(needed, p)) != 0;)
+		mark_raise(&to[p], heard[p]);
+}
+
+static struct part *sender_of(struct group *g, const struct call *call)
+{
+	return &g->parts[call->asker != 0 ? call->asker : g->writes[g->attempts[call->step.id.random].write].router];
+}
+
 static void send_step(struct group *g, struct call call)
 {
+	add_marks(call.marks, &call.step, sender_of(g, &call)->heard);
 	APPEND(g->calls, call);
 	send_copy(g, g->calls.count - 1);
 }
@@ -186,7 +205,7 @@ static struct record *open_record(struct group *g, struct part *part)
 	if (part->log.items[part->log.count - 1].count == JOBS)
 		seal(g, part);
 	if (!part->is_open) {
-		struct record next = {.db = part->log.items[part->log.count - 1].db};
+		struct record next = {.db = part->log.items[part->log.count - 1].db, .time = g->now};
 
 		APPEND(part->log, next);
 		part->is_open = true;
@@ -258,7 +277,9 @@ static bool execute(struct group *g, size_t number)
 	}
 	if (v.stores != STORED_NOTHING)
 		db->txns[id].stored = v.stores;
-	r->replies[r->count++] = (struct message){REPLY, .call = number, .verdict = v, .horizon_us = db->horizon_us};
+	add_marks(db->marks, &call->step, call->marks);
+	r->replies[r->count++] = (struct message){REPLY, .call = number, .verdict = v, .horizon_us = db->horizon_us,
+						  .mark = {db->start.generation, part->log.count - 1}};
 	return v.stores == STORED_COMMITTED || v.stores == STORED_ABORTED;
 }
 
@@ -375,6 +396,7 @@ static void drop_outcome(struct group *g, unsigned p)
 {
 	unsigned id = (unsigned)rng_between(&g->rng, 0, g->attempt_count);
 	enum txn_stored stored = visible(g, p)->txns[id].stored;
+	struct mark heard[PARTS + 1] = {0};
 	struct db *db;
 
 	for (unsigned q = 1; q <= g->count && stored == STORED_COMMITTED; q++)
@@ -383,6 +405,9 @@ static void drop_outcome(struct group *g, unsigned p)
 	if (stored != STORED_COMMITTED && stored != STORED_ABORTED)
 		return;
 	db = &open_record(g, &g->parts[p])->db;
+	for (unsigned q = 1; q <= g->count; q++)
+		heard[q] = (struct mark){visible(g, q)->start.generation, g->parts[q].committed - 1};
+	add_marks(db->marks, &(struct step){STEP_KIND_RUN, .stamp = 1, .statement_count = 1}, heard);
 	db->txns[id].stored = STORED_NOTHING;
 	db->txns[id].keys = 0;
 	db->horizon_us = MAX(db->horizon_us, g->attempts[id].id.time_us);
@@ -396,6 +421,8 @@ static void on_reply(struct group *g, const struct message *m)
 	bool commits = reply.status == STEP_STATUS_COMMITTED;
 
 	g->calls.items[m->call].is_answered = true;
+	if (commits || reply.status == STEP_STATUS_OK)
+		mark_raise(&sender_of(g, &call)->heard[call.partition], m->mark);
 	reply.error.code = w->fails_at == call.partition ? QUERY_CONSTRAINT : QUERY_REMOTE_ERROR;
 	reply.error.statement = -1;
 	reply.error.outcome_unknown = call.may_have_run;
@@ -405,7 +432,7 @@ static void on_reply(struct group *g, const struct message *m)
 	} else if (call.asker != 0 && call.asker != call.partition && reply.status != STEP_STATUS_FAILED) {
 		send_step(g, (struct call){call.asker, .asker = call.asker,
 					   .step = {STEP_KIND_FINISH, .id = call.step.id, .commits = commits,
-						    .stamp = commits ? reply.stamp : 0}});
+						    .decider = call.partition, .stamp = commits ? reply.stamp : 0}});
 	}
 }
 
@@ -442,6 +469,12 @@ static void fail_over(struct group *g, unsigned p)
 	part->log.count = part->committed;
 	part->waiting.count = 0;
 	part->is_open = false;
+	memset(part->heard, 0, sizeof(part->heard));
+	if (g->now % 2 == 0) { /* it is a cold start */
+		open_record(g, part)->db.start = (struct mark){g->now, part->committed - 1};
+		seal(g, part);
+		part->committed++;
+	}
 	for (size_t i = 0; i < g->calls.count; i++)
 		if (g->calls.items[i].partition == p && !g->calls.items[i].is_answered)
 			post(g, (struct message){BREAK, .call = i});
@@ -561,6 +594,66 @@ static void check_end(struct group *g)
 		fail(g, "the writes are not serializable");
 }
 
+/* ---- marks */
+
+/* Starts each partition from its record lsns[p]. Prepared transactions ask their deciders. */
+static void check_started(struct group *g, const size_t *lsns, const char *who)
+{
+	struct db *dbs = g->reader.cut;
+
+	for (unsigned p = 1; p <= g->count; p++)
+		dbs[p] = g->parts[p].log.items[lsns[p]].db;
+	for (unsigned p = 1; p <= g->count; p++)
+		for (unsigned id = 1; id <= g->attempt_count; id++) {
+			const struct write *w = &g->writes[g->attempts[id].write];
+
+			if (dbs[p].txns[id].stored == STORED_PREPARED &&
+			    dbs[w->decider].txns[id].stored == STORED_COMMITTED)
+				apply(g, &dbs[p], g->attempts[id].write, w->keys[p]);
+		}
+	check_whole(g, dbs, 0, who);
+}
+
+/* Replays to a time by skewed clocks, and then undoes or replays records until no mark is beyond an LSN. */
+static void check_restore(struct group *g, bool undoes)
+{
+	const uint64_t time = rng_below(&g->rng, MIN(g->now, 2 * FAULT_TICKS));
+	size_t lsns[PARTS + 1] = {0};
+
+	for (unsigned p = 1; p <= g->count; p++)
+		for (uint64_t until = time + rng_below(&g->rng, 500);
+		     lsns[p] + 1 < g->parts[p].committed && g->parts[p].log.items[lsns[p] + 1].time <= until;)
+			lsns[p]++;
+	for (bool again = true; again;) {
+		again = false;
+		for (unsigned p = 1; p <= g->count; p++)
+			for (unsigned q = 1; q <= g->count; q++)
+				for (; g->parts[p].log.items[lsns[p]].db.marks[q].lsn > lsns[q]; again = true)
+					lsns[undoes ? p : q] += undoes ? SIZE_MAX : 1;
+	}
+	check_started(g, lsns, "a restored group");
+}
+
+/* The current disk is never fenced. An old one is, unless every transaction is whole with it. */
+static void check_old_disk(struct group *g)
+{
+	const unsigned p = (unsigned)rng_between(&g->rng, 1, g->count);
+	const size_t lsn = rng_below(&g->rng, g->parts[p].committed);
+	size_t lsns[PARTS + 1];
+	bool is_fenced = false;
+
+	for (unsigned q = 1; q <= g->count; q++) {
+		const struct mark mark = visible(g, q)->marks[p];
+
+		lsns[q] = q == p ? lsn : g->parts[q].committed - 1;
+		is_fenced |= q != p && mark_is_lost(mark, (struct mark){g->now, lsn});
+		if (mark.lsn >= g->parts[p].committed || mark_is_lost(mark, g->parts[p].log.items[lsn].db.start))
+			fail(g, "the current disk of partition %u is fenced", p);
+	}
+	if (!is_fenced)
+		check_started(g, lsns, "a group with an old disk");
+}
+
 /* ---- a schedule */
 
 static bool is_quiet(struct group *g)
@@ -614,7 +707,7 @@ bool group_run(uint64_t seed, bool tracing, char *why, size_t why_size)
 	g->drop_one_in = rng_once_in(&g->rng, 2) ? 1 : 20;
 	writes = (unsigned)rng_between(&g->rng, 3, WRITES);
 	for (unsigned p = 1; p <= g->count; p++) {
-		APPEND(g->parts[p].log, (struct record){0});
+		APPEND(g->parts[p].log, (struct record){.db.start.generation = 1});
 		g->parts[p].committed = 1;
 	}
 	for (; !g->has_failed && (g->write_count < writes || !is_quiet(g)); g->now++) {
@@ -624,6 +717,10 @@ bool group_run(uint64_t seed, bool tracing, char *why, size_t why_size)
 			fail(g, "a write waits for ever, or a lock is left");
 	}
 	check_end(g);
+	for (unsigned i = 0; i < 4; i++) {
+		check_restore(g, i % 2 == 0);
+		check_old_disk(g);
+	}
 	kept = !g->has_failed;
 	for (unsigned p = 1; p <= g->count; p++) {
 		free(g->parts[p].log.items);

@@ -1,0 +1,58 @@
+/*
+ * relocate.c - see mover.h: ALTER PARTITION in a partition that is not at its recorded address.
+ *
+ * It may be a copy, so any address in its catalog may be the original's. The mover therefore collects the statements
+ * until each partition has been named, and then stores all addresses at once.
+ */
+#include "partition/rebalance/mover.h"
+
+#include <stdio.h>
+
+static enum query_code store_addresses(struct mover *m, const struct catalog *next)
+{
+	struct step_statement update = {.is_trusted = true};
+	sqlite3_str *sql = sqlite3_str_new(NULL);
+	enum query_code code;
+
+	for (unsigned p = 0; (p = partition_set_next(next->members, p)) != 0;)
+		sqlite3_str_appendf(sql, "UPDATE _grizzly_partitions SET addresses = %Q WHERE number = %u;",
+				    next->partitions[p].addresses, p);
+	sqlite3_str_appendall(sql, "UPDATE _grizzly_group SET revision = revision + 1");
+	update.statement = (struct query_statement){sqlite3_str_value(sql), .sql_len = (size_t)sqlite3_str_length(sql)};
+	if ((code = mover_check(m, sqlite3_str_errcode(sql))) == QUERY_OK)
+		code = mover_ask(
+		    m, next, next->members,
+		    &(struct step){STEP_KIND_RUN, .op = STEP_OP_REPAIR, .statements = &update, .statement_count = 1});
+	sqlite3_free(sqlite3_str_finish(sql));
+	return code;
+}
+
+enum query_code relocate(struct mover *m, const struct catalog *catalog, unsigned number, const char *addresses,
+			 char message[ERRMSG_TEXT_MAX])
+{
+	static const struct step greeting = {STEP_KIND_DESCRIBE, .op = STEP_OP_REPAIR};
+	const struct partition_set self = partition_set_of(catalog->self);
+	struct catalog next = *catalog;
+	bool keeps_one = false;
+
+	sqlite3_free(m->named[number]);
+	if ((m->named[number] = sqlite3_mprintf("%s", addresses)) == NULL)
+		return mover_check(m, SQLITE_NOMEM);
+	for (unsigned p = 0; (p = partition_set_next(next.members, p)) != 0;) {
+		if ((next.partitions[p].addresses = m->named[p]) == NULL) {
+			snprintf(message, ERRMSG_TEXT_MAX,
+				 "noted, but not in effect: this partition may be a copy, so it needs the address of "
+				 "every partition; next, run ALTER PARTITION %u ADDRESS here",
+				 p);
+			return QUERY_OK;
+		}
+		keeps_one |= strcmp(m->named[p], catalog->partitions[p].addresses) == 0;
+	}
+	if (keeps_one && mover_ask(m, catalog, self, &greeting) == QUERY_OK)
+		return query_error_set(&m->error, QUERY_FORBIDDEN,
+				       "this is a copy of partition %u, whose original runs at %.200s, so every "
+				       "partition needs a new address",
+				       catalog->self, catalog->partitions[catalog->self].addresses);
+	snprintf(message, ERRMSG_TEXT_MAX, "partition %u is at %s", number, addresses);
+	return mover_ask(m, &next, self, &greeting) == QUERY_OK ? store_addresses(m, &next) : m->error.code;
+}

@@ -1,0 +1,324 @@
+/*
+ * heartbeat.c - see heartbeat.h.
+ *
+ * The step has the sender's marks for the receiver, and its cluster id as the payload. In the reply, `answer` has the
+ * receiver's marks for the sender, `generation` and `lsn` report its last write, `stamp` identifies its process,
+ * `horizon_us` is its catalog's revision, and `copied_hash` has flags. Release 0.3.0 leaves these numbers 0.
+ */
+#include "partition/router/heartbeat.h"
+
+#include <sys/param.h>
+
+#include "common/base/clock.h"
+#include "common/base/log.h"
+#include "common/query/partition_rules/group.h"
+#include "common/sql/cursor.h"
+#include "gateway/destinations.h"
+
+#define INTERVAL_MS 1000
+#define OWN_STEP_MS 10000
+
+enum { IS_FENCED = 1, IS_OUTDATED = 2, IS_DISPLACED = 4 };
+
+/* ---- marks */
+
+/* Appends the stored marks for a partition to out, unless that is NULL, and returns the oldest. If they cannot be read,
+ * the next heartbeat has them. */
+static struct mark read_marks(struct front_worker *w, unsigned partition, uint64_t least_lsn, struct buf *out)
+{
+	struct sql_cursor q = sql_open(
+	    w->conn->db, "SELECT generation, lsn FROM _grizzly_marks WHERE number = %u ORDER BY 1 DESC", partition);
+	struct mark mark = {1, 0};
+
+	while (sql_next(&q)) {
+		mark = (struct mark){sql_int(&q, 0), MAX((uint64_t)sql_int(&q, 1), least_lsn)};
+		if (out != NULL)
+			mark_put(out, partition, mark);
+	}
+	sql_close(&q);
+	return mark;
+}
+
+static uint64_t lsn_before_term(const struct frontend *f)
+{
+	struct wal_pos start;
+
+	return wal_terms(store_wal(f->options.store), &start, 1) == 1 ? start.lsn - 1 : store_tip_lsn(f->options.store);
+}
+
+static bool is_lost(struct front_worker *w, struct mark mark)
+{
+	const struct frontend *f = w->frontend;
+	uint64_t end = f->fence.phase == FENCE_STARTING ? lsn_before_term(f) : store_tip_lsn(f->options.store);
+	struct sql_cursor q = sql_open(w->conn->db, "SELECT generation, lsn FROM _grizzly_starts");
+	bool found = mark.lsn > end;
+
+	while (!found && sql_next(&q))
+		found = mark_is_lost(mark, (struct mark){sql_int(&q, 0), sql_int(&q, 1)});
+	sql_close(&q);
+	return found;
+}
+
+/* Fences this partition if it lacks one of the witness's marks. Returns their highest LSN. The caller has a master's
+ * lease. c is NULL if the disk is older than the group. */
+static uint64_t verify(struct front_worker *w, const struct catalog *c, unsigned witness, struct rd marks)
+{
+	struct frontend *f = w->frontend;
+	struct query_error error;
+	uint64_t highest = 0;
+	struct mark mark;
+	unsigned self;
+
+	while (f->fence.witness == 0 && (self = mark_read(&marks, &mark)) != 0) {
+		if (c != NULL && mark.generation < c->first_generation)
+			continue;
+		highest = MAX(highest, mark.lsn);
+		if (c != NULL && !is_lost(w, mark))
+			continue;
+		pthread_mutex_lock(&f->mutex);
+		f->fence.self = self;
+		f->fence.lost_generation = mark.generation;
+		f->fence.witness = witness;
+		pthread_mutex_unlock(&f->mutex);
+		if (fence_check(f, &error) != QUERY_OK)
+			log_error("%s", error.message);
+	}
+	return highest;
+}
+
+void heartbeat_answer(struct front_request *req)
+{
+	struct front_worker *w = req->worker;
+	const struct fence *fence = &w->frontend->fence;
+	const struct step *step = req->step;
+	const bool has_started = fence->phase != FENCE_STARTING, is_at_address = fence->is_at_address;
+	struct step_reply reply = {.stamp = fence->process, .lsn = fence->written_lsn};
+	struct buf marks = {0}, body = {0};
+	const struct catalog *c;
+	struct query_error error;
+	uint64_t highest;
+
+	if (group_catalog(w->conn, &c, &error) != QUERY_OK) {
+		front_request_fail_with(req, &error);
+		return;
+	}
+	highest = verify(w, c, step->router, step->marks);
+	reply.copied_hash = (fence_check(w->frontend, &error) != QUERY_OK ? IS_FENCED : 0) |
+			    (fence->witness != 0 ? IS_OUTDATED : 0) | (is_at_address ? 0 : IS_DISPLACED);
+	if (c != NULL && step->other_results_len == CATALOG_CLUSTER_ID_SIZE) {
+		const uint8_t *id = c->partitions[step->router].cluster_id;
+		bool is_replaced = partition_set_has(c->members, step->router) &&
+				   memcmp(step->other_results, id, CATALOG_CLUSTER_ID_SIZE) != 0;
+		uint64_t stored = read_marks(w, c->self, 0, NULL).lsn;
+
+		read_marks(w, step->router, is_replaced ? INT64_MAX : 0, &marks);
+		reply.generation = has_started && fence->witness == 0 ? c->generation : 0;
+		reply.lsn = MAX(reply.lsn, MAX(highest, stored));
+		reply.horizon_us = c->revision;
+	}
+	reply.answer = marks.data;
+	reply.answer_len = marks.len;
+	step_reply_encode_head(&body, &reply);
+	http_reply(req->http, 200, STEP_TYPE, &body);
+	buf_fini(&marks);
+	front_request_free(req);
+}
+
+/* ---- writes. They have no address, so that they never reach a later master. */
+
+static void on_stored(void *arg, unsigned partition, struct step_reply *reply)
+{
+	struct heartbeat *h = arg;
+	struct fence *fence = &h->worker->frontend->fence;
+
+	(void)partition;
+	h->is_storing = false;
+	if (reply->status != STEP_STATUS_OK) {
+		log_debug("partition: cannot store the marks yet: %s", reply->error.message);
+		h->store_due_ms = clock_mono_ms() + INTERVAL_MS;
+	}
+	/* A master that cannot write still serves reads, and stays in its generation. */
+	if (fence->phase == FENCE_STARTING && !reply->error.outcome_unknown && reply->error.code != QUERY_NO_QUORUM)
+		fence->phase = FENCE_ASKING;
+	step_reply_fini(reply);
+	heartbeat_tick(h);
+}
+
+static void store(struct heartbeat *h, const struct catalog *c, const struct step *step)
+{
+	const struct step_sending sending = {
+	    h->worker, c, c->self, step, clock_mono_ms() + OWN_STEP_MS, .addresses = "", .arg = h, .done = on_stored};
+
+	h->is_storing = step_send(&sending, &(struct query_error){0}) == QUERY_OK;
+}
+
+static void store_start(struct heartbeat *h, const struct catalog *c)
+{
+	static const char sql[] = CATALOG_ADDITIONS_SQL MARKS_START_SQL("?1", "?2", "?3");
+	const struct frontend *f = h->worker->frontend;
+	const struct query_param params[] = {{.value = {QUERY_INTEGER, .integer = (int64_t)f->fence.lost_generation}},
+					     {.value = {QUERY_INTEGER, .integer = (int64_t)lsn_before_term(f)}},
+					     {.value = {QUERY_INTEGER, .integer = f->fence.witness}}};
+	const struct step_statement start = {{sql, sizeof(sql) - 1, params, 3}, .is_trusted = true};
+
+	store(h, c, &(struct step){STEP_KIND_RUN, .op = STEP_OP_REPAIR, .statements = &start, .statement_count = 1});
+}
+
+static void store_reports(struct heartbeat *h, const struct catalog *c)
+{
+	struct buf marks = {0};
+
+	for (unsigned p = 0; (p = partition_set_next(c->members, p)) != 0; h->reports[p] = (struct mark){0})
+		mark_put(&marks, p, h->reports[p]);
+	if (marks.len > 0)
+		store(h, c, &(struct step){STEP_KIND_RUN, .op = STEP_OP_HEARTBEAT, .marks = {marks.data, marks.len}});
+	buf_fini(&marks);
+}
+
+/* ---- heartbeats */
+
+static void note_report(struct heartbeat *h, unsigned partition, struct mark report)
+{
+	struct mark stored = read_marks(h->worker, partition, 0, NULL);
+
+	if (mark_raise(&stored, report))
+		h->reports[partition] = report;
+}
+
+static void on_other(struct heartbeat *h, const struct catalog *c, unsigned p, const struct step_reply *reply)
+{
+	struct frontend *f = h->worker->frontend;
+	bool is_away = reply->error.code != QUERY_OK && reply->error.code != QUERY_OVERLOADED;
+
+	if (reply->stamp != 0)
+		verify(h->worker, c, p, (struct rd){.p = reply->answer, .left = reply->answer_len});
+	note_report(h, p, (struct mark){reply->generation, reply->lsn});
+	if (is_away && f->fence.written_lsn != 0) /* a later master may have to report it */
+		note_report(h, c->self, (struct mark){c->generation, f->fence.written_lsn});
+	partition_set_add(&h->asked, p);
+	pthread_mutex_lock(&f->mutex);
+	(is_away ? partition_set_add : partition_set_remove)(&f->partitions_away, p);
+	(reply->copied_hash & IS_OUTDATED ? partition_set_add : partition_set_remove)(&f->partitions_outdated, p);
+	pthread_mutex_unlock(&f->mutex);
+}
+
+static void on_own(struct heartbeat *h, bool is_master, const struct step_reply *reply)
+{
+	struct frontend *f = h->worker->frontend;
+	bool is_displaced = is_master ? reply->stamp != f->fence.process : reply->copied_hash & IS_DISPLACED;
+
+	if (!is_master && (reply->status != STEP_STATUS_OK || reply->copied_hash & IS_FENCED ||
+			   reply->horizon_us > h->asked_revision))
+		return;
+	if (is_displaced && f->fence.displaced_below == 0)
+		log_warn("partition: %s. %s", REMOTE_DISPLACED, reply->error.message);
+	if (!is_displaced && f->fence.displaced_below != 0) /* open transactions still have the old addresses */
+		f->fence.located_from = h->asked_revision;
+	if (is_displaced)
+		f->fence.displaced_below = h->asked_revision + 1;
+	else
+		fence_set_at_address(f);
+	if (is_displaced || !is_master)
+		f->fence.phase = FENCE_VERIFIED;
+}
+
+static void on_reply(void *arg, unsigned partition, struct step_reply *reply)
+{
+	struct heartbeat *h = arg;
+	struct roles_view view;
+	const struct catalog *c = h->worker->stopping ? NULL : fence_refresh(h->worker, &view);
+
+	partition_set_remove(&h->awaited, partition);
+	if (c != NULL && view.ready && (partition != c->self || view.term == h->asked_term)) {
+		if (partition == c->self)
+			on_own(h, view.role == WIRE_ROLE_MASTER, reply);
+		else if (view.role == WIRE_ROLE_MASTER && clock_boot_us() < view.lease_until_us)
+			on_other(h, c, partition, reply);
+	}
+	step_reply_fini(reply);
+}
+
+/* One for this partition has no marks, because it may reach the original of a copy. */
+static void send_heartbeat(struct heartbeat *h, const struct catalog *c, unsigned p, const char *addresses)
+{
+	struct step step = {STEP_KIND_DESCRIBE, .op = STEP_OP_HEARTBEAT, .router = c->self,
+			    .other_results = h->worker->frontend->options.config->cluster_id,
+			    .other_results_len = CATALOG_CLUSTER_ID_SIZE};
+	const uint64_t deadline_ms =
+	    clock_mono_ms() + (p == c->self && addresses == NULL ? OWN_STEP_MS : REMOTE_PATIENCE_MS);
+	const struct step_sending sending = {h->worker,        c,       p, &step, deadline_ms, .addresses = addresses,
+					     .done = on_reply, .arg = h};
+	struct buf marks = {0};
+
+	if (partition_set_has(h->awaited, p))
+		return;
+	if (p == c->self) {
+		h->asked_term = h->term;
+		h->asked_revision = c->revision;
+	} else {
+		read_marks(h->worker, p, 0, &marks);
+	}
+	step.marks = (struct rd){.p = marks.data, .left = marks.len};
+	if (step_send(&sending, &(struct query_error){0}) == QUERY_OK)
+		partition_set_add(&h->awaited, p);
+	buf_fini(&marks);
+}
+
+static void ask_others(struct heartbeat *h, const struct catalog *c, bool is_due)
+{
+	struct frontend *f = h->worker->frontend;
+	bool has_asked_all = true;
+
+	pthread_mutex_lock(&f->mutex);
+	for (unsigned i = 0; i < 2; i++) {
+		f->partitions_away.bits[i] &= c->members.bits[i];
+		f->partitions_outdated.bits[i] &= c->members.bits[i];
+	}
+	pthread_mutex_unlock(&f->mutex);
+	for (unsigned p = 0; partition_set_has(c->members, c->self) && (p = partition_set_next(c->members, p)) != 0;) {
+		has_asked_all &= p == c->self || partition_set_has(h->asked, p);
+		if (p != c->self && (is_due || !partition_set_has(h->asked, p)))
+			send_heartbeat(h, c, p, NULL);
+	}
+	if (has_asked_all && (atomic_exchange(&f->fence.phase, FENCE_VERIFIED) != FENCE_VERIFIED || is_due))
+		mover_wake(f->mover);
+}
+
+static void tick_as_master(struct heartbeat *h, const struct catalog *c, bool is_due, bool is_urgent)
+{
+	struct frontend *f = h->worker->frontend;
+	bool must_start = f->fence.phase == FENCE_STARTING || c->generation == 0 || f->fence.witness != c->witness;
+
+	if (!h->is_storing && clock_mono_ms() >= h->store_due_ms)
+		(must_start ? store_start : store_reports)(h, c);
+	if (f->fence.phase == FENCE_STARTING)
+		return;
+	if (!partition_set_has(c->members, c->self) || c->partitions[c->self].addresses[0] == '\0')
+		fence_set_at_address(f);
+	if (f->fence.is_at_address)
+		ask_others(h, c, is_due);
+	else if (is_due || is_urgent)
+		send_heartbeat(h, c, c->self, NULL);
+}
+
+unsigned heartbeat_tick(struct heartbeat *h)
+{
+	struct frontend *f = h->worker->frontend;
+	struct roles_view view;
+	const struct catalog *c = h->worker->stopping ? NULL : fence_refresh(h->worker, &view);
+	const bool is_due = clock_mono_ms() >= h->due_ms;
+	const bool is_urgent = fence_check(f, &(struct query_error){0}) == QUERY_NO_MASTER;
+
+	if (c == NULL)
+		return f->fence.phase != FENCE_VERIFIED ? 20 : INTERVAL_MS;
+	if (is_due)
+		h->due_ms = clock_mono_ms() + INTERVAL_MS;
+	if (view.term != h->term && f->fence.phase == FENCE_ASKING)
+		f->fence.phase = FENCE_STARTING;
+	h->term = view.term;
+	if (view.ready && view.role == WIRE_ROLE_MASTER)
+		tick_as_master(h, c, is_due, is_urgent);
+	else if (view.ready && (is_urgent || (is_due && !f->fence.is_at_address)))
+		send_heartbeat(h, c, c->self, view.master_http);
+	return is_urgent ? 10 : 100;
+}

@@ -1,0 +1,124 @@
+"""An old disk of a partition serves nothing, and a copy of a group does not reach the original."""
+import pathlib
+import re
+import shutil
+
+from support.group import Group
+from support.harness import scenario
+
+ADD, READ, SUM = "UPDATE a SET n = n + %d WHERE id = %d;", "SELECT n FROM a WHERE id = %d", "SELECT sum(n) FROM a"
+
+
+def start(ctx, **options):
+    """The group, and a key of each of its two partitions."""
+    g = Group(ctx, 2, **options)
+    g.ok("CREATE TABLE a(id INTEGER PRIMARY KEY, n); ALTER TABLE a PARTITION BY (id)")
+    keys = g.keys_of(1, "a", "id") + g.keys_of(2, "a", "id")
+    g.ok("INSERT INTO a VALUES (?, 100), (?, 100)", keys)
+    g.wait_unlocked()
+    return (g, *keys)
+
+
+def copy_files(source, target):
+    shutil.rmtree(target.data_dir)
+    shutil.copytree(source.data_dir, target.data_dir, ignore=shutil.ignore_patterns("run"))
+
+
+def stop_and_copy(ctx, g, number):
+    """A cluster at other ports, which is not started."""
+    copy = ctx.cluster(replicas=g.replicas)
+    g[number].stop()
+    copy_files(g[number], copy)
+    return copy
+
+
+def start_copy(copy):
+    path = pathlib.Path(copy.data_dir, "cluster.json")
+    path.write_text(re.sub(r'"http_port":\s*\d+', '"http_port": %d' % copy.port, path.read_text()))
+    copy.start()
+
+
+def wait_problem(c, code):
+    c.wait(lambda: code in [p["code"] for p in (c.status() or {}).get("problems", [])], 30, code)
+
+
+def wait_refused(c, words, sql, **more):
+    c.wait(lambda: words in str(c.query(sql, **more)), 30, words)
+
+
+def alter(number, c):
+    return "ALTER PARTITION %d ADDRESS %s:%d" % (number, c.address, c.port)
+
+
+@scenario(start=False, timeout_s=180)
+def an_old_disk_serves_nothing(ctx):
+    g, one, two = start(ctx, replicas=1)
+    old = stop_and_copy(ctx, g, 2)
+    g[2].start()
+    g.ok(ADD % (-50, one) + ADD % (50, two))
+    g[2].stop()
+    copy_files(old, g[2])
+    g[2].start_supervisor()
+    for c in g[2], g[1]:
+        wait_problem(c, "partition_outdated")
+        for sql in READ % two, SUM, ADD % (1, two), ADD % (-1, one) + ADD % (1, two):
+            wait_refused(c, "partition 2 has outdated data", sql)
+        c.wait(lambda: [row[2] for row in c.ok("SHOW PARTITIONS")["rows"]] == ["up", "outdated"], 30, "the states")
+    for node in "node1", "node2":
+        wait_refused(g[2], "outdated", READ % two, node=node, consistency="stale")
+        for path in "/ready", "/changes?follow=0", "/dump":
+            answer = g[2].client(node).request("GET", path)
+            assert answer.http >= 500 and "outdated" in str(answer), answer
+    assert g.query(READ % one).value == 50
+    g[1].stop()
+    g[2].stop()
+    g[2].start_supervisor()
+    wait_problem(g[2], "partition_outdated")
+
+
+@scenario(start=False, timeout_s=180)
+def an_old_disk_cannot_catch_up_by_writing(ctx):
+    g, one, _ = start(ctx)
+    old = stop_and_copy(ctx, g, 1)
+    g[1].start()
+    lsn = g.ok(ADD % (1, one))["lsn"]
+    g[2].wait(lambda: g[2].ok("SELECT 1 FROM _grizzly_marks WHERE number = 1 AND lsn >= ?", [lsn])["rows"], 30, "a mark")
+    g[2].stop()
+    g[1].stop()
+    copy_files(old, g[1])
+    g[1].start()
+    while g.ok(ADD % (2, one))["lsn"] <= lsn:
+        continue
+    g[1].stop()
+    g[1].start()
+    g[2].start()
+    wait_refused(g[1], "partition 1 has outdated data", READ % one)
+
+
+@scenario(start=False, timeout_s=180)
+def a_copy_does_not_reach_the_original(ctx):
+    g, one, two = start(ctx, replicas=1)
+    first, second = stop_and_copy(ctx, g, 1), stop_and_copy(ctx, g, 2)
+
+    def check_apart():
+        for node in "node1", "node2":
+            for sql in "DELETE FROM a", SUM, READ % two, ADD % (1, two):
+                answer = str(first.query(sql, node=node))
+                assert "ALTER PARTITION" in answer and "restore" in answer, answer
+
+    g[2].start()
+    start_copy(first)
+    check_apart()
+    g[1].start()
+    start_copy(second)
+    wait_problem(second, "partition_displaced")
+    first.ok(ADD % (1, one))
+    first.ok(alter(1, first))
+    check_apart()
+    assert "original runs" in str(first.query(alter(2, g[2])))
+    first.ok(alter(2, second))
+    for node in "node1", "node2":
+        for c, key in (first, two), (second, one):
+            c.wait(lambda: c.query(SUM, node=node).http == 200, 30, "the new addresses")
+            c.ok(ADD % (1, key), node=node)
+    assert [c.query(SUM).value for c in (first, second, g[1], g[2])] == [205, 205, 200, 200]
