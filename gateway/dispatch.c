@@ -103,6 +103,12 @@ static bool is_about_rows(const struct front_request *req)
 	       req->kind == REQUEST_FILL;
 }
 
+static bool is_about_feed(const struct front_request *req)
+{
+	return req->kind == REQUEST_START_FEED || req->kind == REQUEST_STOP_FEED || req->kind == REQUEST_SHOW_FEED ||
+	       req->kind == REQUEST_SHOW_SINKS || req->kind == REQUEST_REMOVE_SINK;
+}
+
 static void set_plan(struct front_request *req, struct request_plan *plan)
 {
 	request_plan_free(req->plan);
@@ -211,6 +217,8 @@ static void hand_over(struct front_request *req, enum route route, const struct 
 	if ((route == ROUTE_FILL || route == ROUTE_STREAM || route == ROUTE_STEP || route == ROUTE_READ_AT_CUT ||
 	     route == ROUTE_GROUP_WRITE) &&
 	    wait_for_indexes(req))
+		return;
+	if ((route == ROUTE_WRITE || route == ROUTE_SHOW) && is_about_feed(req) && group_feed_takes(req))
 		return;
 	switch (route) {
 	case ROUTE_READ_HERE:

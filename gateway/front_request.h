@@ -57,6 +57,7 @@ struct frontend {
 	struct slow_pool *_Atomic watch_pool; /* see frontend_watch_pool() */
 	struct admin *admin;
 	struct mover *mover;
+	struct collector *collector;
 	struct streams *streams;
 	struct conn_pool *conns; /* common/transaction/conn_pool.h */
 	struct kept_cuts *cuts; /* partition/router/kept_cuts.h */

@@ -87,6 +87,7 @@ void frontend_on_visible(struct frontend *f)
 	LIST_FOREACH(w, &f->workers, listed)
 		wait_for_lsn_on_visible(w);
 	pthread_mutex_unlock(&f->mutex);
+	collector_on_visible(f->collector);
 }
 
 static void on_role_task(struct http_task *task)
@@ -111,6 +112,7 @@ void frontend_on_role_change(struct frontend *f)
 			http_worker_post(w->worker, &w->role_task);
 	pthread_mutex_unlock(&f->mutex);
 	mover_wake(f->mover);
+	collector_wake(f->collector);
 }
 
 void frontend_sweep_streams(struct frontend *f, uint64_t keep_lsn)
@@ -304,6 +306,8 @@ static enum db_err start_threads(struct frontend *f, struct errmsg *em)
 		err = create_pool(&f->federated_pool, f, config->query.slow_threads, config->query.slow_queue_max, em);
 	if (err == DB_OK)
 		err = mover_create(&f->mover, f, em);
+	if (err == DB_OK)
+		err = collector_create(&f->collector, f, em);
 	return err == DB_OK ? admin_create(&f->admin, "run/supervisor.ctl", o->node_id, o->config, em) : err;
 }
 
@@ -348,6 +352,7 @@ void frontend_finish(struct frontend *f)
 	slow_pool_stop_fills(f->slow_pool);
 	slow_pool_stop_fills(f->watch_pool);
 	mover_stop(f->mover);
+	collector_stop(f->collector);
 	admin_free(f->admin);
 	f->admin = NULL;
 }
@@ -365,6 +370,7 @@ void frontend_free(struct frontend *f)
 	conn_pool_free(f->conns);
 	kept_cuts_free(f->cuts);
 	mover_free(f->mover);
+	collector_free(f->collector);
 	pthread_mutex_destroy(&f->mutex);
 	free(f);
 }

@@ -57,11 +57,11 @@ static void show_feed(struct front_request *req)
 	struct feed_state state;
 	struct buf json = {0};
 
-	if (feed_state_read(req->worker->conn, &state, &error) != QUERY_OK) {
+	if (feed_state_read_public(req->worker->conn, &state, &error) != QUERY_OK) {
 		front_request_fail_with(req, &error);
 		return;
 	}
-	if (state.is_on && !state.is_private)
+	if (state.is_on)
 		put_feed(&json, &state);
 	else
 		buf_puts(&json, "[\"off\",null,null,null,0]");

@@ -334,6 +334,8 @@ enum db_err master_submit(struct master *m, struct write_job *job)
 
 	if (job->feed == FEED_SWITCH_ON)
 		err = replication_check_members(m->replication, WIRE_MINOR_FEED, true, id);
+	else if (job->feed == FEED_SWITCH_GROUP_CHECK || job->feed == FEED_SWITCH_GROUP_ON)
+		err = replication_check_members(m->replication, WIRE_MINOR_GROUP_FEED, false, id);
 	if (err == DB_INVALID)
 		query_error_set(&job->error, QUERY_CONFLICT,
 				"%s runs an older version, which would record no changes as master: upgrade it first",

@@ -18,6 +18,7 @@
 #include "common/query/functions/rowid_counters.h"
 #include "common/wire/link.h"
 #include "common/wire/mesh.h"
+#include "gateway/destinations.h"
 #include "gateway/frontend.h"
 #include "gateway/live/pieces.h"
 #include "node/backup/archiver.h"
@@ -99,6 +100,11 @@ static enum db_err check_history(void *arg, uint64_t term)
 	return history == ARCHIVER_HISTORY_OWN ? DB_OK : history == ARCHIVER_HISTORY_PENDING ? DB_BUSY : DB_CORRUPT;
 }
 
+static enum query_code pin_group(void *env, sqlite3 *db, struct feed_group_rows **out, struct query_error *error)
+{
+	return group_feed_snapshot(((struct node_env *)env)->frontend, db, out, error);
+}
+
 static enum db_err start_sinks(struct node_env *env, struct errmsg *em)
 {
 	const struct sink_node node = {.store = env->own.store,
@@ -109,6 +115,7 @@ static enum db_err start_sinks(struct node_env *env, struct errmsg *em)
 				       .is_cut_off = roles_is_cut_off,
 				       .submit = roles_submit,
 				       .check_history = check_history,
+				       .pin_group = pin_group,
 				       .arg = env};
 
 	return sinks_create(&env->sinks, &node, &env->config, em);

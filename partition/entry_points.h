@@ -8,6 +8,7 @@
 #ifndef GRIZZLY_PARTITION_ENTRY_POINTS_H
 #define GRIZZLY_PARTITION_ENTRY_POINTS_H
 
+#include "common/feed/snapshot.h"
 #include "common/partition/catalog.h"
 #include "gateway/admin.h"
 #include "gateway/front_request.h"
@@ -87,6 +88,29 @@ struct lock_counters {
 };
 /* recovery.c: reads a partition's counters on the worker of the request. False: they cannot be read. */
 bool frontend_get_lock_counters(struct http_request *http, struct lock_counters *out);
+
+/* ---- feed/: the group's change feed */
+
+/* collector.c: these are like the mover's functions below. */
+enum db_err collector_create(struct collector **out, struct frontend *f, struct errmsg *em);
+void collector_stop(struct collector *c);
+void collector_free(struct collector *c);
+void collector_wake(struct collector *c);
+void collector_on_visible(struct collector *c);
+/* feed_requests.c: answers the step `feed`. */
+void feed_step_here(struct front_request *req);
+/* Takes a statement about the feed or the sinks, if it needs other partitions. */
+bool group_feed_takes(struct front_request *req);
+/* Blocks until the feed has all writes that any partition has acknowledged. c is a reader in partition 1. */
+enum query_code group_feed_catch_up(struct frontend *f, struct query_conn *c, uint64_t deadline_ms,
+				    struct query_error *error);
+enum query_code group_feed_drain(struct mover *m); /* the same, before a partition leaves */
+/* Makes the feed cover a partition that is being added, if it has covered the database so far. */
+enum query_code group_feed_extend(struct mover *m, const struct catalog *catalog, struct partition_set added);
+/* feed_snapshot.c: blocks, on partition 1's master. The next transaction of db sees this partition's snapshot. The
+ * caller frees *out before it closes db, also after an error. */
+enum query_code group_feed_snapshot(struct frontend *f, sqlite3 *db, struct feed_group_rows **out,
+				    struct query_error *error);
 
 /* ---- rebalance/mover.c: the thread of a master that executes the statements which change its group, and
  * that sends the rows of its buckets when they move. The catalog says what is to be moved, so a new master goes on by

@@ -108,7 +108,8 @@ static bool attempt(struct stream *s)
 		return true;
 	}
 	c->reached = true;
-	if (reply_error_is_temporary(&s->error) || s->error.code == QUERY_TIMEOUT)
+	if (reply_error_is_temporary(&s->error) || s->error.code == QUERY_TIMEOUT ||
+	    s->error.code == QUERY_REMOTE_ERROR)
 		return true;
 	if (s->error.code == QUERY_UNAUTHORIZED && c->target.token == NULL)
 		s->status = shell_report(SHELL_FAILED, CLIENT_NEEDS_TOKEN);

@@ -130,6 +130,7 @@ enum query_code admin_sql_parse(const struct query_request *request, struct admi
 	ok = request->statement_count == 1 && take_arguments(&l, out);
 	if (ok && out->kind == ADMIN_ADD_REPLICA)
 		out->readonly = sql_take(&l, "READONLY") || sql_take(&l, "NONVOTING");
+	out->is_everywhere = ok && out->kind == ADMIN_START_FEED && sql_take(&l, "ON ALL PARTITIONS");
 	if (!ok || sql_skip_blank(l.p, l.end) != l.end || s->param_count != 0)
 		return query_error_set(error, QUERY_BAD_REQUEST,
 				       "expected %s%s, alone in its request and without parameters",

@@ -97,6 +97,14 @@ void feed_put_commit(struct buf *out, const char *request_id)
 	feed_entry_end(out, offset);
 }
 
+void feed_description_set_flags(struct buf *out, unsigned old, unsigned flags)
+{
+	out->len -= old != 0 && !out->failed;
+	if (flags != 0)
+		buf_put_u8(out, (uint8_t)flags);
+	feed_entry_end(out, 0);
+}
+
 static void read_text(struct rd *in, struct query_value *v)
 {
 	typed_value_read(in, v);
@@ -125,6 +133,7 @@ static void read_description(struct feed_decoder *d)
 		read_text(&d->body, &t->columns[i].name);
 		t->columns[i].key_position = read_integer(&d->body, INT16_MAX);
 	}
+	t->flags = d->body.left > 0 ? rd_u8(&d->body) : 0;
 }
 
 /* old is the source of unchanged values, or NULL. */
@@ -162,10 +171,13 @@ bool feed_decoder_next(struct feed_decoder *d)
 	if (d->in.bad)
 		return false;
 	rd_init(&d->body, body, len);
+	d->entry = (struct rd){.p = body - FEED_ENTRY_HEAD, .left = len + FEED_ENTRY_HEAD};
 	if (d->op == FEED_TABLE)
 		read_description(d);
 	else if (d->op == FEED_INSERT || d->op == FEED_UPDATE || d->op == FEED_DELETE)
 		d->body.bad = d->table.count == 0;
+	else if (d->op == FEED_BARRIER)
+		d->body.bad = len != FEED_BARRIER_BYTES;
 	else
 		d->body.bad = d->op != FEED_SCHEMA && d->op != FEED_COMMIT;
 	d->in.bad = d->body.bad;
@@ -188,6 +200,13 @@ bool feed_decoder_load(struct feed_decoder *d)
 	} else if (d->op == FEED_COMMIT) {
 		typed_value_read(&d->body, &d->request_id);
 		d->body.bad |= d->request_id.type != QUERY_TEXT && d->request_id.type != QUERY_NULL;
+		d->parts = 0;
+		if (d->body.left > 0) {
+			read_text(&d->body, &d->transaction);
+			d->parts = read_integer(&d->body, UINT8_MAX);
+		}
+	} else if (d->op == FEED_BARRIER) {
+		rd_bytes(&d->body, FEED_BARRIER_BYTES);
 	}
 	d->in.bad = d->body.bad || d->body.left > 0;
 	return !d->in.bad;

@@ -3,11 +3,12 @@
  *
  *	data    = version entry*
  *	entry   = op, four bytes little-endian with the length of body, body
- *	'T'     = name has_rowid count (name key_position)*count
+ *	'T'     = name has_rowid count (name key_position)*count [flags]
  *	'I' 'D' = row
  *	'U'     = row row                  old and new; a new value that equals the old one is FEED_SAME_VALUE
  *	'S'     = change type name sql
- *	'C'     = request_id               NULL if there is none
+ *	'C'     = request_id [id parts]    NULL if there is none; the rest is for one part of a group's transaction
+ *	'B'     = partitions id            a barrier (common/partition/merge.h), as four raw u64; never sent to clients
  *	row     = rowid value*count        the rowid is NULL in a table WITHOUT ROWID
  *
  * Every field of a body is a value of typed_value.h. 'T' is not an event: it describes the table of the rows that
@@ -22,6 +23,7 @@
 #define FEED_VERSION     1
 #define FEED_ENTRY_HEAD  5
 #define FEED_SAME_VALUE  0x05
+#define FEED_BARRIER_BYTES 32
 #define FEED_CHUNK_BYTES (32 << 10) /* a stored row ends with the event that reaches this size */
 
 enum feed_op {
@@ -31,6 +33,14 @@ enum feed_op {
 	FEED_DELETE = 'D',
 	FEED_SCHEMA = 'S',
 	FEED_COMMIT = 'C',
+	FEED_BARRIER = 'B',
+};
+
+/* One raw byte about the rows after a 'T'. Release 0.3.0 ignores it. */
+enum feed_flag {
+	FEED_MOVED = 1,       /* a move between partitions has changed them */
+	FEED_PARTITIONED = 2, /* this and the next are only set for a group's feed */
+	FEED_LOCAL_ROWID = 4, /* their rowids repeat in other partitions, and change in a move */
 };
 
 enum feed_change { FEED_CREATE, FEED_ALTER, FEED_DROP };
@@ -47,11 +57,14 @@ void feed_put_text(struct buf *out, const char *text); /* appends NULL for a nul
 void feed_put_schema(struct buf *out, enum feed_change change, enum feed_object type, const char *name,
 		     const char *sql);
 void feed_put_commit(struct buf *out, const char *request_id);
+/* Replaces the flags of the 'T' entry that is all of out. */
+void feed_description_set_flags(struct buf *out, unsigned old, unsigned flags);
 
 /* A decoded 'T' entry. Its texts are not NUL-terminated. */
 struct feed_description {
 	struct query_value name;
 	bool has_rowid;
+	unsigned flags;
 	size_t count;
 	struct feed_described_column {
 		struct query_value name;
@@ -68,10 +81,12 @@ struct feed_decoder {
 	enum feed_object type;
 	struct query_value name, sql; /* of FEED_SCHEMA */
 	bool omits_rows;              /* of FEED_SCHEMA: it drops or renames `table`, whose rows made no events */
-	struct query_value request_id;
+	struct query_value request_id, transaction;
+	int64_t parts; /* of FEED_COMMIT; 0: it is a whole transaction */
+	struct rd entry, body;
 
 	/* Private. */
-	struct rd in, body;
+	struct rd in;
 	struct query_value *values;
 	size_t value_capacity, column_capacity;
 };

@@ -93,7 +93,17 @@ static void begin_line(const struct feed_lines *l, struct buf *out, const char *
 		buf_put(out, id, id_len);
 	}
 	buf_puts(out, "\",\"lsn\":");
-	json_put_int(out, (int64_t)p->lsn);
+	json_put_int(out, (int64_t)(p->origin_lsn != 0 ? p->origin_lsn : p->lsn));
+	if (p->partition != 0) {
+		buf_puts(out, ",\"partition\":");
+		json_put_int(out, p->partition);
+	}
+}
+
+/* Returns the place of a snapshot's lines. */
+static struct feed_position in_snapshot(const struct feed_lines *l, uint64_t lsn)
+{
+	return (struct feed_position){.lsn = lsn, .partition = l->position.origin_lsn == 0 ? l->position.partition : 0};
 }
 
 static void end_line(const struct feed_lines *l, struct buf *out)
@@ -113,7 +123,9 @@ void feed_lines_put_position(const struct feed_lines *l, struct buf *out)
 
 void feed_lines_put_snapshot(const struct feed_lines *l, struct buf *out, uint64_t lsn)
 {
-	begin_line(l, out, "snapshot", &(struct feed_position){.lsn = lsn});
+	const struct feed_position p = in_snapshot(l, lsn);
+
+	begin_line(l, out, "snapshot", &p);
 	end_line(l, out);
 }
 
@@ -186,7 +198,9 @@ static void put_change(struct output *o, const struct feed_position *p)
 	}
 	begin_line(o->lines, o->out, e->old == NULL ? "insert" : e->new == NULL ? "delete" : "update", p);
 	buf_put(o->out, o->shared.data, o->ends[0]);
-	if (e->table.has_rowid) {
+	if (e->table.flags & FEED_MOVED)
+		buf_puts(o->out, ",\"moved\":true");
+	if (e->table.has_rowid && !(e->table.flags & FEED_LOCAL_ROWID)) {
 		put_member(o, ",\"rowid\":", e->new != NULL ? e->new : e->old);
 		if (e->old != NULL && e->new != NULL && e->old->integer != e->new->integer)
 			put_member(o, ",\"old_rowid\":", e->old);
@@ -231,6 +245,10 @@ static void put_event(struct output *o, const struct feed_position *p, uint64_t 
 		json_put_string(o->out, o->time, strlen(o->time));
 		if (o->event.request_id.type == QUERY_TEXT)
 			put_member(o, ",\"request_id\":", &o->event.request_id);
+		if (o->event.parts > 0) {
+			put_member(o, ",\"transaction\":", &o->event.transaction);
+			buf_printf(o->out, ",\"parts\":%d", (int)o->event.parts);
+		}
 	} else {
 		put_change(o, p);
 	}
@@ -241,8 +259,9 @@ static void put_event(struct output *o, const struct feed_position *p, uint64_t 
 static bool next_event(struct output *o)
 {
 	while (feed_decoder_next(&o->event)) {
+		o->event.in.bad |= o->event.op == FEED_BARRIER;
 		if (o->event.op != FEED_TABLE)
-			return true;
+			return !o->event.in.bad;
 		o->is_selected = feed_lines_selects(o->lines, &o->event.table.name);
 		buf_clear(&o->shared);
 	}
@@ -259,10 +278,11 @@ enum query_code feed_lines_put_data(const struct feed_lines *l, struct buf *out,
 				    uint64_t lsn, struct query_error *error)
 {
 	struct output o = {.lines = l, .out = out};
+	const struct feed_position p = in_snapshot(l, lsn);
 	enum query_code code;
 
 	for (feed_decoder_start(&o.event, data, len); next_event(&o);)
-		put_event(&o, &(struct feed_position){.lsn = lsn}, 0);
+		put_event(&o, &p, 0);
 	code = output_error(&o, error);
 	output_fini(&o);
 	return code;
@@ -271,7 +291,8 @@ enum query_code feed_lines_put_data(const struct feed_lines *l, struct buf *out,
 /* Writes the row's events that follow the position. Returns false if it stopped before the end of the row. */
 static bool put_stored_row(struct output *o, struct feed_lines *l, const struct feed_row *row, size_t len_max)
 {
-	struct feed_position p = {row->seq, row->tag, row->lsn};
+	struct feed_position p = {row->seq, row->tag, row->lsn, row->partition, row->origin_lsn};
+	const bool continues = row->origin_lsn != 0 ? row->continues : row->lsn == l->position.lsn;
 
 	for (feed_decoder_start(&o->event, row->data, row->len); next_event(o); p.seq++) {
 		enum feed_op op = o->event.op;
@@ -281,7 +302,7 @@ static bool put_stored_row(struct output *o, struct feed_lines *l, const struct 
 		/* A stream that begins inside a transaction gets its commit. A log record ends with a commit. */
 		if (l->is_new)
 			l->owes_commit = p.seq <= l->position.seq ? op != FEED_COMMIT
-					 : p.seq == row->seq      ? row->lsn == l->position.lsn
+					 : p.seq == row->seq      ? continues
 								  : l->owes_commit;
 		if (p.seq <= l->position.seq)
 			continue;
@@ -332,6 +353,11 @@ enum query_code feed_lines_read(struct feed_lines *l, struct feed_reader *r, str
 	feed_reader_release(r);
 	if (code == QUERY_OK)
 		code = output_error(&o, error);
+	if (code == QUERY_OK && l->is_at_end && r->delay[0] != '\0') {
+		l->is_at_end = false; /* so that the caller comes back for the error */
+		if (l->position.seq == after.number)
+			code = query_error_set(error, QUERY_REMOTE_ERROR, "%s", r->delay);
+	}
 	if (code == QUERY_OK && o.gap_id[0] != '\0' && out->len == 0)
 		code = query_error_set(error, QUERY_GONE,
 				       "event %s renames a table whose rows the change feed could not repeat under the "

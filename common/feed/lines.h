@@ -39,7 +39,8 @@ enum query_code feed_lines_check_tables(const struct feed_lines *l, sqlite3 *db,
  * Appends the events after the position, and advances it. out grows to at most len_max bytes, unless it was empty and
  * one event is larger. A call also stops after it has scanned about len_max stored bytes, so it may append nothing
  * without being at the end. Errors are those of feed_reader_find(), and GONE at a RENAME that omits rows which this
- * consumer needs. The lines before an error stay in out. The reader is released.
+ * consumer needs, and REMOTE_ERROR at the end of a group's feed that lacks a partition.
+ * The lines before an error stay in out. The reader is released.
  */
 enum query_code feed_lines_read(struct feed_lines *l, struct feed_reader *r, struct buf *out, size_t len_max,
 				struct query_error *error);

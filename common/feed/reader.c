@@ -2,14 +2,19 @@
 #include "common/feed/reader.h"
 
 #include <limits.h>
+#include <stdio.h>
 #include <stdlib.h>
 
 #include "common/base/hex.h"
 #include "common/base/time_text.h"
 #include "common/json/number.h"
 #include "common/sql/cursor.h"
+#include "common/sql/table.h"
 
 #define TAG_DIGITS 8
+#define SELECT_ROW(rest)                                                                                               \
+	"SELECT seq, count, lsn, time_us, total, tag, length(data), CASE WHEN length(data) <= ?2 THEN data END" rest   \
+	" WHERE seq <= ?1 ORDER BY seq DESC LIMIT 1"
 
 size_t feed_id_format(const struct feed_position *p, char out[FEED_ID_MAX])
 {
@@ -46,13 +51,17 @@ bool feed_after_parse(struct feed_after *after, const char *text)
 void feed_reader_release(struct feed_reader *r)
 {
 	sqlite3_reset(r->row); /* returns the last step's error, which has been reported */
+	sqlite3_reset(r->merged_row);
 }
 
 void feed_reader_fini(struct feed_reader *r)
 {
 	sqlite3_finalize(r->state);
 	sqlite3_finalize(r->row);
-	r->state = r->row = NULL;
+	sqlite3_finalize(r->self);
+	sqlite3_finalize(r->merge);
+	sqlite3_finalize(r->merged_row);
+	r->state = r->row = r->self = r->merge = r->merged_row = NULL;
 }
 
 static enum query_code fail(int rc, struct query_error *error)
@@ -60,14 +69,44 @@ static enum query_code fail(int rc, struct query_error *error)
 	return query_error_set(error, QUERY_INTERNAL, "cannot read the change feed: %s", sqlite3_errstr(rc));
 }
 
+/* Takes the local feed's *first. */
+static enum query_code read_group(struct feed_reader *r, uint64_t *first, struct query_error *error)
+{
+	struct sql_cursor q = sql_open_cached(
+	    r->db, &r->self, "SELECT self FROM main._grizzly_group, main._grizzly_partitions WHERE number <> self");
+
+	r->partition = sql_next(&q) ? (unsigned)sql_int(&q, 0) : 0;
+	if (sql_close(&q) != SQLITE_OK || !r->is_group)
+		return q.rc == SQLITE_OK ? QUERY_OK : fail(q.rc, error);
+	q = sql_open_cached(r->db, &r->merge,
+			    "SELECT iif(floor = 0 AND origin_lsn = 0, min(seq, ?), max(seq, floor)), m.lsn, error "
+			    "FROM main._grizzly_merge m, main._grizzly_merged "
+			    "WHERE state NOT NULL AND seq = (SELECT min(seq) FROM main._grizzly_merged)");
+	sql_bind_int(&q, (int64_t)*first);
+	if ((r->is_merged = sql_next(&q))) {
+		*first = (uint64_t)sql_int(&q, 0);
+		r->growth_lsn = (uint64_t)sql_int(&q, 1);
+		snprintf(r->delay, sizeof(r->delay), "%s", sql_text(&q, 2));
+	}
+	if (sql_close(&q) != SQLITE_OK)
+		return fail(q.rc, error);
+	if (!r->is_merged)
+		return query_error_set(error, QUERY_CONFLICT,
+				       "the change feed now covers the whole group, and its sinks run in partition 1");
+	return QUERY_OK;
+}
+
 enum query_code feed_reader_first(struct feed_reader *r, uint64_t *first, struct query_error *error)
 {
 	struct sql_cursor q = sql_open_cached(
 	    r->db, &r->state,
-	    "SELECT max(floor, (SELECT min(seq) FROM main._grizzly_changes)), state = 'private' "
+	    "SELECT max(floor, (SELECT min(seq) FROM main._grizzly_changes)), state = 'private', state = 'group' "
 	    "FROM main._grizzly_feed WHERE state <> 'off' AND EXISTS (SELECT 1 FROM main._grizzly_changes)");
 	bool is_on = sql_next(&q);
 
+	r->is_group = is_on && sql_int(&q, 2) != 0;
+	r->is_merged = false;
+	r->delay[0] = '\0';
 	if (is_on) {
 		*first = (uint64_t)sql_int(&q, 0);
 		r->is_private = sql_int(&q, 1) != 0;
@@ -77,16 +116,17 @@ enum query_code feed_reader_first(struct feed_reader *r, uint64_t *first, struct
 	if (!is_on || (r->is_private && !r->accepts_private))
 		return query_error_set(error, QUERY_CONFLICT,
 				       "the change feed is off; an admin starts it with START FEED");
-	return QUERY_OK;
+	if (r->is_local || r->accepts_private || !sql_table_exists(r->db, "main", "_grizzly_group"))
+		return QUERY_OK;
+	return read_group(r, first, error);
 }
 
-enum query_code feed_reader_row(struct feed_reader *r, uint64_t seq, size_t len_max, struct feed_row *row,
-				struct query_error *error)
+static enum query_code read_row(struct feed_reader *r, bool is_merged, uint64_t seq, size_t len_max,
+				struct feed_row *row, struct query_error *error)
 {
-	struct sql_cursor q =
-	    sql_open_cached(r->db, &r->row,
-			    "SELECT seq, count, lsn, time_us, total, tag, length(data), CASE WHEN length(data) <= ?2 "
-			    "THEN data END FROM main._grizzly_changes WHERE seq <= ?1 ORDER BY seq DESC LIMIT 1");
+	static const char merged[] = SELECT_ROW(", partition, origin_lsn, continues FROM main._grizzly_merged");
+	struct sql_cursor q = is_merged ? sql_open_cached(r->db, &r->merged_row, merged)
+					: sql_open_cached(r->db, &r->row, SELECT_ROW(" FROM main._grizzly_changes"));
 	bool has_row;
 	int limit;
 
@@ -107,9 +147,20 @@ enum query_code feed_reader_row(struct feed_reader *r, uint64_t seq, size_t len_
 	    .total = (uint64_t)sql_int(&q, 4),
 	    .tag = (uint32_t)sql_int(&q, 5),
 	    .len = (size_t)sql_int(&q, 6),
-	    .data = sqlite3_column_blob(r->row, 7),
+	    .data = sqlite3_column_blob(q.stmt, 7),
+	    .partition = is_merged ? (unsigned)sql_int(&q, 8) : r->is_group ? 0 : r->partition,
+	    .origin_lsn = is_merged ? (uint64_t)sql_int(&q, 9) : 0,
+	    .continues = is_merged && sql_int(&q, 10) != 0,
 	};
 	return QUERY_OK;
+}
+
+enum query_code feed_reader_row(struct feed_reader *r, uint64_t seq, size_t len_max, struct feed_row *row,
+				struct query_error *error)
+{
+	enum query_code code = read_row(r, r->is_merged, seq, len_max, row, error);
+
+	return code == QUERY_OK && r->is_merged && row->count == 0 ? read_row(r, false, seq, len_max, row, error) : code;
 }
 
 enum query_code feed_reader_bounds(struct feed_reader *r, struct feed_row *oldest, struct feed_row *newest,

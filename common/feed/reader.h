@@ -1,14 +1,19 @@
 /*
  * reader.h - finds positions and stored rows in the change feed's tables.
  *
- *	_grizzly_feed(state, term, floor)     one row; state is 'on', 'off' or 'private'; positions below floor are GONE
+ *	_grizzly_feed(state, term, floor)     one row; positions below floor are GONE
  *	_grizzly_changes(seq INTEGER PRIMARY KEY, count, lsn, time_us, tag, total, data)
  *
  * A row of _grizzly_changes holds the events from seq to seq + count - 1 (event.h). tag is random for each log record,
  * and total is the size of all `data` up to the end of that record, less capture_uncounted_bytes(). From floor on, lsn
  * and time_us never decrease. The oldest row serves only to verify the position at its end.
  *
- * A private feed records the changes for a move between partitions. For clients it is off.
+ * The state is 'on', 'off', 'private' or 'group'. A private feed records the changes for a move between partitions. For
+ * clients it is off. With 'group', _grizzly_changes is the partition's local feed, and clients read these tables of
+ * partition 1. Their floor is 0 if they continue the local feed, whose row at the growth is then also their first.
+ *
+ *	_grizzly_merge(state, floor, lsn, error)     one row; the state of merge.h, and the LSN of the growth
+ *	_grizzly_merged(seq, count, lsn, time_us, tag, total, partition, origin_lsn, continues, data)
  *
  * The caller holds one read transaction around calls that belong together. The functions return INTERNAL if SQLite
  * fails.
@@ -27,6 +32,8 @@ struct feed_position {
 	uint64_t seq;
 	uint32_t tag;
 	uint64_t lsn; /* of that event; 0 until the position has been verified */
+	unsigned partition; /* these two are as in its row */
+	uint64_t origin_lsn;
 };
 
 /* Returns the length of the id, which is NUL-terminated. */
@@ -48,19 +55,28 @@ struct feed_row {
 	uint32_t tag;
 	size_t len;
 	const void *data; /* valid until the reader's next call; NULL if len exceeds what the caller asked for */
+	unsigned partition;  /* where the events happened; 0 outside a group */
+	uint64_t origin_lsn; /* in a group's feed, the LSN in that partition; else 0 */
+	bool continues;      /* in a group's feed, the row begins inside a transaction */
 };
 
 static inline struct feed_position feed_row_end(const struct feed_row *row)
 {
-	return (struct feed_position){row->seq + row->count - 1, row->tag, row->lsn};
+	return (struct feed_position){row->seq + row->count - 1, row->tag, row->lsn, row->partition, row->origin_lsn};
 }
 
 /* Set db, and zero the rest. */
 struct feed_reader {
 	sqlite3 *db;
-	sqlite3_stmt *state, *row;
-	bool accepts_private; /* may be set too */
-	bool is_private;      /* as last read */
+	sqlite3_stmt *state, *row, *self, *merge, *merged_row;
+	bool accepts_private, is_local; /* may be set too; either selects the local feed in place of the group's */
+
+	/* As feed_reader_first() has last read them. */
+	bool is_private, is_group;
+	unsigned partition;  /* this one; 0: there is no other */
+	bool is_merged;      /* the rows are those of the group's feed, as is the rest */
+	uint64_t growth_lsn; /* the last LSN that names a position */
+	char delay[256];     /* why it lacks the events of some partition; else "" */
 };
 
 /* Releases the last row. Call it before ending the read transaction, which that row keeps open. */

@@ -7,10 +7,9 @@
 #include "common/sql/cursor.h"
 #include "common/sql/literal.h"
 
-#define SELECT_ROWS(newest, tables)                                                                                    \
-	"SELECT name, state, position, error, max(0, (" newest ") - CAST(position AS INTEGER)), (" tables ") "         \
+#define SELECT_ROWS(tables)                                                                                            \
+	"SELECT name, state, position, error, max(0, ? - CAST(position AS INTEGER)), (" tables ") "                    \
 	"FROM main._grizzly_sinks s WHERE typeof(name) = 'text' AND typeof(state) = 'text'"
-#define NEWEST "SELECT seq + count - 1 FROM main._grizzly_changes ORDER BY seq DESC LIMIT 1"
 #define FILTER "SELECT tables FROM main._grizzly_sink_filters WHERE name = s.name"
 #define TABLES                                                                                                         \
 	"SELECT name FROM main.sqlite_schema WHERE type = 'table' AND name NOT GLOB '_grizzly_*' AND "                 \
@@ -55,35 +54,44 @@ static void add_stored_row(struct json *rows, sqlite3_stmt *stmt, const struct j
 	json_add(rows, NULL, row);
 }
 
-static void add_waiting_row(struct json *rows, sqlite3 *db, const char *name)
+static void add_waiting_row(struct json *rows, const char *name, const struct query_error *feed)
 {
-	struct feed_reader reader = {.db = db};
-	struct query_error error;
 	struct json *row = json_new_object();
 
 	json_add_string(row, "name", name);
 	json_add_string(row, "state", "waiting");
-	if (feed_reader_first(&reader, &(uint64_t){0}, &error) != QUERY_OK)
-		json_add_string(row, "error", error.message);
-	feed_reader_fini(&reader);
+	if (feed->code != QUERY_OK)
+		json_add_string(row, "error", feed->message);
 	json_add(rows, NULL, row);
 }
 
 struct json *sink_table_read(sqlite3 *db, const struct json *listed, struct errmsg *em)
 {
-	static const char *const sqls[] = {SELECT_ROWS("NULL", "NULL"), SELECT_ROWS(NEWEST, "NULL"),
-					   SELECT_ROWS(NEWEST, FILTER), NULL};
+	static const char *const sqls[] = {SELECT_ROWS("NULL"), SELECT_ROWS(FILTER), NULL};
+	struct feed_reader reader = {.db = db};
+	struct query_error feed = {0};
+	struct feed_row newest = {0};
 	struct json *rows = json_new_array();
 	struct buf text = {0};
 	sqlite3_stmt *stmt = NULL;
-	int rc = prepare_last(db, sqls, &stmt);
+	int rc;
 
+	if (listed != NULL) { /* Without the feed's tables, no lag is shown. */
+		feed_reader_first(&reader, &(uint64_t){0}, &feed);
+		feed_reader_row(&reader, UINT64_MAX, 0, &newest, &(struct query_error){0});
+		feed_reader_fini(&reader);
+	}
+	if (reader.is_group && reader.partition > 1)
+		return rows;
+	rc = prepare_last(db, sqls, &stmt);
+	if (rc == SQLITE_OK && newest.count > 0)
+		rc = sqlite3_bind_int64(stmt, 1, (int64_t)feed_row_end(&newest).seq);
 	while ((rc == SQLITE_OK || rc == SQLITE_ROW) && (rc = sqlite3_step(stmt)) == SQLITE_ROW)
 		add_stored_row(rows, stmt, listed);
 	sqlite3_finalize(stmt);
 	for (const struct json *entry = json_first(listed); entry != NULL; entry = json_next(entry))
 		if (sink_table_find(rows, json_get_string(entry, "name")) == NULL)
-			add_waiting_row(rows, db, json_get_string(entry, "name"));
+			add_waiting_row(rows, json_get_string(entry, "name"), &feed);
 	json_write(&text, rows); /* only this reveals a failed allocation */
 	if (text.failed || (rc != SQLITE_DONE && rc != SQLITE_ERROR)) {
 		errmsg_set(em, DB_IO, "cannot read _grizzly_sinks: %s",

@@ -28,7 +28,8 @@
  * transaction. NULL: em says why.
  *
  * listed is "feed.sinks", or NULL for the rows as they are stored. A listed sink without a row is `waiting`. A sink
- * that is not listed is `unconfigured` if it has a position, and is otherwise left out. */
+ * that is not listed is `unconfigured` if it has a position, and is otherwise left out. With a group's feed, only
+ * partition 1 has sinks. */
 struct json *sink_table_read(sqlite3 *db, const struct json *listed, struct errmsg *em);
 const struct json *sink_table_find(const struct json *rows, const char *name);
 /* Prepares a SELECT of the present and former tables that may have a topic. Returns an SQLite result code. */

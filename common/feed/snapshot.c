@@ -5,7 +5,6 @@
 
 #include "common/feed/table.h"
 
-#define CHUNK_BYTES    (16 << 10)
 #define JSON_GROWTH    6 /* A stored byte becomes at most this many: "\u0001". */
 #define POSITION_BYTES 256
 
@@ -28,6 +27,8 @@ struct feed_snapshot {
 	struct buf data;     /* the next chunk of lines, in the stored format */
 	size_t repeated_len; /* the size of the table's description, which each line repeats */
 	bool has_begun, has_row;
+	struct feed_group_rows *group;
+	bool is_partitioned; /* the rows of the current table come from `group` */
 };
 
 void feed_snapshot_free(struct feed_snapshot *s)
@@ -47,7 +48,7 @@ static enum query_code fail(int rc, struct query_error *error)
 }
 
 enum query_code feed_snapshot_create(struct feed_snapshot **out, sqlite3 *db, uint64_t lsn, struct feed_lines *lines,
-				     struct query_error *error)
+				     struct feed_group_rows *group, struct query_error *error)
 {
 	struct feed_reader reader = {.db = db};
 	struct feed_position position;
@@ -59,11 +60,13 @@ enum query_code feed_snapshot_create(struct feed_snapshot **out, sqlite3 *db, ui
 	feed_reader_fini(&reader);
 	if (code != QUERY_OK)
 		return code;
-	feed_lines_start(lines, &position);
+	if (reader.is_group != (group != NULL))
+		return query_error_set(error, QUERY_NO_MASTER, "the change feed has changed meanwhile; try again");
+	feed_lines_start(lines, group != NULL ? &group->position : &position);
 	*out = malloc(sizeof(**out));
 	if (*out == NULL)
 		return fail(SQLITE_NOMEM, error);
-	**out = (struct feed_snapshot){.db = db, .lsn = lsn, .lines = lines};
+	**out = (struct feed_snapshot){.db = db, .lsn = lsn, .lines = lines, .group = group};
 	return QUERY_OK;
 }
 
@@ -82,7 +85,7 @@ static int put_rows(struct feed_snapshot *s)
 		if ((rc = feed_table_put_row(&s->table, s->rows, data)) != SQLITE_OK)
 			return rc;
 		feed_entry_end(data, offset);
-		s->has_row = offset > first && data->len + s->repeated_len > CHUNK_BYTES;
+		s->has_row = offset > first && data->len + s->repeated_len > FEED_SNAPSHOT_CHUNK_BYTES;
 		if (s->has_row) {
 			data->len = offset; /* The row begins the next chunk. */
 			break;
@@ -113,6 +116,8 @@ static int take_step(struct feed_snapshot *s, struct buf *data)
 	}
 	if (!feed_lines_selects(s->lines, &name))
 		return SQLITE_OK;
+	if (s->group != NULL && (s->is_partitioned = s->group->begin_table(s->group, sql_text(&q, 1))))
+		return SQLITE_OK;
 	sql_table_fini(&s->table);
 	rc = sql_table_read(&s->table, s->db, (const char *)sqlite3_column_text(s->steps, 1));
 	return rc == SQLITE_OK && s->table.is_user_table ? feed_table_select(&s->table, s->db, false, &s->rows) : rc;
@@ -127,8 +132,16 @@ enum query_code feed_snapshot_read(struct feed_snapshot *s, struct buf *out, siz
 	if (!s->has_begun)
 		feed_lines_put_snapshot(s->lines, out, s->lsn);
 	s->has_begun = true;
+	if (s->group != NULL)
+		s->group->keep(s->group, true);
 	for (;; buf_clear(&s->data), s->repeated_len = 0) {
-		if (s->data.len == 0) {
+		if (s->data.len == 0 && s->is_partitioned) {
+			buf_put_u8(&s->data, FEED_VERSION);
+			if (s->group->read(s->group, &s->data, error) != QUERY_OK)
+				return error->code;
+			s->is_partitioned = s->data.len > 1;
+			s->repeated_len = FEED_SNAPSHOT_CHUNK_BYTES;
+		} else if (s->data.len == 0) {
 			buf_put_u8(&s->data, FEED_VERSION);
 			rc = s->rows != NULL ? put_rows(s) : take_step(s, &s->data);
 		}
@@ -140,6 +153,8 @@ enum query_code feed_snapshot_read(struct feed_snapshot *s, struct buf *out, siz
 			return error->code;
 	}
 	*is_done = rc == SQLITE_DONE;
+	if (*is_done && s->group != NULL)
+		s->group->keep(s->group, false);
 	if (*is_done)
 		feed_lines_put_position(s->lines, out);
 	if (rc == SQLITE_ERROR && s->table.is_user_table && s->table.has_rowid && s->table.rowid_name == NULL)

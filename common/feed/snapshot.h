@@ -9,13 +9,25 @@
 
 #include "common/feed/lines.h"
 
+#define FEED_SNAPSHOT_CHUNK_BYTES (16 << 10) /* of stored rows, if each repeats its table's description */
+
 struct feed_snapshot;
+
+/* Supplies the partitioned tables for a group's feed. The calls block, except for free(). */
+struct feed_group_rows {
+	bool (*begin_table)(struct feed_group_rows *g, const char *name); /* false: it is not partitioned */
+	/* Appends a description and a chunk of inserts, or nothing at the end of the table. */
+	enum query_code (*read)(struct feed_group_rows *g, struct buf *data, struct query_error *error);
+	void (*keep)(struct feed_group_rows *g, bool is_needed); /* renews or releases the partitions' snapshots */
+	void (*free)(struct feed_group_rows *g);
+	struct feed_position position;
+};
 
 /* db is inside a read transaction at lsn, which stays open until feed_snapshot_free(); its authorizer allows
  * everything. lines is borrowed for its options, and is started at the snapshot's position. Returns CONFLICT if the
- * feed is off. */
+ * feed is off. group is borrowed, and NULL unless the feed is a group's. */
 enum query_code feed_snapshot_create(struct feed_snapshot **out, sqlite3 *db, uint64_t lsn, struct feed_lines *lines,
-				     struct query_error *error);
+				     struct feed_group_rows *group, struct query_error *error);
 void feed_snapshot_free(struct feed_snapshot *s); /* NULL is fine */
 
 /* Appends whole lines, and sets *is_done after the last one. len_max is 128 KiB or more, and out grows beyond it only

@@ -27,6 +27,7 @@ enum step_kind {
 	STEP_KIND_READ,     /* runs `query` at that cut */
 	STEP_KIND_DESCRIBE, /* returns facts about the cluster (partition/router/describe.h) */
 	STEP_KIND_EXECUTE,  /* runs the statements on a private connection (partition/router/execute_step.c) */
+	STEP_KIND_FEED,     /* serves the group's change feed (partition/feed/group_feed.h) */
 	STEP_KIND_COUNT
 };
 
@@ -37,6 +38,7 @@ enum {
 	STEP_OP_RELEASE = 4,   /* `execute` only releases the connection */
 	STEP_OP_SAME_KEYS = 8, /* the connection's earlier steps have claimed all keys of this one */
 	STEP_OP_PINNED = 16,   /* the partition keeps the snapshot of `execute` under `id`, for replays */
+	STEP_OP_BARRIER = 32,  /* of `prepare` and `decide`: the transaction locks everything in all partitions */
 };
 
 /* Values of `op` in `run` and `describe`. Even an outdated or displaced partition sends and executes these steps. */

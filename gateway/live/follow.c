@@ -4,6 +4,8 @@
  * Each poll sends one piece (pieces.h). The worker formats it, unless another follower at the same position has done so
  * already. Large rows and the pieces of a snapshot are formatted by a slow-query thread, which never waits for the
  * client.
+ *
+ * A group's feed is stored in partition 1, and only its master takes snapshots. Other nodes relay the request.
  */
 #include "gateway/live/follow.h"
 
@@ -16,10 +18,13 @@
 #include "common/base/log.h"
 #include "common/feed/snapshot.h"
 #include "common/query/conn.h"
+#include "common/query/feed/feed_state.h"
+#include "gateway/destinations.h"
 #include "gateway/forward/front_fetch.h"
 #include "gateway/live/follow_options.h"
 #include "gateway/live/live.h"
 #include "gateway/live/pieces.h"
+#include "gateway/live/relay.h"
 
 #define RETRY_MS_MAX   250
 #define OFF_GRACE_MS   200  /* A replica may be about to learn of a START FEED that has been acknowledged. */
@@ -33,7 +38,8 @@ struct follower {
 	struct feed_lines lines;
 	struct errmsg note;        /* about the option `tables`, for the first `position` line */
 	struct feed_reader reader; /* on the worker's connection */
-	enum { FINDING, COPYING, STREAMING } phase;
+	enum { FINDING, COPYING, STREAMING, RELAYING } phase;
+	struct relay relay;
 	enum piece_permit permit;
 	uint64_t waiting_ms; /* the time of the first retry(); 0: the follower is not waiting */
 	struct query_error overdue;
@@ -44,6 +50,8 @@ struct follower {
 	/* A slow-query thread uses these, and `lines`. */
 	struct query_conn *snapshot_conn;
 	struct feed_snapshot *snapshot;
+	struct feed_group_rows *group_rows;
+	bool has_caught_up; /* the group's feed has the writes from before the request */
 	struct buf snapshot_text;
 	bool is_snapshot_done;
 	struct piece *large_piece;
@@ -148,6 +156,7 @@ static void send_position(struct live *l)
 	struct follower *f = follower_of(l);
 	struct buf line = {0};
 
+	relay_check_silence(&f->relay);
 	if (f->phase != STREAMING)
 		return; /* A client that resumed at this id would miss the rest of its snapshot. */
 	feed_lines_put_position(&f->lines, &line);
@@ -242,16 +251,21 @@ static enum query_code open_snapshot(struct follower *f)
 		sqlite3_close(db);
 		return query_error_set(&f->error, QUERY_INTERNAL, "%s", em.text);
 	}
+	if (f->reader.is_group && group_feed_snapshot(f->live.worker->frontend, db, &f->group_rows, &f->error) != QUERY_OK)
+		return f->error.code;
 	rc = conn_run(f->snapshot_conn, "BEGIN; SELECT 1 FROM sqlite_schema LIMIT 1");
 	if (rc != SQLITE_OK)
 		return conn_error(f->snapshot_conn, rc, &f->error);
 	authorizer_enter(&f->snapshot_conn->authorizer, AUTHORIZER_TRUSTED);
-	return feed_snapshot_create(&f->snapshot, db, store_snapshot_lsn(db), &f->lines, &f->error);
+	return feed_snapshot_create(&f->snapshot, db, store_snapshot_lsn(db), &f->lines, f->group_rows, &f->error);
 }
 
 static void close_snapshot(struct follower *f)
 {
 	feed_snapshot_free(f->snapshot);
+	if (f->group_rows != NULL)
+		f->group_rows->free(f->group_rows);
+	f->group_rows = NULL;
 	query_conn_free(f->snapshot_conn);
 	f->snapshot = NULL;
 	f->snapshot_conn = NULL;
@@ -283,6 +297,8 @@ static bool run_slowly(struct live *l, struct query_conn *c)
 
 	if (f->phase == STREAMING)
 		write_large_piece(f, c);
+	else if (f->phase == FINDING)
+		f->has_caught_up = group_feed_catch_up(l->worker->frontend, c, l->deadline_ms, &f->error) == QUERY_OK;
 	else if (f->snapshot != NULL || open_snapshot(f) == QUERY_OK)
 		feed_snapshot_read(f->snapshot, &f->snapshot_text, PIECE_BYTES, &f->is_snapshot_done, &f->error);
 	return true;
@@ -349,12 +365,49 @@ static bool may_be_behind(struct follower *f, bool is_ahead)
 	return true;
 }
 
+static void relay(struct follower *f)
+{
+	relay_poll(&f->relay, &f->error);
+}
+
+/* Returns whether this node can serve the group's feed now. */
+static bool prepare_group(struct follower *f)
+{
+	const struct catalog *catalog = frontend_get_catalog(f->live.http);
+	struct roles_view view;
+
+	node_of(f)->role.get_view(node_of(f)->role.roles, &view);
+	if (catalog == NULL || catalog_check_member(catalog, &f->error) != QUERY_OK)
+		return catalog == NULL;
+	if (catalog->self != 1 || (f->options.wants_snapshot && view.role != WIRE_ROLE_MASTER)) {
+		f->error.code = QUERY_OK;
+		if (f->is_forwarded)
+			query_error_set(&f->error, QUERY_NO_MASTER, "this node is not the master");
+		f->relay = (struct relay){.live = &f->live, .catalog = catalog_ref(catalog)};
+		f->phase = RELAYING;
+		live_again(&f->live);
+	} else if (!f->has_caught_up) {
+		f->error.code = QUERY_OK;
+		live_run_slowly(&f->live);
+	} else if (f->options.after.kind == FEED_AFTER_LSN && f->options.after.number > f->reader.growth_lsn) {
+		query_error_set(&f->error, QUERY_BAD_REQUEST, "an LSN belongs to one partition; give an id or a time");
+	} else {
+		return true;
+	}
+	return false;
+}
+
 static void find_start(struct follower *f)
 {
 	bool is_ahead = false;
 
 	f->lines.is_event_stream = f->live.is_sse;
-	if (find_position(f, &is_ahead) != QUERY_OK) {
+	find_position(f, &is_ahead);
+	if (f->reader.is_group && !prepare_group(f))
+		return;
+	if (!f->reader.is_group && f->error.code == QUERY_OK && http_request_header(f->live.http, PARTITION_HEADER) != NULL)
+		query_error_set(&f->error, QUERY_CONFLICT, "the group's change feed was stopped");
+	if (f->error.code != QUERY_OK) {
 		if (!may_be_behind(f, is_ahead))
 			return;
 		retry(f, is_ahead ? QUERY_TIMEOUT : f->error.code,
@@ -375,7 +428,7 @@ static void find_start(struct follower *f)
 static void poll_follower(struct live *l)
 {
 	static void (*const phases[])(struct follower * f) = {
-	    [FINDING] = find_start, [COPYING] = send_snapshot_text, [STREAMING] = stream};
+	    [FINDING] = find_start, [COPYING] = send_snapshot_text, [STREAMING] = stream, [RELAYING] = relay};
 	struct follower *f = follower_of(l);
 
 	if (f->error.code == QUERY_OK)
@@ -390,6 +443,7 @@ static void follower_free(struct live *l)
 
 	if (f->fetch != NULL)
 		front_fetch_cancel(f->fetch);
+	relay_fini(&f->relay);
 	close_snapshot(f);
 	buf_fini(&f->snapshot_text);
 	piece_release(NULL, 0, f->large_piece);
@@ -401,7 +455,9 @@ static void follower_free(struct live *l)
 void follow_start(struct piece_cache *cache, struct http_request *http)
 {
 	static const struct live_kind kind = {FRONT_FOLLOWERS, poll_follower, send_position, run_slowly, follower_free};
+	const struct front_worker *w = http_worker_data(http_request_worker(http));
 	struct follower *f = calloc(1, sizeof(*f));
+	struct feed_state feed;
 
 	if (f == NULL) {
 		http_reply_errorf(http, QUERY_INTERNAL, "out of memory");
@@ -418,5 +474,7 @@ void follow_start(struct piece_cache *cache, struct http_request *http)
 	f->lines = (struct feed_lines){.tables = f->options.tables,
 				       .table_count = f->options.table_count,
 				       .integer_texts = f->options.live.integer_texts};
+	if (f->options.live.min_lsn != 0 && feed_state_read(w->conn, &feed, &f->error) == QUERY_OK && feed.is_group)
+		f->options.live.min_lsn = 0; /* It may be of any partition, and catching up includes it. */
 	live_start(&f->live, &kind, http, &f->options.live);
 }

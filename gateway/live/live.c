@@ -162,6 +162,7 @@ static void on_timer(evutil_socket_t fd, short what, void *arg)
 void live_again(struct live *l)
 {
 	l->wants_poll = true;
+	enqueue_if_due(l);
 }
 
 /* ---- slow-query threads */

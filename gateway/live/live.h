@@ -32,6 +32,7 @@ struct live_kind {
 struct live {
 	/* The owner reads these. */
 	struct front_worker *worker;
+	struct http_request *http;
 	char *token;
 	enum auth_role role;
 	bool is_sse;          /* the client accepts text/event-stream */
@@ -48,7 +49,6 @@ struct live {
 	/* Private. */
 	const struct live_kind *kind;
 	struct live_group *group;
-	struct http_request *http;
 	struct http_stream *stream; /* NULL once the response has ended */
 	TAILQ_ENTRY(live) listed, queued;
 	struct event *timer;
@@ -74,7 +74,7 @@ void live_send(struct live *l, struct buf *b);
 /* Sends bytes without copying them. release(arg) follows exactly once on the worker's thread, perhaps after the
  * front_worker has been freed. */
 void live_send_shared(struct live *l, const void *bytes, size_t len, http_release release, void *arg);
-/* Requests another poll without a commit, after the other responses have been polled. */
+/* Requests another poll without a commit, after the other responses have been polled. Also outside poll(). */
 void live_again(struct live *l);
 /* Schedules kind->run_slowly(). The response is polled again when that has returned. */
 void live_run_slowly(struct live *l);

@@ -54,8 +54,17 @@ enum job_retry {
 	RETRY_TOGETHER, /* another job caused the rollback */
 };
 
-/* The last two start and stop a private feed (common/feed/reader.h), and leave one that clients have started alone. */
-enum feed_switch { FEED_SWITCH_NONE, FEED_SWITCH_ON, FEED_SWITCH_OFF, FEED_SWITCH_PRIVATE_ON, FEED_SWITCH_PRIVATE_OFF };
+/* common/feed/reader.h explains the states. */
+enum feed_switch {
+	FEED_SWITCH_NONE,
+	FEED_SWITCH_ON,
+	FEED_SWITCH_OFF,
+	FEED_SWITCH_GROUP_CHECK, /* changes nothing, but fails if the next one would */
+	FEED_SWITCH_GROUP_ON,
+	FEED_SWITCH_GROUP_OFF,  /* leaves any other feed alone */
+	FEED_SWITCH_PRIVATE_ON, /* these two leave a feed alone that clients have started */
+	FEED_SWITCH_PRIVATE_OFF,
+};
 
 /* One write request. The submitter zeroes it and fills the first part; the writer owns it until it calls done().
  * All pointers are borrowed. */
@@ -65,6 +74,7 @@ struct write_job {
 	const char *trusted_sql;             /* if set, these statements of the node run instead of the request */
 	struct stream_run *stream;           /* if set, its next segment runs instead of the request */
 	const struct step *step;             /* if set, it runs instead, and answer gets its encoded reply */
+	const struct feed_append *append;    /* if set, it is added to the group's feed; needs an empty trusted_sql */
 	uint64_t waited_ms;                  /* for locked keys, in earlier tries of the request */
 	bool waits_briefly;                  /* for locked keys; then it fails with QUERY_REASON_LOCKED */
 	struct query_load *load;             /* if set, it runs instead of the request; needs `alone` */

@@ -269,6 +269,19 @@ static enum query_code publish_feed(struct writer *w, struct query_error *error)
 	return conn_ask(w->conn, "UPDATE _grizzly_feed SET state = 'on'", NULL, &(int64_t){0}, error);
 }
 
+/* Positions stay valid only if the feed has covered the whole database so far. */
+static enum query_code join_group(struct writer *w, struct query_error *error)
+{
+	struct feed_reader reader = {.db = w->conn->db};
+	struct feed_row oldest, newest;
+	enum query_code code = feed_reader_bounds(&reader, &oldest, &newest, error);
+
+	feed_reader_fini(&reader);
+	if (code == QUERY_INTERNAL || (code == QUERY_OK || reader.is_private ? sign : start_feed)(w, error) != QUERY_OK)
+		return error->code;
+	return feed_state_join_group(w->conn, code == QUERY_OK && reader.partition == 0 ? &newest : NULL, error);
+}
+
 static enum query_code stop_feed(struct writer *w, struct query_error *error)
 {
 	return feed_state_reset(w->conn, false, error);
@@ -301,7 +314,7 @@ static enum query_code resume(struct writer *w, struct query_error *error)
 	w->feed.is_signed = true;
 	if (capture_start(w->conn, prune_for_batch, w, error) != QUERY_OK)
 		return error->code;
-	capture_use_settings(w->conn, w->options.feed);
+	capture_use_settings(w->conn, w->options.feed, state.is_group);
 	return QUERY_OK;
 }
 
@@ -323,7 +336,9 @@ static void suspend(struct writer *w)
 enum query_code writer_switch_feed(struct writer *w, struct write_job *job)
 {
 	bool is_private = job->feed >= FEED_SWITCH_PRIVATE_ON;
-	bool is_on = job->feed == FEED_SWITCH_ON || job->feed == FEED_SWITCH_PRIVATE_ON;
+	bool is_group = job->feed == FEED_SWITCH_GROUP_ON || job->feed == FEED_SWITCH_GROUP_OFF;
+	bool is_on = job->feed == FEED_SWITCH_ON || job->feed == FEED_SWITCH_PRIVATE_ON || job->feed == FEED_SWITCH_GROUP_ON;
+	work_fn *start = is_group ? join_group : is_private ? start_private_feed : start_feed;
 	struct feed_state state;
 	enum query_code code;
 
@@ -333,14 +348,25 @@ enum query_code writer_switch_feed(struct writer *w, struct write_job *job)
 		return job->error.code;
 	if (job->feed == FEED_SWITCH_ON && state.is_private)
 		return run_transaction(w, publish_feed, &job->error);
-	if (is_on == state.is_on || (!is_on && is_private != state.is_private))
+	if (job->feed == FEED_SWITCH_GROUP_CHECK || is_on == (is_group ? state.is_group : state.is_on) ||
+	    (!is_on && is_private != state.is_private))
 		return QUERY_OK;
 	if (!capture_is_possible())
 		return query_error_set(&job->error, QUERY_CONFLICT,
 				       "the change feed needs a SQLite with SQLITE_ENABLE_PREUPDATE_HOOK");
 	suspend(w);
-	code = run_transaction(w, !is_on ? stop_feed : is_private ? start_private_feed : start_feed, &job->error);
+	code = run_transaction(w, is_on ? start : stop_feed, &job->error);
 	w->feed.is_signed |= is_on && code == QUERY_OK;
+	return code;
+}
+
+enum query_code writer_append_feed(struct writer *w, struct write_job *job, bool *batch_lost)
+{
+	const int rc = prune_for_batch(w, job->append->rows.len);
+	const enum query_code code =
+	    rc == SQLITE_OK ? feed_state_append(w->conn, job->append, &job->error) : conn_error(w->conn, rc, &job->error);
+
+	*batch_lost = code != QUERY_OK && code != QUERY_CONFLICT;
 	return code;
 }
 

@@ -204,6 +204,7 @@ bool writer_resume_feed(struct writer *w);
 enum query_code writer_sign_feed(struct writer *w, struct query_error *error);
 /* Executes START FEED or STOP FEED in a transaction of its own. */
 enum query_code writer_switch_feed(struct writer *w, struct write_job *job);
+enum query_code writer_append_feed(struct writer *w, struct write_job *job, bool *batch_lost);
 /* Stops capturing for the load of a SQLite file, whose rows make no events. */
 void writer_prepare_load(struct writer *w, struct query_load *load);
 /* Returns when to call writer_maintain_feed(), or to ask again; UINT64_MAX: never. */

@@ -308,7 +308,8 @@ static void execute(struct writer *w, struct write_job *job, bool *batch_lost)
 	w->slice.began_us = clock_mono_us();
 	w->slice.began_cpu_us = thread_cpu_us();
 	if (job->trusted_sql != NULL) {
-		code = query_write_trusted(w->conn, job->trusted_sql, &job->error, batch_lost);
+		code = job->append != NULL ? writer_append_feed(w, job, batch_lost)
+					   : query_write_trusted(w->conn, job->trusted_sql, &job->error, batch_lost);
 		if (code == QUERY_OK && (code = writer_sign_feed(w, &job->error)) != QUERY_OK)
 			*batch_lost = true;
 	} else if (job->feed != FEED_SWITCH_NONE) {

@@ -7,7 +7,7 @@
 #ifndef GRIZZLY_NODE_SINKS_SINK_H
 #define GRIZZLY_NODE_SINKS_SINK_H
 
-#include "common/feed/reader.h"
+#include "common/feed/snapshot.h"
 #include "node/sinks/sink_process.h"
 
 #define SINK_NEVER UINT64_MAX
@@ -27,6 +27,8 @@ struct sink_node {
 	/* Returns DB_BUSY until the archiver has compared the archive in this term, and DB_CORRUPT if that has another
 	 * history. */
 	enum db_err (*check_history)(void *arg, uint64_t term);
+	/* As group_feed_snapshot() of partition/entry_points.h. */
+	enum query_code (*pin_group)(void *arg, sqlite3 *db, struct feed_group_rows **out, struct query_error *error);
 	void *arg;
 	enum db_err history;       /* its last result */
 	struct feed_reader reader; /* zero at first; the sinks' thread opens it */

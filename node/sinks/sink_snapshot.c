@@ -37,12 +37,14 @@ enum query_code sink_snapshot_begin(struct sink_snapshot *s, const struct sink_n
 	if (store_open_reader(node->store, &s->db, &em) != DB_OK ||
 	    extensions_load(node->extensions, s->db, &em) != DB_OK)
 		return query_error_set(error, QUERY_INTERNAL, "%s", em.text);
+	if (node->reader.is_group && node->pin_group(node->arg, s->db, &s->group, error) != QUERY_OK)
+		return error->code;
 	rc = sqlite3_exec(s->db, "BEGIN; PRAGMA schema_version", NULL, NULL, NULL);
 	if (rc == SQLITE_OK && options->has_topics)
 		rc = put_truncates(s);
 	if (rc != SQLITE_OK)
 		return query_error_set(error, QUERY_INTERNAL, "cannot begin a snapshot: %s", sqlite3_errstr(rc));
-	return feed_snapshot_create(&s->source, s->db, store_snapshot_lsn(s->db), &s->after, error);
+	return feed_snapshot_create(&s->source, s->db, store_snapshot_lsn(s->db), &s->after, s->group, error);
 }
 
 enum query_code sink_snapshot_read(struct sink_snapshot *s, struct buf *batch, size_t len_max, bool *is_last,
@@ -78,6 +80,8 @@ void sink_snapshot_confirm(struct sink_snapshot *s, size_t len)
 void sink_snapshot_end(struct sink_snapshot *s)
 {
 	feed_snapshot_free(s->source);
+	if (s->group != NULL)
+		s->group->free(s->group);
 	sqlite3_close(s->db);
 	buf_fini(&s->text);
 	*s = (struct sink_snapshot){0};

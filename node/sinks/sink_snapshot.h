@@ -20,6 +20,7 @@ struct sink_snapshot {
 	const struct sink_node *node;
 	sqlite3 *db;
 	struct feed_snapshot *source;
+	struct feed_group_rows *group;
 	bool is_read; /* text has the last line */
 	struct buf text;
 	size_t confirmed_len; /* of text */

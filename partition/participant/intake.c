@@ -298,8 +298,10 @@ enum query_code intake_run(struct query_conn *c, const struct step *step, struct
 	sqlite3_db_config(c->db, SQLITE_DBCONFIG_ENABLE_TRIGGER, 0, (int *)NULL);
 	code = scope_set_switches(c, switched, error);
 	authorizer_enter(&c->authorizer, AUTHORIZER_TRUSTED);
+	capture_set_moving(c, true);
 	if (code == QUERY_OK)
 		code = run_op(&in);
+	capture_set_moving(c, false);
 	if (code == QUERY_OK && c->capture != NULL)
 		code = capture_end_transaction(c, NULL, error);
 	moved_tables_fini(&in.tables);

@@ -150,6 +150,8 @@ enum statements_end step_statements_run(struct query_conn *c, const struct step 
 	enum statements_end end = STATEMENTS_DONE;
 	struct buf rows = {0};
 
+	if (c->capture != NULL)
+		capture_begin_part(c, step);
 	for (size_t i = 0; i < step->statement_count && end == STATEMENTS_DONE; i++) {
 		const struct step_statement *s = &step->statements[i];
 		struct step_result result = {.index = s->index, .piece = s->piece, .is_everywhere = s->is_everywhere};

@@ -43,7 +43,7 @@ static enum query_code end_request(struct query_conn *c, const struct step *step
 	if (scope_finish(c, true, error) != QUERY_OK || scope_check_deferred(c, error) != QUERY_OK ||
 	    group_check_schema(c, error) != QUERY_OK || scope_drop_temporary(c, error) != QUERY_OK)
 		return error->code;
-	return c->capture != NULL ? capture_end_transaction(c, step->request_id, error) : QUERY_OK;
+	return c->capture != NULL ? capture_end_part(c, step, error) : QUERY_OK;
 }
 
 /* Ends the savepoint of the statements. An error means that the batch is lost. */

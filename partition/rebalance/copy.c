@@ -402,6 +402,8 @@ enum query_code change_commit(struct mover *m, const struct catalog *catalog, st
 	bool is_complete = copy == NULL;
 	struct buf sql = {0};
 
+	if (partition_set_count(next->members) < partition_set_count(catalog->members))
+		code = group_feed_drain(m);
 	next->version = catalog->version + 1;
 	if (copy ==
 	    NULL) /* A copy under way restarts with the new version, and its targets must first delete its rows. */
@@ -411,6 +413,8 @@ enum query_code change_commit(struct mover *m, const struct catalog *catalog, st
 	while (code == QUERY_OK && (code = lock_when_ready(m, catalog, copy)) == QUERY_OK) {
 		if (copy != NULL)
 			code = send_under_locks(m, copy, &is_complete);
+		if (code == QUERY_OK && is_complete && next->last_number > catalog->last_number)
+			code = group_feed_extend(m, catalog, partition_set_of(next->last_number));
 		if (code == QUERY_OK && is_complete) {
 			code = mover_unlock(m, catalog, &sql);
 			break;

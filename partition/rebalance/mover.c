@@ -2,6 +2,7 @@
 #include "partition/rebalance/mover.h"
 
 #include <errno.h>
+#include <poll.h>
 #include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -55,26 +56,33 @@ static void on_written(struct write_job *job)
 	sem_post(&CONTAINER_OF(job, struct mover, write)->done);
 }
 
-enum query_code mover_write(struct mover *m, const char *sql, enum feed_switch feed)
+enum query_code mover_write_job(struct mover *m, struct write_job job)
 {
-	static const struct query_request no_request;
 	const struct role_functions *role = &m->f->options.role;
 	struct errmsg em = {DB_CLOSED, "this node is no longer the master"};
+	enum db_err err;
 
-	m->write = (struct write_job){.request = &no_request,
-				      .trusted_sql = sql,
-				      .is_patient = sql != NULL,
-				      .feed = feed,
-				      .alone = sql == NULL,
-				      .deadline_ms = clock_mono_ms() + WRITE_MS,
-				      .done = on_written};
-	if (role->submit(role->roles, &m->write, &em) != DB_OK)
-		return query_error_set(&m->error, QUERY_NO_MASTER, "%s", em.text);
+	m->write = job;
+	m->write.deadline_ms = clock_mono_ms() + WRITE_MS;
+	m->write.done = on_written;
+	while ((err = role->submit(role->roles, &m->write, &em)) == DB_UNAVAILABLE && !m->f->stopping)
+		poll(NULL, 0, RETRY_MS); /* A new master soon knows the versions of its replicas, or stops asking. */
+	if (err != DB_OK)
+		return m->write.error.code != QUERY_OK ? take_error(m, &m->write.error)
+						       : query_error_set(&m->error, QUERY_NO_MASTER, "%s", em.text);
 	wait_until_done(m);
 	buf_fini(&m->write.answer);
 	if (m->write.outcome == WRITE_MOVED)
 		return query_error_set(&m->error, QUERY_NO_MASTER, "this node is no longer the master");
 	return m->write.outcome == WRITE_DONE ? QUERY_OK : take_error(m, &m->write.error);
+}
+
+enum query_code mover_write(struct mover *m, const char *sql, enum feed_switch feed)
+{
+	static const struct query_request no_request;
+
+	return mover_write_job(m, (struct write_job){&no_request, .trusted_sql = sql, .is_patient = sql != NULL,
+						     .feed = feed, .alone = sql == NULL});
 }
 
 /* ---- steps */
@@ -98,10 +106,12 @@ static enum query_code run_round(struct mover *m, const struct catalog *catalog,
 	struct round *r = &m->round;
 	unsigned failed;
 
+	if (partition_set_count(to) == 0)
+		return QUERY_OK;
 	r->catalog = catalog;
 	r->to = to;
 	r->step = *step;
-	r->deadline_ms = clock_mono_ms() + (step->kind == STEP_KIND_INTAKE ? WRITE_MS : DESCRIBE_MS);
+	r->deadline_ms = clock_mono_ms() + (step->kind == STEP_KIND_INTAKE || step->kind == STEP_KIND_FEED ? WRITE_MS : DESCRIBE_MS);
 	r->done = on_round;
 	if (call_worker(m, start_round) != QUERY_OK || (failed = round_failed(r)) == 0)
 		return m->worker == NULL ? m->error.code : QUERY_OK;
@@ -122,8 +132,8 @@ enum query_code mover_greet(struct mover *m, const struct catalog *catalog, stru
 	return mover_ask(m, catalog, to, &(struct step){.kind = STEP_KIND_DESCRIBE});
 }
 
-enum query_code mover_send(struct mover *m, const struct catalog *catalog, struct partition_set to, enum intake_op op,
-			   const struct buf *payloads)
+enum query_code mover_send_step(struct mover *m, const struct catalog *catalog, struct partition_set to,
+				const struct step *step, const struct buf *payloads)
 {
 	round_clear(&m->round);
 	for (unsigned p = 0; payloads != NULL && (p = partition_set_next(to, p)) != 0;) {
@@ -132,7 +142,15 @@ enum query_code mover_send(struct mover *m, const struct catalog *catalog, struc
 		m->round.parts[p].payload = payloads[p].data;
 		m->round.parts[p].payload_len = payloads[p].len;
 	}
-	return run_round(m, catalog, to, &(struct step){.kind = STEP_KIND_INTAKE, .op = op, .id = {m->term, ++m->seq}});
+	return run_round(m, catalog, to, step);
+}
+
+enum query_code mover_send(struct mover *m, const struct catalog *catalog, struct partition_set to, enum intake_op op,
+			   const struct buf *payloads)
+{
+	const struct step step = {.kind = STEP_KIND_INTAKE, .op = op, .id = {m->term, ++m->seq}};
+
+	return mover_send_step(m, catalog, to, &step, payloads);
 }
 
 /* ---- transactions */
@@ -213,7 +231,7 @@ enum query_code mover_check(struct mover *m, int rc)
 	return rc == SQLITE_OK ? QUERY_OK : conn_error(m->conn, rc, &m->error);
 }
 
-static enum query_code open_conn(struct mover *m)
+enum query_code mover_connect(struct mover *m)
 {
 	const struct frontend_options *o = &m->f->options;
 	const struct query_conn_options options = {
@@ -233,7 +251,7 @@ enum query_code mover_read_catalog(struct mover *m, struct catalog **out)
 	enum query_code code;
 
 	*out = NULL;
-	if (open_conn(m) != QUERY_OK || mover_check(m, conn_control(m->conn, CONN_BEGIN)) != QUERY_OK)
+	if (mover_connect(m) != QUERY_OK || mover_check(m, conn_control(m->conn, CONN_BEGIN)) != QUERY_OK)
 		return m->error.code;
 	authorizer_enter(&m->conn->authorizer, AUTHORIZER_TRUSTED);
 	code = mover_check(m, catalog_read(m->conn->db, out));
@@ -243,7 +261,7 @@ enum query_code mover_read_catalog(struct mover *m, struct catalog **out)
 
 /* ---- jobs */
 
-static bool is_master(struct mover *m, struct roles_view *view)
+bool mover_is_master(struct mover *m, struct roles_view *view)
 {
 	m->f->options.role.get_view(m->f->options.role.roles, view);
 	return view->role == WIRE_ROLE_MASTER && view->ready && !m->f->stopping && !m->thread.stopping;
@@ -282,7 +300,7 @@ static void run_job(struct mover *m)
 	admin_sql_put_addresses(&addresses, &s);
 	if (addresses.failed)
 		code = query_error_set(&m->error, QUERY_INTERNAL, "out of memory");
-	else if (!is_master(m, &view))
+	else if (!mover_is_master(m, &view))
 		code = query_error_set(&m->error, QUERY_NO_MASTER, "this node is not the master; nothing was changed");
 	else
 		code = membership_execute(m, s.kind, s.partition, (const char *)addresses.data, message);
@@ -339,7 +357,7 @@ enum query_code mover_pause(struct mover *m, uint64_t ms)
 		else
 			run_jobs(m);
 		/* An ADD has a term of its own. */
-		if (!is_master(m, &view) || (!m->has_statement && view.term != m->term))
+		if (!mover_is_master(m, &view) || (!m->has_statement && view.term != m->term))
 			return query_error_set(&m->error, QUERY_NO_MASTER, "this node is no longer the master");
 		if ((now_ms = clock_mono_ms()) >= end_ms)
 			return QUERY_OK;
@@ -432,7 +450,7 @@ static void run(void *arg)
 	uint64_t wait_ms = THREAD_FOREVER;
 
 	while (thread_wait(&m->thread, wait_ms)) {
-		bool may_move = is_master(m, &view) && fence_check(m->f, &m->error) == QUERY_OK;
+		bool may_move = mover_is_master(m, &view) && fence_check(m->f, &m->error) == QUERY_OK;
 
 		m->term = view.term;
 		run_jobs(m);
@@ -476,15 +494,24 @@ void mover_get_status(struct mover *m, struct mover_status *out)
 	pthread_mutex_unlock(&m->mutex);
 }
 
-enum db_err mover_create(struct mover **out, struct frontend *f, struct errmsg *em)
+struct mover *mover_create_passive(struct frontend *f)
 {
-	struct mover *m = *out = calloc(1, sizeof(*m));
+	struct mover *m = calloc(1, sizeof(*m));
 
 	if (m == NULL)
-		return errmsg_set(em, DB_NOMEM, "out of memory");
+		return NULL;
 	m->f = f;
 	pthread_mutex_init(&m->mutex, NULL);
 	sem_init(&m->done, 0, 0);
+	return m;
+}
+
+enum db_err mover_create(struct mover **out, struct frontend *f, struct errmsg *em)
+{
+	struct mover *m = *out = mover_create_passive(f);
+
+	if (m == NULL)
+		return errmsg_set(em, DB_NOMEM, "out of memory");
 	return thread_start(&m->thread, "mover", 0, run, m, em);
 }
 
@@ -501,6 +528,7 @@ void mover_free(struct mover *m)
 	if (m == NULL)
 		return;
 	query_conn_free(m->conn);
+	round_clear(&m->round);
 	sem_destroy(&m->done);
 	pthread_mutex_destroy(&m->mutex);
 	for (unsigned p = 1; p <= PARTITIONS_MAX; p++)

@@ -42,12 +42,17 @@ struct mover {
 
 /* ---- mover.c */
 
+/* Returns a mover without a thread or jobs, with which another thread can do I/O. NULL: memory is short. */
+struct mover *mover_create_passive(struct frontend *f);
+enum query_code mover_connect(struct mover *m); /* opens m->conn if necessary */
+bool mover_is_master(struct mover *m, struct roles_view *view);
 /* Maps a result code of SQLite on m->conn. */
 enum query_code mover_check(struct mover *m, int rc);
 /* Sets *out to a copy of the catalog that the caller may change; NULL for a plain cluster. */
 enum query_code mover_read_catalog(struct mover *m, struct catalog **out);
 /* Runs the node's own SQL on this master's writer; or, if sql is NULL, switches the change feed. */
 enum query_code mover_write(struct mover *m, const char *sql, enum feed_switch feed);
+enum query_code mover_write_job(struct mover *m, struct write_job job);
 /* Sends a step to those partitions. The answers stay in m->round until the next round. */
 enum query_code mover_ask(struct mover *m, const struct catalog *catalog, struct partition_set to,
 			  const struct step *step);
@@ -56,6 +61,8 @@ enum query_code mover_greet(struct mover *m, const struct catalog *catalog, stru
 /* The same for the step `intake`. payloads is indexed by partition; NULL: they are empty. */
 enum query_code mover_send(struct mover *m, const struct catalog *catalog, struct partition_set to, enum intake_op op,
 			   const struct buf *payloads);
+enum query_code mover_send_step(struct mover *m, const struct catalog *catalog, struct partition_set to,
+				const struct step *step, const struct buf *payloads);
 /* Begins m->txn, which locks all members of the catalog. */
 enum query_code mover_lock(struct mover *m, const struct catalog *catalog, uint64_t wait_ms);
 /* Ends it. It commits the SQL, which ends with a NUL; with NULL it aborts. */

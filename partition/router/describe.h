@@ -20,4 +20,7 @@ struct catalog *describe_plain_catalog(void);
  * it is the address at which the first of `peers` reaches it; that may ask DNS. peers is such a list, or NULL. */
 void describe_put_own_addresses(struct buf *out, struct frontend *f, const char *peers);
 
+/* Answers a step with the error, or with the bytes. Takes req. */
+void describe_reply(struct front_request *req, const struct query_error *error, const struct buf *answer);
+
 #endif

@@ -183,6 +183,8 @@ void step_here(struct front_request *req)
 		heartbeat_answer(req);
 	else if (req->step->kind == STEP_KIND_DESCRIBE)
 		describe_step(req);
+	else if (req->step->kind == STEP_KIND_FEED)
+		feed_step_here(req);
 	else if (req->step->kind == STEP_KIND_STATUS)
 		answer_status(req);
 	else if (req->step->kind >= STEP_KIND_CLOCK && req->step->kind <= STEP_KIND_READ && req->step->query != NULL)

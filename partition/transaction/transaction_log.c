@@ -205,6 +205,15 @@ static uint64_t *find_only_key(struct group_txn *t, unsigned partition, size_t *
 	return key;
 }
 
+static bool locks_group(const struct group_txn *t)
+{
+	unsigned p = 0;
+
+	while ((p = partition_set_next(t->catalog->members, p)) != 0 && t->in[p].claim.all)
+		continue;
+	return p == 0;
+}
+
 bool txn_fill_step(struct group_txn *t, unsigned partition, size_t count, struct step *step)
 {
 	bool is_verified = step->kind == STEP_KIND_OPEN && partition_set_has(t->replayed, partition);
@@ -215,6 +224,8 @@ bool txn_fill_step(struct group_txn *t, unsigned partition, size_t count, struct
 
 	step->router = t->catalog->self;
 	step->role = t->role;
+	if ((step->kind == STEP_KIND_PREPARE || step->kind == STEP_KIND_DECIDE) && locks_group(t))
+		step->op |= STEP_OP_BARRIER;
 	step->claim = t->in[partition].claim;
 	if (key != NULL && from == 0 && !step->claim.all) /* The partition keeps the earlier locks. */
 		step->claim = (struct partition_claim){.keys = key, .count = 1};

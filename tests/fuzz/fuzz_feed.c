@@ -7,6 +7,7 @@
 #include <stdlib.h>
 
 #include "common/feed/lines.h"
+#include "common/partition/merge.h"
 #include "common/query/conn.h"
 #include "partition/participant/intake.h"
 #include "tests/fuzz/fuzz.h"
@@ -43,6 +44,25 @@ static void fuzz_events(const uint8_t *data, size_t size)
 	buf_fini(&out);
 }
 
+/* The bytes are a stored state, then one row of two partitions, and then a third one's whole input. */
+static void fuzz_merge(const uint8_t *data, size_t size)
+{
+	const struct rd bytes = {.p = data, .left = size};
+	struct buf row = {0}, out = {0};
+	struct merge m = {0};
+
+	merge_put_row(&row, &(struct feed_row){.seq = 1, .len = size, .data = data});
+	for (unsigned last = 2; last <= 3; last++) {
+		merge_load(&m, last == 3 ? bytes : (struct rd){0});
+		for (unsigned p = 1; p <= last; p++)
+			merge_supply(&m.sources[p], p == 3 ? bytes : (struct rd){.p = row.data, .left = row.len});
+		merge_run(&m, (struct partition_set){{0xe}}, &out);
+		buf_fini(&out);
+	}
+	merge_fini(&m);
+	buf_fini(&row);
+}
+
 /* This partition owns every key, so no payload may change its rows. */
 static void fuzz_intake(const uint8_t *data, size_t size)
 {
@@ -69,6 +89,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
 	fuzz_position(data, size);
 	fuzz_events(data, size);
+	fuzz_merge(data, size);
 	fuzz_intake(data, size);
 	return 0;
 }

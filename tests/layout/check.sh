@@ -61,7 +61,7 @@ gateway                        common/api common/store common/client common/http
 gateway                        common/query/dump common/rows common/transaction common/wire federation/plan federation
 gateway                        common/feed master/replication master/writer replica
 gateway                        common/partition partition/plan replica/salvage federation/remote
-partition                      common/partition gateway
+partition                      common/feed common/partition gateway
 partition/router               common/sql common/api common/partition common/query partition/read gateway
 partition/router               common/client common/store common/transaction federation/remote partition/participant
 partition/snapshot             common/sql common/api common/partition common/query common/store common/query/functions
@@ -72,10 +72,11 @@ partition/transaction          common/transaction federation/remote partition/pl
 partition/transaction          partition/router partition/snapshot
 partition/rebalance            common/sql common/api common/partition common/query common/feed partition/participant
 partition/rebalance            gateway partition/router partition/transaction
+partition/feed                 common/partition common/query partition/router partition/rebalance
 master                         common/sql common/store common/query common/wire master/replication master/writer
 gateway/dialects               common/auth common/sql common/api common/http common/rows gateway master
 gateway/live                   common/auth common/api common/store common/http common/query common/feed gateway
-gateway/live                   gateway/dialects federation/plan
+gateway/live                   common/client gateway/dialects federation/plan
 node/health                    common/store common/query common/wire
 node/sinks                     common/sql common/store common/feed common/query master/writer
 node                           common/auth common/api common/wal common/store common/client common/http

@@ -41,6 +41,9 @@ class Copy:
             self.__init__()
         elif line["op"] == "position":
             assert self.seq in (None, line["seq"]), "at %s came %r" % (self.seq, line)
+        elif "seq" in line and "partition" in line:  # each partition has its own LSNs
+            assert line["seq"] == self.seq + 1, "at %s came %r" % (self.seq, line)
+            self.events += 1
         elif "seq" in line:
             assert line["seq"] == self.seq + 1 and line["lsn"] >= self.lsn, "at %s came %r" % (self.seq, line)
             assert self.open_lsn == line["lsn"] or (self.open_lsn is None and line["op"] != "commit"), line

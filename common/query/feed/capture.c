@@ -4,6 +4,7 @@
 #include <assert.h>
 #include <inttypes.h>
 #include <limits.h>
+#include <stdio.h>
 #include <stdlib.h>
 
 #include "common/base/array.h"
@@ -261,6 +262,49 @@ enum query_code capture_end_transaction(struct query_conn *c, const char *reques
 		cp->committed_bytes = capture_buffer_end(&cp->buffer).bytes;
 	}
 	return capture_result(cp, error);
+}
+
+void capture_begin_part(struct query_conn *c, const struct step *step)
+{
+	struct buf *out = &c->capture->buffer.tail;
+	size_t offset;
+
+	if (!c->capture->is_group || !(step->op & STEP_OP_BARRIER) || !capture_begin_event(c->capture, NULL))
+		return;
+	offset = feed_entry_begin(out, FEED_BARRIER);
+	buf_put_u64le(out, step->participants.bits[0]);
+	buf_put_u64le(out, step->participants.bits[1]);
+	buf_put_u64le(out, step->id.time_us);
+	buf_put_u64le(out, step->id.random);
+	feed_entry_end(out, offset);
+}
+
+/* A part without events has a commit too, so that a consumer can count the parts. */
+enum query_code capture_end_part(struct query_conn *c, const struct step *step, struct query_error *error)
+{
+	const unsigned parts = partition_set_count(step->participants);
+	struct capture *cp = c->capture;
+
+	if (!cp->is_group || parts < 2 || (step->op & STEP_OP_BARRIER))
+		return capture_end_transaction(c, step->request_id, error);
+	if (capture_begin_event(cp, NULL)) {
+		const size_t offset = cp->buffer.tail.len;
+		char id[2 * sizeof(step->id) + 1];
+
+		snprintf(id, sizeof(id), "%" PRIx64 "%016" PRIx64, step->id.time_us, step->id.random);
+		feed_put_commit(&cp->buffer.tail, step->kind == STEP_KIND_DECIDE ? step->request_id : NULL);
+		feed_put_text(&cp->buffer.tail, id);
+		feed_put_integer(&cp->buffer.tail, parts);
+		feed_entry_end(&cp->buffer.tail, offset);
+		cp->committed_bytes = capture_buffer_end(&cp->buffer).bytes;
+	}
+	return capture_result(cp, error);
+}
+
+void capture_set_moving(struct query_conn *c, bool is_moving)
+{
+	if (c->capture != NULL)
+		c->capture->is_moving = is_moving;
 }
 
 /* The values for the next row of _grizzly_changes. */

@@ -9,6 +9,7 @@
 #define GRIZZLY_COMMON_QUERY_FEED_CAPTURE_H
 
 #include "common/feed/retention.h"
+#include "common/partition/step.h"
 #include "common/query/conn.h"
 
 /* Runs just before a batch inserts that many bytes of events. It must keep the authorizer's phase. Returns an SQLite
@@ -22,8 +23,9 @@ bool capture_is_possible(void); /* whether this SQLite has the preupdate hook */
 enum query_code capture_start(struct query_conn *c, capture_prune_fn *prune, void *arg, struct query_error *error);
 void capture_stop(struct query_conn *c);
 bool capture_is_on(const struct query_conn *c);
-/* After capture_start(). Borrows the settings, which affect the events of RENAME TO and DROP TABLE. */
-void capture_use_settings(struct query_conn *c, const struct feed_settings *settings);
+/* After capture_start(). Borrows the settings, which affect the events of RENAME TO and DROP TABLE.
+ * is_group: the events are for the group's feed. */
+void capture_use_settings(struct query_conn *c, const struct feed_settings *settings, bool is_group);
 
 /* Sets or, with NULL, removes a second user of the connection's preupdate hook. Needs capture_is_possible(). */
 void capture_share_hook(struct query_conn *c, conn_row_hook *hook, void *arg);
@@ -45,5 +47,9 @@ void capture_trace(struct query_conn *c, sqlite3_stmt *stmt, bool has_ended);
 enum query_code capture_edited_schema(struct query_conn *c, const char *sql, struct query_error *error);
 /* Adds a commit event if the transaction has events. request_id may be NULL. */
 enum query_code capture_end_transaction(struct query_conn *c, const char *request_id, struct query_error *error);
+/* Call these around the statements of a step. The second takes the place of capture_end_transaction(). */
+void capture_begin_part(struct query_conn *c, const struct step *step);
+enum query_code capture_end_part(struct query_conn *c, const struct step *step, struct query_error *error);
+void capture_set_moving(struct query_conn *c, bool is_moving); /* the rows change because of a move */
 
 #endif

@@ -49,6 +49,7 @@ struct capture {
 	uint64_t transaction_bytes_max; /* the option event_bytes_max, even while a partition's commit lifts that */
 	sqlite3_stmt *join, *newest, *insert;
 	struct query_error error;
+	bool is_group, is_moving;
 
 	/* The open batch. */
 	bool has_joined; /* the virtual table takes part in the transaction */

@@ -14,8 +14,9 @@
 
 #define REBUILD_COPIES 3 /* a rebuild repeats a table up to three times */
 
-void capture_use_settings(struct query_conn *c, const struct feed_settings *settings)
+void capture_use_settings(struct query_conn *c, const struct feed_settings *settings, bool is_group)
 {
+	c->capture->is_group = is_group;
 	c->capture->settings = settings;
 }
 

@@ -26,6 +26,7 @@ struct captured_table {
 	struct captured_table *next;
 	struct sql_table t;
 	struct buf description; /* its 'T' entry */
+	unsigned flags;         /* in that entry */
 	sqlite3_stmt *by_key;   /* NULL until it is needed */
 	char name[];
 };
@@ -89,6 +90,24 @@ static struct captured_table *find_table(struct capture *cp, const char *name)
 	table->next = cp->tables;
 	cp->tables = table;
 	return table->t.is_user_table ? table : NULL;
+}
+
+/* The catalog learns a table's new name only after the events of its RENAME. */
+static void update_flags(struct capture *cp, struct captured_table *table, bool is_moved)
+{
+	const struct catalog *catalog = cp->is_group ? group_last_catalog(cp->c) : NULL;
+	const char *name = cp->leaving.new_name != NULL ? cp->leaving.table.name : table->name;
+	const struct catalog_table *entry = catalog != NULL ? catalog_find_table(catalog, name) : NULL;
+	unsigned flags = is_moved ? FEED_MOVED : 0;
+
+	if (entry != NULL && entry->kind == TABLE_PARTITIONED)
+		flags |= FEED_PARTITIONED | (entry->id == NULL ? FEED_LOCAL_ROWID : 0);
+	if (flags == table->flags)
+		return;
+	feed_description_set_flags(&table->description, table->flags, flags);
+	table->flags = flags;
+	cp->buffer.description = NULL;
+	cp->tables_are_stale |= !capture_check(cp, table->description.failed ? SQLITE_NOMEM : SQLITE_OK);
 }
 
 /* ---- rows that are selected */
@@ -175,13 +194,14 @@ void capture_finish_pending(struct capture *cp)
 
 bool capture_all_rows(struct capture *cp, const char *name, enum feed_op op, uint64_t bytes_max)
 {
-	const struct captured_table *table = find_table(cp, name);
+	struct captured_table *table = find_table(cp, name);
 	const uint64_t start = capture_buffer_end(&cp->buffer).bytes;
 	sqlite3_stmt *rows = NULL;
 	bool fits = true;
 
 	if (table == NULL || !prepare_select(cp, &table->t, false, &rows))
 		return false;
+	update_flags(cp, table, false);
 	while (fits && sqlite3_step(rows) == SQLITE_ROW && (fits = bytes_max > 0) &&
 	       capture_begin_event(cp, &table->description)) {
 		size_t offset = feed_entry_begin(&cp->buffer.tail, op);
@@ -263,7 +283,9 @@ static void on_row(void *arg, sqlite3 *db, int op, const char *schema, const cha
 	struct query_conn *c = arg;
 	struct capture *cp = c->capture;
 	struct captured_table *table;
+	bool is_moved;
 
+	c->group->is_copy = false;
 	if (c->row_hook != NULL)
 		c->row_hook(c->row_hook_arg, db, op, schema, name, old_rowid, new_rowid);
 	if (c->group->is_stepping && strcmp(schema, "main") == 0)
@@ -279,6 +301,10 @@ static void on_row(void *arg, sqlite3 *db, int op, const char *schema, const cha
 	if (cp->error.code != QUERY_OK || cp->ddl.hides_rows || strcmp(schema, "main") != 0 ||
 	    (op == SQLITE_DELETE && sqlite3_preupdate_blobwrite(db) >= 0) || (table = find_table(cp, name)) == NULL)
 		return;
+	is_moved = cp->is_moving || c->group->is_copy;
+	if (is_moved && cp->is_group)
+		return;
+	update_flags(cp, table, is_moved);
 	add_event(cp, table,
 		  op == SQLITE_INSERT   ? FEED_INSERT
 		  : op == SQLITE_UPDATE ? FEED_UPDATE

@@ -109,6 +109,8 @@ static int filter_row(void *arg, const void *data, size_t len, uint64_t events)
 				buf_put(&f->description, entry, (size_t)(d->in.p - entry));
 		} else if (d->op == FEED_SCHEMA) {
 			rc = feed_decoder_load(d) ? filter_schema_event(f, entry) : SQLITE_NOMEM;
+		} else if (d->op == FEED_BARRIER) {
+			rc = keep(f, entry, NULL);
 		} else if (d->op == FEED_COMMIT ? f->needs_commit : f->description.len > 0) {
 			rc = keep(f, entry, d->op == FEED_COMMIT ? NULL : &f->description);
 		}

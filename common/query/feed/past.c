@@ -222,7 +222,7 @@ static enum query_code collect_undos(struct past *p, const struct feed_row *row,
 	while (feed_decoder_next(d)) {
 		if (d->op == FEED_TABLE) {
 			source = find_source(p, &d->table.name);
-		} else if (seq++ <= position || d->op == FEED_COMMIT) {
+		} else if (seq++ <= position || d->op == FEED_COMMIT || d->op == FEED_BARRIER) {
 			continue;
 		} else if (d->op == FEED_SCHEMA) {
 			if (feed_decoder_load(d) && check_schema_event(p) != QUERY_OK)
@@ -274,7 +274,7 @@ bool past_may_have_gap(struct query_conn *c, uint64_t term)
 	struct query_error error; /* the read itself will report it */
 	int64_t stored;
 
-	return conn_ask(c, "SELECT term FROM _grizzly_feed WHERE state = 'on'", NULL, &stored, &error) == QUERY_OK &&
+	return conn_ask(c, "SELECT term FROM _grizzly_feed WHERE state IN ('on', 'group')", NULL, &stored, &error) == QUERY_OK &&
 	       stored > 0 && (uint64_t)stored < term;
 }
 
@@ -306,8 +306,11 @@ static enum query_code go_back(struct past *p, const struct query_request *reque
 	if (after.kind == FEED_AFTER_TIME && after.number > newest.time_us &&
 	    after.number > clock_wall_us() + CLOCK_SKEW_US)
 		return query_error_set(p->error, QUERY_BAD_REQUEST, "\"as_of\" is in the future; check the time zone");
-	if (feed_reader_find(&p->reader, &after, &position, &is_ahead, p->error) != QUERY_OK)
+	if (feed_reader_find(&p->reader, &after, &position, &is_ahead, p->error) != QUERY_OK) {
+		if (p->error->code == QUERY_GONE && p->reader.is_group && after.kind == FEED_AFTER_ID)
+			query_error_set(p->error, QUERY_BAD_REQUEST, "in a group, \"as_of\" takes no id; give a time");
 		return p->error->code;
+	}
 	*lsn = after.kind == FEED_AFTER_LSN ? after.number : position.lsn;
 	for (size_t i = 0; code == QUERY_OK && i < request->statement_count; i++)
 		code = add_sources(p, request->statements[i].sql,
@@ -335,7 +338,7 @@ static void past_fini(struct past *p)
 enum query_code past_enter(struct query_conn *c, const struct query_request *request, uint64_t *lsn,
 			   struct query_error *error)
 {
-	struct past p = {.c = c, .error = error, .reader.db = c->db};
+	struct past p = {.c = c, .error = error, .reader = {.db = c->db, .is_local = true}};
 	struct query_request as_admin = *request;
 	enum query_code prepared, code;
 	enum query_kind kind;

@@ -142,6 +142,7 @@ static bool may_reach_copies(const struct row *r)
 	if (!g->catalog->partitions[g->catalog->self].is_moving || g->claim == NULL || !g->claim->all || depth == 0)
 		return false;
 	g->has_spoiled_copies |= depth > 1 || (r->op == SQLITE_UPDATE && changes_primary_key(r));
+	g->is_copy = true;
 	return true;
 }
 

@@ -70,9 +70,9 @@ def build_successors(ctx, place):
         lines = [define + '"%s"\n' % OTHERS_VERSION if line.startswith(define) else line for line in f]
     with open(header, "w", encoding="utf-8") as f:
         f.writelines(lines)
-    remake(ctx, build, ["WIRE_MINOR=8u", "WIRE_MINOR_FEED=8u", "WIRE_MINOR_PARTITIONS=8u"])
+    remake(ctx, build, ["WIRE_MINOR=9u", "WIRE_MINOR_FEED=9u", "WIRE_MINOR_PARTITIONS=9u"])
     take(build, os.path.join(place, "successor"))
-    remake(ctx, build, ["WIRE_MINOR=8u", "WIRE_MINOR_FEED=8u", "WIRE_MINOR_PARTITIONS=8u", "SEGMENT_VERSION=3u"])
+    remake(ctx, build, ["WIRE_MINOR=9u", "WIRE_MINOR_FEED=9u", "WIRE_MINOR_PARTITIONS=9u", "SEGMENT_VERSION=3u"])
     take(build, os.path.join(place, "newer-formats"))
 
 

@@ -1,0 +1,253 @@
+/* merge.c - see merge.h. */
+#include "common/partition/merge.h"
+
+#include <assert.h>
+
+#define NO_EVENT ((enum feed_op)0)
+
+/* The state of merge_run(). */
+struct run {
+	struct merge *m;
+	struct partition_set members;
+	struct buf *out;
+	struct feed_row row; /* the next of the output */
+	struct buf data;     /* of that row */
+	const void *origin;  /* the data of the input's row that it comes from */
+	const void *description;
+};
+
+void merge_fini(struct merge *m)
+{
+	for (unsigned p = 1; p <= PARTITIONS_MAX; p++) {
+		buf_fini(&m->sources[p].input);
+		feed_decoder_fini(&m->sources[p].decoder);
+	}
+	memset(m, 0, sizeof(*m));
+}
+
+/* ---- formats */
+
+void merge_save(const struct merge *m, struct buf *state)
+{
+	buf_put_u8(state, (uint8_t)m->open);
+	buf_put_u8(state, m->has_events);
+	for (const struct merge_source *s = m->sources; s <= m->sources + PARTITIONS_MAX; s++) {
+		if (s->cursor.seq == 0)
+			continue;
+		buf_put_u8(state, (uint8_t)(s - m->sources));
+		buf_put_u64le(state, s->cursor.seq);
+		buf_put_u32le(state, s->cursor.tag);
+		buf_put_u64le(state, s->total);
+		buf_put_u8(state, s->is_in_barrier);
+	}
+}
+
+void merge_load(struct merge *m, struct rd in)
+{
+	merge_fini(m);
+	m->open = rd_u8(&in) % (PARTITIONS_MAX + 1);
+	m->has_events = rd_u8(&in);
+	while (in.left > 0 && !in.bad) {
+		struct merge_source *s = &m->sources[rd_u8(&in) % (PARTITIONS_MAX + 1)];
+
+		s->cursor.seq = rd_u64le(&in);
+		s->cursor.tag = rd_u32le(&in);
+		s->total = rd_u64le(&in);
+		s->is_in_barrier = rd_u8(&in);
+	}
+}
+
+void merge_put_row(struct buf *out, const struct feed_row *row)
+{
+	const uint64_t numbers[] = {row->seq, row->count, row->lsn, row->time_us, row->total};
+
+	for (size_t i = 0; i < sizeof(numbers) / sizeof(numbers[0]); i++)
+		buf_put_u64le(out, numbers[i]);
+	buf_put_u32le(out, row->tag);
+	buf_put_u8(out, (uint8_t)row->partition);
+	buf_put_u8(out, row->continues);
+	buf_put_blob(out, row->data, row->len);
+}
+
+bool merge_read_row(struct rd *in, struct feed_row *row)
+{
+	uint64_t *const numbers[] = {&row->seq, &row->count, &row->lsn, &row->time_us, &row->total};
+
+	if (in->left == 0)
+		return false;
+	for (size_t i = 0; i < sizeof(numbers) / sizeof(numbers[0]); i++)
+		*numbers[i] = rd_u64le(in);
+	row->tag = rd_u32le(in);
+	row->partition = rd_u8(in);
+	row->continues = rd_u8(in);
+	row->data = rd_blob(in, SIZE_MAX, &row->len);
+	return !in->bad;
+}
+
+/* ---- input */
+
+void merge_supply(struct merge_source *s, struct rd rows)
+{
+	assert(!s->has_next);
+	buf_fini(&s->input);
+	feed_decoder_fini(&s->decoder);
+	buf_put(&s->input, rows.p, rows.left);
+	s->rows = (struct rd){.p = s->input.data, .left = s->input.len, .bad = s->input.failed};
+}
+
+static enum feed_op peek(struct run *r, unsigned partition)
+{
+	struct merge_source *s = &r->m->sources[partition];
+
+	while (!s->has_next) {
+		if (!feed_decoder_next(&s->decoder)) {
+			if (s->decoder.in.bad || !merge_read_row(&s->rows, &s->row))
+				break;
+			feed_decoder_start(&s->decoder, s->row.data, s->row.len);
+		} else if (s->decoder.op == FEED_TABLE) {
+			s->description = s->decoder.entry;
+		} else {
+			s->has_next = s->row.seq++ > s->cursor.seq;
+		}
+	}
+	r->out->failed |= s->decoder.in.bad || s->rows.bad;
+	return s->has_next ? s->decoder.op : NO_EVENT;
+}
+
+static void consume(struct run *r, struct merge_source *s)
+{
+	r->row.total += s->total != 0 ? s->row.total - s->total : s->row.len;
+	s->total = s->row.total;
+	s->cursor = (struct feed_position){.seq = s->row.seq - 1, .tag = s->row.tag};
+	s->has_next = false;
+}
+
+/* ---- output */
+
+static void end_row(struct run *r)
+{
+	if (r->row.count == 0)
+		return;
+	r->row.data = r->data.data;
+	r->row.len = r->data.len;
+	merge_put_row(r->out, &r->row);
+	r->out->failed |= r->data.failed;
+	r->row = (struct feed_row){0};
+	r->description = NULL;
+	buf_clear(&r->data);
+}
+
+/* Outputs a partition's next event, after the description unless that is NULL. */
+static void emit(struct run *r, unsigned partition, const struct rd *description)
+{
+	struct merge_source *s = &r->m->sources[partition];
+
+	if (r->origin != s->row.data) {
+		end_row(r);
+		r->origin = s->row.data;
+		r->row.partition = partition;
+		r->row.lsn = s->row.lsn;
+		r->row.time_us = s->row.time_us;
+		r->row.continues = r->m->has_events;
+		buf_put_u8(&r->data, FEED_VERSION);
+	}
+	if (description != NULL && description->p != r->description) {
+		buf_put(&r->data, description->p, description->left);
+		r->description = description->p;
+	}
+	buf_put(&r->data, s->decoder.entry.p, s->decoder.entry.left);
+	r->row.count++;
+	r->m->has_events = s->decoder.op != FEED_COMMIT;
+}
+
+/* ---- transactions */
+
+/* Returns the next partition of the open transaction, or 0. */
+static unsigned next_part(const struct run *r, unsigned p)
+{
+	if (p == 0 || !r->m->sources[1].is_in_barrier)
+		return p == 0 ? r->m->open : 0;
+	while ((p = partition_set_next(r->members, p)) != 0 && !r->m->sources[p].is_in_barrier)
+		continue;
+	return p;
+}
+
+static bool pass_barrier(struct run *r)
+{
+	struct merge_source *sources = r->m->sources;
+	struct rd body = sources[1].decoder.body;
+	struct partition_set set;
+
+	for (unsigned i = 0; i < 2; i++)
+		set.bits[i] = rd_u64le(&body) & r->members.bits[i];
+	partition_set_add(&set, 1);
+	for (unsigned p = 0; (p = partition_set_next(set, p)) != 0;)
+		if (peek(r, p) != FEED_BARRIER ||
+		    memcmp(sources[p].decoder.body.p, sources[1].decoder.body.p, FEED_BARRIER_BYTES) != 0)
+			return false;
+	for (unsigned p = 0; (p = partition_set_next(set, p)) != 0;) {
+		sources[p].is_in_barrier = true;
+		consume(r, &sources[p]);
+	}
+	return true;
+}
+
+/* Opens the oldest transaction that may pass. */
+static bool begin_transaction(struct run *r)
+{
+	struct merge *m = r->m;
+
+	for (unsigned p = 0; (p = partition_set_next(r->members, p)) != 0;)
+		if (peek(r, p) != NO_EVENT && peek(r, p) != FEED_BARRIER &&
+		    (m->open == 0 || m->sources[p].row.time_us < m->sources[m->open].row.time_us))
+			m->open = p;
+	if (m->open == 0 && peek(r, 1) == FEED_BARRIER && pass_barrier(r))
+		m->open = 1;
+	return m->open != 0;
+}
+
+/* Passes the rows of all parts, and then their next schema event or their commit. Returns false if input is missing. */
+static bool continue_transaction(struct run *r)
+{
+	struct merge *m = r->m;
+	struct feed_decoder *first = &m->sources[m->open].decoder;
+	const struct rd *omitted = NULL;
+	enum feed_op end = FEED_COMMIT, op;
+
+	for (unsigned p = 0; (p = next_part(r, p)) != 0;) {
+		struct merge_source *s = &m->sources[p];
+
+		for (; (op = peek(r, p)) == FEED_INSERT || op == FEED_UPDATE || op == FEED_DELETE; consume(r, s))
+			if (p == 1 || (s->decoder.table.flags & FEED_PARTITIONED))
+				emit(r, p, &s->description);
+		if (op != FEED_SCHEMA && op != FEED_COMMIT)
+			return false;
+		end = op == FEED_SCHEMA ? op : end;
+		omitted = s->decoder.omits_rows ? &s->description : omitted;
+	}
+	if (end == FEED_COMMIT ? m->has_events || (feed_decoder_load(first) && first->parts > 0)
+			       : m->open == 1 && first->op == FEED_SCHEMA)
+		emit(r, m->open, omitted);
+	for (unsigned p = 0; (p = next_part(r, p)) != 0;)
+		if (m->sources[p].decoder.op == end)
+			consume(r, &m->sources[p]);
+	if (end == FEED_COMMIT) {
+		for (unsigned p = PARTITIONS_MAX; m->sources[1].is_in_barrier; p--)
+			m->sources[p].is_in_barrier = false;
+		m->open = 0;
+	}
+	return true;
+}
+
+bool merge_run(struct merge *m, struct partition_set members, struct buf *out)
+{
+	struct run r = {.m = m, .members = members, .out = out};
+
+	while (!out->failed && (m->open != 0 || begin_transaction(&r)) && continue_transaction(&r))
+		continue;
+	for (unsigned p = 0; (p = partition_set_next(members, p)) != 0;)
+		peek(&r, p);
+	end_row(&r);
+	buf_fini(&r.data);
+	return !out->failed;
+}

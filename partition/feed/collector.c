@@ -1,0 +1,326 @@
+/*
+ * collector.c - see group_feed.h: the thread `collector` of a master whose group has a change feed.
+ *
+ * In partition 1 it fetches the partitions' new events, merges them, and stores the result together with the merge's
+ * state. So a new master continues exactly there. In the other partitions it only notifies partition 1.
+ */
+#include "partition/feed/group_feed.h"
+
+#include <poll.h>
+#include <stdlib.h>
+#include <sys/param.h>
+
+#include "common/base/clock.h"
+#include "common/base/log.h"
+
+#define CHECK_MS   1000 /* between two messages to a partition that has no new events */
+#define GATHER_MS  2    /* the pause after a pass, so that several commits share the next one */
+#define RETRY_MS   100
+#define LOCK_MS    2000
+#define STALLS_MAX 2
+
+struct collector {
+	struct mover *m;         /* has the thread */
+	atomic_bool awaits_commit;
+	atomic_bool is_notified[PARTITIONS_MAX + 1];
+
+	pthread_mutex_t mutex; /* guards the rest, and the use of m */
+	struct catalog *catalog;
+	struct merge merge;
+	struct buf state;                    /* of merge, as it is stored */
+	bool is_failing;                     /* an error is stored with it */
+	uint64_t newest[PARTITIONS_MAX + 1]; /* the last known event of each local feed */
+	struct partition_set away;
+	struct query_error away_error;
+	bool has_advanced; /* in the last pass */
+	unsigned stalls;   /* checks in a row in which a barrier has waited for a partition with nothing to send */
+	uint64_t checked_ms;
+};
+
+static bool are_equal(const struct buf *a, const struct buf *b)
+{
+	return a->len == b->len && (a->len == 0 || memcmp(a->data, b->data, a->len) == 0);
+}
+
+/* Keeps the unmerged input, unless the stored state is not the one that it belongs to. */
+static enum query_code load(struct collector *c)
+{
+	struct buf own = {0};
+	enum query_code code = feed_state_read_merge(c->m->conn, &c->state, &c->is_failing, &c->m->error);
+
+	merge_save(&c->merge, &own);
+	if (!are_equal(&own, &c->state))
+		merge_load(&c->merge, (struct rd){.p = c->state.data, .left = c->state.len});
+	buf_fini(&own);
+	return code == QUERY_OK ? group_feed_refresh(c->m, &c->catalog) : code;
+}
+
+/* Merges the input, and stores whatever has changed. */
+static enum query_code store(struct collector *c, uint64_t floor)
+{
+	static const struct partition_claim no_keys = {.version = 1};
+	static const struct query_request request = {.claim = &no_keys};
+	struct feed_append append = {.old_state = &c->state, .floor = floor};
+	enum query_code code = QUERY_OK;
+
+	for (unsigned p = 0; (p = partition_set_next(c->catalog->members, p)) != 0;)
+		if (partition_set_has(c->away, p))
+			append.error = c->away_error.message;
+	if (!merge_run(&c->merge, c->catalog->members, &append.rows)) {
+		merge_fini(&c->merge);
+		code = query_error_set(&c->m->error, QUERY_INTERNAL, "an event is malformed, or memory ran out");
+	}
+	merge_save(&c->merge, &append.state);
+	c->has_advanced = floor != 0 || !are_equal(&append.state, &c->state);
+	if (code == QUERY_OK && (c->has_advanced || c->is_failing != (append.error != NULL)))
+		code = mover_write_job(c->m, (struct write_job){.request = &request, .trusted_sql = "", .append = &append});
+	buf_fini(&append.rows);
+	buf_fini(&append.state);
+	return code;
+}
+
+/* Begins the feed at the partitions' newest events. The locks keep a barrier from being in only some of the feeds, and
+ * the commit proves that they were held. */
+static enum query_code restart(struct collector *c)
+{
+	uint8_t sql[] = "SELECT 1";
+	struct partition_set others = c->catalog->members;
+	struct mover *m = c->m;
+	uint64_t floor = 1;
+
+	partition_set_remove(&others, 1);
+	if (feed_step_send(m, c->catalog, others, (struct step){.op = FEED_STEP_START}, NULL) != QUERY_OK ||
+	    mover_lock(m, c->catalog, LOCK_MS) != QUERY_OK)
+		return m->error.code;
+	if (feed_step_send(m, c->catalog, c->catalog->members, (struct step){.op = FEED_STEP_HEAD}, NULL) != QUERY_OK) {
+		mover_unlock(m, c->catalog, NULL); /* an abort cannot fail */
+		return m->error.code;
+	}
+	merge_fini(&c->merge);
+	for (unsigned p = 0; (p = partition_set_next(c->catalog->members, p)) != 0;) {
+		c->merge.sources[p].cursor = feed_step_head(m, p).newest;
+		floor = MAX(floor, c->merge.sources[p].cursor.seq + 1);
+	}
+	c->away = (struct partition_set){0};
+	c->stalls = 0;
+	if (mover_unlock(m, c->catalog, &(struct buf){.data = sql, .len = sizeof(sql)}) != QUERY_OK)
+		return m->error.code;
+	log_warn("the group's change feed begins anew, and any earlier positions are GONE");
+	return store(c, floor);
+}
+
+/* Returns the partitions to fetch events from. */
+static struct partition_set choose(struct collector *c, bool checks_all)
+{
+	struct partition_set to = {0};
+
+	for (unsigned p = 0; (p = partition_set_next(c->catalog->members, p)) != 0;) {
+		const struct merge_source *s = &c->merge.sources[p];
+
+		if (!s->has_next &&
+		    (atomic_exchange(&c->is_notified[p], false) || checks_all || s->cursor.seq < c->newest[p]))
+			partition_set_add(&to, p);
+	}
+	return to;
+}
+
+/* One pass. An unreachable partition delays the others only at a barrier. GONE: the feed must restart. */
+static enum query_code collect(struct collector *c, struct step step, bool checks_all)
+{
+	struct mover *m = c->m;
+	struct partition_set to;
+	bool is_stalled, has_gap = false;
+
+	if (load(c) != QUERY_OK)
+		return m->error.code;
+	if (c->state.len == 0)
+		return query_error_set(&m->error, QUERY_GONE, "the change feed is starting");
+	to = choose(c, checks_all);
+	is_stalled = checks_all && step.id.time_us == 0 &&
+		     (c->merge.open != 0 || partition_set_count(to) < partition_set_count(c->catalog->members));
+	step.op = FEED_STEP_EVENTS;
+	if (feed_step_send_cursors(m, c->catalog, to, step, &c->merge) != QUERY_OK &&
+	    (step.id.time_us != 0 || round_failed(&m->round) == 0 || m->f->stopping))
+		return m->error.code;
+	for (unsigned p = 0; (p = partition_set_next(to, p)) != 0;) {
+		const struct query_error *error = &m->round.parts[p].error;
+		const struct feed_head head = feed_step_head(m, p);
+
+		c->newest[p] = head.newest.seq;
+		is_stalled &= error->code == QUERY_OK && head.first_prepared == 0;
+		has_gap |= error->code == QUERY_GONE;
+		partition_set_remove(&c->away, p);
+		if (error->code == QUERY_OK) {
+			merge_supply(&c->merge.sources[p], head.rest);
+		} else if (error->code != QUERY_GONE) {
+			partition_set_add(&c->away, p);
+			c->away_error = *error;
+		}
+	}
+	/* The catalog must be as new as partition 1's events, or a barrier would not wait for a new member. */
+	if (group_feed_refresh(m, &c->catalog) != QUERY_OK || store(c, 0) != QUERY_OK)
+		return m->error.code;
+	c->stalls = c->has_advanced ? 0 : c->stalls + is_stalled;
+	if (has_gap || c->stalls >= STALLS_MAX)
+		return query_error_set(&m->error, QUERY_GONE, "a partition has pruned or lost events");
+	return QUERY_OK;
+}
+
+/* A partition that has missed STOP FEED learns of it here. */
+static enum query_code notify(struct collector *c)
+{
+	struct mover *m = c->m;
+
+	if (feed_step_send(m, c->catalog, partition_set_of(1), (struct step){.op = FEED_STEP_NOTIFY}, NULL) != QUERY_OK)
+		return m->error.code;
+	return feed_step_head(m, 1).is_group ? QUERY_OK : mover_write(m, NULL, FEED_SWITCH_GROUP_OFF);
+}
+
+/* Sets *wait_ms to the time until the next pass is due, if the group has a feed. */
+static enum query_code look_after_feed(struct collector *c, uint64_t *wait_ms)
+{
+	const bool checks_all = clock_mono_ms() >= c->checked_ms + CHECK_MS;
+	struct mover *m = c->m;
+	struct feed_state feed;
+	enum query_code code;
+	bool has_events;
+
+	if (mover_connect(m) != QUERY_OK || feed_state_read(m->conn, &feed, &m->error) != QUERY_OK ||
+	    (feed.is_group && group_feed_refresh(m, &c->catalog) != QUERY_OK))
+		return m->error.code;
+	if (!feed.is_group)
+		return QUERY_OK;
+	*wait_ms = CHECK_MS;
+	has_events = c->newest[c->catalog->self] != feed_row_end(&feed.newest).seq;
+	c->newest[c->catalog->self] = feed_row_end(&feed.newest).seq;
+	if (c->catalog->self != 1)
+		code = (has_events || checks_all) && partition_set_has(c->catalog->members, c->catalog->self) ? notify(c)
+													      : QUERY_OK;
+	else if ((code = collect(c, (struct step){0}, checks_all)) == QUERY_GONE)
+		code = load(c) == QUERY_OK ? restart(c) : m->error.code;
+	if (checks_all || code != QUERY_OK)
+		c->checked_ms = code == QUERY_OK ? clock_mono_ms() : 0;
+	if (c->has_advanced || has_events)
+		*wait_ms = 0;
+	return code;
+}
+
+static void run(void *arg)
+{
+	struct collector *c = arg;
+	struct mover *m = c->m;
+	struct roles_view view;
+	uint64_t wait_ms = THREAD_FOREVER;
+	bool has_failed = false;
+
+	while (thread_wait(&m->thread, wait_ms)) {
+		const bool is_master = mover_is_master(m, &view), had_failed = has_failed;
+
+		wait_ms = view.role == WIRE_ROLE_MASTER && !is_master ? RETRY_MS : THREAD_FOREVER;
+		pthread_mutex_lock(&c->mutex);
+		atomic_store(&c->awaits_commit, true);
+		has_failed = is_master && look_after_feed(c, &wait_ms) != QUERY_OK;
+		if (has_failed && !had_failed)
+			log_warn("the group's change feed is delayed: %s", m->error.message);
+		if (has_failed)
+			wait_ms = 0;
+		if (wait_ms == THREAD_FOREVER) {
+			atomic_store(&c->awaits_commit, false);
+			query_conn_free(m->conn);
+			m->conn = NULL;
+			c->checked_ms = 0;
+		}
+		pthread_mutex_unlock(&c->mutex);
+		if (wait_ms == 0)
+			poll(NULL, 0, has_failed ? RETRY_MS : GATHER_MS);
+	}
+}
+
+/* ---- other threads */
+
+/* A transaction that locks the whole group may be in only some of the snapshots. The merge then stops before it. */
+static enum query_code try_pin(struct collector *c, struct step pin, struct catalog **catalog, bool *is_reached)
+{
+	pin.op = FEED_STEP_PIN;
+	if (group_feed_refresh(c->m, catalog) != QUERY_OK ||
+	    feed_step_send(c->m, *catalog, (*catalog)->members, pin, NULL) != QUERY_OK)
+		return c->m->error.code;
+	do
+		if (collect(c, pin, true) != QUERY_OK)
+			return c->m->error.code;
+	while (c->has_advanced && c->catalog->version == (*catalog)->version);
+	*is_reached = c->catalog->version == (*catalog)->version;
+	for (unsigned p = 0; (p = partition_set_next(c->catalog->members, p)) != 0;)
+		*is_reached &= c->merge.sources[p].cursor.seq == c->newest[p];
+	return QUERY_OK;
+}
+
+enum query_code collector_pin(struct collector *c, struct step pin, uint64_t deadline_ms, struct catalog **catalog,
+			      struct feed_position *position, struct query_error *error)
+{
+	struct feed_state feed = {0};
+	enum query_code code = QUERY_OK;
+
+	for (bool is_reached = false; code == QUERY_OK && !is_reached; poll(NULL, 0, GATHER_MS)) {
+		pthread_mutex_lock(&c->mutex);
+		if (try_pin(c, pin, catalog, &is_reached) != QUERY_OK)
+			code = query_error_set(error, QUERY_REMOTE_ERROR, "%s", c->m->error.message);
+		else if (is_reached)
+			code = feed_state_read_public(c->m->conn, &feed, error);
+		else if (clock_mono_ms() >= deadline_ms)
+			code = query_error_set(error, QUERY_TIMEOUT, "the partitions did not agree on a snapshot in time");
+		c->checked_ms = 0; /* The passes have consumed the notifications of later events. */
+		pthread_mutex_unlock(&c->mutex);
+	}
+	collector_wake(c);
+	*position = feed_row_end(&feed.newest);
+	return code;
+}
+
+void collector_wake(struct collector *c)
+{
+	thread_wake(&c->m->thread);
+}
+
+void collector_notify(struct collector *c, unsigned partition)
+{
+	atomic_store(&c->is_notified[partition], true);
+	collector_wake(c);
+}
+
+void collector_on_visible(struct collector *c)
+{
+	if (atomic_load(&c->awaits_commit) && atomic_exchange(&c->awaits_commit, false))
+		collector_wake(c);
+}
+
+enum db_err collector_create(struct collector **out, struct frontend *f, struct errmsg *em)
+{
+	struct collector *c = calloc(1, sizeof(*c));
+
+	if (c == NULL || (c->m = mover_create_passive(f)) == NULL) {
+		free(c);
+		return errmsg_set(em, DB_NOMEM, "out of memory");
+	}
+	pthread_mutex_init(&c->mutex, NULL);
+	*out = c;
+	return thread_start(&c->m->thread, "collector", 0, run, c, em);
+}
+
+void collector_stop(struct collector *c)
+{
+	if (c != NULL)
+		thread_stop(&c->m->thread);
+}
+
+void collector_free(struct collector *c)
+{
+	if (c == NULL)
+		return;
+	mover_free(c->m);
+	catalog_unref(c->catalog);
+	merge_fini(&c->merge);
+	buf_fini(&c->state);
+	pthread_mutex_destroy(&c->mutex);
+	free(c);
+}

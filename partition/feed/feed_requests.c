@@ -1,0 +1,272 @@
+/* feed_requests.c - see group_feed.h: starts and stops the group's feed, and waits until it is up to date. */
+#include "partition/feed/group_feed.h"
+
+#include <poll.h>
+#include <stdlib.h>
+#include <sys/param.h>
+
+#include "common/base/clock.h"
+#include "common/base/container.h"
+#include "partition/router/describe.h"
+
+#define PAUSE_MAX_MS 20
+
+enum query_code group_feed_refresh(struct mover *m, struct catalog **catalog)
+{
+	const struct catalog *current;
+
+	if (mover_connect(m) != QUERY_OK || group_catalog(m->conn, &current, &m->error) != QUERY_OK)
+		return m->error.code;
+	if (current == NULL)
+		return query_error_set(&m->error, QUERY_CONFLICT, "this cluster is not a partition; run STOP FEED");
+	catalog_unref(*catalog);
+	*catalog = catalog_ref(current);
+	return QUERY_OK;
+}
+
+/* ---- waiting */
+
+struct wait {
+	struct catalog *catalog;
+	struct merge merge;
+	uint64_t prepared[PARTITIONS_MAX + 1]; /* transactions up to this clock may have been acknowledged already */
+	uint64_t target[PARTITIONS_MAX + 1];   /* the newest event after they have ended; 0: not known yet */
+};
+
+static enum query_code check_progress(struct mover *m, struct wait *w, bool *is_done)
+{
+	struct partition_set unknown = {0};
+	struct feed_head head;
+
+	if (group_feed_refresh(m, &w->catalog) != QUERY_OK ||
+	    feed_step_send(m, w->catalog, partition_set_of(1), (struct step){.op = FEED_STEP_PROGRESS}, NULL) != QUERY_OK)
+		return m->error.code;
+	head = feed_step_head(m, 1);
+	*is_done = !head.is_group;
+	if (*is_done)
+		return QUERY_OK;
+	if (rd_u8(&head.rest) != 0) /* The merge is failing, so ask the partitions again for the reason. */
+		memset(w->target, 0, sizeof(w->target));
+	merge_load(&w->merge, head.rest);
+	*is_done = w->merge.open == 0;
+	for (unsigned p = 0; (p = partition_set_next(w->catalog->members, p)) != 0;) {
+		*is_done &= w->target[p] != 0 && w->merge.sources[p].cursor.seq >= w->target[p];
+		if (w->target[p] == 0)
+			partition_set_add(&unknown, p);
+	}
+	if (feed_step_send_cursors(m, w->catalog, unknown, (struct step){.op = FEED_STEP_HEAD}, &w->merge) != QUERY_OK)
+		return m->error.code == QUERY_GONE ? QUERY_OK : m->error.code; /* The feed is about to restart. */
+	for (unsigned p = 0; (p = partition_set_next(unknown, p)) != 0;) {
+		head = feed_step_head(m, p);
+		if (w->prepared[p] == 0)
+			w->prepared[p] = head.last_prepared;
+		if (head.first_prepared == 0 || head.first_prepared > w->prepared[p])
+			w->target[p] = head.newest.seq;
+	}
+	return QUERY_OK;
+}
+
+enum query_code group_feed_await(struct mover *m, uint64_t deadline_ms)
+{
+	struct wait *w = calloc(1, sizeof(*w));
+	enum query_code code;
+	bool is_done = false;
+
+	if (w == NULL)
+		return query_error_set_memory(&m->error);
+	for (int pause_ms = 0; (code = check_progress(m, w, &is_done)) == QUERY_OK && !is_done; pause_ms++) {
+		if (clock_mono_ms() >= deadline_ms || m->f->stopping) {
+			code = query_error_set(&m->error, QUERY_TIMEOUT,
+					       "the change feed did not catch up with all partitions in time");
+			break;
+		}
+		poll(NULL, 0, MIN(pause_ms, PAUSE_MAX_MS));
+	}
+	catalog_unref(w->catalog);
+	free(w);
+	return code;
+}
+
+enum query_code group_feed_drain(struct mover *m)
+{
+	struct feed_state feed;
+	enum query_code code = feed_state_read(m->conn, &feed, &m->error);
+
+	return code == QUERY_OK && feed.is_group ? group_feed_await(m, clock_mono_ms() + FEED_WAIT_MS) : code;
+}
+
+/* ---- starting and stopping */
+
+static enum query_code switch_here(struct mover *m, enum feed_switch to)
+{
+	enum query_code code = mover_write(m, NULL, to);
+
+	collector_wake(m->f->collector);
+	return code;
+}
+
+/* Release 0.3.0 cannot decode the step. */
+static enum query_code check_releases(struct mover *m, const struct catalog *catalog, struct partition_set others)
+{
+	enum query_code code = feed_step_send(m, catalog, others, (struct step){.op = FEED_STEP_CHECK}, NULL);
+
+	if (code == QUERY_BAD_REQUEST || code == QUERY_CONFLICT)
+		return query_error_set(&m->error, QUERY_CONFLICT,
+				       "partition %u runs an older release, which has no feed for a whole group; "
+				       "upgrade it first",
+				       round_failed(&m->round));
+	return code;
+}
+
+enum query_code group_feed_extend(struct mover *m, const struct catalog *catalog, struct partition_set added)
+{
+	struct feed_state feed;
+	enum query_code code = feed_state_read(m->conn, &feed, &m->error);
+
+	if (code != QUERY_OK || (!feed.is_group && (!feed.is_on || feed.is_private || partition_set_count(catalog->members) > 2)))
+		return code;
+	if ((code = check_releases(m, catalog, added)) == QUERY_OK)
+		code = switch_here(m, FEED_SWITCH_GROUP_ON);
+	if (code != QUERY_OK) /* Beside an older release, each partition has its own feed. */
+		return code == QUERY_CONFLICT && !feed.is_group ? QUERY_OK : code;
+	return feed_step_send(m, catalog, added, (struct step){.op = FEED_STEP_START}, NULL);
+}
+
+/* ---- requests. A slow-query thread does what blocks, and the request then takes its usual path. */
+
+struct job {
+	struct slow_fill fill;
+	struct front_request *req;
+};
+
+static enum query_code execute(struct mover *m, const struct front_request *req)
+{
+	static const enum feed_switch switches[] = {[FEED_STEP_CHECK] = FEED_SWITCH_GROUP_CHECK,
+						    [FEED_STEP_START] = FEED_SWITCH_GROUP_ON,
+						    [FEED_STEP_STOP] = FEED_SWITCH_GROUP_OFF};
+	struct partition_set others;
+	const struct catalog *catalog;
+
+	if (req->kind == REQUEST_STEP)
+		return switch_here(m, switches[req->step->op]);
+	catalog = req->plan->catalog;
+	others = catalog->members;
+	partition_set_remove(&others, 1);
+	if (req->kind == REQUEST_STOP_FEED) {
+		if (switch_here(m, FEED_SWITCH_GROUP_OFF) != QUERY_OK)
+			return m->error.code;
+		/* A partition that misses this stops when it next notifies partition 1. */
+		feed_step_send(m, catalog, others, (struct step){.op = FEED_STEP_STOP}, NULL);
+		return QUERY_OK;
+	}
+	if (req->kind == REQUEST_START_FEED &&
+	    (check_releases(m, catalog, others) != QUERY_OK || switch_here(m, FEED_SWITCH_GROUP_ON) != QUERY_OK))
+		return m->error.code;
+	return group_feed_await(m, req->deadline_ms);
+}
+
+/* Executes the request, or without one only waits. */
+static enum query_code run_on(struct frontend *f, struct query_conn *c, const struct front_request *req,
+			      uint64_t deadline_ms, struct query_error *error)
+{
+	struct mover *m = mover_create_passive(f);
+
+	if (m == NULL)
+		return query_error_set_memory(error);
+	m->conn = c;
+	m->error.code = req != NULL ? execute(m, req) : group_feed_await(m, deadline_ms);
+	*error = m->error;
+	m->conn = NULL;
+	mover_free(m);
+	return error->code;
+}
+
+enum query_code group_feed_catch_up(struct frontend *f, struct query_conn *c, uint64_t deadline_ms,
+				    struct query_error *error)
+{
+	return run_on(f, c, NULL, deadline_ms, error);
+}
+
+static bool on_thread(struct slow_fill *fill, struct query_conn *c, const struct query_sink *sink)
+{
+	const struct front_request *req = CONTAINER_OF(fill, struct job, fill)->req;
+
+	(void)sink;
+	run_on(req->worker->frontend, c, req, req->deadline_ms, &fill->error);
+	return true;
+}
+
+static void answer_step(struct front_request *req)
+{
+	struct query_error error = {.statement = -1};
+	struct buf answer = {0};
+
+	feed_step_answer(req->worker->frontend, req->worker->conn, req->step, &answer, &error);
+	describe_reply(req, &error, &answer);
+	buf_fini(&answer);
+}
+
+static void on_done(struct slow_fill *fill)
+{
+	struct job *job = CONTAINER_OF(fill, struct job, fill);
+
+	if (fill->error.code != QUERY_OK)
+		front_request_fail_with(job->req, &fill->error);
+	else if (job->req->kind == REQUEST_STEP)
+		answer_step(job->req);
+	else if (job->req->kind == REQUEST_SHOW_FEED)
+		show_here(job->req);
+	else
+		write_here(job->req, true);
+	free(job);
+}
+
+static void submit(struct front_request *req)
+{
+	struct job *job = malloc(sizeof(*job));
+
+	if (job == NULL) {
+		front_request_fail(req, QUERY_INTERNAL, "out of memory");
+		return;
+	}
+	*job = (struct job){{.read = on_thread,
+			     .must_stay = true,
+			     .deadline_ms = req->deadline_ms,
+			     .worker = req->worker->worker,
+			     .done = on_done},
+			    req};
+	if (!slow_step_submit(req->worker, req->worker->frontend->federated_pool, &job->fill))
+		on_done(&job->fill);
+}
+
+void feed_step_here(struct front_request *req)
+{
+	if (req->step->op >= FEED_STEP_CHECK && req->step->op <= FEED_STEP_STOP)
+		submit(req);
+	else
+		answer_step(req);
+}
+
+bool group_feed_takes(struct front_request *req)
+{
+	const struct catalog *catalog = frontend_get_catalog(req->http);
+	struct query_error error; /* the usual path reports it */
+	struct admin_statement s;
+	struct feed_state feed;
+
+	if (catalog == NULL || !partition_set_has(catalog->members, catalog->self) ||
+	    admin_sql_parse(req->query, &s, &error) != QUERY_OK ||
+	    feed_state_read(req->worker->conn, &feed, &error) != QUERY_OK ||
+	    !(s.kind == ADMIN_START_FEED ? s.is_everywhere && partition_set_count(catalog->members) > 1 : feed.is_group))
+		return false;
+	if (catalog->self == 1 && (s.kind == ADMIN_SHOW_SINKS || s.kind == ADMIN_REMOVE_SINK))
+		return false;
+	request_plan_free(req->plan);
+	if ((req->plan = malloc(sizeof(*req->plan))) == NULL) {
+		front_request_fail(req, QUERY_INTERNAL, "out of memory");
+		return true;
+	}
+	*req->plan = (struct request_plan){catalog_ref(catalog), 1, .claim.version = catalog->version};
+	(catalog->self == 1 ? submit : ship_to_partition)(req);
+	return true;
+}

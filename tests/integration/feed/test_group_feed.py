@@ -1,0 +1,181 @@
+"""The feed of a group has each change once, in one order, at every endpoint."""
+import json
+import random
+import threading
+
+from support import feed
+from support.feed_copy import Copy, Follower
+from support.group import Group
+from support.harness import scenario
+from support.receivers import Webhook, events_of
+
+SCHEMA = """CREATE TABLE kinds(id INTEGER PRIMARY KEY, n); ALTER TABLE kinds COPY TO ALL PARTITIONS;
+    CREATE TABLE a(id INTEGER PRIMARY KEY, n); ALTER TABLE a PARTITION BY (id);
+    CREATE TABLE b(k TEXT PRIMARY KEY, kind REFERENCES kinds ON UPDATE CASCADE); ALTER TABLE b PARTITION BY (k);
+    CREATE TABLE plain(n); INSERT INTO kinds VALUES (1, 0)"""
+FILL = """INSERT INTO a WITH n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n WHERE i < 300) SELECT i, 100 FROM n;
+    INSERT INTO b SELECT 'k' || id, 1 FROM a WHERE id < 40"""
+TRANSFER = "UPDATE a SET n = n - 1 WHERE id = %d; UPDATE a SET n = n + 1 WHERE id = %d"
+TABLES = ("kinds", "a", "b", "plain")
+
+
+def start(ctx, partitions, statement="START FEED ON ALL PARTITIONS", **more):
+    g = Group(ctx, partitions, **more)
+    for sql in (statement, SCHEMA, FILL):
+        g.ok(sql, at=partitions)
+    return g
+
+
+def assert_copy(g, lines):
+    """Applies the lines as a receiver that drops each seq that it has seen."""
+    copy = Copy()
+    for line in lines:
+        if copy.seq is None and "seq" in line:
+            copy.seq = line["seq"] - (line["op"] != "position")
+        if "seq" not in line or line["seq"] > copy.seq:
+            copy.apply(line)
+    for table in TABLES:
+        select = "SELECT * FROM %s ORDER BY 1" % table
+        assert copy.rows(select) == g.query(select).rows, table
+
+
+def wait_sinks(g, state="ok", at=1):
+    newest = feed.newest(g[at].client()) if state == "ok" else None
+
+    def has_arrived():
+        return all(s["state"] == state and newest in (None, s["position"])
+                   for s in g.ok("SHOW SINKS", at=at, format="objects")["rows"])
+    g[at].wait(has_arrived, 60, "the sinks to be " + state)
+
+
+def has_problem(c, code):
+    return code in [problem["code"] for problem in c.status()["problems"]]
+
+
+class Writer(threading.Thread):
+    """Its writes may fail, because the tests compare with whatever has been committed."""
+
+    def __init__(self, g):
+        super().__init__(daemon=True)
+        self.client, self.stop = g[1].client(), threading.Event()
+
+    def run(self):
+        dice = random.Random(1)
+        while not self.stop.wait(0.01):
+            transfer = TRANSFER % (dice.randint(1, 300), dice.randint(1, 300))
+            try:
+                self.client.query(dice.choice([transfer] * 4 + ["UPDATE kinds SET id = id + 1",
+                                                                "INSERT INTO plain VALUES (random())"]))
+            except OSError:
+                continue
+
+    def __enter__(self):
+        self.start()
+
+    def __exit__(self, *_):
+        self.stop.set()
+        self.join()
+
+
+@scenario(start=False, timeout_s=120)
+def consumers_lose_nothing_while_a_cluster_grows_fails_over_and_shrinks(ctx):
+    hook = Webhook()
+    g = start(ctx, 1, "START FEED", replicas=2, settings={"feed": {"sinks": [
+        {"name": "hook", "url": "http://" + hook.address}]}})
+    early = feed.changes(g[1].client(), after="oldest")
+    with feed.Stream(g[1].client(g[1].replicas()[0])) as connected:
+        g.add(*g.start_empty())
+        g.rebalance()
+        g.ok("UPDATE a SET n = n + 1")
+        assert [line["op"] for line in connected.until("commit")] == ["update"] * 300 + ["commit"]
+    follower = Follower(1, lambda dice: g[1].client("node%d" % dice.randint(1, 3)), snapshot=1)
+    with Writer(g):
+        snapshots = [feed.changes(c, snapshot=1) for c in (g[2].client(), g[1].client(g[1].replicas()[0]))]
+        for number in (2, 1):
+            g[number].kill(g[number].master())
+            g[number].wait_writable()
+        g.replicas = 0
+        g.add(*g.start_empty())
+        g.ok("REMOVE PARTITION 2")
+        g[1].wait(lambda: len(g.show()) == 2, 60, "partition 2 to leave")
+        g[2].stop()
+    for lines in [early] + snapshots:
+        assert_copy(g, lines + feed.events(g[3].client(), after=lines[-1]["id"]))
+    assert feed.events(g[3].client(), after=early[-1]["lsn"]) == feed.events(g[1].client(), after=early[-1]["id"])
+    wait_sinks(g, at=3)
+    assert_copy(g, events_of(hook.batches))
+    g.ok("DROP TABLE b")  # it has no rowids to compare
+    follower.finish(g[3].client())
+
+
+@scenario(start=False, timeout_s=120)
+def every_endpoint_serves_the_same_feed(ctx):
+    g = start(ctx, 2, tls=True)
+    one, two = g[1].client(), g[2].client()
+    after = feed.show_feed(g[2])["newest"]
+    g.ok("START FEED", at=2)
+    g.ok(TRANSFER % (1, 2), request_id="transfer")
+    commits = [line for line in feed.events(two, after=after) if line["op"] == "commit"]
+    assert sorted((c["partition"], c["parts"], c["transaction"]) for c in commits) == [
+        (number, 2, commits[0]["transaction"]) for number in (1, 2)]
+    two.request("GET", "/changes?after=%d" % commits[0]["lsn"]).must_fail(400, "BAD_REQUEST")
+
+    with feed.Stream(two, headers={"Accept": "text/event-stream", "Last-Event-ID": after}, tables="kinds") as stream:
+        g.ok("UPDATE kinds SET n = 7")
+        lines = (json.loads(line[5:]) for line in stream.response if line.startswith(b"data:"))
+        ops = (line["op"] for line in lines if line["op"] != "position")
+        assert [next(ops), next(ops)] == ["update", "commit"]
+
+    g.ok("CREATE INDEX by_n ON a(n)")
+    g.ok("""CREATE TABLE new_a(id INTEGER PRIMARY KEY, n, pad); ALTER TABLE new_a PARTITION BY (id);
+        INSERT INTO new_a SELECT *, hex(zeroblob(1500)) FROM a; DROP TABLE a; ALTER TABLE new_a RENAME TO a""")
+    assert feed.events(one, after="oldest") == feed.events(two, after="oldest")
+    assert_copy(g, feed.changes(two, after="oldest"))
+    assert_copy(g, feed.changes(two, snapshot=1))
+    assert [line["table"] for line in feed.changes(two, snapshot=1, tables="b") if "new" in line] == ["b"] * 39
+
+    last = feed.changes(two)[-1]
+    g.ok("STOP FEED", at=2)
+    assert [feed.show_feed(c)["state"] for c in g.clusters.values()] == ["off", "off"]
+    g.ok("START FEED ON ALL PARTITIONS")
+    feed.assert_gone(g[2], last["id"])
+    assert feed.changes(two)[-1]["seq"] > last["seq"]
+
+
+@scenario(start=False, timeout_s=120)
+def a_missing_partition_or_event_is_an_error(ctx):
+    hook = Webhook()
+    g = start(ctx, 2, settings={"feed": {"keep_bytes": 1 << 20, "sinks": [
+        {"name": "hook", "url": "http://" + hook.address, "from": "snapshot"}]}})
+    after = feed.newest(g[1].client())
+    with feed.Stream(g[1].client()) as stream:
+        g[2].stop()
+        error = list(stream)[-1]
+    assert error["code"] == "REMOTE_ERROR" and "partition 2" in error["message"], error
+    g[1].client().request("GET", "/changes?follow=0").must_fail(502, "REMOTE_ERROR")
+    wait_sinks(g, "retrying")
+    g[2].start()
+    assert feed.events(g[2].client(), after=after) == []
+
+    g[1].stop()
+    for _ in range(6):  # Partition 2 prunes events that have not been merged.
+        g.ok("UPDATE a SET n = hex(randomblob(200000)) WHERE id = 1", at=2)
+    g[1].start()
+    feed.assert_gone(g[2], after)
+    wait_sinks(g)
+    assert_copy(g, events_of(hook.batches))
+
+
+@scenario(start=False, timeout_s=120)
+def each_partition_may_keep_its_own_feed(ctx):
+    g = start(ctx, 2, "START FEED")
+    g[1].wait(lambda: has_problem(g[1], "feed_partial"), 30, "the problem")
+    g.ok("START FEED")
+    after = feed.newest(g[1].client())
+    g.ok("REMOVE PARTITION 2")
+    g[1].wait(lambda: len(g.show()) == 1, 60, "partition 2 to leave")
+    g.ok("UPDATE a SET n = 1 WHERE id = 1")
+    lines = [line for line in feed.events(g[1].client(), after=after) if "table" in line]
+    assert {(line["op"], line.get("moved")) for line in lines} == {("insert", True), ("update", None)}
+    assert {line["partition"] for line in feed.changes(g[2].client(), after="oldest")} == {2}
+    g[1].wait(lambda: not has_problem(g[1], "feed_partial"), 30, "the problem to end")
