@@ -1316,6 +1316,8 @@ components:
           description: The node cannot write to `run/`, where it reports its sinks, partitions and certificates.
         sinks: {type: array, items: {type: object}, description: The master's rows of SHOW SINKS.}
         partitions_away: {type: array, items: {type: integer}, description: Partitions that the master cannot reach.}
+        partitions_outdated: {type: array, items: {type: integer}, description: Partitions that have lost writes.}
+        partition_displaced: {type: integer, description: This partition's number if it is not at its recorded address.}
         in_doubt: {type: integer, description: The number of transactions in doubt on the master.}
         move: {type: string}
         archive_error: {type: [string, "null"], description: Why the node cannot write the archive.}

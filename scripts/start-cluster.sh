@@ -304,6 +304,11 @@ wait_until_ready() {
 				answer=$(curl -sS -o /dev/null -m 5 -w '%{http_code}' "${curl_options[@]}" "$scheme://$endpoint/ready" 2>/dev/null) || true
 				[ "$answer" != 200 ] || return 0
 				leave_if_status 1 'this host has no node'
+				if curl -s -m 5 "${curl_options[@]}" "$scheme://$endpoint/ready" |
+					grep -o 'partition [0-9]* has outdated data[^"]*' >&2; then
+					start_partitions # the remedies need them
+					exit 1
+				fi
 			else
 				leave_if_status 0 'this host is on standby'
 				# No error: the other hosts may be started after this one.

@@ -298,8 +298,8 @@ static void check_group(struct pass *p, const struct json *master)
 		report(p, "partition_away", "partition %" PRId64 " does not answer, so requests that need it fail",
 		       json_as_int(v));
 	for (const struct json *v = json_first(json_get(master, "partitions_outdated")); v != NULL; v = json_next(v))
-		report(p, "partition_outdated", "partition %" PRId64 " is an old copy that lacks writes, so it serves nothing",
-		       json_as_int(v));
+		report(p, "partition_outdated",
+		       "partition %" PRId64 " is an old copy that lacks writes, so it serves nothing", json_as_int(v));
 	if (json_get(master, "partition_displaced") != NULL)
 		report(p, "partition_displaced",
 		       "partition %" PRId64 " is not at its recorded address, so it sends nothing to the others",

@@ -45,7 +45,8 @@
 	CATALOG_TABLES_SQL                                                                                             \
 	"INSERT INTO _grizzly_group(version, self, clock, owners) "                                                    \
 	"VALUES (1, 1, 0, CAST(replace(hex(zeroblob(2048)), '0', char(1)) AS BLOB));"                                  \
-	"INSERT INTO _grizzly_partitions(number, addresses, cluster_id) VALUES (1, '', zeroblob(16));" CATALOG_ADDITIONS_SQL
+	"INSERT INTO _grizzly_partitions(number, addresses, cluster_id) VALUES (1, '', "                               \
+	"zeroblob(16));" CATALOG_ADDITIONS_SQL
 
 #define CATALOG_CLUSTER_ID_SIZE 16
 

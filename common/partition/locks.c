@@ -13,7 +13,21 @@
 #define HOLDER "SELECT t.time_us, t.id, router, decider, began_us, prepared FROM main._grizzly_transactions t"
 
 enum which {
-	ALL_HOLDERS, HOLDER_OF, FACTS, BODY, RESULTS, KEYS, LOCK, UNLOCK, HOLD, DROP, END, STAMP, CLOCK, MARK, PRUNE,
+	ALL_HOLDERS,
+	HOLDER_OF,
+	FACTS,
+	BODY,
+	RESULTS,
+	KEYS,
+	LOCK,
+	UNLOCK,
+	HOLD,
+	DROP,
+	END,
+	STAMP,
+	CLOCK,
+	MARK,
+	PRUNE,
 	COUNT
 };
 

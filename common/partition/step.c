@@ -192,7 +192,8 @@ void step_encode(struct buf *out, const struct step *step)
 	for (size_t i = 0; i < step->statement_count; i++)
 		put_statement(out, &step->statements[i], i > 0 ? &step->statements[i - 1].statement : NULL);
 	if (has_marks) {
-		struct query_param marks = {.value = {QUERY_BLOB, .data = {(const char *)step->marks.p, step->marks.left}}};
+		struct query_param marks = {
+		    .value = {QUERY_BLOB, .data = {(const char *)step->marks.p, step->marks.left}}};
 
 		put_statement(out, &(struct step_statement){{"", 0, &marks, 1}, .is_trusted = true}, NULL);
 	}

@@ -114,7 +114,13 @@ static void start_backup(struct node_env *env, struct http_request *req, bool is
 
 static void on_backup(void *arg, struct http_request *req)
 {
-	start_backup(arg, req, false);
+	const struct node_env *env = arg;
+	struct query_error error;
+
+	if (fence_check(env->frontend, &error) == QUERY_REMOTE_ERROR)
+		http_reply_error(req, &error);
+	else
+		start_backup(arg, req, false);
 }
 
 static void on_current(void *arg, struct http_request *req)

@@ -111,7 +111,8 @@ static enum query_code run_round(struct mover *m, const struct catalog *catalog,
 	r->catalog = catalog;
 	r->to = to;
 	r->step = *step;
-	r->deadline_ms = clock_mono_ms() + (step->kind == STEP_KIND_INTAKE || step->kind == STEP_KIND_FEED ? WRITE_MS : DESCRIBE_MS);
+	r->deadline_ms =
+	    clock_mono_ms() + (step->kind == STEP_KIND_INTAKE || step->kind == STEP_KIND_FEED ? WRITE_MS : DESCRIBE_MS);
 	r->done = on_round;
 	if (call_worker(m, start_round) != QUERY_OK || (failed = round_failed(r)) == 0)
 		return m->worker == NULL ? m->error.code : QUERY_OK;

@@ -24,10 +24,10 @@ struct mover {
 
 	struct query_conn *conn; /* reads this node's database; NULL while the mover is idle */
 	struct query_error error;
-	uint64_t term, seq;    /* the id of the last step `intake` */
-	uint64_t paced_lsn;    /* the visible LSN at the last pause */
-	bool has_statement;    /* a statement is being executed */
-	struct admin_job *job; /* its job, until that is answered */
+	uint64_t term, seq;              /* the id of the last step `intake` */
+	uint64_t paced_lsn;              /* the visible LSN at the last pause */
+	bool has_statement;              /* a statement is being executed */
+	struct admin_job *job;           /* its job, until that is answered */
 	char *named[PARTITIONS_MAX + 1]; /* relocate.c: the addresses so far, for sqlite3_free() */
 
 	/* The operation that the thread waits for. */

@@ -21,11 +21,11 @@
 #include "partition/router/round.h"
 #include "partition/transaction/transaction.h"
 
-#define TICK_MS      25
-#define OLD_MS       100  /* the router is asked about a transaction of this age */
-#define STEP_MS      5000
-#define DROP_MS      1000
-#define OUTCOME_US   ((uint64_t)60000000)
+#define TICK_MS    25
+#define OLD_MS     100 /* the router is asked about a transaction of this age */
+#define STEP_MS    5000
+#define DROP_MS    1000
+#define OUTCOME_US ((uint64_t)60000000)
 
 /* Thousands of abandoned transactions must not keep the worker busy. */
 #define SCANNED_PER_MS      20

@@ -55,6 +55,9 @@ def an_old_disk_serves_nothing(ctx):
     g, one, two = start(ctx, replicas=1)
     old = stop_and_copy(ctx, g, 2)
     g[2].start()
+    g.ok(ADD % (0, one) + ADD % (0, two))
+    g[2].kill(g[2].master())
+    g[2].wait(lambda: g.query(SUM).ok, 30, "the next master")
     g.ok(ADD % (-50, one) + ADD % (50, two))
     g[2].stop()
     copy_files(old, g[2])
@@ -64,9 +67,10 @@ def an_old_disk_serves_nothing(ctx):
         for sql in READ % two, SUM, ADD % (1, two), ADD % (-1, one) + ADD % (1, two):
             wait_refused(c, "partition 2 has outdated data", sql)
         c.wait(lambda: [row[2] for row in c.ok("SHOW PARTITIONS")["rows"]] == ["up", "outdated"], 30, "the states")
+    g[2].wait_all_up()
     for node in "node1", "node2":
         wait_refused(g[2], "outdated", READ % two, node=node, consistency="stale")
-        for path in "/ready", "/changes?follow=0", "/dump":
+        for path in "/ready", "/changes?follow=0", "/dump", "/backup":
             answer = g[2].client(node).request("GET", path)
             assert answer.http >= 500 and "outdated" in str(answer), answer
     assert g.query(READ % one).value == 50
@@ -82,7 +86,7 @@ def an_old_disk_cannot_catch_up_by_writing(ctx):
     old = stop_and_copy(ctx, g, 1)
     g[1].start()
     lsn = g.ok(ADD % (1, one))["lsn"]
-    g[2].wait(lambda: g[2].ok("SELECT 1 FROM _grizzly_marks WHERE number = 1 AND lsn >= ?", [lsn])["rows"], 30, "a mark")
+    g[2].wait(lambda: g[2].ok("SELECT 1 FROM _grizzly_marks WHERE number = 1 AND lsn >= %d" % lsn)["rows"], 30, "marks")
     g[2].stop()
     g[1].stop()
     copy_files(old, g[1])
@@ -115,8 +119,8 @@ def a_copy_does_not_reach_the_original(ctx):
     first.ok(ADD % (1, one))
     first.ok(alter(1, first))
     check_apart()
-    assert "original runs" in str(first.query(alter(2, g[2])))
-    first.ok(alter(2, second))
+    first.query(alter(2, g[2])).must_fail(403, "FORBIDDEN")
+    first.wait(lambda: first.query(alter(2, second)).ok, 30, "the last address")
     for node in "node1", "node2":
         for c, key in (first, two), (second, one):
             c.wait(lambda: c.query(SUM, node=node).http == 200, 30, "the new addresses")
