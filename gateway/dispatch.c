@@ -89,6 +89,11 @@ static void add_group(struct route_facts *f, const struct front_request *req)
 	f->lacks_catalog = (catalog != NULL ? catalog->version : 0) < req->sender_version;
 	if (catalog == NULL)
 		return;
+	/* Only a master knows which partitions are up. A request from another partition has been placed already. */
+	if (req->worker->frontend->options.config->query.spread_keys)
+		req->query->id_partition = f->is_master && req->sender_version == 0
+					       ? ship_pick_partition(req->worker->frontend, catalog, req->started_us)
+					       : catalog->self;
 	f->place = ROWS_UNPLANNED;
 	if (f->min_lsn != 0 && http_is_subrequest(req->http)) /* barrier.c waits for an LSN of this partition. */
 		return;

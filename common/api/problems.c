@@ -64,6 +64,8 @@ static const struct kind kinds[] = {
     {"partition_displaced", CRITICAL,
      "Copy a group with `restore`, or run `ALTER PARTITION n ADDRESS` here for every partition."},
     {"transactions_in_doubt", WARNING, "Bring back the partition that decides them."},
+    {"table_unpartitioned", WARNING,
+     "Rebuild it with `PARTITION BY` or `COPY TO ALL PARTITIONS`, or accept it with `ALTER TABLE t PARTITION BY NONE`."},
     {"move_paused", WARNING, "Fix the cause of the error. The move continues by itself."},
 };
 
@@ -304,6 +306,9 @@ static void check_group(struct pass *p, const struct json *master)
 		report(p, "partition_displaced",
 		       "partition %" PRId64 " is not at its recorded address, so it sends nothing to the others",
 		       json_get_int(master, "partition_displaced"));
+	if (!is(master, "unpartitioned", ""))
+		report(p, "table_unpartitioned", "a migration has made tables ordinary, with all rows in partition 1: %s",
+		       text_of(master, "unpartitioned"));
 	if (json_get_int(master, "in_doubt") > 0)
 		report(p, "transactions_in_doubt", "transactions in doubt keep their keys locked: %" PRId64,
 		       json_get_int(master, "in_doubt"));

@@ -428,6 +428,16 @@ void remote_access_partition_answered(struct remote_access *a, const struct part
 	pthread_mutex_unlock(&a->known->mutex);
 }
 
+bool remote_access_partition_fails(struct remote_access *a, unsigned partition)
+{
+	bool fails;
+
+	pthread_mutex_lock(&a->known->mutex);
+	fails = partition < a->known->partition_count && a->known->partitions[partition].first_failure_ms != 0;
+	pthread_mutex_unlock(&a->known->mutex);
+	return fails;
+}
+
 bool remote_access_partition_failed(struct remote_access *a, struct partition_tries *tries, uint64_t now_ms)
 {
 	enum { MEMORY_MS = 5 * REMOTE_PATIENCE_MS }; /* after so long, the partition may have been back unnoticed */

@@ -75,6 +75,7 @@ bool remote_access_partition_failed(struct remote_access *a, struct partition_tr
 bool remote_access_partition_refused(struct remote_access *a, struct partition_tries *tries);
 /* Sets this cluster's partition token. It is tried first from now on for the partition `known_to`, unless that is 0. */
 void remote_access_set_partition_token(struct remote_access *a, const char *token, unsigned known_to);
+bool remote_access_partition_fails(struct remote_access *a, unsigned partition); /* whether the last try has failed */
 
 /* Fills *tls, how to ask address: member, or an address of this cluster or of one of its partitions, as its members ask
  * each other; one that remote.nodes names as that says; any other without TLS. For http_client_options.tls_of. Any

@@ -158,6 +158,7 @@ struct cluster_config {
 		unsigned streams_max;
 		unsigned transaction_connections;
 		bool reserve_rowids;
+		bool spread_keys;
 	} query;
 	struct {
 		struct config_extensions extensions;

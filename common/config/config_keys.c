@@ -165,6 +165,9 @@ const struct config_key config_keys[] = {
     {"query", "reserve_rowids", 0, FLAG(query.reserve_rowids, false),
      "Takes generated keys from a counter on the master, so that concurrent transactions do not conflict over them. "
      "The keys then have gaps, and may not ascend in commit order."},
+    {"query", "spread_keys", 0, FLAG(query.spread_keys, true),
+     "Spreads rows with a generated partition key over the partitions that are up. With false, they stay in the "
+     "partition that receives the request, which saves a hop if clients use all endpoints."},
     {"sql", "extensions", 0, OTHER(config_extension_files, sql.extensions),
      "The SQLite extensions that every node loads, such as `[\"mod_spatialite\", \"lib/vec0.so\"]`. Paths are "
      "relative to the data directory, and a bare name is also searched for in the system's libraries. A node does "

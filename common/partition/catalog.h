@@ -27,7 +27,7 @@
 #define CATALOG_FORMAT 1
 
 /* The tables that release 0.3.0 lacks and ignores. A master adds them to an older catalog; the SQL is idempotent. */
-#define CATALOG_ADDITIONS_SQL MARKS_TABLES_SQL
+#define CATALOG_ADDITIONS_SQL MARKS_TABLES_SQL FORMER_TABLES_SQL
 
 /* owners has the number of a partition for each bucket. addresses is "host:port,host:port…". kind is 'partitioned' or
  * 'copied'; ordinary tables have no row. _grizzly_indexes has the CREATE INDEX that this partition has yet to run. */
@@ -47,6 +47,11 @@
 	"VALUES (1, 1, 0, CAST(replace(hex(zeroblob(2048)), '0', char(1)) AS BLOB));"                                  \
 	"INSERT INTO _grizzly_partitions(number, addresses, cluster_id) VALUES (1, '', "                               \
 	"zeroblob(16));" CATALOG_ADDITIONS_SQL
+
+/* The names that tables of the catalog have had. is_refilled: a RENAME or an INSERT … SELECT has made a successor. */
+#define FORMER_TABLES "_grizzly_former_tables"
+#define FORMER_TABLES_SQL                                                                                              \
+	"CREATE TABLE IF NOT EXISTS " FORMER_TABLES "(name TEXT PRIMARY KEY COLLATE NOCASE, is_refilled) WITHOUT ROWID;"
 
 #define CATALOG_CLUSTER_ID_SIZE 16
 

@@ -13,6 +13,9 @@
 
 #define BOOKMARK_TABLE "grizzly_import" /* shell/import/load/bookmark.h; it is not copied */
 
+/* With this alias for its table, an INSERT may choose generated ids. It then locks all partitions to check them. */
+#define IMPORT_ALIAS "grizzly_import"
+
 /* The ALTER that a row of _grizzly_tables stands for. Its parser takes keywords as names. */
 #define COPY_NAME(name)                                                                                                \
 	"iif(" name " GLOB '[A-Za-z]*' AND " name " NOT GLOB '*[^A-Za-z0-9_]*', " name ", printf('\"%w\"', " name "))"

@@ -22,6 +22,8 @@ const char *partition_alter_parse(struct partition_alter *out, const char *sql, 
 		a.is_valid = sql_take(&l, "TO ALL PARTITIONS");
 	} else if (!sql_take(&l, "PARTITION")) {
 		return NULL;
+	} else if (sql_take_keyword(&l, "BY NONE")) {
+		a.is_valid = a.is_none = true;
 	} else if (sql_take(&l, "BY") && sql_take_mark(&l, '(')) {
 		a.key = sql_token_take(&l);
 		a.is_valid = sql_token_is_name(&a.key) && sql_take_mark(&l, ')');

@@ -7,6 +7,7 @@
 struct partition_alter {
 	struct sql_token schema, table, key; /* of kind SQL_TOKEN_END if the statement has none */
 	bool copies;
+	bool is_none;  /* PARTITION BY NONE */
 	bool is_valid; /* otherwise it only begins like one of the two */
 };
 

@@ -15,6 +15,7 @@
 
 #define RETRY_MS       10 /* before a partition is asked again */
 #define CANCEL_LOOK_US 20000
+#define IN_ORDER_MS    20000 /* a node gives up on a reader that takes nothing for 30 s */
 #define PIECE_BYTES    ((size_t)64 << 10)
 
 /* The request to one node. */
@@ -40,6 +41,7 @@ struct remote_ask {
 	struct buf statements;
 	size_t count, under_way; /* of sources */
 	size_t current;          /* the only source whose reader may have bytes left to read */
+	uint64_t started_ms;
 	uint8_t piece[PIECE_BYTES];
 	struct source sources[];
 };
@@ -318,6 +320,7 @@ static struct remote_ask *create_ask(struct remote_asker *a, size_t count, const
 	ask->asker = a;
 	ask->taker = taker;
 	ask->count = count;
+	ask->started_ms = clock_coarse_ms();
 	buf_put(&ask->statements, statements, len);
 	return ask;
 }
@@ -548,12 +551,16 @@ static int take_others(const struct remote_ask *waited_for)
 	return taken;
 }
 
-/* Takes what has come for one source, which becomes the current one. The sources take turns, so that none is left
- * waiting until its node gives up. False: nothing has come. */
+/* Takes what has come for one source, which becomes the current one. False: nothing has come.
+ *
+ * The sources are read one after the other, so that rows have a fixed order. All routers use the same order, so they
+ * cannot deadlock over the partitions' threads. In a long read the sources take turns, or those that wait would give up. */
 static bool take_any(struct remote_ask *ask, enum query_code *code, struct query_error *error)
 {
-	for (size_t i = 1; i <= ask->count; i++) {
-		size_t at = (ask->current + i) % ask->count;
+	const bool is_in_order = clock_coarse_ms() < ask->started_ms + IN_ORDER_MS;
+
+	for (size_t i = 0; i < ask->count; i++) {
+		size_t at = (ask->current + i + !is_in_order) % ask->count;
 		struct source *s = &ask->sources[at];
 
 		if (s->under_way &&
@@ -561,6 +568,8 @@ static bool take_any(struct remote_ask *ask, enum query_code *code, struct query
 			ask->current = at;
 			return true;
 		}
+		if (s->under_way && is_in_order)
+			break;
 	}
 	return false;
 }

@@ -10,6 +10,7 @@
 #include "common/auth/tls.h"
 #include "common/base/log.h"
 #include "common/file/textfile.h"
+#include "common/sql/cursor.h"
 #include "node/backup/backup.h"
 #include "node/env.h"
 #include "node/roles.h"
@@ -37,6 +38,22 @@ static void add_partitions(struct json *to, const char *name, struct partition_s
 			json_add_int(numbers, NULL, p);
 		json_add(to, name, numbers);
 	}
+}
+
+static void add_unpartitioned(struct json *to, sqlite3 *db, struct errmsg *em)
+{
+	int rc = SQLITE_OK;
+	char *names = NULL;
+
+	if (sql_query_int(db, &rc, "SELECT 1 FROM sqlite_schema WHERE name = '" FORMER_TABLES "'"))
+		names = sql_query_text(db, &rc,
+				       "SELECT substr(group_concat(name, ', '), 1, 200) FROM " FORMER_TABLES
+				       " WHERE is_refilled AND name NOT IN (SELECT name FROM _grizzly_tables)");
+	if (names != NULL)
+		json_add_string(to, "unpartitioned", names);
+	if (rc != SQLITE_OK)
+		errmsg_set(em, DB_IO, "cannot read the catalog: %s", sqlite3_errstr(rc));
+	sqlite3_free(names);
 }
 
 static void add_group(struct json *to, struct frontend *frontend)
@@ -89,6 +106,8 @@ static char *gather(struct facts *f, struct errmsg *em)
 	roles_get_view(env->roles, &view);
 	if (view.role == WIRE_ROLE_MASTER && view.ready) {
 		add_sinks(facts, f, em);
+		if (f->db != NULL)
+			add_unpartitioned(facts, f->db, em);
 		add_group(facts, env->frontend);
 	} else {
 		sqlite3_close(f->db);

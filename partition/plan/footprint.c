@@ -118,6 +118,16 @@ static bool keeps_key(const struct footprint *f, struct sql_lexer value)
 	       sql_take_name(&value, f->table->key) && clause_is_empty(value);
 }
 
+/* group_rows.c refuses a change of the key when it happens. But older versions of SQLite hide the key from it if
+ * virtual columns have shifted the key to the position of the id. */
+static bool is_key_checked(const struct catalog_table *t, sqlite3 *db)
+{
+	return t->id_cid < 0 || t->key_cid <= t->id_cid ||
+	       sql_query_int(db, NULL,
+			     "SELECT count(*) <> %d FROM pragma_table_xinfo(%Q, 'main') WHERE hidden <> 2 AND cid < %d",
+			     t->id_cid, t->name, t->key_cid);
+}
+
 static enum query_code check_assignments(const struct footprint *f, sqlite3 *db, struct sql_lexer list,
 					 struct query_error *error)
 {
@@ -131,6 +141,8 @@ static enum query_code check_assignments(const struct footprint *f, sqlite3 *db,
 
 			if (means_rowid && t->id == NULL)
 				return refuse_rowid(error);
+			if (!f->is_trigger && (!is_key || is_key_checked(t, db)))
+				continue;
 			if (is_key ? !keeps_key(f, value)
 				   : means_rowid || (t->id != NULL && sql_token_is_named(&name, t->id)))
 				return query_error_set(
@@ -247,6 +259,7 @@ enum query_code footprint_read(struct footprint *f, sqlite3 *db, enum probe_text
 	sqlite3_free(f->target);
 	f->target = NULL;
 	f->table = NULL;
+	f->is_trigger = mode == PROBE_TEXT_TRIGGER;
 	if (!make_text(f, mode, sql, len, stmt))
 		return out_of_memory(error);
 	if (!f->is_write)

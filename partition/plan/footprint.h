@@ -25,7 +25,9 @@ struct footprint {
 	int key_position, id_position;     /* in the rows of an INSERT into a partitioned table */
 	const struct probe_result *scans;  /* those of an UPDATE or DELETE include its target's */
 
-	struct buf select; /* private */
+	/* Private. */
+	struct buf select;
+	bool is_trigger;
 };
 
 /* sql is a SELECT, INSERT, UPDATE or DELETE; the other arguments are those of probe_text_make(). db has the schema. The

@@ -25,6 +25,7 @@ void statement_plan_free(struct statement_plan *plan)
 		return;
 	claim_fini(&plan->claim);
 	free(plan->with_id);
+	sqlite3_free(plan->rebuilds);
 	free(o->params);
 	buf_fini(&o->owned);
 	sqlite3_free(o->target);
@@ -145,7 +146,7 @@ static enum query_code recall(struct owned_plan *o, const struct known_plan *kno
 }
 
 static enum query_code plan_rows(struct planner *p, struct owned_plan *o, const struct statement *s,
-				 const char *request_id, struct query_error *error)
+				 const struct plan_walk *walk, struct query_error *error)
 {
 	struct footprint *f = &p->footprint;
 	const struct catalog_table *table;
@@ -162,7 +163,7 @@ static enum query_code plan_rows(struct planner *p, struct owned_plan *o, const 
 	/* A function of an extension may use that extension's own tables. */
 	o->plan.claim.ordinary = s->calls_extension && f->table == NULL && !f->scans->reads_partitioned;
 	table = f->table;
-	if (plan_keys(p, &o->plan, s->stmt, request_id, error) != QUERY_OK)
+	if (plan_keys(p, &o->plan, s->stmt, walk, error) != QUERY_OK)
 		return error->code;
 	return o->plan.action == PLAN_EACH && catalog_is_moving(p->catalog) ? keep_to_owners(o, table, error)
 									    : QUERY_OK;
@@ -191,7 +192,7 @@ static void plan_pragma(const struct planner *p, struct statement_plan *plan)
 }
 
 static enum query_code plan_statement(struct planner *p, struct owned_plan *o, const struct statement *s,
-				      const struct query_request *request, struct query_error *error)
+				      const struct plan_walk *walk, struct query_error *error)
 {
 	struct statement_plan *plan = &o->plan;
 	enum query_code code = QUERY_OK;
@@ -208,12 +209,15 @@ static enum query_code plan_statement(struct planner *p, struct owned_plan *o, c
 	else if (sqlite3_stmt_isexplain(s->stmt) != 0)
 		plan->action = PLAN_ANYWHERE;
 	else if (s->dml || plan->kind == SQL_READ || plan->kind == SQL_WITH)
-		code = plan_rows(p, o, s, request->request_id, error);
-	else if (s->has_head && request->role < AUTH_ADMIN)
+		code = plan_rows(p, o, s, walk, error);
+	else if (s->has_head && walk->request->role < AUTH_ADMIN)
 		plan_lookup(plan);
 	else
 		code = plan_ddl(p, plan, s, error);
 	plan->partitions = catalog_partitions_of(p->catalog, &plan->claim);
+	if (code == QUERY_OK && s->has_head && plan->target != NULL && walk->request->role == AUTH_ADMIN &&
+	    !has_temporary(p) && !catalog_is_moving(p->catalog))
+		return plan_rebuild(p, walk, plan, error);
 	return code;
 }
 
@@ -277,7 +281,7 @@ static enum query_code prepare_and_plan(struct planner *p, struct plan_walk *wal
 			error->position = script.error_position + (text == entry ? 0 : (unsigned)(start - entry->sql));
 	} else if ((code = check_place(walk, s, is_last, error)) == QUERY_OK &&
 		   (code = take_params(c, &walk->binder, s, is_last, o, error)) == QUERY_OK) {
-		code = plan_statement(p, o, s, walk->request, error);
+		code = plan_statement(p, o, s, walk, error);
 	}
 	script_walk_end(&script);
 	return code;

@@ -41,6 +41,7 @@ struct statement_plan {
 	/* Of such an INSERT that has one row and lacks only its id: the text with which its one receiver can run it. The
 	 * claim then has the row's key, unless that is the id. Otherwise NULL. */
 	char *with_id;
+	char *rebuilds; /* the table of the catalog that such an INSERT copies in a migration; else NULL */
 };
 
 struct planner;
@@ -71,6 +72,7 @@ struct plan_walk {
 	size_t entry, offset;
 	struct binder binder;
 	unsigned index;
+	unsigned id_partition; /* preferred for generated keys; 0: this one */
 };
 
 /* Plans the next statement; *out is NULL after the last. It fails as the statement would on one cluster when it is

@@ -13,6 +13,7 @@ struct keying {
 	const struct footprint *f;
 	struct statement_plan *plan;
 	sqlite3_stmt *stmt;
+	const struct plan_walk *walk;
 	struct query_error *error; /* its code is QUERY_OK until something fails */
 	size_t value_count;        /* of the values that were taken */
 	struct key_param key;      /* the last of them */
@@ -196,14 +197,15 @@ static void read_rows(struct keying *k, struct new_rows *rows)
 	}
 }
 
-static void offer_with_id(struct keying *k, const struct new_rows *rows, const char *request_id)
+static void offer_with_id(struct keying *k, const struct new_rows *rows)
 {
 	struct statement_plan *plan = k->plan;
 	struct sql_outline original;
 	struct buf text = {0};
 
 	if (rows->keys.count == 0)
-		partition_set_add(&plan->receivers, generated_id_partition(k->p->catalog, request_id));
+		partition_set_add(&plan->receivers,
+				  generated_id_partition(k->p->catalog, k->walk->request->request_id, k->walk->id_partition));
 	if (sql_outline_write(&original, plan->statement.sql, plan->statement.sql_len))
 		write_form_put_with_id(&original, k->f->table, k->f->id_position, &text);
 	plan->with_id = (char *)buf_take(&text, &(size_t){0});
@@ -211,7 +213,7 @@ static void offer_with_id(struct keying *k, const struct new_rows *rows, const c
 	check_memory(k, plan->with_id != NULL && claim_add(&plan->claim, &rows->keys));
 }
 
-static enum plan_action plan_insert(struct keying *k, const char *request_id)
+static enum plan_action plan_insert(struct keying *k)
 {
 	const struct catalog *catalog = k->p->catalog;
 	struct statement_plan *plan = k->plan;
@@ -227,7 +229,7 @@ static enum plan_action plan_insert(struct keying *k, const char *request_id)
 		claim_set_all(&rows.keys);
 	plan->receivers = catalog_partitions_of(catalog, &rows.keys);
 	if (rows.are_known && rows.need_ids && rows.count == 1) {
-		offer_with_id(k, &rows, request_id);
+		offer_with_id(k, &rows);
 	} else if (!rows.need_ids && (rows.are_known || k->f->table->id == NULL) &&
 		   partition_set_count(
 		       partition_set_union(plan->receivers, catalog_partitions_of(catalog, &plan->claim))) == 1) {
@@ -262,7 +264,7 @@ static enum plan_action plan_change(struct keying *k)
 }
 
 /* Every partition has its own sqlite_sequence and statistics, which a dump fills. */
-static enum plan_action plan_write(struct keying *k, const char *request_id)
+static enum plan_action plan_write(struct keying *k)
 {
 	const struct footprint *f = k->f;
 	struct statement_plan *plan = k->plan;
@@ -271,7 +273,7 @@ static enum plan_action plan_write(struct keying *k, const char *request_id)
 	    f->scans->reads_partitioned || (f->scans->reads_ordinary && (!is_sqlites || f->text.has_subquery));
 
 	if (f->table != NULL && f->table->kind == TABLE_PARTITIONED)
-		return f->form.verb == VERB_INSERT ? plan_insert(k, request_id) : plan_change(k);
+		return f->form.verb == VERB_INSERT ? plan_insert(k) : plan_change(k);
 	if (f->table != NULL || is_sqlites)
 		claim_set_all(&plan->claim);
 	else
@@ -281,10 +283,10 @@ static enum plan_action plan_write(struct keying *k, const char *request_id)
 	return (f->table != NULL || is_sqlites) && !reads_others ? PLAN_EVERY : PLAN_REWRITE;
 }
 
-enum query_code plan_keys(struct planner *p, struct statement_plan *plan, sqlite3_stmt *stmt, const char *request_id,
-			  struct query_error *error)
+enum query_code plan_keys(struct planner *p, struct statement_plan *plan, sqlite3_stmt *stmt,
+			  const struct plan_walk *walk, struct query_error *error)
 {
-	struct keying k = {p, &p->footprint, plan, stmt, .error = error};
+	struct keying k = {p, &p->footprint, plan, stmt, walk, .error = error};
 	unsigned count;
 
 	error->code = QUERY_OK;
@@ -294,7 +296,7 @@ enum query_code plan_keys(struct planner *p, struct statement_plan *plan, sqlite
 	count = count_partitions(&k);
 	plan->action = count == 0 ? PLAN_ANYWHERE : count == 1 ? PLAN_ONE : PLAN_READ;
 	if (k.f->is_write)
-		plan->action = plan_write(&k, request_id);
+		plan->action = plan_write(&k);
 	else if (plan->writes && k.f->scans->reads_partitioned)
 		query_error_set(
 		    error, QUERY_FORBIDDEN,

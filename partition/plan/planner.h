@@ -36,8 +36,12 @@ enum query_code planner_need_probe(struct planner *p, struct query_error *error)
 
 /* plan_keys.c: sets the action, the claim and what else depends on keys, for a SELECT or a write of rows. p->footprint
  * has read the statement, and stmt is that statement prepared. */
-enum query_code plan_keys(struct planner *p, struct statement_plan *plan, sqlite3_stmt *stmt, const char *request_id,
-			  struct query_error *error);
+enum query_code plan_keys(struct planner *p, struct statement_plan *plan, sqlite3_stmt *stmt,
+			  const struct plan_walk *walk, struct query_error *error);
+
+/* plan_rebuild.c: revises the plan of an INSERT … SELECT, which is next in the walk, if it is part of a rebuild. */
+enum query_code plan_rebuild(struct planner *p, const struct plan_walk *walk, struct statement_plan *plan,
+			     struct query_error *error);
 
 /* known_plans.c. Planning must have looked at no value but `key`. */
 void known_plans_add(struct planner *p, const struct statement_plan *plan, struct key_param key);

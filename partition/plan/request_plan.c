@@ -93,7 +93,7 @@ static bool runs_as_it_is(const struct statement_plan *s)
 static enum query_code plan_statements(struct planner *p, const struct query_request *r, struct request_plan *plan,
 				       struct query_error *error)
 {
-	struct plan_walk walk = {.request = r};
+	struct plan_walk walk = {.request = r, .id_partition = r->id_partition};
 	struct partition_set needed = {0};
 	struct statement_plan *s;
 	struct splice texts = {0};
@@ -104,6 +104,8 @@ static enum query_code plan_statements(struct planner *p, const struct query_req
 		return QUERY_OK;
 	while ((code = plan_next(p, &walk, &s, error)) == QUERY_OK && s != NULL) {
 		needed = partition_set_union(needed, partition_set_union(s->partitions, s->receivers));
+		if (r->id_partition != 0 && partition_set_count(needed) == 1)
+			walk.id_partition = partition_set_next(needed, 0);
 		is_whole = is_whole && runs_as_it_is(s) && partition_set_count(needed) <= 1;
 		has_owner = is_whole || (!s->changes_schema && partition_set_count(needed) == 1 &&
 					 !partition_set_has(needed, plan->catalog->self));

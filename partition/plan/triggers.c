@@ -55,22 +55,34 @@ static bool is_rowid(const struct proof *p, const struct sql_token *name)
 		   p->table->name, (int)(name->end - name->start), name->start);
 }
 
-/* An id is unique in the group. So an UPDATE or DELETE of the trigger's table whose WHERE begins with `id = NEW.id`
- * stays on the key. Returns that beginning, or NULL. */
-static const char *find_own_row(const struct proof *p, const char *sql, const char *end)
+/* Takes [table.]rowid, or with of_row NEW.rowid or OLD.rowid. */
+static bool take_rowid(const struct proof *p, struct sql_lexer *l, bool of_row)
 {
-	struct sql_token left, right;
+	struct sql_token table, column;
+
+	if (of_row)
+		return take_row_column(l, &column) && is_rowid(p, &column);
+	column = sql_take_qualified(l, &table);
+	return (table.kind == SQL_TOKEN_END || sql_token_is_named(&table, p->table->name)) && is_rowid(p, &column);
+}
+
+/* An UPDATE or DELETE of the trigger's table whose WHERE begins with `rowid = NEW.rowid` stays on its row. Sets *term
+ * to that comparison. */
+static bool find_own_row(const struct proof *p, const char *sql, const char *end, struct sql_lexer *term)
+{
 	struct sql_outline form;
 	struct sql_lexer l;
+	bool is_reversed;
 
-	if (p->table->id == NULL || !sql_outline_write(&form, sql, (size_t)(end - sql)) ||
-	    !clause_is_empty(form.from) || !sql_token_is_named(&form.name, p->table->name))
-		return NULL;
+	if (!sql_outline_write(&form, sql, (size_t)(end - sql)) || !clause_is_empty(form.from) ||
+	    !sql_token_is_named(&form.name, p->table->name))
+		return false;
 	l = form.where;
-	left = sql_token_take(&l);
-	if (!sql_take_mark(&l, '=') || !take_row_column(&l, &right) || !(clause_is_empty(l) || sql_take(&l, "AND")))
-		return NULL;
-	return is_rowid(p, &left) && is_rowid(p, &right) ? left.start : NULL;
+	is_reversed = sql_comes_next(l, "NEW") || sql_comes_next(l, "OLD");
+	if (!take_rowid(p, &l, is_reversed) || !sql_take_mark(&l, '=') || !take_rowid(p, &l, !is_reversed))
+		return false;
+	*term = (struct sql_lexer){form.where.p, l.p};
+	return clause_is_empty(l) || sql_take(&l, "AND");
 }
 
 /* A table or alias named NEW or OLD would give NEW.x another meaning. An INSERT that scans nothing is safe, and so are
@@ -152,10 +164,11 @@ static enum query_code check_footprint(struct proof *p)
 /* Checks the text from sql to end, with `before` in front of it. */
 static void check_statement(struct proof *p, const char *before, const char *sql, const char *end)
 {
-	const char *own_row = find_own_row(p, sql, end);
-	char *text = own_row == NULL ? sqlite3_mprintf("%s %.*s", before, (int)(end - sql), sql)
-				     : sqlite3_mprintf("%.*s \"%w\" = NEW.\"%w\" AND %.*s", (int)(own_row - sql), sql,
-						       p->table->key, p->table->key, (int)(end - own_row), own_row);
+	struct sql_lexer own;
+	char *text = find_own_row(p, sql, end, &own)
+			 ? sqlite3_mprintf("%.*s \"%w\" = NEW.\"%w\" %.*s", (int)(own.p - sql), sql, p->table->key,
+					   p->table->key, (int)(end - own.end), own.end)
+			 : sqlite3_mprintf("%s %.*s", before, (int)(end - sql), sql);
 
 	if (text == NULL)
 		query_error_set(p->error, QUERY_INTERNAL, "out of memory");

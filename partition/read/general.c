@@ -11,7 +11,7 @@
 #include "common/base/array.h"
 #include "common/query/ddl/listings.h"
 #include "common/sql/literal.h"
-#include "common/sql/outline.h"
+#include "common/sql/table_walk.h"
 #include "federation/rewrite.h"
 #include "partition/plan/parameters.h"
 #include "partition/plan/checks.h"
@@ -59,21 +59,53 @@ struct remote_table *general_add_table(struct remote_query *q, const char *name,
 	return table;
 }
 
-/* The rows in this partition stand for those in each of the others. Without any, the size stays unknown. */
-static enum query_code estimate_rows(struct general *g, struct remote_table *table)
+/* The result is for sqlite3_free(). */
+static char *estimate_sql(const struct remote_schema *schema)
 {
-	struct remote_schema *schema = table->schema;
-	struct sql_cursor q = conn_open_cursor(
-	    g->schema,
+	return sqlite3_mprintf(
 	    "SELECT iif(n < %d, n, max(n, min((SELECT page_count * %d FROM pragma_page_count), "
 	    "iif(%d, (SELECT max(%s) FROM %s), %d)))) FROM (SELECT count(*) AS n FROM (SELECT 1 FROM %s LIMIT %d))",
 	    ROWS_COUNTED, ROWS_PER_PAGE, schema->rowid_name != NULL,
 	    schema->rowid_name != NULL ? schema->rowid_name : "0", schema->source, ROWS_GUESSED, schema->source,
 	    ROWS_COUNTED);
+}
 
-	if (sql_next(&q) && sql_int(&q, 0) > 0)
-		atomic_store(&schema->rows, (uint64_t)sql_int(&q, 0) * partition_set_count(table->partitions));
-	return conn_close_cursor(g->schema, &q, g->error);
+static enum query_code ask_for_count(struct general *g, const char *sql, int64_t *count)
+{
+	enum remote_event event = REMOTE_FAILED;
+	struct remote_ask *ask = NULL;
+	struct buf json = {0};
+
+	remote_put_statement(&json, sql, strlen(sql));
+	if (json.failed)
+		no_memory(g);
+	else if (remote_ask_partitions(&ask, g->q->asker, g->q->group, general_choose(g, 1), (const char *)json.data,
+				       json.len, (struct remote_taker){0}, g->error) == QUERY_OK)
+		while ((event = remote_ask_next(ask, true, g->error, NULL)) <= REMOTE_ROW)
+			if (event == REMOTE_ROW)
+				*count = rows_reader_values(remote_ask_reader(ask))->integer;
+	remote_ask_free(ask);
+	buf_fini(&json);
+	return event == REMOTE_DONE ? QUERY_OK : g->error->code;
+}
+
+/* The rows in one partition stand for those in each of the others. Without any, the size stays unknown. Sizes decide
+ * the order of a join's rows, so for a page all routers use those of the same partition. */
+static enum query_code estimate_rows(struct general *g, struct remote_table *table)
+{
+	const bool asks = g->has_join && g->has_limit && g->q->asker != NULL &&
+			  !partition_set_has(general_choose(g, 1), g->q->group->catalog->self);
+	char *sql = estimate_sql(table->schema);
+	enum query_code code;
+	int64_t count = 0;
+
+	if (sql == NULL)
+		return no_memory(g);
+	code = asks ? ask_for_count(g, sql, &count) : conn_ask(g->schema, sql, NULL, &count, g->error);
+	if (count > 0)
+		atomic_store(&table->schema->rows, (uint64_t)count * partition_set_count(table->partitions));
+	sqlite3_free(sql);
+	return code;
 }
 
 /* Adds the table or table-valued function `name` as `module`, unless it has no columns. */
@@ -329,9 +361,16 @@ static enum query_code put_text(struct general *g, const char *sql, size_t len, 
 
 static enum query_code put_select(struct general *g, const struct query_statement *text, bool is_view, struct buf *out)
 {
+	struct table_walk w = {.lexer = {text->sql, text->sql + text->sql_len}};
 	struct buf pushed = {0};
 	enum query_code code;
 
+	while (table_walk_step(&w)) {
+		g->has_limit |= w.clause == CLAUSE_LIMIT;
+		g->has_join |= w.clause == CLAUSE_FROM && (sql_token_is_word(&w.token, "JOIN") || sql_token_is_mark(&w.token, ','));
+	}
+	pushed.failed = w.outer.failed;
+	buf_fini(&w.outer);
 	subqueries_push_down(&pushed, g, text, is_view);
 	code = pushed.failed ? no_memory(g) : put_text(g, (const char *)pushed.data, pushed.len, text->params, out);
 	buf_fini(&pushed);

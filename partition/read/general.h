@@ -22,7 +22,7 @@ struct general {
 	struct planner *planner;
 	bool keeps_text; /* no subquery is pushed down */
 	bool has_added;  /* a table or a view */
-	bool has_views;
+	bool has_views, has_join, has_limit;
 	struct general_view *views; /* all of the schema, sorted by name */
 	size_t view_count, view_capacity;
 };

@@ -25,6 +25,7 @@ struct group_reader {
 	bool *asks_once;       /* unless NULL, is set before any request to whether each partition gets one at most */
 	struct id_stock **ids; /* only for rewrite_write.h */
 	size_t later_count;    /* likewise: the statements that follow in a stream's batch */
+	unsigned id_partition; /* likewise: preferred for generated keys; 0: this one */
 };
 
 /* As query_read(), for a request whose statements only read. With request->typed, out gets typed rows. If a partition

@@ -382,6 +382,19 @@ void change_put_sql(struct buf *out, const struct catalog *catalog)
 	buf_put(out, ")", sizeof(")"));
 }
 
+/* Extends the SQL of a handover, so that the ids of a key go on ascending at its new owner. */
+static enum query_code put_id_count(struct mover *m, struct buf *sql)
+{
+	int rc = SQLITE_OK;
+	int64_t count = sql_query_int(m->conn->db, &rc, "SELECT ids FROM _grizzly_group");
+
+	sql->len -= !sql->failed; /* its NUL */
+	buf_printf(sql, ";\nUPDATE _grizzly_group SET ids = max(ids, %" PRId64 ")",
+		   count > 0 ? count + GENERATED_IDS_RESERVE : 0);
+	buf_put_u8(sql, '\0');
+	return mover_check(m, rc);
+}
+
 static enum query_code lock_when_ready(struct mover *m, const struct catalog *catalog, struct copy *copy)
 {
 	for (uint64_t wait_ms = LOCK_FIRST_MS;; wait_ms *= 2) {
@@ -415,6 +428,8 @@ enum query_code change_commit(struct mover *m, const struct catalog *catalog, st
 			code = send_under_locks(m, copy, &is_complete);
 		if (code == QUERY_OK && is_complete && next->last_number > catalog->last_number)
 			code = group_feed_extend(m, catalog, partition_set_of(next->last_number));
+		if (code == QUERY_OK && is_complete && copy != NULL && copy->kind == TABLE_PARTITIONED)
+			code = put_id_count(m, &sql);
 		if (code == QUERY_OK && is_complete) {
 			code = mover_unlock(m, catalog, &sql);
 			break;

@@ -14,6 +14,7 @@
 #include "common/query/ddl/schema_edit.h"
 #include "common/query/typed_rows.h"
 #include "common/rows/results.h"
+#include "partition/entry_points.h"
 #include "partition/plan/probe_text.h"
 #include "partition/snapshot/cut.h"
 #include "partition/transaction/transaction_priv.h"
@@ -94,6 +95,7 @@ static uint64_t only_key(const struct partition_claim *claim)
 struct source {
 	struct group_txn *t;
 	size_t at;       /* its entry, which sees the entries before it */
+	size_t alters;   /* the ALTERs that it has added behind its entry, which it sees too */
 	bool is_replay;  /* only the hash is wanted */
 	bool is_private; /* it reads on the transaction's private connections */
 	uint64_t hash;
@@ -120,7 +122,7 @@ static void put_step(void *arg, unsigned partition, struct buf *out)
 		step.connection = t->in[partition].connection;
 		step.position = t->in[partition].position;
 	}
-	if (txn_fill_step(t, partition, step.kind == STEP_KIND_OPEN ? source->at : 0, &step))
+	if (txn_fill_step(t, partition, step.kind == STEP_KIND_OPEN ? source->at + 1 + source->alters : 0, &step))
 		step_encode(out, &step);
 	else
 		out->failed = true;
@@ -131,6 +133,8 @@ static bool emit(void *arg, unsigned partition, const struct step_statement *s, 
 {
 	struct source *source = arg;
 	struct group_txn *t = source->t;
+	const char *sql = s->statement.sql;
+	const bool is_first = partition == partition_set_next(t->catalog->members, 0);
 	const struct log_entry *origin;
 	struct log_entry *e;
 
@@ -152,8 +156,13 @@ static bool emit(void *arg, unsigned partition, const struct step_statement *s, 
 				       .changes = origin->s.changes,
 				       .total_changes = origin->s.total_changes};
 	/* One partition's result stands for all, also in the counters. */
-	if (s->is_everywhere && partition != partition_set_next(t->catalog->members, 0))
+	if (s->is_everywhere && !is_first)
 		e->s.wants_result = false;
+	if (s->is_everywhere && sql_kind_of(sql, sql + s->statement.sql_len) == SQL_ALTER) { /* in a rebuild */
+		e->needs_fork = is_first;
+		t->has_ddl = t->op.on_writers = true;
+		source->alters++;
+	}
 	e->key = only_key(claim);
 	txn_assign(e, partition);
 	return true;
@@ -208,6 +217,10 @@ static enum query_code run_source(struct source *source, struct planner *planner
 	struct counters *counters = &planner_conn(planner)->counters;
 	enum query_code code;
 
+	if (plan->action == PLAN_REWRITE && t->frontend->options.config->query.spread_keys)
+		reader.id_partition = partition_set_count(t->parts) > 0
+					  ? txn_any_partition(t)
+					  : ship_pick_partition(t->frontend, t->catalog, txn_random(t));
 	if (t->op.kind == TXN_OP_EXECUTE)
 		reader.later_count = t->op.call->batch.statement_count - t->op.walk.index;
 	if (partition_set_count(reader.partitions) == 0)
@@ -311,6 +324,7 @@ static enum query_code add_source(struct source *source, struct planner *planner
 		txn_cut(t, source->at + 1);
 		t->locked = (struct partition_set){0}; /* so that the next round restores the connections */
 		source->is_private = false;
+		source->alters = 0;
 	}
 	return run_source(source, planner, plan);
 }

@@ -189,7 +189,7 @@ void txn_decide(struct group_txn *t)
 	txn_move(t, ROUTER_COMMITTING);
 	txn_release_connections(t, t->op.call->worker);
 	if (decider == 0)
-		decider = request_id_of(t) != NULL ? generated_id_partition(t->catalog, request_id_of(t))
+		decider = request_id_of(t) != NULL ? generated_id_partition(t->catalog, request_id_of(t), 0)
 						   : txn_any_partition(t);
 	txn_pending(t, decider);
 	partition_set_add(&t->parts, decider);

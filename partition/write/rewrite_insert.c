@@ -8,6 +8,7 @@
 
 #include "common/query/conn.h"
 #include "common/query/typed_rows.h"
+#include "common/sql/copy_steps.h"
 #include "common/sql/literal.h"
 #include "federation/remote/ask.h"
 
@@ -22,9 +23,14 @@
 	"EXISTS (SELECT 1 FROM pragma_foreign_key_list(?1, 'main') WHERE \"table\" = ?1 COLLATE NOCASE) "              \
 	"FROM pragma_table_xinfo(?1, 'main') WHERE cid = ?2"
 
+#define ID_IS_CHOSEN                                                                                                   \
+	"%s.%s is not the partition key, so only generated values are unique: omit the column, or partition the "      \
+	"table by it"
+
 struct insert {
 	struct buf key_default; /* an expression; empty: the key has none */
 	bool key_is_not_null, has_own_parents;
+	bool needs_rows; /* each chosen id must be that of an existing row with the same key */
 	size_t id_counts[PARTITIONS_MAX + 1];
 	unsigned generator; /* of ids that are keys */
 	int64_t largest_id; /* that the client has chosen, below GENERATED_IDS_JUMP_MAX */
@@ -120,6 +126,8 @@ static bool evaluate_defaults(struct rewrite *r, const struct insert *in)
 static bool note_chosen_id(struct rewrite *r, struct insert *in, const struct query_value *id)
 {
 	double number = id->type == QUERY_INTEGER ? (double)id->integer : id->type == QUERY_REAL ? id->real : 0;
+	const bool may_conflict =
+	    r->plan->rebuilds == NULL && (may_skip(&r->form) || r->form.conflict == WRITE_OR_REPLACE);
 	char text[64];
 
 	if (id->type == QUERY_TEXT && id->data.len < sizeof(text)) {
@@ -130,11 +138,21 @@ static bool note_chosen_id(struct rewrite *r, struct insert *in, const struct qu
 		in->largest_id = (int64_t)number;
 	if (id_is_key(r) || r->conn->scope.switched[SWITCH_IGNORE_CHECKS]) /* a dump sets it */
 		return true;
-	query_error_set(r->error, QUERY_FORBIDDEN,
-			"%s.%s is not the partition key, so only generated values are unique: omit the column, or "
-			"partition the table by it",
-			r->table->name, r->table->id);
+	r->imports_ids = sql_token_is_named(&r->form.alias, IMPORT_ALIAS) ||
+			 (r->role == AUTH_ADMIN && r->has_asked && r->form.selects && !may_conflict);
+	in->needs_rows = !r->imports_ids;
+	if (in->needs_rows)
+		in->largest_id = 0;
+	if (r->imports_ids || may_conflict)
+		return true;
+	query_error_set(r->error, QUERY_FORBIDDEN, ID_IS_CHOSEN, r->table->name, r->table->id);
 	return false;
+}
+
+static struct query_value key_of(const struct rewrite *r, const struct selected_row *row)
+{
+	return row->default_key != NULL ? selection_value(&r->defaults, row->default_key, 0)
+					: selection_value(&r->selected, row->values, r->key);
 }
 
 static bool place_rows(struct rewrite *r, struct insert *in)
@@ -142,8 +160,7 @@ static bool place_rows(struct rewrite *r, struct insert *in)
 	for (size_t i = 0; i < r->selected.count; i++) {
 		struct selected_row *row = &r->selected.rows[i];
 		struct query_value id = selection_value(&r->selected, row->values, r->id);
-		struct query_value key = row->default_key != NULL ? selection_value(&r->defaults, row->default_key, 0)
-								  : selection_value(&r->selected, row->values, r->key);
+		struct query_value key = key_of(r, row);
 
 		row->needs_id = r->table->id != NULL && id.type == QUERY_NULL;
 		if ((id.type != QUERY_NULL && !note_chosen_id(r, in, &id)) || !rewrite_place(r, row, &key))
@@ -261,43 +278,88 @@ static bool skip_chosen_ids(struct rewrite *r, const struct insert *in)
 
 		draft_put_param(&pass, "SELECT " GENERATED_ID_FUNCTION "(NULL, ?)",
 				(struct query_value){.type = QUERY_INTEGER, .integer = in->largest_id});
-		ok = rewrite_emit_silent(r, p, &pass, &(struct partition_claim){0});
+		ok = rewrite_emit_silent(r, p, &pass, &(struct partition_claim){.all = r->imports_ids});
 	}
 	return ok;
 }
 
-/* Ids that are keys are not locked yet, so a client may choose one of them before the INSERT runs. This statement
- * precedes it under the same locks, and makes the router begin again in that case. */
-static bool guard_ids(struct rewrite *r, const struct insert *in)
+/* ---- guards: SELECTs that run under the INSERT's locks, and fail if it must not have its ids */
+
+enum guard_kind {
+	GUARD_GENERATED, /* a client has chosen a generated key before it was locked, so the router begins again */
+	GUARD_EXISTING,  /* an upsert would make a new row with a chosen id */
+	GUARD_IMPORTED,  /* the partition has an id that the INSERT gives to another one */
+};
+
+/* The rows of its parameter have the id, and for GUARD_EXISTING the key. The result is for sqlite3_free(). */
+static char *guard_sql(const struct catalog_table *t, enum guard_kind kind)
 {
-	struct partition_claim claim = {0};
+	static const char *const texts[] = {
+	    [GUARD_GENERATED] = "SELECT " GENERATED_ID_TAKEN_FUNCTION "() FROM grizzly_rows(?) r "
+				"CROSS JOIN main.\"%w\" t ON t.\"%w\" = r.c0",
+	    [GUARD_EXISTING] = "WITH bad AS (SELECT 1 FROM grizzly_rows(?) r WHERE NOT EXISTS (SELECT 1 FROM main.\"%w\" t "
+			       "WHERE t.\"%w\" = r.c0 AND t.\"%w\" IS +r.c1)) "
+			       "SELECT " GENERATED_ID_FUNCTION "('', 0, format(%Q, %Q, %Q)) FROM bad",
+	    [GUARD_IMPORTED] = "WITH bad AS (SELECT r.c0 FROM grizzly_rows(?) r CROSS JOIN main.\"%w\" t "
+			       "ON t.\"%w\" = r.c0 WHERE grizzly_owns(t.\"%w\")) SELECT " GENERATED_ID_FUNCTION
+			       "('', 0, 'two rows would have the id ' || c0 || '; ' || format(%Q, %Q, %Q)) FROM bad"};
+
+	return sqlite3_mprintf(texts[kind], t->name, t->id, t->key, ID_IS_CHOSEN, t->name, t->id);
+}
+
+static bool guard_partition(struct rewrite *r, enum guard_kind kind, unsigned partition, const char *sql)
+{
+	struct partition_claim claim = {.all = kind == GUARD_IMPORTED};
 	struct draft guard = {0};
 	struct buf ids = {0};
-	bool ok;
+	size_t count = 0;
+	bool ok = true;
 
-	rewrite_begin_rows(&ids, 1);
+	rewrite_begin_rows(&ids, kind == GUARD_EXISTING ? 2 : 1);
 	for (size_t i = 0; i < r->selected.count; i++) {
 		struct selected_row *row = &r->selected.rows[i];
-		const struct query_value id = {.type = QUERY_INTEGER, .integer = row->id};
+		struct query_value v = {.type = QUERY_INTEGER, .integer = row->id};
 
-		if (!row->needs_id)
+		if (row->needs_id != (kind == GUARD_GENERATED) || (row->partition != partition) != (kind == GUARD_IMPORTED))
 			continue;
-		row->hash = key_hash(&id);
+		if (row->needs_id)
+			row->hash = key_hash(&v);
+		else
+			v = selection_value(&r->selected, row->values, r->id);
 		ids.failed |= !claim_add_key(&claim, row->hash);
 		buf_put_u8(&ids, TYPED_ROWS_ROW);
-		typed_value_put(&ids, &id);
+		typed_value_put(&ids, &v);
+		if (kind == GUARD_EXISTING) {
+			v = key_of(r, row);
+			typed_value_put(&ids, &v);
+		}
+		count++;
 	}
-	rewrite_end_rows(&ids, in->id_counts[in->generator]);
-	draft_put_param(&guard, "SELECT " GENERATED_ID_TAKEN_FUNCTION "() FROM grizzly_rows(?) r CROSS JOIN main.",
-			(struct query_value){.type = QUERY_BLOB, .data = {(char *)ids.data, ids.len}});
-	sql_put_identifier(&guard.sql, r->table->name, strlen(r->table->name));
-	buf_puts(&guard.sql, " t ON r.c0 = t.");
-	sql_put_identifier(&guard.sql, r->table->id, strlen(r->table->id));
-	guard.sql.failed |= ids.failed;
-	ok = rewrite_emit_silent(r, in->generator, &guard, &claim);
+	rewrite_end_rows(&ids, count);
+	if (count > 0) {
+		draft_put_param(&guard, sql, (struct query_value){.type = QUERY_BLOB, .data = {(char *)ids.data, ids.len}});
+		guard.sql.failed |= ids.failed;
+		ok = rewrite_emit_silent(r, partition, &guard, &claim);
+	}
 	claim_fini(&claim);
 	buf_fini(&ids);
 	return ok;
+}
+
+static bool guard_ids(struct rewrite *r, enum guard_kind kind)
+{
+	char *sql = guard_sql(r->table, kind);
+	bool ok = rewrite_check(r, sql != NULL ? SQLITE_OK : SQLITE_NOMEM);
+
+	for (unsigned p = 0; ok && (p = partition_set_next(r->catalog->members, p)) != 0;)
+		ok = guard_partition(r, kind, p, sql);
+	sqlite3_free(sql);
+	return ok;
+}
+
+bool rewrite_check_ids(struct rewrite *r)
+{
+	return guard_ids(r, GUARD_IMPORTED);
 }
 
 /* ---- the statement */
@@ -318,14 +380,13 @@ static void choose_order(struct rewrite *r, const struct insert *in)
 
 static bool complete_rows(struct rewrite *r)
 {
-	struct insert in = {.generator = generated_id_partition(r->catalog, NULL)};
+	struct insert in = {.generator = generated_id_partition(r->catalog, NULL, r->reader->id_partition)};
 	bool ok;
 
-	r->key = r->plan->key_position;
-	r->id = r->plan->id_position;
 	ok = describe_key(r, &in) && evaluate_defaults(r, &in) && place_rows(r, &in) &&
 	     (r->table->id == NULL || assign_ids(r, &in)) &&
-	     (!id_is_key(r) || in.id_counts[in.generator] == 0 || guard_ids(r, &in)) &&
+	     (!id_is_key(r) || in.id_counts[in.generator] == 0 || guard_ids(r, GUARD_GENERATED)) &&
+	     (!in.needs_rows || guard_ids(r, GUARD_EXISTING)) &&
 	     (id_is_key(r) || in.largest_id == 0 || skip_chosen_ids(r, &in));
 	r->keys_are_fixed &= r->defaults.count == 0;
 	choose_order(r, &in);

@@ -1,5 +1,5 @@
 /*
- * rewrite_priv.h - the state of rewrite_write(), for its three files.
+ * rewrite_priv.h - the state of rewrite_write(), for its files.
  *
  * rewrite_insert.c and rewrite_change.c write the SELECT and the partitions' statement. rewrite_write.c reads the rows,
  * and sends each to its partition. Functions that return false have set r->error.
@@ -44,11 +44,13 @@ struct rewrite {
 	struct sql_outline form;
 	struct query_conn *conn; /* has the schema */
 	const struct catalog *catalog;
+	struct catalog *altered;           /* has `table` if a rebuild has just partitioned it; else NULL */
 	char *name;                        /* of the target */
 	const struct catalog_table *table; /* NULL: it is ordinary */
 	struct buf variables;              /* of struct variable, in the order of the text */
 
 	struct selection selected, defaults; /* the second has default values of the key */
+	struct selection present;            /* in a rebuild: a row that the target has already */
 	struct buf packed;   /* for each selected column a uint16_t: how many values it packs (typed_rows.h), or 0 */
 	struct draft write;  /* for the partitions */
 	size_t rows_param;   /* which of its parameters takes the rows */
@@ -56,6 +58,7 @@ struct rewrite {
 	int key, id;         /* their positions; -1: none */
 	size_t ordered_from; /* the results of the rows from here on are merged in the order of the selection */
 	bool keys_are_fixed;
+	bool imports_ids; /* the rows have chosen ids that other partitions must not have */
 	bool has_asked; /* a SELECT has asked a partition */
 };
 
@@ -91,6 +94,11 @@ void rewrite_begin_rows(struct buf *out, size_t width);
 void rewrite_end_rows(struct buf *out, size_t count);
 /* Emits a statement whose result the client does not get, and frees the draft. Partition 0 means all. */
 bool rewrite_emit_silent(struct rewrite *r, unsigned partition, struct draft *d, const struct partition_claim *claim);
+
+/* For plan->rebuilds. *is_local: each partition can run the statement as it is. */
+bool rewrite_rebuild(struct rewrite *r, bool *is_local);
+/* Call it after the rows of an INSERT were sent, if r->imports_ids. */
+bool rewrite_check_ids(struct rewrite *r);
 
 /* Each of these fills r->selected and r->write. */
 bool rewrite_insert(struct rewrite *r);

@@ -482,8 +482,22 @@ static bool rewrite_create(struct rewrite *r)
 	return ok && (r->selected.count == 0 || send_write(r));
 }
 
+static bool send_unchanged(struct rewrite *r)
+{
+	struct step_statement s = {.statement = r->plan->statement, .wants_result = true};
+
+	if (!rewrite_is_partitioned(r))
+		return emit_to(r, 0, &s, NULL);
+	while ((s.piece = partition_set_next(r->catalog->members, s.piece)) != 0)
+		if (!emit_to(r, s.piece, &s, &r->plan->claim))
+			return false;
+	return true;
+}
+
 static bool rewrite(struct rewrite *r)
 {
+	bool is_local = false;
+
 	if (!sql_outline_write(&r->form, r->plan->statement.sql, r->plan->statement.sql_len)) {
 		query_error_set(r->error, QUERY_FORBIDDEN,
 				"this write cannot read tables of other partitions: read them with a SELECT first");
@@ -497,9 +511,17 @@ static bool rewrite(struct rewrite *r)
 	if (r->form.verb == VERB_CREATE_TABLE)
 		return rewrite_create(r);
 	r->table = catalog_find_table(r->catalog, r->name);
+	if (r->form.verb == VERB_INSERT && rewrite_is_partitioned(r)) {
+		r->key = r->plan->key_position;
+		r->id = r->plan->id_position;
+	}
+	if (r->plan->rebuilds != NULL && r->emit != NULL && !rewrite_rebuild(r, &is_local))
+		return false;
+	if (is_local)
+		return send_unchanged(r);
 	r->keys_are_fixed = !rewrite_is_partitioned(r) || r->plan->has_fixed_keys;
 	return (r->form.verb == VERB_INSERT ? rewrite_insert(r) : rewrite_change(r)) &&
-	       (r->emit == NULL || send_write(r));
+	       (r->emit == NULL || send_write(r)) && (!r->imports_ids || rewrite_check_ids(r));
 }
 
 enum query_code rewrite_write(const struct group_reader *reader, const struct statement_plan *plan, enum auth_role role,
@@ -525,6 +547,8 @@ enum query_code rewrite_write(const struct group_reader *reader, const struct st
 	*read_hash = r.has_asked ? r.selected.hash | 1 : 0;
 	selection_fini(&r.selected);
 	selection_fini(&r.defaults);
+	selection_fini(&r.present);
+	catalog_unref(r.altered);
 	draft_fini(&r.write);
 	buf_fini(&r.variables);
 	buf_fini(&r.packed);

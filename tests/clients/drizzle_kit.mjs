@@ -1,11 +1,9 @@
 // drizzle-kit's push, generate and migrate over a changing schema.
 import assert from "node:assert/strict";
-import { spawn } from "node:child_process";
-import { once } from "node:events";
-import { writeFileSync } from "node:fs";
 import { test } from "node:test";
 import { createClient } from "@libsql/client";
 import { authToken, url } from "./cluster.mjs";
+import { runKit } from "./run_kit.mjs";
 
 const db = createClient({ url, authToken });
 const created = "created: integer().notNull().default(sql`(cast(unixepoch('subsecond') * 1000 as integer))`)";
@@ -14,20 +12,13 @@ const versions = [
   `name: text().notNull().default("nobody"), age: integer(), ${created}`,
 ];
 
-// The event loop must keep running, or fetch() would reuse a connection that the server has closed as idle.
 async function kit(columns, ...commands) {
-  writeFileSync("schema.mjs", `
+  await runKit(`
     import { sql } from "drizzle-orm";
     import { index, integer, sqliteTable, text } from "drizzle-orm/sqlite-core";
     export const team = sqliteTable("team", { id: integer().primaryKey() });
     export const person = sqliteTable("person", { id: integer().primaryKey(), team: integer().references(() => team.id), ${columns} },
-                                      (t) => [index("by_age").on(t.age)]);`);
-  const config = { dialect: "turso", schema: "schema.mjs", out: "generated", dbCredentials: { url, authToken } };
-  writeFileSync("drizzle.config.json", JSON.stringify(config));
-  for (const command of commands) {
-    const child = spawn("../node_modules/.bin/drizzle-kit", command.split(" "), { stdio: ["ignore", "inherit", "inherit"] });
-    assert.deepEqual(await once(child, "exit"), [0, null]);
-  }
+                                      (t) => [index("by_age").on(t.age)]);`, ...commands);
 }
 
 for (const commands of [["push --force"], ["generate", "migrate"]]) {

@@ -10,7 +10,7 @@ SELECTED = """
     rowid_names/[cq] streaming/streams_
     retries/ -retries/*receipts -retries/*oldest -retries/*deposed -retries/*forwarded
     dialects/ -dialects/*memory dump_and_load/ openapi/ read_port/ tracing/each_answer http/*_answer_40 http/pipelined
-    clients/ -clients/documented_example_in_java@ applications/work_through
+    clients/ -clients/documented_example_in_java@ -clients/partitioned applications/work_through
     hrana/ -hrana/constraint_errors lost_streams/a_commit lost_streams/batons lost_streams/only reserved_rowids/[aeo]
     transactions/a_deferred transactions/concurrent_inserts transactions/errors transactions/*temporary
     transactions/all_kinds

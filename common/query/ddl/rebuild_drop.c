@@ -106,6 +106,8 @@ static void before_step(struct query_conn *c, const struct statement *s, struct 
 	}
 	if (head.schema == NULL)
 		head.schema = c->scope.temporary && sql_table_exists(c->db, "temp", table) ? "temp" : "main";
+	if (c->group->is_checking && strcmp(head.schema, "main") == 0)
+		group_track_names(c, &head, table, error);
 	if (head.verb != VERB_DROP_TABLE) {
 		rebuild_watch(c, &head, table, sql, error);
 	} else if (strcmp(head.schema, "main") == 0 && sql_table_exists(c->db, "main", table)) {

@@ -2,24 +2,25 @@
 #include "common/query/partition_rules/generated_ids.h"
 
 #include "common/feed/reader.h"
-#include "common/query/partition_rules/group.h"
+#include "common/query/partition_rules/group_priv.h"
 #include "common/query/step.h"
 
 #define IDS_OF_A_COUNT (PARTITIONS_MAX + 1)
 #define COUNTS_MAX     (((int64_t)1 << 53) / IDS_OF_A_COUNT)
-#define STORE_SQL      "UPDATE main._grizzly_group SET ids = ?1 + 1024 WHERE ids < ?1"
+#define STORE_SQL      "UPDATE main._grizzly_group SET ids = ?1 + ?2 WHERE ids < ?1"
 #define BUCKETS_MIN    16 /* a partition with fewer would skip too many ids that it does not own */
 
-unsigned generated_id_partition(const struct catalog *catalog, const char *request_id)
+unsigned generated_id_partition(const struct catalog *catalog, const char *request_id, unsigned preferred)
 {
 	unsigned counts[PARTITIONS_MAX + 1] = {0}, p = 1;
 
 	if (request_id != NULL)
 		return catalog_owner(catalog, key_hash(&(struct query_value){
 						  .type = QUERY_TEXT, .data = {request_id, strlen(request_id)}}));
+	preferred = preferred != 0 ? preferred : catalog->self;
 	for (unsigned bucket = 0; bucket < PARTITION_BUCKETS; bucket++)
-		if (++counts[catalog->owners[bucket]] == BUCKETS_MIN && catalog->owners[bucket] == catalog->self)
-			return catalog->self;
+		if (++counts[catalog->owners[bucket]] == BUCKETS_MIN && catalog->owners[bucket] == preferred)
+			return preferred;
 	while (counts[p] < BUCKETS_MIN)
 		p++;
 	return p;
@@ -33,16 +34,19 @@ static void skip_past(struct generated_ids *ids, int64_t id)
 		ids->next = id / IDS_OF_A_COUNT + 1;
 }
 
-/* A cluster gets a new number, and another stored count, when it is added to a group. */
+/* A cluster gets a new number, and another stored count, when it is added to a group. A move raises the stored count. */
 static int begin_counting(struct query_conn *c, const struct catalog *catalog)
 {
 	struct generated_ids *ids = &c->ids;
 	int rc = SQLITE_OK;
-	int64_t next = ids->self == catalog->self ? ids->next
-						  : sql_query_int(c->db, &rc, "SELECT max(ids, 1) FROM _grizzly_group");
+	bool is_new = ids->self != catalog->self;
+	int64_t stored = is_new || ids->version != catalog->version
+			     ? sql_query_int(c->db, &rc, "SELECT max(ids, 1) FROM _grizzly_group")
+			     : 0;
 
 	if (rc == SQLITE_OK) {
-		ids->next = next;
+		ids->next = is_new || stored > ids->next + GENERATED_IDS_RESERVE ? stored : ids->next;
+		ids->version = catalog->version;
 		ids->self = catalog->self;
 		ids->is_unstored = true;
 	}
@@ -101,6 +105,7 @@ int generated_ids_store(struct query_conn *c)
 		authorizer_enter(&c->authorizer, AUTHORIZER_TRUSTED);
 		q = sql_open_cached(c->db, &c->ids.store, STORE_SQL);
 		sql_bind_int(&q, c->ids.next);
+		sql_bind_int(&q, GENERATED_IDS_RESERVE);
 		sql_run(&q);
 		c->authorizer.phase = AUTHORIZER_STEP;
 	}
@@ -154,6 +159,8 @@ static bool may_generate(const struct query_conn *c, const struct catalog *catal
 
 static enum query_code new_id(struct query_conn *c, const char *name, int64_t above, int64_t *id)
 {
+	const bool may_skip = c->scope.switched[SWITCH_IGNORE_CHECKS] ||
+			      (c->random != NULL && c->group->claim != NULL && c->group->claim->all);
 	const struct catalog_table *t = NULL;
 	const struct catalog *catalog;
 	int rc;
@@ -162,9 +169,10 @@ static enum query_code new_id(struct query_conn *c, const char *name, int64_t ab
 		return c->refusal.code;
 	if (catalog != NULL && name != NULL)
 		t = catalog_find_table(catalog, name);
-	if (catalog == NULL || !c->in_batch ||
-	    !(name == NULL ? c->scope.switched[SWITCH_IGNORE_CHECKS] : may_generate(c, catalog, t)))
+	if (catalog == NULL || !(name == NULL ? may_skip : c->in_batch && may_generate(c, catalog, t)))
 		return refuse(c);
+	if (!c->in_batch) /* the writer repeats the call */
+		return QUERY_OK;
 	if ((rc = begin_counting(c, catalog)) == SQLITE_OK) {
 		skip_past(&c->ids, above);
 		rc = name != NULL ? generate(c, catalog, t, id) : SQLITE_DONE;
@@ -177,10 +185,14 @@ static enum query_code new_id(struct query_conn *c, const char *name, int64_t ab
 
 static void on_id(sqlite3_context *context, int argc, sqlite3_value **argv)
 {
+	struct query_conn *c = sqlite3_user_data(context);
+	const unsigned char *refusal = argc > 2 ? sqlite3_value_text(argv[2]) : NULL;
 	int64_t id = 0;
 
-	if (new_id(sqlite3_user_data(context), argc > 0 ? (const char *)sqlite3_value_text(argv[0]) : NULL,
-		   argc > 1 ? sqlite3_value_int64(argv[1]) : 0, &id) == QUERY_OK)
+	if (argc > 2)
+		query_error_set(&c->refusal, QUERY_FORBIDDEN, "%s", refusal != NULL ? (const char *)refusal : "");
+	if (argc <= 2 && new_id(c, argc > 0 ? (const char *)sqlite3_value_text(argv[0]) : NULL,
+				argc > 1 ? sqlite3_value_int64(argv[1]) : 0, &id) == QUERY_OK)
 		sqlite3_result_int64(context, id);
 	else
 		sqlite3_result_error_code(context, STEP_REFUSED);

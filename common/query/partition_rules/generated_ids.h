@@ -7,7 +7,8 @@
  * thread.
  *
  * grizzly_id(table[, above]) returns a new id, which is larger than `above` if that is below GENERATED_IDS_JUMP_MAX.
- * With NULL for the table, and while a dump's PRAGMA ignore_check_constraints is on, it only makes later ids larger.
+ * With NULL for the table it only makes later ids larger; that needs a lock of the whole partition, or a dump's PRAGMA
+ * ignore_check_constraints. With a third argument it fails with FORBIDDEN and that message.
  * grizzly_id_taken() fails with QUERY_REASON_STALE_CATALOG, so that the router generates other ids.
  */
 #ifndef GRIZZLY_COMMON_QUERY_PARTITION_RULES_GENERATED_IDS_H
@@ -20,12 +21,14 @@
 
 /* The count never jumps past larger ids that clients have chosen, so that one such id cannot exhaust it. */
 #define GENERATED_IDS_JUMP_MAX 4503599627370496 /* 2^52 */
+#define GENERATED_IDS_RESERVE  1024             /* counts that are stored ahead */
 
 struct query_conn;
 
 /* Zero-initialise it. */
 struct generated_ids {
 	unsigned self;      /* the partition's number when the stored count was read; 0: it was not */
+	uint64_t version;   /* the catalog's at that time */
 	int64_t next;       /* the next count */
 	bool is_unstored;   /* the count has risen since the last commit */
 	uint64_t last_key;  /* if is_unstored: the hash of the last id that is a key. No claim could name it */
@@ -42,8 +45,8 @@ int generated_ids_pass_old(struct query_conn *c, const struct catalog *catalog);
 
 void generated_ids_fini(struct generated_ids *ids);
 
-/* The partition that generates ids which are keys. That is this one, if it owns enough buckets. A request with an id
- * (else request_id is NULL) gets the same partition at every endpoint, so that a repeat finds its receipt. */
-unsigned generated_id_partition(const struct catalog *catalog, const char *request_id);
+/* The partition that generates ids which are keys. That is the preferred one (0: this one), if it owns enough buckets.
+ * A request with an id gets the same partition at every endpoint, so that a repeat finds its receipt. */
+unsigned generated_id_partition(const struct catalog *catalog, const char *request_id, unsigned preferred);
 
 #endif

@@ -73,8 +73,10 @@ static void check_rows(struct query_conn *c, const char *table, bool has_key, st
 	sqlite3_free(nulls);
 }
 
-static void store_table(struct query_conn *c, const char *table, const char *key, struct query_error *error)
+void group_store_table(struct query_conn *c, const char *table, const char *key, struct query_error *error)
 {
+	if (key != NULL)
+		check_key(c, table, key, error);
 	if (error->code != QUERY_OK || (!group_has_catalog(c) && group_create(c, error) != QUERY_OK) ||
 	    schema_has(c, error, "SELECT 1 FROM _grizzly_tables WHERE name = %Q AND key IS %Q COLLATE NOCASE", table,
 		       key))
@@ -87,6 +89,18 @@ static void store_table(struct query_conn *c, const char *table, const char *key
 	    key != NULL ? "partitioned" : "copied", table, key);
 	if (error->code == QUERY_OK)
 		schema_renew(c, error); /* for live queries and dumps, which watch the schema's version */
+	group_forget_catalog(c);
+}
+
+static void accept_ordinary(struct query_conn *c, const char *table, struct query_error *error)
+{
+	if (!sql_table_exists(c->db, "main", FORMER_TABLES))
+		return;
+	schema_refuse(c, error,
+		      "SELECT format('\"%%s\" is %%s, and cannot become ordinary; copy its rows into a new table', "
+		      "name, kind) FROM _grizzly_tables WHERE name = %Q",
+		      table);
+	schema_has(c, error, "DELETE FROM " FORMER_TABLES " WHERE name = %Q", table);
 }
 
 enum query_code group_alter(struct query_conn *c, const char *sql, struct query_error *error)
@@ -102,13 +116,14 @@ enum query_code group_alter(struct query_conn *c, const char *sql, struct query_
 				       "ALTER TABLE t COPY TO ALL PARTITIONS");
 	error->code = QUERY_OK;
 	table = sql_token_name(&a.table);
-	key = a.copies ? NULL : sql_token_name(&a.key);
-	if (table == NULL || (key == NULL && !a.copies))
+	key = a.copies || a.is_none ? NULL : sql_token_name(&a.key);
+	if (table == NULL || (key == NULL && !a.copies && !a.is_none))
 		query_error_set(error, QUERY_INTERNAL, "out of memory");
 	check_table(c, &a, table, error);
-	if (!a.copies)
-		check_key(c, table, key, error);
-	store_table(c, table, key, error);
+	if (a.is_none)
+		accept_ordinary(c, table, error);
+	else
+		group_store_table(c, table, key, error);
 	sqlite3_free(table);
 	sqlite3_free(key);
 	counters_set(&c->counters, &counters);

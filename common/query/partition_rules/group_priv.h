@@ -9,6 +9,7 @@
 
 #include "common/feed/table.h"
 #include "common/query/partition_rules/group.h"
+#include "common/sql/outline.h"
 
 #define GROUP_COLLATIONS "('BINARY', 'NOCASE', 'RTRIM')" /* those that key.h allows for */
 
@@ -73,5 +74,15 @@ int group_after_step(struct query_conn *c, const struct statement *s, int rc);
 enum query_code group_follow_ddl(struct query_conn *c, const char *sql, struct query_error *error);
 /* Executes a statement of partition_alter.h. After an error the caller must roll back to a savepoint from before. */
 enum query_code group_alter(struct query_conn *c, const char *sql, struct query_error *error);
+/* The same for a table that exists. key is NULL for a reference table. */
+void group_store_table(struct query_conn *c, const char *table, const char *key, struct query_error *error);
+
+/* group_rebuild.c */
+
+/* Partitions the empty copies (group_is_copy()) that the rule for foreign keys would refuse as ordinary tables. */
+void group_adopt_copies(struct query_conn *c, struct query_error *error);
+/* Updates FORMER_TABLES for a statement on a table of the main schema that is about to run. */
+void group_track_names(struct query_conn *c, const struct sql_outline *head, const char *table,
+		       struct query_error *error);
 
 #endif

@@ -111,10 +111,9 @@ static void fail_misplaced(struct conn_group *g, const char *table)
 static void refuse_change(const struct row *r, const char *column)
 {
 	query_error_set(&r->c->group->error, QUERY_FORBIDDEN,
-			"column \"%.100s\" of the partitioned table \"%.100s\" cannot be changed, because it %s; "
+			"%.100s.%.100s cannot be changed, because it is the %s of a partitioned table; "
 			"DELETE the row and INSERT a new one",
-			column, r->table->name,
-			column == r->table->key ? "decides the row's partition" : "is generated");
+			r->table->name, column, column == r->table->key ? "key" : "generated id");
 }
 
 static bool changes_primary_key(const struct row *r)

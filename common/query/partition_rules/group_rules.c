@@ -232,9 +232,11 @@ enum query_code group_check_schema(struct query_conn *c, struct query_error *err
 		return conn_error(c, rc, error);
 	if (!g->has_ddl)
 		return QUERY_OK;
-	if (group_catalog(c, &catalog, error) != QUERY_OK)
-		return error->code;
 	error->code = QUERY_OK;
+	if (group_has_catalog(c))
+		group_adopt_copies(c, error);
+	if (error->code != QUERY_OK || group_catalog(c, &catalog, error) != QUERY_OK)
+		return error->code;
 	if (catalog != NULL && catalog->table_count > 0) {
 		check_unique(c, error);
 		check_rows(c, foreign_keys, check_foreign_key, error);

@@ -6,6 +6,7 @@
 #include "common/api/answer.h"
 #include "common/json/framer.h"
 #include "common/json/json_reader.h"
+#include "common/sql/copy_steps.h"
 #include "common/sql/literal.h"
 #include "common/sql/statement_kind.h"
 #include "shell/import/types/convert.h"
@@ -134,7 +135,7 @@ void batch_add_row(struct batch *b, const struct row_target *target, const struc
 	if (b->row_count == 0) {
 		buf_puts(&b->insert, target->on_conflict == CONFLICT_REPLACE ? "REPLACE INTO " : "INSERT INTO ");
 		sql_put_identifier(&b->insert, target->table, strlen(target->table));
-		buf_printf(&b->insert, "(%s) VALUES ", target->columns);
+		buf_printf(&b->insert, " AS " IMPORT_ALIAS "(%s) VALUES ", target->columns);
 		for (size_t column = 0; column < target->column_count && !is_shrunk; column++)
 			buf_puts(&b->marks, column == 0 ? "?" : ",?");
 		b->column_count = target->column_count;

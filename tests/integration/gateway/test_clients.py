@@ -8,6 +8,7 @@ import subprocess
 import sys
 
 from support.documents import blocks, chapter, read_document
+from support.group import Group
 from support.harness import scenario
 from support.npm import client_environment, need, provide_clients
 
@@ -55,6 +56,12 @@ def drizzle_kit_pushes_and_migrates(c):
     assert c.query("SELECT count(*) FROM _grizzly_members, _grizzly_receipts").value == 2
     run_program(c, "drizzle_kit")
     c.check_integrity()
+
+
+@scenario(start=False, timeout_s=300, cases={"drizzle": ("drizzle_partitions",), "prisma": ("prisma",)})
+def partitioned_tables_with(ctx, name):
+    provide_clients(ctx)
+    run_program(Group(ctx, settings=SHARED["settings"])[2], name)
 
 
 @scenario(shared=True, timeout_s=120, cases={language.lower(): (language,) for language in EXAMPLES})

@@ -142,7 +142,8 @@ def a_partition_that_is_away_or_replaced_fails_only_its_own_keys(ctx):
 def a_group_of_one_refuses_the_same_forms_and_plans_again_after_ddl(c):
     assert c.query("EXPLAIN PARTITIONS SELECT 1").rows == [["one", "1", "SELECT 1"]]
     c.ok(SCHEMA + "; CREATE TABLE pair(k INTEGER, x, PRIMARY KEY (k, x)); ALTER TABLE pair PARTITION BY (k)")
-    for sql in ("SELECT rowid FROM pair", "UPDATE acct SET id = 2 WHERE id = 1", "UPDATE OR FAIL acct SET n = 1",
+    for sql in ("SELECT rowid FROM pair", "UPDATE OR FAIL acct SET n = 1",
+                "INSERT INTO acct VALUES (1, 0); UPDATE acct SET id = 2 WHERE id = 1",
                 "INSERT INTO log VALUES (1, 1, 1)", "CREATE TEMP TABLE t AS SELECT * FROM acct; SELECT * FROM t",
                 "CREATE TRIGGER t AFTER INSERT ON pair BEGIN DELETE FROM acct WHERE id = NEW.x; END"):
         assert "partition" in c.query(sql).must_fail(403, "FORBIDDEN")["message"]

@@ -285,11 +285,6 @@ UNIT_TEST(each_statement_gets_its_own_parameters)
 UNIT_TEST(some_forms_are_refused)
 {
 	static const char *const cases[][2] = {
-	    {"UPDATE cust SET name = 1, \"ID\" = 2 WHERE id = 1", "cust.id cannot be changed"},
-	    {"UPDATE cust SET (name, _rowid_) = (1, 2)", "cust.id cannot be changed"},
-	    {"UPDATE log SET id = 2 WHERE cid = 1", "generated id"},
-	    {"INSERT INTO tag VALUES (1, 2) ON CONFLICT(k, t) DO NOTHING ON CONFLICT DO UPDATE SET k = excluded.k || 1",
-	     "tag.k cannot be changed"},
 	    {"SELECT oid FROM ord WHERE cid = 1", "rowid"},
 	    {"SELECT * FROM ids", "rowid"},
 	    {"UPDATE ord SET rowid = 1", "rowid"},

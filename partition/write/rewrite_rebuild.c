@@ -1,0 +1,153 @@
+/*
+ * rewrite_rebuild.c - see rewrite_priv.h: the INSERT … SELECT with which a migration fills the copy of a table.
+ *
+ * An empty, ordinary copy first gets the table's partitioning, if a fork shows that the rules allow it. If the rows
+ * keep their keys and ids, each partition then copies its own, so the router's limits do not apply.
+ */
+#include "partition/write/rewrite_priv.h"
+
+#include "common/query/ddl/child_tables.h"
+#include "common/query/partition_rules/group.h"
+#include "common/sql/literal.h"
+
+/* The position of a column that the SELECT returns unchanged, or -1. */
+static int find_selected(struct sql_lexer source, const char *name, int cid)
+{
+	struct sql_lexer list = sql_take_clause(&source, "SELECT", STOP_AT_ANY_CLAUSE), item;
+
+	for (int i = 0; sql_take_item(&list, &item); i++) {
+		struct sql_token table, column = sql_take_qualified(&item, &table);
+
+		if (sql_token_is_mark(&column, '*'))
+			return i + cid;
+		if (sql_token_is_named(&column, name) && *column.start != '\'' &&
+		    (clause_is_empty(item) || sql_take(&item, "AS")))
+			return i;
+	}
+	return -1;
+}
+
+/* The copy's column that has the name of the old key, or else gets its values. The result is for sqlite3_free(). */
+static char *find_key(struct rewrite *r, const struct catalog_table *old)
+{
+	const int position = find_selected(r->form.source, old->key, old->key_cid);
+	struct sql_lexer columns = r->form.columns, column;
+	char *key = schema_ask(r->conn, r->error,
+			       "SELECT name FROM pragma_table_info(%Q) WHERE name = %Q COLLATE NOCASE OR cid = %d "
+			       "ORDER BY cid = %d",
+			       r->name, old->key, clause_is_empty(columns) ? position : -1, position);
+
+	for (int i = 0; key == NULL && sql_take_item(&columns, &column); i++) {
+		const struct sql_token name = sql_token_take(&column);
+
+		if (i == position && (key = sql_token_name(&name)) == NULL)
+			rewrite_check(r, SQLITE_NOMEM);
+	}
+	return key;
+}
+
+/* Sets r->table, unless the rules refuse the ALTER. Other tables may break them until the migration ends. */
+static void try_alter(struct rewrite *r, const char *alter)
+{
+	struct query_error error = {.statement = -1};
+	struct planner *fork = NULL;
+	char quoted[TABLE_KINDS_NAME_MAX];
+
+	sqlite3_snprintf(sizeof(quoted), quoted, "\"%s\"", r->name);
+	if (planner_fork(r->reader->planner, &fork, &error) == QUERY_OK &&
+	    planner_apply(fork, &(struct query_statement){.sql = alter, .sql_len = strlen(alter)}, &error) ==
+		QUERY_OK &&
+	    (group_check_schema(planner_conn(fork), &error) == QUERY_OK || strcasestr(error.message, quoted) == NULL)) {
+		r->altered = catalog_ref(planner_catalog(fork));
+		r->table = catalog_find_table(r->altered, r->name);
+	}
+	if (error.code != QUERY_OK && error.code != QUERY_FORBIDDEN)
+		*r->error = error;
+	planner_free(fork);
+}
+
+/* A partition of release 0.3.0 would run the children's foreign key actions when the old table is dropped. It lacks
+ * FORMER_TABLES, and an invalid JSON path makes it fail with our text. */
+static bool protect_children(struct rewrite *r, const char *table)
+{
+	char *child = children_find(r->conn, table, "on_delete <> 'NO ACTION'", r->error);
+	struct draft d = {0};
+
+	if (child != NULL && !r->conn->scope.switched[SWITCH_FOREIGN_KEYS]) {
+		buf_puts(&d.sql,
+			 "SELECT json_extract('{}', iif(count(*), '$', 'upgrade all partitions before this rebuild, "
+			 "or turn foreign_keys off')) FROM pragma_table_info('" FORMER_TABLES "')");
+		rewrite_emit_silent(r, 0, &d, NULL);
+	}
+	sqlite3_free(child);
+	return r->error->code == QUERY_OK;
+}
+
+static bool inherit(struct rewrite *r, const struct catalog_table *old)
+{
+	char *key = old->key != NULL ? find_key(r, old) : NULL;
+	char *alter = sqlite3_mprintf(key != NULL ? "ALTER TABLE \"%w\" PARTITION BY (\"%w\")"
+						  : "ALTER TABLE \"%w\" COPY TO ALL PARTITIONS",
+				      r->name, key);
+	struct draft d = {0};
+
+	if (alter == NULL)
+		rewrite_check(r, SQLITE_NOMEM);
+	else if (key != NULL || old->key == NULL)
+		try_alter(r, alter);
+	if (r->table != NULL) {
+		buf_puts(&d.sql, alter);
+		if (rewrite_emit_silent(r, 0, &d, NULL) && key != NULL)
+			rewrite_check(r, write_form_find_columns(&r->form, r->conn->db, r->table, &r->key, &r->id));
+	}
+	sqlite3_free(alter);
+	sqlite3_free(key);
+	return r->error->code == QUERY_OK;
+}
+
+static bool keeps_keys(const struct rewrite *r, const struct catalog_table *old)
+{
+	const struct catalog_table *t = r->table;
+
+	return t->affinity == old->affinity && r->key >= 0 &&
+	       r->key == find_selected(r->form.source, old->key, old->key_cid) &&
+	       (t->id == NULL ||
+		(old->id != NULL && r->id >= 0 && r->id == find_selected(r->form.source, old->id, old->id_cid)));
+}
+
+/* Whether each new row is made from one row of the table. An aggregate would return a row even without any. */
+static bool copies_rows(struct rewrite *r)
+{
+	const struct sql_outline *f = &r->form;
+	struct sql_lexer l = f->source, from;
+
+	if (!clause_is_empty(f->with) || !clause_is_empty(f->upsert) || !clause_is_empty(f->returning) ||
+	    !sql_take(&l, "SELECT") || sql_has_token(l.p, l.end, "SELECT VALUES IN JOIN OVER GROUP HAVING LIMIT"))
+		return false;
+	sql_take_until(&l, STOP_AT_ANY_CLAUSE);
+	from = sql_take_clause(&l, "FROM", STOP_AT_ANY_CLAUSE);
+	return memchr(from.p, ',', (size_t)(from.end - from.p)) == NULL &&
+	       !schema_has(r->conn, r->error, "SELECT 1 FROM (%.*s WHERE 0)", (int)(from.end - f->source.p),
+			   f->source.p);
+}
+
+bool rewrite_rebuild(struct rewrite *r, bool *is_local)
+{
+	const struct catalog_table *old = catalog_find_table(r->catalog, r->plan->rebuilds);
+	struct draft select = {0};
+
+	buf_puts(&select.sql, "SELECT 1 FROM main.");
+	sql_put_identifier(&select.sql, r->name, strlen(r->name));
+	buf_puts(&select.sql, " LIMIT 1");
+	if (!selection_read(&r->present, r, &select))
+		return false;
+	r->has_asked = false; /* a replay need not repeat this read, because the ALTER checks it too */
+	r->error->code = QUERY_OK;
+	if (r->present.count > 0 || old == NULL)
+		return true;
+	if ((r->table == NULL && !inherit(r, old)) || !protect_children(r, old->name))
+		return false;
+	*is_local = r->table != NULL && r->table->kind == old->kind && (old->key == NULL || keeps_keys(r, old)) &&
+		    copies_rows(r);
+	return r->error->code == QUERY_OK;
+}
