@@ -39,13 +39,12 @@ enum query_code relocate(struct mover *m, const struct catalog *catalog, unsigne
 	if ((m->named[number] = sqlite3_mprintf("%s", addresses)) == NULL)
 		return mover_check(m, SQLITE_NOMEM);
 	for (unsigned p = 0; (p = partition_set_next(next.members, p)) != 0;) {
-		if ((next.partitions[p].addresses = m->named[p]) == NULL) {
-			snprintf(message, ERRMSG_TEXT_MAX,
-				 "noted, but not in effect: this partition may be a copy, so it needs the address of "
-				 "every partition; next, run ALTER PARTITION %u ADDRESS here",
-				 p);
-			return QUERY_OK;
-		}
+		if ((next.partitions[p].addresses = m->named[p]) == NULL)
+			return query_error_set(&m->error, QUERY_REMOTE_ERROR,
+					       "the address is noted, but not in effect yet: this partition may be a "
+					       "copy, so it needs the address of every partition; next, run ALTER "
+					       "PARTITION %u ADDRESS here",
+					       p);
 		keeps_one |= strcmp(m->named[p], catalog->partitions[p].addresses) == 0;
 	}
 	if (keeps_one && mover_ask(m, catalog, self, &greeting) == QUERY_OK)

@@ -34,13 +34,13 @@ static void put_group(struct buf *b, struct fetch f, int64_t own)
 	if (answer == NULL)
 		buf_printf(b, "SHOW PARTITIONS failed: %s\n", em.text);
 	else
-		buf_puts(b, "PARTITION  STATE   BUCKETS  PREPARED  ADDRESS\n");
+		buf_puts(b, "PARTITION  STATE      BUCKETS  PREPARED  ADDRESS\n");
 	for (const struct json *row = json_first(json_get(answer, "rows")); row != NULL; row = json_next(row)) {
 		char prepared[24] = "-";
 
 		if (json_type_of(json_get(row, "prepared")) == JSON_INTEGER)
 			snprintf(prepared, sizeof(prepared), "%" PRId64, json_get_int(row, "prepared"));
-		buf_printf(b, "%9" PRId64 "  %-6s  %7" PRId64 "  %8s  %s\n", json_get_int(row, "partition"),
+		buf_printf(b, "%9" PRId64 "  %-9s  %7" PRId64 "  %8s  %s\n", json_get_int(row, "partition"),
 			   text_of(row, "state"), json_get_int(row, "buckets"), prepared, text_of(row, "address"));
 	}
 	json_free(answer);

@@ -117,7 +117,7 @@ def a_copy_does_not_reach_the_original(ctx):
     start_copy(second)
     wait_problem(second, "partition_displaced")
     first.ok(ADD % (1, one))
-    first.ok(alter(1, first))
+    assert "next, run ALTER PARTITION 2" in first.query(alter(1, first)).message
     check_apart()
     first.query(alter(2, g[2])).must_fail(403, "FORBIDDEN")
     first.wait(lambda: first.query(alter(2, second)).ok, 30, "the last address")
