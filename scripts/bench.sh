@@ -25,7 +25,7 @@ print_help() {
 	  --beside REVISION
 	                   build that git revision, and compare it with this tree in alternating rounds (10, or --rounds):
 	                   memory, reads, writes, scans, failover, idle and archived (writes with the feed and a bucket),
-	                   or those of them that --only names; also hops, if --only names it
+	                   or those of them that --only names; also hops and partitions, if --only names them
 	  --rounds N       how many rounds --beside, partitions, hops and workloads take
 	  --size-gb N      large, bucket: size of the database (1); needs four to seven times that on the disk
 	  --part NAME      large: measure only this: the rest of a name tests/bench/large_NAME.py; may be repeated

@@ -115,7 +115,7 @@ class Cluster:
         self.supervisor = None
         self.start_seconds = 0.0
 
-    def start(self, whole_s=60.0):
+    def start(self, whole_s=60.0, first_sql="CREATE TABLE IF NOT EXISTS started(id INTEGER PRIMARY KEY)"):
         os.makedirs(self.data_dir, exist_ok=True)
         more = []
         if self.settings:
@@ -133,7 +133,7 @@ class Cluster:
             if self.supervisor.poll() is not None:
                 raise BenchError("the supervisor ended with %d, see %s" % (self.supervisor.returncode, log.name))
             try:
-                self.client(5.0).query("CREATE TABLE IF NOT EXISTS started(id INTEGER PRIMARY KEY)")
+                self.client(5.0).query(first_sql)
                 break
             except (OSError, BenchError) as e:
                 if time.monotonic() > deadline:

@@ -97,13 +97,12 @@ class Run:
                 raise BenchError("%s: exit %d: %s" % (words[0], child.returncode, output.read().decode()))
         return {"s": time.monotonic() - began, "cpu_s": usage.ru_utime + usage.ru_stime, "mb": peak_mb}
 
-    def restore(self, source: str) -> dict[str, float]:
+    def restore(self, source: str, *options: str) -> dict[str, float]:
         with open(self.path("settings.json"), "w", encoding="ascii") as f:
             json.dump(self.settings, f)
-        cost = self.command("restore", "--from", source, "--data-dir", self.path("restored"), "--replicas", "0",
-                            "--settings", f.name)
-        shutil.rmtree(self.path("restored"))
-        return cost
+        shutil.rmtree(self.path("restored"), ignore_errors=True)
+        return self.command("restore", "--from", source, "--data-dir", self.path("restored"), "--replicas", "0",
+                            "--settings", f.name, *options)
 
 
 @contextlib.contextmanager

@@ -79,6 +79,20 @@ def memory_mb(pid: int) -> list[float]:
     return [int(fields[name].split()[0]) / 1024 for name in ("RssAnon", "VmRSS")]
 
 
+def read_backlog(cluster: Cluster, after: int | str, count: int) -> float:
+    """Returns the rows per second."""
+    began, tail, rows = time.monotonic(), b"", 0
+    with open_stream(cluster, "/changes", after=after, follow=0) as s:
+        while not tail.endswith(b"\r\n0\r\n\r\n"):
+            piece = s.recv(1 << 20)
+            if not piece:
+                raise BenchError("the feed broke off: %r" % tail)
+            rows, tail = rows + piece.count(b"}}\n"), (tail + piece[-200:])[-200:]
+    if rows < count * 0.99:  # a few row endings are split between two reads
+        raise BenchError("the feed had %d rows, and ended with %r" % (rows, tail))
+    return count / (time.monotonic() - began)
+
+
 class Receiver(BaseHTTPRequestHandler):
     protocol_version = "HTTP/1.1"
 
@@ -177,7 +191,7 @@ class Feed:
         with self.webhook() as deliver:
             for _ in range(self.rows // 1000):
                 client.query(FILL % 1000)
-            ours = statistics.median(self.read_backlog(after) for _ in range(3))
+            ours = statistics.median(read_backlog(self.on, after, self.rows) for _ in range(3))
             webhook = deliver()
         if not self.bench.args.postgres:
             self.bench.line("draining; to a webhook", "%.0f/s" % ours, "%.0f/s" % webhook)
@@ -185,18 +199,6 @@ class Feed:
         theirs = self.read_postgres_backlog()
         self.show("draining, rows", "%.0f/s", ours, theirs, "pg_recvlogical with wal2json")
         self.show("draining to a webhook, rows", "%.0f/s", webhook, theirs, "pg_recvlogical with wal2json")
-
-    def read_backlog(self, after: int) -> float:
-        began, tail, rows = time.monotonic(), b"", 0
-        with open_stream(self.on, "/changes", after=after, follow=0) as s:
-            while not tail.endswith(b"\r\n0\r\n\r\n"):
-                piece = s.recv(1 << 20)
-                if not piece:
-                    raise BenchError("the feed broke off: %r" % tail)
-                rows, tail = rows + piece.count(b"}}\n"), (tail + piece[-200:])[-200:]
-        if rows < self.rows * 0.99:  # a few row endings are split between two reads
-            raise BenchError("the feed had %d rows, and ended with %r" % (rows, tail))
-        return self.rows / (time.monotonic() - began)
 
     @contextlib.contextmanager
     def webhook(self) -> Iterator[Callable[[], float]]:

@@ -3,20 +3,22 @@
 One plain cluster and a group run side by side, each cluster with three nodes. The measure is the CPU time of all nodes
 for one request, because two cores cannot show the rate of several machines. The time that the nodes use when idle is
 subtracted. Each pair is measured in alternating rounds, and a ratio is the median of the rounds' ratios. The group then
-grows to 4 and 8 partitions.
+grows to 4 and 8 partitions. With --beside, it is also compared with a group of the other build.
 """
 from __future__ import annotations
 
 import os
 import shutil
+import signal
 import statistics
 import threading
 import time
 from collections.abc import Callable
 from typing import Any
 
+import group_archive
 from bench_cluster import BenchError, Cluster, cpu_seconds
-from feed import memory_mb
+from feed import memory_mb, open_stream, read_backlog
 
 ACCOUNTS = 100000
 SCHEMA = """CREATE TABLE accounts(id INTEGER PRIMARY KEY, city TEXT, balance INTEGER);
@@ -51,20 +53,20 @@ class Partitions:
         self.results = bench.results["partitions"] = {}
         self.plain = Cluster(self.args.build_dir, os.path.join(bench.work_dir, "plain"), self.args.http_port + 400)
         self.group: list[Cluster] = []
+        self.baseline, self.build, self.port = [self.plain], self.args.build_dir, self.args.http_port
         self.idle: dict[Cluster, float] = {}  # CPU seconds per second
 
     def run(self) -> None:
         try:
             self.plain.start()
             self.add_cluster()
-            self.fill(self.plain, SCHEMA)
-            self.fill(self.group[0], SCHEMA + ";" + PARTITIONING)
+            self.fill(self.plain, SCHEMA, self.rows)
+            self.fill(self.group[0], SCHEMA + ";" + PARTITIONING, self.rows)
             self.bench.heading("a move from 1 to 2 partitions", "before")
             self.move()
             self.bench.heading("2 partitions: CPU of all nodes", "one cluster")
             self.by_key()
-            self.compare("a transfer between two partitions", TRANSFER,
-                         ["%d %d" % pair for pair in zip(self.keys_of(1), self.keys_of(2))])
+            self.transfers()
             self.scan("GROUP BY over %d rows" % self.rows, GROUP_BY)
             self.scan("a join by key", JOIN)
             for count in (4, 8):
@@ -72,14 +74,79 @@ class Partitions:
                 self.await_moves()
                 self.bench.heading("%d partitions: CPU of all nodes" % count, "one cluster")
                 self.by_key()
+                if count == 4:
+                    self.feed()
         finally:
             for cluster in (self.plain, *self.group):
                 cluster.stop()
+        group_archive.measure(self)
+        if self.args.beside:
+            self.beside()
+
+    def beside(self) -> None:
+        groups: list[list[Cluster]] = []
+        self.results = self.bench.results["partitions beside"] = {}
+        try:
+            for build, offset in (self.args.beside, 800), (self.args.build_dir, 1200):
+                self.build, self.port, self.group = build, self.args.http_port + offset, []
+                groups.append(self.group)
+                self.add_cluster()
+                self.grow(2)
+                self.await_moves()
+                self.fill(self.group[0], SCHEMA + ";" + PARTITIONING, 0)
+            self.baseline = groups[0]
+            self.bench.heading("2 partitions: CPU of all nodes", "other build")
+            self.by_key()
+            self.transfers()
+            self.show("kill -9 to the next write", "%.1f ms", self.alternate(
+                lambda clusters: self.bench.break_master(clusters[0], signal.SIGKILL, 1)["median_ms"]))
+        finally:
+            for cluster in sum(groups, []):
+                cluster.stop()
+
+    def transfers(self) -> None:
+        self.compare("a transfer between two partitions", TRANSFER,
+                     ["%d %d" % pair for pair in zip(self.keys_of(1), self.keys_of(2))])
+
+    def feed(self) -> None:
+        """The writer and the follower use the last partition, which is the longest way for an event."""
+        def latency(clusters: list[Cluster]) -> float:
+            client, took = clusters[-1].client(), []
+            with open_stream(clusters[-1], "/changes") as s:
+                for key in keys[:50]:
+                    time.sleep(0.01)
+                    began, seen = time.monotonic(), b""
+                    client.query("UPDATE accounts SET balance = balance + 1 WHERE id = ?", [key])
+                    while b'"commit"' not in seen:
+                        seen += s.recv(1 << 16)
+                    took.append(time.monotonic() - began)
+            return statistics.median(took) * 1000
+
+        def records() -> int:
+            time.sleep(IDLE_S)
+            return sum(c.master()["committed_lsn"] for c in self.group)
+
+        self.bench.heading("the feed of %d partitions" % len(self.group), "one cluster")
+        keys, count = self.keys_of(len(self.group)), self.rows // 4
+        for cluster, sql in (self.plain, "START FEED"), (self.group[0], "START FEED ON ALL PARTITIONS"):
+            client = cluster.client()
+            client.query(sql)
+            for first in range(0, count, 1000):
+                client.query("INSERT INTO events " + NUMBERS + "SELECT i, -1, ? FROM n", [first, first + 999, "x" * 80])
+        for place, index in ("first", 0), ("last", -1):
+            self.show("draining at the %s partition, rows" % place, "%.0f/s",
+                      self.alternate(lambda clusters: read_backlog(clusters[index], "oldest", count)))
+        self.show("from a write to its event", "%.1f ms", self.alternate(latency))
+        self.compare("CPU of an INSERT by key with one hop, feed on", INSERT, keys)
+        with open_stream(self.group[-1], "/changes"):
+            self.results["idle records"] = idle = -records() + records()
+        self.bench.line("log records in %d idle seconds" % IDLE_S, str(idle))
+        for cluster in self.plain, self.group[0]:
+            cluster.client().query("STOP FEED")
 
     def add_cluster(self) -> Cluster:
-        k = len(self.group)
-        cluster = Cluster(self.args.build_dir, os.path.join(self.bench.work_dir, "partition%d" % (k + 1)),
-                          self.args.http_port + 10 * k)
+        port = self.port + 10 * len(self.group)
+        cluster = Cluster(self.build, os.path.join(self.bench.work_dir, "partition-%d" % port), port)
         os.makedirs(cluster.data_dir)
         if self.group:
             shutil.copy(self.group[0].token_file, cluster.data_dir)
@@ -88,11 +155,11 @@ class Partitions:
         cluster.client().query("DROP TABLE started")
         return cluster
 
-    def fill(self, cluster: Cluster, schema: str) -> None:
+    def fill(self, cluster: Cluster, schema: str, orders: int) -> None:
         client = cluster.client()
         client.query(schema)
         client.query("INSERT INTO accounts " + NUMBERS + "SELECT i, 'city ' || (i % 50), 100 FROM n", [1, ACCOUNTS])
-        for first in range(0, self.rows, 50000):
+        for first in range(0, orders, 50000):
             client.query("INSERT INTO orders " + NUMBERS + "SELECT i / ? + 1, i, i % 100, i % 1000 * 0.25 FROM n",
                          [first, first + 49999, self.rows // ACCOUNTS])
 
@@ -126,16 +193,16 @@ class Partitions:
         self.results["%d: %s" % (len(self.group), title)] = {"measured": ours, "baseline": baseline, "ratios": ratios}
 
     def alternate(self, measure: Callable[[list[Cluster]], Any]) -> list[Any]:
-        return [(measure(self.group), measure([self.plain])) if i % 2 else
-                (measure([self.plain]), measure(self.group))[::-1] for i in range(self.rounds)]
+        return [(measure(self.group), measure(self.baseline)) if i % 2 else
+                (measure(self.baseline), measure(self.group))[::-1] for i in range(self.rounds)]
 
     def measure_idle(self) -> None:
-        clusters = [self.plain, *self.group]
+        clusters = self.baseline + self.group
         before = [node_cpu(c) for c in clusters]
         time.sleep(IDLE_S)
         self.idle = {c: (node_cpu(c) - seconds) / IDLE_S for c, seconds in zip(clusters, before)}
         self.show("an idle cluster, per second", "%.0f ms",
-                  [(1000 * statistics.mean(self.idle[c] for c in self.group), 1000 * self.idle[self.plain])])
+                  [(1000 * statistics.mean(self.idle[c] for c in self.group), 1000 * self.idle[self.baseline[0]])])
 
     def cpu_of(self, clusters: list[Cluster], work: Callable[[], Any]) -> tuple[float, Any]:
         """The CPU seconds that work() adds to the nodes' idle use, and its result."""

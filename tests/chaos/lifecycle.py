@@ -3,7 +3,7 @@
 
 Between clients' writes, an operator acts. A plain SQLite database is the model. Each action below checks that what it
 endangers equals the model or is reported as a problem, and applies the manual's remedy. Then Life.check() compares
-everything, and accepts no problem.
+everything, and accepts no problem. With --partitions, the cluster grows into a group (lifecycle_group.py).
 
 The seed determines the actions and the writes, but not the timing. Exit codes: 0 no finding, 1 a finding.
 """
@@ -23,6 +23,7 @@ HERE = os.path.dirname(os.path.abspath(__file__))
 sys.dont_write_bytecode = True
 sys.path.insert(0, os.path.dirname(HERE))
 
+import lifecycle_group  # noqa: E402
 import transactions  # noqa: E402
 from breaker import Breaker  # noqa: E402
 from lifecycle_model import ARCHIVE_PROBLEMS, COLUMNS, TABLES, Life  # noqa: E402
@@ -63,7 +64,7 @@ def delete(life, names):
 # -- the actions
 
 def migration(life):
-    """Rebuilds a table as ORMs do. The past of the other table stays readable."""
+    """Rebuilds a table as ORMs do. On one cluster, the past of another table stays readable."""
     table, other = life.dice.sample(TABLES, 2)
     before = life.moments[-1]
     life.write("CREATE TABLE new_%s(%s)" % (table, COLUMNS[table]),
@@ -71,6 +72,8 @@ def migration(life):
                "UPDATE new_%s SET v = upper(v)" % table, "DROP TABLE " + table,
                "ALTER TABLE new_{0} RENAME TO {0}".format(table), role="admin")
     life.work()
+    if life.is_group:
+        return
     life.check()
     past = life.query(life.client("read"), [other], as_of=before.lsn)
     life.expect_now("as_of", past, {other: before.contents[other]})
@@ -87,18 +90,25 @@ def load(life):
 
 def failover(life):
     kind, target = life.dice.choice([("kill", "master"), ("kill", "nodes"), ("stop", "master"), ("power", "all")])
-    breaker = Breaker(life.c, [Fault(life.dice.random() / 50, kind, target, 0.5)], 0, False)
+    c = life.any_cluster()
+    breaker = Breaker(c, [Fault(life.dice.random() / 50, kind, target, 0.5)], 0, False)
     breaker.start()
+    if kind == "power":  # of all partitions
+        others = [other for other in life.clusters.values() if other is not c]
+        for other in others:
+            other.supervisor.wait()
+            breaker.join()
+        lifecycle_group.start(others)
     life.work()
     breaker.join()
     assert not breaker.troubles, breaker.troubles
-    life.c.wait_all_up()
+    c.wait_all_up()
 
 
 def new_tokens(life):
     old = life.client("write")
     for role in life.tokens:
-        tokens.revoke(life.c, role)
+        tokens.revoke(life.any_cluster(), role)
     life.add_tokens()
     life.wait(lambda: old.query("SELECT 1").code == "UNAUTHORIZED", "the old token to be refused")
 
@@ -214,7 +224,7 @@ def await_repair(life):
     """The bucket becomes restorable or is reported, also while the cluster is idle. The remedy is a new backup. The
     folders of earlier clusters are deleted, because a restore asks for an id if their descriptions are lost."""
     def back_up():
-        life.write("INSERT INTO note(v) VALUES ('backup')")
+        life.write("INSERT INTO tag (v) VALUES ('backup') RETURNING *")
         process = life.archive.popen("archive", "backup", "--data-dir", life.c.data_dir)
         output = process.communicate()[0]
         if process.returncode != 0:
@@ -268,7 +278,7 @@ def receiver_limits(life):
     requests = itertools.count()
     life.receiver.refuses = lambda body: 413 if len(body) > 20000 else 429 if next(requests) % 5 == 4 else None
     life.work(rows=200)
-    if life.dice.randrange(2):
+    if life.dice.randrange(2) and not life.is_group:
         load(life)
     life.check_sink()
     life.receiver.refuses = None
@@ -277,22 +287,29 @@ def receiver_limits(life):
 ACTIONS = {action.__name__: action for action in (
     migration, load, failover, new_tokens, disaster, restore_drill, rolled_back_disk, copied_directory,
     copy_starts_first, deleted_objects, rotated_key, replaced_key, store_outage, receiver_outage, receiver_limits)}
+GROUP_ACTIONS = {action.__name__: action for action in (
+    migration, failover, new_tokens, rotated_key, store_outage, receiver_outage, receiver_limits,
+    *lifecycle_group.ACTIONS)}
 
 
-def live(ctx, options):
-    """Each round has every action once, in a random order."""
-    life = Life(ctx, random.Random(options.seed), transactions.query_settings(options, options.seed))
-    started, names = time.monotonic(), []
+def live(ctx, options, dice, started):
+    """Each round has every action once, in a random order. A group's life ends when its numbers are used up."""
+    settings, names = transactions.query_settings(options, options.seed), []
+    life = (lifecycle_group.GroupLife(ctx, dice, settings, options.partitions) if options.partitions > 1 else
+            Life(ctx, dice, settings))
+    actions = GROUP_ACTIONS if life.is_group else ACTIONS
     life.check()
-    while time.monotonic() - started < options.seconds:
-        names = names or life.dice.sample(options.actions, len(options.actions))
+    while True:
+        names = names or life.dice.sample(options.actions or list(actions), len(options.actions or actions))
         print("%8.1f %s" % (time.monotonic() - started, names[-1]), flush=True)
         life.overlap_transactions()
         life.work()
-        ACTIONS[names.pop()](life)
+        actions[names.pop()](life)
         life.check()
         life.counts["actions"] += 1
-    life.c.stop()
+        if time.monotonic() - started >= options.seconds or life.is_group and life.is_used_up():
+            break
+    life.close()
     ctx.check_logs()
     print("\t" + ", ".join("%s %d" % count for count in sorted(life.counts.items())))
 
@@ -302,21 +319,24 @@ def main():
     parser.add_argument("--build-dir", type=os.path.abspath, default=os.environ.get("GRIZZLY_BUILD_DIR", "build"))
     parser.add_argument("--seed", type=int, default=random.SystemRandom().randrange(1 << 31))
     parser.add_argument("--seconds", type=float, default=60)
-    parser.add_argument("--actions", nargs="+", choices=ACTIONS, default=list(ACTIONS))
+    parser.add_argument("--actions", nargs="+", choices=ACTIONS | GROUP_ACTIONS)
+    parser.add_argument("--partitions", type=int, default=1)
     transactions.add_options(parser)
     options = parser.parse_args()
     signal.signal(signal.SIGTERM, lambda *_: sys.exit(143))
-    ctx = Context(options.build_dir, os.path.dirname(os.path.dirname(HERE)), tempfile.mkdtemp(prefix="gz-chaos-"),
-                  build_sanitizer(options.build_dir))
     print("lifecycle, seed %d: %g s" % (options.seed, options.seconds), flush=True)
-    try:
-        live(ctx, options)
-    except Exception:
-        place = ctx.keep_logs("chaos-failures", "lifecycle-%d" % options.seed)
-        print("FAIL lifecycle, the logs are in %s\n%s0 passed, 1 failed" % (place, traceback.format_exc()))
-        return 1
-    finally:
-        remove_directory(ctx.directory)
+    dice, started = random.Random(options.seed), time.monotonic()
+    while time.monotonic() - started < options.seconds:
+        ctx = Context(options.build_dir, os.path.dirname(os.path.dirname(HERE)), tempfile.mkdtemp(prefix="gz-chaos-"),
+                      build_sanitizer(options.build_dir))
+        try:
+            live(ctx, options, dice, started)
+        except Exception:
+            place = ctx.keep_logs("chaos-failures", "lifecycle-%d" % options.seed)
+            print("FAIL lifecycle, the logs are in %s\n%s0 passed, 1 failed" % (place, traceback.format_exc()))
+            return 1
+        finally:
+            remove_directory(ctx.directory)
     print("1 passed, 0 failed")
     return 0
 

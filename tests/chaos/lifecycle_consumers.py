@@ -76,12 +76,15 @@ class LiveQuery(threading.Thread):
 
     def __init__(self, connect, sql):
         super().__init__(daemon=True)
-        self.connect, self.sql, self.last = connect, sql, {}
+        self.connect, self.sql, self.last, self.is_stopping = connect, sql, {}, False
         self.start()
+
+    def stop(self):
+        self.is_stopping = True
 
     def run(self):
         headers = {}
-        while True:
+        while not self.is_stopping:
             try:
                 with Stream(self.connect(), "/watch", headers, sql=self.sql) as stream:
                     for self.last in stream:

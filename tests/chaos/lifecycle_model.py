@@ -2,6 +2,7 @@
 import collections
 import datetime
 import os
+import re
 import shutil
 import sqlite3
 import time
@@ -15,9 +16,10 @@ from support.s3_mock import S3Mock
 from transactions import BROKEN
 from workloads import EXCUSED
 
-TABLES = ["item", "note"]
+TABLES = ["item", "note", "tag"]
 COLUMNS = {"item": "id INTEGER PRIMARY KEY, v TEXT",
-           "note": "id INTEGER PRIMARY KEY, v TEXT, item REFERENCES item(id) ON DELETE CASCADE"}
+           "note": "id INTEGER PRIMARY KEY, v TEXT, item INTEGER REFERENCES item(id) ON DELETE CASCADE",
+           "tag": "id INTEGER PRIMARY KEY, v TEXT"}
 ARCHIVE_PROBLEMS = {"archive_failing", "archive_gap", "backup_failing"}
 KEEP_S = 120
 
@@ -37,6 +39,8 @@ def difference(got, wanted):
 
 
 class Life:
+    is_group = False
+
     def __init__(self, ctx, dice, query_settings):
         self.query_settings = query_settings
         self.ctx, self.dice, self.counts = ctx, dice, collections.Counter()
@@ -50,10 +54,18 @@ class Life:
         self.archive = Archive(ctx, self.store, key_file=self.path("key"), backup_interval_ms=2000 * ctx.slow,
                                keep_ms=1000 * KEEP_S * ctx.slow)
         self.c = self.cluster().start()
+        self.clusters, self.entry = {1: self.c}, self.c  # by partition; the one that clients use now
         self.add_tokens()
         self.admin("START FEED")
         self.write(*("CREATE TABLE %s(%s)" % table for table in COLUMNS.items()), role="admin")
-        self.live = LiveQuery(lambda: self.client("read"), "SELECT * FROM item ORDER BY id")
+        self.watched = "tag" if self.is_group else "item"
+        self.live = LiveQuery(lambda: self.client("read"), "SELECT * FROM %s ORDER BY id" % self.watched)
+
+    def close(self):
+        self.live.stop()
+        for c in self.clusters.values():
+            c.stop()
+            c.ports.release()
 
     def path(self, *names):
         return os.path.join(self.ctx.directory, *names)
@@ -83,10 +95,13 @@ class Life:
         os.replace(self.path("key.new"), self.path("key"))
 
     def add_tokens(self):
-        self.tokens = {role: tokens.add(self.c, role, role) for role in ("read", "write")}
+        self.tokens = {role: tokens.add(self.any_cluster(), role, role) for role in ("read", "write")}
+
+    def any_cluster(self):
+        return self.dice.choice(list(self.clusters.values()))
 
     def client(self, role="admin", node=None):
-        client = self.c.client(node)
+        client = self.entry.client(node)
         client.token = self.tokens.get(role, client.token)
         return client
 
@@ -104,25 +119,31 @@ class Life:
 
     def write(self, *statements, role="write"):
         """One transaction, repeated until it is acknowledged. The model runs a migration without foreign keys."""
-        sql, request_id = "; ".join(statements), uuid.uuid4().hex
-        lsn = self.wait(lambda: self.client(role).query(sql, request_id=request_id).must(), sql)["lsn"]
-        self.model.executescript("PRAGMA foreign_keys = %d; %s" % (role == "write", sql))
-        self.record(lsn)
+        request = {"statements": [{"sql": sql} for sql in statements], "request_id": uuid.uuid4().hex}
+        self.entry = self.any_cluster()
+        response = self.wait(lambda: self.client(role).query(**request).must(), "; ".join(statements))
+        self.model.execute("PRAGMA foreign_keys = %d" % (role == "write"))
+        for sql, result in zip(statements, response["results"]):
+            ids = self.model.execute(sql).fetchall()
+            if ids:  # the model cannot predict generated ids
+                table, rows = sql.split()[2], result["rows"]
+                assert sorted(list(row[1:]) for row in ids) == sorted(row[1:] for row in rows), (sql, ids, rows)
+                self.model.executemany("DELETE FROM %s WHERE id = ?" % table, [row[:1] for row in ids])
+                self.model.executemany("INSERT INTO %s VALUES (?%s)" % (table, ", ?" * (len(rows[0]) - 1)), rows)
+        self.record(response["lsn"])
         self.counts["writes"] += 1
 
     def work(self, rows=5):
         """A few transactions of a client. Each one changes `item`."""
         for _ in range(self.dice.randint(1, 4)):
             text, some = "'bär %x'" % self.dice.getrandbits(48), "id %% 3 = %d" % self.dice.randrange(3)
-            self.write(self.dice.choice(["UPDATE item SET v = %s WHERE %s" % (text, some),
-                                         "DELETE FROM item WHERE " + some,
-                                         "INSERT INTO note(v, item) SELECT v, id FROM item ORDER BY id DESC LIMIT 5"]),
-                       "INSERT INTO item VALUES " + ", ".join("(%s, %s)" % (i, text) for i in self.new_ids(rows)))
-
-    def new_ids(self, count):
-        """The model cannot predict the gaps that reserved rowids leave."""
-        first, = self.model.execute("SELECT coalesce(max(id), 0) + 1 FROM item").fetchone()
-        return range(first, first + count) if self.query_settings["reserve_rowids"] else ["NULL"] * count
+            last, = self.model.execute("SELECT coalesce(max(id), 0) FROM item").fetchone()
+            ids = self.dice.choice([range(last + 1, last + 1 + rows), ["NULL"] * rows])
+            self.write(self.dice.choice([
+                "UPDATE item SET v = %s WHERE %s" % (text, some), "UPDATE item SET v = %s WHERE id = %d" % (text, last),
+                "DELETE FROM item WHERE " + some, "REPLACE INTO tag VALUES (%d, %s)" % (last % 5, text),
+                "INSERT INTO note (v, item) SELECT v, id FROM item ORDER BY id DESC LIMIT 5 RETURNING *"]),
+                "INSERT INTO item VALUES %s RETURNING *" % ", ".join("(%s, %s)" % (i, text) for i in ids))
 
     def overlap_transactions(self):
         """Three transactions take turns. They leave connections and reserved rowids for the next action to outdate."""
@@ -144,7 +165,8 @@ class Life:
 
     def problems(self, c=None):
         """Without the note on unacknowledged writes that any failover may leave."""
-        return {p["code"]: p["message"] for p in (c or self.c).status()["problems"] if p["code"] != "changes_salvaged"}
+        return {p["code"]: p["message"] for c in ([c] if c else self.clusters.values())
+                for p in c.status()["problems"] if p["code"] != "changes_salvaged"}
 
     def expect(self, what, read, tables=TABLES, unless=()):
         """Waits until read() equals the model, or until the cluster reports one of the problems in unless."""
@@ -167,7 +189,12 @@ class Life:
 
     def dump(self, node):
         answer, db = self.client(node=node).request("GET", "/dump"), sqlite3.connect(":memory:")
-        return answer.http == 200 and contents(db.executescript(answer.text), TABLES)
+        return answer.http == 200 and contents(db.executescript(re.sub("(?m)^ALTER TABLE.*", "", answer.text)), TABLES)
+
+    def backup(self):
+        answer, db = self.client().request("GET", "/db/backup"), sqlite3.connect(":memory:")
+        db.deserialize(answer.body[:18] + b"\1\1" + answer.body[20:])  # a database in memory cannot be in WAL mode
+        return answer.http == 200 and contents(db, TABLES)
 
     def restore(self, *options, url=None):
         """The restored contents, or the command's output if it fails."""
@@ -177,8 +204,9 @@ class Life:
         output = process.communicate()[0]
         assert process.returncode in (0, 1, 2) and "Sanitizer" not in output, output
         self.counts["restores"] += 1
-        if process.returncode != 0:
-            return output
+        return output if process.returncode != 0 else self.read_restored()
+
+    def read_restored(self):
         return contents(sqlite3.connect(os.path.join(self.archive.directory, "node1", "main.db")), TABLES)
 
     def restore_by_id(self):
@@ -188,9 +216,11 @@ class Life:
         moment, by_lsn = self.moments[int(self.dice.random() * (len(self.moments) - 1))], self.dice.randrange(2)
         when = datetime.datetime.fromtimestamp(moment.time, datetime.timezone.utc).isoformat()
         target = ("--to-lsn", str(moment.lsn)) if by_lsn or moment is self.moments[-1] else ("--to-time", when)
+        if self.is_group:
+            target = () if moment is self.moments[-1] else ("--to-time", when)
         got = self.restore(*target)
         if moment.time > self.lost_before or not isinstance(got, str):
-            self.expect_now("restore %s %s" % target, got, moment.contents)
+            self.expect_now("restore " + " ".join(target), got, moment.contents)
 
     def check_sink(self, unless=()):
         self.expect("the receiver's copy", self.receiver.contents, ["item"], unless)
@@ -203,13 +233,15 @@ class Life:
             return True
 
         node = "node%d" % self.dice.randint(1, 3)
+        self.entry = self.any_cluster()
         reader, lsn = self.client("read", node), self.moments[-1].lsn
         self.expect_now("a query", self.query(reader))
         self.expect_now("a dump", self.wait(lambda: self.dump(node), "a dump"))
+        self.expect_now("a backup", self.wait(self.backup, "a backup"))
         self.expect("a follower's copy", lambda: self.followers[0].follow(reader, min_lsn=lsn))
         self.expect("a filtered follower's copy", lambda: self.followers[1].follow(reader, min_lsn=lsn, tables="item"),
                     ["item"])
-        self.expect("the live query", lambda: {"item": self.live.last["rows"]}, ["item"])
+        self.expect("the live query", lambda: {self.watched: self.live.last["rows"]}, [self.watched])
         self.check_sink()
         self.wait(is_healthy, "the problems to end")
         self.expect("a restore", self.restore)
