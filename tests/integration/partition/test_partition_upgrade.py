@@ -1,0 +1,75 @@
+"""A group of the last release is upgraded partition by partition, while clients transfer money and read sums."""
+import itertools
+import os
+import shutil
+import threading
+from concurrent.futures import ThreadPoolExecutor
+
+from support import tokens
+from support.feed import events, newest
+from support.group import Group
+from support.harness import scenario
+from support.releases import last_release, take
+
+KEYS = 20
+
+
+def start(ctx, build, first=None):
+    c = ctx.cluster()
+    c.supervisor_bin = os.path.join(ctx.directory, "bin%d" % c.port, "grizzly-supervisor")
+    take(build, os.path.dirname(c.supervisor_bin))
+    if first:
+        shutil.copy(os.path.join(first.data_dir, "token"), c.data_dir)
+    return c.start()
+
+
+def transfer(g, done, stopping):
+    for i in itertools.count():
+        c = g[i % 2 + 1]
+        c.wait(lambda: c.ok("UPDATE a SET n = n + iif(id = ?1, 1, -1), writes = writes + 1 WHERE id IN (?1, ?2)",
+                            [i % KEYS, (i + 7) % KEYS], request_id=str(i)), 20, "a transfer")
+        done.append(i)
+        assert c.wait(lambda: c.query("SELECT sum(n), sum(writes) FROM a").rows, 20, "sums") == [[0, 2 * len(done)]]
+        if stopping.wait(0.01):
+            return
+
+
+@scenario(start=False, timeout_s=900, cases={"from_the_first": ((1, 2),), "from_the_last": ((2, 1),)})
+def a_group_is_upgraded_under_load(ctx, order):
+    old, done, stopping = last_release(ctx), [], threading.Event()
+    g = Group(ctx, 1, first=start(ctx, old))
+    g.add(start(ctx, old, g[1]))
+    g.rebalance()
+    g.ok("CREATE TABLE a(id INTEGER PRIMARY KEY, n DEFAULT 0, writes DEFAULT 0); ALTER TABLE a PARTITION BY (id);"
+         "INSERT INTO a(id) VALUES " + ", ".join("(%d)" % key for key in range(KEYS)))
+    apps = [tokens.add(g[n], "app", "write") for n in order]
+    positions = {n: g.ok("START FEED", at=n) and newest(g[n].client()) for n in order}
+    with ThreadPoolExecutor(1) as pool:
+        load = pool.submit(transfer, g, done, stopping)
+        try:
+            for n in order:
+                take(ctx.build_dir, os.path.dirname(g[n].supervisor_bin))
+                restart = g[n].command("restart", "all")
+                assert restart.returncode == 0, restart
+                for at in order:
+                    g[at].wait(lambda: g.ok("CREATE TABLE IF NOT EXISTS t%d%d(v)" % (n, at), at=at), 20, "DDL")
+                count = len(done)
+                g[n].wait(lambda: load.done() or len(done) > count + KEYS, 30, "further transfers")
+        finally:
+            stopping.set()
+        load.result()
+
+    # Each endpoint's own feed goes on, the tokens are shared, and an old disk is recognised.
+    updates = [e for n in order for e in events(g[n].client(), after=positions[n]) if e["op"] == "update"]
+    assert len(updates) == 2 * len(done)
+    g[1].wait(lambda: all(tokens.ask(g[n], app, "SELECT 1").ok for n in order for app in apps), 20, "shared tokens")
+    c = g[order[0]]
+    c.stop()
+    shutil.copytree(c.data_dir, c.data_dir + ".old", ignore=shutil.ignore_patterns("run"))
+    c.start().wait(lambda: c.ok("UPDATE a SET n = 0"), 20, "a write")
+    g.wait_unlocked()
+    c.stop()
+    shutil.rmtree(c.data_dir)
+    os.rename(c.data_dir + ".old", c.data_dir)
+    c.start_supervisor()
+    c.wait(lambda: g.show(at=order[1])[order[0] - 1]["state"] == "outdated", 20, "the old disk to be recognised")
