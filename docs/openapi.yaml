@@ -1119,6 +1119,7 @@ components:
         certificate_expires_s: {type: integer, format: int64, description: "With TLS, in seconds since 1970."}
         lease_left_ms: {type: integer, description: "With several hosts, the remaining time of the master's lease."}
         partition: {type: integer, description: "In a group of partitions, the number of this cluster."}
+        partition_state: {type: string, description: "`outdated` or `displaced`, as in SHOW PARTITIONS; else absent."}
         catalog_version: {type: integer, description: "In a group, the version of this node's catalog."}
         move: {type: string, description: "On a master that sends or deletes moving rows, its progress."}
         partitions:

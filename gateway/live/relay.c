@@ -109,6 +109,8 @@ static enum query_code end_call(struct relay *r, struct query_error *error)
 		query_error_set(&why, QUERY_NO_MASTER, "%s", r->failure.err != DB_OK ? r->failure.text : "bad response");
 	if (why.code != QUERY_NO_MASTER && why.code != QUERY_NOT_FOUND && why.code != QUERY_UNAUTHORIZED)
 		return (*error = why).code;
+	if (why.code == QUERY_UNAUTHORIZED && r->catalog->self != 1)
+		remote_access_partition_refused(access, &r->tries);
 	if (!remote_access_partition_failed(access, &r->tries, clock_mono_ms()) || r->live->has_begun)
 		return query_error_set(error, QUERY_REMOTE_ERROR, "partition 1: %s", why.message);
 	r->has_ended = false;

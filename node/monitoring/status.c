@@ -87,13 +87,15 @@ static void put_hosts(struct buf *out, const struct node_env *env, uint64_t leas
 
 static void put_partitions(struct buf *out, const struct node_env *env, const struct catalog *catalog)
 {
-	const char *separator = "";
+	const char *separator = "", *state = fence_state(env->frontend);
 	struct mover_status mover;
 
 	mover_get_status(env->frontend->mover, &mover);
 	if (mover.progress[0] != '\0')
 		put_text(out, "move", mover.progress);
 	put_number(out, "partition", catalog->self);
+	if (state != NULL)
+		put_text(out, "partition_state", state);
 	put_number(out, "catalog_version", catalog->version);
 	buf_puts(out, ",\"partitions\":[");
 	for (unsigned p = 0; (p = partition_set_next(catalog->members, p)) != 0; separator = ",") {

@@ -19,7 +19,8 @@
 struct group {
 	struct cluster_config config;
 	struct online nodes;
-	struct json *others; /* rows of "partitions" in /status; NULL: no node of this cluster responds */
+	struct json *others;   /* rows of "partitions" in /status; NULL: this cluster is down, or is a copy */
+	bool has_silent_nodes; /* the partition that was asked last */
 	struct errmsg em;
 };
 
@@ -37,20 +38,30 @@ static struct json *ask(struct group *g, const char *addresses, const char *path
 	return json;
 }
 
+static bool is_partition(void)
+{
+	char path[64];
+
+	snprintf(path, sizeof(path), "node%u/store.meta", datadir_next_node(0, ""));
+	return meta_is_partition(path);
+}
+
 static void open_group(struct group *g)
 {
 	struct json *status = NULL;
 	bool is_member = false;
+	const char *state;
 
 	if (config_load_for_command(&g->config, ".", NULL, &g->em) == DB_OK &&
 	    online_find(&g->nodes, &g->config, NULL, &g->em) == DB_OK)
 		status = ask(g, g->nodes.sources[0].address, "/status");
+	state = json_get_string(status, "partition_state");
 	g->nodes.tls.cluster_id = NULL;
-	g->others = status != NULL ? json_new_array() : NULL;
+	g->others = status != NULL && (state == NULL || strcmp(state, "displaced") != 0) ? json_new_array() : NULL;
 	for (const struct json *p = json_first(json_get(status, "partitions")); p != NULL; p = json_next(p))
 		is_member |= json_get_int(p, "partition") == json_get_int(status, "partition");
 	for (const struct json *p = json_first(json_get(status, "partitions")); p != NULL; p = json_next(p))
-		if (is_member && json_get_int(p, "partition") != json_get_int(status, "partition"))
+		if (g->others != NULL && is_member && json_get_int(p, "partition") != json_get_int(status, "partition"))
 			json_add(g->others, NULL, json_copy(p));
 	json_free(status);
 }
@@ -58,10 +69,8 @@ static void open_group(struct group *g)
 void other_partitions_print(const char *text)
 {
 	struct group g = {0};
-	char path[64];
 
-	snprintf(path, sizeof(path), "node%u/store.meta", datadir_next_node(0, ""));
-	if (meta_is_partition(path))
+	if (is_partition())
 		open_group(&g);
 	for (const struct json *p = json_first(g.others); p != NULL; p = json_next(p)) {
 		const char *addresses = json_get_string(p, "address");
@@ -95,30 +104,35 @@ static enum db_err ask_partition(struct group *g, const char *addresses, const c
 	enum db_err err = ask_state(g, addresses, path, valid);
 	struct json *nodes = err == DB_OK ? ask(g, addresses, "/nodes?nonvoters") : NULL;
 
+	g->has_silent_nodes = nodes == NULL;
 	for (const struct json *n = json_first(nodes); n != NULL && err == DB_OK; n = json_next(n)) {
 		const char *url = json_get_bool(n, "reachable") ? json_get_string(n, "api_addr") : NULL;
 		const char *slash = url != NULL ? strrchr(url, '/') : NULL;
 
-		if (slash != NULL && (err = ask_state(g, slash + 1, path, valid)) == DB_UNAVAILABLE)
+		if (slash == NULL || (err = ask_state(g, slash + 1, path, valid)) == DB_UNAVAILABLE) {
+			g->has_silent_nodes = true;
 			err = DB_OK;
+		}
 	}
 	json_free(nodes);
 	return err;
 }
 
 /* As in release 0.3.0, a token can be added while this partition is stopped, and beside a partition of that release. */
-bool other_partitions_await_token(const char *id, bool valid)
+bool other_partitions_await_token(const char *id, bool valid, bool has_partition_tokens)
 {
 	struct group g = {0};
 	uint64_t began_ms;
 	char path[32];
 	bool ok = true;
 
+	if (!has_partition_tokens && !is_partition())
+		return true;
 	snprintf(path, sizeof(path), "/tokens/%s", id);
 	open_group(&g);
 	began_ms = clock_mono_ms();
-	if (g.others == NULL) {
-		fprintf(stderr, "the other partitions get the change only when a node of this one runs\n");
+	if (g.others == NULL && has_partition_tokens) {
+		fprintf(stderr, "the other partitions get the change only when this one runs at its address\n");
 		ok = valid;
 	}
 	for (const struct json *p = json_first(g.others); p != NULL; p = json_next(p)) {
@@ -129,7 +143,8 @@ bool other_partitions_await_token(const char *id, bool valid)
 		       err != DB_INVALID && clock_mono_ms() < began_ms + (err == DB_BUSY ? AWAIT_MS : ASK_MS))
 			poll(NULL, 0, PAUSE_MS);
 		if (err == DB_OK)
-			fprintf(stderr, "it is in force in partition %d\n", number);
+			fprintf(stderr, "it is in force in partition %d%s\n", number,
+				g.has_silent_nodes ? ", except perhaps on nodes that do not respond" : "");
 		else
 			fprintf(stderr, "partition %d has not confirmed the change: %s%s\n", number, g.em.text,
 				err == DB_UNAVAILABLE ? "; it gets the change when it is back" : "");

@@ -7,6 +7,6 @@
 /* Prints "partition N at ADDRESS " and the text for each one that responds. */
 void other_partitions_print(const char *text);
 /* Waits until the token with this id is valid or gone in all of them, and prints the outcome. */
-bool other_partitions_await_token(const char *id, bool valid);
+bool other_partitions_await_token(const char *id, bool valid, bool has_partition_tokens);
 
 #endif

@@ -306,7 +306,7 @@ static bool put_in_force(const struct token_file *f, const struct cluster_config
 	*lock = -1;
 	if (has_hosts)
 		ok = token_hosts_await(&members, config, id, valid);
-	return (token_file_count_partitions(f) == 0 || other_partitions_await_token(id, valid)) && ok;
+	return other_partitions_await_token(id, valid, token_file_count_partitions(f) > 0) && ok;
 }
 
 static void close_tokens(struct token_file *f, int lock)
