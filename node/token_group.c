@@ -61,7 +61,7 @@ static enum db_err merge(struct node_env *env, struct buf *sealed, const struct 
 
 	buf_put_u8(sealed, '\0');
 	err = token_unseal(&theirs, sealed->failed ? "" : (const char *)sealed->data, key, em);
-	if (err == DB_OK)
+	if (err == DB_OK && (err = store_mark_partition(env->own.store, em)) == DB_OK) /* commands look for the mark */
 		err = token_share_merge_group(&share, env->config.cluster_id, &theirs, em);
 	if (err == DB_OK)
 		remote_access_set_partition_token(env->access, share.partition_token, 0);

@@ -88,7 +88,8 @@ static enum db_err ask_state(struct group *g, const char *addresses, const char 
 {
 	struct json *json = ask(g, addresses, path);
 	const char *state = json_get_string(json, "state");
-	enum db_err err = state != NULL ? DB_OK : DB_UNAVAILABLE;
+	/* An error status may mean that a new first token has not arrived yet. */
+	enum db_err err = state != NULL ? DB_OK : g->em.err == DB_INVALID ? DB_BUSY : DB_UNAVAILABLE;
 
 	if (state != NULL && json_get(json, TOKEN_GROUP_KEY) == NULL)
 		err = errmsg_set(&g->em, DB_INVALID, "it runs an older release; run the command there too");
