@@ -93,6 +93,8 @@ bool frontend_get_lock_counters(struct http_request *http, struct lock_counters 
 
 /* ---- feed/: the group's change feed */
 
+#define GROUP_FEED_IS_LATE "the change feed did not catch up with all partitions in time"
+
 /* collector.c: these are like the mover's functions below. */
 enum db_err collector_create(struct collector **out, struct frontend *f, struct errmsg *em);
 void collector_stop(struct collector *c);
@@ -109,6 +111,7 @@ enum query_code group_feed_catch_up(struct frontend *f, struct query_conn *c, ui
 enum query_code group_feed_drain(struct mover *m); /* the same, before a partition leaves */
 /* Makes the feed cover a partition that is being added, if it has covered the database so far. */
 enum query_code group_feed_extend(struct mover *m, const struct catalog *catalog, struct partition_set added);
+const char *group_feed_advice(struct mover *m); /* for the message of ADD PARTITION; may be "" */
 /* feed_snapshot.c: blocks, on partition 1's master. The next transaction of db sees this partition's snapshot. The
  * caller frees *out before it closes db, also after an error. */
 enum query_code group_feed_snapshot(struct frontend *f, sqlite3 *db, struct feed_group_rows **out,

@@ -66,6 +66,7 @@ static const struct kind kinds[] = {
     {"transactions_in_doubt", WARNING, "Bring back the partition that decides them."},
     {"table_unpartitioned", WARNING,
      "Rebuild it with `PARTITION BY` or `COPY TO ALL PARTITIONS`, or accept it with `ALTER TABLE t PARTITION BY NONE`."},
+    {"feed_partial", WARNING, "Run `START FEED ON ALL PARTITIONS`, or start or stop the feed in each partition."},
     {"move_paused", WARNING, "Fix the cause of the error. The move continues by itself."},
 };
 
@@ -309,6 +310,8 @@ static void check_group(struct pass *p, const struct json *master)
 	if (!is(master, "unpartitioned", ""))
 		report(p, "table_unpartitioned", "a migration has made tables ordinary, with all rows in partition 1: %s",
 		       text_of(master, "unpartitioned"));
+	if (json_get(master, "feed_differs") != NULL)
+		report(p, "feed_partial", "the change feed is on in only some partitions, so consumers miss changes");
 	if (json_get_int(master, "in_doubt") > 0)
 		report(p, "transactions_in_doubt", "transactions in doubt keep their keys locked: %" PRId64,
 		       json_get_int(master, "in_doubt"));

@@ -194,6 +194,17 @@ bool catalog_is_moving(const struct catalog *c)
 	return false;
 }
 
+struct partition_set catalog_owners(const struct catalog *c)
+{
+	struct partition_set set = partition_set_of(1);
+
+	for (unsigned bucket = 0; bucket < PARTITION_BUCKETS; bucket++) {
+		partition_set_add(&set, c->owners[bucket]);
+		partition_set_add(&set, c->targets[bucket]);
+	}
+	return set;
+}
+
 struct partition_set catalog_partitions_of(const struct catalog *c, const struct partition_claim *claim)
 {
 	struct partition_set set = {0};

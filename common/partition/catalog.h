@@ -123,6 +123,8 @@ static inline bool catalog_is_joining(const struct catalog *c)
 enum query_code catalog_check_member(const struct catalog *c, struct query_error *error);
 bool catalog_is_moving(const struct catalog *c); /* in any partition */
 
+struct partition_set catalog_owners(const struct catalog *c); /* those that have buckets, or are about to get some */
+
 /* The partitions that a claim concerns. */
 struct partition_set catalog_partitions_of(const struct catalog *c, const struct partition_claim *claim);
 

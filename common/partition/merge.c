@@ -10,6 +10,7 @@ struct run {
 	struct merge *m;
 	struct partition_set members;
 	struct buf *out;
+	size_t len_max;
 	struct feed_row row; /* the next of the output */
 	struct buf data;     /* of that row */
 	const void *origin;  /* the data of the input's row that it comes from */
@@ -167,9 +168,10 @@ static unsigned next_part(const struct run *r, unsigned p)
 {
 	if (p == 0 || !r->m->sources[1].is_in_barrier)
 		return p == 0 ? r->m->open : 0;
-	while ((p = partition_set_next(r->members, p)) != 0 && !r->m->sources[p].is_in_barrier)
-		continue;
-	return p;
+	while (++p <= PARTITIONS_MAX)
+		if (r->m->sources[p].is_in_barrier)
+			return p;
+	return 0;
 }
 
 static bool pass_barrier(struct run *r)
@@ -179,7 +181,7 @@ static bool pass_barrier(struct run *r)
 	struct partition_set set;
 
 	for (unsigned i = 0; i < 2; i++)
-		set.bits[i] = rd_u64le(&body) & r->members.bits[i];
+		set.bits[i] = rd_u64le(&body);
 	partition_set_add(&set, 1);
 	for (unsigned p = 0; (p = partition_set_next(set, p)) != 0;)
 		if (peek(r, p) != FEED_BARRIER ||
@@ -206,7 +208,7 @@ static bool begin_transaction(struct run *r)
 	return m->open != 0;
 }
 
-/* Passes the rows of all parts, and then their next schema event or their commit. Returns false if input is missing. */
+/* Passes the rows of all parts, and then their next schema event or their commit. Returns false if it must pause. */
 static bool continue_transaction(struct run *r)
 {
 	struct merge *m = r->m;
@@ -218,7 +220,9 @@ static bool continue_transaction(struct run *r)
 		struct merge_source *s = &m->sources[p];
 
 		for (; (op = peek(r, p)) == FEED_INSERT || op == FEED_UPDATE || op == FEED_DELETE; consume(r, s))
-			if (p == 1 || (s->decoder.table.flags & FEED_PARTITIONED))
+			if (r->out->len > r->len_max)
+				return false;
+			else if (p == 1 || (s->decoder.table.flags & FEED_PARTITIONED))
 				emit(r, p, &s->description);
 		if (op != FEED_SCHEMA && op != FEED_COMMIT)
 			return false;
@@ -239,9 +243,9 @@ static bool continue_transaction(struct run *r)
 	return true;
 }
 
-bool merge_run(struct merge *m, struct partition_set members, struct buf *out)
+bool merge_run(struct merge *m, struct partition_set members, struct buf *out, size_t len_max)
 {
-	struct run r = {.m = m, .members = members, .out = out};
+	struct run r = {.m = m, .members = members, .out = out, .len_max = len_max};
 
 	while (!out->failed && (m->open != 0 || begin_transaction(&r)) && continue_transaction(&r))
 		continue;

@@ -379,6 +379,7 @@ static bool prepare_group(struct follower *f)
 	node_of(f)->role.get_view(node_of(f)->role.roles, &view);
 	if (catalog == NULL || catalog_check_member(catalog, &f->error) != QUERY_OK)
 		return catalog == NULL;
+	set_deadline(f, f->live.deadline_ms, QUERY_TIMEOUT, GROUP_FEED_IS_LATE);
 	if (catalog->self != 1 || (f->options.wants_snapshot && view.role != WIRE_ROLE_MASTER)) {
 		f->error.code = QUERY_OK;
 		if (f->is_forwarded)

@@ -106,7 +106,8 @@ static enum query_code end_call(struct relay *r, struct query_error *error)
 	}
 	query_error_read(&why, r->partial.data, r->partial.len);
 	if (why.code == QUERY_OK)
-		query_error_set(&why, QUERY_NO_MASTER, "%s", r->failure.err != DB_OK ? r->failure.text : "bad response");
+		query_error_set(&why, QUERY_NO_MASTER, "%s",
+				r->failure.err != DB_OK ? r->failure.text : "bad response");
 	if (why.code != QUERY_NO_MASTER && why.code != QUERY_NOT_FOUND && why.code != QUERY_UNAUTHORIZED)
 		return (*error = why).code;
 	if (why.code == QUERY_UNAUTHORIZED && r->catalog->self != 1)

@@ -65,6 +65,7 @@ static void add_group(struct json *to, struct frontend *frontend)
 	pthread_mutex_lock(&frontend->mutex);
 	away = frontend->partitions_away;
 	outdated = frontend->partitions_outdated;
+	add_partitions(to, "feed_differs", frontend->feed_differs);
 	pthread_mutex_unlock(&frontend->mutex);
 	if (frontend->fence.witness != 0)
 		partition_set_add(&outdated, frontend->fence.self);

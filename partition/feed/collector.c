@@ -13,14 +13,15 @@
 #include "common/base/clock.h"
 #include "common/base/log.h"
 
-#define CHECK_MS   1000 /* between two messages to a partition that has no new events */
-#define GATHER_MS  2    /* the pause after a pass, so that several commits share the next one */
-#define RETRY_MS   100
-#define LOCK_MS    2000
-#define STALLS_MAX 2
+#define CHECK_MS     1000 /* between two messages to a partition that has no new events */
+#define GATHER_MS    2    /* the pause after a pass, so that several commits share the next one */
+#define RETRY_MS     100
+#define LOCK_MS      2000
+#define RECORD_BYTES (2u << 20)
+#define STALLS_MAX   2
 
 struct collector {
-	struct mover *m;         /* has the thread */
+	struct mover *m; /* has the thread */
 	atomic_bool awaits_commit;
 	atomic_bool is_notified[PARTITIONS_MAX + 1];
 
@@ -60,20 +61,22 @@ static enum query_code store(struct collector *c, uint64_t floor)
 {
 	static const struct partition_claim no_keys = {.version = 1};
 	static const struct query_request request = {.claim = &no_keys};
+	const size_t len_max = MIN(c->m->f->options.config->store.transaction_bytes_max / 8, RECORD_BYTES);
 	struct feed_append append = {.old_state = &c->state, .floor = floor};
 	enum query_code code = QUERY_OK;
 
 	for (unsigned p = 0; (p = partition_set_next(c->catalog->members, p)) != 0;)
 		if (partition_set_has(c->away, p))
 			append.error = c->away_error.message;
-	if (!merge_run(&c->merge, c->catalog->members, &append.rows)) {
+	if (!merge_run(&c->merge, c->catalog->members, &append.rows, len_max)) {
 		merge_fini(&c->merge);
 		code = query_error_set(&c->m->error, QUERY_INTERNAL, "an event is malformed, or memory ran out");
 	}
 	merge_save(&c->merge, &append.state);
 	c->has_advanced = floor != 0 || !are_equal(&append.state, &c->state);
 	if (code == QUERY_OK && (c->has_advanced || c->is_failing != (append.error != NULL)))
-		code = mover_write_job(c->m, (struct write_job){.request = &request, .trusted_sql = "", .append = &append});
+		code = mover_write_job(c->m,
+				       (struct write_job){.request = &request, .trusted_sql = "", .append = &append});
 	buf_fini(&append.rows);
 	buf_fini(&append.state);
 	return code;
@@ -105,7 +108,9 @@ static enum query_code restart(struct collector *c)
 	c->stalls = 0;
 	if (mover_unlock(m, c->catalog, &(struct buf){.data = sql, .len = sizeof(sql)}) != QUERY_OK)
 		return m->error.code;
-	log_warn("the group's change feed begins anew, and any earlier positions are GONE");
+	if (c->state.len > 0)
+		log_warn(
+		    "the change feed begins anew, and its earlier positions are GONE: a partition has lost events");
 	return store(c, floor);
 }
 
@@ -150,15 +155,16 @@ static enum query_code collect(struct collector *c, struct step step, bool check
 		is_stalled &= error->code == QUERY_OK && head.first_prepared == 0;
 		has_gap |= error->code == QUERY_GONE;
 		partition_set_remove(&c->away, p);
-		if (error->code == QUERY_OK) {
+		if (error->code == QUERY_OK && head.rest.left == 0) {
+			c->merge.sources[p].cursor = head.newest; /* A new partition has had none. */
+		} else if (error->code == QUERY_OK) {
 			merge_supply(&c->merge.sources[p], head.rest);
 		} else if (error->code != QUERY_GONE) {
 			partition_set_add(&c->away, p);
 			c->away_error = *error;
 		}
 	}
-	/* The catalog must be as new as partition 1's events, or a barrier would not wait for a new member. */
-	if (group_feed_refresh(m, &c->catalog) != QUERY_OK || store(c, 0) != QUERY_OK)
+	if (store(c, 0) != QUERY_OK)
 		return m->error.code;
 	c->stalls = c->has_advanced ? 0 : c->stalls + is_stalled;
 	if (has_gap || c->stalls >= STALLS_MAX)
@@ -194,8 +200,9 @@ static enum query_code look_after_feed(struct collector *c, uint64_t *wait_ms)
 	has_events = c->newest[c->catalog->self] != feed_row_end(&feed.newest).seq;
 	c->newest[c->catalog->self] = feed_row_end(&feed.newest).seq;
 	if (c->catalog->self != 1)
-		code = (has_events || checks_all) && partition_set_has(c->catalog->members, c->catalog->self) ? notify(c)
-													      : QUERY_OK;
+		code = (has_events || checks_all) && partition_set_has(c->catalog->members, c->catalog->self)
+			   ? notify(c)
+			   : QUERY_OK;
 	else if ((code = collect(c, (struct step){0}, checks_all)) == QUERY_GONE)
 		code = load(c) == QUERY_OK ? restart(c) : m->error.code;
 	if (checks_all || code != QUERY_OK)
@@ -214,7 +221,9 @@ static void run(void *arg)
 	bool has_failed = false;
 
 	while (thread_wait(&m->thread, wait_ms)) {
-		const bool is_master = mover_is_master(m, &view), had_failed = has_failed;
+		const bool is_master =
+		    mover_is_master(m, &view) && fence_check(m->f, &(struct query_error){0}) == QUERY_OK;
+		const bool had_failed = has_failed;
 
 		wait_ms = view.role == WIRE_ROLE_MASTER && !is_master ? RETRY_MS : THREAD_FOREVER;
 		pthread_mutex_lock(&c->mutex);
@@ -268,7 +277,8 @@ enum query_code collector_pin(struct collector *c, struct step pin, uint64_t dea
 		else if (is_reached)
 			code = feed_state_read_public(c->m->conn, &feed, error);
 		else if (clock_mono_ms() >= deadline_ms)
-			code = query_error_set(error, QUERY_TIMEOUT, "the partitions did not agree on a snapshot in time");
+			code =
+			    query_error_set(error, QUERY_TIMEOUT, "the partitions did not agree on a snapshot in time");
 		c->checked_ms = 0; /* The passes have consumed the notifications of later events. */
 		pthread_mutex_unlock(&c->mutex);
 	}

@@ -39,7 +39,8 @@ static enum query_code check_progress(struct mover *m, struct wait *w, bool *is_
 	struct feed_head head;
 
 	if (group_feed_refresh(m, &w->catalog) != QUERY_OK ||
-	    feed_step_send(m, w->catalog, partition_set_of(1), (struct step){.op = FEED_STEP_PROGRESS}, NULL) != QUERY_OK)
+	    feed_step_send(m, w->catalog, partition_set_of(1), (struct step){.op = FEED_STEP_PROGRESS}, NULL) !=
+		QUERY_OK)
 		return m->error.code;
 	head = feed_step_head(m, 1);
 	*is_done = !head.is_group;
@@ -76,8 +77,7 @@ enum query_code group_feed_await(struct mover *m, uint64_t deadline_ms)
 		return query_error_set_memory(&m->error);
 	for (int pause_ms = 0; (code = check_progress(m, w, &is_done)) == QUERY_OK && !is_done; pause_ms++) {
 		if (clock_mono_ms() >= deadline_ms || m->f->stopping) {
-			code = query_error_set(&m->error, QUERY_TIMEOUT,
-					       "the change feed did not catch up with all partitions in time");
+			code = query_error_set(&m->error, QUERY_TIMEOUT, GROUP_FEED_IS_LATE);
 			break;
 		}
 		poll(NULL, 0, MIN(pause_ms, PAUSE_MAX_MS));
@@ -123,13 +123,26 @@ enum query_code group_feed_extend(struct mover *m, const struct catalog *catalog
 	struct feed_state feed;
 	enum query_code code = feed_state_read(m->conn, &feed, &m->error);
 
-	if (code != QUERY_OK || (!feed.is_group && (!feed.is_on || feed.is_private || partition_set_count(catalog->members) > 2)))
+	if (code != QUERY_OK ||
+	    (!feed.is_group && (!feed.is_on || feed.is_private || partition_set_count(catalog->members) > 2)))
 		return code;
 	if ((code = check_releases(m, catalog, added)) == QUERY_OK)
 		code = switch_here(m, FEED_SWITCH_GROUP_ON);
 	if (code != QUERY_OK) /* Beside an older release, each partition has its own feed. */
 		return code == QUERY_CONFLICT && !feed.is_group ? QUERY_OK : code;
 	return feed_step_send(m, catalog, added, (struct step){.op = FEED_STEP_START}, NULL);
+}
+
+const char *group_feed_advice(struct mover *m)
+{
+	struct feed_state feed;
+
+	if (feed_state_read(m->conn, &feed, &m->error) != QUERY_OK || !feed.is_on || feed.is_private)
+		return "";
+	return feed.is_group
+		   ? ". The change feed covers the whole group; for a feed in each partition, run STOP FEED, "
+		     "and then START FEED in each"
+		   : ". The change feed does not cover it; run START FEED there, or START FEED ON ALL PARTITIONS";
 }
 
 /* ---- requests. A slow-query thread does what blocks, and the request then takes its usual path. */
@@ -257,7 +270,8 @@ bool group_feed_takes(struct front_request *req)
 	if (catalog == NULL || !partition_set_has(catalog->members, catalog->self) ||
 	    admin_sql_parse(req->query, &s, &error) != QUERY_OK ||
 	    feed_state_read(req->worker->conn, &feed, &error) != QUERY_OK ||
-	    !(s.kind == ADMIN_START_FEED ? s.is_everywhere && partition_set_count(catalog->members) > 1 : feed.is_group))
+	    !(s.kind == ADMIN_START_FEED ? s.is_everywhere && partition_set_count(catalog->members) > 1
+					 : feed.is_group))
 		return false;
 	if (catalog->self == 1 && (s.kind == ADMIN_SHOW_SINKS || s.kind == ADMIN_REMOVE_SINK))
 		return false;

@@ -33,7 +33,7 @@ static bool begin_table(struct feed_group_rows *rows, const char *name)
 
 	if (table == NULL || table->kind != TABLE_PARTITIONED)
 		return false;
-	s->unfinished = s->catalog->members;
+	s->unfinished = catalog_owners(s->catalog);
 	for (unsigned p = 0; (p = partition_set_next(s->unfinished, p)) != 0;) {
 		buf_clear(&s->payloads[p]);
 		buf_put_u32le(&s->payloads[p], (uint32_t)(table - s->catalog->tables));

@@ -4,7 +4,8 @@
 #include "common/partition/moved_rows.h"
 #include "partition/router/kept_cuts.h"
 
-#define ANSWER_BYTES ((size_t)256 << 10) /* an answer ends with the row that reaches this size */
+#define EVENTS_BYTES ((size_t)1 << 20) /* an answer ends with the row that reaches its size */
+#define SCAN_BYTES   ((size_t)256 << 10)
 #define SCAN_ROWS    4096
 
 /* ---- the rows of a snapshot */
@@ -46,7 +47,7 @@ static int put_row(void *arg, struct moved_table *table, const struct query_valu
 		if (s->chunk.len + (s->repeated_len += s->description_len) >= FEED_SNAPSHOT_CHUNK_BYTES)
 			end_chunk(s);
 	}
-	return ++s->rows < SCAN_ROWS && s->chunks.len < ANSWER_BYTES ? SQLITE_OK : SQLITE_ROW;
+	return ++s->rows < SCAN_ROWS && s->chunks.len < SCAN_BYTES ? SQLITE_OK : SQLITE_ROW;
 }
 
 static enum query_code put_rows(struct query_conn *c, struct rd in, struct buf *out, struct query_error *error)
@@ -91,7 +92,7 @@ static enum query_code put_events(struct feed_reader *r, struct rd in, uint64_t 
 		return query_error_set(error, QUERY_GONE, "a partition has stopped its feed");
 	if (feed_reader_find(r, &after, &cursor, &(bool){false}, error) != QUERY_OK)
 		return error->code;
-	for (; cursor.seq < last && out->len < ANSWER_BYTES && !out->failed; cursor = feed_row_end(&row)) {
+	for (; cursor.seq < last && out->len < EVENTS_BYTES && !out->failed; cursor = feed_row_end(&row)) {
 		if (feed_reader_row(r, cursor.seq + 1, SIZE_MAX, &row, error) != QUERY_OK)
 			return error->code;
 		merge_put_row(out, &row);

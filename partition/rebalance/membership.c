@@ -243,8 +243,8 @@ static enum query_code add(struct change *c)
 	}
 	m->term = term;
 	copy_fini(&copy);
-	snprintf(c->message, ERRMSG_TEXT_MAX, "partition %u was added; run REBALANCE PARTITIONS to give it rows",
-		 c->number);
+	snprintf(c->message, ERRMSG_TEXT_MAX, "partition %u was added; run REBALANCE PARTITIONS to give it rows%s",
+		 c->number, code == QUERY_OK ? group_feed_advice(m) : "");
 	return code;
 }
 

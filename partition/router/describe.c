@@ -9,7 +9,6 @@
 #include "common/config/bind.h"
 #include "common/json/json.h"
 #include "common/partition/shares.h"
-#include "common/query/feed/feed_state.h"
 #include "common/query/partition_rules/group.h"
 #include "gateway/destinations.h"
 #include "partition/router/round.h"
@@ -81,10 +80,9 @@ static enum query_code describe(struct front_worker *w, unsigned sender, struct 
 	char id[2 * CATALOG_CLUSTER_ID_SIZE + 1];
 	const char *state = fence_state(w->frontend);
 	const struct catalog *c;
-	struct feed_state feed;
 	int64_t prepared = 0;
 
-	if (group_catalog(w->conn, &c, error) != QUERY_OK || feed_state_read(w->conn, &feed, error) != QUERY_OK ||
+	if (group_catalog(w->conn, &c, error) != QUERY_OK ||
 	    (c != NULL && conn_ask(w->conn, count, NULL, &prepared, error) != QUERY_OK))
 		return error->code;
 	hex_format(id, w->frontend->options.config->cluster_id, CATALOG_CLUSTER_ID_SIZE);
@@ -93,7 +91,6 @@ static enum query_code describe(struct front_worker *w, unsigned sender, struct 
 	json_add_int(*out, "prepared", prepared);
 	if (state != NULL)
 		json_add_string(*out, "state", state);
-	json_add_bool(*out, "feed", feed.is_on && !feed.is_private);
 	json_add_bool(*out, "moving", c != NULL && c->partitions[c->self].is_moving);
 	json_add_bool(*out, "sender_is_removed",
 		      c != NULL && sender <= c->last_number && !partition_set_has(c->members, sender));

@@ -18,7 +18,12 @@
 #define INTERVAL_MS 1000
 #define OWN_STEP_MS 10000
 
-enum { IS_FENCED = 1, IS_OUTDATED = 2, IS_DISPLACED = 4 };
+enum { IS_FENCED = 1, IS_OUTDATED = 2, IS_DISPLACED = 4, HAS_FEED = 8 };
+
+static bool has_feed(struct front_worker *w)
+{
+	return sql_query_int(w->conn->db, NULL, "SELECT state IN ('on', 'group') FROM _grizzly_feed") != 0;
+}
 
 /* ---- marks */
 
@@ -104,7 +109,8 @@ void heartbeat_answer(struct front_request *req)
 	}
 	highest = verify(w, c, step->router, step->marks);
 	reply.copied_hash = (fence_check(w->frontend, &error) != QUERY_OK ? IS_FENCED : 0) |
-			    (fence->witness != 0 ? IS_OUTDATED : 0) | (is_at_address ? 0 : IS_DISPLACED);
+			    (fence->witness != 0 ? IS_OUTDATED : 0) | (is_at_address ? 0 : IS_DISPLACED) |
+			    (has_feed(w) ? HAS_FEED : 0);
 	if (c != NULL && step->other_results_len == CATALOG_CLUSTER_ID_SIZE) {
 		const uint8_t *id = c->partitions[step->router].cluster_id;
 		bool is_replaced = partition_set_has(c->members, step->router) &&
@@ -189,6 +195,7 @@ static void on_other(struct heartbeat *h, const struct catalog *c, unsigned p, c
 {
 	struct frontend *f = h->worker->frontend;
 	bool is_away = reply->error.code != QUERY_OK && reply->error.code != QUERY_OVERLOADED;
+	bool differs = reply->stamp != 0 && has_feed(h->worker) != ((reply->copied_hash & HAS_FEED) != 0);
 
 	if (reply->stamp != 0)
 		verify(h->worker, c, p, (struct rd){.p = reply->answer, .left = reply->answer_len});
@@ -199,6 +206,7 @@ static void on_other(struct heartbeat *h, const struct catalog *c, unsigned p, c
 	pthread_mutex_lock(&f->mutex);
 	(is_away ? partition_set_add : partition_set_remove)(&f->partitions_away, p);
 	(reply->copied_hash & IS_OUTDATED ? partition_set_add : partition_set_remove)(&f->partitions_outdated, p);
+	(differs ? partition_set_add : partition_set_remove)(&f->feed_differs, p);
 	pthread_mutex_unlock(&f->mutex);
 }
 
@@ -271,6 +279,7 @@ static void ask_others(struct heartbeat *h, const struct catalog *c, bool is_due
 
 	pthread_mutex_lock(&f->mutex);
 	for (unsigned i = 0; i < 2; i++) {
+		f->feed_differs.bits[i] &= c->members.bits[i];
 		f->partitions_away.bits[i] &= c->members.bits[i];
 		f->partitions_outdated.bits[i] &= c->members.bits[i];
 	}

@@ -134,6 +134,7 @@ static void start_timer(struct step_call *call, unsigned ms)
 /* call->error says why the last try has failed. */
 static void try_later(struct step_call *call, bool is_worthwhile)
 {
+	is_worthwhile &= call->kind != STEP_KIND_FEED || !call->sending.worker->frontend->stopping;
 	call->has_failed = !is_worthwhile || clock_mono_ms() + PAUSE_MS >= call->sending.deadline_ms;
 	start_timer(call, call->has_failed ? 0 : PAUSE_MS);
 }

@@ -56,7 +56,7 @@ static void fuzz_merge(const uint8_t *data, size_t size)
 		merge_load(&m, last == 3 ? bytes : (struct rd){0});
 		for (unsigned p = 1; p <= last; p++)
 			merge_supply(&m.sources[p], p == 3 ? bytes : (struct rd){.p = row.data, .left = row.len});
-		merge_run(&m, (struct partition_set){{0xe}}, &out);
+		merge_run(&m, (struct partition_set){{0xe}}, &out, SIZE_MAX);
 		buf_fini(&out);
 	}
 	merge_fini(&m);

@@ -10,6 +10,7 @@
 #include "common/base/array.h"
 #include "common/base/clock.h"
 #include "common/feed/reader.h"
+#include "common/query/partition_rules/group.h"
 #include "common/query/step.h"
 
 #define MODULE RECEIPTS_PREFIX "capture" /* the prefix keeps clients from writing to it */
@@ -264,16 +265,22 @@ enum query_code capture_end_transaction(struct query_conn *c, const char *reques
 	return capture_result(cp, error);
 }
 
+/* A partition without buckets is in no barrier, so it can join and leave at any time. */
 void capture_begin_part(struct query_conn *c, const struct step *step)
 {
 	struct buf *out = &c->capture->buffer.tail;
+	const struct catalog *catalog = group_last_catalog(c);
+	struct partition_set owners;
 	size_t offset;
 
-	if (!c->capture->is_group || !(step->op & STEP_OP_BARRIER) || !capture_begin_event(c->capture, NULL))
+	if (!c->capture->is_group || !(step->op & STEP_OP_BARRIER) || catalog == NULL)
+		return;
+	owners = catalog_owners(catalog);
+	if (!partition_set_has(owners, catalog->self) || !capture_begin_event(c->capture, NULL))
 		return;
 	offset = feed_entry_begin(out, FEED_BARRIER);
-	buf_put_u64le(out, step->participants.bits[0]);
-	buf_put_u64le(out, step->participants.bits[1]);
+	buf_put_u64le(out, owners.bits[0]);
+	buf_put_u64le(out, owners.bits[1]);
 	buf_put_u64le(out, step->id.time_us);
 	buf_put_u64le(out, step->id.random);
 	feed_entry_end(out, offset);

@@ -85,6 +85,7 @@ def consumers_lose_nothing_while_a_cluster_grows_fails_over_and_shrinks(ctx):
     early = feed.changes(g[1].client(), after="oldest")
     with feed.Stream(g[1].client(g[1].replicas()[0])) as connected:
         g.add(*g.start_empty())
+        assert feed.newest(g[2].client()) == early[-1]["id"]
         g.rebalance()
         g.ok("UPDATE a SET n = n + 1")
         assert [line["op"] for line in connected.until("commit")] == ["update"] * 300 + ["commit"]
@@ -127,7 +128,7 @@ def every_endpoint_serves_the_same_feed(ctx):
         assert [next(ops), next(ops)] == ["update", "commit"]
 
     g.ok("CREATE INDEX by_n ON a(n)")
-    g.ok("""CREATE TABLE new_a(id INTEGER PRIMARY KEY, n, pad); ALTER TABLE new_a PARTITION BY (id);
+    g.ok("""CREATE TABLE new_a(id INTEGER PRIMARY KEY, n, pad);
         INSERT INTO new_a SELECT *, hex(zeroblob(1500)) FROM a; DROP TABLE a; ALTER TABLE new_a RENAME TO a""")
     assert feed.events(one, after="oldest") == feed.events(two, after="oldest")
     assert_copy(g, feed.changes(two, after="oldest"))

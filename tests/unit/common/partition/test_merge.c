@@ -153,7 +153,8 @@ static void merge_history(struct world *w, struct buf *out)
 
 		if (!m.sources[p].has_next)
 			supply(w, &m.sources[p], &w->feeds[p]);
-		CU_ASSERT(merge_run(&m, (struct partition_set){{(2u << w->members) - 2}}, out));
+		CU_ASSERT(
+		    merge_run(&m, (struct partition_set){{(2u << w->members) - 2}}, out, out->len + roll(w, 999)));
 		merge_save(&m, &state);
 		if (roll(w, 12) == 0)
 			merge_load(&m, (struct rd){.p = state.data, .left = state.len});
