@@ -89,11 +89,6 @@ static void add_group(struct route_facts *f, const struct front_request *req)
 	f->lacks_catalog = (catalog != NULL ? catalog->version : 0) < req->sender_version;
 	if (catalog == NULL)
 		return;
-	/* Only a master knows which partitions are up. A request from another partition has been placed already. */
-	if (req->worker->frontend->options.config->query.spread_keys)
-		req->query->id_partition = f->is_master && req->sender_version == 0
-					       ? ship_pick_partition(req->worker->frontend, catalog, req->started_us)
-					       : catalog->self;
 	f->place = ROWS_UNPLANNED;
 	if (f->min_lsn != 0 && http_is_subrequest(req->http)) /* barrier.c waits for an LSN of this partition. */
 		return;
@@ -304,8 +299,20 @@ static void hand_over(struct front_request *req, enum route route, const struct 
 
 static void on_prepared_slowly(struct front_request *req, struct slow_fill *result);
 
+/* Only a master knows which partitions are up. A request from another partition has been placed already. */
+static void place_new_keys(struct front_request *req, bool is_master)
+{
+	const struct catalog *catalog = group_last_catalog(req->worker->conn);
+	struct frontend *f = req->worker->frontend;
+
+	if (catalog != NULL && f->options.config->query.spread_keys)
+		req->query->id_partition = is_master && req->sender_version == 0
+					       ? ship_pick_partition(f, catalog, req->started_us)
+					       : catalog->self;
+}
+
 /* False: it takes long, and a slow-query thread does it; the request is taken. */
-static bool prepare(struct front_request *req, struct prepared *p, bool in_group)
+static bool prepare(struct front_request *req, struct prepared *p, bool in_group, bool is_master)
 {
 	struct query_conn *c = req->worker->conn;
 	struct request_plan *plan = NULL;
@@ -315,7 +322,11 @@ static bool prepare(struct front_request *req, struct prepared *p, bool in_group
 		return true;
 	if (req->kind != REQUEST_SQL)
 		request_plan_by_names(c, req->query, &plan, &p->error);
-	else if ((outcome = query_classify_briefly(c, req->query, &p->kind, &p->error)) == QUERY_ANSWERED && in_group)
+	else
+		outcome = query_classify_briefly(c, req->query, &p->kind, &p->error);
+	if (in_group && (outcome != QUERY_ANSWERED || p->kind != QUERY_KIND_READ))
+		place_new_keys(req, is_master);
+	if (in_group && req->kind == REQUEST_SQL && outcome == QUERY_ANSWERED)
 		outcome = request_plan_briefly(c, req->query, &plan, &p->error);
 	if (in_group)
 		set_plan(req, plan);
@@ -342,7 +353,7 @@ static void dispatch(struct front_request *req, struct prepared *p)
 		add_as_of(&facts, req, view.term);
 	add_lease(&facts, req, view.lease_until_us);
 	while ((route = route_of(&facts)) == ROUTE_PREPARE) {
-		if (!prepare(req, p, facts.place != ROWS_IN_CLUSTER))
+		if (!prepare(req, p, facts.place != ROWS_IN_CLUSTER, facts.is_master))
 			return;
 		add_prepared(&facts, p, req);
 	}

@@ -435,7 +435,7 @@ bool remote_access_partition_fails(struct remote_access *a, unsigned partition)
 	pthread_mutex_lock(&a->known->mutex);
 	fails = partition < a->known->partition_count && a->known->partitions[partition].first_failure_ms != 0;
 	pthread_mutex_unlock(&a->known->mutex);
-	return fails;
+	return fails || !a->allows_partitions;
 }
 
 bool remote_access_partition_failed(struct remote_access *a, struct partition_tries *tries, uint64_t now_ms)

@@ -22,9 +22,9 @@ SELECTED = """
 DIFFERENCES = {
     "Refusals": {
         None: "dump_and_load/ vectors/the_nearest rowid_names/ transactions/*temporary watch/random",
-        "reference": "watch/ typed_rows/everything_else sql_additions/alter_column",
+        "reference": "scripts/a_migration watch/ typed_rows/everything_else sql_additions/alter_column",
         "ordinary": """*/*vacuum dialects/*stand_alone shell/transaction_of_a_script like_sqlite/same_texts
-                       applications/ scripts/a_migration"""},
+                       applications/"""},
     "Generated ids": {
         None: "reserved_rowids/other_writes",
         "reference": "query/write_answers query/returning query/*result_each reserved_rowids/ lost_streams/a_commit"},

@@ -152,7 +152,8 @@ def generated_keys(ctx, spreads):
 
     assert partitions(insert) == partitions(insert + ", ('a')") == ({1, 2} if spreads else {1})
     if spreads:
-        assert partitions("UPDATE users SET name = 'b' WHERE id = %d; %s" % (*g.keys_of(2, "users", "id"), insert)) == {2}
+        key, = g.keys_of(2, "users", "id")
+        assert partitions("UPDATE users SET name = 'b' WHERE id = %d; %s" % (key, insert), 8) == {2}
         g[2].stop()
         await_problem(g[1], "partition_away")
         for _ in range(10):
