@@ -10,6 +10,7 @@
  */
 #include <stdio.h>
 #include <string.h>
+#include <xxhash.h>
 
 #include "common/base/clock.h"
 #include "common/query/feed/past.h"
@@ -299,6 +300,28 @@ static void hand_over(struct front_request *req, enum route route, const struct 
 
 static void on_prepared_slowly(struct front_request *req, struct slow_fill *result);
 
+static bool is_up(struct frontend *f, unsigned partition)
+{
+	bool is_outdated;
+
+	pthread_mutex_lock(&f->mutex);
+	is_outdated = partition_set_has(f->partitions_outdated, partition);
+	pthread_mutex_unlock(&f->mutex);
+	return !is_outdated && !remote_access_partition_fails(f->options.access, partition);
+}
+
+/* Taking turns would send all rows of a table to one partition if a client alternates between tables. */
+unsigned pick_id_partition(struct frontend *f, const struct catalog *catalog, uint64_t seed)
+{
+	for (uint64_t draw = 0; draw < PARTITIONS_MAX; draw++) {
+		unsigned p = catalog_owner(catalog, XXH3_64bits_withSeed(&seed, sizeof(seed), draw));
+
+		if (p == catalog->self || is_up(f, p))
+			return p;
+	}
+	return catalog->self;
+}
+
 /* Only a master knows which partitions are up. A request from another partition has been placed already. */
 static void place_new_keys(struct front_request *req, bool is_master)
 {
@@ -307,7 +330,7 @@ static void place_new_keys(struct front_request *req, bool is_master)
 
 	if (catalog != NULL && f->options.config->query.spread_keys)
 		req->query->id_partition = is_master && req->sender_version == 0
-					       ? ship_pick_partition(f, catalog, req->started_us)
+					       ? pick_id_partition(f, catalog, req->started_us)
 					       : catalog->self;
 }
 

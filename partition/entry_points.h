@@ -39,8 +39,6 @@ void kept_cuts_sweep(struct kept_cuts *k, uint64_t keep_lsn);
 void kept_cuts_free(struct kept_cuts *k); /* NULL is fine */
 /* ship.c: sends the request whole to the partition of its plan. */
 void ship_to_partition(struct front_request *req);
-/* A partition for new keys, chosen by the seed among those that have responded to their last request. Any thread. */
-unsigned ship_pick_partition(struct frontend *f, const struct catalog *catalog, uint64_t seed);
 /* send.c: fails the steps that a stopping worker still has, once their fetches have ended. */
 void step_calls_stop(struct front_worker *w);
 

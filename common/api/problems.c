@@ -65,7 +65,8 @@ static const struct kind kinds[] = {
      "Copy a group with `restore`, or run `ALTER PARTITION n ADDRESS` here for every partition."},
     {"transactions_in_doubt", WARNING, "Bring back the partition that decides them."},
     {"table_unpartitioned", WARNING,
-     "Rebuild it with `PARTITION BY` or `COPY TO ALL PARTITIONS`, or accept it with `ALTER TABLE t PARTITION BY NONE`."},
+     "Rebuild it with `PARTITION BY` or `COPY TO ALL PARTITIONS`, or accept it with `ALTER TABLE t PARTITION BY "
+     "NONE`."},
     {"feed_partial", WARNING, "Run `START FEED ON ALL PARTITIONS`, or start or stop the feed in each partition."},
     {"move_paused", WARNING, "Fix the cause of the error. The move continues by itself."},
 };
@@ -308,7 +309,8 @@ static void check_group(struct pass *p, const struct json *master)
 		       "partition %" PRId64 " is not at its recorded address, so it sends nothing to the others",
 		       json_get_int(master, "partition_displaced"));
 	if (!is(master, "unpartitioned", ""))
-		report(p, "table_unpartitioned", "a migration has made tables ordinary, with all rows in partition 1: %s",
+		report(p, "table_unpartitioned",
+		       "a migration has made tables ordinary, with all rows in partition 1: %s",
 		       text_of(master, "unpartitioned"));
 	if (json_get(master, "feed_differs") != NULL)
 		report(p, "feed_partial", "the change feed is on in only some partitions, so consumers miss changes");

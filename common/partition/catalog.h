@@ -51,7 +51,8 @@
 /* The names that tables of the catalog have had. is_refilled: a RENAME or an INSERT … SELECT has made a successor. */
 #define FORMER_TABLES "_grizzly_former_tables"
 #define FORMER_TABLES_SQL                                                                                              \
-	"CREATE TABLE IF NOT EXISTS " FORMER_TABLES "(name TEXT PRIMARY KEY COLLATE NOCASE, is_refilled) WITHOUT ROWID;"
+	"CREATE TABLE IF NOT EXISTS " FORMER_TABLES "(name TEXT PRIMARY KEY COLLATE NOCASE, is_refilled) WITHOUT "     \
+						    "ROWID;"
 
 #define CATALOG_CLUSTER_ID_SIZE 16
 

@@ -442,8 +442,7 @@ static bool may_try_again(struct source *s, enum db_err err)
 }
 
 /* The fetch broke. QUERY_OK: it is asked again. */
-static enum query_code broken(struct source *s, enum db_err err, const struct errmsg *em,
-			      struct query_error *error)
+static enum query_code broken(struct source *s, enum db_err err, const struct errmsg *em, struct query_error *error)
 {
 	if (!may_try_again(s, err))
 		return fail_transport(s, error, err, em);
@@ -554,7 +553,7 @@ static int take_others(const struct remote_ask *waited_for)
 /* Takes what has come for one source, which becomes the current one. False: nothing has come.
  *
  * The sources are read one after the other, so that rows have a fixed order. All routers use the same order, so they
- * cannot deadlock over the partitions' threads. In a long read the sources take turns, or those that wait would give up. */
+ * cannot deadlock over the partitions' threads. In a long read they take turns, so that none gives up. */
 static bool take_any(struct remote_ask *ask, enum query_code *code, struct query_error *error)
 {
 	const bool is_in_order = clock_coarse_ms() < ask->started_ms + IN_ORDER_MS;

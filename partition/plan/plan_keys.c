@@ -204,8 +204,8 @@ static void offer_with_id(struct keying *k, const struct new_rows *rows)
 	struct buf text = {0};
 
 	if (rows->keys.count == 0)
-		partition_set_add(&plan->receivers,
-				  generated_id_partition(k->p->catalog, k->walk->request->request_id, k->walk->id_partition));
+		partition_set_add(&plan->receivers, generated_id_partition(k->p->catalog, k->walk->request->request_id,
+									   k->walk->id_partition));
 	if (sql_outline_write(&original, plan->statement.sql, plan->statement.sql_len))
 		write_form_put_with_id(&original, k->f->table, k->f->id_position, &text);
 	plan->with_id = (char *)buf_take(&text, &(size_t){0});

@@ -104,7 +104,8 @@ enum query_code planner_need_probe(struct planner *p, struct query_error *error)
 	"SELECT group_concat(format('SELECT ''INSERT INTO %s VALUES ('' || %s || '')'', NULL FROM %s', name, "         \
 	"(SELECT group_concat(format('quote(\"%w\")', c.name), ' || '','' || ') FROM pragma_table_info(t.name) c), "   \
 	"name), ' UNION ALL '), NULL FROM main.sqlite_schema t "                                                       \
-	"WHERE name IN ('_grizzly_group', '_grizzly_partitions', '_grizzly_tables', '_grizzly_layout', '" FORMER_TABLES "')"
+	"WHERE name IN ('" FORMER_TABLES "', "                                                                         \
+	"'_grizzly_group', '_grizzly_partitions', '_grizzly_tables', '_grizzly_layout')"
 
 /* Runs each text that the SELECT gives on the origin: on the fork, unless the table that the second column names exists
  * there, or with `is_nested` as another such SELECT. */

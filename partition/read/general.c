@@ -367,7 +367,8 @@ static enum query_code put_select(struct general *g, const struct query_statemen
 
 	while (table_walk_step(&w)) {
 		g->has_limit |= w.clause == CLAUSE_LIMIT;
-		g->has_join |= w.clause == CLAUSE_FROM && (sql_token_is_word(&w.token, "JOIN") || sql_token_is_mark(&w.token, ','));
+		g->has_join |= w.clause == CLAUSE_FROM &&
+			       (sql_token_is_word(&w.token, "JOIN") || sql_token_is_mark(&w.token, ','));
 	}
 	pushed.failed = w.outer.failed;
 	buf_fini(&w.outer);

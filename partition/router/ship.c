@@ -6,7 +6,6 @@
  * certainly not executed, or may be repeated, is dispatched again while the partition fails over.
  */
 #include <stdlib.h>
-#include <xxhash.h>
 
 #include "common/base/clock.h"
 #include "common/client/retry.h"
@@ -131,28 +130,6 @@ static void on_end(struct forward *f, enum db_err err, const struct errmsg *em)
 		fail(f->req, "this node has stopped waiting for it", !forward_is_read(f->req));
 	else
 		try_again(f, em->text, retry_may_have_run(err));
-}
-
-static bool is_up(struct frontend *f, unsigned partition)
-{
-	bool is_outdated;
-
-	pthread_mutex_lock(&f->mutex);
-	is_outdated = partition_set_has(f->partitions_outdated, partition);
-	pthread_mutex_unlock(&f->mutex);
-	return !is_outdated && !remote_access_partition_fails(f->options.access, partition);
-}
-
-/* Taking turns would send all rows of a table to one partition if a client alternates between tables. */
-unsigned ship_pick_partition(struct frontend *f, const struct catalog *catalog, uint64_t seed)
-{
-	for (uint64_t draw = 0; draw < PARTITIONS_MAX; draw++) {
-		unsigned p = catalog_owner(catalog, XXH3_64bits_withSeed(&seed, sizeof(seed), draw));
-
-		if (p == catalog->self || is_up(f, p))
-			return p;
-	}
-	return catalog->self;
 }
 
 void ship_to_partition(struct front_request *req)

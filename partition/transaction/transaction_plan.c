@@ -14,7 +14,7 @@
 #include "common/query/ddl/schema_edit.h"
 #include "common/query/typed_rows.h"
 #include "common/rows/results.h"
-#include "partition/entry_points.h"
+#include "gateway/destinations.h"
 #include "partition/plan/probe_text.h"
 #include "partition/snapshot/cut.h"
 #include "partition/transaction/transaction_priv.h"
@@ -220,7 +220,7 @@ static enum query_code run_source(struct source *source, struct planner *planner
 	if (plan->action == PLAN_REWRITE && t->frontend->options.config->query.spread_keys)
 		reader.id_partition = partition_set_count(t->parts) > 0
 					  ? txn_any_partition(t)
-					  : ship_pick_partition(t->frontend, t->catalog, txn_random(t));
+					  : pick_id_partition(t->frontend, t->catalog, txn_random(t));
 	if (t->op.kind == TXN_OP_EXECUTE)
 		reader.later_count = t->op.call->batch.statement_count - t->op.walk.index;
 	if (partition_set_count(reader.partitions) == 0)

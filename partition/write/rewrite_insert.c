@@ -297,9 +297,10 @@ static char *guard_sql(const struct catalog_table *t, enum guard_kind kind)
 	static const char *const texts[] = {
 	    [GUARD_GENERATED] = "SELECT " GENERATED_ID_TAKEN_FUNCTION "() FROM grizzly_rows(?) r "
 				"CROSS JOIN main.\"%w\" t ON t.\"%w\" = r.c0",
-	    [GUARD_EXISTING] = "WITH bad AS (SELECT 1 FROM grizzly_rows(?) r WHERE NOT EXISTS (SELECT 1 FROM main.\"%w\" t "
-			       "WHERE t.\"%w\" = r.c0 AND t.\"%w\" IS +r.c1)) "
-			       "SELECT " GENERATED_ID_FUNCTION "('', 0, format(%Q, %Q, %Q)) FROM bad",
+	    [GUARD_EXISTING] =
+		"WITH bad AS (SELECT 1 FROM grizzly_rows(?) r WHERE NOT EXISTS (SELECT 1 FROM main.\"%w\" t "
+		"WHERE t.\"%w\" = r.c0 AND t.\"%w\" IS +r.c1)) "
+		"SELECT " GENERATED_ID_FUNCTION "('', 0, format(%Q, %Q, %Q)) FROM bad",
 	    [GUARD_IMPORTED] = "WITH bad AS (SELECT r.c0 FROM grizzly_rows(?) r CROSS JOIN main.\"%w\" t "
 			       "ON t.\"%w\" = r.c0 WHERE grizzly_owns(t.\"%w\")) SELECT " GENERATED_ID_FUNCTION
 			       "('', 0, 'two rows would have the id ' || c0 || '; ' || format(%Q, %Q, %Q)) FROM bad"};
@@ -320,7 +321,8 @@ static bool guard_partition(struct rewrite *r, enum guard_kind kind, unsigned pa
 		struct selected_row *row = &r->selected.rows[i];
 		struct query_value v = {.type = QUERY_INTEGER, .integer = row->id};
 
-		if (row->needs_id != (kind == GUARD_GENERATED) || (row->partition != partition) != (kind == GUARD_IMPORTED))
+		if (row->needs_id != (kind == GUARD_GENERATED) ||
+		    (row->partition != partition) != (kind == GUARD_IMPORTED))
 			continue;
 		if (row->needs_id)
 			row->hash = key_hash(&v);
@@ -337,7 +339,8 @@ static bool guard_partition(struct rewrite *r, enum guard_kind kind, unsigned pa
 	}
 	rewrite_end_rows(&ids, count);
 	if (count > 0) {
-		draft_put_param(&guard, sql, (struct query_value){.type = QUERY_BLOB, .data = {(char *)ids.data, ids.len}});
+		draft_put_param(&guard, sql,
+				(struct query_value){.type = QUERY_BLOB, .data = {(char *)ids.data, ids.len}});
 		guard.sql.failed |= ids.failed;
 		ok = rewrite_emit_silent(r, partition, &guard, &claim);
 	}

@@ -59,7 +59,7 @@ struct rewrite {
 	size_t ordered_from; /* the results of the rows from here on are merged in the order of the selection */
 	bool keys_are_fixed;
 	bool imports_ids; /* the rows have chosen ids that other partitions must not have */
-	bool has_asked; /* a SELECT has asked a partition */
+	bool has_asked;   /* a SELECT has asked a partition */
 };
 
 static inline bool rewrite_is_partitioned(const struct rewrite *r)

@@ -87,7 +87,7 @@ node/backup                    common/api common/store common/archive common/htt
 node/backup                    common/partition gateway partition/router partition/snapshot common/query common/rows node
 node/monitoring                common/auth common/api common/client common/http common/query common/query/diagnostics
 node/monitoring                common/wire common/archive common/partition gateway node node/backup
-node/monitoring                node/sinks partition
+node/monitoring                node/sinks partition common/sql
 node/routes                    common/http common/wire console gateway gateway/dialects node/health node node/backup
 node/routes                    node/monitoring gateway/live partition
 shell/base                     common/api

@@ -34,7 +34,7 @@ static void skip_past(struct generated_ids *ids, int64_t id)
 		ids->next = id / IDS_OF_A_COUNT + 1;
 }
 
-/* A cluster gets a new number, and another stored count, when it is added to a group. A move raises the stored count. */
+/* A cluster gets a new number, and another stored count, when it is added to a group. A move raises that count. */
 static int begin_counting(struct query_conn *c, const struct catalog *catalog)
 {
 	struct generated_ids *ids = &c->ids;
