@@ -57,8 +57,10 @@ class DdlWatch:
 
 
 class GroupCluster(Cluster):
-    def __init__(self, ctx, **options):
-        super().__init__(ctx, **options)
+    def __init__(self, ctx, settings=None, **options):
+        # Scenarios for one cluster may rely on ascending ids, which a random placement would break in some runs.
+        query = {"spread_keys": False, **(settings or {}).get("query", {})}
+        super().__init__(ctx, settings={**(settings or {}), "query": query}, **options)
         self.first = None       # partition 1
         self.refused = set()    # the definitions of the tables that must stay ordinary
         self.placing = threading.Lock()
