@@ -1120,6 +1120,7 @@ components:
         lease_left_ms: {type: integer, description: "With several hosts, the remaining time of the master's lease."}
         partition: {type: integer, description: "In a group of partitions, the number of this cluster."}
         partition_state: {type: string, description: "`outdated` or `displaced`, as in SHOW PARTITIONS; else absent."}
+        needs_cuts: {type: boolean, description: Another partition runs release 0.3.0.}
         catalog_version: {type: integer, description: "In a group, the version of this node's catalog."}
         move: {type: string, description: "On a master that sends or deletes moving rows, its progress."}
         partitions:
@@ -1316,6 +1317,7 @@ components:
           type: boolean
           description: The node cannot write to `run/`, where it reports its sinks, partitions and certificates.
         sinks: {type: array, items: {type: object}, description: The master's rows of SHOW SINKS.}
+        partitions_unarchived: {type: array, items: {type: integer}, description: They do not archive with partition 1.}
         partitions_away: {type: array, items: {type: integer}, description: Partitions that the master cannot reach.}
         partitions_outdated: {type: array, items: {type: integer}, description: Partitions that have lost writes.}
         partition_displaced: {type: integer, description: This partition's number if it is not at its recorded address.}

@@ -23,7 +23,7 @@ static const struct {
     [ADMIN_SHOW_SINKS] = {"SHOW SINKS", ""},
     [ADMIN_REMOVE_SINK] = {"REMOVE SINK", " name"},
     [ADMIN_ADD_PARTITION] = {"ADD PARTITION", " host:port[, host:port]..."},
-    [ADMIN_ALTER_PARTITION] = {"ALTER PARTITION", " number ADDRESS host:port[, host:port]..."},
+    [ADMIN_ALTER_PARTITION] = {"ALTER PARTITION", " number ADDRESS host:port[, host:port]... [CONFIRM]"},
     [ADMIN_REMOVE_PARTITION] = {"REMOVE PARTITION", " number"},
     [ADMIN_REBALANCE_PARTITIONS] = {"REBALANCE PARTITIONS", ""},
     [ADMIN_STOP_REBALANCE] = {"STOP REBALANCE", ""},
@@ -128,6 +128,8 @@ enum query_code admin_sql_parse(const struct query_request *request, struct admi
 	if (out->kind == ADMIN_NONE)
 		return QUERY_OK;
 	ok = request->statement_count == 1 && take_arguments(&l, out);
+	if (ok && out->kind == ADMIN_ALTER_PARTITION)
+		out->is_confirmed = sql_take(&l, "CONFIRM");
 	if (ok && out->kind == ADMIN_ADD_REPLICA)
 		out->readonly = sql_take(&l, "READONLY") || sql_take(&l, "NONVOTING");
 	out->is_everywhere = ok && out->kind == ADMIN_START_FEED && sql_take(&l, "ON ALL PARTITIONS");

@@ -58,6 +58,8 @@ static const struct kind kinds[] = {
     {"sink_unconfigured", WARNING, "List it in `feed.sinks` on every host, or forget it with `REMOVE SINK`."},
     {"partition_away", CRITICAL,
      "Start it, or check its address in `SHOW PARTITIONS`. If it was abandoned, restore the group instead."},
+    {"partition_unarchived", CRITICAL,
+     "Give partition 1 an `archive.url`, and partition K that URL with `/partitionK`."},
     {"partition_outdated", CRITICAL,
      "Start it from its current disk, restore the group, or accept the loss with `ALTER PARTITION n ADDRESS host:port "
      "CONFIRM`."},
@@ -304,6 +306,10 @@ static void check_group(struct pass *p, const struct json *master)
 	for (const struct json *v = json_first(json_get(master, "partitions_outdated")); v != NULL; v = json_next(v))
 		report(p, "partition_outdated",
 		       "partition %" PRId64 " is an old copy that lacks writes, so it serves nothing", json_as_int(v));
+	for (const struct json *v = json_first(json_get(master, "partitions_unarchived")); v != NULL; v = json_next(v))
+		report(p, "partition_unarchived",
+		       "partitions 1 and %" PRId64 " do not archive to one place, so the group cannot be restored",
+		       json_as_int(v));
 	if (json_get(master, "partition_displaced") != NULL)
 		report(p, "partition_displaced",
 		       "partition %" PRId64 " is not at its recorded address, so it sends nothing to the others",

@@ -206,6 +206,7 @@ static enum db_err reach_end(const struct walk *w, struct errmsg *em)
 	const struct archive_entry *next = log_objects_after_hole(w->list, w->pos);
 	char name[OBJECT_NAME_MAX], cluster[33];
 
+	w->s->has_ended = next == NULL;
 	if (next == NULL)
 		return archive_replay_end(w->s, bucket_url(w->log->bucket), w->goal, em);
 	log_object_name(w->log->cluster_id, next, name);

@@ -5,11 +5,14 @@
 #include <inttypes.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 #include <unistd.h>
 
 #include "common/file/write_all.h"
 #include "common/store/checksum.h"
 #include "common/wal/page_delta.h"
+
+#define UNDO_BYTES ((off_t)256 << 20)
 
 struct replay_state replay_state_of(const struct backup_info *info, int fd)
 {
@@ -45,25 +48,80 @@ static enum db_err put_page(const struct replay_state *s, uint32_t pgno, const u
 	return DB_OK;
 }
 
+/* An entry of the undo log is a page, a delta, or with pgno 0 the state before a record. Its pgno and length follow it.
+ * archive_replay_undo() checks for write errors. */
+static void put_undo(const struct replay_state *s, uint32_t pgno, const void *bytes, size_t len)
+{
+	if (s->undo != NULL && fwrite(bytes, 1, len, s->undo) == len)
+		fwrite((uint32_t[]){pgno, (uint32_t)len}, sizeof(uint32_t), 2, s->undo);
+}
+
+static bool read_backwards(FILE *file, void *out, size_t len)
+{
+	return fseeko(file, -(off_t)len, SEEK_CUR) == 0 && fread(out, 1, len, file) == len &&
+	       fseeko(file, -(off_t)len, SEEK_CUR) == 0;
+}
+
+enum db_err archive_replay_undo(struct replay_state *s, struct errmsg *em)
+{
+	uint8_t bytes[WAL_PAGE_SIZE], image[WAL_PAGE_SIZE];
+	const uint32_t size_pages = s->db_size_pages;
+	uint64_t checksum = s->db_checksum;
+	struct {
+		uint32_t pgno, len;
+	} entry;
+
+	if (s->undo == NULL || ftello(s->undo) == 0)
+		return errmsg_set(em, DB_NOTFOUND, "the undo log is empty");
+	for (;;) {
+		if (ferror(s->undo) || !read_backwards(s->undo, &entry, sizeof(entry)) || entry.len > sizeof(bytes) ||
+		    !read_backwards(s->undo, bytes, entry.len))
+			return errmsg_set(em, DB_IO, "cannot use the undo log; the disk may be full");
+		if (entry.pgno == 0)
+			break;
+		if (take_page(s, entry.pgno, image, &checksum, em) != DB_OK)
+			return em->err;
+		if (entry.len == sizeof(image))
+			memcpy(image, bytes, sizeof(image));
+		else
+			page_delta_apply(image, bytes, entry.len);
+		checksum ^= checksum_page(entry.pgno, image);
+		if (put_page(s, entry.pgno, image, em) != DB_OK)
+			return em->err;
+	}
+	memcpy(s, bytes, sizeof(*s));
+	if (s->db_size_pages != size_pages && ftruncate(s->fd, (off_t)s->db_size_pages * WAL_PAGE_SIZE) != 0)
+		return errmsg_errno(em, errno, "cannot resize the copy");
+	return checksum == s->db_checksum ? DB_OK : errmsg_set(em, DB_CORRUPT, "the undo log is damaged");
+}
+
 static enum db_err apply(struct replay_state *s, const struct wal_record *r, struct errmsg *em)
 {
 	uint64_t checksum = s->db_checksum;
-	uint8_t image[WAL_PAGE_SIZE];
+	uint8_t image[WAL_PAGE_SIZE], old[WAL_PAGE_SIZE], delta[PAGE_DELTA_MAX];
 	struct wal_pages pages;
 	struct wal_page page;
 	enum db_err err = DB_OK;
 	uint32_t pgno;
+	size_t len;
 
+	if (s->undo != NULL && ftello(s->undo) > MAX(UNDO_BYTES, (off_t)s->db_size_pages * WAL_PAGE_SIZE))
+		rewind(s->undo);
+	put_undo(s, 0, s, sizeof(*s));
 	for (pgno = r->db_size_pages + 1; pgno <= s->db_size_pages && err == DB_OK; pgno++)
-		err = take_page(s, pgno, image, &checksum, em);
+		if ((err = take_page(s, pgno, old, &checksum, em)) == DB_OK)
+			put_undo(s, pgno, old, sizeof(old));
 	for (wal_pages_begin(&pages, r); err == DB_OK && wal_pages_next(&pages, &page);) {
-		err = take_page(s, page.pgno, image, &checksum, em);
+		err = take_page(s, page.pgno, old, &checksum, em);
 		if (err != DB_OK)
 			break;
-		if (page.image != NULL)
-			memcpy(image, page.image, sizeof(image));
-		else
+		memcpy(image, page.image != NULL ? page.image : old, sizeof(image));
+		if (page.image == NULL)
 			page_delta_apply(image, page.delta, page.delta_len);
+		if (s->undo != NULL && page_delta_make(image, old, delta, &len))
+			put_undo(s, page.pgno, delta, len);
+		else
+			put_undo(s, page.pgno, old, sizeof(old));
 		checksum ^= checksum_page(page.pgno, image);
 		err = put_page(s, page.pgno, image, em);
 	}
@@ -225,7 +283,7 @@ enum db_err archive_replay_file(struct replay_state *s, struct archive_file *f, 
 enum db_err archive_replay_end(const struct replay_state *s, const char *path, const struct replay_goal *goal,
 			       struct errmsg *em)
 {
-	if (goal->until == REPLAY_TO_END)
+	if (goal->until == REPLAY_TO_END || goal->may_end)
 		return DB_OK;
 	if (goal->until == REPLAY_TO_LSN)
 		return errmsg_set(em, DB_GAP, "the archive \"%s\" ends at LSN %" PRIu64 ", before LSN %" PRIu64, path,

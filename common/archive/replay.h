@@ -12,6 +12,7 @@
 
 #include <stdbool.h>
 #include <stdint.h>
+#include <stdio.h>
 
 #include "common/archive/archive.h"
 #include "common/archive/backup_file.h"
@@ -24,6 +25,8 @@ struct replay_state {
 	uint64_t db_checksum;
 	uint64_t time_us; /* in that record; 0: not known */
 	uint32_t db_size_pages;
+	bool has_ended; /* bucket_replay() has found no further record */
+	FILE *undo;     /* a scratch file for archive_replay_undo(), or NULL */
 };
 
 /* The state of a file that holds this backup. */
@@ -40,6 +43,7 @@ struct replay_goal {
 	enum replay_until until;
 	uint64_t lsn;
 	uint64_t time_us;
+	bool may_end; /* the archive may end before the goal */
 };
 
 /* path: of the cluster's files (archive_path()). DB_NOTFOUND: no such directory. DB_GAP: records are missing, or the
@@ -56,5 +60,9 @@ enum db_err archive_replay_file(struct replay_state *s, struct archive_file *f, 
 /* The result if the archive at path ends at s->pos: DB_GAP, unless the end is the goal. */
 enum db_err archive_replay_end(const struct replay_state *s, const char *path, const struct replay_goal *goal,
 			       struct errmsg *em);
+
+/* Undoes the last record. DB_NOTFOUND: the undo log has none. It starts again whenever it has grown larger than both
+ * 256 MiB and the database. */
+enum db_err archive_replay_undo(struct replay_state *s, struct errmsg *em);
 
 #endif

@@ -17,7 +17,6 @@ bool round_state_read(struct round_state *s)
 				  .backup_us = (uint64_t)json_get_int(json, "backup_us"),
 				  .proved_us = (uint64_t)json_get_int(json, "proved_us"),
 				  .clusters_hash = (uint64_t)json_get_int(json, "clusters_hash"),
-				  .cut_hash = (uint64_t)json_get_int(json, "cut_hash"),
 				  .done = json_get_bool(json, "done")};
 	snprintf(s->error, sizeof(s->error), "%s", error != NULL ? error : "");
 	json_free(json);
@@ -35,7 +34,6 @@ enum db_err round_state_write(const struct round_state *s, struct errmsg *em)
 	json_add_int(json, "backup_us", (int64_t)s->backup_us);
 	json_add_int(json, "proved_us", (int64_t)s->proved_us);
 	json_add_int(json, "clusters_hash", (int64_t)s->clusters_hash);
-	json_add_int(json, "cut_hash", (int64_t)s->cut_hash);
 	json_add_bool(json, "done", s->done);
 	json_add_string(json, "error", s->error);
 	json_write(&text, json);

@@ -9,8 +9,8 @@
 /* Release 0.3.0 made no column "format". The name then refers to the outer query. */
 #define FORMAT_SQL "SELECT (SELECT format FROM _grizzly_group) FROM (SELECT 1 AS format)"
 #define GROUP_SQL                                                                                                      \
-	"SELECT version, self, owners, revision, ifnull(targets, owners), leaving, ifnull(last_number, 1), "           \
-	"restored IS version FROM _grizzly_group LEFT JOIN _grizzly_layout"
+	"SELECT version, self, owners, revision, ifnull(targets, owners), leaving, ifnull(last_number, 1) "            \
+	"FROM _grizzly_group LEFT JOIN _grizzly_layout"
 #define STARTS_SQL     "SELECT max(generation), min(generation), max(witness) FROM _grizzly_starts"
 #define PARTITIONS_SQL "SELECT number, addresses, cluster_id, moving FROM _grizzly_partitions"
 /* A primary key without an index is the rowid. */
@@ -48,7 +48,6 @@ static int take_group(struct catalog *c, sqlite3_stmt *row)
 	c->revision = (uint64_t)sqlite3_column_int64(row, 3);
 	c->leaving = (unsigned)sqlite3_column_int(row, 5);
 	c->last_number = (unsigned)sqlite3_column_int(row, 6);
-	c->is_as_restored = sqlite3_column_int(row, 7) != 0;
 	if (!copy_blob(c->owners, sizeof(c->owners), row, 2) || !copy_blob(c->targets, sizeof(c->targets), row, 4))
 		return SQLITE_CORRUPT;
 	return SQLITE_OK;

@@ -78,8 +78,7 @@ struct catalog_partition {
 struct catalog {
 	atomic_uint references;
 	uint64_t version;
-	uint64_t revision;   /* this partition's count of changes outside a transaction, such as new addresses */
-	bool is_as_restored; /* `restore` has stored the version in `restored`, and it has not been raised since */
+	uint64_t revision; /* this partition's count of changes outside a transaction, such as new addresses */
 	uint64_t generation, first_generation; /* marks.h; 0: it lacks CATALOG_ADDITIONS_SQL */
 	unsigned witness;                      /* marks.h; 0: this partition is not known to be outdated */
 	unsigned self;

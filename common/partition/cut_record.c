@@ -11,6 +11,18 @@
 
 #define FORMAT 1
 
+unsigned cut_folder_of(const char *url)
+{
+	const char *slash = memrchr(url, '/', strlen(url) - (url[0] != '\0'));
+	unsigned k;
+	char rest = '/';
+
+	return sscanf(slash != NULL ? slash + 1 : url, "partition%3u%c", &k, &rest) >= 1 && rest == '/' && k > 1 &&
+		       k <= PARTITIONS_MAX
+		   ? k
+		   : 0;
+}
+
 void cut_id_format(char out[CUT_ID_TEXT_MAX], struct txn_id id)
 {
 	snprintf(out, CUT_ID_TEXT_MAX, "%016" PRIx64 "%016" PRIx64, id.time_us, id.random);

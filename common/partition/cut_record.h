@@ -32,6 +32,9 @@ struct cut_record {
 	struct cut_part parts[PARTITIONS_MAX]; /* in ascending order */
 };
 
+/* K, if the last component of the URL is partitionK; otherwise 0. */
+unsigned cut_folder_of(const char *url);
+
 void cut_id_format(char out[CUT_ID_TEXT_MAX], struct txn_id id);
 bool cut_id_parse(struct txn_id *id, const char *text);
 

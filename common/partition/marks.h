@@ -34,9 +34,8 @@
 	    "0") "DELETE FROM _grizzly_starts WHERE generation < (SELECT max(generation) FROM _grizzly_starts);"       \
 		 "DELETE FROM _grizzly_marks WHERE number = (SELECT self FROM _grizzly_group);"
 
-/* For each partition of a restored group. */
-#define MARKS_RESET_SQL  MARKS_ACCEPT_SQL "DELETE FROM _grizzly_marks;"
-#define MARKS_NEWEST_SQL "SELECT number, lsn FROM (SELECT *, max(generation) FROM _grizzly_marks GROUP BY number)"
+/* For a cluster that joins a group. */
+#define MARKS_RESET_SQL MARKS_ACCEPT_SQL "DELETE FROM _grizzly_marks;"
 
 struct step;
 

@@ -86,7 +86,11 @@ struct step {
 		uint64_t keep_ms;  /* of `clock`, `cut` and `read`: for how long the cut is kept; 0 releases it */
 		uint64_t position; /* of `execute`: the number of statements that the connection has run */
 	};
-	bool is_whole; /* of `cut`: it covers all partitions. Of `execute`: it begins again, on a new snapshot */
+	union {
+		bool
+		    is_whole; /* of `cut`: it covers all partitions. Of `execute`: it begins again, on a new snapshot */
+		bool is_rejoin; /* of the other kinds: it comes from partition/rebalance/rejoin.c */
+	};
 	unsigned op;   /* depends on the kind. The payload of `intake` is in other_results */
 	const struct step_statement *statements;
 	size_t statement_count;
@@ -129,6 +133,8 @@ static inline bool step_is_job(enum step_kind kind)
 
 static inline bool step_is_repair(const struct step *step)
 {
+	if (step->is_rejoin && (step_is_write(step->kind) || step->kind == STEP_KIND_DESCRIBE))
+		return true;
 	return (step->kind == STEP_KIND_RUN || step->kind == STEP_KIND_DESCRIBE) &&
 	       (step->op == STEP_OP_REPAIR || step->op == STEP_OP_HEARTBEAT);
 }

@@ -66,6 +66,7 @@ static void add_group(struct json *to, struct frontend *frontend)
 	away = frontend->partitions_away;
 	outdated = frontend->partitions_outdated;
 	add_partitions(to, "feed_differs", frontend->feed_differs);
+	add_partitions(to, "partitions_unarchived", frontend->partitions_unarchived);
 	pthread_mutex_unlock(&frontend->mutex);
 	if (frontend->fence.witness != 0)
 		partition_set_add(&outdated, frontend->fence.self);

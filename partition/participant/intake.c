@@ -258,6 +258,7 @@ static enum query_code check_sender(struct intake *in)
 static enum query_code run_op(struct intake *in)
 {
 	const enum intake_op op = in->step->op;
+	const bool takes_copies = in->step->is_rejoin || (in->catalog != NULL && catalog_is_joining(in->catalog));
 
 	if (op == INTAKE_FOUND)
 		return group_create(in->c, in->error);
@@ -267,15 +268,15 @@ static enum query_code run_op(struct intake *in)
 		return refuse_step(in);
 	if (check_locks(in, false) != QUERY_OK || check_sender(in) != QUERY_OK)
 		return in->error->code;
-	in->tables = (struct moved_tables){in->c->db, in->catalog,
-					   catalog_is_joining(in->catalog) ? TABLE_COPIED : TABLE_PARTITIONED, NULL};
+	in->tables =
+	    (struct moved_tables){in->c->db, in->catalog, takes_copies ? TABLE_COPIED : TABLE_PARTITIONED, NULL};
 	if (op == INTAKE_ROWS)
 		return apply_rows(in);
-	if (!catalog_is_joining(in->catalog))
+	if (!takes_copies)
 		return op == INTAKE_SWEEP ? sweep(in) : refuse_step(in);
 	if (op == INTAKE_SCRIPT && rest_as_text(in) != NULL)
 		return run(in, NULL, NEW_REVISION "%s", rest_as_text(in));
-	return op == INTAKE_LEAVE ? reset(in, 1) : refuse_step(in);
+	return op == INTAKE_LEAVE && !in->step->is_rejoin ? reset(in, 1) : refuse_step(in);
 }
 
 enum query_code intake_run(struct query_conn *c, const struct step *step, struct buf *answer, struct query_error *error)

@@ -324,8 +324,9 @@ enum query_code copy_put_script(struct mover *m, struct buf *script, const char 
 static enum query_code send_counters(struct mover *m, struct copy *copy)
 {
 	static const char header[] =
-	    "SELECT format('UPDATE _grizzly_group SET ids = %d; PRAGMA user_version = %d; PRAGMA application_id = %d', "
-	    "ids, user_version, application_id) FROM _grizzly_group, pragma_user_version, pragma_application_id";
+	    "SELECT format('UPDATE _grizzly_group SET ids = max(ids, %d); PRAGMA user_version = %d; "
+	    "PRAGMA application_id = %d', ids, user_version, application_id) FROM _grizzly_group, pragma_user_version, "
+	    "pragma_application_id";
 	static const char sequences[] =
 	    "SELECT format('DELETE FROM sqlite_sequence WHERE name = %Q; INSERT INTO sqlite_sequence VALUES (%Q, %s)', "
 	    "name, name, quote(seq)) FROM sqlite_sequence JOIN _grizzly_tables t USING (name) WHERE kind = 'copied'";
@@ -338,6 +339,25 @@ static enum query_code send_counters(struct mover *m, struct copy *copy)
 		return m->error.code;
 	buf_put_u8(script, '\0');
 	return mover_send(m, copy->catalog, copy->targets, INTAKE_SCRIPT, copy->slices);
+}
+
+enum query_code copy_send_again(struct mover *m, const struct catalog *catalog, unsigned partition)
+{
+	static const char deletes[] =
+	    "SELECT format('DELETE FROM main.\"%w\"', name) FROM _grizzly_tables WHERE kind = 'copied'";
+	struct copy copy = {.catalog = catalog, .kind = TABLE_COPIED, .targets = partition_set_of(partition)};
+	enum query_code code = copy_put_script(m, &copy.slices[partition], deletes);
+
+	buf_put_u8(&copy.slices[partition], '\0');
+	if (code == QUERY_OK && (code = copy_begin(m, &copy)) == QUERY_OK)
+		code = mover_send(m, catalog, copy.targets, INTAKE_SCRIPT, copy.slices);
+	for (struct slice s = {0}; code == QUERY_OK && !s.is_last;)
+		if ((code = send_slice(m, &copy, ROWS_MAX, &s)) == QUERY_OK)
+			code = mover_pause(m, 0);
+	if (code == QUERY_OK)
+		code = send_counters(m, &copy);
+	copy_fini(&copy);
+	return code;
 }
 
 /* Clients wait meanwhile, so the slices are as large as possible: usually one has all that is left. */
@@ -373,8 +393,9 @@ void change_put_sql(struct buf *out, const struct catalog *catalog)
 		sql_put_blob(out, partition->cluster_id, sizeof(partition->cluster_id), 'x');
 		buf_puts(out, ")");
 	}
-	/* ALTER PARTITION may have changed the addresses since the catalog was read. */
-	buf_puts(out, " ON CONFLICT DO UPDATE SET moving = excluded.moving, cluster_id = excluded.cluster_id, "
+	/* ALTER PARTITION or a restore may have changed the addresses and ids since the catalog was read. */
+	buf_puts(out, " ON CONFLICT DO UPDATE SET moving = excluded.moving, "
+		      "cluster_id = iif(addresses = '', excluded.cluster_id, cluster_id), "
 		      "addresses = iif(addresses = '', excluded.addresses, addresses);\n"
 		      "DELETE FROM _grizzly_partitions WHERE number NOT IN (0");
 	for (unsigned p = 0; (p = partition_set_next(catalog->members, p)) != 0;)

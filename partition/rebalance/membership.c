@@ -25,7 +25,7 @@ struct change {
 	unsigned number;
 	const char *addresses;
 	struct catalog *catalog; /* its own copy; for a plain cluster, that of the group that it would found */
-	bool is_plain;
+	bool is_plain, is_confirmed;
 	char *message;
 };
 
@@ -122,23 +122,32 @@ static enum query_code refuse_cluster(struct change *c)
 			       why.message);
 }
 
-/* Enters the new cluster in c->catalog, with its cluster id. */
-static enum query_code identify(struct change *c)
+enum query_code membership_ask_id(struct mover *m, struct catalog *catalog, unsigned number)
 {
-	struct mover *m = c->m;
-	uint8_t *id = c->catalog->partitions[c->number].cluster_id;
+	uint8_t *id = memset(catalog->partitions[number].cluster_id, 0, CATALOG_CLUSTER_ID_SIZE);
 	struct json *description;
 	bool is_valid;
 
-	if (set_addresses(c, c->number, c->addresses) != QUERY_OK ||
-	    mover_greet(m, c->catalog, partition_set_of(c->number)) != QUERY_OK)
+	if (mover_greet(m, catalog, partition_set_of(number)) != QUERY_OK)
 		return m->error.code;
-	description = round_description(&m->round, c->number);
+	description = round_description(&m->round, number);
 	is_valid = json_get_string(description, "cluster_id") != NULL &&
 		   hex_parse(id, CATALOG_CLUSTER_ID_SIZE, json_get_string(description, "cluster_id"));
 	json_free(description);
 	if (!is_valid)
 		return query_error_set(&m->error, QUERY_REMOTE_ERROR, "its response is not that of a Grizzly cluster");
+	return QUERY_OK;
+}
+
+/* Enters the new cluster in c->catalog, with its cluster id. */
+static enum query_code identify(struct change *c)
+{
+	struct mover *m = c->m;
+	const uint8_t *id = c->catalog->partitions[c->number].cluster_id;
+
+	if (set_addresses(c, c->number, c->addresses) != QUERY_OK ||
+	    membership_ask_id(m, c->catalog, c->number) != QUERY_OK)
+		return m->error.code;
 	for (unsigned p = 0; (p = partition_set_next(c->catalog->members, p)) != c->number;)
 		if (memcmp(id, c->catalog->partitions[p].cluster_id, CATALOG_CLUSTER_ID_SIZE) == 0)
 			return query_error_set(&m->error, QUERY_FORBIDDEN, "it is %spartition %u of this group",
@@ -250,28 +259,36 @@ static enum query_code add(struct change *c)
 
 /* ---- ALTER PARTITION */
 
+enum query_code membership_store_address(struct mover *m, const struct catalog *catalog, unsigned number,
+					 struct partition_set in)
+{
+	static const char sql[] =
+	    "UPDATE _grizzly_partitions SET addresses = ?1, cluster_id = ?3 WHERE number = ?2;"
+	    "UPDATE _grizzly_group SET revision = revision + 1, restored = iif(self = ?2, NULL, restored)";
+	const struct catalog_partition *p = &catalog->partitions[number];
+	const struct query_param params[] = {
+	    {.value = {QUERY_TEXT, .data = {p->addresses, strlen(p->addresses)}}},
+	    {.value = {QUERY_INTEGER, .integer = number}},
+	    {.value = {QUERY_BLOB, .data = {(const char *)p->cluster_id, sizeof(p->cluster_id)}}}};
+	const struct step_statement update = {{sql, sizeof(sql) - 1, params, 3}, .is_trusted = true};
+
+	return mover_ask(
+	    m, catalog, in,
+	    &(struct step){STEP_KIND_RUN, .op = STEP_OP_REPAIR, .statements = &update, .statement_count = 1});
+}
+
 /* This is no transaction: one that is in doubt may keep its locks until the new addresses are known. */
 static enum query_code alter(struct change *c)
 {
 	struct mover *m = c->m;
-	static const char sql[] =
-	    "UPDATE _grizzly_partitions SET addresses = ?1, cluster_id = iif(?2 = 1, ?3, cluster_id) WHERE number = ?2;"
-	    "UPDATE _grizzly_group SET revision = revision + 1";
-	const struct query_param params[] = {
-	    {.value = {QUERY_TEXT, .data = {c->addresses, strlen(c->addresses)}}},
-	    {.value = {QUERY_INTEGER, .integer = c->number}},
-	    {.value = {QUERY_BLOB,
-		       .data = {(const char *)c->catalog->partitions[1].cluster_id, CATALOG_CLUSTER_ID_SIZE}}}};
-	const struct step_statement update = {{sql, sizeof(sql) - 1, params, 3}, .is_trusted = true};
 	struct query_error why;
 
 	if (check_number(c) != QUERY_OK || set_addresses(c, c->number, c->addresses) != QUERY_OK ||
-	    mover_greet(m, c->catalog, partition_set_of(c->number)) != QUERY_OK ||
+	    rejoin_if_needed(m, c->catalog, c->number, c->is_confirmed) != QUERY_OK ||
 	    (c->is_plain && mover_send(m, c->catalog, c->catalog->members, INTAKE_FOUND, NULL) != QUERY_OK))
 		return m->error.code;
 	snprintf(c->message, ERRMSG_TEXT_MAX, "partition %u is at %s", c->number, c->addresses);
-	if (mover_ask(m, c->catalog, c->catalog->members,
-		      &(struct step){.kind = STEP_KIND_RUN, .statements = &update, .statement_count = 1}) == QUERY_OK)
+	if (membership_store_address(m, c->catalog, c->number, c->catalog->members) == QUERY_OK)
 		return QUERY_OK;
 	why = m->error;
 	return query_error_set(
@@ -342,9 +359,9 @@ static enum query_code rebalance(struct change *c)
 }
 
 enum query_code membership_execute(struct mover *m, enum admin_kind kind, unsigned number, const char *addresses,
-				   char message[ERRMSG_TEXT_MAX])
+				   bool is_confirmed, char message[ERRMSG_TEXT_MAX])
 {
-	struct change c = {.m = m, .kind = kind, .number = number, .addresses = addresses, .message = message};
+	struct change c = {m, kind, number, addresses, .is_confirmed = is_confirmed, .message = message};
 	enum query_code code = check_allowed(&c) == QUERY_OK ? QUERY_CONFLICT : m->error.code;
 
 	for (unsigned attempt = 0; attempt < ATTEMPTS_MAX && (code == QUERY_CONFLICT || code == QUERY_GONE);

@@ -111,8 +111,10 @@ static enum query_code run_round(struct mover *m, const struct catalog *catalog,
 	r->catalog = catalog;
 	r->to = to;
 	r->step = *step;
+	r->step.is_rejoin = m->repairs;
 	r->deadline_ms =
-	    clock_mono_ms() + (step->kind == STEP_KIND_INTAKE || step->kind == STEP_KIND_FEED ? WRITE_MS : DESCRIBE_MS);
+	    clock_mono_ms() +
+	    (step->kind == STEP_KIND_INTAKE || step->kind == STEP_KIND_FEED || m->repairs ? WRITE_MS : DESCRIBE_MS);
 	r->done = on_round;
 	if (call_worker(m, start_round) != QUERY_OK || (failed = round_failed(r)) == 0)
 		return m->worker == NULL ? m->error.code : QUERY_OK;
@@ -304,7 +306,8 @@ static void run_job(struct mover *m)
 	else if (!mover_is_master(m, &view))
 		code = query_error_set(&m->error, QUERY_NO_MASTER, "this node is not the master; nothing was changed");
 	else
-		code = membership_execute(m, s.kind, s.partition, (const char *)addresses.data, message);
+		code =
+		    membership_execute(m, s.kind, s.partition, (const char *)addresses.data, s.is_confirmed, message);
 	if (code == QUERY_OK && s.list != NULL && m->f->options.share_tokens != NULL)
 		m->f->options.share_tokens(m->f->options.token_group);
 	log_info("partitions: %s: %s", actions[s.kind], code == QUERY_OK ? message : m->error.message);
@@ -426,13 +429,6 @@ static enum query_code look_after_group(struct mover *m, uint64_t *wait_ms)
 
 	if (catalog == NULL)
 		return code;
-	/* A partition that is restored twice gets the same cluster id, so the group raises its version to reject it. */
-	if (catalog->is_as_restored && !catalog_is_moving(catalog)) {
-		struct catalog next = *catalog;
-
-		if (change_commit(m, catalog, &next, NULL) != QUERY_OK)
-			log_debug("partitions: cannot raise the restored catalog's version yet: %s", m->error.message);
-	}
 	code = move_advance(m, catalog, &has_advanced);
 	if (code == QUERY_OK)
 		code = stop_private_feed(m);

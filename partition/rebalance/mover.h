@@ -26,6 +26,7 @@ struct mover {
 	struct query_error error;
 	uint64_t term, seq;              /* the id of the last step `intake` */
 	uint64_t paced_lsn;              /* the visible LSN at the last pause */
+	bool repairs;                    /* its steps may reach a partition that has yet to rejoin */
 	bool has_statement;              /* a statement is being executed */
 	struct admin_job *job;           /* its job, until that is answered */
 	char *named[PARTITIONS_MAX + 1]; /* relocate.c: the addresses so far, for sqlite3_free() */
@@ -99,6 +100,8 @@ struct copy {
 /* Starts the change feed, which the copy needs. */
 enum query_code copy_begin(struct mover *m, struct copy *copy);
 void copy_fini(struct copy *copy);
+/* Replaces the copied tables of a partition that has yet to rejoin. */
+enum query_code copy_send_again(struct mover *m, const struct catalog *catalog, unsigned partition);
 
 /* Appends the statements that store the version and the layout of a catalog, and a NUL. */
 void change_put_sql(struct buf *out, const struct catalog *catalog);
@@ -118,7 +121,17 @@ enum query_code move_advance(struct mover *m, const struct catalog *catalog, boo
 
 /* number and addresses are the statement's arguments. message tells the client what was done. */
 enum query_code membership_execute(struct mover *m, enum admin_kind kind, unsigned number, const char *addresses,
-				   char message[ERRMSG_TEXT_MAX]);
+				   bool is_confirmed, char message[ERRMSG_TEXT_MAX]);
+/* Enters in the catalog the id of the cluster that answers at a partition's address. */
+enum query_code membership_ask_id(struct mover *m, struct catalog *catalog, unsigned number);
+/* Stores the catalog's addresses and cluster id of one partition in others. */
+enum query_code membership_store_address(struct mover *m, const struct catalog *catalog, unsigned number,
+					 struct partition_set in);
+
+/* ---- rejoin.c */
+
+/* Checks the cluster at a partition's new address. A restored or outdated one is repaired, and entered in the catalog. */
+enum query_code rejoin_if_needed(struct mover *m, struct catalog *catalog, unsigned number, bool is_confirmed);
 
 /* ---- relocate.c */
 

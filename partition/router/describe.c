@@ -169,7 +169,7 @@ void describe_step(struct front_request *req)
 	if (describe(req->worker, req->step->router, &description, &error) == QUERY_OK)
 		json_write(&answer, description);
 	json_free(description);
-	if (req->step->op != STEP_OP_REPAIR)
+	if (!step_is_repair(req->step))
 		fence_check(req->worker->frontend, &error);
 	mover_wake(req->worker->frontend->mover);
 	describe_reply(req, &error, &answer);

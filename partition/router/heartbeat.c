@@ -3,14 +3,16 @@
  *
  * The step has the sender's marks for the receiver, and its cluster id as the payload. In the reply, `answer` has the
  * receiver's marks for the sender, `generation` and `lsn` report its last write, `stamp` identifies its process,
- * `horizon_us` is its catalog's revision, and `copied_hash` has flags. Release 0.3.0 leaves these numbers 0.
+ * `horizon_us` is its catalog's revision, and `copied_hash` has flags and archive_hash(). Release 0.3.0 leaves these numbers 0.
  */
 #include "partition/router/heartbeat.h"
 
 #include <sys/param.h>
+#include <xxhash.h>
 
 #include "common/base/clock.h"
 #include "common/base/log.h"
+#include "common/partition/cut_record.h"
 #include "common/query/partition_rules/group.h"
 #include "common/sql/cursor.h"
 #include "gateway/destinations.h"
@@ -23,6 +25,20 @@ enum { IS_FENCED = 1, IS_OUTDATED = 2, IS_DISPLACED = 4, HAS_FEED = 8 };
 static bool has_feed(struct front_worker *w)
 {
 	return sql_query_int(w->conn->db, NULL, "SELECT state IN ('on', 'group') FROM _grizzly_feed") != 0;
+}
+
+/* It is the same in two partitions if neither archives, or if a restore would find both archives. */
+static uint32_t archive_hash(const struct frontend *f, unsigned self)
+{
+	const char *url = f->options.config->archive.url;
+	size_t len = strlen(url);
+
+	if (len == 0)
+		return f->options.config->archive.dir[0] != '\0';
+	len -= url[len - 1] == '/';
+	if (self > 1)
+		len = cut_folder_of(url) != 0 ? (size_t)((const char *)memrchr(url, '/', len) - url) : 0;
+	return XXH32(url, len, 0);
 }
 
 /* ---- marks */
@@ -121,6 +137,7 @@ void heartbeat_answer(struct front_request *req)
 		reply.generation = has_started && fence->witness == 0 ? c->generation : 0;
 		reply.lsn = MAX(reply.lsn, MAX(highest, stored));
 		reply.horizon_us = c->revision;
+		reply.copied_hash |= (uint64_t)archive_hash(w->frontend, c->self) << 32;
 	}
 	reply.answer = marks.data;
 	reply.answer_len = marks.len;
@@ -207,6 +224,11 @@ static void on_other(struct heartbeat *h, const struct catalog *c, unsigned p, c
 	(is_away ? partition_set_add : partition_set_remove)(&f->partitions_away, p);
 	(reply->copied_hash & IS_OUTDATED ? partition_set_add : partition_set_remove)(&f->partitions_outdated, p);
 	(differs ? partition_set_add : partition_set_remove)(&f->feed_differs, p);
+	if (reply->status == STEP_STATUS_OK)
+		(reply->stamp == 0 ? partition_set_add : partition_set_remove)(&f->partitions_unmarked, p);
+	if (reply->stamp != 0 && MIN(p, c->self) == 1)
+		(reply->copied_hash >> 32 != archive_hash(f, c->self) ? partition_set_add : partition_set_remove)(
+		    &f->partitions_unarchived, MAX(p, c->self));
 	pthread_mutex_unlock(&f->mutex);
 }
 
@@ -281,6 +303,8 @@ static void ask_others(struct heartbeat *h, const struct catalog *c, bool is_due
 	for (unsigned i = 0; i < 2; i++) {
 		f->feed_differs.bits[i] &= c->members.bits[i];
 		f->partitions_away.bits[i] &= c->members.bits[i];
+		f->partitions_unarchived.bits[i] &= c->members.bits[i];
+		f->partitions_unmarked.bits[i] &= c->members.bits[i];
 		f->partitions_outdated.bits[i] &= c->members.bits[i];
 	}
 	pthread_mutex_unlock(&f->mutex);

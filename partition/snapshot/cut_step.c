@@ -7,6 +7,7 @@
 #include <stdlib.h>
 
 #include "common/base/container.h"
+#include "common/partition/cut_record.h"
 #include "common/query/functions/functions.h"
 #include "common/query/partition_rules/group.h"
 #include "common/query/typed_rows.h"
@@ -110,11 +111,9 @@ static void start_read(struct front_request *req)
 
 static void answer_row(struct front_request *req, uint64_t row[CUT_COLUMNS])
 {
-	const char *folder = strrchr(frontend_get_options(req->worker->frontend)->config->archive.url, '/');
 	struct buf *out = &req->worker->answer;
 
-	if (folder != NULL && strncmp(folder, "/partition", strlen("/partition")) == 0)
-		row[CUT_FOLDER] = strtoul(folder + strlen("/partition"), NULL, 10);
+	row[CUT_FOLDER] = cut_folder_of(frontend_get_options(req->worker->frontend)->config->archive.url);
 	buf_clear(out);
 	typed_rows_put_magic(out);
 	buf_put_u8(out, TYPED_ROWS_COLUMNS);

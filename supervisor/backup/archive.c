@@ -1,6 +1,4 @@
 /* archive.c - `grizzly-supervisor archive list` and `archive verify`. Neither writes to the bucket. */
-#include <errno.h>
-#include <fcntl.h>
 #include <inttypes.h>
 #include <signal.h>
 #include <stdio.h>
@@ -8,15 +6,16 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "common/base/clock.h"
 #include "common/base/hex.h"
 #include "common/base/log.h"
 #include "common/base/time_text.h"
 #include "common/config/config_overrides.h"
-#include "supervisor/backup/bucket_source.h"
+#include "supervisor/backup/group_replay.h"
 #include "supervisor/backup/group_store.h"
-#include "supervisor/backup/partition_file.h"
-#include "supervisor/backup/sqlite_check.h"
 #include "supervisor/commands/commands.h"
+
+#define UPLOAD_MS 5000 /* an archive may lag by this time, and three intervals */
 
 /* ---- list */
 
@@ -56,6 +55,8 @@ static void print_cluster(const struct json *c)
 {
 	const struct json *origin = json_get(c, "origin");
 
+	if (json_get(c, "folder") != NULL)
+		printf("partition%" PRId64 "/ has ", json_get_int(c, "folder"));
 	printf("cluster %s: ", json_get_string(c, "cluster"));
 	if (json_get_int(c, "from_lsn") > 0)
 		printf("lsn=%" PRId64 " to lsn=%" PRId64, json_get_int(c, "from_lsn"), json_get_int(c, "to_lsn"));
@@ -90,27 +91,41 @@ static enum db_err add_last_cut(struct json *to, const struct catalog *c, struct
 	return err;
 }
 
-static enum db_err list(struct bucket_source *s, const struct archive_options *o, struct errmsg *em)
+static enum db_err add_clusters(struct json *to, struct bucket_source *s, unsigned folder, struct errmsg *em)
 {
-	struct json *all, *clusters;
 	enum db_err err = bucket_source_read(s, true, em);
 
-	if (err != DB_OK)
-		return err;
-	all = json_new_object();
-	clusters = json_new_array();
-	for (size_t i = 0; i < s->count; i++) {
+	for (size_t i = 0; i < s->count && err == DB_OK; i++) {
 		struct json *cluster = cluster_to_json(&s->clusters[i]);
 
-		if (err == DB_OK)
+		if (folder > 1)
+			json_add_int(cluster, "folder", folder);
+		else
 			err = add_last_cut(cluster, &s->clusters[i], em);
-		json_add(clusters, NULL, cluster);
+		json_add(to, NULL, cluster);
 	}
+	return err;
+}
+
+static enum db_err list(struct bucket_source *s, const struct archive_options *o, struct errmsg *em)
+{
+	struct json *all = json_new_object(), *clusters = json_new_array(), *partitions = json_new_array();
+	enum db_err err = add_clusters(clusters, s, 1, em);
+	struct bucket_source folder;
+
+	for (unsigned k = 0; err == DB_OK && (k = partition_set_next(s->folders, k)) != 0; bucket_source_close(&folder))
+		if ((err = bucket_source_open_folder(&folder, s, k, em)) == DB_OK)
+			err = add_clusters(partitions, &folder, k, em);
 	json_add(all, "clusters", clusters);
-	if (o->json && !json_print(all))
+	if (partition_set_count(s->folders) > 0)
+		json_add(all, "partitions", partitions);
+	else
+		json_free(partitions);
+	if (err == DB_OK && o->json && !json_print(all))
 		err = errmsg_set(em, DB_NOMEM, "out of memory");
-	for (struct json *c = json_first(json_get(all, "clusters")); c != NULL && !o->json; c = json_next(c))
-		print_cluster(c);
+	for (const struct json *array = json_first(all); array != NULL && !o->json; array = json_next(array))
+		for (const struct json *c = json_first(array); c != NULL; c = json_next(c))
+			print_cluster(c);
 	if (!o->json && s->count == 0)
 		printf("there is no cluster in %s\n", s->url);
 	json_free(all);
@@ -130,41 +145,44 @@ static const char *scratch_dir(const struct archive_options *o)
 	return access("/var/tmp", W_OK) == 0 ? "/var/tmp" : "/tmp"; /* /tmp is often in memory */
 }
 
-/* SQLite opens the scratch file while it is empty, so that it can be unlinked at once. */
+static enum db_err verify_part(const struct replayed *r, struct errmsg *em)
+{
+	char id[33], time[TIME_TEXT_MAX], partition[32] = "";
+
+	if (r->file.has_others)
+		snprintf(partition, sizeof(partition), " of partition %u", r->file.self);
+	if (sqlite_check(r->sqlite.db, true, em) != DB_OK)
+		return errmsg_context(em, "the restored database%s fails integrity_check", partition);
+	hex_format(id, r->origin.cluster_id, sizeof(r->origin.cluster_id));
+	time_text_put(r->state.time_us, time);
+	printf("verified cluster %s to lsn=%" PRIu64 " time=%s (%" PRIu64 " bytes)%s\n", id, r->state.pos.lsn, time,
+	       (uint64_t)r->state.db_size_pages * WAL_PAGE_SIZE, partition);
+	return DB_OK;
+}
+
+/* The archives of a running group end at slightly different moments, so only an older shortfall is an error. */
 static enum db_err verify(struct bucket_source *s, const struct archive_options *o, struct errmsg *em)
 {
-	char path[PATH_MAX], id[33], time[TIME_TEXT_MAX];
-	struct sqlite_file file = {0};
-	struct catalog_origin origin;
-	struct replay_state state;
+	const uint64_t due_us = clock_wall_us() - (3 * s->config->archive.interval_ms + UPLOAD_MS) * 1000;
+	struct group_replay g = {s, {.until = REPLAY_TO_END}, .scratch_dir = scratch_dir(o)};
+	struct cut_record cut = {0};
 	enum db_err err;
 
 	s->strict = true;
 	if (o->data_dir != NULL && strcmp(s->url, s->config->archive.url) == 0)
 		bucket_source_select(s, s->config->cluster_id);
-	snprintf(path, sizeof(path), "%s/grizzly-verify-XXXXXX", scratch_dir(o));
-	state = (struct replay_state){.fd = mkostemp(path, O_CLOEXEC)};
-	if (state.fd < 0)
-		return errmsg_errno(em, errno, "cannot create a scratch file in \"%s\"", scratch_dir(o));
-	err = sqlite_file_open(&file, path, false, &s->config->sql.extensions, em);
-	if (unlink(path) != 0 && err == DB_OK)
-		err = errmsg_errno(em, errno, "cannot remove \"%s\"", path);
-	if (err == DB_OK)
-		err = bucket_source_restore(s, &(struct replay_goal){.until = REPLAY_TO_END}, scratch_dir(o), &state,
-					    &origin, em);
-	if (err == DB_OK && (err = sqlite_check(file.db, true, em)) != DB_OK)
-		errmsg_context(em, "the restored database fails integrity_check");
-	sqlite_file_close(&file);
-	if (err == DB_OK)
-		partition_file_warn(state.fd, "verify the others with --from PREFIX/partitionK");
-	close(state.fd);
-	if (err != DB_OK)
-		return err;
-	hex_format(id, origin.cluster_id, sizeof(origin.cluster_id));
-	time_text_put(state.time_us, time);
-	printf("verified cluster %s to lsn=%" PRIu64 " time=%s (%" PRIu64 " bytes)\n", id, state.pos.lsn, time,
-	       (uint64_t)state.db_size_pages * WAL_PAGE_SIZE);
-	return DB_OK;
+	err = group_replay_run(&g, &cut, em);
+	for (unsigned i = 0; i < cut.count && err == DB_OK; i++)
+		err = verify_part(g.parts[cut.parts[i].number], em);
+	if (err == DB_OK && cut.count == 1)
+		partition_file_warn(g.parts[1]->state.fd, "verify the group with --from the URL of partition 1");
+	for (unsigned p = 0; err == DB_OK && (p = partition_set_next(g.short_archives, p)) != 0;)
+		if (g.parts[p]->missed_us < due_us)
+			err =
+			    errmsg_set(em, DB_GAP, "partition %u has stopped archiving, so a restore loses writes", p);
+	cut_record_fini(&cut);
+	group_replay_fini(&g);
+	return err;
 }
 
 /* ---- the commands */

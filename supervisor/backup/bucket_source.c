@@ -16,6 +16,7 @@
 #include "common/base/clock.h"
 #include "common/base/hex.h"
 #include "common/base/log.h"
+#include "supervisor/backup/group_store.h"
 
 #define ATTEMPTS 4 /* while the retention of a running cluster deletes objects that were just listed */
 
@@ -53,6 +54,27 @@ static enum db_err add_cluster(struct bucket_source *s, const char *folder, size
 	return DB_OK;
 }
 
+/* *is_cluster: the URL is the folder of one cluster. */
+static enum db_err list_folders(struct bucket_source *s, const char *url, bool *is_cluster, struct errmsg *em)
+{
+	struct bucket_listing listing = {0};
+	enum db_err err = open_bucket(s, url, em);
+
+	if (err == DB_OK)
+		err = bucket_list(s->bucket, &(struct bucket_query){.folders = true}, &listing, em);
+	for (size_t i = 0; i < listing.count && err == DB_OK; i++) {
+		const char *name = listing.entries[i].name, *slash = strchr(name, '/');
+
+		*is_cluster |= strcmp(name, "backups/") == 0 || strcmp(name, "log/") == 0;
+		if (cut_folder_of(name) != 0)
+			partition_set_add(&s->folders, cut_folder_of(name));
+		if (slash != NULL)
+			err = add_cluster(s, name, (size_t)(slash - name), em);
+	}
+	bucket_listing_fini(&listing);
+	return err;
+}
+
 /* The URL ends with a cluster id, so the bucket is opened again one level higher. */
 static enum db_err open_one_cluster(struct bucket_source *s, struct errmsg *em)
 {
@@ -62,7 +84,8 @@ static enum db_err open_one_cluster(struct bucket_source *s, struct errmsg *em)
 
 	if (slash != NULL && slash[-1] != '/') {
 		*slash = '\0';
-		err = open_bucket(s, url, em);
+		err = list_folders(s, url, &(bool){false}, em);
+		s->count = 0;
 		if (err == DB_OK)
 			err = add_cluster(s, slash + 1, strlen(slash + 1), em);
 	}
@@ -72,21 +95,20 @@ static enum db_err open_one_cluster(struct bucket_source *s, struct errmsg *em)
 
 enum db_err bucket_source_open(struct bucket_source *s, struct errmsg *em)
 {
-	struct bucket_listing listing = {0};
 	bool is_cluster = false;
-	enum db_err err = open_bucket(s, s->url, em);
+	const enum db_err err = list_folders(s, s->url, &is_cluster, em);
 
-	if (err == DB_OK)
-		err = bucket_list(s->bucket, &(struct bucket_query){.folders = true}, &listing, em);
-	for (size_t i = 0; i < listing.count && err == DB_OK; i++) {
-		const char *name = listing.entries[i].name, *slash = strchr(name, '/');
-
-		is_cluster |= strcmp(name, "backups/") == 0 || strcmp(name, "log/") == 0;
-		if (slash != NULL)
-			err = add_cluster(s, name, (size_t)(slash - name), em);
-	}
-	bucket_listing_fini(&listing);
 	return err == DB_OK && is_cluster && s->count == 0 ? open_one_cluster(s, em) : err;
+}
+
+enum db_err bucket_source_open_folder(struct bucket_source *s, const struct bucket_source *root, unsigned folder,
+				      struct errmsg *em)
+{
+	char url[PATH_MAX];
+
+	*s = (struct bucket_source){root->config, root->url, .strict = root->strict};
+	group_store_place(url, bucket_url(root->bucket), &(struct cut_part){.number = folder, .folder = folder});
+	return list_folders(s, url, &(bool){false}, em);
 }
 
 void bucket_source_close(struct bucket_source *s)
@@ -202,10 +224,13 @@ enum db_err bucket_source_fetch(const struct bucket_log *log, const struct catal
 				const struct replay_goal *goal, struct replay_state *state, struct errmsg *em)
 {
 	enum db_err err = pieces_download(log->bucket, log->keys, &b->info, state->fd, em);
+	FILE *undo = state->undo;
 
 	if (err != DB_OK)
 		return err;
 	*state = replay_state_of(&b->info, state->fd);
+	if ((state->undo = undo) != NULL)
+		rewind(undo);
 	return bucket_replay(state, log, goal, em);
 }
 

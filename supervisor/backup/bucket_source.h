@@ -11,6 +11,7 @@
 #include "common/archive/bucket_replay.h"
 #include "common/archive/catalog.h"
 #include "common/config/config.h"
+#include "common/partition/claim.h"
 
 /* The caller sets the first four fields, and zeroes the others. */
 struct bucket_source {
@@ -21,10 +22,14 @@ struct bucket_source {
 	struct bucket *bucket;
 	struct catalog *clusters; /* only their ids are set at first */
 	size_t count, capacity;
+	struct partition_set folders; /* each K of a folder PREFIX/partitionK */
 };
 
 /* Lists the clusters; there may be none. Call bucket_source_close() also after an error. */
 enum db_err bucket_source_open(struct bucket_source *s, struct errmsg *em) MUST_CHECK;
+/* The same for one of root's folders; 1 is root itself. It sets all of *s. */
+enum db_err bucket_source_open_folder(struct bucket_source *s, const struct bucket_source *root, unsigned folder,
+				      struct errmsg *em) MUST_CHECK;
 void bucket_source_close(struct bucket_source *s);
 /* Forgets all other clusters. */
 void bucket_source_select(struct bucket_source *s, const uint8_t cluster_id[16]);

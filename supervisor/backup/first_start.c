@@ -38,10 +38,14 @@ static enum db_err end_restore(struct errmsg *em)
 static enum db_err restore(const struct cluster_config *config, struct bucket_source *from, struct errmsg *em)
 {
 	struct restore_source source = {.fd = -1};
-	enum db_err err = restore_source_download(&source, from, &(struct replay_goal){.until = REPLAY_TO_END}, em);
+	struct group_replay replay = {from, {.until = REPLAY_TO_END}, ".", .is_single = true};
+	enum db_err err = group_replay_run(&replay, &(struct cut_record){0}, em);
 
 	if (err == DB_OK)
-		err = group_restore_adopt_whole(&source, config, em);
+		err = restore_source_take(&source, replay.parts[1], em);
+	group_replay_fini(&replay);
+	if (err == DB_OK)
+		err = group_restore_adopt_whole(&source, config, NULL, em);
 	if (err == DB_OK)
 		err = textfile_write(DATADIR_UNFINISHED, &(struct buf){0}, NULL, em);
 	if (err == DB_OK)

@@ -24,7 +24,7 @@ enum db_err group_backup(const struct group_target *to, struct errmsg *em);
 
 /* Records a cut in archive.url once the partitions' archives have reached it, and prints it. It does nothing unless
  * this cluster is the first partition of a group that has been written to since the last record.
- * *last_hash identifies the last recorded cut, or is 0. The store gets no request if the new cut is the same. */
-enum db_err group_record_cut(const struct cluster_config *config, uint64_t *last_hash, struct errmsg *em);
+ * if_needed: only if a partition has no marks. */
+enum db_err group_record_cut(const struct cluster_config *config, bool if_needed, struct errmsg *em);
 
 #endif

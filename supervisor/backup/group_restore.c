@@ -43,26 +43,6 @@ enum db_err group_restore_find_files(struct group_restore *g, const char *path, 
 	return err;
 }
 
-enum db_err group_restore_find_archives(struct group_restore *g, struct bucket_source *from,
-					const struct replay_goal *goal, struct errmsg *em)
-{
-	const uint64_t time_us = goal->until == REPLAY_TO_TIME ? goal->time_us : UINT64_MAX;
-	enum db_err err = DB_OK;
-	struct catalog *current;
-
-	if (goal->until == REPLAY_TO_LSN)
-		return DB_OK; /* The cluster may not have been a partition yet. */
-	for (size_t i = 0; i < from->count && err == DB_OK && g->cut.count == 0; i++)
-		err = group_store_get(from->bucket, from->clusters[i].cluster_id, time_us, &g->cut, em);
-	if (err == DB_OK && g->cut.count > 0 && from->count > 1) {
-		cut_record_fini(&g->cut);
-		if ((err = bucket_source_choose(from, goal, &current, em)) == DB_OK)
-			err = group_store_get(from->bucket, current->cluster_id, time_us, &g->cut, em);
-	}
-	snprintf(g->root, sizeof(g->root), "%s", bucket_url(from->bucket));
-	return err;
-}
-
 /* ---- the layout */
 
 /* Takes addresses, which is NULL if memory was short. */
@@ -181,14 +161,14 @@ enum db_err group_restore_adopt(const struct group_restore *g, unsigned index, s
 				struct errmsg *em)
 {
 	const struct cut_part *part = &g->cut.parts[index];
-	const uint8_t *cluster_id = s->origin.lsn > 0 ? s->origin.cluster_id : s->info.cluster_id;
 	struct partition_file file;
 	enum db_err err = partition_file_read(&file, s->fd, em);
 
 	if (err != DB_OK)
 		return err;
-	if (memcmp(cluster_id, part->cluster_id, sizeof(part->cluster_id)) != 0 || s->info.pos.lsn != part->lsn ||
-	    file.self != part->number || file.version != g->cut.version)
+	if (s->info.pos.lsn != part->lsn || file.self != part->number ||
+	    (s->origin.lsn == 0 && (memcmp(s->info.cluster_id, part->cluster_id, sizeof(part->cluster_id)) != 0 ||
+				    file.version != g->cut.version)))
 		return errmsg_set(em, DB_CORRUPT,
 				  "\"%s\" is not the database that the group's backup has recorded: it is from another "
 				  "backup, or its description is missing",
@@ -196,7 +176,8 @@ enum db_err group_restore_adopt(const struct group_restore *g, unsigned index, s
 	return rewrite(s, &g->layout, em);
 }
 
-enum db_err group_restore_adopt_whole(struct restore_source *s, const struct cluster_config *config, struct errmsg *em)
+enum db_err group_restore_adopt_whole(struct restore_source *s, const struct cluster_config *config, unsigned *number,
+				      struct errmsg *em)
 {
 	char address[CONFIG_ADDRESS_MAX];
 	struct cut_record layout = {.count = 1, .parts[0].addresses = address};
@@ -205,13 +186,18 @@ enum db_err group_restore_adopt_whole(struct restore_source *s, const struct clu
 
 	if (err != DB_OK || (!file.has_others && !file.has_addresses))
 		return err;
-	if (file.has_others && s->origin.lsn > 0)
+	if (file.has_others && number == NULL)
 		return errmsg_set(em, DB_INVALID,
 				  "this archive is only partition %u of a group, so it lacks rows. Restore the whole "
-				  "group with `restore --from` the URL of partition 1, without --to-lsn and not before "
-				  "the first recorded cut",
+				  "group with `restore --from` the URL of partition 1, without --to-lsn, or only "
+				  "this partition with `restore --partition`",
 				  file.self);
-	partition_file_warn(s->fd, "the new cluster serves only that partition's keys, and the group rejects it");
+	partition_file_warn(s->fd,
+			    "the new cluster serves only that partition's keys, and the group rejects it until you run "
+			    "ALTER PARTITION with its ADDRESS in another partition");
+	if (file.has_others)
+		*number = file.self;
+	layout.parts[0].lsn = s->info.pos.lsn;
 	layout.parts[0].number = file.self;
 	name_endpoint(address, config, 0);
 	memcpy(layout.parts[0].cluster_id, config->cluster_id, sizeof(config->cluster_id));

@@ -17,10 +17,8 @@ struct group_restore {
 	char root[PATH_MAX];      /* see group_store_place() */
 };
 
-/* Both leave the cut empty if path is no directory, or if the bucket has no record up to the goal. from is open. */
+/* Leaves the cut empty if path is no directory. */
 enum db_err group_restore_find_files(struct group_restore *g, const char *path, struct errmsg *em);
-enum db_err group_restore_find_archives(struct group_restore *g, struct bucket_source *from,
-					const struct replay_goal *goal, struct errmsg *em);
 
 /* Places the partitions side by side with partition 1, which has the settings `first`. */
 enum db_err group_restore_place_here(struct group_restore *g, const struct cluster_config *first, struct errmsg *em);
@@ -34,7 +32,8 @@ enum db_err group_restore_place_at(struct group_restore *g, const char *list, st
 enum db_err group_restore_adopt(const struct group_restore *g, unsigned index, struct restore_source *s,
 				struct errmsg *em);
 /* The same for a database that is restored by itself, with these settings. One of several partitions is cut
- * off from the others; from a bucket it is refused with DB_INVALID. */
-enum db_err group_restore_adopt_whole(struct restore_source *s, const struct cluster_config *config, struct errmsg *em);
+ * off from the others until it rejoins, and *number becomes its number. It is refused with DB_INVALID if number is NULL. */
+enum db_err group_restore_adopt_whole(struct restore_source *s, const struct cluster_config *config, unsigned *number,
+				      struct errmsg *em);
 
 #endif

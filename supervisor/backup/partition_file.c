@@ -13,12 +13,19 @@
 #define GROWTH_BYTES (2 * CUT_RECORD_BYTES_MAX) /* room for longer addresses */
 
 #define CATALOG_SQL                                                                                                    \
-	"SELECT self, version, max(number != self), max(addresses != '') FROM _grizzly_group, _grizzly_partitions"
-/* ?4: the other rows get this address too, with ids that no cluster has. */
+	"SELECT number, cluster_id, self, version, addresses != '', typeof(restored) = 'text' FROM _grizzly_group, "   \
+	"_grizzly_partitions WHERE number BETWEEN 1 AND %d AND length(CAST(cluster_id AS BLOB)) = 16"
+#define MARKS_SQL  "SELECT number, max(generation), lsn FROM _grizzly_marks WHERE number BETWEEN 1 AND %d GROUP BY 1"
+#define BEYOND_SQL "SELECT 1 FROM _grizzly_marks WHERE number = %u AND (generation, lsn) > (%llu, %llu)"
+/* The row is missing if its ADD PARTITION is still prepared here. That will keep these values. */
 #define REWRITE_SQL                                                                                                    \
-	"UPDATE _grizzly_partitions SET addresses = ?1, cluster_id = iif(number = ?3, ?2, randomblob(16)) WHERE "      \
-	"number = ?3 OR ?4"
-#define MARK_SQL "UPDATE _grizzly_group SET restored = version"
+	"INSERT INTO _grizzly_partitions(addresses, cluster_id, number) VALUES (?1, ?2, ?3) "                          \
+	"ON CONFLICT DO UPDATE SET addresses = ?1, cluster_id = ?2"
+/* For partition/rebalance/rejoin.c. */
+#define ALONE_SQL                                                                                                      \
+	"UPDATE _grizzly_group SET restored = (SELECT json_object('cluster', lower(hex(cluster_id)), 'lsn', %llu) "    \
+	"FROM _grizzly_partitions WHERE number = self) "                                                               \
+	"WHERE typeof(restored) != 'text' AND (SELECT count(*) FROM _grizzly_partitions) > 1"
 
 struct mapped {
 	sqlite3 *db;
@@ -62,12 +69,23 @@ static enum db_err read_catalog(struct partition_file *out, const struct mapped 
 	struct sql_cursor q = {0};
 
 	if (sql_query_int(m->db, &q.rc, "SELECT 1 FROM sqlite_schema WHERE name = '_grizzly_group'"))
-		q = sql_open(m->db, "%s", CATALOG_SQL);
-	if (sql_next(&q))
-		*out = (struct partition_file){.self = (unsigned)sql_int(&q, 0),
-					       .version = (uint64_t)sql_int(&q, 1),
-					       .has_others = sql_int(&q, 2),
-					       .has_addresses = sql_int(&q, 3)};
+		q = sql_open(m->db, CATALOG_SQL, PARTITIONS_MAX);
+	while (sql_next(&q) && sql_check(&q, sqlite3_column_blob(q.stmt, 1) != NULL ? SQLITE_OK : SQLITE_NOMEM)) {
+		partition_set_add(&out->members, (unsigned)sql_int(&q, 0));
+		memcpy(out->ids[sql_int(&q, 0)], sqlite3_column_blob(q.stmt, 1), sizeof(out->ids[0]));
+		out->self = (unsigned)sql_int(&q, 2);
+		out->version = (uint64_t)sql_int(&q, 3);
+		out->has_others |= sql_int(&q, 0) != out->self;
+		out->has_addresses |= sql_int(&q, 4);
+		out->is_alone = sql_int(&q, 5);
+	}
+	q = (struct sql_cursor){.rc = sql_close(&q)};
+	if (sql_query_int(m->db, &q.rc, "SELECT 1 FROM sqlite_schema WHERE name = '_grizzly_marks'")) {
+		q = sql_open(m->db, MARKS_SQL, PARTITIONS_MAX);
+		out->generation = (uint64_t)sql_query_int(m->db, &q.rc, "SELECT max(generation) FROM _grizzly_starts");
+	}
+	while (sql_next(&q))
+		out->marks[sql_int(&q, 0)] = (struct mark){(uint64_t)sql_int(&q, 1), (uint64_t)sql_int(&q, 2)};
 	return sql_close(&q) == SQLITE_OK ? DB_OK : fail(m, em);
 }
 
@@ -86,6 +104,28 @@ enum db_err partition_file_read(struct partition_file *out, int fd, struct errms
 	return err;
 }
 
+/* One connection serves all records, because parsing the schema costs much more than undoing one. */
+enum db_err partition_file_undo(struct replay_state *s, unsigned partition, struct mark end, uint64_t *time_us,
+				struct errmsg *em)
+{
+	struct sql_cursor q = {0};
+	struct mapped m;
+	enum db_err err = map(&m, s->fd, 0, em);
+
+	if (err == DB_OK)
+		q = sql_open(m.db, BEYOND_SQL, partition, (unsigned long long)end.generation,
+			     (unsigned long long)end.lsn);
+	while (err == DB_OK && (size_t)s->db_size_pages * WAL_PAGE_SIZE <= m.size && sql_next(&q)) {
+		sqlite3_reset(q.stmt);
+		sqlite3_db_release_memory(m.db); /* empties its page cache */
+		*time_us = s->time_us;
+		err = archive_replay_undo(s, em);
+	}
+	sql_close(&q); /* The table may be gone. The caller's next partition_file_read() reports other errors. */
+	unmap(&m);
+	return err == DB_NOTFOUND ? DB_OK : err;
+}
+
 void partition_file_warn(int fd, const char *advice)
 {
 	struct partition_file file;
@@ -97,17 +137,20 @@ void partition_file_warn(int fd, const char *advice)
 
 static bool rewrite_rows(sqlite3 *db, const struct cut_record *layout)
 {
+	if ((layout->count == 1 && sql_exec(db, ALONE_SQL, (unsigned long long)layout->parts[0].lsn) != SQLITE_OK) ||
+	    sql_exec(db, "UPDATE _grizzly_partitions SET addresses = %Q", layout->parts[0].addresses) != SQLITE_OK)
+		return false;
 	for (const struct cut_part *p = layout->parts; p < layout->parts + layout->count; p++) {
 		struct sql_cursor q = sql_open(db, "%s", REWRITE_SQL);
 
 		sql_bind_text(&q, p->addresses);
 		sql_bind_blob(&q, p->cluster_id, sizeof(p->cluster_id));
 		sql_bind_int(&q, p->number);
-		sql_bind_int(&q, p == layout->parts);
 		if (sql_run(&q) != SQLITE_OK)
 			return false;
 	}
-	return layout->count == 1 || sql_exec(db, "%s", MARK_SQL) == SQLITE_OK;
+	/* The generations stay, so the group treats a partition that is restored again as an old disk. */
+	return layout->count == 1 || sql_exec(db, "%s", MARKS_TABLES_SQL "DELETE FROM _grizzly_marks") == SQLITE_OK;
 }
 
 enum db_err partition_file_rewrite(int fd, const struct cut_record *layout, struct errmsg *em)

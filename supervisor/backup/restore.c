@@ -19,7 +19,6 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "common/base/hex.h"
 #include "common/base/log.h"
 #include "common/base/time_text.h"
 #include "common/config/config_overrides.h"
@@ -43,6 +42,8 @@ struct restore {
 	char original_path[PATH_MAX];
 	struct cluster_config config;
 	struct group_restore group;
+	struct group_replay replay;
+	unsigned folder;    /* of the bucket that was read, as in struct cut_part */
 	struct buf results; /* the lines to print at the end */
 };
 
@@ -237,11 +238,11 @@ static enum db_err resolve_setting(const struct restore *r, char path[CONFIG_PAT
 	return errmsg_set(em, DB_INVALID, "the absolute path of \"%s\" is too long", relative);
 }
 
-/* Finds the cut of a group if goal is NULL, and otherwise downloads the database. */
-static enum db_err read_bucket(struct restore *r, const char *url, const struct replay_goal *goal, struct errmsg *em)
+static enum db_err read_bucket(struct restore *r, struct errmsg *em)
 {
+	const struct restore_options *o = r->options;
 	struct cluster_config config = r->config;
-	struct bucket_source from = {.config = &config, .url = url};
+	struct bucket_source from = {.config = &config, .url = o->from}, folder = {0};
 	enum db_err err = resolve_setting(r, config.archive.key_file, em);
 
 	if (err == DB_OK)
@@ -250,9 +251,15 @@ static enum db_err read_bucket(struct restore *r, const char *url, const struct 
 		err = resolve_setting(r, config.archive.ca_file, em);
 	if (err == DB_OK)
 		err = bucket_source_open(&from, em);
-	if (err == DB_OK)
-		err = goal != NULL ? restore_source_download(&r->source, &from, goal, em)
-				   : group_restore_find_archives(&r->group, &from, &r->options->goal, em);
+	r->replay =
+	    (struct group_replay){&from, o->goal, ".", .is_single = o->partition != 0 && o->partitions_at == NULL,
+				  .is_by_host = o->partitions_at != NULL};
+	if (err == DB_OK && r->replay.is_single && partition_set_has(from.folders, o->partition))
+		err = bucket_source_open_folder(r->replay.from = &folder, &from, o->partition, em);
+	if (err == DB_OK && (err = group_replay_run(&r->replay, &r->group.cut, em)) == DB_OK)
+		r->folder = cut_folder_of(bucket_url(r->replay.from->bucket));
+	r->replay.from = NULL;
+	bucket_source_close(&folder);
 	bucket_source_close(&from);
 	return err;
 }
@@ -273,18 +280,40 @@ static enum db_err write_cluster(struct restore *r, const char *folder, struct e
 	return err == DB_OK ? restore_source_close(&r->source, em) : err;
 }
 
+/* Makes the cluster archive below PREFIX/partitionFOLDER. */
+static enum db_err write_folder(const struct restore *r, unsigned folder, struct errmsg *em)
+{
+	struct buf number = {0};
+	enum db_err err = owner_act(DATADIR_ROSTER, em);
+
+	buf_printf(&number, "%u\n", folder);
+	if (err == DB_OK && cut_folder_of(r->config.archive.url) == 0)
+		err = textfile_write(CONFIG_PARTITION_PATH, &number, NULL, em);
+	buf_fini(&number);
+	return err;
+}
+
 static enum db_err restore_whole(struct restore *r, struct errmsg *em)
 {
 	const struct restore_options *o = r->options;
+	const bool wants_group = o->from_bucket && o->partition == 0 && r->replay.parts[1]->file.self == 1;
+	unsigned number = 1;
 	enum db_err err;
 
-	if (r->group.cut.count == 1 && !o->from_bucket)
-		group_store_place(r->source.path, r->group.root, r->group.cut.parts);
-	err = o->from_bucket ? read_bucket(r, o->from, &o->goal, em) : read_file(r, em);
+	if (r->group.cut.count > 0 && !o->from_bucket)
+		group_store_place(r->source.path, r->group.root,
+				  &(struct cut_part){.number = o->partition > 0 ? o->partition : 1});
+	err = o->from_bucket ? restore_source_take(&r->source, r->replay.parts[1], em) : read_file(r, em);
 	if (err == DB_OK)
-		err = group_restore_adopt_whole(&r->source, &r->config, em);
+		err = group_restore_adopt_whole(&r->source, &r->config, wants_group ? NULL : &number, em);
 	if (err == DB_OK && o->partitions_at != NULL)
 		return errmsg_set(em, DB_INVALID, "--partitions-at needs the backup of a group of several partitions");
+	if (err == DB_OK && o->partition != 0 && o->partition != number)
+		return errmsg_set(em, DB_INVALID,
+				  "this is partition %u; give --from the backup or the archive.url of partition %u",
+				  number, o->partition);
+	if (err == DB_OK && number > 1)
+		err = write_folder(r, r->folder != 0 ? r->folder : number, em);
 	return err == DB_OK ? write_cluster(r, "", em) : err;
 }
 
@@ -293,22 +322,14 @@ static enum db_err restore_whole(struct restore *r, struct errmsg *em)
 static enum db_err restore_partition(struct restore *r, unsigned index, const char *folder, struct errmsg *em)
 {
 	const struct cut_part *part = &r->group.cut.parts[index];
-	const struct replay_goal goal = {.until = REPLAY_TO_LSN, .lsn = part->lsn};
-	char *path = r->source.path, cluster[33];
-	struct buf number = {0};
-	enum db_err err;
+	enum db_err err = part->number > 1 ? write_folder(r, part->folder, em) : DB_OK;
 
-	buf_printf(&number, "%u\n", part->folder);
-	err = part->number > 1 ? textfile_write(CONFIG_PARTITION_PATH, &number, NULL, em) : DB_OK;
-	buf_fini(&number);
 	owner_return();
 	r->source = (struct restore_source){.fd = -1, .extensions = &r->config.sql.extensions};
-	group_store_place(path, r->group.root, part);
-	hex_format(cluster, part->cluster_id, sizeof(part->cluster_id));
-	if (r->options->from_bucket)
-		snprintf(path + strlen(path), PATH_MAX - strlen(path), "/%s", cluster);
+	group_store_place(r->source.path, r->group.root, part);
 	if (err == DB_OK)
-		err = r->options->from_bucket ? read_bucket(r, path, &goal, em) : read_file(r, em);
+		err = r->options->from_bucket ? restore_source_take(&r->source, r->replay.parts[part->number], em)
+					      : read_file(r, em);
 	if (err == DB_OK)
 		err = group_restore_adopt(&r->group, index, &r->source, em);
 	if (err == DB_OK)
@@ -357,6 +378,10 @@ static enum db_err restore_one_of_group(struct restore *r, struct datadir_option
 
 	if (err != DB_OK)
 		return err;
+	if (r->replay.has_successor && memcmp(part->cluster_id, r->replay.successor, sizeof(part->cluster_id)) != 0)
+		return errmsg_set(em, DB_NOTFOUND,
+				  "the group in the bucket was restored to another point or list of addresses, "
+				  "and one of its partitions has no archive yet; `archive verify` names it");
 	while (part->number != r->options->partition)
 		if (++part == r->group.layout.parts + r->group.layout.count)
 			return errmsg_set(em, DB_INVALID, "the backup has no partition %u", r->options->partition);
@@ -406,10 +431,12 @@ static enum db_err make_datadir(struct restore *r, struct errmsg *em)
 	owner_return(); /* what it is made from may be root's */
 	r->source.extensions = &r->config.sql.extensions;
 	if (err == DB_OK)
-		err = r->options->from_bucket ? read_bucket(r, r->options->from, NULL, em)
+		err = r->options->from_bucket ? read_bucket(r, em)
 					      : group_restore_find_files(&r->group, r->source.path, em);
 	if (err == DB_OK)
-		err = r->group.cut.count > 1 ? restore_group(r, &options, em) : restore_whole(r, em);
+		err = r->group.cut.count > 1 && (r->options->partition == 0 || r->options->partitions_at != NULL)
+			  ? restore_group(r, &options, em)
+			  : restore_whole(r, em);
 	return err == DB_OK ? put_in_place(r, em) : err;
 }
 
@@ -449,6 +476,7 @@ enum exit_code command_restore(const struct restore_options *options)
 	if (err == DB_OK && !r->results.failed)
 		fwrite(r->results.data, 1, r->results.len, stdout);
 	buf_fini(&r->results);
+	group_replay_fini(&r->replay);
 	cut_record_fini(&r->group.cut);
 	cut_record_fini(&r->group.layout);
 	free(r);

@@ -13,7 +13,6 @@
 
 #include "common/file/dirs.h"
 #include "common/file/owner.h"
-#include "common/file/spill.h"
 #include "common/file/write_all.h"
 #include "common/store/checksum.h"
 #include "supervisor/backup/sqlite_check.h"
@@ -249,19 +248,16 @@ enum db_err restore_source_replay(struct restore_source *s, const char *archive,
 	return err;
 }
 
-enum db_err restore_source_download(struct restore_source *s, struct bucket_source *from,
-				    const struct replay_goal *goal, struct errmsg *em)
+enum db_err restore_source_take(struct restore_source *s, struct replayed *from, struct errmsg *em)
 {
-	struct replay_state state = {0};
-	enum db_err err = spill_open_unlinked(".", &s->fd, em);
-
-	state.fd = s->fd;
-	if (err == DB_OK && !owner_give(s->fd, "."))
-		err = errmsg_errno(em, errno, "cannot give the download to the owner of the data directory");
-	if (err == DB_OK)
-		err = bucket_source_restore(from, goal, ".", &state, &s->origin, em);
-	take_state(s, &state);
-	return err;
+	take_state(s, &from->state);
+	s->origin = from->origin;
+	s->origin.restored_lsn = from->state.pos.lsn;
+	s->fd = from->state.fd;
+	from->state.fd = -1;
+	return owner_give(s->fd, ".")
+		   ? DB_OK
+		   : errmsg_errno(em, errno, "cannot give the download to the owner of the data directory");
 }
 
 enum db_err restore_source_close(struct restore_source *s, struct errmsg *em)

@@ -12,7 +12,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#include "supervisor/backup/bucket_source.h"
+#include "supervisor/backup/group_replay.h"
 
 struct restore_source {
 	char path[PATH_MAX]; /* absolute */
@@ -32,9 +32,8 @@ enum db_err restore_source_open(struct restore_source *s, struct errmsg *em);
  * archive_replay(). */
 enum db_err restore_source_replay(struct restore_source *s, const char *archive, const struct replay_goal *goal,
 				  struct errmsg *em);
-/* Instead of both: downloads the database at the goal. The errors are those of bucket_source_restore(). */
-enum db_err restore_source_download(struct restore_source *s, struct bucket_source *from,
-				    const struct replay_goal *goal, struct errmsg *em);
+/* Instead of both: takes the file of a download. */
+enum db_err restore_source_take(struct restore_source *s, struct replayed *from, struct errmsg *em);
 
 /* Replaces the original file by a copy. After a change to s->fd, the second function updates the size and checksum. */
 enum db_err restore_source_make_writable(struct restore_source *s, struct errmsg *em);

@@ -254,11 +254,8 @@ static enum db_err check_rivals(struct round *r, struct errmsg *em)
 
 static enum db_err record_cut(struct round *r, const struct archive_options *o, struct errmsg *em)
 {
-	enum db_err err;
+	const enum db_err err = group_record_cut(&r->config, o->if_needed, em);
 
-	if (!o->only_cut || !o->if_needed)
-		r->state.cut_hash = 0;
-	err = group_record_cut(&r->config, &r->state.cut_hash, em);
 	clear_error(r, CUT_FAILED);
 	if (err != DB_OK)
 		errmsg_context(em, CUT_FAILED);

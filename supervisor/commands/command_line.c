@@ -72,7 +72,7 @@ static const char usage_text[] =
     "      --to-time T     the last record not later than T (RFC 3339, or seconds since 1970), or\n"
     "      --to-end        the end of the archive\n"
     "      --partitions-at A,B,...  the new endpoints of all partitions; only the one of\n"
-    "      --partition K   is restored\n"
+    "      --partition K   is restored. Without that list: one lost partition, which then rejoins its group\n"
     "      --config, --replicas, --http-port, --name, --bind, --insecure, --ca-file, --token-file, --settings as for "
     "run\n"
     "  archive list    show the clusters and backups in a bucket; --data-dir may be left out\n"
@@ -82,7 +82,7 @@ static const char usage_text[] =
     "  archive verify  restore the bucket into a scratch file and check it; takes --from and --settings\n"
     "  archive backup  upload a backup to archive.url now, verify it, and delete what has expired\n"
     "      --if-needed     only if the bucket has no proved backup that its log continues\n"
-    "  archive cut     in partition 1: record a moment to which the group can be restored from archive.url\n"
+    "  archive cut     in partition 1: wait until all partitions have archived this moment, and record it\n"
     "      --if-needed     only if there were writes since the last cut from this host\n"
     "  scrub       check every page and the kept log of this host's nodes, and repair them; exit code 1: damage "
     "remains\n"
@@ -185,8 +185,8 @@ static enum exit_code restore_command(const struct arguments *a)
 
 	if (a->from == NULL)
 		return options_error("--from is missing", NULL);
-	if ((a->partitions_at != NULL) != (a->partition != 0))
-		return options_error("--partitions-at and --partition need each other", NULL);
+	if (a->partitions_at != NULL && a->partition == 0)
+		return options_error("--partitions-at needs --partition", NULL);
 	o.from_bucket = strncmp(a->from, "s3://", 5) == 0;
 	if (a->goals == 0)
 		o.goal.until = REPLAY_TO_END;

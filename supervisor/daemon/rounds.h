@@ -3,7 +3,7 @@
  *
  * Only the supervisor of the master's host does so. It sends no request to the store itself. After a start or a
  * failover, and once in each backup interval, a child with --if-needed checks the bucket. In between, `archive cut`
- * runs once an hour. Loop thread.
+ * runs once an hour, but records a cut only for a group with a partition of release 0.3.0. Loop thread.
  */
 #ifndef GRIZZLY_SUPERVISOR_DAEMON_ROUNDS_H
 #define GRIZZLY_SUPERVISOR_DAEMON_ROUNDS_H

@@ -40,13 +40,13 @@ static int begin_counting(struct query_conn *c, const struct catalog *catalog)
 	struct generated_ids *ids = &c->ids;
 	int rc = SQLITE_OK;
 	bool is_new = ids->self != catalog->self;
-	int64_t stored = is_new || ids->version != catalog->version
+	int64_t stored = is_new || ids->version != catalog->version + catalog->revision
 			     ? sql_query_int(c->db, &rc, "SELECT max(ids, 1) FROM _grizzly_group")
 			     : 0;
 
 	if (rc == SQLITE_OK) {
 		ids->next = is_new || stored > ids->next + GENERATED_IDS_RESERVE ? stored : ids->next;
-		ids->version = catalog->version;
+		ids->version = catalog->version + catalog->revision;
 		ids->self = catalog->self;
 		ids->is_unstored = true;
 	}

@@ -28,7 +28,7 @@ struct query_conn;
 /* Zero-initialise it. */
 struct generated_ids {
 	unsigned self;      /* the partition's number when the stored count was read; 0: it was not */
-	uint64_t version;   /* the catalog's at that time */
+	uint64_t version;   /* the catalog's version plus its revision at that time */
 	int64_t next;       /* the next count */
 	bool is_unstored;   /* the count has risen since the last commit */
 	uint64_t last_key;  /* if is_unstored: the hash of the last id that is a key. No claim could name it */

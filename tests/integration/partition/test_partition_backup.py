@@ -1,4 +1,4 @@
-"""A group is backed up at one cut, and is restored only as a whole, with new addresses and ids."""
+"""A group is backed up at one cut, and is restored with new addresses and ids."""
 import json
 import os
 import shutil
@@ -86,8 +86,6 @@ def a_backup_under_transfers_runs_beside_the_group(ctx):
     failed = g[1].command("backup", "--all-partitions", "--force", "--to", best)
     assert failed.returncode == 1 and "partition 2" in failed.stderr, failed
     fresh = ctx.cluster(replicas=0)
-    with open(os.path.join(best, "group.json")) as f:
-        version = json.load(f)["version"]
 
     def restore_second(source, *options):
         if g[2].supervisor is not None:
@@ -95,23 +93,26 @@ def a_backup_under_transfers_runs_beside_the_group(ctx):
         shutil.rmtree(g[2].data_dir)
         done = g[2].command("restore", "--from", source, "--replicas", "0", "--http-port", str(g[2].port), *options)
         assert done.returncode == 0, done.stderr
-        g[2].start()
+        g[2].start_supervisor()
         return done
     options = ("--partitions-at", "127.0.0.1:%d,127.0.0.1:%d" % (fresh.port, g[2].port),
                "--token-file", os.path.join(g[1].data_dir, "token"))
     assert restore(fresh, best, *options, "--partition", "1").returncode == 0
     fresh.start()
     restore_second(best, *options, "--partition", "2")
+    g[2].wait_ready()
     assert fresh.query(TOTAL).rows == [[ACCOUNTS * EACH, ACCOUNTS]]
     assert_refused(g[1], 2)
 
     # The same command again gives a copy with the same id, which the restored group rejects once it has run.
-    fresh.wait(lambda: fresh.node_status("node1")["catalog_version"] > version, 20, "a new version of the catalog")
+    fresh.ok("UPDATE bank SET pad = NULL")
     restore_second(best, *options, "--partition", "2")
+    fresh.wait(lambda: fresh.query("SHOW PARTITIONS").rows[1][2] == "outdated", 30, "the copy to be rejected")
     assert_refused(fresh, 2)
 
     # One partition's file becomes a cluster that has only its own keys.
     assert "only partition 2" in restore_second(best + "/partition2.db", *options[2:]).stderr
+    g[2].wait_ready()
     assert g[2].query("SELECT count(*) FROM bank WHERE id = ?", [key]).value == 1
     assert_refused(g[2], 1)
 
@@ -131,7 +132,6 @@ def a_group_is_restored_from_a_bucket_to_a_recorded_cut(ctx):
     open_bank(g, is_partitioned=True)
     await_backup(second, 1)
     assert s3.names("shop/partition5/%s/backups/" % second.config["cluster"])
-    assert "only partition 1 of a group" in a.refusal(code=2)
 
     def total(*options, **more):
         a.restore(*options, **more)
@@ -144,18 +144,14 @@ def a_group_is_restored_from_a_bucket_to_a_recorded_cut(ctx):
         return lsn
 
     assert "cut of 2 partitions" in a.run("archive", "cut", "--data-dir", g[1].data_dir)
-    before = len(s3.requests)
-    a.run("archive", "cut", "--data-dir", g[1].data_dir, "--if-needed")
-    assert not [key for _, key in s3.requests[before:] if "/cuts/" in key] or len(s3.names("/cuts/")) > 1
     between, lsn = time.time(), add_one()
     assert "cut of 2 partitions" in a.back_up(g[1])
     a.run("backup", "--data-dir", second.data_dir, "--all-partitions", "--to", s3.url("elsewhere"))
-    add_one()
-    assert "last_cut" in a.clusters()[0] and "only partition 1" in a.run("archive", "verify")
+    assert "last_cut" in a.clusters()[0]
     assert total("--to-time", between) == ACCOUNTS * EACH
     assert total() == total(url=s3.url("elsewhere")) == ACCOUNTS * (EACH + 1)
     assert "only partition 1 of a group" in a.refusal("--to-lsn", lsn, code=2)
-    assert "only partition 2 of a group" in a.refusal(url=a.url + "/partition5", code=2)
+    assert "only partition 2 of a group" in a.restore(url=a.url + "/partition5")
     standby = a.cluster()
     assert "only partition 1" in standby.command("run", "--restore-from", a.url).stderr
 

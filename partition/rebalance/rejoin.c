@@ -1,0 +1,262 @@
+/*
+ * rejoin.c - see mover.h: ALTER PARTITION for a partition that was restored alone, or has an old disk.
+ *
+ * The partition is repaired while the others still reject it, so no client can change a copied table meanwhile. After a
+ * failure the statement can be repeated. `restore` has stored in _grizzly_group.restored what the copy was made from.
+ */
+#include "partition/rebalance/mover.h"
+
+#include <inttypes.h>
+#include <stdarg.h>
+#include <sys/param.h>
+
+#include "common/base/hex.h"
+#include "common/json/json.h"
+#include "common/partition/marks.h"
+
+/* So many counts of generated ids are skipped. Even marks that are reached may lack the last second's writes. */
+#define IDS_UNSEEN     (1LL << 16)
+#define IDS_LOST       (1LL << 23)
+#define IDS_PER_RECORD 1024
+
+#define COPY_SQL                                                                                                       \
+	"SELECT self, version, ifnull(restored->>'lsn', 0), "                                                          \
+	"ifnull(restored->>'cluster' = '%s', 0), typeof(restored) = 'text' AND EXISTS (SELECT 1 FROM "                 \
+	"_grizzly_partitions WHERE instr('%s', lower(hex(cluster_id)))) FROM _grizzly_group"
+enum { COPY_SELF, COPY_VERSION, COPY_LSN, COPY_IS_OF_PARTITION, COPY_IS_OF_GROUP, COPY_COLUMNS };
+
+struct rejoin {
+	struct mover *m;
+	struct catalog *catalog;
+	unsigned number;
+	bool is_restored, lacks_writes;
+	char old_id[2 * CATALOG_CLUSTER_ID_SIZE + 1];
+	long long lost_records;
+};
+
+/* Runs the node's own SQL, in the format of sqlite3_mprintf(). */
+static enum query_code run(struct rejoin *r, struct partition_set to, const char *format, ...)
+{
+	struct step_statement s = {.is_trusted = true, .wants_result = true};
+	const struct step step = {.kind = STEP_KIND_RUN, .statements = &s, .statement_count = 1};
+	enum query_code code;
+	va_list arguments;
+	char *sql;
+
+	va_start(arguments, format);
+	sql = sqlite3_vmprintf(format, arguments);
+	va_end(arguments);
+	if (sql == NULL)
+		return mover_check(r->m, SQLITE_NOMEM);
+	s.statement = (struct query_statement){.sql = sql, .sql_len = strlen(sql)};
+	code = mover_ask(r->m, r->catalog, to, &step);
+	sqlite3_free(sql);
+	return code;
+}
+
+static bool read_row(const struct rejoin *r, unsigned partition, struct query_value *row, size_t columns)
+{
+	struct rd rows = round_rows(&r->m->round, partition);
+
+	return step_read_row(&rows, row, columns);
+}
+
+/* ---- checks */
+
+/* Compares the copy with the others' marks and catalogs. */
+static enum query_code compare(struct rejoin *r)
+{
+	struct partition_set others = r->catalog->members;
+	char ids[PARTITIONS_MAX * sizeof(r->old_id)], *end = ids;
+	struct query_error *error = &r->m->error;
+	struct query_value copy[COPY_COLUMNS], row[3];
+	bool lacks_catalog = false;
+
+	partition_set_remove(&others, r->number);
+	for (unsigned p = 0; (p = partition_set_next(others, p)) != 0;)
+		end = hex_format(end, r->catalog->partitions[p].cluster_id, CATALOG_CLUSTER_ID_SIZE);
+	if (run(r, partition_set_of(r->number), COPY_SQL, r->old_id, ids) != QUERY_OK && error->code != QUERY_SQL_ERROR)
+		return error->code;
+	if (!read_row(r, r->number, copy, COPY_COLUMNS) || copy[COPY_SELF].integer != r->number ||
+	    (r->is_restored && !copy[COPY_IS_OF_PARTITION].integer && !copy[COPY_IS_OF_GROUP].integer))
+		return query_error_set(error, QUERY_REMOTE_ERROR,
+				       "another cluster answers at that address, and it was not restored alone from a "
+				       "backup of this group's partition %u",
+				       r->number);
+	if (run(r, others,
+		"SELECT version, max(generation), ifnull(lsn, 0) FROM _grizzly_group "
+		"LEFT JOIN _grizzly_marks ON number = %u",
+		r->number) != QUERY_OK)
+		return error->code != QUERY_SQL_ERROR
+			   ? error->code
+			   : query_error_set(error, QUERY_FORBIDDEN,
+					     "partition %u runs an older release; upgrade it first",
+					     round_failed(&r->m->round));
+	r->lacks_writes |= !copy[COPY_IS_OF_PARTITION].integer;
+	for (unsigned p = 0; (p = partition_set_next(others, p)) != 0 && read_row(r, p, row, 3);) {
+		lacks_catalog |= row[0].integer > copy[COPY_VERSION].integer;
+		r->lacks_writes |= row[2].integer > copy[COPY_LSN].integer;
+		r->lost_records = MAX(r->lost_records, row[2].integer - copy[COPY_LSN].integer);
+	}
+	if (!r->lacks_writes || !lacks_catalog)
+		return QUERY_OK;
+	return query_error_set(error, QUERY_FORBIDDEN,
+			       "this copy of partition %u lacks a change of the schema or the partitions, so it cannot "
+			       "rejoin; restore a later copy, or the whole group",
+			       r->number);
+}
+
+/* A displaced partition has asked nobody whether it is outdated. */
+static enum query_code check_displaced(struct rejoin *r)
+{
+	struct query_value mark[2];
+
+	if (run(r, partition_set_of(r->catalog->self),
+		"SELECT generation, lsn FROM _grizzly_marks WHERE number = %u ORDER BY 1 DESC", r->number) != QUERY_OK)
+		return r->m->error.code;
+	if (!read_row(r, r->catalog->self, mark, 2))
+		return QUERY_OK;
+	if (run(r, partition_set_of(r->number),
+		"SELECT 1 FROM _grizzly_starts WHERE generation > %lld AND lsn BETWEEN 1 AND %lld - 1",
+		(long long)mark[0].integer, (long long)mark[1].integer) != QUERY_OK)
+		return r->m->error.code;
+	r->lacks_writes = read_row(r, r->number, mark, 1);
+	return QUERY_OK;
+}
+
+static enum query_code list_losses(const struct rejoin *r)
+{
+	char count[64] = "";
+
+	if (r->is_restored && r->lost_records > 0)
+		snprintf(count, sizeof(count), " (at least %lld log records)", r->lost_records);
+	return query_error_set(
+	    &r->m->error, QUERY_CONFLICT,
+	    "this copy of partition %u lacks its last writes%s. If it rejoins, their changes to its "
+	    "rows%s are lost, their transactions with other partitions stay half done, their request_ids "
+	    "may run again, and the change feed's positions may be GONE. Nothing was changed; repeat the "
+	    "statement with CONFIRM to accept this, or restore the whole group",
+	    r->number, count, r->number == 1 ? " and to ordinary tables" : "");
+}
+
+/* ---- the repair */
+
+/* txn is a time, an id and a decider. It commits if any partition has committed it. */
+static enum query_code finish(struct rejoin *r, unsigned partition, const struct query_value txn[3])
+{
+	struct step step = {STEP_KIND_RESOLVE, .id = {(uint64_t)txn[0].integer, (uint64_t)txn[1].integer}};
+	struct query_value stamp;
+	struct mover *m = r->m;
+
+	/* The decider must not commit it later. A round reports an outcome as a conflict. */
+	if ((mover_ask(m, r->catalog, partition_set_of(txn[2].integer & PARTITIONS_MAX), &step) != QUERY_OK &&
+	     m->error.code != QUERY_CONFLICT) ||
+	    run(r, r->catalog->members, "SELECT stamp FROM _grizzly_outcomes WHERE time_us = %lld AND id = %lld",
+		(long long)txn[0].integer, (long long)txn[1].integer) != QUERY_OK)
+		return m->error.code;
+	for (unsigned p = 0; (p = partition_set_next(r->catalog->members, p)) != 0;)
+		if (read_row(r, p, &stamp, 1))
+			step.stamp = MAX(step.stamp, (uint64_t)stamp.integer);
+	step.kind = STEP_KIND_FINISH;
+	step.commits = step.stamp != 0;
+	return mover_ask(m, r->catalog, partition_set_of(partition), &step);
+}
+
+static enum query_code send_addresses(struct rejoin *r)
+{
+	for (unsigned p = 0; (p = partition_set_next(r->catalog->members, p)) != 0;)
+		if (p != r->number &&
+		    membership_store_address(r->m, r->catalog, p, partition_set_of(r->number)) != QUERY_OK)
+			return r->m->error.code;
+	return QUERY_OK;
+}
+
+/* Prepared transactions may change copied tables, so those of the partition end first. */
+static enum query_code repair(struct rejoin *r)
+{
+	static const char prepared[] =
+	    "SELECT time_us, id, decider FROM _grizzly_transactions WHERE prepared AND %u IN (decider, %u) LIMIT 1";
+	const struct partition_set partition = partition_set_of(r->number);
+	enum query_code code = QUERY_OK;
+	struct query_value txn[3];
+
+	for (unsigned p = 0; (p = partition_set_next(r->catalog->members, p)) != 0;)
+		while (code == QUERY_OK && (code = run(r, partition_set_of(p), prepared, r->number, p)) == QUERY_OK &&
+		       read_row(r, p, txn, 3))
+			code = finish(r, p, txn);
+	if (code == QUERY_OK)
+		code = copy_send_again(r->m, r->catalog, r->number);
+	if (code == QUERY_OK) /* A move begins again, because its target may have lost rows. */
+		code = run(r, r->catalog->members, "DELETE FROM _grizzly_progress");
+	if (code == QUERY_OK)
+		code = send_addresses(r);
+	if (code != QUERY_OK)
+		return code;
+	return run(r, partition, "UPDATE _grizzly_group SET ids = ids + %lld; %s",
+		   r->lacks_writes ? IDS_LOST + r->lost_records * IDS_PER_RECORD : IDS_UNSEEN, MARKS_ACCEPT_SQL);
+}
+
+/* Two clusters must not serve one partition. */
+static enum query_code check_lost(const struct rejoin *r)
+{
+	struct catalog *stored;
+	enum query_code code = mover_read_catalog(r->m, &stored);
+
+	r->m->repairs = false;
+	if (code == QUERY_OK && mover_greet(r->m, stored, partition_set_of(r->number)) == QUERY_OK)
+		code = query_error_set(&r->m->error, QUERY_REMOTE_ERROR,
+				       "another cluster answers at that address, and partition %u still runs; stop it "
+				       "before a restored copy takes its place",
+				       r->number);
+	r->m->repairs = true;
+	catalog_unref(stored);
+	return code;
+}
+
+static enum query_code take_back(struct rejoin *r, bool is_confirmed)
+{
+	uint8_t *id = r->catalog->partitions[r->number].cluster_id;
+	struct mover *m = r->m;
+	struct json *description;
+	int64_t is_alone = 0;
+	const char *state;
+	bool is_displaced;
+
+	hex_format(r->old_id, id, CATALOG_CLUSTER_ID_SIZE);
+	if (conn_ask(m->conn, "SELECT typeof(restored) = 'text' FROM _grizzly_group", NULL, &is_alone, &m->error) !=
+		QUERY_OK ||
+	    membership_ask_id(m, r->catalog, r->number) != QUERY_OK)
+		return m->error.code;
+	if ((description = round_description(&m->round, r->number)) == NULL)
+		return mover_check(m, SQLITE_NOMEM);
+	r->is_restored = strcmp(json_get_string(description, "cluster_id"), r->old_id) != 0;
+	state = json_get_string(description, "state");
+	r->lacks_writes = state != NULL && strcmp(state, "outdated") == 0;
+	is_displaced = state != NULL && !r->lacks_writes && !r->is_restored;
+	json_free(description);
+	if (is_displaced && check_displaced(r) != QUERY_OK)
+		return m->error.code;
+	if (is_alone || (r->lacks_writes && r->number == r->catalog->self))
+		return query_error_set(
+		    &m->error, QUERY_FORBIDDEN,
+		    "this partition has yet to rejoin its group; run ALTER PARTITION %u ADDRESS at the "
+		    "endpoint of another partition",
+		    r->catalog->self);
+	if (!r->is_restored && !r->lacks_writes)
+		return is_displaced ? send_addresses(r) : QUERY_OK;
+	if ((r->is_restored && check_lost(r) != QUERY_OK) || compare(r) != QUERY_OK)
+		return m->error.code;
+	return r->lacks_writes && !is_confirmed ? list_losses(r) : repair(r);
+}
+
+enum query_code rejoin_if_needed(struct mover *m, struct catalog *catalog, unsigned number, bool is_confirmed)
+{
+	enum query_code code;
+
+	if (partition_set_count(catalog->members) == 1)
+		return mover_greet(m, catalog, catalog->members);
+	m->repairs = true;
+	code = take_back(&(struct rejoin){.m = m, .catalog = catalog, .number = number}, is_confirmed);
+	m->repairs = false;
+	return code;
+}
