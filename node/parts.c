@@ -94,9 +94,10 @@ static enum db_err check_history(void *arg, uint64_t term)
 {
 	const struct node_env *env = arg;
 	enum archiver_history history = archiver_history(env->archiver, term);
+	enum query_code fenced = fence_check(env->frontend, &(struct query_error){0});
 
-	if (fence_check(env->frontend, &(struct query_error){0}) != QUERY_OK)
-		return DB_BUSY;
+	if (fenced != QUERY_OK)
+		return fenced == QUERY_REMOTE_ERROR ? DB_CORRUPT : DB_BUSY;
 	return history == ARCHIVER_HISTORY_OWN ? DB_OK : history == ARCHIVER_HISTORY_PENDING ? DB_BUSY : DB_CORRUPT;
 }
 

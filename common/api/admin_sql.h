@@ -44,7 +44,7 @@ struct admin_statement {
 	char address[ADMIN_ADDRESS_MAX]; /* of ADD and REMOVE; or the sink's name */
 	unsigned partition;              /* of ALTER, REMOVE and ABANDON PARTITION */
 	bool is_confirmed;               /* of ABANDON PARTITION */
-	bool is_everywhere; /* START FEED ON ALL PARTITIONS */
+	bool is_everywhere;              /* START FEED ON ALL PARTITIONS */
 	const char *list, *list_end;     /* of ADD and ALTER PARTITION: the addresses, in the request's text */
 };
 

@@ -148,7 +148,9 @@ static enum query_code read_row(struct feed_reader *r, bool is_merged, uint64_t 
 	    .tag = (uint32_t)sql_int(&q, 5),
 	    .len = (size_t)sql_int(&q, 6),
 	    .data = sqlite3_column_blob(q.stmt, 7),
-	    .partition = is_merged ? (unsigned)sql_int(&q, 8) : r->is_group ? 0 : r->partition,
+	    .partition = is_merged     ? (unsigned)sql_int(&q, 8)
+			 : r->is_group ? 0
+				       : r->partition,
 	    .origin_lsn = is_merged ? (uint64_t)sql_int(&q, 9) : 0,
 	    .continues = is_merged && sql_int(&q, 10) != 0,
 	};
@@ -160,7 +162,8 @@ enum query_code feed_reader_row(struct feed_reader *r, uint64_t seq, size_t len_
 {
 	enum query_code code = read_row(r, r->is_merged, seq, len_max, row, error);
 
-	return code == QUERY_OK && r->is_merged && row->count == 0 ? read_row(r, false, seq, len_max, row, error) : code;
+	return code == QUERY_OK && r->is_merged && row->count == 0 ? read_row(r, false, seq, len_max, row, error)
+								   : code;
 }
 
 enum query_code feed_reader_bounds(struct feed_reader *r, struct feed_row *oldest, struct feed_row *newest,

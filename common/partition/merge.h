@@ -2,7 +2,7 @@
  * merge.h - merges the local feeds of the partitions into the group's feed. Pure; it accepts any input.
  *
  * Invariants: (1) Each partition's events keep their order, and no transaction interrupts another. (2) A transaction
- * that locks the whole group begins with a barrier in each feed, and passes once all that it names have reached it. So a
+ * that locks the whole group begins with a barrier in each feed, and passes once all have reached it. So a
  * key's events stay in order when it moves. (3) Its parts become one transaction, in which a schema event follows the
  * earlier rows of all members. (4) Only partition 1 supplies the schema and the tables that are not partitioned.
  */
@@ -45,8 +45,8 @@ bool merge_read_row(struct rd *in, struct feed_row *row);
 
 /* Copies stored rows for a source without has_next. The first one contains the event after the cursor. */
 void merge_supply(struct merge_source *s, struct rd rows);
-/* Merges until input is missing or out exceeds len_max, and appends rows without seq and tag. Their total is the number of bytes that
- * they add for retention. Returns false if the input is malformed, or memory is short. */
+/* Merges until input is missing or out exceeds len_max, and appends rows without seq and tag. Their total is the
+ * number of bytes that they add for retention. Returns false if the input is malformed, or memory is short. */
 bool merge_run(struct merge *m, struct partition_set members, struct buf *out, size_t len_max);
 
 #endif

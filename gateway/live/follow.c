@@ -251,7 +251,8 @@ static enum query_code open_snapshot(struct follower *f)
 		sqlite3_close(db);
 		return query_error_set(&f->error, QUERY_INTERNAL, "%s", em.text);
 	}
-	if (f->reader.is_group && group_feed_snapshot(f->live.worker->frontend, db, &f->group_rows, &f->error) != QUERY_OK)
+	if (f->reader.is_group &&
+	    group_feed_snapshot(f->live.worker->frontend, db, &f->group_rows, &f->error) != QUERY_OK)
 		return f->error.code;
 	rc = conn_run(f->snapshot_conn, "BEGIN; SELECT 1 FROM sqlite_schema LIMIT 1");
 	if (rc != SQLITE_OK)
@@ -406,7 +407,8 @@ static void find_start(struct follower *f)
 	find_position(f, &is_ahead);
 	if (f->reader.is_group && !prepare_group(f))
 		return;
-	if (!f->reader.is_group && f->error.code == QUERY_OK && http_request_header(f->live.http, PARTITION_HEADER) != NULL)
+	if (!f->reader.is_group && f->error.code == QUERY_OK &&
+	    http_request_header(f->live.http, PARTITION_HEADER) != NULL)
 		query_error_set(&f->error, QUERY_CONFLICT, "the group's change feed was stopped");
 	if (f->error.code != QUERY_OK) {
 		if (!may_be_behind(f, is_ahead))

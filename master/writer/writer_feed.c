@@ -337,7 +337,8 @@ enum query_code writer_switch_feed(struct writer *w, struct write_job *job)
 {
 	bool is_private = job->feed >= FEED_SWITCH_PRIVATE_ON;
 	bool is_group = job->feed == FEED_SWITCH_GROUP_ON || job->feed == FEED_SWITCH_GROUP_OFF;
-	bool is_on = job->feed == FEED_SWITCH_ON || job->feed == FEED_SWITCH_PRIVATE_ON || job->feed == FEED_SWITCH_GROUP_ON;
+	bool is_on =
+	    job->feed == FEED_SWITCH_ON || job->feed == FEED_SWITCH_PRIVATE_ON || job->feed == FEED_SWITCH_GROUP_ON;
 	work_fn *start = is_group ? join_group : is_private ? start_private_feed : start_feed;
 	struct feed_state state;
 	enum query_code code;
@@ -363,8 +364,8 @@ enum query_code writer_switch_feed(struct writer *w, struct write_job *job)
 enum query_code writer_append_feed(struct writer *w, struct write_job *job, bool *batch_lost)
 {
 	const int rc = prune_for_batch(w, job->append->rows.len);
-	const enum query_code code =
-	    rc == SQLITE_OK ? feed_state_append(w->conn, job->append, &job->error) : conn_error(w->conn, rc, &job->error);
+	const enum query_code code = rc == SQLITE_OK ? feed_state_append(w->conn, job->append, &job->error)
+						     : conn_error(w->conn, rc, &job->error);
 
 	*batch_lost = code != QUERY_OK && code != QUERY_CONFLICT;
 	return code;

@@ -18,7 +18,8 @@
 #define RECHECK_MS       100u  /* the delay for a sink that is waiting or gone, or whose master has no lease */
 #define NO_LSN           UINT64_MAX
 #define SNAPSHOT_TIMEOUT "the snapshot took longer than query.timeout_max_ms"
-#define OTHER_HISTORY    "the archive has another history, as after a disk is rolled back or copied" SINK_STOPPED_ADVICE
+#define OTHER_HISTORY                                                                                                  \
+	"the group or the archive has another history, as after a disk is rolled back or copied" SINK_STOPPED_ADVICE
 
 struct sink {
 	char *config_text;

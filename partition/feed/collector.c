@@ -18,7 +18,6 @@
 #define RETRY_MS     100
 #define LOCK_MS      2000
 #define RECORD_BYTES (2u << 20)
-#define STALLS_MAX   2
 
 struct collector {
 	struct mover *m; /* has the thread */
@@ -33,8 +32,8 @@ struct collector {
 	uint64_t newest[PARTITIONS_MAX + 1]; /* the last known event of each local feed */
 	struct partition_set away;
 	struct query_error away_error;
-	bool has_advanced; /* in the last pass */
-	unsigned stalls;   /* checks in a row in which a barrier has waited for a partition with nothing to send */
+	bool has_advanced;   /* in the last pass */
+	uint64_t stalled_at; /* the last result of find_stall() that was not 0 */
 	uint64_t checked_ms;
 };
 
@@ -105,7 +104,7 @@ static enum query_code restart(struct collector *c)
 		floor = MAX(floor, c->merge.sources[p].cursor.seq + 1);
 	}
 	c->away = (struct partition_set){0};
-	c->stalls = 0;
+	c->stalled_at = 0;
 	if (mover_unlock(m, c->catalog, &(struct buf){.data = sql, .len = sizeof(sql)}) != QUERY_OK)
 		return m->error.code;
 	if (c->state.len > 0)
@@ -129,20 +128,37 @@ static struct partition_set choose(struct collector *c, bool checks_all)
 	return to;
 }
 
+/* Returns a number for the place at which the merge waits although no partition has more to send, or else 0. Once, that
+ * may be a race with a commit. Twice, it means that a partition has lost its part of a transaction. */
+static uint64_t find_stall(const struct collector *c, struct partition_set asked)
+{
+	uint64_t place = c->merge.sources[c->merge.open].cursor.seq;
+
+	for (unsigned p = 0; (p = partition_set_next(c->catalog->members, p)) != 0;) {
+		const struct merge_source *s = &c->merge.sources[p];
+
+		if (s->has_next)
+			place += s->cursor.seq + s->cursor.tag + 1;
+		else if (!partition_set_has(asked, p) || partition_set_has(c->away, p) ||
+			 s->cursor.seq < c->newest[p] || feed_step_head(c->m, p).first_prepared != 0)
+			return 0;
+	}
+	return c->merge.open != 0 && c->has_advanced ? 0 : place;
+}
+
 /* One pass. An unreachable partition delays the others only at a barrier. GONE: the feed must restart. */
 static enum query_code collect(struct collector *c, struct step step, bool checks_all)
 {
 	struct mover *m = c->m;
 	struct partition_set to;
-	bool is_stalled, has_gap = false;
+	bool has_gap = false;
+	uint64_t stall;
 
 	if (load(c) != QUERY_OK)
 		return m->error.code;
 	if (c->state.len == 0)
 		return query_error_set(&m->error, QUERY_GONE, "the change feed is starting");
 	to = choose(c, checks_all);
-	is_stalled = checks_all && step.id.time_us == 0 &&
-		     (c->merge.open != 0 || partition_set_count(to) < partition_set_count(c->catalog->members));
 	step.op = FEED_STEP_EVENTS;
 	if (feed_step_send_cursors(m, c->catalog, to, step, &c->merge) != QUERY_OK &&
 	    (step.id.time_us != 0 || round_failed(&m->round) == 0 || m->f->stopping))
@@ -152,7 +168,6 @@ static enum query_code collect(struct collector *c, struct step step, bool check
 		const struct feed_head head = feed_step_head(m, p);
 
 		c->newest[p] = head.newest.seq;
-		is_stalled &= error->code == QUERY_OK && head.first_prepared == 0;
 		has_gap |= error->code == QUERY_GONE;
 		partition_set_remove(&c->away, p);
 		if (error->code == QUERY_OK && head.rest.left == 0) {
@@ -166,9 +181,10 @@ static enum query_code collect(struct collector *c, struct step step, bool check
 	}
 	if (store(c, 0) != QUERY_OK)
 		return m->error.code;
-	c->stalls = c->has_advanced ? 0 : c->stalls + is_stalled;
-	if (has_gap || c->stalls >= STALLS_MAX)
+	stall = checks_all && step.id.time_us == 0 ? find_stall(c, to) : 0;
+	if (has_gap || (stall != 0 && stall == c->stalled_at))
 		return query_error_set(&m->error, QUERY_GONE, "a partition has pruned or lost events");
+	c->stalled_at = stall != 0 ? stall : c->stalled_at;
 	return QUERY_OK;
 }
 

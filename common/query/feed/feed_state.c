@@ -15,7 +15,8 @@
 
 #define NEWEST "FROM _grizzly_changes ORDER BY seq DESC LIMIT 1"
 
-static enum query_code read_state(struct query_conn *c, bool is_local, struct feed_state *state, struct query_error *error)
+static enum query_code read_state(struct query_conn *c, bool is_local, struct feed_state *state,
+				  struct query_error *error)
 {
 	struct feed_reader reader = {.db = c->db, .accepts_private = is_local};
 	int rc = conn_control(c, CONN_BEGIN);
@@ -77,8 +78,8 @@ enum query_code feed_state_reset(struct query_conn *c, bool is_on, struct query_
 		 "  floor = ifnull((SELECT seq + count " NEWEST "), 1);%s"
 		 "INSERT INTO _grizzly_changes SELECT floor, 1, %" PRIu64 ", %" PRIu64 ", random() & 0xffffffff,"
 		 "  ifnull((SELECT total " NEWEST "), 0) + %zu, x'%s' FROM _grizzly_feed",
-		 is_on, !is_on && has_merged(c) ? stop_merge : "",
-		 c->options.next_lsn(c->options.next_lsn_arg), clock_wall_us(), data.len, hex);
+		 is_on, !is_on && has_merged(c) ? stop_merge : "", c->options.next_lsn(c->options.next_lsn_arg),
+		 clock_wall_us(), data.len, hex);
 	buf_fini(&data);
 	rc = conn_run(c, sql);
 	return rc == SQLITE_OK ? QUERY_OK : conn_error(c, rc, error);

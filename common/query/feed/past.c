@@ -274,7 +274,8 @@ bool past_may_have_gap(struct query_conn *c, uint64_t term)
 	struct query_error error; /* the read itself will report it */
 	int64_t stored;
 
-	return conn_ask(c, "SELECT term FROM _grizzly_feed WHERE state IN ('on', 'group')", NULL, &stored, &error) == QUERY_OK &&
+	return conn_ask(c, "SELECT term FROM _grizzly_feed WHERE state IN ('on', 'group')", NULL, &stored, &error) ==
+		   QUERY_OK &&
 	       stored > 0 && (uint64_t)stored < term;
 }
 

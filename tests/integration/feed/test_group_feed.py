@@ -49,7 +49,7 @@ def wait_sinks(g, state="ok", at=1):
 
 
 def has_problem(c, code):
-    return code in [problem["code"] for problem in c.status()["problems"]]
+    return code in [problem["code"] for problem in (c.status() or {}).get("problems", [])]
 
 
 class Writer(threading.Thread):
