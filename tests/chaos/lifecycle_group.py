@@ -28,6 +28,15 @@ def start(clusters):
         c.wait_all_up()
 
 
+def restore_partition(archive, number, c, token_file, *options):
+    """From the bucket, into the directory of a cluster that does not run."""
+    shutil.rmtree(c.data_dir, ignore_errors=True)
+    archive.run("restore", "--from", archive.url, "--partition", str(number), "--data-dir", c.data_dir,
+                "--token-file", token_file, "--http-port", str(c.port), "--replicas", str(c.replica_count), *options)
+    c.config["cluster"] = cluster_id(c.data_dir)
+    c.write_config()
+
+
 class GroupLife(Life):
     """The consumers and the tokens are from before the growth."""
     is_group = True
@@ -38,7 +47,7 @@ class GroupLife(Life):
         shutil.copy(pathlib.Path(self.c.data_dir, "token"), self.path("token"))
         self.work(rows=30)
         super().check()
-        self.write(*("ALTER TABLE %s %s" % table for table in PARTITIONING.items()), role="admin")
+        self.admin("; ".join("ALTER TABLE %s %s" % table for table in PARTITIONING.items()))
         for _ in range(partitions - 1):
             self.add()
         self.move("REBALANCE PARTITIONS")
@@ -89,14 +98,6 @@ class GroupLife(Life):
             self.discard(c)
         return rows
 
-    def restore_partition(self, number, c, *options):
-        """From the bucket, into the directory of a cluster that does not run."""
-        shutil.rmtree(c.data_dir, ignore_errors=True)
-        self.archive.run("restore", "--from", self.archive.url, "--partition", str(number), "--data-dir", c.data_dir,
-                         "--token-file", self.path("token"), "--http-port", str(c.port), *options)
-        c.config["cluster"] = cluster_id(c.data_dir)
-        c.write_config()
-
     def check(self):
         super().check()
         dump = self.wait(lambda: (a := self.client().request("GET", "/dump")).http == 200 and a.text, "a dump")
@@ -127,7 +128,7 @@ def replace(life, number):
         c.stop()
         life.erase(c)
     life.c = life.entry = life.clusters[1]
-    life.restore_partition(number, c)
+    restore_partition(life.archive, number, c, life.path("token"))
     c.start_supervisor()
     other = life.dice.choice([other for other in life.clusters.values() if other is not c])
     sql = "ALTER PARTITION %d ADDRESS %s" % (number, address(c))
@@ -226,7 +227,8 @@ def lost_group(life):
         life.erase(c)
     life.moments.pop()  # a restore to a time needs a later record of the same group
     for number, c in life.clusters.items():
-        life.restore_partition(number, c, "--partitions-at", ",".join(map(address, life.clusters.values())))
+        restore_partition(life.archive, number, c, life.path("token"), "--partitions-at",
+                          ",".join(map(address, life.clusters.values())))
     start(life.clusters.values())
     for c in life.clusters.values():
         await_backup(c, 1)

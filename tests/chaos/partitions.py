@@ -5,7 +5,8 @@ Clients at every endpoint transfer money (with a request_id, without one, and in
 write a copied table, insert rows with generated ids, and change the schema. Every sum must be right, and every
 acknowledged write must be visible at once at another endpoint. At the end, each balance must follow from the ledger,
 each row must be in exactly one partition, the copies must be equal, and no transaction may be left prepared. Other
-clients run the random transactions of transactions.py, which must be serializable.
+clients run the random transactions of transactions.py, which must be serializable. A follower of the feed must end with
+the same rows, and a restore to a moment of each move must have exactly the transfers until then, each of them whole.
 
 The seed determines the faults and the requests, but not the timing. Exit codes: 0 no violation, 1 violations.
 """
@@ -29,16 +30,20 @@ sys.path.insert(0, os.path.dirname(HERE))
 
 import history  # noqa: E402
 import transactions  # noqa: E402
+from lifecycle_group import address, restore_partition, start  # noqa: E402
+from support.buckets import Archive, await_backup  # noqa: E402
 from support.cluster import NOT_YET, alive, remove_directory  # noqa: E402
+from support.feed_copy import Follower  # noqa: E402
 from support.group import Group  # noqa: E402
 from support.harness import Context, build_sanitizer  # noqa: E402
 from support.hrana import CLOSE, HranaError, Stream  # noqa: E402
+from support.s3_mock import S3Mock  # noqa: E402
 
 ACCOUNTS, BALANCE = 200, 1000
 SCHEMA = """
 CREATE TABLE accounts(id INTEGER PRIMARY KEY, branch INTEGER, balance INTEGER); ALTER TABLE accounts PARTITION BY (id);
 CREATE TABLE ledger(source INTEGER NOT NULL, name TEXT NOT NULL, target INTEGER, amount INTEGER, nonce NOT NULL,
-  PRIMARY KEY(source, name, nonce)); ALTER TABLE ledger PARTITION BY (source);
+  PRIMARY KEY(source, name, nonce)) WITHOUT ROWID; ALTER TABLE ledger PARTITION BY (source);
 CREATE TABLE notes(id INTEGER PRIMARY KEY, account INTEGER, name TEXT); ALTER TABLE notes PARTITION BY (account);
 CREATE TABLE branches(id INTEGER PRIMARY KEY, noise); ALTER TABLE branches COPY TO ALL PARTITIONS;
 INSERT INTO branches VALUES (0, 0), (1, 0), (2, 0);
@@ -55,6 +60,16 @@ TEMPORARY = {"NO_MASTER", "NO_QUORUM", "TIMEOUT", "OVERLOADED", "REMOTE_ERROR", 
 BROKEN = (OSError, http.client.HTTPException)
 
 
+def read_ledger(c):
+    ledger = c.ok("SELECT name, source, target, amount FROM ledger", timeout_ms=120000)["rows"]
+    balances = dict.fromkeys(range(1, ACCOUNTS + 1), BALANCE)
+    for _, source, target, amount in ledger:
+        balances[source] -= amount
+        balances[target] += amount
+    assert dict(c.ok("SELECT id, balance FROM accounts")["rows"]) == balances, "a balance contradicts the ledger"
+    return ledger
+
+
 class Run:
     def __init__(self, options, directory):
         self.options = options
@@ -63,6 +78,7 @@ class Run:
         self.stopping, self.names = threading.Event(), itertools.count()
         self.counts, self.violations = collections.Counter(), []
         self.outcomes, self.ids = {}, {}  # of each write's name: True, False or None for unknown; its generated ids
+        self.transfers = []  # the name of each acknowledged one, and when it began and ended
         self.local = threading.local()
         self.source, self.history_path = transactions.Source(), os.path.join(directory, "history.out")
         self.history = history.History(self.history_path)
@@ -109,11 +125,13 @@ class Run:
 
     def transfer(self, dice, name):
         source, target = dice.sample(range(1, ACCOUNTS + 1), 2)
+        began = time.time()
         amount, change = dice.randrange(1, 50), "UPDATE accounts SET balance = balance + ? WHERE id = ?"
         self.write(dice, [{"sql": change, "params": [-amount, source]}, {"sql": change, "params": [amount, target]},
                           {"sql": RECORD, "params": [source, name, target, amount]}], name)
         if self.outcomes[name]:
             self.counts["transfers"] += 1
+            self.transfers.append((name, began, time.time()))
             seen = self.ask(dice, "SELECT count(*) FROM ledger WHERE source IN (?, ?) AND name = ?",
                             [source, dice.choice([source, target]), name])
             if seen and seen.ok and seen.value != 1:
@@ -235,21 +253,50 @@ class Run:
             os.rename(removed.data_dir, "%s-removed-%d" % (removed.data_dir, number))
             removed.data_dir += "-removed-%d" % number
         c, = g.start_empty()
-        address = "%s:%d" % (c.address, c.port)
-        self.until_done("ADD PARTITION " + address, lambda shown: any(
-            p["address"] == address for p in shown) and all(p["state"] == "up" for p in shown))
+        await_backup(c, 1)
+        self.until_done("ADD PARTITION " + address(c), lambda shown: any(
+            p["address"] == address(c) for p in shown) and all(p["state"] == "up" for p in shown))
         with self.members:
             g.clusters[g[1].wait(lambda: max(p["partition"] for p in g.show()), 60, "the new number")] = c
+        began = time.time()
         self.until_done("REBALANCE PARTITIONS", lambda shown: all(p["buckets"] and p["state"] == "up" for p in shown))
         self.counts["moves"] += 2
+        self.check_restore(dice.uniform(began, time.time()))
+
+    def check_restore(self, moment):
+        g = self.group
+        g[1].wait(lambda: g.ok("UPDATE branches SET noise = random()"), 60, "a later record in each partition")
+        for c in g.clusters.values():
+            lsn = c.wait(lambda: c.node_status(c.master())["committed_lsn"], 60, "a master")
+            c.wait(lambda: c.node_status(c.master())["archive"]["archived_lsn"] >= lsn, 60, "the archive")
+        hosts = [self.ctx.cluster(replicas=0) for _ in g.clusters]
+        for number, c in zip(g.clusters, hosts):
+            restore_partition(self.archive, number, c, os.path.join(g[1].data_dir, "token"), "--to-time", str(moment),
+                              "--partitions-at", ",".join(map(address, hosts)))
+        start(hosts)
+        names = {row[0] for row in hosts[0].wait(lambda: [read_ledger(hosts[0])], 60, "the restored ledger")[0]}
+        wrong = [name for name, began, ended in self.transfers if (began > moment if name in names else ended < moment)]
+        assert not wrong, "the restore to %f is wrong about the transfers %s" % (moment, wrong[:5])
+        for c in hosts:
+            c.stop()
+        self.ctx.check_logs()
+        for c in hosts:
+            shutil.rmtree(c.data_dir)
+            c.ports.release()
+        self.counts["restores"] += 1
 
     # -- the run
 
     def attack(self):
         o, self.members = self.options, threading.Lock()
-        settings = {"commit_timeout_ms": 2000 * self.ctx.slow, "query": transactions.query_settings(o, o.seed)}
+        self.archive = Archive(self.ctx, S3Mock(self.ctx), backup_interval_ms=60000, keep_ms=300000 * self.ctx.slow)
+        settings = {"commit_timeout_ms": 2000 * self.ctx.slow, "query": transactions.query_settings(o, o.seed),
+                    "archive": self.archive.settings | {"interval_ms": 1000}}
         self.group = Group(self.ctx, o.partitions, replicas=2, settings=settings)
         self.group.ok(";".join([SCHEMA, *transactions.TABLES, *transactions.PARTITIONING]))
+        self.group.ok("START FEED ON ALL PARTITIONS")
+        self.follower = Follower(o.seed, lambda dice: dice.choice(list(self.group.clusters.values())).client(),
+                                 snapshot=1)
         pause_s = o.pause_ms / 1000
         actions = [(self.transfer, pause_s)] * 4 + [(self.read_sum, pause_s)] * 2 + [
             (self.interactive_transfer, pause_s), (self.other_write, pause_s), (self.fault, self.ctx.slow),
@@ -258,7 +305,7 @@ class Run:
         for thread in threads:
             thread.start()
         end = time.monotonic() + o.seconds
-        while time.monotonic() < end and not self.violations:
+        while time.monotonic() < end and not self.violations and not self.follower.failure:
             time.sleep(0.1)
         with self.members:  # holds up further faults
             self.group[1].wait(lambda: self.violations or all(
@@ -277,12 +324,9 @@ class Run:
         self.history.close()
         self.violations += self.source.check(history.load(self.history_path),
                                              lambda sql: g.ok(sql, timeout_ms=120000)["rows"], is_group=True)
-        ledger = g.ok("SELECT name, source, target, amount FROM ledger", timeout_ms=120000)["rows"]
-        balances, notes = dict.fromkeys(range(1, ACCOUNTS + 1), BALANCE), collections.defaultdict(list)
-        for _, source, target, amount in ledger:
-            balances[source] -= amount
-            balances[target] += amount
-        assert dict(g.ok("SELECT id, balance FROM accounts")["rows"]) == balances, "a balance contradicts the ledger"
+        ledger, notes = read_ledger(g[1]), collections.defaultdict(list)
+        self.follower.finish(g[1].client(timeout_s=120), 120 * self.ctx.patience)
+        self.counts["events"] = self.follower.copy.events
         rows = g.ok("SELECT id, name FROM notes ORDER BY id")["rows"]
         assert len(dict(rows)) == len(rows), "a generated id was used twice"
         for generated, name in rows:

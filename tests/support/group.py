@@ -14,7 +14,7 @@ class Group:
         if first is None:
             first = certs.serve(ctx, replicas) if tls else ctx.cluster(replicas=replicas, settings=settings).start()
         self.ctx, self.replicas, self.settings = ctx, replicas, {"tls": certs.FILES} if tls else settings
-        self.clusters = {1: first}
+        self.clusters, self.started = {1: first}, 1
         for c in self.start_empty(partitions - 1):
             self.add(c)
         if partitions > 1:
@@ -28,6 +28,9 @@ class Group:
         started = [self.ctx.cluster(replicas=self.replicas, settings=self.settings) for _ in range(count)]
         for c in started:
             shutil.copy(os.path.join(self[1].data_dir, "token"), c.data_dir)
+            self.started += 1
+            with open(os.path.join(c.data_dir, "partition"), "w") as f:  # its folder in a bucket
+                f.write("%d\n" % self.started)
             c.tls = self[1].tls
             if c.tls:
                 shutil.copytree(certs.certs_of(self[1]), certs.certs_of(c))
