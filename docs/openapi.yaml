@@ -482,7 +482,7 @@ paths:
       tags: [Backup]
       summary: Download this node's copy of the database
       description: A download that is shorter than its `Content-Length` has failed, and is not a valid backup.
-        In a group, the file has only this partition's rows.
+        In a group, the file has only the rows of the partition that the header `Grizzly-Partition` names.
       x-role: admin
       parameters:
         - {name: cut, in: query, schema: {type: string}, description: An id from `/backup/cut`; only the master has it.}
@@ -497,7 +497,6 @@ paths:
             Grizzly-Record-Checksum: {description: Its checksum., schema: {type: string}}
             Grizzly-Db-Checksum: {description: The checksum of all pages., schema: {type: string}}
             Grizzly-Cluster: {description: The id of the cluster., schema: {type: string}}
-            Grizzly-Partition: {description: The partition whose rows it has; only in a group., schema: {type: integer}}
             Grizzly-Node: {description: The node that sent the backup., schema: {type: string}}
           content:
             application/vnd.sqlite3:
