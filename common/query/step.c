@@ -24,6 +24,8 @@ static int on_statement(unsigned event, void *arg, void *stmt, void *text)
 	kind = sql_kind_of(sql, sql + strlen(sql));
 	if (c->capture != NULL && sql_may_change_schema(kind))
 		capture_trace(c, stmt, event == SQLITE_TRACE_PROFILE);
+	if (event == SQLITE_TRACE_STMT && sql_may_change_schema(kind))
+		group_check_nested_ddl(c, sql);
 	if (event == SQLITE_TRACE_STMT && c->authorizer.nested_role != AUTH_ADMIN)
 		c->authorizer.nested_role = kind == SQL_DML || kind == SQL_WITH ? AUTH_WRITE : AUTH_ADMIN;
 	return 0;

@@ -5,16 +5,18 @@ import fnmatch
 
 # The scenarios of routes, commands and clients. A minus omits those about one cluster's internals or resources.
 SELECTED = """
-    query/ scripts/ -scripts/a_dump sql_additions/ -sql_additions/a_long -sql_additions/*own_tables
-    vectors/ typed_rows/ like_sqlite/ -like_sqlite/restored
-    rowid_names/[cq] streaming/streams_
+    query/ scripts/ vectors/ typed_rows/ rowid_names/[cq] streaming/streams_ like_sqlite/ -like_sqlite/restored
+    sql_additions/ -sql_additions/a_long -sql_additions/*own_tables
     retries/ -retries/*receipts -retries/*oldest -retries/*deposed -retries/*forwarded
-    dialects/ -dialects/*memory dump_and_load/ openapi/ read_port/ tracing/each_answer http/*_answer_40 http/pipelined
-    clients/ -clients/documented_example_in_java@ -clients/partitioned applications/work_through
+    dialects/ -dialects/*memory dump_and_load/ openapi/ read_port/ http/*_answer_40 http/pipelined
+    forwarding/answers_of forwarding/failure_midway forwarding/session_writes tracing/each_answer tracing/request_keeps
+    clients/ -clients/*_in_java@ applications/work_through console/reports
     hrana/ -hrana/constraint_errors lost_streams/a_commit lost_streams/batons lost_streams/only reserved_rowids/[aeo]
     transactions/a_deferred transactions/concurrent_inserts transactions/errors transactions/*temporary
     transactions/all_kinds
     shell/ -shell/a_local -shell/frozen import_export/ -import_export/a_large_row
+    tokens/every_role tokens/role_is tokens/forwarding tokens/revoked tokens/token_material tls/every_port
+    backup/files backup/only_who backup/curl
     watch/ -watch/endless -watch/*lost_history
 """
 
@@ -22,20 +24,21 @@ SELECTED = """
 DIFFERENCES = {
     "Refusals": {
         None: "dump_and_load/ vectors/the_nearest rowid_names/ transactions/*temporary watch/random",
-        "reference": "scripts/a_migration watch/ typed_rows/everything_else sql_additions/alter_column",
+        "reference": "watch/[ar] typed_rows/everything_else sql_additions/alter_column",
         "ordinary": """*/*vacuum dialects/*stand_alone shell/transaction_of_a_script like_sqlite/same_texts
-                       applications/"""},
+                       applications/ tokens/*kind_of_statement"""},
     "Generated ids": {
         None: "reserved_rowids/other_writes",
         "reference": "query/write_answers query/returning query/*result_each reserved_rowids/ lost_streams/a_commit"},
     "Row order": {"reference": "import_export/a_refused_row"},
     "Isolation": {None: "transactions/all_kinds transactions/concurrent_inserts"},
-    "LSNs": {None: "openapi/ read_port/ retries/retries_while", "reference": "typed_rows/reads_are_answered"},
+    "LSNs": {
+        None: """openapi/ read_port/ retries/retries_while typed_rows/reads_are_answered watch/only_changed
+                 dialects/rqlite_options dialects/*share_their_commits"""},
     "Failed statements": {
-        None: """hrana/random_pipelines hrana/cursors hrana/*are_limited transactions/errors lost_streams/only
-                 dialects/rqlite_options*endpoint"""},
+        None: "hrana/random_pipelines hrana/cursors hrana/*are_limited transactions/errors lost_streams/only"},
     "Functions": {"ordinary": "like_sqlite/requests"},
-    "Administration": {None: "shell/commands_show"},
+    "Administration": {None: "shell/commands_show scripts/a_dump", "reference": "backup/curl"},
 }
 
 

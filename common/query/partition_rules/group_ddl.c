@@ -252,6 +252,32 @@ int group_before_step(struct query_conn *c, const struct statement *s)
 	return SQLITE_OK;
 }
 
+/* A function of an extension would change the table in one partition alone. */
+void group_check_nested_ddl(struct query_conn *c, const char *sql)
+{
+	struct conn_group *g = c->group;
+	struct sql_lexer l = {sql, sql + strlen(sql)};
+	struct sql_token t;
+	char *name;
+
+	if (!g->is_checking || g->is_ddl || partition_set_count(g->catalog->members) < 2)
+		return;
+	while (sql_token_next(&l, &t) && !sql_token_is_any(&t, "TABLE ON"))
+		continue;
+	sql_take(&l, "IF EXISTS");
+	t = sql_take_qualified(&l, &(struct sql_token){0});
+	if (!sql_token_is_name(&t))
+		return;
+	if ((name = sql_token_name(&t)) == NULL)
+		query_error_set(&g->error, QUERY_INTERNAL, "out of memory");
+	else if (catalog_find_table(g->catalog, name) != NULL)
+		query_error_set(&g->error, QUERY_FORBIDDEN,
+				"a function of an extension cannot alter \"%s\", because it runs in one partition; "
+				"use ALTER TABLE, or an ordinary table",
+				name);
+	sqlite3_free(name);
+}
+
 int group_after_step(struct query_conn *c, const struct statement *s, int rc)
 {
 	struct conn_group *g = c->group;

@@ -70,6 +70,8 @@ void group_forget_tables(struct conn_group *g);
 /* Call these around each step while is_checking. They return result codes of step.h; the second takes the step's. */
 int group_before_step(struct query_conn *c, const struct statement *s);
 int group_after_step(struct query_conn *c, const struct statement *s, int rc);
+/* Call this for each DDL statement that starts during a step. */
+void group_check_nested_ddl(struct query_conn *c, const char *sql);
 /* Makes the catalog follow a change of the schema. sql is the statement. */
 enum query_code group_follow_ddl(struct query_conn *c, const char *sql, struct query_error *error);
 /* Executes a statement of partition_alter.h. After an error the caller must roll back to a savepoint from before. */

@@ -105,6 +105,19 @@ def spatialite_writes_from_a_select(ctx):
     survives(c, settings, INSIDE, [["den"], ["river"]])
 
 
+@scenario(start=False)
+def a_function_cannot_alter_a_table_in_one_partition(ctx):
+    ctx.tables = "partitioned"
+    c = ctx.cluster(replicas=0, settings=with_spatialite(ctx)).start()
+    c.ok("CREATE TABLE place(id INTEGER PRIMARY KEY)")
+    c.ok("SELECT InitSpatialMetadata(1, 'WGS84')")
+    refused(c, "SELECT AddGeometryColumn('place', 'at', 4326, 'POINT', 'XY')", "use ALTER TABLE")
+    for sql in ("ALTER TABLE place ADD at", "CREATE INDEX i ON place(at)", "ALTER TABLE place ALTER COLUMN at TO at",
+                "INSERT INTO place VALUES (1, MakePoint(1, 1)), (2, MakePoint(2, 2))"):
+        c.ok(sql)
+    assert c.first.query("SELECT sum(X(at)) FROM place").value == 3
+
+
 @scenario(replicas=0)
 def a_missing_file_stops_the_start(c):
     pids = c.pids()
