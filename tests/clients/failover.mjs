@@ -8,7 +8,7 @@ import { allNodesUp, authToken, killMaster, replicaUrl, url } from "./cluster.mj
 
 const db = createClient({ url, authToken });
 const note = (id, half) => `INSERT INTO pair VALUES ('${id}', ${half})`;
-await db.execute("CREATE TABLE pair(id TEXT, half INT, UNIQUE (id, half) ON CONFLICT IGNORE)");
+await db.execute("CREATE TABLE pair(id TEXT, half INT, PRIMARY KEY (id, half) ON CONFLICT IGNORE)");
 
 async function writePair(client, id) {
   const tx = await client.transaction("write");

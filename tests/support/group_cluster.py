@@ -42,6 +42,9 @@ class PlacingClient(Client):
             self.cluster.place_tables()
         return answer
 
+    def query(self, sql=None, params=None, statements=None, **more):
+        return super().query("START FEED ON ALL PARTITIONS" if sql == "START FEED" else sql, params, statements, **more)
+
 
 class DdlWatch:
     """Reads the requests of one client. A table that is created in a transaction appears at its COMMIT."""

@@ -5,28 +5,31 @@ import fnmatch
 
 # The scenarios of routes, commands and clients. A minus omits those about one cluster's internals or resources.
 SELECTED = """
-    query/ scripts/ vectors/ typed_rows/ rowid_names/[cq] streaming/streams_ like_sqlite/ -like_sqlite/restored
-    sql_additions/ -sql_additions/a_long -sql_additions/*own_tables
+    query/ scripts/ vectors/ typed_rows/ rowid_names/[cq] streaming/streams_ -query/runaway
+    like_sqlite/ -like_sqlite/restored -like_sqlite/functions sql_additions/ -sql_additions/a_long -*/*own_tables
     retries/ -retries/*receipts -retries/*oldest -retries/*deposed -retries/*forwarded
-    dialects/ -dialects/*memory dump_and_load/ openapi/ read_port/ http/*_answer_40 http/pipelined
+    dialects/ -dialects/*memory -dialects/*members dump_and_load/ openapi/ read_port/ http/*_answer_40 http/pipelined
     forwarding/answers_of forwarding/failure_midway forwarding/session_writes tracing/each_answer tracing/request_keeps
-    clients/ -clients/*_in_java@ applications/work_through console/reports
+    clients/ -clients/*_in_java@ -clients/partitioned console/reports
     hrana/ -hrana/constraint_errors lost_streams/a_commit lost_streams/batons lost_streams/only reserved_rowids/[aeo]
     transactions/a_deferred transactions/concurrent_inserts transactions/errors transactions/*temporary
     transactions/all_kinds
-    shell/ -shell/a_local -shell/frozen import_export/ -import_export/a_large_row
+    shell/ -shell/a_local -shell/frozen import_export/ -import_export/a_large_row -import_export/every_row_once
     tokens/every_role tokens/role_is tokens/forwarding tokens/revoked tokens/token_material tls/every_port
     backup/files backup/only_who backup/curl
-    watch/ -watch/endless -watch/*lost_history
+    watch/ -watch/endless -watch/*lost_history as_of/ follow/options follow/snapshot follow/followers_survive
+    follow_commands/both feed_state/statements capture/a_wrong capture/scripts capture/rows_
+    rebuilds/ -rebuilds/*in_a_group -rebuilds/*restore -rebuilds/a_dry_run
 """
 
 # docs/partitioning.md explains each. A scenario that meets one uses the given kind of table; with None it is omitted.
 DIFFERENCES = {
     "Refusals": {
-        None: "dump_and_load/ vectors/the_nearest rowid_names/ transactions/*temporary watch/random",
-        "reference": "watch/[ar] typed_rows/everything_else sql_additions/alter_column",
+        None: """dump_and_load/ vectors/the_nearest rowid_names/ transactions/*temporary watch/random capture/*2000
+                 rebuilds/a_rebuild_in rebuilds/a_drop rebuilds/*actions""",
+        "reference": "watch/[ar] typed_rows/everything_else sql_additions/alter_column rebuilds/",
         "ordinary": """*/*vacuum dialects/*stand_alone shell/transaction_of_a_script like_sqlite/same_texts
-                       applications/ tokens/*kind_of_statement"""},
+                       tokens/*kind_of_statement"""},
     "Generated ids": {
         None: "reserved_rowids/other_writes",
         "reference": "query/write_answers query/returning query/*result_each reserved_rowids/ lost_streams/a_commit"},
@@ -34,11 +37,12 @@ DIFFERENCES = {
     "Isolation": {None: "transactions/all_kinds transactions/concurrent_inserts"},
     "LSNs": {
         None: """openapi/ read_port/ retries/retries_while typed_rows/reads_are_answered watch/only_changed
-                 dialects/rqlite_options dialects/*share_their_commits"""},
+                 dialects/rqlite_options dialects/*share_their_commits as_of/ follow/options follow/snapshot
+                 feed_state/"""},
     "Failed statements": {
         None: "hrana/random_pipelines hrana/cursors hrana/*are_limited transactions/errors lost_streams/only"},
     "Functions": {"ordinary": "like_sqlite/requests"},
-    "Administration": {None: "shell/commands_show scripts/a_dump", "reference": "backup/curl"},
+    "Administration": {None: "shell/commands_show scripts/a_dump backup/curl"},
 }
 
 

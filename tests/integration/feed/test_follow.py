@@ -169,10 +169,10 @@ def snapshot_rebuilds_the_database_and_joins_the_stream(c):
 
 @scenario(settings={"drain_ms": 50000}, tsan=True)
 def followers_survive_changes_of_role_and_move_between_nodes(c):
-    lsn = start_feed(c)
+    lsn, start = start_feed(c), newest(c.client())
     nodes = [c.master()] + c.replicas()
     with contextlib.ExitStack() as stack:
-        streams = {node: stack.enter_context(Stream(c.client(node), after=lsn)) for node in nodes}
+        streams = {node: stack.enter_context(Stream(c.client(node), after=start, min_lsn=lsn)) for node in nodes}
 
         def write(value):
             c.ok("INSERT INTO t VALUES (?)", [value])

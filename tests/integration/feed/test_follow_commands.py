@@ -6,6 +6,7 @@ import subprocess
 import urllib.parse
 
 from support.fakes import Listener
+from support.feed import newest
 from support.harness import scenario
 from support.terminal import Terminal
 from support.transfer import command, grizzly
@@ -34,9 +35,9 @@ def transaction(process):
 def both_commands_continue_after_a_failover(c):
     grizzly(c, "changes", code=1, says=["START FEED"])
     c.ok("START FEED")
-    lsn = c.ok("CREATE TABLE bear(n); CREATE TABLE other(n)")["lsn"]
+    c.ok("CREATE TABLE bear(n); CREATE TABLE other(n)")
     urls = ",".join("127.0.0.1:%d" % c.node_port(node) for node in [c.master()] + c.replicas())
-    with following(c, "changes", "--after", str(lsn), "--tables", "bear", "--url", urls) as changes, \
+    with following(c, "changes", "--after", newest(c.client()), "--tables", "bear", "--url", urls) as changes, \
             following(c, "--json", "watch", "SELECT n FROM bear") as watch:
         assert watch.stdout.readline() == "[]\n"
         c.ok("INSERT INTO other VALUES (0); INSERT INTO bear VALUES (1)")

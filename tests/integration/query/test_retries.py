@@ -151,7 +151,7 @@ def the_receipts_are_not_the_clients_to_change(c):
 
 @scenario(shared=True)
 def requests_sent_at_once_are_done_once(c):
-    table(c, "race")
+    table(c, "race", "n INT PRIMARY KEY")
     nodes = [None, *c.replicas(), c.master()]
     for n in range(10):
         answers, barrier = [], threading.Barrier(8)
@@ -326,7 +326,7 @@ def a_node_sends_a_forwarded_write_again_by_itself(c):
 
 @scenario(replicas=2, timeout_s=60)
 def a_switchover_fails_no_write_with_an_id(c):
-    table(c, "moved", "k TEXT")
+    table(c, "moved", "k TEXT PRIMARY KEY")
     stopping, wrong, done = threading.Event(), [], []
 
     def run(i):

@@ -102,9 +102,9 @@ def streams_that_fail_midway_say_so_and_close(c):
 
 @scenario(shared=True, timeout_s=60, tsan=True)
 def streams_are_one_snapshot_while_writes_go_on(c):
-    c.ok("DROP TABLE IF EXISTS s; CREATE TABLE s(v INTEGER, pad TEXT)")
+    c.ok("DROP TABLE IF EXISTS s; CREATE TABLE s(id INTEGER PRIMARY KEY, v INTEGER, pad TEXT)")
     c.ok("INSERT INTO s WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i+1 FROM n WHERE i < 50000) "
-         "SELECT 1, hex(randomblob(40)) FROM n")
+         "SELECT i, 1, hex(randomblob(40)) FROM n")
     with c.open_query("SELECT v, pad FROM s", format="ndjson") as s:
         received = s.recv(1000)
         for _ in range(5):

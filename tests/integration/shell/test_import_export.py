@@ -299,16 +299,17 @@ def an_export_comes_back_equal_from(c, extension):
              "#", "熊", "\\N", None]
     reals = [1.0, 1.234, 1e+20, 0.707056753354459, -2.5e-10, {"$real": "-inf"}, None]
     integers, blobs = [0, 2 ** 63 - 1, -2 ** 63], [{"$blob": ""}, {"$blob": "AP8="}]
-    c.ok('CREATE TABLE %s("# t" TEXT, r REAL, "2024" INTEGER, b BLOB, "any; thing")' % table)
-    c.ok(statements=[{"sql": "INSERT INTO %s VALUES (?, ?, ?, ?, ?)" % table,
+    c.ok('CREATE TABLE %s("# t" TEXT, r REAL, "2024" INTEGER, b BLOB, "any; thing", id INTEGER PRIMARY KEY)' % table)
+    c.ok(statements=[{"sql": "INSERT INTO %s VALUES (?, ?, ?, ?, ?, ?)" % table,
                       "params": [texts[i % len(texts)], reals[i % len(reals)], rng.choice(integers),
-                                 rng.choice(blobs), v]}
+                                 rng.choice(blobs), v, i]}
                      for i, v in enumerate(texts + reals + integers + blobs)])
-    expected, path = rows_of(c, table), save(c, "old", table + "." + extension)
+    select = "SELECT * FROM %s ORDER BY id" % table
+    expected, path = c.query(select).rows, save(c, "old", table + "." + extension)
     grizzly(c, "export", table, "-o", path, says=["exported 28 rows"])
     c.ok(("DROP TABLE " if extension in ("sql", "db") else "DELETE FROM ") + table)
     grizzly(c, "import", path, "--strict")
-    assert_same(rows_of(c, table), expected)
+    assert_same(c.query(select).rows, expected)
 
 
 @scenario(shared=True, cases={name: (name,) for name in ("csv", "tsv", "json")})
