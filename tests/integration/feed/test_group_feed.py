@@ -1,6 +1,7 @@
 """The feed of a group has each change once, in one order, at every endpoint."""
 import json
 import random
+import shutil
 import threading
 
 from support import feed
@@ -180,3 +181,25 @@ def each_partition_may_keep_its_own_feed(ctx):
     assert {(line["op"], line.get("moved")) for line in lines} == {("insert", True), ("update", None)}
     assert {line["partition"] for line in feed.changes(g[2].client(), after="oldest")} == {2}
     g[1].wait(lambda: not has_problem(g[1], "feed_partial"), 30, "the problem to end")
+
+
+@scenario(start=False, timeout_s=120)
+def an_accepted_old_disk_ends_all_positions_and_stops_the_sinks(ctx):
+    hook = Webhook()
+    g = start(ctx, 2, settings={"feed": {"sinks": [{"name": "hook", "url": "http://" + hook.address,
+                                                    "from": "snapshot"}]}})
+    first, old, after = g[1], ctx.directory + "/old", feed.newest(g[1].client())
+    first.stop()
+    shutil.copytree(first.data_dir, old, ignore=shutil.ignore_patterns("run"))
+    first.start()
+    g.ok("UPDATE kinds SET n = 1")  # Only partition 2 will have this barrier.
+    g.wait_unlocked()
+    first.stop()
+    shutil.rmtree(first.data_dir)
+    shutil.move(old, first.data_dir)
+    first.start_supervisor()
+    first.wait(lambda: has_problem(first, "sink_gone"), 60, "the sink to stop")
+    g.ok("ALTER PARTITION 1 ADDRESS %s:%d CONFIRM" % (first.address, first.port), at=2)
+    first.wait_ready()
+    feed.assert_gone(first, after)
+    assert_copy(g, feed.changes(first.client(), snapshot=1))
