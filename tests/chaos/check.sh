@@ -1,6 +1,6 @@
 #!/bin/sh
 # check.sh - the tests of the history checks, then short attacks on one host, on three, and on a group of partitions,
-# and the lifecycle test.
+# and the lifecycle test of a cluster and of a group.
 # The last line is "N passed, N failed". CHAOS_SECONDS: how long the attack takes (20).
 # GRIZZLY_SKIP_INTEGRATION: left out (exit 77, automake's "skipped"), for callers that run it themselves.
 if [ -n "${GRIZZLY_SKIP_INTEGRATION:-}" ]; then
@@ -33,6 +33,10 @@ attack() {
 	python3 "$here/chaos.py" --build-dir "${top_builddir:-.}" --seconds "${CHAOS_SECONDS:-20}" "$@"
 }
 
+life() {
+	python3 "$here/lifecycle.py" --build-dir "${top_builddir:-.}" --seconds $((${CHAOS_SECONDS:-20} * 5)) "$@"
+}
+
 count() {
 	case $1 in
 	0) passed=$((passed + 1)) ;;
@@ -50,7 +54,10 @@ count $?
 python3 "$here/partitions.py" --build-dir "${top_builddir:-.}" --seconds $((${CHAOS_SECONDS:-20} / 2)) --partitions 3 \
 	--pause-ms 20
 count $?
-python3 "$here/lifecycle.py" --build-dir "${top_builddir:-.}" --seconds $((${CHAOS_SECONDS:-20} * 5))
+life --partitions 2 &
+life
+count $?
+wait $!
 count $?
 echo "$passed passed, $failed failed"
 [ "$failed" -eq 0 ]

@@ -105,7 +105,7 @@ class Follower(threading.Thread):
                 try:
                     self.follow()
                 except QueryFailed as e:
-                    assert e.answer.code in TEMPORARY, e
+                    assert e.answer.code in TEMPORARY or "has been removed" in e.answer.message, e
                     time.sleep(0.02)
                 except (OSError, http.client.HTTPException):
                     time.sleep(0.02)
