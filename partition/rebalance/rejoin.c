@@ -244,9 +244,11 @@ static enum query_code take_back(struct rejoin *r, bool is_confirmed)
 		    r->catalog->self);
 	if (!r->is_restored && !r->lacks_writes)
 		return is_displaced ? send_addresses(r) : QUERY_OK;
-	if ((r->is_restored && check_lost(r) != QUERY_OK) || compare(r) != QUERY_OK)
+	if (compare(r) != QUERY_OK)
 		return m->error.code;
-	return r->lacks_writes && !is_confirmed ? list_losses(r) : repair(r);
+	if (r->lacks_writes && !is_confirmed)
+		return list_losses(r);
+	return r->is_restored && check_lost(r) != QUERY_OK ? m->error.code : repair(r);
 }
 
 enum query_code rejoin_if_needed(struct mover *m, struct catalog *catalog, unsigned number, bool is_confirmed)

@@ -8,6 +8,7 @@
 #include <sys/stat.h>
 #include <xxhash.h>
 
+#include "common/base/clock.h"
 #include "common/config/config_hosts.h"
 #include "common/config/config_key.h"
 #include "common/file/dirs.h"
@@ -197,6 +198,10 @@ enum db_err group_restore_adopt_whole(struct restore_source *s, const struct clu
 			    "ALTER PARTITION with its ADDRESS in another partition");
 	if (file.has_others)
 		*number = file.self;
+	if (file.has_others && s->is_backup) { /* In a bucket it replaces the lost cluster, wherever that has ended. */
+		s->origin = (struct catalog_origin){.lsn = INT64_MAX, s->info.pos.lsn, clock_wall_us()};
+		memcpy(s->origin.cluster_id, s->info.cluster_id, sizeof(s->info.cluster_id));
+	}
 	layout.parts[0].lsn = s->info.pos.lsn;
 	layout.parts[0].number = file.self;
 	name_endpoint(address, config, 0);

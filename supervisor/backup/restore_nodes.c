@@ -35,7 +35,7 @@ static bool adopt_download(const struct restore_source *source)
 	char path[32];
 
 	snprintf(path, sizeof(path), "/proc/self/fd/%d", source->fd);
-	return source->origin.lsn > 0 && mkdir("node1.incoming", 0700) == 0 &&
+	return source->origin.lsn > 0 && !source->is_backup && mkdir("node1.incoming", 0700) == 0 &&
 	       linkat(AT_FDCWD, path, AT_FDCWD, "node1.incoming/main.db", AT_SYMLINK_FOLLOW) == 0;
 }
 

@@ -22,7 +22,7 @@ struct restore_source {
 	struct backup_info info; /* zero where it is no backup */
 	uint32_t db_size_pages;
 	uint64_t db_checksum;
-	struct catalog_origin origin; /* if it comes from a bucket */
+	struct catalog_origin origin; /* if it comes from a bucket, or is one partition */
 };
 
 /* Opens s->path. DB_INVALID, DB_CORRUPT: it is no database, or another one than its .json describes. DB_IO,

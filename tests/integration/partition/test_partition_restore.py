@@ -92,7 +92,8 @@ def a_group_is_restored_to_any_moment(ctx):
     s3.fail(503, "PUT", "partition5/")
     g.ok(ADD_ONE)
     g.wait_unlocked()
-    lsn = g[1].node_status("node1")["committed_lsn"]
+    g.ok("VACUUM")
+    lsn = g.ok("CREATE TABLE later(n)")["lsn"]
     with a.popen("archive", "backup", "--data-dir", g[1].data_dir) as backup:  # It waits in vain to record a cut.
         g[1].wait(lambda: any(b["lsn"] >= lsn for b in a.clusters()[0]["backups"]), 60, "a backup that is too new")
         backup.kill()
@@ -142,14 +143,15 @@ def a_lost_partition_is_restored_alone_and_rejoins(ctx):
 
     original = g[2]
     alter = start_copy(ctx.cluster(replicas=0), 2, too_old)
-    assert "still runs" in g.query(alter).message
-    original.stop()
     assert "lacks a change of the schema" in g.query(alter + " CONFIRM").message
     g[2].stop()
     alter = start_copy(a.cluster(), 2, old)
     assert "another partition" in g.query(alter + " CONFIRM", at=2).message
     assert "half done" in g.query(alter).message
+    assert "still runs" in g.query(alter + " CONFIRM").message
+    original.stop()
     await_backup(g[2], 1)
+    assert "using cluster" in a.restore("--partition", 2)
     g.ok(alter + " CONFIRM")
     assert g.query("SELECT n FROM rates", at=2).rows == [[2], [3]]
     assert g.query(note).value > lost_id
