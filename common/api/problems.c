@@ -57,7 +57,7 @@ static const struct kind kinds[] = {
     {"sink_misconfigured", WARNING, "Correct its entry in `feed.sinks`, and reload."},
     {"sink_unconfigured", WARNING, "List it in `feed.sinks` on every host, or forget it with `REMOVE SINK`."},
     {"partition_away", CRITICAL,
-     "Start it, or check its address in `SHOW PARTITIONS`. If it was abandoned, restore the group instead."},
+     "Start it, or check its address in `SHOW PARTITIONS`. If it was abandoned, restore it instead."},
     {"partition_unarchived", CRITICAL,
      "Give partition 1 an `archive.url`, and partition K that URL with `/partitionK`."},
     {"partition_outdated", CRITICAL,

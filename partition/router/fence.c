@@ -51,7 +51,7 @@ enum query_code fence_check(struct frontend *f, struct query_error *error)
 		    error, QUERY_REMOTE_ERROR,
 		    "partition %u has outdated data and serves nothing: it is an old copy, and lacks writes that "
 		    "partition %u has seen. Start it from its current disk, restore the group, or accept the loss "
-		    "with ALTER PARTITION %u ADDRESS host:port CONFIRM",
+		    "with ALTER PARTITION %u ADDRESS host:port CONFIRM at another partition",
 		    self, witness, self);
 	if ((fence->phase == FENCE_VERIFIED && (fence->is_at_address || fence->displaced_below > fence->revision)) ||
 	    (self == 0 && !store_is_partition(f->options.store)))
