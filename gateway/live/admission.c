@@ -52,13 +52,22 @@ void admission_update_readiness(struct admission_readiness *r, const struct fron
 		r->not_ready_ms = now_ms;
 }
 
+/* Another partition checks its client's token itself, and relays this error about its own. */
+static enum query_code refuse_token(const struct http_request *http, struct query_error *error)
+{
+	if (http_request_header(http, PARTITION_HEADER) == NULL || http_request_header(http, FORWARDED_HEADER) != NULL)
+		return query_error_set(error, QUERY_UNAUTHORIZED, "the token was revoked or has expired");
+	return query_error_set(error, QUERY_REMOTE_ERROR,
+			       "this partition was removed, or the first token has changed; connect again");
+}
+
 enum query_code admission_check(const struct live *l, const struct admission_readiness *r, uint64_t now_ms,
 				struct query_error *error)
 {
 	const struct cluster_config *config = frontend_get_options(l->worker->frontend)->config;
 
 	if (!http_request_authenticate(l->http, l->token))
-		return query_error_set(error, QUERY_UNAUTHORIZED, "the token was revoked or has expired");
+		return refuse_token(l->http, error);
 	if (fence_check(l->worker->frontend, error) == QUERY_REMOTE_ERROR)
 		return error->code;
 	if (l->has_begun && r->not_ready_ms != 0 && now_ms - r->not_ready_ms >= NOT_READY_MS)

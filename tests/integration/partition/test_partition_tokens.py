@@ -2,7 +2,7 @@
 import json
 import os
 
-from support import tokens
+from support import feed, tokens
 from support.group import Group
 from support.harness import scenario
 
@@ -68,3 +68,17 @@ def a_partition_that_was_down_gets_the_changes(ctx):
     g[1].wait(lambda: accepts(g[1], added) and accepts(g[2], g[1].token), 20, "the exchange")
     assert not any(accepts(g[2], token) for token in old)
     g[1].wait(lambda: g.query("CREATE TABLE IF NOT EXISTS t(x)", at=2).ok, 20, "a write in both partitions")
+
+
+@scenario(start=False)
+def a_relayed_follower_is_unauthorized_only_by_its_own_token(ctx):
+    def follow(token):
+        return feed.Stream(g[2].client(), token=token)
+
+    g = Group(ctx)
+    g.ok("START FEED ON ALL PARTITIONS")
+    with follow(tokens.add(g[1], "revoked", "read")) as revoked, follow(tokens.add(g[1], "kept", "read")) as kept:
+        tokens.revoke(g[1], "revoked")
+        assert list(revoked)[-1]["code"] == "UNAUTHORIZED"
+        g.ok("REMOVE PARTITION 2")
+        assert list(kept)[-1]["code"] == "REMOTE_ERROR"
