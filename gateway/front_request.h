@@ -42,6 +42,7 @@ struct fence {
 	_Atomic uint64_t displaced_below; /* it did not in the catalog's revisions below this one */
 	_Atomic uint64_t located_from;    /* the revision in which it did after that */
 	_Atomic uint64_t written_lsn;     /* of the last write of a client */
+	atomic_bool is_leaving;           /* fence_leave() waits */
 	/* These change together, under the frontend's mutex. */
 	_Atomic uint64_t revision, lost_generation;
 	atomic_uint self, witness; /* as in the catalog, or about to be stored there */

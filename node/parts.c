@@ -90,13 +90,20 @@ static enum db_err start_role(struct node_env *env, struct errmsg *em)
 	return err == DB_OK ? roles_create(&env->roles, env, em) : err;
 }
 
+static enum db_err check_fence(const struct node_env *env)
+{
+	const bool may_serve = fence_check(env->frontend, &(struct query_error){0}) == QUERY_OK;
+
+	return fence_state(env->frontend) != NULL ? DB_DIVERGED : may_serve ? DB_OK : DB_BUSY;
+}
+
 static enum db_err check_history(void *arg, uint64_t term)
 {
 	const struct node_env *env = arg;
 	enum archiver_history history = archiver_history(env->archiver, term);
 	enum query_code fenced = fence_check(env->frontend, &(struct query_error){0});
 
-	if (fenced != QUERY_OK)
+	if (fenced != QUERY_OK || fence_state(env->frontend) != NULL)
 		return fenced == QUERY_REMOTE_ERROR ? DB_CORRUPT : DB_BUSY;
 	return history == ARCHIVER_HISTORY_OWN ? DB_OK : history == ARCHIVER_HISTORY_PENDING ? DB_BUSY : DB_CORRUPT;
 }
@@ -190,7 +197,7 @@ static enum db_err start_http(struct node_env *env, struct errmsg *em)
 	enum db_err err = backups_create(&env->backups, env, em);
 
 	if (err == DB_OK)
-		err = archiver_create(&env->archiver, env, em);
+		err = archiver_create(&env->archiver, env, check_fence, em);
 	if (err == DB_OK)
 		err = token_sync_create(&env->token_sync, env, em);
 	if (err == DB_OK)
@@ -283,8 +290,10 @@ void parts_stop(struct node_env *env, bool failed, uint64_t grace_ms)
 {
 	sockets_leave_read_port(env);
 	control_free(env->control);
-	if (!failed)
+	if (!failed) {
 		leave_clients(env, grace_ms / 3);
+		fence_leave(env->frontend, grace_ms / 3);
+	}
 	token_group_stop(env->token_group);
 	token_sync_stop(env->token_sync);
 	sinks_set_term(env->sinks, 0);

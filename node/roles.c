@@ -368,6 +368,12 @@ enum db_err roles_settle(struct roles *r, struct errmsg *em)
 
 /* ---- use of the present role; the lock is held shared */
 
+/* A partition keeps the rest of its last log file for the steps that reads need. */
+static bool lacks_space(const struct node_env *env)
+{
+	return disk_watch_is_low(env->disk) || (disk_watch_is_log_full(env->disk) && store_is_partition(env->own.store));
+}
+
 enum db_err roles_submit(struct roles *r, struct write_job *job, struct errmsg *em)
 {
 	struct disk_report disk;
@@ -376,7 +382,7 @@ enum db_err roles_submit(struct roles *r, struct write_job *job, struct errmsg *
 
 	pthread_rwlock_rdlock(&r->lock);
 	if (r->master != NULL)
-		err = disk_watch_is_low(r->env->disk) && !job->uses_reserve ? DB_FULL : master_submit(r->master, job);
+		err = lacks_space(r->env) && !job->uses_reserve ? DB_FULL : master_submit(r->master, job);
 	pthread_rwlock_unlock(&r->lock);
 	if (err == DB_FULL) {
 		disk_watch_get_report(r->env->disk, &disk);

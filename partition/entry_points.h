@@ -29,6 +29,7 @@ enum query_code fence_check(struct frontend *f, struct query_error *error);
 const char *fence_state(const struct frontend *f); /* "outdated", "displaced" or NULL */
 void fence_set_at_address(struct frontend *f);
 void fence_note_write(struct frontend *f, const struct write_job *job); /* it is committed */
+void fence_leave(struct frontend *f, uint64_t wait_ms); /* before a stop: blocks for a last exchange of marks */
 /* True: it has taken the request, to refuse it or to let it wait. */
 bool fence_takes(struct front_request *req);
 /* Updates the fence from the catalog, and returns that as frontend_get_catalog() does. */

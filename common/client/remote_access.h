@@ -57,7 +57,7 @@ struct partition_tries {
 
 #define REMOTE_DISPLACED                                                                                               \
 	"this partition's recorded address does not lead to it, so it sends nothing to the others. Copy a group with " \
-	"`restore`, or run ALTER PARTITION n ADDRESS here for every partition"
+	"`restore`, or run ALTER PARTITION n ADDRESS here for every other partition"
 
 /* Until this call, remote_access_partition() fails with REMOTE_DISPLACED: the node may be a copy. Any thread. */
 void remote_access_allow_partitions(struct remote_access *a);

@@ -30,6 +30,7 @@
 
 struct archiver {
 	struct node_env *env;
+	archiver_fence *fence;
 	struct archive_target target;
 	struct thread thread;
 	/* The thread's own. */
@@ -277,6 +278,18 @@ static void pause_after_failure(struct archiver *a)
 	a->knows_end = false;
 }
 
+/* An old disk or a copy of a partition must not continue its original's archive. */
+static bool is_fenced(struct archiver *a)
+{
+	const enum db_err err = a->fence(a->env);
+
+	if (err != DB_DIVERGED)
+		return err != DB_OK;
+	note_error(a, ARCHIVE_FENCED);
+	a->retry_ms = RETRY_MS_MIN; /* so the next attempt writes at once, which clears the error */
+	return true;
+}
+
 /* last_time: the node stops, so all that is committed is due. */
 static void work_as_master(struct archiver *a, bool last_time)
 {
@@ -289,7 +302,7 @@ static void work_as_master(struct archiver *a, bool last_time)
 	writes = store.visible_lsn > atomic_load(&a->env->archived_lsn);
 	if (writes && atomic_load(&a->waiting_since_ms) == 0)
 		atomic_store(&a->waiting_since_ms, clock_mono_ms());
-	if (!last_time && clock_mono_ms() < a->not_before_ms)
+	if (is_fenced(a) || (!last_time && clock_mono_ms() < a->not_before_ms))
 		return;
 	writes = writes && (last_time || (a->began && is_due(a, &store)) || a->retry_ms != 0);
 	if (must_list(a, writes))
@@ -408,7 +421,7 @@ void archiver_on_backup(struct archiver *a, uint64_t lsn)
 	thread_wake(&a->thread);
 }
 
-enum db_err archiver_create(struct archiver **out, struct node_env *env, struct errmsg *em)
+enum db_err archiver_create(struct archiver **out, struct node_env *env, archiver_fence *fence, struct errmsg *em)
 {
 	struct archiver *a = calloc(1, sizeof(*a));
 
@@ -416,6 +429,7 @@ enum db_err archiver_create(struct archiver **out, struct node_env *env, struct 
 	if (a == NULL)
 		return errmsg_set(em, DB_NOMEM, "out of memory");
 	a->env = env;
+	a->fence = fence;
 	a->target = (struct archive_target){
 	    .config = &env->config, .node_id = env->options.id, .cancelled = is_cancelled, .arg = a};
 	pthread_mutex_init(&a->mutex, NULL);

@@ -22,8 +22,11 @@
 struct archiver;
 struct node_env;
 
+/* DB_DIVERGED: this partition is outdated or displaced. DB_BUSY: that is not known yet. */
+typedef enum db_err archiver_fence(const struct node_env *env);
+
 /* Also where nothing is to be archived: then it has no thread and says so. */
-enum db_err archiver_create(struct archiver **out, struct node_env *env, struct errmsg *em);
+enum db_err archiver_create(struct archiver **out, struct node_env *env, archiver_fence *fence, struct errmsg *em);
 /* Archives what is committed, if this is the master, and ends its thread. A bucket gets 2 s for that. Call it before
  * the role ends. NULL is fine. */
 void archiver_stop(struct archiver *a);

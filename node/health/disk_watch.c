@@ -210,6 +210,11 @@ bool disk_watch_is_low(struct disk_watch *w)
 	return atomic_load_explicit(&w->low, memory_order_relaxed);
 }
 
+bool disk_watch_is_log_full(struct disk_watch *w)
+{
+	return atomic_load(&w->free_bytes) < atomic_load(&w->log_full_bytes);
+}
+
 void disk_watch_get_report(struct disk_watch *w, struct disk_report *out)
 {
 	uint64_t now_ms = clock_mono_ms();
@@ -225,7 +230,7 @@ void disk_watch_get_report(struct disk_watch *w, struct disk_report *out)
 	out->free_bytes = atomic_load(&w->free_bytes);
 	out->low_space_bytes = w->low_space_bytes;
 	out->low_space = atomic_load(&w->low);
-	out->full = atomic_load(&w->probe_full) || out->free_bytes < atomic_load(&w->log_full_bytes);
+	out->full = atomic_load(&w->probe_full) || disk_watch_is_log_full(w);
 }
 
 void disk_watch_set_log_full(struct disk_watch *w, bool full)

@@ -47,6 +47,7 @@ bool disk_watch_is_low(struct disk_watch *w);                              /* an
 void disk_watch_get_report(struct disk_watch *w, struct disk_report *out); /* any thread; never waits for the disk */
 /* Whether the log's last attempt to prepare its next file found no room. Any thread. */
 void disk_watch_set_log_full(struct disk_watch *w, bool full);
+bool disk_watch_is_log_full(struct disk_watch *w);
 /* What a client whose write is refused for want of space is told, and status. */
 void disk_watch_say_low(const struct disk_report *report, char *text, size_t size);
 

@@ -3,7 +3,10 @@
  *
  * A process is verified once, so a failover does not wait.
  */
+#include <poll.h>
+
 #include "common/base/clock.h"
+#include "common/base/log.h"
 #include "common/query/partition_rules/group.h"
 #include "gateway/destinations.h"
 #include "partition/router/send.h"
@@ -93,6 +96,20 @@ bool fence_takes(struct front_request *req)
 	else
 		front_request_fail(req, error.code, error.message);
 	return true;
+}
+
+void fence_leave(struct frontend *f, uint64_t wait_ms)
+{
+	const uint64_t until_ms = clock_mono_ms() + wait_ms;
+
+	if (f == NULL || !store_is_partition(f->options.store))
+		return;
+	f->fence.is_leaving = true;
+	frontend_on_role_change(f);
+	while (f->fence.is_leaving && clock_mono_ms() < until_ms)
+		poll(NULL, 0, 1);
+	if (f->fence.is_leaving)
+		log_warn("partition: the last exchange of marks has not ended in time");
 }
 
 void fence_note_write(struct frontend *f, const struct write_job *job)

@@ -1,9 +1,8 @@
 /*
  * heartbeat.c - see heartbeat.h.
  *
- * The step has the sender's marks for the receiver, and its cluster id as the payload. In the reply, `answer` has the
- * receiver's marks for the sender, `generation` and `lsn` report its last write, `stamp` identifies its process,
- * `horizon_us` is its catalog's revision, and `copied_hash` has flags and archive_hash(). Release 0.3.0 leaves these numbers 0.
+ * The step has the sender's marks for the receiver, and its cluster id as the payload. The reply's mark reports the
+ * receiver's last write, and its answer is a struct peer. Release 0.3.0 answers with the JSON of `describe`.
  */
 #include "partition/router/heartbeat.h"
 
@@ -21,6 +20,24 @@
 #define OWN_STEP_MS 10000
 
 enum { IS_FENCED = 1, IS_OUTDATED = 2, IS_DISPLACED = 4, HAS_FEED = 8 };
+
+struct peer {
+	uint8_t flags;
+	uint64_t process, revision; /* as in its struct fence; 0: no answer, or release 0.3.0 */
+	uint32_t archive_hash;
+	struct rd marks; /* that it has for the sender */
+};
+
+static struct peer read_peer(const struct step_reply *reply)
+{
+	struct peer peer = {.marks = {.p = reply->answer, .left = reply->answer_len}};
+
+	peer.flags = rd_u8(&peer.marks);
+	peer.process = rd_u64le(&peer.marks);
+	peer.revision = rd_u64le(&peer.marks);
+	peer.archive_hash = rd_u32le(&peer.marks);
+	return peer.marks.bad || peer.flags == '{' ? (struct peer){0} : peer;
+}
 
 static bool has_feed(struct front_worker *w)
 {
@@ -113,8 +130,8 @@ void heartbeat_answer(struct front_request *req)
 	const struct fence *fence = &w->frontend->fence;
 	const struct step *step = req->step;
 	const bool has_started = fence->phase != FENCE_STARTING, is_at_address = fence->is_at_address;
-	struct step_reply reply = {.stamp = fence->process, .lsn = fence->written_lsn};
-	struct buf marks = {0}, body = {0};
+	struct step_reply reply = {.lsn = fence->written_lsn};
+	struct buf answer = {0}, body = {0};
 	const struct catalog *c;
 	struct query_error error;
 	uint64_t highest;
@@ -124,26 +141,28 @@ void heartbeat_answer(struct front_request *req)
 		return;
 	}
 	highest = verify(w, c, step->router, step->marks);
-	reply.copied_hash = (fence_check(w->frontend, &error) != QUERY_OK ? IS_FENCED : 0) |
-			    (fence->witness != 0 ? IS_OUTDATED : 0) | (is_at_address ? 0 : IS_DISPLACED) |
-			    (has_feed(w) ? HAS_FEED : 0);
+	buf_put_u8(&answer, (fence_check(w->frontend, &error) != QUERY_OK ? IS_FENCED : 0) |
+				(fence->witness != 0 ? IS_OUTDATED : 0) | (is_at_address ? 0 : IS_DISPLACED) |
+				(has_feed(w) ? HAS_FEED : 0));
+	buf_put_u64le(&answer, fence->process);
+	buf_put_u64le(&answer, c != NULL ? c->revision : 0);
+	buf_put_u32le(&answer, c != NULL ? archive_hash(w->frontend, c->self) : 0);
 	if (c != NULL && step->other_results_len == CATALOG_CLUSTER_ID_SIZE) {
 		const uint8_t *id = c->partitions[step->router].cluster_id;
 		bool is_replaced = partition_set_has(c->members, step->router) &&
 				   memcmp(step->other_results, id, CATALOG_CLUSTER_ID_SIZE) != 0;
 		uint64_t stored = read_marks(w, c->self, 0, NULL).lsn;
 
-		read_marks(w, step->router, is_replaced ? INT64_MAX : 0, &marks);
+		read_marks(w, step->router, is_replaced ? INT64_MAX : 0, &answer);
 		reply.generation = has_started && fence->witness == 0 ? c->generation : 0;
 		reply.lsn = MAX(reply.lsn, MAX(highest, stored));
-		reply.horizon_us = c->revision;
-		reply.copied_hash |= (uint64_t)archive_hash(w->frontend, c->self) << 32;
 	}
-	reply.answer = marks.data;
-	reply.answer_len = marks.len;
+	reply.answer = answer.data;
+	reply.answer_len = answer.len;
 	step_reply_encode_head(&body, &reply);
+	body.failed |= answer.failed;
 	http_reply(req->http, 200, STEP_TYPE, &body);
-	buf_fini(&marks);
+	buf_fini(&answer);
 	front_request_free(req);
 }
 
@@ -187,6 +206,16 @@ static void store_start(struct heartbeat *h, const struct catalog *c)
 	store(h, c, &(struct step){STEP_KIND_RUN, .op = STEP_OP_REPAIR, .statements = &start, .statement_count = 1});
 }
 
+/* The only partition needs no address, and ADD PARTITION records the current one. */
+static void forget_address(struct heartbeat *h, const struct catalog *c)
+{
+	static const char sql[] =
+	    "UPDATE _grizzly_partitions SET addresses = ''; UPDATE _grizzly_group SET revision = revision + 1";
+	static const struct step_statement update = {{sql, .sql_len = sizeof(sql) - 1}, .is_trusted = true};
+
+	store(h, c, &(struct step){STEP_KIND_RUN, .op = STEP_OP_REPAIR, .statements = &update, .statement_count = 1});
+}
+
 static void store_reports(struct heartbeat *h, const struct catalog *c)
 {
 	struct buf marks = {0};
@@ -211,23 +240,23 @@ static void note_report(struct heartbeat *h, unsigned partition, struct mark rep
 static void on_other(struct heartbeat *h, const struct catalog *c, unsigned p, const struct step_reply *reply)
 {
 	struct frontend *f = h->worker->frontend;
+	const struct peer peer = read_peer(reply);
 	bool is_away = reply->error.code != QUERY_OK && reply->error.code != QUERY_OVERLOADED;
-	bool differs = reply->stamp != 0 && has_feed(h->worker) != ((reply->copied_hash & HAS_FEED) != 0);
+	bool differs = peer.process != 0 && has_feed(h->worker) != ((peer.flags & HAS_FEED) != 0);
 
-	if (reply->stamp != 0)
-		verify(h->worker, c, p, (struct rd){.p = reply->answer, .left = reply->answer_len});
+	verify(h->worker, c, p, peer.marks);
 	note_report(h, p, (struct mark){reply->generation, reply->lsn});
 	if (is_away && f->fence.written_lsn != 0) /* a later master may have to report it */
 		note_report(h, c->self, (struct mark){c->generation, f->fence.written_lsn});
 	partition_set_add(&h->asked, p);
 	pthread_mutex_lock(&f->mutex);
 	(is_away ? partition_set_add : partition_set_remove)(&f->partitions_away, p);
-	(reply->copied_hash & IS_OUTDATED ? partition_set_add : partition_set_remove)(&f->partitions_outdated, p);
+	(peer.flags & IS_OUTDATED ? partition_set_add : partition_set_remove)(&f->partitions_outdated, p);
 	(differs ? partition_set_add : partition_set_remove)(&f->feed_differs, p);
 	if (reply->status == STEP_STATUS_OK)
-		(reply->stamp == 0 ? partition_set_add : partition_set_remove)(&f->partitions_unmarked, p);
-	if (reply->stamp != 0 && MIN(p, c->self) == 1)
-		(reply->copied_hash >> 32 != archive_hash(f, c->self) ? partition_set_add : partition_set_remove)(
+		(peer.process == 0 ? partition_set_add : partition_set_remove)(&f->partitions_unmarked, p);
+	if (peer.process != 0 && MIN(p, c->self) == 1)
+		(peer.archive_hash != archive_hash(f, c->self) ? partition_set_add : partition_set_remove)(
 		    &f->partitions_unarchived, MAX(p, c->self));
 	pthread_mutex_unlock(&f->mutex);
 }
@@ -235,10 +264,11 @@ static void on_other(struct heartbeat *h, const struct catalog *c, unsigned p, c
 static void on_own(struct heartbeat *h, bool is_master, const struct step_reply *reply)
 {
 	struct frontend *f = h->worker->frontend;
-	bool is_displaced = is_master ? reply->stamp != f->fence.process : reply->copied_hash & IS_DISPLACED;
+	const struct peer peer = read_peer(reply);
+	bool is_displaced = is_master ? peer.process != f->fence.process : peer.flags & IS_DISPLACED;
 
-	if (!is_master && (reply->status != STEP_STATUS_OK || reply->copied_hash & IS_FENCED ||
-			   reply->horizon_us > h->asked_revision))
+	if (!is_master &&
+	    (reply->status != STEP_STATUS_OK || peer.flags & IS_FENCED || peer.revision > h->asked_revision))
 		return;
 	if (is_displaced && f->fence.displaced_below == 0)
 		log_warn("partition: %s. %s", REMOTE_DISPLACED, reply->error.message);
@@ -268,6 +298,40 @@ static void on_reply(void *arg, unsigned partition, struct step_reply *reply)
 	step_reply_fini(reply);
 }
 
+static void on_last_stored(void *arg, unsigned partition, struct step_reply *reply)
+{
+	(void)partition;
+	((struct heartbeat *)arg)->last_awaited--;
+	step_reply_fini(reply);
+}
+
+/* The other partition will not ask again in time, so it is sent the report, unless its marks have fenced this one. */
+static void on_last_reply(void *arg, unsigned p, struct step_reply *reply)
+{
+	struct heartbeat *h = arg;
+	const uint64_t lsn = read_peer(reply).process != 0 ? h->worker->frontend->fence.written_lsn : 0;
+	const struct catalog *c;
+	struct buf own = {0};
+
+	on_reply(h, p, reply);
+	h->last_awaited--;
+	if (lsn == 0 || h->worker->stopping || (c = group_last_catalog(h->worker->conn)) == NULL)
+		return;
+	mark_put(&own, c->self, (struct mark){c->generation, lsn});
+	const struct step step = {STEP_KIND_RUN, .marks = {own.data, own.len}};
+	const struct step_sending sending = {h->worker,
+					     c,
+					     p,
+					     &step,
+					     clock_mono_ms() + REMOTE_PATIENCE_MS,
+					     .addresses = c->partitions[p].addresses,
+					     .done = on_last_stored,
+					     .arg = h};
+
+	h->last_awaited += step_send(&sending, &(struct query_error){0}) == QUERY_OK;
+	buf_fini(&own);
+}
+
 /* One for this partition has no marks, because it may reach the original of a copy. */
 static void send_heartbeat(struct heartbeat *h, const struct catalog *c, unsigned p, const char *addresses)
 {
@@ -276,11 +340,17 @@ static void send_heartbeat(struct heartbeat *h, const struct catalog *c, unsigne
 			    .other_results_len = CATALOG_CLUSTER_ID_SIZE};
 	const uint64_t deadline_ms =
 	    clock_mono_ms() + (p == c->self && addresses == NULL ? OWN_STEP_MS : REMOTE_PATIENCE_MS);
-	const struct step_sending sending = {h->worker,        c,       p, &step, deadline_ms, .addresses = addresses,
-					     .done = on_reply, .arg = h};
+	const struct step_sending sending = {h->worker,
+					     c,
+					     p,
+					     &step,
+					     deadline_ms,
+					     .addresses = addresses,
+					     .done = h->has_sent_last ? on_last_reply : on_reply,
+					     .arg = h};
 	struct buf marks = {0};
 
-	if (partition_set_has(h->awaited, p))
+	if (partition_set_has(h->awaited, p) && !h->has_sent_last)
 		return;
 	if (p == c->self) {
 		h->asked_term = h->term;
@@ -289,8 +359,10 @@ static void send_heartbeat(struct heartbeat *h, const struct catalog *c, unsigne
 		read_marks(h->worker, p, 0, &marks);
 	}
 	step.marks = (struct rd){.p = marks.data, .left = marks.len};
-	if (step_send(&sending, &(struct query_error){0}) == QUERY_OK)
+	if (step_send(&sending, &(struct query_error){0}) == QUERY_OK) {
 		partition_set_add(&h->awaited, p);
+		h->last_awaited += h->has_sent_last;
+	}
 	buf_fini(&marks);
 }
 
@@ -299,6 +371,9 @@ static void ask_others(struct heartbeat *h, const struct catalog *c, bool is_due
 	struct frontend *f = h->worker->frontend;
 	bool has_asked_all = true;
 
+	if (h->has_sent_last)
+		return;
+	h->has_sent_last = f->fence.is_leaving;
 	pthread_mutex_lock(&f->mutex);
 	for (unsigned i = 0; i < 2; i++) {
 		f->feed_differs.bits[i] &= c->members.bits[i];
@@ -310,7 +385,9 @@ static void ask_others(struct heartbeat *h, const struct catalog *c, bool is_due
 	pthread_mutex_unlock(&f->mutex);
 	for (unsigned p = 0; partition_set_has(c->members, c->self) && (p = partition_set_next(c->members, p)) != 0;) {
 		has_asked_all &= p == c->self || partition_set_has(h->asked, p);
-		if (p != c->self && (is_due || !partition_set_has(h->asked, p)))
+		if (p != c->self && h->has_sent_last) /* with addresses, it does not wait for one that has stopped */
+			send_heartbeat(h, c, p, c->partitions[p].addresses);
+		else if (p != c->self && (is_due || !partition_set_has(h->asked, p)))
 			send_heartbeat(h, c, p, NULL);
 	}
 	if (has_asked_all && (atomic_exchange(&f->fence.phase, FENCE_VERIFIED) != FENCE_VERIFIED || is_due))
@@ -321,9 +398,10 @@ static void tick_as_master(struct heartbeat *h, const struct catalog *c, bool is
 {
 	struct frontend *f = h->worker->frontend;
 	bool must_start = f->fence.phase == FENCE_STARTING || c->generation == 0 || f->fence.witness != c->witness;
+	bool must_forget = !f->fence.is_at_address && f->fence.displaced_below > c->revision && !catalog_has_others(c);
 
 	if (!h->is_storing && clock_mono_ms() >= h->store_due_ms)
-		(must_start ? store_start : store_reports)(h, c);
+		(must_start ? store_start : must_forget ? forget_address : store_reports)(h, c);
 	if (f->fence.phase == FENCE_STARTING)
 		return;
 	if (!partition_set_has(c->members, c->self) || c->partitions[c->self].addresses[0] == '\0')
@@ -339,7 +417,7 @@ unsigned heartbeat_tick(struct heartbeat *h)
 	struct frontend *f = h->worker->frontend;
 	struct roles_view view;
 	const struct catalog *c = h->worker->stopping ? NULL : fence_refresh(h->worker, &view);
-	const bool is_due = clock_mono_ms() >= h->due_ms;
+	const bool is_due = clock_mono_ms() >= h->due_ms, is_leaving = f->fence.is_leaving;
 	const bool is_urgent = fence_check(f, &(struct query_error){0}) == QUERY_NO_MASTER;
 
 	if (c == NULL)
@@ -353,5 +431,7 @@ unsigned heartbeat_tick(struct heartbeat *h)
 		tick_as_master(h, c, is_due, is_urgent);
 	else if (view.ready && (is_urgent || (is_due && !f->fence.is_at_address)))
 		send_heartbeat(h, c, c->self, view.master_http);
-	return is_urgent ? 10 : 100;
+	if (is_leaving && h->last_awaited == 0 && !h->is_storing)
+		f->fence.is_leaving = false;
+	return is_urgent || is_leaving ? 10 : 100;
 }

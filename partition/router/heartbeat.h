@@ -16,7 +16,8 @@ struct heartbeat {
 	uint64_t term, asked_term; /* at the last tick, and at the last heartbeat to this partition */
 	uint64_t due_ms, store_due_ms;
 	uint64_t asked_revision; /* of the catalog, at that heartbeat */
-	bool is_storing;
+	bool is_storing, has_sent_last;
+	unsigned last_awaited; /* replies to the steps before a stop */
 	struct partition_set awaited, asked;
 	struct mark reports[PARTITIONS_MAX + 1]; /* verified, and not yet stored */
 };

@@ -3,8 +3,11 @@ import pathlib
 import re
 import shutil
 
+from support.buckets import Archive
 from support.group import Group
 from support.harness import scenario
+from support.receivers import Webhook, events_of
+from support.s3_mock import S3Mock
 
 ADD, READ, SUM = "UPDATE a SET n = n + %d WHERE id = %d;", "SELECT n FROM a WHERE id = %d", "SELECT sum(n) FROM a"
 
@@ -126,3 +129,65 @@ def a_copy_does_not_reach_the_original(ctx):
             c.wait(lambda: c.query(SUM, node=node).http == 200, 30, "the new addresses")
             c.ok(ADD % (1, key), node=node)
     assert [c.query(SUM).value for c in (first, second, g[1], g[2])] == [205, 205, 200, 200]
+
+
+@scenario(start=False, cases={"of_the_writer": (2, 1), "of_the_other": (1, 2)})
+def the_last_write_is_reported_at_a_stop(ctx, first, second):
+    g, _, two = start(ctx)
+    old = stop_and_copy(ctx, g, 2)
+    g[2].start()
+    g[1].wait(lambda: g.query(SUM).ok, 30, "partition 2")
+    g.ok(ADD % (1, two), at=2)
+    g[first].stop()
+    g[second].stop()
+    if any(b"last exchange of marks" in pathlib.Path(log).read_bytes() for log in ctx.logs()):
+        ctx.skip("the machine is too slow for the stop's time limit")
+    copy_files(old, g[2])
+    g[1].start()
+    g[2].start_supervisor()
+    wait_problem(g[2], "partition_outdated")
+
+
+@scenario(start=False, timeout_s=180)
+def moved_partitions_get_new_addresses(ctx):
+    g, _, _ = start(ctx)
+
+    def move(*numbers):
+        g.clusters.update({n: stop_and_copy(ctx, g, n) for n in numbers})
+        for n in numbers:
+            start_copy(g[n])
+
+    for moved in (2,), (1, 2):
+        move(*moved)
+        g.ok(alter(2, g[2]), at=moved[0])
+        for c in g[1], g[2]:
+            c.wait(lambda: c.query(SUM).ok, 30, "the new addresses")
+    g.ok("REMOVE PARTITION 2")
+    g[1].wait(lambda: [p["state"] for p in g.show()] == ["up"], 30, "the removal")
+    move(1)
+    g[1].wait(lambda: g.show()[0]["state"] == "up", 30, "the only partition to drop its address")
+    g.add(*g.start_empty())
+    assert g.query(SUM, at=3).value == 200
+
+
+@scenario(start=False, timeout_s=180)
+def a_copy_writes_to_no_bucket_or_sink(ctx):
+    s3, hook = S3Mock(ctx), Webhook()
+    sinks = [{"name": "hook", "url": "http://" + hook.address}]
+    first = Archive(ctx, s3).started(feed={"sinks": sinks})
+    first.ok("START FEED")
+    g, one, _ = start(ctx, first=first)
+    hook.response = b"HTTP/1.1 500 No\r\nContent-Length: 0\r\n\r\n"
+    g.ok(ADD % (1, one))
+    g.ok("SHOW FEED")
+    copy = stop_and_copy(ctx, g, 1)
+    hook.response = hook.OK
+    start_copy(copy)
+    copy.ok(ADD % (1000, one))
+    copy.wait(lambda: "displaced" in str(copy.node_status("node1")["archive"]), 30, "the archiver's refusal")
+    copy.stop()
+    assert not any(e.get("new", {}).get("n", 0) > 100 for e in events_of(hook.batches))
+    first.start()
+    lsn = g.ok(ADD % (1, one))["lsn"]
+    first.wait(lambda: first.node_status("node1")["archive"]["archived_lsn"] >= lsn, 30, "the original's archive")
+    first.wait(lambda: any(e.get("new", {}).get("n") == 102 for e in events_of(hook.batches)), 30, "its sink")

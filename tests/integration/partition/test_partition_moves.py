@@ -11,6 +11,7 @@ import threading
 from support import hrana, tokens
 from support.fakes import Listener
 from support.feed import events, show_feed
+from support.faults import Faults
 from support.group import Group
 from support.harness import scenario
 from support.metrics import metrics
@@ -313,3 +314,16 @@ def a_full_disk_stops_no_read(ctx):
         assert "no space left" in answer.message if 2 in (source, target) else answer.ok, answer
         assert g.query("SELECT sum(n) FROM t", at=source).value == 3
     assert g[2].client().request("GET", "/dump").text.count("INSERT") > 0
+
+
+@scenario(start=False)
+def clients_leave_the_last_log_file_to_reads(ctx):
+    """The disk stays above the low-space mark, but has no room for another log file."""
+    faults = Faults(ctx)
+    first = ctx.cluster(replicas=0, settings={"store": {"segment_size_bytes": 1 << 20}})
+    faults.prepare(first)
+    g = Group(ctx, 2, first=first.start())
+    g.ok("CREATE TABLE t(id INTEGER PRIMARY KEY); ALTER TABLE t PARTITION BY (id); CREATE TABLE ballast(v)")
+    faults.space(os.path.realpath(first.data_dir), (64 << 20) + (1 << 19))
+    first.wait(lambda: "reads go on" in str(g.query("INSERT INTO ballast VALUES (randomblob(20000))")), 60, "a refusal")
+    assert g.query("SELECT count(*) FROM t").value == 0
