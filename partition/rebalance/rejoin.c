@@ -15,7 +15,7 @@
 #include "common/partition/marks.h"
 
 /* So many counts of generated ids are skipped. Even marks that are reached may lack the last second's writes. */
-#define IDS_UNSEEN     (1LL << 16)
+#define IDS_UNSEEN     (1LL << 20)
 #define IDS_LOST       (1LL << 23)
 #define IDS_PER_RECORD 1024
 
@@ -28,7 +28,8 @@ enum { COPY_SELF, COPY_VERSION, COPY_LSN, COPY_IS_OF_PARTITION, COPY_IS_OF_GROUP
 struct rejoin {
 	struct mover *m;
 	struct catalog *catalog;
-	unsigned number;
+	unsigned number, absent; /* absent: a member that does not respond, or 0 */
+	struct partition_set present;
 	bool is_restored, lacks_writes;
 	char old_id[2 * CATALOG_CLUSTER_ID_SIZE + 1];
 	long long lost_records;
@@ -63,10 +64,22 @@ static bool read_row(const struct rejoin *r, unsigned partition, struct query_va
 
 /* ---- checks */
 
+/* Several partitions may be lost at once. But a move must begin again in all members. */
+static enum query_code find_present(struct rejoin *r)
+{
+	r->present = r->catalog->members;
+	if (mover_greet(r->m, r->catalog, r->present) == QUERY_OK)
+		return QUERY_OK;
+	for (unsigned p = 0; (p = partition_set_next(r->present, p)) != 0;)
+		if (r->m->round.parts[p].error.code != QUERY_OK && p != r->number && p != r->catalog->self)
+			partition_set_remove(&r->present, r->absent = p);
+	return r->absent == 0 || catalog_is_moving(r->catalog) ? r->m->error.code : QUERY_OK;
+}
+
 /* Compares the copy with the others' marks and catalogs. */
 static enum query_code compare(struct rejoin *r)
 {
-	struct partition_set others = r->catalog->members;
+	struct partition_set others = r->present;
 	char ids[PARTITIONS_MAX * sizeof(r->old_id)], *end = ids;
 	struct query_error *error = &r->m->error;
 	struct query_value copy[COPY_COLUMNS], row[3];
@@ -128,6 +141,12 @@ static enum query_code list_losses(const struct rejoin *r)
 {
 	char count[64] = "";
 
+	if (r->absent != 0)
+		return query_error_set(
+		    &r->m->error, QUERY_REMOTE_ERROR,
+		    "partition %u does not respond; start it first. If it is lost too, repeat the statement with "
+		    "CONFIRM to accept that partition %u may lack writes, and that transactions may stay half done",
+		    r->absent, r->number);
 	if (r->is_restored && r->lost_records > 0)
 		snprintf(count, sizeof(count), " (at least %lld log records)", r->lost_records);
 	return query_error_set(
@@ -141,17 +160,20 @@ static enum query_code list_losses(const struct rejoin *r)
 
 /* ---- the repair */
 
-/* txn is a time, an id and a decider. It commits if any partition has committed it. */
-static enum query_code finish(struct rejoin *r, unsigned partition, const struct query_value txn[3])
+/* txn is a time, an id and a decider. It commits if any partition has committed it. Otherwise, without its decider, it
+ * stays prepared and is counted in *in_doubt. */
+static enum query_code finish(struct rejoin *r, unsigned partition, const struct query_value txn[3], unsigned *in_doubt)
 {
+	const unsigned decider = txn[2].integer & PARTITIONS_MAX;
+	const bool has_decider = partition_set_has(r->present, decider);
 	struct step step = {STEP_KIND_RESOLVE, .id = {(uint64_t)txn[0].integer, (uint64_t)txn[1].integer}};
 	struct query_value stamp;
 	struct mover *m = r->m;
 
 	/* The decider must not commit it later. A round reports an outcome as a conflict. */
-	if ((mover_ask(m, r->catalog, partition_set_of(txn[2].integer & PARTITIONS_MAX), &step) != QUERY_OK &&
+	if ((has_decider && mover_ask(m, r->catalog, partition_set_of(decider), &step) != QUERY_OK &&
 	     m->error.code != QUERY_CONFLICT) ||
-	    run(r, r->catalog->members, "SELECT stamp FROM _grizzly_outcomes WHERE time_us = %lld AND id = %lld",
+	    run(r, r->present, "SELECT stamp FROM _grizzly_outcomes WHERE time_us = %lld AND id = %lld",
 		(long long)txn[0].integer, (long long)txn[1].integer) != QUERY_OK)
 		return m->error.code;
 	for (unsigned p = 0; (p = partition_set_next(r->catalog->members, p)) != 0;)
@@ -159,7 +181,8 @@ static enum query_code finish(struct rejoin *r, unsigned partition, const struct
 			step.stamp = MAX(step.stamp, (uint64_t)stamp.integer);
 	step.kind = STEP_KIND_FINISH;
 	step.commits = step.stamp != 0;
-	return mover_ask(m, r->catalog, partition_set_of(partition), &step);
+	*in_doubt += !step.commits && !has_decider;
+	return step.commits || has_decider ? mover_ask(m, r->catalog, partition_set_of(partition), &step) : QUERY_OK;
 }
 
 static enum query_code send_addresses(struct rejoin *r)
@@ -175,19 +198,20 @@ static enum query_code send_addresses(struct rejoin *r)
 static enum query_code repair(struct rejoin *r)
 {
 	static const char prepared[] =
-	    "SELECT time_us, id, decider FROM _grizzly_transactions WHERE prepared AND %u IN (decider, %u) LIMIT 1";
+	    "SELECT time_us, id, decider FROM _grizzly_transactions WHERE prepared AND %u IN (decider, %u) LIMIT %u, 1";
 	const struct partition_set partition = partition_set_of(r->number);
 	enum query_code code = QUERY_OK;
 	struct query_value txn[3];
 
-	for (unsigned p = 0; (p = partition_set_next(r->catalog->members, p)) != 0;)
-		while (code == QUERY_OK && (code = run(r, partition_set_of(p), prepared, r->number, p)) == QUERY_OK &&
+	for (unsigned p = 0, in_doubt = 0; (p = partition_set_next(r->present, p)) != 0; in_doubt = 0)
+		while (code == QUERY_OK &&
+		       (code = run(r, partition_set_of(p), prepared, r->number, p, in_doubt)) == QUERY_OK &&
 		       read_row(r, p, txn, 3))
-			code = finish(r, p, txn);
+			code = finish(r, p, txn, &in_doubt);
 	if (code == QUERY_OK)
 		code = copy_send_again(r->m, r->catalog, r->number);
 	if (code == QUERY_OK) /* A move begins again, because its target may have lost rows. */
-		code = run(r, r->catalog->members, "DELETE FROM _grizzly_progress");
+		code = run(r, r->present, "DELETE FROM _grizzly_progress");
 	if (code == QUERY_OK)
 		code = send_addresses(r);
 	if (code != QUERY_OK)
@@ -244,9 +268,9 @@ static enum query_code take_back(struct rejoin *r, bool is_confirmed)
 		    r->catalog->self);
 	if (!r->is_restored && !r->lacks_writes)
 		return is_displaced ? send_addresses(r) : QUERY_OK;
-	if (compare(r) != QUERY_OK)
+	if (find_present(r) != QUERY_OK || compare(r) != QUERY_OK)
 		return m->error.code;
-	if (r->lacks_writes && !is_confirmed)
+	if ((r->lacks_writes || r->absent != 0) && !is_confirmed)
 		return list_losses(r);
 	return r->is_restored && check_lost(r) != QUERY_OK ? m->error.code : repair(r);
 }

@@ -1,12 +1,12 @@
 /* archive.c - `grizzly-supervisor archive list` and `archive verify`. Neither writes to the bucket. */
 #include <inttypes.h>
+#include <libgen.h>
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
 
-#include "common/base/clock.h"
 #include "common/base/hex.h"
 #include "common/base/log.h"
 #include "common/base/time_text.h"
@@ -160,12 +160,15 @@ static enum db_err verify_part(const struct replayed *r, struct errmsg *em)
 	return DB_OK;
 }
 
-/* The archives of a running group end at slightly different moments, so only an older shortfall is an error. */
+/* The archives of a running or crashed group end at slightly different moments, which is not an error. */
 static enum db_err verify(struct bucket_source *s, const struct archive_options *o, struct errmsg *em)
 {
-	const uint64_t due_us = clock_wall_us() - (3 * s->config->archive.interval_ms + UPLOAD_MS) * 1000;
+	const uint64_t lag_us = (3 * s->config->archive.interval_ms + UPLOAD_MS) * 1000;
 	struct group_replay g = {s, {.until = REPLAY_TO_END}, .scratch_dir = scratch_dir(o)};
+	char url[PATH_MAX];
+	struct bucket_source group = {.config = s->config};
 	struct cut_record cut = {0};
+	bool wants_group;
 	enum db_err err;
 
 	s->strict = true;
@@ -174,14 +177,22 @@ static enum db_err verify(struct bucket_source *s, const struct archive_options 
 	err = group_replay_run(&g, &cut, em);
 	for (unsigned i = 0; i < cut.count && err == DB_OK; i++)
 		err = verify_part(g.parts[cut.parts[i].number], em);
-	if (err == DB_OK && cut.count == 1)
+	wants_group = err == DB_OK && o->from == NULL && g.parts[1]->file.self > 1 && cut_folder_of(s->url) != 0;
+	if (err == DB_OK && cut.count == 1 && !wants_group)
 		partition_file_warn(g.parts[1]->state.fd, "verify the group with --from the URL of partition 1");
 	for (unsigned p = 0; err == DB_OK && (p = partition_set_next(g.short_archives, p)) != 0;)
-		if (g.parts[p]->missed_us < due_us)
+		if (g.parts[p]->undone_us > lag_us)
 			err =
 			    errmsg_set(em, DB_GAP, "partition %u has stopped archiving, so a restore loses writes", p);
 	cut_record_fini(&cut);
 	group_replay_fini(&g);
+	if (!wants_group)
+		return err;
+	snprintf(url, sizeof(url), "%s", bucket_url(s->bucket));
+	group.url = dirname(url);
+	if ((err = bucket_source_open(&group, em)) == DB_OK)
+		err = verify(&group, o, em);
+	bucket_source_close(&group);
 	return err;
 }
 

@@ -160,15 +160,18 @@ static enum db_err undo_dependents(struct group_replay *g, unsigned p, unsigned 
 	struct replayed *other = g->parts[q];
 	const struct mark mark = r->file.marks[q], end = {other->file.generation, other->state.pos.lsn};
 	const uint64_t lsn = r->state.pos.lsn;
+	const bool lacks_rejoin = p == 1 && other->file.is_alone; /* ALTER PARTITION stores no mark */
 	uint64_t time_us = r->state.time_us;
 	enum db_err err;
 
-	*has_undone = p != q && mark_raise(&(struct mark){end.generation, end.lsn}, mark);
+	*has_undone = p != q && (lacks_rejoin || mark_raise(&(struct mark){end.generation, end.lsn}, mark));
 	if (!*has_undone)
 		return DB_OK;
 	err = partition_file_undo(&r->state, q, end, &time_us, em);
+	if (err == DB_OK && lacks_rejoin && r->state.pos.lsn == lsn)
+		err = go_to(g, p, r->origin.cluster_id, lsn - 1, em);
 	if (other->goal.has_ended && MAX(mark.lsn, end.lsn + 1) > other->goal.pos.lsn) {
-		other->missed_us = other->missed_us != 0 ? MIN(other->missed_us, time_us) : time_us;
+		other->undone_us = MAX(other->undone_us, r->goal.time_us - MIN(time_us, r->goal.time_us));
 		partition_set_add(&g->short_archives, q);
 	}
 	if (err == DB_OK)

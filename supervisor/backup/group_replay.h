@@ -19,7 +19,7 @@ struct replayed {
 	struct catalog_origin origin;
 	struct partition_file file;
 	struct sqlite_file sqlite; /* open if from->strict */
-	uint64_t missed_us;        /* if its archive is short: the time of the first record elsewhere that shows it */
+	uint64_t undone_us;        /* if its archive is short: the longest span of records undone elsewhere */
 	unsigned folder;           /* as in struct cut_part */
 };
 

@@ -86,6 +86,7 @@ def a_group_is_restored_to_any_moment(ctx):
     assert restored_total(a, "--to-time", moving) == (total(0), 2)
     assert restored_total(a, "--to-time", between) == (total(1), 2)
     assert "of partition 2" in a.run("archive", "verify")
+    assert "bytes) of partition 1" in a.run("archive", "verify", "--data-dir", g[2].data_dir)
     assert [c["folder"] for c in json.loads(a.run("archive", "list", "--json"))["partitions"]] == [5]
     assert not s3.names("/cuts/")
 
@@ -172,6 +173,34 @@ def a_lost_partition_is_restored_alone_and_rejoins(ctx):
     assert "partition_unarchived" not in str(g[1].status()["problems"])
     grow(g, elsewhere, 3)
     g[1].wait(lambda: "partition_unarchived" in str(g[1].status()["problems"]), 30, "the problem")
+
+
+@scenario(start=False, timeout_s=180)
+def two_lost_partitions_rejoin(ctx):
+    s3 = S3Mock(ctx)
+    a = Archive(ctx, s3)
+    g = start_bank(ctx, a)
+    grow(g, a, 2)
+    grow(g, a, 3)
+    g.rebalance()
+    for number in (2, 3):
+        await_archives(g[number])
+        g[number].stop()
+        g.clusters[number] = a.cluster()
+        assert restore(g[number], a.url, "--partition", str(number), *token_of(g)).returncode == 0
+        await_backup(g[number].start(), 1)
+    s3.fail(503, "PUT", "partition2/")
+    second, third = ("ALTER PARTITION %d ADDRESS 127.0.0.1:%d" % (n, g[n].port) for n in (2, 3))
+    assert "partition 3 does not respond" in g.query(second, timeout_ms=60000).message
+    assert "only the partitions that answer" in g.query(second + " CONFIRM", timeout_ms=60000).message
+    g.ok(third + " CONFIRM", timeout_ms=60000)
+    g.ok(ADD_ONE, at=2)
+    assert g.query(TOTAL, at=3).rows == total(1)
+
+    await_archives(g[1], g[3])
+    assert "partition 2 is short" in a.restore()
+    assert look_into(a.directory + "/partition2/node1/main.db", "SELECT restored FROM _grizzly_group") == [(None,)]
+    s3.heal()
 
 
 @scenario(start=False, cases={"in_place": (False,), "at_a_new_address": (True,)})
