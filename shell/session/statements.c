@@ -166,7 +166,8 @@ static enum shell_status collect(struct session *s, const struct statement_facts
 		status = session_report(s, SHELL_FAILED, "out of memory");
 	} else if (is_last && !b->failed && !transaction_is_open(&s->transaction)) {
 		status = send_whole_batch(s);
-	} else if (is_last || b->sql.len > BATCH_BYTES_MAX) {
+	} else if (is_last || b->sql.len > BATCH_BYTES_MAX ||
+		   (is_first && statement_text_read(sql, len).begin >= BEGIN_CONCURRENT)) { /* /query lacks these */
 		status = statements_flush(s);
 	}
 	b->open = !is_last;

@@ -218,6 +218,7 @@ def transaction_of_a_script_is_one_request(c):
     assert run(c, script=(script + "COMMIT; PRAGMA foreign_keys; SELECT * FROM kid").encode("utf-16")) == "0\né;\n"
     assert run(c, "SAVEPOINT a; CREATE TABLE s(a); SAVEPOINT A; INSERT INTO s VALUES (1); ROLLBACK TO a; RELEASE a",
                "INSERT INTO s VALUES (2) -- kept", "RELEASE \"a\"; VACUUM; SELECT * FROM s") == "2\n"
+    assert run(c, "BEGIN CONCURRENT", "UPDATE s SET a = 3", "COMMIT; BEGIN READONLY; SELECT * FROM s; END") == "3\n"
 
 
 @scenario(shared=True)
