@@ -125,7 +125,8 @@ static void add_as_of(struct route_facts *f, const struct front_request *req, ui
 	if (f->is_master && f->is_ready)
 		f->is_ready = !past_may_have_gap(c, term);
 	if (f->consistency != QUERY_LINEARIZABLE && f->min_lsn <= f->visible_lsn && f->lag_ms != UINT64_MAX &&
-	    (past_may_have_gap(c, term) || !past_has_position(c, req->query->as_of)))
+	    (req->query->min_lsn > f->visible_lsn || past_may_have_gap(c, term) ||
+	     !past_has_position(c, req->query->as_of)))
 		f->consistency = QUERY_LINEARIZABLE;
 }
 

@@ -5,6 +5,7 @@
 
 #include "common/base/array.h"
 #include "common/sql/cursor.h"
+#include "common/sql/lexer.h"
 
 /* Release 0.3.0 made no column "format". The name then refers to the outer query. */
 #define FORMAT_SQL "SELECT (SELECT format FROM _grizzly_group) FROM (SELECT 1 AS format)"
@@ -21,6 +22,13 @@
 	"LEFT JOIN pragma_table_xinfo(t.name, 'main') k ON k.name = t.key COLLATE NOCASE "                             \
 	"LEFT JOIN pragma_table_xinfo(t.name, 'main') i ON t.kind = 'partitioned' AND i.pk = 1 AND NOT EXISTS "        \
 	"(SELECT 1 FROM pragma_index_list(t.name, 'main') WHERE origin = 'pk') ORDER BY t.name"
+/* The tables and views that call a counter, and those whose definitions, triggers or cascades may reach these. */
+#define COUNTER_USERS_SQL                                                                                              \
+	"WITH RECURSIVE u(t) AS (SELECT lower(tbl_name) FROM main.sqlite_schema "                                      \
+	"WHERE instr(lower(sql), 'last_insert_rowid') OR instr(replace(lower(sql), ' ', ''), 'changes()') "            \
+	"UNION SELECT lower(tbl_name) FROM u, main.sqlite_schema WHERE type IN ('view', 'trigger') "                   \
+	"AND instr(lower(sql), t) UNION SELECT lower(\"table\") FROM u, pragma_foreign_key_list(t, 'main')) "          \
+	"SELECT iif(t IN (SELECT lower(name) FROM main.sqlite_schema WHERE type = 'view'), 'v', 't') || t FROM u"
 
 /* False: memory is short. */
 static bool copy_text(char **out, sqlite3_stmt *row, int column)
@@ -93,6 +101,25 @@ static int take_table(struct catalog *c, sqlite3_stmt *row)
 	return t->kind == TABLE_COPIED || t->key != NULL ? SQLITE_OK : SQLITE_CORRUPT;
 }
 
+static int take_counter_user(struct catalog *c, sqlite3_stmt *row)
+{
+	const char *user = (const char *)sqlite3_column_text(row, 0);
+
+	if (user != NULL)
+		buf_put(&c->counter_users, user, strlen(user) + 1);
+	return user == NULL || c->counter_users.failed ? SQLITE_NOMEM : SQLITE_OK;
+}
+
+bool catalog_uses_counters(const struct catalog *c, const char *sql, const char *end, bool writes)
+{
+	const char *users = (const char *)c->counter_users.data;
+
+	for (size_t i = 0; i < c->counter_users.len; i += strlen(users + i) + 1)
+		if ((writes || users[i] == 'v') && sql_has_word(sql, end, users + i + 1))
+			return true;
+	return false;
+}
+
 static int read_rows(struct catalog *c, sqlite3 *db, const char *sql, int (*take)(struct catalog *, sqlite3_stmt *))
 {
 	struct sql_cursor q = sql_open(db, "%s", sql);
@@ -131,6 +158,8 @@ int catalog_read(sqlite3 *db, struct catalog **out)
 		rc = read_rows(c, db, PARTITIONS_SQL, take_partition);
 	if (rc == SQLITE_OK)
 		rc = read_rows(c, db, TABLES_SQL, take_table);
+	if (rc == SQLITE_OK)
+		rc = read_rows(c, db, COUNTER_USERS_SQL, take_counter_user);
 	if (sql_query_int(db, &rc, "SELECT 1 FROM main.sqlite_schema WHERE name = '_grizzly_starts'"))
 		rc = read_rows(c, db, STARTS_SQL, take_starts);
 	if (rc == SQLITE_OK && !is_consistent(c))
@@ -162,6 +191,7 @@ void catalog_unref(struct catalog *c)
 		free(c->tables[i].id);
 	}
 	free(c->tables);
+	buf_fini(&c->counter_users);
 	free(c);
 }
 

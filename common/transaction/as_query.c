@@ -2,6 +2,7 @@
 #include "common/transaction/as_query.h"
 
 #include <inttypes.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -10,6 +11,7 @@
 #include "common/json/json.h"
 #include "common/rows/results.h"
 #include "common/rows/rows_reader.h"
+#include "common/sql/outline.h"
 #include "common/sql/splitter.h"
 #include "common/sql/statement_kind.h"
 #include "common/transaction/segment.h"
@@ -540,6 +542,26 @@ static const char *code_of(const struct stream_run *run, const struct query_erro
 	return error->code == QUERY_REMOTE_ERROR ? "REMOTE_ERROR" : execution_code_of(error->code);
 }
 
+void as_query_explain_or_fail(const char *sql, size_t len, struct query_error *error)
+{
+	const size_t used = strlen(error->message);
+	struct sql_outline form;
+	struct sql_token t;
+	bool has_rows;
+
+	if (error->code != QUERY_CONSTRAINT || sql == NULL || !sql_outline_write(&form, sql, len) ||
+	    form.conflict != WRITE_OR_FAIL)
+		return;
+	has_rows = form.selects || form.verb != VERB_INSERT;
+	for (int depth = 0; !has_rows && sql_token_next(&form.source, &t);) {
+		depth += sql_token_is_mark(&t, '(') - sql_token_is_mark(&t, ')');
+		has_rows = depth == 0 && sql_token_is_mark(&t, ',');
+	}
+	if (has_rows)
+		snprintf(error->message + used, sizeof(error->message) - used,
+			 "; OR FAIL has kept no rows: in a group, use OR IGNORE or one statement for each row");
+}
+
 /* /query tells nothing of the statements before the one that fails. So the first one without a result gets the
  * error. */
 static void fail(struct as_query *q, const struct query_error *error)
@@ -548,13 +570,15 @@ static void fail(struct as_query *q, const struct query_error *error)
 	const char *code = code_of(run, error);
 
 	run->error = *error;
+	if (run->at.state.is_in_group && run->at.state.txn == TXN_NONE && !q->is_transaction && q->results_left > 0)
+		as_query_explain_or_fail(run_statement(run).sql, run_statement(run).sql_len, &run->error);
 	if (run->at.state.is_in_group && error->code == QUERY_CONSTRAINT && !q->is_transaction &&
 	    !sql_is_control(run_current(run)->text.kind))
 		run->at.state.conn.counters.changes = 0; /* as in SQLite */
 	if (q->is_transaction && !q->is_federated && execution_code_of(error->code) != NULL &&
 	    !error->outcome_unknown && run_go_back(run, &run->begun))
 		run->splits_transactions = true;
-	else if (code == NULL || q->results_left == 0 || !run_fail_statement(run, code, error))
+	else if (code == NULL || q->results_left == 0 || !run_fail_statement(run, code, &run->error))
 		run->next = PLACE_FAILED;
 	else if (q->is_transaction)
 		run->at.state.txn = TXN_FAILED;

@@ -36,6 +36,9 @@ bool as_query_is_needed(struct stream_run *run, const struct statement_text *tex
  * splits_transactions set, because /query reports no results of the statements before. */
 bool as_query_takes_transaction(struct stream_run *run);
 
+/* Extends the error of a statement that was undone entirely, if SQLite might have kept some of its rows. */
+void as_query_explain_or_fail(const char *sql, size_t len, struct query_error *error);
+
 /* Whether the text may need values of last_insert_rowid() and the like, which /query does not have. */
 bool as_query_needs_counters(const struct stream_run *run, const char *sql, const char *end);
 

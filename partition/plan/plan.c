@@ -159,7 +159,10 @@ static enum query_code plan_rows(struct planner *p, struct owned_plan *o, const 
 		return error->code;
 	o->plan.target = o->target = f->target;
 	f->target = NULL;
-	o->plan.uses_counters = f->text.uses_counters;
+	o->plan.uses_counters =
+	    f->text.uses_counters ||
+	    catalog_uses_counters(p->catalog, o->plan.statement.sql, o->plan.statement.sql + o->plan.statement.sql_len,
+				  o->target != NULL);
 	/* A function of an extension may use that extension's own tables. */
 	o->plan.claim.ordinary = s->calls_extension && f->table == NULL && !f->scans->reads_partitioned;
 	table = f->table;

@@ -4,6 +4,7 @@
 #include <stdlib.h>
 
 #include "common/base/clock.h"
+#include "common/query/feed/feed_state.h"
 #include "common/query/partition_rules/group.h"
 #include "common/sql/splitter.h"
 #include "partition/plan/planner.h"
@@ -134,11 +135,14 @@ static bool has_ddl(const struct query_statement *s)
 	return false;
 }
 
-/* The connection itself refuses "as_of" for a partitioned table. */
+/* The connection itself refuses "as_of" for a partitioned table. Only partition 1 has the group's feed. */
 static enum query_code plan_by_names(struct planner *p, const struct query_request *r, struct request_plan *plan,
 				     struct query_error *error)
 {
-	if (catalog_check_member(plan->catalog, error) != QUERY_OK)
+	struct feed_state feed = {0};
+
+	if (catalog_check_member(plan->catalog, error) != QUERY_OK ||
+	    (r->as_of[0] != '\0' && feed_state_read(planner_conn(p), &feed, error) != QUERY_OK))
 		return error->code;
 	error->code = QUERY_OK;
 	for (const struct query_statement *s = r->statements; s < r->statements + r->statement_count; s++) {
@@ -156,7 +160,7 @@ static enum query_code plan_by_names(struct planner *p, const struct query_reque
 			    "partitioned tables, write to copied ones or change the schema; copy the remote "
 			    "rows into an ordinary table first");
 	}
-	plan->partition = plan->claim.ordinary ? 1 : plan->catalog->self;
+	plan->partition = plan->claim.ordinary || feed.is_group ? 1 : plan->catalog->self;
 	return QUERY_OK;
 }
 

@@ -136,12 +136,22 @@ static bool open_level(struct hrana *h, const char *name)
 	return true;
 }
 
+/* Returns the catalog if its views, triggers or defaults may need the stream's counters, which /query lacks. */
+static const struct catalog *catalog_with_counters(struct hrana *h)
+{
+	const struct catalog *catalog =
+	    h->run.at.state.conn.counters.total_changes != 0 ? frontend_get_catalog(h->req->http) : NULL;
+
+	return catalog != NULL && catalog->counter_users.len > 0 ? catalog : NULL;
+}
+
 static bool begin(struct hrana *h, struct sql_lexer text)
 {
 	struct stream_run *run = &h->run;
 
 	if (h->stream->in_group != NULL)
 		return fail_statement(run, "SQLITE_ERROR", "cannot start a transaction within a transaction", "");
+	run->splits_transactions |= catalog_with_counters(h) != NULL;
 	if (as_query_takes_transaction(run))
 		return ask_query(h);
 	if (!open_level(h, NULL))
@@ -223,9 +233,12 @@ static bool run_control(struct hrana *h, const struct query_statement *statement
 
 static bool run_alone(struct hrana *h, struct sql_lexer text, bool writes)
 {
+	const struct catalog *catalog = catalog_with_counters(h);
+
 	if (sql_take(&text, "CREATE TEMP") || sql_take(&text, "CREATE TEMPORARY"))
 		return fail_statement(&h->run, "SQLITE_AUTH", NO_TEMPORARIES, ": send BEGIN first");
-	if (!as_query_needs_counters(&h->run, text.p, text.end))
+	if (!as_query_needs_counters(&h->run, text.p, text.end) &&
+	    (catalog == NULL || !catalog_uses_counters(catalog, text.p, text.end, writes)))
 		return ask_query(h);
 	return call(h, writes ? STREAM_WRITE : STREAM_READ);
 }

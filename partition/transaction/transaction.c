@@ -33,6 +33,7 @@
 #include "common/base/clock.h"
 #include "common/base/container.h"
 #include "common/rows/results.h"
+#include "common/transaction/as_query.h"
 #include "gateway/destinations.h"
 #include "partition/router/send.h"
 #include "partition/transaction/transaction_priv.h"
@@ -269,6 +270,9 @@ static void on_statement_error(struct group_txn *t)
 		txn_abort(t, ROUTER_ABORTING_TO_RETRY);
 		return;
 	} else {
+		const struct query_statement *s = t->op.call->batch.statements;
+
+		as_query_explain_or_fail(s->sql, s->sql_len, &t->op.error);
 		txn_cut(t, t->op.start);
 	}
 	t->next_index++;

@@ -16,6 +16,9 @@
 #define NEEDS_TRANSACTION                                                                                              \
 	WOULD_AFFECT("copy the rows with INSERT ... SELECT, DROP the table and RENAME the copy in one transaction")
 #define NEEDS_PARTITIONING WOULD_AFFECT("give the copy the table's partitioning before it is filled")
+#define NEEDS_PLAIN_COPY                                                                                               \
+	"FOREIGN KEY constraint failed: other rows refer to \"%.60s\"; to rebuild a table in a group, copy it with a " \
+	"plain INSERT ... SELECT, DROP it and then RENAME the copy, or begin with PRAGMA foreign_keys=OFF"
 #define LACKS_PARENTS                                                                                                  \
 	"FOREIGN KEY constraint failed: the rebuilt table \"%.60s\" lacks rows that \"%.60s\" refers to; copy these "  \
 	"rows too, or DELETE them before the rebuild"
@@ -146,6 +149,10 @@ int rebuild_step(struct query_conn *c, const struct statement *s, rebuild_step_f
 		rc = step(c, s, AUTH_ADMIN, true);
 	if (rc == SQLITE_DONE && !s->dml)
 		redirect_children(c, &error);
+	else if ((rc & 0xff) == SQLITE_CONSTRAINT && note_count > 0 && c->rebuilds.notes.count > note_count &&
+		 c->rebuilds.notes.items[note_count].kind == NOTE_DROPPED &&
+		 strstr(sqlite3_errmsg(c->db), "FOREIGN KEY") != NULL && c->group->is_checking)
+		refuse(c->rebuilds.notes.items[note_count].table, "", NEEDS_PLAIN_COPY, &error);
 	scope_enforce(c, enforces);
 	if (error.code != QUERY_OK) {
 		c->refusal = error;

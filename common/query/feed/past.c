@@ -13,6 +13,7 @@
 #include "common/base/array.h"
 #include "common/base/clock.h"
 #include "common/feed/table.h"
+#include "common/partition/merge.h"
 #include "common/query/bind.h"
 #include "common/query/conn.h"
 #include "common/query/feed/feed_state.h"
@@ -288,8 +289,55 @@ bool past_has_position(struct query_conn *c, const char *as_of)
 	if (parse(&after, as_of, &error) != QUERY_OK || feed_state_read(c, &feed, &error) != QUERY_OK || !feed.is_on)
 		return false;
 	if (after.kind == FEED_AFTER_ID)
-		return after.number <= feed_row_end(&feed.newest).seq;
+		return !feed.is_group && after.number <= feed_row_end(&feed.newest).seq;
 	return after.kind == FEED_AFTER_LSN || after.number < feed.newest.time_us;
+}
+
+/* ---- in a group */
+
+/* Undoes the local events that the group's feed lacks so far, and switches the reader to that feed. */
+static enum query_code undo_unmerged(struct past *p, struct feed_row *newest, bool only_checks)
+{
+	struct merge merge = {0};
+	struct buf state = {0};
+	enum query_code code = feed_state_read_merge(p->c, &state, &(bool){false}, p->error);
+	struct feed_position at;
+
+	merge_load(&merge, (struct rd){.p = state.data, .left = state.len});
+	at = merge.sources[1].cursor;
+	merge_fini(&merge);
+	buf_fini(&state);
+	if (code != QUERY_OK ||
+	    feed_reader_find(&p->reader, &(struct feed_after){FEED_AFTER_ID, at.seq, at.tag}, &at, &(bool){false},
+			     p->error) != QUERY_OK ||
+	    undo_events(p, at.seq, feed_row_end(newest).seq, only_checks) != QUERY_OK)
+		return p->error->code;
+	p->reader.is_local = false;
+	return feed_reader_bounds(&p->reader, &(struct feed_row){0}, newest, p->error);
+}
+
+/* Nothing tells which partition an LSN is from. The group's feed mixes those of all, so it accepts only one from before
+ * the growth, or that of a local write to a table that the request reads. seq is the last event up to it. */
+static enum query_code check_lsn(struct past *p, uint64_t lsn, uint64_t seq)
+{
+	int rc = SQLITE_OK;
+	const uint64_t last = p->reader.is_group
+				  ? (uint64_t)sql_query_int(p->c->db, &rc, "SELECT lsn FROM _grizzly_merge")
+				  : conn_snapshot_lsn(p->c);
+	enum query_code code;
+	struct feed_row row;
+
+	for (; rc == SQLITE_OK && lsn > last; seq = row.seq - 1) {
+		if (feed_reader_row(&p->reader, seq, SIZE_MAX, &row, p->error) != QUERY_OK)
+			return p->error->code;
+		if (row.lsn != lsn)
+			return query_error_set(p->error, QUERY_BAD_REQUEST,
+					       "this LSN may be another partition's; give \"as_of\" an id or a time");
+		code = collect_undos(p, &row, 0);
+		if (code != QUERY_OK || p->undos.len > 0) /* CONFLICT: the write has created or altered the table. */
+			return code == QUERY_CONFLICT ? QUERY_OK : code;
+	}
+	return check(p, rc);
 }
 
 /* ---- the request */
@@ -307,18 +355,21 @@ static enum query_code go_back(struct past *p, const struct query_request *reque
 	if (after.kind == FEED_AFTER_TIME && after.number > newest.time_us &&
 	    after.number > clock_wall_us() + CLOCK_SKEW_US)
 		return query_error_set(p->error, QUERY_BAD_REQUEST, "\"as_of\" is in the future; check the time zone");
-	if (feed_reader_find(&p->reader, &after, &position, &is_ahead, p->error) != QUERY_OK) {
-		if (p->error->code == QUERY_GONE && p->reader.is_group && after.kind == FEED_AFTER_ID)
-			query_error_set(p->error, QUERY_BAD_REQUEST, "in a group, \"as_of\" takes no id; give a time");
-		return p->error->code;
-	}
-	*lsn = after.kind == FEED_AFTER_LSN ? after.number : position.lsn;
 	for (size_t i = 0; code == QUERY_OK && i < request->statement_count; i++)
 		code = add_sources(p, request->statements[i].sql,
 				   request->statements[i].sql + request->statements[i].sql_len);
 	for (size_t i = 0; code == QUERY_OK && i < p->source_count; i++)
 		code = examine_source(p, i);
-	return code == QUERY_OK ? undo_events(p, position.seq, feed_row_end(&newest).seq, only_checks) : code;
+	if (code == QUERY_OK && p->reader.is_group && after.kind == FEED_AFTER_ID)
+		code = undo_unmerged(p, &newest, only_checks);
+	if (code != QUERY_OK || feed_reader_find(&p->reader, &after, &position, &is_ahead, p->error) != QUERY_OK)
+		return p->error->code;
+	if (after.kind == FEED_AFTER_LSN && !only_checks && sql_table_exists(p->c->db, "main", "_grizzly_group") &&
+	    check_lsn(p, after.number, position.seq) != QUERY_OK)
+		return p->error->code;
+	*lsn = position.origin_lsn != 0 ? position.origin_lsn : position.lsn;
+	*lsn = after.kind == FEED_AFTER_LSN ? after.number : *lsn;
+	return undo_events(p, position.seq, feed_row_end(&newest).seq, only_checks);
 }
 
 static void past_fini(struct past *p)

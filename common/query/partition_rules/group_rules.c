@@ -104,7 +104,7 @@ enum query_code group_check_local(struct query_conn *c, const struct query_reque
 			query_error_set(
 			    error, QUERY_FORBIDDEN,
 			    "%s cannot read the partitioned table \"%s\", because each partition has its own "
-			    "log; follow GET /changes of each partition instead",
+			    "log; follow GET /changes instead",
 			    feature, u.named[TABLE_PARTITIONED]);
 		else if (u.named[TABLE_ORDINARY][0] != '\0' && catalog->self != 1)
 			query_error_set(

@@ -7,8 +7,9 @@ from concurrent.futures import ThreadPoolExecutor
 
 from support import feed, parity
 from support.documents import chapter
+from support.group import Group
 from support.harness import scenario
-from support.hrana import execute, fails, open_stream
+from support.hrana import execute, fails, open_stream, transaction
 
 TABLE = "CREATE TABLE a(id INTEGER PRIMARY KEY, n); INSERT INTO a VALUES (1, '[1]'), (2, '[2]')"
 
@@ -86,3 +87,60 @@ def a_replica_waits_for_its_master_before_a_dump(ctx):
         while not writes.done():
             assert c.client(replica).request("GET", "/dump").http == 200
         writes.result()
+
+
+@scenario(start=False)
+def as_of_shows_the_same_past_at_every_endpoint(ctx):
+    c = ctx.cluster(replicas=0).start()
+    c.ok("START FEED")
+    c.ok(TABLE + "; ALTER TABLE a PARTITION BY (id); CREATE TABLE r(n); CREATE TABLE plain(n)")
+    early = c.ok("INSERT INTO r VALUES (1)")["lsn"]
+    c.ok("ALTER TABLE r COPY TO ALL PARTITIONS")
+    group = Group(ctx, partitions=1, first=c)
+    group.add(*group.start_empty())
+    group.rebalance()
+    c.ok("INSERT INTO r VALUES (2), (3)")
+    own = c.ok("INSERT INTO plain VALUES (4)")["lsn"]
+    other = 0
+    while other <= own:
+        other = c.ok("UPDATE a SET n = ? WHERE id = 1", [other])["lsn"]
+    inserts = [e for e in feed.events(c.client(), after="oldest") if e["op"] == "insert" and e["table"] != "a"]
+    both = "SELECT count(*) FROM (SELECT n FROM r UNION ALL SELECT n FROM plain)"
+    for endpoint in group.clusters.values():
+        endpoint.query("SELECT * FROM r", as_of=other).must_fail(400, "BAD_REQUEST")
+        assert endpoint.query("SELECT * FROM r", as_of=early).rows == [[1]]
+        for count, event in enumerate(inserts, 1):
+            c.ok("INSERT INTO plain VALUES (0)")
+            assert endpoint.query(both, as_of=event["id"]).value == count
+        assert endpoint.query(both, as_of=own).value == len(inserts) == 4
+
+
+@scenario(start=False)
+def triggers_views_and_defaults_see_the_counters(ctx):
+    c = start_group(ctx)
+    c.ok("CREATE TABLE d(id INTEGER PRIMARY KEY, n DEFAULT (last_insert_rowid()));"
+         "CREATE TABLE t(id INTEGER PRIMARY KEY, n)")
+    c.ok("CREATE TRIGGER t AFTER INSERT ON t BEGIN UPDATE t SET n = changes() WHERE id = NEW.id; END;"
+         "CREATE VIEW inside AS SELECT last_insert_rowid() FROM a WHERE id = 1; CREATE VIEW v AS SELECT * FROM inside")
+    sqls = ["REPLACE INTO a VALUES (2, 0)", "REPLACE INTO d(id) VALUES (1)", "UPDATE a SET n = 1",
+            "REPLACE INTO t VALUES (2, 0)", "REPLACE INTO d SELECT 2, * FROM v"]
+    for run in (lambda: c.ok(";".join(sqls)), lambda: open_stream(c).run(*sqls),
+                lambda: open_stream(c).run("BEGIN CONCURRENT", *sqls, "COMMIT"),
+                lambda: open_stream(c).run(sqls[0]).ask(transaction(*sqls[1:]))):
+        c.ok("DELETE FROM d; DELETE FROM t")
+        run()
+        assert c.query("SELECT n FROM d UNION ALL SELECT n FROM t").rows == [[2]] * 3
+    assert open_stream(c).run(sqls[0]).value("SELECT * FROM v") == 2
+
+
+@scenario(start=False)
+def errors_name_an_alternative(ctx):
+    c = start_group(ctx)
+    c.ok("CREATE TABLE r(n UNIQUE); CREATE TABLE child(id INTEGER PRIMARY KEY REFERENCES a ON DELETE RESTRICT);"
+         "ALTER TABLE child PARTITION BY (id); INSERT INTO child VALUES (1), (2)")
+    for copy in ("WITH x AS (SELECT * FROM a) INSERT INTO b SELECT * FROM x", "INSERT INTO b VALUES (1, 1), (2, 2)"):
+        answer = c.query("CREATE TABLE b(id INTEGER PRIMARY KEY, n);%s; DROP TABLE a; ALTER TABLE b RENAME TO a" % copy)
+        assert "plain INSERT" in answer.message, answer
+    for first in ("SELECT 1", "BEGIN"):
+        with fails("SQLITE_CONSTRAINT", "OR FAIL has kept no rows"):
+            open_stream(c).run(first, "INSERT OR FAIL INTO r VALUES (1), (1)")
