@@ -3,12 +3,13 @@ that also run against a group, and the exceptions. A pattern is the beginning of
 """
 import fnmatch
 
-# The scenarios of routes, commands and clients. A minus omits those about one cluster's internals or resources.
+# The scenarios of routes, commands and clients. A minus omits those about one cluster's internals or resources, and
+# those whose requests never reach a table.
 SELECTED = """
     query/ scripts/ vectors/ typed_rows/ rowid_names/[cq] streaming/streams_ -query/runaway
     like_sqlite/ -like_sqlite/restored -like_sqlite/functions sql_additions/ -sql_additions/a_long -*/*own_tables
     retries/ -retries/*receipts -retries/*oldest -retries/*deposed -retries/*forwarded
-    dialects/ -dialects/*memory -dialects/*members dump_and_load/ openapi/ read_port/ http/*_answer_40 http/pipelined
+    dialects/ -dialects/*memory -dialects/*members dump_and_load/ openapi/ read_port/
     forwarding/answers_of forwarding/failure_midway forwarding/session_writes tracing/each_answer tracing/request_keeps
     clients/ -clients/*_in_java@ -clients/partitioned console/reports
     hrana/ -hrana/constraint_errors lost_streams/a_commit lost_streams/batons lost_streams/only reserved_rowids/[aeo]
@@ -20,6 +21,11 @@ SELECTED = """
     watch/ -watch/endless -watch/*lost_history as_of/ follow/options follow/snapshot follow/followers_survive
     follow_commands/both feed_state/statements capture/a_wrong capture/scripts capture/rows_
     rebuilds/ -rebuilds/*in_a_group -rebuilds/*restore -rebuilds/a_dry_run
+    -query/malformed -query/*_bits_are_bad -query/parameter_values -query/*authorization -query/without_the_right
+    -query/content_type -query/token_in -query/repeated_keys -query/time_budget -dialects/missing -dialects/mcp_refuses
+    -shell/addresses -shell/certificates -shell/terminal -shell/history -shell/typed -shell/broken -shell/commit_without
+    -shell/endless -import_export/sql_of_other -import_export/a_bad_sql -import_export/a_failed -import_export/progress
+    -import_export/*cut_short -typed_rows/long_reads -typed_rows/*fail_late
 """
 
 # docs/partitioning.md explains each. A scenario that meets one uses the given kind of table; with None it is omitted.

@@ -267,7 +267,7 @@ def session_writes_do_not_trip_over_a_table_made_a_moment_ago(c):
     node = c.replicas()[0]
     client, pid = c.client(keep_alive=True), c.pid(node)
     for i in range(10):
-        client.query("CREATE TABLE fresh%d(v)" % i).must()
+        client.query("CREATE TABLE fresh%d(v PRIMARY KEY)" % i).must()
         c.ok("INSERT INTO fresh%d VALUES (1)" % i, node=node, consistency="session")
     c.query("SELECT * FROM nowhere", node=node, consistency="stale").must_fail(400, "SQL_ERROR")
     assert pid == c.pid(node)

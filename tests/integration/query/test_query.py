@@ -43,7 +43,7 @@ def content_type_is_json(c):
 
 @scenario(shared=True)
 def empty_result_has_columns_and_no_rows(c):
-    table(c, "a, b")
+    table(c, "a PRIMARY KEY, b")
     answer = c.ok("SELECT a, b FROM t")
     assert (answer["columns"], answer["rows"], answer["row_count"]) == (["a", "b"], [], 0), answer
 
@@ -61,7 +61,7 @@ def write_answers_with_rows_affected_and_last_insert_id(c):
 
 @scenario(shared=True)
 def ddl_affects_no_rows(c):
-    table(c, "v")
+    table(c, "v PRIMARY KEY")
     c.ok("INSERT INTO t VALUES (1), (2)")
     assert c.ok("CREATE INDEX t_v ON t(v)")["rows_affected"] == 0
     assert c.ok("DROP TABLE t")["rows_affected"] == 0
@@ -344,7 +344,7 @@ def transaction_control_is_forbidden_and_points_to_statements(c, sql):
 
 @scenario(shared=True, cases={"commit": ("COMMIT",), "rollback": ("ROLLBACK",), "begin": ("BEGIN",)})
 def transaction_control_inside_a_batch_is_an_error_and_undoes_it(c, sql):
-    table(c, "v")
+    table(c, "v PRIMARY KEY")
     answer = c.query("INSERT INTO t VALUES (1); %s; INSERT INTO t VALUES (2)" % sql)
     assert answer.http in (400, 403) and answer.code in ("FORBIDDEN", "BAD_REQUEST", "SQL_ERROR"), answer.text
     assert c.query("SELECT count(*) FROM t").value == 0
@@ -363,7 +363,7 @@ def denied_sql_is_forbidden(c, sql):
 
 @scenario(shared=True)
 def denied_sql_in_a_batch_undoes_the_batch(c):
-    table(c, "v")
+    table(c, "v PRIMARY KEY")
     answer = c.query("INSERT INTO t VALUES (1); PRAGMA journal_mode=DELETE")
     assert answer.http == 403 and answer.code == "FORBIDDEN", answer.text
     assert c.query("SELECT count(*) FROM t").value == 0
@@ -497,7 +497,7 @@ def sql_text_over_the_limit_is_too_large(c):
 
 @scenario(shared=True)
 def many_statements_in_one_request(c):
-    table(c, "v")
+    table(c, "v PRIMARY KEY")
     c.ok(statements=[{"sql": "INSERT INTO t VALUES (?)", "params": [i]} for i in range(5000)])
     assert c.query("SELECT count(*), sum(v) FROM t").rows == [[5000, 5000 * 4999 // 2]]
     answer = c.query(statements=[{"sql": "SELECT 1"}] * 10001)

@@ -77,7 +77,7 @@ def the_same_id_for_another_request_is_an_error(c):
 
 @scenario(shared=True)
 def what_failed_may_be_sent_again(c):
-    table(c, "again", "k TEXT UNIQUE")
+    table(c, "again", "k TEXT PRIMARY KEY")
     c.ok("INSERT INTO again VALUES ('taken')")
     insert = {"sql": "INSERT INTO again VALUES ('new'); INSERT INTO again VALUES ('taken')", "request_id": "again"}
     c.query(**insert).must_fail(409, "CONSTRAINT")

@@ -123,7 +123,7 @@ def v3_keeps_counters_and_tells_of_failed_transactions(c):
 
 @scenario(shared=True)
 def v1_runs_each_request_on_a_new_stream(c):
-    c.ok("CREATE TABLE one(v UNIQUE)")
+    c.ok("CREATE TABLE one(v PRIMARY KEY)")
     for node in (None, c.replicas()[0]):
         def post(path, **body):
             return c.client(node).request("POST", "/v1/" + path, json.dumps(body))
@@ -148,7 +148,7 @@ def v1_runs_each_request_on_a_new_stream(c):
 
 @scenario(shared=True)
 def a_statement_that_closes_its_transaction_by_accident_fails(c):
-    s = open_stream(c, prefix="/v3").run("CREATE TABLE acc(v)", "BEGIN", "INSERT INTO acc VALUES (1)")
+    s = open_stream(c, prefix="/v3").run("CREATE TABLE acc(v PRIMARY KEY)", "BEGIN", "INSERT INTO acc VALUES (1)")
     batch = {"type": "batch", "batch": {"steps": [{"stmt": statement("INSERT INTO acc VALUES (2)")}]}}
     assert codes(s.pipeline(batch, {"type": "get_autocommit"}, CLOSE)[0]["response"]) == ["SQLITE_MISUSE"]
     assert s.rows("SELECT * FROM acc") == []
