@@ -198,7 +198,11 @@ print_cluster() {
 	stop:     $(shell_word "$top_dir/scripts/stop-cluster.sh") --data-dir $dir
 	END
 	[ -z "$(partition_dirs "$data_dir")" ] ||
-		run_sql 'SHOW PARTITIONS' | awk -F '|' -v scheme="$scheme" '{ print "partition " $1 ": " scheme "://" $2 }'
+		run_sql 'SHOW PARTITIONS' | awk -F '|' -v scheme="$scheme" '
+			{ print "partition " $1 ": " scheme "://" $2 }
+			$3 == "outdated" { print "warning: partition " $1 " has outdated data; see `status`" }
+			$3 == "displaced" { print "warning: partition " $1 " was copied or moved, so these addresses may " \
+				"be those of the original; see `status`" }'
 }
 
 run_sql() {

@@ -64,7 +64,7 @@ static const struct kind kinds[] = {
      "Start it from its current disk, restore the group, or accept the loss with `ALTER PARTITION n ADDRESS host:port "
      "CONFIRM`."},
     {"partition_displaced", CRITICAL,
-     "Copy a group with `restore`, or run `ALTER PARTITION n ADDRESS` here for every partition."},
+     "Copy a group with `restore`, or run `ALTER PARTITION n ADDRESS` here for every other partition."},
     {"transactions_in_doubt", WARNING, "Bring back the partition that decides them."},
     {"table_unpartitioned", WARNING,
      "Rebuild it with `PARTITION BY` or `COPY TO ALL PARTITIONS`, or accept it with `ALTER TABLE t PARTITION BY "
