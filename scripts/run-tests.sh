@@ -239,12 +239,14 @@ build_test_programs() {
 	run_logged "$dir/make-check.log" "make check" make -C "$dir" -j"$(nproc)" check TESTS= "${options[@]}"
 }
 
+export GRIZZLY_TESTS_NPM=$top_dir/build-npm # the three builds share the clients
 if [ "${GRIZZLY_TESTS_PART:-packages}" = packages ]; then
 	install_packages "${build_packages[@]}" python3
 	if [ "$suite" != quick ]; then
 		install_packages chromium-driver iproute2 libsqlite3-mod-spatialite nftables vde-switch vde-wirefilter
 		install_packages kcat nng-utils
 		command -v npm >/dev/null 2>&1 || install_packages nodejs npm ca-certificates
+		python3 -I "$top_dir/tests/support/npm.py" "$top_dir" "$GRIZZLY_TESTS_NPM" || true # the scenarios try again
 		fetch_program usr/bin/promtool "$top_dir/build-tools" promtool prometheus
 		fetch_program usr/bin/etcd "$top_dir/build-tools" etcd-server
 		fetch_server haproxy "$top_dir/build-tools"

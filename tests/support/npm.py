@@ -5,7 +5,10 @@ import os
 import re
 import shutil
 import subprocess
+import sys
 
+INSTALL = ["npm", "ci", "--ignore-scripts", "--no-audit", "--no-fund", "--prefer-offline", "--fetch-retries=0",
+           "--fetch-timeout=30000"]
 INSTALL_S = 300
 NO_NETWORK = r"\b(ENOTFOUND|EAI_AGAIN|ECONN\w+|ETIMEDOUT|E\w+UNREACH|ERR_SOCKET_TIMEOUT|FETCH_ERROR|E40[13]|E5\d\d)\b"
 
@@ -24,32 +27,40 @@ def client_environment(c, node=None):
     return dict(kept, GRIZZLY_URL=url, GRIZZLY_TOKEN=c.token, DATA_DIR=c.data_dir)
 
 
-def install(ctx, sources, place):
-    for name in ("package.json", "package-lock.json"):
-        shutil.copyfile(os.path.join(sources, name), os.path.join(place, name))
-    command = ["npm", "ci", "--ignore-scripts", "--no-audit", "--no-fund", "--prefer-offline", "--fetch-retries=0",
-               "--fetch-timeout=30000"]
-    try:
-        done = subprocess.run(command, cwd=place, capture_output=True, text=True, timeout=INSTALL_S, check=False)
-    except subprocess.TimeoutExpired:
-        ctx.skip("npm did not get the clients within %d s" % INSTALL_S)
-    unreachable = re.search(NO_NETWORK, done.stderr)
-    if done.returncode != 0 and unreachable:
-        ctx.skip("npm cannot reach its registry (%s)" % unreachable.group())
-    assert done.returncode == 0, done.stderr[-3000:]
+def install(source_dir, place):
+    """Installs the packages unless they are there. If the registry is not available, it returns the reason."""
+    sources = os.path.join(source_dir, "tests", "clients")
+    wanted, installed = os.path.join(sources, "package-lock.json"), os.path.join(place, "node_modules", ".installed")
+    os.makedirs(place, exist_ok=True)
+    with open(os.path.join(place, "lock"), "w") as lock:
+        fcntl.flock(lock, fcntl.LOCK_EX)
+        if os.path.exists(installed) and filecmp.cmp(wanted, installed, shallow=False):
+            return None
+        for name in ("package.json", "package-lock.json"):
+            shutil.copyfile(os.path.join(sources, name), os.path.join(place, name))
+        try:
+            done = subprocess.run(INSTALL, cwd=place, capture_output=True, text=True, timeout=INSTALL_S, check=False)
+        except subprocess.TimeoutExpired:
+            return "npm did not get the clients within %d s" % INSTALL_S
+        unreachable = re.search(NO_NETWORK, done.stderr)
+        if done.returncode != 0 and unreachable:
+            return "npm cannot reach its registry (%s)" % unreachable.group()
+        assert done.returncode == 0, done.stderr[-3000:]
+        shutil.copyfile(wanted, installed)
+    return None
 
 
 def provide_clients(ctx):
     """Puts tests/clients and its packages into the scenario's directory."""
     need(ctx, "npm")
-    sources, place = os.path.join(ctx.source_dir, "tests", "clients"), os.path.join(ctx.build_dir, "build-npm")
-    wanted, installed = os.path.join(sources, "package-lock.json"), os.path.join(place, "node_modules", ".installed")
-    os.makedirs(place, exist_ok=True)
-    with open(os.path.join(place, "lock"), "w") as lock:
-        fcntl.flock(lock, fcntl.LOCK_EX)
-        if not os.path.exists(installed) or not filecmp.cmp(wanted, installed, shallow=False):
-            install(ctx, sources, place)
-            shutil.copyfile(wanted, installed)
+    place = os.environ.get("GRIZZLY_TESTS_NPM") or os.path.join(ctx.build_dir, "build-npm")
+    failure = install(ctx.source_dir, place)
+    if failure:
+        ctx.skip(failure)
     if not os.path.exists(os.path.join(ctx.directory, "node_modules")):
         os.symlink(os.path.join(place, "node_modules"), os.path.join(ctx.directory, "node_modules"))
-        shutil.copytree(sources, os.path.join(ctx.directory, "clients"))
+        shutil.copytree(os.path.join(ctx.source_dir, "tests", "clients"), os.path.join(ctx.directory, "clients"))
+
+
+if __name__ == "__main__":
+    sys.exit(install(*sys.argv[1:]))

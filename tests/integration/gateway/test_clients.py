@@ -1,6 +1,6 @@
 """The real clients of libSQL, rqlite and MCP: the programs in tests/clients, and the examples of docs/clients.md.
 
-npm installs the clients once into the build directory, at the versions of tests/clients/package-lock.json. Without
+npm installs the clients once, at the versions of tests/clients/package-lock.json. Without
 Node.js or the network their scenarios are skipped.
 """
 import os
