@@ -303,12 +303,12 @@ static void on_prepared_slowly(struct front_request *req, struct slow_fill *resu
 
 static bool is_up(struct frontend *f, unsigned partition)
 {
-	bool is_outdated;
+	bool is_unfit;
 
 	pthread_mutex_lock(&f->mutex);
-	is_outdated = partition_set_has(f->partitions_outdated, partition);
+	is_unfit = partition_set_has(f->partitions_unwritable, partition);
 	pthread_mutex_unlock(&f->mutex);
-	return !is_outdated && !remote_access_partition_fails(f->options.access, partition);
+	return !is_unfit && !remote_access_partition_fails(f->options.access, partition);
 }
 
 /* Taking turns would send all rows of a table to one partition if a client alternates between tables. */
@@ -330,7 +330,7 @@ static void place_new_keys(struct front_request *req, bool is_master)
 	struct frontend *f = req->worker->frontend;
 
 	if (catalog != NULL && f->options.config->query.spread_keys)
-		req->query->id_partition = is_master && req->sender_version == 0
+		req->query->id_partition = is_master && req->sender_version == 0 && req->ship_tries == 0
 					       ? pick_id_partition(f, catalog, req->started_us)
 					       : catalog->self;
 }

@@ -71,6 +71,7 @@ struct frontend {
 	atomic_uint in_doubt;     /* its count of prepared transactions whose decider does not answer */
 	struct partition_set partitions_away, partitions_outdated; /* at the last heartbeats; guarded by mutex */
 	struct partition_set partitions_unarchived, partitions_unmarked; /* likewise; the latter run release 0.3.0 */
+	struct partition_set partitions_unwritable; /* likewise: away, outdated, or with a full disk */
 	struct fence fence;
 	struct partition_set feed_differs; /* likewise: their feed is on while this one's is off, or the reverse */
 	atomic_uint live_counts[FRONT_LIVE_KINDS]; /* live/live.c */

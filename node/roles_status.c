@@ -26,6 +26,7 @@ void roles_get_view(struct roles *r, struct roles_view *out)
 		out->role = WIRE_ROLE_MASTER;
 		out->ready = master_is_ready(r->master);
 		out->draining = r->draining;
+		out->is_full = disk_watch_is_low(r->env->disk);
 		out->lease_until_us = lease_links_until_us(r->lease);
 	} else if (r->replica != NULL) {
 		out->role = WIRE_ROLE_REPLICA;

@@ -236,6 +236,16 @@ enum db_err remote_fetch_try_read(struct remote_fetch *f, void *bytes, size_t ma
 	return err;
 }
 
+bool remote_fetch_is_paused(struct remote_fetch *f)
+{
+	bool is_paused;
+
+	pthread_mutex_lock(&f->mutex);
+	is_paused = f->paused;
+	pthread_mutex_unlock(&f->mutex);
+	return is_paused;
+}
+
 void remote_fetch_unread(struct remote_fetch *f, size_t len)
 {
 	assert(len <= f->out_at);

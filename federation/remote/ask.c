@@ -553,22 +553,24 @@ static int take_others(const struct remote_ask *waited_for)
 /* Takes what has come for one source, which becomes the current one. False: nothing has come.
  *
  * The sources are read one after the other, so that rows have a fixed order. All routers use the same order, so they
- * cannot deadlock over the partitions' threads. In a long read they take turns, so that none gives up. */
+ * cannot deadlock over the partitions' threads. In a long read, those with a full buffer take turns with the first, so
+ * that none gives up. */
 static bool take_any(struct remote_ask *ask, enum query_code *code, struct query_error *error)
 {
-	const bool is_in_order = clock_coarse_ms() < ask->started_ms + IN_ORDER_MS;
+	const bool is_long = clock_coarse_ms() >= ask->started_ms + IN_ORDER_MS;
+	size_t first = 0;
 
-	for (size_t i = 0; i < ask->count; i++) {
-		size_t at = (ask->current + i + !is_in_order) % ask->count;
+	while (first < ask->count && !ask->sources[first].under_way)
+		first++;
+	for (size_t i = 1; i <= ask->count; i++) {
+		size_t at = (ask->current + i) % ask->count;
 		struct source *s = &ask->sources[at];
 
-		if (s->under_way &&
+		if ((at == first || (is_long && s->fetch != NULL && remote_fetch_is_paused(s->fetch))) &&
 		    (s->reader == NULL ? take_head(s, code, error) : take_piece(s, code, error)) != DB_BUSY) {
 			ask->current = at;
 			return true;
 		}
-		if (s->under_way && is_in_order)
-			break;
 	}
 	return false;
 }

@@ -102,7 +102,8 @@ struct remote_group {
 };
 
 /* The same for one or more partitions, which all get the statements at once. group is copied. Their events come in
- * the order of the partitions (interleaved after 20 s), and REMOTE_DONE follows the last. If one fails, all do. */
+ * the order of the partitions (large results interleave after 20 s), and REMOTE_DONE follows the last.
+ * If one fails, all do. */
 enum query_code remote_ask_partitions(struct remote_ask **out, struct remote_asker *a, const struct remote_group *group,
 				      struct partition_set partitions, const char *statements, size_t len,
 				      struct remote_taker taker, struct query_error *error);

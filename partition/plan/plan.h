@@ -72,6 +72,7 @@ struct plan_walk {
 	size_t entry, offset;
 	struct binder binder;
 	unsigned index;
+	bool is_outside_migration; /* foreign keys are known to be on, and no interactive transaction has run DDL */
 	unsigned id_partition; /* preferred for generated keys; 0: this one */
 };
 

@@ -48,6 +48,18 @@ static struct sequel look_ahead(const struct plan_walk *walk, const char *copy, 
 	return s;
 }
 
+/* The RENAME may follow in a later request. But a scratch table must stay ordinary, so outside of what looks like a
+ * migration, only a complete copy with a typical name counts. */
+static bool seems_rebuilt(struct planner *p, const struct plan_walk *walk, const struct statement_plan *plan,
+			  const char *table, struct query_error *error)
+{
+	const char *sql = plan->statement.sql;
+	const bool is_migration = !walk->is_outside_migration || catalog_find_table(p->catalog, plan->target) != NULL;
+
+	return (is_migration || !sql_has_token(sql, sql + plan->statement.sql_len, "WHERE GROUP LIMIT")) &&
+	       group_is_copy(p->conn, plan->target, table, is_migration, error);
+}
+
 enum query_code plan_rebuild(struct planner *p, const struct plan_walk *walk, struct statement_plan *plan,
 			     struct query_error *error)
 {
@@ -62,7 +74,7 @@ enum query_code plan_rebuild(struct planner *p, const struct plan_walk *walk, st
 		if (t != NULL && names.outer.len == 0 && (t->key == NULL || plan->claim.all)) {
 			const struct sequel s = look_ahead(walk, plan->target, t);
 
-			if (!s.adds_unique && (s.renames || group_is_copy(p->conn, plan->target, name, error)))
+			if (!s.adds_unique && (s.renames || seems_rebuilt(p, walk, plan, name, error)))
 				plan->rebuilds = name;
 		}
 		if (plan->rebuilds == NULL)

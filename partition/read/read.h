@@ -25,6 +25,7 @@ struct group_reader {
 	bool *asks_once;       /* unless NULL, is set before any request to whether each partition gets one at most */
 	struct id_stock **ids; /* only for rewrite_write.h */
 	size_t later_count;    /* likewise: the statements that follow in a stream's batch */
+	bool *takes_ids;       /* likewise: is set if a row gets an id that another partition may have generated */
 	unsigned id_partition; /* likewise: preferred for generated keys; 0: this one */
 };
 

@@ -19,7 +19,7 @@
 #define INTERVAL_MS 1000
 #define OWN_STEP_MS 10000
 
-enum { IS_FENCED = 1, IS_OUTDATED = 2, IS_DISPLACED = 4, HAS_FEED = 8 };
+enum { IS_FENCED = 1, IS_OUTDATED = 2, IS_DISPLACED = 4, HAS_FEED = 8, IS_FULL = 16 };
 
 struct peer {
 	uint8_t flags;
@@ -42,6 +42,14 @@ static struct peer read_peer(const struct step_reply *reply)
 static bool has_feed(struct front_worker *w)
 {
 	return sql_query_int(w->conn->db, NULL, "SELECT state IN ('on', 'group') FROM _grizzly_feed") != 0;
+}
+
+static bool is_full(const struct frontend *f)
+{
+	struct roles_view view;
+
+	f->options.role.get_view(f->options.role.roles, &view);
+	return view.is_full;
 }
 
 /* It is the same in two partitions if neither archives, or if a restore would find both archives. */
@@ -143,7 +151,7 @@ void heartbeat_answer(struct front_request *req)
 	highest = verify(w, c, step->router, step->marks);
 	buf_put_u8(&answer, (fence_check(w->frontend, &error) != QUERY_OK ? IS_FENCED : 0) |
 				(fence->witness != 0 ? IS_OUTDATED : 0) | (is_at_address ? 0 : IS_DISPLACED) |
-				(has_feed(w) ? HAS_FEED : 0));
+				(has_feed(w) ? HAS_FEED : 0) | (is_full(w->frontend) ? IS_FULL : 0));
 	buf_put_u64le(&answer, fence->process);
 	buf_put_u64le(&answer, c != NULL ? c->revision : 0);
 	buf_put_u32le(&answer, c != NULL ? archive_hash(w->frontend, c->self) : 0);
@@ -242,6 +250,7 @@ static void on_other(struct heartbeat *h, const struct catalog *c, unsigned p, c
 	struct frontend *f = h->worker->frontend;
 	const struct peer peer = read_peer(reply);
 	bool is_away = reply->error.code != QUERY_OK && reply->error.code != QUERY_OVERLOADED;
+	bool is_unwritable = is_away || peer.flags & (IS_OUTDATED | IS_FULL);
 	bool differs = peer.process != 0 && has_feed(h->worker) != ((peer.flags & HAS_FEED) != 0);
 
 	verify(h->worker, c, p, peer.marks);
@@ -252,6 +261,7 @@ static void on_other(struct heartbeat *h, const struct catalog *c, unsigned p, c
 	pthread_mutex_lock(&f->mutex);
 	(is_away ? partition_set_add : partition_set_remove)(&f->partitions_away, p);
 	(peer.flags & IS_OUTDATED ? partition_set_add : partition_set_remove)(&f->partitions_outdated, p);
+	(is_unwritable ? partition_set_add : partition_set_remove)(&f->partitions_unwritable, p);
 	(differs ? partition_set_add : partition_set_remove)(&f->feed_differs, p);
 	if (reply->status == STEP_STATUS_OK)
 		(peer.process == 0 ? partition_set_add : partition_set_remove)(&f->partitions_unmarked, p);

@@ -49,6 +49,13 @@ static void put_remote(struct forward *f)
 	buf_puts(body, end);
 }
 
+/* Whether the partition may have been chosen only for generated keys. They stay here in a second try. */
+static bool was_spread(const struct front_request *req)
+{
+	return req->query->id_partition == req->plan->partition && req->plan->with_ids.statements != NULL &&
+	       req->query->request_id == NULL;
+}
+
 static void fail(struct front_request *req, const char *why, bool outcome_unknown)
 {
 	struct query_error error;
@@ -74,7 +81,7 @@ static void try_again(struct forward *f, const char *why, bool may_have_run)
 	req->in_doubt = req->in_doubt || (may_have_run && !forward_is_read(req));
 	try.is_repeatable = !req->in_doubt || req->query->request_id != NULL;
 	try.is_final = now_ms + RETRY_MS >= req->deadline_ms;
-	if (retry_is_due(&try))
+	if (retry_is_due(&try) || (was_spread(req) && !req->in_doubt && !try.is_final))
 		park_request(req);
 	else
 		fail(req, why, false);
@@ -109,8 +116,10 @@ static void on_refusal(struct forward *f)
 	remote_access_partition_answered(access_of(req), &f->to);
 	if (forward_resends_locked(f, &error))
 		return;
-	if (error.code == QUERY_NO_QUORUM || error.code == QUERY_INTERNAL ||
-	    (req->in_doubt && !front_status_settles(f->status)))
+	if (was_spread(req) && f->status >= 500 && error.code != QUERY_TIMEOUT && !error.outcome_unknown)
+		park_request(req);
+	else if (error.code == QUERY_NO_QUORUM || error.code == QUERY_INTERNAL ||
+		 (req->in_doubt && !front_status_settles(f->status)))
 		fail(req, error.message, error.outcome_unknown);
 	else
 		forward_relay(f, DB_OK, NULL);

@@ -37,6 +37,7 @@
 #include "gateway/destinations.h"
 #include "partition/router/send.h"
 #include "partition/transaction/transaction_priv.h"
+#include "partition/write/rewrite_write.h"
 
 #define PROMPT_TRIES 2
 #define PAUSE_MS_MAX 50
@@ -308,13 +309,25 @@ static void on_batch_error(struct group_txn *t)
 	proceed(t);
 }
 
+/* If the partition that was chosen for generated keys has failed, the next attempt generates them here. */
+static bool stop_spreading(struct group_txn *t)
+{
+	if (!partition_set_has(t->parts, t->op.id_partition) || t->op.id_partition == t->catalog->self ||
+	    query_code_http_status(t->op.error.code) < 500 || t->op.error.code == QUERY_TIMEOUT)
+		return false;
+	t->op.id_partition = t->catalog->self;
+	return true;
+}
+
 static void on_error(struct group_txn *t)
 {
 	bool is_statements = is_sql_error(&t->op.error) && t->op.error.statement >= 0 && !t->has_own_catalog;
 	bool took_shortcut = t->op.call->has_deferred_cut || (t->op.call->commits && t->state == ROUTER_COMMITTING);
 
 	t->op.call->commits = t->op.call->may_defer_cut = false;
-	if (t->op.error.reason == QUERY_REASON_STALE_CATALOG)
+	if (strstr(t->op.error.message, REBUILD_NEEDS_UPGRADE) != NULL)
+		strcpy(t->op.error.message, REBUILD_NEEDS_UPGRADE);
+	if (t->op.error.reason == QUERY_REASON_STALE_CATALOG || stop_spreading(t))
 		txn_abort(t, ROUTER_ABORTING_FOR_CATALOG);
 	else if (t->op.error.code == QUERY_CONFLICT || (took_shortcut && is_sql_error(&t->op.error)))
 		txn_abort(t, ROUTER_ABORTING_TO_RETRY);
@@ -362,6 +375,21 @@ static void start_thread(struct group_txn *t)
 	fail(t, GROUP_FAILED);
 }
 
+/* A transaction without locks may have generated an id that this one imports. A new catalog version makes it fail. */
+static void commit(struct group_txn *t)
+{
+	static const char sql[] = "UPDATE _grizzly_group SET version = version + 1";
+	const struct partition_set all = t->catalog->members;
+
+	if (t->takes_ids && !(txn_claim(t, all, &(struct partition_claim){.all = true}) &&
+			      group_txn_add_trusted(t, all, &(struct query_statement){sql, strlen(sql), NULL, 0}))) {
+		query_error_set_memory(&t->op.error);
+		fail(t, GROUP_FAILED);
+	} else {
+		txn_decide(t);
+	}
+}
+
 /* All statements are in the log. A commit needs no `open` steps, because its own steps lock and run what is left.
  * A lockless transaction that has only read has read one snapshot, and needs no commit. */
 static void run_log(struct group_txn *t)
@@ -377,7 +405,7 @@ static void run_log(struct group_txn *t)
 		txn_open(t, ROUTER_OPENING, unopened);
 	else if (txn_commits(t) && (t->count > 0 || partition_set_count(t->parts) > 0) &&
 		 (t->has_written || !t->commit.is_lockless))
-		txn_decide(t);
+		commit(t);
 	else
 		succeed(t);
 }

@@ -199,6 +199,17 @@ static enum query_code read_rows(struct source *source, const struct group_reade
 	return QUERY_OK;
 }
 
+static unsigned choose_id_partition(struct group_txn *t, const struct statement_plan *plan)
+{
+	const struct catalog_table *table = plan->target != NULL ? catalog_find_table(t->catalog, plan->target) : NULL;
+
+	if (partition_set_count(t->parts) > 0 || table == NULL || table->id_cid != table->key_cid)
+		return txn_any_partition(t);
+	if (t->op.id_partition == 0)
+		t->op.id_partition = pick_id_partition(t->frontend, t->catalog, txn_random(t));
+	return t->op.id_partition;
+}
+
 /* Runs the statement of a source entry with that entry's time and counters. */
 static enum query_code run_source(struct source *source, struct planner *planner, const struct statement_plan *plan)
 {
@@ -213,14 +224,13 @@ static enum query_code run_source(struct source *source, struct planner *planner
 				      .partitions = plan->partitions,
 				      .put_step = put_step,
 				      .arg = source,
-				      .ids = &t->ids};
+				      .ids = &t->ids,
+				      .takes_ids = &t->takes_ids};
 	struct counters *counters = &planner_conn(planner)->counters;
 	enum query_code code;
 
 	if (plan->action == PLAN_REWRITE && t->frontend->options.config->query.spread_keys)
-		reader.id_partition = partition_set_count(t->parts) > 0
-					  ? txn_any_partition(t)
-					  : pick_id_partition(t->frontend, t->catalog, txn_random(t));
+		reader.id_partition = choose_id_partition(t, plan);
 	if (t->op.kind == TXN_OP_EXECUTE)
 		reader.later_count = t->op.call->batch.statement_count - t->op.walk.index;
 	if (partition_set_count(reader.partitions) == 0)
@@ -564,6 +574,8 @@ static enum txn_need plan_guarded(struct group_txn *t, struct planner *planner)
 
 	guard_arm(guard, 0, t->op.call->deadline_ms, t->op.call->cancelled);
 	guard->allocations_max = is_slow(t) ? GUARD_MOST_ALLOCATIONS : GUARD_BRIEF_ALLOCATIONS;
+	walk.is_outside_migration = !planner_conn(planner)->scope.switched[SWITCH_FOREIGN_KEYS] &&
+				    !(t->op.kind == TXN_OP_EXECUTE && t->has_ddl);
 	code = plan_next(planner, &walk, &t->op.plan, &t->op.error);
 	is_over_budget = guard->stop == GUARD_OVER_BUDGET;
 	guard_disarm(guard);

@@ -84,6 +84,7 @@ struct txn_operation {
 
 	/* The operation keeps these fields across attempts. */
 	unsigned tries;
+	unsigned id_partition; /* chosen at random for generated keys; 0: none */
 	bool has_begin;  /* the request has a BEGIN, as a dump does */
 	bool on_writers; /* it runs as in GROUP_ON_WRITERS, whatever the mode */
 
@@ -121,6 +122,7 @@ struct group_txn {
 	unsigned next_index;            /* likewise */
 	bool has_written;               /* or cannot move to a cut for another reason */
 	bool has_savepoints;
+	bool takes_ids;       /* see struct group_reader */
 	bool has_ddl;         /* an entry has needed the fork */
 	struct planner *fork; /* has the effect of the entries before `applied` */
 	size_t applied;

@@ -123,19 +123,22 @@ static bool evaluate_defaults(struct rewrite *r, const struct insert *in)
 	return true;
 }
 
-static bool note_chosen_id(struct rewrite *r, struct insert *in, const struct query_value *id)
+static bool note_chosen_id(struct rewrite *r, struct insert *in, const struct query_value *id, unsigned partition)
 {
 	double number = id->type == QUERY_INTEGER ? (double)id->integer : id->type == QUERY_REAL ? id->real : 0;
 	const bool may_conflict =
 	    r->plan->rebuilds == NULL && (may_skip(&r->form) || r->form.conflict == WRITE_OR_REPLACE);
+	unsigned generator = partition;
 	char text[64];
 
 	if (id->type == QUERY_TEXT && id->data.len < sizeof(text)) {
 		snprintf(text, sizeof(text), "%.*s", (int)id->data.len, id->data.bytes);
 		number = strtod(text, NULL);
 	}
-	if (number > (double)in->largest_id && number < GENERATED_IDS_JUMP_MAX)
-		in->largest_id = (int64_t)number;
+	if (number > 0 && number < (double)GENERATED_IDS_JUMP_MAX) {
+		in->largest_id = MAX(in->largest_id, (int64_t)number);
+		generator = (unsigned)((int64_t)number % (PARTITIONS_MAX + 1));
+	}
 	if (id_is_key(r) || r->conn->scope.switched[SWITCH_IGNORE_CHECKS]) /* a dump sets it */
 		return true;
 	r->imports_ids = sql_token_is_named(&r->form.alias, IMPORT_ALIAS) ||
@@ -143,6 +146,8 @@ static bool note_chosen_id(struct rewrite *r, struct insert *in, const struct qu
 	in->needs_rows = !r->imports_ids;
 	if (in->needs_rows)
 		in->largest_id = 0;
+	else if (generator != partition && partition_set_has(r->catalog->members, generator))
+		*r->reader->takes_ids = true;
 	if (r->imports_ids || may_conflict)
 		return true;
 	query_error_set(r->error, QUERY_FORBIDDEN, ID_IS_CHOSEN, r->table->name, r->table->id);
@@ -163,7 +168,8 @@ static bool place_rows(struct rewrite *r, struct insert *in)
 		struct query_value key = key_of(r, row);
 
 		row->needs_id = r->table->id != NULL && id.type == QUERY_NULL;
-		if ((id.type != QUERY_NULL && !note_chosen_id(r, in, &id)) || !rewrite_place(r, row, &key))
+		if (!rewrite_place(r, row, &key) ||
+		    (id.type != QUERY_NULL && !note_chosen_id(r, in, &id, row->partition)))
 			return false;
 		if (row->needs_id && id_is_key(r))
 			row->partition = in->generator;

@@ -74,9 +74,8 @@ static bool protect_children(struct rewrite *r, const char *table)
 	struct draft d = {0};
 
 	if (child != NULL && !r->conn->scope.switched[SWITCH_FOREIGN_KEYS]) {
-		buf_puts(&d.sql,
-			 "SELECT json_extract('{}', iif(count(*), '$', 'upgrade all partitions before this rebuild, "
-			 "or turn foreign_keys off')) FROM pragma_table_info('" FORMER_TABLES "')");
+		buf_puts(&d.sql, "SELECT json_extract('{}', iif(count(*), '$', '" REBUILD_NEEDS_UPGRADE "')) "
+				 "FROM pragma_table_info('" FORMER_TABLES "')");
 		rewrite_emit_silent(r, 0, &d, NULL);
 	}
 	sqlite3_free(child);

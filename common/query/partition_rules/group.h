@@ -55,9 +55,11 @@ enum query_code group_create(struct query_conn *c, struct query_error *error);
 enum query_code group_check_local(struct query_conn *c, const struct query_request *request, const char *feature,
 				  struct query_error *error);
 
-/* Whether `copy` seems to be the new table of a rebuild of `table`: it has half of its columns, and a name such as
- * new_t, t_tmp or t2, or one in FORMER_TABLES. It does nothing while *error is set. */
-bool group_is_copy(struct query_conn *c, const char *copy, const char *table, struct query_error *error);
+/* Whether `copy` seems to be the new table of a rebuild of `table`: it has half of its columns, a primary key if that
+ * has one, and a name such as new_t, _tmp_t or one in FORMER_TABLES; with is_migration also tmp or t2.
+ * It does nothing while *error is set. */
+bool group_is_copy(struct query_conn *c, const char *copy, const char *table, bool is_migration,
+		   struct query_error *error);
 
 #define TABLE_KINDS          (TABLE_COPIED + 1)
 #define TABLE_KINDS_NAME_MAX 64

@@ -6,7 +6,8 @@
 
 #include "common/query/ddl/schema_edit.h"
 
-bool group_is_copy(struct query_conn *c, const char *copy, const char *table, struct query_error *error)
+bool group_is_copy(struct query_conn *c, const char *copy, const char *table, bool is_migration,
+		   struct query_error *error)
 {
 	const bool has_former_name = sql_table_exists(c->db, "main", FORMER_TABLES) &&
 				     schema_has(c, error, "SELECT 1 FROM " FORMER_TABLES " WHERE name = %Q", copy);
@@ -14,13 +15,16 @@ bool group_is_copy(struct query_conn *c, const char *copy, const char *table, st
 	return schema_has(
 	    c, error,
 	    "SELECT 1 FROM (SELECT lower(%Q) AS copy, lower(%Q) AS old) WHERE copy <> old AND (%d OR "
-	    "copy GLOB '*[^0-9][0-9]' AND substr(copy, 1, length(copy) - 1) IN (old, old || '_', old || '_v') OR "
+	    "(%d OR copy GLOB '_*' OR instr(copy, old) AND instr(copy, 'new')) AND "
+	    "(copy GLOB '*[^0-9][0-9]' AND substr(copy, 1, length(copy) - 1) IN (old, old || '_', old || '_v') OR "
 	    "EXISTS (SELECT 1 FROM (VALUES ('new'), ('next'), ('tmp'), ('temp'), ('temporary'), ('rebuil[dt]')) "
 	    "  WHERE '_' || copy || '_' GLOB '*[^a-z]' || column1 || '[^a-z]*' AND NOT instr(old, column1) "
-	    "  OR replace(copy, '_', '') IN (replace(old || column1, '_', ''), replace(column1 || old, '_', '')))) AND "
-	    "(SELECT 2 * count(b.name) >= count(*) FROM pragma_table_info(old) a "
-	    "  LEFT JOIN pragma_table_info(copy) b ON a.name = b.name COLLATE NOCASE)",
-	    copy, table, has_former_name);
+	    "  OR replace(copy, '_', '') IN (replace(old || column1, '_', ''), replace(column1 || old, '_', ''))))) "
+	    "AND "
+	    "(SELECT 2 * count(b.name) >= count(*) AND (max(a.pk) = 0 OR (SELECT max(pk) FROM "
+	    "pragma_table_info(copy))) "
+	    "  FROM pragma_table_info(old) a LEFT JOIN pragma_table_info(copy) b ON a.name = b.name COLLATE NOCASE)",
+	    copy, table, has_former_name, is_migration);
 }
 
 void group_adopt_copies(struct query_conn *c, struct query_error *error)
@@ -32,7 +36,7 @@ void group_adopt_copies(struct query_conn *c, struct query_error *error)
 	       "AND s.name COLLATE NOCASE NOT IN (SELECT name FROM _grizzly_tables) ORDER BY 1, 2");
 
 	while (error->code == QUERY_OK && sql_next(&q)) {
-		if (group_is_copy(c, sql_text(&q, 0), sql_text(&q, 1), error) &&
+		if (group_is_copy(c, sql_text(&q, 0), sql_text(&q, 1), true, error) &&
 		    !schema_has(c, error, "SELECT 1 FROM main.\"%w\"", sql_text(&q, 0)))
 			group_store_table(c, sql_text(&q, 0), sql_text(&q, 2), error);
 		c->authorizer.phase = AUTHORIZER_TRUSTED;

@@ -63,16 +63,18 @@ def a_rebuild_keeps_the_partitioning(ctx):
         g.ok(";".join(rebuild(table, "anything")), at=2)
         open_stream(g[1]).run("PRAGMA foreign_keys=OFF", *rebuild(table, table + "2"))
         stream = open_stream(g[2])
-        for sql in ("BEGIN", *rebuild(table, "_knex_temp_alter1"), "COMMIT"):
+        for sql in ("BEGIN", *rebuild(table, "temp_" + table), "COMMIT"):
             stream.run(sql)
         assert (keys(g), content(g)) == (KEYS, before), table
     g.ok(";".join(rebuild("posts", "new_posts", select="id, (SELECT id FROM users WHERE id = user), day")))
     for sql in ("ALTER TABLE posts RENAME TO old", "CREATE TABLE posts" + POSTS, "INSERT INTO posts SELECT * FROM old",
                 "DROP TABLE old"):
         g.ok(sql)
-    g.ok("CREATE TABLE archive(id INTEGER PRIMARY KEY, user, day); INSERT INTO archive SELECT * FROM posts")
-    g.ok("CREATE TABLE tmp(id INTEGER PRIMARY KEY, user, day); INSERT INTO tmp(id) VALUES (0);"
-         "INSERT INTO tmp SELECT * FROM posts")
+    for scratch, where in (("archive", ""), ("tmp", ""), ("posts3", ""), ("posts_new", " WHERE day = 0")):
+        create, fill, _, _ = rebuild("posts", scratch, "(id INTEGER PRIMARY KEY, user, day)")
+        g.ok(create + ";" + fill + where)
+    g.ok("CREATE TABLE _tmp(id INTEGER PRIMARY KEY, user, day); INSERT INTO _tmp(id) VALUES (0);"
+         "INSERT INTO _tmp SELECT * FROM posts")
     assert (keys(g), content(g)) == (KEYS, before)
     g.ok(";".join(rebuild("posts", "p", POSTS.replace("user ", "author "))))
     assert ["posts", "author"] in keys(g) and content(g) == before
@@ -145,20 +147,32 @@ def generated_keys(ctx, spreads):
     g = start(ctx, settings=None if spreads else {"query": {"spread_keys": False}})
     insert = "INSERT INTO users(name) VALUES ('a')"
 
-    def partitions(sql, count=32):
+    def partitions(sql, count=16):
         for _ in range(count):
             g.ok(sql)
         return {row[0] for row in g.query("DELETE FROM users WHERE name = 'a' RETURNING id % 128").rows}
 
-    assert partitions(insert) == partitions(insert + ", ('a')") == ({1, 2} if spreads else {1})
+    for sql in (insert, insert + ", ('a')"):
+        g[1].wait(lambda: partitions(sql) == ({1, 2} if spreads else {1}), 30, "keys from the expected partitions")
     if spreads:
         key, = g.keys_of(2, "users", "id")
         assert partitions("UPDATE users SET name = 'b' WHERE id = %d; %s" % (key, insert), 8) == {2}
         g[2].stop()
-        await_problem(g[1], "partition_away")
-        for _ in range(10):
-            g.ok(insert)
+        for _ in range(8):
             g.ok(insert + ", ('a')")
+            g.ok(insert)
+        await_problem(g[1], "partition_away")
+        g[2].config["store"]["low_space_bytes"] = 1 << 40
+        g[2].write_config()
+        g[2].start()
+        await_problem(g[1], "partition_away", False)
+        stream = open_stream(g[1])
+
+        def stays():
+            generated = stream.run("BEGIN").value(insert + " RETURNING id")
+            stream.run("ROLLBACK")
+            return generated % 128 == 1
+        g[1].wait(lambda: all(stays() for _ in range(20)), 30, "new keys to avoid the full disk")
 
 
 @scenario(start=False)
@@ -177,6 +191,11 @@ def a_table_loads_its_csv_export(ctx):
             f.write("id,user,day\n" + rows % (one, two))
         assert error in grizzly(g[1], "import", path, "--restart", code=1 if error else 0).stderr
     assert g.query("INSERT INTO posts(user) VALUES (?) RETURNING id", [one]).value > 999999
+    stream = open_stream(g[1]).run("BEGIN CONCURRENT")
+    uncommitted = stream.value("INSERT INTO posts(user) VALUES (%d) RETURNING id" % one)
+    g.ok("INSERT INTO posts SELECT ?, id, 0 FROM users WHERE id = ?", [uncommitted, two])
+    with fails("SQLITE_BUSY"):
+        stream.run("COMMIT")
 
 
 @scenario(start=False, timeout_s=120)
