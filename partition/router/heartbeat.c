@@ -36,7 +36,9 @@ static struct peer read_peer(const struct step_reply *reply)
 	peer.process = rd_u64le(&peer.marks);
 	peer.revision = rd_u64le(&peer.marks);
 	peer.archive_hash = rd_u32le(&peer.marks);
-	return peer.marks.bad || peer.flags == '{' ? (struct peer){0} : peer;
+	if (peer.marks.bad || peer.flags == '{')
+		return (struct peer){0};
+	return peer;
 }
 
 static bool has_feed(struct front_worker *w)
