@@ -1009,7 +1009,7 @@ components:
         rows_affected: *rows_affected
         last_insert_id: *last_insert_id
         results: &results {type: array, items: {$ref: "#/components/schemas/Result"}}
-        message: {type: string, description: The effect of ADD REPLICA or REMOVE REPLICA.}
+        message: {type: string, description: The effect of an administrative statement such as ADD REPLICA.}
         repeated: {type: boolean, description: "The write was executed earlier, and this is its stored response."}
         lsn: {$ref: "#/components/schemas/Lsn"}
         node: {type: string, description: The node that executed the request.}

@@ -57,6 +57,10 @@ static void answer(struct front_request *req, struct write *w)
 	}
 	if (w->sink != NULL)
 		buf_puts(body, "{\"status\":\"ok\",\"rows_affected\":0,\"last_insert_id\":0");
+	if (w->job.alone && w->job.feed == FEED_SWITCH_NONE && req->plan != NULL &&
+	    catalog_has_others(req->plan->catalog))
+		buf_printf(body, ",\"message\":\"only partition %u was vacuumed; repeat VACUUM at the others\"",
+			   req->plan->catalog->self);
 	answer_put_trailer_fields(body, w->job.lsn, frontend_get_options(req->worker->frontend)->node_id,
 				  clock_mono_us() - req->started_us);
 	buf_put(body, w->remote.data, w->remote.len);

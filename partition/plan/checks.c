@@ -5,6 +5,8 @@
 
 #include "common/sql/table.h"
 
+#define ROWID_NAME SQL_ROWID_NAME("g.name")
+
 enum check checks_of_function(const char *name)
 {
 	if (strcasecmp(name, "pragma_integrity_check") == 0 || strcasecmp(name, "pragma_quick_check") == 0)
@@ -34,15 +36,12 @@ enum check checks_of_pragma(const struct query_statement *pragma, struct sql_tok
 static const char owned_orphans[] =
     "SELECT format(' WHEN t.\"table\" = %Q COLLATE NOCASE AND t.fkid = %d THEN EXISTS (SELECT 1 FROM \"%w\" c "
     "WHERE grizzly_owns(c.\"%w\") AND %s)', g.name, k.id, g.name, g.key, coalesce("
-    "(SELECT 't.rowid = c.' || " SQL_ROWID_NAME(
-	"g.name") " FROM pragma_table_list(g.name) WHERE NOT wr), "
-		  "group_concat(format('c.\"%w\" NOT NULL', k.\"from\"), ' AND ') || iif(p.name IS NULL, '', "
-		  "format(' AND NOT EXISTS (SELECT 1 FROM \"%w\" p WHERE %s)', k.\"table\", "
-		  "group_concat(format('p.\"%w\" = +c.\"%w\"', p.name, k.\"from\"), ' AND '))))) "
-		  "FROM _grizzly_tables g, pragma_foreign_key_list(g.name) k LEFT JOIN pragma_table_xinfo(k.\"table\") "
-		  "p "
-		  "ON ifnull(p.name = k.\"to\" COLLATE NOCASE, p.pk = k.seq + 1) WHERE g.kind = 'partitioned' GROUP BY "
-		  "g.name, k.id";
+    "(SELECT 't.rowid = c.' || " ROWID_NAME " FROM pragma_table_list(g.name) WHERE NOT wr), "
+    "group_concat(format('c.\"%w\" NOT NULL', k.\"from\"), ' AND ') || iif(p.name IS NULL, '', "
+    "format(' AND NOT EXISTS (SELECT 1 FROM \"%w\" p WHERE %s)', k.\"table\", "
+    "group_concat(format('p.\"%w\" = +c.\"%w\"', p.name, k.\"from\"), ' AND '))))) "
+    "FROM _grizzly_tables g, pragma_foreign_key_list(g.name) k LEFT JOIN pragma_table_xinfo(k.\"table\") p "
+    "ON ifnull(p.name = k.\"to\" COLLATE NOCASE, p.pk = k.seq + 1) WHERE g.kind = 'partitioned' GROUP BY g.name, k.id";
 
 /* Only partition 1 reports "ok", and the orphans of reference tables. */
 enum query_code checks_put_filter(struct buf *out, struct query_conn *c, const struct catalog *catalog,

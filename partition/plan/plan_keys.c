@@ -121,7 +121,9 @@ static void add_scans(struct keying *k)
 	struct query_value v;
 
 	claim->ordinary = claim->ordinary || scans->reads_ordinary;
-	claim->all = scans->reads_all_keys;
+	k->plan->merges_sequence = scans->reads_sequence && sqlite3_strnicmp(k->plan->target, "sqlite_", 7) != 0 &&
+				   sqlite3_txn_state(k->p->conn->db, "temp") != SQLITE_TXN_WRITE;
+	claim->all = scans->reads_all_keys || k->plan->merges_sequence;
 	for (size_t i = 0; i < scans->pin_count; i++) {
 		const struct probe_pin *pin = &scans->pins[i];
 		struct probe_slot slot =

@@ -25,7 +25,7 @@ struct probe {
 	sqlite3 *db, *source;
 	const struct catalog *catalog;
 	bool is_trusted;
-	bool reads_rowid, reads_check; /* set by the authorizer */
+	bool reads_rowid, reads_check, reads_sequence, reads_sequence_rowid; /* set by the authorizer */
 	struct entry *cache[CACHE_SETS][2];
 };
 
@@ -196,13 +196,14 @@ static int prove(struct probe *probe, const struct buf *select, struct probe_res
 	struct program p = {0};
 	int rc;
 
-	probe->reads_rowid = probe->reads_check = false;
+	probe->reads_rowid = probe->reads_check = probe->reads_sequence = probe->reads_sequence_rowid = false;
 	rc = read_program(probe, select, &p);
 	for (size_t i = 0; i < p.count && rc == SQLITE_OK; i++)
 		if (p.at[i].op == OP_FILTER)
 			rc = add_scan(probe->catalog, &p, &p.at[i], r);
 	free(p.at);
 	r->reads_rowid = probe->reads_rowid;
+	r->reads_sequence = probe->reads_sequence && !probe->reads_sequence_rowid; /* rowids differ by partition */
 	if (rc != SQLITE_OK || !probe->is_trusted || (probe->reads_check && catalog_has_others(probe->catalog)))
 		r->reads_ordinary = r->reads_partitioned = r->reads_all_keys = true;
 	if (rc == SQLITE_ERROR)
@@ -217,8 +218,10 @@ static int authorize(void *arg, int action, const char *name, const char *column
 
 	(void)schema, (void)view;
 	p->reads_check |= action == SQLITE_READ && name != NULL && checks_of_function(name) != CHECK_NONE;
+	p->reads_sequence |= action == SQLITE_READ && sqlite3_stricmp(name, "sqlite_sequence") == 0;
 	if (action != SQLITE_READ || name == NULL || column == NULL || strcmp(column, "ROWID") != 0)
 		return SQLITE_OK;
+	p->reads_sequence_rowid |= sqlite3_stricmp(name, "sqlite_sequence") == 0;
 	table = catalog_find_table(
 	    p->catalog, strncmp(name, PROBE_ROOT, strlen(PROBE_ROOT)) == 0 ? name + strlen(PROBE_ROOT) : name);
 	p->reads_rowid = p->reads_rowid || (table != NULL && table->kind == TABLE_PARTITIONED && table->id == NULL);

@@ -24,7 +24,7 @@ struct probe_pin {
 
 /* If the probe cannot prepare a SELECT, it reports scans of all keys and of ordinary tables. */
 struct probe_result {
-	bool reads_ordinary, reads_partitioned;
+	bool reads_ordinary, reads_partitioned, reads_sequence;
 	bool reads_all_keys;           /* some scan is not pinned, and follows none; the pins are then incomplete */
 	bool reads_rowid;              /* of a partitioned table in which the rowid is not a column */
 	int key_position, id_position; /* only for probe_insert() */

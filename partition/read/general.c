@@ -240,6 +240,23 @@ static void take_check(struct text *x, const struct sql_token *t, const char *na
 	buf_put_u8(x->out, ')');
 }
 
+/* Replaces sqlite_sequence by a view of each table's largest counter in any partition. */
+static enum query_code take_sequence(struct general *g, struct text *x, const struct sql_token *t)
+{
+	struct remote_table *table = remote_table_find(g->q, "_grizzly_counters");
+	enum query_code code = table == NULL ? add_table(g, "sqlite_sequence", "_grizzly_counters") : QUERY_OK;
+
+	if (code != QUERY_OK || (table = remote_table_find(g->q, "_grizzly_counters")) == NULL)
+		return code;
+	table->partitions = g->partitions;
+	omit(x, t->start);
+	buf_puts(x->out, "_grizzly_sequence ");
+	return conn_ask(g->here,
+			VIEW_BEGIN "IF NOT EXISTS _grizzly_sequence AS "
+				   "SELECT name, max(seq) AS seq FROM _grizzly_counters GROUP BY name",
+			NULL, &(int64_t){0}, g->error);
+}
+
 /* Adds the table or view that the token may name, and sets *table if it is a table. */
 static enum query_code take_name(struct general *g, struct text *x, const struct sql_token *t,
 				 struct remote_table **table)
@@ -347,6 +364,9 @@ static enum query_code put_text(struct general *g, const char *sql, size_t len, 
 		if (sql_token_is_word(&t, "INDEXED") && sql_take_hint(&hint)) { /* a virtual table has no indexes */
 			x.lexer = hint;
 			omit(&x, t.start);
+		} else if (g->merges_sequence && sql_token_is_named(&t, "sqlite_sequence") &&
+			   (x.expects_table || *t.start != '\'')) {
+			code = take_sequence(g, &x, &t);
 		} else if (sql_token_is_name(&t)) {
 			code = take_name(g, &x, &t, &table);
 			if (code == QUERY_OK && is_search_function(&t))

@@ -17,6 +17,7 @@ struct general {
 	struct query_conn *schema;       /* has the group's schema */
 	struct query_conn *here;         /* where the statements run */
 	struct partition_set partitions; /* that may be asked */
+	bool merges_sequence;            /* as in the plan of the current statement */
 	bool reads_listing;              /* such as sqlite_schema (listings.h); else dbstat may be a column */
 	struct query_error *error;
 	struct planner *planner;

@@ -252,6 +252,7 @@ static enum query_code rewrite_statement(struct general *g, const struct read_st
 	struct buf sql = {0};
 
 	*out = sent;
+	g->merges_sequence = s->plan->merges_sequence;
 	if (s->way == WAY_CONTROL) {
 		buf_put(&sql, sent.sql, sent.sql_len);
 	} else if (s->plan->kind == SQL_PRAGMA && s->plan->action == PLAN_READ) {

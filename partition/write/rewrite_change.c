@@ -64,7 +64,9 @@ static bool find_identity(struct rewrite *r, struct change *c)
 		by_key = rewrite_is_partitioned(r) || t.all[t.key.columns[i].cid].is_not_null;
 	for (size_t i = 0; by_key && i < t.key.count; i++)
 		add_identity(r, c, t.all[t.key.columns[i].cid].name, t.key.columns[i].collation);
-	if (ok && !by_key && sql_table_rowid(&t) != NULL && sql_table_exists(r->conn->db, "main", r->name))
+	if (ok && sqlite3_stricmp(r->name, "sqlite_sequence") == 0) /* its rowids differ by partition */
+		add_identity(r, c, "name", "BINARY");
+	else if (ok && !by_key && sql_table_rowid(&t) != NULL && sql_table_exists(r->conn->db, "main", r->name))
 		add_identity(r, c, sql_table_rowid(&t), "BINARY");
 	sql_table_fini(&t);
 	ok = ok &&

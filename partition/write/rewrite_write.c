@@ -32,6 +32,12 @@ struct variable {
 	size_t index; /* SQLite's, from 1 */
 };
 
+/* Whether only partition 1 has the target's rows. */
+static bool is_ordinary(const struct rewrite *r)
+{
+	return r->table == NULL && sqlite3_stricmp(r->name, "sqlite_sequence") != 0;
+}
+
 static size_t index_of_name(const struct buf *named, const struct sql_token *t)
 {
 	const struct variable *v = (const struct variable *)named->data;
@@ -188,7 +194,7 @@ static bool find_rows(struct selection *s, struct rewrite *r)
 			return refuse_size(r);
 		if (!ARRAY_RESERVE(s->rows, s->capacity, s->count + 1))
 			return rewrite_check(r, SQLITE_NOMEM);
-		s->rows[s->count++] = (struct selected_row){.values = values, .partition = r->table == NULL};
+		s->rows[s->count++] = (struct selected_row){.values = values, .partition = is_ordinary(r)};
 		for (size_t i = 0; i < s->width; i++)
 			typed_value_read(&in, &ignored);
 		s->hash += XXH3_64bits(values, (size_t)(in.p - values));
@@ -386,7 +392,7 @@ static bool send_share(struct rewrite *r, const struct query_statement *write, s
 	rewrite_end_rows(&share->rows, share->count);
 	((struct query_param *)r->write.params.data)[r->rows_param].value =
 	    (struct query_value){.type = QUERY_BLOB, .data = {(const char *)share->rows.data, share->rows.len}};
-	share->claim.ordinary = r->table == NULL;
+	share->claim.ordinary = is_ordinary(r);
 	ok = share->rows.failed ? rewrite_check(r, SQLITE_NOMEM) : emit_to(r, partition, &s, &share->claim);
 	buf_clear(&share->rows);
 	claim_fini(&share->claim);
@@ -407,7 +413,7 @@ static bool send_shares(struct rewrite *r, const struct query_statement *write, 
 static bool send_rows(struct rewrite *r, const struct query_statement *write, struct share *shares)
 {
 	const struct selected_row *rows = r->selected.rows;
-	unsigned any = rewrite_is_partitioned(r) ? partition_set_next(r->reader->partitions, 0) : r->table == NULL;
+	unsigned any = rewrite_is_partitioned(r) ? partition_set_next(r->reader->partitions, 0) : is_ordinary(r);
 
 	for (size_t i = 0; i < r->selected.count; i++) {
 		struct share *share = &shares[rows[i].partition];

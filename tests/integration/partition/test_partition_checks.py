@@ -19,6 +19,7 @@ ALTER TABLE c COPY TO ALL PARTITIONS;
 WITH RECURSIVE s(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM s LIMIT 3000) INSERT INTO a SELECT i, 1 FROM s;
 INSERT INTO b SELECT id, 0.1 FROM a; INSERT INTO w SELECT id FROM a; INSERT INTO f VALUES ('word');
 """
+COUNTER = "SELECT seq FROM sqlite_sequence WHERE name = 'a'"
 INTEGRITY = ["PRAGMA integrity_check", "pragma main.QUICK_CHECK(5);", "PRAGMA quick_check = 'a'",
              "SELECT * FROM pragma_integrity_check", "SELECT q.quick_check FROM pragma_quick_check('a') q"]
 ORPHANS = ["PRAGMA foreign_key_check", "SELECT * FROM pragma_foreign_key_check()",
@@ -78,11 +79,22 @@ def a_backup_has_all_rows_or_names_its_partition(ctx):
     g = Group(ctx)
     g.ok(SCHEMA)
     g.ok("ANALYZE")
+    assert "only partition 2" in g.ok("VACUUM", at=2)["message"]
+    last = next(i for i in range(3001, 4000) if g.explain("SELECT * FROM a WHERE id = ?", [i]) == [("one", "2")])
+    g.ok("INSERT INTO a VALUES (%d, 1); DELETE FROM a WHERE id > 3000" % last)
+    for sql in COUNTER, "SELECT sqlite_sequence.seq FROM a, main.sqlite_sequence WHERE id = 1", "SELECT (%s)" % COUNTER:
+        assert g.ok(sql)["rows"] == [[last]], sql
     file = os.path.join(ctx.directory, "backup.db")
     assert download("/db/backup") is None
     with contextlib.closing(sqlite3.connect(file)) as db:
         assert db.execute("SELECT count(*), max(j), x FROM f('word'), a JOIN b ON k = id JOIN w USING (k)"
                           ).fetchall() == [(3000, 0.1, "word")]
+        assert db.execute(COUNTER).fetchall() == [(last,)]
+    g.ok("UPDATE sqlite_sequence SET seq = (SELECT max(id) FROM a) WHERE name = 'a'")
+    assert g.ok(COUNTER)["rows"] == [[3000]]
+    g.ok("CREATE TABLE o(id INTEGER PRIMARY KEY AUTOINCREMENT); INSERT INTO o VALUES (1)")
+    assert g.ok("DELETE FROM sqlite_sequence WHERE name IN (SELECT name FROM sqlite_schema)")["rows_affected"] == 2
+    assert g.ok("SELECT * FROM sqlite_sequence")["rows"] == []
     assert download("/backup") == "2"
     g[2].wait(is_partial, 20, "the problem")
     assert g[1].command("backup", "--all-partitions", "--to", file + "s").returncode == 0
