@@ -360,6 +360,21 @@ static bool prepare(struct front_request *req, struct prepared *p, bool in_group
 	return p->is_known;
 }
 
+static bool refuses_token(struct front_request *req)
+{
+	const char *token = http_request_bearer(req->http);
+	char name[TOKEN_NAME_MAX + 1];
+	struct auth_memo memo;
+
+	req->was_fenced = false;
+	token = token == NULL && req->query != NULL ? req->query->token : token;
+	if (token == NULL ||
+	    auth_check(req->worker->frontend->options.auth, &memo, token, strlen(token), true, name) == AUTH_OK)
+		return false;
+	front_request_fail(req, QUERY_UNAUTHORIZED, "the token was revoked or has expired");
+	return true;
+}
+
 static void dispatch(struct front_request *req, struct prepared *p)
 {
 	const struct role_functions *role = &frontend_get_options(req->worker->frontend)->role;
@@ -367,7 +382,7 @@ static void dispatch(struct front_request *req, struct prepared *p)
 	struct route_facts facts;
 	enum route route;
 
-	if (fence_takes(req))
+	if (fence_takes(req) || (req->was_fenced && refuses_token(req)))
 		return;
 	role->get_view(role->roles, &view);
 	get_facts(&facts, req, &view);

@@ -43,6 +43,7 @@ struct fence {
 	_Atomic uint64_t located_from;    /* the revision in which it did after that */
 	_Atomic uint64_t written_lsn;     /* of the last write of a client */
 	atomic_bool is_leaving;           /* fence_leave() waits */
+	_Atomic uint64_t tokens_until_ms; /* how long to wait for the first exchange of tokens (node/token_group.h) */
 	/* These change together, under the frontend's mutex. */
 	_Atomic uint64_t revision, lost_generation;
 	atomic_uint self, witness; /* as in the catalog, or about to be stored there */
@@ -153,6 +154,7 @@ struct front_request {
 	/* A master that had the write was lost: it may be done already. It has a request_id, and is sent again. Until
 	 * its outcome is known, no answer says that it was not executed. */
 	bool in_doubt;
+	bool was_fenced; /* it has waited for this partition's start, so its token is checked again */
 
 	/* park.c and wait_for_lsn.c */
 	TAILQ_ENTRY(front_request) listed;

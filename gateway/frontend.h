@@ -45,11 +45,10 @@ struct frontend_options {
 	struct slow_log *slow_log;
 	/* Whether GET /ready succeeds, and a replica has caught up since it started. Any thread. */
 	bool (*is_ready)(void *arg, char *reason, size_t size);
-	void *is_ready_arg;
+	void (*share_tokens)(void *arg); /* waits until the other partitions have the tokens */
+	void *arg;
 	struct sinks *sinks; /* with describe_sinks(), which returns the rows of SHOW SINKS on any thread */
 	struct json *(*describe_sinks)(struct sinks *s, sqlite3 *db, struct errmsg *em);
-	struct token_group *token_group; /* with share_tokens(), which waits until the partitions have the tokens */
-	void (*share_tokens)(struct token_group *g);
 };
 
 struct frontend_counters {

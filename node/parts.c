@@ -155,7 +155,7 @@ static enum db_err start_gateway(struct node_env *env, struct errmsg *em)
 					   .timings = &env->timings,
 					   .slow_log = &env->slow_log,
 					   .is_ready = readiness_is_current,
-					   .is_ready_arg = env,
+					   .arg = env,
 					   .sinks = env->sinks,
 					   .describe_sinks = sinks_describe,
 					   .share_tokens = token_group_await};
@@ -170,16 +170,13 @@ static enum db_err start_gateway(struct node_env *env, struct errmsg *em)
 		remote_access_set_tls(env->access, mesh_tls(env->mesh));
 		err = remote_pool_create(&env->pool, &pool, em);
 	}
-	if (err == DB_OK)
-		err = token_group_create(&env->token_group, env, em);
-	options.token_group = env->token_group;
 	options.access = env->access;
 	options.pool = env->pool;
 	if (err == DB_OK)
 		err = frontend_create(&env->frontend, &options, em);
 	if (err == DB_OK)
 		store_on_visible(env->own.store, on_visible, env);
-	return err;
+	return err == DB_OK ? token_group_create(&env->token_group, env, em) : err;
 }
 
 static void collect_timings(void *arg, struct timings *sum)

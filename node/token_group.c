@@ -11,7 +11,7 @@
 #include "common/client/http_blocking.h"
 #include "common/file/stamp.h"
 #include "common/query/partition_rules/group.h"
-#include "gateway/frontend.h"
+#include "gateway/front_request.h"
 #include "node/tokens.h"
 
 #define LOOK_MS    100
@@ -211,8 +211,10 @@ static void follow_catalog(struct token_group *g)
 	g->catalog = catalog_ref(c);
 }
 
-void token_group_await(struct token_group *g)
+void token_group_await(void *env)
 {
+	struct token_group *g = ((struct node_env *)env)->token_group;
+
 	pthread_mutex_lock(&g->mutex);
 	follow_catalog(g);
 	for (unsigned p = 0; g->catalog != NULL && (p = partition_set_next(g->catalog->members, p)) != 0;)
@@ -224,12 +226,17 @@ void token_group_await(struct token_group *g)
 static void run(void *arg)
 {
 	struct token_group *g = arg;
+	struct fence *fence = &g->env->frontend->fence;
 	bool is_partition;
 
 	do {
+		if (fence->tokens_until_ms != 0 && (fence->is_at_address || fence->displaced_below != 0))
+			fence->tokens_until_ms = clock_mono_ms() + REMOTE_PATIENCE_MS;
 		if ((is_partition = store_is_partition(g->env->own.store)))
-			token_group_await(g);
-	} while (thread_tick(&g->thread, is_partition ? LOOK_MS : TOKENS_LOOK_MS));
+			token_group_await(g->env);
+		if (fence->tokens_until_ms != UINT64_MAX)
+			fence->tokens_until_ms = 0;
+	} while (thread_tick(&g->thread, fence->tokens_until_ms ? BUSY_MS : is_partition ? LOOK_MS : TOKENS_LOOK_MS));
 }
 
 enum db_err token_group_create(struct token_group **out, struct node_env *env, struct errmsg *em)
@@ -239,6 +246,7 @@ enum db_err token_group_create(struct token_group **out, struct node_env *env, s
 	if (g == NULL)
 		return errmsg_set(em, DB_NOMEM, "out of memory");
 	g->env = env;
+	env->frontend->fence.tokens_until_ms = store_is_partition(env->own.store) ? UINT64_MAX : 0;
 	pthread_mutex_init(&g->mutex, NULL);
 	return thread_start(&g->thread, "token-group", 0, run, g, em);
 }

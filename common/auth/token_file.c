@@ -24,6 +24,7 @@
 #define MAGIC          "grizzly-tokens"
 #define HASHED_PREFIX  "grizzly token 1"
 #define FILE_BYTES_MAX ((size_t)512 << 10) /* TOKEN_FILE_MAX lines are shorter */
+#define ISSUER_SIZE    4
 #define CLUSTER_SIZE   16
 
 static bool parse_u64(const char *text, uint64_t *out)
@@ -151,10 +152,27 @@ static enum db_err make_token(struct token_entry *e, enum token_form form, const
 		return err;
 	if (getentropy(e->salt, sizeof(e->salt)) != 0)
 		return errmsg_errno(em, errno, "cannot get random bytes");
+	memcpy(e->salt, cluster_id, ISSUER_SIZE);
 	if (!token_id(e->id, cluster_id, token, strlen(token)) ||
 	    token_hash(e->hash, e->salt, cluster_id, token, strlen(token)) != DB_OK)
 		return errmsg_set(em, DB_NOMEM, "the token cannot be hashed");
 	return DB_OK;
+}
+
+/* Each partition of a group may issue one token with a name. */
+static bool is_taken(const struct token_file *f, const char *name, const uint8_t cluster_id[16])
+{
+	for (size_t i = 0; i < f->count; i++) {
+		const struct token_entry *e = &f->entries[i];
+		bool is_own = strcmp(e->name, name) == 0;
+
+		for (const struct token_entry *p = f->entries; is_own && p < f->entries + f->count; p++)
+			is_own = p == e || !token_is_partition(p) || memcmp(p->salt, e->salt, ISSUER_SIZE) != 0 ||
+				 memcmp(p->salt, cluster_id, CLUSTER_SIZE) == 0;
+		if (is_own)
+			return true;
+	}
+	return false;
 }
 
 enum db_err token_file_add(struct token_file *f, const struct token_entry *like, enum token_form form,
@@ -168,7 +186,7 @@ enum db_err token_file_add(struct token_file *f, const struct token_entry *like,
 		return errmsg_set(em, DB_INVALID,
 				  "\"%.80s\" cannot be the name of a token: 1 to %d letters, digits, '.', '_' or '-'",
 				  like->name, TOKEN_NAME_MAX);
-	if (token_file_find(f, like->name) != NULL)
+	if (is_taken(f, like->name, cluster_id))
 		return errmsg_set(em, DB_EXISTS, "there is a token \"%s\" already: revoke it first", like->name);
 	if (f->count + (token_file_count_partitions(f) > 0) >= TOKEN_FILE_MAX)
 		return errmsg_set(em, DB_FULL, "there are %d tokens already, which is the limit: revoke some",
@@ -284,6 +302,7 @@ static enum db_err parse_head(struct parser *p, char **at, const uint8_t cluster
 static enum db_err parse_entry(struct parser *p, struct token_file *f, char **at)
 {
 	struct token_entry e = {0};
+	bool is_reference;
 	char *words[7];
 
 	p->line++;
@@ -294,10 +313,11 @@ static enum db_err parse_entry(struct parser *p, struct token_file *f, char **at
 		return damaged(p, "bad line");
 	memcpy(e.id, words[0], TOKEN_ID_LEN + 1);
 	snprintf(e.name, sizeof(e.name), "%s", words[6]);
-	if (token_file_has_id(f, e.id) || token_file_find(f, e.name) != NULL)
+	is_reference = strncmp(e.name, e.id, TOKEN_ID_LEN) == 0 && e.name[TOKEN_ID_LEN] == '.';
+	if (token_file_has_id(f, e.id) || (!is_reference && token_file_find(f, e.name) != NULL))
 		return damaged(p, "a token is in it twice");
-	for (size_t i = 0; strncmp(e.name, e.id, TOKEN_ID_LEN) == 0 && i < f->count; i++)
-		if (strcmp(e.name + TOKEN_ID_LEN + 1, f->entries[i].id) == 0)
+	for (size_t i = 0; is_reference && i < f->count; i++)
+		if (strcmp(words[6] + TOKEN_ID_LEN + 1, f->entries[i].id) == 0)
 			memcpy(e.name, f->entries[i].name, sizeof(e.name));
 	if (f->count >= TOKEN_FILE_MAX)
 		return damaged(p, "too many tokens");

@@ -16,7 +16,8 @@
  * In a group, the file also has the lines of the other partitions, and for each cluster a partition token, with which
  * that cluster authenticates to the others. Its NAME is "partition.ID" and its SALT the cluster's id, so these lines
  * list the ids that a hash may include. A NAME that an earlier line has is written as "ID.THAT_LINE'S_ID". Release
- * 0.3.0 reads and keeps all these lines, but accepts only its own cluster's.
+ * 0.3.0 reads and keeps all these lines, but accepts only its own cluster's. Since that release, a SALT begins with
+ * the first bytes of the issuing cluster's id.
  *
  * A token has 256 secret random bits, in one of two forms. The short form is that of common/auth/token.h; its ID is the
  * beginning of its hash with a salt of zeros. The long form, which alone nodes up to release 0.2.0 accept, is

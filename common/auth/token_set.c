@@ -42,7 +42,7 @@ bool token_set_equal(const struct token_set *a, const struct token_set *b)
 	return token_file_same_ids(&a->file, &b->file);
 }
 
-static bool lists_as_revoked(const struct token_set *s, const char *id)
+bool token_set_lists_as_revoked(const struct token_set *s, const char *id)
 {
 	size_t i;
 
@@ -56,13 +56,13 @@ static bool has_revoked(const struct token_set *s, const struct token_entry *e)
 {
 	if (s->revoked_count == TOKEN_SET_REVOKED_MAX && e->created_us <= s->revoked[s->revoked_count - 1].created_us)
 		return !token_file_has_id(&s->file, e->id); /* (2) */
-	return lists_as_revoked(s, e->id);
+	return token_set_lists_as_revoked(s, e->id);
 }
 
 /* s->revoked has room. */
 static void add_revoked(struct token_set *s, const char *id, uint64_t created_us)
 {
-	if (lists_as_revoked(s, id))
+	if (token_set_lists_as_revoked(s, id))
 		return;
 	memcpy(s->revoked[s->revoked_count].id, id, TOKEN_ID_LEN + 1);
 	s->revoked[s->revoked_count++].created_us = created_us;
@@ -81,7 +81,7 @@ static void add_lists(struct token_set *sum, const struct token_set *from, const
 		add_revoked(sum, from->revoked[i].id, from->revoked[i].created_us);
 	for (i = 0; i < from->file.count; i++) {
 		const struct token_entry *e = &from->file.entries[i];
-		const bool is_revoked = is_new ? lists_as_revoked(other, e->id) : has_revoked(other, e);
+		const bool is_revoked = is_new ? token_set_lists_as_revoked(other, e->id) : has_revoked(other, e);
 
 		if (!is_revoked && !token_file_has_id(&sum->file, e->id))
 			sum->file.entries[sum->file.count++] = *e;

@@ -35,6 +35,7 @@ struct token_set {
 
 void token_set_fini(struct token_set *s);
 bool token_set_equal(const struct token_set *a, const struct token_set *b);
+bool token_set_lists_as_revoked(const struct token_set *s, const char *id);
 
 /* Merges other into s. DB_NOMEM: s is unchanged. */
 enum db_err token_set_merge(struct token_set *s, const struct token_set *other, struct errmsg *em);

@@ -9,6 +9,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "common/base/clock.h"
 #include "common/base/hex.h"
 #include "common/file/textfile.h"
 #include "common/auth/token.h"
@@ -265,4 +266,42 @@ enum db_err token_share_merge_group(struct token_share *s, const uint8_t cluster
 	token_set_fini(&sum);
 	close(lock);
 	return err;
+}
+
+/* A note is an entry in the list of revoked tokens, with a hash of the name and the cluster as its id. */
+static bool make_note(struct revoked_token *note, const char *name, const uint8_t cluster_id[16])
+{
+	uint8_t hash[TOKEN_HASH_SIZE];
+
+	return token_hash(hash, cluster_id, cluster_id, name, strlen(name)) == DB_OK &&
+	       hex_format(note->id, hash, TOKEN_ID_LEN / 2) != NULL;
+}
+
+enum db_err token_share_note_revoked(const char *name, const uint8_t cluster_id[16], struct errmsg *em)
+{
+	struct revoked_token note = {clock_wall_us(), ""};
+	const struct token_set set = {.revoked = &note, .revoked_count = make_note(&note, name, cluster_id)};
+	struct token_share s;
+	enum db_err err = token_share_load(&s, cluster_id, em);
+
+	if (err == DB_OK)
+		err = token_share_update(&s, &set, em);
+	token_share_fini(&s);
+	return err;
+}
+
+bool token_share_revoked_elsewhere(const char *name, const uint8_t cluster_id[16])
+{
+	struct revoked_token note;
+	struct token_share s;
+	bool found = false, is_loaded = token_share_load(&s, cluster_id, &(struct errmsg){0}) == DB_OK;
+
+	for (size_t i = 0; is_loaded && i < s.set.file.count; i++) {
+		const struct token_entry *e = &s.set.file.entries[i];
+
+		found |= token_is_partition(e) && memcmp(e->salt, cluster_id, sizeof(e->salt)) != 0 &&
+			 make_note(&note, name, e->salt) && token_set_lists_as_revoked(&s.set, note.id);
+	}
+	token_share_fini(&s);
+	return found;
 }

@@ -46,7 +46,7 @@ void admission_update_readiness(struct admission_readiness *r, const struct fron
 {
 	const struct frontend_options *o = frontend_get_options(f);
 
-	if (o->is_ready(o->is_ready_arg, r->reason, sizeof(r->reason)))
+	if (o->is_ready(o->arg, r->reason, sizeof(r->reason)))
 		r->not_ready_ms = 0;
 	else if (r->not_ready_ms == 0)
 		r->not_ready_ms = now_ms;

@@ -309,7 +309,7 @@ static void run_job(struct mover *m)
 		code =
 		    membership_execute(m, s.kind, s.partition, (const char *)addresses.data, s.is_confirmed, message);
 	if (code == QUERY_OK && s.list != NULL && m->f->options.share_tokens != NULL)
-		m->f->options.share_tokens(m->f->options.token_group);
+		m->f->options.share_tokens(m->f->options.arg);
 	log_info("partitions: %s: %s", actions[s.kind], code == QUERY_OK ? message : m->error.message);
 	snprintf(detail, sizeof(detail), "%s%s%s", s.address, s.partition != 0 && s.list != NULL ? " " : "",
 		 addresses.failed ? "" : (const char *)addresses.data);

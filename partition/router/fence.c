@@ -56,7 +56,8 @@ enum query_code fence_check(struct frontend *f, struct query_error *error)
 		    "partition %u has seen. Start it from its current disk, restore the group, or accept the loss "
 		    "with ALTER PARTITION %u ADDRESS host:port CONFIRM at another partition",
 		    self, witness, self);
-	if ((fence->phase == FENCE_VERIFIED && (fence->is_at_address || fence->displaced_below > fence->revision)) ||
+	if ((fence->phase == FENCE_VERIFIED && clock_mono_ms() >= fence->tokens_until_ms &&
+	     (fence->is_at_address || fence->displaced_below > fence->revision)) ||
 	    (self == 0 && !store_is_partition(f->options.store)))
 		return QUERY_OK;
 	f->options.role.get_view(f->options.role.roles, &view);
@@ -80,7 +81,7 @@ bool fence_takes(struct front_request *req)
 	struct roles_view view;
 
 	if (f->fence.phase == FENCE_VERIFIED && f->fence.is_at_address && f->fence.witness == 0 &&
-	    (cached == NULL || cached->revision >= f->fence.revision))
+	    f->fence.tokens_until_ms == 0 && (cached == NULL || cached->revision >= f->fence.revision))
 		return false;
 	fence_refresh(req->worker, &view);
 	if (req->kind == REQUEST_SHOW_REPLICAS || req->kind == REQUEST_CHANGE_REPLICAS ||
@@ -89,7 +90,7 @@ bool fence_takes(struct front_request *req)
 	if (req->step != NULL && step_passes_fence(req->step) &&
 	    (error.code != QUERY_NO_MASTER || req->step->op == STEP_OP_HEARTBEAT))
 		return false;
-	if (error.code == QUERY_NO_MASTER)
+	if ((req->was_fenced = error.code == QUERY_NO_MASTER))
 		park_request(req);
 	else if (req->kind == REQUEST_SHOW_PARTITIONS || req->kind == REQUEST_CHANGE_GROUP)
 		return false;

@@ -119,7 +119,7 @@ static enum db_err ask_partition(struct group *g, const char *addresses, const c
 	return err;
 }
 
-/* As in release 0.3.0, a token can be added while this partition is stopped, and beside a partition of that release. */
+/* As in release 0.3.0, a token can be added while partitions are stopped, and beside a partition of that release. */
 bool other_partitions_await_token(const char *id, bool valid, bool has_partition_tokens)
 {
 	struct group g = {0};
@@ -149,7 +149,7 @@ bool other_partitions_await_token(const char *id, bool valid, bool has_partition
 		else
 			fprintf(stderr, "partition %d has not confirmed the change: %s%s\n", number, g.em.text,
 				err == DB_UNAVAILABLE ? "; it gets the change when it is back" : "");
-		ok = ok && (err == DB_OK || (err == DB_INVALID && valid));
+		ok = ok && (err == DB_OK || (err != DB_BUSY && valid));
 	}
 	json_free(g.others);
 	online_fini(&g.nodes);

@@ -406,7 +406,13 @@ enum exit_code command_token_revoke(const char *data_dir, const char *name)
 		audit("token-revoke", name, "", err == DB_OK ? NULL : &em);
 	if (err == DB_OK) {
 		fprintf(stderr, "token \"%s\" is revoked\n", name);
+		if (token_file_count_partitions(&f) > 0 &&
+		    token_share_note_revoked(name, config.cluster_id, &em) != DB_OK)
+			fprintf(stderr, "warning: %s\n", em.text);
 		code = put_in_force(&f, &config, id, &lock) ? EXIT_OK : EXIT_FAILED;
+	} else if (inside && err == DB_NOTFOUND && token_share_revoked_elsewhere(name, config.cluster_id)) {
+		fprintf(stderr, "token \"%s\" was already revoked in another partition\n", name);
+		code = EXIT_OK;
 	} else {
 		code = command_report(err, &em);
 	}

@@ -19,6 +19,7 @@
 #include <xxhash.h>
 
 #include "common/auth/token.h"
+#include "common/auth/token_seal.h"
 #include "common/base/buf.h"
 #include "common/base/clock.h"
 #include "common/config/config_key.h"
@@ -119,6 +120,37 @@ static void fuzz_token(struct fuzz_in *in)
 		FUZZ_CHECK(em.text[0] != '\0');
 	}
 	free(token);
+}
+
+/* The input as the lines of a tokens file, and as the body of POST /tokens/group. A merged set can be sent again. */
+static void fuzz_token_set(const struct fuzz_in *in)
+{
+	struct token_set set = {0}, merged = {0};
+	const struct token_key key = {0};
+	struct errmsg em = {0};
+	struct buf text = {0};
+	size_t head, lines = 0;
+
+	token_file_put(&text, &set.file, key.cluster_id);
+	text.len = head = (size_t)((uint8_t *)memchr(text.data, '\n', text.len) + 1 - text.data);
+	buf_put(&text, in->p, in->left);
+	buf_put_u8(&text, '\0');
+	FUZZ_CHECK(token_unseal(&set, (const char *)text.data + head, &key, &em) == DB_CORRUPT);
+	text.len--;
+	for (size_t i = 0; i < in->left; i++)
+		lines += in->p[i] == '\n';
+	buf_printf(&text, "end %zu %016llx\n", lines, (unsigned long long)XXH3_64bits(text.data, text.len));
+	if (token_file_parse(&set.file, (const char *)text.data, text.len, key.cluster_id, "tokens", &em) == DB_OK) {
+		buf_clear(&text);
+		FUZZ_CHECK(token_set_merge(&merged, &set, &em) == DB_OK);
+		FUZZ_CHECK(token_seal(&text, &merged, &key, &em) == DB_OK);
+		token_set_fini(&set);
+		FUZZ_CHECK(token_unseal(&set, (const char *)text.data, &key, &em) == DB_OK);
+		FUZZ_CHECK(token_set_equal(&set, &merged));
+	}
+	token_set_fini(&set);
+	token_set_fini(&merged);
+	buf_fini(&text);
 }
 
 /* ---- slot files */
@@ -486,6 +518,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 		fuzz_cgroups(&in);
 		fuzz_sink_reply(&in);
 		fuzz_token(&in);
+		fuzz_token_set(&in);
 		break;
 	case 3:
 		fuzz_slotfile(&in);

@@ -339,6 +339,8 @@ def files():
     for i, config in enumerate(configs):
         yield "config%d" % i, b"\0" + config
     yield "token", b"\2" + b"0123456789abcdef\n"
+    names = {b"a": b"partition." + b"a" * 12, b"b": b"app", b"c": b"c" * 12 + b"." + b"b" * 12}
+    yield "tokens", b"\2" + b"".join(b"%s read 1 0 %s %s %s\n" % (x * 12, x * 32, x * 64, n) for x, n in names.items())
     slot = b"GzS1" + struct.pack("<IQ", 8, 1) + bytes(8) + b"promised"
     yield "slots", b"\3\3" + bytes([len(slot)]) + slot + bytes([len(slot)]) + slot
     yield "slots_first", b"\3\1" + bytes([len(slot)]) + slot

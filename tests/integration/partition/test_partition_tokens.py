@@ -1,6 +1,8 @@
 """A group has one set of tokens."""
+import contextlib
 import json
 import os
+import time
 
 from support import feed, tokens
 from support.group import Group
@@ -36,6 +38,11 @@ def tokens_hold_in_all_partitions(ctx):
     nodes = [(c, node) for c in (g[1], g[2]) for node in ("node1", "node2")]
     assert "in force in partition 1" in tokens.revoke(g[2], "app").stderr
     assert not any(accepts(c, token, node) for c, node in nodes for token in namesakes)
+    assert "already revoked" in tokens.revoke(g[1], "app").stderr
+    assert tokens.token_command(g[1], "revoke", "unknown").returncode == 1
+    for c in g[1], g[2]:  # as a script for release 0.3.0 does
+        assert accepts(g[1], tokens.add(c, "app", "read"))
+        assert "already" in tokens.token_command(c, "add", "app", "--role", "read").stderr
     admin = tokens.add(g[2], "admin", "admin")
     assert all(accepts(c, admin, node) for c, node in nodes)
     for token, message in (admin, "only the partitions"), (g[1].token, "damaged"):
@@ -52,21 +59,30 @@ def tokens_hold_in_all_partitions(ctx):
 
 @scenario(start=False)
 def a_partition_that_was_down_gets_the_changes(ctx):
+    def ask_early():
+        with contextlib.suppress(OSError):
+            return tokens.ask(g[2], old[1], "SELECT 1").http
+
     g = Group(ctx)
     old = [g[1].token, tokens.add(g[1], "app", "write")]
     assert "partition 1 at" in g[2].command("stop", "--all").stdout
     g[2].supervisor.wait()
     done = tokens.token_command(g[1], "revoke", "app")
     assert done.returncode == 1 and "partition 2 has not confirmed" in done.stderr, done
+    tokens.add(g[1], "other", "read")
     replace_first(g[1], "the-second-first-token")
     g[1].wait(lambda: accepts(g[1], g[1].token), 20, "the new first token")
     assert g[1].command("stop", "--all").stdout == "stopped\n"
     g[1].supervisor.wait()
     added = tokens.add(g[2], "offline", "admin")
     g[1].start()
-    g[2].start()
+    began = time.monotonic()
+    g[2].start_supervisor()
+    status = g[2].wait(ask_early, 60, "the first response", interval_s=0.001)
+    assert status == 401 or time.monotonic() > began + 2, status  # a node waits only that long for the exchange
+    g[2].wait_ready()
     g[1].wait(lambda: accepts(g[1], added) and accepts(g[2], g[1].token), 20, "the exchange")
-    assert not any(accepts(g[2], token) for token in old)
+    g[2].wait(lambda: not any(accepts(g[2], token) for token in old), 20, "the end of the old tokens")
     g[1].wait(lambda: g.query("CREATE TABLE IF NOT EXISTS t(x)", at=2).ok, 20, "a write in both partitions")
 
 
