@@ -245,6 +245,7 @@ static enum query_code take_sequence(struct general *g, struct text *x, const st
 {
 	struct remote_table *table = remote_table_find(g->q, "_grizzly_counters");
 	enum query_code code = table == NULL ? add_table(g, "sqlite_sequence", "_grizzly_counters") : QUERY_OK;
+	int64_t nothing;
 
 	if (code != QUERY_OK || (table = remote_table_find(g->q, "_grizzly_counters")) == NULL)
 		return code;
@@ -254,7 +255,7 @@ static enum query_code take_sequence(struct general *g, struct text *x, const st
 	return conn_ask(g->here,
 			VIEW_BEGIN "IF NOT EXISTS _grizzly_sequence AS "
 				   "SELECT name, max(seq) AS seq FROM _grizzly_counters GROUP BY name",
-			NULL, &(int64_t){0}, g->error);
+			NULL, &nothing, g->error);
 }
 
 /* Adds the table or view that the token may name, and sets *table if it is a table. */
